@@ -18,7 +18,7 @@ import (
 func openAuthorizer(c *config.Config, store *meta.Store, log *slog.Logger) *api.Rules {
 	rules := store.Image().ACLs.Index()
 	count := rules.Len()
-	if !c.Guarded() {
+	if !c.EnforcesACLs() {
 		if count > 0 {
 			log.Warn("ACLs are not enforced: no listener authenticates clients, so every operation is allowed", "rules", count)
 		}
@@ -55,7 +55,7 @@ func (w *httpAuthorizer) allows(r *http.Request) bool {
 	if err != nil || user == "" {
 		return false
 	}
-	if !w.config.Guarded() {
+	if !w.config.EnforcesACLs() {
 		return true
 	}
 	rules := w.health.authorizer.Load()

@@ -172,7 +172,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 // openTopics opens the metadata and the local partitions, standalone or as a member of a cluster.
 func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) {
 	c, live := b.o.Config, config.NewLive(b.o.Config)
-	if l, clustered := c.BrokersListener(); clustered {
+	if l, clustered := c.InterBrokerListener(); clustered {
 		if store, err = b.joinCluster(ctx, l, live); err != nil {
 			return nil, err
 		}

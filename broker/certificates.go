@@ -33,9 +33,9 @@ var clientAuth = map[string]tls.ClientAuthType{"none": tls.NoClientCert, "reques
 // loadCertificate loads a listener's configured certificate. host is its advertised host, or "" if it has none.
 func loadCertificate(c *config.Config, l config.Listener, host string, now func() time.Time) (*certificate, error) {
 	f := certs.Files{
-		Identity: sources(c.Together(l.Name, config.IdentityKeys...), config.IdentityKeys), Format: c.For(l.Name, "ssl.keystore.type").Raw,
+		Identity: sources(c.Alternatives(l.Name, config.IdentityKeys...), config.IdentityKeys), Format: c.For(l.Name, "ssl.keystore.type").Raw,
 		Secrets: certs.Secrets{Store: c.For(l.Name, "ssl.keystore.password").Raw, Key: c.For(l.Name, "ssl.key.password").Raw},
-		KeyFile: c.For(l.Name, "ssl.key.password.file").Raw, Peers: l.Brokers,
+		KeyFile: c.For(l.Name, "ssl.key.password.file").Raw, Peers: l.InterBroker,
 	}
 	if host != "" {
 		f.Hosts = []string{host}
@@ -48,7 +48,7 @@ func loadCertificate(c *config.Config, l config.Listener, host string, now func(
 	}
 	// otherwise ignore the trust store: Kafka configurations often set one for outgoing connections
 	if s.Auth != tls.NoClientCert {
-		f.Trust = sources(c.Together(l.Name, config.TrustKeys...), config.TrustKeys)
+		f.Trust = sources(c.Alternatives(l.Name, config.TrustKeys...), config.TrustKeys)
 		if l.Protocol == config.SSL || l.Name == httpName { // on SASL_SSL, the principal comes from SASL
 			s.Rules = mappingOf(c, l)
 		}

@@ -29,7 +29,7 @@ func Describe(c *config.Config) (lines, warnings []string, err error) {
 			id := x.reloader.Identity()
 			encryption = fmt.Sprintf("TLS, with a certificate for %s until %s", strings.Join(certs.Hosts(id.Certificate.Leaf), ", "), id.Certificate.Leaf.NotAfter.UTC().Format(time.DateOnly))
 			warnings = append(warnings, id.Warnings...)
-			if l.Brokers {
+			if l.InterBroker {
 				if warning := admissionWarning(c, l, x, c.Value(allowedHostsKey), nil); warning != "" {
 					warnings = append(warnings, warning)
 				}
@@ -40,7 +40,7 @@ func Describe(c *config.Config) (lines, warnings []string, err error) {
 			port = l.Bind.Port
 		}
 		audience := "clients"
-		if l.Brokers {
+		if l.InterBroker {
 			audience = "other brokers"
 		}
 		lines = append(lines, fmt.Sprintf("listener %s: %s, %s; %s; advertised to %s as %s",
@@ -81,12 +81,12 @@ func checkFiles(c *config.Config) (warnings []string, err error) {
 // describeAuthentication describes how a listener authenticates its clients.
 func describeAuthentication(c *config.Config, l config.Listener) string {
 	switch {
-	case l.Brokers && l.Protocol.TLS():
+	case l.InterBroker && l.Protocol.TLS():
 		hosts := append(brokerHosts(c, c.Value(allowedHostsKey), nil), advertisedHost(l))
 		slices.Sort(hosts)
 		return "inter-broker: certificates must have this one's subject, belong to a super user, or be valid for " +
 			"a registered broker or for " + strings.Join(slices.Compact(hosts), ", ")
-	case l.Brokers:
+	case l.InterBroker:
 		return "inter-broker, without authentication: every connection is trusted as a broker"
 	case l.Protocol.SASL():
 		return "SASL authentication with " + strings.Join(c.For(l.Name, "sasl.enabled.mechanisms").Items, ", ")

@@ -30,7 +30,7 @@ type listeners struct {
 func (d *listeners) check(c *config.Config, insecure bool, now func() time.Time) error {
 	d.configured = c.Listeners()
 	for _, l := range d.configured {
-		if missing := c.Reachable(l); missing != "" && !insecure {
+		if missing := c.MissingProtection(l); missing != "" && !insecure {
 			return fmt.Errorf("%w on %q, which other machines can reach: listener %s has %s; "+
 				"listen on loopback (--set listeners=%s://127.0.0.1:%d), authenticate clients over TLS (`streambus tls init` sets that up), "+
 				"or pass --insecure on a private network", ErrPlaintext, l.Bind.Addr(), l.Name, missing, l.Name, l.Bind.Port)
@@ -149,7 +149,7 @@ func advertisedHost(l config.Listener) string {
 	switch {
 	case l.Advertised.Host != "":
 		return l.Advertised.Host
-	case l.Bind.Everywhere():
+	case l.Bind.Wildcard():
 		return hostName()
 	}
 	return l.Bind.Host
@@ -159,7 +159,7 @@ func advertisedHost(l config.Listener) string {
 func (d *listeners) forClients(session func(listen.Peer) listen.Session) []listen.Listener {
 	out := make([]listen.Listener, 0, len(d.configured)+1)
 	for i, l := range d.configured {
-		if !l.Brokers {
+		if !l.InterBroker {
 			out = append(out, d.listenerAt(i, session))
 		}
 	}

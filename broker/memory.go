@@ -23,7 +23,7 @@ const responseBytes = 4 << 30
 
 // replicationBytes is the memory for fetch responses from leaders. A standalone broker needs none.
 func replicationBytes(c *config.Config) int64 {
-	if _, clustered := c.BrokersListener(); !clustered {
+	if _, clustered := c.InterBrokerListener(); !clustered {
 		return 0
 	}
 	return 128 << 20

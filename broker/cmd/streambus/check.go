@@ -47,8 +47,8 @@ func isSetting(variable string) bool { return strings.HasPrefix(variable, "STREA
 
 // noEffectKeys returns the configured keys that have no effect.
 func noEffectKeys(cfg *config.Config) []string {
-	keys := make([]string, len(cfg.Idle))
-	for i, x := range cfg.Idle {
+	keys := make([]string, len(cfg.Unused))
+	for i, x := range cfg.Unused {
 		keys[i] = x.Key
 	}
 	return keys
@@ -60,7 +60,7 @@ func check(s *settings, out, notes io.Writer) error {
 	if err != nil {
 		return err
 	}
-	for _, i := range cfg.Idle {
+	for _, i := range cfg.Unused {
 		fmt.Fprintf(notes, "note: %s: %s has no effect here: %s\n", i.Source, i.Key, i.Why)
 	}
 	for _, w := range cfg.Warnings {
@@ -71,7 +71,7 @@ func check(s *settings, out, notes io.Writer) error {
 		what = "the configuration from --set and the environment"
 	}
 	for _, l := range cfg.Listeners() {
-		if lacks := cfg.Reachable(l); lacks != "" {
+		if lacks := cfg.MissingProtection(l); lacks != "" {
 			fmt.Fprintf(notes, "note: listener %s on %s is reachable from other hosts and has %s; the broker needs --insecure to start\n", l.Name, l.Bind.Addr(), lacks)
 		}
 	}

@@ -125,7 +125,7 @@ func addrsOf(c *config.Config, i int) (p nodeAddrs, err error) {
 	peerPort := 0
 	var all []string
 	for _, l := range c.Listeners() {
-		if l.Brokers {
+		if l.InterBroker {
 			continue
 		}
 		if l.Bind.Port != 0 {

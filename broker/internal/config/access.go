@@ -6,19 +6,19 @@ import (
 	"strings"
 )
 
-// accessDefs are the settings of access rules (ACLs), with the names that Kafka's authorizer reads.
+// accessDefs are the authorizer's settings, with Kafka's names.
 var accessDefs = []Def{
 	{Name: "allow.everyone.if.no.acl.found", Kind: Bool, Default: "false", Importance: Low,
-		Doc: "Whether everybody may do everything with what no access rule is about. A rule of anybody ends that for the thing that it names."},
+		Doc: "Allow all principals access to a resource that has no ACL. Once a resource has any ACL, only its ACLs apply."},
 	{Name: "audit.allowed", Kind: Bool, Default: "false", Own: true, Importance: Low,
-		Doc: "Whether the audit log has what access rules allow, too, once a minute for each user, operation and thing."},
+		Doc: "Also write allowed requests to the audit log, once a minute per principal, operation and resource."},
 	{Name: "authorizer.class.name", Kind: String, Importance: Low, Check: checkAuthorizer,
-		Doc: "Kafka's name for what decides who may do what: " + authorizers[0] + ". Access rules count without it as soon as clients of one listener log in, or show a certificate; with it they count for those who do neither, too, who are User:ANONYMOUS."},
+		Doc: "Enables the built-in authorizer if set to " + authorizers[0] + ". ACLs are enforced without this setting as soon as one listener authenticates clients, by SASL or mTLS. Set it to enforce them on a broker that has only unauthenticated clients, which are User:ANONYMOUS."},
 	{Name: "super.users", Kind: String, Importance: Medium, Check: checkSuperUsers,
-		Doc: "Who may do everything, whatever access rules say: User:alice;User:CN=bob,O=Example. The separator is a semicolon; in YAML it may be a list."},
+		Doc: "Principals that bypass all ACLs, separated by semicolons: User:alice;User:CN=bob,O=Example. In YAML it may be a list."},
 }
 
-// authorizers are Kafka's own, by their names of now and before. They all decide by the same rules.
+// authorizers are the current and former class names of Kafka's authorizer. All have the same semantics.
 var authorizers = []string{
 	"org.apache.kafka.metadata.authorizer.StandardAuthorizer", "kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer",
 }
@@ -27,7 +27,7 @@ func checkAuthorizer(v Value) string {
 	if v.Raw == "" || slices.Contains(authorizers, v.Raw) {
 		return ""
 	}
-	return "Java classes cannot be loaded, but access rules are built in: name " + authorizers[0] + ", and make its rules by streambus acl create"
+	return "Java classes cannot be loaded, but an authorizer is built in: use " + authorizers[0] + ", and create ACLs with streambus acl create"
 }
 
 func checkSuperUsers(v Value) string {
@@ -37,7 +37,7 @@ func checkSuperUsers(v Value) string {
 		case !ok || kind == "" || name == "":
 			return fmt.Sprintf("%q must be TYPE:NAME, as in User:alice", p)
 		case strings.Contains(name, ",User:"):
-			return "names are separated by semicolons, since those of certificates have commas: User:alice;User:bob"
+			return "separate principals with semicolons, because certificate names contain commas: User:alice;User:bob"
 		}
 	}
 	return ""
@@ -52,22 +52,22 @@ func principals(list string) (out []string) {
 	return out
 }
 
-// SuperUsers are the principals that may do everything.
+// SuperUsers returns the principals that bypass all ACLs.
 func (c *Config) SuperUsers() []string { return principals(c.Value("super.users").Raw) }
 
-// Authenticates says whether clients of a listener show who they are, or can.
+// Authenticates reports whether a listener's clients must or may authenticate.
 func (c *Config) Authenticates(l Listener) bool {
 	return l.Protocol.SASL() || l.Protocol == SSL && c.ClientAuth(l) != "none"
 }
 
-// Guarded says whether access rules count.
-func (c *Config) Guarded() bool {
-	return c.Value("authorizer.class.name").Raw != "" || slices.ContainsFunc(c.listeners, func(l Listener) bool { return !l.Brokers && c.Authenticates(l) })
+// EnforcesACLs reports whether the authorizer is enabled.
+func (c *Config) EnforcesACLs() bool {
+	return c.Value("authorizer.class.name").Raw != "" || slices.ContainsFunc(c.listeners, func(l Listener) bool { return !l.InterBroker && c.Authenticates(l) })
 }
 
-// access refuses settings that would keep nobody out.
-func (l *loader) access() {
-	if v := l.cfg.Value("super.users"); v.Raw != "" && len(l.cfg.listeners) > 0 && !l.cfg.Guarded() {
-		l.fault("%s: super.users = %q: nobody logs in, so everybody may do everything; leave it out, or have access rules count: authorizer.class.name=%s", v.Source, v.Raw, authorizers[0])
+// checkAccess rejects super.users without an authorizer, where it would restrict nothing.
+func (l *loader) checkAccess() {
+	if v := l.cfg.Value("super.users"); v.Raw != "" && len(l.cfg.listeners) > 0 && !l.cfg.EnforcesACLs() {
+		l.errorf("%s: super.users = %q: no listener authenticates clients, so all requests are allowed; remove the setting, or enforce ACLs with authorizer.class.name=%s", v.Source, v.Raw, authorizers[0])
 	}
 }

@@ -9,32 +9,32 @@ import (
 )
 
 var (
-	// ErrChange: a request to change settings contradicts itself (Kafka: INVALID_REQUEST).
+	// ErrChange reports a malformed or contradictory change (INVALID_REQUEST).
 	ErrChange = errors.New("invalid change of settings")
-	// ErrSetting: a key is not known, or its value is not taken (Kafka: INVALID_CONFIG).
+	// ErrSetting reports an unknown key or an invalid value (INVALID_CONFIG).
 	ErrSetting = errors.New("invalid setting")
 )
 
-// Op is what a Change does, with the numbers of IncrementalAlterConfigs (KIP-339).
+// Op is an operation of IncrementalAlterConfigs (KIP-339), with its wire value.
 type Op int8
 
 // The operations.
 const (
 	OpSet      Op = 0
 	OpDelete   Op = 1
-	OpAppend   Op = 2 // items that a list lacks
-	OpSubtract Op = 3 // items that a list has
+	OpAppend   Op = 2 // add missing items to a list
+	OpSubtract Op = 3 // remove items from a list
 )
 
 // Change is one change of one setting.
 type Change struct {
 	Name  string
 	Op    Op
-	Value *string // not looked at by OpDelete
+	Value *string // ignored by OpDelete
 }
 
-// Apply gives set with changes made, checked by nothing but the table's types of operations; set stays as it is. now gives the
-// value that counts, for a list that is appended to and not in set. Errors: ErrChange, ErrSetting.
+// Apply returns a copy of set with the changes applied. It validates the keys and operations, but not the values. now
+// returns the effective value of a list that is not in set. Errors: ErrChange, ErrSetting.
 func Apply(table []Def, set map[string]string, now func(name string) Value, changes []Change) (map[string]string, error) {
 	out := maps.Clone(set)
 	if out == nil {
@@ -47,14 +47,14 @@ func Apply(table []Def, set map[string]string, now func(name string) Value, chan
 		case seen[c.Name]:
 			return nil, fmt.Errorf("%w: %s is changed twice", ErrChange, c.Name)
 		case c.Op < OpSet || c.Op > OpSubtract:
-			return nil, fmt.Errorf("%w: %s: operation %d is not known", ErrChange, c.Name, c.Op)
+			return nil, fmt.Errorf("%w: %s: unknown operation %d", ErrChange, c.Name, c.Op)
 		case c.Op != OpDelete && c.Value == nil:
-			return nil, fmt.Errorf("%w: %s must be given a value", ErrChange, c.Name)
+			return nil, fmt.Errorf("%w: %s needs a value", ErrChange, c.Name)
 		case d == nil && strings.HasPrefix(c.Name, listenerPrefix):
 			_, key, _ := strings.Cut(c.Name[len(listenerPrefix):], ".")
 			d, _ = defOfListener(key)
-			return nil, fmt.Errorf("%w: %s: settings of a listener cannot be set while the broker runs%s", ErrSetting, c.Name, followed(d))
-		case d == nil && c.Op == OpDelete: // what another version set can be taken back
+			return nil, fmt.Errorf("%w: %s: per-listener settings cannot be changed dynamically%s", ErrSetting, c.Name, staticOnlyHint(d))
+		case d == nil && c.Op == OpDelete: // a key that another version has set can still be deleted
 		case d == nil:
 			return nil, fmt.Errorf("%w: unknown setting %s%s", ErrSetting, c.Name, nearest(table, c.Name))
 		case (c.Op == OpAppend || c.Op == OpSubtract) && d.Kind != List:
@@ -72,8 +72,8 @@ func Apply(table []Def, set map[string]string, now func(name string) Value, chan
 				items = splitList(raw)
 			}
 			list := strings.Join(edited(items, splitList(*c.Value), c.Op), ",")
-			if c.Op == OpAppend && len(list) > mostTold {
-				return nil, fmt.Errorf("%w: %s would have %d bytes, and no client can be told more than %d", ErrSetting, c.Name, len(list), mostTold)
+			if c.Op == OpAppend && len(list) > maxValueBytes {
+				return nil, fmt.Errorf("%w: %s would have %d bytes, but the protocol can describe at most %d", ErrSetting, c.Name, len(list), maxValueBytes)
 			}
 			out[c.Name] = list
 		}
@@ -81,7 +81,7 @@ func Apply(table []Def, set map[string]string, now func(name string) Value, chan
 	return out, nil
 }
 
-// edited is a list with items appended or subtracted.
+// edited returns a list with items appended or subtracted.
 func edited(list, items []string, op Op) []string {
 	out := slices.Clone(list)
 	for _, item := range items {

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// oneOf is a check for words, compared with their case.
+// oneOf returns a check that accepts one of the words, case-sensitively.
 func oneOf(words ...string) func(Value) string {
 	return func(v Value) string {
 		if !slices.Contains(words, v.Raw) {
@@ -19,7 +19,7 @@ func oneOf(words ...string) func(Value) string {
 	}
 }
 
-// someOf is a check for lists of words.
+// someOf returns a check that accepts a list of the words.
 func someOf(words ...string) func(Value) string {
 	one := oneOf(words...)
 	return func(v Value) string {
@@ -28,8 +28,8 @@ func someOf(words ...string) func(Value) string {
 			items = []string{v.Raw}
 		}
 		for _, item := range items {
-			if fault := one(Value{Raw: item}); fault != "" {
-				return fault
+			if problem := one(Value{Raw: item}); problem != "" {
+				return problem
 			}
 		}
 		return ""
@@ -61,7 +61,7 @@ func gzipLevel(v Value) string {
 
 func noTiering(v Value) string {
 	if v.On {
-		return "tiered storage is not served: all records stay on this broker's disk, for as long as retention.ms and retention.bytes say; leave it out, or say false"
+		return "tiered storage is not supported: all records stay on the broker's disk, subject to retention.ms and retention.bytes; remove the setting, or set it to false"
 	}
 	return ""
 }
@@ -78,7 +78,7 @@ func checkAssignors(v Value) string {
 	return ""
 }
 
-// checkThrottled wants PARTITION:BROKER pairs, * or nothing.
+// checkThrottled accepts PARTITION:BROKER pairs, *, or an empty list.
 func checkThrottled(v Value) string {
 	const wanted = "it must be *, or a list of PARTITION:BROKER"
 	if v.Raw == "*" {
@@ -97,13 +97,12 @@ func checkThrottled(v Value) string {
 }
 
 func checkPerIP(v Value) string {
-	_, fault := PerIP(v.Items)
-	return fault
+	_, problem := PerIP(v.Items)
+	return problem
 }
 
-// PerIP reads the items of max.connections.per.ip.overrides: address:count, the count being after the last colon. fault is ""
-// or what would be right.
-func PerIP(items []string) (limits map[string]int, fault string) {
+// PerIP parses the ADDRESS:COUNT items of max.connections.per.ip.overrides. problem describes an invalid item.
+func PerIP(items []string) (limits map[string]int, problem string) {
 	limits = map[string]int{}
 	for _, item := range items {
 		i := strings.LastIndexByte(item, ':')
@@ -120,8 +119,8 @@ func PerIP(items []string) (limits map[string]int, fault string) {
 	return limits, ""
 }
 
-// real reads a finite number.
-func real(raw string) (float64, bool) {
+// parseFinite parses a finite number.
+func parseFinite(raw string) (float64, bool) {
 	f, err := strconv.ParseFloat(raw, 64)
 	return f, err == nil && !math.IsNaN(f) && !math.IsInf(f, 0)
 }

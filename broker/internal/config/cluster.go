@@ -8,33 +8,34 @@ import (
 	"strings"
 )
 
-// Servers are the brokers that a cluster begins with, as addresses of the listener that is for brokers; none: this broker founds it, or is alone.
+// Servers returns the inter-broker addresses of the bootstrap servers. It is empty if this broker is standalone, or
+// bootstraps a cluster by itself.
 func (c *Config) Servers() []string { return c.servers }
 
-// BrokersListener is the one by which the brokers of a cluster reach each other; false: this broker is alone.
-func (c *Config) BrokersListener() (Listener, bool) {
-	if last := c.listeners[len(c.listeners)-1]; last.Brokers {
+// InterBrokerListener returns the inter-broker listener, or false for a standalone broker.
+func (c *Config) InterBrokerListener() (Listener, bool) {
+	if last := c.listeners[len(c.listeners)-1]; last.InterBroker {
 		return last, true
 	}
 	return Listener{}, false
 }
 
-// Overrides are the addresses of other brokers that are to be reached at another one.
+// Overrides maps the advertised addresses of other brokers to the addresses to dial instead.
 func (c *Config) Overrides() map[string]string {
 	out := map[string]string{}
 	for _, item := range c.Value("inter.broker.address.overrides").Items {
-		told, at, _ := strings.Cut(item, "=")
-		out[strings.TrimSpace(told)] = strings.TrimSpace(at)
+		advertised, at, _ := strings.Cut(item, "=")
+		out[strings.TrimSpace(advertised)] = strings.TrimSpace(at)
 	}
 	return out
 }
 
 func checkOverrides(v Value) string {
 	for _, item := range v.Items {
-		told, at, _ := strings.Cut(item, "=")
-		for _, address := range []string{told, at} {
+		advertised, at, _ := strings.Cut(item, "=")
+		for _, address := range []string{advertised, at} {
 			if _, _, err := net.SplitHostPort(strings.TrimSpace(address)); err != nil {
-				return fmt.Sprintf("%q must be host:port=host:port: the address that a broker tells others, and the one to connect to", item)
+				return fmt.Sprintf("%q must be host:port=host:port: a broker's advertised address, and the address to dial instead", item)
 			}
 		}
 	}
@@ -52,16 +53,16 @@ func checkAllowedHosts(v Value) string {
 	return ""
 }
 
-// rank puts the listener for brokers behind those for clients.
+// rank sorts the inter-broker listener after the client listeners.
 func rank(l Listener) int {
-	if l.Brokers {
+	if l.InterBroker {
 		return 1
 	}
 	return 0
 }
 
-// cluster finds out whether there are other brokers, or will be. Kafka's files of a single node name a listener for brokers, too, and a list of one
-// server, itself; but they also have controllers, whose listener they name, or ZooKeeper.
+// cluster decides whether the broker is part of a cluster. A single-node Kafka configuration also names an inter-broker
+// listener and one bootstrap server, itself. It is recognized by its controller listener or its ZooKeeper setting.
 func (l *loader) cluster() {
 	c := l.cfg
 	var servers []string
@@ -78,58 +79,57 @@ func (l *loader) cluster() {
 			}
 		}
 	}
-	kafkas := len(c.Value("controller.listener.names").Items) > 0 || slices.ContainsFunc(c.Idle, func(i Idle) bool { return i.Key == "zookeeper.connect" })
-	c.clustered = len(servers) > 1 || !kafkas && c.Value("inter.broker.listener.name").Raw != "" && len(c.Value("listeners").Items) > 1
+	forKafka := len(c.Value("controller.listener.names").Items) > 0 || slices.ContainsFunc(c.Unused, func(i Unused) bool { return i.Key == "zookeeper.connect" })
+	c.clustered = len(servers) > 1 || !forKafka && c.Value("inter.broker.listener.name").Raw != "" && len(c.Value("listeners").Items) > 1
 	if c.clustered {
 		c.servers = servers
 		return
 	}
 	if v := c.Value("default.replication.factor"); v.Num != 1 && v.Num != -1 {
-		l.fault("%s: default.replication.factor = %q: there is one broker, which holds one copy of each partition; say 1", v.Source, v.Raw)
+		l.errorf("%s: default.replication.factor = %q: a standalone broker holds one replica of each partition; set it to 1", v.Source, v.Raw)
 	}
 	for _, d := range clusterDefs {
-		if v := c.Value(d.Name); d.Others && v.Source != Default && !strings.EqualFold(v.Raw, d.Default) {
-			c.Idle = append(c.Idle, Idle{d.Name, "this broker is alone", v.Source})
+		if v := c.Value(d.Name); d.ClusterOnly && v.Source != Default && !strings.EqualFold(v.Raw, d.Default) {
+			c.Unused = append(c.Unused, Unused{d.Name, "the broker is standalone", v.Source})
 		}
 	}
 }
 
-// unshared says what to do where the only listener is the one for brokers. Whoever comes by that may do everything, so clients need another.
-func (l *loader) unshared(name string) string {
+// noClientListener returns advice for a configuration whose only listener is the inter-broker one. That listener grants
+// full access, so clients need their own.
+func (l *loader) noClientListener(name string) string {
 	c := l.cfg
 	if firstName(c.Value("controller.listener.names")) == name {
 		return fmt.Sprintf("%s is for brokers only (controller.listener.names): add a listener for clients, with another name and port", name)
 	}
-	return fmt.Sprintf("clients and brokers cannot share a listener, and %s is the brokers' (inter.broker.listener.name): leave it to clients, add one for brokers, as in listeners=%s,BROKERS://:9093, "+
-		"name that in inter.broker.listener.name=BROKERS, and say its protocol in listener.security.protocol.map=BROKERS:SSL,%s:%s", name, c.Value("listeners").Raw, name, l.protocols()[name])
+	return fmt.Sprintf("clients and brokers cannot share a listener, and %s is the inter-broker listener (inter.broker.listener.name): keep it for clients, and add one for brokers, as in listeners=%s,BROKERS://:9093 "+"with inter.broker.listener.name=BROKERS and listener.security.protocol.map=BROKERS:SSL,%s:%s", name, c.Value("listeners").Raw, name, l.protocols()[name])
 }
 
-// firstName is the first of the listeners that a setting names.
+// firstName returns the first listener name in a setting.
 func firstName(v Value) string {
 	name, _, _ := strings.Cut(strings.ToUpper(v.Raw), ",")
 	return strings.TrimSpace(name)
 }
 
-// brokersListener is the name of the listener for brokers; "": there is none, or it cannot be told.
-func (l *loader) brokersListener() string {
+// interBrokerName returns the name of the inter-broker listener, or "" if there is none.
+func (l *loader) interBrokerName() string {
 	c := l.cfg
 	if !c.clustered {
 		return ""
 	}
-	spoken := l.protocols()
+	protocolOf := l.protocols()
 	for _, key := range []string{"controller.listener.names", "inter.broker.listener.name"} {
 		v := c.Value(key)
 		name := firstName(v)
 		if name == "" || !slices.ContainsFunc(endpoints(c.Value("listeners"), nil), func(e Endpoint) bool { return e.Name == name }) {
 			continue
 		}
-		if spoken[name].SASL() {
-			l.fault("%s: %s = %q: brokers know each other by their certificates: have listener %s speak SSL, with ssl.client.auth=required", v.Source, key, v.Raw, name)
+		if protocolOf[name].SASL() {
+			l.errorf("%s: %s = %q: brokers authenticate each other by their certificates (mTLS), not by SASL: make listener %s use SSL, with ssl.client.auth=required", v.Source, key, v.Raw, name)
 		}
 		return name
 	}
-	l.fault("controller.quorum.bootstrap.servers (%s) names other brokers, and there is no listener for them: add one to listeners, as in listeners=%s,BROKERS://:9093, "+
-		"name it in inter.broker.listener.name=BROKERS, and say its protocol in listener.security.protocol.map=BROKERS:SSL,%s",
+	l.errorf("controller.quorum.bootstrap.servers (%s) names other brokers, but there is no inter-broker listener: add one, as in listeners=%s,BROKERS://:9093 "+"with inter.broker.listener.name=BROKERS and listener.security.protocol.map=BROKERS:SSL,%s",
 		c.Value("controller.quorum.bootstrap.servers").Source, c.Value("listeners").Raw, "PLAINTEXT:PLAINTEXT")
 	return ""
 }

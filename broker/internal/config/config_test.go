@@ -38,8 +38,8 @@ func TestMessagesAreGolden(t *testing.T) {
 		{"too small", "", "", []string{"log.segment.bytes=10"}, nil,
 			`--set: log.segment.bytes = "10": it must be a whole number of at least 14`},
 		{"replication", "", "", []string{"default.replication.factor=3"}, nil,
-			`--set: default.replication.factor = "3": there is one broker, which holds one copy of each partition; say 1`},
-		{"bad switch", "", "", nil, []string{"STREAMBUS_AUTO_CREATE_TOPICS_ENABLE=yes", "HOME=/root"},
+			`--set: default.replication.factor = "3": a standalone broker holds one replica of each partition; set it to 1`},
+		{"bad boolean", "", "", nil, []string{"STREAMBUS_AUTO_CREATE_TOPICS_ENABLE=yes", "HOME=/root"},
 			`environment STREAMBUS_AUTO_CREATE_TOPICS_ENABLE: auto.create.topics.enable = "yes": it must be true or false`},
 		{"unknown environment", "", "", nil, []string{"STREAMBUS_NUM_PARTITION=1"},
 			`environment STREAMBUS_NUM_PARTITION: unknown key "num.partition"; did you mean "num.partitions"?`},
@@ -47,11 +47,10 @@ func TestMessagesAreGolden(t *testing.T) {
 		{"twice", "s.yaml", "node.id: 1\nnode:\n  id: 2\n", nil, nil, `s.yaml:3: node.id was already given at s.yaml:1`},
 		{"not YAML", "s.yaml", "a: [\n", nil, nil, `s.yaml: not YAML: line 1: did not find expected node content`},
 		{"not a mapping", "s.yaml", "- a\n", nil, nil, `s.yaml:1: the file must hold key: value pairs`},
-		{"nested list", "s.yaml", "log.dirs: [[a]]\n", nil, nil, `s.yaml:1: log.dirs must be a list of words`},
+		{"nested list", "s.yaml", "log.dirs: [[a]]\n", nil, nil, `s.yaml:1: log.dirs must be a list of scalars`},
 		{"no equals sign", "s.properties", "node.id\n", nil, nil, `s.properties:1: node.id has no value: it must be key=value`},
 		{"a key in several lines", "s.properties", "ssl.keystore.key=-----BEGIN PRIVATE KEY-----\nMIGHAgEAMBMGByqGSM49\nhunter2=\n", nil, nil,
-			"s.properties:2: the line is no setting; a value that goes on in the next line needs a \\ at the end of this one\n" +
-				"  s.properties:3: the line is no setting; a value that goes on in the next line needs a \\ at the end of this one"},
+			"s.properties:2: not a setting; to continue a value on the next line, end its line with a \\\n" + "  s.properties:3: not a setting; to continue a value on the next line, end its line with a \\"},
 		{"set without value", "", "", []string{"x"}, nil, `--set x: it must be key=value`},
 		{"set a secret without equals sign", "", "", []string{"ssl.key.password hunter2"}, nil, `--set ssl.key.password: it must be key=value`},
 		{"UTF-16", "s.properties", "\xff\xfen\x00o\x00", nil, nil,
@@ -60,26 +59,25 @@ func TestMessagesAreGolden(t *testing.T) {
 			"s.yaml: it is not UTF-8, but probably UTF-16, which some editors call Unicode: save it as UTF-8"},
 		{"Latin-1", "s.yaml", "a: 1\nlog.dirs: /d\xe4t\n", nil, nil, "s.yaml:2: it is not UTF-8: save it as UTF-8"},
 		{"tab", "s.yaml", "log:\n\tdirs: x\n", nil, nil,
-			"s.yaml: not YAML: line 2: found character that cannot start any token; line 2 is indented by a tab: YAML wants spaces"},
+			"s.yaml: not YAML: line 2: found character that cannot start any token; line 2 is indented by a tab, but YAML requires spaces"},
 		{"no such file", "none.yaml", "", nil, nil, `cannot read the configuration file: open none.yaml: no such file or directory`},
-		{"SSL", "", "", []string{"listeners=SSL://:9093"}, nil, "listener SSL speaks TLS (SSL) and has no certificate: name the file with key and certificates in " +
-			"ssl.keystore.location, or two files in tls.cert.file and tls.key.file; `streambus tls init ./certs` makes some"},
+		{"SSL", "", "", []string{"listeners=SSL://:9093"}, nil, "listener SSL uses TLS (SSL) but has no certificate: set ssl.keystore.location, " + "or tls.cert.file and tls.key.file; `streambus tls init ./certs` creates them"},
 		{"listener without protocol", "", "", []string{"listeners=localhost:9092"}, nil,
 			`--set: listeners = "localhost:9092": it must look like PLAINTEXT://host:port`},
 		{"port", "", "", []string{"listeners=PLAINTEXT://h:99999"}, nil,
 			`--set: listeners = "PLAINTEXT://h:99999": the port "99999" must be a number from 0 to 65535`},
 		{"advertised", "", "", []string{"advertised.listeners=PLAINTEXT://0.0.0.0:1"}, nil,
-			`--set: advertised.listeners = "PLAINTEXT://0.0.0.0:1": clients must be told an address that they can reach, not all addresses`},
+			`--set: advertised.listeners = "PLAINTEXT://0.0.0.0:1": clients cannot connect to a wildcard address; advertise a reachable one`},
 		{"http", "", "", []string{"http.listeners=127.0.0.1:1"}, nil, `--set: http.listeners = "127.0.0.1:1": it must look like http://host:port or https://host:port`},
-		{"two http", "", "", []string{"http.listeners=http://a:1,http://b:1"}, nil, `--set: http.listeners = "http://a:1,http://b:1": one HTTP listener is served`},
+		{"two http", "", "", []string{"http.listeners=http://a:1,http://b:1"}, nil, `--set: http.listeners = "http://a:1,http://b:1": only one HTTP listener is supported`},
 		{"pprof for all", "", "", []string{"http.listeners=http://:1", "http.pprof.enable=true"}, nil,
-			`http.pprof.enable (--set) needs http.listeners (--set) on loopback, or anybody could read the broker's memory`},
-		{"two dirs", "", "", []string{"log.dirs=/a,/b"}, nil, `--set: log.dirs = "/a,/b": one data directory is served yet: name one; several disks can be joined below it (RAID, LVM)`},
+			`http.pprof.enable (--set) needs http.listeners (--set) on loopback, because profiles expose the broker's memory`},
+		{"two dirs", "", "", []string{"log.dirs=/a,/b"}, nil, `--set: log.dirs = "/a,/b": only one data directory is supported; combine several disks with RAID or LVM`},
 		{"across", "", "", []string{"group.min.session.timeout.ms=9", "group.max.session.timeout.ms=8"}, nil,
 			`group.min.session.timeout.ms = 9 (--set) is above group.max.session.timeout.ms = 8 (--set)`},
 		{"second document", "s.yaml", "node.id: 1\n---\nnum.partitions: 2\n", nil, nil,
 			`s.yaml:2: a second YAML document starts here, and the file must be a single document: remove the "---" line`},
-		{"all faults at once", "s.properties", "nod.id=1\nnum.partitions=0\n", nil, nil,
+		{"all errors at once", "s.properties", "nod.id=1\nnum.partitions=0\n", nil, nil,
 			"s.properties:1: unknown key \"nod.id\"; did you mean \"node.id\"?\n  s.properties:2: num.partitions = \"0\": it must be a whole number from 1 to 10000"},
 	}
 	for _, c := range cases {
@@ -91,7 +89,7 @@ func TestMessagesAreGolden(t *testing.T) {
 			if !errors.Is(err, ErrInvalid) {
 				t.Fatalf("Load = %v, want ErrInvalid", err)
 			}
-			if diff := cmp.Diff("bad configuration:\n  "+c.want, err.Error()); diff != "" {
+			if diff := cmp.Diff("invalid configuration:\n  "+c.want, err.Error()); diff != "" {
 				t.Errorf("message (-want +got):\n%s", diff)
 			}
 		})
@@ -125,7 +123,7 @@ func TestOrderOfSources(t *testing.T) {
 	}
 }
 
-// The file that Apache Kafka 4 ships as config/server.properties, without its comments.
+// kafkaServerProperties is config/server.properties of Apache Kafka 4, without its comments.
 const kafkaServerProperties = `process.roles=broker,controller
 node.id=7
 controller.quorum.bootstrap.servers=localhost:9093
@@ -152,7 +150,7 @@ log.segment.bytes=1073741824
 log.retention.check.interval.ms=300000
 `
 
-func TestKafkasOwnFileIsTaken(t *testing.T) {
+func TestKafkaDefaultFileLoads(t *testing.T) {
 	c, err := Load(Sources{File: write(t, "server.properties", kafkaServerProperties)})
 	if err != nil {
 		t.Fatal(err)
@@ -164,23 +162,23 @@ func TestKafkasOwnFileIsTaken(t *testing.T) {
 	if c.Int("node.id") != 7 || c.DataDir() != "/tmp/kraft-combined-logs" {
 		t.Errorf("node.id = %d, DataDir = %q", c.Int("node.id"), c.DataDir())
 	}
-	idle := Idle{"process.roles", "brokers are their own controllers", "server.properties:1"}
-	if !slices.Contains(c.Idle, idle) || len(c.Warnings) > 0 {
-		t.Errorf("%q lack %q, or there are warnings: %q", c.Idle, idle, c.Warnings)
+	withoutEffect := Unused{"process.roles", "every broker has an embedded controller", "server.properties:1"}
+	if !slices.Contains(c.Unused, withoutEffect) || len(c.Warnings) > 0 {
+		t.Errorf("%q lack %q, or there are warnings: %q", c.Unused, withoutEffect, c.Warnings)
 	}
 }
 
 func TestPropertiesSyntax(t *testing.T) {
 	text := "! comment\r\n  node.id : 4\nlisteners = \\\n   PLAINTEXT\\://127.0.0.1\\:1\n\nlog.dirs=/d\\u00e4t\\\\a\nnum.partitions\t3\na.\\=b=\n"
-	got, faults := readProperties("f", []byte(text))
+	got, problems := readProperties("f", []byte(text))
 	want := []entry{{"node.id", "4", "f:2"}, {"listeners", "PLAINTEXT://127.0.0.1:1", "f:3"}, {"log.dirs", "/dät\\a", "f:6"}, {"num.partitions", "3", "f:7"}, {"a.=b", "", "f:8"}}
-	if !slices.Equal(got, want) || faults != nil {
-		t.Errorf("got %q, %q; want %q", got, faults, want)
+	if !slices.Equal(got, want) || problems != nil {
+		t.Errorf("got %q, %q; want %q", got, problems, want)
 	}
 }
 
-// TestFilesAsPeopleSaveThem: editors, systems and Java write the same file in many ways.
-func TestFilesAsPeopleSaveThem(t *testing.T) {
+// TestFileEncodings covers the ways in which editors, operating systems and Java write the same file.
+func TestFileEncodings(t *testing.T) {
 	const text = "# Gr\u00f6\u00dfe\nnode.id=7\nlog.dirs=/data\n"
 	latin1 := strings.NewReplacer("\u00f6", "\xf6", "\u00df", "\xdf").Replace(text)
 	for name, f := range map[string]struct{ file, text string }{
@@ -199,8 +197,8 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 	}
 }
 
-// TestFilesFromTheField: settings as clusters have them start a broker, and what asks for more than there is is refused.
-func TestFilesFromTheField(t *testing.T) {
+// TestRealWorldFiles checks that typical Kafka configurations load, and that unsupported features are rejected.
+func TestRealWorldFiles(t *testing.T) {
 	old := `broker.id=0
 listeners=INTERNAL://:9092
 advertised.listeners=INTERNAL://kafka:9092
@@ -219,18 +217,18 @@ log.dir=/data
 	if err != nil {
 		t.Fatal(err)
 	}
-	var idle []string
-	for _, i := range c.Idle {
-		idle = append(idle, i.Key)
+	var withoutEffect []string
+	for _, i := range c.Unused {
+		withoutEffect = append(withoutEffect, i.Key)
 	}
 	want := []string{"inter.broker.protocol.version", "zookeeper.connect", "confluent.license.topic.replication.factor", "log.cleaner.threads"}
-	if l := c.Listeners()[0]; !slices.Equal(idle, want) || c.DataDir() != "/data" || c.Int("node.id") != 0 || l.Bind.Port != 9092 || l.Advertised.Host != "kafka" || len(c.Warnings) != 2 {
-		t.Errorf("without effect are %q, want %q; %v", idle, want, c.Warnings)
+	if l := c.Listeners()[0]; !slices.Equal(withoutEffect, want) || c.DataDir() != "/data" || c.Int("node.id") != 0 || l.Bind.Port != 9092 || l.Advertised.Host != "kafka" || len(c.Warnings) != 2 {
+		t.Errorf("without effect are %q, want %q; %v", withoutEffect, want, c.Warnings)
 	}
 	for set, want := range map[string]string{
-		"delete.topic.enable=false": "topics can always be deleted", "listeners=SASL_SSL://:9093": "has no certificate", "process.roles=controller": "both roles",
-		"authorizer.class.name=org.example.Authorizer": "access rules are built in", "remote.log.storage.system.enable=true": "tiered storage",
-		"create.topic.policy.class.name=x": "Java classes", "config.providers=file": "not looked up", "log.dirs=/a,/b": "one data directory", "num.io.threads=0": "at least 1",
+		"delete.topic.enable=false": "topic deletion cannot be disabled", "listeners=SASL_SSL://:9093": "has no certificate", "process.roles=controller": "both roles",
+		"authorizer.class.name=org.example.Authorizer": "an authorizer is built in", "remote.log.storage.system.enable=true": "tiered storage",
+		"create.topic.policy.class.name=x": "Java classes", "config.providers=file": "not resolved", "log.dirs=/a,/b": "one data directory", "num.io.threads=0": "at least 1",
 	} {
 		if _, err := Load(Sources{Set: []string{set}}); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", set, err, want)
@@ -265,11 +263,11 @@ func TestDumpLoadsAgain(t *testing.T) {
 		}
 	}
 	if v := b.For("PLAINTEXT", "ssl.enabled.protocols"); v.Raw != "TLSv1.3" {
-		t.Errorf("a listener's own setting became %q", v.Raw)
+		t.Errorf("a per-listener setting became %q", v.Raw)
 	}
 }
 
-// TestSensitiveIsMasked: whatever is said of a secret, it is not in there: with a good value, a bad one, and for one listener.
+// TestSensitiveIsMasked checks that no error, dump or description contains a secret.
 func TestSensitiveIsMasked(t *testing.T) {
 	secrets := 0
 	for _, d := range Defs {
@@ -290,7 +288,7 @@ func TestSensitiveIsMasked(t *testing.T) {
 		}
 		for _, e := range NewLive(c).View().Describe([]string{d.Name}) {
 			if e.Value != nil || e.Synonyms[0].Value != nil {
-				t.Errorf("%s is told as %v, %v", d.Name, e.Value, e.Synonyms)
+				t.Errorf("%s is described as %v, %v", d.Name, e.Value, e.Synonyms)
 			}
 		}
 	}
@@ -306,8 +304,8 @@ func TestDocsAndTable(t *testing.T) {
 	}
 	seen := map[string]bool{}
 	for _, d := range Defs {
-		if seen[d.Name] || d.Doc == "" || passedOver(d.Name) != "" {
-			t.Errorf("%s: twice, without doc, or passed over as well", d.Name)
+		if seen[d.Name] || d.Doc == "" || ignoreReason(d.Name) != "" {
+			t.Errorf("%s: duplicate, undocumented, or also listed as ignored", d.Name)
 		}
 		seen[d.Name] = true
 		if head, line := "## `"+d.Name+"`", "* `"+d.Name+"`: "; !strings.Contains(docs.String(), head) && !strings.Contains(docs.String(), line) {
@@ -336,7 +334,7 @@ func FuzzFiles(f *testing.F) {
 	})
 }
 
-// TestBrokerID: files from before Kafka 3 say broker.id for node.id.
+// TestBrokerID covers broker.id, the name of node.id before Kafka 3.
 func TestBrokerID(t *testing.T) {
 	for name, c := range map[string]struct {
 		file string
@@ -344,20 +342,20 @@ func TestBrokerID(t *testing.T) {
 		want int
 		warn string
 	}{
-		"alone":            {file: "broker.id=7\n", want: 7},
-		"both, alike":      {file: "broker.id=7\nnode.id=7\n", want: 7},
-		"both":             {file: "broker.id=7\nnode.id=8\n", want: 8, warn: "broker.id = 7 (s.properties:1) does not count: node.id = 8 (s.properties:2)"},
-		"the new one over": {file: "broker.id=7\n", env: []string{"STREAMBUS_NODE_ID=9"}, want: 9, warn: "broker.id = 7 (s.properties:1) does not count: node.id = 9 (environment STREAMBUS_NODE_ID)"},
-		"the older one":    {file: "node.id=7\n", env: []string{"STREAMBUS_BROKER_ID=9"}, want: 7, warn: "broker.id = 9 (environment STREAMBUS_BROKER_ID) does not count: node.id = 7 (s.properties:1)"},
-		"any":              {file: "broker.id=-1\n", want: 1},
+		"alone":                        {file: "broker.id=7\n", want: 7},
+		"both, equal":                  {file: "broker.id=7\nnode.id=7\n", want: 7},
+		"both":                         {file: "broker.id=7\nnode.id=8\n", want: 8, warn: "broker.id = 7 (s.properties:1) is overridden by node.id = 8 (s.properties:2)"},
+		"node.id in the environment":   {file: "broker.id=7\n", env: []string{"STREAMBUS_NODE_ID=9"}, want: 9, warn: "broker.id = 7 (s.properties:1) is overridden by node.id = 9 (environment STREAMBUS_NODE_ID)"},
+		"broker.id in the environment": {file: "node.id=7\n", env: []string{"STREAMBUS_BROKER_ID=9"}, want: 7, warn: "broker.id = 9 (environment STREAMBUS_BROKER_ID) is overridden by node.id = 7 (s.properties:1)"},
+		"any":                          {file: "broker.id=-1\n", want: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := Load(Sources{File: write(t, "s.properties", c.file), Environ: c.env})
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got.Int("node.id") != c.want || got.Int("broker.id") != c.want || len(got.Idle) > 0 || strings.Join(got.Warnings, "; ") != c.warn {
-				t.Errorf("node.id = %d, broker.id = %d, want %d; %q, %v", got.Int("node.id"), got.Int("broker.id"), c.want, got.Warnings, got.Idle)
+			if got.Int("node.id") != c.want || got.Int("broker.id") != c.want || len(got.Unused) > 0 || strings.Join(got.Warnings, "; ") != c.warn {
+				t.Errorf("node.id = %d, broker.id = %d, want %d; %q, %v", got.Int("node.id"), got.Int("broker.id"), c.want, got.Warnings, got.Unused)
 			}
 		})
 	}

@@ -24,7 +24,7 @@ func (k Kind) String() string {
 	return [...]string{"string", "int", "long", "boolean", "list", "double", "short", "class"}[k]
 }
 
-// Importance is Kafka's word for how likely one is to need a key.
+// Importance is Kafka's rating of how likely an operator is to need a setting.
 type Importance uint8
 
 // The importances.
@@ -36,25 +36,25 @@ const (
 
 func (i Importance) String() string { return [...]string{"medium", "high", "low"}[i] }
 
-// Def describes one key of the broker (Defs), of a topic (TopicDefs) or of a group (GroupDefs).
+// Def defines a setting of the broker (Defs), of a topic (TopicDefs) or of a group (GroupDefs).
 type Def struct {
-	Name        string
-	Kind        Kind
-	Default     string             // of a topic's or group's key with a Broker key: unused, the broker's value is the default
-	Lo, Hi      int64              // limits of numbers, both inclusive; both 0: none
-	Check       func(Value) string // "" or what is right; runs after kind and limits
-	Doc         string
-	Why         string // why the default is not Kafka's; empty where it is
-	Broker      string // the broker key that a topic or group follows which does not set this one (Kafka calls them synonyms)
-	NoEffect    string // why the key does nothing here, though it is taken, kept and shown; "" where it does something
-	Importance  Importance
-	Nullable    bool // no value is one, too
-	PerBroker   bool // where Dynamic: only for one broker, not for all
-	PerListener bool // may be given for one listener: listener.name.<name>.<key>
-	Dynamic     bool // may change without a restart; keys of topics and groups always may
-	Sensitive   bool // masked when printed
-	Own         bool // StreamBus's own key, unknown to Kafka
-	Others      bool // means something only where there are other brokers
+	Name          string
+	Kind          Kind
+	Default       string             // unused if Broker is set
+	Lo, Hi        int64              // inclusive limits of a number; both 0 means the type's range
+	Check         func(Value) string // describes an invalid value, or returns ""; runs after the type and range checks
+	Doc           string
+	DefaultReason string // why the default differs from Kafka's, if it does
+	Broker        string // the broker setting that supplies a topic's or group's default (Kafka's synonym)
+	NoEffect      string // why the setting is accepted but has no effect; empty if it has one
+	Importance    Importance
+	Nullable      bool // may be unset
+	PerBroker     bool // with Dynamic: cannot be set cluster-wide
+	PerListener   bool // may be prefixed with listener.name.<name>.
+	Dynamic       bool // can change without a restart; topic and group settings always can
+	Sensitive     bool // masked when printed
+	Own           bool // specific to StreamBus
+	ClusterOnly   bool // has an effect only in a cluster
 }
 
 const (
@@ -66,75 +66,75 @@ const (
 	maxInt64 = int64(math.MaxInt64)
 )
 
-// Defs is the broker's table. Callers must not change it.
+// Defs are the broker's settings. Callers must not modify them.
 var Defs = slices.Concat(own, unused)
 
-// own are the keys of which this program has something to say.
-var own = slices.Concat(brokerDefs, clusterDefs, tlsDefs, logDefs, coordinatorDefs, quotaDefs, loginDefs, accessDefs, absentDefs, unitDefs)
+// own are the settings that this package defines itself, as opposed to those from kafka.tsv.
+var own = slices.Concat(brokerDefs, clusterDefs, tlsDefs, logDefs, coordinatorDefs, quotaDefs, saslDefs, accessDefs, absentDefs, unitDefs)
 
-// brokerDefs are the keys of the broker as a whole.
+// brokerDefs are the general broker settings.
 var brokerDefs = []Def{
 	{Name: "advertised.listeners", Kind: List, Check: checkAdvertised, Importance: High,
-		Doc: "The addresses that clients are told to connect to, if they differ from listeners (containers, NAT): NAME://host:port,… with the names of listeners. An empty host is the listener's own, or this machine's host name if it listens on all addresses. A client is told the address of the listener that it came by."},
+		Doc: "The addresses that clients should connect to, if they differ from listeners, as in containers or behind NAT: NAME://host:port,… with the names from listeners. An empty host means the listener's own, or the machine's host name for a wildcard listener. A client receives the address of the listener that it connected to."},
 	{Name: "auto.create.topics.enable", Kind: Bool, Default: "true", Importance: High,
-		Doc: "Create a topic with default settings when a client asks for the metadata of one that does not exist."},
+		Doc: "Create a topic with default settings when a client requests the metadata of one that does not exist."},
 	{Name: "commit.log.file.bytes", Kind: Long, Default: "268435456", Lo: 1 * mib, Hi: 16 * gib, Own: true,
-		Doc: "Size of one commit-log file. The commit log is what makes an acknowledged record durable: one write and one flush for all partitions. Its files are written with zeros once, at first start, and recycled."},
+		Doc: "The size of one file of the commit log, the write-ahead log that makes records durable with one write and one flush for all partitions. The files are zero-filled at the first startup, and then recycled."},
 	{Name: "commit.log.files", Kind: Int, Default: "4", Lo: 2, Hi: 1024, Own: true,
-		Doc: "How many commit-log files there may be, which are used in turn. More of them take a longer burst before the segments must follow; they cost disk space, and time at a start after a crash."},
+		Doc: "The maximum number of commit log files. More files absorb a longer burst before the segments must catch up, but take more disk space and lengthen crash recovery."},
 	{Name: "connections.max.idle.ms", Kind: Long, Default: "600000",
-		Doc: "Close a connection on which nothing was asked, and nothing is being waited for, for so long; below 0: never."},
+		Doc: "Close a connection that has been idle, with no pending request, for this long. A negative value disables the timeout."},
 	{Name: "disk.io", Kind: String, Default: "auto", Check: checkIO, Own: true, Importance: Low,
-		Doc: "How disk I/O is done (the same as --io). auto: io_uring, with direct I/O, where the kernel and the file system allow it, else buffered system calls; uring: io_uring or refuse to start; sync: buffered system calls. The start-up line says which is in use."},
+		Doc: "The disk I/O backend (the same as --io). auto: io_uring with direct I/O if the kernel and the file system allow it, otherwise sync. uring: io_uring, or fail at startup. sync: buffered system calls. The startup log line names the backend in use."},
 	{Name: "large.batch.cache.bytes", Kind: Long, Default: "1073741824", Lo: 0, Hi: 1024 * gib, Own: true,
-		Doc: "Memory for the newest large batches, which direct I/O keeps out of the page cache. Consumers and followers that lag by less than this, over all partitions, read nothing from the disk. It is taken as it is needed, kept from then on, and capped at a sixteenth of the memory limit. 0: all writes go through the page cache."},
+		Doc: "Memory for the newest large batches, which direct I/O keeps out of the page cache. Consumers and followers that lag by less than this, over all partitions, read nothing from disk. It is allocated on demand, never released, and capped at a sixteenth of the memory limit. 0 sends all writes through the page cache."},
 	{Name: "write.once.min.bytes", Kind: Long, Default: "262144", Lo: -1, Hi: 32 * mib, Own: true, Importance: Low,
 		Doc: "A partition's share of a group commit is written once, straight to its segment, if it has this many bytes. After such a share a fifth of it is enough. Smaller shares, and shares of batches below 8 KiB, go to the commit log first. -1: everything goes to the commit log, in the format that older releases read."},
 	{Name: "fetch.max.bytes", Kind: Int, Default: "57671680", Lo: 1024, Hi: maxInt32,
-		Doc: "The most record bytes that one fetch is answered with, whatever the client asks for."},
+		Doc: "The maximum number of record bytes in one fetch response, whatever the client requests."},
 	{Name: "http.listeners", Kind: List, Default: "http://127.0.0.1:9644", Check: checkHTTP, Own: true,
-		Doc: "Where to serve health, readiness and metrics: http://host:port, or https://host:port with the certificate of tls.cert.file or ssl.keystore.location; empty: nowhere. Other addresses than loopback need https, and http.token.file or http.client.certificates.enable, or --insecure. When nobody has set it and the port is taken, the broker starts without."},
+		Doc: "The address for health, readiness and metrics: http://host:port, or https://host:port with the certificate from tls.cert.file or ssl.keystore.location. Empty disables it. A non-loopback address needs https plus http.token.file or http.client.certificates.enable, or else --insecure. If the setting is at its default and the port is in use, the broker starts without the listener."},
 	{Name: "http.client.certificates.enable", Kind: Bool, Default: "false", Own: true,
-		Doc: "Whether a client's certificate does in place of the token at http.listeners with https. It must be signed by one of tls.ca.file or ssl.truststore.location, and access rules must let its owner describe the cluster, if they count."},
+		Doc: "Accept a client certificate instead of the token on an https listener in http.listeners. The certificate must be signed by a CA in tls.ca.file or ssl.truststore.location. If ACLs are enforced, its principal needs the Describe permission on the cluster."},
 	{Name: "http.hosts", Kind: List, Own: true, Importance: Low,
-		Doc: "Names by which others may ask at http.listeners with https, beside those that the certificate has."},
+		Doc: "Host names that clients may use for an https listener in http.listeners, in addition to those in its certificate."},
 	{Name: "http.pprof.enable", Kind: Bool, Default: "false", Own: true,
-		Doc: "Serve Go's profiles at /debug/pprof/ of http.listeners, which must be loopback: profiles show what the program holds in memory."},
+		Doc: "Serve Go profiles at /debug/pprof/ on http.listeners. That listener must be on loopback, because profiles expose the broker's memory."},
 	{Name: "http.token.file", Nullable: true, Own: true,
-		Doc: "A file whose first line is the token that metrics ask for (Authorization: Bearer TOKEN; Prometheus sends it by authorization.credentials_file). Probes need none, and are told only whether the broker is well. A new token counts at once."},
+		Doc: "A file whose first line is the bearer token required for metrics (Authorization: Bearer TOKEN; in Prometheus, authorization.credentials_file). Health probes need no token, but without one receive only the status. A changed token applies immediately."},
 	{Name: "inter.broker.address.overrides", Kind: List, Check: checkOverrides, Own: true, Importance: Low,
-		Doc: "Where this broker connects to reach another one, whatever that says of itself: host:port=host:port,…, the address that it tells others first (NAT, a proxy between brokers). Its certificate must still be that of the first."},
+		Doc: "Addresses to dial instead of other brokers' advertised ones, for NAT or a proxy between brokers: ADVERTISED=ACTUAL,…, each as host:port. The peer's certificate must still match the advertised host."},
 	{Name: "listeners", Kind: List, Default: "PLAINTEXT://127.0.0.1:9092", Check: checkListeners, Importance: High,
-		Doc: "Where to listen: NAME://host:port,… An empty host is all addresses. A name is a protocol, or one that listener.security.protocol.map explains. A listener that other machines can reach needs TLS and a login, or --insecure.",
-		Why: "Kafka listens on all addresses, without authentication, unless told otherwise."},
+		Doc:           "The addresses to listen on: NAME://host:port,… An empty host means all interfaces. NAME is a security protocol, or a name defined in listener.security.protocol.map. A listener that other hosts can reach needs TLS and authentication, or --insecure.",
+		DefaultReason: "Kafka listens on all interfaces without authentication by default."},
 	{Name: "listener.security.protocol.map", Kind: String, Importance: Low, Default: "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", Check: checkProtocolMap,
-		Doc: "What the names in listeners stand for: NAME:PROTOCOL,… A protocol's own name needs no entry."},
+		Doc: "Maps listener names to security protocols: NAME:PROTOCOL,… A listener named after its protocol needs no entry."},
 	{Name: "log.dirs", Kind: List, Check: checkLogDirs, Importance: High,
-		Doc: "The data directory (the same as --data-dir). One directory only."},
+		Doc: "The data directory (the same as --data-dir). Only one directory is supported."},
 	{Name: "log.reserve.bytes", Kind: Long, Default: "67108864", Lo: 0, Hi: maxInt64, Own: true,
-		Doc: "Free disk space that producing leaves alone, so that committed offsets and topic deletion still work on a full disk."},
+		Doc: "Free disk space that produce requests cannot use, so that offset commits and topic deletion still work on a full disk."},
 	{Name: "max.connections", Kind: Int, Default: "10000", Lo: 1, Hi: maxInt32, Dynamic: true,
-		Doc: "The highest number of open connections. The broker closes further ones. If the limit of open files leaves fewer beside the log files, or the memory limit allows fewer (one per 96 KiB), that number counts, and the log says so.",
-		Why: "Kafka has no limit, so a flood takes all of the process's file descriptors and with them its log files."},
+		Doc:           "The maximum number of open connections; the broker closes any further ones. The limit is lowered, with a log message, if the open-file limit or the memory limit (96 KiB per connection) allows fewer.",
+		DefaultReason: "Kafka has no limit, so a connection flood can exhaust the file descriptors that the logs need."},
 	{Name: "max.connection.creation.rate", Kind: Int, Default: "2147483647", Lo: 0, Hi: maxInt32, Dynamic: true,
-		Doc: "The most connections that are accepted in a second, over all addresses; the others wait to be accepted."},
+		Doc: "The maximum number of connections accepted per second, over all addresses. Further connections wait."},
 	{Name: "max.connections.per.ip.overrides", Kind: List, Check: checkPerIP, Dynamic: true,
-		Doc: "max.connections.per.ip for single addresses: 10.0.0.1:200,10.0.0.2:50."},
+		Doc: "Overrides max.connections.per.ip for individual addresses: 10.0.0.1:200,10.0.0.2:50."},
 	{Name: "max.connections.per.ip", Kind: Int, Default: "2147483647", Lo: 0, Hi: maxInt32, Dynamic: true,
-		Doc: "The most connections open at once from one address."},
+		Doc: "The maximum number of open connections from one IP address."},
 	{Name: "max.incremental.fetch.session.cache.slots", Kind: Int, Default: "1000", Lo: 0, Hi: 100000,
-		Doc: "So many consumers have a fetch session at a time, by which they and the broker tell each other only what has changed; the others ask for everything each time. 0: nobody."},
+		Doc: "The maximum number of incremental fetch sessions (KIP-227). Consumers without a session send full fetch requests. 0 disables sessions."},
 	{Name: "max.request.partition.size.limit", Kind: Int, Default: "2000", Lo: 1, Hi: 100000,
-		Doc: "The most partitions that one DescribeTopicPartitions response describes, whatever the client asks for; it asks again for the rest."},
+		Doc: "The maximum number of partitions in one DescribeTopicPartitions response. Clients page through the rest."},
 	{Name: "node.id", Kind: Int, Default: "1", Lo: 0, Hi: maxInt32, Importance: High,
-		Doc: "This broker's id in the cluster."},
+		Doc: "This broker's ID in the cluster."},
 	{Name: "num.partitions", Kind: Int, Default: "1", Lo: 1, Hi: 10000,
-		Doc: "Partitions of a topic that is created without saying how many."},
+		Doc: "The default number of partitions of a new topic."},
 	{Name: "queued.max.requests.per.connection", Kind: Int, Default: "64", Lo: 1, Hi: 10000, Own: true, Importance: Low,
-		Doc: "Requests of one connection that may be in work at once; beyond it the connection is not read. (Kafka's queued.max.requests counts for the whole broker.)"},
+		Doc: "The maximum number of in-flight requests per connection. At the limit, the broker stops reading from that connection. (Kafka's queued.max.requests applies to the whole broker.)"},
 	{Name: "queued.max.request.bytes", Kind: Long, Default: "536870912", Lo: -1, Hi: maxInt64,
-		Doc: "Bytes of requests that all connections together may have in work, or half of the memory if that is less (the container's, the machine's, GOMEMLIMIT); beyond it they are not read. -1, Kafka's word for no limit, is as the default.",
-		Why: "Kafka has no limit unless told so, and dies of memory instead."},
+		Doc:           "The maximum total size of in-flight requests, capped at half of the memory limit (of the container, the machine or GOMEMLIMIT). At the limit, the broker stops reading requests. -1, which is unlimited in Kafka, selects the default.",
+		DefaultReason: "Kafka has no limit by default, and can run out of memory."},
 	{Name: "socket.request.max.bytes", Kind: Int, Default: "104857600", Importance: High, Lo: 4 * kib, Hi: maxInt32,
-		Doc: "The largest request taken. A connection that announces a larger one is closed, and so is one whose request names more than 1,000,000 topics, partitions and the like, or needs more than an eighth of the memory limit for its response. In a cluster, one that changes topics, settings, users or rules may have 16 MiB, or a 32nd of queued.max.request.bytes if that is set: the controller answers it."},
+		Doc: "The maximum size of a request. The broker closes a connection that announces a larger one, whose request has more than 1,000,000 elements (topics, partitions and so on), or whose response would need more than an eighth of the memory limit. In a cluster, requests that change topics, settings, users or ACLs are forwarded to the controller and limited to 16 MiB, or to a 32nd of queued.max.request.bytes if that is set."},
 }

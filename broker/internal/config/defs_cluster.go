@@ -2,73 +2,74 @@ package config
 
 import "math"
 
-// clusterDefs are the keys about other brokers. A broker that is alone takes them, and says that they do nothing.
+// clusterDefs are the replication and quorum settings. A standalone broker accepts them, and reports that they have no
+// effect.
 var clusterDefs = []Def{
-	{Name: "auto.leader.rebalance.enable", Kind: Bool, Default: "true", Importance: High, Others: true,
-		Doc: "Whether partitions go back by themselves to the broker that should lead them: the first of their replicas, once it is in sync with all that it has."},
-	{Name: "broker.rack", Kind: String, Nullable: true, Others: true,
-		Doc: "Where this broker stands: a rack, a zone, a room. The replicas of a partition are spread over as many as there are, and consumers may read from the nearest."},
-	{Name: "broker.session.timeout.ms", Kind: Int, Default: "3000", Lo: 100, Hi: maxInt32, Others: true,
-		Doc: "How long a broker may be silent before the controller fences it and elects new leaders. A shorter outage or pause changes nothing. A process that exits is fenced at once.",
-		Why: "Kafka's 9000 means nine seconds without a leader when a machine is cut off. A flush on a busy disk can take over a second, and fencing a healthy broker costs a failover."},
-	{Name: "controlled.shutdown.enable", Kind: Bool, Default: "true", Others: true,
-		Doc: "Whether a broker that stops has others lead its partitions first."},
-	{Name: "controller.listener.names", Kind: List, Importance: High, Others: true, Nullable: true,
-		Doc: "The listener by which brokers reach each other, in files of Kafka's. Otherwise inter.broker.listener.name says it."},
-	{Name: "controller.quorum.bootstrap.servers", Kind: List, Importance: High, Others: true,
-		Doc: "Brokers of the cluster, as HOST:PORT of the listener that is for brokers. One that begins with an empty disk asks them for their cluster, and joins it. If all of them begin so, each must name them all, and the one with the lowest node.id founds the cluster."},
-	{Name: "controller.quorum.election.timeout.ms", Kind: Int, Default: "1000", Lo: 50, Hi: maxInt32, Importance: High, Others: true,
-		Doc: "Brokers elect another controller when it was silent for so long, to twice as long. If its process has ended they do so at once."},
-	{Name: "controller.quorum.voters", Kind: List, Importance: High, Others: true,
+	{Name: "auto.leader.rebalance.enable", Kind: Bool, Default: "true", Importance: High, ClusterOnly: true,
+		Doc: "Move leadership back to a partition's preferred leader, its first replica, automatically once that broker is in sync with all its partitions."},
+	{Name: "broker.rack", Kind: String, Nullable: true, ClusterOnly: true,
+		Doc: "The broker's failure domain, such as a rack or an availability zone. A partition's replicas are spread over as many racks as possible, and consumers can fetch from a replica in their own."},
+	{Name: "broker.session.timeout.ms", Kind: Int, Default: "3000", Lo: 100, Hi: maxInt32, ClusterOnly: true,
+		Doc:           "How long a broker may be silent before the controller fences it and elects new leaders. A shorter outage or pause changes nothing. A process that exits is fenced at once.",
+		DefaultReason: "Kafka's 9000 means nine seconds without a leader when a machine is cut off. A flush on a busy disk can take over a second, and fencing a healthy broker costs a failover."},
+	{Name: "controlled.shutdown.enable", Kind: Bool, Default: "true", ClusterOnly: true,
+		Doc: "Transfer leadership to other brokers before shutting down."},
+	{Name: "controller.listener.names", Kind: List, Importance: High, ClusterOnly: true, Nullable: true,
+		Doc: "The inter-broker listener, in configurations written for Kafka. Otherwise use inter.broker.listener.name."},
+	{Name: "controller.quorum.bootstrap.servers", Kind: List, Importance: High, ClusterOnly: true,
+		Doc: "The bootstrap brokers of the cluster, as HOST:PORT of their inter-broker listeners. A broker with an empty data directory contacts them to join. For a new cluster, every broker must list all of them; the one with the lowest node.id bootstraps it."},
+	{Name: "controller.quorum.election.timeout.ms", Kind: Int, Default: "1000", Lo: 50, Hi: maxInt32, Importance: High, ClusterOnly: true,
+		Doc: "The voters elect a new controller after hearing nothing from the active one for between this time and twice as long. If its process has exited, they do so immediately."},
+	{Name: "controller.quorum.voters", Kind: List, Importance: High, ClusterOnly: true,
 		Doc: "The same as controller.quorum.bootstrap.servers, as ID@HOST:PORT. The cluster chooses its three voters itself, across racks."},
 	{Name: "default.replication.factor", Kind: Int, Default: "1", Lo: -1, Hi: math.MaxInt16, Dynamic: true,
-		Doc: "Replicas of a topic that is created without saying how many. A broker that is alone can only have one."},
-	{Name: "follower.replication.throttled.rate", Kind: Long, Default: "9223372036854775807", Lo: 0, Hi: maxInt64, Dynamic: true, Others: true,
-		Doc: "The bytes a second that a broker copies of the partitions that a topic's follower.replication.throttled.replicas names, while they are not in sync."},
-	{Name: "inter.broker.allowed.hosts", Kind: List, Check: checkAllowedHosts, Dynamic: true, Others: true, Own: true,
+		Doc: "The default replication factor of a new topic. On a standalone broker it must be 1."},
+	{Name: "follower.replication.throttled.rate", Kind: Long, Default: "9223372036854775807", Lo: 0, Hi: maxInt64, Dynamic: true, ClusterOnly: true,
+		Doc: "The maximum rate, in bytes per second, at which a broker fetches the out-of-sync replicas listed in follower.replication.throttled.replicas."},
+	{Name: "inter.broker.allowed.hosts", Kind: List, Check: checkAllowedHosts, Dynamic: true, ClusterOnly: true, Own: true,
 		Doc: "More hosts whose certificates the inter-broker listener admits: host names, IP addresses, or *.domain for every host directly in a domain. Bootstrap servers, registered brokers, super users and certificates with this broker's subject need no entry. Set it for all brokers before you add a broker that has its own certificate."},
-	{Name: "inter.broker.listener.name", Kind: String, Nullable: true, Others: true,
-		Doc: "The listener by which brokers reach each other, one of listeners. It is for nobody else."},
-	{Name: "inter.broker.tls.optional", Kind: Bool, Default: "false", Others: true,
-		Doc: "Whether brokers may also reach each other without TLS, at a listener that speaks SSL. It is for the time in which the brokers of a cluster change over to TLS, one by one."},
-	{Name: "leader.imbalance.check.interval.seconds", Kind: Long, Default: "10", Lo: 1, Hi: 1 << 31, Importance: High, Others: true,
-		Doc: "How often auto.leader.rebalance.enable looks.",
-		Why: "Kafka's 300 leave all the work to the others for five minutes after a restart. Partitions change hands without an error here, so there is no need to wait."},
-	{Name: "offsets.topic.replication.factor", Kind: Short, Default: "3", Lo: 1, Hi: math.MaxInt16, Importance: High, Others: true,
-		Doc: "Replicas of __consumer_offsets. With fewer brokers there are as many, and more come with the brokers."},
-	{Name: "replica.fetch.backoff.ms", Kind: Int, Default: "200", Lo: 0, Hi: maxInt32, Others: true,
-		Doc: "How long a partition rests that could not be copied.",
-		Why: "Kafka's 1000 keep a partition for a second from a leader that is there after 100 ms."},
-	{Name: "replica.fetch.max.bytes", Kind: Int, Default: "1048576", Lo: 0, Hi: maxInt32, Others: true,
-		Doc: "The most bytes of a partition in one fetch response to a follower; a larger batch is sent all the same. The leader keeps up to four times as many bytes in flight."},
-	{Name: "replica.fetch.response.max.bytes", Kind: Int, Default: "10485760", Lo: 0, Hi: maxInt32, Others: true,
-		Doc: "The most bytes that are copied at once, of all partitions of a leader. A larger batch is copied all the same."},
-	{Name: "replica.fetch.wait.max.ms", Kind: Int, Default: "500", Lo: 1, Hi: maxInt32, Importance: High, Others: true,
-		Doc: "How long a leader waits for something to copy before it answers that there is nothing."},
-	{Name: "replica.high.watermark.checkpoint.interval.ms", Kind: Long, Default: "5000", Lo: math.MinInt64, Hi: maxInt64, Importance: High, Others: true,
+	{Name: "inter.broker.listener.name", Kind: String, Nullable: true, ClusterOnly: true,
+		Doc: "The name of the inter-broker listener, one of listeners. Clients cannot use it."},
+	{Name: "inter.broker.tls.optional", Kind: Bool, Default: "false", ClusterOnly: true,
+		Doc: "Also allow plaintext connections on an inter-broker listener that uses SSL. Set it only while a rolling restart switches a cluster to TLS."},
+	{Name: "leader.imbalance.check.interval.seconds", Kind: Long, Default: "10", Lo: 1, Hi: 1 << 31, Importance: High, ClusterOnly: true,
+		Doc:           "How often the controller checks for partitions to move back to their preferred leaders (auto.leader.rebalance.enable).",
+		DefaultReason: "Kafka's 300 leaves the load on the other brokers for five minutes after a restart. Leadership transfers cause no client errors here, so there is no need to wait."},
+	{Name: "offsets.topic.replication.factor", Kind: Short, Default: "3", Lo: 1, Hi: math.MaxInt16, Importance: High, ClusterOnly: true,
+		Doc: "The replication factor of __consumer_offsets. With fewer brokers it is lower, and grows as brokers join."},
+	{Name: "replica.fetch.backoff.ms", Kind: Int, Default: "200", Lo: 0, Hi: maxInt32, ClusterOnly: true,
+		Doc:           "How long a follower waits before it fetches a partition again after an error.",
+		DefaultReason: "With Kafka's 1000, a follower waits a second for a new leader that is ready after 100 ms."},
+	{Name: "replica.fetch.max.bytes", Kind: Int, Default: "1048576", Lo: 0, Hi: maxInt32, ClusterOnly: true,
+		Doc: "The maximum number of bytes per partition in a fetch response to a follower. A larger batch is still sent. The leader keeps up to four times as many bytes in flight."},
+	{Name: "replica.fetch.response.max.bytes", Kind: Int, Default: "10485760", Lo: 0, Hi: maxInt32, ClusterOnly: true,
+		Doc: "The maximum size of a whole fetch response to a follower. A larger batch is still sent."},
+	{Name: "replica.fetch.wait.max.ms", Kind: Int, Default: "500", Lo: 1, Hi: maxInt32, Importance: High, ClusterOnly: true,
+		Doc: "How long a leader holds a follower's fetch request while it has no new records."},
+	{Name: "replica.high.watermark.checkpoint.interval.ms", Kind: Long, Default: "5000", Lo: math.MinInt64, Hi: maxInt64, Importance: High, ClusterOnly: true,
 		Doc: "How often changed high watermarks are written to disk, but at most every 100 ms. After a crash, a partition below min ISR is readable up to its last checkpoint."},
-	{Name: "replica.lag.time.max.ms", Kind: Long, Default: "10000", Lo: 100, Hi: maxInt64, Importance: High, Others: true,
-		Doc: "A replica that has not had everything for so long is not in sync any more, and acks=all does not wait for it. One whose disk is full leaves at once if `min.insync.replicas` can do without it.",
-		Why: "Kafka's 30000 make producers wait for half a minute for a broker whose disk hangs."},
-	{Name: "replica.selector.class", Kind: String, Nullable: true, Others: true, Check: oneOfSelectors,
-		Doc: "Set to " + rackSelector + ", consumers that say where they are (client.rack) read from a replica in their own rack (broker.rack) if it is in sync. Otherwise all read from the leader."},
-	{Name: "transaction.state.log.min.isr", Kind: Int, Default: "2", Lo: 1, Hi: maxInt32, Importance: High, Others: true,
+	{Name: "replica.lag.time.max.ms", Kind: Long, Default: "10000", Lo: 100, Hi: maxInt64, Importance: High, ClusterOnly: true,
+		Doc:           "The leader removes a follower from the ISR when it has not been caught up for this long; acks=all then no longer waits for it. A follower whose disk is full leaves immediately, if `min.insync.replicas` allows that.",
+		DefaultReason: "With Kafka's 30000, one stalled disk blocks producers for half a minute."},
+	{Name: "replica.selector.class", Kind: String, Nullable: true, ClusterOnly: true, Check: oneOfSelectors,
+		Doc: "If set to " + rackSelector + ", a consumer that sets client.rack fetches from an in-sync replica in that rack (broker.rack). Otherwise all consumers fetch from the leader."},
+	{Name: "transaction.state.log.min.isr", Kind: Int, Default: "2", Lo: 1, Hi: maxInt32, Importance: High, ClusterOnly: true,
 		Doc: "min.insync.replicas of __transaction_state, unless that topic sets its own."},
-	{Name: "transaction.state.log.replication.factor", Kind: Short, Default: "3", Lo: 1, Hi: math.MaxInt16, Importance: High, Others: true,
-		Doc: "Replicas of __transaction_state, as offsets.topic.replication.factor."},
-	{Name: "unclean.leader.election.enable", Kind: Bool, Default: "false", Dynamic: true, Importance: High, Others: true,
-		Doc: "Whether a replica that lacks records may lead when none of those that have all is there: what it lacks is lost then. Default for topics."},
+	{Name: "transaction.state.log.replication.factor", Kind: Short, Default: "3", Lo: 1, Hi: math.MaxInt16, Importance: High, ClusterOnly: true,
+		Doc: "The replication factor of __transaction_state. It behaves like offsets.topic.replication.factor."},
+	{Name: "unclean.leader.election.enable", Kind: Bool, Default: "false", Dynamic: true, Importance: High, ClusterOnly: true,
+		Doc: "Allow an out-of-sync replica to become leader when no in-sync replica is available. Records that it lacks are lost. Default for topics."},
 }
 
-// rackSelector is the one way to choose a replica that there is, by Kafka's name for it.
+// rackSelector is Kafka's class name for rack-aware replica selection, the only alternative to the leader.
 const rackSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 
 func oneOfSelectors(v Value) string {
 	if v.Raw == "" || v.Raw == rackSelector || v.Raw == "org.apache.kafka.common.replica.LeaderSelector" {
 		return ""
 	}
-	return "it must be " + rackSelector + ", or not be set"
+	return "it must be " + rackSelector + ", or unset"
 }
 
-// NearestReplicas says whether consumers read from the replica that is nearest to them.
+// NearestReplicas reports whether consumers may fetch from a follower in their rack.
 func (c *Config) NearestReplicas() bool { return c.Value("replica.selector.class").Raw == rackSelector }

@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// Docs writes the tables for people, in Markdown: what counts here first, and Kafka's other settings in short lists behind it.
+// Docs writes the settings reference in Markdown: the effective settings in full, then Kafka's other settings as lists.
 func Docs(w io.Writer) error {
 	var out bytes.Buffer
-	counts := slices.Concat(brokerDefs, clusterDefs, tlsDefs, logDefs, coordinatorDefs, quotaDefs, loginDefs, accessDefs)
+	counts := slices.Concat(brokerDefs, clusterDefs, tlsDefs, logDefs, coordinatorDefs, quotaDefs, saslDefs, accessDefs)
 	for _, part := range []struct {
 		head  string
 		table []Def
@@ -24,19 +24,19 @@ func Docs(w io.Writer) error {
 		}
 	}
 	out.WriteString(restHead)
-	list(&out, "Other names and units", doing(unitDefs))
-	list(&out, "Some values are refused", doing(absentDefs))
-	idle := slices.DeleteFunc(slices.Concat(Defs, TopicDefs), func(d Def) bool { return d.NoEffect == "" })
-	for len(idle) > 0 {
-		why := idle[0].NoEffect
-		list(&out, "No effect: "+why, slices.DeleteFunc(slices.Clone(idle), func(d Def) bool { return d.NoEffect != why }))
-		idle = slices.DeleteFunc(idle, func(d Def) bool { return d.NoEffect == why })
+	list(&out, "Alternative names and units", effective(unitDefs))
+	list(&out, "Unsupported values are rejected", effective(absentDefs))
+	withoutEffect := slices.DeleteFunc(slices.Concat(Defs, TopicDefs), func(d Def) bool { return d.NoEffect == "" })
+	for len(withoutEffect) > 0 {
+		why := withoutEffect[0].NoEffect
+		list(&out, "No effect: "+why, slices.DeleteFunc(slices.Clone(withoutEffect), func(d Def) bool { return d.NoEffect != why }))
+		withoutEffect = slices.DeleteFunc(withoutEffect, func(d Def) bool { return d.NoEffect == why })
 	}
 	_, err := out.WriteTo(w)
 	return err
 }
 
-// DocsOf explains the settings of a name, which a broker, its topics and its groups may each have.
+// DocsOf writes the documentation of the broker, topic and group settings with this name.
 func DocsOf(w io.Writer, name string) error {
 	var out bytes.Buffer
 	var names []string
@@ -50,36 +50,36 @@ func DocsOf(w io.Writer, name string) error {
 				continue
 			}
 			d.doc(&out)
-			fmt.Fprintf(&out, "It is a setting of %s", part.of)
+			fmt.Fprintf(&out, "Applies to %s", part.of)
 			if d.NoEffect != "" {
-				fmt.Fprintf(&out, ", and has no effect here: %s", d.NoEffect)
+				fmt.Fprintf(&out, ", but has no effect here: %s", d.NoEffect)
 			}
 			out.WriteString(".\n\n")
 		}
 	}
 	if out.Len() == 0 {
 		if n := Nearest(names, name); n != "" {
-			return fmt.Errorf("there is no setting %q; did you mean %q?", name, n)
+			return fmt.Errorf("unknown setting %q; did you mean %q?", name, n)
 		}
-		return fmt.Errorf("there is no setting %q", name)
+		return fmt.Errorf("unknown setting %q", name)
 	}
 	_, err := w.Write(append(bytes.TrimSpace(out.Bytes()), '\n'))
 	return err
 }
 
-// doing are those with an effect.
-func doing(table []Def) []Def {
+// effective returns the settings that have an effect.
+func effective(table []Def) []Def {
 	return slices.DeleteFunc(slices.Clone(table), func(d Def) bool { return d.NoEffect != "" })
 }
 
 func (d *Def) doc(w *bytes.Buffer) {
 	fmt.Fprintf(w, "## `%s`\n\n%s\n\n%s\n\n", d.Name, d.facts(), d.Doc)
-	if d.Why != "" {
-		fmt.Fprintf(w, "Why not Kafka's default: %s\n\n", d.Why)
+	if d.DefaultReason != "" {
+		fmt.Fprintf(w, "Why the default differs from Kafka's: %s\n\n", d.DefaultReason)
 	}
 }
 
-// list is one line for each setting; one that a broker and its topics have by the same name is there once.
+// list writes one line per setting. A name that brokers and topics share appears once.
 func list(w *bytes.Buffer, head string, table []Def) {
 	fmt.Fprintf(w, "## %s\n\n", head)
 	last := ""
@@ -93,31 +93,32 @@ func list(w *bytes.Buffer, head string, table []Def) {
 	w.WriteByte('\n')
 }
 
-const docsHead = `# Configuration of the StreamBus broker
+const docsHead = `# Broker settings
 
-Keys are Kafka's. A value comes from, the strongest first: ` + "`--set key=value`" + `, the environment (` + "`STREAMBUS_NODE_ID`" + `: _ is a dot,
-__ an underscore, ___ a dash), the file given by ` + "`--config`" + ` (YAML, nested or dotted, or .properties), the default.
+Settings have Kafka's names. In order of precedence, a value comes from ` + "`--set key=value`" + `, the environment
+(` + "`STREAMBUS_NODE_ID`" + `: _ is a dot, __ an underscore, ___ a dash), the ` + "`--config`" + ` file (YAML with nested or dotted
+keys, or .properties), and the default.
 
-Settings that may be changed while the broker runs are changed by ` + "`streambus config set`" + `. What it has set is stronger than all of these, after a
-restart, too, until ` + "`streambus config unset`" + ` takes it back. ` + "`streambus config get --broker ID`" + ` shows what counts.
-
-`
-
-const topicsHead = `# Settings of topics
-
-They are given when a topic is created, or changed later, and take effect without a restart. One that is not set follows the
-broker's key that is named with it.
+` + "`streambus config set`" + ` changes a dynamic setting without a restart. Its value overrides all of these sources and survives
+restarts, until ` + "`streambus config unset`" + ` removes it. ` + "`streambus config get --broker ID`" + ` shows the effective values.
 
 `
 
-const groupsHead = `# Settings of groups
+const topicsHead = `# Topic settings
+
+Set them when you create a topic, or change them later; no restart is needed. A setting that is not set follows the broker
+setting named in its entry.
+
+`
+
+const groupsHead = `# Group settings
 
 `
 
 const restHead = `# Kafka's other settings
 
-All settings of Kafka 4.4.0 are known, so a server.properties starts a broker, and definitions of topics can be brought along. Those below
-are kept and shown. A value that asks for something that is not there is refused.
+The broker knows all settings of Kafka 4.4.0, so an existing server.properties and existing topic definitions load unchanged.
+It stores and describes the settings below, and rejects values that request an unsupported feature.
 
 `
 
@@ -132,14 +133,14 @@ func (d *Def) facts() string {
 		facts = append(facts, "default "+d.Default)
 	}
 	if d.Kind == Int || d.Kind == Long {
-		facts = append(facts, d.wanted())
+		facts = append(facts, d.validRange())
 	}
 	facts = append(facts, d.Importance.String()+" importance")
 	if d.Dynamic {
-		facts = append(facts, "may be changed while the broker runs")
+		facts = append(facts, "dynamic")
 	}
 	if d.Own {
-		facts = append(facts, "StreamBus's own")
+		facts = append(facts, "StreamBus only")
 	}
 	return strings.Join(facts, "; ")
 }

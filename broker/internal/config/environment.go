@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/internal/text"
 )
 
-// FailpointsVariable is in the environment of brokers that are to be broken (package failpoint). It is no setting: no file has it.
+// FailpointsVariable enables failpoints in a broker under test (package failpoint). It is not a setting.
 const FailpointsVariable = "STREAMBUS_FAILPOINTS"
 
 // serviceLink matches the NAME=value pairs that Kubernetes and Docker inject for a service named streambus or streambus-*.
@@ -26,7 +26,7 @@ func (l *loader) environ(env []string) {
 			continue
 		}
 		key := EnvKey(rest)
-		if Find(key) != nil || passedOver(key) != "" || strings.HasPrefix(key, listenerPrefix) || misspelled(key) {
+		if Find(key) != nil || ignoreReason(key) != "" || strings.HasPrefix(key, listenerPrefix) || misspelled(key) {
 			l.put(entry{key, raw, "environment " + name})
 			continue
 		}
@@ -43,7 +43,7 @@ func misspelled(key string) bool {
 	})
 }
 
-// EnvKey turns the part after STREAMBUS_ into a key: _ is '.', __ is '_', ___ is '-'.
+// EnvKey converts the part of a variable's name after STREAMBUS_ to a key: _ is '.', __ is '_', ___ is '-'.
 func EnvKey(s string) string {
 	s = strings.ToLower(s)
 	s = strings.ReplaceAll(s, "___", "-")

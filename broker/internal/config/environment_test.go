@@ -26,8 +26,8 @@ func TestInjectedVariables(t *testing.T) {
 			continue
 		}
 		got := strings.Join(c.Warnings, "\n")
-		if (got == "") != (warning == "") || !strings.Contains(got, warning) || strings.Contains(got, "secret") || len(c.Idle) > 0 {
-			t.Errorf("%s: %q, %v; want %q", variable, got, c.Idle, warning)
+		if (got == "") != (warning == "") || !strings.Contains(got, warning) || strings.Contains(got, "secret") || len(c.Unused) > 0 {
+			t.Errorf("%s: %q, %v; want %q", variable, got, c.Unused, warning)
 		}
 	}
 }

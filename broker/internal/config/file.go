@@ -12,7 +12,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// isProperties says whether a file is Java's rather than YAML: by its name or, where that says neither, by its first line that says something.
+// isProperties reports whether a file is Java properties rather than YAML, by its extension or else its first
+// significant line.
 func isProperties(path string, b []byte) bool {
 	switch strings.ToLower(filepath.Ext(path)) {
 	case ".properties":
@@ -29,9 +30,9 @@ func isProperties(path string, b []byte) bool {
 	return false
 }
 
-// readYAML flattens a YAML file into dotted keys. It walks nodes rather than decoding into a struct, because every fault
-// must name its line.
-func readYAML(path string, b []byte) (entries []entry, faults []string) {
+// readYAML flattens a YAML file into dotted keys. It walks the nodes instead of decoding a struct, so that every error
+// can name its line.
+func readYAML(path string, b []byte) (entries []entry, problems []string) {
 	at := 0
 	for line := range bytes.Lines(b) {
 		if at++; !utf8.Valid(line) {
@@ -42,7 +43,7 @@ func readYAML(path string, b []byte) (entries []entry, faults []string) {
 	for decoder, seen := yaml.NewDecoder(bytes.NewReader(b)), false; ; {
 		var doc yaml.Node
 		if err := decoder.Decode(&doc); errors.Is(err, io.EOF) {
-			return w.entries, w.faults
+			return w.entries, w.problems
 		} else if err != nil {
 			return nil, []string{fmt.Sprintf("%s: not YAML: %s%s", path, strings.TrimPrefix(err.Error(), "yaml: "), indentedByTab(b))}
 		}
@@ -51,9 +52,9 @@ func readYAML(path string, b []byte) (entries []entry, faults []string) {
 		}
 		switch root := doc.Content[0]; {
 		case seen:
-			w.fault(&doc, `a second YAML document starts here, and the file must be a single document: remove the "---" line`)
+			w.errorf(&doc, `a second YAML document starts here, and the file must be a single document: remove the "---" line`)
 		case root.Kind != yaml.MappingNode:
-			w.fault(root, "the file must hold key: value pairs")
+			w.errorf(root, "the file must hold key: value pairs")
 		default:
 			w.mapping("", root, 0)
 		}
@@ -61,40 +62,40 @@ func readYAML(path string, b []byte) (entries []entry, faults []string) {
 	}
 }
 
-// indentedByTab names the first line that a tab indents, which YAML does not take.
+// indentedByTab returns a hint that names the first line indented with a tab, or "".
 func indentedByTab(b []byte) string {
 	at := 0
 	for line := range bytes.Lines(b) {
 		at++
 		if blank := line[:len(line)-len(bytes.TrimLeft(line, " \t"))]; bytes.ContainsRune(blank, '\t') {
-			return fmt.Sprintf("; line %d is indented by a tab: YAML wants spaces", at)
+			return fmt.Sprintf("; line %d is indented by a tab, but YAML requires spaces", at)
 		}
 	}
 	return ""
 }
 
 type yamlWalk struct {
-	path    string
-	entries []entry
-	faults  []string
+	path     string
+	entries  []entry
+	problems []string
 }
 
 // maxDepth bounds the nesting: the longest key has six parts.
 const maxDepth = 16
 
-func (w *yamlWalk) fault(n *yaml.Node, format string, args ...any) {
-	w.faults = append(w.faults, fmt.Sprintf("%s:%d: %s", w.path, n.Line, fmt.Sprintf(format, args...)))
+func (w *yamlWalk) errorf(n *yaml.Node, format string, args ...any) {
+	w.problems = append(w.problems, fmt.Sprintf("%s:%d: %s", w.path, n.Line, fmt.Sprintf(format, args...)))
 }
 
 func (w *yamlWalk) mapping(prefix string, m *yaml.Node, depth int) {
 	if depth > maxDepth {
-		w.fault(m, "keys are nested too deep")
+		w.errorf(m, "keys are nested too deeply")
 		return
 	}
 	for i := 0; i+1 < len(m.Content); i += 2 {
 		key, val := m.Content[i], m.Content[i+1]
 		if key.Kind != yaml.ScalarNode {
-			w.fault(key, "a key must be a word")
+			w.errorf(key, "a key must be a scalar")
 			continue
 		}
 		w.node(prefix+key.Value, key, val, depth)
@@ -107,7 +108,7 @@ func (w *yamlWalk) node(name string, key, val *yaml.Node, depth int) {
 		w.mapping(name+".", val, depth+1)
 	case yaml.ScalarNode:
 		if val.Tag == "!!null" {
-			w.fault(key, "%s has no value", name)
+			w.errorf(key, "%s has no value", name)
 			return
 		}
 		w.add(name, key, val.Value)
@@ -115,18 +116,18 @@ func (w *yamlWalk) node(name string, key, val *yaml.Node, depth int) {
 		items := make([]string, 0, len(val.Content))
 		for _, item := range val.Content {
 			if item.Kind != yaml.ScalarNode {
-				w.fault(item, "%s must be a list of words", name)
+				w.errorf(item, "%s must be a list of scalars", name)
 				return
 			}
 			items = append(items, item.Value)
 		}
 		separator := ","
-		if name == "super.users" { // names of certificates have commas
+		if name == "super.users" { // certificate names contain commas
 			separator = ";"
 		}
 		w.add(name, key, strings.Join(items, separator))
 	default:
-		w.fault(val, "%s: anchors and aliases are not taken", name)
+		w.errorf(val, "%s: anchors and aliases are not supported", name)
 	}
 }
 

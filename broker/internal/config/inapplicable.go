@@ -29,12 +29,12 @@ func (c *Config) requirementOf(key string) (r requirement, ok bool) {
 		return requirement{"uses TLS", func(l Listener) bool { return l.Protocol.TLS() }, https}, true
 	case strings.HasPrefix(key, oauthPrefix):
 		return requirement{"accepts OAUTHBEARER (sasl.enabled.mechanisms)", c.UsesOAuth, false}, true
-	case find(loginDefs, key) != nil && key != "bootstrap.user.file":
+	case find(saslDefs, key) != nil && key != "bootstrap.user.file":
 		return requirement{"uses SASL", func(l Listener) bool { return l.Protocol.SASL() }, false}, true
 	case key == "allow.everyone.if.no.acl.found" || key == "audit.allowed":
-		return requirement{"enforces ACLs (authorizer.class.name)", func(Listener) bool { return c.Guarded() }, false}, true
+		return requirement{"enforces ACLs (authorizer.class.name)", func(Listener) bool { return c.EnforcesACLs() }, false}, true
 	case c.clustered && (key == "inter.broker.tls.optional" || key == "inter.broker.allowed.hosts"):
-		return requirement{"uses TLS between brokers", func(l Listener) bool { return l.Brokers && l.Protocol.TLS() }, false}, true
+		return requirement{"uses TLS between brokers", func(l Listener) bool { return l.InterBroker && l.Protocol.TLS() }, false}, true
 	case key == "http.hosts":
 		return requirement{"serves HTTPS to other machines (http.listeners)", never, https && !http.Loopback()}, true
 	case key == "http.token.file" || key == "http.pprof.enable":
@@ -47,7 +47,7 @@ func (c *Config) requirementOf(key string) (r requirement, ok bool) {
 // operator who sets one probably believes that it protects something.
 func (l *loader) inapplicable() {
 	c := l.cfg
-	if len(l.faults) > 0 {
+	if len(l.problems) > 0 {
 		return
 	}
 	warn := func(key string, v Value, format string, args ...any) {
@@ -56,7 +56,7 @@ func (l *loader) inapplicable() {
 	changed := func(d *Def, v Value) bool { return d.NoEffect == "" && !strings.EqualFold(v.Raw, d.Default) }
 	for i := range own {
 		d, v := &own[i], c.Value(own[i].Name)
-		if !changed(d, v) || d.Name == "ssl.client.auth" { // certificates has a more specific warning for that one
+		if !changed(d, v) || d.Name == "ssl.client.auth" { // checkTLS has a more specific warning for that one
 			continue
 		}
 		if r, ok := c.requirementOf(d.Name); ok && !r.http && !slices.ContainsFunc(c.listeners, r.listener) {

@@ -32,7 +32,7 @@ func TestSecuritySettingsAreHonouredOrReported(t *testing.T) {
 		{tls + "tls.ca.file=c", "no listener asks for client certificates"},
 		{tls + "tls.ca.file=c ssl.client.auth=required ssl.principal.mapping.rules=RULE:a/b/", ""},
 		{tls + "ssl.principal.mapping.rules=RULE:a/b/", "no listener authenticates clients by certificate"},
-		{tls + "ssl.cipher.suites=TLS_AES_256_GCM_SHA384", "bad configuration"},
+		{tls + "ssl.cipher.suites=TLS_AES_256_GCM_SHA384", "invalid configuration"},
 		{tls + "ssl.cipher.suites=TLS_AES_256_GCM_SHA384 ssl.enabled.protocols=TLSv1.3", "clients may also use TLS_AES_128_GCM_SHA256"},
 		{tls + "ssl.cipher.suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", ""},
 		{sasl + "super.users=Group:admins", "Group:admins in super.users (--set) has no effect"},
@@ -97,8 +97,8 @@ func TestEverySettingIsRead(t *testing.T) {
 // acceptsOtherValues is false for settings that exist only to refuse a missing feature.
 func acceptsOtherValues(d *Def) bool {
 	if d.Kind == Bool {
-		_, fault := d.parse(strconv.FormatBool(d.Default != "true"), "")
-		return fault == ""
+		_, problem := d.parse(strconv.FormatBool(d.Default != "true"), "")
+		return problem == ""
 	}
 	return d.Name != "sasl.jaas.config" && find(absentDefs, d.Name) == nil
 }

@@ -8,29 +8,30 @@ import (
 	"strings"
 )
 
-// kafkaTSV is what Kafka says of its broker settings, as broker/clients/java/Settings.java prints it. One line a setting:
+// kafkaTSV lists Kafka's broker settings, as broker/clients/java/Settings.java prints them, one per line:
 //
-//	name  type  importance  read-only|per-broker|cluster-wide  default (null: none)  limits (LO..HI, WORD|WORD)
+//	name  type  importance  read-only|per-broker|cluster-wide  default (or null)  limits (LO..HI, WORD|WORD)
 //
 //go:embed kafka.tsv
 var kafkaTSV string
 
-// noEffectText says which of them do nothing here, and why.
+// noEffectText lists the settings without effect, grouped by reason.
 //
 //go:embed noeffect.txt
 var noEffectText string
 
-// unused are Kafka's settings that do nothing here; passed are names that Kafka 4 does not know, by why they are passed over.
-var unused, passed = readNoEffect()
+// unused are Kafka's settings without effect. ignoredKeys maps keys that Kafka 4 does not document to the reason for
+// ignoring them.
+var unused, ignoredKeys = readNoEffect()
 
 func readNoEffect() (defs []Def, passed map[string]string) {
 	facts := map[string]Def{}
 	for line := range strings.Lines(kafkaTSV) {
-		d := factsOf(strings.Split(strings.TrimSuffix(line, "\n"), "\t"))
+		d := parseKafkaDef(strings.Split(strings.TrimSuffix(line, "\n"), "\t"))
 		facts[d.Name] = d
 	}
 	for _, name := range []string{"follower.replication.throttled.rate", "leader.replication.throttled.rate", "replica.alter.log.dirs.io.max.bytes.per.second"} {
-		// Kafka keeps these three apart, because they can only be set while it runs.
+		// Kafka defines these three separately, because they can only be set dynamically.
 		facts[name] = Def{Name: name, Kind: Long, Default: strconv.FormatInt(maxInt64, 10), Hi: maxInt64, Dynamic: true}
 	}
 	passed = map[string]string{}
@@ -54,7 +55,7 @@ func readNoEffect() (defs []Def, passed map[string]string) {
 			}
 			d.Doc, d.NoEffect = strings.TrimSpace(doc), why
 			if refused {
-				d.Check = only(d.Default, why+": leave it out")
+				d.Check = only(d.Default, why+": remove the setting")
 			}
 			defs = append(defs, d)
 		}
@@ -62,8 +63,8 @@ func readNoEffect() (defs []Def, passed map[string]string) {
 	return defs, passed
 }
 
-// factsOf reads a line of kafkaTSV.
-func factsOf(f []string) Def {
+// parseKafkaDef parses the columns of a line of kafkaTSV.
+func parseKafkaDef(f []string) Def {
 	if len(f) != 6 {
 		panic(fmt.Sprintf("config: kafka.tsv: %q must have 6 columns", f))
 	}
@@ -94,14 +95,14 @@ func bound(s string, none int64) int64 {
 	return n
 }
 
-// passedOver says why a key that no table has may stand in a server.properties all the same; "" when it may not.
-func passedOver(key string) string {
-	if why := passed[key]; why != "" {
+// ignoreReason returns why an undefined key is still allowed in a configuration, or "" if it is not.
+func ignoreReason(key string) string {
+	if why := ignoredKeys[key]; why != "" {
 		return why
 	}
 	for i := range len(key) {
-		if key[i] == '.' && passed[key[:i+1]] != "" {
-			return passed[key[:i+1]]
+		if key[i] == '.' && ignoredKeys[key[:i+1]] != "" {
+			return ignoredKeys[key[:i+1]]
 		}
 	}
 	return ""

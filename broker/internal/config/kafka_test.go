@@ -7,53 +7,56 @@ import (
 	"testing"
 )
 
-// TestTablesAreKafkas holds every broker setting of Kafka 4.4.0 against ours: type, importance, how it may change, default, and that Kafka's
-// default and lowest value are taken.
-func TestTablesAreKafkas(t *testing.T) {
+// TestDefsMatchKafka compares every broker setting with Kafka 4.4.0: type, importance, update mode and default, and
+// whether Kafka's default and minimum are accepted.
+func TestDefsMatchKafka(t *testing.T) {
 	differs := map[string][]string{
-		"type": {"max.connections.per.ip.overrides"}, // it is a list by all but its name
-		"way to change": { // they need a restart here; or files are followed, and which ones does not come over the network
-			"default.replication.factor", // and this one needs none
+		"type": {"max.connections.per.ip.overrides"}, // Kafka declares a string that holds a list
+		"update mode": { // these need a restart here; key files are reloaded, but their paths cannot be set remotely
+			"default.replication.factor", // dynamic here, but not in Kafka
 			"listeners", "listener.security.protocol.map", "sasl.enabled.mechanisms", "sasl.jaas.config",
 			"ssl.cipher.suites", "ssl.client.auth", "ssl.enabled.protocols", "ssl.key.password", "ssl.keystore.certificate.chain", "ssl.keystore.key", "ssl.keystore.location",
 			"ssl.keystore.password", "ssl.keystore.type", "ssl.truststore.certificates", "ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.type",
 		},
 		"default": {
-			"log.dir", "node.id", // Kafka wants node.id, and keeps data in /tmp
-			"sasl.enabled.mechanisms",                                                        // Kafka's is Kerberos
-			"log.flush.interval.ms", "log.retention.ms", "log.roll.jitter.ms", "log.roll.ms", // null there: another key gives them
+			"log.dir", "node.id", // Kafka requires node.id, and defaults to /tmp
+			"sasl.enabled.mechanisms", // Kafka defaults to Kerberos
+			// null in Kafka, which falls back to another key
+			"log.flush.interval.ms", "log.retention.ms", "log.roll.jitter.ms", "log.roll.ms",
 		},
 		"lowest value": {
-			"controller.quorum.election.timeout.ms",                              // brokers would elect for ever
-			"max.connections",                                                    // 0 would lock everybody out, for ever
+			"controller.quorum.election.timeout.ms",                              // elections would never finish
+			"max.connections",                                                    // 0 would lock out all clients permanently
 			"offsets.topic.segment.bytes", "transaction.state.log.segment.bytes", // as segment.bytes
-			"socket.request.max.bytes",                                                                     // a request of 1 byte is none
-			"sasl.oauthbearer.assertion.claim.exp.seconds", "sasl.oauthbearer.assertion.claim.nbf.seconds", // no other value than the default is taken
+			// no request fits into 1 byte
+			"socket.request.max.bytes",
+			// only the default is accepted
+			"sasl.oauthbearer.assertion.claim.exp.seconds", "sasl.oauthbearer.assertion.claim.nbf.seconds",
 		},
 	}
 	count := 0
 	for line := range strings.Lines(kafkaTSV) {
 		count++
-		k := factsOf(strings.Split(strings.TrimSuffix(line, "\n"), "\t"))
+		k := parseKafkaDef(strings.Split(strings.TrimSuffix(line, "\n"), "\t"))
 		d := Find(k.Name)
 		if d == nil {
 			t.Errorf("%s is not known", k.Name)
 			continue
 		}
-		_, fault := d.parse(k.Default, "")
+		_, problem := d.parse(k.Default, "")
 		low := ""
 		if k.Lo != 0 || k.Hi != 0 {
 			_, low = d.parse(strconv.FormatInt(k.Lo, 10), "")
 		}
 		for what, same := range map[string]bool{
-			"type":          d.Kind == k.Kind && d.Sensitive == k.Sensitive,
-			"importance":    d.Importance == k.Importance,
-			"way to change": d.Dynamic == k.Dynamic,
-			"default":       d.Default == k.Default && fault == "" || d.Why != "" && fault == "",
-			"lowest value":  low == "",
+			"type":         d.Kind == k.Kind && d.Sensitive == k.Sensitive,
+			"importance":   d.Importance == k.Importance,
+			"update mode":  d.Dynamic == k.Dynamic,
+			"default":      d.Default == k.Default && problem == "" || d.DefaultReason != "" && problem == "",
+			"lowest value": low == "",
 		} {
 			if same == slices.Contains(differs[what], k.Name) {
-				t.Errorf("the %s of %s: %+v; Kafka has %+v; %s", what, k.Name, *d, k, fault+low)
+				t.Errorf("the %s of %s: %+v; Kafka has %+v; %s", what, k.Name, *d, k, problem+low)
 			}
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestListenersByName: two networks, two addresses, one of them known by a name of the user's.
+// TestListenersByName uses listeners on two networks, one with a custom name.
 func TestListenersByName(t *testing.T) {
 	c, err := Load(Sources{Set: []string{
 		"listeners=internal://10.0.0.5:9092,PLAINTEXT://127.0.0.1:0,CONTROLLER://:9093", "listener.security.protocol.map=INTERNAL:plaintext,CONTROLLER:SSL",
@@ -26,42 +26,42 @@ func TestListenersByName(t *testing.T) {
 	if diff := cmp.Diff(want, c.Listeners()); diff != "" {
 		t.Errorf("listeners (-want +got):\n%s", diff)
 	}
-	if lacks := c.Reachable(want[0]); !strings.Contains(lacks, "neither TLS nor a login") {
-		t.Errorf("a listener in the clear for others lacks %q", lacks)
+	if lacks := c.MissingProtection(want[0]); !strings.Contains(lacks, "neither TLS nor authentication") {
+		t.Errorf("a public plaintext listener lacks %q", lacks)
 	}
-	if lacks := c.Reachable(want[1]); lacks != "" {
+	if lacks := c.MissingProtection(want[1]); lacks != "" {
 		t.Errorf("a listener on loopback lacks %q", lacks)
 	}
 }
 
-// TestListenersThatCannotBe names each fault, and what to do.
-func TestListenersThatCannotBe(t *testing.T) {
+// TestInvalidListeners checks the message for each invalid configuration.
+func TestInvalidListeners(t *testing.T) {
 	for name, x := range map[string]struct {
 		set  []string
 		want string
 	}{
-		"unknown protocol":       {[]string{"listeners=CLIENTS://:9092"}, "listener.security.protocol.map must say which protocol CLIENTS has: CLIENTS:PLAINTEXT"},
-		"bad map":                {[]string{"listener.security.protocol.map=A:TLS"}, `"A:TLS" must be NAME:PROTOCOL`},
-		"same name":              {[]string{"listeners=PLAINTEXT://:1,PLAINTEXT://:2"}, "two listeners are called PLAINTEXT"},
-		"same port":              {[]string{"listeners=A://h:1,B://:1", "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT"}, "A and B have the same port"},
-		"the port of HTTP":       {[]string{"listeners=PLAINTEXT://:9644"}, "http.listeners (default) and listener PLAINTEXT (--set) have the same port, 9644"},
-		"none":                   {[]string{"listeners="}, "it must name a listener for clients"},
-		"a controller only":      {[]string{"listeners=CONTROLLER://:1", "controller.listener.names=CONTROLLER"}, "it must name a listener for clients"},
-		"another is advertised":  {[]string{"listeners=A://:1,B://:2", "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT", "advertised.listeners=C://h:1"}, "listeners (--set) has no C"},
-		"advertised twice":       {[]string{"listeners=A://:1,B://:2", "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT", "advertised.listeners=A://h:1,A://i:1"}, "A is there twice"},
-		"a key of no listener":   {[]string{"listener.name.plain.ssl.client.auth=required"}, "listeners (default) has PLAINTEXT, which is written listener.name.plaintext. here"},
-		"a key that all share":   {[]string{"listener.name.plaintext.max.connections=5"}, "all listeners share this setting: give it as max.connections"},
-		"a key that is not one":  {[]string{"listener.name.plaintext.max.conections=5"}, `did you mean "max.connections"?`},
-		"a login of a mechanism": {[]string{"listener.name.plaintext.plain.sasl.jaas.config=secret"}, `= "[hidden]": passwords are not read from files`},
-		"whom to trust":          {[]string{"listeners=SSL://:1", "tls.cert.file=c", "tls.key.file=k", "ssl.client.auth=required"}, "trusts nobody"},
-		"certificates by HTTP":   {[]string{"http.client.certificates.enable=true"}, "have http.listeners speak https://"},
-		"whose by HTTP":          {[]string{"http.client.certificates.enable=true", "http.listeners=https://:1", "tls.cert.file=c", "tls.key.file=k"}, "it is not said who signs clients' certificates"},
-		"a TLS engine":           {[]string{"ssl.engine.factory.class=org.example.Engine"}, "Java classes cannot be loaded"},
-		"an old version":         {[]string{"ssl.enabled.protocols=TLSv1.1"}, "TLSv1.1 is not supported"},
-		"a rule for Java only":   {[]string{"ssl.principal.mapping.rules=RULE:(?=x)/y/"}, "look-ahead"},
-		"a login":                {[]string{"sasl.enabled.mechanisms=SCRAM-SHA-512"}, "nobody logs in, for no listener has SASL_SSL"},
-		"super users":            {[]string{"super.users=User:admin"}, "nobody logs in, so everybody may do everything"},
-		"a principal builder":    {[]string{"principal.builder.class=org.example.Builder"}, "Java classes cannot be loaded"},
+		"unknown protocol":                  {[]string{"listeners=CLIENTS://:9092"}, "listener CLIENTS has no security protocol: add it to listener.security.protocol.map, as in CLIENTS:PLAINTEXT"},
+		"bad map":                           {[]string{"listener.security.protocol.map=A:TLS"}, `"A:TLS" must be NAME:PROTOCOL`},
+		"same name":                         {[]string{"listeners=PLAINTEXT://:1,PLAINTEXT://:2"}, "two listeners are named PLAINTEXT"},
+		"same port":                         {[]string{"listeners=A://h:1,B://:1", "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT"}, "A and B have the same port"},
+		"the port of HTTP":                  {[]string{"listeners=PLAINTEXT://:9644"}, "http.listeners (default) and listener PLAINTEXT (--set) have the same port, 9644"},
+		"none":                              {[]string{"listeners="}, "it must name a listener for clients"},
+		"a controller only":                 {[]string{"listeners=CONTROLLER://:1", "controller.listener.names=CONTROLLER"}, "it must name a listener for clients"},
+		"another is advertised":             {[]string{"listeners=A://:1,B://:2", "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT", "advertised.listeners=C://h:1"}, "listeners (--set) has no C"},
+		"advertised twice":                  {[]string{"listeners=A://:1,B://:2", "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT", "advertised.listeners=A://h:1,A://i:1"}, "A is listed twice"},
+		"setting of an unknown listener":    {[]string{"listener.name.plain.ssl.client.auth=required"}, "listeners (default) has PLAINTEXT, so the prefix may be listener.name.plaintext."},
+		"not a per-listener setting":        {[]string{"listener.name.plaintext.max.connections=5"}, "all listeners share this setting: give it as max.connections"},
+		"unknown key":                       {[]string{"listener.name.plaintext.max.conections=5"}, `did you mean "max.connections"?`},
+		"JAAS of a mechanism":               {[]string{"listener.name.plaintext.plain.sasl.jaas.config=secret"}, `= "[hidden]": JAAS credentials are not supported`},
+		"no trust store":                    {[]string{"listeners=SSL://:1", "tls.cert.file=c", "tls.key.file=k", "ssl.client.auth=required"}, "trusts no CA"},
+		"client certificates without HTTPS": {[]string{"http.client.certificates.enable=true"}, "use https:// in http.listeners"},
+		"HTTPS without a trust store":       {[]string{"http.client.certificates.enable=true", "http.listeners=https://:1", "tls.cert.file=c", "tls.key.file=k"}, "no CA is configured"},
+		"a TLS engine":                      {[]string{"ssl.engine.factory.class=org.example.Engine"}, "Java classes cannot be loaded"},
+		"an old version":                    {[]string{"ssl.enabled.protocols=TLSv1.1"}, "TLSv1.1 is not supported"},
+		"a rule for Java only":              {[]string{"ssl.principal.mapping.rules=RULE:(?=x)/y/"}, "look-ahead"},
+		"a login":                           {[]string{"sasl.enabled.mechanisms=SCRAM-SHA-512"}, "no listener uses SASL_SSL"},
+		"super users":                       {[]string{"super.users=User:admin"}, "no listener authenticates clients"},
+		"a principal builder":               {[]string{"principal.builder.class=org.example.Builder"}, "Java classes cannot be loaded"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := Load(Sources{Set: x.set})
@@ -72,16 +72,16 @@ func TestListenersThatCannotBe(t *testing.T) {
 	}
 }
 
-// harmless keys let nobody in or out: how brokers talk to each other, of which there is one, and what only a JVM has.
+// harmless are the security settings that may be without effect, because none of them restricts access.
 var harmless = []string{
 	"security.inter.broker.protocol", "ssl.endpoint.identification.algorithm", "ssl.allow.dn.changes", "ssl.allow.san.changes",
 	"ssl.keymanager.algorithm", "ssl.trustmanager.algorithm", "ssl.protocol", "ssl.secure.random.implementation",
 }
 
-// TestNothingThatLocksIsPassedOver: a key that keeps somebody out is served, or stops the start, but is never taken without doing anything.
-func TestNothingThatLocksIsPassedOver(t *testing.T) {
+// TestNoSecuritySettingIsIgnored checks that a setting that restricts access is either honored or rejected.
+func TestNoSecuritySettingIsIgnored(t *testing.T) {
 	for line := range strings.Lines(kafkaTSV + "super.users\tstring\tmedium\tread-only\t\t\n") {
-		k := factsOf(strings.Split(strings.TrimSuffix(line, "\n"), "\t"))
+		k := parseKafkaDef(strings.Split(strings.TrimSuffix(line, "\n"), "\t"))
 		locks := false
 		for _, prefix := range []string{"ssl.", "sasl.", "security.", "listener.name.", "authorizer.", "principal.", "super."} {
 			locks = locks || strings.HasPrefix(k.Name, prefix)
@@ -94,8 +94,8 @@ func TestNothingThatLocksIsPassedOver(t *testing.T) {
 			other = "required"
 		}
 		c, err := Load(Sources{Set: []string{k.Name + "=" + other}})
-		if err == nil && len(c.Idle) > 0 {
-			t.Errorf("%s=%s is taken, and does nothing: %v", k.Name, other, c.Idle)
+		if err == nil && len(c.Unused) > 0 {
+			t.Errorf("%s=%s is accepted without effect: %v", k.Name, other, c.Unused)
 		}
 	}
 }

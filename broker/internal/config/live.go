@@ -9,20 +9,20 @@ import (
 	"sync/atomic"
 )
 
-// View is the broker's settings at one moment: what was set over the wire lies above what was set at the start. It does not change.
+// View is an immutable snapshot of the broker's settings, with the dynamic ones overriding the static ones.
 type View struct {
 	static  *Config
-	broker  map[string]Value // for this broker
-	cluster map[string]Value // for all brokers
+	broker  map[string]Value // dynamic, for this broker
+	cluster map[string]Value // dynamic, cluster-wide
 }
 
-// Sources of values that were set over the wire.
+// Sources of dynamic values.
 const (
 	dynamicBroker  = "set for this broker"
 	dynamicCluster = "set for all brokers"
 )
 
-// Value gives the value that counts; asking for a key that is not in the table is a bug and panics.
+// Value returns the effective value of a setting. It panics if the key is not in Defs.
 func (v *View) Value(name string) Value {
 	if x, ok := v.broker[name]; ok {
 		return x
@@ -33,37 +33,37 @@ func (v *View) Value(name string) Value {
 	return v.static.Value(name)
 }
 
-// Int is a number's value.
+// Int returns a numeric setting.
 func (v *View) Int(name string) int { return int(v.Value(name).Num) }
 
-// Long is a number's value.
+// Long returns a numeric setting.
 func (v *View) Long(name string) int64 { return v.Value(name).Num }
 
-// Bool is a switch's value.
+// Bool returns a boolean setting.
 func (v *View) Bool(name string) bool { return v.Value(name).On }
 
-// Live is the broker's settings as they are now. Its methods may be called by any goroutine.
+// Live holds the broker's current settings. It is safe for concurrent use.
 type Live struct {
 	view atomic.Pointer[View]
 
-	mu      sync.Mutex // held while watchers are told, so that they are told in order
+	mu      sync.Mutex // held while calling watchers, to keep the calls in order
 	watches map[*watch]struct{}
 }
 
 type watch struct{ f func(*View) }
 
-// NewLive begins with what was set at the start.
+// NewLive returns a Live without dynamic settings.
 func NewLive(c *Config) *Live {
 	l := &Live{watches: map[*watch]struct{}{}}
 	l.view.Store(&View{static: c})
 	return l
 }
 
-// View is the settings as they are now.
+// View returns the current settings.
 func (l *Live) View() *View { return l.view.Load() }
 
-// Watch has f called with the settings that there are, at once, and with each later View, until cancel is called. Calls come one
-// at a time; f must not call Watch, cancel or Set.
+// Watch calls f with the current View, and with each later one until cancel is called. Calls are serialized; f must not
+// call Watch, cancel or Set.
 func (l *Live) Watch(f func(*View)) (cancel func()) {
 	w := &watch{f}
 	l.mu.Lock()
@@ -77,72 +77,73 @@ func (l *Live) Watch(f func(*View)) (cancel func()) {
 	}
 }
 
-// Set replaces all that was set over the wire, for this broker and for all. What this program does not take (another version
-// wrote it) does not count, and is named in passedOver.
-func (l *Live) Set(broker, cluster map[string]string) (passedOver []string) {
+// Set replaces the per-broker and the cluster-wide dynamic settings. It skips invalid ones, which another version may
+// have written, and describes them in ignored.
+func (l *Live) Set(broker, cluster map[string]string) (ignored []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	v := &View{static: l.View().static}
-	v.broker, passedOver = parseAll(broker, dynamicBroker, nil)
-	v.cluster, passedOver = parseAll(cluster, dynamicCluster, passedOver)
+	v.broker, ignored = parseAll(broker, dynamicBroker, nil)
+	v.cluster, ignored = parseAll(cluster, dynamicCluster, ignored)
 	l.view.Store(v)
 	for w := range l.watches {
 		w.f(v)
 	}
-	return passedOver
+	return ignored
 }
 
-func parseAll(given map[string]string, source string, passedOver []string) (map[string]Value, []string) {
+func parseAll(given map[string]string, source string, ignored []string) (map[string]Value, []string) {
 	out := make(map[string]Value, len(given))
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		d := Find(name)
 		switch {
 		case d == nil || !d.Dynamic:
-			passedOver = append(passedOver, name+": it cannot be set while the broker runs"+followed(d))
+			ignored = append(ignored, name+": it cannot be changed dynamically"+staticOnlyHint(d))
 			continue
 		case d.PerBroker && source == dynamicCluster:
-			passedOver = append(passedOver, name+": it can only be set for one broker; name its id")
+			ignored = append(ignored, name+": it can be set only per broker; specify a broker ID")
 			continue
 		}
-		v, fault := d.parse(given[name], source)
-		if fault != "" {
-			passedOver = append(passedOver, fmt.Sprintf("%s = %q: %s", name, d.shown(given[name]), fault))
+		v, problem := d.parse(given[name], source)
+		if problem != "" {
+			ignored = append(ignored, fmt.Sprintf("%s = %q: %s", name, d.shown(given[name]), problem))
 			continue
 		}
 		out[name] = v
 	}
-	return out, passedOver
+	return out, ignored
 }
 
-// followed says what to do in place of naming another file of certificates: what comes over the network must not say which files are read.
-func followed(d *Def) string {
+// staticOnlyHint returns the alternative to changing a security setting dynamically. A remote request must not choose
+// which files the broker reads.
+func staticOnlyHint(d *Def) string {
 	if d != nil && slices.Contains(slices.Concat(IdentityKeys, TrustKeys), d.Name) {
-		return "; replace the file: the broker takes a new one by itself"
+		return "; replace the file instead, and the broker reloads it"
 	}
 	if d != nil && d.Name == "sasl.jaas.config" {
-		return "; make users with `streambus user create NAME`, or kafka-configs --entity-type users"
+		return "; create users with `streambus user create NAME`, or kafka-configs --entity-type users"
 	}
 	return ""
 }
 
-// CheckBroker says what is wrong with settings that are to be set over the wire, for this broker and for all; "" when nothing is.
-func (v *View) CheckBroker(broker, cluster map[string]string) (fault string) {
+// CheckBroker validates proposed per-broker and cluster-wide dynamic settings. It returns "" if they are valid.
+func (v *View) CheckBroker(broker, cluster map[string]string) (problem string) {
 	next := &View{static: v.static}
-	var faults []string
-	next.broker, faults = parseAll(broker, dynamicBroker, nil)
-	next.cluster, faults = parseAll(cluster, dynamicCluster, faults)
+	var problems []string
+	next.broker, problems = parseAll(broker, dynamicBroker, nil)
+	next.cluster, problems = parseAll(cluster, dynamicCluster, problems)
 	const factor = "default.replication.factor"
 	if n := next.Int(factor); !v.static.clustered && n > 1 && n != v.Int(factor) { // a stored value must not block other changes
-		faults = append(faults, fmt.Sprintf("%s = %d: a standalone broker holds one replica of each partition", factor, n))
+		problems = append(problems, fmt.Sprintf("%s = %d: a standalone broker holds one replica of each partition", factor, n))
 	}
-	return strings.Join(append(faults, across(next.Value)...), "; ")
+	return strings.Join(append(problems, checkOrder(next.Value)...), "; ")
 }
 
-// Topic gives a topic's value of a key of TopicDefs, when set are the settings of its own; another key is a bug and panics. A
-// setting that is not taken (another version wrote it) does not count.
+// Topic returns the effective value of a setting for a topic whose overrides are set. It ignores an invalid override,
+// which another version may have written, and panics if the key is not in TopicDefs.
 func (v *View) Topic(set map[string]string, name string) Value { return v.of(TopicDefs, set, name) }
 
-// Group is Topic for GroupDefs.
+// Group is like Topic, for GroupDefs.
 func (v *View) Group(set map[string]string, name string) Value { return v.of(GroupDefs, set, name) }
 
 func (v *View) of(table []Def, set map[string]string, name string) Value {
@@ -151,7 +152,7 @@ func (v *View) of(table []Def, set map[string]string, name string) Value {
 		panic("config: no such key: " + name)
 	}
 	if raw, ok := set[name]; ok {
-		if x, fault := d.parse(raw, "set"); fault == "" {
+		if x, problem := d.parse(raw, "set"); problem == "" {
 			return x
 		}
 	}
@@ -162,10 +163,10 @@ func (v *View) of(table []Def, set map[string]string, name string) Value {
 	return x
 }
 
-// CheckTopic says what is wrong with the settings of a topic; "" when nothing is.
-func (v *View) CheckTopic(set map[string]string) (fault string) {
-	if fault = checkAll(TopicDefs, set); fault != "" {
-		return fault
+// CheckTopic validates a topic's overrides. It returns "" if they are valid.
+func (v *View) CheckTopic(set map[string]string) (problem string) {
+	if problem = checkAll(TopicDefs, set); problem != "" {
+		return problem
 	}
 	if lo, hi := v.Topic(set, "min.compaction.lag.ms").Num, v.Topic(set, "max.compaction.lag.ms").Num; lo > hi {
 		return fmt.Sprintf("min.compaction.lag.ms = %d is above max.compaction.lag.ms = %d", lo, hi)
@@ -173,10 +174,10 @@ func (v *View) CheckTopic(set map[string]string) (fault string) {
 	return ""
 }
 
-// CheckGroup says what is wrong with the settings of a group; "" when nothing is.
-func (v *View) CheckGroup(set map[string]string) (fault string) {
-	if fault = checkAll(GroupDefs, set); fault != "" {
-		return fault
+// CheckGroup validates a group's overrides. It returns "" if they are valid.
+func (v *View) CheckGroup(set map[string]string) (problem string) {
+	if problem = checkAll(GroupDefs, set); problem != "" {
+		return problem
 	}
 	for name, limits := range map[string][2]string{
 		"consumer.heartbeat.interval.ms": {"group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms"},
@@ -190,7 +191,7 @@ func (v *View) CheckGroup(set map[string]string) (fault string) {
 	return ""
 }
 
-// WithoutEffect lists the settings that do nothing here, though somebody has set them to another value than the default.
+// WithoutEffect lists the settings in set that have a non-default value but no effect.
 func WithoutEffect(table []Def, set map[string]string) (out []*Def) {
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		d := find(table, name)
@@ -208,15 +209,15 @@ func WithoutEffect(table []Def, set map[string]string) (out []*Def) {
 	return out
 }
 
-// checkAll holds settings against a table, in the order of their names.
-func checkAll(table []Def, set map[string]string) (fault string) {
+// checkAll validates settings against a table in name order, and returns the first problem.
+func checkAll(table []Def, set map[string]string) (problem string) {
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		d := find(table, name)
 		if d == nil {
 			return "unknown setting " + name + nearest(table, name)
 		}
-		if _, fault := d.parse(set[name], ""); fault != "" {
-			return fmt.Sprintf("%s = %q: %s", name, d.shown(set[name]), fault)
+		if _, problem := d.parse(set[name], ""); problem != "" {
+			return fmt.Sprintf("%s = %q: %s", name, d.shown(set[name]), problem)
 		}
 	}
 	return ""

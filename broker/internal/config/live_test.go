@@ -27,17 +27,17 @@ func TestEveryKeyOfTopicsAndGroupsFollowsABroker(t *testing.T) {
 				t.Errorf("%s: no doc, or marked as dynamic", d.Name)
 			}
 			if d.Broker == "" {
-				if _, fault := d.parse(d.Default, ""); fault != "" {
-					t.Errorf("the default of %s: %s", d.Name, fault)
+				if _, problem := d.parse(d.Default, ""); problem != "" {
+					t.Errorf("the default of %s: %s", d.Name, problem)
 				}
 				continue
 			}
 			b := Find(d.Broker)
 			if b == nil || b.Kind != d.Kind {
-				t.Fatalf("%s follows %s, which is not there or of another type", d.Name, d.Broker)
+				t.Fatalf("%s follows %s, which is undefined or has another type", d.Name, d.Broker)
 			}
-			if _, fault := d.parse(v.Value(d.Broker).Raw, ""); fault != "" {
-				t.Errorf("%s does not take the broker's default: %s", d.Name, fault)
+			if _, problem := d.parse(v.Value(d.Broker).Raw, ""); problem != "" {
+				t.Errorf("%s rejects the broker's default: %s", d.Name, problem)
 			}
 		}
 	}
@@ -49,11 +49,11 @@ func TestLayers(t *testing.T) {
 	cancel := l.Watch(func(v *View) { seen = append(seen, v.Long("log.retention.ms")) })
 	l.Set(nil, map[string]string{"log.retention.ms": "2000"})
 	if over := l.Set(map[string]string{"log.retention.ms": "3000", "node.id": "9", "max.connections": "no"}, map[string]string{"log.retention.ms": "2000"}); len(over) != 2 {
-		t.Errorf("passed over: %q", over)
+		t.Errorf("ignored: %q", over)
 	}
 	v := l.View()
 	if v.Int("node.id") != 1 || v.Int("max.connections") != 10000 {
-		t.Error("what cannot be set has been set")
+		t.Error("a static or invalid setting was applied")
 	}
 	text := func(e Entry) string {
 		var out []string
@@ -79,10 +79,10 @@ func TestLayers(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	if n := v.Topic(nil, "retention.ms").Num; n != 3000 {
-		t.Errorf("a topic without a setting of its own has %d", n)
+		t.Errorf("a topic without an override has %d", n)
 	}
 	if n := v.Topic(map[string]string{"retention.ms": "-7"}, "retention.ms").Num; n != 3000 {
-		t.Errorf("a stored setting that is not taken counts: %d", n)
+		t.Errorf("an invalid stored override was applied: %d", n)
 	}
 	cancel()
 	l.Set(nil, nil)
@@ -93,7 +93,7 @@ func TestLayers(t *testing.T) {
 
 func TestSensitiveIsNotDescribed(t *testing.T) {
 	d := &Def{Name: "x", Sensitive: true}
-	if e := entryOf(d, []Synonym{{"x", d.hide("secret"), FromStatic}}, true); e.Value != nil || e.WireType() != 9 {
+	if e := entryOf(d, []Synonym{{"x", d.wireValue("secret"), FromStatic}}, true); e.Value != nil || e.WireType() != 9 {
 		t.Errorf("%+v", e)
 	}
 }
@@ -115,14 +115,14 @@ func TestChecks(t *testing.T) {
 		{v.CheckTopic(m("min.cleanable.dirty.ratio", "NaN")), `min.cleanable.dirty.ratio = "NaN": it must be a number`},
 		{v.CheckTopic(m("min.compaction.lag.ms", "2", "max.compaction.lag.ms", "1")), "min.compaction.lag.ms = 2 is above max.compaction.lag.ms = 1"},
 		{v.CheckTopic(m("max.message.bytes", "2000000000")), ""},
-		{v.CheckTopic(m("remote.storage.enable", "true")), `remote.storage.enable = "true": tiered storage is not served: all records stay on this broker's disk, for as long as retention.ms and retention.bytes say; leave it out, or say false`},
+		{v.CheckTopic(m("remote.storage.enable", "true")), `remote.storage.enable = "true": tiered storage is not supported: all records stay on the broker's disk, subject to retention.ms and retention.bytes; remove the setting, or set it to false`},
 		{v.CheckTopic(m("leader.replication.throttled.replicas", "0:1,x")), `leader.replication.throttled.replicas = "0:1,x": it must be *, or a list of PARTITION:BROKER`},
 		{v.CheckTopic(m("a.b", "1")), "unknown setting a.b"},
 		{v.CheckGroup(m("consumer.session.timeout.ms", "45000")), ""},
 		{v.CheckGroup(m("consumer.session.timeout.ms", "1")), "consumer.session.timeout.ms = 1: it must be from 45000 (group.consumer.min.session.timeout.ms) to 60000 (group.consumer.max.session.timeout.ms)"},
 		{v.CheckBroker(nil, m("max.connections.per.ip.overrides", "127.0.0.1:5,::1:6")), ""},
 		{v.CheckBroker(nil, m("max.connections.per.ip.overrides", "localhost:5")), `max.connections.per.ip.overrides = "localhost:5": "localhost:5" must be ADDRESS:COUNT`},
-		{v.CheckBroker(m("node.id", "2"), nil), "node.id: it cannot be set while the broker runs"},
+		{v.CheckBroker(m("node.id", "2"), nil), "node.id: it cannot be changed dynamically"},
 		{v.CheckBroker(m("message.max.bytes", "200000000"), nil), ""},
 	} {
 		if c.got != c.want {
@@ -158,11 +158,11 @@ func TestApply(t *testing.T) {
 		changes []Change
 		want    error
 	}{
-		"twice":           {[]Change{{"segment.ms", OpDelete, nil}, {"segment.ms", OpDelete, nil}}, ErrChange},
-		"no value":        {[]Change{{"segment.ms", OpSet, nil}}, ErrChange},
-		"no operation":    {[]Change{{"segment.ms", 4, s("1")}}, ErrChange},
-		"unknown":         {[]Change{{"x", OpSet, s("1")}}, ErrSetting},
-		"append a number": {[]Change{{"segment.ms", OpAppend, s("1")}}, ErrSetting},
+		"twice":             {[]Change{{"segment.ms", OpDelete, nil}, {"segment.ms", OpDelete, nil}}, ErrChange},
+		"no value":          {[]Change{{"segment.ms", OpSet, nil}}, ErrChange},
+		"unknown operation": {[]Change{{"segment.ms", 4, s("1")}}, ErrChange},
+		"unknown":           {[]Change{{"x", OpSet, s("1")}}, ErrSetting},
+		"append a number":   {[]Change{{"segment.ms", OpAppend, s("1")}}, ErrSetting},
 	} {
 		if _, err := Apply(TopicDefs, nil, now, c.changes); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
@@ -178,7 +178,7 @@ func TestOtherUnits(t *testing.T) {
 		"hours":              {[]string{"log.retention.hours=2"}, 7_200_000},
 		"minutes win":        {[]string{"log.retention.hours=2", "log.retention.minutes=3"}, 180_000},
 		"the key itself":     {[]string{"log.retention.minutes=3", "log.retention.ms=4"}, 4},
-		"for ever":           {[]string{"log.retention.hours=-1"}, -1},
+		"unlimited":          {[]string{"log.retention.hours=-1"}, -1},
 		"none of them given": {nil, 604_800_000},
 	} {
 		if got := live(t, c.set...).View().Long("log.retention.ms"); got != c.want {

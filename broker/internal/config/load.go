@@ -10,46 +10,47 @@ import (
 	"github.com/streambus/streambus/internal/textfile"
 )
 
-// Default is the Source of a Value that nobody has set.
+// Default is the Source of a Value that was not set.
 const Default = "default"
 
-// Config is a value for every key of the table (C2). It does not change.
+// Config is the immutable static configuration. It has a value for every key in Defs (C2).
 type Config struct {
 	values    map[string]Value
 	listeners []Listener
-	servers   []string                    // of the cluster; nil: nobody is to be asked
-	clustered bool                        // there are other brokers, or will be
-	named     map[string]map[string]Value // of one listener only: by its name, by key
-	Warnings  []string                    // for the log
-	Idle      []Idle                      // in the order of the sources
+	servers   []string                    // bootstrap servers; may be nil
+	clustered bool                        // the broker is not standalone
+	named     map[string]map[string]Value // per-listener settings, by listener name and key
+	Warnings  []string                    // for the caller to log
+	Unused    []Unused                    // in source order
 }
 
-// Idle is a key that was given and does nothing here.
-type Idle struct{ Key, Why, Source string }
+// Unused is a configured setting that has no effect, with the reason and its source.
+type Unused struct{ Key, Why, Source string }
 
-// Sources say where values come from. Zero fields are no source.
+// Sources are the inputs of Load. Zero fields are skipped.
 type Sources struct {
-	File    string   // path; YAML or Java's .properties
-	Environ []string // as os.Environ gives it; only STREAMBUS_… is looked at
+	File    string   // path of a YAML or Java properties file
+	Environ []string // as from os.Environ; only STREAMBUS_* is used
 	Set     []string // key=value
-	DataDir string   // --data-dir: log.dirs
+	DataDir string   // --data-dir, which sets log.dirs
 }
 
-// ErrInvalid is the class of all faults that Load finds in what the user wrote.
-var ErrInvalid = errors.New("bad configuration")
+// ErrInvalid is wrapped by all errors about the user's configuration.
+var ErrInvalid = errors.New("invalid configuration")
 
-// entry is one key as a source gave it, before it is looked up.
+// entry is a key and value as read from a source, before validation.
 type entry struct {
 	key, raw, source string
 }
 
-// Load reads all sources. The error, if any, is ErrInvalid and names every fault (C3); a file that cannot be read is one.
+// Load reads and validates all sources. Its error wraps ErrInvalid and lists every problem (C3), including an
+// unreadable file.
 func Load(s Sources) (*Config, error) {
 	l := loader{cfg: &Config{values: make(map[string]Value, len(Defs))}}
 	for i := range Defs {
-		v, fault := Defs[i].parse(Defs[i].Default, Default)
-		if fault != "" {
-			panic(fmt.Sprintf("config: default of %s: %s", Defs[i].Name, fault))
+		v, problem := Defs[i].parse(Defs[i].Default, Default)
+		if problem != "" {
+			panic(fmt.Sprintf("config: default of %s: %s", Defs[i].Name, problem))
 		}
 		l.cfg.values[Defs[i].Name] = v
 	}
@@ -60,8 +61,8 @@ func Load(s Sources) (*Config, error) {
 	for _, kv := range s.Set {
 		key, raw, ok := strings.Cut(kv, "=")
 		if !ok {
-			word, _, _ := strings.Cut(kv, " ") // what follows may be a secret
-			l.fault("--set %s: it must be key=value", word)
+			word, _, _ := strings.Cut(kv, " ") // the rest may be a secret
+			l.errorf("--set %s: it must be key=value", word)
 			continue
 		}
 		l.put(entry{strings.TrimSpace(key), raw, "--set"})
@@ -72,64 +73,64 @@ func Load(s Sources) (*Config, error) {
 	l.convert()
 	l.cluster()
 	l.listeners()
-	l.access()
-	l.logins()
+	l.checkAccess()
+	l.checkSASL()
 	l.inapplicable()
-	l.faults = append(l.faults, across(l.cfg.Value)...)
-	l.cfg.Warnings = append(l.cfg.Warnings, outOfReach(l.cfg)...)
+	l.problems = append(l.problems, checkOrder(l.cfg.Value)...)
+	l.cfg.Warnings = append(l.cfg.Warnings, batchLimitWarnings(l.cfg)...)
 	if e, on, _ := l.cfg.HTTP(); on && !e.Loopback() && l.cfg.Bool("http.pprof.enable") {
-		l.fault("http.pprof.enable (%s) needs http.listeners (%s) on loopback, or anybody could read the broker's memory",
+		l.errorf("http.pprof.enable (%s) needs http.listeners (%s) on loopback, because profiles expose the broker's memory",
 			l.cfg.Value("http.pprof.enable").Source, l.cfg.Value("http.listeners").Source)
 	}
 	for _, x := range l.cfg.Listeners() {
 		if e, on, _ := l.cfg.HTTP(); on && e.collides(x.Bind) {
-			l.fault("http.listeners (%s) and listener %s (%s) have the same port, %d", l.cfg.Value("http.listeners").Source, x.Name, l.cfg.Value("listeners").Source, e.Port)
+			l.errorf("http.listeners (%s) and listener %s (%s) have the same port, %d", l.cfg.Value("http.listeners").Source, x.Name, l.cfg.Value("listeners").Source, e.Port)
 		}
 	}
-	if len(l.faults) > 0 {
-		return nil, fmt.Errorf("%w:\n  %s", ErrInvalid, strings.Join(l.faults, "\n  "))
+	if len(l.problems) > 0 {
+		return nil, fmt.Errorf("%w:\n  %s", ErrInvalid, strings.Join(l.problems, "\n  "))
 	}
 	return l.cfg, nil
 }
 
 type loader struct {
-	cfg    *Config
-	named  []entry // for one listener
-	faults []string
+	cfg      *Config
+	named    []entry // per-listener settings
+	problems []string
 }
 
-func (l *loader) fault(format string, args ...any) {
-	l.faults = append(l.faults, fmt.Sprintf(format, args...))
+func (l *loader) errorf(format string, args ...any) {
+	l.problems = append(l.problems, fmt.Sprintf(format, args...))
 }
 
 func (l *loader) file(path string) {
 	b, err := textfile.Read(path)
 	if errors.Is(err, textfile.ErrEncoding) {
-		l.fault("%v", err)
+		l.errorf("%v", err)
 		return
 	} else if err != nil {
-		l.fault("cannot read the configuration file: %v", err)
+		l.errorf("cannot read the configuration file: %v", err)
 		return
 	}
 	if !isProperties(path, b) {
-		entries, faults := readYAML(path, b)
-		l.faults = append(l.faults, faults...)
-		l.batch(entries, false)
+		entries, problems := readYAML(path, b)
+		l.problems = append(l.problems, problems...)
+		l.putAll(entries, false)
 		return
 	}
-	entries, faults := readProperties(path, b)
-	l.faults = append(l.faults, faults...)
-	l.batch(entries, true)
+	entries, problems := readProperties(path, b)
+	l.problems = append(l.problems, problems...)
+	l.putAll(entries, true)
 }
 
-// batch puts the entries of one file. A key given twice is a fault, but where the last counts, as in Java's files.
-func (l *loader) batch(entries []entry, lastCounts bool) {
+// putAll adds the entries of one file. A duplicate key is an error, unless lastWins is set, as for Java properties.
+func (l *loader) putAll(entries []entry, lastWins bool) {
 	seen := map[string]string{}
 	for _, e := range entries {
-		if first, twice := seen[e.key]; twice && lastCounts {
-			l.cfg.Warnings = append(l.cfg.Warnings, fmt.Sprintf("%s: %s was already given at %s; the last one counts", e.source, e.key, first))
+		if first, twice := seen[e.key]; twice && lastWins {
+			l.cfg.Warnings = append(l.cfg.Warnings, fmt.Sprintf("%s: %s was already given at %s; the last value applies", e.source, e.key, first))
 		} else if twice {
-			l.fault("%s: %s was already given at %s", e.source, e.key, first)
+			l.errorf("%s: %s was already given at %s", e.source, e.key, first)
 			continue
 		}
 		seen[e.key] = e.source
@@ -145,16 +146,16 @@ func (l *loader) put(e entry) {
 	}
 	d := Find(e.key)
 	if d == nil {
-		if why := passedOver(e.key); why != "" {
-			l.cfg.Idle = append(l.cfg.Idle, Idle{e.key, why, e.source})
+		if why := ignoreReason(e.key); why != "" {
+			l.cfg.Unused = append(l.cfg.Unused, Unused{e.key, why, e.source})
 			return
 		}
-		l.fault("%s: unknown key %q%s", e.source, e.key, didYouMean(e.key))
+		l.errorf("%s: unknown key %q%s", e.source, e.key, didYouMean(e.key))
 		return
 	}
-	v, fault := d.parse(e.raw, e.source)
-	if fault != "" {
-		l.fault("%s: %s = %q: %s", e.source, d.Name, d.shown(v.Raw), fault)
+	v, problem := d.parse(e.raw, e.source)
+	if problem != "" {
+		l.errorf("%s: %s = %q: %s", e.source, d.Name, d.shown(v.Raw), problem)
 		return
 	}
 	l.cfg.values[d.Name] = v
@@ -162,11 +163,11 @@ func (l *loader) put(e entry) {
 		l.cfg.values["log.dirs"] = v
 	}
 	if d.NoEffect != "" && !strings.EqualFold(v.Raw, d.Default) {
-		l.cfg.Idle = append(l.cfg.Idle, Idle{d.Name, d.NoEffect, e.source})
+		l.cfg.Unused = append(l.cfg.Unused, Unused{d.Name, d.NoEffect, e.source})
 	}
 }
 
-// convert takes over what was given in another unit, where the key itself was not given.
+// convert applies settings in alternative units, unless the main setting is set.
 func (l *loader) convert() {
 	for _, u := range units {
 		v := l.cfg.values[u.name]
@@ -177,17 +178,19 @@ func (l *loader) convert() {
 		if n > 0 {
 			n *= u.factor
 		}
-		same, fault := Find(u.key).parse(strconv.FormatInt(n, 10), v.Source)
-		if fault != "" {
-			l.fault("%s: %s = %q (%s in other units): %s", v.Source, u.name, v.Raw, u.key, fault)
+		same, problem := Find(u.key).parse(strconv.FormatInt(n, 10), v.Source)
+		if problem != "" {
+			l.errorf("%s: %s = %q (%s in other units): %s", v.Source, u.name, v.Raw, u.key, problem)
 		}
 		l.cfg.values[u.key] = same
 	}
 	l.nodeID()
-	l.cfg.values["log.dir"], l.cfg.values["broker.id"] = l.cfg.values["log.dirs"], l.cfg.values["node.id"] // consoles look at either
+	// admin consoles read either name
+	l.cfg.values["log.dir"], l.cfg.values["broker.id"] = l.cfg.values["log.dirs"], l.cfg.values["node.id"]
 }
 
-// nodeID takes node.id from broker.id, where only that was given. Below 0 it asked older brokers to choose one.
+// nodeID takes node.id from broker.id if only that is set. A negative broker.id asked older Kafka versions to generate
+// one.
 func (l *loader) nodeID() {
 	old, now := l.cfg.values["broker.id"], l.cfg.values["node.id"]
 	switch {
@@ -195,13 +198,13 @@ func (l *loader) nodeID() {
 	case now.Source == Default:
 		l.cfg.values["node.id"] = old
 	case old.Num != now.Num:
-		l.cfg.Warnings = append(l.cfg.Warnings, fmt.Sprintf("broker.id = %d (%s) does not count: node.id = %d (%s)", old.Num, old.Source, now.Num, now.Source))
+		l.cfg.Warnings = append(l.cfg.Warnings, fmt.Sprintf("broker.id = %d (%s) is overridden by node.id = %d (%s)", old.Num, old.Source, now.Num, now.Source))
 	}
 }
 
-// across checks what concerns two keys of the broker, and gives the faults.
-func across(value func(name string) Value) (faults []string) {
-	fault := func(format string, args ...any) { faults = append(faults, fmt.Sprintf(format, args...)) }
+// checkOrder validates the pairs of broker settings of which one must not exceed the other.
+func checkOrder(value func(name string) Value) (problems []string) {
+	problem := func(format string, args ...any) { problems = append(problems, fmt.Sprintf(format, args...)) }
 	for _, pair := range [][2]string{
 		{"group.min.session.timeout.ms", "group.max.session.timeout.ms"},
 		{"group.consumer.min.session.timeout.ms", "group.consumer.session.timeout.ms"},
@@ -211,20 +214,21 @@ func across(value func(name string) Value) (faults []string) {
 		{"log.cleaner.min.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"},
 	} {
 		if lo, hi := value(pair[0]), value(pair[1]); lo.Num > hi.Num {
-			fault("%s = %d (%s) is above %s = %d (%s)", pair[0], lo.Num, lo.Source, pair[1], hi.Num, hi.Source)
+			problem("%s = %d (%s) is above %s = %d (%s)", pair[0], lo.Num, lo.Source, pair[1], hi.Num, hi.Source)
 		}
 	}
-	return faults
+	return problems
 }
 
-// outOfReach says why batches as large as message.max.bytes cannot be taken, where that is so. Kafka takes such settings.
-func outOfReach(c *Config) (warnings []string) {
+// batchLimitWarnings warns if other limits are below message.max.bytes. Kafka accepts such configurations, so this is
+// no error.
+func batchLimitWarnings(c *Config) (warnings []string) {
 	batch := c.Value("message.max.bytes")
 	for key, most := range map[string]int64{
 		"socket.request.max.bytes": c.Long("socket.request.max.bytes"), "commit.log.file.bytes": c.Long("commit.log.file.bytes") - 64*kib,
 	} {
 		if batch.Num > most {
-			warnings = append(warnings, fmt.Sprintf("message.max.bytes = %d (%s) is out of reach: %s = %d (%s) leaves room for batches of %d bytes",
+			warnings = append(warnings, fmt.Sprintf("message.max.bytes = %d (%s) cannot be reached: %s = %d (%s) limits batches to %d bytes",
 				batch.Num, batch.Source, key, c.Long(key), c.Value(key).Source, most))
 		}
 	}
@@ -232,7 +236,7 @@ func outOfReach(c *Config) (warnings []string) {
 	return warnings
 }
 
-// Find gives the definition of a key of the broker, or nil.
+// Find returns the definition of a broker setting, or nil.
 func Find(name string) *Def { return byName[name] }
 
 var byName = func() map[string]*Def {
@@ -252,7 +256,7 @@ func find(table []Def, name string) *Def {
 	return nil
 }
 
-// Value gives the value of a key of the table; asking for another one is a bug and panics.
+// Value returns the value of a setting. It panics if the key is not in Defs.
 func (c *Config) Value(name string) Value {
 	v, ok := c.values[name]
 	if !ok {
@@ -261,17 +265,17 @@ func (c *Config) Value(name string) Value {
 	return v
 }
 
-// Int is a number's value.
+// Int returns a numeric setting.
 func (c *Config) Int(name string) int { return int(c.Value(name).Num) }
 
-// Long is a number's value.
+// Long returns a numeric setting.
 func (c *Config) Long(name string) int64 { return c.Value(name).Num }
 
-// Bool is a switch's value.
+// Bool returns a boolean setting.
 func (c *Config) Bool(name string) bool { return c.Value(name).On }
 
-// HTTP is the endpoint for health and metrics, where there is to be one. chosen says that somebody has set it.
-func (c *Config) HTTP() (e Endpoint, on, chosen bool) {
+// HTTP returns the endpoint for health and metrics, whether it is enabled, and whether it was set explicitly.
+func (c *Config) HTTP() (e Endpoint, on, explicit bool) {
 	v := c.Value("http.listeners")
 	if len(v.Items) == 0 {
 		return e, false, false
@@ -280,7 +284,7 @@ func (c *Config) HTTP() (e Endpoint, on, chosen bool) {
 	return e, true, v.Source != Default
 }
 
-// DataDir is the one data directory, "" when none was given.
+// DataDir returns the data directory, or "" if none is set.
 func (c *Config) DataDir() string {
 	if items := c.Value("log.dirs").Items; len(items) > 0 {
 		return items[0]

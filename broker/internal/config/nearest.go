@@ -6,7 +6,7 @@ import (
 	"github.com/streambus/streambus/internal/text"
 )
 
-// didYouMean names the key nearest to a wrong one, where one is near enough to be meant.
+// didYouMean returns a hint for an unknown broker key: a similar key, or where to find the list.
 func didYouMean(key string) string {
 	if near := nearest(Defs, key); near != "" {
 		return near
@@ -14,7 +14,7 @@ func didYouMean(key string) string {
 	return `; "streambus config docs" lists all keys`
 }
 
-// nearest is didYouMean for any table; "" where none is near.
+// nearest returns a hint that names the table's most similar key, or "".
 func nearest(table []Def, key string) string {
 	names := make([]string, len(table))
 	for i := range table {
@@ -27,12 +27,12 @@ func nearest(table []Def, key string) string {
 	return fmt.Sprintf("; did you mean %q?", best)
 }
 
-// Nearest is the name that a wrong one was meant to be; "" where none is near enough.
+// Nearest returns the name that key is probably a misspelling of, or "".
 func Nearest(names []string, key string) string {
 	best, at := "", len(key)/3+2
 	for _, name := range names {
 		if len(name)-len(key) >= at || len(key)-len(name) >= at {
-			continue // it takes at least so many letters; a file may hold anything
+			continue // the length difference bounds the distance, and key may be huge
 		}
 		if d := text.Distance(key, name); d < at {
 			best, at = name, d

@@ -7,9 +7,9 @@ import (
 	"unicode/utf8"
 )
 
-// readProperties reads Java's format (java.util.Properties): key=value, key: value or key value, comments, continued lines, and the escapes
-// that Java writes. Bytes that are no UTF-8 are Latin-1, as in Java.
-func readProperties(path string, b []byte) (entries []entry, faults []string) {
+// readProperties parses the java.util.Properties format: key=value, key: value or key value, comments, continuation
+// lines and escapes. A file that is not UTF-8 is read as Latin-1, as in Java.
+func readProperties(path string, b []byte) (entries []entry, problems []string) {
 	text := string(b)
 	if !utf8.ValidString(text) {
 		text = fromLatin1(b)
@@ -30,25 +30,25 @@ func readProperties(path string, b []byte) (entries []entry, faults []string) {
 		key = unescaped(key)
 		switch {
 		case !isKey(key):
-			faults = append(faults, source+": the line is no setting; a value that goes on in the next line needs a \\ at the end of this one")
+			problems = append(problems, source+": not a setting; to continue a value on the next line, end its line with a \\")
 		case !ok:
-			faults = append(faults, fmt.Sprintf("%s: %s has no value: it must be key=value", source, key))
+			problems = append(problems, fmt.Sprintf("%s: %s has no value: it must be key=value", source, key))
 		default:
 			entries = append(entries, entry{key, strings.TrimSpace(unescaped(value)), source})
 		}
 	}
-	return entries, faults
+	return entries, problems
 }
 
 const blanks = " \t\f"
 
-// isKey says whether a word can have been meant as a key, and may be shown. Anything else may be a piece of a secret, such as a key in PEM, that
-// was to be one value and has become several lines.
+// isKey reports whether a word looks like a key, and is therefore safe to print. Anything else may be part of a
+// multi-line secret, such as a PEM key.
 func isKey(word string) bool {
-	return Find(word) != nil || passedOver(word) != "" || strings.Contains(word, ".") && len(word) < 100 || nearest(Defs, word) != ""
+	return Find(word) != nil || ignoreReason(word) != "" || strings.Contains(word, ".") && len(word) < 100 || nearest(Defs, word) != ""
 }
 
-// cutProperty cuts a line at the first = or : or blank that is not escaped.
+// cutProperty splits a line at the first unescaped =, : or blank.
 func cutProperty(line string) (key, value string, ok bool) {
 	i := 0
 	for i < len(line) && !strings.ContainsRune("=:"+blanks, rune(line[i])) {
@@ -67,7 +67,7 @@ func cutProperty(line string) (key, value string, ok bool) {
 	return line[:i], value, strings.TrimSpace(line[i:]) != ""
 }
 
-// unescaped resolves \t, \n, \r, \f, \uXXXX; of any other \x only x stays.
+// unescaped resolves \t, \n, \r, \f and \uXXXX. Any other \x becomes x.
 func unescaped(s string) string {
 	if !strings.Contains(s, `\`) {
 		return s
@@ -103,7 +103,7 @@ func fromLatin1(b []byte) string {
 	return string(runes)
 }
 
-// continued says that a line ends in an odd number of backslashes.
+// continued reports whether a line ends in an odd number of backslashes.
 func continued(line string) bool {
 	n := len(line) - len(strings.TrimRight(line, `\`))
 	return n%2 == 1

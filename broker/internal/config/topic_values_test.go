@@ -8,19 +8,19 @@ import (
 	"testing"
 )
 
-// unlikeKafka are the values that Kafka and this broker judge differently, by setting, with the reason.
+// unlikeKafka are the values that only one of Kafka and this broker accepts, by setting, with the reason.
 var unlikeKafka = map[string]struct {
 	values []string
 	why    string
 }{
-	"segment.bytes":             {[]string{"14", "17", "18", "22", "23", "1048575"}, "Kafka took 14 and more before version 4, and topics that come from there have such values"},
-	"cleanup.policy":            {[]string{"delete,"}, "nothing between commas is nothing"},
-	"remote.storage.enable":     {[]string{"true"}, "Kafka refuses it, too, where the broker has no tiered storage"},
+	"segment.bytes":             {[]string{"14", "17", "18", "22", "23", "1048575"}, "Kafka accepted 14 and more before version 4, and migrated topics have such values"},
+	"cleanup.policy":            {[]string{"delete,"}, "empty list items are ignored"},
+	"remote.storage.enable":     {[]string{"true"}, "Kafka also rejects it on a broker without tiered storage"},
 	"min.cleanable.dirty.ratio": {[]string{"NaN"}, "not a number"},
 }
 
-// TestTopicValuesAreKafkas holds each topic setting of Kafka against what Kafka says of many values.
-func TestTopicValuesAreKafkas(t *testing.T) {
+// TestTopicValuesMatchKafka checks that each topic setting accepts the same values as in Kafka.
+func TestTopicValuesMatchKafka(t *testing.T) {
 	text, err := os.ReadFile("testdata/topic-values.tsv")
 	if err != nil {
 		t.Fatal(err)
@@ -42,10 +42,10 @@ func TestTopicValuesAreKafkas(t *testing.T) {
 		v := live(t).View()
 		for _, c := range candidates {
 			raw := strings.Trim(c, `"`)
-			fault := v.CheckTopic(map[string]string{name: raw})
+			problem := v.CheckTopic(map[string]string{name: raw})
 			kafka := slices.Contains(values, c)
-			if differs := slices.Contains(unlikeKafka[name].values, raw); (fault == "") == kafka == differs {
-				t.Errorf("%s = %s: Kafka takes it: %v; here: %q", name, c, kafka, fault)
+			if differs := slices.Contains(unlikeKafka[name].values, raw); (problem == "") == kafka == differs {
+				t.Errorf("%s = %s: Kafka accepts it: %v; here: %q", name, c, kafka, problem)
 			}
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Value is one setting's value and where it came from.
+// Value is a setting's parsed value and its source.
 type Value struct {
 	Raw    string
 	Num    int64    // Int and Long
@@ -19,8 +19,8 @@ type Value struct {
 	Source string   // "default", "file:line", "environment NAME", "--set"
 }
 
-// parse reads raw as d wants it. fault is "" or what would be right.
-func (d *Def) parse(raw, source string) (v Value, fault string) {
+// parse parses and validates raw. problem describes an invalid value.
+func (d *Def) parse(raw, source string) (v Value, problem string) {
 	v = Value{Raw: strings.TrimSpace(raw), Source: source}
 	if v.Raw == "" && d.Nullable {
 		return v, ""
@@ -29,7 +29,7 @@ func (d *Def) parse(raw, source string) (v Value, fault string) {
 	case Int, Long, Short:
 		n, err := strconv.ParseInt(v.Raw, 10, 64)
 		if err != nil || d.outside(n) {
-			return v, "it must be " + d.wanted()
+			return v, "it must be " + d.validRange()
 		}
 		v.Num = n
 	case Bool:
@@ -43,16 +43,16 @@ func (d *Def) parse(raw, source string) (v Value, fault string) {
 	case List:
 		v.Items = splitList(v.Raw)
 	case Double:
-		f, ok := real(v.Raw)
+		f, ok := parseFinite(v.Raw)
 		if !ok {
 			return v, "it must be a number"
 		}
 		v.Real = f
 	}
 	if d.Check != nil {
-		fault = d.Check(v)
+		problem = d.Check(v)
 	}
-	return v, fault
+	return v, problem
 }
 
 func (d *Def) outside(n int64) bool {
@@ -72,8 +72,8 @@ func (d *Def) limits() (lo, hi int64) {
 	return math.MinInt64, maxInt64
 }
 
-// wanted says in words what numbers d takes.
-func (d *Def) wanted() string {
+// validRange describes the numbers that d accepts.
+func (d *Def) validRange() string {
 	lo, hi := d.limits()
 	switch {
 	case lo == math.MinInt64 || lo == math.MinInt32 || lo == math.MinInt16:
@@ -96,16 +96,16 @@ func splitList(s string) []string {
 
 // Endpoint is one entry of listeners.
 type Endpoint struct {
-	Name string // in capitals: PLAINTEXT
-	Host string // "" is all addresses
+	Name string // in upper case, such as PLAINTEXT
+	Host string // empty means all interfaces
 	Port int
 }
 
-// Addr is the endpoint as net.Listen takes it.
+// Addr returns the address in the format of net.Listen.
 func (e Endpoint) Addr() string { return net.JoinHostPort(e.Host, strconv.Itoa(e.Port)) }
 
-// Loopback says that the endpoint can only be reached from this machine. A name is taken for what it usually means:
-// only localhost is.
+// Loopback reports whether the endpoint is reachable only from this host. Names are not resolved; only localhost
+// qualifies.
 func (e Endpoint) Loopback() bool {
 	if ip := net.ParseIP(e.Host); ip != nil {
 		return ip.IsLoopback()
@@ -113,22 +113,23 @@ func (e Endpoint) Loopback() bool {
 	return e.Host == "localhost"
 }
 
-// Everywhere says that the endpoint is all addresses of the machine.
-func (e Endpoint) Everywhere() bool {
+// Wildcard reports whether the endpoint is all interfaces.
+func (e Endpoint) Wildcard() bool {
 	ip := net.ParseIP(e.Host)
 	return e.Host == "" || ip != nil && ip.IsUnspecified()
 }
 
-// collides says that not both can be listened on. Port 0 is any that is free; IPv4 and IPv6 may share a port.
+// collides reports whether two endpoints cannot both be bound. Port 0 never collides, and IPv4 and IPv6 can share a
+// port.
 func (e Endpoint) collides(o Endpoint) bool {
 	if e.Port != o.Port || e.Port == 0 {
 		return false
 	}
-	return e.Host == o.Host || (e.Everywhere() || o.Everywhere()) && strings.Contains(e.Host, ":") == strings.Contains(o.Host, ":")
+	return e.Host == o.Host || (e.Wildcard() || o.Wildcard()) && strings.Contains(e.Host, ":") == strings.Contains(o.Host, ":")
 }
 
-// ParseEndpoint reads NAME://host:port. fault is "" or what would be right.
-func ParseEndpoint(s string) (e Endpoint, fault string) {
+// ParseEndpoint parses NAME://host:port. problem describes invalid input.
+func ParseEndpoint(s string) (e Endpoint, problem string) {
 	name, addr, ok := strings.Cut(s, "://")
 	if !ok {
 		return e, "it must look like PLAINTEXT://host:port"
@@ -146,8 +147,8 @@ func ParseEndpoint(s string) (e Endpoint, fault string) {
 
 func checkListeners(v Value) string {
 	for _, item := range v.Items {
-		if _, fault := ParseEndpoint(item); fault != "" {
-			return fault
+		if _, problem := ParseEndpoint(item); problem != "" {
+			return problem
 		}
 	}
 	return ""
@@ -155,10 +156,10 @@ func checkListeners(v Value) string {
 
 func checkAdvertised(v Value) string {
 	for _, item := range v.Items {
-		if e, fault := ParseEndpoint(item); fault != "" {
-			return fault
-		} else if e.Host != "" && e.Everywhere() {
-			return "clients must be told an address that they can reach, not all addresses"
+		if e, problem := ParseEndpoint(item); problem != "" {
+			return problem
+		} else if e.Host != "" && e.Wildcard() {
+			return "clients cannot connect to a wildcard address; advertise a reachable one"
 		}
 	}
 	return ""
@@ -168,7 +169,7 @@ func checkProtocolMap(v Value) string {
 	for _, item := range splitList(v.Raw) {
 		name, protocol, ok := strings.Cut(item, ":")
 		if p := Protocol(strings.ToUpper(strings.TrimSpace(protocol))); !ok || strings.TrimSpace(name) == "" || !slices.Contains(protocols, p) {
-			return fmt.Sprintf("%q must be NAME:PROTOCOL, the protocol being PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", item)
+			return fmt.Sprintf("%q must be NAME:PROTOCOL, where PROTOCOL is PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", item)
 		}
 	}
 	return ""
@@ -179,13 +180,13 @@ func checkHTTP(v Value) string {
 		return ""
 	}
 	if len(v.Items) > 1 {
-		return "one HTTP listener is served"
+		return "only one HTTP listener is supported"
 	}
-	e, fault := ParseEndpoint(v.Items[0])
+	e, problem := ParseEndpoint(v.Items[0])
 	if e.Name != "HTTP" && e.Name != "HTTPS" {
 		return "it must look like http://host:port or https://host:port"
 	}
-	return fault
+	return problem
 }
 
 func checkIO(v Value) string {
@@ -197,7 +198,7 @@ func checkIO(v Value) string {
 
 func checkLogDirs(v Value) string {
 	if len(v.Items) > 1 {
-		return "one data directory is served yet: name one; several disks can be joined below it (RAID, LVM)"
+		return "only one data directory is supported; combine several disks with RAID or LVM"
 	}
 	return ""
 }

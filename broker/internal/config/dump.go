@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// masked stands for a sensitive value (C4).
+// masked replaces a sensitive value (C4).
 const masked = "[hidden]"
 
 func (d *Def) shown(raw string) string {
@@ -27,8 +27,8 @@ func sorted(table []Def) []*Def {
 	return out
 }
 
-// Dump writes every key that counts, its value and where the value came from, as a file that Load takes. Keys without effect are there
-// when somebody has set them.
+// Dump writes every setting with its value and source, in a format that Load accepts. It includes settings without
+// effect only if they are set.
 func (c *Config) Dump(w io.Writer) error {
 	for _, d := range sorted(Defs) {
 		v := c.Value(d.Name)

@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/authn/jwks"
 )
 
-// Mechanisms are those by which clients can log in.
+// Mechanisms are the supported SASL mechanisms.
 var Mechanisms = []string{"SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN", oauthBearer}
 
 const (
@@ -18,51 +18,51 @@ const (
 	reauthKey   = "connections.max.reauth.ms"
 )
 
-// loginDefs are the keys of listeners where clients log in (SASL).
-var loginDefs = []Def{
+// saslDefs are the settings of SASL listeners.
+var saslDefs = []Def{
 	{Name: "bootstrap.user.file", Kind: String, Nullable: true, Own: true,
-		Doc: "The first users, for containers: a file with a line NAME:PASSWORD for each. It is read only while there is no user, and may be gone afterwards. super.users can give them their rights."},
+		Doc: "A file with the initial users, for containers: one NAME:PASSWORD per line. The broker reads it only while no user exists, so it can be deleted afterwards. Use super.users to authorize them."},
 	{Name: "connection.failed.authentication.delay.ms", Kind: Int, Default: "100", Lo: 0, Hi: 10_000, Importance: Low,
-		Doc: "How long a client whose login failed waits for its answer. An address with more than ten failures in a minute waits for longer, up to a second."},
+		Doc: "The delay before the broker responds to a failed authentication. An address with more than ten failures in a minute waits longer, up to a second."},
 	{Name: "connections.max.reauth.ms", Kind: Long, Default: "0", Lo: 0, Hi: maxInt64, PerListener: true,
-		Doc: "Clients must log in again after so long, or their connection ends; 0: never. Clients from Kafka 2.2 on do so by themselves, others connect again. listener.name.NAME.MECHANISM.connections.max.reauth.ms sets it for one mechanism."},
+		Doc: "The broker closes a connection that has not re-authenticated within this time (KIP-368). 0 disables the limit. Clients since Kafka 2.2 re-authenticate automatically; older ones reconnect. listener.name.NAME.MECHANISM.connections.max.reauth.ms sets it for one mechanism."},
 	{Name: "sasl.enabled.mechanisms", Kind: List, Default: "SCRAM-SHA-512,SCRAM-SHA-256", Check: checkMechanisms, PerListener: true,
-		Doc: "How clients may log in: SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER. The first three check the same stored passwords; with PLAIN they cross the network as they are. OAUTHBEARER takes the tokens of an identity provider.",
-		Why: "Kafka's is GSSAPI, which is Kerberos."},
+		Doc:           "The enabled SASL mechanisms: SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER. The first three use the same stored credentials, but PLAIN sends the password itself. OAUTHBEARER accepts tokens from an identity provider.",
+		DefaultReason: "Kafka's default is GSSAPI (Kerberos), which is not supported."},
 	{Name: "sasl.jaas.config", Kind: String, Nullable: true, Sensitive: true, PerListener: true, Check: checkJAAS,
-		Doc: "Users and passwords in JAAS's format. They are not read from files: `streambus user create NAME` makes a user."},
+		Doc: "Users and passwords in JAAS format. Not supported: create users with `streambus user create NAME`."},
 	{Name: "sasl.oauthbearer.allow.unverified.audience", Kind: Bool, Default: "false", PerListener: true,
 		Doc: "Allow sasl.oauthbearer.expected.audience to be unset, for providers whose tokens have no aud claim. The broker then also accepts tokens that the provider issued for other services."},
 	{Name: "sasl.oauthbearer.allow.unverified.issuer", Kind: Bool, Default: "false", PerListener: true,
 		Doc: "Allow sasl.oauthbearer.expected.issuer to be unset. The broker then accepts any issuer that signs with the provider's keys, which may include other tenants."},
 	{Name: "sasl.oauthbearer.clock.skew.seconds", Kind: Int, Default: "30", Lo: 0, Hi: 3600, Importance: Low, PerListener: true,
-		Doc: "By how much the provider's clock and this one may differ."},
+		Doc: "The allowed clock skew between the identity provider and the broker."},
 	{Name: "sasl.oauthbearer.expected.audience", Kind: List, Importance: High, PerListener: true,
-		Doc: "Whom a token must be for: one of these. OAUTHBEARER needs it, unless sasl.oauthbearer.allow.unverified.audience is set."},
+		Doc: "The accepted audiences; a token must have one of them. OAUTHBEARER requires it, unless sasl.oauthbearer.allow.unverified.audience is set."},
 	{Name: "sasl.oauthbearer.expected.issuer", Kind: String, Nullable: true, Importance: High, PerListener: true,
-		Doc: "Who must have issued a token. OAUTHBEARER needs it, unless sasl.oauthbearer.allow.unverified.issuer is set."},
+		Doc: "The issuer that a token must have. OAUTHBEARER requires it, unless sasl.oauthbearer.allow.unverified.issuer is set."},
 	{Name: "sasl.oauthbearer.jwks.ca.file", Kind: String, Nullable: true, Own: true, Importance: Low, PerListener: true,
 		Doc: "A PEM file with the CA certificates that verify the HTTPS server of sasl.oauthbearer.jwks.endpoint.url, in place of the system's. It is read at startup."},
 	{Name: "sasl.oauthbearer.jwks.endpoint.refresh.ms", Kind: Long, Default: "3600000", Lo: 1000, Hi: maxInt32, Importance: Low, PerListener: true,
-		Doc: "How often the provider's keys are fetched. A token with a new key has them fetched at once."},
+		Doc: "How often the broker refreshes the provider's keys. A token with an unknown key triggers a refresh."},
 	{Name: "sasl.oauthbearer.jwks.endpoint.url", Kind: String, Nullable: true, Check: checkKeys, PerListener: true,
-		Doc: "Where the provider's public keys (JWKS) are: https://… or file:///…, which is read again when it changes. OAUTHBEARER needs it."},
+		Doc: "The URL of the provider's public keys (JWKS): https://…, or file:///…, which is reloaded when it changes. OAUTHBEARER requires it."},
 	{Name: "sasl.oauthbearer.principal.prefix", Kind: String, Own: true, Importance: Low, PerListener: true,
-		Doc: "What is put before a token's subject to make the user's name. If people can choose their subject, it keeps them from being admin."},
+		Doc: "A prefix added to a token's subject to form the user name. If users can choose their subject, it stops them from impersonating a principal such as admin."},
 	{Name: "sasl.oauthbearer.sub.claim.name", Kind: String, Default: "sub", Importance: Low, PerListener: true,
-		Doc: "The claim of a token that has the user's name."},
+		Doc: "The token claim that holds the user name."},
 	{Name: "sasl.server.max.receive.size", Kind: Int, Default: "65536", Lo: 1024, Hi: 1 << 20,
-		Doc: "The largest message of a login that is taken.",
-		Why: "Kafka's is 524288, for Kerberos; a token of OAuth has a few KiB, and this is what a stranger can have the broker keep."},
+		Doc:           "The maximum size of a SASL message.",
+		DefaultReason: "Kafka's 524288 is sized for Kerberos. An OAuth token has a few KiB, and this limit bounds the memory that an unauthenticated connection can hold."},
 }
 
 func checkMechanisms(v Value) string {
 	for _, m := range v.Items {
 		switch {
 		case strings.EqualFold(m, "GSSAPI"):
-			return "Kerberos (GSSAPI) is not served: take SCRAM-SHA-512, and make users with `streambus user create NAME`"
+			return "Kerberos (GSSAPI) is not supported: use SCRAM-SHA-512, and create users with `streambus user create NAME`"
 		case !slices.Contains(Mechanisms, m):
-			return fmt.Sprintf("%q is not served; there are %s", m, strings.Join(Mechanisms, ", "))
+			return fmt.Sprintf("%q is not supported; the mechanisms are %s", m, strings.Join(Mechanisms, ", "))
 		}
 	}
 	if len(v.Items) == 0 {
@@ -71,7 +71,7 @@ func checkMechanisms(v Value) string {
 	return ""
 }
 
-// jaasUser finds the names of users in a login module's options, but not their passwords.
+// jaasUser matches the user names in a login module's options, but not their passwords.
 var jaasUser = regexp.MustCompile(`\buser_([A-Za-z0-9._-]{1,100})\s*=`)
 
 func checkJAAS(v Value) string {
@@ -82,7 +82,7 @@ func checkJAAS(v Value) string {
 	if names != "" {
 		names = " (it names " + names[len(", "):] + ")"
 	}
-	return "passwords are not read from files: leave it out, and make each user" + names + " with `streambus user create NAME`"
+	return "JAAS credentials are not supported: remove the setting, and create each user" + names + " with `streambus user create NAME`"
 }
 
 func checkKeys(v Value) string {
@@ -92,8 +92,8 @@ func checkKeys(v Value) string {
 	return ""
 }
 
-// logins refuses settings of logins that let nobody in, or keep nobody out.
-func (l *loader) logins() {
+// checkSASL rejects SASL settings that are incomplete, or that no listener uses.
+func (l *loader) checkSASL() {
 	c, any := l.cfg, false
 	for _, x := range c.listeners {
 		any = any || x.Protocol.SASL()
@@ -102,7 +102,7 @@ func (l *loader) logins() {
 		}
 	}
 	if v := c.Value("sasl.enabled.mechanisms"); !any && len(c.listeners) > 0 && v.Raw != Find("sasl.enabled.mechanisms").Default {
-		l.fault("%s: sasl.enabled.mechanisms = %q: nobody logs in, for no listener has SASL_SSL or SASL_PLAINTEXT; leave it out, or give one of them that protocol", v.Source, v.Raw)
+		l.errorf("%s: sasl.enabled.mechanisms = %q: no listener uses SASL_SSL or SASL_PLAINTEXT; remove the setting, or give a listener one of these protocols", v.Source, v.Raw)
 	}
 }
 
@@ -121,7 +121,7 @@ func (l *loader) oauth(x Listener) {
 	c := l.cfg
 	warn := func(format string, args ...any) { c.Warnings = append(c.Warnings, fmt.Sprintf(format, args...)) }
 	require := func(key, otherwise string) {
-		l.fault("%s: clients of %s log in by OAUTHBEARER, which needs %s: without it anybody's token would do%s",
+		l.errorf("%s: listener %s accepts OAUTHBEARER, which needs %s to verify tokens%s",
 			c.For(x.Name, "sasl.enabled.mechanisms").Source, x.Name, key, otherwise)
 	}
 	if c.OAuth(x, oauthPrefix+"jwks.endpoint.url").Raw == "" {
@@ -142,7 +142,7 @@ func (l *loader) oauth(x Listener) {
 		}
 	}
 	if c.OAuth(x, oauthPrefix+"principal.prefix").Raw == "" && len(c.SuperUsers()) > 0 {
-		warn("super.users (%s) names users, and OAUTHBEARER makes a user of whatever subject a token has: if people can choose theirs, set sasl.oauthbearer.principal.prefix",
+		warn("super.users (%s) is set, and OAUTHBEARER uses a token's subject as the user name: if users can choose their subject, set sasl.oauthbearer.principal.prefix",
 			c.Value("super.users").Source)
 	}
 }
