@@ -113,7 +113,7 @@ func begin(t *testing.T, first string) (*parent, *Points, error) {
 	own, other := net.Pipe()
 	p := &parent{t: t, conn: other, lines: bufio.NewScanner(other)}
 	t.Cleanup(func() { _ = other.Close() })
-	answered := make(chan string, 1)
+	response := make(chan string, 1)
 	go func() {
 		if first == "" {
 			_ = other.Close()
@@ -121,13 +121,13 @@ func begin(t *testing.T, first string) (*parent, *Points, error) {
 			_, _ = other.Write([]byte(first)) // it may be rejected
 		}
 		p.lines.Scan()
-		answered <- p.lines.Text()
+		response <- p.lines.Text()
 	}()
 	points, err := Serve(own, slog.New(slog.NewTextHandler(&p.logs, nil)))
 	if err == nil {
 		t.Cleanup(func() { _ = points.Close() })
 	}
-	if got := <-answered; err == nil && !strings.Contains(got, " ok ") {
+	if got := <-response; err == nil && !strings.Contains(got, " ok ") {
 		t.Errorf("response to %q: %q", first, got)
 	}
 	return p, points, err

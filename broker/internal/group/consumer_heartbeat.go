@@ -63,12 +63,12 @@ func (c *Coordinator) heartbeatLocked(e *entry, h consumer.Heartbeat, respond fu
 		return
 	}
 	a, kvs, err := e.group.heartbeat(time.Now(), h)
-	answer := HeartbeatResult{Result: a, Err: err}
-	e.save(c.ctx, c.Offsets, kvs, func(lost error) {
-		if lost != nil {
-			answer = HeartbeatResult{Err: ErrNotAvailable}
+	result := HeartbeatResult{Result: a, Err: err}
+	e.save(c.ctx, c.Offsets, kvs, func(writeErr error) {
+		if writeErr != nil {
+			result = HeartbeatResult{Err: ErrNotAvailable}
 		}
-		respond(answer)
+		respond(result)
 	})
 	c.finishStep(e)
 }

@@ -24,14 +24,14 @@ type delayedResponse struct {
 
 func (a *delayedResponse) deliver(err error) {
 	a.mu.Lock()
-	before, late := a.respond, a.timer
+	respond, timer := a.respond, a.timer
 	a.respond = nil
 	a.mu.Unlock()
-	if late != nil {
-		late.Stop()
+	if timer != nil {
+		timer.Stop()
 	}
-	if before != nil {
-		before(err)
+	if respond != nil {
+		respond(err)
 	}
 }
 

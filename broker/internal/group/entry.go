@@ -15,7 +15,7 @@ import (
 type entry struct {
 	mu        sync.Mutex
 	group     core
-	parked    map[Ticket]func(answer any) // must not block; a nil result means that the coordinator is unavailable
+	parked    map[Ticket]func(result any) // must not block; a nil result means that the coordinator is unavailable
 	closed    bool                        // no further requests may be parked
 	deleted   bool                        // removed from the table; the caller must look the ID up again
 	armed     time.Time                   // when the group's timer fires; zero if it is not set
@@ -109,13 +109,13 @@ func merge(old, kvs []keyValue) []keyValue {
 	if len(old) == 0 {
 		return kvs
 	}
-	renewed := map[record.Key]bool{}
+	superseded := map[record.Key]bool{}
 	for _, p := range kvs {
-		renewed[p.key] = true
+		superseded[p.key] = true
 	}
 	var out []keyValue
 	for _, p := range old {
-		if !renewed[p.key] {
+		if !superseded[p.key] {
 			out = append(out, p)
 		}
 	}

@@ -71,11 +71,11 @@ func (x *expirer) expireGroup(ctx context.Context, id string, now time.Time) {
 	}
 	since, subscribed, canExpire := e.group.expiry()
 	var due []TopicPartition
-	left := true
+	remaining := true
 	if canExpire {
-		due, left = x.offsets.expired(id, now, x.limits.Retention, since, subscribed)
+		due, remaining = x.offsets.expired(id, now, x.limits.Retention, since, subscribed)
 	}
-	if !left && e.group.empty() && e.group.noPendingMembers() {
+	if !remaining && e.group.empty() && e.group.noPendingMembers() {
 		_ = e.delete(x.offsets, l, none) // retried by the next pass
 	} else {
 		_ = x.offsets.drop(l, id, due, nil, none)

@@ -159,11 +159,11 @@ func TestFirstRebalanceWaitsForMore(t *testing.T) {
 	want := JoinResult{Generation: 1, ProtocolType: "consumer", Protocol: "range", Leader: id1, Member: id1,
 		Members: []MemberInfo{{Identity{id1, ""}, []byte("m")}, {Identity{id2, ""}, []byte("m")}}}
 	if diff := cmp.Diff(want, b.joinResult(t1)); diff != "" {
-		t.Errorf("leader's answer (-want +got):\n%s", diff)
+		t.Errorf("leader's result (-want +got):\n%s", diff)
 	}
 	want.Member, want.Members = id2, nil
 	if diff := cmp.Diff(want, b.joinResult(t2)); diff != "" {
-		t.Errorf("follower's answer (-want +got):\n%s", diff)
+		t.Errorf("follower's result (-want +got):\n%s", diff)
 	}
 }
 
@@ -192,7 +192,7 @@ func TestHeartbeatErrors(t *testing.T) {
 	b.wantErr(b.heartbeat(ids[0], "", g), nil)
 	b.wantErr(b.heartbeat(ids[0], "", g+1), ErrIllegalGeneration)
 	b.wantErr(b.heartbeat(ids[0], "", g-1), ErrIllegalGeneration)
-	b.wantErr(b.heartbeat("nobody", "", g), ErrUnknownMember)
+	b.wantErr(b.heartbeat("unknown", "", g), ErrUnknownMember)
 	b.wantErr(b.heartbeat(ids[0], "no-instance", g), ErrUnknownMember)
 	b.joinNew()
 	b.wantErr(b.heartbeat(ids[0], "", g), ErrRebalanceInProgress)
@@ -310,7 +310,7 @@ func TestLeave(t *testing.T) {
 	ids, _ := b.stable(3)
 	pending := b.joinResult(b.join("", "")).Member
 	leave := b.ticket()
-	b.step(Leave{Ticket: leave, Members: []Identity{{ids[1], ""}, {"nobody", ""}, {pending, ""}, {"", "no-instance"}}})
+	b.step(Leave{Ticket: leave, Members: []Identity{{ids[1], ""}, {"unknown", ""}, {pending, ""}, {"", "no-instance"}}})
 	errs := b.results[leave].(LeaveResult).Errs
 	for i, want := range []error{nil, ErrUnknownMember, nil, ErrUnknownMember} {
 		b.wantErr(errs[i], want)

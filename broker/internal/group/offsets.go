@@ -125,7 +125,7 @@ func (o *Offsets) existing(group string, all []TopicPartition) []TopicPartition 
 }
 
 // expired returns the group's expired offsets. remaining reports whether it has others.
-func (o *Offsets) expired(group string, now time.Time, retention time.Duration, since time.Time, subscribed func(string) bool) (due []TopicPartition, left bool) {
+func (o *Offsets) expired(group string, now time.Time, retention time.Duration, since time.Time, subscribed func(string) bool) (due []TopicPartition, remaining bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.cache.get(group).expired(now, retention, since, subscribed)

@@ -42,14 +42,14 @@ func request[T any](c *Coordinator, id string, closing T, missing *T, event func
 			r.complete(*missing)
 			return r
 		}
-		answer := func(a any) {
+		respond := func(a any) {
 			if a == nil {
 				r.complete(closing)
 				return
 			}
 			r.complete(a.(T))
 		}
-		if c.step(e, event(ticket), ticket, answer) {
+		if c.step(e, event(ticket), ticket, respond) {
 			return r
 		} // otherwise the group was deleted after the lookup; retry
 	}

@@ -42,14 +42,14 @@ func (l *writer) append(b batch.Batch, apply func(err error)) error {
 
 // appendLocked is append for a caller that holds mu.
 func (l *writer) appendLocked(b batch.Batch, apply func(err error)) error {
-	refused := false
+	rejected := false
 	t := l.q.add(func(err error) {
-		if !refused { // set before Done is called, if at all
+		if !rejected { // set before Done is called, if at all
 			apply(err)
 		}
 	})
 	if _, err := l.log.Append(b, nil, t); err != nil {
-		refused = true
+		rejected = true
 		t.Done(nil)
 		return err
 	}

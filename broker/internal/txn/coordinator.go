@@ -95,7 +95,7 @@ type entry struct {
 
 	mu      sync.Mutex
 	t       *Txn
-	waiting map[Ticket]func(respond any) // called without mu and must not block; a nil result means shutdown
+	waiting map[Ticket]func(result any) // called without mu and must not block; a nil result means shutdown
 	closed  bool                         // no further steps run
 }
 

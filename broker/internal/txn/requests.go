@@ -156,10 +156,10 @@ func (c *Coordinator) Admit(id string, producer Producer, parts []TopicPartition
 		failed(ErrUnsupported)
 		return a
 	}
-	e := c.submit(id, nil, func(t Ticket) Event {
+	admit := func(t Ticket) Event {
 		return Admit{Ticket: t, Producer: producer, Partitions: parts, Implicit: implicit}
-	}, failed,
-		func(respond any) { a.complete(respond.(AdmitResult).Errs) })
+	}
+	e := c.submit(id, nil, admit, failed, func(result any) { a.complete(result.(AdmitResult).Errs) })
 	a.mu.Lock()
 	a.entry = e
 	a.mu.Unlock()

@@ -333,7 +333,7 @@ func TestGroupInvariants(t *testing.T) {
 		m := newModel()
 		pick := func(t *rapid.T) *client {
 			if len(m.clients) == 0 {
-				t.Skip("nobody")
+				t.Skip("no clients")
 			}
 			return m.clients[rapid.IntRange(0, len(m.clients)-1).Draw(t, "client")]
 		}
