@@ -63,7 +63,7 @@ func TestSessionTimeoutFailsOver(t *testing.T) {
 			produce(each)
 			testenv.Eventually(t, "a controller has logged that the session expired", func() bool {
 				logs := c.brokers[(victim+1)%3].logs.String() + c.brokers[(victim+2)%3].logs.String()
-				return regexp.MustCompile(fmt.Sprintf(`a broker is not heard of.* broker=%d`, victim+1)).MatchString(logs)
+				return regexp.MustCompile(fmt.Sprintf(`its session has expired.* broker=%d`, victim+1)).MatchString(logs)
 			})
 
 			links[victim].silent.Store(false)

@@ -12,6 +12,7 @@ import (
 	"testing/cryptotest"
 
 	"github.com/streambus/streambus/tools/testenv"
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/goleak"
 )
@@ -603,4 +604,55 @@ func TestAnswers(t *testing.T) {
 			t.Errorf("%v answers without its type", kind)
 		}
 	}
+}
+
+// crashAfterRestore stops a disk right after it has stored a snapshot.
+type crashAfterRestore struct{ *disk }
+
+func (d crashAfterRestore) Restore(index uint64, state []byte, parts [][]byte) error {
+	err := d.disk.Restore(index, state, parts)
+	d.refuse = errRefused
+	return err
+}
+
+// TestCrashDuringSnapshotInstall gives a joining member a snapshot and later committed entries in one Ready, and crashes it
+// between the two writes. It must restart and catch up.
+func TestCrashDuringSnapshotInstall(t *testing.T) {
+	w := newWorld(t, 1, 2)
+	leader, joiner := w.cores[1], w.cores[2]
+	joiner.machine = crashAfterRestore{w.disks[2]}
+	leader.Change([]Member{1}, []Member{2})
+	w.work(1)
+	leader.Tick()
+	w.work(1)
+	to := func(m Member) int { return slices.IndexFunc(w.wire, func(l letter) bool { return l.to == m }) }
+	for to(2) >= 0 {
+		w.deliver(to(2))
+	}
+	for to(1) >= 0 { // the first response triggers the snapshot, the second an append
+		w.deliver(to(1))
+		w.propose(leader, "x")
+		w.work(1)
+	}
+	for _, l := range w.wire {
+		joiner.Step(l.body)
+	}
+	w.wire = nil
+	if err := joiner.Work(); !errors.Is(err, errRefused) {
+		t.Fatalf("no entries followed the snapshot: %v", err)
+	}
+	stored := &storage{MemoryStorage: raft.NewMemoryStorage()}
+	for _, p := range w.disks[2].kept {
+		if err := stored.loadPart(p); err != nil {
+			t.Fatal(err)
+		}
+	}
+	state, _, _ := stored.InitialState()
+	if last, _ := stored.LastIndex(); state.GetCommit() > last {
+		t.Errorf("the stored commit index is %d, beyond the last entry %d", state.GetCommit(), last)
+	}
+	state.Commit = new(state.GetCommit() + 1) // as older releases stored it
+	w.disks[2].kept = append(w.disks[2].kept, part(partVote, state))
+	w.start(2)
+	w.settle("the member catches up", func() bool { return w.cores[2].State().Applied == leader.State().Applied })
 }

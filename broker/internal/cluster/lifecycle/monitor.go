@@ -21,7 +21,7 @@ import (
 type link struct {
 	broker   int32 // meta.NoBroker for a bootstrap server, while no broker is registered
 	voter    bool
-	fenced   bool
+	fenced   bool // or not registered
 	address  string
 	greeting rpc.Greeting
 	err      error
@@ -83,7 +83,7 @@ func (l *Lifecycle) checkLinks(ctx context.Context, all bool) (links []link) {
 	var addresses []string
 	for _, b := range brokers {
 		to := l.peers.Target(peer.MemberOf(b.Directory))
-		links = append(links, link{broker: b.ID, voter: slices.Contains(voters, to.Member), fenced: b.Fenced, address: to.Address})
+		links = append(links, link{broker: b.ID, voter: slices.Contains(voters, to.Member), address: to.Address})
 		addresses = append(addresses, to.Address)
 	}
 	if len(brokers) == 0 && all {
@@ -93,7 +93,10 @@ func (l *Lifecycle) checkLinks(ctx context.Context, all bool) (links []link) {
 		}
 	}
 	greetings, errs := l.peers.GreetAll(ctx, addresses)
+	registered := l.o.Store.Image().Registered // a broker may have been fenced while its greeting timed out
 	for i := range links {
+		b := registered[links[i].broker]
+		links[i].fenced = b == nil || b.Fenced
 		links[i].greeting, links[i].err = greetings[i], errs[i]
 		if g := greetings[i]; errs[i] == nil && i < len(brokers) && g.Directory != brokers[i].Directory {
 			links[i].err = fmt.Errorf("%w: broker %d", peer.ErrWrongBroker, g.Node)
@@ -111,7 +114,7 @@ func (o outages) update(links []link, now time.Time, timeout time.Duration) (unr
 	before := maps.Clone(o)
 	clear(o)
 	for _, k := range links {
-		if k.err == nil || k.fenced || k.broker == meta.NoBroker {
+		if k.err == nil || k.fenced {
 			continue
 		}
 		if o[k.broker] = cmp.Or(before[k.broker], now); now.Sub(o[k.broker]) >= timeout {
