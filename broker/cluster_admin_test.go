@@ -207,7 +207,7 @@ func TestMisconfiguredClusters(t *testing.T) {
 	}
 	other := memDir(t)
 	start(t, other, set(1)...).stop()
-	refused(other, "each has founded its own", set(1, found)...)
+	refused(other, "each has bootstrapped its own", set(1, found)...)
 	refused(memDir(t), "give each broker its own node.id", set(2, found, "node.id=1")...)
 
 	second := start(t, memDir(t), set(1, found)...)

@@ -36,7 +36,7 @@ func TestMinority(t *testing.T) {
 	}
 	testenv.Eventually(t, "the same in /readyz", func() bool {
 		code, body := get(t, last.HTTPAddr(), "/readyz")
-		return code == 200 && strings.Contains(body, "no_controller") && strings.Contains(body, "no answer from broker 1 at")
+		return code == 200 && strings.Contains(body, "no_controller") && strings.Contains(body, "no response from broker 1 at")
 	})
 	shortTimeout, err := admin.Connect(admin.Options{Brokers: []string{last.addr}, Timeout: 3 * time.Second})
 	if err != nil {

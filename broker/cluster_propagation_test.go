@@ -87,7 +87,7 @@ func TestChangeWaitsForSlowBroker(t *testing.T) {
 		if at := slices.IndexFunc(m.Topics, func(t wire.MetadataResponseTopic) bool { return *t.Name == "t" }); at >= 0 {
 			got = m.Topics[at].Partitions[0].ReplicaNodes
 		}
-		if late := strings.Contains(c.brokers[controllerIndex].logs.String(), "slow to follow"); !slices.Equal(got, want) && !late {
+		if late := strings.Contains(c.brokers[controllerIndex].logs.String(), "slow to apply metadata"); !slices.Equal(got, want) && !late {
 			t.Errorf("after %s the slow broker has the topic on %v, not on %v", after, got, want)
 		}
 	}

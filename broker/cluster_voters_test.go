@@ -14,9 +14,9 @@ import (
 )
 
 // startFour starts four brokers, three of them voters, and returns the controller and the voters.
-func startFour(t *testing.T) (c *testCluster, leader int32, voters map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
+func startFour(t *testing.T, set ...string) (c *testCluster, leader int32, voters map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
 	t.Helper()
-	c = startCluster(t, defaultTimeouts...)
+	c = startCluster(t, append(defaultTimeouts, set...)...)
 	ports := freeport.Find(t, 2)
 	startWith(t, broker.Options{}, memDir(t), append([]string{
 		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,BROKERS://127.0.0.1:%d", ports[0], ports[1]), "node.id=4",
@@ -33,7 +33,7 @@ func startFour(t *testing.T) (c *testCluster, leader int32, voters map[int32]kms
 // Two voters are removed concurrently. Only one quorum change can be in progress, and the second request is told so.
 func TestConcurrentVoterRemovals(t *testing.T) {
 	t.Parallel()
-	c, leader, voters := startFour(t)
+	c, leader, voters := startFour(t, "broker.rack=shared") // otherwise the removals are refused for losing a rack
 	ctx := within(t, testTimeout)
 	var all sync.WaitGroup
 	for id, v := range voters {
