@@ -35,8 +35,8 @@ type users interface {
 }
 
 // byListener returns the SASL configuration of each listener that requires SASL.
-func (l *authentication) byListener(ctx context.Context) (map[string]*api.Login, error) {
-	c, out := l.config, map[string]*api.Login{}
+func (l *authentication) byListener(ctx context.Context) (map[string]*api.SASLConfig, error) {
+	c, out := l.config, map[string]*api.SASLConfig{}
 	var authenticator *authn.Authenticator
 	for _, listener := range c.Listeners() {
 		if !listener.Protocol.SASL() {
@@ -49,8 +49,8 @@ func (l *authentication) byListener(ctx context.Context) (map[string]*api.Login,
 			}
 			authenticator = authn.New(authn.Options{Verifiers: l.store, Secret: secret[:], MaxHashing: max(runtime.GOMAXPROCS(0)/2, 1)})
 		}
-		x := &api.Login{
-			Desk: authenticator, Protocol: string(listener.Protocol), Mechanisms: c.For(listener.Name, "sasl.enabled.mechanisms").Items,
+		x := &api.SASLConfig{
+			Authenticator: authenticator, Protocol: string(listener.Protocol), Mechanisms: c.For(listener.Name, "sasl.enabled.mechanisms").Items,
 			MaxLife: map[string]time.Duration{}, MessageBytes: c.Int("sasl.server.max.receive.size"),
 			Delay: millis(c, "connection.failed.authentication.delay.ms"),
 		}
@@ -62,7 +62,7 @@ func (l *authentication) byListener(ctx context.Context) (map[string]*api.Login,
 			if err != nil {
 				return nil, err
 			}
-			x.Desk = authenticator.WithTokens(tokens)
+			x.Authenticator = authenticator.WithTokens(tokens)
 		}
 		out[listener.Name] = x
 	}

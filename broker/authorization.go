@@ -15,7 +15,7 @@ import (
 
 // openAuthorizer returns the ACL authorizer, or nil if the settings leave authorization off. It runs after metadata
 // recovery and before any client is served, so no request is checked against incomplete ACLs.
-func openAuthorizer(c *config.Config, store *meta.Store, log *slog.Logger) *api.Rules {
+func openAuthorizer(c *config.Config, store *meta.Store, log *slog.Logger) *api.Authorizer {
 	rules := store.Image().ACLs.Index()
 	count := rules.Len()
 	if !c.EnforcesACLs() {
@@ -34,8 +34,8 @@ func openAuthorizer(c *config.Config, store *meta.Store, log *slog.Logger) *api.
 }
 
 // newAuthorizer returns an authorizer that follows the ACLs in the metadata.
-func newAuthorizer(c *config.Config, store *meta.Store) *api.Rules {
-	rules := api.NewRules(acl.Options{Super: c.SuperUsers(), AllowIfNoACL: c.Bool("allow.everyone.if.no.acl.found")})
+func newAuthorizer(c *config.Config, store *meta.Store) *api.Authorizer {
+	rules := api.NewAuthorizer(acl.Options{Super: c.SuperUsers(), AllowIfNoACL: c.Bool("allow.everyone.if.no.acl.found")})
 	store.Watch(rules.Follow)
 	return rules
 }

@@ -70,7 +70,7 @@ type Broker struct {
 	server     *listen.Server
 	quotas     *quota.Manager
 	authn      authentication
-	authorizer *api.Rules // nil if authorization is off
+	authorizer *api.Authorizer // nil if authorization is off
 	audit      *audit.Log
 
 	tasks     periodicTasks
@@ -225,12 +225,12 @@ func (b *Broker) serve(ctx context.Context) error {
 			ForwardBytes:   forwardBytes(b.memory),
 		},
 		Store: b.topics.Store(), Topics: b.topics, Groups: b.coordinators.groups,
-		Txns:     api.Txns{Here: b.coordinators.txns, Afar: b.coordinators.remoteCoordinators(), Markers: b.coordinators.markers, OffsetsOf: b.coordinators.offsetsOf},
-		Security: api.Security{Logins: logins, Rules: b.authorizer, Afar: b.membership.authorizer(b.topics.Store()), Audit: b.audit},
+		Txns:     api.Txns{Local: b.coordinators.txns, Remote: b.coordinators.remoteCoordinators(), Markers: b.coordinators.markers, OffsetsOf: b.coordinators.offsetsOf},
+		Security: api.Security{SASL: logins, Authorizer: b.authorizer, ForwardedAuthorizer: b.membership.authorizer(b.topics.Store()), Audit: b.audit},
 		Disk:     api.Disk{Dir: c.DataDir(), Usage: b.health.usage, Err: b.engine.Err},
 		Quotas:   b.quotas, Quorum: b.quorum, Levels: b.coordinators.levels(),
 		Requests: requests, Now: b.now, Logger: b.o.Logger, Draining: b.tasks.draining,
-		Cluster: b.membership.clusterOrNil(), Brokers: b.membership.listenerName(), Nearest: c.NearestReplicas(),
+		Cluster: b.membership.clusterOrNil(), PeerListener: b.membership.listenerName(), FetchFromFollower: c.NearestReplicas(),
 	})
 	b.topics.Store().Watch(handlers.Follow)
 	b.server = listen.Serve(b.listeners.forClients(handlers.Session), listen.Options{

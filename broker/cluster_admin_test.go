@@ -110,7 +110,7 @@ func TestClusterAdminAPIs(t *testing.T) {
 		}
 	}
 	output := c.brokers[0].logs.String() + c.brokers[1].logs.String() + c.brokers[2].logs.String()
-	if _, what, _ := strings.Cut(output, "partitions are moved"); !strings.Contains(strings.SplitN(what, "\n", 2)[0], "partitions=1") {
+	if _, what, _ := strings.Cut(output, "partition reassignments altered"); !strings.Contains(strings.SplitN(what, "\n", 2)[0], "partitions=1") {
 		t.Errorf("one partition is reassigned, and the recorded ones are %q", strings.SplitN(what, "\n", 2)[0])
 	}
 	testenv.Eventually(t, "orders-0 is on brokers 3 and 1", func() bool { return slices.Equal(replicas(0).Replicas, []int32{3, 1}) })

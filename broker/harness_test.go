@@ -141,7 +141,7 @@ func within(t *testing.T, d time.Duration) context.Context {
 // checkNoBugsLogged fails the test if a broker's output reports an internal error that the broker survived.
 func checkNoBugsLogged(t *testing.T, output string) {
 	t.Helper()
-	for _, marker := range []string{"BUG:", "unforeseen", "WARNING: DATA RACE"} {
+	for _, marker := range []string{"BUG:", "WARNING: DATA RACE"} {
 		if at := strings.Index(output, marker); at >= 0 {
 			at = strings.LastIndexByte(output[:at], '\n') + 1
 			t.Errorf("a broker logged a bug:\n%s", output[at:min(at+4000, len(output))])

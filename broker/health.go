@@ -26,7 +26,7 @@ type health struct {
 	cluster    atomic.Pointer[cluster.Cluster] // nil for a standalone broker
 	replayed   atomic.Int64                    // group commits
 	waits      atomic.Pointer[func() string]   // describes the brokers that this one waits for; nil if standalone
-	authorizer atomic.Pointer[api.Rules]       // for HTTP client certificates; nil before recovery or without ACLs
+	authorizer atomic.Pointer[api.Authorizer]  // for HTTP client certificates; nil before recovery or without ACLs
 	outOfSync  atomic.Pointer[func() int]      // counts replicas still catching up after startup; nil once there are none
 }
 

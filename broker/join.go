@@ -52,7 +52,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	membership.Exhausted = func() bool { return len(b.engine.Lacks()) > 0 }
 	membership.OnIsolated = func() { b.server.Disconnect() } // only after Ready; fails the requests that wait for the ISR
 	o.cluster = cluster.New(membership)
-	early := api.New(api.Options{NodeID: o.node(), Store: store, Cluster: o.cluster, Brokers: l.Name, Logger: b.o.Logger, Draining: b.tasks.draining})
+	early := api.New(api.Options{NodeID: o.node(), Store: store, Cluster: o.cluster, PeerListener: l.Name, Logger: b.o.Logger, Draining: b.tasks.draining})
 	o.server = listen.Serve([]listen.Listener{b.listeners.forBrokers(o.calls.Dialer.AllowPlaintext, peers, func(p listen.Peer) listen.Session {
 		if s := o.handlers.Load(); s != nil {
 			return s.Session(p)

@@ -71,7 +71,7 @@ func (o *membership) listenerName() string {
 }
 
 // authorizer returns the authorizer for requests forwarded by brokers that enforce ACLs, or nil on a standalone broker.
-func (o *membership) authorizer(store *meta.Store) *api.Rules {
+func (o *membership) authorizer(store *meta.Store) *api.Authorizer {
 	if o == nil {
 		return nil
 	}

@@ -77,7 +77,7 @@ func TestOAuthAuthentication(t *testing.T) {
 		if in(token(audience, -30*time.Second)) == nil {
 			t.Errorf("a token for %s is wrongly accepted", audience)
 		}
-		b.wantLog("login refused", why, "user=", "listener=SASL_PLAINTEXT")
+		b.wantLog("authentication failed", why, "user=", "listener=SASL_PLAINTEXT")
 	}
 
 	c := dial(t, b.saslAddr)

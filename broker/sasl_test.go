@@ -102,7 +102,7 @@ func TestSASLAuthentication(t *testing.T) {
 				}
 				_, text, _ := strings.Cut(err.Error(), "SASL_AUTHENTICATION_FAILED")
 				words[text] = true
-				b.wantLog("login refused", x.log, "user="+x.user, "listener=SASL_PLAINTEXT")
+				b.wantLog("authentication failed", x.log, "user="+x.user, "listener=SASL_PLAINTEXT")
 			}
 		}
 		if len(words) != 1 {
@@ -188,12 +188,12 @@ func TestRequestsBeforeAuthentication(t *testing.T) {
 	}
 	c.send(1, &wire.MetadataRequest{})
 	c.closed()
-	b.wantLog("in the middle of its login")
+	b.wantLog("during SASL authentication")
 
 	c = dial(t, b.saslAddr)
 	c.send(1, &wire.MetadataRequest{})
 	c.closed()
-	b.wantLog("sent Metadata before a login: it needs security.protocol=SASL_PLAINTEXT and sasl.mechanism=SCRAM-SHA-512")
+	b.wantLog("sent Metadata before authenticating; set security.protocol=SASL_PLAINTEXT and sasl.mechanism=SCRAM-SHA-512")
 
 	c = dial(t, b.saslAddr)
 	var auth wire.SASLAuthenticateResponse
@@ -210,7 +210,7 @@ func TestRequestsBeforeAuthentication(t *testing.T) {
 	if code := choose(c, "PLAIN"); code != wire.CodeIllegalSaslState {
 		t.Error(code)
 	}
-	b.wantLog("this listener has no login", "listener=PLAINTEXT")
+	b.wantLog("SASL is not enabled on this listener", "listener=PLAINTEXT")
 }
 
 // A session with a lifetime ends unless the client reauthenticates, with either handshake version (KAFKA-9241).
@@ -241,7 +241,7 @@ func TestSessionLifetime(t *testing.T) {
 	}
 	c.send(1, &wire.MetadataRequest{})
 	c.closed()
-	b.wantLog("sent Metadata after its login had ended")
+	b.wantLog("sent Metadata after its session expired")
 
 	old := dial(t, b.saslAddr) // handshake version 0 has no session lifetime
 	old.call(0, &wire.SASLHandshakeRequest{Mechanism: []byte("PLAIN")}, &wire.SASLHandshakeResponse{})

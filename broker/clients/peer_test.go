@@ -225,7 +225,7 @@ type tail struct {
 func (l *tail) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if bytes.Contains(b, []byte("BUG")) || bytes.Contains(b, []byte("unforeseen")) || bytes.Contains(b, []byte("panic:")) {
+	if bytes.Contains(b, []byte("BUG")) || bytes.Contains(b, []byte("panic:")) {
 		l.bugs = append(l.bugs, string(b))
 	}
 	l.buf = append(l.buf, b...)

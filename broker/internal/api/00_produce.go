@@ -19,59 +19,59 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// What a producer can get wrong, beside what the engine finds.
+// Produce validation errors, in addition to the engine's.
 var (
 	errNotOneBatch   = errors.New("a produce request must hold exactly one record batch for each partition")
 	errCRC           = errors.New("record batch is corrupt")
 	errRecords       = errors.New("record batch is invalid")
 	errZstd          = errors.New("zstd needs Produce 7 or later")
-	errTransactional = errors.New("a transactional batch needs a transactional id in its request")
-	errInternal      = errors.New("the topic is the broker's own")
+	errTransactional = errors.New("a transactional batch requires a transactional ID in the request")
+	errInternal      = errors.New("cannot produce to an internal topic")
 	errAcks          = errors.New("acks must be -1, 0 or 1")
-	errTopicID       = errors.New("there is no topic with this id")
+	errTopicID       = errors.New("unknown topic ID")
 )
 
-// What may become of records that were taken, while other brokers have not.
+// Errors for records that were appended but not replicated in time.
 var (
-	errTimedOut = errors.New("the replicas did not have the records in time; they may have them later")
-	errTooFew   = errors.New("the records were taken, and too few replicas are in sync since; they may have them later")
+	errTimedOut  = errors.New("timed out waiting for in-sync replicas; the records may still be committed")
+	errISRShrank = errors.New("the ISR shrank below min.insync.replicas after the append; the records may still be committed")
 )
 
-// producing is a produce request whose batches are on their way to the disk.
-type producing struct {
-	s       *Server
-	corr    int32
-	version int16
-	order   *order        // of the connection, in which it counts until it is flushed
-	frame   *listen.Frame // holds the names in resp
-	resp    wire.ProduceResponse
-	acks    []ack
-	held    time.Duration // for how long the client is held up (throttle.go)
-	left    atomic.Int32  // batches not committed, and one while they are being appended
-	done    chan struct{} // has room for the one token
+// pendingProduce is a produce request whose batches are not all committed yet.
+type pendingProduce struct {
+	s            *Server
+	corr         int32
+	version      int16
+	order        *requestOrder // the connection's; counts this request until it is flushed
+	frame        *listen.Frame // backs the names in resp
+	resp         wire.ProduceResponse
+	acks         []ack
+	throttleTime time.Duration
+	remaining    atomic.Int32  // uncommitted batches, plus one while appending
+	done         chan struct{} // capacity 1
 
-	listener string      // by which the client came
-	until    time.Time   // others have to have the records; zero: nobody else has to
-	timer    *time.Timer // for that; nil: it was never needed
-	settled  atomic.Bool // the order knows that this is over
+	listener string
+	deadline time.Time   // for replication; zero: no replicas to wait for
+	timer    *time.Timer // for deadline; created on first use
+	settled  atomic.Bool // removed from order
 	failed   atomic.Bool // the response has an error
-	room     int         // partitions that resp and acks have memory for
+	capacity int         // partitions allocated in resp and acks
 }
 
-// ack waits for one batch.
+// ack tracks the commit of one batch.
 type ack struct {
-	p    *producing
+	p    *pendingProduce
 	part *wire.ProduceResponsePartition
 	to   *partition.Partition
-	err  error       // what became of it
-	done atomic.Bool // err is there
+	err  error
+	done atomic.Bool // err is set
 }
 
-var producings = sync.Pool{New: func() any { return &producing{done: make(chan struct{}, 1)} }}
+var pendingProduces = sync.Pool{New: func() any { return &pendingProduce{done: make(chan struct{}, 1)} }}
 var produceRequests = sync.Pool{New: func() any { return new(wire.ProduceRequest) }}
 
-// Done is called, by the engine as a rule, when the batch is flushed or never will be. The last one of a request may write its response
-// (listen.Inliner).
+// Done is called, usually by the engine, when the batch is committed or has failed. The request's last ack may write
+// the response (listen.Inliner).
 func (a *ack) Done(err error) {
 	if a.err = err; err != nil {
 		a.p.failed.Store(true)
@@ -80,10 +80,10 @@ func (a *ack) Done(err error) {
 	a.p.release()
 }
 
-func (p *producing) release() {
-	if p.left.Add(-1) == 0 {
+func (p *pendingProduce) release() {
+	if p.remaining.Add(-1) == 0 {
 		ready := p.order.ready
-		p.settle() // first: once it is done, p may be another request's
+		p.settle() // first: after done, p may be reused by another request
 		p.done <- struct{}{}
 		if ready != nil {
 			ready()
@@ -91,48 +91,48 @@ func (p *producing) release() {
 	}
 }
 
-// settle lets go who waits for this request on its connection.
-func (p *producing) settle() {
+// settle unblocks the later requests of the connection that wait for this one.
+func (p *pendingProduce) settle() {
 	if !p.settled.Swap(true) {
 		p.order.finished(&p.order.produces)
 	}
 }
 
 // Ready implements listen.Pending.
-func (p *producing) Ready() bool { return len(p.done) > 0 }
+func (p *pendingProduce) Ready() bool { return len(p.done) > 0 }
 
-// Inline implements listen.Inliner. A wait for replicas needs the writer's timer, and an error may need a look at the topics.
-func (p *producing) Inline() bool { return p.until.IsZero() && !p.failed.Load() }
+// Inline implements listen.Inliner. A wait for replicas needs the writer's timer, and an error may need a topic lookup.
+func (p *pendingProduce) Inline() bool { return p.deadline.IsZero() && !p.failed.Load() }
 
-func (p *producing) throttle(d time.Duration) { p.held = max(p.held, d) }
+func (p *pendingProduce) throttle(d time.Duration) { p.throttleTime = max(p.throttleTime, d) }
 
 // Finish implements listen.Pending.
-func (p *producing) Finish(ctx context.Context, o *listen.Out) error {
+func (p *pendingProduce) Finish(ctx context.Context, o *listen.Out) error {
 	defer p.frame.Release()
 	over, err := p.wait(ctx)
 	if err != nil {
-		return err // p is not used again: the engine may still complete its acks
+		return err // p is not recycled: the engine may still complete its acks
 	}
 	for i := range p.acks {
 		if a := &p.acks[i]; !over && a.to != nil && !a.done.Load() {
-			refuseBatch(p.s, a.part, a.late())
+			refuseBatch(p.s, a.part, a.timeoutError())
 		} else if a.err != nil {
 			refuseBatch(p.s, a.part, a.err)
 		}
 	}
-	p.hint()
-	p.resp.ThrottleTimeMs = throttleMs(p.held)
+	p.addLeaderHints()
+	p.resp.ThrottleTimeMs = throttleMs(p.throttleTime)
 	o.SetBytes(wire.AppendResponseFrame(o.Bytes(), p.corr, &p.resp, p.version))
 	p.s.Requests.Response(wire.KeyProduce, &p.resp)
-	if over { // else the partitions still hold its acks
+	if over { // otherwise the partitions still hold its acks
 		p.recycle()
 	}
 	return nil
 }
 
-// wait waits until all batches are committed, or never will be. over is false if the request's time is up before.
-func (p *producing) wait(ctx context.Context) (over bool, err error) {
-	if p.until.IsZero() || len(p.done) > 0 {
+// wait waits until every batch is committed or has failed. complete is false if the request times out first.
+func (p *pendingProduce) wait(ctx context.Context) (over bool, err error) {
+	if p.deadline.IsZero() || len(p.done) > 0 {
 		select {
 		case <-p.done:
 			return true, nil
@@ -141,9 +141,9 @@ func (p *producing) wait(ctx context.Context) (over bool, err error) {
 		}
 	}
 	if p.timer == nil {
-		p.timer = time.NewTimer(time.Until(p.until))
+		p.timer = time.NewTimer(time.Until(p.deadline))
 	} else {
-		p.timer.Reset(time.Until(p.until))
+		p.timer.Reset(time.Until(p.deadline))
 	}
 	defer p.timer.Stop()
 	select {
@@ -157,20 +157,20 @@ func (p *producing) wait(ctx context.Context) (over bool, err error) {
 	}
 }
 
-// late says why a batch is not committed in time.
-func (a *ack) late() error {
+// timeoutError explains why a batch was not committed in time.
+func (a *ack) timeoutError() error {
 	if a.to.Role().HasMinISR() {
 		return errTimedOut
 	}
-	return errTooFew
+	return errISRShrank
 }
 
-// hint tells who leads the partitions that this broker does not.
-func (p *producing) hint() {
+// addLeaderHints names the leaders of the partitions that this broker does not lead (KIP-951).
+func (p *pendingProduce) addLeaderHints() {
 	if p.s.Cluster == nil || p.version < 10 {
 		return
 	}
-	h := hints{in: &p.s.layout, at: p.listener}
+	h := leaderHints{view: &p.s.metadata, listener: p.listener}
 	for i := range p.resp.Topics {
 		t := &p.resp.Topics[i]
 		for j := range t.Partitions {
@@ -182,20 +182,21 @@ func (p *producing) hint() {
 	p.resp.NodeEndpoints = h.nodes
 }
 
-// recycle is for a producing that nobody holds any more.
-func (p *producing) recycle() {
+// recycle returns p to the pool. No reference to it may remain.
+func (p *pendingProduce) recycle() {
 	p.resp.Reset()
 	clear(p.acks)
-	p.order, p.frame, p.held, p.until = nil, nil, 0, time.Time{}
+	p.order, p.frame, p.throttleTime, p.deadline = nil, nil, 0, time.Time{}
 	p.settled.Store(false)
 	p.failed.Store(false)
-	if p.room <= mostRoom {
-		producings.Put(p)
+	if p.capacity <= maxPooled {
+		pendingProduces.Put(p)
 	}
 }
 
-// mostRoom is for how many partitions what is used again may have memory. One request for a million partitions must not have it kept for ever.
-const mostRoom = 10_000
+// maxPooled is the largest partition capacity of a pooled object, so that one huge request does not pin its memory
+// forever.
+const maxPooled = 10_000
 
 // refuseBatch turns a response partition into an error.
 func refuseBatch(s *Server, part *wire.ProduceResponsePartition, err error) {
@@ -209,7 +210,7 @@ func refuseBatch(s *Server, part *wire.ProduceResponsePartition, err error) {
 	}
 }
 
-// refuseBatch refuses a batch of the request, and leaves out the explanation if there is no memory for it.
+// refuseBatch sets a partition's error, and omits the message if there is no memory for it.
 func (r *request) refuseBatch(part *wire.ProduceResponsePartition, err error) {
 	refuseBatch(r.s, part, err)
 	if !r.memory.tryResize(r.memory.bytes + 2*len(*part.ErrorMessage) + len(part.RecordErrors)*elementBytes/2) {
@@ -233,7 +234,7 @@ func produceCode(s *Server, err error) wire.ErrorCode {
 		return wire.CodeInvalidRequiredAcks
 	case errors.Is(err, errTimedOut):
 		return wire.CodeRequestTimedOut
-	case errors.Is(err, errTooFew):
+	case errors.Is(err, errISRShrank):
 		return wire.CodeNotEnoughReplicasAfterAppend
 	case errors.Is(err, admit.ErrTimestamp):
 		return wire.CodeInvalidTimestamp
@@ -245,8 +246,8 @@ func produceCode(s *Server, err error) wire.ErrorCode {
 	return s.codeOf(err)
 }
 
-// produce appends every batch and answers when all are committed. The request's timeout is for other brokers to have the records: to stop waiting for
-// a flush here would only leave the client in the dark about what became of them.
+// produce appends every batch and responds when all are committed. The request's timeout applies only to replication:
+// giving up on a local flush would only leave the client unsure of the outcome.
 func produce(r *request) (listen.Pending, error) {
 	req := produceRequests.Get().(*wire.ProduceRequest)
 	defer func() {
@@ -264,16 +265,16 @@ func produce(r *request) (listen.Pending, error) {
 	if err := r.reserve(2 * names); err != nil { // the response echoes them
 		return nil, err
 	}
-	if n := partitionsIn(req); n > mostEmpty && n*batch.HeaderSize > len(r.body) {
+	if n := partitionsIn(req); n > maxEmptyPartitions && n*batch.HeaderSize > len(r.body) {
 		return nil, fmt.Errorf("%w: %d partitions in %d bytes", errNotOneBatch, n, len(r.body))
 	}
-	p := producings.Get().(*producing)
+	p := pendingProduces.Get().(*pendingProduce)
 	p.s, p.corr, p.version, p.order, p.frame, p.listener = r.s, r.corr, r.version, &r.session.order, r.frame, r.id.Listener
 	p.build(req)
-	p.left.Store(1)
+	p.remaining.Store(1)
 	p.order.produces.Add(1)
 	if r.s.Cluster != nil && req.Acks < 0 {
-		p.until = time.Now().Add(time.Duration(req.TimeoutMs) * time.Millisecond)
+		p.deadline = time.Now().Add(time.Duration(req.TimeoutMs) * time.Millisecond)
 	}
 	p.throttle(r.charge(quota.Produce, len(r.body)))
 	failed, err := appendAll(r, req, p)
@@ -290,18 +291,18 @@ func produce(r *request) (listen.Pending, error) {
 		r.frame.Retain()
 		return p, nil
 	}
-	<-p.done // nothing waits for a flush
+	<-p.done // acks=0 does not wait for a flush
 	r.s.Requests.Response(wire.KeyProduce, &p.resp)
 	p.recycle()
-	if failed != nil { // the only way to say so, and Kafka's
+	if failed != nil { // closing the connection is the only signal, as in Kafka
 		return nil, fmt.Errorf("acks=0 request failed: %w", failed)
 	}
 	return nil, nil
 }
 
-// mostEmpty is how many partitions a request may name without a batch for each. They are answered one by one, in words, which takes a hundred times the
-// memory that it takes to name them. With a batch for each it is less than ten times.
-const mostEmpty = 1000
+// maxEmptyPartitions is how many partitions a request may name without a batch for each. An error message per partition
+// takes a hundred times the memory of naming it; with a batch for each, the factor is below ten.
+const maxEmptyPartitions = 1000
 
 func partitionsIn(req *wire.ProduceRequest) (n int) {
 	for i := range req.Topics {
@@ -310,33 +311,33 @@ func partitionsIn(req *wire.ProduceRequest) (n int) {
 	return n
 }
 
-// appendAll appends each partition's batch. failed is the last of the errors that are in the response already; err ends the connection, and
-// nothing was appended.
-func appendAll(r *request, req *wire.ProduceRequest, p *producing) (failed, err error) {
-	if denied := mayTransact(r, req); denied != nil {
+// appendAll appends each partition's batch. failed is the last error recorded in the response. err closes the
+// connection, and means that nothing was appended.
+func appendAll(r *request, req *wire.ProduceRequest, p *pendingProduce) (failed, err error) {
+	if denied := authorizeTxnProduce(r, req); denied != nil {
 		p.refuseAll(r, denied)
 		return denied, nil
 	}
 	if string(req.TransactionalID) == MirrorID {
-		return adoptAll(r, req, p), nil
+		return appendAllMirrored(r, req, p), nil
 	}
-	leave, err := admitAll(r, req)
+	admission, err := admitAll(r, req)
 	if err != nil {
 		return nil, err
 	}
-	defer leave.release()
+	defer admission.release()
 	n := 0
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		denied := r.mayTopic(acl.Write, t.Name, t.TopicID, r.version >= 13)
+		denied := r.authorizeTopic(acl.Write, t.Name, t.TopicID, r.version >= 13)
 		for j := range t.Partitions {
 			a := &p.acks[n]
 			n++
 			a.p, a.part = p, &p.resp.Topics[i].Partitions[j]
 			err := denied
 			if err == nil {
-				err = appendBatch(r, req, t, &t.Partitions[j], a, leave.of(n-1))
-				err = r.session.refused.judge(r.s, t, &t.Partitions[j], err)
+				err = appendBatch(r, req, t, &t.Partitions[j], a, admission.of(n-1))
+				err = r.session.refused.record(r.s, t, &t.Partitions[j], err)
 			}
 			if err != nil {
 				r.refuseBatch(a.part, err)
@@ -347,10 +348,10 @@ func appendAll(r *request, req *wire.ProduceRequest, p *producing) (failed, err 
 	return failed, nil
 }
 
-// mayTransact says whether the client may write as part of a transaction, if any of the batches is: that goes by the batches, not by the ID that
-// the request may name or not.
-func mayTransact(r *request, req *wire.ProduceRequest) error {
-	if r.free() { // a batch without an ID is refused by appendBatch
+// authorizeTxnProduce authorizes the transactional ID if any batch is transactional. The batches decide this, not
+// whether the request names an ID.
+func authorizeTxnProduce(r *request, req *wire.ProduceRequest) error {
+	if r.unrestricted() { // appendBatch rejects a transactional batch without an ID
 		return nil
 	}
 	for i := range req.Topics {
@@ -361,14 +362,14 @@ func mayTransact(r *request, req *wire.ProduceRequest) error {
 			if req.TransactionalID == nil {
 				return errTransactional
 			}
-			return r.may(acl.Write, acl.TransactionalID, string(req.TransactionalID))
+			return r.authorize(acl.Write, acl.TransactionalID, string(req.TransactionalID))
 		}
 	}
 	return nil
 }
 
-// refuseAll puts err in every partition.
-func (p *producing) refuseAll(r *request, err error) {
+// refuseAll sets err in every partition.
+func (p *pendingProduce) refuseAll(r *request, err error) {
 	for i := range p.resp.Topics {
 		for j := range p.resp.Topics[i].Partitions {
 			r.refuseBatch(&p.resp.Topics[i].Partitions[j], err)
@@ -376,46 +377,46 @@ func (p *producing) refuseAll(r *request, err error) {
 	}
 }
 
-// build makes the response's shape, so that acks can fill it in any order, and as many acks as it has partitions.
-func (p *producing) build(req *wire.ProduceRequest) {
+// build allocates the response and one ack per partition, so that acks can complete in any order.
+func (p *pendingProduce) build(req *wire.ProduceRequest) {
 	n := 0
-	p.resp.Topics = sized(&p.room, p.resp.Topics, len(req.Topics))
+	p.resp.Topics = resized(&p.capacity, p.resp.Topics, len(req.Topics))
 	for i, t := range req.Topics {
 		out := &p.resp.Topics[i]
 		out.Name, out.TopicID = t.Name, t.TopicID
-		out.Partitions = sized(&p.room, out.Partitions, len(t.Partitions))
+		out.Partitions = resized(&p.capacity, out.Partitions, len(t.Partitions))
 		for j, part := range t.Partitions {
 			out.Partitions[j].Default()
 			out.Partitions[j].PartitionIndex = part.PartitionIndex
 		}
 		n += len(t.Partitions)
 	}
-	p.acks = sized(&p.room, p.acks, n)
+	p.acks = resized(&p.capacity, p.acks, n)
 }
 
-// sized is s with n elements, its memory used again where it suffices. room counts what is new.
-func sized[T any](room *int, s []T, n int) []T {
+// resized returns s with length n, reusing its memory if possible. It adds new allocations to capacity.
+func resized[T any](capacity *int, s []T, n int) []T {
 	if n <= cap(s) {
 		return s[:n]
 	}
-	*room += n
+	*capacity += n
 	return make([]T, n)
 }
 
-// appendBatch checks one partition's batch and appends it; on an error nothing was appended, and a waits for nothing. in is what was said of its
-// transaction, if it is part of one.
-func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTopic, part *wire.ProduceRequestPartition, a *ack, in admitted) error {
+// appendBatch validates and appends one partition's batch. After an error nothing was appended, and a is not pending.
+// in is the batch's transaction verification result.
+func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTopic, part *wire.ProduceRequestPartition, a *ack, in batchAdmission) error {
 	if req.Acks < -1 || req.Acks > 1 {
 		return fmt.Errorf("%w, not %d", errAcks, req.Acks)
 	}
-	topic, to, err := targetOf(r, t, part.PartitionIndex)
+	topic, to, err := produceTarget(r, t, part.PartitionIndex)
 	if err != nil {
 		return err
 	}
 	if topic.Mirror {
 		return errMirrored
 	}
-	b, err := checked(part.Records, r.version)
+	b, err := validateBatch(part.Records, r.version)
 	if err != nil {
 		return err
 	}
@@ -425,7 +426,7 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	case b.Transactional() && in.err != nil:
 		return in.err
 	}
-	if why := r.session.refused.behind(t, part.PartitionIndex, b); why != nil && !engine.ReplicaOf(to.Log()).Numbered(b.ProducerID()) {
+	if why := r.session.refused.predecessorError(t, part.PartitionIndex, b); why != nil && !engine.ReplicaOf(to.Log()).Numbered(b.ProducerID()) {
 		return why
 	}
 	sent := b
@@ -435,30 +436,30 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	if topic.Rules.AppendTime {
 		a.part.LogAppendTimeMs = b.MaxTimestamp()
 	}
-	var own engine.Owner // of memory that is not the frame's: nobody
+	var own engine.Owner // nil if the batch was rewritten into new memory
 	if &b[0] == &sent[0] {
 		own = r.frame
 	}
 	r.frame.Retain() // for the engine
-	unflushed, w := &a.p.left, partition.Waiter(a)
-	if req.Acks == 0 { // nobody is told, but who reads next on this connection waits for it
-		unflushed, w = &a.p.order.unasked, a.p.order
+	unflushed, w := &a.p.remaining, partition.Waiter(a)
+	if req.Acks == 0 { // there is no response, but the connection's next read waits for the flush
+		unflushed, w = &a.p.order.unacked, a.p.order
 	}
 	unflushed.Add(1)
-	if a.to = to; req.Acks < 0 && r.s.Cluster != nil && !to.Role().HasMinISR() { // one may be back in a moment
+	if a.to = to; req.Acks < 0 && r.s.Cluster != nil && !to.Role().HasMinISR() { // a replica may rejoin shortly
 		r.wait(func(ctx context.Context) { _ = r.s.Topics.Until(ctx, func() bool { return to.Role().HasMinISR() }) })
 	}
 	appendNow := func() (engine.Appended, error) {
 		switch {
-		case in.leave != nil && b.Transactional():
-			return in.leave.Append(b, own, w, req.Acks < 0)
+		case in.guard != nil && b.Transactional():
+			return in.guard.Append(b, own, w, req.Acks < 0)
 		case req.Acks < 0:
 			return to.Append(b, own, w)
 		}
 		return to.AppendLocal(b, own, w)
 	}
 	at, err := appendNow()
-	if errors.Is(err, partition.ErrTransferring) { // in a moment another broker leads, or this one again
+	if errors.Is(err, partition.ErrTransferring) { // the transfer completes or aborts shortly
 		r.wait(partition.Leader{Partition: to}.AwaitTransfer)
 		at, err = appendNow()
 	}
@@ -474,9 +475,9 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	return nil
 }
 
-// targetOf is the partition that a batch goes to.
-func targetOf(r *request, t *wire.ProduceRequestTopic, index int32) (*topics.Topic, *partition.Partition, error) {
-	topic, to, err := r.led(t.Name, t.TopicID, r.version >= 13, index, batch.NoEpoch)
+// produceTarget resolves the partition that a batch is for.
+func produceTarget(r *request, t *wire.ProduceRequestTopic, index int32) (*topics.Topic, *partition.Partition, error) {
+	topic, to, err := r.leaderPartition(t.Name, t.TopicID, r.version >= 13, index, batch.NoEpoch)
 	if topic != nil && topic.Internal {
 		return nil, nil, errInternal
 	}
@@ -486,8 +487,9 @@ func targetOf(r *request, t *wire.ProduceRequestTopic, index int32) (*topics.Top
 	return topic, to, err
 }
 
-// checked is the one batch in records, held to all that can be known without the topic. Its records are looked at by topic.Rules.
-func checked(records []byte, version int16) (batch.Batch, error) {
+// validateBatch returns the single batch in records, after all checks that do not depend on the topic. The topic's
+// rules check its records.
+func validateBatch(records []byte, version int16) (batch.Batch, error) {
 	b, err := batch.First(records)
 	switch {
 	case errors.Is(err, batch.ErrShort), err == nil && len(b) != len(records):
@@ -507,9 +509,9 @@ func checked(records []byte, version int16) (batch.Batch, error) {
 	case b.Codec() == batch.Zstd && version < 7:
 		return nil, errZstd
 	case b.DeleteHorizon():
-		return nil, fmt.Errorf("%w: a delete horizon is the log cleaner's to set (KIP-534)", errRecords)
+		return nil, fmt.Errorf("%w: only the log cleaner may set a delete horizon (KIP-534)", errRecords)
 	case b.Control():
-		return nil, fmt.Errorf("%w: control batches are the broker's to write", errRecords)
+		return nil, fmt.Errorf("%w: clients may not produce control batches", errRecords)
 	}
 	return b, nil
 }

@@ -18,42 +18,43 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// fetching is a fetch request that waits its turn, and then for enough to send. All of it runs in the connection's writer,
-// which has nothing else to do: responses leave in order.
-type fetching struct {
+// pendingFetch is a consumer's fetch request. It reads and long-polls in the connection's writer, after the earlier
+// responses; the writer has nothing else to do, since responses are ordered.
+type pendingFetch struct {
 	caller
-	s        *Server
-	corr     int32
-	version  int16
-	frame    *listen.Frame // holds the names
-	deadline time.Time
-	req      wire.FetchRequest
-	asked    asked         // what is read: of the request, or of its session
-	open     *fetchSession // nil: none, or one yet to be made
-	held     time.Duration // for how long the client is held up (throttle.go)
-	maxBytes int           // of records in the response
-	memory   reservation
-	listed   int // aborted transactions in the response
-	listable int // those for which memory is reserved
-	resp     wire.FetchResponse
-	spans    fetchedSpans
-	cuts     []wire.Cut
-	left     []engine.AbortedTxn // of one partition
-	room     int                 // partitions that these have memory for
-	now      bool                // answer without waiting: something is wrong, or nothing was asked
-	early    bool                // some of it this broker is about to lead
-	awaited  bool                // that was waited for
-	ahead    bool                // the consumer has more of some of it than this follower
+	s            *Server
+	corr         int32
+	version      int16
+	frame        *listen.Frame // backs the names in req
+	deadline     time.Time
+	req          wire.FetchRequest
+	set          fetchSet      // from the request or its session
+	fetchSession *fetchSession // nil: none, or not created yet
+	throttleTime time.Duration
+	maxBytes     int // of records in the response
+	memory       reservation
+	listed       int // aborted transactions in the response
+	listable     int // aborted transactions for which memory is reserved
+	resp         wire.FetchResponse
+	spans        fetchedSpans
+	cuts         []wire.Cut
+	abortedTxns  []engine.AbortedTxn // scratch space for one partition
+	capacity     int                 // partitions allocated in resp
+	noWait       bool                // do not wait: there is a new error, or nothing to fetch
+	mayLead      bool                // this broker may be about to lead a requested partition
+	awaited      bool                // awaitLeadership has run
+	ahead        bool                // the consumer is ahead of this follower on some partition
 }
 
-var fetchings = sync.Pool{New: func() any { return new(fetching) }}
+var pendingFetches = sync.Pool{New: func() any { return new(pendingFetch) }}
 
-// fetch takes the request in; Finish does the rest.
+// fetch decodes the request; Finish does the rest.
 func fetch(r *request) (listen.Pending, error) {
-	if err := r.session.order.none(r.ctx, &r.session.order.unasked); err != nil { // for the others there are answers, which leave first
+	// produce requests with acks are ordered by their responses
+	if err := r.session.order.awaitZero(r.ctx, &r.session.order.unacked); err != nil {
 		return nil, err
 	}
-	f := fetchings.Get().(*fetching)
+	f := pendingFetches.Get().(*pendingFetch)
 	err := r.decodeWithin(0, elementBytes, func(most int) (int, error) { return f.req.DecodeCounted(r.version, r.body, most) })
 	if err != nil {
 		return nil, err
@@ -61,7 +62,7 @@ func fetch(r *request) (listen.Pending, error) {
 	if f.req.ReplicaID >= 0 && r.id.Broker {
 		defer func() {
 			f.req.Reset()
-			fetchings.Put(f)
+			pendingFetches.Put(f)
 		}()
 		return replicate(r, &f.req)
 	}
@@ -72,34 +73,34 @@ func fetch(r *request) (listen.Pending, error) {
 	if err := r.reserve(2 * names); err != nil { // the response echoes them
 		return nil, err
 	}
-	f.memory, r.memory = r.memory, reservation{} // it may grow while the fetch is answered
+	f.memory, r.memory = r.memory, reservation{} // it may grow in Finish
 	f.memory.stallsAfter(memory.StallTime)
-	f.asked.topics, f.caller = f.req.Topics, r.caller
+	f.set.topics, f.caller = f.req.Topics, r.caller
 	f.s, f.corr, f.version, f.frame = r.s, r.corr, r.version, r.frame
 	f.deadline = time.Now().Add(time.Duration(f.req.MaxWaitMs) * time.Millisecond)
 	r.frame.Retain()
 	return f, nil
 }
 
-// Ready implements listen.Pending: it is not known without reading.
-func (f *fetching) Ready() bool { return false }
+// Ready implements listen.Pending. Readiness is unknown without reading.
+func (f *pendingFetch) Ready() bool { return false }
 
-func (f *fetching) throttle(d time.Duration) { f.held = max(f.held, d) }
+func (f *pendingFetch) throttle(d time.Duration) { f.throttleTime = max(f.throttleTime, d) }
 
 // Finish implements listen.Pending.
-func (f *fetching) Finish(ctx context.Context, o *listen.Out) error {
+func (f *pendingFetch) Finish(ctx context.Context, o *listen.Out) error {
 	defer f.recycle(o)
 	if code := checkFetch(f.s, &f.req); code != wire.CodeNone {
-		f.shape(code)
+		f.resetResponse(code)
 		f.resp.ErrorCode = code
-	} else if err := f.answer(ctx); err != nil {
+	} else if err := f.execute(ctx); err != nil {
 		return err
 	}
 	if f.spans.bytes > 0 {
 		f.throttle(f.charge(quota.Fetch, f.spans.bytes))
 	}
-	f.hint()
-	f.resp.ThrottleTimeMs = throttleMs(f.held)
+	f.addLeaderHints()
+	f.resp.ThrottleTimeMs = throttleMs(f.throttleTime)
 	var buf []byte
 	buf, f.cuts = wire.AppendFetchFrame(o.Bytes(), f.cuts[:0], f.corr, &f.resp, f.version)
 	o.SetBytes(buf)
@@ -108,8 +109,8 @@ func (f *fetching) Finish(ctx context.Context, o *listen.Out) error {
 	return nil
 }
 
-// recycle lets go of everything. The reservation lasts until o is sent.
-func (f *fetching) recycle(o *listen.Out) {
+// recycle releases f's resources. The memory reservation lasts until o is sent.
+func (f *pendingFetch) recycle(o *listen.Out) {
 	if f.memory.lease != nil {
 		f.memory.stallsAfter(memory.StallTime)
 		o.Hold(f.memory.lease)
@@ -118,15 +119,15 @@ func (f *fetching) recycle(o *listen.Out) {
 	f.frame.Release()
 	f.req.Reset()
 	f.resp.Reset()
-	if f.room > mostRoom || cap(f.left) > mostRoom {
+	if f.capacity > maxPooled || cap(f.abortedTxns) > maxPooled {
 		return
 	}
-	*f = fetching{req: f.req, resp: f.resp, spans: f.spans, cuts: f.cuts, left: f.left, room: f.room}
-	fetchings.Put(f)
+	*f = pendingFetch{req: f.req, resp: f.resp, spans: f.spans, cuts: f.cuts, abortedTxns: f.abortedTxns, capacity: f.capacity}
+	pendingFetches.Put(f)
 }
 
-// checkFetch gives what is wrong with the whole request. A client that says it is a follower is refused: by its offsets it would
-// move the high watermark (CVE-2018-1288).
+// checkFetch returns the request-level error. A client that claims to be a follower is refused, because its offsets
+// would move the high watermark (CVE-2018-1288).
 func checkFetch(s *Server, req *wire.FetchRequest) wire.ErrorCode {
 	switch {
 	case req.ReplicaID >= 0:
@@ -137,22 +138,22 @@ func checkFetch(s *Server, req *wire.FetchRequest) wire.ErrorCode {
 	return wire.CodeNone
 }
 
-// answer reads what the request, or its session, asks for.
-func (f *fetching) answer(ctx context.Context) error {
+// execute resolves the fetch session, applies the quota and polls.
+func (f *pendingFetch) execute(ctx context.Context) error {
 	var code wire.ErrorCode
-	var whole asked
+	var whole fetchSet
 	if f.req.SessionEpoch > 0 {
 		if err := f.memory.resize(ctx, f.memory.bytes+f.s.sessions.size(f.id.Principal, f.req.SessionID)*elementBytes); err != nil {
 			return err
 		}
 		f.memory.stallsAfter(memory.StallTime)
 	}
-	if f.open, whole, code = f.s.sessions.begin(f.id.Principal, &f.req, f.version >= 13, time.Now()); code != wire.CodeNone {
+	if f.fetchSession, whole, code = f.s.sessions.begin(f.id.Principal, &f.req, f.version >= 13, time.Now()); code != wire.CodeNone {
 		f.resp.ErrorCode, f.resp.Topics = code, f.resp.Topics[:0]
 		return nil
 	}
-	if f.open != nil {
-		f.asked = whole
+	if f.fetchSession != nil {
+		f.set = whole
 	}
 	f.maxBytes = max(min(int(f.req.MaxBytes), f.s.Limits.FetchBytes, f.s.Quotas.MaxFetchBytes(f.id.User(), f.client)), 0)
 	owed := f.debt(quota.Fetch)
@@ -162,27 +163,27 @@ func (f *fetching) answer(ctx context.Context) error {
 		return err
 	}
 	switch {
-	case f.open != nil && owed > 0:
+	case f.fetchSession != nil && owed > 0:
 	case owed > 0:
 		return nil
-	case f.open != nil:
-		f.s.sessions.finish(f.open, &f.resp)
+	case f.fetchSession != nil:
+		f.s.sessions.finish(f.fetchSession, &f.resp)
 	case f.req.SessionEpoch == 0:
-		f.open = f.s.sessions.create(f.id.Principal, &f.req, &f.resp, f.version >= 13, time.Now())
+		f.fetchSession = f.s.sessions.create(f.id.Principal, &f.req, &f.resp, f.version >= 13, time.Now())
 	}
-	if f.open != nil {
-		f.resp.SessionID = f.open.id
+	if f.fetchSession != nil {
+		f.resp.SessionID = f.fetchSession.id
 	}
 	return nil
 }
 
-// shape makes the response's shape, with code in every partition.
-func (f *fetching) shape(code wire.ErrorCode) {
-	f.resp.Topics = sized(&f.room, f.resp.Topics, len(f.asked.topics))
-	for i, t := range f.asked.topics {
+// resetResponse lays out the response, with code in every partition.
+func (f *pendingFetch) resetResponse(code wire.ErrorCode) {
+	f.resp.Topics = resized(&f.capacity, f.resp.Topics, len(f.set.topics))
+	for i, t := range f.set.topics {
 		out := &f.resp.Topics[i]
 		out.Name, out.TopicID = t.Name, t.TopicID
-		out.Partitions = sized(&f.room, out.Partitions, len(t.Partitions))
+		out.Partitions = resized(&f.capacity, out.Partitions, len(t.Partitions))
 		for j, p := range t.Partitions {
 			out.Partitions[j].Default()
 			out.Partitions[j].PartitionIndex, out.Partitions[j].ErrorCode = p.PartitionIndex, code
@@ -191,93 +192,94 @@ func (f *fetching) shape(code wire.ErrorCode) {
 	}
 }
 
-// againTime is how long a client waits for an error that it knows already. One that cannot learn at the moment who leads would else ask thousands of
-// times a second, just when a broker is lost.
-const againTime = 100 * time.Millisecond
+// repeatedErrorDelay delays a response whose only errors the client has already seen. Otherwise a client that cannot
+// find the leader would retry thousands of times a second, just when a broker has failed.
+const repeatedErrorDelay = 100 * time.Millisecond
 
-// poll reads until there is enough, something is wrong, or time is up.
-func (f *fetching) poll(ctx context.Context) error {
-	until := time.Now().Add(againTime)
-	f.renew()
+// poll reads until there are enough bytes, an error occurs, or the deadline passes.
+func (f *pendingFetch) poll(ctx context.Context) error {
+	until := time.Now().Add(repeatedErrorDelay)
+	f.refreshACLs()
 	for {
 		again := f.read()
-		if f.early {
-			f.await(ctx)
+		if f.mayLead {
+			f.awaitLeadership(ctx)
 			continue
 		}
 		left := time.Until(f.deadline)
 		if again {
 			left = min(left, time.Until(until))
 		}
-		if f.now || f.spans.bytes >= f.enough() || left <= 0 {
+		if f.noWait || f.spans.bytes >= f.minBytes() || left <= 0 {
 			return nil
 		}
 		more, err := f.wait(ctx, left)
 		if err != nil {
 			return err
 		}
-		if again := f.renew(); !more && !again { // what was read may not be the client's to see any more
+		if again := f.refreshACLs(); !more && !again { // new ACLs may forbid what was read
 			if f.ahead {
-				f.read() // which sends the consumer back to the leader
+				f.read() // redirects the consumer to the leader
 			}
 			return nil
 		}
 	}
 }
 
-func (f *fetching) enough() int { return min(int(f.req.MinBytes), f.maxBytes) }
+func (f *pendingFetch) minBytes() int { return min(int(f.req.MinBytes), f.maxBytes) }
 
-// read fills the response from what is committed at this moment. again: something is wrong that the client knows already.
-func (f *fetching) read() (again bool) {
+// read fills the response with the currently committed records. It reports whether the response repeats an error that
+// the client has seen.
+func (f *pendingFetch) read() (again bool) {
 	f.spans.drop()
-	f.shape(wire.CodeNone)
+	f.resetResponse(wire.CodeNone)
 	f.ahead, f.listed = false, 0
-	for i := range f.asked.topics {
-		t := &f.asked.topics[i]
-		denied := f.mayTopic(acl.Read, t.Name, t.TopicID, f.version >= 13)
+	for i := range f.set.topics {
+		t := &f.set.topics[i]
+		denied := f.authorizeTopic(acl.Read, t.Name, t.TopicID, f.version >= 13)
 		for j := range t.Partitions {
 			out := &f.resp.Topics[i].Partitions[j]
 			var span engine.Span
 			var from *partition.Partition
 			err := denied
 			if err == nil {
-				span, from, err = f.one(t, &t.Partitions[j], out)
+				span, from, err = f.readPartition(t, &t.Partitions[j], out)
 			}
 			if err != nil {
-				refuseFetched(f.s, t, out, err)
-				known := f.asked.knows(len(f.spans.all), out.ErrorCode)
-				again, f.now = again || known, f.now || !known
-				f.early = f.early || !known && !f.awaited && f.s.Cluster != nil && early(err)
+				setFetchError(f.s, t, out, err)
+				known := f.set.alreadySent(len(f.spans.all), out.ErrorCode)
+				again, f.noWait = again || known, f.noWait || !known
+				f.mayLead = f.mayLead || !known && !f.awaited && f.s.Cluster != nil && mayBeStale(err)
 			}
 			f.spans.add(span, from)
 		}
 	}
-	f.now = f.now || len(f.spans.all) == 0
+	f.noWait = f.noWait || len(f.spans.all) == 0
 	return again
 }
 
-// await waits a moment for what this broker is about to lead.
-func (f *fetching) await(ctx context.Context) {
-	f.early, f.awaited, f.now = false, true, false
-	ctx, cancel := context.WithTimeout(ctx, moveTime)
+// awaitLeadership waits briefly for the partitions that this broker is about to lead.
+func (f *pendingFetch) awaitLeadership(ctx context.Context) {
+	f.mayLead, f.awaited, f.noWait = false, true, false
+	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
-	f.s.layout.catchUp(ctx)
+	f.s.metadata.catchUp(ctx)
 	_ = f.s.Topics.Until(ctx, func() bool {
-		return !slices.ContainsFunc(f.asked.topics, func(t wire.FetchRequestTopic) bool {
+		return !slices.ContainsFunc(f.set.topics, func(t wire.FetchRequestTopic) bool {
 			return slices.ContainsFunc(t.Partitions, func(in wire.FetchRequestPartition) bool {
-				topic, _, err := f.s.layout.leads(t.Name, t.TopicID, f.version >= 13, in.PartitionIndex, batch.Epoch(max(in.CurrentLeaderEpoch, -1)))
-				return err != nil && f.s.layout.soon(topic, in.PartitionIndex)
+				topic, _, err := f.s.metadata.leaderPartition(t.Name, t.TopicID, f.version >= 13, in.PartitionIndex, batch.Epoch(max(in.CurrentLeaderEpoch, -1)))
+				return err != nil && f.s.metadata.mayLeadSoon(topic, in.PartitionIndex)
 			})
 		})
 	})
 }
 
-// hint tells who leads the partitions that this broker does not.
-func (f *fetching) hint() {
+// addLeaderHints names the leaders of the partitions that this broker does not lead (KIP-951).
+func (f *pendingFetch) addLeaderHints() {
 	if f.s.Cluster == nil || f.version < 16 {
 		return
 	}
-	h := hints{in: &f.s.layout, at: f.id.Listener}
+	h := leaderHints{view: &f.s.metadata, listener: f.id.Listener}
 	for i := range f.resp.Topics {
 		t := &f.resp.Topics[i]
 		for j := range t.Partitions {
@@ -291,25 +293,25 @@ func (f *fetching) hint() {
 	f.resp.NodeEndpoints = h.nodes
 }
 
-// refuseFetched turns a response partition into an error.
-func refuseFetched(s *Server, t *wire.FetchRequestTopic, out *wire.FetchResponsePartition, err error) {
+// setFetchError turns a response partition into an error.
+func setFetchError(s *Server, t *wire.FetchRequestTopic, out *wire.FetchResponsePartition, err error) {
 	index := out.PartitionIndex
-	out.Default() // offsets beside an error are none to go by
+	out.Default() // offsets are meaningless with an error
 	out.PartitionIndex, out.ErrorCode, out.HighWatermark = index, s.codeOf(err), -1
 	if out.ErrorCode == wire.CodeKafkaStorageError {
-		name := string(t.Name) // new clients name topics by their ids
+		name := string(t.Name) // empty if the client uses topic IDs
 		if topic := s.Topics.ByID(meta.UUID(t.TopicID)); topic != nil {
 			name = topic.Name
 		}
-		s.Logger.Error("cannot read a partition", "topic", name, "partition", out.PartitionIndex, "err", err)
+		s.Logger.Error("cannot read partition", "topic", name, "partition", out.PartitionIndex, "err", err)
 	}
 }
 
-// one reads one partition. The first batch of the whole response is sent however large it is, or a consumer could never get
-// past it; others only as far as they fit (KIP-74).
+// readPartition reads one partition. The response's first batch is sent whatever its size, or a consumer could never
+// get past it; later batches only if they fit (KIP-74).
 //
-// Of a consumer of committed records the last stable offset is the end, and it is told which transactions below were aborted (KIP-98).
-func (f *fetching) one(t *wire.FetchRequestTopic, in *wire.FetchRequestPartition, out *wire.FetchResponsePartition) (engine.Span, *partition.Partition, error) {
+// A read_committed consumer reads up to the last stable offset, and gets the list of aborted transactions (KIP-98).
+func (f *pendingFetch) readPartition(t *wire.FetchRequestTopic, in *wire.FetchRequestPartition, out *wire.FetchResponsePartition) (engine.Span, *partition.Partition, error) {
 	p, err := f.partition(t, in.PartitionIndex)
 	if err != nil {
 		return engine.Span{}, nil, err
@@ -332,8 +334,8 @@ func (f *fetching) one(t *wire.FetchRequestTopic, in *wire.FetchRequestPartition
 			return engine.Span{}, nil, err
 		}
 	}
-	if id := f.elsewhere(p, from, high); id != meta.NoBroker {
-		f.now, out.PreferredReadReplica = true, id
+	if id := f.preferredReplica(p, from, high); id != meta.NoBroker {
+		f.noWait, out.PreferredReadReplica = true, id
 		return engine.Span{}, nil, nil
 	}
 	if from > upper && (from <= high || !p.Role().Leads()) {
@@ -360,7 +362,7 @@ func (f *fetching) one(t *wire.FetchRequestTopic, in *wire.FetchRequestPartition
 	return span, p, nil
 }
 
-// Isolation levels: consumers of committed records are not to see what was aborted, or may be yet.
+// Isolation levels. read_committed hides aborted and open transactions.
 const (
 	readUncommitted = 0
 	readCommitted   = 1
@@ -373,9 +375,9 @@ const abortedBytes = 96
 
 // aborted lists the transactions that the consumer must skip in span. If there is no memory for that list, it shortens the span to its first
 // batch. It releases the span on an error.
-func (f *fetching) aborted(p *partition.Partition, span engine.Span, from, upper batch.Offset, out *wire.FetchResponsePartition) (_ engine.Span, err error) {
-	f.left, err = p.Log().Aborted(f.left[:0], from, span.Next())
-	if more := f.listed + len(f.left) - f.listable; err == nil && more > 0 {
+func (f *pendingFetch) aborted(p *partition.Partition, span engine.Span, from, upper batch.Offset, out *wire.FetchResponsePartition) (_ engine.Span, err error) {
+	f.abortedTxns, err = p.Log().Aborted(f.abortedTxns[:0], from, span.Next())
+	if more := f.listed + len(f.abortedTxns) - f.listable; err == nil && more > 0 {
 		if f.memory.tryResize(f.memory.bytes + more*abortedBytes) {
 			f.listable += more
 			f.memory.stallsAfter(memory.StallTime)
@@ -384,52 +386,52 @@ func (f *fetching) aborted(p *partition.Partition, span engine.Span, from, upper
 			if span, err = p.Read(from, upper, 1); err != nil {
 				return engine.Span{}, err
 			}
-			f.left, err = p.Log().Aborted(nil, from, span.Next())
+			f.abortedTxns, err = p.Log().Aborted(nil, from, span.Next())
 		}
 	}
 	if err != nil {
 		span.Release()
 		return engine.Span{}, err
 	}
-	f.listed += len(f.left)
-	out.AbortedTransactions = make([]wire.AbortedTransaction, 0, len(f.left)) // none is not null
-	for _, a := range f.left {
+	f.listed += len(f.abortedTxns)
+	out.AbortedTransactions = make([]wire.AbortedTransaction, 0, len(f.abortedTxns)) // empty, not null
+	for _, a := range f.abortedTxns {
 		out.AbortedTransactions = append(out.AbortedTransactions, wire.AbortedTransaction{ProducerID: int64(a.ProducerID), FirstOffset: int64(a.First)})
 	}
 	return span, nil
 }
 
-func (f *fetching) partition(t *wire.FetchRequestTopic, i int32) (*partition.Partition, error) {
-	topic, err := f.s.layout.topic(t.Name, t.TopicID, f.version >= 13)
+func (f *pendingFetch) partition(t *wire.FetchRequestTopic, i int32) (*partition.Partition, error) {
+	topic, err := f.s.metadata.topic(t.Name, t.TopicID, f.version >= 13)
 	if err != nil {
 		return nil, err
 	}
 	p, err := topic.Partition(i)
-	if err == nil && !p.Role().Leads() && !f.mayFollow(p) {
+	if err == nil && !p.Role().Leads() && !f.canServeAsFollower(p) {
 		return nil, partition.ErrNotLeader
 	}
 	return p, err
 }
 
-// wait waits until one of the partitions has more than was read; more is false when time is up or the broker goes down.
-func (f *fetching) wait(ctx context.Context, left time.Duration) (more bool, err error) {
-	defer f.session.parked.leave()
+// wait waits until a partition has new records. more is false on timeout or shutdown.
+func (f *pendingFetch) wait(ctx context.Context, left time.Duration) (more bool, err error) {
+	defer f.session.waiter.unwatchAll()
 	if !f.park() {
-		return true, nil // something came, or went, meanwhile
+		return true, nil // a partition changed meanwhile
 	}
-	return f.session.parked.wait(ctx, left, f.s.Draining)
+	return f.session.waiter.wait(ctx, left, f.s.Draining)
 }
 
-// park waits on every partition for more than the high watermark that was read. It is false as soon as one has more.
-func (f *fetching) park() bool {
-	for i := range f.asked.topics {
-		t := &f.asked.topics[i]
+// park registers for each partition's high watermark to advance. It returns false if one already has.
+func (f *pendingFetch) park() bool {
+	for i := range f.set.topics {
+		t := &f.set.topics[i]
 		for j := range t.Partitions {
 			if f.resp.Topics[i].Partitions[j].ErrorCode != wire.CodeNone {
-				continue // the client knows it (again)
+				continue // an error that the client has seen
 			}
 			p, err := f.partition(t, t.Partitions[j].PartitionIndex)
-			if err != nil || !f.session.parked.on(p, batch.Offset(f.resp.Topics[i].Partitions[j].HighWatermark)) {
+			if err != nil || !f.session.waiter.watch(p, batch.Offset(f.resp.Topics[i].Partitions[j].HighWatermark)) {
 				return false
 			}
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// Timestamps that mean something else, and the first version that knows each.
+// Special timestamps, with the version that introduced each.
 const (
 	latestTimestamp        = -1 // the high watermark
 	earliestTimestamp      = -2
@@ -24,8 +24,8 @@ const (
 	earliestPendingUpload  = -6 // 11: KIP-1023; nothing is tiered
 )
 
-// errUnsettled: a new leader does not know yet how much was acknowledged (KIP-207).
-var errUnsettled = errors.New("the end of the partition is not known yet: its leader has just begun to lead")
+// errUnsettled means that a new leader's high watermark has not caught up yet (KIP-207).
+var errUnsettled = errors.New("the new leader's high watermark has not caught up yet")
 
 // errTimestamp is a special timestamp that the request's version does not know.
 var errTimestamp = errors.New("unsupported special timestamp")
@@ -46,11 +46,11 @@ func listOffsets(r *request) (listen.Pending, error) {
 		out := &resp.Topics[i]
 		out.Name = t.Name
 		out.Partitions = make([]wire.ListOffsetsResponsePartition, len(t.Partitions))
-		denied := r.may(acl.Describe, acl.Topic, t.Name)
+		denied := r.authorize(acl.Describe, acl.Topic, t.Name)
 		for j, p := range t.Partitions {
 			out.Partitions[j].Default()
 			out.Partitions[j].PartitionIndex = p.PartitionIndex
-			err := errPartitionTwice // it may be asked for two timestamps: which answer is which?
+			err := errPartitionTwice // two results for one partition would be ambiguous
 			if denied != nil {
 				err = denied
 			} else if times[group.TopicPartition{Topic: t.Name, Partition: p.PartitionIndex}] == 1 {
@@ -61,7 +61,7 @@ func listOffsets(r *request) (listen.Pending, error) {
 			}
 		}
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
 func listCode(r *request, err error) wire.ErrorCode {
@@ -78,19 +78,19 @@ func listOne(r *request, topic string, in wire.ListOffsetsRequestPartition, isol
 	if isolation != readUncommitted && isolation != readCommitted {
 		return errIsolation
 	}
-	_, p, err := r.led([]byte(topic), wire.UUID{}, false, in.PartitionIndex, batch.Epoch(in.CurrentLeaderEpoch))
+	_, p, err := r.leaderPartition([]byte(topic), wire.UUID{}, false, in.PartitionIndex, batch.Epoch(in.CurrentLeaderEpoch))
 	if err != nil {
 		return err
 	}
 	return fillOffset(r, p, in.Timestamp, isolation, out)
 }
 
-// fillOffset fills in the offset for a timestamp; no such record leaves it at -1, which is no error.
+// fillOffset looks up the offset for a timestamp. If no record matches, the offset stays -1, which is not an error.
 func fillOffset(r *request, p *partition.Partition, ts int64, isolation int8, out *wire.ListOffsetsResponsePartition) error {
 	at := func(o batch.Offset) {
 		out.Offset, out.LeaderEpoch = int64(o), int32(p.Epoch())
 	}
-	end := func() batch.Offset { // of what the consumer may read
+	end := func() batch.Offset { // the limit of what the consumer may read
 		high, stable := p.Ends()
 		if isolation == readCommitted {
 			return stable
@@ -99,14 +99,15 @@ func fillOffset(r *request, p *partition.Partition, ts int64, isolation int8, ou
 	}
 	switch {
 	case ts == latestTimestamp:
-		if err := settle(r, p); err != nil {
+		if err := awaitHighWatermark(r, p); err != nil {
 			return err
 		}
 		at(end())
 	case ts == earliestTimestamp, ts == earliestLocalTimestamp && r.version >= 8:
 		at(p.Start())
 	case ts == maxTimestamp && r.version >= 7:
-		return fillFound(r, p, p.Log().MaxTimestamp, end, out) // as Kafka has it: where that one is not committed, it does not look for the largest one below
+		// as in Kafka, there is no fallback if that record is uncommitted
+		return fillFound(r, p, p.Log().MaxTimestamp, end, out)
 	case ts == latestTieredTimestamp && r.version >= 9, ts == earliestPendingUpload && r.version >= 11:
 	case ts < 0:
 		return fmt.Errorf("%w %d in version %d", errTimestamp, ts, r.version)
@@ -116,8 +117,8 @@ func fillOffset(r *request, p *partition.Partition, ts int64, isolation int8, ou
 	return nil
 }
 
-// settle waits for a moment until a new leader knows how much was acknowledged. Errors: errUnsettled.
-func settle(r *request, p *partition.Partition) (err error) {
+// awaitHighWatermark waits briefly for a new leader's high watermark to catch up. Errors: errUnsettled.
+func awaitHighWatermark(r *request, p *partition.Partition) (err error) {
 	lead := partition.Leader{Partition: p}
 	if lead.Settled() {
 		return nil
@@ -129,14 +130,15 @@ func settle(r *request, p *partition.Partition) (err error) {
 	return nil
 }
 
-// fillFound fills in a record that is found by its time, if it lies below the end: what lies above may be cut off yet. Errors: errUnsettled.
+// fillFound reports a record found by timestamp only if it is below end, since later records may still be truncated.
+// Errors: errUnsettled.
 func fillFound(r *request, p *partition.Partition, find func() (engine.Timestamped, bool, error), end func() batch.Offset, out *wire.ListOffsetsResponsePartition) error {
 	found, ok, err := find()
 	if err != nil || !ok {
 		return err
 	}
 	if found.Offset >= end() {
-		if err := settle(r, p); err != nil {
+		if err := awaitHighWatermark(r, p); err != nil {
 			return err
 		}
 		if found.Offset >= end() {

@@ -23,35 +23,35 @@ func metadata(r *request) (listen.Pending, error) {
 	resp.Default()
 	if r.version < 12 && slices.ContainsFunc(req.Topics, func(t wire.MetadataRequestTopic) bool { return t.TopicID != (wire.UUID{}) }) {
 		refuseIDs(req.Topics, resp)
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
-	req.Topics = distinct(req.Topics, askedTopic)
+	req.Topics = distinct(req.Topics, topicKeyOf)
 	if err := r.reserve(metadataBytes(r, &req)); err != nil {
 		return nil, err
 	}
-	if leaders, known := r.s.layout.leadersOf(req.Topics); r.s.Cluster == nil || len(leaders) == 0 && known {
+	if leaders, known := r.s.metadata.leadersOf(req.Topics); r.s.Cluster == nil || len(leaders) == 0 && known {
 		describeAll(r, &req, resp)
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
-	stand := make(chan struct{})
-	go func() { // ends after moveTime; the answer waits for it
-		defer close(stand)
-		r.s.layout.awaitLeaders(r.ctx, req.Topics)
+	done := make(chan struct{})
+	go func() { // ends within leaderWait; the response waits for it
+		defer close(done)
+		r.s.metadata.awaitLeaders(r.ctx, req.Topics)
 	}()
 	ready := func() bool {
 		select {
-		case <-stand:
+		case <-done:
 			return true
 		default:
 			return false
 		}
 	}
-	return r.later(ready, func(context.Context) (wire.Message, error) {
-		<-stand
+	return r.respondLater(ready, func(context.Context) (wire.Message, error) {
+		<-done
 		describeAll(r, &req, resp)
-		if r.held > 0 { // for topics that were made; hold was called before
-			r.session.mute(r.held)
-			resp.ThrottleTimeMs = throttleMs(r.held)
+		if r.throttleTime > 0 { // from auto-creation, which ran after applyThrottle
+			r.session.mute(r.throttleTime)
+			resp.ThrottleTimeMs = throttleMs(r.throttleTime)
 		}
 		return resp, context.Cause(r.ctx)
 	}), nil
@@ -60,7 +60,7 @@ func metadata(r *request) (listen.Pending, error) {
 // metadataBytes estimates the memory for describing the existing topics that a request asks for.
 func metadataBytes(r *request, req *wire.MetadataRequest) (n int) {
 	add := func(t *topics.Topic) {
-		if t != nil && r.sees(acl.Describe, acl.Topic, t.Name) {
+		if t != nil && r.allowed(acl.Describe, acl.Topic, t.Name) {
 			n += (1+t.Partitions)*partitionBytes + 2*len(t.Name)
 		}
 	}
@@ -70,8 +70,8 @@ func metadataBytes(r *request, req *wire.MetadataRequest) (n int) {
 		}
 	}
 	for _, t := range req.Topics {
-		if key := askedTopic(t); key.name != "" {
-			add(r.s.layout.known(key.name))
+		if key := topicKeyOf(t); key.name != "" {
+			add(r.s.metadata.latestTopic(key.name))
 		} else {
 			add(r.s.Topics.ByID(meta.UUID(key.id)))
 		}
@@ -79,11 +79,11 @@ func metadataBytes(r *request, req *wire.MetadataRequest) (n int) {
 	return n
 }
 
-// describeAll tells of the brokers and of the topics that are asked for.
+// describeAll describes the brokers and the requested topics.
 func describeAll(r *request, req *wire.MetadataRequest, resp *wire.MetadataResponse) {
 	cluster := r.s.Store.Image().ClusterID.String()
-	brokers := r.s.layout.brokers(r.id.Listener, false)
-	resp.ClusterID, resp.ControllerID = &cluster, standIn(r.s.layout.controller(), r.s.layout.node, brokers)
+	brokers := r.s.metadata.brokers(r.id.Listener, false)
+	resp.ClusterID, resp.ControllerID = &cluster, advertisedController(r.s.metadata.controller(), r.s.metadata.node, brokers)
 	for _, n := range brokers {
 		resp.Brokers = append(resp.Brokers, wire.MetadataResponseBroker{NodeID: n.id, Host: n.host, Port: n.port, Rack: n.rack})
 	}
@@ -92,8 +92,8 @@ func describeAll(r *request, req *wire.MetadataRequest, resp *wire.MetadataRespo
 	}
 	if req.AllTopics(r.version) {
 		for _, t := range r.s.Topics.All() {
-			if r.sees(acl.Describe, acl.Topic, t.Name) {
-				resp.Topics = append(resp.Topics, r.s.layout.describe(t))
+			if r.allowed(acl.Describe, acl.Topic, t.Name) {
+				resp.Topics = append(resp.Topics, r.s.metadata.describe(t))
 			}
 		}
 	} else {
@@ -101,7 +101,7 @@ func describeAll(r *request, req *wire.MetadataRequest, resp *wire.MetadataRespo
 			resp.Topics = append(resp.Topics, lookUp(r, t, req.AllowAutoTopicCreation))
 		}
 	}
-	if req.IncludeTopicAuthorizedOperations { // of topics that do not exist, too: who may make one may do all with it
+	if req.IncludeTopicAuthorizedOperations { // also for missing topics, which the client may be about to create
 		for i := range resp.Topics {
 			if t := &resp.Topics[i]; t.Name != nil && t.ErrorCode != wire.CodeTopicAuthorizationFailed {
 				t.TopicAuthorizedOperations = r.operations(acl.Topic, *t.Name)
@@ -110,7 +110,7 @@ func describeAll(r *request, req *wire.MetadataRequest, resp *wire.MetadataRespo
 	}
 }
 
-// refuseIDs answers versions that have a place for a topic's ID and, in Kafka, no meaning for it.
+// refuseIDs rejects topic IDs in the versions that have the field but, as in Kafka, do not support it.
 func refuseIDs(asked []wire.MetadataRequestTopic, resp *wire.MetadataResponse) {
 	none := ""
 	for _, t := range asked {
@@ -121,45 +121,45 @@ func refuseIDs(asked []wire.MetadataRequestTopic, resp *wire.MetadataResponse) {
 	}
 }
 
-// topicKey tells topics that are asked for apart.
+// topicKey identifies a requested topic.
 type topicKey struct {
 	name string
 	id   wire.UUID
 }
 
-func askedTopic(t wire.MetadataRequestTopic) topicKey {
+func topicKeyOf(t wire.MetadataRequestTopic) topicKey {
 	if t.Name == nil || t.TopicID != (wire.UUID{}) {
 		return topicKey{id: t.TopicID}
 	}
 	return topicKey{name: *t.Name}
 }
 
-// createTime is how long a client waits for a topic that is made on demand.
-const createTime = 10 * time.Second
+// autoCreateTimeout is how long a client waits for topic auto-creation.
+const autoCreateTimeout = 10 * time.Second
 
-// lookUp finds one topic by name or id, and makes one asked for by name where that is allowed on both sides. Next to an id the name counts
-// for nothing, as in Kafka: the Java consumer that subscribes by a regular expression asks for ids with names that are empty, not null.
+// lookUp finds a topic by name or ID, and auto-creates it by name if both client and broker allow that. An ID takes
+// precedence over a name, as in Kafka: a Java consumer with a regex subscription sends IDs with empty, non-null names.
 func lookUp(r *request, in wire.MetadataRequestTopic, mayCreate bool) wire.MetadataResponseTopic {
 	if in.Name == nil || in.TopicID != (wire.UUID{}) {
 		t := r.s.Topics.ByID(meta.UUID(in.TopicID))
 		switch {
-		case t != nil && r.may(acl.Describe, acl.Topic, t.Name) != nil: // the ID is no secret, the name is
+		case t != nil && r.authorize(acl.Describe, acl.Topic, t.Name) != nil: // the ID is not secret, but the name is
 			return missing(wire.MetadataResponseTopic{TopicID: in.TopicID}, wire.CodeTopicAuthorizationFailed)
 		case t != nil:
-			return r.s.layout.describe(t)
+			return r.s.metadata.describe(t)
 		}
 		return missing(wire.MetadataResponseTopic{TopicID: in.TopicID}, wire.CodeUnknownTopicID)
 	}
-	if denied := r.may(acl.Describe, acl.Topic, *in.Name); denied != nil {
+	if denied := r.authorize(acl.Describe, acl.Topic, *in.Name); denied != nil {
 		return missing(wire.MetadataResponseTopic{Name: in.Name}, r.s.codeOf(denied))
 	}
-	if t := r.s.layout.known(*in.Name); t != nil {
-		return r.s.layout.describe(t)
+	if t := r.s.metadata.latestTopic(*in.Name); t != nil {
+		return r.s.metadata.describe(t)
 	}
 	spec := topics.Spec{Name: *in.Name}
 	err := r.s.Topics.Check(&spec)
-	if mayCreate && r.s.AutoCreate && !r.sees(acl.Create, acl.Cluster, acl.ClusterName) {
-		if denied := r.may(acl.Create, acl.Topic, *in.Name); denied != nil {
+	if mayCreate && r.s.AutoCreate && !r.allowed(acl.Create, acl.Cluster, acl.ClusterName) {
+		if denied := r.authorize(acl.Create, acl.Topic, *in.Name); denied != nil {
 			return missing(wire.MetadataResponseTopic{Name: in.Name}, r.s.codeOf(denied))
 		}
 	}
@@ -169,24 +169,24 @@ func lookUp(r *request, in wire.MetadataRequestTopic, mayCreate bool) wire.Metad
 	if err != nil {
 		return missing(wire.MetadataResponseTopic{Name: in.Name}, r.s.codeOf(err))
 	}
-	_ = r.mutate(spec.Partitions, math.MaxInt16) // no version knows the refusal
-	ctx, cancel := context.WithTimeout(r.ctx, createTime)
+	_ = r.chargeMutations(spec.Partitions, math.MaxInt16) // no Metadata version has THROTTLING_QUOTA_EXCEEDED
+	ctx, cancel := context.WithTimeout(r.ctx, autoCreateTimeout)
 	defer cancel()
 	t, err := r.s.Topics.Create(ctx, spec)
-	if errors.Is(err, topics.ErrExists) { // another connection was faster
-		if t = r.s.layout.known(*in.Name); t != nil {
-			return r.s.layout.describe(t)
+	if errors.Is(err, topics.ErrExists) { // created concurrently
+		if t = r.s.metadata.latestTopic(*in.Name); t != nil {
+			return r.s.metadata.describe(t)
 		}
 	}
-	if errors.Is(err, meta.ErrNotController) { // a client tries again after this one
+	if errors.Is(err, meta.ErrNotController) { // clients retry this code
 		return missing(wire.MetadataResponseTopic{Name: in.Name}, wire.CodeLeaderNotAvailable)
 	}
 	if err != nil {
-		r.s.Logger.Warn("cannot create a topic on demand", "topic", *in.Name, "err", err)
+		r.s.Logger.Warn("cannot auto-create topic", "topic", *in.Name, "err", err)
 		return missing(wire.MetadataResponseTopic{Name: in.Name}, r.s.codeOf(err))
 	}
-	r.s.Logger.Info("topic created on demand", "topic", t.Name, "partitions", t.Partitions, "client", r.client)
-	return r.s.layout.describe(t)
+	r.s.Logger.Info("topic auto-created", "topic", t.Name, "partitions", t.Partitions, "client", r.client)
+	return r.s.metadata.describe(t)
 }
 
 func missing(t wire.MetadataResponseTopic, code wire.ErrorCode) wire.MetadataResponseTopic {

@@ -15,21 +15,21 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// maxOffsetMetadata is how many bytes of text a client may store with an offset.
+// maxOffsetMetadata returns the size limit of a committed offset's metadata.
 func maxOffsetMetadata(s *Server) int {
-	return min(s.Topics.Live().View().Int("offset.metadata.max.bytes"), math.MaxInt16) // no more fits the record that keeps it
+	return min(s.Topics.Live().View().Int("offset.metadata.max.bytes"), math.MaxInt16) // the record format's limit
 }
 
-// offsetCommit writes all offsets that can be taken as one batch, and answers when it is flushed.
+// offsetCommit writes all valid offsets as one batch, and responds when it is durable.
 func offsetCommit(r *request) (listen.Pending, error) {
 	var req wire.OffsetCommitRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	if denied := r.may(acl.Read, acl.Group, req.GroupID); denied != nil {
-		return r.answer(refusedCommit(&req, r.s.codeOf(denied))), nil
+	if denied := r.authorize(acl.Read, acl.Group, req.GroupID); denied != nil {
+		return r.respond(refusedCommit(&req, r.s.codeOf(denied))), nil
 	}
-	resp, all := commitShape(r, &req)
+	resp, all := prepareCommit(r, &req)
 	done := partition.NewFuture()
 	// Simple consumers may commit under the group "", as in Kafka.
 	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
@@ -41,12 +41,12 @@ func offsetCommit(r *request) (listen.Pending, error) {
 	}
 	if err != nil {
 		commitFailed(r.s, resp, err)
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
 	if req.GenerationID < 0 && len(all) > 0 {
 		r.auditCommit(req.GroupID, all)
 	}
-	return r.recorded(done, func(err error) wire.Message {
+	return r.respondAfterWrite(done, func(err error) wire.Message {
 		if err != nil {
 			commitFailed(r.s, resp, err)
 		}
@@ -54,7 +54,7 @@ func offsetCommit(r *request) (listen.Pending, error) {
 	}), nil
 }
 
-// refusedCommit has the same code in every partition.
+// refusedCommit returns a response with code in every partition.
 func refusedCommit(req *wire.OffsetCommitRequest, code wire.ErrorCode) *wire.OffsetCommitResponse {
 	resp := &wire.OffsetCommitResponse{}
 	for _, t := range req.Topics {
@@ -67,8 +67,8 @@ func refusedCommit(req *wire.OffsetCommitRequest, code wire.ErrorCode) *wire.Off
 	return resp
 }
 
-// commitShape makes the response, with the errors of single partitions, and lists the commits that can be taken.
-func commitShape(r *request, req *wire.OffsetCommitRequest) (*wire.OffsetCommitResponse, []group.Committed) {
+// prepareCommit builds the response with its per-partition errors, and lists the valid commits.
+func prepareCommit(r *request, req *wire.OffsetCommitRequest) (*wire.OffsetCommitResponse, []group.Committed) {
 	resp := &wire.OffsetCommitResponse{Topics: make([]wire.OffsetCommitResponseTopic, len(req.Topics))}
 	var all []group.Committed
 	maxMetadata := maxOffsetMetadata(r.s)
@@ -87,7 +87,7 @@ func commitShape(r *request, req *wire.OffsetCommitRequest) (*wire.OffsetCommitR
 				TopicPartition: group.TopicPartition{Topic: topic.Name, Partition: p.PartitionIndex}, TopicID: topic.ID,
 				Offset: batch.Offset(p.CommittedOffset), Epoch: batch.Epoch(p.CommittedLeaderEpoch), Metadata: deref(p.CommittedMetadata),
 			}
-			if out.Partitions[j].ErrorCode = uncommittable(topic, c, maxMetadata); out.Partitions[j].ErrorCode == wire.CodeNone {
+			if out.Partitions[j].ErrorCode = checkCommit(topic, c, maxMetadata); out.Partitions[j].ErrorCode == wire.CodeNone {
 				all = append(all, c)
 			}
 		}
@@ -97,20 +97,20 @@ func commitShape(r *request, req *wire.OffsetCommitRequest) (*wire.OffsetCommitR
 
 // commitTopic authorizes and resolves a topic for which offsets are committed.
 func commitTopic(r *request, name string, id wire.UUID, byID bool) (*topics.Topic, error) {
-	if err := r.mayTopic(acl.Read, []byte(name), id, byID); err != nil {
+	if err := r.authorizeTopic(acl.Read, []byte(name), id, byID); err != nil {
 		return nil, err
 	}
 	if byID {
-		return r.s.layout.topic(nil, id, true)
+		return r.s.metadata.topic(nil, id, true)
 	}
-	if t := r.s.layout.known(name); t != nil {
+	if t := r.s.metadata.latestTopic(name); t != nil {
 		return t, nil
 	}
 	return nil, noTopic(name)
 }
 
-// uncommittable says why an offset cannot be committed, for itself or in a transaction; none when it can.
-func uncommittable(topic *topics.Topic, c group.Committed, maxMetadata int) wire.ErrorCode {
+// checkCommit validates one offset of a plain or transactional commit.
+func checkCommit(topic *topics.Topic, c group.Committed, maxMetadata int) wire.ErrorCode {
 	switch {
 	case c.Partition < 0 || int(c.Partition) >= topic.Partitions:
 		return wire.CodeUnknownTopicOrPartition
@@ -120,8 +120,8 @@ func uncommittable(topic *topics.Topic, c group.Committed, maxMetadata int) wire
 	return wire.CodeNone
 }
 
-// commitFailed puts err in every partition that had no error of its own. The codes are those that Kafka's coordinator turns
-// its log's errors into, since clients know no others here.
+// commitFailed sets err in every partition that has no error yet. It maps log errors as Kafka's coordinator does, since
+// clients expect no other codes here.
 func commitFailed(s *Server, resp *wire.OffsetCommitResponse, err error) {
 	code := s.groupCode(err)
 	if errors.Is(err, engine.ErrTooLarge) {
@@ -136,7 +136,8 @@ func commitFailed(s *Server, resp *wire.OffsetCommitResponse, err error) {
 	}
 }
 
-// retention is how long offsets are to last; 0 is by the broker's settings, which is what all clients ask for that are not very old.
+// retention converts the request's offset retention. 0 selects the broker's setting, which all but very old clients
+// use.
 func retention(ms int64) time.Duration {
 	const longest = int64(math.MaxInt64 / time.Millisecond)
 	return time.Duration(max(min(ms, longest), 0)) * time.Millisecond

@@ -10,72 +10,73 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// offsetFetch tells what groups have committed. A group that never was has committed nothing, which is no error.
+// offsetFetch returns committed offsets. An unknown group has none, which is not an error.
 func offsetFetch(r *request) (listen.Pending, error) {
 	var req wire.OffsetFetchRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
 	resp := new(wire.OffsetFetchResponse)
-	again := repeated[askedOffset]()
+	again := repeated[offsetKey]()
 	if r.version <= 7 {
-		offsetsOnce(req.GroupID, req.Topics, again)
+		dedupOffsets(req.GroupID, req.Topics, again)
 		var code wire.ErrorCode
 		asked := wire.OffsetFetchRequestGroup{GroupID: req.GroupID, MemberEpoch: -1, Topics: req.Topics}
-		resp.Topics, code = committedBy(r, &asked, req.RequireStable, r.coordinates([]string{req.GroupID}))
+		resp.Topics, code = committedBy(r, &asked, req.RequireStable, r.confirmCoordinator([]string{req.GroupID}))
 		resp.ErrorCode = code
-		if code != wire.CodeNone && r.version < 2 { // each partition says it
+		if code != wire.CodeNone && r.version < 2 { // these versions have only per-partition errors
 			resp.Topics = refusedOffsets(req.Topics, code)
 		}
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
 	ids := make([]string, len(req.Groups))
 	for i, g := range req.Groups {
 		ids[i] = g.GroupID
 	}
-	sure := r.coordinates(ids)
-	all := map[string]bool{} // that were asked for all they have: once is enough, a short request must not make a long answer
+	confirmed := r.confirmCoordinator(ids)
+	all := map[string]bool{} // list each group's offsets once, so that a small request cannot cause a huge response
 	for i := range req.Groups {
 		g := &req.Groups[i]
 		if g.Topics == nil && all[g.GroupID] {
 			continue
 		}
 		all[g.GroupID] = all[g.GroupID] || g.Topics == nil
-		offsetsOnce(g.GroupID, g.Topics, again)
+		dedupOffsets(g.GroupID, g.Topics, again)
 		out := wire.OffsetFetchResponseGroup{GroupID: g.GroupID}
-		out.Topics, out.ErrorCode = committedBy(r, g, req.RequireStable, sure)
+		out.Topics, out.ErrorCode = committedBy(r, g, req.RequireStable, confirmed)
 		resp.Groups = append(resp.Groups, out)
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
-// askedOffset is what a request asks for. The topic has a name or an ID, as the version has it.
-type askedOffset struct {
+// offsetKey identifies a requested offset. The version determines whether the topic has a name or an ID.
+type offsetKey struct {
 	group, topic string
 	id           wire.UUID
 	partition    int32
 }
 
-// offsetsOnce leaves out the partitions that a request has named before, since each may have kilobytes of metadata.
-func offsetsOnce(group string, asked []wire.OffsetFetchRequestTopic, again func(askedOffset) bool) {
+// dedupOffsets drops repeated partitions, since each may have kilobytes of metadata.
+func dedupOffsets(group string, asked []wire.OffsetFetchRequestTopic, again func(offsetKey) bool) {
 	for i := range asked {
 		t := &asked[i]
-		t.PartitionIndexes = slices.DeleteFunc(t.PartitionIndexes, func(p int32) bool { return again(askedOffset{group, t.Name, t.TopicID, p}) })
+		t.PartitionIndexes = slices.DeleteFunc(t.PartitionIndexes, func(p int32) bool { return again(offsetKey{group, t.Name, t.TopicID, p}) })
 	}
 }
 
-// committedBy lists what a group has committed for the partitions asked for; nil topics ask for all. A code other than none is the
-// whole group's, and there are no topics then. A consumer begins where it is told, so a broker that is not sure to coordinate the group says nothing.
-func committedBy(r *request, in *wire.OffsetFetchRequestGroup, stable, sure bool) ([]wire.OffsetFetchResponseTopic, wire.ErrorCode) {
-	if denied := r.may(acl.Describe, acl.Group, in.GroupID); denied != nil {
+// committedBy lists a group's committed offsets for the requested partitions, or all if the topics are nil. An error
+// code applies to the whole group, and comes without topics. A consumer starts from these offsets, so the broker
+// refuses unless it has confirmed that it is the coordinator.
+func committedBy(r *request, in *wire.OffsetFetchRequestGroup, stable, confirmed bool) ([]wire.OffsetFetchResponseTopic, wire.ErrorCode) {
+	if denied := r.authorize(acl.Describe, acl.Group, in.GroupID); denied != nil {
 		return nil, r.s.codeOf(denied)
 	}
 	ask := group.FetchRequest{
 		Group: in.GroupID, Member: deref(in.MemberID), Epoch: group.Generation(in.MemberEpoch), All: in.Topics == nil, RequireStable: stable,
 	}
-	out, places := offsetShape(r, in.Topics, &ask)
-	g, err := oneOfMany(r, r.s.Groups, in.GroupID)
-	if err == nil && !sure {
+	out, slots := prepareOffsetFetch(r, in.Topics, &ask)
+	g, err := awaitCoordinator(r, r.s.Groups, in.GroupID)
+	if err == nil && !confirmed {
 		err = coordinators.ErrNotCoordinator
 	}
 	if err != nil {
@@ -89,24 +90,24 @@ func committedBy(r *request, in *wire.OffsetFetchRequestGroup, stable, sure bool
 		return allCommitted(r, fetched), wire.CodeNone
 	}
 	for i, f := range fetched {
-		*places[i] = fetchedPartition(r.s, f)
+		*slots[i] = fetchedPartition(r.s, f)
 	}
 	return out, wire.CodeNone
 }
 
-// offsetShape makes the topics of the response, fills in what is not known here, and has the rest asked for: places says where the
-// answer to each partition in ask goes.
-func offsetShape(r *request, asked []wire.OffsetFetchRequestTopic, ask *group.FetchRequest) (out []wire.OffsetFetchResponseTopic, places []*wire.OffsetFetchResponsePartition) {
+// prepareOffsetFetch builds the response topics, fills in the errors that are known here, and adds the other partitions
+// to ask. slots holds the response entry for each partition in ask.
+func prepareOffsetFetch(r *request, asked []wire.OffsetFetchRequestTopic, ask *group.FetchRequest) (out []wire.OffsetFetchResponseTopic, slots []*wire.OffsetFetchResponsePartition) {
 	out = make([]wire.OffsetFetchResponseTopic, len(asked))
 	for i, t := range asked {
 		out[i] = wire.OffsetFetchResponseTopic{Name: t.Name, TopicID: t.TopicID, Partitions: make([]wire.OffsetFetchResponsePartition, len(t.PartitionIndexes))}
-		if denied := r.mayTopic(acl.Describe, []byte(t.Name), t.TopicID, r.version >= 10); denied != nil {
+		if denied := r.authorizeTopic(acl.Describe, []byte(t.Name), t.TopicID, r.version >= 10); denied != nil {
 			out[i].Partitions = refusedPartitions(t.PartitionIndexes, r.s.codeOf(denied))
 			continue
 		}
 		name := t.Name
 		if r.version >= 10 {
-			topic, err := r.s.layout.topic(nil, t.TopicID, true)
+			topic, err := r.s.metadata.topic(nil, t.TopicID, true)
 			if err != nil {
 				out[i].Partitions = refusedPartitions(t.PartitionIndexes, r.s.codeOf(err))
 				continue
@@ -115,13 +116,13 @@ func offsetShape(r *request, asked []wire.OffsetFetchRequestTopic, ask *group.Fe
 		}
 		for j, p := range t.PartitionIndexes {
 			ask.Partitions = append(ask.Partitions, group.TopicPartition{Topic: name, Partition: p})
-			places = append(places, &out[i].Partitions[j])
+			slots = append(slots, &out[i].Partitions[j])
 		}
 	}
-	return out, places
+	return out, slots
 }
 
-// allCommitted groups all that there is by topic. A topic that is no more has no id by which version 10 could name it.
+// allCommitted groups offsets by topic. Version 10 omits deleted topics, which have no ID.
 func allCommitted(r *request, fetched []group.Fetched) []wire.OffsetFetchResponseTopic {
 	out := []wire.OffsetFetchResponseTopic{}
 	for rest := fetched; len(rest) > 0; {
@@ -135,7 +136,7 @@ func allCommitted(r *request, fetched []group.Fetched) []wire.OffsetFetchRespons
 			topic.Partitions[i] = fetchedPartition(r.s, f)
 		}
 		rest = rest[n:]
-		if !r.sees(acl.Describe, acl.Topic, name) {
+		if !r.allowed(acl.Describe, acl.Topic, name) {
 			continue
 		}
 		if r.version >= 10 {
@@ -157,7 +158,7 @@ func fetchedPartition(s *Server, f group.Fetched) wire.OffsetFetchResponsePartit
 	}
 }
 
-// refusedOffsets is the answer to each partition asked for, when it is an error.
+// refusedOffsets returns code for every requested partition.
 func refusedOffsets(asked []wire.OffsetFetchRequestTopic, code wire.ErrorCode) []wire.OffsetFetchResponseTopic {
 	out := make([]wire.OffsetFetchResponseTopic, len(asked))
 	for i, t := range asked {

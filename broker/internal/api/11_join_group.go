@@ -18,11 +18,11 @@ func joinGroup(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	if denied := r.may(acl.Read, acl.Group, req.GroupID); denied != nil {
-		return r.answer(joinResponse(r.s, group.JoinResult{Err: denied, Generation: group.NoGeneration})), nil
+	if denied := r.authorize(acl.Read, acl.Group, req.GroupID); denied != nil {
+		return r.respond(joinResponse(r.s, group.JoinResult{Err: denied, Generation: group.NoGeneration})), nil
 	}
-	if err := errGroup(req.GroupID); err != nil {
-		return r.answer(joinResponse(r.s, group.JoinResult{Err: err, Generation: group.NoGeneration, Member: req.MemberID})), nil
+	if err := checkGroupID(req.GroupID); err != nil {
+		return r.respond(joinResponse(r.s, group.JoinResult{Err: err, Generation: group.NoGeneration, Member: req.MemberID})), nil
 	}
 	rebalance := req.RebalanceTimeoutMs
 	if r.version < 1 || rebalance < 0 {
@@ -39,11 +39,11 @@ func joinGroup(r *request) (listen.Pending, error) {
 	}
 	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	if err != nil {
-		return r.answer(joinResponse(r.s, group.JoinResult{Err: err, Generation: group.NoGeneration, Member: req.MemberID})), nil
+		return r.respond(joinResponse(r.s, group.JoinResult{Err: err, Generation: group.NoGeneration, Member: req.MemberID})), nil
 	}
 	reply := g.Join(req.GroupID, r.client, j)
-	return r.later(reply.Ready, func(ctx context.Context) (wire.Message, error) {
-		a, err := inRebalance(ctx, r, req.GroupID, reply)
+	return r.respondLater(reply.Ready, func(ctx context.Context) (wire.Message, error) {
+		a, err := awaitRebalance(ctx, r, req.GroupID, reply)
 		if errors.Is(err, coordinators.ErrNotCoordinator) {
 			a, err = group.JoinResult{Err: err, Generation: group.NoGeneration, Member: req.MemberID}, nil
 		}
@@ -51,16 +51,16 @@ func joinGroup(r *request) (listen.Pending, error) {
 	}), nil
 }
 
-// mayJoin says whether the client may be a member of a group.
-func (r *request) mayJoin(id string) error {
-	if denied := r.may(acl.Read, acl.Group, id); denied != nil {
+// checkMembership authorizes group membership and validates the group ID.
+func (r *request) checkMembership(id string) error {
+	if denied := r.authorize(acl.Read, acl.Group, id); denied != nil {
 		return denied
 	}
-	return errGroup(id)
+	return checkGroupID(id)
 }
 
-// errGroup holds a group id to Kafka's rule: whoever has members has a name.
-func errGroup(id string) error {
+// checkGroupID rejects the empty ID for groups with members, as Kafka does.
+func checkGroupID(id string) error {
 	if id == "" {
 		return group.ErrInvalidGroup
 	}
@@ -80,7 +80,7 @@ func joinResponse(s *Server, a group.JoinResult) *wire.JoinGroupResponse {
 	return resp
 }
 
-// orNil is null for what is not there.
+// orNil maps the empty string to null.
 func orNil(s string) *string {
 	if s == "" {
 		return nil

@@ -15,21 +15,22 @@ func heartbeat(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	if err := r.mayJoin(req.GroupID); err != nil {
-		return r.answer(&wire.HeartbeatResponse{ErrorCode: r.s.codeOf(err)}), nil
+	if err := r.checkMembership(req.GroupID); err != nil {
+		return r.respond(&wire.HeartbeatResponse{ErrorCode: r.s.codeOf(err)}), nil
 	}
 	g, err := r.s.Groups.TryGet(req.GroupID)
 	if errors.Is(err, coordinators.ErrLoading) {
-		err = nil // as in Kafka: Java's clients do not know that error here, and the sessions begin anew when it is loaded
+		err = nil // as in Kafka: Java clients do not expect this error here, and sessions restart after loading
 	}
 	if g == nil {
-		return r.answer(&wire.HeartbeatResponse{ErrorCode: r.s.codeOf(err)}), nil
+		return r.respond(&wire.HeartbeatResponse{ErrorCode: r.s.codeOf(err)}), nil
 	}
 	who := group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)}
 	reply := g.HeartbeatAsync(req.GroupID, who, group.Generation(req.GenerationID))
-	return r.later(reply.Ready, func(ctx context.Context) (wire.Message, error) {
+	return r.respondLater(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 		a, err := reply.Wait(ctx)
-		if err == nil && a.Err == nil && r.strayed(ctx, req.GroupID) { // it is a member here all the same, if nobody has taken over
+		// the membership stays valid here unless another broker took over
+		if err == nil && a.Err == nil && r.mayHaveMoved(ctx, req.GroupID) {
 			a.Err = coordinators.ErrNotCoordinator
 		}
 		return &wire.HeartbeatResponse{ErrorCode: r.s.codeOf(a.Err)}, err

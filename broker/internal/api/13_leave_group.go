@@ -9,14 +9,14 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// leaveGroup takes members out: up to version 2 one, whose error is the response's.
+// leaveGroup removes members. Up to version 2 there is one, and its error is the response's.
 func leaveGroup(r *request) (listen.Pending, error) {
 	var req wire.LeaveGroupRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	if err := r.mayJoin(req.GroupID); err != nil {
-		return r.answer(&wire.LeaveGroupResponse{ErrorCode: r.s.codeOf(err)}), nil
+	if err := r.checkMembership(req.GroupID); err != nil {
+		return r.respond(&wire.LeaveGroupResponse{ErrorCode: r.s.codeOf(err)}), nil
 	}
 	if r.version <= 2 {
 		req.Members = []wire.LeaveGroupRequestMember{{MemberID: req.MemberID}}
@@ -28,10 +28,10 @@ func leaveGroup(r *request) (listen.Pending, error) {
 	}
 	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	if err != nil {
-		return r.answer(&wire.LeaveGroupResponse{ErrorCode: r.s.codeOf(err)}), nil
+		return r.respond(&wire.LeaveGroupResponse{ErrorCode: r.s.codeOf(err)}), nil
 	}
 	reply := g.LeaveAsync(req.GroupID, who, reasons...)
-	return r.later(reply.Ready, func(ctx context.Context) (wire.Message, error) {
+	return r.respondLater(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 		a, err := reply.Wait(ctx)
 		if err != nil {
 			return nil, err
@@ -44,7 +44,7 @@ func leaveResponse(r *request, members []wire.LeaveGroupRequestMember, errs []er
 	resp := &wire.LeaveGroupResponse{Members: make([]wire.LeaveGroupResponseMember, len(members))}
 	for i, err := range errs {
 		m := members[i]
-		if r.version <= 2 || errors.Is(err, group.ErrNotAvailable) { // that is of all or none
+		if r.version <= 2 || errors.Is(err, group.ErrNotAvailable) { // applies to all members or none
 			resp.ErrorCode = r.s.codeOf(err)
 		}
 		resp.Members[i] = wire.LeaveGroupResponseMember{MemberID: m.MemberID, GroupInstanceID: m.GroupInstanceID, ErrorCode: r.s.codeOf(err)}

@@ -17,10 +17,10 @@ func syncGroup(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	if r.version >= 5 && (deref(req.ProtocolType) == "" || deref(req.ProtocolName) == "") { // KIP-559
-		return r.answer(syncResponse(r.s, group.SyncResult{Err: group.ErrInconsistentProtocol})), nil
+		return r.respond(syncResponse(r.s, group.SyncResult{Err: group.ErrInconsistentProtocol})), nil
 	}
-	if err := r.mayJoin(req.GroupID); err != nil {
-		return r.answer(syncResponse(r.s, group.SyncResult{Err: err})), nil
+	if err := r.checkMembership(req.GroupID); err != nil {
+		return r.respond(syncResponse(r.s, group.SyncResult{Err: err})), nil
 	}
 	s := group.Sync{
 		Identity:   group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
@@ -32,11 +32,11 @@ func syncGroup(r *request) (listen.Pending, error) {
 	}
 	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	if err != nil {
-		return r.answer(syncResponse(r.s, group.SyncResult{Err: err})), nil
+		return r.respond(syncResponse(r.s, group.SyncResult{Err: err})), nil
 	}
 	reply := g.Sync(req.GroupID, s)
-	return r.later(reply.Ready, func(ctx context.Context) (wire.Message, error) {
-		a, err := inRebalance(ctx, r, req.GroupID, reply)
+	return r.respondLater(reply.Ready, func(ctx context.Context) (wire.Message, error) {
+		a, err := awaitRebalance(ctx, r, req.GroupID, reply)
 		if errors.Is(err, coordinators.ErrNotCoordinator) {
 			a, err = group.SyncResult{Err: err}, nil
 		}

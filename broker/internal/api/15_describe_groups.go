@@ -7,13 +7,14 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// describeGroups tells of groups of the classic protocol. One that does not exist is dead, which from version 6 on is an error (KIP-1043).
+// describeGroups describes classic-protocol groups. An unknown group is Dead, and from version 6 also an error
+// (KIP-1043).
 func describeGroups(r *request) (listen.Pending, error) {
 	var req wire.DescribeGroupsRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	ids := once(req.Groups)
+	ids := uniqueNames(req.Groups)
 	resp := &wire.DescribeGroupsResponse{Groups: make([]wire.DescribeGroupsResponseGroup, len(ids))}
 	for i, id := range ids {
 		out := &resp.Groups[i]
@@ -22,16 +23,16 @@ func describeGroups(r *request) (listen.Pending, error) {
 			out.AuthorizedOperations = r.operations(acl.Group, id)
 		}
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
 func describeGroup(r *request, id string) (out wire.DescribeGroupsResponseGroup) {
 	out.Default()
-	if denied := r.may(acl.Describe, acl.Group, id); denied != nil {
+	if denied := r.authorize(acl.Describe, acl.Group, id); denied != nil {
 		out.GroupID, out.ErrorCode, out.ErrorMessage = id, r.s.codeOf(denied), message(denied)
 		return out
 	}
-	g, err := oneOfMany(r, r.s.Groups, id)
+	g, err := awaitCoordinator(r, r.s.Groups, id)
 	var d group.Description
 	if err == nil {
 		d, err = g.Admin.Describe(id)

@@ -10,7 +10,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// listGroups lists the groups of both protocols that are coordinated here; of those that want to see some states or types only, a word that is none matches nothing.
+// listGroups lists this coordinator's groups of both protocols. An unknown state or type in a filter matches nothing.
 func listGroups(r *request) (listen.Pending, error) {
 	var req wire.ListGroupsRequest
 	if err := r.decode(&req); err != nil {
@@ -27,11 +27,11 @@ func listGroups(r *request) (listen.Pending, error) {
 	}
 	slices.SortFunc(all, func(a, b group.Listed) int { return strings.Compare(a.Group, b.Group) })
 	resp := &wire.ListGroupsResponse{ErrorCode: r.s.codeOf(err), Groups: make([]wire.ListGroupsResponseGroup, 0, len(all))}
-	every := r.sees(acl.Describe, acl.Cluster, acl.ClusterName)
+	every := r.allowed(acl.Describe, acl.Cluster, acl.ClusterName)
 	for _, g := range all {
-		if every || r.sees(acl.Describe, acl.Group, g.Group) {
+		if every || r.allowed(acl.Describe, acl.Group, g.Group) {
 			resp.Groups = append(resp.Groups, wire.ListGroupsResponseGroup{GroupID: g.Group, ProtocolType: g.ProtocolType, GroupState: g.State, GroupType: g.Type})
 		}
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }

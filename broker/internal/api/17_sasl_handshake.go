@@ -5,15 +5,15 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// saslHandshake has a client choose the mechanism by which it logs in. Who is refused hears which there are.
+// saslHandshake selects the SASL mechanism. The response always lists the enabled ones.
 func saslHandshake(r *request) (listen.Pending, error) {
 	var req wire.SASLHandshakeRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
 	resp := &wire.SASLHandshakeResponse{ErrorCode: chooseMechanism(r, string(req.Mechanism)), Mechanisms: []string{}}
-	if e := r.session.entry; e != nil {
+	if e := r.session.sasl; e != nil {
 		resp.Mechanisms = e.Mechanisms
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }

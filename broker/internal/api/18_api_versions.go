@@ -8,8 +8,8 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// software is what KIP-511 lets a client call itself.
-var software = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
+// softwareName matches a valid client software name or version (KIP-511).
+var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
 func apiVersions(r *request) (listen.Pending, error) {
 	var req wire.APIVersionsRequest
@@ -18,13 +18,13 @@ func apiVersions(r *request) (listen.Pending, error) {
 	}
 	resp := new(wire.APIVersionsResponse)
 	resp.Default()
-	if r.version >= 3 && (!software.Match(req.ClientSoftwareName) || !software.Match(req.ClientSoftwareVersion)) {
+	if r.version >= 3 && (!softwareName.Match(req.ClientSoftwareName) || !softwareName.Match(req.ClientSoftwareVersion)) {
 		resp.ErrorCode = wire.CodeInvalidRequest
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
 	image := r.s.Store.Image()
 	if resp.ErrorCode = checkDestination(&req, image.ClusterID, r.s.NodeID); resp.ErrorCode != wire.CodeNone {
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
 	resp.APIKeys = r.s.ranges
 	resp.FinalizedFeaturesEpoch = image.FeaturesEpoch
@@ -32,11 +32,11 @@ func apiVersions(r *request) (listen.Pending, error) {
 		if highest := highestLevel(r.s, f.Name); highest > 0 {
 			resp.SupportedFeatures = append(resp.SupportedFeatures, wire.APIVersionsSupportedFeature{Name: f.Name, MinVersion: f.Min, MaxVersion: highest})
 		}
-		if level := levelOf(r.s, image, f.Name); level > 0 { // 0 is a feature that is not finalized
+		if level := effectiveLevel(r.s, image, f.Name); level > 0 { // 0 means not finalized
 			resp.FinalizedFeatures = append(resp.FinalizedFeatures, wire.APIVersionsFinalizedFeature{Name: f.Name, MinVersionLevel: level, MaxVersionLevel: level})
 		}
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
 // checkDestination sends a client back to its bootstrap servers if it expected another cluster or broker at this address (KIP-1242).
@@ -50,8 +50,8 @@ func checkDestination(req *wire.APIVersionsRequest, cluster meta.UUID, node int3
 	return wire.CodeNone
 }
 
-// highestLevel is the highest level that a feature can have here, 0 for one that is not known. It is where a level is capped, so that no client
-// tries what is not here: what group.version promises is in the table or it is not.
+// highestLevel returns the highest supported level of a feature, or 0 if it is unknown. group.version is capped by the
+// API table, so that no client tries a request that is not served.
 func highestLevel(s *Server, feature string) int16 {
 	if feature == "group.version" && !serves(s, wire.KeyConsumerGroupHeartbeat) {
 		return 0
@@ -64,9 +64,9 @@ func highestLevel(s *Server, feature string) int16 {
 	return 0
 }
 
-// levelOf is the level of a feature that clients may rely on: the one that is set, but no more than what is here, and not above what the
-// broker has started with (Options.Levels).
-func levelOf(s *Server, image *meta.Image, feature string) int16 {
+// effectiveLevel returns the feature level that clients may rely on: the finalized one, capped by highestLevel and by
+// the level at startup (Options.Levels).
+func effectiveLevel(s *Server, image *meta.Image, feature string) int16 {
 	level := min(image.Level(feature), highestLevel(s, feature))
 	if started, ok := s.Levels[feature]; ok {
 		level = min(level, started)

@@ -13,7 +13,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// What a request to create topics can get wrong, beside what topics finds.
+// CreateTopics validation errors, in addition to those of package topics.
 var (
 	errRepeated    = errors.New("the topic is named twice in the request")
 	errReplication = errors.New("invalid replication factor")
@@ -43,15 +43,15 @@ func createTopics(r *request) (listen.Pending, error) {
 		if times[t.Name] == 1 {
 			err = createOne(r, t, req.ValidateOnly, &out)
 		}
-		if alike := (*topics.CollisionError)(nil); errors.As(err, &alike) && !r.sees(acl.Describe, acl.Topic, alike.Other) {
-			err = fmt.Errorf("%w: %q would be the same as another one in metrics, where '.' and '_' are one", topics.ErrName, t.Name)
+		if alike := (*topics.CollisionError)(nil); errors.As(err, &alike) && !r.allowed(acl.Describe, acl.Topic, alike.Other) {
+			err = fmt.Errorf("%w: %q collides with an existing topic, because metric names do not distinguish '.' from '_'", topics.ErrName, t.Name)
 		}
 		if err != nil {
 			out.ErrorCode, out.ErrorMessage = createCode(r.s, err), message(err)
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
 func createCode(s *Server, err error) wire.ErrorCode {
@@ -69,12 +69,12 @@ func createCode(s *Server, err error) wire.ErrorCode {
 }
 
 func createOne(r *request, in wire.CreateTopicsRequestTopic, validateOnly bool, out *wire.CreateTopicsResponseTopic) error {
-	if !r.sees(acl.Create, acl.Cluster, acl.ClusterName) {
-		if denied := r.may(acl.Create, acl.Topic, in.Name); denied != nil {
+	if !r.allowed(acl.Create, acl.Cluster, acl.ClusterName) {
+		if denied := r.authorize(acl.Create, acl.Topic, in.Name); denied != nil {
 			return denied
 		}
 	}
-	if r.s.Topics.Topic(in.Name) != nil { // before all that may be wrong with the rest: who makes sure that it exists asks for no more
+	if r.s.Topics.Topic(in.Name) != nil { // first, so that create-if-absent callers get no other error
 		return fmt.Errorf("%w: %q", topics.ErrExists, in.Name)
 	}
 	if err := topics.CheckName(in.Name); err != nil {
@@ -91,8 +91,8 @@ func createOne(r *request, in wire.CreateTopicsRequestTopic, validateOnly bool, 
 	if err != nil {
 		return err
 	}
-	if !validateOnly { // what is only checked costs nothing
-		if err := r.mutate(spec.Partitions, 6); err != nil {
+	if !validateOnly { // validation is not charged to the quota
+		if err := r.chargeMutations(spec.Partitions, 6); err != nil {
 			return err
 		}
 		t, err := r.s.Topics.Create(r.ctx, spec)
@@ -100,9 +100,9 @@ func createOne(r *request, in wire.CreateTopicsRequestTopic, validateOnly bool, 
 			return err
 		}
 		out.TopicID = wire.UUID(t.ID)
-		r.changed("topic created", "topic", t.Name, "partitions", t.Partitions)
+		r.auditChange("topic created", "topic", t.Name, "partitions", t.Partitions)
 	}
-	if denied := r.may(acl.DescribeConfigs, acl.Topic, in.Name); denied != nil {
+	if denied := r.authorize(acl.DescribeConfigs, acl.Topic, in.Name); denied != nil {
 		out.TopicConfigErrorCode = r.s.codeOf(denied)
 		return nil
 	}
@@ -113,7 +113,7 @@ func createOne(r *request, in wire.CreateTopicsRequestTopic, validateOnly bool, 
 	return nil
 }
 
-// specOf turns the request's two ways to say how many partitions into one.
+// specOf builds a topic spec from either a partition count or a replica assignment.
 func specOf(s *Server, in wire.CreateTopicsRequestTopic) (topics.Spec, error) {
 	spec := topics.Spec{Name: in.Name, Partitions: int(in.NumPartitions), Settings: map[string]string{}}
 	for _, c := range in.Configs {
@@ -144,7 +144,7 @@ func specOf(s *Server, in wire.CreateTopicsRequestTopic) (topics.Spec, error) {
 		return spec, nil
 	}
 	if in.ReplicationFactor != -1 && in.ReplicationFactor != 1 {
-		return spec, fmt.Errorf("%w: %d; there is one broker, so it must be 1, or -1 for the default", errReplication, in.ReplicationFactor)
+		return spec, fmt.Errorf("%w: %d; a standalone broker requires 1, or -1 for the default", errReplication, in.ReplicationFactor)
 	}
 	return spec, nil
 }
@@ -156,7 +156,7 @@ func checkAssignments(s *Server, in wire.CreateTopicsRequestTopic) error {
 	seen := make([]bool, len(in.Assignments))
 	for _, a := range in.Assignments {
 		if a.PartitionIndex < 0 || int(a.PartitionIndex) >= len(seen) || seen[a.PartitionIndex] {
-			return fmt.Errorf("%w: partitions must be numbered from 0 without a gap; %d is not", errAssignment, a.PartitionIndex)
+			return fmt.Errorf("%w: partitions must be numbered consecutively from 0, but the request has partition %d", errAssignment, a.PartitionIndex)
 		}
 		seen[a.PartitionIndex] = true
 		if s.Cluster != nil {
@@ -166,7 +166,7 @@ func checkAssignments(s *Server, in wire.CreateTopicsRequestTopic) error {
 			continue
 		}
 		if !slices.Equal(a.BrokerIDs, []int32{s.NodeID}) {
-			return fmt.Errorf("%w: partition %d on brokers %v; there is only broker %d", errAssignment, a.PartitionIndex, a.BrokerIDs, s.NodeID)
+			return fmt.Errorf("%w: partition %d is assigned to brokers %v, but the only broker is %d", errAssignment, a.PartitionIndex, a.BrokerIDs, s.NodeID)
 		}
 	}
 	return nil

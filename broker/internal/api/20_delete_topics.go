@@ -11,7 +11,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-var errNameOrID = errors.New("a topic is deleted by its name or by its ID: one of them, not both")
+var errNameOrID = errors.New("exactly one of topic name and topic ID must be set")
 
 func deleteTopics(r *request) (listen.Pending, error) {
 	var req wire.DeleteTopicsRequest
@@ -30,49 +30,50 @@ func deleteTopics(r *request) (listen.Pending, error) {
 	for _, in := range distinct(asked, toDelete) {
 		t, err := findToDelete(r.s, in)
 		out := wire.DeleteTopicsResponseTopic{Name: in.Name, TopicID: in.TopicID}
-		denied := mayDelete(r, in, t)
+		denied := authorizeDelete(r, in, t)
 		switch {
-		case times[toDelete(in)] > 1: // none of them is deleted
+		case times[toDelete(in)] > 1: // no duplicate is deleted
 			t, err = nil, errTopicTwice
 		case denied != nil:
-			if t != nil && in.Name == nil && r.sees(acl.Describe, acl.Topic, t.Name) {
+			if t != nil && in.Name == nil && r.allowed(acl.Describe, acl.Topic, t.Name) {
 				out.Name = &t.Name
 			}
 			t, err = nil, denied
 		case t != nil && in.Name != nil && times[topicKey{id: wire.UUID(t.ID)}] > 0:
-			continue // answered by its ID
+			continue // reported under its ID
 		case t != nil && in.Name == nil && times[topicKey{name: t.Name}] > 0:
 			out.Name, t, err = &t.Name, nil, errTopicTwice
 		}
 		if t != nil {
 			out.Name, out.TopicID = &t.Name, wire.UUID(t.ID)
-			if err = r.mutate(t.Partitions, 5); err == nil {
+			if err = r.chargeMutations(t.Partitions, 5); err == nil {
 				err = r.s.Topics.Delete(r.ctx, t.ID)
 			}
 		}
 		if err == nil {
-			r.changed("topic deleted", "topic", t.Name)
+			r.auditChange("topic deleted", "topic", t.Name)
 		}
 		out.ErrorCode, out.ErrorMessage = r.s.codeOf(err), message(err)
 		resp.Topics = append(resp.Topics, out)
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
-// mayDelete says whether the client may delete what it names, if t is that. Who may describe a topic is told that there is none.
-func mayDelete(r *request, in wire.DeleteTopicsRequestTopic, t *topics.Topic) error {
+// authorizeDelete authorizes deleting the requested topic t, which may be nil. A client with Describe permission may
+// learn that it does not exist.
+func authorizeDelete(r *request, in wire.DeleteTopicsRequestTopic, t *topics.Topic) error {
 	byID := in.TopicID != wire.UUID{}
 	switch {
-	case byID && (in.Name != nil || t == nil), in.Name == nil && !byID, r.sees(acl.Delete, acl.Cluster, acl.ClusterName):
+	case byID && (in.Name != nil || t == nil), in.Name == nil && !byID, r.allowed(acl.Delete, acl.Cluster, acl.ClusterName):
 		return nil
 	case byID:
-		return r.may(acl.Delete, acl.Topic, t.Name)
-	case r.may(acl.Describe, acl.Topic, *in.Name) != nil:
+		return r.authorize(acl.Delete, acl.Topic, t.Name)
+	case r.authorize(acl.Describe, acl.Topic, *in.Name) != nil:
 		return errTopicDenied
 	case t == nil:
 		return nil
 	}
-	return r.may(acl.Delete, acl.Topic, *in.Name)
+	return r.authorize(acl.Delete, acl.Topic, *in.Name)
 }
 
 func toDelete(in wire.DeleteTopicsRequestTopic) topicKey {
@@ -82,7 +83,7 @@ func toDelete(in wire.DeleteTopicsRequestTopic) topicKey {
 	return topicKey{name: *in.Name, id: in.TopicID}
 }
 
-// findToDelete finds the topic meant, or says why there is none to delete.
+// findToDelete resolves the requested topic, or explains why it cannot be deleted.
 func findToDelete(s *Server, in wire.DeleteTopicsRequestTopic) (*topics.Topic, error) {
 	byID := in.TopicID != wire.UUID{}
 	switch {

@@ -10,10 +10,10 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// trimsAtOnce bounds how many partitions of one request are trimmed side by side: each waits for a flush, which they share.
-const trimsAtOnce = 32
+// maxConcurrentTrims bounds how many partitions of a request are trimmed concurrently. They share their flushes.
+const maxConcurrentTrims = 32
 
-// deleteRecords has the partitions trimmed beside the connection's reader, since that waits for the disk.
+// deleteRecords trims partitions outside the connection's reader, since trimming waits for the disk.
 func deleteRecords(r *request) (listen.Pending, error) {
 	var req wire.DeleteRecordsRequest
 	if err := r.decode(&req); err != nil {
@@ -21,10 +21,10 @@ func deleteRecords(r *request) (listen.Pending, error) {
 	}
 	resp := &wire.DeleteRecordsResponse{Topics: make([]wire.DeleteRecordsResponseTopic, len(req.Topics))}
 	done := make(chan struct{})
-	allowed := make([]wire.DeleteRecordsRequestTopic, len(req.Topics)) // without the partitions of the others
+	allowed := make([]wire.DeleteRecordsRequestTopic, len(req.Topics)) // denied topics stay empty
 	for i, t := range req.Topics {
 		resp.Topics[i] = wire.DeleteRecordsResponseTopic{Name: t.Name, Partitions: make([]wire.DeleteRecordsResponsePartition, len(t.Partitions))}
-		denied := r.may(acl.Delete, acl.Topic, t.Name)
+		denied := r.authorize(acl.Delete, acl.Topic, t.Name)
 		if denied == nil {
 			allowed[i] = t
 			continue
@@ -34,9 +34,10 @@ func deleteRecords(r *request) (listen.Pending, error) {
 		}
 	}
 	client := r.caller
-	go func() { // ends with the last flush, which engine.Close brings about if nothing else; the response waits for it
+	go func() { // ends with the last flush, at the latest in engine.Close; the response waits for it
 		defer close(done)
-		ctx, cancel := context.WithTimeout(r.ctx, time.Duration(req.TimeoutMs)*time.Millisecond) // for other replicas; a flush here is waited for
+		// limits replication, not the local flush
+		ctx, cancel := context.WithTimeout(r.ctx, time.Duration(req.TimeoutMs)*time.Millisecond)
 		defer cancel()
 		trim(ctx, r.s, allowed, resp.Topics)
 		client.auditDeleteRecords(resp.Topics)
@@ -49,22 +50,22 @@ func deleteRecords(r *request) (listen.Pending, error) {
 			return false
 		}
 	}
-	return r.later(ready, func(context.Context) (wire.Message, error) {
+	return r.respondLater(ready, func(context.Context) (wire.Message, error) {
 		<-done
 		return resp, nil
 	}), nil
 }
 
-// trim fills out, partition by partition.
+// trim deletes each partition's records and fills in out.
 func trim(ctx context.Context, s *Server, in []wire.DeleteRecordsRequestTopic, out []wire.DeleteRecordsResponseTopic) {
-	var under sync.WaitGroup
-	defer under.Wait()
-	turns := make(chan struct{}, trimsAtOnce)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	slots := make(chan struct{}, maxConcurrentTrims)
 	for i, t := range in {
 		for j, p := range t.Partitions {
-			turns <- struct{}{}
-			under.Go(func() {
-				defer func() { <-turns }()
+			slots <- struct{}{}
+			wg.Go(func() {
+				defer func() { <-slots }()
 				low, err := s.Topics.DeleteRecords(ctx, t.Name, p.PartitionIndex, p.Offset)
 				out[i].Partitions[j] = wire.DeleteRecordsResponsePartition{PartitionIndex: p.PartitionIndex, LowWatermark: low, ErrorCode: s.codeOf(err)}
 				if err != nil {

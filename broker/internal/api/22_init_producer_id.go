@@ -13,27 +13,27 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// initProducerID gives a producer its id and epoch. An idempotent one that brings its old id (KIP-360) gets a new one too, as in Kafka:
-// without a transactional id nothing ties the two together.
+// initProducerID assigns a producer ID and epoch. An idempotent producer that sends its old ID (KIP-360) also gets a
+// new one, as in Kafka: without a transactional ID nothing links the two.
 func initProducerID(r *request) (listen.Pending, error) {
 	var req wire.InitProducerIDRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
 	resp := &wire.InitProducerIDResponse{ProducerID: -1, ProducerEpoch: -1}
-	if denied := mayProduce(r, req.TransactionalID); denied != nil {
+	if denied := authorizeProducer(r, req.TransactionalID); denied != nil {
 		resp.ErrorCode = r.s.codeOf(denied)
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
 	if req.TransactionalID != nil {
 		current := txn.Producer{ID: batch.ProducerID(req.ProducerID), Epoch: batch.ProducerEpoch(req.ProducerEpoch)}
-		c, err := r.s.Txns.Here.Get(r.ctx, *req.TransactionalID)
+		c, err := r.s.Txns.Local.Get(r.ctx, *req.TransactionalID)
 		if err != nil {
 			resp.ErrorCode = r.s.codeOf(err)
-			return r.answer(resp), nil
+			return r.respond(resp), nil
 		}
 		reply := c.InitProducerID(r.ctx, *req.TransactionalID, req.TransactionTimeoutMs, current)
-		return r.written(reply.Ready, func(ctx context.Context) (wire.Message, error) {
+		return r.respondAfterReplication(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 			a, err := reply.Wait(ctx)
 			if err != nil {
 				return nil, err
@@ -51,23 +51,24 @@ func initProducerID(r *request) (listen.Pending, error) {
 	}
 	if (req.ProducerID == int64(txn.None.ID)) != (req.ProducerEpoch == int16(txn.None.Epoch)) {
 		resp.ErrorCode = wire.CodeInvalidRequest
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
 	id, err := newProducerID(r)
 	switch code := r.s.codeOf(err); code {
 	case wire.CodeNone:
 		resp.ProducerID, resp.ProducerEpoch = int64(id), 0
 	case wire.CodeKafkaStorageError, wire.CodeNotLeaderOrFollower:
-		resp.ErrorCode = wire.CodeCoordinatorNotAvailable // what clients retry here
-	case wire.CodeNotController: // no block of ids is left, and nobody gives one
+		resp.ErrorCode = wire.CodeCoordinatorNotAvailable // a code that clients retry here
+	case wire.CodeNotController: // the ID block is used up, and there is no controller
 		resp.ErrorCode = wire.CodeCoordinatorLoadInProgress
 	default:
 		resp.ErrorCode = code
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
-// controlTimeout is how long a client waits for what only a controller can give (a producer id, a topic of the brokers' own) before it is told to ask again.
+// controlTimeout is how long a request waits for the controller to allocate producer IDs or create an internal topic,
+// before it gets a retriable error.
 const controlTimeout = 5 * time.Second
 
 func newProducerID(r *request) (batch.ProducerID, error) {
@@ -78,18 +79,19 @@ func newProducerID(r *request) (batch.ProducerID, error) {
 	defer cancel()
 	id, err := r.s.Store.NewProducerID(ctx)
 	if err != nil && ctx.Err() != nil {
-		err = fmt.Errorf("%w: no producer id: %w", meta.ErrNotController, err)
+		err = fmt.Errorf("%w: cannot allocate a producer ID: %w", meta.ErrNotController, err)
 	}
 	return id, err
 }
 
-// mayProduce says whether the client may be a producer: a transactional one of that ID, or an idempotent one, which is who may write to any topic.
-func mayProduce(r *request, transactionalID *string) error {
+// authorizeProducer authorizes a transactional producer by its ID, and an idempotent one by IdempotentWrite or by Write
+// on any topic.
+func authorizeProducer(r *request, transactionalID *string) error {
 	if transactionalID != nil {
-		return r.may(acl.Write, acl.TransactionalID, *transactionalID)
+		return r.authorize(acl.Write, acl.TransactionalID, *transactionalID)
 	}
-	if r.sees(acl.IdempotentWrite, acl.Cluster, acl.ClusterName) || r.view.AllowsAny(acl.Topic, acl.Write) {
+	if r.allowed(acl.IdempotentWrite, acl.Cluster, acl.ClusterName) || r.view.AllowsAny(acl.Topic, acl.Write) {
 		return nil
 	}
-	return r.command(acl.IdempotentWrite)
+	return r.authorizeCluster(acl.IdempotentWrite)
 }

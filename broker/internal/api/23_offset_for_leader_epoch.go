@@ -7,19 +7,19 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// offsetForLeaderEpoch says where the records of a leader epoch end, so that who has read some of them knows whether they are there still
-// (KIP-101, KIP-320).
+// offsetForLeaderEpoch returns the end offset of a leader epoch, so that a reader can detect truncation (KIP-101,
+// KIP-320).
 func offsetForLeaderEpoch(r *request) (listen.Pending, error) {
 	var req wire.OffsetForLeaderEpochRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
 	resp := &wire.OffsetForLeaderEpochResponse{Topics: make([]wire.OffsetForLeaderEpochResponseTopic, len(req.Topics))}
-	broker := r.sees(acl.ClusterAction, acl.Cluster, acl.ClusterName)
+	broker := r.allowed(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 	for i, t := range req.Topics {
 		var denied error
 		if !broker {
-			denied = r.may(acl.Describe, acl.Topic, t.Name)
+			denied = r.authorize(acl.Describe, acl.Topic, t.Name)
 		}
 		out := &resp.Topics[i]
 		out.Name = t.Name
@@ -34,15 +34,15 @@ func offsetForLeaderEpoch(r *request) (listen.Pending, error) {
 			out.Partitions[j].ErrorCode = r.s.codeOf(err)
 		}
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
 func epochEnd(r *request, topic string, in wire.OffsetForLeaderEpochRequestPartition, out *wire.OffsetForLeaderEpochResponsePartition) error {
-	_, p, err := r.led([]byte(topic), wire.UUID{}, false, in.PartitionIndex, batch.Epoch(in.CurrentLeaderEpoch))
+	_, p, err := r.leaderPartition([]byte(topic), wire.UUID{}, false, in.PartitionIndex, batch.Epoch(in.CurrentLeaderEpoch))
 	if err != nil {
 		return err
 	}
-	if asked := batch.Epoch(in.LeaderEpoch); asked == p.Epoch() { // it goes on, also where that is not committed yet: as in Kafka
+	if asked := batch.Epoch(in.LeaderEpoch); asked == p.Epoch() { // the current epoch includes uncommitted records, as in Kafka
 		out.LeaderEpoch, out.EndOffset = int32(asked), int64(p.Log().EndOffset())
 	} else if epoch, end, ok := p.Log().EpochEnd(asked); ok && asked < p.Epoch() {
 		out.LeaderEpoch, out.EndOffset = int32(epoch), int64(end)

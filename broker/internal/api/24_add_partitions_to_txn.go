@@ -11,19 +11,19 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// adding is one transaction of an AddPartitionsToTxn.
-type adding struct {
+// txnAddition is one transaction of an AddPartitionsToTxn request.
+type txnAddition struct {
 	id     string
 	who    txn.Producer
 	verify bool
 	topics []wire.AddPartitionsToTxnRequestTopic
 	resp   []wire.AddPartitionsToTxnResponseTopic
 
-	parts []txn.TopicPartition
-	code  wire.ErrorCode // of the partitions that were not attempted, as another one may not be added
-	reply *txn.Reply[txn.AddResult]
-	leave *txn.Admission // that another broker asks for
-	errs  []error        // when they were verified
+	parts     []txn.TopicPartition
+	code      wire.ErrorCode // for partitions without an error of their own
+	reply     *txn.Reply[txn.AddResult]
+	admission *txn.Admission // when another broker asks
+	errs      []error        // verification results
 }
 
 func addPartitionsToTxn(r *request) (listen.Pending, error) {
@@ -32,22 +32,22 @@ func addPartitionsToTxn(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	resp := new(wire.AddPartitionsToTxnResponse)
-	if r.version >= 4 { // it comes from brokers, which have asked
-		if denied := r.command(acl.ClusterAction); denied != nil {
+	if r.version >= 4 { // sent by brokers, which have authorized the client
+		if denied := r.authorizeCluster(acl.ClusterAction); denied != nil {
 			resp.ErrorCode = r.s.codeOf(denied)
-			return r.answer(resp), nil
+			return r.respond(resp), nil
 		}
 	}
-	var all []*adding
+	var all []*txnAddition
 	protocol := int16(0)
 	if r.version <= 3 {
 		who := txn.Producer{ID: batch.ProducerID(req.ProducerID), Epoch: batch.ProducerEpoch(req.ProducerEpoch)}
-		all = []*adding{{id: req.TransactionalID, who: who, topics: req.Topics}}
+		all = []*txnAddition{{id: req.TransactionalID, who: who, topics: req.Topics}}
 	} else {
 		protocol = 2
 		for _, t := range req.Transactions {
 			who := txn.Producer{ID: batch.ProducerID(t.ProducerID), Epoch: batch.ProducerEpoch(t.ProducerEpoch)}
-			all = append(all, &adding{id: t.TransactionalID, who: who, verify: t.VerifyOnly, topics: t.Topics})
+			all = append(all, &txnAddition{id: t.TransactionalID, who: who, verify: t.VerifyOnly, topics: t.Topics})
 		}
 	}
 	for _, a := range all {
@@ -55,7 +55,7 @@ func addPartitionsToTxn(r *request) (listen.Pending, error) {
 	}
 	ready := func() bool {
 		for _, a := range all {
-			if a.reply != nil && !a.reply.Ready() || a.leave != nil && !a.leave.Ready() {
+			if a.reply != nil && !a.reply.Ready() || a.admission != nil && !a.admission.Ready() {
 				return false
 			}
 		}
@@ -71,8 +71,8 @@ func addPartitionsToTxn(r *request) (listen.Pending, error) {
 		}
 		return resp
 	}
-	return r.written(ready, func(ctx context.Context) (wire.Message, error) {
-		defer releaseAll(all) // also those that are not looked at any more
+	return r.respondAfterReplication(ready, func(ctx context.Context) (wire.Message, error) {
+		defer releaseAll(all) // including those skipped after an error
 		for _, a := range all {
 			if err := a.finish(ctx, r); err != nil {
 				return nil, err
@@ -87,27 +87,27 @@ func addPartitionsToTxn(r *request) (listen.Pending, error) {
 	}), nil
 }
 
-// releaseAll lets the markers of the transactions go: the log of who asked keeps late records out.
-func releaseAll(all []*adding) {
+// releaseAll unblocks the transactions' markers. The requesting broker's log rejects late records itself.
+func releaseAll(all []*txnAddition) {
 	for _, a := range all {
-		if a.leave != nil {
-			a.leave.Release()
+		if a.admission != nil {
+			a.admission.Release()
 		}
 	}
 }
 
-// begin makes the shape of the answer and asks. A transaction gets all of its partitions or none.
-func (a *adding) begin(r *request, protocol int16) {
+// begin builds the response and calls the coordinator. A transaction gets all of its partitions or none.
+func (a *txnAddition) begin(r *request, protocol int16) {
 	var denied error
 	if r.version < 4 {
-		denied = r.may(acl.Write, acl.TransactionalID, a.id)
+		denied = r.authorize(acl.Write, acl.TransactionalID, a.id)
 	}
 	for _, t := range a.topics {
 		out := wire.AddPartitionsToTxnResponseTopic{Name: t.Name}
 		topic := r.s.Topics.Topic(t.Name)
 		right := denied
 		if r.version < 4 && right == nil {
-			right = r.may(acl.Write, acl.Topic, t.Name)
+			right = r.authorize(acl.Write, acl.Topic, t.Name)
 		}
 		for _, p := range t.Partitions {
 			code := wire.CodeNone
@@ -127,21 +127,21 @@ func (a *adding) begin(r *request, protocol int16) {
 	if a.code != wire.CodeNone {
 		return
 	}
-	c, err := oneOfMany(r, r.s.Txns.Here, a.id)
+	c, err := awaitCoordinator(r, r.s.Txns.Local, a.id)
 	switch {
 	case err != nil:
 		a.code = r.s.codeOf(err)
 	case a.verify:
 		a.errs = c.Verify(a.id, a.who, a.parts)
-	case protocol >= 2: // it waits for the end of the last transaction, which saves the client a round
-		a.leave = c.Admit(a.id, a.who, a.parts, true)
+	case protocol >= 2: // waits for the previous transaction to end, which saves the client a retry
+		a.admission = c.Admit(a.id, a.who, a.parts, true)
 	default:
 		a.reply = c.AddPartitions(a.id, a.who, a.parts, protocol)
 	}
 }
 
-// finish waits for the answer and fills it in.
-func (a *adding) finish(ctx context.Context, r *request) error {
+// finish waits for the coordinator and fills in the response.
+func (a *txnAddition) finish(ctx context.Context, r *request) error {
 	code := func(int) wire.ErrorCode { return a.code }
 	if a.reply != nil {
 		answer, err := a.reply.Wait(ctx)
@@ -151,8 +151,8 @@ func (a *adding) finish(ctx context.Context, r *request) error {
 		one := r.s.codeOf(txn.ErrorForVersion(txn.OpAddPartitions, r.version, answer.Err))
 		code = func(int) wire.ErrorCode { return one }
 	}
-	if a.leave != nil {
-		errs, err := a.leave.Wait(ctx)
+	if a.admission != nil {
+		errs, err := a.admission.Wait(ctx)
 		if err != nil {
 			return err
 		}
@@ -167,8 +167,8 @@ func (a *adding) finish(ctx context.Context, r *request) error {
 	return nil
 }
 
-// fill gives each partition its code that had no error of its own.
-func (a *adding) fill(code func(int) wire.ErrorCode) {
+// fill sets the code of each partition that has no error yet.
+func (a *txnAddition) fill(code func(int) wire.ErrorCode) {
 	n := 0
 	for i := range a.resp {
 		for j := range a.resp[i].Partitions {

@@ -16,27 +16,27 @@ func addOffsetsToTxn(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	resp := new(wire.AddOffsetsToTxnResponse)
-	err := r.may(acl.Write, acl.TransactionalID, req.TransactionalID)
+	err := r.authorize(acl.Write, acl.TransactionalID, req.TransactionalID)
 	if err == nil {
-		err = r.mayJoin(req.GroupID)
+		err = r.checkMembership(req.GroupID)
 	}
 	if err != nil {
 		resp.ErrorCode = r.s.codeOf(err)
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
 	who := txn.Producer{ID: batch.ProducerID(req.ProducerID), Epoch: batch.ProducerEpoch(req.ProducerEpoch)}
-	c, err := r.s.Txns.Here.Get(r.ctx, req.TransactionalID)
+	c, err := r.s.Txns.Local.Get(r.ctx, req.TransactionalID)
 	if err != nil {
 		resp.ErrorCode = r.s.codeOf(err)
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
 	ctx, cancel := r.ctx, func() {}
-	if r.s.Cluster != nil { // there may be no controller for now, to make the topic of offsets
+	if r.s.Cluster != nil { // there may be no controller to create the offsets topic
 		ctx, cancel = context.WithTimeout(ctx, controlTimeout)
 	}
 	defer cancel()
 	reply := c.AddOffsets(ctx, req.TransactionalID, who, req.GroupID)
-	return r.written(reply.Ready, func(ctx context.Context) (wire.Message, error) {
+	return r.respondAfterReplication(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 		a, err := reply.Wait(ctx)
 		resp.ErrorCode = r.s.codeOf(txn.ErrorForVersion(txn.OpAddOffsets, r.version, a.Err))
 		return resp, err

@@ -10,26 +10,26 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// endTxn answers when the decision is durable, before the markers are.
+// endTxn responds when the decision is durable, before the markers are.
 func endTxn(r *request) (listen.Pending, error) {
 	var req wire.EndTxnRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	if denied := r.may(acl.Write, acl.TransactionalID, req.TransactionalID); denied != nil {
-		return r.answer(&wire.EndTxnResponse{ErrorCode: r.s.codeOf(denied), ProducerID: -1, ProducerEpoch: -1}), nil
+	if denied := r.authorize(acl.Write, acl.TransactionalID, req.TransactionalID); denied != nil {
+		return r.respond(&wire.EndTxnResponse{ErrorCode: r.s.codeOf(denied), ProducerID: -1, ProducerEpoch: -1}), nil
 	}
 	protocol := int16(0)
 	if r.version >= 5 {
 		protocol = 2
 	}
 	who := txn.Producer{ID: batch.ProducerID(req.ProducerID), Epoch: batch.ProducerEpoch(req.ProducerEpoch)}
-	c, err := r.s.Txns.Here.Get(r.ctx, req.TransactionalID)
+	c, err := r.s.Txns.Local.Get(r.ctx, req.TransactionalID)
 	if err != nil {
-		return r.answer(&wire.EndTxnResponse{ErrorCode: r.s.codeOf(err), ProducerID: -1, ProducerEpoch: -1}), nil
+		return r.respond(&wire.EndTxnResponse{ErrorCode: r.s.codeOf(err), ProducerID: -1, ProducerEpoch: -1}), nil
 	}
 	reply := c.EndTxn(req.TransactionalID, who, req.Committed, protocol)
-	return r.written(reply.Ready, func(ctx context.Context) (wire.Message, error) {
+	return r.respondAfterReplication(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 		a, err := reply.Wait(ctx)
 		if err != nil {
 			return nil, err

@@ -14,19 +14,20 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// markersTake is how long markers may wait for their replicas before the others of their request are answered: less than a coordinator waits for all
-// (txn/remote).
-const markersTake = 3 * time.Second
+// markerTimeout is how long markers may wait for replication before the response is sent. It is shorter than the
+// coordinator's timeout for the whole request (txn/remote).
+const markerTimeout = 3 * time.Second
 
-// writeTxnMarkers ends transactions in single partitions, past their coordinator: what kafka-transactions abort does to one that hangs.
+// writeTxnMarkers writes commit or abort markers to partitions. Coordinators on other brokers send it, and so does
+// kafka-transactions to abort a hanging transaction.
 func writeTxnMarkers(r *request) (listen.Pending, error) {
 	var req wire.WriteTxnMarkersRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
 	var denied error
-	if !r.sees(acl.Alter, acl.Cluster, acl.ClusterName) {
-		denied = r.command(acl.ClusterAction)
+	if !r.allowed(acl.Alter, acl.Cluster, acl.ClusterName) {
+		denied = r.authorizeCluster(acl.ClusterAction)
 	}
 	type written struct {
 		done *partition.Future
@@ -71,15 +72,15 @@ func writeTxnMarkers(r *request) (listen.Pending, error) {
 		}
 		return true
 	}
-	late := time.AfterFunc(markersTake, func() {
+	late := time.AfterFunc(markerTimeout, func() {
 		for _, w := range all {
-			w.done.Done(errTimedOut) // too late for those that are written
+			w.done.Done(errTimedOut) // no effect on completed markers
 		}
 	})
-	if r.s.Cluster == nil { // nobody but this disk is waited for
+	if r.s.Cluster == nil { // a standalone broker waits only for its disk
 		late.Stop()
 	}
-	return r.later(ready, func(ctx context.Context) (wire.Message, error) {
+	return r.respondLater(ready, func(ctx context.Context) (wire.Message, error) {
 		defer late.Stop()
 		for _, w := range all {
 			err := w.done.Wait(ctx)
@@ -88,7 +89,7 @@ func writeTxnMarkers(r *request) (listen.Pending, error) {
 			}
 			switch {
 			case errors.Is(err, coordinators.ErrNotCoordinator), errors.Is(err, coordinators.ErrLoading):
-				*w.code = wire.CodeNotLeaderOrFollower // of __consumer_offsets: clients know no coordinators here
+				*w.code = wire.CodeNotLeaderOrFollower // of __consumer_offsets; clients expect no coordinator errors here
 			case errors.Is(err, errTimedOut):
 				*w.code = wire.CodeRequestTimedOut
 			default:

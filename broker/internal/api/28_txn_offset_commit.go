@@ -13,26 +13,26 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// txnOffsetCommit writes a group's offsets as part of a transaction: they count when it commits (KIP-98, KIP-447).
+// txnOffsetCommit writes a group's offsets in a transaction. They take effect when it commits (KIP-98, KIP-447).
 func txnOffsetCommit(r *request) (listen.Pending, error) {
 	var req wire.TxnOffsetCommitRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	denied := r.may(acl.Write, acl.TransactionalID, req.TransactionalID)
+	denied := r.authorize(acl.Write, acl.TransactionalID, req.TransactionalID)
 	if denied == nil {
-		denied = r.may(acl.Read, acl.Group, req.GroupID)
+		denied = r.authorize(acl.Read, acl.Group, req.GroupID)
 	}
 	if denied != nil {
-		return r.answer(refusedTxnCommit(&req, r.s.codeOf(denied))), nil
+		return r.respond(refusedTxnCommit(&req, r.s.codeOf(denied))), nil
 	}
-	resp, all := txnCommitShape(r, &req)
+	resp, all := prepareTxnCommit(r, &req)
 	done := partition.NewFuture()
 	if err := txnCommit(r, &req, all, done); err != nil {
 		txnCommitFailed(r, resp, err)
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
-	return r.recorded(done, func(err error) wire.Message {
+	return r.respondAfterWrite(done, func(err error) wire.Message {
 		if err != nil {
 			txnCommitFailed(r, resp, err)
 		}
@@ -40,9 +40,10 @@ func txnOffsetCommit(r *request) (listen.Pending, error) {
 	}), nil
 }
 
-// txnCommit asks the transaction's coordinator, then the group, and appends. On an error done is not called.
+// txnCommit verifies the transaction with its coordinator, then commits to the group. After an error, done is not
+// completed.
 func txnCommit(r *request, req *wire.TxnOffsetCommitRequest, all []group.Committed, done *partition.Future) error {
-	if err := errGroup(req.GroupID); err != nil {
+	if err := checkGroupID(req.GroupID); err != nil {
 		return err
 	}
 	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
@@ -60,16 +61,16 @@ func txnCommit(r *request, req *wire.TxnOffsetCommitRequest, all []group.Committ
 			Producer: &group.Producer{ID: who.ID, Epoch: who.Epoch}, Epochs: r.version >= 6, Offsets: all,
 		}, done)
 	}
-	if r.s.Txns.Afar != nil {
-		return txnCommitAfar(r, req.TransactionalID, who, at, commit)
+	if r.s.Txns.Remote != nil {
+		return txnCommitRemote(r, req.TransactionalID, who, at, commit)
 	}
-	c, err := r.s.Txns.Here.Get(r.ctx, req.TransactionalID)
+	c, err := r.s.Txns.Local.Get(r.ctx, req.TransactionalID)
 	if err != nil {
 		return err
 	}
-	leave := c.Admit(req.TransactionalID, who, []txn.TopicPartition{at}, r.version >= 5)
-	defer leave.Release()
-	errs, err := leave.Wait(r.ctx)
+	admission := c.Admit(req.TransactionalID, who, []txn.TopicPartition{at}, r.version >= 5)
+	defer admission.Release()
+	errs, err := admission.Wait(r.ctx)
 	if err == nil {
 		err = errs[0]
 	}
@@ -79,8 +80,8 @@ func txnCommit(r *request, req *wire.TxnOffsetCommitRequest, all []group.Committ
 	return commit()
 }
 
-// txnCommitAfar is the part of txnCommit that asks and appends, where the transaction's coordinator may be another broker.
-func txnCommitAfar(r *request, id string, who txn.Producer, at txn.TopicPartition, commit func() error) error {
+// txnCommitRemote is the rest of txnCommit when the transaction coordinator may be another broker.
+func txnCommitRemote(r *request, id string, who txn.Producer, at txn.TopicPartition, commit func() error) error {
 	t := r.s.Topics.Topic(at.Topic)
 	if t == nil {
 		return coordinators.ErrNotCoordinator
@@ -89,10 +90,10 @@ func txnCommitAfar(r *request, id string, who txn.Producer, at txn.TopicPartitio
 	if err != nil {
 		return err
 	}
-	leave := partition.Leader{Partition: p}.StartVerification(who.ID, who.Epoch)
-	defer leave.Release()
-	if !leave.Ongoing() {
-		errs, err := r.s.Txns.Afar.Admit(r.ctx, id, who, []txn.TopicPartition{at}, r.version >= 5)
+	guard := partition.Leader{Partition: p}.StartVerification(who.ID, who.Epoch)
+	defer guard.Release()
+	if !guard.Ongoing() {
+		errs, err := r.s.Txns.Remote.Admit(r.ctx, id, who, []txn.TopicPartition{at}, r.version >= 5)
 		if err == nil {
 			err = errs[0]
 		}
@@ -100,10 +101,10 @@ func txnCommitAfar(r *request, id string, who txn.Producer, at txn.TopicPartitio
 			return txn.ErrorForVersion(txn.OpTxnOffsetCommit, r.version, err)
 		}
 	}
-	return leave.Do(commit)
+	return guard.Do(commit)
 }
 
-// refusedTxnCommit has the same code in every partition.
+// refusedTxnCommit returns a response with code in every partition.
 func refusedTxnCommit(req *wire.TxnOffsetCommitRequest, code wire.ErrorCode) *wire.TxnOffsetCommitResponse {
 	resp := &wire.TxnOffsetCommitResponse{}
 	for _, t := range req.Topics {
@@ -116,8 +117,8 @@ func refusedTxnCommit(req *wire.TxnOffsetCommitRequest, code wire.ErrorCode) *wi
 	return resp
 }
 
-// txnCommitShape makes the response, with the errors of single partitions, and lists the commits that can be taken.
-func txnCommitShape(r *request, req *wire.TxnOffsetCommitRequest) (*wire.TxnOffsetCommitResponse, []group.Committed) {
+// prepareTxnCommit builds the response with its per-partition errors, and lists the valid commits.
+func prepareTxnCommit(r *request, req *wire.TxnOffsetCommitRequest) (*wire.TxnOffsetCommitResponse, []group.Committed) {
 	resp := &wire.TxnOffsetCommitResponse{Topics: make([]wire.TxnOffsetCommitResponseTopic, len(req.Topics))}
 	var all []group.Committed
 	maxMetadata := maxOffsetMetadata(r.s)
@@ -136,7 +137,7 @@ func txnCommitShape(r *request, req *wire.TxnOffsetCommitRequest) (*wire.TxnOffs
 				TopicPartition: group.TopicPartition{Topic: topic.Name, Partition: p.PartitionIndex}, TopicID: topic.ID,
 				Offset: batch.Offset(p.CommittedOffset), Epoch: batch.Epoch(p.CommittedLeaderEpoch), Metadata: deref(p.CommittedMetadata),
 			}
-			if out.Partitions[j].ErrorCode = uncommittable(topic, c, maxMetadata); out.Partitions[j].ErrorCode == wire.CodeNone {
+			if out.Partitions[j].ErrorCode = checkCommit(topic, c, maxMetadata); out.Partitions[j].ErrorCode == wire.CodeNone {
 				all = append(all, c)
 			}
 		}
@@ -144,13 +145,13 @@ func txnCommitShape(r *request, req *wire.TxnOffsetCommitRequest) (*wire.TxnOffs
 	return resp, all
 }
 
-// txnCommitFailed puts err in every partition that had no error of its own, as Kafka's coordinator names it.
+// txnCommitFailed sets err in every partition that has no error yet, mapped as Kafka's coordinator does.
 func txnCommitFailed(r *request, resp *wire.TxnOffsetCommitResponse, err error) {
 	code := r.s.groupCode(err)
 	switch {
-	case errors.Is(err, group.ErrRebalanceInProgress): // clients of this request know no such thing
+	case errors.Is(err, group.ErrRebalanceInProgress): // clients do not expect that error here
 		code = wire.CodeCoordinatorLoadInProgress
-	case errors.Is(err, group.ErrStaleEpoch) && r.version < 6: // nor member epochs, before KIP-1319
+	case errors.Is(err, group.ErrStaleEpoch) && r.version < 6: // nor this one, before KIP-1319
 		code = wire.CodeIllegalGeneration
 	}
 	for i := range resp.Topics {

@@ -8,19 +8,19 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// createACLs makes the rules that can be, all at once.
+// createACLs creates all valid ACLs atomically.
 func createACLs(r *request) (listen.Pending, error) {
 	var req wire.CreateACLsRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
 	resp := &wire.CreateACLsResponse{Results: make([]wire.CreateACLsResponseResult, len(req.Creations))}
-	tell := func(i int, err error) {
+	setResult := func(i int, err error) {
 		resp.Results[i] = wire.CreateACLsResponseResult{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}
 	}
-	denied := mayRule(r, acl.Alter)
+	denied := authorizeACLAdmin(r, acl.Alter)
 	var rules []acl.Rule
-	var at []int // their places
+	var at []int // their indexes in the request
 	for i, c := range req.Creations {
 		rule := acl.Rule{
 			Type: acl.Type(c.ResourceType), Pattern: acl.Pattern(c.PatternType), Name: c.ResourceName, Principal: c.Principal, Host: c.Host,
@@ -31,28 +31,28 @@ func createACLs(r *request) (listen.Pending, error) {
 			err = rule.Check()
 		}
 		if err != nil {
-			tell(i, err)
+			setResult(i, err)
 			continue
 		}
 		rules, at = append(rules, rule), append(at, i)
 	}
 	if len(rules) == 0 {
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
 	err := r.s.Store.CreateACLs(r.ctx, rules)
 	for _, i := range at {
-		tell(i, err)
+		setResult(i, err)
 	}
 	if err == nil {
-		noteRules(r, "access rule created", rules)
+		auditACLs(r, "ACL created", rules)
 		WarnUnmatchable(r.s.Logger, slices.Values(rules))
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
-// noteRules writes down what became of rules, one line each.
-func noteRules(r *request, what string, rules []acl.Rule) {
+// auditACLs logs one audit line per ACL.
+func auditACLs(r *request, what string, rules []acl.Rule) {
 	for _, rule := range rules {
-		r.changed(what, "rule", rule.String())
+		r.auditChange(what, "rule", rule.String())
 	}
 }

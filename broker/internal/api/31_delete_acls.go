@@ -6,16 +6,16 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// deleteACLs ends the rules that fit any of the filters, all at once.
+// deleteACLs atomically deletes the ACLs that match any filter.
 func deleteACLs(r *request) (listen.Pending, error) {
 	var req wire.DeleteACLsRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
 	resp := &wire.DeleteACLsResponse{Results: make([]wire.DeleteACLsResponseResult, len(req.Filters))}
-	denied := mayRule(r, acl.Alter)
+	denied := authorizeACLAdmin(r, acl.Alter)
 	var filters []acl.Filter
-	var at []int // their places
+	var at []int // their indexes in the request
 	for i, f := range req.Filters {
 		filter := acl.Filter{
 			Type: acl.Type(f.ResourceType), Pattern: acl.Pattern(f.PatternType), Name: f.ResourceName, Principal: f.Principal, Host: f.Host,
@@ -35,7 +35,7 @@ func deleteACLs(r *request) (listen.Pending, error) {
 		filters, at = append(filters, filter), append(at, i)
 	}
 	if len(filters) == 0 {
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
 	found, err := r.s.Store.DeleteACLs(r.ctx, filters)
 	gone := map[acl.Rule]bool{}
@@ -51,9 +51,9 @@ func deleteACLs(r *request) (listen.Pending, error) {
 			})
 			if !gone[a] {
 				gone[a] = true
-				noteRules(r, "access rule deleted", []acl.Rule{a})
+				auditACLs(r, "ACL deleted", []acl.Rule{a})
 			}
 		}
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }

@@ -18,10 +18,10 @@ func describeConfigs(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	r.current()
-	req.Resources = distinct(req.Resources, askedSettings)
+	r.catchUp()
+	req.Resources = distinct(req.Resources, settingsKeyOf)
 	resp := new(wire.DescribeConfigsResponse)
-	others := map[int]int32{} // the brokers whose own settings are asked for, by the place in the answer
+	others := map[int]int32{} // result index to the remote broker that must describe it
 	each := settingBytes
 	if req.IncludeDocumentation {
 		each *= 2
@@ -30,7 +30,7 @@ func describeConfigs(r *request) (listen.Pending, error) {
 		out := wire.DescribeConfigsResponseResult{ResourceType: in.ResourceType, ResourceName: in.ResourceName}
 		var entries []config.Entry
 		of := resourceOf(in.ResourceType, in.ResourceName)
-		err := r.maySet(acl.DescribeConfigs, of)
+		err := r.authorizeConfig(acl.DescribeConfigs, of)
 		described := 0
 		if id, other := otherBroker(r.s, of); err == nil && other {
 			others[len(resp.Results)], described = id, len(config.Defs)
@@ -49,9 +49,9 @@ func describeConfigs(r *request) (listen.Pending, error) {
 		resp.Results = append(resp.Results, out)
 	}
 	if len(others) == 0 {
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
-	return r.later(func() bool { return false }, func(ctx context.Context) (wire.Message, error) {
+	return r.respondLater(func() bool { return false }, func(ctx context.Context) (wire.Message, error) {
 		for at, id := range others {
 			out := &resp.Results[at]
 			ask := req
@@ -67,17 +67,17 @@ func describeConfigs(r *request) (listen.Pending, error) {
 	}), nil
 }
 
-// settingsKey tells questions about settings apart.
+// settingsKey identifies a requested resource and its keys.
 type settingsKey struct {
 	of    topics.Resource
 	names string
 }
 
-func askedSettings(in wire.DescribeConfigsRequestResource) settingsKey {
+func settingsKeyOf(in wire.DescribeConfigsRequestResource) settingsKey {
 	return settingsKey{resourceOf(in.ResourceType, in.ResourceName), strings.Join(in.ConfigurationKeys, "\x00")}
 }
 
-// otherBroker says whether settings are those of another broker, which alone knows what stands in its file.
+// otherBroker reports whether the resource is another broker. Only that broker knows its static configuration.
 func otherBroker(s *Server, of topics.Resource) (id int32, other bool) {
 	n, err := strconv.ParseInt(of.Name, 10, 32)
 	if s.Cluster == nil || of.Kind != topics.BrokerResource || err != nil || int32(n) == s.NodeID {
@@ -86,18 +86,18 @@ func otherBroker(s *Server, of topics.Resource) (id int32, other bool) {
 	return int32(n), s.Store.Image().Registered[int32(n)] != nil
 }
 
-// maySet says whether the client may see or alter the settings of something. Brokers' are the cluster's.
-func (c *caller) maySet(o acl.Op, of topics.Resource) error {
+// authorizeConfig authorizes describing or altering a resource's settings. Broker settings use the cluster resource.
+func (c *caller) authorizeConfig(o acl.Op, of topics.Resource) error {
 	switch of.Kind {
 	case topics.TopicResource:
-		return c.may(o, acl.Topic, of.Name)
+		return c.authorize(o, acl.Topic, of.Name)
 	case topics.GroupResource:
-		return c.may(o, acl.Group, of.Name)
+		return c.authorize(o, acl.Group, of.Name)
 	}
-	return c.command(o)
+	return c.authorizeCluster(o)
 }
 
-// settingOf shows one setting, with as much as the request asks for.
+// settingOf converts one setting, with the details that the request asks for.
 func settingOf(e config.Entry, req *wire.DescribeConfigsRequest) wire.DescribeConfigsResponseConfig {
 	out := wire.DescribeConfigsResponseConfig{
 		Name: e.Name, Value: e.Value, ReadOnly: e.ReadOnly, ConfigSource: int8(e.Origin), IsSensitive: e.Sensitive, ConfigType: e.WireType(),

@@ -12,7 +12,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// alterConfigs sets all of each resource's own settings. Resources are changed one after the other, each wholly or not at all.
+// alterConfigs replaces each resource's dynamic settings. Each resource changes atomically, one after another.
 func alterConfigs(r *request) (listen.Pending, error) {
 	var req wire.AlterConfigsRequest
 	if err := r.decode(&req); err != nil {
@@ -26,7 +26,7 @@ func alterConfigs(r *request) (listen.Pending, error) {
 	for _, in := range req.Resources {
 		to := resourceOf(in.ResourceType, in.ResourceName)
 		err := errResourceTwice
-		if denied := r.maySet(acl.AlterConfigs, to); times[to] == 1 && denied != nil {
+		if denied := r.authorizeConfig(acl.AlterConfigs, to); times[to] == 1 && denied != nil {
 			err = denied
 		} else if times[to] == 1 {
 			err = alterOne(r, to, in.Configs, req.ValidateOnly)
@@ -35,7 +35,7 @@ func alterConfigs(r *request) (listen.Pending, error) {
 			ErrorCode: r.s.codeOf(err), ErrorMessage: message(err), ResourceType: in.ResourceType, ResourceName: in.ResourceName,
 		})
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
 func alterOne(r *request, to topics.Resource, configs []wire.AlterConfigsRequestConfig, validateOnly bool) error {
@@ -46,19 +46,19 @@ func alterOne(r *request, to topics.Resource, configs []wire.AlterConfigsRequest
 		}
 		next[c.Name] = c.Value
 	}
-	return altering(r, to, validateOnly, func() error { return r.s.Topics.Configs.Alter(r.ctx, to, next, validateOnly) })
+	return alterAndAudit(r, to, validateOnly, func() error { return r.s.Topics.Configs.Alter(r.ctx, to, next, validateOnly) })
 }
 
 func resourceOf(kind int8, name string) topics.Resource {
 	return topics.Resource{Kind: topics.ResourceKind(kind), Name: name}
 }
 
-// altering has settings altered, and writes down which, from what and to what. Secrets are masked.
-func altering(r *request, to topics.Resource, validateOnly bool, alter func() error) error {
+// alterAndAudit calls alter, and logs the old and new values with secrets masked.
+func alterAndAudit(r *request, to topics.Resource, validateOnly bool, alter func() error) error {
 	if validateOnly {
 		return alter()
 	}
-	old, _ := r.s.Topics.Configs.Describe(to, nil) // what is wrong with it is alter's to say
+	old, _ := r.s.Topics.Configs.Describe(to, nil) // alter reports any error
 	if err := alter(); err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func altering(r *request, to topics.Resource, validateOnly bool, alter func() er
 			changes = append(changes, fmt.Sprintf("%s is not set (was %s)", e.Name, before[e.Name]))
 		}
 	}
-	r.changed("settings altered", "kind", to.Kind.String(), "name", to.Name, "settings", strings.Join(changes, ", "))
+	r.auditChange("settings altered", "kind", to.Kind.String(), "name", to.Name, "settings", strings.Join(changes, ", "))
 	return nil
 }
 

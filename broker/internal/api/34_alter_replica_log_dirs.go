@@ -10,14 +10,14 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// alterReplicaLogDirs takes, of one data directory, the only move there is: to where the partition lies.
+// alterReplicaLogDirs accepts only the directory that the replica is already in, since a broker has one data directory.
 func alterReplicaLogDirs(r *request) (listen.Pending, error) {
 	var req wire.AlterReplicaLogDirsRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	denied := r.command(acl.Alter)
-	r.current()
+	denied := r.authorizeCluster(acl.Alter)
+	r.catchUp()
 	resp := new(wire.AlterReplicaLogDirsResponse)
 	for _, dir := range req.Dirs {
 		here := filepath.Clean(dir.Path) == filepath.Clean(r.s.Disk.Dir)
@@ -35,12 +35,12 @@ func alterReplicaLogDirs(r *request) (listen.Pending, error) {
 			resp.Results = append(resp.Results, out)
 		}
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
 // hostsReplica returns no error if this broker has a replica of the partition, as its leader or as a follower.
 func (r *request) hostsReplica(topic string, index int32) wire.ErrorCode {
-	t, err := r.s.layout.topic([]byte(topic), wire.UUID{}, false)
+	t, err := r.s.metadata.topic([]byte(topic), wire.UUID{}, false)
 	if err == nil {
 		_, err = t.Partition(index)
 	}

@@ -10,8 +10,8 @@ import (
 // Disk is the broker's one data directory.
 type Disk struct {
 	Dir   string
-	Usage func() (total, usable int64) // bytes of its file system; -1: it does not say
-	Err   func() error                 // why it is not usable any more, nil while it is
+	Usage func() (total, usable int64) // of its file system, in bytes; -1: unknown
+	Err   func() error                 // why it has failed, or nil
 }
 
 func describeLogDirs(r *request) (listen.Pending, error) {
@@ -19,8 +19,8 @@ func describeLogDirs(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	if denied := r.command(acl.Describe); denied != nil {
-		return r.answer(&wire.DescribeLogDirsResponse{ErrorCode: r.s.codeOf(denied)}), nil
+	if denied := r.authorizeCluster(acl.Describe); denied != nil {
+		return r.respond(&wire.DescribeLogDirsResponse{ErrorCode: r.s.codeOf(denied)}), nil
 	}
 	out := wire.DescribeLogDirsResponseResult{LogDir: r.s.Disk.Dir}
 	out.TotalBytes, out.UsableBytes = r.s.Disk.Usage()
@@ -30,16 +30,16 @@ func describeLogDirs(r *request) (listen.Pending, error) {
 			out.Topics = appendSizes(out.Topics, t, nil)
 		}
 	}
-	asked := byTopicOnce(req.Topics, func(t wire.DescribeLogDirsRequestTopic) (string, []int32) { return t.Name, t.Partitions })
+	asked := mergeByTopic(req.Topics, func(t wire.DescribeLogDirsRequestTopic) (string, []int32) { return t.Name, t.Partitions })
 	for _, in := range asked {
 		if t := r.s.Topics.Topic(in.topic); t != nil {
-			out.Topics = appendSizes(out.Topics, t, in.some)
+			out.Topics = appendSizes(out.Topics, t, in.indexes)
 		}
 	}
-	return r.answer(&wire.DescribeLogDirsResponse{Results: []wire.DescribeLogDirsResponseResult{out}}), nil
+	return r.respond(&wire.DescribeLogDirsResponse{Results: []wire.DescribeLogDirsResponseResult{out}}), nil
 }
 
-// appendSizes adds the sizes of a topic's partitions, only of some if only is not nil. One that is offline has none to show.
+// appendSizes adds the sizes of a topic's online partitions, restricted to only unless that is nil.
 func appendSizes(to []wire.DescribeLogDirsResponseTopic, t *topics.Topic, only map[int32]bool) []wire.DescribeLogDirsResponseTopic {
 	out := wire.DescribeLogDirsResponseTopic{Name: t.Name}
 	for i := range int32(t.Partitions) {

@@ -18,18 +18,18 @@ func createPartitions(r *request) (listen.Pending, error) {
 	resp := new(wire.CreatePartitionsResponse)
 	for _, t := range distinct(req.Topics, func(t wire.CreatePartitionsRequestTopic) string { return t.Name }) {
 		err := errTopicTwice
-		if denied := r.may(acl.Alter, acl.Topic, t.Name); times[t.Name] == 1 && denied != nil {
+		if denied := r.authorize(acl.Alter, acl.Topic, t.Name); times[t.Name] == 1 && denied != nil {
 			err = denied
 		} else if times[t.Name] == 1 {
 			err = growOne(r, t, req.ValidateOnly)
 		}
 		resp.Results = append(resp.Results, wire.CreatePartitionsResponseResult{Name: t.Name, ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)})
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
 func growOne(r *request, in wire.CreatePartitionsRequestTopic, validateOnly bool) error {
-	var assignments [][]int32 // nil: the broker chooses; none at all is another thing, and refused
+	var assignments [][]int32 // nil: the broker assigns; empty is invalid
 	if in.Assignments != nil {
 		assignments = make([][]int32, len(in.Assignments))
 		for i, a := range in.Assignments {
@@ -39,14 +39,14 @@ func growOne(r *request, in wire.CreatePartitionsRequestTopic, validateOnly bool
 	if err := r.s.Topics.CheckPartitions(in.Name, int(in.Count), assignments); err != nil || validateOnly {
 		return err
 	}
-	if old := r.s.Topics.Topic(in.Name); old != nil { // else it was deleted a moment ago
-		if err := r.mutate(max(int(in.Count)-old.Partitions, 0), 3); err != nil {
+	if old := r.s.Topics.Topic(in.Name); old != nil { // nil if it was just deleted
+		if err := r.chargeMutations(max(int(in.Count)-old.Partitions, 0), 3); err != nil {
 			return err
 		}
 	}
 	t, err := r.s.Topics.AddPartitions(r.ctx, in.Name, int(in.Count), assignments)
 	if err == nil {
-		r.changed("topic has more partitions", "topic", t.Name, "partitions", t.Partitions)
+		r.auditChange("partitions created", "topic", t.Name, "partitions", t.Partitions)
 	}
 	return err
 }

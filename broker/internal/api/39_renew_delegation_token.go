@@ -10,5 +10,5 @@ func renewDelegationToken(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	return r.answer(&wire.RenewDelegationTokenResponse{ErrorCode: noTokens(r.id), ExpiryTimestampMs: -1}), nil
+	return r.respond(&wire.RenewDelegationTokenResponse{ErrorCode: tokenErrorCode(r.id), ExpiryTimestampMs: -1}), nil
 }

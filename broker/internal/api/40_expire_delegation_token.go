@@ -10,5 +10,5 @@ func expireDelegationToken(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	return r.answer(&wire.ExpireDelegationTokenResponse{ErrorCode: noTokens(r.id), ExpiryTimestampMs: -1}), nil
+	return r.respond(&wire.ExpireDelegationTokenResponse{ErrorCode: tokenErrorCode(r.id), ExpiryTimestampMs: -1}), nil
 }

@@ -10,5 +10,5 @@ func describeDelegationToken(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	return r.answer(&wire.DescribeDelegationTokenResponse{ErrorCode: noTokens(r.id)}), nil
+	return r.respond(&wire.DescribeDelegationTokenResponse{ErrorCode: tokenErrorCode(r.id)}), nil
 }

@@ -10,43 +10,43 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// deleteGroups deletes groups without members, each by itself, and answers when the last is gone from the disk, too. A group that is named
-// twice is answered once.
+// deleteGroups deletes empty groups independently, and responds when all deletions are durable. A repeated group gets
+// one result.
 func deleteGroups(r *request) (listen.Pending, error) {
 	var req wire.DeleteGroupsRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
 	resp := new(wire.DeleteGroupsResponse)
-	gone := map[string]*partition.Future{}
-	for _, id := range once(req.GroupIDs) {
+	deleted := map[string]*partition.Future{}
+	for _, id := range uniqueNames(req.GroupIDs) {
 		f := partition.NewFuture()
-		err := r.may(acl.Delete, acl.Group, id)
+		err := r.authorize(acl.Delete, acl.Group, id)
 		var g *group.Coordinator
 		if err == nil {
-			g, err = oneOfMany(r, r.s.Groups, id)
+			g, err = awaitCoordinator(r, r.s.Groups, id)
 		}
 		if err == nil {
 			err = g.Admin.Delete(r.ctx, id, f)
 		}
 		if err == nil {
-			gone[id] = f
-			r.changed("group deleted", "group", auditGroup(id))
+			deleted[id] = f
+			r.auditChange("group deleted", "group", auditGroup(id))
 		}
 		resp.Results = append(resp.Results, wire.DeleteGroupsResponseResult{GroupID: id, ErrorCode: r.s.groupCode(err), ErrorMessage: message(err)})
 	}
 	ready := func() bool {
-		for _, f := range gone {
+		for _, f := range deleted {
 			if !f.Ready() {
 				return false
 			}
 		}
 		return true
 	}
-	told := map[string]bool{}
-	return r.written(ready, func(ctx context.Context) (wire.Message, error) {
+	reported := map[string]bool{}
+	return r.respondAfterReplication(ready, func(ctx context.Context) (wire.Message, error) {
 		for i := range resp.Results {
-			f := gone[resp.Results[i].GroupID]
+			f := deleted[resp.Results[i].GroupID]
 			if f == nil {
 				continue
 			}
@@ -55,12 +55,12 @@ func deleteGroups(r *request) (listen.Pending, error) {
 				return nil, context.Cause(ctx)
 			}
 			resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = r.s.groupCode(err), message(err)
-			told[resp.Results[i].GroupID] = true
+			reported[resp.Results[i].GroupID] = true
 		}
 		return resp, nil
 	}, func(err error) wire.Message {
 		for i := range resp.Results {
-			if id := resp.Results[i].GroupID; gone[id] != nil && !told[id] {
+			if id := resp.Results[i].GroupID; deleted[id] != nil && !reported[id] {
 				resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = r.s.groupCode(err), message(err)
 			}
 		}
@@ -68,7 +68,7 @@ func deleteGroups(r *request) (listen.Pending, error) {
 	}), nil
 }
 
-// once gives names without repetitions, in their order.
-func once(names []string) []string {
+// uniqueNames removes duplicates, keeping the order.
+func uniqueNames(names []string) []string {
 	return distinct(names, func(name string) string { return name })
 }

@@ -11,12 +11,12 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// What an election may come to, beside partitions that do not exist. Of one replica the leader is always the right one, or there is none.
+// Election errors. On a standalone broker the only replica is either the leader or offline.
 var (
-	errElection    = errors.New("the type of election must be 0 (preferred) or 1 (unclean)")
-	errElected     = errors.New("the partition has the leader that it should have")
-	errNoPreferred = errors.New("the partition is offline, and so is its one replica")
-	errNoEligible  = errors.New("the partition is offline, and has no other replica")
+	errElection    = errors.New("the election type must be 0 (preferred) or 1 (unclean)")
+	errElected     = errors.New("the preferred replica is already the leader")
+	errNoPreferred = errors.New("the preferred replica is offline")
+	errNoEligible  = errors.New("the partition is offline and has no other replica")
 )
 
 func electLeaders(r *request) (listen.Pending, error) {
@@ -25,7 +25,7 @@ func electLeaders(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	resp := new(wire.ElectLeadersResponse)
-	wrong := r.command(acl.Alter)
+	wrong := r.authorizeCluster(acl.Alter)
 	if wrong == nil && req.ElectionType != wire.ElectionPreferred && req.ElectionType != wire.ElectionUnclean {
 		wrong = errElection
 	}
@@ -38,7 +38,7 @@ func electLeaders(r *request) (listen.Pending, error) {
 			}
 			resp.Topics = append(resp.Topics, out)
 		}
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
 	asked, all := req.Topics, req.Topics == nil
 	if all {
@@ -52,7 +52,7 @@ func electLeaders(r *request) (listen.Pending, error) {
 	}
 	errs, err := holdElections(r, asked, req.ElectionType == wire.ElectionUnclean)
 	if err != nil {
-		return nil, err // the client asks whoever controls by now
+		return nil, err // retried with the current controller
 	}
 	for _, in := range asked {
 		out := wire.ElectLeadersResponseTopic{Name: in.Name}
@@ -60,10 +60,10 @@ func electLeaders(r *request) (listen.Pending, error) {
 			err := errs[0]
 			errs = errs[1:]
 			if err == nil && req.ElectionType == wire.ElectionUnclean {
-				r.changed("unclean leader election", "topic", in.Name, "partition", p)
+				r.auditChange("unclean leader election", "topic", in.Name, "partition", p)
 			}
 			if all && (errors.Is(err, errElected) || errors.Is(err, control.ErrNoElection)) {
-				continue // who asks for all wants to hear of those alone that changed, or could not
+				continue // a request for all partitions omits those that need no election
 			}
 			out.Partitions = append(out.Partitions, wire.ElectLeadersResponsePartition{PartitionIndex: p, ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)})
 		}
@@ -71,10 +71,10 @@ func electLeaders(r *request) (listen.Pending, error) {
 			resp.Topics = append(resp.Topics, out)
 		}
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
-// holdElections holds elections in the order in which they are asked for, and says what became of each.
+// holdElections runs the elections in request order, and returns each one's result.
 func holdElections(r *request, asked []wire.ElectLeadersRequestTopic, unclean bool) (errs []error, err error) {
 	var all []controller.Election
 	for _, in := range asked {
@@ -86,19 +86,19 @@ func holdElections(r *request, asked []wire.ElectLeadersRequestTopic, unclean bo
 		return r.s.Cluster.Controller.Elect(r.ctx, all, unclean)
 	}
 	for _, e := range all {
-		errs = append(errs, noElection(r.s, e.Topic, e.Partition, unclean))
+		errs = append(errs, standaloneElectionError(r.s, e.Topic, e.Partition, unclean))
 	}
 	return errs, nil
 }
 
-// noElection says why there is nothing to elect where there is one broker; it is never nil.
-func noElection(s *Server, topic string, partition int32, unclean bool) error {
-	if err := s.layout.exists(topic, partition); err != nil {
+// standaloneElectionError explains why a standalone broker has nothing to elect. It never returns nil.
+func standaloneElectionError(s *Server, topic string, partition int32, unclean bool) error {
+	if err := s.metadata.exists(topic, partition); err != nil {
 		return err
 	}
 	t := s.Topics.Topic(topic)
 	if t == nil {
-		return noTopic(topic) // deleted a moment ago
+		return noTopic(topic) // just deleted
 	}
 	_, err := t.Partition(partition)
 	switch {

@@ -12,10 +12,10 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// errList: it is not known what the list is now.
-var errList = errors.New("the list cannot be changed item by item")
+// errList means that a list setting's current value could not be read.
+var errList = errors.New("cannot append to or subtract from the list")
 
-// incrementalAlterConfigs changes some of each resource's own settings. Resources are changed one after the other, each wholly or not at all.
+// incrementalAlterConfigs changes individual dynamic settings. Each resource changes atomically, one after another.
 func incrementalAlterConfigs(r *request) (listen.Pending, error) {
 	var req wire.IncrementalAlterConfigsRequest
 	if err := r.decode(&req); err != nil {
@@ -29,7 +29,7 @@ func incrementalAlterConfigs(r *request) (listen.Pending, error) {
 	for _, in := range req.Resources {
 		to := resourceOf(in.ResourceType, in.ResourceName)
 		err := errResourceTwice
-		if denied := r.maySet(acl.AlterConfigs, to); times[to] == 1 && denied != nil {
+		if denied := r.authorizeConfig(acl.AlterConfigs, to); times[to] == 1 && denied != nil {
 			err = denied
 		} else if times[to] == 1 {
 			changes := make([]config.Change, len(in.Configs))
@@ -37,8 +37,8 @@ func incrementalAlterConfigs(r *request) (listen.Pending, error) {
 				changes[i] = config.Change{Name: c.Name, Op: config.Op(c.ConfigOperation), Value: c.Value}
 			}
 			var lists map[string]string
-			if lists, err = listsOf(r, to, changes); err == nil {
-				err = altering(r, to, req.ValidateOnly, func() error {
+			if lists, err = remoteLists(r, to, changes); err == nil {
+				err = alterAndAudit(r, to, req.ValidateOnly, func() error {
 					return r.s.Topics.Configs.IncrementalAlter(r.ctx, to, lists, changes, req.ValidateOnly)
 				})
 			}
@@ -47,11 +47,12 @@ func incrementalAlterConfigs(r *request) (listen.Pending, error) {
 			ErrorCode: r.s.codeOf(err), ErrorMessage: message(err), ResourceType: in.ResourceType, ResourceName: in.ResourceName,
 		})
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
-// listsOf asks another broker what the lists are that are to be changed item by item. Those that were set over the wire are known here.
-func listsOf(r *request, of topics.Resource, changes []config.Change) (map[string]string, error) {
+// remoteLists fetches from another broker the static values of the list settings to append to or subtract from. Dynamic
+// values are known locally.
+func remoteLists(r *request, of topics.Resource, changes []config.Change) (map[string]string, error) {
 	id, other := otherBroker(r.s, of)
 	if !other {
 		return nil, nil
@@ -78,7 +79,7 @@ func listsOf(r *request, of topics.Resource, changes []config.Change) (map[strin
 	lists := map[string]string{}
 	for _, result := range got.Results {
 		if result.ErrorCode != wire.CodeNone {
-			return nil, fmt.Errorf("%w: broker %d says %v; set the whole list instead", errList, id, result.ErrorCode)
+			return nil, fmt.Errorf("%w: broker %d returned %v; set the whole list instead", errList, id, result.ErrorCode)
 		}
 		for _, is := range result.Configs {
 			if is.Value != nil && slices.Contains(one.ConfigurationKeys, is.Name) {

@@ -11,23 +11,23 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-var errNoMove = errors.New("the partition is not being moved")
+var errNoReassignment = errors.New("no reassignment is in progress")
 
-// alterPartitionReassignments begins to move partitions, or calls moves off. Where there is one broker, the only move is to where the partition is.
+// alterPartitionReassignments starts or cancels reassignments. A standalone broker accepts only the current assignment.
 func alterPartitionReassignments(r *request) (listen.Pending, error) {
 	var req wire.AlterPartitionReassignmentsRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
 	resp := &wire.AlterPartitionReassignmentsResponse{AllowReplicationFactorChange: req.AllowReplicationFactorChange}
-	denied := r.command(acl.Alter)
+	denied := r.authorizeCluster(acl.Alter)
 	resp.ErrorCode, resp.ErrorMessage = r.s.codeOf(denied), message(denied)
 	resp.AllowReplicationFactorChange = resp.AllowReplicationFactorChange || denied != nil // Kafka's default
 	var errs []error
 	if denied == nil {
 		var err error
-		if errs, err = beginMoves(r, &req); err != nil {
-			return nil, err // the client asks whoever controls by now
+		if errs, err = reassign(r, &req); err != nil {
+			return nil, err // retried with the current controller
 		}
 	}
 	for _, in := range req.Topics {
@@ -43,11 +43,11 @@ func alterPartitionReassignments(r *request) (listen.Pending, error) {
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
-// beginMoves moves partitions in the order in which they are asked for, and says what is wrong with each.
-func beginMoves(r *request, req *wire.AlterPartitionReassignmentsRequest) (errs []error, err error) {
+// reassign applies the reassignments in request order, and returns each one's result.
+func reassign(r *request, req *wire.AlterPartitionReassignmentsRequest) (errs []error, err error) {
 	var all []controller.Reassignment
 	for _, in := range req.Topics {
 		for _, p := range in.Partitions {
@@ -63,25 +63,25 @@ func beginMoves(r *request, req *wire.AlterPartitionReassignmentsRequest) (errs 
 			}
 		}
 		if moved > 0 {
-			r.changed("partitions are moved", "partitions", moved)
+			r.auditChange("partition reassignments altered", "partitions", moved)
 		}
 		return errs, err
 	}
 	for _, m := range all {
-		errs = append(errs, checkMove(r.s, m.Topic, m.Partition, m.Brokers))
+		errs = append(errs, checkStandaloneReassignment(r.s, m.Topic, m.Partition, m.Brokers))
 	}
 	return errs, nil
 }
 
-// checkMove says what is wrong with moving a partition of the only broker to replicas; nil replicas cancel a move.
-func checkMove(s *Server, topic string, partition int32, replicas []int32) error {
+// checkStandaloneReassignment validates a reassignment on a standalone broker. nil replicas cancel one.
+func checkStandaloneReassignment(s *Server, topic string, partition int32, replicas []int32) error {
 	switch {
-	case s.layout.exists(topic, partition) != nil:
-		return s.layout.exists(topic, partition)
+	case s.metadata.exists(topic, partition) != nil:
+		return s.metadata.exists(topic, partition)
 	case replicas == nil:
-		return fmt.Errorf("%w: there is nothing to cancel", errNoMove)
+		return fmt.Errorf("%w: there is nothing to cancel", errNoReassignment)
 	case !slices.Equal(replicas, []int32{s.NodeID}):
-		return fmt.Errorf("%w: to brokers %v; there is only broker %d", errAssignment, replicas, s.NodeID)
+		return fmt.Errorf("%w: brokers %v were requested, but the only broker is %d", errAssignment, replicas, s.NodeID)
 	}
 	return nil
 }

@@ -8,15 +8,14 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// listPartitionReassignments shows the partitions that are on their way to other brokers; those asked for, or all. What is not on its way, or does
-// not exist, is left out, as in Kafka.
+// listPartitionReassignments lists the reassignments in progress. Like Kafka, it omits other and unknown partitions.
 func listPartitionReassignments(r *request) (listen.Pending, error) {
 	var req wire.ListPartitionReassignmentsRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	if denied := r.command(acl.Describe); denied != nil {
-		return r.answer(&wire.ListPartitionReassignmentsResponse{ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)}), nil
+	if denied := r.authorizeCluster(acl.Describe); denied != nil {
+		return r.respond(&wire.ListPartitionReassignmentsResponse{ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)}), nil
 	}
 	resp := new(wire.ListPartitionReassignmentsResponse)
 	show := func(topic string, only map[int32]bool) {
@@ -41,11 +40,11 @@ func listPartitionReassignments(r *request) (listen.Pending, error) {
 			show(name, nil)
 		}
 	}
-	asked := byTopicOnce(req.Topics, func(t wire.ListPartitionReassignmentsRequestTopic) (string, []int32) {
+	asked := mergeByTopic(req.Topics, func(t wire.ListPartitionReassignmentsRequestTopic) (string, []int32) {
 		return t.Name, t.PartitionIndexes
 	})
 	for _, in := range asked {
-		show(in.topic, in.some)
+		show(in.topic, in.indexes)
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }

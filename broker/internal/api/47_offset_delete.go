@@ -8,21 +8,21 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// offsetDelete takes offsets out of a group, but for topics that its members read (KIP-496). An error of the group is told instead of
-// the topics.
+// offsetDelete deletes committed offsets, except for topics that the group subscribes to (KIP-496). A group-level error
+// comes without topics.
 func offsetDelete(r *request) (listen.Pending, error) {
 	var req wire.OffsetDeleteRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	err := r.may(acl.Delete, acl.Group, req.GroupID)
+	err := r.authorize(acl.Delete, acl.Group, req.GroupID)
 	if err == nil {
-		err = errGroup(req.GroupID)
+		err = checkGroupID(req.GroupID)
 	}
 	if err != nil {
-		return r.answer(&wire.OffsetDeleteResponse{ErrorCode: r.s.codeOf(err)}), nil
+		return r.respond(&wire.OffsetDeleteResponse{ErrorCode: r.s.codeOf(err)}), nil
 	}
-	resp, all, places := offsetDeleteShape(r, &req)
+	resp, all, slots := prepareOffsetDelete(r, &req)
 	done := partition.NewFuture()
 	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	var errs []error
@@ -30,13 +30,13 @@ func offsetDelete(r *request) (listen.Pending, error) {
 		errs, err = g.Admin.OffsetDelete(r.ctx, req.GroupID, all, done)
 	}
 	if err != nil {
-		return r.answer(&wire.OffsetDeleteResponse{ErrorCode: r.s.groupCode(err)}), nil
+		return r.respond(&wire.OffsetDeleteResponse{ErrorCode: r.s.groupCode(err)}), nil
 	}
 	r.auditOffsetDelete(req.GroupID, all, errs)
 	for i, err := range errs {
-		places[i].ErrorCode = r.s.codeOf(err)
+		slots[i].ErrorCode = r.s.codeOf(err)
 	}
-	return r.recorded(done, func(err error) wire.Message {
+	return r.respondAfterWrite(done, func(err error) wire.Message {
 		if err != nil {
 			return &wire.OffsetDeleteResponse{ErrorCode: r.s.groupCode(err)}
 		}
@@ -44,26 +44,27 @@ func offsetDelete(r *request) (listen.Pending, error) {
 	}), nil
 }
 
-// offsetDeleteShape makes the response, with the errors of partitions that there are not, and lists the rest, with the places for what becomes of each.
-func offsetDeleteShape(r *request, req *wire.OffsetDeleteRequest) (resp *wire.OffsetDeleteResponse, all []group.TopicPartition, places []*wire.OffsetDeleteResponsePartition) {
+// prepareOffsetDelete builds the response with its per-partition errors, and lists the other partitions with their
+// response entries.
+func prepareOffsetDelete(r *request, req *wire.OffsetDeleteRequest) (resp *wire.OffsetDeleteResponse, all []group.TopicPartition, slots []*wire.OffsetDeleteResponsePartition) {
 	resp = &wire.OffsetDeleteResponse{Topics: make([]wire.OffsetDeleteResponseTopic, len(req.Topics))}
 	for i, t := range req.Topics {
 		out := &resp.Topics[i]
 		out.Name, out.Partitions = t.Name, make([]wire.OffsetDeleteResponsePartition, len(t.Partitions))
-		denied := r.may(acl.Read, acl.Topic, t.Name)
+		denied := r.authorize(acl.Read, acl.Topic, t.Name)
 		for j, p := range t.Partitions {
 			out.Partitions[j].PartitionIndex = p.PartitionIndex
 			if denied != nil {
 				out.Partitions[j].ErrorCode = r.s.codeOf(denied)
 				continue
 			}
-			if r.s.layout.exists(t.Name, p.PartitionIndex) != nil {
+			if r.s.metadata.exists(t.Name, p.PartitionIndex) != nil {
 				out.Partitions[j].ErrorCode = wire.CodeUnknownTopicOrPartition
 				continue
 			}
 			all = append(all, group.TopicPartition{Topic: t.Name, Partition: p.PartitionIndex})
-			places = append(places, &out.Partitions[j])
+			slots = append(slots, &out.Partitions[j])
 		}
 	}
-	return resp, all, places
+	return resp, all, slots
 }

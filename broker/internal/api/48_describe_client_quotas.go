@@ -15,19 +15,19 @@ func describeClientQuotas(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	r.current()
+	r.catchUp()
 	filter := quota.Filter{Strict: req.Strict}
 	for _, c := range req.Components {
 		filter.Components = append(filter.Components, quota.Component{Type: c.EntityType, Match: quota.Match(c.MatchType), Name: c.Match})
 	}
-	err := r.command(acl.DescribeConfigs)
+	err := r.authorizeCluster(acl.DescribeConfigs)
 	var found []quota.Entry
 	if err == nil {
 		found, err = quota.Describe(r.s.Store.Image().Quotas, filter)
 	}
 	resp := &wire.DescribeClientQuotasResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}
 	if err == nil {
-		resp.Entries = []wire.DescribeClientQuotasResponseEntry{} // null is for errors
+		resp.Entries = []wire.DescribeClientQuotasResponseEntry{} // null only with an error
 	}
 	for _, e := range found {
 		var out wire.DescribeClientQuotasResponseEntry
@@ -39,5 +39,5 @@ func describeClientQuotas(r *request) (listen.Pending, error) {
 		}
 		resp.Entries = append(resp.Entries, out)
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }

@@ -27,22 +27,22 @@ func alterClientQuotas(r *request) (listen.Pending, error) {
 			changes[i].Ops = append(changes[i].Ops, quota.Change{Key: op.Key, Value: op.Value, Remove: op.Remove})
 		}
 	}
-	if denied := r.command(acl.AlterConfigs); denied != nil {
+	if denied := r.authorizeCluster(acl.AlterConfigs); denied != nil {
 		for i := range resp.Entries {
 			resp.Entries[i].ErrorCode, resp.Entries[i].ErrorMessage = r.s.codeOf(denied), message(denied)
 		}
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
 	for i, err := range r.s.Store.AlterQuotas(r.ctx, changes, req.ValidateOnly) {
 		resp.Entries[i].ErrorCode, resp.Entries[i].ErrorMessage = r.s.codeOf(err), message(err)
 		if err == nil && !req.ValidateOnly {
-			r.changed("quotas altered", "of", quotaText(changes[i]))
+			r.auditChange("quotas altered", "of", quotaText(changes[i]))
 		}
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
-// quotaText is a change for people: user=alice: producer_byte_rate=1000.
+// quotaText formats a change for the audit log: "user=alice producer_byte_rate=1000".
 func quotaText(c meta.QuotaChange) string {
 	var out strings.Builder
 	for _, part := range c.Entity {

@@ -11,13 +11,13 @@ func describeUserScramCredentials(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	r.current()
-	if denied := r.command(acl.Describe); denied != nil {
+	r.catchUp()
+	if denied := r.authorizeCluster(acl.Describe); denied != nil {
 		resp := &wire.DescribeUserSCRAMCredentialsResponse{ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)}
 		for range req.Users { // as Kafka does, without their names
 			resp.Results = append(resp.Results, wire.DescribeUserSCRAMCredentialsResponseResult{ErrorCode: resp.ErrorCode, ErrorMessage: resp.ErrorMessage})
 		}
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
 	var users []string
 	for _, u := range req.Users {
@@ -31,5 +31,5 @@ func describeUserScramCredentials(r *request) (listen.Pending, error) {
 		}
 		resp.Results = append(resp.Results, out)
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }

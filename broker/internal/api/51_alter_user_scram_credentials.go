@@ -9,8 +9,8 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// alterUserScramCredentials sets and deletes what users log in with. Salt and salted password are views of the frame, which is another
-// request's when this one is over.
+// alterUserScramCredentials sets and deletes SCRAM credentials. It clones the salt and salted password, because the
+// frame is reused.
 func alterUserScramCredentials(r *request) (listen.Pending, error) {
 	var req wire.AlterUserSCRAMCredentialsRequest
 	if err := r.decode(&req); err != nil {
@@ -27,7 +27,7 @@ func alterUserScramCredentials(r *request) (listen.Pending, error) {
 		deletes = append(deletes, meta.ScramKey{User: d.Name, Mechanism: meta.Mechanism(d.Mechanism)})
 	}
 	resp := new(wire.AlterUserSCRAMCredentialsResponse)
-	if denied := r.command(acl.Alter); denied != nil {
+	if denied := r.authorizeCluster(acl.Alter); denied != nil {
 		var users []string
 		for _, d := range deletes {
 			users = append(users, d.User)
@@ -35,18 +35,18 @@ func alterUserScramCredentials(r *request) (listen.Pending, error) {
 		for _, u := range upserts {
 			users = append(users, u.User)
 		}
-		for _, user := range once(users) {
+		for _, user := range uniqueNames(users) {
 			resp.Results = append(resp.Results, wire.AlterUserSCRAMCredentialsResponseResult{User: user, ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)})
 		}
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
 	for _, done := range r.s.Store.Users().Alter(r.ctx, upserts, deletes) {
 		if done.Err == nil {
-			r.changed("credentials altered", "user", done.User)
+			r.auditChange("credentials altered", "user", done.User)
 		}
 		resp.Results = append(resp.Results, wire.AlterUserSCRAMCredentialsResponseResult{
 			User: done.User, ErrorCode: r.s.codeOf(done.Err), ErrorMessage: message(done.Err),
 		})
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }

@@ -12,18 +12,18 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// Quorum is the state of the metadata's log.
+// Quorum is the state of a standalone broker's metadata log.
 type Quorum struct{ Epoch, End, High int64 }
 
-// describeQuorum shows the quorum of the metadata. In a cluster its leader answers, which alone knows how far the others are, as long
-// as there is one; else the only voter, and leader, is this broker.
+// describeQuorum describes the metadata quorum. In a cluster the quorum leader responds if there is one, since only it
+// knows the replicas' progress. A standalone broker is the only voter and the leader.
 func describeQuorum(r *request) (listen.Pending, error) {
 	var req wire.DescribeQuorumRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	if denied := r.command(acl.Describe); denied != nil {
-		return r.answer(&wire.DescribeQuorumResponse{ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)}), nil
+	if denied := r.authorizeCluster(acl.Describe); denied != nil {
+		return r.respond(&wire.DescribeQuorumResponse{ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)}), nil
 	}
 	resp := new(wire.DescribeQuorumResponse)
 	found := false
@@ -31,7 +31,7 @@ func describeQuorum(r *request) (listen.Pending, error) {
 		out := wire.DescribeQuorumResponseTopic{Name: in.Name}
 		for _, p := range in.Partitions {
 			if found && in.Name == topics.MetadataTopic && p.PartitionIndex == 0 {
-				continue // once is enough
+				continue // a duplicate
 			}
 			q := wire.DescribeQuorumResponsePartition{PartitionIndex: p.PartitionIndex}
 			if in.Name != topics.MetadataTopic || p.PartitionIndex != 0 {
@@ -47,16 +47,16 @@ func describeQuorum(r *request) (listen.Pending, error) {
 		resp.Topics = append(resp.Topics, out)
 	}
 	if found {
-		for _, n := range r.s.layout.brokers(r.id.Listener, true) {
+		for _, n := range r.s.metadata.brokers(r.id.Listener, true) {
 			resp.Nodes = append(resp.Nodes, wire.DescribeQuorumResponseNode{
 				NodeID: n.id, Listeners: []wire.DescribeQuorumResponseListener{{Name: r.id.Listener, Host: n.host, Port: uint16(n.port)}},
 			})
 		}
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
-// fillQuorum fills in how it stands. Errors: meta.ErrNotController, when another broker leads it by now.
+// fillQuorum fills in the quorum's state. Errors: meta.ErrNotController, if another broker now leads.
 func fillQuorum(r *request, q *wire.DescribeQuorumResponsePartition) error {
 	now := r.s.Now().UnixMilli()
 	if r.s.Cluster == nil {
@@ -70,10 +70,10 @@ func fillQuorum(r *request, q *wire.DescribeQuorumResponsePartition) error {
 		return err
 	}
 	end := slices.MaxFunc(seats, func(a, b controller.Member) int { return int(int64(a.End) - int64(b.End)) }).End
-	q.LeaderID, q.LeaderEpoch, q.HighWatermark = r.s.layout.controller(), state.Epoch(), int64(state.Applied)
+	q.LeaderID, q.LeaderEpoch, q.HighWatermark = r.s.metadata.controller(), state.Epoch(), int64(state.Applied)
 	for _, s := range seats {
 		if s.Broker == meta.NoBroker {
-			continue // its registration is on its way, or gone
+			continue // not registered yet, or any more
 		}
 		m := wire.DescribeQuorumResponseReplica{ReplicaID: s.Broker, ReplicaDirectoryID: wire.UUID(s.Directory), LogEndOffset: int64(s.End), LastFetchTimestamp: -1, LastCaughtUpTimestamp: -1}
 		if !s.LastContact.IsZero() {

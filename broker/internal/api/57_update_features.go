@@ -9,14 +9,14 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// updateFeatures sets the levels of features: all of them or none, in every version.
+// updateFeatures sets feature levels, atomically in every version.
 func updateFeatures(r *request) (listen.Pending, error) {
 	var req wire.UpdateFeaturesRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	if denied := r.command(acl.Alter); denied != nil {
-		return r.answer(&wire.UpdateFeaturesResponse{ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)}), nil
+	if denied := r.authorizeCluster(acl.Alter); denied != nil {
+		return r.respond(&wire.UpdateFeaturesResponse{ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)}), nil
 	}
 	updates := make([]meta.FeatureUpdate, len(req.FeatureUpdates))
 	var err error
@@ -29,7 +29,7 @@ func updateFeatures(r *request) (listen.Pending, error) {
 			}
 		}
 		if highest := highestLevel(r.s, u.Feature); u.MaxVersionLevel > highest {
-			err = fmt.Errorf("%w: %s at level %d; this broker works at %d at most", meta.ErrFeature, u.Feature, u.MaxVersionLevel, highest)
+			err = fmt.Errorf("%w: %s level %d; this broker supports at most %d", meta.ErrFeature, u.Feature, u.MaxVersionLevel, highest)
 		}
 	}
 	if err == nil {
@@ -37,15 +37,15 @@ func updateFeatures(r *request) (listen.Pending, error) {
 	}
 	resp := &wire.UpdateFeaturesResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}
 	if err != nil {
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
 	for _, u := range updates {
 		if !req.ValidateOnly {
-			r.changed("feature level set", "feature", u.Name, "level", u.Level)
+			r.auditChange("feature level set", "feature", u.Name, "level", u.Level)
 		}
 		if r.version < 2 {
 			resp.Results = append(resp.Results, wire.UpdateFeaturesResponseResult{Feature: u.Name})
 		}
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }

@@ -18,14 +18,14 @@ func describeCluster(r *request) (listen.Pending, error) {
 	case wire.EndpointBrokers:
 	case wire.EndpointControllers:
 		resp.ErrorCode, resp.ErrorMessage = wire.CodeMismatchedEndpointType, message(fmt.Errorf("this is a broker's endpoint, not a controller's"))
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	default:
 		resp.ErrorCode, resp.ErrorMessage = wire.CodeUnsupportedEndpointType, message(fmt.Errorf("unknown endpoint type %d", req.EndpointType))
-		return r.answer(resp), nil
+		return r.respond(resp), nil
 	}
 	resp.ClusterID = r.s.Store.Image().ClusterID.String()
-	resp.EndpointType, resp.ControllerID = req.EndpointType, r.s.layout.controller()
-	for _, n := range r.s.layout.brokers(r.id.Listener, req.IncludeFencedBrokers) {
+	resp.EndpointType, resp.ControllerID = req.EndpointType, r.s.metadata.controller()
+	for _, n := range r.s.metadata.brokers(r.id.Listener, req.IncludeFencedBrokers) {
 		if r.s.Cluster != nil && r.s.Cluster.Lifecycle.Unreachable(n.id) {
 			if n.fenced = true; !req.IncludeFencedBrokers {
 				continue
@@ -36,5 +36,5 @@ func describeCluster(r *request) (listen.Pending, error) {
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = r.clusterOperations()
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }

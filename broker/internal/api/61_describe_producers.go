@@ -13,7 +13,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// describeProducers tells who has written to partitions, and whose transactions are open there (KIP-664).
+// describeProducers lists each partition's producers and their open transactions (KIP-664).
 func describeProducers(r *request) (listen.Pending, error) {
 	var req wire.DescribeProducersRequest
 	if err := r.decode(&req); err != nil {
@@ -26,9 +26,9 @@ func describeProducers(r *request) (listen.Pending, error) {
 		out := &resp.Topics[i]
 		out.Name = t.Name
 		out.Partitions = make([]wire.DescribeProducersResponsePartition, len(t.PartitionIndexes))
-		denied := topics.CheckName(t.Name) // first, as in Kafka: it tells nothing of what there is
+		denied := topics.CheckName(t.Name) // before authorization, as in Kafka; it reveals nothing
 		if denied == nil {
-			denied = r.may(acl.Read, acl.Topic, t.Name)
+			denied = r.authorize(acl.Read, acl.Topic, t.Name)
 		}
 		topic := r.s.Topics.Topic(t.Name)
 		for j, index := range t.PartitionIndexes {
@@ -46,7 +46,7 @@ func describeProducers(r *request) (listen.Pending, error) {
 			part.ActiveProducers = producersOf(p)
 		}
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
 func partitionOf(t *topics.Topic, name string, index int32) (*partition.Partition, error) {
@@ -59,7 +59,7 @@ func partitionOf(t *topics.Topic, name string, index int32) (*partition.Partitio
 func producersOf(p *partition.Partition) (out []wire.DescribeProducersResponseProducer) {
 	for _, s := range p.Log().Producers() {
 		out = append(out, wire.DescribeProducersResponseProducer{
-			ProducerID: int64(s.ID), ProducerEpoch: int32(s.Epoch), LastSequence: int32(s.LastSequence), LastTimestamp: lastTime(p, s),
+			ProducerID: int64(s.ID), ProducerEpoch: int32(s.Epoch), LastSequence: int32(s.LastSequence), LastTimestamp: lastTimestamp(p, s),
 			CoordinatorEpoch:      s.Coordinator,
 			CurrentTxnStartOffset: int64(s.TxnStart),
 		})
@@ -67,8 +67,8 @@ func producersOf(p *partition.Partition) (out []wire.DescribeProducersResponsePr
 	return out
 }
 
-// lastTime is when a producer last wrote, read from its batch; -1 where that is gone.
-func lastTime(p *partition.Partition, s engine.ProducerState) int64 {
+// lastTimestamp reads the timestamp of a producer's last batch. It returns -1 if the batch is gone.
+func lastTimestamp(p *partition.Partition, s engine.ProducerState) int64 {
 	span, err := p.Read(s.Last, p.HighWatermark(), 1)
 	if err != nil {
 		return -1

@@ -9,23 +9,24 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// unregisterBroker forgets a broker that is gone for good. Kafka does so too while it has partitions, which then wait for it for ever.
+// unregisterBroker removes a permanently stopped broker. Unlike Kafka, it refuses while the broker has replicas, which
+// would wait for it forever.
 func unregisterBroker(r *request) (listen.Pending, error) {
 	var req wire.UnregisterBrokerRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	err := r.command(acl.Alter)
+	err := r.authorizeCluster(acl.Alter)
 	switch {
 	case err != nil:
 	case r.s.Cluster != nil:
 		if err = r.s.Cluster.Controller.Unregister(r.ctx, req.BrokerID); err == nil {
-			r.changed("broker forgotten", "broker", req.BrokerID)
+			r.auditChange("broker unregistered", "broker", req.BrokerID)
 		}
 	case req.BrokerID == r.s.NodeID:
-		err = fmt.Errorf("%w: it is the only one", control.ErrAlive)
+		err = fmt.Errorf("%w: it is the only broker", control.ErrAlive)
 	default:
 		err = fmt.Errorf("%w: broker %d", control.ErrNotRegistered, req.BrokerID)
 	}
-	return r.answer(&wire.UnregisterBrokerResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}), nil
+	return r.respond(&wire.UnregisterBrokerResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}), nil
 }

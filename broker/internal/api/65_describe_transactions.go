@@ -13,13 +13,13 @@ func describeTransactions(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	resp := new(wire.DescribeTransactionsResponse)
-	for _, id := range once(req.TransactionalIDs) {
+	for _, id := range uniqueNames(req.TransactionalIDs) {
 		out := wire.DescribeTransactionsResponseTransaction{TransactionalID: id}
 		var d txn.Description
-		err := r.may(acl.Describe, acl.TransactionalID, id)
+		err := r.authorize(acl.Describe, acl.TransactionalID, id)
 		var c *txn.Coordinator
 		if err == nil {
-			c, err = oneOfMany(r, r.s.Txns.Here, id)
+			c, err = awaitCoordinator(r, r.s.Txns.Local, id)
 		}
 		if err == nil {
 			d, err = c.Describe(id)
@@ -32,7 +32,7 @@ func describeTransactions(r *request) (listen.Pending, error) {
 		out.TransactionState, out.TransactionTimeoutMs, out.TransactionStartTimeMs = d.State.String(), d.TimeoutMs, d.StartedMs
 		out.ProducerID, out.ProducerEpoch = int64(d.ID), int16(d.Epoch)
 		for _, p := range d.Partitions {
-			if !r.sees(acl.Describe, acl.Topic, p.Topic) {
+			if !r.allowed(acl.Describe, acl.Topic, p.Topic) {
 				continue
 			}
 			if n := len(out.Topics); n == 0 || out.Topics[n-1].Name != p.Topic {
@@ -43,5 +43,5 @@ func describeTransactions(r *request) (listen.Pending, error) {
 		}
 		resp.TransactionStates = append(resp.TransactionStates, out)
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }

@@ -20,19 +20,19 @@ func listTransactions(r *request) (listen.Pending, error) {
 	for _, id := range req.ProducerIDFilters {
 		f.ProducerIDs = append(f.ProducerIDs, batch.ProducerID(id))
 	}
-	here, loading := r.s.Txns.Here.All(r.ctx)
+	here, loading := r.s.Txns.Local.All(r.ctx)
 	all, unknown, err := txn.List(here, f)
 	if err == nil {
 		err = loading
 	}
 	resp := &wire.ListTransactionsResponse{ErrorCode: r.s.codeOf(err), UnknownStateFilters: unknown}
 	for _, t := range all {
-		if !r.sees(acl.Describe, acl.TransactionalID, t.ID) {
+		if !r.allowed(acl.Describe, acl.TransactionalID, t.ID) {
 			continue
 		}
 		resp.TransactionStates = append(resp.TransactionStates, wire.ListTransactionsResponseTransaction{
 			TransactionalID: t.ID, ProducerID: int64(t.ProducerID), TransactionState: t.State.String(),
 		})
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }

@@ -15,31 +15,31 @@ import (
 
 var errEmptyID = errors.New("GroupId and InstanceId must not be empty")
 
-// consumerGroupHeartbeat is all that a member of a consumer group says (KIP-848).
+// consumerGroupHeartbeat is the only membership request of the KIP-848 protocol.
 func consumerGroupHeartbeat(r *request) (listen.Pending, error) {
 	var req wire.ConsumerGroupHeartbeatRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	if req.GroupID == "" || req.InstanceID != nil && *req.InstanceID == "" { // an invalid request, as Kafka has it for this key alone
-		return r.answer(&wire.ConsumerGroupHeartbeatResponse{ErrorCode: wire.CodeInvalidRequest, ErrorMessage: message(errEmptyID)}), nil
+	if req.GroupID == "" || req.InstanceID != nil && *req.InstanceID == "" { // Kafka uses INVALID_REQUEST for this key only
+		return r.respond(&wire.ConsumerGroupHeartbeatResponse{ErrorCode: wire.CodeInvalidRequest, ErrorMessage: message(errEmptyID)}), nil
 	}
-	denied := r.may(acl.Read, acl.Group, req.GroupID)
+	denied := r.authorize(acl.Read, acl.Group, req.GroupID)
 	for _, t := range req.SubscribedTopicNames {
 		if denied == nil {
-			denied = r.may(acl.Describe, acl.Topic, t)
+			denied = r.authorize(acl.Describe, acl.Topic, t)
 		}
 	}
 	if denied != nil {
-		return r.answer(&wire.ConsumerGroupHeartbeatResponse{ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)}), nil
+		return r.respond(&wire.ConsumerGroupHeartbeatResponse{ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)}), nil
 	}
 	h := consumer.Heartbeat{
 		Member: req.MemberID, Instance: deref(req.InstanceID), Epoch: req.MemberEpoch, Rack: req.RackID, RebalanceMs: req.RebalanceTimeoutMs,
 		Topics: req.SubscribedTopicNames, HasTopics: req.SubscribedTopicNames != nil, Regex: req.SubscribedTopicRegex, Assignor: req.ServerAssignor,
 		HasOwned: req.Topics != nil, ClientID: r.client, ClientHost: r.clientHost(), RequireMemberID: r.version >= 1,
 	}
-	if !r.free() {
-		h.Filter = sight{r.view}
+	if !r.unrestricted() {
+		h.Filter = topicVisibility{r.view}
 	}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
@@ -48,23 +48,25 @@ func consumerGroupHeartbeat(r *request) (listen.Pending, error) {
 	}
 	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	if err != nil {
-		return r.answer(consumerHeartbeatResponse(r.s, group.HeartbeatResult{Err: err})), nil
+		return r.respond(consumerHeartbeatResponse(r.s, group.HeartbeatResult{Err: err})), nil
 	}
 	reply := g.ConsumerHeartbeat(req.GroupID, h)
-	return r.later(reply.Ready, func(ctx context.Context) (wire.Message, error) {
+	return r.respondLater(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 		a, err := reply.Wait(ctx)
-		if err == nil && a.Err == nil && r.strayed(ctx, req.GroupID) {
+		if err == nil && a.Err == nil && r.mayHaveMoved(ctx, req.GroupID) {
 			a.Err = coordinators.ErrNotCoordinator
 		}
 		return consumerHeartbeatResponse(r.s, a), err
 	}), nil
 }
 
-// sight is which topics a client may know of.
-type sight struct{ of *acl.View }
+// topicVisibility limits a regex subscription to the topics that the client may describe.
+type topicVisibility struct{ of *acl.View }
 
 // Sees implements consumer.Sight.
-func (s sight) Allows(topic string) bool { return s.of.Allows(acl.Describe, acl.Topic, topic) }
+func (s topicVisibility) Allows(topic string) bool {
+	return s.of.Allows(acl.Describe, acl.Topic, topic)
+}
 
 func consumerHeartbeatResponse(s *Server, a group.HeartbeatResult) *wire.ConsumerGroupHeartbeatResponse {
 	if a.Err != nil {
@@ -81,13 +83,13 @@ func consumerHeartbeatResponse(s *Server, a group.HeartbeatResult) *wire.Consume
 	return resp
 }
 
-// partitionsOfTopic is how the protocol groups partitions.
+// partitionsOfTopic is one topic's partitions.
 type partitionsOfTopic struct {
 	id         wire.UUID
 	partitions []int32
 }
 
-// byTopic groups partitions, which come in the order of their topics.
+// byTopic groups partitions that are sorted by topic.
 func byTopic(all []assign.TopicPartition) (out []partitionsOfTopic) {
 	for _, tp := range all {
 		if n := len(out); n == 0 || out[n-1].id != wire.UUID(tp.Topic) {

@@ -11,13 +11,14 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// consumerGroupDescribe tells of consumer groups (KIP-848). One of the classic protocol is not found, upon which clients ask by DescribeGroups.
+// consumerGroupDescribe describes KIP-848 groups. A classic group is not found, and clients then fall back to
+// DescribeGroups.
 func consumerGroupDescribe(r *request) (listen.Pending, error) {
 	var req wire.ConsumerGroupDescribeRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	ids := once(req.GroupIDs)
+	ids := uniqueNames(req.GroupIDs)
 	resp := &wire.ConsumerGroupDescribeResponse{Groups: make([]wire.ConsumerGroupDescribeResponseGroup, len(ids))}
 	for i, id := range ids {
 		out := &resp.Groups[i]
@@ -26,21 +27,21 @@ func consumerGroupDescribe(r *request) (listen.Pending, error) {
 			out.AuthorizedOperations = r.operations(acl.Group, id)
 		}
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
 func describeConsumers(r *request, id string) (out wire.ConsumerGroupDescribeResponseGroup) {
 	out.Default()
 	out.GroupID = id
-	err := r.may(acl.Describe, acl.Group, id)
+	err := r.authorize(acl.Describe, acl.Group, id)
 	if err == nil {
-		err = errGroup(id)
+		err = checkGroupID(id)
 	}
 	if err != nil {
 		out.ErrorCode, out.ErrorMessage = r.s.codeOf(err), message(err)
 		return out
 	}
-	g, err := oneOfMany(r, r.s.Groups, id)
+	g, err := awaitCoordinator(r, r.s.Groups, id)
 	var d group.ConsumerDescription
 	if err == nil {
 		d, err = g.Admin.ConsumerDescribe(id)
@@ -49,7 +50,7 @@ func describeConsumers(r *request, id string) (out wire.ConsumerGroupDescribeRes
 		out.ErrorCode, out.ErrorMessage = r.s.codeOf(err), message(err)
 		return out
 	}
-	if denied := mayKnow(r, d); denied != nil {
+	if denied := authorizeAssignedTopics(r, d); denied != nil {
 		out.ErrorCode, out.ErrorMessage = r.s.codeOf(denied), message(denied)
 		return out
 	}
@@ -60,7 +61,7 @@ func describeConsumers(r *request, id string) (out wire.ConsumerGroupDescribeRes
 		*to = wire.ConsumerGroupDescribeResponseMember{
 			MemberID: m.ID, InstanceID: orNil(m.Instance), RackID: orNil(m.Rack), MemberEpoch: m.Epoch, ClientID: m.ClientID, ClientHost: m.ClientHost,
 			SubscribedTopicNames: m.Topics, SubscribedTopicRegex: &m.Regex, MemberType: wire.MemberTypeConsumer,
-			Assignment: named(d.Image, m.Assigned), TargetAssignment: named(d.Image, m.Target),
+			Assignment: namedAssignment(d.Image, m.Assigned), TargetAssignment: namedAssignment(d.Image, m.Target),
 		}
 		if m.Classic {
 			to.MemberType = wire.MemberTypeClassic
@@ -69,23 +70,23 @@ func describeConsumers(r *request, id string) (out wire.ConsumerGroupDescribeRes
 	return out
 }
 
-// mayKnow says whether the client may be told of all topics that the members have.
-func mayKnow(r *request, d group.ConsumerDescription) error {
-	if r.free() {
+// authorizeAssignedTopics checks that the client may describe every topic assigned to the members.
+func authorizeAssignedTopics(r *request, d group.ConsumerDescription) error {
+	if r.unrestricted() {
 		return nil
 	}
 	for _, m := range d.Members {
 		for _, tp := range append(slices.Clone(m.Assigned), m.Target...) {
-			if name, ok := d.Image.Name(tp.Topic); ok && !r.sees(acl.Describe, acl.Topic, name) {
-				return r.may(acl.Describe, acl.Topic, name)
+			if name, ok := d.Image.Name(tp.Topic); ok && !r.allowed(acl.Describe, acl.Topic, name) {
+				return r.authorize(acl.Describe, acl.Topic, name)
 			}
 		}
 	}
 	return nil
 }
 
-// named gives partitions with the names of their topics. A topic that was just deleted has none, and nobody reads it any more.
-func named(image *consumer.Image, all []assign.TopicPartition) (out wire.ConsumerGroupDescribeResponseAssignment) {
+// namedAssignment adds topic names to an assignment, and omits deleted topics.
+func namedAssignment(image *consumer.Image, all []assign.TopicPartition) (out wire.ConsumerGroupDescribeResponseAssignment) {
 	for _, t := range byTopic(all) {
 		if name, ok := image.Name(t.id); ok {
 			out.Topics = append(out.Topics, wire.ConsumerGroupDescribeResponseTopic{TopicID: t.id, Name: name, Partitions: t.partitions})

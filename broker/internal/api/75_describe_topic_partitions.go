@@ -11,10 +11,10 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-var errCursor = errors.New("the cursor names a topic that is not asked for, or a partition below 0")
+var errCursor = errors.New("the cursor has a topic that was not requested, or a negative partition")
 
-// describeTopicPartitions describes topics page by page (KIP-966). They are in order of name, and a cursor names the first partition that
-// a page did not have room for, so that topics that come and go between two pages disturb no other.
+// describeTopicPartitions describes topics in pages (KIP-966). Topics are sorted by name and the cursor names the first
+// partition that did not fit, so topics created or deleted between pages do not affect the others.
 func describeTopicPartitions(r *request) (listen.Pending, error) {
 	var req wire.DescribeTopicPartitionsRequest
 	if err := r.decode(&req); err != nil {
@@ -29,7 +29,7 @@ func describeTopicPartitions(r *request) (listen.Pending, error) {
 			for _, t := range req.Topics {
 				resp.Topics = append(resp.Topics, wire.DescribeTopicPartitionsResponseTopic{Name: &t.Name, ErrorCode: r.s.codeOf(errCursor), TopicAuthorizedOperations: wire.NoAuthorizedOperations})
 			}
-			return r.answer(resp), nil
+			return r.respond(resp), nil
 		}
 	}
 	names := namesFrom(r, req.Topics, from.TopicName)
@@ -51,17 +51,17 @@ func describeTopicPartitions(r *request) (listen.Pending, error) {
 			break
 		}
 	}
-	return r.answer(resp), nil
+	return r.respond(resp), nil
 }
 
-// namesFrom lists the topics asked for, all if none are, from a name on.
+// namesFrom lists the requested topics, or all if none are requested, starting at from.
 func namesFrom(r *request, asked []wire.DescribeTopicPartitionsRequestTopic, from string) (names []string) {
 	for _, t := range asked {
 		names = append(names, t.Name)
 	}
 	if len(asked) == 0 {
 		for _, t := range r.s.Topics.All() {
-			if r.sees(acl.Describe, acl.Topic, t.Name) {
+			if r.allowed(acl.Describe, acl.Topic, t.Name) {
 				names = append(names, t.Name)
 			}
 		}
@@ -71,31 +71,33 @@ func namesFrom(r *request, asked []wire.DescribeTopicPartitionsRequestTopic, fro
 	return slices.DeleteFunc(names, func(n string) bool { return strings.Compare(n, from) < 0 })
 }
 
-// pageOf describes at most limit partitions of a topic, from the first on; next is the one after them, 0 when there is none.
+// pageOf describes up to limit partitions of a topic, starting at first. next is the following partition, or 0 at the
+// end.
 func pageOf(r *request, name string, first, limit int) (out wire.DescribeTopicPartitionsResponseTopic, next int) {
 	out.Default()
 	out.Name = &name
-	if denied := r.may(acl.Describe, acl.Topic, name); denied != nil {
+	if denied := r.authorize(acl.Describe, acl.Topic, name); denied != nil {
 		out.ErrorCode = r.s.codeOf(denied)
 		return out, 0
 	}
 	out.TopicAuthorizedOperations = r.operations(acl.Topic, name)
 	t := r.s.Topics.Topic(name)
 	if t == nil {
-		_, err := r.s.Topics.Configs.Describe(topics.Resource{Kind: topics.TopicResource, Name: name}, nil) // tells a bad name from one that is not there
+		// distinguishes an invalid name from an unknown one
+		_, err := r.s.Topics.Configs.Describe(topics.Resource{Kind: topics.TopicResource, Name: name}, nil)
 		if err == nil {
-			err = noTopic(name) // it was not a moment ago
+			err = noTopic(name) // just created
 		}
 		out.ErrorCode = r.s.codeOf(err)
 		return out, 0
 	}
-	whole := r.s.layout.describe(t)
+	whole := r.s.metadata.describe(t)
 	out.TopicID, out.IsInternal = whole.TopicID, whole.IsInternal
 	first = min(first, len(whole.Partitions))
 	end := min(first+limit, len(whole.Partitions))
 	for _, p := range whole.Partitions[first:end] {
 		eligible := []int32{}
-		if at, ok := r.s.layout.replicas(t, p.PartitionIndex); ok {
+		if at, ok := r.s.metadata.replicas(t, p.PartitionIndex); ok {
 			eligible = append(eligible, at.Eligible...)
 		}
 		out.Partitions = append(out.Partitions, wire.DescribeTopicPartitionsResponsePartition{

@@ -11,29 +11,29 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-var errOtherCluster = errors.New("the request is meant for another cluster")
+var errOtherCluster = errors.New("the request is for another cluster")
 
 func addRaftVoter(r *request) (listen.Pending, error) {
 	var req wire.AddRaftVoterRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	err := mayVote(r, req.ClusterID)
+	err := checkVoterChange(r, req.ClusterID)
 	if err == nil && r.s.Cluster == nil {
-		err = fmt.Errorf("%w: this broker is alone", control.ErrVoterChange)
+		err = fmt.Errorf("%w: this broker is standalone", control.ErrVoterChange)
 	} else if err == nil {
 		err = r.s.Cluster.Controller.AddVoter(r.ctx, req.VoterID, meta.UUID(req.VoterDirectoryID))
 	}
-	return r.answer(&wire.AddRaftVoterResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}), nil
+	return r.respond(&wire.AddRaftVoterResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}), nil
 }
 
-// mayVote says whether the client may change who votes in a cluster; nil is this one.
-func mayVote(r *request, cluster *string) error {
-	if err := r.command(acl.Alter); err != nil {
+// checkVoterChange authorizes a voter change and checks the cluster ID, if there is one.
+func checkVoterChange(r *request, cluster *string) error {
+	if err := r.authorizeCluster(acl.Alter); err != nil {
 		return err
 	}
 	if mine := r.s.Store.Image().ClusterID.String(); cluster != nil && *cluster != mine {
-		return fmt.Errorf("%w: %s, and this one is %s", errOtherCluster, *cluster, mine)
+		return fmt.Errorf("%w: %s; this cluster is %s", errOtherCluster, *cluster, mine)
 	}
 	return nil
 }

@@ -14,13 +14,13 @@ func removeRaftVoter(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	err := mayVote(r, req.ClusterID)
+	err := checkVoterChange(r, req.ClusterID)
 	if err == nil && r.s.Cluster == nil {
-		err = fmt.Errorf("%w: this broker is alone", control.ErrVoterChange)
+		err = fmt.Errorf("%w: this broker is standalone", control.ErrVoterChange)
 	} else if err == nil {
 		if err = r.s.Cluster.Controller.RemoveVoter(r.ctx, req.VoterID, meta.UUID(req.VoterDirectoryID)); err == nil {
-			r.changed("broker votes no more", "broker", req.VoterID)
+			r.auditChange("voter removed", "broker", req.VoterID)
 		}
 	}
-	return r.answer(&wire.RemoveRaftVoterResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}), nil
+	return r.respond(&wire.RemoveRaftVoterResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}), nil
 }

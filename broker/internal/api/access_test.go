@@ -23,8 +23,8 @@ import (
 // guard has rules count in a fixture.
 func (f *fixture) guard(t testing.TB, o acl.Options) {
 	t.Helper()
-	f.Security.Rules = NewRules(o)
-	t.Cleanup(f.Store.Watch(f.Security.Rules.Follow))
+	f.Security.Authorizer = NewAuthorizer(o)
+	t.Cleanup(f.Store.Watch(f.Security.Authorizer.Follow))
 }
 
 // allow makes rules that allow a user all of ops on a thing.
@@ -42,7 +42,7 @@ func (f *fixture) allow(t testing.TB, user string, on acl.Type, name string, ops
 // as gives a connection of a user.
 func (f *fixture) as(user string) *session {
 	s := f.Session(listen.Peer{}).(*session)
-	s.become(&Identity{Principal: "User:" + user, Mechanism: "PLAIN"})
+	s.setIdentity(&Identity{Principal: "User:" + user, Mechanism: "PLAIN"})
 	return s
 }
 
@@ -70,7 +70,7 @@ func (f *fixture) furnish(t testing.TB, p string) wire.UUID {
 		t.Fatal(err)
 	}
 	operator := f.as("operator")
-	operator.become(&Identity{Principal: "User:operator", Super: true})
+	operator.setIdentity(&Identity{Principal: "User:operator", Super: true})
 	for _, m := range asking(p, wire.UUID(topic.ID)) {
 		switch m := m.(type) {
 		case *wire.ConsumerGroupHeartbeatRequest:
@@ -145,7 +145,7 @@ func TestNothingLeaks(t *testing.T) {
 // where either will do, something is, or is left out.
 func TestNeeds(t *testing.T) {
 	for _, r := range Served() {
-		needs := table[r.Key].needs
+		needs := table[r.Key].permissions
 		if needs == nil {
 			t.Errorf("%v is served, and nobody says what it needs", r.Key)
 		}
@@ -181,7 +181,7 @@ type impression struct {
 }
 
 // rightsAnswer has a fresh broker asked by who has some rights on everything.
-func rightsAnswer(t *testing.T, k wire.Key, has needs) (seen impression) {
+func rightsAnswer(t *testing.T, k wire.Key, has permissions) (seen impression) {
 	f := newFixtureSized(t, disk.NewMem(), 64<<10)
 	f.AutoCreate = true
 	f.guard(t, acl.Options{})
@@ -285,7 +285,7 @@ func TestForwardedIsWrittenDown(t *testing.T) {
 	name := "c"
 	request := wire.AlterClientQuotasRequest{Entries: []wire.AlterClientQuotasRequestEntry{{
 		Entity: []wire.AlterClientQuotasRequestEntity{{EntityType: "client-id", EntityName: &name}}, Ops: []wire.AlterClientQuotasRequestOp{{Key: "producer_byte_rate", Value: 1000}}}}}
-	if _, err := f.Forwarded(t.Context(), asked.forwardedBy(), frameOf(1, &request)); err != nil {
+	if _, err := f.Forwarded(t.Context(), asked.asForwarded(), frameOf(1, &request)); err != nil {
 		t.Fatal(err)
 	}
 	if want := "audit.principal=User:alice audit.mechanism=SCRAM-SHA-512 audit.address=10.0.0.7 audit.listener=CLIENTS"; !strings.Contains(logs.String(), want) || !strings.Contains(logs.String(), "audit.via_broker=2") {
@@ -306,13 +306,13 @@ func TestForwardedIsBound(t *testing.T) {
 	f := newFixture(t)
 	there := newFixture(t) // the broker to which clients come
 	there.guard(t, acl.Options{Super: []string{"User:admin"}})
-	f.Security.Afar = NewRules(acl.Options{})
-	t.Cleanup(f.Store.Watch(f.Security.Afar.Follow))
+	f.Security.ForwardedAuthorizer = NewAuthorizer(acl.Options{})
+	t.Cleanup(f.Store.Watch(f.Security.ForwardedAuthorizer.Follow))
 	for user, want := range map[string]wire.ErrorCode{"mallory": wire.CodeTopicAuthorizationFailed, "admin": wire.CodeNone} {
 		s := &session{s: there.Server}
-		s.become(&Identity{Principal: "User:" + user, Host: netip.MustParseAddr("10.0.0.7")})
+		s.setIdentity(&Identity{Principal: "User:" + user, Host: netip.MustParseAddr("10.0.0.7")})
 		request := wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: "of-" + user, NumPartitions: 1, ReplicationFactor: 1}}, TimeoutMs: 1000}
-		got, err := f.Forwarded(t.Context(), s.who.forwardedBy(), frameOf(5, &request))
+		got, err := f.Forwarded(t.Context(), s.caller.asForwarded(), frameOf(5, &request))
 		if err != nil {
 			t.Fatal(err)
 		}

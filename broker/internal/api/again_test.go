@@ -27,7 +27,7 @@ func TestTheNextControllerGoesOn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	who := f.session.(*session).who
+	who := f.session.(*session).caller
 	who.key = wire.KeyCreateTopics
 	r := &request{caller: who, ctx: t.Context(), s: f.Server, version: version, body: body, frame: frame}
 	lost := errors.New("nobody is the controller")
@@ -37,9 +37,9 @@ func TestTheNextControllerGoesOn(t *testing.T) {
 		says  []wire.CreateTopicsResponseTopic // nil: nothing, for so long that the time is up
 	}
 	for name, c := range map[string]struct {
-		so    wire.Message
-		turns []turn
-		want  []wire.ErrorCode
+		partial wire.Message
+		slots   []turn
+		want    []wire.ErrorCode
 	}{
 		"the third does the last": {nil, []turn{
 			{"abcd", false, []wire.CreateTopicsResponseTopic{topic("a", wire.CodeNone), topic("b", wire.CodeNotController), topic("c", wire.CodeTopicAlreadyExists), topic("d", wire.CodeNotController)}},
@@ -60,14 +60,14 @@ func TestTheNextControllerGoesOn(t *testing.T) {
 		}, []wire.ErrorCode{wire.CodeNone, wire.CodeNone, wire.CodeNone, wire.CodeNotController}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, err := carry(t.Context(), r, c.so, func(body []byte) ([]byte, bool, error) {
+			got, err := forwardWithRetry(t.Context(), r, c.partial, func(body []byte) ([]byte, bool, error) {
 				h, body, err := wire.DecodeRequestHeader(body)
 				var ask wire.CreateTopicsRequest
-				if err := errors.Join(err, wire.Decode(&ask, h.Version, body)); err != nil || len(c.turns) == 0 {
+				if err := errors.Join(err, wire.Decode(&ask, h.Version, body)); err != nil || len(c.slots) == 0 {
 					t.Fatalf("%v; %+v", err, ask)
 				}
-				now, names := c.turns[0], ""
-				c.turns = c.turns[1:]
+				now, names := c.slots[0], ""
+				c.slots = c.slots[1:]
 				for _, one := range ask.Topics {
 					names += one.Name
 				}
@@ -79,8 +79,8 @@ func TestTheNextControllerGoesOn(t *testing.T) {
 				}
 				return wire.AppendResponseFrame(nil, h.CorrelationID, &wire.CreateTopicsResponse{Topics: now.says}, version)[wire.SizePrefixBytes:], now.again, nil
 			})
-			if err != nil || len(c.turns) > 0 {
-				t.Fatalf("%v; %d more were to be asked", err, len(c.turns))
+			if err != nil || len(c.slots) > 0 {
+				t.Fatalf("%v; %d more were to be asked", err, len(c.slots))
 			}
 			for i, one := range got.(*wire.CreateTopicsResponse).Topics {
 				if one.Name != ask.Topics[i].Name || one.ErrorCode != c.want[i] {
@@ -89,13 +89,13 @@ func TestTheNextControllerGoesOn(t *testing.T) {
 			}
 		})
 	}
-	if _, err := carry(t.Context(), r, nil, func([]byte) ([]byte, bool, error) { return nil, false, lost }); !errors.Is(err, lost) {
+	if _, err := forwardWithRetry(t.Context(), r, nil, func([]byte) ([]byte, bool, error) { return nil, false, lost }); !errors.Is(err, lost) {
 		t.Error(err)
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	none := &wire.CreateTopicsResponse{Topics: []wire.CreateTopicsResponseTopic{{}, {}, {}, {ErrorCode: wire.CodeNotController}}}
-	if got, err := carry(ended, r, none, func([]byte) ([]byte, bool, error) { return nil, false, lost }); err != nil || got != wire.Message(none) {
+	if got, err := forwardWithRetry(ended, r, none, func([]byte) ([]byte, bool, error) { return nil, false, lost }); err != nil || got != wire.Message(none) {
 		t.Errorf("%+v, %v", got, err)
 	}
 }
@@ -193,15 +193,15 @@ func TestWhatIsLeft(t *testing.T) {
 		{nil, func(c codes) wire.Message { return &wire.AddRaftVoterResponse{ErrorCode: c[0]} }},
 		{nil, func(c codes) wire.Message { return &wire.RemoveRaftVoterResponse{ErrorCode: c[0]} }},
 	} {
-		so, next, want := c.answer(codes{open}), c.answer(codes{later}), c.answer(codes{later})
-		key := so.Key()
+		partial, next, want := c.answer(codes{open}), c.answer(codes{later}), c.answer(codes{later})
+		key := partial.Key()
 		tried[key] = true
 		ask := wire.NewRequest(key)
 		if c.ask != nil {
-			so, want = c.answer(codes{done, open}), c.answer(codes{done, later})
+			partial, want = c.answer(codes{done, open}), c.answer(codes{done, later})
 			ask = c.ask([]string{"a", "b"})
 		}
-		fill := left(ask, so)
+		fill := trimToUnfinished(ask, partial)
 		if fill == nil {
 			t.Errorf("%v: nothing is left", key)
 			continue
@@ -212,11 +212,11 @@ func TestWhatIsLeft(t *testing.T) {
 		if got := fill(next); !reflect.DeepEqual(got, want) {
 			t.Errorf("%v: %+v, want %+v", key, got, want)
 		}
-		if left(ask, c.answer(codes{later})) != nil {
+		if trimToUnfinished(ask, c.answer(codes{later})) != nil {
 			t.Errorf("%v: what was refused is asked for again", key)
 		}
 	}
-	for key := range controlled {
+	for key := range controllerKeys {
 		switch key {
 		case wire.KeyListPartitionReassignments, wire.KeyDescribeQuorum: // change nothing
 		case wire.KeyElectLeaders, wire.KeyAlterPartitionReassignments: // have no answer where there is no controller

@@ -93,7 +93,7 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 	close(draining) // nothing waits here
 	f.Server = New(Options{
 		NodeID: 1, Endpoints: map[string]Endpoint{"PLAINTEXT": {"h", 9}, "OUTSIDE": {"o", 10}}, AutoCreate: false, Limits: Limits{FetchBytes: 1 << 20, ForwardBytes: 1 << 20}, Store: store, Topics: keeper, Groups: coordinators.Standalone(groups),
-		Txns: Txns{Here: coordinators.Standalone(txns), Markers: nowhere{}, OffsetsOf: offsetsOf}, Disk: Disk{Dir: "/d", Usage: func() (int64, int64) { return -1, -1 }, Err: e.Err},
+		Txns: Txns{Local: coordinators.Standalone(txns), Markers: nowhere{}, OffsetsOf: offsetsOf}, Disk: Disk{Dir: "/d", Usage: func() (int64, int64) { return -1, -1 }, Err: e.Err},
 		Quorum: func() Quorum { return Quorum{} }, Logger: log, Draining: draining,
 	})
 	f.session = f.Session(listen.Peer{Remote: &net.TCPAddr{}, Listener: "PLAINTEXT"})

@@ -29,7 +29,7 @@ func auditGroup(id string) string { return fmt.Sprintf("%.256s", id) }
 
 // auditCommit records a commit that no group member made: an offset reset, or a consumer that uses assign().
 func (c *caller) auditCommit(groupID string, offsets []group.Committed) {
-	c.session.s.Security.Audit.OffsetsAltered(c.who(), groupID, func() string {
+	c.session.s.Security.Audit.OffsetsAltered(c.actor(), groupID, func() string {
 		return auditList(offsets, func(o group.Committed) string { return fmt.Sprintf("%s-%d=%d", o.Topic, o.Partition, o.Offset) })
 	})
 }
@@ -43,7 +43,7 @@ func (c *caller) auditOffsetDelete(groupID string, partitions []group.TopicParti
 		}
 	}
 	if len(deleted) > 0 {
-		c.changed("offsets deleted", "group", auditGroup(groupID), "partitions",
+		c.auditChange("offsets deleted", "group", auditGroup(groupID), "partitions",
 			auditList(deleted, func(p group.TopicPartition) string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }))
 	}
 }
@@ -62,7 +62,7 @@ func (c *caller) auditDeleteRecords(results []wire.DeleteRecordsResponseTopic) {
 		if len(deleted) == 0 {
 			continue
 		}
-		c.changed("records deleted", "topic", t.Name, "log_start_offsets", auditList(deleted, func(p result) string {
+		c.auditChange("records deleted", "topic", t.Name, "log_start_offsets", auditList(deleted, func(p result) string {
 			if p.ErrorCode != wire.CodeNone {
 				return fmt.Sprintf("%d=unconfirmed", p.PartitionIndex)
 			}

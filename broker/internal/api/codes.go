@@ -21,31 +21,31 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// codes maps the errors of other packages onto what Kafka's clients understand. The first that matches counts.
+// codes maps errors to Kafka error codes. The first match wins.
 //
-// A full disk, or a lack of descriptors, is KAFKA_STORAGE_ERROR: of the codes that all clients retry it is the one that says what is wrong. Nothing was
-// taken (engine E5), so a retry neither loses nor doubles anything; POLICY_VIOLATION and the like would make producers drop
-// the records.
+// A full disk or a lack of file descriptors is KAFKA_STORAGE_ERROR, the most accurate of the codes that all clients
+// retry. Nothing was appended (engine E5), so a retry neither loses nor duplicates records. A code such as
+// POLICY_VIOLATION would make producers drop them.
 var codes = []struct {
 	err  error
 	code wire.ErrorCode
 }{
-	{errNoPreferred, wire.CodePreferredLeaderNotAvailable}, // before why
+	{errNoPreferred, wire.CodePreferredLeaderNotAvailable}, // before the errors that it wraps
 	{errNoEligible, wire.CodeEligibleLeadersNotAvailable},
 	{engine.ErrFailed, wire.CodeKafkaStorageError},
 	{engine.ErrFull, wire.CodeKafkaStorageError},
 	{engine.ErrScarce, wire.CodeKafkaStorageError},
 	{engine.ErrCorrupt, wire.CodeKafkaStorageError},
 	{topics.ErrOffline, wire.CodeKafkaStorageError},
-	{topics.ErrDirConflict, wire.CodeKafkaStorageError}, // what all producers retry: their topic is made when the folder is gone
+	{topics.ErrDirConflict, wire.CodeKafkaStorageError}, // retriable: the topic opens once the directory is removed
 	{engine.ErrOffsetOutOfRange, wire.CodeOffsetOutOfRange},
 	{engine.ErrTooLarge, wire.CodeMessageTooLarge},
 	{engine.ErrOutOfOrderSequence, wire.CodeOutOfOrderSequenceNumber},
 	{engine.ErrFencedProducer, wire.CodeInvalidProducerEpoch},
 	{engine.ErrFencedCoordinator, wire.CodeTransactionCoordinatorFenced},
 	{engine.ErrInvalidTxnState, wire.CodeInvalidTxnState},
-	{engine.ErrTooManyTransactions, wire.CodeNotEnoughReplicas}, // what all producers retry; others will have ended
-	{engine.ErrClosed, wire.CodeNotLeaderOrFollower},            // deleted or going down: the client's next look at the metadata shows which
+	{engine.ErrTooManyTransactions, wire.CodeNotEnoughReplicas}, // retriable: other transactions will end
+	{engine.ErrClosed, wire.CodeNotLeaderOrFollower},            // deleted or shutting down; a metadata refresh shows which
 	{partition.ErrClosed, wire.CodeNotLeaderOrFollower},
 	{partition.ErrNotLeader, wire.CodeNotLeaderOrFollower},
 	{partition.ErrNotEnoughReplicas, wire.CodeNotEnoughReplicas},
@@ -65,7 +65,7 @@ var codes = []struct {
 	{control.ErrVoterNotFound, wire.CodeVoterNotFound},
 	{control.ErrVoterChange, wire.CodeInvalidRequest},
 	{errOtherCluster, wire.CodeInconsistentClusterID},
-	{quorum.ErrUnknown, wire.CodeRequestTimedOut}, // before the next one: clients repeat by themselves what a broker says not to have done
+	{quorum.ErrUnknown, wire.CodeRequestTimedOut}, // must precede ErrNotController, which clients retry as not applied
 	{meta.ErrNotController, wire.CodeNotController},
 	{meta.ErrNoTopic, wire.CodeUnknownTopicOrPartition},
 	{partition.ErrFencedEpoch, wire.CodeFencedLeaderEpoch},
@@ -90,7 +90,7 @@ var codes = []struct {
 	{txn.ErrPattern, wire.CodeInvalidRegularExpression},
 	{txn.ErrNotAvailable, wire.CodeCoordinatorNotAvailable},
 	{txn.ErrTryAgain, wire.CodeNotEnoughReplicas},
-	{partition.ErrTxnEnded, wire.CodeNotEnoughReplicas}, // asked again, its coordinator says what has become of it
+	{partition.ErrTxnEnded, wire.CodeNotEnoughReplicas}, // on the retry the coordinator reports the outcome
 	{txn.ErrTooManyPartitions, wire.CodeUnknownServerError},
 	{txn.ErrUnsupported, wire.CodeUnsupportedVersion},
 	{txn.ErrMarkerFenced, wire.CodeInvalidProducerEpoch},
@@ -145,7 +145,7 @@ var codes = []struct {
 	{errCursor, wire.CodeInvalidRequest},
 	{errElection, wire.CodeInvalidRequest},
 	{errAssignment, wire.CodeInvalidReplicaAssignment},
-	{errNoMove, wire.CodeNoReassignmentInProgress},
+	{errNoReassignment, wire.CodeNoReassignmentInProgress},
 	{errElected, wire.CodeElectionNotNeeded},
 	{errTopicDenied, wire.CodeTopicAuthorizationFailed},
 	{errGroupDenied, wire.CodeGroupAuthorizationFailed},
@@ -156,12 +156,12 @@ var codes = []struct {
 	{errNoAuthorizer, wire.CodeSecurityDisabled},
 	{errQuota, wire.CodeThrottlingQuotaExceeded},
 	{errNoSASL, wire.CodeIllegalSaslState},
-	{listen.ErrClientGone, wire.CodeRequestTimedOut}, // nobody hears it
+	{listen.ErrClientGone, wire.CodeRequestTimedOut}, // never sent
 	{listen.ErrShutdown, wire.CodeRequestTimedOut},
 	{context.DeadlineExceeded, wire.CodeRequestTimedOut},
 }
 
-// codeOf is the code for err; nil is none. What is not in the table is logged as a bug.
+// codeOf returns the error code for err, which may be nil. It logs an unmapped error as a bug.
 func (s *Server) codeOf(err error) wire.ErrorCode {
 	if err == nil {
 		return wire.CodeNone
@@ -169,7 +169,7 @@ func (s *Server) codeOf(err error) wire.ErrorCode {
 	for i := range codes {
 		if errors.Is(err, codes[i].err) {
 			if codes[i].code == wire.CodeCoordinatorNotAvailable {
-				return s.unavailable()
+				return s.coordinatorUnavailable()
 			}
 			return codes[i].code
 		}
@@ -177,24 +177,26 @@ func (s *Server) codeOf(err error) wire.ErrorCode {
 	if other := (*peer.RemoteError)(nil); errors.As(err, &other) {
 		return other.Code
 	}
-	s.Logger.Error("a request failed in an unforeseen way", "err", err)
+	s.Logger.Error("BUG: request failed with an unmapped error", "err", err)
 	return wire.CodeUnknownServerError
 }
 
-// unavailable is the code for a coordinator that cannot do what it is asked for. Of several brokers another one may have it by now: clients look
-// for it, also those that give up when they are told COORDINATOR_NOT_AVAILABLE (sarama).
-func (s *Server) unavailable() wire.ErrorCode {
+// coordinatorUnavailable returns the code for a coordinator that cannot serve a request. In a cluster another broker
+// may have taken over, and NOT_COORDINATOR makes clients look for it, including those that give up on
+// COORDINATOR_NOT_AVAILABLE (sarama).
+func (s *Server) coordinatorUnavailable() wire.ErrorCode {
 	if s.Cluster != nil {
 		return wire.CodeNotCoordinator
 	}
 	return wire.CodeCoordinatorNotAvailable
 }
 
-// groupCode is codeOf for what a group's coordinator is asked to write: clients know no errors of the log here, and try again.
+// groupCode is codeOf for a group coordinator's writes. It maps log errors, which clients do not expect here, to a
+// retriable code.
 func (s *Server) groupCode(err error) wire.ErrorCode {
 	switch code := s.codeOf(err); code {
 	case wire.CodeKafkaStorageError, wire.CodeNotLeaderOrFollower, wire.CodeNotEnoughReplicas:
-		return s.unavailable()
+		return s.coordinatorUnavailable()
 	default:
 		return code
 	}
@@ -203,7 +205,7 @@ func (s *Server) groupCode(err error) wire.ErrorCode {
 // maxMessage bounds an error message on the wire; it may quote what a client sent.
 const maxMessage = 1000
 
-// message is err's text for the wire, nil for nil.
+// message returns err's text for a response, or nil.
 func message(err error) *string {
 	if err == nil {
 		return nil

@@ -1,41 +1,43 @@
-// Package api answers the requests of the Kafka protocol, one file per API key. It is the only package where wire messages and
-// the engine's batches and spans meet.
+// Package api handles Kafka protocol requests, with one file per API key. It translates between wire messages and the
+// packages that own the state: topics, partition, group, txn and meta. It validates only what is specific to the
+// protocol, and maps errors to Kafka's error codes.
 //
-// It decides nothing that another package owns: topics says what exists, partition what is committed, group who is a member.
-// It translates, checks what only the protocol can be wrong about, and maps errors onto Kafka's codes (codes.go).
+//	NN_name.go         the handler of API key NN, and its helpers
+//	server.go          Server: options, and the state shared by all connections
+//	session.go         one connection: header decoding, version checks, dispatch
+//	table.go           the served keys and versions, their handlers and required permissions
+//	codes.go           error codes
+//	order.go           ordering of the requests on one connection
+//	pending.go         ready and delayed responses
+//	reservation.go     the memory that a request reserves until its response is sent
+//	throttle.go        quota enforcement
+//	identity.go        the client's principal
+//	sasl*.go           SASL authentication
+//	authorize.go       ACL checks
+//	metadata_view.go   topics, partitions and brokers as clients see them
+//	leaders.go         leader lookup, and brief waits for leader changes
+//	produce_*.go       transaction verification, mirroring and pipelined retries
+//	fetch_*.go         fetch sessions, long polling, and fetching from followers
+//	replicate.go       the leader's side of replication
+//	peers.go           inter-broker requests
+//	forward*.go        forwarding to the controller, and retries after a controller change
+//	proxy.go           Unix socket connections that are proxied to another broker
 //
-//	server.go    what a server is made of, and what all connections share
-//	session.go   one connection: header, version, errors that close
-//	table.go     which keys and versions are served, by which handlers, to whom
-//	identity.go, access.go, needs.go   who a client is, and what it may do
-//	pending.go   responses that are there, or that wait
-//	reservation.go   the memory that a request reserves until its response is sent
-//	layout.go    where topics, partitions and brokers are, as clients are told
-//	leaders.go   who leads, for clients that ask the wrong broker, or too early
-//	peers.go     what brokers ask of each other
-//	controlled.go   requests that are the controller's to answer
-//	again.go     what is left for the next controller when one is replaced in the middle of a request
-//	doubt.go     what a client is told whose request went to two controllers
-//	through.go   connections that lead to another broker
-//	order.go     what waits for what on one connection
-//	fetch_*.go   what a fetch keeps: its session, the records that it has read, where it waits for more
-//	NN_name.go   the handlers: a function for each API key, and below it what that key alone needs
-//
-// A request is what a handler has at hand: it decodes, answers, and waits. What it may do is the caller's to say.
+// A handler receives a request, through which it decodes, waits and responds. The embedded caller authorizes.
 //
 // # Invariants
 //
-//	A1  A produce request is acknowledged only when every batch taken from it is committed, that is flushed. That holds for
-//	    acks=1 as for acks=all: the leader's acknowledgement is a promise too.
-//	A2  Record bytes are not copied: they are appended from the frame that they came in, which the engine releases, and are
-//	    fetched as spans that the socket sends from the file.
-//	A3  A request that cannot be decoded closes the connection, with one log line; one that can is answered in its own version.
-//	A4  Requests of one connection are begun in order, and each sees what those before it changed, whether or not the client has waited for
-//	    their answers. Produce requests and commits do not wait for each other: their logs keep the order, and they share flushes.
-//	A5  What is advertised is what the table has, and nothing else is answered. It contains the exact versions that old clients
-//	    probe for; Produce 0 to 2 are advertised and refused.
-//	A6  Nobody is answered what he has no right to: a handler asks for each thing that it does or shows (access.go), in the order right,
-//	    existence, validity. A key that does not say what it needs is not served.
-//	A7  A client's request reserves the heap that it and its response need, and holds it until the response is sent. One that needs more than
-//	    the memory limit allows closes its connection, with one log line. Requests of brokers reserve nothing.
+//	A1  A produce request is acknowledged only when each of its accepted batches is flushed, with acks=1 as with acks=all.
+//	A2  Record bytes are not copied. They are appended from the request's frame, which the engine releases, and fetched as
+//	    spans that the socket sends from the file.
+//	A3  A request that cannot be decoded closes the connection, with one log line. Any other gets a response in its version.
+//	A4  The requests of a connection start in order, and each sees the effects of earlier ones, even if the client pipelines
+//	    them. Produce requests and offset commits do not wait for each other: their logs keep the order, and they share
+//	    flushes.
+//	A5  Exactly the table is advertised, and nothing else is served. It includes the versions that old clients probe for:
+//	    Produce 0 to 2 are advertised and refused.
+//	A6  A handler authorizes every resource that it changes or reveals, in the order authorization, existence, validity. A
+//	    key that declares no permissions is not served.
+//	A7  A client's request reserves the heap that it and its response need, until the response is sent. One that needs more
+//	    than the memory limit allows closes its connection, with one log line. Inter-broker requests reserve nothing.
 package api

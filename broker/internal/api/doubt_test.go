@@ -14,17 +14,17 @@ func TestDoneTwice(t *testing.T) {
 	m := &wire.CreateTopicsResponse{Topics: []wire.CreateTopicsResponseTopic{
 		{Name: "a", ErrorCode: wire.CodeTopicAlreadyExists, ErrorMessage: &exists}, {Name: "b"}, {Name: "c", ErrorCode: wire.CodeInvalidPartitions},
 	}}
-	doubt(m)
+	markAmbiguous(m)
 	if a, b, c := m.Topics[0], m.Topics[1], m.Topics[2]; a.ErrorCode != wire.CodeRequestTimedOut || !strings.Contains(*a.ErrorMessage, exists) || b.ErrorCode != wire.CodeNone || c.ErrorCode != wire.CodeInvalidPartitions {
 		t.Errorf("%+v", m)
 	}
 	rules := &wire.DeleteACLsResponse{Results: []wire.DeleteACLsResponseResult{{}, {MatchingACLs: make([]wire.DeleteACLsResponseACL, 1)}}}
-	doubt(rules)
+	markAmbiguous(rules)
 	if a, b := rules.Results[0], rules.Results[1]; a.ErrorCode != wire.CodeRequestTimedOut || b.ErrorCode != wire.CodeNone {
 		t.Errorf("%+v", rules)
 	}
 	voter := &wire.AddRaftVoterResponse{ErrorCode: wire.CodeDuplicateVoter}
-	if doubt(voter); voter.ErrorCode != wire.CodeRequestTimedOut {
+	if markAmbiguous(voter); voter.ErrorCode != wire.CodeRequestTimedOut {
 		t.Errorf("%+v", voter)
 	}
 }

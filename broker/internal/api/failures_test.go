@@ -20,19 +20,19 @@ func TestFailures(t *testing.T) {
 		t.Errorf("the setting is not kept to: %v", got)
 	}
 	var log strings.Builder
-	f := &failures{logger: slog.New(slog.NewTextHandler(&log, nil))}
+	f := &authFailures{logger: slog.New(slog.NewTextHandler(&log, nil))}
 	r := &request{caller: caller{id: &Identity{Listener: "L"}, client: strings.Repeat("c", 30_000)}}
-	for i := range 10 * mostKinds {
+	for i := range 10 * maxKinds {
 		f.log(r, fmt.Sprint(i, strings.Repeat("u", 60_000)), "wrong password")
 	}
 	for range 100 {
 		f.log(r, "alice", "wrong password")
 	}
 	// A minute that ends meanwhile may say everything again.
-	if lines := strings.Count(log.String(), "\n"); lines < mostKinds || lines > 2*(mostKinds+4) || log.Len() > 1000*lines {
+	if lines := strings.Count(log.String(), "\n"); lines < maxKinds || lines > 2*(maxKinds+4) || log.Len() > 1000*lines {
 		t.Errorf("%d lines, %d bytes", lines, log.Len())
 	}
-	if len(f.kinds) > mostKinds+1 {
+	if len(f.kinds) > maxKinds+1 {
 		t.Errorf("%d kinds are remembered", len(f.kinds))
 	}
 }

@@ -9,37 +9,38 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// Fetch sessions (KIP-227): the broker remembers what a consumer asks for, which then sends what changes only, and is sent only what has
-// something new. A session is begun by a full fetch with epoch 0, and each fetch of it has the next epoch, so that neither side can miss a
-// change without knowing it. Who is given no session (id 0) asks for everything each time, which is always right.
+// Fetch sessions (KIP-227) let a consumer send only changes to its partition set, and receive only partitions with
+// updates. Each fetch carries the next epoch, so neither side can miss a change unnoticed. A consumer that gets no
+// session (ID 0) sends full fetches, which always works.
 //
-//	epoch  -1        a full fetch without a session; one that is named ends
-//	epoch   0        a full fetch, and a session if there is room; one that is named ends
-//	epoch   1 …      the session's next fetch: partitions to add or change, and those to forget
+//	epoch  -1    a full fetch without a session; closes the session that it names
+//	epoch   0    a full fetch that creates a session if there is space; closes the session that it names
+//	epoch   1 …  an incremental fetch: partitions to add, change or forget
 //
-// A session is not tied to a connection, as in Kafka, but it is to who opened it: for others there is none of that id.
+// As in Kafka, a session is not tied to a connection. It is tied to its principal, and is invisible to others.
 
-// fetchSessions are the sessions of all connections.
+// fetchSessions is the broker's session cache.
 type fetchSessions struct {
-	mu    sync.Mutex
-	slots int // so many sessions; 0: none
-	parts int // so many partitions in all of them
-	held  int // partitions
-	byID  map[int32]*fetchSession
+	mu       sync.Mutex
+	slots    int // maximum sessions; 0 disables them
+	maxParts int // maximum partitions in all sessions
+	numParts int // partitions in all sessions
+	byID     map[int32]*fetchSession
 }
 
-// maxSessionParts bounds what all sessions hold to about 100 MB. A low memory limit lowers it.
+// maxSessionParts bounds the cache to about 100 MB. A low memory limit lowers it.
 const maxSessionParts = 500_000
 
-// sessionIdle is how long a session must have been idle to make room for another one (Kafka: min.incremental.fetch.session.eviction.ms).
+// sessionIdle is how long a session must be idle before it can be evicted (Kafka:
+// min.incremental.fetch.session.eviction.ms).
 const sessionIdle = 2 * time.Minute
 
 // fetchSession is one session. fetchSessions.mu guards it.
 type fetchSession struct {
-	owner     string // its principal
-	id, epoch int32  // epoch: of the next fetch
+	owner     string // principal
+	id, epoch int32  // epoch is that of the next fetch
 	used      time.Time
-	byTopicID bool // of versions 13 and later
+	byTopicID bool // versions 13 and later
 	parts     []*sessionPart
 	index     map[partKey]*sessionPart
 }
@@ -52,26 +53,29 @@ type partKey struct {
 
 type sessionPart struct {
 	partKey
-	ask         wire.FetchRequestPartition
-	high, start int64          // as last told; -1: not yet
-	told        wire.ErrorCode // since it was last asked for by name
+	request     wire.FetchRequestPartition
+	high, start int64          // as last sent; -1: not yet
+	sentError   wire.ErrorCode // the last error sent since a request named the partition
 }
 
-// asked is what a fetch asks for.
-type asked struct {
-	topics []wire.FetchRequestTopic
-	told   []wire.ErrorCode // of a session's partitions, in their order; nil: no errors
+// fetchSet is the partitions that a fetch reads.
+type fetchSet struct {
+	topics     []wire.FetchRequestTopic
+	sentErrors []wire.ErrorCode // by partition, in session order; nil: no errors
 }
 
-// knows says whether the client was told of this error in the nth partition, and has not asked for that by name since.
-func (a *asked) knows(n int, code wire.ErrorCode) bool { return n < len(a.told) && a.told[n] == code }
+// alreadySent reports whether the client has received this error for the nth partition, and has not named the partition
+// since.
+func (a *fetchSet) alreadySent(n int, code wire.ErrorCode) bool {
+	return n < len(a.sentErrors) && a.sentErrors[n] == code
+}
 
 func newFetchSessions(slots int) *fetchSessions {
-	return &fetchSessions{slots: slots, parts: maxSessionParts, byID: map[int32]*fetchSession{}}
+	return &fetchSessions{slots: slots, maxParts: maxSessionParts, byID: map[int32]*fetchSession{}}
 }
 
-// of finds a session of a principal, nil where it has none of that id.
-func (s *fetchSessions) of(owner string, id int32) *fetchSession {
+// get returns a principal's session, or nil.
+func (s *fetchSessions) get(owner string, id int32) *fetchSession {
 	if f := s.byID[id]; f != nil && f.owner == owner {
 		return f
 	}
@@ -82,86 +86,86 @@ func (s *fetchSessions) of(owner string, id int32) *fetchSession {
 func (s *fetchSessions) size(owner string, id int32) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f := s.of(owner, id); f != nil {
+	if f := s.get(owner, id); f != nil {
 		return len(f.parts)
 	}
 	return 0
 }
 
-// hasLongName says whether a request has a name that is too long for a topic. A session would keep a copy of it for each partition.
+// hasLongName reports whether a request has an overlong topic name, which a session would copy for each partition.
 func hasLongName(r *wire.FetchRequest) bool {
 	const longest = 249
 	return slices.ContainsFunc(r.Topics, func(t wire.FetchRequestTopic) bool { return len(t.Name) > longest })
 }
 
-// begin looks at what a request says of a session. whole is what the session asks for, in memory of its own; without one it is a full fetch of what the
-// request names.
-func (s *fetchSessions) begin(owner string, r *wire.FetchRequest, byTopicID bool, now time.Time) (session *fetchSession, whole asked, code wire.ErrorCode) {
+// begin applies a request to its session, and returns a copy of the session's partitions. A nil session without an
+// error means a full fetch.
+func (s *fetchSessions) begin(owner string, r *wire.FetchRequest, byTopicID bool, now time.Time) (session *fetchSession, whole fetchSet, code wire.ErrorCode) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.SessionEpoch == 0 || r.SessionEpoch == -1 {
 		if r.SessionID != 0 {
-			s.end(s.of(owner, r.SessionID))
+			s.end(s.get(owner, r.SessionID))
 		}
-		return nil, asked{}, wire.CodeNone
+		return nil, fetchSet{}, wire.CodeNone
 	}
-	f := s.of(owner, r.SessionID)
+	f := s.get(owner, r.SessionID)
 	switch {
 	case f == nil:
-		return nil, asked{}, wire.CodeFetchSessionIDNotFound
+		return nil, fetchSet{}, wire.CodeFetchSessionIDNotFound
 	case r.SessionEpoch != f.epoch:
-		return nil, asked{}, wire.CodeInvalidFetchSessionEpoch
+		return nil, fetchSet{}, wire.CodeInvalidFetchSessionEpoch
 	case hasLongName(r):
 		s.end(f)
-		return nil, asked{}, wire.CodeFetchSessionIDNotFound
+		return nil, fetchSet{}, wire.CodeFetchSessionIDNotFound
 	case f.byTopicID != byTopicID:
 		s.end(f)
-		return nil, asked{}, wire.CodeFetchSessionTopicIDError
+		return nil, fetchSet{}, wire.CodeFetchSessionTopicIDError
 	}
-	s.held -= len(f.parts)
-	f.change(r)
-	s.held += len(f.parts)
-	if s.held > s.parts { // it may ask for everything itself
+	s.numParts -= len(f.parts)
+	f.update(r)
+	s.numParts += len(f.parts)
+	if s.numParts > s.maxParts { // the client falls back to full fetches
 		s.end(f)
-		return nil, asked{}, wire.CodeFetchSessionIDNotFound
+		return nil, fetchSet{}, wire.CodeFetchSessionIDNotFound
 	}
 	f.epoch, f.used = nextEpoch(f.epoch), now
-	return f, f.ask(), wire.CodeNone
+	return f, f.fetchSet(), wire.CodeNone
 }
 
-// nextEpoch goes round to 1.
+// nextEpoch wraps around to 1.
 func nextEpoch(e int32) int32 { return max(e+1, 1) }
 
 func (s *fetchSessions) end(f *fetchSession) {
 	if f != nil && s.byID[f.id] == f {
 		delete(s.byID, f.id)
-		s.held -= len(f.parts)
+		s.numParts -= len(f.parts)
 	}
 }
 
-// create makes a session of a full fetch that was answered; nil where there is no room.
+// create starts a session from a completed full fetch. It returns nil if the cache is full.
 func (s *fetchSessions) create(owner string, r *wire.FetchRequest, resp *wire.FetchResponse, byTopicID bool, now time.Time) *fetchSession {
 	if hasLongName(r) {
 		return nil
 	}
 	f := &fetchSession{owner: owner, epoch: 1, used: now, byTopicID: byTopicID, index: map[partKey]*sessionPart{}}
-	f.change(r)
+	f.update(r)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.room(now) || s.held+len(f.parts) > s.parts {
+	if !s.makeSpace(now) || s.numParts+len(f.parts) > s.maxParts {
 		return nil
 	}
 	for f.id == 0 || s.byID[f.id] != nil {
-		f.id = 1 + rand.Int32N(1<<31-1) // so that nobody meets another's by counting
+		f.id = 1 + rand.Int32N(1<<31-1) // random, so that IDs cannot be guessed
 	}
 	s.byID[f.id] = f
-	s.held += len(f.parts)
-	f.told(resp, nil)
+	s.numParts += len(f.parts)
+	f.recordResponse(resp, nil)
 	return f
 }
 
-// room makes room for one more session, if there is one that was idle for long enough.
-func (s *fetchSessions) room(now time.Time) bool {
+// makeSpace reports whether another session fits, evicting an idle one if necessary.
+func (s *fetchSessions) makeSpace(now time.Time) bool {
 	if len(s.byID) < s.slots {
 		return true
 	}
@@ -178,8 +182,8 @@ func (s *fetchSessions) room(now time.Time) bool {
 	return true
 }
 
-// change takes in what a request adds, changes and forgets.
-func (f *fetchSession) change(r *wire.FetchRequest) {
+// update applies a request's added, changed and forgotten partitions.
+func (f *fetchSession) update(r *wire.FetchRequest) {
 	for _, t := range r.ForgottenTopics {
 		for _, i := range t.Partitions {
 			delete(f.index, f.key(t.Name, t.TopicID, i))
@@ -196,7 +200,7 @@ func (f *fetchSession) change(r *wire.FetchRequest) {
 				p = &sessionPart{partKey: k, high: -1, start: -1}
 				f.parts, f.index[k] = append(f.parts, p), p
 			}
-			p.ask, p.told = ask, wire.CodeNone
+			p.request, p.sentError = ask, wire.CodeNone
 		}
 	}
 }
@@ -208,45 +212,45 @@ func (f *fetchSession) key(name []byte, id wire.UUID, index int32) partKey {
 	return partKey{name: string(name), index: index}
 }
 
-// ask is everything that the session asks for. A topic may be there twice: partitions are asked for in the order of the session.
-func (f *fetchSession) ask() (out asked) {
+// fetchSet lists the session's partitions in session order, so a topic may occur more than once.
+func (f *fetchSession) fetchSet() (out fetchSet) {
 	for i, p := range f.parts {
 		if i == 0 || f.parts[i-1].name != p.name || f.parts[i-1].id != p.id {
 			out.topics = append(out.topics, wire.FetchRequestTopic{Name: []byte(p.name), TopicID: p.id})
 		}
 		last := &out.topics[len(out.topics)-1]
-		last.Partitions = append(last.Partitions, p.ask)
-		if p.told != wire.CodeNone && out.told == nil {
-			out.told = make([]wire.ErrorCode, len(f.parts))
+		last.Partitions = append(last.Partitions, p.request)
+		if p.sentError != wire.CodeNone && out.sentErrors == nil {
+			out.sentErrors = make([]wire.ErrorCode, len(f.parts))
 		}
-		if out.told != nil {
-			out.told[i] = p.told
+		if out.sentErrors != nil {
+			out.sentErrors[i] = p.sentError
 		}
 	}
 	return out
 }
 
-// told notes what a response says, and tells keep of each partition whether it has anything new. Partitions with records go to the end, so
-// that those behind them have their turn.
-func (f *fetchSession) told(resp *wire.FetchResponse, keep func(topic, part int, news bool)) {
+// recordResponse remembers what resp reports, and calls keep with whether each partition changed. Partitions that
+// returned records move to the end, for fairness.
+func (f *fetchSession) recordResponse(resp *wire.FetchResponse, keep func(topic, part int, changed bool)) {
 	served := map[*sessionPart]bool{}
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
 			out := &t.Partitions[j]
 			p := f.index[f.key(t.Name, t.TopicID, out.PartitionIndex)]
-			news := p == nil || out.ErrorCode != wire.CodeNone || out.RecordsSize > 0 || out.PreferredReadReplica >= 0 || out.HighWatermark != p.high || out.LogStartOffset != p.start
+			changed := p == nil || out.ErrorCode != wire.CodeNone || out.RecordsSize > 0 || out.PreferredReadReplica >= 0 || out.HighWatermark != p.high || out.LogStartOffset != p.start
 			if p != nil {
-				p.high, p.start, p.told = out.HighWatermark, out.LogStartOffset, out.ErrorCode
+				p.high, p.start, p.sentError = out.HighWatermark, out.LogStartOffset, out.ErrorCode
 				if out.ErrorCode != wire.CodeNone {
-					p.high = -1 // the next response without an error is news
+					p.high = -1 // so that the next error-free result counts as changed
 				}
 				if out.RecordsSize > 0 {
 					served[p] = true
 				}
 			}
 			if keep != nil {
-				keep(i, j, news)
+				keep(i, j, changed)
 			}
 		}
 	}
@@ -263,12 +267,12 @@ func (f *fetchSession) told(resp *wire.FetchResponse, keep func(topic, part int,
 	}
 }
 
-// finish notes a session's response and takes out of it what is not new.
+// finish records an incremental response, and removes its unchanged partitions.
 func (s *fetchSessions) finish(f *fetchSession, resp *wire.FetchResponse) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	fresh := make([][]bool, len(resp.Topics))
-	f.told(resp, func(topic, _ int, news bool) { fresh[topic] = append(fresh[topic], news) })
+	f.recordResponse(resp, func(topic, _ int, changed bool) { fresh[topic] = append(fresh[topic], changed) })
 	topics := resp.Topics[:0]
 	for i := range resp.Topics {
 		t := resp.Topics[i]
@@ -278,7 +282,7 @@ func (s *fetchSessions) finish(f *fetchSession, resp *wire.FetchResponse) {
 				parts = append(parts, t.Partitions[j])
 			}
 		}
-		clear(t.Partitions[len(parts):]) // the memory is used again
+		clear(t.Partitions[len(parts):]) // the memory is reused
 		if t.Partitions = parts; len(parts) > 0 {
 			topics = append(topics, t)
 		}

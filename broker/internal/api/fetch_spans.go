@@ -7,11 +7,11 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// fetchedSpans are the records that a fetch has read and not sent.
+// fetchedSpans holds the records that a fetch has read but not sent.
 type fetchedSpans struct {
-	all   []engine.Span          // one per partition, in order; empty where there is nothing
-	from  []*partition.Partition // of each span; nil where there is nothing
-	bytes int                    // in all of them
+	all   []engine.Span          // one per partition, in order; may be empty
+	from  []*partition.Partition // the source of each span; nil for an empty one
+	bytes int
 }
 
 func (x *fetchedSpans) add(span engine.Span, from *partition.Partition) {
@@ -19,7 +19,7 @@ func (x *fetchedSpans) add(span engine.Span, from *partition.Partition) {
 	x.bytes += span.Size()
 }
 
-// drop lets go of the records, and keeps the memory for the next ones.
+// drop releases the spans, and keeps the slices for reuse.
 func (x *fetchedSpans) drop() {
 	for i := range x.all {
 		x.all[i].Release()
@@ -28,7 +28,7 @@ func (x *fetchedSpans) drop() {
 	x.all, x.from, x.bytes = x.all[:0], x.from[:0], 0
 }
 
-// splice puts the records into a response. cuts has a place for each span that is not empty.
+// splice moves the spans into a response. cuts has a position for each non-empty span.
 func (x *fetchedSpans) splice(o *listen.Out, cuts []wire.Cut) {
 	n := 0
 	for i := range x.all {
@@ -36,7 +36,7 @@ func (x *fetchedSpans) splice(o *listen.Out, cuts []wire.Cut) {
 			continue
 		}
 		x.from[i].Traffic.Sent(x.all[i].Size())
-		span := x.all[i] // the Out's from here on
+		span := x.all[i] // owned by o from here
 		o.Splice(cuts[n].At, &span)
 		x.all[i] = engine.Span{}
 		n++

@@ -134,7 +134,7 @@ func TestNamesAreAnsweredOnce(t *testing.T) {
 	if len(described.Groups) != 1 || len(consumers.Groups) != 1 || len(deleted.Results) != 1 || len(fetched.Groups) != 2 {
 		t.Errorf("%d, %d, %d and %d answers", len(described.Groups), len(consumers.Groups), len(deleted.Results), len(fetched.Groups))
 	}
-	if got := once([]string{"b", "a", "b", "c", "a"}); !slices.Equal(got, []string{"b", "a", "c"}) {
+	if got := uniqueNames([]string{"b", "a", "b", "c", "a"}); !slices.Equal(got, []string{"b", "a", "c"}) {
 		t.Errorf("%v", got)
 	}
 }

@@ -10,32 +10,33 @@ import (
 	"github.com/streambus/streambus/broker/internal/listen"
 )
 
-// Identity is who is at the other end of a connection. Rules, quotas, descriptions of groups and the audit log go by it, never by what a
-// client says of itself in its requests. It does not change: who logs in again gets a new one, and requests that were begun before keep theirs.
+// Identity is the established identity of a connection's client. ACLs, quotas, group descriptions and the audit log use
+// it, never what a request claims. It is immutable: re-authentication creates a new one, and in-flight requests keep
+// the old.
 type Identity struct {
 	Principal string     // TYPE:NAME, as in User:alice
-	Host      netip.Addr // where it comes from, an IPv4 address as such; the zero Addr: this machine, by a unix socket
-	Listener  string     // by which it came
-	Mechanism string     // by which it has shown who it is: SCRAM-SHA-512, or SSL for a certificate; "": it has not
-	Expires   time.Time  // till when that counts; zero: as long as the connection lasts
-	Super     bool       // may do everything, whatever rules say
-	Broker    bool       // another broker of the cluster
-	Via       string     // the broker that has passed the request on, by its id; "": nobody has
+	Host      netip.Addr // with IPv4 unmapped; zero for the Unix socket
+	Listener  string
+	Mechanism string    // a SASL mechanism, SSL for a client certificate, or UNIX; empty: unauthenticated
+	Expires   time.Time // when re-authentication is due; zero: never
+	Super     bool      // bypasses ACLs
+	Broker    bool      // another broker of the cluster
+	Via       string    // ID of the broker that forwarded the request, if any
 }
 
-// Anonymous is the principal of who has not shown who it is, as in Kafka.
+// Anonymous is the principal of an unauthenticated client, as in Kafka.
 const Anonymous = "User:ANONYMOUS"
 
-// byUnixSocket is the Mechanism of who could open the data directory's socket.
+// byUnixSocket is the Mechanism of a client on the data directory's Unix socket.
 const byUnixSocket = "UNIX"
 
-// User is the principal's name, by which quotas go.
+// User returns the principal's name, which is the key for quotas.
 func (i *Identity) User() string {
 	_, name, _ := strings.Cut(i.Principal, ":")
 	return name
 }
 
-// address is where it comes from, for people.
+// address formats Host for logs.
 func (i *Identity) address() string {
 	if !i.Host.IsValid() {
 		return "local"
@@ -43,16 +44,18 @@ func (i *Identity) address() string {
 	return i.Host.String()
 }
 
-// stranger is the Identity with which a connection begins: that of its certificate, or nobody's. Those that come one after the other from the same address share it: there may be
-// thousands, of one proxy.
-func (s *Server) stranger(peer listen.Peer) *Identity {
+// initialIdentity returns a connection's identity before SASL: from the Unix socket, the inter-broker listener or a
+// client certificate, and otherwise anonymous. Consecutive equal identities share one value, since a proxy may open
+// thousands of connections.
+func (s *Server) initialIdentity(peer listen.Peer) *Identity {
 	i := Identity{Principal: Anonymous, Listener: peer.Listener}
 	if tcp, ok := peer.Remote.(*net.TCPAddr); ok {
 		i.Host = tcp.AddrPort().Addr().Unmap()
 	}
-	if _, local := peer.Remote.(*net.UnixAddr); local && peer.UID >= 0 { // who can open the socket could read every byte of the data directory
+	// access to the socket implies access to the whole data directory
+	if _, local := peer.Remote.(*net.UnixAddr); local && peer.UID >= 0 {
 		i.Principal, i.Mechanism, i.Super = "Unix:"+strconv.Itoa(peer.UID), byUnixSocket, true
-	} else if peer.Listener == s.Brokers && s.Brokers != "" { // who got in there is one
+	} else if peer.Listener == s.PeerListener && s.PeerListener != "" { // that listener admits only brokers
 		i.Principal, i.Super, i.Broker = "Broker:"+peer.User, true, true
 		if peer.TLS != nil {
 			i.Mechanism = "SSL"
@@ -60,9 +63,9 @@ func (s *Server) stranger(peer listen.Peer) *Identity {
 	} else if peer.User != "" {
 		i.Principal, i.Mechanism = "User:"+peer.User, "SSL"
 	}
-	if last := s.last.Load(); last != nil && *last == i {
+	if last := s.lastIdentity.Load(); last != nil && *last == i {
 		return last
 	}
-	s.last.Store(&i)
+	s.lastIdentity.Store(&i)
 	return &i
 }

@@ -88,7 +88,7 @@ func TestNobodyMakesTheTopic(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		f.Txns.Here = coordinators.Standalone(c)
+		f.Txns.Local = coordinators.Standalone(c)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		_, ok := f.do(ctx, frameOf(3, &wire.AddOffsetsToTxnRequest{TransactionalID: "x", GroupID: "g"}))

@@ -49,8 +49,8 @@ func TestTopicMadeAgainIsKnown(t *testing.T) {
 	here, newest := newFixture(t), newFixture(t)
 	here.create(t, "t")
 	newest.create(t, "t")
-	l := layout{topics: here.Topics, store: newest.Store, cluster: new(members.Cluster)}
-	if got, want := l.known("t"), newest.Topics.Topic("t"); got == nil || got.ID != want.ID {
+	l := metadataView{topics: here.Topics, store: newest.Store, cluster: new(members.Cluster)}
+	if got, want := l.latestTopic("t"), newest.Topics.Topic("t"); got == nil || got.ID != want.ID {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 }

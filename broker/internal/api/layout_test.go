@@ -19,7 +19,7 @@ func TestStandIn(t *testing.T) {
 		"all are fenced":          {1, 3, nil, 1},
 		"there is none":           {meta.NoBroker, 3, []node{{id: 3}}, meta.NoBroker},
 	} {
-		if got := standIn(c.controller, c.self, c.told); got != c.want {
+		if got := advertisedController(c.controller, c.self, c.told); got != c.want {
 			t.Errorf("%s: broker %d, not %d", name, got, c.want)
 		}
 	}

@@ -16,17 +16,18 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// Who leads, for clients that ask the wrong broker, or the right one a moment too early.
-//
-// Some clients give up after a few hundred milliseconds of errors, others do not look at the metadata again for seconds. So a request waits for a
-// change of leaders that is on its way, Metadata names nobody who is dead, and who is refused is told where to go (KIP-951).
+// Some clients give up after a few hundred milliseconds of errors, and others do not refresh their metadata for
+// seconds. So a request waits briefly for a leader change in progress, Metadata avoids naming a dead leader, and a
+// refusal names the current leader (KIP-951).
 
-// moveTime is how long a request waits for a change of leaders: less than any client's patience, and more than the change takes.
-const moveTime = 500 * time.Millisecond
+// leaderWait is how long a request waits for a leader change: longer than the change takes, and shorter than any
+// client's timeout.
+const leaderWait = 500 * time.Millisecond
 
-// leads finds a partition that this broker leads, in the epoch that the client knows, if it says which. Errors: topics.ErrNoTopic, errTopicID,
-// topics.ErrPartition, topics.ErrOffline, partition.ErrFencedEpoch, partition.ErrUnknownEpoch, partition.ErrNotLeader.
-func (l *layout) leads(name []byte, id wire.UUID, byID bool, index int32, epoch batch.Epoch) (*topics.Topic, *partition.Partition, error) {
+// leaderPartition finds a partition that this broker leads, and checks the client's leader epoch if it has one. Errors:
+// topics.ErrNoTopic, errTopicID, topics.ErrPartition, topics.ErrOffline, partition.ErrFencedEpoch,
+// partition.ErrUnknownEpoch, partition.ErrNotLeader.
+func (l *metadataView) leaderPartition(name []byte, id wire.UUID, byID bool, index int32, epoch batch.Epoch) (*topics.Topic, *partition.Partition, error) {
 	t, err := l.topic(name, id, byID)
 	if err != nil {
 		return nil, nil, err
@@ -35,7 +36,7 @@ func (l *layout) leads(name []byte, id wire.UUID, byID bool, index int32, epoch 
 	if err != nil {
 		return t, nil, err
 	}
-	if err := p.Role().CheckEpoch(epoch); err != nil { // before who leads: a client that knows more than this broker tries again
+	if err := p.Role().CheckEpoch(epoch); err != nil { // before leadership, so that a client with a newer epoch retries here
 		return t, nil, err
 	}
 	if r := p.Role(); !r.Leads() {
@@ -44,14 +45,15 @@ func (l *layout) leads(name []byte, id wire.UUID, byID bool, index int32, epoch 
 	return t, p, nil
 }
 
-// catchUp has this broker know what any client may know by now.
-func (l *layout) catchUp(ctx context.Context) {
+// catchUp waits until this broker has applied all metadata that a client may have seen.
+func (l *metadataView) catchUp(ctx context.Context) {
 	l.cluster.Detector.CatchUp(ctx)
 	_ = l.topics.Await(ctx, l.store.Image().Index())
 }
 
-// soon says whether this broker may lead a partition in a moment: it is to, or whoever does may have ended.
-func (l *layout) soon(t *topics.Topic, index int32) bool {
+// mayLeadSoon reports whether this replica is the assigned leader, or the leader is missing or suspected to have
+// failed.
+func (l *metadataView) mayLeadSoon(t *topics.Topic, index int32) bool {
 	if t == nil {
 		return false
 	}
@@ -59,8 +61,8 @@ func (l *layout) soon(t *topics.Topic, index int32) bool {
 	return ok && slices.Contains(at.Brokers, l.node) && (at.Leader == l.node || at.Leader == meta.NoBroker || l.cluster.Detector.Suspected(at.Leader))
 }
 
-// leadersOf are the other brokers that lead partitions of some topics. known is false if there is one that this broker does not know.
-func (l *layout) leadersOf(asked []wire.MetadataRequestTopic) (out []int32, known bool) {
+// leadersOf lists the other brokers that lead partitions of the topics. known is false if any topic is unknown here.
+func (l *metadataView) leadersOf(asked []wire.MetadataRequestTopic) (out []int32, known bool) {
 	i := l.store.Image()
 	known = true
 	for _, in := range asked {
@@ -81,9 +83,9 @@ func (l *layout) leadersOf(asked []wire.MetadataRequestTopic) (out []int32, know
 	return out, known
 }
 
-// awaitLeaders waits until all who lead some topics are known to be there, which may take another leader, for moveTime at most.
-func (l *layout) awaitLeaders(ctx context.Context, asked []wire.MetadataRequestTopic) {
-	ctx, cancel := context.WithTimeout(ctx, moveTime)
+// awaitLeaders waits up to leaderWait until the topics' leaders are known to be alive, which may take an election.
+func (l *metadataView) awaitLeaders(ctx context.Context, asked []wire.MetadataRequestTopic) {
+	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
 	leaders, known := l.leadersOf(asked)
 	if !known {
@@ -101,51 +103,51 @@ func (l *layout) awaitLeaders(ctx context.Context, asked []wire.MetadataRequestT
 	})
 }
 
-// led is layout.leads that waits for a moment if this broker is about to lead the partition.
-func (r *request) led(name []byte, id wire.UUID, byID bool, index int32, epoch batch.Epoch) (*topics.Topic, *partition.Partition, error) {
-	t, p, err := r.s.layout.leads(name, id, byID, index, epoch)
-	if err == nil || r.s.Cluster == nil || !early(err) {
+// leaderPartition is metadataView.leaderPartition with a brief wait if this broker is about to become the leader.
+func (r *request) leaderPartition(name []byte, id wire.UUID, byID bool, index int32, epoch batch.Epoch) (*topics.Topic, *partition.Partition, error) {
+	t, p, err := r.s.metadata.leaderPartition(name, id, byID, index, epoch)
+	if err == nil || r.s.Cluster == nil || !mayBeStale(err) {
 		return t, p, err
 	}
-	return r.ledSoon(name, id, byID, index, epoch)
+	return r.awaitLeaderPartition(name, id, byID, index, epoch)
 }
 
-// ledSoon is apart from led so that the closure costs only who waits.
-func (r *request) ledSoon(name []byte, id wire.UUID, byID bool, index int32, epoch batch.Epoch) (t *topics.Topic, p *partition.Partition, err error) {
+// awaitLeaderPartition is separate so that the fast path does not allocate the closure.
+func (r *request) awaitLeaderPartition(name []byte, id wire.UUID, byID bool, index int32, epoch batch.Epoch) (t *topics.Topic, p *partition.Partition, err error) {
 	r.wait(func(ctx context.Context) {
-		r.s.layout.catchUp(ctx)
+		r.s.metadata.catchUp(ctx)
 		_ = r.s.Topics.Until(ctx, func() bool {
-			t, p, err = r.s.layout.leads(name, id, byID, index, epoch)
-			return err == nil || !r.s.layout.soon(t, index)
+			t, p, err = r.s.metadata.leaderPartition(name, id, byID, index, epoch)
+			return err == nil || !r.s.metadata.mayLeadSoon(t, index)
 		})
 	})
 	return t, p, err
 }
 
-// wait has the request, and what comes after it on the connection, wait: for moveTime at most, however much of it is early. The client does not
-// pay for that.
+// wait blocks the request, and so its connection, in f. All waits of a request share one deadline of leaderWait, and do
+// not count against the client's quota.
 func (r *request) wait(f func(ctx context.Context)) {
 	begin := time.Now()
-	if r.patience.IsZero() {
-		r.patience = begin.Add(moveTime)
+	if r.waitDeadline.IsZero() {
+		r.waitDeadline = begin.Add(leaderWait)
 	}
-	ctx, cancel := context.WithDeadline(r.ctx, r.patience)
+	ctx, cancel := context.WithDeadline(r.ctx, r.waitDeadline)
 	defer cancel()
 	f(ctx)
 	r.waited += time.Since(begin)
 }
 
-// coordinates says whether this broker coordinates the groups still that it does as far as it knows. It may be cut off from the others, one of which may
-// lead in its place: only who is in sync with it can, so they are asked. When it returns, the topics that there are known here, too.
-func (r *request) coordinates(groups []string) (sure bool) {
+// confirmCoordinator reports whether this broker still coordinates the groups that it believes it does. It may be
+// partitioned and replaced, but only by an ISR member, so it asks those. It also catches up on the topic metadata.
+func (r *request) confirmCoordinator(groups []string) (confirmed bool) {
 	if r.s.Cluster == nil {
 		return true
 	}
-	r.wait(func(ctx context.Context) { sure = r.s.layout.coordinates(ctx, groups) })
-	return sure
+	r.wait(func(ctx context.Context) { confirmed = r.s.metadata.confirmCoordinator(ctx, groups) })
+	return confirmed
 }
 
-func (l *layout) coordinates(ctx context.Context, groups []string) (sure bool) {
+func (l *metadataView) confirmCoordinator(ctx context.Context, groups []string) (confirmed bool) {
 	t := l.topics.Topic(topics.OffsetsTopic)
 	if t == nil {
 		return true
@@ -162,22 +164,23 @@ func (l *layout) coordinates(ctx context.Context, groups []string) (sure bool) {
 	defer names.Wait()
 	names.Go(func() { l.cluster.Detector.CatchUp(ctx) })
 	return l.cluster.Detector.CaughtUpWith(ctx, slices.Compact(inSync)) &&
-		l.topics.Until(ctx, func() bool { return !slices.ContainsFunc(mine, func(i int32) bool { return l.moving(t, i) }) }) == nil
+		l.topics.Until(ctx, func() bool { return !slices.ContainsFunc(mine, func(i int32) bool { return l.roleChanging(t, i) }) }) == nil
 }
 
-// strayed says that another broker may coordinate a group by now, and this one is cut off and has not heard of it. A member that stayed here would be
-// missing there, and what it reads be given to others.
-func (r *request) strayed(ctx context.Context, group string) bool {
+// mayHaveMoved reports whether this broker is cut off and another may coordinate the group by now. A member that stayed
+// here would be missing there, and its partitions would be assigned to others.
+func (r *request) mayHaveMoved(ctx context.Context, group string) bool {
 	if r.s.Cluster == nil || !r.s.Cluster.Peers.CutOff() {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, moveTime)
+	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
-	return !r.s.layout.coordinates(ctx, []string{group})
+	return !r.s.metadata.confirmCoordinator(ctx, []string{group})
 }
 
-// inRebalance waits for an answer that may take as long as a rebalance, unless the group has strayed meanwhile. Errors: the context's, coordinators.ErrNotHere.
-func inRebalance[T any](ctx context.Context, r *request, id string, reply *group.Reply[T]) (T, error) {
+// awaitRebalance waits for a reply that may take a whole rebalance, unless the group may have moved meanwhile. Errors:
+// the context's, coordinators.ErrNotHere.
+func awaitRebalance[T any](ctx context.Context, r *request, id string, reply *group.Reply[T]) (T, error) {
 	for r.s.Cluster != nil {
 		soon, cancel := context.WithTimeout(ctx, time.Second)
 		a, err := reply.Wait(soon)
@@ -185,60 +188,61 @@ func inRebalance[T any](ctx context.Context, r *request, id string, reply *group
 		switch {
 		case err == nil || ctx.Err() != nil:
 			return a, err
-		case r.strayed(ctx, id):
+		case r.mayHaveMoved(ctx, id):
 			return a, coordinators.ErrNotCoordinator
 		}
 	}
 	return reply.Wait(ctx)
 }
 
-// moving says that this broker's part in a partition is not yet what its metadata says.
-func (l *layout) moving(t *topics.Topic, index int32) bool {
+// roleChanging reports whether this broker has yet to apply a partition's latest leader epoch.
+func (l *metadataView) roleChanging(t *topics.Topic, index int32) bool {
 	at, known := l.replicas(t, index)
 	p, _ := t.Local(int(index))
 	return known && p != nil && p.Epoch() != at.Epoch
 }
 
-// oneOfMany gives the coordinator of one of the ids that a request may name. Of those that load, all together are waited for as long as one.
-func oneOfMany[C coordinators.Coordinator](r *request, all *coordinators.Directory[C], id string) (c C, err error) {
+// awaitCoordinator returns the coordinator of one of a request's IDs. All waits for loading coordinators share the
+// request's deadline.
+func awaitCoordinator[C coordinators.Coordinator](r *request, all *coordinators.Directory[C], id string) (c C, err error) {
 	if c, err = all.TryGet(id); err != nil {
 		r.wait(func(ctx context.Context) { c, err = all.Get(ctx, id) })
 	}
 	return c, err
 }
 
-// early says whether a client may be refused only because it knows more than this broker does, and will soon.
-func early(err error) bool {
+// mayBeStale reports whether err may only mean that the client's metadata is newer than this broker's.
+func mayBeStale(err error) bool {
 	return errors.Is(err, partition.ErrNotLeader) && !errors.Is(err, partition.ErrDeposed) || errors.Is(err, partition.ErrUnknownEpoch) || errors.Is(err, topics.ErrNoTopic) ||
 		errors.Is(err, errTopicID) || errors.Is(err, topics.ErrPartition)
 }
 
-// current is for questions about settings, quotas, users and rules: what was changed by way of another broker is to be seen here.
-func (r *request) current() {
+// catchUp lets a read of settings, quotas, users or ACLs see changes made through other brokers.
+func (r *request) catchUp() {
 	if r.s.Cluster != nil {
-		r.wait(r.s.layout.catchUp)
+		r.wait(r.s.metadata.catchUp)
 	}
 }
 
-// hints tell a client that is refused who leads (KIP-951).
-type hints struct {
-	in    *layout
-	at    string // the listener that it came by
-	nodes []wire.NodeEndpoint
+// leaderHints collects the current leaders for a response with errors (KIP-951).
+type leaderHints struct {
+	view     *metadataView
+	listener string
+	nodes    []wire.NodeEndpoint
 }
 
-// of gives the leader of a partition; nil: nobody who could serve the client now is known to lead.
-func (h *hints) of(name []byte, id wire.UUID, byID bool, index int32) *wire.LeaderIDAndEpoch {
-	t, err := h.in.topic(name, id, byID)
+// of returns a partition's leader, or nil if no reachable leader is known.
+func (h *leaderHints) of(name []byte, id wire.UUID, byID bool, index int32) *wire.LeaderIDAndEpoch {
+	t, err := h.view.topic(name, id, byID)
 	if err != nil {
 		return nil
 	}
-	at, ok := h.in.replicas(t, index)
-	b := h.in.store.Image().Registered[at.Leader]
-	if !ok || b == nil || b.Fenced || h.in.cluster.Detector.Suspected(b.ID) {
+	at, ok := h.view.replicas(t, index)
+	b := h.view.store.Image().Registered[at.Leader]
+	if !ok || b == nil || b.Fenced || h.view.cluster.Detector.Suspected(b.ID) {
 		return nil
 	}
-	n, ok := nodeOf(b, h.at)
+	n, ok := nodeOf(b, h.listener)
 	if !ok {
 		return nil
 	}

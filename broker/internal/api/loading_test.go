@@ -43,7 +43,7 @@ func TestManyOfOneThatLoads(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f.Groups, f.Txns.Here = loading[*group.Coordinator](t, p), loading[*txn.Coordinator](t, p)
+		f.Groups, f.Txns.Local = loading[*group.Coordinator](t, p), loading[*txn.Coordinator](t, p)
 		var names []string
 		var fetched []wire.OffsetFetchRequestGroup
 		for i := range 1000 {

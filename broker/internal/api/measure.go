@@ -10,20 +10,20 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// measured is a Pending whose end is counted. Handlers need not know: Serve wraps what they give. The error codes in a response are
-// counted where it is encoded (answered, producing, fetching), by Requests.Response.
+// measured wraps a handler's Pending to record the request's latency. Error codes are counted by Requests.Response,
+// where the response is encoded.
 type measured struct {
 	listen.Pending
 	s     *Server
 	key   wire.Key
 	begin time.Time
-	order *order        // that counts it as untold; nil: none does
+	order *requestOrder // counts it as unsent; may be nil
 	lease *memory.Lease // nil: none
 }
 
 var measureds = sync.Pool{New: func() any { return new(measured) }}
 
-// measure counts the end of a request, now or when its Pending is finished. A request that could not be read has the key -1.
+// measure records the end of a request, now or when its Pending finishes. An undecodable request has the key -1.
 func (s *Server) measure(k wire.Key, begin time.Time, p listen.Pending, err error) (listen.Pending, error) {
 	switch {
 	case err != nil:
@@ -61,11 +61,11 @@ func (m *measured) Finish(ctx context.Context, o *listen.Out) error {
 func (m *measured) end() {
 	took := time.Since(m.begin)
 	m.s.Requests.End(m.key, took)
-	if _, copies := m.Pending.(*replicating); copies {
+	if _, follower := m.Pending.(*replicaFetch); follower {
 		m.s.Requests.Followers.Time.Observe(took)
 	}
 	if m.order != nil {
-		m.order.finished(&m.order.untold)
+		m.order.finished(&m.order.unsent)
 	}
 	*m = measured{}
 	measureds.Put(m)

@@ -8,71 +8,72 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// order is what one connection has begun and not finished, so that what comes later on it can wait for that (A4). Kafka takes one request
-// after the other; here a request waits only if it could tell the difference, so that appends share their flushes and a long poll holds up
-// nothing but its own answer. Its methods are the connection's reader's, but for finished and Done.
-type order struct {
-	produces atomic.Int32  // produce requests that are not flushed
-	unasked  atomic.Int32  // batches of produce requests without acks that are not flushed: no answer waits for them
-	untold   atomic.Int32  // answers that have not left, of those that may be large
-	changes  []*waiting    // other requests that change something, and are not known to have done so
-	asleep   atomic.Bool   // the reader waits, perhaps for one of the counts to come down to 0
-	wake     chan struct{} // has room for one token; made when the reader first sleeps. Others look at it only while it does
-	ready    func()        // listen.Peer.Ready; nil: there is no connection
+// requestOrder tracks a connection's unfinished requests, so that later ones can wait for them (A4). Kafka handles one
+// request at a time. Here a request waits only if it could observe the difference, so appends share flushes and a long
+// poll delays only responses. Only the reader calls its methods, except finished and Done.
+type requestOrder struct {
+	produces atomic.Int32       // unflushed produce requests
+	unacked  atomic.Int32       // unflushed acks=0 batches
+	unsent   atomic.Int32       // unsent responses that may be large
+	changes  []*delayedResponse // other mutating requests that may be unfinished
+	asleep   atomic.Bool        // the reader is waiting, possibly for a counter to reach 0
+	wake     chan struct{}      // capacity 1; created before asleep is first set, and read by others only after
+	ready    func()             // listen.Peer.Ready; nil without a connection
 }
 
-// turn is where a request stands in the order of its connection.
-type turn uint8
+// ordering is how a request is ordered on its connection.
+type ordering uint8
 
 const (
-	inTurn  turn = iota // begun when all before it is done; what comes after it waits for it
-	appends             // begun at once, since logs keep the order; what comes after it waits for it
-	atOnce              // begun at once, and what it changes is changed by then; nothing waits for it
+	serial    ordering = iota // starts after all earlier requests; later serial ones wait for it
+	pipelined                 // starts at once, since logs keep the order; later serial ones wait for it
+	immediate                 // starts and takes effect at once; no request waits for it
 )
 
-// turnOf gives the turn of a request. Who is not named here is in turn: that is always right, and only slower.
-func turnOf(k wire.Key) turn {
+// orderingOf returns a request's ordering. The default, serial, is always correct and only slower.
+func orderingOf(k wire.Key) ordering {
 	switch k {
 	case wire.KeyProduce, wire.KeyOffsetCommit:
-		return appends
-	case wire.KeyFetch: // read when the answers before it have left
-		return atOnce
+		return pipelined
+	case wire.KeyFetch: // reads after the earlier responses are sent
+		return immediate
 	case wire.KeyJoinGroup, wire.KeySyncGroup, wire.KeyHeartbeat, wire.KeyLeaveGroup, wire.KeyConsumerGroupHeartbeat:
-		// A group has changed when they return; the answer may wait for other members. A disk that is slow must not cost a member its session.
-		return atOnce
-	case wire.KeyMetadata, wire.KeyFindCoordinator, wire.KeyAPIVersions: // tell nothing that is changed by a request on its way
-		return atOnce
+		// These change the group before they return, though the response may wait for other members. A slow disk must
+		// not cost a member its session.
+		return immediate
+	case wire.KeyMetadata, wire.KeyFindCoordinator, wire.KeyAPIVersions: // unaffected by in-flight requests
+		return immediate
 	}
-	return inTurn
+	return serial
 }
 
-// untoldAtOnce is how many answers that may be large lie ready for one connection. One may tell of all partitions: a client that asks again and again, and
-// reads nothing, must not have the broker remember as many as it may have requests under way.
-const untoldAtOnce = 4
+// maxUnsent limits a connection's unsent responses that may be large. One may describe all partitions, so a client that
+// pipelines such requests without reading must not hold one for every in-flight slot.
+const maxUnsent = 4
 
-// long says whether the answer to a request may be large, and lies in memory from when the request is begun.
-func long(k wire.Key) bool {
-	return turnOf(k) == inTurn || k == wire.KeyMetadata || k == wire.KeyFindCoordinator // which may ask for very many groups at a time
+// mayBeLarge reports whether a request's response may be large and is held in memory from the request's start.
+func mayBeLarge(k wire.Key) bool {
+	return orderingOf(k) == serial || k == wire.KeyMetadata || k == wire.KeyFindCoordinator // which may name very many groups
 }
 
-// await waits until a request may be begun. waited says that it could not be at once.
-func (o *order) await(ctx context.Context, k wire.Key) (waited bool, err error) {
-	if long(k) && o.untold.Load() >= untoldAtOnce {
-		if err := o.none(ctx, &o.untold); err != nil {
+// await waits until a request may start, and reports whether it had to wait.
+func (o *requestOrder) await(ctx context.Context, k wire.Key) (waited bool, err error) {
+	if mayBeLarge(k) && o.unsent.Load() >= maxUnsent {
+		if err := o.awaitZero(ctx, &o.unsent); err != nil {
 			return true, err
 		}
 		waited = true
 	}
-	if turnOf(k) == inTurn {
-		settled, err := o.settle(ctx)
+	if orderingOf(k) == serial {
+		settled, err := o.awaitAll(ctx)
 		return waited || settled, err
 	}
 	return waited, nil
 }
 
-// add notes a request whose answer is yet to come. A produce request counts itself.
-func (o *order) add(p listen.Pending) {
-	w, ok := p.(*waiting)
+// add tracks a request with a delayed response. Produce requests count themselves.
+func (o *requestOrder) add(p listen.Pending) {
+	w, ok := p.(*delayedResponse)
 	if !ok || w.Ready() {
 		return
 	}
@@ -86,30 +87,30 @@ func (o *order) add(p listen.Pending) {
 	o.changes = append(kept, w)
 }
 
-// settle waits until all that was begun is done. waited says that it was not already.
-func (o *order) settle(ctx context.Context) (waited bool, err error) {
-	waited = len(o.changes) > 0 || o.produces.Load() > 0 || o.unasked.Load() > 0
+// awaitAll waits for all earlier requests, and reports whether there were any.
+func (o *requestOrder) awaitAll(ctx context.Context) (waited bool, err error) {
+	waited = len(o.changes) > 0 || o.produces.Load() > 0 || o.unacked.Load() > 0
 	if !waited {
 		return false, nil
 	}
-	if err := o.changed(ctx); err != nil {
+	if err := o.awaitChanges(ctx); err != nil {
 		return true, err
 	}
-	if err := o.none(ctx, &o.produces); err != nil {
+	if err := o.awaitZero(ctx, &o.produces); err != nil {
 		return true, err
 	}
-	return true, o.none(ctx, &o.unasked)
+	return true, o.awaitZero(ctx, &o.unacked)
 }
 
-func (o *order) sleep() {
+func (o *requestOrder) sleep() {
 	if o.wake == nil {
 		o.wake = make(chan struct{}, 1)
 	}
 	o.asleep.Store(true)
 }
 
-// changed waits for all but the produce requests. How they ended is their own answers' to tell.
-func (o *order) changed(ctx context.Context) error {
+// awaitChanges waits for the earlier requests other than produce. Their own responses report their errors.
+func (o *requestOrder) awaitChanges(ctx context.Context) error {
 	if len(o.changes) == 0 {
 		return nil
 	}
@@ -123,16 +124,16 @@ func (o *order) changed(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// none waits until one of the counts is 0. Nothing is begun meanwhile: that is the reader's to do.
-func (o *order) none(ctx context.Context, count *atomic.Int32) error {
+// awaitZero waits until a counter is 0. It blocks the reader, so no request starts meanwhile.
+func (o *requestOrder) awaitZero(ctx context.Context, count *atomic.Int32) error {
 	if count.Load() == 0 {
 		return nil
 	}
-	o.sleep() // before the look at the count: who brings it down looks here afterwards
+	o.sleep() // before reading the counter: finished checks asleep after decrementing
 	defer o.asleep.Store(false)
 	for count.Load() > 0 {
 		select {
-		case <-o.wake: // perhaps an old one
+		case <-o.wake: // possibly a stale token
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -140,8 +141,8 @@ func (o *order) none(ctx context.Context, count *atomic.Int32) error {
 	return nil
 }
 
-// finished takes one off a count. Any goroutine may call it; it does not block.
-func (o *order) finished(count *atomic.Int32) {
+// finished decrements a counter. It is safe for concurrent use and does not block.
+func (o *requestOrder) finished(count *atomic.Int32) {
 	if count.Add(-1) > 0 || !o.asleep.Load() {
 		return
 	}
@@ -151,5 +152,5 @@ func (o *order) finished(count *atomic.Int32) {
 	}
 }
 
-// Done implements partition.Waiter for a batch that no answer waits for.
-func (o *order) Done(error) { o.finished(&o.unasked) }
+// Done implements partition.Waiter for acks=0 batches.
+func (o *requestOrder) Done(error) { o.finished(&o.unacked) }

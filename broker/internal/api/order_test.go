@@ -311,10 +311,10 @@ func TestLargeAnswersDoNotPileUp(t *testing.T) {
 		for i := range all {
 			all[i] = ask
 		}
-		if _, begun := f.pipeline(t, nil, all...); begun > untoldAtOnce {
+		if _, begun := f.pipeline(t, nil, all...); begun > maxUnsent {
 			t.Errorf("%v: %d answers lie ready", ask.m.Key(), begun)
 		}
-		if n := f.session.(*session).order.untold.Load(); n != 0 {
+		if n := f.session.(*session).order.unsent.Load(); n != 0 {
 			t.Errorf("%v: %d answers have left, and count still", ask.m.Key(), n)
 		}
 	}

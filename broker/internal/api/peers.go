@@ -18,12 +18,12 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// What brokers ask of each other: for themselves, and in the name of clients.
+// Inter-broker requests: brokers' own calls, and client requests that they forward.
 
-// peerCall answers another broker. Who got in by the listener for brokers is one.
+// peerCall handles a call from another broker, which is any client of the inter-broker listener.
 func peerCall(r *request) (listen.Pending, error) {
 	if !r.id.Broker {
-		return nil, fmt.Errorf("%w: only brokers of the cluster may make this call, by their own listener", wire.ErrUnknownKey)
+		return nil, fmt.Errorf("%w: this request is accepted only on the inter-broker listener", wire.ErrUnknownKey)
 	}
 	var req wire.PeerRequest
 	if err := r.decode(&req); err != nil {
@@ -35,12 +35,12 @@ func peerCall(r *request) (listen.Pending, error) {
 	}
 	r.frame.Retain()
 	done := make(chan *wire.PeerResponse, 1)
-	go func() { // it may wait for most brokers to agree; ends with that, or with the connection
+	go func() { // may wait for the quorum; ends with the call or the connection
 		defer r.frame.Release()
-		done <- answerPeer(r.ctx, r.s, &req)
+		done <- handlePeer(r.ctx, r.s, &req)
 	}()
 	var got *wire.PeerResponse
-	return r.later(func() bool { return len(done) > 0 }, func(ctx context.Context) (wire.Message, error) {
+	return r.respondLater(func() bool { return len(done) > 0 }, func(ctx context.Context) (wire.Message, error) {
 		select {
 		case got = <-done:
 			return got, nil
@@ -50,9 +50,9 @@ func peerCall(r *request) (listen.Pending, error) {
 	}), nil
 }
 
-func answerPeer(ctx context.Context, s *Server, req *wire.PeerRequest) *wire.PeerResponse {
+func handlePeer(ctx context.Context, s *Server, req *wire.PeerRequest) *wire.PeerResponse {
 	body, err := func() (_ []byte, err error) {
-		defer s.contain(&err)
+		defer s.recoverPanic(&err)
 		return s.Cluster.Handle(ctx, req)
 	}()
 	refusal := (*peer.RemoteError)(nil)
@@ -65,27 +65,29 @@ func answerPeer(ctx context.Context, s *Server, req *wire.PeerRequest) *wire.Pee
 	return &wire.PeerResponse{Body: body}
 }
 
-// contain makes an error of a panic where no connection contains it: a client whose request meets a bug must not end the controller, and then the next one.
-func (s *Server) contain(err *error) {
+// recoverPanic turns a panic into an error where no connection would recover it. Otherwise one client request that hits
+// a bug would crash each controller in turn.
+func (s *Server) recoverPanic(err *error) {
 	if p := recover(); p != nil {
 		s.Requests.Panics.Add(1)
-		s.Logger.Error("BUG: panic in a request that brokers pass on; it is refused, the broker goes on", "panic", p, "stack", string(debug.Stack()))
+		s.Logger.Error("BUG: panic in a forwarded request; refusing it", "panic", p, "stack", string(debug.Stack()))
 		*err = fmt.Errorf("panic: %v", p)
 	}
 }
 
-// forwardedBy is the client, for the broker that answers in this one's place.
-func (c *caller) forwardedBy() rpc.Caller {
+// asForwarded describes the client to the broker that handles its request.
+func (c *caller) asForwarded() rpc.Caller {
 	return rpc.Caller{
 		Principal: c.id.Principal, Client: c.client, Host: c.id.address(), Listener: c.id.Listener, Mechanism: c.id.Mechanism,
-		Broker: cmp.Or(c.id.Via, strconv.Itoa(int(c.session.s.NodeID))), Super: c.id.Super, Bound: !c.free(),
+		Broker: cmp.Or(c.id.Via, strconv.Itoa(int(c.session.s.NodeID))), Super: c.id.Super, Bound: !c.unrestricted(),
 	}
 }
 
-// forwarded is the controller's answer as this broker gives it. Without one the connection ends, upon which the client tries another broker.
-func forwarded(r *request, frame []byte, err error) (wire.Message, error) {
+// decodeForwarded decodes the controller's response. An error closes the connection, so that the client tries another
+// broker.
+func decodeForwarded(r *request, frame []byte, err error) (wire.Message, error) {
 	if err != nil {
-		return nil, fmt.Errorf("%v: no controller has answered: %w", r.key, err)
+		return nil, fmt.Errorf("%v: no controller responded: %w", r.key, err)
 	}
 	_, body, err := wire.DecodeResponseHeader(frame, r.key, r.version)
 	if err != nil {
@@ -95,24 +97,25 @@ func forwarded(r *request, frame []byte, err error) (wire.Message, error) {
 	if err := wire.Decode(m, r.version, body); err != nil {
 		return nil, err
 	}
-	if at := throttleOf(m); at != nil { // the controller has no hold on a connection that is here
+	if at := throttleOf(m); at != nil { // the controller cannot mute this connection
 		r.session.mute(time.Duration(*at) * time.Millisecond)
 	}
 	return m, nil
 }
 
-// Forwarded answers a client's request that came to another broker. The answer is a frame without its size; nil: the request has none.
+// Forwarded handles a client request that another broker received. It returns the response frame without its size, or
+// nil if there is no response.
 func (s *Server) Forwarded(ctx context.Context, who rpc.Caller, frame []byte) (_ []byte, err error) {
-	defer s.contain(&err) // it may be this broker's own goroutine
+	defer s.recoverPanic(&err) // it may run outside any connection
 	id := &Identity{Principal: who.Principal, Super: who.Super, Listener: who.Listener, Mechanism: who.Mechanism, Via: who.Broker}
-	id.Host, _ = netip.ParseAddr(who.Host) // a client by a socket has none
-	c := &session{s: s, bound: who.Bound}
+	id.Host, _ = netip.ParseAddr(who.Host) // a Unix socket client has no address
+	c := &session{s: s, enforceACLs: who.Bound}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if s.Memory != nil {
 		c.account = s.Memory.Account(func(int64) { cancel() })
 	}
-	c.become(id)
+	c.setIdentity(id)
 	f := listen.NewFrame(slices.Clone(frame))
 	defer f.Release()
 	p, err := c.Serve(ctx, f)
@@ -131,21 +134,21 @@ func (s *Server) Forwarded(ctx context.Context, who rpc.Caller, frame []byte) (_
 	return answer[wire.SizePrefixBytes:], nil
 }
 
-// askTimeout is how long another broker may take to say something of itself.
+// askTimeout limits askBroker.
 const askTimeout = 5 * time.Second
 
-// askBroker has another broker answer a request in the client's name, in a version that may not be the client's.
-func askBroker(ctx context.Context, r *request, id int32, version int16, ask, answer wire.Message) error {
+// askBroker sends a request to another broker on the client's behalf, possibly in another version than the client's.
+func askBroker(ctx context.Context, r *request, id int32, version int16, req, resp wire.Message) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	frame := wire.AppendRequestFrame(nil, wire.RequestHeader{Version: version, ClientID: r.client, HasClientID: true}, ask)
-	got, err := r.s.Cluster.Peers.Proxy(ctx, id, r.forwardedBy(), frame[wire.SizePrefixBytes:])
+	frame := wire.AppendRequestFrame(nil, wire.RequestHeader{Version: version, ClientID: r.client, HasClientID: true}, req)
+	got, err := r.s.Cluster.Peers.Proxy(ctx, id, r.asForwarded(), frame[wire.SizePrefixBytes:])
 	if err != nil {
-		return fmt.Errorf("broker %d, which would know, does not answer: %w", id, err)
+		return fmt.Errorf("broker %d did not respond: %w", id, err)
 	}
-	_, body, err := wire.DecodeResponseHeader(got, ask.Key(), version)
+	_, body, err := wire.DecodeResponseHeader(got, req.Key(), version)
 	if err != nil {
 		return err
 	}
-	return wire.Decode(answer, version, body)
+	return wire.Decode(resp, version, body)
 }

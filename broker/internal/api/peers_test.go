@@ -22,7 +22,7 @@ func TestClientsLeaveRoomForBrokers(t *testing.T) {
 	ask := func(bytes int) (listen.Pending, error) {
 		frame := listen.NewFrame(make([]byte, bytes))
 		defer frame.Release()
-		return forward(&request{caller: f.session.(*session).who, ctx: ctx, s: f.Server, frame: frame}, nil)
+		return forward(&request{caller: f.session.(*session).caller, ctx: ctx, s: f.Server, frame: frame}, nil)
 	}
 	if _, err := ask(int(most) + 1); err == nil {
 		t.Error("a request is passed on that takes all the room")
@@ -54,7 +54,7 @@ func TestClientsLeaveRoomForBrokers(t *testing.T) {
 
 // TestTheControllerAnswersInTime: it knows what became of a request, and the broker that has passed it on would only know that there was no answer.
 func TestTheControllerAnswersInTime(t *testing.T) {
-	_, err := inTime(&request{ctx: t.Context()}, func(r *request) (listen.Pending, error) {
+	_, err := withControllerTimeout(&request{ctx: t.Context()}, func(r *request) (listen.Pending, error) {
 		if until, bound := r.ctx.Deadline(); !bound || time.Until(until) > forwardTimeout-2*time.Second {
 			t.Errorf("it has until %v", until)
 		}
@@ -72,7 +72,7 @@ func TestBugsDoNotTravel(t *testing.T) {
 	if _, err := f.Forwarded(t.Context(), rpc.Caller{Super: true}, frameOf(4, &wire.HeartbeatRequest{GroupID: "g"})); err == nil {
 		t.Error("it was answered")
 	}
-	if got := answerPeer(t.Context(), f.Server, &wire.PeerRequest{Call: 2}); got.ErrorCode != wire.CodeUnknownServerError {
+	if got := handlePeer(t.Context(), f.Server, &wire.PeerRequest{Call: 2}); got.ErrorCode != wire.CodeUnknownServerError {
 		t.Errorf("%+v", got)
 	}
 	if n := f.Requests.Panics.Load(); n != 2 {
@@ -86,7 +86,7 @@ func TestWhoLooksDoesNotWait(t *testing.T) {
 	for answer, want := range map[wire.Message]bool{
 		moving: false, &wire.DescribeQuorumResponse{}: false, &wire.ListPartitionReassignmentsResponse{}: true, &wire.DeleteACLsResponse{}: true,
 	} {
-		if settles(answer) != want {
+		if needsPropagation(answer) != want {
 			t.Errorf("%T%+[1]v waits for all brokers: %v", answer, !want)
 		}
 	}

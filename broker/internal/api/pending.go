@@ -15,28 +15,28 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// answered is a response that is there.
-type answered struct {
-	s       *Server
-	corr    int32
-	version int16
-	m       wire.Message
-	held    time.Duration
-	memory  reservation
-	size    int // of its frame, at most; 0: not measured
+// readyResponse is a response that is already built.
+type readyResponse struct {
+	s            *Server
+	corr         int32
+	version      int16
+	m            wire.Message
+	throttleTime time.Duration
+	memory       reservation
+	size         int // upper bound of its frame; 0: not measured
 }
 
-func (r *request) answer(m wire.Message) listen.Pending {
-	return &answered{s: r.s, corr: r.corr, version: r.version, m: m}
+func (r *request) respond(m wire.Message) listen.Pending {
+	return &readyResponse{s: r.s, corr: r.corr, version: r.version, m: m}
 }
 
-func (a *answered) Ready() bool { return true }
+func (a *readyResponse) Ready() bool { return true }
 
-func (a *answered) throttle(d time.Duration) { a.held = d }
+func (a *readyResponse) throttle(d time.Duration) { a.throttleTime = d }
 
-func (a *answered) Finish(_ context.Context, o *listen.Out) error {
-	if at := throttleOf(a.m); at != nil && a.held > 0 {
-		*at = max(*at, throttleMs(a.held))
+func (a *readyResponse) Finish(_ context.Context, o *listen.Out) error {
+	if at := throttleOf(a.m); at != nil && a.throttleTime > 0 {
+		*at = max(*at, throttleMs(a.throttleTime))
 	}
 	o.SetBytes(wire.AppendResponseFrame(slices.Grow(o.Bytes(), a.size), a.corr, a.m, a.version))
 	a.s.Requests.Response(a.m.Key(), a.m)
@@ -46,34 +46,35 @@ func (a *answered) Finish(_ context.Context, o *listen.Out) error {
 	return nil
 }
 
-// waiting is a response that wait gives, some time. The connection's writer waits for it, and its reader may, too (order.go).
-type waiting struct {
-	s       *Server
-	corr    int32
-	version int16
-	ready   func() bool
-	held    time.Duration
-	memory  reservation
+// delayedResponse is a response that wait produces later. The connection's writer waits for it, and so may its reader
+// (order.go).
+type delayedResponse struct {
+	s            *Server
+	corr         int32
+	version      int16
+	ready        func() bool
+	throttleTime time.Duration
+	memory       reservation
 
-	once    sync.Once // guards what follows
+	once    sync.Once // guards the following fields
 	wait    func(ctx context.Context) (wire.Message, error)
 	m       wire.Message
 	err     error
-	settled atomic.Bool // once is over
+	settled atomic.Bool // once has completed
 }
 
-func (r *request) later(ready func() bool, wait func(context.Context) (wire.Message, error)) listen.Pending {
-	return &waiting{s: r.s, corr: r.corr, version: r.version, ready: ready, wait: wait}
+func (r *request) respondLater(ready func() bool, wait func(context.Context) (wire.Message, error)) listen.Pending {
+	return &delayedResponse{s: r.s, corr: r.corr, version: r.version, ready: ready, wait: wait}
 }
 
-// written is later for who waits for nothing but records that a coordinator has written down. late is the answer when other brokers do not have them
-// in time: with group.ErrLate, upon which clients ask again.
-func (r *request) written(ready func() bool, wait func(context.Context) (wire.Message, error), late func(err error) wire.Message) listen.Pending {
+// respondAfterReplication is respondLater for a request that waits only for a coordinator's records. If they are not
+// replicated in time, onTimeout builds the response from group.ErrLate, which clients retry.
+func (r *request) respondAfterReplication(ready func() bool, wait func(context.Context) (wire.Message, error), late func(err error) wire.Message) listen.Pending {
 	if r.s.Cluster == nil {
-		return r.later(ready, wait)
+		return r.respondLater(ready, wait)
 	}
 	until := time.Now().Add(group.DefaultCommitTimeout)
-	return r.later(ready, func(ctx context.Context) (wire.Message, error) {
+	return r.respondLater(ready, func(ctx context.Context) (wire.Message, error) {
 		soon, cancel := context.WithDeadline(ctx, until)
 		defer cancel()
 		m, err := wait(soon)
@@ -84,9 +85,9 @@ func (r *request) written(ready func() bool, wait func(context.Context) (wire.Me
 	})
 }
 
-// recorded is written for who waits for one record. answer is given what became of it.
-func (r *request) recorded(done *partition.Future, answer func(err error) wire.Message) listen.Pending {
-	return r.written(done.Ready, func(ctx context.Context) (wire.Message, error) {
+// respondAfterWrite is respondAfterReplication for a single write. build receives its result.
+func (r *request) respondAfterWrite(done *partition.Future, answer func(err error) wire.Message) listen.Pending {
+	return r.respondAfterReplication(done.Ready, func(ctx context.Context) (wire.Message, error) {
 		err := done.Wait(ctx)
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
@@ -95,29 +96,29 @@ func (r *request) recorded(done *partition.Future, answer func(err error) wire.M
 	}, answer)
 }
 
-func (w *waiting) Ready() bool { return w.settled.Load() || w.ready() }
+func (w *delayedResponse) Ready() bool { return w.settled.Load() || w.ready() }
 
-// settle waits for the response. Who comes second waits for the first, whose ctx is the same connection's.
-func (w *waiting) settle(ctx context.Context) {
+// settle waits for the response. A second caller waits for the first, whose ctx is the same connection's.
+func (w *delayedResponse) settle(ctx context.Context) {
 	w.once.Do(func() {
 		w.m, w.err = w.wait(ctx)
-		w.wait = nil // and all that it holds
+		w.wait = nil // release what it captured
 		w.settled.Store(true)
 	})
 }
 
-func (w *waiting) throttle(d time.Duration) { w.held = d }
+func (w *delayedResponse) throttle(d time.Duration) { w.throttleTime = d }
 
-func (w *waiting) Finish(ctx context.Context, o *listen.Out) error {
+func (w *delayedResponse) Finish(ctx context.Context, o *listen.Out) error {
 	w.settle(ctx)
 	if w.err != nil {
 		return w.err
 	}
 	m := w.m
-	w.m = nil // the connection may remember w for longer
+	w.m = nil // requestOrder may retain w
 	total, size := w.memory.footprint(m, w.version)
 	if err := w.memory.resize(ctx, total); err != nil {
 		return fmt.Errorf("%v %d: %w", m.Key(), w.version, err)
 	}
-	return (&answered{s: w.s, corr: w.corr, version: w.version, m: m, held: w.held, memory: w.memory, size: size}).Finish(ctx, o)
+	return (&readyResponse{s: w.s, corr: w.corr, version: w.version, m: m, throttleTime: w.throttleTime, memory: w.memory, size: size}).Finish(ctx, o)
 }

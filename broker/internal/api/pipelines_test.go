@@ -70,15 +70,15 @@ func TestPipelineBehindARefusedBatch(t *testing.T) {
 // TestPipelineRefusedForLong: what comes behind a batch that is refused again and again is known by its last refusal.
 func TestPipelineRefusedForLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var refused pipelines
+		var refused refusedBatches
 		judge := func(sequence batch.Sequence, err error) error {
 			b := batch.Builder{Sequenced: true, ProducerID: 5, BaseSequence: sequence}
 			b.Add(time.UnixMilli(1), nil, nil)
-			return refused.judge(new(Server), &wire.ProduceRequestTopic{Name: []byte("t")}, &wire.ProduceRequestPartition{Records: b.Batch()}, err)
+			return refused.record(new(Server), &wire.ProduceRequestTopic{Name: []byte("t")}, &wire.ProduceRequestPartition{Records: b.Batch()}, err)
 		}
 		for range 2 {
 			_ = judge(1, partition.ErrNotEnoughReplicas)
-			time.Sleep(pipeline * 3 / 4)
+			time.Sleep(refusalWindow * 3 / 4)
 		}
 		if err := judge(2, engine.ErrOutOfOrderSequence); err != partition.ErrNotEnoughReplicas {
 			t.Errorf("the batch behind it is told %v", err)

@@ -18,61 +18,63 @@ import (
 // whenever it has flushed a response. So both sides pay for what changes, not for the number of partitions.
 type feed struct {
 	reader *partition.Reader
-	open   atomic.Int32 // fetches without an answer
+	open   atomic.Int32 // fetches awaiting a response
 
-	mu     sync.Mutex // the connection's reader takes positions in, its writer sends
-	asked  map[*partition.Partition]*copied
-	behind map[*partition.Partition]*copied // that may have been told of an older high watermark than there is
-	answer []refusedCopy                    // what was wrong with what was asked
-	gone   bool                             // nobody copies any more
+	mu         sync.Mutex // the connection's reader records positions, and its writer sends
+	partitions map[*partition.Partition]*followerPartition
+	behind     map[*partition.Partition]*followerPartition // partitions whose high watermark the follower may not have yet
+	errors     []followerError                             // errors not sent yet
+	closed     bool                                        // the connection has closed
 }
 
-// copied is a partition as a follower copies it.
-type copied struct {
-	topic wire.UUID
-	index int32
-	epoch batch.Epoch
-	most  int          // bytes in one response
-	told  batch.Offset // the high watermark that it knows
-	start batch.Offset // of the leader's log, as far as it knows
+// followerPartition is the leader's state for one partition of one follower.
+type followerPartition struct {
+	topic         wire.UUID
+	index         int32
+	epoch         batch.Epoch
+	maxBytes      int          // per response
+	highWatermark batch.Offset // as last sent
+	start         batch.Offset // the leader's log start offset as the follower knows it
 
 	progress partition.Progress
 }
 
-type refusedCopy struct {
-	copied
-	p        *partition.Partition // nil: it is not here
+type followerError struct {
+	followerPartition
+	p        *partition.Partition // nil: not on this broker
 	start    batch.Offset         // of the leader's log
 	diverged *partition.Diverged
 	err      error
 }
 
-// replicating is a follower's fetch that waits for something to copy.
-type replicating struct {
+// replicaFetch is a follower's fetch that waits for records.
+type replicaFetch struct {
 	s        *Server
 	feed     *feed
 	corr     int32
 	version  int16
 	deadline time.Time
-	most     int
+	maxBytes int
 	resp     wire.FetchResponse
 	cuts     []wire.Cut
 	spans    []engine.Span
 	from     []*partition.Partition
 }
 
-// waitAtOnce is how many fetches of a follower wait for something to copy. The follower sends one more if it has something to say.
-const waitAtOnce = 2
+// maxWaitingFetches is how many of a follower's fetches may wait for records. The follower sends one more when it has a
+// new position to report.
+const maxWaitingFetches = 2
 
-// replicate takes in where a follower is. That counts when it arrives, not when it is answered: acknowledgements wait for it.
+// replicate records a follower's positions. It does so on arrival, not at response time, because producers'
+// acknowledgements wait for them.
 func replicate(r *request, req *wire.FetchRequest) (listen.Pending, error) {
 	f := r.session.feed
 	if f == nil || req.SessionEpoch == 0 {
-		f = &feed{reader: partition.NewReader(), asked: map[*partition.Partition]*copied{}, behind: map[*partition.Partition]*copied{}}
+		f = &feed{reader: partition.NewReader(), partitions: map[*partition.Partition]*followerPartition{}, behind: map[*partition.Partition]*followerPartition{}}
 		r.session.feed = f
-		context.AfterFunc(r.ctx, f.leave)
+		context.AfterFunc(r.ctx, f.close)
 	}
-	if f.open.Add(1) > waitAtOnce { // the first one is to be answered now
+	if f.open.Add(1) > maxWaitingFetches { // complete the oldest fetch now
 		f.reader.Wake()
 	}
 	fit := r.s.Store.Image().Fit
@@ -80,7 +82,7 @@ func replicate(r *request, req *wire.FetchRequest) (listen.Pending, error) {
 	defer f.mu.Unlock()
 	for i := range req.ForgottenTopics {
 		for _, index := range req.ForgottenTopics[i].Partitions {
-			if p, err := r.s.layout.partition(req.ForgottenTopics[i].TopicID, index); err == nil {
+			if p, err := r.s.metadata.partition(req.ForgottenTopics[i].TopicID, index); err == nil {
 				f.forget(p)
 			}
 		}
@@ -88,66 +90,66 @@ func replicate(r *request, req *wire.FetchRequest) (listen.Pending, error) {
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		for _, in := range t.Partitions {
-			c := copied{
+			c := followerPartition{
 				topic: t.TopicID, index: in.PartitionIndex, epoch: batch.Epoch(in.CurrentLeaderEpoch),
-				most: int(in.PartitionMaxBytes), start: batch.Offset(in.LogStartOffset),
+				maxBytes: int(in.PartitionMaxBytes), start: batch.Offset(in.LogStartOffset),
 			}
-			p, err := r.s.layout.partition(t.TopicID, in.PartitionIndex)
+			p, err := r.s.metadata.partition(t.TopicID, in.PartitionIndex)
 			if err != nil {
-				f.answer = append(f.answer, refusedCopy{copied: c, err: err})
+				f.errors = append(f.errors, followerError{followerPartition: c, err: err})
 				continue
 			}
-			f.ask(p, c, partition.Position{
+			f.update(p, c, partition.Position{
 				Broker: req.ReplicaID, BrokerEpoch: req.ReplicaEpoch, Epoch: c.epoch, LastEpoch: batch.Epoch(in.LastFetchedEpoch),
-				End: batch.Offset(in.FetchOffset), Start: c.start, Full: c.most < 0,
+				End: batch.Offset(in.FetchOffset), Start: c.start, Full: c.maxBytes < 0,
 			}, int(in.WindowBytes), fit)
 		}
 	}
-	if len(f.answer) > 0 { // an earlier fetch, which waits for records, may say so: until the follower knows it, producers wait for it
+	if len(f.errors) > 0 { // let a waiting fetch send the errors: producers are blocked until the follower gets them
 		f.reader.Wake()
 	}
-	return &replicating{
-		s: r.s, feed: f, corr: r.corr, version: r.version, most: min(int(req.MaxBytes), r.s.Limits.FetchBytes),
+	return &replicaFetch{
+		s: r.s, feed: f, corr: r.corr, version: r.version, maxBytes: min(int(req.MaxBytes), r.s.Limits.FetchBytes),
 		deadline: time.Now().Add(time.Duration(req.MaxWaitMs) * time.Millisecond),
 	}, nil
 }
 
-// ask takes in one position, and the follower's window in bytes. Callers hold mu.
-func (f *feed) ask(p *partition.Partition, c copied, at partition.Position, window int, fit partition.EligibleFunc) {
+// update records one position, and the follower's window in bytes. Callers hold mu.
+func (f *feed) update(p *partition.Partition, c followerPartition, at partition.Position, window int, fit partition.EligibleFunc) {
 	diverged, err := partition.Leader{Partition: p}.RecordFetch(at, fit)
 	if err != nil || diverged != nil {
 		f.forget(p)
-		f.answer = append(f.answer, refusedCopy{copied: c, p: p, start: p.Start(), diverged: diverged, err: err})
+		f.errors = append(f.errors, followerError{followerPartition: c, p: p, start: p.Start(), diverged: diverged, err: err})
 		return
 	}
-	known := f.asked[p]
+	known := f.partitions[p]
 	if known == nil {
-		known = new(copied)
+		known = new(followerPartition)
 	} else if known.epoch == c.epoch {
-		c.told, c.progress = known.told, known.progress
+		c.highWatermark, c.progress = known.highWatermark, known.progress
 	}
 	*known = c
 	known.progress.Ack(at.End, window)
-	f.asked[p], f.behind[p] = known, known
+	f.partitions[p], f.behind[p] = known, known
 	f.await(p, known, known.progress.Next())
 }
 
-// await has the follower's reader woken when there is something to say of a partition: more records than up to from, or another start.
-func (f *feed) await(p *partition.Partition, c *copied, from batch.Offset) {
-	if f.gone {
+// await wakes the reader when p has records beyond from, or a new log start offset.
+func (f *feed) await(p *partition.Partition, c *followerPartition, from batch.Offset) {
+	if f.closed {
 		return
 	}
 	lead := partition.Leader{Partition: p}
 	lead.Await(f.reader, from)
-	if p.Start() > c.start { // looked at last: who trims a log wakes only those that wait by then
+	if p.Start() > c.start { // checked last: a trim wakes only the readers already registered
 		lead.Await(f.reader, batch.NoOffset)
 	}
 }
 
 // pause stops sending a partition until the follower's next acknowledgement. The reader still waits for the end of the
 // epoch or of the partition, so that the feed drops it even if no acknowledgement comes. Callers hold mu.
-func (f *feed) pause(p *partition.Partition, c *copied) {
-	if r := p.Role(); f.gone || !r.Leads() || r.Epoch != c.epoch || p.Err() != nil {
+func (f *feed) pause(p *partition.Partition, c *followerPartition) {
+	if r := p.Role(); f.closed || !r.Leads() || r.Epoch != c.epoch || p.Err() != nil {
 		f.forget(p)
 		return
 	}
@@ -155,38 +157,38 @@ func (f *feed) pause(p *partition.Partition, c *copied) {
 }
 
 func (f *feed) forget(p *partition.Partition) {
-	delete(f.asked, p)
+	delete(f.partitions, p)
 	delete(f.behind, p)
 	p.CancelAwait(f.reader)
 }
 
-// leave has no partition know the follower's reader any more. One to which nobody writes would keep it for ever.
-func (f *feed) leave() {
+// close unregisters the reader from all partitions. An idle partition would otherwise retain it forever.
+func (f *feed) close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.gone = true
-	for p := range f.asked {
+	f.closed = true
+	for p := range f.partitions {
 		p.CancelAwait(f.reader)
 	}
 }
 
 // Ready implements listen.Pending.
-func (x *replicating) Ready() bool { return false }
+func (x *replicaFetch) Ready() bool { return false }
 
-func (x *replicating) throttle(time.Duration) {}
+func (x *replicaFetch) throttle(time.Duration) {}
 
 // Finish implements listen.Pending.
-func (x *replicating) Finish(ctx context.Context, o *listen.Out) error {
+func (x *replicaFetch) Finish(ctx context.Context, o *listen.Out) error {
 	defer x.feed.open.Add(-1)
 	for {
 		if x.fill(); len(x.resp.Topics) > 0 {
 			break
 		}
-		if x.feed.open.Load() > waitAtOnce {
-			x.highs()
+		if x.feed.open.Load() > maxWaitingFetches {
+			x.addHighWatermarks()
 			break
 		}
-		timer := time.NewTimer(x.patience())
+		timer := time.NewTimer(x.waitTime())
 		over := false
 		select {
 		case <-x.feed.reader.C:
@@ -200,9 +202,9 @@ func (x *replicating) Finish(ctx context.Context, o *listen.Out) error {
 		}
 		timer.Stop()
 		if over {
-			x.highs()
+			x.addHighWatermarks()
 		}
-		if over && (len(x.resp.Topics) > 0 || x.patience() <= 0 || draining(x.s)) {
+		if over && (len(x.resp.Topics) > 0 || x.waitTime() <= 0 || draining(x.s)) {
 			break
 		}
 	}
@@ -217,16 +219,16 @@ func (x *replicating) Finish(ctx context.Context, o *listen.Out) error {
 	return nil
 }
 
-// staleTime is how long the consumers of a follower may wait for the last records, on a partition on which nothing else happens.
-const staleTime = 20 * time.Millisecond
+// highWatermarkDelay bounds how long a follower's consumers wait for the last records of an otherwise idle partition.
+const highWatermarkDelay = 20 * time.Millisecond
 
-// patience is how long to wait for something to copy before there may be something else to tell.
-func (x *replicating) patience() time.Duration {
+// waitTime returns how long to wait for records before checking for high watermark updates.
+func (x *replicaFetch) waitTime() time.Duration {
 	left := time.Until(x.deadline)
 	x.feed.mu.Lock()
 	defer x.feed.mu.Unlock()
-	if x.s.Nearest && len(x.feed.behind) > 0 {
-		return min(left, staleTime)
+	if x.s.FetchFromFollower && len(x.feed.behind) > 0 {
+		return min(left, highWatermarkDelay)
 	}
 	return left
 }
@@ -240,8 +242,8 @@ func draining(s *Server) bool {
 	}
 }
 
-// say adds a partition to the answer.
-func (x *replicating) say(topic wire.UUID, p wire.FetchResponsePartition) {
+// appendPartition adds a partition to the response.
+func (x *replicaFetch) appendPartition(topic wire.UUID, p wire.FetchResponsePartition) {
 	if n := len(x.resp.Topics); n == 0 || x.resp.Topics[n-1].TopicID != topic {
 		x.resp.Topics = append(x.resp.Topics, wire.FetchResponseTopic{TopicID: topic})
 	}
@@ -249,41 +251,41 @@ func (x *replicating) say(topic wire.UUID, p wire.FetchResponsePartition) {
 	last.Partitions = append(last.Partitions, p)
 }
 
-// copiedAtOnce bounds the partitions of one answer.
-const copiedAtOnce = 4096
+// maxReplicaFetchPartitions bounds the partitions of one response.
+const maxReplicaFetchPartitions = 4096
 
-// fill takes what there is to say, up to the bytes that were asked for.
-func (x *replicating) fill() {
+// fill adds pending errors and records to the response, up to its size limit.
+func (x *replicaFetch) fill() {
 	f := x.feed
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	bytes := 0
-	for i, r := range f.answer {
-		if bytes > 0 && bytes >= x.most { // the rest go first in the next response: no records may overtake a refusal
-			f.answer = f.answer[i:]
+	for i, r := range f.errors {
+		if bytes > 0 && bytes >= x.maxBytes { // the rest go first in the next response: no records may overtake a refusal
+			f.errors = f.errors[i:]
 			return
 		}
 		bytes += x.refuse(r)
 	}
-	f.answer = nil
-	for _, p := range f.reader.TakeReady(copiedAtOnce) {
-		c := f.asked[p]
+	f.errors = nil
+	for _, p := range f.reader.TakeReady(maxReplicaFetchPartitions) {
+		c := f.partitions[p]
 		if c == nil {
-			continue // it was forgotten
+			continue // no longer fetched
 		}
 		if c.progress.Paused() {
 			f.pause(p, c)
 			continue
 		}
 		from := c.progress.Next()
-		if bytes > 0 && bytes >= x.most { // one batch goes however little is asked for, or the follower would never get past it
-			f.await(p, c, from) // next time
+		if bytes > 0 && bytes >= x.maxBytes { // always send one batch, or the follower could never get past it
+			f.await(p, c, from) // in the next response
 			continue
 		}
-		span, err := partition.Leader{Partition: p}.ReadForFollower(c.epoch, from, min(c.most, x.most-bytes))
+		span, err := partition.Leader{Partition: p}.ReadForFollower(c.epoch, from, min(c.maxBytes, x.maxBytes-bytes))
 		if err != nil {
 			f.forget(p)
-			bytes += x.refuse(refusedCopy{copied: *c, p: p, start: p.Start(), err: err})
+			bytes += x.refuse(followerError{followerPartition: *c, p: p, start: p.Start(), err: err})
 			continue
 		}
 		if span.Size() == 0 {
@@ -303,24 +305,24 @@ func (x *replicating) fill() {
 		x.spans, x.from = append(x.spans, span), append(x.from, p)
 	}
 	if len(x.resp.Topics) > 0 {
-		x.highsLocked()
+		x.addHighWatermarksLocked()
 	}
 }
 
-// add begins a partition in the answer, with how far it is committed, and returns its tagged fields.
-func (x *replicating) add(c *copied, p *partition.Partition, size int) *wire.FetchResponseTags {
+// add adds a partition with its high watermark to the response, and returns its tagged fields.
+func (x *replicaFetch) add(c *followerPartition, p *partition.Partition, size int) *wire.FetchResponseTags {
 	var out wire.FetchResponsePartition
 	out.Default()
-	c.told, c.start = highIn(p, c.epoch), p.Start()
-	out.PartitionIndex, out.HighWatermark, out.LogStartOffset, out.RecordsSize = c.index, int64(c.told), int64(c.start), size
-	out.Tags = x.epoch(c)
-	x.say(c.topic, out)
+	c.highWatermark, c.start = highWatermarkIn(p, c.epoch), p.Start()
+	out.PartitionIndex, out.HighWatermark, out.LogStartOffset, out.RecordsSize = c.index, int64(c.highWatermark), int64(c.start), size
+	out.Tags = x.epochTag(c)
+	x.appendPartition(c.topic, out)
 	return out.Tags
 }
 
-// highIn is how far a partition is committed, if this broker still leads it in an epoch; else NoOffset: what others have committed since says nothing of
-// what a follower has that knows of no newer epoch.
-func highIn(p *partition.Partition, epoch batch.Epoch) batch.Offset {
+// highWatermarkIn returns p's high watermark if this broker still leads it in epoch, and otherwise NoOffset. A later
+// epoch's high watermark says nothing about the log of a follower that is still in this one.
+func highWatermarkIn(p *partition.Partition, epoch batch.Epoch) batch.Offset {
 	high := p.HighWatermark() // before the role, which may change meanwhile
 	if r := p.Role(); !r.Leads() || r.Epoch != epoch {
 		return batch.NoOffset
@@ -328,40 +330,41 @@ func highIn(p *partition.Partition, epoch batch.Epoch) batch.Offset {
 	return high
 }
 
-// epoch says in which epoch a follower asked, and was answered: what comes late must not count in a newer one.
-func (x *replicating) epoch(c *copied) *wire.FetchResponseTags {
+// epochTag echoes the leader epoch of the fetch, so that the follower can discard a late response.
+func (x *replicaFetch) epochTag(c *followerPartition) *wire.FetchResponseTags {
 	return &wire.FetchResponseTags{CurrentLeader: &wire.LeaderIDAndEpoch{LeaderID: x.s.NodeID, LeaderEpoch: int32(c.epoch)}}
 }
 
-func (x *replicating) highs() {
+func (x *replicaFetch) addHighWatermarks() {
 	x.feed.mu.Lock()
 	defer x.feed.mu.Unlock()
-	x.highsLocked()
+	x.addHighWatermarksLocked()
 }
 
-// highsLocked tells of high watermarks that have moved, of partitions of which nothing else is said.
-func (x *replicating) highsLocked() {
-	said := map[*partition.Partition]bool{}
+// addHighWatermarksLocked adds the partitions whose high watermark has advanced and that have no records in the
+// response.
+func (x *replicaFetch) addHighWatermarksLocked() {
+	included := map[*partition.Partition]bool{}
 	for _, p := range x.from {
-		said[p] = true
+		included[p] = true
 	}
 	for p, c := range x.feed.behind {
-		if high := highIn(p, c.epoch); high > c.told && !said[p] {
+		if high := highWatermarkIn(p, c.epoch); high > c.highWatermark && !included[p] {
 			x.add(c, p, 0)
 		}
-		if c.told >= p.Log().EndOffset() {
+		if c.highWatermark >= p.Log().EndOffset() {
 			delete(x.feed.behind, p)
 		}
 	}
 }
 
-// refuse says what is wrong with what was asked for. A follower that may have to restart its log at this log's start
+// refuse adds an error or a divergence to the response. A follower that may have to restart its log at this log's start
 // also gets the producer state below that; refuse returns its size.
-func (x *replicating) refuse(r refusedCopy) (bytes int) {
+func (x *replicaFetch) refuse(r followerError) (bytes int) {
 	var out wire.FetchResponsePartition
 	out.Default()
 	out.PartitionIndex, out.HighWatermark, out.LogStartOffset = r.index, -1, int64(r.start)
-	out.Tags = x.epoch(&r.copied)
+	out.Tags = x.epochTag(&r.followerPartition)
 	if r.diverged != nil {
 		out.Tags.DivergingEpoch = &wire.EpochEndOffset{Epoch: int32(r.diverged.Epoch), EndOffset: int64(r.diverged.End)}
 	} else if out.ErrorCode = x.s.codeOf(r.err); errors.Is(r.err, errTopicID) {
@@ -370,6 +373,6 @@ func (x *replicating) refuse(r refusedCopy) (bytes int) {
 	if r.p != nil && r.start > 0 && (r.diverged != nil || out.ErrorCode == wire.CodeOffsetOutOfRange) {
 		out.Tags.Producers = string(engine.ReplicaOf(r.p.Log()).ProducerSnapshot(r.start))
 	}
-	x.say(r.topic, out)
+	x.appendPartition(r.topic, out)
 	return len(out.Tags.Producers)
 }

@@ -28,10 +28,10 @@ func TestProducerStateCountsAgainstTheResponseLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := f.Session(listen.Peer{}).(*session)
-	c.become(&Identity{Broker: true})
+	c.setIdentity(&Identity{Broker: true})
 	below := wire.FetchRequestPartition{CurrentLeaderEpoch: int32(p.Epoch()), LastFetchedEpoch: -1}
 	for _, asked := range [][]wire.FetchRequestPartition{{below, below}, nil} {
-		resp := replicaFetch(t, c, &wire.FetchRequest{
+		resp := followerRequest(t, c, &wire.FetchRequest{
 			ReplicaID: 1, MaxBytes: 1, SessionEpoch: 1, Topics: []wire.FetchRequestTopic{{TopicID: wire.UUID(topic.ID), Partitions: asked}},
 		})
 		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {

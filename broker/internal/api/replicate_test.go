@@ -16,7 +16,7 @@ import (
 func (f *fixture) copyFrom(ctx context.Context, t *testing.T, topic *topics.Topic, p *partition.Partition, most int32) (*feed, wire.FetchResponse) {
 	t.Helper()
 	c := f.Session(listen.Peer{}).(*session)
-	c.become(&Identity{Broker: true})
+	c.setIdentity(&Identity{Broker: true})
 	frame := listen.NewFrame(frameOf(13, &wire.FetchRequest{ReplicaID: 1, MaxBytes: most, Topics: []wire.FetchRequestTopic{
 		{TopicID: wire.UUID(topic.ID), Partitions: []wire.FetchRequestPartition{{CurrentLeaderEpoch: int32(p.Epoch()), LastFetchedEpoch: -1, PartitionMaxBytes: 1 << 20}}},
 	}}))
@@ -79,7 +79,7 @@ func TestFollowersThatAreGone(t *testing.T) {
 		hangUp()
 		for gone := false; !gone; time.Sleep(time.Millisecond) {
 			one.mu.Lock()
-			gone = one.gone
+			gone = one.closed
 			one.mu.Unlock()
 		}
 		all = append(all, one)

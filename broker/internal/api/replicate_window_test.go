@@ -33,10 +33,10 @@ func TestFollowerWindow(t *testing.T) {
 		}
 	}
 	c := f.Session(listen.Peer{}).(*session)
-	c.become(&Identity{Broker: true})
+	c.setIdentity(&Identity{Broker: true})
 	// fetch sends a fetch that does not wait, and returns the ranges in its response.
 	fetch := func(partitions ...wire.FetchRequestPartition) (covered []wire.OffsetRange) {
-		resp := replicaFetch(t, c, &wire.FetchRequest{
+		resp := followerRequest(t, c, &wire.FetchRequest{
 			ReplicaID: 1, MaxBytes: 1 << 20, SessionEpoch: 1,
 			Topics: []wire.FetchRequestTopic{{TopicID: wire.UUID(topic.ID), Partitions: partitions}},
 		})
@@ -76,8 +76,8 @@ func TestFollowerWindow(t *testing.T) {
 	}
 }
 
-// replicaFetch serves a follower's fetch, and decodes the response.
-func replicaFetch(t *testing.T, c *session, req *wire.FetchRequest) (resp wire.FetchResponse) {
+// followerRequest serves a follower's fetch, and decodes the response.
+func followerRequest(t *testing.T, c *session, req *wire.FetchRequest) (resp wire.FetchResponse) {
 	t.Helper()
 	frame := listen.NewFrame(frameOf(17, req))
 	defer frame.Release()

@@ -16,12 +16,12 @@ import (
 // A request reserves heap before it uses it, and holds it until its response is sent (A7):
 //
 //	decoding    for its bytes and for each element that it names (decodeWithin)
-//	handling    for what it multiplies, such as settings by topics (reserve), or a turn to list the broker's state (beginListing)
+//	handling    for what it multiplies, such as settings by topics (reserve), or a slot to list the broker's state (beginListing)
 //	encoding    for the response as measured (footprint)
 
 // Estimates of heap, in bytes. TestReservationsCoverResponses compares them with what responses take.
 const (
-	elementBytes   = 512                         // a topic, partition or group: decoded, looked up, answered and encoded
+	elementBytes   = 512                         // a topic, partition or group: decoded, looked up, and encoded in the response
 	explainedBytes = elementBytes + 2*maxMessage // one whose result has an error message
 	bodyCopies     = 3                           // of a request's strings: decoded, echoed or quoted, encoded
 	quoteFactor    = 8                           // a name in the error of each of its partitions: escaped, and wrapped once
@@ -41,9 +41,10 @@ type reservation struct {
 	bytes   int
 }
 
-// reservation begins that of a request. Brokers never wait: replication and the quorum must not depend on clients.
+// reservation starts a request's reservation. Brokers never wait: replication and the quorum must not depend on
+// clients.
 func (c *session) reservation(k wire.Key) reservation {
-	if c.who.id.Broker {
+	if c.caller.id.Broker {
 		return reservation{}
 	}
 	m := reservation{account: c.account}
@@ -52,13 +53,13 @@ func (c *session) reservation(k wire.Key) reservation {
 		m.class, m.prepaid = memory.Urgent, prepaidBytes
 	case k == wire.KeyFetch:
 		m.class, m.prepaid = memory.Poll, prepaidBytes
-	case !long(k):
+	case !mayBeLarge(k):
 		m.class = memory.Urgent
 	}
 	return m
 }
 
-// leased says whether n bytes need a lease, and makes it.
+// leased creates the lease if n bytes need one, and reports whether there is one.
 func (m *reservation) leased(n int) bool {
 	if m.lease == nil && m.account != nil && n > m.prepaid {
 		m.lease = m.account.Lease(m.class)
@@ -77,7 +78,7 @@ func (m *reservation) resize(ctx context.Context, n int) error {
 	return nil
 }
 
-// tryResize is resize for what a response can do without.
+// tryResize is resize without waiting, for optional parts of a response.
 func (m *reservation) tryResize(n int) bool {
 	if m.leased(n) && !m.lease.TryResize(int64(n)) {
 		return false
@@ -135,8 +136,8 @@ func (r *request) largest() int {
 	return int(r.s.Memory.Largest())
 }
 
-// mostNamed is how many topics, partitions, groups and the like one request may name, however much memory there is.
-const mostNamed = 1_000_000
+// maxElements is how many topics, partitions, groups and the like one request may name, whatever the memory limit.
+const maxElements = 1_000_000
 
 // A request of at most smallBody bytes, or Produce and Fetch, may decode fewElements before it reserves anything.
 const (
@@ -170,14 +171,14 @@ func (r *request) decode(m wire.Message) error {
 // so it retries with a growing bound. It releases its memory before it waits for more, and so keeps its priority.
 func (r *request) decodeWithin(fixed, each int, decode func(most int) (elements int, err error)) error {
 	if r.memory.account == nil {
-		_, err := decode(mostNamed)
+		_, err := decode(maxElements)
 		return err
 	}
-	most := min(max((r.largest()-fixed)/each, 0), mostNamed)
+	most := min(max((r.largest()-fixed)/each, 0), maxElements)
 	hot := r.memory.prepaid > 0
 	bound := fewElements
 	if hot { // a producer or consumer names about as much as last time
-		bound = max(bound, r.session.named+r.session.named/8)
+		bound = max(bound, r.session.lastElements+r.session.lastElements/8)
 	}
 	for ; ; bound *= 4 {
 		bound = min(bound, most, len(r.body))
@@ -191,14 +192,14 @@ func (r *request) decodeWithin(fixed, each int, decode func(most int) (elements 
 		switch {
 		case err == nil:
 			if hot {
-				r.session.named = elements
+				r.session.lastElements = elements
 			}
 			return r.resize(fixed + min(elements, bound)*each)
-		case !errors.Is(err, wire.ErrBudget) || bound == len(r.body) || bound == mostNamed:
+		case !errors.Is(err, wire.ErrBudget) || bound == len(r.body) || bound == maxElements:
 			return err
 		case bound == most:
 			r.s.Memory.Refused()
-			return fmt.Errorf("%w: %w; ask for less at once, or raise the broker's memory limit", memory.ErrTooLarge, err)
+			return fmt.Errorf("%w: %w; request less at once, or raise the broker's memory limit", memory.ErrTooLarge, err)
 		}
 	}
 }
@@ -224,8 +225,8 @@ var explained = func() map[wire.Key]bool {
 	return keys
 }()
 
-// listsState says whether the response grows with the broker's state rather than with the request. Such a response holds each thing at most
-// once, and its size is known only when it is built.
+// listsState reports whether the response grows with the broker's state rather than with the request. Such a response
+// holds each item at most once, and its size is known only when it is built.
 func listsState(m wire.Message) bool {
 	switch m := m.(type) {
 	case *wire.OffsetFetchRequest:
@@ -247,19 +248,19 @@ func listsState(m wire.Message) bool {
 	return false
 }
 
-// listingsAtOnce is how many responses of one key may list the broker's state before they are measured and reserved.
-const listingsAtOnce = 2
+// maxListings is how many responses of one key may list the broker's state before they are measured and reserved.
+const maxListings = 2
 
 func newListings() map[wire.Key]chan struct{} {
-	turns := map[wire.Key]chan struct{}{}
+	slots := map[wire.Key]chan struct{}{}
 	for _, c := range wire.Codecs() {
-		turns[c.Key] = make(chan struct{}, listingsAtOnce)
+		slots[c.Key] = make(chan struct{}, maxListings)
 	}
-	return turns
+	return slots
 }
 
-// beginListing waits for a turn to list the broker's state. A request that has a turn may wait for memory, so one that holds shared memory
-// must not wait for a turn: it takes the exclusive lease instead.
+// beginListing waits for a listing slot. A request that has a slot may wait for memory, so one that holds shared memory
+// must not wait for a slot: it takes the exclusive lease instead.
 func (r *request) beginListing() error {
 	defer r.waitedSince(time.Now())
 	switch m := &r.memory; {
@@ -289,26 +290,26 @@ func (r *request) endListing() {
 	}
 }
 
-// ownDelay is how long a response may wait for the disk, replicas or the controller before that counts as a stall.
-const ownDelay = 15 * time.Second
+// brokerDelay is how long a response may wait for the disk, replicas or the controller before that counts as a stall.
+const brokerDelay = 15 * time.Second
 
 // settleMemory is called when the handler has returned. It reserves what a finished response takes, and starts the clock for eviction.
 func (r *request) settleMemory(p listen.Pending) (err error) {
 	grace := time.Duration(0)
 	switch p := p.(type) {
-	case *answered:
+	case *readyResponse:
 		var total int
 		total, p.size = r.memory.footprint(p.m, p.version)
 		err = r.resize(total)
 		p.memory = r.memory
-	case *waiting:
+	case *delayedResponse:
 		if r.key == wire.KeyJoinGroup || r.key == wire.KeySyncGroup {
 			r.memory.tryResize(0) // a rebalance may take minutes, and the group owns what was decoded
 		}
 		r.memory.leased(1)
-		p.memory, grace = r.memory, ownDelay
-	case *producing:
-		grace = ownDelay
+		p.memory, grace = r.memory, brokerDelay
+	case *pendingProduce:
+		grace = brokerDelay
 	}
 	r.memory.stallsAfter(grace + memory.StallTime)
 	return err

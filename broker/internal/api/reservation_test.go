@@ -160,7 +160,7 @@ func TestSmallProducesAndFetchesNeedNoLease(t *testing.T) {
 			t.Fatal(err)
 		}
 		lease := p.(*measured).lease
-		if fetching, ok := p.(*measured).Pending.(*fetching); ok {
+		if fetching, ok := p.(*measured).Pending.(*pendingFetch); ok {
 			lease = fetching.memory.lease
 		}
 		var o listen.Out

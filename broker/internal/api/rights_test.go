@@ -127,7 +127,7 @@ func TestRevokedWhileWaiting(t *testing.T) {
 	var o listen.Out
 	done := make(chan error)
 	go func() { done <- p.Finish(context.Background(), &o) }()
-	for stacks := make([]byte, 1<<20); !bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("(*fetching).wait(")); {
+	for stacks := make([]byte, 1<<20); !bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("(*pendingFetch).wait(")); {
 		runtime.Gosched()
 	}
 	every := acl.Filter{Type: acl.Any, Pattern: acl.Any, Op: acl.Any, Permission: acl.Any}
@@ -135,7 +135,7 @@ func TestRevokedWhileWaiting(t *testing.T) {
 		t.Fatal(err)
 	}
 	operator := f.as("operator")
-	operator.become(&Identity{Principal: "User:operator", Super: true})
+	operator.setIdentity(&Identity{Principal: "User:operator", Super: true})
 	f.raw(t, operator, 9, producing4("t", wire.UUID{}, "", false))
 	if err := <-done; err != nil {
 		t.Fatal(err)
@@ -172,7 +172,7 @@ func TestOldRulesAreForgotten(t *testing.T) {
 	f.guard(t, acl.Options{})
 	f.allow(t, "alice", acl.Topic, "t", acl.Read)
 	s := f.as("alice")
-	old := weak.Make(f.Security.Rules.Set())
+	old := weak.Make(f.Security.Authorizer.Set())
 	f.allow(t, "alice", acl.Topic, "u", acl.Read)
 	runtime.GC()
 	if old.Value() != nil {
@@ -193,14 +193,14 @@ func TestOneDenyOfTwo(t *testing.T) {
 	}
 	s := f.as("alice")
 	for i, host := range []string{"10.0.0.1", "*"} {
-		if s.who.renew(); s.who.sees(acl.Read, acl.Topic, "t") {
+		if s.caller.refreshACLs(); s.caller.allowed(acl.Read, acl.Topic, "t") {
 			t.Errorf("allowed with %d denies", 2-i)
 		}
 		if _, err := f.Store.DeleteACLs(t.Context(), []acl.Filter{{Type: acl.Topic, Pattern: acl.Any, Host: &host, Op: acl.Any, Permission: acl.Deny}}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if s.who.renew(); !s.who.sees(acl.Read, acl.Topic, "t") {
+	if s.caller.refreshACLs(); !s.caller.allowed(acl.Read, acl.Topic, "t") {
 		t.Error("denied without a deny")
 	}
 }

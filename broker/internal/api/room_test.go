@@ -63,7 +63,7 @@ func TestPartitionsWithoutBatches(t *testing.T) {
 	for _, c := range []struct {
 		partitions, records int
 		answered            bool
-	}{{mostEmpty, 0, true}, {mostEmpty + 1, 0, false}, {mostEmpty + 1, batch.HeaderSize, true}} {
+	}{{maxEmptyPartitions, 0, true}, {maxEmptyPartitions + 1, 0, false}, {maxEmptyPartitions + 1, batch.HeaderSize, true}} {
 		out, ok := f.do(t.Context(), producingTo(c.partitions, c.records))
 		if ok != c.answered || ok && len(out) < 20*c.partitions {
 			t.Errorf("%d partitions with %d bytes each: answered %v, in %d bytes", c.partitions, c.records, ok, len(out))
@@ -74,14 +74,14 @@ func TestPartitionsWithoutBatches(t *testing.T) {
 // TestRequestsThatNameTooMuch: whatever is named, and in however many lists, the connection ends before an answer is made.
 func TestRequestsThatNameTooMuch(t *testing.T) {
 	f := newFixture(t)
-	half := make([]int32, mostNamed/2)
+	half := make([]int32, maxElements/2)
 	for _, c := range []struct {
 		version int16
 		request wire.Message
 	}{
 		{2, &wire.ElectLeadersRequest{Topics: []wire.ElectLeadersRequestTopic{{Name: "a", Partitions: half}, {Name: "b", Partitions: half}}}},
-		{0, &wire.ListPartitionReassignmentsRequest{Topics: []wire.ListPartitionReassignmentsRequestTopic{{Name: "a", PartitionIndexes: make([]int32, mostNamed)}}}},
-		{0, &wire.DescribeTransactionsRequest{TransactionalIDs: slices.Repeat([]string{"some name"}, mostNamed+1)}},
+		{0, &wire.ListPartitionReassignmentsRequest{Topics: []wire.ListPartitionReassignmentsRequestTopic{{Name: "a", PartitionIndexes: make([]int32, maxElements)}}}},
+		{0, &wire.DescribeTransactionsRequest{TransactionalIDs: slices.Repeat([]string{"some name"}, maxElements+1)}},
 	} {
 		frame := listen.NewFrame(frameOf(c.version, c.request))
 		if _, err := f.session.Serve(t.Context(), frame); !errors.Is(err, wire.ErrBudget) || !strings.Contains(err.Error(), "more than 1000000 elements") {
@@ -89,7 +89,7 @@ func TestRequestsThatNameTooMuch(t *testing.T) {
 		}
 		frame.Release()
 	}
-	most := &wire.ListPartitionReassignmentsRequest{Topics: []wire.ListPartitionReassignmentsRequestTopic{{Name: "a", PartitionIndexes: make([]int32, mostNamed-1)}}}
+	most := &wire.ListPartitionReassignmentsRequest{Topics: []wire.ListPartitionReassignmentsRequestTopic{{Name: "a", PartitionIndexes: make([]int32, maxElements-1)}}}
 	if _, ok := f.do(t.Context(), frameOf(0, most)); !ok {
 		t.Error("a request that names as much as it may is not answered")
 	}

@@ -23,72 +23,76 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// Options configure a Server. All are required, but where it says otherwise.
+// Options configure a Server. Fields are required unless noted.
 type Options struct {
-	NodeID     int32
-	Endpoints  map[string]Endpoint // that clients are told, by the listener that they came by
-	AutoCreate bool
-	Limits     Limits
-	Memory     *memory.Pool // for decoded requests and their responses; nil: unbounded
-	Store      *meta.Store
-	Topics     *topics.Registry
-	Groups     *coordinators.Directory[*group.Coordinator]
-	Txns       Txns
-	Quotas     *quota.Manager // of clients; nil: nobody is held up
-	Security   Security
-	Disk       Disk
-	Cluster    *members.Cluster  // the other brokers; nil: there are none
-	Nearest    bool              // consumers read from a replica in their rack (KIP-392)
-	Brokers    string            // the listener that is for other brokers; "": none
-	Quorum     func() Quorum     // of the metadata
-	Levels     map[string]int16  // of features that packages have begun with and keep until the next start; others follow the metadata
-	Requests   *metrics.Requests // counts; nil: nobody looks at it
-	Now        func() time.Time  // the wall clock, by which records are stamped and refused; nil: time.Now
-	Logger     *slog.Logger
-	Draining   <-chan struct{} // closed when the broker goes down: long polls end
+	NodeID            int32
+	Endpoints         map[string]Endpoint // advertised addresses, by listener
+	AutoCreate        bool
+	Limits            Limits
+	Memory            *memory.Pool // for decoded requests and their responses; nil: unbounded
+	Store             *meta.Store
+	Topics            *topics.Registry
+	Groups            *coordinators.Directory[*group.Coordinator]
+	Txns              Txns
+	Quotas            *quota.Manager // nil: no quotas
+	Security          Security
+	Disk              Disk
+	Cluster           *members.Cluster  // nil on a standalone broker
+	FetchFromFollower bool              // consumers may fetch from a replica in their rack (KIP-392)
+	PeerListener      string            // the inter-broker listener; empty if there is none
+	Quorum            func() Quorum     // the metadata log's state
+	Levels            map[string]int16  // feature levels that are fixed until restart; other features follow the metadata
+	Requests          *metrics.Requests // optional
+	Now               func() time.Time  // the clock for setting and validating record timestamps; nil: time.Now
+	Logger            *slog.Logger
+	Draining          <-chan struct{} // closed at shutdown, which ends long polls
 }
 
-// Limits bound what one response holds, what is remembered of clients, and what other brokers are asked for them.
+// Limits bound responses, the fetch session cache and forwarding.
 type Limits struct {
 	FetchBytes     int   // in one Fetch response
-	FetchSessions  int   // at a time; 0: none are made
+	FetchSessions  int   // 0 disables sessions
 	PagePartitions int   // in one DescribeTopicPartitions response
-	ForwardBytes   int64 // of clients' requests on their way to the controller
+	ForwardBytes   int64 // of requests in flight to the controller
 }
 
-// Txns are the coordinators of transactions, and what else transactions need.
+// Txns holds what transactional requests need.
 type Txns struct {
-	Here      *coordinators.Directory[*txn.Coordinator]                           // those of this broker
-	Afar      *remote.Coordinators                                                // asks them, wherever they are; nil: all are here
-	Markers   txn.Sink                                                            // writes where this broker leads
-	OffsetsOf func(ctx context.Context, group string) (txn.TopicPartition, error) // where a group's offsets lie
+	Local *coordinators.Directory[*txn.Coordinator] // this broker's coordinators
+	// reaches any broker's coordinator; nil on a standalone broker
+	Remote *remote.Coordinators
+	// writes markers to the partitions that this broker leads
+	Markers   txn.Sink
+	OffsetsOf func(ctx context.Context, group string) (txn.TopicPartition, error) // a group's partition of __consumer_offsets
 }
 
-// Security says who clients are and what they may do, and writes it down.
+// Security configures authentication, authorization and auditing.
 type Security struct {
-	Logins map[string]*Login // by listener; at one that is not here nobody logs in
-	Rules  *Rules            // who may do what; nil: everybody may do everything
-	Afar   *Rules            // in the place of Rules, if that is nil, for clients of brokers where rules count
-	Audit  *audit.Log        // nil: in Logger
+	SASL                map[string]*SASLConfig // by listener; other listeners have no SASL
+	Authorizer          *Authorizer            // nil: authorization is off
+	ForwardedAuthorizer *Authorizer            // if Authorizer is nil, for requests forwarded by brokers that do enforce ACLs
+	Audit               *audit.Log             // nil: use Logger
 }
 
-// Server answers requests. It has no state of its own.
+// Server handles requests. It holds the state that connections share: fetch sessions, authentication failures, users'
+// connections, and the budgets for forwarding and listings.
 type Server struct {
 	Options
-	ranges         []wire.Range // what is advertised; a field, because the table names its handlers, which name the table otherwise
-	layout         layout
+	// the advertised versions; a field, since handlers cannot refer to table without an initialization cycle
+	ranges         []wire.Range
+	metadata       metadataView
 	sessions       *fetchSessions
-	last           atomic.Pointer[Identity] // of a client that has not shown who it is
-	began          time.Time                // what times are counted from that the wall clock must not move
-	failures       *failures
-	present        *present
-	forwards       *memory.Budget             // of clients' requests on their way to the controller
-	listings       map[wire.Key]chan struct{} // turns to list the broker's state
+	lastIdentity   atomic.Pointer[Identity] // see initialIdentity
+	started        time.Time                // the origin for monotonic times
+	failures       *authFailures
+	userConns      *userConns
+	forwards       *memory.Budget             // of requests in flight to the controller
+	listings       map[wire.Key]chan struct{} // slots for listing the broker's state
 	waitingBytes   atomic.Int64               // of requests that wait for response memory
-	evictionLogged atomic.Int64               // in seconds since 1970
+	evictionLogged atomic.Int64               // Unix seconds
 }
 
-// New makes a Server.
+// New returns a Server.
 func New(o Options) *Server {
 	if o.Requests == nil {
 		o.Requests = &metrics.Requests{}
@@ -104,21 +108,21 @@ func New(o Options) *Server {
 	}
 	sessions := newFetchSessions(o.Limits.FetchSessions)
 	if o.Memory != nil {
-		sessions.parts = min(sessions.parts, int(o.Memory.Largest()/elementBytes))
+		sessions.maxParts = min(sessions.maxParts, int(o.Memory.Largest()/elementBytes))
 	}
 	return &Server{
 		Options: o, ranges: Served(),
-		layout:   layout{node: o.NodeID, endpoints: o.Endpoints, store: o.Store, topics: o.Topics, cluster: o.Cluster},
-		sessions: sessions, began: time.Now(), listings: newListings(),
-		failures: &failures{logger: o.Logger}, present: &present{store: o.Store, byUser: map[string]map[*session]struct{}{}},
+		metadata: metadataView{node: o.NodeID, endpoints: o.Endpoints, store: o.Store, topics: o.Topics, cluster: o.Cluster},
+		sessions: sessions, started: time.Now(), listings: newListings(),
+		failures: &authFailures{logger: o.Logger}, userConns: &userConns{store: o.Store, byUser: map[string]map[*session]struct{}{}},
 		forwards: memory.NewBudget(o.Limits.ForwardBytes),
 	}
 }
 
-// Follow has the Server know the users that there are.
-func (s *Server) Follow(i *meta.Image) { s.present.follow(i) }
+// Follow closes the connections of deleted users. Pass it to meta.Store.Watch.
+func (s *Server) Follow(i *meta.Image) { s.userConns.follow(i) }
 
-// Endpoint is an address that clients are told.
+// Endpoint is an advertised address.
 type Endpoint struct {
 	Host string
 	Port int32
@@ -126,18 +130,18 @@ type Endpoint struct {
 
 func (e Endpoint) String() string { return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))) }
 
-// Session gives the listen.Session of a new connection.
+// Session returns the listen.Session of a new connection.
 func (s *Server) Session(peer listen.Peer) listen.Session {
-	c := &session{s: s, order: order{ready: peer.Ready}}
+	c := &session{s: s, order: requestOrder{ready: peer.Ready}}
 	if s.Memory != nil {
 		c.account = s.Memory.Account(func(bytes int64) { s.evict(peer, bytes) })
 	}
-	if l := s.Security.Logins[peer.Listener]; l != nil {
-		c.entry = &entry{Login: l, hangUp: peer.Close, began: time.Now()}
+	if l := s.Security.SASL[peer.Listener]; l != nil {
+		c.sasl = &saslState{SASLConfig: l, disconnect: peer.Close, started: time.Now()}
 	}
-	c.become(s.stranger(peer))
-	if c.who.id.Super && c.who.id.Mechanism != "" { // brokers that speak in the clear have not shown who they are
-		s.Security.Audit.Authenticated(c.who.who())
+	c.setIdentity(s.initialIdentity(peer))
+	if c.caller.id.Super && c.caller.id.Mechanism != "" { // brokers on a plaintext listener have not authenticated
+		s.Security.Audit.Authenticated(c.caller.actor())
 	}
 	return c
 }

@@ -39,7 +39,7 @@ func TestServed(t *testing.T) {
 		case wire.KeyProduce:
 			note = " (0 to 2 are advertised for librdkafka's sake, and refused)"
 		case wire.KeyDescribeACLs, wire.KeyCreateACLs, wire.KeyDeleteACLs:
-			note = " (answered with SECURITY_DISABLED if access rules do not count)"
+			note = " (SECURITY_DISABLED while authorization is off)"
 		case wire.KeyAlterReplicaLogDirs:
 			note = " (there is one log directory: a move to it succeeds, any other is LOG_DIR_NOT_FOUND)"
 		case wire.KeyCreateDelegationToken, wire.KeyRenewDelegationToken, wire.KeyExpireDelegationToken, wire.KeyDescribeDelegationToken:
@@ -47,7 +47,7 @@ func TestServed(t *testing.T) {
 		case wire.KeySASLHandshake, wire.KeySASLAuthenticate:
 			note = " (answered with ILLEGAL_SASL_STATE at a listener without logins)"
 		}
-		fmt.Fprintf(&b, "| %d | %v | %d to %d%s | %v |\n", int16(r.Key), r.Key, r.Min, r.Max, note, table[r.Key].needs)
+		fmt.Fprintf(&b, "| %d | %v | %d to %d%s | %v |\n", int16(r.Key), r.Key, r.Min, r.Max, note, table[r.Key].permissions)
 	}
 	b.WriteString(notServed)
 	old, err := os.ReadFile(page)

@@ -2,7 +2,7 @@ package api
 
 import "github.com/streambus/streambus/wire"
 
-// throttleOf is where a response says for how long its client is held up; nil where the protocol has no place for it.
+// throttleOf returns a response's ThrottleTimeMs field, or nil if it has none.
 func throttleOf(m wire.Message) *int32 {
 	switch m := m.(type) {
 	case *wire.ProduceResponse:

@@ -74,7 +74,7 @@ func TestRequestTimeIsCharged(t *testing.T) {
 // TestQuotasAreForClients: those of everybody do not hold up the other brokers, which copy records and elect a controller.
 func TestQuotasAreForClients(t *testing.T) {
 	f := newFixture(t)
-	f.Brokers = "BROKERS"
+	f.PeerListener = "BROKERS"
 	f.Quotas.Set(map[quota.Entity]map[string]float64{{User: quota.DefaultPart}: {quota.RequestPercentage: 1e-9}})
 	for listener, held := range map[string]bool{"BROKERS": false, "CLIENTS": true} {
 		s := f.Session(listen.Peer{Listener: listener})
@@ -90,7 +90,7 @@ func TestChargedBytesMute(t *testing.T) {
 	f := newFixture(t)
 	f.Quotas.Set(map[quota.Entity]map[string]float64{{ClientID: quota.Named("c")}: {quota.ProducerByteRate: 10}})
 	s := f.Session(listen.Peer{}).(*session)
-	p := caller{session: s, id: s.who.id, client: "c"}
+	p := caller{session: s, id: s.caller.id, client: "c"}
 	if d := p.charge(quota.Produce, 50); d != 0 || s.Muted() != 0 {
 		t.Errorf("held up for %v, muted for %v, within the quota", d, s.Muted())
 	}
@@ -131,10 +131,10 @@ func TestThrottleMs(t *testing.T) {
 
 // TestForwardedThrottle: whom the controller holds up is not read from here, where the connection is.
 func TestForwardedThrottle(t *testing.T) {
-	c := &session{s: &Server{began: time.Now()}}
+	c := &session{s: &Server{started: time.Now()}}
 	r := &request{caller: caller{session: c, key: wire.KeyCreateTopics}, version: 5}
 	frame := wire.AppendResponseFrame(nil, 1, &wire.CreateTopicsResponse{ThrottleTimeMs: 1 << 30}, r.version)
-	if _, err := forwarded(r, frame[wire.SizePrefixBytes:], nil); err != nil || c.Muted() <= 0 {
+	if _, err := decodeForwarded(r, frame[wire.SizePrefixBytes:], nil); err != nil || c.Muted() <= 0 {
 		t.Errorf("held up for %v, %v", c.Muted(), err)
 	}
 }

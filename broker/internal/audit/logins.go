@@ -43,7 +43,7 @@ func (e *logins) add(x Login) {
 func (l *Log) Authenticated(who Actor) {
 	l.logins.add(Login{Listener: who.Listener, Mechanism: who.Mechanism})
 	if l.logins.first(truncate(who.Principal), who.Address, time.Now()) {
-		l.log.Info("logged in", who.fields()...)
+		l.log.Info("authenticated", who.fields()...)
 	}
 }
 

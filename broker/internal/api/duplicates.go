@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// What the requests of administrators get wrong by themselves, whatever the packages behind would say.
+// Errors for duplicate items in a request.
 var (
 	errResourceTwice = errors.New("the resource is named twice in the request")
 	errSettingTwice  = errors.New("the setting is named twice for one resource")
@@ -14,13 +14,13 @@ var (
 	errPartitionTwice = errors.New("the partition is named twice in the request")
 )
 
-// distinct leaves out what a request names again: a short request must not make a long answer.
+// distinct removes duplicates, so that a small request cannot cause a huge response.
 func distinct[T any, K comparable](asked []T, key func(T) K) []T {
 	again := repeated[K]()
 	return slices.DeleteFunc(slices.Clone(asked), func(t T) bool { return again(key(t)) })
 }
 
-// repeated gives a function that says whether it was asked for the same before.
+// repeated returns a function that reports whether it has seen a key before.
 func repeated[K comparable]() func(K) bool {
 	seen := map[K]bool{}
 	return func(k K) bool {
@@ -30,25 +30,25 @@ func repeated[K comparable]() func(K) bool {
 	}
 }
 
-// partitionsAsked is which partitions a request names of one topic.
-type partitionsAsked struct {
-	topic string
-	some  map[int32]bool
+// requestedPartitions is the partitions that a request names of one topic.
+type requestedPartitions struct {
+	topic   string
+	indexes map[int32]bool
 }
 
-// byTopicOnce gathers what a request asks of each topic, however often it names it: to look through all partitions of a topic takes much longer than to
-// name it.
-func byTopicOnce[T any](asked []T, read func(T) (topic string, partitions []int32)) (out []partitionsAsked) {
+// mergeByTopic merges a request's entries for each topic, because scanning a topic's partitions costs far more than
+// repeating its name.
+func mergeByTopic[T any](asked []T, read func(T) (topic string, partitions []int32)) (out []requestedPartitions) {
 	at := map[string]int{}
 	for _, t := range asked {
 		name, partitions := read(t)
 		n, known := at[name]
 		if !known {
 			n, at[name] = len(out), len(out)
-			out = append(out, partitionsAsked{name, map[int32]bool{}})
+			out = append(out, requestedPartitions{name, map[int32]bool{}})
 		}
 		for _, p := range partitions {
-			out[n].some[p] = true
+			out[n].indexes[p] = true
 		}
 	}
 	return out

@@ -7,16 +7,17 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// present are the connections of users whose passwords are stored here. Those of a user that is deleted are closed.
-type present struct {
+// userConns tracks the connections of users with stored credentials, so that deleting a user closes them.
+type userConns struct {
 	store *meta.Store
 
 	mu     sync.Mutex
 	byUser map[string]map[*session]struct{}
 }
 
-// add notes that a connection is that of a user, until ctx ends, which is the connection's. false: there is no such user any more.
-func (p *present) add(ctx context.Context, c *session, user string) bool {
+// add registers a user's connection until ctx, the connection's context, ends. It returns false if the user no longer
+// exists.
+func (p *userConns) add(ctx context.Context, c *session, user string) bool {
 	p.mu.Lock()
 	if p.byUser[user] == nil {
 		p.byUser[user] = map[*session]struct{}{}
@@ -27,10 +28,10 @@ func (p *present) add(ctx context.Context, c *session, user string) bool {
 	if !known {
 		context.AfterFunc(ctx, func() { p.remove(c, user) })
 	}
-	return p.store.Image().HasUser(user) // not before: who is deleted from now on is found by follow
+	return p.store.Image().HasUser(user) // checked last, so that follow catches any later deletion
 }
 
-func (p *present) remove(c *session, user string) {
+func (p *userConns) remove(c *session, user string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if delete(p.byUser[user], c); len(p.byUser[user]) == 0 {
@@ -38,8 +39,8 @@ func (p *present) remove(c *session, user string) {
 	}
 }
 
-// follow closes the connections of users that i lacks.
-func (p *present) follow(i *meta.Image) {
+// follow closes the connections of users that are not in the image.
+func (p *userConns) follow(i *meta.Image) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for user, sessions := range p.byUser {
@@ -47,7 +48,7 @@ func (p *present) follow(i *meta.Image) {
 			continue
 		}
 		for c := range sessions {
-			c.entry.hangUp()
+			c.sasl.disconnect()
 		}
 	}
 }

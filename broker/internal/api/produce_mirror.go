@@ -19,15 +19,16 @@ var (
 	errNoMirror = errors.New("cannot mirror into a topic without mirror.enable=true")
 )
 
-// adoptAll appends a mirror's batches. Unlike a producer, a mirror may send many per partition, including control batches.
-func adoptAll(r *request, req *wire.ProduceRequest, p *producing) (failed error) {
-	denied := r.may(acl.Write, acl.TransactionalID, MirrorID)
+// appendAllMirrored appends a mirror's batches. Unlike a producer, a mirror may send many per partition, including
+// control batches.
+func appendAllMirrored(r *request, req *wire.ProduceRequest, p *pendingProduce) (failed error) {
+	denied := r.authorize(acl.Write, acl.TransactionalID, MirrorID)
 	n := 0
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		err := denied
 		if err == nil {
-			err = r.mayTopic(acl.Write, t.Name, t.TopicID, r.version >= 13)
+			err = r.authorizeTopic(acl.Write, t.Name, t.TopicID, r.version >= 13)
 		}
 		for j := range t.Partitions {
 			a := &p.acks[n]
@@ -35,7 +36,7 @@ func adoptAll(r *request, req *wire.ProduceRequest, p *producing) (failed error)
 			a.p, a.part = p, &p.resp.Topics[i].Partitions[j]
 			err := err
 			if err == nil {
-				err = adopt(r, t, &t.Partitions[j], a)
+				err = appendMirrored(r, t, &t.Partitions[j], a)
 			}
 			if err != nil {
 				r.refuseBatch(a.part, err)
@@ -46,9 +47,9 @@ func adoptAll(r *request, req *wire.ProduceRequest, p *producing) (failed error)
 	return failed
 }
 
-// adopt appends one partition's batches. On an error a waits for nothing.
-func adopt(r *request, t *wire.ProduceRequestTopic, part *wire.ProduceRequestPartition, a *ack) error {
-	topic, to, err := targetOf(r, t, part.PartitionIndex)
+// appendMirrored appends one partition's batches. After an error, a is not pending.
+func appendMirrored(r *request, t *wire.ProduceRequestTopic, part *wire.ProduceRequestPartition, a *ack) error {
+	topic, to, err := produceTarget(r, t, part.PartitionIndex)
 	if err != nil {
 		return err
 	}
@@ -65,11 +66,11 @@ func adopt(r *request, t *wire.ProduceRequestTopic, part *wire.ProduceRequestPar
 		}
 		rest = rest[len(b):]
 	}
-	a.p.left.Add(1)
+	a.p.remaining.Add(1)
 	a.to = to
 	if err := (partition.Leader{Partition: to}).AppendMirrored(part.Records, a); err != nil {
 		a.to = nil
-		a.p.left.Add(-1)
+		a.p.remaining.Add(-1)
 		return err
 	}
 	a.part.BaseOffset, a.part.LogStartOffset = int64(to.Log().EndOffset()), int64(to.Start())

@@ -11,18 +11,18 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// layout is where things are, as clients are told: which topics and brokers there are, who has a partition, who leads it (leaders.go), who is the
-// controller or a coordinator. Any goroutine may use it.
-type layout struct {
+// metadataView is the cluster as clients see it: topics, brokers, replicas, leaders (leaders.go), the controller and
+// coordinators. It is safe for concurrent use.
+type metadataView struct {
 	node      int32               // this broker
 	endpoints map[string]Endpoint // of this broker, by listener
 	store     *meta.Store
 	topics    *topics.Registry
-	cluster   *members.Cluster // the other brokers; nil: there are none
+	cluster   *members.Cluster // nil on a standalone broker
 }
 
-// topic finds a topic by its name, or by its id where that is what the version has. Errors: topics.ErrNoTopic, errTopicID.
-func (l *layout) topic(name []byte, id wire.UUID, byID bool) (*topics.Topic, error) {
+// topic finds a topic by name or by ID. Errors: topics.ErrNoTopic, errTopicID.
+func (l *metadataView) topic(name []byte, id wire.UUID, byID bool) (*topics.Topic, error) {
 	if byID {
 		t := l.topics.ByID(meta.UUID(id))
 		if t == nil {
@@ -39,8 +39,9 @@ func (l *layout) topic(name []byte, id wire.UUID, byID bool) (*topics.Topic, err
 
 func noTopic(name string) error { return fmt.Errorf("%w: %q", topics.ErrNoTopic, name) }
 
-// partition finds a partition as followers name it, by the id of its topic. Errors: errTopicID, topics.ErrPartition, topics.ErrOffline.
-func (l *layout) partition(id wire.UUID, index int32) (*partition.Partition, error) {
+// partition finds a partition by topic ID, as followers name it. Errors: errTopicID, topics.ErrPartition,
+// topics.ErrOffline.
+func (l *metadataView) partition(id wire.UUID, index int32) (*partition.Partition, error) {
 	t, err := l.topic(nil, id, true)
 	if err != nil {
 		return nil, err
@@ -48,8 +49,9 @@ func (l *layout) partition(id wire.UUID, index int32) (*partition.Partition, err
 	return t.Partition(index)
 }
 
-// known finds a topic by name. In a cluster it is known before this broker has made its part of it, or ended that of an older one of the name.
-func (l *layout) known(name string) *topics.Topic {
+// latestTopic finds a topic by name in the latest metadata. In a cluster this broker may not have opened its replicas
+// yet, or closed those of an older topic with the same name.
+func (l *metadataView) latestTopic(name string) *topics.Topic {
 	t := l.topics.Topic(name)
 	if l.cluster != nil {
 		if now := l.store.Image().Topics.Get(name); now != nil && (t == nil || t.ID != now.ID) {
@@ -59,8 +61,8 @@ func (l *layout) known(name string) *topics.Topic {
 	return t
 }
 
-// exists says whether there is such a partition, online or not.
-func (l *layout) exists(topic string, partition int32) error {
+// exists returns an error unless the partition exists, online or not.
+func (l *metadataView) exists(topic string, partition int32) error {
 	t := l.topics.Topic(topic)
 	if t == nil || partition < 0 || int(partition) >= t.Partitions {
 		return noTopic(fmt.Sprintf("%s-%d", topic, partition))
@@ -68,8 +70,8 @@ func (l *layout) exists(topic string, partition int32) error {
 	return nil
 }
 
-// replicas is where a partition is, by the newest metadata. What the topics here are made of may be older by a moment.
-func (l *layout) replicas(t *topics.Topic, index int32) (meta.Replicas, bool) {
+// replicas returns a partition's assignment from the latest metadata, which may be slightly ahead of t.
+func (l *metadataView) replicas(t *topics.Topic, index int32) (meta.Replicas, bool) {
 	newest := l.store.Image().ByID.Get(t.ID)
 	if newest == nil || index < 0 || int(index) >= len(newest.Replicas) {
 		return meta.Replicas{}, false
@@ -77,12 +79,12 @@ func (l *layout) replicas(t *topics.Topic, index int32) (meta.Replicas, bool) {
 	at := newest.Replicas[index]
 	p, offline := t.Local(int(index))
 	if at.Leader == l.node && (offline || p != nil && p.Role().Deposed && p.Epoch() == at.Epoch) {
-		at.Leader = meta.NoBroker // the metadata says who is to lead, and this broker cannot
+		at.Leader = meta.NoBroker // this broker is the assigned leader but cannot lead
 	}
 	return at, true
 }
 
-// node is a broker as clients of one listener are told of it.
+// node is a broker as advertised on one listener.
 type node struct {
 	id   int32
 	host string
@@ -92,14 +94,14 @@ type node struct {
 	fenced bool
 }
 
-// self is this broker where it is alone: its address is that of the listener by which a client came.
-func (l *layout) self(listener string) node {
+// self returns a standalone broker's address on a listener.
+func (l *metadataView) self(listener string) node {
 	at := l.endpoints[listener]
 	return node{id: l.node, host: at.Host, port: at.Port}
 }
 
-// brokers are those that clients may turn to, by id, as a listener has them; if wanted, those that are registered and not there, too.
-func (l *layout) brokers(listener string, fenced bool) []node {
+// brokers lists the brokers on a listener, sorted by ID. It includes fenced ones only if asked.
+func (l *metadataView) brokers(listener string, fenced bool) []node {
 	if l.cluster == nil {
 		return []node{l.self(listener)}
 	}
@@ -113,7 +115,7 @@ func (l *layout) brokers(listener string, fenced bool) []node {
 	return out
 }
 
-// nodeOf is a broker at the listener by which a client came, or, where that has none of the name, at its first.
+// nodeOf returns a broker's address on a listener, or on its first client listener if it has none of that name.
 func nodeOf(b *meta.Broker, listener string) (node, bool) {
 	e := b.Endpoint(listener)
 	if e == nil {
@@ -130,29 +132,30 @@ func nodeOf(b *meta.Broker, listener string) (node, bool) {
 	return n, true
 }
 
-// controller is the broker that decides; meta.NoBroker: none is known to.
-func (l *layout) controller() int32 {
+// controller returns the active controller, or meta.NoBroker if none is known.
+func (l *metadataView) controller() int32 {
 	if l.cluster == nil {
 		return l.node
 	}
 	return l.cluster.Peers.ControllerID()
 }
 
-// standIn is who clients are sent to with what is for the controller. That may be fenced, as after its start, and is not among the brokers that they are
-// told of: they would wait for it, though each of those passes on what is for it.
-func standIn(controller, self int32, told []node) int32 {
-	among := func(id int32) bool { return slices.ContainsFunc(told, func(n node) bool { return n.id == id }) }
+// advertisedController returns the broker to which clients should send admin requests. The controller may be fenced,
+// for example just after it starts, and so be missing from the broker list. Clients would wait for it, although any
+// listed broker can forward to it.
+func advertisedController(controller, self int32, listed []node) int32 {
+	among := func(id int32) bool { return slices.ContainsFunc(listed, func(n node) bool { return n.id == id }) }
 	switch {
-	case controller == meta.NoBroker || len(told) == 0 || among(controller):
+	case controller == meta.NoBroker || len(listed) == 0 || among(controller):
 		return controller
 	case among(self):
 		return self
 	}
-	return told[0].id
+	return listed[0].id
 }
 
-// coordinatorOf is who coordinates a group or transactional id: the leader of the partition that keeps its state.
-func (l *layout) coordinatorOf(topic *topics.Topic, key, listener string) (node, bool) {
+// coordinatorOf returns the leader of the partition that stores a group or transactional ID.
+func (l *metadataView) coordinatorOf(topic *topics.Topic, key, listener string) (node, bool) {
 	if l.cluster == nil {
 		return l.self(listener), true
 	}
@@ -164,16 +167,16 @@ func (l *layout) coordinatorOf(topic *topics.Topic, key, listener string) (node,
 	return nodeOf(b, listener)
 }
 
-// placed is where a partition is, for clients.
-type placed struct {
+// placement is a partition's replicas as reported to clients.
+type placement struct {
 	meta.Replicas
 	offline []int32
 	code    wire.ErrorCode
 }
 
-func (l *layout) placed(t *topics.Topic, index int32) placed {
+func (l *metadataView) placement(t *topics.Topic, index int32) placement {
 	if at, ok := l.replicas(t, index); ok {
-		p := placed{Replicas: at}
+		p := placement{Replicas: at}
 		_, offline := t.Local(int(index))
 		for _, id := range p.Brokers {
 			if b := l.store.Image().Registered[id]; b == nil || b.Fenced || id == l.node && offline {
@@ -188,20 +191,20 @@ func (l *layout) placed(t *topics.Topic, index int32) placed {
 	me := []int32{l.node}
 	open, err := t.Partition(index)
 	if err != nil {
-		return placed{Replicas: meta.Replicas{Brokers: me, Leader: meta.NoBroker, Epoch: -1}, offline: me, code: wire.CodeLeaderNotAvailable}
+		return placement{Replicas: meta.Replicas{Brokers: me, Leader: meta.NoBroker, Epoch: -1}, offline: me, code: wire.CodeLeaderNotAvailable}
 	}
-	return placed{Replicas: meta.Replicas{Brokers: me, ISR: me, Leader: l.node, Epoch: open.Epoch()}}
+	return placement{Replicas: meta.Replicas{Brokers: me, ISR: me, Leader: l.node, Epoch: open.Epoch()}}
 }
 
-// describe shows a topic. A partition that is offline has no leader, as in Kafka.
-func (l *layout) describe(t *topics.Topic) wire.MetadataResponseTopic {
+// describe returns a topic's metadata. An offline partition has no leader, as in Kafka.
+func (l *metadataView) describe(t *topics.Topic) wire.MetadataResponseTopic {
 	out := wire.MetadataResponseTopic{
 		Name: &t.Name, TopicID: wire.UUID(t.ID), IsInternal: t.Internal,
 		Partitions:                make([]wire.MetadataResponsePartition, t.Partitions),
 		TopicAuthorizedOperations: wire.NoAuthorizedOperations,
 	}
 	for i := range out.Partitions {
-		p, at := &out.Partitions[i], l.placed(t, int32(i))
+		p, at := &out.Partitions[i], l.placement(t, int32(i))
 		p.Default()
 		p.PartitionIndex, p.ReplicaNodes, p.ErrorCode, p.LeaderID = int32(i), at.Brokers, at.code, at.Leader
 		p.LeaderEpoch, p.IsrNodes, p.OfflineReplicas = int32(at.Epoch), at.ISR, at.offline

@@ -1,0 +1,89 @@
+package api
+
+import (
+	"errors"
+	"math"
+	"time"
+
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/wire"
+)
+
+// refusedBatches remembers, per idempotent producer and partition, the first batch that a connection refused with a
+// retriable error. The batches pipelined behind it are out of sequence, but saying so would fail the producer, or make
+// it reset its sequence and write duplicates. They get the first batch's error instead, and the producer retries them
+// all in order. Only the connection's reader uses it.
+type refusedBatches map[refusalKey]refusal
+
+type refusalKey struct {
+	name     string
+	id       wire.UUID
+	index    int32
+	producer batch.ProducerID
+}
+
+type refusal struct {
+	epoch    batch.ProducerEpoch
+	sequence batch.Sequence
+	err      error
+	at       time.Time
+}
+
+// refusalWindow is how long after a refusal the batches pipelined behind it may arrive.
+const refusalWindow = 2 * time.Second
+
+// maxRefusals bounds the entries per connection.
+const maxRefusals = 1000
+
+// predecessorError returns the error of a refused batch that precedes b, or nil. A log that does not know the producer
+// yet would accept b, and then never accept its predecessor.
+func (x refusedBatches) predecessorError(t *wire.ProduceRequestTopic, index int32, b batch.Batch) error {
+	if len(x) == 0 || b.ProducerID() == batch.NoProducerID {
+		return nil
+	}
+	old, known := x[refusalKey{string(t.Name), t.TopicID, index, b.ProducerID()}]
+	ahead := (b.BaseSequence() - old.sequence) & math.MaxInt32 // sequences wrap around
+	if !known || old.epoch != b.ProducerEpoch() || time.Since(old.at) >= refusalWindow || ahead == 0 || ahead > math.MaxInt32/2 {
+		return nil
+	}
+	return old.err
+}
+
+// record notes a batch's append result, and returns the error for the client.
+func (x *refusedBatches) record(s *Server, t *wire.ProduceRequestTopic, part *wire.ProduceRequestPartition, err error) error {
+	if err == nil && len(*x) == 0 {
+		return nil
+	}
+	b, bad := batch.First(part.Records)
+	if bad != nil || b.ProducerID() == batch.NoProducerID {
+		return err
+	}
+	at := refusalKey{string(t.Name), t.TopicID, part.PartitionIndex, b.ProducerID()}
+	old, known := (*x)[at]
+	known = known && old.epoch == b.ProducerEpoch() && time.Since(old.at) < refusalWindow
+	switch {
+	case err == nil:
+		delete(*x, at)
+	case errors.Is(err, engine.ErrOutOfOrderSequence):
+		if known && old.sequence != b.BaseSequence() {
+			return old.err
+		}
+	case (!known || old.sequence == b.BaseSequence()) && retriable(produceCode(s, err)):
+		if *x == nil || !known && len(*x) >= maxRefusals {
+			*x = refusedBatches{}
+		}
+		(*x)[at] = refusal{b.ProducerEpoch(), b.BaseSequence(), err, time.Now()}
+	}
+	return err
+}
+
+// retriable reports whether a producer resends the same batch after this code.
+func retriable(code wire.ErrorCode) bool {
+	switch code {
+	case wire.CodeNotLeaderOrFollower, wire.CodeNotEnoughReplicas, wire.CodeKafkaStorageError, wire.CodeUnknownTopicOrPartition, wire.CodeUnknownTopicID,
+		wire.CodeConcurrentTransactions:
+		return true
+	}
+	return false
+}
