@@ -96,7 +96,7 @@ type entry struct {
 	mu      sync.Mutex
 	t       *Txn
 	waiting map[Ticket]func(result any) // called without mu and must not block; a nil result means shutdown
-	closed  bool                         // no further steps run
+	closed  bool                        // no further steps run
 }
 
 // Open loads the transaction state and resumes it: it writes the markers of prepared transactions and aborts those that
