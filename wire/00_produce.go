@@ -6,15 +6,14 @@ import (
 	"github.com/streambus/streambus/wire/prim"
 )
 
-// ProduceRequest appends record batches to partitions. It is decoded by hand:
-// names, the transactional ID and records are views of the body, and a struct
-// that is decoded into again allocates nothing.
+// ProduceRequest appends record batches to partitions. Its codec is hand-written: names, the transactional ID and
+// records are views of the body, and decoding into a reused struct allocates nothing.
 //
-// Versions 0 to 2, of older message formats, are not coded. Kafka calls Topics
-// TopicData and Partitions PartitionData.
+// Versions 0 to 2, which use older message formats, are not supported. Kafka calls Topics TopicData and Partitions
+// PartitionData.
 type ProduceRequest struct {
 	TransactionalID []byte // a view; nil is null
-	Acks            int16  // -1 all in-sync replicas, 1 the leader, 0 no answer
+	Acks            int16  // -1 all in-sync replicas, 1 the leader, 0 no response
 	TimeoutMs       int32
 	Topics          []ProduceRequestTopic
 
@@ -40,8 +39,7 @@ func (*ProduceRequest) Key() Key { return KeyProduce }
 // Default sets Kafka's defaults, keeping capacity like Reset.
 func (r *ProduceRequest) Default() { r.Reset() }
 
-// Reset empties the request and lets go of the views in it; the capacity of its
-// slices stays for the next Decode.
+// Reset empties the request and drops its views. It keeps the slices' capacity for the next Decode.
 func (r *ProduceRequest) Reset() {
 	if r.held.over() {
 		*r = ProduceRequest{}
@@ -54,18 +52,19 @@ func (r *ProduceRequest) Reset() {
 	*r = ProduceRequest{Topics: kept(r.Topics), held: r.held}
 }
 
-// Decode is the package's Decode without its pool: the produce path.
+// Decode is like the package's Decode but avoids the visitor pool, for the produce path.
 func (r *ProduceRequest) Decode(version int16, body []byte) error {
 	_, err := r.DecodeCounted(version, body, math.MaxInt)
 	return err
 }
 
-// DecodeCounted is Decode of a body whose arrays have at most so many elements together; more are ErrBudget. It returns their number.
-func (r *ProduceRequest) DecodeCounted(version int16, body []byte, most int) (elements int, err error) {
-	if !KeyProduce.codes(version) {
-		return 0, refused(KeyProduce, version)
+// DecodeCounted is like Decode but returns the total number of array elements, or ErrBudget if that exceeds
+// maxElements.
+func (r *ProduceRequest) DecodeCounted(version int16, body []byte, maxElements int) (elements int, err error) {
+	if !KeyProduce.hasCodec(version) {
+		return 0, unsupportedError(KeyProduce, version)
 	}
-	rd := prim.NewBoundedReader(body, most)
+	rd := prim.NewBoundedReader(body, maxElements)
 	r.Reset()
 	r.read(&rd, version)
 	if err := rd.End(); err != nil {
@@ -155,8 +154,8 @@ func (r *ProduceRequest) append(dst []byte, version int16) []byte {
 	return appendNoTags(dst, flexible)
 }
 
-// ProduceResponse answers a ProduceRequest; there is none for Acks 0. Kafka
-// calls Topics Responses and Partitions PartitionResponses.
+// ProduceResponse is the response to a ProduceRequest; with Acks 0 there is none. Kafka calls Topics Responses and
+// Partitions PartitionResponses.
 type ProduceResponse struct {
 	Topics         []ProduceResponseTopic
 	ThrottleTimeMs int32
@@ -165,27 +164,26 @@ type ProduceResponse struct {
 	held held
 }
 
-// ProduceResponseTopic is one topic of a ProduceResponse. Name may be the view
-// that came with the request.
+// ProduceResponseTopic is one topic of a ProduceResponse. Name may be a view of the request.
 type ProduceResponseTopic struct {
 	Name       []byte // 3 to 12
 	TopicID    UUID   // 13+
 	Partitions []ProduceResponsePartition
 }
 
-// ProduceResponsePartition is what became of one partition's records.
+// ProduceResponsePartition is the result for one partition.
 type ProduceResponsePartition struct {
 	PartitionIndex  int32 // Kafka's Index
 	ErrorCode       ErrorCode
 	BaseOffset      int64                        // -1 on error
-	LogAppendTimeMs int64                        // -1 unless the topic stamps log append time
+	LogAppendTimeMs int64                        // -1 unless the topic uses LogAppendTime
 	LogStartOffset  int64                        // 5+; -1 unknown
 	RecordErrors    []ProduceResponseRecordError // 8+ (KIP-467)
 	ErrorMessage    *string                      // 8+
 	CurrentLeader   *LeaderIDAndEpoch            // 10+, tag 0; nil is not sent
 }
 
-// ProduceResponseRecordError is one record that made its batch fail.
+// ProduceResponseRecordError identifies a record that caused its batch to be rejected.
 type ProduceResponseRecordError struct {
 	BatchIndex             int32
 	BatchIndexErrorMessage *string
@@ -197,7 +195,7 @@ func (*ProduceResponse) Key() Key { return KeyProduce }
 // Default sets Kafka's defaults, keeping capacity like Reset.
 func (r *ProduceResponse) Default() { r.Reset() }
 
-// Reset empties the response; the capacity of its slices stays.
+// Reset empties the response and keeps the slices' capacity.
 func (r *ProduceResponse) Reset() {
 	if r.held.over() {
 		*r = ProduceResponse{}
@@ -215,7 +213,7 @@ func (p *ProduceResponsePartition) Default() {
 	*p = ProduceResponsePartition{LogAppendTimeMs: -1, LogStartOffset: -1}
 }
 
-// Append is the package's Append without its pool: the produce path.
+// Append is like the package's Append but avoids the visitor pool, for the produce path.
 func (r *ProduceResponse) Append(dst []byte, version int16) []byte {
 	mustSupport(KeyProduce, version)
 	flexible := KeyProduce.flexible(version)
@@ -301,8 +299,7 @@ func (t *ProduceResponseTopic) read(rd *prim.Reader, version int16, flexible boo
 	} else {
 		t.Name = rd.StringView(flexible, false)
 	}
-	// 22 bytes and, as a version has it, LogStartOffset, RecordErrors,
-	// ErrorMessage and tags: the least of all versions is version 3's.
+	// The smallest partition is version 3's, with 22 bytes. Later versions add fields.
 	t.Partitions = resize(rd, t.Partitions, rd.ArrayLen(flexible, false, 22))
 	for i := range t.Partitions {
 		t.Partitions[i].read(rd, version, flexible)
@@ -342,8 +339,7 @@ func (p *ProduceResponsePartition) read(rd *prim.Reader, version int16, flexible
 	}
 }
 
-// readTags reads the partition's tag section; known says whether the version
-// has the CurrentLeader tag.
+// readTags reads the partition's tag section. known reports whether the version has the CurrentLeader tag.
 func (p *ProduceResponsePartition) readTags(rd *prim.Reader, known bool) {
 	for n := rd.TagCount(); n > 0; n-- {
 		tag, size := rd.Tag()

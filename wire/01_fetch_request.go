@@ -6,13 +6,11 @@ import (
 	"github.com/streambus/streambus/wire/prim"
 )
 
-// FetchRequest asks for record batches from offsets on. It is decoded by hand:
-// names are views of the body, and a struct that is decoded into again
-// allocates nothing.
+// FetchRequest reads record batches from given offsets. Its codec is hand-written: names are views of the body, and
+// decoding into a reused struct allocates nothing.
 //
-// From version 13 on topics go by ID. Kafka calls ForgottenTopics
-// ForgottenTopicsData, and Name Topic. Its ReplicaState, tag 1 of 15+, is
-// ReplicaID and ReplicaEpoch here, so that one field says who asks.
+// Versions 13+ identify topics by ID. Kafka calls ForgottenTopics ForgottenTopicsData, and Name Topic. Its ReplicaState
+// (15+, tag 1) maps to ReplicaID and ReplicaEpoch, so that one field identifies the sender in all versions.
 type FetchRequest struct {
 	ClusterID       []byte // 12+, tag 0; a view; nil is null
 	ReplicaID       int32  // -1 for a consumer, else the follower's node ID
@@ -45,22 +43,22 @@ type FetchRequestPartition struct {
 	LastFetchedEpoch   int32 // 12+; -1 none (KIP-595)
 	PartitionMaxBytes  int32
 	LogStartOffset     int64 // 5+; a follower's, -1 for a consumer
-	ReplicaDirectoryID UUID  // 17+, tag 0; of a voter that fetches (KIP-853)
-	HighWatermark      int64 // 18+, tag 1; what the follower knows; MaxInt64 unknown (KIP-1166)
+	ReplicaDirectoryID UUID  // 17+, tag 0; set by a quorum voter (KIP-853)
+	HighWatermark      int64 // 18+, tag 1; as known to the follower; MaxInt64 unknown (KIP-1166)
 
 	// WindowBytes (17+, tagPipelining) is how many bytes of records the leader may have in flight to a follower beyond
 	// FetchOffset. With 0 the leader responds once, from FetchOffset.
 	WindowBytes int32
 }
 
-// tagPipelining is the tag of StreamBus's own fields in a partition of a Fetch request or response, which only brokers
+// tagPipelining is the tag of StreamBus's own partition fields in Fetch requests and responses, which only brokers
 // send. It is far above Kafka's tags, and a broker that does not know it skips it.
 const tagPipelining = 10000
 
-// tagProducers is the tag of FetchResponseTags.Producers, which is StreamBus's own, too.
+// tagProducers is the tag of FetchResponseTags.Producers, another StreamBus extension.
 const tagProducers = 10001
 
-// FetchRequestForgottenTopic leaves the session.
+// FetchRequestForgottenTopic lists partitions to remove from the fetch session.
 type FetchRequestForgottenTopic struct {
 	Name       []byte // 7 to 12; a view
 	TopicID    UUID   // 13+
@@ -73,8 +71,7 @@ func (*FetchRequest) Key() Key { return KeyFetch }
 // Default sets Kafka's defaults, keeping capacity like Reset.
 func (r *FetchRequest) Default() { r.Reset() }
 
-// Reset sets Kafka's defaults and lets go of the views in the request; the
-// capacity of its slices stays for the next Decode.
+// Reset sets Kafka's defaults and drops the request's views. It keeps the slices' capacity for the next Decode.
 func (r *FetchRequest) Reset() {
 	if r.held.over() {
 		*r = FetchRequest{}
@@ -103,18 +100,19 @@ func (p *FetchRequestPartition) Default() {
 	*p = FetchRequestPartition{CurrentLeaderEpoch: -1, LastFetchedEpoch: -1, LogStartOffset: -1, HighWatermark: math.MaxInt64}
 }
 
-// Decode is the package's Decode without its pool: the fetch path.
+// Decode is like the package's Decode but avoids the visitor pool, for the fetch path.
 func (r *FetchRequest) Decode(version int16, body []byte) error {
 	_, err := r.DecodeCounted(version, body, math.MaxInt)
 	return err
 }
 
-// DecodeCounted is Decode of a body whose arrays have at most so many elements together; more are ErrBudget. It returns their number.
-func (r *FetchRequest) DecodeCounted(version int16, body []byte, most int) (elements int, err error) {
-	if !KeyFetch.codes(version) {
-		return 0, refused(KeyFetch, version)
+// DecodeCounted is like Decode but returns the total number of array elements, or ErrBudget if that exceeds
+// maxElements.
+func (r *FetchRequest) DecodeCounted(version int16, body []byte, maxElements int) (elements int, err error) {
+	if !KeyFetch.hasCodec(version) {
+		return 0, unsupportedError(KeyFetch, version)
 	}
-	rd := prim.NewBoundedReader(body, most)
+	rd := prim.NewBoundedReader(body, maxElements)
 	r.Reset()
 	r.read(&rd, version)
 	if err := rd.End(); err != nil {
@@ -206,7 +204,7 @@ func (p *FetchRequestPartition) read(rd *prim.Reader, version int16) {
 	}
 }
 
-// readTags reads the partition's tag section, in nearly every request empty.
+// readTags reads the partition's tag section, which is nearly always empty.
 func (p *FetchRequestPartition) readTags(rd *prim.Reader, version int16) {
 	for n := rd.TagCount(); n > 0; n-- {
 		tag, size := rd.Tag()
@@ -247,8 +245,7 @@ func (r *FetchRequest) readForgotten(rd *prim.Reader, version int16, flexible bo
 	}
 }
 
-// readTags reads the tag section of the request; state says whether the version
-// has the ReplicaState tag.
+// readTags reads the request's tag section. state reports whether the version has the ReplicaState tag.
 func (r *FetchRequest) readTags(rd *prim.Reader, state bool) {
 	for n := rd.TagCount(); n > 0; n-- {
 		tag, size := rd.Tag()
@@ -300,7 +297,7 @@ func (r *FetchRequest) append(dst []byte, version int16) []byte {
 
 func (r *FetchRequest) appendTags(dst []byte, version int16) []byte {
 	at := len(dst)
-	dst = append(dst, 0) // how many, once known
+	dst = append(dst, 0) // tag count, incremented below
 	if r.ClusterID != nil {
 		dst[at]++
 		dst = append(dst, 0)
@@ -346,7 +343,7 @@ func (p *FetchRequestPartition) appendTags(dst []byte, version int16, flexible b
 		return dst
 	}
 	at := len(dst)
-	dst = append(dst, 0) // how many, once known
+	dst = append(dst, 0) // tag count, incremented below
 	if version >= 17 && p.ReplicaDirectoryID != (UUID{}) {
 		dst[at]++
 		dst = append(dst, 0, 16)

@@ -8,21 +8,21 @@ import (
 	"github.com/streambus/streambus/wire/prim"
 )
 
-// FetchResponse answers a FetchRequest. It is coded by hand, because the broker
-// sends it without touching the records:
+// FetchResponse is the response to a FetchRequest. Its codec is hand-written so that the broker can send the records
+// without copying them:
 //
 //	buf      |size|header|..topic..partition 0..|..partition 1..|..tags|
 //	cuts                                        ^               ^
 //	sent     |size|header|..topic..partition 0..|RECORDS|..partition 1..|RECORDS|..tags|
 //	                                             by sendfile             by sendfile
 //
-// AppendFetchFrame makes buf and cuts. Decoding is the other side, a follower
-// or a test: Records are views of the body.
+// AppendFetchFrame produces buf and cuts. When a follower or a test decodes the response, Records are views of the
+// body.
 //
 // Kafka calls Topics Responses and Name Topic.
 type FetchResponse struct {
 	ThrottleTimeMs int32
-	ErrorCode      ErrorCode // 7+; about the session
+	ErrorCode      ErrorCode // 7+; a fetch session error
 	SessionID      int32     // 7+
 	Topics         []FetchResponseTopic
 	NodeEndpoints  []NodeEndpoint // 16+, tag 0 (KIP-951)
@@ -30,16 +30,15 @@ type FetchResponse struct {
 	held held
 }
 
-// FetchResponseTopic is one topic of a FetchResponse. Name may be the view that
-// came with the request.
+// FetchResponseTopic is one topic of a FetchResponse. Name may be a view of the request.
 type FetchResponseTopic struct {
 	Name       []byte // 4 to 12
 	TopicID    UUID   // 13+
 	Partitions []FetchResponsePartition
 }
 
-// FetchResponsePartition is one partition of a FetchResponse. Start from
-// Default: zero is a wrong PreferredReadReplica.
+// FetchResponsePartition is one partition of a FetchResponse. Start from Default, because a zero PreferredReadReplica
+// names broker 0.
 type FetchResponsePartition struct {
 	PartitionIndex       int32
 	ErrorCode            ErrorCode
@@ -48,33 +47,34 @@ type FetchResponsePartition struct {
 	LastStableOffset     int64 // -1 unknown
 	LogStartOffset       int64 // 5+; -1 unknown
 	AbortedTransactions  []AbortedTransaction
-	Tags                 *FetchResponseTags // 12+; nil is nothing to say
+	Tags                 *FetchResponseTags // 12+; nil if there are none
 
-	// Records is the record batches; nil is sent as an empty set, which is
-	// what Kafka's broker sends, never as null. A view when decoded.
+	// Records holds the record batches, as a view when decoded. Like Kafka's broker, the encoder sends nil as an empty
+	// set, never as null.
 	Records []byte
 
-	// RecordsSize, if not 0, is how many bytes of records will be spliced in
-	// where Cut says; Records must be empty then. Decoding leaves it 0.
+	// RecordsSize, if not 0, is the number of record bytes to be spliced in at this partition's Cut. Records must then
+	// be empty. Decoding leaves it 0.
 	RecordsSize int
 }
 
-// AbortedTransaction is one that a read-committed consumer must leave out.
+// AbortedTransaction is a transaction whose records a read_committed consumer must skip.
 type AbortedTransaction struct {
 	ProducerID  int64
 	FirstOffset int64
 }
 
-// FetchResponseTags are the tagged fields of a partition, each nil or sent.
+// FetchResponseTags holds a partition's tagged fields. Unset fields are not sent.
 type FetchResponseTags struct {
-	DivergingEpoch *EpochEndOffset   // tag 0; where to truncate to (KIP-595)
+	DivergingEpoch *EpochEndOffset   // tag 0; the follower's truncation point (KIP-595)
 	CurrentLeader  *LeaderIDAndEpoch // tag 1
 	SnapshotID     *EpochEndOffset   // tag 2
 	Covers         OffsetRange       // tagPipelining; the part of the leader's log that Records covers; zero is not sent
-	Producers      string            // tagProducers; the leader's producer state below LogStartOffset, opaque; empty is not sent
+	// tagProducers; the leader's producer state below LogStartOffset, opaque; empty is not sent
+	Producers string
 }
 
-// OffsetRange is the offsets from From up to, but not including, Next.
+// OffsetRange is the half-open range [From, Next).
 type OffsetRange struct {
 	From, Next int64
 }
@@ -85,9 +85,8 @@ type EpochEndOffset struct {
 	EndOffset int64
 }
 
-// Cut is a place in the bytes of a Fetch response where Size bytes of records
-// of r.Topics[Topic].Partitions[Partition] go: before buf[At]. Partitions
-// without records to splice have none.
+// Cut is a splice point in an encoded Fetch response: Size bytes of records of r.Topics[Topic].Partitions[Partition] go
+// before buf[At]. Only partitions with records to splice have one.
 type Cut struct {
 	At        int
 	Size      int
@@ -101,7 +100,7 @@ func (*FetchResponse) Key() Key { return KeyFetch }
 // Default sets Kafka's defaults, keeping capacity like Reset.
 func (r *FetchResponse) Default() { r.Reset() }
 
-// Reset empties the response; the capacity of its slices stays.
+// Reset empties the response and keeps the slices' capacity.
 func (r *FetchResponse) Reset() {
 	if r.held.over() {
 		*r = FetchResponse{}
@@ -119,16 +118,15 @@ func (p *FetchResponsePartition) Default() {
 	*p = FetchResponsePartition{PreferredReadReplica: -1, LastStableOffset: -1, LogStartOffset: -1}
 }
 
-// AppendFetchFrame appends a whole frame but for the records that are spliced:
-// size prefix, header, body. The prefix counts the spliced bytes. Cuts are
-// appended to cuts in order; At counts from the start of the returned buffer.
-// With enough capacity in dst and cuts it allocates nothing.
+// AppendFetchFrame appends the size prefix, header and body of a response, without the spliced records. The prefix
+// includes their size. It appends the splice points to cuts in order, with At relative to the start of the returned
+// buffer. It does not allocate if dst and cuts have enough capacity.
 func AppendFetchFrame(dst []byte, cuts []Cut, correlationID int32, r *FetchResponse, version int16) ([]byte, []Cut) {
-	if !KeyFetch.codes(version) {
-		panic(refused(KeyFetch, version))
+	if !KeyFetch.hasCodec(version) {
+		panic(unsupportedError(KeyFetch, version))
 	}
 	start, first := len(dst), len(cuts)
-	dst = append(dst, 0, 0, 0, 0) // the size, once known
+	dst = append(dst, 0, 0, 0, 0) // size prefix, set below
 	dst = prim.AppendInt32(dst, correlationID)
 	if taggedResponseHeader(KeyFetch, version) {
 		dst = append(dst, 0)
@@ -142,17 +140,17 @@ func AppendFetchFrame(dst []byte, cuts []Cut, correlationID int32, r *FetchRespo
 	return dst, cuts
 }
 
-// AppendFetchResponse is the body part of AppendFetchFrame.
+// AppendFetchResponse is like AppendFetchFrame but appends only the body.
 func AppendFetchResponse(dst []byte, cuts []Cut, r *FetchResponse, version int16) ([]byte, []Cut) {
-	if !KeyFetch.codes(version) {
-		panic(refused(KeyFetch, version))
+	if !KeyFetch.hasCodec(version) {
+		panic(unsupportedError(KeyFetch, version))
 	}
 	dst = r.appendBody(dst, &cuts, version)
 	return dst, cuts
 }
 
-// maxPlain is the most that a plain partition takes: null for the aborted
-// transactions, no records in memory, no tagged fields.
+// maxPlain is the largest encoding of a plain partition: one with null aborted transactions, no records in memory and
+// no tagged fields.
 const maxPlain = 4 + 2 + 8 + 8 + 8 + 1 + 4 + prim.MaxUvarintBytes + 1
 
 func (r *FetchResponse) appendBody(dst []byte, cuts *[]Cut, version int16) []byte {
@@ -188,10 +186,9 @@ func (r *FetchResponse) appendBody(dst []byte, cuts *[]Cut, version int16) []byt
 	return appendEndpointsTags(dst, r.NodeEndpoints)
 }
 
-// appendPlain appends topic i's partitions from j on, in a flexible version, up
-// to one that is not plain or for which dst or cuts have no room, and returns
-// where it stopped. Nearly every partition is plain, and is stored here in a loop
-// without calls.
+// appendPlain is the call-free fast path for plain partitions in flexible versions, which nearly all are. It appends
+// topic i's partitions from j on, stops at one that is not plain or exceeds the capacity of dst or cuts, and returns
+// that index.
 func (t *FetchResponseTopic) appendPlain(dst []byte, cuts *[]Cut, i, j int) ([]byte, int) {
 	c := *cuts
 	for ; j < len(t.Partitions); j++ {
@@ -223,7 +220,7 @@ func (p *FetchResponsePartition) special() bool {
 	return p.AbortedTransactions != nil || len(p.Records) > 0 || p.Tags != nil || p.RecordsSize < 0
 }
 
-// putHead stores the fields that come first and have fixed widths, 30 bytes.
+// putHead stores the leading fixed-width fields.
 func (p *FetchResponsePartition) putHead(b *[30]byte) {
 	binary.BigEndian.PutUint32(b[0:], uint32(p.PartitionIndex))
 	binary.BigEndian.PutUint16(b[4:], uint16(p.ErrorCode))
@@ -232,7 +229,7 @@ func (p *FetchResponsePartition) putHead(b *[30]byte) {
 	binary.BigEndian.PutUint64(b[22:], uint64(p.LogStartOffset))
 }
 
-// append appends any partition in any version.
+// append is the general path for any partition and version.
 func (p *FetchResponsePartition) append(dst []byte, cuts *[]Cut, i, j int, version int16) []byte {
 	flexible := KeyFetch.flexible(version)
 	if p.RecordsSize < 0 || p.RecordsSize > 0 && len(p.Records) > 0 {
@@ -257,7 +254,7 @@ func (p *FetchResponsePartition) append(dst []byte, cuts *[]Cut, i, j int, versi
 }
 
 func (p *FetchResponsePartition) panicTwoRecords() {
-	panic(fmt.Sprintf("wire: fetch response partition %d: RecordsSize %d beside %d bytes of Records",
+	panic(fmt.Sprintf("wire: fetch response partition %d: RecordsSize is %d, with %d bytes of Records",
 		p.PartitionIndex, p.RecordsSize, len(p.Records)))
 }
 
@@ -280,7 +277,7 @@ func (p *FetchResponsePartition) appendTags(dst []byte, flexible bool) []byte {
 	}
 	t := p.Tags
 	at := len(dst)
-	dst = append(dst, 0) // how many, once known
+	dst = append(dst, 0) // tag count, incremented below
 	if e := t.DivergingEpoch; e != nil {
 		dst[at]++
 		dst = append(dst, 0, epochBytes)
@@ -291,7 +288,7 @@ func (p *FetchResponsePartition) appendTags(dst []byte, flexible bool) []byte {
 		dst[at]++
 		dst = appendLeader(dst, 1, t.CurrentLeader)
 	}
-	if e := t.SnapshotID; e != nil { // the other way round, in Kafka's schema
+	if e := t.SnapshotID; e != nil { // Kafka's schema has the fields in reverse order here
 		dst[at]++
 		dst = append(dst, 2, epochBytes)
 		dst = prim.AppendInt64(dst, e.EndOffset)
@@ -309,5 +306,5 @@ func (p *FetchResponsePartition) appendTags(dst []byte, flexible bool) []byte {
 	return dst
 }
 
-// epochBytes is the encoding of an EpochEndOffset with its empty tag section.
+// epochBytes is the encoded size of an EpochEndOffset with an empty tag section.
 const epochBytes = 4 + 8 + 1

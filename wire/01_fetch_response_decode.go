@@ -6,12 +6,11 @@ import (
 	"github.com/streambus/streambus/wire/prim"
 )
 
-// Decode is the package's Decode without its pool: the follower's path. It
-// allocates nothing in a struct that is decoded into again, but for partitions
-// with tags.
+// Decode is like the package's Decode but avoids the visitor pool, for followers. With a reused struct it allocates
+// only for partitions that have tags or aborted transactions.
 func (r *FetchResponse) Decode(version int16, body []byte) error {
-	if !KeyFetch.codes(version) {
-		return refused(KeyFetch, version)
+	if !KeyFetch.hasCodec(version) {
+		return unsupportedError(KeyFetch, version)
 	}
 	rd := prim.NewReader(body)
 	r.Reset()
@@ -55,7 +54,7 @@ func (r *FetchResponse) readBody(rd *prim.Reader, version int16) {
 		} else {
 			t.Name = rd.StringView(flexible, false)
 		}
-		// version 4: 22 bytes and the lengths of two null arrays
+		// The smallest partition is version 4's: 22 bytes and two null lengths.
 		t.Partitions = resize(rd, t.Partitions, rd.ArrayLen(flexible, false, 30))
 		for j := range t.Partitions {
 			t.Partitions[j].read(rd, version, flexible)
@@ -121,8 +120,7 @@ func (p *FetchResponsePartition) readTags(rd *prim.Reader) {
 	}
 }
 
-// readTag reads one of the known tags. A false means the budget is spent; the
-// reader has failed then.
+// readTag reads one known tag. It returns false if the budget is exhausted, which also fails the reader.
 func (p *FetchResponsePartition) readTag(tag uint32, size int, rd *prim.Reader) bool {
 	if p.Tags == nil {
 		if !rd.Charge(int(unsafe.Sizeof(FetchResponseTags{}))) {

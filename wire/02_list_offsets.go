@@ -21,7 +21,7 @@ type ListOffsetsRequestTopic struct {
 type ListOffsetsRequestPartition struct {
 	PartitionIndex     int32
 	CurrentLeaderEpoch int32 // 4+; -1 unknown
-	Timestamp          int64 // ms, or a special one
+	Timestamp          int64 // ms, or a special timestamp
 }
 
 // Key returns KeyListOffsets.
@@ -65,7 +65,7 @@ func (p *ListOffsetsRequestPartition) visit(v *visitor) {
 	v.tags()
 }
 
-// ListOffsetsResponse answers a ListOffsetsRequest.
+// ListOffsetsResponse is the response to a ListOffsetsRequest.
 type ListOffsetsResponse struct {
 	ThrottleTimeMs int32 // 2+
 	Topics         []ListOffsetsResponseTopic

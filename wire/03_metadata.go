@@ -2,14 +2,14 @@ package wire
 
 import "math"
 
-// NoAuthorizedOperations is what the authorized-operations fields of Metadata
-// and DescribeCluster say when the client did not ask.
+// NoAuthorizedOperations is the value of the authorized-operations fields of Metadata and DescribeCluster if the client
+// did not request them.
 const NoAuthorizedOperations = math.MinInt32
 
 // MetadataRequest asks for brokers and topics.
 type MetadataRequest struct {
-	// Topics is what to describe. In 1+ nil means all topics and empty means
-	// none; in 0 empty means all. Ask AllTopics.
+	// Topics lists the topics to describe. In 1+, nil means all and empty means none; in 0, empty means all. See
+	// AllTopics.
 	Topics                             []MetadataRequestTopic
 	AllowAutoTopicCreation             bool // 4+; true before
 	IncludeClusterAuthorizedOperations bool // 8 to 10
@@ -56,7 +56,7 @@ func (t *MetadataRequestTopic) visit(v *visitor) {
 	v.tags()
 }
 
-// MetadataResponse answers a MetadataRequest.
+// MetadataResponse is the response to a MetadataRequest.
 type MetadataResponse struct {
 	ThrottleTimeMs              int32 // 3+
 	Brokers                     []MetadataResponseBroker

@@ -1,8 +1,7 @@
 package wire
 
-// OffsetCommitRequest stores a group's offsets. GenerationID -1 with an empty
-// MemberID is a commit from outside the group protocol. From 9 on it may be a
-// member epoch of the group protocol of KIP-848.
+// OffsetCommitRequest commits a group's offsets. GenerationID -1 with an empty MemberID is a commit from outside the
+// group protocol. In 9+, GenerationID may be a member epoch (KIP-848).
 type OffsetCommitRequest struct {
 	GroupID         string
 	GenerationID    int32 // Kafka's GenerationIdOrMemberEpoch
@@ -73,7 +72,7 @@ func (p *OffsetCommitRequestPartition) visit(v *visitor) {
 	v.tags()
 }
 
-// OffsetCommitResponse answers an OffsetCommitRequest.
+// OffsetCommitResponse is the response to an OffsetCommitRequest.
 type OffsetCommitResponse struct {
 	ThrottleTimeMs int32 // 3+
 	Topics         []OffsetCommitResponseTopic

@@ -1,7 +1,7 @@
 package wire
 
-// OffsetFetchRequest asks for a group's stored offsets. Versions 1 to 7 ask for
-// one group (GroupID, Topics), 8 on for many (Groups).
+// OffsetFetchRequest asks for committed offsets: of one group in versions 1 to 7 (GroupID, Topics), and of several in
+// 8+ (Groups).
 type OffsetFetchRequest struct {
 	GroupID       string                    // 1 to 7
 	Topics        []OffsetFetchRequestTopic // 1 to 7; in 2+ nil means all
@@ -65,8 +65,7 @@ func (g *OffsetFetchRequestGroup) visit(v *visitor) {
 	v.tags()
 }
 
-// OffsetFetchResponse answers an OffsetFetchRequest, in the shape of its
-// version.
+// OffsetFetchResponse is the response to an OffsetFetchRequest. Its layout depends on the version.
 type OffsetFetchResponse struct {
 	ThrottleTimeMs int32                      // 3+
 	Topics         []OffsetFetchResponseTopic // 1 to 7

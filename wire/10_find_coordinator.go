@@ -1,6 +1,6 @@
 package wire
 
-// What a FindCoordinatorRequest's KeyType says its keys are.
+// Values of FindCoordinatorRequest.KeyType.
 const (
 	CoordinatorGroup       = 0
 	CoordinatorTransaction = 1
@@ -11,7 +11,7 @@ const (
 // Versions 0 to 3 ask for one key, 4 on for many (KIP-699).
 type FindCoordinatorRequest struct {
 	CoordinatorKey  string   // 0 to 3; Kafka's Key
-	KeyType         int8     // 1+; a group before
+	KeyType         int8     // 1+; earlier versions imply a group
 	CoordinatorKeys []string // 4+
 }
 
@@ -34,8 +34,7 @@ func (r *FindCoordinatorRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// FindCoordinatorResponse answers a FindCoordinatorRequest, in the shape of its
-// version.
+// FindCoordinatorResponse is the response to a FindCoordinatorRequest. Its layout depends on the version.
 type FindCoordinatorResponse struct {
 	ThrottleTimeMs int32     // 1+
 	ErrorCode      ErrorCode // 0 to 3
@@ -46,7 +45,7 @@ type FindCoordinatorResponse struct {
 	Coordinators   []FindCoordinatorResponseCoordinator
 }
 
-// FindCoordinatorResponseCoordinator answers for one key, 4+.
+// FindCoordinatorResponseCoordinator is the result for one key, in 4+.
 type FindCoordinatorResponseCoordinator struct {
 	Key          string
 	NodeID       int32

@@ -1,7 +1,6 @@
 package wire
 
-// JoinGroupRequest enters a group. In 4+ a first join with an empty MemberID is
-// answered MEMBER_ID_REQUIRED (KIP-394).
+// JoinGroupRequest joins a group. In 4+, a first join with an empty MemberID gets MEMBER_ID_REQUIRED (KIP-394).
 type JoinGroupRequest struct {
 	GroupID            string
 	SessionTimeoutMs   int32
@@ -13,7 +12,7 @@ type JoinGroupRequest struct {
 	Reason             *string // 8+
 }
 
-// JoinGroupRequestProtocol is one protocol that the member can do.
+// JoinGroupRequestProtocol is one protocol that the member supports.
 type JoinGroupRequestProtocol struct {
 	Name     string
 	Metadata []byte // opaque; a view when decoded
@@ -49,7 +48,7 @@ func (p *JoinGroupRequestProtocol) visit(v *visitor) {
 	v.tags()
 }
 
-// JoinGroupResponse answers a JoinGroupRequest; only the leader gets Members.
+// JoinGroupResponse is the response to a JoinGroupRequest. Only the group leader gets Members.
 type JoinGroupResponse struct {
 	ThrottleTimeMs int32 // 2+
 	ErrorCode      ErrorCode

@@ -24,7 +24,7 @@ func (r *HeartbeatRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// HeartbeatResponse answers a HeartbeatRequest.
+// HeartbeatResponse is the response to a HeartbeatRequest.
 type HeartbeatResponse struct {
 	ThrottleTimeMs int32 // 1+
 	ErrorCode      ErrorCode

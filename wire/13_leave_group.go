@@ -1,7 +1,6 @@
 package wire
 
-// LeaveGroupRequest takes members out of a group: one in versions 0 to 2
-// (MemberID), many in 3+ (Members).
+// LeaveGroupRequest removes members from a group: one in versions 0 to 2 (MemberID), several in 3+ (Members).
 type LeaveGroupRequest struct {
 	GroupID  string
 	MemberID string                    // 0 to 2
@@ -40,14 +39,14 @@ func (m *LeaveGroupRequestMember) visit(v *visitor) {
 	v.tags()
 }
 
-// LeaveGroupResponse answers a LeaveGroupRequest.
+// LeaveGroupResponse is the response to a LeaveGroupRequest.
 type LeaveGroupResponse struct {
 	ThrottleTimeMs int32 // 1+
 	ErrorCode      ErrorCode
 	Members        []LeaveGroupResponseMember // 3+
 }
 
-// LeaveGroupResponseMember is what became of one member.
+// LeaveGroupResponseMember is the result for one member.
 type LeaveGroupResponseMember struct {
 	MemberID        string
 	GroupInstanceID *string

@@ -1,7 +1,6 @@
 package wire
 
-// SyncGroupRequest asks for the member's assignment; the leader's carries
-// everybody's.
+// SyncGroupRequest asks for the member's assignment. The group leader's request carries the assignments of all members.
 type SyncGroupRequest struct {
 	GroupID         string
 	GenerationID    int32
@@ -12,7 +11,7 @@ type SyncGroupRequest struct {
 	Assignments     []SyncGroupRequestAssignment
 }
 
-// SyncGroupRequestAssignment is what the leader gave to one member.
+// SyncGroupRequestAssignment is the leader's assignment for one member.
 type SyncGroupRequestAssignment struct {
 	MemberID   string
 	Assignment []byte // opaque; a view when decoded
@@ -45,7 +44,7 @@ func (a *SyncGroupRequestAssignment) visit(v *visitor) {
 	v.tags()
 }
 
-// SyncGroupResponse answers a SyncGroupRequest.
+// SyncGroupResponse is the response to a SyncGroupRequest.
 type SyncGroupResponse struct {
 	ThrottleTimeMs int32 // 1+
 	ErrorCode      ErrorCode

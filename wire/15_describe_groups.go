@@ -21,21 +21,21 @@ func (r *DescribeGroupsRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// DescribeGroupsResponse answers a DescribeGroupsRequest.
+// DescribeGroupsResponse is the response to a DescribeGroupsRequest.
 type DescribeGroupsResponse struct {
 	ThrottleTimeMs int32 // 1+
 	Groups         []DescribeGroupsResponseGroup
 }
 
-// DescribeGroupsResponseGroup is one group. GroupState is one of Kafka's words:
-// PreparingRebalance, CompletingRebalance, Stable, Dead, Empty.
+// DescribeGroupsResponseGroup is one group. GroupState is PreparingRebalance, CompletingRebalance, Stable, Dead or
+// Empty.
 type DescribeGroupsResponseGroup struct {
-	ErrorCode            ErrorCode // from 6 on GROUP_ID_NOT_FOUND for a group that is not there; before, it is Dead (KIP-1043)
+	ErrorCode            ErrorCode // an unknown group is GROUP_ID_NOT_FOUND in 6+, and Dead before (KIP-1043)
 	ErrorMessage         *string   // 6+
 	GroupID              string
 	GroupState           string
 	ProtocolType         string // "consumer", "connect", "sr", ...: free text
-	ProtocolData         string // the protocol that was agreed on
+	ProtocolData         string // the selected protocol
 	Members              []DescribeGroupsResponseMember
 	AuthorizedOperations int32 // 3+; a bit field
 }
@@ -46,7 +46,7 @@ type DescribeGroupsResponseMember struct {
 	GroupInstanceID  *string // 4+
 	ClientID         string
 	ClientHost       string
-	MemberMetadata   []byte // of the agreed protocol; opaque; a view when decoded
+	MemberMetadata   []byte // of the selected protocol; opaque; a view when decoded
 	MemberAssignment []byte // opaque; a view when decoded
 }
 

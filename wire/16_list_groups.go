@@ -1,10 +1,9 @@
 package wire
 
-// ListGroupsRequest asks a broker for the groups that it coordinates. Empty
-// filters let all pass.
+// ListGroupsRequest asks a broker for the groups that it coordinates. An empty filter matches all.
 type ListGroupsRequest struct {
-	StatesFilter []string // 4+; Kafka's words, whatever their case (KIP-518)
-	TypesFilter  []string // 5+; "classic", "consumer", "share", whatever their case (KIP-848)
+	StatesFilter []string // 4+; group states, case-insensitive (KIP-518)
+	TypesFilter  []string // 5+; "classic", "consumer", "share", case-insensitive (KIP-848)
 }
 
 // Key returns KeyListGroups.
@@ -23,7 +22,7 @@ func (r *ListGroupsRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// ListGroupsResponse answers a ListGroupsRequest.
+// ListGroupsResponse is the response to a ListGroupsRequest.
 type ListGroupsResponse struct {
 	ThrottleTimeMs int32 // 1+
 	ErrorCode      ErrorCode

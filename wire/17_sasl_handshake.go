@@ -1,8 +1,7 @@
 package wire
 
-// SASLHandshakeRequest chooses a SASL mechanism. After version 0 the mechanism's
-// own bytes follow without headers, after 1 they come in SaslAuthenticate. It comes
-// before login: decoding it allocates nothing.
+// SASLHandshakeRequest selects a SASL mechanism. After version 0 the mechanism's messages follow without headers; after
+// version 1 they use SaslAuthenticate. It precedes authentication, so decoding it allocates nothing.
 type SASLHandshakeRequest struct {
 	Mechanism []byte // a view
 }
@@ -17,10 +16,10 @@ func (r *SASLHandshakeRequest) visit(v *visitor) {
 	v.strView(&r.Mechanism)
 }
 
-// SASLHandshakeResponse answers a SASLHandshakeRequest.
+// SASLHandshakeResponse is the response to a SASLHandshakeRequest.
 type SASLHandshakeResponse struct {
 	ErrorCode  ErrorCode
-	Mechanisms []string // those that the broker has
+	Mechanisms []string // those enabled on the broker
 }
 
 // Key returns KeySASLHandshake.

@@ -2,8 +2,8 @@ package wire
 
 import "github.com/streambus/streambus/wire/prim"
 
-// APIVersionsRequest is the first request on a connection, before login. It is
-// decoded by hand: its strings are views of the body, nothing is allocated.
+// APIVersionsRequest is the first request on a connection. It precedes authentication, so its hand-written decoder
+// allocates nothing: strings are views of the body.
 type APIVersionsRequest struct {
 	ClientSoftwareName    []byte // 3+ (KIP-511)
 	ClientSoftwareVersion []byte // 3+
@@ -17,7 +17,7 @@ func (*APIVersionsRequest) Key() Key { return KeyAPIVersions }
 // Default sets Kafka's defaults.
 func (r *APIVersionsRequest) Default() { *r = APIVersionsRequest{NodeID: -1} }
 
-// Decode is the package's Decode without its pool.
+// Decode is like the package's Decode but avoids the visitor pool.
 func (r *APIVersionsRequest) Decode(version int16, body []byte) error {
 	if err := Supported(KeyAPIVersions, version); err != nil {
 		return err
@@ -62,7 +62,7 @@ func (r *APIVersionsRequest) read(rd *prim.Reader, version int16) {
 	}
 }
 
-// APIVersionsResponse says which versions of which keys the broker speaks.
+// APIVersionsResponse lists the API versions that the broker supports.
 type APIVersionsResponse struct {
 	ErrorCode              ErrorCode
 	APIKeys                []Range
@@ -73,25 +73,23 @@ type APIVersionsResponse struct {
 	ZkMigrationReady       bool                          // 3+, tag 3
 }
 
-// APIVersionsSupportedFeature is a feature that the broker could run.
+// APIVersionsSupportedFeature is a feature that the broker supports.
 type APIVersionsSupportedFeature struct {
 	Name       string
 	MinVersion int16
 	MaxVersion int16
 }
 
-// APIVersionsFinalizedFeature is a feature level that the cluster does run.
+// APIVersionsFinalizedFeature is a feature level that is enabled in the cluster.
 type APIVersionsFinalizedFeature struct {
 	Name            string
 	MaxVersionLevel int16
 	MinVersionLevel int16
 }
 
-// UnsupportedAPIVersions answers an ApiVersions request of a version that is
-// not served: encode it in version 0, whatever was asked. Of what the broker
-// advertises it names ApiVersions alone (KIP-511), so that the client asks again
-// in a version that has a place for features: one that is told all takes that for
-// the whole answer, and learns of none.
+// UnsupportedAPIVersions returns the response to an ApiVersions request of an unsupported version. Encode it in version
+// 0. It lists only ApiVersions (KIP-511), so that the client retries in a version that carries features. A client that
+// got the full list would not retry, and would learn of no features.
 func UnsupportedAPIVersions(served []Range) *APIVersionsResponse {
 	r := &APIVersionsResponse{ErrorCode: CodeUnsupportedVersion, FinalizedFeaturesEpoch: -1}
 	for _, one := range served {
@@ -123,8 +121,8 @@ func (r *APIVersionsResponse) visit(v *visitor) {
 	v.tagsOf(tags)
 }
 
-// withoutMinZero leaves out supported features with a minimum of 0: clients up
-// to version 3 take such a range for an error (KAFKA-17011).
+// withoutMinZero omits supported features with a minimum version of 0, which clients reject up to version 3
+// (KAFKA-17011).
 func (r *APIVersionsResponse) withoutMinZero() *APIVersionsResponse {
 	kept := *r
 	kept.SupportedFeatures = nil

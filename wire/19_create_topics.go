@@ -7,9 +7,8 @@ type CreateTopicsRequest struct {
 	ValidateOnly bool
 }
 
-// CreateTopicsRequestTopic is one topic to create. NumPartitions and
-// ReplicationFactor are -1 if Assignments says it all or, in 4+, for the
-// broker's defaults (KIP-464).
+// CreateTopicsRequestTopic is one topic to create. NumPartitions and ReplicationFactor are -1 if Assignments is set or,
+// in 4+, to use the broker's defaults (KIP-464).
 type CreateTopicsRequestTopic struct {
 	Name              string
 	NumPartitions     int32
@@ -18,7 +17,7 @@ type CreateTopicsRequestTopic struct {
 	Configs           []CreateTopicsRequestConfig
 }
 
-// CreateTopicsRequestAssignment places one partition by hand.
+// CreateTopicsRequestAssignment is the manual replica assignment of one partition.
 type CreateTopicsRequestAssignment struct {
 	PartitionIndex int32
 	BrokerIDs      []int32
@@ -64,14 +63,14 @@ func (c *CreateTopicsRequestConfig) visit(v *visitor) {
 	v.tags()
 }
 
-// CreateTopicsResponse answers a CreateTopicsRequest.
+// CreateTopicsResponse is the response to a CreateTopicsRequest.
 type CreateTopicsResponse struct {
 	ThrottleTimeMs int32
 	Topics         []CreateTopicsResponseTopic
 }
 
-// CreateTopicsResponseTopic is what became of one topic. The fields from
-// NumPartitions on describe it (KIP-525); start from Default to leave them out.
+// CreateTopicsResponseTopic is the result for one topic. The fields from NumPartitions on describe the topic (KIP-525);
+// start from Default to omit them.
 type CreateTopicsResponseTopic struct {
 	Name                 string
 	TopicID              UUID // 7+

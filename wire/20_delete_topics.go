@@ -8,7 +8,7 @@ type DeleteTopicsRequest struct {
 	TimeoutMs  int32
 }
 
-// DeleteTopicsRequestTopic names one topic; a nil Name means TopicID does.
+// DeleteTopicsRequestTopic identifies one topic by Name, or by TopicID if Name is nil.
 type DeleteTopicsRequestTopic struct {
 	Name    *string
 	TopicID UUID
@@ -36,13 +36,13 @@ func (t *DeleteTopicsRequestTopic) visit(v *visitor) {
 	v.tags()
 }
 
-// DeleteTopicsResponse answers a DeleteTopicsRequest.
+// DeleteTopicsResponse is the response to a DeleteTopicsRequest.
 type DeleteTopicsResponse struct {
 	ThrottleTimeMs int32
 	Topics         []DeleteTopicsResponseTopic
 }
 
-// DeleteTopicsResponseTopic is what became of one topic.
+// DeleteTopicsResponseTopic is the result for one topic.
 type DeleteTopicsResponseTopic struct {
 	Name         *string // nil is sent as "" before 6
 	TopicID      UUID    // 6+

@@ -1,6 +1,6 @@
 package wire
 
-// DeleteRecordsRequest moves the start of partitions up.
+// DeleteRecordsRequest advances the log start offset of partitions.
 type DeleteRecordsRequest struct {
 	Topics    []DeleteRecordsRequestTopic
 	TimeoutMs int32
@@ -42,7 +42,7 @@ func (p *DeleteRecordsRequestPartition) visit(v *visitor) {
 	v.tags()
 }
 
-// DeleteRecordsResponse answers a DeleteRecordsRequest.
+// DeleteRecordsResponse is the response to a DeleteRecordsRequest.
 type DeleteRecordsResponse struct {
 	ThrottleTimeMs int32
 	Topics         []DeleteRecordsResponseTopic
@@ -54,10 +54,10 @@ type DeleteRecordsResponseTopic struct {
 	Partitions []DeleteRecordsResponsePartition
 }
 
-// DeleteRecordsResponsePartition is what became of one partition.
+// DeleteRecordsResponsePartition is the result for one partition.
 type DeleteRecordsResponsePartition struct {
 	PartitionIndex int32
-	LowWatermark   int64 // where it starts now; -1 on error
+	LowWatermark   int64 // the new log start offset; -1 on error
 	ErrorCode      ErrorCode
 }
 

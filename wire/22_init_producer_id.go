@@ -27,7 +27,7 @@ func (r *InitProducerIDRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// InitProducerIDResponse answers an InitProducerIDRequest.
+// InitProducerIDResponse is the response to an InitProducerIDRequest.
 type InitProducerIDResponse struct {
 	ThrottleTimeMs int32
 	ErrorCode      ErrorCode

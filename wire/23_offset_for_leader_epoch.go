@@ -1,10 +1,9 @@
 package wire
 
-// OffsetForLeaderEpochRequest asks where leader epochs end, by which a consumer
-// notices that what it has read was truncated, and a follower where to truncate
-// to (KIP-101, KIP-320).
+// OffsetForLeaderEpochRequest asks for the end offsets of leader epochs. Consumers use it to detect log truncation, and
+// followers to find their truncation point (KIP-101, KIP-320).
 type OffsetForLeaderEpochRequest struct {
-	ReplicaID int32 // 3+; -1 a consumer, -2 a consumer that debugs, else a follower
+	ReplicaID int32 // 3+; -1 a consumer, -2 a debugging consumer, else a follower
 	Topics    []OffsetForLeaderEpochRequestTopic
 }
 
@@ -19,7 +18,7 @@ type OffsetForLeaderEpochRequestTopic struct {
 // OffsetForLeaderEpochRequest.
 type OffsetForLeaderEpochRequestPartition struct {
 	PartitionIndex     int32
-	CurrentLeaderEpoch int32 // -1 unknown; else a leader of another epoch refuses
+	CurrentLeaderEpoch int32 // -1 unknown; otherwise must match the leader's epoch
 	LeaderEpoch        int32 // the epoch whose end is asked for
 }
 
@@ -58,7 +57,7 @@ func (p *OffsetForLeaderEpochRequestPartition) visit(v *visitor) {
 	v.tags()
 }
 
-// OffsetForLeaderEpochResponse answers an OffsetForLeaderEpochRequest.
+// OffsetForLeaderEpochResponse is the response to an OffsetForLeaderEpochRequest.
 type OffsetForLeaderEpochResponse struct {
 	ThrottleTimeMs int32
 	Topics         []OffsetForLeaderEpochResponseTopic
@@ -76,7 +75,7 @@ type OffsetForLeaderEpochResponseTopic struct {
 type OffsetForLeaderEpochResponsePartition struct {
 	ErrorCode      ErrorCode
 	PartitionIndex int32
-	LeaderEpoch    int32 // the largest epoch up to the asked one; -1 if there is none
+	LeaderEpoch    int32 // the largest epoch up to the requested one; -1 if there is none
 	EndOffset      int64 // past the last record of LeaderEpoch; -1 unknown
 }
 

@@ -19,7 +19,7 @@ type AddPartitionsToTxnRequestTransaction struct {
 	TransactionalID string
 	ProducerID      int64
 	ProducerEpoch   int16
-	VerifyOnly      bool // ask whether they are part of it, add nothing
+	VerifyOnly      bool // only check that the partitions are in the transaction
 	Topics          []AddPartitionsToTxnRequestTopic
 }
 
@@ -64,9 +64,8 @@ func (t *AddPartitionsToTxnRequestTopic) visit(v *visitor) {
 	v.tags()
 }
 
-// AddPartitionsToTxnResponse answers an AddPartitionsToTxnRequest, in the shape
-// of its version. Kafka calls Transactions ResultsByTransaction, and Topics
-// ResultsByTopicV3AndBelow.
+// AddPartitionsToTxnResponse is the response to an AddPartitionsToTxnRequest. Its layout depends on the version. Kafka
+// calls Transactions ResultsByTransaction, and Topics ResultsByTopicV3AndBelow.
 type AddPartitionsToTxnResponse struct {
 	ThrottleTimeMs int32
 	ErrorCode      ErrorCode                               // 4+
@@ -74,7 +73,7 @@ type AddPartitionsToTxnResponse struct {
 	Topics         []AddPartitionsToTxnResponseTopic       // 0 to 3
 }
 
-// AddPartitionsToTxnResponseTransaction is what became of one transaction.
+// AddPartitionsToTxnResponseTransaction is the result for one transaction.
 type AddPartitionsToTxnResponseTransaction struct {
 	TransactionalID string
 	Topics          []AddPartitionsToTxnResponseTopic // Kafka's TopicResults
@@ -87,7 +86,7 @@ type AddPartitionsToTxnResponseTopic struct {
 	Partitions []AddPartitionsToTxnResponsePartition
 }
 
-// AddPartitionsToTxnResponsePartition is what became of one partition.
+// AddPartitionsToTxnResponsePartition is the result for one partition.
 type AddPartitionsToTxnResponsePartition struct {
 	PartitionIndex int32
 	ErrorCode      ErrorCode // Kafka's PartitionErrorCode

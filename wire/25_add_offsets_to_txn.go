@@ -23,7 +23,7 @@ func (r *AddOffsetsToTxnRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// AddOffsetsToTxnResponse answers an AddOffsetsToTxnRequest.
+// AddOffsetsToTxnResponse is the response to an AddOffsetsToTxnRequest.
 type AddOffsetsToTxnResponse struct {
 	ThrottleTimeMs int32
 	ErrorCode      ErrorCode

@@ -1,7 +1,6 @@
 package wire
 
-// EndTxnRequest commits or aborts a transaction. From version 5 on it raises the
-// producer's epoch too (KIP-890).
+// EndTxnRequest commits or aborts a transaction. In 5+ it also bumps the producer epoch (KIP-890).
 type EndTxnRequest struct {
 	TransactionalID string
 	ProducerID      int64
@@ -23,12 +22,12 @@ func (r *EndTxnRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// EndTxnResponse answers an EndTxnRequest.
+// EndTxnResponse is the response to an EndTxnRequest.
 type EndTxnResponse struct {
 	ThrottleTimeMs int32
 	ErrorCode      ErrorCode
-	ProducerID     int64 // 5+; to go on with; -1 on error
-	ProducerEpoch  int16 // 5+; to go on with; -1 on error
+	ProducerID     int64 // 5+; for the next transaction; -1 on error
+	ProducerEpoch  int16 // 5+; for the next transaction; -1 on error
 }
 
 // Key returns KeyEndTxn.

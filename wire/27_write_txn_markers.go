@@ -1,13 +1,12 @@
 package wire
 
-// WriteTxnMarkersRequest is sent by a transaction's coordinator to the leaders of
-// its partitions, and by a tool to abort what hangs (KIP-664).
+// WriteTxnMarkersRequest is sent by a transaction coordinator to partition leaders, and by tools to abort a hanging
+// transaction (KIP-664).
 type WriteTxnMarkersRequest struct {
 	Markers []WriteTxnMarkersRequestMarker
 
-	// Number counts the requests of a coordinator, so that a marker that comes
-	// late is known to be older than others; 0: they are not counted. Kafka's
-	// schema does not have it, and others than StreamBus pass over it.
+	// Number is the coordinator's request sequence number, by which a leader recognizes a delayed marker; 0 if unused.
+	// It is a StreamBus extension that other brokers skip.
 	Number int64
 }
 
@@ -15,7 +14,7 @@ type WriteTxnMarkersRequest struct {
 type WriteTxnMarkersRequestMarker struct {
 	ProducerID         int64
 	ProducerEpoch      int16
-	TransactionResult  bool // true is committed
+	TransactionResult  bool // true commits
 	Topics             []WriteTxnMarkersRequestTopic
 	CoordinatorEpoch   int32
 	TransactionVersion int8 // 2+; of the transaction: 0 and 1, or 2 (KIP-1228)
@@ -38,7 +37,7 @@ func (r *WriteTxnMarkersRequest) visit(v *visitor) {
 	v.tagsOf(r)
 }
 
-// tagNumber is far from where Kafka counts on.
+// tagNumber is far above Kafka's tags.
 const tagNumber = 100
 
 func (*WriteTxnMarkersRequest) tagEnd() uint32 { return tagNumber + 1 }
@@ -73,12 +72,12 @@ func (t *WriteTxnMarkersRequestTopic) visit(v *visitor) {
 	v.tags()
 }
 
-// WriteTxnMarkersResponse answers a WriteTxnMarkersRequest.
+// WriteTxnMarkersResponse is the response to a WriteTxnMarkersRequest.
 type WriteTxnMarkersResponse struct {
 	Markers []WriteTxnMarkersResponseMarker
 }
 
-// WriteTxnMarkersResponseMarker is what became of one marker.
+// WriteTxnMarkersResponseMarker is the result for one marker.
 type WriteTxnMarkersResponseMarker struct {
 	ProducerID int64
 	Topics     []WriteTxnMarkersResponseTopic

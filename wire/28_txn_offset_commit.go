@@ -1,9 +1,8 @@
 package wire
 
-// TxnOffsetCommitRequest stores a group's offsets as part of a transaction. From 3
-// on it says which member of which generation it is, so that one that was thrown
-// out is fenced (KIP-447); from 5 on it may be the transaction's first request
-// (KIP-890). From 6 on it names topics by ID (KIP-1319).
+// TxnOffsetCommitRequest commits a group's offsets as part of a transaction. In 3+ it carries the member ID and
+// generation, so that a removed member is fenced (KIP-447). In 5+ it may be the transaction's first request (KIP-890).
+// In 6+ it identifies topics by ID (KIP-1319).
 type TxnOffsetCommitRequest struct {
 	TransactionalID string
 	GroupID         string
@@ -74,7 +73,7 @@ func (p *TxnOffsetCommitRequestPartition) visit(v *visitor) {
 	v.tags()
 }
 
-// TxnOffsetCommitResponse answers a TxnOffsetCommitRequest.
+// TxnOffsetCommitResponse is the response to a TxnOffsetCommitRequest.
 type TxnOffsetCommitResponse struct {
 	ThrottleTimeMs int32
 	Topics         []TxnOffsetCommitResponseTopic

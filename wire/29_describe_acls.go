@@ -1,7 +1,7 @@
 package wire
 
-// What the fields of ACLs say (KIP-140, KIP-290). In filters the Any ones match
-// everything; ACLPatternMatch matches what would apply to the named resource.
+// Values of ACL fields (KIP-140, KIP-290). In filters, the Any values match everything, and ACLPatternMatch matches all
+// patterns that apply to the named resource.
 const (
 	ACLResourceAny             = 1
 	ACLResourceTopic           = 2
@@ -66,7 +66,7 @@ func (r *DescribeACLsRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// DescribeACLsResponse answers a DescribeACLsRequest.
+// DescribeACLsResponse is the response to a DescribeACLsRequest.
 type DescribeACLsResponse struct {
 	ThrottleTimeMs int32
 	ErrorCode      ErrorCode

@@ -47,13 +47,13 @@ func (c *CreateACLsRequestCreation) visit(v *visitor) {
 	v.tags()
 }
 
-// CreateACLsResponse answers a CreateACLsRequest.
+// CreateACLsResponse is the response to a CreateACLsRequest.
 type CreateACLsResponse struct {
 	ThrottleTimeMs int32
 	Results        []CreateACLsResponseResult // in the order of Creations
 }
 
-// CreateACLsResponseResult is what became of one ACL.
+// CreateACLsResponseResult is the result for one ACL.
 type CreateACLsResponseResult struct {
 	ErrorCode    ErrorCode
 	ErrorMessage *string

@@ -46,13 +46,13 @@ func (f *DeleteACLsRequestFilter) visit(v *visitor) {
 	v.tags()
 }
 
-// DeleteACLsResponse answers a DeleteACLsRequest.
+// DeleteACLsResponse is the response to a DeleteACLsRequest.
 type DeleteACLsResponse struct {
 	ThrottleTimeMs int32
 	Results        []DeleteACLsResponseResult // in the order of Filters; Kafka's FilterResults
 }
 
-// DeleteACLsResponseResult is what became of one filter.
+// DeleteACLsResponseResult is the result for one filter.
 type DeleteACLsResponseResult struct {
 	ErrorCode    ErrorCode
 	ErrorMessage *string

@@ -1,7 +1,7 @@
 package wire
 
-// What a resource with configs is, in all requests about configs. A broker's and
-// a broker logger's name is the node ID; a broker named "" is the cluster.
+// Resource types in config requests. A broker or broker logger is named by its node ID; a broker named "" is the
+// cluster-wide default.
 const (
 	ConfigResourceTopic         = 2
 	ConfigResourceBroker        = 4
@@ -10,7 +10,7 @@ const (
 	ConfigResourceGroup         = 32
 )
 
-// Where a config's value comes from, the nearest first.
+// Config sources, the most specific first.
 const (
 	ConfigSourceTopic         = 1 // DYNAMIC_TOPIC_CONFIG
 	ConfigSourceBroker        = 2 // DYNAMIC_BROKER_CONFIG
@@ -22,7 +22,7 @@ const (
 	ConfigSourceGroup         = 8 // GROUP_CONFIG
 )
 
-// What a config's value looks like.
+// Config value types.
 const (
 	ConfigTypeUnknown  = 0
 	ConfigTypeBoolean  = 1
@@ -72,7 +72,7 @@ func (r *DescribeConfigsRequestResource) visit(v *visitor) {
 	v.tags()
 }
 
-// DescribeConfigsResponse answers a DescribeConfigsRequest.
+// DescribeConfigsResponse is the response to a DescribeConfigsRequest.
 type DescribeConfigsResponse struct {
 	ThrottleTimeMs int32
 	Results        []DescribeConfigsResponseResult
@@ -94,13 +94,12 @@ type DescribeConfigsResponseConfig struct {
 	ReadOnly      bool
 	ConfigSource  int8
 	IsSensitive   bool
-	Synonyms      []DescribeConfigsResponseSynonym // if asked for
+	Synonyms      []DescribeConfigsResponseSynonym // if requested
 	ConfigType    int8                             // 3+
-	Documentation *string                          // 3+; if asked for
+	Documentation *string                          // 3+; if requested
 }
 
-// DescribeConfigsResponseSynonym is one place that sets a config; the first one
-// that is there counts.
+// DescribeConfigsResponseSynonym is one source of a config's value. The first one takes precedence.
 type DescribeConfigsResponseSynonym struct {
 	Name   string
 	Value  *string

@@ -1,7 +1,6 @@
 package wire
 
-// AlterConfigsRequest replaces all configs of resources: what is not named goes
-// back to its default.
+// AlterConfigsRequest replaces all configs of resources. Omitted configs revert to their defaults.
 type AlterConfigsRequest struct {
 	Resources    []AlterConfigsRequestResource
 	ValidateOnly bool
@@ -45,13 +44,13 @@ func (c *AlterConfigsRequestConfig) visit(v *visitor) {
 	v.tags()
 }
 
-// AlterConfigsResponse answers an AlterConfigsRequest.
+// AlterConfigsResponse is the response to an AlterConfigsRequest.
 type AlterConfigsResponse struct {
 	ThrottleTimeMs int32
 	Responses      []AlterConfigsResponseResource
 }
 
-// AlterConfigsResponseResource is what became of one resource.
+// AlterConfigsResponseResource is the result for one resource.
 type AlterConfigsResponseResource struct {
 	ErrorCode    ErrorCode
 	ErrorMessage *string

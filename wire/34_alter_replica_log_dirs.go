@@ -1,12 +1,11 @@
 package wire
 
-// AlterReplicaLogDirsRequest moves partitions to other log directories of the
-// broker that is asked (KIP-113).
+// AlterReplicaLogDirsRequest moves replicas between the log directories of the receiving broker (KIP-113).
 type AlterReplicaLogDirsRequest struct {
 	Dirs []AlterReplicaLogDirsRequestDir
 }
 
-// AlterReplicaLogDirsRequestDir is a log directory, with what is to go there.
+// AlterReplicaLogDirsRequestDir is a destination directory with the partitions to move there.
 type AlterReplicaLogDirsRequestDir struct {
 	Path   string // absolute
 	Topics []AlterReplicaLogDirsRequestTopic
@@ -41,7 +40,7 @@ func (t *AlterReplicaLogDirsRequestTopic) visit(v *visitor) {
 	v.tags()
 }
 
-// AlterReplicaLogDirsResponse answers an AlterReplicaLogDirsRequest.
+// AlterReplicaLogDirsResponse is the response to an AlterReplicaLogDirsRequest.
 type AlterReplicaLogDirsResponse struct {
 	ThrottleTimeMs int32
 	Results        []AlterReplicaLogDirsResponseResult
@@ -54,7 +53,7 @@ type AlterReplicaLogDirsResponseResult struct {
 	Partitions []AlterReplicaLogDirsResponsePartition
 }
 
-// AlterReplicaLogDirsResponsePartition says whether a partition can move.
+// AlterReplicaLogDirsResponsePartition is the result for one partition.
 type AlterReplicaLogDirsResponsePartition struct {
 	PartitionIndex int32
 	ErrorCode      ErrorCode

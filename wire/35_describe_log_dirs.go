@@ -1,6 +1,6 @@
 package wire
 
-// DescribeLogDirsRequest asks a broker how large partitions are on its disks.
+// DescribeLogDirsRequest asks a broker for the disk usage of its replicas.
 type DescribeLogDirsRequest struct {
 	Topics []DescribeLogDirsRequestTopic // nil asks for all
 }
@@ -28,7 +28,7 @@ func (t *DescribeLogDirsRequestTopic) visit(v *visitor) {
 	v.tags()
 }
 
-// DescribeLogDirsResponse answers a DescribeLogDirsRequest.
+// DescribeLogDirsResponse is the response to a DescribeLogDirsRequest.
 type DescribeLogDirsResponse struct {
 	ThrottleTimeMs int32
 	ErrorCode      ErrorCode // 3+
@@ -42,7 +42,7 @@ type DescribeLogDirsResponseResult struct {
 	Topics      []DescribeLogDirsResponseTopic
 	TotalBytes  int64 // 4+; of the file system; -1 unknown (KIP-827)
 	UsableBytes int64 // 4+; of the file system; -1 unknown
-	IsCordoned  bool  // 5+; it takes no new partitions (KIP-1066)
+	IsCordoned  bool  // 5+; accepts no new partitions (KIP-1066)
 }
 
 // DescribeLogDirsResponseTopic is one topic in a log directory.
@@ -55,8 +55,8 @@ type DescribeLogDirsResponseTopic struct {
 type DescribeLogDirsResponsePartition struct {
 	PartitionIndex int32
 	PartitionSize  int64 // bytes of its segments
-	OffsetLag      int64 // behind the high watermark or, for a future one, the present one's end
-	IsFutureKey    bool  // it is being moved here
+	OffsetLag      int64 // behind the high watermark or, for a future replica, behind the current replica's log end
+	IsFutureKey    bool  // a future replica, being moved to this directory
 }
 
 // Key returns KeyDescribeLogDirs.

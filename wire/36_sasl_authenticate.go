@@ -1,7 +1,7 @@
 package wire
 
-// SASLAuthenticateRequest carries bytes of the mechanism that SaslHandshake chose.
-// It comes before login: decoding it allocates nothing.
+// SASLAuthenticateRequest carries a message of the mechanism selected by SaslHandshake. It precedes authentication, so
+// decoding it allocates nothing.
 type SASLAuthenticateRequest struct {
 	AuthBytes []byte // opaque; a view when decoded
 }
@@ -17,12 +17,12 @@ func (r *SASLAuthenticateRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// SASLAuthenticateResponse answers a SASLAuthenticateRequest.
+// SASLAuthenticateResponse is the response to a SASLAuthenticateRequest.
 type SASLAuthenticateResponse struct {
 	ErrorCode         ErrorCode
 	ErrorMessage      *string
 	AuthBytes         []byte // opaque; a view when decoded
-	SessionLifetimeMs int64  // 1+; after which the client has to log in again; 0 never (KIP-368)
+	SessionLifetimeMs int64  // 1+; time until the client must re-authenticate; 0 never (KIP-368)
 }
 
 // Key returns KeySASLAuthenticate.

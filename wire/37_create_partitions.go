@@ -1,6 +1,6 @@
 package wire
 
-// CreatePartitionsRequest gives topics more partitions.
+// CreatePartitionsRequest adds partitions to topics.
 type CreatePartitionsRequest struct {
 	Topics       []CreatePartitionsRequestTopic
 	TimeoutMs    int32
@@ -10,11 +10,11 @@ type CreatePartitionsRequest struct {
 // CreatePartitionsRequestTopic is one topic of a CreatePartitionsRequest.
 type CreatePartitionsRequestTopic struct {
 	Name        string
-	Count       int32                               // of all its partitions, afterwards
+	Count       int32                               // the new total number of partitions
 	Assignments []CreatePartitionsRequestAssignment // of the new ones in order; nil lets the broker choose
 }
 
-// CreatePartitionsRequestAssignment places one new partition by hand.
+// CreatePartitionsRequestAssignment is the manual replica assignment of one new partition.
 type CreatePartitionsRequestAssignment struct {
 	BrokerIDs []int32
 }
@@ -44,13 +44,13 @@ func (a *CreatePartitionsRequestAssignment) visit(v *visitor) {
 	v.tags()
 }
 
-// CreatePartitionsResponse answers a CreatePartitionsRequest.
+// CreatePartitionsResponse is the response to a CreatePartitionsRequest.
 type CreatePartitionsResponse struct {
 	ThrottleTimeMs int32
 	Results        []CreatePartitionsResponseResult
 }
 
-// CreatePartitionsResponseResult is what became of one topic.
+// CreatePartitionsResponseResult is the result for one topic.
 type CreatePartitionsResponseResult struct {
 	Name         string
 	ErrorCode    ErrorCode

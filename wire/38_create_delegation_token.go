@@ -1,15 +1,14 @@
 package wire
 
-// CreateDelegationTokenRequest asks for a token by which others can log in as
-// its owner (KIP-48).
+// CreateDelegationTokenRequest asks for a token that authenticates its holder as the token's owner (KIP-48).
 type CreateDelegationTokenRequest struct {
-	OwnerPrincipalType *string // 3+; nil is who asks, as is the next
+	OwnerPrincipalType *string // 3+; nil here and in the next field means the requester
 	OwnerPrincipalName *string // 3+
 	Renewers           []DelegationTokenPrincipal
 	MaxLifetimeMs      int64 // -1 is the broker's default
 }
 
-// DelegationTokenPrincipal is somebody who owns a token, or may renew it.
+// DelegationTokenPrincipal is the owner or a renewer of a token.
 type DelegationTokenPrincipal struct {
 	PrincipalType string
 	PrincipalName string
@@ -37,7 +36,7 @@ func (p *DelegationTokenPrincipal) visit(v *visitor) {
 	v.tags()
 }
 
-// CreateDelegationTokenResponse answers a CreateDelegationTokenRequest.
+// CreateDelegationTokenResponse is the response to a CreateDelegationTokenRequest.
 type CreateDelegationTokenResponse struct {
 	ErrorCode                   ErrorCode
 	PrincipalType               string // of the owner

@@ -1,6 +1,6 @@
 package wire
 
-// RenewDelegationTokenRequest makes a delegation token last longer (KIP-48).
+// RenewDelegationTokenRequest extends a delegation token's lifetime (KIP-48).
 type RenewDelegationTokenRequest struct {
 	HMAC          []byte // the token's secret
 	RenewPeriodMs int64  // -1 is the broker's default
@@ -18,7 +18,7 @@ func (r *RenewDelegationTokenRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// RenewDelegationTokenResponse answers a RenewDelegationTokenRequest.
+// RenewDelegationTokenResponse is the response to a RenewDelegationTokenRequest.
 type RenewDelegationTokenResponse struct {
 	ErrorCode         ErrorCode
 	ExpiryTimestampMs int64

@@ -1,9 +1,9 @@
 package wire
 
-// ExpireDelegationTokenRequest changes when a delegation token ends (KIP-48).
+// ExpireDelegationTokenRequest changes a delegation token's expiry time (KIP-48).
 type ExpireDelegationTokenRequest struct {
 	HMAC               []byte // the token's secret
-	ExpiryTimePeriodMs int64  // from now; negative is at once
+	ExpiryTimePeriodMs int64  // from now; negative expires it immediately
 }
 
 // Key returns KeyExpireDelegationToken.
@@ -18,7 +18,7 @@ func (r *ExpireDelegationTokenRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// ExpireDelegationTokenResponse answers an ExpireDelegationTokenRequest.
+// ExpireDelegationTokenResponse is the response to an ExpireDelegationTokenRequest.
 type ExpireDelegationTokenResponse struct {
 	ErrorCode         ErrorCode
 	ExpiryTimestampMs int64

@@ -17,7 +17,7 @@ func (r *DescribeDelegationTokenRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// DescribeDelegationTokenResponse answers a DescribeDelegationTokenRequest.
+// DescribeDelegationTokenResponse is the response to a DescribeDelegationTokenRequest.
 type DescribeDelegationTokenResponse struct {
 	ErrorCode      ErrorCode
 	Tokens         []DescribeDelegationTokenResponseToken

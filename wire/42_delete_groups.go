@@ -16,13 +16,13 @@ func (r *DeleteGroupsRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// DeleteGroupsResponse answers a DeleteGroupsRequest.
+// DeleteGroupsResponse is the response to a DeleteGroupsRequest.
 type DeleteGroupsResponse struct {
 	ThrottleTimeMs int32
 	Results        []DeleteGroupsResponseResult
 }
 
-// DeleteGroupsResponseResult is what became of one group.
+// DeleteGroupsResponseResult is the result for one group.
 type DeleteGroupsResponseResult struct {
 	GroupID      string
 	ErrorCode    ErrorCode

@@ -1,14 +1,14 @@
 package wire
 
-// What an ElectLeadersRequest's ElectionType asks for.
+// Values of ElectLeadersRequest.ElectionType.
 const (
 	ElectionPreferred = 0
 	ElectionUnclean   = 1
 )
 
-// ElectLeadersRequest has partitions elect their leaders anew.
+// ElectLeadersRequest triggers leader elections for partitions.
 type ElectLeadersRequest struct {
-	ElectionType int8                       // 1+; the preferred replica before (KIP-460)
+	ElectionType int8                       // 1+; version 0 implies a preferred election (KIP-460)
 	Topics       []ElectLeadersRequestTopic // nil means all; Kafka's TopicPartitions
 	TimeoutMs    int32
 }
@@ -40,7 +40,7 @@ func (t *ElectLeadersRequestTopic) visit(v *visitor) {
 	v.tags()
 }
 
-// ElectLeadersResponse answers an ElectLeadersRequest.
+// ElectLeadersResponse is the response to an ElectLeadersRequest.
 type ElectLeadersResponse struct {
 	ThrottleTimeMs int32
 	ErrorCode      ErrorCode                   // 1+
@@ -53,7 +53,7 @@ type ElectLeadersResponseTopic struct {
 	Partitions []ElectLeadersResponsePartition // Kafka's PartitionResult
 }
 
-// ElectLeadersResponsePartition is what became of one partition.
+// ElectLeadersResponsePartition is the result for one partition.
 type ElectLeadersResponsePartition struct {
 	PartitionIndex int32 // Kafka's PartitionId
 	ErrorCode      ErrorCode

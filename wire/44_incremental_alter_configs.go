@@ -1,7 +1,6 @@
 package wire
 
-// What an IncrementalAlterConfigsRequest does to a config; the last two are for
-// lists.
+// Operations of an IncrementalAlterConfigsRequest. The last two apply to lists.
 const (
 	ConfigOperationSet      = 0
 	ConfigOperationDelete   = 1
@@ -56,13 +55,13 @@ func (c *IncrementalAlterConfigsRequestConfig) visit(v *visitor) {
 	v.tags()
 }
 
-// IncrementalAlterConfigsResponse answers an IncrementalAlterConfigsRequest.
+// IncrementalAlterConfigsResponse is the response to an IncrementalAlterConfigsRequest.
 type IncrementalAlterConfigsResponse struct {
 	ThrottleTimeMs int32
 	Responses      []IncrementalAlterConfigsResponseResource
 }
 
-// IncrementalAlterConfigsResponseResource is what became of one resource.
+// IncrementalAlterConfigsResponseResource is the result for one resource.
 type IncrementalAlterConfigsResponseResource struct {
 	ErrorCode    ErrorCode
 	ErrorMessage *string

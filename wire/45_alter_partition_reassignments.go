@@ -1,6 +1,6 @@
 package wire
 
-// AlterPartitionReassignmentsRequest moves partitions to other brokers (KIP-455).
+// AlterPartitionReassignmentsRequest starts or cancels partition reassignments (KIP-455).
 type AlterPartitionReassignmentsRequest struct {
 	TimeoutMs                    int32
 	AllowReplicationFactorChange bool // 1+
@@ -18,7 +18,7 @@ type AlterPartitionReassignmentsRequestTopic struct {
 // AlterPartitionReassignmentsRequest.
 type AlterPartitionReassignmentsRequestPartition struct {
 	PartitionIndex int32
-	Replicas       []int32 // nil cancels a move under way
+	Replicas       []int32 // nil cancels a reassignment in progress
 }
 
 // Key returns KeyAlterPartitionReassignments.
@@ -50,7 +50,7 @@ func (p *AlterPartitionReassignmentsRequestPartition) visit(v *visitor) {
 	v.tags()
 }
 
-// AlterPartitionReassignmentsResponse answers an
+// AlterPartitionReassignmentsResponse is the response to an
 // AlterPartitionReassignmentsRequest.
 type AlterPartitionReassignmentsResponse struct {
 	ThrottleTimeMs               int32
@@ -67,7 +67,7 @@ type AlterPartitionReassignmentsResponseTopic struct {
 	Partitions []AlterPartitionReassignmentsResponsePartition
 }
 
-// AlterPartitionReassignmentsResponsePartition is what became of one partition.
+// AlterPartitionReassignmentsResponsePartition is the result for one partition.
 type AlterPartitionReassignmentsResponsePartition struct {
 	PartitionIndex int32
 	ErrorCode      ErrorCode

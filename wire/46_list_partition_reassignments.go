@@ -1,7 +1,6 @@
 package wire
 
-// ListPartitionReassignmentsRequest asks which partitions are being moved
-// (KIP-455).
+// ListPartitionReassignmentsRequest asks for the reassignments in progress (KIP-455).
 type ListPartitionReassignmentsRequest struct {
 	TimeoutMs int32
 	Topics    []ListPartitionReassignmentsRequestTopic // nil asks for all
@@ -34,7 +33,7 @@ func (t *ListPartitionReassignmentsRequestTopic) visit(v *visitor) {
 	v.tags()
 }
 
-// ListPartitionReassignmentsResponse answers a ListPartitionReassignmentsRequest.
+// ListPartitionReassignmentsResponse is the response to a ListPartitionReassignmentsRequest.
 type ListPartitionReassignmentsResponse struct {
 	ThrottleTimeMs int32
 	ErrorCode      ErrorCode
@@ -49,11 +48,10 @@ type ListPartitionReassignmentsResponseTopic struct {
 	Partitions []ListPartitionReassignmentsResponsePartition
 }
 
-// ListPartitionReassignmentsResponsePartition is one partition that is being
-// moved.
+// ListPartitionReassignmentsResponsePartition is one partition that is being reassigned.
 type ListPartitionReassignmentsResponsePartition struct {
 	PartitionIndex   int32
-	Replicas         []int32 // those that stay, those that come and those that go
+	Replicas         []int32 // including the replicas being added and removed
 	AddingReplicas   []int32
 	RemovingReplicas []int32
 }

@@ -1,7 +1,6 @@
 package wire
 
-// OffsetDeleteRequest deletes a group's offsets of partitions that it does not
-// read (KIP-496).
+// OffsetDeleteRequest deletes a group's committed offsets for topics that it is not subscribed to (KIP-496).
 type OffsetDeleteRequest struct {
 	GroupID string
 	Topics  []OffsetDeleteRequestTopic
@@ -38,7 +37,7 @@ func (p *OffsetDeleteRequestPartition) visit(v *visitor) {
 	v.int32(&p.PartitionIndex)
 }
 
-// OffsetDeleteResponse answers an OffsetDeleteRequest.
+// OffsetDeleteResponse is the response to an OffsetDeleteRequest.
 type OffsetDeleteResponse struct {
 	ErrorCode      ErrorCode
 	ThrottleTimeMs int32
@@ -51,10 +50,10 @@ type OffsetDeleteResponseTopic struct {
 	Partitions []OffsetDeleteResponsePartition
 }
 
-// OffsetDeleteResponsePartition is what became of one partition.
+// OffsetDeleteResponsePartition is the result for one partition.
 type OffsetDeleteResponsePartition struct {
 	PartitionIndex int32
-	ErrorCode      ErrorCode // GROUP_SUBSCRIBED_TO_TOPIC if a member reads it
+	ErrorCode      ErrorCode // GROUP_SUBSCRIBED_TO_TOPIC if a member is subscribed
 }
 
 // Key returns KeyOffsetDelete.

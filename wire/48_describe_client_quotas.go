@@ -1,6 +1,6 @@
 package wire
 
-// What a DescribeClientQuotasRequest's MatchType asks for.
+// Values of MatchType in a DescribeClientQuotasRequest.
 const (
 	QuotaMatchExact     = 0 // the entity with the name Match
 	QuotaMatchDefault   = 1
@@ -9,8 +9,8 @@ const (
 
 // DescribeClientQuotasRequest asks for quotas (KIP-546).
 type DescribeClientQuotasRequest struct {
-	Components []DescribeClientQuotasRequestComponent // all must hold
-	Strict     bool                                   // leave out entities with further components
+	Components []DescribeClientQuotasRequestComponent // all must match
+	Strict     bool                                   // exclude entities with additional components
 }
 
 // DescribeClientQuotasRequestComponent is one condition.
@@ -39,7 +39,7 @@ func (c *DescribeClientQuotasRequestComponent) visit(v *visitor) {
 	v.tags()
 }
 
-// DescribeClientQuotasResponse answers a DescribeClientQuotasRequest.
+// DescribeClientQuotasResponse is the response to a DescribeClientQuotasRequest.
 type DescribeClientQuotasResponse struct {
 	ThrottleTimeMs int32
 	ErrorCode      ErrorCode

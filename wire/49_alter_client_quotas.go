@@ -22,7 +22,7 @@ type AlterClientQuotasRequestEntity struct {
 type AlterClientQuotasRequestOp struct {
 	Key    string
 	Value  float64
-	Remove bool // Value does not matter then
+	Remove bool // if set, Value is ignored
 }
 
 // Key returns KeyAlterClientQuotas.
@@ -56,13 +56,13 @@ func (o *AlterClientQuotasRequestOp) visit(v *visitor) {
 	v.tags()
 }
 
-// AlterClientQuotasResponse answers an AlterClientQuotasRequest.
+// AlterClientQuotasResponse is the response to an AlterClientQuotasRequest.
 type AlterClientQuotasResponse struct {
 	ThrottleTimeMs int32
 	Entries        []AlterClientQuotasResponseEntry
 }
 
-// AlterClientQuotasResponseEntry is what became of one entity.
+// AlterClientQuotasResponseEntry is the result for one entity.
 type AlterClientQuotasResponseEntry struct {
 	ErrorCode    ErrorCode
 	ErrorMessage *string

@@ -7,7 +7,7 @@ const (
 	SCRAMSHA512  = 2
 )
 
-// DescribeUserSCRAMCredentialsRequest asks which users can log in with SCRAM.
+// DescribeUserSCRAMCredentialsRequest asks which users have SCRAM credentials.
 type DescribeUserSCRAMCredentialsRequest struct {
 	Users []DescribeUserSCRAMCredentialsRequestUser // nil or empty asks for all
 }
@@ -35,7 +35,7 @@ func (u *DescribeUserSCRAMCredentialsRequestUser) visit(v *visitor) {
 	v.tags()
 }
 
-// DescribeUserSCRAMCredentialsResponse answers a
+// DescribeUserSCRAMCredentialsResponse is the response to a
 // DescribeUserSCRAMCredentialsRequest.
 type DescribeUserSCRAMCredentialsResponse struct {
 	ThrottleTimeMs int32

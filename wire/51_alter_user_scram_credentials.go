@@ -49,13 +49,13 @@ func (u *AlterUserSCRAMCredentialsRequestUpsertion) visit(v *visitor) {
 	v.tags()
 }
 
-// AlterUserSCRAMCredentialsResponse answers an AlterUserSCRAMCredentialsRequest.
+// AlterUserSCRAMCredentialsResponse is the response to an AlterUserSCRAMCredentialsRequest.
 type AlterUserSCRAMCredentialsResponse struct {
 	ThrottleTimeMs int32
 	Results        []AlterUserSCRAMCredentialsResponseResult
 }
 
-// AlterUserSCRAMCredentialsResponseResult is what became of one user.
+// AlterUserSCRAMCredentialsResponseResult is the result for one user.
 type AlterUserSCRAMCredentialsResponseResult struct {
 	User         string
 	ErrorCode    ErrorCode

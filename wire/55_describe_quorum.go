@@ -38,7 +38,7 @@ func (p *DescribeQuorumRequestPartition) visit(v *visitor) {
 	v.tags()
 }
 
-// DescribeQuorumResponse answers a DescribeQuorumRequest.
+// DescribeQuorumResponse is the response to a DescribeQuorumRequest.
 type DescribeQuorumResponse struct {
 	ErrorCode    ErrorCode
 	ErrorMessage *string // 2+
@@ -64,7 +64,7 @@ type DescribeQuorumResponsePartition struct {
 	Observers      []DescribeQuorumResponseReplica
 }
 
-// DescribeQuorumResponseReplica is what the leader knows of one replica.
+// DescribeQuorumResponseReplica is the leader's view of one replica.
 type DescribeQuorumResponseReplica struct {
 	ReplicaID             int32
 	ReplicaDirectoryID    UUID  // 2+
@@ -73,7 +73,7 @@ type DescribeQuorumResponseReplica struct {
 	LastCaughtUpTimestamp int64 // 1+; ms; -1 unknown
 }
 
-// DescribeQuorumResponseNode is where one voter can be reached.
+// DescribeQuorumResponseNode holds the endpoints of one voter.
 type DescribeQuorumResponseNode struct {
 	NodeID    int32
 	Listeners []DescribeQuorumResponseListener

@@ -1,6 +1,6 @@
 package wire
 
-// What an UpdateFeaturesRequest's UpgradeType allows.
+// Values of UpgradeType in an UpdateFeaturesRequest.
 const (
 	FeatureUpgrade         = 1
 	FeatureSafeDowngrade   = 2
@@ -17,7 +17,7 @@ type UpdateFeaturesRequest struct {
 // UpdateFeaturesRequestUpdate finalizes one feature.
 type UpdateFeaturesRequestUpdate struct {
 	Feature         string
-	MaxVersionLevel int16 // below 1 takes the feature away
+	MaxVersionLevel int16 // below 1 disables the feature
 	AllowDowngrade  bool  // 0
 	UpgradeType     int8  // 1+
 }
@@ -57,8 +57,7 @@ func (u *UpdateFeaturesRequestUpdate) visit(v *visitor) {
 	v.tags()
 }
 
-// UpdateFeaturesResponse answers an UpdateFeaturesRequest. From 2 on all updates
-// fail together or none does.
+// UpdateFeaturesResponse is the response to an UpdateFeaturesRequest. In 2+ the updates succeed or fail together.
 type UpdateFeaturesResponse struct {
 	ThrottleTimeMs int32
 	ErrorCode      ErrorCode
@@ -66,7 +65,7 @@ type UpdateFeaturesResponse struct {
 	Results        []UpdateFeaturesResponseResult // 0 to 1
 }
 
-// UpdateFeaturesResponseResult is what became of one feature.
+// UpdateFeaturesResponseResult is the result for one feature.
 type UpdateFeaturesResponseResult struct {
 	Feature      string
 	ErrorCode    ErrorCode

@@ -1,6 +1,6 @@
 package wire
 
-// What a DescribeClusterRequest's EndpointType asks for.
+// Values of DescribeClusterRequest.EndpointType.
 const (
 	EndpointBrokers     = 1
 	EndpointControllers = 2
@@ -32,7 +32,7 @@ func (r *DescribeClusterRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// DescribeClusterResponse answers a DescribeClusterRequest.
+// DescribeClusterResponse is the response to a DescribeClusterRequest.
 type DescribeClusterResponse struct {
 	ThrottleTimeMs              int32
 	ErrorCode                   ErrorCode

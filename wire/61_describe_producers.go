@@ -1,7 +1,6 @@
 package wire
 
-// DescribeProducersRequest asks a partition's leader which producers it knows
-// (KIP-664).
+// DescribeProducersRequest asks a partition's leader for its active producers (KIP-664).
 type DescribeProducersRequest struct {
 	Topics []DescribeProducersRequestTopic
 }
@@ -29,7 +28,7 @@ func (t *DescribeProducersRequestTopic) visit(v *visitor) {
 	v.tags()
 }
 
-// DescribeProducersResponse answers a DescribeProducersRequest.
+// DescribeProducersResponse is the response to a DescribeProducersRequest.
 type DescribeProducersResponse struct {
 	ThrottleTimeMs int32
 	Topics         []DescribeProducersResponseTopic

@@ -1,7 +1,6 @@
 package wire
 
-// UnregisterBrokerRequest has a cluster forget a broker that is gone for good
-// (KIP-631).
+// UnregisterBrokerRequest removes a decommissioned broker from the cluster (KIP-631).
 type UnregisterBrokerRequest struct {
 	BrokerID int32
 }
@@ -17,7 +16,7 @@ func (r *UnregisterBrokerRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// UnregisterBrokerResponse answers an UnregisterBrokerRequest.
+// UnregisterBrokerResponse is the response to an UnregisterBrokerRequest.
 type UnregisterBrokerResponse struct {
 	ThrottleTimeMs int32
 	ErrorCode      ErrorCode

@@ -17,21 +17,20 @@ func (r *DescribeTransactionsRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// DescribeTransactionsResponse answers a DescribeTransactionsRequest.
+// DescribeTransactionsResponse is the response to a DescribeTransactionsRequest.
 type DescribeTransactionsResponse struct {
 	ThrottleTimeMs    int32
 	TransactionStates []DescribeTransactionsResponseTransaction
 }
 
-// DescribeTransactionsResponseTransaction is one transaction. TransactionState is
-// one of Kafka's words: Empty, Ongoing, PrepareCommit, PrepareAbort,
-// CompleteCommit, CompleteAbort, Dead, PrepareEpochFence.
+// DescribeTransactionsResponseTransaction is one transaction. TransactionState is Empty, Ongoing, PrepareCommit,
+// PrepareAbort, CompleteCommit, CompleteAbort, Dead or PrepareEpochFence.
 type DescribeTransactionsResponseTransaction struct {
 	ErrorCode              ErrorCode
 	TransactionalID        string
 	TransactionState       string
 	TransactionTimeoutMs   int32
-	TransactionStartTimeMs int64 // since 1970; -1 if none is open
+	TransactionStartTimeMs int64 // Unix time; -1 if none is open
 	ProducerID             int64
 	ProducerEpoch          int16
 	Topics                 []DescribeTransactionsResponseTopic // while one is open

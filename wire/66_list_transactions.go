@@ -1,12 +1,11 @@
 package wire
 
-// ListTransactionsRequest asks a coordinator which transactions it has. Every
-// filter that is set must hold; empty ones hold for all.
+// ListTransactionsRequest asks a coordinator for the transactions that match all filters. An empty filter matches all.
 type ListTransactionsRequest struct {
 	StateFilters           []string
 	ProducerIDFilters      []int64
 	DurationFilterMs       int64   // 1+; open for longer than this; < 0 for all (KIP-994); Kafka's DurationFilter
-	TransactionalIDPattern *string // 2+; a regular expression of RE2 (KIP-1152)
+	TransactionalIDPattern *string // 2+; an RE2 regular expression (KIP-1152)
 }
 
 // Key returns KeyListTransactions.
@@ -27,11 +26,11 @@ func (r *ListTransactionsRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// ListTransactionsResponse answers a ListTransactionsRequest.
+// ListTransactionsResponse is the response to a ListTransactionsRequest.
 type ListTransactionsResponse struct {
 	ThrottleTimeMs      int32
 	ErrorCode           ErrorCode
-	UnknownStateFilters []string // those of the request that are no states
+	UnknownStateFilters []string // the requested filters that are not valid states
 	TransactionStates   []ListTransactionsResponseTransaction
 }
 

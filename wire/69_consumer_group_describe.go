@@ -1,16 +1,15 @@
 package wire
 
-// What a ConsumerGroupDescribeResponseMember's MemberType says. A member of the
-// classic protocol is in a group that is moving from one to the other.
+// Values of ConsumerGroupDescribeResponseMember.MemberType. Classic members occur while a group migrates between the
+// protocols.
 const (
 	MemberTypeUnknown  = -1
 	MemberTypeClassic  = 0
 	MemberTypeConsumer = 1
 )
 
-// ConsumerGroupDescribeRequest asks a coordinator for groups of KIP-848, with
-// their members. A classic group is answered GROUP_ID_NOT_FOUND, upon which
-// clients try DescribeGroups.
+// ConsumerGroupDescribeRequest asks a coordinator for KIP-848 groups and their members. For a classic group it returns
+// GROUP_ID_NOT_FOUND, and clients fall back to DescribeGroups.
 type ConsumerGroupDescribeRequest struct {
 	GroupIDs                    []string
 	IncludeAuthorizedOperations bool
@@ -28,14 +27,13 @@ func (r *ConsumerGroupDescribeRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// ConsumerGroupDescribeResponse answers a ConsumerGroupDescribeRequest.
+// ConsumerGroupDescribeResponse is the response to a ConsumerGroupDescribeRequest.
 type ConsumerGroupDescribeResponse struct {
 	ThrottleTimeMs int32
 	Groups         []ConsumerGroupDescribeResponseGroup
 }
 
-// ConsumerGroupDescribeResponseGroup is one group. GroupState is one of Kafka's
-// words: Empty, Assigning, Reconciling, Stable, Dead.
+// ConsumerGroupDescribeResponseGroup is one group. GroupState is Empty, Assigning, Reconciling, Stable or Dead.
 type ConsumerGroupDescribeResponseGroup struct {
 	ErrorCode            ErrorCode
 	ErrorMessage         *string
@@ -58,18 +56,17 @@ type ConsumerGroupDescribeResponseMember struct {
 	ClientHost           string
 	SubscribedTopicNames []string
 	SubscribedTopicRegex *string
-	Assignment           ConsumerGroupDescribeResponseAssignment // what it has
-	TargetAssignment     ConsumerGroupDescribeResponseAssignment // what it is to have
+	Assignment           ConsumerGroupDescribeResponseAssignment // current
+	TargetAssignment     ConsumerGroupDescribeResponseAssignment // what the member is converging to
 	MemberType           int8                                    // 1+
 }
 
-// ConsumerGroupDescribeResponseAssignment is partitions given to a member.
+// ConsumerGroupDescribeResponseAssignment lists the partitions assigned to a member.
 type ConsumerGroupDescribeResponseAssignment struct {
 	Topics []ConsumerGroupDescribeResponseTopic // Kafka's TopicPartitions
 }
 
-// ConsumerGroupDescribeResponseTopic is partitions of one topic. Kafka calls Name
-// TopicName.
+// ConsumerGroupDescribeResponseTopic lists partitions of one topic. Kafka calls Name TopicName.
 type ConsumerGroupDescribeResponseTopic struct {
 	TopicID    UUID
 	Name       string

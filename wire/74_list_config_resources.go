@@ -20,7 +20,7 @@ func (r *ListConfigResourcesRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// ListConfigResourcesResponse answers a ListConfigResourcesRequest.
+// ListConfigResourcesResponse is the response to a ListConfigResourcesRequest.
 type ListConfigResourcesResponse struct {
 	ThrottleTimeMs  int32
 	ErrorCode       ErrorCode

@@ -4,7 +4,7 @@ package wire
 type DescribeTopicPartitionsRequest struct {
 	Topics                 []DescribeTopicPartitionsRequestTopic // empty asks for all; sorted by name by the broker
 	ResponsePartitionLimit int32
-	Cursor                 *DescribeTopicPartitionsCursor // where to go on; nil at first
+	Cursor                 *DescribeTopicPartitionsCursor // where to resume; nil for the first page
 }
 
 // DescribeTopicPartitionsRequestTopic names one topic.
@@ -44,15 +44,14 @@ func (d *DescribeTopicPartitionsCursor) visit(v *visitor) {
 	v.tags()
 }
 
-// DescribeTopicPartitionsResponse answers a DescribeTopicPartitionsRequest.
+// DescribeTopicPartitionsResponse is the response to a DescribeTopicPartitionsRequest.
 type DescribeTopicPartitionsResponse struct {
 	ThrottleTimeMs int32
 	Topics         []DescribeTopicPartitionsResponseTopic
 	NextCursor     *DescribeTopicPartitionsCursor // nil after the last page
 }
 
-// DescribeTopicPartitionsResponseTopic is one topic, or the part of it that the
-// page has.
+// DescribeTopicPartitionsResponseTopic is one topic, or the part of it on this page.
 type DescribeTopicPartitionsResponseTopic struct {
 	ErrorCode                 ErrorCode
 	Name                      *string

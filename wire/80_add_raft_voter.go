@@ -1,7 +1,6 @@
 package wire
 
-// AddRaftVoterRequest asks for a vote for a member of the metadata quorum
-// (KIP-853).
+// AddRaftVoterRequest adds a voter to the metadata quorum (KIP-853).
 type AddRaftVoterRequest struct {
 	ClusterID        *string
 	TimeoutMs        int32
@@ -11,7 +10,7 @@ type AddRaftVoterRequest struct {
 	AckWhenCommitted bool // 1+
 }
 
-// AddRaftVoterRequestListener is where the voter can be reached.
+// AddRaftVoterRequestListener is one endpoint of the voter.
 type AddRaftVoterRequestListener struct {
 	Name string
 	Host string
@@ -43,7 +42,7 @@ func (l *AddRaftVoterRequestListener) visit(v *visitor) {
 	v.tags()
 }
 
-// AddRaftVoterResponse answers an AddRaftVoterRequest.
+// AddRaftVoterResponse is the response to an AddRaftVoterRequest.
 type AddRaftVoterResponse struct {
 	ThrottleTimeMs int32
 	ErrorCode      ErrorCode

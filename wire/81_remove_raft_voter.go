@@ -1,7 +1,6 @@
 package wire
 
-// RemoveRaftVoterRequest takes the vote in the metadata quorum from a member
-// (KIP-853).
+// RemoveRaftVoterRequest removes a voter from the metadata quorum (KIP-853).
 type RemoveRaftVoterRequest struct {
 	ClusterID        *string
 	VoterID          int32
@@ -21,7 +20,7 @@ func (r *RemoveRaftVoterRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// RemoveRaftVoterResponse answers a RemoveRaftVoterRequest.
+// RemoveRaftVoterResponse is the response to a RemoveRaftVoterRequest.
 type RemoveRaftVoterResponse struct {
 	ThrottleTimeMs int32
 	ErrorCode      ErrorCode

@@ -7,8 +7,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// TestHotPathAllocations: what the produce and fetch paths do for each request, and
-// what is decoded before login, allocates nothing once their structs and buffers have been used.
+// With reused structs and buffers, the produce and fetch paths and the requests before authentication allocate nothing.
 func TestHotPathAllocations(t *testing.T) {
 	if testenv.Race {
 		t.Skip("the race detector's sync.Pool drops entries")

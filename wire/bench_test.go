@@ -9,8 +9,7 @@ import (
 	"github.com/streambus/streambus/engine/codec"
 )
 
-// produceBody is a Produce request body with a batch of one record of 1 KiB, or
-// nearly, for each partition.
+// produceBody returns a Produce request body with a single-record batch of about 1 KiB for each partition.
 func produceBody(version int16, topics, partitions int) []byte {
 	r := ProduceRequest{Acks: -1, TimeoutMs: 30000}
 	for i := range topics {
@@ -73,7 +72,7 @@ func produceResponse(topics, partitions int) *ProduceResponse {
 
 var shapes = [][2]int{{1, 1}, {1, 100}, {10, 10}}
 
-// forShapes measures an API for requests of so many topics with so many partitions each.
+// forShapes benchmarks an API for each combination of topic and partition counts in shapes.
 func forShapes(b *testing.B, api string, f func(b *testing.B, topics, partitions int)) {
 	for _, s := range shapes {
 		b.Run(fmt.Sprintf("api=%s/partitions=%dx%d", api, s[0], s[1]), func(b *testing.B) {
@@ -83,8 +82,8 @@ func forShapes(b *testing.B, api string, f func(b *testing.B, topics, partitions
 	}
 }
 
-// BenchmarkProtocol_Decode is bytes off the wire to structs: requests as the broker decodes them, by their own Decode and into a struct that it
-// has used before, and a fetch response as a follower does.
+// BenchmarkProtocol_Decode decodes requests as the broker does, with their own Decode methods and reused structs, and a
+// Fetch response as a follower does.
 func BenchmarkProtocol_Decode(b *testing.B) {
 	b.Run("api=Header", func(b *testing.B) {
 		frame := AppendRequestHeader(nil, RequestHeader{Key: KeyProduce, Version: 9, CorrelationID: 7, ClientID: "producer-1", HasClientID: true})
@@ -125,8 +124,8 @@ func decode(b *testing.B, m interface{ Decode(int16, []byte) error }, version in
 	}
 }
 
-// BenchmarkProtocol_Encode is structs to bytes: frames of responses as the broker encodes them, and what stands in one of metadata. Of a fetch
-// response's records only their place is written.
+// BenchmarkProtocol_Encode encodes response frames as the broker does, and a Metadata response body. Fetch records are
+// spliced, not encoded.
 func BenchmarkProtocol_Encode(b *testing.B) {
 	forShapes(b, "ProduceResponse", func(b *testing.B, topics, partitions int) {
 		r := produceResponse(topics, partitions)
@@ -161,8 +160,8 @@ func BenchmarkProtocol_Encode(b *testing.B) {
 	})
 }
 
-// BenchmarkProtocol_Compress is the records of a batch through each codec, both ways. MB are of plain bytes: 1 KiB records of which half the
-// bytes are random. packed/plain is how large they become.
+// BenchmarkProtocol_Compress compresses and decompresses a batch of half-random 1 KiB records with each codec. MB
+// counts uncompressed bytes; packed/plain is the compression ratio.
 func BenchmarkProtocol_Compress(b *testing.B) {
 	for _, kib := range []int{16, 1024} {
 		plain := records(kib)
@@ -176,7 +175,7 @@ func BenchmarkProtocol_Compress(b *testing.B) {
 				b.Run(fmt.Sprintf("codec=%s/batch=%dKiB/%s", name, kib, op), func(b *testing.B) {
 					b.SetBytes(int64(len(plain)))
 					b.ReportAllocs()
-					out := make([]byte, 0, 2*len(plain)+256<<10) // room for any codec
+					out := make([]byte, 0, 2*len(plain)+256<<10) // large enough for any codec
 					for b.Loop() {
 						if _, err := f(out); err != nil {
 							b.Fatal(err)
@@ -191,7 +190,7 @@ func BenchmarkProtocol_Compress(b *testing.B) {
 	}
 }
 
-// records are so many KiB, each half random and half zeros.
+// records returns kib records of 1 KiB, each half random and half zeros.
 func records(kib int) []byte {
 	out := make([]byte, kib<<10)
 	rng := rand.New(rand.NewPCG(1, uint64(kib)))

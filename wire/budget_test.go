@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// TestBudgetFitsRealTraffic: the largest messages that real clusters exchange
-// decode within the budget, though their names are short and their counts high.
+// The largest messages of real clusters decode within the budget, even with short names and high counts.
 func TestBudgetFitsRealTraffic(t *testing.T) {
 	for _, m := range []Message{
 		bigMetadataRequest(20000), bigMetadataResponse(5000, 10),

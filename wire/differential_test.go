@@ -10,15 +10,14 @@ import (
 
 const differentialRounds = 40
 
-// TestDifferentialFromKmsg: what kmsg encodes, we decode to the same values,
-// and encode to the same bytes.
+// A message encoded by kmsg decodes to the same values and re-encodes to the same bytes.
 func TestDifferentialFromKmsg(t *testing.T) {
 	rng := newRand(t)
 	forEach(func(s side, k Key, version int16) {
 		for range differentialRounds {
 			in := s.kmsg(k, version)
 			fill(rng, reflect.ValueOf(in).Elem())
-			tame(in, version)
+			normalize(in, version)
 			encoded := in.AppendTo(nil)
 			ours := decodeLikeKmsg(t, s, k, version, encoded)
 			if again := Append(nil, ours, version); !bytes.Equal(again, encoded) {
@@ -28,8 +27,7 @@ func TestDifferentialFromKmsg(t *testing.T) {
 	})
 }
 
-// TestDifferentialFromOurs: what we encode, kmsg decodes to the same values,
-// and encodes to the same bytes.
+// kmsg decodes our encoding to the same values and re-encodes it to the same bytes.
 func TestDifferentialFromOurs(t *testing.T) {
 	rng := newRand(t)
 	forEach(func(s side, k Key, version int16) {
@@ -39,7 +37,7 @@ func TestDifferentialFromOurs(t *testing.T) {
 			decodeLikeKmsg(t, s, k, version, encoded)
 			theirs := s.kmsg(k, version)
 			if err := theirs.ReadFrom(encoded); err != nil {
-				t.Fatalf("%s: kmsg refuses %x: %v", label(s, k, version), encoded, err)
+				t.Fatalf("%s: kmsg rejects %x: %v", label(s, k, version), encoded, err)
 			}
 			if again := theirs.AppendTo(nil); !bytes.Equal(again, encoded) {
 				t.Fatalf("%s: kmsg encodes differently\nours %x\nkmsg %x", label(s, k, version), encoded, again)
@@ -48,14 +46,14 @@ func TestDifferentialFromOurs(t *testing.T) {
 	})
 }
 
-// TestDifferentialUnknownTags: tags that nobody knows change nothing.
+// Unknown tags do not affect decoding.
 func TestDifferentialUnknownTags(t *testing.T) {
 	rng := newRand(t)
 	forEach(func(s side, k Key, version int16) {
 		for range differentialRounds / 4 {
 			in := s.kmsg(k, version)
 			fill(rng, reflect.ValueOf(in).Elem())
-			tame(in, version)
+			normalize(in, version)
 			editTags(reflect.ValueOf(in).Elem(), func(tags *kmsg.Tags) {
 				for _, tag := range []uint32{60, 127, 128, 1 << 20, 1<<32 - 1}[:rng.IntN(6)] {
 					tags.Set(tag, randBytes(rng))
@@ -66,13 +64,13 @@ func TestDifferentialUnknownTags(t *testing.T) {
 	})
 }
 
-// decodeLikeKmsg decodes with both and compares. It decodes ours a second time
-// into a struct full of other values, which must not show through.
+// decodeLikeKmsg decodes with both codecs and compares the results. It also decodes into a struct full of other values,
+// none of which may remain.
 func decodeLikeKmsg(t *testing.T, s side, k Key, version int16, encoded []byte) Message {
 	t.Helper()
 	theirs := s.kmsg(k, version)
 	if err := theirs.ReadFrom(encoded); err != nil {
-		t.Fatalf("%s: kmsg refuses %x: %v", label(s, k, version), encoded, err)
+		t.Fatalf("%s: kmsg rejects %x: %v", label(s, k, version), encoded, err)
 	}
 	ours := s.ours(k)
 	if err := Decode(ours, version, encoded); err != nil {
@@ -94,8 +92,7 @@ func decodeLikeKmsg(t *testing.T, s side, k Key, version int16, encoded []byte) 
 	return ours
 }
 
-// alignDefaults corrects kmsg where its default for a field that the version
-// does not carry is kmsg's own and not Kafka's.
+// alignDefaults corrects kmsg's defaults for absent fields where they differ from Kafka's.
 func alignDefaults(m kmsgMessage, version int16) {
 	switch m := m.(type) {
 	case *kmsg.MetadataRequest:
@@ -113,7 +110,7 @@ func alignDefaults(m kmsgMessage, version int16) {
 			}
 		}
 	case *kmsg.FetchRequest:
-		if version >= 15 { // one field says it in all versions of ours
+		if version >= 15 { // we use one field for all versions
 			m.ReplicaID = m.ReplicaState.ID
 		}
 	}

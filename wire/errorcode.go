@@ -2,8 +2,7 @@ package wire
 
 import "fmt"
 
-// ErrorCode is a Kafka error code as it stands in responses. Its values are
-// frozen by the protocol.
+// ErrorCode is a Kafka error code. The protocol fixes its values.
 type ErrorCode int16
 
 // Kafka's error codes, up to Kafka 4.4.
@@ -289,8 +288,7 @@ var codeNames = [...]string{
 	CodeControllerIDNotRegistered:              "CONTROLLER_ID_NOT_REGISTERED",
 }
 
-// String returns Kafka's name of the code, "UNKNOWN_TOPIC_OR_PARTITION", or
-// "error 999" for one that it has no name for.
+// String returns Kafka's name for the code, such as "UNKNOWN_TOPIC_OR_PARTITION", or "error 999" for an unknown code.
 func (c ErrorCode) String() string {
 	switch {
 	case c == CodeUnknownServerError:
@@ -301,8 +299,7 @@ func (c ErrorCode) String() string {
 	return fmt.Sprintf("error %d", int16(c))
 }
 
-// Retriable reports whether a client may send the same request again, perhaps
-// after refreshing its metadata, as Kafka's own clients would.
+// Retriable reports whether Kafka's clients retry the request after this error, possibly after a metadata refresh.
 func (c ErrorCode) Retriable() bool {
 	switch c {
 	case CodeCorruptMessage,

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// TestErrorCodes holds names and retriability to franz-go's table.
+// TestErrorCodes checks names and retriability against franz-go's table.
 func TestErrorCodes(t *testing.T) {
 	for c := ErrorCode(-5); c < 300; c++ {
 		var e *kerr.Error
@@ -17,7 +17,7 @@ func TestErrorCodes(t *testing.T) {
 			}
 			continue
 		}
-		if c != CodeUnknownServerError && e == kerr.UnknownServerError { // kerr knows none
+		if c != CodeUnknownServerError && e == kerr.UnknownServerError { // unknown to kerr
 			if int(c) >= 0 && int(c) < len(codeNames) || c.Retriable() {
 				t.Errorf("%d: %s, which kerr does not know", c, c)
 			}
@@ -34,7 +34,7 @@ func TestErrorCodes(t *testing.T) {
 	if got := ErrorCode(999).String(); got != "error 999" {
 		t.Error(got)
 	}
-	// A few by hand, against a slip of the whole table.
+	// Spot checks, in case the whole table is shifted.
 	for c, want := range map[ErrorCode]int16{
 		CodeUnknownServerError: -1, CodeNone: 0, CodeOffsetOutOfRange: 1, CodeUnknownTopicOrPartition: 3,
 		CodeUnsupportedVersion: 35, CodeKafkaStorageError: 56, CodeMemberIDRequired: 79, CodeUnknownTopicID: 100,

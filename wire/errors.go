@@ -7,25 +7,23 @@ import (
 )
 
 var (
-	// ErrMalformed is the one class of input that is not an encoding of
-	// anything. A request that is malformed cannot be answered: close.
+	// ErrMalformed reports input that is not a valid encoding. A server cannot respond to a malformed request and must
+	// close the connection.
 	ErrMalformed = prim.ErrMalformed
 
-	// ErrBudget is input that asks for more memory than invariant W2 grants.
-	// Treat it like ErrMalformed.
+	// ErrBudget reports input that needs more memory than invariant W2 allows. Handle it like ErrMalformed.
 	ErrBudget = prim.ErrBudget
 
-	// ErrUnknownKey is an API key that has no codec, or that is not served.
+	// ErrUnknownKey reports an API key that has no codec or is not served.
 	ErrUnknownKey = errors.New("unknown API key")
 
-	// ErrUnsupportedVersion is a version outside what is coded, or served, for
-	// a known key. For ApiVersions it has an answer (UnsupportedAPIVersions); for any
-	// other key Kafka closes the connection.
+	// ErrUnsupportedVersion reports a version of a known key that has no codec or is not served. ApiVersions has a
+	// response for this case (UnsupportedAPIVersions); for other keys, Kafka closes the connection.
 	ErrUnsupportedVersion = errors.New("unsupported version")
 
-	// ErrFrame is a size prefix that is negative.
+	// ErrFrame reports a negative size prefix.
 	ErrFrame = errors.New("bad frame size")
 
-	// ErrFrameTooLarge is a size prefix above the reader's limit.
+	// ErrFrameTooLarge reports a size prefix above the reader's limit.
 	ErrFrameTooLarge = errors.New("frame too large")
 )

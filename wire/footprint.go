@@ -1,16 +1,16 @@
 package wire
 
-// Footprint is the memory that a message takes, in bytes.
+// Footprint is the size of a message in bytes.
 type Footprint struct {
-	Encoded int // as Append writes it
-	Arrays  int // the elements of its arrays in memory, without the strings and bytes that they point to
+	Encoded int // as encoded by Append
+	Arrays  int // array elements in memory, excluding the strings and bytes that they point to
 }
 
 // measureChunk is how many encoded bytes Measure collects before it counts and discards them.
 const measureChunk = 4 << 10
 
-// Measure gives the footprint of m without keeping its encoding, so that a caller can reserve memory first. Produce and Fetch, which are coded
-// by hand, are encoded whole, and their arrays are not counted. It panics like Append.
+// Measure returns the footprint of m without keeping its encoding, so that a caller can reserve memory first. The
+// hand-written Produce and Fetch codecs encode the whole message and do not count arrays. Measure panics like Append.
 func Measure(m Message, version int16) Footprint {
 	mustSupport(m.Key(), version)
 	v := visitors.Get().(*visitor)
@@ -26,7 +26,7 @@ func Measure(m Message, version int16) Footprint {
 	return f
 }
 
-// discard counts and drops what was encoded so far.
+// discard counts and drops the bytes encoded so far, once they fill a chunk.
 func (v *visitor) discard() {
 	if len(v.dst) >= measureChunk {
 		v.measured.Encoded += len(v.dst)

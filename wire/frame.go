@@ -8,7 +8,7 @@ import (
 	"sync"
 )
 
-// SizePrefixBytes is the int32 before every frame; it does not count itself.
+// SizePrefixBytes is the length of the int32 size that precedes every frame. The size excludes the prefix itself.
 //
 //	     4            size
 //	+--------+------------------+
@@ -16,25 +16,20 @@ import (
 //	+--------+------------------+
 const SizePrefixBytes = 4
 
-// firstReadBytes is how much a size prefix can make ReadFrame allocate before a
-// byte of the frame has come.
+// firstReadBytes is the most that ReadFrame allocates on the strength of a size prefix alone.
 const firstReadBytes = 32 << 10
 
-// prefixes keeps ReadFrame from allocating the prefix, which escapes through
-// the io.Reader.
+// prefixes pools the prefix buffers, which escape through io.Reader.
 var prefixes = sync.Pool{New: func() any { return new([SizePrefixBytes]byte) }}
 
 // ReadFrame reads one frame and returns it without its size prefix.
 //
-// A negative size is ErrFrame, one above limit ErrFrameTooLarge; nothing more
-// is read then, and the connection has lost its place. The end of r before a
-// prefix is io.EOF, as it is; after that it is io.ErrUnexpectedEOF, wrapped.
+// It returns ErrFrame for a negative size and ErrFrameTooLarge for one above limit; the stream is then out of sync. It
+// returns a bare io.EOF if r ends before a prefix, and a wrapped io.ErrUnexpectedEOF if r ends later.
 //
-// get(n) supplies a buffer with a capacity of at least n, nil means make. The
-// claimed size is never allocated at once: the first buffer is at most 32 KiB
-// and it doubles as bytes arrive, so memory stays below four times what the
-// peer has really sent, plus 32 KiB. The frame returned is get's last buffer
-// and belongs to the caller; those it outgrew are dropped.
+// get(n) supplies a buffer with a capacity of at least n; if get is nil, ReadFrame allocates. The first buffer is at
+// most 32 KiB and doubles as bytes arrive, so memory stays below four times the bytes received plus 32 KiB. The caller
+// owns the returned frame, which is the last buffer from get. Outgrown buffers are dropped.
 func ReadFrame(r io.Reader, limit int, get func(n int) []byte) ([]byte, error) {
 	size, err := readSize(r, limit)
 	if err != nil {
@@ -56,7 +51,7 @@ func ReadFrame(r io.Reader, limit int, get func(n int) []byte) ([]byte, error) {
 	}
 }
 
-// readSize reads and judges the size prefix.
+// readSize reads and validates the size prefix.
 func readSize(r io.Reader, limit int) (int, error) {
 	p := prefixes.Get().(*[SizePrefixBytes]byte)
 	n, err := io.ReadFull(r, p[:])
@@ -75,7 +70,7 @@ func readSize(r io.Reader, limit int) (int, error) {
 	return int(size), nil
 }
 
-// grow returns a buffer of n bytes that starts with those of frame.
+// grow returns a buffer of n bytes that starts with the contents of frame.
 func grow(frame []byte, n int, get func(n int) []byte) []byte {
 	if n <= cap(frame) {
 		return frame[:n]
@@ -90,8 +85,7 @@ func grow(frame []byte, n int, get func(n int) []byte) []byte {
 	return bigger
 }
 
-// AppendRequestFrame appends a whole request: size prefix, header, body. h.Key
-// is taken from m.
+// AppendRequestFrame appends a complete request: size prefix, header and body. It takes h.Key from m.
 func AppendRequestFrame(dst []byte, h RequestHeader, m Message) []byte {
 	h.Key = m.Key()
 	start := len(dst)
@@ -102,13 +96,13 @@ func AppendRequestFrame(dst []byte, h RequestHeader, m Message) []byte {
 	return dst
 }
 
-// AppendResponseFrame appends a whole response: size prefix, header, body. For
-// a Fetch response whose records are spliced in, see AppendFetchFrame.
+// AppendResponseFrame appends a complete response: size prefix, header and body. For a Fetch response with spliced
+// records, use AppendFetchFrame.
 func AppendResponseFrame(dst []byte, correlationID int32, m Message, version int16) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0)
 	dst = AppendResponseHeader(dst, m.Key(), version, correlationID)
-	if r, ok := m.(*ProduceResponse); ok { // without the pool that the others need
+	if r, ok := m.(*ProduceResponse); ok { // avoids the visitor pool
 		dst = r.Append(dst, version)
 	} else {
 		dst = Append(dst, m, version)
@@ -117,8 +111,8 @@ func AppendResponseFrame(dst []byte, correlationID int32, m Message, version int
 	return dst
 }
 
-// putSize writes the prefix of frame, which has room for it, counting besides
-// it spliced bytes that are not in memory.
+// putSize writes the size prefix at the start of frame. spliced is the number of additional bytes that are not in
+// memory.
 func putSize(frame []byte, spliced int) {
 	size := len(frame) - SizePrefixBytes + spliced
 	if size > math.MaxInt32 {
@@ -127,9 +121,9 @@ func putSize(frame []byte, spliced int) {
 	binary.BigEndian.PutUint32(frame, uint32(size))
 }
 
-// hugeFrame is what putSize panics with: a call would keep it from being inlined.
+// hugeFrame is the panic value of putSize. Formatting a message there would prevent inlining.
 type hugeFrame int
 
 func (n hugeFrame) Error() string {
-	return fmt.Sprintf("wire: frame of %d bytes does not fit the protocol", int(n))
+	return fmt.Sprintf("wire: frame of %d bytes exceeds the protocol's limit", int(n))
 }

@@ -48,7 +48,7 @@ func TestReadFrame(t *testing.T) {
 	}
 }
 
-// TestReadFrameLeavesTheNext: nothing past the frame is consumed.
+// ReadFrame consumes nothing past the frame.
 func TestReadFrameLeavesTheNext(t *testing.T) {
 	r := bytes.NewReader(unhex("00000001 61 00000001 62"))
 	for _, want := range []string{"a", "b"} {
@@ -58,8 +58,7 @@ func TestReadFrameLeavesTheNext(t *testing.T) {
 	}
 }
 
-// TestReadFrameMemory is W2 for frames: a claim of 100 MiB with little behind
-// it costs little.
+// W2 for frames: claiming 100 MiB while sending little allocates little.
 func TestReadFrameMemory(t *testing.T) {
 	for _, n := range []int{0, 1, 1000, 64 << 10, 64<<10 + 1, 300 << 10} {
 		in := append(unhex("06400000"), make([]byte, n)...)
@@ -76,8 +75,7 @@ func TestReadFrameMemory(t *testing.T) {
 	}
 }
 
-// TestReadFrameGet: buffers come from get, with no more than was asked for, and
-// a pooled buffer that is large enough is all it takes.
+// Buffers come from get, and one pooled buffer suffices if it is large enough.
 func TestReadFrameGet(t *testing.T) {
 	in := append(unhex("00050000"), make([]byte, 0x50000)...)
 	var asked []int
@@ -95,8 +93,7 @@ func TestReadFrameGet(t *testing.T) {
 	}
 }
 
-// TestFramesRoundTrip: what the frame appenders write, ReadFrame and the header
-// decoders take apart again.
+// ReadFrame and the header decoders parse what the frame appenders write.
 func TestFramesRoundTrip(t *testing.T) {
 	rng := newRand(t)
 	forEach(func(s side, k Key, version int16) {

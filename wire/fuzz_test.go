@@ -30,7 +30,7 @@ func FuzzRequestHeader(f *testing.F) {
 		}
 		switch {
 		case err == nil:
-			// Tags are dropped, so only the rest comes back the same.
+			// Tags are dropped, so compare only the rest.
 			again, rest, err := DecodeRequestHeader(append(AppendRequestHeader(nil, h), body...))
 			if err != nil || again != h || !bytes.Equal(rest, body) {
 				t.Fatalf("%+v became %+v, %v", h, again, err)
@@ -76,7 +76,7 @@ func FuzzReadFrame(f *testing.F) {
 	})
 }
 
-// stepReader gives at most step bytes at a time.
+// stepReader returns at most step bytes per Read.
 type stepReader struct {
 	in       []byte
 	at, step int
@@ -123,8 +123,8 @@ func fuzzSide(f *testing.F, s side) {
 			}
 			return
 		}
-		// Unknown tags and a null where we send an empty set are dropped; what
-		// is left must be a fixed point.
+		// Re-encoding drops unknown tags and turns null record sets into empty ones. After that it must be a fixed
+		// point.
 		once := Append(nil, m, version)
 		again := s.ours(k)
 		if err := Decode(again, version, once); err != nil {
@@ -136,8 +136,8 @@ func fuzzSide(f *testing.F, s side) {
 	})
 }
 
-// FuzzDifferential: whatever we accept, kmsg reads the same. The oracle is only
-// given bounded input: bytes that we have decoded, or encoded ourselves.
+// FuzzDifferential checks that kmsg agrees on all input that we accept. kmsg has no allocation budget, so it only gets
+// bytes that we have decoded or encoded.
 func FuzzDifferential(f *testing.F) {
 	addSeeds(f, func(s side, k Key, version int16, body []byte) {
 		f.Add(s.name == "Response", int16(k), version, body)
@@ -155,7 +155,7 @@ func FuzzDifferential(f *testing.F) {
 		if Decode(m, version, body) != nil {
 			return
 		}
-		if !kmsgStrays(s, k, version) {
+		if !kmsgDeviates(s, k, version) {
 			compareWithKmsg(t, s, k, version, m, body)
 		}
 		encoded := Append(nil, m, version)
@@ -167,11 +167,10 @@ func FuzzDifferential(f *testing.F) {
 	})
 }
 
-// kmsgStrays reports whether kmsg may read a body of others unlike Kafka. It looks
-// into tags that this version does not have in Kafka's schema, which we skip: it
-// may refuse or show their contents. And it takes only -1 for a null struct, where
-// Kafka and we take any negative byte.
-func kmsgStrays(s side, k Key, version int16) bool {
+// kmsgDeviates reports whether kmsg may decode foreign input differently from Kafka. It parses tags that Kafka's schema
+// lacks in this version, which we skip. It also accepts only -1 as a null struct marker, where Kafka and this package
+// accept any negative byte.
+func kmsgDeviates(s side, k Key, version int16) bool {
 	response := s.name == "Response"
 	switch k {
 	case KeyProduce:

@@ -11,8 +11,7 @@ func stringp(s string) *string { return &s }
 
 var countingID = UUID{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}
 
-// Whole frames written by hand from Kafka's schemas, not by any codec: the
-// anchor for the case that we and kmsg should ever be wrong together.
+// Complete frames written out from Kafka's schemas without any codec, in case this package and kmsg share a bug.
 var goldenRequests = []struct {
 	name   string
 	frame  string
@@ -210,7 +209,7 @@ func TestGoldenRequests(t *testing.T) {
 	}
 }
 
-// TestMetadataAllTopics: what "all" looks like by version.
+// TestMetadataAllTopics checks how each version encodes "all topics".
 func TestMetadataAllTopics(t *testing.T) {
 	for _, c := range []struct {
 		version int16
@@ -230,8 +229,8 @@ func TestMetadataAllTopics(t *testing.T) {
 	}
 }
 
-// TestUnsupportedAPIVersions freezes the answer to an ApiVersions request of the
-// future: format 0, error 35, the range of ApiVersions alone, as Kafka 4.3.1 gives it.
+// TestUnsupportedAPIVersions pins the response to a future ApiVersions version: version 0, error 35 and only the
+// ApiVersions range, as in Kafka 4.3.1.
 func TestUnsupportedAPIVersions(t *testing.T) {
 	frame := AppendResponseFrame(nil, 77, UnsupportedAPIVersions([]Range{{KeyProduce, 0, 11}, {KeyAPIVersions, 0, 4}, {KeyDescribeCluster, 0, 2}}), 0)
 	if want := unhex("00000010 0000004d 0023 00000001 0012 0000 0004"); !bytes.Equal(frame, want) {
@@ -239,8 +238,7 @@ func TestUnsupportedAPIVersions(t *testing.T) {
 	}
 }
 
-// TestAPIVersionsFeatures: up to version 3 a supported feature with minimum 0 is
-// left out (KAFKA-17011); the caller's response is not touched.
+// Up to version 3, a supported feature with minimum 0 is omitted (KAFKA-17011). The caller's response is not modified.
 func TestAPIVersionsFeatures(t *testing.T) {
 	r := &APIVersionsResponse{
 		APIKeys:                []Range{{KeyFetch, 4, 12}},

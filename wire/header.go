@@ -7,7 +7,7 @@ import (
 	"github.com/streambus/streambus/wire/prim"
 )
 
-// RequestHeader is what stands before every request body:
+// RequestHeader precedes every request body:
 //
 //	     2        2           4              2 + n          1 ...
 //	+--------+---------+---------------+----------------+--------+
@@ -15,38 +15,32 @@ import (
 //	+--------+---------+---------------+----------------+--------+
 //	                                    header v1, v2    header v2
 //
-// v2 belongs to flexible versions. Its client ID keeps the classic int16
-// length, so that a broker can read a header whose version it does not know.
-// (v0, without client ID, belonged to ControlledShutdown 0, which nothing
-// serves.)
+// Flexible versions use header v2. Its client ID keeps the classic int16 length, so that a broker can read it without
+// knowing the version. Header v0, without a client ID, was used only by ControlledShutdown v0 and is not supported.
 type RequestHeader struct {
 	Key           Key
 	Version       int16
 	CorrelationID int32
 	ClientID      string
-	HasClientID   bool // false: it was null
+	HasClientID   bool // false if the client ID is null
 }
 
-// fixedHeaderSize is the part that is the same in all header versions.
+// fixedHeaderSize is the size of the fields common to all header versions.
 const fixedHeaderSize = 2 + 2 + 4
 
-// DecodeRequestHeader reads the header of a frame (without its size prefix) and
-// returns the body, a view of the rest.
+// DecodeRequestHeader decodes the header of a frame without its size prefix, and returns the body as a view.
 //
-// For a key or a version that has no codec (Supported) the error
-// wraps ErrUnknownKey or ErrUnsupportedVersion, the header holds Key, Version,
-// CorrelationID and, if it can be read, ClientID, and there is no body: enough to
-// answer, or to close and say whose request it was.
-// Otherwise the error wraps ErrMalformed.
+// For an unsupported key or version, the error wraps ErrUnknownKey or ErrUnsupportedVersion and there is no body. The
+// header then still holds Key, Version, CorrelationID and, if readable, ClientID, which is enough to respond or to log
+// the client. Other errors wrap ErrMalformed.
 func DecodeRequestHeader(frame []byte) (RequestHeader, []byte, error) {
 	var h RequestHeader
 	body, err := h.Decode(frame)
 	return h, body, err
 }
 
-// Decode is DecodeRequestHeader into h. If the client ID is the one h already
-// holds, its string is kept: a connection that decodes all its headers into one
-// struct allocates nothing after the first.
+// Decode is like DecodeRequestHeader but decodes into h. It keeps h.ClientID if that is unchanged, so a connection that
+// reuses one header allocates only for its first request.
 func (h *RequestHeader) Decode(frame []byte) (body []byte, err error) {
 	if len(frame) < fixedHeaderSize {
 		*h = RequestHeader{}
@@ -58,14 +52,14 @@ func (h *RequestHeader) Decode(frame []byte) (body []byte, err error) {
 	h.HasClientID = false
 	if err := Supported(h.Key, h.Version); err != nil {
 		r := prim.NewReader(frame[fixedHeaderSize:])
-		clientID := r.StringView(false, true) // nothing where that fails
+		clientID := r.StringView(false, true) // nil on failure
 		h.ClientID, h.HasClientID = string(clientID), clientID != nil
 		return nil, err
 	}
 	return h.decodeTail(frame[fixedHeaderSize:])
 }
 
-// decodeTail reads client ID and tags.
+// decodeTail reads the client ID and the tags.
 func (h *RequestHeader) decodeTail(tail []byte) (body []byte, err error) {
 	r := prim.NewReader(tail)
 	clientID := r.StringView(false, true)
@@ -82,8 +76,7 @@ func (h *RequestHeader) decodeTail(tail []byte) (body []byte, err error) {
 	return r.Span(r.Len()), nil
 }
 
-// AppendRequestHeader appends the header of a request of a supported version
-// and panics on any other.
+// AppendRequestHeader appends a request header. It panics if the version is unsupported.
 func AppendRequestHeader(dst []byte, h RequestHeader) []byte {
 	mustSupport(h.Key, h.Version)
 	dst = prim.AppendInt16(dst, int16(h.Key))
@@ -100,16 +93,14 @@ func AppendRequestHeader(dst []byte, h RequestHeader) []byte {
 	return dst
 }
 
-// taggedResponseHeader reports whether a response's header is v1, which has a
-// tag section, or v0, which has none. ApiVersions stays at v0 for ever: a
-// client reads it before it knows what the broker speaks (KIP-511).
+// taggedResponseHeader reports whether the response uses header v1, which has a tag section. ApiVersions always uses
+// v0, because the client reads it before it knows the broker's versions (KIP-511).
 func taggedResponseHeader(k Key, version int16) bool {
 	return k != KeyAPIVersions && k.flexible(version)
 }
 
-// AppendResponseHeader appends a response header: the correlation ID and, in
-// v1, an empty tag section. The version must be supported, except that
-// ApiVersions may have any; else it panics.
+// AppendResponseHeader appends the correlation ID and, for header v1, an empty tag section. It panics if the version is
+// unsupported, except for ApiVersions.
 func AppendResponseHeader(dst []byte, k Key, version int16, correlationID int32) []byte {
 	if k != KeyAPIVersions {
 		mustSupport(k, version)
@@ -121,10 +112,8 @@ func AppendResponseHeader(dst []byte, k Key, version int16, correlationID int32)
 	return dst
 }
 
-// DecodeResponseHeader reads the header of a response frame (without its size
-// prefix) to a request of the given key and version, and returns the body, a
-// view of the rest. Errors wrap ErrUnknownKey, ErrUnsupportedVersion or
-// ErrMalformed.
+// DecodeResponseHeader decodes the header of a response frame without its size prefix, given the request's key and
+// version, and returns the body as a view. Errors wrap ErrUnknownKey, ErrUnsupportedVersion or ErrMalformed.
 func DecodeResponseHeader(frame []byte, k Key, version int16) (correlationID int32, body []byte, err error) {
 	if err := Supported(k, version); err != nil {
 		return 0, nil, err

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// unhex reads hex with spaces, for frames written by hand.
+// unhex decodes hex digits separated by spaces.
 func unhex(s string) []byte {
 	b, err := hex.DecodeString(strings.Join(strings.Fields(s), ""))
 	if err != nil {
@@ -19,7 +19,7 @@ func unhex(s string) []byte {
 	return b
 }
 
-// TestRequestHeaderGolden freezes headers v1 and v2, byte for byte.
+// TestRequestHeaderGolden pins the encoding of headers v1 and v2.
 func TestRequestHeaderGolden(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -47,9 +47,9 @@ func TestRequestHeaderGolden(t *testing.T) {
 	}
 }
 
-// TestRequestHeaderRefused: what Kafka's EdgeCaseRequestTest sends, and what
-// still comes back with it.
-func TestRequestHeaderRefused(t *testing.T) {
+// TestRequestHeaderRejected checks invalid headers like those of Kafka's EdgeCaseRequestTest, and which fields are
+// still returned.
+func TestRequestHeaderRejected(t *testing.T) {
 	many := "0012 0003 00000009 0000" // header v2 of ApiVersions
 	for _, c := range []struct {
 		name, bytes string
@@ -82,8 +82,7 @@ func TestRequestHeaderRefused(t *testing.T) {
 	}
 }
 
-// TestRequestHeaderDifferential: kmsg's formatter writes what we read, all keys
-// and versions.
+// Headers from kmsg's formatter decode correctly for all keys and versions.
 func TestRequestHeaderDifferential(t *testing.T) {
 	for _, clientID := range []string{"", "client-1"} {
 		f := kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID))
@@ -106,8 +105,7 @@ func TestRequestHeaderDifferential(t *testing.T) {
 	}
 }
 
-// TestRequestHeaderReused: a header struct decoded into again shows nothing of
-// the one before, and keeps the client ID's string.
+// A reused header retains no stale values, and keeps an unchanged client ID's string.
 func TestRequestHeaderReused(t *testing.T) {
 	h := RequestHeader{KeyFetch, 12, 3, "old", true}
 	if _, err := h.Decode(unhex("0003 0001 00000007 ffff")); err != nil || h != (RequestHeader{KeyMetadata, 1, 7, "", false}) {
@@ -119,7 +117,7 @@ func TestRequestHeaderReused(t *testing.T) {
 	}
 }
 
-// TestResponseHeader freezes v0 and v1, and W7.
+// TestResponseHeader pins headers v0 and v1, and W7.
 func TestResponseHeader(t *testing.T) {
 	forEach(func(s side, k Key, version int16) {
 		want := unhex("00000102")
@@ -136,7 +134,7 @@ func TestResponseHeader(t *testing.T) {
 		}
 		for n := range want {
 			if _, _, err := DecodeResponseHeader(want[:n], k, version); !errors.Is(err, ErrMalformed) {
-				t.Errorf("%s cut to %d: %v", label(s, k, version), n, err)
+				t.Errorf("%s truncated to %d: %v", label(s, k, version), n, err)
 			}
 		}
 	})

@@ -34,12 +34,11 @@ func allocated(limit uint64, f func()) (n uint64) {
 	return n
 }
 
-// maxSteps is W1 counted: no array element is nested deeper than four arrays,
-// and its count is backed by bytes on each level.
+// maxSteps is the bound of W1: arrays nest at most four deep, and each level's count is backed by bytes.
 func maxSteps(n int) int { return 4*n + 4*prim.MaxTags }
 
-// decodeBounded decodes into a fresh message and fails the test if that takes
-// more memory or steps than the body entitles it to.
+// decodeBounded decodes into a new message and fails the test if that exceeds the memory or step limit for the body's
+// size.
 func decodeBounded(t testing.TB, s side, k Key, version int16, body []byte) (m Message, err error) {
 	t.Helper()
 	limit := allocLimit(len(body))
@@ -60,9 +59,8 @@ func checkSteps(t testing.TB, s side, k Key, version int16, body []byte) {
 	}
 }
 
-// allBounded is decodeBounded for many small bodies. Measuring costs more than
-// decoding them, so they are measured together: if all of them stay below the
-// limit of the smallest then each does, else each is measured.
+// allBounded is decodeBounded for many small bodies. Measuring costs more than decoding, so it measures them together,
+// and one by one only if the total exceeds the smallest body's limit.
 func allBounded(t testing.TB, s side, k Key, version int16, bodies [][]byte) {
 	t.Helper()
 	limit := allocLimit(0)
@@ -87,7 +85,7 @@ func countSteps(s side, k Key, version int16, body []byte) int {
 
 func clip(b []byte) []byte { return b[:min(len(b), 512)] }
 
-// smallBody returns a random body, not too long to be tried at every byte.
+// smallBody returns a random body that is short enough to mutate at every byte.
 func smallBody(rng *rand.Rand, s side, k Key, version int16) []byte {
 	for {
 		if body := Append(nil, randomOurs(rng, s, k, version), version); len(body) < 160 {
@@ -96,7 +94,7 @@ func smallBody(rng *rand.Rand, s side, k Key, version int16) []byte {
 	}
 }
 
-// TestTruncated: every body cut at every byte is malformed, and cheap.
+// A body truncated at any byte is malformed and cheap to reject.
 func TestTruncated(t *testing.T) {
 	rng := newRand(t)
 	forEach(func(s side, k Key, version int16) {
@@ -116,16 +114,15 @@ func TestTruncated(t *testing.T) {
 	})
 }
 
-// lies are what a length or a count can claim, in both forms.
-var lies = []string{
+// falseCounts holds extreme lengths and counts, in both encodings.
+var falseCounts = []string{
 	"\x7f\xff\xff\xff", "\xff\xff\xff\xff", "\x80\x00\x00\x00", "\x00\x01\x00\x00", "\x00\x00\x40\x00",
 	"\x7f\xff", "\x80\x00",
 	"\xff\xff\xff\xff\x0f", "\xff\xff\xff\xff\xff\xff", "\xff\xff\x7f", "\x80\x80\x02", "\xff\x01",
 }
 
-// TestLyingCounts: a lie at every offset of every body, with nothing behind it
-// and with many plausible bytes behind it, is bounded in memory and steps.
-func TestLyingCounts(t *testing.T) {
+// A false count at any offset, followed by nothing or by many plausible bytes, stays within the memory and step limits.
+func TestFalseCounts(t *testing.T) {
 	rng := newRand(t)
 	paddings := make([][]byte, 3)
 	for i := range paddings {
@@ -138,22 +135,22 @@ func TestLyingCounts(t *testing.T) {
 		body := smallBody(rng, s, k, version)
 		for at := range body {
 			var lying [][]byte
-			for _, lie := range lies {
-				rest := body[min(at+len(lie), len(body)):]
-				lying = append(lying, slices.Concat(body[:at], []byte(lie), rest))
+			for _, falseCount := range falseCounts {
+				rest := body[min(at+len(falseCount), len(body)):]
+				lying = append(lying, slices.Concat(body[:at], []byte(falseCount), rest))
 			}
 			allBounded(t, s, k, version, lying)
 			if rng.IntN(12) == 0 { // these cost more
-				lie := lies[rng.IntN(len(lies))]
+				falseCount := falseCounts[rng.IntN(len(falseCounts))]
 				padding := paddings[rng.IntN(len(paddings))]
-				decodeBounded(t, s, k, version, slices.Concat(body[:at], []byte(lie), padding))
+				decodeBounded(t, s, k, version, slices.Concat(body[:at], []byte(falseCount), padding))
 			}
 		}
 	})
 }
 
-// TestDensestArrays: bodies of nothing but the smallest elements, which is where
-// decoded memory is largest against encoded. Refused or not, it is bounded.
+// Arrays of minimal elements have the largest ratio of decoded to encoded size. They stay within the limits, whether
+// accepted or not.
 func TestDensestArrays(t *testing.T) {
 	rng := newRand(t)
 	forEach(func(s side, k Key, version int16) {
@@ -173,8 +170,7 @@ func TestDensestArrays(t *testing.T) {
 	})
 }
 
-// TestDensestMessages: well-formed messages of very many empty elements, on each
-// level of nesting. They decode or run out of budget.
+// Well-formed messages with very many empty elements at each nesting level either decode or exhaust the budget.
 func TestDensestMessages(t *testing.T) {
 	const many = 5000
 	refused := 0
@@ -195,12 +191,11 @@ func TestDensestMessages(t *testing.T) {
 		}
 	})
 	if refused == 0 {
-		t.Error("no message was dense enough to be refused: this tests nothing")
+		t.Error("no message was dense enough to be rejected: this tests nothing")
 	}
 }
 
-// widen gives every array of structs or numbers below v as many zero elements
-// as widths says for its depth.
+// widen fills every array of structs or numbers under v with widths[depth] zero elements.
 func widen(v reflect.Value, widths []int) {
 	for i := range v.NumField() {
 		f := v.Field(i)
@@ -220,11 +215,9 @@ func widen(v reflect.Value, widths []int) {
 	}
 }
 
-// TestMinSizes holds the minimum size that each array's description claims to
-// the bytes that its elements take: never less, and exactly that much for some
-// empty element of some version, so that the claim is as tight as one number
-// for all versions can be. (The hand-coded ones are the reader's business:
-// TestTruncated and the differential tests would refuse too large a claim.)
+// TestMinSizes checks each array's declared minimum element size. No element may be smaller, and in some version an
+// empty element must have exactly that size. For the hand-written codecs, TestTruncated and the differential tests
+// catch a minimum that is too large.
 func TestMinSizes(t *testing.T) {
 	rng := newRand(t)
 	least := map[string]int{} // smallest element seen, by message and claim

@@ -6,25 +6,23 @@ import (
 	"github.com/streambus/streambus/wire/prim"
 )
 
-// What Produce and Fetch, coded by hand, share.
+// Helpers for the hand-written Produce and Fetch codecs.
 
-// What Reset keeps for the next Decode is bounded: one huge request, or many of
-// different shapes, must not make their reused struct huge for ever.
+// Limits on the capacity that Reset keeps for the next Decode. Without them, one huge request, or many of different
+// shapes, would bloat a reused struct permanently.
 const (
-	maxHeldBytes = 256 << 10 // by a struct that is decoded into
-	maxKept      = 4096      // elements of one slice, if others filled it
+	maxHeldBytes = 256 << 10 // allocated by decoding into one struct
+	maxKept      = 4096      // capacity of one slice that the caller filled
 )
 
-// held counts what decoding has allocated into a struct since it was last
-// empty; nothing of that is given back while the struct is reused.
+// held counts the bytes that decoding has allocated into a struct since it was last zeroed. Reuse frees none of them.
 type held int
 
-// over reports whether it is time to start again from nothing.
+// over reports whether the struct should drop all its slices.
 func (h held) over() bool { return h > maxHeldBytes }
 
-// resize returns s with n elements, whose old contents the caller overwrites.
-// Elements it has had before keep the slices they hold, to be resized in turn,
-// so that a reused struct decodes without allocating. Growth is charged.
+// resize returns s with n elements, which the caller must overwrite. Existing elements keep their nested slices, so a
+// reused struct decodes without allocating. Growth is charged to the budget.
 func resize[T any](rd *prim.Reader, s []T, n int) []T {
 	if n <= cap(s) {
 		return s[:n]
@@ -42,7 +40,7 @@ func enlarge[T any](rd *prim.Reader, s []T, n int) []T {
 	return bigger
 }
 
-// kept returns s emptied, to be used again, or nil if it has grown too large.
+// kept returns s emptied for reuse, or nil if it is too large to keep.
 func kept[T any](s []T) []T {
 	if cap(s) > maxKept {
 		return nil
@@ -50,7 +48,7 @@ func kept[T any](s []T) []T {
 	return s[:0]
 }
 
-// minOf picks an element's least size by the form of the version.
+// minOf returns an element's minimum size in the compact or the classic encoding.
 func minOf(flexible bool, compact, classic int) int {
 	if flexible {
 		return compact
@@ -58,14 +56,14 @@ func minOf(flexible bool, compact, classic int) int {
 	return classic
 }
 
-// LeaderIDAndEpoch is the current leader of a partition, told to a client that
-// asked the wrong broker (KIP-951).
+// LeaderIDAndEpoch is a partition's current leader, returned to a client that sent its request to the wrong broker
+// (KIP-951).
 type LeaderIDAndEpoch struct {
 	LeaderID    int32
 	LeaderEpoch int32
 }
 
-// leaderBytes is the encoding of a LeaderIDAndEpoch with its empty tag section.
+// leaderBytes is the encoded size of a LeaderIDAndEpoch with an empty tag section.
 const leaderBytes = 4 + 4 + 1
 
 // readLeader reads the struct of a CurrentLeader tag.
@@ -78,7 +76,7 @@ func readLeader(rd *prim.Reader) *LeaderIDAndEpoch {
 	return l
 }
 
-// appendLeader appends a whole CurrentLeader tag: number, size, struct.
+// appendLeader appends a complete CurrentLeader tag: number, size and struct.
 func appendLeader(dst []byte, tag byte, l *LeaderIDAndEpoch) []byte {
 	dst = append(dst, tag, leaderBytes)
 	dst = prim.AppendInt32(dst, l.LeaderID)
@@ -86,7 +84,7 @@ func appendLeader(dst []byte, tag byte, l *LeaderIDAndEpoch) []byte {
 	return append(dst, 0)
 }
 
-// NodeEndpoint is where a current leader can be reached (KIP-951).
+// NodeEndpoint is the address of a current leader (KIP-951).
 type NodeEndpoint struct {
 	NodeID int32
 	Host   string
@@ -113,8 +111,7 @@ func appendEndpointsTags(dst []byte, endpoints []NodeEndpoint) []byte {
 	return insertSize(dst, start)
 }
 
-// readEndpointsTags reads a tag section that has NodeEndpoints as tag 0 if the
-// version knows it.
+// readEndpointsTags reads a tag section. known reports whether the version has NodeEndpoints as tag 0.
 func readEndpointsTags(rd *prim.Reader, known bool) (endpoints []NodeEndpoint) {
 	for n := rd.TagCount(); n > 0; n-- {
 		tag, size := rd.Tag()
@@ -141,7 +138,7 @@ func readEndpoints(rd *prim.Reader) []NodeEndpoint {
 	return s
 }
 
-// appendNoTags appends an empty tag section in versions that have them.
+// appendNoTags appends an empty tag section if the version is flexible.
 func appendNoTags(dst []byte, flexible bool) []byte {
 	if flexible {
 		return append(dst, 0)

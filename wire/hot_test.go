@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// splice does what the socket will see: the bytes of buf with, at each cut,
-// Size bytes of that partition's records.
+// splice returns the bytes that the socket would send: buf with each partition's records inserted at its cut.
 func splice(buf []byte, cuts []Cut, records func(topic, partition int) []byte) []byte {
 	var out []byte
 	at := 0
@@ -22,8 +21,7 @@ func splice(buf []byte, cuts []Cut, records func(topic, partition int) []byte) [
 	return append(out, buf[at:]...)
 }
 
-// TestFetchFrameCuts: a frame with its records spliced in is, byte for byte, the
-// frame with the same records in memory.
+// A frame with spliced records is identical to one with the same records in memory.
 func TestFetchFrameCuts(t *testing.T) {
 	rng := newRand(t)
 	for version := int16(4); version <= 18; version++ {
@@ -41,8 +39,7 @@ func TestFetchFrameCuts(t *testing.T) {
 	}
 }
 
-// withoutRecords returns a copy of r that splices most of its records, and where
-// to find them.
+// withoutRecords returns a copy of r that splices most of its records, and a function that returns them.
 func withoutRecords(rng *rand.Rand, r *FetchResponse) (*FetchResponse, func(topic, partition int) []byte) {
 	cut := *r
 	cut.Topics = nil
@@ -59,25 +56,25 @@ func withoutRecords(rng *rand.Rand, r *FetchResponse) (*FetchResponse, func(topi
 	return &cut, func(topic, partition int) []byte { return r.Topics[topic].Partitions[partition].Records }
 }
 
-// TestFetchFrameRoom: how much room dst and cuts had changes nothing of what is appended.
-func TestFetchFrameRoom(t *testing.T) {
+// The output does not depend on the capacity of dst and cuts.
+func TestFetchFrameCapacity(t *testing.T) {
 	r := fetchResponse(2, 3)
 	r.Topics[0].Partitions[1].RecordsSize = 0
 	r.Topics[1].Partitions[0].RecordsSize, r.Topics[1].Partitions[0].Records = 0, make([]byte, 300)
 	for version := int16(4); version <= 18; version++ {
 		want, cuts := AppendFetchFrame(make([]byte, 0, 1<<10), make([]Cut, 0, 10), 9, r, version)
-		for room := range len(want) + 2*maxPlain {
+		for capacity := range len(want) + 2*maxPlain {
 			for n := range len(cuts) + 1 {
-				got, c := AppendFetchFrame(make([]byte, 0, room), make([]Cut, 0, n), 9, r, version)
+				got, c := AppendFetchFrame(make([]byte, 0, capacity), make([]Cut, 0, n), 9, r, version)
 				if !bytes.Equal(got, want) || !slices.Equal(c, cuts) {
-					t.Fatalf("version %d, room for %d bytes and %d cuts:\n%x %v, want\n%x %v", version, room, n, got, c, want, cuts)
+					t.Fatalf("version %d, capacity %d bytes and %d cuts:\n%x %v, want\n%x %v", version, capacity, n, got, c, want, cuts)
 				}
 			}
 		}
 	}
 }
 
-// TestFetchFrameGolden freezes one spliced frame, byte for byte.
+// TestFetchFrameGolden pins the encoding of one spliced frame.
 func TestFetchFrameGolden(t *testing.T) {
 	r := &FetchResponse{ThrottleTimeMs: 1, SessionID: 2, Topics: []FetchResponseTopic{{Name: []byte("t")}}}
 	for i, size := range []int{300, 0} {
@@ -106,8 +103,7 @@ func TestFetchFrameGolden(t *testing.T) {
 	}
 }
 
-// TestFetchRecordsNeverNull: a partition without records is sent as an empty
-// set, also in response to a decoded null.
+// A partition without records is encoded as an empty set, even if it was decoded from null.
 func TestFetchRecordsNeverNull(t *testing.T) {
 	for version, null := range map[int16]string{11: "ffffffff", 12: "00"} {
 		var r FetchResponse
@@ -126,7 +122,7 @@ func TestFetchRecordsNeverNull(t *testing.T) {
 	}
 }
 
-// TestFetchMisuse: contradictions of the caller panic with their values.
+// Invalid arguments panic.
 func TestFetchMisuse(t *testing.T) {
 	both := fetchResponse(1, 1)
 	both.Topics[0].Partitions[0].Records = []byte("x")
@@ -160,7 +156,7 @@ func panics(f func()) (p bool) {
 	return
 }
 
-// TestViews is W6: []byte fields point into the body and cannot grow into it.
+// TestViews checks W6: []byte fields alias the body and have no spare capacity.
 func TestViews(t *testing.T) {
 	body := produceBody(9, 1, 1)
 	var r ProduceRequest
@@ -170,7 +166,7 @@ func TestViews(t *testing.T) {
 	topic := r.Topics[0]
 	records := topic.Partitions[0].Records
 	if cap(topic.Name) != len(topic.Name) || cap(records) != len(records) {
-		t.Error("a view's capacity goes on past it")
+		t.Error("a view has spare capacity")
 	}
 	at := bytes.Index(body, []byte("topic-000"))
 	body[at] = 'T'
@@ -179,9 +175,8 @@ func TestViews(t *testing.T) {
 	}
 }
 
-// TestResetLetsGo: after Reset no slice of a request, not even past its length,
-// holds a view of the frame; one that has grown huge is dropped.
-func TestResetLetsGo(t *testing.T) {
+// After Reset, no slice holds a view of the frame, even beyond its length, and oversized slices are dropped.
+func TestResetDropsViews(t *testing.T) {
 	var r ProduceRequest
 	for _, shape := range [][2]int{{5, 3}, {1, 1}, {3, 7}, {0, 0}} {
 		if err := r.Decode(9, produceBody(9, shape[0], shape[1])); err != nil {
@@ -207,8 +202,7 @@ func TestResetLetsGo(t *testing.T) {
 	}
 }
 
-// TestHeldMemory: frames of ever different shapes, each small, do not add up to
-// a huge struct.
+// Many small requests of different shapes do not accumulate into a huge struct.
 func TestHeldMemory(t *testing.T) {
 	var r ProduceRequest
 	for i := range 300 {
@@ -228,8 +222,7 @@ func TestHeldMemory(t *testing.T) {
 	}
 }
 
-// TestReusedHotStructs: decoding one random body after another into the same
-// struct gives what a fresh struct gives (W3).
+// Decoding into a reused struct gives the same result as decoding into a new one (W3).
 func TestReusedHotStructs(t *testing.T) {
 	rng := newRand(t)
 	for _, c := range []struct {

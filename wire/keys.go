@@ -5,10 +5,10 @@ import (
 	"math"
 )
 
-// Key is a Kafka API key: which request this is.
+// Key is a Kafka API key, which identifies the type of a request.
 type Key int16
 
-// The API keys that have a codec. Numbers are Kafka's and never change.
+// The API keys that have a codec. The protocol fixes their values.
 const (
 	KeyProduce                      Key = 0
 	KeyFetch                        Key = 1
@@ -74,35 +74,34 @@ const (
 
 	keyEnd = 82
 
-	// KeyPeer is ours, not Kafka's: what the brokers of a cluster ask of each other and no client does.
+	// KeyPeer is StreamBus's own key for inter-broker RPCs. Clients never send it.
 	KeyPeer Key = 20000
 )
 
 // UUID is a topic ID; the zero UUID means none.
 type UUID [16]byte
 
-// Range is versions of one key, as ApiVersions says them; both ends are included.
+// Range is an inclusive range of versions of one key, as in an ApiVersions response.
 type Range struct {
 	Key Key
 	Min int16
 	Max int16
 }
 
-// api is what this package knows about a key besides its messages.
+// api describes the codec of one key.
 type api struct {
-	name     string // Kafka's; "" marks a hole in the table
-	min, max int16  // the versions that have a codec, both included
+	name     string // Kafka's name; "" if the key has no codec
+	min, max int16  // supported versions, inclusive
 	flexible int16  // first version with compact lengths and tags (KIP-482)
 }
 
 // never is the first flexible version of a key that has none.
 const never = math.MaxInt16
 
-// apis is indexed by key. It is what can be said, not what a broker serves: what
-// it advertises is a table of its own, which has to lie within this one.
+// apis is indexed by key. The versions that a broker advertises must lie within these.
 //
-// Left out at the low end is what Kafka 4.0 has dropped (KIP-896), and at the
-// high end what no released client sends to a broker of this kind.
+// It omits the old versions that Kafka 4.0 removed (KIP-896), and new versions that no released client sends to a
+// broker of this kind.
 var apis = [keyEnd + 1]api{
 	KeyProduce:                      {"Produce", 3, 13, 9},
 	KeyFetch:                        {"Fetch", 4, 18, 12},
@@ -168,7 +167,7 @@ var apis = [keyEnd + 1]api{
 	keyEnd:                          {"Peer", 0, 0, 0},
 }
 
-// row is the place of k in the table, if it has one.
+// row returns the index of k in apis, which may be out of range.
 func (k Key) row() uint16 {
 	if k == KeyPeer {
 		return keyEnd
@@ -176,7 +175,7 @@ func (k Key) row() uint16 {
 	return uint16(k)
 }
 
-// find returns the table's row for k, nil if k has no codec.
+// find returns the entry for k, or nil if k has no codec.
 func (k Key) find() *api {
 	if at := k.row(); int(at) < len(apis) && k != keyEnd && apis[at].name != "" {
 		return &apis[at]
@@ -184,12 +183,10 @@ func (k Key) find() *api {
 	return nil
 }
 
-// flexible reports whether messages of this version use compact lengths and
-// tag sections. The key must have a
-// codec.
+// flexible reports whether this version uses compact lengths and tag sections. k must have a codec.
 func (k Key) flexible(version int16) bool { return version >= apis[k.row()].flexible }
 
-// String returns Kafka's name of the key, or "key 99".
+// String returns Kafka's name for the key, or "key 99" for an unknown one.
 func (k Key) String() string {
 	if a := k.find(); a != nil {
 		return a.name
@@ -197,9 +194,8 @@ func (k Key) String() string {
 	return fmt.Sprintf("key %d", int16(k))
 }
 
-// Codecs returns every key of Kafka's that has a codec with the versions it has
-// one for, sorted by key: all that Supported accepts, but for KeyPeer. The slice
-// is the caller's.
+// Codecs returns the supported version range of each Kafka API, sorted by key. It omits KeyPeer. The caller owns the
+// slice.
 func Codecs() []Range {
 	codecs := make([]Range, 0, keyEnd)
 	for i := range keyEnd {
@@ -210,27 +206,27 @@ func Codecs() []Range {
 	return codecs
 }
 
-// codes reports whether messages of this key and version have a codec.
-func (k Key) codes(version int16) bool {
+// hasCodec reports whether this version of k has a codec.
+func (k Key) hasCodec(version int16) bool {
 	if uint16(k) < keyEnd {
 		return version >= apis[k].min && version <= apis[k].max && apis[k].name != ""
 	}
 	return k == KeyPeer && version == 0
 }
 
-// Supported returns nil if this version of k can be decoded and encoded. Else
-// the error wraps ErrUnknownKey or ErrUnsupportedVersion.
+// Supported returns nil if this version of k can be decoded and encoded. Otherwise the error wraps ErrUnknownKey or
+// ErrUnsupportedVersion.
 func Supported(k Key, version int16) error {
-	if k.codes(version) {
+	if k.hasCodec(version) {
 		return nil
 	}
-	return refused(k, version)
+	return unsupportedError(k, version)
 }
 
-func refused(k Key, version int16) error {
+func unsupportedError(k Key, version int16) error {
 	a := k.find()
 	if a == nil {
 		return fmt.Errorf("wire: %w %d, version %d", ErrUnknownKey, int16(k), version)
 	}
-	return fmt.Errorf("wire: %w %s %d, speaking %d to %d", ErrUnsupportedVersion, a.name, version, a.min, a.max)
+	return fmt.Errorf("wire: %w %s %d, want %d to %d", ErrUnsupportedVersion, a.name, version, a.min, a.max)
 }

@@ -9,8 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestCodecs: the list of what is coded agrees with Supported and is the
-// caller's.
+// Codecs agrees with Supported and returns a copy.
 func TestCodecs(t *testing.T) {
 	codecs := Codecs()
 	if !slices.IsSortedFunc(codecs, func(a, b Range) int { return int(a.Key) - int(b.Key) }) {
@@ -26,11 +25,11 @@ func TestCodecs(t *testing.T) {
 	}
 	codecs[0].Max = 99
 	if Codecs()[0].Max == 99 {
-		t.Error("callers can change what is coded")
+		t.Error("modifying the result of Codecs changed the table")
 	}
 }
 
-// TestSupported: every version of every key, known or not.
+// TestSupported checks every version of known and unknown keys.
 func TestSupported(t *testing.T) {
 	supported := map[Key]Range{}
 	for _, r := range Codecs() {
@@ -61,7 +60,7 @@ func TestSupported(t *testing.T) {
 	}
 }
 
-// TestFlexible holds the flexible versions and names to kmsg's.
+// TestFlexible checks flexible versions and API names against kmsg.
 func TestFlexible(t *testing.T) {
 	forEach(func(s side, k Key, version int16) {
 		m := s.kmsg(k, version).(interface{ IsFlexible() bool })

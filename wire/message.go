@@ -8,35 +8,31 @@ import (
 	"github.com/streambus/streambus/wire/prim"
 )
 
-// Message is a request or a response of one key, all versions in one struct:
-// pointers to the XRequest and XResponse types of this package and nothing
-// else. A field that a version does not carry is dropped when encoding and set
-// to Kafka's default when decoding.
+// Message is a request or response. Only pointers to this package's XRequest and XResponse types implement it. One
+// struct covers all versions: a field that a version lacks is dropped when encoding, and set to Kafka's default when
+// decoding.
 type Message interface {
 	// Key returns the API key, the same for a request and its response.
 	Key() Key
 
-	// Default sets every field to Kafka's default, which is not always zero.
-	// Start from it (or from NewRequest, NewResponse) when building a message.
+	// Default sets every field to Kafka's default, which is not always zero. Start from it, NewRequest or NewResponse
+	// when building a message.
 	Default()
 
-	// visit describes the message once for both directions (W4).
+	// visit describes the message's layout for both encoding and decoding (W4).
 	visit(v *visitor)
 }
 
-// visitors keeps Decode and Append from allocating the visitor, which escapes
-// through Message.visit.
+// visitors pools the visitors of Decode and Append, which escape through Message.visit.
 var visitors = sync.Pool{New: func() any { return new(visitor) }}
 
-// Decode reads body, which must be consumed to its end, into m. It overwrites
-// every field of m.
+// Decode decodes the whole of body into m, overwriting every field.
 //
-// Strings are copies. Fields of type []byte are views into body: they are valid
-// as long as the caller leaves that buffer alone. An array is nil only if the
-// schema lets it be null and it was.
+// Strings are copies. Fields of type []byte are views into body, valid while the caller does not modify that buffer. An
+// array is nil only if it is nullable and was null.
 //
-// Errors wrap ErrUnknownKey, ErrUnsupportedVersion, ErrMalformed or ErrBudget;
-// m then holds nothing of use.
+// Errors wrap ErrUnknownKey, ErrUnsupportedVersion, ErrMalformed or ErrBudget. After an error the contents of m are
+// unspecified.
 func Decode(m Message, version int16, body []byte) error {
 	left, err := DecodePrefix(m, version, body)
 	if err == nil && left > 0 {
@@ -45,38 +41,39 @@ func Decode(m Message, version int16, body []byte) error {
 	return err
 }
 
-// DecodePrefix is Decode for a body that may go on: left is how many bytes were not looked at. Kafka's brokers pass over them, and a client
-// that is popular sends some: librdkafka 2.16 asks Metadata 13 for all topics with a null of four bytes where one is due.
+// DecodePrefix is like Decode but allows trailing bytes, and returns their number. Kafka's brokers ignore them, and a
+// popular client sends some: in a Metadata v13 request for all topics, librdkafka 2.16 encodes null in four bytes
+// instead of one.
 func DecodePrefix(m Message, version int16, body []byte) (left int, err error) {
 	return DecodeBounded(m, version, body, math.MaxInt)
 }
 
-// DecodeBounded is DecodePrefix of a body whose arrays may have so many elements together; more are ErrBudget. It is for who answers each of them: four bytes
-// name a partition, and to say what is wrong with it takes some hundred.
+// DecodeBounded is like DecodePrefix but returns ErrBudget if the arrays have more than the given number of elements in
+// total. This limits response amplification: four bytes name a partition, but its error response takes hundreds.
 func DecodeBounded(m Message, version int16, body []byte, elements int) (left int, err error) {
 	left, _, err = decodeCounting(m, version, body, elements)
 	return left, err
 }
 
-// Counts describe a decoded body.
+// Counts describes a decoded body.
 type Counts struct {
-	Elements      int // of its arrays, and its tagged fields
-	LongestString int // in bytes, of those that cannot be null, such as names
+	Elements      int // array elements and tagged fields
+	LongestString int // in bytes, among non-nullable strings such as names
 }
 
-// DecodeCounted is DecodeBounded that returns what it has counted.
-func DecodeCounted(m Message, version int16, body []byte, most int) (Counts, error) {
-	_, counts, err := decodeCounting(m, version, body, most)
+// DecodeCounted is like DecodeBounded but returns the body's counts.
+func DecodeCounted(m Message, version int16, body []byte, maxElements int) (Counts, error) {
+	_, counts, err := decodeCounting(m, version, body, maxElements)
 	return counts, err
 }
 
-func decodeCounting(m Message, version int16, body []byte, most int) (left int, counts Counts, err error) {
+func decodeCounting(m Message, version int16, body []byte, maxElements int) (left int, counts Counts, err error) {
 	if err := Supported(m.Key(), version); err != nil {
 		return 0, Counts{}, err
 	}
 	v := visitors.Get().(*visitor)
 	v.version, v.flexible = version, m.Key().flexible(version)
-	v.decoding, v.r = true, prim.NewBoundedReader(body, most)
+	v.decoding, v.r = true, prim.NewBoundedReader(body, maxElements)
 	m.Default()
 	m.visit(v)
 	left, counts, err = v.r.Len(), Counts{v.r.Steps(), v.longest}, v.r.Err()
@@ -87,9 +84,8 @@ func decodeCounting(m Message, version int16, body []byte, most int) (left int, 
 	return left, counts, nil
 }
 
-// Append appends the encoding of m to dst and returns it. The version must be
-// supported; anything else is a bug of the caller and panics, as does a string
-// longer than 32,767 bytes, which the protocol cannot say.
+// Append appends the encoding of m to dst and returns the result. It panics on an unsupported version, and on a string
+// longer than the protocol's limit of 32,767 bytes.
 func Append(dst []byte, m Message, version int16) []byte {
 	mustSupport(m.Key(), version)
 	v := visitors.Get().(*visitor)
@@ -102,7 +98,7 @@ func Append(dst []byte, m Message, version int16) []byte {
 }
 
 func mustSupport(k Key, version int16) {
-	if !k.codes(version) {
+	if !k.hasCodec(version) {
 		panic(Supported(k, version))
 	}
 }

@@ -15,13 +15,12 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// kmsg is the oracle: an independent codec generated from Kafka's own schema.
-// This file builds random messages of both kinds and compares across.
+// kmsg is the oracle: an independent codec generated from Kafka's schemas. This file builds random messages with both
+// codecs and compares them.
 
 var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0: see testenv.Seed")
 
-// newRand returns a source for a random test and, if the test fails, says how
-// to run it again.
+// newRand returns a random source, and logs how to replay the test if it fails.
 func newRand(t testing.TB) *rand.Rand {
 	seed := testenv.Seed(*seedFlag)
 	t.Cleanup(func() {
@@ -62,7 +61,7 @@ var sides = []side{
 
 func defaultKmsg(m any) { m.(interface{ Default() }).Default() }
 
-// forEach runs f for every key, side and coded version.
+// forEach runs f for every key, side and supported version.
 func forEach(f func(s side, k Key, version int16)) {
 	for _, coded := range Codecs() {
 		for _, s := range sides {
@@ -75,9 +74,8 @@ func forEach(f func(s side, k Key, version int16)) {
 
 func label(s side, k Key, version int16) string { return fmt.Sprintf("%s%s/%d", k, s.name, version) }
 
-// kmsgNames lists what kmsg may call a field of ours, tried in order after the
-// name itself. Ms is tried as Millis besides. A dot leads into a struct of kmsg's
-// that is flat here.
+// kmsgNames lists kmsg's alternative names for our fields, tried in order after the name itself. The suffix Ms is also
+// tried as Millis. A dot selects a field of a kmsg struct that is flattened here.
 var kmsgNames = map[string][]string{
 	"APIKeys":                     {"ApiKeys"},
 	"Assignment":                  {"MemberAssignment"},
@@ -156,8 +154,8 @@ var kmsgNames = map[string][]string{
 	"TransactionalID":             {"TransactionID"},
 }
 
-// beyondOurs are fields of kmsg that no version coded here carries.
-var beyondOurs = map[string]bool{
+// kmsgOnly lists kmsg's fields that no supported version carries.
+var kmsgOnly = map[string]bool{
 	"ApiVersionsRequest.ClusterID":                      true, // 5
 	"ApiVersionsRequest.NodeID":                         true, // 5
 	"DeleteGroupsResponseGroup.ErrorMessage":            true, // 3
@@ -169,15 +167,14 @@ var beyondOurs = map[string]bool{
 	"TxnOffsetCommitResponseTopic.TopicID":              true, // 6
 }
 
-// beyondKmsgs are fields of ours that kmsg's struct has not: one type of ours
-// stands for two of kmsg's, of which only the other one has the field.
-var beyondKmsgs = map[string]bool{
+// absentInKmsg lists our fields that kmsg's struct lacks, because one of our types corresponds to two of kmsg's.
+var absentInKmsg = map[string]bool{
 	"OffsetFetchRequestTopic.TopicID":  true,
 	"OffsetFetchResponseTopic.TopicID": true,
 }
 
-// oursAlone are fields in tags that only our brokers send: kmsg passes over them.
-var oursAlone = map[string]bool{
+// extensionFields lists StreamBus's own tagged fields, which kmsg skips.
+var extensionFields = map[string]bool{
 	"WriteTxnMarkersRequest.Number":     true,
 	"FetchRequestPartition.WindowBytes": true,
 	"FetchResponseTags.Covers":          true,
@@ -243,8 +240,8 @@ func differScalar(path string, o, k reflect.Value) string {
 	return ""
 }
 
-// differPointer compares *string, and optional structs of ours with kmsg's,
-// which are there always and equal to their default when not sent.
+// differPointer compares *string fields, and our optional structs with kmsg's, which are always present and equal their
+// default when not sent.
 func differPointer(path string, o, k reflect.Value) string {
 	if k.Kind() == reflect.Pointer {
 		if o.IsNil() || k.IsNil() {
@@ -292,7 +289,7 @@ func differStruct(path string, o, k reflect.Value) string {
 	seen := map[string]bool{}
 	for i := range o.NumField() {
 		name := o.Type().Field(i).Name
-		if name == "RecordsSize" || name == "held" || oursAlone[o.Type().Name()+"."+name] {
+		if name == "RecordsSize" || name == "held" || extensionFields[o.Type().Name()+"."+name] {
 			continue
 		}
 		if name == "Tags" { // grouped by us, flat in kmsg
@@ -302,7 +299,7 @@ func differStruct(path string, o, k reflect.Value) string {
 			continue
 		}
 		f, n, ok := pair(k, name)
-		if !ok && beyondKmsgs[o.Type().Name()+"."+name] && o.Field(i).IsZero() {
+		if !ok && absentInKmsg[o.Type().Name()+"."+name] && o.Field(i).IsZero() {
 			continue
 		}
 		if !ok || seen[n] {
@@ -315,7 +312,7 @@ func differStruct(path string, o, k reflect.Value) string {
 	}
 	for i := range k.NumField() {
 		n := k.Type().Field(i).Name
-		if !seen[n] && !isBookkeeping(n) && !beyondOurs[k.Type().Name()+"."+n] {
+		if !seen[n] && !isBookkeeping(n) && !kmsgOnly[k.Type().Name()+"."+n] {
 			return fmt.Sprintf("%s: kmsg's %s.%s has no counterpart", path, k.Type(), n)
 		}
 	}
@@ -329,7 +326,7 @@ func differTags(path string, tags, k reflect.Value, seen map[string]bool) string
 	}
 	for i := range v.NumField() {
 		n := v.Type().Field(i).Name
-		if oursAlone[v.Type().Name()+"."+n] {
+		if extensionFields[v.Type().Name()+"."+n] {
 			continue
 		}
 		seen[n] = true
@@ -340,7 +337,7 @@ func differTags(path string, tags, k reflect.Value, seen map[string]bool) string
 	return ""
 }
 
-// fill sets every field below v at random, for either kind of message.
+// fill sets every field under v to a random value, for messages of either codec.
 func fill(rng *rand.Rand, v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Struct:
@@ -349,7 +346,7 @@ func fill(rng *rand.Rand, v reflect.Value) {
 		}
 		for i := range v.NumField() {
 			switch name := v.Type().Field(i).Name; {
-			case isBookkeeping(name), name == "RecordsSize", name == "held", beyondOurs[v.Type().Name()+"."+name]:
+			case isBookkeeping(name), name == "RecordsSize", name == "held", kmsgOnly[v.Type().Name()+"."+name]:
 			default:
 				fill(rng, v.Field(i))
 			}
@@ -371,7 +368,7 @@ func fill(rng *rand.Rand, v reflect.Value) {
 		v.SetBool(rng.IntN(2) == 0)
 	case reflect.Uint8, reflect.Uint16:
 		v.SetUint(rng.Uint64() >> (64 - v.Type().Bits()))
-	case reflect.Float64: // NaNs, infinities and all
+	case reflect.Float64: // including NaNs and infinities
 		v.SetFloat(math.Float64frombits(uint64(randInt(rng))))
 	case reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
 		v.SetInt(randInt(rng) >> (64 - v.Type().Bits()))
@@ -402,7 +399,7 @@ func randInt(rng *rand.Rand) int64 {
 	return int64(rng.Uint64())
 }
 
-// randBytes is now and then long enough for two-byte and three-byte lengths.
+// randBytes returns random bytes, sometimes enough to need a two- or three-byte length.
 func randBytes(rng *rand.Rand) []byte {
 	n := rng.IntN(12)
 	switch rng.IntN(60) {

@@ -1,14 +1,12 @@
 package wire
 
-// Through begins the client ID of an ApiVersions request by which a client of a
-// data directory's socket says that the connection is to lead to another broker
-// of the cluster. Its address follows, as clients are told it.
+// Through is the client ID prefix of an ApiVersions request that asks a broker to proxy a connection on its data
+// directory's socket to another broker of the cluster. That broker's advertised address follows the prefix.
 const Through = "through-to "
 
-// PeerRequest is a call of one broker of a cluster to another. What the body
-// says is the business of whoever answers the call.
+// PeerRequest is an inter-broker RPC. The handler of Call defines the body's format.
 type PeerRequest struct {
-	ClusterID UUID // the sender's; zero while it belongs to none
+	ClusterID UUID // the sender's; zero until it joins a cluster
 	Call      int8
 	Body      []byte // a view
 }
@@ -26,7 +24,7 @@ func (r *PeerRequest) visit(v *visitor) {
 	v.tags()
 }
 
-// PeerResponse answers a PeerRequest.
+// PeerResponse is the response to a PeerRequest.
 type PeerResponse struct {
 	ErrorCode    ErrorCode
 	ErrorMessage *string

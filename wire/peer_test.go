@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestPeer: our own key has a codec, and is not among Kafka's.
+// KeyPeer has a codec but is not listed by Codecs.
 func TestPeer(t *testing.T) {
 	text := "no"
 	for _, m := range []Message{
@@ -26,7 +26,7 @@ func TestPeer(t *testing.T) {
 	}
 	for _, r := range Codecs() {
 		if r.Key >= keyEnd {
-			t.Errorf("%v is said to be Kafka's", r.Key)
+			t.Errorf("Codecs lists %v", r.Key)
 		}
 	}
 	if KeyPeer.String() != "Peer" || Supported(KeyPeer, 1) == nil || Supported(keyEnd, 0) == nil {

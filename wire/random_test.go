@@ -26,26 +26,26 @@ func randomOurs(rng *rand.Rand, s side, k Key, version int16) Message {
 	case *FetchResponse:
 		for i := range m.Topics {
 			for j := range m.Topics[i].Partitions {
-				tameTags(&m.Topics[i].Partitions[j])
+				normalizeTags(&m.Topics[i].Partitions[j])
 			}
 		}
 	case *ProduceResponse:
 		for i := range m.Topics {
 			for j := range m.Topics[i].Partitions {
-				tameLeader(&m.Topics[i].Partitions[j].CurrentLeader)
+				normalizeLeader(&m.Topics[i].Partitions[j].CurrentLeader)
 			}
 		}
 	}
 	return m
 }
 
-// tameTags drops tags that equal their default: we send what is set, kmsg what
-// differs from the default.
-func tameTags(p *FetchResponsePartition) {
+// normalizeTags drops tags that equal their default: we send every tag that is set, but kmsg only those that differ
+// from the default.
+func normalizeTags(p *FetchResponsePartition) {
 	if p.Tags == nil {
 		return
 	}
-	tameLeader(&p.Tags.CurrentLeader)
+	normalizeLeader(&p.Tags.CurrentLeader)
 	for _, e := range []**EpochEndOffset{&p.Tags.DivergingEpoch, &p.Tags.SnapshotID} {
 		if *e != nil && **e == (EpochEndOffset{-1, -1}) {
 			*e = nil
@@ -53,15 +53,15 @@ func tameTags(p *FetchResponsePartition) {
 	}
 }
 
-func tameLeader(l **LeaderIDAndEpoch) {
+func normalizeLeader(l **LeaderIDAndEpoch) {
 	if *l != nil && **l == (LeaderIDAndEpoch{-1, -1}) {
 		*l = nil
 	}
 }
 
-// tame takes out of a random kmsg message what Kafka would not send in this
-// version, or what we encode in another way on purpose.
-func tame(m kmsgMessage, version int16) {
+// normalize removes from a random kmsg message what Kafka would not send in this version, and what we deliberately
+// encode differently.
+func normalize(m kmsgMessage, version int16) {
 	switch m := m.(type) {
 	case *kmsg.ApiVersionsResponse:
 		for i := range m.SupportedFeatures {
@@ -70,7 +70,7 @@ func tame(m kmsgMessage, version int16) {
 			}
 		}
 	case *kmsg.FetchRequest:
-		tameFetch(m, version)
+		normalizeFetch(m, version)
 	case *kmsg.FetchResponse:
 		if version < 16 {
 			m.Brokers = nil
@@ -88,9 +88,8 @@ func tame(m kmsgMessage, version int16) {
 	}
 }
 
-// tameFetch takes out the tags that kmsg sends in every flexible version, though
-// only later ones have them.
-func tameFetch(m *kmsg.FetchRequest, version int16) {
+// normalizeFetch removes the tags that kmsg sends in every flexible version although only later versions have them.
+func normalizeFetch(m *kmsg.FetchRequest, version int16) {
 	if version < 15 {
 		m.ReplicaState = kmsg.NewFetchRequestReplicaState()
 	}
@@ -157,8 +156,7 @@ func fillSparse(rng *rand.Rand, m Message) {
 	sparse(reflect.ValueOf(m).Elem(), 0)
 }
 
-// dump renders a message in full: pointers followed, nil told from empty only
-// where the protocol does.
+// dump formats a message in full. It follows pointers, and distinguishes nil from empty only where the protocol does.
 func dump(m any) string {
 	var b strings.Builder
 	dumpValue(&b, reflect.ValueOf(m))

@@ -7,10 +7,8 @@ import (
 	"github.com/streambus/streambus/wire/prim"
 )
 
-// visitor walks a message in one direction. A message describes itself once, in
-// its visit method, by handing the visitor pointers to its fields in wire
-// order; the visitor either fills them from r or appends them to dst. So the
-// two directions cannot disagree.
+// visitor encodes or decodes one message. The message's visit method passes it pointers to the fields in wire order,
+// and the visitor either fills them from r or appends them to dst. The two directions therefore cannot disagree.
 //
 //	func (r *HeartbeatRequest) visit(v *visitor) {
 //		v.str(&r.GroupID)
@@ -22,27 +20,26 @@ import (
 //		v.tags()
 //	}
 //
-// Decode has called Default on the message; an element of an array starts as
-// zero, so an element type with other defaults calls its Default first thing
-// when decoding.
+// Decode calls Default on the message, but array elements start as zero values. An element type with non-zero defaults
+// must call its own Default first when decoding.
 type visitor struct {
 	version  int16
 	flexible bool
 	decoding bool
 	r        prim.Reader // when decoding
-	longest  int         // string that was decoded
+	longest  int         // length of the longest decoded string
 	dst      []byte      // when encoding
 
 	measuring bool // encoding only to count the bytes (Measure)
 	measured  Footprint
-	scratch   []byte // dst of the last measurement, emptied
+	scratch   []byte // reusable dst for Measure
 
-	// audit is called by tests for every array that was encoded, with the
-	// minimum size its description claims and the bytes its elements took.
+	// audit is a test hook, called for each encoded array with the declared minimum element size, the number of
+	// elements and their encoded size.
 	audit func(minSize, n, size int)
 }
 
-// recycle puts v back into the pool.
+// recycle returns v to the pool.
 func (v *visitor) recycle() {
 	*v = visitor{scratch: v.scratch}
 	visitors.Put(v)
@@ -117,7 +114,7 @@ func (v *visitor) key(p *Key) { v.int16((*int16)(p)) }
 
 func (v *visitor) code(p *ErrorCode) { v.int16((*int16)(p)) }
 
-// str is a string that cannot be null.
+// str visits a non-nullable string.
 func (v *visitor) str(p *string) {
 	if v.decoding {
 		*p = v.r.String(v.flexible)
@@ -127,8 +124,8 @@ func (v *visitor) str(p *string) {
 	v.dst = prim.AppendString(v.dst, *p, v.flexible)
 }
 
-// strView is a string that cannot be null; decoded, it is a view, for messages
-// that come before login and shall allocate nothing.
+// strView visits a non-nullable string and decodes it as a view. It is for messages that precede authentication and
+// must not allocate.
 func (v *visitor) strView(p *[]byte) {
 	if v.decoding {
 		*p = v.r.StringView(v.flexible, false)
@@ -137,7 +134,7 @@ func (v *visitor) strView(p *[]byte) {
 	v.dst = prim.AppendString(v.dst, *p, v.flexible)
 }
 
-// nullStr is a string that can be null.
+// nullStr visits a nullable string.
 func (v *visitor) nullStr(p **string) {
 	if v.decoding {
 		*p = v.r.NullableString(v.flexible)
@@ -146,8 +143,8 @@ func (v *visitor) nullStr(p **string) {
 	v.dst = prim.AppendNullableString(v.dst, *p, v.flexible)
 }
 
-// nullStrSince is a string that can be null from a version on. Before that,
-// nil is sent as the empty string and never read.
+// nullStrSince visits a string that is nullable from the given version on. Earlier versions encode nil as "" and never
+// decode to nil.
 func (v *visitor) nullStrSince(version int16, p **string) {
 	if v.version >= version {
 		v.nullStr(p)
@@ -167,7 +164,7 @@ func (v *visitor) nullStrSince(version int16, p **string) {
 	v.dst = prim.AppendString(v.dst, s, v.flexible)
 }
 
-// topic is a topic's name and, from a version on, its ID in place of it.
+// topic visits a topic's name, or its ID from version byID on.
 func (v *visitor) topic(name *string, id *UUID, byID int16) {
 	if v.version >= byID {
 		v.uuid(id)
@@ -176,7 +173,7 @@ func (v *visitor) topic(name *string, id *UUID, byID int16) {
 	v.str(name)
 }
 
-// bytes is a byte string that cannot be null; decoded, it is a view.
+// bytes visits a non-nullable byte string and decodes it as a view.
 func (v *visitor) bytes(p *[]byte) {
 	if v.decoding {
 		*p = v.r.BytesView(v.flexible, false)
@@ -190,8 +187,8 @@ func (v *visitor) bytes(p *[]byte) {
 	v.dst = prim.AppendBytes(v.dst, *p, v.flexible)
 }
 
-// tags is a tag section of which we know no tag: empty when encoding, skipped
-// when decoding. It is nothing in versions without tags.
+// tags visits a tag section without known fields: it encodes an empty one and skips any when decoding. It does nothing
+// in non-flexible versions.
 func (v *visitor) tags() {
 	switch {
 	case !v.flexible:
@@ -202,22 +199,19 @@ func (v *visitor) tags() {
 	}
 }
 
-// tagger is a struct whose tag section has known fields, all in [0, tagEnd).
-// (Closures would read better; they would also allocate once per element,
-// outside the budget.)
+// tagger is a struct with known tagged fields, all in [0, tagEnd). It is an interface because closures would allocate
+// once per element, outside the budget.
 type tagger interface {
-	// sends reports whether the field differs from its default, so that it
-	// has to be sent.
+	// sends reports whether the field differs from its default and must be sent.
 	sends(tag uint32) bool
 
-	// visitTag describes the field; for an unknown one it does nothing and
-	// returns false.
+	// visitTag visits the field. For an unknown tag it does nothing and returns false.
 	visitTag(tag uint32, v *visitor) bool
 
 	tagEnd() uint32
 }
 
-// tagsOf is a tag section with known fields; others are skipped.
+// tagsOf visits a tag section with known fields, and skips unknown ones.
 func (v *visitor) tagsOf(t tagger) {
 	switch {
 	case !v.flexible:
@@ -261,9 +255,8 @@ func (v *visitor) appendTags(t tagger) {
 	v.measuring = measuring
 }
 
-// insertSize puts the size of dst[start:] before it, as a uvarint. Its width is
-// not known before the field is; tagged fields are rare and small, so the
-// field moves.
+// insertSize inserts the size of dst[start:] before it, as a uvarint. The size's width is unknown until the field is
+// encoded, and tagged fields are rare and small, so it moves the field.
 func insertSize(dst []byte, start int) []byte {
 	size := len(dst) - start
 	width := prim.UvarintSize(uint32(size))
@@ -273,13 +266,13 @@ func insertSize(dst []byte, start int) []byte {
 	return dst
 }
 
-// array is an array that cannot be null. minSize is the least bytes an element
-// takes in any version (a test holds every caller to it); each describes one.
+// array visits a non-nullable array, calling each for every element. minSize is an element's smallest encoding in any
+// version, which TestMinSizes checks.
 func array[T any](v *visitor, p *[]T, minSize int, each func(*T, *visitor)) {
 	arrayOf(v, p, minSize, false, each)
 }
 
-// nullArray is an array that can be null.
+// nullArray visits a nullable array.
 func nullArray[T any](v *visitor, p *[]T, minSize int, each func(*T, *visitor)) {
 	arrayOf(v, p, minSize, true, each)
 }
@@ -312,8 +305,8 @@ func arrayOf[T any](v *visitor, p *[]T, minSize int, nullable bool, each func(*T
 	}
 }
 
-// readArray allocates the whole array at once: its count has been compared with
-// the bytes that are left and its memory charged to the budget.
+// readArray allocates the whole array at once, after checking its count against the remaining bytes and charging the
+// budget.
 func readArray[T any](v *visitor, minSize int, nullable bool, each func(*T, *visitor)) []T {
 	n := v.r.ArrayLen(v.flexible, nullable, minSize)
 	var zero T
@@ -330,8 +323,8 @@ func readArray[T any](v *visitor, minSize int, nullable bool, each func(*T, *vis
 	return s
 }
 
-// nullStruct is a struct that can be null: a byte, -1 for null and 1 for one that
-// is there, before it. Kafka takes any negative byte for null.
+// nullStruct visits a nullable struct, which has a marker byte: -1 for null and 1 for present. Like Kafka, it reads any
+// negative marker as null.
 func nullStruct[T any](v *visitor, p **T, visit func(*T, *visitor)) {
 	switch {
 	case !v.decoding && *p == nil:
@@ -345,32 +338,32 @@ func nullStruct[T any](v *visitor, p **T, visit func(*T, *visitor)) {
 	}
 }
 
-// int32s is an array of int32 that cannot be null.
+// int32s visits a non-nullable array of int32.
 func (v *visitor) int32s(p *[]int32) {
 	array(v, p, 4, func(x *int32, v *visitor) { v.int32(x) })
 }
 
-// int64s is an array of int64 that cannot be null.
+// int64s visits a non-nullable array of int64.
 func (v *visitor) int64s(p *[]int64) {
 	array(v, p, 8, func(x *int64, v *visitor) { v.int64(x) })
 }
 
-// nullInt32s is an array of int32 that can be null.
+// nullInt32s visits a nullable array of int32.
 func (v *visitor) nullInt32s(p *[]int32) {
 	nullArray(v, p, 4, func(x *int32, v *visitor) { v.int32(x) })
 }
 
-// int8s is an array of int8 that cannot be null.
+// int8s visits a non-nullable array of int8.
 func (v *visitor) int8s(p *[]int8) {
 	array(v, p, 1, func(x *int8, v *visitor) { v.int8(x) })
 }
 
-// nullStrs is an array of strings that can be null; they cannot.
+// nullStrs visits a nullable array of non-nullable strings.
 func (v *visitor) nullStrs(p *[]string) {
 	nullArray(v, p, 1, func(s *string, v *visitor) { v.str(s) })
 }
 
-// strs is an array of strings; neither it nor they can be null.
+// strs visits a non-nullable array of non-nullable strings.
 func (v *visitor) strs(p *[]string) {
 	array(v, p, 1, func(s *string, v *visitor) { v.str(s) })
 }

@@ -6,8 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestNullStruct: any negative byte is null, as Kafka reads it; any other one is
-// followed by the struct; the budget is asked first.
+// As in Kafka, any negative marker is null and any other is followed by the struct. The budget is charged first.
 func TestNullStruct(t *testing.T) {
 	for marker := range 256 {
 		body := append(unhex("01 000007d0"), byte(marker))
@@ -27,8 +26,8 @@ func TestNullStruct(t *testing.T) {
 	}
 }
 
-// TestNumbersThatMeanSomething holds our constants to kmsg's enums.
-func TestNumbersThatMeanSomething(t *testing.T) {
+// TestEnumConstants checks our constants against kmsg's enums.
+func TestEnumConstants(t *testing.T) {
 	type pair struct{ ours, kmsgs int }
 	for name, p := range map[string]pair{
 		"ACLResourceAny":              {ACLResourceAny, int(kmsg.ACLResourceTypeAny)},

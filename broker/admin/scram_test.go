@@ -39,7 +39,7 @@ func TestScramIterationLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if _, err := c.Brokers(t.Context()); err == nil || !strings.Contains(err.Error(), "2000000000 rounds of hashing") {
+	if _, err := c.Brokers(t.Context()); err == nil || !strings.Contains(err.Error(), "2000000000 SCRAM iterations") {
 		t.Errorf("%v", err)
 	}
 }

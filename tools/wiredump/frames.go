@@ -156,13 +156,13 @@ func (c *conversation) request(at time.Time, frame []byte) error {
 	if h.HasClientID {
 		e.ClientID = &h.ClientID
 	}
-	answered := true
+	expectsResponse := true
 	if err == nil {
 		m := wire.NewRequest(h.Key)
 		if e.Problem, err = decode(m, h.Version, body); err == nil {
 			e.Fields = m
 			if p, ok := m.(*wire.ProduceRequest); ok && p.Acks == 0 {
-				answered = false
+				expectsResponse = false
 			}
 		}
 	}
@@ -171,7 +171,7 @@ func (c *conversation) request(at time.Time, frame []byte) error {
 	} else if err != nil {
 		e.Problem = err.Error()
 	}
-	if answered {
+	if expectsResponse {
 		c.expect(h, at)
 	}
 	return c.emit(e)

@@ -1,4 +1,5 @@
-// Package bearer logs our own clients in by OAUTHBEARER, with the token in a file that somebody else keeps fresh: Kubernetes, an agent, a script.
+// Package bearer authenticates clients with SASL/OAUTHBEARER, using a token file that an external process such as
+// Kubernetes, an agent or a script refreshes.
 package bearer
 
 import (
@@ -16,7 +17,7 @@ import (
 // ErrRejected reports that the broker did not accept the token.
 var ErrRejected = errors.New("the broker rejected the OAuth token")
 
-// File logs in with the token that is in a file at that moment.
+// File returns a mechanism that reads the token from the named file at each authentication.
 func File(name string) sasl.Mechanism {
 	return mechanism{name, oauth.Oauth(func(context.Context) (oauth.Auth, error) {
 		token, err := Read(name)
@@ -24,7 +25,7 @@ func File(name string) sasl.Mechanism {
 	})}
 }
 
-// mechanism is franz-go's, except that it explains a rejection, which franz-go reports as "unexpected data".
+// mechanism wraps franz-go's to explain a rejection, which franz-go reports as "unexpected data".
 type mechanism struct {
 	file string
 	sasl.Mechanism
@@ -48,26 +49,26 @@ func (m mechanism) Challenge(response []byte) (done bool, next []byte, err error
 		ErrRejected, m.file, failure.Status)
 }
 
-// most is how long a token may be. Kafka's brokers take less.
-const most = 1 << 20
+// maxTokenBytes is the size limit of a token. Kafka's own limit is lower.
+const maxTokenBytes = 1 << 20
 
-// Read gives the token in a file. Errors never have what is in it.
+// Read returns the token in a file. Errors never quote the file's content.
 func Read(name string) (string, error) {
 	b, err := textfile.Read(name)
 	if err != nil {
-		return "", fmt.Errorf("the token for the login: %w", err)
+		return "", fmt.Errorf("read OAuth token: %w", err)
 	}
 	token := strings.TrimSpace(string(b))
 	switch {
-	case len(token) > most:
+	case len(token) > maxTokenBytes:
 		err = errors.New("the token is larger than 1 MiB")
 	case token == "":
 		err = errors.New("the file is empty")
 	case strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }):
-		err = errors.New("the file has more than a token in it")
+		err = errors.New("the file contains more than a token")
 	}
 	if err != nil {
-		return "", fmt.Errorf("the token for the login: %s: %w", name, err)
+		return "", fmt.Errorf("read OAuth token: %s: %w", name, err)
 	}
 	return token, nil
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestFile: each login takes the token that is there by then, and a bad file is told without what is in it.
+// Each authentication rereads the file, and errors do not reveal its content.
 func TestFile(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "token")
 	m := File(name)

@@ -30,7 +30,7 @@ func AppendBool(dst []byte, x bool) []byte {
 	return append(dst, 0)
 }
 
-// MaxUvarintBytes is the longest form of a uvarint.
+// MaxUvarintBytes is the maximum length of a uvarint.
 const MaxUvarintBytes = 5
 
 // AppendUvarint appends 1 to 5 bytes, 7 bits each, least significant first.
@@ -49,8 +49,7 @@ func appendLongUvarint(dst []byte, x uint32) []byte {
 	return append(dst, byte(x))
 }
 
-// PutUvarint stores a uvarint at the start of b, which has room for it, and
-// returns its size.
+// PutUvarint stores a uvarint at the start of b, which must be large enough, and returns its size.
 func PutUvarint(b []byte, x uint32) int {
 	i := 0
 	for ; x >= 0x80; i++ {
@@ -64,8 +63,7 @@ func PutUvarint(b []byte, x uint32) int {
 // UvarintSize returns how many bytes AppendUvarint appends.
 func UvarintSize(x uint32) int { return (bits.Len32(x|1) + 6) / 7 }
 
-// AppendStringLen appends the length of a string; -1 is null. A longer string
-// than MaxStringBytes cannot be said in this protocol: it panics.
+// AppendStringLen appends the length of a string; -1 is null. It panics if n exceeds MaxStringBytes.
 func AppendStringLen(dst []byte, n int, compact bool) []byte {
 	if n > MaxStringBytes {
 		panic(longString(n))
@@ -76,8 +74,7 @@ func AppendStringLen(dst []byte, n int, compact bool) []byte {
 	return AppendInt16(dst, int16(n))
 }
 
-// longString is what AppendStringLen panics with: a call would keep it from
-// being inlined.
+// longString is the panic value of AppendStringLen. Formatting a message there would prevent inlining.
 type longString int
 
 func (n longString) Error() string {
@@ -93,7 +90,7 @@ func AppendLen(dst []byte, n int, compact bool) []byte {
 	return AppendInt32(dst, int32(n))
 }
 
-// AppendString appends a string or a view of one. It does not know null.
+// AppendString appends a non-nullable string or view.
 func AppendString[S string | []byte](dst []byte, s S, compact bool) []byte {
 	dst = AppendStringLen(dst, len(s), compact)
 	return append(dst, s...)
@@ -115,11 +112,10 @@ func AppendNullableStringView(dst, s []byte, compact bool) []byte {
 	return AppendString(dst, s, compact)
 }
 
-// AppendBytes appends a byte string; nil is an empty one. One whose length does
-// not fit an int32 panics.
+// AppendBytes appends a byte string; nil is empty. It panics if the length does not fit an int32.
 func AppendBytes(dst, b []byte, compact bool) []byte {
 	if len(b) > math.MaxInt32-1 {
-		panic(fmt.Sprintf("prim: %d bytes do not fit the protocol", len(b)))
+		panic(fmt.Sprintf("prim: %d bytes exceed the protocol's limit", len(b)))
 	}
 	dst = AppendLen(dst, len(b), compact)
 	return append(dst, b...)

@@ -1,26 +1,22 @@
 package prim
 
-// What decoding may allocate: BudgetFactor bytes for each byte of input, and
-// BudgetFloor besides so that small messages need not count. Decoded forms are
-// larger than encoded ones (an array of 3-byte elements may become 40-byte
-// structs), real traffic stays under a factor of 5.
+// Decoding may allocate BudgetFactor bytes per input byte, plus BudgetFloor to cover small messages. Decoded forms are
+// larger than encoded ones (a 3-byte element may become a 40-byte struct), but real traffic stays below a factor of 5.
 const (
 	BudgetFactor = 8
 	BudgetFloor  = 64 << 10
 
-	// reserve is the part of the floor that the Reader does not hand out: the
-	// message struct itself and the text of one error come from it.
+	// reserve is the part of the floor set aside for the message struct and one error message.
 	reserve = 4 << 10
 
 	stringHeaderBytes = 16
 )
 
-// Budget returns how much a Reader over n bytes may allocate.
+// Budget returns the number of bytes that a Reader over n bytes may allocate.
 func Budget(n int) int { return BudgetFactor*n + BudgetFloor - reserve }
 
-// Charge takes n bytes of memory off the budget, as the Go allocator will round
-// them up, and reports whether they may be allocated. Call it before
-// allocating. A false means that the Reader has failed. n is never negative.
+// Charge deducts n bytes, rounded up as the Go allocator would, from the budget. Call it before allocating. If it
+// returns false, the Reader has failed and the caller must not allocate. n must not be negative.
 func (r *Reader) Charge(n int) bool {
 	if r.Failed() {
 		return false
@@ -35,13 +31,12 @@ func (r *Reader) Charge(n int) bool {
 	return true
 }
 
-// Charged returns what Charge has taken so far.
+// Charged returns the total charged so far.
 func (r *Reader) Charged() int { return r.charged }
 
-// rounded is an upper bound for what Go's allocator takes for n bytes: small
-// objects go up to a multiple of 16, those up to 32 KiB to a size class that is
-// never a fifth larger, the rest to whole pages. (Objects with pointers have a
-// header of 8 bytes past 512.) TestRounded holds it to the allocator.
+// rounded returns an upper bound on the memory that Go's allocator uses for n bytes. Small objects round up to a
+// multiple of 16, those up to 32 KiB to a size class less than a fifth larger, and the rest to whole pages. Objects
+// with pointers above 512 bytes have an 8-byte header. TestRounded checks this against the allocator.
 func rounded(n int) int {
 	switch {
 	case n <= 128:

@@ -1,16 +1,12 @@
-// Package prim reads and appends the primitive types of the Kafka protocol:
-// fixed-width integers, unsigned varints, strings, byte strings, array lengths
-// and tag sections. It is a leaf: it knows no message, no version, no API key.
+// Package prim reads and appends the primitive types of the Kafka protocol: fixed-width integers, unsigned varints,
+// strings, byte strings, array lengths and tag sections. It knows nothing of messages, versions or API keys.
 //
-// It is not a general binary reader. Everything here exists because bytes come
-// from strangers, so a Reader carries two limits with it:
+// Input is untrusted, so a Reader enforces two limits:
 //
-//	bytes   a length or a count is compared with the bytes that are left
-//	        before anything is done with it
-//	budget  every allocation made on behalf of the input is charged first; the
-//	        sum never passes BudgetFactor x input + BudgetFloor
+//	bytes   every length or count is checked against the remaining bytes before it is used
+//	budget  every allocation is charged first, and the total never exceeds BudgetFactor x input + BudgetFloor
 //
-// The two ways Kafka writes a length:
+// Kafka encodes lengths in two ways:
 //
 //	            classic                     compact ("flexible" versions, KIP-482)
 //	string      int16 n,  -1 = null         uvarint n+1, 0 = null
@@ -20,7 +16,6 @@
 //	tag section (flexible only): uvarint count, then count times
 //	            uvarint tag | uvarint size | size bytes
 //
-// Errors stick: the first one is kept, everything after it reads as zero, and
-// nothing after it allocates. A caller may therefore decode a whole message and
-// ask for the error once.
+// Errors are sticky: after the first, all reads return zero values and allocate nothing. A caller can therefore decode
+// a whole message and check the error once.
 package prim

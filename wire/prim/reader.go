@@ -6,37 +6,34 @@ import (
 	"math"
 )
 
-// MaxStringBytes is the longest string in either length form. Kafka reads a
-// compact string with the same limit as a classic one, whose length is an
-// int16, so that a string which came in can always be sent back out.
+// MaxStringBytes is the maximum string length in both encodings. Kafka applies the classic int16 limit to compact
+// strings too, so any string received can be sent back in any version.
 const MaxStringBytes = 1<<15 - 1
 
-// Reader consumes one message body. The zero Reader is an empty body.
+// Reader consumes one message body. The zero Reader has an empty body.
 //
-// A Reader is for one goroutine. Spans are views into the body: they live as
-// long as the body's buffer does, and nothing may write to it meanwhile.
+// A Reader is not safe for concurrent use. Spans are views into the body, whose buffer must not be modified while they
+// are in use.
 //
-// A read past the end needs no branch of its own: off moves on as if the bytes
-// were there, and from then on the Reader has failed. So the fixed-width reads
-// are small enough to inline; their slices say both ends, which spares a check.
+// A read past the end needs no error branch: it advances off beyond len(buf), which marks the Reader as failed. That
+// keeps the fixed-width reads small enough to inline. Their full slice expressions eliminate a bounds check.
 type Reader struct {
-	buf     []byte
-	off     int // next byte to read; past len(buf) once the Reader has failed
-	budget  int // bytes that may still be allocated; >= 0
-	charged int // see Charged
-	steps   int // see Steps
-	most    int // steps that the counts of arrays may come to
-	err     error
+	buf      []byte
+	off      int // next byte to read; past len(buf) once the Reader has failed
+	budget   int // bytes that may still be allocated; >= 0
+	charged  int // see Charged
+	steps    int // see Steps
+	maxSteps int // limit on steps, checked at each array count
+	err      error
 }
 
 // NewReader returns a Reader over body with the full budget for its size.
 func NewReader(body []byte) Reader { return NewBoundedReader(body, math.MaxInt) }
 
-// NewBoundedReader is NewReader for a body whose arrays may have so many
-// elements together. One with more fails with ErrBudget, at the count that says
-// so.
+// NewBoundedReader is like NewReader but limits the total number of array elements. The count that exceeds the limit
+// fails with ErrBudget.
 func NewBoundedReader(body []byte, elements int) Reader {
-	return Reader{buf: body, budget: Budget(len(body)), most: elements}
+	return Reader{buf: body, budget: Budget(len(body)), maxSteps: elements}
 }
 
 // Failed reports whether there is an error.
@@ -50,15 +47,14 @@ func (r *Reader) Err() error {
 	return r.err
 }
 
-// Steps returns the sum of the counts that were read: how many loop steps they
-// allow, beyond which decoding takes constant time. Tests hold it to the size
-// of the body, so that time is bounded by counting and not by a clock.
+// Steps returns the sum of the counts read so far, which bounds the loop iterations of decoding. Tests check it against
+// the body's size, so they need no clock to bound time.
 func (r *Reader) Steps() int { return r.steps }
 
-// Len returns how many bytes are left; 0 after an error.
+// Len returns the number of remaining bytes, or 0 after an error.
 func (r *Reader) Len() int { return max(len(r.buf)-r.off, 0) }
 
-// End returns the first error; bytes left over are one.
+// End returns the first error. Trailing bytes are an error.
 func (r *Reader) End() error {
 	if r.off == len(r.buf) {
 		return nil
@@ -66,7 +62,7 @@ func (r *Reader) End() error {
 	return r.notAtEnd()
 }
 
-// notAtEnd is the part of End that is seldom needed, apart so that End is inlined.
+// notAtEnd is the slow path of End, separate so that End is inlined.
 func (r *Reader) notAtEnd() error {
 	if !r.Failed() {
 		r.malformed("%d bytes left over", r.Len())
@@ -74,8 +70,7 @@ func (r *Reader) notAtEnd() error {
 	return r.Err()
 }
 
-// fail keeps the first error and takes all input away, so that no later read
-// can succeed and no later count can pass for plausible.
+// fail records the first error and discards the input, so that all later reads and counts fail.
 func (r *Reader) fail(class error, format string, args ...any) {
 	if r.Err() == nil {
 		r.err = fmt.Errorf("%w at byte %d: %s", class, r.off, fmt.Sprintf(format, args...))
@@ -95,7 +90,7 @@ func (r *Reader) Int8() int8 {
 	return int8(r.buf[off])
 }
 
-// Bool reads one byte; like Kafka it takes any value but 0 for true.
+// Bool reads one byte. Like Kafka, it treats any non-zero value as true.
 func (r *Reader) Bool() bool { return r.Int8() != 0 }
 
 // Int16 reads two bytes, big endian.
@@ -140,8 +135,8 @@ func (r *Reader) UUID() (id [16]byte) {
 
 // Uvarint reads 1 to 5 bytes, 7 bits each, least significant first.
 //
-// It refuses a value past 32 bits and an overlong form (a last byte of 0, as in
-// 80 00 for 0): one value has one encoding. No writer we know of pads.
+// It rejects values beyond 32 bits and overlong forms such as 80 00 for 0, so each value has one encoding. No known
+// client pads varints.
 func (r *Reader) Uvarint() uint32 {
 	buf, off := r.buf, r.off
 	var x uint32
@@ -167,8 +162,7 @@ func (r *Reader) Uvarint() uint32 {
 	return 0
 }
 
-// Span returns a view of the next n bytes; its capacity ends with it. A
-// negative n is refused like one past the end.
+// Span returns a view of the next n bytes, with a capacity of n. A negative n fails like one past the end.
 func (r *Reader) Span(n int) []byte {
 	if n < 0 || n > len(r.buf)-r.off {
 		r.malformed("need %d bytes, have %d", n, r.Len())
@@ -178,9 +172,8 @@ func (r *Reader) Span(n int) []byte {
 	return r.buf[r.off-n : r.off : r.off]
 }
 
-// length reads the length of a byte string or the count of an array in either
-// form, unchecked; -1 is null. What it counts begins at byte at, where the Reader
-// is now. If that read fails, n is some value for which has is false.
+// length reads a byte string's length or an array's count, unchecked; -1 is null. at is the position of the data, and
+// the Reader's new offset. If the read fails, has is false for the result.
 func (r *Reader) length(compact bool) (n int64, at int) {
 	if compact {
 		n = int64(r.Uvarint()) - 1
@@ -190,9 +183,8 @@ func (r *Reader) length(compact bool) (n int64, at int) {
 	return n, r.off
 }
 
-// short is length without a call, for one that is compact and has one byte: all
-// but those of records, as a rule. For any other at is 0. The caller moves the
-// Reader to at.
+// short is the inlinable fast path of length, for one-byte compact lengths: nearly all but those of records. Otherwise
+// it returns at = 0. The caller moves the Reader to at.
 func (r *Reader) short(compact bool) (n int64, at int) {
 	if compact && uint(r.off) < uint(len(r.buf)) {
 		if b := r.buf[r.off]; b < 0x80 {
@@ -202,15 +194,15 @@ func (r *Reader) short(compact bool) (n int64, at int) {
 	return 0, 0
 }
 
-// has reports whether n is a length and the body has n times minSize bytes from
-// byte at on. A failed Reader has none, not even of no bytes.
+// has reports whether n is non-negative and n*minSize bytes remain from position at. It is always false for a failed
+// Reader.
 func (r *Reader) has(n int64, at, minSize int) bool {
 	return n >= 0 && n*int64(minSize) <= int64(len(r.buf)-at)
 }
 
-// refuse fails for a length that is not allowed: null, or more than the rest of
-// the body can hold. It returns 0, which is read instead.
-func (r *Reader) refuse(n int64, minSize int) int {
+// rejectLength fails the Reader for a length that is null, negative or larger than the remaining input. It returns 0 as
+// the length to use.
+func (r *Reader) rejectLength(n int64, minSize int) int {
 	switch {
 	case r.Failed():
 	case n == -1:
@@ -223,9 +215,8 @@ func (r *Reader) refuse(n int64, minSize int) int {
 	return 0
 }
 
-// ArrayLen reads the count of an array, -1 for null. A count is refused if the
-// rest of the body cannot hold that many elements of minSize bytes each;
-// minSize is at least 1.
+// ArrayLen reads an array's count, or -1 for null. It rejects a count if the remaining input cannot hold that many
+// elements of minSize bytes. minSize must be at least 1.
 func (r *Reader) ArrayLen(compact, nullable bool, minSize int) int {
 	n, at := r.short(compact)
 	if at == 0 {
@@ -234,15 +225,15 @@ func (r *Reader) ArrayLen(compact, nullable bool, minSize int) int {
 	r.off = at
 	switch {
 	case r.has(n, at, minSize):
-		if r.steps += int(n); r.steps > r.most {
-			r.fail(ErrBudget, "its lists have more than %d elements", r.most)
+		if r.steps += int(n); r.steps > r.maxSteps {
+			r.fail(ErrBudget, "its arrays have more than %d elements", r.maxSteps)
 			return 0
 		}
 		return int(n)
 	case n == -1 && nullable && !r.Failed():
 		return -1
 	}
-	return r.refuse(n, minSize)
+	return r.rejectLength(n, minSize)
 }
 
 // stringLen is length for a string.
@@ -281,23 +272,22 @@ func (r *Reader) BytesView(compact, nullable bool) []byte {
 	return r.take(at, int(n))
 }
 
-// take returns a view of the n bytes from byte at on, which are there.
+// take returns a view of the n bytes at position at, which the caller has checked.
 func (r *Reader) take(at, n int) []byte {
 	r.off = at + n
 	return r.buf[at:r.off:r.off]
 }
 
-// noView moves to at after a length without bytes: null where that is allowed,
-// else an error.
+// noView handles a length that has no data: it moves to at, and fails unless the length is an allowed null.
 func (r *Reader) noView(n int64, at int, nullable bool) []byte {
 	r.off = at
 	if n != -1 || !nullable {
-		r.refuse(n, 1)
+		r.rejectLength(n, 1)
 	}
 	return nil
 }
 
-// String reads a string into memory of its own.
+// String reads a copy of a string.
 func (r *Reader) String(compact bool) string {
 	v := r.StringView(compact, false)
 	if len(v) == 0 || !r.Charge(len(v)) {
@@ -306,7 +296,7 @@ func (r *Reader) String(compact bool) string {
 	return string(v)
 }
 
-// NullableString reads a string into memory of its own, nil for null.
+// NullableString reads a copy of a string, or nil for null.
 func (r *Reader) NullableString(compact bool) *string {
 	v := r.StringView(compact, true)
 	if v == nil || !r.Charge(stringHeaderBytes) || !r.Charge(len(v)) {

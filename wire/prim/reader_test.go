@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// TestUvarint walks both directions over every size, and the forms that are
-// refused.
+// TestUvarint round-trips every width and checks the invalid forms.
 func TestUvarint(t *testing.T) {
 	for _, x := range []uint32{0, 1, 127, 128, 16383, 16384, 1<<21 - 1, 1 << 21, 1<<28 - 1, 1 << 28, math.MaxUint32} {
 		b := AppendUvarint(nil, x)
@@ -28,7 +27,7 @@ func TestUvarint(t *testing.T) {
 	}
 	for _, bad := range []string{
 		"",                         // nothing
-		"\x80", "\xff\xff\xff\xff", // cut short
+		"\x80", "\xff\xff\xff\xff", // truncated
 		"\x80\x00", "\xff\x80\x00", "\x80\x80\x80\x80\x00", // overlong
 		"\xff\xff\xff\xff\x10", "\xff\xff\xff\xff\x7f", // past 32 bits
 		"\xff\xff\xff\xff\xff", "\x80\x80\x80\x80\x80\x01", // past 5 bytes
@@ -40,7 +39,7 @@ func TestUvarint(t *testing.T) {
 	}
 }
 
-// TestLengths holds each length form to what it must refuse.
+// TestLengths checks what each length encoding accepts and rejects.
 func TestLengths(t *testing.T) {
 	long := strings.Repeat("x", MaxStringBytes+1)
 	cases := []struct {
@@ -77,7 +76,7 @@ func TestLengths(t *testing.T) {
 		r := NewReader([]byte(c.in))
 		c.read(&r)
 		if !c.ok && !r.Failed() {
-			t.Errorf("%s: not refused by the read itself", c.name)
+			t.Errorf("%s: not rejected by the read itself", c.name)
 		}
 		if err := r.End(); (err == nil) != c.ok || err != nil && !errors.Is(err, ErrMalformed) {
 			t.Errorf("%s: %v, want ok %v", c.name, err, c.ok)
@@ -89,8 +88,7 @@ func TestLengths(t *testing.T) {
 	}
 }
 
-// TestViewLengths: a view with each width of length is what was appended, with no
-// capacity past it; cut short anywhere it is refused.
+// A view round-trips with every width of length and has no spare capacity. Truncation at any point is rejected.
 func TestViewLengths(t *testing.T) {
 	check := func(name string, body, want []byte, read func(r *Reader) []byte) {
 		r := NewReader(append(body[:len(body):len(body)], 7))
@@ -104,7 +102,7 @@ func TestViewLengths(t *testing.T) {
 			}
 			r := NewReader(body[:n])
 			if got := read(&r); got != nil || !errors.Is(r.Err(), ErrMalformed) {
-				t.Errorf("%s of %d cut to %d: %d bytes, %v", name, len(want), n, len(got), r.Err())
+				t.Errorf("%s of %d truncated to %d: %d bytes, %v", name, len(want), n, len(got), r.Err())
 			}
 		}
 	}
@@ -119,8 +117,7 @@ func TestViewLengths(t *testing.T) {
 	}
 }
 
-// TestFailedReaderReadsNothing: after the first error everything is zero and
-// the error stays.
+// After the first error, all reads return zero and the error is kept.
 func TestFailedReaderReadsNothing(t *testing.T) {
 	body := bytes.Repeat([]byte{1}, 64)
 	for _, fail := range []func(r *Reader){
@@ -147,7 +144,7 @@ func TestFailedReaderReadsNothing(t *testing.T) {
 	}
 }
 
-// TestTags: skipping, the cap, the sizes.
+// TestTags checks skipping, MaxTags and field sizes.
 func TestTags(t *testing.T) {
 	tag := "\x05\x03abc" // tag 5, 3 bytes
 	cases := []struct {
@@ -174,7 +171,7 @@ func TestTags(t *testing.T) {
 	}
 }
 
-// TestEnter: a tagged field must use its size exactly and cannot see past it.
+// A tagged field must consume exactly its size and cannot read past it.
 func TestEnter(t *testing.T) {
 	for size, ok := range map[int]bool{3: false, 4: true, 5: false} {
 		r := NewReader([]byte("abcdefgh"))
@@ -190,8 +187,7 @@ func TestEnter(t *testing.T) {
 	}
 }
 
-// TestRounded holds the charge to what the allocator really takes, for every
-// size class, with and without pointers.
+// TestRounded checks the charge against the actual allocation for every size class, with and without pointers.
 func TestRounded(t *testing.T) {
 	if testing.Short() {
 		t.Skip("allocates many sizes")
@@ -218,7 +214,7 @@ var (
 func allocatedPer(f func()) float64 {
 	const rounds = 32
 	best := math.Inf(1)
-	for range 3 { // others of the process may allocate meanwhile
+	for range 3 { // other goroutines may allocate meanwhile
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		for range rounds {
@@ -230,7 +226,7 @@ func allocatedPer(f func()) float64 {
 	return best
 }
 
-// TestBudgetRunsOut: charges add up to no more than the budget.
+// The charges never exceed the budget.
 func TestBudgetRunsOut(t *testing.T) {
 	r := NewReader(make([]byte, 1000))
 	sum := 0
@@ -245,7 +241,7 @@ func TestBudgetRunsOut(t *testing.T) {
 	}
 }
 
-// TestStringsAreCharged: copies come off the budget, views and null do not.
+// Copies are charged to the budget; views and nulls are not.
 func TestStringsAreCharged(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -272,7 +268,7 @@ func TestStringsAreCharged(t *testing.T) {
 	}
 }
 
-// TestStringsAreCopies and views are views.
+// Strings are copies, and views alias the body.
 func TestStringsAreCopies(t *testing.T) {
 	body := []byte("\x03ab\x03cd\x03ef")
 	r := NewReader(body)
@@ -283,7 +279,7 @@ func TestStringsAreCopies(t *testing.T) {
 	}
 }
 
-// TestAppendLimits: what cannot be said panics.
+// A string beyond the protocol's limit panics.
 func TestAppendLimits(t *testing.T) {
 	for _, compact := range []bool{false, true} {
 		AppendString(nil, strings.Repeat("x", MaxStringBytes), compact)

@@ -1,19 +1,18 @@
 package prim
 
-// MaxTags is how many tagged fields one section may hold. Kafka's own messages
-// define at most four anywhere; the rest is room for versions to come. Skipping
-// costs no memory, so the cap only bounds what a hostile section can be made of
-// (CVE-2026-111115 is about exactly that, before login).
+// MaxTags is the maximum number of tagged fields in one section. Kafka's messages define at most four; the rest allows
+// for future versions. Skipping costs no memory, so the limit only bounds the work for a hostile section (compare
+// CVE-2026-111115, which exploits this before authentication).
 const MaxTags = 64
 
-// tagMinSize is a tag of one byte and a size of one byte.
+// tagMinSize is the smallest tagged field: a one-byte tag and a one-byte size.
 const tagMinSize = 2
 
-// TagCount reads the head of a tag section.
+// TagCount reads the number of fields in a tag section.
 func (r *Reader) TagCount() int {
 	n := r.Uvarint()
 	if n > MaxTags {
-		r.malformed("%d tagged fields, at most %d are taken", n, MaxTags)
+		r.malformed("%d tagged fields, at most %d are allowed", n, MaxTags)
 		return 0
 	}
 	if int(n) > r.Len()/tagMinSize {
@@ -24,7 +23,7 @@ func (r *Reader) TagCount() int {
 	return int(n)
 }
 
-// Tag reads the head of one tagged field; size is never past the end.
+// Tag reads the header of one tagged field. size never exceeds the remaining input.
 func (r *Reader) Tag() (tag uint32, size int) {
 	tag = r.Uvarint()
 	n := r.Uvarint()
@@ -35,9 +34,9 @@ func (r *Reader) Tag() (tag uint32, size int) {
 	return tag, int(n)
 }
 
-// SkipTags reads over a whole tag section.
+// SkipTags skips a whole tag section.
 func (r *Reader) SkipTags() {
-	if r.off < len(r.buf) && r.buf[r.off] == 0 { // nearly every section
+	if r.off < len(r.buf) && r.buf[r.off] == 0 { // nearly every section is empty
 		r.off++
 		return
 	}
@@ -51,9 +50,8 @@ func (r *Reader) skipTags() {
 	}
 }
 
-// Enter narrows the Reader to the next size bytes, a tagged field's, as Tag
-// returned it. Pass what it returns to Leave. Sections do not nest deeper than
-// the messages do.
+// Enter limits the Reader to a tagged field, given the size that Tag returned. Pass the result to Leave. Nesting is
+// bounded by the message schemas.
 func (r *Reader) Enter(size int) (outer int) {
 	outer = len(r.buf)
 	if !r.Failed() {
@@ -62,8 +60,7 @@ func (r *Reader) Enter(size int) (outer int) {
 	return outer
 }
 
-// Leave widens the Reader again. A field that was not read to its end is
-// malformed.
+// Leave undoes Enter. A field with unread bytes is malformed.
 func (r *Reader) Leave(outer int) {
 	if r.End() == nil {
 		r.buf = r.buf[:outer]

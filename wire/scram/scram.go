@@ -1,4 +1,5 @@
-// Package scram logs clients in by SCRAM. It is franz-go's, but for a server that would keep them busy. The broker's side is broker/internal/authn.
+// Package scram authenticates clients with SASL/SCRAM. It wraps franz-go's mechanisms to limit the iteration count that
+// a server can demand. The server side is in broker/internal/authn.
 package scram
 
 import (
@@ -11,21 +12,21 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// SHA256 logs in by SCRAM-SHA-256.
+// SHA256 returns the SCRAM-SHA-256 mechanism.
 func SHA256(user, password string) sasl.Mechanism {
 	return bounded{scram.Auth{User: user, Pass: password}.AsSha256Mechanism()}
 }
 
-// SHA512 logs in by SCRAM-SHA-512.
+// SHA512 returns the SCRAM-SHA-512 mechanism.
 func SHA512(user, password string) sasl.Mechanism {
 	return bounded{scram.Auth{User: user, Pass: password}.AsSha512Mechanism()}
 }
 
-// mostRounds is how many rounds of hashing a server may ask for. Kafka's brokers ask for 16,384 at most; a number without a limit would keep this
-// machine busy for as long as whoever answers there likes.
-const mostRounds = 1_000_000
+// maxIterations limits the server's iteration count, with which a hostile server could otherwise consume unbounded CPU.
+// Kafka's brokers use at most 16,384.
+const maxIterations = 1_000_000
 
-// bounded is a SCRAM mechanism that keeps to mostRounds.
+// bounded is a SCRAM mechanism that enforces maxIterations.
 type bounded struct{ sasl.Mechanism }
 
 func (b bounded) Authenticate(ctx context.Context, host string) (sasl.Session, []byte, error) {
@@ -35,12 +36,12 @@ func (b bounded) Authenticate(ctx context.Context, host string) (sasl.Session, [
 
 type boundedSession struct{ sasl.Session }
 
-var rounds = regexp.MustCompile(`,i=([0-9]+)`)
+var iterationCount = regexp.MustCompile(`,i=([0-9]+)`)
 
 func (b boundedSession) Challenge(in []byte) (done bool, out []byte, err error) {
-	if m := rounds.FindSubmatch(in); m != nil {
-		if n, err := strconv.Atoi(string(m[1])); err != nil || n > mostRounds {
-			return false, nil, fmt.Errorf("the server asks for %.20s rounds of hashing to log in, and at most %d are done: is it a Kafka broker?", m[1], mostRounds)
+	if m := iterationCount.FindSubmatch(in); m != nil {
+		if n, err := strconv.Atoi(string(m[1])); err != nil || n > maxIterations {
+			return false, nil, fmt.Errorf("the server requires %.20s SCRAM iterations, more than the limit of %d: is it a Kafka broker?", m[1], maxIterations)
 		}
 	}
 	return b.Session.Challenge(in)
