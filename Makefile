@@ -52,7 +52,7 @@ test-e2e: test-programs ## end-to-end tests: real processes, disks, a browser, t
 
 # The race detector has nothing to find in packages that start no goroutines and share no state. A new package is
 # race-tested unless it is listed here. A nightly run tests all packages.
-SEQUENTIAL := bench deploy docs scripts tools wire \
+SEQUENTIAL := bench deploy docs internal scripts tools wire \
 	broker/admin/internal broker/clients broker/cmd broker/sim \
 	$(addprefix broker/internal/,acl config control freeport topics/admit group/assign group/consumer group/record) \
 	$(addprefix engine/,batch codec inspect proof repair) \
@@ -96,13 +96,13 @@ coverage: ## statement coverage of make test and make test-e2e together, program
 	awk 'FNR > 1 || NR == 1' $(COVERAGE)/tests.cover $(COVERAGE)/programs.cover >$(COVERAGE)/all.cover
 	$(GO) tool cover -func $(COVERAGE)/all.cover | tail -1
 
-# BENCHTIME is how long one side of one round runs, COUNT how many alternating rounds there are; each figure is their median.
-# On a busy machine many short rounds say more than few long ones. RECORD=1 keeps the output in bench/results; the last output of each
-# suite is in bin/benchmarks in any case. BENCH=regexp chooses benchmarks.
+# BENCHTIME is the duration of one side of a round and COUNT the number of interleaved rounds; results are medians.
+# On a busy machine, prefer many short rounds. BENCH=regexp selects benchmarks. RECORD=1 saves the output in
+# bench/results; the latest output of each suite is always in bin/benchmarks.
 KEPT := $(GO) run ./bench/record $(if $(RECORD),-record)
 
 .PHONY: benchmark
-benchmark: ## all of the below and a report, about 45 minutes; BENCHTIME= COUNT= RECORD=1 (keeps them, and writes docs/reference/benchmarks.md)
+benchmark: ## the storage, protocol, client, load and peers suites and a report, about 45 minutes; BENCHTIME= COUNT= RECORD=1 (saves the results and writes docs/reference/benchmarks.md)
 	@echo '== benchmarks: storage, protocol, client, load, peers, and a report'
 	$(MAKE) benchmark-storage
 	$(MAKE) benchmark-protocol
@@ -114,35 +114,35 @@ benchmark: ## all of the below and a report, about 45 minutes; BENCHTIME= COUNT=
 .PHONY: benchmark-storage
 benchmark-storage: BENCHTIME ?= 300ms
 benchmark-storage: COUNT ?= 5
-benchmark-storage: ## the engine against bare I/O, about 4 minutes; BENCHTIME=300ms COUNT=5 BENCH=regexp RECORD=1 STREAMBUS_BENCH_GIB=1
-	@echo '== the engine: appends and reads, each beside programs that do only the I/O and beside the device'
+benchmark-storage: ## the storage engine against raw I/O baselines, about 4 minutes; BENCHTIME=300ms COUNT=5 BENCH=regexp RECORD=1 STREAMBUS_BENCH_GIB=1
+	@echo '== storage: appends and reads against I/O baselines and the raw device'
 	$(KEPT) -name storage -- -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$' \
 		-bench '$(or $(value BENCH),^BenchmarkStorage_)' -benchtime $(COUNT)x -timeout 60m ./engine -args -storage.round=$(BENCHTIME)
 
 .PHONY: benchmark-protocol
 benchmark-protocol: BENCHTIME ?= 200ms
 benchmark-protocol: COUNT ?= 5
-benchmark-protocol: ## Kafka's protocol: encode, decode, compress, about a minute; BENCHTIME=200ms COUNT=5 BENCH=regexp RECORD=1
-	@echo '== the protocol: bytes to structs and back, and each codec; no I/O'
+benchmark-protocol: ## Kafka protocol encoding, decoding and compression, about a minute; BENCHTIME=200ms COUNT=5 BENCH=regexp RECORD=1
+	@echo '== protocol: encoding, decoding and compression; no I/O'
 	$(KEPT) -name protocol -- -run '^$$' -bench '$(or $(value BENCH),^BenchmarkProtocol_)' -benchtime $(BENCHTIME) -count $(COUNT) -timeout 60m ./wire
 
 .PHONY: benchmark-client
 benchmark-client: BENCHTIME ?= 500ms
 benchmark-client: COUNT ?= 5
-benchmark-client: build ## the broker's program from outside, beside a bare sink, about 6 minutes; BENCHTIME=500ms COUNT=5 BENCH=regexp RECORD=1
-	@echo '== the broker: producers, consumers and both end to end, beside a bare program that is sent the same'
+benchmark-client: build ## a broker process against a baseline server, about 6 minutes; BENCHTIME=500ms COUNT=5 BENCH=regexp RECORD=1
+	@echo '== client: produce, consume and end-to-end latency against a baseline server with the same load'
 	$(KEPT) -name client -- -run '^$$' -bench '$(or $(value BENCH),.)' -benchtime $(COUNT)x -timeout 60m ./bench -args -round=$(BENCHTIME)
 
 .PHONY: benchmark-load
 benchmark-load: BENCHTIME ?= 20s
 benchmark-load: COUNT ?= 1
-benchmark-load: build ## the load scripts in short form, in Go bench format, about 3 minutes; BENCHTIME=20s COUNT=1 SCRIPTS='spike latency' RECORD=1
-	@echo '== load scripts, each against a broker of its own for $(BENCHTIME)'
+benchmark-load: build ## short runs of the bundled load scripts, in Go benchmark format, about 3 minutes; BENCHTIME=20s COUNT=1 SCRIPTS='spike latency' RECORD=1
+	@echo '== load: each script against its own broker for $(BENCHTIME)'
 	$(KEPT) -name load -exec -- $(GO) run ./bench/load -duration $(BENCHTIME) -count $(COUNT) $(SCRIPTS)
 
 .PHONY: benchmark-loadscript
-benchmark-loadscript: build ## loadscript itself: how late records leave up to 200,000/s, and its full speed beside kafka-producer-perf-test; about a minute; RECORD=1
-	@echo '== loadscript: its pacing, and its full speed beside kafka-producer-perf-test (left out where its jars are not: make test-clients)'
+benchmark-loadscript: build ## loadscript's pacing accuracy up to 200,000 records/s, and its throughput against kafka-producer-perf-test, about a minute; RECORD=1
+	@echo '== loadscript: pacing, and throughput against kafka-producer-perf-test (skipped without its jars: make test-clients)'
 	PATH="$(CURDIR)/bin:$$PATH" KAFKA_JARS="$(or $(KAFKA_JARS),$(CURDIR)/bin/clients/kafka-4)" $(GO) run ./bench/record -name loadscript $(if $(RECORD),-record) -- \
 		-run '^$$' -bench 'Pace|FullSpeed' -benchtime 1x -timeout 10m ./loadscript/internal/drive
 
@@ -150,8 +150,8 @@ benchmark-loadscript: build ## loadscript itself: how late records leave up to 2
 benchmark-failover: FAULTS ?= 100
 benchmark-failover: PEER_FAULTS ?= 10
 benchmark-failover: PARTITIONS ?= 1000
-benchmark-failover: build ## how long nobody can write when a broker of three is killed, cut off, stopped, or all are, beside Apache Kafka, about an hour; FAULTS=100 PEER_FAULTS=10 PARTITIONS=1000 RECORD=1
-	@echo '== failover: a cluster of three, and then one of Apache Kafka (left out where its jars are not: make test-clients)'
+benchmark-failover: build ## write unavailability when one broker of three is killed, partitioned or stopped, or all are, against Apache Kafka, about an hour; FAULTS=100 PEER_FAULTS=10 PARTITIONS=1000 RECORD=1
+	@echo '== failover: three StreamBus brokers, then Apache Kafka (skipped without its jars: make test-clients)'
 	PATH="$(CURDIR)/bin:$$PATH" KAFKA_HOME="$(CURDIR)/bin/clients/kafka-4" $(GO) run ./bench/record -name failover $(if $(RECORD),-record) -- \
 		-run '^$$' -bench '^BenchmarkFailover$$' -benchtime 1x -timeout 6h ./loadscript/internal/cluster -failover.faults=$(FAULTS) -failover.peer=$(PEER_FAULTS) -failover.partitions=$(PARTITIONS)
 
@@ -159,23 +159,23 @@ benchmark-failover: build ## how long nobody can write when a broker of three is
 benchmark-peers: BENCHTIME ?= 1s
 benchmark-peers: COUNT ?= 3
 benchmark-peers: MIB ?= 3200
-benchmark-peers: build ## short and sustained loads beside Apache Kafka, NATS JetStream and the bare device, about 20 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=1MB,tail OTHER=path/streambus RECORD=1
+benchmark-peers: build ## short and sustained loads against Apache Kafka, NATS JetStream and the raw device, about 20 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=1MB,tail OTHER=path/streambus RECORD=1
 	@echo '== peers: the same disk, payloads and programs, in interleaved rounds; settings are printed'
 	sh bench/peers/install.sh
 	$(KEPT) -name peers -exec -- bin/peers -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(LOADS),-loads $(LOADS)) $(if $(OTHER),-baseline $(OTHER)) $(PEERS)
 
 .PHONY: benchmark-codecs
 benchmark-codecs: COUNT ?= 5
-benchmark-codecs: build ## CPU time for compressed batches, which have to be opened, beside Apache Kafka, about 3 minutes; COUNT=5 RECORD=1
-	@echo '== codecs: the same batches to StreamBus, to one of its topics that trusts its producers, and to Kafka'
+benchmark-codecs: build ## CPU cost of validating compressed batches, against Apache Kafka, about 3 minutes; COUNT=5 RECORD=1
+	@echo '== codecs: the same batches to StreamBus with and without compressed.records.check, and to Kafka'
 	sh bench/peers/install.sh
 	$(KEPT) -name codecs -exec -- $(GO) run ./bench/codecs -count $(COUNT)
 
 .PHONY: benchmark-rules
 benchmark-rules: BENCHTIME ?= 300ms
 benchmark-rules: COUNT ?= 5
-benchmark-rules: ## what access rules cost: a decision, a changed set, the metadata of 1,000 topics, under a minute; BENCHTIME=300ms COUNT=5 RECORD=1
-	@echo '== access rules: 10,000 of them beside few or none'
+benchmark-rules: ## the cost of ACLs: authorization, updates and metadata for 1,000 topics, under a minute; BENCHTIME=300ms COUNT=5 RECORD=1
+	@echo '== ACLs: 10,000 against few or none'
 	$(KEPT) -name rules -- -run '^$$' -bench '^BenchmarkRules_' -benchtime $(BENCHTIME) -count $(COUNT) ./broker/internal/acl ./broker/internal/api
 
 .PHONY: benchmark-report
@@ -184,13 +184,13 @@ benchmark-report: ## bin/benchmarks/benchmarks.html and .md from the last run of
 	$(GO) run ./tools/benchreport report -o bin/benchmarks $(or $(wildcard bin/benchmarks/*.txt),$(wildcard bench/results/*.txt))
 	$(if $(RECORD),$(GO) run ./tools/benchreport docs)
 
-# BASELINE is a folder with the programs of the older side and their results. A run of it takes COUNT passes; fewer than 6 can show little.
+# BASELINE is the directory with the older build and its results. A run has COUNT passes; fewer than 6 detect little.
 BASELINE ?= bin/baseline
 
 .PHONY: benchmark-baseline
 benchmark-baseline: BENCHTIME ?= 300ms
 benchmark-baseline: COUNT ?= 8
-benchmark-baseline: ## keep this commit's programs and results as what later ones are compared with, about 4 minutes; BASELINE=bin/baseline RECORD=1
+benchmark-baseline: ## save this commit's programs and results as the baseline for benchmark-compare, about 4 minutes; BASELINE=bin/baseline RECORD=1
 	@echo '== a baseline of this commit, in $(BASELINE)'
 	$(GO) run ./bench/versus -tags '$(TAGS)' -keep $(BASELINE) -count $(COUNT) -round $(BENCHTIME)
 	$(if $(RECORD),$(KEPT) -name baseline -exec -- cat $(BASELINE)/results.txt >/dev/null)
@@ -199,31 +199,31 @@ benchmark-baseline: ## keep this commit's programs and results as what later one
 benchmark-compare: BENCHTIME ?= 300ms
 benchmark-compare: COUNT ?= 8
 benchmark-compare: MARGIN ?= 0.05
-benchmark-compare: ## this tree against the baseline, in turn, and a verdict, about 8 minutes; COUNT=8 MARGIN=0.05 BASELINE=bin/baseline; fails when worse
-	@echo '== the baseline in $(BASELINE) against this tree, pass by pass in turn'
+benchmark-compare: ## interleaved runs of this tree and the baseline, with a significance test, about 8 minutes; COUNT=8 MARGIN=0.05 BASELINE=bin/baseline; fails on a regression
+	@echo '== the baseline in $(BASELINE) against this tree, in interleaved passes'
 	$(GO) run ./bench/versus -tags '$(TAGS)' -base $(BASELINE) -out bin/compare -count $(COUNT) -round $(BENCHTIME)
 	$(GO) tool benchstat -filter '.unit:(ns/op OR MB/s OR CPU-s/GB OR p50-us OR p99-us)' bin/compare/base.txt bin/compare/new.txt
 	$(GO) run ./tools/benchreport compare -margin $(MARGIN) bin/compare/base.txt bin/compare/new.txt
 
-# A profile is of the broker's process while BENCH loads it.
+# The profile targets profile the broker process under the load of BENCH.
 PROFILED := ^BenchmarkProducer_Throughput$$/^client=franz-go$$/^durability=fsync$$/^record=1KiB$$/^codec=none$$/^partitions=10$$
 PROFILE = mkdir -p bin/profiles && rm -f $(1) && $(GO) test -run '^$$' -bench '$(or $(value BENCH),$(PROFILED))' -benchtime 1x -timeout 10m ./bench -args -profile=$(CURDIR)/$(1) -profile.kind=$(2) -profile.seconds=$(or $(BENCHTIME),10) && \
-	{ test -s $(1) || { echo 'no benchmark was profiled: see what BENCH matches with go test ./bench -list .; each / begins a level of its own'; exit 1; }; }
+	{ test -s $(1) || { echo 'no benchmark was profiled: list them with go test ./bench -list .; each / in BENCH starts a sub-benchmark pattern'; exit 1; }; }
 
 .PHONY: profile-cpu
-profile-cpu: build ## where the broker's CPU time goes under a producer: bin/profiles/cpu.pprof; BENCHTIME=10 (seconds) BENCH=regexp
+profile-cpu: build ## CPU profile of a broker under produce load: bin/profiles/cpu.pprof; BENCHTIME=10 (seconds) BENCH=regexp
 	@echo '== the CPU profile of a broker under load'
 	$(call PROFILE,bin/profiles/cpu.pprof,profile)
 	$(GO) tool pprof -top -nodecount 25 bin/streambus bin/profiles/cpu.pprof
 
 .PHONY: profile-mem
-profile-mem: build ## what the broker allocates under a producer: bin/profiles/mem.pprof; BENCHTIME=10 (seconds) BENCH=regexp
-	@echo '== what a broker under load allocates'
+profile-mem: build ## allocation profile of a broker under produce load: bin/profiles/mem.pprof; BENCHTIME=10 (seconds) BENCH=regexp
+	@echo '== the allocation profile of a broker under load'
 	$(call PROFILE,bin/profiles/mem.pprof,allocs)
 	$(GO) tool pprof -top -nodecount 25 -sample_index=alloc_space bin/streambus bin/profiles/mem.pprof
 
 .PHONY: flamegraph
-flamegraph: profile-cpu ## the CPU profile as a picture to click on: bin/profiles/cpu.svg
+flamegraph: profile-cpu ## the CPU profile as an interactive flame graph: bin/profiles/cpu.svg
 	$(GO) run ./tools/flamegraph bin/profiles/cpu.pprof >bin/profiles/cpu.svg
 	@echo 'open bin/profiles/cpu.svg in a browser'
 
@@ -231,11 +231,17 @@ flamegraph: profile-cpu ## the CPU profile as a picture to click on: bin/profile
 test-docs: build ## run every shell block of the guides that is not marked as skipped, slow ones too; GUIDE=deploy.md runs one guide
 	GUIDES=all GUIDE=$(GUIDE) $(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 60m ./docs -run '^TestGuides$$'
 
-# CRASH_STATES: crash points of random histories; LACKS: histories that run out of room, descriptors or memory; KILLS: kill -9 of a process;
-# POWERCUTS: for each file system; FILLS: of a full disk;
-# FAULTS: histories of which every operation is made to fail; FLIPS: bits flipped, -1 is every one (about an hour); LIES:
-# histories within which each planted bug must be caught; SEEDS: of clusters; LEADERS: kill -9 of leaders in a
-# cluster of three; CHAOS: faults of such a cluster's links, disks and processes. POWERCUTS and FILLS need root, loop devices, mkfs.ext4 and mkfs.xfs.
+# CRASH_STATES  crash points in random histories
+# LACKS         histories that exhaust disk space, file descriptors or memory
+# KILLS         kill -9 of a process
+# POWERCUTS     power failures per file system; needs root, loop devices, mkfs.ext4 and mkfs.xfs
+# FILLS         full-disk runs; needs the same
+# FAULTS        histories in which each operation in turn is made to fail
+# FLIPS         bit flips; -1 flips every bit (about an hour)
+# LIES          histories within which each planted bug must be caught
+# SEEDS         simulated clusters
+# LEADERS       kill -9 of leaders in a three-broker cluster
+# CHAOS         network, disk and process faults in such a cluster
 .PHONY: crash
 crash: CRASH_STATES ?= 1000000
 crash: LACKS ?= 100000
@@ -249,7 +255,7 @@ crash: SEEDS ?= 1000000
 crash: LEADERS ?= 5000
 crash: CHAOS ?= 2000
 crash: export TEST_NIGHTLY := 1
-crash: build ## try to lose data, for hours; CRASH_STATES=1000000 LACKS=100000 KILLS=5000 POWERCUTS=100 FILLS=100 FAULTS=10 FLIPS=-1 LIES=2000 SEEDS=1000000 LEADERS=5000 CHAOS=2000
+crash: build ## crash and fault-injection tests that look for data loss, for hours; CRASH_STATES=1000000 LACKS=100000 KILLS=5000 POWERCUTS=100 FILLS=100 FAULTS=10 FLIPS=-1 LIES=2000 SEEDS=1000000 LEADERS=5000 CHAOS=2000
 	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./engine -run '^Test(Crash|Shortage)Anywhere$$' -crash.states=$(CRASH_STATES) -shortage.states=$(LACKS)
 	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./broker -run '^TestPowerCut' -broker.cuts=-1
 	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./engine/proof -proof.kills=$(KILLS) -proof.powercuts=$(POWERCUTS) -proof.fills=$(FILLS) \
@@ -257,10 +263,11 @@ crash: build ## try to lose data, for hours; CRASH_STATES=1000000 LACKS=100000 K
 	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 72h ./broker/sim -run '^(TestSeeds|TestTransactions|TestDamage|TestChanges|TestSurvival|TestModel|TestPlanted)$$' -sim.seeds=$(SEEDS) -sim.planted=-1 -model.histories=10000
 	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./scripts -run '^Test(LeaderKills|Chaos)$$' -scripts.kills=$(LEADERS) -scripts.faults=$(CHAOS)
 
-# PEER=cluster runs the same clients against three brokers, PEER=kafka against Apache Kafka, to try the tests; ROWS=regexp runs some clients; RECORD=1 writes docs/reference/clients.md.
+# PEER=cluster runs the same clients against three brokers, PEER=kafka against Apache Kafka to validate the tests.
+# ROWS=regexp selects clients. RECORD=1 writes docs/reference/clients.md.
 .PHONY: test-clients
 test-clients: PEER ?= streambus
-test-clients: build ## run real clients (Java, librdkafka, franz-go, Sarama, kafkajs, kafka-python, kcat, Kafka tools and Streams), odd requests against Apache Kafka, and loadscript's faults on three nodes of Kafka; installs them; needs root for apt-get
+test-clients: build ## run real clients (Java, librdkafka, franz-go, Sarama, kafkajs, kafka-python, kcat, Kafka tools and Streams), edge-case requests against Apache Kafka, and loadscript's faults on a three-node Kafka cluster; installs the clients; needs root for apt-get
 	sh broker/clients/install.sh
 	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 30m -parallel 8 ./broker/clients -args -peer=$(PEER) -rows='$(ROWS)' $(if $(RECORD),-record)
 	GUIDE=integrations.md $(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 10m -run '^TestGuides$$' ./docs
@@ -271,10 +278,10 @@ test-clients-once: build ## the part of test-clients that every change runs: eac
 	sh broker/clients/install.sh
 	$(TESTED) -tags $(TAGS),e2e,clients $(TEST) -parallel 4 -run '^TestClients$$' ./broker/clients
 
-# Fuzz functions are found, not listed: a new one is run without being named here.
+# Fuzz functions are discovered, so a new one needs no entry here.
 .PHONY: fuzz
 fuzz: FUZZTIME ?= 30s
-fuzz: ## run every fuzz function of the module for FUZZTIME=30s each; FUZZ=regexp chooses
+fuzz: ## run every fuzz function of the module for FUZZTIME=30s each; FUZZ=regexp selects some
 	@set -e; for pkg in $$($(GO) list ./...); do \
 		list=$$($(GO) test -list '$(or $(FUZZ),^Fuzz)' $$pkg) || { echo "$$list"; exit 1; }; \
 		for f in $$(echo "$$list" | grep '^Fuzz' || true); do \
@@ -284,23 +291,23 @@ fuzz: ## run every fuzz function of the module for FUZZTIME=30s each; FUZZ=regex
 	done
 
 .PHONY: docs
-docs: ## write the pages in docs/ that are made from the programs, the tables in the code and bench/results
+docs: ## regenerate docs/reference from the programs and bench/results
 	$(GO) test -count=1 ./broker/cmd/streambus ./broker/internal/metrics ./broker/internal/api -run '^Test(Docs|Served)$$' -rewrite
 	$(GO) test -count=1 ./broker/clients -run '^Test(Docs|Odd)$$' -rewrite
 	$(GO) test -count=1 ./loadscript/internal/script/docgen ./loadscript/cmd/loadscript -run '^Test(Page|Docs)$$' -update
 	$(GO) run ./tools/benchreport docs
 
 .PHONY: layers
-layers: ## who may import whom (tools/layers/policy.txt)
+layers: ## check the import policy (tools/layers/policy.txt)
 	$(GO) test -count=1 ./tools/layers
 
 .PHONY: clean
-clean: ## remove what make built and what the demo wrote
+clean: ## remove build output and demo results
 	rm -rf bin demo-results
 
 .PHONY: lint
-lint: ## gofmt, go vet (of loadscript for macOS, too) and staticcheck, tagged tests included; nothing built or downloaded is in git
-	@big="$$(git ls-tree -rl HEAD 2>/dev/null | awk '$$4 > 1048576 { print $$5 }')"; test -z "$$big" || { echo "$$big"; echo 'these files have more than 1 MiB: git rm --cached what was built or downloaded'; exit 1; }
+lint: ## gofmt, go vet (of loadscript for macOS, too) and staticcheck, tagged tests included; rejects committed files over 1 MiB
+	@big="$$(git ls-tree -rl HEAD 2>/dev/null | awk '$$4 > 1048576 { print $$5 }')"; test -z "$$big" || { echo "$$big"; echo 'these files exceed 1 MiB: remove build output and downloads with git rm --cached'; exit 1; }
 	@files="$$(gofmt -l $(filter-out bin/,$(wildcard */)))"; test -z "$$files" || { echo "$$files"; echo 'run gofmt -w on the files above'; exit 1; }
 	$(GO) vet -tags $(TAGS),e2e,clients ./...
 	$(GO) vet -tags= ./engine/internal/uring

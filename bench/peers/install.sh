@@ -1,6 +1,6 @@
 #!/bin/sh
-# Builds bin/peers and fetches the jars of the Apache Kafka that kafka.xml names into bin/peers-kafka, unless KAFKA_JARS names a directory
-# that has jars already. Without a JDK and Maven, Kafka is left out: `make benchmark-peers PEERS=nats`.
+# Builds bin/peers and downloads the Apache Kafka jars listed in kafka.xml to bin/peers-kafka, unless KAFKA_JARS is set.
+# Without a JDK and Maven, Kafka is skipped: `make benchmark-peers PEERS=nats`.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)

@@ -1,8 +1,8 @@
-"""A steady rate for a comparison of brokers: what bench/peers loads each of them with, by loadscript."""
+"""The fixed-rate load that bench/peers runs against each Kafka-compatible broker."""
 
 duration = param("duration", dur("10s"), help = "length of the run")
-rate = param("rate", "2k/s", help = "records per second, all producers together")
-brokers = param("brokers", "", help = "bootstrap host:port,… of the cluster; none: a broker of its own is started")
+rate = param("rate", "2k/s", help = "total records per second")
+brokers = param("brokers", "", help = "bootstrap host:port,… of the cluster; if empty, the run starts its own broker")
 
 orders = topic("orders", partitions = 10)
 
