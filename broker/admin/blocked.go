@@ -10,7 +10,7 @@ import (
 )
 
 // blockedReason explains which down brokers block the reassignments, with advice. It returns "" if there are none.
-func blockedReason(ctx context.Context, c *Client, under map[partitionKey]reassignment) string {
+func blockedReason(ctx context.Context, c *Client, running map[partitionKey]reassignment) string {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
 	nodes, _, err := c.nodes(ctx)
@@ -21,18 +21,18 @@ func blockedReason(ctx context.Context, c *Client, under map[partitionKey]reassi
 	if err != nil {
 		return ""
 	}
-	return describeBlocked(nodes, topics, under)
+	return describeBlocked(nodes, topics, running)
 }
 
 // describeBlocked computes blockedReason from the cluster's metadata; under are the reassignments in progress.
-func describeBlocked(nodes []Node, topics []kmsg.MetadataResponseTopic, under map[partitionKey]reassignment) string {
+func describeBlocked(nodes []Node, topics []kmsg.MetadataResponseTopic, running map[partitionKey]reassignment) string {
 	var leaderless nameList // partitions without a leader
 	var of, away []string
 	catchingUp := map[int32]bool{} // brokers whose replicas must still catch up
 	for _, t := range topics {
 		topic := deref(t.Topic, "")
 		for _, p := range t.Partitions {
-			r, moves := under[partitionKey{topic, p.Partition}]
+			r, moves := running[partitionKey{topic, p.Partition}]
 			if !moves {
 				continue
 			}

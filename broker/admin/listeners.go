@@ -42,20 +42,20 @@ func listenersOf(value map[string]string) (all []Listener) {
 	list := func(key string) []string {
 		return strings.FieldsFunc(value[key], func(r rune) bool { return r == ',' || r == ' ' })
 	}
-	spoken, told := map[string]string{}, map[string]string{}
+	protocolOf, advertised := map[string]string{}, map[string]string{}
 	for _, item := range list("listener.security.protocol.map") {
 		name, protocol, _ := strings.Cut(strings.ToUpper(item), ":")
-		spoken[name] = protocol
+		protocolOf[name] = protocol
 	}
 	for _, item := range list("advertised.listeners") {
 		name, address, _ := strings.Cut(item, "://")
-		told[strings.ToUpper(name)] = address
+		advertised[strings.ToUpper(name)] = address
 	}
 	controllers := strings.ToUpper(value["controller.listener.names"])
 	for _, item := range list("listeners") {
 		name, address, _ := strings.Cut(item, "://")
 		l := Listener{Name: strings.ToUpper(name), Address: address}
-		if t := told[l.Name]; strings.HasPrefix(t, ":") { // an empty advertised host is the listener's own
+		if t := advertised[l.Name]; strings.HasPrefix(t, ":") { // an empty advertised host is the listener's own
 			l.Address = address[:max(strings.LastIndexByte(address, ':'), 0)] + t
 		} else if t != "" {
 			l.Address = t
@@ -64,7 +64,7 @@ func listenersOf(value map[string]string) (all []Listener) {
 		if err != nil || host == "" || host == "0.0.0.0" || host == "::" || port == "0" || slices.Contains(strings.Split(controllers, ","), l.Name) {
 			continue
 		}
-		if l.Protocol = spoken[l.Name]; l.Protocol == "" {
+		if l.Protocol = protocolOf[l.Name]; l.Protocol == "" {
 			l.Protocol = l.Name
 		}
 		if strings.HasPrefix(l.Protocol, "SASL_") {

@@ -53,7 +53,7 @@ func (c *Client) Overview(ctx context.Context) (o Overview, err error) {
 	if err != nil {
 		return o, err
 	}
-	said, err := probeBrokers(ctx, c, nodes, all)
+	reported, err := probeBrokers(ctx, c, nodes, all)
 	if err != nil {
 		return o, err
 	}
@@ -65,9 +65,9 @@ func (c *Client) Overview(ctx context.Context) (o Overview, err error) {
 	running := o.queryController(ctx, c, informant)
 	o.count(all, running)
 	found := diagnose(&o, all, running, settings)
-	found.probeResult = said
+	found.probeResult = reported
 	c.measureProgress(ctx, found.laggards, func(id int32) bool {
-		return !slices.Contains(found.fenced, fmt.Sprint(id)) && !slices.Contains(said.full, fmt.Sprint(id)) && !said.isSilent(id)
+		return !slices.Contains(found.fenced, fmt.Sprint(id)) && !slices.Contains(reported.full, fmt.Sprint(id)) && !reported.isSilent(id)
 	})
 	o.Remarks = found.warnings(&o)
 	return o, nil
@@ -143,8 +143,8 @@ func describeNodes(ctx context.Context, c *Client) (all []Node, cluster string, 
 		return nil, "", nil, err
 	}
 	if resp.ErrorCode == 0 && resp.ControllerID < 0 {
-		if said, by := describeViaOthers(ctx, c, ask); by != nil {
-			resp, informant = said, by
+		if reported, by := describeViaOthers(ctx, c, ask); by != nil {
+			resp, informant = reported, by
 		}
 	}
 	if err := c.responseError("describe the cluster", resp.ErrorCode, resp.ErrorMessage); err != nil {

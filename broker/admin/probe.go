@@ -61,23 +61,23 @@ func brokersRequest() kmsg.Request {
 
 // describeViaOthers returns the response of any broker that knows the active controller; by is nil if none does. A
 // broker that knows no controller is partitioned or has a stalled disk, so its metadata may be stale.
-func describeViaOthers(ctx context.Context, c *Client, ask func() kmsg.Request) (said *kmsg.DescribeClusterResponse, by kmsg.Requestor) {
+func describeViaOthers(ctx context.Context, c *Client, ask func() kmsg.Request) (reported *kmsg.DescribeClusterResponse, by kmsg.Requestor) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	if _, err := c.kgo.Request(ctx, brokersRequest()); err != nil { // lets franz-go discover the brokers
 		return nil, nil
 	}
-	said, by, _ = firstResponse(ctx, c.kgo.DiscoveredBrokers(), ask, func(r *kmsg.DescribeClusterResponse) bool { return r.ErrorCode == 0 && r.ControllerID >= 0 })
-	return said, by
+	reported, by, _ = firstResponse(ctx, c.kgo.DiscoveredBrokers(), ask, func(r *kmsg.DescribeClusterResponse) bool { return r.ErrorCode == 0 && r.ControllerID >= 0 })
+	return reported, by
 }
 
 // firstResponse sends a request to the brokers concurrently, and returns the first accepted response and its sender. If
 // there is none, from is nil and err is the first error.
 func firstResponse[R kmsg.Response](ctx context.Context, of []*kgo.Broker, ask func() kmsg.Request, accept func(R) bool) (r R, from kmsg.Requestor, err error) {
 	type reply struct {
-		from kmsg.Requestor
-		said kmsg.Response
-		err  error
+		from     kmsg.Requestor
+		reported kmsg.Response
+		err      error
 	}
 	replies := make(chan reply, len(of))
 	var wg sync.WaitGroup
@@ -87,16 +87,16 @@ func firstResponse[R kmsg.Response](ctx context.Context, of []*kgo.Broker, ask f
 	for _, one := range of {
 		wg.Go(func() {
 			b := retrying{one}
-			said, err := b.Request(ctx, ask())
-			replies <- reply{b, said, err}
+			reported, err := b.Request(ctx, ask())
+			replies <- reply{b, reported, err}
 		})
 	}
 	for range of {
 		a := <-replies
 		if a.err != nil {
 			err = cmp.Or(err, a.err)
-		} else if said := a.said.(R); accept(said) {
-			return said, a.from, nil
+		} else if reported := a.reported.(R); accept(reported) {
+			return reported, a.from, nil
 		}
 	}
 	return r, nil, err
@@ -127,18 +127,18 @@ func probeBrokers(ctx context.Context, c *Client, nodes []Node, all []kmsg.Metad
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	said, full := make([]kmsg.Response, len(live)), make([]bool, len(live))
+	reported, full := make([]kmsg.Response, len(live)), make([]bool, len(live))
 	var wg sync.WaitGroup
 	for i, b := range client.SeedBrokers() {
 		wg.Go(func() {
-			said[i], _ = b.Request(ctx, kmsg.NewPtrMetadataRequest()) // nil if it does not respond
-			full[i] = said[i] != nil && isFull(ctx, b)
+			reported[i], _ = b.Request(ctx, kmsg.NewPtrMetadataRequest()) // nil if it does not respond
+			full[i] = reported[i] != nil && isFull(ctx, b)
 		})
 	}
 	wg.Wait()
 	offline := map[partitionKey]int32{}
 	for i, b := range live {
-		m, ok := said[i].(*kmsg.MetadataResponse)
+		m, ok := reported[i].(*kmsg.MetadataResponse)
 		if !ok {
 			h.silent = append(h.silent, b)
 			continue

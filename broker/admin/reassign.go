@@ -16,7 +16,7 @@ type ReassignOptions struct {
 	NoWait   bool  // return once the reassignments have started
 	DryRun   bool  // only return the plan
 	Progress func(left, all int)
-	Held     func(why string) // told when a reassignment waits for a broker that is down, or meets another throttle
+	Held     func(why string) // called when a reassignment waits for a broker that is down, or meets another throttle
 }
 
 // Assignment is a partition's replicas before and after a reassignment.
@@ -259,14 +259,14 @@ func (c *Client) currentAssignments(ctx context.Context, without int32) (racks m
 	// List the reassignments before the topics, so that one that completes in between still yields its target replicas.
 	// The broker that forwarded this request is then also as current as the controller, which another broker may not
 	// be.
-	under, err := c.reassignments(ctx, informant)
+	running, err := c.reassignments(ctx, informant)
 	if err != nil {
 		return nil, nil, err
 	}
 	topics, err := allTopicsFrom(ctx, c, informant)
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			leaving := under[partitionKey{deref(t.Topic, ""), p.Partition}].removing
+			leaving := running[partitionKey{deref(t.Topic, ""), p.Partition}].removing
 			at := slices.DeleteFunc(p.Replicas, func(b int32) bool { return slices.Contains(leaving, b) })
 			all = append(all, Assignment{deref(t.Topic, ""), p.Partition, at, at})
 		}

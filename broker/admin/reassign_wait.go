@@ -73,11 +73,11 @@ func (c *Client) startReassignments(ctx context.Context, all []Assignment) error
 
 // awaitReassignments waits until no reassignment is in progress, and keeps t in effect meanwhile. t may be nil.
 func (c *Client) awaitReassignments(ctx context.Context, how ReassignOptions, all int, t *throttle) error {
-	said, same := "", 0 // rounds without progress
+	reported, same := "", 0 // rounds without progress
 	applied := time.Now()
 	for last := -1; ; same++ {
-		under, err := c.reassignments(ctx, c.kgo)
-		left := len(under)
+		running, err := c.reassignments(ctx, c.kgo)
+		left := len(running)
 		all = max(all, left)
 		switch {
 		case ctx.Err() != nil && how.Throttle > 0:
@@ -95,9 +95,9 @@ func (c *Client) awaitReassignments(ctx context.Context, how ReassignOptions, al
 			how.Progress(left, all)
 			last, same = left, 0
 		case same%10 == 9 && how.Held != nil: // every 2 s
-			if why := blockedReason(ctx, c, under); why != "" && why != said {
+			if why := blockedReason(ctx, c, running); why != "" && why != reported {
 				how.Held(why)
-				said = why
+				reported = why
 			}
 		}
 		if t != nil && time.Since(applied) >= time.Second {
@@ -122,11 +122,11 @@ func (c *Client) reassignments(ctx context.Context, informant kmsg.Requestor) (m
 	if err != nil {
 		return nil, c.explain(what, err)
 	}
-	under := map[partitionKey]reassignment{}
+	running := map[partitionKey]reassignment{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			under[partitionKey{t.Topic, p.Partition}] = reassignment{p.AddingReplicas, p.RemovingReplicas}
+			running[partitionKey{t.Topic, p.Partition}] = reassignment{p.AddingReplicas, p.RemovingReplicas}
 		}
 	}
-	return under, c.responseError(what, resp.ErrorCode, resp.ErrorMessage)
+	return running, c.responseError(what, resp.ErrorCode, resp.ErrorMessage)
 }

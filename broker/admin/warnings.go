@@ -39,16 +39,16 @@ var internalOutages = map[string]string{
 // diagnose examines a cluster's partitions and brokers. settings are those of the under-replicated topics.
 func diagnose(o *Overview, all []kmsg.MetadataResponseTopic, running map[partitionKey]reassignment, settings map[string]map[string]string) findings {
 	f := findings{internal: map[string]nameList{}}
-	live, copies := map[int32]bool{}, 0
+	live, replicas := map[int32]bool{}, 0
 	for _, b := range o.Brokers {
 		live[b.ID] = b.State == "here"
-		copies += b.Copies
+		replicas += b.Copies
 	}
 	for _, b := range o.Brokers {
 		switch id := fmt.Sprint(b.ID); {
 		case b.State == "away":
 			f.fenced = append(f.fenced, id)
-		case b.Copies == 0 && copies >= len(o.Brokers):
+		case b.Copies == 0 && replicas >= len(o.Brokers):
 			f.empty = append(f.empty, id)
 		}
 	}

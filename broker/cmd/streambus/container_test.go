@@ -7,7 +7,7 @@ func TestContainerLoopbackWarning(t *testing.T) {
 	for _, c := range []struct {
 		pid       int
 		listeners string
-		told      bool
+		warns     bool
 	}{
 		{1, "", true},
 		{1, "PLAINTEXT://127.0.0.1:9092", true},
@@ -23,7 +23,7 @@ func TestContainerLoopbackWarning(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if warning := containerLoopbackWarning(c.pid, cfg); (warning != "") != c.told {
+		if warning := containerLoopbackWarning(c.pid, cfg); (warning != "") != c.warns {
 			t.Errorf("PID %d with listeners %q: warning %q", c.pid, c.listeners, warning)
 		}
 	}

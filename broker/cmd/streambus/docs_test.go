@@ -27,8 +27,8 @@ func TestDocs(t *testing.T) {
 
 // TestEveryCommandHasHelp requires a summary of every command, and an example of those with flags.
 func TestEveryCommandHasHelp(t *testing.T) {
-	var look func(c *cobra.Command)
-	look = func(c *cobra.Command) {
+	var check func(c *cobra.Command)
+	check = func(c *cobra.Command) {
 		if c.Short == "" || strings.HasSuffix(c.Short, ".") {
 			t.Errorf("%s: bad summary %q", c.CommandPath(), c.Short)
 		}
@@ -36,8 +36,8 @@ func TestEveryCommandHasHelp(t *testing.T) {
 			t.Errorf("%s has flags and no example", c.CommandPath())
 		}
 		for _, sub := range c.Commands() {
-			look(sub)
+			check(sub)
 		}
 	}
-	look(rootCommand())
+	check(rootCommand())
 }

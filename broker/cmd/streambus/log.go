@@ -55,8 +55,8 @@ SCRAM credentials: do not share them.
 				return fmt.Errorf("%w: --from and --max must not be negative", errUsage)
 			}
 			o.From, o.Records = batch.Offset(from), o.Records || o.Values
-			damage, err := inspectPaths(c, args, o, f, nil)
-			return failOnCorruption(damage, err, "")
+			corrupt, err := inspectPaths(c, args, o, f, nil)
+			return failOnCorruption(corrupt, err, "")
 		},
 	}
 	c.Flags().BoolVar(&o.Records, "records", false, "also print a row for each record")
@@ -90,8 +90,8 @@ Exit codes: 0 no corruption, 1 corruption found, 75 the data directory is in use
 				return failure{err}
 			}
 			defer unlock()
-			damage, err := inspectPaths(c, args, o, f, show.NewProgress(c.ErrOrStderr()))
-			return failOnCorruption(damage, err, "restore the files from a backup; `streambus log repair` rebuilds derived files such as indexes")
+			corrupt, err := inspectPaths(c, args, o, f, show.NewProgress(c.ErrOrStderr()))
+			return failOnCorruption(corrupt, err, "restore the files from a backup; `streambus log repair` rebuilds derived files such as indexes")
 		},
 	}
 	c.Flags().BoolVar(&o.Compacted, "compacted", false, "treat the logs as compacted, so that offset gaps are not corruption")
@@ -159,7 +159,7 @@ The broker must be stopped. Exit codes: 0 no corruption remains, 1 corruption re
 }
 
 // inspectPaths dumps or verifies paths and returns the number of corrupt ranges. bar may be nil.
-func inspectPaths(c *cobra.Command, paths []string, o inspect.Options, f format, bar *show.Progress) (damage int, err error) {
+func inspectPaths(c *cobra.Command, paths []string, o inspect.Options, f format, bar *show.Progress) (corrupt int, err error) {
 	out := bufio.NewWriterSize(c.OutOrStdout(), 64<<10)
 	printer := show.New(f.json, out)
 	if bar != nil {
@@ -177,11 +177,11 @@ func inspectPaths(c *cobra.Command, paths []string, o inspect.Options, f format,
 	if err := out.Flush(); err != nil && !errors.Is(err, syscall.EPIPE) {
 		errs = append(errs, err)
 	}
-	damage, notes := printer.Found()
+	corrupt, notes := printer.Found()
 	if o.Verify && len(errs) < len(paths) { // if every path failed, "0 corrupt" would mislead
-		fmt.Fprintf(c.ErrOrStderr(), "%d corrupt, %d notes\n", damage, notes)
+		fmt.Fprintf(c.ErrOrStderr(), "%d corrupt, %d notes\n", corrupt, notes)
 	}
-	return damage, errors.Join(errs...)
+	return corrupt, errors.Join(errs...)
 }
 
 func inspectPath(name string, o inspect.Options, sink inspect.Sink) error {
@@ -193,9 +193,9 @@ func inspectPath(name string, o inspect.Options, sink inspect.Sink) error {
 	if !o.Verify {
 		return inspect.Path(fsys, name, o, sink)
 	}
-	segments, err := kafkaSegments(name)
-	if err != nil || segments == nil {
-		return errors.Join(err, inspect.Path(fsys, name, o, sink))
+	segments := kafkaSegments(name)
+	if segments == nil {
+		return inspect.Path(fsys, name, o, sink)
 	}
 	o.Compacted = true // Kafka's files do not record the cleanup policy
 	for _, s := range segments {
@@ -207,17 +207,17 @@ func inspectPath(name string, o inspect.Options, sink inspect.Sink) error {
 }
 
 // kafkaSegments lists the segments of an Apache Kafka partition directory. It returns nil for any other path.
-func kafkaSegments(dir string) ([]string, error) {
+func kafkaSegments(dir string) []string {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return nil, nil // a file or a missing path; inspect.Path reports the error
+		return nil // a file or a missing path; inspect.Path reports the error
 	}
 	var segments []string
 	kafka := false
 	for _, e := range entries {
 		switch {
 		case e.Name() == "log.meta", e.Name() == "checkpoint":
-			return nil, nil
+			return nil
 		case e.Name() == "partition.metadata", e.Name() == "leader-epoch-checkpoint":
 			kafka = true
 		case strings.HasSuffix(e.Name(), ".log"):
@@ -225,10 +225,10 @@ func kafkaSegments(dir string) ([]string, error) {
 		}
 	}
 	if !kafka {
-		return nil, nil
+		return nil
 	}
 	slices.Sort(segments)
-	return segments, nil
+	return segments
 }
 
 func explainFile(err error) error {
@@ -241,9 +241,9 @@ func explainFile(err error) error {
 	return err
 }
 
-func failOnCorruption(damage int, err error, advice string) error {
-	if damage > 0 {
-		found := fmt.Sprintf("corrupt ranges found: %d", damage)
+func failOnCorruption(corrupt int, err error, advice string) error {
+	if corrupt > 0 {
+		found := fmt.Sprintf("corrupt ranges found: %d", corrupt)
 		if advice != "" {
 			found += "; " + advice
 		}

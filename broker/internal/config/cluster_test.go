@@ -17,7 +17,7 @@ func TestCluster(t *testing.T) {
 		clients string // first client listener
 		problem string
 	}{
-		{"alone", nil, "", "PLAINTEXT", ""},
+		{"standalone", nil, "", "PLAINTEXT", ""},
 		{"single-node Kafka", []string{"listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093", "controller.listener.names=CONTROLLER", "controller.quorum.bootstrap.servers=localhost:9093"}, "", "PLAINTEXT", ""},
 		{"three-node Kafka", []string{"listeners=CONTROLLER://127.0.0.1:9093,PLAINTEXT://127.0.0.1:9092", "controller.listener.names=CONTROLLER", "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT", three}, "CONTROLLER", "PLAINTEXT", ""},
 		{"static voters", []string{"listeners=CONTROLLER://127.0.0.1:9093,PLAINTEXT://127.0.0.1:9092", "controller.listener.names=CONTROLLER", "listener.security.protocol.map=CONTROLLER:PLAINTEXT", "controller.quorum.voters=1@a:9093,2@b:9093"}, "CONTROLLER", "PLAINTEXT", ""},
@@ -25,7 +25,7 @@ func TestCluster(t *testing.T) {
 		{"no inter-broker listener", []string{three}, "", "", "there is no inter-broker listener"},
 		{"shared listener", []string{"inter.broker.listener.name=PLAINTEXT", three}, "", "", "clients and brokers cannot share a listener, and PLAINTEXT is the inter-broker listener"},
 		{"no client listener", []string{"listeners=CONTROLLER://127.0.0.1:9093", "controller.listener.names=CONTROLLER", "listener.security.protocol.map=CONTROLLER:PLAINTEXT", three}, "", "", "CONTROLLER is for brokers only (controller.listener.names): add a listener for clients"},
-		{"a login", []string{"listeners=PLAINTEXT://127.0.0.1:9092,SASL_SSL://127.0.0.1:9093", "inter.broker.listener.name=SASL_SSL", three}, "", "", "by their certificates"},
+		{"SASL between brokers", []string{"listeners=PLAINTEXT://127.0.0.1:9092,SASL_SSL://127.0.0.1:9093", "inter.broker.listener.name=SASL_SSL", three}, "", "", "by their certificates"},
 		{"replicas on a standalone broker", []string{"default.replication.factor=3"}, "", "", "a standalone broker"},
 		{"invalid override", []string{"inter.broker.address.overrides=2@10.0.0.7:9093"}, "", "", "must be host:port=host:port"},
 	} {

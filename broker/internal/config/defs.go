@@ -84,7 +84,7 @@ var brokerDefs = []Def{
 		Doc: "The maximum number of commit log files. More files absorb a longer burst before the segments must catch up, but take more disk space and lengthen crash recovery."},
 	{Name: "connections.max.idle.ms", Kind: Long, Default: "600000",
 		Doc: "Close a connection that has been idle, with no pending request, for this long. A negative value disables the timeout."},
-	{Name: "disk.io", Kind: String, Default: "auto", Check: checkIO, Own: true, Importance: Low,
+	{Name: "disk.io", Kind: String, Default: "auto", Check: oneOf("auto", "uring", "sync"), Own: true, Importance: Low,
 		Doc: "The disk I/O backend (the same as --io). auto: io_uring with direct I/O if the kernel and the file system allow it, otherwise sync. uring: io_uring, or fail at startup. sync: buffered system calls. The startup log line names the backend in use."},
 	{Name: "large.batch.cache.bytes", Kind: Long, Default: "1073741824", Lo: 0, Hi: 1024 * gib, Own: true,
 		Doc: "Memory for the newest large batches, which direct I/O keeps out of the page cache. Consumers and followers that lag by less than this, over all partitions, read nothing from disk. It is allocated on demand, never released, and capped at a sixteenth of the memory limit. 0 sends all writes through the page cache."},

@@ -189,13 +189,6 @@ func checkHTTP(v Value) string {
 	return problem
 }
 
-func checkIO(v Value) string {
-	if v.Raw != "auto" && v.Raw != "uring" && v.Raw != "sync" {
-		return "it must be auto, uring or sync"
-	}
-	return ""
-}
-
 func checkLogDirs(v Value) string {
 	if len(v.Items) > 1 {
 		return "only one data directory is supported; combine several disks with RAID or LVM"
