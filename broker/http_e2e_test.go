@@ -104,14 +104,14 @@ func TestMetricsReflectTraffic(t *testing.T) {
 
 // everyNameIsDocumented checks that each served metric is in docs/reference/metrics.md with its type, and that each
 // unconditional documented metric is served.
-func everyNameIsDocumented(t *testing.T, metrics string) {
+func everyNameIsDocumented(t *testing.T, scraped string) {
 	t.Helper()
 	docs, err := os.ReadFile("../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	served := map[string]bool{}
-	for _, m := range regexp.MustCompile(`(?m)^# TYPE (\S+) (\S+)$`).FindAllStringSubmatch(metrics, -1) {
+	for _, m := range regexp.MustCompile(`(?m)^# TYPE (\S+) (\S+)$`).FindAllStringSubmatch(scraped, -1) {
 		served[m[1]] = true
 		if strings.HasPrefix(m[1], "go_") || strings.HasPrefix(m[1], "process_") {
 			continue
@@ -120,7 +120,7 @@ func everyNameIsDocumented(t *testing.T, metrics string) {
 			t.Errorf("%s (%s) is served and not documented", m[1], m[2])
 		}
 	}
-	for _, d := range append(append([]*metrics.Def{}, metrics.Own...), metrics.Kafka...) {
+	for _, d := range append(append([]*metrics.Def{}, metrics.Native...), metrics.Kafka...) {
 		if !served[d.Name] {
 			t.Errorf("%s is documented and not served", d.Name)
 		}
