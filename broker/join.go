@@ -15,10 +15,10 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/follow"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/replication"
 	"github.com/streambus/streambus/broker/internal/topics"
 )
 
@@ -59,7 +59,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 		}
 		return early.Session(p)
 	})}, listen.Options{Logger: b.o.Logger, IdleTimeout: time.Hour, BudgetBytes: peerBytes(b.memory)})
-	o.followers = follow.New(o.followerOptions(store, live, b.memory.Replication))
+	o.followers = replication.New(o.followerOptions(store, live, b.memory.Replication))
 	waits := o.cluster.Lifecycle.Waiting
 	b.health.waits.Store(&waits)
 	b.health.cluster.Store(o.cluster)
@@ -110,23 +110,23 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 }
 
 // followerOptions returns the options for replicating from leaders.
-func (o *membership) followerOptions(store *meta.Store, live *config.Live, bufferBytes int64) follow.Options {
+func (o *membership) followerOptions(store *meta.Store, live *config.Live, bufferBytes int64) replication.Options {
 	c, node := o.config, o.node()
-	return follow.Options{
+	return replication.Options{
 		Node: node, Dialer: o.calls.Dialer, Logger: o.logger,
 		Target: func(id int32) peer.Target { return peer.TargetOf(store.Image().Registered[id]) },
-		Epoch: func() int64 {
+		BrokerEpoch: func() int64 {
 			if x := store.Image().Registered[node]; x != nil {
 				return x.Epoch
 			}
 			return -1
 		},
-		Lost: o.cluster.Detector.Failed, Met: o.cluster.Detector.Reached,
+		Disconnected: o.cluster.Detector.Failed, Connected: o.cluster.Detector.Reached,
 		MaxWait: millis(c, "replica.fetch.wait.max.ms"), Backoff: millis(c, "replica.fetch.backoff.ms"),
 		Rate: func(at control.Partition) int64 {
 			return throttleRate(live.View(), store.Image().ByID.Get(at.Topic), node, at.Index)
 		},
-		MaxBytes: c.Int("replica.fetch.response.max.bytes"), Partition: c.Int("replica.fetch.max.bytes"),
+		MaxBytes: c.Int("replica.fetch.response.max.bytes"), PartitionBytes: c.Int("replica.fetch.max.bytes"),
 		BufferBytes: bufferBytes,
 	}
 }

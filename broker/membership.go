@@ -11,12 +11,12 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/follow"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/replication"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/broker/internal/txn/remote"
 	"github.com/streambus/streambus/engine"
@@ -35,7 +35,7 @@ type membership struct {
 	logger    *slog.Logger
 	topics    *topics.Registry // set before handlers
 	cluster   *cluster.Cluster
-	followers *follow.Followers
+	followers *replication.Manager
 	server    *listen.Server             // of the inter-broker listener
 	handlers  atomic.Pointer[api.Server] // nil until the topics are open; until then only cluster calls are served
 	listener  config.Listener
@@ -84,9 +84,9 @@ func (o *membership) member() topics.Cluster {
 		Node: o.node(), Lag: millis(o.config, "replica.lag.time.max.ms"),
 		ProposeISR: o.cluster.Lifecycle.ProposeISR,
 		StartFetching: func(p *partition.Partition, of topics.FetchTarget) {
-			o.followers.Follow(p, of.Partition, of.Leader, of.Rebuild)
+			o.followers.Start(p, of.Partition, of.Leader, of.Rebuild)
 		},
-		StopFetching: o.followers.Leave,
+		StopFetching: o.followers.Stop,
 		LeaveISR:     o.cluster.Lifecycle.LeaveISR, ReportOffline: o.cluster.Lifecycle.ReportOffline, Resign: o.cluster.Lifecycle.Resign,
 		Create: func(ctx context.Context, s topics.Spec) error {
 			return errors.Join(o.cluster.Peers.Change(ctx, rpc.CallCreateTopic, rpc.TopicSpec(s)), o.topics.Await(ctx, o.topics.Store().Image().Index()))

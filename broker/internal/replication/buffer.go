@@ -1,4 +1,4 @@
-package follow
+package replication
 
 import (
 	"sync"
@@ -47,7 +47,7 @@ func (b *buffer) Release() {
 	}
 	switch refs := b.refs.Add(-1); {
 	case refs < 0:
-		panic("follow: buffer released more often than retained")
+		panic("replication: buffer released more often than retained")
 	case refs == 0:
 		size := int64(len(b.memory.B))
 		mappings.Put(b.memory, b.budget.Free()+size)

@@ -1,4 +1,4 @@
-// Package follow replicates partitions from their leaders to this broker.
+// Package replication is the follower's side of replication: it fetches partitions from their leaders.
 //
 //	leader                                       this broker
 //	 appended ─┬─▶ response to a waiting fetch ──▶ verified, appended ──▶ flushed
@@ -8,15 +8,16 @@
 // There is one connection for each leader, with up to three fetches outstanding. A fetch names only the partitions that
 // have flushed a response since the last one, so an idle partition costs nothing. One group commit flushes all of them.
 //
-// It does not decide which leader to follow (topics does, by the metadata), nor what a log may receive (partition, engine).
+// Package topics decides from the metadata which leader to follow, and packages partition and engine decide what a log
+// may append. The leader's side is in package api.
 //
-//	follow.go    Followers: which partition is fetched from which leader
-//	source.go    one leader: the fetch loop, and the state of each partition
-//	line.go      the connection, and its reader
-//	buffer.go    pooled response buffers, from which the engine borrows batches
-//	cut.go       truncation after a divergence
-//	throttle.go  replication quotas, and the sizes of responses and windows
-//	lack.go      logging of an unreachable leader
+//	manager.go       Manager: which partition is fetched from which leader
+//	fetcher.go       one leader: the fetch loop, and the state of each partition
+//	connection.go    the connection, and its reader
+//	buffer.go        pooled response buffers, from which the engine borrows batches
+//	realign.go       truncation and reset of a diverged log
+//	throttle.go      replication quotas, and the sizes of responses and windows
+//	reachability.go  logging of an unreachable leader
 //
 // # Pipelining
 //
@@ -36,7 +37,7 @@
 //	F1  A fetch offset is an acknowledgement, so it is never above this broker's flushed end.
 //	F2  A response counts only in the leader epoch in which it was requested. Each response names that epoch.
 //	F3  An error of one partition makes that partition back off, and no other.
-//	F4  A response is appended only if it continues the log (partition.Continuity). The engine cannot check that, because
-//	    compaction leaves gaps between batches.
+//	F4  A response is appended only if it continues the log (partition.Continuity). The engine cannot check that,
+//	    because compaction leaves gaps between batches.
 //	F5  A probe is sent only when the whole log is flushed, so the leader's divergence check covers all of it.
-package follow
+package replication

@@ -1,4 +1,4 @@
-package follow
+package replication
 
 import (
 	"testing"
@@ -7,17 +7,18 @@ import (
 	"github.com/streambus/streambus/broker/internal/partition"
 )
 
-// BenchmarkLeave has a broker that copies many partitions leave one of them, as it does for all after a failover. That must not depend on how many there are.
+// BenchmarkLeave stops one of many replicated partitions, as a failover does for all of them. The cost must not depend
+// on their number.
 func BenchmarkLeave(b *testing.B) {
 	f := New(Options{})
-	f.sources[2] = newSource(f, 2)
+	f.fetchers[2] = newFetcher(f, 2)
 	all := make([]*partition.Partition, b.N)
 	for i := range all {
 		all[i] = new(partition.Partition)
-		f.Follow(all[i], control.Partition{Topic: topic, Index: int32(i)}, 2, false)
+		f.Start(all[i], control.Partition{Topic: topic, Index: int32(i)}, 2, false)
 	}
 	b.ResetTimer()
 	for _, p := range all {
-		f.Leave(p, nil)
+		f.Stop(p, nil)
 	}
 }

@@ -1,4 +1,4 @@
-package follow
+package replication
 
 import (
 	"bytes"
@@ -16,18 +16,18 @@ import (
 
 // covering is a response for partition 0 that covers [from, next) of the leader's log.
 func covering(from, next int64, records ...[]byte) wire.FetchResponsePartition {
-	p := told(0, 5, 0, records...)
+	p := response(0, 5, 0, records...)
 	p.Tags.Covers = wire.OffsetRange{From: from, Next: next}
 	return p
 }
 
-// fetches checks what the next fetch says of partition 0. An offset of -1 means that it is not named.
-func (f *follower) fetches(offset int64, window int32) {
+// wantFetch checks partition 0 in the next fetch. An offset of -1 means that the fetch omits it.
+func (f *follower) wantFetch(offset int64, window int32) {
 	f.t.Helper()
 	synctest.Wait()
-	f.s.flushed()
+	f.fetcher.acknowledgeFlushed()
 	got := wire.FetchRequestPartition{FetchOffset: -1}
-	for _, topic := range f.s.request().Topics {
+	for _, topic := range f.fetcher.request().Topics {
 		for _, p := range topic.Partitions {
 			if p.PartitionIndex == 0 {
 				got = p
@@ -39,8 +39,8 @@ func (f *follower) fetches(offset int64, window int32) {
 	}
 }
 
-// TestPipelinedAcknowledgements: the follower acknowledges each response when it is flushed, and not before, while later
-// ones are still on their way to the disk.
+// TestPipelinedAcknowledgements checks that the follower acknowledges each response when it is flushed, and not before,
+// while later ones are still being flushed.
 func TestPipelinedAcknowledgements(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -53,58 +53,58 @@ func TestPipelinedAcknowledgements(t *testing.T) {
 			return nil
 		}))
 		defer close(gate)
-		f.all.o.Partition = 1000
-		f.fetches(0, 0)
-		f.take(covering(0, 1, batchAt(0, 5)))
+		f.manager.o.PartitionBytes = 1000
+		f.wantFetch(0, 0)
+		f.apply(covering(0, 1, batchAt(0, 5)))
 		time.Sleep(time.Second) // for the engine's own flushes
-		f.fetches(1, 4000)
+		f.wantFetch(1, 4000)
 
 		gated.Store(true)
-		f.hear(covering(1, 2, batchAt(1, 5)))
-		f.fetches(-1, 0)
-		f.hear(covering(2, 3, batchAt(2, 5)))
-		f.fetches(-1, 0)
+		f.deliver(covering(1, 2, batchAt(1, 5)))
+		f.wantFetch(-1, 0)
+		f.deliver(covering(2, 3, batchAt(2, 5)))
+		f.wantFetch(-1, 0)
 		for end := int64(2); end <= 3; end++ {
-			for synctest.Wait(); f.of[0].Log().FlushedEnd() < batch.Offset(end); synctest.Wait() {
+			for synctest.Wait(); f.partitions[0].Log().FlushedEnd() < batch.Offset(end); synctest.Wait() {
 				gate <- struct{}{}
 			}
-			f.fetches(end, 4000)
+			f.wantFetch(end, 4000)
 		}
 	})
 }
 
-// TestResponseAfterADroppedOne: the engine accepts gaps between batches, so the follower itself must tell a dropped
-// response from a compacted range (F4).
+// TestResponseAfterADroppedOne checks F4. The engine accepts gaps between batches, so the follower itself must
+// distinguish a dropped response from a compacted range.
 func TestResponseAfterADroppedOne(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFollower(t, disk.NewMem())
-		f.all.o.Partition = 1000
-		f.take(covering(0, 5, batchAt(0, 5))) // offsets 1 to 4 are compacted away
-		f.take(covering(5, 6, batchAt(5, 5)))
-		f.fetches(6, 4000)
+		f.manager.o.PartitionBytes = 1000
+		f.apply(covering(0, 5, batchAt(0, 5))) // offsets 1 to 4 are compacted away
+		f.apply(covering(5, 6, batchAt(5, 5)))
+		f.wantFetch(6, 4000)
 
 		corrupt := batchAt(6, 5)
 		corrupt[len(corrupt)-1]++
-		f.take(covering(6, 7, corrupt))
-		f.take(covering(7, 8, batchAt(7, 5)))
-		f.has(0, 6, 0)
-		f.fetches(-1, 0)
-		time.Sleep(f.all.o.Backoff)
-		f.s.rested()
-		f.fetches(6, 0)
+		f.apply(covering(6, 7, corrupt))
+		f.apply(covering(7, 8, batchAt(7, 5)))
+		f.wantOffsets(0, 6, 0)
+		f.wantFetch(-1, 0)
+		time.Sleep(f.manager.o.Backoff)
+		f.fetcher.releaseDelayed()
+		f.wantFetch(6, 0)
 
-		f.take(covering(8, 9, batchAt(8, 5))) // the leader sent it before it rewound
-		f.fetches(6, 0)
-		f.take(covering(6, 8, batchAt(6, 5), batchAt(7, 5)))
-		f.fetches(8, 4000)
-		f.s.askAll() // a new connection
-		f.fetches(8, 0)
+		f.apply(covering(8, 9, batchAt(8, 5))) // the leader sent it before it rewound
+		f.wantFetch(6, 0)
+		f.apply(covering(6, 8, batchAt(6, 5), batchAt(7, 5)))
+		f.wantFetch(8, 4000)
+		f.fetcher.refetchAll() // a new connection
+		f.wantFetch(8, 0)
 	})
 }
 
-// TestBufferReturnsToTheBudget: a response buffer stays out until the engine has released every batch in it, also when a
-// batch in the middle is rejected.
+// TestBufferReturnsToTheBudget checks that a response buffer is reused only after the engine has released every batch
+// in it, even if one batch is rejected.
 func TestBufferReturnsToTheBudget(t *testing.T) {
 	t.Parallel()
 	f := newFollower(t, disk.NewMem())
@@ -122,10 +122,10 @@ func TestBufferReturnsToTheBudget(t *testing.T) {
 	if newBuffer(budget, 1) != nil {
 		t.Fatal("a buffer exceeds the budget")
 	}
-	in := told(0, 5, 0)
+	in := response(0, 5, 0)
 	in.Records = buf.memory.B[:copy(buf.memory.B, run)]
 	response := wire.FetchResponse{Topics: []wire.FetchResponseTopic{{TopicID: wire.UUID(topic), Partitions: []wire.FetchResponsePartition{in}}}}
-	if err := f.s.takeAll(&response, buf); err != nil {
+	if err := f.fetcher.handleResponse(&response, buf); err != nil {
 		t.Fatal(err)
 	}
 	buf.Release()
@@ -134,7 +134,7 @@ func TestBufferReturnsToTheBudget(t *testing.T) {
 	reused := newBuffer(budget, len(run))
 	defer reused.Release()
 	clear(reused.memory.B)
-	log := f.of[0].Log()
+	log := f.partitions[0].Log()
 	testenv.Eventually(t, "two batches are flushed", func() bool { return log.FlushedEnd() == 2 })
 	span, err := log.Read(0, 2, len(run))
 	if err != nil {
