@@ -11,13 +11,14 @@ import (
 	"github.com/streambus/streambus/broker/internal/acl"
 )
 
-// ErrOverlap: the filters of one request fit the same rules again and again (Kafka, which takes 10,000 deletions: POLICY_VIOLATION).
-var ErrOverlap = errors.New("the filters fit the same access rules too often; ask in several requests")
+// ErrOverlap reports that the filters of one request match the same ACLs too often (Kafka, which allows 10,000
+// deletions: POLICY_VIOLATION).
+var ErrOverlap = errors.New("the filters match the same ACLs too often; split them into several requests")
 
-// maxOverlap is how many rules one request may name more than once.
+// maxOverlap is how many repeated matches one request may have.
 const maxOverlap = 10_000
 
-// ACLs are all access rules. Like an Image they never change, so that who has made something of them can tell by the pointer.
+// ACLs is the set of all ACLs. Like an Image it is immutable, so callers can detect a change by comparing pointers.
 type ACLs struct{ index acl.Index }
 
 // Index returns the rules. A nil ACLs has none.
@@ -31,11 +32,11 @@ func (a *ACLs) Index() acl.Index {
 // all lists the rules in the order of acl.Compare.
 func (a *ACLs) all() []acl.Rule { return slices.SortedFunc(a.Index().All(), acl.Compare) }
 
-// Find lists the rules that fit a filter, in the order of acl.Compare.
+// Find returns the rules that match a filter, in the order of acl.Compare.
 func (a *ACLs) Find(f acl.Filter) []acl.Rule { return a.Index().Find(f) }
 
-// CreateACLs adds rules; one that is there already is no error. The caller has checked them (acl.Rule.Check). Many are written in several
-// batches, of which a crash may leave the first. Errors: the journal's.
+// CreateACLs adds rules that the caller has checked (acl.Rule.Check); an existing one is not an error. A large request
+// is written in several batches, and a crash may leave only the first ones. Errors: the journal's.
 func (s *Store) CreateACLs(ctx context.Context, rules []acl.Rule) error {
 	return s.steps(ctx, func(i *Image) ([]record, error) {
 		fresh := map[acl.Rule]bool{}
@@ -47,8 +48,8 @@ func (s *Store) CreateACLs(ctx context.Context, rules []acl.Rule) error {
 	})
 }
 
-// DeleteACLs ends the rules that fit any of the filters, and gives those that fitted each, which may be the same. Errors: ErrOverlap, or the
-// journal's.
+// DeleteACLs deletes the rules that match any of the filters, and returns each filter's matches, which may overlap.
+// Errors: ErrOverlap, the journal's.
 func (s *Store) DeleteACLs(ctx context.Context, filters []acl.Filter) (found [][]acl.Rule, err error) {
 	found = make([][]acl.Rule, len(filters))
 	err = s.steps(ctx, func(i *Image) ([]record, error) {
@@ -67,7 +68,7 @@ func (s *Store) DeleteACLs(ctx context.Context, filters []acl.Filter) (found [][
 	return found, err
 }
 
-// aclRecords divides rules so that each record fits a batch.
+// aclRecords splits rules into records that each fit in a batch.
 func aclRecords(k kind, rules []acl.Rule) (out []record) {
 	bytes := 0
 	for at, r := range rules {
@@ -82,7 +83,7 @@ func aclRecords(k kind, rules []acl.Rule) (out []record) {
 	return out
 }
 
-// setACLs changes the rules.
+// setACLs applies an aclsCreated or aclsDeleted record.
 func (d *draft) setACLs(r record) error {
 	rules := d.ACLs.Index()
 	for _, rule := range r.acls {

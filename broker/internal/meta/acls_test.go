@@ -21,7 +21,7 @@ func rulesOf(n int) []acl.Rule {
 	return rules
 }
 
-// 10,000 rules outlive a restart, a snapshot, and a restart after it.
+// TestACLsOutliveASnapshot checks 10,000 rules across a restart, a snapshot, and another restart.
 func TestACLsOutliveASnapshot(t *testing.T) {
 	j := &memory{}
 	s := open(t, j)
@@ -57,7 +57,7 @@ func TestAlterACLs(t *testing.T) {
 	}
 	before, batches := s.Image().ACLs, len(j.batches)
 	if err := s.CreateACLs(t.Context(), rules[:1]); err != nil || s.Image().ACLs != before || len(j.batches) != batches {
-		t.Errorf("a rule that is there was made again: %v", err)
+		t.Errorf("an existing rule was created again: %v", err)
 	}
 	every := acl.Filter{Type: acl.Any, Pattern: acl.Any, Op: acl.Any, Permission: acl.Any}
 	named := every
@@ -67,7 +67,7 @@ func TestAlterACLs(t *testing.T) {
 		t.Errorf("%v, %v", found, err)
 	}
 	if s = open(t, j); !slices.Equal(s.Image().ACLs.Find(every), []acl.Rule{rules[0], rules[2]}) {
-		t.Errorf("left are %v", s.Image().ACLs.Find(every))
+		t.Errorf("remaining rules: %v", s.Image().ACLs.Find(every))
 	}
 	if _, err = s.DeleteACLs(t.Context(), []acl.Filter{every}); err != nil || s.Image().ACLs != nil {
 		t.Errorf("%v, %v", err, s.Image().ACLs)
@@ -101,7 +101,7 @@ func TestFiltersThatOverlap(t *testing.T) {
 	}
 }
 
-// Rules are stored as they were ever stored: directories with these bytes are about.
+// TestStoredRule pins the stored encoding of a rule, which existing data directories contain.
 func TestStoredRule(t *testing.T) {
 	rule := acl.Rule{Type: acl.Group, Pattern: acl.Prefixed, Name: "g", Principal: "User:a", Host: "*", Op: acl.Read, Permission: acl.Deny}
 	for k, want := range map[kind]string{

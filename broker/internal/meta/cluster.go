@@ -8,16 +8,17 @@ import (
 )
 
 var (
-	// ErrNotController: another broker decides on the metadata, or nobody does for the moment. Nothing was changed, unless it is quorum.ErrUnknown, too.
+	// ErrNotController reports that another broker is the active controller, or none is. Nothing was changed, unless
+	// the error also wraps quorum.ErrUnknown.
 	ErrNotController = errors.New("this broker is not the controller")
-	// ErrClustered: the data directory is a cluster member's, and was opened as that of a broker that is alone.
+	// ErrClustered reports that a cluster member's data directory was opened as a standalone broker's.
 	ErrClustered = errors.New("the data directory belongs to a cluster")
 )
 
-// NoBroker stands where there is no leader.
+// NoBroker is the leader of a partition that has none.
 const NoBroker int32 = -1
 
-// Endpoint is where a listener of a broker is, for whoever comes from outside.
+// Endpoint is the advertised address of a broker's listener.
 type Endpoint struct {
 	Listener string
 	Host     string
@@ -25,24 +26,24 @@ type Endpoint struct {
 	Protocol string
 }
 
-// Broker is a broker of a cluster. It does not change.
+// Broker is a broker's registration. It is immutable.
 type Broker struct {
 	ID        int32
-	Directory UUID   // names its data directory: with another one it is another broker, whatever its ID
-	Life      UUID   // drawn at each start
-	Epoch     int64  // the index of the entry that registered this life (Kafka: broker epoch)
-	Peers     string // the listener that the others reach it by
+	Directory UUID   // ID of its data directory: with another directory it is another broker, whatever its ID
+	Life      UUID   // incarnation ID, random for each process start
+	Epoch     int64  // broker epoch: the index of the entry that registered this incarnation
+	Peers     string // name of the inter-broker listener
 	Rack      string
-	Fenced    bool // it is not heard of, or not ready: it leads nothing and is in no ISR
-	Leaving   bool // it is going down, and hands over what it leads
+	Fenced    bool // its session has expired or it is not ready: it leads nothing and is in no ISR
+	Leaving   bool // it is in controlled shutdown
 	Endpoints []Endpoint
-	Features  map[string]Range // the levels that it can work at
+	Features  map[string]Range // supported feature levels
 }
 
-// Range is from a level to another, both included.
+// Range is an inclusive range of feature levels.
 type Range struct{ Min, Max int16 }
 
-// Endpoint finds one by its listener; nil: there is none.
+// Endpoint returns the endpoint of a listener, or nil.
 func (b *Broker) Endpoint(listener string) *Endpoint {
 	if i := slices.IndexFunc(b.Endpoints, func(e Endpoint) bool { return e.Listener == listener }); i >= 0 {
 		return &b.Endpoints[i]
@@ -50,71 +51,72 @@ func (b *Broker) Endpoint(listener string) *Endpoint {
 	return nil
 }
 
-// Replicas says where a partition is. It does not change.
+// Replicas is a partition's replica assignment, ISR and leader. It is immutable.
 type Replicas struct {
-	Brokers  []int32 // all that have it, or are getting it; the first is preferred as the leader
-	ISR      []int32 // those that have all that counts: any of them may lead
-	Eligible []int32 // left the ISR when it was too small to go on, so they have it all, too (KIP-966)
-	Adding   []int32 // of a move that is under way
+	Brokers  []int32 // all replicas, including those being added; the first is the preferred leader
+	ISR      []int32
+	Eligible []int32 // eligible leader replicas: they left an ISR below min ISR, so they have all committed records (KIP-966)
+	Adding   []int32 // by a reassignment in progress
 	Removing []int32
-	Leader   int32       // NoBroker: none
-	Epoch    batch.Epoch // counts leaders
-	Version  int32       // counts all changes (Kafka: partition epoch)
+	Leader   int32       // or NoBroker
+	Epoch    batch.Epoch // leader epoch
+	Version  int32       // incremented by every change
 }
 
 // Factor is the replication factor. A replica that a reassignment is adding counts only when the reassignment completes.
 func (r Replicas) Factor() int { return max(len(r.Brokers)-len(r.Adding), 1) }
 
-// Equal compares all of it.
+// Equal compares all fields.
 func (r Replicas) Equal(o Replicas) bool {
 	return slices.Equal(r.Brokers, o.Brokers) && slices.Equal(r.ISR, o.ISR) && slices.Equal(r.Eligible, o.Eligible) && slices.Equal(r.Adding, o.Adding) &&
 		slices.Equal(r.Removing, o.Removing) && r.Leader == o.Leader && r.Epoch == o.Epoch && r.Version == o.Version
 }
 
-// Placed is where a partition is from now on.
+// Placement is the new state of one partition.
 type Placed struct {
 	Partition int32
 	Replicas
 }
 
-// Clustered says that several brokers may have this metadata; else Topic.Replicas and Registered are empty.
+// Clustered reports whether this is a cluster's metadata. If not, Topic.Replicas and Registered are empty.
 func (i *Image) Clustered() bool { return i.clustered }
 
-// Index is that of the last entry in it, of a cluster's metadata.
+// Index returns the index of the last metadata log entry in a cluster's Image.
 func (i *Image) Index() uint64 { return i.index }
 
-// Fit says whether a life of a broker may be in sync with partitions.
+// EligibleForISR reports whether a broker is registered with that broker epoch, unfenced, and not in controlled
+// shutdown.
 func (i *Image) Fit(id int32, epoch int64) bool {
 	b := i.Registered[id]
 	return b != nil && !b.Fenced && !b.Leaving && b.Epoch == epoch
 }
 
-// Change is one change that a controller decides on.
+// Change is one metadata change by the controller.
 type Change struct{ record record }
 
-// RegisterBroker adds a broker, or a new life of one. Its epoch is given by the entry.
+// RegisterBroker registers a broker or a new incarnation of one. The entry's index becomes its broker epoch.
 func RegisterBroker(b Broker) Change {
 	b.Epoch = 0
 	return Change{record{kind: brokerRegistered, broker: &b}}
 }
 
-// ChangeBroker says whether a broker is fenced, and whether it is leaving.
+// ChangeBroker sets whether a broker is fenced and whether it is in controlled shutdown.
 func ChangeBroker(id int32, fenced, leaving bool) Change {
 	return Change{record{kind: brokerChanged, broker: &Broker{ID: id, Fenced: fenced, Leaving: leaving}}}
 }
 
-// RemoveBroker forgets a broker.
+// RemoveBroker unregisters a broker.
 func RemoveBroker(id int32) Change {
 	return Change{record{kind: brokerRemoved, broker: &Broker{ID: id}}}
 }
 
-// GiveProducerIDs says that all producer ids below next are given out.
+// AllocateProducerIDs marks all producer IDs below next as allocated.
 func GiveProducerIDs(next int64) Change { return Change{record{kind: producerIDs, next: uint64(next)}} }
 
-// placedInOne bounds the partitions of one record.
+// placementsPerRecord limits the partitions in one record.
 const placedInOne = 1000
 
-// Place says where partitions of a topic are.
+// Place sets the state of some partitions of a topic.
 func Place(topic UUID, placed ...Placed) (out []Change) {
 	for part := range slices.Chunk(placed, placedInOne) {
 		out = append(out, Change{record{kind: replicasSet, id: topic, placed: part}})
@@ -122,20 +124,20 @@ func Place(topic UUID, placed ...Placed) (out []Change) {
 	return out
 }
 
-// With gives the Image as it is after an entry of that index with these changes, for who plays a cluster in memory. Errors: changes that do not
-// fit.
+// With returns the Image after an entry with this index and these changes, without a log. It fails if a change is
+// invalid.
 func (i *Image) With(index uint64, changes ...Change) (*Image, error) {
 	n := *i
 	n.index, n.clustered = index, true
 	return n.applyAll(recordsOf(changes))
 }
 
-// NewTopic makes a topic with its partitions, as Topics.CreatePlaced does.
+// NewTopic creates a topic with its partitions, as Topics.CreatePlaced does.
 func NewTopic(id UUID, name string, settings map[string]string, placed ...Placed) []Change {
 	return append([]Change{{record{kind: topicCreated, id: id, name: name, partitions: uint32(len(placed)), settings: settings}}}, Place(id, placed...)...)
 }
 
-// RemoveTopic ends a topic, as Topics.Delete does.
+// RemoveTopic deletes a topic, as Topics.Delete does.
 func RemoveTopic(id UUID) Change { return Change{record{kind: topicDeleted, id: id}} }
 
 func placedRecords(topic UUID, placed []Placed) []record { return recordsOf(Place(topic, placed...)) }
@@ -148,7 +150,7 @@ func recordsOf(changes []Change) []record {
 	return recs
 }
 
-// cluster gives the Image of a broker that was alone, as the first of a cluster.
+// asCluster converts a standalone broker's Image into that of a cluster with this one broker.
 func (i *Image) cluster(node int32) *Image {
 	n := &draft{Image: *i}
 	n.clustered, n.index, n.Deleted = true, 1, nil

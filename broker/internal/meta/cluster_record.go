@@ -7,7 +7,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// How records about a cluster are written (record.go draws them).
+// Encoding of the records about brokers and replicas. The format is described in record.go.
 
 const (
 	bitFenced = 1 << iota
@@ -88,7 +88,7 @@ func appendPlaced(dst []byte, placed []Placed) []byte {
 	return dst
 }
 
-// MaxReplicas bounds the brokers of one partition.
+// MaxReplicas limits the replicas of one partition.
 const MaxReplicas = 255
 
 func (d *decoder) placed() (out []Placed) {
@@ -111,7 +111,7 @@ func (d *decoder) placed() (out []Placed) {
 	return out
 }
 
-// appendRecords writes records one behind the other: the data of an entry, or a whole state.
+// appendRecords encodes a sequence of length-prefixed records: the data of an entry, or a whole state.
 func appendRecords(dst []byte, recs []record) ([]byte, error) {
 	for n := range recs {
 		begin := len(dst)
@@ -124,11 +124,11 @@ func appendRecords(dst []byte, recs []record) ([]byte, error) {
 	return dst, nil
 }
 
-// decodeRecords reads what appendRecords wrote. Errors: errRecord.
+// decodeRecords is the inverse of appendRecords. Errors: errRecord.
 func decodeRecords(b []byte) (recs []record, err error) {
 	for len(b) > 0 {
 		if len(b) < 4 || uint64(binary.BigEndian.Uint32(b)) > uint64(len(b)-4) {
-			return nil, fmt.Errorf("%w: %d bytes are no record", errRecord, len(b))
+			return nil, fmt.Errorf("%w: truncated record of %d bytes", errRecord, len(b))
 		}
 		end := 4 + int(binary.BigEndian.Uint32(b))
 		r, err := decodeRecord(b[4:end])

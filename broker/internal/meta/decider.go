@@ -7,26 +7,27 @@ import (
 	"github.com/streambus/streambus/broker/internal/quorum"
 )
 
-// Quorum has the brokers of a cluster agree on changes. quorum.Quorum is one.
+// Quorum replicates metadata changes in a cluster. quorum.Quorum implements it.
 type Quorum interface {
-	// Leads says whether this broker may decide, and in which term.
+	// Leads reports whether this broker is the active controller, and in which Raft term.
 	Leads() (term uint64, ok bool)
-	// Propose returns when a change that was decided on in that term counts, and was given to Machine.Apply. Errors: quorum.ErrUnknown; after any other one
-	// it never will count.
+	// Propose returns when a change made in that term is committed and has been passed to Machine.Apply. After
+	// quorum.ErrUnknown the change may still commit; after any other error it never will.
 	Propose(ctx context.Context, term uint64, data []byte) (index uint64, err error)
 }
 
-// decider makes changes count, one after the other: it has each decided on by the newest Image, makes it durable or has it agreed on, and publishes what
-// comes of it.
+// writer serializes changes. It computes each from the latest Image, makes it durable or commits it through the quorum,
+// and publishes the result.
 type decider struct {
 	*newest
 	log    *log
-	turn   chan struct{} // holds one token: who has it may append. (No mutex, for it is held while waiting for a flush.)
-	quorum Quorum        // agrees on what counts, in a cluster; nil: this broker is alone
-	open   chan struct{} // closed when it is known what became of a change whose decider had no more time; nil: there is none. Guarded by the turn
+	turn   chan struct{} // the write lock; a channel, because it is held across flushes and waiting must be cancelable
+	quorum Quorum        // nil on a standalone broker
+	// closed when the outcome of a proposal whose caller timed out is known, or nil; guarded by the write lock
+	open chan struct{}
 }
 
-// take gets the turn; give hands it on.
+// lock takes the write lock, and waits for the outcome of an abandoned proposal.
 func (d *decider) take(ctx context.Context) error {
 	select {
 	case <-d.turn:
@@ -42,13 +43,13 @@ func (d *decider) take(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		d.give()
-		return fmt.Errorf("metadata: an earlier change is not through: %w", context.Cause(ctx))
+		return fmt.Errorf("metadata: an earlier change is still pending: %w", context.Cause(ctx))
 	}
 }
 
 func (d *decider) give() { d.turn <- struct{}{} }
 
-// change makes one change durable and then visible (M1). decide looks at the Image that the record will be applied to.
+// change makes one change durable and then visible (M1). decide receives the Image that the record will be applied to.
 func (d *decider) change(ctx context.Context, decide func(*Image) (record, error)) error {
 	return d.changes(ctx, func(i *Image) ([]record, error) {
 		r, err := decide(i)
@@ -56,12 +57,12 @@ func (d *decider) change(ctx context.Context, decide func(*Image) (record, error
 	})
 }
 
-// changes is change for several records that count together or not at all; none is no change.
+// changes is change for any number of records that are applied atomically.
 func (d *decider) changes(ctx context.Context, decide func(*Image) ([]record, error)) error {
 	return d.inTurn(ctx, decide, func(term uint64, recs []record) error { return d.write(ctx, term, recs...) })
 }
 
-// steps makes changes one after the other, without another's between them.
+// steps is changes without atomicity: each record is its own batch, but no other change comes between them.
 func (d *decider) steps(ctx context.Context, decide func(*Image) ([]record, error)) error {
 	return d.inTurn(ctx, decide, func(term uint64, recs []record) error {
 		for _, r := range recs {
@@ -73,10 +74,10 @@ func (d *decider) steps(ctx context.Context, decide func(*Image) ([]record, erro
 	})
 }
 
-// inTurn has write called with what was decided on, if that is anything, while nobody else may change the metadata.
+// locked calls decide under the write lock, and then write if there are any records.
 func (d *decider) inTurn(ctx context.Context, decide func(*Image) ([]record, error), write func(term uint64, recs []record) error) error {
 	if err := d.take(ctx); err != nil {
-		if _, lost := d.lead(); lost != nil { // and another broker may do it at once
+		if _, lost := d.lead(); lost != nil { // so that the caller retries on the new controller at once
 			err = fmt.Errorf("%w: %w", lost, err)
 		}
 		return err
@@ -97,15 +98,16 @@ func (d *decider) inTurn(ctx context.Context, decide func(*Image) ([]record, err
 	return nil
 }
 
-// Decide makes what a controller decides on count, in order, without another's decision in between. decide looks at the newest Image. All counts or nothing,
-// but for what is too much for one entry, as all partitions of a broker may be: if the controller is lost meanwhile, the next one must find out what is left
-// to do. Errors: decide's, ErrNotController, the journal's or the quorum's.
+// Decide commits the changes that decide computes from the latest Image, in order and with no other change in between.
+// They are atomic unless they exceed one entry, as the changes to all partitions of a broker may. If the controller
+// fails between entries, the next one must work out what remains. Errors: decide's, ErrNotController, the journal's or
+// the quorum's.
 func (d *decider) Decide(ctx context.Context, decide func(*Image) ([]Change, error)) error {
 	return d.inTurn(ctx, func(i *Image) ([]record, error) {
 		all, err := decide(i)
 		return recordsOf(all), err
 	}, func(term uint64, recs []record) error {
-		for _, some := range split(recs, maxEntry/2) { // there is something around each
+		for _, some := range split(recs, maxEntry/2) { // leave room for each record's framing
 			if err := d.write(ctx, term, some...); err != nil {
 				return err
 			}
@@ -114,10 +116,11 @@ func (d *decider) Decide(ctx context.Context, decide func(*Image) ([]Change, err
 	})
 }
 
-// write applies records, which become one batch, when they are durable. Where this broker is alone it waits for that whatever becomes of the caller, since
-// until then it is not known what the log holds. A write fails because nothing was taken, or because the disk is lost: in the second case
-// the log may hold records that the Image lacks, but nothing can be written after them before the next start replays them. Callers
-// have the turn, and decided in that term.
+// write persists records as one batch and applies them. The caller holds the write lock and computed them in that term.
+//
+// On a standalone broker it ignores ctx, because the log's contents are unknown until the write ends. A write fails
+// either before anything was appended or because the disk has failed. In the second case the log may have records that
+// the Image lacks, but nothing can be written after them until the next start replays them.
 func (d *decider) write(ctx context.Context, term uint64, recs ...record) error {
 	next, err := d.Image().applyAll(recs)
 	if err != nil {
@@ -133,18 +136,18 @@ func (d *decider) write(ctx context.Context, term uint64, recs ...record) error 
 	return nil
 }
 
-// propose is write of a cluster. The quorum may wait for a disk that hangs, and has another leader by then: who has no more time goes, and the next one who
-// decides waits in his place.
+// propose is write in a cluster. The quorum may block on a hung disk while another controller is elected. A caller
+// whose context ends returns, and the next writer waits for the outcome instead.
 func (d *decider) propose(ctx context.Context, term uint64, recs []record) error {
 	data, err := appendRecords(nil, recs)
 	if err != nil {
 		return err
 	}
 	if len(data) > maxEntry {
-		return fmt.Errorf("%w: %d bytes in one change, at most %d are taken", ErrTooLong, len(data), maxEntry)
+		return fmt.Errorf("%w: a change of %d bytes, the limit is %d", ErrTooLong, len(data), maxEntry)
 	}
 	result, known := make(chan error, 1), make(chan struct{})
-	go func() { // ends with the quorum, if not before
+	go func() { // ends when the quorum closes, at the latest
 		_, err := d.quorum.Propose(ctx, term, data)
 		result <- err
 		close(known)
@@ -160,10 +163,10 @@ func (d *decider) propose(ctx context.Context, term uint64, recs []record) error
 	return nil
 }
 
-// maxEntry bounds one change, so that a batch holds it with room to spare.
+// maxEntry limits one change, so that it fits in a batch with a margin.
 const maxEntry = 1 << 20
 
-// lead says in which term this broker may decide. Errors: ErrNotController.
+// controllerTerm returns the term in which this broker is the active controller. Errors: ErrNotController.
 func (d *decider) lead() (term uint64, err error) {
 	if d.quorum == nil {
 		return 0, nil
@@ -175,13 +178,14 @@ func (d *decider) lead() (term uint64, err error) {
 	return term, nil
 }
 
-// Decides says whether this broker is the controller.
+// IsController reports whether this broker may change the metadata.
 func (d *decider) Decides() bool {
 	_, err := d.lead()
 	return err == nil
 }
 
-// shorten keeps the log of a broker that is alone short. In a cluster the quorum asks for that. Callers have the turn.
+// maybeSnapshot keeps a standalone broker's log short. In a cluster the quorum triggers snapshots. The caller holds the
+// write lock.
 func (d *decider) shorten() {
 	if d.quorum == nil {
 		d.log.shorten(d.Image())

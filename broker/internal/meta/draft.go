@@ -10,14 +10,14 @@ import (
 	"github.com/streambus/streambus/broker/internal/quota"
 )
 
-// draft is an Image in the making. It becomes one when the last record is applied, and nothing may be done to it after that (M5).
+// draft is an Image under construction. It must not be modified once its Image is published (M5).
 type draft struct {
 	Image
-	thawed bool  // it began empty, so it shares no map with a published Image
-	copied []any // the fields whose maps it has copied already
+	thawed bool  // it started empty, so it shares no map with a published Image
+	copied []any // the fields whose maps it has already copied
 }
 
-// applyAll gives the Image with all of them applied.
+// applyAll returns a new Image with the records applied.
 func (i *Image) applyAll(recs []record) (*Image, error) {
 	d := &draft{Image: *i}
 	for _, r := range recs {
@@ -45,8 +45,8 @@ func (d *draft) countShares(brokers []int32, delta int) {
 	}
 }
 
-// apply applies a record; on an error the draft is of no more use. Errors: errRecord where r does not fit the state, which no writer here brings
-// about.
+// apply applies a record. After an error the draft must be discarded. Errors: errRecord if r is inconsistent with the
+// state, which no writer in this package causes.
 func (d *draft) apply(r record) error {
 	switch r.kind {
 	case clusterCreated:
@@ -62,13 +62,13 @@ func (d *draft) apply(r record) error {
 		return d.alter(r)
 	case topicDropped:
 		if d.Deleted[r.id] == nil {
-			return fmt.Errorf("%w: topic %v is dropped and was not deleted", errRecord, r.id)
+			return fmt.Errorf("%w: topic %v is dropped without having been deleted", errRecord, r.id)
 		}
 		own(d, &d.Deleted)
 		delete(d.Deleted, r.id)
 	case producerIDs:
 		if int64(r.next) <= d.NextProducerID {
-			return fmt.Errorf("%w: producer ids go back from %d to %d", errRecord, d.NextProducerID, int64(r.next))
+			return fmt.Errorf("%w: next producer ID does not increase: from %d to %d", errRecord, d.NextProducerID, int64(r.next))
 		}
 		d.NextProducerID = int64(r.next)
 	case brokerSettings:
@@ -101,12 +101,12 @@ func (d *draft) apply(r record) error {
 	case replicasSet:
 		return d.place(r)
 	default:
-		return fmt.Errorf("%w: kind %d stands where none of it may", errRecord, r.kind)
+		return fmt.Errorf("%w: unexpected kind %d", errRecord, r.kind)
 	}
 	return nil
 }
 
-// add makes a topic part of it.
+// add adds a topic, or a deleted one whose logs remain.
 func (d *draft) add(t *Topic, deleted bool) error {
 	switch {
 	case d.Topics.Get(t.Name) != nil && !deleted || d.ByID.Get(t.ID) != nil || d.Deleted[t.ID] != nil:
@@ -127,7 +127,7 @@ func (d *draft) add(t *Topic, deleted bool) error {
 func (d *draft) alter(r record) error {
 	old := d.ByID.Get(r.id)
 	if old == nil {
-		return fmt.Errorf("%w: topic %v is changed or deleted and does not exist", errRecord, r.id)
+		return fmt.Errorf("%w: change or deletion of unknown topic %v", errRecord, r.id)
 	}
 	t := *old
 	switch r.kind {
@@ -136,7 +136,7 @@ func (d *draft) alter(r record) error {
 		for _, at := range t.Replicas {
 			d.countShares(at.Brokers, -1)
 		}
-		if !d.clustered { // there each broker knows by itself what it still has (Member.Held)
+		if !d.clustered { // in a cluster each broker tracks its own remaining logs (Member.Hosted)
 			own(d, &d.Deleted)
 			d.Deleted[t.ID] = old
 		}
@@ -155,7 +155,7 @@ func (d *draft) alter(r record) error {
 
 func (d *draft) setQuotas(r record) error {
 	if r.entity == (quota.Entity{}) {
-		return fmt.Errorf("%w: quotas of nobody", errRecord)
+		return fmt.Errorf("%w: quotas for an empty entity", errRecord)
 	}
 	var values map[string]float64
 	for k, text := range r.settings {
@@ -175,7 +175,7 @@ func (d *draft) setQuotas(r record) error {
 	return nil
 }
 
-// put sets or, where there are no settings left, removes.
+// put sets k's settings, or removes k if there are none.
 func put[K comparable](m map[K]map[string]string, k K, settings map[string]string) {
 	if delete(m, k); len(settings) > 0 {
 		m[k] = settings
@@ -192,17 +192,17 @@ func own[K comparable, V any](d *draft, field *map[K]V) {
 	}
 }
 
-// setBroker applies what happened to a broker.
+// setBroker applies a broker record.
 func (d *draft) setBroker(r record) error {
 	own(d, &d.Registered)
 	old := d.Registered[r.broker.ID]
 	if r.kind != brokerRegistered && old == nil {
-		return fmt.Errorf("%w: broker %d is changed and is not registered", errRecord, r.broker.ID)
+		return fmt.Errorf("%w: change of unregistered broker %d", errRecord, r.broker.ID)
 	}
 	b := *r.broker
 	switch r.kind {
 	case brokerRegistered:
-		if b.Epoch == 0 { // in a snapshot it has it
+		if b.Epoch == 0 { // only a snapshot's record carries the epoch
 			b.Epoch = int64(d.index)
 		}
 	case brokerChanged:
@@ -216,11 +216,11 @@ func (d *draft) setBroker(r record) error {
 	return nil
 }
 
-// place applies where partitions are.
+// place applies a replicasSet record.
 func (d *draft) place(r record) error {
 	old := d.ByID.Get(r.id)
 	if old == nil {
-		return fmt.Errorf("%w: topic %v is placed and does not exist", errRecord, r.id)
+		return fmt.Errorf("%w: replicas of unknown topic %v", errRecord, r.id)
 	}
 	t := *old
 	t.Replicas = make([]Replicas, t.Partitions)
@@ -229,10 +229,10 @@ func (d *draft) place(r record) error {
 	}
 	for _, p := range r.placed {
 		if p.Partition < 0 || int(p.Partition) >= t.Partitions || len(p.Brokers) == 0 {
-			return fmt.Errorf("%w: topic %q has no partition %d, or it is nowhere", errRecord, t.Name, p.Partition)
+			return fmt.Errorf("%w: topic %q: partition %d does not exist or has no replicas", errRecord, t.Name, p.Partition)
 		}
 		if was := &t.Replicas[p.Partition]; was.Epoch > p.Epoch || was.Version > p.Version {
-			return fmt.Errorf("%w: %s-%d goes back from epoch %d, version %d to %d, %d", errRecord, t.Name, p.Partition, was.Epoch, was.Version, p.Epoch, p.Version)
+			return fmt.Errorf("%w: %s-%d goes back from leader epoch %d, partition epoch %d to %d, %d", errRecord, t.Name, p.Partition, was.Epoch, was.Version, p.Epoch, p.Version)
 		}
 		if was := t.Replicas[p.Partition].Brokers; !slices.Equal(was, p.Brokers) {
 			d.countShares(was, -1)
@@ -244,15 +244,15 @@ func (d *draft) place(r record) error {
 	return nil
 }
 
-// restore takes a record of a snapshot.
+// restore applies a record of a snapshot.
 func (d *draft) restore(r record) error {
 	switch r.kind {
 	case clusterState:
 		if d.starts != 0 || d.ClusterID != (UUID{}) {
-			return fmt.Errorf("%w: a snapshot has two clusters", errRecord)
+			return fmt.Errorf("%w: snapshot has two cluster records", errRecord)
 		}
 		if r.starts > 1<<31-1 || int64(r.next) < 0 || int64(r.epoch) < 0 {
-			return fmt.Errorf("%w: a snapshot of %d starts, producer id %d, features epoch %d", errRecord, r.starts, int64(r.next), int64(r.epoch))
+			return fmt.Errorf("%w: snapshot has %d starts, producer ID %d, features epoch %d", errRecord, r.starts, int64(r.next), int64(r.epoch))
 		}
 		d.ClusterID, d.starts, d.NextProducerID, d.FeaturesEpoch = r.id, int(r.starts), int64(r.next), int64(r.epoch)
 		return nil
@@ -265,7 +265,7 @@ func (d *draft) restore(r record) error {
 		d.clustered, d.index = true, r.next
 		return nil
 	case brokerSettings, groupSettings, clientQuotas, scramSet, featureLevel, aclsCreated, loginSecret, brokerRegistered, replicasSet:
-		epoch := d.FeaturesEpoch // the whole of it stood in the clusterState
+		epoch := d.FeaturesEpoch // the clusterState record has its final value
 		err := d.apply(r)
 		d.FeaturesEpoch = epoch
 		return err

@@ -8,17 +8,18 @@ import (
 	"slices"
 )
 
-// Feature is a feature whose level the cluster agrees on (KIP-584): no broker does what only a higher level allows.
+// Feature is a feature with a cluster-wide level (KIP-584). No broker uses what only a higher level allows.
 type Feature struct {
 	Name     string
-	Min, Max int16 // levels that this broker can work at; level 0 is none, always allowed unless Min is above 1
-	Default  int16 // until it is set; a later release must not raise it, or brokers of both would not agree
+	Min, Max int16 // supported levels; 0 means disabled
+	// the level until one is set; a later release must not raise it, or brokers of the two releases would disagree
+	Default int16
 }
 
-// Features are those that this broker knows, by name. Callers must not change it.
+// Features lists the features that this broker supports, sorted by name. Callers must not modify it.
 //
-// metadata.version counts Kafka's releases, and clients read from it what they may ask for; this broker's own metadata does not
-// depend on it. 25 is 4.0, 7 is 3.3, the first.
+// metadata.version identifies a Kafka release, from which clients derive what they may request: 25 is 4.0, and 7 is
+// 3.3, the first. This broker's own metadata format does not depend on it.
 var Features = []Feature{
 	{Name: "group.version", Min: 0, Max: 1, Default: 1},
 	{Name: "metadata.version", Min: 7, Max: 25, Default: 25},
@@ -26,13 +27,13 @@ var Features = []Feature{
 }
 
 var (
-	// ErrFeature: there is no such feature, or it cannot have that level (Kafka: INVALID_UPDATE_VERSION).
-	ErrFeature = errors.New("the feature cannot have that level")
-	// ErrFeatureRequest: a request that contradicts itself (Kafka: INVALID_REQUEST).
+	// ErrFeature reports an unknown feature or an invalid level (Kafka: INVALID_UPDATE_VERSION).
+	ErrFeature = errors.New("invalid feature level")
+	// ErrFeatureRequest reports a contradictory request (Kafka: INVALID_REQUEST).
 	ErrFeatureRequest = errors.New("invalid feature update")
 )
 
-// Level is the level at which a feature stands: 0 for one that this broker does not know.
+// Level returns a feature's finalized level, or 0 for an unknown feature.
 func (i *Image) Level(name string) int16 {
 	if l, ok := i.features[name]; ok {
 		return l
@@ -45,25 +46,25 @@ func (i *Image) Level(name string) int16 {
 	return 0
 }
 
-// Upgrade says which way a feature's level may go, with the numbers of UpdateFeatures (KIP-778).
+// Upgrade is the upgrade type of UpdateFeatures (KIP-778).
 type Upgrade int8
 
-// The ways.
+// The upgrade types.
 const (
 	UpgradeOnly     Upgrade = 1
-	SafeDowngrade   Upgrade = 2 // down, where nothing is lost by it
-	UnsafeDowngrade Upgrade = 3 // down, whatever is lost
+	SafeDowngrade   Upgrade = 2 // only if no metadata is lost
+	UnsafeDowngrade Upgrade = 3 // even if metadata is lost
 )
 
-// FeatureUpdate asks for a level.
+// FeatureUpdate requests a feature level.
 type FeatureUpdate struct {
 	Name  string
 	Level int16
 	Way   Upgrade
 }
 
-// UpdateFeatures sets levels: all of them or none. What the levels stand for is kept in no format of its own, so that a downgrade
-// loses nothing. Errors: ErrFeature, ErrFeatureRequest, or the journal's.
+// UpdateFeatures sets levels atomically. No stored format depends on a level, so every downgrade is safe. Errors:
+// ErrFeature, ErrFeatureRequest, the journal's.
 func (s *Store) UpdateFeatures(ctx context.Context, updates []FeatureUpdate, validateOnly bool) error {
 	return s.changes(ctx, func(i *Image) (recs []record, err error) {
 		seen := map[string]bool{}
@@ -89,22 +90,23 @@ func (s *Store) UpdateFeatures(ctx context.Context, updates []FeatureUpdate, val
 func (i *Image) checkFeature(u FeatureUpdate) error {
 	at := slices.IndexFunc(Features, func(f Feature) bool { return f.Name == u.Name })
 	if at < 0 {
-		return fmt.Errorf("%w: %q is not known to this broker", ErrFeature, u.Name)
+		return fmt.Errorf("%w: unknown feature %q", ErrFeature, u.Name)
 	}
 	f, now := Features[at], i.Level(u.Name)
 	switch {
 	case u.Way < UpgradeOnly || u.Way > UnsafeDowngrade:
-		return fmt.Errorf("%w: upgrade type %d of %s is not known", ErrFeature, u.Way, u.Name)
+		return fmt.Errorf("%w: unknown upgrade type %d for %s", ErrFeature, u.Way, u.Name)
 	case u.Level < f.Min || u.Level > f.Max:
-		return fmt.Errorf("%w: %s at level %d; this broker works at %d to %d", ErrFeature, u.Name, u.Level, f.Min, f.Max)
+		return fmt.Errorf("%w: %s at level %d; this broker supports %d to %d", ErrFeature, u.Name, u.Level, f.Min, f.Max)
 	case u.Level < now && u.Way == UpgradeOnly:
-		return fmt.Errorf("%w: %s is at level %d; to go down to %d, allow a downgrade", ErrFeature, u.Name, now, u.Level)
+		return fmt.Errorf("%w: %s is at level %d; lowering it to %d requires a downgrade", ErrFeature, u.Name, now, u.Level)
 	case u.Level > now && u.Way != UpgradeOnly:
-		return fmt.Errorf("%w: %s is at level %d; %d is no downgrade", ErrFeature, u.Name, now, u.Level)
+		return fmt.Errorf("%w: %s is at level %d; %d is not a downgrade", ErrFeature, u.Name, now, u.Level)
 	}
-	for _, id := range slices.Sorted(maps.Keys(i.Registered)) { // also those that are away: they could not come back
+	// including brokers that are down, which could not rejoin otherwise
+	for _, id := range slices.Sorted(maps.Keys(i.Registered)) {
 		if can := i.Registered[id].Features[u.Name]; u.Level > can.Max || u.Level < can.Min {
-			return fmt.Errorf("%w: %s at level %d; broker %d works at %d to %d: update it first", ErrFeature, u.Name, u.Level, id, can.Min, can.Max)
+			return fmt.Errorf("%w: %s at level %d; broker %d supports %d to %d, so upgrade it first", ErrFeature, u.Name, u.Level, id, can.Min, can.Max)
 		}
 	}
 	return nil

@@ -7,12 +7,13 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// producerIDBlock is how many producer ids are made durable at once: one flush per thousand producers.
+// producerIDBlock is how many producer IDs are allocated with one flush.
 const producerIDBlock = 1000
 
-// ids are the producer ids that this broker may give: [next, end). What is left of them when it stops is lost, not given twice (M3).
+// idAllocator hands out this broker's block of producer IDs, [next, end). The rest of a block is lost at shutdown,
+// never reused (M3).
 type ids struct {
-	turn      chan struct{} // has room for the token of who gives one
+	turn      chan struct{} // a lock whose waiters can be canceled
 	next, end batch.ProducerID
 	more      func(ctx context.Context) (lo, hi batch.ProducerID, err error)
 }
@@ -21,7 +22,7 @@ func newIDs(more func(ctx context.Context) (lo, hi batch.ProducerID, err error))
 	return &ids{turn: make(chan struct{}, 1), more: more}
 }
 
-// give gives the next one.
+// allocate returns the next ID, fetching a new block if necessary.
 func (x *ids) give(ctx context.Context) (batch.ProducerID, error) {
 	select {
 	case x.turn <- struct{}{}:
@@ -40,15 +41,15 @@ func (x *ids) give(ctx context.Context) (batch.ProducerID, error) {
 	return x.next - 1, nil
 }
 
-// IDsFrom has blocks of producer ids come from elsewhere: from the controller. It is to be called before the first is given.
+// SetProducerIDSource makes the Store get its blocks of producer IDs from the controller. Call it before NewProducerID.
 func (s *Store) IDsFrom(more func(ctx context.Context) (lo, hi batch.ProducerID, err error)) {
 	s.ids.more = more
 }
 
-// NewProducerID gives an id that was never given before (M3).
+// NewProducerID returns an ID that was never allocated before (M3).
 func (s *Store) NewProducerID(ctx context.Context) (batch.ProducerID, error) { return s.ids.give(ctx) }
 
-// ProducerIDs gives a block of producer ids [lo, hi) that were never given before. Errors: ErrNotController, the journal's or the quorum's.
+// ProducerIDs allocates a new block of producer IDs, [lo, hi). Errors: ErrNotController, the journal's or the quorum's.
 func (s *Store) ProducerIDs(ctx context.Context) (lo, hi batch.ProducerID, err error) {
 	err = s.change(ctx, func(i *Image) (record, error) {
 		lo, hi = batch.ProducerID(i.NextProducerID), batch.ProducerID(i.NextProducerID+producerIDBlock)

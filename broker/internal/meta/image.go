@@ -8,34 +8,35 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Topic is one topic. It does not change.
+// Topic is a topic's metadata. It is immutable.
 type Topic struct {
 	ID         UUID
 	Name       string
 	Partitions int
-	Settings   map[string]string // its own; the others are the broker's defaults
-	Replicas   []Replicas        // of each partition, in a cluster
-	born       int               // starts of the broker before it was created
+	Settings   map[string]string // overrides of the broker's defaults
+	Replicas   []Replicas        // by partition; only in a cluster
+	born       int               // the broker's start count when the topic was created
 }
 
-// Image is the metadata at one moment (M5). The zero Image is of a cluster without a record. Its maps may be nil.
+// Image is an immutable snapshot of the metadata (M5). The zero Image is that of an empty log. Its maps may be nil.
 type Image struct {
 	ClusterID      UUID
 	Topics         immutable.Map[string, *Topic]
 	ByID           immutable.Map[UUID, *Topic]
-	Deleted        map[UUID]*Topic // deleted, their logs not dropped yet
+	Deleted        map[UUID]*Topic // deleted topics whose logs are not dropped yet
 	NextProducerID int64
-	Brokers        map[int32]map[string]string         // settings of brokers that were set over the wire, and of all (EveryBroker)
-	Groups         map[string]map[string]string        // settings of groups
-	Quotas         map[quota.Entity]map[string]float64 // quotas of clients
+	Brokers        map[int32]map[string]string // dynamic settings by broker ID; EveryBroker has the cluster-wide ones
+	Groups         map[string]map[string]string
+	Quotas         map[quota.Entity]map[string]float64 // client quotas
 	Scram          map[ScramKey]Scram                  // credentials
-	ACLs           *ACLs                               // who may do what; nil: there are no rules
-	LoginSecret    UUID                                // what salts of unknown users are made of; zero until a listener takes logins
-	FeaturesEpoch  int64                               // how often a feature's level was set
-	Registered     map[int32]*Broker                   // the brokers of a cluster
-	Shares         map[int32]Share                     // of each broker that has replicas; derived from Topics
+	ACLs           *ACLs                               // nil if there are none
+	// seeds the decoy SCRAM salts of unknown users; zero until a listener uses SASL
+	LoginSecret   UUID
+	FeaturesEpoch int64             // incremented by each change of a feature level
+	Registered    map[int32]*Broker // the brokers of a cluster
+	Shares        map[int32]Share   // of each broker that has replicas; derived from Topics
 
-	features  map[string]int16 // levels that were set
+	features  map[string]int16 // levels that were set explicitly
 	starts    int
 	clustered bool
 	index     uint64
@@ -44,11 +45,11 @@ type Image struct {
 // Share counts the replicas assigned to a broker, and those for which it is the preferred leader.
 type Share struct{ Replicas, Preferred int }
 
-// EveryBroker is the node whose settings are those of all brokers.
+// EveryBroker is the broker ID of the cluster-wide default settings.
 const EveryBroker int32 = -1
 
-// Epoch is the leader epoch of a topic's partitions: how often the broker has started since it was created. A start is a
-// change of leadership, since what was not flushed before is gone.
+// Epoch returns the leader epoch of a topic's partitions on a standalone broker: the number of starts since the topic
+// was created. Each start is a new epoch, because unflushed records are gone.
 func (i *Image) Epoch(t *Topic) batch.Epoch { return batch.Epoch(i.starts - t.born) }
 
 // RolesUnchanged reports whether the brokers, their settings and all topics in both images are the same. Topics may have

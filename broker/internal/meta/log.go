@@ -9,24 +9,24 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Journal is the log of records. partition.Partition is one.
+// Journal is the metadata log. partition.Partition implements it.
 type Journal interface {
 	// Write appends a batch and returns when it is durable.
 	Write(ctx context.Context, b batch.Batch) error
 	// Replay calls f with every durable batch, oldest first.
 	Replay(f func(batch.Batch) error) error
-	// HighWatermark is where the next batch will begin, when nothing is being written.
+	// HighWatermark is the offset of the next batch, while no write is in progress.
 	HighWatermark() batch.Offset
-	// Trim cuts off what lies before an offset, durably.
+	// Trim durably deletes the batches before an offset.
 	Trim(to batch.Offset) error
 }
 
-// LogOptions are those of the log that is the Journal. Segments are small, since only whole ones can go when a snapshot was made.
+// LogOptions returns the options of the Journal's log. Segments are small, because a snapshot can free only whole ones.
 func LogOptions() engine.LogOptions {
 	return engine.LogOptions{Reserve: true, SegmentBytes: 4 << 20, MaxBatchBytes: 4 << 20, Earlier: true}
 }
 
-// log is the journal as records. One goroutine at a time may use it: who has the turn or, in a cluster, the pen.
+// log reads and writes the journal as records. The write lock guards it or, in a cluster, Member.token.
 type log struct {
 	journal Journal
 	since   int // records since the last snapshot
@@ -49,7 +49,7 @@ func (l *log) put(recs []record) error {
 	return nil
 }
 
-// add is put of records that a snapshot will replace.
+// add is put for records that count toward the next snapshot.
 func (l *log) add(recs []record) error {
 	if err := l.put(recs); err != nil {
 		return err
@@ -58,15 +58,15 @@ func (l *log) add(recs []record) error {
 	return nil
 }
 
-// shorten writes a snapshot when the log holds several times what there is to say, and cuts off what was before it. When there
-// is no room for that the next change tries again; what is left of the attempt counts for nothing.
+// maybeSnapshot writes a snapshot once the log is long enough (M6). If that fails for lack of space, the next change
+// retries; replay ignores the incomplete snapshot.
 func (l *log) shorten(i *Image) {
 	if l.since >= max(snapshotEvery, 2*i.size()) {
 		_ = l.rewrite(i.records())
 	}
 }
 
-// rewrite writes a snapshot of these records, and cuts off what was before it.
+// rewrite writes these records as a snapshot, and trims the log before it.
 func (l *log) rewrite(recs []record) error {
 	begin := l.journal.HighWatermark()
 	for _, p := range divide(recs) {
@@ -75,6 +75,6 @@ func (l *log) rewrite(recs []record) error {
 		}
 	}
 	l.since = 0
-	_ = l.journal.Trim(begin) // the next snapshot's trim goes further
+	_ = l.journal.Trim(begin) // the next snapshot trims again
 	return nil
 }

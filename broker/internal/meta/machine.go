@@ -2,10 +2,10 @@ package meta
 
 import "fmt"
 
-// Machine is the metadata as its quorum sees it: a quorum.Machine. Its methods are the quorum's to call.
+// Machine implements quorum.Machine for the metadata. Only the quorum calls its methods.
 type Machine struct{ member *Member }
 
-// Machine gives the quorum its side.
+// Machine returns the state machine for the quorum.
 func (m *Member) Machine() *Machine { return &Machine{m} }
 
 // Keep implements quorum.Machine.
@@ -42,7 +42,7 @@ func (m *Machine) Due() bool {
 	select {
 	case <-m.member.pen:
 		defer m.member.putDown()
-	default: // somebody writes: it is asked again
+	default: // a write is in progress; the quorum asks again
 		return false
 	}
 	return m.member.log.since >= snapshotEvery && m.member.log.since >= 2*m.member.newest.Image().size()
@@ -59,13 +59,13 @@ func (m *Machine) Renew(parts [][]byte) error {
 func (m *Machine) Restore(index uint64, state []byte, parts [][]byte) error {
 	recs, err := decodeRecords(state)
 	if err != nil {
-		m.member.fail(fmt.Errorf("metadata: the state at entry %d: %w", index, err))
+		m.member.fail(fmt.Errorf("metadata: snapshot at entry %d: %w", index, err))
 		return err
 	}
 	next := &draft{thawed: true}
 	for _, r := range recs {
 		if err := next.restore(r); err != nil {
-			m.member.fail(fmt.Errorf("metadata: the state at entry %d: %w", index, err))
+			m.member.fail(fmt.Errorf("metadata: snapshot at entry %d: %w", index, err))
 			return err
 		}
 	}

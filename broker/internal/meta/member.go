@@ -8,30 +8,30 @@ import (
 	"github.com/streambus/streambus/broker/internal/immutable"
 )
 
-// local is what a broker writes down for itself alone.
+// local is the persistent state of one broker that is not replicated.
 type local struct {
 	directory UUID
-	held      immutable.Map[UUID, string] // topics that may have logs here, with the names of these
+	held      immutable.Map[UUID, string] // IDs and names of the topics that may have logs on this broker
 }
 
-// Member is a broker's side of a cluster's metadata: what it must not forget, and which topics it may have logs of. Who has the pen may use the log, and
-// change local.
+// Member is a cluster broker's local side of the metadata: its persistent Raft state, its directory ID, and the topics
+// that it may have logs of. token is the lock that guards log and local.
 type Member struct {
 	newest *newest
 	log    *log
 
 	pen   chan struct{}
 	local local
-	kept  [][]byte    // by the quorum, until it has them
-	fail  func(error) // told that an entry cannot be applied
+	kept  [][]byte    // loaded at open, and dropped once the quorum has it
+	fail  func(error) // called if an entry cannot be applied
 }
 
-// Member gives it. It is of use after OpenMember.
+// Member returns the local state of a Store opened with OpenMember.
 func (s *Store) Member() *Member { return s.member }
 
-// OpenMember opens the metadata of a broker that has others beside it, or will have. It is as it was written down last, and grows with what
-// Machine is told; nothing can be changed before Agree. fail is told if an entry cannot be applied: only a newer release writes such.
-// Errors: the journal's.
+// OpenMember opens the metadata of a broker that is in a cluster or will join one. The Image starts as last persisted
+// and advances with the entries that Machine applies. No change is possible before SetQuorum. fail is called for an
+// entry that cannot be applied, which only a newer release writes. Errors: the journal's.
 func OpenMember(ctx context.Context, j Journal, fail func(error)) (*Store, error) {
 	s := newStore(j)
 	p := newReplay()
@@ -52,13 +52,14 @@ func OpenMember(ctx context.Context, j Journal, fail func(error)) (*Store, error
 	return s, nil
 }
 
-// Directory is the name of this data directory. No other ever has it.
+// Directory returns the unique ID of this data directory.
 func (m *Member) Directory() UUID { return m.local.directory }
 
-// Kept is what the quorum kept. Nothing: this broker takes part in no cluster yet.
+// QuorumState returns the quorum's persisted state. It is empty if this broker has not joined a cluster yet.
 func (m *Member) Kept() [][]byte { return m.kept }
 
-// Found makes this broker the first of a cluster, with all that it has. kept is what the quorum begins with.
+// Bootstrap makes this broker, with all its topics, the first of a new cluster. quorumState is the quorum's initial
+// state.
 func (m *Member) Found(ctx context.Context, node int32, kept [][]byte) error {
 	i := m.newest.Image()
 	n := i.cluster(node)
@@ -84,7 +85,6 @@ func (m *Member) Found(ctx context.Context, node int32, kept [][]byte) error {
 	return nil
 }
 
-// pickUp gets the pen; putDown hands it on.
 func (m *Member) pickUp(ctx context.Context) error {
 	select {
 	case <-m.pen:
@@ -96,7 +96,7 @@ func (m *Member) pickUp(ctx context.Context) error {
 
 func (m *Member) putDown() { m.pen <- struct{}{} }
 
-// note writes records that are this broker's own business.
+// writeLocal persists and applies records about the local state.
 func (m *Member) note(ctx context.Context, recs ...record) error {
 	if err := m.pickUp(ctx); err != nil {
 		return err
@@ -110,18 +110,18 @@ func (m *Member) note(ctx context.Context, recs ...record) error {
 		now.take(r)
 	}
 	m.local.held = now.local.held
-	if m.local.directory == (UUID{}) { // it never changes after that, and is read without the pen
+	if m.local.directory == (UUID{}) { // never changes afterwards, so it is read without the lock
 		m.local.directory = now.local.directory
 	}
 	return nil
 }
 
-// rewrite has the log say only this. Callers have the pen.
+// rewrite replaces the log with a snapshot of this state. The caller holds the lock.
 func (m *Member) rewrite(i *Image, held immutable.Map[UUID, string], kept [][]byte) error {
 	return m.log.rewrite(append(i.records(), ownRecords(m.local.directory, held, kept)...))
 }
 
-// ownRecords are those of a snapshot that are not about the Image.
+// localRecords returns the records of a snapshot that are not part of the Image.
 func ownRecords(dir UUID, held immutable.Map[UUID, string], kept [][]byte) []record {
 	out := []record{{kind: directory, id: dir}}
 	for _, id := range slices.SortedFunc(held.Keys(), func(a, b UUID) int { return slices.Compare(a[:], b[:]) }) {
@@ -133,7 +133,7 @@ func ownRecords(dir UUID, held immutable.Map[UUID, string], kept [][]byte) []rec
 	return out
 }
 
-// Held are the topics that may have logs here, with the names of these.
+// Hosted returns the IDs and names of the topics that may have logs on this broker.
 func (m *Member) Held(ctx context.Context) (held immutable.Map[UUID, string], err error) {
 	if err := m.pickUp(ctx); err != nil {
 		return held, err
@@ -142,8 +142,8 @@ func (m *Member) Held(ctx context.Context) (held immutable.Map[UUID, string], er
 	return m.local.held, nil
 }
 
-// Hold writes down that there may be logs of these topics here from now on: a log's name does not say whose it is, if a topic of that name was
-// deleted and made again.
+// AddHosted records that these topics may have logs on this broker. A log's name alone does not identify its topic if
+// the name was deleted and reused.
 func (m *Member) Hold(ctx context.Context, topics map[UUID]string) error {
 	var recs []record
 	for id, name := range topics {
@@ -152,7 +152,7 @@ func (m *Member) Hold(ctx context.Context, topics map[UUID]string) error {
 	return m.noteAll(ctx, recs)
 }
 
-// Release writes down that these topics have no logs here any more.
+// RemoveHosted records that these topics no longer have logs on this broker.
 func (m *Member) Release(ctx context.Context, topics ...UUID) error {
 	var recs []record
 	for _, id := range topics {
@@ -161,7 +161,7 @@ func (m *Member) Release(ctx context.Context, topics ...UUID) error {
 	return m.noteAll(ctx, recs)
 }
 
-// notedAtOnce keeps a batch of notes small: names have up to 249 bytes.
+// localRecordsPerBatch keeps batches small; a topic name has up to 249 bytes.
 const notedAtOnce = 2000
 
 func (m *Member) noteAll(ctx context.Context, recs []record) error {

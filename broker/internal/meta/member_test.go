@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/quorum"
 )
 
-// start opens a member over what its journal holds. A journal that has kept nothing founds the cluster, if found says so.
+// start opens a member on a journal. With bootstrap, a journal without quorum state starts a new cluster.
 func start(t testing.TB, j *memory, id quorum.Member, found bool, send func(quorum.Member, []byte)) (*Store, *quorum.Quorum) {
 	t.Helper()
 	s, err := OpenMember(t.Context(), j, func(err error) { t.Error(err) })
@@ -36,7 +36,7 @@ func start(t testing.TB, j *memory, id quorum.Member, found bool, send func(quor
 
 func nobody(quorum.Member, []byte) {}
 
-// TestABrokerThatWasAloneFoundsACluster keeps all it had, and goes on with higher epochs: clients must not see them fall.
+// TestStandaloneBootstrapsCluster checks that the broker keeps its metadata, and that leader epochs keep increasing.
 func TestABrokerThatWasAloneFoundsACluster(t *testing.T) {
 	j := &memory{}
 	s := open(t, j)
@@ -59,18 +59,18 @@ func TestABrokerThatWasAloneFoundsACluster(t *testing.T) {
 		t.Errorf("%+v; %+v", i, orders)
 	}
 	if held, _ := s.Member().Held(t.Context()); held.Len() != 2 || held.Get(gone.ID) != "gone" || held.Get(orders.ID) != "orders" {
-		t.Errorf("held: %v", held)
+		t.Errorf("hosted: %v", held)
 	}
 	if next, err := s.NewProducerID(t.Context()); err != nil || next <= id {
-		t.Errorf("M3: producer id %d after %d, %v", next, id, err)
+		t.Errorf("M3: producer ID %d after %d, %v", next, id, err)
 	}
 	q.Close()
 	if _, err := Open(t.Context(), j); !errors.Is(err, ErrClustered) {
-		t.Errorf("as a broker that is alone: %v", err)
+		t.Errorf("opened as standalone: %v", err)
 	}
 }
 
-// TestMemberRestarts has a member go on where it was, over snapshots, with what it wrote for itself alone.
+// TestMemberRestarts checks that the Image and the local state survive snapshots and a restart.
 func TestMemberRestarts(t *testing.T) {
 	j := &memory{}
 	s, q := start(t, j, 7, true, nobody)
@@ -101,18 +101,18 @@ func TestMemberRestarts(t *testing.T) {
 	s, q = start(t, j, 7, true, nobody)
 	defer q.Close()
 	after := s.Image()
-	if after.index = before.index; same(before, after) != "" { // a new term is an entry, too
+	if after.index = before.index; same(before, after) != "" { // a new term adds an entry too
 		t.Errorf("(-before +after)\n%s", same(before, after))
 	}
 	if b := after.Registered[1]; b.Epoch == 0 || b.Endpoint("INTERNAL").Port != 9093 || b.Endpoint("X") != nil {
 		t.Errorf("%+v", b)
 	}
 	if held, _ := s.Member().Held(t.Context()); s.Member().Directory() != dir || held.Len() != 2 {
-		t.Errorf("directory %v, was %v; held: %v", s.Member().Directory(), dir, held)
+		t.Errorf("directory %v, was %v; hosted: %v", s.Member().Directory(), dir, held)
 	}
 }
 
-// TestMemberThatIsFarBehind gets the whole state, and keeps what is its own.
+// TestMemberRestoresSnapshot checks that a lagging member takes the whole state and keeps its local state.
 func TestMemberThatIsFarBehind(t *testing.T) {
 	s, q := start(t, &memory{}, 7, true, nobody)
 	defer q.Close()
@@ -127,7 +127,7 @@ func TestMemberThatIsFarBehind(t *testing.T) {
 	if err := late.Member().Hold(t.Context(), map[UUID]string{NewUUID(): "mine"}); err != nil {
 		t.Fatal(err)
 	}
-	part := []byte("what the quorum says")
+	part := []byte("quorum state")
 	if err := late.Member().Machine().Restore(s.Image().Index(), s.Member().Machine().State(), [][]byte{part}); err != nil {
 		t.Fatal(err)
 	}
@@ -141,11 +141,12 @@ func TestMemberThatIsFarBehind(t *testing.T) {
 		}
 	}
 	if held, _ := again.Member().Held(t.Context()); held.Len() != 1 || again.Member().Directory() != late.Member().Directory() || !slices.EqualFunc(again.Member().Kept(), [][]byte{part}, bytes.Equal) {
-		t.Errorf("held %v, kept %q", held, again.Member().Kept())
+		t.Errorf("hosted %v, quorum state %q", held, again.Member().Kept())
 	}
 }
 
-// TestOnlyTheControllerDecides: others are told so, before they look at an Image that may be old.
+// TestOnlyTheControllerWrites checks that other brokers return ErrNotController before they validate against a possibly
+// stale Image.
 func TestOnlyTheControllerDecides(t *testing.T) {
 	s, q := start(t, &memory{}, 7, false, nobody)
 	defer q.Close()
@@ -157,19 +158,20 @@ func TestOnlyTheControllerDecides(t *testing.T) {
 	}
 }
 
-// stuck is a quorum whose leader waits for a disk that hangs.
+// hungQuorum is a quorum whose leader is blocked on a hung disk.
 type stuck struct {
 	answer chan error
-	gone   *atomic.Bool // another one leads
+	gone   *atomic.Bool // another broker has become the leader
 }
 
 func (q stuck) Leads() (uint64, bool) { return 1, !q.gone.Load() }
 
 func (q stuck) Propose(context.Context, uint64, []byte) (uint64, error) { return 0, <-q.answer }
 
-// TestNobodyWaitsForTheDiskForEver: who has no more time is told so, and nothing is decided until it is known what became of his change.
+// TestProposalTimeout checks that a caller returns at its deadline, and that no further change is computed until the
+// outcome of its proposal is known.
 func TestNobodyWaitsForTheDiskForEver(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // time passes only while all wait
+	synctest.Test(t, func(t *testing.T) { // time advances only when all goroutines are blocked
 		s, err := OpenMember(t.Context(), &memory{}, func(err error) { t.Error(err) })
 		if err != nil {
 			t.Fatal(err)
@@ -186,25 +188,25 @@ func TestNobodyWaitsForTheDiskForEver(t *testing.T) {
 		}
 		var first, second, third bool
 		if err := change(&first); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, quorum.ErrUnknown) || !first {
-			t.Errorf("%v; it was decided on: %t", err, first)
+			t.Errorf("%v; the change was computed: %t", err, first)
 		}
 		if err := change(&second); !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, quorum.ErrUnknown) || second {
-			t.Errorf("%v; the next one was decided on: %t", err, second)
+			t.Errorf("%v; the second change was computed: %t", err, second)
 		}
 		q.gone.Store(true)
 		if err := change(&second); !errors.Is(err, ErrNotController) || second {
-			t.Errorf("%v; it was decided on where another one leads: %t", err, second)
+			t.Errorf("%v; a change was computed on a former controller: %t", err, second)
 		}
 		q.gone.Store(false)
 		q.answer <- nil
 		if err := change(&third); !errors.Is(err, context.DeadlineExceeded) || !third {
-			t.Errorf("%v; the one after that was decided on: %t", err, third)
+			t.Errorf("%v; the third change was computed: %t", err, third)
 		}
 		q.answer <- nil
 	})
 }
 
-// TestDecisionAboutAllPartitions: when a broker is gone all of its partitions change, which is more than one entry holds.
+// TestChangesLargerThanAnEntry covers the loss of a broker, which changes more partitions than one entry holds.
 func TestDecisionAboutAllPartitions(t *testing.T) {
 	s, q := start(t, &memory{}, 1, true, nobody)
 	defer q.Close()

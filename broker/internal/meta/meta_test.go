@@ -17,7 +17,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// memory is a journal that can be made to fail before it takes a batch.
+// memJournal is an in-memory Journal whose writes can be made to fail.
 type memory struct {
 	batches []batch.Batch
 	end     batch.Offset
@@ -52,7 +52,7 @@ func (m *memory) tell() {
 	}
 }
 
-// Replay gives each batch for the length of a call, as the log of a broker does.
+// Replay invalidates each batch after the call, as the real log does.
 func (m *memory) Replay(f func(batch.Batch) error) error {
 	for _, b := range m.batches {
 		lent := slices.Clone(b)
@@ -105,14 +105,14 @@ func TestTopicsOutliveARestart(t *testing.T) {
 		t.Errorf("cluster %v, was %v; epoch %d, want 1", after.ClusterID, cluster, after.Epoch(after.Topics.Get("a")))
 	}
 	if after.Deleted[b.ID] == nil {
-		t.Error("b's logs were not reported dropped, and the restart has forgotten them")
+		t.Error("the restart forgot b's undropped logs")
 	}
 	if err := s.Topics().Dropped(ctx, b.ID); err != nil || len(s.Image().Deleted) != 0 {
 		t.Errorf("Dropped: %v, left %v", err, s.Image().Deleted)
 	}
 	again, err := s.Topics().Create(ctx, "b", 1, nil)
 	if err != nil || again.ID == b.ID || s.Image().Epoch(again) != 0 {
-		t.Errorf("b anew: %+v, %v", again, err)
+		t.Errorf("b recreated: %+v, %v", again, err)
 	}
 }
 
@@ -132,7 +132,7 @@ func TestRefusedWriteChangesNothing(t *testing.T) {
 	}
 	j.refuse = nil
 	if id, err := s.NewProducerID(t.Context()); err != nil || id != 0 {
-		t.Errorf("id %d, %v; want 0: a refused block is not given out", id, err)
+		t.Errorf("ID %d, %v; want 0: a block that failed to persist is not allocated", id, err)
 	}
 }
 
@@ -145,7 +145,7 @@ func TestProducerIDsAreGivenOnce(t *testing.T) {
 			for range n {
 				id, err := s.NewProducerID(context.Background())
 				if err != nil || given[id] || id < 0 {
-					t.Fatalf("M3: id %d, given before: %t, %v", id, given[id], err)
+					t.Fatalf("M3: ID %d, allocated before: %t, %v", id, given[id], err)
 				}
 				given[id] = true
 			}
@@ -154,7 +154,7 @@ func TestProducerIDsAreGivenOnce(t *testing.T) {
 	})
 }
 
-// anyRecord draws a record of any kind, with what the kind stores.
+// anyRecord draws a record of any kind, with the fields that the kind stores.
 func anyRecord(t *rapid.T) record {
 	r := record{kind: kind(rapid.IntRange(int(clusterCreated), int(replicasSet)).Draw(t, "kind"))}
 	text := func(what string) string { return rapid.String().Draw(t, what) }
@@ -248,7 +248,8 @@ func anyPlaced(t *rapid.T) Placed {
 	}}
 }
 
-// FuzzState takes whatever another broker may send as the state of the metadata, or as an entry: no panic, and what is taken can be said again.
+// FuzzState checks that no snapshot or entry from another broker causes a panic, and that an accepted state can be
+// encoded again.
 func FuzzState(f *testing.F) {
 	i, err := (&Image{}).With(3, append(NewTopic(UUID{1}, "a", map[string]string{"k": "v"}, Placed{0, Replicas{Brokers: []int32{1}, Leader: 1}}),
 		RegisterBroker(Broker{ID: 1, Peers: "P", Endpoints: []Endpoint{{"P", "h", 1, "SSL"}}}))...)
@@ -274,7 +275,7 @@ func FuzzState(f *testing.F) {
 			}
 		}
 		if _, err := (&Image{}).applyAll(recs); err == nil && len(next.records()) == 0 {
-			t.Fatal("a state that says nothing was taken")
+			t.Fatal("an accepted state encodes to no records")
 		}
 	})
 }
@@ -297,34 +298,34 @@ func TestStartStopsAtRecordsThatDoNotFit(t *testing.T) {
 	id := UUID{1}
 	created := record{kind: topicCreated, id: id, name: "a", partitions: 1}.append(nil)
 	for name, records := range map[string][][]byte{
-		"empty":             {{}},
-		"unknown kind":      {{99, 0}},
-		"newer version":     {{byte(brokerStarted), 1}},
-		"cut off":           {created[:len(created)-1]},
-		"trailing byte":     {append(bytes.Clone(created), 0)},
-		"created twice":     {created, created},
-		"deleted, unknown":  {record{kind: topicDeleted, id: id}.append(nil)},
-		"dropped, living":   {created, record{kind: topicDropped, id: id}.append(nil)},
-		"no partitions":     {record{kind: topicCreated, id: id, name: "a"}.append(nil)},
-		"two clusters":      {record{kind: clusterCreated, id: id}.append(nil), record{kind: clusterCreated, id: id}.append(nil)},
-		"ids that go back":  {record{kind: producerIDs, next: 5}.append(nil), record{kind: producerIDs, next: 5}.append(nil)},
-		"ids below nothing": {record{kind: producerIDs, next: 1 << 63}.append(nil)},
-		"changed, unknown":  {record{kind: topicChanged, id: id}.append(nil)},
-		"grown, unknown":    {record{kind: partitionsSet, id: id, partitions: 2}.append(nil)},
-		"grown to nothing":  {created, record{kind: partitionsSet, id: id}.append(nil)},
-		"quotas of nobody":  {record{kind: clientQuotas}.append(nil)},
-		"a quota of words":  {record{kind: clientQuotas, entity: quota.Entity{User: quota.DefaultPart}, settings: map[string]string{"a": "b"}}.append(nil)},
-		"a quota of NaN":    {record{kind: clientQuotas, entity: quota.Entity{User: quota.DefaultPart}, settings: map[string]string{"a": "NaN"}}.append(nil)},
-		"a level below 0":   {record{kind: featureLevel, name: "x", level: 1 << 15}.append(nil)},
-		"part in a batch":   {created, record{kind: snapshotPart}.append(nil)},
-		"part 1 first":      {record{kind: snapshotPart, index: 1}.append(nil)},
-		"state, no part":    {record{kind: clusterState}.append(nil)},
-		"change in a part":  {record{kind: snapshotPart}.append(nil), created},
-		"two states":        {record{kind: snapshotPart}.append(nil), record{kind: clusterState, starts: 1}.append(nil), record{kind: clusterState, starts: 1}.append(nil)},
-		"born in future":    {record{kind: snapshotPart}.append(nil), record{kind: topicState, id: id, name: "a", partitions: 1, starts: 1}.append(nil)},
-		"a bit of 2":        {{byte(snapshotPart), 0, 0, 0, 0, 0, 2}},
-		"rule of no op":     {record{kind: aclsCreated, acls: []acl.Rule{{Type: acl.Topic, Pattern: acl.Literal, Name: "t", Principal: "User:a", Host: "*", Op: 16, Permission: acl.Deny}}}.append(nil)},
-		"a part of 3":       {{byte(clientQuotas), 0, 3, 0, 0, 0, 0}},
+		"empty":                        {{}},
+		"unknown kind":                 {{99, 0}},
+		"newer version":                {{byte(brokerStarted), 1}},
+		"truncated":                    {created[:len(created)-1]},
+		"trailing byte":                {append(bytes.Clone(created), 0)},
+		"created twice":                {created, created},
+		"deleted, unknown":             {record{kind: topicDeleted, id: id}.append(nil)},
+		"dropped, not deleted":         {created, record{kind: topicDropped, id: id}.append(nil)},
+		"no partitions":                {record{kind: topicCreated, id: id, name: "a"}.append(nil)},
+		"two clusters":                 {record{kind: clusterCreated, id: id}.append(nil), record{kind: clusterCreated, id: id}.append(nil)},
+		"producer IDs do not increase": {record{kind: producerIDs, next: 5}.append(nil), record{kind: producerIDs, next: 5}.append(nil)},
+		"negative producer IDs":        {record{kind: producerIDs, next: 1 << 63}.append(nil)},
+		"changed, unknown":             {record{kind: topicChanged, id: id}.append(nil)},
+		"grown, unknown":               {record{kind: partitionsSet, id: id, partitions: 2}.append(nil)},
+		"zero partitions set":          {created, record{kind: partitionsSet, id: id}.append(nil)},
+		"empty quota entity":           {record{kind: clientQuotas}.append(nil)},
+		"non-numeric quota":            {record{kind: clientQuotas, entity: quota.Entity{User: quota.DefaultPart}, settings: map[string]string{"a": "b"}}.append(nil)},
+		"a quota of NaN":               {record{kind: clientQuotas, entity: quota.Entity{User: quota.DefaultPart}, settings: map[string]string{"a": "NaN"}}.append(nil)},
+		"a level below 0":              {record{kind: featureLevel, name: "x", level: 1 << 15}.append(nil)},
+		"part in a batch":              {created, record{kind: snapshotPart}.append(nil)},
+		"part 1 first":                 {record{kind: snapshotPart, index: 1}.append(nil)},
+		"state, no part":               {record{kind: clusterState}.append(nil)},
+		"change in a part":             {record{kind: snapshotPart}.append(nil), created},
+		"two states":                   {record{kind: snapshotPart}.append(nil), record{kind: clusterState, starts: 1}.append(nil), record{kind: clusterState, starts: 1}.append(nil)},
+		"created in a future start":    {record{kind: snapshotPart}.append(nil), record{kind: topicState, id: id, name: "a", partitions: 1, starts: 1}.append(nil)},
+		"a bit of 2":                   {{byte(snapshotPart), 0, 0, 0, 0, 0, 2}},
+		"unknown ACL operation":        {record{kind: aclsCreated, acls: []acl.Rule{{Type: acl.Topic, Pattern: acl.Literal, Name: "t", Principal: "User:a", Host: "*", Op: 16, Permission: acl.Deny}}}.append(nil)},
+		"a part of 3":                  {{byte(clientQuotas), 0, 3, 0, 0, 0, 0}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := Open(t.Context(), &memory{batches: []batch.Batch{built(records...)}}); !errors.Is(err, errRecord) {

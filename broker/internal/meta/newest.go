@@ -7,18 +7,18 @@ import (
 	"sync/atomic"
 )
 
-// newest is the Image that counts by now, and who is told of each later one.
+// publisher holds the latest Image and notifies watchers of each new one.
 type newest struct {
 	image atomic.Pointer[Image]
 
-	watching sync.Mutex // held while an Image is published, and told
+	watching sync.Mutex // held while an Image is published and the watchers are called
 	watches  map[*watch]struct{}
 }
 
-// Image is the metadata as it is now.
+// Image returns the current metadata.
 func (n *newest) Image() *Image { return n.image.Load() }
 
-// publish makes an Image the newest.
+// publish makes i the current Image.
 func (n *newest) publish(i *Image) {
 	n.watching.Lock()
 	defer n.watching.Unlock()
@@ -30,8 +30,8 @@ func (n *newest) publish(i *Image) {
 
 type watch struct{ f func(*Image) }
 
-// Watch has f called with the Image that there is, at once, and with each later one, in order, until cancel is called. f must be quick
-// and must not call the Store, but for Image, nor cancel.
+// Watch calls f with the current Image and then with each later one, in order, until cancel is called. f must be quick,
+// and must call neither cancel nor any Store method except Image.
 func (n *newest) Watch(f func(*Image)) (cancel func()) {
 	n.watching.Lock()
 	defer n.watching.Unlock()
@@ -45,19 +45,19 @@ func (n *newest) Watch(f func(*Image)) (cancel func()) {
 	}
 }
 
-// Await returns when the Image is as new as an entry. Errors: the context's.
+// Await waits until the Image includes the entry with this index. Errors: the context's.
 func (n *newest) Await(ctx context.Context, index uint64) error {
 	return n.Until(ctx, func(i *Image) bool { return i.index >= index })
 }
 
-// told asks f of the newest Image, while none is being published.
+// check evaluates f on the latest Image, after all watchers have seen it.
 func (n *newest) told(f func(*Image) bool) bool {
 	n.watching.Lock()
 	defer n.watching.Unlock()
 	return f(n.Image())
 }
 
-// Until returns when an Image is as f wants it, and all who Watch have been told of it. f must be quick. Errors: the context's.
+// Until waits until an Image satisfies f and all watchers have seen it. f must be quick. Errors: the context's.
 func (n *newest) Until(ctx context.Context, f func(*Image) bool) error {
 	if n.told(f) {
 		return nil

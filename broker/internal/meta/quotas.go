@@ -7,14 +7,14 @@ import (
 	"github.com/streambus/streambus/broker/internal/quota"
 )
 
-// QuotaChange is what is asked of one entity.
+// QuotaChange is the requested change to one entity's quotas.
 type QuotaChange struct {
 	Entity []quota.NamedPart
 	Ops    []quota.Change
 }
 
-// AlterQuotas changes the quotas of entities, each by itself: an error for each, in the order of the request; nil is done, or could be
-// where validateOnly says that nothing is to be. Errors: quota.ErrRequest, ErrTooLong, or the journal's.
+// AlterQuotas changes each entity's quotas independently, and returns one error or nil for each, in request order. With
+// validateOnly it changes nothing. Errors: quota.ErrRequest, ErrTooLong, the journal's.
 func (s *Store) AlterQuotas(ctx context.Context, changes []QuotaChange, validateOnly bool) []error {
 	out := make([]error, len(changes))
 	entities, times := make([]quota.Entity, len(changes)), map[quota.Entity]int{}

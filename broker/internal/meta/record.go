@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/quota"
 )
 
-// A record is stored as the value of one record batch record, key null:
+// kind is the type of a metadata record. Each is stored as the value of one Kafka record with a null key:
 //
 //	 0  1  kind
 //	 1  1  version of that kind, 0
@@ -23,50 +23,54 @@ import (
 //	 1 clusterCreated   id 16
 //	 2 brokerStarted    (nothing)
 //	 3 topicCreated     id 16 | name s | partitions u32 | settings m
-//	 4 topicDeleted     id 16                       its logs are yet to be dropped
-//	 5 topicDropped     id 16                       they are
-//	 6 producerIDs      next u64                    all below are given out
-//	 7 topicChanged     id 16 | settings m          all that are set from then on
-//	 8 partitionsSet    id 16 | partitions u32      how many there are from then on (less only where new logs were never opened)
-//	 9 brokerSettings   node u32 | settings m       of a broker, or of all (2^32-1); all that are set from then on
-//	10 groupSettings    name s | settings m         all that are set from then on
-//	11 clientQuotas     entity 3 × p | quotas m     of a user, a client id, an address, in this order; values as decimal text
+//	 4 topicDeleted     id 16                       its logs are not dropped yet
+//	 5 topicDropped     id 16                       its logs are dropped
+//	 6 producerIDs      next u64                    all IDs below are allocated
+//	 7 topicChanged     id 16 | settings m          replaces all overrides
+//	 8 partitionsSet    id 16 | partitions u32      the new count; lower only to roll back a failed growth
+//	 9 brokerSettings   node u32 | settings m       replaces all overrides; node 2^32-1 is the cluster-wide default
+//	10 groupSettings    name s | settings m         replaces all overrides
+//	11 clientQuotas     entity 3 × p | quotas m     user, client ID and IP address; values as decimal text
 //	12 featureLevel     name s | level u16
 //	13 scramSet         user s | mechanism u8 | iterations u32 | salt s | storedKey s | serverKey s
 //	14 scramRemoved     user s | mechanism u8
 //
-// A snapshot is a run of batches that say all over again (snapshot.go):
+// A snapshot is a sequence of batches that holds the whole state (snapshot.go):
 //
 //	15 snapshotPart     index u32 | last u8         the first record of each of its batches
 //	16 clusterState     id 16 | starts u32 | next u64 | featuresEpoch u64
-//	17 topicState       id 16 | name s | partitions u32 | settings m | born u32 | deleted u8
+//	17 topicState       id 16 | name s | partitions u32 | settings m | createdAtStart u32 | deleted u8
 //
-// Changes that came later:
+// ACLs and authentication:
 //
-//	18 aclsCreated      u16 × rule                  those that are there already stay
-//	19 aclsDeleted      u16 × rule                  those that are not there count for nothing
+//	18 aclsCreated      u16 × rule                  existing rules are ignored
+//	19 aclsDeleted      u16 × rule                  missing rules are ignored
 //	20 loginSecret      id 16                       Image.LoginSecret
 //
-// In a cluster a change is an entry that the brokers agree on. The log of each holds what its member of the quorum must not forget, and what
-// is this broker's own business; a snapshot has these too, behind the rest:
+// In a cluster a change is a Raft log entry. Each broker's log holds its persistent Raft state and its local state,
+// which follow the Image in a snapshot:
 //
-//	21 quorumPart       …                           quorum/kept.go says what; an entry in it is u32 × { length u32 | record }, as above
-//	22 directory        id 16                       the name of this data directory
-//	23 topicHeld        id 16 | name s              there may be logs of this topic here, under this name
-//	24 topicReleased    id 16                       there are none any more
+//	21 quorumPart       …                           Raft state (package quorum); an entry's data is a sequence of
+//	                                                { length u32 | record }
+//	22 directory        id 16                       the ID of this data directory
+//	23 topicHosted      id 16 | name s              this broker may have logs of the topic, under this name
+//	24 topicReleased    id 16                       it no longer has any
 //	25 clusterFormed    index u64                   in snapshots: the metadata is a cluster's, as of this entry
-//	26 brokerRegistered node u32 | directory 16 | life 16 | epoch u64 | peers s | rack s | state u8 | endpoints | features
-//	27 brokerChanged    node u32 | state u8         bit 0: fenced, bit 1: leaving
+//	26 brokerRegistered node u32 | directory 16 | incarnation 16 | epoch u64 | peerListener s | rack s | state u8 |
+//	                    endpoints | features
+//	27 brokerChanged    node u32 | state u8         bit 0: fenced, bit 1: in controlled shutdown
 //	28 brokerRemoved    node u32
-//	29 replicasSet      id 16 | u16 × { partition u32 | leader u32 | epoch u32 | version u32 | brokers b | ISR b | eligible b | adding b | removing b }
+//	29 replicasSet      id 16 | u16 × { partition u32 | leader u32 | leaderEpoch u32 | partitionEpoch u32 |
+//	                    replicas b | ISR b | eligible b | adding b | removing b }
 //
-// Endpoints are u16 × { listener s | host s | port u16 | protocol s }, features u16 × { name s | min u16 | max u16 }, b is u8 × node u32.
+// Endpoints are u16 × { listener s | host s | port u16 | protocol s }, features are u16 × { name s | min u16 | max u16
+// }, and b is u8 × node u32.
 //
 // A rule is type u8 | pattern u8 | name s | principal s | host s | operation u8 | permission u8, with Kafka's numbers.
 //
-// s is a u16 length and as many bytes; m is u16 × { key s | value s }; p is a u8 (0: not given, 1: the default, 2: named) and, where
-// it is 2, a name s. Integers are big-endian. Nothing may follow the body. A kind or version that is not known stops the start: an
-// older broker must not guess at a newer one's metadata.
+// s is a u16 length and that many bytes; m is u16 × { key s | value s }; p is a u8 (0: absent, 1: the default, 2:
+// named), followed by a name s if it is 2. Integers are big-endian. Nothing may follow the body. An unknown kind or
+// version fails the start: an older broker must not guess at a newer one's metadata.
 type kind uint8
 
 const (
@@ -101,18 +105,18 @@ const (
 	replicasSet
 )
 
-// framesSnapshot says whether records of this kind stand in snapshots only.
+// framesSnapshot reports whether records of this kind occur only in snapshots.
 func (k kind) framesSnapshot() bool { return k >= snapshotPart && k <= topicState }
 
 const recordVersion = 0
 
-// maxRecord bounds one record, so that a batch holds it with room to spare.
+// maxRecord limits one record, so that it fits in a batch with a margin.
 const maxRecord = 256 << 10
 
-// UUID names a topic or the cluster. The zero UUID means none.
+// UUID identifies a topic, a cluster, a data directory or a broker incarnation. The zero UUID means none.
 type UUID [16]byte
 
-// String is Kafka's form: URL-safe base64 without padding.
+// String returns Kafka's form: URL-safe base64 without padding.
 func (u UUID) String() string { return base64.RawURLEncoding.EncodeToString(u[:]) }
 
 // MarshalText implements encoding.TextMarshaler.
@@ -121,13 +125,13 @@ func (u UUID) MarshalText() ([]byte, error) { return []byte(u.String()), nil }
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (u *UUID) UnmarshalText(text []byte) error {
 	if n, err := base64.RawURLEncoding.Decode(make([]byte, base64.RawURLEncoding.DecodedLen(len(text))), text); err != nil || n != len(u) {
-		return fmt.Errorf("%q is no id", text)
+		return fmt.Errorf("invalid UUID %q", text)
 	}
 	_, err := base64.RawURLEncoding.Decode(u[:], text)
 	return err
 }
 
-// record is one change. Which fields count depends on the kind.
+// record is one metadata record. The kind determines which fields are used.
 type record struct {
 	kind       kind
 	id         UUID
@@ -145,15 +149,15 @@ type record struct {
 	epoch      uint64
 	deleted    bool
 	acls       []acl.Rule
-	part       []byte // the quorum's
+	part       []byte // quorum state
 	broker     *Broker
 	placed     []Placed
 }
 
-// errRecord is the class of stored records that are none.
-var errRecord = errors.New("bad metadata record")
+// errRecord reports a stored record that is malformed or inconsistent.
+var errRecord = errors.New("invalid metadata record")
 
-// encode is append with its limits checked. Errors: ErrTooLong.
+// encode is append with the size limits checked. Errors: ErrTooLong.
 func (r record) encode(dst []byte) ([]byte, error) {
 	longest := 0
 	for _, s := range [...]string{r.name, r.entity.User.Name, r.entity.ClientID.Name, r.entity.IP.Name, r.scram.Salt, r.scram.StoredKey, r.scram.ServerKey} {
@@ -163,13 +167,14 @@ func (r record) encode(dst []byte) ([]byte, error) {
 		longest = max(longest, len(k), len(v))
 	}
 	if longest > math.MaxUint16 {
-		return nil, fmt.Errorf("%w: a text of %d bytes, at most %d are taken", ErrTooLong, longest, math.MaxUint16)
+		return nil, fmt.Errorf("%w: a string of %d bytes, the limit is %d", ErrTooLong, longest, math.MaxUint16)
 	}
 	begin := len(dst)
 	dst = r.append(dst)
 	size := len(dst) - begin
-	if size > maxRecord && !r.kind.framesSnapshot() && r.kind != quorumPart || len(r.settings) > math.MaxUint16 { // a snapshot's is a little longer
-		return nil, fmt.Errorf("%w: %d bytes of settings, at most %d are taken", ErrTooLong, size, maxRecord)
+	// a snapshot's form of a record is slightly longer
+	if size > maxRecord && !r.kind.framesSnapshot() && r.kind != quorumPart || len(r.settings) > math.MaxUint16 {
+		return nil, fmt.Errorf("%w: %d bytes of settings, the limit is %d", ErrTooLong, size, maxRecord)
 	}
 	return dst, nil
 }
@@ -240,7 +245,7 @@ func bit(b bool) byte {
 	return 0
 }
 
-// sorted are the keys of a map, in order.
+// sortedKeys returns a map's keys in order.
 func sorted[K cmp.Ordered, V any](m map[K]V) []K {
 	if len(m) == 0 {
 		return nil
@@ -277,7 +282,7 @@ func decodeRecord(b []byte) (record, error) {
 	d := decoder{b: b}
 	r := record{kind: kind(d.u8())}
 	if v := d.u8(); v != recordVersion {
-		return r, fmt.Errorf("%w: kind %d has version %d, this broker knows %d: a newer release wrote it, and only such a one can go on", errRecord, r.kind, v, recordVersion)
+		return r, fmt.Errorf("%w: kind %d has version %d, but this broker supports %d: a newer release wrote it, so run that release or a later one", errRecord, r.kind, v, recordVersion)
 	}
 	switch r.kind {
 	case clusterCreated, topicDeleted, topicDropped, topicChanged, topicCreated, partitionsSet, clusterState, topicState, loginSecret, directory, topicHeld, topicReleased, replicasSet:
@@ -287,16 +292,16 @@ func decodeRecord(b []byte) (record, error) {
 	case brokerStarted, producerIDs, brokerSettings, clientQuotas, snapshotPart, aclsCreated, aclsDeleted,
 		quorumPart, clusterFormed, brokerRegistered, brokerChanged, brokerRemoved:
 	default:
-		return r, fmt.Errorf("%w: unknown kind %d: a newer release wrote it, and only such a one can go on", errRecord, r.kind)
+		return r, fmt.Errorf("%w: unknown kind %d: a newer release wrote it, so run that release or a later one", errRecord, r.kind)
 	}
 	d.body(&r)
 	if d.short || d.bad || len(d.b) > 0 {
-		return r, fmt.Errorf("%w: kind %d: %d bytes are left, too short: %t", errRecord, r.kind, len(d.b), d.short)
+		return r, fmt.Errorf("%w: kind %d: %d trailing bytes, truncated: %t", errRecord, r.kind, len(d.b), d.short)
 	}
 	return r, nil
 }
 
-// body reads what follows the id or name.
+// body decodes what follows the ID or name.
 func (d *decoder) body(r *record) {
 	switch r.kind {
 	case topicCreated, topicState:
@@ -340,11 +345,11 @@ func (d *decoder) body(r *record) {
 	}
 }
 
-// decoder takes fields off b; once it is too short, all fields are zero.
+// decoder reads fields from b. Once b is too short, all fields are zero.
 type decoder struct {
 	b     []byte
 	short bool
-	bad   bool // a value that none of the writers here writes
+	bad   bool // a field had a value that no writer produces
 }
 
 func (d *decoder) take(n int) []byte {

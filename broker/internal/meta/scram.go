@@ -12,12 +12,12 @@ import (
 	"strings"
 )
 
-// What a request about credentials may be told.
+// Errors of credential requests, with their Kafka error codes.
 var (
-	ErrUser       = errors.New("no such credential")               // Kafka: RESOURCE_NOT_FOUND
-	ErrDuplicate  = errors.New("a user is named twice")            // DUPLICATE_RESOURCE
-	ErrMechanism  = errors.New("unknown SASL mechanism")           // UNSUPPORTED_SASL_MECHANISM
-	ErrCredential = errors.New("such a credential is not allowed") // UNACCEPTABLE_CREDENTIAL
+	ErrUser       = errors.New("no such credential")            // RESOURCE_NOT_FOUND
+	ErrDuplicate  = errors.New("duplicate user in the request") // DUPLICATE_RESOURCE
+	ErrMechanism  = errors.New("unknown SASL mechanism")        // UNSUPPORTED_SASL_MECHANISM
+	ErrCredential = errors.New("unacceptable credential")       // UNACCEPTABLE_CREDENTIAL
 )
 
 // Mechanism is a SCRAM mechanism, with Kafka's number.
@@ -39,7 +39,7 @@ func (m Mechanism) String() string {
 	return fmt.Sprintf("Mechanism(%d)", int8(m))
 }
 
-// Hash is the function that the mechanism is named after; nil where there is no such mechanism.
+// Hash returns the mechanism's hash function, or nil for an unknown mechanism.
 func (m Mechanism) Hash() func() hash.Hash {
 	switch m {
 	case ScramSHA256:
@@ -50,30 +50,31 @@ func (m Mechanism) Hash() func() hash.Hash {
 	return nil
 }
 
-// The limits of iterations: RFC 7677's least, and what a login may cost.
+// Limits of the iteration count: RFC 7677's minimum, and a cap on the cost of an authentication.
 const (
 	MinIterations = 4096
 	MaxIterations = 16384
 )
 
-// ScramKey is whom a credential is of, and for what.
+// ScramKey identifies a credential.
 type ScramKey struct {
 	User      string
 	Mechanism Mechanism
 }
 
-// Scram is what a broker keeps of a password (RFC 5802). It cannot be turned back into one, but who has it can log in as the server
-// does: it is a secret. The texts are bytes.
+// Scram is a stored credential (RFC 5802). The password cannot be recovered from it, but it allows impersonating the
+// server, so it is a secret. The strings hold raw bytes.
 type Scram struct {
 	Mechanism                  Mechanism
 	Iterations                 int32
 	Salt, StoredKey, ServerKey string
 }
 
-// String leaves the secrets out.
+// String omits the secrets.
 func (c Scram) String() string { return fmt.Sprintf("%v, %d iterations", c.Mechanism, c.Iterations) }
 
-// ScramUpsert sets a credential. SaltedPassword is what the client made of the password by Iterations rounds over Salt.
+// ScramUpsert sets a credential. The client derived SaltedPassword from the password, Salt and Iterations. Its fields
+// must match rpc.Credential's, to which it is converted.
 type ScramUpsert struct {
 	User           string
 	Mechanism      Mechanism
@@ -82,29 +83,30 @@ type ScramUpsert struct {
 	SaltedPassword []byte
 }
 
-// String leaves the secrets out.
+// String omits the secrets.
 func (u ScramUpsert) String() string {
 	return fmt.Sprintf("%q: %v, %d iterations", u.User, u.Mechanism, u.Iterations)
 }
 
-// ScramResult is what became of a user's change, or description.
+// ScramResult is the outcome of changing or describing one user's credentials.
 type ScramResult struct {
 	User  string
-	Creds []Scram // of a description; keys and salt are left out
+	Creds []Scram // only for a description; without keys and salt
 	Err   error   // ErrUser, ErrDuplicate, ErrMechanism, ErrCredential, ErrTooLong, or the journal's
 }
 
-// credential makes what is kept. Errors: ErrMechanism, ErrCredential.
+// credential derives the stored credential. Errors: ErrMechanism, ErrCredential.
 func (u *ScramUpsert) credential() (Scram, error) {
 	h := u.Mechanism.Hash()
 	switch {
 	case u.User == "":
-		return Scram{}, fmt.Errorf("%w: the user's name is empty", ErrCredential)
+		return Scram{}, fmt.Errorf("%w: the user name is empty", ErrCredential)
 	case h == nil:
 		return Scram{}, fmt.Errorf("%w: %v", ErrMechanism, u.Mechanism)
 	case u.Iterations < MinIterations || u.Iterations > MaxIterations:
 		return Scram{}, fmt.Errorf("%w: %d iterations; they must be from %d to %d", ErrCredential, u.Iterations, MinIterations, MaxIterations)
-	case len(u.SaltedPassword) == 0: // of any other length it is taken, as in Kafka: who cannot log in with it has only himself to blame
+	// as in Kafka, any other length is accepted, though the user may then be unable to authenticate
+	case len(u.SaltedPassword) == 0:
 		return Scram{}, fmt.Errorf("%w: the salted password is empty", ErrCredential)
 	}
 	sum := func(text string) []byte {
@@ -120,14 +122,14 @@ func (u *ScramUpsert) credential() (Scram, error) {
 	}, nil
 }
 
-// HasUser says whether anybody can log in by that name with a password.
+// HasUser reports whether the user has a SCRAM credential.
 func (i *Image) HasUser(name string) bool {
 	_, a := i.Scram[ScramKey{name, ScramSHA256}]
 	_, b := i.Scram[ScramKey{name, ScramSHA512}]
 	return a || b
 }
 
-// DescribeScram lists the credentials of users, without their secrets; of all users where none is named.
+// DescribeScram returns the credentials of users, or of all users if none is given, without their secrets.
 func (i *Image) DescribeScram(users []string) []ScramResult {
 	byUser := map[string][]Scram{}
 	for k, c := range i.Scram {
@@ -150,7 +152,7 @@ func (i *Image) DescribeScram(users []string) []ScramResult {
 		case times[u] > 1:
 			r.Creds, r.Err = nil, fmt.Errorf("%w: %q", ErrDuplicate, u)
 		case r.Creds == nil:
-			r.Err = fmt.Errorf("%w: there is no user %q", ErrUser, u)
+			r.Err = fmt.Errorf("%w: unknown user %q", ErrUser, u)
 		}
 		out = append(out, r)
 	}

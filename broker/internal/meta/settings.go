@@ -5,21 +5,21 @@ import (
 	"maps"
 )
 
-// SetBroker sets all settings of a broker, or of EveryBroker, that are set over the wire. Errors: ErrTooLong, or the journal's.
+// SetBroker replaces the dynamic settings of a broker, or of EveryBroker. Errors: ErrTooLong, the journal's.
 func (s *Store) SetBroker(ctx context.Context, node int32, settings map[string]string) error {
 	return s.change(ctx, func(*Image) (record, error) {
 		return record{kind: brokerSettings, node: node, settings: owned(settings)}, nil
 	})
 }
 
-// SetGroup sets all settings of a group. Errors: ErrTooLong, or the journal's.
+// SetGroup replaces a group's settings. Errors: ErrTooLong, the journal's.
 func (s *Store) SetGroup(ctx context.Context, group string, settings map[string]string) error {
 	return s.change(ctx, func(*Image) (record, error) {
 		return record{kind: groupSettings, name: group, settings: owned(settings)}, nil
 	})
 }
 
-// owned is a copy of settings, as a replay gives it.
+// cloneSettings returns a copy that is never nil, as after a replay.
 func owned(settings map[string]string) map[string]string {
 	out := map[string]string{}
 	maps.Copy(out, settings)

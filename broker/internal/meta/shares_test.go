@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestSharesFollowTopics: after any placements and deletions, Shares equals a count over all partitions, and the Shares of
-// earlier images stay as they were.
+// TestSharesFollowTopics checks that after any placements and deletions Shares equals a count over all partitions, and
+// that the Shares of earlier images are unchanged.
 func TestSharesFollowTopics(t *testing.T) {
 	brokers := rapid.SliceOfNDistinct(rapid.Int32Range(1, 4), 1, 3, rapid.ID)
 	rapid.Check(t, func(t *rapid.T) {

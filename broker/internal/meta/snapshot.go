@@ -13,21 +13,22 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// A snapshot keeps the log short: it says in a run of batches what all records before it amount to, after which these are cut off.
+// A snapshot keeps the log short. It is a sequence of batches with the state that all earlier records result in, and
+// once it is complete those are trimmed.
 //
 //	… changes … │ part 0 │ part 1 │ … │ part n, the last │ changes …
 //	            └ when the last part is durable, the log is trimmed to here
 //
-// Each batch of it begins with a snapshotPart. One that has no last part (a crash, a full disk) counts for nothing: the records before
-// it are still there, and whatever follows ends it.
+// Each of its batches starts with a snapshotPart. Replay ignores a snapshot without a last part (after a crash or a
+// full disk): the records before it are still there, and any record that follows abandons it.
 const (
-	snapshotEvery = 1000      // records before the first one
-	snapshotBytes = 256 << 10 // of a batch, about
+	snapshotEvery = 1000      // minimum number of records between snapshots
+	snapshotBytes = 256 << 10 // approximate size of a batch
 )
 
-// records say all that the Image holds, in an order that does not change.
+// records returns the whole Image as records, in a deterministic order.
 func (i *Image) records() []record {
-	out := append(make([]record, 0, i.size()+3), record{ // and a clusterFormed, and a loginSecret
+	out := append(make([]record, 0, i.size()+3), record{ // plus clusterFormed and loginSecret
 		kind: clusterState, id: i.ClusterID, starts: uint32(i.starts), next: uint64(i.NextProducerID), epoch: uint64(i.FeaturesEpoch),
 	})
 	if i.clustered {
@@ -75,22 +76,22 @@ func (i *Image) records() []record {
 	return append(out, aclRecords(aclsCreated, i.ACLs.all())...)
 }
 
-// size is about how many records say all that the Image holds, without building them.
+// size estimates len(i.records()) without building them.
 func (i *Image) size() int {
 	const aclsPerRecord = 256 // fewer than fit, so that snapshots get rarer as the rules grow
 	topics := i.Topics.Len()
 	if i.clustered {
-		topics *= 2 // and their replicas
+		topics *= 2 // plus their replicas
 	}
 	return topics + len(i.Deleted) + len(i.Brokers) + len(i.Groups) + len(i.Quotas) + len(i.Scram) + len(i.features) + len(i.Registered) +
 		i.ACLs.Index().Len()/aclsPerRecord
 }
 
-// State is all of the Image, for Machine.Restore.
+// State encodes the whole Image for Machine.Restore.
 func (i *Image) State() []byte {
 	b, err := appendRecords(nil, i.records())
 	if err != nil {
-		panic(fmt.Sprintf("meta: the Image cannot be written: %v", err)) // each record was written before
+		panic(fmt.Sprintf("meta: cannot encode the image: %v", err)) // each record has been encoded before
 	}
 	return b
 }
@@ -103,7 +104,7 @@ func quotaTexts(q map[string]float64) map[string]string {
 	return out
 }
 
-// divide makes batches of the records of a snapshot, of which there is always one.
+// snapshotBatches splits the records of a snapshot, which are never empty, into batches.
 func divide(recs []record) [][]record {
 	out := split(recs, snapshotBytes)
 	for n, part := range out {
@@ -112,7 +113,7 @@ func divide(recs []record) [][]record {
 	return out
 }
 
-// split makes runs of records of about so many bytes at most.
+// split groups records into chunks of at most about maxBytes.
 func split(recs []record, most int) (out [][]record) {
 	var buf []byte
 	begin, bytes := 0, 0
@@ -129,19 +130,19 @@ func split(recs []record, most int) (out [][]record) {
 	return out
 }
 
-// replay puts together what the log says.
+// replay reconstructs the state from the log.
 type replay struct {
-	contents           // of all whole snapshots and changes
-	side     *contents // of a snapshot that has not ended; nil: there is none
-	next     uint32    // its next part
-	since    int       // records since the last whole snapshot
+	contents           // from all complete snapshots and changes
+	side     *contents // from an incomplete snapshot, or nil
+	next     uint32    // the index of its next part
+	since    int       // records since the last complete snapshot
 }
 
-// contents are what a log amounts to.
+// contents is the state that a log holds.
 type contents struct {
 	image *draft
 	local local
-	kept  [][]byte // by the quorum
+	kept  [][]byte
 }
 
 func newReplay() *replay { return &replay{contents: newContents()} }
@@ -150,11 +151,11 @@ func newContents() contents {
 	return contents{image: &draft{thawed: true}}
 }
 
-// take applies a record that is this broker's own business, or the quorum's; it is false for the others.
+// applyLocal applies a record about the local state or the quorum state. It returns false for any other record.
 func (c *contents) take(r record) bool {
 	switch r.kind {
 	case quorumPart:
-		c.kept = append(c.kept, bytes.Clone(r.part)) // the batch is the journal's, and gone after this
+		c.kept = append(c.kept, bytes.Clone(r.part)) // the batch is valid only during this call
 	case directory:
 		c.local.directory = r.id
 	case topicHeld:
@@ -167,7 +168,7 @@ func (c *contents) take(r record) bool {
 	return true
 }
 
-// batch takes the next batch of the log. Errors: errRecord, batch.ErrCorrupt.
+// batch applies the next batch of the log. Errors: errRecord, batch.ErrCorrupt.
 func (p *replay) batch(b batch.Batch) error {
 	var failed error
 	var part *record
@@ -184,7 +185,7 @@ func (p *replay) batch(b batch.Batch) error {
 				err = p.side.image.restore(rec)
 			}
 		default:
-			p.side = nil // it was never ended
+			p.side = nil // abandon an incomplete snapshot
 			p.since++
 			if !p.take(rec) {
 				err = p.image.apply(rec)
@@ -206,14 +207,14 @@ func (p *replay) batch(b batch.Batch) error {
 	return nil
 }
 
-// begin takes the head of a part.
+// beginPart applies a snapshotPart record.
 func (p *replay) begin(r record) error {
 	if r.index == 0 {
 		side := newContents()
 		p.side, p.next = &side, 0
 	}
 	if p.side == nil || r.index != p.next {
-		return fmt.Errorf("%w: part %d of a snapshot, wanted is %d", errRecord, r.index, p.next)
+		return fmt.Errorf("%w: snapshot part %d, expected %d", errRecord, r.index, p.next)
 	}
 	p.next++
 	return nil

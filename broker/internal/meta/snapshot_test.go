@@ -21,12 +21,12 @@ import (
 	"pgregory.net/rapid"
 )
 
-// same compares Images as who reads them sees them.
+// diffImages compares Images, treating nil and empty maps as equal.
 func same(a, b *Image) string {
 	return cmp.Diff(a, b, cmpopts.EquateEmpty(), unexported)
 }
 
-// change makes one random change, and gives an error only where the store has one.
+// change makes one random change, and returns the store's error.
 func change(t *rapid.T, s *Store) error {
 	ctx := context.Background()
 	name := fmt.Sprint("t", rapid.IntRange(0, 4).Draw(t, "name"))
@@ -81,8 +81,7 @@ func change(t *rapid.T, s *Store) error {
 	return nil
 }
 
-// TestCrashAnywhere crashes after each write and each trim of random histories, with a snapshot after every few records: what is
-// replayed is what was published then (M2).
+// TestCrashAnywhere checks M2 after each write and each trim of random histories with frequent snapshots.
 func TestCrashAnywhere(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		j := &memory{}
@@ -93,7 +92,7 @@ func TestCrashAnywhere(t *testing.T) {
 			if err := j.Replay(p.batch); err != nil {
 				t.Fatalf("replay: %v", err)
 			}
-			// Between a durable write and its publishing the log is one change ahead; so compare with the Image to come.
+			// The log is one change ahead between a durable write and its publication, so compare with the next Image.
 			if diff := same(&p.image.Image, expected(t, s, j)); diff != "" {
 				t.Fatalf("M2 (-replayed +expected):\n%s", diff)
 			}
@@ -103,7 +102,7 @@ func TestCrashAnywhere(t *testing.T) {
 		}
 		for range rapid.IntRange(5, 60).Draw(t, "changes") {
 			if rapid.IntRange(0, 3).Draw(t, "soon") == 0 {
-				s.log.since += snapshotEvery // as if it were due
+				s.log.since += snapshotEvery // force a snapshot
 			}
 			if err := change(t, s); err != nil && !errors.Is(err, ErrExists) && !errors.Is(err, ErrFeature) {
 				t.Fatal(err)
@@ -120,7 +119,7 @@ func TestCrashAnywhere(t *testing.T) {
 	})
 }
 
-// expected applies the last batch of the log to what was published, unless it is a snapshot's.
+// expected applies the log's last batch to the published Image, unless the batch belongs to a snapshot.
 func expected(t *rapid.T, s *Store, j *memory) *Image {
 	image := s.Image()
 	err := j.batches[len(j.batches)-1].Each(func(r batch.Record) bool {
@@ -164,7 +163,7 @@ func TestSnapshotBoundsTheLog(t *testing.T) {
 	}
 }
 
-// A snapshot of several parts that is cut off at any of them counts for nothing, whatever follows.
+// TestIncompleteSnapshotIsIgnored interrupts a snapshot after each of its parts, and appends records after it.
 func TestSnapshotOfManyPartsCutOff(t *testing.T) {
 	j := &memory{}
 	s := open(t, j)
@@ -187,7 +186,7 @@ func TestSnapshotOfManyPartsCutOff(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		after := open(t, j) // appends a start behind it
+		after := open(t, j) // appends a start record
 		wanted := *want
 		wanted.starts++
 		if diff := same(after.Image(), &wanted); diff != "" {
@@ -251,7 +250,7 @@ func TestFeatures(t *testing.T) {
 	} {
 		before := s.Image()
 		if err := s.UpdateFeatures(t.Context(), []FeatureUpdate{c.u}, true); !errors.Is(err, c.want) || s.Image() != before {
-			t.Errorf("%+v, only asked: %v", c.u, err)
+			t.Errorf("%+v, validate only: %v", c.u, err)
 		}
 		if err := s.UpdateFeatures(t.Context(), []FeatureUpdate{c.u}, false); !errors.Is(err, c.want) || s.Image().Level(c.u.Name) != c.at {
 			t.Errorf("%+v: %v, level %d", c.u, err, s.Image().Level(c.u.Name))
@@ -266,7 +265,7 @@ func TestFeatures(t *testing.T) {
 	}
 }
 
-// The example of RFC 7677, section 3.
+// TestScramMatchesRFC uses the example in RFC 7677, section 3.
 func TestScramKeepsWhatTheRFCSays(t *testing.T) {
 	salt, _ := base64.StdEncoding.DecodeString("W22ZaJ0SNY7soEsUEjb6gQ==")
 	salted, err := pbkdf2.Key(sha256.New, "pencil", salt, 4096, 32)
@@ -328,7 +327,8 @@ func TestAlterScram(t *testing.T) {
 	}
 }
 
-// TestOneDenyOfTwo: a rule that is taken away takes no other with it, neither over a restart nor in a snapshot (CVE-2024-27309).
+// TestDeletingOneDenyKeepsTheOther checks that deleting an ACL affects no other, after a restart or a snapshot too
+// (CVE-2024-27309).
 func TestOneDenyOfTwo(t *testing.T) {
 	j := &memory{}
 	s := open(t, j)
@@ -366,7 +366,7 @@ func TestQuotas(t *testing.T) {
 		return s.AlterQuotas(t.Context(), []QuotaChange{{of, ops}}, only)[0]
 	}
 	if err := alter(true, quota.Change{Key: quota.RequestPercentage, Value: 0.1}); err != nil || len(s.Image().Quotas) != 0 {
-		t.Errorf("only asked: %v, %v", err, s.Image().Quotas)
+		t.Errorf("validate only: %v, %v", err, s.Image().Quotas)
 	}
 	if err := alter(false, quota.Change{Key: quota.RequestPercentage, Value: 0.1}, quota.Change{Key: quota.ProducerByteRate, Value: 1 << 40}); err != nil {
 		t.Fatal(err)
@@ -389,7 +389,7 @@ func TestQuotas(t *testing.T) {
 	}
 }
 
-// serverSignature is what the server proves itself with.
+// serverSignature computes SCRAM's ServerSignature.
 func serverSignature(c Scram, authMessage string) string {
 	m := hmac.New(sha256.New, []byte(c.ServerKey))
 	m.Write([]byte(authMessage))
@@ -425,5 +425,5 @@ func TestSecretsAreNotPrinted(t *testing.T) {
 	}
 }
 
-// unexported has cmp look into unexported fields, those of immutable maps too.
+// unexported makes cmp compare unexported fields, including those of immutable maps.
 var unexported = cmp.Exporter(func(reflect.Type) bool { return true })

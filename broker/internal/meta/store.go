@@ -7,10 +7,10 @@ import (
 	"fmt"
 )
 
-// ErrTooLong: a name or value is longer than the metadata takes (Kafka: INVALID_REQUEST).
+// ErrTooLong reports a name or value that exceeds the metadata's limits (Kafka: INVALID_REQUEST).
 var ErrTooLong = errors.New("too long for the metadata")
 
-// Store is the metadata and its log. Its methods may be called by any goroutine.
+// Store is the metadata and its log. It is safe for concurrent use.
 type Store struct {
 	decider
 	member *Member
@@ -24,8 +24,8 @@ func newStore(j Journal) *Store {
 	return s
 }
 
-// Open replays the journal, and records a start and, where it is the first, the cluster. Errors: ErrClustered,
-// the journal's.
+// Open opens a standalone broker's metadata. It replays the journal and records the start, and on the first start a new
+// cluster ID. Errors: ErrClustered, the journal's.
 func Open(ctx context.Context, j Journal) (*Store, error) {
 	s := newStore(j)
 	p := newReplay()
@@ -49,7 +49,7 @@ func Open(ctx context.Context, j Journal) (*Store, error) {
 	return s, nil
 }
 
-// NewUUID is random and does not begin with '-' in its text form, which command lines would take for an option.
+// NewUUID returns a random UUID whose text does not start with '-', which a command line would read as a flag.
 func NewUUID() UUID {
 	for {
 		var u UUID
@@ -60,8 +60,8 @@ func NewUUID() UUID {
 	}
 }
 
-// Resume has metadata that was made anew go on where the lost one was at least: starts more starts, so that no leader epoch is given twice,
-// and producer ids from next on.
+// SkipAhead moves rebuilt metadata past the state of the lost one. It adds starts to the start count, so that no leader
+// epoch is reused, and allocates producer IDs from next on.
 func (s *Store) Resume(ctx context.Context, starts int, next int64) error {
 	return s.changes(ctx, func(i *Image) (recs []record, err error) {
 		for range starts {
@@ -74,5 +74,5 @@ func (s *Store) Resume(ctx context.Context, starts int, next int64) error {
 	})
 }
 
-// Agree has all changes go through a quorum, which has Member.Kept and the Machine.
+// SetQuorum routes all changes through a quorum, which was opened with Member.QuorumState and Member.Machine.
 func (s *Store) Agree(q Quorum) { s.quorum, s.member.kept = q, nil }

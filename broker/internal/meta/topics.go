@@ -6,23 +6,23 @@ import (
 	"fmt"
 )
 
-// MaxPartitions bounds one topic: each partition costs open files and start-up time.
+// MaxPartitions limits one topic: each partition costs file descriptors and startup time.
 const MaxPartitions = 10_000
 
 var (
-	// ErrExists: there is a topic of that name.
+	// ErrExists reports that a topic of that name exists.
 	ErrExists = errors.New("topic exists")
-	// ErrNoTopic: there is no such topic.
+	// ErrNoTopic reports an unknown topic.
 	ErrNoTopic = errors.New("no such topic")
 )
 
-// Topics makes, changes and ends topics.
+// Topics creates, changes and deletes topics in the metadata.
 type Topics struct{ d *decider }
 
-// Topics gives them.
+// Topics returns the operations on topics.
 func (s *Store) Topics() Topics { return Topics{&s.decider} }
 
-// Create makes a topic durable. Its partitions are the caller's to open. Errors: ErrExists, ErrTooLong, or the journal's.
+// Create persists a new topic. The caller opens its partitions. Errors: ErrExists, ErrTooLong, the journal's.
 func (t Topics) Create(ctx context.Context, name string, partitions int, settings map[string]string) (*Topic, error) {
 	id := NewUUID()
 	settings = owned(settings)
@@ -38,13 +38,13 @@ func (t Topics) Create(ctx context.Context, name string, partitions int, setting
 	return t.d.Image().ByID.Get(id), nil
 }
 
-// Change sets all of a topic's own settings. Errors: ErrNoTopic, ErrTooLong, or the journal's.
+// Change replaces a topic's overrides. Errors: ErrNoTopic, ErrTooLong, the journal's.
 func (t Topics) Change(ctx context.Context, id UUID, settings map[string]string) error {
 	return t.alter(ctx, record{kind: topicChanged, id: id, settings: owned(settings)})
 }
 
-// SetPartitions says how many partitions a topic has from then on. Less than it had is only for who could not open the new ones.
-// Errors: ErrNoTopic, or the journal's.
+// SetPartitions sets a topic's partition count. Lowering it is only for rolling back partitions that could not be
+// opened. Errors: ErrNoTopic, the journal's.
 func (t Topics) SetPartitions(ctx context.Context, id UUID, n int) error {
 	return t.alter(ctx, record{kind: partitionsSet, id: id, partitions: uint32(n)})
 }
@@ -58,8 +58,8 @@ func (t Topics) alter(ctx context.Context, r record) error {
 	})
 }
 
-// Delete makes a topic's end durable. Its logs are the caller's to drop, and to report by Dropped. Errors: ErrNoTopic,
-// or the journal's.
+// Delete persists a topic's deletion. The caller drops its logs and then calls Dropped. Errors: ErrNoTopic, the
+// journal's.
 func (t Topics) Delete(ctx context.Context, id UUID) error {
 	return t.d.change(ctx, func(i *Image) (record, error) {
 		if i.ByID.Get(id) == nil {
@@ -74,7 +74,7 @@ func (t Topics) Dropped(ctx context.Context, id UUID) error {
 	return t.d.change(ctx, func(*Image) (record, error) { return record{kind: topicDropped, id: id}, nil })
 }
 
-// CreatePlaced is Create of a cluster: place says where its partitions are to be. Errors: place's, too.
+// CreatePlaced is Create in a cluster: place assigns the replicas. It also returns place's error.
 func (t Topics) CreatePlaced(ctx context.Context, name string, partitions int, settings map[string]string, place func(*Image) ([]Placed, error)) (*Topic, error) {
 	id := NewUUID()
 	err := t.d.changes(ctx, func(i *Image) ([]record, error) {
@@ -90,7 +90,7 @@ func (t Topics) CreatePlaced(ctx context.Context, name string, partitions int, s
 	return t.d.Image().ByID.Get(id), nil
 }
 
-// GrowPlaced is SetPartitions of a cluster: place says where the new partitions are to be. Errors: place's, too.
+// GrowPlaced is SetPartitions in a cluster: place assigns the new partitions' replicas. It also returns place's error.
 func (t Topics) GrowPlaced(ctx context.Context, id UUID, partitions int, place func(*Image) ([]Placed, error)) error {
 	return t.d.changes(ctx, func(i *Image) ([]record, error) {
 		if i.ByID.Get(id) == nil {

@@ -8,16 +8,16 @@ import (
 	"slices"
 )
 
-// Users changes who can log in by a password.
+// Users changes SCRAM credentials.
 type Users struct{ d *decider }
 
-// Users gives them.
+// Users returns the operations on credentials.
 func (s *Store) Users() Users { return Users{&s.decider} }
 
-// Alter removes and sets credentials. A user that is named twice, or of whom anything is wrong, stays as it is; the others are
-// changed together. There is a result for each user, by name.
+// Alter deletes and sets credentials, and returns a result for each user, sorted by name. A user with a duplicate or
+// invalid change stays unchanged; the others are changed atomically.
 func (x Users) Alter(ctx context.Context, upserts []ScramUpsert, deletes []ScramKey) []ScramResult {
-	results := map[string]error{} // what is wrong with each user's change; nil: nothing
+	results := map[string]error{} // by user
 	times := map[ScramKey]int{}
 	for _, u := range upserts {
 		times[ScramKey{u.User, u.Mechanism}]++
@@ -58,7 +58,8 @@ func (x Users) Alter(ctx context.Context, upserts []ScramUpsert, deletes []Scram
 	return out
 }
 
-// FirstUsers sets credentials where nobody has one yet; made says whether that was so. Errors: what is wrong with one of them, or the journal's.
+// FirstUsers sets credentials only if there are none yet, and reports whether it did. Errors: an invalid credential's,
+// the journal's.
 func (x Users) FirstUsers(ctx context.Context, all []ScramUpsert) (made bool, err error) {
 	err = x.d.changes(ctx, func(i *Image) (recs []record, err error) {
 		if len(i.Scram) > 0 {
@@ -77,8 +78,8 @@ func (x Users) FirstUsers(ctx context.Context, all []ScramUpsert) (made bool, er
 	return made && err == nil, err
 }
 
-// LoginSecret gives Image.LoginSecret, and makes it first where there is none. It stays: a salt that changed with a restart would tell who
-// is unknown.
+// LoginSecret returns Image.LoginSecret, creating it if necessary. It is persistent, because a decoy salt that changed
+// at a restart would reveal that the user does not exist.
 func (x Users) LoginSecret(ctx context.Context) (UUID, error) {
 	err := x.d.changes(ctx, func(i *Image) ([]record, error) {
 		if i.LoginSecret != (UUID{}) {
@@ -92,7 +93,7 @@ func (x Users) LoginSecret(ctx context.Context) (UUID, error) {
 func deletable(i *Image, k ScramKey, times int) error {
 	switch {
 	case k.User == "":
-		return fmt.Errorf("%w: the user's name is empty", ErrCredential)
+		return fmt.Errorf("%w: the user name is empty", ErrCredential)
 	case k.Mechanism.Hash() == nil:
 		return fmt.Errorf("%w: %v", ErrMechanism, k.Mechanism)
 	case i.Scram[k].Mechanism == 0:
