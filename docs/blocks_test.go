@@ -37,20 +37,20 @@ type block struct {
 	line       int
 	text       string
 	skip       string // why it is not run
-	until      string // it runs in the background until it has printed this
-	exit       string // the codes that it may end with, as in 0,95; empty is 0
+	until      string // run in the background, and wait for this output
+	exit       string // accepted exit codes, such as 0,95; empty means 0
 	env        []string
 	slow, repo bool
-	stop       bool   // the last background block is stopped before
-	needs      string // a program of programs: without it the block is not run
-	prints     string // this must be in what it prints
-	save       string // no shell: it is written into a file of this name
+	stop       bool   // stop the last background block first
+	needs      string // a key of programs; the block is skipped without it
+	prints     string // required in the output
+	save       string // write the text to this file instead of running it
 }
 
-// program is something that a guide uses and a machine may not have; `make test-clients` installs it in bin/clients.
+// program is an optional tool that a guide uses; `make test-clients` installs it in bin/clients.
 type program struct {
-	there  string // a path that is there if it is
-	before string // shell that has a block find it
+	path  string // exists if the program is installed
+	setup string // shell commands that make it available to a block
 }
 
 var programs = map[string]program{
@@ -92,7 +92,7 @@ func parse(markdown string) (all []block, err error) {
 		b := block{line: i + 1}
 		if i > 0 {
 			if m := directive.FindStringSubmatch(lines[i-1]); m != nil {
-				if err := b.direct(m[1]); err != nil {
+				if err := b.applyDirective(m[1]); err != nil {
 					return nil, fmt.Errorf("line %d: %w", i, err)
 				}
 			}
@@ -108,8 +108,8 @@ func parse(markdown string) (all []block, err error) {
 	return all, nil
 }
 
-// direct reads the words of a directive.
-func (b *block) direct(text string) error {
+// applyDirective parses a directive into b.
+func (b *block) applyDirective(text string) error {
 	if why, ok := strings.CutPrefix(text, "skip "); ok {
 		b.skip = why
 		return nil
@@ -132,7 +132,7 @@ func (b *block) direct(text string) error {
 			b.stop = true
 		case "needs", "prints":
 			if i++; i == len(words) {
-				return errors.New(words[i-1] + " wants a word")
+				return errors.New(words[i-1] + " needs an argument")
 			}
 			if words[i-1] == "prints" {
 				b.prints = words[i]
@@ -143,7 +143,7 @@ func (b *block) direct(text string) error {
 			}
 		case "exit":
 			if i++; i == len(words) {
-				return errors.New("exit wants a code")
+				return errors.New("exit needs a code")
 			}
 			for code := range strings.SplitSeq(words[i], ",") {
 				if _, err := strconv.ParseUint(code, 10, 8); err != nil {
@@ -182,7 +182,7 @@ func TestParse(t *testing.T) {
 	}
 	for _, bad := range []string{"<!-- test: save a.py -->\n```python\n", "<!-- test: needs cobol -->\n```sh\n```", "<!-- test: prints -->\n```sh\n```", "```bash\n```", "```sh\n", "<!-- test: warp -->\n```sh\n```", "<!-- test: slow -->\ntext"} {
 		if _, err := parse(bad); err == nil {
-			t.Errorf("%q is taken", bad)
+			t.Errorf("%q is accepted", bad)
 		}
 	}
 }

@@ -1,23 +1,33 @@
-// Package docs is the guides. There is no code in it but the tests that run them: every shell block of every guide and of the README, in
-// order, in a scratch folder with the built programs in bin/, and in a network of its own, so that ports are those of the text.
+// Package docs holds the manual. Its only code is the tests that keep the manual true: they run its shell blocks,
+// follow its links, check the source paths that it names, and compare its figures with bench/results.
 //
-// A shell block is one that begins with ```sh at the beginning of a line. A guide is one shell, with errexit and pipefail: what a block
-// exports, the next one has. A comment in the line before a block says how it is run, and does not show in the page:
+// # Shell blocks
 //
-//	<!-- test: skip WHY -->                 it is not run: it needs another machine, root, an hour
-//	<!-- test: background until TEXT -->    it runs beside the rest; the guide goes on when it has printed TEXT
-//	<!-- test: stop -->                     the last one in the background is stopped before, by SIGTERM, and must exit with 0; also
-//	                                        before another one: stop background until TEXT
-//	<!-- test: exit 0,99 -->                it must end with one of these codes; 0 where nothing is said
-//	<!-- test: env NAME=VALUE … -->         it has these variables, as in BENCHTIME=5ms
-//	<!-- test: slow … -->                   it is run only by `make test-docs`, which runs everything that is not skipped
-//	<!-- test: repo … -->                   it runs in the repository's folder, which `make` needs
-//	<!-- test: needs python … -->           it is run only if python is installed; the same for node and java
-//	<!-- test: prints TEXT … -->            TEXT, which is one word, must be in what it prints
+// A shell block starts with ```sh at the beginning of a line. All blocks of a page run in order in one shell, with
+// errexit and pipefail. The shell has a scratch directory with the built programs in bin/, and its own network
+// namespace, so that the ports are those in the text. An HTML comment on the line before a block controls it:
 //
-// A block of another language that has this before it is written into a file, for the shell blocks after it:
+//	<!-- test: skip WHY -->                 do not run it
+//	<!-- test: background until TEXT -->    run it in the background, and continue when it has printed TEXT
+//	<!-- test: stop -->                     first stop the last background block with SIGTERM; it must exit with 0.
+//	                                        "stop background until TEXT" combines the two
+//	<!-- test: exit 0,99 -->                accept these exit codes instead of 0
+//	<!-- test: env NAME=VALUE … -->         set these variables; must come last
+//	<!-- test: slow … -->                   run it only in `make test-docs`
+//	<!-- test: repo … -->                   run it in the repository's root, which `make` needs
+//	<!-- test: needs python … -->           run it only if python is installed; likewise node, java and go
+//	<!-- test: prints WORD … -->            its output must contain WORD
+//
+// All but the first two can be combined: <!-- test: slow repo env COUNT=1 -->. A block in another language can be saved
+// as a file for later shell blocks:
 //
 //	<!-- test: save hello.py -->
 //
-// All but the first two may stand together: <!-- test: slow repo env COUNT=1 -->.
+// # Figures
+//
+// A comment after a quoted figure names its file in bench/results, and lists benchmark, unit and value:
+//
+//	<!-- from 2026-12-24-failover-d1681917b4a6.txt
+//	Failover/event=leader p50-ms 35
+//	-->
 package docs

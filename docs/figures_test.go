@@ -10,10 +10,10 @@ import (
 	"testing"
 )
 
-// source is a comment that says where the figures above it come from: the file in bench/results, then lines of benchmark, unit and value.
+// source matches the comment that ties figures to a file in bench/results; see the package comment.
 var source = regexp.MustCompile(`(?m)^<!-- from (\S+)\n((?:.+\n)+?)-->$`)
 
-// TestFigures holds the figures that the guides quote against the runs on record: each must be what the file says, to the digits given.
+// TestFigures checks that each quoted figure matches its recorded run, to the digits given.
 func TestFigures(t *testing.T) {
 	checked := 0
 	for _, g := range pages(t) {
@@ -22,7 +22,7 @@ func TestFigures(t *testing.T) {
 			t.Fatal(err)
 		}
 		if n := strings.Count(string(text), "<!-- from "); n != len(source.FindAll(text, -1)) {
-			t.Errorf("%s: %d sources, not all of which can be read", g, n)
+			t.Errorf("%s: %d sources, some of them malformed", g, n)
 		}
 		for _, m := range source.FindAllStringSubmatch(string(text), -1) {
 			for line := range strings.Lines(m[2]) {
@@ -35,7 +35,7 @@ func TestFigures(t *testing.T) {
 				got, ok := recorded(t, filepath.Join("../bench/results", m[1]), f[0], f[1])
 				want, err := strconv.ParseFloat(f[2], 64)
 				if err != nil || !ok || math.Abs(got-want) > unit(f[2])/2*1.001 {
-					t.Errorf("%s says %s %s %s; %s says %v (there: %t)", g, f[0], f[1], f[2], m[1], got, ok)
+					t.Errorf("%s says %s %s %s; %s says %v (found: %t)", g, f[0], f[1], f[2], m[1], got, ok)
 				}
 			}
 		}
@@ -67,10 +67,9 @@ func recorded(t *testing.T, file, name, unit string) (float64, bool) {
 	return 0, false
 }
 
-// TestFiguresAreOfToday: no newer run on record contradicts a figure that the guides quote. A run is not as good as another to the last digit,
-// so the prose need not follow each of them.
-func TestFiguresAreOfToday(t *testing.T) {
-	const most = 1.5 // times
+// TestFiguresAreCurrent checks that no newer run contradicts a quoted figure. Runs are noisy, so it allows a margin.
+func TestFiguresAreCurrent(t *testing.T) {
+	const maxRatio = 1.5
 	for _, g := range pages(t) {
 		text, err := os.ReadFile(g)
 		if err != nil {
@@ -80,14 +79,14 @@ func TestFiguresAreOfToday(t *testing.T) {
 			for line := range strings.Lines(m[2]) {
 				f := strings.Fields(line)
 				if len(f) != 3 {
-					continue // TestFigures says so
+					continue // TestFigures reports it
 				}
 				quoted, err := strconv.ParseFloat(f[2], 64)
 				if err != nil {
 					continue
 				}
 				file, newest := newest(t, f[0], f[1])
-				if file != m[1] && (quoted > newest*most || newest > quoted*most) {
+				if file != m[1] && (quoted > newest*maxRatio || newest > quoted*maxRatio) {
 					t.Errorf("%s says %s %s %s of %s; %s, which is newer, says %v", g, f[0], f[1], f[2], m[1], file, newest)
 				}
 			}
@@ -95,7 +94,7 @@ func TestFiguresAreOfToday(t *testing.T) {
 	}
 }
 
-// newest gives the last run on record that has this figure.
+// newest returns the latest recorded run that has this figure.
 func newest(t *testing.T, name, unit string) (newest string, value float64) {
 	t.Helper()
 	all, err := filepath.Glob("../bench/results/*.txt")
@@ -121,7 +120,7 @@ func newest(t *testing.T, name, unit string) (newest string, value float64) {
 	return newest, value
 }
 
-// unit is that of the last digit: 0.01 for "2.35".
+// unit returns the place value of the last digit: 0.01 for "2.35".
 func unit(text string) float64 {
 	_, fraction, _ := strings.Cut(text, ".")
 	return math.Pow(10, -float64(len(fraction)))

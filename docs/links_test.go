@@ -10,7 +10,7 @@ import (
 
 var link = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 
-// TestLinks: what the guides and the README point at is there.
+// TestLinks checks that every relative link has a target, including its heading.
 func TestLinks(t *testing.T) {
 	seen := 0
 	for _, f := range pages(t) {
@@ -21,7 +21,7 @@ func TestLinks(t *testing.T) {
 		for _, m := range link.FindAllStringSubmatch(string(text), -1) {
 			to, heading, _ := strings.Cut(m[1], "#")
 			if strings.Contains(to, "://") {
-				continue // elsewhere
+				continue // external
 			}
 			seen++
 			target := filepath.Join(filepath.Dir(f), to)
@@ -45,7 +45,7 @@ var (
 	dropped = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
-// headings are the anchors of a page, as GitHub makes them.
+// headings returns a page's anchors, as GitHub generates them.
 func headings(t *testing.T, file string) map[string]bool {
 	t.Helper()
 	text, err := os.ReadFile(file)
@@ -57,4 +57,42 @@ func headings(t *testing.T, file string) map[string]bool {
 		all[strings.ReplaceAll(dropped.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")] = true
 	}
 	return all
+}
+
+// TestIndex checks that the index links to every page of the manual.
+func TestIndex(t *testing.T) {
+	index, err := os.ReadFile("README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, page := range pages(t) {
+		if page != "README.md" && !strings.HasPrefix(page, "../") && !strings.Contains(string(index), "]("+page+")") {
+			t.Errorf("docs/README.md does not link to %s", page)
+		}
+	}
+}
+
+var sourcePath = regexp.MustCompile("`((?:bench|broker|deploy|engine|internal|loadscript|scripts|tools|wire)/[\\w./-]+)`")
+
+// TestSourcePaths checks that the files and packages named in code spans exist, so that a rename updates the manual.
+func TestSourcePaths(t *testing.T) {
+	seen := 0
+	for _, page := range pages(t) {
+		if strings.HasPrefix(page, "reference/") {
+			continue // generated, with example paths
+		}
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range sourcePath.FindAllStringSubmatch(string(text), -1) {
+			seen++
+			if _, err := os.Stat(filepath.Join("..", m[1])); err != nil {
+				t.Errorf("%s names %s, which does not exist", page, m[1])
+			}
+		}
+	}
+	if seen < 20 {
+		t.Errorf("only %d paths were found", seen)
+	}
 }

@@ -20,11 +20,11 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// script makes one shell script of the blocks.
+// script joins the blocks into one shell script.
 func script(name, repo string, all []block, slow bool) string {
 	var s strings.Builder
 	s.WriteString("set -eu -o pipefail\nbackground=\n" +
-		"runs() { jobs -pr | grep -qx $1; }\n" + // the number of a program that has ended may be somebody else's by now
+		"runs() { jobs -pr | grep -qx $1; }\n" + // the PID of an exited process may have been reused
 		"trap 'for p in $background; do if runs $p; then kill -TERM $p; wait $p || true; fi; done' EXIT\n")
 	for _, b := range all {
 		if b.skip != "" || b.slow && !slow {
@@ -36,13 +36,13 @@ func script(name, repo string, all []block, slow bool) string {
 			continue
 		}
 		if b.needs != "" {
-			s.WriteString(programs[b.needs].before + "\n")
+			s.WriteString(programs[b.needs].setup + "\n")
 		}
 		if b.stop {
 			s.WriteString("p=${background%% *} background=${background#* }\nruns $p\nkill -TERM $p\nwait $p\n")
 		}
 		if b.until != "" {
-			// The loop ends because the text comes, or because the program is gone; the test as a whole has its limit.
+			// The loop ends when the text appears or the program exits. The guide's timeout bounds it.
 			fmt.Fprintf(&s, "exec %s >block-%d.log 2>&1 &\np=$!\nbackground=\"$p $background\"\n", strings.TrimPrefix(strings.TrimSpace(b.text), "exec "), b.line)
 			fmt.Fprintf(&s, "until grep -qF -- %s block-%d.log; do runs $p || { cat block-%d.log; exit 1; }; sleep 0.1; done\n", quote(b.until), b.line, b.line)
 			continue
@@ -55,13 +55,13 @@ func script(name, repo string, all []block, slow bool) string {
 		if b.repo {
 			text = "cd " + quote(repo) + "\n" + text
 		}
-		if b.repo || b.exit != "" || len(b.env) > 0 { // in a shell of its own
+		if b.repo || b.exit != "" || len(b.env) > 0 { // in a subshell
 			for _, e := range b.env {
 				name, value, _ := strings.Cut(e, "=")
 				text = "export " + name + "=" + quote(value) + "\n" + text
 			}
 			codes := cmp.Or(b.exit, "0")
-			// set +e, because errexit does not hold inside a command whose code is asked for by ||.
+			// set +e, because errexit is disabled inside a command on the left of ||.
 			text = fmt.Sprintf("set +e\n( set -e\n%s)\ncode=$?\nset -e\ncase ,%s, in *,$code,*) ;; *) echo \"exit code $code, want %s\"; exit 1 ;; esac\n", text, codes, codes)
 		}
 		s.WriteString(text)
@@ -71,7 +71,7 @@ func script(name, repo string, all []block, slow bool) string {
 
 func quote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 
-// TestScript: the shell ends at the first command that fails, and codes are compared.
+// TestScript: the script stops at the first failing command, and checks exit codes.
 func TestScript(t *testing.T) {
 	for _, c := range []struct {
 		markdown string
@@ -108,19 +108,19 @@ func TestScript(t *testing.T) {
 	}
 }
 
-// run runs a script to its end, in a network of its own if it may.
-func run(t *testing.T, dir, script string, apart bool, limit time.Duration) ([]byte, error) {
+// run runs a script to completion, in its own network namespace if isolated is set.
+func run(t *testing.T, dir, script string, isolated bool, limit time.Duration) ([]byte, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
-	if apart {
+	if isolated {
 		script = "ip link set lo up || exit\n" + script
 	}
 	cmd := exec.CommandContext(ctx, "bash", "-c", script)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "TMPDIR="+testenv.MemDir(t)) // for the brokers that loadscript starts
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if apart {
+	if isolated {
 		cmd.SysProcAttr.Cloneflags = syscall.CLONE_NEWNET
 		if id := os.Getuid(); id != 0 {
 			cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUSER
@@ -134,16 +134,17 @@ func run(t *testing.T, dir, script string, apart bool, limit time.Duration) ([]b
 	cmd.Stdout, cmd.Stderr = &out, &out
 	err := cmd.Run()
 	if ctx.Err() != nil {
-		err = fmt.Errorf("it takes more than %v: %w", limit, err)
+		err = fmt.Errorf("timed out after %v: %w", limit, err)
 	}
 	return out.Bytes(), err
 }
 
-// ports of the guides.
+// ports are the ports that the guides listen on.
 var ports = []string{"9092", "9093", "9192", "9644", "9645"}
 
-// network says whether guides get one of their own. Where that is not allowed, or there is no ip command, their ports must be free.
-func network(t *testing.T) (apart bool) {
+// canIsolate reports whether each guide can have its own network namespace. If not, the test is skipped unless the
+// ports are free.
+func canIsolate(t *testing.T) (isolated bool) {
 	t.Helper()
 	if _, err := run(t, t.TempDir(), "true", true, time.Minute); err == nil {
 		return true
@@ -151,7 +152,7 @@ func network(t *testing.T) (apart bool) {
 	for _, p := range ports {
 		l, err := net.Listen("tcp", "127.0.0.1:"+p)
 		if err != nil {
-			t.Skipf("this user may have no network namespace, and port %s is in use: the guides are not run", p)
+			t.Skipf("cannot create a network namespace, and port %s is in use: the guides are not run", p)
 		}
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
@@ -180,10 +181,10 @@ func scratch(t *testing.T, repo string, blocks []block) string {
 	return dir
 }
 
-// TestGuides runs the guides: those of the name in GUIDE, or all; GUIDES=all runs what is slow, too.
+// TestGuides runs all guides, or the one that GUIDE names. GUIDES=all includes the slow blocks.
 func TestGuides(t *testing.T) {
 	repo := testenv.Root()
-	apart, slow := network(t), os.Getenv("GUIDES") == "all"
+	isolated, slow := canIsolate(t), os.Getenv("GUIDES") == "all"
 	limit := 10 * time.Minute
 	if slow {
 		limit = 40 * time.Minute
@@ -203,18 +204,18 @@ func TestGuides(t *testing.T) {
 		}
 		ran++
 		for i, b := range all {
-			if p := programs[b.needs]; p.there != "" {
-				if _, err := os.Stat(filepath.Join(testenv.Bin(t), "..", p.there)); err != nil {
-					all[i].skip = p.there + " is not there (make test-clients installs it)"
+			if p := programs[b.needs]; p.path != "" {
+				if _, err := os.Stat(filepath.Join(testenv.Bin(t), "..", p.path)); err != nil {
+					all[i].skip = p.path + " is missing (make test-clients installs it)"
 					t.Run(fmt.Sprintf("%s:%d", filepath.Base(g), b.line), func(t *testing.T) { t.Skip(all[i].skip) })
 				}
 			}
 		}
 		t.Run(filepath.Base(g), func(t *testing.T) {
-			if apart && !slow {
+			if isolated && !slow {
 				t.Parallel() // each has its own ports
 			}
-			out, err := run(t, scratch(t, repo, all), script(g, repo, all, slow), apart, limit)
+			out, err := run(t, scratch(t, repo, all), script(g, repo, all, slow), isolated, limit)
 			if err != nil {
 				t.Errorf("%v\n%s", err, out)
 			}
