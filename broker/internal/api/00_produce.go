@@ -109,12 +109,12 @@ func (p *pendingProduce) throttle(d time.Duration) { p.throttleTime = max(p.thro
 // Finish implements listen.Pending.
 func (p *pendingProduce) Finish(ctx context.Context, o *listen.Out) error {
 	defer p.frame.Release()
-	over, err := p.wait(ctx)
+	complete, err := p.wait(ctx)
 	if err != nil {
 		return err // p is not recycled: the engine may still complete its acks
 	}
 	for i := range p.acks {
-		if a := &p.acks[i]; !over && a.to != nil && !a.done.Load() {
+		if a := &p.acks[i]; !complete && a.to != nil && !a.done.Load() {
 			refuseBatch(p.s, a.part, a.timeoutError())
 		} else if a.err != nil {
 			refuseBatch(p.s, a.part, a.err)
@@ -124,14 +124,14 @@ func (p *pendingProduce) Finish(ctx context.Context, o *listen.Out) error {
 	p.resp.ThrottleTimeMs = throttleMs(p.throttleTime)
 	o.SetBytes(wire.AppendResponseFrame(o.Bytes(), p.corr, &p.resp, p.version))
 	p.s.Requests.Response(wire.KeyProduce, &p.resp)
-	if over { // otherwise the partitions still hold its acks
+	if complete { // otherwise the partitions still hold its acks
 		p.recycle()
 	}
 	return nil
 }
 
 // wait waits until every batch is committed or has failed. complete is false if the request times out first.
-func (p *pendingProduce) wait(ctx context.Context) (over bool, err error) {
+func (p *pendingProduce) wait(ctx context.Context) (complete bool, err error) {
 	if p.deadline.IsZero() || len(p.done) > 0 {
 		select {
 		case <-p.done:
@@ -254,7 +254,7 @@ func produce(r *request) (listen.Pending, error) {
 		req.Reset()
 		produceRequests.Put(req)
 	}()
-	err := r.decodeWithin(0, elementBytes, func(most int) (int, error) { return req.DecodeCounted(r.version, r.body, most) })
+	err := r.decodeWithin(0, elementBytes, func(limit int) (int, error) { return req.DecodeCounted(r.version, r.body, limit) })
 	if err != nil {
 		return nil, err
 	}
@@ -426,8 +426,8 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	case b.Transactional() && in.err != nil:
 		return in.err
 	}
-	if why := r.session.refused.predecessorError(t, part.PartitionIndex, b); why != nil && !engine.ReplicaOf(to.Log()).Numbered(b.ProducerID()) {
-		return why
+	if reason := r.session.refused.predecessorError(t, part.PartitionIndex, b); reason != nil && !engine.ReplicaOf(to.Log()).Numbered(b.ProducerID()) {
+		return reason
 	}
 	sent := b
 	if b, err = topic.Rules.Admit(b, r.s.Now().UnixMilli()); err != nil {

@@ -55,7 +55,7 @@ func fetch(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	f := pendingFetches.Get().(*pendingFetch)
-	err := r.decodeWithin(0, elementBytes, func(most int) (int, error) { return f.req.DecodeCounted(r.version, r.body, most) })
+	err := r.decodeWithin(0, elementBytes, func(limit int) (int, error) { return f.req.DecodeCounted(r.version, r.body, limit) })
 	if err != nil {
 		return nil, err
 	}
@@ -141,30 +141,30 @@ func checkFetch(s *Server, req *wire.FetchRequest) wire.ErrorCode {
 // execute resolves the fetch session, applies the quota and polls.
 func (f *pendingFetch) execute(ctx context.Context) error {
 	var code wire.ErrorCode
-	var whole fetchSet
+	var set fetchSet
 	if f.req.SessionEpoch > 0 {
 		if err := f.memory.resize(ctx, f.memory.bytes+f.s.sessions.size(f.id.Principal, f.req.SessionID)*elementBytes); err != nil {
 			return err
 		}
 		f.memory.stallsAfter(memory.StallTime)
 	}
-	if f.fetchSession, whole, code = f.s.sessions.begin(f.id.Principal, &f.req, f.version >= 13, time.Now()); code != wire.CodeNone {
+	if f.fetchSession, set, code = f.s.sessions.begin(f.id.Principal, &f.req, f.version >= 13, time.Now()); code != wire.CodeNone {
 		f.resp.ErrorCode, f.resp.Topics = code, f.resp.Topics[:0]
 		return nil
 	}
 	if f.fetchSession != nil {
-		f.set = whole
+		f.set = set
 	}
 	f.maxBytes = max(min(int(f.req.MaxBytes), f.s.Limits.FetchBytes, f.s.Quotas.MaxFetchBytes(f.id.User(), f.client)), 0)
-	owed := f.debt(quota.Fetch)
-	if f.throttle(owed); owed > 0 {
+	debt := f.debt(quota.Fetch)
+	if f.throttle(debt); debt > 0 {
 		f.resp.Topics = f.resp.Topics[:0]
 	} else if err := f.poll(ctx); err != nil {
 		return err
 	}
 	switch {
-	case f.fetchSession != nil && owed > 0:
-	case owed > 0:
+	case f.fetchSession != nil && debt > 0:
+	case debt > 0:
 		return nil
 	case f.fetchSession != nil:
 		f.s.sessions.finish(f.fetchSession, &f.resp)
@@ -201,13 +201,13 @@ func (f *pendingFetch) poll(ctx context.Context) error {
 	until := time.Now().Add(repeatedErrorDelay)
 	f.refreshACLs()
 	for {
-		again := f.read()
+		repeat := f.read()
 		if f.mayLead {
 			f.awaitLeadership(ctx)
 			continue
 		}
 		left := time.Until(f.deadline)
-		if again {
+		if repeat {
 			left = min(left, time.Until(until))
 		}
 		if f.noWait || f.spans.bytes >= f.minBytes() || left <= 0 {
@@ -217,7 +217,7 @@ func (f *pendingFetch) poll(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if again := f.refreshACLs(); !more && !again { // new ACLs may forbid what was read
+		if repeat := f.refreshACLs(); !more && !repeat { // new ACLs may forbid what was read
 			if f.ahead {
 				f.read() // redirects the consumer to the leader
 			}
@@ -230,7 +230,7 @@ func (f *pendingFetch) minBytes() int { return min(int(f.req.MinBytes), f.maxByt
 
 // read fills the response with the currently committed records. It reports whether the response repeats an error that
 // the client has seen.
-func (f *pendingFetch) read() (again bool) {
+func (f *pendingFetch) read() (repeat bool) {
 	f.spans.drop()
 	f.resetResponse(wire.CodeNone)
 	f.ahead, f.listed = false, 0
@@ -248,14 +248,14 @@ func (f *pendingFetch) read() (again bool) {
 			if err != nil {
 				setFetchError(f.s, t, out, err)
 				known := f.set.alreadySent(len(f.spans.all), out.ErrorCode)
-				again, f.noWait = again || known, f.noWait || !known
+				repeat, f.noWait = repeat || known, f.noWait || !known
 				f.mayLead = f.mayLead || !known && !f.awaited && f.s.Cluster != nil && mayBeStale(err)
 			}
 			f.spans.add(span, from)
 		}
 	}
 	f.noWait = f.noWait || len(f.spans.all) == 0
-	return again
+	return repeat
 }
 
 // awaitLeadership waits briefly for the partitions that this broker is about to lead.
@@ -373,8 +373,8 @@ var errIsolation = errors.New("the isolation level must be 0 (read_uncommitted) 
 // abortedBytes is the memory for one aborted transaction in a response: found, listed and encoded.
 const abortedBytes = 96
 
-// aborted lists the transactions that the consumer must skip in span. If there is no memory for that list, it shortens the span to its first
-// batch. It releases the span on an error.
+// aborted lists the transactions that the consumer must skip in span. If there is no memory for that list, it shortens
+// the span to its first batch. It releases the span on an error.
 func (f *pendingFetch) aborted(p *partition.Partition, span engine.Span, from, upper batch.Offset, out *wire.FetchResponsePartition) (_ engine.Span, err error) {
 	f.abortedTxns, err = p.Log().Aborted(f.abortedTxns[:0], from, span.Next())
 	if more := f.listed + len(f.abortedTxns) - f.listable; err == nil && more > 0 {

@@ -111,9 +111,9 @@ func describeAll(r *request, req *wire.MetadataRequest, resp *wire.MetadataRespo
 }
 
 // refuseIDs rejects topic IDs in the versions that have the field but, as in Kafka, do not support it.
-func refuseIDs(asked []wire.MetadataRequestTopic, resp *wire.MetadataResponse) {
+func refuseIDs(requested []wire.MetadataRequestTopic, resp *wire.MetadataResponse) {
 	none := ""
-	for _, t := range asked {
+	for _, t := range requested {
 		if t.Name == nil {
 			t.Name = &none
 		}

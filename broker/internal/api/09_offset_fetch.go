@@ -17,12 +17,12 @@ func offsetFetch(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	resp := new(wire.OffsetFetchResponse)
-	again := repeated[offsetKey]()
+	repeat := repeated[offsetKey]()
 	if r.version <= 7 {
-		dedupOffsets(req.GroupID, req.Topics, again)
+		dedupOffsets(req.GroupID, req.Topics, repeat)
 		var code wire.ErrorCode
-		asked := wire.OffsetFetchRequestGroup{GroupID: req.GroupID, MemberEpoch: -1, Topics: req.Topics}
-		resp.Topics, code = committedBy(r, &asked, req.RequireStable, r.confirmCoordinator([]string{req.GroupID}))
+		requested := wire.OffsetFetchRequestGroup{GroupID: req.GroupID, MemberEpoch: -1, Topics: req.Topics}
+		resp.Topics, code = committedBy(r, &requested, req.RequireStable, r.confirmCoordinator([]string{req.GroupID}))
 		resp.ErrorCode = code
 		if code != wire.CodeNone && r.version < 2 { // these versions have only per-partition errors
 			resp.Topics = refusedOffsets(req.Topics, code)
@@ -41,7 +41,7 @@ func offsetFetch(r *request) (listen.Pending, error) {
 			continue
 		}
 		all[g.GroupID] = all[g.GroupID] || g.Topics == nil
-		dedupOffsets(g.GroupID, g.Topics, again)
+		dedupOffsets(g.GroupID, g.Topics, repeat)
 		out := wire.OffsetFetchResponseGroup{GroupID: g.GroupID}
 		out.Topics, out.ErrorCode = committedBy(r, g, req.RequireStable, confirmed)
 		resp.Groups = append(resp.Groups, out)
@@ -57,10 +57,10 @@ type offsetKey struct {
 }
 
 // dedupOffsets drops repeated partitions, since each may have kilobytes of metadata.
-func dedupOffsets(group string, asked []wire.OffsetFetchRequestTopic, again func(offsetKey) bool) {
-	for i := range asked {
-		t := &asked[i]
-		t.PartitionIndexes = slices.DeleteFunc(t.PartitionIndexes, func(p int32) bool { return again(offsetKey{group, t.Name, t.TopicID, p}) })
+func dedupOffsets(group string, requested []wire.OffsetFetchRequestTopic, repeat func(offsetKey) bool) {
+	for i := range requested {
+		t := &requested[i]
+		t.PartitionIndexes = slices.DeleteFunc(t.PartitionIndexes, func(p int32) bool { return repeat(offsetKey{group, t.Name, t.TopicID, p}) })
 	}
 }
 
@@ -97,9 +97,9 @@ func committedBy(r *request, in *wire.OffsetFetchRequestGroup, stable, confirmed
 
 // prepareOffsetFetch builds the response topics, fills in the errors that are known here, and adds the other partitions
 // to ask. slots holds the response entry for each partition in ask.
-func prepareOffsetFetch(r *request, asked []wire.OffsetFetchRequestTopic, ask *group.FetchRequest) (out []wire.OffsetFetchResponseTopic, slots []*wire.OffsetFetchResponsePartition) {
-	out = make([]wire.OffsetFetchResponseTopic, len(asked))
-	for i, t := range asked {
+func prepareOffsetFetch(r *request, requested []wire.OffsetFetchRequestTopic, ask *group.FetchRequest) (out []wire.OffsetFetchResponseTopic, slots []*wire.OffsetFetchResponsePartition) {
+	out = make([]wire.OffsetFetchResponseTopic, len(requested))
+	for i, t := range requested {
 		out[i] = wire.OffsetFetchResponseTopic{Name: t.Name, TopicID: t.TopicID, Partitions: make([]wire.OffsetFetchResponsePartition, len(t.PartitionIndexes))}
 		if denied := r.authorizeTopic(acl.Describe, []byte(t.Name), t.TopicID, r.version >= 10); denied != nil {
 			out[i].Partitions = refusedPartitions(t.PartitionIndexes, r.s.codeOf(denied))
@@ -159,9 +159,9 @@ func fetchedPartition(s *Server, f group.Fetched) wire.OffsetFetchResponsePartit
 }
 
 // refusedOffsets returns code for every requested partition.
-func refusedOffsets(asked []wire.OffsetFetchRequestTopic, code wire.ErrorCode) []wire.OffsetFetchResponseTopic {
-	out := make([]wire.OffsetFetchResponseTopic, len(asked))
-	for i, t := range asked {
+func refusedOffsets(requested []wire.OffsetFetchRequestTopic, code wire.ErrorCode) []wire.OffsetFetchResponseTopic {
+	out := make([]wire.OffsetFetchResponseTopic, len(requested))
+	for i, t := range requested {
 		out[i] = wire.OffsetFetchResponseTopic{Name: t.Name, TopicID: t.TopicID, Partitions: refusedPartitions(t.PartitionIndexes, code)}
 	}
 	return out

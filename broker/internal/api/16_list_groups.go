@@ -16,9 +16,9 @@ func listGroups(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	here, err := r.s.Groups.All(r.ctx)
+	local, err := r.s.Groups.All(r.ctx)
 	var all []group.Listed
-	for _, c := range here {
+	for _, c := range local {
 		some, closed := c.Admin.List(req.StatesFilter, req.TypesFilter)
 		if closed != nil {
 			err = closed
@@ -27,9 +27,9 @@ func listGroups(r *request) (listen.Pending, error) {
 	}
 	slices.SortFunc(all, func(a, b group.Listed) int { return strings.Compare(a.Group, b.Group) })
 	resp := &wire.ListGroupsResponse{ErrorCode: r.s.codeOf(err), Groups: make([]wire.ListGroupsResponseGroup, 0, len(all))}
-	every := r.allowed(acl.Describe, acl.Cluster, acl.ClusterName)
+	seesAll := r.allowed(acl.Describe, acl.Cluster, acl.ClusterName)
 	for _, g := range all {
-		if every || r.allowed(acl.Describe, acl.Group, g.Group) {
+		if seesAll || r.allowed(acl.Describe, acl.Group, g.Group) {
 			resp.Groups = append(resp.Groups, wire.ListGroupsResponseGroup{GroupID: g.Group, ProtocolType: g.ProtocolType, GroupState: g.State, GroupType: g.Type})
 		}
 	}

@@ -39,7 +39,8 @@ func apiVersions(r *request) (listen.Pending, error) {
 	return r.respond(resp), nil
 }
 
-// checkDestination sends a client back to its bootstrap servers if it expected another cluster or broker at this address (KIP-1242).
+// checkDestination sends a client back to its bootstrap servers if it expected another cluster or broker at this
+// address (KIP-1242).
 func checkDestination(req *wire.APIVersionsRequest, cluster meta.UUID, node int32) wire.ErrorCode {
 	switch {
 	case (req.ClusterID == nil) != (req.NodeID == -1):

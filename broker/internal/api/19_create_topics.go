@@ -43,7 +43,7 @@ func createTopics(r *request) (listen.Pending, error) {
 		if times[t.Name] == 1 {
 			err = createOne(r, t, req.ValidateOnly, &out)
 		}
-		if alike := (*topics.CollisionError)(nil); errors.As(err, &alike) && !r.allowed(acl.Describe, acl.Topic, alike.Other) {
+		if collision := (*topics.CollisionError)(nil); errors.As(err, &collision) && !r.allowed(acl.Describe, acl.Topic, collision.Other) {
 			err = fmt.Errorf("%w: %q collides with an existing topic, because metric names do not distinguish '.' from '_'", topics.ErrName, t.Name)
 		}
 		if err != nil {

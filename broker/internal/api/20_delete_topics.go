@@ -18,16 +18,16 @@ func deleteTopics(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	asked := req.Topics
+	requested := req.Topics
 	for _, name := range req.TopicNames {
-		asked = append(asked, wire.DeleteTopicsRequestTopic{Name: &name})
+		requested = append(requested, wire.DeleteTopicsRequestTopic{Name: &name})
 	}
 	times := map[topicKey]int{}
-	for _, in := range asked {
+	for _, in := range requested {
 		times[toDelete(in)]++
 	}
 	resp := new(wire.DeleteTopicsResponse)
-	for _, in := range distinct(asked, toDelete) {
+	for _, in := range distinct(requested, toDelete) {
 		t, err := findToDelete(r.s, in)
 		out := wire.DeleteTopicsResponseTopic{Name: in.Name, TopicID: in.TopicID}
 		denied := authorizeDelete(r, in, t)

@@ -42,9 +42,10 @@ func epochEnd(r *request, topic string, in wire.OffsetForLeaderEpochRequestParti
 	if err != nil {
 		return err
 	}
-	if asked := batch.Epoch(in.LeaderEpoch); asked == p.Epoch() { // the current epoch includes uncommitted records, as in Kafka
-		out.LeaderEpoch, out.EndOffset = int32(asked), int64(p.Log().EndOffset())
-	} else if epoch, end, ok := p.Log().EpochEnd(asked); ok && asked < p.Epoch() {
+	// the current epoch includes uncommitted records, as in Kafka
+	if requested := batch.Epoch(in.LeaderEpoch); requested == p.Epoch() {
+		out.LeaderEpoch, out.EndOffset = int32(requested), int64(p.Log().EndOffset())
+	} else if epoch, end, ok := p.Log().EpochEnd(requested); ok && requested < p.Epoch() {
 		out.LeaderEpoch, out.EndOffset = int32(epoch), int64(end)
 	}
 	return nil

@@ -13,11 +13,11 @@ import (
 
 // txnAddition is one transaction of an AddPartitionsToTxn request.
 type txnAddition struct {
-	id     string
-	who    txn.Producer
-	verify bool
-	topics []wire.AddPartitionsToTxnRequestTopic
-	resp   []wire.AddPartitionsToTxnResponseTopic
+	id       string
+	producer txn.Producer
+	verify   bool
+	topics   []wire.AddPartitionsToTxnRequestTopic
+	resp     []wire.AddPartitionsToTxnResponseTopic
 
 	parts     []txn.TopicPartition
 	code      wire.ErrorCode // for partitions without an error of their own
@@ -41,13 +41,13 @@ func addPartitionsToTxn(r *request) (listen.Pending, error) {
 	var all []*txnAddition
 	protocol := int16(0)
 	if r.version <= 3 {
-		who := txn.Producer{ID: batch.ProducerID(req.ProducerID), Epoch: batch.ProducerEpoch(req.ProducerEpoch)}
-		all = []*txnAddition{{id: req.TransactionalID, who: who, topics: req.Topics}}
+		producer := txn.Producer{ID: batch.ProducerID(req.ProducerID), Epoch: batch.ProducerEpoch(req.ProducerEpoch)}
+		all = []*txnAddition{{id: req.TransactionalID, producer: producer, topics: req.Topics}}
 	} else {
 		protocol = 2
 		for _, t := range req.Transactions {
-			who := txn.Producer{ID: batch.ProducerID(t.ProducerID), Epoch: batch.ProducerEpoch(t.ProducerEpoch)}
-			all = append(all, &txnAddition{id: t.TransactionalID, who: who, verify: t.VerifyOnly, topics: t.Topics})
+			producer := txn.Producer{ID: batch.ProducerID(t.ProducerID), Epoch: batch.ProducerEpoch(t.ProducerEpoch)}
+			all = append(all, &txnAddition{id: t.TransactionalID, producer: producer, verify: t.VerifyOnly, topics: t.Topics})
 		}
 	}
 	for _, a := range all {
@@ -61,7 +61,7 @@ func addPartitionsToTxn(r *request) (listen.Pending, error) {
 		}
 		return true
 	}
-	answer := func() wire.Message {
+	build := func() wire.Message {
 		for _, a := range all {
 			if r.version <= 3 {
 				resp.Topics = a.resp
@@ -78,12 +78,12 @@ func addPartitionsToTxn(r *request) (listen.Pending, error) {
 				return nil, err
 			}
 		}
-		return answer(), nil
+		return build(), nil
 	}, func(err error) wire.Message {
 		for _, a := range all {
 			a.fill(func(int) wire.ErrorCode { return cmp.Or(a.code, r.s.codeOf(err)) })
 		}
-		return answer()
+		return build()
 	}), nil
 }
 
@@ -105,15 +105,15 @@ func (a *txnAddition) begin(r *request, protocol int16) {
 	for _, t := range a.topics {
 		out := wire.AddPartitionsToTxnResponseTopic{Name: t.Name}
 		topic := r.s.Topics.Topic(t.Name)
-		right := denied
-		if r.version < 4 && right == nil {
-			right = r.authorize(acl.Write, acl.Topic, t.Name)
+		authErr := denied
+		if r.version < 4 && authErr == nil {
+			authErr = r.authorize(acl.Write, acl.Topic, t.Name)
 		}
 		for _, p := range t.Partitions {
 			code := wire.CodeNone
 			switch {
-			case right != nil:
-				code, a.code = r.s.codeOf(right), wire.CodeOperationNotAttempted
+			case authErr != nil:
+				code, a.code = r.s.codeOf(authErr), wire.CodeOperationNotAttempted
 			case topic == nil || p < 0 || int(p) >= topic.Partitions:
 				code, a.code = wire.CodeUnknownTopicOrPartition, wire.CodeOperationNotAttempted
 			case topic.Internal && r.version < 4:
@@ -132,11 +132,11 @@ func (a *txnAddition) begin(r *request, protocol int16) {
 	case err != nil:
 		a.code = r.s.codeOf(err)
 	case a.verify:
-		a.errs = c.Verify(a.id, a.who, a.parts)
+		a.errs = c.Verify(a.id, a.producer, a.parts)
 	case protocol >= 2: // waits for the previous transaction to end, which saves the client a retry
-		a.admission = c.Admit(a.id, a.who, a.parts, true)
+		a.admission = c.Admit(a.id, a.producer, a.parts, true)
 	default:
-		a.reply = c.AddPartitions(a.id, a.who, a.parts, protocol)
+		a.reply = c.AddPartitions(a.id, a.producer, a.parts, protocol)
 	}
 }
 
@@ -144,11 +144,11 @@ func (a *txnAddition) begin(r *request, protocol int16) {
 func (a *txnAddition) finish(ctx context.Context, r *request) error {
 	code := func(int) wire.ErrorCode { return a.code }
 	if a.reply != nil {
-		answer, err := a.reply.Wait(ctx)
+		response, err := a.reply.Wait(ctx)
 		if err != nil {
 			return err
 		}
-		one := r.s.codeOf(txn.ErrorForVersion(txn.OpAddPartitions, r.version, answer.Err))
+		one := r.s.codeOf(txn.ErrorForVersion(txn.OpAddPartitions, r.version, response.Err))
 		code = func(int) wire.ErrorCode { return one }
 	}
 	if a.admission != nil {

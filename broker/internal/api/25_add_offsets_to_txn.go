@@ -24,7 +24,7 @@ func addOffsetsToTxn(r *request) (listen.Pending, error) {
 		resp.ErrorCode = r.s.codeOf(err)
 		return r.respond(resp), nil
 	}
-	who := txn.Producer{ID: batch.ProducerID(req.ProducerID), Epoch: batch.ProducerEpoch(req.ProducerEpoch)}
+	producer := txn.Producer{ID: batch.ProducerID(req.ProducerID), Epoch: batch.ProducerEpoch(req.ProducerEpoch)}
 	c, err := r.s.Txns.Local.Get(r.ctx, req.TransactionalID)
 	if err != nil {
 		resp.ErrorCode = r.s.codeOf(err)
@@ -35,7 +35,7 @@ func addOffsetsToTxn(r *request) (listen.Pending, error) {
 		ctx, cancel = context.WithTimeout(ctx, controlTimeout)
 	}
 	defer cancel()
-	reply := c.AddOffsets(ctx, req.TransactionalID, who, req.GroupID)
+	reply := c.AddOffsets(ctx, req.TransactionalID, producer, req.GroupID)
 	return r.respondAfterReplication(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 		a, err := reply.Wait(ctx)
 		resp.ErrorCode = r.s.codeOf(txn.ErrorForVersion(txn.OpAddOffsets, r.version, a.Err))

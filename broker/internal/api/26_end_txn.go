@@ -23,12 +23,12 @@ func endTxn(r *request) (listen.Pending, error) {
 	if r.version >= 5 {
 		protocol = 2
 	}
-	who := txn.Producer{ID: batch.ProducerID(req.ProducerID), Epoch: batch.ProducerEpoch(req.ProducerEpoch)}
+	producer := txn.Producer{ID: batch.ProducerID(req.ProducerID), Epoch: batch.ProducerEpoch(req.ProducerEpoch)}
 	c, err := r.s.Txns.Local.Get(r.ctx, req.TransactionalID)
 	if err != nil {
 		return r.respond(&wire.EndTxnResponse{ErrorCode: r.s.codeOf(err), ProducerID: -1, ProducerEpoch: -1}), nil
 	}
-	reply := c.EndTxn(req.TransactionalID, who, req.Committed, protocol)
+	reply := c.EndTxn(req.TransactionalID, producer, req.Committed, protocol)
 	return r.respondAfterReplication(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 		a, err := reply.Wait(ctx)
 		if err != nil {

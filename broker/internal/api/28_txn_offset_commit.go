@@ -50,7 +50,7 @@ func txnCommit(r *request, req *wire.TxnOffsetCommitRequest, all []group.Committ
 	if err != nil {
 		return err
 	}
-	who := txn.Producer{ID: batch.ProducerID(req.ProducerID), Epoch: batch.ProducerEpoch(req.ProducerEpoch)}
+	producer := txn.Producer{ID: batch.ProducerID(req.ProducerID), Epoch: batch.ProducerEpoch(req.ProducerEpoch)}
 	at, err := r.s.Txns.OffsetsOf(r.ctx, req.GroupID)
 	if err != nil {
 		return group.ErrNotAvailable
@@ -58,17 +58,17 @@ func txnCommit(r *request, req *wire.TxnOffsetCommitRequest, all []group.Committ
 	commit := func() error {
 		return g.CommitOffsets(r.ctx, group.CommitRequest{
 			Group: req.GroupID, Identity: group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)}, Generation: group.Generation(req.GenerationID),
-			Producer: &group.Producer{ID: who.ID, Epoch: who.Epoch}, Epochs: r.version >= 6, Offsets: all,
+			Producer: &group.Producer{ID: producer.ID, Epoch: producer.Epoch}, Epochs: r.version >= 6, Offsets: all,
 		}, done)
 	}
 	if r.s.Txns.Remote != nil {
-		return txnCommitRemote(r, req.TransactionalID, who, at, commit)
+		return txnCommitRemote(r, req.TransactionalID, producer, at, commit)
 	}
 	c, err := r.s.Txns.Local.Get(r.ctx, req.TransactionalID)
 	if err != nil {
 		return err
 	}
-	admission := c.Admit(req.TransactionalID, who, []txn.TopicPartition{at}, r.version >= 5)
+	admission := c.Admit(req.TransactionalID, producer, []txn.TopicPartition{at}, r.version >= 5)
 	defer admission.Release()
 	errs, err := admission.Wait(r.ctx)
 	if err == nil {
@@ -81,7 +81,7 @@ func txnCommit(r *request, req *wire.TxnOffsetCommitRequest, all []group.Committ
 }
 
 // txnCommitRemote is the rest of txnCommit when the transaction coordinator may be another broker.
-func txnCommitRemote(r *request, id string, who txn.Producer, at txn.TopicPartition, commit func() error) error {
+func txnCommitRemote(r *request, id string, producer txn.Producer, at txn.TopicPartition, commit func() error) error {
 	t := r.s.Topics.Topic(at.Topic)
 	if t == nil {
 		return coordinators.ErrNotCoordinator
@@ -90,10 +90,10 @@ func txnCommitRemote(r *request, id string, who txn.Producer, at txn.TopicPartit
 	if err != nil {
 		return err
 	}
-	guard := partition.Leader{Partition: p}.StartVerification(who.ID, who.Epoch)
+	guard := partition.Leader{Partition: p}.StartVerification(producer.ID, producer.Epoch)
 	defer guard.Release()
 	if !guard.Ongoing() {
-		errs, err := r.s.Txns.Remote.Admit(r.ctx, id, who, []txn.TopicPartition{at}, r.version >= 5)
+		errs, err := r.s.Txns.Remote.Admit(r.ctx, id, producer, []txn.TopicPartition{at}, r.version >= 5)
 		if err == nil {
 			err = errs[0]
 		}

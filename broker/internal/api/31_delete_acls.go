@@ -29,7 +29,8 @@ func deleteACLs(r *request) (listen.Pending, error) {
 			resp.Results[i] = wire.DeleteACLsResponseResult{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}
 			continue
 		}
-		if err := r.reserve(len(r.s.Store.Image().ACLs.Find(filter)) * elementBytes); err != nil { // every filter may match every ACL
+		// every filter may match every ACL
+		if err := r.reserve(len(r.s.Store.Image().ACLs.Find(filter)) * elementBytes); err != nil {
 			return nil, err
 		}
 		filters, at = append(filters, filter), append(at, i)
@@ -38,7 +39,7 @@ func deleteACLs(r *request) (listen.Pending, error) {
 		return r.respond(resp), nil
 	}
 	found, err := r.s.Store.DeleteACLs(r.ctx, filters)
-	gone := map[acl.Rule]bool{}
+	logged := map[acl.Rule]bool{}
 	for i, to := range at {
 		out := &resp.Results[to]
 		if out.ErrorCode, out.ErrorMessage = r.s.codeOf(err), message(err); err != nil {
@@ -49,8 +50,8 @@ func deleteACLs(r *request) (listen.Pending, error) {
 				ResourceType: int8(a.Type), ResourceName: a.Name, PatternType: int8(a.Pattern), Principal: a.Principal, Host: a.Host,
 				Operation: int8(a.Op), PermissionType: int8(a.Permission),
 			})
-			if !gone[a] {
-				gone[a] = true
+			if !logged[a] {
+				logged[a] = true
 				auditACLs(r, "ACL deleted", []acl.Rule{a})
 			}
 		}

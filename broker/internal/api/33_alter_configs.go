@@ -70,12 +70,12 @@ func alterAndAudit(r *request, to topics.Resource, validateOnly bool, alter func
 	var changes []string
 	for _, e := range now {
 		after[e.Name] = settingText(e)
-		if was, there := before[e.Name]; !there || was != after[e.Name] {
+		if was, ok := before[e.Name]; !ok || was != after[e.Name] {
 			changes = append(changes, fmt.Sprintf("%s=%s (was %s)", e.Name, after[e.Name], cmp.Or(was, "not set")))
 		}
 	}
 	for _, e := range old {
-		if _, there := after[e.Name]; !there {
+		if _, ok := after[e.Name]; !ok {
 			changes = append(changes, fmt.Sprintf("%s is not set (was %s)", e.Name, before[e.Name]))
 		}
 	}

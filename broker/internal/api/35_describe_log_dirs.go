@@ -30,8 +30,8 @@ func describeLogDirs(r *request) (listen.Pending, error) {
 			out.Topics = appendSizes(out.Topics, t, nil)
 		}
 	}
-	asked := mergeByTopic(req.Topics, func(t wire.DescribeLogDirsRequestTopic) (string, []int32) { return t.Name, t.Partitions })
-	for _, in := range asked {
+	requested := mergeByTopic(req.Topics, func(t wire.DescribeLogDirsRequestTopic) (string, []int32) { return t.Name, t.Partitions })
+	for _, in := range requested {
 		if t := r.s.Topics.Topic(in.topic); t != nil {
 			out.Topics = appendSizes(out.Topics, t, in.indexes)
 		}

@@ -25,36 +25,36 @@ func electLeaders(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	resp := new(wire.ElectLeadersResponse)
-	wrong := r.authorizeCluster(acl.Alter)
-	if wrong == nil && req.ElectionType != wire.ElectionPreferred && req.ElectionType != wire.ElectionUnclean {
-		wrong = errElection
+	reqErr := r.authorizeCluster(acl.Alter)
+	if reqErr == nil && req.ElectionType != wire.ElectionPreferred && req.ElectionType != wire.ElectionUnclean {
+		reqErr = errElection
 	}
-	if wrong != nil {
-		resp.ErrorCode = r.s.codeOf(wrong)
+	if reqErr != nil {
+		resp.ErrorCode = r.s.codeOf(reqErr)
 		for _, in := range req.Topics {
 			out := wire.ElectLeadersResponseTopic{Name: in.Name}
 			for _, p := range in.Partitions {
-				out.Partitions = append(out.Partitions, wire.ElectLeadersResponsePartition{PartitionIndex: p, ErrorCode: resp.ErrorCode, ErrorMessage: message(wrong)})
+				out.Partitions = append(out.Partitions, wire.ElectLeadersResponsePartition{PartitionIndex: p, ErrorCode: resp.ErrorCode, ErrorMessage: message(reqErr)})
 			}
 			resp.Topics = append(resp.Topics, out)
 		}
 		return r.respond(resp), nil
 	}
-	asked, all := req.Topics, req.Topics == nil
+	requested, all := req.Topics, req.Topics == nil
 	if all {
 		for _, t := range r.s.Topics.All() {
 			in := wire.ElectLeadersRequestTopic{Name: t.Name}
 			for i := range int32(t.Partitions) {
 				in.Partitions = append(in.Partitions, i)
 			}
-			asked = append(asked, in)
+			requested = append(requested, in)
 		}
 	}
-	errs, err := holdElections(r, asked, req.ElectionType == wire.ElectionUnclean)
+	errs, err := holdElections(r, requested, req.ElectionType == wire.ElectionUnclean)
 	if err != nil {
 		return nil, err // retried with the current controller
 	}
-	for _, in := range asked {
+	for _, in := range requested {
 		out := wire.ElectLeadersResponseTopic{Name: in.Name}
 		for _, p := range in.Partitions {
 			err := errs[0]
@@ -75,9 +75,9 @@ func electLeaders(r *request) (listen.Pending, error) {
 }
 
 // holdElections runs the elections in request order, and returns each one's result.
-func holdElections(r *request, asked []wire.ElectLeadersRequestTopic, unclean bool) (errs []error, err error) {
+func holdElections(r *request, requested []wire.ElectLeadersRequestTopic, unclean bool) (errs []error, err error) {
 	var all []controller.Election
-	for _, in := range asked {
+	for _, in := range requested {
 		for _, p := range in.Partitions {
 			all = append(all, controller.Election{Topic: in.Name, Partition: p})
 		}

@@ -40,10 +40,10 @@ func listPartitionReassignments(r *request) (listen.Pending, error) {
 			show(name, nil)
 		}
 	}
-	asked := mergeByTopic(req.Topics, func(t wire.ListPartitionReassignmentsRequestTopic) (string, []int32) {
+	requested := mergeByTopic(req.Topics, func(t wire.ListPartitionReassignmentsRequestTopic) (string, []int32) {
 		return t.Name, t.PartitionIndexes
 	})
-	for _, in := range asked {
+	for _, in := range requested {
 		show(in.topic, in.indexes)
 	}
 	return r.respond(resp), nil

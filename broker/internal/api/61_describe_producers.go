@@ -20,9 +20,9 @@ func describeProducers(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	resp := &wire.DescribeProducersResponse{Topics: make([]wire.DescribeProducersResponseTopic, len(req.Topics))}
-	again := repeated[group.TopicPartition]()
+	repeat := repeated[group.TopicPartition]()
 	for i, t := range req.Topics {
-		t.PartitionIndexes = slices.DeleteFunc(t.PartitionIndexes, func(p int32) bool { return again(group.TopicPartition{Topic: t.Name, Partition: p}) })
+		t.PartitionIndexes = slices.DeleteFunc(t.PartitionIndexes, func(p int32) bool { return repeat(group.TopicPartition{Topic: t.Name, Partition: p}) })
 		out := &resp.Topics[i]
 		out.Name = t.Name
 		out.Partitions = make([]wire.DescribeProducersResponsePartition, len(t.PartitionIndexes))

@@ -20,8 +20,8 @@ func listTransactions(r *request) (listen.Pending, error) {
 	for _, id := range req.ProducerIDFilters {
 		f.ProducerIDs = append(f.ProducerIDs, batch.ProducerID(id))
 	}
-	here, loading := r.s.Txns.Local.All(r.ctx)
-	all, unknown, err := txn.List(here, f)
+	local, loading := r.s.Txns.Local.All(r.ctx)
+	all, unknown, err := txn.List(local, f)
 	if err == nil {
 		err = loading
 	}

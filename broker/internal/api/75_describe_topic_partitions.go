@@ -55,11 +55,11 @@ func describeTopicPartitions(r *request) (listen.Pending, error) {
 }
 
 // namesFrom lists the requested topics, or all if none are requested, starting at from.
-func namesFrom(r *request, asked []wire.DescribeTopicPartitionsRequestTopic, from string) (names []string) {
-	for _, t := range asked {
+func namesFrom(r *request, requested []wire.DescribeTopicPartitionsRequestTopic, from string) (names []string) {
+	for _, t := range requested {
 		names = append(names, t.Name)
 	}
-	if len(asked) == 0 {
+	if len(requested) == 0 {
 		for _, t := range r.s.Topics.All() {
 			if r.allowed(acl.Describe, acl.Topic, t.Name) {
 				names = append(names, t.Name)
@@ -91,11 +91,11 @@ func pageOf(r *request, name string, first, limit int) (out wire.DescribeTopicPa
 		out.ErrorCode = r.s.codeOf(err)
 		return out, 0
 	}
-	whole := r.s.metadata.describe(t)
-	out.TopicID, out.IsInternal = whole.TopicID, whole.IsInternal
-	first = min(first, len(whole.Partitions))
-	end := min(first+limit, len(whole.Partitions))
-	for _, p := range whole.Partitions[first:end] {
+	full := r.s.metadata.describe(t)
+	out.TopicID, out.IsInternal = full.TopicID, full.IsInternal
+	first = min(first, len(full.Partitions))
+	end := min(first+limit, len(full.Partitions))
+	for _, p := range full.Partitions[first:end] {
 		eligible := []int32{}
 		if at, ok := r.s.metadata.replicas(t, p.PartitionIndex); ok {
 			eligible = append(eligible, at.Eligible...)
@@ -106,7 +106,7 @@ func pageOf(r *request, name string, first, limit int) (out wire.DescribeTopicPa
 			EligibleLeaderReplicas: eligible, LastKnownElr: []int32{},
 		})
 	}
-	if end < len(whole.Partitions) {
+	if end < len(full.Partitions) {
 		return out, end
 	}
 	return out, 0

@@ -34,7 +34,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// fixture is a server on a disk in memory, without a socket.
+// fixture is a server with an in-memory disk and no socket.
 type fixture struct {
 	*Server
 	session listen.Session
@@ -61,11 +61,11 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 	}
 	f := &fixture{}
 	log := slog.New(slog.NewTextHandler(&f.logs, &slog.HandlerOptions{Level: slog.LevelError}))
-	journal, err := partition.Open(e, topics.MetadataTopic+"-0", 0, engine.LogOptions{})
+	metadataLog, err := partition.Open(e, topics.MetadataTopic+"-0", 0, engine.LogOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	store, err := meta.Open(context.Background(), journal)
+	store, err := meta.Open(context.Background(), metadataLog)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,34 +73,34 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	keeper, err := topics.Open(context.Background(), e, store, config.NewLive(cfg), log)
+	registry, err := topics.Open(context.Background(), e, store, config.NewLive(cfg), log)
 	if err != nil {
 		t.Fatal(err)
 	}
-	offsets, err := group.OpenOffsets(context.Background(), offsetLogs(keeper), nil)
+	offsets, err := group.OpenOffsets(context.Background(), offsetLogs(registry), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	groups := group.Start(group.Limits{MinSession: time.Millisecond, CommitTimeout: group.DefaultCommitTimeout, Topics: imagesOf(keeper.Catalog)}, offsets)
+	groups := group.Start(group.Limits{MinSession: time.Millisecond, CommitTimeout: group.DefaultCommitTimeout, Topics: imagesOf(registry.Catalog)}, offsets)
 	offsetsOf := func(context.Context, string) (txn.TopicPartition, error) {
 		return txn.TopicPartition{Topic: topics.OffsetsTopic}, nil
 	}
-	txns, err := txn.Open(context.Background(), txn.Options{Limits: txn.Limits{Version: 2}, Logs: transactionLogs(keeper), Sink: nowhere{}, IDs: store, OffsetsPartition: offsetsOf})
+	txns, err := txn.Open(context.Background(), txn.Options{Limits: txn.Limits{Version: 2}, Logs: transactionLogs(registry), Sink: discardMarkers{}, IDs: store, OffsetsPartition: offsetsOf})
 	if err != nil {
 		t.Fatal(err)
 	}
 	draining := make(chan struct{})
-	close(draining) // nothing waits here
+	close(draining) // so that no long poll waits
 	f.Server = New(Options{
-		NodeID: 1, Endpoints: map[string]Endpoint{"PLAINTEXT": {"h", 9}, "OUTSIDE": {"o", 10}}, AutoCreate: false, Limits: Limits{FetchBytes: 1 << 20, ForwardBytes: 1 << 20}, Store: store, Topics: keeper, Groups: coordinators.Standalone(groups),
-		Txns: Txns{Local: coordinators.Standalone(txns), Markers: nowhere{}, OffsetsOf: offsetsOf}, Disk: Disk{Dir: "/d", Usage: func() (int64, int64) { return -1, -1 }, Err: e.Err},
+		NodeID: 1, Endpoints: map[string]Endpoint{"PLAINTEXT": {"h", 9}, "OUTSIDE": {"o", 10}}, AutoCreate: false, Limits: Limits{FetchBytes: 1 << 20, ForwardBytes: 1 << 20}, Store: store, Topics: registry, Groups: coordinators.Standalone(groups),
+		Txns: Txns{Local: coordinators.Standalone(txns), Markers: discardMarkers{}, OffsetsOf: offsetsOf}, Disk: Disk{Dir: "/d", Usage: func() (int64, int64) { return -1, -1 }, Err: e.Err},
 		Quorum: func() Quorum { return Quorum{} }, Logger: log, Draining: draining,
 	})
 	f.session = f.Session(listen.Peer{Remote: &net.TCPAddr{}, Listener: "PLAINTEXT"})
 	t.Cleanup(func() {
 		groups.Close()
 		txns.Close()
-		keeper.Close()
+		registry.Close()
 		_ = e.Close()
 		if f.logs.Len() > 0 {
 			t.Errorf("logged as errors:\n%s", f.logs.String())
@@ -109,7 +109,7 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 	return f
 }
 
-// imagesOf shows groups the topics that there are.
+// imagesOf adapts the topic catalog for the group coordinator.
 func imagesOf(c *topics.Catalog) func() *consumer.Image {
 	var mu sync.Mutex
 	var seen map[string]consumer.Topic
@@ -162,10 +162,10 @@ func transactionLogs(k *topics.Registry) txn.Logs {
 	}
 }
 
-// nowhere is a txn.Sink that is always done.
-type nowhere struct{}
+// discardMarkers is a txn.Sink that succeeds at once.
+type discardMarkers struct{}
 
-func (nowhere) WriteMarker(_ txn.Marker, done func(error)) { done(nil) }
+func (discardMarkers) WriteMarker(_ txn.Marker, done func(error)) { done(nil) }
 
 // do serves one request; ok is false when the connection would be closed.
 func (f *fixture) do(ctx context.Context, frame []byte) (out []byte, ok bool) {
@@ -187,8 +187,8 @@ func frameOf(version int16, m wire.Message) []byte {
 	return wire.AppendRequestFrame(nil, h, m)[wire.SizePrefixBytes:]
 }
 
-// An empty request of every key and version gets an answer that decodes in the same version.
-func TestEveryVersionIsAnsweredInItself(t *testing.T) {
+// An empty request of every key and version gets a response that decodes in the same version.
+func TestEveryVersionRoundTrips(t *testing.T) {
 	f := newFixture(t)
 	for _, r := range Served() {
 		for v := r.Min; v <= r.Max; v++ {
@@ -224,7 +224,7 @@ func TestCodesKnowEverySentinel(t *testing.T) {
 	}
 	for _, ended := range []error{listen.ErrClientGone, listen.ErrShutdown} {
 		if f.codeOf(ended) == wire.CodeUnknownServerError {
-			t.Errorf("%v: that is no bug", ended)
+			t.Errorf("%v is treated as a bug", ended)
 		}
 	}
 	if f.codeOf(nil) != wire.CodeNone {
@@ -232,14 +232,14 @@ func TestCodesKnowEverySentinel(t *testing.T) {
 	}
 	f.Logger = slog.New(slog.DiscardHandler)
 	if f.codeOf(io.EOF) != wire.CodeUnknownServerError {
-		t.Error("an unforeseen error has a code")
+		t.Error("an unmapped error has a specific code")
 	}
 	if m := message(fmt.Errorf("%s", strings.Repeat("x", 40_000))); len(*m) > maxMessage {
-		t.Errorf("a message of %d bytes: wire cannot say more than 32,767", len(*m))
+		t.Errorf("a message of %d bytes; the protocol allows at most 32,767", len(*m))
 	}
 }
 
-// What a produce costs must not depend on how many records its batch has: none is looked at twice, copied or wrapped.
+// The allocations of a produce request must not depend on its record count.
 func TestProduceAllocatesByRequest(t *testing.T) {
 	if testenv.Race {
 		t.Skip("pools drop at random under the race detector")
@@ -257,20 +257,20 @@ func TestProduceAllocatesByRequest(t *testing.T) {
 		frame := frameOf(9, &wire.ProduceRequest{Acks: -1, Topics: []wire.ProduceRequestTopic{
 			{Name: []byte("t"), Partitions: []wire.ProduceRequestPartition{{Records: b.Batch()}}}}})
 		return testing.AllocsPerRun(50, func() {
-			if _, ok := f.do(ctx, frame); !ok { // the engine stamps the same bytes anew; the CRC does not cover the stamp
+			if _, ok := f.do(ctx, frame); !ok { // the engine restamps the same bytes; the CRC does not cover those fields
 				t.Fatal("closed")
 			}
 		})
 	}
 	one, hundred := cost(1), cost(100)
-	const disk = 8 // that of the tests keeps its unsynced writes piece by piece
+	const disk = 8 // the in-memory disk allocates for unsynced writes
 	if hundred > one+disk || one > 16+disk {
-		t.Errorf("%.0f allocations for 1 record, %.0f for 100: want as many, and at most 16, the disk's %d aside", one, hundred, disk)
+		t.Errorf("%.0f allocations for 1 record, %.0f for 100; want the same and at most 16, plus %d for the disk", one, hundred, disk)
 	}
 }
 
-// A client that goes away in the moment in which its answer is ready gets none, and that is an error, not nothing.
-func TestClientIsGoneWhenTheAnswerIsReady(t *testing.T) {
+// Finish must cope with a client that disconnects just as its response becomes ready.
+func TestDisconnectWhenResponseIsReady(t *testing.T) {
 	f := newFixture(t)
 	gone, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -286,13 +286,13 @@ func TestClientIsGoneWhenTheAnswerIsReady(t *testing.T) {
 				runtime.Gosched()
 			}
 			var o listen.Out
-			_ = p.Finish(gone, &o) // an answer that nothing is waited for is given all the same
+			_ = p.Finish(gone, &o) // a ready response may still be built
 			fr.Release()
 		}
 	}
 }
 
-// FuzzServe gives the broker whatever bytes: it must not panic, must not take long, and what it answers must be a frame.
+// FuzzServe checks that arbitrary bytes cause no panic or hang, and that any response is a frame.
 func FuzzServe(f *testing.F) {
 	for _, r := range Served() {
 		for v := r.Min; v <= r.Max; v++ {
@@ -314,7 +314,7 @@ func FuzzServe(f *testing.F) {
 		}
 		out, ok := fx.do(ctx, frame)
 		if ok && len(out) > 0 && len(out) < 8 {
-			t.Errorf("an answer of %d bytes", len(out))
+			t.Errorf("a response of %d bytes", len(out))
 		}
 	})
 }

@@ -67,9 +67,9 @@ func WarnUnmatchable(log *slog.Logger, rules iter.Seq[acl.Rule]) {
 	const maxLines = 10
 	n := 0
 	for rule := range rules {
-		if why := rule.Unmatchable(); why != "" {
+		if explain := rule.Unmatchable(); explain != "" {
 			if n++; n <= maxLines {
-				log.Warn("ACL matches no request", "rule", fmt.Sprintf("%.500s", rule), "why", why)
+				log.Warn("ACL matches no request", "rule", fmt.Sprintf("%.500s", rule), "why", explain)
 			}
 		}
 	}
@@ -125,12 +125,12 @@ func (c *caller) authorize(o acl.Op, t acl.Type, name string) error {
 	if c.aclVersion == 0 || allowed && !c.session.s.Security.Audit.WantsAllowed() {
 		return nil
 	}
-	why := func() acl.Decision { return c.authorizer().Set().Explain(c.id.Principal, c.id.Host, o, t, name) }
+	explain := func() acl.Decision { return c.authorizer().Set().Explain(c.id.Principal, c.id.Host, o, t, name) }
 	if act := (audit.Action{Op: o, Type: t, Name: name}); allowed {
-		c.session.s.Security.Audit.Allowed(c.actor(), c.key.String(), act, why)
+		c.session.s.Security.Audit.Allowed(c.actor(), c.key.String(), act, explain)
 		return nil
 	} else {
-		c.session.s.Security.Audit.Denied(c.actor(), c.key.String(), act, why)
+		c.session.s.Security.Audit.Denied(c.actor(), c.key.String(), act, explain)
 	}
 	return denials[t]
 }

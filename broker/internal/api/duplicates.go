@@ -15,18 +15,18 @@ var (
 )
 
 // distinct removes duplicates, so that a small request cannot cause a huge response.
-func distinct[T any, K comparable](asked []T, key func(T) K) []T {
-	again := repeated[K]()
-	return slices.DeleteFunc(slices.Clone(asked), func(t T) bool { return again(key(t)) })
+func distinct[T any, K comparable](requested []T, key func(T) K) []T {
+	repeat := repeated[K]()
+	return slices.DeleteFunc(slices.Clone(requested), func(t T) bool { return repeat(key(t)) })
 }
 
 // repeated returns a function that reports whether it has seen a key before.
 func repeated[K comparable]() func(K) bool {
 	seen := map[K]bool{}
 	return func(k K) bool {
-		again := seen[k]
+		repeat := seen[k]
 		seen[k] = true
-		return again
+		return repeat
 	}
 }
 
@@ -38,9 +38,9 @@ type requestedPartitions struct {
 
 // mergeByTopic merges a request's entries for each topic, because scanning a topic's partitions costs far more than
 // repeating its name.
-func mergeByTopic[T any](asked []T, read func(T) (topic string, partitions []int32)) (out []requestedPartitions) {
+func mergeByTopic[T any](requested []T, read func(T) (topic string, partitions []int32)) (out []requestedPartitions) {
 	at := map[string]int{}
-	for _, t := range asked {
+	for _, t := range requested {
 		name, partitions := read(t)
 		n, known := at[name]
 		if !known {

@@ -100,7 +100,7 @@ func hasLongName(r *wire.FetchRequest) bool {
 
 // begin applies a request to its session, and returns a copy of the session's partitions. A nil session without an
 // error means a full fetch.
-func (s *fetchSessions) begin(owner string, r *wire.FetchRequest, byTopicID bool, now time.Time) (session *fetchSession, whole fetchSet, code wire.ErrorCode) {
+func (s *fetchSessions) begin(owner string, r *wire.FetchRequest, byTopicID bool, now time.Time) (session *fetchSession, set fetchSet, code wire.ErrorCode) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.SessionEpoch == 0 || r.SessionEpoch == -1 {

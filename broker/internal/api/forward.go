@@ -65,8 +65,8 @@ func handleAndPropagate(r *request, handle func(*request) (listen.Pending, error
 
 // needsPropagation reports whether a client may conclude from the response that a change is complete. A progress report
 // exists to show lag, and must not wait for it.
-func needsPropagation(answer wire.Message) bool {
-	switch m := answer.(type) {
+func needsPropagation(resp wire.Message) bool {
+	switch m := resp.(type) {
 	case *wire.DescribeQuorumResponse:
 		return false
 	case *wire.ListPartitionReassignmentsResponse:
@@ -101,14 +101,14 @@ const forwardedFactor = 64
 // could stall the quorum and replication; Server.forwards therefore bounds the bytes in flight. partial is as for
 // forwardWithRetry.
 func forward(r *request, partial wire.Message) (listen.Pending, error) {
-	size, most := int64(len(r.frame.Body)), r.s.forwards.Size()
-	if size > most {
-		return nil, fmt.Errorf("the request has %d bytes, but at most %d can be forwarded to the controller; split it into smaller requests", size, most)
+	size, limit := int64(len(r.frame.Body)), r.s.forwards.Size()
+	if size > limit {
+		return nil, fmt.Errorf("the request has %d bytes, but at most %d can be forwarded to the controller; split it into smaller requests", size, limit)
 	}
 	if err := r.resize(min(max(r.memory.bytes, forwardedFactor*len(r.body)), r.largest())); err != nil {
 		return nil, err
 	}
-	who := r.asForwarded()
+	client := r.asForwarded()
 	r.frame.Retain()
 	type result struct {
 		m   wire.Message
@@ -124,7 +124,7 @@ func forward(r *request, partial wire.Message) (listen.Pending, error) {
 				return nil, false, err
 			}
 			defer r.s.forwards.Release(size)
-			frame, resent, err = r.s.Cluster.Peers.Forward(ctx, who, request)
+			frame, resent, err = r.s.Cluster.Peers.Forward(ctx, client, request)
 			if frame != nil { // the change is applied, even if this broker does not catch up in time
 				_ = r.s.Topics.Await(ctx, r.s.Store.Image().Index())
 				err = nil

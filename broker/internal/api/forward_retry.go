@@ -49,7 +49,8 @@ func forwardWithRetry(ctx context.Context, r *request, partial wire.Message, sen
 // remainder encodes the request for the unfinished items, as a frame without its size.
 func remainder(r *request, partial wire.Message) ([]byte, mergeFunc) {
 	req := wire.NewRequest(r.key)
-	if _, err := wire.DecodeBounded(req, r.version, r.body, maxElements); err != nil { // within the forwarded request's reservation
+	// within the forwarded request's reservation
+	if _, err := wire.DecodeBounded(req, r.version, r.body, maxElements); err != nil {
 		return nil, nil // the controller could not have decoded it either
 	}
 	fill := trimToUnfinished(req, partial)

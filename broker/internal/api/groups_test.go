@@ -15,18 +15,18 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// ask serves one request and reads the answer.
-func (f *fixture) ask(t *testing.T, version int16, req, resp wire.Message) {
+// call serves one request and decodes the response.
+func (f *fixture) call(t *testing.T, version int16, req, resp wire.Message) {
 	t.Helper()
 	out, ok := f.do(t.Context(), frameOf(version, req))
 	if !ok || len(out) == 0 {
 		t.Fatalf("%v %d: closed", req.Key(), version)
 	}
-	readAnswer(t, out, version, resp)
+	decodeResponse(t, out, version, resp)
 }
 
-// readAnswer decodes what do gives.
-func readAnswer(t *testing.T, out []byte, version int16, resp wire.Message) {
+// decodeResponse decodes the result of do.
+func decodeResponse(t *testing.T, out []byte, version int16, resp wire.Message) {
 	t.Helper()
 	_, body, err := wire.DecodeResponseHeader(out[wire.SizePrefixBytes:], resp.Key(), version)
 	if err == nil {
@@ -37,8 +37,8 @@ func readAnswer(t *testing.T, out []byte, version int16, resp wire.Message) {
 	}
 }
 
-// TestGoingDownIsToldInEveryVersion: a coordinator that is closed is one that is not available, wherever the version has its error.
-func TestGoingDownIsToldInEveryVersion(t *testing.T) {
+// A closed coordinator reports COORDINATOR_NOT_AVAILABLE, in whichever field the version has for it.
+func TestClosedCoordinatorInEveryVersion(t *testing.T) {
 	f := newFixture(t)
 	offsets, err := group.OpenOffsets(t.Context(), offsetLogs(f.Topics), nil)
 	if err != nil {
@@ -46,9 +46,9 @@ func TestGoingDownIsToldInEveryVersion(t *testing.T) {
 	}
 	f.Groups = coordinators.Standalone(group.Start(group.Limits{}, offsets))
 	f.Groups.Close()
-	asked := []wire.OffsetFetchRequestTopic{{Name: "t", PartitionIndexes: []int32{3}}}
+	requested := []wire.OffsetFetchRequestTopic{{Name: "t", PartitionIndexes: []int32{3}}}
 	reqs := []wire.Message{
-		&wire.OffsetFetchRequest{GroupID: "g", Topics: asked, Groups: []wire.OffsetFetchRequestGroup{{GroupID: "g", Topics: asked}}},
+		&wire.OffsetFetchRequest{GroupID: "g", Topics: requested, Groups: []wire.OffsetFetchRequestGroup{{GroupID: "g", Topics: requested}}},
 		&wire.JoinGroupRequest{GroupID: "g", SessionTimeoutMs: 100, ProtocolType: "x", Protocols: []wire.JoinGroupRequestProtocol{{Name: "p"}}},
 		&wire.HeartbeatRequest{GroupID: "g", MemberID: "m"},
 		&wire.LeaveGroupRequest{GroupID: "g", MemberID: "m", Members: []wire.LeaveGroupRequestMember{{MemberID: "m"}}},
@@ -64,7 +64,7 @@ func TestGoingDownIsToldInEveryVersion(t *testing.T) {
 		r := table[req.Key()]
 		for v := r.min; v <= r.max; v++ {
 			resp := wire.NewResponse(req.Key())
-			f.ask(t, v, req, resp)
+			f.call(t, v, req, resp)
 			if codes := codesIn(resp, v); len(codes) == 0 || slices.ContainsFunc(codes, func(c wire.ErrorCode) bool { return c != wire.CodeCoordinatorNotAvailable }) {
 				t.Errorf("%v %d: %v in %+v", req.Key(), v, codes, resp)
 			}
@@ -72,7 +72,7 @@ func TestGoingDownIsToldInEveryVersion(t *testing.T) {
 	}
 }
 
-// codesIn are the error codes that a client of that version looks at.
+// codesIn returns the error codes that a client of that version reads.
 func codesIn(m wire.Message, version int16) (codes []wire.ErrorCode) {
 	switch m := m.(type) {
 	case *wire.OffsetFetchResponse:
@@ -117,36 +117,36 @@ func codesIn(m wire.Message, version int16) (codes []wire.ErrorCode) {
 	return codes
 }
 
-// TestNamesAreAnsweredOnce: however often a request names a group, what the group has is told once.
-func TestNamesAreAnsweredOnce(t *testing.T) {
+// A group gets one result, however often a request names it.
+func TestDuplicateGroupsGetOneResult(t *testing.T) {
 	f := newFixture(t)
 	many := slices.Repeat([]string{"a group with a name that is long"}, 1000)
 	var described wire.DescribeGroupsResponse
-	f.ask(t, 5, &wire.DescribeGroupsRequest{Groups: many}, &described)
+	f.call(t, 5, &wire.DescribeGroupsRequest{Groups: many}, &described)
 	var consumers wire.ConsumerGroupDescribeResponse
-	f.ask(t, 1, &wire.ConsumerGroupDescribeRequest{GroupIDs: many}, &consumers)
+	f.call(t, 1, &wire.ConsumerGroupDescribeRequest{GroupIDs: many}, &consumers)
 	var deleted wire.DeleteGroupsResponse
-	f.ask(t, 2, &wire.DeleteGroupsRequest{GroupIDs: many}, &deleted)
+	f.call(t, 2, &wire.DeleteGroupsRequest{GroupIDs: many}, &deleted)
 	groups := slices.Repeat([]wire.OffsetFetchRequestGroup{{GroupID: many[0]}}, len(many))
-	groups[17].Topics = []wire.OffsetFetchRequestTopic{} // of none in particular, which is another question
+	groups[17].Topics = []wire.OffsetFetchRequestTopic{} // no topics, which differs from all topics
 	var fetched wire.OffsetFetchResponse
-	f.ask(t, 9, &wire.OffsetFetchRequest{Groups: groups}, &fetched)
+	f.call(t, 9, &wire.OffsetFetchRequest{Groups: groups}, &fetched)
 	if len(described.Groups) != 1 || len(consumers.Groups) != 1 || len(deleted.Results) != 1 || len(fetched.Groups) != 2 {
-		t.Errorf("%d, %d, %d and %d answers", len(described.Groups), len(consumers.Groups), len(deleted.Results), len(fetched.Groups))
+		t.Errorf("%d, %d, %d and %d results", len(described.Groups), len(consumers.Groups), len(deleted.Results), len(fetched.Groups))
 	}
 	if got := uniqueNames([]string{"b", "a", "b", "c", "a"}); !slices.Equal(got, []string{"b", "a", "c"}) {
 		t.Errorf("%v", got)
 	}
 }
 
-// TestRepetitionsMakeNoLongAnswer: however often a request asks for the same, the answer is as long as if it had asked once.
-func TestRepetitionsMakeNoLongAnswer(t *testing.T) {
+// Duplicate items do not make a response larger.
+func TestDuplicatesDoNotGrowResponses(t *testing.T) {
 	f := newFixture(t)
 	f.create(t, "t")
-	f.transacting(t)
+	f.initProducer(t)
 	name, id, note := "t", wire.UUID(f.Topics.Topic("t").ID), strings.Repeat("x", 4000)
 	var committed wire.OffsetCommitResponse
-	f.ask(t, 8, &wire.OffsetCommitRequest{GroupID: "g", GenerationID: -1, Topics: []wire.OffsetCommitRequestTopic{
+	f.call(t, 8, &wire.OffsetCommitRequest{GroupID: "g", GenerationID: -1, Topics: []wire.OffsetCommitRequestTopic{
 		{Name: "t", Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: 5, CommittedMetadata: &note}}}}}, &committed)
 	if e := committed.Topics[0].Partitions[0].ErrorCode; e != wire.CodeNone {
 		t.Fatal(e)
@@ -185,14 +185,14 @@ func TestRepetitionsMakeNoLongAnswer(t *testing.T) {
 			once, _ := f.do(t.Context(), frameOf(v, ask(1)))
 			often, _ := f.do(t.Context(), frameOf(v, ask(100)))
 			if len(once) == 0 || len(often) != len(once) {
-				t.Errorf("%s, version %d: %d bytes for one question, %d for 100 times the same", name, v, len(once), len(often))
+				t.Errorf("%s, version %d: %d bytes for one item, %d for 100 duplicates", name, v, len(once), len(often))
 			}
 		}
 	}
 }
 
-// TestRepetitionsCostNoTime: a topic's partitions are looked through once, however often a request names it.
-func TestRepetitionsCostNoTime(t *testing.T) {
+// A topic's partitions are scanned once, however often a request names it.
+func TestDuplicateTopicsAreScannedOnce(t *testing.T) {
 	f := newFixture(t)
 	name := "a-topic-of-many-partitions"
 	f.create(t, name)
@@ -210,27 +210,27 @@ func TestRepetitionsCostNoTime(t *testing.T) {
 			t.Error("closed")
 		}
 	case <-time.After(time.Minute):
-		t.Fatalf("%d steps at least were not over in a minute", many*many)
+		t.Fatalf("no response in a minute; a quadratic scan takes %d steps", many*many)
 	}
 }
 
-// TestOffsetsNameTheirTopic: each way to commit says what the offset is for, of all the topics that will have the name.
-func TestOffsetsNameTheirTopic(t *testing.T) {
+// Every kind of commit stores the topic ID, which distinguishes re-created topics.
+func TestCommitsStoreTopicID(t *testing.T) {
 	f := newFixture(t)
 	f.create(t, "t")
 	topic := f.Topics.Topic("t")
 	code := wire.CodeNone
 	for _, version := range []int16{8, 10} {
 		var resp wire.OffsetCommitResponse
-		f.ask(t, version, &wire.OffsetCommitRequest{GroupID: "g", GenerationID: -1, Topics: []wire.OffsetCommitRequestTopic{
+		f.call(t, version, &wire.OffsetCommitRequest{GroupID: "g", GenerationID: -1, Topics: []wire.OffsetCommitRequestTopic{
 			{Name: "t", TopicID: wire.UUID(topic.ID), Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: int64(version)}}}}}, &resp)
 		code = max(code, resp.Topics[0].Partitions[0].ErrorCode)
 		f.committed(t, topic.ID, int64(version))
 	}
-	id, epoch := f.transacting(t)
-	f.ask(t, 3, &wire.AddOffsetsToTxnRequest{TransactionalID: "x", ProducerID: id, ProducerEpoch: epoch, GroupID: "g"}, new(wire.AddOffsetsToTxnResponse))
+	id, epoch := f.initProducer(t)
+	f.call(t, 3, &wire.AddOffsetsToTxnRequest{TransactionalID: "x", ProducerID: id, ProducerEpoch: epoch, GroupID: "g"}, new(wire.AddOffsetsToTxnResponse))
 	var resp wire.TxnOffsetCommitResponse
-	f.ask(t, 3, &wire.TxnOffsetCommitRequest{TransactionalID: "x", GroupID: "g", ProducerID: id, ProducerEpoch: epoch, GenerationID: -1, Topics: []wire.TxnOffsetCommitRequestTopic{
+	f.call(t, 3, &wire.TxnOffsetCommitRequest{TransactionalID: "x", GroupID: "g", ProducerID: id, ProducerEpoch: epoch, GenerationID: -1, Topics: []wire.TxnOffsetCommitRequestTopic{
 		{Name: "t", Partitions: []wire.TxnOffsetCommitRequestPartition{{CommittedOffset: 11}}}}}, &resp)
 	if code = max(code, resp.Topics[0].Partitions[0].ErrorCode); code != wire.CodeNone {
 		t.Fatal(code)
@@ -246,7 +246,7 @@ func TestOffsetsNameTheirTopic(t *testing.T) {
 	f.committed(t, topic.ID, 11)
 }
 
-// committed wants group g to have committed one offset, for a topic.
+// committed checks that group g has exactly this committed offset.
 func (f *fixture) committed(t *testing.T, topic meta.UUID, offset int64) {
 	t.Helper()
 	g, err := f.Groups.TryGet("g")

@@ -9,8 +9,8 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// An isolated broker (lifecycle.Isolation) may have been replaced as the leader without knowing it. Its own metadata would
-// send clients back to it, so it makes them ask another broker.
+// An isolated broker (lifecycle.Isolation) may have been replaced as the leader without knowing it. Its own metadata
+// would send clients back to it, so it makes them ask another broker.
 
 // errRedirected closes a connection without a log line. Clients react to that by asking another broker; to an error
 // response they would ask this one again.

@@ -62,10 +62,10 @@ func (l *metadataView) mayLeadSoon(t *topics.Topic, index int32) bool {
 }
 
 // leadersOf lists the other brokers that lead partitions of the topics. known is false if any topic is unknown here.
-func (l *metadataView) leadersOf(asked []wire.MetadataRequestTopic) (out []int32, known bool) {
+func (l *metadataView) leadersOf(requested []wire.MetadataRequestTopic) (out []int32, known bool) {
 	i := l.store.Image()
 	known = true
-	for _, in := range asked {
+	for _, in := range requested {
 		t := i.ByID.Get(meta.UUID(in.TopicID))
 		if t == nil && in.Name != nil {
 			t = i.Topics.Get(*in.Name)
@@ -84,13 +84,13 @@ func (l *metadataView) leadersOf(asked []wire.MetadataRequestTopic) (out []int32
 }
 
 // awaitLeaders waits up to leaderWait until the topics' leaders are known to be alive, which may take an election.
-func (l *metadataView) awaitLeaders(ctx context.Context, asked []wire.MetadataRequestTopic) {
+func (l *metadataView) awaitLeaders(ctx context.Context, requested []wire.MetadataRequestTopic) {
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
-	leaders, known := l.leadersOf(asked)
+	leaders, known := l.leadersOf(requested)
 	if !known {
 		l.catchUp(ctx)
-		leaders, _ = l.leadersOf(asked)
+		leaders, _ = l.leadersOf(requested)
 	}
 	var all sync.WaitGroup
 	for _, id := range leaders {
@@ -98,7 +98,7 @@ func (l *metadataView) awaitLeaders(ctx context.Context, asked []wire.MetadataRe
 	}
 	all.Wait()
 	_ = l.store.Until(ctx, func(*meta.Image) bool {
-		leaders, _ := l.leadersOf(asked)
+		leaders, _ := l.leadersOf(requested)
 		return !slices.ContainsFunc(leaders, l.cluster.Detector.Suspected)
 	})
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// loading is a directory whose coordinators never come to be.
+// loading returns a directory whose coordinators never finish loading.
 func loading[C coordinators.Coordinator](t *testing.T, p *partition.Partition) *coordinators.Directory[C] {
 	d := coordinators.New(coordinators.Options[C]{
 		Logger: slog.New(slog.DiscardHandler), IsCoordinator: func(string) bool { return true },
@@ -31,8 +31,8 @@ func loading[C coordinators.Coordinator](t *testing.T, p *partition.Partition) *
 	return d
 }
 
-// TestManyOfOneThatLoads: a request waits once for a coordinator that loads, however many groups it names.
-func TestManyOfOneThatLoads(t *testing.T) {
+// A request waits once for a loading coordinator, however many groups it names.
+func TestLoadingCoordinatorIsAwaitedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		topic, err := f.Topics.Create(t.Context(), topics.Spec{Name: "t", Partitions: 1})
@@ -57,8 +57,8 @@ func TestManyOfOneThatLoads(t *testing.T) {
 			{9, &wire.OffsetFetchRequest{Groups: fetched}}, {5, &wire.DescribeGroupsRequest{Groups: names}}, {2, &wire.DeleteGroupsRequest{GroupIDs: names}},
 			{0, &wire.DescribeTransactionsRequest{TransactionalIDs: names}}, {1, &wire.ConsumerGroupDescribeRequest{GroupIDs: names}},
 		} {
-			begin := time.Now() // of the bubble: nothing but waits takes time
-			f.ask(t, x.version, x.req, wire.NewResponse(x.req.Key()))
+			begin := time.Now() // synctest's clock advances only in waits
+			f.call(t, x.version, x.req, wire.NewResponse(x.req.Key()))
 			if took := time.Since(begin); took > 10*time.Second {
 				t.Errorf("%v waits for %v", x.req.Key(), took)
 			}

@@ -10,8 +10,9 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// TestListsStayTellable: a list does not grow, item by item, beyond what a client can be told. One that is so long already is described without its value.
-func TestListsStayTellable(t *testing.T) {
+// Appending cannot grow a list beyond what a response can encode. A list that is already that long is described without
+// its value.
+func TestListSettingsStayEncodable(t *testing.T) {
 	f := newFixture(t)
 	f.create(t, "t")
 	const name = "leader.replication.throttled.replicas"
@@ -22,17 +23,17 @@ func TestListsStayTellable(t *testing.T) {
 		}
 		return strings.Join(items, ",")
 	}
-	told := func() *string {
+	described := func() *string {
 		t.Helper()
 		var resp wire.DescribeConfigsResponse
-		f.ask(t, 4, &wire.DescribeConfigsRequest{IncludeSynonyms: true, Resources: []wire.DescribeConfigsRequestResource{
+		f.call(t, 4, &wire.DescribeConfigsRequest{IncludeSynonyms: true, Resources: []wire.DescribeConfigsRequestResource{
 			{ResourceType: wire.ConfigResourceTopic, ResourceName: "t", ConfigurationKeys: []string{name}}}}, &resp)
 		return resp.Results[0].Configs[0].Value
 	}
 	add := func(value string) wire.ErrorCode {
 		t.Helper()
 		var resp wire.IncrementalAlterConfigsResponse
-		f.ask(t, 1, &wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{{ResourceType: wire.ConfigResourceTopic, ResourceName: "t",
+		f.call(t, 1, &wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{{ResourceType: wire.ConfigResourceTopic, ResourceName: "t",
 			Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: name, ConfigOperation: int8(config.OpAppend), Value: &value}}}}}, &resp)
 		return resp.Responses[0].ErrorCode
 	}
@@ -42,15 +43,15 @@ func TestListsStayTellable(t *testing.T) {
 	if got := add(part(10)); got != wire.CodeInvalidConfig {
 		t.Errorf("a list of twice the length: %v", got)
 	}
-	if got := told(); got == nil || *got != part(0) {
-		t.Errorf("the list is not the one before")
+	if got := described(); got == nil || *got != part(0) {
+		t.Errorf("the list has changed")
 	}
 	long := part(0) + "," + part(10)
 	set := []config.Change{{Name: name, Op: config.OpSet, Value: &long}}
 	if err := f.Topics.Configs.IncrementalAlter(t.Context(), topics.Resource{Kind: topics.TopicResource, Name: "t"}, nil, set, false); err != nil {
 		t.Fatal(err)
 	}
-	if got := told(); got != nil {
-		t.Errorf("%d bytes are told", len(*got))
+	if got := described(); got != nil {
+		t.Errorf("the described value has %d bytes", len(*got))
 	}
 }

@@ -11,37 +11,37 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// TestEveryRequestIsCounted: whatever becomes of a request, it is counted as begun and as ended.
+// Every request is counted as started and ended, whatever its outcome.
 func TestEveryRequestIsCounted(t *testing.T) {
 	f := newFixture(t)
 	ok := frameOf(4, &wire.HeartbeatRequest{GroupID: "none"})
-	if _, answered := f.do(t.Context(), ok); !answered {
+	if _, responded := f.do(t.Context(), ok); !responded {
 		t.Fatal("closed")
 	}
 	if got, want := f.Requests.Of(wire.KeyHeartbeat), (metrics.Counts{Total: 1, Ended: 1, Errors: 1}); got != want {
-		t.Errorf("answered with an error: %+v, want %+v", got, want)
+		t.Errorf("error response: %+v, want %+v", got, want)
 	}
-	if _, answered := f.do(t.Context(), ok[:len(ok)-3]); answered {
-		t.Fatal("half a request was answered")
+	if _, responded := f.do(t.Context(), ok[:len(ok)-3]); responded {
+		t.Fatal("a truncated request got a response")
 	}
 	if got, want := f.Requests.Of(wire.KeyHeartbeat), (metrics.Counts{Total: 2, Ended: 2, Errors: 1}); got != want || f.Requests.Malformed.Load() != 1 {
 		t.Errorf("malformed: %+v, want %+v; %d malformed", got, want, f.Requests.Malformed.Load())
 	}
-	if _, answered := f.do(t.Context(), frameOf(9, &wire.ProduceRequest{Acks: 0})); !answered { // nothing to be told, and nothing wrong
+	if _, responded := f.do(t.Context(), frameOf(9, &wire.ProduceRequest{Acks: 0})); !responded { // no response and no error
 		t.Fatal("closed")
 	}
 	if got, want := f.Requests.Of(wire.KeyProduce), (metrics.Counts{Total: 1, Ended: 1}); got != want {
-		t.Errorf("without an answer: %+v, want %+v", got, want)
+		t.Errorf("no response: %+v, want %+v", got, want)
 	}
-	if _, answered := f.do(t.Context(), []byte{0x7f, 0xff, 0, 0}); answered {
-		t.Fatal("an unknown key was answered")
+	if _, responded := f.do(t.Context(), []byte{0x7f, 0xff, 0, 0}); responded {
+		t.Fatal("an unknown key got a response")
 	}
 	if n := f.Requests.Malformed.Load(); n != 2 {
 		t.Errorf("%d are malformed, want 2", n)
 	}
 }
 
-// broken is a Pending that ends as it is told.
+// broken is a Pending that fails with err, or panics if err is nil.
 type broken struct{ err error }
 
 func (b broken) Ready() bool { return true }
@@ -53,8 +53,8 @@ func (b broken) Finish(context.Context, *listen.Out) error {
 	return b.err
 }
 
-// TestAnswersThatFailAreCounted: a client that is gone, and a panic, end their requests too.
-func TestAnswersThatFailAreCounted(t *testing.T) {
+// A disconnect or a panic in Finish also ends the request.
+func TestFailedResponsesAreCounted(t *testing.T) {
 	f := newFixture(t)
 	finish := func(p listen.Pending) (panicked bool) {
 		defer func() { panicked = recover() != nil }()
@@ -64,19 +64,19 @@ func TestAnswersThatFailAreCounted(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := m.Finish(t.Context(), &listen.Out{}); err == nil {
-			t.Error("the error is gone")
+			t.Error("the error was lost")
 		}
 		return false
 	}
 	if finish(broken{errors.New("the client is gone")}) || !finish(broken{}) {
-		t.Error("it panicked where it should not, or did not where it should")
+		t.Error("want a panic only without an error")
 	}
 	if got, want := f.Requests.Of(wire.KeyFetch), (metrics.Counts{Total: 2, Ended: 2}); got != want || f.Requests.Unanswered.Load() != 1 {
 		t.Errorf("%+v, want %+v; %d unanswered", got, want, f.Requests.Unanswered.Load())
 	}
 }
 
-// TestHandlersThatPanicAreCounted: the connection contains the panic, and nothing stays in flight.
+// A handler's panic leaves no request counted as in flight.
 func TestHandlersThatPanicAreCounted(t *testing.T) {
 	f := newFixture(t)
 	f.Groups = nil // a bug
@@ -93,7 +93,7 @@ func TestHandlersThatPanicAreCounted(t *testing.T) {
 	}
 }
 
-// TestMeasuringAllocatesNothing: the wrapper is pooled.
+// The wrapper is pooled.
 func TestMeasuringAllocatesNothing(t *testing.T) {
 	s := New(Options{})
 	var p listen.Pending = broken{errors.New("the client is gone")}

@@ -17,10 +17,10 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// brake is a disk that can be told to take its time over flushes.
-type brake struct{ held atomic.Pointer[chan struct{}] }
+// flushGate is a disk whose flushes can be blocked.
+type flushGate struct{ held atomic.Pointer[chan struct{}] }
 
-func (b *brake) disk() disk.FS {
+func (b *flushGate) disk() disk.FS {
 	return disk.Inject(disk.NewMem(), func(op disk.Op, _ string) error {
 		if held := b.held.Load(); op == "sync" && held != nil {
 			<-*held
@@ -29,8 +29,8 @@ func (b *brake) disk() disk.FS {
 	})
 }
 
-// hold lets no flush end until release is called.
-func (b *brake) hold() (release func()) {
+// hold blocks flushes until release is called.
+func (b *flushGate) hold() (release func()) {
 	c := make(chan struct{})
 	b.held.Store(&c)
 	return func() {
@@ -39,15 +39,15 @@ func (b *brake) hold() (release func()) {
 	}
 }
 
-// sent is a request with the version that it is sent in.
+// sent is a request and its version.
 type sent struct {
 	version int16
 	m       wire.Message
 }
 
-// pipeline sends requests one behind the other, waiting for nothing, and gives the answers. It is a connection's reader and writer without
-// the socket. While they are begun b, if there is one, holds the disk: begun is how many were before anything was flushed.
-func (f *fixture) pipeline(t *testing.T, b *brake, all ...sent) (answers []wire.Message, begun int) {
+// pipeline sends requests without waiting and returns the responses, like a connection's reader and writer without a
+// socket. If b is not nil, it blocks flushes meanwhile; started is how many requests started before any flush.
+func (f *fixture) pipeline(t *testing.T, b *flushGate, all ...sent) (responses []wire.Message, started int) {
 	t.Helper()
 	ctx, release := t.Context(), func() {}
 	if b != nil {
@@ -68,16 +68,16 @@ func (f *fixture) pipeline(t *testing.T, b *brake, all ...sent) (answers []wire.
 			queue <- p
 		}
 	}()
-	stuck := time.Now().Add(time.Minute) // in the disk, where it should not have gone
-	for begun < len(all) && !f.session.(*session).order.asleep.Load() && time.Now().Before(stuck) {
+	stuck := time.Now().Add(time.Minute) // the reader is blocked in the disk, which it should never be
+	for started < len(all) && !f.session.(*session).order.asleep.Load() && time.Now().Before(stuck) {
 		runtime.Gosched()
-		begun = int(count.Load())
+		started = int(count.Load())
 	}
 	release()
 	for _, s := range all {
 		p := <-queue
 		if p == nil { // acks=0
-			answers = append(answers, nil)
+			responses = append(responses, nil)
 			continue
 		}
 		var o listen.Out
@@ -92,9 +92,9 @@ func (f *fixture) pipeline(t *testing.T, b *brake, all ...sent) (answers []wire.
 		if err != nil {
 			t.Fatalf("%v %d: %v", s.m.Key(), s.version, err)
 		}
-		answers = append(answers, resp)
+		responses = append(responses, resp)
 	}
-	return answers, begun
+	return responses, started
 }
 
 func (f *fixture) create(t *testing.T, name string) {
@@ -104,7 +104,7 @@ func (f *fixture) create(t *testing.T, name string) {
 	}
 }
 
-// The requests of the pairs below, about partition 0 of topic t, group g and transactional id x.
+// Requests for the pairs below, on partition 0 of topic t, group g and transactional ID x.
 
 func produceOf(acks int16, b batch.Builder) sent {
 	b.Add(time.UnixMilli(1), nil, []byte("v"))
@@ -135,9 +135,9 @@ func commitOf(offset int64) sent {
 }
 
 var (
-	offsetsAsked = sent{7, &wire.OffsetFetchRequest{GroupID: "g", Topics: []wire.OffsetFetchRequestTopic{{Name: "t", PartitionIndexes: []int32{0}}}}}
-	groupDeleted = sent{2, &wire.DeleteGroupsRequest{GroupIDs: []string{"g"}}}
-	offsetGone   = sent{0, &wire.OffsetDeleteRequest{GroupID: "g", Topics: []wire.OffsetDeleteRequestTopic{{Name: "t", Partitions: []wire.OffsetDeleteRequestPartition{{}}}}}}
+	offsetFetchReq  = sent{7, &wire.OffsetFetchRequest{GroupID: "g", Topics: []wire.OffsetFetchRequestTopic{{Name: "t", PartitionIndexes: []int32{0}}}}}
+	deleteGroupReq  = sent{2, &wire.DeleteGroupsRequest{GroupIDs: []string{"g"}}}
+	offsetDeleteReq = sent{0, &wire.OffsetDeleteRequest{GroupID: "g", Topics: []wire.OffsetDeleteRequestTopic{{Name: "t", Partitions: []wire.OffsetDeleteRequestPartition{{}}}}}}
 )
 
 func committedIn(m wire.Message) int64 {
@@ -148,12 +148,12 @@ func listedIn(m wire.Message) int64 {
 	return m.(*wire.ListOffsetsResponse).Topics[0].Partitions[0].Offset
 }
 
-// transacting is fixture's producer of transactional id x.
-func (f *fixture) transacting(t *testing.T) (id int64, epoch int16) {
+// initProducer initializes the producer with transactional ID x.
+func (f *fixture) initProducer(t *testing.T) (id int64, epoch int16) {
 	t.Helper()
 	x, resp := "x", wire.InitProducerIDResponse{ErrorCode: wire.CodeConcurrentTransactions}
-	for resp.ErrorCode == wire.CodeConcurrentTransactions { // the last one's markers are under way
-		f.ask(t, 4, &wire.InitProducerIDRequest{TransactionalID: &x, TransactionTimeoutMs: 60_000, ProducerID: -1, ProducerEpoch: -1}, &resp)
+	for resp.ErrorCode == wire.CodeConcurrentTransactions { // the previous transaction's markers are in flight
+		f.call(t, 4, &wire.InitProducerIDRequest{TransactionalID: &x, TransactionTimeoutMs: 60_000, ProducerID: -1, ProducerEpoch: -1}, &resp)
 	}
 	if resp.ErrorCode != wire.CodeNone {
 		t.Fatal(resp.ErrorCode)
@@ -166,30 +166,31 @@ func addingTo(id int64, epoch int16) sent {
 		Topics: []wire.AddPartitionsToTxnRequestTopic{{Name: "t", Partitions: []int32{0}}}}}
 }
 
-// look looks at the answers to a pair: got should be want.
-type look func(first, second wire.Message) (got, want any)
+// pairCheck extracts the actual and expected values from a pair's responses.
+type pairCheck func(first, second wire.Message) (got, want any)
 
-// TestRequestsSeeWhatCameBefore is A4. In each pair the second request is sent while the first one waits for its flush, which does not end
-// before the second has been answered, if it could be: who answers from what was before is found out every time.
-func TestRequestsSeeWhatCameBefore(t *testing.T) {
+// TestRequestsSeeEarlierEffects checks A4. The second request of each pair is sent while the first waits for a blocked
+// flush, so a handler that does not wait always sees stale state.
+func TestRequestsSeeEarlierEffects(t *testing.T) {
 	const rounds = 5
 	for _, c := range []struct {
 		name string
-		// pair gives the two requests of a round, having made ready what they need.
-		pair func(t *testing.T, f *fixture, round int) (first, second sent, see look)
+		// pair sets up a round and returns its two requests.
+		pair func(t *testing.T, f *fixture, round int) (first, second sent, check pairCheck)
 	}{
-		{"Produce, ListOffsets of the end", func(_ *testing.T, _ *fixture, round int) (sent, sent, look) {
+		{"Produce, ListOffsets of the end", func(_ *testing.T, _ *fixture, round int) (sent, sent, pairCheck) {
 			return produceOf(-1, batch.Builder{}), listOf(latestTimestamp), func(_, m wire.Message) (any, any) { return listedIn(m), int64(round + 1) }
 		}},
-		{"Produce without acks, ListOffsets of the end", func(_ *testing.T, _ *fixture, round int) (sent, sent, look) {
+		{"Produce without acks, ListOffsets of the end", func(_ *testing.T, _ *fixture, round int) (sent, sent, pairCheck) {
 			return produceOf(0, batch.Builder{}), listOf(latestTimestamp), func(_, m wire.Message) (any, any) { return listedIn(m), int64(round + 1) }
 		}},
-		{"Produce without acks, Fetch", func(_ *testing.T, _ *fixture, round int) (sent, sent, look) {
-			return produceOf(0, batch.Builder{}), fetchOf("t", int64(round+1), 0), func(_, m wire.Message) (any, any) { // from the end, which must be there
+		{"Produce without acks, Fetch", func(_ *testing.T, _ *fixture, round int) (sent, sent, pairCheck) {
+			// from the new end offset
+			return produceOf(0, batch.Builder{}), fetchOf("t", int64(round+1), 0), func(_, m wire.Message) (any, any) {
 				return m.(*wire.FetchResponse).Topics[0].Partitions[0].ErrorCode, wire.CodeNone
 			}
 		}},
-		{"Produce, OffsetForLeaderEpoch", func(_ *testing.T, f *fixture, round int) (sent, sent, look) {
+		{"Produce, OffsetForLeaderEpoch", func(_ *testing.T, f *fixture, round int) (sent, sent, pairCheck) {
 			p, _ := f.Topics.Topic("t").Partition(0)
 			return produceOf(1, batch.Builder{}), sent{4, &wire.OffsetForLeaderEpochRequest{ReplicaID: -1, Topics: []wire.OffsetForLeaderEpochRequestTopic{
 					{Name: "t", Partitions: []wire.OffsetForLeaderEpochRequestPartition{{CurrentLeaderEpoch: -1, LeaderEpoch: int32(p.Epoch())}}}}}},
@@ -197,12 +198,12 @@ func TestRequestsSeeWhatCameBefore(t *testing.T) {
 					return m.(*wire.OffsetForLeaderEpochResponse).Topics[0].Partitions[0].EndOffset, int64(round + 1)
 				}
 		}},
-		{"Produce, DeleteRecords of all", func(_ *testing.T, _ *fixture, round int) (sent, sent, look) {
+		{"Produce, DeleteRecords of all", func(_ *testing.T, _ *fixture, round int) (sent, sent, pairCheck) {
 			return produceOf(-1, batch.Builder{}), trimTo(-1), func(_, m wire.Message) (any, any) {
 				return m.(*wire.DeleteRecordsResponse).Topics[0].Partitions[0].LowWatermark, int64(round + 1)
 			}
 		}},
-		{"Produce, DeleteTopics", func(t *testing.T, f *fixture, _ int) (sent, sent, look) {
+		{"Produce, DeleteTopics", func(t *testing.T, f *fixture, _ int) (sent, sent, pairCheck) {
 			if f.Topics.Topic("t") == nil {
 				f.create(t, "t")
 			}
@@ -210,77 +211,77 @@ func TestRequestsSeeWhatCameBefore(t *testing.T) {
 				return m.(*wire.ProduceResponse).Topics[0].Partitions[0].ErrorCode, wire.CodeNone
 			}
 		}},
-		{"DeleteRecords, ListOffsets of the start", func(t *testing.T, f *fixture, round int) (sent, sent, look) {
-			f.ask(t, 9, produceOf(-1, batch.Builder{}).m, new(wire.ProduceResponse))
+		{"DeleteRecords, ListOffsets of the start", func(t *testing.T, f *fixture, round int) (sent, sent, pairCheck) {
+			f.call(t, 9, produceOf(-1, batch.Builder{}).m, new(wire.ProduceResponse))
 			return trimTo(int64(round + 1)), listOf(earliestTimestamp), func(_, m wire.Message) (any, any) { return listedIn(m), int64(round + 1) }
 		}},
-		{"OffsetCommit, OffsetFetch", func(_ *testing.T, _ *fixture, round int) (sent, sent, look) {
-			return commitOf(int64(round)), offsetsAsked, func(_, m wire.Message) (any, any) { return committedIn(m), int64(round) }
+		{"OffsetCommit, OffsetFetch", func(_ *testing.T, _ *fixture, round int) (sent, sent, pairCheck) {
+			return commitOf(int64(round)), offsetFetchReq, func(_, m wire.Message) (any, any) { return committedIn(m), int64(round) }
 		}},
-		{"OffsetCommit, ListGroups", func(t *testing.T, f *fixture, _ int) (sent, sent, look) {
-			f.ask(t, 2, groupDeleted.m, new(wire.DeleteGroupsResponse))
+		{"OffsetCommit, ListGroups", func(t *testing.T, f *fixture, _ int) (sent, sent, pairCheck) {
+			f.call(t, 2, deleteGroupReq.m, new(wire.DeleteGroupsResponse))
 			return commitOf(1), sent{4, &wire.ListGroupsRequest{}}, func(_, m wire.Message) (any, any) { return len(m.(*wire.ListGroupsResponse).Groups), 1 }
 		}},
-		{"OffsetCommit, DescribeGroups", func(t *testing.T, f *fixture, _ int) (sent, sent, look) {
-			f.ask(t, 2, groupDeleted.m, new(wire.DeleteGroupsResponse))
+		{"OffsetCommit, DescribeGroups", func(t *testing.T, f *fixture, _ int) (sent, sent, pairCheck) {
+			f.call(t, 2, deleteGroupReq.m, new(wire.DeleteGroupsResponse))
 			return commitOf(1), sent{5, &wire.DescribeGroupsRequest{Groups: []string{"g"}}}, func(_, m wire.Message) (any, any) {
 				return m.(*wire.DescribeGroupsResponse).Groups[0].GroupState, "Empty"
 			}
 		}},
-		{"OffsetCommit, DeleteGroups", func(_ *testing.T, f *fixture, _ int) (sent, sent, look) {
-			return commitOf(1), groupDeleted, func(_, m wire.Message) (any, any) {
+		{"OffsetCommit, DeleteGroups", func(_ *testing.T, f *fixture, _ int) (sent, sent, pairCheck) {
+			return commitOf(1), deleteGroupReq, func(_, m wire.Message) (any, any) {
 				return fmt.Sprint(m.(*wire.DeleteGroupsResponse).Results[0].ErrorCode, hasOffsets(f, "g")), fmt.Sprint(wire.CodeNone, false)
 			}
 		}},
-		{"OffsetCommit, OffsetDelete", func(_ *testing.T, f *fixture, _ int) (sent, sent, look) {
-			return commitOf(1), offsetGone, func(_, m wire.Message) (any, any) {
+		{"OffsetCommit, OffsetDelete", func(_ *testing.T, f *fixture, _ int) (sent, sent, pairCheck) {
+			return commitOf(1), offsetDeleteReq, func(_, m wire.Message) (any, any) {
 				return fmt.Sprint(m.(*wire.OffsetDeleteResponse).ErrorCode, hasOffsets(f, "g")), fmt.Sprint(wire.CodeNone, false)
 			}
 		}},
-		{"DeleteGroups, OffsetFetch", func(t *testing.T, f *fixture, _ int) (sent, sent, look) {
-			f.ask(t, 8, commitOf(1).m, new(wire.OffsetCommitResponse))
-			return groupDeleted, offsetsAsked, func(_, m wire.Message) (any, any) { return committedIn(m), int64(-1) }
+		{"DeleteGroups, OffsetFetch", func(t *testing.T, f *fixture, _ int) (sent, sent, pairCheck) {
+			f.call(t, 8, commitOf(1).m, new(wire.OffsetCommitResponse))
+			return deleteGroupReq, offsetFetchReq, func(_, m wire.Message) (any, any) { return committedIn(m), int64(-1) }
 		}},
-		{"OffsetDelete, OffsetFetch", func(t *testing.T, f *fixture, _ int) (sent, sent, look) {
-			f.ask(t, 8, commitOf(1).m, new(wire.OffsetCommitResponse))
-			return offsetGone, offsetsAsked, func(_, m wire.Message) (any, any) { return committedIn(m), int64(-1) }
+		{"OffsetDelete, OffsetFetch", func(t *testing.T, f *fixture, _ int) (sent, sent, pairCheck) {
+			f.call(t, 8, commitOf(1).m, new(wire.OffsetCommitResponse))
+			return offsetDeleteReq, offsetFetchReq, func(_, m wire.Message) (any, any) { return committedIn(m), int64(-1) }
 		}},
-		{"InitProducerId, AddPartitionsToTxn", func(t *testing.T, f *fixture, _ int) (sent, sent, look) {
-			id, epoch := f.transacting(t)
+		{"InitProducerId, AddPartitionsToTxn", func(t *testing.T, f *fixture, _ int) (sent, sent, pairCheck) {
+			id, epoch := f.initProducer(t)
 			x := "x"
 			init := sent{4, &wire.InitProducerIDRequest{TransactionalID: &x, TransactionTimeoutMs: 60_000, ProducerID: id, ProducerEpoch: epoch}}
-			return init, addingTo(id, epoch), func(_, m wire.Message) (any, any) { // the epoch that it had
+			return init, addingTo(id, epoch), func(_, m wire.Message) (any, any) { // the previous epoch
 				return m.(*wire.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode, wire.CodeProducerFenced
 			}
 		}},
-		{"AddPartitionsToTxn, EndTxn", func(t *testing.T, f *fixture, _ int) (sent, sent, look) {
-			id, epoch := f.transacting(t)
+		{"AddPartitionsToTxn, EndTxn", func(t *testing.T, f *fixture, _ int) (sent, sent, pairCheck) {
+			id, epoch := f.initProducer(t)
 			return addingTo(id, epoch), sent{3, &wire.EndTxnRequest{TransactionalID: "x", ProducerID: id, ProducerEpoch: epoch, Committed: true}}, func(_, m wire.Message) (any, any) {
 				return m.(*wire.EndTxnResponse).ErrorCode, wire.CodeNone
 			}
 		}},
-		{"AddPartitionsToTxn, Produce", func(t *testing.T, f *fixture, _ int) (sent, sent, look) {
-			id, epoch := f.transacting(t)
+		{"AddPartitionsToTxn, Produce", func(t *testing.T, f *fixture, _ int) (sent, sent, pairCheck) {
+			id, epoch := f.initProducer(t)
 			b := batch.Builder{ProducerID: batch.ProducerID(id), ProducerEpoch: batch.ProducerEpoch(epoch), Sequenced: true, Transactional: true}
 			return addingTo(id, epoch), produceOf(-1, b), func(_, m wire.Message) (any, any) {
-				defer f.ask(t, 3, &wire.EndTxnRequest{TransactionalID: "x", ProducerID: id, ProducerEpoch: epoch}, new(wire.EndTxnResponse))
+				defer f.call(t, 3, &wire.EndTxnRequest{TransactionalID: "x", ProducerID: id, ProducerEpoch: epoch}, new(wire.EndTxnResponse))
 				return m.(*wire.ProduceResponse).Topics[0].Partitions[0].ErrorCode, wire.CodeNone
 			}
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			b := new(brake)
+			b := new(flushGate)
 			f := newFixtureOn(t, b.disk())
 			f.create(t, "t")
-			f.ask(t, 8, commitOf(0).m, new(wire.OffsetCommitResponse)) // which makes __consumer_offsets
-			f.ask(t, 2, groupDeleted.m, new(wire.DeleteGroupsResponse))
+			f.call(t, 8, commitOf(0).m, new(wire.OffsetCommitResponse)) // creates __consumer_offsets
+			f.call(t, 2, deleteGroupReq.m, new(wire.DeleteGroupsResponse))
 			for round := range rounds {
-				first, second, see := c.pair(t, f, round)
-				answers, begun := f.pipeline(t, b, first, second)
-				if begun > 1 {
+				first, second, check := c.pair(t, f, round)
+				responses, started := f.pipeline(t, b, first, second)
+				if started > 1 {
 					t.Errorf("round %d: the second request did not wait for the first", round)
 				}
-				if got, want := see(answers[0], answers[1]); got != want {
+				if got, want := check(responses[0], responses[1]); got != want {
 					t.Errorf("round %d: %v, want %v", round, got, want)
 				}
 			}
@@ -288,39 +289,39 @@ func TestRequestsSeeWhatCameBefore(t *testing.T) {
 	}
 }
 
-// TestAppendsArePipelined: what only appends is begun whatever is not flushed before it, so that many share a flush.
+// Appends start without waiting for earlier flushes, so that many share one.
 func TestAppendsArePipelined(t *testing.T) {
-	b := new(brake)
+	b := new(flushGate)
 	f := newFixtureOn(t, b.disk())
 	f.create(t, "t")
-	f.ask(t, 8, commitOf(0).m, new(wire.OffsetCommitResponse)) // which makes __consumer_offsets
+	f.call(t, 8, commitOf(0).m, new(wire.OffsetCommitResponse)) // creates __consumer_offsets
 	var all []sent
 	for i := range 50 {
 		all = append(all, produceOf(int16(i%2), batch.Builder{}), produceOf(-1, batch.Builder{}), commitOf(int64(i)))
 	}
-	if _, begun := f.pipeline(t, b, all...); begun != len(all) {
-		t.Errorf("%d of %d were begun before the first flush", begun, len(all))
+	if _, started := f.pipeline(t, b, all...); started != len(all) {
+		t.Errorf("%d of %d started before the first flush", started, len(all))
 	}
 }
 
-// TestLargeAnswersDoNotPileUp: a client that reads nothing has a few answers made that may tell of all partitions, whatever it asks. All come when it reads.
-func TestLargeAnswersDoNotPileUp(t *testing.T) {
+// A client that does not read has only a few potentially large responses built. It gets all of them once it reads.
+func TestLargeResponsesDoNotPileUp(t *testing.T) {
 	f := newFixture(t)
 	for _, ask := range []sent{{12, &wire.MetadataRequest{}}, {4, &wire.DescribeConfigsRequest{}}, {4, &wire.FindCoordinatorRequest{}}} {
 		all := make([]sent, 50)
 		for i := range all {
 			all[i] = ask
 		}
-		if _, begun := f.pipeline(t, nil, all...); begun > maxUnsent {
-			t.Errorf("%v: %d answers lie ready", ask.m.Key(), begun)
+		if _, started := f.pipeline(t, nil, all...); started > maxUnsent {
+			t.Errorf("%v: %d responses are buffered", ask.m.Key(), started)
 		}
 		if n := f.session.(*session).order.unsent.Load(); n != 0 {
-			t.Errorf("%v: %d answers have left, and count still", ask.m.Key(), n)
+			t.Errorf("%v: %d sent responses are still counted", ask.m.Key(), n)
 		}
 	}
 }
 
-// TestProduceDoesNotWaitForAFetch: behind a long poll on the same connection records are taken and flushed, and seen by who asks next.
+// A produce request behind a long poll on the same connection is flushed, and the next request sees it.
 func TestProduceDoesNotWaitForAFetch(t *testing.T) {
 	f := newFixture(t)
 	f.create(t, "t")
@@ -338,27 +339,27 @@ func TestProduceDoesNotWaitForAFetch(t *testing.T) {
 		return p
 	}
 	poll := serve(fetchOf("quiet", 0, time.Hour))
-	answered := make(chan error, 1)
-	go func() { answered <- poll.Finish(ctx, new(listen.Out)) }()
+	responded := make(chan error, 1)
+	go func() { responded <- poll.Finish(ctx, new(listen.Out)) }()
 	produced, listed := serve(produceOf(-1, batch.Builder{})), serve(listOf(latestTimestamp)) // which waits for the flush
-	if !produced.Ready() || !listed.Ready() || len(answered) > 0 {
-		t.Errorf("behind a long poll: produced %v, listed %v; the poll is answered: %v", produced.Ready(), listed.Ready(), len(answered) > 0)
+	if !produced.Ready() || !listed.Ready() || len(responded) > 0 {
+		t.Errorf("behind a long poll: produced %v, listed %v, poll completed %v", produced.Ready(), listed.Ready(), len(responded) > 0)
 	}
 	cancel()
-	if err := <-answered; err == nil {
-		t.Error("the long poll was answered without records")
+	if err := <-responded; err == nil {
+		t.Error("the long poll completed without records")
 	}
 	for _, p := range []listen.Pending{produced, listed} {
-		_ = p.Finish(ctx, new(listen.Out)) // lets go
+		_ = p.Finish(ctx, new(listen.Out)) // releases its resources
 	}
 }
 
-// TestAdministrationIsDoneWhenItIsBegun: changes of topics and settings are there when the next request is looked at.
-func TestAdministrationIsDoneWhenItIsBegun(t *testing.T) {
+// Topic and setting changes are visible to the next request.
+func TestAdminChangesAreVisibleToTheNextRequest(t *testing.T) {
 	f := newFixture(t)
 	name, value := "t", "12345"
 	metadata := sent{8, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: &name}}}}
-	answers, _ := f.pipeline(t, nil,
+	responses, _ := f.pipeline(t, nil,
 		sent{4, &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: name, NumPartitions: 1, ReplicationFactor: 1}}}}, metadata,
 		sent{1, &wire.CreatePartitionsRequest{Topics: []wire.CreatePartitionsRequestTopic{{Name: name, Count: 3}}}}, metadata,
 		sent{1, &wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{
@@ -366,11 +367,11 @@ func TestAdministrationIsDoneWhenItIsBegun(t *testing.T) {
 		sent{1, &wire.DescribeConfigsRequest{Resources: []wire.DescribeConfigsRequestResource{{ResourceType: 2, ResourceName: name, ConfigurationKeys: []string{"retention.ms"}}}}},
 		sent{5, &wire.DeleteTopicsRequest{TopicNames: []string{name}}}, metadata,
 	)
-	topic := func(i int) wire.MetadataResponseTopic { return answers[i].(*wire.MetadataResponse).Topics[0] }
+	topic := func(i int) wire.MetadataResponseTopic { return responses[i].(*wire.MetadataResponse).Topics[0] }
 	if n, m := len(topic(1).Partitions), len(topic(3).Partitions); n != 1 || m != 3 {
 		t.Errorf("%d partitions, then %d", n, m)
 	}
-	if got := answers[5].(*wire.DescribeConfigsResponse).Results[0].Configs[0].Value; got == nil || *got != value {
+	if got := responses[5].(*wire.DescribeConfigsResponse).Results[0].Configs[0].Value; got == nil || *got != value {
 		t.Errorf("retention.ms is %v", got)
 	}
 	if code := topic(7).ErrorCode; code != wire.CodeUnknownTopicOrPartition {
@@ -378,9 +379,9 @@ func TestAdministrationIsDoneWhenItIsBegun(t *testing.T) {
 	}
 }
 
-// TestClientGoesWhileItsRequestWaits: the wait ends with the connection, and it is no fault of the request.
-func TestClientGoesWhileItsRequestWaits(t *testing.T) {
-	b := new(brake)
+// A disconnect ends the wait, and the request does not count as malformed.
+func TestDisconnectWhileRequestWaits(t *testing.T) {
+	b := new(flushGate)
 	f := newFixtureOn(t, b.disk())
 	f.create(t, "t")
 	release := b.hold()
@@ -396,13 +397,13 @@ func TestClientGoesWhileItsRequestWaits(t *testing.T) {
 	}
 	cancel()
 	if _, err := serve(listOf(latestTimestamp)); !errors.Is(err, context.Canceled) {
-		t.Errorf("%v, want that the client is gone", err)
+		t.Errorf("%v, want context.Canceled", err)
 	}
 	if got, want := f.Requests.Of(wire.KeyListOffsets), (metrics.Counts{Total: 1, Ended: 1}); got != want || f.Requests.Malformed.Load() != 0 || f.Requests.Unanswered.Load() != 1 {
 		t.Errorf("%+v; %d malformed, %d unanswered", got, f.Requests.Malformed.Load(), f.Requests.Unanswered.Load())
 	}
 	release()
-	_ = produced.Finish(ctx, new(listen.Out)) // lets go
+	_ = produced.Finish(ctx, new(listen.Out)) // releases its resources
 }
 
 func hasOffsets(f *fixture, id string) bool {

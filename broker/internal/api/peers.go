@@ -105,11 +105,11 @@ func decodeForwarded(r *request, frame []byte, err error) (wire.Message, error) 
 
 // Forwarded handles a client request that another broker received. It returns the response frame without its size, or
 // nil if there is no response.
-func (s *Server) Forwarded(ctx context.Context, who rpc.Caller, frame []byte) (_ []byte, err error) {
+func (s *Server) Forwarded(ctx context.Context, client rpc.Caller, frame []byte) (_ []byte, err error) {
 	defer s.recoverPanic(&err) // it may run outside any connection
-	id := &Identity{Principal: who.Principal, Super: who.Super, Listener: who.Listener, Mechanism: who.Mechanism, Via: who.Broker}
-	id.Host, _ = netip.ParseAddr(who.Host) // a Unix socket client has no address
-	c := &session{s: s, enforceACLs: who.Bound}
+	id := &Identity{Principal: client.Principal, Super: client.Super, Listener: client.Listener, Mechanism: client.Mechanism, Via: client.Broker}
+	id.Host, _ = netip.ParseAddr(client.Host) // a Unix socket client has no address
+	c := &session{s: s, enforceACLs: client.Bound}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if s.Memory != nil {
@@ -127,11 +127,11 @@ func (s *Server) Forwarded(ctx context.Context, who rpc.Caller, frame []byte) (_
 	if err := p.Finish(ctx, &out); err != nil {
 		return nil, err
 	}
-	answer, err := out.Flatten()
+	resp, err := out.Flatten()
 	if err != nil {
 		return nil, err
 	}
-	return answer[wire.SizePrefixBytes:], nil
+	return resp[wire.SizePrefixBytes:], nil
 }
 
 // askTimeout limits askBroker.

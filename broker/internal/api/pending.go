@@ -69,7 +69,7 @@ func (r *request) respondLater(ready func() bool, wait func(context.Context) (wi
 
 // respondAfterReplication is respondLater for a request that waits only for a coordinator's records. If they are not
 // replicated in time, onTimeout builds the response from group.ErrLate, which clients retry.
-func (r *request) respondAfterReplication(ready func() bool, wait func(context.Context) (wire.Message, error), late func(err error) wire.Message) listen.Pending {
+func (r *request) respondAfterReplication(ready func() bool, wait func(context.Context) (wire.Message, error), onTimeout func(err error) wire.Message) listen.Pending {
 	if r.s.Cluster == nil {
 		return r.respondLater(ready, wait)
 	}
@@ -79,21 +79,21 @@ func (r *request) respondAfterReplication(ready func() bool, wait func(context.C
 		defer cancel()
 		m, err := wait(soon)
 		if err != nil && ctx.Err() == nil && soon.Err() != nil {
-			return late(group.ErrCommitTimeout), nil
+			return onTimeout(group.ErrCommitTimeout), nil
 		}
 		return m, err
 	})
 }
 
 // respondAfterWrite is respondAfterReplication for a single write. build receives its result.
-func (r *request) respondAfterWrite(done *partition.Future, answer func(err error) wire.Message) listen.Pending {
+func (r *request) respondAfterWrite(done *partition.Future, build func(err error) wire.Message) listen.Pending {
 	return r.respondAfterReplication(done.Ready, func(ctx context.Context) (wire.Message, error) {
 		err := done.Wait(ctx)
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		return answer(err), nil
-	}, answer)
+		return build(err), nil
+	}, build)
 }
 
 func (w *delayedResponse) Ready() bool { return w.settled.Load() || w.ready() }

@@ -26,7 +26,7 @@ var noPermissions = permissions{}
 
 func (n permissions) String() string {
 	if len(n) == 0 {
-		return "nothing"
+		return "none"
 	}
 	var out strings.Builder
 	for i, r := range n {

@@ -54,13 +54,14 @@ func admitAll(r *request, req *wire.ProduceRequest) (a admission, err error) {
 	}
 	var parts []txn.TopicPartition
 	var at []int // their indexes in a.all
-	var who txn.Producer
+	var producer txn.Producer
 	first := true
 	n := 0
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
 			part := &req.Topics[i].Partitions[j]
-			a.all = append(a.all, batchAdmission{err: txn.ErrTryAgain}) // for a batch that becomes appendable only after this check
+			// for a batch that becomes appendable only after this check
+			a.all = append(a.all, batchAdmission{err: txn.ErrTryAgain})
 			topic, to, err := produceTarget(r, &req.Topics[i], part.PartitionIndex)
 			if err == nil && !r.allowed(acl.Write, acl.Topic, topic.Name) {
 				err = errTopicDenied // appendAll reports it; the partition must not join the transaction
@@ -72,17 +73,17 @@ func admitAll(r *request, req *wire.ProduceRequest) (a admission, err error) {
 			if b, bad := batch.First(part.Records); err == nil && bad == nil && b.Transactional() {
 				this := txn.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}
 				if first {
-					who, first = this, false
+					producer, first = this, false
 				}
-				if this == who && r.s.Txns.Remote != nil {
-					a.all[n].guard = partition.Leader{Partition: to}.StartVerification(who.ID, who.Epoch)
+				if this == producer && r.s.Txns.Remote != nil {
+					a.all[n].guard = partition.Leader{Partition: to}.StartVerification(producer.ID, producer.Epoch)
 				}
 				if l := a.all[n].guard; l != nil && l.Ongoing() {
 					a.all[n].err = nil
-				} else if this == who {
+				} else if this == producer {
 					parts, at = append(parts, txn.TopicPartition{Topic: topic.Name, Partition: part.PartitionIndex}), append(at, n)
 				} else {
-					a.all[n].err = fmt.Errorf("%w: a transactional request has batches of two producers, %d and %d", errRecords, who.ID, this.ID)
+					a.all[n].err = fmt.Errorf("%w: a transactional request has batches of two producers, %d and %d", errRecords, producer.ID, this.ID)
 				}
 			}
 			n++
@@ -91,7 +92,7 @@ func admitAll(r *request, req *wire.ProduceRequest) (a admission, err error) {
 	if len(parts) == 0 {
 		return a, nil
 	}
-	errs, err := a.verify(r, string(req.TransactionalID), who, parts)
+	errs, err := a.verify(r, string(req.TransactionalID), producer, parts)
 	if err != nil {
 		a.release()
 		return admission{}, err
@@ -103,15 +104,15 @@ func admitAll(r *request, req *wire.ProduceRequest) (a admission, err error) {
 }
 
 // verify asks the coordinator. A local coordinator delays its markers until the admission is released.
-func (a *admission) verify(r *request, id string, who txn.Producer, parts []txn.TopicPartition) ([]error, error) {
+func (a *admission) verify(r *request, id string, producer txn.Producer, parts []txn.TopicPartition) ([]error, error) {
 	implicit := r.version >= 12
 	if r.s.Txns.Remote != nil {
-		return r.s.Txns.Remote.Admit(r.ctx, id, who, parts, implicit)
+		return r.s.Txns.Remote.Admit(r.ctx, id, producer, parts, implicit)
 	}
 	c, err := r.s.Txns.Local.Get(r.ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	a.local = c.Admit(id, who, parts, implicit)
+	a.local = c.Admit(id, producer, parts, implicit)
 	return a.local.Wait(r.ctx)
 }

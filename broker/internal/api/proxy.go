@@ -57,10 +57,10 @@ func (*proxiedRequest) Ready() bool { return false }
 // Finish implements listen.Pending. A failure closes the connection, as if it had been to the target broker.
 func (p *proxiedRequest) Finish(ctx context.Context, o *listen.Out) error {
 	defer p.frame.Release()
-	answer, err := p.caller.session.s.Cluster.Peers.Proxy(ctx, p.to, p.caller.asForwarded(), p.frame.Body)
+	resp, err := p.caller.session.s.Cluster.Peers.Proxy(ctx, p.to, p.caller.asForwarded(), p.frame.Body)
 	if err != nil {
 		return err
 	}
-	o.SetBytes(append(binary.BigEndian.AppendUint32(o.Bytes(), uint32(len(answer))), answer...))
+	o.SetBytes(append(binary.BigEndian.AppendUint32(o.Bytes(), uint32(len(resp))), resp...))
 	return nil
 }

@@ -77,7 +77,7 @@ func replicate(r *request, req *wire.FetchRequest) (listen.Pending, error) {
 	if f.open.Add(1) > maxWaitingFetches { // complete the oldest fetch now
 		f.reader.Wake()
 	}
-	fit := r.s.Store.Image().Fit
+	eligible := r.s.Store.Image().Fit
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for i := range req.ForgottenTopics {
@@ -102,7 +102,7 @@ func replicate(r *request, req *wire.FetchRequest) (listen.Pending, error) {
 			f.update(p, c, partition.Position{
 				Broker: req.ReplicaID, BrokerEpoch: req.ReplicaEpoch, Epoch: c.epoch, LastEpoch: batch.Epoch(in.LastFetchedEpoch),
 				End: batch.Offset(in.FetchOffset), Start: c.start, Full: c.maxBytes < 0,
-			}, int(in.WindowBytes), fit)
+			}, int(in.WindowBytes), eligible)
 		}
 	}
 	if len(f.errors) > 0 { // let a waiting fetch send the errors: producers are blocked until the follower gets them
@@ -115,8 +115,8 @@ func replicate(r *request, req *wire.FetchRequest) (listen.Pending, error) {
 }
 
 // update records one position, and the follower's window in bytes. Callers hold mu.
-func (f *feed) update(p *partition.Partition, c followerPartition, at partition.Position, window int, fit partition.EligibleFunc) {
-	diverged, err := partition.Leader{Partition: p}.RecordFetch(at, fit)
+func (f *feed) update(p *partition.Partition, c followerPartition, at partition.Position, window int, eligible partition.EligibleFunc) {
+	diverged, err := partition.Leader{Partition: p}.RecordFetch(at, eligible)
 	if err != nil || diverged != nil {
 		f.forget(p)
 		f.errors = append(f.errors, followerError{followerPartition: c, p: p, start: p.Start(), diverged: diverged, err: err})
@@ -189,22 +189,22 @@ func (x *replicaFetch) Finish(ctx context.Context, o *listen.Out) error {
 			break
 		}
 		timer := time.NewTimer(x.waitTime())
-		over := false
+		expired := false
 		select {
 		case <-x.feed.reader.C:
 		case <-timer.C:
-			over = true
+			expired = true
 		case <-x.s.Draining:
-			over = true
+			expired = true
 		case <-ctx.Done():
 			timer.Stop()
 			return context.Cause(ctx)
 		}
 		timer.Stop()
-		if over {
+		if expired {
 			x.addHighWatermarks()
 		}
-		if over && (len(x.resp.Topics) > 0 || x.waitTime() <= 0 || draining(x.s)) {
+		if expired && (len(x.resp.Topics) > 0 || x.waitTime() <= 0 || draining(x.s)) {
 			break
 		}
 	}

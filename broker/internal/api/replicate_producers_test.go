@@ -17,7 +17,7 @@ import (
 func TestProducerStateCountsAgainstTheResponseLimit(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	topic, p := f.copied(t, topics.Spec{Name: "t", Partitions: 1})
+	topic, p := f.replicated(t, topics.Spec{Name: "t", Partitions: 1})
 	b := batch.Builder{ProducerID: 7, Sequenced: true}
 	b.Add(time.UnixMilli(1), nil, []byte("x"))
 	flushed := partition.NewFuture()
@@ -30,9 +30,9 @@ func TestProducerStateCountsAgainstTheResponseLimit(t *testing.T) {
 	c := f.Session(listen.Peer{}).(*session)
 	c.setIdentity(&Identity{Broker: true})
 	below := wire.FetchRequestPartition{CurrentLeaderEpoch: int32(p.Epoch()), LastFetchedEpoch: -1}
-	for _, asked := range [][]wire.FetchRequestPartition{{below, below}, nil} {
+	for _, requested := range [][]wire.FetchRequestPartition{{below, below}, nil} {
 		resp := followerRequest(t, c, &wire.FetchRequest{
-			ReplicaID: 1, MaxBytes: 1, SessionEpoch: 1, Topics: []wire.FetchRequestTopic{{TopicID: wire.UUID(topic.ID), Partitions: asked}},
+			ReplicaID: 1, MaxBytes: 1, SessionEpoch: 1, Topics: []wire.FetchRequestTopic{{TopicID: wire.UUID(topic.ID), Partitions: requested}},
 		})
 		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 			t.Fatalf("want one partition: %+v", resp)

@@ -12,12 +12,12 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// copyFrom has a follower that has nothing of a partition yet fetch it, with so many bytes at most, by a connection of its own.
-func (f *fixture) copyFrom(ctx context.Context, t *testing.T, topic *topics.Topic, p *partition.Partition, most int32) (*feed, wire.FetchResponse) {
+// fetchAsFollower fetches a partition from offset 0 with a size limit, on a new follower connection.
+func (f *fixture) fetchAsFollower(ctx context.Context, t *testing.T, topic *topics.Topic, p *partition.Partition, limit int32) (*feed, wire.FetchResponse) {
 	t.Helper()
 	c := f.Session(listen.Peer{}).(*session)
 	c.setIdentity(&Identity{Broker: true})
-	frame := listen.NewFrame(frameOf(13, &wire.FetchRequest{ReplicaID: 1, MaxBytes: most, Topics: []wire.FetchRequestTopic{
+	frame := listen.NewFrame(frameOf(13, &wire.FetchRequest{ReplicaID: 1, MaxBytes: limit, Topics: []wire.FetchRequestTopic{
 		{TopicID: wire.UUID(topic.ID), Partitions: []wire.FetchRequestPartition{{CurrentLeaderEpoch: int32(p.Epoch()), LastFetchedEpoch: -1, PartitionMaxBytes: 1 << 20}}},
 	}}))
 	defer frame.Release()
@@ -29,12 +29,12 @@ func (f *fixture) copyFrom(ctx context.Context, t *testing.T, topic *topics.Topi
 	if err := fetch.Finish(ctx, &out); err != nil {
 		t.Fatal(err)
 	}
-	answer, err := out.Flatten()
+	response, err := out.Flatten()
 	if err != nil {
 		t.Fatal(err)
 	}
 	var resp wire.FetchResponse
-	_, body, err := wire.DecodeResponseHeader(answer[wire.SizePrefixBytes:], wire.KeyFetch, 13)
+	_, body, err := wire.DecodeResponseHeader(response[wire.SizePrefixBytes:], wire.KeyFetch, 13)
 	if err == nil {
 		err = wire.Decode(&resp, 13, body)
 	}
@@ -44,10 +44,11 @@ func (f *fixture) copyFrom(ctx context.Context, t *testing.T, topic *topics.Topi
 	return c.feed, resp
 }
 
-// TestAFollowerGetsABatchHoweverLittleItAsksFor: replica.fetch.response.max.bytes may be 0. Nothing would be copied, and acks=all wait for ever.
-func TestAFollowerGetsABatchHoweverLittleItAsksFor(t *testing.T) {
+// replica.fetch.response.max.bytes may be 0. Without a first batch nothing would be replicated, and acks=all would wait
+// forever.
+func TestFollowerAlwaysGetsOneBatch(t *testing.T) {
 	f := newFixture(t)
-	topic, p := f.copied(t, topics.Spec{Name: "t", Partitions: 1})
+	topic, p := f.replicated(t, topics.Spec{Name: "t", Partitions: 1})
 	var b batch.Builder
 	b.Add(time.Now(), nil, []byte("x"))
 	flushed := partition.NewFuture()
@@ -57,26 +58,26 @@ func TestAFollowerGetsABatchHoweverLittleItAsksFor(t *testing.T) {
 	if err := flushed.Wait(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	_, got := f.copyFrom(t.Context(), t, topic, p, 0)
+	_, got := f.fetchAsFollower(t.Context(), t, topic, p, 0)
 	if len(got.Topics) != 1 || len(got.Topics[0].Partitions[0].Records) == 0 {
-		t.Errorf("it gets %+v", got)
+		t.Errorf("got %+v", got)
 	}
 }
 
-// TestFollowersThatAreGone: a partition to which nobody writes keeps nothing of the connections by which it was copied.
-func TestFollowersThatAreGone(t *testing.T) {
+// An idle partition does not retain its followers' closed connections.
+func TestClosedFollowersAreUnregistered(t *testing.T) {
 	f := newFixture(t)
-	topic, p := f.copied(t, topics.Spec{Name: "idle", Partitions: 1})
+	topic, p := f.replicated(t, topics.Spec{Name: "idle", Partitions: 1})
 	connect := func() (*feed, context.CancelFunc) {
 		t.Helper()
-		ctx, hangUp := context.WithCancel(t.Context())
-		feed, _ := f.copyFrom(ctx, t, topic, p, 1<<20)
-		return feed, hangUp
+		ctx, disconnect := context.WithCancel(t.Context())
+		feed, _ := f.fetchAsFollower(ctx, t, topic, p, 1<<20)
+		return feed, disconnect
 	}
 	var all []*feed
 	for range 3 {
-		one, hangUp := connect()
-		hangUp()
+		one, disconnect := connect()
+		disconnect()
 		for gone := false; !gone; time.Sleep(time.Millisecond) {
 			one.mu.Lock()
 			gone = one.closed
@@ -84,8 +85,8 @@ func TestFollowersThatAreGone(t *testing.T) {
 		}
 		all = append(all, one)
 	}
-	last, hangUp := connect()
-	defer hangUp()
+	last, disconnect := connect()
+	defer disconnect()
 	var b batch.Builder
 	b.Add(time.Now(), nil, []byte("x"))
 	if _, err := p.AppendLocal(b.Batch(), nil, nil); err != nil {
@@ -93,8 +94,8 @@ func TestFollowersThatAreGone(t *testing.T) {
 	}
 	<-last.reader.C
 	for i, one := range append(all, last) {
-		if told := len(one.reader.TakeReady(10)); told > 0 != (one == last) {
-			t.Errorf("connection %d of %d is told of %d partitions", i+1, len(all)+1, told)
+		if woken := len(one.reader.TakeReady(10)); woken > 0 != (one == last) {
+			t.Errorf("connection %d of %d was woken for %d partitions", i+1, len(all)+1, woken)
 		}
 	}
 }

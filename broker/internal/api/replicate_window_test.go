@@ -17,7 +17,7 @@ import (
 func TestFollowerWindow(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	topic, p := f.copied(t, topics.Spec{Name: "t", Partitions: 1})
+	topic, p := f.replicated(t, topics.Spec{Name: "t", Partitions: 1})
 	size := int32(0)
 	for range 6 {
 		var b batch.Builder

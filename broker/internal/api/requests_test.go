@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// oddFixture has a topic "t" with two partitions, and its ID.
+// oddFixture returns a fixture with a two-partition topic "t", and the topic's ID.
 func oddFixture(t *testing.T) (*fixture, wire.UUID) {
 	f := newFixture(t)
 	made, err := f.Topics.Create(t.Context(), topics.Spec{Name: "t", Partitions: 2})
@@ -19,29 +19,29 @@ func oddFixture(t *testing.T) (*fixture, wire.UUID) {
 	return f, wire.UUID(made.ID)
 }
 
-// A topic that a request names again is answered once, with an error where it is not clear which of the changes is meant.
-func TestTopicsNamedAgain(t *testing.T) {
+// A duplicate topic gets one result, which is an error if the intended change is ambiguous.
+func TestDuplicateTopics(t *testing.T) {
 	f, id := oddFixture(t)
 	name := "t"
 	var seen wire.MetadataResponse
-	f.ask(t, 12, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: &name}, {Name: &name}, {TopicID: id}, {TopicID: id}}}, &seen)
+	f.call(t, 12, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: &name}, {Name: &name}, {TopicID: id}, {TopicID: id}}}, &seen)
 	if len(seen.Topics) != 2 || seen.Topics[0].ErrorCode != wire.CodeNone {
 		t.Errorf("Metadata: %+v", seen.Topics)
 	}
 	var created wire.CreateTopicsResponse
-	f.ask(t, 7, &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: "n", NumPartitions: 1, ReplicationFactor: 1}, {Name: "n", NumPartitions: 2, ReplicationFactor: 1}}}, &created)
+	f.call(t, 7, &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: "n", NumPartitions: 1, ReplicationFactor: 1}, {Name: "n", NumPartitions: 2, ReplicationFactor: 1}}}, &created)
 	if len(created.Topics) != 1 || created.Topics[0].ErrorCode != wire.CodeInvalidRequest || created.Topics[0].Configs == nil {
 		t.Errorf("CreateTopics: %+v", created.Topics)
 	}
 	var grown wire.CreatePartitionsResponse
-	f.ask(t, 3, &wire.CreatePartitionsRequest{Topics: []wire.CreatePartitionsRequestTopic{{Name: "t", Count: 3}, {Name: "t", Count: 4}}}, &grown)
+	f.call(t, 3, &wire.CreatePartitionsRequest{Topics: []wire.CreatePartitionsRequestTopic{{Name: "t", Count: 3}, {Name: "t", Count: 4}}}, &grown)
 	if len(grown.Results) != 1 || grown.Results[0].ErrorCode != wire.CodeInvalidRequest {
 		t.Errorf("CreatePartitions: %+v", grown.Results)
 	}
 	other := "none"
 	for _, c := range []struct {
-		asked []wire.DeleteTopicsRequestTopic
-		want  []wire.ErrorCode
+		requested []wire.DeleteTopicsRequestTopic
+		want      []wire.ErrorCode
 	}{
 		{[]wire.DeleteTopicsRequestTopic{{Name: &name}, {Name: &name}}, []wire.ErrorCode{wire.CodeInvalidRequest}},
 		{[]wire.DeleteTopicsRequestTopic{{TopicID: id}, {TopicID: id}}, []wire.ErrorCode{wire.CodeInvalidRequest}},
@@ -52,21 +52,21 @@ func TestTopicsNamedAgain(t *testing.T) {
 		{[]wire.DeleteTopicsRequestTopic{{Name: &name}}, []wire.ErrorCode{wire.CodeNone}},
 	} {
 		var gone wire.DeleteTopicsResponse
-		f.ask(t, 6, &wire.DeleteTopicsRequest{Topics: c.asked}, &gone)
+		f.call(t, 6, &wire.DeleteTopicsRequest{Topics: c.requested}, &gone)
 		var got []wire.ErrorCode
 		for _, r := range gone.Topics {
 			got = append(got, r.ErrorCode)
 			if (r.ErrorCode == wire.CodeNone) != (r.ErrorMessage == nil) {
-				t.Errorf("DeleteTopics %+v says %v", c.asked, r.ErrorMessage)
+				t.Errorf("DeleteTopics %+v has the message %v", c.requested, r.ErrorMessage)
 			}
 		}
 		if !slices.Equal(got, c.want) {
-			t.Errorf("DeleteTopics %+v: %v, want %v", c.asked, got, c.want)
+			t.Errorf("DeleteTopics %+v: %v, want %v", c.requested, got, c.want)
 		}
 	}
 }
 
-// What Kafka answers to requests that no program of its own sends. clients/testdata has many more.
+// Kafka's responses to requests that its own clients never send. clients/testdata has many more.
 func TestOddRequests(t *testing.T) {
 	f, id := oddFixture(t)
 	list := func(isolation int8, partitions ...int32) *wire.ListOffsetsRequest {
@@ -89,7 +89,7 @@ func TestOddRequests(t *testing.T) {
 	for i, c := range []struct {
 		version int16
 		req     wire.Message
-		want    string // of the answer, in Go's words
+		want    string // as summarize formats it
 	}{
 		{11, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{TopicID: id}}}, "INVALID_REQUEST"},
 		{5, list(0, 1), "[NONE]"}, {5, list(0, 0, 0), "[INVALID_REQUEST INVALID_REQUEST]"}, {5, list(7, 0), "[INVALID_REQUEST]"},
@@ -102,14 +102,14 @@ func TestOddRequests(t *testing.T) {
 		{2, &wire.DescribeClusterRequest{EndpointType: 2}, "MISMATCHED_ENDPOINT_TYPE \"\""},
 	} {
 		resp := wire.NewResponse(c.req.Key())
-		f.ask(t, c.version, c.req, resp)
-		if got := inWords(resp); got != c.want {
+		f.call(t, c.version, c.req, resp)
+		if got := summarize(resp); got != c.want {
 			t.Errorf("%d: %v: %s, want %s", i, c.req.Key(), got, c.want)
 		}
 	}
 }
 
-func inWords(m wire.Message) string {
+func summarize(m wire.Message) string {
 	switch m := m.(type) {
 	case *wire.MetadataResponse:
 		return m.Topics[0].ErrorCode.String()

@@ -94,7 +94,8 @@ func (m *reservation) stallsAfter(d time.Duration) {
 	}
 }
 
-// footprint is the memory that a response and its encoding take, and the size of the encoding. Both are 0 if nothing is reserved.
+// footprint is the memory that a response and its encoding take, and the size of the encoding. Both are 0 if nothing is
+// reserved.
 func (m *reservation) footprint(resp wire.Message, version int16) (total, encoded int) {
 	if m.account == nil {
 		return 0, 0
@@ -152,8 +153,8 @@ func (r *request) decode(m wire.Message) error {
 		each = explainedBytes
 	}
 	var counts wire.Counts
-	err := r.decodeWithin(bodyCopies*len(r.body), each, func(most int) (_ int, err error) {
-		if counts, err = wire.DecodeCounted(m, r.version, r.body, most); err != nil {
+	err := r.decodeWithin(bodyCopies*len(r.body), each, func(limit int) (_ int, err error) {
+		if counts, err = wire.DecodeCounted(m, r.version, r.body, limit); err != nil {
 			m.Default()
 		}
 		return counts.Elements, err
@@ -167,21 +168,22 @@ func (r *request) decode(m wire.Message) error {
 	return err
 }
 
-// decodeWithin decodes a request that needs fixed bytes, and each bytes for every element. The number of elements is known only afterwards,
-// so it retries with a growing bound. It releases its memory before it waits for more, and so keeps its priority.
-func (r *request) decodeWithin(fixed, each int, decode func(most int) (elements int, err error)) error {
+// decodeWithin decodes a request that needs fixed bytes, and each bytes for every element. The number of elements is
+// known only afterwards, so it retries with a growing bound. It releases its memory before it waits for more, and so
+// keeps its priority.
+func (r *request) decodeWithin(fixed, each int, decode func(limit int) (elements int, err error)) error {
 	if r.memory.account == nil {
 		_, err := decode(maxElements)
 		return err
 	}
-	most := min(max((r.largest()-fixed)/each, 0), maxElements)
+	limit := min(max((r.largest()-fixed)/each, 0), maxElements)
 	hot := r.memory.prepaid > 0
 	bound := fewElements
 	if hot { // a producer or consumer names about as much as last time
 		bound = max(bound, r.session.lastElements+r.session.lastElements/8)
 	}
 	for ; ; bound *= 4 {
-		bound = min(bound, most, len(r.body))
+		bound = min(bound, limit, len(r.body))
 		if bound > fewElements || fixed > bodyCopies*smallBody {
 			r.memory.tryResize(0)
 			if err := r.resize(fixed + bound*each); err != nil {
@@ -197,14 +199,15 @@ func (r *request) decodeWithin(fixed, each int, decode func(most int) (elements 
 			return r.resize(fixed + min(elements, bound)*each)
 		case !errors.Is(err, wire.ErrBudget) || bound == len(r.body) || bound == maxElements:
 			return err
-		case bound == most:
+		case bound == limit:
 			r.s.Memory.Refused()
 			return fmt.Errorf("%w: %w; request less at once, or raise the broker's memory limit", memory.ErrTooLarge, err)
 		}
 	}
 }
 
-// explained has the keys whose responses carry an error message for each element. A message may quote a long name again and again.
+// explained has the keys whose responses carry an error message for each element. A message may quote a long name again
+// and again.
 var explained = func() map[wire.Key]bool {
 	var inArray func(t reflect.Type, nested bool) bool
 	inArray = func(t reflect.Type, nested bool) bool {
@@ -293,7 +296,8 @@ func (r *request) endListing() {
 // brokerDelay is how long a response may wait for the disk, replicas or the controller before that counts as a stall.
 const brokerDelay = 15 * time.Second
 
-// settleMemory is called when the handler has returned. It reserves what a finished response takes, and starts the clock for eviction.
+// settleMemory is called when the handler has returned. It reserves what a finished response takes, and starts the
+// clock for eviction.
 func (r *request) settleMemory(p listen.Pending) (err error) {
 	grace := time.Duration(0)
 	switch p := p.(type) {

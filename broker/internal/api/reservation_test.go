@@ -20,8 +20,8 @@ func (f *fixture) limitMemory(bytes int64) {
 	f.session = f.Session(listen.Peer{Remote: &net.TCPAddr{}, Listener: "PLAINTEXT"})
 }
 
-// inflate gives every array of a message n elements at one depth and one element elsewhere. Strings begin with prefix, and strings and int32s
-// differ from element to element. It says whether there is an array at that depth.
+// inflate gives every array of a message n elements at one depth and one element elsewhere. Strings begin with prefix,
+// and strings and int32s differ from element to element. It says whether there is an array at that depth.
 func inflate(v reflect.Value, depth, n int, prefix string, index int) (found bool) {
 	switch {
 	case !v.CanSet():
@@ -55,13 +55,14 @@ func liveHeap() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// TestReservationsCoverResponses inflates each array of each request, below invalid names of a kilobyte that errors may quote. The heap that
-// an unsent response keeps must be reserved, before and after it is encoded, and nothing may stay reserved once it is sent.
+// TestReservationsCoverResponses inflates each array of each request, below invalid names of a kilobyte that errors may
+// quote. The heap that an unsent response keeps must be reserved, before and after it is encoded, and nothing may stay
+// reserved once it is sent.
 func TestReservationsCoverResponses(t *testing.T) {
 	const elements, noise = 1000, 128 << 10
 	f := newFixture(t)
 	f.limitMemory(4 << 30) // so that no lease is exclusive, which would count as more than it has reserved
-	answered := 0
+	responded := 0
 	for _, served := range Served() {
 		for depth := range 3 {
 			m := wire.NewRequest(served.Key)
@@ -82,7 +83,7 @@ func TestReservationsCoverResponses(t *testing.T) {
 			if err != nil || p == nil {
 				continue
 			}
-			answered++
+			responded++
 			check := func(when string) {
 				if kept, reserved := liveHeap()-before, f.Memory.Stats().Used; kept > reserved+noise {
 					t.Errorf("%v, depth %d, %s: keeps %d bytes, has reserved %d", served.Key, depth, when, kept, reserved)
@@ -100,8 +101,8 @@ func TestReservationsCoverResponses(t *testing.T) {
 			}
 		}
 	}
-	if answered < 50 {
-		t.Errorf("only %d requests were answered", answered)
+	if responded < 50 {
+		t.Errorf("only %d requests got a response", responded)
 	}
 }
 
@@ -131,8 +132,8 @@ func TestRequestsBeyondTheMemoryLimitAreRefused(t *testing.T) {
 	}
 }
 
-// A listing gives its turn back, whether it is small or takes the exclusive lease.
-func TestListingsTakeTurns(t *testing.T) {
+// A listing returns its slot, whether it is small or takes the exclusive lease.
+func TestListingsReleaseSlots(t *testing.T) {
 	f := newFixture(t)
 	f.limitMemory(64 << 20)
 	for _, groups := range []int{1, 1, 1, 1000, 1000} {
@@ -142,7 +143,7 @@ func TestListingsTakeTurns(t *testing.T) {
 			t.Fatal(err)
 		}
 		if o.Discard(); f.Memory.Stats().Used != 0 || len(f.listings[wire.KeyDescribeGroups]) != 0 {
-			t.Errorf("%d groups: %+v, %d turns are taken", groups, f.Memory.Stats(), len(f.listings[wire.KeyDescribeGroups]))
+			t.Errorf("%d groups: %+v, %d slots are taken", groups, f.Memory.Stats(), len(f.listings[wire.KeyDescribeGroups]))
 		}
 	}
 }
@@ -154,7 +155,7 @@ func TestSmallProducesAndFetchesNeedNoLease(t *testing.T) {
 	fetch := &wire.FetchRequest{ReplicaID: -1, SessionEpoch: -1, MaxBytes: 1, Topics: []wire.FetchRequestTopic{
 		{Name: []byte("t"), Partitions: make([]wire.FetchRequestPartition, 1)},
 	}}
-	for _, m := range []wire.Message{producing4("t", wire.UUID{}, "", false), fetch} {
+	for _, m := range []wire.Message{produceRequest("t", wire.UUID{}, "", false), fetch} {
 		p, err := f.session.Serve(t.Context(), listen.NewFrame(frameOf(12, m)))
 		if err != nil {
 			t.Fatal(err)

@@ -177,12 +177,12 @@ func authFailed(r *request, err error) time.Duration {
 	if e.logged {
 		return e.delay
 	}
-	user, why := "", err.Error()
+	user, reason := "", err.Error()
 	if refusal := (*authn.Failure)(nil); errors.As(err, &refusal) {
 		user = refusal.User
 	}
 	r.s.Security.Audit.AuthFailed(r.id.Listener, e.mechanism)
-	e.logged, e.delay = true, r.s.failures.add(r, user, why)
+	e.logged, e.delay = true, r.s.failures.add(r, user, reason)
 	return e.delay
 }
 

@@ -19,7 +19,7 @@ type authFailures struct {
 }
 
 // authFailure is one kind of failure in the log.
-type authFailure struct{ host, client, listener, user, why string }
+type authFailure struct{ host, client, listener, user, reason string }
 
 // Limits on the entries per minute. Further failures share one entry.
 const (
@@ -34,8 +34,8 @@ const (
 )
 
 // add records a failure, and returns how long to delay its response.
-func (f *authFailures) add(r *request, user, why string) time.Duration {
-	f.log(r, user, why)
+func (f *authFailures) add(r *request, user, reason string) time.Duration {
+	f.log(r, user, reason)
 	host := r.clientHost()
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -52,8 +52,8 @@ func delayOf(first time.Duration, n int) time.Duration {
 }
 
 // log logs the reason for a failure, which the client is not told.
-func (f *authFailures) log(r *request, user, why string) {
-	k := authFailure{r.clientHost(), clip(r.client), r.id.Listener, clip(user), why}
+func (f *authFailures) log(r *request, user, reason string) {
+	k := authFailure{r.clientHost(), clip(r.client), r.id.Listener, clip(user), reason}
 	now := time.Now().Unix() / 60
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -61,13 +61,13 @@ func (f *authFailures) log(r *request, user, why string) {
 		f.minute, f.hosts, f.kinds = now, map[string]int{}, map[authFailure]int{}
 	}
 	if _, ok := f.kinds[k]; !ok && len(f.kinds) >= maxKinds {
-		k = authFailure{why: "many other clients also failed to authenticate"}
+		k = authFailure{reason: "many other clients also failed to authenticate"}
 	}
 	f.kinds[k]++
 	if !powerOfTen(f.kinds[k]) {
 		return
 	}
-	f.logger.Warn("authentication failed", "why", k.why, "user", k.user, "listener", k.listener, "remote", k.host, "client_id", k.client, "times_this_minute", f.kinds[k])
+	f.logger.Warn("authentication failed", "why", k.reason, "user", k.user, "listener", k.listener, "remote", k.host, "client_id", k.client, "times_this_minute", f.kinds[k])
 }
 
 // clip truncates a client-supplied string, and copies it so that it does not pin a larger one.

@@ -129,8 +129,8 @@ func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (
 		return nil, errRedirected
 	}
 	c.s.Requests.Begin(r.key, r.version)
-	if why := c.saslRejection(r.key); why != "" {
-		c.s.failures.log(r, c.sasl.user, why)
+	if reason := c.saslRejection(r.key); reason != "" {
+		c.s.failures.log(r, c.sasl.user, reason)
 		c.sasl.closing = true
 		return nil, nil
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// TestStarting: who asks a broker that waits for others is let go. That is no news for the log, which package listen keeps free of connections that
-// were closed, and no malformed request.
+// A broker that is still starting closes connections with net.ErrClosed, which package listen does not log, and does
+// not count their requests as malformed.
 func TestStarting(t *testing.T) {
 	f := newFixture(t)
 	f.Server.Topics = nil

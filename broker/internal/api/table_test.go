@@ -13,39 +13,39 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/reference/kafka-api.md anew")
+var rewrite = flag.Bool("rewrite", false, "regenerate docs/reference/kafka-api.md")
 
-// notServed ends docs/reference/kafka-api.md: what people look for there and do not find.
+// notServed is the section of docs/reference/kafka-api.md on unsupported features.
 const notServed = `
 ## Not served
 
-| what | what a client sees | why, and what to use |
+| Feature | What a client sees | Reason and alternative |
 |---|---|---|
-| share groups (KIP-932) | "The cluster does not support the share group protocol" | records are handed out by partition only; use a consumer group |
-| streams groups (KIP-1071) | "The cluster does not support the STREAMS group protocol" | Kafka Streams works with ` + "`group.protocol=classic`" + `, its default |
-| settings of BROKER_LOGGER | INVALID_REQUEST | there are no loggers by class; start the broker with ` + "`--log-level`" + ` |
-| JMX | no such port | StreamBus is no Java program; [metrics](metrics.md) are served by HTTP, under /metrics/kafka with the names that the JMX exporter gives |
-| versions from before Kafka 2.1 | the connection is closed | Kafka 4 has dropped them too (KIP-896); [what to do](../operations/troubleshooting.md#clients-cannot-connect) |
+| Share groups (KIP-932) | "The cluster does not support the share group protocol" | Records are assigned by partition only. Use a consumer group |
+| Streams groups (KIP-1071) | "The cluster does not support the STREAMS group protocol" | Kafka Streams works with ` + "`group.protocol=classic`" + `, its default |
+| BROKER_LOGGER settings | INVALID_REQUEST | There are no per-class loggers. Start the broker with ` + "`--log-level`" + ` |
+| JMX | No JMX port | StreamBus does not run on a JVM. [Metrics](metrics.md) are served over HTTP; /metrics/kafka uses the JMX exporter's names |
+| Protocol versions older than Kafka 2.1 | The connection is closed | Kafka 4 dropped them too (KIP-896). See [troubleshooting](../operations/troubleshooting.md#clients-cannot-connect) |
 `
 
-// TestServed: what is advertised is what docs/reference/kafka-api.md says, so that a change of it is seen.
+// TestServed keeps docs/reference/kafka-api.md in step with the table.
 func TestServed(t *testing.T) {
 	const page = "../../../docs/reference/kafka-api.md"
 	var b strings.Builder
-	b.WriteString("# The Kafka APIs that StreamBus serves\n\nMade from the broker's own table by `make docs`; it is what ApiVersions answers. The last column is what a client needs if [access rules](../operations/acls.md) count.\n\n| key | name | versions | needs |\n|---:|---|---|---|\n")
+	b.WriteString("# The Kafka APIs that StreamBus serves\n\n`make docs` generates this page from the broker's API table, which is also its ApiVersions response. The last column lists the [ACLs](../operations/acls.md) that a client needs when authorization is on.\n\n| Key | Name | Versions | Required ACLs |\n|---:|---|---|---|\n")
 	for _, r := range Served() {
 		note := ""
 		switch r.Key {
 		case wire.KeyProduce:
-			note = " (0 to 2 are advertised for librdkafka's sake, and refused)"
+			note = " (0 to 2 are advertised for librdkafka, but refused)"
 		case wire.KeyDescribeACLs, wire.KeyCreateACLs, wire.KeyDeleteACLs:
 			note = " (SECURITY_DISABLED while authorization is off)"
 		case wire.KeyAlterReplicaLogDirs:
-			note = " (there is one log directory: a move to it succeeds, any other is LOG_DIR_NOT_FOUND)"
+			note = " (a broker has one log directory; any other gets LOG_DIR_NOT_FOUND)"
 		case wire.KeyCreateDelegationToken, wire.KeyRenewDelegationToken, wire.KeyExpireDelegationToken, wire.KeyDescribeDelegationToken:
-			note = " (answered with DELEGATION_TOKEN_REQUEST_NOT_ALLOWED)"
+			note = " (always fails: delegation tokens are not supported)"
 		case wire.KeySASLHandshake, wire.KeySASLAuthenticate:
-			note = " (answered with ILLEGAL_SASL_STATE at a listener without logins)"
+			note = " (ILLEGAL_SASL_STATE on a listener without SASL)"
 		}
 		fmt.Fprintf(&b, "| %d | %v | %d to %d%s | %v |\n", int16(r.Key), r.Key, r.Min, r.Max, note, table[r.Key].permissions)
 	}
@@ -54,13 +54,13 @@ func TestServed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, rest, _ := strings.Cut(string(old), "\n## Unlike") // what follows is broker/clients'
+	got, rest, _ := strings.Cut(string(old), "\n## Unlike") // broker/clients generates the rest
 	if *rewrite && got != b.String() {
 		if err := os.WriteFile(page, []byte(b.String()+"\n## Unlike"+rest), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	} else if got != b.String() {
-		t.Errorf("%s is not what is served: make docs", page)
+		t.Errorf("%s is out of date: run make docs", page)
 	}
 	Served()[0].Max = 99
 	if Served()[0].Max == 99 {
@@ -68,8 +68,7 @@ func TestServed(t *testing.T) {
 	}
 }
 
-// TestTableLiesWithinTheCodecs: every advertised key has a handler, and every advertised version but Produce 0 to 2 can be
-// decoded and encoded.
+// Every advertised key has a handler, and every advertised version except Produce 0 to 2 has a codec.
 func TestTableLiesWithinTheCodecs(t *testing.T) {
 	for _, r := range Served() {
 		if table[r.Key].handle == nil {
@@ -84,8 +83,8 @@ func TestTableLiesWithinTheCodecs(t *testing.T) {
 	}
 }
 
-// TestOnlyTheTableIsServed: what wire could decode closes the connection all the same unless the table has it. ApiVersions alone
-// is answered, in version 0 with error 35 and its own range, so that the client can try again.
+// A key or version outside the table closes the connection, even if wire can decode it. Only ApiVersions gets a
+// response: version 0 with UNSUPPORTED_VERSION and its own range, so that the client can retry.
 func TestOnlyTheTableIsServed(t *testing.T) {
 	f := newFixture(t)
 	for k := wire.Key(-1); k < 100; k++ {
@@ -98,7 +97,7 @@ func TestOnlyTheTableIsServed(t *testing.T) {
 			out, ok := f.do(t.Context(), header)
 			if k != wire.KeyAPIVersions {
 				if ok {
-					t.Errorf("%v %d is answered", k, v)
+					t.Errorf("%v %d is served", k, v)
 				}
 				continue
 			}
@@ -111,7 +110,7 @@ func TestOnlyTheTableIsServed(t *testing.T) {
 	}
 }
 
-// TestRefusedVersionsAreExplained: the log line of an old client says which client it is, what is advertised, and what helps.
+// The error for an unsupported version names the client and the advertised range, and gives advice.
 func TestRefusedVersionsAreExplained(t *testing.T) {
 	f := newFixture(t)
 	for _, c := range []struct {
@@ -123,7 +122,8 @@ func TestRefusedVersionsAreExplained(t *testing.T) {
 		{wire.KeyFetch, 19, []string{`"telegraf"`, "Fetch 19", "4 to 18", "ApiVersions"}},
 		{wire.KeyProduce, 2, []string{`"telegraf"`, "Produce 2", "3 to 13", "2.1 or newer"}},
 	} {
-		frame := append([]byte{0, byte(c.key), 0, c.version, 0, 0, 0, 7, 0, 8}, "telegraf\x00"...) // and no tags, where the version has any
+		// and an empty tag section, for flexible versions
+		frame := append([]byte{0, byte(c.key), 0, c.version, 0, 0, 0, 7, 0, 8}, "telegraf\x00"...)
 		_, err := f.session.Serve(t.Context(), listen.NewFrame(frame))
 		for _, want := range c.want {
 			if !errors.Is(err, wire.ErrUnsupportedVersion) || !strings.Contains(err.Error(), want) {
@@ -133,7 +133,7 @@ func TestRefusedVersionsAreExplained(t *testing.T) {
 	}
 }
 
-// TestFind: the classes of refusals, by which the session and its tests tell them apart.
+// find returns errors that callers can classify.
 func TestFind(t *testing.T) {
 	for _, c := range []struct {
 		key     wire.Key

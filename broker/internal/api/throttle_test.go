@@ -10,14 +10,14 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// TestThrottledResponsesSaySo: every response that is served has a place for it, but those to which the protocol gives none.
-func TestThrottledResponsesSaySo(t *testing.T) {
+// throttleOf covers every served response that has a throttle time in the protocol.
+func TestResponsesCarryThrottleTime(t *testing.T) {
 	without := map[wire.Key]bool{wire.KeySASLHandshake: true, wire.KeySASLAuthenticate: true, wire.KeyWriteTxnMarkers: true, wire.KeyDescribeQuorum: true}
 	for _, r := range Served() {
 		m := wire.NewResponse(r.Key)
 		at := throttleOf(m)
 		if (at == nil) != without[r.Key] {
-			t.Errorf("%v: a place for the throttle time: %v", r.Key, at != nil)
+			t.Errorf("%v: has a throttle time field: %v", r.Key, at != nil)
 		}
 		if at == nil {
 			continue
@@ -43,7 +43,8 @@ func (f *fixture) limit(key string, rate float64) {
 	f.Quotas.Set(map[quota.Entity]map[string]float64{{ClientID: quota.DefaultPart}: {key: rate}})
 }
 
-// TestRequestTimeIsCharged: with next to no time allowed, every request is answered, says so, and mutes its connection alone.
+// With a tiny request quota, a request still gets a response, with a throttle time, and only its own connection is
+// muted.
 func TestRequestTimeIsCharged(t *testing.T) {
 	f := newFixture(t)
 	f.limit(quota.RequestPercentage, 1e-9)
@@ -59,7 +60,7 @@ func TestRequestTimeIsCharged(t *testing.T) {
 		}
 		return resp.ThrottleTimeMs
 	}
-	if ms, muted := ask(), f.session.(*session).muted.Load(); ms <= 0 || muted <= 0 { // for a second at most, which may be over
+	if ms, muted := ask(), f.session.(*session).muted.Load(); ms <= 0 || muted <= 0 { // at most a second, which may have passed
 		t.Errorf("throttled for %d ms, muted until %d", ms, muted)
 	}
 	if other := f.Session(listen.Peer{}).(*session); other.Muted() != 0 {
@@ -71,7 +72,7 @@ func TestRequestTimeIsCharged(t *testing.T) {
 	}
 }
 
-// TestQuotasAreForClients: those of everybody do not hold up the other brokers, which copy records and elect a controller.
+// Default quotas do not throttle other brokers, which replicate and elect the controller.
 func TestQuotasAreForClients(t *testing.T) {
 	f := newFixture(t)
 	f.PeerListener = "BROKERS"
@@ -80,26 +81,26 @@ func TestQuotasAreForClients(t *testing.T) {
 		s := f.Session(listen.Peer{Listener: listener})
 		f.session = s
 		if _, ok := f.do(t.Context(), frameOf(4, &wire.HeartbeatRequest{GroupID: "g"})); !ok || s.(*session).muted.Load() > 0 != held {
-			t.Errorf("%s: muted until %d, answered: %t", listener, s.(*session).muted.Load(), ok)
+			t.Errorf("%s: muted until %d, responded: %t", listener, s.(*session).muted.Load(), ok)
 		}
 	}
 }
 
-// TestChargedBytesMute is what produce and fetch rely on.
+// Charging bytes mutes the connection, which produce and fetch rely on.
 func TestChargedBytesMute(t *testing.T) {
 	f := newFixture(t)
 	f.Quotas.Set(map[quota.Entity]map[string]float64{{ClientID: quota.Named("c")}: {quota.ProducerByteRate: 10}})
 	s := f.Session(listen.Peer{}).(*session)
 	p := caller{session: s, id: s.caller.id, client: "c"}
 	if d := p.charge(quota.Produce, 50); d != 0 || s.Muted() != 0 {
-		t.Errorf("held up for %v, muted for %v, within the quota", d, s.Muted())
+		t.Errorf("throttled for %v, muted for %v, within the quota", d, s.Muted())
 	}
 	if d := p.charge(quota.Fetch, 1<<30); d != 0 {
-		t.Errorf("held up for %v, without a quota of that kind", d)
+		t.Errorf("throttled for %v, without a quota of that kind", d)
 	}
 	d := p.charge(quota.Produce, 10_000)
 	if d <= 0 || s.Muted() <= 0 || s.Muted() > d || p.debt(quota.Produce) <= 0 {
-		t.Errorf("held up for %v, muted for %v, debt %v", d, s.Muted(), p.debt(quota.Produce))
+		t.Errorf("throttled for %v, muted for %v, debt %v", d, s.Muted(), p.debt(quota.Produce))
 	}
 	before := s.muted.Load()
 	s.mute(time.Nanosecond)
@@ -108,15 +109,15 @@ func TestChargedBytesMute(t *testing.T) {
 	}
 }
 
-// TestQuotasGoByWhoLoggedIn, not by what a client says of itself.
-func TestQuotasGoByWhoLoggedIn(t *testing.T) {
+// User quotas apply to the authenticated principal, not to the client ID.
+func TestQuotasUseThePrincipal(t *testing.T) {
 	f := newFixture(t)
 	f.Quotas.Set(map[quota.Entity]map[string]float64{{User: quota.Named("alice")}: {quota.ProducerByteRate: 10}})
 	for principal, held := range map[string]bool{"User:alice": true, "User:bob": false, Anonymous: false} {
 		s := f.Session(listen.Peer{}).(*session)
 		c := caller{session: s, id: &Identity{Principal: principal}, client: "alice"}
 		if d := c.charge(quota.Produce, 10_000); d > 0 != held || s.Muted() > 0 != held {
-			t.Errorf("%s is held up for %v, muted for %v", principal, d, s.Muted())
+			t.Errorf("%s is throttled for %v, muted for %v", principal, d, s.Muted())
 		}
 	}
 }
@@ -129,12 +130,12 @@ func TestThrottleMs(t *testing.T) {
 	}
 }
 
-// TestForwardedThrottle: whom the controller holds up is not read from here, where the connection is.
+// The controller's throttle time mutes the connection on the forwarding broker.
 func TestForwardedThrottle(t *testing.T) {
 	c := &session{s: &Server{started: time.Now()}}
 	r := &request{caller: caller{session: c, key: wire.KeyCreateTopics}, version: 5}
 	frame := wire.AppendResponseFrame(nil, 1, &wire.CreateTopicsResponse{ThrottleTimeMs: 1 << 30}, r.version)
 	if _, err := decodeForwarded(r, frame[wire.SizePrefixBytes:], nil); err != nil || c.Muted() <= 0 {
-		t.Errorf("held up for %v, %v", c.Muted(), err)
+		t.Errorf("muted for %v, %v", c.Muted(), err)
 	}
 }

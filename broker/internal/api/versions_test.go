@@ -23,7 +23,7 @@ func TestAPIVersionsDetectsAMisroutedClient(t *testing.T) {
 		{nil, 1, wire.CodeInvalidRequest},
 	} {
 		var resp wire.APIVersionsResponse
-		f.ask(t, 5, &wire.APIVersionsRequest{
+		f.call(t, 5, &wire.APIVersionsRequest{
 			ClientSoftwareName: []byte("a"), ClientSoftwareVersion: []byte("1"), ClusterID: c.cluster, NodeID: c.node,
 		}, &resp)
 		if resp.ErrorCode != c.want || (len(resp.APIKeys) > 0) != (c.want == wire.CodeNone) {
@@ -36,9 +36,9 @@ func TestTxnOffsetCommitByTopicID(t *testing.T) {
 	f := newFixture(t)
 	f.create(t, "t")
 	topic := wire.UUID(f.Topics.Topic("t").ID)
-	id, epoch := f.transacting(t)
+	id, epoch := f.initProducer(t)
 	var joined wire.ConsumerGroupHeartbeatResponse
-	f.ask(t, 1, &wire.ConsumerGroupHeartbeatRequest{
+	f.call(t, 1, &wire.ConsumerGroupHeartbeatRequest{
 		GroupID: "live", MemberID: "m", RebalanceTimeoutMs: 1000, SubscribedTopicNames: []string{"t"},
 		Topics: []wire.ConsumerGroupHeartbeatRequestTopic{},
 	}, &joined)
@@ -58,7 +58,7 @@ func TestTxnOffsetCommitByTopicID(t *testing.T) {
 		{5, "absent", 1, wire.UUID{}, wire.CodeIllegalGeneration},
 	} {
 		var resp wire.TxnOffsetCommitResponse
-		f.ask(t, c.version, &wire.TxnOffsetCommitRequest{
+		f.call(t, c.version, &wire.TxnOffsetCommitRequest{
 			TransactionalID: "x", GroupID: c.group, ProducerID: id, ProducerEpoch: epoch, GenerationID: c.generation, MemberID: "m",
 			Topics: []wire.TxnOffsetCommitRequestTopic{{Name: "t", TopicID: c.topic, Partitions: []wire.TxnOffsetCommitRequestPartition{{CommittedOffset: 7}}}},
 		}, &resp)
@@ -67,7 +67,7 @@ func TestTxnOffsetCommitByTopicID(t *testing.T) {
 		}
 	}
 	var fetched wire.OffsetFetchResponse
-	f.ask(t, 7, &wire.OffsetFetchRequest{
+	f.call(t, 7, &wire.OffsetFetchRequest{
 		GroupID: "live", RequireStable: true, Topics: []wire.OffsetFetchRequestTopic{{Name: "t", PartitionIndexes: []int32{0}}},
 	}, &fetched)
 	if got := fetched.Topics[0].Partitions[0].ErrorCode; got != wire.CodeUnstableOffsetCommit {
@@ -77,7 +77,7 @@ func TestTxnOffsetCommitByTopicID(t *testing.T) {
 
 func TestDeleteGroupsExplainsErrors(t *testing.T) {
 	var resp wire.DeleteGroupsResponse
-	newFixture(t).ask(t, 3, &wire.DeleteGroupsRequest{GroupIDs: []string{"absent"}}, &resp)
+	newFixture(t).call(t, 3, &wire.DeleteGroupsRequest{GroupIDs: []string{"absent"}}, &resp)
 	if got := resp.Results[0]; got.ErrorCode != wire.CodeGroupIDNotFound || deref(got.ErrorMessage) == "" {
 		t.Errorf("%+v", got)
 	}

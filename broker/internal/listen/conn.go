@@ -148,12 +148,12 @@ func (c *conn) report(what string, err error) {
 func (c *conn) read() error {
 	in := newInput(c.stream, c.send.raw, &c.timeout)
 	fr := frameReader{r: in, limit: c.s.o.MaxRequestBytes, budget: c.s.budget, arm: c.armBody, protocol: c.listener.Protocol}
-	for begun := false; ; begun = true {
+	for dispatched := false; ; dispatched = true {
 		if err := c.applyRestrictions(&fr); err != nil {
 			return err
 		}
 		if err := c.awaitRequest(in); err != nil {
-			if (errors.Is(err, io.EOF) || isReset(err)) && !begun && c.tlsSocket != nil {
+			if (errors.Is(err, io.EOF) || isReset(err)) && !dispatched && c.tlsSocket != nil {
 				return c.listener.silentClose()
 			}
 			return err
@@ -173,7 +173,7 @@ func (c *conn) read() error {
 			if errors.Is(err, io.ErrUnexpectedEOF) {
 				return io.EOF // usually a killed client
 			}
-			if errors.Is(err, errHTTP) && !begun {
+			if errors.Is(err, errHTTP) && !dispatched {
 				c.refuseHTTP()
 			}
 			return fmt.Errorf("read request: %w", err)

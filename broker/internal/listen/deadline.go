@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// readDeadline is a connection's read deadline. It moves three times per request, and moving the socket's deadline modifies a runtime
-// timer, which can wake another thread. So the socket's deadline is only ever moved closer; when it expires early, extend moves it out.
-// All methods but interrupt are the reader's.
+// readDeadline is a connection's read deadline. It moves three times per request, and moving the socket's deadline
+// modifies a runtime timer, which can wake another thread. So the socket's deadline is only ever moved closer; when it
+// expires early, extend moves it out. All methods but interrupt are the reader's.
 type readDeadline struct {
 	conn        net.Conn
 	want, armed time.Time // armed is the socket's; zero: none

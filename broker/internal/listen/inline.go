@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Inliner is a Pending whose response may be written by the goroutine that makes it ready, so that the connection's writer is not woken at
-// all. That is done for a client that waits for each response, on a bare socket:
+// Inliner is a Pending whose response may be written by the goroutine that makes it ready, so that the connection's
+// writer is not woken at all. That is done for a client that waits for each response, on a bare socket:
 //
 //	reader: nothing is queued ──▶ conn.inline ──▶ Peer.Ready: Finish, one write that never blocks ──▶ what is left goes to the queue
 //	                                   └──▶ the next request comes, or the reader ends ──▶ the queue
@@ -18,8 +18,9 @@ type Inliner interface {
 	Inline() bool
 }
 
-// maxInline is how many connections may be waiting for an inline response when one is written. It bounds the writes that delay a goroutine
-// which completes many requests at once, such as the committer; the other connections' writers work in parallel.
+// maxInline is how many connections may be waiting for an inline response when one is written. It bounds the writes
+// that delay a goroutine which completes many requests at once, such as the committer; the other connections' writers
+// work in parallel.
 const maxInline = 2
 
 // enqueue takes a response in order of arrival. It blocks at the in-flight limit. Only the reader calls it.

@@ -13,10 +13,11 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// inlining is a session whose responses are Inliners that the test completes. A response is its request, but for those named in Finish.
+// inlining is a session whose responses are Inliners that the test completes. A response is its request, but for those
+// named in Finish.
 type inlining struct {
-	peer  Peer
-	begun chan<- *inlined
+	peer       Peer
+	dispatched chan<- *inlined
 }
 
 type inlined struct {
@@ -34,7 +35,7 @@ func (s *inlining) Serve(_ context.Context, f *Frame) (Pending, error) {
 	if p.body == "ready" {
 		p.complete()
 	}
-	s.begun <- p
+	s.dispatched <- p
 	return p, nil
 }
 
@@ -76,8 +77,8 @@ func (p *inlined) Finish(ctx context.Context, o *Out) error {
 
 type inlineServer struct {
 	*Server
-	t     *testing.T
-	begun chan *inlined
+	t          *testing.T
+	dispatched chan *inlined
 }
 
 func serveInline(t *testing.T) *inlineServer {
@@ -86,8 +87,8 @@ func serveInline(t *testing.T) *inlineServer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &inlineServer{t: t, begun: make(chan *inlined, 1000)}
-	s.Server = Serve([]Listener{{Socket: ln, NewSession: func(p Peer) Session { return &inlining{p, s.begun} }}}, Options{})
+	s := &inlineServer{t: t, dispatched: make(chan *inlined, 1000)}
+	s.Server = Serve([]Listener{{Socket: ln, NewSession: func(p Peer) Session { return &inlining{p, s.dispatched} }}}, Options{})
 	t.Cleanup(func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
@@ -102,7 +103,7 @@ func serveInline(t *testing.T) *inlineServer {
 func (s *inlineServer) begin(c *client, body string, inline int32) *inlined {
 	s.t.Helper()
 	c.send(body)
-	p := <-s.begun
+	p := <-s.dispatched
 	testenv.Eventually(s.t, "the request is dispatched", func() bool { return s.inline.Load() == inline })
 	return p
 }
@@ -138,7 +139,7 @@ func TestInlineResponsesKeepTheirOrder(t *testing.T) {
 	const requests = 900
 	go func() {
 		for range requests {
-			go (<-s.begun).complete()
+			go (<-s.dispatched).complete()
 		}
 	}()
 	for i := 0; i < requests; i += 3 {

@@ -24,26 +24,26 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // fake is a session whose behaviour is selected by the request body.
 type fake struct {
-	t       *testing.T
-	gate    chan struct{} // requests that begin with 'w' wait for it
-	begun   chan string
-	ended   atomic.Int32 // Pendings finished
-	kept    chan *Frame  // frames of requests that begin with 'k'
-	file    string       // source of spans
-	waiting atomic.Int32
-	until   atomic.Int64 // end of muting, in Unix nanoseconds
+	t          *testing.T
+	gate       chan struct{} // requests that begin with 'w' wait for it
+	dispatched chan string
+	ended      atomic.Int32 // Pendings finished
+	kept       chan *Frame  // frames of requests that begin with 'k'
+	file       string       // source of spans
+	waiting    atomic.Int32
+	until      atomic.Int64 // end of muting, in Unix nanoseconds
 }
 
 // Muted implements Muter.
 func (f *fake) Muted() time.Duration { return time.Duration(f.until.Load() - time.Now().UnixNano()) }
 
 func newFake(t *testing.T) *fake {
-	return &fake{t: t, gate: make(chan struct{}), begun: make(chan string, 1000), kept: make(chan *Frame, 1000)}
+	return &fake{t: t, gate: make(chan struct{}), dispatched: make(chan string, 1000), kept: make(chan *Frame, 1000)}
 }
 
 func (f *fake) Serve(_ context.Context, fr *Frame) (Pending, error) {
 	body := string(fr.Body)
-	f.begun <- body
+	f.dispatched <- body
 	switch {
 	case strings.HasPrefix(body, "bad"):
 		return nil, errors.New("bad request")
@@ -235,7 +235,7 @@ func TestResponsesLeaveInOrder(t *testing.T) {
 		t.Fatalf("%q", got)
 	}
 	for range 6 { // all are dispatched while w1 waits
-		<-f.begun
+		<-f.dispatched
 	}
 	close(f.gate)
 	for _, want := range []string{"w1", "b", "w2", "c"} {
@@ -251,10 +251,10 @@ func TestInFlightLimitStopsReading(t *testing.T) {
 	c := connect(t, s)
 	c.send("w", "2", "3", "4", "5", "6", "7")
 	for range 4 { // one with the writer, two queued, one that the reader holds
-		<-f.begun
+		<-f.dispatched
 	}
 	select {
-	case body := <-f.begun:
+	case body := <-f.dispatched:
 		t.Errorf("request %q was dispatched beyond the limit", body)
 	case <-time.After(50 * time.Millisecond):
 	}
@@ -272,7 +272,7 @@ func TestClosingEndsWaits(t *testing.T) {
 	c := connect(t, s)
 	c.send("w", "k1", "k2")
 	for range 3 {
-		<-f.begun
+		<-f.dispatched
 	}
 	c.Close()
 	for deadline := time.Now().Add(hangTimeout); f.ended.Load() != 3 || s.Conns() != 0; {
@@ -351,9 +351,9 @@ func TestWrongProtocolsAreNamed(t *testing.T) {
 		if _, err := c.Write([]byte(sent)); err != nil {
 			t.Fatal(err)
 		}
-		answer, _ := io.ReadAll(c) // a reset is as good as EOF if there is no response
-		if http := want == "http.listeners"; http != strings.HasPrefix(string(answer), "HTTP/1.1 400 ") || http != strings.Contains(string(answer), want) {
-			t.Errorf("%q got the response %q", sent, answer)
+		response, _ := io.ReadAll(c) // a reset is as good as EOF if there is no response
+		if http := want == "http.listeners"; http != strings.HasPrefix(string(response), "HTTP/1.1 400 ") || http != strings.Contains(string(response), want) {
+			t.Errorf("%q got the response %q", sent, response)
 		}
 		if strings.Count(log.String(), "\n") != 1 || !strings.Contains(log.String(), want) {
 			t.Errorf("%q: log:\n%s", sent, log)
@@ -367,7 +367,7 @@ func TestNoHTTPAfterTheFirstRequest(t *testing.T) {
 	s, _ := serveFake(t, f, Options{})
 	c := connect(t, s)
 	c.send("wait")
-	<-f.begun
+	<-f.dispatched
 	if _, err := c.Write([]byte("GET / HTTP/1.1\r\n\r\n")); err != nil {
 		t.Fatal(err)
 	}
@@ -491,8 +491,8 @@ func TestDrainSendsPendingResponses(t *testing.T) {
 	s, _ := serveFake(t, f, Options{})
 	c := connect(t, s)
 	c.send("w1", "2")
-	<-f.begun
-	<-f.begun
+	<-f.dispatched
+	<-f.dispatched
 	done := make(chan error, 1)
 	go func() { done <- s.Shutdown(context.Background()) }()
 	for deadline := time.Now().Add(hangTimeout); ; { // until the listener is closed
@@ -534,7 +534,7 @@ func TestMutedConnectionIsNotRead(t *testing.T) {
 		t.Error(err)
 	}
 	c.wantClosed()
-	if n := len(f.begun); n != 3 {
+	if n := len(f.dispatched); n != 3 {
 		t.Errorf("%d requests were dispatched, want 3", n)
 	}
 }
@@ -612,7 +612,7 @@ func TestFramesOfAllSizes(t *testing.T) {
 		if got := c.recv(); got != body {
 			t.Errorf("%d bytes came back as %d", n, len(got))
 		}
-		<-f.begun
+		<-f.dispatched
 	}
 }
 

@@ -23,8 +23,9 @@ type Listener struct {
 	// issuers of trusted client certificates, for log messages; may be nil
 	TrustedIssuers func() []string
 	User           func(*tls.ConnectionState) (string, error) // maps a client certificate to a user; may be nil
-	NewSession     func(Peer) Session                         // required; called in the connection's own goroutine, after the handshake
-	Reserve        int                                        // connection slots that other listeners leave free for this one
+	// required; called in the connection's own goroutine, after the handshake
+	NewSession func(Peer) Session
+	Reserve    int // connection slots that other listeners leave free for this one
 	// its clients (brokers) send a TLS alert when they reject the certificate
 	SendsAlerts bool
 	// connections start unauthenticated, until their Session (a Restricter) says otherwise

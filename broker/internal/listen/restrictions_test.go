@@ -86,14 +86,14 @@ func TestSessionClosesGracefully(t *testing.T) {
 	s := serveGuarded(t, f, time.Hour, Options{})
 	c := connect(t, s)
 	c.send("w bye", "later")
-	<-f.begun
+	<-f.dispatched
 	close(f.gate)
 	if got := c.recv(); got != "w bye" {
 		t.Errorf("%q", got)
 	}
 	c.wantClosed()
-	if len(f.begun) > 0 {
-		t.Errorf("request %q was served", <-f.begun)
+	if len(f.dispatched) > 0 {
+		t.Errorf("request %q was served", <-f.dispatched)
 	}
 }
 
@@ -109,7 +109,7 @@ func TestPeerClose(t *testing.T) {
 	t.Cleanup(func() { _ = s.Shutdown(t.Context()) })
 	c := connect(t, s)
 	c.send("w")
-	<-f.begun
+	<-f.dispatched
 	peer.Load().Close()
 	peer.Load().Close()
 	c.wantClosed()

@@ -2,8 +2,9 @@ package listen
 
 import "sync/atomic"
 
-// scratch bounds the buffers that only make sending faster: copies of small spans, large pieces for TLS, and the spare capacity of pooled
-// buffers. A client that does not read keeps them, so they are counted. Without them a response takes more system calls, and never waits.
+// scratch bounds the buffers that only make sending faster: copies of small spans, large pieces for TLS, and the spare
+// capacity of pooled buffers. A client that does not read keeps them, so they are counted. Without them a response
+// takes more system calls, and never waits.
 type scratch struct {
 	size int64
 	used atomic.Int64

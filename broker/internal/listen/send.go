@@ -92,8 +92,8 @@ func (s *sender) send(o *Out) error {
 	return s.bytes(o.buf[from:], 0)
 }
 
-// arm sets the write deadline for the next step. On a bare socket that is done only when a write would block, since a deadline is a
-// runtime timer.
+// arm sets the write deadline for the next step. On a bare socket that is done only when a write would block, since a
+// deadline is a runtime timer.
 func (s *sender) arm() {
 	s.armed = true
 	_ = s.conn.SetWriteDeadline(time.Now().Add(s.timeout)) // an error shows at the next write

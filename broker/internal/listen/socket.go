@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The sockets are non-blocking, so these system calls bypass the Go scheduler. An ordinary call wakes the runtime's monitor thread
-// whenever the process was idle, which at moderate rates is once per request. The garbage collector has to wait for a raw call to return,
-// so callers bound the bytes of one call.
+// The sockets are non-blocking, so these system calls bypass the Go scheduler. An ordinary call wakes the runtime's
+// monitor thread whenever the process was idle, which at moderate rates is once per request. The garbage collector has
+// to wait for a raw call to return, so callers bound the bytes of one call.
 
 // recvSocket reads into b, which must not be empty.
 func recvSocket(fd int, b []byte) (int, error) { return socketCall(unix.SYS_RECVFROM, fd, b, 0) }

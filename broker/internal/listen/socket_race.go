@@ -4,7 +4,8 @@ package listen
 
 import "syscall"
 
-// Package syscall tells the race detector which memory a call touches, and that a read happens after the write that it sees.
+// Package syscall tells the race detector which memory a call touches, and that a read happens after the write that it
+// sees.
 
 func recvSocket(fd int, b []byte) (int, error) {
 	n, err := syscall.Read(fd, b)

@@ -125,8 +125,8 @@ func (c likeOpenSSL) Write(b []byte) (int, error) {
 // TLS libraries reject a certificate in different ways, and the log gives advice for each.
 func TestCertificateRejectionsAreExplained(t *testing.T) {
 	for name, c := range map[string]struct {
-		leave func(nc net.Conn, trusting *tls.Config) error
-		want  string
+		reject func(nc net.Conn, trusting *tls.Config) error
+		want   string
 	}{
 		"encrypted alert": {func(nc net.Conn, _ *tls.Config) error {
 			return tls.Client(nc, &tls.Config{ServerName: "a"}).Handshake()
@@ -142,7 +142,7 @@ func TestCertificateRejectionsAreExplained(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s, trusting, log, _ := serveTLS(t, newFake(t), nil)
 			nc := connect(t, s)
-			err := c.leave(nc.Conn, trusting)
+			err := c.reject(nc.Conn, trusting)
 			nc.Close()
 			for s.Conns() > 0 { // the error is logged by then
 				time.Sleep(time.Millisecond)

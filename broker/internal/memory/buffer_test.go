@@ -72,7 +72,7 @@ func TestBuffersAddUp(t *testing.T) {
 				if len(out) == 0 {
 					return
 				}
-				limit := rapid.Int64Range(-1, 1<<20).Draw(t, "room")
+				limit := rapid.Int64Range(-1, 1<<20).Draw(t, "limit")
 				s.Put(out[0].b, limit)
 				s.Shrink(limit)
 				if out = out[1:]; s.idle.Load() > max(limit, 0) {

@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// Pool bounds the heap that requests use from their decoding until their response is sent. A request holds a Lease in one of five tiers:
+// Pool bounds the heap that requests use from their decoding until their response is sent. A request holds a Lease in
+// one of five tiers:
 //
 //	allowance   a few KiB of each connection, so that a heartbeat waits for no other connection
 //	priority    produce and group traffic, and other small requests
@@ -19,8 +20,9 @@ import (
 //	bulk        larger requests
 //	exclusive   one request at a time, up to the largest size
 //
-// The size of a response is often known only while it is built, so a lease grows. It waits only for a higher tier than the one it holds, and
-// the exclusive lease never waits (M3). Clients that hold memory without reading their responses are evicted when others wait for it (M4).
+// The size of a response is often known only while it is built, so a lease grows. It waits only for a higher tier than
+// the one it holds, and the exclusive lease never waits (M3). Clients that hold memory without reading their responses
+// are evicted when others wait for it (M4).
 type Pool struct {
 	tiers     [tiers]tier // by index; that of the allowance is unused
 	largest   int64

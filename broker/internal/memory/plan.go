@@ -22,8 +22,8 @@ type Plan struct {
 	Connections int // the most that may be open
 }
 
-// bytesPerConnection is how much of the limit allows one connection. A connection takes less than half of it: two stacks, its buffers and its
-// allowance. The default max.connections fits in 1 GiB.
+// bytesPerConnection is how much of the limit allows one connection. A connection takes less than half of it: two
+// stacks, its buffers and its allowance. The default max.connections fits in 1 GiB.
 const bytesPerConnection = 96 << 10
 
 // Divide reduces the wanted sizes to fit a limit. The budgets stay below it in total even if it comes from GOMEMLIMIT,

@@ -107,8 +107,8 @@ func (m *Manager) Debt(now time.Time, k Kind, user, clientID string) time.Durati
 	return m.Record(now, k, user, clientID, 0)
 }
 
-// MaxFetchBytes is the largest fetch response that a client's quota allows: what it may consume in all quota windows but the current one,
-// as in Kafka. Without a quota it is math.MaxInt32.
+// MaxFetchBytes is the largest fetch response that a client's quota allows: what it may consume in all quota windows
+// but the current one, as in Kafka. Without a quota it is math.MaxInt32.
 func (m *Manager) MaxFetchBytes(user, clientID string) int {
 	if r := m.limiters[Fetch].rules.Load(); r != nil {
 		if rate, _, ok := r.find(user, clientID); ok {

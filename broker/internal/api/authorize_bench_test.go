@@ -12,8 +12,8 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// ruled makes n rules: of the user, for one topic each as long as there are topics, and of others.
-func ruled(n int) []acl.Rule {
+// manyACLs returns n ACLs: one per topic for the first 5,000 topics and user 0, and the rest for other users.
+func manyACLs(n int) []acl.Rule {
 	all := make([]acl.Rule, n)
 	for i := range all {
 		all[i] = acl.Rule{Type: acl.Topic, Pattern: acl.Literal, Name: fmt.Sprint("topic-", i%5000), Principal: fmt.Sprint("User:", i/5000), Host: "*", Op: acl.Read, Permission: acl.Allow}
@@ -24,8 +24,7 @@ func ruled(n int) []acl.Rule {
 	return all
 }
 
-// BenchmarkRules_Metadata asks for the metadata of 1,000 topics by name, on a broker without rules and on one with 10,000 of them, 5,000 of them the
-// user's own.
+// BenchmarkRules_Metadata requests 1,000 topics by name, without ACLs and with 10,000, half of them the user's.
 func BenchmarkRules_Metadata(b *testing.B) {
 	for _, rules := range []int{0, 10_000} {
 		b.Run(fmt.Sprint("rules=", rules), func(b *testing.B) {
@@ -39,8 +38,8 @@ func BenchmarkRules_Metadata(b *testing.B) {
 				req.Topics = append(req.Topics, wire.MetadataRequestTopic{Name: &name})
 			}
 			if rules > 0 {
-				f.guard(b, acl.Options{})
-				if err := f.Store.CreateACLs(b.Context(), ruled(rules)); err != nil {
+				f.enableACLs(b, acl.Options{})
+				if err := f.Store.CreateACLs(b.Context(), manyACLs(rules)); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -52,12 +51,12 @@ func BenchmarkRules_Metadata(b *testing.B) {
 					b.Fatal("closed")
 				}
 			}
-			b.ReportMetric(float64(cpuTime(b)-begin)/float64(b.N), "cpu-ns/op") // on a busy machine the other time says little
+			b.ReportMetric(float64(cpuTime(b)-begin)/float64(b.N), "cpu-ns/op") // wall time is noisy on a busy machine
 		})
 	}
 }
 
-// cpuTime is what the process has had of the processors.
+// cpuTime returns the process's CPU time.
 func cpuTime(b *testing.B) time.Duration {
 	var used syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {
@@ -66,15 +65,15 @@ func cpuTime(b *testing.B) time.Duration {
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
-// TestRulesCostNoAllocations: a produce request that rules allow costs as many as one on a broker without rules.
-func TestRulesCostNoAllocations(t *testing.T) {
+// Authorizing a produce request adds no allocations.
+func TestAuthorizationDoesNotAllocate(t *testing.T) {
 	if testenv.Race {
 		t.Skip("pools drop at random under the race detector")
 	}
 	f := newFixture(t)
 	f.create(t, "t")
 	cost := func(s *session) float64 {
-		frame := frameOf(9, producing4("t", wire.UUID{}, "", false))
+		frame := frameOf(9, produceRequest("t", wire.UUID{}, "", false))
 		f.session = s
 		return testing.AllocsPerRun(100, func() {
 			if _, ok := f.do(t.Context(), frame); !ok {
@@ -83,9 +82,9 @@ func TestRulesCostNoAllocations(t *testing.T) {
 		})
 	}
 	free := cost(f.as("alice"))
-	f.guard(t, acl.Options{})
+	f.enableACLs(t, acl.Options{})
 	f.allow(t, "alice", acl.Topic, "t", acl.Write)
-	if asked := cost(f.as("alice")); asked > free {
-		t.Errorf("%.0f allocations with rules, %.0f without", asked, free)
+	if requested := cost(f.as("alice")); requested > free {
+		t.Errorf("%.0f allocations with ACLs, %.0f without", requested, free)
 	}
 }

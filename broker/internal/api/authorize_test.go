@@ -20,14 +20,14 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// guard has rules count in a fixture.
-func (f *fixture) guard(t testing.TB, o acl.Options) {
+// enableACLs turns authorization on.
+func (f *fixture) enableACLs(t testing.TB, o acl.Options) {
 	t.Helper()
 	f.Security.Authorizer = NewAuthorizer(o)
 	t.Cleanup(f.Store.Watch(f.Security.Authorizer.Follow))
 }
 
-// allow makes rules that allow a user all of ops on a thing.
+// allow grants a user ops on a resource.
 func (f *fixture) allow(t testing.TB, user string, on acl.Type, name string, ops ...acl.Op) {
 	t.Helper()
 	var rules []acl.Rule
@@ -39,14 +39,14 @@ func (f *fixture) allow(t testing.TB, user string, on acl.Type, name string, ops
 	}
 }
 
-// as gives a connection of a user.
+// as returns a session authenticated as user.
 func (f *fixture) as(user string) *session {
 	s := f.Session(listen.Peer{}).(*session)
 	s.setIdentity(&Identity{Principal: "User:" + user, Mechanism: "PLAIN"})
 	return s
 }
 
-// raw has a request answered on a connection; nil: the connection is closed.
+// raw serves a request on a session and returns the response frame, or nil if the connection closes.
 func (f *fixture) raw(t testing.TB, s listen.Session, version int16, m wire.Message) []byte {
 	t.Helper()
 	fr := listen.NewFrame(frameOf(version, m))
@@ -62,8 +62,8 @@ func (f *fixture) raw(t testing.TB, s listen.Session, version int16, m wire.Mess
 	return slices.Clone(o.Bytes())
 }
 
-// furnish makes all that asking asks for.
-func (f *fixture) furnish(t testing.TB, p string) wire.UUID {
+// populate creates the resources that sampleRequests names.
+func (f *fixture) populate(t testing.TB, p string) wire.UUID {
 	t.Helper()
 	topic, err := f.Topics.Create(t.Context(), topics.Spec{Name: p + "-t", Partitions: 1})
 	if err != nil {
@@ -71,7 +71,7 @@ func (f *fixture) furnish(t testing.TB, p string) wire.UUID {
 	}
 	operator := f.as("operator")
 	operator.setIdentity(&Identity{Principal: "User:operator", Super: true})
-	for _, m := range asking(p, wire.UUID(topic.ID)) {
+	for _, m := range sampleRequests(p, wire.UUID(topic.ID)) {
 		switch m := m.(type) {
 		case *wire.ConsumerGroupHeartbeatRequest:
 			if m.SubscribedTopicRegex == nil {
@@ -93,10 +93,11 @@ func (f *fixture) furnish(t testing.TB, p string) wire.UUID {
 	return wire.UUID(topic.ID)
 }
 
-// leaks asks for what exists and for what does not, by every key in every version, and gives the keys whose answers tell one from the other.
+// leaks requests existing and missing resources with every key and version, and returns the keys whose responses
+// differ.
 func (f *fixture) leaks(t *testing.T, user string, id wire.UUID) map[wire.Key]string {
 	found := map[wire.Key]string{}
-	here, there := asking("hidden", id), asking("absent", wire.UUID{9})
+	here, there := sampleRequests("hidden", id), sampleRequests("absent", wire.UUID{9})
 	for i, m := range here {
 		for v := table[m.Key()].min; v <= table[m.Key()].max; v++ {
 			if wire.Supported(m.Key(), v) != nil {
@@ -109,83 +110,83 @@ func (f *fixture) leaks(t *testing.T, user string, id wire.UUID) map[wire.Key]st
 			}
 			frame := frameOf(v, m)
 			if !bytes.Contains(frame, []byte("hidden")) && bytes.Contains(got, []byte("hidden")) {
-				found[m.Key()] = fmt.Sprintf("version %d tells a name: %q", v, got)
+				found[m.Key()] = fmt.Sprintf("version %d reveals a name: %q", v, got)
 			}
 			got = bytes.ReplaceAll(got, []byte("hidden"), []byte("absent"))
 			if byID := bytes.Contains(frame, id[:]); !byID && !bytes.Equal(got, want) {
-				found[m.Key()] = fmt.Sprintf("version %d: what exists is answered\n%q\nand what does not\n%q", v, got, want)
+				found[m.Key()] = fmt.Sprintf("version %d: an existing resource gets\n%q\nand a missing one\n%q", v, got, want)
 			}
 		}
 	}
 	return found
 }
 
-// TestNothingLeaks: who has no rights gets the same answers whether or not what he asks for exists. Only by the ID of a topic can he tell, which
-// is no secret; its name is.
+// An unauthorized client gets the same response whether or not a resource exists. The exception is a lookup by topic
+// ID, which is not secret; the topic's name is.
 func TestNothingLeaks(t *testing.T) {
 	f := newFixture(t)
 	f.AutoCreate = true
-	f.guard(t, acl.Options{})
-	id := f.furnish(t, "hidden")
+	f.enableACLs(t, acl.Options{})
+	id := f.populate(t, "hidden")
 	for _, group := range []string{"own", "hidden-re", "absent-re"} {
 		f.allow(t, "member", acl.Group, group, acl.All)
 	}
 	f.allow(t, "member", acl.TransactionalID, "own", acl.Write)
-	for _, user := range []string{"nobody", "member"} {
+	for _, user := range []string{"outsider", "member"} {
 		for k, what := range f.leaks(t, user, id) {
 			t.Errorf("%s, %v, %s", user, k, what)
 		}
 	}
-	if n := len(f.Topics.All()); n != 3 { // it, and two of the broker's own
+	if n := len(f.Topics.All()); n != 3 { // the created one and two internal topics
 		t.Errorf("there are %d topics now", n)
 	}
 }
 
-// TestNeeds holds the handlers to what the table says that they need: with all of that nothing is refused, and without any one of it, or of two
-// where either will do, something is, or is left out.
-func TestNeeds(t *testing.T) {
+// TestPermissions checks the handlers against the table. With all listed permissions nothing is denied. Without any one
+// of them, or without both of two alternatives, something is denied or omitted.
+func TestPermissions(t *testing.T) {
 	for _, r := range Served() {
 		needs := table[r.Key].permissions
 		if needs == nil {
-			t.Errorf("%v is served, and nobody says what it needs", r.Key)
+			t.Errorf("%v is served but declares no permissions", r.Key)
 		}
-		whole := rightsAnswer(t, r.Key, needs)
+		whole := exposureWith(t, r.Key, needs)
 		if whole.refused > 0 {
-			t.Errorf("%v is refused to who has %v", r.Key, needs)
+			t.Errorf("%v is denied to a user with %v", r.Key, needs)
 		}
 		for i, right := range needs {
 			left := slices.Delete(slices.Clone(needs), i, i+1)
 			if right.when == either {
-				if rightsAnswer(t, r.Key, left).refused > 0 {
-					t.Errorf("%v is refused to who has %v", r.Key, left)
+				if exposureWith(t, r.Key, left).refused > 0 {
+					t.Errorf("%v is denied to a user with %v", r.Key, left)
 				}
 				left = slices.Delete(left, i, i+1)
 			} else if i > 0 && needs[i-1].when == either {
-				if rightsAnswer(t, r.Key, left).refused > 0 {
-					t.Errorf("%v is refused to who has %v", r.Key, left)
+				if exposureWith(t, r.Key, left).refused > 0 {
+					t.Errorf("%v is denied to a user with %v", r.Key, left)
 				}
 				continue
 			}
-			if got := rightsAnswer(t, r.Key, left); got == whole {
-				t.Errorf("%v is answered the same without %v", r.Key, needs[i:i+1])
+			if got := exposureWith(t, r.Key, left); got == whole {
+				t.Errorf("%v gets the same response without %v", r.Key, needs[i:i+1])
 			}
 		}
 	}
 }
 
-// impression is what an answer shows of rights.
-type impression struct {
-	refused int   // codes that say that one is lacking
-	shown   int   // names of what is there
-	bits    int64 // operations that are allowed
+// exposure summarizes what responses reveal about authorization.
+type exposure struct {
+	refused int   // authorization error codes
+	shown   int   // names of existing resources
+	bits    int64 // authorized operations
 }
 
-// rightsAnswer has a fresh broker asked by who has some rights on everything.
-func rightsAnswer(t *testing.T, k wire.Key, has permissions) (seen impression) {
+// exposureWith sends a key's sample requests to a fresh broker, as a user with the given permissions on all resources.
+func exposureWith(t *testing.T, k wire.Key, has permissions) (seen exposure) {
 	f := newFixtureSized(t, disk.NewMem(), 64<<10)
 	f.AutoCreate = true
-	f.guard(t, acl.Options{})
-	id := f.furnish(t, "hidden")
+	f.enableACLs(t, acl.Options{})
+	id := f.populate(t, "hidden")
 	for _, r := range has {
 		name := acl.Wildcard
 		if r.on == acl.Cluster {
@@ -193,9 +194,9 @@ func rightsAnswer(t *testing.T, k wire.Key, has permissions) (seen impression) {
 		}
 		f.allow(t, "some", r.on, name, r.op)
 	}
-	for _, m := range asking("hidden", id) {
+	for _, m := range sampleRequests("hidden", id) {
 		versions := []int16{table[k].max}
-		switch k { // which asks for something else, or tells more
+		switch k { // older versions need other permissions, or reveal more
 		case wire.KeyAddPartitionsToTxn:
 			versions = append(versions, 3)
 		case wire.KeyMetadata:
@@ -218,7 +219,7 @@ func rightsAnswer(t *testing.T, k wire.Key, has permissions) (seen impression) {
 				t.Fatalf("%v %d: %v", k, v, err)
 			}
 			seen.shown += bytes.Count(out, []byte("hidden"))
-			seen.look(reflect.ValueOf(resp).Elem())
+			seen.scan(reflect.ValueOf(resp).Elem())
 		}
 	}
 	return seen
@@ -228,22 +229,22 @@ var refusals = []wire.ErrorCode{
 	wire.CodeTopicAuthorizationFailed, wire.CodeGroupAuthorizationFailed, wire.CodeClusterAuthorizationFailed, wire.CodeTransactionalIDAuthorizationFailed,
 }
 
-func (s *impression) look(v reflect.Value) {
+func (s *exposure) scan(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer:
 		if !v.IsNil() {
-			s.look(v.Elem())
+			s.scan(v.Elem())
 		}
 	case reflect.Slice:
 		for i := range v.Len() {
-			s.look(v.Index(i))
+			s.scan(v.Index(i))
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if strings.HasSuffix(v.Type().Field(i).Name, "AuthorizedOperations") {
 				s.bits += v.Field(i).Int()
 			} else if v.Type().Field(i).IsExported() {
-				s.look(v.Field(i))
+				s.scan(v.Field(i))
 			}
 		}
 	default:
@@ -253,9 +254,9 @@ func (s *impression) look(v reflect.Value) {
 	}
 }
 
-// FuzzNothingLeaks: whatever bytes somebody without rights sends, no name comes back that he did not send.
+// FuzzNothingLeaks checks that an unauthorized client never receives a name that it did not send.
 func FuzzNothingLeaks(f *testing.F) {
-	for _, m := range asking("absent", wire.UUID{9}) {
+	for _, m := range sampleRequests("absent", wire.UUID{9}) {
 		for v := table[m.Key()].min; v <= table[m.Key()].max; v++ {
 			if wire.Supported(m.Key(), v) == nil {
 				f.Add(frameOf(v, m))
@@ -263,49 +264,49 @@ func FuzzNothingLeaks(f *testing.F) {
 		}
 	}
 	fx := newFixture(f)
-	fx.guard(f, acl.Options{})
-	fx.furnish(f, "hidden")
+	fx.enableACLs(f, acl.Options{})
+	fx.populate(f, "hidden")
 	fx.Logger = slog.New(slog.DiscardHandler)
 	fx.Security.Audit = audit.New(nil, false)
 	f.Fuzz(func(t *testing.T, frame []byte) {
-		fx.session = fx.as("nobody")
+		fx.session = fx.as("outsider")
 		if out, _ := fx.do(t.Context(), frame); bytes.Contains(out, []byte("hidden")) && !bytes.Contains(frame, []byte("hidden")) {
-			t.Errorf("%q is answered %q", frame, out)
+			t.Errorf("%q got the response %q", frame, out)
 		}
 	})
 }
 
-// TestForwardedIsWrittenDown: the audit log of the broker that answers says who the client is, as the broker knows it to which it came.
-func TestForwardedIsWrittenDown(t *testing.T) {
+// The audit log of the handling broker identifies the client as the forwarding broker knows it.
+func TestForwardedRequestIsAudited(t *testing.T) {
 	f := newFixture(t)
 	var logs strings.Builder
 	f.Security.Audit = audit.New(slog.New(slog.NewTextHandler(&logs, nil)), false)
-	asked := caller{session: &session{s: &Server{Options: Options{NodeID: 2}}}, client: "cli", id: &Identity{
+	requested := caller{session: &session{s: &Server{Options: Options{NodeID: 2}}}, client: "cli", id: &Identity{
 		Principal: "User:alice", Host: netip.MustParseAddr("10.0.0.7"), Listener: "CLIENTS", Mechanism: "SCRAM-SHA-512"}}
 	name := "c"
 	request := wire.AlterClientQuotasRequest{Entries: []wire.AlterClientQuotasRequestEntry{{
 		Entity: []wire.AlterClientQuotasRequestEntity{{EntityType: "client-id", EntityName: &name}}, Ops: []wire.AlterClientQuotasRequestOp{{Key: "producer_byte_rate", Value: 1000}}}}}
-	if _, err := f.Forwarded(t.Context(), asked.asForwarded(), frameOf(1, &request)); err != nil {
+	if _, err := f.Forwarded(t.Context(), requested.asForwarded(), frameOf(1, &request)); err != nil {
 		t.Fatal(err)
 	}
 	if want := "audit.principal=User:alice audit.mechanism=SCRAM-SHA-512 audit.address=10.0.0.7 audit.listener=CLIENTS"; !strings.Contains(logs.String(), want) || !strings.Contains(logs.String(), "audit.via_broker=2") {
-		t.Errorf("written down is %s", logs.String())
+		t.Errorf("audit log: %s", logs.String())
 	}
 }
 
-// TestForwardedWithoutAnswer: nobody is told of records that are sent with acks=0, by whatever way they come.
-func TestForwardedWithoutAnswer(t *testing.T) {
+// A forwarded acks=0 produce has no response either.
+func TestForwardedWithoutResponse(t *testing.T) {
 	f := newFixture(t)
 	if got, err := f.Forwarded(t.Context(), rpc.Caller{Super: true}, frameOf(9, &wire.ProduceRequest{})); err != nil || len(got) > 0 {
 		t.Errorf("%x, %v", got, err)
 	}
 }
 
-// TestForwardedIsBound: who may not do something where it came by may not do it by a controller whose own clients may do everything.
-func TestForwardedIsBound(t *testing.T) {
+// The forwarding broker's ACLs apply even on a controller whose own authorization is off.
+func TestForwardedRequestIsAuthorized(t *testing.T) {
 	f := newFixture(t)
-	there := newFixture(t) // the broker to which clients come
-	there.guard(t, acl.Options{Super: []string{"User:admin"}})
+	there := newFixture(t) // the broker that clients connect to
+	there.enableACLs(t, acl.Options{Super: []string{"User:admin"}})
 	f.Security.ForwardedAuthorizer = NewAuthorizer(acl.Options{})
 	t.Cleanup(f.Store.Watch(f.Security.ForwardedAuthorizer.Follow))
 	for user, want := range map[string]wire.ErrorCode{"mallory": wire.CodeTopicAuthorizationFailed, "admin": wire.CodeNone} {
@@ -319,7 +320,7 @@ func TestForwardedIsBound(t *testing.T) {
 		_, body, err := wire.DecodeResponseHeader(got, wire.KeyCreateTopics, 5)
 		var resp wire.CreateTopicsResponse
 		if err = errors.Join(err, wire.Decode(&resp, 5, body)); err != nil || resp.Topics[0].ErrorCode != want {
-			t.Errorf("%s is told %v, %v; want %v", user, resp.Topics[0].ErrorCode, err, want)
+			t.Errorf("%s got %v, %v; want %v", user, resp.Topics[0].ErrorCode, err, want)
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// TestWhoAskedIsGone: a broker that asks for several transactions, and is gone before it is answered, keeps none of them from ending.
-func TestWhoAskedIsGone(t *testing.T) {
+// A broker that adds partitions to several transactions and disconnects early blocks none of them from ending.
+func TestDisconnectReleasesAdmissions(t *testing.T) {
 	f := newFixture(t)
 	if _, err := f.Topics.Create(t.Context(), topics.Spec{Name: "t", Partitions: 1}); err != nil {
 		t.Fatal(err)
@@ -22,7 +22,7 @@ func TestWhoAskedIsGone(t *testing.T) {
 	producers := map[string]wire.InitProducerIDResponse{}
 	for _, id := range ids {
 		var p wire.InitProducerIDResponse
-		f.ask(t, 4, &wire.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMs: 60_000, ProducerID: -1, ProducerEpoch: -1}, &p)
+		f.call(t, 4, &wire.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMs: 60_000, ProducerID: -1, ProducerEpoch: -1}, &p)
 		producers[id] = p
 		req.Transactions = append(req.Transactions, wire.AddPartitionsToTxnRequestTransaction{
 			TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
@@ -39,19 +39,19 @@ func TestWhoAskedIsGone(t *testing.T) {
 	cancel()
 	var o listen.Out
 	_ = p.Finish(gone, &o)
-	patience := time.Now().Add(time.Minute) // it only ends a hang
+	deadline := time.Now().Add(time.Minute) // only ends a hang
 	for _, id := range ids {
 		var ended wire.EndTxnResponse
 		for ended.ErrorCode = wire.CodeConcurrentTransactions; ended.ErrorCode == wire.CodeConcurrentTransactions; {
-			f.ask(t, 4, &wire.EndTxnRequest{TransactionalID: id, ProducerID: producers[id].ProducerID, ProducerEpoch: producers[id].ProducerEpoch, Committed: true}, &ended)
+			f.call(t, 4, &wire.EndTxnRequest{TransactionalID: id, ProducerID: producers[id].ProducerID, ProducerEpoch: producers[id].ProducerEpoch, Committed: true}, &ended)
 		}
 		if ended.ErrorCode != wire.CodeNone {
 			t.Errorf("%s: %v", id, ended.ErrorCode)
 		}
 		for state := ""; state != txn.CompleteCommit.String(); {
 			var all wire.DescribeTransactionsResponse
-			f.ask(t, 0, &wire.DescribeTransactionsRequest{TransactionalIDs: []string{id}}, &all)
-			if state = all.TransactionStates[0].TransactionState; time.Now().After(patience) {
+			f.call(t, 0, &wire.DescribeTransactionsRequest{TransactionalIDs: []string{id}}, &all)
+			if state = all.TransactionStates[0].TransactionState; time.Now().After(deadline) {
 				t.Fatalf("%s stays in %s", id, state)
 			}
 		}

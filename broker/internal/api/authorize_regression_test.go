@@ -10,13 +10,14 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/listen"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
-// What went wrong in other brokers, as behaviour: each test names the advisory.
+// Regression tests for vulnerabilities of other brokers. Each names its advisory, if there is one.
 
-// answerTo has a user's request answered, and the answer read.
-func answerTo[M wire.Message](t *testing.T, f *fixture, s listen.Session, version int16, req wire.Message) M {
+// responseTo serves a request on a session and decodes the response.
+func responseTo[M wire.Message](t *testing.T, f *fixture, s listen.Session, version int16, req wire.Message) M {
 	t.Helper()
 	out := f.raw(t, s, version, req)
 	if out == nil {
@@ -33,11 +34,10 @@ func answerTo[M wire.Message](t *testing.T, f *fixture, s listen.Session, versio
 	return resp.(M)
 }
 
-// TestTransactionsGoByTheBatch: the right to a transactional ID is asked for where a batch is part of a transaction, whatever the request says of
-// itself (CVE-2018-17196).
-func TestTransactionsGoByTheBatch(t *testing.T) {
+// A transactional batch needs permission on the transactional ID, whatever the request claims (CVE-2018-17196).
+func TestTransactionalBatchIsAuthorized(t *testing.T) {
 	f := newFixture(t)
-	f.guard(t, acl.Options{})
+	f.enableACLs(t, acl.Options{})
 	f.create(t, "t")
 	f.allow(t, "alice", acl.Topic, "t", acl.Write)
 	f.allow(t, "alice", acl.TransactionalID, "hers", acl.Write)
@@ -48,77 +48,77 @@ func TestTransactionsGoByTheBatch(t *testing.T) {
 	}{
 		{"", false, wire.CodeNone}, {"bobs", false, wire.CodeNone},
 		{"", true, wire.CodeTransactionalIDAuthorizationFailed}, {"bobs", true, wire.CodeTransactionalIDAuthorizationFailed},
-		{"hers", true, wire.CodeInvalidProducerIDMapping}, // allowed, and there is no such producer
+		{"hers", true, wire.CodeInvalidProducerIDMapping}, // authorized, but the producer is unknown
 	} {
-		resp := answerTo[*wire.ProduceResponse](t, f, f.as("alice"), 11, producing4("t", wire.UUID{}, c.transaction, c.transactional))
+		resp := responseTo[*wire.ProduceResponse](t, f, f.as("alice"), 11, produceRequest("t", wire.UUID{}, c.transaction, c.transactional))
 		if got := resp.Topics[0].Partitions[0].ErrorCode; got != c.want {
 			t.Errorf("transactional %t, in a request of %q: %v, want %v", c.transactional, c.transaction, got, c.want)
 		}
 	}
 }
 
-// TestRecordsOfStrangersAreNotLookedAt: who may not write hears so, whatever he sends; a bomb costs nothing (CVE-2023-34455).
-func TestRecordsOfStrangersAreNotLookedAt(t *testing.T) {
+// Authorization precedes validation, so an unauthorized compression bomb costs nothing (CVE-2023-34455).
+func TestUnauthorizedRecordsAreNotParsed(t *testing.T) {
 	f := newFixture(t)
-	f.guard(t, acl.Options{})
+	f.enableACLs(t, acl.Options{})
 	f.create(t, "t")
-	req := producing4("t", wire.UUID{}, "", false)
+	req := produceRequest("t", wire.UUID{}, "", false)
 	req.Topics[0].Partitions[0].Records = []byte("no batch")
 	for user, want := range map[string]wire.ErrorCode{"alice": wire.CodeInvalidRecord, "mallory": wire.CodeTopicAuthorizationFailed} {
 		f.allow(t, "alice", acl.Topic, "t", acl.Write)
-		resp := answerTo[*wire.ProduceResponse](t, f, f.as(user), 9, req)
+		resp := responseTo[*wire.ProduceResponse](t, f, f.as(user), 9, req)
 		if got := resp.Topics[0].Partitions[0].ErrorCode; got != want {
 			t.Errorf("%s: %v, want %v", user, got, want)
 		}
 	}
 }
 
-// TestNobodyFetchesAsAFollower, by whose offsets the high watermark would move: not even who may do everything (CVE-2018-1288).
-func TestNobodyFetchesAsAFollower(t *testing.T) {
+// No client, not even a super user, may fetch as a follower and so move the high watermark (CVE-2018-1288).
+func TestClientsCannotFetchAsFollowers(t *testing.T) {
 	f := newFixture(t)
-	f.guard(t, acl.Options{Super: []string{"User:root"}})
+	f.enableACLs(t, acl.Options{Super: []string{"User:root"}})
 	f.create(t, "t")
-	resp := answerTo[*wire.FetchResponse](t, f, f.as("root"), 12, fetching4("t", 0, 0, 1))
+	resp := responseTo[*wire.FetchResponse](t, f, f.as("root"), 12, fetchRequest("t", 0, 0, 1))
 	if resp.ErrorCode != wire.CodeClusterAuthorizationFailed {
 		t.Error(resp.ErrorCode)
 	}
 }
 
-// fetching4 is a fetch of one partition.
-func fetching4(topic string, session, epoch, replica int32) *wire.FetchRequest {
+// fetchRequest returns a fetch of one partition.
+func fetchRequest(topic string, session, epoch, replica int32) *wire.FetchRequest {
 	return &wire.FetchRequest{ReplicaID: replica, MaxBytes: 1 << 20, SessionID: session, SessionEpoch: epoch, MaxWaitMs: 60_000, MinBytes: 1, Topics: []wire.FetchRequestTopic{
 		{Name: []byte(topic), Partitions: []wire.FetchRequestPartition{{CurrentLeaderEpoch: -1, PartitionMaxBytes: 1 << 20}}}}}
 }
 
-// TestFetchSessionsHaveOwners: to take a session up is to be who made it (CVE-2026-6564 of EMQX).
+// Only its creator can use a fetch session (EMQX's CVE-2026-6564).
 func TestFetchSessionsHaveOwners(t *testing.T) {
 	f := newFixture(t)
 	f.sessions = newFetchSessions(10)
-	f.guard(t, acl.Options{})
+	f.enableACLs(t, acl.Options{})
 	f.create(t, "t")
 	f.allow(t, "alice", acl.Topic, "t", acl.Read)
 	f.allow(t, "bob", acl.Topic, "t", acl.Read)
-	id := answerTo[*wire.FetchResponse](t, f, f.as("alice"), 12, fetching4("t", 0, 0, -1)).SessionID
+	id := responseTo[*wire.FetchResponse](t, f, f.as("alice"), 12, fetchRequest("t", 0, 0, -1)).SessionID
 	if id == 0 {
 		t.Fatal("no session")
 	}
-	if got := answerTo[*wire.FetchResponse](t, f, f.as("bob"), 12, fetching4("t", id, 1, -1)).ErrorCode; got != wire.CodeFetchSessionIDNotFound {
-		t.Errorf("bob goes on with the session of alice: %v", got)
+	if got := responseTo[*wire.FetchResponse](t, f, f.as("bob"), 12, fetchRequest("t", id, 1, -1)).ErrorCode; got != wire.CodeFetchSessionIDNotFound {
+		t.Errorf("bob resumed alice's session: %v", got)
 	}
-	answerTo[*wire.FetchResponse](t, f, f.as("bob"), 12, fetching4("t", id, -1, -1)) // would end it, were it his
-	if got := answerTo[*wire.FetchResponse](t, f, f.as("alice"), 12, fetching4("t", id, 1, -1)).ErrorCode; got != wire.CodeNone {
-		t.Errorf("alice goes on with hers: %v", got)
+	responseTo[*wire.FetchResponse](t, f, f.as("bob"), 12, fetchRequest("t", id, -1, -1)) // must not close alice's session
+	if got := responseTo[*wire.FetchResponse](t, f, f.as("alice"), 12, fetchRequest("t", id, 1, -1)).ErrorCode; got != wire.CodeNone {
+		t.Errorf("alice cannot resume her session: %v", got)
 	}
 }
 
-// TestRevokedWhileWaiting: a right that is taken away while a fetch waits for records keeps them back.
+// A permission that is revoked during a long poll withholds the records.
 func TestRevokedWhileWaiting(t *testing.T) {
 	f := newFixture(t)
-	f.Draining = nil // it waits
-	f.guard(t, acl.Options{})
+	f.Draining = nil // long polls wait
+	f.enableACLs(t, acl.Options{})
 	f.create(t, "t")
 	f.allow(t, "alice", acl.Topic, "t", acl.Read)
-	fr := listen.NewFrame(frameOf(12, fetching4("t", 0, -1, -1)))
+	fr := listen.NewFrame(frameOf(12, fetchRequest("t", 0, -1, -1)))
 	defer fr.Release()
 	p, err := f.as("alice").Serve(t.Context(), fr)
 	if err != nil {
@@ -127,16 +127,17 @@ func TestRevokedWhileWaiting(t *testing.T) {
 	var o listen.Out
 	done := make(chan error)
 	go func() { done <- p.Finish(context.Background(), &o) }()
-	for stacks := make([]byte, 1<<20); !bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("(*pendingFetch).wait(")); {
-		runtime.Gosched()
-	}
+	stacks := make([]byte, 1<<20)
+	testenv.Eventually(t, "a goroutine is in pendingFetch.wait", func() bool {
+		return bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("(*pendingFetch).wait("))
+	})
 	every := acl.Filter{Type: acl.Any, Pattern: acl.Any, Op: acl.Any, Permission: acl.Any}
 	if _, err := f.Store.DeleteACLs(t.Context(), []acl.Filter{every}); err != nil {
 		t.Fatal(err)
 	}
 	operator := f.as("operator")
 	operator.setIdentity(&Identity{Principal: "User:operator", Super: true})
-	f.raw(t, operator, 9, producing4("t", wire.UUID{}, "", false))
+	f.raw(t, operator, 9, produceRequest("t", wire.UUID{}, "", false))
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -150,41 +151,41 @@ func TestRevokedWhileWaiting(t *testing.T) {
 	}
 }
 
-// TestNamesThatAreAlike: who may make a topic, and not see that another has nearly the same name, is not told which.
-func TestNamesThatAreAlike(t *testing.T) {
+// A name collision does not reveal the other topic to a client that may not describe it.
+func TestNameCollisionDoesNotLeak(t *testing.T) {
 	f := newFixture(t)
-	f.guard(t, acl.Options{})
+	f.enableACLs(t, acl.Options{})
 	f.create(t, "pay_roll")
 	f.allow(t, "alice", acl.Topic, "pay.roll", acl.Create)
 	req := &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: "pay.roll", NumPartitions: 1, ReplicationFactor: 1}}}
-	for _, told := range []bool{false, true} {
-		got := answerTo[*wire.CreateTopicsResponse](t, f, f.as("alice"), 7, req).Topics[0]
-		if got.ErrorCode != wire.CodeInvalidTopicException || strings.Contains(*got.ErrorMessage, "pay_roll") != told {
+	for _, revealed := range []bool{false, true} {
+		got := responseTo[*wire.CreateTopicsResponse](t, f, f.as("alice"), 7, req).Topics[0]
+		if got.ErrorCode != wire.CodeInvalidTopicException || strings.Contains(*got.ErrorMessage, "pay_roll") != revealed {
 			t.Errorf("%v: %s", got.ErrorCode, *got.ErrorMessage)
 		}
 		f.allow(t, "alice", acl.Topic, "pay_roll", acl.Describe)
 	}
 }
 
-// TestOldRulesAreForgotten, also by connections that are idle since: with thousands of rules, each change would cost megabytes for good.
-func TestOldRulesAreForgotten(t *testing.T) {
+// Idle connections must not pin old ACL snapshots, which take megabytes with thousands of ACLs.
+func TestOldACLSnapshotsAreFreed(t *testing.T) {
 	f := newFixture(t)
-	f.guard(t, acl.Options{})
+	f.enableACLs(t, acl.Options{})
 	f.allow(t, "alice", acl.Topic, "t", acl.Read)
 	s := f.as("alice")
 	old := weak.Make(f.Security.Authorizer.Set())
 	f.allow(t, "alice", acl.Topic, "u", acl.Read)
 	runtime.GC()
 	if old.Value() != nil {
-		t.Error("old rules are in memory")
+		t.Error("the old ACL snapshot is still reachable")
 	}
 	runtime.KeepAlive(s)
 }
 
-// TestOneDenyOfTwo: to take one rule away changes nothing about what the others say (CVE-2024-27309).
+// Deleting one ACL does not affect the others (CVE-2024-27309).
 func TestOneDenyOfTwo(t *testing.T) {
 	f := newFixture(t)
-	f.guard(t, acl.Options{})
+	f.enableACLs(t, acl.Options{})
 	rule := func(host string, p acl.Permission) acl.Rule {
 		return acl.Rule{Type: acl.Topic, Pattern: acl.Literal, Name: "t", Principal: "User:alice", Host: host, Op: acl.Read, Permission: p}
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// TestLargeRequestsAreForgotten: what a request for very many partitions needed is not kept for those after it.
-func TestLargeRequestsAreForgotten(t *testing.T) {
+// The memory of a request for very many partitions is not pooled.
+func TestLargeRequestsAreNotPooled(t *testing.T) {
 	if testenv.Race {
 		t.Skip("pools drop at random under the race detector")
 	}
@@ -28,7 +28,7 @@ func TestLargeRequestsAreForgotten(t *testing.T) {
 		},
 	} {
 		used := func() int {
-			for range 5 { // pools forget what nobody takes between two collections
+			for range 5 { // pools drop items that go unused for two collections
 				runtime.GC()
 				for range 10 {
 					if _, ok := f.do(t.Context(), request(1)); !ok {
@@ -48,7 +48,7 @@ func TestLargeRequestsAreForgotten(t *testing.T) {
 	}
 }
 
-// producingTo names partitions of a topic that there is not, with some bytes of records for each.
+// producingTo returns a produce request for a missing topic, with the given record bytes per partition.
 func producingTo(partitions, records int) []byte {
 	all := make([]wire.ProduceRequestPartition, partitions)
 	for i := range all {
@@ -57,22 +57,22 @@ func producingTo(partitions, records int) []byte {
 	return frameOf(9, &wire.ProduceRequest{Acks: 1, Topics: []wire.ProduceRequestTopic{{Partitions: all}}})
 }
 
-// TestPartitionsWithoutBatches: a few are told what is wrong with them. A request that is made of nothing else ends its connection, before any answer is made.
+// A few partitions without batches get errors. Very many close the connection before a response is built.
 func TestPartitionsWithoutBatches(t *testing.T) {
 	f := newFixture(t)
 	for _, c := range []struct {
 		partitions, records int
-		answered            bool
+		responded           bool
 	}{{maxEmptyPartitions, 0, true}, {maxEmptyPartitions + 1, 0, false}, {maxEmptyPartitions + 1, batch.HeaderSize, true}} {
 		out, ok := f.do(t.Context(), producingTo(c.partitions, c.records))
-		if ok != c.answered || ok && len(out) < 20*c.partitions {
-			t.Errorf("%d partitions with %d bytes each: answered %v, in %d bytes", c.partitions, c.records, ok, len(out))
+		if ok != c.responded || ok && len(out) < 20*c.partitions {
+			t.Errorf("%d partitions with %d bytes each: responded %v, with %d bytes", c.partitions, c.records, ok, len(out))
 		}
 	}
 }
 
-// TestRequestsThatNameTooMuch: whatever is named, and in however many lists, the connection ends before an answer is made.
-func TestRequestsThatNameTooMuch(t *testing.T) {
+// Too many elements, in any number of lists, close the connection before a response is built.
+func TestTooManyElements(t *testing.T) {
 	f := newFixture(t)
 	half := make([]int32, maxElements/2)
 	for _, c := range []struct {
@@ -89,8 +89,8 @@ func TestRequestsThatNameTooMuch(t *testing.T) {
 		}
 		frame.Release()
 	}
-	most := &wire.ListPartitionReassignmentsRequest{Topics: []wire.ListPartitionReassignmentsRequestTopic{{Name: "a", PartitionIndexes: make([]int32, maxElements-1)}}}
-	if _, ok := f.do(t.Context(), frameOf(0, most)); !ok {
-		t.Error("a request that names as much as it may is not answered")
+	limit := &wire.ListPartitionReassignmentsRequest{Topics: []wire.ListPartitionReassignmentsRequestTopic{{Name: "a", PartitionIndexes: make([]int32, maxElements-1)}}}
+	if _, ok := f.do(t.Context(), frameOf(0, limit)); !ok {
+		t.Error("a request at the limit got no response")
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// TestFailures: who guesses is held up for longer and longer, and can neither flood the log nor fill the memory.
-func TestFailures(t *testing.T) {
+// Password guessing gets growing delays, and can neither flood the log nor exhaust memory.
+func TestAuthFailures(t *testing.T) {
 	const first = 100 * time.Millisecond
 	for n, want := range map[int]time.Duration{1: first, 10: first, 11: 2 * first, 15: 6 * first, 19: time.Second, 1000: time.Second} {
 		if got := delayOf(first, n); got != want {
@@ -17,7 +17,7 @@ func TestFailures(t *testing.T) {
 		}
 	}
 	if got := delayOf(0, 1000) + delayOf(5*time.Second, 1000) - 5*time.Second; got != 0 {
-		t.Errorf("the setting is not kept to: %v", got)
+		t.Errorf("the configured delay is off by %v", got)
 	}
 	var log strings.Builder
 	f := &authFailures{logger: slog.New(slog.NewTextHandler(&log, nil))}
@@ -28,11 +28,11 @@ func TestFailures(t *testing.T) {
 	for range 100 {
 		f.log(r, "alice", "wrong password")
 	}
-	// A minute that ends meanwhile may say everything again.
+	// If the minute ends meanwhile, everything may be logged again.
 	if lines := strings.Count(log.String(), "\n"); lines < maxKinds || lines > 2*(maxKinds+4) || log.Len() > 1000*lines {
 		t.Errorf("%d lines, %d bytes", lines, log.Len())
 	}
 	if len(f.kinds) > maxKinds+1 {
-		t.Errorf("%d kinds are remembered", len(f.kinds))
+		t.Errorf("%d kinds are tracked", len(f.kinds))
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// TestOffsetsOfANewLeader: until its followers have said what they have, a new leader does not know how much was acknowledged. A smaller number than a
-// consumer has seen would tell it that records are lost, and a larger one may be cut off yet (KIP-207, redpanda 5090).
+// Until its followers have fetched, a new leader does not know how much was acknowledged. Too low an offset would look
+// like data loss to a consumer, and too high a one may still be truncated (KIP-207, Redpanda issue 5090).
 func TestOffsetsOfANewLeader(t *testing.T) {
 	f := newFixture(t)
 	p := f.partition(t)
@@ -24,7 +24,7 @@ func TestOffsetsOfANewLeader(t *testing.T) {
 	ask := func(version int16, ts int64) (wire.ErrorCode, int64) {
 		t.Helper()
 		var resp wire.ListOffsetsResponse
-		f.ask(t, version, &wire.ListOffsetsRequest{ReplicaID: -1, Topics: []wire.ListOffsetsRequestTopic{{Name: "t", Partitions: []wire.ListOffsetsRequestPartition{{CurrentLeaderEpoch: -1, Timestamp: ts}}}}}, &resp)
+		f.call(t, version, &wire.ListOffsetsRequest{ReplicaID: -1, Topics: []wire.ListOffsetsRequestTopic{{Name: "t", Partitions: []wire.ListOffsetsRequestPartition{{CurrentLeaderEpoch: -1, Timestamp: ts}}}}}, &resp)
 		return resp.Topics[0].Partitions[0].ErrorCode, resp.Topics[0].Partitions[0].Offset
 	}
 	expect := func(when string, version int16, ts int64, code wire.ErrorCode, want int64) {
@@ -33,7 +33,7 @@ func TestOffsetsOfANewLeader(t *testing.T) {
 			t.Errorf("%s, version %d, time %d: %v, %d; want %v, %d", when, version, ts, got, at, code, want)
 		}
 	}
-	add := func(ms int64) { // on this disk only
+	add := func(ms int64) { // flushed on the leader only
 		t.Helper()
 		var b batch.Builder
 		b.Add(time.UnixMilli(ms), nil, nil)
@@ -55,19 +55,19 @@ func TestOffsetsOfANewLeader(t *testing.T) {
 	}
 	expect("a new leader", 4, latestTimestamp, wire.CodeLeaderNotAvailable, -1)
 	expect("a new leader", 7, earliestTimestamp, wire.CodeNone, 0)
-	expect("a new leader", 7, 1001, wire.CodeNone, 1) // was committed before
+	expect("a new leader", 7, 1001, wire.CodeNone, 1) // committed earlier
 
 	follower := partition.Position{Broker: 1, Epoch: role.Epoch, LastEpoch: role.Epoch - 1, End: 4}
 	if _, err := (partition.Leader{Partition: p}).RecordFetch(follower, func(int32, int64) bool { return true }); err != nil {
 		t.Fatal(err)
 	}
 	for _, ts := range []int64{maxTimestamp, 2000} {
-		expect("its follower has all", 7, ts, wire.CodeNone, 3)
+		expect("follower caught up", 7, ts, wire.CodeNone, 3)
 	}
-	expect("its follower has all", 7, latestTimestamp, wire.CodeNone, 4)
+	expect("follower caught up", 7, latestTimestamp, wire.CodeNone, 4)
 	add(3000)
 	for _, ts := range []int64{maxTimestamp, 3000} {
-		expect("its follower has not got the last one", 7, ts, wire.CodeNone, -1)
+		expect("follower one record behind", 7, ts, wire.CodeNone, -1)
 	}
-	expect("its follower has not got the last one", 7, latestTimestamp, wire.CodeNone, 4)
+	expect("follower one record behind", 7, latestTimestamp, wire.CodeNone, 4)
 }

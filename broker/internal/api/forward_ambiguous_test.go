@@ -7,9 +7,9 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// TestDoneTwice: who has made a topic by a controller that was lost is not told by the next one that it was there before. What is wrong with a request
-// stays wrong.
-func TestDoneTwice(t *testing.T) {
+// If a failed controller may have created a topic, the next one's TOPIC_ALREADY_EXISTS becomes a timeout. Other errors
+// are unchanged.
+func TestMarkAmbiguous(t *testing.T) {
 	exists := "topic already exists: \"a\""
 	m := &wire.CreateTopicsResponse{Topics: []wire.CreateTopicsResponseTopic{
 		{Name: "a", ErrorCode: wire.CodeTopicAlreadyExists, ErrorMessage: &exists}, {Name: "b"}, {Name: "c", ErrorCode: wire.CodeInvalidPartitions},

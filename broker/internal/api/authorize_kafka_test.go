@@ -23,25 +23,25 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// unlikeKafka are the keys that are refused in another shape on purpose.
+// unlikeKafka lists the keys whose denials deliberately differ from Kafka's.
 var unlikeKafka = map[wire.Key]string{
-	wire.KeyCreateDelegationToken:      "there are no delegation tokens, so nobody is asked for a right to them",
-	wire.KeyRenewDelegationToken:       "the time of a token that is not there is -1, not 0",
-	wire.KeyExpireDelegationToken:      "the time of a token that is not there is -1, not 0",
-	wire.KeyListPartitionReassignments: "a refusal does not repeat what was asked",
+	wire.KeyCreateDelegationToken:      "delegation tokens are not supported, so no permission is checked",
+	wire.KeyRenewDelegationToken:       "a missing token's expiry time is -1, not 0",
+	wire.KeyExpireDelegationToken:      "a missing token's expiry time is -1, not 0",
+	wire.KeyListPartitionReassignments: "a denial does not echo the request",
 	wire.KeyAPIVersions:                "versions and features are StreamBus's own",
 }
 
-// startKafkaWithRules runs Apache Kafka with its authorizer, and gives the listener on which users log in by PLAIN, with the password pw, and the
-// one on which everything is allowed.
-func startKafkaWithRules(t *testing.T) (users, admin string) {
+// startKafkaWithACLs runs Apache Kafka with its authorizer. It returns a SASL/PLAIN listener for users with the
+// password pw, and one for a super user.
+func startKafkaWithACLs(t *testing.T) (users, admin string) {
 	t.Helper()
 	jars, err := filepath.Abs("../../../bin/clients/kafka-4")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(filepath.Join(jars, ".made")); err != nil {
-		t.Fatalf("Kafka's jars are not there: make test-clients installs them: %v", err)
+		t.Fatalf("Kafka's jars are missing; make test-clients installs them: %v", err)
 	}
 	var ports [3]string
 	for i, port := range freeport.Find(t, len(ports)) {
@@ -60,7 +60,7 @@ offsets.topic.replication.factor=1
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:ANONYMOUS
 sasl.enabled.mechanisms=PLAIN
-listener.name.users.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_nobody="pw" user_member="pw";
+listener.name.users.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_outsider="pw" user_member="pw";
 `, ports[0], ports[1], ports[2], t.TempDir())
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
@@ -78,16 +78,16 @@ listener.name.users.plain.sasl.jaas.config=org.apache.kafka.common.security.plai
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		_ = kafka.Process.Kill() // its data goes with it
+		_ = kafka.Process.Kill() // its data is discarded
 		_ = kafka.Wait()
 	})
 	return ports[2], ports[0]
 }
 
-// talk is a connection of a user to Kafka; "" is of nobody who logs in.
-type talk struct{ net.Conn }
+// kafkaConn is a connection to Kafka.
+type kafkaConn struct{ net.Conn }
 
-func connect(t *testing.T, addr, user string) talk {
+func connect(t *testing.T, addr, user string) kafkaConn {
 	t.Helper()
 	var c net.Conn
 	var err error
@@ -100,15 +100,15 @@ func connect(t *testing.T, addr, user string) talk {
 		}
 	}
 	t.Cleanup(func() { c.Close() })
-	k := talk{c}
+	k := kafkaConn{c}
 	if user != "" {
-		k.ask(t, 1, &wire.SASLHandshakeRequest{Mechanism: []byte("PLAIN")})
-		k.ask(t, 2, &wire.SASLAuthenticateRequest{AuthBytes: []byte("\x00" + user + "\x00pw")})
+		k.call(t, 1, &wire.SASLHandshakeRequest{Mechanism: []byte("PLAIN")})
+		k.call(t, 2, &wire.SASLAuthenticateRequest{AuthBytes: []byte("\x00" + user + "\x00pw")})
 	}
 	return k
 }
 
-func (c talk) ask(t *testing.T, version int16, m wire.Message) []byte {
+func (c kafkaConn) call(t *testing.T, version int16, m wire.Message) []byte {
 	t.Helper()
 	_ = c.SetDeadline(time.Now().Add(time.Minute))
 	h := wire.RequestHeader{Key: m.Key(), Version: version, CorrelationID: 7, ClientID: "test", HasClientID: true}
@@ -126,40 +126,40 @@ func (c talk) ask(t *testing.T, version int16, m wire.Message) []byte {
 	return out
 }
 
-// TestRefusedAsByKafka: who has no rights, or those to a group and a transactional ID of his own, is refused as Apache Kafka refuses him: by each
-// key in each version, field by field.
-func TestRefusedAsByKafka(t *testing.T) {
-	addr, admin := startKafkaWithRules(t)
+// A user without permissions, or with only its own group and transactional ID, is denied exactly as by Apache Kafka:
+// for each key and version, field by field.
+func TestDenialsMatchKafka(t *testing.T) {
+	addr, admin := startKafkaWithACLs(t)
 	f := newFixture(t)
 	f.AutoCreate = true
-	f.guard(t, acl.Options{})
+	f.enableACLs(t, acl.Options{})
 	operator := connect(t, admin, "")
 	for _, on := range []acl.Type{acl.Group, acl.TransactionalID} {
 		f.allow(t, "member", on, "own", acl.All)
-		operator.ask(t, 3, &wire.CreateACLsRequest{Creations: []wire.CreateACLsRequestCreation{{ResourceType: int8(on), ResourceName: "own",
+		operator.call(t, 3, &wire.CreateACLsRequest{Creations: []wire.CreateACLsRequestCreation{{ResourceType: int8(on), ResourceName: "own",
 			PatternType: int8(acl.Literal), Principal: "User:member", Host: "*", Operation: int8(acl.All), PermissionType: int8(acl.Allow)}}})
 	}
-	other := cmp.FilterPath(func(p cmp.Path) bool { // what two clusters never have in common, and words
+	other := cmp.FilterPath(func(p cmp.Path) bool { // cluster-specific fields and message texts
 		field := p.Last().String()
 		return strings.HasSuffix(field, "ErrorMessage") || strings.HasSuffix(field, "ClusterID") || strings.HasSuffix(field, "Brokers") ||
 			strings.HasSuffix(field, "ControllerID") || strings.HasSuffix(field, "ThrottleTimeMs") || field == ".held"
 	}, cmp.Ignore())
-	for _, user := range []string{"nobody", "member"} {
+	for _, user := range []string{"outsider", "member"} {
 		kafka := connect(t, addr, user)
-		for _, m := range asking("absent", wire.UUID{9}) {
+		for _, m := range sampleRequests("absent", wire.UUID{9}) {
 			k := m.Key()
 			if unlikeKafka[k] != "" || k == wire.KeySASLHandshake || k == wire.KeySASLAuthenticate || user == "member" && k == wire.KeyOffsetFetch {
-				continue // a group that was never there has no coordinator in Kafka yet
+				continue // Kafka has no coordinator yet for a new group
 			}
 			if all, ok := m.(*wire.DescribeUserSCRAMCredentialsRequest); ok && all.Users == nil {
-				continue // Kafka never answers it
+				continue // Kafka never responds to it
 			}
 			for v := table[k].min; v <= table[k].max; v++ {
 				if wire.Supported(k, v) != nil {
 					continue
 				}
-				theirs, ours := read(t, k, v, kafka.ask(t, v, m)), read(t, k, v, f.raw(t, f.as(user), v, m))
-				if diff := cmp.Diff(theirs, ours, other, cmpopts.EquateEmpty(), cmp.Exporter(func(reflect.Type) bool { return true })); diff != "" {
+				want, ours := read(t, k, v, kafka.call(t, v, m)), read(t, k, v, f.raw(t, f.as(user), v, m))
+				if diff := cmp.Diff(want, ours, other, cmpopts.EquateEmpty(), cmp.Exporter(func(reflect.Type) bool { return true })); diff != "" {
 					t.Errorf("%s, %v %d (-Kafka +StreamBus):\n%s", user, k, v, diff)
 				}
 			}

@@ -6,8 +6,8 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// TestAnswersOfKafka: what Apache Kafka 4.4.0 answers to requests that are not quite whole.
-func TestAnswersOfKafka(t *testing.T) {
+// The expected codes are Apache Kafka 4.4.0's for the same incomplete requests.
+func TestErrorCodesMatchKafka(t *testing.T) {
 	f := newFixture(t)
 	f.create(t, "t")
 	empty, x := "", "x"
@@ -18,27 +18,27 @@ func TestAnswersOfKafka(t *testing.T) {
 	}{
 		{"an id without an epoch", sent{4, &wire.InitProducerIDRequest{TransactionTimeoutMs: 1000, ProducerID: 5, ProducerEpoch: -1}}, wire.CodeInvalidRequest},
 		{"an epoch without an id", sent{4, &wire.InitProducerIDRequest{TransactionTimeoutMs: 1000, ProducerID: -1, ProducerEpoch: 5}}, wire.CodeInvalidRequest},
-		{"both, in a transaction", sent{4, &wire.InitProducerIDRequest{TransactionalID: &x, TransactionTimeoutMs: 1000, ProducerID: 5, ProducerEpoch: -1}}, wire.CodeInvalidRequest},
+		{"a transactional id without an epoch", sent{4, &wire.InitProducerIDRequest{TransactionalID: &x, TransactionTimeoutMs: 1000, ProducerID: 5, ProducerEpoch: -1}}, wire.CodeInvalidRequest},
 		{"both", sent{4, &wire.InitProducerIDRequest{TransactionTimeoutMs: 1000, ProducerID: 5, ProducerEpoch: 5}}, wire.CodeNone},
 		{"neither", sent{4, &wire.InitProducerIDRequest{TransactionTimeoutMs: 1000, ProducerID: -1, ProducerEpoch: -1}}, wire.CodeNone},
 		{"no protocol names", sent{5, &wire.SyncGroupRequest{GroupID: "g", MemberID: "m"}}, wire.CodeInconsistentGroupProtocol},
 		{"no protocol name", sent{5, &wire.SyncGroupRequest{GroupID: "g", MemberID: "m", ProtocolType: &x}}, wire.CodeInconsistentGroupProtocol},
 		{"no protocol type", sent{5, &wire.SyncGroupRequest{GroupID: "g", MemberID: "m", ProtocolName: &x}}, wire.CodeInconsistentGroupProtocol},
 		{"both names", sent{5, &wire.SyncGroupRequest{GroupID: "g", MemberID: "m", ProtocolType: &x, ProtocolName: &x}}, wire.CodeUnknownMemberID},
-		{"before there were names", sent{4, &wire.SyncGroupRequest{GroupID: "g", MemberID: "m"}}, wire.CodeUnknownMemberID},
+		{"version without names", sent{4, &wire.SyncGroupRequest{GroupID: "g", MemberID: "m"}}, wire.CodeUnknownMemberID},
 		{"an empty instance id", sent{1, &wire.ConsumerGroupHeartbeatRequest{GroupID: "g", MemberID: "m", InstanceID: &empty, RebalanceTimeoutMs: 1000,
 			SubscribedTopicNames: []string{"t"}, Topics: []wire.ConsumerGroupHeartbeatRequestTopic{}}}, wire.CodeInvalidRequest},
 		{"group \"\"", sent{3, &wire.FindCoordinatorRequest{KeyType: wire.CoordinatorGroup}}, wire.CodeNone},
 		{"transactional id \"\"", sent{3, &wire.FindCoordinatorRequest{KeyType: wire.CoordinatorTransaction}}, wire.CodeNone},
-		{"no coordinator's", sent{3, &wire.FindCoordinatorRequest{KeyType: 9}}, wire.CodeInvalidRequest},
-		{"there already, on three brokers", creating("t", 1, 3), wire.CodeTopicAlreadyExists},
-		{"there already, without partitions", creating("t", 0, 1), wire.CodeTopicAlreadyExists},
-		{"there already, with a bad setting", creating("t", 1, 1, wire.CreateTopicsRequestConfig{Name: "no.such", Value: &x}), wire.CodeTopicAlreadyExists},
-		{"a bad name, on three brokers", creating("a/b", 0, 3), wire.CodeInvalidTopicException},
-		{"new, on three brokers", creating("u", 1, 3), wire.CodeInvalidReplicationFactor},
+		{"unknown coordinator type", sent{3, &wire.FindCoordinatorRequest{KeyType: 9}}, wire.CodeInvalidRequest},
+		{"existing topic, three replicas", creating("t", 1, 3), wire.CodeTopicAlreadyExists},
+		{"existing topic, no partitions", creating("t", 0, 1), wire.CodeTopicAlreadyExists},
+		{"existing topic, invalid setting", creating("t", 1, 1, wire.CreateTopicsRequestConfig{Name: "no.such", Value: &x}), wire.CodeTopicAlreadyExists},
+		{"invalid name, three replicas", creating("a/b", 0, 3), wire.CodeInvalidTopicException},
+		{"new topic, three replicas", creating("u", 1, 3), wire.CodeInvalidReplicationFactor},
 	} {
 		resp := wire.NewResponse(c.m.Key())
-		f.ask(t, c.version, c.m, resp)
+		f.call(t, c.version, c.m, resp)
 		var got wire.ErrorCode
 		switch m := resp.(type) {
 		case *wire.InitProducerIDResponse:
@@ -62,7 +62,7 @@ func creating(name string, partitions int32, replicas int16, settings ...wire.Cr
 	return sent{5, &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: name, NumPartitions: partitions, ReplicationFactor: replicas, Configs: settings}}}}
 }
 
-// TestOneLogDirectory: of the moves between log directories there is the one to where the partition lies.
+// AlterReplicaLogDirs accepts only the replica's current directory.
 func TestOneLogDirectory(t *testing.T) {
 	f := newFixture(t)
 	f.create(t, "t")
@@ -73,7 +73,7 @@ func TestOneLogDirectory(t *testing.T) {
 			"/else": {wire.CodeLogDirNotFound, wire.CodeLogDirNotFound, wire.CodeLogDirNotFound},
 		} {
 			var resp wire.AlterReplicaLogDirsResponse
-			f.ask(t, version, &wire.AlterReplicaLogDirsRequest{Dirs: []wire.AlterReplicaLogDirsRequestDir{
+			f.call(t, version, &wire.AlterReplicaLogDirsRequest{Dirs: []wire.AlterReplicaLogDirsRequestDir{
 				{Path: path, Topics: []wire.AlterReplicaLogDirsRequestTopic{{Name: "t", Partitions: []int32{0, 9}}, {Name: "none", Partitions: []int32{0}}}}}}, &resp)
 			got := [3]wire.ErrorCode{resp.Results[0].Partitions[0].ErrorCode, resp.Results[0].Partitions[1].ErrorCode, resp.Results[1].Partitions[0].ErrorCode}
 			if got != want {
@@ -83,17 +83,17 @@ func TestOneLogDirectory(t *testing.T) {
 	}
 }
 
-// TestNoDelegationTokens: each request about them is answered, as by a Kafka on a connection without a login.
+// Delegation token requests get Kafka's response for an unauthenticated connection.
 func TestNoDelegationTokens(t *testing.T) {
 	f := newFixture(t)
 	var made wire.CreateDelegationTokenResponse
-	f.ask(t, 3, &wire.CreateDelegationTokenRequest{MaxLifetimeMs: -1}, &made)
+	f.call(t, 3, &wire.CreateDelegationTokenRequest{MaxLifetimeMs: -1}, &made)
 	var renewed wire.RenewDelegationTokenResponse
-	f.ask(t, 2, &wire.RenewDelegationTokenRequest{HMAC: []byte("x")}, &renewed)
+	f.call(t, 2, &wire.RenewDelegationTokenRequest{HMAC: []byte("x")}, &renewed)
 	var expired wire.ExpireDelegationTokenResponse
-	f.ask(t, 2, &wire.ExpireDelegationTokenRequest{HMAC: []byte("x")}, &expired)
+	f.call(t, 2, &wire.ExpireDelegationTokenRequest{HMAC: []byte("x")}, &expired)
 	var all wire.DescribeDelegationTokenResponse
-	f.ask(t, 3, &wire.DescribeDelegationTokenRequest{}, &all)
+	f.call(t, 3, &wire.DescribeDelegationTokenRequest{}, &all)
 	for _, code := range []wire.ErrorCode{made.ErrorCode, renewed.ErrorCode, expired.ErrorCode, all.ErrorCode} {
 		if code != wire.CodeDelegationTokenRequestNotAllowed {
 			t.Errorf("%v, %v, %v, %v", made.ErrorCode, renewed.ErrorCode, expired.ErrorCode, all.ErrorCode)

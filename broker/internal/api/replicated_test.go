@@ -11,8 +11,8 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// copied makes a topic of one partition, which a second broker has, too.
-func (f *fixture) copied(t *testing.T, s topics.Spec) (*topics.Topic, *partition.Partition) {
+// replicated creates a topic whose partition 0 has an in-sync follower.
+func (f *fixture) replicated(t *testing.T, s topics.Spec) (*topics.Topic, *partition.Partition) {
 	t.Helper()
 	topic, err := f.Topics.Create(t.Context(), s)
 	if err != nil {
@@ -26,26 +26,26 @@ func (f *fixture) copied(t *testing.T, s topics.Spec) (*topics.Topic, *partition
 	return topic, p
 }
 
-// TestLateReplicas: what the followers do not have in time is not acknowledged (A1), whoever brings it.
-func TestLateReplicas(t *testing.T) {
+// Records that are not replicated in time are not acknowledged (A1), for producers and mirrors alike.
+func TestProduceReplicationTimeout(t *testing.T) {
 	for who, c := range map[string]struct{ id, copy string }{"a producer": {"", "false"}, "a mirror": {MirrorID, "true"}} {
 		t.Run(who, func(t *testing.T) {
 			f := newFixture(t)
 			f.Cluster = new(members.Cluster)
-			f.copied(t, topics.Spec{Name: "late", Partitions: 1, Settings: map[string]string{"mirror.enable": c.copy}})
-			req := producing4("late", wire.UUID{}, c.id, false)
+			f.replicated(t, topics.Spec{Name: "late", Partitions: 1, Settings: map[string]string{"mirror.enable": c.copy}})
+			req := produceRequest("late", wire.UUID{}, c.id, false)
 			req.TimeoutMs = 1
 			var resp wire.ProduceResponse
-			f.ask(t, 9, req, &resp)
+			f.call(t, 9, req, &resp)
 			if got := resp.Topics[0].Partitions[0]; got.ErrorCode != wire.CodeRequestTimedOut || got.BaseOffset != int64(batch.NoOffset) {
-				t.Errorf("it is told %v, offset %d", got.ErrorCode, got.BaseOffset)
+				t.Errorf("got %v, offset %d", got.ErrorCode, got.BaseOffset)
 			}
 		})
 	}
 }
 
-// TestTopicMadeAgainIsKnown: a name is that of the newest topic, whatever this broker has still to do for the one before.
-func TestTopicMadeAgainIsKnown(t *testing.T) {
+// A name resolves to the newest topic, even while this broker still has the previous one open.
+func TestLatestTopicAfterRecreation(t *testing.T) {
 	here, newest := newFixture(t), newFixture(t)
 	here.create(t, "t")
 	newest.create(t, "t")
@@ -55,17 +55,17 @@ func TestTopicMadeAgainIsKnown(t *testing.T) {
 	}
 }
 
-// TestEpochEndsWhereTheLogDoes: who writes on finds out by it what is there and not committed yet.
+// The current epoch ends at the log end, so that a writer can see the uncommitted records.
 func TestEpochEndsWhereTheLogDoes(t *testing.T) {
 	f := newFixture(t)
-	_, p := f.copied(t, topics.Spec{Name: "late", Partitions: 1})
+	_, p := f.replicated(t, topics.Spec{Name: "late", Partitions: 1})
 	var b batch.Builder
 	b.Add(time.Now(), nil, []byte("x"))
 	if _, err := p.AppendLocal(b.Batch(), nil, nil); err != nil {
 		t.Fatal(err)
 	}
 	var resp wire.OffsetForLeaderEpochResponse
-	f.ask(t, 4, &wire.OffsetForLeaderEpochRequest{ReplicaID: -1, Topics: []wire.OffsetForLeaderEpochRequestTopic{
+	f.call(t, 4, &wire.OffsetForLeaderEpochRequest{ReplicaID: -1, Topics: []wire.OffsetForLeaderEpochRequestTopic{
 		{Name: "late", Partitions: []wire.OffsetForLeaderEpochRequestPartition{{CurrentLeaderEpoch: -1, LeaderEpoch: int32(p.Epoch())}}},
 	}}, &resp)
 	if got := resp.Topics[0].Partitions[0]; got.EndOffset != 1 || p.HighWatermark() != 0 {

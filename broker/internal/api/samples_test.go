@@ -9,9 +9,10 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// asking gives at least one request of each key that names things, and says them out: topic P-t with that ID, group P-g, consumer group P-c,
-// transactional ID P-x, user P-u, whatever the prefix P; and group and transactional ID own, and group P-re, which subscribes by a regular expression.
-func asking(p string, id wire.UUID) []wire.Message {
+// sampleRequests returns at least one request for each key. With prefix P, they name topic P-t with the given ID,
+// classic group P-g, consumer group P-c, transactional ID P-x, user P-u, group P-re with a regex subscription, and the
+// group and transactional ID "own".
+func sampleRequests(p string, id wire.UUID) []wire.Message {
 	t, g, c, x, u := p+"-t", p+"-g", p+"-c", p+"-x", p+"-u"
 	member, fresh, pattern, setting, value, user := "m", p+"-new", p+".*", "retention.ms", "1000", "user"
 	one := []int32{0}
@@ -20,7 +21,7 @@ func asking(p string, id wire.UUID) []wire.Message {
 	adding := []wire.AddPartitionsToTxnRequestTopic{{Name: t, Partitions: one}}
 	pending := []wire.TxnOffsetCommitRequestTopic{{Name: t, TopicID: id, Partitions: []wire.TxnOffsetCommitRequestPartition{{CommittedOffset: 1}}}}
 	return []wire.Message{
-		producing4(t, id, x, true), producing4(t, id, "own", true), producing4(t, id, "", false),
+		produceRequest(t, id, x, true), produceRequest(t, id, "own", true), produceRequest(t, id, "", false),
 		&wire.FetchRequest{ReplicaID: -1, MaxBytes: 1000, SessionEpoch: -1, Topics: []wire.FetchRequestTopic{{Name: []byte(t), TopicID: id, Partitions: []wire.FetchRequestPartition{{CurrentLeaderEpoch: -1, PartitionMaxBytes: 1000}}}}},
 		&wire.ListOffsetsRequest{ReplicaID: -1, Topics: []wire.ListOffsetsRequestTopic{{Name: t, Partitions: []wire.ListOffsetsRequestPartition{{CurrentLeaderEpoch: -1, Timestamp: -1}}}}},
 		&wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: &t}}, AllowAutoTopicCreation: true, IncludeClusterAuthorizedOperations: true, IncludeTopicAuthorizedOperations: true},
@@ -88,8 +89,8 @@ func asking(p string, id wire.UUID) []wire.Message {
 	}
 }
 
-// producing4 is a produce request of one batch, which may be part of a transaction whether or not the request names one.
-func producing4(topic string, id wire.UUID, transaction string, transactional bool) *wire.ProduceRequest {
+// produceRequest returns a request with one batch, which may be transactional whether or not the request has an ID.
+func produceRequest(topic string, id wire.UUID, transaction string, transactional bool) *wire.ProduceRequest {
 	b := batch.Builder{ProducerID: 7, Sequenced: true, Transactional: transactional}
 	b.Add(time.UnixMilli(1), nil, []byte("v"))
 	req := &wire.ProduceRequest{Acks: -1, Topics: []wire.ProduceRequestTopic{{Name: []byte(topic), TopicID: id, Partitions: []wire.ProduceRequestPartition{{Records: b.Batch()}}}}}
@@ -99,15 +100,15 @@ func producing4(topic string, id wire.UUID, transaction string, transactional bo
 	return req
 }
 
-// TestAskingIsWhole: a key that is served and not asked for would escape the tests of rights.
-func TestAskingIsWhole(t *testing.T) {
-	asked := map[wire.Key]bool{}
-	for _, m := range asking("p", wire.UUID{1}) {
-		asked[m.Key()] = true
+// A served key without a sample request would escape the authorization tests.
+func TestSampleRequestsCoverAllKeys(t *testing.T) {
+	requested := map[wire.Key]bool{}
+	for _, m := range sampleRequests("p", wire.UUID{1}) {
+		requested[m.Key()] = true
 	}
 	for _, r := range Served() {
-		if !asked[r.Key] {
-			t.Errorf("%v is not asked for", r.Key)
+		if !requested[r.Key] {
+			t.Errorf("%v has no sample request", r.Key)
 		}
 	}
 }

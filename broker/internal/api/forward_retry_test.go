@@ -10,8 +10,8 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// TestTheNextControllerGoesOn: what one controller has left undone the next one is asked for, and nothing else.
-func TestTheNextControllerGoesOn(t *testing.T) {
+// The next controller gets exactly the items that the previous one left unfinished.
+func TestForwardRetriesUnfinishedItems(t *testing.T) {
 	f := newFixture(t)
 	const version = 7
 	topic := func(name string, code wire.ErrorCode) wire.CreateTopicsResponseTopic {
@@ -30,31 +30,31 @@ func TestTheNextControllerGoesOn(t *testing.T) {
 	who := f.session.(*session).caller
 	who.key = wire.KeyCreateTopics
 	r := &request{caller: who, ctx: t.Context(), s: f.Server, version: version, body: body, frame: frame}
-	lost := errors.New("nobody is the controller")
-	type turn struct {
-		asked string // the names of the topics
-		again bool
-		says  []wire.CreateTopicsResponseTopic // nil: nothing, for so long that the time is up
+	lost := errors.New("no controller")
+	type attempt struct {
+		requested string // topic names
+		repeat    bool
+		results   []wire.CreateTopicsResponseTopic // nil: time out
 	}
 	for name, c := range map[string]struct {
-		partial wire.Message
-		slots   []turn
-		want    []wire.ErrorCode
+		partial  wire.Message
+		attempts []attempt
+		want     []wire.ErrorCode
 	}{
-		"the third does the last": {nil, []turn{
+		"three controllers": {nil, []attempt{
 			{"abcd", false, []wire.CreateTopicsResponseTopic{topic("a", wire.CodeNone), topic("b", wire.CodeNotController), topic("c", wire.CodeTopicAlreadyExists), topic("d", wire.CodeNotController)}},
 			{"bd", false, []wire.CreateTopicsResponseTopic{topic("b", wire.CodeTopicAlreadyExists), topic("d", wire.CodeNotController)}},
 			{"d", false, []wire.CreateTopicsResponseTopic{topic("d", wire.CodeNone)}},
 		}, []wire.ErrorCode{wire.CodeNone, wire.CodeTopicAlreadyExists, wire.CodeTopicAlreadyExists, wire.CodeNone}},
-		"this broker began": {&wire.CreateTopicsResponse{Topics: []wire.CreateTopicsResponseTopic{
-			topic("a", wire.CodeNone), topic("b", wire.CodeNone), topic("c", wire.CodeNone), topic("d", wire.CodeNotController)}}, []turn{
+		"started on this broker": {&wire.CreateTopicsResponse{Topics: []wire.CreateTopicsResponseTopic{
+			topic("a", wire.CodeNone), topic("b", wire.CodeNone), topic("c", wire.CodeNone), topic("d", wire.CodeNotController)}}, []attempt{
 			{"d", false, []wire.CreateTopicsResponseTopic{topic("d", wire.CodeNone)}},
 		}, make([]wire.ErrorCode, 4)},
-		"one is lost before it answers": {nil, []turn{
+		"a controller fails before responding": {nil, []attempt{
 			{"abcd", false, []wire.CreateTopicsResponseTopic{topic("a", wire.CodeTopicAlreadyExists), topic("b", wire.CodeNotController), topic("c", wire.CodeNone), topic("d", wire.CodeNone)}},
 			{"b", true, []wire.CreateTopicsResponseTopic{topic("b", wire.CodeTopicAlreadyExists)}},
 		}, []wire.ErrorCode{wire.CodeTopicAlreadyExists, wire.CodeRequestTimedOut, wire.CodeNone, wire.CodeNone}},
-		"there is no other": {nil, []turn{
+		"no next controller": {nil, []attempt{
 			{"abcd", false, []wire.CreateTopicsResponseTopic{topic("a", wire.CodeNone), topic("b", wire.CodeNone), topic("c", wire.CodeNone), topic("d", wire.CodeNotController)}},
 			{"d", false, nil},
 		}, []wire.ErrorCode{wire.CodeNone, wire.CodeNone, wire.CodeNone, wire.CodeNotController}},
@@ -63,24 +63,24 @@ func TestTheNextControllerGoesOn(t *testing.T) {
 			got, err := forwardWithRetry(t.Context(), r, c.partial, func(body []byte) ([]byte, bool, error) {
 				h, body, err := wire.DecodeRequestHeader(body)
 				var ask wire.CreateTopicsRequest
-				if err := errors.Join(err, wire.Decode(&ask, h.Version, body)); err != nil || len(c.slots) == 0 {
+				if err := errors.Join(err, wire.Decode(&ask, h.Version, body)); err != nil || len(c.attempts) == 0 {
 					t.Fatalf("%v; %+v", err, ask)
 				}
-				now, names := c.slots[0], ""
-				c.slots = c.slots[1:]
+				now, names := c.attempts[0], ""
+				c.attempts = c.attempts[1:]
 				for _, one := range ask.Topics {
 					names += one.Name
 				}
-				if names != now.asked {
-					t.Errorf("topics %s are asked for, want %s", names, now.asked)
+				if names != now.requested {
+					t.Errorf("requested topics %s, want %s", names, now.requested)
 				}
-				if now.says == nil {
+				if now.results == nil {
 					return nil, false, lost
 				}
-				return wire.AppendResponseFrame(nil, h.CorrelationID, &wire.CreateTopicsResponse{Topics: now.says}, version)[wire.SizePrefixBytes:], now.again, nil
+				return wire.AppendResponseFrame(nil, h.CorrelationID, &wire.CreateTopicsResponse{Topics: now.results}, version)[wire.SizePrefixBytes:], now.repeat, nil
 			})
-			if err != nil || len(c.slots) > 0 {
-				t.Fatalf("%v; %d more were to be asked", err, len(c.slots))
+			if err != nil || len(c.attempts) > 0 {
+				t.Fatalf("%v; %d attempts were not made", err, len(c.attempts))
 			}
 			for i, one := range got.(*wire.CreateTopicsResponse).Topics {
 				if one.Name != ask.Topics[i].Name || one.ErrorCode != c.want[i] {
@@ -107,14 +107,14 @@ func each[S, T any](all []S, f func(S) T) (out []T) {
 	return out
 }
 
-// TestWhatIsLeft has each kind of change half done, or not at all where it is done as a whole.
-func TestWhatIsLeft(t *testing.T) {
+// TestTrimToUnfinished leaves each kind of request half applied, or not applied if it is atomic.
+func TestTrimToUnfinished(t *testing.T) {
 	type codes = []wire.ErrorCode
 	const done, open, later = wire.CodeNone, wire.CodeNotController, wire.CodePolicyViolation
 	tried := map[wire.Key]bool{}
 	for _, c := range []struct {
-		ask    func(names []string) wire.Message
-		answer func(codes) wire.Message
+		ask      func(names []string) wire.Message
+		response func(codes) wire.Message
 	}{
 		{func(n []string) wire.Message {
 			return &wire.CreateTopicsRequest{Topics: each(n, func(n string) wire.CreateTopicsRequestTopic { return wire.CreateTopicsRequestTopic{Name: n} })}
@@ -193,36 +193,37 @@ func TestWhatIsLeft(t *testing.T) {
 		{nil, func(c codes) wire.Message { return &wire.AddRaftVoterResponse{ErrorCode: c[0]} }},
 		{nil, func(c codes) wire.Message { return &wire.RemoveRaftVoterResponse{ErrorCode: c[0]} }},
 	} {
-		partial, next, want := c.answer(codes{open}), c.answer(codes{later}), c.answer(codes{later})
+		partial, next, want := c.response(codes{open}), c.response(codes{later}), c.response(codes{later})
 		key := partial.Key()
 		tried[key] = true
 		ask := wire.NewRequest(key)
 		if c.ask != nil {
-			partial, want = c.answer(codes{done, open}), c.answer(codes{done, later})
+			partial, want = c.response(codes{done, open}), c.response(codes{done, later})
 			ask = c.ask([]string{"a", "b"})
 		}
 		fill := trimToUnfinished(ask, partial)
 		if fill == nil {
-			t.Errorf("%v: nothing is left", key)
+			t.Errorf("%v: no unfinished items", key)
 			continue
 		}
 		if c.ask != nil && !reflect.DeepEqual(ask, c.ask([]string{"b"})) {
-			t.Errorf("%v: %+v is asked for again", key, ask)
+			t.Errorf("%v: retries %+v", key, ask)
 		}
 		if got := fill(next); !reflect.DeepEqual(got, want) {
 			t.Errorf("%v: %+v, want %+v", key, got, want)
 		}
-		if trimToUnfinished(ask, c.answer(codes{later})) != nil {
-			t.Errorf("%v: what was refused is asked for again", key)
+		if trimToUnfinished(ask, c.response(codes{later})) != nil {
+			t.Errorf("%v: a refused item is retried", key)
 		}
 	}
 	for key := range controllerKeys {
 		switch key {
-		case wire.KeyListPartitionReassignments, wire.KeyDescribeQuorum: // change nothing
-		case wire.KeyElectLeaders, wire.KeyAlterPartitionReassignments: // have no answer where there is no controller
+		case wire.KeyListPartitionReassignments, wire.KeyDescribeQuorum: // read-only
+		// return an error instead of a response without a controller
+		case wire.KeyElectLeaders, wire.KeyAlterPartitionReassignments:
 		default:
 			if !tried[key] {
-				t.Errorf("%v: nobody knows what is left of it", key)
+				t.Errorf("%v: trimToUnfinished is not tested", key)
 			}
 		}
 	}

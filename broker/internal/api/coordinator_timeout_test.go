@@ -16,26 +16,27 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// TestLateCoordinators: whoever asks a coordinator hears of it when the replicas do not have in time what it wrote down.
-func TestLateCoordinators(t *testing.T) {
+// Every coordinator request gets a retriable error when its records are not replicated in time.
+func TestCoordinatorReplicationTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		if _, err := f.Topics.Create(t.Context(), topics.Spec{Name: "t", Partitions: 1}); err != nil {
 			t.Fatal(err)
 		}
 		commit := &wire.OffsetCommitRequest{GroupID: "g", GenerationID: -1, Topics: []wire.OffsetCommitRequestTopic{{Name: "t", Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: 1}}}}}
-		f.ask(t, 8, commit, new(wire.OffsetCommitResponse))
+		f.call(t, 8, commit, new(wire.OffsetCommitResponse))
 		id, ids := "x", []wire.InitProducerIDResponse{{}, {}, {}}
 		for i, id := range []string{"a", "b", "c"} {
-			f.ask(t, 4, &wire.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMs: 60_000, ProducerID: -1, ProducerEpoch: -1}, &ids[i])
+			f.call(t, 4, &wire.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMs: 60_000, ProducerID: -1, ProducerEpoch: -1}, &ids[i])
 		}
 		add := func(i int, id string) *wire.AddPartitionsToTxnRequest {
 			return &wire.AddPartitionsToTxnRequest{TransactionalID: id, ProducerID: ids[i].ProducerID, ProducerEpoch: ids[i].ProducerEpoch, Topics: []wire.AddPartitionsToTxnRequestTopic{{Name: "t", Partitions: []int32{0}}}}
 		}
-		f.ask(t, 3, add(1, "b"), new(wire.AddPartitionsToTxnResponse))
+		f.call(t, 3, add(1, "b"), new(wire.AddPartitionsToTxnResponse))
 
 		f.Cluster = new(members.Cluster)
-		for _, name := range []string{topics.OffsetsTopic, topics.TransactionsTopic} { // another broker has them by now, and does not ask for anything
+		// add an in-sync follower that never fetches
+		for _, name := range []string{topics.OffsetsTopic, topics.TransactionsTopic} {
 			p, err := f.Topics.Topic(name).Partition(0)
 			if err != nil {
 				t.Fatal(err)
@@ -61,13 +62,13 @@ func TestLateCoordinators(t *testing.T) {
 		} {
 			out, ok := f.do(ctx, frameOf(x.version, x.req))
 			if !ok {
-				t.Errorf("%v is not answered", x.req.Key())
+				t.Errorf("%v got no response", x.req.Key())
 				ctx, cancel = context.WithTimeout(t.Context(), time.Hour)
 				defer cancel()
 				continue
 			}
 			resp := wire.NewResponse(x.req.Key())
-			readAnswer(t, out, x.version, resp)
+			decodeResponse(t, out, x.version, resp)
 			if x.code(resp); code != wire.CodeNotCoordinator {
 				t.Errorf("%v: %v", x.req.Key(), code)
 			}
@@ -75,12 +76,12 @@ func TestLateCoordinators(t *testing.T) {
 	})
 }
 
-// TestNobodyMakesTheTopic: the first group of a cluster may come while there is no controller to make __consumer_offsets.
-func TestNobodyMakesTheTopic(t *testing.T) {
+// A cluster's first group may arrive while there is no controller to create __consumer_offsets.
+func TestAddOffsetsWithoutAController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		f.Cluster = new(members.Cluster)
-		c, err := txn.Open(t.Context(), txn.Options{Logs: transactionLogs(f.Topics), Sink: nowhere{}, IDs: f.Store, OffsetsPartition: func(ctx context.Context, _ string) (at txn.TopicPartition, err error) {
+		c, err := txn.Open(t.Context(), txn.Options{Logs: transactionLogs(f.Topics), Sink: discardMarkers{}, IDs: f.Store, OffsetsPartition: func(ctx context.Context, _ string) (at txn.TopicPartition, err error) {
 			<-ctx.Done()
 			return at, ctx.Err()
 		}})
@@ -93,12 +94,12 @@ func TestNobodyMakesTheTopic(t *testing.T) {
 		defer cancel()
 		_, ok := f.do(ctx, frameOf(3, &wire.AddOffsetsToTxnRequest{TransactionalID: "x", GroupID: "g"}))
 		if !ok || ctx.Err() != nil {
-			t.Error("it is not answered")
+			t.Error("no response")
 		}
 	})
 }
 
-// TestCoordinatorsWithoutAController: who looks for many coordinators waits once for a controller that is not there.
+// A request for many coordinators waits only once for a missing controller.
 func TestCoordinatorsWithoutAController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
@@ -108,16 +109,16 @@ func TestCoordinatorsWithoutAController(t *testing.T) {
 		go func() {
 			over <- f.Store.Decide(t.Context(), func(*meta.Image) ([]meta.Change, error) {
 				close(decides)
-				<-decided // nobody else can change anything
+				<-decided // blocks all other metadata changes
 				return nil, nil
 			})
 		}()
 		<-decides
 		began := time.Now()
 		var resp wire.FindCoordinatorResponse
-		f.ask(t, 4, &wire.FindCoordinatorRequest{CoordinatorKeys: []string{"a", "b", "c"}}, &resp)
+		f.call(t, 4, &wire.FindCoordinatorRequest{CoordinatorKeys: []string{"a", "b", "c"}}, &resp)
 		if took := time.Since(began); took != controlTimeout || len(resp.Coordinators) != 3 {
-			t.Errorf("%d answers after %v", len(resp.Coordinators), took)
+			t.Errorf("%d results after %v", len(resp.Coordinators), took)
 		}
 		for _, c := range resp.Coordinators {
 			if c.ErrorCode != wire.CodeCoordinatorNotAvailable {
