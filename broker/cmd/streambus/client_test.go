@@ -38,7 +38,7 @@ func TestClientConfigs(t *testing.T) {
 	}
 }
 
-// TestClientConfigsShortenRecovery pins the settings for which docs/operations/cluster.md gives measured gaps.
+// TestClientConfigsShortenRecovery pins the settings for which docs/operations/tuning.md gives measured gaps.
 func TestClientConfigsShortenRecovery(t *testing.T) {
 	for kind, want := range map[string][]string{
 		"java":       {"\nrequest.timeout.ms=5000\n", "\nsocket.connection.setup.timeout.ms=2000\n", "\nsocket.connection.setup.timeout.max.ms=5000\n"},
