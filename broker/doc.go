@@ -10,7 +10,9 @@
 // The program and its client side:
 //
 //	cmd/streambus          the command line: flags, signals, exit codes
-//	admin                  the Kafka admin client behind the commands, including mirroring
+//	admin                  the Kafka admin client behind the commands
+//	admin/internal/mirror  mirrors topics from another cluster
+//	admin/internal/layout  text formats of records
 //
 // Serving clients, under internal/:
 //
@@ -41,6 +43,7 @@
 //	txn/remote             transaction markers and verification across brokers
 //	statelog               logs partition state changes
 //	immutable              persistent collections for metadata images
+//	timerqueue             the timer queue of both coordinators
 //
 // Clustering, under internal/:
 //

@@ -115,7 +115,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "more than one authentication failure per second on listener {{ $labels.listener }} of {{ $labels.instance }}: stale credentials or password guessing"
-          do: "The broker's log has the user, address and reason (login refused)."
+          do: "The broker's log has the user, address and reason (authentication failed)."
 
       - alert: StreamBusDiskFillsUp
         expr: predict_linear(streambus_disk_free_bytes[6h], 24 * 3600) < streambus_disk_reserve_bytes and streambus_disk_free_bytes >= 0
