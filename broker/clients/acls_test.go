@@ -16,8 +16,9 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 )
 
-// startRuled runs a broker on which access rules count, and whoever comes may change them. It gives its address.
-func startRuled(t *testing.T) string {
+// startWithACLs starts a broker with the authorizer enabled and anonymous clients as super users, and returns its
+// address.
+func startWithACLs(t *testing.T) string {
 	t.Helper()
 	c, err := config.Load(config.Sources{DataDir: t.TempDir(), Set: []string{
 		"listeners=PLAINTEXT://127.0.0.1:0", "http.listeners=", "commit.log.file.bytes=2097152", "commit.log.files=2", "log.reserve.bytes=0",
@@ -38,9 +39,9 @@ func startRuled(t *testing.T) string {
 	return b.Addr().String()
 }
 
-// TestRulesByKafkaACLs: kafka-acls, and Java's admin client below it, make, list and delete rules as they do on Apache Kafka.
-func TestRulesByKafkaACLs(t *testing.T) {
-	jars, addr := requireJars(t, "kafka-4"), startRuled(t)
+// TestACLsWithKafkaACLs creates, lists and deletes ACLs with kafka-acls, and thus with Java's admin client.
+func TestACLsWithKafkaACLs(t *testing.T) {
+	jars, addr := requireJars(t, "kafka-4"), startWithACLs(t)
 	for _, c := range []struct {
 		args string
 		want []string
@@ -72,29 +73,30 @@ func TestRulesByKafkaACLs(t *testing.T) {
 	}
 }
 
-// TestRulesByPython: so do the admin clients of confluent-kafka and kafka-python.
-func TestRulesByPython(t *testing.T) {
+// TestACLsWithPython does the same with the admin clients of confluent-kafka and kafka-python.
+func TestACLsWithPython(t *testing.T) {
 	dir, err := require("python")
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, filepath.Join(dir, "bin", "python"), "python/acls.py", startRuled(t)).CombinedOutput()
+	out, err := exec.CommandContext(ctx, filepath.Join(dir, "bin", "python"), "python/acls.py", startWithACLs(t)).CombinedOutput()
 	if err != nil || strings.Count(string(out), "\tpass") != 2 {
 		t.Errorf("%v:\n%s", err, out)
 	}
 }
 
-// TestUsersByKafkaConfigs: kafka-configs makes a user, who can then log in, lists him, and deletes him.
-func TestUsersByKafkaConfigs(t *testing.T) {
-	jars, g := requireJars(t, "kafka-4"), startGuarded(t)
+// TestUsersWithKafkaConfigs creates, describes and deletes a SCRAM user with kafka-configs, and checks authentication
+// after each step.
+func TestUsersWithKafkaConfigs(t *testing.T) {
+	jars, g := requireJars(t, "kafka-4"), startSASLBroker(t)
 	file := filepath.Join(t.TempDir(), "client.properties")
-	text := strings.ReplaceAll(g.run("", "client", "config", "--for", "java", "--user", "alice", "--listener", "S512"), "PASSWORD", inJAAS(thePassword))
+	text := strings.ReplaceAll(g.run("", "client", "config", "--for", "java", "--user", "alice", "--listener", "S512"), "PASSWORD", inJAAS(testPassword))
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	franz := visitors[len(visitors)-2]
+	franz := clientKinds[len(clientKinds)-2]
 	for _, c := range []struct{ args, want, in string }{
 		{"--alter --add-config SCRAM-SHA-512=[iterations=8192,password=builder]", "Completed updating config for user bob", "in 1"},
 		{"--describe", "SCRAM-SHA-512=iterations=8192", "in 1"},
@@ -107,8 +109,8 @@ func TestUsersByKafkaConfigs(t *testing.T) {
 		if err != nil || !strings.Contains(string(out), c.want) {
 			t.Errorf("kafka-configs %s: %v, without %q:\n%s", c.args, err, c.want, out)
 		}
-		if said, _ := g.visit(t, franz, "S512", "bob", "builder", 0, nil); !strings.HasPrefix(said, c.in) {
-			t.Errorf("after kafka-configs %s bob is %s", c.args, said)
+		if result, _ := g.connect(t, franz, "S512", "bob", "builder", 0, nil); !strings.HasPrefix(result, c.in) {
+			t.Errorf("after kafka-configs %s bob is %s", c.args, result)
 		}
 	}
 }

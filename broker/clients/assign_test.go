@@ -17,13 +17,13 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/assign"
 )
 
-var groupSeed = flag.Uint64("groups.seed", 0, "the seed of TestRangeIsKafkas; 0: by the clock")
+var groupSeed = flag.Uint64("groups.seed", 0, "seed of TestRangeMatchesKafka; 0 picks one from the clock")
 
-// TestRangeIsKafkas gives random groups to our server-side range assignor and to the one of Kafka's jars: the assignments are the same,
-// whatever the members had before, which neither looks at.
-func TestRangeIsKafkas(t *testing.T) {
+// TestRangeMatchesKafka checks on random groups that the server-side range assignor and the one in Kafka's jars compute
+// the same assignments. Both ignore the current assignment.
+func TestRangeMatchesKafka(t *testing.T) {
 	seed := cmp.Or(*groupSeed, uint64(time.Now().UnixNano()))
-	t.Logf("again with: go test -tags clients ./broker/clients -run TestRangeIsKafkas -args -groups.seed=%d", seed)
+	t.Logf("reproduce with: go test -tags clients ./broker/clients -run TestRangeMatchesKafka -args -groups.seed=%d", seed)
 	jars := requireJars(t, "kafka-4")
 	classes, err := compileJava(t.Context(), jars, "Assign.java")
 	if err != nil {
@@ -46,7 +46,7 @@ func TestRangeIsKafkas(t *testing.T) {
 	}
 	kafkas := strings.Split(strings.TrimSuffix(string(out), "\n"), "\n")
 	if len(kafkas) != len(ours) {
-		t.Fatalf("%d answers to %d groups", len(kafkas), len(ours))
+		t.Fatalf("%d assignments for %d groups", len(kafkas), len(ours))
 	}
 	for i, want := range kafkas {
 		if ours[i] != want {
@@ -86,7 +86,7 @@ func randomGroup(r *rand.Rand) (members []assign.Member, partitions map[assign.I
 	return members, partitions
 }
 
-// numberedTopic is the id of a topic for which Assign.java has a number.
+// numberedTopic returns the topic ID that Assign.java maps to n.
 func numberedTopic(n int) assign.ID { return assign.ID{7: byte(n), 15: 1} }
 
 func groupText(members []assign.Member, partitions map[assign.ID]int32) string {

@@ -4,13 +4,14 @@ package clients
 
 import "fmt"
 
-// codecs are the attribute bits of a batch.
+// codecs maps each compression codec to its batch attribute bits.
 var codecs = map[string]uint8{"gzip": 1, "snappy": 2, "lz4": 3, "zstd": 4}
 
-// lookAtBatches looks behind what programs say: a codec that was not used, or a producer without an ID, is no pass (C1).
-func lookAtBatches(r *run) {
+// checkBatches verifies a client's results independently: a cell fails if the batches lack the codec or a producer ID
+// (C1).
+func checkBatches(r *run) {
 	for name, codec := range codecs {
-		if r.outcomes[name].is != "pass" {
+		if r.outcomes[name].status != "pass" {
 			continue
 		}
 		recs, err := r.read(r.prefix+name, 100)
@@ -25,7 +26,7 @@ func lookAtBatches(r *run) {
 			}
 		}
 	}
-	if r.outcomes["idempotent"].is != "pass" {
+	if r.outcomes["idempotent"].status != "pass" {
 		return
 	}
 	recs, err := r.read(r.prefix+"idempotent", 500)
@@ -34,10 +35,11 @@ func lookAtBatches(r *run) {
 	}
 }
 
-// lookAtCalls catches a client that fell back: KIP-848 without its heartbeat, or a transaction without EndTxn, is no pass.
-func lookAtCalls(r *run, calls map[call]int) {
+// checkCalls detects a client that fell back: a cell fails without ConsumerGroupHeartbeat for KIP-848, or EndTxn for a
+// transaction.
+func checkCalls(r *run, calls map[call]int) {
 	for cell, key := range map[string]int16{"group-848": 68, "txn-commit": 26, "txn-abort": 26, "txn-offsets": 28} {
-		if r.outcomes[cell].is != "pass" {
+		if r.outcomes[cell].status != "pass" {
 			continue
 		}
 		used := false

@@ -12,40 +12,40 @@ import (
 	"testing"
 )
 
-// chartRows are what the tests of TLS and logins find out of each client, in the order of the page. what says how; "" goes without saying.
+// chartRows are the TLS and authentication checks of each client, in page order. what is an optional explanation.
 var chartRows = []struct{ name, what string }{
-	{"TLS", "the broker's certificate is one of `streambus tls init`"},
-	{"a certificate of its own", "the broker knows the client by it (`ssl.client.auth=required`)"},
-	{"SCRAM-SHA-512", "over TLS, as all logins"},
+	{"TLS", "the broker's certificate comes from `streambus tls init`"},
+	{"mTLS", "the client authenticates with its certificate (`ssl.client.auth=required`)"},
+	{"SCRAM-SHA-512", "over TLS, like all mechanisms here"},
 	{"SCRAM-SHA-256", ""},
 	{"PLAIN", ""},
-	{"OAUTHBEARER", "with a token of an identity provider; Debian's kcat cannot get one"},
-	{"new logins", "the client logs in again on live connections, under load (KIP-368); kcat was not asked: it sends a record and goes"},
+	{"OAUTHBEARER", "with a token from an identity provider; Debian's kcat cannot fetch one"},
+	{"re-authentication", "on live connections, under load (KIP-368); not tested with kcat, which sends one record and exits"},
 	{"wrong password", ""},
 	{"unknown user", ""},
-	{"no login", "at a listener that wants one"},
-	{"other mechanism", "which the listener does not take"},
-	{"unknown authority", "the client does not trust who signed the broker's certificate"},
+	{"no authentication", "on a listener that requires it"},
+	{"other mechanism", "one that the listener does not enable"},
+	{"unknown CA", "the client does not trust the issuer of the broker's certificate"},
 	{"wrong host name", "the broker's certificate does not name the host that the client connects to"},
-	{"no certificate", "at a listener that wants one"},
-	{"no right", "to the topic"},
-	{"no TLS", "at a port with TLS"},
-	{"TLS for nothing", "at a port in the clear"},
+	{"no certificate", "on a listener that requires it"},
+	{"no ACL", "for the topic"},
+	{"no TLS", "on a TLS listener"},
+	{"unexpected TLS", "on a plaintext listener"},
 }
 
-// mistakes is the first row where something is wrong on purpose.
-const mistakes = "wrong password"
+// firstNegativeRow is the first row with a deliberate misconfiguration.
+const firstNegativeRow = "wrong password"
 
-// chart gathers outcomes from tests that run side by side.
+// chart collects outcomes from parallel tests.
 type chart struct {
 	mu    sync.Mutex
 	cells map[[2]string]string // by row and client
 }
 
-var secured = chart{cells: map[[2]string]string{}}
+var securityChart = chart{cells: map[[2]string]string{}}
 
-// note takes down how a row came out for a client. Once failed is failed.
-func (c *chart) note(row, client, is string) {
+// set records a client's outcome for a row. A failure is never overwritten.
+func (c *chart) set(row, client, is string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if at := [2]string{row, client}; c.cells[at] != "**FAIL**" {
@@ -53,7 +53,7 @@ func (c *chart) note(row, client, is string) {
 	}
 }
 
-// passed is what a test's end says of a cell.
+// passed converts a test result to a cell.
 func passed(ok bool) string {
 	if ok {
 		return "pass"
@@ -61,45 +61,45 @@ func passed(ok bool) string {
 	return "**FAIL**"
 }
 
-// keep takes over what the page says of cells that no test has filled this time.
+// keep copies from the existing page the cells that no test filled in this run.
 func (c *chart) keep(old []byte) {
 	for line := range strings.Lines(string(old)) {
 		cells := strings.Split(strings.Trim(strings.TrimSpace(line), "| "), " | ")
 		for i, is := range cells[1:] {
-			if at := [2]string{cells[0], visitors[min(i, len(visitors)-1)].name}; len(cells) == len(visitors)+1 && c.cells[at] == "" {
+			if at := [2]string{cells[0], clientKinds[min(i, len(clientKinds)-1)].name}; len(cells) == len(clientKinds)+1 && c.cells[at] == "" {
 				c.cells[at] = is
 			}
 		}
 	}
 }
 
-const chartTitle = "## TLS and logins\n"
+const chartTitle = "## TLS and authentication\n"
 
-// section writes the part of docs/reference/clients.md. lacks names a cell that no test has filled.
-func (c *chart) section() (text []byte, lacks string) {
+// section renders the chart for docs/reference/clients.md. missing names a cell that no test has filled.
+func (c *chart) section() (text []byte, missing string) {
 	var b bytes.Buffer
 	b.WriteString(chartTitle + `
-Each client comes in by what ` + "`streambus client config`" + ` prints for it, or by the settings in [TLS](../operations/tls.md).
+Each client connects with the configuration that ` + "`streambus client config`" + ` prints for it, or with the settings in [TLS](../operations/tls.md).
 
 `)
 	head := func(first string) {
 		fmt.Fprintf(&b, "| %s |", first)
-		for _, v := range visitors {
+		for _, v := range clientKinds {
 			fmt.Fprintf(&b, " %s |", v.name)
 		}
-		b.WriteString("\n|" + strings.Repeat("---|", len(visitors)+1) + "\n")
+		b.WriteString("\n|" + strings.Repeat("---|", len(clientKinds)+1) + "\n")
 	}
-	head("it works")
+	head("check")
 	for _, row := range chartRows {
-		if row.name == mistakes {
-			b.WriteString("\nThe same clients with something wrong. **pass**: the client gives up with an error, and the broker's log says what it needs.\n\n")
-			head("mistake")
+		if row.name == firstNegativeRow {
+			b.WriteString("\nThe same clients, misconfigured. **pass**: the client fails with an error, and the broker's log says what to fix.\n\n")
+			head("misconfiguration")
 		}
 		fmt.Fprintf(&b, "| %s |", row.name)
-		for _, v := range visitors {
+		for _, v := range clientKinds {
 			is := c.cells[[2]string{row.name, v.name}]
 			if is == "" {
-				lacks = row.name + " of " + v.name
+				missing = row.name + " of " + v.name
 			}
 			fmt.Fprintf(&b, " %s |", is)
 		}
@@ -112,14 +112,14 @@ Each client comes in by what ` + "`streambus client config`" + ` prints for it, 
 		}
 	}
 	b.WriteByte('\n')
-	return b.Bytes(), lacks
+	return b.Bytes(), missing
 }
 
 const page = "../../docs/reference/clients.md"
 
 var chartOf = regexp.MustCompile(`(?s)` + regexp.QuoteMeta(chartTitle) + `.*?\n(## |$)`)
 
-// writtenChart is the section as the page has it.
+// writtenChart returns the section as it is on the page.
 func writtenChart() []byte {
 	old, err := os.ReadFile(page)
 	if err != nil {
@@ -128,16 +128,16 @@ func writtenChart() []byte {
 	return bytes.TrimSuffix(chartOf.Find(old), []byte("## "))
 }
 
-// TestMain writes the chart when all tests have run. What was not tried stays as it is.
+// TestMain writes the chart after all tests have run. Cells that were not tested keep their value.
 func TestMain(m *testing.M) {
 	code := m.Run()
-	if *record && len(secured.cells) > 0 {
-		secured.keep(writtenChart())
-		text, lacks := secured.section()
+	if *record && len(securityChart.cells) > 0 {
+		securityChart.keep(writtenChart())
+		text, missing := securityChart.section()
 		old, err := os.ReadFile(page)
 		switch {
-		case err != nil || lacks != "":
-			fmt.Println("docs/reference/clients.md keeps what it says of TLS and logins:", lacks, err)
+		case err != nil || missing != "":
+			fmt.Println("the TLS and authentication section of docs/reference/clients.md was not updated:", missing, err)
 		default:
 			now := chartOf.ReplaceAllLiteral(old, append(text, "## "...))
 			if err := os.WriteFile(page, now, 0o644); err != nil {

@@ -12,13 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// document writes docs/reference/clients.md. It holds nothing that differs from run to run: no times, no counts.
+// document renders docs/reference/clients.md. The output is deterministic: it has no times or counts.
 func document(results []result) []byte {
 	var b bytes.Buffer
 	b.WriteString(`# Clients
 
 Written by ` + "`make test-clients RECORD=1`" + `, which runs these clients against StreamBus and compares each cell with what is expected
-(broker/clients/expect_test.go). The same programs are run against Apache Kafka ` + kafkaVersion + ` with PEER=kafka, to try the tests themselves.
+(broker/clients/expect_test.go). The same programs are run against Apache Kafka ` + kafkaVersion + ` with PEER=kafka, to validate the tests themselves.
 
 **pass**, **FAIL** (unexpected), *later* (expected to fail: see below), n.a. (the client cannot do it).
 
@@ -28,7 +28,7 @@ Written by ` + "`make test-clients RECORD=1`" + `, which runs these clients agai
 	for _, r := range results {
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", r.name, r.version, r.from)
 	}
-	var same, own []result // those that do the same things, and those with cells of their own
+	var same, own []result // rows with the common features, and rows with their own cells
 	for _, r := range results {
 		if r.cells[0].name == features[0].name {
 			same = append(same, r)
@@ -56,27 +56,27 @@ Written by ` + "`make test-clients RECORD=1`" + `, which runs these clients agai
 		fmt.Fprintf(&b, "* **%s**: %s\n", c.name, c.what)
 	}
 	b.WriteByte('\n')
-	b.Write(bytes.TrimSuffix(writtenChart(), []byte("\n"))) // other tests fill it
-	b.WriteString(lostBrokers)
-	why(&b, results)
-	versions(&b, results)
+	b.Write(bytes.TrimSuffix(writtenChart(), []byte("\n"))) // filled by other tests
+	b.WriteString(failoverSection)
+	writeReasons(&b, results)
+	writeVersions(&b, results)
 	return b.Bytes()
 }
 
-// lostBrokers is what TestFailover shows.
-const lostBrokers = `
-## When a broker of three is lost
+// failoverSection summarizes the findings of TestFailover.
+const failoverSection = `
+## Broker failover
 
-franz-go, Java 3.9 and 4.4, librdkafka, kafka-python, kafkajs and Sarama write and read on with their default settings, as members of a group, if one
-broker is killed and another one is asked to stop. All that is acknowledged by all replicas is read. Most of them pause for 0.1 to 0.3 s longer than the
-cluster does. Some need another setting, or something of your program:
+franz-go, Java 3.9 and 4.4, librdkafka, kafka-python, kafkajs and Sarama keep producing and consuming, as group members with default settings, when one
+broker of three is killed and then another is shut down. Every record acknowledged with ` + "`acks=all`" + ` is consumed. Most clients pause 0.1 to 0.3 s longer than the
+cluster does. Some need a setting or application code:
 
-* **Sarama** waits for the leader alone: what only a killed leader had is lost. Set ` + "`Producer.RequiredAcks = WaitForAll`" + `.
-* **kafkajs** fails what is sent beside other records while it connects anew ("Broker not connected"). Wait for one ` + "`send`" + ` before the next, or try again.
-* **kafkajs**: a consumer keeps asking the killed broker that coordinated its group. It begins anew after ten seconds, and reads nothing until the group has given up its old self. That can take 40 s in all. A shorter ` + "`sessionTimeout`" + ` (30 s by default) shortens it.
-* **franz-go**: ` + "`PollFetches`" + ` may return an error that a broker cannot be reached. Go on polling.
-* **franz-go** looks for leaders once in 5 seconds. If a leader is killed within 5 seconds of the last change, it writes on after that time. Set ` + "`MetadataMinAge`" + ` to 250 ms.
-* **franz-go** with ` + "`Rack`" + ` goes on asking a follower that was killed until it is back, or the partition has another leader.
+* **Sarama** defaults to acks=1, so records that only the killed leader had are lost. Set ` + "`Producer.RequiredAcks = WaitForAll`" + `.
+* **kafkajs** fails concurrent sends while it reconnects ("Broker not connected"). Wait for one ` + "`send`" + ` before the next, or retry.
+* **kafkajs**: a consumer keeps contacting the killed group coordinator. It restarts after ten seconds, and consumes nothing until its old session has expired. That can take 40 s in total. A shorter ` + "`sessionTimeout`" + ` (30 s by default) shortens it.
+* **franz-go**: ` + "`PollFetches`" + ` may return a dial error. Keep polling.
+* **franz-go** refreshes metadata at most every 5 seconds. If a leader is killed within 5 seconds of the last change, producing resumes only after that time. Set ` + "`MetadataMinAge`" + ` to 250 ms.
+* **franz-go** with ` + "`Rack`" + ` keeps fetching from a killed follower until it is back or the partition's leader changes.
 `
 
 func header(b *bytes.Buffer, results []result) {
@@ -87,22 +87,22 @@ func header(b *bytes.Buffer, results []result) {
 }
 
 func mark(o outcome) string {
-	switch o.is {
+	switch o.status {
 	case "fail":
 		return "**FAIL**"
 	case "expected":
 		return "*later*"
 	}
-	return o.is
+	return o.status
 }
 
-// why lists the reasons of what is not a pass.
-func why(b *bytes.Buffer, results []result) {
+// writeReasons lists the reason for every cell that did not pass.
+func writeReasons(b *bytes.Buffer, results []result) {
 	who := map[string][]string{}
 	for _, r := range results {
 		for _, c := range r.cells {
-			if o := r.outcomes[c.name]; o.why != "" {
-				reason := mark(o) + " " + c.name + ": " + o.why
+			if o := r.outcomes[c.name]; o.reason != "" {
+				reason := mark(o) + " " + c.name + ": " + o.reason
 				who[reason] = append(who[reason], r.name)
 			}
 		}
@@ -113,8 +113,8 @@ func why(b *bytes.Buffer, results []result) {
 	}
 }
 
-// versions is which versions of which API keys were asked for, as counted between client and broker.
-func versions(b *bytes.Buffer, results []result) {
+// writeVersions lists the API versions that the proxy saw each client use.
+func writeVersions(b *bytes.Buffer, results []result) {
 	used := map[int16]map[string][]int16{}
 	for _, r := range results {
 		for c := range r.calls {

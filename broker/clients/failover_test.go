@@ -25,19 +25,19 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// three are brokers of one cluster.
-type three struct {
+// testCluster is a cluster of three broker processes.
+type testCluster struct {
 	t       *testing.T
 	program string
-	clients []string // addresses for them
+	clients []string // client listener addresses
 	args    [][]string
 	procs   []*peer
 	cmds    []*exec.Cmd
 }
 
-func startThree(t *testing.T) *three {
+func startTestCluster(t *testing.T) *testCluster {
 	t.Helper()
-	c := &three{t: t, program: testenv.Program(t, "streambus"), procs: make([]*peer, 3), cmds: make([]*exec.Cmd, 3)}
+	c := &testCluster{t: t, program: testenv.Program(t, "streambus"), procs: make([]*peer, 3), cmds: make([]*exec.Cmd, 3)}
 	ports := freeport.Find(t, 6)
 	var servers []string
 	for _, p := range ports[3:] {
@@ -60,21 +60,21 @@ func startThree(t *testing.T) *three {
 	t.Cleanup(func() {
 		for _, p := range c.procs {
 			if t.Failed() {
-				t.Logf("%s has said last:\n%s", p.name, p.logs)
+				t.Logf("last output of %s:\n%s", p.name, p.logs)
 			}
 		}
 	})
 	return c
 }
 
-func (c *three) start(i int) {
+func (c *testCluster) start(i int) {
 	c.procs[i] = &peer{name: fmt.Sprint("broker ", i+1), exited: make(chan struct{}), logs: &tail{}}
 	c.cmds[i] = exec.Command(c.program, c.args[i]...)
 	c.procs[i].spawn(c.t, c.cmds[i], func(string) {})
 }
 
-// end ends a broker by a signal, and waits for that.
-func (c *three) end(i int, by syscall.Signal) {
+// stop signals a broker and waits for it to exit.
+func (c *testCluster) stop(i int, by syscall.Signal) {
 	c.t.Helper()
 	if err := c.cmds[i].Process.Signal(by); err != nil {
 		c.t.Fatal(err)
@@ -82,40 +82,41 @@ func (c *three) end(i int, by syscall.Signal) {
 	<-c.procs[i].exited
 }
 
-// whole waits until all three have all that there is.
-func (c *three) whole(ctx context.Context, adm *kadm.Client) {
+// awaitFullISR waits until all three brokers are registered and every partition has a full ISR.
+func (c *testCluster) awaitFullISR(ctx context.Context, adm *kadm.Client) {
 	c.t.Helper()
 	began := time.Now()
 	for {
 		m, err := adm.Metadata(ctx)
-		lacking := 0
+		underReplicated := 0
 		m.Topics.EachPartition(func(p kadm.PartitionDetail) {
 			if len(p.ISR) < len(p.Replicas) || p.Leader < 0 {
-				lacking++
+				underReplicated++
 			}
 		})
-		if err == nil && len(m.Brokers) == 3 && lacking == 0 {
+		if err == nil && len(m.Brokers) == 3 && underReplicated == 0 {
 			c.t.Logf("all replicas are in sync after %.1f s", time.Since(began).Seconds())
 			return
 		}
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-ctx.Done():
-			c.t.Fatalf("%d partitions lack a replica, there are %d brokers: %v\n%s", lacking, len(m.Brokers), err, c.procs[0].logs)
+			c.t.Fatalf("%d partitions are under-replicated, with %d brokers: %v\n%s", underReplicated, len(m.Brokers), err, c.procs[0].logs)
 		}
 	}
 }
 
-// steady is a client that writes and reads while brokers come and go.
+// steady is a client that produces and consumes continuously while brokers stop and start.
 type steady struct {
 	name string
 	cmd  func(ctx context.Context, t *testing.T, addresses, topic string) *exec.Cmd // nil: franz-go, in this process
-	on   chan struct{}                                                              // gets a token for each second in which it did
-	over io.Closer
-	said chan string // what it thinks of it
+	// signaled for each second with progress
+	progress chan struct{}
+	input    io.Closer
+	verdict  chan string // the client's final verdict
 }
 
-var steadies = []*steady{
+var steadyClients = []*steady{
 	{name: "franz-go"},
 	{name: "Java 3.9", cmd: steadyJava("kafka-3")},
 	{name: "Java 4.4", cmd: steadyJava("kafka-4")},
@@ -147,7 +148,7 @@ func steadyJava(name string) func(context.Context, *testing.T, string, string) *
 		args := jvm(jars, "Steady", addresses, topic)
 		args[1] += ":" + classes
 		for i, a := range args {
-			args[i] = strings.Replace(a, "defaultLogLevel=error", "defaultLogLevel=warn", 1) // what it was told and tried again
+			args[i] = strings.Replace(a, "defaultLogLevel=error", "defaultLogLevel=warn", 1) // show the errors that it retried
 		}
 		return exec.CommandContext(ctx, "java", args...)
 	}
@@ -159,13 +160,14 @@ func steadyPython(library string) func(context.Context, *testing.T, string, stri
 	}
 }
 
-func (s *steady) begin(ctx context.Context, t *testing.T, addresses, topic string) {
+func (s *steady) start(ctx context.Context, t *testing.T, addresses, topic string) {
 	t.Helper()
-	s.on, s.said = make(chan struct{}, 1), make(chan string, 1)
+	s.progress, s.verdict = make(chan struct{}, 1), make(chan string, 1)
 	if s.cmd == nil {
 		over, in := io.Pipe()
-		s.over = in
-		go func() { s.said <- s.franz(ctx, over, strings.Split(addresses, ","), topic) }() // ends with over, or ctx
+		s.input = in
+		// ends when its input closes or ctx ends
+		go func() { s.verdict <- s.franz(ctx, over, strings.Split(addresses, ","), topic) }()
 		return
 	}
 	cmd := s.cmd(ctx, t, addresses, topic)
@@ -178,7 +180,7 @@ func (s *steady) begin(ctx context.Context, t *testing.T, addresses, topic strin
 		t.Fatal(err)
 	}
 	var errs tail
-	s.over, cmd.Stderr = in, &errs
+	s.input, cmd.Stderr = in, &errs
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -187,24 +189,24 @@ func (s *steady) begin(ctx context.Context, t *testing.T, addresses, topic strin
 		last := ""
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			if last = lines.Text(); last == "on" {
-				s.isOn()
+				s.signalProgress()
 			}
 		}
 		if err := cmd.Wait(); err != nil || last != "pass" {
 			last = fmt.Sprintf("%s: %v\n%s", last, err, errs.String())
 		}
-		s.said <- last
+		s.verdict <- last
 	}()
 }
 
-func (s *steady) isOn() {
+func (s *steady) signalProgress() {
 	select {
-	case s.on <- struct{}{}:
+	case s.progress <- struct{}{}:
 	default:
 	}
 }
 
-// franz does what the programs do, with franz-go.
+// franz runs the same workload as the external programs, with franz-go.
 func (s *steady) franz(ctx context.Context, over io.Reader, seeds []string, topic string) string {
 	var mu sync.Mutex
 	var errs []error
@@ -230,7 +232,8 @@ func (s *steady) franz(ctx context.Context, over io.Reader, seeds []string, topi
 				return
 			}
 			fetches.EachError(func(_ string, _ int32, err error) {
-				// If it asks the killed broker twice for the group's coordinator, it says so, and goes on.
+				// franz-go reports a dial error if it asks the killed broker for the coordinator twice, and then
+				// recovers.
 				if dial := (*net.OpError)(nil); !errors.As(err, &dial) || dial.Op != "dial" {
 					note(err, nil, nil)
 				}
@@ -246,7 +249,7 @@ func (s *steady) franz(ctx context.Context, over io.Reader, seeds []string, topi
 	clock := time.NewTicker(20 * time.Millisecond)
 	defer clock.Stop()
 	acks, reads := 0, 0
-	whole := func() bool { // all that is acknowledged was read
+	whole := func() bool { // every acknowledged record was consumed
 		mu.Lock()
 		defer mu.Unlock()
 		for v := range acked {
@@ -266,7 +269,7 @@ func (s *steady) franz(ctx context.Context, over io.Reader, seeds []string, topi
 		cl.Produce(ctx, kgo.StringRecord(fmt.Sprint(i)), func(r *kgo.Record, err error) { note(err, acked, r.Value) })
 		mu.Lock()
 		if i%50 == 49 && len(acked) > acks && len(read) > reads {
-			s.isOn()
+			s.signalProgress()
 			acks, reads = len(acked), len(read)
 		}
 		mu.Unlock()
@@ -283,31 +286,31 @@ func (s *steady) franz(ctx context.Context, over io.Reader, seeds []string, topi
 	return "pass"
 }
 
-// goesOn waits until the client writes and reads again. What it had to say until now does not count.
-func (s *steady) goesOn(ctx context.Context) error {
+// awaitProgress waits until the client produces and consumes again, ignoring earlier progress.
+func (s *steady) awaitProgress(ctx context.Context) error {
 	select {
-	case <-s.on:
+	case <-s.progress:
 	default:
 	}
-	for range 2 { // the first may be of the second in which it stopped
+	for range 2 { // the first signal may be for the second in which it stalled
 		select {
-		case <-s.on:
-		case last := <-s.said:
-			s.said <- last
-			return errors.New("it has ended")
+		case <-s.progress:
+		case last := <-s.verdict:
+			s.verdict <- last
+			return errors.New("the client exited")
 		case <-ctx.Done():
-			return errors.New("it does not go on")
+			return errors.New("the client makes no progress")
 		}
 	}
 	return nil
 }
 
-// TestFailover has clients with their default settings write and read, as members of groups, while brokers are killed, and asked to stop. None may
-// show its user an error, nor lose a record.
+// TestFailover runs group members with default settings that produce and consume while one broker is killed and another
+// is shut down. No client may report an error or lose a record.
 func TestFailover(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*rowLimit)
 	defer cancel()
-	c := startThree(t)
+	c := startTestCluster(t)
 	addresses := strings.Join(c.clients, ",")
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.clients...), kgo.MetadataMinAge(50*time.Millisecond))
 	if err != nil {
@@ -315,46 +318,46 @@ func TestFailover(t *testing.T) {
 	}
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
-	c.whole(ctx, adm) // all have met
-	for i := range steadies {
+	c.awaitFullISR(ctx, adm) // the cluster has formed
+	for i := range steadyClients {
 		if _, err := adm.CreateTopic(ctx, 3, 3, nil, fmt.Sprint("steady-", i)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for i, s := range steadies {
-		s.begin(ctx, t, addresses, fmt.Sprint("steady-", i))
+	for i, s := range steadyClients {
+		s.start(ctx, t, addresses, fmt.Sprint("steady-", i))
 	}
 	step := func(what string) {
 		t.Helper()
 		began := time.Now()
 		var all sync.WaitGroup
-		for _, s := range steadies {
+		for _, s := range steadyClients {
 			all.Go(func() {
-				if err := s.goesOn(ctx); err != nil {
+				if err := s.awaitProgress(ctx); err != nil {
 					t.Errorf("%s, %s: %v", s.name, what, err)
 				}
-				t.Logf("%s: %s goes on after %.1f s", what, s.name, time.Since(began).Seconds())
+				t.Logf("%s: %s resumed after %.1f s", what, s.name, time.Since(began).Seconds())
 			})
 		}
 		all.Wait()
 	}
-	step("at first")
-	c.end(0, syscall.SIGKILL)
+	step("at the start")
+	c.stop(0, syscall.SIGKILL)
 	step("a broker is killed")
 	c.start(0)
-	c.whole(ctx, adm)
-	c.end(1, syscall.SIGTERM)
-	step("another one is asked to stop")
+	c.awaitFullISR(ctx, adm)
+	c.stop(1, syscall.SIGTERM)
+	step("another broker is shut down")
 	c.start(1)
-	c.whole(ctx, adm)
-	for _, s := range steadies {
-		s.over.Close()
+	c.awaitFullISR(ctx, adm)
+	for _, s := range steadyClients {
+		s.input.Close()
 	}
-	for _, s := range steadies {
+	for _, s := range steadyClients {
 		began := time.Now()
-		if said := <-s.said; said != "pass" {
+		if said := <-s.verdict; said != "pass" {
 			t.Errorf("%s: %s", s.name, said)
 		}
-		t.Logf("%s has ended after %.1f s more", s.name, time.Since(began).Seconds())
+		t.Logf("%s exited after %.1f s more", s.name, time.Since(began).Seconds())
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// franz is the row of franz-go; the programs of the other rows do the same in their languages.
+// franz implements the franz-go row. The other rows' programs do the same in their own languages.
 type franz struct {
 	*run
 	adm *kadm.Client
@@ -55,13 +55,13 @@ func runFranz(r *run) error {
 	return nil
 }
 
-// moduleVersion is what go.mod says.
+// moduleVersion returns a dependency's version in go.mod.
 func moduleVersion(path string) string {
 	out, _ := exec.Command("go", "list", "-m", "-f", "{{.Version}}", path).Output()
 	return strings.TrimSpace(string(out))
 }
 
-// client is closed by its user.
+// client returns a new client, which the caller must close.
 func (r *run) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(r.peer.addr), kgo.MetadataMinAge(50 * time.Millisecond),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RetryTimeout(time.Minute), kgo.ProducerLinger(0)}, opts...)...)
@@ -96,7 +96,7 @@ func numbered(from, to int) (values []string) {
 	return values
 }
 
-// read reads a topic from the start until n records came, and a moment longer to see whether there are more.
+// read consumes a topic from the start until it has n records, then briefly checks that there are no more.
 func (r *run) read(topic string, n int, opts ...kgo.Opt) ([]*kgo.Record, error) {
 	c, err := r.client(append(opts, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
 	if err != nil {
@@ -126,8 +126,8 @@ func (r *run) read(topic string, n int, opts ...kgo.Opt) ([]*kgo.Record, error) 
 	return got, nil
 }
 
-// same compares the values read with those sent: each partition must have its values in order.
-func same(got []*kgo.Record, partitions int32, want []string) error {
+// checkValues checks that each partition has the values that were sent to it, in order.
+func checkValues(got []*kgo.Record, partitions int32, want []string) error {
 	byPartition := map[int32][]string{}
 	for _, rec := range got {
 		byPartition[rec.Partition] = append(byPartition[rec.Partition], string(rec.Value))
@@ -173,7 +173,7 @@ func (f *franz) consume() error {
 	if err != nil {
 		return err
 	}
-	return same(got, 3, numbered(0, 1000))
+	return checkValues(got, 3, numbered(0, 1000))
 }
 
 func (f *franz) headers() error {
@@ -201,7 +201,7 @@ func (f *franz) headers() error {
 	return nil
 }
 
-// large are 100 values of 1 KiB that can be compressed.
+// large returns 100 compressible values of 1 KiB.
 func large() (values []string) {
 	for i := range 100 {
 		values = append(values, strings.Repeat(fmt.Sprintf("%08d", i), 128))
@@ -221,7 +221,7 @@ func (f *franz) codec(name string, codec kgo.CompressionCodec) error {
 	if err != nil {
 		return err
 	}
-	return same(got, 1, large())
+	return checkValues(got, 1, large())
 }
 
 func (f *franz) idempotent() error {
@@ -236,17 +236,17 @@ func (f *franz) idempotent() error {
 	if err != nil {
 		return err
 	}
-	return same(got, 1, numbered(0, 500))
+	return checkValues(got, 1, numbered(0, 500))
 }
 
-// ledger counts what members of a group have consumed: records whose commit succeeded.
-type ledger struct {
+// consumedLog tracks the records that a group's members have consumed and successfully committed.
+type consumedLog struct {
 	mu       sync.Mutex
-	times    map[string][]string // who consumed it, and where it was
+	times    map[string][]string // per value: each member that consumed it, with partition and offset
 	byMember map[string]int
 }
 
-func (l *ledger) add(member string, recs []*kgo.Record) {
+func (l *consumedLog) add(member string, recs []*kgo.Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, rec := range recs {
@@ -255,8 +255,8 @@ func (l *ledger) add(member string, recs []*kgo.Record) {
 	l.byMember[member] += len(recs)
 }
 
-// wait waits for n different values, and for the members to have had some.
-func (l *ledger) wait(ctx context.Context, n int, members ...string) error {
+// wait waits for n distinct values, and for each named member to have consumed some.
+func (l *consumedLog) wait(ctx context.Context, n int, members ...string) error {
 	for {
 		l.mu.Lock()
 		values, had := len(l.times), maps.Clone(l.byMember)
@@ -272,8 +272,8 @@ func (l *ledger) wait(ctx context.Context, n int, members ...string) error {
 	}
 }
 
-// once says that nothing was consumed twice.
-func (l *ledger) once() error {
+// checkOnce checks that no value was consumed twice.
+func (l *consumedLog) checkOnce() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for v, by := range l.times {
@@ -284,13 +284,13 @@ func (l *ledger) once() error {
 	return nil
 }
 
-// member is a consumer in a group, in a goroutine of its own.
+// member is a group member that consumes on its own goroutine.
 type member struct {
 	c    *kgo.Client
 	done chan struct{}
 }
 
-func (f *franz) join(ctx context.Context, l *ledger, name, group, topic string) (*member, error) {
+func (f *franz) join(ctx context.Context, l *consumedLog, name, group, topic string) (*member, error) {
 	c, err := f.client(kgo.WithContext(ctx), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.BlockRebalanceOnPoll(),
 		kgo.HeartbeatInterval(200*time.Millisecond), kgo.FetchMaxWait(200*time.Millisecond))
@@ -321,7 +321,7 @@ func (m *member) leave() {
 }
 
 func (f *franz) group(ctx context.Context, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, hangTimeout)
 	defer cancel()
 	topic := f.prefix + name
 	if err := f.create(topic, 4); err != nil {
@@ -330,7 +330,7 @@ func (f *franz) group(ctx context.Context, name string) error {
 	if err := f.send(topic, 4, numbered(0, 200)); err != nil {
 		return err
 	}
-	l := &ledger{times: map[string][]string{}, byMember: map[string]int{}}
+	l := &consumedLog{times: map[string][]string{}, byMember: map[string]int{}}
 	a, err := f.join(ctx, l, "a", topic, topic)
 	if err != nil {
 		return err
@@ -345,7 +345,7 @@ func (f *franz) group(ctx context.Context, name string) error {
 	}
 	defer b.leave()
 	n := 200
-	for had := false; !had; n += 40 { // until the newcomer has its share
+	for had := false; !had; n += 40 { // until the new member has consumed
 		if err := f.send(topic, 4, numbered(n, n+40)); err != nil {
 			return err
 		}
@@ -363,7 +363,7 @@ func (f *franz) group(ctx context.Context, name string) error {
 	if err := l.wait(ctx, n+200, "a", "b"); err != nil {
 		return err
 	}
-	return l.once()
+	return l.checkOnce()
 }
 
 // txn runs one transaction.
@@ -394,7 +394,7 @@ func (f *franz) txnCommit() error {
 	if err != nil {
 		return err
 	}
-	return same(got, 1, numbered(0, 10))
+	return checkValues(got, 1, numbered(0, 10))
 }
 
 func (f *franz) txnAbort() error {
@@ -417,7 +417,7 @@ func (f *franz) txnAbort() error {
 	if err != nil {
 		return err
 	}
-	if err := same(got, 1, numbered(10, 15)); err != nil {
+	if err := checkValues(got, 1, numbered(10, 15)); err != nil {
 		return err
 	}
 	_, err = f.read(topic, 15)
@@ -467,10 +467,10 @@ func (f *franz) txnOffsets() error {
 	if o, _ := offsets.Lookup(in, 0); err != nil || o.At != 10 {
 		return fmt.Errorf("the group's offset is %d, want 10: %w", o.At, err)
 	}
-	return same(got, 1, numbered(0, 10))
+	return checkValues(got, 1, numbered(0, 10))
 }
 
-// admin runs the cells of administration; they use one topic and one group.
+// admin runs the administration cells, which share one topic and one group.
 func (f *franz) admin() {
 	topic, group := f.prefix+"admin", f.prefix+"admin-group"
 	f.try("create-topic", func() error {
@@ -594,7 +594,7 @@ func (f *franz) deleteRecords() error {
 	if err != nil {
 		return err
 	}
-	return same(got, 1, numbered(5, 10))
+	return checkValues(got, 1, numbered(5, 10))
 }
 
 // createWith creates a topic for a client that cannot.

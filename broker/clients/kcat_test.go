@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// runKcat runs what kcat can: it has no administration.
+// runKcat runs the cells that kcat supports; it has no admin API.
 func runKcat(r *run) error {
 	if _, err := exec.LookPath("kcat"); err != nil {
 		return fmt.Errorf("kcat is %w: %w", errNotInstalled, err)
@@ -93,7 +93,7 @@ func (k kcat) expect(want string, args ...string) error {
 	return err
 }
 
-// consumer is a kcat that stays.
+// consumer is a long-running kcat.
 type consumer struct {
 	cmd *exec.Cmd
 	out tail
@@ -111,7 +111,7 @@ func (c *consumer) leave() {
 	_ = c.cmd.Wait()
 }
 
-// group has kcat's members store the offset of what they printed and commit it when they lose partitions and when they leave.
+// group relies on kcat storing the offset of each printed record and committing on revocation and on exit.
 func (k kcat) group() error {
 	topic := k.prefix + "group"
 	if err := (&franz{run: k.run}).createWith(topic, 4); err != nil {

@@ -21,20 +21,20 @@ import (
 )
 
 var (
-	peerKind = flag.String("peer", "streambus", "what the clients talk to: `streambus`, cluster for three brokers, or kafka to try the tests themselves")
+	peerKind = flag.String("peer", "streambus", "broker under test: `streambus`, cluster for three brokers, or kafka to validate the tests themselves")
 	onlyRows = flag.String("rows", "", "run the rows that match this `regexp` only")
 	record   = flag.Bool("record", false, "write docs/reference/clients.md; needs all rows and StreamBus as the peer")
 )
 
-// rowLimit bounds what one client may take: clients wait for ever for some answers.
+// rowLimit is the timeout of one row, since clients wait indefinitely for some responses.
 const rowLimit = 5 * time.Minute
 
 // row is one client.
 type row struct {
 	name     string
-	from     string // where it comes from
+	from     string // where it is installed from
 	cells    []cell
-	run      func(*run) error // an error is a program that broke; cells without a result then fail with it
+	run      func(*run) error // an error means that the program failed; cells without a result fail with it
 	optional string           // why it may be missing
 }
 
@@ -52,10 +52,10 @@ var rows = []row{
 	{name: "Kafka Streams", from: "Maven", cells: streams, run: runStreams},
 }
 
-// outcome is what became of a cell: "pass", "fail" or "n.a.", and why.
-type outcome struct{ is, why string }
+// outcome is a cell's status ("pass", "fail" or "n.a.") and its reason.
+type outcome struct{ status, reason string }
 
-// run is a row under way.
+// run is a row in progress.
 type run struct {
 	t        *testing.T
 	ctx      context.Context
@@ -65,12 +65,12 @@ type run struct {
 	outcomes map[string]outcome
 }
 
-// report notes a cell's outcome, once.
-func (r *run) report(cell, is, why string) {
-	if old, ok := r.outcomes[cell]; ok && old.is == "fail" {
+// report records a cell's outcome. A failure is never overwritten.
+func (r *run) report(cell, status, reason string) {
+	if old, ok := r.outcomes[cell]; ok && old.status == "fail" {
 		return
 	}
-	r.outcomes[cell] = outcome{is, strings.TrimSpace(why)}
+	r.outcomes[cell] = outcome{status, strings.TrimSpace(reason)}
 }
 
 // try runs a cell that is written in Go.
@@ -81,10 +81,10 @@ func (r *run) try(cell string, do func() error) {
 	} else {
 		r.report(cell, "pass", "")
 	}
-	r.t.Logf("%-26s %s %s (%.1fs)", cell, r.outcomes[cell].is, r.outcomes[cell].why, time.Since(start).Seconds())
+	r.t.Logf("%-26s %s %s (%.1fs)", cell, r.outcomes[cell].status, r.outcomes[cell].reason, time.Since(start).Seconds())
 }
 
-// result is a row that has been run.
+// result is a completed row.
 type result struct {
 	row
 	version  string
@@ -120,7 +120,7 @@ func TestClients(t *testing.T) {
 				t.Fatalf("%s is gone:\n%s", p.name, p.logs)
 			}
 			results[i] = runRow(t, p, row, fmt.Sprintf("r%d-", i))
-			judge(t, results[i])
+			checkExpected(t, results[i])
 		})
 	}
 }
@@ -130,7 +130,7 @@ func (p *peer) checkLog(t *testing.T) {
 	p.logs.mu.Lock()
 	defer p.logs.mu.Unlock()
 	for _, bug := range p.logs.bugs {
-		t.Errorf("the broker found a bug in itself: %s", bug)
+		t.Errorf("the broker logged an internal error: %s", bug)
 	}
 }
 
@@ -163,9 +163,9 @@ func runRow(t *testing.T, p *peer, w row, prefix string) result {
 		}
 	}
 	if w.cells[0].name == features[0].name {
-		lookAtBatches(r)
+		checkBatches(r)
 		if *peerKind != "cluster" {
-			lookAtCalls(r, calls)
+			checkCalls(r, calls)
 		}
 	}
 	for c, n := range hungUp {
@@ -179,28 +179,28 @@ func runRow(t *testing.T, p *peer, w row, prefix string) result {
 	return result{w, r.version, r.outcomes, calls}
 }
 
-// judge compares with what is expected, in both directions.
-func judge(t *testing.T, res result) {
+// checkExpected fails on unexpected failures and on unexpected passes.
+func checkExpected(t *testing.T, res result) {
 	for _, c := range res.cells {
 		got, want := res.outcomes[c.name], expected(*peerKind, res.name, c)
 		switch {
-		case got.is == "fail" && want == "":
-			t.Errorf("%s: %s", c.name, got.why)
-		case got.is == "fail" && want != "":
-			t.Logf("%s fails as expected (%s): %s", c.name, want, got.why)
+		case got.status == "fail" && want == "":
+			t.Errorf("%s: %s", c.name, got.reason)
+		case got.status == "fail" && want != "":
+			t.Logf("%s fails as expected (%s): %s", c.name, want, got.reason)
 			res.outcomes[c.name] = outcome{"expected", want}
-		case got.is == "pass" && want != "":
-			t.Errorf("%s passes, and was expected to fail (%s): take that out of expect_test.go", c.name, want)
+		case got.status == "pass" && want != "":
+			t.Errorf("%s passes but is expected to fail (%s): remove it from expect_test.go", c.name, want)
 		}
 	}
 	for name := range res.outcomes {
 		if !slices.ContainsFunc(res.cells, func(c cell) bool { return c.name == name }) {
-			t.Errorf("a result for %q, which is no cell of this row", name)
+			t.Errorf("result for %q, which is not a cell of this row", name)
 		}
 	}
 }
 
-// checkNotServed asks the broker what it serves, and fails when a key is served and still listed as missing.
+// checkNotServed fails if the broker serves a key that notServed lists.
 func checkNotServed(t *testing.T, p *peer) {
 	if *peerKind != "streambus" {
 		return
@@ -212,12 +212,12 @@ func checkNotServed(t *testing.T, p *peer) {
 	defer c.Close()
 	served, err := kadm.NewClient(c).ApiVersions(t.Context())
 	if err != nil || len(served) != 1 {
-		t.Fatalf("what is served: %v, %v", served, err)
+		t.Fatalf("ApiVersions: %v, %v", served, err)
 	}
 	for key, name := range notServed {
 		for _, broker := range served {
 			if _, max, ok := broker.KeyVersions(key); ok {
-				t.Errorf("%s is served up to version %d: take %d out of notServed", name, max, key)
+				t.Errorf("%s is served up to version %d: remove %d from notServed", name, max, key)
 			}
 		}
 	}
@@ -229,7 +229,7 @@ func (c call) String() string {
 	return fmt.Sprintf("%s (%d) v%d", c.name(), c.key, c.version)
 }
 
-// installed is where install.sh puts things.
+// installed returns the directory that install.sh fills.
 func installed() string {
 	dir, err := filepath.Abs("../../bin/clients")
 	if err != nil {

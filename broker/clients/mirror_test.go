@@ -17,21 +17,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// moved are the topics of the old cluster, with settings that a broker which refused any of them would lose all of.
-var moved = map[string]map[string]string{
+// mirroredTopics are the source cluster's topics. If the target rejected one of a topic's settings, the topic would
+// lose all of them.
+var mirroredTopics = map[string]map[string]string{
 	"ledger": {"retention.ms": "-1", "compression.type": "zstd", "compression.zstd.level": "9"},
 	"table":  {"cleanup.policy": "compact", "file.delete.delay.ms": "1000", "index.interval.bytes": "0", "segment.bytes": "1048576", "max.message.bytes": "2147483647"},
 	"kept":   {"cleanup.policy": "", "retention.bytes": "-2", "compression.gzip.level": "9", "local.retention.ms": "1000"},
 }
 
-// notMoved are the settings that only one of the clusters has, or that MirrorMaker 2 leaves out by itself.
-var notMoved = []string{
-	"compressed.records.check", "mirror.enable", // StreamBus's own
+// unmirroredSettings are the settings that only one cluster has or that MirrorMaker 2 excludes.
+var unmirroredSettings = []string{
+	"compressed.records.check", "mirror.enable", // StreamBus only
 	"follower.replication.throttled.replicas", "leader.replication.throttled.replicas", "message.timestamp.type", "min.insync.replicas", "unclean.leader.election.enable",
 }
 
-// TestMirrorMaker changes over from Apache Kafka as the guide says: MirrorMaker 2, which is told to bring the defaults of the old cluster too,
-// sends all settings of each topic, records of 30 days ago stay where the topic says so, and a consumer group goes on where it was.
+// TestMirrorMaker migrates from Apache Kafka as the guide describes. MirrorMaker 2 must sync all topic settings,
+// including the source's defaults; 30-day-old records must survive where retention allows; and a consumer group must
+// resume at its translated offset.
 func TestMirrorMaker(t *testing.T) {
 	jars := requireJars(t, "mirror")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*rowLimit)
@@ -39,7 +41,7 @@ func TestMirrorMaker(t *testing.T) {
 	t.Setenv("STREAMBUS_LOG_RETENTION_CHECK_INTERVAL_MS", "500")
 	from, to := startPeer(t, "kafka"), startPeer(t, "streambus")
 	source, target := admin(t, from), admin(t, to)
-	for name, settings := range moved {
+	for name, settings := range mirroredTopics {
 		given := map[string]*string{}
 		for key, value := range settings {
 			given[key] = &value
@@ -54,7 +56,7 @@ func TestMirrorMaker(t *testing.T) {
 	if err := source.CommitAllOffsets(ctx, "billing", offsetsOf("ledger", 400)); err != nil {
 		t.Fatal(err)
 	}
-	text := strings.NewReplacer("kafka1:9092", from.addr, "streambus1:9092", to.addr).Replace(guided(t, "../../docs/migrate-from-kafka.md", "properties"))
+	text := strings.NewReplacer("kafka1:9092", from.addr, "streambus1:9092", to.addr).Replace(codeBlock(t, "../../docs/migrate-from-kafka.md", "properties"))
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +75,7 @@ func TestMirrorMaker(t *testing.T) {
 			}
 		}
 	}
-	wait("not all records have come", func() bool { return offset(target.ListEndOffsets(ctx, "ledger")) == 1000 })
+	wait("not all records were mirrored", func() bool { return offset(target.ListEndOffsets(ctx, "ledger")) == 1000 })
 	if _, err := target.CreateTopic(ctx, 1, 1, nil, "weekly"); err != nil {
 		t.Fatal(err)
 	}
@@ -82,27 +84,27 @@ func TestMirrorMaker(t *testing.T) {
 	if at := offset(target.ListStartOffsets(ctx, "ledger")); at != 0 {
 		t.Errorf("the ledger begins at %d: records are gone that retention.ms=-1 keeps", at)
 	}
-	for name := range moved {
+	for name := range mirroredTopics {
 		if diff := cmp.Diff(settingsOf(ctx, t, source, name), settingsOf(ctx, t, target, name)); diff != "" {
 			t.Errorf("settings of %s (-Kafka +StreamBus):\n%s", name, diff)
 		}
 	}
-	// MirrorMaker knows pairs of offsets, few of them old: a group may go back, and must not go ahead.
-	wait("the group has no place on the new cluster", func() bool {
+	// MirrorMaker keeps few old offset syncs, so a translated offset may be behind but must not be ahead.
+	wait("the group has no committed offset on the target", func() bool {
 		at, err := target.FetchOffsets(ctx, "billing")
-		place, there := at.Lookup("ledger", 0)
-		if there && place.At > 400 {
-			t.Fatalf("the group goes on at %d, and has read 400 records", place.At)
+		committed, there := at.Lookup("ledger", 0)
+		if there && committed.At > 400 {
+			t.Fatalf("the group resumes at %d but has consumed only 400 records", committed.At)
 		}
-		return err == nil && there && place.At > 0
+		return err == nil && there && committed.At > 0
 	})
 	if log := mirror.logs.String(); strings.Contains(log, "InvalidConfigurationException") {
-		t.Errorf("a setting was refused:\n%s", log)
+		t.Errorf("a setting was rejected:\n%s", log)
 	}
 }
 
-// guided is the first block of a language in a guide.
-func guided(t *testing.T, guide, language string) string {
+// codeBlock returns the first code block of a language in a guide.
+func codeBlock(t *testing.T, guide, language string) string {
 	t.Helper()
 	text, err := os.ReadFile(guide)
 	if err != nil {
@@ -132,7 +134,7 @@ func admin(t *testing.T, p *peer) *kadm.Client {
 	return c
 }
 
-// fill writes records of 30 days ago.
+// fill produces records with timestamps 30 days in the past.
 func fill(ctx context.Context, t *testing.T, p *peer, topic string, n int) {
 	t.Helper()
 	c, err := kgo.NewClient(kgo.SeedBrokers(p.addr), kgo.DefaultProduceTopic(topic))
@@ -149,7 +151,7 @@ func fill(ctx context.Context, t *testing.T, p *peer, topic string, n int) {
 	}
 }
 
-// offset is that of the one partition listed; -1 where there is none yet.
+// offset returns the offset of the only listed partition, or -1 if there is none yet.
 func offset(listed kadm.ListedOffsets, err error) (at int64) {
 	at = -1
 	listed.Each(func(o kadm.ListedOffset) {
@@ -160,7 +162,7 @@ func offset(listed kadm.ListedOffsets, err error) (at int64) {
 	return at
 }
 
-// settingsOf are a topic's settings as they count, whoever has set them, but for those that do not move.
+// settingsOf returns a topic's effective settings, except unmirroredSettings.
 func settingsOf(ctx context.Context, t *testing.T, c *kadm.Client, topic string) map[string]string {
 	t.Helper()
 	all, err := c.DescribeTopicConfigs(ctx, topic)
@@ -171,7 +173,7 @@ func settingsOf(ctx context.Context, t *testing.T, c *kadm.Client, topic string)
 	for _, s := range all[0].Configs {
 		out[s.Key] = s.MaybeValue()
 	}
-	for _, key := range notMoved {
+	for _, key := range unmirroredSettings {
 		delete(out, key)
 	}
 	return out

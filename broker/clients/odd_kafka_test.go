@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-var kafkaAddr = flag.String("kafka", "", "`host:port` of an Apache Kafka that runs already, for TestOddOfKafka")
+var kafkaAddr = flag.String("kafka", "", "`host:port` of a running Apache Kafka, for TestOddOfKafka")
 
-// TestOddOfKafka sends the odd requests to Apache Kafka and holds the record of its answers to what it says, so that TestOdd compares with the
-// truth. With -record it writes the record.
+// TestOddOfKafka checks the recorded responses, which TestOdd relies on, against a real Apache Kafka. With -record it
+// rewrites them.
 func TestOddOfKafka(t *testing.T) {
 	to := newTarget(*kafkaAddr)
 	if *kafkaAddr == "" {
@@ -21,13 +21,13 @@ func TestOddOfKafka(t *testing.T) {
 		to.addr = startPeer(t, "kafka").addr
 	}
 	to.lags = true
-	got := askAll(t, to)
+	got := runAll(t, to)
 	if *record {
-		if err := writeRecord(kafkaAnswers, got, func(odd) bool { return true }); err != nil {
+		if err := writeRecord(kafkaResponses, got, func(odd) bool { return true }); err != nil {
 			t.Fatal(err)
 		}
 	}
-	want, err := readRecord(kafkaAnswers)
+	want, err := readRecord(kafkaResponses)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,14 +35,14 @@ func TestOddOfKafka(t *testing.T) {
 		for _, ask := range row.cases() {
 			for _, v := range got[ask] {
 				w := want[ask].of(v.version)
-				if v.text != w { // what Kafka checks with its coordinators depends on what others ask at the moment
+				if v.text != w { // concurrent cases can affect Kafka's coordinator checks, so retry alone
 					var err error
-					if v.text, err = to.ask(fmt.Sprintf("%salone%d-", to.run, v.version), lines(ask), v.version); err != nil {
+					if v.text, err = to.runCase(fmt.Sprintf("%salone%d-", to.run, v.version), lines(ask), v.version); err != nil {
 						t.Error(err)
 					}
 				}
 				if v.text != w {
-					t.Errorf("%s (last in version %d): Kafka answers\n  %s\nand the record has\n  %s", ask, v.version, v.text, w)
+					t.Errorf("%s (last in version %d): Kafka returns\n  %s\nbut the recording has\n  %s", ask, v.version, v.text, w)
 				}
 			}
 		}

@@ -14,12 +14,13 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// step is one request of a case, as it is written in the table: a name, perhaps a version, and the fields in YAML's flow style.
+// step is one request of a case as written in the table: a name, an optional version, and the fields in YAML flow
+// style.
 //
 //	OffsetFetch/7 {Group: my-group, Topics: [{Topic: our-one, Partitions: [0, 99]}]}
 type step struct {
 	key     int16
-	version int16 // newest: the newest that both sides have
+	version int16 // newest selects the highest version that both sides support
 	fields  string
 }
 
@@ -30,7 +31,7 @@ var stepSyntax = regexp.MustCompile(`^(\w+)(?:/(\d+))?(?: (\{.*\}))?$`)
 func parseStep(line string) (step, error) {
 	m := stepSyntax.FindStringSubmatch(line)
 	if m == nil {
-		return step{}, fmt.Errorf("%q is no step: Name/version {fields}", line)
+		return step{}, fmt.Errorf("invalid step %q: want Name/version {fields}", line)
 	}
 	for key := range int16(100) {
 		if kmsg.NameForKey(key) != m[1] {
@@ -51,8 +52,8 @@ func parseStep(line string) (step, error) {
 
 var choice = regexp.MustCompile(`<([^<>]*)>`)
 
-// choices gives the text with the first option of each <a|b|c>, and one text for every other option: one odd thing at a time. The same <a|b|c>
-// again is the same choice.
+// choices expands each <a|b|c>. It returns the text with all first options, and one variant for every other option, so
+// one thing varies at a time. Identical groups vary together.
 func choices(text string) []string {
 	with := func(odd, option string) string {
 		return choice.ReplaceAllStringFunc(text, func(g string) string {
@@ -76,13 +77,13 @@ func choices(text string) []string {
 	return all
 }
 
-// filler makes requests of what the table says. A field that is not named has the default of the protocol.
-type filler struct {
-	vars map[string]string   // what earlier answers said, by the name of the field: $MemberID; $1.MemberID is that of the first step
-	ids  map[string][16]byte // of topics
+// requestBuilder builds requests from the table. An omitted field has the protocol's default.
+type requestBuilder struct {
+	vars map[string]string   // fields of earlier responses by name: $MemberID, or $1.MemberID for the first step's
+	ids  map[string][16]byte // topic IDs by name
 }
 
-func (f filler) request(s step, version int16) (kmsg.Request, error) {
+func (f requestBuilder) request(s step, version int16) (kmsg.Request, error) {
 	r := kmsg.RequestForKey(s.key)
 	r.SetVersion(version)
 	v := reflect.ValueOf(r).Elem()
@@ -113,7 +114,7 @@ func setDefaults(v reflect.Value) {
 	}
 }
 
-func (f filler) fill(v reflect.Value, n *yaml.Node) error {
+func (f requestBuilder) fill(v reflect.Value, n *yaml.Node) error {
 	switch {
 	case n.Tag == "!!null":
 		v.SetZero()
@@ -147,7 +148,7 @@ func (f filler) fill(v reflect.Value, n *yaml.Node) error {
 	return fmt.Errorf("line %d: %v cannot be a %v", n.Line, n.Value, v.Type())
 }
 
-func (f filler) fillStruct(v reflect.Value, n *yaml.Node) error {
+func (f requestBuilder) fillStruct(v reflect.Value, n *yaml.Node) error {
 	for i := 0; i < len(n.Content); i += 2 {
 		name := n.Content[i].Value
 		field := v.FieldByName(name)
@@ -158,7 +159,8 @@ func (f filler) fillStruct(v reflect.Value, n *yaml.Node) error {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	// Versions that name a topic by its ID get that of the name. Only Metadata and DeleteTopics have room for both in one version.
+	// Versions that identify a topic by ID get the ID of the name. Only Metadata and DeleteTopics have both fields in
+	// one version.
 	topic, id := v.FieldByName("Topic"), v.FieldByName("TopicID")
 	if id.IsValid() && id.IsZero() && topic.Kind() == reflect.String {
 		id.Set(reflect.ValueOf(f.topicID(topic.String())))
@@ -166,8 +168,8 @@ func (f filler) fillStruct(v reflect.Value, n *yaml.Node) error {
 	return nil
 }
 
-// topicID gives one that nobody has to a name that is not known.
-func (f filler) topicID(name string) [16]byte {
+// topicID returns a nonexistent ID for an unknown name.
+func (f requestBuilder) topicID(name string) [16]byte {
 	if id, ok := f.ids[name]; ok || name == "" {
 		return id
 	}
@@ -176,8 +178,8 @@ func (f filler) topicID(name string) [16]byte {
 
 var variable = regexp.MustCompile(`\$(\d+\.)?(\w+)([+-]\d+)?`)
 
-// expand puts in what earlier answers said: $ProducerEpoch, $ProducerEpoch+1, $1.MemberID.
-func (f filler) expand(text string) (string, error) {
+// expand substitutes fields of earlier responses: $ProducerEpoch, $ProducerEpoch+1, $1.MemberID.
+func (f requestBuilder) expand(text string) (string, error) {
 	var err error
 	text = variable.ReplaceAllStringFunc(text, func(s string) string {
 		m := variable.FindStringSubmatch(s)
@@ -186,7 +188,7 @@ func (f filler) expand(text string) (string, error) {
 		}
 		value, ok := f.vars[m[1]+m[2]]
 		if !ok {
-			err = fmt.Errorf("no answer had %s", s)
+			err = fmt.Errorf("no earlier response has %s", s)
 		}
 		if m[3] == "" {
 			return value
@@ -198,7 +200,7 @@ func (f filler) expand(text string) (string, error) {
 	return text, err
 }
 
-func (f filler) fillScalar(v reflect.Value, text string) error {
+func (f requestBuilder) fillScalar(v reflect.Value, text string) error {
 	switch v.Kind() {
 	case reflect.String:
 		v.SetString(text)
@@ -225,14 +227,14 @@ func (f filler) fillScalar(v reflect.Value, text string) error {
 		v.SetBytes(b)
 		return err
 	default:
-		return fmt.Errorf("no way to make a %v of %q", v.Type(), text)
+		return fmt.Errorf("cannot make a %v from %q", v.Type(), text)
 	}
 	return nil
 }
 
-// bytes are a text, or 0x and hexadecimal digits, or $records: a batch of three, or $transactional: the same, first in the transaction of
-// the producer that the last answer named.
-func (f filler) bytes(text string) ([]byte, error) {
+// bytes accepts text, 0x with hex digits, $records (a batch of three records) or $transactional (the same, as the first
+// batch in the transaction of the last producer returned).
+func (f requestBuilder) bytes(text string) ([]byte, error) {
 	if digits, ok := strings.CutPrefix(text, "0x"); ok {
 		return hex.DecodeString(digits)
 	}

@@ -17,36 +17,37 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// odd is a request that a program would rarely mean to send, or a few steps that end with one. What Apache Kafka answers is right.
+// odd is an edge-case request, or a sequence of steps that ends with one. Apache Kafka's response is the reference.
 type odd struct {
-	ask string // one step a line (see step); <a|b> makes a case of each. The last step is sent in the oldest and the newest version.
-	why string // why StreamBus answers otherwise on purpose, in some version at least; docs/reference/kafka-api.md lists it
+	// one step per line (see step); <a|b> expands to cases. The last step is sent in the oldest and newest version.
+	steps     string
+	deviation string // why StreamBus deliberately differs in at least one version; listed in docs/reference/kafka-api.md
 }
 
-// oddRows are all rows, by what they are about.
+// oddRows is the whole table.
 var oddRows = slices.Concat(oddTopics, oddRecords, oddGroups, oddTransactions, oddAdmin)
 
 const kafkaVersion = "4.4.0" // of java/kafka-4.xml
 
 const (
-	kafkaAnswers = "testdata/odd.txt"    // what Apache Kafka answered, written by TestOddOfKafka
-	ownAnswers   = "testdata/unlike.txt" // what StreamBus answers where it has a reason to answer otherwise, written by TestOdd -rewrite
+	kafkaResponses = "testdata/odd.txt"    // Apache Kafka's responses, written by TestOddOfKafka
+	ownResponses   = "testdata/unlike.txt" // StreamBus's deliberate deviations, written by TestOdd -rewrite
 )
 
-// TestOdd sends the odd requests to a StreamBus and compares what it says with what Apache Kafka said. A reason to answer otherwise excuses one
-// answer, which is on record, too, and no other.
+// TestOdd compares StreamBus's responses to the odd requests with Apache Kafka's. A documented deviation permits only
+// the one response that is recorded for it.
 func TestOdd(t *testing.T) {
-	kafka, err := readRecord(kafkaAnswers)
+	kafka, err := readRecord(kafkaResponses)
 	if err != nil {
 		t.Fatal(err)
 	}
-	own := askAll(t, startOwn(t))
+	own := runAll(t, startStreamBus(t))
 	if *rewrite {
-		if err := writeRecord(ownAnswers, own, odd.onRecord); err != nil {
+		if err := writeRecord(ownResponses, own, odd.isRecorded); err != nil {
 			t.Fatal(err)
 		}
 	}
-	excused, err := readRecord(ownAnswers)
+	excused, err := readRecord(ownResponses)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,51 +62,52 @@ func TestOdd(t *testing.T) {
 			keys[last.key] = true
 			want, known := kafka[ask]
 			if !known {
-				t.Errorf("%s\nKafka's answer is not in %s: make test-clients RECORD=1", ask, kafkaAnswers)
+				t.Errorf("%s\nKafka's response is not in %s: run make test-clients RECORD=1", ask, kafkaResponses)
 				continue
 			}
 			asked += len(own[ask])
 			unlike := ""
 			for _, v := range own[ask] {
-				if w := want.of(v.version); !asKafka(v.text, w) {
+				if w := want.of(v.version); !matchesKafka(v.text, w) {
 					unlike += fmt.Sprintf("\nlast in version %d\n%s", v.version, difference(v.text, w))
 				}
-				if w := excused[ask].of(v.version); row.onRecord() && v.text != w {
-					t.Errorf("%s\nlast in version %d: its reason to be unlike Kafka's excuses\n  %s\nand not\n  %s\nmake docs, if that is right now", ask, v.version, w, v.text)
+				if w := excused[ask].of(v.version); row.isRecorded() && v.text != w {
+					t.Errorf("%s\nlast in version %d: the documented deviation is\n  %s\nbut the response is\n  %s\nrun make docs if that is intended", ask, v.version, w, v.text)
 				}
 			}
 			switch {
-			case unlike != "" && row.why == "":
+			case unlike != "" && row.deviation == "":
 				wrong++
 				t.Errorf("%s%s", ask, unlike)
-			case unlike == "" && row.why != "":
-				t.Errorf("%s\nis answered as Kafka does it: take out why it is not (%s)", ask, row.why)
+			case unlike == "" && row.deviation != "":
+				t.Errorf("%s\nnow matches Kafka: remove its deviation (%s)", ask, row.deviation)
 			}
 		}
 	}
 	for _, r := range api.Served() {
 		if !keys[int16(r.Key)] {
-			t.Errorf("%v is served, and no odd one is in the table", r.Key)
+			t.Errorf("%v is served but has no case in the table", r.Key)
 		}
 	}
-	t.Logf("%d requests; %d questions are answered unlike Kafka without a reason", asked, wrong)
+	t.Logf("%d requests; %d cases differ from Kafka without a documented reason", asked, wrong)
 }
 
-// onRecord says whether StreamBus's own answers are kept. The keys and versions that it serves stand in docs/reference/kafka-api.md, which another test holds to them.
-func (o odd) onRecord() bool { return o.why != "" && o.why != servedKeys }
+// isRecorded reports whether StreamBus's own responses to the row are recorded. Served keys and versions are not:
+// another test checks them against docs/reference/kafka-api.md.
+func (o odd) isRecorded() bool { return o.deviation != "" && o.deviation != servedKeys }
 
 func (o odd) cases() []string {
-	return choices(strings.TrimSpace(strings.ReplaceAll(o.ask, "\t", "")))
+	return choices(strings.TrimSpace(strings.ReplaceAll(o.steps, "\t", "")))
 }
 
-// asKafka lets StreamBus explain an error that Kafka does not explain, but not the other way round.
-func asKafka(own, kafka string) bool {
+// matchesKafka compares two responses. StreamBus may add an error message that Kafka lacks, but not omit one.
+func matchesKafka(own, kafka string) bool {
 	const message = ", ErrorMessage: …"
 	return own == kafka || strings.Count(own, message) > strings.Count(kafka, message) &&
 		strings.ReplaceAll(own, message, "") == strings.ReplaceAll(kafka, message, "")
 }
 
-// difference shows two answers from where they part.
+// difference prints two responses from where they diverge.
 func difference(got, want string) string {
 	n := 0
 	for n < min(len(got), len(want)) && got[n] == want[n] {
@@ -116,8 +118,8 @@ func difference(got, want string) string {
 	return fmt.Sprintf("  StreamBus: …%.600s\n  Kafka:     …%.600s", got[n:], want[n:])
 }
 
-// startOwn runs a fresh StreamBus in the test's process.
-func startOwn(t *testing.T) *target {
+// startStreamBus starts a fresh in-process broker.
+func startStreamBus(t *testing.T) *target {
 	t.Helper()
 	c, err := config.Load(config.Sources{DataDir: t.TempDir(), Set: []string{"listeners=PLAINTEXT://127.0.0.1:0", "http.listeners=", "node.id=1",
 		"commit.log.file.bytes=16777216", "commit.log.files=2", "log.reserve.bytes=0", "group.initial.rebalance.delay.ms=0"}})
@@ -136,13 +138,13 @@ func startOwn(t *testing.T) *target {
 	return newTarget(b.Addr().String())
 }
 
-// servedVersions are the oldest and the newest of a request that StreamBus serves and kmsg speaks.
+// servedVersions returns the oldest and newest version of a request that both StreamBus and kmsg support.
 func servedVersions(key int16) []int16 {
 	for _, r := range api.Served() {
 		if int16(r.Key) == key {
 			lo, hi := r.Min, min(r.Max, kmsg.RequestForKey(key).MaxVersion())
 			if r.Key == wire.KeyProduce {
-				lo = 3 // older ones are advertised and refused
+				lo = 3 // older versions are advertised but rejected
 			}
 			return slices.Compact([]int16{lo, hi})
 		}
@@ -150,28 +152,28 @@ func servedVersions(key int16) []int16 {
 	panic(kmsg.NameForKey(key) + " is not served")
 }
 
-// said is an answer to a case whose last step had this version.
-type said struct {
+// response is the formatted response to a case whose last step had this version.
+type response struct {
 	version int16
 	text    string
 }
 
-type answers []said
+type responses []response
 
-func (a answers) of(version int16) string {
+func (a responses) of(version int16) string {
 	for _, s := range a {
 		if s.version == version {
 			return s.text
 		}
 	}
-	return "(no answer in this version)"
+	return "(no response in this version)"
 }
 
-// writeRecord writes of some rows what was asked and, below it, the versions of the last step with the answers:
+// writeRecord writes the selected rows' requests, each followed by the last step's versions and responses:
 //
 //	OffsetFetch {Group: my-group}
 //		1,7 {ErrorCode: NONE}
-func writeRecord(name string, all map[string]answers, of func(odd) bool) error {
+func writeRecord(name string, all map[string]responses, of func(odd) bool) error {
 	var b strings.Builder
 	for _, row := range oddRows {
 		if !of(row) {
@@ -192,12 +194,12 @@ func writeRecord(name string, all map[string]answers, of func(odd) bool) error {
 }
 
 // readRecord reads what writeRecord wrote.
-func readRecord(name string) (map[string]answers, error) {
+func readRecord(name string) (map[string]responses, error) {
 	text, err := os.ReadFile(name)
 	if err != nil {
 		return nil, err
 	}
-	all := map[string]answers{}
+	all := map[string]responses{}
 	var ask []string
 	answered := false
 	for line := range strings.Lines(string(text)) {
@@ -217,7 +219,7 @@ func readRecord(name string) (map[string]answers, error) {
 				return nil, fmt.Errorf("%s: %q: %w", name, line, err)
 			}
 			key := strings.Join(ask, "\n")
-			all[key] = append(all[key], said{int16(version), answer})
+			all[key] = append(all[key], response{int16(version), answer})
 		}
 	}
 	return all, nil

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestRegularExpressions has Kafka's Java consumer subscribe by expressions that the broker evaluates, and by some that it evaluates itself. It is
-// told ids of topics, and asks for their names itself.
+// TestRegularExpressions subscribes Kafka's Java consumer with server-side and client-side patterns. For the former it
+// receives topic IDs and resolves their names itself.
 func TestRegularExpressions(t *testing.T) {
 	jars := requireJars(t, "kafka-4")
 	classes, err := compileJava(t.Context(), jars, "Pattern.java")
@@ -28,7 +28,7 @@ func TestRegularExpressions(t *testing.T) {
 		{"[", "InvalidRegularExpression"},
 		{"rx-(?=a)", "InvalidRegularExpression"},
 		{"client:rx-(?=a).*", "[rx-a, rx-ab]"},
-		{"later:rx-later", "[rx-later]"}, // the group has a member that reads nothing
+		{"later:rx-later", "[rx-later]"}, // the member starts with no matching topic
 	} {
 		args, want = append(args, c.expression), append(want, c.want)
 	}

@@ -21,11 +21,11 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// peer is a broker as a program, behind a proxy.
+// peer is a broker process behind a proxy.
 type peer struct {
 	name    string // "StreamBus" or "Kafka 4.4.0"
 	addr    string // of the proxy
-	dataDir string // where its logs are
+	dataDir string
 	proxy   *proxy
 	kill    func()
 	exited  chan struct{}
@@ -34,7 +34,7 @@ type peer struct {
 	configure func(properties string) string // edits Kafka's server.properties; may be nil
 }
 
-// startPeer starts what -peer names and stops it with the test.
+// startPeer starts the given kind of broker and stops it when the test ends.
 func startPeer(t *testing.T, kind string) *peer {
 	t.Helper()
 	p := &peer{proxy: newProxy(t), dataDir: testenv.MemDir(t), exited: make(chan struct{}), logs: &tail{}}
@@ -57,7 +57,7 @@ func (p *peer) start(t *testing.T, kind string) {
 	}
 }
 
-// crash kills the peer and starts it again. Clients find it at the same address.
+// crash kills and restarts the peer at the same client address.
 func (p *peer) crash(t *testing.T, kind string) {
 	t.Helper()
 	p.kill()
@@ -71,14 +71,14 @@ func (p *peer) startStreamBus(t *testing.T) {
 	p.proxy.serve(p.serve(t, 1, "listeners=PLAINTEXT://127.0.0.1:0", "advertised.listeners=PLAINTEXT://"+p.addr))
 }
 
-// startCluster runs three brokers. Clients reach them without the proxy: it would know one of them only.
+// startCluster runs three brokers. Clients bypass the proxy, which supports only one backend.
 func (p *peer) startCluster(t *testing.T) {
 	p.name = "a cluster of StreamBus"
 	p.addr = fmt.Sprint("127.0.0.1:", freeport.Find(t, 1)[0])
 	p.serve(t, 3, "listeners=PLAINTEXT://"+p.addr, "http.listeners=")
 }
 
-// serve runs brokers of StreamBus, and gives the address of the last one that is ready.
+// serve starts StreamBus brokers and returns the address of the last to become ready.
 func (p *peer) serve(t *testing.T, nodes int, set ...string) (address string) {
 	t.Helper()
 	program := testenv.Program(t, "streambus")
@@ -108,14 +108,14 @@ func (p *peer) await(t *testing.T, ready <-chan string) (address string) {
 	case address = <-ready:
 	case <-p.exited:
 		t.Fatalf("the broker did not start:\n%s", p.logs)
-	case <-time.After(patience):
+	case <-time.After(hangTimeout):
 		t.Fatalf("the broker is not ready:\n%s", p.logs)
 	}
 	return address
 }
 
-// startKafka runs one node of Apache Kafka that is broker and controller. It talks to itself on a listener of its own, so that
-// the proxy sees clients only.
+// startKafka runs one Apache Kafka node as broker and controller. It has a separate inter-broker listener, so the proxy
+// sees only clients.
 func (p *peer) startKafka(t *testing.T) {
 	p.name = "Apache Kafka " + kafkaVersion
 	jars := requireJars(t, "kafka-4")
@@ -152,7 +152,7 @@ num.partitions=1
 	}
 	p.spawn(t, exec.Command("java", jvm(jars, "kafka.Kafka", config)...), func(string) {})
 	backend := fmt.Sprint("127.0.0.1:", ports[0])
-	for until := time.Now().Add(patience); ; {
+	for until := time.Now().Add(hangTimeout); ; {
 		if c, err := net.Dial("tcp", backend); err == nil {
 			c.Close()
 			break
@@ -169,7 +169,7 @@ num.partitions=1
 	p.proxy.serve(backend)
 }
 
-// spawn starts the program, which dies with the test process, and stops it with SIGTERM when the test is over.
+// spawn starts a program that dies with the test process, and stops it with SIGTERM when the test ends.
 func (p *peer) spawn(t *testing.T, cmd *exec.Cmd, line func(string)) {
 	t.Helper()
 	r, w := io.Pipe()
@@ -198,7 +198,7 @@ func (p *peer) spawn(t *testing.T, cmd *exec.Cmd, line func(string)) {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		select {
 		case <-exited:
-		case <-time.After(patience):
+		case <-time.After(hangTimeout):
 			t.Errorf("%s does not stop", p.name)
 			_ = cmd.Process.Kill()
 			<-exited
@@ -215,7 +215,7 @@ func (p *peer) alive() bool {
 	}
 }
 
-// tail keeps the end of what a program wrote, and any line in which the broker speaks of a bug of its own.
+// tail keeps the end of a program's output, and every line that reports an internal error.
 type tail struct {
 	mu   sync.Mutex
 	buf  []byte

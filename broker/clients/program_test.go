@@ -20,7 +20,7 @@ import (
 
 var errNotInstalled = errors.New("not installed")
 
-// require gives the folder that install.sh made, or says why there is none.
+// require returns the directory that install.sh created, or the reason why it is missing.
 func require(name string) (string, error) {
 	dir := filepath.Join(installed(), name)
 	if _, err := os.Stat(filepath.Join(dir, ".made")); err == nil {
@@ -42,13 +42,13 @@ func requireJars(t *testing.T, name string) string {
 	return dir
 }
 
-// jvm gives the arguments of a JVM that starts quickly on few cores.
+// jvm returns the arguments for a JVM that starts quickly on few cores.
 func jvm(jars string, args ...string) []string {
 	return append([]string{"-cp", filepath.Join(jars, "*"), "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "-Xmx512m",
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=error"}, args...)
 }
 
-// program runs a program that prints "cell <tab> pass|fail|n.a. <tab> why" for each cell, and "version <tab> text".
+// program runs a program that prints "cell <tab> pass|fail|n.a. <tab> reason" for each cell, and "version <tab> text".
 func (r *run) program(cmd *exec.Cmd) error {
 	r.t.Helper()
 	var errs tail
@@ -93,7 +93,7 @@ func (r *run) readResults(out io.Reader) {
 	_, _ = io.Copy(io.Discard, out)
 }
 
-// compileJava compiles a source against the jars, unless that has been done.
+// compileJava compiles a source file against the jars, unless its class is up to date.
 func compileJava(ctx context.Context, jars, source string) (classes string, err error) {
 	classes = filepath.Join(installed(), "classes-"+filepath.Base(jars))
 	made, source := filepath.Join(classes, strings.TrimSuffix(source, ".java")+".class"), filepath.Join("java", source)
@@ -126,7 +126,7 @@ func runJava(name string) func(*run) error {
 	}
 }
 
-// runPython runs a program of the folder python.
+// runPython runs a program in the python directory.
 func runPython(name string) func(*run) error {
 	return func(r *run) error {
 		dir, err := require("python")
@@ -148,7 +148,7 @@ func runNode(r *run) error {
 	return r.program(cmd)
 }
 
-// runSarama runs Sarama told to assume its default protocol version, or the newest that it knows.
+// runSarama runs Sarama configured with its default or its newest protocol version.
 func runSarama(version string) func(*run) error {
 	return func(r *run) error {
 		dir, err := require("sarama")

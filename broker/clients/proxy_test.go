@@ -16,23 +16,23 @@ import (
 // call is one API key in one version.
 type call struct{ key, version int16 }
 
-// proxy passes bytes between clients and the peer, and counts what is asked. It reads four bytes of each request, so that it
-// counts also what no codec here knows:
+// proxy forwards bytes between clients and the peer and counts requests. It parses only the key and version, so it also
+// counts requests that no codec here knows:
 //
 //	| int32 size | int16 key | int16 version | … |
 type proxy struct {
 	ln      net.Listener
-	backend atomic.Pointer[string] // nil: not there yet
+	backend atomic.Pointer[string] // nil until serve is called
 	wg      sync.WaitGroup
 
 	mu     sync.Mutex
 	calls  map[call]int
-	hungUp map[string]int // what the peer was asked last before it closed the connection, in words
+	hungUp map[string]int // connections closed by the peer, by their last request
 	conns  map[net.Conn]bool
 	closed bool
 }
 
-// newProxy listens; serve begins when the peer is there.
+// newProxy listens. Call serve once the peer is up.
 func newProxy(t *testing.T) *proxy {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -48,7 +48,7 @@ func (p *proxy) addr() string { return p.ln.Addr().String() }
 
 func (p *proxy) serve(backend string) {
 	if p.backend.Swap(&backend) != nil {
-		return // the peer was started again
+		return // the peer restarted
 	}
 	p.wg.Go(func() {
 		for {
@@ -69,12 +69,12 @@ func (p *proxy) serve(backend string) {
 	})
 }
 
-// pass returns when both directions have ended.
+// pass forwards in both directions until both have ended.
 func (p *proxy) pass(client, server net.Conn) {
 	var mu sync.Mutex
 	var last string
 	done := make(chan struct{})
-	go func() { // ends when the client's side is closed, which the end of pass makes sure of
+	go func() { // ends when the client connection closes, which pass ensures
 		defer close(done)
 		defer server.Close()
 		for {
@@ -109,7 +109,7 @@ func (p *proxy) pass(client, server net.Conn) {
 	delete(p.conns, server)
 }
 
-// forward passes one request on, and gives how it begins.
+// forward forwards one request and returns its first bytes.
 func forward(dst io.Writer, src io.Reader) (c call, begin []byte, err error) {
 	var head [8]byte
 	if _, err := io.ReadFull(src, head[:]); err != nil {
@@ -150,7 +150,7 @@ func (p *proxy) count(c call) {
 	p.calls[c]++
 }
 
-// take gives what was counted since the last take.
+// take returns and resets the counts.
 func (p *proxy) take() (calls map[call]int, hungUp map[string]int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

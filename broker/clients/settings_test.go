@@ -12,8 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestSettingsAreKafkas holds the tables of the config room against the settings in Kafka's jars.
-func TestSettingsAreKafkas(t *testing.T) {
+// TestSettingsMatchKafka checks the tables of package config against the settings in Kafka's jars.
+func TestSettingsMatchKafka(t *testing.T) {
 	jars := requireJars(t, "kafka-4")
 	for what, file := range map[string]string{"broker": "kafka.tsv", "values": "testdata/topic-values.tsv"} {
 		kept, err := os.ReadFile("../internal/config/" + file)
@@ -33,7 +33,7 @@ func TestSettingsAreKafkas(t *testing.T) {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(want, slices.Collect(strings.Lines(string(said)))); diff != "" {
-			t.Errorf("%s is not what Kafka says (-kept +Kafka):\n%.3000s", file, diff)
+			t.Errorf("%s differs from Kafka (-table +Kafka):\n%.3000s", file, diff)
 		}
 	}
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 )
 
-// TestKafkasStores goes by Kafka's own guide: keytool makes the broker's key store, and trust stores, which Java's client takes as they are. The broker
-// has the settings that Kafka has for them.
-func TestKafkasStores(t *testing.T) {
+// TestJavaKeyStores follows Kafka's own guide: keytool creates the key stores and trust stores, and both the broker and
+// the Java client use them unchanged, with Kafka's settings.
+func TestJavaKeyStores(t *testing.T) {
 	jars, dir := requireJars(t, "kafka-4"), t.TempDir()
 	buildJava(t)
 	keytool := func(args ...string) {

@@ -8,7 +8,7 @@ import (
 
 // streams is the row of Kafka Streams.
 var streams = []cell{
-	{"word-count", "exactly_once_v2: 3,000 lines, killed in the middle, started again; every word is counted once", []int16{24, 25, 26, 28}},
+	{"word-count", "exactly_once_v2: 3,000 lines, killed midway and restarted; every word is counted once", []int16{24, 25, 26, 28}},
 }
 
 func runStreams(r *run) error {

@@ -23,17 +23,17 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// taken is a record as a consumer sees it.
-type taken struct {
+// consumedRecord is a record as a consumer sees it.
+type consumedRecord struct {
 	Offset     int64
 	Key, Value string // a tombstone's value is <nil>
 	Headers    []string
 	Time       int64
 }
 
-// readAll reads topics from their beginnings to their ends, what was aborted too if committed is false, by topic and partition. Where the last record of a
-// partition was compacted away, nothing comes for a long time.
-func readAll(ctx context.Context, t *testing.T, p *peer, committed bool, topics ...string) map[string][]taken {
+// readAll reads the topics from start to end, by topic and partition, including aborted records unless committed is
+// set. If a partition's last record was compacted away, it stops after an idle timeout.
+func readAll(ctx context.Context, t *testing.T, p *peer, committed bool, topics ...string) map[string][]consumedRecord {
 	t.Helper()
 	level := kgo.ReadUncommitted()
 	if committed {
@@ -44,7 +44,7 @@ func readAll(ctx context.Context, t *testing.T, p *peer, committed bool, topics 
 		t.Fatal(err)
 	}
 	defer c.Close()
-	adm, left := kadm.NewClient(c), map[string]int64{} // ends of the partitions that are not read whole
+	adm, left := kadm.NewClient(c), map[string]int64{} // end offsets of the partitions not yet fully read
 	starts, err := adm.ListStartOffsets(ctx, topics...)
 	ends, err2 := adm.ListEndOffsets(ctx, topics...)
 	if err := errors.Join(err, err2, starts.Error(), ends.Error()); err != nil {
@@ -55,7 +55,7 @@ func readAll(ctx context.Context, t *testing.T, p *peer, committed bool, topics 
 			left[fmt.Sprint(o.Topic, "-", o.Partition)] = o.Offset
 		}
 	})
-	out := map[string][]taken{}
+	out := map[string][]consumedRecord{}
 	quiet, stop := context.WithCancel(ctx)
 	defer stop()
 	timer := time.AfterFunc(30*time.Second, stop)
@@ -70,7 +70,7 @@ func readAll(ctx context.Context, t *testing.T, p *peer, committed bool, topics 
 			if r.Attrs.IsControl() {
 				return
 			}
-			one := taken{r.Offset, string(r.Key), string(r.Value), nil, r.Timestamp.UnixMilli()}
+			one := consumedRecord{r.Offset, string(r.Key), string(r.Value), nil, r.Timestamp.UnixMilli()}
 			if r.Value == nil {
 				one.Value = "<nil>"
 			}
@@ -83,22 +83,22 @@ func readAll(ctx context.Context, t *testing.T, p *peer, committed bool, topics 
 	return out
 }
 
-// kind is a topic as people have them.
-type kind struct {
-	name       string
-	partitions int32
-	settings   []string // key, value, …
-	records    int
-	size       int // of values, beyond a few bytes
-	opts       []kgo.Opt
-	trim       int64 // records at the beginning that are deleted
-	transacted bool
+// topicSpec describes a realistic topic.
+type topicSpec struct {
+	name          string
+	partitions    int32
+	settings      []string // key, value, …
+	records       int
+	size          int // padding bytes per value
+	opts          []kgo.Opt
+	trim          int64 // leading records to delete
+	transactional bool
 }
 
-// kinds are 20 topics with 200,000 records.
-func kinds() []kind {
+// topicSpecs returns 20 topics with 200,000 records in total.
+func topicSpecs() []topicSpec {
 	zipped := func(c kgo.CompressionCodec) []kgo.Opt { return []kgo.Opt{kgo.ProducerBatchCompression(c)} }
-	all := []kind{
+	all := []topicSpec{
 		{name: "orders", partitions: 5, settings: []string{"retention.ms", "-1"}, records: 60_000},
 		{name: "payments", partitions: 3, settings: []string{"max.message.bytes", "2000000", "min.insync.replicas", "1"}, records: 20_000},
 		{name: "clicks.v1", partitions: 12, settings: []string{"retention.bytes", "1000000000"}, records: 30_000, opts: zipped(kgo.Lz4Compression())},
@@ -115,19 +115,19 @@ func kinds() []kind {
 		{name: "trimmed-whole", partitions: 1, records: 1_000, trim: 1_000},
 		{name: "singles", partitions: 1, records: 980, opts: []kgo.Opt{kgo.ProducerLinger(0), kgo.MaxBufferedRecords(1)}},
 		{name: "not-idempotent", partitions: 2, records: 5_000, opts: []kgo.Opt{kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck())}},
-		{name: "moved", partitions: 2, records: 6_000, transacted: true},
-		{name: "moved-compacted", partitions: 1, settings: []string{"cleanup.policy", "compact"}, records: 3_000, transacted: true},
+		{name: "moved", partitions: 2, records: 6_000, transactional: true},
+		{name: "moved-compacted", partitions: 1, settings: []string{"cleanup.policy", "compact"}, records: 3_000, transactional: true},
 		{name: "one", partitions: 1, records: 4_000},
 		{name: "empty", partitions: 4},
 	}
 	return all
 }
 
-// fill produces n records. Keys come again and again, and some records are tombstones.
-func (k kind) fill(ctx context.Context, t *testing.T, p *peer, n int) {
+// fill produces n records with repeating keys and some tombstones.
+func (k topicSpec) fill(ctx context.Context, t *testing.T, p *peer, n int) {
 	t.Helper()
 	opts := append([]kgo.Opt{kgo.SeedBrokers(p.addr), kgo.DefaultProduceTopic(k.name), kgo.ProducerBatchMaxBytes(min(int32(64<<10+2*k.size), 1_000_000))}, k.opts...)
-	if k.transacted {
+	if k.transactional {
 		opts = append(opts, kgo.TransactionalID("mover-"+k.name))
 	}
 	c, err := kgo.NewClient(opts...)
@@ -143,7 +143,7 @@ func (k kind) fill(ctx context.Context, t *testing.T, p *peer, n int) {
 			records[i].Value = nil
 		}
 	}
-	if !k.transacted {
+	if !k.transactional {
 		if err := c.ProduceSync(ctx, records...).FirstErr(); err != nil {
 			t.Fatalf("%s: %v", k.name, err)
 		}
@@ -164,15 +164,15 @@ func (k kind) fill(ctx context.Context, t *testing.T, p *peer, n int) {
 	}
 }
 
-// TestTakeOver migrates 20 topics and five groups from a running Apache Kafka, and fails back. Records and committed offsets
-// are equal afterwards, although the command, Kafka and StreamBus are killed on the way.
+// TestTakeOver migrates 20 topics and five groups from a running Apache Kafka, and fails back. Records and committed
+// offsets are equal afterwards, although the command, Kafka and StreamBus are killed on the way.
 func TestTakeOver(t *testing.T) {
 	requireJars(t, "kafka-4")
 	ctx, cancel := context.WithTimeout(t.Context(), 3*rowLimit)
 	defer cancel()
 	from, to := startPeer(t, "kafka"), startPeer(t, "streambus")
 	source, target := admin(t, from), admin(t, to)
-	all := kinds()
+	all := topicSpecs()
 	var names []string
 	var total int
 	for _, k := range all {
@@ -235,7 +235,7 @@ func TestTakeOver(t *testing.T) {
 	to.crash(t, "streambus")
 	all[0].fill(ctx, t, from, 5_000)
 	from.crash(t, "kafka")
-	for _, k := range all { // the mirror goes on by itself
+	for _, k := range all { // the mirror resumes by itself
 		switch {
 		case k.name == "orders":
 			k.fill(ctx, t, from, k.records/4-5_000)
@@ -251,11 +251,11 @@ func TestTakeOver(t *testing.T) {
 		}
 	}
 	for i, topics := range [][]string{{"orders"}, {"orders", "payments"}, {"moved"}, {"table", "trimmed"}, {"clicks.v1"}} {
-		places := kadm.Offsets{}
+		offsets := kadm.Offsets{}
 		for _, topic := range topics {
-			places.Add(kadm.Offset{Topic: topic, Partition: 0, At: int64(200*i + 17), LeaderEpoch: -1, Metadata: fmt.Sprint("task ", i)})
+			offsets.Add(kadm.Offset{Topic: topic, Partition: 0, At: int64(200*i + 17), LeaderEpoch: -1, Metadata: fmt.Sprint("task ", i)})
 		}
-		if err := source.CommitAllOffsets(ctx, fmt.Sprint("group-", i), places); err != nil {
+		if err := source.CommitAllOffsets(ctx, fmt.Sprint("group-", i), offsets); err != nil {
 			t.Fatalf("%v\n%s", err, from.logs)
 		}
 	}
@@ -286,7 +286,7 @@ func TestTakeOver(t *testing.T) {
 		}
 		t.Logf("committed %t: %d records in %d partitions are the same", committed, n, len(want))
 		if len(got) != len(want) || n < total/2 {
-			t.Errorf("partitions with records: %d there, %d here", len(want), len(got))
+			t.Errorf("partitions with records: %d on Kafka, %d on StreamBus", len(want), len(got))
 		}
 	}
 	for i := range 5 {
@@ -297,7 +297,7 @@ func TestTakeOver(t *testing.T) {
 		}
 		got, err := target.FetchOffsets(ctx, group)
 		if diff := cmp.Diff(want.KOffsets(), got.KOffsets(), cmp.AllowUnexported(kgo.Offset{})); diff != "" || err != nil || len(want) == 0 {
-			t.Errorf("%s goes on elsewhere: %v, (-Kafka +StreamBus):\n%s", group, err, diff)
+			t.Errorf("%s has different committed offsets: %v, (-Kafka +StreamBus):\n%s", group, err, diff)
 		}
 	}
 	if err := produceOne(ctx, to, "orders"); err != nil {
@@ -323,8 +323,8 @@ func TestTakeOver(t *testing.T) {
 		t.Errorf("after the failback (-StreamBus +Kafka):\n%.2000s", diff)
 	}
 	at, err := source.FetchOffsets(ctx, "group-0")
-	if place, there := at.Lookup("orders", 0); err != nil || !there || place.At != 4321 {
-		t.Errorf("the group goes on at %+v, %v", place, err)
+	if committed, there := at.Lookup("orders", 0); err != nil || !there || committed.At != 4321 {
+		t.Errorf("committed offset after the failback: %+v, %v", committed, err)
 	}
 }
 

@@ -22,11 +22,11 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// provider is an identity provider: it signs a token for whoever asks, and keeps its public key in a file.
+// provider is an identity provider that issues a token to any caller and publishes its public key in a file.
 type provider struct {
-	key  *rsa.PrivateKey
-	keys string // the file, as a URL
-	at   string // where clients get tokens
+	key      *rsa.PrivateKey
+	keys     string // URL of the JWKS file
+	endpoint string // token endpoint
 }
 
 func startProvider(t *testing.T) *provider {
@@ -52,11 +52,11 @@ func startProvider(t *testing.T) *provider {
 		_ = json.NewEncoder(w).Encode(map[string]any{"access_token": p.token("streambus"), "token_type": "Bearer", "expires_in": 3600})
 	}))
 	t.Cleanup(s.Close)
-	p.at = s.URL + "/token"
+	p.endpoint = s.URL + "/token"
 	return p
 }
 
-// token is one of alice, for an audience.
+// token returns a token for alice with the given audience.
 func (p *provider) token(audience string) string {
 	part := func(v any) string {
 		b, err := json.Marshal(v)
@@ -76,14 +76,15 @@ func (p *provider) token(audience string) string {
 	return signed + "." + base64.RawURLEncoding.EncodeToString(signature)
 }
 
-// settings have a broker take its tokens.
+// settings returns the broker settings that accept the provider's tokens.
 func (p *provider) settings() []string {
 	return []string{"sasl.oauthbearer.jwks.endpoint.url=" + p.keys, "sasl.oauthbearer.expected.issuer=https://id.example.com", "sasl.oauthbearer.expected.audience=streambus"}
 }
 
-// TestOurOwnLogIn by a token: streambus and loadscript, which is told what is wrong with another service's.
-func TestOurOwnLogIn(t *testing.T) {
-	g := startGuarded(t)
+// TestOwnToolsUseTokens authenticates streambus and loadscript with a token, and checks that another audience's token
+// is rejected and logged.
+func TestOwnToolsUseTokens(t *testing.T) {
+	g := startSASLBroker(t)
 	address := g.broker.Address("TOKENS").String()
 	loadscript := testenv.Program(t, "loadscript")
 	script := filepath.Join(t.TempDir(), "hello.star")

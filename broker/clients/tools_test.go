@@ -17,12 +17,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// tools are what Kafka's own command-line tools do, each in a cell of its name.
+// tools has one cell for each of Kafka's command-line tools.
 var tools = []cell{
 	{"kafka-topics", "--create, --list, --describe, --alter --partitions, --delete", []int16{32, 37}},
 	{"kafka-configs", "--alter --add-config on a topic, --describe on a topic and a broker", []int16{32, 44}},
 	{"kafka-console-producer", "keys, headers, zstd", nil},
-	{"kafka-console-consumer", "from the beginning, in a group, and prints them again", nil},
+	{"kafka-console-consumer", "consumes them from the beginning, in a group", nil},
 	{"kafka-producer-perf-test", "10,000 records of 100 bytes", nil},
 	{"kafka-consumer-perf-test", "reads them", nil},
 	{"kafka-get-offsets", "earliest, latest, max-timestamp", nil},
@@ -30,9 +30,9 @@ var tools = []cell{
 	{"kafka-delete-records", "from an offset file", []int16{21}},
 	{"kafka-log-dirs", "--describe names the partition", []int16{35}},
 	{"kafka-transactions", "list, describe-producers", []int16{61, 66}},
-	{"kafka-broker-api-versions", "names the broker's ranges", nil},
+	{"kafka-broker-api-versions", "prints the broker's version ranges", nil},
 	{"kafka-cluster", "cluster-id", nil},
-	{"kafka-dump-log", "reads segments of the data directory: every record; offsets of groups and states of transactions with their decoders", nil},
+	{"kafka-dump-log", "reads segments of the data directory: records, and committed offsets and transaction state with their decoders", nil},
 }
 
 // mains are the main classes behind bin/kafka-*.sh.
@@ -45,7 +45,7 @@ var mains = map[string]string{
 	"kafka-broker-api-versions": "BrokerApiVersionsCommand", "kafka-cluster": "ClusterTool", "kafka-dump-log": "DumpLogSegments",
 }
 
-// cli runs Kafka's tools, a JVM for each command as their users do.
+// cli runs Kafka's tools with one JVM per command, as users do.
 type cli struct {
 	*run
 	jars string
@@ -60,27 +60,27 @@ func runTools(r *run) error {
 	t := cli{r, jars}
 	topic := r.prefix + "data"
 	r.try("kafka-console-producer", func() error {
-		return t.says("", "h:x\tk1\tv1\nh:y\tk2\tv2\n", "kafka-console-producer", "--topic", topic, "--compression-codec", "zstd",
+		return t.expect("", "h:x\tk1\tv1\nh:y\tk2\tv2\n", "kafka-console-producer", "--topic", topic, "--compression-codec", "zstd",
 			"--reader-property", "parse.key=true", "--reader-property", "parse.headers=true")
 	})
 	r.try("kafka-console-consumer", func() error {
-		return t.says("h:x\tk1\tv1\nh:y\tk2\tv2", "", "kafka-console-consumer", "--topic", topic, "--from-beginning", "--group", r.prefix+"console",
+		return t.expect("h:x\tk1\tv1\nh:y\tk2\tv2", "", "kafka-console-consumer", "--topic", topic, "--from-beginning", "--group", r.prefix+"console",
 			"--max-messages", "2", "--timeout-ms", "60000", "--formatter-property", "print.key=true", "--formatter-property", "print.headers=true")
 	})
 	r.try("kafka-producer-perf-test", func() error {
-		return t.says("10000 records sent", "", "kafka-producer-perf-test", "--topic", r.prefix+"perf", "--num-records", "10000",
+		return t.expect("10000 records sent", "", "kafka-producer-perf-test", "--topic", r.prefix+"perf", "--num-records", "10000",
 			"--record-size", "100", "--throughput", "-1")
 	})
 	r.try("kafka-consumer-perf-test", func() error {
-		return t.says("10000", "", "kafka-consumer-perf-test", "--topic", r.prefix+"perf", "--num-records", "10000", "--timeout", "60000")
+		return t.expect("10000", "", "kafka-consumer-perf-test", "--topic", r.prefix+"perf", "--num-records", "10000", "--timeout", "60000")
 	})
-	r.try("kafka-log-dirs", func() error { return t.says(topic+"-0", "", "kafka-log-dirs", "--describe", "--topic-list", topic) })
+	r.try("kafka-log-dirs", func() error { return t.expect(topic+"-0", "", "kafka-log-dirs", "--describe", "--topic-list", topic) })
 	r.try("kafka-transactions", func() error {
-		return errors.Join(t.says("TransactionalId", "", "kafka-transactions", "list"),
-			t.says("ProducerId", "", "kafka-transactions", "describe-producers", "--topic", topic, "--partition", "0"))
+		return errors.Join(t.expect("TransactionalId", "", "kafka-transactions", "list"),
+			t.expect("ProducerId", "", "kafka-transactions", "describe-producers", "--topic", topic, "--partition", "0"))
 	})
-	r.try("kafka-broker-api-versions", func() error { return t.says("Produce(0): 0 to", "", "kafka-broker-api-versions") })
-	r.try("kafka-cluster", func() error { return t.says("Cluster ID:", "", "kafka-cluster", "cluster-id") })
+	r.try("kafka-broker-api-versions", func() error { return t.expect("Produce(0): 0 to", "", "kafka-broker-api-versions") })
+	r.try("kafka-cluster", func() error { return t.expect("Cluster ID:", "", "kafka-cluster", "cluster-id") })
 	r.try("kafka-get-offsets", t.offsets)
 	r.try("kafka-topics", t.topics)
 	r.try("kafka-configs", t.configs)
@@ -90,8 +90,8 @@ func runTools(r *run) error {
 	return nil
 }
 
-// says runs a tool against the broker, and wants to read something on its standard output.
-func (t cli) says(want, stdin, tool string, args ...string) error {
+// expect runs a tool against the broker and requires want in its standard output.
+func (t cli) expect(want, stdin, tool string, args ...string) error {
 	main := mains[tool]
 	if !strings.HasPrefix(main, "kafka.") {
 		main = "org.apache.kafka.tools." + main
@@ -103,7 +103,7 @@ func (t cli) says(want, stdin, tool string, args ...string) error {
 	case "kafka-transactions": // its action comes last
 		args, server = append(server, args...), nil
 	}
-	ctx, cancel := context.WithTimeout(t.ctx, patience)
+	ctx, cancel := context.WithTimeout(t.ctx, hangTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "java", jvm(t.jars, append(append([]string{main}, args...), server...)...)...)
 	cmd.Stdin = strings.NewReader(stdin)
@@ -131,7 +131,7 @@ func (t cli) topics() error {
 		{"PartitionCount: 5", []string{"--describe", "--topic", topic}},
 		{"", []string{"--delete", "--topic", topic}},
 	} {
-		if err := t.says(c.want, "", "kafka-topics", c.args...); err != nil {
+		if err := t.expect(c.want, "", "kafka-topics", c.args...); err != nil {
 			return err
 		}
 	}
@@ -141,15 +141,15 @@ func (t cli) topics() error {
 func (t cli) configs() error {
 	topic := []string{"--entity-type", "topics", "--entity-name", t.prefix + "data"}
 	return errors.Join(
-		t.says("Completed updating", "", "kafka-configs", append(topic, "--alter", "--add-config", "retention.ms=7200000")...),
-		t.says("retention.ms=7200000", "", "kafka-configs", append(topic, "--describe")...),
-		t.says("log.retention", "", "kafka-configs", "--entity-type", "brokers", "--entity-name", "1", "--describe", "--all"))
+		t.expect("Completed updating", "", "kafka-configs", append(topic, "--alter", "--add-config", "retention.ms=7200000")...),
+		t.expect("retention.ms=7200000", "", "kafka-configs", append(topic, "--describe")...),
+		t.expect("log.retention", "", "kafka-configs", "--entity-type", "brokers", "--entity-name", "1", "--describe", "--all"))
 }
 
 func (t cli) offsets() error {
 	for at, want := range map[string]string{"earliest": "0", "latest": "2", "max-timestamp": "1"} {
 		topic := t.prefix + "data"
-		if err := t.says(topic+":0:"+want, "", "kafka-get-offsets", "--topic", topic, "--time", at); err != nil {
+		if err := t.expect(topic+":0:"+want, "", "kafka-get-offsets", "--topic", topic, "--time", at); err != nil {
 			return err
 		}
 	}
@@ -168,7 +168,7 @@ func (t cli) groups() error {
 		{"Successful", append(group, "--delete-offsets", "--topic", topic)},
 		{"successful", append(group, "--delete")},
 	} {
-		if err := t.says(c.want, "", "kafka-consumer-groups", c.args...); err != nil {
+		if err := t.expect(c.want, "", "kafka-consumer-groups", c.args...); err != nil {
 			return err
 		}
 	}
@@ -181,11 +181,11 @@ func (t cli) deleteRecords() error {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		return err
 	}
-	return t.says("low_watermark: 5000", "", "kafka-delete-records", "--offset-json-file", file)
+	return t.expect("low_watermark: 5000", "", "kafka-delete-records", "--offset-json-file", file)
 }
 
-// dumpLog has Kafka's reader read what the broker has on its disk: records, what groups have committed, what transactions there were. A
-// broker may write it behind the acknowledgement.
+// dumpLog reads the broker's segments with kafka-dump-log: records, committed offsets and transaction state. It retries
+// because a broker may write segments after it acknowledges.
 func (t cli) dumpLog() error {
 	id := t.prefix + "dumped"
 	if err := t.transaction(id); err != nil {
@@ -224,10 +224,10 @@ func (t cli) dumped(log, want, decoder string) error {
 	if err != nil || len(found) == 0 {
 		return fmt.Errorf("no segment of %s below the data directory: %w", log, err)
 	}
-	return t.says(want, "", "kafka-dump-log", "--files", strings.Join(found, ","), decoder)
+	return t.expect(want, "", "kafka-dump-log", "--files", strings.Join(found, ","), decoder)
 }
 
-// transaction runs one.
+// transaction commits one transaction.
 func (t cli) transaction(id string) error {
 	c, err := kgo.NewClient(kgo.SeedBrokers(t.peer.addr), kgo.TransactionalID(id))
 	if err != nil {

@@ -17,12 +17,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// target is a broker that is asked. Names that begin with my- are the case's own, those that begin with our- are shared by all cases of a run:
-// both are made unlike any other, so that cases do not see each other and a broker can be asked twice.
+// target is a broker under test. Names with the prefix my- belong to one case, and names with our- are shared by a run.
+// Both are made unique, so that cases are isolated and a broker can be reused.
 type target struct {
 	addr string
 	run  string
-	lags bool // what changed is seen a little later: Kafka's brokers learn from their controller
+	lags bool // metadata changes propagate asynchronously, as from Kafka's controller
 
 	mu     sync.Mutex
 	topics map[string][16]byte
@@ -32,18 +32,19 @@ func newTarget(addr string) *target {
 	return &target{addr: addr, run: "r" + strconv.FormatInt(time.Now().UnixNano()/1e6%1e9, 36), topics: map[string][16]byte{}}
 }
 
-// ourWorld is there before the first case. Nothing changes it: its records are of 1970, and kept all the same.
-const ourWorld = `CreateTopics {Topics: [{Topic: our-one, NumPartitions: 1, ReplicationFactor: 1, Configs: [{Name: retention.ms, Value: -1}]}, {Topic: our-three, NumPartitions: 3, ReplicationFactor: 1}]}
+// sharedSetup runs before the first case, and no case changes what it creates. Its records are dated 1970, so retention
+// is disabled.
+const sharedSetup = `CreateTopics {Topics: [{Topic: our-one, NumPartitions: 1, ReplicationFactor: 1, Configs: [{Name: retention.ms, Value: -1}]}, {Topic: our-three, NumPartitions: 3, ReplicationFactor: 1}]}
 	FindCoordinator {CoordinatorKeys: [our-group]}
 	FindCoordinator {CoordinatorType: 1, CoordinatorKeys: [our-transaction]}
 	Produce {Acks: -1, TimeoutMillis: 5000, Topics: [{Topic: our-one, Partitions: [{Records: $records}]}]}
 	OffsetCommit {Group: our-group, Generation: -1, Topics: [{Topic: our-one, Partitions: [{Offset: 2, LeaderEpoch: 0, Metadata: note}]}]}`
 
-// askAll runs all cases, a few at a time.
-func askAll(t *testing.T, to *target) map[string]answers {
+// runAll runs all cases with bounded concurrency.
+func runAll(t *testing.T, to *target) map[string]responses {
 	t.Helper()
-	for _, step := range lines(ourWorld) {
-		if answer, err := to.ask(to.run+"world", []string{step}, newest); err != nil || strings.Count(answer, "ErrorCode") != strings.Count(answer, "ErrorCode: NONE") {
+	for _, step := range lines(sharedSetup) {
+		if answer, err := to.runCase(to.run+"world", []string{step}, newest); err != nil || strings.Count(answer, "ErrorCode") != strings.Count(answer, "ErrorCode: NONE") {
 			t.Fatalf("%s: %s, %v", step, answer, err)
 		}
 	}
@@ -53,13 +54,13 @@ func askAll(t *testing.T, to *target) map[string]answers {
 		version int16
 	}
 	jobs := make(chan job)
-	all := map[string]answers{}
+	all := map[string]responses{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {
 			for j := range jobs {
-				text, err := to.ask(fmt.Sprintf("%sc%d-", to.run, j.number), lines(j.ask), j.version)
+				text, err := to.runCase(fmt.Sprintf("%sc%d-", to.run, j.number), lines(j.ask), j.version)
 				if err != nil {
 					t.Errorf("%s (last in version %d): %v", j.ask, j.version, err)
 				}
@@ -87,10 +88,10 @@ func askAll(t *testing.T, to *target) map[string]answers {
 			}
 			mu.Lock()
 			if all[ask] != nil {
-				t.Errorf("%s: stands twice in the table", ask)
+				t.Errorf("%s: duplicate case", ask)
 			}
 			for _, v := range in {
-				all[ask] = append(all[ask], said{version: v})
+				all[ask] = append(all[ask], response{version: v})
 			}
 			mu.Unlock()
 			for _, v := range in {
@@ -106,22 +107,22 @@ func askAll(t *testing.T, to *target) map[string]answers {
 
 func lines(s string) []string { return strings.Split(strings.ReplaceAll(s, "\t", ""), "\n") }
 
-// asker asks the steps of one case.
-type asker struct {
+// caseRunner sends the steps of one case.
+type caseRunner struct {
 	*target
-	conn  net.Conn
-	mine  string
-	vars  map[string]string
-	asked string
+	conn     net.Conn
+	prefix   string
+	vars     map[string]string
+	requests string
 }
 
-// ask gives the answer to the last step.
-func (to *target) ask(mine string, steps []string, lastVersion int16) (string, error) {
-	a := asker{target: to, mine: mine, vars: map[string]string{"long": strings.Repeat("x", 250)}, asked: strings.Join(steps, "\n")}
-	defer a.hangUp()
+// runCase returns the response to the last step.
+func (to *target) runCase(mine string, steps []string, lastVersion int16) (string, error) {
+	a := caseRunner{target: to, prefix: mine, vars: map[string]string{"long": strings.Repeat("x", 250)}, requests: strings.Join(steps, "\n")}
+	defer a.disconnect()
 	var last string
 	for i, line := range steps {
-		s, err := parseStep(a.real(line))
+		s, err := parseStep(a.resolveNames(line))
 		if err != nil {
 			return "", err
 		}
@@ -131,7 +132,7 @@ func (to *target) ask(mine string, steps []string, lastVersion int16) (string, e
 		case s.version == newest:
 			s.version = slices.Max(servedVersions(s.key))
 		}
-		if last, err = a.settled(i+1, s); err != nil {
+		if last, err = a.sendWithRetry(i+1, s); err != nil {
 			return "", err
 		}
 		if to.lags && changesMetadata[s.key] && (i < len(steps)-1 || lastVersion == newest) {
@@ -143,33 +144,33 @@ func (to *target) ask(mine string, steps []string, lastVersion int16) (string, e
 	return last, nil
 }
 
-func (a *asker) real(s string) string {
-	return strings.ReplaceAll(strings.ReplaceAll(s, "my-", a.mine), "our-", a.run+"-")
+func (a *caseRunner) resolveNames(s string) string {
+	return strings.ReplaceAll(strings.ReplaceAll(s, "my-", a.prefix), "our-", a.run+"-")
 }
 
-func (a *asker) hangUp() {
+func (a *caseRunner) disconnect() {
 	if a.conn != nil {
 		a.conn.Close()
 		a.conn = nil
 	}
 }
 
-// patience is how long an answer is waited for. It ends a hang and judges no speed.
-const patience = 2 * time.Minute
+// hangTimeout limits every wait. It detects hangs and is not a performance assertion.
+const hangTimeout = 2 * time.Minute
 
-// passing are errors that go away by themselves; clients ask again.
-var passing = []string{"COORDINATOR_LOAD_IN_PROGRESS", "COORDINATOR_NOT_AVAILABLE", "NOT_COORDINATOR", "CONCURRENT_TRANSACTIONS"}
+// retriable lists the transient errors that clients retry.
+var retriable = []string{"COORDINATOR_LOAD_IN_PROGRESS", "COORDINATOR_NOT_AVAILABLE", "NOT_COORDINATOR", "CONCURRENT_TRANSACTIONS"}
 
-// settled asks until the answer is not about a moment.
-func (a *asker) settled(number int, s step) (string, error) {
-	until := time.Now().Add(patience)
+// sendWithRetry retries a step while it fails with a retriable error.
+func (a *caseRunner) sendWithRetry(number int, s step) (string, error) {
+	until := time.Now().Add(hangTimeout)
 	for {
-		text, err := a.once(number, s)
+		text, err := a.send(number, s)
 		if err != nil || time.Now().After(until) {
 			return text, err
 		}
 		soon := false
-		for _, p := range passing {
+		for _, p := range retriable {
 			soon = soon || strings.Contains(text, "ErrorCode: "+p)
 		}
 		if !soon {
@@ -181,39 +182,39 @@ func (a *asker) settled(number int, s step) (string, error) {
 
 const closes = "closes the connection"
 
-// once sends a request and puts its answer into words. A connection that the broker closes is an answer.
-func (a *asker) once(number int, s step) (string, error) {
+// send sends a request and formats its response. A connection closed by the broker counts as a response.
+func (a *caseRunner) send(number int, s step) (string, error) {
 	a.mu.Lock()
 	ids := maps.Clone(a.topics)
 	a.mu.Unlock()
-	req, err := filler{a.vars, ids}.request(s, s.version)
+	req, err := requestBuilder{a.vars, ids}.request(s, s.version)
 	if err != nil {
 		return "", err
 	}
 	resp, err := a.roundTrip(req)
 	if errors.Is(err, io.EOF) || errors.Is(err, errReset) {
-		a.hangUp()
+		a.disconnect()
 		return closes, nil
 	}
 	if err != nil {
 		return "", fmt.Errorf("%s/%d: %w", kmsg.NameForKey(s.key), s.version, err)
 	}
 	a.learn(resp)
-	names := strings.NewReplacer(a.mine, "my-", a.run+"-", "our-")
+	names := strings.NewReplacer(a.prefix, "my-", a.run+"-", "our-")
 	a.mu.Lock()
 	topics := map[[16]byte]string{}
 	for name, id := range a.topics {
 		topics[id] = names.Replace(name)
 	}
 	a.mu.Unlock()
-	return teller{names: names, topics: topics, asked: a.asked, note: func(name, value string) {
+	return formatter{names: names, topics: topics, requests: a.requests, note: func(name, value string) {
 		a.vars[name], a.vars[fmt.Sprintf("%d.%s", number, name)] = value, value
-	}}.answer(resp), nil
+	}}.response(resp), nil
 }
 
 var errReset = errors.New("reset")
 
-func (a *asker) roundTrip(req kmsg.Request) (kmsg.Response, error) {
+func (a *caseRunner) roundTrip(req kmsg.Request) (kmsg.Response, error) {
 	if a.conn == nil {
 		conn, err := net.Dial("tcp", a.addr)
 		if err != nil {
@@ -221,7 +222,7 @@ func (a *asker) roundTrip(req kmsg.Request) (kmsg.Response, error) {
 		}
 		a.conn = conn
 	}
-	if err := a.conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := a.conn.SetDeadline(time.Now().Add(hangTimeout)); err != nil {
 		return nil, err
 	}
 	if _, err := a.conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("odd")).AppendRequest(nil, req, 7)); err != nil {
@@ -251,8 +252,8 @@ func (a *asker) roundTrip(req kmsg.Request) (kmsg.Response, error) {
 	return resp, resp.ReadFrom(body)
 }
 
-// learn keeps the IDs of topics.
-func (a *asker) learn(r kmsg.Response) {
+// learn records the IDs of created topics.
+func (a *caseRunner) learn(r kmsg.Response) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if r, ok := r.(*kmsg.CreateTopicsResponse); ok {
@@ -264,11 +265,11 @@ func (a *asker) learn(r kmsg.Response) {
 	}
 }
 
-// changesMetadata are the requests that Kafka's controller answers.
+// changesMetadata holds the API keys that Kafka's controller handles.
 var changesMetadata = map[int16]bool{19: true, 20: true, 33: true, 37: true, 44: true, 45: true, 49: true, 51: true, 57: true}
 
-// barrier makes a topic and waits until the broker knows it, and with it all that was changed before.
-func (a *asker) barrier(topic string) error {
+// barrier creates a topic and waits until the broker serves it, which implies that it has all earlier changes.
+func (a *caseRunner) barrier(topic string) error {
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.SetVersion(5)
 	t := kmsg.NewCreateTopicsRequestTopic()
@@ -277,13 +278,13 @@ func (a *asker) barrier(topic string) error {
 	if _, err := a.roundTrip(create); err != nil {
 		return err
 	}
-	ask := kmsg.NewPtrListOffsetsRequest() // Metadata knows topics before they can be used
+	ask := kmsg.NewPtrListOffsetsRequest() // Metadata reports topics before they are usable
 	ask.SetVersion(5)
 	one, partition := kmsg.NewListOffsetsRequestTopic(), kmsg.NewListOffsetsRequestTopicPartition()
 	one.Topic, partition.Timestamp = topic, -1
 	one.Partitions = append(one.Partitions, partition)
 	ask.Topics = append(ask.Topics, one)
-	for until := time.Now().Add(patience); time.Now().Before(until); {
+	for until := time.Now().Add(hangTimeout); time.Now().Before(until); {
 		resp, err := a.roundTrip(ask)
 		if err != nil {
 			return err
@@ -293,5 +294,5 @@ func (a *asker) barrier(topic string) error {
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	return fmt.Errorf("the broker does not learn of %s", topic)
+	return fmt.Errorf("topic %s did not propagate to the broker", topic)
 }

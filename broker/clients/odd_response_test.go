@@ -13,24 +13,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// teller puts an answer into words that two brokers can share: what each makes up for itself (ids, times, addresses, messages) is named, not
-// shown, lists are sorted, and a field with its default is left out, but for error codes.
-type teller struct {
-	names  *strings.Replacer        // names of the run and of the case to those of the table
-	topics map[[16]byte]string      // names of topics, as in the table
-	asked  string                   // what the requests said: names in it are the case's business
-	note   func(name, value string) // hears of every field that a later step may use
+// formatter prints a response so that two brokers' responses compare equal. It replaces broker-specific values (IDs,
+// times, addresses, messages) with placeholders, sorts lists, and omits fields at their default, except error codes.
+type formatter struct {
+	names    *strings.Replacer        // maps the run's and the case's names back to those in the table
+	topics   map[[16]byte]string      // topic names as in the table, by ID
+	requests string                   // the case's requests; names in them belong to the case
+	note     func(name, value string) // receives every field that a later step may refer to
 }
 
-func (t teller) answer(r kmsg.Response) string { return t.structure(reflect.ValueOf(r).Elem()) }
+func (t formatter) response(r kmsg.Response) string { return t.structure(reflect.ValueOf(r).Elem()) }
 
-func (t teller) structure(v reflect.Value) string {
+func (t formatter) structure(v reflect.Value) string {
 	plain := reflect.New(v.Type()).Elem()
 	setDefaults(plain)
 	var parts []string
 	for i := range v.NumField() {
 		name, f := v.Type().Field(i).Name, v.Field(i)
-		if untold[name] || untold[v.Type().Name()+"."+name] {
+		if omittedFields[name] || omittedFields[v.Type().Name()+"."+name] {
 			continue
 		}
 		text := t.value(name, f)
@@ -42,7 +42,7 @@ func (t teller) structure(v reflect.Value) string {
 			text = wire.ErrorCode(f.Int()).String()
 		case reflect.DeepEqual(f.Interface(), plain.Field(i).Interface()), text == "[]" && f.Kind() == reflect.Slice && (f.Len() > 0 || name == "AbortedTransactions"), name == "ErrorMessage" && text == `""`:
 			continue
-		case ownWords[name], ownWords[v.Type().Name()+"."+name]:
+		case brokerSpecific[name], brokerSpecific[v.Type().Name()+"."+name]:
 			text = "…"
 		case name == "ProducerID" && f.Int() >= 0:
 			text = "id"
@@ -52,17 +52,19 @@ func (t teller) structure(v reflect.Value) string {
 	return "{" + strings.Join(parts, ", ") + "}"
 }
 
-// untold are fields that are no part of an answer, or of a moment alone.
-var untold = map[string]bool{"Version": true, "UnknownTags": true, "ThrottleMillis": true, "DescribeQuorumResponseTopicPartition.LeaderEpoch": true}
+// omittedFields are not part of the response, or are transient.
+var omittedFields = map[string]bool{"Version": true, "UnknownTags": true, "ThrottleMillis": true, "DescribeQuorumResponseTopicPartition.LeaderEpoch": true}
 
-// ownWords are fields of which a broker's own words, addresses, counters or sizes are the value.
-var ownWords = map[string]bool{"ErrorMessage": true, "Host": true, "Port": true, "ClusterID": true, "Dir": true, "Documentation": true,
+// brokerSpecific fields hold a broker's own messages, addresses, counters or sizes.
+var brokerSpecific = map[string]bool{"ErrorMessage": true, "Host": true, "Port": true, "ClusterID": true, "Dir": true, "Documentation": true,
 	"SessionID": true, "FinalizedFeaturesEpoch": true, "TotalBytes": true, "UsableBytes": true, "Size": true, "LogEndOffset": true,
 	"DescribeQuorumResponseTopicPartition.HighWatermark": true,
-	"CreateTopicsResponseTopic.Configs":                  true,                                         // DescribeConfigs tells them
-	"MemberEpoch":                                        true, "Epoch": true, "AssignmentEpoch": true} // of KIP-848 groups: Kafka assigns in rounds, and some take two
+	// covered by DescribeConfigs
+	"CreateTopicsResponseTopic.Configs": true,
+	// KIP-848 epochs: Kafka assigns in rounds, and sometimes takes two
+	"MemberEpoch": true, "Epoch": true, "AssignmentEpoch": true}
 
-func (t teller) value(name string, v reflect.Value) string {
+func (t formatter) value(name string, v reflect.Value) string {
 	if v.Kind() == reflect.Pointer {
 		if v.IsNil() {
 			return "null"
@@ -77,14 +79,14 @@ func (t teller) value(name string, v reflect.Value) string {
 			return t.list(v)
 		}
 		if name == "RecordBatches" {
-			return tellRecords(v.Bytes())
+			return formatRecords(v.Bytes())
 		}
-		return t.words(string(v.Bytes()))
+		return t.text(string(v.Bytes()))
 	case reflect.Array:
 		return t.topicID(v.Interface().([16]byte))
 	case reflect.String:
 		t.note(name, v.String())
-		return t.words(v.String())
+		return t.text(v.String())
 	case reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
 		t.note(name, strconv.FormatInt(v.Int(), 10))
 		if v.Int() > 1_600_000_000_000 && v.Int() < 4_000_000_000_000 {
@@ -94,8 +96,8 @@ func (t teller) value(name string, v reflect.Value) string {
 	return fmt.Sprint(v.Interface())
 }
 
-// list sorts what it tells, and leaves out what belongs to other cases.
-func (t teller) list(v reflect.Value) string {
+// list sorts its elements and omits those of other cases.
+func (t formatter) list(v reflect.Value) string {
 	if v.IsNil() {
 		return "null"
 	}
@@ -110,10 +112,10 @@ func (t teller) list(v reflect.Value) string {
 	return "[" + strings.Join(all, ", ") + "]"
 }
 
-// nameOnly is a topic without partitions, of which an answer has nothing to say. Kafka leaves it out of some.
+// nameOnly matches a topic without partitions, which Kafka omits from some responses.
 var nameOnly = regexp.MustCompile(`^\{(Topic|TopicID): [^,]*\}$`)
 
-func (t teller) foreign(v reflect.Value) bool {
+func (t formatter) foreign(v reflect.Value) bool {
 	if v.Kind() != reflect.Struct {
 		return false
 	}
@@ -124,13 +126,13 @@ func (t teller) foreign(v reflect.Value) bool {
 		}
 		if f.Kind() == reflect.String && f.String() != "" {
 			told := t.names.Replace(f.String())
-			return !strings.HasPrefix(told, "my-") && !strings.HasPrefix(told, "our-") && !strings.Contains(t.asked, told)
+			return !strings.HasPrefix(told, "my-") && !strings.HasPrefix(told, "our-") && !strings.Contains(t.requests, told)
 		}
 	}
 	return false
 }
 
-func (t teller) topicID(id [16]byte) string {
+func (t formatter) topicID(id [16]byte) string {
 	if id == ([16]byte{}) {
 		return "none"
 	}
@@ -140,19 +142,19 @@ func (t teller) topicID(id [16]byte) string {
 	return "id"
 }
 
-// madeUp are the identifiers that brokers make up: UUIDs in both of their spellings.
-var madeUp = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|^[A-Za-z0-9_-]{22}$|[A-Z2-7]{26}`)
+// generatedID matches broker-generated IDs: UUIDs in either encoding, and random member IDs.
+var generatedID = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|^[A-Za-z0-9_-]{22}$|[A-Z2-7]{26}`)
 
-func (t teller) words(s string) string {
-	s = madeUp.ReplaceAllString(t.names.Replace(s), "uuid")
+func (t formatter) text(s string) string {
+	s = generatedID.ReplaceAllString(t.names.Replace(s), "uuid")
 	if s != "" && strings.IndexFunc(s, func(r rune) bool { return r < ' ' || r == '"' || r > '~' }) < 0 {
 		return s
 	}
 	return strconv.Quote(s)
 }
 
-// tellRecords tells which offsets the batches have.
-func tellRecords(b []byte) string {
+// formatRecords prints the offset ranges of the batches.
+func formatRecords(b []byte) string {
 	var all []string
 	for len(b) >= 61 {
 		base, size := binary.BigEndian.Uint64(b), 12+int(binary.BigEndian.Uint32(b[8:]))

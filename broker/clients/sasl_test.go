@@ -25,32 +25,32 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// guarded is a broker where clients log in: a listener for each mechanism over TLS, and some in the clear.
-type guarded struct {
+// saslBroker is a broker that requires authentication: one TLS listener per mechanism, and some plaintext ones.
+type saslBroker struct {
 	t       *testing.T
-	dir     string // of its data
-	certs   string // the folder of its certificates
+	dir     string // data directory
+	certs   string // certificate directory
 	program string // streambus
 	logs    *tail
 	broker  *broker.Broker
 	tokens  *provider
 }
 
-// logins are the listeners by name, and what they take.
-var logins = []struct{ name, mechanism, protocol string }{
+// saslListeners lists the listeners and their mechanisms.
+var saslListeners = []struct{ name, mechanism, protocol string }{
 	{"S512", "SCRAM-SHA-512", "SASL_PLAINTEXT"}, {"PLAIN", "PLAIN", "SASL_PLAINTEXT"},
 	{"TLS512", "SCRAM-SHA-512", "SASL_SSL"}, {"TLS256", "SCRAM-SHA-256", "SASL_SSL"}, {"TLSPLAIN", "PLAIN", "SASL_SSL"}, {"TOKENS", "OAUTHBEARER", "SASL_SSL"},
 }
 
-func startGuarded(t *testing.T, set ...string) *guarded {
+func startSASLBroker(t *testing.T, set ...string) *saslBroker {
 	t.Helper()
-	g := &guarded{t: t, dir: t.TempDir(), certs: filepath.Join(t.TempDir(), "certs"), program: testenv.Program(t, "streambus"), logs: &tail{}, tokens: startProvider(t)}
+	g := &saslBroker{t: t, dir: t.TempDir(), certs: filepath.Join(t.TempDir(), "certs"), program: testenv.Program(t, "streambus"), logs: &tail{}, tokens: startProvider(t)}
 	if out, err := exec.Command(g.program, "tls", "init", g.certs).CombinedOutput(); err != nil {
 		t.Fatalf("tls init: %v\n%s", err, out)
 	}
-	ports := freeport.Find(t, len(logins))
+	ports := freeport.Find(t, len(saslListeners))
 	var listeners, protocols []string
-	for i, l := range logins {
+	for i, l := range saslListeners {
 		listeners = append(listeners, fmt.Sprintf("%s://127.0.0.1:%d", l.name, ports[i]))
 		protocols = append(protocols, l.name+":"+l.protocol)
 		set = append(set, fmt.Sprintf("listener.name.%s.sasl.enabled.mechanisms=%s", strings.ToLower(l.name), l.mechanism))
@@ -78,11 +78,11 @@ func startGuarded(t *testing.T, set ...string) *guarded {
 	return g
 }
 
-// thePassword has what configurations have to quote.
-const thePassword = `s3cret, "pass\word" = ü`
+// testPassword contains characters that client configurations must quote.
+const testPassword = `s3cret, "pass\word" = ü`
 
-// run runs streambus on the broker's own machine.
-func (g *guarded) run(stdin string, args ...string) string {
+// run runs a streambus command against the local data directory.
+func (g *saslBroker) run(stdin string, args ...string) string {
 	g.t.Helper()
 	cmd := exec.Command(g.program, append(args, "--data-dir", g.dir)...)
 	cmd.Stdin = strings.NewReader(stdin)
@@ -95,59 +95,60 @@ func (g *guarded) run(stdin string, args ...string) string {
 	return string(out)
 }
 
-// longest is how long a client may take to say that it does not get in: kafka-python tries for half a minute, whatever it is told.
-const longest = patience
+// authFailureTimeout is how long a client may take to report a failed authentication. kafka-python retries for 30 s
+// regardless of its settings.
+const authFailureTimeout = hangTimeout
 
-// visitor is a kind of client.
-type visitor struct {
+// clientKind is a client library or tool.
+type clientKind struct {
 	name   string
-	config string                            // as `client config --for` calls it
-	quote  func(password string) string      // as it stands in the configuration, in place of PASSWORD
-	run    func(r *visit) (*exec.Cmd, error) // for so long
+	config string                              // its name in `client config --for`
+	quote  func(password string) string        // quotes the password that replaces PASSWORD
+	run    func(r *attempt) (*exec.Cmd, error) // returns the command for one attempt
 }
 
-// visit is a client that wants to come in.
-type visit struct {
+// attempt is one client's attempt to authenticate and produce.
+type attempt struct {
 	dir  string
-	file string // with the configuration
+	file string // the configuration file
 	text string
 	ms   int
 	t    *testing.T
 }
 
-func plainly(s string) string { return s }
+func unquoted(s string) string { return s }
 
-// quoted is right in Go, JavaScript and Python.
+// quoted escapes a string for Go, JavaScript and Python.
 func quoted(s string) string { return strings.NewReplacer(`\`, `\\`, `"`, `\"`, `'`, `\'`).Replace(s) }
 
-// inJAAS is quoted twice: once for the login module, once for the file.
+// inJAAS escapes twice: for the login module and for the properties file.
 func inJAAS(s string) string {
 	s = strings.ReplaceAll(quoted(s), `\`, `\\`)
 	return strings.ReplaceAll(s, "ü", `\u00fc`)
 }
 
-var visitors = []visitor{
-	{"Java 3.9", "java", inJAAS, javaVisit("kafka-3")},
-	{"Java 4.4", "java", inJAAS, javaVisit("kafka-4")},
-	{"kcat", "librdkafka", plainly, func(v *visit) (*exec.Cmd, error) {
+var clientKinds = []clientKind{
+	{"Java 3.9", "java", inJAAS, javaAttempt("kafka-3")},
+	{"Java 4.4", "java", inJAAS, javaAttempt("kafka-4")},
+	{"kcat", "librdkafka", unquoted, func(v *attempt) (*exec.Cmd, error) {
 		cmd := exec.Command("kcat", "-F", v.file, "-P", "-t", "t", "-X", "message.timeout.ms=10000")
 		cmd.Stdin = strings.NewReader("kcat\n")
 		return cmd, nil
 	}},
-	{"librdkafka", "librdkafka", plainly, pythonVisit("confluent.py")},
-	{"kafka-python", "python", quoted, pythonVisit("kafka_python.py")},
-	{"kafkajs", "kafkajs", quoted, func(v *visit) (*exec.Cmd, error) {
+	{"librdkafka", "librdkafka", unquoted, pythonAttempt("confluent.py")},
+	{"kafka-python", "python", quoted, pythonAttempt("kafka_python.py")},
+	{"kafkajs", "kafkajs", quoted, func(v *attempt) (*exec.Cmd, error) {
 		dir, err := require("node")
 		cmd := exec.Command("node", "login/kafkajs.js", v.file, "t", fmt.Sprint(v.ms))
 		cmd.Env = append(os.Environ(), "NODE_PATH="+filepath.Join(dir, "node_modules"), "KAFKAJS_NO_PARTITIONER_WARNING=1")
 		return cmd, err
 	}},
-	{"franz-go", "go", quoted, goVisit("franz.go.txt")},
-	{"Sarama", "sarama", quoted, goVisit("sarama.go.txt")},
+	{"franz-go", "go", quoted, goAttempt("franz.go.txt")},
+	{"Sarama", "sarama", quoted, goAttempt("sarama.go.txt")},
 }
 
-func javaVisit(name string) func(*visit) (*exec.Cmd, error) {
-	return func(v *visit) (*exec.Cmd, error) {
+func javaAttempt(name string) func(*attempt) (*exec.Cmd, error) {
+	return func(v *attempt) (*exec.Cmd, error) {
 		jars, err := require(name)
 		if err != nil {
 			return nil, err
@@ -159,7 +160,7 @@ func javaVisit(name string) func(*visit) (*exec.Cmd, error) {
 		args := jvm(jars, "Login", v.file, "t", fmt.Sprint(v.ms))
 		args[1] += ":" + classes
 		if at := regexp.MustCompile(`(?m)^sasl\.oauthbearer\.token\.endpoint\.url=(.*)$`).FindStringSubmatch(v.text); at != nil {
-			more, err := require("kafka-4") // whose tools bring what Kafka 3's client wants for tokens, and has not
+			more, err := require("kafka-4") // Kafka 3's client needs Jackson for OAuth but does not ship it
 			if err != nil {
 				return nil, err
 			}
@@ -174,16 +175,16 @@ func javaVisit(name string) func(*visit) (*exec.Cmd, error) {
 	}
 }
 
-func pythonVisit(name string) func(*visit) (*exec.Cmd, error) {
-	return func(v *visit) (*exec.Cmd, error) {
+func pythonAttempt(name string) func(*attempt) (*exec.Cmd, error) {
+	return func(v *attempt) (*exec.Cmd, error) {
 		dir, err := require("python")
 		return exec.Command(filepath.Join(dir, "bin", "python"), "-B", filepath.Join("login", name), v.file, "t", fmt.Sprint(v.ms)), err
 	}
 }
 
-// goVisit builds a program around the configuration, which is a piece of one.
-func goVisit(name string) func(*visit) (*exec.Cmd, error) {
-	return func(v *visit) (*exec.Cmd, error) {
+// goAttempt builds a program around the configuration, which is a Go snippet.
+func goAttempt(name string) func(*attempt) (*exec.Cmd, error) {
+	return func(v *attempt) (*exec.Cmd, error) {
 		frame, err := os.ReadFile(filepath.Join("login", name))
 		if err != nil {
 			return nil, err
@@ -217,11 +218,11 @@ func goVisit(name string) func(*visit) (*exec.Cmd, error) {
 	}
 }
 
-// visit has a client come by a listener with what `client config` says for it, as change makes it, and gives what became of it, and the
-// time that it took.
-func (g *guarded) visit(t *testing.T, w visitor, listener, user, password string, ms int, change func(string) string) (said string, took time.Duration) {
+// connect runs a client against a listener with the output of `client config`, optionally edited by change. It returns
+// the client's result and the elapsed time.
+func (g *saslBroker) connect(t *testing.T, w clientKind, listener, user, password string, ms int, change func(string) string) (result string, took time.Duration) {
 	t.Helper()
-	v := &visit{dir: t.TempDir(), ms: ms, t: t}
+	v := &attempt{dir: t.TempDir(), ms: ms, t: t}
 	ask := []string{"client", "config", "--for", w.config, "--user", user, "--listener", listener}
 	if strings.HasPrefix(listener, "T") {
 		ask = append(ask, "--trust", filepath.Join(g.certs, "ca.pem"))
@@ -230,7 +231,7 @@ func (g *guarded) visit(t *testing.T, w visitor, listener, user, password string
 	if err := os.WriteFile(token, []byte(g.tokens.token("streambus")+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	v.text = strings.NewReplacer("PASSWORD", w.quote(password), "TOKEN_FILE", token, "TOKEN_URL", g.tokens.at).Replace(g.run("", ask...))
+	v.text = strings.NewReplacer("PASSWORD", w.quote(password), "TOKEN_FILE", token, "TOKEN_URL", g.tokens.endpoint).Replace(g.run("", ask...))
 	if change != nil {
 		v.text = change(v.text)
 	}
@@ -249,51 +250,52 @@ func (g *guarded) visit(t *testing.T, w visitor, listener, user, password string
 	if err = cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	late := time.AfterFunc(longest+time.Duration(ms)*time.Millisecond, func() { _ = cmd.Process.Kill() }) // Wait says what became of it
+	// Wait reports the kill
+	late := time.AfterFunc(authFailureTimeout+time.Duration(ms)*time.Millisecond, func() { _ = cmd.Process.Kill() })
 	err = cmd.Wait()
 	late.Stop()
 	took = time.Since(begin)
-	said = strings.TrimSpace(out.String())
+	result = strings.TrimSpace(out.String())
 	switch {
 	case w.name == "kcat" && err == nil:
-		said = "in 1"
+		result = "in 1"
 	case err != nil:
-		said = fmt.Sprintf("out %v: %s", err, strings.TrimSpace(errs.String()))
+		result = fmt.Sprintf("out %v: %s", err, strings.TrimSpace(errs.String()))
 	}
-	return said, took
+	return result, took
 }
 
-// TestLogins has each client come in by what `streambus client config` prints for it, by each mechanism; and hears that it does not where
-// something is wrong, from the client soon, and from the broker's log with what to do.
-func TestLogins(t *testing.T) {
-	g := startGuarded(t)
+// TestAuthentication authenticates each client with each mechanism, using the output of `streambus client config`. With
+// a misconfiguration, the client must fail promptly and the broker's log must say what to fix.
+func TestAuthentication(t *testing.T) {
+	g := startSASLBroker(t)
 	only := regexp.MustCompile(*onlyRows)
-	for _, w := range visitors {
+	for _, w := range clientKinds {
 		if !only.MatchString(w.name) {
 			continue
 		}
 		t.Run(w.name, func(t *testing.T) {
-			t.Parallel() // who does not get in waits for most of its time
-			for _, l := range logins {
-				if l.name == "PLAIN" { // it is for those who want something else
+			t.Parallel() // failing clients mostly wait
+			for _, l := range saslListeners {
+				if l.name == "PLAIN" { // only used for the wrong-mechanism case
 					continue
 				}
 				if w.name == "kcat" && l.mechanism == "OAUTHBEARER" {
-					secured.note(l.mechanism, w.name, "n.a.") // Debian's librdkafka gets no tokens
+					securityChart.set(l.mechanism, w.name, "n.a.") // Debian's librdkafka cannot fetch tokens
 					continue
 				}
-				said, took := g.visit(t, w, l.name, "alice", thePassword, 0, nil)
+				result, took := g.connect(t, w, l.name, "alice", testPassword, 0, nil)
 				if l.protocol == "SASL_SSL" {
-					secured.note(l.mechanism, w.name, passed(strings.HasPrefix(said, "in ")))
-					secured.note("TLS", w.name, passed(strings.HasPrefix(said, "in ")))
+					securityChart.set(l.mechanism, w.name, passed(strings.HasPrefix(result, "in ")))
+					securityChart.set("TLS", w.name, passed(strings.HasPrefix(result, "in ")))
 				}
-				if !strings.HasPrefix(said, "in ") {
-					t.Errorf("%s over %s: %s (%v); the broker's log:\n%s", l.mechanism, l.protocol, said, took, g.logs)
+				if !strings.HasPrefix(result, "in ") {
+					t.Errorf("%s over %s: %s (%v); the broker's log:\n%s", l.mechanism, l.protocol, result, took, g.logs)
 				} else {
-					t.Logf("%s over %s: %s (%v)", l.mechanism, l.protocol, said, took)
+					t.Logf("%s over %s: %s (%v)", l.mechanism, l.protocol, result, took)
 				}
 			}
-			own := strings.ToLower(strings.ReplaceAll(w.name, " ", "-")) // so that the log's lines are about this client
+			own := strings.ToLower(strings.ReplaceAll(w.name, " ", "-")) // a user per client, to attribute log lines
 			g.run("right\n", "user", "create", own, "--password-file", "-")
 			for _, x := range []struct {
 				what, user, password string
@@ -302,17 +304,17 @@ func TestLogins(t *testing.T) {
 			}{
 				{"wrong password", own, "wrong", nil, `why="wrong password" user=` + own},
 				{"unknown user", "no-" + own, "right", nil, `why="unknown user" user=no-` + own},
-				{"other mechanism", own, "right", g.elsewhere, "served are PLAIN"},
-				{"no login", own, "right", withoutLogin, "it needs security.protocol=SASL_PLAINTEXT and sasl.mechanism=SCRAM-SHA-512"},
+				{"other mechanism", own, "right", g.toPlainListener, "served are PLAIN"},
+				{"no authentication", own, "right", withoutSASL, "it needs security.protocol=SASL_PLAINTEXT and sasl.mechanism=SCRAM-SHA-512"},
 			} {
 				t.Run(x.what, func(t *testing.T) {
 					t.Parallel()
-					said, took := g.visit(t, w, "S512", x.user, x.password, 0, x.change)
-					ok := strings.HasPrefix(said, "out ") && took < longest && strings.Contains(g.logs.String(), x.log)
-					if secured.note(x.what, w.name, passed(ok)); !ok {
-						t.Errorf("%s (%v); the broker's log:\n%s", said, took, g.logs)
+					result, took := g.connect(t, w, "S512", x.user, x.password, 0, x.change)
+					ok := strings.HasPrefix(result, "out ") && took < authFailureTimeout && strings.Contains(g.logs.String(), x.log)
+					if securityChart.set(x.what, w.name, passed(ok)); !ok {
+						t.Errorf("%s (%v); the broker's log:\n%s", result, took, g.logs)
 					} else {
-						t.Logf("%s (%v)", said, took)
+						t.Logf("%s (%v)", result, took)
 					}
 				})
 			}
@@ -320,45 +322,47 @@ func TestLogins(t *testing.T) {
 	}
 }
 
-// elsewhere sends a client for SCRAM-SHA-512 to where only PLAIN is taken.
-func (g *guarded) elsewhere(text string) string {
+// toPlainListener points a SCRAM-SHA-512 configuration at the listener that accepts only PLAIN.
+func (g *saslBroker) toPlainListener(text string) string {
 	other := regexp.MustCompile(`127\.0\.0\.1:\d+`)
 	return other.ReplaceAllString(text, other.FindString(g.run("", "client", "config", "--for", "librdkafka", "--user", "alice", "--listener", "PLAIN")))
 }
 
-// withoutLogin takes the login out of any configuration.
-func withoutLogin(text string) string {
+// withoutSASL removes the SASL settings from any client configuration.
+func withoutSASL(text string) string {
 	text = regexp.MustCompile(`(?m)^.*(sasl\.|SASL\.|sasl_|sasl:|kgo\.SASL).*\n`).ReplaceAllString(text, "")
 	return regexp.MustCompile(`(?i)SASL_PLAINTEXT`).ReplaceAllString(text, "PLAINTEXT")
 }
 
-// TestLoginsAreRenewed: clients that can log in again on a live connection do so under load, and lose nothing by it (KIP-368).
-func TestLoginsAreRenewed(t *testing.T) {
+// TestReauthentication checks that clients re-authenticate on live connections under load without losing records
+// (KIP-368).
+func TestReauthentication(t *testing.T) {
 	only := regexp.MustCompile(*onlyRows)
-	for _, w := range visitors {
+	for _, w := range clientKinds {
 		if w.name == "kcat" {
-			secured.note("new logins", w.name, "n.a.") // it sends one record, and goes
+			securityChart.set("re-authentication", w.name, "n.a.") // it sends one record and exits
 			continue
 		} else if !only.MatchString(w.name) {
 			continue
 		}
 		t.Run(w.name, func(t *testing.T) {
 			t.Parallel()
-			g := startGuarded(t, "connections.max.reauth.ms=10000") // whose logins are this client's; some begin the next one shortly before the last one ends
-			before := g.renewals(t)
-			said, _ := g.visit(t, w, "S512", "alice", thePassword, 35_000, nil)
-			logins := g.renewals(t) - before
-			t.Logf("%s; %d logins", said, logins)
-			ok := strings.HasPrefix(said, "in ") && logins >= 3
-			if secured.note("new logins", w.name, passed(ok)); !ok {
-				t.Errorf("%s, after %d logins; the broker's log:\n%s", said, logins, g.logs)
+			// A broker per client isolates the count. Some clients re-authenticate just before the session expires.
+			g := startSASLBroker(t, "connections.max.reauth.ms=10000")
+			before := g.authentications(t)
+			result, _ := g.connect(t, w, "S512", "alice", testPassword, 35_000, nil)
+			logins := g.authentications(t) - before
+			t.Logf("%s; %d logins", result, logins)
+			ok := strings.HasPrefix(result, "in ") && logins >= 3
+			if securityChart.set("re-authentication", w.name, passed(ok)); !ok {
+				t.Errorf("%s, after %d logins; the broker's log:\n%s", result, logins, g.logs)
 			}
 		})
 	}
 }
 
-// renewals is how many messages of logins the broker has answered, halved: SCRAM takes two.
-func (g *guarded) renewals(t *testing.T) int {
+// authentications returns the number of SCRAM authentications so far: each takes two SaslAuthenticate requests.
+func (g *saslBroker) authentications(t *testing.T) int {
 	t.Helper()
 	resp, err := http.Get("http://" + g.broker.HTTPAddr().String() + "/metrics")
 	if err != nil {

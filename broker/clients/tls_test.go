@@ -26,25 +26,26 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// helloLimit is what a client may take to fail. Each is told when to give up: late where it shall get in, whatever else the machine does.
-const helloLimit = patience
+// helloLimit is how long a client may take to fail. Each client also gets its own timeout, which is generous when it
+// should succeed, to tolerate a loaded machine.
+const helloLimit = hangTimeout
 
-// door is a way to the broker, as a client is told it.
-type door struct {
+// endpoint is a client's connection configuration.
+type endpoint struct {
 	addr string
-	ca   string // a file; "": in the clear
-	cert string // the client's own, with its key: a file NAME.pem, beside NAME.key; "": none
+	ca   string // CA file; empty for plaintext
+	cert string // client certificate NAME.pem, with its key in NAME.key; empty for none
 
-	patience time.Duration // after which the client gives up
+	timeout time.Duration
 }
 
-// environment tells a program for how long it shall try.
-func (d door) environment() []string {
-	return append(os.Environ(), fmt.Sprint("PATIENCE_MS=", d.patience.Milliseconds()))
+// environment passes the timeout to a client program.
+func (d endpoint) environment() []string {
+	return append(os.Environ(), fmt.Sprint("PATIENCE_MS=", d.timeout.Milliseconds()))
 }
 
-// hello sends a record by a client of its name, and reads it back. The error is what the client says.
-var hellos = map[string]func(ctx context.Context, t *testing.T, d door, topic string) error{
+// hellos has, for each client, a function that produces one record, consumes it and returns the client's error.
+var hellos = map[string]func(ctx context.Context, t *testing.T, d endpoint, topic string) error{
 	"Java 3.9":     javaHello("kafka-3"),
 	"Java 4.4":     javaHello("kafka-4"),
 	"kcat":         kcatHello,
@@ -55,8 +56,8 @@ var hellos = map[string]func(ctx context.Context, t *testing.T, d door, topic st
 	"franz-go":     franzHello,
 }
 
-// TestClientsOverTLS has each client say hello over TLS, with the certificates that `streambus tls init` makes, and then do wrong what people do
-// wrong: the client hears of it before its patience ends, and the broker's log says what it needs.
+// TestClientsOverTLS runs each client over TLS with certificates from `streambus tls init`, then with common
+// misconfigurations. The client must fail within its timeout, and the broker's log must say what to fix.
 func TestClientsOverTLS(t *testing.T) {
 	only := regexp.MustCompile(*onlyRows)
 	program := testenv.Program(t, "streambus")
@@ -72,22 +73,22 @@ func TestClientsOverTLS(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := startSecure(t, program)
+			b := startTLSBroker(t, program)
 			for i, c := range []struct {
 				row, what string
-				d         door
-				logged    string // "": it works
+				d         endpoint
+				logged    string // empty if the client must succeed
 			}{
-				{"a certificate of its own", "as it should be", door{addr: b.at["SSL"], ca: b.ca, cert: b.admin}, ""},
-				{"unknown authority", "an authority that it does not know", door{addr: b.at["SSL"], ca: b.other, cert: b.admin}, "give it the CA's certificate"},
-				{"wrong host name", "a host that the certificate does not name", door{addr: b.at["ELSEWHERE"], ca: b.ca, cert: b.admin}, "a host name that the certificate lists"},
-				{"no certificate", "without a certificate of its own", door{addr: b.at["SSL"], ca: b.ca}, "the client sent no certificate"},
-				{"no right", "somebody who may do nothing", door{addr: b.at["SSL"], ca: b.ca, cert: b.bob}, "streambus acl create --allow User:CN=bob"},
-				{"no TLS", "in the clear at the TLS port", door{addr: b.at["SSL"]}, "set security.protocol=SSL"},
-				{"TLS for nothing", "TLS at a port in the clear", door{addr: b.at["PLAINTEXT"], ca: b.ca}, "set security.protocol=PLAINTEXT"},
+				{"mTLS", "correct configuration", endpoint{addr: b.at["SSL"], ca: b.ca, cert: b.admin}, ""},
+				{"unknown CA", "untrusted CA", endpoint{addr: b.at["SSL"], ca: b.other, cert: b.admin}, "give it the CA's certificate"},
+				{"wrong host name", "host name not in the certificate", endpoint{addr: b.at["ELSEWHERE"], ca: b.ca, cert: b.admin}, "a host name that the certificate lists"},
+				{"no certificate", "no client certificate", endpoint{addr: b.at["SSL"], ca: b.ca}, "the client sent no certificate"},
+				{"no ACL", "principal without ACLs", endpoint{addr: b.at["SSL"], ca: b.ca, cert: b.bob}, "streambus acl create --allow User:CN=bob"},
+				{"no TLS", "plaintext on the TLS port", endpoint{addr: b.at["SSL"]}, "set security.protocol=SSL"},
+				{"unexpected TLS", "TLS on the plaintext port", endpoint{addr: b.at["PLAINTEXT"], ca: b.ca}, "set security.protocol=PLAINTEXT"},
 			} {
-				if c.d.patience = time.Minute; c.logged != "" {
-					c.d.patience = 15 * time.Second
+				if c.d.timeout = time.Minute; c.logged != "" {
+					c.d.timeout = 15 * time.Second
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), helloLimit)
 				seen := len(b.logs.String())
@@ -96,10 +97,10 @@ func TestClientsOverTLS(t *testing.T) {
 				cancel()
 				t.Logf("%s (%.1f s): %v", c.what, time.Since(start).Seconds(), err)
 				for until := time.Now().Add(30 * time.Second); !strings.Contains(b.logs.String()[seen:], c.logged) && time.Now().Before(until); {
-					time.Sleep(10 * time.Millisecond) // the broker's words come by a pipe
+					time.Sleep(10 * time.Millisecond) // the log arrives through a pipe
 				}
 				log := b.logs.String()[seen:]
-				secured.note(c.row, name, passed((c.logged == "") == (err == nil) && !errors.Is(err, context.DeadlineExceeded) && strings.Contains(log, c.logged)))
+				securityChart.set(c.row, name, passed((c.logged == "") == (err == nil) && !errors.Is(err, context.DeadlineExceeded) && strings.Contains(log, c.logged)))
 				switch {
 				case c.logged == "" && err != nil:
 					t.Errorf("%s: %v\n%s", c.what, err, log)
@@ -113,11 +114,11 @@ func TestClientsOverTLS(t *testing.T) {
 	}
 }
 
-// secure is a broker with TLS, without a proxy before it.
-type secure struct {
+// tlsBroker is a broker with TLS and no proxy.
+type tlsBroker struct {
 	at         map[string]string // addresses, by listener
-	ca, other  string            // files: who signed the broker's certificate, and somebody else
-	admin, bob string            // files with clients' certificates
+	ca, other  string            // CA files: the broker's issuer, and an unrelated one
+	admin, bob string            // client certificate files
 	logs       *lockedBuffer
 }
 
@@ -138,7 +139,7 @@ func (b *lockedBuffer) String() string {
 	return b.buf.String()
 }
 
-func startSecure(t *testing.T, program string) *secure {
+func startTLSBroker(t *testing.T, program string) *tlsBroker {
 	t.Helper()
 	dir := t.TempDir()
 	for _, name := range []string{"certs", "other"} {
@@ -149,7 +150,7 @@ func startSecure(t *testing.T, program string) *secure {
 	if out, err := exec.Command(program, "tls", "client", "bob", "--dir", filepath.Join(dir, "certs")).CombinedOutput(); err != nil {
 		t.Fatalf("tls client: %v\n%s", err, out)
 	}
-	b := &secure{
+	b := &tlsBroker{
 		at: map[string]string{}, ca: filepath.Join(dir, "certs", "ca.pem"), other: filepath.Join(dir, "other", "ca.pem"),
 		admin: filepath.Join(dir, "certs", "admin.pem"), bob: filepath.Join(dir, "certs", "bob.pem"), logs: &lockedBuffer{},
 	}
@@ -175,13 +176,13 @@ func startSecure(t *testing.T, program string) *secure {
 		}
 	case <-p.exited:
 		t.Fatalf("the broker did not start:\n%s", b.logs)
-	case <-time.After(patience):
+	case <-time.After(hangTimeout):
 		t.Fatalf("the broker is not ready:\n%s", b.logs)
 	}
 	return b
 }
 
-// outcomeOf runs a hello that is a program: it prints pass, or fail and why.
+// outcomeOf runs a hello program, which prints "pass", or "fail" and a reason.
 func outcomeOf(ctx context.Context, cmd *exec.Cmd) error {
 	cmd.WaitDelay = 5 * time.Second
 	out, err := cmd.Output()
@@ -203,8 +204,8 @@ func settings(t *testing.T, v any) string {
 	return string(b)
 }
 
-func javaHello(name string) func(context.Context, *testing.T, door, string) error {
-	return func(ctx context.Context, t *testing.T, d door, topic string) error {
+func javaHello(name string) func(context.Context, *testing.T, endpoint, string) error {
+	return func(ctx context.Context, t *testing.T, d endpoint, topic string) error {
 		jars := requireJars(t, name)
 		text := "bootstrap.servers=" + d.addr + "\n"
 		if d.ca != "" {
@@ -225,12 +226,12 @@ func javaHello(name string) func(context.Context, *testing.T, door, string) erro
 	}
 }
 
-func kcatHello(ctx context.Context, _ *testing.T, d door, topic string) error {
+func kcatHello(ctx context.Context, _ *testing.T, d endpoint, topic string) error {
 	set := []string{"-b", d.addr, "-t", topic}
 	for key, value := range rdkafka(d) {
 		set = append(set, "-X", key+"="+value)
 	}
-	produce := exec.CommandContext(ctx, "kcat", append(set, "-P", "-X", fmt.Sprint("message.timeout.ms=", d.patience.Milliseconds()))...)
+	produce := exec.CommandContext(ctx, "kcat", append(set, "-P", "-X", fmt.Sprint("message.timeout.ms=", d.timeout.Milliseconds()))...)
 	produce.Stdin = strings.NewReader("hello\n")
 	if out, err := produce.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, out)
@@ -242,8 +243,8 @@ func kcatHello(ctx context.Context, _ *testing.T, d door, topic string) error {
 	return nil
 }
 
-// rdkafka are the settings of librdkafka.
-func rdkafka(d door) map[string]string {
+// rdkafka returns the librdkafka settings for an endpoint.
+func rdkafka(d endpoint) map[string]string {
 	set := map[string]string{}
 	if d.ca != "" {
 		set["security.protocol"], set["ssl.ca.location"] = "ssl", d.ca
@@ -254,8 +255,8 @@ func rdkafka(d door) map[string]string {
 	return set
 }
 
-func pythonHello(library string) func(context.Context, *testing.T, door, string) error {
-	return func(ctx context.Context, t *testing.T, d door, topic string) error {
+func pythonHello(library string) func(context.Context, *testing.T, endpoint, string) error {
+	return func(ctx context.Context, t *testing.T, d endpoint, topic string) error {
 		dir, err := require("python")
 		if err != nil {
 			t.Fatal(err)
@@ -277,7 +278,7 @@ func pythonHello(library string) func(context.Context, *testing.T, door, string)
 	}
 }
 
-func nodeHello(ctx context.Context, t *testing.T, d door, topic string) error {
+func nodeHello(ctx context.Context, t *testing.T, d endpoint, topic string) error {
 	dir, err := require("node")
 	if err != nil {
 		t.Fatal(err)
@@ -304,7 +305,7 @@ func text(t *testing.T, file string) string {
 	return string(b)
 }
 
-// Programs of hellos that are built first.
+// Hello programs that must be built first.
 var sarama, javaClasses string
 
 func buildJava(t *testing.T) {
@@ -325,7 +326,7 @@ func buildSarama(t *testing.T) {
 	}
 }
 
-func saramaHello(ctx context.Context, _ *testing.T, d door, topic string) error {
+func saramaHello(ctx context.Context, _ *testing.T, d endpoint, topic string) error {
 	args := []string{d.addr, topic}
 	if d.ca != "" {
 		args = append(args, d.ca)
@@ -338,9 +339,9 @@ func saramaHello(ctx context.Context, _ *testing.T, d door, topic string) error 
 	return outcomeOf(ctx, cmd)
 }
 
-func franzHello(ctx context.Context, t *testing.T, d door, topic string) error {
+func franzHello(ctx context.Context, t *testing.T, d endpoint, topic string) error {
 	o := []kgo.Opt{kgo.SeedBrokers(d.addr), kgo.DefaultProduceTopic(topic), kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.RecordDeliveryTimeout(d.patience), kgo.Dialer((&net.Dialer{Timeout: d.patience}).DialContext)}
+		kgo.RecordDeliveryTimeout(d.timeout), kgo.Dialer((&net.Dialer{Timeout: d.timeout}).DialContext)}
 	if d.ca != "" {
 		c := &tls.Config{RootCAs: x509.NewCertPool()}
 		c.RootCAs.AppendCertsFromPEM([]byte(text(t, d.ca)))
