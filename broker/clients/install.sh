@@ -1,12 +1,12 @@
 #!/bin/sh
-# Fetches the clients that the tests here run, with the ordinary package managers, into bin/clients. What is there is left alone.
-# What cannot be had is noted in bin/clients/NAME.why, which the tests show: this script fails only where it cannot work at all.
+# Fetches the clients that the tests here run, with the ordinary package managers, into bin/clients. Installed clients are kept.
+# A failed fetch is recorded in bin/clients/NAME.why, which the tests report. The script fails only if it cannot run at all.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 dest=$(cd "$here/../.." && pwd)/bin/clients
 mkdir -p "$dest"
 
-# need COMMAND PACKAGE…: a command of Debian's packages.
+# need COMMAND PACKAGE…: requires a command from Debian packages.
 need() {
 	command -v "$1" >/dev/null && return
 	shift
@@ -22,7 +22,7 @@ need npm npm
 need python3 python3
 python3 -c 'import ensurepip' 2>/dev/null || DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends python3-venv >/dev/null 2>&1
 
-# fetch NAME RECIPE-FILE COMMAND…: runs the command in a new bin/clients/NAME, unless that was made by this recipe already.
+# fetch NAME RECIPE-FILE COMMAND…: runs the command in a new bin/clients/NAME, unless this recipe already built it.
 fetch() {
 	name=$1 recipe=$2
 	shift 2

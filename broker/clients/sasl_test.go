@@ -304,8 +304,8 @@ func TestAuthentication(t *testing.T) {
 			}{
 				{"wrong password", own, "wrong", nil, `why="wrong password" user=` + own},
 				{"unknown user", "no-" + own, "right", nil, `why="unknown user" user=no-` + own},
-				{"other mechanism", own, "right", g.toPlainListener, "served are PLAIN"},
-				{"no authentication", own, "right", withoutSASL, "it needs security.protocol=SASL_PLAINTEXT and sasl.mechanism=SCRAM-SHA-512"},
+				{"other mechanism", own, "right", g.toPlainListener, "sasl.enabled.mechanisms has only PLAIN"},
+				{"no authentication", own, "right", withoutSASL, "set security.protocol=SASL_PLAINTEXT and sasl.mechanism=SCRAM-SHA-512"},
 			} {
 				t.Run(x.what, func(t *testing.T) {
 					t.Parallel()

@@ -17,12 +17,12 @@ import org.apache.kafka.coordinator.group.modern.GroupSpecImpl;
 import org.apache.kafka.coordinator.group.modern.MemberSubscriptionAndAssignmentImpl;
 
 /**
- * Asks Kafka's own server-side range assignor about the groups on stdin, and prints one line for each. A group is lines of words; a topic
+ * Runs Kafka's server-side range assignor on the groups on stdin, and prints one line for each. A group is lines of words; a topic
  * is its number, "-" is nothing, and lists are separated by commas:
  *
  *   topic NUMBER PARTITIONS
  *   member ID INSTANCE TOPICS HAS     HAS is TOPIC:PARTITION,...
- *   assign                            ends the group; the answer is "ID=TOPIC:PARTITION,... ID=..." in order, members with nothing left out
+ *   assign                            ends the group; the output is "ID=TOPIC:PARTITION,... ID=..." in order, omitting empty assignments
  */
 public class Assign {
     static Uuid id(String topic) {

@@ -114,7 +114,7 @@ public class Clients {
         return new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
     }
 
-    /** Produces values round robin; gives where each one is. */
+    /** Produces values round robin; returns the position of each. */
     Set<String> send(String topic, int partitions, List<String> values, Map<String, Object> config) throws Exception {
         try (KafkaProducer<String, String> p = producer(config)) {
             return send(p, topic, partitions, values);
@@ -134,7 +134,7 @@ public class Clients {
         return at;
     }
 
-    /** Reads a topic from its start to its end, which must give n records. What a commit was answered for may be readable a moment later. */
+    /** Reads a topic from its start to its end, and expects n records. Committed records may become visible shortly after the commit returns. */
     List<ConsumerRecord<String, String>> read(String topic, int n, Map<String, Object> config) {
         List<ConsumerRecord<String, String>> got = new ArrayList<>();
         try (KafkaConsumer<String, String> c = consumer(config)) {
@@ -182,7 +182,7 @@ public class Clients {
             "headers %s", Arrays.toString(h));
     }
 
-    /** A group's member in a thread of its own. A record counts as consumed when its commit has succeeded. */
+    /** A group member on its own thread. A record counts as consumed when its commit has succeeded. */
     class Member extends Thread {
         final KafkaConsumer<String, String> c;
         final Map<String, Integer> times;
@@ -256,7 +256,7 @@ public class Clients {
             await("200 values", () -> times.size() >= 200, a);
             b = new Member(name, config, times);
             int n = 200;
-            for (long until = System.nanoTime() + 60_000_000_000L; b.consumed == 0; n += 40) { // until the newcomer has its share
+            for (long until = System.nanoTime() + 60_000_000_000L; b.consumed == 0; n += 40) { // until the new member has consumed
                 send(name, 4, numbered(n, n + 40), Map.of());
                 int want = n + 40;
                 await(want + " values", () -> times.size() >= want, a, b);

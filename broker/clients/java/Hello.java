@@ -8,7 +8,7 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
 
-/** Sends a record and reads it back: Hello FILE.properties TOPIC. Whatever the connection needs stands in the file. */
+/** Sends a record and reads it back: Hello FILE.properties TOPIC. The file has the connection settings. */
 class Hello {
     public static void main(String[] args) throws Exception {
         Properties p = new Properties();

@@ -6,7 +6,7 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Login CONFIG TOPIC MILLISECONDS: comes in by a configuration and produces for as long, at least one record. */
+/** Login CONFIG TOPIC MILLISECONDS: connects with the configuration and produces for that long, at least one record. */
 public class Login {
     public static void main(String[] args) throws Exception {
         Properties p = new Properties();

@@ -12,7 +12,7 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 /**
  * Subscribes by regular expressions that the broker evaluates (KIP-848), or the client itself where they begin with "client:". Arguments: the
  * broker, topics separated by commas, expressions. An expression that begins with "later:" is the client's too, and the name of a topic that
- * is made when the consumer has joined. Prints a line for each expression: the topics assigned, or the name of the error.
+ * is created after the consumer has joined. Prints a line for each expression: the topics assigned, or the name of the error.
  */
 public class Pattern {
     public static void main(String[] args) throws Exception {

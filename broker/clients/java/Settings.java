@@ -4,7 +4,7 @@ import org.apache.kafka.server.config.*;
 import org.apache.kafka.storage.internals.log.LogConfig;
 
 /**
- * Prints what Kafka knows of its settings, for the tables in broker/internal/config.
+ * Prints Kafka's setting definitions, for the tables in broker/internal/config.
  *
  * <pre>
  *   java -cp 'bin/clients/kafka-4/*' broker/clients/java/Settings.java values    which values each topic setting takes: testdata/topic-values.tsv
@@ -35,7 +35,7 @@ public class Settings {
                     LogConfig.validate(new HashMap<>(), new HashMap<>(Map.of(name, value)), new HashMap<>(), false);
                     taken.add(value);
                 } catch (RuntimeException e) {
-                    // refused: it stays out
+                    // rejected: omit it
                 }
             }
             System.out.println(name + "\t" + quoted(taken));
@@ -59,7 +59,7 @@ public class Settings {
         }
     }
 
-    /** What a validator says of itself, as LO..HI with one of them left out where there is none, or as WORD|WORD. */
+    /** A validator's description, as LO..HI with an absent bound omitted, or as WORD|WORD. */
     static String limits(ConfigDef.ConfigKey key) {
         String text = key.validator == null ? "" : key.validator.toString();
         if (text.matches("\\[.*\\.\\.\\..*\\]")) {

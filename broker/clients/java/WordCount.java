@@ -86,7 +86,7 @@ public class WordCount {
         }
     }
 
-    /** Reads committed counts from the start until they add up to n words; a count that goes back is an error. */
+    /** Reads committed counts from the start until they add up to n words; a count that decreases is an error. */
     static Map<String, Long> read(String addr, String prefix, long n) {
         Map<String, Long> counts = new TreeMap<>();
         try (KafkaConsumer<String, Long> c = new KafkaConsumer<>(Map.of("bootstrap.servers", addr, "isolation.level", "read_committed",

@@ -1,4 +1,4 @@
-"""confluent.py CONFIG TOPIC MILLISECONDS: comes in by librdkafka's configuration and produces for as long, at least one record."""
+"""confluent.py CONFIG TOPIC MILLISECONDS: connects with librdkafka's configuration and produces for that long, at least one record."""
 import sys
 import time
 

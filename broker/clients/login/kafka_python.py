@@ -1,4 +1,4 @@
-"""kafka_python.py CONFIG TOPIC MILLISECONDS: comes in by kafka-python's configuration and produces for as long, at least one record."""
+"""kafka_python.py CONFIG TOPIC MILLISECONDS: connects with kafka-python's configuration and produces for that long, at least one record."""
 import sys
 import time
 

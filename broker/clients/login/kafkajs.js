@@ -1,4 +1,4 @@
-// kafkajs.js CONFIG TOPIC MILLISECONDS: comes in by kafkajs' configuration and produces for as long, at least one record.
+// kafkajs.js CONFIG TOPIC MILLISECONDS: connects with kafkajs' configuration and produces for that long, at least one record.
 const fs = require('fs')
 
 const [path, topic, ms] = process.argv.slice(2)

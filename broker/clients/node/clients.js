@@ -9,7 +9,7 @@ const admin = kafka.admin()
 
 const CODECS = { gzip: CompressionTypes.GZIP, snappy: CompressionTypes.Snappy, lz4: CompressionTypes.LZ4, zstd: CompressionTypes.ZSTD }
 
-// kafkajs brings gzip; the others are plugged in, as its users do.
+// kafkajs includes gzip; the others are plugged in, as its users do.
 async function plugInCodecs () {
   CompressionCodecs[CompressionTypes.Snappy] = require('kafkajs-snappy')
   const lz4 = require('lz4-napi')
@@ -107,7 +107,7 @@ async function headers () {
   assert(h.length === 2 && h[0].length === 0 && h[1].equals(binary), JSON.stringify(h))
 }
 
-// A group's member. A record counts as consumed when its commit has succeeded.
+// A group member. A record counts as consumed when its commit has succeeded.
 async function member (group, times) {
   const c = kafka.consumer({ groupId: prefix + group, heartbeatInterval: 200, sessionTimeout: 45000, rebalanceTimeout: 45000, maxWaitTimeInMs: 200 })
   const m = { consumed: 0, left: false, leave: async () => { if (!m.left) { m.left = true; await c.disconnect() } } }
@@ -138,7 +138,7 @@ async function group () {
     await until('200 values', seen(200))
     members.push(await member('group', times))
     let n = 200
-    for (const end = Date.now() + 60000; members[1].consumed === 0;) { // until the newcomer has its share
+    for (const end = Date.now() + 60000; members[1].consumed === 0;) { // until the new member has consumed
       await send('group', 4, range(n, n + 40))
       await until(`${n += 40} values`, seen(n))
       assert(Date.now() < end, 'the second member gets nothing')
@@ -193,7 +193,7 @@ async function committed (groupId, topic) {
   return partitions.find(p => p.partition === 0).offset
 }
 
-// kafkajs sends offsets without the group's generation; they are the program's to know.
+// kafkajs sends offsets without the group's generation; the program must track them.
 async function txnOffsets () {
   await create('txn-in', 1)
   await create('txn-out', 1)

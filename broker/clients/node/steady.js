@@ -13,7 +13,7 @@ process.stdin.on('end', () => { over = true }).resume()
 
 async function consume () {
   const consumer = kafka.consumer({ groupId: topic })
-  // After ten seconds of trouble a consumer begins anew by itself. Two brokers that end one after the other can take it that long.
+  // A consumer restarts itself after ten seconds of errors, which two consecutive broker stops can cause.
   consumer.on(consumer.events.CRASH, e => { if (!e.payload.restart) errors.push(`consumer: ${e.payload.error}`) })
   await consumer.connect()
   await consumer.subscribe({ topic, fromBeginning: true })
@@ -29,7 +29,7 @@ async function main () {
   let said = Date.now()
   for (let i = 0; !over; i++) {
     const value = String(i)
-    // One after the other: while it connects anew, kafkajs fails what is sent beside ("Broker not connected").
+    // One send at a time: while it reconnects, kafkajs fails concurrent sends ("Broker not connected").
     await producer.send({ topic, messages: [{ value }] }).then(() => acked.add(value), e => errors.push(`send: ${e}`))
     await sleep(20)
     if (Date.now() - said > 1000 && acked.size > acks && read.size > reads) {

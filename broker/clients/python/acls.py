@@ -1,4 +1,4 @@
-"""Access rules by the admin clients of confluent-kafka and kafka-python: acls.py ADDRESS."""
+"""Manages ACLs with the admin clients of confluent-kafka and kafka-python: acls.py ADDRESS."""
 import sys
 
 from confluent_kafka.admin import (AclBinding, AclBindingFilter, AclOperation, AclPermissionType, AdminClient, ResourcePatternType,

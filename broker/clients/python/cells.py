@@ -1,4 +1,4 @@
-"""What the Python programs share: reporting a cell, and the values that all rows send."""
+"""Shared by the Python programs: reporting a cell, and the values that all rows send."""
 import traceback
 
 

@@ -1,4 +1,4 @@
-"""The cells of confluent-kafka, which brings a new librdkafka: confluent.py ADDRESS PREFIX."""
+"""The cells of confluent-kafka, which bundles a recent librdkafka: confluent.py ADDRESS PREFIX."""
 import sys
 import threading
 import time
@@ -23,7 +23,7 @@ def create(topic, partitions, **config):
 
 
 def deliver(p, topic, partitions, values, headers=None):
-    """Produces values round robin; gives where each one is."""
+    """Produces values round robin; returns the position of each."""
     at, errors = set(), []
 
     def done(err, msg):
@@ -48,7 +48,7 @@ def consumer(**config):
 
 
 def read(topic, n, **config):
-    """Reads a topic from its start to its end, which must give n records."""
+    """Reads a topic from its start to its end, and expects n records."""
     c = consumer(**config)
     parts = c.list_topics(PREFIX + topic, 10).topics[PREFIX + topic].partitions
     c.assign([TopicPartition(PREFIX + topic, p, confluent_kafka.OFFSET_BEGINNING) for p in parts])
@@ -99,7 +99,7 @@ def idempotent():
 
 
 class Member(threading.Thread):
-    """A group's member. A record counts as consumed when its commit has succeeded."""
+    """A group member. A record counts as consumed when its commit has succeeded."""
 
     def __init__(self, group, config, times):
         super().__init__(daemon=True)
@@ -130,7 +130,7 @@ class Member(threading.Thread):
         except KafkaException as e:
             if e.args[0].code() in (KafkaError.REBALANCE_IN_PROGRESS, KafkaError.ILLEGAL_GENERATION, KafkaError.STALE_MEMBER_EPOCH,
                                     KafkaError.UNKNOWN_MEMBER_ID, KafkaError._ASSIGNMENT_LOST):
-                return  # the partition is somebody else's now, or is read again from its committed offset
+                return  # the partition was reassigned, or is read again from its committed offset
             raise
         self.consumed += 1
         self.times.append(m.value().decode())
@@ -162,7 +162,7 @@ def group(name, **config):
         wait("200 values", lambda: len(set(times)) >= 200, a)
         b = Member(name, config, times)
         n, until = 200, time.time() + 60
-        while b.consumed == 0:  # until the newcomer has its share
+        while b.consumed == 0:  # until the new member has consumed
             send(name, 4, numbered(n, n + 40))
             n += 40
             wait(f"{n} values", lambda: len(set(times)) >= n, a, b)

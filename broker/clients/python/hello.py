@@ -40,6 +40,6 @@ def kafka_python(settings, topic):
 try:
     {"confluent": confluent, "kafka-python": kafka_python}[sys.argv[1]](json.loads(sys.argv[2]), sys.argv[3])
     print("pass")
-except Exception as e:  # whatever the client says is the result
+except Exception as e:  # any client error is the result
     print(f"fail\t{type(e).__name__}: {e}")
     sys.exit(1)

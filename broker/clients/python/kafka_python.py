@@ -21,7 +21,7 @@ def create(topic, partitions, **config):
 
 
 def deliver(p, topic, partitions, values, headers=None):
-    """Produces values round robin; gives where each one is."""
+    """Produces values round robin; returns the position of each."""
     sent = [p.send(PREFIX + topic, v.encode(), partition=i % partitions, headers=headers) for i, v in enumerate(values)]
     return {(m.partition, m.offset) for m in [f.get(timeout=45) for f in sent]}
 
@@ -43,7 +43,7 @@ def consumer(**config):
 
 
 def read(topic, n, **config):
-    """Reads a topic from its start to its end, which must give n records."""
+    """Reads a topic from its start to its end, and expects n records."""
     c = consumer(**config)
     tps = [TopicPartition(PREFIX + topic, p) for p in sorted(c.partitions_for_topic(PREFIX + topic))]
     c.assign(tps)
@@ -88,7 +88,7 @@ def idempotent():
 
 
 class Member(threading.Thread):
-    """A group's member. A record counts as consumed when its commit has succeeded."""
+    """A group member. A record counts as consumed when its commit has succeeded."""
 
     def __init__(self, group, times):
         super().__init__(daemon=True)
@@ -148,7 +148,7 @@ def group():
         wait("200 values", lambda: len(set(times)) >= 200, a)
         b = Member("group", times)
         n, until = 200, time.time() + 60
-        while b.consumed == 0:  # until the newcomer has its share
+        while b.consumed == 0:  # until the new member has consumed
             send("group", 4, numbered(n, n + 40))
             n += 40
             wait(f"{n} values", lambda: len(set(times)) >= n, a, b)

@@ -50,7 +50,7 @@ def kafka_python():
 def guarded(f):
     try:
         f()
-    except Exception as e:  # whatever reaches the user is the result
+    except Exception as e:  # any error that reaches the user is the result
         errors.append(f"{type(e).__name__}: {e}")
 
 

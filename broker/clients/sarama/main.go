@@ -1,5 +1,5 @@
 // Command sarama runs the cells of Sarama: sarama ADDRESS PREFIX default|max, the last one being the protocol version it is told to
-// assume, which Sarama does not find out. It is a module of its own so that StreamBus does not depend on Sarama.
+// assume, since Sarama does not negotiate it. It is a module of its own so that StreamBus does not depend on Sarama.
 package main
 
 import (
@@ -300,7 +300,7 @@ type member struct {
 func (*member) Setup(sarama.ConsumerGroupSession) error   { return nil }
 func (*member) Cleanup(sarama.ConsumerGroupSession) error { return nil }
 
-// ConsumeClaim commits what has come so far: a commit waits behind a fetch. Sarama tells of a failed commit by the channel of errors, before Commit returns.
+// ConsumeClaim commits the records received so far: a commit waits behind a fetch. Sarama reports a failed commit on its error channel, before Commit returns.
 func (m *member) ConsumeClaim(s sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
 	for {
 		select {
@@ -386,7 +386,7 @@ func (w *row) group() error {
 	}
 	defer b.leave()
 	n := 200
-	for had := 0; had == 0; _, had = l.counts("b") { // until the newcomer has its share
+	for had := 0; had == 0; _, had = l.counts("b") { // until the new member has consumed
 		if err := w.send("group", 4, numbered(n, n+40)); err != nil {
 			return err
 		}
@@ -511,7 +511,7 @@ func (w *row) hasOffset(group, topic string, want int64) error {
 	return nil
 }
 
-// eventually gives what a broker does after its answer some time: settings, new partitions and transactions come into effect later.
+// eventually retries a check, because settings, new partitions and transactions take effect after the broker's response.
 func eventually(do func() error) error {
 	for until := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
 		if err := do(); err == nil || time.Now().After(until) {
