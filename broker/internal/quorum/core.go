@@ -210,14 +210,25 @@ func (c *Core) Step(message []byte) {
 	}
 }
 
-// Answers says of a message that it answers a leader. Others come also from members that hear nobody: they ask for votes.
+// Answers reports whether a message is a follower's response to its leader. Other messages, such as vote requests, also
+// come from members that receive nothing.
 func Answers(message []byte) bool {
-	field, form, n := protowire.ConsumeTag(message) // the type comes first, and Step decodes the rest
+	return hasType(message, raftpb.MsgAppResp, raftpb.MsgHeartbeatResp)
+}
+
+// FromLeader reports whether a message is one that only a leader sends.
+func FromLeader(message []byte) bool {
+	return hasType(message, raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap)
+}
+
+// hasType reads only the type, which is the first field. Step decodes the rest.
+func hasType(message []byte, types ...raftpb.MessageType) bool {
+	field, form, n := protowire.ConsumeTag(message)
 	if n < 0 || field != typeField || form != protowire.VarintType {
 		return false
 	}
 	t, _ := protowire.ConsumeVarint(message[n:])
-	return t == uint64(raftpb.MsgAppResp) || t == uint64(raftpb.MsgHeartbeatResp)
+	return slices.Contains(types, raftpb.MessageType(t))
 }
 
 // typeField is the number of the field that has a message's type.

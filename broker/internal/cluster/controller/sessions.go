@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -18,6 +20,7 @@ type sessions struct {
 	term        uint64 // of the quorum, in which this state began
 	alive       control.Alive
 	damper      control.Damper
+	announced   map[int32]bool      // expired sessions that are logged, and whose fencing has not committed yet
 	fencedSince map[int32]time.Time // as this controller has seen it
 }
 
@@ -79,7 +82,7 @@ func (c *Controller) expired(i *meta.Image, term uint64) []int32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if term != s.term {
-		s.term, s.fencedSince = term, map[int32]time.Time{}
+		s.term, s.fencedSince, s.announced = term, map[int32]time.Time{}, map[int32]bool{}
 		s.alive.Begin()
 		s.alive.Silent(i, now) // starts the sessions
 		for id := range i.Registered {
@@ -90,6 +93,7 @@ func (c *Controller) expired(i *meta.Image, term uint64) []int32 {
 	}
 	s.alive.Heard(c.peers.Node, now)
 	expired := s.alive.Silent(i, now)
+	maps.DeleteFunc(s.announced, func(id int32, _ bool) bool { return !slices.Contains(expired, id) })
 	for id, b := range i.Registered {
 		if !b.Fenced {
 			delete(s.fencedSince, id)
@@ -108,23 +112,36 @@ func (c *Controller) ExpireSessions(ctx context.Context, term uint64) {
 	i := c.o.Store.Image()
 	for _, id := range c.expired(i, term) { // one at a time, so that a slow disk here does not fence them all
 		b, silence := i.Registered[id], c.sessions.silence(id)
-		reason := fmt.Sprintf("broker %d exited", id)
-		switch {
-		case b.Leaving:
-			c.o.Logger.Info("fencing broker: it has shut down", "broker", id, "broker_epoch", b.Epoch)
-		case silence == control.Exited:
-			c.o.Logger.Warn("fencing broker: its process has exited", "broker", id, "broker_epoch", b.Epoch)
-		case c.sessions.isAlive(id): // it responded while another broker was being fenced
+		if c.sessions.isAlive(id) { // it responded while another broker was being fenced
 			continue
-		default:
-			reason = fmt.Sprintf("session of broker %d expired", id)
-			c.o.Logger.Warn("fencing broker: its session has expired", "broker", id, "broker_epoch", b.Epoch,
-				"silent_for", silence.Round(time.Millisecond), "session_timeout", c.o.Session)
 		}
+		reason := fmt.Sprintf("session of broker %d expired", id)
+		if silence == control.Exited {
+			reason = fmt.Sprintf("broker %d exited", id)
+		}
+		c.announceFencing(b, silence)
 		c.maintain(ctx, reason, func(r control.Rules, i *meta.Image) []meta.Change { return r.Fence(i, id) })
 		if now := c.o.Store.Image().Registered[id]; now != nil && now.Fenced && silence != control.Exited {
 			c.damp(b)
 		}
+	}
+}
+
+// announceFencing logs an expired session once, however many attempts the fencing takes.
+func (c *Controller) announceFencing(b *meta.Broker, silence time.Duration) {
+	s := &c.sessions
+	s.mu.Lock()
+	again := s.announced[b.ID]
+	s.announced[b.ID] = true
+	s.mu.Unlock()
+	switch log := c.o.Logger.With("broker", b.ID, "broker_epoch", b.Epoch); {
+	case again:
+	case b.Leaving:
+		log.Info("fencing broker: it has shut down")
+	case silence == control.Exited:
+		log.Warn("fencing broker: its process has exited")
+	default:
+		log.Warn("fencing broker: its session has expired", "silent_for", silence.Round(time.Millisecond), "session_timeout", c.o.Session)
 	}
 }
 

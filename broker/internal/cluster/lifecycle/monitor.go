@@ -61,6 +61,9 @@ func (l *Lifecycle) monitorLinks(ctx context.Context) {
 			return
 		}
 		l.updateIsolation(links)
+		if !controlled { // these failures are no evidence of a single cut link
+			clear(outages)
+		}
 		l.reportCutLinks(ctx, outages.update(links, time.Now(), l.o.Session))
 		if !controlled {
 			waitingSince = cmp.Or(waitingSince, time.Now())

@@ -67,7 +67,8 @@ func (p *Peers) ReceiveRaft(body []byte) (c Contact, ok bool) {
 	}
 	p.transport.setAddress(from, address)
 	s := q.State()
-	if c = (Contact{IsLeader: s.Leader == from, IsAck: s.Leads && quorum.Answers(message)}); c.IsLeader || c.IsAck {
+	c = Contact{IsLeader: s.Leader == from, IsAck: s.Leads && quorum.Answers(message)}
+	if c.IsAck || quorum.FromLeader(message) { // not s.Leader, which a member with a stalled disk forgets
 		p.lastContact.Store(time.Now().UnixNano())
 	}
 	q.Step(slices.Clone(message))
