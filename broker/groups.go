@@ -77,7 +77,7 @@ var migrations = map[string]group.Migration{
 }
 
 func (c *coordination) groupSettings(id string) group.Settings {
-	v, own := c.topics.Live().View(), c.topics.Store().Image().Groups[id]
+	v, own := c.topics.Live().View(), c.topics.Store().Image().GroupSettings[id]
 	return group.Settings{
 		Session: groupMillis(v, own, "consumer.session.timeout.ms"), Heartbeat: groupMillis(v, own, "consumer.heartbeat.interval.ms"),
 	}

@@ -66,7 +66,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	if err := o.cluster.Open(ctx); err != nil {
 		return nil, err
 	}
-	store.IDsFrom(o.cluster.Peers.ProducerIDs)
+	store.SetProducerIDSource(o.cluster.Peers.ProducerIDs)
 	return store, nil
 }
 
@@ -89,7 +89,7 @@ func dialer(o Options, l config.Listener, x *certificate, peers *certs.Peers) *p
 func controllerSettings(c *config.Config, store *meta.Store) *config.Live {
 	live, node := config.NewLive(c), int32(c.Int("node.id"))
 	// invalid values are logged when the broker applies them
-	store.Watch(func(i *meta.Image) { live.Set(i.Brokers[node], i.Brokers[meta.EveryBroker]) })
+	store.Watch(func(i *meta.Image) { live.Set(i.BrokerSettings[node], i.BrokerSettings[meta.EveryBroker]) })
 	return live
 }
 

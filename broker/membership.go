@@ -172,7 +172,7 @@ func (o *membership) controlledShutdown(e *engine.Engine) {
 // hasActivePeer reports whether clients have another broker to go to.
 func hasActivePeer(i *meta.Image, node int32) bool {
 	for id, b := range i.Registered {
-		if id != node && !b.Fenced && !b.Leaving {
+		if id != node && !b.Fenced && !b.ShuttingDown {
 			return true
 		}
 	}

@@ -18,7 +18,7 @@ func (o *membership) metricsSource() *metrics.Cluster {
 	}
 	s := o.topics.Store()
 	return &metrics.Cluster{
-		Image: s.Image, IsController: s.Decides, Received: o.followers.Received, HighWatermarks: o.highWatermarks,
+		Image: s.Image, IsController: s.IsController, Received: o.followers.Received, HighWatermarks: o.highWatermarks,
 		HasController: func() bool { return o.cluster.Peers.ControllerID() != meta.NoBroker },
 	}
 }

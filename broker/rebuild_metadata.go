@@ -79,7 +79,7 @@ func RebuildMetadata(ctx context.Context, dir string) (found []FoundTopic, err e
 	}
 	// The allocated producer IDs are unknown. They grow by far less than one per millisecond, so the Unix time exceeds
 	// them all.
-	return found, store.Resume(ctx, int(newest)+1, time.Now().UnixMilli())
+	return found, store.SkipAhead(ctx, int(newest)+1, time.Now().UnixMilli())
 }
 
 // keepAll returns topic settings under which retention deletes nothing.

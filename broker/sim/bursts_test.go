@@ -23,10 +23,10 @@ func (w *world) burst() {
 			}
 		})
 		w.sleep(w.between(0, 8*time.Millisecond))
-		p.replicas[control.Partition{Topic: w.topic, Index: index}].step(partition.Tick{Now: w.time(), Eligible: p.store.Image().Fit})
+		p.replicas[control.Partition{Topic: w.topic, Index: index}].step(partition.Tick{Now: w.time(), Eligible: p.store.Image().EligibleForISR})
 	}
 	w.sleep(100 * time.Millisecond)
-	if now := w.newest.ByID.Get(w.topic).Replicas[index]; now.Version != before.Version {
+	if now := w.newest.ByID.Get(w.topic).Replicas[index]; now.PartitionEpoch != before.PartitionEpoch {
 		w.broken("V37: partition %d of a healthy cluster changed from %+v to %+v", index, before, now)
 	}
 }

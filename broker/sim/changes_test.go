@@ -32,7 +32,7 @@ func (w *world) remove() {
 	look = func() {
 		switch {
 		case r.gone || !r.role.Leads() || w.now > patience:
-		case r.core.LowWatermark(r.log.start, p.store.Image().Fit) >= to:
+		case r.core.LowWatermark(r.log.start, p.store.Image().EligibleForISR) >= to:
 			w.say("broker %d says that what lies below %d of %d is deleted", p.n.id, to, at.Index)
 			t := w.truth[at]
 			t.deleted = max(t.deleted, to)

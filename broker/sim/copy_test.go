@@ -381,7 +381,7 @@ func (f *feed) fetch(gone, parts []control.Partition, all []fetchAt) {
 	for _, at := range gone {
 		f.forget(at)
 	}
-	fit := f.p.store.Image().Fit
+	fit := f.p.store.Image().EligibleForISR
 	for n, at := range parts {
 		pos := all[n]
 		r := f.p.replicas[at]

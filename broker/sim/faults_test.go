@@ -301,7 +301,7 @@ func (w *world) found(on ...int32) {
 	w.topic = meta.NewUUID()
 	p.command(func(i *meta.Image) ([]meta.Change, error) {
 		if len(on) > 0 {
-			var placed []meta.Placed
+			var placed []meta.Placement
 			for n := range w.limits.partitions {
 				placed = append(placed, control.Assigned(i, int32(n), on))
 			}
@@ -345,7 +345,7 @@ func (w *world) expect(span time.Duration, what string, missing func() string) {
 
 func (w *world) unfenced(i *meta.Image) string {
 	for _, n := range w.nodes {
-		if b := i.Registered[n.id]; b == nil || b.Fenced || b.Leaving || n.p == nil || n.p.of(i) == nil {
+		if b := i.Registered[n.id]; b == nil || b.Fenced || b.ShuttingDown || n.p == nil || n.p.of(i) == nil {
 			return "not all brokers are ready"
 		}
 	}
@@ -393,7 +393,7 @@ func (w *world) differ(t *meta.Topic) string {
 		lead := w.nodes[at.Leader-1].p.replicas[key]
 		for _, b := range at.Brokers {
 			r := w.nodes[b-1].p.replicas[key]
-			if lead == nil || r == nil || r.role.PartitionEpoch != at.Version {
+			if lead == nil || r == nil || r.role.PartitionEpoch != at.PartitionEpoch {
 				return fmt.Sprintf("broker %d does not know its part in %d", b, index)
 			}
 			if r.log.damaged {

@@ -315,12 +315,12 @@ var lostRecords = []loss{
 		s.b.slow = 50 * time.Millisecond
 		s.begin(s.b)
 		s.back(s.b)
-		before := s.at().Version
+		before := s.at().PartitionEpoch
 		fill(8000) // faster than it is copied
 		s.b.slow = 0
 		s.begin(s.c)
 		s.inSync(s.a, s.b, s.c)
-		if n := s.at().Version - before; n > 10 {
+		if n := s.at().PartitionEpoch - before; n > 10 {
 			s.broken("who is in sync has changed %d times", n)
 		}
 	}},

@@ -142,16 +142,16 @@ func (n *node) start() {
 	}
 	p.store, p.self, n.disk = store, peer.MemberOf(store.Member().Directory()), store.Member().Directory()
 	p.votes()
-	if w.newest == nil && n.id == 1 && len(store.Member().Kept()) == 0 {
-		if err := store.Member().Found(context.Background(), n.id, quorum.Found(p.self)); err != nil {
+	if w.newest == nil && n.id == 1 && len(store.Member().QuorumState()) == 0 {
+		if err := store.Member().Bootstrap(context.Background(), n.id, quorum.Found(p.self)); err != nil {
 			w.broken("found: %v", err)
 		}
 	}
-	p.core, err = quorum.NewCore(quorum.Options{Self: p.self, Machine: store.Member().Machine(), Kept: store.Member().Kept(), Send: p.sendRaft, Era: p.era()})
+	p.core, err = quorum.NewCore(quorum.Options{Self: p.self, Machine: store.Member().Machine(), Kept: store.Member().QuorumState(), Send: p.sendRaft, Era: p.era()})
 	if err != nil {
 		w.broken("broker %d cannot open its quorum: %v", n.id, err)
 	}
-	store.Agree(p)
+	store.SetQuorum(p)
 	w.say("broker %d starts as %x", n.id, p.self)
 	p.work()
 	p.every(tick, func() { p.core.Tick(); p.work() })
@@ -318,7 +318,7 @@ func (p *process) reign() {
 	e := control.Electorate{Progress: p.core.Members(), Leader: p.self}
 	for _, b := range brokers {
 		e.Brokers = append(e.Brokers, control.Candidate{
-			ID: b.ID, Member: peer.MemberOf(b.Directory), Rack: b.Rack, Down: b.Fenced || b.Leaving,
+			ID: b.ID, Member: peer.MemberOf(b.Directory), Rack: b.Rack, Down: b.Fenced || b.ShuttingDown,
 			Dead: b.Fenced && !p.alive.Is(b.ID, w.time()), // at once, so that faults often meet a change of voters
 		})
 	}
@@ -384,7 +384,7 @@ func (p *process) call(patience time.Duration, f func(to *process) func(*meta.Im
 			return
 		}
 		w.call(p, to, func(answer func(error)) {
-			if !to.store.Decides() {
+			if !to.store.IsController() {
 				answer(errNotController)
 				return
 			}
@@ -457,7 +457,7 @@ func (w *world) call(from, to *process, f func(answer func(error)), done func(er
 // registration is what the broker says of itself.
 func (p *process) registration() meta.Broker {
 	b := meta.Broker{
-		ID: p.n.id, Directory: p.store.Member().Directory(), Life: p.life, Peers: "P", Endpoints: []meta.Endpoint{{Listener: "P", Host: "h", Port: 1}},
+		ID: p.n.id, Directory: p.store.Member().Directory(), Incarnation: p.life, PeerListener: "P", Endpoints: []meta.Endpoint{{Listener: "P", Host: "h", Port: 1}},
 		Features: map[string]meta.Range{},
 	}
 	for _, f := range meta.Features {
@@ -496,7 +496,7 @@ func (p *process) register() {
 
 // of is this life, as the metadata has it.
 func (p *process) of(i *meta.Image) *meta.Broker {
-	if b := i.Registered[p.n.id]; b != nil && b.Life == p.life {
+	if b := i.Registered[p.n.id]; b != nil && b.Incarnation == p.life {
 		return b
 	}
 	return nil
@@ -505,7 +505,7 @@ func (p *process) of(i *meta.Image) *meta.Broker {
 // stay tells the controller that this broker can lead, if it thinks otherwise.
 func (p *process) stay() {
 	b := p.of(p.store.Image())
-	if p.telling || b != nil && (!p.opened || p.hangs || !b.Fenced && !p.leaving || b.Leaving) && !p.cutOff() {
+	if p.telling || b != nil && (!p.opened || p.hangs || !b.Fenced && !p.leaving || b.ShuttingDown) && !p.cutOff() {
 		return
 	}
 	if b == nil { // it was forgotten, and is here; or an older life was late

@@ -32,8 +32,8 @@ type bug struct {
 }
 
 var restartKeepsEpoch = []edit{{brokers,
-	"b.Fenced, b.Leaving = true, false\n\tc := r.on(i)\n\talone := c.alive\n\tc.alive = func(id int32) bool { return id != b.ID && alone(id) }",
-	"b.Fenced, b.Leaving = old == nil, false\n\tc := r.on(i)",
+	"b.Fenced, b.ShuttingDown = true, false\n\tc := r.on(i)\n\talone := c.alive\n\tc.alive = func(id int32) bool { return id != b.ID && alone(id) }",
+	"b.Fenced, b.ShuttingDown = old == nil, false\n\tc := r.on(i)",
 }}
 
 // planted are bugs, most of them known from other systems, or from this one.
@@ -53,16 +53,16 @@ var planted = []bug{
 	{"where an epoch ends is not looked at (KIP-279)", []edit{{position, "(epoch < f.LastEpoch || end < f.End)", "epoch < f.LastEpoch"}}},
 	{"few in sync commit alone (KIP-966)", []edit{{core, "case len(c.role.ISR) < c.role.effectiveMinISR():", "case false:"}}},
 	{"fewer in sync are enough while somebody may lead who left before", []edit{{replicas, "return max(minISR, len(at.ISR)+1)", "return minISR"}}},
-	{"the controller takes proposals for older versions", []edit{{"broker/internal/control/alter.go", " || at.Version != p.Version:", ":"}}},
+	{"the controller takes proposals for older versions", []edit{{"broker/internal/control/alter.go", " || at.PartitionEpoch != p.Version:", ":"}}},
 	{"who lost a replica and got it back is taken to have it", []edit{{replicas, " || len(minus(old.Brokers, r.Brokers)) > 0", ""}}},
 	{"a broker that lost its disk is still in sync", []edit{{brokers, "lost := old != nil && old.Directory != b.Directory", "lost := false"}}},
-	{"a lost disk does not end what was proposed before (KIP-903)", []edit{{brokers, "		at.Version++ // what", "		// what"}}},
+	{"a lost disk does not end what was proposed before (KIP-903)", []edit{{brokers, "		at.PartitionEpoch++ // what", "		// what"}}},
 	{"an append counts for whoever leads by now (KAFKA-20634)", []edit{{core, "	case epoch != c.role.Epoch || !c.role.Leads():\n		return false, true\n", ""}}},
 	{"who follows says where its disk ends while more is on its way there", []edit{{follower, "	s.soak()\n	due", "	due"}}},
 	{"answers of an older epoch count (KAFKA-13266)", []edit{{follower, " || in.epoch != r.role.Epoch", ""}}},
 	{"a leader does not count its own disk", []edit{{core, "	end := c.flushed\n", "	end := c.end\n"}}},
 	{"a leader that was to hand over goes on as if nobody could decide on that any more (KAFKA-20554)", []edit{{core, "return c.role.PartitionEpoch >= c.transferUntil", "return true"}}},
-	{"others lead by what a leader has said before it went on", []edit{{"broker/internal/control/move.go", "(p.Until == 0 || at.Version < p.Until)", "true"}}},
+	{"others lead by what a leader has said before it went on", []edit{{"broker/internal/control/move.go", "(p.Until == 0 || at.PartitionEpoch < p.Until)", "true"}}},
 	{"an answer counts to what was asked before more came", []edit{{position, "return end <= start || end == log.StartOffset()", "return end >= 0"}}},
 	{"a follower goes on to ask the leader that it had", []edit{{"broker/internal/partition/role.go", "r.Epoch != old.Epoch || r.Leader != old.Leader", "r.Follows() != old.Follows()"}}},
 	{"two disks vote as one member", []edit{{"broker/internal/peer/target.go", "binary.BigEndian.Uint64(directory[:])>>1 | 1", "binary.BigEndian.Uint64(directory[:])>>60 | 1"}}},

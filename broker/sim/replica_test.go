@@ -59,7 +59,7 @@ func (p *process) look() {
 		for _, at := range p.partitions() {
 			r := p.replicas[at]
 			if r.role.Leads() {
-				r.step(partition.Tick{Now: p.w.time(), Eligible: p.store.Image().Fit})
+				r.step(partition.Tick{Now: p.w.time(), Eligible: p.store.Image().EligibleForISR})
 			}
 			r.log.high = r.core.HighWatermark() // the engine's periodic checkpoint
 		}
@@ -100,7 +100,7 @@ func (p *process) make(i *meta.Image) {
 			p.replicas[at].leave()
 		}
 	}
-	held, err := p.store.Member().Held(ctx)
+	held, err := p.store.Member().Hosted(ctx)
 	if err != nil {
 		return
 	}
@@ -108,7 +108,7 @@ func (p *process) make(i *meta.Image) {
 	for id, name := range held.All() {
 		if i.ByID.Get(id) == nil {
 			maps.DeleteFunc(p.n.logs, func(at string, _ *log) bool { return strings.HasPrefix(at, name+"-") })
-			if p.store.Member().Release(ctx, id) != nil {
+			if p.store.Member().RemoveHosted(ctx, id) != nil {
 				return
 			}
 		}
@@ -118,7 +118,7 @@ func (p *process) make(i *meta.Image) {
 			hold[t.ID] = t.Name
 		}
 	}
-	if p.store.Member().Hold(ctx, hold) != nil {
+	if p.store.Member().AddHosted(ctx, hold) != nil {
 		return
 	}
 	for _, name := range slices.Sorted(i.Topics.Keys()) {
@@ -140,7 +140,7 @@ func (p *process) place(t *meta.Topic, at control.Partition, r meta.Replicas) {
 		return
 	}
 	role := partition.Role{
-		Self: p.n.id, Leader: r.Leader, Epoch: r.Epoch, PartitionEpoch: r.Version, Replicas: r.Brokers, ISR: r.ISR, MinISR: control.Least(r, p.w.limits.minISR),
+		Self: p.n.id, Leader: r.Leader, Epoch: r.Epoch, PartitionEpoch: r.PartitionEpoch, Replicas: r.Brokers, ISR: r.ISR, MinISR: control.Least(r, p.w.limits.minISR),
 	}
 	moved := was == nil || role.LeaderChanged(&was.role)
 	if was == nil {

@@ -42,7 +42,7 @@ func (r *replica) commits(high batch.Offset) {
 	if high > r.log.flushed {
 		w.broken("V11, V12: broker %d shows %d up to %d, and has flushed up to %d", r.p.n.id, r.at.Index, high, r.log.flushed)
 	}
-	if at == nil || at.Version != r.role.PartitionEpoch {
+	if at == nil || at.PartitionEpoch != r.role.PartitionEpoch {
 		return // somebody may have been told since that his copy can go
 	}
 	name := logName(w.newest.ByID.Get(r.at.Topic).Name, r.at.Index)

@@ -83,7 +83,7 @@ func (n *node) decideAlone() *meta.Image {
 		fail(err)
 	}
 	m := store.Member().Machine()
-	index, parts, err := quorum.Alone(peer.MemberOf(n.disk), store.Member().Kept(), m.Apply)
+	index, parts, err := quorum.Alone(peer.MemberOf(n.disk), store.Member().QuorumState(), m.Apply)
 	if err != nil {
 		fail(err)
 	}

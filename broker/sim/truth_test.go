@@ -167,11 +167,11 @@ func (t *truth) safe(i *meta.Image, from batch.Offset) {
 		kept = true
 		if !t.has(n, topic.Name, from) {
 			t.w.broken("V3: broker %d may lead %d (ISR %v, eligible %v, version %d), and lacks records of those below %d that are committed",
-				b, t.at.Index, at.ISR, at.Eligible, at.Version, t.high)
+				b, t.at.Index, at.ISR, at.Eligible, at.PartitionEpoch, t.high)
 		}
 	}
 	if !kept {
-		t.w.broken("V2: nobody who may lead %d (ISR %v, eligible %v, version %d) has what is committed", t.at.Index, at.ISR, at.Eligible, at.Version)
+		t.w.broken("V2: nobody who may lead %d (ISR %v, eligible %v, version %d) has what is committed", t.at.Index, at.ISR, at.Eligible, at.PartitionEpoch)
 	}
 }
 
@@ -207,7 +207,7 @@ func (w *world) applied(p *process, i *meta.Image) {
 	}
 	for _, n := range w.nodes {
 		if b := i.Registered[n.id]; b != nil && (old == nil || old.Registered[n.id] != b) {
-			w.say("entry %d: broker %d is registered with epoch %d, fenced %t, leaving %t", inEra(i.Index()), n.id, inEra(uint64(b.Epoch)), b.Fenced, b.Leaving)
+			w.say("entry %d: broker %d is registered with epoch %d, fenced %t, leaving %t", inEra(i.Index()), n.id, inEra(uint64(b.Epoch)), b.Fenced, b.ShuttingDown)
 		}
 	}
 	for _, name := range slices.Sorted(i.Topics.Keys()) {
@@ -217,7 +217,7 @@ func (w *world) applied(p *process, i *meta.Image) {
 			if old != nil && old.ByID.Get(t.ID) != nil {
 				was = old.ByID.Get(t.ID).Replicas[n]
 			}
-			if at.Version != was.Version || was.Brokers == nil {
+			if at.PartitionEpoch != was.PartitionEpoch || was.Brokers == nil {
 				w.placed(i, t, int32(n), was, at)
 			}
 		}
@@ -226,15 +226,15 @@ func (w *world) applied(p *process, i *meta.Image) {
 
 // placed holds a change of a partition to the rules.
 func (w *world) placed(i *meta.Image, t *meta.Topic, n int32, was, at meta.Replicas) {
-	w.say("entry %d: %d is led by %d in epoch %d, version %d, ISR %v, eligible %v, of %v", inEra(i.Index()), n, at.Leader, at.Epoch, at.Version, at.ISR, at.Eligible, at.Brokers)
-	if at.Epoch < was.Epoch || at.Version < was.Version || at.Leader != was.Leader && at.Epoch == was.Epoch && was.Brokers != nil {
+	w.say("entry %d: %d is led by %d in epoch %d, version %d, ISR %v, eligible %v, of %v", inEra(i.Index()), n, at.Leader, at.Epoch, at.PartitionEpoch, at.ISR, at.Eligible, at.Brokers)
+	if at.Epoch < was.Epoch || at.PartitionEpoch < was.PartitionEpoch || at.Leader != was.Leader && at.Epoch == was.Epoch && was.Brokers != nil {
 		w.broken("V17: %+v follows %+v", at, was)
 	}
 	if at.Leader == meta.NoBroker && len(at.ISR) > 0 || at.Leader != meta.NoBroker && !slices.Contains(at.ISR, at.Leader) {
 		w.broken("V7: %+v", at)
 	}
 	for _, b := range at.ISR {
-		if x := i.Registered[b]; x == nil || x.Fenced || x.Leaving || !slices.Contains(at.Brokers, b) || slices.Contains(at.Eligible, b) {
+		if x := i.Registered[b]; x == nil || x.Fenced || x.ShuttingDown || !slices.Contains(at.Brokers, b) || slices.Contains(at.Eligible, b) {
 			w.broken("V8, V9: %+v with %+v", at, x)
 		}
 	}
@@ -245,7 +245,7 @@ func (w *world) placed(i *meta.Image, t *meta.Topic, n int32, was, at meta.Repli
 	if at.Leader != was.Leader && was.Brokers != nil {
 		old := i.Registered[was.Leader]
 		alone := quorum.EraOf(i.Index()) != quorum.EraOf(w.before) // who decides alone goes by what was about to be, too
-		w.truth[key].replaced(was, old != nil && !old.Fenced && !old.Leaving && !alone)
+		w.truth[key].replaced(was, old != nil && !old.Fenced && !old.ShuttingDown && !alone)
 	}
 	w.truth[key].safe(i, 0)
 }

@@ -21,11 +21,11 @@ func updateFeatures(r *request) (listen.Pending, error) {
 	updates := make([]meta.FeatureUpdate, len(req.FeatureUpdates))
 	var err error
 	for i, u := range req.FeatureUpdates {
-		updates[i] = meta.FeatureUpdate{Name: u.Feature, Level: u.MaxVersionLevel, Way: meta.Upgrade(u.UpgradeType)}
+		updates[i] = meta.FeatureUpdate{Name: u.Feature, Level: u.MaxVersionLevel, Type: meta.Upgrade(u.UpgradeType)}
 		if r.version == 0 {
-			updates[i].Way = meta.UpgradeOnly
+			updates[i].Type = meta.UpgradeOnly
 			if u.AllowDowngrade {
-				updates[i].Way = meta.SafeDowngrade
+				updates[i].Type = meta.SafeDowngrade
 			}
 		}
 		if highest := highestLevel(r.s, u.Feature); u.MaxVersionLevel > highest {

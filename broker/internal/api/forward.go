@@ -23,7 +23,7 @@ var controllerKeys = map[wire.Key]bool{
 // mustForward reports whether the request is for the controller and that is another broker. Without a controller, this
 // broker serves the read-only requests from its own metadata.
 func mustForward(r *request) bool {
-	if r.s.Cluster == nil || !controllerKeys[r.key] || r.s.Store.Decides() {
+	if r.s.Cluster == nil || !controllerKeys[r.key] || r.s.Store.IsController() {
 		return false
 	}
 	readOnly := r.key == wire.KeyDescribeQuorum || r.key == wire.KeyListPartitionReassignments
@@ -55,7 +55,7 @@ func handleLocally(r *request, handle func(*request) (listen.Pending, error)) (l
 // handleAndPropagate runs a handler on the controller, and waits until the other brokers have the resulting metadata.
 func handleAndPropagate(r *request, handle func(*request) (listen.Pending, error)) (listen.Pending, error) {
 	p, err := handle(r)
-	if a, ok := p.(*readyResponse); ok && needsPropagation(a.m) && r.s.Store.Decides() {
+	if a, ok := p.(*readyResponse); ok && needsPropagation(a.m) && r.s.Store.IsController() {
 		begin := time.Now()
 		r.s.Cluster.Controller.Propagate(r.ctx)
 		r.waited += time.Since(begin)

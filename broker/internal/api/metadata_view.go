@@ -119,7 +119,7 @@ func (l *metadataView) brokers(listener string, fenced bool) []node {
 func nodeOf(b *meta.Broker, listener string) (node, bool) {
 	e := b.Endpoint(listener)
 	if e == nil {
-		at := slices.IndexFunc(b.Endpoints, func(e meta.Endpoint) bool { return e.Listener != b.Peers })
+		at := slices.IndexFunc(b.Endpoints, func(e meta.Endpoint) bool { return e.Listener != b.PeerListener })
 		if at < 0 {
 			return node{}, false
 		}

@@ -77,7 +77,7 @@ func replicate(r *request, req *wire.FetchRequest) (listen.Pending, error) {
 	if f.open.Add(1) > maxWaitingFetches { // complete the oldest fetch now
 		f.reader.Wake()
 	}
-	eligible := r.s.Store.Image().Fit
+	eligible := r.s.Store.Image().EligibleForISR
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for i := range req.ForgottenTopics {

@@ -50,7 +50,7 @@ func TestConnectionsFollowIdentity(t *testing.T) {
 	defer conn.Close()
 	if err := nodes[0].store.Decide(t.Context(), func(i *meta.Image) ([]meta.Change, error) {
 		b := *i.Registered[other.id]
-		b.Life = meta.NewUUID()
+		b.Incarnation = meta.NewUUID()
 		return c.o.Rules.Register(i, b, false)
 	}); err != nil {
 		t.Fatal(err)

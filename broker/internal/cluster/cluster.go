@@ -75,7 +75,7 @@ func New(o Options) *Cluster {
 	c := &Cluster{o: o}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.Peers = peers.New(peers.Options{
-		Node: o.Node, Address: peer.TargetOf(&meta.Broker{Peers: o.Listener, Endpoints: o.Endpoints}).Address,
+		Node: o.Node, Address: peer.TargetOf(&meta.Broker{PeerListener: o.Listener, Endpoints: o.Endpoints}).Address,
 		Servers: o.Servers, Store: o.Store, Dialer: o.Dialer, Session: o.Session, Now: o.Now, OnExit: c.memberExited,
 		Local: func(ctx context.Context, call int8, body []byte) ([]byte, error) {
 			return c.Controller.Handle(ctx, call, body)
@@ -129,17 +129,17 @@ func (c *Cluster) openQuorum(ctx context.Context) (*quorum.Quorum, error) {
 			"adopting its metadata and discarding the local history")
 	}
 	disk := c.o.Store.Member()
-	if len(disk.Kept()) == 0 {
+	if len(disk.QuorumState()) == 0 {
 		bootstrap, err := c.Lifecycle.ShouldBootstrap(ctx)
 		if err == nil && bootstrap {
-			err = disk.Found(ctx, c.o.Node, quorum.Found(c.Peers.Member))
+			err = disk.Bootstrap(ctx, c.o.Node, quorum.Found(c.Peers.Member))
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
 	q, err := quorum.Open(quorum.Options{
-		Self: c.Peers.Member, Machine: disk.Machine(), Kept: disk.Kept(), Send: c.Peers.SendRaft, Era: era, Led: led,
+		Self: c.Peers.Member, Machine: disk.Machine(), Kept: disk.QuorumState(), Send: c.Peers.SendRaft, Era: era, Led: led,
 		Logger: c.o.Logger,
 	}, c.o.Election)
 	if err != nil {
@@ -150,7 +150,7 @@ func (c *Cluster) openQuorum(ctx context.Context) (*quorum.Quorum, error) {
 		events.update(s)
 		c.Controller.Wake()
 	})
-	c.o.Store.Agree(q)
+	c.o.Store.SetQuorum(q)
 	c.Peers.SetQuorum(q)
 	return q, nil
 }

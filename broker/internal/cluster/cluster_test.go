@@ -75,7 +75,7 @@ func TestThreeFoundACluster(t *testing.T) {
 	if err := others[1].c.Lifecycle.Shutdown(ctx); err != nil {
 		t.Error(err)
 	}
-	old.until("one leaves", func(i *meta.Image) bool { return i.Registered[others[1].id].Leaving })
+	old.until("one leaves", func(i *meta.Image) bool { return i.Registered[others[1].id].ShuttingDown })
 	stopAll(nodes...)
 }
 

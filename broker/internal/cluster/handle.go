@@ -49,7 +49,7 @@ func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 			return rpc.Empty{}, c.awaitIndex(ctx, to.Index)
 		})
 	}
-	if c.Peers.Quorum() == nil || !c.o.Store.Decides() { // a Store without a quorum would decide alone
+	if c.Peers.Quorum() == nil || !c.o.Store.IsController() { // a Store without a quorum would decide alone
 		return nil, peer.Reject(wire.CodeNotController, meta.ErrNotController)
 	}
 	return c.Controller.Handle(ctx, r.Call, r.Body)

@@ -226,7 +226,7 @@ func activeController(nodes []*node) *node {
 	nodes[0].t.Helper()
 	var at int
 	testenv.Eventually(nodes[0].t, "one controls the cluster", func() bool {
-		at = slices.IndexFunc(nodes, func(n *node) bool { return n.store.Decides() })
+		at = slices.IndexFunc(nodes, func(n *node) bool { return n.store.IsController() })
 		return at >= 0
 	})
 	return nodes[at]

@@ -42,7 +42,7 @@ func TestReplaced(t *testing.T) {
 			n := activeController(nodes)
 			_ = n.store.Decide(t.Context(), func(i *meta.Image) ([]meta.Change, error) { // again, if another one controls by now
 				b := *i.Registered[learner.id]
-				b.Directory, b.Life = other, life
+				b.Directory, b.Incarnation = other, life
 				return n.c.o.Rules.Register(i, b, false)
 			})
 			s, _, err := n.quorum(t.Context())

@@ -72,10 +72,10 @@ func controls(t testing.TB, l lifecycle.Partitions, tune ...func(*Options)) (c *
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Member().Found(t.Context(), 1, [][]byte{{0}}); err != nil {
+	if err := s.Member().Bootstrap(t.Context(), 1, [][]byte{{0}}); err != nil {
 		t.Fatal(err)
 	}
-	s.Agree(&agreed{s.Member().Machine(), 1})
+	s.SetQuorum(&agreed{s.Member().Machine(), 1})
 	o := Options{
 		Node: 1, Store: s, Partitions: l, Dialer: &peer.Dialer{}, Session: time.Minute, Logger: slog.New(slog.DiscardHandler),
 		Rules: control.Rules{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }},
@@ -87,9 +87,9 @@ func controls(t testing.TB, l lifecycle.Partitions, tune ...func(*Options)) (c *
 	t.Cleanup(c.Close)
 	topic := meta.NewUUID()
 	if err := s.Decide(t.Context(), func(*meta.Image) ([]meta.Change, error) {
-		return append(meta.NewTopic(topic, "t", nil, meta.Placed{Replicas: meta.Replicas{Brokers: []int32{2, 1}, ISR: []int32{2, 1}, Leader: 1}}),
-			meta.RegisterBroker(meta.Broker{ID: 1, Directory: s.Member().Directory(), Life: c.Peers.Incarnation}),
-			meta.RegisterBroker(meta.Broker{ID: 2, Directory: meta.NewUUID(), Life: meta.NewUUID()})), nil
+		return append(meta.NewTopic(topic, "t", nil, meta.Placement{Replicas: meta.Replicas{Brokers: []int32{2, 1}, ISR: []int32{2, 1}, Leader: 1}}),
+			meta.RegisterBroker(meta.Broker{ID: 1, Directory: s.Member().Directory(), Incarnation: c.Peers.Incarnation}),
+			meta.RegisterBroker(meta.Broker{ID: 2, Directory: meta.NewUUID(), Incarnation: meta.NewUUID()})), nil
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +103,7 @@ func TestElectLate(t *testing.T) {
 	c, at := controls(t, l)
 	l.then = func() {
 		i := c.o.Store.Image()
-		p := control.Proposal{Partition: control.Partition{Topic: i.Topics.Get("t").ID}, Epoch: at().Epoch, Version: at().Version, ISR: at().ISR}
+		p := control.Proposal{Partition: control.Partition{Topic: i.Topics.Get("t").ID}, Epoch: at().Epoch, Version: at().PartitionEpoch, ISR: at().ISR}
 		var got rpc.AlterISRResult
 		request := rpc.AlterISR{Node: 1, Epoch: i.Registered[1].Epoch, All: []rpc.Proposal{rpc.FromProposal(p)}}
 		if err := c.Peers.CallController(t.Context(), rpc.CallAlterISR, request, &got); err != nil || got.Refused[0] {

@@ -52,8 +52,8 @@ func (c *change) alter(leader int32, p Proposal) error {
 	}
 	at := t.Replicas[p.Index]
 	switch {
-	case at.Leader != leader || at.Epoch != p.Epoch || at.Version != p.Version:
-		return fmt.Errorf("%w: %s-%d is led by broker %d in epoch %d, version %d", ErrStale, t.Name, p.Index, at.Leader, at.Epoch, at.Version)
+	case at.Leader != leader || at.Epoch != p.Epoch || at.PartitionEpoch != p.Version:
+		return fmt.Errorf("%w: %s-%d is led by broker %d in epoch %d, version %d", ErrStale, t.Name, p.Index, at.Leader, at.Epoch, at.PartitionEpoch)
 	case !slices.Contains(p.ISR, leader):
 		return fmt.Errorf("%w: the leader of %s-%d leaves itself out", ErrStale, t.Name, p.Index)
 	}
@@ -64,7 +64,7 @@ func (c *change) alter(leader int32, p Proposal) error {
 	}
 	at.Eligible = append(slices.Clone(at.Eligible), slices.DeleteFunc(slices.Clone(at.ISR), func(b int32) bool { return slices.Contains(p.ISR, b) })...)
 	at.ISR = p.ISR
-	at.Version++ // also if it changes nothing: what was proposed before, and is on its way, is void from now on
+	at.PartitionEpoch++ // also if it changes nothing: what was proposed before, and is on its way, is void from now on
 	c.set(t, p.Index, at)
 	return nil
 }

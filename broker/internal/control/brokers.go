@@ -28,11 +28,11 @@ var (
 func (r Rules) Register(i *meta.Image, b meta.Broker, alive bool) ([]meta.Change, error) {
 	old := i.Registered[b.ID]
 	switch {
-	case old != nil && old.Life == b.Life:
+	case old != nil && old.Incarnation == b.Incarnation:
 		return nil, nil // its answer was lost
 	case old != nil && old.Directory != b.Directory && alive:
 		return nil, fmt.Errorf("%w: broker %d is alive, with another data directory; give each broker its own node.id", ErrTwice, b.ID)
-	case b.Directory == meta.UUID{} || b.Life == meta.UUID{} || b.Endpoint(b.Peers) == nil:
+	case b.Directory == meta.UUID{} || b.Incarnation == meta.UUID{} || b.Endpoint(b.PeerListener) == nil:
 		return nil, fmt.Errorf("%w of broker %d: it names no data directory, or no listener for the others", ErrRegistration, b.ID)
 	}
 	for _, other := range i.Registered {
@@ -45,7 +45,7 @@ func (r Rules) Register(i *meta.Image, b meta.Broker, alive bool) ([]meta.Change
 			return nil, fmt.Errorf("%w: %s is at level %d, broker %d works at %d to %d", ErrFeatures, f.Name, at, b.ID, can.Min, can.Max)
 		}
 	}
-	b.Fenced, b.Leaving = true, false
+	b.Fenced, b.ShuttingDown = true, false
 	c := r.on(i)
 	alone := c.alive
 	c.alive = func(id int32) bool { return id != b.ID && alone(id) }
@@ -54,7 +54,7 @@ func (r Rules) Register(i *meta.Image, b meta.Broker, alive bool) ([]meta.Change
 		if lost { // another disk: it has nothing
 			at.ISR, at.Eligible = without(at.ISR, b.ID), without(at.Eligible, b.ID)
 		}
-		at.Version++ // what its older life had is on its way perhaps, in a proposal that it be in sync (KIP-903)
+		at.PartitionEpoch++ // what its older life had is on its way perhaps, in a proposal that it be in sync (KIP-903)
 		c.set(t, p, at)
 	})
 	return append(c.changes(), meta.RegisterBroker(b)), nil // last, as in turn
@@ -79,13 +79,13 @@ func (r Rules) Ready(i *meta.Image, id int32, epoch int64) ([]meta.Change, error
 	if err != nil || !b.Fenced {
 		return nil, err
 	}
-	return r.turn(i, id, false, b.Leaving), nil
+	return r.turn(i, id, false, b.ShuttingDown), nil
 }
 
 // Fence takes a broker out that is not heard of any more.
 func (r Rules) Fence(i *meta.Image, id int32) []meta.Change {
 	if b := i.Registered[id]; b != nil && !b.Fenced {
-		return r.turn(i, id, true, b.Leaving)
+		return r.turn(i, id, true, b.ShuttingDown)
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func (r Rules) Stall(i *meta.Image, id int32, epoch int64) ([]meta.Change, error
 		return nil, err
 	}
 	for _, other := range i.Registered {
-		if other.ID != id && (other.Fenced || other.Leaving) {
+		if other.ID != id && (other.Fenced || other.ShuttingDown) {
 			return nil, nil
 		}
 	}
@@ -110,7 +110,7 @@ func (r Rules) Leave(i *meta.Image, id int32, epoch int64) (changes []meta.Chang
 	if err != nil {
 		return nil, false, err
 	}
-	if b.Leaving {
+	if b.ShuttingDown {
 		return nil, true, nil
 	}
 	return r.turn(i, id, b.Fenced, true), false, nil

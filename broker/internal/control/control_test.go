@@ -44,7 +44,7 @@ func (c *cluster) do(changes []meta.Change, err error) {
 
 func registration(id int32, life, disk byte) meta.Broker {
 	return meta.Broker{
-		ID: id, Directory: meta.UUID{byte(id), disk, 1}, Life: meta.UUID{byte(id), life, 2}, Peers: "P", Rack: fmt.Sprint("rack ", id%2),
+		ID: id, Directory: meta.UUID{byte(id), disk, 1}, Incarnation: meta.UUID{byte(id), life, 2}, PeerListener: "P", Rack: fmt.Sprint("rack ", id%2),
 		Endpoints: []meta.Endpoint{{Listener: "P", Host: "h", Port: 1}}, Features: features(),
 	}
 }
@@ -78,7 +78,7 @@ func (c *cluster) shut(id int32) {
 
 func (c *cluster) propose(isr ...int32) error {
 	at := c.at()
-	changes, errs, err := c.rules.Alter(c.image, at.Leader, c.image.Registered[at.Leader].Epoch, []Proposal{{Partition{meta.UUID{1}, 0}, at.Epoch, at.Version, isr}})
+	changes, errs, err := c.rules.Alter(c.image, at.Leader, c.image.Registered[at.Leader].Epoch, []Proposal{{Partition{meta.UUID{1}, 0}, at.Epoch, at.PartitionEpoch, isr}})
 	c.do(changes, err)
 	return errs[0]
 }
@@ -181,10 +181,10 @@ func TestStaleProposalsChangeNothing(t *testing.T) {
 	at := c.at()
 	c.fence(3)
 	for name, p := range map[string]Proposal{
-		"an older version":       {Partition{meta.UUID{1}, 0}, at.Epoch, at.Version, []int32{1, 2}},
-		"a broker that is away":  {Partition{meta.UUID{1}, 0}, at.Epoch, c.at().Version, []int32{1, 2, 3}},
-		"one that has it not":    {Partition{meta.UUID{1}, 0}, at.Epoch, c.at().Version, []int32{1, 4}},
-		"without the leader":     {Partition{meta.UUID{1}, 0}, at.Epoch, c.at().Version, []int32{2}},
+		"an older version":       {Partition{meta.UUID{1}, 0}, at.Epoch, at.PartitionEpoch, []int32{1, 2}},
+		"a broker that is away":  {Partition{meta.UUID{1}, 0}, at.Epoch, c.at().PartitionEpoch, []int32{1, 2, 3}},
+		"one that has it not":    {Partition{meta.UUID{1}, 0}, at.Epoch, c.at().PartitionEpoch, []int32{1, 4}},
+		"without the leader":     {Partition{meta.UUID{1}, 0}, at.Epoch, c.at().PartitionEpoch, []int32{2}},
 		"a topic that is gone":   {Partition{meta.UUID{9}, 0}, 0, 0, []int32{1}},
 		"a partition that isn't": {Partition{meta.UUID{1}, 1}, 0, 0, []int32{1}},
 	} {
@@ -326,7 +326,7 @@ func TestRegistrationsThatAreRefused(t *testing.T) {
 	weak := registration(8, 0, 0)
 	weak.Features["metadata.version"] = meta.Range{Min: 1, Max: 2}
 	mute := registration(8, 0, 0)
-	mute.Peers = "nowhere"
+	mute.PeerListener = "nowhere"
 	for _, x := range []struct {
 		b    meta.Broker
 		want error
@@ -428,7 +428,7 @@ func TestPlaceSpreadsEachTopic(t *testing.T) {
 	c.do(meta.NewTopic(meta.UUID{2}, "old", nil, placed...), nil)
 	c.register(4, 0)
 	c.ready(4)
-	spread := func(what string, placed []meta.Placed, first int) {
+	spread := func(what string, placed []meta.Placement, first int) {
 		t.Helper()
 		leaders, replicas := map[int32]int{}, map[int32]int{}
 		for n, p := range placed {
@@ -517,7 +517,7 @@ func TestInvariants(t *testing.T) {
 		whole, lost := map[int32]bool{1: true, 2: true, 3: true}, false // a disk, in this step
 		check := func(before meta.Replicas) {
 			at := c.at()
-			if at.Epoch < before.Epoch || at.Version < before.Version || !at.Equal(before) && at.Version == before.Version || at.Leader != before.Leader && at.Epoch == before.Epoch {
+			if at.Epoch < before.Epoch || at.PartitionEpoch < before.PartitionEpoch || !at.Equal(before) && at.PartitionEpoch == before.PartitionEpoch || at.Leader != before.Leader && at.Epoch == before.Epoch {
 				t.Fatalf("C4, C5: %+v became %+v", before, at)
 			}
 			for _, b := range append(slices.Clone(at.ISR), at.Eligible...) {
@@ -532,7 +532,7 @@ func TestInvariants(t *testing.T) {
 				whole[b] = whole[b] && slices.Contains(at.Brokers, b)
 			}
 			for _, b := range at.ISR {
-				if r := c.image.Registered[b]; r.Fenced || r.Leaving || slices.Contains(at.Eligible, b) {
+				if r := c.image.Registered[b]; r.Fenced || r.ShuttingDown || slices.Contains(at.Eligible, b) {
 					t.Fatalf("C2, C3: %+v with %+v", at, r)
 				}
 			}

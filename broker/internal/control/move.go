@@ -158,7 +158,7 @@ type Term struct {
 }
 
 // TermOf is a partition as it is now, until anything about it changes.
-func TermOf(p Partition, at meta.Replicas) Term { return Term{p, at.Epoch, at.Version + 1} }
+func TermOf(p Partition, at meta.Replicas) Term { return Term{p, at.Epoch, at.PartitionEpoch + 1} }
 
 // goesOn gives the topic of a term, unless that is over.
 func (p Term) goesOn(i *meta.Image) (t *meta.Topic, ok bool) {
@@ -166,7 +166,7 @@ func (p Term) goesOn(i *meta.Image) (t *meta.Topic, ok bool) {
 		return nil, false
 	}
 	at := t.Replicas[p.Index]
-	return t, at.Epoch == p.Epoch && (p.Until == 0 || at.Version < p.Until)
+	return t, at.Epoch == p.Epoch && (p.Until == 0 || at.PartitionEpoch < p.Until)
 }
 
 // Resign has others lead partitions that a broker leads. It stays in sync with them. What it does not lead any more, or nobody else can lead, stays

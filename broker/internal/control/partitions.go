@@ -30,14 +30,14 @@ type change struct {
 	image *meta.Image
 	rules Rules
 	alive func(broker int32) bool // may lead, and be in sync
-	moved map[*meta.Topic][]meta.Placed
+	moved map[*meta.Topic][]meta.Placement
 	order []*meta.Topic
 }
 
 func (r Rules) on(i *meta.Image) *change {
-	return &change{image: i, rules: r, moved: map[*meta.Topic][]meta.Placed{}, alive: func(id int32) bool {
+	return &change{image: i, rules: r, moved: map[*meta.Topic][]meta.Placement{}, alive: func(id int32) bool {
 		b := i.Registered[id]
-		return b != nil && !b.Fenced && !b.Leaving
+		return b != nil && !b.Fenced && !b.ShuttingDown
 	}}
 }
 
@@ -48,11 +48,11 @@ func (c *change) set(t *meta.Topic, partition int32, r meta.Replicas) {
 	if r.Equal(old) {
 		return
 	}
-	r.Version = old.Version + 1
+	r.PartitionEpoch = old.PartitionEpoch + 1
 	if c.moved[t] == nil {
 		c.order = append(c.order, t)
 	}
-	c.moved[t] = append(c.moved[t], meta.Placed{Partition: partition, Replicas: r})
+	c.moved[t] = append(c.moved[t], meta.Placement{Partition: partition, Replicas: r})
 }
 
 // settle gives a partition the leader that it can have (C1 to C4), and says who else could lead.

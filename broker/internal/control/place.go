@@ -15,7 +15,7 @@ var ErrFactor = errors.New("invalid replication factor")
 // Place finds brokers for new partitions of a topic, with so many replicas each: leaders go where fewest are, replicas to racks that have none yet,
 // and there to the broker with the fewest. The topic's own count first, or a new broker would lead all of the next topic. A nil topic is a new one;
 // seed decides between equals. Errors: ErrFactor.
-func Place(i *meta.Image, of *meta.Topic, partitions, factor int, seed uint64) ([]meta.Placed, error) {
+func Place(i *meta.Image, of *meta.Topic, partitions, factor int, seed uint64) ([]meta.Placement, error) {
 	p := placing{rng: rand.New(rand.NewPCG(seed, 0)), load: map[int32]*load{}}
 	for _, b := range Usable(i) {
 		p.brokers, p.load[b.ID] = append(p.brokers, b), &load{}
@@ -33,7 +33,7 @@ func Place(i *meta.Image, of *meta.Topic, partitions, factor int, seed uint64) (
 		first = len(of.Replicas)
 		p.turnTo(of)
 	}
-	out := make([]meta.Placed, partitions)
+	out := make([]meta.Placement, partitions)
 	for n := range out {
 		brokers := p.next(factor)
 		p.count(brokers, true)
@@ -45,7 +45,7 @@ func Place(i *meta.Image, of *meta.Topic, partitions, factor int, seed uint64) (
 // Usable are the brokers that may have new replicas: all but those that are going down. Who has gone down comes back as a rule.
 func Usable(i *meta.Image) (all []*meta.Broker) {
 	for _, b := range i.Registered {
-		if !b.Leaving || b.Fenced {
+		if !b.ShuttingDown || b.Fenced {
 			all = append(all, b)
 		}
 	}
@@ -53,10 +53,10 @@ func Usable(i *meta.Image) (all []*meta.Broker) {
 }
 
 // Assigned is a new partition on these brokers. All that are there are in sync: it has nothing yet.
-func Assigned(i *meta.Image, partition int32, brokers []int32) meta.Placed {
+func Assigned(i *meta.Image, partition int32, brokers []int32) meta.Placement {
 	at := meta.Replicas{Brokers: brokers, Leader: meta.NoBroker}
 	for _, id := range brokers {
-		if b := i.Registered[id]; b != nil && !b.Fenced && !b.Leaving {
+		if b := i.Registered[id]; b != nil && !b.Fenced && !b.ShuttingDown {
 			at.ISR = append(at.ISR, id)
 		}
 	}
@@ -65,7 +65,7 @@ func Assigned(i *meta.Image, partition int32, brokers []int32) meta.Placed {
 	} else {
 		at.Leader = at.ISR[0]
 	}
-	return meta.Placed{Partition: partition, Replicas: at}
+	return meta.Placement{Partition: partition, Replicas: at}
 }
 
 // Widen gives topics more replicas that have fewer than they should, now that there are more brokers. want says how many; 0: as many as there are.

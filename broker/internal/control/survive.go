@@ -19,7 +19,7 @@ const (
 func (r Rules) Survive(i *meta.Image, id int32) []meta.Change {
 	c := r.on(i)
 	c.alive = func(b int32) bool { return b == id }
-	first := []meta.Change{meta.GiveProducerIDs(i.NextProducerID + lostProducerIDs)}
+	first := []meta.Change{meta.AllocateProducerIDs(i.NextProducerID + lostProducerIDs)}
 	for _, b := range i.Registered {
 		first = append(first, meta.ChangeBroker(b.ID, b.ID != id, false)) // it may have gone down as the others did, by plan
 	}

@@ -14,7 +14,7 @@ func TestSurviveAfterItLeft(t *testing.T) {
 		c.do(changes, err)
 	}
 	c.do(c.rules.Survive(c.image, 1), nil)
-	if b, at := c.image.Registered[1], c.at(); at.Leader != 1 || b.Fenced || b.Leaving {
+	if b, at := c.image.Registered[1], c.at(); at.Leader != 1 || b.Fenced || b.ShuttingDown {
 		t.Errorf("%+v leads %+v", b, at)
 	}
 }
@@ -31,7 +31,7 @@ func TestSurvive(t *testing.T) {
 			others.ready(id)
 		}
 	}
-	others.do([]meta.Change{meta.GiveProducerIDs(others.image.NextProducerID + 1000)}, nil)
+	others.do([]meta.Change{meta.AllocateProducerIDs(others.image.NextProducerID + 1000)}, nil)
 
 	c.do(c.rules.Survive(c.image, 1), nil)
 	if at := c.at(); at.Leader != 1 || len(at.ISR) != 1 || !c.image.Registered[2].Fenced || !c.image.Registered[3].Fenced {

@@ -41,9 +41,9 @@ func (s *Store) CreateACLs(ctx context.Context, rules []acl.Rule) error {
 	return s.steps(ctx, func(i *Image) ([]record, error) {
 		fresh := map[acl.Rule]bool{}
 		return aclRecords(aclsCreated, slices.DeleteFunc(slices.Clone(rules), func(r acl.Rule) bool {
-			there := fresh[r] || i.ACLs.Index().Has(r)
+			exists := fresh[r] || i.ACLs.Index().Has(r)
 			fresh[r] = true
-			return there
+			return exists
 		})), nil
 	})
 }

@@ -23,7 +23,7 @@ func rulesOf(n int) []acl.Rule {
 
 // TestACLsOutliveASnapshot checks 10,000 rules across a restart, a snapshot, and another restart.
 func TestACLsOutliveASnapshot(t *testing.T) {
-	j := &memory{}
+	j := &memJournal{}
 	s := open(t, j)
 	rules := rulesOf(10_000)
 	if err := s.CreateACLs(t.Context(), rules); err != nil {
@@ -49,7 +49,7 @@ func TestACLsOutliveASnapshot(t *testing.T) {
 }
 
 func TestAlterACLs(t *testing.T) {
-	j := &memory{}
+	j := &memJournal{}
 	s := open(t, j)
 	rules := rulesOf(3)
 	if err := s.CreateACLs(t.Context(), append(rules, rules...)); err != nil || len(s.Image().ACLs.all()) != 3 {
@@ -75,7 +75,7 @@ func TestAlterACLs(t *testing.T) {
 }
 
 func TestACLsOfAnySize(t *testing.T) {
-	s := open(t, &memory{})
+	s := open(t, &memJournal{})
 	long := strings.Repeat("x", 1<<15-6)
 	var rules []acl.Rule
 	for i := range 20 {
@@ -87,7 +87,7 @@ func TestACLsOfAnySize(t *testing.T) {
 }
 
 func TestFiltersThatOverlap(t *testing.T) {
-	s := open(t, &memory{})
+	s := open(t, &memJournal{})
 	if err := s.CreateACLs(t.Context(), rulesOf(6000)); err != nil {
 		t.Fatal(err)
 	}

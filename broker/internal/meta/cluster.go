@@ -28,16 +28,16 @@ type Endpoint struct {
 
 // Broker is a broker's registration. It is immutable.
 type Broker struct {
-	ID        int32
-	Directory UUID   // ID of its data directory: with another directory it is another broker, whatever its ID
-	Life      UUID   // incarnation ID, random for each process start
-	Epoch     int64  // broker epoch: the index of the entry that registered this incarnation
-	Peers     string // name of the inter-broker listener
-	Rack      string
-	Fenced    bool // its session has expired or it is not ready: it leads nothing and is in no ISR
-	Leaving   bool // it is in controlled shutdown
-	Endpoints []Endpoint
-	Features  map[string]Range // supported feature levels
+	ID           int32
+	Directory    UUID   // ID of its data directory: with another directory it is another broker, whatever its ID
+	Incarnation  UUID   // incarnation ID, random for each process start
+	Epoch        int64  // broker epoch: the index of the entry that registered this incarnation
+	PeerListener string // name of the inter-broker listener
+	Rack         string
+	Fenced       bool // its session has expired or it is not ready: it leads nothing and is in no ISR
+	ShuttingDown bool // it is in controlled shutdown
+	Endpoints    []Endpoint
+	Features     map[string]Range // supported feature levels
 }
 
 // Range is an inclusive range of feature levels.
@@ -53,14 +53,14 @@ func (b *Broker) Endpoint(listener string) *Endpoint {
 
 // Replicas is a partition's replica assignment, ISR and leader. It is immutable.
 type Replicas struct {
-	Brokers  []int32 // all replicas, including those being added; the first is the preferred leader
-	ISR      []int32
-	Eligible []int32 // eligible leader replicas: they left an ISR below min ISR, so they have all committed records (KIP-966)
-	Adding   []int32 // by a reassignment in progress
-	Removing []int32
-	Leader   int32       // or NoBroker
-	Epoch    batch.Epoch // leader epoch
-	Version  int32       // incremented by every change
+	Brokers        []int32 // all replicas, including those being added; the first is the preferred leader
+	ISR            []int32
+	Eligible       []int32 // eligible leader replicas: they left an ISR below min ISR, so they have all committed records (KIP-966)
+	Adding         []int32 // by a reassignment in progress
+	Removing       []int32
+	Leader         int32       // or NoBroker
+	Epoch          batch.Epoch // leader epoch
+	PartitionEpoch int32       // incremented by every change
 }
 
 // Factor is the replication factor. A replica that a reassignment is adding counts only when the reassignment completes.
@@ -69,26 +69,23 @@ func (r Replicas) Factor() int { return max(len(r.Brokers)-len(r.Adding), 1) }
 // Equal compares all fields.
 func (r Replicas) Equal(o Replicas) bool {
 	return slices.Equal(r.Brokers, o.Brokers) && slices.Equal(r.ISR, o.ISR) && slices.Equal(r.Eligible, o.Eligible) && slices.Equal(r.Adding, o.Adding) &&
-		slices.Equal(r.Removing, o.Removing) && r.Leader == o.Leader && r.Epoch == o.Epoch && r.Version == o.Version
+		slices.Equal(r.Removing, o.Removing) && r.Leader == o.Leader && r.Epoch == o.Epoch && r.PartitionEpoch == o.PartitionEpoch
 }
 
 // Placement is the new state of one partition.
-type Placed struct {
+type Placement struct {
 	Partition int32
 	Replicas
 }
-
-// Clustered reports whether this is a cluster's metadata. If not, Topic.Replicas and Registered are empty.
-func (i *Image) Clustered() bool { return i.clustered }
 
 // Index returns the index of the last metadata log entry in a cluster's Image.
 func (i *Image) Index() uint64 { return i.index }
 
 // EligibleForISR reports whether a broker is registered with that broker epoch, unfenced, and not in controlled
 // shutdown.
-func (i *Image) Fit(id int32, epoch int64) bool {
+func (i *Image) EligibleForISR(id int32, epoch int64) bool {
 	b := i.Registered[id]
-	return b != nil && !b.Fenced && !b.Leaving && b.Epoch == epoch
+	return b != nil && !b.Fenced && !b.ShuttingDown && b.Epoch == epoch
 }
 
 // Change is one metadata change by the controller.
@@ -101,8 +98,8 @@ func RegisterBroker(b Broker) Change {
 }
 
 // ChangeBroker sets whether a broker is fenced and whether it is in controlled shutdown.
-func ChangeBroker(id int32, fenced, leaving bool) Change {
-	return Change{record{kind: brokerChanged, broker: &Broker{ID: id, Fenced: fenced, Leaving: leaving}}}
+func ChangeBroker(id int32, fenced, shuttingDown bool) Change {
+	return Change{record{kind: brokerChanged, broker: &Broker{ID: id, Fenced: fenced, ShuttingDown: shuttingDown}}}
 }
 
 // RemoveBroker unregisters a broker.
@@ -111,14 +108,16 @@ func RemoveBroker(id int32) Change {
 }
 
 // AllocateProducerIDs marks all producer IDs below next as allocated.
-func GiveProducerIDs(next int64) Change { return Change{record{kind: producerIDs, next: uint64(next)}} }
+func AllocateProducerIDs(next int64) Change {
+	return Change{record{kind: producerIDs, next: uint64(next)}}
+}
 
 // placementsPerRecord limits the partitions in one record.
-const placedInOne = 1000
+const placementsPerRecord = 1000
 
 // Place sets the state of some partitions of a topic.
-func Place(topic UUID, placed ...Placed) (out []Change) {
-	for part := range slices.Chunk(placed, placedInOne) {
+func Place(topic UUID, placed ...Placement) (out []Change) {
+	for part := range slices.Chunk(placed, placementsPerRecord) {
 		out = append(out, Change{record{kind: replicasSet, id: topic, placed: part}})
 	}
 	return out
@@ -132,15 +131,9 @@ func (i *Image) With(index uint64, changes ...Change) (*Image, error) {
 	return n.applyAll(recordsOf(changes))
 }
 
-// NewTopic creates a topic with its partitions, as Topics.CreatePlaced does.
-func NewTopic(id UUID, name string, settings map[string]string, placed ...Placed) []Change {
-	return append([]Change{{record{kind: topicCreated, id: id, name: name, partitions: uint32(len(placed)), settings: settings}}}, Place(id, placed...)...)
+func placedRecords(topic UUID, placed []Placement) []record {
+	return recordsOf(Place(topic, placed...))
 }
-
-// RemoveTopic deletes a topic, as Topics.Delete does.
-func RemoveTopic(id UUID) Change { return Change{record{kind: topicDeleted, id: id}} }
-
-func placedRecords(topic UUID, placed []Placed) []record { return recordsOf(Place(topic, placed...)) }
 
 func recordsOf(changes []Change) []record {
 	recs := make([]record, len(changes))
@@ -151,7 +144,7 @@ func recordsOf(changes []Change) []record {
 }
 
 // asCluster converts a standalone broker's Image into that of a cluster with this one broker.
-func (i *Image) cluster(node int32) *Image {
+func (i *Image) asCluster(node int32) *Image {
 	n := &draft{Image: *i}
 	n.clustered, n.index, n.Deleted = true, 1, nil
 	for t := range i.Topics.Values() {

@@ -11,7 +11,7 @@ import (
 
 const (
 	bitFenced = 1 << iota
-	bitLeaving
+	bitShuttingDown
 )
 
 func appendBroker(dst []byte, k kind, b *Broker) []byte {
@@ -19,20 +19,20 @@ func appendBroker(dst []byte, k kind, b *Broker) []byte {
 	if k == brokerRemoved {
 		return dst
 	}
-	state := bit(b.Fenced)*bitFenced | bit(b.Leaving)*bitLeaving
+	state := bit(b.Fenced)*bitFenced | bit(b.ShuttingDown)*bitShuttingDown
 	if k == brokerChanged {
 		return append(dst, state)
 	}
-	dst = append(append(dst, b.Directory[:]...), b.Life[:]...)
+	dst = append(append(dst, b.Directory[:]...), b.Incarnation[:]...)
 	dst = binary.BigEndian.AppendUint64(dst, uint64(b.Epoch))
-	dst = append(appendString(appendString(dst, b.Peers), b.Rack), state)
+	dst = append(appendString(appendString(dst, b.PeerListener), b.Rack), state)
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(b.Endpoints)))
 	for _, e := range b.Endpoints {
 		dst = appendString(appendString(dst, e.Listener), e.Host)
 		dst = appendString(binary.BigEndian.AppendUint16(dst, e.Port), e.Protocol)
 	}
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(b.Features)))
-	for _, name := range sorted(b.Features) {
+	for _, name := range sortedKeys(b.Features) {
 		r := b.Features[name]
 		dst = binary.BigEndian.AppendUint16(appendString(dst, name), uint16(r.Min))
 		dst = binary.BigEndian.AppendUint16(dst, uint16(r.Max))
@@ -46,11 +46,11 @@ func (d *decoder) broker(k kind) *Broker {
 		return b
 	}
 	if k == brokerRegistered {
-		b.Directory, b.Life, b.Epoch, b.Peers, b.Rack = d.uuid(), d.uuid(), int64(d.u64()), d.string(), d.string()
+		b.Directory, b.Incarnation, b.Epoch, b.PeerListener, b.Rack = d.uuid(), d.uuid(), int64(d.u64()), d.string(), d.string()
 	}
 	state := d.u8()
-	b.Fenced, b.Leaving = state&bitFenced != 0, state&bitLeaving != 0
-	d.bad = d.bad || state > bitFenced|bitLeaving || b.Epoch < 0 || b.ID < 0
+	b.Fenced, b.ShuttingDown = state&bitFenced != 0, state&bitShuttingDown != 0
+	d.bad = d.bad || state > bitFenced|bitShuttingDown || b.Epoch < 0 || b.ID < 0
 	if k == brokerChanged {
 		return b
 	}
@@ -72,10 +72,10 @@ func (d *decoder) broker(k kind) *Broker {
 	return b
 }
 
-func appendPlaced(dst []byte, placed []Placed) []byte {
+func appendPlaced(dst []byte, placed []Placement) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(placed)))
 	for _, p := range placed {
-		for _, v := range []int32{p.Partition, p.Leader, int32(p.Epoch), p.Version} {
+		for _, v := range []int32{p.Partition, p.Leader, int32(p.Epoch), p.PartitionEpoch} {
 			dst = binary.BigEndian.AppendUint32(dst, uint32(v))
 		}
 		for _, list := range [][]int32{p.Brokers, p.ISR, p.Eligible, p.Adding, p.Removing} {
@@ -91,7 +91,7 @@ func appendPlaced(dst []byte, placed []Placed) []byte {
 // MaxReplicas limits the replicas of one partition.
 const MaxReplicas = 255
 
-func (d *decoder) placed() (out []Placed) {
+func (d *decoder) placed() (out []Placement) {
 	brokers := func() (list []int32) {
 		for range d.u8() {
 			list = append(list, int32(d.u32()))
@@ -102,10 +102,10 @@ func (d *decoder) placed() (out []Placed) {
 		if d.short {
 			break
 		}
-		p := Placed{Partition: int32(d.u32())}
-		p.Leader, p.Epoch, p.Version = int32(d.u32()), batch.Epoch(d.u32()), int32(d.u32())
+		p := Placement{Partition: int32(d.u32())}
+		p.Leader, p.Epoch, p.PartitionEpoch = int32(d.u32()), batch.Epoch(d.u32()), int32(d.u32())
 		p.Brokers, p.ISR, p.Eligible, p.Adding, p.Removing = brokers(), brokers(), brokers(), brokers(), brokers()
-		d.bad = d.bad || p.Leader < NoBroker || p.Epoch < 0 || p.Version < 0
+		d.bad = d.bad || p.Leader < NoBroker || p.Epoch < 0 || p.PartitionEpoch < 0
 		out = append(out, p)
 	}
 	return out

@@ -13,8 +13,8 @@ import (
 // draft is an Image under construction. It must not be modified once its Image is published (M5).
 type draft struct {
 	Image
-	thawed bool  // it started empty, so it shares no map with a published Image
-	copied []any // the fields whose maps it has already copied
+	unshared bool  // it started empty, so it shares no map with a published Image
+	copied   []any // the fields whose maps it has already copied
 }
 
 // applyAll returns a new Image with the records applied.
@@ -57,7 +57,7 @@ func (d *draft) apply(r record) error {
 	case brokerStarted:
 		d.starts++
 	case topicCreated:
-		return d.add(&Topic{ID: r.id, Name: r.name, Partitions: int(r.partitions), Settings: r.settings, born: d.starts}, false)
+		return d.add(&Topic{ID: r.id, Name: r.name, Partitions: int(r.partitions), Settings: r.settings, createdAtStart: d.starts}, false)
 	case topicDeleted, topicChanged, partitionsSet:
 		return d.alter(r)
 	case topicDropped:
@@ -72,11 +72,11 @@ func (d *draft) apply(r record) error {
 		}
 		d.NextProducerID = int64(r.next)
 	case brokerSettings:
-		own(d, &d.Brokers)
-		put(d.Brokers, r.node, r.settings)
+		own(d, &d.BrokerSettings)
+		put(d.BrokerSettings, r.node, r.settings)
 	case groupSettings:
-		own(d, &d.Groups)
-		put(d.Groups, r.name, r.settings)
+		own(d, &d.GroupSettings)
+		put(d.GroupSettings, r.name, r.settings)
 	case clientQuotas:
 		return d.setQuotas(r)
 	case featureLevel:
@@ -187,7 +187,7 @@ func own[K comparable, V any](d *draft, field *map[K]V) {
 	switch {
 	case *field == nil:
 		*field = map[K]V{}
-	case !d.thawed && !slices.Contains(d.copied, any(field)):
+	case !d.unshared && !slices.Contains(d.copied, any(field)):
 		*field, d.copied = maps.Clone(*field), append(d.copied, field)
 	}
 }
@@ -207,7 +207,7 @@ func (d *draft) setBroker(r record) error {
 		}
 	case brokerChanged:
 		b = *old
-		b.Fenced, b.Leaving = r.broker.Fenced, r.broker.Leaving
+		b.Fenced, b.ShuttingDown = r.broker.Fenced, r.broker.ShuttingDown
 	case brokerRemoved:
 		delete(d.Registered, b.ID)
 		return nil
@@ -231,8 +231,8 @@ func (d *draft) place(r record) error {
 		if p.Partition < 0 || int(p.Partition) >= t.Partitions || len(p.Brokers) == 0 {
 			return fmt.Errorf("%w: topic %q: partition %d does not exist or has no replicas", errRecord, t.Name, p.Partition)
 		}
-		if was := &t.Replicas[p.Partition]; was.Epoch > p.Epoch || was.Version > p.Version {
-			return fmt.Errorf("%w: %s-%d goes back from leader epoch %d, partition epoch %d to %d, %d", errRecord, t.Name, p.Partition, was.Epoch, was.Version, p.Epoch, p.Version)
+		if was := &t.Replicas[p.Partition]; was.Epoch > p.Epoch || was.PartitionEpoch > p.PartitionEpoch {
+			return fmt.Errorf("%w: %s-%d goes back from leader epoch %d, partition epoch %d to %d, %d", errRecord, t.Name, p.Partition, was.Epoch, was.PartitionEpoch, p.Epoch, p.PartitionEpoch)
 		}
 		if was := t.Replicas[p.Partition].Brokers; !slices.Equal(was, p.Brokers) {
 			d.countShares(was, -1)
@@ -260,7 +260,7 @@ func (d *draft) restore(r record) error {
 		if int(r.starts) > d.starts {
 			return fmt.Errorf("%w: topic %q was created at start %d of %d", errRecord, r.name, r.starts, d.starts)
 		}
-		return d.add(&Topic{ID: r.id, Name: r.name, Partitions: int(r.partitions), Settings: r.settings, born: int(r.starts)}, r.deleted)
+		return d.add(&Topic{ID: r.id, Name: r.name, Partitions: int(r.partitions), Settings: r.settings, createdAtStart: int(r.starts)}, r.deleted)
 	case clusterFormed:
 		d.clustered, d.index = true, r.next
 		return nil

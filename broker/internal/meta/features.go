@@ -60,7 +60,7 @@ const (
 type FeatureUpdate struct {
 	Name  string
 	Level int16
-	Way   Upgrade
+	Type  Upgrade
 }
 
 // UpdateFeatures sets levels atomically. No stored format depends on a level, so every downgrade is safe. Errors:
@@ -94,13 +94,13 @@ func (i *Image) checkFeature(u FeatureUpdate) error {
 	}
 	f, now := Features[at], i.Level(u.Name)
 	switch {
-	case u.Way < UpgradeOnly || u.Way > UnsafeDowngrade:
-		return fmt.Errorf("%w: unknown upgrade type %d for %s", ErrFeature, u.Way, u.Name)
+	case u.Type < UpgradeOnly || u.Type > UnsafeDowngrade:
+		return fmt.Errorf("%w: unknown upgrade type %d for %s", ErrFeature, u.Type, u.Name)
 	case u.Level < f.Min || u.Level > f.Max:
 		return fmt.Errorf("%w: %s at level %d; this broker supports %d to %d", ErrFeature, u.Name, u.Level, f.Min, f.Max)
-	case u.Level < now && u.Way == UpgradeOnly:
+	case u.Level < now && u.Type == UpgradeOnly:
 		return fmt.Errorf("%w: %s is at level %d; lowering it to %d requires a downgrade", ErrFeature, u.Name, now, u.Level)
-	case u.Level > now && u.Way != UpgradeOnly:
+	case u.Level > now && u.Type != UpgradeOnly:
 		return fmt.Errorf("%w: %s is at level %d; %d is not a downgrade", ErrFeature, u.Name, now, u.Level)
 	}
 	// including brokers that are down, which could not rejoin otherwise

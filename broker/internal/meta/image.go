@@ -10,12 +10,12 @@ import (
 
 // Topic is a topic's metadata. It is immutable.
 type Topic struct {
-	ID         UUID
-	Name       string
-	Partitions int
-	Settings   map[string]string // overrides of the broker's defaults
-	Replicas   []Replicas        // by partition; only in a cluster
-	born       int               // the broker's start count when the topic was created
+	ID             UUID
+	Name           string
+	Partitions     int
+	Settings       map[string]string // overrides of the broker's defaults
+	Replicas       []Replicas        // by partition; only in a cluster
+	createdAtStart int               // the broker's start count when the topic was created
 }
 
 // Image is an immutable snapshot of the metadata (M5). The zero Image is that of an empty log. Its maps may be nil.
@@ -25,8 +25,8 @@ type Image struct {
 	ByID           immutable.Map[UUID, *Topic]
 	Deleted        map[UUID]*Topic // deleted topics whose logs are not dropped yet
 	NextProducerID int64
-	Brokers        map[int32]map[string]string // dynamic settings by broker ID; EveryBroker has the cluster-wide ones
-	Groups         map[string]map[string]string
+	BrokerSettings map[int32]map[string]string // dynamic settings by broker ID; EveryBroker has the cluster-wide ones
+	GroupSettings  map[string]map[string]string
 	Quotas         map[quota.Entity]map[string]float64 // client quotas
 	Scram          map[ScramKey]Scram                  // credentials
 	ACLs           *ACLs                               // nil if there are none
@@ -50,12 +50,12 @@ const EveryBroker int32 = -1
 
 // Epoch returns the leader epoch of a topic's partitions on a standalone broker: the number of starts since the topic
 // was created. Each start is a new epoch, because unflushed records are gone.
-func (i *Image) Epoch(t *Topic) batch.Epoch { return batch.Epoch(i.starts - t.born) }
+func (i *Image) Epoch(t *Topic) batch.Epoch { return batch.Epoch(i.starts - t.createdAtStart) }
 
 // RolesUnchanged reports whether the brokers, their settings and all topics in both images are the same. Topics may have
 // been created or deleted since before, which may be nil. Callers use it to skip scans of all partitions.
 func (i *Image) RolesUnchanged(before *Image) bool {
-	if before == nil || !maps.Equal(before.Registered, i.Registered) || !maps.EqualFunc(before.Brokers, i.Brokers, maps.Equal) {
+	if before == nil || !maps.Equal(before.Registered, i.Registered) || !maps.EqualFunc(before.BrokerSettings, i.BrokerSettings, maps.Equal) {
 		return false
 	}
 	for id := range immutable.Changed(before.ByID, i.ByID) {

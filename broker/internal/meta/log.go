@@ -60,7 +60,7 @@ func (l *log) add(recs []record) error {
 
 // maybeSnapshot writes a snapshot once the log is long enough (M6). If that fails for lack of space, the next change
 // retries; replay ignores the incomplete snapshot.
-func (l *log) shorten(i *Image) {
+func (l *log) maybeSnapshot(i *Image) {
 	if l.since >= max(snapshotEvery, 2*i.size()) {
 		_ = l.rewrite(i.records())
 	}
@@ -69,7 +69,7 @@ func (l *log) shorten(i *Image) {
 // rewrite writes these records as a snapshot, and trims the log before it.
 func (l *log) rewrite(recs []record) error {
 	begin := l.journal.HighWatermark()
-	for _, p := range divide(recs) {
+	for _, p := range snapshotBatches(recs) {
 		if err := l.put(p); err != nil {
 			return err
 		}

@@ -10,8 +10,8 @@ func (m *Member) Machine() *Machine { return &Machine{m} }
 
 // Keep implements quorum.Machine.
 func (m *Machine) Keep(parts [][]byte) error {
-	<-m.member.pen
-	defer m.member.putDown()
+	<-m.member.token
+	defer m.member.unlock()
 	recs := make([]record, len(parts))
 	for i, p := range parts {
 		recs[i] = record{kind: quorumPart, part: p}
@@ -23,11 +23,11 @@ func (m *Machine) Keep(parts [][]byte) error {
 func (m *Machine) Apply(index uint64, data []byte) {
 	recs, err := decodeRecords(data)
 	if err == nil {
-		now := *m.member.newest.Image()
+		now := *m.member.publisher.Image()
 		now.index = index
 		var next *Image
 		if next, err = now.applyAll(recs); err == nil {
-			m.member.newest.publish(next)
+			m.member.publisher.publish(next)
 			return
 		}
 	}
@@ -35,24 +35,24 @@ func (m *Machine) Apply(index uint64, data []byte) {
 }
 
 // State implements quorum.Machine.
-func (m *Machine) State() []byte { return m.member.newest.Image().State() }
+func (m *Machine) State() []byte { return m.member.publisher.Image().State() }
 
 // Due implements quorum.Machine.
 func (m *Machine) Due() bool {
 	select {
-	case <-m.member.pen:
-		defer m.member.putDown()
+	case <-m.member.token:
+		defer m.member.unlock()
 	default: // a write is in progress; the quorum asks again
 		return false
 	}
-	return m.member.log.since >= snapshotEvery && m.member.log.since >= 2*m.member.newest.Image().size()
+	return m.member.log.since >= snapshotEvery && m.member.log.since >= 2*m.member.publisher.Image().size()
 }
 
 // Renew implements quorum.Machine.
 func (m *Machine) Renew(parts [][]byte) error {
-	<-m.member.pen
-	defer m.member.putDown()
-	return m.member.rewrite(m.member.newest.Image(), m.member.local.held, parts)
+	<-m.member.token
+	defer m.member.unlock()
+	return m.member.rewrite(m.member.publisher.Image(), m.member.local.hosted, parts)
 }
 
 // Restore implements quorum.Machine.
@@ -62,7 +62,7 @@ func (m *Machine) Restore(index uint64, state []byte, parts [][]byte) error {
 		m.member.fail(fmt.Errorf("metadata: snapshot at entry %d: %w", index, err))
 		return err
 	}
-	next := &draft{thawed: true}
+	next := &draft{unshared: true}
 	for _, r := range recs {
 		if err := next.restore(r); err != nil {
 			m.member.fail(fmt.Errorf("metadata: snapshot at entry %d: %w", index, err))
@@ -70,11 +70,11 @@ func (m *Machine) Restore(index uint64, state []byte, parts [][]byte) error {
 		}
 	}
 	next.index = index
-	<-m.member.pen
-	defer m.member.putDown()
-	if err := m.member.rewrite(&next.Image, m.member.local.held, parts); err != nil {
+	<-m.member.token
+	defer m.member.unlock()
+	if err := m.member.rewrite(&next.Image, m.member.local.hosted, parts); err != nil {
 		return err
 	}
-	m.member.newest.publish(&next.Image)
+	m.member.publisher.publish(&next.Image)
 	return nil
 }

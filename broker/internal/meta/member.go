@@ -11,19 +11,19 @@ import (
 // local is the persistent state of one broker that is not replicated.
 type local struct {
 	directory UUID
-	held      immutable.Map[UUID, string] // IDs and names of the topics that may have logs on this broker
+	hosted    immutable.Map[UUID, string] // IDs and names of the topics that may have logs on this broker
 }
 
 // Member is a cluster broker's local side of the metadata: its persistent Raft state, its directory ID, and the topics
 // that it may have logs of. token is the lock that guards log and local.
 type Member struct {
-	newest *newest
-	log    *log
+	publisher *publisher
+	log       *log
 
-	pen   chan struct{}
-	local local
-	kept  [][]byte    // loaded at open, and dropped once the quorum has it
-	fail  func(error) // called if an entry cannot be applied
+	token       chan struct{}
+	local       local
+	quorumState [][]byte    // loaded at open, and dropped once the quorum has it
+	fail        func(error) // called if an entry cannot be applied
 }
 
 // Member returns the local state of a Store opened with OpenMember.
@@ -41,14 +41,14 @@ func OpenMember(ctx context.Context, j Journal, fail func(error)) (*Store, error
 	s.log.since = p.since
 	s.image.Store(&p.image.Image)
 	m := s.member
-	m.pen, m.local, m.kept, m.fail = make(chan struct{}, 1), p.local, p.kept, fail
-	m.putDown()
+	m.token, m.local, m.quorumState, m.fail = make(chan struct{}, 1), p.local, p.quorumState, fail
+	m.unlock()
 	if p.local.directory == (UUID{}) {
-		if err := m.note(ctx, record{kind: directory, id: NewUUID()}); err != nil {
+		if err := m.writeLocal(ctx, record{kind: directory, id: NewUUID()}); err != nil {
 			return nil, err
 		}
 	}
-	s.turn <- struct{}{}
+	s.token <- struct{}{}
 	return s, nil
 }
 
@@ -56,60 +56,60 @@ func OpenMember(ctx context.Context, j Journal, fail func(error)) (*Store, error
 func (m *Member) Directory() UUID { return m.local.directory }
 
 // QuorumState returns the quorum's persisted state. It is empty if this broker has not joined a cluster yet.
-func (m *Member) Kept() [][]byte { return m.kept }
+func (m *Member) QuorumState() [][]byte { return m.quorumState }
 
 // Bootstrap makes this broker, with all its topics, the first of a new cluster. quorumState is the quorum's initial
 // state.
-func (m *Member) Found(ctx context.Context, node int32, kept [][]byte) error {
-	i := m.newest.Image()
-	n := i.cluster(node)
+func (m *Member) Bootstrap(ctx context.Context, node int32, quorumState [][]byte) error {
+	i := m.publisher.Image()
+	n := i.asCluster(node)
 	if n.ClusterID == (UUID{}) {
 		n.ClusterID = NewUUID()
 	}
-	if err := m.pickUp(ctx); err != nil {
+	if err := m.lock(ctx); err != nil {
 		return err
 	}
-	defer m.putDown()
-	held := m.local.held
+	defer m.unlock()
+	hosted := m.local.hosted
 	for t := range i.Topics.Values() {
-		held = held.With(t.ID, t.Name)
+		hosted = hosted.With(t.ID, t.Name)
 	}
 	for _, t := range i.Deleted {
-		held = held.With(t.ID, t.Name)
+		hosted = hosted.With(t.ID, t.Name)
 	}
-	if err := m.rewrite(n, held, kept); err != nil {
+	if err := m.rewrite(n, hosted, quorumState); err != nil {
 		return err
 	}
-	m.local.held, m.kept = held, kept
-	m.newest.publish(n)
+	m.local.hosted, m.quorumState = hosted, quorumState
+	m.publisher.publish(n)
 	return nil
 }
 
-func (m *Member) pickUp(ctx context.Context) error {
+func (m *Member) lock(ctx context.Context) error {
 	select {
-	case <-m.pen:
+	case <-m.token:
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("metadata: %w", context.Cause(ctx))
 	}
 }
 
-func (m *Member) putDown() { m.pen <- struct{}{} }
+func (m *Member) unlock() { m.token <- struct{}{} }
 
 // writeLocal persists and applies records about the local state.
-func (m *Member) note(ctx context.Context, recs ...record) error {
-	if err := m.pickUp(ctx); err != nil {
+func (m *Member) writeLocal(ctx context.Context, recs ...record) error {
+	if err := m.lock(ctx); err != nil {
 		return err
 	}
-	defer m.putDown()
+	defer m.unlock()
 	if err := m.log.add(recs); err != nil {
 		return err
 	}
 	now := contents{local: m.local}
 	for _, r := range recs {
-		now.take(r)
+		now.applyLocal(r)
 	}
-	m.local.held = now.local.held
+	m.local.hosted = now.local.hosted
 	if m.local.directory == (UUID{}) { // never changes afterwards, so it is read without the lock
 		m.local.directory = now.local.directory
 	}
@@ -117,56 +117,56 @@ func (m *Member) note(ctx context.Context, recs ...record) error {
 }
 
 // rewrite replaces the log with a snapshot of this state. The caller holds the lock.
-func (m *Member) rewrite(i *Image, held immutable.Map[UUID, string], kept [][]byte) error {
-	return m.log.rewrite(append(i.records(), ownRecords(m.local.directory, held, kept)...))
+func (m *Member) rewrite(i *Image, hosted immutable.Map[UUID, string], quorumState [][]byte) error {
+	return m.log.rewrite(append(i.records(), localRecords(m.local.directory, hosted, quorumState)...))
 }
 
 // localRecords returns the records of a snapshot that are not part of the Image.
-func ownRecords(dir UUID, held immutable.Map[UUID, string], kept [][]byte) []record {
+func localRecords(dir UUID, hosted immutable.Map[UUID, string], quorumState [][]byte) []record {
 	out := []record{{kind: directory, id: dir}}
-	for _, id := range slices.SortedFunc(held.Keys(), func(a, b UUID) int { return slices.Compare(a[:], b[:]) }) {
-		out = append(out, record{kind: topicHeld, id: id, name: held.Get(id)})
+	for _, id := range slices.SortedFunc(hosted.Keys(), func(a, b UUID) int { return slices.Compare(a[:], b[:]) }) {
+		out = append(out, record{kind: topicHosted, id: id, name: hosted.Get(id)})
 	}
-	for _, p := range kept {
+	for _, p := range quorumState {
 		out = append(out, record{kind: quorumPart, part: p})
 	}
 	return out
 }
 
 // Hosted returns the IDs and names of the topics that may have logs on this broker.
-func (m *Member) Held(ctx context.Context) (held immutable.Map[UUID, string], err error) {
-	if err := m.pickUp(ctx); err != nil {
-		return held, err
+func (m *Member) Hosted(ctx context.Context) (hosted immutable.Map[UUID, string], err error) {
+	if err := m.lock(ctx); err != nil {
+		return hosted, err
 	}
-	defer m.putDown()
-	return m.local.held, nil
+	defer m.unlock()
+	return m.local.hosted, nil
 }
 
 // AddHosted records that these topics may have logs on this broker. A log's name alone does not identify its topic if
 // the name was deleted and reused.
-func (m *Member) Hold(ctx context.Context, topics map[UUID]string) error {
+func (m *Member) AddHosted(ctx context.Context, topics map[UUID]string) error {
 	var recs []record
 	for id, name := range topics {
-		recs = append(recs, record{kind: topicHeld, id: id, name: name})
+		recs = append(recs, record{kind: topicHosted, id: id, name: name})
 	}
-	return m.noteAll(ctx, recs)
+	return m.writeLocalBatches(ctx, recs)
 }
 
 // RemoveHosted records that these topics no longer have logs on this broker.
-func (m *Member) Release(ctx context.Context, topics ...UUID) error {
+func (m *Member) RemoveHosted(ctx context.Context, topics ...UUID) error {
 	var recs []record
 	for _, id := range topics {
 		recs = append(recs, record{kind: topicReleased, id: id})
 	}
-	return m.noteAll(ctx, recs)
+	return m.writeLocalBatches(ctx, recs)
 }
 
 // localRecordsPerBatch keeps batches small; a topic name has up to 249 bytes.
-const notedAtOnce = 2000
+const localRecordsPerBatch = 2000
 
-func (m *Member) noteAll(ctx context.Context, recs []record) error {
-	for some := range slices.Chunk(recs, notedAtOnce) {
-		if err := m.note(ctx, some...); err != nil {
+func (m *Member) writeLocalBatches(ctx context.Context, recs []record) error {
+	for some := range slices.Chunk(recs, localRecordsPerBatch) {
+		if err := m.writeLocal(ctx, some...); err != nil {
 			return err
 		}
 	}

@@ -15,30 +15,30 @@ import (
 )
 
 // start opens a member on a journal. With bootstrap, a journal without quorum state starts a new cluster.
-func start(t testing.TB, j *memory, id quorum.Member, found bool, send func(quorum.Member, []byte)) (*Store, *quorum.Quorum) {
+func start(t testing.TB, j *memJournal, id quorum.Member, bootstrap bool, send func(quorum.Member, []byte)) (*Store, *quorum.Quorum) {
 	t.Helper()
 	s, err := OpenMember(t.Context(), j, func(err error) { t.Error(err) })
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(s.Member().Kept()) == 0 && found {
-		if err := s.Member().Found(t.Context(), 1, quorum.Found(id)); err != nil {
+	if len(s.Member().QuorumState()) == 0 && bootstrap {
+		if err := s.Member().Bootstrap(t.Context(), 1, quorum.Found(id)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	q, err := quorum.Open(quorum.Options{Self: id, Machine: s.Member().Machine(), Kept: s.Member().Kept(), Send: send}, 100*time.Millisecond)
+	q, err := quorum.Open(quorum.Options{Self: id, Machine: s.Member().Machine(), Kept: s.Member().QuorumState(), Send: send}, 100*time.Millisecond)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Agree(q)
+	s.SetQuorum(q)
 	return s, q
 }
 
-func nobody(quorum.Member, []byte) {}
+func noSend(quorum.Member, []byte) {}
 
 // TestStandaloneBootstrapsCluster checks that the broker keeps its metadata, and that leader epochs keep increasing.
-func TestABrokerThatWasAloneFoundsACluster(t *testing.T) {
-	j := &memory{}
+func TestStandaloneBootstrapsCluster(t *testing.T) {
+	j := &memJournal{}
 	s := open(t, j)
 	if _, err := s.Topics().Create(t.Context(), "orders", 2, map[string]string{"cleanup.policy": "compact"}); err != nil {
 		t.Fatal(err)
@@ -51,15 +51,15 @@ func TestABrokerThatWasAloneFoundsACluster(t *testing.T) {
 	}
 	before := s.Image()
 
-	s, q := start(t, j, 7, true, nobody)
+	s, q := start(t, j, 7, true, noSend)
 	i := s.Image()
 	orders := i.Topics.Get("orders")
 	want := Replicas{Brokers: []int32{1}, ISR: []int32{1}, Leader: 1, Epoch: before.Epoch(before.Topics.Get("orders")) + 1}
-	if !i.Clustered() || i.ClusterID != before.ClusterID || i.Groups["g"]["k"] != "v" || len(orders.Replicas) != 2 || !orders.Replicas[1].Equal(want) {
+	if !i.Clustered() || i.ClusterID != before.ClusterID || i.GroupSettings["g"]["k"] != "v" || len(orders.Replicas) != 2 || !orders.Replicas[1].Equal(want) {
 		t.Errorf("%+v; %+v", i, orders)
 	}
-	if held, _ := s.Member().Held(t.Context()); held.Len() != 2 || held.Get(gone.ID) != "gone" || held.Get(orders.ID) != "orders" {
-		t.Errorf("hosted: %v", held)
+	if hosted, _ := s.Member().Hosted(t.Context()); hosted.Len() != 2 || hosted.Get(gone.ID) != "gone" || hosted.Get(orders.ID) != "orders" {
+		t.Errorf("hosted: %v", hosted)
 	}
 	if next, err := s.NewProducerID(t.Context()); err != nil || next <= id {
 		t.Errorf("M3: producer ID %d after %d, %v", next, id, err)
@@ -72,18 +72,18 @@ func TestABrokerThatWasAloneFoundsACluster(t *testing.T) {
 
 // TestMemberRestarts checks that the Image and the local state survive snapshots and a restart.
 func TestMemberRestarts(t *testing.T) {
-	j := &memory{}
-	s, q := start(t, j, 7, true, nobody)
+	j := &memJournal{}
+	s, q := start(t, j, 7, true, noSend)
 	dir := s.Member().Directory()
-	topic, err := s.Topics().CreatePlaced(t.Context(), "a", 1, nil, func(*Image) ([]Placed, error) {
-		return []Placed{{0, Replicas{Brokers: []int32{1, 2}, ISR: []int32{1}, Leader: 1}}}, nil
+	topic, err := s.Topics().CreatePlaced(t.Context(), "a", 1, nil, func(*Image) ([]Placement, error) {
+		return []Placement{{0, Replicas{Brokers: []int32{1, 2}, ISR: []int32{1}, Leader: 1}}}, nil
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	broker := Broker{ID: 1, Directory: dir, Life: NewUUID(), Peers: "INTERNAL", Rack: "r", Endpoints: []Endpoint{{"INTERNAL", "h", 9093, "SSL"}}, Features: map[string]Range{"x": {0, 2}}}
+	broker := Broker{ID: 1, Directory: dir, Incarnation: NewUUID(), PeerListener: "INTERNAL", Rack: "r", Endpoints: []Endpoint{{"INTERNAL", "h", 9093, "SSL"}}, Features: map[string]Range{"x": {0, 2}}}
 	if err := errors.Join(
-		s.Member().Hold(t.Context(), map[UUID]string{topic.ID: "a", NewUUID(): "b"}),
+		s.Member().AddHosted(t.Context(), map[UUID]string{topic.ID: "a", NewUUID(): "b"}),
 		s.Decide(t.Context(), func(*Image) ([]Change, error) { return []Change{RegisterBroker(broker)}, nil }),
 	); err != nil {
 		t.Fatal(err)
@@ -98,33 +98,33 @@ func TestMemberRestarts(t *testing.T) {
 	}
 	before := s.Image()
 	q.Close()
-	s, q = start(t, j, 7, true, nobody)
+	s, q = start(t, j, 7, true, noSend)
 	defer q.Close()
 	after := s.Image()
-	if after.index = before.index; same(before, after) != "" { // a new term adds an entry too
-		t.Errorf("(-before +after)\n%s", same(before, after))
+	if after.index = before.index; diffImages(before, after) != "" { // a new term adds an entry too
+		t.Errorf("(-before +after)\n%s", diffImages(before, after))
 	}
 	if b := after.Registered[1]; b.Epoch == 0 || b.Endpoint("INTERNAL").Port != 9093 || b.Endpoint("X") != nil {
 		t.Errorf("%+v", b)
 	}
-	if held, _ := s.Member().Held(t.Context()); s.Member().Directory() != dir || held.Len() != 2 {
-		t.Errorf("directory %v, was %v; hosted: %v", s.Member().Directory(), dir, held)
+	if hosted, _ := s.Member().Hosted(t.Context()); s.Member().Directory() != dir || hosted.Len() != 2 {
+		t.Errorf("directory %v, was %v; hosted: %v", s.Member().Directory(), dir, hosted)
 	}
 }
 
 // TestMemberRestoresSnapshot checks that a lagging member takes the whole state and keeps its local state.
-func TestMemberThatIsFarBehind(t *testing.T) {
-	s, q := start(t, &memory{}, 7, true, nobody)
+func TestMemberRestoresSnapshot(t *testing.T) {
+	s, q := start(t, &memJournal{}, 7, true, noSend)
 	defer q.Close()
 	if _, err := s.Topics().Create(t.Context(), "a", 3, map[string]string{"x": "y"}); err != nil {
 		t.Fatal(err)
 	}
-	j := &memory{}
+	j := &memJournal{}
 	late, err := OpenMember(t.Context(), j, func(err error) { t.Error(err) })
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := late.Member().Hold(t.Context(), map[UUID]string{NewUUID(): "mine"}); err != nil {
+	if err := late.Member().AddHosted(t.Context(), map[UUID]string{NewUUID(): "mine"}); err != nil {
 		t.Fatal(err)
 	}
 	part := []byte("quorum state")
@@ -136,19 +136,19 @@ func TestMemberThatIsFarBehind(t *testing.T) {
 		t.Fatal(err)
 	}
 	for what, got := range map[string]*Image{"at once": late.Image(), "after a restart": again.Image()} {
-		if diff := same(s.Image(), got); diff != "" {
+		if diff := diffImages(s.Image(), got); diff != "" {
 			t.Errorf("%s:\n%s", what, diff)
 		}
 	}
-	if held, _ := again.Member().Held(t.Context()); held.Len() != 1 || again.Member().Directory() != late.Member().Directory() || !slices.EqualFunc(again.Member().Kept(), [][]byte{part}, bytes.Equal) {
-		t.Errorf("hosted %v, quorum state %q", held, again.Member().Kept())
+	if hosted, _ := again.Member().Hosted(t.Context()); hosted.Len() != 1 || again.Member().Directory() != late.Member().Directory() || !slices.EqualFunc(again.Member().QuorumState(), [][]byte{part}, bytes.Equal) {
+		t.Errorf("hosted %v, quorum state %q", hosted, again.Member().QuorumState())
 	}
 }
 
 // TestOnlyTheControllerWrites checks that other brokers return ErrNotController before they validate against a possibly
 // stale Image.
-func TestOnlyTheControllerDecides(t *testing.T) {
-	s, q := start(t, &memory{}, 7, false, nobody)
+func TestOnlyTheControllerWrites(t *testing.T) {
+	s, q := start(t, &memJournal{}, 7, false, noSend)
 	defer q.Close()
 	if _, err := s.Topics().Create(t.Context(), "a", 1, nil); !errors.Is(err, ErrNotController) {
 		t.Error(err)
@@ -159,31 +159,31 @@ func TestOnlyTheControllerDecides(t *testing.T) {
 }
 
 // hungQuorum is a quorum whose leader is blocked on a hung disk.
-type stuck struct {
-	answer chan error
+type hungQuorum struct {
+	result chan error
 	gone   *atomic.Bool // another broker has become the leader
 }
 
-func (q stuck) Leads() (uint64, bool) { return 1, !q.gone.Load() }
+func (q hungQuorum) Leads() (uint64, bool) { return 1, !q.gone.Load() }
 
-func (q stuck) Propose(context.Context, uint64, []byte) (uint64, error) { return 0, <-q.answer }
+func (q hungQuorum) Propose(context.Context, uint64, []byte) (uint64, error) { return 0, <-q.result }
 
 // TestProposalTimeout checks that a caller returns at its deadline, and that no further change is computed until the
 // outcome of its proposal is known.
-func TestNobodyWaitsForTheDiskForEver(t *testing.T) {
+func TestProposalTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // time advances only when all goroutines are blocked
-		s, err := OpenMember(t.Context(), &memory{}, func(err error) { t.Error(err) })
+		s, err := OpenMember(t.Context(), &memJournal{}, func(err error) { t.Error(err) })
 		if err != nil {
 			t.Fatal(err)
 		}
-		q := stuck{make(chan error), new(atomic.Bool)}
-		s.Agree(q)
+		q := hungQuorum{make(chan error), new(atomic.Bool)}
+		s.SetQuorum(q)
 		change := func(decided *bool) error {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 			defer cancel()
 			return s.Decide(ctx, func(*Image) ([]Change, error) {
 				*decided = true
-				return []Change{RegisterBroker(Broker{ID: 1, Directory: NewUUID(), Life: NewUUID()})}, nil
+				return []Change{RegisterBroker(Broker{ID: 1, Directory: NewUUID(), Incarnation: NewUUID()})}, nil
 			})
 		}
 		var first, second, third bool
@@ -198,26 +198,26 @@ func TestNobodyWaitsForTheDiskForEver(t *testing.T) {
 			t.Errorf("%v; a change was computed on a former controller: %t", err, second)
 		}
 		q.gone.Store(false)
-		q.answer <- nil
+		q.result <- nil
 		if err := change(&third); !errors.Is(err, context.DeadlineExceeded) || !third {
 			t.Errorf("%v; the third change was computed: %t", err, third)
 		}
-		q.answer <- nil
+		q.result <- nil
 	})
 }
 
 // TestChangesLargerThanAnEntry covers the loss of a broker, which changes more partitions than one entry holds.
-func TestDecisionAboutAllPartitions(t *testing.T) {
-	s, q := start(t, &memory{}, 1, true, nobody)
+func TestChangesLargerThanAnEntry(t *testing.T) {
+	s, q := start(t, &memJournal{}, 1, true, noSend)
 	defer q.Close()
-	if err := s.Until(t.Context(), func(*Image) bool { return s.Decides() }); err != nil {
+	if err := s.Until(t.Context(), func(*Image) bool { return s.IsController() }); err != nil {
 		t.Fatal(err)
 	}
 	var all []Change
 	for n := range 30 {
-		placed := make([]Placed, 1000)
+		placed := make([]Placement, 1000)
 		for p := range placed {
-			placed[p] = Placed{int32(p), Replicas{Brokers: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}, Leader: 1}}
+			placed[p] = Placement{int32(p), Replicas{Brokers: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}, Leader: 1}}
 		}
 		all = append(all, NewTopic(NewUUID(), fmt.Sprint("t", n), nil, placed...)...)
 	}

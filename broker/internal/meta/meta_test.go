@@ -18,42 +18,42 @@ import (
 )
 
 // memJournal is an in-memory Journal whose writes can be made to fail.
-type memory struct {
-	batches []batch.Batch
-	end     batch.Offset
-	refuse  error
-	done    func() // called after each write and trim, if it is set
+type memJournal struct {
+	batches  []batch.Batch
+	end      batch.Offset
+	failWith error
+	done     func() // called after each write and trim, if it is set
 }
 
-func (m *memory) Write(_ context.Context, b batch.Batch) error {
-	if m.refuse != nil {
-		return m.refuse
+func (m *memJournal) Write(_ context.Context, b batch.Batch) error {
+	if m.failWith != nil {
+		return m.failWith
 	}
 	b.Stamp(m.end, 0)
 	m.end = b.NextOffset()
 	m.batches = append(m.batches, b)
-	m.tell()
+	m.notify()
 	return nil
 }
 
-func (m *memory) HighWatermark() batch.Offset { return m.end }
+func (m *memJournal) HighWatermark() batch.Offset { return m.end }
 
-func (m *memory) Trim(to batch.Offset) error {
+func (m *memJournal) Trim(to batch.Offset) error {
 	for len(m.batches) > 0 && m.batches[0].NextOffset() <= to {
 		m.batches = m.batches[1:]
 	}
-	m.tell()
+	m.notify()
 	return nil
 }
 
-func (m *memory) tell() {
+func (m *memJournal) notify() {
 	if m.done != nil {
 		m.done()
 	}
 }
 
 // Replay invalidates each batch after the call, as the real log does.
-func (m *memory) Replay(f func(batch.Batch) error) error {
+func (m *memJournal) Replay(f func(batch.Batch) error) error {
 	for _, b := range m.batches {
 		lent := slices.Clone(b)
 		if err := f(lent); err != nil {
@@ -73,7 +73,7 @@ func open(t interface{ Fatal(...any) }, j Journal) *Store {
 }
 
 func TestTopicsOutliveARestart(t *testing.T) {
-	j := &memory{}
+	j := &memJournal{}
 	ctx := t.Context()
 	s := open(t, j)
 	cluster := s.Image().ClusterID
@@ -116,29 +116,29 @@ func TestTopicsOutliveARestart(t *testing.T) {
 	}
 }
 
-func TestRefusedWriteChangesNothing(t *testing.T) {
-	j := &memory{}
+func TestFailedWriteChangesNothing(t *testing.T) {
+	j := &memJournal{}
 	s := open(t, j)
 	before := s.Image()
-	j.refuse = errors.New("disk is full")
-	if _, err := s.Topics().Create(t.Context(), "a", 1, nil); !errors.Is(err, j.refuse) {
-		t.Errorf("%v, want %v", err, j.refuse)
+	j.failWith = errors.New("disk is full")
+	if _, err := s.Topics().Create(t.Context(), "a", 1, nil); !errors.Is(err, j.failWith) {
+		t.Errorf("%v, want %v", err, j.failWith)
 	}
-	if _, err := s.NewProducerID(t.Context()); !errors.Is(err, j.refuse) {
-		t.Errorf("%v, want %v", err, j.refuse)
+	if _, err := s.NewProducerID(t.Context()); !errors.Is(err, j.failWith) {
+		t.Errorf("%v, want %v", err, j.failWith)
 	}
 	if s.Image() != before {
 		t.Error("M1: the image changed without a durable record")
 	}
-	j.refuse = nil
+	j.failWith = nil
 	if id, err := s.NewProducerID(t.Context()); err != nil || id != 0 {
 		t.Errorf("ID %d, %v; want 0: a block that failed to persist is not allocated", id, err)
 	}
 }
 
-func TestProducerIDsAreGivenOnce(t *testing.T) {
+func TestProducerIDsAreUnique(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		j := &memory{}
+		j := &memJournal{}
 		s := open(t, j)
 		given := map[batch.ProducerID]bool{}
 		for _, n := range rapid.SliceOfN(rapid.IntRange(0, 2100), 1, 6).Draw(t, "ids between restarts") {
@@ -165,7 +165,7 @@ func anyRecord(t *rapid.T) record {
 		r.id = UUID{}
 	}
 	switch r.kind {
-	case topicCreated, topicState, groupSettings, featureLevel, scramSet, scramRemoved, topicHeld:
+	case topicCreated, topicState, groupSettings, featureLevel, scramSet, scramRemoved, topicHosted:
 		r.name = text("name")
 	}
 	switch r.kind {
@@ -222,37 +222,37 @@ func anyBroker(t *rapid.T, k kind) *Broker {
 	if k == brokerRemoved {
 		return b
 	}
-	b.Fenced, b.Leaving = rapid.Bool().Draw(t, "fenced"), rapid.Bool().Draw(t, "leaving")
+	b.Fenced, b.ShuttingDown = rapid.Bool().Draw(t, "fenced"), rapid.Bool().Draw(t, "leaving")
 	if k == brokerChanged {
 		return b
 	}
-	b.Directory[5], b.Life[6], b.Epoch = 7, 8, rapid.Int64Range(0, 1<<40).Draw(t, "epoch")
-	b.Peers, b.Rack = rapid.String().Draw(t, "peers"), rapid.String().Draw(t, "rack")
+	b.Directory[5], b.Incarnation[6], b.Epoch = 7, 8, rapid.Int64Range(0, 1<<40).Draw(t, "epoch")
+	b.PeerListener, b.Rack = rapid.String().Draw(t, "peers"), rapid.String().Draw(t, "rack")
 	if rapid.Bool().Draw(t, "with endpoints") {
-		b.Endpoints = []Endpoint{{b.Peers, "h", rapid.Uint16().Draw(t, "port"), "SSL"}, {"X", "", 1, ""}}
+		b.Endpoints = []Endpoint{{b.PeerListener, "h", rapid.Uint16().Draw(t, "port"), "SSL"}, {"X", "", 1, ""}}
 		b.Features = map[string]Range{"f": {rapid.Int16().Draw(t, "min"), 3}, "g": {}}
 	}
 	return b
 }
 
-func anyPlaced(t *rapid.T) Placed {
+func anyPlaced(t *rapid.T) Placement {
 	brokers := func(what string) []int32 {
 		if list := rapid.SliceOfN(rapid.Int32Range(0, 9), 0, 4).Draw(t, what); len(list) > 0 {
 			return list
 		}
 		return nil
 	}
-	return Placed{rapid.Int32Range(0, 99).Draw(t, "partition"), Replicas{
+	return Placement{rapid.Int32Range(0, 99).Draw(t, "partition"), Replicas{
 		Brokers: brokers("brokers"), ISR: brokers("isr"), Eligible: brokers("eligible"), Adding: brokers("adding"), Removing: brokers("removing"),
-		Leader: rapid.Int32Range(-1, 9).Draw(t, "leader"), Epoch: batch.Epoch(rapid.Int32Range(0, 99).Draw(t, "leader epoch")), Version: rapid.Int32Range(0, 99).Draw(t, "version"),
+		Leader: rapid.Int32Range(-1, 9).Draw(t, "leader"), Epoch: batch.Epoch(rapid.Int32Range(0, 99).Draw(t, "leader epoch")), PartitionEpoch: rapid.Int32Range(0, 99).Draw(t, "version"),
 	}}
 }
 
 // FuzzState checks that no snapshot or entry from another broker causes a panic, and that an accepted state can be
 // encoded again.
 func FuzzState(f *testing.F) {
-	i, err := (&Image{}).With(3, append(NewTopic(UUID{1}, "a", map[string]string{"k": "v"}, Placed{0, Replicas{Brokers: []int32{1}, Leader: 1}}),
-		RegisterBroker(Broker{ID: 1, Peers: "P", Endpoints: []Endpoint{{"P", "h", 1, "SSL"}}}))...)
+	i, err := (&Image{}).With(3, append(NewTopic(UUID{1}, "a", map[string]string{"k": "v"}, Placement{0, Replicas{Brokers: []int32{1}, Leader: 1}}),
+		RegisterBroker(Broker{ID: 1, PeerListener: "P", Endpoints: []Endpoint{{"P", "h", 1, "SSL"}}}))...)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -268,7 +268,7 @@ func FuzzState(f *testing.F) {
 		if err != nil {
 			return
 		}
-		next := &draft{thawed: true}
+		next := &draft{unshared: true}
 		for _, r := range recs {
 			if next.restore(r) != nil {
 				return
@@ -294,7 +294,7 @@ func TestRecordsSurviveEncoding(t *testing.T) {
 	})
 }
 
-func TestStartStopsAtRecordsThatDoNotFit(t *testing.T) {
+func TestOpenRejectsInvalidRecords(t *testing.T) {
 	id := UUID{1}
 	created := record{kind: topicCreated, id: id, name: "a", partitions: 1}.append(nil)
 	for name, records := range map[string][][]byte{
@@ -328,7 +328,7 @@ func TestStartStopsAtRecordsThatDoNotFit(t *testing.T) {
 		"a part of 3":                  {{byte(clientQuotas), 0, 3, 0, 0, 0, 0}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if _, err := Open(t.Context(), &memory{batches: []batch.Batch{built(records...)}}); !errors.Is(err, errRecord) {
+			if _, err := Open(t.Context(), &memJournal{batches: []batch.Batch{built(records...)}}); !errors.Is(err, errRecord) {
 				t.Errorf("%v, want errRecord", err)
 			}
 		})

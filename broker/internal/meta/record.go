@@ -96,7 +96,7 @@ const (
 	loginSecret
 	quorumPart
 	directory
-	topicHeld
+	topicHosted
 	topicReleased
 	clusterFormed
 	brokerRegistered
@@ -151,7 +151,7 @@ type record struct {
 	acls       []acl.Rule
 	part       []byte // quorum state
 	broker     *Broker
-	placed     []Placed
+	placed     []Placement
 }
 
 // errRecord reports a stored record that is malformed or inconsistent.
@@ -182,7 +182,7 @@ func (r record) encode(dst []byte) ([]byte, error) {
 func (r record) append(dst []byte) []byte {
 	dst = append(dst, byte(r.kind), recordVersion)
 	switch r.kind {
-	case clusterCreated, topicDeleted, topicDropped, topicChanged, topicCreated, partitionsSet, clusterState, topicState, loginSecret, directory, topicHeld, topicReleased, replicasSet:
+	case clusterCreated, topicDeleted, topicDropped, topicChanged, topicCreated, partitionsSet, clusterState, topicState, loginSecret, directory, topicHosted, topicReleased, replicasSet:
 		dst = append(dst, r.id[:]...)
 	case groupSettings, featureLevel, scramSet, scramRemoved:
 		dst = appendString(dst, r.name)
@@ -223,7 +223,7 @@ func (r record) append(dst []byte) []byte {
 		dst = appendACLs(dst, r.acls)
 	case quorumPart:
 		dst = append(dst, r.part...)
-	case topicHeld:
+	case topicHosted:
 		dst = appendString(dst, r.name)
 	case clusterFormed:
 		dst = binary.BigEndian.AppendUint64(dst, r.next)
@@ -246,7 +246,7 @@ func bit(b bool) byte {
 }
 
 // sortedKeys returns a map's keys in order.
-func sorted[K cmp.Ordered, V any](m map[K]V) []K {
+func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
 	if len(m) == 0 {
 		return nil
 	}
@@ -257,7 +257,7 @@ func sorted[K cmp.Ordered, V any](m map[K]V) []K {
 
 func appendMap(dst []byte, m map[string]string) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(m)))
-	for _, k := range sorted(m) {
+	for _, k := range sortedKeys(m) {
 		dst = appendString(appendString(dst, k), m[k])
 	}
 	return dst
@@ -285,7 +285,7 @@ func decodeRecord(b []byte) (record, error) {
 		return r, fmt.Errorf("%w: kind %d has version %d, but this broker supports %d: a newer release wrote it, so run that release or a later one", errRecord, r.kind, v, recordVersion)
 	}
 	switch r.kind {
-	case clusterCreated, topicDeleted, topicDropped, topicChanged, topicCreated, partitionsSet, clusterState, topicState, loginSecret, directory, topicHeld, topicReleased, replicasSet:
+	case clusterCreated, topicDeleted, topicDropped, topicChanged, topicCreated, partitionsSet, clusterState, topicState, loginSecret, directory, topicHosted, topicReleased, replicasSet:
 		r.id = d.uuid()
 	case groupSettings, featureLevel, scramSet, scramRemoved:
 		r.name = d.string()
@@ -334,7 +334,7 @@ func (d *decoder) body(r *record) {
 		r.acls = d.acls()
 	case quorumPart:
 		r.part = d.take(len(d.b))
-	case topicHeld:
+	case topicHosted:
 		r.name = d.string()
 	case clusterFormed:
 		r.next = d.u64()

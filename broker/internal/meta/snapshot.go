@@ -36,15 +36,15 @@ func (i *Image) records() []record {
 	}
 	topic := func(t *Topic, deleted bool) {
 		out = append(out, record{
-			kind: topicState, id: t.ID, name: t.Name, partitions: uint32(t.Partitions), settings: t.Settings, starts: uint32(t.born), deleted: deleted,
+			kind: topicState, id: t.ID, name: t.Name, partitions: uint32(t.Partitions), settings: t.Settings, starts: uint32(t.createdAtStart), deleted: deleted,
 		})
-		placed := make([]Placed, len(t.Replicas))
+		placed := make([]Placement, len(t.Replicas))
 		for p, r := range t.Replicas {
-			placed[p] = Placed{int32(p), r}
+			placed[p] = Placement{int32(p), r}
 		}
 		out = append(out, placedRecords(t.ID, placed)...)
 	}
-	for _, id := range sorted(i.Registered) {
+	for _, id := range sortedKeys(i.Registered) {
 		out = append(out, record{kind: brokerRegistered, broker: i.Registered[id]})
 	}
 	for _, name := range slices.Sorted(i.Topics.Keys()) {
@@ -53,16 +53,16 @@ func (i *Image) records() []record {
 	for _, t := range slices.SortedFunc(maps.Values(i.Deleted), func(a, b *Topic) int { return strings.Compare(string(a.ID[:]), string(b.ID[:])) }) {
 		topic(t, true)
 	}
-	for _, node := range sorted(i.Brokers) {
-		out = append(out, record{kind: brokerSettings, node: node, settings: i.Brokers[node]})
+	for _, node := range sortedKeys(i.BrokerSettings) {
+		out = append(out, record{kind: brokerSettings, node: node, settings: i.BrokerSettings[node]})
 	}
-	for _, g := range sorted(i.Groups) {
-		out = append(out, record{kind: groupSettings, name: g, settings: i.Groups[g]})
+	for _, g := range sortedKeys(i.GroupSettings) {
+		out = append(out, record{kind: groupSettings, name: g, settings: i.GroupSettings[g]})
 	}
 	for _, e := range slices.SortedFunc(maps.Keys(i.Quotas), quota.Compare) {
 		out = append(out, record{kind: clientQuotas, entity: e, settings: quotaTexts(i.Quotas[e])})
 	}
-	for _, name := range sorted(i.features) {
+	for _, name := range sortedKeys(i.features) {
 		out = append(out, record{kind: featureLevel, name: name, level: uint16(i.features[name])})
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(i.Scram), func(a, b ScramKey) int {
@@ -83,7 +83,7 @@ func (i *Image) size() int {
 	if i.clustered {
 		topics *= 2 // plus their replicas
 	}
-	return topics + len(i.Deleted) + len(i.Brokers) + len(i.Groups) + len(i.Quotas) + len(i.Scram) + len(i.features) + len(i.Registered) +
+	return topics + len(i.Deleted) + len(i.BrokerSettings) + len(i.GroupSettings) + len(i.Quotas) + len(i.Scram) + len(i.features) + len(i.Registered) +
 		i.ACLs.Index().Len()/aclsPerRecord
 }
 
@@ -105,7 +105,7 @@ func quotaTexts(q map[string]float64) map[string]string {
 }
 
 // snapshotBatches splits the records of a snapshot, which are never empty, into batches.
-func divide(recs []record) [][]record {
+func snapshotBatches(recs []record) [][]record {
 	out := split(recs, snapshotBytes)
 	for n, part := range out {
 		out[n] = append([]record{{kind: snapshotPart, index: uint32(n), last: n == len(out)-1}}, part...)
@@ -114,12 +114,12 @@ func divide(recs []record) [][]record {
 }
 
 // split groups records into chunks of at most about maxBytes.
-func split(recs []record, most int) (out [][]record) {
+func split(recs []record, maxBytes int) (out [][]record) {
 	var buf []byte
 	begin, bytes := 0, 0
 	for n := range recs {
 		buf = recs[n].append(buf[:0])
-		if n > begin && bytes+len(buf) > most {
+		if n > begin && bytes+len(buf) > maxBytes {
 			out, begin, bytes = append(out, recs[begin:n:n]), n, 0
 		}
 		bytes += len(buf)
@@ -133,35 +133,35 @@ func split(recs []record, most int) (out [][]record) {
 // replay reconstructs the state from the log.
 type replay struct {
 	contents           // from all complete snapshots and changes
-	side     *contents // from an incomplete snapshot, or nil
+	partial  *contents // from an incomplete snapshot, or nil
 	next     uint32    // the index of its next part
 	since    int       // records since the last complete snapshot
 }
 
 // contents is the state that a log holds.
 type contents struct {
-	image *draft
-	local local
-	kept  [][]byte
+	image       *draft
+	local       local
+	quorumState [][]byte
 }
 
 func newReplay() *replay { return &replay{contents: newContents()} }
 
 func newContents() contents {
-	return contents{image: &draft{thawed: true}}
+	return contents{image: &draft{unshared: true}}
 }
 
 // applyLocal applies a record about the local state or the quorum state. It returns false for any other record.
-func (c *contents) take(r record) bool {
+func (c *contents) applyLocal(r record) bool {
 	switch r.kind {
 	case quorumPart:
-		c.kept = append(c.kept, bytes.Clone(r.part)) // the batch is valid only during this call
+		c.quorumState = append(c.quorumState, bytes.Clone(r.part)) // the batch is valid only during this call
 	case directory:
 		c.local.directory = r.id
-	case topicHeld:
-		c.local.held = c.local.held.With(r.id, r.name)
+	case topicHosted:
+		c.local.hosted = c.local.hosted.With(r.id, r.name)
 	case topicReleased:
-		c.local.held = c.local.held.Without(r.id)
+		c.local.hosted = c.local.hosted.Without(r.id)
 	default:
 		return false
 	}
@@ -179,15 +179,15 @@ func (p *replay) batch(b batch.Batch) error {
 		case err != nil:
 		case n == 0 && rec.kind == snapshotPart:
 			part = &rec
-			err = p.begin(rec)
+			err = p.beginPart(rec)
 		case part != nil:
-			if !p.side.take(rec) {
-				err = p.side.image.restore(rec)
+			if !p.partial.applyLocal(rec) {
+				err = p.partial.image.restore(rec)
 			}
 		default:
-			p.side = nil // abandon an incomplete snapshot
+			p.partial = nil // abandon an incomplete snapshot
 			p.since++
-			if !p.take(rec) {
+			if !p.applyLocal(rec) {
 				err = p.image.apply(rec)
 			}
 		}
@@ -202,18 +202,18 @@ func (p *replay) batch(b batch.Batch) error {
 	case failed != nil:
 		return failed
 	case part != nil && part.last:
-		p.contents, p.side, p.since = *p.side, nil, 0
+		p.contents, p.partial, p.since = *p.partial, nil, 0
 	}
 	return nil
 }
 
 // beginPart applies a snapshotPart record.
-func (p *replay) begin(r record) error {
+func (p *replay) beginPart(r record) error {
 	if r.index == 0 {
-		side := newContents()
-		p.side, p.next = &side, 0
+		partial := newContents()
+		p.partial, p.next = &partial, 0
 	}
-	if p.side == nil || r.index != p.next {
+	if p.partial == nil || r.index != p.next {
 		return fmt.Errorf("%w: snapshot part %d, expected %d", errRecord, r.index, p.next)
 	}
 	p.next++

@@ -22,7 +22,7 @@ import (
 )
 
 // diffImages compares Images, treating nil and empty maps as equal.
-func same(a, b *Image) string {
+func diffImages(a, b *Image) string {
 	return cmp.Diff(a, b, cmpopts.EquateEmpty(), unexported)
 }
 
@@ -84,7 +84,7 @@ func change(t *rapid.T, s *Store) error {
 // TestCrashAnywhere checks M2 after each write and each trim of random histories with frequent snapshots.
 func TestCrashAnywhere(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		j := &memory{}
+		j := &memJournal{}
 		s := open(t, j)
 		var trims int
 		j.done = func() {
@@ -93,7 +93,7 @@ func TestCrashAnywhere(t *testing.T) {
 				t.Fatalf("replay: %v", err)
 			}
 			// The log is one change ahead between a durable write and its publication, so compare with the next Image.
-			if diff := same(&p.image.Image, expected(t, s, j)); diff != "" {
+			if diff := diffImages(&p.image.Image, expected(t, s, j)); diff != "" {
 				t.Fatalf("M2 (-replayed +expected):\n%s", diff)
 			}
 			if len(j.batches) > 0 && j.batches[0].BaseOffset() > 0 {
@@ -113,14 +113,14 @@ func TestCrashAnywhere(t *testing.T) {
 		after := open(t, j).Image()
 		want := *before
 		want.starts++
-		if diff := same(after, &want); diff != "" {
+		if diff := diffImages(after, &want); diff != "" {
 			t.Fatalf("M2 (-after +before):\n%s", diff)
 		}
 	})
 }
 
 // expected applies the log's last batch to the published Image, unless the batch belongs to a snapshot.
-func expected(t *rapid.T, s *Store, j *memory) *Image {
+func expected(t *rapid.T, s *Store, j *memJournal) *Image {
 	image := s.Image()
 	err := j.batches[len(j.batches)-1].Each(func(r batch.Record) bool {
 		rec, err := decodeRecord(r.Value)
@@ -144,7 +144,7 @@ func expected(t *rapid.T, s *Store, j *memory) *Image {
 }
 
 func TestSnapshotBoundsTheLog(t *testing.T) {
-	j := &memory{}
+	j := &memJournal{}
 	s := open(t, j)
 	a, err := s.Topics().Create(t.Context(), "a", 1, nil)
 	if err != nil {
@@ -164,8 +164,8 @@ func TestSnapshotBoundsTheLog(t *testing.T) {
 }
 
 // TestIncompleteSnapshotIsIgnored interrupts a snapshot after each of its parts, and appends records after it.
-func TestSnapshotOfManyPartsCutOff(t *testing.T) {
-	j := &memory{}
+func TestIncompleteSnapshotIsIgnored(t *testing.T) {
+	j := &memJournal{}
 	s := open(t, j)
 	for i := range 40 {
 		if _, err := s.Topics().Create(t.Context(), fmt.Sprint("t", i), 1, map[string]string{"k": strings.Repeat("v", 60_000)}); err != nil {
@@ -173,13 +173,13 @@ func TestSnapshotOfManyPartsCutOff(t *testing.T) {
 		}
 	}
 	want := s.Image()
-	parts := divide(want.records())
+	parts := snapshotBatches(want.records())
 	if len(parts) < 5 {
 		t.Fatalf("%d parts", len(parts))
 	}
 	before := slices.Clone(j.batches)
 	for n := range len(parts) + 1 {
-		j := &memory{batches: slices.Clone(before), end: s.log.journal.HighWatermark()}
+		j := &memJournal{batches: slices.Clone(before), end: s.log.journal.HighWatermark()}
 		cut := &log{journal: j}
 		for _, p := range parts[:n] {
 			if err := cut.put(p); err != nil {
@@ -189,37 +189,37 @@ func TestSnapshotOfManyPartsCutOff(t *testing.T) {
 		after := open(t, j) // appends a start record
 		wanted := *want
 		wanted.starts++
-		if diff := same(after.Image(), &wanted); diff != "" {
+		if diff := diffImages(after.Image(), &wanted); diff != "" {
 			t.Fatalf("after %d of %d parts:\n%s", n, len(parts), diff)
 		}
 		after = open(t, j)
 		wanted.starts++
-		if diff := same(after.Image(), &wanted); diff != "" {
+		if diff := diffImages(after.Image(), &wanted); diff != "" {
 			t.Fatalf("after %d of %d parts, and a start:\n%s", n, len(parts), diff)
 		}
 	}
 }
 
-func TestFullDiskPutsTheSnapshotOff(t *testing.T) {
-	j := &memory{}
+func TestFullDiskPostponesSnapshot(t *testing.T) {
+	j := &memJournal{}
 	s := open(t, j)
 	a, _ := s.Topics().Create(t.Context(), "a", 1, nil)
 	s.log.since = snapshotEvery
-	j.done = func() { j.refuse = errors.New("disk is full") } // after the next write
+	j.done = func() { j.failWith = errors.New("disk is full") } // after the next write
 	if err := s.Topics().Change(t.Context(), a.ID, nil); err != nil {
 		t.Fatalf("the change failed with the snapshot: %v", err)
 	}
 	if len(j.batches) != 4 {
 		t.Errorf("%d batches, want the cluster, a start, a topic and a change", len(j.batches))
 	}
-	j.done, j.refuse = nil, nil
+	j.done, j.failWith = nil, nil
 	if err := s.Topics().Change(t.Context(), a.ID, nil); err != nil || len(j.batches) != 1 {
 		t.Errorf("%v: %d batches, want the snapshot only", err, len(j.batches))
 	}
 }
 
 func TestTooLong(t *testing.T) {
-	s := open(t, &memory{})
+	s := open(t, &memJournal{})
 	before := s.Image()
 	for name, settings := range map[string]map[string]string{
 		"a value": {"k": strings.Repeat("v", 65536)},
@@ -232,7 +232,7 @@ func TestTooLong(t *testing.T) {
 }
 
 func TestFeatures(t *testing.T) {
-	j := &memory{}
+	j := &memJournal{}
 	s := open(t, j)
 	for _, c := range []struct {
 		u    FeatureUpdate
@@ -266,7 +266,7 @@ func TestFeatures(t *testing.T) {
 }
 
 // TestScramMatchesRFC uses the example in RFC 7677, section 3.
-func TestScramKeepsWhatTheRFCSays(t *testing.T) {
+func TestScramMatchesRFC(t *testing.T) {
 	salt, _ := base64.StdEncoding.DecodeString("W22ZaJ0SNY7soEsUEjb6gQ==")
 	salted, err := pbkdf2.Key(sha256.New, "pencil", salt, 4096, 32)
 	if err != nil {
@@ -285,7 +285,7 @@ func TestScramKeepsWhatTheRFCSays(t *testing.T) {
 }
 
 func TestAlterScram(t *testing.T) {
-	j := &memory{}
+	j := &memJournal{}
 	s := open(t, j)
 	set := func(user string, m Mechanism, iterations int32, size int) ScramUpsert {
 		return ScramUpsert{user, m, iterations, []byte("salt"), make([]byte, size)}
@@ -329,8 +329,8 @@ func TestAlterScram(t *testing.T) {
 
 // TestDeletingOneDenyKeepsTheOther checks that deleting an ACL affects no other, after a restart or a snapshot too
 // (CVE-2024-27309).
-func TestOneDenyOfTwo(t *testing.T) {
-	j := &memory{}
+func TestDeletingOneDenyKeepsTheOther(t *testing.T) {
+	j := &memJournal{}
 	s := open(t, j)
 	rule := func(host string, p acl.Permission) acl.Rule {
 		return acl.Rule{Type: acl.Topic, Pattern: acl.Literal, Name: "t", Principal: "User:a", Host: host, Op: acl.Read, Permission: p}
@@ -357,7 +357,7 @@ func TestOneDenyOfTwo(t *testing.T) {
 }
 
 func TestQuotas(t *testing.T) {
-	j := &memory{}
+	j := &memJournal{}
 	s := open(t, j)
 	ann := "ann"
 	of := []quota.NamedPart{{Type: quota.TypeUser, Name: &ann}, {Type: quota.TypeClientID}}
@@ -397,9 +397,9 @@ func serverSignature(c Scram, authMessage string) string {
 }
 
 func TestWatch(t *testing.T) {
-	s := open(t, &memory{})
+	s := open(t, &memJournal{})
 	var seen []int
-	cancel := s.Watch(func(i *Image) { seen = append(seen, len(i.Groups)) })
+	cancel := s.Watch(func(i *Image) { seen = append(seen, len(i.GroupSettings)) })
 	for _, g := range []string{"a", "b"} {
 		if err := s.SetGroup(t.Context(), g, map[string]string{"k": "v"}); err != nil {
 			t.Fatal(err)

@@ -12,15 +12,15 @@ var ErrTooLong = errors.New("too long for the metadata")
 
 // Store is the metadata and its log. It is safe for concurrent use.
 type Store struct {
-	decider
+	writer
 	member *Member
-	ids    *ids
+	ids    *idAllocator
 }
 
 func newStore(j Journal) *Store {
-	now, log := &newest{watches: map[*watch]struct{}{}}, &log{journal: j}
-	s := &Store{decider: decider{newest: now, log: log, turn: make(chan struct{}, 1)}, member: &Member{newest: now, log: log}}
-	s.ids = newIDs(s.ProducerIDs)
+	now, log := &publisher{watches: map[*watch]struct{}{}}, &log{journal: j}
+	s := &Store{writer: writer{publisher: now, log: log, token: make(chan struct{}, 1)}, member: &Member{publisher: now, log: log}}
+	s.ids = newIDAllocator(s.ProducerIDs)
 	return s
 }
 
@@ -32,12 +32,12 @@ func Open(ctx context.Context, j Journal) (*Store, error) {
 	if err := j.Replay(p.batch); err != nil {
 		return nil, fmt.Errorf("metadata: %w", err)
 	}
-	if len(p.kept) > 0 {
+	if len(p.quorumState) > 0 {
 		return nil, ErrClustered
 	}
 	s.log.since = p.since
 	s.image.Store(&p.image.Image)
-	s.turn <- struct{}{}
+	s.token <- struct{}{}
 	if p.image.ClusterID == (UUID{}) {
 		if err := s.change(ctx, func(*Image) (record, error) { return record{kind: clusterCreated, id: NewUUID()}, nil }); err != nil {
 			return nil, err
@@ -62,7 +62,7 @@ func NewUUID() UUID {
 
 // SkipAhead moves rebuilt metadata past the state of the lost one. It adds starts to the start count, so that no leader
 // epoch is reused, and allocates producer IDs from next on.
-func (s *Store) Resume(ctx context.Context, starts int, next int64) error {
+func (s *Store) SkipAhead(ctx context.Context, starts int, next int64) error {
 	return s.changes(ctx, func(i *Image) (recs []record, err error) {
 		for range starts {
 			recs = append(recs, record{kind: brokerStarted})
@@ -75,4 +75,4 @@ func (s *Store) Resume(ctx context.Context, starts int, next int64) error {
 }
 
 // SetQuorum routes all changes through a quorum, which was opened with Member.QuorumState and Member.Machine.
-func (s *Store) Agree(q Quorum) { s.quorum, s.member.kept = q, nil }
+func (s *Store) SetQuorum(q Quorum) { s.quorum, s.member.quorumState = q, nil }

@@ -17,16 +17,16 @@ var (
 )
 
 // Topics creates, changes and deletes topics in the metadata.
-type Topics struct{ d *decider }
+type Topics struct{ writer *writer }
 
 // Topics returns the operations on topics.
-func (s *Store) Topics() Topics { return Topics{&s.decider} }
+func (s *Store) Topics() Topics { return Topics{&s.writer} }
 
 // Create persists a new topic. The caller opens its partitions. Errors: ErrExists, ErrTooLong, the journal's.
 func (t Topics) Create(ctx context.Context, name string, partitions int, settings map[string]string) (*Topic, error) {
 	id := NewUUID()
-	settings = owned(settings)
-	err := t.d.change(ctx, func(i *Image) (record, error) {
+	settings = cloneSettings(settings)
+	err := t.writer.change(ctx, func(i *Image) (record, error) {
 		if i.Topics.Get(name) != nil {
 			return record{}, fmt.Errorf("%w: %q", ErrExists, name)
 		}
@@ -35,12 +35,12 @@ func (t Topics) Create(ctx context.Context, name string, partitions int, setting
 	if err != nil {
 		return nil, err
 	}
-	return t.d.Image().ByID.Get(id), nil
+	return t.writer.Image().ByID.Get(id), nil
 }
 
 // Change replaces a topic's overrides. Errors: ErrNoTopic, ErrTooLong, the journal's.
 func (t Topics) Change(ctx context.Context, id UUID, settings map[string]string) error {
-	return t.alter(ctx, record{kind: topicChanged, id: id, settings: owned(settings)})
+	return t.alter(ctx, record{kind: topicChanged, id: id, settings: cloneSettings(settings)})
 }
 
 // SetPartitions sets a topic's partition count. Lowering it is only for rolling back partitions that could not be
@@ -50,7 +50,7 @@ func (t Topics) SetPartitions(ctx context.Context, id UUID, n int) error {
 }
 
 func (t Topics) alter(ctx context.Context, r record) error {
-	return t.d.change(ctx, func(i *Image) (record, error) {
+	return t.writer.change(ctx, func(i *Image) (record, error) {
 		if i.ByID.Get(r.id) == nil {
 			return record{}, fmt.Errorf("%w: %v", ErrNoTopic, r.id)
 		}
@@ -61,7 +61,7 @@ func (t Topics) alter(ctx context.Context, r record) error {
 // Delete persists a topic's deletion. The caller drops its logs and then calls Dropped. Errors: ErrNoTopic, the
 // journal's.
 func (t Topics) Delete(ctx context.Context, id UUID) error {
-	return t.d.change(ctx, func(i *Image) (record, error) {
+	return t.writer.change(ctx, func(i *Image) (record, error) {
 		if i.ByID.Get(id) == nil {
 			return record{}, fmt.Errorf("%w: %v", ErrNoTopic, id)
 		}
@@ -71,28 +71,28 @@ func (t Topics) Delete(ctx context.Context, id UUID) error {
 
 // Dropped records that the logs of a deleted topic are gone.
 func (t Topics) Dropped(ctx context.Context, id UUID) error {
-	return t.d.change(ctx, func(*Image) (record, error) { return record{kind: topicDropped, id: id}, nil })
+	return t.writer.change(ctx, func(*Image) (record, error) { return record{kind: topicDropped, id: id}, nil })
 }
 
 // CreatePlaced is Create in a cluster: place assigns the replicas. It also returns place's error.
-func (t Topics) CreatePlaced(ctx context.Context, name string, partitions int, settings map[string]string, place func(*Image) ([]Placed, error)) (*Topic, error) {
+func (t Topics) CreatePlaced(ctx context.Context, name string, partitions int, settings map[string]string, place func(*Image) ([]Placement, error)) (*Topic, error) {
 	id := NewUUID()
-	err := t.d.changes(ctx, func(i *Image) ([]record, error) {
+	err := t.writer.changes(ctx, func(i *Image) ([]record, error) {
 		if i.Topics.Get(name) != nil {
 			return nil, fmt.Errorf("%w: %q", ErrExists, name)
 		}
 		placed, err := place(i)
-		return append([]record{{kind: topicCreated, id: id, name: name, partitions: uint32(partitions), settings: owned(settings)}}, placedRecords(id, placed)...), err
+		return append([]record{{kind: topicCreated, id: id, name: name, partitions: uint32(partitions), settings: cloneSettings(settings)}}, placedRecords(id, placed)...), err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return t.d.Image().ByID.Get(id), nil
+	return t.writer.Image().ByID.Get(id), nil
 }
 
 // GrowPlaced is SetPartitions in a cluster: place assigns the new partitions' replicas. It also returns place's error.
-func (t Topics) GrowPlaced(ctx context.Context, id UUID, partitions int, place func(*Image) ([]Placed, error)) error {
-	return t.d.changes(ctx, func(i *Image) ([]record, error) {
+func (t Topics) GrowPlaced(ctx context.Context, id UUID, partitions int, place func(*Image) ([]Placement, error)) error {
+	return t.writer.changes(ctx, func(i *Image) ([]record, error) {
 		if i.ByID.Get(id) == nil {
 			return nil, fmt.Errorf("%w: %v", ErrNoTopic, id)
 		}

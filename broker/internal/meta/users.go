@@ -9,10 +9,10 @@ import (
 )
 
 // Users changes SCRAM credentials.
-type Users struct{ d *decider }
+type Users struct{ writer *writer }
 
 // Users returns the operations on credentials.
-func (s *Store) Users() Users { return Users{&s.decider} }
+func (s *Store) Users() Users { return Users{&s.writer} }
 
 // Alter deletes and sets credentials, and returns a result for each user, sorted by name. A user with a duplicate or
 // invalid change stays unchanged; the others are changed atomically.
@@ -27,7 +27,7 @@ func (x Users) Alter(ctx context.Context, upserts []ScramUpsert, deletes []Scram
 		times[k]++
 		results[k.User] = nil
 	}
-	err := x.d.changes(ctx, func(i *Image) ([]record, error) {
+	err := x.writer.changes(ctx, func(i *Image) ([]record, error) {
 		var recs []record
 		for _, k := range deletes {
 			results[k.User] = errors.Join(results[k.User], deletable(i, k, times[k]))
@@ -61,7 +61,7 @@ func (x Users) Alter(ctx context.Context, upserts []ScramUpsert, deletes []Scram
 // FirstUsers sets credentials only if there are none yet, and reports whether it did. Errors: an invalid credential's,
 // the journal's.
 func (x Users) FirstUsers(ctx context.Context, all []ScramUpsert) (made bool, err error) {
-	err = x.d.changes(ctx, func(i *Image) (recs []record, err error) {
+	err = x.writer.changes(ctx, func(i *Image) (recs []record, err error) {
 		if len(i.Scram) > 0 {
 			return nil, nil
 		}
@@ -81,13 +81,13 @@ func (x Users) FirstUsers(ctx context.Context, all []ScramUpsert) (made bool, er
 // LoginSecret returns Image.LoginSecret, creating it if necessary. It is persistent, because a decoy salt that changed
 // at a restart would reveal that the user does not exist.
 func (x Users) LoginSecret(ctx context.Context) (UUID, error) {
-	err := x.d.changes(ctx, func(i *Image) ([]record, error) {
+	err := x.writer.changes(ctx, func(i *Image) ([]record, error) {
 		if i.LoginSecret != (UUID{}) {
 			return nil, nil
 		}
 		return []record{{kind: loginSecret, id: NewUUID()}}, nil
 	})
-	return x.d.Image().LoginSecret, err
+	return x.writer.Image().LoginSecret, err
 }
 
 func deletable(i *Image, k ScramKey, times int) error {

@@ -10,8 +10,8 @@ import (
 
 // Only the controller reports cluster-wide counts.
 func TestOnlyControllerReportsClusterCounts(t *testing.T) {
-	placed := func(leader int32) meta.Placed {
-		return meta.Placed{Replicas: meta.Replicas{Brokers: []int32{1}, ISR: []int32{1}, Leader: leader}}
+	placed := func(leader int32) meta.Placement {
+		return meta.Placement{Replicas: meta.Replicas{Brokers: []int32{1}, ISR: []int32{1}, Leader: leader}}
 	}
 	led, lost := placed(1), placed(meta.NoBroker)
 	lost.Partition = 1

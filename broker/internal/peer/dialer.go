@@ -122,9 +122,9 @@ func (d *Dialer) Watch(store *meta.Store) {
 			member := MemberOf(old.Directory)
 			switch now := i.Registered[id]; {
 			case now == nil: // unregistered; it may still be a voter
-			case now.Life != old.Life:
-				d.disconnect(func(c identity) bool { return c.member == member && c.incarnation != now.Life })
-			case now.Fenced && !old.Fenced && !now.Leaving:
+			case now.Incarnation != old.Incarnation:
+				d.disconnect(func(c identity) bool { return c.member == member && c.incarnation != now.Incarnation })
+			case now.Fenced && !old.Fenced && !now.ShuttingDown:
 				d.disconnect(func(c identity) bool { return c.member == member })
 			}
 		}

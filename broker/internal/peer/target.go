@@ -20,7 +20,7 @@ func TargetOf(b *meta.Broker) Target {
 	if b == nil {
 		return Target{}
 	}
-	e := b.Endpoint(b.Peers)
+	e := b.Endpoint(b.PeerListener)
 	if e == nil {
 		return Target{}
 	}

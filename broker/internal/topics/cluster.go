@@ -52,7 +52,7 @@ func OpenClustered(ctx context.Context, e *engine.Engine, s *meta.Store, live *c
 	}
 	k.reconciler.replicas.free = k.reconciler.trigger
 	c.publish(view{})
-	held, err := s.Member().Held(ctx)
+	held, err := s.Member().Hosted(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ type clusterBackend struct {
 
 // create assigns replicas and records the topic. It fails unless this broker is the active controller.
 func (b *clusterBackend) create(ctx context.Context, s Spec) (*Topic, error) {
-	t, err := b.store.Topics().CreatePlaced(ctx, s.Name, s.Partitions, s.Settings, func(i *meta.Image) ([]meta.Placed, error) {
+	t, err := b.store.Topics().CreatePlaced(ctx, s.Name, s.Partitions, s.Settings, func(i *meta.Image) ([]meta.Placement, error) {
 		if s.Assigned != nil {
 			return assigned(i, 0, s.Assigned), nil
 		}
@@ -51,7 +51,7 @@ func (b *clusterBackend) factor(i *meta.Image, s Spec) int {
 	return max(b.live.View().Int("default.replication.factor"), 1)
 }
 
-func assigned(i *meta.Image, first int, all [][]int32) (out []meta.Placed) {
+func assigned(i *meta.Image, first int, all [][]int32) (out []meta.Placement) {
 	for n, brokers := range all {
 		out = append(out, control.Assigned(i, int32(first+n), brokers))
 	}
@@ -59,7 +59,7 @@ func assigned(i *meta.Image, first int, all [][]int32) (out []meta.Placed) {
 }
 
 func (b *clusterBackend) grow(ctx context.Context, old *Topic, total int, assignments [][]int32) (*Topic, error) {
-	err := b.store.Topics().GrowPlaced(ctx, old.ID, total, func(i *meta.Image) ([]meta.Placed, error) {
+	err := b.store.Topics().GrowPlaced(ctx, old.ID, total, func(i *meta.Image) ([]meta.Placement, error) {
 		now := i.ByID.Get(old.ID)
 		if len(now.Replicas) != old.Partitions { // the previous controller added partitions
 			return nil, fmt.Errorf("%w: topic %s now has %d", ErrPartitions, old.Name, len(now.Replicas))

@@ -56,14 +56,14 @@ func startClustered(t *testing.T, fs disk.FS, m Cluster, missed func(*meta.Image
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(s.Member().Kept()) == 0 {
-		if err := s.Member().Found(t.Context(), 1, [][]byte{{0}}); err != nil {
+	if len(s.Member().QuorumState()) == 0 {
+		if err := s.Member().Bootstrap(t.Context(), 1, [][]byte{{0}}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	s.Agree(&soloQuorum{s.Member().Machine(), s.Image().Index()})
+	s.SetQuorum(&soloQuorum{s.Member().Machine(), s.Image().Index()})
 	if err := s.Decide(t.Context(), func(i *meta.Image) ([]meta.Change, error) {
-		return append(missed(i), meta.RegisterBroker(meta.Broker{ID: 1, Directory: s.Member().Directory(), Life: meta.NewUUID()})), nil
+		return append(missed(i), meta.RegisterBroker(meta.Broker{ID: 1, Directory: s.Member().Directory(), Incarnation: meta.NewUUID()})), nil
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -144,9 +144,9 @@ func TestTruncationDoesNotBlockOtherTopics(t *testing.T) {
 		t.Fatal(err)
 	}
 	next := a.Replicas[0]
-	next.Epoch, next.Version = next.Epoch+1, next.Version+1
+	next.Epoch, next.PartitionEpoch = next.Epoch+1, next.PartitionEpoch+1
 	if err := r.Store().Decide(t.Context(), func(*meta.Image) ([]meta.Change, error) {
-		return meta.Place(a.ID, meta.Placed{Replicas: next}), nil
+		return meta.Place(a.ID, meta.Placement{Replicas: next}), nil
 	}); err != nil {
 		t.Fatal(err)
 	}

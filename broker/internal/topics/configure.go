@@ -121,12 +121,12 @@ func (c *Configs) findBroker(name string) (*target, error) {
 	}
 	i := c.store.Image()
 	t := &target{
-		table: config.Defs, overrides: i.Brokers[node], current: v.Value, class: ErrChange,
+		table: config.Defs, overrides: i.BrokerSettings[node], current: v.Value, class: ErrChange,
 		check: func(next map[string]string) string {
 			if node == meta.EveryBroker {
-				return v.CheckBroker(i.Brokers[int32(self)], next)
+				return v.CheckBroker(i.BrokerSettings[int32(self)], next)
 			}
-			return v.CheckBroker(next, i.Brokers[meta.EveryBroker])
+			return v.CheckBroker(next, i.BrokerSettings[meta.EveryBroker])
 		},
 		set:      func(ctx context.Context, next map[string]string) error { return c.changeBroker(ctx, node, next) },
 		describe: v.Describe,
@@ -136,7 +136,7 @@ func (c *Configs) findBroker(name string) (*target, error) {
 	case meta.EveryBroker:
 		t.describe = v.DescribeCluster
 	default:
-		t.describe = func(names []string) []config.Entry { return v.DescribeOther(i.Brokers[node], names) }
+		t.describe = func(names []string) []config.Entry { return v.DescribeOther(i.BrokerSettings[node], names) }
 	}
 	return t, nil
 }
@@ -161,7 +161,7 @@ func (c *Configs) findGroup(name string) (*target, error) {
 	if name == "" {
 		return nil, fmt.Errorf("%w: the group ID is empty", ErrResource)
 	}
-	v, own := c.live.View(), c.store.Image().Groups[name]
+	v, own := c.live.View(), c.store.Image().GroupSettings[name]
 	return &target{
 		table: config.GroupDefs, overrides: own, class: ErrSetting,
 		current:  func(key string) config.Value { return v.Group(own, key) },
@@ -260,7 +260,7 @@ func (c *Configs) Resources(kinds []ResourceKind) []Resource {
 	for _, id := range c.brokerIDs() {
 		out = append(out, Resource{BrokerResource, strconv.Itoa(int(id))})
 	}
-	for name := range c.store.Image().Groups {
+	for name := range c.store.Image().GroupSettings {
 		out = append(out, Resource{GroupResource, name})
 	}
 	if len(kinds) > 0 {

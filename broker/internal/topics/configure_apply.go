@@ -15,7 +15,7 @@ import (
 func (c *Configs) setLive() {
 	i := c.store.Image()
 	node := int32(c.live.View().Int("node.id"))
-	for _, what := range c.live.Set(maps.Clone(i.Brokers[node]), maps.Clone(i.Brokers[meta.EveryBroker])) {
+	for _, what := range c.live.Set(maps.Clone(i.BrokerSettings[node]), maps.Clone(i.BrokerSettings[meta.EveryBroker])) {
 		c.log.Warn("ignoring a dynamic broker setting in the metadata", "setting", what)
 	}
 }

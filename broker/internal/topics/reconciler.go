@@ -103,7 +103,7 @@ func (r *reconciler) behind() bool { return !r.catalog.progress.reached(r.store.
 
 // tick lets the local leaders check for lagging followers, and logs stalls. Only run calls it.
 func (r *reconciler) tick(now time.Time) {
-	eligible, stalls := r.store.Image().Fit, &r.stalls
+	eligible, stalls := r.store.Image().EligibleForISR, &r.stalls
 	for t := range r.catalog.view.Load().byName.Values() {
 		for n, s := range t.slots {
 			if s.p == nil {
@@ -135,7 +135,7 @@ func (r *reconciler) apply(ctx context.Context, i *meta.Image) error {
 		return err
 	}
 	var changed []*meta.Topic
-	held, err := r.store.Member().Held(ctx)
+	held, err := r.store.Member().Hosted(ctx)
 	if err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func (r *reconciler) apply(ctx context.Context, i *meta.Image) error {
 		}
 	}
 	// before any log is created, because a log's name does not identify its topic ID
-	if err := r.store.Member().Hold(ctx, hold); err != nil {
+	if err := r.store.Member().AddHosted(ctx, hold); err != nil {
 		return err
 	}
 	if err := forEach(len(changed), maxParallel, func(n int) error { return r.applyTopic(changed[n]) }); err != nil {
@@ -182,7 +182,7 @@ func (r *reconciler) applySettings(ctx context.Context) error {
 		return err
 	}
 	defer r.catalog.unlock()
-	now := r.store.Image().Brokers
+	now := r.store.Image().BrokerSettings
 	if maps.EqualFunc(now, r.settings, maps.Equal) {
 		_ = r.configs.retryOptions() // if it fails again, that must not block the image
 		return nil
@@ -197,7 +197,7 @@ func (r *reconciler) deleteTopics(ctx context.Context, before, i *meta.Image) er
 	if err := r.unpublishDeleted(ctx, before, i); err != nil {
 		return err
 	}
-	held, err := r.store.Member().Held(ctx)
+	held, err := r.store.Member().Hosted(ctx)
 	if err != nil {
 		return err
 	}
@@ -222,7 +222,7 @@ func (r *reconciler) deleteTopics(ctx context.Context, before, i *meta.Image) er
 	if err != nil {
 		return err
 	}
-	return r.store.Member().Release(ctx, gone...)
+	return r.store.Member().RemoveHosted(ctx, gone...)
 }
 
 // unpublishDeleted removes deleted topics from the view and closes their partitions.

@@ -61,7 +61,7 @@ func (r *Registry) awaitLowWatermark(ctx context.Context, p *partitions.Partitio
 	ticker := time.NewTicker(5 * time.Millisecond)
 	defer ticker.Stop()
 	for {
-		if low := (partitions.Leader{Partition: p}).LowWatermark(r.store.Image().Fit); low >= to {
+		if low := (partitions.Leader{Partition: p}).LowWatermark(r.store.Image().EligibleForISR); low >= to {
 			return int64(low), nil
 		}
 		if !p.Role().Leads() {

@@ -108,7 +108,7 @@ func (r *Registry) Replicas(s Spec) (int, error) { return r.backend.replicas(s) 
 // Create durably creates a topic. It does not block changes to other topics. Errors: those of Check, ErrDirConflict,
 // engine.ErrFull and the disk's.
 func (r *Registry) Create(ctx context.Context, s Spec) (*Topic, error) {
-	if r.forward != nil && !r.store.Decides() {
+	if r.forward != nil && !r.store.IsController() {
 		return r.forwardCreate(ctx, s)
 	}
 	release, err := r.names.acquire(ctx, s.Name)

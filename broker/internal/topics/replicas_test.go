@@ -34,11 +34,11 @@ func TestReassignedWhileDown(t *testing.T) {
 		StopFetching:  func(*partition.Partition, func()) bool { return true },
 	}, func(i *meta.Image) (all []meta.Change) {
 		for name, at := range map[string]meta.Replicas{
-			"gone":  {Brokers: []int32{2}, ISR: []int32{2}, Leader: 2, Epoch: 3, Version: 3},
-			"back":  {Brokers: []int32{2, 1}, ISR: []int32{2}, Adding: []int32{1}, Leader: 2, Epoch: 3, Version: 4},
-			"stays": {Brokers: []int32{2, 1}, ISR: []int32{2}, Leader: 2, Epoch: 3, Version: 4},
+			"gone":  {Brokers: []int32{2}, ISR: []int32{2}, Leader: 2, Epoch: 3, PartitionEpoch: 3},
+			"back":  {Brokers: []int32{2, 1}, ISR: []int32{2}, Adding: []int32{1}, Leader: 2, Epoch: 3, PartitionEpoch: 4},
+			"stays": {Brokers: []int32{2, 1}, ISR: []int32{2}, Leader: 2, Epoch: 3, PartitionEpoch: 4},
 		} {
-			all = append(all, meta.Place(i.Topics.Get(name).ID, meta.Placed{Replicas: at})...)
+			all = append(all, meta.Place(i.Topics.Get(name).ID, meta.Placement{Replicas: at})...)
 		}
 		return all
 	})
@@ -82,8 +82,8 @@ func TestInitialSyncEndsWithItsLeader(t *testing.T) {
 	next := func(when string, wantRebuild bool, change ...meta.Change) *partition.Partition {
 		t.Helper()
 		if change == nil {
-			at.Epoch, at.Version = at.Epoch+1, at.Version+1
-			change = meta.Place(id, meta.Placed{Replicas: at})
+			at.Epoch, at.PartitionEpoch = at.Epoch+1, at.PartitionEpoch+1
+			change = meta.Place(id, meta.Placement{Replicas: at})
 		}
 		if err := r.Store().Decide(t.Context(), func(*meta.Image) ([]meta.Change, error) { return change, nil }); err != nil {
 			t.Fatal(err)
@@ -102,7 +102,7 @@ func TestInitialSyncEndsWithItsLeader(t *testing.T) {
 		}
 		return p
 	}
-	p := next("new replica", false, meta.NewTopic(id, "a", map[string]string{"cleanup.policy": "compact"}, meta.Placed{Replicas: at})...)
+	p := next("new replica", false, meta.NewTopic(id, "a", map[string]string{"cleanup.policy": "compact"}, meta.Placement{Replicas: at})...)
 	if err := (partition.Follower{Partition: p}).Receive(0, keyed(), nil); err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +140,7 @@ func TestInitialSyncAcrossRestart(t *testing.T) {
 			}
 			at := meta.Replicas{Brokers: both, ISR: other, Adding: x.adding, Leader: 2}
 			first := startClustered(t, fs, m, func(*meta.Image) []meta.Change {
-				return meta.NewTopic(id, "a", map[string]string{"cleanup.policy": "compact"}, meta.Placed{Replicas: at})
+				return meta.NewTopic(id, "a", map[string]string{"cleanup.policy": "compact"}, meta.Placement{Replicas: at})
 			})
 			<-follows
 			p, err := first.ByID(id).Partition(0)
@@ -154,8 +154,8 @@ func TestInitialSyncAcrossRestart(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
 				for _, isr := range [][]int32{both, other} {
-					at.ISR, at.Version = isr, at.Version+1
-					err := first.Store().Decide(ctx, func(*meta.Image) ([]meta.Change, error) { return meta.Place(id, meta.Placed{Replicas: at}), nil })
+					at.ISR, at.PartitionEpoch = isr, at.PartitionEpoch+1
+					err := first.Store().Decide(ctx, func(*meta.Image) ([]meta.Change, error) { return meta.Place(id, meta.Placement{Replicas: at}), nil })
 					if err == nil {
 						err = first.Await(ctx, first.Store().Image().Index())
 					}
@@ -172,8 +172,8 @@ func TestInitialSyncAcrossRestart(t *testing.T) {
 				if !x.leaderChanged {
 					return nil
 				}
-				at.Epoch, at.Version = at.Epoch+1, at.Version+1
-				return meta.Place(id, meta.Placed{Replicas: at})
+				at.Epoch, at.PartitionEpoch = at.Epoch+1, at.PartitionEpoch+1
+				return meta.Place(id, meta.Placement{Replicas: at})
 			})
 			if target := <-follows; target.Rebuild != x.rebuild {
 				t.Errorf("rebuild is %t", target.Rebuild)

@@ -63,7 +63,7 @@ func removalReason(b *meta.Broker, proposed partition.RemovalReason, assigned bo
 		return "lagged for longer than replica.lag.time.max.ms"
 	case proposed == partition.Exhausted:
 		return "is out of disk space or file descriptors"
-	case b != nil && b.Leaving:
+	case b != nil && b.ShuttingDown:
 		return "is shutting down"
 	case b == nil || b.Fenced:
 		return "is fenced"

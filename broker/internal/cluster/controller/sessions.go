@@ -136,7 +136,7 @@ func (c *Controller) announceFencing(b *meta.Broker, silence time.Duration) {
 	s.mu.Unlock()
 	switch log := c.o.Logger.With("broker", b.ID, "broker_epoch", b.Epoch); {
 	case again:
-	case b.Leaving:
+	case b.ShuttingDown:
 		log.Info("fencing broker: it has shut down")
 	case silence == control.Exited:
 		log.Warn("fencing broker: its process has exited")

@@ -92,7 +92,7 @@ func (c *Controller) electorate(ctx context.Context) (e control.Electorate, err 
 	for _, b := range c.o.Store.Image().Registered {
 		e.Brokers = append(e.Brokers, control.Candidate{
 			ID: b.ID, Member: peer.MemberOf(b.Directory), Rack: b.Rack,
-			Down: b.Fenced || b.Leaving, Dead: c.sessions.fencedFor(b.ID) > deadAfterSessions*c.o.Session,
+			Down: b.Fenced || b.ShuttingDown, Dead: c.sessions.fencedFor(b.ID) > deadAfterSessions*c.o.Session,
 		})
 	}
 	slices.SortFunc(e.Brokers, func(a, b control.Candidate) int { return cmp.Compare(a.ID, b.ID) })

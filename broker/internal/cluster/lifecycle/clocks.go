@@ -17,7 +17,7 @@ const (
 func (l *Lifecycle) auditPeers(ctx context.Context) {
 	skewed := skewedClocks{}
 	for peers.Sleep(ctx, auditInterval) {
-		if !l.o.Store.Decides() {
+		if !l.o.Store.IsController() {
 			continue
 		}
 		same, err := l.greetCluster(ctx)

@@ -24,8 +24,8 @@ var ErrReplaced = errors.New("another broker has replaced this one")
 // fenced until Ready.
 func (l *Lifecycle) Register(ctx context.Context) error {
 	b := meta.Broker{
-		ID: l.peers.Node, Directory: l.o.Store.Member().Directory(), Life: l.peers.Incarnation,
-		Peers: l.o.Listener, Rack: l.o.Rack, Endpoints: l.o.Endpoints, Features: map[string]meta.Range{},
+		ID: l.peers.Node, Directory: l.o.Store.Member().Directory(), Incarnation: l.peers.Incarnation,
+		PeerListener: l.o.Listener, Rack: l.o.Rack, Endpoints: l.o.Endpoints, Features: map[string]meta.Range{},
 	}
 	for _, f := range meta.Features {
 		b.Features[f.Name] = meta.Range{Min: f.Min, Max: f.Max}
@@ -59,7 +59,7 @@ func (l *Lifecycle) Register(ctx context.Context) error {
 
 // self returns the registration of this incarnation, or nil.
 func (l *Lifecycle) self(i *meta.Image) *meta.Broker {
-	if b := i.Registered[l.peers.Node]; b != nil && b.Life == l.peers.Incarnation {
+	if b := i.Registered[l.peers.Node]; b != nil && b.Incarnation == l.peers.Incarnation {
 		return b
 	}
 	return nil

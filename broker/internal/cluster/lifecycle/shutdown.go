@@ -60,7 +60,7 @@ func (l *Lifecycle) shutdown(ctx context.Context) error {
 	if _, err := l.Report(report); err != nil {
 		return err
 	}
-	err := l.o.Store.Until(ctx, func(i *meta.Image) bool { b := l.self(i); return b == nil || b.Leaving })
+	err := l.o.Store.Until(ctx, func(i *meta.Image) bool { b := l.self(i); return b == nil || b.ShuttingDown })
 	return errors.Join(err, l.transferQuorum(ctx))
 }
 
@@ -140,7 +140,7 @@ func (l *Lifecycle) drain(ctx context.Context, partitions []control.Term) (drain
 // the broker acknowledges nothing unreplicated from now on: at the end of the shutdown they move, drained or not.
 func (l *Lifecycle) transferable(i *meta.Image) (terms []control.Term) {
 	canLead := func(id int32) bool {
-		return id != l.peers.Node && !i.Registered[id].Fenced && !i.Registered[id].Leaving
+		return id != l.peers.Node && !i.Registered[id].Fenced && !i.Registered[id].ShuttingDown
 	}
 	for _, id := range slices.SortedFunc(i.ByID.Keys(), func(a, b meta.UUID) int { return slices.Compare(a[:], b[:]) }) {
 		for index, r := range i.ByID.Get(id).Replicas {

@@ -35,7 +35,7 @@ func (p *Peers) ControllerID() int32 {
 // CutOff reports whether this broker has had no contact with a controller for a session timeout, so that its metadata
 // may be stale.
 func (p *Peers) CutOff() bool {
-	return !p.o.Store.Decides() && time.Since(time.Unix(0, p.lastContact.Load())) > p.o.Session
+	return !p.o.Store.IsController() && time.Since(time.Unix(0, p.lastContact.Load())) > p.o.Session
 }
 
 // leader returns the last known leader of the quorum, or the zero Target.
@@ -106,7 +106,7 @@ func (p *Peers) callController(ctx context.Context, call int8, body []byte) (res
 }
 
 func (p *Peers) tryController(ctx context.Context, call int8, body []byte) ([]byte, error) {
-	if p.o.Store.Decides() {
+	if p.o.Store.IsController() {
 		return p.o.Local(ctx, call, body)
 	}
 	to := p.leader()

@@ -70,7 +70,7 @@ func New(o Options) *Peers {
 	disk := o.Store.Member()
 	p := &Peers{
 		Node: o.Node, Address: o.Address, Member: peer.MemberOf(disk.Directory()), Incarnation: meta.NewUUID(),
-		StartEra: quorum.KeptEra(disk.Kept()), o: o, pool: peer.Pool{Dialer: o.Dialer},
+		StartEra: quorum.KeptEra(disk.QuorumState()), o: o, pool: peer.Pool{Dialer: o.Dialer},
 	}
 	p.transport.init(o, p.Member)
 	p.lastContact.Store(time.Now().UnixNano())

@@ -8,8 +8,8 @@ import (
 // FromBroker converts a registration to its message.
 func FromBroker(b meta.Broker) Broker {
 	return Broker{
-		ID: b.ID, Directory: b.Directory, Life: b.Life, Epoch: b.Epoch, Peers: b.Peers, Rack: b.Rack,
-		Fenced: b.Fenced, Leaving: b.Leaving,
+		ID: b.ID, Directory: b.Directory, Life: b.Incarnation, Epoch: b.Epoch, Peers: b.PeerListener, Rack: b.Rack,
+		Fenced: b.Fenced, Leaving: b.ShuttingDown,
 		Endpoints: mapSlice(b.Endpoints, func(e meta.Endpoint) Endpoint { return Endpoint(e) }),
 		Features:  mapValues(b.Features, func(r meta.Range) Range { return Range(r) }),
 	}
@@ -18,8 +18,8 @@ func FromBroker(b meta.Broker) Broker {
 // Meta reverses FromBroker.
 func (b Broker) Meta() meta.Broker {
 	return meta.Broker{
-		ID: b.ID, Directory: b.Directory, Life: b.Life, Epoch: b.Epoch, Peers: b.Peers, Rack: b.Rack,
-		Fenced: b.Fenced, Leaving: b.Leaving,
+		ID: b.ID, Directory: b.Directory, Incarnation: b.Life, Epoch: b.Epoch, PeerListener: b.Peers, Rack: b.Rack,
+		Fenced: b.Fenced, ShuttingDown: b.Leaving,
 		Endpoints: mapSlice(b.Endpoints, func(e Endpoint) meta.Endpoint { return meta.Endpoint(e) }),
 		Features:  mapValues(b.Features, func(r Range) meta.Range { return meta.Range(r) }),
 	}

@@ -27,7 +27,7 @@ var (
 		{User: "alice", Mechanism: meta.ScramSHA256, Iterations: 4096, Salt: []byte("salt"), SaltedPassword: []byte("hash")},
 	}
 	broker = meta.Broker{
-		ID: 2, Directory: meta.UUID{1}, Life: meta.UUID{2}, Epoch: 17, Peers: "BROKERS", Rack: "a", Fenced: true, Leaving: true,
+		ID: 2, Directory: meta.UUID{1}, Incarnation: meta.UUID{2}, Epoch: 17, PeerListener: "BROKERS", Rack: "a", Fenced: true, ShuttingDown: true,
 		Endpoints: []meta.Endpoint{{Listener: "BROKERS", Host: "b2", Port: 9093, Protocol: "SSL"}},
 		Features:  map[string]meta.Range{"group.version": {Min: 1, Max: 2}},
 	}

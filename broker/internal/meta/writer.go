@@ -18,55 +18,55 @@ type Quorum interface {
 
 // writer serializes changes. It computes each from the latest Image, makes it durable or commits it through the quorum,
 // and publishes the result.
-type decider struct {
-	*newest
+type writer struct {
+	*publisher
 	log    *log
-	turn   chan struct{} // the write lock; a channel, because it is held across flushes and waiting must be cancelable
+	token  chan struct{} // the write lock; a channel, because it is held across flushes and waiting must be cancelable
 	quorum Quorum        // nil on a standalone broker
 	// closed when the outcome of a proposal whose caller timed out is known, or nil; guarded by the write lock
-	open chan struct{}
+	pending chan struct{}
 }
 
 // lock takes the write lock, and waits for the outcome of an abandoned proposal.
-func (d *decider) take(ctx context.Context) error {
+func (w *writer) lock(ctx context.Context) error {
 	select {
-	case <-d.turn:
+	case <-w.token:
 	case <-ctx.Done():
 		return fmt.Errorf("metadata: %w", context.Cause(ctx))
 	}
-	if d.open == nil {
+	if w.pending == nil {
 		return nil
 	}
 	select {
-	case <-d.open:
-		d.open = nil
+	case <-w.pending:
+		w.pending = nil
 		return nil
 	case <-ctx.Done():
-		d.give()
+		w.unlock()
 		return fmt.Errorf("metadata: an earlier change is still pending: %w", context.Cause(ctx))
 	}
 }
 
-func (d *decider) give() { d.turn <- struct{}{} }
+func (w *writer) unlock() { w.token <- struct{}{} }
 
 // change makes one change durable and then visible (M1). decide receives the Image that the record will be applied to.
-func (d *decider) change(ctx context.Context, decide func(*Image) (record, error)) error {
-	return d.changes(ctx, func(i *Image) ([]record, error) {
+func (w *writer) change(ctx context.Context, decide func(*Image) (record, error)) error {
+	return w.changes(ctx, func(i *Image) ([]record, error) {
 		r, err := decide(i)
 		return []record{r}, err
 	})
 }
 
 // changes is change for any number of records that are applied atomically.
-func (d *decider) changes(ctx context.Context, decide func(*Image) ([]record, error)) error {
-	return d.inTurn(ctx, decide, func(term uint64, recs []record) error { return d.write(ctx, term, recs...) })
+func (w *writer) changes(ctx context.Context, decide func(*Image) ([]record, error)) error {
+	return w.locked(ctx, decide, func(term uint64, recs []record) error { return w.write(ctx, term, recs...) })
 }
 
 // steps is changes without atomicity: each record is its own batch, but no other change comes between them.
-func (d *decider) steps(ctx context.Context, decide func(*Image) ([]record, error)) error {
-	return d.inTurn(ctx, decide, func(term uint64, recs []record) error {
+func (w *writer) steps(ctx context.Context, decide func(*Image) ([]record, error)) error {
+	return w.locked(ctx, decide, func(term uint64, recs []record) error {
 		for _, r := range recs {
-			if err := d.write(ctx, term, r); err != nil {
+			if err := w.write(ctx, term, r); err != nil {
 				return err
 			}
 		}
@@ -75,26 +75,26 @@ func (d *decider) steps(ctx context.Context, decide func(*Image) ([]record, erro
 }
 
 // locked calls decide under the write lock, and then write if there are any records.
-func (d *decider) inTurn(ctx context.Context, decide func(*Image) ([]record, error), write func(term uint64, recs []record) error) error {
-	if err := d.take(ctx); err != nil {
-		if _, lost := d.lead(); lost != nil { // so that the caller retries on the new controller at once
+func (w *writer) locked(ctx context.Context, decide func(*Image) ([]record, error), write func(term uint64, recs []record) error) error {
+	if err := w.lock(ctx); err != nil {
+		if _, lost := w.controllerTerm(); lost != nil { // so that the caller retries on the new controller at once
 			err = fmt.Errorf("%w: %w", lost, err)
 		}
 		return err
 	}
-	defer d.give()
-	term, err := d.lead()
+	defer w.unlock()
+	term, err := w.controllerTerm()
 	if err != nil {
 		return err
 	}
-	recs, err := decide(d.Image())
+	recs, err := decide(w.Image())
 	if err != nil || len(recs) == 0 {
 		return err
 	}
 	if err := write(term, recs); err != nil {
 		return err
 	}
-	d.shorten()
+	w.maybeSnapshot()
 	return nil
 }
 
@@ -102,13 +102,13 @@ func (d *decider) inTurn(ctx context.Context, decide func(*Image) ([]record, err
 // They are atomic unless they exceed one entry, as the changes to all partitions of a broker may. If the controller
 // fails between entries, the next one must work out what remains. Errors: decide's, ErrNotController, the journal's or
 // the quorum's.
-func (d *decider) Decide(ctx context.Context, decide func(*Image) ([]Change, error)) error {
-	return d.inTurn(ctx, func(i *Image) ([]record, error) {
+func (w *writer) Decide(ctx context.Context, decide func(*Image) ([]Change, error)) error {
+	return w.locked(ctx, func(i *Image) ([]record, error) {
 		all, err := decide(i)
 		return recordsOf(all), err
 	}, func(term uint64, recs []record) error {
 		for _, some := range split(recs, maxEntry/2) { // leave room for each record's framing
-			if err := d.write(ctx, term, some...); err != nil {
+			if err := w.write(ctx, term, some...); err != nil {
 				return err
 			}
 		}
@@ -121,24 +121,24 @@ func (d *decider) Decide(ctx context.Context, decide func(*Image) ([]Change, err
 // On a standalone broker it ignores ctx, because the log's contents are unknown until the write ends. A write fails
 // either before anything was appended or because the disk has failed. In the second case the log may have records that
 // the Image lacks, but nothing can be written after them until the next start replays them.
-func (d *decider) write(ctx context.Context, term uint64, recs ...record) error {
-	next, err := d.Image().applyAll(recs)
+func (w *writer) write(ctx context.Context, term uint64, recs ...record) error {
+	next, err := w.Image().applyAll(recs)
 	if err != nil {
 		return err
 	}
-	if d.quorum != nil {
-		return d.propose(ctx, term, recs)
+	if w.quorum != nil {
+		return w.propose(ctx, term, recs)
 	}
-	if err := d.log.add(recs); err != nil {
+	if err := w.log.add(recs); err != nil {
 		return err
 	}
-	d.publish(next)
+	w.publish(next)
 	return nil
 }
 
 // propose is write in a cluster. The quorum may block on a hung disk while another controller is elected. A caller
 // whose context ends returns, and the next writer waits for the outcome instead.
-func (d *decider) propose(ctx context.Context, term uint64, recs []record) error {
+func (w *writer) propose(ctx context.Context, term uint64, recs []record) error {
 	data, err := appendRecords(nil, recs)
 	if err != nil {
 		return err
@@ -148,14 +148,14 @@ func (d *decider) propose(ctx context.Context, term uint64, recs []record) error
 	}
 	result, known := make(chan error, 1), make(chan struct{})
 	go func() { // ends when the quorum closes, at the latest
-		_, err := d.quorum.Propose(ctx, term, data)
+		_, err := w.quorum.Propose(ctx, term, data)
 		result <- err
 		close(known)
 	}()
 	select {
 	case err = <-result:
 	case <-ctx.Done():
-		d.open, err = known, fmt.Errorf("%w: %w", quorum.ErrUnknown, context.Cause(ctx))
+		w.pending, err = known, fmt.Errorf("%w: %w", quorum.ErrUnknown, context.Cause(ctx))
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotController, err)
@@ -167,11 +167,11 @@ func (d *decider) propose(ctx context.Context, term uint64, recs []record) error
 const maxEntry = 1 << 20
 
 // controllerTerm returns the term in which this broker is the active controller. Errors: ErrNotController.
-func (d *decider) lead() (term uint64, err error) {
-	if d.quorum == nil {
+func (w *writer) controllerTerm() (term uint64, err error) {
+	if w.quorum == nil {
 		return 0, nil
 	}
-	term, ok := d.quorum.Leads()
+	term, ok := w.quorum.Leads()
 	if !ok {
 		return 0, ErrNotController
 	}
@@ -179,15 +179,15 @@ func (d *decider) lead() (term uint64, err error) {
 }
 
 // IsController reports whether this broker may change the metadata.
-func (d *decider) Decides() bool {
-	_, err := d.lead()
+func (w *writer) IsController() bool {
+	_, err := w.controllerTerm()
 	return err == nil
 }
 
 // maybeSnapshot keeps a standalone broker's log short. In a cluster the quorum triggers snapshots. The caller holds the
 // write lock.
-func (d *decider) shorten() {
-	if d.quorum == nil {
-		d.log.shorten(d.Image())
+func (w *writer) maybeSnapshot() {
+	if w.quorum == nil {
+		w.log.maybeSnapshot(w.Image())
 	}
 }

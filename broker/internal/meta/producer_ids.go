@@ -12,26 +12,26 @@ const producerIDBlock = 1000
 
 // idAllocator hands out this broker's block of producer IDs, [next, end). The rest of a block is lost at shutdown,
 // never reused (M3).
-type ids struct {
-	turn      chan struct{} // a lock whose waiters can be canceled
+type idAllocator struct {
+	token     chan struct{} // a lock whose waiters can be canceled
 	next, end batch.ProducerID
-	more      func(ctx context.Context) (lo, hi batch.ProducerID, err error)
+	nextBlock func(ctx context.Context) (lo, hi batch.ProducerID, err error)
 }
 
-func newIDs(more func(ctx context.Context) (lo, hi batch.ProducerID, err error)) *ids {
-	return &ids{turn: make(chan struct{}, 1), more: more}
+func newIDAllocator(nextBlock func(ctx context.Context) (lo, hi batch.ProducerID, err error)) *idAllocator {
+	return &idAllocator{token: make(chan struct{}, 1), nextBlock: nextBlock}
 }
 
 // allocate returns the next ID, fetching a new block if necessary.
-func (x *ids) give(ctx context.Context) (batch.ProducerID, error) {
+func (x *idAllocator) allocate(ctx context.Context) (batch.ProducerID, error) {
 	select {
-	case x.turn <- struct{}{}:
+	case x.token <- struct{}{}:
 	case <-ctx.Done():
 		return batch.NoProducerID, fmt.Errorf("metadata: %w", context.Cause(ctx))
 	}
-	defer func() { <-x.turn }()
+	defer func() { <-x.token }()
 	if x.next == x.end {
-		lo, hi, err := x.more(ctx)
+		lo, hi, err := x.nextBlock(ctx)
 		if err != nil {
 			return batch.NoProducerID, err
 		}
@@ -42,12 +42,14 @@ func (x *ids) give(ctx context.Context) (batch.ProducerID, error) {
 }
 
 // SetProducerIDSource makes the Store get its blocks of producer IDs from the controller. Call it before NewProducerID.
-func (s *Store) IDsFrom(more func(ctx context.Context) (lo, hi batch.ProducerID, err error)) {
-	s.ids.more = more
+func (s *Store) SetProducerIDSource(nextBlock func(ctx context.Context) (lo, hi batch.ProducerID, err error)) {
+	s.ids.nextBlock = nextBlock
 }
 
 // NewProducerID returns an ID that was never allocated before (M3).
-func (s *Store) NewProducerID(ctx context.Context) (batch.ProducerID, error) { return s.ids.give(ctx) }
+func (s *Store) NewProducerID(ctx context.Context) (batch.ProducerID, error) {
+	return s.ids.allocate(ctx)
+}
 
 // ProducerIDs allocates a new block of producer IDs, [lo, hi). Errors: ErrNotController, the journal's or the quorum's.
 func (s *Store) ProducerIDs(ctx context.Context) (lo, hi batch.ProducerID, err error) {
