@@ -182,7 +182,7 @@ func TestRequestsBeforeAuthentication(t *testing.T) {
 	if code := choose(c, "GSSAPI"); code != wire.CodeUnsupportedSaslMechanism || strings.Join(handshake.Mechanisms, ",") != "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN" {
 		t.Errorf("%v, %q", code, handshake.Mechanisms)
 	}
-	b.wantLog(`GSSAPI`, "served are SCRAM-SHA-512, SCRAM-SHA-256, PLAIN")
+	b.wantLog(`GSSAPI`, "sasl.enabled.mechanisms has only SCRAM-SHA-512, SCRAM-SHA-256, PLAIN")
 	if code := choose(c, "PLAIN"); code != 0 { // the client retries with an advertised mechanism
 		t.Error(code)
 	}

@@ -67,9 +67,9 @@ func WarnUnmatchable(log *slog.Logger, rules iter.Seq[acl.Rule]) {
 	const maxLines = 10
 	n := 0
 	for rule := range rules {
-		if explain := rule.Unmatchable(); explain != "" {
+		if reason := rule.Unmatchable(); reason != "" {
 			if n++; n <= maxLines {
-				log.Warn("ACL matches no request", "rule", fmt.Sprintf("%.500s", rule), "why", explain)
+				log.Warn("ACL matches no request", "rule", fmt.Sprintf("%.500s", rule), "why", reason)
 			}
 		}
 	}
