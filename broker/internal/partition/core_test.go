@@ -27,8 +27,8 @@ func lead(epoch batch.Epoch, end batch.Offset) RoleChanged {
 
 func TestCoreStandalone(t *testing.T) {
 	none := Effects{Committed: batch.NoOffset, LocalAck: batch.NoOffset, Flushed: batch.NoOffset}
-	at := func(committed, alone, flushed batch.Offset) Effects {
-		return Effects{Committed: committed, LocalAck: alone, Flushed: flushed}
+	at := func(committed, local, flushed batch.Offset) Effects {
+		return Effects{Committed: committed, LocalAck: local, Flushed: flushed}
 	}
 	cases := []struct {
 		name   string

@@ -27,10 +27,10 @@ func TestFlushCompletesAfterTruncation(t *testing.T) {
 	if err := w.wait(t); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("waiter got %v, want ErrNotLeader", err)
 	}
-	cut := make(chan error, 1)
-	go func() { cut <- Follower{p}.Truncate(role.Epoch, Diverged{Epoch: role.Epoch - 1, End: 2}) }()
+	truncated := make(chan error, 1)
+	go func() { truncated <- Follower{p}.Truncate(role.Epoch, Diverged{Epoch: role.Epoch - 1, End: 2}) }()
 	d.held.Unlock()
-	if err := <-cut; err != nil {
+	if err := <-truncated; err != nil {
 		t.Fatal(err)
 	}
 	next := records(1)
@@ -72,7 +72,7 @@ func TestCorruptJournal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	refused := 0
+	rejected := 0
 	for at := int64(0); at < size; at += 61 {
 		var old [1]byte
 		if err := disk.ReadFull(f, old[:], at); err != nil {
@@ -85,13 +85,13 @@ func TestCorruptJournal(t *testing.T) {
 		}
 		flip(old[0] ^ 0x10)
 		if n, err := countReplayed(t, mem); err != nil {
-			refused++
+			rejected++
 		} else if n != all {
 			t.Errorf("byte %d of %d: replayed %d of %d batches without an error", at, size, n, all)
 		}
 		flip(old[0])
 	}
-	if refused == 0 {
+	if rejected == 0 {
 		t.Error("no corruption was detected")
 	}
 }

@@ -31,25 +31,25 @@ func TestDeposeFailsBlockedAppends(t *testing.T) {
 		}
 		synctest.Wait()
 		hangs = true
-		taken, refused := newWaiter(), make(chan error, 1)
+		taken, rejected := newWaiter(), make(chan error, 1)
 		if _, err := p.Append(records(1), nil, taken); err != nil {
 			t.Fatal(err)
 		}
 		go func() {
 			_, err := p.Append(records(1), nil, nil)
-			refused <- err
+			rejected <- err
 		}()
 		synctest.Wait()
-		if len(refused) > 0 {
-			t.Fatalf("the append did not block: %v", <-refused)
+		if len(rejected) > 0 {
+			t.Fatalf("the append did not block: %v", <-rejected)
 		}
 		Leader{p}.Depose()
 		synctest.Wait()
-		if len(refused) == 0 {
+		if len(rejected) == 0 {
 			t.Error("Depose did not release the blocked append")
 		}
 		close(release)
-		for _, err := range []error{<-refused, <-taken.done} {
+		for _, err := range []error{<-rejected, <-taken.done} {
 			if !errors.Is(err, ErrNotLeader) {
 				t.Errorf("waiter got %v, want ErrNotLeader", err)
 			}

@@ -211,16 +211,16 @@ func TestDepose(t *testing.T) {
 			t.Errorf("waiter got %v, want ErrNotLeader", err)
 		}
 	}
-	refused := func(when string) {
+	rejected := func(when string) {
 		if _, err := p.Append(records(1), nil, nil); !errors.Is(err, ErrNotLeader) || !p.Role().Deposed || !term.Ended() {
 			t.Errorf("%s: %v, %+v", when, err, p.Role())
 		}
 	}
-	refused("deposed")
+	rejected("deposed")
 	same := Standalone(3)
 	same.PartitionEpoch++
 	p.SetRole(same) // metadata from before it was deposed
-	refused("after stale metadata")
+	rejected("after stale metadata")
 	d.held.Unlock()
 	p.SetRole(Standalone(4))
 	if err := p.Write(t.Context(), records(1)); err != nil || p.Role().Deposed {

@@ -19,7 +19,7 @@ func TestStalledBy(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	look := func(when string, seconds int, want ...int32) {
+	check := func(when string, seconds int, want ...int32) {
 		t.Helper()
 		if by := (Leader{p}).StalledBy(noon.Add(time.Duration(seconds) * time.Second)); !slices.Equal(by, want) {
 			t.Errorf("%s, after %d s: brokers %v, want %v", when, seconds, by, want)
@@ -27,17 +27,17 @@ func TestStalledBy(t *testing.T) {
 	}
 	has(2, 0)
 	has(3, 0)
-	look("nothing is written", 0)
-	look("nothing is written", 100)
+	check("nothing is written", 0)
+	check("nothing is written", 100)
 	write(t, p, func(w Waiter) error { _, err := p.AppendLocal(records(1), nil, w); return err })
 	has(2, 1)
-	look("broker 3 lacks a record", 101)
-	look("broker 3 lacks a record", 103)
-	look("broker 3 lacks a record", 106, 3)
-	look("broker 3 lacks a record", 200, 3)
+	check("broker 3 lacks a record", 101)
+	check("broker 3 lacks a record", 103)
+	check("broker 3 lacks a record", 106, 3)
+	check("broker 3 lacks a record", 200, 3)
 	has(3, 1)
-	look("fully replicated", 201)
+	check("fully replicated", 201)
 	write(t, p, func(w Waiter) error { _, err := p.AppendLocal(records(1), nil, w); return err })
-	look("the next record is in flight", 202)
-	look("the next record is in flight", 204)
+	check("the next record is in flight", 202)
+	check("the next record is in flight", 204)
 }

@@ -32,8 +32,8 @@ type view struct {
 	byMetric immutable.Map[string, string] // topic names that contain '.' or '_', by their names in metrics
 }
 
-// sameLeader adds a topic, or replaces the one of that name.
-func (v view) sameLeader(t *Topic) view {
+// with adds a topic, or replaces the one of that name.
+func (v view) with(t *Topic) view {
 	if old := v.byName.Get(t.Name); old != nil && old.ID != t.ID {
 		v = v.without(old)
 	}
@@ -78,7 +78,7 @@ func (c *Catalog) publish(v view) {
 }
 
 // replace publishes a topic in place of any other of that name. The caller holds the catalog lock.
-func (c *Catalog) replace(t *Topic) { c.publish(c.view.Load().sameLeader(t)) }
+func (c *Catalog) replace(t *Topic) { c.publish(c.view.Load().with(t)) }
 
 // remove unpublishes a topic. The caller holds the catalog lock.
 func (c *Catalog) remove(t *Topic) { c.publish(c.view.Load().without(t)) }

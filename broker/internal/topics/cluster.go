@@ -17,7 +17,7 @@ import (
 type Cluster struct {
 	Node          int32
 	Lag           time.Duration                                    // see partition.Peers
-	ProposeISR    func(p control.Proposal, refused func())         // sends an ISR proposal to the controller
+	ProposeISR    func(p control.Proposal, failed func())          // sends an ISR proposal to the controller
 	StartFetching func(p *partition.Partition, target FetchTarget) // starts replicating a partition, or switches its leader
 	Create        func(ctx context.Context, s Spec) error          // forwards a topic creation to the controller
 	// StopFetching stops replicating a partition, and returns when no more responses will be applied. It returns false
@@ -52,11 +52,11 @@ func OpenClustered(ctx context.Context, e *engine.Engine, s *meta.Store, live *c
 	}
 	k.reconciler.replicas.free = k.reconciler.trigger
 	c.publish(view{})
-	held, err := s.Member().Hosted(ctx)
+	hosted, err := s.Member().Hosted(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := k.reconciler.replicas.dropReassigned(s.Image(), held); err != nil {
+	if err := k.reconciler.replicas.dropReassigned(s.Image(), hosted); err != nil {
 		return nil, err
 	}
 	if err := k.reconciler.apply(ctx, s.Image()); err != nil {

@@ -125,12 +125,12 @@ func TestDurabilityChangeIsRetried(t *testing.T) {
 // TestTruncationDoesNotBlockOtherTopics checks that a replica keeps its old role until its truncation is done, and that
 // other topics are created meanwhile.
 func TestTruncationDoesNotBlockOtherTopics(t *testing.T) {
-	var cut atomic.Pointer[func()]
-	var over atomic.Bool
+	var onDone atomic.Pointer[func()]
+	var done atomic.Bool
 	resigned := make(chan []control.Term, 100)
 	r := startClustered(t, disk.NewMem(), Cluster{StopFetching: func(_ *partition.Partition, free func()) bool {
-		cut.Store(&free)
-		return over.Load()
+		onDone.Store(&free)
+		return done.Load()
 	}, Resign: func(_ context.Context, all []control.Term) error {
 		resigned <- all
 		return nil
@@ -160,8 +160,8 @@ func TestTruncationDoesNotBlockOtherTopics(t *testing.T) {
 	if all := <-resigned; len(all) != 1 || all[0].Topic != a.ID || all[0].Epoch != next.Epoch {
 		t.Errorf("resigned from %v, want the truncating partition", all)
 	}
-	over.Store(true)
-	(*cut.Load())()
+	done.Store(true)
+	(*onDone.Load())()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // reached only if the test fails
 	defer cancel()
 	if err := r.Until(ctx, func() bool {

@@ -60,7 +60,7 @@ func (c *Configs) refresh(old []*Topic) error {
 		if t.Topic == o.Topic && t.Rules == o.Rules && t.options == o.options {
 			continue
 		}
-		view = view.sameLeader(t)
+		view = view.with(t)
 		changed = append(changed, t)
 	}
 	c.catalog.publish(view)

@@ -23,30 +23,30 @@ type publishBatcher struct {
 }
 
 // publish returns once the topic is visible. Errors: the disk's.
-func (x *publishBatcher) publish(u *reconciler, p *pendingTopic) error {
-	x.mu.Lock()
-	x.waiting = append(x.waiting, p)
-	x.mu.Unlock()
-	<-u.catalog.token
-	defer u.catalog.unlock()
+func (b *publishBatcher) publish(r *reconciler, p *pendingTopic) error {
+	b.mu.Lock()
+	b.waiting = append(b.waiting, p)
+	b.mu.Unlock()
+	<-r.catalog.token
+	defer r.catalog.unlock()
 	if p.published {
 		return p.err
 	}
-	x.mu.Lock()
-	all := x.waiting
-	x.waiting = nil
-	x.mu.Unlock()
-	view := *u.catalog.view.Load()
+	b.mu.Lock()
+	all := b.waiting
+	b.waiting = nil
+	b.mu.Unlock()
+	view := *r.catalog.view.Load()
 	for _, p := range all {
-		next := newTopic(u.live.View(), p.Topic, p.slots) // the settings may have changed since
+		next := newTopic(r.live.View(), p.Topic, p.slots) // the settings may have changed since
 		if p.published, p.err = true, setOptions([]*Topic{next}); p.err == nil {
-			view = view.sameLeader(next)
+			view = view.with(next)
 		}
 	}
-	u.catalog.publish(view)
+	r.catalog.publish(view)
 	for _, p := range all {
 		if p.err == nil {
-			p.notify(u.catalog, view.byName.Get(p.Name))
+			p.notify(r.catalog, view.byName.Get(p.Name))
 		}
 	}
 	return p.err

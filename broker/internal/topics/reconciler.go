@@ -135,11 +135,11 @@ func (r *reconciler) apply(ctx context.Context, i *meta.Image) error {
 		return err
 	}
 	var changed []*meta.Topic
-	held, err := r.store.Member().Hosted(ctx)
+	hosted, err := r.store.Member().Hosted(ctx)
 	if err != nil {
 		return err
 	}
-	hold := map[meta.UUID]string{}
+	newlyHosted := map[meta.UUID]string{}
 	for id := range changedOr(i.ByID.Keys(), before, i) {
 		t := i.ByID.Get(id)
 		if t == nil {
@@ -149,12 +149,12 @@ func (r *reconciler) apply(ctx context.Context, i *meta.Image) error {
 			continue
 		}
 		changed = append(changed, t)
-		if _, there := held.Lookup(t.ID); !there && r.replicas.hosts(t) {
-			hold[t.ID] = t.Name
+		if _, ok := hosted.Lookup(t.ID); !ok && r.replicas.hosts(t) {
+			newlyHosted[t.ID] = t.Name
 		}
 	}
 	// before any log is created, because a log's name does not identify its topic ID
-	if err := r.store.Member().AddHosted(ctx, hold); err != nil {
+	if err := r.store.Member().AddHosted(ctx, newlyHosted); err != nil {
 		return err
 	}
 	if err := forEach(len(changed), maxParallel, func(n int) error { return r.applyTopic(changed[n]) }); err != nil {
@@ -197,32 +197,32 @@ func (r *reconciler) deleteTopics(ctx context.Context, before, i *meta.Image) er
 	if err := r.unpublishDeleted(ctx, before, i); err != nil {
 		return err
 	}
-	held, err := r.store.Member().Hosted(ctx)
+	hosted, err := r.store.Member().Hosted(ctx)
 	if err != nil {
 		return err
 	}
-	var gone []meta.UUID
+	var deleted []meta.UUID
 	names := map[string]bool{}
-	for id := range changedOr(held.Keys(), before, i) {
-		if name, there := held.Lookup(id); there && i.ByID.Get(id) == nil {
-			gone, names[name] = append(gone, id), true
+	for id := range changedOr(hosted.Keys(), before, i) {
+		if name, ok := hosted.Lookup(id); ok && i.ByID.Get(id) == nil {
+			deleted, names[name] = append(deleted, id), true
 		}
 	}
-	if len(gone) == 0 {
+	if len(deleted) == 0 {
 		return nil
 	}
 	if before == nil { // their partition counts are unknown
 		err = dropMatching(r.engine, func(topic string, _ int) bool { return names[topic] })
 	} else {
-		err = forEach(len(gone), maxParallel, func(n int) error {
-			t := before.ByID.Get(gone[n])
+		err = forEach(len(deleted), maxParallel, func(n int) error {
+			t := before.ByID.Get(deleted[n])
 			return dropLogs(r.engine, t.Name, 0, t.Partitions)
 		})
 	}
 	if err != nil {
 		return err
 	}
-	return r.store.Member().RemoveHosted(ctx, gone...)
+	return r.store.Member().RemoveHosted(ctx, deleted...)
 }
 
 // unpublishDeleted removes deleted topics from the view and closes their partitions.
@@ -232,18 +232,18 @@ func (r *reconciler) unpublishDeleted(ctx context.Context, before, i *meta.Image
 	}
 	defer r.catalog.unlock()
 	view := *r.catalog.view.Load()
-	var gone []*Topic
+	var deleted []*Topic
 	for id := range changedOr(view.byID.Keys(), before, i) {
 		if t := view.byID.Get(id); t != nil && i.ByID.Get(id) == nil {
 			view = view.without(t)
-			gone = append(gone, t)
+			deleted = append(deleted, t)
 		}
 	}
-	if len(gone) == 0 {
+	if len(deleted) == 0 {
 		return nil
 	}
 	r.catalog.publish(view)
-	for _, t := range gone {
+	for _, t := range deleted {
 		for _, s := range t.slots {
 			if s.p != nil {
 				r.replicas.StopFetching(s.p, nil)

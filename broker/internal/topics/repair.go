@@ -40,8 +40,8 @@ func (r *reconciler) runRepair() {
 
 // reportUnhealthy asks the controller to move on without this broker's unhealthy replicas. stuck holds those that
 // lacked a resource at the previous check; a replica is reported only at the second, because most shortages are brief.
-func (r *reconciler) reportUnhealthy(stuck map[control.Term]bool) (now map[control.Term]bool) {
-	corrupt, offline, now := r.unhealthy()
+func (r *reconciler) reportUnhealthy(stuck map[control.Term]bool) (stuckNow map[control.Term]bool) {
+	corrupt, offline, stuckNow := r.unhealthy()
 	if len(corrupt) > 0 {
 		if err := r.replicas.LeaveISR(r.ctx, corrupt); err != nil && r.ctx.Err() == nil {
 			r.log.Warn("cannot leave the ISR to rebuild corrupt replicas; retrying", "partitions", len(corrupt), "err", err)
@@ -53,7 +53,7 @@ func (r *reconciler) reportUnhealthy(stuck map[control.Term]bool) (now map[contr
 		}
 	}
 	var stillStuck []control.Term
-	for at := range now {
+	for at := range stuckNow {
 		if stuck[at] {
 			stillStuck = append(stillStuck, at)
 		}
@@ -63,7 +63,7 @@ func (r *reconciler) reportUnhealthy(stuck map[control.Term]bool) (now map[contr
 			r.log.Warn("cannot resign from partitions that are not open yet, so their clients wait; retrying", "partitions", len(stillStuck), "err", err)
 		}
 	}
-	return now
+	return stuckNow
 }
 
 // unhealthy returns the corrupt replicas that could be rebuilt, the corrupt ones that this broker should lead but

@@ -104,11 +104,11 @@ func (r *replicaManager) mustRebuild(t *Topic, p *partition.Partition, to meta.R
 }
 
 // dropReassigned deletes the logs of partitions that were reassigned while this broker was down, or just before it
-// stopped. held has the topics of which it had replicas then. No log may be open.
-func (r *replicaManager) dropReassigned(i *meta.Image, held immutable.Map[meta.UUID, string]) error {
+// stopped. hosted has the topics of which it had replicas then. No log may be open.
+func (r *replicaManager) dropReassigned(i *meta.Image, hosted immutable.Map[meta.UUID, string]) error {
 	return dropMatching(r.engine, func(topic string, n int) bool {
 		t := i.Topics.Get(topic)
-		gone := t != nil && held.Get(t.ID) != "" && n < len(t.Replicas) && !slices.Contains(t.Replicas[n].Brokers, r.Node)
+		gone := t != nil && hosted.Get(t.ID) != "" && n < len(t.Replicas) && !slices.Contains(t.Replicas[n].Brokers, r.Node)
 		if gone {
 			r.log.Info("deleting stale replica: the partition was reassigned", "partition", logName(topic, n), "brokers", t.Replicas[n].Brokers)
 		}

@@ -51,7 +51,7 @@ func (b *standaloneBackend) load(ctx context.Context) error {
 	}
 	var v view
 	for _, t := range opened {
-		v = v.sameLeader(t)
+		v = v.with(t)
 	}
 	b.catalog.publish(v)
 	return nil

@@ -17,7 +17,7 @@ func TestTransferDuringCreationAndDeletion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	shown, gone := view{}.sameLeader(topic), view{}
+	shown, gone := view{}.with(topic), view{}
 	var over atomic.Bool
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -53,8 +53,8 @@ func TestWritable(t *testing.T) {
 	}
 	offline := *topic
 	offline.slots = []slot{{err: engine.ErrCorrupt}}
-	if r.publish(view{}.sameLeader(&offline)); r.Writable(at) {
+	if r.publish(view{}.with(&offline)); r.Writable(at) {
 		t.Error("an offline replica is writable")
 	}
-	r.publish(view{}.sameLeader(topic)) // so that the cleanup closes it
+	r.publish(view{}.with(topic)) // so that the cleanup closes it
 }
