@@ -11,13 +11,13 @@ import (
 type Follower struct{ *Partition }
 
 // Position returns the fetch position to report to the leader.
-func (c Follower) Position() Position {
-	return c.Role().Position(c.log)
+func (f Follower) Position() Position {
+	return f.Role().Position(f.log)
 }
 
 // checkEpoch returns ErrNotLeader unless this replica is a follower in the given leader epoch.
-func (c Follower) checkEpoch(epoch batch.Epoch) error {
-	if r := c.Role(); r.Epoch != epoch || r.Leads() {
+func (f Follower) checkEpoch(epoch batch.Epoch) error {
+	if r := f.Role(); r.Epoch != epoch || r.Leads() {
 		return fmt.Errorf("%w: the response is from leader epoch %d, the current epoch is %d", ErrNotLeader, epoch, r.Epoch)
 	}
 	return nil
@@ -25,36 +25,36 @@ func (c Follower) checkEpoch(epoch batch.Epoch) error {
 
 // InitialSync reports whether this replica started empty and has not joined the ISR since, and whether it started under
 // the current leader.
-func (c Follower) InitialSync() (syncing, sameLeader bool) {
-	return engine.ReplicaOf(c.log).Half(c.Epoch())
+func (f Follower) InitialSync() (syncing, sameLeader bool) {
+	return engine.ReplicaOf(f.log).Half(f.Epoch())
 }
 
 // Blank reports whether this replica is empty and must call BeginInitialSync before it appends; otherwise Receive calls
 // it. A replica in the ISR is never blank, because it lacks nothing.
-func (c Follower) Blank() bool {
-	r := c.Role()
-	return !r.inSync(r.Self) && engine.ReplicaOf(c.log).Begins(r.Epoch)
+func (f Follower) Blank() bool {
+	r := f.Role()
+	return !r.inSync(r.Self) && engine.ReplicaOf(f.log).Begins(r.Epoch)
 }
 
 // BeginInitialSync persists the leader epoch in which this replica starts its initial sync. It waits for a checkpoint.
 // Errors: ErrNotLeader, those of the engine.
-func (c Follower) BeginInitialSync(epoch batch.Epoch) error {
-	if err := c.checkEpoch(epoch); err != nil {
+func (f Follower) BeginInitialSync(epoch batch.Epoch) error {
+	if err := f.checkEpoch(epoch); err != nil {
 		return err
 	}
-	return engine.ReplicaOf(c.log).Begin(epoch)
+	return engine.ReplicaOf(f.log).Begin(epoch)
 }
 
 // StartsWithin reports whether this log is empty and starts, like the leader's, inside the first of the batches.
 // Receive then restarts the log at that batch's base offset, and waits for a checkpoint.
-func (c Follower) StartsWithin(batches []byte) bool {
+func (f Follower) StartsWithin(batches []byte) bool {
 	b, err := batch.First(batches)
-	return err == nil && c.startsWithin(b)
+	return err == nil && f.startsWithin(b)
 }
 
-func (c Follower) startsWithin(b batch.Batch) bool {
-	here := c.log.EndOffset()
-	return b.BaseOffset() < here && b.NextOffset() > here && c.log.StartOffset() == here
+func (f Follower) startsWithin(b batch.Batch) bool {
+	here := f.log.EndOffset()
+	return b.BaseOffset() < here && b.NextOffset() > here && f.log.StartOffset() == here
 }
 
 // Buffer is reference-counted memory that holds received batches.
@@ -66,11 +66,11 @@ type Buffer interface {
 // Receive verifies and appends batches that the leader sent in the given epoch. The engine borrows their memory, with
 // one reference to buf for each batch. If buf is nil, the caller must never modify batches.
 // Errors: ErrNotLeader, engine.ErrCorrupt, those of engine.Replica.Receive.
-func (c Follower) Receive(epoch batch.Epoch, batches []byte, buf Buffer) error {
-	if err := c.checkEpoch(epoch); err != nil {
+func (f Follower) Receive(epoch batch.Epoch, batches []byte, buf Buffer) error {
+	if err := f.checkEpoch(epoch); err != nil {
 		return err
 	}
-	defer c.reportEnd()
+	defer f.reportEnd()
 	for len(batches) > 0 {
 		b, err := batch.First(batches)
 		if err == nil {
@@ -85,20 +85,20 @@ func (c Follower) Receive(epoch batch.Epoch, batches []byte, buf Buffer) error {
 		if b.LeaderEpoch() > epoch {
 			return fmt.Errorf("%w: the leader of epoch %d sent records of epoch %d", ErrNotLeader, epoch, b.LeaderEpoch())
 		}
-		if b.NextOffset() <= c.log.EndOffset() {
+		if b.NextOffset() <= f.log.EndOffset() {
 			continue // a read starts with the whole batch that contains its offset
 		}
-		if c.startsWithin(b) {
-			if err := c.Restart(epoch, b.BaseOffset(), engine.ReplicaOf(c.log).ProducerSnapshot(b.BaseOffset())); err != nil {
+		if f.startsWithin(b) {
+			if err := f.Restart(epoch, b.BaseOffset(), engine.ReplicaOf(f.log).ProducerSnapshot(b.BaseOffset())); err != nil {
 				return err
 			}
 		}
-		if c.Blank() {
-			if err := c.BeginInitialSync(epoch); err != nil {
+		if f.Blank() {
+			if err := f.BeginInitialSync(epoch); err != nil {
 				return err
 			}
 		}
-		if err := c.appendBorrowed(b, buf); err != nil {
+		if err := f.appendBorrowed(b, buf); err != nil {
 			return err
 		}
 	}
@@ -106,12 +106,12 @@ func (c Follower) Receive(epoch batch.Epoch, batches []byte, buf Buffer) error {
 }
 
 // appendBorrowed appends one batch without copying it.
-func (c Follower) appendBorrowed(b batch.Batch, buf Buffer) error {
+func (f Follower) appendBorrowed(b batch.Batch, buf Buffer) error {
 	if buf == nil {
-		return engine.ReplicaOf(c.log).Receive(b, nil)
+		return engine.ReplicaOf(f.log).Receive(b, nil)
 	}
 	buf.Retain()
-	err := engine.ReplicaOf(c.log).Receive(b, buf)
+	err := engine.ReplicaOf(f.log).Receive(b, buf)
 	if err != nil {
 		buf.Release()
 	}
@@ -119,61 +119,61 @@ func (c Follower) appendBorrowed(b batch.Batch, buf Buffer) error {
 }
 
 // reportEnd reports the log end offset to the core.
-func (c Follower) reportEnd() {
-	end := c.log.EndOffset()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.core.Step(Appended{end})
+func (f Follower) reportEnd() {
+	end := f.log.EndOffset()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.core.Step(Appended{end})
 }
 
 // UpdateHighWatermark records the leader's high watermark.
-func (c Follower) UpdateHighWatermark(epoch batch.Epoch, high batch.Offset) {
-	if c.checkEpoch(epoch) == nil {
-		c.step(LeaderCommitted{high}, nil)
+func (f Follower) UpdateHighWatermark(epoch batch.Epoch, high batch.Offset) {
+	if f.checkEpoch(epoch) == nil {
+		f.step(LeaderCommitted{high}, nil)
 	}
 }
 
 // UpdateLogStart advances the log start offset to the leader's, provided that this replica has flushed that far.
-func (c Follower) UpdateLogStart(epoch batch.Epoch, at batch.Offset) {
-	if at > c.log.StartOffset() && at <= c.log.FlushedEnd() && c.checkEpoch(epoch) == nil {
-		_ = engine.ReplicaOf(c.log).Trim(at) // the next fetch response retries
+func (f Follower) UpdateLogStart(epoch batch.Epoch, at batch.Offset) {
+	if at > f.log.StartOffset() && at <= f.log.FlushedEnd() && f.checkEpoch(epoch) == nil {
+		_ = engine.ReplicaOf(f.log).Trim(at) // the next fetch response retries
 	}
 }
 
 // Truncate removes the records after the point where this log diverges from the leader's.
-func (c Follower) Truncate(epoch batch.Epoch, d Diverged) error {
-	if err := c.checkEpoch(epoch); err != nil {
+func (f Follower) Truncate(epoch batch.Epoch, d Diverged) error {
+	if err := f.checkEpoch(epoch); err != nil {
 		return err
 	}
-	if err := c.log.Cut(d.TruncationOffset(c.log)); err != nil {
+	if err := f.log.Cut(d.TruncationOffset(f.log)); err != nil {
 		return err
 	}
-	c.step(Truncated{c.log.EndOffset()}, nil)
+	f.step(Truncated{f.log.EndOffset()}, nil)
 	return nil
 }
 
 // Restart empties the log and restarts it at the leader's log start offset, because its records are all older or have
 // diverged. producers is the leader's producer state below that offset (engine.Replica.ProducerSnapshot), or nil if
 // unknown.
-func (c Follower) Restart(epoch batch.Epoch, at batch.Offset, producers []byte) error {
-	if err := c.checkEpoch(epoch); err != nil {
+func (f Follower) Restart(epoch batch.Epoch, at batch.Offset, producers []byte) error {
+	if err := f.checkEpoch(epoch); err != nil {
 		return err
 	}
-	if err := engine.ReplicaOf(c.log).RestartWith(at, producers); err != nil {
+	if err := engine.ReplicaOf(f.log).RestartWith(at, producers); err != nil {
 		return err
 	}
-	c.step(Restarted{at}, nil)
+	f.step(Restarted{at}, nil)
 	return nil
 }
 
 // AwaitFlush registers r to be woken when the log is flushed up to end. It returns false if there is nothing to wait
 // for.
-func (c Follower) AwaitFlush(r *Reader, end batch.Offset) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.err != nil || c.core.flushed >= end {
+func (f Follower) AwaitFlush(r *Reader, end batch.Offset) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.err != nil || f.core.flushed >= end {
 		return false
 	}
-	c.waiters.followers[r] = end - 1
+	f.waiters.followers[r] = end - 1
 	return true
 }

@@ -22,19 +22,19 @@ func (l Leader) Leadership() (t Leadership, ok bool) {
 }
 
 // Epoch returns the leader epoch of this leadership.
-func (t Leadership) Epoch() batch.Epoch { return t.epoch }
+func (l Leadership) Epoch() batch.Epoch { return l.epoch }
 
 // Ended reports whether this broker no longer leads in this epoch.
-func (t Leadership) Ended() bool {
-	r := t.Role()
-	return r.Epoch != t.epoch || !r.Leads()
+func (l Leadership) Ended() bool {
+	r := l.Role()
+	return r.Epoch != l.epoch || !r.Leads()
 }
 
 // AwaitEnd blocks until the leadership ends, the partition fails or closes, or ctx ends.
-func (t Leadership) AwaitEnd(ctx context.Context) {
+func (l Leadership) AwaitEnd(ctx context.Context) {
 	r := NewReader()
-	defer t.CancelAwait(r)
-	for t.Await(r, RoleChangeOnly) && !t.Ended() {
+	defer l.CancelAwait(r)
+	for l.Await(r, RoleChangeOnly) && !l.Ended() {
 		select {
 		case <-r.C: // the role changed
 		case <-ctx.Done():
@@ -44,40 +44,40 @@ func (t Leadership) AwaitEnd(ctx context.Context) {
 }
 
 // Append is Partition.Append, but returns ErrNotLeader once the leadership has ended.
-func (t Leadership) Append(b batch.Batch, own engine.Owner, w Waiter) (engine.Appended, error) {
-	r := t.Role()
-	if r.Epoch != t.epoch {
+func (l Leadership) Append(b batch.Batch, own engine.Owner, w Waiter) (engine.Appended, error) {
+	r := l.Role()
+	if r.Epoch != l.epoch {
 		return engine.Appended{}, ErrNotLeader
 	}
-	return t.append(r, b, own, w, true)
+	return l.append(r, b, own, w, true)
 }
 
 // Settle waits until the high watermark covers every record that was ever acknowledged. Errors: ErrNotLeader if the
 // leadership ends first, the context's.
-func (t Leadership) Settle(ctx context.Context) error {
+func (l Leadership) Settle(ctx context.Context) error {
 	f := NewFuture()
-	t.mu.Lock()
+	l.mu.Lock()
 	switch {
-	case t.err != nil:
-		f.Done(t.err)
-	case t.core.role.Epoch != t.epoch || !t.core.role.Leads():
+	case l.err != nil:
+		f.Done(l.err)
+	case l.core.role.Epoch != l.epoch || !l.core.role.Leads():
 		f.Done(ErrNotLeader)
-	case t.core.Settled():
+	case l.core.Settled():
 		f.Done(nil)
 	default:
-		t.waiters.committed.add(pendingAppend{t.core.start, f})
+		l.waiters.committed.add(pendingAppend{l.core.start, f})
 	}
-	t.mu.Unlock()
+	l.mu.Unlock()
 	return f.Wait(ctx)
 }
 
 // AwaitReadable is Settle that also returns if the partition is below min ISR (Core.Readable). Replay may then give
 // records that were never acknowledged, and that a later leader may lack.
-func (t Leadership) AwaitReadable(ctx context.Context) error {
+func (l Leadership) AwaitReadable(ctx context.Context) error {
 	r := NewReader()
-	defer t.CancelAwait(r)
+	defer l.CancelAwait(r)
 	for {
-		if readable, err := t.readable(r); readable || err != nil {
+		if readable, err := l.readable(r); readable || err != nil {
 			return err
 		}
 		select {
@@ -89,25 +89,25 @@ func (t Leadership) AwaitReadable(ctx context.Context) error {
 }
 
 // readable is Core.Readable. If that is false, the next commit, flush or role wakes r.
-func (t Leadership) readable(r *Reader) (bool, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (l Leadership) readable(r *Reader) (bool, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	switch {
-	case t.err != nil:
-		return false, t.err
-	case t.core.role.Epoch != t.epoch || !t.core.role.Leads():
+	case l.err != nil:
+		return false, l.err
+	case l.core.role.Epoch != l.epoch || !l.core.role.Leads():
 		return false, ErrNotLeader
-	case t.core.Readable():
+	case l.core.Readable():
 		return true, nil
 	}
-	t.waiters.readers[r], t.waiters.followers[r] = t.core.high, t.core.flushed
+	l.waiters.readers[r], l.waiters.followers[r] = l.core.high, l.core.flushed
 	return false, nil
 }
 
 // Replay is Partition.Replay up to Core.ReplayEnd. Call it after Settle or AwaitReadable.
-func (t Leadership) Replay(f func(batch.Batch) error) error {
-	t.mu.Lock()
-	end := t.core.ReplayEnd()
-	t.mu.Unlock()
-	return t.replay(end, f)
+func (l Leadership) Replay(f func(batch.Batch) error) error {
+	l.mu.Lock()
+	end := l.core.ReplayEnd()
+	l.mu.Unlock()
+	return l.replay(end, f)
 }

@@ -47,46 +47,46 @@ func (l Leader) StartVerification(id batch.ProducerID, epoch batch.ProducerEpoch
 
 // Ongoing reports that the producer already has an open transaction here in its epoch, so that it needs no
 // verification.
-func (l *VerificationGuard) Ongoing() bool { return l.ongoing }
+func (g *VerificationGuard) Ongoing() bool { return g.ongoing }
 
 // Do calls append with markers locked out. append must write to a Leadership obtained before the guard. Errors: those
 // of append, or ErrTxnEnded without calling it.
-func (l *VerificationGuard) Do(append func() error) error {
-	x := &l.p.verifications
+func (g *VerificationGuard) Do(append func() error) error {
+	x := &g.p.verifications
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if l.ended {
+	if g.ended {
 		return ErrTxnEnded
 	}
 	return append()
 }
 
 // Append is Partition.Append if all is set, otherwise AppendLocal. Errors: theirs, and ErrTxnEnded.
-func (l *VerificationGuard) Append(b batch.Batch, own engine.Owner, w Waiter, all bool) (at engine.Appended, err error) {
-	err = l.Do(func() (err error) {
-		r := l.p.Role()
-		if r.Leads() && r.Epoch != l.leaderEpoch {
+func (g *VerificationGuard) Append(b batch.Batch, own engine.Owner, w Waiter, all bool) (at engine.Appended, err error) {
+	err = g.Do(func() (err error) {
+		r := g.p.Role()
+		if r.Leads() && r.Epoch != g.leaderEpoch {
 			return ErrTxnEnded
 		}
-		at, err = l.p.append(r, b, own, w, all)
+		at, err = g.p.append(r, b, own, w, all)
 		return err
 	})
 	return at, err
 }
 
 // Release unregisters the guard.
-func (l *VerificationGuard) Release() {
-	x := &l.p.verifications
+func (g *VerificationGuard) Release() {
+	x := &g.p.verifications
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	rest := x.guards[l.id][:0]
-	for _, other := range x.guards[l.id] {
-		if other != l {
+	rest := x.guards[g.id][:0]
+	for _, other := range x.guards[g.id] {
+		if other != g {
 			rest = append(rest, other)
 		}
 	}
-	if x.guards[l.id] = rest; len(rest) == 0 {
-		delete(x.guards, l.id)
+	if x.guards[g.id] = rest; len(rest) == 0 {
+		delete(x.guards, g.id)
 	}
 }
 
