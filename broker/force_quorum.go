@@ -53,7 +53,7 @@ func ForceNewQuorum(ctx context.Context, dir string) (stale []StalePartition, er
 		node = b.ID
 	}
 	rules := control.Rules{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }}
-	if i, err = i.With(index, rules.Survive(i, node)...); err != nil {
+	if i, err = i.With(index, rules.ForceQuorum(i, node)...); err != nil {
 		return nil, err
 	}
 	return stalePartitions(i, node), m.Restore(index, i.State(), parts)

@@ -98,7 +98,7 @@ func (w *world) forget() {
 	w.after(w.limits.session+time.Second, nil, func() {
 		if p := w.controller(); p != nil {
 			p.command(func(i *meta.Image) ([]meta.Change, error) {
-				gone, err := w.rules().Forget(i, n.id, want)
+				gone, err := w.rules().Unregister(i, n.id, want)
 				w.say("somebody has broker %d forgotten: %v", n.id, err)
 				return gone, err
 			})

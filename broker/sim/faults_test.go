@@ -271,7 +271,7 @@ func (w *world) move() {
 			return nil, nil
 		}
 		w.say("somebody moves %d to %v", n, to)
-		return w.rules().Move(i, t, n, to)
+		return w.rules().Reassign(i, t, n, to)
 	})
 }
 

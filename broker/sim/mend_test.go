@@ -36,12 +36,12 @@ func (p *process) mend() {
 	for _, at := range p.partitions() {
 		r := p.replicas[at]
 		term := control.Term{Partition: at, Epoch: r.role.Epoch}
-		if !r.log.damaged || !p.w.rules().Spares(i, p.n.id, term) {
+		if !r.log.damaged || !p.w.rules().CanSpare(i, p.n.id, term) {
 			continue
 		}
 		giveUp := func(term control.Term) {
 			p.ask(5*time.Second, func(i *meta.Image) ([]meta.Change, error) {
-				return p.w.rules().Surrender(i, p.n.id, b.Epoch, []control.Term{term})
+				return p.w.rules().LeaveISR(i, p.n.id, b.Epoch, []control.Term{term})
 			}, func(error) {})
 		}
 		now := i.ByID.Get(at.Topic).Replicas[at.Index]
@@ -67,10 +67,10 @@ func (p *process) mendShut(i *meta.Image, b *meta.Broker) {
 		}
 		now := t.Replicas[index]
 		all := []control.Term{{Partition: at, Epoch: now.Epoch}}
-		give := p.w.rules().Surrender
+		give := p.w.rules().LeaveISR
 		if now.Leader == p.n.id {
-			give = p.w.rules().Shut
-		} else if !p.w.rules().Spares(i, p.n.id, all[0]) {
+			give = p.w.rules().ReportOffline
+		} else if !p.w.rules().CanSpare(i, p.n.id, all[0]) {
 			continue
 		}
 		p.ask(5*time.Second, func(i *meta.Image) ([]meta.Change, error) { return give(i, p.n.id, b.Epoch, all) }, func(error) {})
@@ -84,7 +84,7 @@ func (w *world) repair() {
 		for _, b := range append(slices.Clone(now.ISR), now.Eligible...) {
 			n := w.nodes[b-1]
 			l := n.logs[logName("t", at.Index)]
-			if n.p != nil && n.p.replicas[at] == nil && l != nil && l.shut && !w.rules().Spares(w.newest, b, control.Term{Partition: at, Epoch: now.Epoch}) {
+			if n.p != nil && n.p.replicas[at] == nil && l != nil && l.shut && !w.rules().CanSpare(w.newest, b, control.Term{Partition: at, Epoch: now.Epoch}) {
 				n.p.stop("somebody repairs its logs")
 				l.shut = false
 				n.start()

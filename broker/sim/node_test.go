@@ -245,7 +245,7 @@ func (p *process) sendRaft(to quorum.Member, message []byte) {
 				return
 			}
 			c.send(func() {
-				q.alive.Overheard(p.n.id, q.core.State().Leader == p.self, w.time())
+				q.alive.Observe(p.n.id, q.core.State().Leader == p.self, w.time())
 				if q.core.State().Leads && quorum.Answers(message) {
 					q.alive.Heard(p.n.id, w.time())
 				}
@@ -327,8 +327,8 @@ func (p *process) reign() {
 		p.core.Change(voters, e.Learners(voters))
 		p.work()
 	}
-	if len(w.rules().Tidy(i)) > 0 {
-		p.command(func(i *meta.Image) ([]meta.Change, error) { return w.rules().Tidy(i), nil })
+	if len(w.rules().Reconcile(i)) > 0 {
+		p.command(func(i *meta.Image) ([]meta.Change, error) { return w.rules().Reconcile(i), nil })
 	}
 	if w.with == changes && i != p.widened {
 		p.widened = i
@@ -338,11 +338,11 @@ func (p *process) reign() {
 		return
 	}
 	p.handed = w.now
-	p.handOver(i, w.rules().Due(i, 10))
+	p.handOver(i, w.rules().AwaitingTransfer(i, 10))
 	p.handOver(i, w.rules().Unwritable(i, 10))
 	if w.now-p.balanced > 5*time.Second {
 		p.balanced = w.now
-		p.handOver(i, w.rules().Astray(i, 10))
+		p.handOver(i, w.rules().Imbalanced(i, 10))
 	}
 }
 
@@ -481,7 +481,7 @@ func (p *process) register() {
 	}, func(err error) {
 		p.telling = false
 		switch {
-		case errors.Is(err, control.ErrTwice): // an older life, with another disk, is not missed yet
+		case errors.Is(err, control.ErrDuplicateBroker): // an older life, with another disk, is not missed yet
 			p.telling = true
 			p.w.after(50*time.Millisecond, p, p.register)
 		case errors.Is(err, errTimeout):

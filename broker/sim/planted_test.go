@@ -19,7 +19,7 @@ const (
 	brokers   = "broker/internal/control/brokers.go"
 	replicas  = "broker/internal/control/partitions.go"
 	exhausted = "broker/internal/control/exhausted.go"
-	moves     = "broker/internal/control/move.go"
+	moves     = "broker/internal/control/reassign.go"
 	follower  = "broker/sim/copy_test.go"
 	following = "broker/sim/replica_test.go"
 	begins    = "broker/sim/coordinator_test.go"
@@ -32,7 +32,7 @@ type bug struct {
 }
 
 var restartKeepsEpoch = []edit{{brokers,
-	"b.Fenced, b.ShuttingDown = true, false\n\tc := r.on(i)\n\talone := c.alive\n\tc.alive = func(id int32) bool { return id != b.ID && alone(id) }",
+	"b.Fenced, b.ShuttingDown = true, false\n\tc := r.on(i)\n\twasAlive := c.alive\n\tc.alive = func(id int32) bool { return id != b.ID && wasAlive(id) }",
 	"b.Fenced, b.ShuttingDown = old == nil, false\n\tc := r.on(i)",
 }}
 
@@ -56,13 +56,13 @@ var planted = []bug{
 	{"the controller takes proposals for older versions", []edit{{"broker/internal/control/alter.go", " || at.PartitionEpoch != p.Version:", ":"}}},
 	{"who lost a replica and got it back is taken to have it", []edit{{replicas, " || len(minus(old.Brokers, r.Brokers)) > 0", ""}}},
 	{"a broker that lost its disk is still in sync", []edit{{brokers, "lost := old != nil && old.Directory != b.Directory", "lost := false"}}},
-	{"a lost disk does not end what was proposed before (KIP-903)", []edit{{brokers, "		at.PartitionEpoch++ // what", "		// what"}}},
+	{"a lost disk does not end what was proposed before (KIP-903)", []edit{{brokers, "		at.PartitionEpoch++ // invalidates", "		// invalidates"}}},
 	{"an append counts for whoever leads by now (KAFKA-20634)", []edit{{core, "	case epoch != c.role.Epoch || !c.role.Leads():\n		return false, true\n", ""}}},
 	{"who follows says where its disk ends while more is on its way there", []edit{{follower, "	s.soak()\n	due", "	due"}}},
 	{"answers of an older epoch count (KAFKA-13266)", []edit{{follower, " || in.epoch != r.role.Epoch", ""}}},
 	{"a leader does not count its own disk", []edit{{core, "	end := c.flushed\n", "	end := c.end\n"}}},
 	{"a leader that was to hand over goes on as if nobody could decide on that any more (KAFKA-20554)", []edit{{core, "return c.role.PartitionEpoch >= c.transferUntil", "return true"}}},
-	{"others lead by what a leader has said before it went on", []edit{{"broker/internal/control/move.go", "(p.Until == 0 || at.PartitionEpoch < p.Until)", "true"}}},
+	{"others lead by what a leader has said before it went on", []edit{{"broker/internal/control/reassign.go", "(p.Until == 0 || at.PartitionEpoch < p.Until)", "true"}}},
 	{"an answer counts to what was asked before more came", []edit{{position, "return end <= start || end == log.StartOffset()", "return end >= 0"}}},
 	{"a follower goes on to ask the leader that it had", []edit{{"broker/internal/partition/role.go", "r.Epoch != old.Epoch || r.Leader != old.Leader", "r.Follows() != old.Follows()"}}},
 	{"two disks vote as one member", []edit{{"broker/internal/peer/target.go", "binary.BigEndian.Uint64(directory[:])>>1 | 1", "binary.BigEndian.Uint64(directory[:])>>60 | 1"}}},
@@ -87,12 +87,12 @@ var plantedDeals = []bug{
 
 // plantedDamage are bugs that only damaged copies, and full disks, can show.
 var plantedDamage = []bug{
-	{"a damaged copy goes that nobody can spare", []edit{{"broker/internal/control/surrender.go", "len(others) >= max(min(r.MinISR(t), remaining), 1)", "len(others) >= 0*remaining"}}},
+	{"a damaged copy goes that nobody can spare", []edit{{"broker/internal/control/replicas.go", "len(others) >= max(min(r.MinISR(t), remaining), 1)", "len(others) >= 0*remaining"}}},
 	{"who has no room is not waited for before the controller has taken him out", []edit{{core,
 		"case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):", "case f != nil && f.full || !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
 	}}},
-	{"a copy that nobody can open is kept for ever", []edit{{"broker/sim/mend_test.go", "!p.w.rules().Spares(i, p.n.id, all[0])", "true"}}},
-	{"a copy is given up in the same epoch", []edit{{"broker/internal/control/surrender.go", "		at.Epoch++\n", ""}}},
+	{"a copy that nobody can open is kept for ever", []edit{{"broker/sim/mend_test.go", "!p.w.rules().CanSpare(i, p.n.id, all[0])", "true"}}},
+	{"a copy is given up in the same epoch", []edit{{"broker/internal/control/replicas.go", "		at.Epoch++\n", ""}}},
 }
 
 // plantedChanges are bugs that show when people change the cluster.
@@ -107,7 +107,7 @@ var plantedChanges = []bug{
 
 // plantedSurvival are bugs that show when one broker decides alone, and the others come back.
 var plantedSurvival = []bug{
-	{"who decides alone gives epochs that the others may have given", []edit{{"broker/internal/control/survive.go", "lostEpochs      = 1_000_000\n", "lostEpochs      = 1\n"}}},
+	{"who decides alone gives epochs that the others may have given", []edit{{"broker/internal/control/force.go", "lostEpochs      = 1_000_000\n", "lostEpochs      = 1\n"}}},
 	{"those that were given up elect a leader", []edit{{"broker/internal/quorum/era.go", "return e.heard > EraOf(e.newest)", "return false"}}},
 }
 

@@ -140,7 +140,7 @@ func (p *process) place(t *meta.Topic, at control.Partition, r meta.Replicas) {
 		return
 	}
 	role := partition.Role{
-		Self: p.n.id, Leader: r.Leader, Epoch: r.Epoch, PartitionEpoch: r.PartitionEpoch, Replicas: r.Brokers, ISR: r.ISR, MinISR: control.Least(r, p.w.limits.minISR),
+		Self: p.n.id, Leader: r.Leader, Epoch: r.Epoch, PartitionEpoch: r.PartitionEpoch, Replicas: r.Brokers, ISR: r.ISR, MinISR: control.EffectiveMinISR(r, p.w.limits.minISR),
 	}
 	moved := was == nil || role.LeaderChanged(&was.role)
 	if was == nil {

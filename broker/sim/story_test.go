@@ -173,5 +173,5 @@ func (s *story) move(to ...*node) {
 	for _, n := range to {
 		ids = append(ids, n.id)
 	}
-	s.command(func(i *meta.Image) ([]meta.Change, error) { return s.rules().Move(i, i.ByID.Get(s.topic), 0, ids) })
+	s.command(func(i *meta.Image) ([]meta.Change, error) { return s.rules().Reassign(i, i.ByID.Get(s.topic), 0, ids) })
 }

@@ -88,7 +88,7 @@ func (n *node) decideAlone() *meta.Image {
 		fail(err)
 	}
 	rules := control.Rules{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }}
-	i, err := store.Image().With(index, rules.Survive(store.Image(), n.id)...)
+	i, err := store.Image().With(index, rules.ForceQuorum(store.Image(), n.id)...)
 	if err == nil {
 		err = m.Restore(index, i.State(), parts)
 	}

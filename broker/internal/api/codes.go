@@ -54,7 +54,7 @@ var codes = []struct {
 	{errUnsettled, wire.CodeOffsetNotAvailable},
 	{control.ErrFactor, wire.CodeInvalidReplicationFactor},
 	{control.ErrAssignment, wire.CodeInvalidReplicaAssignment},
-	{control.ErrNoMove, wire.CodeNoReassignmentInProgress},
+	{control.ErrNoReassignment, wire.CodeNoReassignmentInProgress},
 	{control.ErrNoElection, wire.CodeElectionNotNeeded},
 	{control.ErrNoPreferred, wire.CodePreferredLeaderNotAvailable},
 	{control.ErrNoLeader, wire.CodeEligibleLeadersNotAvailable},

@@ -15,7 +15,7 @@ func TestSwappedAddresses(t *testing.T) {
 	t.Parallel()
 	nodes := newNodes(t, 3)
 	for _, n := range nodes {
-		n.tune = hurried
+		n.tune = shortTimeouts
 	}
 	startAll(nodes...)
 	allVote(nodes)

@@ -20,8 +20,8 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// TestThreeFoundACluster has three brokers with empty disks become one cluster, lose the one that leads it, and take it back.
-func TestThreeFoundACluster(t *testing.T) {
+// TestBootstrapAndFailover bootstraps a cluster from three empty disks, kills the controller, and restarts it.
+func TestBootstrapAndFailover(t *testing.T) {
 	t.Parallel()
 	nodes := newNodes(t, 3)
 	startAll(nodes...)
@@ -36,7 +36,7 @@ func TestThreeFoundACluster(t *testing.T) {
 	allVote(nodes)
 	old := activeController(nodes)
 	others := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == old })
-	for _, lost := range []bool{false, true, false} { // the connection, before the answer
+	for _, lost := range []bool{false, true, false} { // whether the connection is lost before the response
 		old.loses.Store(lost)
 		if got, again, err := others[0].c.Peers.Forward(t.Context(), rpc.Caller{Principal: "User:a"}, []byte("ask")); err != nil || string(got) != "User:a: ask" || again != lost {
 			t.Errorf("%q, asked again: %v, %v", got, again, err)
@@ -44,7 +44,7 @@ func TestThreeFoundACluster(t *testing.T) {
 	}
 	old.loses.Store(true)
 	if got, err := others[0].c.Peers.Proxy(t.Context(), old.id, rpc.Caller{}, []byte("write")); !errors.Is(err, peer.ErrNoResponse) {
-		t.Errorf("%q, %v: what a client may not want twice was asked twice", got, err)
+		t.Errorf("%q, %v: a proxied request was retried", got, err)
 	}
 	lo, hi, err := others[0].c.Peers.ProducerIDs(t.Context())
 	if again, _, err2 := others[1].c.Peers.ProducerIDs(t.Context()); err != nil || err2 != nil || again != hi || hi <= lo {
@@ -66,7 +66,7 @@ func TestThreeFoundACluster(t *testing.T) {
 	}
 	began := time.Now()
 	old.stop()
-	others[0].until("the controller is gone, and fenced by a new one", fenced(old.id, true))
+	others[0].until("a new controller has fenced the old one", fenced(old.id, true))
 	t.Logf("noticed after %v", time.Since(began).Round(time.Millisecond))
 	old.start()
 	others[0].until("it is back", fenced(old.id, false))
@@ -79,12 +79,12 @@ func TestThreeFoundACluster(t *testing.T) {
 	stopAll(nodes...)
 }
 
-// TestRestoredDirectory has a broker start on a backup of its data directory. It is told what to do instead.
+// TestRestoredDirectory starts a broker from a backup of its data directory. It must refuse, with advice.
 func TestRestoredDirectory(t *testing.T) {
 	t.Parallel()
 	nodes := newNodes(t, 3)
 	startAll(nodes...)
-	leads := activeController(nodes) // it must stay: the next one does not know what was forgotten
+	leads := activeController(nodes) // must stay the controller: a new one would not know what was lost
 	n := nodes[leads.id%3]
 	n.stop()
 	backup := n.disk.Crash(rand.New(rand.NewPCG(1, 1)), 1)
@@ -99,13 +99,14 @@ func TestRestoredDirectory(t *testing.T) {
 	n.begin()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := n.c.Open(ctx); err != quorum.ErrForgotten { // nothing else is to stand around what there is to do
-		t.Errorf("it starts on a backup, or says more than why it does not: %v", err)
+	if err := n.c.Open(ctx); err != quorum.ErrForgotten { // unwrapped, so that the advice stands alone
+		t.Errorf("want exactly ErrForgotten: %v", err)
 	}
 	stopAll(nodes...)
 }
 
-// TestCopiedDirectory has a broker start on a copy of another's data directory, as when it moves to a new machine, and the old one still runs.
+// TestCopiedDirectory starts a broker on a copy of a running broker's data directory, as in a botched move to a new
+// machine.
 func TestCopiedDirectory(t *testing.T) {
 	t.Parallel()
 	nodes := newNodes(t, 2)
@@ -122,15 +123,15 @@ func TestCopiedDirectory(t *testing.T) {
 	old.stop()
 	moved.disk = old.disk.Crash(rand.New(rand.NewPCG(1, 1)), 1)
 	moved.start()
-	old.begin() // it does not know where the other one is, but the controller does, or has heard that this one has more
+	old.begin() // it does not know the copy's address, but the controller does, or has seen it lose entries
 	if err := old.c.Open(t.Context()); err == nil {
 		t.Error("the old one is back, and both run")
 	}
 	stopAll(nodes...)
 }
 
-// TestTwoLostDisks has two of three brokers begin with empty disks while the third, which has the data, is away. Were they to found a cluster, it would
-// have to obey them (NATS 2792).
+// TestTwoLostDisks starts two of three brokers with empty disks while the third, which has the data, is down. If they
+// bootstrapped a cluster, the third would have to follow them (NATS 2792).
 func TestTwoLostDisks(t *testing.T) {
 	t.Parallel()
 	nodes := newNodes(t, 3)
@@ -145,11 +146,11 @@ func TestTwoLostDisks(t *testing.T) {
 		n.begin()
 		go func() { ends <- n.c.Open(ctx) }()
 	}
-	for i, n := range nodes[:2] { // they have met, and wait for the third only
+	for i, n := range nodes[:2] { // they have met each other, and wait only for the third
 		for w := ""; !strings.Contains(w, away.at) || strings.Contains(w, nodes[1-i].at); w = n.c.Lifecycle.Waiting() {
 			select {
 			case err := <-ends:
-				t.Fatalf("one does not wait: %v", err)
+				t.Fatalf("a broker did not wait: %v", err)
 			case <-time.After(time.Millisecond):
 			}
 		}
@@ -162,14 +163,14 @@ func TestTwoLostDisks(t *testing.T) {
 	}
 	for _, n := range nodes[:2] {
 		if id := n.store.Image().ClusterID; id != (meta.UUID{}) {
-			t.Errorf("node %d has founded cluster %v", n.id, id)
+			t.Errorf("node %d has bootstrapped cluster %v", n.id, id)
 		}
 		n.stop()
 	}
 }
 
-// TestListOfClientsPorts: who names ports that are for clients, which hang up, is told which to name.
-func TestListOfClientsPorts(t *testing.T) {
+// TestClientPortAsBootstrapServer: a broker that is given a client port says which port to use.
+func TestClientPortAsBootstrapServer(t *testing.T) {
 	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -202,15 +203,15 @@ func TestListOfClientsPorts(t *testing.T) {
 	}
 }
 
-// TestStrangersAreToldApart: brokers of two clusters do not talk, and are told why.
-func TestStrangersAreToldApart(t *testing.T) {
+// TestOtherClusterIsRejected: brokers of different clusters reject each other's calls.
+func TestOtherClusterIsRejected(t *testing.T) {
 	t.Parallel()
 	nodes := newNodes(t, 2)
 	nodes[0].all, nodes[1].all = nil, nil
 	startAll(nodes...)
 	defer nodes[0].stop()
 	defer nodes[1].stop()
-	pool := peer.Pool{Dialer: &peer.Dialer{Timeout: patient}}
+	pool := peer.Pool{Dialer: &peer.Dialer{Timeout: longTimeout}}
 	defer pool.Close()
 	_, err := pool.Call(t.Context(), peer.Target{Address: nodes[1].at}, &wire.PeerRequest{ClusterID: wire.UUID(nodes[0].store.Image().ClusterID), Call: rpc.CallProducerIDs})
 	if r := (*peer.RemoteError)(nil); !errors.As(err, &r) || r.Code != wire.CodeInconsistentClusterID {

@@ -9,8 +9,8 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// TestAsNew: a broker knows whether it has missed anything that some others know, unless one of them does not say.
-func TestAsNew(t *testing.T) {
+// TestCaughtUpWith: a broker knows whether its metadata is as new as its peers', unless one of them does not respond.
+func TestCaughtUpWith(t *testing.T) {
 	t.Parallel()
 	nodes := newNodes(t, 3)
 	startAll(nodes...)
@@ -37,7 +37,7 @@ func TestAsNew(t *testing.T) {
 	}
 	getsSure("all are well", controls, other)
 
-	asks.deafen()
+	asks.closeListener()
 	before := asks.store.Image().Index()
 	if _, _, err := controls.c.Peers.ProducerIDs(t.Context()); err != nil {
 		t.Fatal(err)
@@ -46,21 +46,21 @@ func TestAsNew(t *testing.T) {
 		t.Fatalf("nothing has changed: %d, %d", before, now)
 	}
 	if sure(controls) {
-		t.Error("it has missed a change, and is sure")
+		t.Error("caught up despite a missed change")
 	}
-	asks.hear()
+	asks.reopenListener()
 	getsSure("it hears of the change", controls, other)
 
 	other.hangs.Store(true)
 	if sure(controls, other) {
-		t.Error("one does not answer, and it is sure")
+		t.Error("caught up although a peer does not respond")
 	}
-	getsSure("it does not mind one that it has not asked", controls)
+	getsSure("a silent peer that was not asked does not matter", controls)
 	other.hangs.Store(false)
 	getsSure("all answer again", controls, other)
 
 	other.stop()
-	getsSure("one has ended", controls, other)
+	getsSure("a peer has exited", controls, other)
 	asks.until("it is missed", func(i *meta.Image) bool { return i.Registered[other.id].Fenced })
 	getsSure("it is fenced", controls, other)
 	controls.stop()

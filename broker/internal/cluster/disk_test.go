@@ -24,8 +24,8 @@ func (l leadsNothing) Depose() {
 	}
 }
 
-// TestDiskHangsInAWrite has the disk of the controller hang while it writes metadata: it cannot hand over, nor hear of the others, and they would miss it
-// only after a minute.
+// TestDiskHangsInAWrite stalls the controller's disk during a metadata write. It can neither transfer leadership nor
+// receive messages, and the election timeout is a minute.
 func TestDiskHangsInAWrite(t *testing.T) {
 	t.Parallel()
 	nodes := newNodes(t, 3)

@@ -22,7 +22,7 @@ func TestVotersSurviveARack(t *testing.T) {
 	for i, n := range nodes {
 		n.all = n.all[:3]
 		n.tune = func(o *Options) {
-			hurried(o)
+			shortTimeouts(o)
 			o.Rack = "aabc"[i : i+1]
 		}
 	}
@@ -44,7 +44,7 @@ func TestVotersSurviveARack(t *testing.T) {
 func TestFlappingBrokerStaysFenced(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c, _ := controls(t, idle{})
+		c, _ := newController(t, idle{})
 		session := c.o.Session
 		run := func(d time.Duration, responds bool) (fenced bool) {
 			for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(session / 10) {

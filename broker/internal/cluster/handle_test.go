@@ -23,8 +23,8 @@ func (idle) Writable(control.Partition) bool { return false }
 func (idle) AbortTransfer([]control.Term)    {}
 func (idle) Depose()                         {}
 
-// FuzzAnswer has a controller answer whatever another broker may say, a newer release or a broken one: it is refused in words, or what it wants done does
-// no harm.
+// FuzzAnswer sends a controller arbitrary calls, as a newer or broken broker might. Each is rejected with a RemoteError
+// or does no harm.
 func FuzzAnswer(f *testing.F) {
 	at := rpc.Terms{{Topic: meta.UUID{1}, Epoch: 1}}
 	for call, body := range map[int8][]byte{
@@ -55,12 +55,13 @@ func FuzzAnswer(f *testing.F) {
 			}
 			return request, nil
 		}
-		c, _ := controls(t, idle{}, func(o *Options) {
+		c, _ := newController(t, idle{}, func(o *Options) {
 			o.Serve, o.CreateTopic = serve, func(context.Context, rpc.TopicSpec) error { return meta.ErrNotController }
 		})
 		answer := c.Controller.Handle
 		switch call {
-		case rpc.CallRaft, rpc.CallGreet, rpc.CallServe, rpc.CallYield, rpc.CallResume, rpc.CallAwaitIndex: // anybody's to answer
+		// any broker handles these
+		case rpc.CallRaft, rpc.CallGreet, rpc.CallServe, rpc.CallYield, rpc.CallResume, rpc.CallAwaitIndex:
 			answer = func(ctx context.Context, call int8, body []byte) ([]byte, error) {
 				return c.Handle(ctx, &wire.PeerRequest{Call: call, Body: body})
 			}
@@ -69,14 +70,14 @@ func FuzzAnswer(f *testing.F) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		if call == rpc.CallAwaitIndex {
-			cancel() // it waits for any entry that it is told of
+			cancel() // it would wait for an arbitrary index
 		}
 		if _, err := answer(ctx, call, body); err != nil && !errors.As(err, &refusal) {
-			t.Errorf("no refusal: %v", err)
+			t.Errorf("not a RemoteError: %v", err)
 		}
-		for range 2 { // the controller goes on with what it was told
+		for range 2 { // the controller must cope with the result
 			c.Controller.ExpireSessions(t.Context(), 1)
-			_ = c.o.Rules.Tidy(c.o.Store.Image())
+			_ = c.o.Rules.Reconcile(c.o.Store.Image())
 		}
 	})
 }

@@ -11,12 +11,13 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// TestWhoDoesNotVoteMissesTheController has the one of two brokers that votes hang. Nobody tells the other one, whose quorum keeps the last leader.
-func TestWhoDoesNotVoteMissesTheController(t *testing.T) {
+// TestLearnerMissesTheController hangs the only voter of two brokers. Raft does not tell the learner, which must notice
+// by itself.
+func TestLearnerMissesTheController(t *testing.T) {
 	t.Parallel()
 	nodes := newNodes(t, 2)
 	for _, n := range nodes {
-		n.tune = hurried
+		n.tune = shortTimeouts
 	}
 	startAll(nodes...)
 	votes := activeController(nodes)
@@ -29,11 +30,12 @@ func TestWhoDoesNotVoteMissesTheController(t *testing.T) {
 		select {
 		case <-time.After(time.Millisecond):
 		case <-limit:
-			t.Fatalf("it takes broker %d for the controller, and waits for: %q", other.c.Peers.ControllerID(), other.c.Lifecycle.Waiting())
+			t.Fatalf("the controller is %d, and the wait reason %q", other.c.Peers.ControllerID(), other.c.Lifecycle.Waiting())
 		}
 	}
-	votes.deafen()
-	for why := ""; !strings.Contains(why, "connection refused") || strings.Contains(why, "->"); why = other.c.Lifecycle.Waiting() { // nor are ports named, which are others each time
+	votes.closeListener()
+	// no ephemeral ports, which change each time
+	for why := ""; !strings.Contains(why, "connection refused") || strings.Contains(why, "->"); why = other.c.Lifecycle.Waiting() {
 		select {
 		case <-time.After(time.Millisecond):
 		case <-limit:

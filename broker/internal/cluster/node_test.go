@@ -32,37 +32,38 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// patient is how long nodes wait for each other: who leads changes only when one ends, however busy the machine is.
-const patient = 20 * time.Second
+// longTimeout is the nodes' default timeout, so that leadership changes only when a node stops, however busy the
+// machine is.
+const longTimeout = 20 * time.Second
 
-// hurried is for nodes that have to miss one that hangs.
-func hurried(o *Options) {
+// shortTimeouts is for nodes that must detect a hang.
+func shortTimeouts(o *Options) {
 	o.Dialer, o.Election, o.Session = &peer.Dialer{Timeout: time.Second}, 300*time.Millisecond, time.Second
 }
 
-// node is a broker without clients, on a disk that outlives it.
+// node is a broker without clients, on a disk that survives restarts.
 type node struct {
-	t      *testing.T
-	id     int32
-	at     string
-	all    []string
-	disk   *disk.Mem
-	engine *engine.Engine
-	store  *meta.Store
-	c      *Cluster
-	ln     net.Listener
-	conns  sync.Map
-	taking sync.WaitGroup // who accepts connections
-	wg     sync.WaitGroup // who serves them
-	skew   atomic.Int64   // how far its clock is ahead, in nanoseconds
-	hangs  atomic.Bool    // it takes connections and answers nothing, as a process that was stopped
-	narrow atomic.Bool    // large packets to it are lost, and all that comes after them on a connection
-	stuck  sync.RWMutex   // held: its disk does not answer
-	tune   func(*Options)
-	loses  atomic.Bool // it answers no client whose request another one has passed on, once
+	t         *testing.T
+	id        int32
+	at        string
+	all       []string
+	disk      *disk.Mem
+	engine    *engine.Engine
+	store     *meta.Store
+	c         *Cluster
+	ln        net.Listener
+	conns     sync.Map
+	accepting sync.WaitGroup // the accept loop
+	wg        sync.WaitGroup // the connections
+	skew      atomic.Int64   // how far its clock is ahead, in nanoseconds
+	hangs     atomic.Bool    // it accepts connections and never responds, like a stopped process
+	narrow    atomic.Bool    // large packets to it are lost, which blocks the connection
+	stuck     sync.RWMutex   // while held, its disk stalls
+	tune      func(*Options)
+	loses     atomic.Bool // it drops the response to the next forwarded request
 
-	ignores atomic.Bool  // it answers nothing that is asked for clients
-	ignored atomic.Int32 // how much that was
+	ignores atomic.Bool  // it ignores forwarded requests
+	ignored atomic.Int32 // how many
 }
 
 func newNodes(t *testing.T, n int) []*node {
@@ -80,7 +81,7 @@ func newNodes(t *testing.T, n int) []*node {
 	return nodes
 }
 
-// start runs it until it is stopped. It returns when the node may lead.
+// start returns when the node is unfenced.
 func (n *node) start() {
 	n.t.Helper()
 	n.begin()
@@ -91,7 +92,7 @@ func (n *node) start() {
 	}
 }
 
-// begin has it answer others.
+// begin opens the node's storage and starts serving other nodes.
 func (n *node) begin() {
 	n.t.Helper()
 	if n.ln == nil {
@@ -111,7 +112,7 @@ func (n *node) begin() {
 	host, _, _ := net.SplitHostPort(n.at)
 	o := Options{
 		Node: n.id, Listener: "P", Endpoints: []meta.Endpoint{{Listener: "P", Host: host, Port: uint16(n.ln.Addr().(*net.TCPAddr).Port)}},
-		Store: n.store, Servers: n.all, Dialer: &peer.Dialer{Timeout: patient}, Election: patient, Session: patient,
+		Store: n.store, Servers: n.all, Dialer: &peer.Dialer{Timeout: longTimeout}, Election: longTimeout, Session: longTimeout,
 		Rules: control.Rules{MinISR: func(*meta.Topic) int { return 2 }, Unclean: func(*meta.Topic) bool { return false }},
 		Serve: func(_ context.Context, who rpc.Caller, request []byte) ([]byte, error) {
 			return append([]byte(who.Principal+": "), request...), nil
@@ -124,10 +125,10 @@ func (n *node) begin() {
 		n.tune(&o)
 	}
 	n.c = New(o)
-	n.taking.Go(n.accept)
+	n.accepting.Go(n.accept)
 }
 
-// write is asked before each operation of the disk.
+// write is called before each disk operation.
 func (n *node) write(op disk.Op, _ string) error {
 	if op == "write" || op == "sync" {
 		n.stuck.RLock()
@@ -136,23 +137,23 @@ func (n *node) write(op disk.Op, _ string) error {
 	return nil
 }
 
-// deafen has nobody reach it.
-func (n *node) deafen() {
+// closeListener makes the node unreachable.
+func (n *node) closeListener() {
 	_ = n.ln.Close()
-	n.taking.Wait() // it may have taken one more connection, which would stay open for as long as the other side runs
-	n.hangUp()
+	n.accepting.Wait() // a connection accepted last would otherwise stay open
+	n.closeConns()
 }
 
-// hangUp closes the connections to it.
-func (n *node) hangUp() {
+// closeConns closes the inbound connections.
+func (n *node) closeConns() {
 	n.conns.Range(func(c, _ any) bool { _ = c.(net.Conn).Close(); return true })
 }
 
-// hear ends that.
-func (n *node) hear() {
+// reopenListener undoes closeListener.
+func (n *node) reopenListener() {
 	n.t.Helper()
 	n.listen()
-	n.taking.Go(n.accept)
+	n.accepting.Go(n.accept)
 }
 
 func (n *node) listen() {
@@ -163,9 +164,9 @@ func (n *node) listen() {
 	}
 }
 
-// stop ends it as kill -9 would, for the others.
+// stop looks like kill -9 to the other nodes.
 func (n *node) stop() {
-	n.deafen()
+	n.closeListener()
 	n.c.Close()
 	n.wg.Wait()
 	_ = n.engine.Close()
@@ -221,21 +222,21 @@ func (n *node) serve(c net.Conn) {
 	}
 }
 
-// controller waits until one of them decides, and gives it. It may change while the machine is busy.
+// activeController waits for a controller and returns it. It may change on a busy machine.
 func activeController(nodes []*node) *node {
 	nodes[0].t.Helper()
 	var at int
-	testenv.Eventually(nodes[0].t, "one controls the cluster", func() bool {
+	testenv.Eventually(nodes[0].t, "there is a controller", func() bool {
 		at = slices.IndexFunc(nodes, func(n *node) bool { return n.store.IsController() })
 		return at >= 0
 	})
 	return nodes[at]
 }
 
-// voters are those who vote, as far as it knows.
+// voters returns the voters as this node knows them.
 func (n *node) voters() []quorum.Member { return n.c.Peers.Quorum().State().Voters }
 
-// allVote waits until three nodes know that they vote. Before that, the cluster ends with its founder.
+// allVote waits until three nodes know that they are voters. Before that, the cluster cannot survive its first broker.
 func allVote(nodes []*node) {
 	nodes[0].t.Helper()
 	for _, n := range nodes {

@@ -13,9 +13,9 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// TestNobodyWaitsForWhoIsFenced has the controller take connections and answer nothing. What it was asked goes to the next one, or fails, when it
-// is fenced, however patient the caller is.
-func TestNobodyWaitsForWhoIsFenced(t *testing.T) {
+// TestCallsEndWhenPeerIsFenced hangs the controller. When it is fenced, pending calls go to the next controller or
+// fail, whatever their deadline.
+func TestCallsEndWhenPeerIsFenced(t *testing.T) {
 	t.Parallel()
 	nodes := newNodes(t, 3)
 	startAll(nodes...)
@@ -52,7 +52,7 @@ func TestNobodyWaitsForWhoIsFenced(t *testing.T) {
 	old.hangs.Store(true)
 	next := activeController(others)
 	testenv.Eventually(t, "it is fenced", func() bool {
-		next.c.Controller.Exited(old.id) // in place of a session's silence
+		next.c.Controller.Exited(old.id) // instead of waiting for the session timeout
 		return fenced(old.id, true)(asker.store.Image())
 	})
 	wg.Wait()

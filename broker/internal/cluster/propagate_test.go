@@ -9,12 +9,12 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// following is three nodes, of which one that does not control them carries changes out only while it is let.
+// following is three nodes, of which one follower applies changes only while it is not held.
 type following struct {
-	boss, slow *node
-	held       atomic.Bool
-	asked      atomic.Int32  // how often the slow one was
-	index      atomic.Uint64 // that it has carried out
+	controller, slow *node
+	held             atomic.Bool
+	asked            atomic.Int32  // calls to the slow node
+	index            atomic.Uint64 // that the slow node has applied
 }
 
 func newFollowing(t *testing.T) *following {
@@ -40,27 +40,27 @@ func newFollowing(t *testing.T) *following {
 		stopAll(nodes...)
 	})
 	allVote(nodes)
-	f.boss = activeController(nodes)
-	f.slow = nodes[f.boss.id%3]
+	f.controller = activeController(nodes)
+	f.slow = nodes[f.controller.id%3]
 	slow.Store(f.slow.id)
-	f.boss.until("it is there", fenced(f.slow.id, false))
+	f.controller.until("it is there", fenced(f.slow.id, false))
 	return f
 }
 
-// change changes the metadata, and gives the index of that.
+// change commits a metadata change and returns its index.
 func (f *following) change() uint64 {
-	if _, _, err := f.boss.store.ProducerIDs(f.boss.t.Context()); err != nil {
-		f.boss.t.Fatal(err)
+	if _, _, err := f.controller.store.ProducerIDs(f.controller.t.Context()); err != nil {
+		f.controller.t.Fatal(err)
 	}
-	return f.boss.store.Image().Index()
+	return f.controller.store.Image().Index()
 }
 
 func (f *following) known() controller.Applied {
-	return f.boss.c.Controller.AppliedBy(f.boss.store.Image().Registered[f.slow.id])
+	return f.controller.c.Controller.AppliedBy(f.controller.store.Image().Registered[f.slow.id])
 }
 
-// TestSpreadWaitsForAll: two of three are enough to agree on a change, and not to answer who has asked for it.
-func TestSpreadWaitsForAll(t *testing.T) {
+// TestPropagateWaitsForAll: two of three brokers commit a change, but the client's response waits for all.
+func TestPropagateWaitsForAll(t *testing.T) {
 	t.Parallel()
 	f := newFollowing(t)
 	f.held.Store(true)
@@ -69,35 +69,36 @@ func TestSpreadWaitsForAll(t *testing.T) {
 		testenv.Eventually(t, "it is asked", func() bool { return f.asked.Load() > 0 })
 		f.held.Store(false)
 	}()
-	f.boss.c.Controller.Propagate(t.Context())
+	f.controller.c.Controller.Propagate(t.Context())
 	if got := f.index.Load(); got < index && !f.known().Lagging {
 		t.Fatalf("the change is entry %d, and a broker is at %d", index, got)
 	}
-	testenv.Eventually(t, "who has followed is not asked again", func() bool {
+	testenv.Eventually(t, "a broker that has applied the change is not asked again", func() bool {
 		before := f.asked.Load()
-		f.boss.c.Controller.Propagate(t.Context())
+		f.controller.c.Controller.Propagate(t.Context())
 		return f.asked.Load() == before
 	})
 }
 
-// TestSpreadDoesWithoutWhoIsLate: a broker that does not follow holds no administrator up for ever, and is waited for again once it does.
-func TestSpreadDoesWithoutWhoIsLate(t *testing.T) {
+// TestPropagateSkipsLaggard: a lagging broker does not block administrators, and is awaited again once it has caught
+// up.
+func TestPropagateSkipsLaggard(t *testing.T) {
 	t.Parallel()
 	f := newFollowing(t)
 	f.held.Store(true)
 	f.change()
 	impatient, cancel := context.WithCancel(t.Context())
 	cancel()
-	if f.boss.c.Controller.Propagate(impatient); f.known().Lagging {
-		t.Error("it is late for a caller who has not waited")
+	if f.controller.c.Controller.Propagate(impatient); f.known().Lagging {
+		t.Error("marked as lagging by a canceled call")
 	}
-	if f.boss.c.Controller.Propagate(t.Context()); !f.known().Lagging {
-		t.Error("it is not known to be late")
+	if f.controller.c.Controller.Propagate(t.Context()); !f.known().Lagging {
+		t.Error("not marked as lagging")
 	}
 	f.held.Store(false)
 	index := f.change()
 	testenv.Eventually(t, "it is in time again", func() bool {
-		f.boss.c.Controller.Propagate(t.Context())
+		f.controller.c.Controller.Propagate(t.Context())
 		return !f.known().Lagging && f.known().Index >= index
 	})
 }

@@ -13,20 +13,21 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// TestReplaced has a registration with another disk take the place of a broker that runs. That was a late one of a disk that is gone, and the broker comes
-// back; or there is another broker, and it ends. Nobody can tell it, and it does not vote: nobody ever will, once it is no member any more.
+// TestReplaced registers another disk under the ID of a running learner. If that registration was a delayed one of a
+// dead disk, the broker comes back; if it is a live broker, the old one stops. It must find that out itself, because it
+// is no longer a member.
 func TestReplaced(t *testing.T) {
 	t.Parallel()
 	nodes := newNodes(t, 4)
 	for _, n := range nodes {
-		n.tune = hurried
+		n.tune = shortTimeouts
 	}
 	startAll(nodes...)
 	defer stopAll(nodes...)
 	var learner *node
 	for ; learner == nil; time.Sleep(10 * time.Millisecond) {
 		s, _, err := activeController(nodes).quorum(t.Context())
-		if err != nil { // another one controls by now
+		if err != nil { // the controller has changed
 			continue
 		}
 		if at := slices.IndexFunc(nodes, func(n *node) bool { return slices.Contains(s.Learners, n.c.Peers.Member) }); len(s.Voters) == 3 && at >= 0 {
@@ -36,11 +37,12 @@ func TestReplaced(t *testing.T) {
 	mine := learner.store.Member().Directory()
 	replace := func() {
 		t.Helper()
-		learner.deafen()
+		learner.closeListener()
 		other, life := meta.NewUUID(), meta.NewUUID()
 		for there := true; there; time.Sleep(time.Millisecond) {
 			n := activeController(nodes)
-			_ = n.store.Decide(t.Context(), func(i *meta.Image) ([]meta.Change, error) { // again, if another one controls by now
+			// retried if the controller has changed
+			_ = n.store.Decide(t.Context(), func(i *meta.Image) ([]meta.Change, error) {
 				b := *i.Registered[learner.id]
 				b.Directory, b.Incarnation = other, life
 				return n.c.o.Rules.Register(i, b, false)
@@ -48,7 +50,7 @@ func TestReplaced(t *testing.T) {
 			s, _, err := n.quorum(t.Context())
 			there = err != nil || slices.Contains(s.Learners, learner.c.Peers.Member)
 		}
-		learner.hear()
+		learner.reopenListener()
 	}
 	replace()
 	activeController(nodes).until("it is back", func(i *meta.Image) bool {
@@ -67,18 +69,18 @@ func TestReplaced(t *testing.T) {
 			t.Log(err)
 			return
 		case <-until:
-			t.Fatal("it goes on")
+			t.Fatal("the replaced broker keeps running")
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }
 
-// another starts three nodes that miss each other soon, and gives one that does not control them when all are there.
-func another(t *testing.T, y lifecycle.Partitions) (nodes []*node, other *node) {
+// startThree starts three nodes with short timeouts, and returns one that is not the controller.
+func startThree(t *testing.T, y lifecycle.Partitions) (nodes []*node, other *node) {
 	nodes = newNodes(t, 3)
 	for _, n := range nodes {
 		n.tune = func(o *Options) {
-			hurried(o)
+			shortTimeouts(o)
 			o.Partitions = y
 		}
 	}
@@ -92,34 +94,34 @@ func another(t *testing.T, y lifecycle.Partitions) (nodes []*node, other *node) 
 	return nodes, other
 }
 
-// TestWhoHearsNothingIsMissed: the others cannot reach a broker that reaches them, as when its certificate or its name is wrong, or a firewall lets
-// connections through one way only. It would lead by metadata that it does not get, and nobody could follow it.
-func TestWhoHearsNothingIsMissed(t *testing.T) {
+// TestOneWayLinkFences: a broker can reach the others but they cannot reach it, because of a wrong certificate or name,
+// or a one-way firewall. It must be fenced: it gets no metadata, and no follower can fetch from it.
+func TestOneWayLinkFences(t *testing.T) {
 	t.Parallel()
 	deposed := make(chan struct{}, 1)
-	nodes, deaf := another(t, leadsNothing{deposed: deposed})
+	nodes, deaf := startThree(t, leadsNothing{deposed: deposed})
 	deaf.hangs.Store(true)
-	activeController(nodes).until("others lead", fenced(deaf.id, true))
+	activeController(nodes).until("it is fenced", fenced(deaf.id, true))
 	for range 10 {
 		if fenced, err := deaf.c.Lifecycle.Report(t.Context()); !fenced || err != nil {
-			t.Fatalf("it may lead again: fenced %t, %v", fenced, err)
+			t.Fatalf("it was unfenced: fenced %t, %v", fenced, err)
 		}
 	}
-	testenv.Eventually(t, "it says who does not reach it", func() bool {
+	testenv.Eventually(t, "it names the controller that cannot reach it", func() bool {
 		return strings.Contains(deaf.c.Lifecycle.Waiting(), "cannot reach this broker at "+deaf.at)
 	})
-	<-deposed // its clients look for others
+	<-deposed // so that its clients look for other brokers
 	deaf.hangs.Store(false)
 	activeController(nodes).until("it is back", fenced(deaf.id, false))
 }
 
-// TestWhoLosesLargePacketsIsMissed: heartbeats are small, and would come through where no record does.
-func TestWhoLosesLargePacketsIsMissed(t *testing.T) {
+// TestMTUBlackHoleFences: small heartbeats would pass a link that drops every record batch.
+func TestMTUBlackHoleFences(t *testing.T) {
 	t.Parallel()
-	nodes, far := another(t, leadsNothing{})
+	nodes, far := startThree(t, leadsNothing{})
 	far.narrow.Store(true)
-	activeController(nodes).until("others lead", fenced(far.id, true))
+	activeController(nodes).until("it is fenced", fenced(far.id, true))
 	far.narrow.Store(false)
-	far.hangUp()
+	far.closeConns()
 	activeController(nodes).until("it is back", fenced(far.id, false))
 }

@@ -19,15 +19,15 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// agreed is a quorum of one.
-type agreed struct {
+// soleVoter is a quorum of one.
+type soleVoter struct {
 	machine *meta.Machine
 	index   uint64
 }
 
-func (*agreed) Leads() (uint64, bool) { return 1, true }
+func (*soleVoter) Leads() (uint64, bool) { return 1, true }
 
-func (a *agreed) Propose(_ context.Context, _ uint64, data []byte) (uint64, error) {
+func (a *soleVoter) Propose(_ context.Context, _ uint64, data []byte) (uint64, error) {
 	a.index++
 	a.machine.Apply(a.index, data)
 	return a.index, nil
@@ -37,8 +37,8 @@ func (a *agreed) Propose(_ context.Context, _ uint64, data []byte) (uint64, erro
 type leader struct {
 	offline bool
 	asked   int
-	then    func() // happens when it has said so
-	until   int32  // others may be given the lead
+	then    func() // called after each Yield
+	until   int32  // the version up to which it has yielded
 	resumed []control.Term
 }
 
@@ -56,8 +56,9 @@ func (l *leader) Writable(control.Partition) bool  { return !l.offline }
 func (l *leader) AbortTransfer(all []control.Term) { l.resumed = all }
 func (l *leader) Depose()                          {}
 
-// controls gives a broker that controls itself and one more, and leads the one partition there is, which the other one should lead.
-func controls(t testing.TB, l lifecycle.Partitions, tune ...func(*Options)) (c *Cluster, at func() meta.Replicas) {
+// newController returns the controller of two brokers. It leads the only partition, whose preferred leader is the other
+// broker.
+func newController(t testing.TB, l lifecycle.Partitions, tune ...func(*Options)) (c *Cluster, at func() meta.Replicas) {
 	t.Helper()
 	e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", FS: disk.NewMem(), CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1})
 	if err != nil {
@@ -75,7 +76,7 @@ func controls(t testing.TB, l lifecycle.Partitions, tune ...func(*Options)) (c *
 	if err := s.Member().Bootstrap(t.Context(), 1, [][]byte{{0}}); err != nil {
 		t.Fatal(err)
 	}
-	s.SetQuorum(&agreed{s.Member().Machine(), 1})
+	s.SetQuorum(&soleVoter{s.Member().Machine(), 1})
 	o := Options{
 		Node: 1, Store: s, Partitions: l, Dialer: &peer.Dialer{}, Session: time.Minute, Logger: slog.New(slog.DiscardHandler),
 		Rules: control.Rules{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }},
@@ -96,11 +97,11 @@ func controls(t testing.TB, l lifecycle.Partitions, tune ...func(*Options)) (c *
 	return c, func() meta.Replicas { return s.Image().ByID.Get(topic).Replicas[0] }
 }
 
-// TestElectLate: a controller that decides only when the leader has gone on, since it has heard no more, decides nothing.
+// TestElectLate: a controller that decides after the leader has resumed changes nothing.
 func TestElectLate(t *testing.T) {
 	t.Parallel()
 	l := &leader{}
-	c, at := controls(t, l)
+	c, at := newController(t, l)
 	l.then = func() {
 		i := c.o.Store.Image()
 		p := control.Proposal{Partition: control.Partition{Topic: i.Topics.Get("t").ID}, Epoch: at().Epoch, Version: at().PartitionEpoch, ISR: at().ISR}
@@ -112,7 +113,7 @@ func TestElectLate(t *testing.T) {
 	}
 	errs, err := c.Controller.Elect(t.Context(), []controller.Election{{Topic: "t"}}, false)
 	if err != nil || !errors.Is(errs[0], control.ErrNoPreferred) || at().Leader != 1 || len(l.resumed) != 1 {
-		t.Errorf("%v, %v; %+v; %v may go on", errs, err, at(), l.resumed)
+		t.Errorf("%v, %v; %+v; resumed %v", errs, err, at(), l.resumed)
 	}
 	l.then = func() {}
 	if errs, err := c.Controller.Elect(t.Context(), []controller.Election{{Topic: "t"}}, false); err != nil || errs[0] != nil || at().Leader != 2 {
@@ -125,19 +126,19 @@ func TestElectIsCanceled(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	l := &leader{then: cancel}
-	c, at := controls(t, l)
+	c, at := newController(t, l)
 	if errs, err := c.Controller.Elect(ctx, []controller.Election{{Topic: "t"}}, false); !errors.Is(err, context.Canceled) || at().Leader != 1 {
 		t.Errorf("%v, %v; %+v", errs, err, at())
 	}
 }
 
-// TestResign: a broker that goes down hands over what it leads, and acknowledges nothing more alone, whatever becomes of that. It does not wait for a
-// partition that is offline, to which nobody writes.
+// TestResign: a stopping broker transfers its leadership and never again acknowledges unreplicated records. It does not
+// wait for an offline partition.
 func TestResign(t *testing.T) {
 	t.Parallel()
 	for _, offline := range []bool{false, true} {
 		l := &leader{offline: offline, then: func() {}}
-		c, at := controls(t, l)
+		c, at := newController(t, l)
 		if err := c.Lifecycle.TransferLeadership(t.Context()); err != nil || (at().Leader == 1) != offline || (l.asked == 0) != offline || (l.until < math.MaxInt32) != offline {
 			t.Errorf("offline %t: %v, asked %d times, until version %d; %+v", offline, err, l.asked, l.until, at())
 		}

@@ -9,13 +9,13 @@ import (
 // TestAddingReplicasDoNotRaiseMinISR grows a single-replica partition in a cluster with min.insync.replicas=2.
 func TestAddingReplicasDoNotRaiseMinISR(t *testing.T) {
 	c := newCluster(t, 3)
-	move := func(to ...int32) { c.do(c.rules.Move(c.image, c.image.Topics.Get("a"), 0, to)) }
+	move := func(to ...int32) { c.do(c.rules.Reassign(c.image, c.image.Topics.Get("a"), 0, to)) }
 	step := func(want int, isr ...int32) {
 		t.Helper()
 		if err := c.propose(isr...); err != nil {
 			t.Fatal(err)
 		}
-		if got := Least(c.at(), 2); got != want {
+		if got := EffectiveMinISR(c.at(), 2); got != want {
 			t.Errorf("min ISR of %+v is %d, want %d", c.at(), got, want)
 		}
 	}
@@ -28,14 +28,15 @@ func TestAddingReplicasDoNotRaiseMinISR(t *testing.T) {
 	step(2, 1)
 }
 
-// TestAddingReplicaDoesNotDelayPreferredElection has a broker copy a new replica while it is due to lead another partition.
+// TestAddingReplicaDoesNotDelayPreferredElection has a broker copy a new replica while it is due to lead another
+// partition.
 func TestAddingReplicaDoesNotDelayPreferredElection(t *testing.T) {
 	c := newCluster(t, 3)
 	c.do(meta.NewTopic(meta.UUID{2}, "b", nil, Assigned(c.image, 0, []int32{2})), nil)
-	c.do(c.rules.Move(c.image, c.image.Topics.Get("b"), 0, []int32{1, 2}))
+	c.do(c.rules.Reassign(c.image, c.image.Topics.Get("b"), 0, []int32{1, 2}))
 	a := Partition{Topic: meta.UUID{1}}
 	c.do(c.rules.Resign(c.image, 1, c.image.Registered[1].Epoch, []Term{TermOf(a, c.at())}))
-	if got := c.rules.Astray(c.image, 10); len(got) != 1 || got[0] != a {
+	if got := c.rules.Imbalanced(c.image, 10); len(got) != 1 || got[0] != a {
 		t.Errorf("partitions due for a preferred election: %v, want only %v", got, a)
 	}
 }

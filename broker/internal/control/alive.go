@@ -7,13 +7,13 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// Alive knows when each broker was last heard of. A new controller begins with all of them (B7 of Kafka's rules): one that died with the old
-// controller would never be missed otherwise.
+// Alive tracks when each broker last responded. A new controller starts a session for every registered broker;
+// otherwise one that died together with the old controller would never be fenced.
 type Alive struct {
-	Session time.Duration // without a word for so long, a broker is fenced
-	heard   map[int32]time.Time
-	last    time.Time // something was heard, or asked here
-	before  word      // the last one of the controller that this broker follows
+	Session    time.Duration // broker.session.timeout.ms
+	lastHeard  map[int32]time.Time
+	last       time.Time // the last call, to detect a pause of this process
+	controller contact   // the last message from the controller that this broker followed
 }
 
 // ReconnectGrace is added to the session timeout. After an outage, a heartbeat and its response each need a new
@@ -23,76 +23,78 @@ const ReconnectGrace = 400 * time.Millisecond
 // Exited is the Silence of a broker whose process has exited.
 const Exited time.Duration = math.MaxInt64
 
-// word is a sign of life.
-type word struct {
+// contact is a message from a broker.
+type contact struct {
 	of int32
-	at time.Time // zero: there was none
+	at time.Time // zero if there was none
 }
 
-// Overheard notes a word of a broker, whether or not this one is the controller. controls says that the other one is.
-func (a *Alive) Overheard(id int32, controls bool, now time.Time) {
-	if controls || id == a.before.of && !a.before.at.IsZero() {
-		a.before = word{id, now}
+// Observe records a message from a broker, whether or not this broker is the controller. isController says that the
+// sender is.
+func (a *Alive) Observe(id int32, isController bool, now time.Time) {
+	if isController || id == a.controller.of && !a.controller.at.IsZero() {
+		a.controller = contact{id, now}
 	}
 }
 
-// Begin is for a new controller. It was not told of others, so their clocks begin anew. That of the last controller goes on: as a rule its silence
-// is why there was an election, and its partitions would else wait for a whole session more.
+// Begin starts a controller's term. It has no data on the followers, so their sessions start now. The previous
+// controller's session continues: its silence usually caused the election, and its partitions should not wait for a
+// second session timeout.
 func (a *Alive) Begin() {
-	before := a.before
+	before := a.controller
 	if *a = (Alive{Session: a.Session}); !before.at.IsZero() {
-		a.heard = map[int32]time.Time{before.of: before.at}
+		a.lastHeard = map[int32]time.Time{before.of: before.at}
 	}
 }
 
-// goOn notes that this controller runs. It looks for who is silent many times in a session. If nothing at all has happened here for half of one, its own process
-// stood still, and what the others have said meanwhile is still to be read: nobody is missed for that time. Else a pause shorter than an election would have it
-// fence all others, and writes wait for replicas.
-func (a *Alive) goOn(now time.Time) {
-	if still := now.Sub(a.last); !a.last.IsZero() && still > a.Session/2 {
-		for id, at := range a.heard {
+// discountPause extends all sessions by a pause of this process. The controller checks the sessions many times per
+// timeout, so a gap of half a timeout means that it was paused, and the brokers' responses are still unread. Without
+// this, a pause shorter than an election would fence all other brokers.
+func (a *Alive) discountPause(now time.Time) {
+	if pause := now.Sub(a.last); !a.last.IsZero() && pause > a.Session/2 {
+		for id, at := range a.lastHeard {
 			if !at.IsZero() {
-				a.heard[id] = at.Add(still)
+				a.lastHeard[id] = at.Add(pause)
 			}
 		}
 	}
 	a.last = now
 }
 
-// Heard notes a word of a broker.
+// Heard renews a broker's session.
 func (a *Alive) Heard(id int32, now time.Time) {
-	a.goOn(now)
-	if a.heard == nil {
-		a.heard = map[int32]time.Time{}
+	a.discountPause(now)
+	if a.lastHeard == nil {
+		a.lastHeard = map[int32]time.Time{}
 	}
-	a.heard[id] = now
+	a.lastHeard[id] = now
 }
 
-// Gone notes that a broker's process has ended.
+// Gone ends the session of a broker whose process has exited.
 func (a *Alive) Gone(id int32) {
-	if _, known := a.heard[id]; known {
-		a.heard[id] = time.Time{}
+	if _, known := a.lastHeard[id]; known {
+		a.lastHeard[id] = time.Time{}
 	}
 }
 
-// Is says whether a broker was heard of lately.
+// Is reports whether a broker's session is valid.
 func (a *Alive) Is(id int32, now time.Time) bool {
 	return a.Silence(id, now) < a.Session+ReconnectGrace
 }
 
 // Silence returns how long a broker has not responded. It is Exited for one that never has.
 func (a *Alive) Silence(id int32, now time.Time) time.Duration {
-	if at := a.heard[id]; !at.IsZero() {
+	if at := a.lastHeard[id]; !at.IsZero() {
 		return now.Sub(at)
 	}
 	return Exited
 }
 
-// Silent are the brokers to be fenced.
+// Silent returns the unfenced brokers whose sessions have expired.
 func (a *Alive) Silent(i *meta.Image, now time.Time) (out []int32) {
-	a.goOn(now)
+	a.discountPause(now)
 	for id, b := range i.Registered {
-		if _, known := a.heard[id]; !known {
+		if _, known := a.lastHeard[id]; !known {
 			a.Heard(id, now)
 		}
 		if !b.Fenced && !a.Is(id, now) {

@@ -6,8 +6,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// TestLeadersWaitForAllPartitions: a broker that is back leads again when it has caught up with all that it has, not with the first of it. Until then it
-// copies at full speed, and clients would wait for that (KAFKA-20708).
+// TestLeadersWaitForAllPartitions: a restarted broker regains leadership only when all its replicas are in sync. Until
+// then it replicates at full speed, which would slow its clients (KAFKA-20708).
 func TestLeadersWaitForAllPartitions(t *testing.T) {
 	c := newCluster(t, 3)
 	c.do(meta.NewTopic(meta.UUID{2}, "b", nil, Assigned(c.image, 0, []int32{1, 2, 3}), Assigned(c.image, 1, []int32{2, 1, 3})), nil)
@@ -21,12 +21,12 @@ func TestLeadersWaitForAllPartitions(t *testing.T) {
 		}
 	}
 	for n, p := range []Partition{{meta.UUID{1}, 0}, {meta.UUID{2}, 0}, {meta.UUID{2}, 1}} {
-		if back := c.rules.Astray(c.image, 10); len(back) > 0 {
-			t.Errorf("in sync with %d of its 3 partitions it is to lead %v", n, back)
+		if back := c.rules.Imbalanced(c.image, 10); len(back) > 0 {
+			t.Errorf("in sync with %d of its 3 partitions, it would lead %v", n, back)
 		}
 		catchUp(p.Topic, p.Index)
 	}
-	if back := c.rules.Astray(c.image, 10); len(back) != 2 {
-		t.Errorf("in sync with all it is to lead %v", back)
+	if back := c.rules.Imbalanced(c.image, 10); len(back) != 2 {
+		t.Errorf("in sync with all, it would lead %v", back)
 	}
 }

@@ -11,14 +11,14 @@ import (
 	"pgregory.net/rapid"
 )
 
-// cluster is metadata that changes at a controller's word.
+// cluster is metadata that the tests change through Rules.
 type cluster struct {
 	t     interface{ Fatal(...any) }
 	image *meta.Image
 	rules Rules
 }
 
-// newCluster has so many brokers, from 1 on, and a topic of one partition on the first three.
+// newCluster has that many brokers, numbered from 1, and a topic with one partition on the first three.
 func newCluster(t interface{ Fatal(...any) }, brokers int) *cluster {
 	c := &cluster{t: t, image: &meta.Image{}, rules: Rules{
 		MinISR: func(*meta.Topic) int { return 2 }, Unclean: func(*meta.Topic) bool { return false },
@@ -71,9 +71,9 @@ func (c *cluster) fence(ids ...int32) {
 	}
 }
 
-// shut has a broker say that it cannot open its copy.
-func (c *cluster) shut(id int32) {
-	c.do(c.rules.Shut(c.image, id, c.image.Registered[id].Epoch, []Term{TermOf(Partition{Topic: meta.UUID{1}}, c.at())}))
+// reportOffline reports a broker's replica as offline.
+func (c *cluster) reportOffline(id int32) {
+	c.do(c.rules.ReportOffline(c.image, id, c.image.Registered[id].Epoch, []Term{TermOf(Partition{Topic: meta.UUID{1}}, c.at())}))
 }
 
 func (c *cluster) propose(isr ...int32) error {
@@ -85,8 +85,8 @@ func (c *cluster) propose(isr ...int32) error {
 
 func (c *cluster) at() meta.Replicas { return c.image.Topics.Get("a").Replicas[0] }
 
-// said is where the partition is, in a line.
-func (c *cluster) said() string {
+// describe returns the partition's state as one line.
+func (c *cluster) describe() string {
 	at := c.at()
 	return fmt.Sprintf("leader %d, epoch %d, ISR %v, eligible %v", at.Leader, at.Epoch, at.ISR, at.Eligible)
 }
@@ -100,79 +100,80 @@ func TestPartitionsFollowTheirBrokers(t *testing.T) {
 		{"at first", func(*cluster) {}, "leader 1, epoch 0, ISR [1 2 3], eligible []"},
 		{"a follower dies", func(c *cluster) { c.fence(3) }, "leader 1, epoch 0, ISR [1 2], eligible []"},
 		{"the leader dies", func(c *cluster) { c.fence(1) }, "leader 2, epoch 1, ISR [2 3], eligible []"},
-		{"below min ISR those who leave may lead again", func(c *cluster) { c.fence(3, 2) }, "leader 1, epoch 0, ISR [1], eligible [2]"},
+		{"below min ISR, replicas that leave stay eligible", func(c *cluster) { c.fence(3, 2) }, "leader 1, epoch 0, ISR [1], eligible [2]"},
 		{"all die", func(c *cluster) { c.fence(3, 2, 1) }, "leader -1, epoch 1, ISR [], eligible [1 2]"},
-		{"who left before the ISR was too small may not lead", func(c *cluster) { c.fence(3, 2, 1); c.ready(3) }, "leader -1, epoch 1, ISR [], eligible [1 2]"},
-		{"whoever has everything may, in whatever order they died", func(c *cluster) { c.fence(3, 2, 1); c.ready(2) }, "leader 2, epoch 2, ISR [2], eligible [1]"},
-		{"an unclean election takes any", func(c *cluster) {
+		{"a replica that left above min ISR is not eligible", func(c *cluster) { c.fence(3, 2, 1); c.ready(3) }, "leader -1, epoch 1, ISR [], eligible [1 2]"},
+		{"any eligible replica may lead, in any order of failure", func(c *cluster) { c.fence(3, 2, 1); c.ready(2) }, "leader 2, epoch 2, ISR [2], eligible [1]"},
+		{"an unclean election takes any replica", func(c *cluster) {
 			c.fence(3, 2, 1)
 			c.rules.Unclean = func(*meta.Topic) bool { return true }
 			c.ready(3)
 		}, "leader 3, epoch 2, ISR [3], eligible [1 2]"},
-		{"a leader that was back before anybody missed it has a new epoch", func(c *cluster) { c.register(1, 9); c.ready(1) }, "leader 2, epoch 1, ISR [2 3], eligible []"},
-		{"a broker with an empty disk has nothing", func(c *cluster) {
+		{"a leader that restarts within its session gets a new epoch", func(c *cluster) { c.register(1, 9); c.ready(1) }, "leader 2, epoch 1, ISR [2 3], eligible []"},
+		{"a broker with an empty disk is not eligible", func(c *cluster) {
 			c.fence(3, 2, 1)
 			c.do(c.rules.Register(c.image, registration(1, 9, 9), false))
 			c.ready(1)
 		}, "leader -1, epoch 1, ISR [], eligible [2]"},
 		{"the ISR shrinks", func(c *cluster) { _ = c.propose(1, 2) }, "leader 1, epoch 0, ISR [1 2], eligible []"},
 		{"and grows", func(c *cluster) { _ = c.propose(1); _ = c.propose(1, 3) }, "leader 1, epoch 0, ISR [1 3], eligible []"},
-		{"the leader cannot open its copy", func(c *cluster) { c.shut(1) }, "leader 2, epoch 1, ISR [2 3], eligible []"},
-		{"nor can anybody else", func(c *cluster) { c.fence(3, 2); c.shut(1) }, "leader -1, epoch 1, ISR [], eligible [1 2]"},
-		{"others change nothing of that", func(c *cluster) { c.fence(3, 2); c.shut(1); c.ready(3); c.do(c.rules.Tidy(c.image), nil) }, "leader -1, epoch 1, ISR [], eligible [1 2]"},
-		{"but who has everything", func(c *cluster) { c.fence(3, 2); c.shut(1); c.ready(2) }, "leader 2, epoch 2, ISR [2], eligible [1]"},
-		{"it may be able to when it comes back", func(c *cluster) { c.fence(3, 2); c.shut(1); c.register(1, 9); c.ready(1) }, "leader 1, epoch 2, ISR [1], eligible [2]"},
+		{"the leader's replica is offline", func(c *cluster) { c.reportOffline(1) }, "leader 2, epoch 1, ISR [2 3], eligible []"},
+		{"no other replica can lead", func(c *cluster) { c.fence(3, 2); c.reportOffline(1) }, "leader -1, epoch 1, ISR [], eligible [1 2]"},
+		{"an ineligible broker changes nothing", func(c *cluster) { c.fence(3, 2); c.reportOffline(1); c.ready(3); c.do(c.rules.Reconcile(c.image), nil) }, "leader -1, epoch 1, ISR [], eligible [1 2]"},
+		{"an eligible one does", func(c *cluster) { c.fence(3, 2); c.reportOffline(1); c.ready(2) }, "leader 2, epoch 2, ISR [2], eligible [1]"},
+		{"the broker may lead again after unfencing", func(c *cluster) { c.fence(3, 2); c.reportOffline(1); c.register(1, 9); c.ready(1) }, "leader 1, epoch 2, ISR [1], eligible [2]"},
 		{"an unclean election takes another", func(c *cluster) {
 			c.fence(3, 2)
-			c.shut(1)
+			c.reportOffline(1)
 			c.ready(3)
 			c.do(c.rules.Elect(c.image, c.image.Topics.Get("a"), 0, true))
 		}, "leader 3, epoch 2, ISR [3], eligible [1 2]"},
-		{"a broker that leaves", func(c *cluster) {
+		{"controlled shutdown", func(c *cluster) {
 			changes, done, err := c.rules.Leave(c.image, 1, c.image.Registered[1].Epoch)
 			if done {
-				c.t.Fatal("it may go before others lead")
+				c.t.Fatal("the shutdown is done before leadership has moved")
 			}
 			c.do(changes, err)
 		}, "leader 2, epoch 1, ISR [2 3], eligible []"},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			c := newCluster(t, 4)
-			if x.do(c); c.said() != x.want {
-				t.Errorf("%s\nwant %s", c.said(), x.want)
+			if x.do(c); c.describe() != x.want {
+				t.Errorf("%s\nwant %s", c.describe(), x.want)
 			}
 		})
 	}
 }
 
-// TestFewerInSync: who left when more had to be in sync may lead no more as soon as records count without it.
+// TestFewerInSync: after min ISR is lowered, eligible replicas lose their eligibility, since records commit without
+// them.
 func TestFewerInSync(t *testing.T) {
 	c := newCluster(t, 4)
 	c.fence(3, 2)
-	if n := Least(c.at(), 1); n != 2 {
-		t.Errorf("%d in sync are enough while %v may lead", n, c.at().Eligible)
+	if n := EffectiveMinISR(c.at(), 1); n != 2 {
+		t.Errorf("an ISR of %d suffices while %v are eligible", n, c.at().Eligible)
 	}
-	if len(c.rules.Tidy(c.image)) > 0 {
+	if len(c.rules.Reconcile(c.image)) > 0 {
 		t.Error("nothing has changed")
 	}
 	c.rules.MinISR = func(*meta.Topic) int { return 1 }
-	if c.do(c.rules.Tidy(c.image), nil); c.said() != "leader 1, epoch 0, ISR [1], eligible []" || Least(c.at(), 1) != 1 {
-		t.Error(c.said())
+	if c.do(c.rules.Reconcile(c.image), nil); c.describe() != "leader 1, epoch 0, ISR [1], eligible []" || EffectiveMinISR(c.at(), 1) != 1 {
+		t.Error(c.describe())
 	}
 }
 
-// TestUncleanIsAllowedLater: a partition without a leader gets one as soon as its topic takes one that lacks records.
+// TestUncleanIsAllowedLater: an offline partition gets a leader as soon as its topic allows unclean elections.
 func TestUncleanIsAllowedLater(t *testing.T) {
 	c := newCluster(t, 4)
 	c.fence(2, 3)
 	c.ready(2)
 	c.fence(1)
-	if c.do(c.rules.Tidy(c.image), nil); c.at().Leader != meta.NoBroker {
-		t.Fatal(c.said())
+	if c.do(c.rules.Reconcile(c.image), nil); c.at().Leader != meta.NoBroker {
+		t.Fatal(c.describe())
 	}
 	c.rules.Unclean = func(*meta.Topic) bool { return true }
-	if c.do(c.rules.Tidy(c.image), nil); c.at().Leader != 2 || len(c.rules.Tidy(c.image)) > 0 {
-		t.Error(c.said())
+	if c.do(c.rules.Reconcile(c.image), nil); c.at().Leader != 2 || len(c.rules.Reconcile(c.image)) > 0 {
+		t.Error(c.describe())
 	}
 }
 
@@ -181,12 +182,12 @@ func TestStaleProposalsChangeNothing(t *testing.T) {
 	at := c.at()
 	c.fence(3)
 	for name, p := range map[string]Proposal{
-		"an older version":       {Partition{meta.UUID{1}, 0}, at.Epoch, at.PartitionEpoch, []int32{1, 2}},
-		"a broker that is away":  {Partition{meta.UUID{1}, 0}, at.Epoch, c.at().PartitionEpoch, []int32{1, 2, 3}},
-		"one that has it not":    {Partition{meta.UUID{1}, 0}, at.Epoch, c.at().PartitionEpoch, []int32{1, 4}},
-		"without the leader":     {Partition{meta.UUID{1}, 0}, at.Epoch, c.at().PartitionEpoch, []int32{2}},
-		"a topic that is gone":   {Partition{meta.UUID{9}, 0}, 0, 0, []int32{1}},
-		"a partition that isn't": {Partition{meta.UUID{1}, 1}, 0, 0, []int32{1}},
+		"an older version":           {Partition{meta.UUID{1}, 0}, at.Epoch, at.PartitionEpoch, []int32{1, 2}},
+		"a fenced broker":            {Partition{meta.UUID{1}, 0}, at.Epoch, c.at().PartitionEpoch, []int32{1, 2, 3}},
+		"a broker without a replica": {Partition{meta.UUID{1}, 0}, at.Epoch, c.at().PartitionEpoch, []int32{1, 4}},
+		"without the leader":         {Partition{meta.UUID{1}, 0}, at.Epoch, c.at().PartitionEpoch, []int32{2}},
+		"a deleted topic":            {Partition{meta.UUID{9}, 0}, 0, 0, []int32{1}},
+		"an unknown partition":       {Partition{meta.UUID{1}, 1}, 0, 0, []int32{1}},
 	} {
 		changes, errs, err := c.rules.Alter(c.image, 1, c.image.Registered[1].Epoch, []Proposal{p})
 		if err != nil || len(changes) > 0 || !errors.Is(errs[0], ErrStale) {
@@ -194,39 +195,39 @@ func TestStaleProposalsChangeNothing(t *testing.T) {
 		}
 	}
 	if _, _, err := c.rules.Alter(c.image, 1, 0, nil); !errors.Is(err, ErrNotRegistered) {
-		t.Errorf("an older life: %v", err)
+		t.Errorf("an older incarnation: %v", err)
 	}
 }
 
 func TestMoves(t *testing.T) {
 	c := newCluster(t, 5)
 	topic := func() *meta.Topic { return c.image.Topics.Get("a") }
-	c.do(c.rules.Move(c.image, topic(), 0, []int32{4, 5}))
+	c.do(c.rules.Reassign(c.image, topic(), 0, []int32{4, 5}))
 	if at := c.at(); !slices.Equal(at.Brokers, []int32{4, 5, 1, 2, 3}) || !slices.Equal(at.Adding, []int32{4, 5}) || at.Leader != 1 {
 		t.Fatalf("%+v", at)
 	}
 	_ = c.propose(1, 2, 3, 4)
 	if len(c.at().Adding) == 0 {
-		t.Fatalf("the move ended before all had it: %+v", c.at())
+		t.Fatalf("the reassignment completed before all replicas were in sync: %+v", c.at())
 	}
 	_ = c.propose(1, 2, 3, 4, 5)
-	if at := c.at(); at.Leader != 1 || len(at.Removing) == 0 || len(c.rules.Due(c.image, 10)) != 1 {
-		t.Fatalf("the leader lets go before it has handed over: %+v", at)
+	if at := c.at(); at.Leader != 1 || len(at.Removing) == 0 || len(c.rules.AwaitingTransfer(c.image, 10)) != 1 {
+		t.Fatalf("the leader was removed before its leadership transfer: %+v", at)
 	}
 	c.do(c.rules.Elect(c.image, topic(), 0, false))
 	if at := c.at(); !slices.Equal(at.Brokers, []int32{4, 5}) || at.Leader != 4 || len(at.Adding)+len(at.Removing) > 0 || at.Epoch != 1 {
 		t.Fatalf("%+v", at)
 	}
-	if _, err := c.rules.Move(c.image, topic(), 0, nil); !errors.Is(err, ErrNoMove) {
+	if _, err := c.rules.Reassign(c.image, topic(), 0, nil); !errors.Is(err, ErrNoReassignment) {
 		t.Error(err)
 	}
-	c.do(c.rules.Move(c.image, topic(), 0, []int32{1}))
-	c.do(c.rules.Move(c.image, topic(), 0, nil))
+	c.do(c.rules.Reassign(c.image, topic(), 0, []int32{1}))
+	c.do(c.rules.Reassign(c.image, topic(), 0, nil))
 	if at := c.at(); !slices.Equal(at.Brokers, []int32{4, 5}) || len(at.Adding)+len(at.Removing) > 0 {
-		t.Fatalf("called off: %+v", at)
+		t.Fatalf("canceled: %+v", at)
 	}
 	for name, brokers := range map[string][]int32{"nobody": {}, "twice": {1, 1}, "unknown": {9}} {
-		if _, err := c.rules.Move(c.image, topic(), 0, brokers); !errors.Is(err, ErrAssignment) {
+		if _, err := c.rules.Reassign(c.image, topic(), 0, brokers); !errors.Is(err, ErrAssignment) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -235,37 +236,37 @@ func TestMoves(t *testing.T) {
 		t.Error(err)
 	}
 	c.ready(4)
-	if all := c.rules.Astray(c.image, 10); len(all) != 0 {
-		t.Errorf("%v are to go back to a broker that is not in sync", all)
+	if all := c.rules.Imbalanced(c.image, 10); len(all) != 0 {
+		t.Errorf("%v would move to a broker that is not in sync", all)
 	}
 	_ = c.propose(5, 4)
-	if all := c.rules.Astray(c.image, 10); len(all) != 1 {
-		t.Errorf("%v are to go back", all)
+	if all := c.rules.Imbalanced(c.image, 10); len(all) != 1 {
+		t.Errorf("imbalanced partitions: %v", all)
 	}
 	if c.do(c.rules.Elect(c.image, topic(), 0, false)); c.at().Leader != 4 {
 		t.Errorf("%+v", c.at())
 	}
 }
 
-// TestMovesElsewhere: a partition is to go elsewhere while the only broker that has everything is one to which it was going. That one stays until others
-// have it.
+// TestMovesElsewhere redirects a reassignment while the only complete replica is one that the first reassignment added.
+// That replica stays until the new ones are in sync.
 func TestMovesElsewhere(t *testing.T) {
 	for _, x := range []struct {
 		name string
 		away bool
-	}{{"it leads", false}, {"it is away", true}} {
+	}{{"it leads", false}, {"it is fenced", true}} {
 		t.Run(x.name, func(t *testing.T) {
 			c := newCluster(t, 5)
-			c.do(c.rules.Move(c.image, c.image.Topics.Get("a"), 0, []int32{4, 2, 3}))
+			c.do(c.rules.Reassign(c.image, c.image.Topics.Get("a"), 0, []int32{4, 2, 3}))
 			_ = c.propose(1, 4)
 			c.fence(1)
 			_ = c.propose(4)
 			c.rules.MinISR = func(*meta.Topic) int { return 1 }
-			c.do(c.rules.Tidy(c.image), nil)
+			c.do(c.rules.Reconcile(c.image), nil)
 			if x.away {
 				c.fence(4)
 			}
-			c.do(c.rules.Move(c.image, c.image.Topics.Get("a"), 0, []int32{5, 2, 3}))
+			c.do(c.rules.Reassign(c.image, c.image.Topics.Get("a"), 0, []int32{5, 2, 3}))
 			if x.away {
 				c.ready(4)
 			}
@@ -279,17 +280,18 @@ func TestMovesElsewhere(t *testing.T) {
 	}
 }
 
-// TestMovesEndWithoutTheirLeader: a leader that is to let go may end before it has handed over, or have come with a move that is called off.
+// TestMovesEndWithoutTheirLeader: a leader that is being removed may fail before the transfer, or may have been added
+// by a reassignment that is then canceled.
 func TestMovesEndWithoutTheirLeader(t *testing.T) {
 	c := newCluster(t, 5)
 	topic := func() *meta.Topic { return c.image.Topics.Get("a") }
-	c.do(c.rules.Move(c.image, topic(), 0, []int32{2, 3, 4}))
+	c.do(c.rules.Reassign(c.image, topic(), 0, []int32{2, 3, 4}))
 	_ = c.propose(1, 2, 3, 4)
 	c.fence(1)
 	if at := c.at(); at.Leader != 2 || !slices.Equal(at.Brokers, []int32{2, 3, 4}) || len(at.Adding)+len(at.Removing) > 0 {
-		t.Fatalf("its leader has ended: %+v", at)
+		t.Fatalf("after the leader failed: %+v", at)
 	}
-	c.do(c.rules.Move(c.image, topic(), 0, []int32{5, 2}))
+	c.do(c.rules.Reassign(c.image, topic(), 0, []int32{5, 2}))
 	_ = c.propose(2, 5, 3)
 	c.fence(2)
 	c.fence(3)
@@ -302,13 +304,13 @@ func TestMovesEndWithoutTheirLeader(t *testing.T) {
 		t.Fatalf("%+v", at)
 	}
 	c.ready(3)
-	c.do(c.rules.Move(c.image, topic(), 0, []int32{3, 4}))
+	c.do(c.rules.Reassign(c.image, topic(), 0, []int32{3, 4}))
 	_ = c.propose(5, 3)
 	c.do(c.rules.Elect(c.image, topic(), 0, false))
-	for range 2 { // once more changes nothing
-		c.do(c.rules.Move(c.image, topic(), 0, nil))
+	for range 2 { // a repeat changes nothing
+		c.do(c.rules.Reassign(c.image, topic(), 0, nil))
 		if at := c.at(); at.Leader != 3 || !slices.Equal(at.Brokers, []int32{5, 2, 3}) || !slices.Equal(at.Removing, []int32{3}) {
-			t.Fatalf("called off, and its new leader still has to hand over: %+v", at)
+			t.Fatalf("canceled, and the added leader has yet to transfer: %+v", at)
 		}
 	}
 	_ = c.propose(3, 5, 2)
@@ -330,25 +332,25 @@ func TestRegistrationsThatAreRefused(t *testing.T) {
 	for _, x := range []struct {
 		b    meta.Broker
 		want error
-	}{{old, ErrTwice}, {stolen, ErrRegistration}, {weak, ErrFeatures}, {mute, ErrRegistration}} {
+	}{{old, ErrDuplicateBroker}, {stolen, ErrRegistration}, {weak, ErrFeatures}, {mute, ErrRegistration}} {
 		if _, err := c.rules.Register(c.image, x.b, true); !errors.Is(err, x.want) {
 			t.Errorf("%v, want %v", err, x.want)
 		}
 	}
 	if changes, err := c.rules.Register(c.image, registration(1, 0, 0), true); err != nil || len(changes) > 0 {
-		t.Errorf("the same life again: %v, %d changes", err, len(changes))
+		t.Errorf("the same incarnation again: %v, %d changes", err, len(changes))
 	}
 	none := func(*meta.Topic) int { return 0 }
-	if _, err := c.rules.Forget(c.image, 1, none); !errors.Is(err, ErrAlive) {
+	if _, err := c.rules.Unregister(c.image, 1, none); !errors.Is(err, ErrAlive) {
 		t.Error(err)
 	}
 	c.fence(1)
-	if _, err := c.rules.Forget(c.image, 1, none); !errors.Is(err, ErrHasReplicas) {
+	if _, err := c.rules.Unregister(c.image, 1, none); !errors.Is(err, ErrHasReplicas) {
 		t.Error(err)
 	}
 }
 
-// TestForgetAfterWiden has a broker drained, and topics that get replicas by themselves come back to it before it stops.
+// TestForgetAfterWiden drains a broker, and lets internal topics grow onto it again before it stops.
 func TestForgetAfterWiden(t *testing.T) {
 	own := func(*meta.Topic) int { return 3 }
 	for _, x := range []struct {
@@ -356,12 +358,12 @@ func TestForgetAfterWiden(t *testing.T) {
 		do   func(c *cluster)
 		want error
 	}{
-		{"it has them in sync again", func(c *cluster) { c.do(nil, c.propose(1, 2, 3)) }, nil},
-		{"it was about to copy them", func(*cluster) {}, nil},
-		{"another one lacks records", func(c *cluster) { c.fence(2) }, ErrHasReplicas},
+		{"its replicas are in sync again", func(c *cluster) { c.do(nil, c.propose(1, 2, 3)) }, nil},
+		{"its replicas were being added", func(*cluster) {}, nil},
+		{"another replica lags", func(c *cluster) { c.fence(2) }, ErrHasReplicas},
 	} {
 		c := newCluster(t, 3)
-		c.do(c.rules.Move(c.image, c.image.Topics.Get("a"), 0, []int32{1, 2}))
+		c.do(c.rules.Reassign(c.image, c.image.Topics.Get("a"), 0, []int32{1, 2}))
 		if at := c.at(); !slices.Equal(at.Brokers, []int32{1, 2}) {
 			t.Fatalf("%s: drained, and on %v", x.name, at.Brokers)
 		}
@@ -371,7 +373,7 @@ func TestForgetAfterWiden(t *testing.T) {
 		}
 		x.do(c)
 		c.fence(3)
-		changes, err := c.rules.Forget(c.image, 3, own)
+		changes, err := c.rules.Unregister(c.image, 3, own)
 		if !errors.Is(err, x.want) {
 			t.Errorf("%s: %v, want %v", x.name, err, x.want)
 		}
@@ -380,7 +382,7 @@ func TestForgetAfterWiden(t *testing.T) {
 		}
 		c.do(changes, nil)
 		if at := c.at(); c.image.Registered[3] != nil || slices.Contains(at.Brokers, 3) || len(at.Adding) > 0 || len(at.ISR) != 2 {
-			t.Errorf("%s: forgotten, and yet %+v", x.name, at)
+			t.Errorf("%s: unregistered, but the partition is %+v", x.name, at)
 		}
 	}
 }
@@ -418,7 +420,7 @@ func TestPlaceSpreads(t *testing.T) {
 	}
 }
 
-// TestPlaceSpreadsEachTopic has a broker join: it gets its share of the next topic, not all of it, and the same of a topic that grows.
+// TestPlaceSpreadsEachTopic: a new broker gets its share of a new or growing topic, not all of it.
 func TestPlaceSpreadsEachTopic(t *testing.T) {
 	c := newCluster(t, 3)
 	placed, err := Place(c.image, nil, 90, 3, 7)
@@ -457,14 +459,14 @@ func TestPlaceSpreadsEachTopic(t *testing.T) {
 	spread("one that grows", placed, 8)
 }
 
-// TestAlive: who is silent for a session is missed, and who has ended at once. The time in which the controller itself stood still is nobody's silence.
+// TestAlive: a session expires after the timeout, or at once on exit. A pause of the controller does not count.
 func TestAlive(t *testing.T) {
 	c := newCluster(t, 3)
 	a, now := Alive{Session: 9 * time.Second}, time.Unix(1e9, 0)
 	silent := func(when string, want ...int32) {
 		t.Helper()
 		if s := a.Silent(c.image, now); !slices.Equal(s, want) {
-			t.Errorf("%s: %v are missed, want %v", when, s, want)
+			t.Errorf("%s: expired %v, want %v", when, s, want)
 		}
 	}
 	silent("a new controller")
@@ -477,15 +479,15 @@ func TestAlive(t *testing.T) {
 	}
 	runs(8)
 	a.Gone(2)
-	silent("one has ended", 2)
+	silent("a broker has exited", 2)
 	c.fence(2)
-	now = now.Add(time.Minute) // in which nobody could be heard
+	now = now.Add(time.Minute) // the controller is paused
 	silent("after a pause")
 	runs(2)
-	silent("another one says nothing", 3)
+	silent("another broker is silent", 3)
 }
 
-// TestAliveAfterElection: a new controller has waited for the last one already, and for nobody else.
+// TestAliveAfterElection: only the previous controller's session continues into the new term.
 func TestAliveAfterElection(t *testing.T) {
 	c, began := newCluster(t, 3), time.Unix(1e9, 0)
 	at := func(second int) time.Time { return began.Add(time.Duration(second) * time.Second) }
@@ -493,23 +495,24 @@ func TestAliveAfterElection(t *testing.T) {
 		before func(a *Alive)
 		want   []int32
 	}{
-		"it was silent for a session":   {func(a *Alive) { a.Overheard(2, true, at(0)); a.Overheard(3, false, at(9)) }, []int32{2}},
-		"for less":                      {func(a *Alive) { a.Overheard(2, true, at(2)) }, nil},
-		"it has voted since":            {func(a *Alive) { a.Overheard(2, true, at(0)); a.Overheard(2, false, at(9)) }, nil},
-		"another one controlled since":  {func(a *Alive) { a.Overheard(2, true, at(0)); a.Overheard(3, true, at(9)) }, nil},
-		"who is silent did not control": {func(a *Alive) { a.Overheard(2, false, at(0)) }, nil},
-		"this one controlled since":     {func(a *Alive) { a.Overheard(2, true, at(0)); a.Begin() }, nil},
+		"it was silent for a session":              {func(a *Alive) { a.Observe(2, true, at(0)); a.Observe(3, false, at(9)) }, []int32{2}},
+		"it was silent for less":                   {func(a *Alive) { a.Observe(2, true, at(2)) }, nil},
+		"it has voted since":                       {func(a *Alive) { a.Observe(2, true, at(0)); a.Observe(2, false, at(9)) }, nil},
+		"another broker was controller since":      {func(a *Alive) { a.Observe(2, true, at(0)); a.Observe(3, true, at(9)) }, nil},
+		"the silent broker was not the controller": {func(a *Alive) { a.Observe(2, false, at(0)) }, nil},
+		"this broker was controller since":         {func(a *Alive) { a.Observe(2, true, at(0)); a.Begin() }, nil},
 	} {
 		a := Alive{Session: 9 * time.Second}
 		x.before(&a)
 		a.Begin()
 		if got := a.Silent(c.image, at(10)); !slices.Equal(got, x.want) {
-			t.Errorf("%s: %v are missed, want %v", name, got, x.want)
+			t.Errorf("%s: expired %v, want %v", name, got, x.want)
 		}
 	}
 }
 
-// TestInvariants has brokers come, go, lose their disks and propose in any order (C1 to C5). A model knows which disks have all that counts.
+// TestInvariants lets brokers start, fail, lose their disks and propose ISRs in any order (C1 to C5). A model tracks
+// which disks have all committed records.
 func TestInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := newCluster(t, 4)
@@ -522,13 +525,13 @@ func TestInvariants(t *testing.T) {
 			}
 			for _, b := range append(slices.Clone(at.ISR), at.Eligible...) {
 				if !slices.Contains(at.Brokers, b) || !whole[b] {
-					t.Fatalf("C1, C3: %+v; only %v have everything", at, whole)
+					t.Fatalf("C1, C3: %+v; only %v have all committed records", at, whole)
 				}
 			}
 			if len(before.ISR)+len(before.Eligible) > 0 && len(at.ISR)+len(at.Eligible) == 0 && !lost {
-				t.Fatalf("C1: nobody may lead any more: %+v became %+v", before, at)
+				t.Fatalf("C1: no replica is eligible any more: %+v became %+v", before, at)
 			}
-			for b := range whole { // who lets go of it drops its log
+			for b := range whole { // a removed replica deletes its log
 				whole[b] = whole[b] && slices.Contains(at.Brokers, b)
 			}
 			for _, b := range at.ISR {
@@ -539,7 +542,7 @@ func TestInvariants(t *testing.T) {
 			if at.Leader != meta.NoBroker && !slices.Contains(at.ISR, at.Leader) || at.Leader == meta.NoBroker && len(at.ISR) > 0 {
 				t.Fatalf("C3: %+v", at)
 			}
-			if len(at.ISR) >= 2 { // what is written now, the others lack
+			if len(at.ISR) >= 2 { // the others lack what is written now
 				for b := range whole {
 					whole[b] = slices.Contains(at.ISR, b)
 				}
@@ -551,7 +554,7 @@ func TestInvariants(t *testing.T) {
 				id, before := rapid.Int32Range(1, 4).Draw(t, "id"), c.at()
 				switch rapid.IntRange(0, 6).Draw(t, "what") {
 				case 6:
-					c.shut(id)
+					c.reportOffline(id)
 				case 0:
 					c.fence(id)
 				case 1:
@@ -578,7 +581,7 @@ func TestInvariants(t *testing.T) {
 				if len(to) == 0 {
 					to = nil
 				}
-				changes, err := c.rules.Move(c.image, c.image.Topics.Get("a"), 0, to)
+				changes, err := c.rules.Reassign(c.image, c.image.Topics.Get("a"), 0, to)
 				if to == nil && err != nil {
 					return
 				}
@@ -601,7 +604,7 @@ func TestInvariants(t *testing.T) {
 					old[b] = w
 				}
 				for _, b := range isr {
-					whole[b] = true // the leader has seen to it
+					whole[b] = true // the leader has verified it
 				}
 				if c.propose(isr...) != nil {
 					whole = old
@@ -612,13 +615,13 @@ func TestInvariants(t *testing.T) {
 	})
 }
 
-// TestSurrender: a broker gives up a damaged copy only where enough others have everything, and comes back by a new epoch.
+// TestSurrender: a broker gives up a corrupt replica only if enough others are in sync, and rejoins in a new epoch.
 func TestSurrender(t *testing.T) {
 	c := newCluster(t, 3)
 	at := func() meta.Replicas { return c.image.ByID.Get(meta.UUID{1}).Replicas[0] }
 	term := func() []Term { return []Term{TermOf(Partition{Topic: meta.UUID{1}}, at())} }
 	surrender := func(id int32) {
-		c.do(c.rules.Surrender(c.image, id, c.image.Registered[id].Epoch, term()))
+		c.do(c.rules.LeaveISR(c.image, id, c.image.Registered[id].Epoch, term()))
 	}
 	was, leader := at(), at().Leader
 	surrender(leader)
@@ -626,37 +629,37 @@ func TestSurrender(t *testing.T) {
 		t.Errorf("%+v after %+v", now, was)
 	}
 	left := at()
-	surrender(left.Leader) // only one other is in sync, and two are wanted
+	surrender(left.Leader) // only one other replica is in sync, and min ISR is two
 	if now := at(); !now.Equal(left) {
 		t.Errorf("%+v after %+v", now, left)
 	}
 }
 
-// TestResignLate: what a leader has said when it handed a partition over means nothing once anything about the partition has changed.
+// TestResignLate: a leader's resignation expires with the partition's next change.
 func TestResignLate(t *testing.T) {
 	c := newCluster(t, 3)
 	leader, epoch := c.at().Leader, c.image.Registered[c.at().Leader].Epoch
 	term := TermOf(Partition{Topic: meta.UUID{1}}, c.at())
-	if err := c.propose(c.at().ISR...); err != nil { // it has heard no more of that, and goes on
+	if err := c.propose(c.at().ISR...); err != nil { // the leader got no response, and resumes
 		t.Fatal(err)
 	}
 	if c.do(c.rules.Resign(c.image, leader, epoch, []Term{term})); c.at().Leader != leader {
-		t.Errorf("%+v: it was to go on", c.at())
+		t.Errorf("%+v: want the same leader", c.at())
 	}
-	if c.do(c.rules.Surrender(c.image, leader, epoch, []Term{term})); c.at().Leader != leader {
-		t.Errorf("%+v: it was to go on", c.at())
+	if c.do(c.rules.LeaveISR(c.image, leader, epoch, []Term{term})); c.at().Leader != leader {
+		t.Errorf("%+v: want the same leader", c.at())
 	}
-	term.Until = 0 // an older broker does not say
+	term.Until = 0 // older brokers omit it
 	if c.do(c.rules.Resign(c.image, leader, epoch, []Term{term})); c.at().Leader == leader {
-		t.Errorf("%+v: another one was to lead", c.at())
+		t.Errorf("%+v: want another leader", c.at())
 	}
 }
 
-// TestLeadersComeBackBesideALostPartition: a partition that nobody can lead keeps no other one from its preferred leader.
+// TestLeadersComeBackBesideALostPartition: an offline partition does not block preferred elections of others.
 func TestLeadersComeBackBesideALostPartition(t *testing.T) {
 	c := newCluster(t, 5)
 	c.do(meta.NewTopic(meta.UUID{2}, "lost", nil, Assigned(c.image, 0, []int32{4, 5, 1})), nil)
-	c.fence(1) // so that it lacks what is written then
+	c.fence(1) // so that it lacks the next writes
 	c.ready(1)
 	c.fence(4, 5)
 	if at := c.image.ByID.Get(meta.UUID{2}).Replicas[0]; at.Leader != meta.NoBroker {
@@ -665,13 +668,13 @@ func TestLeadersComeBackBesideALostPartition(t *testing.T) {
 	if err := c.propose(2, 3, 1); err != nil {
 		t.Fatal(err)
 	}
-	if astray := c.rules.Astray(c.image, 10); len(astray) != 1 {
-		t.Errorf("%v are to go back; %s", astray, c.said())
+	if astray := c.rules.Imbalanced(c.image, 10); len(astray) != 1 {
+		t.Errorf("imbalanced: %v; %s", astray, c.describe())
 	}
 }
 
-// TestHalfADecision: what is decided about a broker with very many partitions takes several entries. If the controller is lost between them, the next one goes
-// on with it.
+// TestHalfADecision: a decision about a broker with many partitions spans several entries. If the controller fails
+// between them, the next one completes it.
 func TestHalfADecision(t *testing.T) {
 	c := newCluster(t, 3)
 	half := func(all []meta.Change) {
@@ -684,7 +687,7 @@ func TestHalfADecision(t *testing.T) {
 	half(c.rules.Fence(c.image, 1))
 	c.fence(1)
 	if at := c.at(); at.Leader != 2 || !c.image.Registered[1].Fenced {
-		t.Errorf("broker 1 is gone, and leads still: %+v", at)
+		t.Errorf("broker 1 is fenced and still leads: %+v", at)
 	}
 	c.fence(3, 2)
 	back, err := c.rules.Ready(c.image, 2, c.image.Registered[2].Epoch)
@@ -693,9 +696,9 @@ func TestHalfADecision(t *testing.T) {
 	}
 	half(back)
 	c.fence(2)
-	c.do(c.rules.Tidy(c.image), nil)
+	c.do(c.rules.Reconcile(c.image), nil)
 	if at := c.at(); at.Leader != meta.NoBroker {
-		t.Errorf("broker 2 was about to lead, and is gone: %+v", at)
+		t.Errorf("broker 2 was elected and is fenced: %+v", at)
 	}
 	if c.ready(2); c.at().Leader != 2 {
 		t.Errorf("broker 2 is back, and does not lead: %+v", c.at())

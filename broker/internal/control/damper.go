@@ -13,8 +13,9 @@ const (
 )
 
 // Damper keeps a flapping broker fenced. Each return would move leadership to it and put it back in the ISR, and each
-// failure would then stall acks=all for a session timeout. The first expired session is free. After the second, the broker
-// must respond without a gap for two session timeouts, and each further one doubles that. A restart clears the record.
+// failure would then stall acks=all for a session timeout. The first expired session is free. After the second, the
+// broker must respond without a gap for two session timeouts, and each further one doubles that. A restart clears the
+// record.
 type Damper struct {
 	Session time.Duration
 	brokers map[int32]flaps

@@ -38,7 +38,8 @@ func TestNeeds(t *testing.T) {
 	}
 }
 
-// TestSessionCoversReconnecting: an outage just short of the session timeout, plus the time to reconnect, fences no broker.
+// TestSessionCoversReconnecting: an outage just short of the session timeout, plus the time to reconnect, fences no
+// broker.
 func TestSessionCoversReconnecting(t *testing.T) {
 	a, start := Alive{Session: 3 * time.Second}, time.Unix(1e9, 0)
 	a.Heard(2, start)

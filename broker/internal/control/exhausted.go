@@ -27,7 +27,7 @@ func (c *change) replacement(at meta.Replicas) int32 {
 
 // preferred is the broker that a preferred election chooses: the first replica, unless a healthy one must stand in.
 func (c *change) preferred(at meta.Replicas) int32 {
-	if arrived(at) && slices.Contains(at.Removing, at.Leader) { // the leader must change for the reassignment to complete
+	if targetInSync(at) && slices.Contains(at.Removing, at.Leader) { // the leader must change for the reassignment to complete
 		if next := c.first(minus(at.Brokers, at.Removing), at.ISR); next != meta.NoBroker {
 			return next
 		}
@@ -38,7 +38,8 @@ func (c *change) preferred(at meta.Replicas) int32 {
 	return at.Brokers[0]
 }
 
-// Unwritable returns up to most partitions whose leader is exhausted while a healthy replica is in sync. Elect moves them.
+// Unwritable returns up to most partitions whose leader is exhausted while a healthy replica is in sync. Elect moves
+// them.
 func (r Rules) Unwritable(i *meta.Image, most int) (out []Partition) {
 	c := r.on(i)
 	for id := range i.Registered {

@@ -15,7 +15,7 @@ func TestExhaustedBrokers(t *testing.T) {
 		t.Helper()
 		full = exhausted
 		due := func() bool {
-			return len(slices.Concat(c.rules.Due(c.image, 1), c.rules.Unwritable(c.image, 1), c.rules.Astray(c.image, 1))) > 0
+			return len(slices.Concat(c.rules.AwaitingTransfer(c.image, 1), c.rules.Unwritable(c.image, 1), c.rules.Imbalanced(c.image, 1))) > 0
 		}
 		if due() {
 			c.do(c.rules.Elect(c.image, c.image.Topics.Get("a"), 0, false))
@@ -41,7 +41,7 @@ func TestExhaustedBrokers(t *testing.T) {
 
 	c.ready(1)
 	c.ready(3)
-	c.do(c.rules.Move(c.image, c.image.Topics.Get("a"), 0, []int32{4, 3}))
+	c.do(c.rules.Reassign(c.image, c.image.Topics.Get("a"), 0, []int32{4, 3}))
 	if err := c.propose(1, 2, 3, 4); err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// Rules are what decisions depend on beside the metadata.
+// Rules hold what decisions depend on besides the metadata.
 type Rules struct {
 	MinISR  func(*meta.Topic) int  // min.insync.replicas
 	Unclean func(*meta.Topic) bool // unclean.leader.election.enable
@@ -25,11 +25,11 @@ type Transition struct {
 	Old, New  meta.Replicas
 }
 
-// change is what a decision does to partitions, on top of an Image.
+// change accumulates the partition changes of one decision on top of an Image.
 type change struct {
 	image *meta.Image
 	rules Rules
-	alive func(broker int32) bool // may lead, and be in sync
+	alive func(broker int32) bool // whether a broker may lead and be in an ISR
 	moved map[*meta.Topic][]meta.Placement
 	order []*meta.Topic
 }
@@ -41,7 +41,8 @@ func (r Rules) on(i *meta.Image) *change {
 	}}
 }
 
-// set takes a partition as it is to be. It is elected for, tidied up and counted here, so that no decision forgets it.
+// set records a partition's new state. It elects the leader, normalizes the lists and bumps the version, so that no
+// decision can forget to.
 func (c *change) set(t *meta.Topic, partition int32, r meta.Replicas) {
 	old := t.Replicas[partition]
 	r = c.settle(t, old, r)
@@ -55,18 +56,18 @@ func (c *change) set(t *meta.Topic, partition int32, r meta.Replicas) {
 	c.moved[t] = append(c.moved[t], meta.Placement{Partition: partition, Replicas: r})
 }
 
-// settle gives a partition the leader that it can have (C1 to C4), and says who else could lead.
+// settle elects a leader if needed (C1 to C4), and updates the eligible leader replicas.
 func (c *change) settle(t *meta.Topic, old, r meta.Replicas) meta.Replicas {
-	had := append(slices.Clone(r.ISR), r.Eligible...) // all of them have everything that counts
+	complete := append(slices.Clone(r.ISR), r.Eligible...) // these have all committed records
 	r.ISR = slices.DeleteFunc(slices.Clone(r.ISR), func(b int32) bool { return !c.alive(b) || !slices.Contains(r.Brokers, b) })
 	leader := r.Leader
 	if !slices.Contains(r.ISR, leader) {
 		leader = c.first(r.Brokers, r.ISR)
 	}
 	if leader == meta.NoBroker {
-		shut := c.shut(old)
-		if leader = c.first(r.Brokers, minus(had, shut)); leader == meta.NoBroker && c.rules.Unclean(t) {
-			leader = c.first(r.Brokers, minus(r.Brokers, shut))
+		offline := c.offlineReplicas(old)
+		if leader = c.first(r.Brokers, minus(complete, offline)); leader == meta.NoBroker && c.rules.Unclean(t) {
+			leader = c.first(r.Brokers, minus(r.Brokers, offline))
 		}
 		if r.ISR = nil; leader != meta.NoBroker {
 			r.ISR = []int32{leader}
@@ -75,23 +76,23 @@ func (c *change) settle(t *meta.Topic, old, r meta.Replicas) meta.Replicas {
 	r.Leader = leader
 	r = finish(r)
 	if r.Eligible = nil; len(r.ISR) < min(c.rules.MinISR(t), r.Factor()) {
-		for _, b := range had {
+		for _, b := range complete {
 			if !slices.Contains(r.ISR, b) && slices.Contains(r.Brokers, b) && !slices.Contains(r.Eligible, b) {
 				r.Eligible = append(r.Eligible, b)
 			}
 		}
 	}
-	// Who lets go of the partition drops its log. Should it get it back before the leader has heard of either, only a new epoch tells that it has
-	// nothing any more.
+	// A removed replica deletes its log. If it is added again before the leader has seen either change, only a new
+	// epoch tells the leader that the replica is empty.
 	if leader != old.Leader || r.Epoch > old.Epoch || len(minus(old.Brokers, r.Brokers)) > 0 {
 		r.Epoch = max(r.Epoch, old.Epoch+1)
 	}
 	return r
 }
 
-// shut are the brokers that could lead a partition that nobody leads: they have said that they cannot open their copies (Shut). The next time that they come
-// back, they may.
-func (c *change) shut(at meta.Replicas) []int32 {
+// offlineReplicas returns the live eligible replicas of a leaderless partition. They have reported that they cannot
+// open it (ReportOffline), and may lead again after their next unfencing.
+func (c *change) offlineReplicas(at meta.Replicas) []int32 {
 	if at.Leader != meta.NoBroker {
 		return nil
 	}
@@ -99,10 +100,10 @@ func (c *change) shut(at meta.Replicas) []int32 {
 	return slices.DeleteFunc(slices.Clone(at.Eligible), func(b int32) bool { return !there(b) })
 }
 
-// Least is how many must be in sync with a partition for new records to count, where its topic wants so many. Who is Eligible may lead, and lacks all
-// that counted after it left: as long as there is one, nothing may.
-// The replication factor caps the result, so a reassignment that adds replicas does not raise it before it completes.
-func Least(at meta.Replicas, minISR int) int {
+// EffectiveMinISR returns the ISR size at which the high watermark may advance. An eligible replica may become the leader
+// and lacks whatever commits after it left the ISR, so nothing may commit while there is one. The replication factor caps
+// the setting, so a reassignment that adds replicas does not raise it before it completes.
+func EffectiveMinISR(at meta.Replicas, minISR int) int {
 	minISR = min(minISR, at.Factor())
 	if len(at.Eligible) > 0 {
 		return max(minISR, len(at.ISR)+1)
@@ -110,10 +111,10 @@ func Least(at meta.Replicas, minISR int) int {
 	return minISR
 }
 
-// Tidy has settings count that were changed since partitions were last decided on. Where fewer must be in sync than when brokers left, these are not
-// Eligible any more, so that records may count there again. Where nobody leads, somebody may who lacks records. Who is to lead and is not there was about to
-// be when the last controller was lost.
-func (r Rules) Tidy(i *meta.Image) []meta.Change {
+// Reconcile applies settings that changed since the partitions were last decided. A lower min ISR clears the eligible
+// replicas, so that the high watermark can advance again, and enabling unclean elections gives offline partitions a
+// leader. It also replaces dead leaders that a failed controller left behind.
+func (r Rules) Reconcile(i *meta.Image) []meta.Change {
 	c := r.on(i)
 	for t := range i.Topics.Values() {
 		for p, at := range t.Replicas {
@@ -125,7 +126,7 @@ func (r Rules) Tidy(i *meta.Image) []meta.Change {
 	return c.changes()
 }
 
-// first is the first of brokers that is one of some, and alive. It is an exhausted one only if there is no other.
+// first returns the first of brokers that is among some and alive. It picks an exhausted broker only as a last resort.
 func (c *change) first(brokers, some []int32) int32 {
 	fallback := meta.NoBroker
 	for _, b := range brokers {
@@ -140,7 +141,7 @@ func (c *change) first(brokers, some []int32) int32 {
 	return fallback
 }
 
-// each looks at all partitions that a broker has.
+// each calls f for every partition with a replica on a broker.
 func (c *change) each(broker int32, f func(t *meta.Topic, partition int32, r meta.Replicas)) {
 	for t := range c.image.Topics.Values() {
 		for p, r := range t.Replicas {
@@ -151,7 +152,7 @@ func (c *change) each(broker int32, f func(t *meta.Topic, partition int32, r met
 	}
 }
 
-// changes are what was decided.
+// changes returns the metadata records of the decision.
 func (c *change) changes() (out []meta.Change) {
 	slices.SortFunc(c.order, func(a, b *meta.Topic) int { return slices.Compare(a.ID[:], b.ID[:]) })
 	for _, t := range c.order {

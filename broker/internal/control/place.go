@@ -9,29 +9,29 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// ErrFactor: there are fewer brokers than replicas are wanted (Kafka: INVALID_REPLICATION_FACTOR).
+// ErrFactor means that there are too few brokers (Kafka: INVALID_REPLICATION_FACTOR).
 var ErrFactor = errors.New("invalid replication factor")
 
-// Place finds brokers for new partitions of a topic, with so many replicas each: leaders go where fewest are, replicas to racks that have none yet,
-// and there to the broker with the fewest. The topic's own count first, or a new broker would lead all of the next topic. A nil topic is a new one;
-// seed decides between equals. Errors: ErrFactor.
+// Place assigns replicas to new partitions of a topic, which is nil if it is new. Leaders go to the brokers with the
+// fewest leaders; followers go to racks without a replica, and there to the broker with the fewest replicas. The
+// topic's own counts rank first, or a new broker would lead all of the next topic. seed breaks ties. Errors: ErrFactor.
 func Place(i *meta.Image, of *meta.Topic, partitions, factor int, seed uint64) ([]meta.Placement, error) {
-	p := placing{rng: rand.New(rand.NewPCG(seed, 0)), load: map[int32]*load{}}
+	p := placement{rng: rand.New(rand.NewPCG(seed, 0)), load: map[int32]*load{}}
 	for _, b := range Usable(i) {
 		p.brokers, p.load[b.ID] = append(p.brokers, b), &load{}
 	}
 	slices.SortFunc(p.brokers, func(a, b *meta.Broker) int { return int(a.ID) - int(b.ID) })
 	if up := slices.DeleteFunc(slices.Clone(p.brokers), func(b *meta.Broker) bool { return b.Fenced }); len(up) >= factor {
-		p.brokers = up // who is not heard of is only taken if it must be
+		p.brokers = up // fenced brokers are a last resort
 	}
 	if factor < 1 || factor > len(p.brokers) || factor > meta.MaxReplicas {
-		return nil, fmt.Errorf("%w: %d replicas are wanted; there are %d brokers", ErrFactor, factor, len(p.brokers))
+		return nil, fmt.Errorf("%w: %d replicas requested, but the cluster has %d brokers", ErrFactor, factor, len(p.brokers))
 	}
 	p.countAll(i)
 	first := 0
 	if of != nil {
 		first = len(of.Replicas)
-		p.turnTo(of)
+		p.startTopic(of)
 	}
 	out := make([]meta.Placement, partitions)
 	for n := range out {
@@ -42,7 +42,8 @@ func Place(i *meta.Image, of *meta.Topic, partitions, factor int, seed uint64) (
 	return out, nil
 }
 
-// Usable are the brokers that may have new replicas: all but those that are going down. Who has gone down comes back as a rule.
+// Usable returns the brokers that may get new replicas: all except those in controlled shutdown. A stopped broker
+// usually comes back.
 func Usable(i *meta.Image) (all []*meta.Broker) {
 	for _, b := range i.Registered {
 		if !b.ShuttingDown || b.Fenced {
@@ -52,7 +53,7 @@ func Usable(i *meta.Image) (all []*meta.Broker) {
 	return all
 }
 
-// Assigned is a new partition on these brokers. All that are there are in sync: it has nothing yet.
+// Assigned returns a new partition on these brokers. It is empty, so all live replicas are in sync.
 func Assigned(i *meta.Image, partition int32, brokers []int32) meta.Placement {
 	at := meta.Replicas{Brokers: brokers, Leader: meta.NoBroker}
 	for _, id := range brokers {
@@ -61,17 +62,18 @@ func Assigned(i *meta.Image, partition int32, brokers []int32) meta.Placement {
 		}
 	}
 	if len(at.ISR) == 0 {
-		at.Eligible = slices.Clone(brokers) // any of them may begin
+		at.Eligible = slices.Clone(brokers) // the first to come back leads
 	} else {
 		at.Leader = at.ISR[0]
 	}
 	return meta.Placement{Partition: partition, Replicas: at}
 }
 
-// Widen gives topics more replicas that have fewer than they should, now that there are more brokers. want says how many; 0: as many as there are.
+// Widen adds replicas to topics that are below their replication factor, now that there are more brokers. want returns
+// the factor, or 0 for a topic that does not grow.
 func (r Rules) Widen(i *meta.Image, want func(*meta.Topic) int) []meta.Change {
 	c := r.on(i)
-	p := placing{rng: rand.New(rand.NewPCG(0, 0)), load: map[int32]*load{}}
+	p := placement{rng: rand.New(rand.NewPCG(0, 0)), load: map[int32]*load{}}
 	for id, b := range i.Registered {
 		if c.alive(id) {
 			p.brokers, p.load[id] = append(p.brokers, b), &load{}
@@ -80,7 +82,7 @@ func (r Rules) Widen(i *meta.Image, want func(*meta.Topic) int) []meta.Change {
 	slices.SortFunc(p.brokers, func(a, b *meta.Broker) int { return int(a.ID) - int(b.ID) })
 	p.countAll(i)
 	for t := range i.Topics.Values() {
-		p.turnTo(t)
+		p.startTopic(t)
 		factor := want(t)
 		for n, at := range t.Replicas {
 			if len(at.Adding)+len(at.Removing) > 0 || at.Leader == meta.NoBroker {
@@ -88,7 +90,7 @@ func (r Rules) Widen(i *meta.Image, want func(*meta.Topic) int) []meta.Change {
 			}
 			old := at.Brokers
 			at.Brokers = slices.Clone(old)
-			for len(at.Brokers) < factor && p.more(&at) {
+			for len(at.Brokers) < factor && p.addReplica(&at) {
 			}
 			if len(at.Adding) > 0 {
 				c.set(t, int32(n), at)
@@ -98,8 +100,9 @@ func (r Rules) Widen(i *meta.Image, want func(*meta.Topic) int) []meta.Change {
 	return c.changes()
 }
 
-// more adds a replica; it is false where no broker is left for one. Who leads least is to lead.
-func (p *placing) more(at *meta.Replicas) bool {
+// addReplica adds a replica, or reports false if no broker is left. The less loaded broker becomes the preferred
+// leader.
+func (p *placement) addReplica(at *meta.Replicas) bool {
 	b := p.best(at.Brokers, false)
 	if b == nil {
 		return false
@@ -120,13 +123,13 @@ func (p *placing) more(at *meta.Replicas) bool {
 	return true
 }
 
-type placing struct {
+type placement struct {
 	rng     *rand.Rand
 	brokers []*meta.Broker
 	load    map[int32]*load
 }
 
-// load is what a broker has, of all topics and of the one that is being placed.
+// load counts a broker's replicas, in total and in the topic being placed.
 type load struct {
 	share
 	ofTopic share
@@ -134,20 +137,20 @@ type load struct {
 
 type share struct{ leaders, replicas int }
 
-// leadsLess says that a partition had better be led by l than by o, which leads it: both then lead about as many.
+// leadsLess reports whether moving one preferred leadership from o to l improves the balance.
 func (l *load) leadsLess(o *load) bool {
 	most := o.ofTopic.leaders - l.ofTopic.leaders
 	return most > 1 || most == 1 && o.leaders-l.leaders > 1
 }
 
-func (p *placing) countAll(i *meta.Image) {
+func (p *placement) countAll(i *meta.Image) {
 	for id, l := range p.load {
 		l.share = share{leaders: i.Shares[id].Preferred, replicas: i.Shares[id].Replicas}
 	}
 }
 
-// turnTo begins with a topic, whose replicas are counted already.
-func (p *placing) turnTo(t *meta.Topic) {
+// startTopic switches to a topic whose replicas are already in the totals.
+func (p *placement) startTopic(t *meta.Topic) {
 	for _, l := range p.load {
 		l.ofTopic = share{}
 	}
@@ -160,8 +163,8 @@ func (p *placing) turnTo(t *meta.Topic) {
 	}
 }
 
-// count adds a partition's replicas; new ones are of the topic that is being placed.
-func (p *placing) count(brokers []int32, fresh bool) {
+// count adds a partition's replicas; fresh ones belong to the topic being placed.
+func (p *placement) count(brokers []int32, fresh bool) {
 	for n, b := range brokers {
 		l := p.load[b]
 		if l == nil {
@@ -181,16 +184,16 @@ func (s *share) add(leads bool) {
 	}
 }
 
-// next gives the brokers of the next partition.
-func (p *placing) next(factor int) (out []int32) {
+// next returns the replicas of the next partition.
+func (p *placement) next(factor int) (out []int32) {
 	for n := range factor {
 		out = append(out, p.best(out, n == 0).ID)
 	}
 	return out
 }
 
-// best is the broker for one more replica of a partition that has some; nil: all have one.
-func (p *placing) best(have []int32, leads bool) (best *meta.Broker) {
+// best returns the broker for one more replica of a partition, or nil if all have one.
+func (p *placement) best(have []int32, leads bool) (best *meta.Broker) {
 	racks := map[string]int{}
 	for _, b := range p.brokers {
 		if slices.Contains(have, b.ID) {

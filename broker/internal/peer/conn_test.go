@@ -13,8 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestLargeAnswersTakeTheirTime: who copies over a slow network would else be cut off in the middle of an answer, ask again, and never get on.
-func TestLargeAnswersTakeTheirTime(t *testing.T) {
+// TestSlowResponseCompletes: a follower on a slow network would otherwise time out mid-response, fetch again, and never
+// progress.
+func TestSlowResponseCompletes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
 		c := newConn(here, "broker-1")
@@ -31,20 +32,20 @@ func TestLargeAnswersTakeTheirTime(t *testing.T) {
 				answer = answer[n:]
 				time.Sleep(time.Second)
 			}
-			_, _ = there.Read(make([]byte, 1)) // until we hang up
+			_, _ = there.Read(make([]byte, 1)) // until the client closes
 		}()
 		var answer wire.PeerResponse
 		if err := c.Receive(2*time.Second, &answer, 0); err != nil || len(answer.Body) != 9000 {
 			t.Errorf("%d bytes, %v", len(answer.Body), err)
 		}
 		if began := time.Now(); c.Receive(2*time.Second, &answer, 0) == nil || time.Since(began) != 2*time.Second {
-			t.Errorf("nothing has come for %v", time.Since(began))
+			t.Errorf("timed out after %v", time.Since(began))
 		}
 	})
 }
 
-// TestLargeMessagesTakeTheirTime: the state of a cluster with many partitions must reach a broker that joins over a slow network.
-func TestLargeMessagesTakeTheirTime(t *testing.T) {
+// TestSlowSendCompletes: a large snapshot must reach a joining broker over a slow network.
+func TestSlowSendCompletes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
 		c := newConn(here, "broker-1")
@@ -65,8 +66,8 @@ func TestLargeMessagesTakeTheirTime(t *testing.T) {
 	})
 }
 
-// TestNobodyWaitsForAMachineThatIsGone: see unheard.
-func TestNobodyWaitsForAMachineThatIsGone(t *testing.T) {
+// TestUserTimeoutIsSet: see userTimeout.
+func TestUserTimeoutIsSet(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -83,7 +84,7 @@ func TestNobodyWaitsForAMachineThatIsGone(t *testing.T) {
 	}
 	if err := raw.Control(func(fd uintptr) {
 		if ms, err := unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT); err != nil || ms != int(userTimeout.Milliseconds()) {
-			t.Errorf("the kernel tries for %d ms, %v", ms, err)
+			t.Errorf("TCP_USER_TIMEOUT is %d ms, %v", ms, err)
 		}
 	}); err != nil {
 		t.Fatal(err)

@@ -10,9 +10,9 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// TestLineNoticesTheEnd: a process that is killed may take one more connection before its listener is gone. That it has ended is noticed all the same, with
-// nothing to say to it.
-func TestLineNoticesTheEnd(t *testing.T) {
+// TestStreamDetectsExit: a killed process may accept one more connection before its listener closes. An idle stream
+// must still detect the exit.
+func TestStreamDetectsExit(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ func TestLineNoticesTheEnd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(2 * reconnectBackoff) // it stands
+	time.Sleep(2 * reconnectBackoff) // the connection counts as established
 	_ = first.Close()
 	last, err := ln.Accept()
 	if err != nil {
@@ -41,12 +41,12 @@ func TestLineNoticesTheEnd(t *testing.T) {
 	select {
 	case <-gone:
 	case <-time.After(time.Minute):
-		t.Error("nobody has noticed that the process is gone")
+		t.Error("the exit was not detected")
 	}
 }
 
-// TestLineEndsAtOnce: a broker that stops does not wait for a message to be taken by one that reads nothing.
-func TestLineEndsAtOnce(t *testing.T) {
+// TestStreamClosesAtOnce: Close does not wait for a peer that reads nothing.
+func TestStreamClosesAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
 		defer there.Close()

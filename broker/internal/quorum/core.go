@@ -16,111 +16,117 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Member is one data directory that takes part (Q5). 0 is nobody.
+// Member is the Raft ID of one data directory (Q5). 0 means none.
 type Member uint64
 
 var (
-	// ErrNotLeader: another member leads, or nobody does; the proposal does not count, and never will.
-	ErrNotLeader = errors.New("this broker does not lead the quorum")
-	// ErrUnknown: this member lost the lead, and has not learned in time whether the proposal counts. It may yet.
-	ErrUnknown = errors.New("it is not known whether the change counts")
-	// ErrClosed: the Quorum is closed.
+	// ErrNotLeader means that a proposal is not committed and never will be.
+	ErrNotLeader = errors.New("this broker is not the quorum's leader")
+	// ErrUnknown means that this member lost leadership and did not learn a proposal's outcome in time. It may still
+	// commit.
+	ErrUnknown = errors.New("the outcome of the change is unknown")
+	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("the quorum is closed")
-	// ErrForgotten: this member lacks entries that it had written down (Q1), and what it has promised since. It can take part no more.
-	ErrForgotten = errors.New("the metadata of this broker lacks what it had written down: its data directory was restored from a backup, or its disk loses what it has flushed. " +
-		"The others rely on all that it had; start it with an empty data directory, and it copies everything from them")
+	// ErrForgotten means that this member has lost entries that it had acknowledged (Q1), and possibly votes. It must
+	// leave the quorum.
+	ErrForgotten = errors.New("this broker's metadata log lacks entries that it had acknowledged: its data directory was restored from a backup, or its disk lost flushed writes. " +
+		"The quorum relies on those entries; restart the broker with an empty data directory, and it replicates everything again")
 )
 
-// Machine is what the entries make, and where a member keeps what it must not forget. Its methods are called by one goroutine.
+// Machine is the replicated state machine together with the member's stable storage. One goroutine calls its methods.
 type Machine interface {
-	// Keep returns when parts are durable, all of them or none, behind those that were kept before. After an error it is called again.
+	// Keep appends parts atomically, and returns when they are durable. After an error it is called again.
 	Keep(parts [][]byte) error
-	// Apply takes the next entry that counts. It must be quick.
+	// Apply applies the next committed entry. It must be quick.
 	Apply(index uint64, data []byte)
-	// State is all that was applied.
+	// State returns a snapshot of everything applied.
 	State() []byte
-	// Due says that the Machine wants to be told to Renew.
+	// Due reports whether the Machine wants a Renew.
 	Due() bool
-	// Renew keeps the state anew, with these parts, in the place of all that was kept before. An error is no harm: it is tried again.
+	// Renew replaces everything stored by a snapshot of the current state and these parts. After an error it is retried
+	// later.
 	Renew(parts [][]byte) error
-	// Restore puts a State of the leader's in the place of what was applied, and keeps it as Renew does. After an error it is called again.
+	// Restore replaces the state by the leader's snapshot, and stores it as Renew does. After an error it is called
+	// again.
 	Restore(index uint64, state []byte, parts [][]byte) error
 }
 
-// State is how a member sees the quorum.
+// State is a member's view of the quorum.
 type State struct {
-	Leader           Member // 0: nobody leads, as far as is known
+	Leader           Member // 0 if none is known
 	Term             uint64
-	Era              uint64 // of what it has applied
-	Led              bool   // somebody leads that era, or did so lately that its members keep to it
-	Leads            bool   // this member does, and may decide (Q3)
+	Era              uint64 // the generation of the applied entries
+	Led              bool   // that generation has a leader, or had one recently
+	Leads            bool   // this member leads and may decide (Q3)
 	Applied          uint64
-	Voters, Learners []Member // learners are told everything, and are not asked
+	Voters, Learners []Member // learners replicate the log and do not vote
 	Joint            bool     // a change of voters is in progress: the outgoing voters still need a majority too
 }
 
-// Epoch counts the terms of the era, for clients, whose epochs have 31 bits.
+// Epoch returns the term within the generation. Clients see this, because their epochs have 31 bits.
 func (s State) Epoch() int32 { return int32(s.Term % eraTerms) }
 
-// Progress is how far a member is, as its leader sees it.
+// Progress is a member's replication state as the leader sees it.
 type Progress struct {
 	Member  Member
 	Learner bool
-	Match   uint64 // entries up to here are written down there
-	Active  bool   // it was heard of lately
+	Match   uint64 // the last entry that it has stored
+	Active  bool   // it responded recently
 }
 
-// Core is a member. It does nothing by itself: calls bring time and messages, and Work does what follows from them.
+// Core is a member without a clock or goroutine. Calls feed it time and messages, and Work carries out the
+// consequences.
 type Core struct {
-	self    Member
-	machine Machine
-	send    func(Member, []byte)
-	node    *raft.RawNode
-	store   *storage
-	held    *raft.Ready // what could not be kept yet
-	state   State
-	eras    eras                // to which history it belongs
-	sure    uint64              // up to here entries count, also after a restart
-	seq     uint64              // of the last proposal; it begins anywhere, so that none of an earlier life is taken for one of this
-	waiting map[uint64]proposal // by seq
-	known   func()              // called when the State may be another, and the disk may keep Work from returning
-	forgot  bool                // entries that it had written down
-	leap    int                 // ticks until it stands for election, since the leader is lost; 0: it does not
-	missed  int                 // ticks without a leader
+	self         Member
+	machine      Machine
+	send         func(Member, []byte)
+	node         *raft.RawNode
+	store        *storage
+	pending      *raft.Ready // a Ready that could not be stored yet
+	state        State
+	eras         eras
+	storedCommit uint64 // the stored commit index
+	// of the last proposal; starts at random, so that it cannot match one from before a restart
+	seq           uint64
+	waiting       map[uint64]proposal // by seq
+	onStateChange func()              // called when the State may have changed and Work is about to block on the disk
+	forgot        bool                // see ErrForgotten
+	campaignIn    int                 // ticks until it campaigns after losing the leader; 0: not scheduled
+	leaderless    int                 // ticks without a leader
 }
 
 type proposal struct{ done func(index uint64, err error) }
 
-// proposalHeader is in front of an entry's data: who has proposed it, and its seq there.
+// proposalHeader is the size of an entry's prefix: the proposing member and its seq.
 const proposalHeader = 16
 
-// Options configure a Core, or a Quorum.
+// Options configure a Core or a Quorum.
 type Options struct {
 	Self    Member               // required
 	Machine Machine              // required
-	Kept    [][]byte             // by the Machine, in order. Nothing: a member that is yet to be told of the others
-	Send    func(Member, []byte) // required; must not block, and may lose a message; a Quorum calls it from more than one goroutine
-	Era     uint64               // in which this member is to go on
-	Led     bool                 // somebody has led that one lately
+	Kept    [][]byte             // the parts that the Machine has stored, in order; empty for a member that has yet to join
+	Send    func(Member, []byte) // required; must not block, and may drop messages; a Quorum calls it concurrently
+	Era     uint64               // the generation that this member joins
+	Led     bool                 // that generation had a leader recently
 	Logger  *slog.Logger         // default: discard
 }
 
-// electionTicks is how long a leader may be silent.
+// electionTicks is the election timeout in ticks.
 const electionTicks = 10
 
-// missedTicks is how long who has proposed something waits for the next leader, by whose first entry it is known whether that counts. Nearly always there is
-// one much sooner, but it may be this member that the others do not reach.
+// missedTicks is how long a proposer waits for the next leader, whose first entry settles the proposal. There is
+// usually one much sooner, but this member may be cut off from it.
 const missedTicks = 5 * electionTicks
 
-// keptAtOnce is about how many bytes the Machine is given at a time.
-const keptAtOnce = 1 << 20
+// maxKeepBytes is roughly the most that one call of Machine.Keep gets.
+const maxKeepBytes = 1 << 20
 
-// keptBehind is how many entries that were applied stay in memory, for members that are a little late. Others get the whole state.
-const keptBehind = 1000
+// retainedEntries is how many applied entries stay in memory for lagging members. Those further behind get a snapshot.
+const retainedEntries = 1000
 
-// NewCore makes a member of what was kept. Errors: those of what was kept.
+// NewCore restores a member from its stored parts. Errors: errPart.
 func NewCore(o Options) (*Core, error) {
-	c := &Core{self: o.Self, machine: o.Machine, send: o.Send, seq: rand.Uint64(), waiting: map[uint64]proposal{}, known: func() {}}
+	c := &Core{self: o.Self, machine: o.Machine, send: o.Send, seq: rand.Uint64(), waiting: map[uint64]proposal{}, onStateChange: func() {}}
 	c.store = &storage{MemoryStorage: raft.NewMemoryStorage(), c: c}
 	if err := c.store.load(o.Kept); err != nil {
 		return nil, err
@@ -132,8 +138,8 @@ func NewCore(o Options) (*Core, error) {
 		c.eras.quiet = ledTicks
 	}
 	vote, members, _ := c.store.InitialState()
-	c.sure = vote.GetCommit()
-	c.members(members)
+	c.storedCommit = vote.GetCommit()
+	c.setMembers(members)
 	var err error
 	c.node, err = raft.NewRawNode(&raft.Config{
 		ID: uint64(o.Self), ElectionTick: electionTicks, HeartbeatTick: 1, Storage: c.store, Applied: c.state.Applied,
@@ -147,13 +153,13 @@ func NewCore(o Options) (*Core, error) {
 	return c, nil
 }
 
-// alone says that this member votes alone, and leads not yet.
-func (c *Core) alone() bool {
+// isSoleCandidate reports whether this member is the only voter and does not lead yet.
+func (c *Core) isSoleCandidate() bool {
 	return !c.eras.over() && slices.Equal(c.state.Voters, []Member{c.self}) && len(c.store.members.GetVotersOutgoing()) == 0 && c.node.BasicStatus().Lead == 0
 }
 
-// members takes in who takes part.
-func (c *Core) members(s *raftpb.ConfState) {
+// setMembers records the configuration.
+func (c *Core) setMembers(s *raftpb.ConfState) {
 	list := func(ids []uint64) []Member {
 		out := make([]Member, len(ids))
 		for i, id := range ids {
@@ -166,47 +172,49 @@ func (c *Core) members(s *raftpb.ConfState) {
 	c.state.Voters, c.state.Learners = list(s.GetVoters()), list(append(slices.Clone(s.GetLearners()), s.GetLearnersNext()...))
 }
 
-// State is how things stand after the last Work. Callers must not change its slices.
+// State returns the state after the last Work. Callers must not modify its slices.
 func (c *Core) State() State { return c.state }
 
-// Tick says that a tenth of the time has passed for which a leader may be silent.
+// Tick advances time by a tenth of the election timeout.
 func (c *Core) Tick() {
 	if c.eras.over() {
-		c.tell(ErrUnknown)
+		c.failProposals(ErrUnknown)
 		return
 	}
 	c.eras.quiet++
 	c.node.Tick()
-	if c.missed++; c.state.Leader != 0 {
-		c.missed = 0
+	if c.leaderless++; c.state.Leader != 0 {
+		c.leaderless = 0
 	}
-	if c.missed == missedTicks {
-		c.tell(ErrUnknown)
+	if c.leaderless == missedTicks {
+		c.failProposals(ErrUnknown)
 	}
-	if c.leap == 0 {
+	if c.campaignIn == 0 {
 		return
 	}
-	if c.leap--; c.leap == 0 {
-		c.stand()
+	if c.campaignIn--; c.campaignIn == 0 {
+		c.campaign()
 	}
 }
 
-// Step takes a message of another member. What makes no sense is ignored.
+// Step handles a message from another member, and ignores an invalid one.
 func (c *Core) Step(message []byte) {
 	m := new(raftpb.Message)
 	if proto.Unmarshal(message, m) != nil || m.GetTo() != uint64(c.self) || raft.IsLocalMsg(m.GetType()) {
 		return
 	}
-	answer, ok := c.eras.take(m)
+	reply, ok := c.eras.filter(m)
 	switch last, _ := c.store.LastIndex(); {
-	case !ok && answer == nil:
-	case m.GetType() == raftpb.MsgSnap && c.held != nil: // changes of members that wait for the disk would be made on top of it; its leader sends it again
-	case m.GetType() == raftpb.MsgHeartbeat && m.GetCommit() > last: // a leader speaks only of what this member has told it
+	case !ok && reply == nil:
+	// pending configuration changes would be applied on top of it; the leader resends it
+	case m.GetType() == raftpb.MsgSnap && c.pending != nil:
+	// a heartbeat commits only what this member has acknowledged
+	case m.GetType() == raftpb.MsgHeartbeat && m.GetCommit() > last:
 		c.forgot = true
 	case ok:
-		_ = c.node.Step(m) // it says that it knows no such member, or has no leader: raft goes on by itself
+		_ = c.node.Step(m) // an unknown peer or a missing leader; raft recovers by itself
 	default:
-		c.send(Member(m.GetFrom()), encode(answer))
+		c.send(Member(m.GetFrom()), encode(reply))
 	}
 }
 
@@ -231,19 +239,19 @@ func hasType(message []byte, types ...raftpb.MessageType) bool {
 	return slices.Contains(types, raftpb.MessageType(t))
 }
 
-// typeField is the number of the field that has a message's type.
+// typeField is the protobuf field number of a message's type.
 const typeField = 1
 
-// filling is the number of a field that raft's messages do not have, so that every member passes over it.
-const filling = 1000
+// paddingField is a protobuf field number that raft does not use, so receivers skip it.
+const paddingField = 1000
 
-// Fill makes a message so many bytes longer, and does not change what it says.
+// Fill pads a message by that many bytes without changing its meaning.
 func Fill(message []byte, by int) []byte {
-	return protowire.AppendBytes(protowire.AppendTag(slices.Clip(message), filling, protowire.BytesType), make([]byte, by))
+	return protowire.AppendBytes(protowire.AppendTag(slices.Clip(message), paddingField, protowire.BytesType), make([]byte, by))
 }
 
-// Propose proposes an entry that was decided on in a term, so that nothing has changed since. done is called once (Q4), by Work, by Tick or at once,
-// and must not call the Core.
+// Propose proposes an entry that was decided in a term, and fails if the term has ended. done is called exactly once
+// (Q4), by Work, by Tick or immediately, and must not call the Core.
 func (c *Core) Propose(term uint64, data []byte, done func(index uint64, err error)) {
 	c.seq++
 	entry := binary.BigEndian.AppendUint64(make([]byte, 0, proposalHeader+len(data)), uint64(c.self))
@@ -255,8 +263,7 @@ func (c *Core) Propose(term uint64, data []byte, done func(index uint64, err err
 	c.waiting[c.seq] = proposal{done}
 }
 
-// Change proposes that these vote, and that those learn. It does nothing while another change is under way, or where this member does not
-// lead: whoever wants it looks again later.
+// Change proposes new voters and learners. It does nothing on a follower or during another change; the caller retries.
 func (c *Core) Change(voters, learners []Member) {
 	if !c.state.Leads || len(c.store.members.GetVotersOutgoing()) > 0 {
 		return
@@ -285,29 +292,29 @@ func (c *Core) Change(voters, learners []Member) {
 	}
 }
 
-// Hand gives the lead to another voter.
+// Hand transfers leadership to another voter.
 func (c *Core) Hand(to Member) { c.node.TransferLeader(uint64(to)) }
 
-// Gone says that the process of a member has ended, for certain: nobody listens where it did. If it led, the first of the other voters
-// stands for election at once, past the rule that a leader has to be silent for a while: terms and votes keep it safe, not the wait. The
-// others follow one by one, should that one be gone, too.
+// Gone reports that a member's process has certainly exited. If that was the leader, the first of the other voters
+// campaigns at once instead of waiting for the election timeout: terms and votes make elections safe, not the wait. The
+// others follow one by one, in case the first is down too.
 func (c *Core) Gone(m Member) {
-	if c.state.Leader != m || m == c.self || c.leap > 0 {
+	if c.state.Leader != m || m == c.self || c.campaignIn > 0 {
 		return
 	}
 	others := slices.DeleteFunc(slices.Clone(c.state.Voters), func(v Member) bool { return v == m })
 	switch place := slices.Index(others, c.self); place {
 	case -1:
 	case 0:
-		c.stand()
+		c.campaign()
 	default:
-		c.leap = 2 * place
+		c.campaignIn = 2 * place
 	}
 }
 
-// stand has this member stand for election in the place of the leader that it knows, as if that had asked it to. If it knows none it asks the others
-// first, as raft does by itself after a longer time.
-func (c *Core) stand() {
+// campaign starts an election as if the known leader had transferred leadership to this member. Without a known leader
+// it starts with a pre-vote, as raft would after the timeout.
+func (c *Core) campaign() {
 	if c.eras.over() {
 		return
 	}
@@ -319,15 +326,15 @@ func (c *Core) stand() {
 	if status.Lead == uint64(c.self) {
 		return
 	}
-	_ = c.node.Step(standNow(Member(status.Lead), c.self, status.GetTerm()))
+	_ = c.node.Step(timeoutNow(Member(status.Lead), c.self, status.GetTerm()))
 }
 
-// standNow is how the leader of a term has another member stand for election in its place.
-func standNow(leader, to Member, term uint64) *raftpb.Message {
+// timeoutNow returns the message by which a leader makes another member campaign.
+func timeoutNow(leader, to Member, term uint64) *raftpb.Message {
 	return &raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), To: new(uint64(to)), From: new(uint64(leader)), Term: &term}
 }
 
-// Members says how far all are, where this member leads.
+// Members returns the progress of all members, or nil on a follower.
 func (c *Core) Members() (all []Progress) {
 	if !c.state.Leads {
 		return nil
@@ -338,33 +345,34 @@ func (c *Core) Members() (all []Progress) {
 	return all
 }
 
-// Work keeps, sends and applies what there is. After an error, the Machine's, it is to be called again: until then this member is silent. ErrForgotten is
-// final.
+// Work stores, sends and applies what is pending. After a Machine's error it must be called again, and the member is
+// silent until it succeeds. ErrForgotten is final.
 func (c *Core) Work() error {
 	if c.forgot {
 		return ErrForgotten
 	}
 	for {
-		if c.held == nil {
-			if !c.node.HasReady() && c.alone() {
-				_ = c.node.Campaign() // there is nobody to wait for
+		if c.pending == nil {
+			if !c.node.HasReady() && c.isSoleCandidate() {
+				_ = c.node.Campaign() // no need to wait for the timeout
 			}
 			if !c.node.HasReady() {
 				break
 			}
 			ready := c.node.Ready()
-			c.held = &ready
-			c.note() // who waits for a disk that hangs must not take itself for the leader
-			c.known()
+			c.pending = &ready
+			c.refreshState() // a member that blocks on its disk must not keep believing that it leads
+			c.onStateChange()
 		}
-		if err := c.keep(c.held); err != nil {
-			if c.note(); c.state.Leader != c.self { // who is silent for long does not lead any more, and who waits must not wait for the disk
-				c.tell(ErrUnknown)
+		if err := c.persist(c.pending); err != nil {
+			// a long silence ends its leadership, and proposers must not wait for the disk
+			if c.refreshState(); c.state.Leader != c.self {
+				c.failProposals(ErrUnknown)
 			}
 			return err
 		}
-		ready := c.held
-		c.held = nil
+		ready := c.pending
+		c.pending = nil
 		snapshots := c.sendAll(ready.Messages)
 		for _, e := range ready.CommittedEntries {
 			c.apply(e)
@@ -373,30 +381,31 @@ func (c *Core) Work() error {
 		for _, to := range snapshots { // raft finds out by itself whether it arrived
 			c.node.ReportSnapshot(uint64(to), raft.SnapshotFinish)
 		}
-		c.note()
+		c.refreshState()
 	}
-	c.note()
+	c.refreshState()
 	if c.machine.Due() {
-		c.renew()
+		c.compact()
 	}
 	return nil
 }
 
-// tell answers all proposals that are not answered yet.
-func (c *Core) tell(err error) {
+// failProposals completes all pending proposals with err.
+func (c *Core) failProposals(err error) {
 	for seq, p := range c.waiting {
 		delete(c.waiting, seq)
 		p.done(0, err)
 	}
 }
 
-// note takes in who leads by now.
-func (c *Core) note() {
+// refreshState updates the leader and term.
+func (c *Core) refreshState() {
 	s := c.node.BasicStatus()
 	if Member(s.Lead) != c.state.Leader {
-		c.leap = 0
-		if place := slices.Index(c.state.Voters, c.self); s.Lead == 0 && place >= 0 { // whoever stands for election may not win: it may lack entries
-			c.leap = 2 * (place + 1)
+		c.campaignIn = 0
+		// the first candidate may lack entries and lose
+		if place := slices.Index(c.state.Voters, c.self); s.Lead == 0 && place >= 0 {
+			c.campaignIn = 2 * (place + 1)
 		}
 	}
 	if c.state.Leader, c.state.Term = Member(s.Lead), s.GetTerm(); c.state.Leader == c.self {
@@ -406,25 +415,25 @@ func (c *Core) note() {
 	c.state.Leads = c.eras.newest == c.state.Term && c.state.Leader == c.self
 }
 
-// keep makes durable what a Ready speaks of (Q1).
-func (c *Core) keep(r *raft.Ready) error {
+// persist makes a Ready's snapshot, entries and hard state durable (Q1).
+func (c *Core) persist(r *raft.Ready) error {
 	var parts [][]byte
 	if s := r.Snapshot; !raft.IsEmptySnap(s) {
 		at := s.GetMetadata()
 		begin := [][]byte{part(partBegin, snapshotAt(at.GetIndex(), at.GetTerm(), at.GetConfState(), nil))}
 		if r.HardState != nil { // its commit index may cover entries that only the next write stores
-			begin = append(begin, part(partVote, upTo(r.HardState, at.GetIndex())))
+			begin = append(begin, part(partVote, capCommit(r.HardState, at.GetIndex())))
 		} else if v, _, _ := c.store.InitialState(); v != nil {
 			begin = append(begin, part(partVote, v))
 		}
 		if err := c.machine.Restore(at.GetIndex(), s.GetData(), begin); err != nil {
 			return err
 		}
-		_ = c.store.ApplySnapshot(snapshotAt(at.GetIndex(), at.GetTerm(), at.GetConfState(), nil)) // an older one raft ignores
-		c.members(at.GetConfState())
+		_ = c.store.ApplySnapshot(snapshotAt(at.GetIndex(), at.GetTerm(), at.GetConfState(), nil)) // raft ignores an older one
+		c.setMembers(at.GetConfState())
 		c.state.Applied, c.eras.newest = at.GetIndex(), at.GetTerm()
-		r.Snapshot = nil   // if what follows fails, it is not done again
-		c.tell(ErrUnknown) // what was proposed here may be in the state
+		r.Snapshot = nil            // not to be repeated if a later step fails
+		c.failProposals(ErrUnknown) // the snapshot may include local proposals
 	}
 	old, _, _ := c.store.InitialState()
 	vote := r.HardState
@@ -434,8 +443,8 @@ func (c *Core) keep(r *raft.Ready) error {
 	size := 0
 	for _, e := range r.Entries {
 		p := part(partEntry, e)
-		if size += len(p); size > keptAtOnce && len(parts) > 0 {
-			if err := c.machine.Keep(append(parts, part(partVote, upTo(vote, e.GetIndex()-1)))); err != nil {
+		if size += len(p); size > maxKeepBytes && len(parts) > 0 {
+			if err := c.machine.Keep(append(parts, part(partVote, capCommit(vote, e.GetIndex()-1)))); err != nil {
 				return err
 			}
 			parts, size = nil, len(p)
@@ -446,26 +455,27 @@ func (c *Core) keep(r *raft.Ready) error {
 		if err := c.machine.Keep(append(parts, part(partVote, vote))); err != nil {
 			return err
 		}
-		c.sure = vote.GetCommit()
+		c.storedCommit = vote.GetCommit()
 	}
 	_ = c.store.SetHardState(vote)
 	return c.store.Append(r.Entries)
 }
 
-// upTo is a vote that counts no entry beyond one.
-func upTo(v *raftpb.HardState, index uint64) *raftpb.HardState {
+// capCommit returns the hard state with a commit index of at most index.
+func capCommit(v *raftpb.HardState, index uint64) *raftpb.HardState {
 	return &raftpb.HardState{Term: new(v.GetTerm()), Vote: new(v.GetVote()), Commit: new(min(v.GetCommit(), index))}
 }
 
-// changesMembers says that a change of members is about to be applied that a restart would not know to count. How far entries count is
-// learned again, and not worth a flush, but for these: a member that went back to fewer voters could elect itself with them.
+// changesMembers reports whether a configuration change is about to be applied that a restart would not know to be
+// committed. The commit index is otherwise not worth a flush, but a member that reverted to fewer voters could elect
+// itself with them.
 func (c *Core) changesMembers(r *raft.Ready) bool {
 	return slices.ContainsFunc(r.CommittedEntries, func(e *raftpb.Entry) bool {
-		return e.GetType() != raftpb.EntryNormal && e.GetIndex() > c.sure
+		return e.GetType() != raftpb.EntryNormal && e.GetIndex() > c.storedCommit
 	})
 }
 
-// sendAll gives away messages, and says to whom a whole state went.
+// sendAll sends messages, and returns the recipients of snapshots.
 func (c *Core) sendAll(messages []*raftpb.Message) (snapshots []Member) {
 	for _, m := range messages {
 		c.send(Member(m.GetTo()), encode(m))
@@ -484,10 +494,10 @@ func encode(m *raftpb.Message) []byte {
 	return b
 }
 
-// apply takes an entry that counts.
+// apply applies a committed entry.
 func (c *Core) apply(e *raftpb.Entry) {
-	if e.GetTerm() > c.eras.newest { // proposals of an older term stand before this entry, or nowhere
-		c.tell(ErrNotLeader)
+	if e.GetTerm() > c.eras.newest { // an older term's proposal precedes this entry or is lost
+		c.failProposals(ErrNotLeader)
 	}
 	c.state.Applied, c.eras.newest = e.GetIndex(), e.GetTerm()
 	switch e.GetType() {
@@ -507,7 +517,7 @@ func (c *Core) apply(e *raftpb.Entry) {
 		return
 	}
 	data := e.GetData()
-	if len(data) < proposalHeader { // a term begins
+	if len(data) < proposalHeader { // the empty entry that starts a term
 		return
 	}
 	c.machine.Apply(e.GetIndex(), data[proposalHeader:])
@@ -521,15 +531,16 @@ func (c *Core) apply(e *raftpb.Entry) {
 	}
 }
 
-// changeMembers applies a change. raft may ask for a whole state meanwhile, which would have the members of before.
+// changeMembers applies a configuration change. raft may ask for a snapshot meanwhile, which would have the old
+// configuration.
 func (c *Core) changeMembers(change raftpb.ConfChangeI) {
 	c.store.changing = true
 	defer func() { c.store.changing = false }()
-	c.members(c.node.ApplyConfChange(change))
+	c.setMembers(c.node.ApplyConfChange(change))
 }
 
-// renew has the Machine keep its state anew, so that what is kept stays short.
-func (c *Core) renew() {
+// compact replaces the stored log by a snapshot.
+func (c *Core) compact() {
 	term, err := c.store.Term(c.state.Applied)
 	if err != nil {
 		return
@@ -547,20 +558,20 @@ func (c *Core) renew() {
 	if v, _, _ := c.store.InitialState(); v != nil {
 		parts = append(parts, part(partVote, v))
 	}
-	if c.machine.Renew(parts) == nil && c.state.Applied > keptBehind {
-		_ = c.store.Compact(c.state.Applied - keptBehind) // one that is done already is no error
+	if c.machine.Renew(parts) == nil && c.state.Applied > retainedEntries {
+		_ = c.store.Compact(c.state.Applied - retainedEntries) // already compacted is fine
 	}
 }
 
-// storage is raft's memory of entries. The state for a member that is far behind is made when it is asked for.
+// storage is raft's in-memory log. It builds a snapshot only when a lagging member needs one.
 type storage struct {
 	*raft.MemoryStorage
 	c        *Core
 	members  *raftpb.ConfState
-	changing bool // members is about to be another
+	changing bool // a configuration change is being applied
 }
 
-// InitialState implements raft.Storage, with who takes part by now.
+// InitialState implements raft.Storage, with the current configuration.
 func (s *storage) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	v, members, err := s.MemoryStorage.InitialState()
 	if s.members != nil {

@@ -21,7 +21,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0: fixed, or fresh in a nightly run")
 
-// newRand also makes raft's election timeouts those of the seed.
+// newRand also seeds raft's election timeouts.
 func newRand(t *testing.T) *rand.Rand {
 	seed := testenv.Seed(*seedFlag)
 	t.Logf("repeat with: go test ./broker/internal/quorum -run '^%s$' -seed=%d", t.Name(), seed)
@@ -29,14 +29,14 @@ func newRand(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
-// disk is a Machine: what it keeps outlives its member.
+// disk is a Machine whose stored parts survive a restart.
 type disk struct {
 	kept    [][]byte
-	state   []string // that was
-	applied []string // now
+	state   []string // in the stored snapshot
+	applied []string
 	refuse  error
 	since   int
-	hangs   atomic.Pointer[chan struct{}] // until that is closed
+	hangs   atomic.Pointer[chan struct{}] // Keep blocks until it is closed
 }
 
 func (d *disk) Keep(parts [][]byte) error {
@@ -79,22 +79,22 @@ func (d *disk) Restore(_ uint64, state []byte, parts [][]byte) error {
 	return d.Renew(parts)
 }
 
-// world is members, and the messages between them.
+// world is a set of members and the messages in flight.
 type world struct {
 	t     *testing.T
 	rng   *rand.Rand
 	disks map[Member]*disk
-	cores map[Member]*Core // those that run
-	wire  []letter
+	cores map[Member]*Core // the running members
+	wire  []envelope
 	cut   map[[2]Member]bool
-	truth []string // what was proposed with success
-	era   uint64   // of which members are told when they start
-	led   bool     // and that somebody has led it lately
+	truth []string // the committed proposals
+	era   uint64   // the generation that members start in
+	led   bool     // that generation had a leader recently
 	torn  bool     // there are two histories
-	never []string // what was said not to count
+	never []string // proposals that failed with ErrNotLeader
 }
 
-type letter struct {
+type envelope struct {
 	from, to Member
 	body     []byte
 }
@@ -114,7 +114,7 @@ func (w *world) start(m Member) {
 	d := w.disks[m]
 	d.applied, d.refuse = slices.Clone(d.state), nil
 	c, err := NewCore(Options{Self: m, Machine: d, Kept: d.kept, Era: w.era, Led: w.led, Send: func(to Member, b []byte) {
-		w.wire = append(w.wire, letter{m, to, b})
+		w.wire = append(w.wire, envelope{m, to, b})
 	}})
 	if err != nil {
 		w.t.Fatal(err)
@@ -130,9 +130,9 @@ func (w *world) work(m Member) {
 	w.check(m)
 }
 
-var errRefused = errors.New("no room")
+var errRefused = errors.New("disk full")
 
-// check holds a member against the longest history there is: all are the beginnings of one (Q2).
+// check verifies that a member's history and every other one are prefixes of each other (Q2).
 func (w *world) check(m Member) {
 	if w.torn {
 		return
@@ -146,7 +146,7 @@ func (w *world) check(m Member) {
 	}
 }
 
-// deliver has the i-th letter arrive.
+// deliver delivers the i-th message.
 func (w *world) deliver(i int) {
 	l := w.wire[i]
 	w.wire = slices.Delete(w.wire, i, i+1)
@@ -156,7 +156,7 @@ func (w *world) deliver(i int) {
 	}
 }
 
-// settle has time pass without faults, until done.
+// settle advances time without faults until done.
 func (w *world) settle(what string, done func() bool) {
 	w.t.Helper()
 	for range 2000 {
@@ -171,7 +171,7 @@ func (w *world) settle(what string, done func() bool) {
 			w.work(m)
 		}
 	}
-	w.t.Fatalf("never: %s; %+v", what, w.states())
+	w.t.Fatalf("timed out waiting until %s; %+v", what, w.states())
 }
 
 func (w *world) states() map[Member]State {
@@ -215,14 +215,14 @@ func (w *world) grow(all ...Member) {
 		if learners := all[1:]; len(c.State().Learners) < len(learners) {
 			c.Change(all[:1], learners)
 		} else {
-			c.Change(all, nil) // at once: two are worse than one
+			c.Change(all, nil) // in one step: two voters are worse than one
 		}
 		w.work(c.self)
 		return false
 	})
 }
 
-// TestMembersWhileVotersChange: whose vote is on its way to somebody else is none of the voters, or one too many would be counted.
+// TestMembersWhileVotersChange: an outgoing voter is not reported as a voter, or there would be one too many.
 func TestMembersWhileVotersChange(t *testing.T) {
 	w := newWorld(t, 1, 2, 3, 4)
 	w.grow(1, 2, 3)
@@ -232,7 +232,7 @@ func TestMembersWhileVotersChange(t *testing.T) {
 		leaves = 3
 	}
 	stays := slices.DeleteFunc([]Member{1, 2, 3, 4}, func(m Member) bool { return m == leaves })
-	w.settle("it learns", func() bool {
+	w.settle("it is a learner", func() bool {
 		c.Change([]Member{1, 2, 3}, []Member{4})
 		w.work(c.self)
 		return slices.Contains(c.State().Learners, 4)
@@ -254,11 +254,11 @@ func TestMembersWhileVotersChange(t *testing.T) {
 		w.deliver(0)
 	}
 	if !both || !slices.Equal(c.State().Voters, stays) {
-		t.Errorf("%v vote in the end; both sets did meanwhile: %t", c.State().Voters, both)
+		t.Errorf("the final voters are %v; saw the joint configuration: %t", c.State().Voters, both)
 	}
 }
 
-// TestOneVoterLeadsAtOnce: a broker that is alone waits for nobody.
+// TestOneVoterLeadsAtOnce: a sole voter does not wait for an election timeout.
 func TestOneVoterLeadsAtOnce(t *testing.T) {
 	w := newWorld(t, 7)
 	c := w.cores[7]
@@ -281,11 +281,11 @@ func TestOneVoterLeadsAtOnce(t *testing.T) {
 	}
 }
 
-// TestGoneLeader: if the leader's process is gone, another one leads before a single tick has passed.
+// TestGoneLeader: when the leader's process exits, another member leads before a single tick.
 func TestGoneLeader(t *testing.T) {
 	w := newWorld(t, 1, 2, 3)
 	w.grow(1, 2, 3)
-	w.settle("all know it", func() bool {
+	w.settle("all members know the leader", func() bool {
 		return w.cores[2].State().Leader == w.leader().self && w.cores[3].State().Leader == w.leader().self
 	})
 	old := w.leader().self
@@ -298,25 +298,26 @@ func TestGoneLeader(t *testing.T) {
 		w.deliver(0)
 	}
 	if c := w.leader(); c == nil {
-		t.Errorf("nobody leads: %+v", w.states())
+		t.Errorf("no leader: %+v", w.states())
 	}
 }
 
-// newLed is a world of three members, the one that leads them, and those that know it.
+// newLed returns a world of three members, their leader and its followers.
 func newLed(t *testing.T) (w *world, old *Core, others []Member) {
 	t.Helper()
 	w = newWorld(t, 1, 2, 3)
 	w.grow(1, 2, 3)
-	w.settle("all know it", func() bool {
+	w.settle("all members know the leader", func() bool {
 		return w.cores[2].State().Leader == w.leader().self && w.cores[3].State().Leader == w.leader().self
 	})
 	old = w.leader()
 	return w, old, slices.DeleteFunc([]Member{1, 2, 3}, func(m Member) bool { return m == old.self })
 }
 
-// TestGoneLeaderAndALateVoter: the first that stands may lack an entry that the other has, which then must not wait as if the leader were only silent.
+// TestGoneLeaderAndALateVoter: the first candidate may lack an entry. The other voter must then not wait for a full
+// election timeout.
 func TestGoneLeaderAndALateVoter(t *testing.T) {
-	for _, told := range []int{2, 1} { // whether the other one has noticed by itself
+	for _, told := range []int{2, 1} { // whether the other voter has detected the exit itself
 		t.Run(fmt.Sprint(told), func(t *testing.T) {
 			w, old, others := newLed(t)
 			w.cut[[2]Member{old.self, others[0]}] = true
@@ -332,7 +333,7 @@ func TestGoneLeaderAndALateVoter(t *testing.T) {
 			}
 			for ticks := 0; w.leader() == nil; ticks++ {
 				if ticks > 2*len(others)+2 {
-					t.Fatalf("nobody leads though much less time has passed than a leader may be silent: %+v", w.states())
+					t.Fatalf("no leader within a fraction of the election timeout: %+v", w.states())
 				}
 				for len(w.wire) > 0 {
 					w.deliver(0)
@@ -346,7 +347,7 @@ func TestGoneLeaderAndALateVoter(t *testing.T) {
 	}
 }
 
-// TestFullDiskMakesSilent: a member that cannot write says nothing (Q1), and goes on when it can.
+// TestFullDiskMakesSilent: a member that cannot write sends nothing (Q1), and continues when it can.
 func TestFullDiskMakesSilent(t *testing.T) {
 	w := newWorld(t, 1)
 	c := w.cores[1]
@@ -362,7 +363,7 @@ func TestFullDiskMakesSilent(t *testing.T) {
 	}
 }
 
-// TestLeaderWithoutADisk: a leader that cannot write gives up, and says to who waits that it does not know.
+// TestLeaderWithoutADisk: a leader that cannot write steps down, and its proposals fail with ErrUnknown.
 func TestLeaderWithoutADisk(t *testing.T) {
 	w := newWorld(t, 1, 2, 3)
 	w.grow(1, 2, 3)
@@ -371,14 +372,14 @@ func TestLeaderWithoutADisk(t *testing.T) {
 	var told error
 	c.Propose(c.State().Term, []byte("a"), func(_ uint64, err error) { told = err })
 	w.work(c.self)
-	w.settle("it gives up", func() bool { return !c.State().Leads })
+	w.settle("it steps down", func() bool { return !c.State().Leads })
 	if !errors.Is(told, ErrUnknown) {
-		t.Errorf("who waits is told: %v", told)
+		t.Errorf("the proposal completed with %v", told)
 	}
 	w.settle("another one leads", func() bool { return w.leader() != nil })
 }
 
-// TestForgotten has a member come back with what it had a while ago, as a backup would bring it: it ends, and says why.
+// TestForgotten restarts a member from a backup. It must stop with ErrForgotten.
 func TestForgotten(t *testing.T) {
 	w := newWorld(t, 1, 2, 3)
 	w.grow(1, 2, 3)
@@ -387,7 +388,7 @@ func TestForgotten(t *testing.T) {
 	backup := &disk{kept: slices.Clone(w.disks[m].kept), state: slices.Clone(w.disks[m].state)}
 	w.propose(c, "a")
 	w.work(c.self)
-	w.settle("the leader knows that it has that", func() bool {
+	w.settle("the leader has its acknowledgement", func() bool {
 		return slices.ContainsFunc(c.Members(), func(p Progress) bool { return p.Member == m && p.Match == c.State().Applied }) && len(w.truth) == 1
 	})
 	w.disks[m], w.wire = backup, nil
@@ -407,11 +408,11 @@ func TestForgotten(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	t.Error("it goes on")
+	t.Error("it continues")
 }
 
-// TestWholeStateBesideAFullDisk: a member that has no room for changes of who votes gets a whole state in which they have been changed again. It must
-// not make the old changes on top of the new state, or it would count other votes than all others do.
+// TestWholeStateBesideAFullDisk: a member whose disk is too full to store a change of voters receives a snapshot with a
+// later change. It must not apply the old change on top, or its voters would differ from all others'.
 func TestWholeStateBesideAFullDisk(t *testing.T) {
 	w := newWorld(t, 1, 2, 3, 4)
 	w.grow(1, 2, 3)
@@ -419,7 +420,7 @@ func TestWholeStateBesideAFullDisk(t *testing.T) {
 	late, other := 1+c.self%3, 1+(c.self+1)%3
 	vote := func(voters, learners []Member) {
 		t.Helper()
-		w.settle("others vote", func() bool {
+		w.settle("the voters have changed", func() bool {
 			c.Change(voters, learners)
 			w.work(c.self)
 			now := slices.Sorted(slices.Values(voters))
@@ -431,8 +432,8 @@ func TestWholeStateBesideAFullDisk(t *testing.T) {
 	vote([]Member{c.self, late, 4}, []Member{other})
 	clear(w.cut)
 	w.disks[late].refuse = errRefused
-	w.settle("it has no room for that", func() bool {
-		r := w.cores[late].held
+	w.settle("its disk is full", func() bool {
+		r := w.cores[late].pending
 		return r != nil && slices.ContainsFunc(r.CommittedEntries, func(e *raftpb.Entry) bool { return e.GetType() != raftpb.EntryNormal })
 	})
 	vote([]Member{c.self, late, other}, []Member{4})
@@ -447,14 +448,14 @@ func TestWholeStateBesideAFullDisk(t *testing.T) {
 	w.work(late)
 	w.propose(c, "a")
 	w.work(c.self)
-	w.settle("it goes on", func() bool { return slices.Contains(w.disks[late].applied, "a") })
+	w.settle("it continues", func() bool { return slices.Contains(w.disks[late].applied, "a") })
 	votes := w.cores[late].node.Status().Config.Voters.IDs()
 	if _, counts := votes[uint64(other)]; len(votes) != 3 || !counts {
-		t.Errorf("it counts the votes of %v; %v vote", votes, c.State().Voters)
+		t.Errorf("its voters are %v, want %v", votes, c.State().Voters)
 	}
 }
 
-// TestLostLeader: a leader that another one replaces learns what became of its last proposal, which one of the others may have got, or none.
+// TestLostLeader: a deposed leader learns the outcome of its last proposal, which another member may or may not have.
 func TestLostLeader(t *testing.T) {
 	for _, got := range []bool{false, true} {
 		t.Run(fmt.Sprint(got), func(t *testing.T) {
@@ -471,23 +472,23 @@ func TestLostLeader(t *testing.T) {
 				w.deliver(0)
 			}
 			if answers > 0 {
-				t.Fatalf("it was told %v before anybody could know", told)
+				t.Fatalf("the proposal completed with %v before its outcome was settled", told)
 			}
 			clear(w.cut)
 			for _, m := range others {
 				w.cores[m].Gone(old.self)
 				w.work(m)
 			}
-			w.settle("it is told", func() bool { return answers > 0 })
+			w.settle("the proposal completes", func() bool { return answers > 0 })
 			counts := slices.Contains(w.disks[old.self].applied, "a")
 			if answers != 1 || counts != (told == nil) || !counts && !errors.Is(told, ErrNotLeader) {
-				t.Errorf("it counts: %v; who has proposed it was told %v, %d times", counts, told, answers)
+				t.Errorf("committed: %v; the proposal completed with %v, %d times", counts, told, answers)
 			}
 		})
 	}
 }
 
-// TestLeaderThatNobodyReaches does not have who waits wait for ever.
+// TestLeaderThatNobodyReaches: the proposals of an isolated leader do not wait for ever.
 func TestLeaderThatNobodyReaches(t *testing.T) {
 	w := newWorld(t, 1, 2, 3)
 	w.grow(1, 2, 3)
@@ -498,14 +499,14 @@ func TestLeaderThatNobodyReaches(t *testing.T) {
 	var told error
 	old.Propose(old.State().Term, []byte("a"), func(_ uint64, err error) { told = err })
 	w.work(old.self)
-	w.settle("it is told", func() bool { return told != nil })
+	w.settle("the proposal completes", func() bool { return told != nil })
 	if !errors.Is(told, ErrUnknown) {
 		t.Error(told)
 	}
 }
 
-// TestAnyFaults has three members lose messages, crash, be cut off from each other and run out of room. What was said to count is there in
-// the end, once and in order, on all of them, and what was said not to is nowhere.
+// TestAnyFaults lets three members lose messages, crash, be partitioned and fill their disks. In the end every member
+// has each committed proposal once and in order, and none that failed with ErrNotLeader.
 func TestAnyFaults(t *testing.T) {
 	w := newWorld(t, 1, 2, 3)
 	w.grow(1, 2, 3)
@@ -522,10 +523,10 @@ func TestAnyFaults(t *testing.T) {
 	}
 	tries := 0
 	for i := range 3000 {
-		if i%300 == 0 { // now and then all is well, so that something counts whatever the chance was
+		if i%300 == 0 { // heal now and then, so that every seed commits something
 			heal()
 			before := len(w.truth)
-			w.settle("a change counts", func() bool {
+			w.settle("a change commits", func() bool {
 				if c := w.leader(); c != nil && len(w.truth) == before {
 					tries++
 					w.propose(c, fmt.Sprint("calm ", tries))
@@ -555,7 +556,7 @@ func TestAnyFaults(t *testing.T) {
 				w.wire = w.wire[:len(w.wire)-1]
 			}
 		case x < 94:
-			delete(w.cores, m) // what it kept outlives it
+			delete(w.cores, m) // its stored parts survive
 		case x < 97:
 			if w.cores[m] == nil {
 				w.start(m)
@@ -578,21 +579,21 @@ func TestAnyFaults(t *testing.T) {
 	})
 	got := w.disks[1].applied
 	at := 0
-	for _, text := range w.truth { // others, of which it was not known, may stand between them
+	for _, text := range w.truth { // proposals with an unknown outcome may lie between them
 		i := slices.Index(got[at:], text)
 		if i < 0 {
-			t.Fatalf("%q counted and is gone, or out of order: %q", text, got)
+			t.Fatalf("%q was committed and is missing or out of order: %q", text, got)
 		}
 		at += i + 1
 	}
 	for _, text := range w.never {
 		if slices.Contains(got, text) {
-			t.Fatalf("%q was said not to count, and does: %q", text, got)
+			t.Fatalf("%q failed with ErrNotLeader and is committed: %q", text, got)
 		}
 	}
 }
 
-// TestAnswers holds the look at a message's first bytes to how messages of each type are written.
+// TestAnswers checks the shortcut of reading a message's first bytes against the encoding of every type.
 func TestAnswers(t *testing.T) {
 	for number := range raftpb.MessageType_name {
 		kind := raftpb.MessageType(number)
@@ -615,8 +616,8 @@ func (d crashAfterRestore) Restore(index uint64, state []byte, parts [][]byte) e
 	return err
 }
 
-// TestCrashDuringSnapshotInstall gives a joining member a snapshot and later committed entries in one Ready, and crashes it
-// between the two writes. It must restart and catch up.
+// TestCrashDuringSnapshotInstall gives a joining member a snapshot and later committed entries in one Ready, and
+// crashes it between the two writes. It must restart and catch up.
 func TestCrashDuringSnapshotInstall(t *testing.T) {
 	w := newWorld(t, 1, 2)
 	leader, joiner := w.cores[1], w.cores[2]
@@ -625,7 +626,7 @@ func TestCrashDuringSnapshotInstall(t *testing.T) {
 	w.work(1)
 	leader.Tick()
 	w.work(1)
-	to := func(m Member) int { return slices.IndexFunc(w.wire, func(l letter) bool { return l.to == m }) }
+	to := func(m Member) int { return slices.IndexFunc(w.wire, func(l envelope) bool { return l.to == m }) }
 	for to(2) >= 0 {
 		w.deliver(to(2))
 	}

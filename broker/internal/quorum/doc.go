@@ -1,21 +1,22 @@
-// Package quorum has the members of a cluster agree on one sequence of entries: what most voters have written down counts, and is applied
-// by every member in the same order. It is a shell around go.etcd.io/raft, and the only package that knows that.
+// Package quorum replicates the metadata log with Raft. An entry is committed when a majority of voters has stored it,
+// and every member applies the committed entries in order. It is the only package that imports go.etcd.io/raft.
 //
-// It does not know what an entry means (meta does), how messages travel (peer) or who should vote (control).
+// It does not know what an entry means (meta), how messages travel (peer), or who should vote (control).
 //
-//	core.go    Core: a member without a clock, a lock or a goroutine
-//	alone.go   what a member keeps that goes on without the others
-//	era.go     what it has to do with those that it gave up, should they come back
-//	kept.go    what a member must not forget, as the parts that its Machine keeps
-//	quorum.go  Quorum: a Core with a clock, and a goroutine that all calls go through
+//	core.go     Core: a member without a clock, lock or goroutine
+//	quorum.go   Quorum: a Core with a clock and a goroutine
+//	storage.go  the parts that a member stores through its Machine
+//	force.go    a forced new quorum, after a majority of voters is lost
+//	era.go      quorum generations, which keep the old quorum apart from a forced one
 //
 // # Invariants
 //
-//	Q1  A message leaves only when what it speaks of is kept: a member that forgets a vote or an entry could make two histories.
-//	Q2  Entries are applied in order, each once in a life of the program, and after a restart from the state on that was kept.
-//	Q3  Leads is true only when everything that was agreed before this member's term is applied: who decides then decides on the newest state.
-//	Q4  A proposal is answered once. nil: it counts, and is applied here. ErrNotLeader: it never will. ErrUnknown: it may yet count. Who loses the lead
-//	    waits for the next leader's first entry, which settles it.
-//	Q5  A Member is used once in all time. An empty disk is another member, or it could vote twice.
-//	Q6  A member belongs to one era, and takes from another one nothing but its whole state.
+//	Q1  A message is sent only after the state that it reports is durable. A member that forgot a vote or an entry could
+//	    cause two histories.
+//	Q2  Entries are applied in order, once per process, and after a restart from the stored snapshot on.
+//	Q3  Leads is true only once all entries of earlier terms are applied, so the leader decides on the newest state.
+//	Q4  A proposal completes exactly once. nil: committed and applied here. ErrNotLeader: never committed. ErrUnknown: it
+//	    may still commit. A deposed leader waits for the next leader's first entry, which settles its proposals.
+//	Q5  A Member is never reused. An empty disk is a new member, or it could vote twice.
+//	Q6  A member belongs to one generation, and accepts only a snapshot from another.
 package quorum

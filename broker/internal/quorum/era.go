@@ -5,28 +5,30 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// eras are how a member tells histories apart. An era begins when a member goes on alone (Alone). Those that it gave up may come back, and be enough to
-// elect a leader by what they know. There would be two histories, and one would wipe out the other as soon as their members meet. So a member that hears of a
-// newer era
+// eras tells histories apart. A generation (era) begins when an operator forces a new quorum (Alone). The abandoned
+// voters may come back and elect a leader of their own. There would be two histories, and one would overwrite the other
+// when their members meet. So a member that learns of a newer generation
 //
-//	while its own is led     goes on as if nothing was: only people can say which of the two is to stay
-//	while nobody leads it    takes no part in its own any more, and nothing of the newer one but the whole state, by which it changes over
+//   - ignores it while its own has a leader, because only an operator can choose between the two;
+//   - otherwise leaves its own, and accepts only a snapshot from the newer one, by which it switches.
 //
-// The billions of a term are the number of its era: no era has so many terms. Releases that know nothing of eras count terms in the same way.
+// A term's billions are its generation; none has that many terms. Releases without generations count terms the same
+// way.
 type eras struct {
-	newest uint64 // the term of the last entry that was applied
-	heard  uint64 // the newest era that others are in
-	quiet  int    // ticks since there was a leader
-	met    bool   // in this life of the program; else others have said so, and who passed that on would keep it true for ever
+	newest uint64 // the term of the last applied entry
+	heard  uint64 // the newest generation of other members
+	quiet  int    // ticks without a leader
+	met    bool   // this process has seen a leader itself; passing on hearsay would keep a generation alive for ever
 }
 
-// ledTicks is how long a member keeps to its era after its leader was heard of: longer than it takes to elect the next one, and to start a broker again.
+// ledTicks is how long a member stays in its generation after the last contact with a leader. It exceeds an election
+// plus a broker restart.
 const ledTicks = 10 * electionTicks
 
-// EraOf gives the era of a term.
+// EraOf returns the generation of a term.
 func EraOf(term uint64) uint64 { return term / eraTerms }
 
-// KeptEra gives the era of what a member has kept; 0 also if that is damaged, which NewCore says.
+// KeptEra returns the generation of a member's stored parts. It is 0 if they are corrupt, which NewCore reports.
 func KeptEra(kept [][]byte) uint64 {
 	s := &storage{MemoryStorage: raft.NewMemoryStorage()}
 	if s.load(kept) != nil {
@@ -37,38 +39,38 @@ func KeptEra(kept [][]byte) uint64 {
 	return EraOf(term)
 }
 
-// over says that it has ended.
+// over reports whether this member has left its generation.
 func (e *eras) over() bool { return e.heard > EraOf(e.newest) }
 
-// hear takes in that others are in an era.
-func (e *eras) hear(era uint64) {
+// observe records the generation of other members.
+func (e *eras) observe(era uint64) {
 	if e.quiet >= ledTicks {
 		e.heard = max(e.heard, era)
 	}
 }
 
-// take says whether a message is for raft. Where it is not, answer is what its sender is to be told; nil: nothing.
-func (e *eras) take(m *raftpb.Message) (answer *raftpb.Message, ok bool) {
-	theirs, kind := EraOf(m.GetTerm()), m.GetType()
-	if theirs == EraOf(e.newest) && !e.over() {
+// filter reports whether a message goes to raft. If not, reply is the response to its sender, or nil.
+func (e *eras) filter(m *raftpb.Message) (reply *raftpb.Message, ok bool) {
+	era, kind := EraOf(m.GetTerm()), m.GetType()
+	if era == EraOf(e.newest) && !e.over() {
 		if kind == raftpb.MsgApp || kind == raftpb.MsgHeartbeat || kind == raftpb.MsgSnap {
 			e.quiet, e.met = 0, true
 		}
 		return nil, true
 	}
-	if e.hear(theirs); !e.over() || theirs < e.heard {
+	if e.observe(era); !e.over() || era < e.heard {
 		return nil, false
 	}
-	answer = &raftpb.Message{To: new(m.GetFrom()), From: new(m.GetTo()), Term: new(m.GetTerm())}
+	reply = &raftpb.Message{To: new(m.GetFrom()), From: new(m.GetTo()), Term: new(m.GetTerm())}
 	switch kind {
 	case raftpb.MsgSnap:
 		return nil, true
-	case raftpb.MsgApp: // it has none of the entries before these, so the leader sends its state
-		answer.Type, answer.Index, answer.Reject, answer.RejectHint = raftpb.MsgAppResp.Enum(), new(m.GetIndex()), new(true), new(uint64(0))
+	case raftpb.MsgApp: // rejects all earlier entries, so the leader sends a snapshot
+		reply.Type, reply.Index, reply.Reject, reply.RejectHint = raftpb.MsgAppResp.Enum(), new(m.GetIndex()), new(true), new(uint64(0))
 	case raftpb.MsgHeartbeat:
-		answer.Type, answer.Context = raftpb.MsgHeartbeatResp.Enum(), m.GetContext()
+		reply.Type, reply.Context = raftpb.MsgHeartbeatResp.Enum(), m.GetContext()
 	default:
 		return nil, false
 	}
-	return answer, false
+	return reply, false
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// alone has a member that does not run go on alone from now on.
+// alone forces a new quorum on a stopped member.
 func (w *world) alone(m Member) {
 	d := w.disks[m]
 	d.applied = slices.Clone(d.state)
@@ -18,7 +18,7 @@ func (w *world) alone(m Member) {
 	}
 }
 
-// end has all stop at once, when all have applied a change.
+// end stops all members once they have applied a change.
 func (w *world) end(change string) {
 	w.propose(w.leader(), change)
 	w.work(w.leader().self)
@@ -34,20 +34,21 @@ func (w *world) end(change string) {
 	w.wire = nil
 }
 
-// pass has time pass for all who run.
+// pass advances time on all running members.
 func (w *world) pass(ticks int) {
 	for range ticks {
 		for m, c := range w.cores {
 			c.Tick()
 			w.work(m)
 		}
-		for range len(w.wire) { // not the answers, too: two leaders could go on for ever
+		for range len(w.wire) { // not the responses: two leaders could exchange messages for ever
 			w.deliver(0)
 		}
 	}
 }
 
-// TestGivenUpVotersComeBack: one of three goes on alone, and the two that it gave up are back with their disks. Together they could elect a leader.
+// TestGivenUpVotersComeBack forces a quorum on one of three. The other two return with their disks, and could elect a
+// leader.
 func TestGivenUpVotersComeBack(t *testing.T) {
 	w := newWorld(t, 1, 2, 3)
 	w.grow(1, 2, 3)
@@ -56,25 +57,25 @@ func TestGivenUpVotersComeBack(t *testing.T) {
 	w.start(1)
 	one := w.cores[1]
 	if s := one.State(); !s.Leads || s.Era == 0 || s.Epoch() < 0 {
-		t.Fatalf("it does not go on alone: %+v", s)
+		t.Fatalf("the survivor does not lead: %+v", s)
 	}
 	w.propose(one, "b")
 	w.work(1)
-	w.era = one.State().Era // they have asked
+	w.era = one.State().Era // they have greeted it
 	w.start(2)
 	w.start(3)
 	w.pass(10 * electionTicks)
 	if a, b := w.cores[2].State(), w.cores[3].State(); a.Leader != 0 || b.Leader != 0 {
-		t.Fatalf("those that were given up have a leader: %+v, %+v", a, b)
+		t.Fatalf("the abandoned voters have a leader: %+v, %+v", a, b)
 	}
 	w.grow(1, 2, 3)
-	w.settle("all have what the one decided", func() bool {
+	w.settle("all have the survivor's history", func() bool {
 		return slices.Equal(w.disks[2].applied, []string{"a", "b"}) && slices.Equal(w.disks[3].applied, []string{"a", "b"})
 	})
 }
 
-// TestTwoHistories: those that were given up had a leader before they met the one that went on alone. Neither side may lose what it has decided, until
-// somebody ends one of them.
+// TestTwoHistories: the abandoned voters elected a leader before they met the survivor. Neither side may lose its
+// history until an operator stops one.
 func TestTwoHistories(t *testing.T) {
 	w := newWorld(t, 1, 2, 3)
 	w.grow(1, 2, 3)
@@ -86,7 +87,7 @@ func TestTwoHistories(t *testing.T) {
 	old := w.leader()
 	w.propose(old, "old")
 	w.work(old.self)
-	w.settle("it counts", func() bool { return len(w.disks[2].applied) == 2 && len(w.disks[3].applied) == 2 })
+	w.settle("the change commits", func() bool { return len(w.disks[2].applied) == 2 && len(w.disks[3].applied) == 2 })
 
 	w.torn = true
 	w.start(1)
@@ -104,16 +105,16 @@ func TestTwoHistories(t *testing.T) {
 		}
 	}
 	if !one.State().Leads || !old.State().Leads {
-		t.Fatalf("one side has brought the other down: %+v", w.states())
+		t.Fatalf("one side has deposed the other: %+v", w.states())
 	}
 
 	delete(w.cores, old.self)
 	other := 5 - old.self
-	w.settle("the last of the others has changed over", func() bool { return slices.Equal(w.disks[other].applied, []string{"a", "new"}) })
+	w.settle("the last abandoned member has switched", func() bool { return slices.Equal(w.disks[other].applied, []string{"a", "new"}) })
 }
 
-// TestBackToAnEraThatIsLed: two go on without a third, which was told to decide alone and is told not to start. One of the two ends for a moment. If either then
-// took over what the third has, all that they have decided would be gone.
+// TestBackToAnEraThatIsLed: two members continue while a forced third is refused its start. One of the two restarts. If
+// either then adopted the third's history, theirs would be lost.
 func TestBackToAnEraThatIsLed(t *testing.T) {
 	w := newWorld(t, 1, 2, 3)
 	w.grow(1, 2, 3)
@@ -123,23 +124,23 @@ func TestBackToAnEraThatIsLed(t *testing.T) {
 	w.settle("they have a leader", func() bool { return w.leader() != nil })
 	w.propose(w.leader(), "b")
 	w.work(w.leader().self)
-	w.settle("it counts", func() bool { return len(w.disks[2].applied) == 2 && len(w.disks[3].applied) == 2 })
+	w.settle("the change commits", func() bool { return len(w.disks[2].applied) == 2 && len(w.disks[3].applied) == 2 })
 	delete(w.cores, 2)
 	w.pass(5 * electionTicks)
 	three := w.cores[3]
 	if s := three.State(); s.Leader != 0 || !s.Led {
-		t.Fatalf("it has a leader still, or none since long: %+v", s)
+		t.Fatalf("want a recently lost leader: %+v", s)
 	}
 	w.led = true
 	w.start(2)
 	if w.cores[2].State().Led {
-		t.Error("one that has only heard of a leader tells others of it")
+		t.Error("a member passes on a leader that it has not seen itself")
 	}
 	for _, c := range w.cores {
-		c.eras.hear(7) // of the third
+		c.eras.observe(7) // of the third
 	}
-	w.settle("they go on", func() bool { return w.leader() != nil })
+	w.settle("they continue", func() bool { return w.leader() != nil })
 	w.propose(w.leader(), "c")
 	w.work(w.leader().self)
-	w.settle("that counts, too", func() bool { return len(w.disks[2].applied) == 3 && len(w.disks[3].applied) == 3 })
+	w.settle("that commits too", func() bool { return len(w.disks[2].applied) == 3 && len(w.disks[3].applied) == 3 })
 }

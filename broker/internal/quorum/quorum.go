@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// Quorum is a member with a clock. Its methods may be called by any goroutine, but none by its Machine, or by what Watch was given.
+// Quorum runs a Core with a clock. It is safe for concurrent use, but its Machine and its watchers must not call it.
 type Quorum struct {
 	core  *Core
-	todo  chan func(*Core)
+	queue chan func(*Core)
 	state atomic.Pointer[State]
 	log   *slog.Logger
 	end   context.CancelCauseFunc
@@ -24,14 +24,14 @@ type Quorum struct {
 	mu      sync.Mutex
 	watches []func(State)
 
-	telling sync.Mutex // held while the State changes, and who watches is told
+	publishing sync.Mutex // held while the State changes and the watchers are called
 }
 
-// atOnce is how many calls share a flush.
-const atOnce = 256
+// maxBatch is how many calls share one flush.
+const maxBatch = 256
 
-// Open starts a member. timeout is how long a leader may be silent before another is elected. A member that votes alone leads when Open
-// returns. The caller must call Close. Errors: those of NewCore, and the Machine's.
+// Open starts a member with an election timeout. A sole voter leads when Open returns. The caller must call Close.
+// Errors: those of NewCore and of the Machine.
 func Open(o Options, timeout time.Duration) (*Quorum, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -43,65 +43,67 @@ func Open(o Options, timeout time.Duration) (*Quorum, error) {
 	if err := core.Work(); err != nil {
 		return nil, err
 	}
-	q := &Quorum{core: core, todo: make(chan func(*Core), atOnce), log: o.Logger}
+	q := &Quorum{core: core, queue: make(chan func(*Core), maxBatch), log: o.Logger}
 	q.ended, q.end = context.WithCancelCause(context.Background())
-	core.known = func() { q.publish(core.State()) }
-	core.known()
+	core.onStateChange = func() { q.publish(core.State()) }
+	core.onStateChange()
 	q.wg.Go(func() { q.run(timeout) })
 	return q, nil
 }
 
-// Close ends the member. Whoever waits is told ErrClosed.
+// Close stops the member. Pending calls fail with ErrClosed.
 func (q *Quorum) Close() {
 	q.end(ErrClosed)
 	q.wg.Wait()
 }
 
-// Wait returns when the member has ended, and says why: ErrClosed or ErrForgotten.
+// Wait returns when the member has stopped, with the reason: ErrClosed or ErrForgotten.
 func (q *Quorum) Wait() error {
 	<-q.ended.Done()
 	return context.Cause(q.ended)
 }
 
-// run is the only one to touch the core.
+// run is the only goroutine that touches the core.
 func (q *Quorum) run(timeout time.Duration) {
-	clock := time.NewTicker(timeout / electionTicks) // it drops the ticks of a time in which the disk held us up: they are no silence of the leader's
+	// drops ticks while the disk blocks the loop: that time is not the leader's silence
+	clock := time.NewTicker(timeout / electionTicks)
 	defer clock.Stop()
-	late := time.AfterFunc(timeout, q.Drop)
-	late.Stop()
+	stalled := time.AfterFunc(timeout, q.Drop)
+	stalled.Stop()
 	failing := false
 	for {
 		select {
 		case <-clock.C:
 			q.core.Tick()
-		case f := <-q.todo:
+		case f := <-q.queue:
 			f(q.core)
 		case <-q.ended.Done():
 			return
 		}
-		for range min(len(q.todo), atOnce) {
-			(<-q.todo)(q.core)
+		for range min(len(q.queue), maxBatch) {
+			(<-q.queue)(q.core)
 		}
-		late.Reset(timeout)
+		stalled.Reset(timeout)
 		err := q.core.Work()
-		late.Stop()
+		stalled.Stop()
 		if errors.Is(err, ErrForgotten) {
 			q.end(err)
 			return
 		}
 		if (err != nil) != failing {
 			if failing = err != nil; failing {
-				q.log.Error("the metadata cannot be written; this broker is silent in the quorum until it can", "err", err)
+				q.log.Error("cannot write the metadata log; this broker is silent in the quorum until it can", "err", err)
 			} else {
-				q.log.Info("the metadata can be written again")
+				q.log.Info("the metadata log is writable again")
 			}
 		}
 		q.publish(q.core.State())
 	}
 }
 
-// Drop is for a member that the disk holds up: it neither hears of the others nor can it Hand anything over. From now on it knows of no leader. If it led
-// itself, the first of the other voters is told to stand for election, in the words of a leader that hands over; should that one not win, the others follow.
+// Drop makes a member whose disk is stalled forget the leader: its loop can neither receive messages nor transfer
+// leadership. If it was the leader, it sends the first other voter a MsgTimeoutNow; the others campaign if that one
+// loses.
 func (q *Quorum) Drop() {
 	now := q.State()
 	others := slices.DeleteFunc(slices.Clone(now.Voters), func(m Member) bool { return m == q.core.self })
@@ -110,16 +112,16 @@ func (q *Quorum) Drop() {
 	}
 	led := now.Leader == q.core.self
 	now.Leader, now.Leads = 0, false
-	q.publish(now) // first: there must not be two who decide
+	q.publish(now) // first, so that two members never decide at once
 	if led {
-		q.core.send(others[0], encode(standNow(q.core.self, others[0], now.Term)))
+		q.core.send(others[0], encode(timeoutNow(q.core.self, others[0], now.Term)))
 	}
 }
 
-// publish tells whoever watches what has changed.
+// publish calls the watchers if the State has changed.
 func (q *Quorum) publish(now State) {
-	q.telling.Lock()
-	defer q.telling.Unlock()
+	q.publishing.Lock()
+	defer q.publishing.Unlock()
 	old := q.state.Load()
 	if old != nil && old.Leader == now.Leader && old.Term == now.Term && old.Leads == now.Leads && old.Applied == now.Applied && old.Era == now.Era && old.Led == now.Led &&
 		slices.Equal(old.Voters, now.Voters) && slices.Equal(old.Learners, now.Learners) {
@@ -134,24 +136,24 @@ func (q *Quorum) publish(now State) {
 	}
 }
 
-// State is how this member sees the quorum.
+// State returns this member's view of the quorum.
 func (q *Quorum) State() State { return *q.state.Load() }
 
-// Watch has f called with each change of the State from now on. f must not block, nor call the Quorum but for State.
+// Watch calls f on every later change of the State. f must not block, and may call only State.
 func (q *Quorum) Watch(f func(State)) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.watches = append(slices.Clone(q.watches), f)
 }
 
-// Leads says whether this member may decide, and in which term.
+// Leads returns the term, and whether this member may decide in it.
 func (q *Quorum) Leads() (term uint64, ok bool) {
 	s := q.State()
 	return s.Term, s.Leads
 }
 
-// Propose returns when an entry counts and is applied here. It waits for that whatever becomes of ctx, but not for a place to begin. The
-// entry was decided on in that term. Errors: ErrNotLeader, ErrUnknown, ErrClosed, the context's.
+// Propose returns when an entry that was decided in term is committed and applied here. ctx bounds only the wait for a
+// place in the queue. Errors: ErrNotLeader, ErrUnknown, ErrClosed, the context's.
 func (q *Quorum) Propose(ctx context.Context, term uint64, data []byte) (index uint64, err error) {
 	type result struct {
 		index uint64
@@ -171,10 +173,10 @@ func (q *Quorum) Propose(ctx context.Context, term uint64, data []byte) (index u
 	}
 }
 
-// do has the loop call f.
+// do runs f on the loop.
 func (q *Quorum) do(ctx context.Context, f func(*Core)) error {
 	select {
-	case q.todo <- f:
+	case q.queue <- f:
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("quorum: %w", context.Cause(ctx))
@@ -183,31 +185,31 @@ func (q *Quorum) do(ctx context.Context, f func(*Core)) error {
 	}
 }
 
-// post is do for what may be lost: raft says it again.
+// post is do for work that may be dropped, because raft or the caller repeats it.
 func (q *Quorum) post(f func(*Core)) {
 	select {
-	case q.todo <- f:
+	case q.queue <- f:
 	default:
 	}
 }
 
-// Step takes a message of another member. It does not block, and drops it where there are too many.
+// Step queues a message from another member. It does not block, and drops the message if the queue is full.
 func (q *Quorum) Step(message []byte) { q.post(func(c *Core) { c.Step(message) }) }
 
-// Hear takes in that others are in an era (Q6).
+// Hear records the generation of other members (Q6).
 func (q *Quorum) Hear(era uint64) {
-	q.post(func(c *Core) { c.eras.hear(era) })
+	q.post(func(c *Core) { c.eras.observe(era) })
 }
 
-// Gone says that the process of a member has ended (Core.Gone).
+// Gone reports that a member's process has exited; see Core.Gone.
 func (q *Quorum) Gone(m Member) { q.post(func(c *Core) { c.Gone(m) }) }
 
-// Change proposes who votes and who learns (Core.Change).
+// Change proposes voters and learners; see Core.Change.
 func (q *Quorum) Change(voters, learners []Member) {
 	q.post(func(c *Core) { c.Change(voters, learners) })
 }
 
-// Hand gives the lead to another voter, and returns when this member does not lead any more, or ctx ends.
+// Hand transfers leadership to another voter, and returns when this member no longer leads or ctx ends.
 func (q *Quorum) Hand(ctx context.Context, to Member) error {
 	moved := make(chan struct{}, 1)
 	q.Watch(func(s State) {
@@ -225,13 +227,13 @@ func (q *Quorum) Hand(ctx context.Context, to Member) error {
 	case <-moved:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("hand over the quorum: %w", context.Cause(ctx))
+		return fmt.Errorf("transfer the quorum's leadership: %w", context.Cause(ctx))
 	case <-q.ended.Done():
 		return context.Cause(q.ended)
 	}
 }
 
-// Members says how far all are, where this member leads; else nothing.
+// Members returns the progress of all members, or nil on a follower.
 func (q *Quorum) Members(ctx context.Context) ([]Progress, error) {
 	got := make(chan []Progress, 1)
 	if err := q.do(ctx, func(c *Core) { got <- c.Members() }); err != nil {

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// three are members that talk through their goroutines. 1 leads, and nobody else votes yet.
+// three is a set of running members. Member 1 leads and is the only voter.
 func three(t *testing.T) (map[Member]*Quorum, map[Member]*disk) {
 	var mu sync.Mutex
 	all := map[Member]*Quorum{}
@@ -35,7 +35,7 @@ func three(t *testing.T) (map[Member]*Quorum, map[Member]*disk) {
 	return all, disks
 }
 
-// vote has all three vote.
+// vote makes all three voters.
 func vote(all map[Member]*Quorum) {
 	all[1].Change([]Member{1}, []Member{2, 3})
 	time.Sleep(3 * time.Second)
@@ -43,10 +43,10 @@ func vote(all map[Member]*Quorum) {
 	time.Sleep(3 * time.Second)
 }
 
-// TestDiskHangs: a leader whose disk hangs knows that it does not lead any more, at once if it hands over, and else when the others may have elected
-// another.
+// TestDiskHangs: a leader whose disk hangs stops claiming leadership, at once on a transfer and otherwise after the
+// election timeout.
 func TestDiskHangs(t *testing.T) {
-	for name, hand := range map[string]bool{"it hands over": true, "it has something to write": false} {
+	for name, hand := range map[string]bool{"it transfers leadership": true, "it has something to write": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				all, disks := three(t)
@@ -64,20 +64,20 @@ func TestDiskHangs(t *testing.T) {
 					go func() { _, _ = all[1].Propose(t.Context(), all[1].State().Term, []byte("a")) }()
 					synctest.Wait()
 					if _, err := all[1].Members(ctx); !errors.Is(err, context.DeadlineExceeded) {
-						t.Errorf("who asks a member that hangs is told %v", err)
+						t.Errorf("a call to the stalled member returns %v", err)
 					}
 				}
 				if s := all[1].State(); s.Leads || s.Leader == 1 {
-					t.Errorf("it takes itself for the leader: %+v", s)
+					t.Errorf("it still claims leadership: %+v", s)
 				}
 				time.Sleep(5 * time.Second)
 				if !all[2].State().Leads && !all[3].State().Leads {
-					t.Error("nobody else leads")
+					t.Error("no other member leads")
 				}
 				close(hangs)
 				time.Sleep(time.Second)
 				if s := all[1].State(); s.Leads || s.Leader == 0 {
-					t.Errorf("it does not know who leads: %+v", s)
+					t.Errorf("it does not know the leader: %+v", s)
 				}
 				for _, q := range all {
 					q.Close()
@@ -87,7 +87,7 @@ func TestDiskHangs(t *testing.T) {
 	}
 }
 
-// TestDrop: a leader that is stuck in a write has another one lead before the others miss it.
+// TestDrop: a leader that is stuck in a write triggers an election before the timeout.
 func TestDrop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all, disks := three(t)
@@ -102,19 +102,19 @@ func TestDrop(t *testing.T) {
 		synctest.Wait()
 		all[1].Drop()
 		if s := all[1].State(); s.Leads || s.Leader != 0 {
-			t.Errorf("it takes itself for the leader: %+v", s)
+			t.Errorf("it still claims leadership: %+v", s)
 		}
-		time.Sleep(time.Second / 2) // others miss a leader after a second
+		time.Sleep(time.Second / 2) // the election timeout is a second
 		if !all[2].State().Leads {
 			t.Errorf("the next one does not lead: %+v", all[2].State())
 		}
 		close(hangs)
 		if err := <-written; !errors.Is(err, ErrNotLeader) { // it has never left the disk
-			t.Errorf("who waits for it is told %v", err)
+			t.Errorf("the proposal completed with %v", err)
 		}
 		time.Sleep(time.Second)
 		if s := all[1].State(); s.Leader != 2 {
-			t.Errorf("it does not know who leads: %+v", s)
+			t.Errorf("it does not know the leader: %+v", s)
 		}
 		for _, q := range all {
 			q.Close()
@@ -122,12 +122,12 @@ func TestDrop(t *testing.T) {
 	})
 }
 
-// TestThreeWithClocks: the leader stops, another takes over, and its changes count.
+// TestThreeWithClocks: the leader stops, another takes over, and its changes commit.
 func TestThreeWithClocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all, disks := three(t)
 		if !all[1].State().Leads {
-			t.Fatalf("the founder does not lead: %+v", all[1].State())
+			t.Fatalf("the bootstrap member does not lead: %+v", all[1].State())
 		}
 		if _, err := all[2].Propose(t.Context(), all[2].State().Term, []byte("no")); !errors.Is(err, ErrNotLeader) {
 			t.Error(err)

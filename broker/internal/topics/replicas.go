@@ -51,7 +51,7 @@ func (r *replicaManager) apply(t *Topic, n int, was slot) (now slot, changed boo
 	at := control.Partition{Topic: t.ID, Index: int32(n)}
 	role := partition.Role{
 		Self: r.Node, Leader: to.Leader, Epoch: to.Epoch, PartitionEpoch: to.PartitionEpoch, Replicas: to.Brokers, ISR: to.ISR,
-		MinISR: control.Least(to, MinISR(r.live.View(), t.Topic)),
+		MinISR: control.EffectiveMinISR(to, MinISR(r.live.View(), t.Topic)),
 	}
 	if to.Leader == meta.NoBroker && errors.Is(was.err, engine.ErrCorrupt) {
 		return was, false, nil // It was reported offline. If it opened now, it would have no leader until this broker restarts.

@@ -101,7 +101,7 @@ func (t *Topic) needsRetry() bool {
 func (t *Topic) staleMinISR(v *config.View) bool {
 	minISR := MinISR(v, t.Topic)
 	for n, s := range t.slots {
-		if s.p != nil && s.p.Role().MinISR != control.Least(t.Replicas[n], minISR) {
+		if s.p != nil && s.p.Role().MinISR != control.EffectiveMinISR(t.Replicas[n], minISR) {
 			return true
 		}
 	}

@@ -32,7 +32,7 @@ func (c *Controller) Reassign(ctx context.Context, all []Reassignment, keepFacto
 			return nil, fmt.Errorf("%w: %s-%d has %d replicas, and the request does not allow changing that",
 				control.ErrFactor, m.Topic, m.Partition, factor)
 		}
-		return r.Move(i, t, m.Partition, m.Brokers)
+		return r.Reassign(i, t, m.Partition, m.Brokers)
 	})
 }
 
@@ -47,10 +47,10 @@ func (c *Controller) Elect(ctx context.Context, all []Election, unclean bool) (e
 	return c.elect(ctx, all, unclean, "election requested by an administrator")
 }
 
-// Unregister removes a broker that is gone for good. Errors: those of control.Rules.Forget.
+// Unregister removes a broker that is gone for good. Errors: those of control.Rules.Unregister.
 func (c *Controller) Unregister(ctx context.Context, id int32) error {
 	_, err := c.decide(ctx, fmt.Sprintf("broker %d was unregistered", id), func(r control.Rules, i *meta.Image) ([]meta.Change, error) {
-		return r.Forget(i, id, c.o.Factor)
+		return r.Unregister(i, id, c.o.Factor)
 	})
 	c.Wake() // it may have been a voter
 	return err

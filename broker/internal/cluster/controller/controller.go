@@ -108,8 +108,8 @@ func (c *Controller) Run(ctx context.Context) {
 		if scanned = c.o.Store.Image(); scanned.RolesUnchanged(before) { // or creating topics in bulk takes quadratic time
 			continue
 		}
-		if len(c.o.Rules.Tidy(c.o.Store.Image())) > 0 {
-			c.maintain(ctx, "topic settings or live brokers changed", control.Rules.Tidy)
+		if len(c.o.Rules.Reconcile(c.o.Store.Image())) > 0 {
+			c.maintain(ctx, "topic settings or live brokers changed", control.Rules.Reconcile)
 		}
 		if i := c.o.Store.Image(); i != seen {
 			seen = i
@@ -120,12 +120,12 @@ func (c *Controller) Run(ctx context.Context) {
 		if c.transferring.Load() {
 			continue
 		}
-		due, reason := c.o.Rules.Due(c.o.Store.Image(), control.MaxTransfers), "reassignment removes the leader"
+		due, reason := c.o.Rules.AwaitingTransfer(c.o.Store.Image(), control.MaxTransfers), "reassignment removes the leader"
 		if len(due) == 0 {
 			due, reason = c.o.Rules.Unwritable(c.o.Store.Image(), control.MaxTransfers), "the leader is out of disk space or file descriptors"
 		}
 		if len(due) == 0 && c.o.Rebalance > 0 && time.Since(rebalanced) > c.o.Rebalance && !c.links.any(time.Now()) {
-			due, reason = c.o.Rules.Astray(c.o.Store.Image(), control.MaxTransfers), "automatic leader rebalance"
+			due, reason = c.o.Rules.Imbalanced(c.o.Store.Image(), control.MaxTransfers), "automatic leader rebalance"
 			if len(due) < control.MaxTransfers { // else the next batch follows at once
 				rebalanced = time.Now()
 			}

@@ -28,9 +28,9 @@ func (c *Controller) Handle(ctx context.Context, call int8, body []byte) ([]byte
 	case rpc.CallLeaveISR:
 		return Decoded(body, func(r rpc.Resignation) (rpc.Message, error) {
 			if r.Shut {
-				return c.resign(ctx, r, "replica on broker %d is offline", control.Rules.Shut)
+				return c.resign(ctx, r, "replica on broker %d is offline", control.Rules.ReportOffline)
 			}
-			return c.resign(ctx, r, "broker %d left the ISR", control.Rules.Surrender)
+			return c.resign(ctx, r, "broker %d left the ISR", control.Rules.LeaveISR)
 		})
 	case rpc.CallAlterISR:
 		return Decoded(body, func(a rpc.AlterISR) (rpc.Message, error) { return c.alterISR(ctx, a) })
@@ -88,7 +88,7 @@ var errorCodes = []struct {
 	code wire.ErrorCode
 }{
 	{meta.ErrNotController, wire.CodeNotController},
-	{control.ErrTwice, wire.CodeDuplicateBrokerRegistration},
+	{control.ErrDuplicateBroker, wire.CodeDuplicateBrokerRegistration},
 	{control.ErrRegistration, wire.CodeInvalidRegistration},
 	{control.ErrFeatures, wire.CodeUnsupportedVersion},
 	{control.ErrNotRegistered, wire.CodeBrokerIDNotRegistered},

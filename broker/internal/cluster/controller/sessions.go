@@ -30,7 +30,7 @@ func (c *Controller) Contact(from peers.Contact) {
 	s := &c.sessions
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.alive.Overheard(from.Broker, from.IsLeader, time.Now())
+	s.alive.Observe(from.Broker, from.IsLeader, time.Now())
 	if from.IsAck {
 		s.alive.Heard(from.Broker, time.Now())
 	}

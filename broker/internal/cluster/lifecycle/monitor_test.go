@@ -12,8 +12,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/peer/rpc"
 )
 
-// TestBecause: what a broker says of another one is the same each time, or the log would say it each time.
-func TestBecause(t *testing.T) {
+// TestDescribe: the text of a repeated failure must not vary, or it would be logged each time.
+func TestDescribe(t *testing.T) {
 	t.Parallel()
 	at := func(port int) net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, 3), Port: port} }
 	for want, err := range map[string]error{

@@ -9,8 +9,9 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// TestRival: a broker whose disk was replaced while nobody controlled the cluster waits until the new controller misses its older life.
-func TestRival(t *testing.T) {
+// TestDuplicateID: a broker whose disk was replaced while there was no controller waits until the new controller has
+// expired its old incarnation.
+func TestDuplicateID(t *testing.T) {
 	t.Parallel()
 	twice := &peer.RemoteError{Code: wire.CodeDuplicateBrokerRegistration}
 	var r duplicateID
@@ -21,10 +22,10 @@ func TestRival(t *testing.T) {
 		stays bool
 	}{
 		{0, peers.ErrNoController, false},
-		{time.Hour, twice, false}, // the first word of a controller
+		{time.Hour, twice, false}, // a controller's first response
 		{time.Second, twice, false},
 		{time.Second, peers.ErrNoController, false},
-		{time.Hour, twice, false}, // of another one
+		{time.Hour, twice, false}, // another controller's
 		{3 * time.Second, twice, true},
 		{0, nil, false},
 	} {

@@ -161,7 +161,7 @@ func (l *Lifecycle) LeaveISR(ctx context.Context, partitions []control.Term) err
 	i := l.o.Store.Image()
 	var led, leaving []control.Term
 	for _, p := range partitions {
-		if !l.o.Rules.Spares(i, l.peers.Node, p) {
+		if !l.o.Rules.CanSpare(i, l.peers.Node, p) {
 			continue
 		}
 		if r := i.ByID.Get(p.Topic).Replicas[p.Index]; r.Leader == l.peers.Node {

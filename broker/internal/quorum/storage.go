@@ -8,10 +8,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A part is a byte that says what follows, and that in raft's own encoding:
+// A stored part is a kind byte followed by a protobuf message of raft:
 //
-//	1 begin  raftpb.Snapshot without its data: the state that was kept beside it is that of this index, with these members
-//	2 entry  raftpb.Entry: takes the place of the one that had its index, and of all behind that
+//	1 begin  raftpb.Snapshot without data: the index and configuration of the state stored beside it
+//	2 entry  raftpb.Entry: replaces the entry at its index and all later ones
 //	3 vote   raftpb.HardState
 const (
 	partBegin = 1 + iota
@@ -19,18 +19,18 @@ const (
 	partVote
 )
 
-// errPart is the class of kept parts that are none.
-var errPart = errors.New("what the quorum kept is damaged")
+// errPart marks corrupt stored parts.
+var errPart = errors.New("the quorum's stored state is corrupt")
 
 func part(kind byte, m proto.Message) []byte {
 	b, err := proto.MarshalOptions{}.MarshalAppend([]byte{kind}, m)
 	if err != nil {
-		panic(fmt.Sprintf("quorum: cannot encode %v: %v", m, err)) // all fields are set by this package and raft
+		panic(fmt.Sprintf("quorum: cannot encode %v: %v", m, err)) // this package and raft set all fields
 	}
 	return b
 }
 
-// Found is what the founder of a cluster keeps before it opens its Quorum for the first time: it alone votes.
+// Found returns the parts that a broker stores to bootstrap a cluster, with itself as the only voter.
 func Found(self Member) [][]byte {
 	return [][]byte{
 		part(partBegin, snapshotAt(1, 1, &raftpb.ConfState{Voters: []uint64{uint64(self)}}, nil)),
@@ -42,7 +42,7 @@ func snapshotAt(index, term uint64, members *raftpb.ConfState, state []byte) *ra
 	return &raftpb.Snapshot{Data: state, Metadata: &raftpb.SnapshotMetadata{ConfState: members, Index: &index, Term: &term}}
 }
 
-// load gives the storage what was kept. Errors: errPart.
+// load restores the storage from stored parts. Errors: errPart.
 func (s *storage) load(kept [][]byte) error {
 	for i, p := range kept {
 		if err := s.loadPart(p); err != nil {
@@ -53,14 +53,14 @@ func (s *storage) load(kept [][]byte) error {
 	// panics on that. A lower commit index is always safe.
 	if v, _, _ := s.InitialState(); v != nil {
 		last, _ := s.LastIndex()
-		return s.SetHardState(upTo(v, last))
+		return s.SetHardState(capCommit(v, last))
 	}
 	return nil
 }
 
 func (s *storage) loadPart(p []byte) error {
 	if len(p) == 0 {
-		return errors.New("it is empty")
+		return errors.New("empty part")
 	}
 	switch p[0] {
 	case partBegin:
@@ -85,5 +85,5 @@ func (s *storage) loadPart(p []byte) error {
 		}
 		return s.SetHardState(v)
 	}
-	return fmt.Errorf("its kind is %d", p[0])
+	return fmt.Errorf("unknown kind %d", p[0])
 }

@@ -9,18 +9,20 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// ErrNoMember: a directory that takes part in no quorum.
-var ErrNoMember = errors.New("this broker takes part in no cluster")
+// ErrNoMember means that a data directory belongs to no quorum.
+var ErrNoMember = errors.New("this broker is not a member of a cluster")
 
-// eraTerms is how many terms and entries belong to an era. A member that goes on alone leaps over what is left of its own, in both. Members that learned
-// from the lost ones may know entries that it does not: so far ahead, it gives them its whole state, and they keep none of those.
+// eraTerms is the number of terms and entries in a generation. A forced quorum skips the rest of its generation in
+// both. Other members may have entries that the survivor lacks; being so far ahead, it sends them a snapshot, which
+// replaces those.
 const eraTerms = 1_000_000_000
 
-// eraLeap bounds how many eras are leapt over. Were two members to go on alone, by mistake, they should not take each other for one of their own.
+// eraLeap bounds the random number of generations skipped, so that two quorums forced by mistake do not share one.
 const eraLeap = 1 << 16
 
-// Alone is what a member keeps if the others that voted are lost for good: it alone votes, and goes on from all that it has, whether that was known to
-// count or not. apply is given what the Machine's state lacks, the result is of the state that the Machine has then.
+// Alone returns the stored state of a forced quorum, after the other voters are lost for good: this member is the only
+// voter, and all its entries count as committed. It passes the unapplied entries to apply; the result belongs to the
+// Machine's state after that.
 func Alone(self Member, kept [][]byte, apply func(index uint64, data []byte)) (index uint64, parts [][]byte, err error) {
 	if len(kept) == 0 {
 		return 0, nil, ErrNoMember

@@ -6,20 +6,22 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// TestSurviveAfterItLeft: the broker that ran last has gone down by plan, as the others did before it. It leads all the same, before it registers anew.
+// TestSurviveAfterItLeft: the survivor stopped in a controlled shutdown, as the others did. It leads even before it
+// registers again.
 func TestSurviveAfterItLeft(t *testing.T) {
 	c := newCluster(t, 3)
 	for _, id := range []int32{3, 2, 1} {
 		changes, _, err := c.rules.Leave(c.image, id, c.image.Registered[id].Epoch)
 		c.do(changes, err)
 	}
-	c.do(c.rules.Survive(c.image, 1), nil)
+	c.do(c.rules.ForceQuorum(c.image, 1), nil)
 	if b, at := c.image.Registered[1], c.at(); at.Leader != 1 || b.Fenced || b.ShuttingDown {
 		t.Errorf("%+v leads %+v", b, at)
 	}
 }
 
-// TestSurvive has a broker go on alone while the others that were given up do so, too. Nothing that one side gives may be given by the other.
+// TestSurvive forces a quorum while the abandoned brokers continue. The two sides must not assign the same epoch or
+// producer ID.
 func TestSurvive(t *testing.T) {
 	c := newCluster(t, 3)
 	c.do(meta.NewTopic(meta.UUID{2}, "elsewhere", nil, Assigned(c.image, 0, []int32{2, 3})), nil)
@@ -33,13 +35,13 @@ func TestSurvive(t *testing.T) {
 	}
 	others.do([]meta.Change{meta.AllocateProducerIDs(others.image.NextProducerID + 1000)}, nil)
 
-	c.do(c.rules.Survive(c.image, 1), nil)
+	c.do(c.rules.ForceQuorum(c.image, 1), nil)
 	if at := c.at(); at.Leader != 1 || len(at.ISR) != 1 || !c.image.Registered[2].Fenced || !c.image.Registered[3].Fenced {
 		t.Errorf("%+v", at)
 	}
 	c.ready(2)
 	if at := c.image.ByID.Get(meta.UUID{2}).Replicas[0]; at.Leader != 2 {
-		t.Errorf("broker 2 is back, and does not lead what it has: %+v", at)
+		t.Errorf("broker 2 is back and does not lead the partition that only it has: %+v", at)
 	}
 	for id, topic := range c.image.ByID.All() {
 		if mine, theirs := topic.Replicas[0].Epoch, others.image.ByID.Get(id).Replicas[0].Epoch; theirs == 0 || mine <= theirs {

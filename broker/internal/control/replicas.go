@@ -1,0 +1,57 @@
+package control
+
+import (
+	"slices"
+
+	"github.com/streambus/streambus/broker/internal/meta"
+)
+
+// CanSpare reports whether enough other replicas are in sync for a broker to empty and rebuild its own. A corrupt
+// replica still has most records, so it is better than none.
+func (r Rules) CanSpare(i *meta.Image, id int32, p Term) bool {
+	t, ok := p.current(i)
+	if !ok {
+		return false
+	}
+	at, c := t.Replicas[p.Index], r.on(i)
+	others := slices.DeleteFunc(without(at.ISR, id), func(b int32) bool { return !c.alive(b) })
+	remaining := len(without(minus(at.Brokers, at.Adding), id))
+	return slices.Contains(at.Brokers, id) && len(others) >= max(min(r.MinISR(t), remaining), 1)
+}
+
+// LeaveISR removes a broker from the ISR and the eligible replicas, so that it can empty its logs. The new epoch resets
+// what the leaders know about it. Partitions that cannot spare it are left alone. Errors: ErrNotRegistered.
+func (r Rules) LeaveISR(i *meta.Image, id int32, epoch int64, all []Term) ([]meta.Change, error) {
+	if _, err := find(i, id, epoch); err != nil {
+		return nil, err
+	}
+	c := r.on(i)
+	for _, p := range all {
+		if !r.CanSpare(i, id, p) {
+			continue
+		}
+		t := i.ByID.Get(p.Topic)
+		at := t.Replicas[p.Index]
+		at.ISR, at.Eligible = without(at.ISR, id), without(at.Eligible, id)
+		at.Epoch++
+		c.set(t, p.Index, at)
+	}
+	return c.changes(), nil
+}
+
+// ReportOffline takes leadership from a broker that cannot open its replicas. If no other replica is in sync, the
+// partition stays offline until the broker is unfenced again or there is an unclean election. Errors: ErrNotRegistered.
+func (r Rules) ReportOffline(i *meta.Image, id int32, epoch int64, all []Term) ([]meta.Change, error) {
+	if _, err := find(i, id, epoch); err != nil {
+		return nil, err
+	}
+	c := r.on(i)
+	others := c.alive
+	c.alive = func(b int32) bool { return b != id && others(b) }
+	for _, p := range all {
+		if t, ok := p.current(i); ok && t.Replicas[p.Index].Leader == id {
+			c.set(t, p.Index, t.Replicas[p.Index])
+		}
+	}
+	return c.changes(), nil
+}
