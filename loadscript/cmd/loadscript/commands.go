@@ -158,7 +158,7 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 	opts.Cluster.add(flags)
 	flags.BoolVar(&opts.NewTopics, "only-new-topics", false, "exit with code 104 before sending if a target topic exists and was not created or filled by loadscript")
 	flags.DurationVar(&opts.Prepare, "prepare-limit", drive.DefaultPrepare, "give up if setup makes no progress for this `time`")
-	flags.StringVar(&opts.Registry, "schema-registry", "", "`URL` of a schema registry; gen.avro and gen.protobuf values are prefixed with their schema ID")
+	opts.RegistryFlags.add(flags)
 	part.add(flags)
 	secure.add(flags)
 	return cmd
@@ -181,6 +181,9 @@ func run(cmd *cobra.Command, cl commandLine, f *scriptFlags, secure *securityFla
 	}
 	opts.Brokers, opts.Only = l.brokers, f.only
 	if opts.Security, err = secure.security(l.brokers); err != nil {
+		return err
+	}
+	if opts.Registry, err = opts.RegistryFlags.registry(secure.ca); err != nil {
 		return err
 	}
 	if opts.Segment, opts.RunID, err = part.read(cmd.Flags(), l.plan, l.brokers, repeats); err != nil {

@@ -39,11 +39,13 @@ type runOptions struct {
 	Prepare   time.Duration    // --prepare-limit
 	Segment   workload.Segment // --segment
 	RunID     uint64           // --run-id; 0: a random one
-	Registry  string           // --schema-registry; empty: none
+	Registry  *schema.Registry // from RegistryFlags; nil: none
 	Cluster   clusterFlags     // what to start when Brokers is empty
 	Streambus string           // streambus binary for the embedded cluster; empty = search for it
 	Stdout    io.Writer
 	Stderr    io.Writer
+
+	RegistryFlags registryFlags
 }
 
 // brokerLog is the embedded broker's log file in the results directory.
@@ -76,8 +78,8 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		diagnostics(problems).Print(opts.Stderr)
 		return nil, plan.ExitScript
 	}
-	if opts.Registry != "" {
-		if err := schema.Register(ctx, opts.Registry, p); err != nil {
+	if opts.Registry != nil {
+		if err := opts.Registry.Register(ctx, p); err != nil {
 			fmt.Fprintf(opts.Stderr, "loadscript: --schema-registry: %v\n", err)
 			return nil, plan.ExitConfig
 		}

@@ -63,30 +63,8 @@ func ReadPartial(r io.Reader) (*Partial, error) {
 // fillPools puts placeholders where the plan refers to samples from files, which are not serialized. Merging generates
 // no records, but the plan must pass its check.
 func fillPools(p *plan.Plan) {
-	sample := [][]byte{{0}}
-	var fill func(v *plan.Value)
-	fill = func(v *plan.Value) {
-		if v.Kind == "pool" {
-			v.Pool = sample
-		}
-		for i := range v.List {
-			fill(&v.List[i])
-		}
-		for i := range v.Fields {
-			fill(&v.Fields[i].Value)
-		}
-	}
-	for i := range p.Scenarios {
-		for j := range p.Scenarios[i].Produce {
-			f := &p.Scenarios[i].Produce[j]
-			fill(&f.Value)
-			for k := range f.Headers {
-				fill(&f.Headers[k].Value)
-			}
-			if f.Key.Kind == "file" {
-				f.Key.Pool = sample
-			}
-		}
+	for _, pool := range p.Pools() {
+		*pool = [][]byte{{0}}
 	}
 }
 

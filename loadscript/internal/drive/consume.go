@@ -101,7 +101,10 @@ func (s *scenario) openConsumers(ctx *setup.IdleContext) error {
 		}
 		f.catchUp.size.Store(f.backlog())
 		if flow.Process != nil {
-			f.process = newPipeline(f, s.topics[flow.Process.To.Name])
+			var err error
+			if f.process, err = newPipeline(f, s.topics[flow.Process.To.Name]); err != nil {
+				return err
+			}
 		}
 		f.work, f.cancel = context.WithCancel(context.WithoutCancel(ctx))
 		topic, group := s.metrics.Submetric(flow.Topic.Name, ""), s.metrics.Submetric("", flow.Group)

@@ -21,6 +21,9 @@ type pipeline struct {
 	done    atomic.Int64 // records in committed transactions
 	inDoubt atomic.Bool  // a transaction's outcome must be looked up on the cluster
 
+	valuesMu sync.Mutex
+	values   *gen.Values // guarded by valuesMu; shared, so that gen.seq() is unique; nil passes input values through
+
 	mu        sync.Mutex
 	open      map[int32][]pendingRecord // guarded by mu; by partition, in offset order
 	committed map[int32]int64           // guarded by mu; the next offset to read, by partition
@@ -34,10 +37,27 @@ type pendingRecord struct {
 }
 
 // newPipeline returns the pipeline of a flow that writes to out. The producers of its input topic must be open.
-func newPipeline(f *consumeFlow, out *topicState) *pipeline {
+func newPipeline(f *consumeFlow, out *topicState) (_ *pipeline, err error) {
 	m := f.run.metrics
 	out.ledger.Follow(f.topic.ledger)
-	return &pipeline{flow: f, out: out, latency: m.Recorder(m.Process, m.Submetric("", f.plan.Group).Process), open: map[int32][]pendingRecord{}, committed: map[int32]int64{}}
+	p := &pipeline{flow: f, out: out, latency: m.Recorder(m.Process, m.Submetric("", f.plan.Group).Process), open: map[int32][]pendingRecord{}, committed: map[int32]int64{}}
+	if v := f.plan.Process.Value; v != nil {
+		p.values, err = gen.NewValues(*v, f.run.plan.Seed^1<<40, 0, 1)
+	}
+	return p, err
+}
+
+// value returns the output value for an input value.
+func (p *pipeline) value(in []byte) []byte {
+	if p.values == nil {
+		return in
+	}
+	p.valuesMu.Lock()
+	defer p.valuesMu.Unlock()
+	if out := p.values.Append([]byte{}, p.flow.run.clocks.NowNs()); !p.values.Null() {
+		return out
+	}
+	return nil
 }
 
 func (p *pipeline) read(r pendingRecord) {

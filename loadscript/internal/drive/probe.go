@@ -196,10 +196,10 @@ func (g *probeBuilder) record(sh *shard, partition int32) *kgo.Record {
 	}
 	value()
 	for range keyTries {
-		key, keyed := g.keys.Append(nil)
+		key, keyed := g.keys.Append([]byte{}, now)
 		if g.keys.OfValue() {
 			value()
-			key, keyed = g.keys.Member(nil, r.Value)
+			key, keyed = g.keys.Member(nil, g.values.Document(r.Value))
 		}
 		if !keyed {
 			break

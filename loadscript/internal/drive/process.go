@@ -32,7 +32,6 @@ type processor struct {
 	member      *member
 	session     *kgo.GroupTransactSession
 	endRequests atomic.Int64 // EndTxn requests written for this transaction
-	values      *gen.Values  // nil passes input values through
 	rng         *rand.Rand
 
 	begun      time.Time             // start of the open transaction; zero if there is none
@@ -61,15 +60,8 @@ func (x *processor) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ t
 // openProcessor opens the member's transactional session.
 func (m *member) openProcessor() error {
 	f := m.flow
-	plan, seed := f.plan.Process, f.run.plan.Seed^uint64(m.number+1)<<40
+	seed := f.run.plan.Seed ^ uint64(m.number+1)<<40
 	x := &processor{member: m, next: map[int32]int64{}, rng: rand.New(rand.NewPCG(seed, 0x94d049bb133111eb))}
-	if plan.Value != nil {
-		values, err := gen.NewValues(*plan.Value, seed, 0, 1)
-		if err != nil {
-			return err
-		}
-		x.values = values
-	}
 	m.processor = x
 	return x.open()
 }
@@ -192,12 +184,7 @@ func (x *processor) begin() {
 
 // write produces the output record for r.
 func (x *processor) write(r *kgo.Record, stamp gen.Stamp, partition int32) {
-	value := r.Value
-	if x.values != nil {
-		if value = x.values.Append([]byte{}, x.member.flow.run.clocks.NowNs()); x.values.Null() {
-			value = nil
-		}
-	}
+	value := x.member.flow.process.value(r.Value)
 	header := make([]byte, gen.StampSize)
 	gen.Encode(stamp, r.Key, value, header)
 	out := &kgo.Record{Topic: x.member.flow.process.out.plan.Name, Partition: partition, Key: r.Key, Value: value}

@@ -277,12 +277,12 @@ func (rec *record) markSent(now time.Duration) {
 func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 	run := sh.run
 	now := run.clocks.Load.Unix(h.Now)
-	buf, keyed := sh.keys.Append(rec.buf[:gen.StampSize])
+	buf, keyed := sh.keys.Append(rec.buf[:gen.StampSize], now)
 	keyAt, keyEnd := gen.StampSize, len(buf)
 	buf = sh.values.Append(buf, now)
 	valueAt, valueEnd := keyEnd, len(buf)
 	if sh.keys.OfValue() {
-		buf, keyed = sh.keys.Member(buf, buf[valueAt:])
+		buf, keyed = sh.keys.Member(buf, sh.values.Document(buf[valueAt:]))
 		keyAt, keyEnd = valueEnd, len(buf)
 	}
 	headerAt := len(buf)

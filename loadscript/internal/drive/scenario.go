@@ -123,6 +123,7 @@ func (s *scenario) execute(ctx context.Context, result *report.Scenario) error {
 	s.stopClients(context.WithoutCancel(ctx))
 	err := s.verify(ctx)
 	s.addNotes()
+	s.checkSchemas()
 	s.outcome.VerifyErr = err
 	evaluator := s.collect(ctx)
 	final := evaluate.Describe(s.schedule, s.outcome.Topics) // the stages may have changed

@@ -113,6 +113,8 @@ func valueText(v plan.Value) string {
 		return size
 	case "pool":
 		return "values from " + v.Path
+	case "encoded":
+		return "values encoded with " + v.Path
 	}
 	return v.Kind + " of " + size
 }
@@ -125,6 +127,11 @@ func keyText(k plan.Key) string {
 		return fmt.Sprintf("zipf(%d, s=%v)", k.N, k.S)
 	case "file":
 		return "from " + k.Path
+	case "generated":
+		if k.Value.Path != "" {
+			return "from " + k.Value.Path
+		}
+		return "from gen." + k.Value.Kind
 	case "field":
 		return k.Path + " of the value"
 	case "hot":

@@ -202,7 +202,7 @@ func histogram(t *testing.T, k plan.Key, draws int) map[string]int {
 	}
 	seen := map[string]int{}
 	for range draws {
-		key, ok := g.Append(nil)
+		key, ok := g.Append(nil, 0)
 		if !ok {
 			t.Fatal("no key")
 		}
@@ -268,7 +268,7 @@ func TestSequentialKeys(t *testing.T) {
 				t.Fatal(err)
 			}
 			for range 6 {
-				key, _ := g.Append(nil)
+				key, _ := g.Append(nil, 0)
 				seen[string(key)]++
 			}
 		}
@@ -283,7 +283,7 @@ func TestSequentialKeys(t *testing.T) {
 	}
 	if g, err := NewKeys(plan.Key{Kind: "none"}, 1, 0, 1); err != nil {
 		t.Error(err)
-	} else if _, ok := g.Append(nil); ok {
+	} else if _, ok := g.Append(nil, 0); ok {
 		t.Error("kind none made a key")
 	}
 }
@@ -298,7 +298,7 @@ func BenchmarkRecord(b *testing.B) {
 	b.SetBytes(1024)
 	for b.Loop() {
 		buf = v.Append(buf[:0], 0)
-		got, _ := k.Append(key)
+		got, _ := k.Append(key, 0)
 		Encode(Stamp{Sequence: 1}, got, buf, nil)
 	}
 }

@@ -20,6 +20,7 @@ type Keys struct {
 	share   float64
 	pool    [][]byte
 	path    []string // path of the key field in the value; nil if keys are independent of values
+	values  *Values  // nil unless keys come from a generator
 	zipf    *zipf
 	mix     scramble
 	rng     *rand.Rand
@@ -42,6 +43,11 @@ func NewKeys(k plan.Key, seed uint64, worker, workers int) (*Keys, error) {
 	case "", "none", "sequential", "round_robin", "uniform":
 	case "field":
 		g.path = FieldPath(k.Path)
+	case "generated":
+		var err error // the seed is salted, so that random keys are independent of the values
+		if g.values, err = NewValues(*k.Value, seed^0x8ebc6af09c88c6e3, worker, workers); err != nil {
+			return nil, err
+		}
 	case "zipf":
 		if k.S <= 0 || math.IsNaN(k.S) {
 			return nil, fmt.Errorf("gen: zipf exponent %v is not above 0", k.S)
@@ -61,20 +67,27 @@ func NewKeys(k plan.Key, seed uint64, worker, workers int) (*Keys, error) {
 	return g, nil
 }
 
-// MaxKeySize is the length in bytes of the longest numbered key. Keys from a file can be longer.
+// MaxKeySize is the length in bytes of the longest numbered key. Other keys can be longer.
 const MaxKeySize = 24
 
-// Append appends the next key to dst ("key-" and a decimal number, or a line of the file) and returns it; ok is false for
-// records without key.
-func (g *Keys) Append(dst []byte) (key []byte, ok bool) {
+// Append appends the next key to dst ("key-" and a decimal number, a line of the file, or a generated value) and returns
+// it; ok is false for records without key. nowNs is the Unix time for gen.now().
+func (g *Keys) Append(dst []byte, nowNs int64) (key []byte, ok bool) {
 	if g.kind == "" || g.kind == "none" || g.path != nil {
 		return dst, false
+	}
+	if g.values != nil {
+		dst = g.values.Append(dst, nowNs)
+		return dst, !g.values.Null()
 	}
 	if g.pool != nil {
 		return append(dst, g.pool[g.next()]...), true
 	}
 	return strconv.AppendUint(append(dst, "key-"...), g.next(), 10), true
 }
+
+// Generator returns the generator of the keys, or nil if they come from a key distribution.
+func (g *Keys) Generator() *Values { return g.values }
 
 // OfValue reports whether keys are fields of the values. If so, use Member instead of Append.
 func (g *Keys) OfValue() bool { return g.path != nil }

@@ -35,6 +35,8 @@ func NewValues(v plan.Value, seed uint64, worker, workers int) (*Values, error) 
 		g.root, err = c.random(v)
 	case "json":
 		g.root, err = c.json(v)
+	case "encoded":
+		g.root, err = newEncoded(v, seed, worker, workers)
 	default:
 		g.root, err = c.topLevel(v)
 	}

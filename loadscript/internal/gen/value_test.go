@@ -216,7 +216,7 @@ func TestGeneratingDoesNotAllocate(t *testing.T) { // G4
 		g.scratch = make([]byte, 0, 100)
 		if n := testing.AllocsPerRun(100, func() {
 			value := g.Append(buf, at)
-			got, _ := k.Append(key)
+			got, _ := k.Append(key, 0)
 			Encode(Stamp{}, got, value, header)
 		}); n != 0 {
 			t.Errorf("%s: %v allocations per record, want none", v.Kind, n)
@@ -254,7 +254,7 @@ func TestKeysOfAFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 6 {
-			key, ok := g.Append(nil)
+			key, ok := g.Append(nil, 0)
 			if !ok {
 				t.Fatal("no key")
 			}

@@ -7,7 +7,7 @@ import (
 )
 
 // ValueKinds lists the valid values of Value.Kind.
-var ValueKinds = []string{"bytes", "text", "json", "template", "pool", "seq", "uuid", "now", "pick", "int", "filler", "const"}
+var ValueKinds = []string{"bytes", "text", "json", "template", "pool", "seq", "uuid", "now", "pick", "int", "filler", "const", "encoded"}
 
 // maxDepth limits the nesting of a value.
 const maxDepth = 32
@@ -26,6 +26,10 @@ func (c *flowChecker) value(p *Produce) {
 	}
 	if len(*c.problems) > before {
 		return
+	}
+	if k := p.Key.Value; k != nil {
+		c.valueTree(*k, p.Pos, "key", 0)
+		largest += k.LargestSize()
 	}
 	for _, h := range p.Headers {
 		c.valueTree(h.Value, p.Pos, "headers", 0)
@@ -48,6 +52,11 @@ func (c *flowChecker) valueTree(v Value, pos Pos, arg string, depth int) {
 		c.add(pos, arg, fmt.Sprintf("compressible = %v: must be between 0 and 1", v.Compressible), `value = gen.bytes("1KiB", compressible = 0.5)`)
 	case v.Kind == "pool" && len(v.Pool) == 0:
 		c.add(pos, arg, fmt.Sprintf("there are no values in %s", v.Path), "")
+	case v.Kind == "encoded":
+		if v.Schema == nil || len(v.List) != 1 {
+			c.add(pos, arg, "an encoded value needs a schema and one generator", "")
+		}
+		return // its generator has produced the samples
 	case v.Kind == "pick" && len(v.List) == 0:
 		c.add(pos, arg, "there is nothing to pick", `gen.pick(["de", "fr"])`)
 	case v.Kind == "int" && v.Lo > v.Hi:

@@ -190,6 +190,8 @@ func (k Key) describe() string {
 		return fmt.Sprintf("zipf(%s, s=%v)", FormatCount(int64(k.N)), k.S)
 	case "hot":
 		return fmt.Sprintf("hot(%s, %s take %s)", FormatCount(int64(k.N)), FormatPercent(k.Hot), FormatPercent(k.Share))
+	case "generated":
+		return k.Value.describe()
 	case "field":
 		return fmt.Sprintf("field(%s)", k.Path)
 	case "file":

@@ -145,7 +145,7 @@ type Commit struct {
 
 // Value is a tree of generators for a record value. Its leaves draw from the flow's seeded random source.
 type Value struct {
-	Kind string `json:"kind"` // "bytes", "text", "json", "template", "pool" (a file's lines, gen.custom), "seq", "uuid", "now", "pick", "int", "filler", "const"
+	Kind string `json:"kind"` // "bytes", "text", "json", "template", "pool" (a file's lines, gen.custom), "seq", "uuid", "now", "pick", "int", "filler", "const", "encoded"
 	// total bytes; the mean for Sizes and pool; json, template: 0 = natural length, otherwise a "filler" pads to it
 	Size         int     `json:"size"`
 	Sizes        *Sizes  `json:"sizes,omitempty"`  // nil: every value has Size
@@ -153,20 +153,36 @@ type Value struct {
 	Fields       []Field `json:"fields,omitempty"` // json: an object's members in script order
 	List         []Value `json:"list,omitempty"`   // json: array elements; pick: the choices
 	// template: text with {{0}}, {{1}} … for List's values; const: JSON, with strings unquoted outside json
-	Text   string   `json:"text,omitempty"`
-	Lo     int64    `json:"lo,omitempty"`     // int: smallest
-	Hi     int64    `json:"hi,omitempty"`     // int: largest
-	Path   string   `json:"path,omitempty"`   // pool: source file
-	Pool   [][]byte `json:"-"`                // pool: the values, used round-robin
-	Schema *Schema  `json:"schema,omitempty"` // pool: the schema that encodes them
+	Text string   `json:"text,omitempty"`
+	Lo   int64    `json:"lo,omitempty"`   // int: smallest
+	Hi   int64    `json:"hi,omitempty"`   // int: largest
+	Path string   `json:"path,omitempty"` // pool: source file
+	Pool [][]byte `json:"-"`              // pool: the values, used round-robin
+	// pool: the schema that encoded the values; encoded: the schema that encodes each document of List[0]
+	Schema  *Schema `json:"schema,omitempty"`
+	Largest int     `json:"largest,omitempty"` // encoded: bytes of the largest sample
+	Header  []byte  `json:"header,omitempty"`  // from the schema registry; the values in Pool already start with it
 }
 
-// Schema is a value schema as registered in a schema registry.
+// Schema is the schema of a key or value.
 type Schema struct {
-	Kind    string `json:"kind"`              // "avro", "protobuf"
-	Subject string `json:"subject,omitempty"` // empty: the topic's value subject
-	Text    string `json:"text,omitempty"`    // avro
-	Place   []byte `json:"place,omitempty"`   // protobuf: the message indexes within its file
+	Kind        string      `json:"kind"`                 // "avro", "protobuf"
+	Subject     string      `json:"subject,omitempty"`    // empty: the topic's key or value subject
+	Text        string      `json:"text,omitempty"`       // avro
+	AvroJSON    bool        `json:"avro_json,omitempty"`  // avro: documents are in Avro's JSON encoding
+	References  []Reference `json:"references,omitempty"` // avro: each follows those that it uses
+	Uses        []string    `json:"uses,omitempty"`       // avro: the names of the references that Text uses directly
+	Message     string      `json:"message,omitempty"`    // protobuf: full name
+	Place       []byte      `json:"place,omitempty"`      // protobuf: the message indexes within its file
+	Descriptors [][]byte    `json:"-"`                    // protobuf: one descriptor set
+}
+
+// Reference is an Avro schema that defines types for another.
+type Reference struct {
+	Name    string   `json:"name"`              // full name of its type
+	Subject string   `json:"subject,omitempty"` // empty: Name
+	Text    string   `json:"text"`
+	Uses    []string `json:"uses,omitempty"` // as in Schema
 }
 
 // Field is one member of a JSON object.
@@ -187,13 +203,14 @@ type Sizes struct {
 
 // Key says how record keys are chosen.
 type Key struct {
-	Kind  string   `json:"kind"` // "none", "sequential", "round_robin", "uniform", "zipf", "hot", "file", "field"
+	Kind  string   `json:"kind"` // "none", "sequential", "round_robin", "uniform", "zipf", "hot", "file", "field", "generated"
 	N     int      `json:"n,omitempty"`
 	S     float64  `json:"s,omitempty"`     // zipf exponent, > 0
 	Hot   float64  `json:"hot,omitempty"`   // hot: fraction of the keys that is hot, (0, 1)
 	Share float64  `json:"share,omitempty"` // hot: fraction of the records that go to hot keys, (0, 1)
 	Path  string   `json:"path,omitempty"`  // file: source file; field: path within the value, "customer.id"
 	Pool  [][]byte `json:"-"`               // file: the keys, used round-robin
+	Value *Value   `json:"value,omitempty"` // generated: the generator
 }
 
 // Stage is an interval of the schedule. The rate changes linearly from From to To (hold: From == To), or oscillates

@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -134,7 +135,7 @@ func (v Value) LargestSize() int {
 		}
 		return largest
 	}
-	return max(v.Size, int(math.Ceil(v.MeanSize())))
+	return max(v.Size, v.Largest, int(math.Ceil(v.MeanSize())))
 }
 
 // HasFiller reports whether the value contains a filler that pads it to its size.
@@ -155,6 +156,13 @@ func (v Value) HasFiller() bool {
 	return false
 }
 
+// Contains reports whether the value or a generator inside it has one of the kinds.
+func (v Value) Contains(kinds ...string) bool {
+	return slices.Contains(kinds, v.Kind) ||
+		slices.ContainsFunc(v.Fields, func(f Field) bool { return f.Value.Contains(kinds...) }) ||
+		slices.ContainsFunc(v.List, func(e Value) bool { return e.Contains(kinds...) })
+}
+
 // describe returns a short description: "1KiB", "json of about 300B".
 func (v Value) describe() string {
 	size := FormatSize(math.Round(v.MeanSize()))
@@ -171,6 +179,8 @@ func (v Value) describe() string {
 		return size
 	case "pool":
 		return fmt.Sprintf("%s (%s)", v.Path, size)
+	case "encoded":
+		return fmt.Sprintf("%s (about %s, encoded per record)", v.Path, size)
 	}
 	return v.Kind + " of " + size
 }

@@ -73,12 +73,11 @@ func buildProduce(c *call) (any, error) {
 	}
 	if c.has("value") {
 		p.Value = arg[plan.Value](c, "value")
+		if p.Key.Kind == "field" {
+			p.Value = withDocuments(c)
+		}
 	}
-	if sz := p.Value.Sizes; sz != nil && sz.Max == 0 && (sz.Kind == "normal" || sz.Kind == "lognormal") {
-		cut := *sz
-		cut.Max = min(p.BatchBytes-plan.BatchOverhead, plan.MaxValueBytes)
-		p.Value.Sizes = &cut
-	}
+	p.Value = clamped(p.Value, min(p.BatchBytes-plan.BatchOverhead, plan.MaxValueBytes))
 	p.Idempotent = p.Acks == "all"
 	if c.has("idempotent") {
 		p.Idempotent = arg[bool](c, "idempotent")
@@ -92,15 +91,29 @@ func buildProduce(c *call) (any, error) {
 	return flow{produce: p, topic: c.topic()}, nil
 }
 
+// clamped gives an unbounded size distribution a maximum.
+func clamped(v plan.Value, limit int) plan.Value {
+	if sz := v.Sizes; sz != nil && sz.Max == 0 && (sz.Kind == "normal" || sz.Kind == "lognormal") {
+		bounded := *sz
+		bounded.Max = limit
+		v.Sizes = &bounded
+	}
+	return v
+}
+
 // checkKeyInValue verifies that at least one generated value contains the key field.
 func checkKeyInValue(c *call, p *plan.Produce) {
 	const tries = 100
-	values, err := gen.NewValues(p.Value, 1, 0, 1)
+	source := p.Value
+	if source.Kind == "encoded" {
+		source = source.List[0]
+	}
+	values, err := gen.NewValues(source, 1, 0, 1)
 	if err != nil {
 		return // reported elsewhere
 	}
 	path, value := gen.FieldPath(p.Key.Path), []byte(nil)
-	for range max(tries, len(p.Value.Pool)) {
+	for range max(tries, len(source.Pool)) {
 		value = values.Append(value[:0], 0)
 		if _, ok := gen.Field(value, path); ok {
 			return

@@ -1,66 +1,225 @@
 package script
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 
+	"go.starlark.net/starlark"
+
+	"github.com/streambus/streambus/internal/textfile"
 	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/schema"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
+	"github.com/streambus/streambus/wire/schema"
+	"github.com/streambus/streambus/wire/schema/avro"
+	"github.com/streambus/streambus/wire/schema/proto"
 )
 
-func buildAvro(c *call) (any, error) {
-	name := arg[string](c, "schema")
-	text, err := c.s.dir.content(name)
-	var avro *schema.Avro
+const (
+	defaultSamples = 1000    // documents that are encoded before the run
+	maxSamples     = 100_000 // a longer file is encoded during the run
+	maxReferences  = 200
+
+	wantReferences    = `a list of files such as ["lib/item.avsc"], or a dict from files to subjects`
+	referencesExample = `references = ["lib/item.avsc"]`
+)
+
+// reference is an item of gen.avro's references. An empty subject stands for the type's full name.
+type reference struct{ path, subject, text string }
+
+var typeReferences = &argType{name: "files", want: wantReferences, example: `["lib/item.avsc"]`, unpack: unpackReferences}
+
+func unpackReferences(c *conv, v starlark.Value) any {
+	var list []reference
+	name := func(v starlark.Value) string {
+		s, ok := starlark.AsString(v)
+		if !ok || s == "" {
+			c.err(units.WrongType(v, "a file name or subject"), "")
+		}
+		return s
+	}
+	if d, ok := v.(*starlark.Dict); ok {
+		for _, kv := range d.Items() {
+			list = append(list, reference{path: name(kv[0]), subject: name(kv[1])})
+		}
+	} else {
+		items(c, v, wantReferences, func(v starlark.Value) { list = append(list, reference{path: name(v)}) })
+	}
+	if len(list) > maxReferences {
+		c.reject(problem{off: -1, msg: fmt.Sprintf("has more than %d entries", maxReferences)})
+	}
+	return list
+}
+
+// rejectFile reports an error in the file that a parameter names.
+func rejectFile(c *call, param, path string, err error) {
+	example := c.table.Example
+	if errors.Is(err, avro.ErrUnknownType) {
+		example = referencesExample
+	}
+	c.reject(param, fmt.Sprintf("%q %v", diag.Clip(path, 60), err), "", example)
+}
+
+func schemaText(c *call, path string) (string, error) {
+	text, err := c.s.dir.content(path)
 	if err == nil {
-		avro, err = schema.ParseAvro(text)
+		text, err = textfile.Decode(text)
+	}
+	return string(text), err
+}
+
+func parseAvro(text string, references []*avro.Schema) (s *avro.Schema, uses []string, err error) {
+	if s, err = avro.Parse([]byte(text), references...); err != nil {
+		return nil, nil, fmt.Errorf("is not a valid Avro schema: %w", err)
+	}
+	for _, used := range s.Uses() {
+		uses = append(uses, used.Name())
+	}
+	return s, uses, nil
+}
+
+func buildAvro(c *call) (any, error) {
+	s := &plan.Schema{Kind: "avro", AvroJSON: arg[bool](c, "avro_json")}
+	references, ok := readReferences(c, s)
+	if !ok {
+		return nil, nil
+	}
+	path := arg[string](c, "schema")
+	var err error
+	if s.Text, err = schemaText(c, path); err == nil {
+		_, s.Uses, err = parseAvro(s.Text, references)
 	}
 	if err != nil {
-		c.reject("schema", fmt.Sprintf("%q %v", diag.Clip(name, 60), err), "", c.table.Example)
-		return plan.Value{}, nil
+		rejectFile(c, "schema", path, err)
+		return nil, nil
 	}
-	return encoded(c, plan.Schema{Kind: "avro", Text: string(text)}, name, avro.Encode), nil
+	return encoded(c, s, path), nil
+}
+
+// readReferences adds the referenced schemas to s, each after those that it uses, and returns them parsed.
+func readReferences(c *call, s *plan.Schema) (parsed []*avro.Schema, ok bool) {
+	pending := slices.Clone(arg[[]reference](c, "references"))
+	for i, r := range pending {
+		var err error
+		if pending[i].text, err = schemaText(c, r.path); err != nil {
+			rejectFile(c, "references", r.path, err)
+			return nil, false
+		}
+	}
+	for postponed := 0; len(pending) > 0; {
+		r := pending[0]
+		pending = pending[1:]
+		p, uses, err := parseAvro(r.text, parsed)
+		switch {
+		case errors.Is(err, avro.ErrUnknownType) && postponed < len(pending):
+			pending, postponed = append(pending, r), postponed+1
+			continue
+		case err != nil:
+		case p.Name() == "":
+			err = errors.New("defines no record, enum or fixed type")
+		case slices.ContainsFunc(parsed, func(o *avro.Schema) bool { return o.Name() == p.Name() }):
+			err = fmt.Errorf("defines %s, as does another reference", p.Name())
+		}
+		if err != nil {
+			rejectFile(c, "references", r.path, err)
+			return nil, false
+		}
+		parsed, postponed = append(parsed, p), 0
+		s.References = append(s.References, plan.Reference{Name: p.Name(), Subject: r.subject, Text: r.text, Uses: uses})
+	}
+	return parsed, true
 }
 
 func buildProtobuf(c *call) (any, error) {
-	name := arg[string](c, "descriptors")
-	set, err := c.s.dir.content(name)
-	var message *schema.Protobuf
+	path, name := arg[string](c, "descriptors"), arg[string](c, "message")
+	set, err := c.s.dir.content(path)
+	var message *proto.Message
 	if err == nil {
-		message, err = schema.ParseProtobuf(set, arg[string](c, "message"))
+		message, err = proto.Parse(set, name)
 	}
 	if err != nil {
-		c.reject("descriptors", fmt.Sprintf("%q %v", diag.Clip(name, 60), err), "", c.table.Example)
-		return plan.Value{}, nil
+		rejectFile(c, "descriptors", path, err)
+		return nil, nil
 	}
-	return encoded(c, plan.Schema{Kind: "protobuf", Place: message.Place()}, name, message.Encode), nil
+	return encoded(c, &plan.Schema{Kind: "protobuf", Message: name, Place: schema.AppendIndexes(nil, message.Indexes()), Descriptors: [][]byte{set}}, path), nil
 }
 
-// encoded returns a pool of generated JSON values, each converted by encode.
-func encoded(c *call, s plan.Schema, path string, encode func(document []byte) ([]byte, error)) plan.Value {
+// encoded checks samples of the call's JSON generator against the schema. If cycling through the samples sends what the
+// script says, it returns them as a pool, which costs nothing under load. Otherwise it returns a value that is encoded
+// for each record.
+func encoded(c *call, s *plan.Schema, path string) plan.Value {
 	s.Subject = arg[string](c, "subject")
-	v := plan.Value{Kind: "pool", Path: path, Schema: &s}
-	values, err := gen.NewValues(arg[plan.Value](c, "value"), 1, 0, 1)
-	if err != nil || c.broken {
-		return v // reported elsewhere
+	source, limit := arg[plan.Value](c, "value"), arg[int](c, "pool")
+	v := plan.Value{Kind: "encoded", Path: path, Schema: s, List: []plan.Value{source}}
+	values, err := gen.NewValues(v, gen.SampleSeed, 0, 1)
+	if err != nil {
+		c.reject("value", err.Error(), "", c.table.Example)
+		return v
 	}
-	sum, document := 0, []byte(nil)
-	for range arg[int](c, "pool") {
-		document = values.Append(document[:0], sampleTime)
-		body, err := encode(document)
-		if sum += len(body); err == nil && sum > maxPoolBytes {
-			err = fmt.Errorf("generates more than 64MiB in total: choose a smaller pool")
+	n, pooled := limit, !source.Contains("now")
+	if limit == 0 {
+		n = defaultSamples
+		if source.Kind == "pool" {
+			n = min(len(source.Pool), maxSamples)
 		}
-		if err != nil {
-			c.reject("value", fmt.Sprintf("%s does not match the schema: %v", diag.Clip(string(document), 60), err), "", c.table.Example)
+		pooled = pooled && !source.Contains("seq", "uuid") && n >= len(source.Pool)
+	}
+	var pool [][]byte
+	var body []byte
+	sum := 0
+	for range n {
+		body = values.Append(body[:0], gen.SampleTime)
+		if _, err := values.Mismatches(); err != nil {
+			c.reject("value", err.Error(), "", c.table.Example)
 			return v
 		}
-		v.Pool = append(v.Pool, body)
+		sum, v.Largest = sum+len(body), max(v.Largest, len(body))
+		if sum > maxPoolBytes && pooled && limit > 0 {
+			c.reject("pool", "generates more than 64MiB in total: choose a smaller pool", "", c.table.Example)
+			return v
+		}
+		// A pool cannot tell an empty encoding from a tombstone.
+		if pooled = pooled && len(body) > 0 && sum <= maxPoolBytes; pooled {
+			pool = append(pool, slices.Clone(body))
+		}
 	}
-	v.Size = meanLength(v.Pool)
+	if pooled {
+		return plan.Value{Kind: "pool", Path: path, Schema: s, Pool: pool, Size: meanLength(pool)}
+	}
+	v.List[0], v.Size = limited(source, limit), max((sum+n/2)/n, 1)
 	return v
 }
 
-// sampleTime is the fixed Unix time in nanoseconds of precomputed values, so the same script gives the same plan.
-const sampleTime = 1_800_000_000_000_000_000
+// limited returns a generator that cycles through the first n documents of source, or source itself if n is 0 or the
+// documents contain the send time.
+func limited(source plan.Value, n int) plan.Value {
+	if n == 0 || source.Contains("now") {
+		return source
+	}
+	values, err := gen.NewValues(source, gen.SampleSeed, 0, 1)
+	if err != nil {
+		return source // reported by encoded
+	}
+	v := plan.Value{Kind: "pool", Path: source.Path}
+	for range n {
+		v.Pool = append(v.Pool, values.Append(nil, gen.SampleTime))
+	}
+	return v
+}
+
+// withDocuments returns the call's value in a form that has each record's JSON at run time, as keys.field requires. A
+// pool of encoded values has lost it, so it is replaced by its generator.
+func withDocuments(c *call) plan.Value {
+	v := arg[plan.Value](c, "value")
+	if v.Kind != "pool" || v.Schema == nil {
+		return v
+	}
+	call := c.given[c.table.index("value")].(*built)
+	source, n := call.args[call.table.index("value")].(*built).value.(plan.Value), 0
+	if pool := call.args[call.table.index("pool")]; pool != nil && pool != starlark.None {
+		n = len(v.Pool)
+	}
+	return plan.Value{Kind: "encoded", Path: v.Path, Schema: v.Schema, Size: v.Size, Largest: v.LargestSize(), List: []plan.Value{limited(source, n)}}
+}

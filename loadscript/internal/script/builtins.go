@@ -69,7 +69,7 @@ var scenarioTables = []*Builtin{
 			{Name: "producers", Type: intRange(1, plan.MaxClients), Default: starlark.MakeInt(1), Doc: "producer clients that share the flow's rate"},
 			{Name: "rate", Type: optional(typeRate), Default: starlark.None, Unit: ratesUnit, Doc: "constant rate for this flow throughout the stages; None: a share of the scenario's rate", Example: `"50/s"`},
 			{Name: "value", Type: optional(typeValue), Default: starlark.None, Doc: `value generator; None: gen.bytes("1KiB")`},
-			{Name: "key", Type: typeKey, Default: starlark.None, Doc: "key distribution; None: keys.none()"},
+			{Name: "key", Type: typeKey, Default: starlark.None, Doc: "key distribution, or a generator such as gen.uuid() or gen.avro(…); None: keys.none()"},
 			{Name: "headers", Type: typeHeaders, Default: starlark.NewDict(0), Doc: "record headers by name: strings or gen.…; loadscript adds its own verification header", Example: `{"source": "load", "trace": gen.uuid()}`},
 			{Name: "acks", Type: typeAcks, Default: starlark.String("all"), Doc: "acknowledgements required: from all in-sync replicas, from the leader, or none"},
 			{Name: "idempotent", Type: optional(typeBool), Default: starlark.None, Doc: `enable.idempotence: retries neither duplicate nor reorder records; needs acks = "all"; None: True with acks = "all"`},

@@ -2,6 +2,7 @@ package script
 
 import (
 	"math"
+	"slices"
 
 	"go.starlark.net/starlark"
 
@@ -65,18 +66,25 @@ var valueTables = []*Builtin{
 	},
 	{
 		Name: "gen.avro", Since: since, Max: 2, Returns: forValue, build: buildAvro,
-		Doc: "Avro-encoded values. They are encoded before the run from a JSON generator (gen.json, gen.file or gen.custom), and the run cycles through them. With `run --schema-registry URL`, " +
-			"the schema is registered and each value is prefixed with its schema ID.",
-		Example: `gen.avro("lib/order.avsc", gen.json({"id": gen.int(1, 1000), "item": gen.pick(["book", "lamp"])}))`,
-		Params: append([]Param{
+		Doc: "Avro-encoded values. They are converted from a JSON generator (gen.json, gen.file or gen.custom), and can also be keys. " +
+			"A value that contains gen.seq(), gen.uuid() or gen.now() is encoded for each record; others are encoded before the run, which cycles through them. " +
+			`A decimal is 12.34 or "12.34". Dates, times and timestamps are numbers, ISO 8601 text or gen.now(). A duration is {"months": 1, "days": 2, "milliseconds": 3}. ` +
+			`A union takes the first branch that fits, or the one named as in {"string": "x"}. In bytes and fixed, each character up to U+00FF is one byte. ` +
+			"With `run --schema-registry URL`, the schema is looked up, registered if it is missing, and each value is prefixed with its ID.",
+		Example: `gen.avro("lib/payment.avsc", gen.json({"id": gen.uuid(), "at": gen.now(), "amount": "12.34", "item": {"name": "lamp"}}), references = ["lib/item.avsc"])`,
+		Params: slices.Concat([]Param{
 			{Name: "schema", Type: typeString, Doc: "schema file, under the script's directory", Example: `"lib/order.avsc"`},
-			{Name: "value", Type: typeValue, Doc: "generator of the values, as JSON", Example: `gen.json({"id": gen.seq()})`},
-		}, encodedParams...),
+			{Name: "value", Type: typeValue, Doc: "generator of the values, as JSON; other text, such as gen.uuid(), is a string", Example: `gen.json({"id": gen.seq()})`},
+		}, encodedParams, []Param{
+			{Name: "references", Type: typeReferences, Default: starlark.NewList(nil), Doc: "schema files that define the types it uses; the subject of each is its type's full name, unless a dict maps files to subjects"},
+			{Name: "avro_json", Type: typeBool, Default: starlark.False, Doc: "the input is in Avro's JSON encoding, as avro-tools tojson writes it: unions name their branch, and a string in a decimal holds its bytes"},
+		}),
 	},
 	{
 		Name: "gen.protobuf", Since: since, Max: 2, Returns: forValue, build: buildProtobuf,
 		Doc: "Protobuf-encoded values, generated as for gen.avro. Create the descriptor set with `protoc --include_imports --descriptor_set_out=shop.desc shop.proto`. With " +
-			"`run --schema-registry URL`, each value is prefixed with the ID of the subject's latest schema.",
+			"`run --schema-registry URL`, each value is prefixed with the ID of the subject's latest schema and the message's position in it. " +
+			"The JSON follows Protobuf's JSON mapping: bytes are base64, and gen.now() fills a google.protobuf.Timestamp.",
 		Example: `gen.protobuf("lib/shop.desc", gen.json({"id": gen.int(1, 1000)}), message = "shop.Order")`,
 		Params: append([]Param{
 			{Name: "descriptors", Type: typeString, Doc: "descriptor set file, under the script's directory", Example: `"lib/shop.desc"`},
@@ -127,15 +135,17 @@ var valueTables = []*Builtin{
 		Param{Name: "share", Type: typePercent, Default: starlark.Float(0.8), Doc: "fraction of the records that use hot keys", Example: "0.8"}),
 	keysTable("keys.file", "Cycles through the lines of a file as keys. The file must be under the script's directory and at most 64MiB.", `keys.file("lib/customers.txt")`, 1,
 		Param{Name: "path", Type: typeString, Doc: "relative to the script's directory", Example: `"lib/customers.txt"`}, fileHeader),
-	keysTable("keys.field", "Uses a field of the JSON value as the key. Values may be generated or read from a file; a value without the field has no key.",
+	keysTable("keys.field", "Uses a field of the JSON value as the key. Values may be generated or read from a file; a value without the field has no key. "+
+		"With gen.avro and gen.protobuf, the field comes from the JSON before it is encoded, and the key is plain text.",
 		`produce("orders", value = gen.json({"customer": gen.int(1, 1000)}), key = keys.field("customer"))`, 1,
 		Param{Name: "path", Type: typeName, Doc: "field name, with dots for nested fields", Example: `"customer.id"`}),
 }
 
 // encodedParams are shared by the schema-encoded generators.
 var encodedParams = []Param{
-	{Name: "pool", Type: intRange(1, maxPool), Default: starlark.MakeInt(1000), Doc: "number of values to precompute", Example: "1000"},
-	{Name: "subject", Type: optional(typeName), Default: starlark.None, Doc: "subject in the schema registry; None: the topic name followed by -value", Example: `"orders-value"`},
+	{Name: "pool", Type: optional(intRange(1, maxPool)), Default: starlark.None, Example: "1000",
+		Doc: "cycle through this many values, even if IDs then repeat (with gen.now(): only check this many before the run); None: all records of a file or gen.custom, no limit with gen.seq(), gen.uuid(), gen.now() or keys.field, otherwise 1,000"},
+	{Name: "subject", Type: optional(typeName), Default: starlark.None, Doc: "subject in the schema registry; None: the topic name followed by -value or -key", Example: `"orders-value"`},
 }
 
 // fileHeader is shared by the built-ins that read sample files.
@@ -144,7 +154,7 @@ var fileHeader = Param{Name: "header", Type: optional(typeBool), Default: starla
 var (
 	typeKeyCount = intRange(1, math.MaxInt32)
 	keyCount     = Param{Name: "n", Type: typeKeyCount, Doc: "number of keys", Example: "100000"}
-	sizesMax     = Param{Name: "max", Type: optional(typeSize), Default: starlark.None, Doc: "clamp larger sizes to this; None: the largest value that fits a batch", Example: `"64KiB"`}
+	sizesMax     = Param{Name: "max", Type: optional(typeSize), Default: starlark.None, Doc: "clamp larger sizes to this; None: the largest value that fits a batch, or 1KiB for a key", Example: `"64KiB"`}
 )
 
 func leafTable(name, doc, example string) *Builtin {

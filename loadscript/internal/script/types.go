@@ -276,11 +276,18 @@ func unpackValue(c *conv, v starlark.Value) any {
 	return nil
 }
 
+// maxRandomKey is the default maximum, in bytes, of a key whose size distribution has none.
+const maxRandomKey = 1024
+
 func unpackKey(c *conv, v starlark.Value) any {
 	if v == starlark.None {
 		return plan.Key{Kind: "none"}
 	}
-	if b := result(c, v, wantKey, "keys"); b != nil {
+	if b := result(c, v, wantKey, "keys", "gen"); b != nil {
+		if generator, ok := b.value.(plan.Value); ok {
+			generator = clamped(generator, maxRandomKey)
+			return plan.Key{Kind: "generated", Value: &generator}
+		}
 		return b.value
 	}
 	return nil

@@ -141,7 +141,7 @@ func (t *tree) generator(b *built) plan.Value {
 	switch {
 	case !ok:
 		return t.reject(fmt.Sprintf("cannot contain %s: only constants and gen.… are allowed", units.Describe(b)))
-	case v.Kind == "bytes" || v.Kind == "pool" || v.Kind == "template":
+	case v.Kind == "bytes" || v.Kind == "pool" || v.Kind == "encoded" || v.Kind == "template":
 		return t.reject(fmt.Sprintf("cannot contain %s(…): use gen.text, gen.pick or gen.json", b.table.Name))
 	}
 	return v

@@ -58,7 +58,7 @@ type request struct {
 type response struct {
 	Script []byte           // JSON, which unlike gob distinguishes empty lists from nil
 	Unused []script.Setting // Script.Unused
-	Pools  [][][]byte       // the pools that JSON omits, in the order of pools()
+	Pools  [][][]byte       // the pools that JSON omits, in the order of Plan.Pools
 	Errors script.Errors
 	File   *fileError // an *fs.PathError
 	Other  string     // any other error
@@ -239,36 +239,6 @@ func (b *limitedBuffer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// pools returns the plan's value and key pools in flow order.
-func pools(p *plan.Plan) []*[][]byte {
-	var found []*[][]byte
-	var value func(v *plan.Value)
-	value = func(v *plan.Value) {
-		if v.Kind == "pool" {
-			found = append(found, &v.Pool)
-		}
-		for i := range v.Fields {
-			value(&v.Fields[i].Value)
-		}
-		for i := range v.List {
-			value(&v.List[i])
-		}
-	}
-	for i := range p.Scenarios {
-		for j := range p.Scenarios[i].Produce {
-			f := &p.Scenarios[i].Produce[j]
-			value(&f.Value)
-			for k := range f.Headers {
-				value(&f.Headers[k].Value)
-			}
-			if f.Key.Kind == "file" {
-				found = append(found, &f.Key.Pool)
-			}
-		}
-	}
-	return found
-}
-
 // pack builds a response from the results of Load.
 func pack(s *script.Script, err error) response {
 	a := response{Unused: s.Unused}
@@ -285,7 +255,7 @@ func pack(s *script.Script, err error) response {
 		a.Other = err.Error()
 	}
 	if s.Plan != nil {
-		for _, p := range pools(s.Plan) {
+		for _, p := range s.Plan.Pools() {
 			a.Pools = append(a.Pools, *p)
 		}
 	}
@@ -306,7 +276,7 @@ func (a *response) unpack() (*script.Script, error) {
 	}
 	s.Unused = a.Unused
 	if s.Plan != nil {
-		for i, p := range pools(s.Plan) {
+		for i, p := range s.Plan.Pools() {
 			*p = a.Pools[i]
 		}
 	}

@@ -5,9 +5,10 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"go.uber.org/goleak"
 
-	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script"
 )
 
@@ -20,16 +21,24 @@ func TestReadCancelled(t *testing.T) {
 	}
 }
 
-// pools finds every pool of a plan, however deeply it is nested.
-func TestPoolsAreAllFound(t *testing.T) {
-	pool := plan.Value{Kind: "pool", Pool: [][]byte{[]byte("x")}}
-	p := &plan.Plan{Scenarios: []plan.Scenario{{Produce: []plan.Produce{{
-		Value:   plan.Value{Kind: "json", Fields: []plan.Field{{Name: "a", Value: plan.Value{Kind: "pick", List: []plan.Value{pool}}}}},
-		Headers: []plan.Header{{Key: "h", Value: pool}},
-		Key:     plan.Key{Kind: "file", Pool: [][]byte{[]byte("y")}},
-	}}}}}
-	if got := len(pools(p)); got != 3 {
-		t.Errorf("%d pools, want 3", got)
+// Pools are not in the plan's JSON, so each must cross the process boundary separately.
+func TestPoolsReachTheParent(t *testing.T) {
+	s, err := script.Load(t.Context(), script.Options{Path: "../testdata/design/x.star", Source: []byte(`
+lines = gen.file("lib/orders.ndjson")
+scenario("s", produce("a", value = lines, key = keys.file("lib/customers.txt"), headers = {"h": lines}),
+    produce("b", key = lines, value = gen.protobuf("lib/shop.desc", gen.json({"id": gen.seq()}), message = "shop.Order")),
+    process("a", to = "c", group = "g", value = lines), rate = 5, duration = "5s")
+`)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	response := pack(s, nil)
+	got, err := response.unpack()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(s.Plan, got.Plan, cmpopts.EquateEmpty()); diff != "" {
+		t.Error(diff)
 	}
 }
 

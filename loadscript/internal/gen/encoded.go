@@ -1,0 +1,140 @@
+package gen
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/wire/schema"
+	"github.com/streambus/streambus/wire/schema/avro"
+	"github.com/streambus/streambus/wire/schema/proto"
+)
+
+// encoded converts each document of a JSON generator to Avro or Protobuf.
+//
+// A script checks only samples, so a later document can still violate the schema, for example when gen.seq() outgrows
+// a decimal. The last valid value is then repeated, so that consumers can decode every record, and Mismatches reports
+// it.
+type encoded struct {
+	source     *Values
+	encoder    schema.Encoder
+	header     []byte
+	valid      encoding // the last one that matched the schema
+	next       encoding // buffers for the next one
+	text       []byte
+	mismatches int64
+	firstErr   error
+}
+
+type encoding struct{ document, body []byte }
+
+// fallbackTries limits the search for a first valid value, which stands in if a worker's first one is invalid.
+const fallbackTries = 1000
+
+func newEncoded(v plan.Value, seed uint64, worker, workers int) (*encoded, error) {
+	if v.Schema == nil || len(v.List) != 1 {
+		return nil, errors.New("gen: an encoded value needs a schema and one generator")
+	}
+	encoder, err := newEncoder(v.Schema)
+	if err != nil {
+		return nil, fmt.Errorf("gen: %s: %w", v.Path, err)
+	}
+	p := &encoded{encoder: encoder, header: v.Header}
+	if p.source, err = NewValues(v.List[0], SampleSeed, 0, 1); err != nil {
+		return nil, err
+	}
+	for range fallbackTries {
+		if null := p.generate(SampleTime); !null {
+			break
+		}
+	}
+	p.mismatches, p.firstErr = 0, nil
+	p.source, err = NewValues(v.List[0], seed, worker, workers)
+	return p, err
+}
+
+// The seed and the Unix time in nanoseconds of values that are generated before a run. They are fixed, so that the same
+// script gives the same plan.
+const (
+	SampleSeed = 1
+	SampleTime = 1_800_000_000_000_000_000
+)
+
+func newEncoder(s *plan.Schema) (schema.Encoder, error) {
+	if s.Kind == "protobuf" {
+		return proto.Parse(bytes.Join(s.Descriptors, nil), s.Message)
+	}
+	var references []*avro.Schema
+	for _, r := range s.References {
+		parsed, err := avro.Parse([]byte(r.Text), references...)
+		if err != nil {
+			return nil, err
+		}
+		references = append(references, parsed)
+	}
+	parsed, err := avro.Parse([]byte(s.Text), references...)
+	if err != nil {
+		return nil, err
+	}
+	if s.AvroJSON {
+		return parsed.NewEncoder(avro.Standard), nil
+	}
+	return parsed.NewEncoder(avro.Plain), nil
+}
+
+func (p *encoded) append(g *Values, dst []byte) []byte {
+	if g.null = p.generate(g.nowNs); g.null {
+		return dst
+	}
+	return append(append(dst, p.header...), p.valid.body...)
+}
+
+// generate encodes the next document into p.valid, unless it is a tombstone or violates the schema.
+func (p *encoded) generate(nowNs int64) (null bool) {
+	document := p.source.Append(p.next.document[:0], nowNs)
+	if p.source.Null() {
+		return true
+	}
+	if p.isText(document) {
+		p.text = append(p.text[:0], document...)
+		document = appendString(document[:0], p.text)
+	}
+	body, err := p.encoder.Append(p.next.body[:0], document)
+	if p.next = (encoding{document, body}); err == nil {
+		p.valid, p.next = p.next, p.valid
+	} else if p.mismatches++; p.firstErr == nil {
+		p.firstErr = fmt.Errorf("%.60s does not match the schema: %w", document, err)
+	}
+	return false
+}
+
+// isText reports whether the source's output is bare text, such as a UUID, which stands for a JSON string.
+func (p *encoded) isText(document []byte) bool {
+	switch p.source.kind {
+	case "uuid", "now", "text":
+		return true
+	}
+	start := bytes.TrimLeft(document, " \t\r\n")
+	return len(start) == 0 || start[0] != '{' && start[0] != '[' && start[0] != '"' && !json.Valid(start)
+}
+
+// Document returns the JSON from which the last value was encoded, or value itself if the generator has no schema.
+func (g *Values) Document(value []byte) []byte {
+	if p, ok := g.root.(*encoded); ok && !g.null {
+		return p.valid.document
+	}
+	return value
+}
+
+// Mismatches returns the number of values that violated their schema and were replaced by an earlier value, and the
+// error of the first. g can be nil.
+func (g *Values) Mismatches() (int64, error) {
+	if g != nil {
+		if p, ok := g.root.(*encoded); ok {
+			return p.mismatches, p.firstErr
+		}
+	}
+	return 0, nil
+}
