@@ -3,7 +3,7 @@
 //
 //	client ──▶ listen ──▶ api ──▶ topics, group, txn, meta ──▶ partition ──▶ engine
 //	                       │                                       ▲
-//	                       └────▶ cluster ──▶ quorum             follow ◀── other brokers' partitions
+//	                       └────▶ cluster ──▶ quorum            replication ◀── other brokers
 //
 // # Packages
 //
@@ -53,7 +53,7 @@
 //	cluster/peers          calls to the controller and other brokers, and failure detection
 //	control                the controller's decisions as pure functions: elections, placement, fencing, voters
 //	quorum                 Raft for the metadata log
-//	follow                 follower replication
+//	replication            fetches partitions from their leaders
 //	peer, peer/rpc         inter-broker connections; their messages
 //
 // Testing:
