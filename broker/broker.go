@@ -241,7 +241,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	})
 	conns := &connections{live: b.topics.Live(), server: b.server, quotas: b.quotas, logger: b.o.Logger, memoryLimit: b.memory.Connections}
 	b.topics.Live().Watch(func(v *config.View) {
-		b.engine.RememberProducers(time.Duration(v.Long("producer.id.expiration.ms")) * time.Millisecond)
+		b.engine.SetProducerExpiration(time.Duration(v.Long("producer.id.expiration.ms")) * time.Millisecond)
 		b.quotas.SetConnections(float64(v.Int("max.connection.creation.rate")))
 		conns.limit()
 	})
@@ -342,7 +342,7 @@ func (b *Broker) Close() error {
 func (b *Broker) close() (err error) {
 	b.health.enter(metrics.Draining)
 	if b.engine != nil { // requests, groups and transactions may be waiting for disk space
-		defer time.AfterFunc(DrainTimeout, b.engine.Hurry).Stop()
+		defer time.AfterFunc(DrainTimeout, b.engine.AbortWaits).Stop()
 	}
 	b.membership.controlledShutdown(b.engine)
 	if b.server != nil {

@@ -141,9 +141,9 @@ func (h *health) degradations() (all []httpd.Reason) {
 	if pending := e.Flushing(); pending > stallThreshold {
 		all = append(all, httpd.Reason{Code: "disk_hangs", Message: fmt.Sprintf("disk has been stalled for %v and producers are blocked; check dmesg and iostat -x 1", pending.Round(time.Second))})
 	}
-	for _, l := range e.Lacks() {
+	for _, l := range e.Shortages() {
 		code := "disk_full"
-		if errors.Is(l.Err, engine.ErrScarce) {
+		if errors.Is(l.Err, engine.ErrResourceExhausted) {
 			code = "files_exhausted"
 		}
 		all = append(all, httpd.Reason{Code: code, Message: fmt.Sprintf("since %s: %v", l.Since.UTC().Format(time.RFC3339), l.Err)})
@@ -153,7 +153,7 @@ func (h *health) degradations() (all []httpd.Reason) {
 			all = append(all, httpd.Reason{Code: "partitions_offline", Message: fmt.Sprintf("%d corrupt partitions are offline; the startup log names them and the fix", n)})
 		}
 	}
-	if n := e.Damaged(); n > 0 {
+	if n := e.CorruptRanges(); n > 0 {
 		all = append(all, httpd.Reason{Code: "records_damaged", Message: fmt.Sprintf("%d offset ranges are corrupt and not served; the broker's log names them and the fix", n)})
 	}
 	return all
@@ -168,7 +168,7 @@ func (h *health) usage() (total, usable int64) {
 	}
 	unit := cmp.Or(st.Frsize, st.Bsize) // the unit of the block counts
 	total, usable = int64(st.Blocks)*unit, int64(st.Bavail)*unit
-	if e := h.engine.Load(); e != nil && slices.ContainsFunc(e.Lacks(), func(l engine.Lack) bool { return errors.Is(l.Err, engine.ErrFull) }) {
+	if e := h.engine.Load(); e != nil && slices.ContainsFunc(e.Shortages(), func(l engine.Shortage) bool { return errors.Is(l.Err, engine.ErrFull) }) {
 		usable = 0
 	}
 	return total, usable

@@ -49,7 +49,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	o.calls.Dialer = dialer(b.o, l, x, peers)
 	membership := o.clusterOptions(store, settings)
 	membership.Endpoints, membership.Flushing, membership.Now = b.listeners.registered(), b.engine.Flushing, b.now
-	membership.Exhausted = func() bool { return len(b.engine.Lacks()) > 0 }
+	membership.Exhausted = func() bool { return len(b.engine.Shortages()) > 0 }
 	membership.OnIsolated = func() { b.server.Disconnect() } // only after Ready; fails the requests that wait for the ISR
 	o.cluster = cluster.New(membership)
 	early := api.New(api.Options{NodeID: o.node(), Store: store, Cluster: o.cluster, PeerListener: l.Name, Logger: b.o.Logger, Draining: b.tasks.draining})

@@ -28,7 +28,7 @@ func newCheckpoints(e *Engine) *checkpoints {
 }
 
 // await waits for a checkpoint of the current state. The caller must hold no mutex, and neither the write-back lock nor
-// the snapshot lock. Errors: ErrFull, ErrScarce, ErrFailed, ErrClosed.
+// the snapshot lock. Errors: ErrFull, ErrResourceExhausted, ErrFailed, ErrClosed.
 func (c *checkpoints) await() error {
 	err := c.runs.do(c.write)
 	if fault.Transient(err) {

@@ -30,7 +30,7 @@ func TestWaitersShareACheckpoint(t *testing.T) {
 		}
 		for name, wait := range map[string]func(l *Log) error{
 			"checkpoints": func(*Log) error { return e.checkpoints.await() },
-			"cuts":        func(l *Log) error { return l.Cut(1) },
+			"cuts":        func(l *Log) error { return l.Truncate(1) },
 		} {
 			var all sync.WaitGroup
 			hold.Store(true)

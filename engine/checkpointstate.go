@@ -20,7 +20,7 @@ import (
 type checkpointState struct {
 	l           *Log
 	lsn         commit.LSN   // of the last frame that is written to the segments
-	truncations uint32       // number of Cut calls
+	truncations uint32       // number of Truncate calls
 	trimLSN     commit.LSN   // of the last trim in this run
 	trimTarget  batch.Offset // start offset of the last queued trim
 	compacted   bool         // the log may have offset gaps
@@ -29,7 +29,7 @@ type checkpointState struct {
 	initialSync uint32       // see commit.LogState.InitialSync
 	unlogging   bool         // batches may bypass the commit log after the next checkpoint
 	placing     atomic.Bool  // the commit log has announced that batches may be placed (place.go)
-	truncating  bool         // Cut has not yet removed the bytes beyond the end
+	truncating  bool         // Truncate has not yet removed the bytes beyond the end
 
 	dirDirty      bool               // the directory has unsynced entries
 	startStale    bool               // the start snapshot must be rewritten
@@ -193,7 +193,7 @@ type snapshotDraft struct {
 }
 
 // completedSnapshot is an encoded snapshot of the log below at. It is written only once at is committed, so that the
-// snapshot on disk is always below any truncation point. Otherwise Cut would have to read every batch header.
+// snapshot on disk is always below any truncation point. Otherwise Truncate would have to read every batch header.
 type completedSnapshot struct {
 	at   batch.Offset
 	data []byte

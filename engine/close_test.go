@@ -24,7 +24,7 @@ func TestCloseTimesOutOnAFullDisk(t *testing.T) {
 			return w.wait(at.Last + 1)
 		},
 		"a trim": func(_ *Engine, l *Log, _ *watcher) error { return l.Trim(1) },
-		"a cut":  func(_ *Engine, l *Log, _ *watcher) error { return l.Cut(1) },
+		"a cut":  func(_ *Engine, l *Log, _ *watcher) error { return l.Truncate(1) },
 		"a drop": func(e *Engine, _ *Log, _ *watcher) error { return e.Drop("t-1") },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -203,7 +203,7 @@ func (x maintenanceLock) checkCorrupt(p *logSegment, err error) error {
 		l.mu.Lock()
 		next := p.seg.Next()
 		l.mu.Unlock()
-		p.quarantine(Damage{l.name, p.seg.Base, next, fmt.Errorf("%w: %s: %w", ErrCorrupt, p.seg.Path, err), 0})
+		p.quarantine(Corruption{l.name, p.seg.Base, next, fmt.Errorf("%w: %s: %w", ErrCorrupt, p.seg.Path, err), 0})
 		return fmt.Errorf("%w: compaction of %s stopped", ErrCorrupt, l.name)
 	}
 	return err

@@ -325,7 +325,7 @@ func TestLostSegmentOfACompactedLog(t *testing.T) {
 }
 
 // A compacted log that is truncated inside an offset gap ends there and accepts appends, even after one or two crashes.
-func TestCutInAGapOfACompactedLog(t *testing.T) {
+func TestTruncateInAGapOfACompactedLog(t *testing.T) {
 	for _, durability := range []Durability{Fsync, PageCache} {
 		mem := disk.NewMem()
 		o := smallOptions(mem, "/d")
@@ -356,7 +356,7 @@ func TestCutInAGapOfACompactedLog(t *testing.T) {
 			t.Fatalf("the segment at %d holds something", base)
 		}
 		for _, to := range []batch.Offset{base + 2, base + 1} {
-			if err := l.Cut(to); err != nil || l.EndOffset() != to {
+			if err := l.Truncate(to); err != nil || l.EndOffset() != to {
 				t.Fatalf("cut to %d: %v, it ends at %d", to, err, l.EndOffset())
 			}
 			w.mu.Lock()

@@ -9,9 +9,9 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
-// Damage is an offset range of a log that is corrupt or unreadable. The engine neither serves nor repairs it; repair
+// Corruption is an offset range of a log that is corrupt or unreadable. The engine neither serves nor repairs it; repair
 // needs a replica or a backup.
-type Damage struct {
+type Corruption struct {
 	Log         string
 	First, Next batch.Offset // records [First, Next); both NoOffset if only a side file is corrupt, which is rebuilt
 	Err         error        // the cause, with file and byte range
@@ -19,11 +19,11 @@ type Damage struct {
 	lo int64 // first untrusted byte of the segment, up to Next; records below First may start before it
 }
 
-// Damage returns the log's known corrupt ranges.
-func (l *Log) Damage() []Damage {
+// Corruptions returns the log's known corrupt ranges.
+func (l *Log) Corruptions() []Corruption {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var all []Damage
+	var all []Corruption
 	for _, p := range l.segments.list {
 		all = append(all, p.corrupt...)
 	}
@@ -33,22 +33,22 @@ func (l *Log) Damage() []Damage {
 // quarantineError quarantines the range in a segment's corruption error, and reports whether it was new.
 func (p *logSegment) quarantineError(err error) (fresh bool) {
 	var d *segment.Corruption
-	return errors.As(err, &d) && p.quarantine(p.damageOf(d))
+	return errors.As(err, &d) && p.quarantine(p.corruptionOf(d))
 }
 
-// damageOf converts a segment's corruption error to a Damage.
-func (p *logSegment) damageOf(d *segment.Corruption) Damage {
-	return Damage{p.log.name, d.First, d.Next, fmt.Errorf("%w: %w", ErrCorrupt, d), d.Lo}
+// corruptionOf converts a segment's corruption error to a Corruption.
+func (p *logSegment) corruptionOf(d *segment.Corruption) Corruption {
+	return Corruption{p.log.name, d.First, d.Next, fmt.Errorf("%w: %w", ErrCorrupt, d), d.Lo}
 }
 
 // quarantine stops serving a range, and reports whether it was new. It truncates and deletes nothing (E7).
-func (p *logSegment) quarantine(d Damage) (fresh bool) {
+func (p *logSegment) quarantine(d Corruption) (fresh bool) {
 	l := p.log
 	l.mu.Lock()
-	known := !slices.Contains(l.segments.list, p) || slices.ContainsFunc(p.corrupt, func(have Damage) bool { return have.First == d.First && have.Next == d.Next })
+	known := !slices.Contains(l.segments.list, p) || slices.ContainsFunc(p.corrupt, func(have Corruption) bool { return have.First == d.First && have.Next == d.Next })
 	if !known {
 		p.corrupt = append(p.corrupt, d)
-		slices.SortFunc(p.corrupt, func(a, b Damage) int { return int(a.First - b.First) })
+		slices.SortFunc(p.corrupt, func(a, b Corruption) int { return int(a.First - b.First) })
 		l.recent.Clear()
 	}
 	l.mu.Unlock()

@@ -359,7 +359,7 @@ func appendOne(rng *rand.Rand, l *Log, w *watcher, m *model) bool {
 	m.acked = max(m.acked, int(at.Last)+1)
 	if l.Name() == compacted && rng.IntN(2) == 0 {
 		m.common = int(at.Last) + 1
-		ReplicaOf(l).Committed(at.Last + 1)
+		ReplicaOf(l).SetHighWatermark(at.Last + 1)
 	}
 	return true
 }
@@ -419,7 +419,7 @@ func cutOne(rng *rand.Rand, l *Log, w *watcher, m *model) bool {
 	}
 	m.acked = min(m.acked, to)
 	w.forget()
-	if retry(func() error { return l.Cut(batch.Offset(to)) }) != nil || int(l.EndOffset()) != to {
+	if retry(func() error { return l.Truncate(batch.Offset(to)) }) != nil || int(l.EndOffset()) != to {
 		return false
 	}
 	w.mu.Lock()

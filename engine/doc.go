@@ -35,7 +35,7 @@
 // by direct I/O if available. The frame holds only its batch headers. Every other batch is in the frame.
 //
 // Between the flush and the write to its segment, a batch in the frame is pending in the write-behind queue
-// (writebehind.go). Operations that need it in the file (a large read, a checkpoint, Trim, Cut) write it first. Logs
+// (writebehind.go). Operations that need it in the file (a large read, a checkpoint, Trim, Truncate) write it first. Logs
 // without pending batches cost nothing.
 //
 // That describes an Fsync log. Interval and PageCache logs are unlogged: they bypass the commit log, and a second
@@ -52,17 +52,17 @@
 //
 // Replica is the view of a log that replication uses:
 //
-//	Fence      rejects appends from older leader epochs
-//	Read       lets a follower read, from memory, batches that the leader is still flushing (sendable.go)
-//	Receive    appends the leader's batches unchanged; compaction on the leader may have left offset gaps
-//	Log.Cut    truncates what the new leader does not have
-//	Restart    empties the log and starts it at an offset, such as a leader's start above its end.
-//	           RestartWith also adopts the leader's ProducerSnapshot
-//	Committed  sets the high watermark, which bounds retention, compaction and snapshots. It is
-//	           checkpointed, and HighWatermark is a lower bound after a restart (watermarks.go)
-//	Leads      enables retention, which only a leader applies; a follower copies the leader's start (Trim)
-//	Begin      starts the initial sync of an empty replica, which could miss tombstones permanently if
-//	           its leader changed (initialsync.go)
+//	Fence             rejects appends from older leader epochs
+//	Read              lets a follower read, from memory, batches that the leader is still flushing (sendable.go)
+//	Receive           appends the leader's batches unchanged; compaction on the leader may have left offset gaps
+//	Log.Truncate      removes the batches that the new leader does not have
+//	Restart           empties the log and starts it at an offset, such as a leader's start above its end.
+//	                  RestartWith also adopts the leader's ProducerSnapshot
+//	SetHighWatermark  bounds retention, compaction and snapshots. The high watermark is checkpointed, and
+//	                  HighWatermark is a lower bound after a restart (watermarks.go)
+//	SetLeader         enables retention, which only a leader applies; a follower copies the leader's start (Trim)
+//	BeginInitialSync  starts the initial sync of an empty replica, which could miss tombstones permanently if
+//	                  its leader changed (initialsync.go)
 //
 // # Invariants
 //
@@ -75,7 +75,7 @@
 //	E4  The first failed write or sync is final: nothing is flushed, acknowledged or retried after it, until
 //	    Open recovers. Flushed data stays readable.
 //	E5  A full disk is not a failure: space is reserved before a batch is accepted, so the whole batch is
-//	    rejected (ErrFull). Nor is running out of file descriptors or memory (ErrScarce): the operation is
+//	    rejected (ErrFull). Nor is running out of file descriptors or memory (ErrResourceExhausted): the operation is
 //	    rejected whole, or retried until it succeeds (internal/volume).
 //	E6  After Open, each Fsync log holds at least every batch for which Flushed was called. (After a process
 //	    crash without power loss, so do the other logs.) No log holds anything that was not appended, or has
@@ -84,7 +84,7 @@
 //	    reported (ErrCorrupt), and never truncated. Above the checkpoint the commit log is authoritative. A
 //	    placed batch has no copy there, so its corruption is detected but not repaired. A log whose directory
 //	    is missing is corrupt as a whole (internal/recovery): it keeps its end offset and never appears empty.
-//	E8  Whenever the power fails, data that Trim, Cut or compaction removed stays removed, and the rest is intact.
+//	E8  Whenever the power fails, data that Trim, Truncate or compaction removed stays removed, and the rest is intact.
 //	E9  Log.Stable and Log.Aborted together show a read_committed consumer exactly the committed records
 //	    (transactions.go), even after a start from the segments alone.
 //
@@ -97,6 +97,6 @@
 //
 //	OpenLog, Drop ─▶ maintenance lock ─▶ segment-list lock ─▶ committer ─▶ checkpoint ─▶ write-back lock ─▶ disk
 //
-// An Append that finds space takes no operation lock. Close, and any request for the exclusive lock (Cut, Drop, a
+// An Append that finds space takes no operation lock. Close, and any request for the exclusive lock (Truncate, Drop, a
 // change of committer), interrupts the holder of the maintenance lock.
 package engine

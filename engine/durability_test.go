@@ -209,7 +209,7 @@ func TestTrim(t *testing.T) {
 	}
 }
 
-func TestCut(t *testing.T) {
+func TestTruncate(t *testing.T) {
 	for name, d := range map[string]Durability{"logged": Fsync, "unlogged": PageCache} {
 		t.Run(name, func(t *testing.T) {
 			mem := disk.NewMem()
@@ -224,10 +224,10 @@ func TestCut(t *testing.T) {
 			}
 			p := idempotent(9, 0, 0, 3)
 			appendAll(t, l, w, p)
-			if err := l.Cut(200); err != nil || l.EndOffset() != 63 {
+			if err := l.Truncate(200); err != nil || l.EndOffset() != 63 {
 				t.Errorf("beyond the end: %v, end %d", err, l.EndOffset())
 			}
-			if err := l.Cut(31); err != nil || l.EndOffset() != 30 || l.FlushedEnd() != 30 {
+			if err := l.Truncate(31); err != nil || l.EndOffset() != 30 || l.FlushedEnd() != 30 {
 				t.Fatalf("%v, end %d: want the beginning of the batch that holds 31", err, l.EndOffset())
 			}
 			if e, end, ok := l.EpochEnd(9); !ok || e != 1 || end != 30 {
@@ -246,7 +246,7 @@ func TestCut(t *testing.T) {
 			if err := l.Trim(10); err != nil {
 				t.Fatal(err)
 			}
-			if err := l.Cut(5); !errors.Is(err, ErrOffsetOutOfRange) {
+			if err := l.Truncate(5); !errors.Is(err, ErrOffsetOutOfRange) {
 				t.Errorf("below the start: %v", err)
 			}
 			after := mustOpen(t, smallOptions(mem.Crash(rand.New(rand.NewPCG(1, 1)), 1), "/d"))

@@ -99,7 +99,7 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 		FS: o.FS, Dir: o.Dir, Reserve: o.ReserveBytes, Retry: o.retryBackoff, Now: o.Now, Logger: o.Logger,
 		Filled: e.checkpoints.request, // a checkpoint deletes the segments that retention has expired
 	})
-	e.RememberProducers(o.ProducerExpiration)
+	e.SetProducerExpiration(o.ProducerExpiration)
 	if err := e.start(ctx); err != nil {
 		return nil, errors.Join(err, lock.Close(), ring.Close())
 	}
@@ -194,11 +194,11 @@ func (e *Engine) Err() error { return e.vol.Err() }
 // Failed returns a channel that is closed when the disk fails. Err returns the cause.
 func (e *Engine) Failed() <-chan struct{} { return e.vol.Failed() }
 
-// Lack is a resource shortage that the engine is surviving, ErrFull or ErrScarce, and its start time.
-type Lack = volume.Shortage
+// Shortage is a resource shortage that the engine is surviving, ErrFull or ErrResourceExhausted, and its start time.
+type Shortage = volume.Shortage
 
-// Lacks returns the shortages that are current or ended a few seconds ago. It does no I/O.
-func (e *Engine) Lacks() []Lack { return e.vol.Shortages() }
+// Shortages returns the shortages that are current or ended a few seconds ago. It does no I/O.
+func (e *Engine) Shortages() []Shortage { return e.vol.Shortages() }
 
 // SteadyTime returns the time that retention uses. It is the wall clock, unless that jumps by more than an hour. Then,
 // for a day or until the clock returns, it is the earlier of the times with and without the jump, so data that is
@@ -239,16 +239,16 @@ func (e *Engine) commitError(err error) error {
 	return e.Err()
 }
 
-// Hurry makes the engine stop, instead of waiting, the next time it runs out of disk space, file descriptors or memory.
-// Call it before or during Close for a fast shutdown. From then on, unacknowledged appends fail with ErrClosed, and
-// observers are notified. Flushed data remains in the commit log.
-func (e *Engine) Hurry() { e.vol.AbortWaits() }
+// AbortWaits makes the engine stop, instead of waiting, the next time it runs out of disk space, file descriptors or
+// memory. Call it before or during Close for a fast shutdown. From then on, unacknowledged appends fail with ErrClosed,
+// and observers are notified. Flushed data remains in the commit log.
+func (e *Engine) AbortWaits() { e.vol.AbortWaits() }
 
 // Close flushes all appends, writes a checkpoint so that the next Open replays nothing, and closes all files. If disk
-// space or file descriptors run out, it gives up after 10 s or on Hurry and logs a warning, and the next Open replays.
-// It returns the disk's error if the disk has failed.
+// space or file descriptors run out, it gives up after 10 s or on AbortWaits and logs a warning, and the next Open
+// replays. It returns the disk's error if the disk has failed.
 func (e *Engine) Close() error {
-	defer time.AfterFunc(e.o.closeTimeout, e.Hurry).Stop() // a holder of a name lock may also be waiting for a resource
+	defer time.AfterFunc(e.o.closeTimeout, e.AbortWaits).Stop() // a holder of a name lock may also be waiting for a resource
 	e.names.lockAll()
 	defer e.names.unlockAll()
 	logs, first := e.catalog.close()
@@ -258,7 +258,7 @@ func (e *Engine) Close() error {
 	for _, l := range logs {
 		l.stop()
 	}
-	for _, l := range logs { // wait for calls such as Cut, because another engine may open the directory next
+	for _, l := range logs { // wait for calls such as Truncate, because another engine may open the directory next
 		l.locks.awaitIdle()
 	}
 	// Checkpoints continue meanwhile, because queued entries may need a recycled file.

@@ -880,15 +880,15 @@ func TestOpenThatFailsLeavesNothing(t *testing.T) {
 	mustOpen(t, smallOptions(mem, "/d"))
 }
 
-// Cut waits for a checkpoint while holding the log's exclusive lock. The preceding checkpoint writes a snapshot of the
-// log, and must not deadlock with it.
-func TestCutDuringACheckpointWithASnapshot(t *testing.T) {
+// Truncate waits for a checkpoint while holding the log's exclusive lock. The preceding checkpoint writes a snapshot of
+// the log, and must not deadlock with it.
+func TestTruncateDuringACheckpointWithASnapshot(t *testing.T) {
 	var l atomic.Pointer[Log]
 	cut := make(chan error, 1)
 	fs := disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
 		if cutting := l.Load(); op == "rename" && name == "/d/checkpoint.tmp" && cutting != nil && l.CompareAndSwap(cutting, nil) {
-			go func() { cut <- cutting.Cut(1) }()
-			// Cut has it
+			go func() { cut <- cutting.Truncate(1) }()
+			// Truncate has it
 			hang.Until(func() bool { ends := cutting.ends(); return cutting.locks.busy() && ends.Held(core.SegmentListLock) })
 		}
 		return nil
@@ -906,7 +906,7 @@ func TestCutDuringACheckpointWithASnapshot(t *testing.T) {
 }
 
 // A trim races with a truncation below it. Whichever comes second is rejected.
-func TestTrimBesideCut(t *testing.T) {
+func TestTrimDuringTruncate(t *testing.T) {
 	for i := range 300 {
 		mem := disk.NewMem()
 		e := mustOpen(t, smallOptions(mem, "/d"))
@@ -918,7 +918,7 @@ func TestTrimBesideCut(t *testing.T) {
 		var trim, cut error
 		var wg sync.WaitGroup
 		wg.Go(func() { trim = l.Trim(8) })
-		wg.Go(func() { cut = l.Cut(4) })
+		wg.Go(func() { cut = l.Truncate(4) })
 		wg.Wait()
 		start, end := l.StartOffset(), l.EndOffset()
 		switch {
@@ -969,8 +969,8 @@ func TestCreateWithoutDescriptor(t *testing.T) {
 		o := smallOptions(noDescriptor{mem, name, &shortage}, "/d")
 		e := mustOpen(t, o)
 		shortage.Store(true)
-		if _, err := e.OpenLog("t-0", LogOptions{}); !errors.Is(err, ErrScarce) {
-			t.Fatalf("%s: %v, want ErrScarce", name, err)
+		if _, err := e.OpenLog("t-0", LogOptions{}); !errors.Is(err, ErrResourceExhausted) {
+			t.Fatalf("%s: %v, want ErrResourceExhausted", name, err)
 		}
 		w := newWatcher()
 		l := mustLog(t, e, "t-0", LogOptions{Observer: w})

@@ -13,9 +13,9 @@ var (
 	// ErrFull means that the disk has no space for the batch outside the reserve. Nothing was appended, and a retry may
 	// succeed.
 	ErrFull = fault.ErrFull
-	// ErrScarce means that the process is out of file descriptors or the machine is out of memory. Nothing was
+	// ErrResourceExhausted means that the process is out of file descriptors or the machine is out of memory. Nothing was
 	// appended, the disk is healthy, and a retry may succeed.
-	ErrScarce = fault.ErrScarce
+	ErrResourceExhausted = fault.ErrResourceExhausted
 	// ErrClosed means that the engine or the log is closed or dropped.
 	ErrClosed = fault.ErrClosed
 	// ErrNoLog means that the log to drop does not exist.

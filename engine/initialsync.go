@@ -6,22 +6,23 @@ import (
 )
 
 // A replica is in initial sync from its empty start until it first joins the ISR. Its first leader keeps the tombstones
-// and transaction markers that the replica still needs (Replica.Whole). Other replicas may have removed them before the
-// new replica existed, so under another leader it could miss them permanently. Checkpoints therefore record the leader
-// epoch in which the initial sync began.
+// and transaction markers that the replica still needs (Replica.SetFullISR). Other replicas may have removed them
+// before the new replica existed, so under another leader it could miss them permanently. Checkpoints therefore record
+// the leader epoch in which the initial sync began.
 
-// Begins reports whether Begin must be called before the log receives anything from the leader of an epoch. Only an
-// empty compacted log needs that.
-func (r Replica) Begins(epoch batch.Epoch) bool {
+// NeedsInitialSync reports whether BeginInitialSync must be called before the log receives anything from the leader of
+// an epoch. Only an empty compacted log needs that.
+func (r Replica) NeedsInitialSync(epoch batch.Epoch) bool {
 	l := r.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.opts().Compact && l.core.Start == l.core.Next && l.ckpt.initialSync != commit.InitialSyncTag(epoch)
 }
 
-// Begin checkpoints that an empty log starts its initial sync under the leader of an epoch. The same checkpoint allows
-// offset gaps, which saves Receive from waiting for another. Errors: ErrFull, ErrScarce, ErrFailed, ErrClosed.
-func (r Replica) Begin(epoch batch.Epoch) error {
+// BeginInitialSync checkpoints that an empty log starts its initial sync under the leader of an epoch. The same
+// checkpoint allows offset gaps, which saves Receive from waiting for another. Errors: ErrFull, ErrResourceExhausted,
+// ErrFailed, ErrClosed.
+func (r Replica) BeginInitialSync(epoch batch.Epoch) error {
 	l := r.l
 	l.mu.Lock()
 	l.ckpt.initialSync, l.ckpt.compacted = commit.InitialSyncTag(epoch), true
@@ -30,24 +31,24 @@ func (r Replica) Begin(epoch batch.Epoch) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
-		l.ckpt.initialSync = 0 // Begin must be called again
+		l.ckpt.initialSync = 0 // BeginInitialSync must be called again
 		return err
 	}
 	l.ckpt.gaps = true
 	return nil
 }
 
-// Half reports whether the log is in initial sync, and whether that began in this epoch.
-func (r Replica) Half(epoch batch.Epoch) (half, with bool) {
+// InitialSync reports whether the log is in initial sync, and whether that began in this epoch.
+func (r Replica) InitialSync(epoch batch.Epoch) (syncing, sameEpoch bool) {
 	l := r.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.ckpt.initialSync != 0, l.ckpt.initialSync == commit.InitialSyncTag(epoch)
 }
 
-// Complete ends the initial sync. It does not wait for the checkpoint that records this, so after a crash the replica
-// may repeat the sync needlessly.
-func (r Replica) Complete() {
+// CompleteInitialSync ends the initial sync. It does not wait for the checkpoint that records this, so after a crash
+// the replica may repeat the sync needlessly.
+func (r Replica) CompleteInitialSync() {
 	l := r.l
 	l.mu.Lock()
 	was := l.ckpt.initialSync

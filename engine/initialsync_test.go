@@ -20,7 +20,7 @@ func TestInitialSyncSurvivesAPowerCut(t *testing.T) {
 		e := mustOpen(t, crashOptions(disk.Inject(mem, cut.rule)))
 		l := mustLog(t, e, "t-0", LogOptions{Compact: true, Observer: newWatcher()})
 		cut.left.Store(n)
-		err := ReplicaOf(l).Begin(5)
+		err := ReplicaOf(l).BeginInitialSync(5)
 		if err == nil {
 			err = received(3)(e, l)
 		}
@@ -28,9 +28,9 @@ func TestInitialSyncSurvivesAPowerCut(t *testing.T) {
 		_ = e.Close()
 		e = mustOpen(t, crashOptions(mem.Crash(rand.New(rand.NewPCG(uint64(n), 1)), 0.5)))
 		l = mustLog(t, e, "t-0", LogOptions{Compact: true})
-		half, with := ReplicaOf(l).Half(5)
-		if _, other := ReplicaOf(l).Half(6); other || l.EndOffset() > 0 && !(half && with) || err == nil && l.EndOffset() != 5 {
-			t.Errorf("power cut at operation %d (%v): it ends at %d; in initial sync: %t, with that leader: %t, with the next one: %t", n, err, l.EndOffset(), half, with, other)
+		syncing, sameEpoch := ReplicaOf(l).InitialSync(5)
+		if _, other := ReplicaOf(l).InitialSync(6); other || l.EndOffset() > 0 && !(syncing && sameEpoch) || err == nil && l.EndOffset() != 5 {
+			t.Errorf("power cut at operation %d (%v): it ends at %d; in initial sync: %t, with that leader: %t, with the next one: %t", n, err, l.EndOffset(), syncing, sameEpoch, other)
 		}
 		_ = e.Close()
 	}
@@ -47,7 +47,7 @@ func TestInitialSyncLastsUntilComplete(t *testing.T) {
 		return nil
 	}), "/d"))
 	first := mustLog(t, e, "t-1", LogOptions{Compact: true, Observer: newWatcher()})
-	must(t, ReplicaOf(first).Begin(5))
+	must(t, ReplicaOf(first).BeginInitialSync(5))
 	said := e.Stats().Checkpoints
 	must(t, received(3)(e, first))
 	if n := e.Stats().Checkpoints - said; n > 0 {
@@ -55,18 +55,18 @@ func TestInitialSyncLastsUntilComplete(t *testing.T) {
 	}
 	r := ReplicaOf(mustLog(t, e, "t-0", LogOptions{Compact: true, Observer: newWatcher()}))
 	full.Store(true)
-	if err := r.Begin(5); !errors.Is(err, ErrFull) || !r.Begins(5) {
-		t.Errorf("without space for a checkpoint: %v; Begins: %t", err, r.Begins(5))
+	if err := r.BeginInitialSync(5); !errors.Is(err, ErrFull) || !r.NeedsInitialSync(5) {
+		t.Errorf("without space for a checkpoint: %v; NeedsInitialSync: %t", err, r.NeedsInitialSync(5))
 	}
 	full.Store(false)
-	must(t, r.Begin(5))
-	if r.Begins(5) || !r.Begins(6) {
-		t.Errorf("Begins with the same leader: %t, with the next one: %t", r.Begins(5), r.Begins(6))
+	must(t, r.BeginInitialSync(5))
+	if r.NeedsInitialSync(5) || !r.NeedsInitialSync(6) {
+		t.Errorf("NeedsInitialSync with the same leader: %t, with the next one: %t", r.NeedsInitialSync(5), r.NeedsInitialSync(6))
 	}
 	must(t, received(3)(e, r.l))
-	r.Complete()
+	r.CompleteInitialSync()
 	must(t, e.Close())
-	if half, _ := ReplicaOf(mustLog(t, mustOpen(t, smallOptions(mem, "/d")), "t-0", LogOptions{})).Half(5); half {
-		t.Error("still in initial sync after Complete")
+	if half, _ := ReplicaOf(mustLog(t, mustOpen(t, smallOptions(mem, "/d")), "t-0", LogOptions{})).InitialSync(5); half {
+		t.Error("still in initial sync after CompleteInitialSync")
 	}
 }

@@ -54,7 +54,7 @@ func TestOneLostLogIsOffline(t *testing.T) {
 		must(t, os.Rename(filepath.Join(dir, from), filepath.Join(dir, to)))
 	}
 	for name, c := range map[string]struct {
-		harm, back func(t *testing.T, dir string) // back is nil if Mend restores it
+		harm, back func(t *testing.T, dir string) // back is nil if RepairLogDirs restores it
 		says       string
 		known      bool // only where the checkpoint knows the log
 	}{
@@ -91,8 +91,8 @@ func TestOneLostLogIsOffline(t *testing.T) {
 				must(t, os.CopyFS(copied, os.DirFS(dir)))
 				if c.back != nil {
 					c.back(t, dir)
-				} else if steps, err := Mend(disk.OS{}, dir, false); err != nil || len(steps) != 1 {
-					t.Fatalf("Mend: %v, %v", steps, err)
+				} else if steps, err := RepairLogDirs(disk.OS{}, dir, false); err != nil || len(steps) != 1 {
+					t.Fatalf("RepairLogDirs: %v, %v", steps, err)
 				}
 				e := mustOpen(t, smallOptions(disk.OS{}, dir))
 				l, err := e.OpenLog("a-0", LogOptions{Earlier: true})
@@ -121,16 +121,17 @@ func TestOneLostLogIsOffline(t *testing.T) {
 	}
 }
 
-// After GiveUp, a log continues empty at its old end, even after a crash that left its records only in the commit log.
+// After ResetLostLog, a log continues empty at its old end, even after a crash that left its records only in the commit
+// log.
 func TestGivenUpLogGoesOn(t *testing.T) {
 	for _, how := range []string{"closed", "crashed, known"} {
 		dir := lostDir(t, how)
 		must(t, os.RemoveAll(filepath.Join(dir, "a-0")))
 		e := mustOpen(t, smallOptions(disk.OS{}, dir))
-		if err := e.GiveUp("b-0"); err == nil {
-			t.Error("GiveUp succeeded on an intact log")
+		if err := e.ResetLostLog("b-0"); err == nil {
+			t.Error("ResetLostLog succeeded on an intact log")
 		}
-		must(t, e.GiveUp("a-0"))
+		must(t, e.ResetLostLog("a-0"))
 		must(t, e.Close())
 		for range 2 {
 			e = mustOpen(t, smallOptions(disk.OS{}, dir))
@@ -209,21 +210,21 @@ func givenUp(e *Engine) error {
 	return err
 }
 
-// The power is cut at each operation of GiveUp. Afterwards the log is reset, or GiveUp can be repeated.
-func TestGiveUpCutAnywhere(t *testing.T) {
+// The power is cut at each operation of ResetLostLog. Afterwards the log is reset, or ResetLostLog can be repeated.
+func TestResetLostLogCutAnywhere(t *testing.T) {
 	for n := int64(0); ; n++ {
 		cut := &cutter{}
 		cut.left.Store(1 << 40)
 		mem := lostLog(t, n%2 == 0)
 		e := mustOpen(t, smallOptions(disk.Inject(mem, cut.rule), "/d"))
 		cut.left.Store(n / 2)
-		err := e.GiveUp("a-0")
+		err := e.ResetLostLog("a-0")
 		over := !cut.off.Load()
 		e = mustOpen(t, smallOptions(mem.Crash(rand.New(rand.NewPCG(uint64(n), 1)), []float64{0, 0.5, 1}[n%3]), "/d"))
 		if again := givenUp(e); err == nil && again != nil {
 			t.Errorf("cut at operation %d: it was given up, and %v", n/2, again)
 		} else if again != nil {
-			if err := e.GiveUp("a-0"); err != nil {
+			if err := e.ResetLostLog("a-0"); err != nil {
 				t.Errorf("cut at operation %d: %v; it cannot be given up again: %v", n/2, again, err)
 			} else if err := givenUp(e); err != nil {
 				t.Errorf("cut at operation %d, given up again: %v", n/2, err)
@@ -236,8 +237,8 @@ func TestGiveUpCutAnywhere(t *testing.T) {
 	}
 }
 
-// Two consecutive operations of GiveUp run out of a resource. A later retry succeeds.
-func TestGiveUpDuringAShortage(t *testing.T) {
+// Two consecutive operations of ResetLostLog run out of a resource. A later retry succeeds.
+func TestResetLostLogDuringAShortage(t *testing.T) {
 	for n := int64(1); ; n++ {
 		var left atomic.Int64 // -2: no more
 		left.Store(-2)
@@ -251,7 +252,7 @@ func TestGiveUpDuringAShortage(t *testing.T) {
 			return nil
 		}), "/d"))
 		left.Store(n)
-		err := retry(func() error { return e.GiveUp("a-0") })
+		err := retry(func() error { return e.ResetLostLog("a-0") })
 		over := left.Swap(0) > 0
 		left.Store(-2)
 		if err == nil {

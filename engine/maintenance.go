@@ -68,9 +68,9 @@ func (c maintenanceLock) seal() {
 			_ = l.e.vol.ClassifyOpen(l.dir.Unseal(p.seg.Base)) // leftover files are harmless
 		case err == nil:
 		case errors.Is(err, segment.ErrCorrupt):
-			d := Damage{l.name, p.seg.Base, next, fmt.Errorf("%w: %w", ErrCorrupt, err), 0}
+			d := Corruption{l.name, p.seg.Base, next, fmt.Errorf("%w: %w", ErrCorrupt, err), 0}
 			if found := (*segment.Corruption)(nil); errors.As(err, &found) {
-				d = p.damageOf(found)
+				d = p.corruptionOf(found)
 			}
 			p.quarantine(d)
 		case errors.Is(err, fault.ErrStopped), errors.Is(err, errInterrupted):

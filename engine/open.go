@@ -41,7 +41,7 @@ func (x *opener) loadOrCreate() (*Log, error) {
 		return nil, err
 	}
 	if !exists {
-		if err = x.e.Vacant(x.name); err == nil {
+		if err = x.e.CheckNameAvailable(x.name); err == nil {
 			err = x.create()
 		} else {
 			err = fmt.Errorf("%w: %w", ErrCorrupt, err) // a log was expected there

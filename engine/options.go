@@ -146,8 +146,9 @@ type LogOptions struct {
 	Reserve            bool          // may use ReserveBytes; for the logs that deletions and commits depend on
 	Levels             codec.Levels  // compression levels for batches that compaction rewrites
 	Earlier            bool          // the log existed in an earlier run, so do not recreate it while any log is lost
-	Replicated         bool          // the log is a replica: Replica.Committed and Replica.Leads bound irreversible work
-	Observer           Observer      // may be nil
+	// the log is a replica: Replica.SetHighWatermark and Replica.SetLeader bound irreversible work
+	Replicated bool
+	Observer   Observer // may be nil
 }
 
 func (o *LogOptions) defaults(commitFileBytes int64) {

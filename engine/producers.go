@@ -46,8 +46,8 @@ func (l *Log) OpenTxn(id batch.ProducerID) (epoch batch.ProducerEpoch, open bool
 	return l.state.Producers.Epoch(id)
 }
 
-// Numbered reports whether the log knows a producer's next sequence number, and so rejects any other. It does no I/O.
-func (r Replica) Numbered(id batch.ProducerID) bool {
+// HasSequence reports whether the log knows a producer's next sequence number, and so rejects any other. It does no I/O.
+func (r Replica) HasSequence(id batch.ProducerID) bool {
 	r.l.mu.Lock()
 	defer r.l.mu.Unlock()
 	return r.l.state.Producers.HasSequence(id)
@@ -91,9 +91,9 @@ const (
 	expiryDivisor  = 16
 )
 
-// RememberProducers sets how long each log keeps an idle idempotent producer's state, which it needs to recognize
+// SetProducerExpiration sets how long each log keeps an idle idempotent producer's state, which it needs to recognize
 // retries. For a producer with an open transaction, the time starts when the transaction ends.
-func (e *Engine) RememberProducers(d time.Duration) { e.housekeeper.expiration.Store(int64(d)) }
+func (e *Engine) SetProducerExpiration(d time.Duration) { e.housekeeper.expiration.Store(int64(d)) }
 
 // expireProducers updates every log's producer clock, and periodically expires producers. The clock is the start time
 // plus the monotonic time since, so a wall clock jump makes no producer older.

@@ -60,7 +60,7 @@ func (c *cleaning) clean() {
 		must(c.t, c.l.SetOptions(c.o))
 	}
 	c.clock.Add(2000)
-	ReplicaOf(c.l).Committed(c.l.FlushedEnd())
+	ReplicaOf(c.l).SetHighWatermark(c.l.FlushedEnd())
 	if err := compactOnce(c.l); err != nil && !errors.Is(err, errInterrupted) {
 		c.t.Fatal(err)
 	}
@@ -96,7 +96,7 @@ func TestTombstonesWaitForALaggingReplica(t *testing.T) {
 	if stable, end := away.Stable(away.FlushedEnd()), away.FlushedEnd(); stable != end {
 		t.Errorf("the lagging replica is stable up to %d of %d: it has a transaction that never ends", stable, end)
 	}
-	ReplicaOf(c.l).Whole(true)
+	ReplicaOf(c.l).SetFullISR(true)
 	c.fill(50)
 	c.clean()
 	if all, err := bytesOf(c.l, 0); err != nil || bytes.Contains(all, []byte("deleted")) {

@@ -40,7 +40,7 @@ func TestCheckpointIsRebuilt(t *testing.T) {
 					must(t, e.Close())
 				}
 				after := mem.Crash(rand.New(rand.NewPCG(1, 1)), 1)
-				if err := RenewCheckpoint(after, "/d"); err == nil {
+				if err := RebuildCheckpoint(after, "/d"); err == nil {
 					t.Fatal("an intact checkpoint was rebuilt")
 				}
 				if harm == "gone" {
@@ -53,7 +53,7 @@ func TestCheckpointIsRebuilt(t *testing.T) {
 				if _, err := Open(context.Background(), smallOptions(after, "/d")); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "log repair") {
 					t.Fatalf("%v; want ErrCorrupt that names the remedy", err)
 				}
-				if err := RenewCheckpoint(after, "/d"); err != nil {
+				if err := RebuildCheckpoint(after, "/d"); err != nil {
 					t.Fatal(err)
 				}
 				for range 2 {
@@ -77,7 +77,7 @@ func TestCheckpointIsRebuilt(t *testing.T) {
 }
 
 // The power is cut at each operation of rebuilding a checkpoint. The rebuild can be repeated, and loses nothing.
-func TestRenewalCutAnywhere(t *testing.T) {
+func TestRebuildCheckpointCutAnywhere(t *testing.T) {
 	for n := int64(0); ; n++ {
 		mem := disk.NewMem()
 		e := mustOpen(t, crashOptions(mem))
@@ -95,13 +95,13 @@ func TestRenewalCutAnywhere(t *testing.T) {
 		must(t, mem.SyncDir("/d"))
 		cut := &cutter{}
 		cut.left.Store(n)
-		err := RenewCheckpoint(disk.Inject(mem, cut.rule), "/d")
+		err := RebuildCheckpoint(disk.Inject(mem, cut.rule), "/d")
 		mem = mem.Crash(rand.New(rand.NewPCG(uint64(n), 2)), []float64{0, 0.5, 1}[n%3])
-		if whole, _ := CheckpointWhole(mem, "/d"); !whole {
+		if whole, _ := CheckpointIntact(mem, "/d"); !whole {
 			if err == nil {
 				t.Errorf("cut at operation %d: it is not there", n)
 			}
-			must(t, RenewCheckpoint(mem, "/d"))
+			must(t, RebuildCheckpoint(mem, "/d"))
 		}
 		e = mustOpen(t, crashOptions(mem))
 		for i := range 3 {

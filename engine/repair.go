@@ -11,32 +11,32 @@ import (
 	"github.com/streambus/streambus/engine/internal/recovery"
 )
 
-// Mended is one repair step of Mend.
-type Mended = recovery.RepairStep
+// RepairStep is one repair step of RepairLogDirs.
+type RepairStep = recovery.RepairStep
 
-// Mend repairs the identity of the log directories in an unused data directory, as far as the checkpoint records it. It
-// rewrites a missing or corrupt log.meta, keeping the old file, and renames a renamed directory back. If dry is set, it
-// only lists the steps. It does not touch records, which are checked when the log is opened. Errors: those of reading
-// the checkpoint, and I/O errors.
-func Mend(fsys disk.FS, dir string, dry bool) (steps []Mended, err error) {
+// RepairLogDirs repairs the identity of the log directories in an unused data directory, as far as the checkpoint
+// records it. It rewrites a missing or corrupt log.meta, keeping the old file, and renames a renamed directory back. If
+// dry is set, it only lists the steps. It does not touch records, which are checked when the log is opened. Errors:
+// those of reading the checkpoint, and I/O errors.
+func RepairLogDirs(fsys disk.FS, dir string, dry bool) (steps []RepairStep, err error) {
 	return recovery.RepairDirs(fsys, dir, dry)
 }
 
-// RenewCheckpoint rebuilds a missing or corrupt checkpoint from the logs and the commit log, and keeps the old file.
+// RebuildCheckpoint rebuilds a missing or corrupt checkpoint from the logs and the commit log, and keeps the old file.
 // The data directory must be unused. Facts that only the checkpoint held are lost: a log whose start was inside a
 // segment starts at that segment again, and a log whose directory is also missing is no longer reported. It fails if
 // the checkpoint is intact, and on log and I/O errors.
-func RenewCheckpoint(fsys disk.FS, dir string) error { return recovery.RebuildCheckpoint(fsys, dir) }
+func RebuildCheckpoint(fsys disk.FS, dir string) error { return recovery.RebuildCheckpoint(fsys, dir) }
 
-// CheckpointWhole reports whether a data directory's checkpoint is intact and, if not, why. A checkpoint that is
+// CheckpointIntact reports whether a data directory's checkpoint is intact and, if not, why. A checkpoint that is
 // unreadable for other reasons counts as intact.
-func CheckpointWhole(fsys disk.FS, dir string) (whole bool, why error) {
+func CheckpointIntact(fsys disk.FS, dir string) (intact bool, why error) {
 	return recovery.CheckpointIntact(fsys, dir)
 }
 
-// GiveUp resets a log whose directory is missing. The log continues empty at its previous end offset, so that committed
-// consumer offsets stay valid. It fails if the directory is not missing, and with the errors of OpenLog.
-func (e *Engine) GiveUp(name string) error {
+// ResetLostLog resets a log whose directory is missing. The log continues empty at its previous end offset, so that
+// committed consumer offsets stay valid. It fails if the directory is not missing, and with the errors of OpenLog.
+func (e *Engine) ResetLostLog(name string) error {
 	e.names.lock(name)
 	defer e.names.unlock(name)
 	e.catalog.mu.Lock()
@@ -57,7 +57,8 @@ func (e *Engine) GiveUp(name string) error {
 	empty := s
 	empty.Start, empty.Segment, empty.Position, empty.Prefix, empty.Rolled = s.End, s.End, 0, 0, nil
 	e.catalog.put(empty)
-	// before creating the directory; otherwise a restart would find records missing, and GiveUp could not be repeated
+	// before creating the directory; otherwise a restart would find records missing, and ResetLostLog could not be
+	// repeated
 	err = e.checkpoints.await()
 	if err == nil {
 		err = (&opener{e: e, s: empty}).makeDir()
@@ -86,9 +87,9 @@ func CommitFileBytes(fsys disk.FS, dir string) (size int64) {
 	return size
 }
 
-// Vacant returns nil if a log of that name could be created, and otherwise an error that names the obstacle. It does
-// I/O only if recovery found an orphan directory of that name.
-func (e *Engine) Vacant(name string) error {
+// CheckNameAvailable returns nil if a log of that name could be created, and otherwise an error that names the
+// obstacle. It does I/O only if recovery found an orphan directory of that name.
+func (e *Engine) CheckNameAvailable(name string) error {
 	e.catalog.mu.Lock()
 	_, exists := e.catalog.find(name)
 	orphan := e.catalog.orphans[name]

@@ -26,10 +26,10 @@ const followerEpoch = math.MaxInt32
 // ReplicaOf returns the replication view of a log.
 func ReplicaOf(l *Log) Replica { return Replica{l, followerEpoch} }
 
-// By returns the view for the leader of an epoch that copies batches unchanged from another log. Its Receive and
+// ForEpoch returns the view for the leader of an epoch that copies batches unchanged from another log. Its Receive and
 // Restart return ErrFencedLeader once that leader is replaced, and its Restart returns ErrOffsetOutOfRange unless the
 // log is empty.
-func (r Replica) By(epoch batch.Epoch) Replica { return Replica{r.l, epoch} }
+func (r Replica) ForEpoch(epoch batch.Epoch) Replica { return Replica{r.l, epoch} }
 
 // Fence rejects all appends from leader epochs below epoch. That includes waiting appends that have no offset yet,
 // which return at once even if the disk hangs. A lower epoch than before has no effect.
@@ -76,18 +76,18 @@ func (x *replicaState) ceiling(ends *core.State) batch.Offset {
 	return min(batch.Offset(x.high.Load()), ends.Flushed)
 }
 
-// Committed sets the high watermark, below which the log will never be truncated. Retention and compaction do not touch
-// records above it. It only stores a number, and is needed only with LogOptions.Replicated.
-func (r Replica) Committed(high batch.Offset) { r.l.replica.high.Store(int64(high)) }
+// SetHighWatermark sets the high watermark, below which the log will never be truncated. Retention and compaction do
+// not touch records above it. It only stores a number, and is needed only with LogOptions.Replicated.
+func (r Replica) SetHighWatermark(high batch.Offset) { r.l.replica.high.Store(int64(high)) }
 
-// Leads sets whether retention applies to this replica. A follower deletes only what its leader has deleted (Trim), and
-// nothing by its own clock. A log with LogOptions.Replicated starts as a follower.
-func (r Replica) Leads(on bool) { r.l.replica.leads.Store(on) }
+// SetLeader sets whether retention applies to this replica. A follower deletes only what its leader has deleted (Trim),
+// and nothing by its own clock. A log with LogOptions.Replicated starts as a follower.
+func (r Replica) SetLeader(on bool) { r.l.replica.leads.Store(on) }
 
-// Whole sets whether all replicas are in sync; initially they are not. While one is out of sync, compaction keeps all
-// tombstones and transaction markers, because a replica that missed them would resurrect a deleted key or never end a
-// transaction. The call may lag by less than LogOptions.DeleteRetention.
-func (r Replica) Whole(on bool) { r.l.replica.fullISR.Store(on) }
+// SetFullISR sets whether all replicas are in sync; initially they are not. While one is out of sync, compaction keeps
+// all tombstones and transaction markers, because a replica that missed them would resurrect a deleted key or never end
+// a transaction. The call may lag by less than LogOptions.DeleteRetention.
+func (r Replica) SetFullISR(on bool) { r.l.replica.fullISR.Store(on) }
 
 // Cleaned returns where the last compaction ended. Any record below it may have caused older ones to be removed.
 func (r Replica) Cleaned() batch.Offset {
@@ -113,7 +113,8 @@ func (r Replica) Trim(to batch.Offset) error {
 // Receive appends a batch as it is in the leader's log. It keeps the offsets, epoch and timestamps, and does no
 // producer checks. Compaction on the leader may have left an offset gap before the batch; the first gap waits for a
 // checkpoint. The caller must have checked the CRC. Ownership and durability are as for Append. Errors:
-// ErrOffsetOutOfRange if the batch starts below the log's end, ErrTooLarge, ErrFull, ErrScarce, ErrFailed, ErrClosed.
+// ErrOffsetOutOfRange if the batch starts below the log's end, ErrTooLarge, ErrFull, ErrResourceExhausted, ErrFailed,
+// ErrClosed.
 func (r Replica) Receive(b batch.Batch, own Owner) error {
 	if most := commit.MaxBatch(r.l.e.o.CommitFileBytes); int64(len(b)) > most || b.Control() && len(b) > segment.MaxControl {
 		return fmt.Errorf("%w: %d bytes; the limit of %s is %d for a replicated batch, or %d for a control batch", ErrTooLarge, len(b), r.l.name, most, segment.MaxControl)
@@ -193,9 +194,9 @@ func (r Replica) skip(to batch.Offset) error {
 }
 
 // Restart durably empties the log and starts it at an offset. A replica needs this to start in the middle of a log, or
-// when its leader's start is above its end. Like Cut, it waits for appends in progress and for a checkpoint. After an
-// error the log is either unchanged or empty. Errors: ErrOffsetOutOfRange below 0, ErrFull, ErrScarce, ErrFailed,
-// ErrClosed.
+// when its leader's start is above its end. Like Truncate, it waits for appends in progress and for a checkpoint. After
+// an error the log is either unchanged or empty. Errors: ErrOffsetOutOfRange below 0, ErrFull, ErrResourceExhausted,
+// ErrFailed, ErrClosed.
 func (r Replica) Restart(at batch.Offset) error { return r.RestartWith(at, nil) }
 
 // RestartWith is Restart for a log that takes over its leader's producer state: a ProducerSnapshot, or nil if there is

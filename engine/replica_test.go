@@ -243,12 +243,12 @@ func TestNothingIrreversibleAboveTheHighWatermark(t *testing.T) {
 	if _, n := latest(t, l); n != 200 {
 		t.Errorf("of 200 records of which none is committed, %d are left", n)
 	}
-	r.Committed(100)
+	r.SetHighWatermark(100)
 	compactNow(t, e, l)
 	if got, n := latest(t, l); n < 100 || n > 150 || len(got) != 7 {
 		t.Errorf("of 200 records of which half are committed, %d are left", n)
 	}
-	if err := l.Cut(100); err != nil {
+	if err := l.Truncate(100); err != nil {
 		t.Fatal(err)
 	}
 	if got, n := latest(t, l); n < 7 || len(got) != 7 {
@@ -256,7 +256,7 @@ func TestNothingIrreversibleAboveTheHighWatermark(t *testing.T) {
 	}
 	w.forget()
 	fill()
-	r.Committed(150)
+	r.SetHighWatermark(150)
 	lo.Compact, lo.RetentionBytes = false, 1
 	if err := l.SetOptions(lo); err != nil {
 		t.Fatal(err)
@@ -269,10 +269,10 @@ func TestNothingIrreversibleAboveTheHighWatermark(t *testing.T) {
 		}
 	}
 	tidy(0, 0) // it may be a follower
-	r.Leads(true)
+	r.SetLeader(true)
 	tidy(100, 150)
-	r.Leads(false)
-	r.Committed(300)
+	r.SetLeader(false)
+	r.SetHighWatermark(300)
 	tidy(100, 150)
 	if err := errors.Join(r.Trim(200), r.Trim(200), l.Trim(180)); err != nil {
 		t.Fatal(err)
@@ -281,7 +281,7 @@ func TestNothingIrreversibleAboveTheHighWatermark(t *testing.T) {
 }
 
 // However much of a log is uncommitted, a truncation reads only what follows the last snapshot.
-func TestACutOfWhatIsNotCommittedReadsLittle(t *testing.T) {
+func TestTruncateUncommittedReadsLittle(t *testing.T) {
 	var read atomic.Int64
 	o := smallOptions(countReads{disk.NewMem(), &read}, "/d")
 	e := mustOpen(t, o)
@@ -296,14 +296,14 @@ func TestACutOfWhatIsNotCommittedReadsLittle(t *testing.T) {
 		}
 	}
 	fill(3000)
-	ReplicaOf(l).Committed(l.EndOffset())
+	ReplicaOf(l).SetHighWatermark(l.EndOffset())
 	fill(2000)
 	transaction := batch.Builder{ProducerID: 7, Sequenced: true, Transactional: true}
 	transaction.Add(time.UnixMilli(0), nil, []byte("forces the producer state to be rebuilt"))
 	appendAll(t, l, w, transaction.Batch())
 	awaitSealed(t, l)
 	read.Store(0)
-	if err := l.Cut(4999); err != nil {
+	if err := l.Truncate(4999); err != nil {
 		t.Fatal(err)
 	}
 	if n := read.Load(); n > 2_500_000 {

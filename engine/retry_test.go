@@ -46,7 +46,7 @@ func TestRetriesAreRecognized(t *testing.T) {
 }
 
 func (s *retryingLog) step() error {
-	ReplicaOf(s.l).Committed(s.high)
+	ReplicaOf(s.l).SetHighWatermark(s.high)
 	switch n := s.rng.IntN(100); {
 	case n < 50:
 		return s.send()
@@ -134,7 +134,7 @@ func (s *retryingLog) retry() error {
 func (s *retryingLog) cut() error {
 	to := max(s.high, s.l.EndOffset()-batch.Offset(s.rng.IntN(10)))
 	s.run("truncate at %d", to)
-	if err := s.l.Cut(to); err != nil {
+	if err := s.l.Truncate(to); err != nil {
 		return err
 	}
 	to = s.l.EndOffset()

@@ -52,7 +52,7 @@ func appended(n int) step {
 }
 
 func cutAt(to batch.Offset) step {
-	return func(_ *Engine, l *Log) error { return syncWatcher(l, l.Cut(to)) }
+	return func(_ *Engine, l *Log) error { return syncWatcher(l, l.Truncate(to)) }
 }
 
 // syncWatcher tells the observer where the log ends now.
@@ -99,7 +99,7 @@ var scenarios = []scenario{
 	{name: "restart below", empty: true, steps: []step{restartAt(5), received(5)}},
 	{name: "restart at its end", empty: true, steps: []step{restartAt(12), received(12)}},
 	{name: "restart after a trim", empty: true, steps: []step{trimTo(7), restartAt(2), received(2)}},
-	{name: "begin initial sync", empty: true, steps: []step{restartAt(100), func(_ *Engine, l *Log) error { return ReplicaOf(l).Begin(1) }, received(105)}},
+	{name: "begin initial sync", empty: true, steps: []step{restartAt(100), func(_ *Engine, l *Log) error { return ReplicaOf(l).BeginInitialSync(1) }, received(105)}},
 	{name: "receive", steps: []step{received(12), received(20), received(1000)}},
 	{name: "unlogged", steps: []step{optioned(func(o *LogOptions) { o.Durability = PageCache }), optioned(func(o *LogOptions) { o.Durability = Fsync }), appended(100)}},
 	{name: "retention", o: func(o *LogOptions) { o.RetentionBytes = 1000 }, steps: []step{tidied, appended(10)}},

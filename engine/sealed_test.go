@@ -306,7 +306,7 @@ func TestCorruptionIsQuarantined(t *testing.T) {
 	served, refused := 0, 0
 	for o := batch.Offset(0); o < 70; o++ {
 		s, err := l.Read(o, 70, 1<<20)
-		bad := slices.ContainsFunc(found, func(d Damage) bool { return o >= d.First && o < d.Next })
+		bad := slices.ContainsFunc(found, func(d Corruption) bool { return o >= d.First && o < d.Next })
 		switch {
 		case errors.Is(err, ErrCorrupt) && bad:
 			refused++
@@ -350,7 +350,7 @@ func TestScrubberFindsCorruption(t *testing.T) {
 	if err := poke(mem, partsOf(l)[0].seg.Path, 80); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(time.Minute); len(l.Damage()) == 0; runtime.Gosched() {
+	for deadline := time.Now().Add(time.Minute); len(l.Corruptions()) == 0; runtime.Gosched() {
 		if time.Now().After(deadline) {
 			t.Fatal("the scrubber finds nothing")
 		}
@@ -487,9 +487,9 @@ func TestVerifyGoesOnWithoutASideFile(t *testing.T) {
 	}
 }
 
-// TestASealIsNotForgottenOverACut checks that a seal that was due during the exclusive lock runs when the lock is
+// TestSealSurvivesTruncate checks that a seal that was due during the exclusive lock runs when the lock is
 // released, not at the next retention check.
-func TestASealIsNotForgottenOverACut(t *testing.T) {
+func TestSealSurvivesTruncate(t *testing.T) {
 	o := smallOptions(disk.NewMem(), "/d")
 	o.TidyInterval = time.Hour
 	e := mustOpen(t, o)
@@ -583,8 +583,8 @@ func TestACrashLeavesAnEmptySegment(t *testing.T) {
 	}
 }
 
-// After a Cut the snapshot covers removed batches. A new one is written even if nothing more is appended.
-func TestCutIsFollowedByASnapshot(t *testing.T) {
+// After a Truncate the snapshot covers removed batches. A new one is written even if nothing more is appended.
+func TestTruncateIsFollowedByASnapshot(t *testing.T) {
 	mem := disk.NewMem()
 	e := mustOpen(t, smallOptions(mem, "/d"))
 	w := newWatcher()
@@ -593,7 +593,7 @@ func TestCutIsFollowedByASnapshot(t *testing.T) {
 		appendAll(t, l, w, makeBatch(strings.Repeat("x", 1000), 1, 0))
 	}
 	awaitSealed(t, l)
-	must(t, l.Cut(1099))
+	must(t, l.Truncate(1099))
 	due := false
 	must(t, e.checkpoints.runs.exclusive(func() error { // and not during a checkpoint that was requested earlier
 		due = e.checkpoints.due.Load()

@@ -31,7 +31,7 @@ type logSegment struct {
 	fromFileTime bool          // first comes from the file time, and the first record may be older (age.go)
 	lastPos      int64         // position of the last batch, or -1
 	lastCRC      uint32        // CRC of the last batch
-	corrupt      []Damage      // quarantined ranges, by offset
+	corrupt      []Corruption  // quarantined ranges, by offset
 	final        int64         // its size when all batches are written; set when it is rolled
 
 	// Owned by the committing goroutine.

@@ -11,7 +11,7 @@ func (l *Log) SetOptions(o LogOptions) error {
 	if done, err := l.setOptions(&o, false); done || err != nil {
 		return err
 	}
-	if err := l.e.checkpoints.await(); err != nil { // fail early on a full disk, where a Cut may hold the log indefinitely
+	if err := l.e.checkpoints.await(); err != nil { // fail early on a full disk, where a Truncate may hold the log indefinitely
 		return err
 	}
 	a, err := l.locks.lockExclusive()

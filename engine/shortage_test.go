@@ -124,7 +124,7 @@ func shortageOnce(rng *rand.Rand, struck map[disk.Op]int) error {
 	return nil
 }
 
-// A shortage is logged once when it begins and once when it ends, however often it occurs, and Lacks lists it
+// A shortage is logged once when it begins and once when it ends, however often it occurs, and Shortages lists it
 // meanwhile.
 func TestShortageIsLoggedOnce(t *testing.T) {
 	for _, c := range []struct {
@@ -132,7 +132,7 @@ func TestShortageIsLoggedOnce(t *testing.T) {
 		begin, over string
 	}{
 		{syscall.ENOSPC, ErrFull, "disk is full", "disk space is available again"},
-		{syscall.EMFILE, ErrScarce, "out of file descriptors", "file descriptors and memory are available again"},
+		{syscall.EMFILE, ErrResourceExhausted, "out of file descriptors", "file descriptors and memory are available again"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var lacking atomic.Bool
@@ -152,13 +152,13 @@ func TestShortageIsLoggedOnce(t *testing.T) {
 				}
 				time.Sleep(time.Second)
 			}
-			if l := e.Lacks(); len(l) != 1 || !errors.Is(l[0].Err, c.kind) || time.Since(l[0].Since) != 20*time.Second {
-				t.Errorf("Lacks: %v", l)
+			if l := e.Shortages(); len(l) != 1 || !errors.Is(l[0].Err, c.kind) || time.Since(l[0].Since) != 20*time.Second {
+				t.Errorf("Shortages: %v", l)
 			}
 			lacking.Store(false)
 			time.Sleep(volume.ShortageQuiet + 2*time.Second)
-			if l := e.Lacks(); len(l) != 0 {
-				t.Errorf("Lacks when it is over: %v", l)
+			if l := e.Shortages(); len(l) != 0 {
+				t.Errorf("Shortages when it is over: %v", l)
 			}
 			if err := e.Close(); err != nil {
 				t.Fatal(err)

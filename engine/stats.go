@@ -24,7 +24,7 @@ func (c *counters) countRefusal(err error) {
 	switch {
 	case errors.Is(err, ErrFull):
 		c.full.Add(1)
-	case errors.Is(err, ErrScarce):
+	case errors.Is(err, ErrResourceExhausted):
 		c.scarce.Add(1)
 	}
 }
@@ -63,7 +63,7 @@ type Stats struct {
 	Scrubs, ScrubbedBytes      int64 // complete passes, and bytes read
 	Damaged                    int   // known corrupt ranges, which are not served
 	FullRefusals               int64 // appends rejected with ErrFull
-	ScarceRefusals             int64 // appends rejected with ErrScarce
+	ScarceRefusals             int64 // appends rejected with ErrResourceExhausted
 	FreeBytes, ReserveBytes    int64 // free space of the file system, or -1 if unknown; Options.ReserveBytes
 	CacheBytes, ScrubPerSecond int64 // limits
 	Failed                     bool  // E4
@@ -123,9 +123,9 @@ func (e *Engine) Opened() (open, exist int) {
 	return len(e.catalog.logs), len(e.catalog.known)
 }
 
-// Damaged returns the approximate number of known corrupt ranges. Deleted ranges count until the next retention check.
-// It takes no lock.
-func (e *Engine) Damaged() int { return int(e.count.corrupt.Load()) }
+// CorruptRanges returns the approximate number of known corrupt ranges. Deleted ranges count until the next retention
+// check. It takes no lock.
+func (e *Engine) CorruptRanges() int { return int(e.count.corrupt.Load()) }
 
 // recountCorruption updates the count of corrupt ranges, and logs when the last one was deleted or dropped.
 func (x *housekeeper) recountCorruption() {

@@ -66,7 +66,7 @@ func TestTimes(t *testing.T) {
 				}
 			case n < 70:
 				to := max(l.StartOffset(), l.EndOffset()-batch.Offset(rng.IntN(10)))
-				if err := l.Cut(to); err != nil {
+				if err := l.Truncate(to); err != nil {
 					return err
 				}
 				times = times[:l.EndOffset()]

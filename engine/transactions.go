@@ -19,8 +19,8 @@ type AbortedTxn = txn.Aborted
 
 // Stable returns the last stable offset for a high watermark, which is capped at FlushedEnd. Every record below it is
 // either not transactional or in a transaction that ended below the high watermark. The result is at least StartOffset.
-// If high is lower than in an earlier call, even before a restart but not before a Cut, transactions decided below the
-// higher value still count as decided. It does no I/O.
+// If high is lower than in an earlier call, even before a restart but not before a Truncate, transactions decided below
+// the higher value still count as decided. It does no I/O.
 //
 // A read_committed fetch calls
 //

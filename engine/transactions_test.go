@@ -359,7 +359,7 @@ func (s *txnHistory) cut() error {
 	if to < s.l.StartOffset() {
 		return nil
 	}
-	if err := s.l.Cut(to); err != nil {
+	if err := s.l.Truncate(to); err != nil {
 		return err
 	}
 	s.run("truncate at %d", to)

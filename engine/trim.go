@@ -43,7 +43,7 @@ type trimOp struct {
 	log    *Log
 	to     batch.Offset
 	async  bool // a queued trim to this offset is sufficient
-	resets *int // core.State.Resets when to was chosen, so that a Cut or Restart voids the trim; nil skips the check
+	resets *int // core.State.Resets when to was chosen, so that a Truncate or Restart voids the trim; nil skips the check
 	done   chan struct{}
 }
 

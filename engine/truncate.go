@@ -11,12 +11,12 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
-// Cut durably truncates the log by removing every batch that ends above to, as a replica must when it has diverged from
-// the new leader. It waits for appends in progress and blocks new ones; the caller must ensure that those are meant for
-// the truncated log. It returns only once a checkpoint records the new end, however long the disk stays full. It reads
-// little of the log unless the removed batches are transactional or are the only ones known of their producers. Errors:
-// ErrOffsetOutOfRange if to is below the start, ErrFailed, ErrClosed, ErrCorrupt.
-func (l *Log) Cut(to batch.Offset) error {
+// Truncate durably truncates the log by removing every batch that ends above to, as a replica must when it has diverged
+// from the new leader. It waits for appends in progress and blocks new ones; the caller must ensure that those are
+// meant for the truncated log. It returns only once a checkpoint records the new end, however long the disk stays full.
+// It reads little of the log unless the removed batches are transactional or are the only ones known of their
+// producers. Errors: ErrOffsetOutOfRange if to is below the start, ErrFailed, ErrClosed, ErrCorrupt.
+func (l *Log) Truncate(to batch.Offset) error {
 	a, err := l.locks.lockExclusive()
 	defer a.unlock()
 	if err != nil {
@@ -48,7 +48,7 @@ func (l *Log) Cut(to batch.Offset) error {
 	return c.persist()
 }
 
-// truncation is a Cut or Restart in progress. Its caller holds the log's exclusive lock.
+// truncation is a Truncate or Restart in progress. Its caller holds the log's exclusive lock.
 type truncation struct {
 	l       *Log
 	segment *logSegment // where the log will end; acquired

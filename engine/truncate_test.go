@@ -42,16 +42,16 @@ func cutLog(t *testing.T, mem *disk.Mem, shortage *atomic.Bool) (e *Engine, l *L
 	}
 	shortage.Store(true)
 	cut = make(chan error, 1)
-	go func() { cut <- l.Cut(5) }()
+	go func() { cut <- l.Truncate(5) }()
 	synctest.Wait()
 	if len(cut) > 0 {
-		t.Fatalf("Cut returned %v before its checkpoint", <-cut)
+		t.Fatalf("Truncate returned %v before its checkpoint", <-cut)
 	}
 	w.forget()
 	return e, l, w, cut
 }
 
-// forget resets a watcher, whose flushed end is stale after a Cut.
+// forget resets a watcher, whose flushed end is stale after a Truncate.
 func (w *watcher) forget() {
 	w.mu.Lock()
 	w.end = 0
@@ -60,7 +60,7 @@ func (w *watcher) forget() {
 
 // Until a checkpoint records a truncation, recovery would restore the removed batches and skip any appended after them.
 // Appends must therefore wait.
-func TestNothingIsAppendedBeforeACutIsDurable(t *testing.T) {
+func TestNoAppendBeforeTruncateIsDurable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := disk.NewMem()
 		var shortage atomic.Bool
@@ -72,7 +72,7 @@ func TestNothingIsAppendedBeforeACutIsDurable(t *testing.T) {
 		}()
 		time.Sleep(10 * e.o.retryBackoff) // simulated time
 		if len(cut)+len(appended) > 0 {
-			t.Fatal("Cut or Append went on without a checkpoint")
+			t.Fatal("Truncate or Append went on without a checkpoint")
 		}
 		shortage.Store(false)
 		if err := errors.Join(<-cut, <-appended, w.wait(8)); err != nil {
@@ -89,9 +89,9 @@ func TestNothingIsAppendedBeforeACutIsDurable(t *testing.T) {
 	})
 }
 
-// If the engine is closed while a Cut waits, the final checkpoint records the new end, and the next start removes the
-// rest.
-func TestACutThatWaitsWhenTheEngineIsClosed(t *testing.T) {
+// If the engine is closed while a Truncate waits, the final checkpoint records the new end, and the next start removes
+// the rest.
+func TestCloseWhileTruncateWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := disk.NewMem()
 		var shortage atomic.Bool
@@ -100,7 +100,7 @@ func TestACutThatWaitsWhenTheEngineIsClosed(t *testing.T) {
 		e.tasks.do(func() { <-resume }) // Close waits for this before its last checkpoint
 		go func() { closed <- e.Close() }()
 		if err := <-cut; err == nil {
-			t.Error("Cut succeeded, but the bytes are still there")
+			t.Error("Truncate succeeded, but the bytes are still there")
 		}
 		shortage.Store(false)
 		close(resume)
@@ -156,7 +156,7 @@ func TestRetiredSegmentSparesItsSuccessor(t *testing.T) {
 	fill()
 	compactNow(t, e, l)
 	w.forget()
-	if err := l.Cut(second); err != nil {
+	if err := l.Truncate(second); err != nil {
 		t.Fatal(err)
 	}
 	resize(100)
@@ -191,8 +191,8 @@ func TestRetiredSegmentSparesItsSuccessor(t *testing.T) {
 	}
 }
 
-// Compacting a large log takes minutes. A Cut interrupts it within one read.
-func TestCutInterruptsCompaction(t *testing.T) {
+// Compacting a large log takes minutes. A Truncate interrupts it within one read.
+func TestTruncateInterruptsCompaction(t *testing.T) {
 	o := smallOptions(disk.NewMem(), "/d")
 	o.CleanerBytes, o.CleanBytesPerSecond, o.TidyInterval = 1<<16, 1, time.Hour // an hour for each segment
 	e := mustOpen(t, o)
@@ -207,17 +207,17 @@ func TestCutInterruptsCompaction(t *testing.T) {
 		return l.ckpt.compacted
 	})
 	cut := make(chan error, 1)
-	go func() { cut <- l.Cut(l.EndOffset() - 1) }()
+	go func() { cut <- l.Truncate(l.EndOffset() - 1) }()
 	select {
 	case err := <-cut:
 		if err != nil {
 			t.Fatal(err)
 		}
 	case <-time.After(time.Minute): // only a failure waits for it
-		t.Fatal("Cut waits for the compaction")
+		t.Fatal("Truncate waits for the compaction")
 	}
 	if err := (maintenanceLock{l}).limiter(noLimit)(1 << 20); err != nil { // background compaction may have resumed
-		t.Errorf("after the Cut nothing can be done with the log: %v", err)
+		t.Errorf("after the Truncate nothing can be done with the log: %v", err)
 	}
 }
 
@@ -246,7 +246,7 @@ func TestCloseInterruptsCompaction(t *testing.T) {
 }
 
 // Truncating the last batches reads little of a log, whatever its length and producers. So does the next start.
-func TestCutReadsLittle(t *testing.T) {
+func TestTruncateReadsLittle(t *testing.T) {
 	for name, producer := range map[string]func(i int) batch.Batch{
 		"plain":      func(int) batch.Batch { return makeBatch(strings.Repeat("x", 1000), 1, 0) },
 		"idempotent": func(i int) batch.Batch { return idempotent(5, 0, batch.Sequence(i), 1) },
@@ -267,7 +267,7 @@ func TestCutReadsLittle(t *testing.T) {
 		awaitSealed(t, l)
 		bytes.Store(0)
 		for range 3 {
-			if err := l.Cut(l.EndOffset() - 1); err != nil {
+			if err := l.Truncate(l.EndOffset() - 1); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -288,13 +288,13 @@ func TestCutReadsLittle(t *testing.T) {
 
 // A log may start inside a batch. Truncating there removes that batch, and the next append becomes the first batch,
 // even after a crash whose replay meets the old trim.
-func TestACutBelowTheStart(t *testing.T) {
+func TestTruncateBelowStart(t *testing.T) {
 	mem := disk.NewMem()
 	e := mustOpen(t, smallOptions(mem, "/d"))
 	w := newWatcher()
 	l := mustLog(t, e, "t-0", LogOptions{Observer: w})
 	appendAll(t, l, w, makeBatch("old", 3, 0))
-	if err := errors.Join(l.Trim(2), l.Cut(2)); err != nil {
+	if err := errors.Join(l.Trim(2), l.Truncate(2)); err != nil {
 		t.Fatal(err)
 	}
 	if start, end := l.StartOffset(), l.EndOffset(); start != 0 || end != 0 {
@@ -311,7 +311,7 @@ func TestACutBelowTheStart(t *testing.T) {
 }
 
 // TestNothingBlocksWithoutACheckpoint checks two calls while checkpoints fail: a follower rejects a batch after an
-// offset gap, and a durability change does not wait for a blocked Cut.
+// offset gap, and a durability change does not wait for a blocked Truncate.
 func TestNothingBlocksWithoutACheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var shortage atomic.Bool
@@ -321,13 +321,13 @@ func TestNothingBlocksWithoutACheckpoint(t *testing.T) {
 		appendAll(t, l, w, makeBatch("a", 1, 0), makeBatch("b", 1, 0))
 		shortage.Store(true)
 		gap := func() error { return ReplicaOf(l).Receive(at(5, makeBatch("r", 1, 0)), nil) }
-		if err := gap(); !errors.Is(err, ErrScarce) {
+		if err := gap(); !errors.Is(err, ErrResourceExhausted) {
 			t.Errorf("batch after an offset gap: %v", err)
 		}
 		cut := make(chan error, 1)
-		go func() { cut <- l.Cut(1) }()
+		go func() { cut <- l.Truncate(1) }()
 		synctest.Wait()
-		if err := l.SetOptions(LogOptions{Durability: PageCache}); !errors.Is(err, ErrScarce) {
+		if err := l.SetOptions(LogOptions{Durability: PageCache}); !errors.Is(err, ErrResourceExhausted) {
 			t.Errorf("another durability: %v", err)
 		}
 		shortage.Store(false)

@@ -15,13 +15,13 @@ import (
 // Verify checks every byte of every segment of the open logs, quarantines corrupt ranges, and returns all known ones.
 // If limit is not nil, Verify calls it before each read; it may block, and its error ends the verification and is
 // returned.
-func (e *Engine) Verify(limit func(n int) error) ([]Damage, error) {
-	var all []Damage
+func (e *Engine) Verify(limit func(n int) error) ([]Corruption, error) {
+	var all []Corruption
 	for _, l := range e.catalog.open() {
 		if err := (verifier{l, limit}).segments(0, func(batch.Offset) {}); err != nil {
 			return all, err
 		}
-		all = append(all, l.Damage()...)
+		all = append(all, l.Corruptions()...)
 	}
 	return all, nil
 }
@@ -123,7 +123,7 @@ func (v verifier) sealed(p *logSegment) (done bool, err error) {
 			l.e.o.Logger.Warn("segment side file is corrupt; it will be rebuilt at the next start", "log", l.name, "path", d.Path, "err", d.Err)
 			continue
 		}
-		p.quarantine(Damage{l.name, d.First, d.Next, fmt.Errorf("%w: %s, bytes [%d, %d): %w", ErrCorrupt, d.Path, d.Lo, d.Hi, d.Err), d.Lo})
+		p.quarantine(Corruption{l.name, d.First, d.Next, fmt.Errorf("%w: %s, bytes [%d, %d): %w", ErrCorrupt, d.Path, d.Lo, d.Hi, d.Err), d.Lo})
 	}
 	if err == nil && sideFile && l.segments.has(p) {
 		err = l.e.vol.ClassifyOpen(l.dir.Unseal(p.seg.Base))
@@ -154,7 +154,7 @@ func (v verifier) batches(p *logSegment) error {
 		err := sums.Check(pos, pos+step)
 		pos += step
 		if d := (*segment.Corruption)(nil); errors.As(err, &d) {
-			p.quarantine(p.damageOf(d))
+			p.quarantine(p.corruptionOf(d))
 			pos, err = d.Resume, nil
 		}
 		if err != nil {

@@ -16,7 +16,8 @@ import (
 	"github.com/streambus/streambus/engine/internal/watermark"
 )
 
-// HighWatermark is the last value given to Committed. Before the first call it is the lower bound that was checkpointed.
+// HighWatermark is the last value given to SetHighWatermark. Before the first call it is the lower bound that was
+// checkpointed.
 func (r Replica) HighWatermark() batch.Offset { return batch.Offset(r.l.replica.high.Load()) }
 
 // watermarks checkpoints the high watermarks of replicated logs, periodically and at Close.
@@ -73,7 +74,7 @@ func (w *watermarks) run() {
 	}
 }
 
-// write replaces the file if a high watermark has moved. Errors: ErrFull, ErrScarce, ErrFailed.
+// write replaces the file if a high watermark has moved. Errors: ErrFull, ErrResourceExhausted, ErrFailed.
 func (w *watermarks) write() error {
 	entries := w.collect()
 	if err := w.e.Err(); err != nil || slices.Equal(entries, w.written) {

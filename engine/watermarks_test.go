@@ -19,7 +19,7 @@ func committedLog(t *testing.T, e *Engine) *Log {
 	for at := batch.Offset(0); at < 6; at += 2 {
 		must(t, received(at)(e, l))
 	}
-	ReplicaOf(l).Committed(4)
+	ReplicaOf(l).SetHighWatermark(4)
 	return l
 }
 
@@ -70,7 +70,7 @@ func TestHighWatermarkCheckpointCrash(t *testing.T) {
 		e := mustOpen(t, o)
 		l := committedLog(t, e)
 		must(t, e.watermarks.write())
-		ReplicaOf(l).Committed(6)
+		ReplicaOf(l).SetHighWatermark(6)
 		cut.left.Store(n)
 		done = e.watermarks.write() == nil
 		cut.off.Store(true)

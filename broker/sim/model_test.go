@@ -101,7 +101,7 @@ func (w *twin) step() error {
 		to := upTo(w.model.start, w.model.end)
 		w.said = fmt.Sprintf("cut to %d", to)
 		w.model.cut(to)
-		return w.log.Cut(to)
+		return w.log.Truncate(to)
 	case x < 78:
 		if err := w.flushed(); err != nil {
 			return err
@@ -109,7 +109,7 @@ func (w *twin) step() error {
 		to := upTo(w.model.start, w.model.end)
 		w.said = fmt.Sprintf("trim to %d", to)
 		w.model.trim(to)
-		replica.Committed(w.model.end)
+		replica.SetHighWatermark(w.model.end)
 		return w.log.Trim(to)
 	case x < 82:
 		at := upTo(0, w.model.end+10)

@@ -180,7 +180,7 @@ func build(t testing.TB, fs disk.FS, dir string) *store {
 		must(t, l.append(120))
 	}
 	must(t, s.logs["trimmed-0"].Trim(200))
-	must(t, s.logs["cut-0"].Cut(151))
+	must(t, s.logs["cut-0"].Truncate(151))
 	must(t, s.logs["cut-0"].append(10))
 	must(t, s.logs["orders-0"].append(20))
 	must(t, s.Drop("gone-0"))

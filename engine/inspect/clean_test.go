@@ -186,7 +186,7 @@ func history(mem *disk.Mem, rng *rand.Rand) (after []*disk.Mem, done func() erro
 		case k < 7:
 			err = l.Trim(min(somewhere, l.FlushedEnd()))
 		case k < 9:
-			err = l.Cut(somewhere)
+			err = l.Truncate(somewhere)
 		default:
 			delete(s.logs, name)
 			err = s.Drop(name)

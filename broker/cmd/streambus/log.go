@@ -312,7 +312,7 @@ func repairDataDir(c *cobra.Command, dir string, f format, dry bool, giveUp []st
 		return explainFile(err)
 	}
 	defer func() { _ = lock.Close() }() // the lock file holds no data
-	repaired, err := engine.Mend(disk.OS{}, dir, dry)
+	repaired, err := engine.RepairLogDirs(disk.OS{}, dir, dry)
 	if err != nil {
 		return explainFile(err)
 	}
@@ -341,7 +341,7 @@ func repairDataDir(c *cobra.Command, dir string, f format, dry bool, giveUp []st
 // rebuildCheckpoint rebuilds the checkpoint if it is missing or corrupt.
 func rebuildCheckpoint(dir string, dry bool) ([]repair.Step, error) {
 	name := filepath.Join(dir, "checkpoint")
-	whole, why := engine.CheckpointWhole(disk.OS{}, dir)
+	whole, why := engine.CheckpointIntact(disk.OS{}, dir)
 	if whole {
 		return nil, nil
 	}
@@ -355,7 +355,7 @@ func rebuildCheckpoint(dir string, dry bool) ([]repair.Step, error) {
 		return nil, explainFile(err)
 	}
 	defer func() { _ = lock.Close() }() // the lock file holds no data
-	if err := engine.RenewCheckpoint(disk.OS{}, dir); err != nil {
+	if err := engine.RebuildCheckpoint(disk.OS{}, dir); err != nil {
 		return nil, fmt.Errorf("rebuild %s: %w", name, err)
 	}
 	return []repair.Step{{File: name, To: "checkpoint", Why: "rebuilt from the logs: " + why.Error()}}, nil
@@ -395,7 +395,7 @@ func resetLostLogs(ctx context.Context, dir string, names []string) (steps []rep
 		return nil, err
 	}
 	for _, name := range names {
-		if err = e.GiveUp(name); err != nil {
+		if err = e.ResetLostLog(name); err != nil {
 			break
 		}
 		steps = append(steps, repair.Step{File: filepath.Join(dir, name), To: name, Why: "recreated empty; its records are lost"})

@@ -426,7 +426,7 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	case b.Transactional() && in.err != nil:
 		return in.err
 	}
-	if reason := r.session.refused.predecessorError(t, part.PartitionIndex, b); reason != nil && !engine.ReplicaOf(to.Log()).Numbered(b.ProducerID()) {
+	if reason := r.session.refused.predecessorError(t, part.PartitionIndex, b); reason != nil && !engine.ReplicaOf(to.Log()).HasSequence(b.ProducerID()) {
 		return reason
 	}
 	sent := b

@@ -34,7 +34,7 @@ var codes = []struct {
 	{errNoEligible, wire.CodeEligibleLeadersNotAvailable},
 	{engine.ErrFailed, wire.CodeKafkaStorageError},
 	{engine.ErrFull, wire.CodeKafkaStorageError},
-	{engine.ErrScarce, wire.CodeKafkaStorageError},
+	{engine.ErrResourceExhausted, wire.CodeKafkaStorageError},
 	{engine.ErrCorrupt, wire.CodeKafkaStorageError},
 	{topics.ErrOffline, wire.CodeKafkaStorageError},
 	{topics.ErrDirConflict, wire.CodeKafkaStorageError}, // retriable: the topic opens once the directory is removed

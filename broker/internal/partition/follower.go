@@ -26,14 +26,14 @@ func (f Follower) checkEpoch(epoch batch.Epoch) error {
 // InitialSync reports whether this replica started empty and has not joined the ISR since, and whether it started under
 // the current leader.
 func (f Follower) InitialSync() (syncing, sameLeader bool) {
-	return engine.ReplicaOf(f.log).Half(f.Epoch())
+	return engine.ReplicaOf(f.log).InitialSync(f.Epoch())
 }
 
 // Blank reports whether this replica is empty and must call BeginInitialSync before it appends; otherwise Receive calls
 // it. A replica in the ISR is never blank, because it lacks nothing.
 func (f Follower) Blank() bool {
 	r := f.Role()
-	return !r.inSync(r.Self) && engine.ReplicaOf(f.log).Begins(r.Epoch)
+	return !r.inSync(r.Self) && engine.ReplicaOf(f.log).NeedsInitialSync(r.Epoch)
 }
 
 // BeginInitialSync persists the leader epoch in which this replica starts its initial sync. It waits for a checkpoint.
@@ -42,7 +42,7 @@ func (f Follower) BeginInitialSync(epoch batch.Epoch) error {
 	if err := f.checkEpoch(epoch); err != nil {
 		return err
 	}
-	return engine.ReplicaOf(f.log).Begin(epoch)
+	return engine.ReplicaOf(f.log).BeginInitialSync(epoch)
 }
 
 // StartsWithin reports whether this log is empty and starts, like the leader's, inside the first of the batches.
@@ -145,7 +145,7 @@ func (f Follower) Truncate(epoch batch.Epoch, d Diverged) error {
 	if err := f.checkEpoch(epoch); err != nil {
 		return err
 	}
-	if err := f.log.Cut(d.TruncationOffset(f.log)); err != nil {
+	if err := f.log.Truncate(d.TruncationOffset(f.log)); err != nil {
 		return err
 	}
 	f.step(Truncated{f.log.EndOffset()}, nil)

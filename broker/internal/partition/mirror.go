@@ -24,7 +24,7 @@ func (l Leader) AppendMirrored(batches []byte, w Waiter) error {
 	case len(r.ISR) < r.effectiveMinISR():
 		return fmt.Errorf("%w: ISR size %d, min.insync.replicas %d", ErrNotEnoughReplicas, len(r.ISR), r.effectiveMinISR())
 	}
-	log, end := engine.ReplicaOf(l.log).By(r.Epoch), l.log.EndOffset()
+	log, end := engine.ReplicaOf(l.log).ForEpoch(r.Epoch), l.log.EndOffset()
 	for len(batches) > 0 {
 		b, err := batch.First(batches)
 		if err != nil {

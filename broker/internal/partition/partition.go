@@ -87,10 +87,10 @@ func (p *Partition) SetRole(r Role) {
 	high := engine.ReplicaOf(p.log).HighWatermark()
 	p.step(RoleChanged{Role: r, End: p.log.EndOffset(), Flushed: p.log.FlushedEnd(), High: high, Now: time.Now()}, nil)
 	now := p.Role()
-	engine.ReplicaOf(p.log).Leads(now.Leads())
-	engine.ReplicaOf(p.log).Whole(now.fullISR())
+	engine.ReplicaOf(p.log).SetLeader(now.Leads())
+	engine.ReplicaOf(p.log).SetFullISR(now.fullISR())
 	if now.inSync(now.Self) {
-		engine.ReplicaOf(p.log).Complete()
+		engine.ReplicaOf(p.log).CompleteInitialSync()
 	}
 	if now.LeaderChanged(old) {
 		p.gate.resume(pause)
@@ -104,7 +104,7 @@ func (p *Partition) step(e Event, err error) {
 	n := p.waiters.collect(fx)
 	p.high.Store(int64(p.core.high)) // a truncation may lower it
 	if fx.Committed != batch.NoOffset && p.peers != nil {
-		engine.ReplicaOf(p.log).Committed(fx.Committed)
+		engine.ReplicaOf(p.log).SetHighWatermark(fx.Committed)
 	}
 	switch e.(type) {
 	case RoleChanged, Deposed:

@@ -415,7 +415,7 @@ const fullBackoff = 5 * time.Second
 // backOff delays a replica after an error. Callers hold mu.
 func (f *fetcher) backOff(r *replica, err error) {
 	backoff := f.manager.o.Backoff
-	exhausted := errors.Is(err, engine.ErrFull) || errors.Is(err, engine.ErrScarce)
+	exhausted := errors.Is(err, engine.ErrFull) || errors.Is(err, engine.ErrResourceExhausted)
 	if exhausted && r.full && !f.inSync(r) {
 		backoff = max(backoff, fullBackoff)
 	}

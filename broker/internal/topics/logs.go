@@ -33,7 +33,7 @@ func reportOrphans(e *engine.Engine, i *meta.Image, log *slog.Logger) {
 // ErrDirConflict.
 func checkLogsFree(e *engine.Engine, topic string, lo, hi int) error {
 	for i := lo; i < hi; i++ {
-		if err := e.Vacant(logName(topic, i)); err != nil {
+		if err := e.CheckNameAvailable(logName(topic, i)); err != nil {
 			return fmt.Errorf("%w: %w", ErrDirConflict, err)
 		}
 	}

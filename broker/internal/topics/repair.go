@@ -32,7 +32,7 @@ func (r *reconciler) runRepair() {
 		case <-r.ctx.Done():
 			return
 		}
-		if r.catalog.Offline() > 0 || r.engine.Damaged() > 0 {
+		if r.catalog.Offline() > 0 || r.engine.CorruptRanges() > 0 {
 			stuck = r.reportUnhealthy(stuck)
 		}
 	}
@@ -91,7 +91,7 @@ func (r *reconciler) unhealthy() (corrupt, offline []control.Term, stuck map[con
 
 // hasCorruptRecords ignores corrupt index files, which the engine rebuilds locally.
 func hasCorruptRecords(p *partition.Partition) bool {
-	return slices.ContainsFunc(p.Log().Damage(), func(d engine.Damage) bool { return d.First != batch.NoOffset })
+	return slices.ContainsFunc(p.Log().Corruptions(), func(d engine.Corruption) bool { return d.First != batch.NoOffset })
 }
 
 // electable reports whether this broker is in the ISR or among the eligible leader replicas.

@@ -5,11 +5,11 @@ import "errors"
 
 // All other errors wrap the I/O error of the failed operation.
 var (
-	ErrFailed  = errors.New("disk has failed")
-	ErrFull    = errors.New("disk is full")
-	ErrScarce  = errors.New("out of file descriptors or memory")
-	ErrClosed  = errors.New("log is closed")
-	ErrCorrupt = errors.New("corrupt data")
+	ErrFailed            = errors.New("disk has failed")
+	ErrFull              = errors.New("disk is full")
+	ErrResourceExhausted = errors.New("out of file descriptors or memory")
+	ErrClosed            = errors.New("log is closed")
+	ErrCorrupt           = errors.New("corrupt data")
 
 	ErrOutOfOrderSequence  = errors.New("producer sequence is out of order")
 	ErrFencedProducer      = errors.New("producer epoch is fenced")
@@ -22,4 +22,6 @@ var (
 )
 
 // Transient reports whether err is resource exhaustion, which may pass, rather than a disk failure.
-func Transient(err error) bool { return errors.Is(err, ErrFull) || errors.Is(err, ErrScarce) }
+func Transient(err error) bool {
+	return errors.Is(err, ErrFull) || errors.Is(err, ErrResourceExhausted)
+}

@@ -14,7 +14,7 @@ import (
 
 // Shortage is a temporary exhaustion of disk space, file descriptors or memory. The engine keeps running.
 type Shortage struct {
-	Err   error // wraps ErrFull or ErrScarce, and describes the last operation that failed
+	Err   error // wraps ErrFull or ErrResourceExhausted, and describes the last operation that failed
 	Since time.Time
 }
 
@@ -41,7 +41,7 @@ var shortageKinds = [...]struct {
 	begin, over string
 }{
 	{fault.ErrFull, "disk is full; operations that need space are rejected or delayed, others continue", "disk space is available again"},
-	{fault.ErrScarce, "out of file descriptors or memory; operations that need them are rejected or delayed, others continue", "file descriptors and memory are available again"},
+	{fault.ErrResourceExhausted, "out of file descriptors or memory; operations that need them are rejected or delayed, others continue", "file descriptors and memory are available again"},
 }
 
 // persists probes whether the resource is still exhausted.
@@ -142,7 +142,7 @@ func (v *Volume) endShortages(now time.Duration) {
 	}
 }
 
-// asShortage returns an ErrFull or ErrScarce if err is resource exhaustion, and nil otherwise.
+// asShortage returns an ErrFull or ErrResourceExhausted if err is resource exhaustion, and nil otherwise.
 func (v *Volume) asShortage(err error) error {
 	switch {
 	case fault.Transient(err): // already classified
@@ -151,7 +151,7 @@ func (v *Volume) asShortage(err error) error {
 		v.shortages.needed.Store(MinAllocation)
 		return v.recordShortage(fault.ErrFull, "%w", err)
 	case disk.IsResourceExhausted(err):
-		return v.recordShortage(fault.ErrScarce, "%w; raise the limit of open files (ulimit -n, LimitNOFILE=), or close connections", err)
+		return v.recordShortage(fault.ErrResourceExhausted, "%w; raise the limit of open files (ulimit -n, LimitNOFILE=), or close connections", err)
 	}
 	return nil
 }

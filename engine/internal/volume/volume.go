@@ -120,7 +120,7 @@ func (v *Volume) closeIfAborted(shortage error) {
 }
 
 // Classify handles an error from creating, opening, mapping or extending a file. Resource exhaustion becomes ErrFull or
-// ErrScarce, and any other error fails the disk.
+// ErrResourceExhausted, and any other error fails the disk.
 func (v *Volume) Classify(err error) error {
 	switch {
 	case err == nil, errors.Is(err, fault.ErrFailed), errors.Is(err, fault.ErrClosed):

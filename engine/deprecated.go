@@ -1,0 +1,130 @@
+package engine
+
+import (
+	"time"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+)
+
+// ErrScarce is the former name of ErrResourceExhausted.
+//
+// Deprecated: use ErrResourceExhausted.
+var ErrScarce = ErrResourceExhausted
+
+// Damage is the former name of Corruption.
+//
+// Deprecated: use Corruption.
+type Damage = Corruption
+
+// Lack is the former name of Shortage.
+//
+// Deprecated: use Shortage.
+type Lack = Shortage
+
+// Mended is the former name of RepairStep.
+//
+// Deprecated: use RepairStep.
+type Mended = RepairStep
+
+// Mend is the former name of RepairLogDirs.
+//
+// Deprecated: use RepairLogDirs.
+func Mend(fsys disk.FS, dir string, dry bool) ([]RepairStep, error) {
+	return RepairLogDirs(fsys, dir, dry)
+}
+
+// CheckpointWhole is the former name of CheckpointIntact.
+//
+// Deprecated: use CheckpointIntact.
+func CheckpointWhole(fsys disk.FS, dir string) (bool, error) { return CheckpointIntact(fsys, dir) }
+
+// RenewCheckpoint is the former name of RebuildCheckpoint.
+//
+// Deprecated: use RebuildCheckpoint.
+func RenewCheckpoint(fsys disk.FS, dir string) error { return RebuildCheckpoint(fsys, dir) }
+
+// Damaged is the former name of CorruptRanges.
+//
+// Deprecated: use CorruptRanges.
+func (e *Engine) Damaged() int { return e.CorruptRanges() }
+
+// Lacks is the former name of Shortages.
+//
+// Deprecated: use Shortages.
+func (e *Engine) Lacks() []Shortage { return e.Shortages() }
+
+// Hurry is the former name of AbortWaits.
+//
+// Deprecated: use AbortWaits.
+func (e *Engine) Hurry() { e.AbortWaits() }
+
+// Vacant is the former name of CheckNameAvailable.
+//
+// Deprecated: use CheckNameAvailable.
+func (e *Engine) Vacant(name string) error { return e.CheckNameAvailable(name) }
+
+// GiveUp is the former name of ResetLostLog.
+//
+// Deprecated: use ResetLostLog.
+func (e *Engine) GiveUp(name string) error { return e.ResetLostLog(name) }
+
+// RememberProducers is the former name of SetProducerExpiration.
+//
+// Deprecated: use SetProducerExpiration.
+func (e *Engine) RememberProducers(d time.Duration) { e.SetProducerExpiration(d) }
+
+// Damage is the former name of Corruptions.
+//
+// Deprecated: use Corruptions.
+func (l *Log) Damage() []Corruption { return l.Corruptions() }
+
+// Cut is the former name of Truncate.
+//
+// Deprecated: use Truncate.
+func (l *Log) Cut(to batch.Offset) error { return l.Truncate(to) }
+
+// Begins is the former name of NeedsInitialSync.
+//
+// Deprecated: use NeedsInitialSync.
+func (r Replica) Begins(epoch batch.Epoch) bool { return r.NeedsInitialSync(epoch) }
+
+// Begin is the former name of BeginInitialSync.
+//
+// Deprecated: use BeginInitialSync.
+func (r Replica) Begin(epoch batch.Epoch) error { return r.BeginInitialSync(epoch) }
+
+// Half is the former name of InitialSync.
+//
+// Deprecated: use InitialSync.
+func (r Replica) Half(epoch batch.Epoch) (syncing, sameEpoch bool) { return r.InitialSync(epoch) }
+
+// Complete is the former name of CompleteInitialSync.
+//
+// Deprecated: use CompleteInitialSync.
+func (r Replica) Complete() { r.CompleteInitialSync() }
+
+// Whole is the former name of SetFullISR.
+//
+// Deprecated: use SetFullISR.
+func (r Replica) Whole(on bool) { r.SetFullISR(on) }
+
+// Leads is the former name of SetLeader.
+//
+// Deprecated: use SetLeader.
+func (r Replica) Leads(on bool) { r.SetLeader(on) }
+
+// Committed is the former name of SetHighWatermark.
+//
+// Deprecated: use SetHighWatermark.
+func (r Replica) Committed(high batch.Offset) { r.SetHighWatermark(high) }
+
+// Numbered is the former name of HasSequence.
+//
+// Deprecated: use HasSequence.
+func (r Replica) Numbered(id batch.ProducerID) bool { return r.HasSequence(id) }
+
+// By is the former name of ForEpoch.
+//
+// Deprecated: use ForEpoch.
+func (r Replica) By(epoch batch.Epoch) Replica { return r.ForEpoch(epoch) }
