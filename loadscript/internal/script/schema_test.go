@@ -112,6 +112,8 @@ func TestEncodedRecords(t *testing.T) {
 		{`value = gen.avro("decimal.avsc", gen.pick(['"12"']), avro_json = True), key = gen.avro("time.avsc", gen.now())`, `["\x00" "\x02" "\x04"]`, `["\x0412" "\x0412" "\x0412"]`},
 		{`value = gen.avro("cart.avsc", gen.json([{"of": {"id": gen.seq()}}]), references = ["line.avsc", "id.avsc"]), key = gen.avro("string.avsc", gen.template("k{{seq}}"))`,
 			`["\x04k0" "\x04k1" "\x04k2"]`, `["\x02\x00\x00" "\x02\x02\x00" "\x02\x04\x00"]`},
+		{`value = gen.avro("cart.avsc", gen.json([]), references = ["id.avsc", "line.avsc"]), key = gen.json({"a": [], "b": {}})`,
+			`["{\"a\":[],\"b\":{}}" "{\"a\":[],\"b\":{}}" "{\"a\":[],\"b\":{}}"]`, `["\x00" "\x00" "\x00"]`},
 		// A message with default values only is empty, which is not a tombstone.
 		{`value = gen.protobuf("shop.desc", gen.custom(lambda i: [{"id": 0}, None, {"id": 3}][i], pool = 3), message = "shop.Order")`, `["null" "null" "null"]`, `["" "null" "\b\x03"]`},
 		{`value = gen.protobuf("shop.desc", gen.custom(lambda i: {"id": i + 1}), message = "shop.Order"), key = keys.field("id")`, `["1" "2" "3"]`, `["\b\x01" "\b\x02" "\b\x03"]`},

@@ -118,6 +118,9 @@ func (t *tree) value(v starlark.Value, depth int) plan.Value {
 		return out
 	case *starlark.List:
 		out := plan.Value{Kind: "json", List: []plan.Value{}}
+		if v.Len() == 0 { // a json value without fields or elements is an object
+			out.Kind, out.Text = "const", "[]"
+		}
 		for i := range v.Len() {
 			out.List = append(out.List, t.value(v.Index(i), depth+1))
 		}
