@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/binary"
@@ -130,8 +131,14 @@ func TestRunWithRegistry(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
 	for seen := map[int64]bool{}; len(seen) < 60; {
-		for r := range client.PollFetches(t.Context()).RecordsAll() {
+		fetches := client.PollFetches(ctx)
+		if ctx.Err() != nil {
+			t.Fatalf("only %d of 60 records", len(seen))
+		}
+		for r := range fetches.RecordsAll() {
 			body, framed := bytes.CutPrefix(r.Value, []byte{0, 0, 0, 0, 7})
 			id, n := binary.Varint(body)
 			at, _ := binary.Varint(body[n:])

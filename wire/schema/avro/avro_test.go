@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func parse(t testing.TB, text string, references ...*Schema) *Schema {
@@ -150,12 +152,14 @@ func TestBudget(t *testing.T) {
 }
 
 func TestAppendDoesNotAllocate(t *testing.T) {
+	if testenv.Race {
+		t.Skip("the race detector adds allocations")
+	}
 	e := parse(t, `{"type": "record", "name": "R", "fields": [{"name": "id", "type": {"type": "fixed", "name": "U", "size": 16, "logicalType": "uuid"}},
 		{"name": "at", "type": {"type": "long", "logicalType": "timestamp-millis"}}, {"name": "sum", "type": `+decimalType+`},
 		{"name": "u", "type": ["null", "long", "string"]}, {"name": "order", "type": `+orderType+`}]}`).NewEncoder(Plain)
 	document := []byte(`{"id": "0b2f4c6e-8a9b-4cde-b012-3456789abcff", "at": "2026-03-04T06:00:00.000001Z", "sum": 12.34, "u": "x", "order": {"id": 1}}`)
 	buf := make([]byte, 0, 100)
-	// AllocsPerRun rounds down, which hides the scanners that encoding/json's pool drops under the race detector.
 	if n := testing.AllocsPerRun(1000, func() {
 		if _, err := e.Append(buf, document); err != nil {
 			t.Fatal(err)
