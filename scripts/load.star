@@ -9,10 +9,14 @@ duration = param("duration", "30s", help = "length of the run")
 size = param("size", "1KiB", help = "size of each value")
 partitions = param("partitions", 0, help = "partitions of a newly created topic; 0: the broker's default")
 producers = param("producers", 1, help = "number of producers")
+acks = param("acks", "all", help = "acknowledgements required: all, 1 or 0; with all, the producers are idempotent")
+compression = param("compression", "none", help = "none, gzip, snappy, lz4 or zstd")
+linger = param("linger", "0s", help = "how long a producer waits to fill a batch")
+batch = param("batch", "1MiB", help = "maximum batch size")
 group = param("group", "", help = "also consume the topic with this group")
 
 events = topic(name, partitions = partitions) if partitions else topic(name)
-flows = [produce(events, producers = producers, value = gen.bytes(size))]
+flows = [produce(events, producers = producers, value = gen.bytes(size), acks = acks, compression = compression, linger = linger, batch = batch)]
 if group:
     flows.append(consume(events, group = group))
 

@@ -5,9 +5,11 @@ Producers are idempotent and use acks=all, so no record may be lost, duplicated 
 Takes 5 minutes by default, with ten times the load for half a minute, plus the drain; --duration 1m shortens it.
 """
 
+load("//lib/rates.star", "scaled")
+
 duration = param("duration", dur("5m"), help = "length of the whole run")
 rate = param("rate", "1k/s", help = "baseline rate: records per second, all producers together")
-spike_rate = param("spike_rate", "10k/s", help = "rate during the spike")
+spike_rate = param("spike_rate", scaled(rate, 10), help = "rate during the spike; ten times --rate unless set")
 spike_duration = param("spike_duration", dur("30s"), help = "length of the spike, without its two ramps of 2s")
 producers = param("producers", 4, help = "number of producers")
 consumers = param("consumers", 4, help = "members of the consumer group")

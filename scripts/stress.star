@@ -5,11 +5,11 @@ stage "after", at a tenth of the rate, has its own thresholds.
 Takes 11 minutes by default, plus the drain; --duration 1m holds the peak for one minute.
 """
 
-load("//lib/rates.star", "at_least")
+load("//lib/rates.star", "at_least", "scaled")
 
 duration = param("duration", dur("10m"), help = "length of the peak; the ramp before it and the baseline after it add a tenth")
 rate = param("rate", "50k/s", help = "records per second at the peak, all producers together")
-usual = param("usual", "5k/s", help = "records per second after the peak")
+usual = param("usual", scaled(rate, 0.1), help = "records per second after the peak; a tenth of --rate unless set")
 producers = param("producers", 20, help = "number of producers")
 consumers = param("consumers", 20, help = "members of the consumer group")
 partitions = param("partitions", 24, help = "partitions of the topic")

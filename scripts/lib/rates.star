@@ -25,3 +25,12 @@ def at_least(rate, share = 0.99):
     """
     r = per_second(rate)
     return ["produce.rate > %d/s" % int(r * share)] if r and r * share >= 1 else []
+
+def scaled(rate, factor):
+    """The rate times factor, in the same unit: scaled("50MiB/s", 0.1) is "5MiB/s". An invalid rate is unchanged."""
+    text = str(rate).strip()
+    unit = text.lstrip("0123456789._")
+    number = text[:len(text) - len(unit)].replace("_", "")
+    if not number.replace(".", "", 1).isdigit():
+        return rate
+    return ("%f" % (float(number) * factor)).rstrip("0").rstrip(".") + unit

@@ -17,12 +17,14 @@ import (
 	"github.com/streambus/streambus/wire/bearer"
 )
 
-// securityFlags configure TLS and SASL authentication. They have the same names as in streambus.
+// securityFlags configure TLS and SASL authentication. Except for the PKCS#12 stores, they have the
+// same names as in streambus.
 type securityFlags struct {
 	tls                           bool
 	ca, cert, key, serverName     string
 	mechanism, user, passwordFile string
 	tokenFile                     string
+	keystore, truststore          storeFlags
 }
 
 func (f *securityFlags) add(flags *pflag.FlagSet) {
@@ -30,6 +32,8 @@ func (f *securityFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.ca, "tls-ca", "", "PEM `file` of CA certificates to trust (implies --tls; default: the system's)")
 	flags.StringVar(&f.cert, "tls-cert", "", "PEM `file` with the client certificate, for mutual TLS (implies --tls)")
 	flags.StringVar(&f.key, "tls-key", "", "PEM `file` with the client's private key")
+	f.keystore.add(flags, "tls-keystore", "the client's private key and certificate, for mutual TLS")
+	f.truststore.add(flags, "tls-truststore", "the CA certificates to trust")
 	flags.StringVar(&f.serverName, "tls-server-name", "", "`name` to verify in the brokers' certificates, if it differs from their address")
 	flags.StringVar(&f.mechanism, "sasl-mechanism", "", "SASL `mechanism`: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 (the default) or OAUTHBEARER")
 	flags.StringVar(&f.user, "sasl-user", "", "SASL user `name`")
@@ -75,7 +79,7 @@ func (f *securityFlags) security(brokers []string) (s kclient.Security, err erro
 	if len(brokers) == 0 {
 		return s, usagef("--tls and --sasl flags require --brokers: the embedded broker uses neither")
 	}
-	if f.tls || f.ca != "" || f.cert != "" || f.key != "" || f.serverName != "" {
+	if f.tls || f.ca != "" || f.cert != "" || f.key != "" || f.serverName != "" || f.keystore != (storeFlags{}) || f.truststore != (storeFlags{}) {
 		if s.TLS, err = f.config(); err != nil {
 			return s, err
 		}
@@ -141,5 +145,5 @@ func (f *securityFlags) config() (*tls.Config, error) {
 		}
 		c.Certificates = []tls.Certificate{pair}
 	}
-	return c, nil
+	return c, f.addStores(c)
 }

@@ -135,11 +135,11 @@ func (m *member) clientOpts() []kgo.Opt {
 		isolation = kgo.ReadCommitted()
 	}
 	opts := append(f.run.links.clientOpts(fmt.Sprintf("consume-%d", m.number), "consume", f.plan.Topic.Name, f.plan.Group),
-		kgo.FetchMaxWait(500*time.Millisecond), // Kafka's default; franz-go's is 5 s
-		kgo.KeepRetryableFetchErrors(),         // some need handling: see noteError
+		kgo.KeepRetryableFetchErrors(), // some need handling: see noteError
 		kgo.FetchIsolationLevel(isolation),
 		kgo.KeepControlRecords(), // markers occupy offsets, so every transaction would otherwise leave a gap
 	)
+	opts = append(append(opts, fetchOpts(f.plan.Fetch)...), clientID(f.plan.ClientID)...)
 	if f.plan.Group == "" {
 		partitions := map[int32]kgo.Offset{}
 		for p := range f.topic.partitions {

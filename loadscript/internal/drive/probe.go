@@ -102,6 +102,7 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 		if err != nil {
 			return err
 		}
+		pinned := sh.flow.Pinned && len(p.consumers.of(sh.topic)) == 0 // a consumer needs a probe in every partition
 		for _, p := range sh.clients {
 			n := sh.topic.partitions
 			all := !done[sh.topic] || len(sh.run.plan.Produce)*max(sh.flow.Producers, 1)*int(n) <= maxWarmProbes
@@ -115,7 +116,7 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 				}
 			}
 			for part := range n {
-				if !all && part != int32(p.id)%n {
+				if pinned && int(part) != sh.flow.Partition || !pinned && !all && part != int32(p.id)%n {
 					continue
 				}
 				wg.Add(1)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
@@ -85,6 +86,9 @@ func (s *scenario) openProducers() error {
 	for f := range s.plan.Produce {
 		flow := &s.plan.Produce[f]
 		state := s.topics[flow.Topic.Name]
+		if flow.Pinned && flow.Partition >= int(state.partitions) {
+			return fmt.Errorf("partition = %d, but topic %s has %s, numbered from 0", flow.Partition, flow.Topic.Name, text.Plural(int(state.partitions), "partition"))
+		}
 		n := max(s.opts.Segment.Count(flow.Producers), 1)
 		shards := shardCount(n)
 		first, of := 0, 1 // position among the flows that share the schedule
@@ -163,6 +167,7 @@ func (sh *shard) clientOpts(n int) []kgo.Opt {
 		kgo.RecordDeliveryTimeout(30*time.Second+flow.Linger),
 		kgo.UnknownTopicRetries(-1), // like Kafka's producer, wait for a deleted topic until the delivery timeout
 	)
+	opts = append(opts, clientID(flow.ClientID)...)
 	if flow.BatchBytes > 0 {
 		opts = append(opts, kgo.ProducerBatchMaxBytes(int32(flow.BatchBytes)))
 	}
@@ -303,6 +308,9 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 		if p.stickyBytes += len(value); p.stickyBytes >= max(sh.flow.BatchBytes, 16<<10) {
 			p.next(sh.topic.partitions)
 		}
+	}
+	if sh.flow.Pinned {
+		partition = int32(sh.flow.Partition)
 	}
 	rec.headers = rec.headers[:0]
 	for i, end := range rec.ends {

@@ -31,7 +31,7 @@ func Describe(c *workload.Schedule, topics []Topic) report.Scenario {
 		if t := f.Transaction; t != nil {
 			line += fmt.Sprintf(", transactions of %s, %s of them aborted", text.Plural(t.Records, "record"), plan.FormatPercent(t.Abort))
 		}
-		r.Flows = append(r.Flows, line)
+		r.Flows = append(r.Flows, line+f.ClientSettings())
 	}
 	for _, f := range c.Plan.Consume {
 		if f.Process != nil {
@@ -60,7 +60,7 @@ func Describe(c *workload.Schedule, topics []Topic) report.Scenario {
 		if f.Protocol == "consumer" {
 			line += ", protocol KIP-848"
 		}
-		r.Flows = append(r.Flows, line)
+		r.Flows = append(r.Flows, line+f.ClientSettings())
 	}
 	var at time.Duration
 	for _, st := range c.Plan.Stages {

@@ -65,6 +65,7 @@ func sameTopic(a, b Topic) bool {
 
 func (c *flowChecker) produce(p *Produce) {
 	c.topic(p.Topic)
+	c.producerSettings(p)
 	if p.Producers < 1 || p.Producers > MaxClients {
 		c.add(p.Pos, "producers", fmt.Sprintf("%d producers: must be between 1 and %d", p.Producers, MaxClients), "producers = 4")
 	}
@@ -155,6 +156,7 @@ func (c *flowChecker) key(p *Produce) {
 
 func (c *flowChecker) consume(f *Consume, s *Scenario) {
 	c.topic(f.Topic)
+	c.consumerSettings(f)
 	if f.Members < 1 || f.Members > MaxClients {
 		c.add(f.Pos, "members", fmt.Sprintf("%d members: must be between 1 and %d", f.Members, MaxClients), "members = 4")
 	}

@@ -174,7 +174,7 @@ func (p Produce) describe() string {
 			s += fmt.Sprintf(" (%s aborted)", FormatPercent(t.Abort))
 		}
 	}
-	return s
+	return s + p.ClientSettings()
 }
 
 func (k Key) describe() string {
@@ -236,7 +236,7 @@ func (c Consume) describe() string {
 	if c.Protocol == "consumer" {
 		s += ", KIP-848 protocol"
 	}
-	return s
+	return s + c.ClientSettings()
 }
 
 // needs returns the plan's requirements beyond topics and connections.

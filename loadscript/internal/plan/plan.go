@@ -98,6 +98,9 @@ type Produce struct {
 	BatchBytes  int           `json:"batch_bytes"`
 	Headers     []Header      `json:"headers,omitempty"`     // in script order, in addition to the stamp header
 	Transaction *Txn          `json:"transaction,omitempty"` // nil: no transactions
+	ClientID    string        `json:"client_id,omitempty"`   // empty: loadscript's own
+	Pinned      bool          `json:"pinned,omitempty"`      // all records go to Partition
+	Partition   int           `json:"partition,omitempty"`
 }
 
 // Header is one record header.
@@ -121,12 +124,14 @@ type Consume struct {
 	Group     string        `json:"group,omitempty"`
 	Members   int           `json:"members"`
 	ThinkTime time.Duration `json:"think_time_ns,omitempty"`
-	Isolation string        `json:"isolation"`          // "read_uncommitted", "read_committed"
-	Start     string        `json:"start"`              // "earliest", "latest"
-	Rate      float64       `json:"rate,omitempty"`     // limit in records per second over all members; 0 = no limit
-	Commit    Commit        `json:"commit,omitzero"`    // how a group's offsets are committed
-	Protocol  string        `json:"protocol,omitempty"` // "classic", or "consumer" for KIP-848
-	Process   *Process      `json:"process,omitempty"`  // nil: consume only
+	Isolation string        `json:"isolation"`           // "read_uncommitted", "read_committed"
+	Start     string        `json:"start"`               // "earliest", "latest"
+	Rate      float64       `json:"rate,omitempty"`      // limit in records per second over all members; 0 = no limit
+	Commit    Commit        `json:"commit,omitzero"`     // how a group's offsets are committed
+	Protocol  string        `json:"protocol,omitempty"`  // "classic", or "consumer" for KIP-848
+	Process   *Process      `json:"process,omitempty"`   // nil: consume only
+	ClientID  string        `json:"client_id,omitempty"` // empty: loadscript's own
+	Fetch     Fetch         `json:"fetch,omitzero"`
 }
 
 // Watch is an external consumer group. The run measures its lag and never modifies it.

@@ -70,6 +70,9 @@ func buildProduce(c *call) (any, error) {
 		BatchBytes:  int(arg[units.Size](c, "batch")),
 		Headers:     arg[[]plan.Header](c, "headers"),
 		Transaction: arg[*plan.Txn](c, "transaction"),
+		ClientID:    arg[string](c, "client_id"),
+		Pinned:      c.has("partition"),
+		Partition:   arg[int](c, "partition"),
 	}
 	if c.has("value") {
 		p.Value = arg[plan.Value](c, "value")
@@ -147,6 +150,11 @@ func buildConsume(c *call) (any, error) {
 		Rate:      arg[units.Rate](c, "rate").PerSecond,
 		Commit:    arg[plan.Commit](c, "commit"),
 		Protocol:  arg[string](c, "protocol"),
+		ClientID:  arg[string](c, "client_id"),
+		Fetch:     plan.Fetch{MinBytes: c.fetchSize("fetch_min"), MaxBytes: c.fetchSize("fetch_max"), PartitionBytes: c.fetchSize("fetch_partition_max")},
+	}
+	if c.has("fetch_wait") {
+		f.Fetch.MaxWait = c.positive("fetch_wait")
 	}
 	if f.Group == "" {
 		for _, name := range []string{"commit", "protocol"} {
@@ -157,6 +165,15 @@ func buildConsume(c *call) (any, error) {
 		f.Commit, f.Protocol = plan.Commit{}, ""
 	}
 	return flow{consume: f, topic: c.topic()}, nil
+}
+
+// fetchSize returns an optional size argument, or 0 if it is absent. It rejects an explicit zero.
+func (c *call) fetchSize(param string) int {
+	size := int(arg[units.Size](c, param))
+	if size == 0 && c.has(param) {
+		c.reject(param, "must be at least 1B", "", param+` = "1MiB"`)
+	}
+	return size
 }
 
 func buildProcess(c *call) (any, error) {

@@ -20,6 +20,9 @@ const smokeExample = `scenario("smoke", produce("orders"), rate = "1k/s", durati
 // builtins lists every function that a script can call, in documentation order.
 var builtins = slices.Concat(scenarioTables, stageTables, executorTables, valueTables, faultTables, checkTables, settingTables)
 
+var clientIDParam = Param{Name: "client_id", Type: optional(typeString), Default: starlark.None, Example: `"checkout"`,
+	Doc: "client.id of the flow's clients, which selects their quota; None: a name that starts with loadscript-"}
+
 // scenarioTables define scenarios and their flows.
 var scenarioTables = []*Builtin{
 	{
@@ -77,6 +80,8 @@ var scenarioTables = []*Builtin{
 			{Name: "linger", Type: typeDuration, Default: starlark.String("0s"), Doc: "linger.ms: how long a producer waits to fill a batch", Example: `"5ms"`},
 			{Name: "batch", Type: typeSize, Default: starlark.String("1MiB"), Doc: "maximum batch size", Example: `"4MiB"`},
 			{Name: "transaction", Type: optional(typeTxn), Default: starlark.None, Doc: "produce transactionally: txn(…)"},
+			{Name: "partition", Type: optional(intRange(0, plan.MaxPartitions-1)), Default: starlark.None, Doc: "send all records to this partition; None: by key, or to each in turn", Example: "0"},
+			clientIDParam,
 		},
 	},
 	{
@@ -94,6 +99,11 @@ var scenarioTables = []*Builtin{
 			{Name: "isolation", Type: typeIsolation, Default: starlark.String("read_uncommitted"), Doc: "isolation.level: whether records of open and aborted transactions are delivered"},
 			{Name: "start", Type: typeStart, Default: starlark.String("earliest"), Doc: "auto.offset.reset: where a group without committed offsets starts"},
 			{Name: "protocol", Type: typeProtocol, Default: starlark.String("classic"), Doc: `group.protocol: "classic", or "consumer" for the rebalance protocol of KIP-848`, Example: `"consumer"`},
+			{Name: "fetch_min", Type: optional(typeSize), Default: starlark.None, Doc: "fetch.min.bytes: data that the broker waits for before it responds; None: 1B", Example: `"64KiB"`},
+			{Name: "fetch_max", Type: optional(typeSize), Default: starlark.None, Doc: "fetch.max.bytes: limit on a fetch response; None: 50MiB", Example: `"100MiB"`},
+			{Name: "fetch_partition_max", Type: optional(typeSize), Default: starlark.None, Doc: "max.partition.fetch.bytes: limit per partition in a fetch response; None: 1MiB", Example: `"4MiB"`},
+			{Name: "fetch_wait", Type: optional(typeDuration), Default: starlark.None, Doc: "fetch.max.wait.ms: how long the broker waits for fetch_min; None: 500ms", Example: `"100ms"`},
+			clientIDParam,
 		},
 	},
 	{

@@ -1,0 +1,104 @@
+package plan
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/streambus/streambus/internal/text"
+)
+
+// Fetch holds a consumer's fetch settings. A zero field keeps its default.
+type Fetch struct {
+	MinBytes       int           `json:"min_bytes,omitempty"`       // fetch.min.bytes
+	MaxBytes       int           `json:"max_bytes,omitempty"`       // fetch.max.bytes
+	PartitionBytes int           `json:"partition_bytes,omitempty"` // max.partition.fetch.bytes
+	MaxWait        time.Duration `json:"max_wait_ns,omitempty"`     // fetch.max.wait.ms
+}
+
+// Defaults of the fetch settings, as in Kafka's Java client, and the limits of the client settings.
+const (
+	DefaultFetchBytes = 50 << 20
+	DefaultFetchWait  = 500 * time.Millisecond
+
+	maxFetchBytes = 512 << 20
+	minFetchWait  = 10 * time.Millisecond
+	maxFetchWait  = time.Minute
+	maxClientID   = 256
+)
+
+// ClientSettings describes the flow's client ID and target partition, each after a comma. It is empty by default.
+func (p *Produce) ClientSettings() string {
+	s := clientIDText(p.ClientID)
+	if p.Pinned {
+		s += fmt.Sprintf(", partition %d only", p.Partition)
+	}
+	return s
+}
+
+// ClientSettings describes the flow's client ID and fetch settings, each after a comma. It is empty by default.
+func (c *Consume) ClientSettings() string {
+	var s strings.Builder
+	s.WriteString(clientIDText(c.ClientID))
+	for _, size := range c.Fetch.sizes() {
+		if size.bytes > 0 {
+			fmt.Fprintf(&s, ", %s %s", size.arg, FormatSize(float64(size.bytes)))
+		}
+	}
+	if c.Fetch.MaxWait > 0 {
+		s.WriteString(", fetch_wait " + FormatDuration(c.Fetch.MaxWait))
+	}
+	return s.String()
+}
+
+func clientIDText(id string) string {
+	if id == "" {
+		return ""
+	}
+	return ", client ID " + id
+}
+
+// fetchSize is a size setting with the name of its argument in a script.
+type fetchSize struct {
+	arg   string
+	bytes int
+}
+
+func (f Fetch) sizes() []fetchSize {
+	return []fetchSize{{"fetch_min", f.MinBytes}, {"fetch_max", f.MaxBytes}, {"fetch_partition_max", f.PartitionBytes}}
+}
+
+func (c *flowChecker) clientID(pos Pos, id string) {
+	if len(id) > maxClientID {
+		c.add(pos, "client_id", fmt.Sprintf("a client ID of %d bytes: at most %d are allowed", len(id), maxClientID), `client_id = "checkout"`)
+	}
+}
+
+func (c *flowChecker) producerSettings(p *Produce) {
+	c.clientID(p.Pos, p.ClientID)
+	if n := p.Topic.Partitions; p.Pinned && (p.Partition < 0 || n > 0 && p.Partition >= n) {
+		c.add(p.Pos, "partition", fmt.Sprintf("partition = %d, but topic %q has %s, numbered from 0", p.Partition, p.Topic.Name,
+			text.Plural(n, "partition")), "partition = 0")
+	}
+}
+
+func (c *flowChecker) consumerSettings(f *Consume) {
+	c.clientID(f.Pos, f.ClientID)
+	most := f.Fetch.MaxBytes
+	if most == 0 {
+		most = DefaultFetchBytes
+	}
+	for _, size := range f.Fetch.sizes() {
+		switch shown := FormatSize(float64(size.bytes)); {
+		case size.bytes < 0 || size.bytes > maxFetchBytes:
+			c.add(f.Pos, size.arg, fmt.Sprintf("%s = %s: must be at most %s", size.arg, shown, FormatSize(maxFetchBytes)), size.arg+` = "1MiB"`)
+		case size.bytes > most:
+			c.add(f.Pos, size.arg, fmt.Sprintf("%s = %s exceeds the %s of a whole fetch response: raise fetch_max", size.arg, shown,
+				FormatSize(float64(most))), fmt.Sprintf("fetch_max = %q", shown))
+		}
+	}
+	if wait := f.Fetch.MaxWait; wait != 0 && (wait < minFetchWait || wait > maxFetchWait) {
+		c.add(f.Pos, "fetch_wait", fmt.Sprintf("fetch_wait = %s: must be between %s and %s", FormatDuration(wait),
+			FormatDuration(minFetchWait), FormatDuration(maxFetchWait)), `fetch_wait = "100ms"`)
+	}
+}
