@@ -30,7 +30,8 @@ func fakeCluster(t *testing.T) []string {
 	return c.ListenAddrs()
 }
 
-func TestAFullDiskLeavesTheVerdict(t *testing.T) {
+// The summary keeps its checks, and its verdict is the exit code.
+func TestAFullDiskFailsTheRun(t *testing.T) {
 	t.Parallel()
 	if _, err := os.Stat("/dev/full"); err != nil {
 		t.Skip("no /dev/full here")
@@ -41,7 +42,7 @@ func TestAFullDiskLeavesTheVerdict(t *testing.T) {
 	}
 	var out, errs bytes.Buffer
 	code := runPlan(t.Context(), tinyPlan(), runOptions{Brokers: fakeCluster(t), Out: dir, Format: "text", Quiet: true, Stdout: &out, Stderr: &errs})
-	if code != plan.ExitInternal || !strings.Contains(out.String(), "PASS  exit code 0") {
+	if code != plan.ExitInternal || !strings.Contains(out.String(), "FAIL  exit code 1") || !strings.Contains(out.String(), "ok    invariant  no_loss") {
 		t.Errorf("exit code %d\n%s", code, out.String())
 	}
 	if s := errs.String(); !strings.Contains(s, report.SeriesFile) || !strings.Contains(s, "no space left on device") || !strings.Contains(s, "--out") {

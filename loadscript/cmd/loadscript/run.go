@@ -150,18 +150,20 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		}
 	}
 	res.Version, res.Sources, res.Preflight = programVersion(), opts.Sources, preflight
-	return res, out.close(opts.Stderr)
+	if code := out.close(opts.Stderr); code != plan.ExitPass {
+		res.Verdict.Fail(code, "the files written during the run are incomplete")
+		return res, code
+	}
+	return res, plan.ExitPass
 }
 
 // deliver writes the result files and prints the summary.
 func deliver(res *report.Results, opts runOptions) plan.ExitCode {
-	code := plan.ExitCode(res.Verdict.ExitCode)
 	var files []string
 	if opts.Out != "" {
 		dir, err := writeFiles(opts.Out, res)
 		if err != nil {
 			fmt.Fprintf(opts.Stderr, "loadscript: the result files are incomplete: %s; the summary below is complete\n", describeFileError(err))
-			code = plan.Worse(code, plan.ExitInternal)
 		}
 		if dir != "" {
 			files = []string{
@@ -170,6 +172,7 @@ func deliver(res *report.Results, opts runOptions) plan.ExitCode {
 			}
 		}
 	}
+	code := plan.ExitCode(res.Verdict.ExitCode)
 	var err error
 	switch {
 	case opts.Brief:
@@ -188,13 +191,14 @@ func deliver(res *report.Results, opts runOptions) plan.ExitCode {
 	return code
 }
 
-// writeFiles writes the result files to dir. If that fails, it falls back to a temporary directory, because the run may
-// have taken hours. It returns the directory used, or "" if both failed, and any error.
+// writeFiles writes the result files to dir. If that fails, it fails the verdict and falls back to a temporary
+// directory, because the run may have taken hours. It returns the directory used, or "" if both failed, and any error.
 func writeFiles(dir string, res *report.Results) (string, error) {
 	err := report.WriteFiles(dir, res)
 	if err == nil {
 		return dir, nil
 	}
+	res.Verdict.Fail(plan.ExitInternal, "the result files in "+dir+" are incomplete")
 	advice := ""
 	if errors.Is(err, syscall.ENOSPC) {
 		advice = "; free some space, or set --out to a directory on another disk"

@@ -23,8 +23,9 @@ import (
 const selftestLong = `Tests loadscript against an in-process broker with injected faults: it loses an acknowledged record, duplicates one,
 reorders records, corrupts a byte, rejects or ignores requests, and so on. Each invariant must fire on its own fault and
 on no other. The broker then delays responses by a known distribution, and the measured percentiles must be within 1 %
-of it. Finally, a 2 s stall must show in the percentiles. Takes about 20 seconds; the exit code is 0 if all checks
-pass and 1 otherwise.`
+of it. A 2 s stall must show in the percentiles. Runs that measured nothing must not pass, and the summary,
+results.json and junit.xml must agree with the exit code. Takes about 20 seconds; the exit code is 0 if all checks pass
+and 1 otherwise.`
 
 func newSelftest(stdout io.Writer) *cobra.Command {
 	var asJSON bool
@@ -142,13 +143,14 @@ func withProcess(sc *plan.Scenario) {
 
 // selftestResult is what `loadscript selftest --json` prints.
 type selftestResult struct {
-	Pass       bool          `json:"pass"`
-	Failures   []string      `json:"failures"`
-	Invariants []string      `json:"invariants"`
-	Trials     []trialResult `json:"trials"`
-	Latency    latencyResult `json:"latency"`
-	Freeze     freezeResult  `json:"freeze"`
-	ElapsedNs  int64         `json:"elapsed_ns"`
+	Pass       bool            `json:"pass"`
+	Failures   []string        `json:"failures"`
+	Invariants []string        `json:"invariants"`
+	Trials     []trialResult   `json:"trials"`
+	Verdicts   []verdictResult `json:"verdicts"`
+	Latency    latencyResult   `json:"latency"`
+	Freeze     freezeResult    `json:"freeze"`
+	ElapsedNs  int64           `json:"elapsed_ns"`
 }
 
 // trialResult is one row of the table: the fault and what fired.
@@ -176,6 +178,10 @@ func selftest(ctx context.Context) *selftestResult {
 			<-slots
 		})
 	}
+	res.Verdicts = make([]verdictResult, len(verdictCases))
+	for i, c := range verdictCases {
+		wg.Go(func() { res.Verdicts[i] = c.run(ctx, nil) })
+	}
 	wg.Go(func() { res.Freeze = tryFreeze(ctx, nil) })
 	wg.Wait()
 	res.Latency = tryLatency(ctx)
@@ -186,6 +192,9 @@ func selftest(ctx context.Context) *selftestResult {
 			}
 		}
 		res.fail(t.Fault, t.Failure)
+	}
+	for _, v := range res.Verdicts {
+		res.fail(v.Case, v.Failure)
 	}
 	slices.Sort(res.Invariants)
 	res.fail("freeze", res.Freeze.Failure)
@@ -216,14 +225,19 @@ func unfired(r *selftestResult) string {
 	return "no injected fault covers " + strings.Join(names, ", ")
 }
 
-// drivePlan runs a plan against a mock broker, over loopback or an in-memory network. The generator's validity checks
+// selftestOptions point a run at a mock broker, over loopback or an in-memory network. The generator's validity checks
 // are disabled, so machine load does not matter.
-func drivePlan(ctx context.Context, p *plan.Plan, b *mock.Broker, network *mock.Network) (report.Scenario, error) {
+func selftestOptions(b *mock.Broker, network *mock.Network) drive.Options {
 	opts := drive.Options{Brokers: b.ListenAddrs(), RunID: selftestRun, LagFloor: time.Hour, CPUShare: 1000, LateLimit: time.Minute}
 	if network != nil {
 		opts.Dial, opts.Virtual = network.DialContext, true
 	}
-	res := drive.Run(ctx, p, opts)
+	return opts
+}
+
+// drivePlan runs a plan against a mock broker.
+func drivePlan(ctx context.Context, p *plan.Plan, b *mock.Broker, network *mock.Network) (report.Scenario, error) {
+	res := drive.Run(ctx, p, selftestOptions(b, network))
 	switch {
 	case ctx.Err() != nil:
 		return report.Scenario{}, errors.New("stopped by a signal")
@@ -482,6 +496,15 @@ func (r *selftestResult) write(w io.Writer) error {
 			fmt.Fprintf(tw, "\t%s", cell)
 		}
 		fmt.Fprintln(tw)
+	}
+	tw.Flush()
+	fmt.Fprintf(tw, "\nverdict\texit code\n")
+	for _, v := range r.Verdicts {
+		outcome := "right"
+		if v.Failure != "" {
+			outcome = "WRONG"
+		}
+		fmt.Fprintf(tw, "%s\t%d\t%s\n", v.Case, v.ExitCode, outcome)
 	}
 	tw.Flush()
 	fmt.Fprintf(w, "\nlatency of %d records, delayed by a lognormal distribution\n\n", r.Latency.Records)

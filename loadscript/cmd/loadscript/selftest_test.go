@@ -39,6 +39,21 @@ func TestInvariantsFire(t *testing.T) {
 	}
 }
 
+// Runs that measured nothing do not pass, and all outputs give the same verdict.
+func TestVerdicts(t *testing.T) {
+	t.Parallel()
+	for _, c := range verdictCases {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				if r := c.run(t.Context(), &mock.Network{}); r.Failure != "" {
+					t.Error(r.Failure)
+				}
+			})
+		})
+	}
+}
+
 // Measured percentiles are within 1 % of the known distribution. The in-memory network and virtual clock exclude noise
 // from a busy machine.
 func TestPercentilesOfAKnownDistribution(t *testing.T) {

@@ -64,6 +64,7 @@ type endLine struct {
 	LoadNs   int64               `json:"load_ns,omitempty"` // duration of a closed model
 	Flows    []flowResult        `json:"flows,omitempty"`   // consume flows, in script order
 	Topics   []topicResult       `json:"topics"`
+	Probes   int64               `json:"probe_records,omitempty"`
 	Watched  map[string][2]int64 `json:"watched,omitempty"` // last and maximum lag of each watched group
 }
 

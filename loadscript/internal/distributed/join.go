@@ -33,6 +33,7 @@ func (g *merger) result() (report.Scenario, error) {
 		return report.Scenario{}, err
 	}
 	g.joinConsumers(o, ledgers)
+	checkDeliveries(o)
 	if len(g.plan.Consume) > 0 && len(g.ends) > 1 {
 		addNotes(o, "e2e.latency compares the clocks of different generators: it is off by as much as they differ")
 	}
@@ -61,6 +62,7 @@ func (g *merger) addSegment(o *evaluate.Outcome, index int, e endLine) error {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	o.Counts.Offered += e.Counts.Offered
+	o.ProbeRecords += e.Probes
 	o.Counts.Sent += e.Counts.Sent
 	o.Counts.Dropped += e.Counts.Dropped
 	o.Counts.Backpressured += e.Counts.Backpressured
@@ -144,5 +146,23 @@ func (g *merger) joinConsumers(o *evaluate.Outcome, ledgers map[string]*ledger.T
 			}
 		}
 		o.Consumers = append(o.Consumers, c)
+	}
+}
+
+// checkDeliveries compares each consumer's deliveries with the acknowledgements. A segment waits only for the partitions
+// that its own members hold, so only the merge can notice a partition that no member read.
+func checkDeliveries(o *evaluate.Outcome) {
+	for _, c := range o.Consumers {
+		if c.Plan.Rate > 0 { // the run does not wait for it
+			continue
+		}
+		for _, v := range o.Verdicts {
+			for _, view := range v.Views {
+				if o.Drain.Converged && v.Topic == c.Plan.Topic.Name && view.Name == workload.ConsumerName(c.Plan) && view.Unseen > 0 && !view.Complete {
+					o.Drain.Converged = false
+					o.Drain.Detail = fmt.Sprintf("%s did not receive %d of the %d acknowledged records of %s", view.Name, view.Unseen, v.Acked, v.Topic)
+				}
+			}
+		}
 	}
 }

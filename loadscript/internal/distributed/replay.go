@@ -109,6 +109,7 @@ func (g *merger) replay(seconds []secondLine) error {
 		row.Delivered, row.InFlight = row.Delivered+a.Delivered, row.InFlight+a.InFlight
 		row.Bytes, row.ReadBytes = row.Bytes+a.Bytes, row.ReadBytes+a.ReadBytes
 		row.GenCPU, row.GenRSS, row.GCPauseNs = max(row.GenCPU, a.GenCPU), max(row.GenRSS, a.GenRSS), max(row.GCPauseNs, a.GCPauseNs)
+		row.ProduceThrottleNs, row.ConsumeThrottleNs = max(row.ProduceThrottleNs, a.ProduceThrottleNs), max(row.ConsumeThrottleNs, a.ConsumeThrottleNs)
 		if len(row.Brokers) == 0 { // all segments that can see the brokers see the same values
 			row.Brokers, row.BrokerCPU = a.Brokers, a.BrokerCPU
 		}

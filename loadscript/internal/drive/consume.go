@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -28,7 +29,6 @@ type consumeFlow struct {
 	run       *execution
 	plan      *plan.Consume
 	group     string // the group's name on the cluster, which may differ from the script's
-	total     int    // initial member count across all segments
 	topic     *topicState
 	reader    *ledger.Reader
 	recorders []*hist.Recorder // shared by the members
@@ -57,7 +57,8 @@ type assignment struct {
 	probed       map[int32]bool
 	seen         map[int32]bool // partitions that have delivered any record
 	running      bool
-	allJoined    bool // in a distributed run, the members of all segments have joined
+	stable       bool // in a distributed run, the group has reached its final assignment
+	earlyRevoke  bool // a rebalance that began before the load is in progress
 	rebalances   []evaluate.Rebalance
 	endRebalance func(detail string) // ends the event of the rebalance in progress; nil if there is none
 	revoked      int                 // partitions revoked in that rebalance
@@ -91,7 +92,6 @@ func (s *scenario) openConsumers(ctx *setup.IdleContext) error {
 		}
 		if flow.Group != "" {
 			members = s.opts.Segment.Count(max(flow.Members, 1))
-			f.total = max(flow.Members, 1)
 			f.group = s.fixtures.Groups.Prepare(ctx, flow.Group, flow.Topic.Name, state.partitions, state.created)
 		}
 		var err error
@@ -135,6 +135,7 @@ func (m *member) clientOpts() []kgo.Opt {
 		isolation = kgo.ReadCommitted()
 	}
 	opts := append(f.run.links.clientOpts(fmt.Sprintf("consume-%d", m.number), "consume", f.plan.Topic.Name, f.plan.Group),
+		kgo.WithHooks(throttleHook{&f.run.metrics.ConsumeThrottle}),
 		kgo.KeepRetryableFetchErrors(), // some need handling: see noteError
 		kgo.FetchIsolationLevel(isolation),
 		kgo.KeepControlRecords(), // markers occupy offsets, so every transaction would otherwise leave a gap
@@ -196,7 +197,7 @@ func (f *consumeFlow) ready() (assigned, probed, alive bool) {
 		for p := range f.assignment.owners {
 			probed, alive = probed && f.assignment.probed[p], alive && f.assignment.seen[p]
 		}
-		return f.assignment.allJoined, probed, alive
+		return f.assignment.stable, probed, alive
 	}
 	all := len(f.assignment.owners) >= partitions
 	if f.plan.Group != "" {
@@ -337,15 +338,56 @@ func (f *consumeFlow) committedOffsets() map[int32]int64 {
 	return at
 }
 
-// checkAllJoined checks whether the members of all segments have joined. Until then the group keeps rebalancing.
-func (f *consumeFlow) checkAllJoined(ctx context.Context) {
-	if !f.run.opts.Segment.Distributed() {
-		return
+// checkStable asks the coordinator whether the members of all segments have joined and own their final partitions,
+// which a segment cannot tell from its own members. It returns the group's member count and state, for messages.
+func (f *consumeFlow) checkStable(ctx context.Context) (members int, state string) {
+	stable := f.group == ""
+	if !stable {
+		group, err := kclient.DescribeGroup(ctx, f.run.admin, f.group, f.topic.plan.Name)
+		if err != nil {
+			if kclient.IsDenied(err) {
+				f.noteError(-1, err)
+			}
+			return 0, ""
+		}
+		members, state = len(group.Assignment), group.State
+		stable = state == "Stable" && members >= f.groupSize() &&
+			group.Balanced(f.topic.partitions, max(f.plan.Members, 1)) && f.hasAssignment(group)
 	}
-	whole := f.group == "" || len(kclient.GroupMembers(ctx, f.run.admin, []string{f.group})[f.group]) >= f.total
 	f.assignment.mu.Lock()
-	f.assignment.allJoined = whole
+	f.assignment.stable = stable
 	f.assignment.mu.Unlock()
+	return members, state
+}
+
+// groupSize returns the initial member count of the flow's group, over all its flows and all segments.
+func (f *consumeFlow) groupSize() (n int) {
+	for i := range f.run.plan.Consume {
+		if other := &f.run.plan.Consume[i]; other.Group == f.plan.Group {
+			n += max(other.Members, 1)
+		}
+	}
+	return n
+}
+
+// hasAssignment reports whether this segment's members have received exactly what the coordinator assigned to them.
+func (f *consumeFlow) hasAssignment(group kclient.Group) bool {
+	var want []int32
+	f.membership.Lock()
+	for _, m := range f.members {
+		id, _ := m.client.GroupMetadata()
+		assigned, joined := group.Assignment[id]
+		if !joined {
+			f.membership.Unlock()
+			return false
+		}
+		want = append(want, assigned...)
+	}
+	f.membership.Unlock()
+	want = slices.DeleteFunc(want, func(p int32) bool { return p >= f.topic.partitions })
+	f.assignment.mu.Lock()
+	defer f.assignment.mu.Unlock()
+	return len(want) == len(f.assignment.owners) && !slices.ContainsFunc(want, func(p int32) bool { return f.assignment.owners[p] != 1 })
 }
 
 // checkProtocol verifies that the group uses the protocol that the script asks for, because the client falls back

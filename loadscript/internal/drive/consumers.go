@@ -169,8 +169,16 @@ func (fs consumers) awaitAssignment(ctx *setup.IdleContext) error {
 		all += int(f.topic.partitions)
 	}
 	for _, f := range fs {
+		interval, joined, state := 10*time.Millisecond, 0, ""
 		for {
-			f.checkAllJoined(ctx)
+			if f.run.opts.Segment.Distributed() {
+				interval = 100 * time.Millisecond // each check is a request
+				members, now := f.checkStable(ctx)
+				if state = cmp.Or(now, state); members > joined {
+					joined = members
+					ctx.Progress(joined, f.groupSize(), "members have joined "+f.name())
+				}
+			}
 			if assigned, _, _ := f.ready(); assigned {
 				break
 			}
@@ -181,10 +189,14 @@ func (fs consumers) awaitAssignment(ctx *setup.IdleContext) error {
 				most = held
 				ctx.Progress(held, all, "partitions are assigned")
 			}
-			if pace.Sleep(ctx, 10*time.Millisecond) != nil {
+			if pace.Sleep(ctx, interval) != nil {
 				f.assignment.mu.Lock()
 				held, last := len(f.assignment.owners), f.assignment.lastErr
 				f.assignment.mu.Unlock()
+				if f.run.opts.Segment.Distributed() {
+					return fmt.Errorf("%w: %s did not become stable: %d of its %d members have joined and its state is %s; check that all segments are running (%w)",
+						kclient.ErrUnreachable, f.name(), joined, f.groupSize(), cmp.Or(state, "unknown"), cmp.Or(last, ctx.Err()))
+				}
 				return fmt.Errorf("%w: %s was assigned %d of the %d partitions of %s (%w)",
 					kclient.ErrUnreachable, f.name(), held, f.topic.partitions, f.topic.plan.Name, cmp.Or(last, ctx.Err()))
 			}

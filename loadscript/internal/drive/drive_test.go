@@ -296,7 +296,7 @@ func TestReadersThatAreBehind(t *testing.T) {
 		}
 		s := &scenario{execution: &execution{plan: &sc}, outcome: &evaluate.Outcome{}, consumers: []*consumeFlow{r}, shards: []*shard{{topic: f}}}
 		r.run = s.execution
-		err := (&prober{s.plan, s.shards, s.consumers, s.outcome}).run(ctx)
+		err := (&prober{plan: s.plan, shards: s.shards, consumers: s.consumers, outcome: s.outcome}).run(ctx)
 		cancel()
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)

@@ -17,10 +17,11 @@ import (
 // lagWatcher polls the lag of other applications' groups without joining them. It sees only committed offsets, so
 // records that are consumed but uncommitted count as lag.
 type lagWatcher struct {
-	plan []plan.Watch
+	plan   []plan.Watch
+	loaded []string // the topics that the scenario writes
 
 	mu   sync.Mutex
-	seen map[string]evaluate.GroupLag // guarded by mu; only groups that have committed offsets
+	seen map[string]evaluate.GroupLag // guarded by mu; only groups that could be measured
 }
 
 // run polls the groups once a second until ctx ends.
@@ -47,6 +48,9 @@ func (w *lagWatcher) poll(ctx context.Context, admin *kadm.Client, g plan.Watch)
 	})
 	if len(topics) == 0 {
 		return
+	}
+	if g.Topic == "" && len(w.loaded) > 0 && !slices.ContainsFunc(topics, func(t string) bool { return slices.Contains(w.loaded, t) }) {
+		return // its lag in other topics says nothing about the load
 	}
 	starts, err := admin.ListStartOffsets(ctx, topics...)
 	if err != nil {

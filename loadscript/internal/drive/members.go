@@ -352,7 +352,8 @@ func (m *member) assigned(got map[string][]int32) {
 }
 
 // reassign updates the assignment; by is 1 for assigned partitions and -1 for revoked ones. A rebalance lasts from the
-// first revocation until every partition has an owner again.
+// first revocation until every partition has an owner again. A segment sees only its own members, so there it lasts
+// until their next assignment. Only the part after the start of the load is recorded.
 func (f *consumeFlow) reassign(member int, changed map[string][]int32, by int) {
 	f.assignment.mu.Lock()
 	defer f.assignment.mu.Unlock()
@@ -364,24 +365,44 @@ func (f *consumeFlow) reassign(member int, changed map[string][]int32, by int) {
 			delete(f.assignment.owners, p)
 		}
 	}
-	if n == 0 || !f.assignment.running {
+	a := &f.assignment
+	if !a.running || n == 0 && by < 0 {
 		return
 	}
-	at, _ := f.run.clocks.Elapsed()
+	at, known := f.run.clocks.Elapsed()
+	started := known && at >= 0 // segments know the start in advance
 	if by < 0 {
-		if f.assignment.endRebalance == nil {
-			f.assignment.endRebalance = f.run.timeline.Start(report.Event{Kind: "rebalance", Name: f.name(), Target: f.plan.Group})
-			f.assignment.rebalances = append(f.assignment.rebalances, evaluate.Rebalance{At: at, Took: -1})
+		if a.revoked += n; !started {
+			a.earlyRevoke = true
+			return
 		}
-		f.assignment.revoked += n
+		f.beginRebalance(at)
 		return
 	}
-	if f.assignment.endRebalance != nil && len(f.assignment.owners) == int(f.topic.partitions) {
-		last := &f.assignment.rebalances[len(f.assignment.rebalances)-1]
-		last.Took = at - last.At
-		f.assignment.endRebalance(fmt.Sprintf("%d of %d partitions moved", f.assignment.revoked, f.topic.partitions))
-		f.assignment.endRebalance, f.assignment.revoked = nil, 0
+	if a.revoked == 0 || len(a.owners) < int(f.topic.partitions) && !f.run.opts.Segment.Distributed() {
+		return
 	}
+	if started {
+		f.beginRebalance(at)
+		last := &a.rebalances[len(a.rebalances)-1]
+		last.Took = at - last.At
+		a.endRebalance(fmt.Sprintf("%d of %d partitions moved", a.revoked, f.topic.partitions))
+	}
+	a.endRebalance, a.revoked, a.earlyRevoke = nil, 0, false
+}
+
+// beginRebalance records the start of a rebalance, unless one is recorded as in progress. The caller holds
+// assignment.mu.
+func (f *consumeFlow) beginRebalance(at time.Duration) {
+	a := &f.assignment
+	if a.endRebalance != nil {
+		return
+	}
+	if a.earlyRevoke {
+		at, a.earlyRevoke = 0, false
+	}
+	a.endRebalance = f.run.timeline.Start(report.Event{Kind: "rebalance", Name: f.name(), Target: f.plan.Group})
+	a.rebalances = append(a.rebalances, evaluate.Rebalance{At: at, Took: -1})
 }
 
 // limiter is a rate limiter with an absolute schedule. It makes up for lost time, but only by limiterBurst, so that a

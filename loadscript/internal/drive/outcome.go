@@ -33,6 +33,9 @@ func (f *consumeFlow) outcome() evaluate.Consumer {
 	f.assignment.mu.Lock()
 	defer f.assignment.mu.Unlock()
 	c.Rebalances = slices.Clone(f.assignment.rebalances)
+	if f.assignment.earlyRevoke { // it lasted the whole run
+		c.Rebalances = append(c.Rebalances, evaluate.Rebalance{Took: -1})
+	}
 	return c
 }
 

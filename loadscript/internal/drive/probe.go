@@ -26,6 +26,7 @@ type prober struct {
 	shards    []*shard
 	consumers consumers
 	outcome   *evaluate.Outcome
+	builders  map[int]*probeBuilder // by shard; kept between rounds, so that probes do not repeat each other
 }
 
 // run sends probe records until every consumer has received one from each partition. Connections are then open,
@@ -93,12 +94,12 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 	done := map[*topicState]bool{}
 	var wg sync.WaitGroup
 	errs := make(chan error, 1)
-	var sent, completed atomic.Int64
-	for _, sh := range p.shards {
+	var sent, completed, acked atomic.Int64
+	for i, sh := range p.shards {
 		if len(sh.clients) == 0 {
 			continue
 		}
-		probes, err := newProbeBuilder(sh.run, sh.flow)
+		probes, err := p.builder(i)
 		if err != nil {
 			return err
 		}
@@ -126,7 +127,9 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 					if n := completed.Add(1); !again {
 						ctx.Progress(int(n), int(sent.Load()), "probe records are acknowledged")
 					}
-					if err != nil {
+					if err == nil {
+						acked.Add(1)
+					} else {
 						select {
 						case errs <- fmt.Errorf("%w: a probe record to %s/%d failed: %w", kclient.ErrUnreachable, sh.topic.plan.Name, part, err):
 						default: // keep the first error
@@ -137,6 +140,7 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 		}
 	}
 	wg.Wait()
+	p.outcome.ProbeRecords += acked.Load()
 	for _, sh := range p.shards {
 		for _, p := range sh.clients {
 			if p.txn == nil {
@@ -155,8 +159,21 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 	}
 }
 
+// builder returns the probe builder of a shard.
+func (p *prober) builder(shard int) (_ *probeBuilder, err error) {
+	if p.builders == nil {
+		p.builders = map[int]*probeBuilder{}
+	}
+	if sh := p.shards[shard]; p.builders[shard] == nil {
+		worker, workers := sh.run.opts.Segment.Worker(shard, len(p.shards))
+		p.builders[shard], err = newProbeBuilder(sh.run, sh.flow, gen.ProbeWorker(worker), workers)
+	}
+	return p.builders[shard], err
+}
+
 // probeBuilder builds probes that look like a flow's records, so that the broker accepts them and other consumers of
-// the topic can parse them. Only the stamp identifies a probe.
+// the topic can parse them. Only the stamp identifies a probe. Generated IDs differ from the load's, so that an
+// application does not take a record of the load for a duplicate.
 type probeBuilder struct {
 	run     *execution
 	keys    *gen.Keys
@@ -164,18 +181,18 @@ type probeBuilder struct {
 	headers []*gen.Values
 }
 
-func newProbeBuilder(run *execution, flow *plan.Produce) (*probeBuilder, error) {
-	keys, err := gen.NewKeys(flow.Key, run.plan.Seed, 0, 1)
+func newProbeBuilder(run *execution, flow *plan.Produce, worker, workers int) (*probeBuilder, error) {
+	keys, err := gen.NewKeys(flow.Key, run.plan.Seed, worker, workers)
 	if err != nil {
 		return nil, err
 	}
-	values, err := gen.NewValues(flow.Value, run.plan.Seed, 0, 1)
+	values, err := gen.NewValues(flow.Value, run.plan.Seed, worker, workers)
 	if err != nil {
 		return nil, err
 	}
 	g := &probeBuilder{run: run, keys: keys, values: values}
 	for _, h := range flow.Headers {
-		v, err := gen.NewValues(h.Value, run.plan.Seed, 0, 1)
+		v, err := gen.NewValues(h.Value, run.plan.Seed, worker, workers)
 		if err != nil {
 			return nil, fmt.Errorf("header %q: %w", h.Key, err)
 		}
@@ -183,6 +200,10 @@ func newProbeBuilder(run *execution, flow *plan.Produce) (*probeBuilder, error) 
 	}
 	return g, nil
 }
+
+// sizeTries is the number of values of varying size from which a probe takes the shortest. A size that the broker
+// rejects should count as an error of the load, and not prevent the run.
+const sizeTries = 16
 
 // keyTries limits the search for a key that maps to a given partition. A small key set may have none.
 const keyTries = 100
@@ -193,6 +214,11 @@ func (g *probeBuilder) record(sh *shard, partition int32) *kgo.Record {
 	value := func() {
 		if r.Value = g.values.Append([]byte{}, now); g.values.Null() {
 			r.Value = nil
+		}
+		for i := 1; i < sizeTries && sh.flow.Value.Sizes != nil; i++ {
+			if other := g.values.Append([]byte{}, now); len(other) < len(r.Value) {
+				r.Value = other
+			}
 		}
 	}
 	value()

@@ -161,6 +161,7 @@ func (sh *shard) clientOpts(n int) []kgo.Opt {
 	opts := append(run.links.clientOpts(fmt.Sprintf("produce-%d", n), "produce", flow.Topic.Name),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerLinger(flow.Linger),
+		kgo.WithHooks(throttleHook{&run.metrics.ProduceThrottle}),
 		kgo.ProducerBatchCompression(codec(flow.Compression)),
 		kgo.MaxBufferedRecords(int(run.inFlight.limit)+1024), // our in-flight limit applies first; the margin is for probes
 		// A timeout makes the outcome unknown. An idempotent client keeps waiting while a broker may have the record.

@@ -85,7 +85,7 @@ func newScenario(p *plan.Plan, index int, admin *kadm.Client, fx *setup.Fixtures
 			timeline: measure.NewTimeline(opts.Sink, clocks, func(e report.Event) { partial.Fault(index, e) }),
 		},
 		position: position{index: index, count: len(p.Scenarios)}, fixtures: fx, topics: map[string]*topicState{},
-		lagWatcher: &lagWatcher{plan: c.Plan.Watch, seen: map[string]evaluate.GroupLag{}},
+		lagWatcher: &lagWatcher{plan: c.Plan.Watch, loaded: c.Plan.WrittenTopics(), seen: map[string]evaluate.GroupLag{}},
 		partial:    partial, outcome: &evaluate.Outcome{Cores: runtime.NumCPU()},
 	}
 	s.meter = newMeter(s)
@@ -132,6 +132,7 @@ func (s *scenario) execute(ctx context.Context, result *report.Scenario) error {
 		if err != nil {
 			s.outcome.Findings = append(s.outcome.Findings, report.Finding{Name: "records read back", Required: "all of this segment's partitions", Measured: err.Error()})
 		}
+		evaluator.Flush()
 		s.writePartial(result.Started)
 	}
 	evaluator.Evaluate(result)
@@ -175,7 +176,7 @@ func (s *scenario) open(ctx *setup.IdleContext) error {
 	if err := s.consumers.awaitAssignment(ctx); err != nil {
 		return err
 	}
-	return (&prober{s.plan, s.shards, s.consumers, s.outcome}).run(ctx)
+	return (&prober{plan: s.plan, shards: s.shards, consumers: s.consumers, outcome: s.outcome}).run(ctx)
 }
 
 // openTopics provisions the scenario's topics and opens a ledger for each.

@@ -25,19 +25,25 @@ func New(monitor *Monitor, metrics *measure.Metrics, outcome *Outcome) *Evaluato
 	return &Evaluator{plan: monitor.schedule.Plan, schedule: monitor.schedule, monitor: monitor, metrics: metrics, outcome: outcome}
 }
 
-// Evaluate fills in the measurements, the checks and the exit code of r, which comes from Describe. Call it once.
-func (ev *Evaluator) Evaluate(r *report.Scenario) {
-	r.Drain, r.Series = ev.outcome.Drain, ev.monitor.Series()
-	r.Ledger = append(r.Ledger, ev.outcome.Verdicts...)
-	r.Notes = append(r.Notes, ev.outcome.Notes...)
+// Flush accounts for what happened after the last sample: it ends the open stalls, and adds the latencies of the records
+// that were abandoned when the clients closed. It is idempotent.
+func (ev *Evaluator) Flush() {
 	for _, f := range ev.outcome.Topics {
 		for i := range f.Stalls {
 			f.Stalls[i].Close(ev.outcome.End)
 		}
 	}
+	ev.metrics.Fold()
+}
+
+// Evaluate fills in the measurements, the checks and the exit code of r, which comes from Describe. Call it once.
+func (ev *Evaluator) Evaluate(r *report.Scenario) {
+	r.Drain, r.Series = ev.outcome.Drain, ev.monitor.Series()
+	r.Ledger = append(r.Ledger, ev.outcome.Verdicts...)
+	r.Notes = append(r.Notes, ev.outcome.Notes...)
+	ev.Flush()
 	r.Events, r.Silences = ev.monitor.timeline.Events(), ev.stalls()
 	r.Heat = ev.monitor.heat.Result()
-	ev.metrics.Fold() // records abandoned when the clients closed came after the last sample
 	r.Recoveries = ev.monitor.recoveries.results(r.Silences)
 	ev.Totals(r)
 	ev.latencies(r)
@@ -55,9 +61,10 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 		}
 		ev.addImplied(r, ev.outcome.Interrupted)
 	}
-	notes, findings := watchedGroups(ev.plan.Watch, ev.outcome.Watched)
+	notes, findings := ev.watchedGroups(r.Series)
 	r.Notes, ev.outcome.Findings = append(r.Notes, notes...), append(ev.outcome.Findings, findings...)
 	r.Validity = ev.validity(r, ev.outcome.Interrupted)
+	r.Notes = append(r.Notes, throttleNotes(r.Series)...)
 	texts, counts := ev.metrics.Errors()
 	for _, t := range texts {
 		r.Notes = append(r.Notes, fmt.Sprintf("%d times: %s", counts[t], t))
@@ -131,7 +138,7 @@ func failures(r *report.Scenario, interrupted bool) (list []failure) {
 		}
 	}
 	for _, t := range r.Trends {
-		if !t.Pass && !t.Weak { // a weak trend is reported but proves nothing
+		if t.Failed() {
 			list = append(list, failure{plan.ExitThreshold, fmt.Sprintf("trend failed: %s: %s", t.Expr, t.Shown)})
 		}
 	}

@@ -21,9 +21,11 @@ type Outcome struct {
 	Notes    []string
 	Cores    int // of a generator
 
+	ProbeRecords int64 // acknowledged before the load
+
 	Topics    []Topic // in script order
 	Consumers Consumers
-	Watched   map[string]GroupLag // only groups with committed offsets
+	Watched   map[string]GroupLag // only groups that could be measured
 
 	End         time.Duration // on the load clock
 	Interrupted bool
@@ -112,17 +114,31 @@ func (fs Consumers) rebalanceTimes(group string, w workload.Window) (list []time
 }
 
 // watchedGroups returns a note on each watched group's lag, and a finding for each group that could not be measured.
-func watchedGroups(watches []plan.Watch, seen map[string]GroupLag) (notes []string, findings []report.Finding) {
-	for _, g := range watches {
-		if s, ok := seen[g.Group]; ok {
+func (ev *Evaluator) watchedGroups(rows []report.Second) (notes []string, findings []report.Finding) {
+	for _, g := range ev.plan.Watch {
+		if s, ok := ev.outcome.Watched[g.Group]; ok {
+			// use the samples that a threshold uses, so that both give the same maximum
+			lag := newAggregate("consume.lag", "max", "", g.Group)
+			for _, row := range rows {
+				lag.add(measure.Sample{Second: row}, ev.schedule.Measured())
+			}
+			if !lag.empty() {
+				s.Max = int64(lag.max)
+			}
 			notes = append(notes, fmt.Sprintf("watched group %s was at most %s records behind, and %s at the end", g.Group, plan.FormatCount(s.Max), plan.FormatCount(s.Last)))
 			continue
 		}
-		where := "on this cluster"
-		if g.Topic != "" {
-			where = "for topic " + g.Topic
+		f := report.Finding{Name: "group " + g.Group + " is watched", Required: "committed offsets on this cluster", Measured: "none"}
+		if loaded := ev.plan.WrittenTopics(); g.Topic != "" {
+			f.Required = "committed offsets for topic " + g.Topic
+		} else if len(loaded) > 0 {
+			f.Required = "committed offsets for topic " + loaded[0]
+			if len(loaded) > 1 {
+				f.Required += " or another loaded topic"
+			}
+			f.Measured = "none; check that its consumers are running, or name the topic that it reads with watch(…, topic = …)"
 		}
-		findings = append(findings, report.Finding{Name: "group " + g.Group + " is watched", Required: "committed offsets " + where, Measured: "none"})
+		findings = append(findings, f)
 	}
 	return notes, findings
 }

@@ -108,6 +108,9 @@ func unmeasured(metric string) string {
 	if len(metric) > 7 && metric[:7] == "broker." {
 		return "no local broker process or /metrics endpoint reports it: start the cluster with the run, or name a broker's process"
 	}
+	if metric == "consume.lag" {
+		return "the group has no committed offsets to measure it from"
+	}
 	return "this engine does not measure it"
 }
 
@@ -206,8 +209,8 @@ func (ev *Evaluator) countStat(metric, topic string, lo, hi int) (v float64, kno
 // impliedErrorRate is the highest rate of rejected and timed-out records if the script sets no limit.
 const impliedErrorRate = 0.001
 
-// addImplied adds the implied thresholds that failed: few errors, no dropped records, and convergence. An interrupted
-// run had little time to drain, so it is exempt from the first and the last.
+// addImplied adds the implied thresholds that failed: few errors, no dropped records, convergence, and some records
+// for every consumer. An interrupted run had little time to drain, so only dropped records count against it.
 func (ev *Evaluator) addImplied(r *report.Scenario, interrupted bool) {
 	own := map[string]bool{}
 	for _, t := range ev.plan.Thresholds {
@@ -231,6 +234,19 @@ func (ev *Evaluator) addImplied(r *report.Scenario, interrupted bool) {
 			Expr: "converged within " + plan.FormatDuration(ev.plan.Drain), Shown: r.Drain.Detail,
 			Detail: "implied: after the last stage every record is acknowledged and consumed",
 		})
+	}
+	acked := map[string]int64{}
+	for _, v := range r.Ledger {
+		acked[v.Topic] = v.Acked
+	}
+	for _, f := range ev.outcome.Consumers {
+		if topic := f.Plan.Topic.Name; f.Delivered == 0 && acked[topic] > 0 && !interrupted {
+			r.Thresholds = append(r.Thresholds, report.Threshold{
+				Expr:   workload.ConsumerName(f.Plan) + " receives records",
+				Shown:  fmt.Sprintf("0 of the %s acknowledged in %s", plan.FormatCount(acked[topic]), topic),
+				Detail: "implied: a consumer that receives nothing fails the run",
+			})
+		}
 	}
 }
 

@@ -105,7 +105,7 @@ func (ev *Evaluator) Totals(r *report.Scenario) {
 	t.Offered, t.Handed, t.Dropped, t.Pressed = ev.outcome.Counts.Offered, ev.outcome.Counts.Sent, ev.outcome.Counts.Dropped, ev.outcome.Counts.Backpressured
 	all := ev.metrics.Sum(0, ev.metrics.SlotCount(), "")
 	t.Acked, t.Failed, t.Unknown, t.Late, t.Aborted = all.Acked, all.Failed, all.Unknown, all.Late, all.Aborted
-	t.Bytes, t.Unconfirmed = all.Bytes, all.Unconfirmed
+	t.Bytes, t.Unconfirmed, t.ProbeRecords = all.Bytes, all.Unconfirmed, ev.outcome.ProbeRecords
 	for i := range r.Stages {
 		c := ev.metrics.Sum(i+1, i+2, "")
 		r.Stages[i].Records, r.Stages[i].Errors = c.Acked, c.Failed+c.Unknown

@@ -36,6 +36,9 @@ func NewKeys(k plan.Key, seed uint64, worker, workers int) (*Keys, error) {
 		step:    uint64(max(workers, 1)),
 		rng:     rand.New(rand.NewPCG(seed, 0xa0761d6478bd642f^uint64(worker))),
 	}
+	if worker < 0 { // see ProbeWorker
+		g.step = -g.step
+	}
 	if k.Kind != "sequential" {
 		g.n = max(g.n, 1)
 	}

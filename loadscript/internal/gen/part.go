@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -32,6 +33,7 @@ type part interface {
 type compiler struct {
 	seed            uint64
 	worker, workers uint64
+	backwards       bool // see ProbeWorker
 }
 
 // noiseBytes is the size of the pool of random bytes or words from which values are sliced. Slices repeat within a
@@ -133,6 +135,9 @@ func (c compiler) plain(v plan.Value) (part, error) {
 	case "pool":
 		return c.pool(v.Pool, v)
 	case "seq":
+		if c.backwards {
+			return &counter{next: math.MaxInt32 - c.worker, step: -c.workers}, nil
+		}
 		return &counter{next: c.worker, step: c.workers}, nil
 	case "uuid":
 		return uuid{}, nil
@@ -181,7 +186,11 @@ func (c compiler) pool(lines [][]byte, v plan.Value) (part, error) {
 	if len(lines) == 0 {
 		return nil, fmt.Errorf("gen: %q contains no values", v.Path)
 	}
-	return &pool{lines: lines, next: c.worker % uint64(len(lines)), step: c.workers % uint64(len(lines))}, nil
+	n := uint64(len(lines))
+	if c.backwards {
+		return &pool{lines: lines, next: n - 1 - c.worker%n, step: n - c.workers%n}, nil
+	}
+	return &pool{lines: lines, next: c.worker % n, step: c.workers % n}, nil
 }
 
 var placeholder = regexp.MustCompile(`\{\{(\d+)\}\}`)

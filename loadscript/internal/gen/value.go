@@ -29,6 +29,9 @@ func NewValues(v plan.Value, seed uint64, worker, workers int) (*Values, error) 
 		g.kind = "bytes"
 	}
 	c := compiler{seed: seed, worker: uint64(worker), workers: uint64(max(workers, 1))}
+	if worker < 0 {
+		c.worker, c.backwards = uint64(-1-worker), true
+	}
 	var err error
 	switch g.kind {
 	case "bytes":
@@ -51,6 +54,11 @@ func NewValues(v plan.Value, seed uint64, worker, workers int) (*Values, error) 
 	}
 	return g, err
 }
+
+// ProbeWorker returns the worker number for a generator of probe records. Its random values are independent of those
+// of the load's workers, and its sequences run backwards: gen.seq from the largest 32-bit integer, and a file from its
+// last line.
+func ProbeWorker(worker int) int { return -1 - worker }
 
 // Mean returns the mean value size in bytes: from the plan if it gives one, otherwise by sampling.
 func Mean(v plan.Value) (float64, error) {

@@ -27,6 +27,8 @@ type Metrics struct {
 	E2E        *hist.Series
 	Process    *hist.Series // nil if the scenario has no processing flow
 
+	ProduceThrottle, ConsumeThrottle Throttle
+
 	errorsMu sync.Mutex
 	errors   map[string]int64 // guarded by errorsMu; occurrences by error text
 }

@@ -108,6 +108,10 @@ func (t *Sample) Gauge(metric, topic, group string) (v float64, ok bool) {
 		}
 		lag, ok := row.Lags[group]
 		return float64(lag), ok
+	case "produce.throttle_time":
+		return float64(row.ProduceThrottleNs), true
+	case "consume.throttle_time":
+		return float64(row.ConsumeThrottleNs), true
 	case "generator.cpu":
 		return row.GenCPU, row.GenCPU >= 0
 	case "generator.memory.rss":

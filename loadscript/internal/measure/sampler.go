@@ -51,8 +51,13 @@ func NewSampler(m *Metrics, clocks *Clocks, clients Clients, pids func() map[int
 	}
 }
 
-// Rebase makes the next sample start at time zero, excluding what consumers have read so far.
-func (s *Sampler) Rebase() { s.last = s.consumed() }
+// Rebase makes the next sample start at time zero, excluding what consumers have read so far and throttles that have
+// ended.
+func (s *Sampler) Rebase() {
+	s.last = s.consumed()
+	s.metrics.ProduceThrottle.take(time.Now())
+	s.metrics.ConsumeThrottle.take(time.Now())
+}
 
 // consumed returns the totals with only the consumers' side filled in.
 func (s *Sampler) consumed() totals {
@@ -131,6 +136,7 @@ func (s *Sampler) take() Sample {
 		row.Processed, row.Process = now.processed-before.processed, report.NewQuantiles(m.Process.Fold())
 	}
 	m.Lag.Fold()
+	row.ProduceThrottleNs, row.ConsumeThrottleNs = int64(m.ProduceThrottle.take(time.Now())), int64(m.ConsumeThrottle.take(time.Now()))
 	row.Lags, row.Lag = s.clients.Lags()
 	pauses := gcPauses()
 	row.GCPauseNs, s.gcPauses = int64(pauses-s.gcPauses), pauses

@@ -63,6 +63,7 @@ func mergeRows(a, b report.Second) report.Second {
 	}
 	m.GenCPU, m.BrokerCPU = mean(a.GenCPU, b.GenCPU), mean(a.BrokerCPU, b.BrokerCPU)
 	m.GenRSS, m.GCPauseNs = max(a.GenRSS, b.GenRSS), a.GCPauseNs+b.GCPauseNs
+	m.ProduceThrottleNs, m.ConsumeThrottleNs = max(a.ProduceThrottleNs, b.ProduceThrottleNs), max(a.ConsumeThrottleNs, b.ConsumeThrottleNs)
 	if len(a.Lags) > 0 {
 		m.Lags = maps.Clone(a.Lags)
 		for name, n := range b.Lags {

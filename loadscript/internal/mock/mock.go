@@ -1,6 +1,7 @@
 package mock
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -8,8 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -51,11 +54,16 @@ type Options struct {
 	Pause   time.Duration // duration of Freeze and Withhold; default 2 s
 	Delays  *Delays       // nil responds at once
 	Network *Network      // nil listens on loopback
+
+	RebalanceDelay time.Duration // group.initial.rebalance.delay.ms; default 10 ms
 }
 
 func (o *Options) defaults() {
 	if o.At == 0 {
 		o.At = 40
+	}
+	if o.RebalanceDelay == 0 {
+		o.RebalanceDelay = 10 * time.Millisecond
 	}
 	if o.Pause == 0 {
 		o.Pause = 2 * time.Second
@@ -81,7 +89,7 @@ func Start(opts Options) (*Broker, error) {
 	b := &Broker{opts: opts, closing: make(chan struct{})}
 	conf := []kfake.Opt{
 		kfake.NumBrokers(1),
-		kfake.BrokerConfigs(map[string]string{"group.initial.rebalance.delay.ms": "10"}),
+		kfake.BrokerConfigs(map[string]string{"group.initial.rebalance.delay.ms": fmt.Sprint(opts.RebalanceDelay.Milliseconds())}),
 	}
 	listen := net.Listen
 	if opts.Network != nil {
@@ -149,6 +157,22 @@ func (b *Broker) Close() {
 	close(b.closing)
 	b.Cluster.Close()
 	b.wg.Wait()
+}
+
+// CommitStart gives a group a committed offset of 0 in a topic's first partition, as another application would.
+func (b *Broker) CommitStart(ctx context.Context, group, topic string) error {
+	opts := []kgo.Opt{kgo.SeedBrokers(b.ListenAddrs()...)}
+	if b.opts.Network != nil {
+		opts = append(opts, kgo.Dialer(b.opts.Network.DialContext))
+	}
+	client, err := kgo.NewClient(opts...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	offsets := kadm.Offsets{}
+	offsets.Add(kadm.Offset{Topic: topic, LeaderEpoch: -1})
+	return kadm.NewClient(client).CommitAllOffsets(ctx, group, offsets)
 }
 
 // Injected returns how often the bug has triggered.

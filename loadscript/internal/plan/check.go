@@ -103,3 +103,17 @@ func checkScenario(found *problems, flows *flowChecker, s *Scenario) {
 func (s *Scenario) Watches(group string) bool {
 	return slices.ContainsFunc(s.Watch, func(w Watch) bool { return w.Group == group })
 }
+
+// WrittenTopics returns the names of the topics that the scenario's producers and processing flows write.
+func (s *Scenario) WrittenTopics() (names []string) {
+	produced := map[string]bool{}
+	for i := range s.Produce {
+		produced[s.Produce[i].Topic.Name] = true
+	}
+	for _, t := range s.Topics() {
+		if produced[t.Name] || s.Processed(t.Name) {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}

@@ -125,6 +125,7 @@ var csvHead = []string{
 	"produce_p50_ms", "produce_p90_ms", "produce_p99_ms", "produce_p99.9_ms", "produce_max_ms", "service_p99_ms", "delay_p99_ms",
 	"e2e_p50_ms", "e2e_p99_ms", "e2e_max_ms", "generator_cores", "generator_rss_bytes", "generator_gc_pause_ms",
 	"broker_cores", "broker_rss_bytes", "broker_disk_read", "broker_disk_write", "broker_net_in", "broker_net_out",
+	"produce_throttle_ms", "consume_throttle_ms",
 }
 
 // WriteCSV writes series.csv: one row per scenario and second. Unknown values are empty; broker values are summed.
@@ -177,7 +178,7 @@ func csvRow(scenario, stage string, row Second) []string {
 		ms(p, p.P50Ns), ms(p, p.P90Ns), ms(p, p.P99Ns), ms(p, p.P999Ns), ms(p, p.MaxNs), ms(row.Service, row.Service.P99Ns),
 		ms(row.Delay, row.Delay.P99Ns), ms(e, e.P50Ns), ms(e, e.P99Ns), ms(e, e.MaxNs), cores(row.GenCPU), whole(float64(row.GenRSS)),
 		f(float64(row.GCPauseNs) / 1e6), cores(row.BrokerCPU), whole(float64(all.RSS)), whole(all.DiskRead), whole(all.DiskWrite), whole(all.NetIn),
-		whole(all.NetOut),
+		whole(all.NetOut), f(float64(row.ProduceThrottleNs) / 1e6), f(float64(row.ConsumeThrottleNs) / 1e6),
 	}
 }
 

@@ -77,6 +77,12 @@ type Verdict struct {
 	Reasons  []string `json:"reasons,omitempty"` // failure reasons, most severe first
 }
 
+// Fail adds a failure that happened outside the scenarios.
+func (v *Verdict) Fail(code plan.ExitCode, reason string) {
+	code = plan.Worse(plan.ExitCode(v.ExitCode), code)
+	v.Pass, v.ExitCode, v.Meaning, v.Reasons = false, int(code), code.String(), append(v.Reasons, reason)
+}
+
 // Scenario is one scenario's outcome.
 type Scenario struct {
 	Name       string             `json:"name"`
@@ -147,6 +153,8 @@ type Totals struct {
 
 	Processed   int64   `json:"processed,omitempty"` // committed by process(…)
 	ProcessRate float64 `json:"process_rate,omitempty"`
+
+	ProbeRecords int64 `json:"probe_records,omitempty"` // written before the load, and in no other count
 }
 
 // Part holds the results of one topic or consumer group. Counts include the warm-up; rates and latencies do not.
@@ -301,6 +309,9 @@ type Trend struct {
 	Weak  bool    `json:"weak"` // the run was too short for a reliable slope
 }
 
+// Failed reports whether the trend fails the run. A weak one proves nothing, so it is only a warning.
+func (t *Trend) Failed() bool { return !t.Pass && !t.Weak }
+
 // Probe is one rate that find_max_rate tried.
 type Probe struct {
 	Rate   float64 `json:"rate"`
@@ -374,6 +385,9 @@ type Second struct {
 	ReadBytes int64            `json:"read_bytes,omitempty"`  // delivered value bytes
 	Processed int64            `json:"processed,omitempty"`   // committed by process(…)
 	Process   Quantiles        `json:"process,omitzero"`
+
+	ProduceThrottleNs int64 `json:"produce_throttle_ns,omitempty"` // the longest throttle time in effect
+	ConsumeThrottleNs int64 `json:"consume_throttle_ns,omitempty"`
 
 	Topics map[string]PartSecond `json:"topics,omitempty"` // acknowledged, for some of the topics in Scenario.Parts
 	Groups map[string]PartSecond `json:"groups,omitempty"` // delivered, likewise

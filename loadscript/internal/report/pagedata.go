@@ -281,6 +281,8 @@ var plotColumns = []struct {
 	{"readbytes", 3, func(r *Second) float64 { return perSecond(r, float64(r.ReadBytes)) }},
 	{"inflight", 3, func(r *Second) float64 { return float64(r.InFlight) }},
 	{"lag", 3, func(r *Second) float64 { return float64(r.Lag) }},
+	{"producethrottle", 3, func(r *Second) float64 { return float64(r.ProduceThrottleNs) / 1e6 }},
+	{"consumethrottle", 3, func(r *Second) float64 { return float64(r.ConsumeThrottleNs) / 1e6 }},
 	{"gencpu", 3, func(r *Second) float64 { return r.GenCPU }},
 	{"genrss", 3, func(r *Second) float64 { return known(float64(r.GenRSS)) }},
 	{"gcpause", 3, func(r *Second) float64 { return float64(r.GCPauseNs) / 1e6 }},
@@ -377,6 +379,7 @@ func (r *Second) add(next *Second) {
 	r.Produce, r.E2E, r.Delay = worst(r.Produce, next.Produce), worst(r.E2E, next.E2E), worst(r.Delay, next.Delay)
 	r.Bytes, r.ReadBytes = r.Bytes+next.Bytes, r.ReadBytes+next.ReadBytes
 	r.Processed, r.Process = r.Processed+next.Processed, worst(r.Process, next.Process)
+	r.ProduceThrottleNs, r.ConsumeThrottleNs = max(r.ProduceThrottleNs, next.ProduceThrottleNs), max(r.ConsumeThrottleNs, next.ConsumeThrottleNs)
 	r.Topics, r.Groups = AddParts(r.Topics, next.Topics), AddParts(r.Groups, next.Groups)
 	for g, n := range next.Lags {
 		if r.Lags == nil {

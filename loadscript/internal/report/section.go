@@ -35,6 +35,7 @@ type section struct {
 	Parts      []partTable
 	PartSeries bool // there are series by topic or group
 	Bytes      bool // byte rates are known
+	Throttled  bool // a broker throttled a client
 	Memory     bool // broker memory, disk and network usage are known, respectively
 	Disk       bool
 	Net        bool
@@ -102,6 +103,7 @@ func newSection(i int, s *Scenario, n int) section {
 	for i := range s.Series {
 		sec.PartSeries = sec.PartSeries || len(s.Series[i].Topics)+len(s.Series[i].Groups) > 0
 		sec.Bytes = sec.Bytes || s.Series[i].Bytes+s.Series[i].ReadBytes > 0
+		sec.Throttled = sec.Throttled || s.Series[i].ProduceThrottleNs+s.Series[i].ConsumeThrottleNs > 0
 		all := sumBrokers(s.Series[i].Brokers)
 		sec.Memory = sec.Memory || all.RSS >= 0
 		sec.Disk = sec.Disk || all.DiskRead >= 0 || all.DiskWrite >= 0
@@ -228,10 +230,7 @@ func checks(s *Scenario) (list []check) {
 	for _, t := range s.Trends {
 		c := check{"trend", t.Expr, t.Shown, "", class(t.Pass), nil}
 		if t.Weak {
-			c.Detail = "run too short for a reliable trend"
-			if t.Pass {
-				c.Class = "warn"
-			}
+			c.Class, c.Detail = "warn", "run too short for a reliable trend"
 		}
 		list = append(list, c)
 	}
@@ -369,6 +368,9 @@ func planRows(s *Scenario) [][2]string {
 		add("Warm-up", plan.FormatDuration(c.Warmup)+", excluded from metrics")
 	}
 	add("Drain", "at most "+plan.FormatDuration(c.Drain))
+	if n := s.Totals.ProbeRecords; n > 0 {
+		add("Probe records", formatCount(n)+" "+probeRecordsNote)
+	}
 	if c.MaxInFlight > 0 {
 		add("In flight", "at most "+formatCount(int64(c.MaxInFlight)))
 	}

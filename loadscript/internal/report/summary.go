@@ -170,6 +170,9 @@ func (s *Scenario) consumerOnly() bool {
 	return len(s.Config.Produce) == 0 && len(s.Config.Consume)+len(s.Config.Watch) > 0 && s.Totals.Handed == 0
 }
 
+// probeRecordsNote explains why a topic holds more records than the load sent.
+const probeRecordsNote = "written before the load to check each partition; in no other count"
+
 func (t *textWriter) totals(s *Scenario) {
 	n := &s.Totals
 	drain := "converged"
@@ -197,6 +200,9 @@ func (t *textWriter) totals(s *Scenario) {
 	}
 	if s.processes() {
 		rows = append(rows, []string{"processed", FormatRate(n.ProcessRate), formatCount(n.Processed) + " committed"})
+	}
+	if n.ProbeRecords > 0 {
+		rows = append(rows, []string{"probes", formatCount(n.ProbeRecords), probeRecordsNote})
 	}
 	rows = append(rows, []string{"errors", plan.FormatPercent(n.ErrorsRate),
 		fmt.Sprintf("%s failed, %s unknown, %s dropped, %s late", formatCount(n.Failed), formatCount(n.Unknown), formatCount(n.Dropped), formatCount(n.Late))})
@@ -327,10 +333,7 @@ func (t *textWriter) checks(s *Scenario) {
 	for _, tr := range s.Trends {
 		mark, weak := t.mark(tr.Pass), ""
 		if tr.Weak {
-			weak = " (run too short for a reliable trend)"
-			if tr.Pass {
-				mark = t.paint.with("33;1", "warn")
-			}
+			mark, weak = t.paint.with("33;1", "warn"), " (run too short for a reliable trend)"
 		}
 		t.line("  %s  trend      %s: %s%s", mark, tr.Expr, tr.Shown, weak)
 	}

@@ -126,7 +126,8 @@ var scenarioTables = []*Builtin{
 	{
 		Name: "watch", Since: since, Max: 1, Returns: "a flow, for scenario()", build: buildWatch,
 		Doc: "Measures the lag of an external consumer group. The run never joins the group, so lag is based on its " +
-			"committed offsets. A threshold selects it by label: consume.lag.max{group=billing} < 50k.",
+			"committed offsets. A threshold selects it by label: consume.lag.max{group=billing} < 50k. The run is invalid " +
+			"if the group has no committed offset in a topic that the scenario writes, or in topic if that is given.",
 		Example: `watch("billing")`,
 		Params: []Param{
 			{Name: "group", Type: typeName, Doc: "consumer group"},

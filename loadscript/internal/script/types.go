@@ -397,8 +397,11 @@ func unpackVerify(c *conv, v starlark.Value) any {
 	return out
 }
 
-func invariantNames() []string {
-	return []string{string(plan.NoLoss), string(plan.NoDuplicates), string(plan.InOrder), string(plan.NoCorruption), string(plan.ReadCommitted), string(plan.CommittedOffsets)}
+func invariantNames() (names []string) {
+	for _, v := range plan.Invariants {
+		names = append(names, string(v))
+	}
+	return names
 }
 
 func firstNonEmpty(a, b string) string {

@@ -203,6 +203,10 @@
       if (!series.length) { series.push(line("lag", "k2", number, {width: 2})); values.push(column(d, "lag")); }
       return resource(d, el, series, values, number);
     },
+    throttle(d, el) {
+      const sides = [["producethrottle", "producers", "k1"], ["consumethrottle", "consumers", "k2"]].filter(([key]) => column(d, key).some(v => v > 0));
+      return resource(d, el, sides.map(([, name, c]) => line(name, c, latency, {width: 1.8})), sides.map(([key]) => column(d, key)), latency);
+    },
     inflight: (d, el) => resource(d, el, [line("in flight", "a", number, {width: 1.8, fill: fade(color("a"), .09)})], [column(d, "inflight")], number),
     cpu(d, el) {
       const [series, values] = nodes(d, [["cpu", ""]], "gencpu", cores);

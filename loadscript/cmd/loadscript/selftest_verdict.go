@@ -1,0 +1,165 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/streambus/streambus/loadscript/internal/distributed"
+	"github.com/streambus/streambus/loadscript/internal/drive"
+	"github.com/streambus/streambus/loadscript/internal/mock"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/workload"
+)
+
+// verdictCase is a run against a correct broker in which a wrong verdict is easy to give.
+type verdictCase struct {
+	name     string
+	segments int // 0: one generator
+	broker   mock.Options
+	prepare  func(context.Context, *mock.Broker) error // may be nil
+	change   func(*plan.Scenario)
+	want     plan.ExitCode
+	reason   string // part of a failure reason
+}
+
+// selftestLead leaves segments time to learn the start on a busy machine.
+const selftestLead = 4 * time.Second
+
+var verdictCases = []verdictCase{
+	{
+		// segments that did not wait would finish before the first assignment
+		name: "segments wait for a stable group", segments: 2, broker: mock.Options{RebalanceDelay: 2 * selftestLead},
+		change: withReader, want: plan.ExitPass,
+	},
+	{name: "a group receives nothing", change: withIdleReader, want: plan.ExitThreshold, reason: "receives records"},
+	{name: "a group receives nothing, merged", segments: 2, change: withIdleReader, want: plan.ExitThreshold, reason: "receives records"},
+	{
+		name: "a watched group reads another topic", want: plan.ExitInvalid, reason: "committed offsets for topic orders",
+		prepare: func(ctx context.Context, b *mock.Broker) error {
+			if err := b.CreateTopic("refunds", 1, nil); err != nil {
+				return err
+			}
+			return b.CommitStart(ctx, "billing", "refunds")
+		},
+		change: func(sc *plan.Scenario) { sc.Watch = []plan.Watch{{Group: "billing"}} },
+	},
+	{name: "a run is too short for its trend", want: plan.ExitPass, change: func(sc *plan.Scenario) {
+		sc.Trends = []plan.Trend{{Expr: "produce.rate grows", Metric: "produce.rate", Op: ">", Value: 1e12, Per: time.Hour}}
+	}},
+}
+
+// withIdleReader adds a group that is so slow that it reads only the first probe record.
+func withIdleReader(sc *plan.Scenario) {
+	sc.Produce[0].Topic.Partitions = 1
+	withReader(sc)
+	sc.Consume[0].Members, sc.Consume[0].Rate = 1, 0.001
+}
+
+// verdictResult is the outcome of a verdictCase.
+type verdictResult struct {
+	Case     string `json:"case"`
+	ExitCode int    `json:"exit_code"`
+	Failure  string `json:"failure,omitempty"`
+}
+
+func (c verdictCase) run(ctx context.Context, network *mock.Network) verdictResult {
+	r := verdictResult{Case: c.name}
+	res, err := c.results(ctx, network)
+	if err == nil {
+		r.ExitCode = res.Verdict.ExitCode
+		err = errors.Join(c.check(res), checkOutputsAgree(res))
+	}
+	if err != nil {
+		r.Failure = err.Error()
+	}
+	return r
+}
+
+// results runs the case, and merges its segments if it has any.
+func (c verdictCase) results(ctx context.Context, network *mock.Network) (*report.Results, error) {
+	c.broker.Network = network
+	b, err := mock.Start(c.broker)
+	if err != nil {
+		return nil, err
+	}
+	defer b.Close()
+	if c.prepare != nil {
+		if err := c.prepare(ctx, b); err != nil {
+			return nil, err
+		}
+	}
+	p, opts := selftestPlan(c.change), selftestOptions(b, network)
+	sc := &p.Scenarios[0]
+	sc.Drain, sc.Stages[0].From, sc.Stages[0].To = time.Minute, 100, 100
+	if c.segments == 0 {
+		return drive.Run(ctx, p, opts), nil
+	}
+	written := make([]bytes.Buffer, c.segments)
+	var wg sync.WaitGroup
+	for i := range written {
+		opts := opts
+		opts.Segment = workload.Segment{Index: i + 1, Of: c.segments, Lead: selftestLead, Partial: &written[i]}
+		wg.Go(func() { drive.Run(ctx, p, opts) })
+	}
+	wg.Wait()
+	partials := make([]*distributed.Partial, c.segments)
+	for i := range written {
+		if partials[i], err = distributed.ReadPartial(&written[i]); err != nil {
+			return nil, err
+		}
+	}
+	var merge distributed.MergeOptions
+	merge.Limits.LagFloor, merge.Limits.CPUShare = opts.LagFloor, opts.CPUShare
+	return distributed.Merge(partials, merge)
+}
+
+func (c verdictCase) check(res *report.Results) error {
+	v := res.Verdict
+	if v.ExitCode != int(c.want) || !strings.Contains(strings.Join(v.Reasons, "\n"), c.reason) {
+		return fmt.Errorf("exit code %d with reasons %q, want %d", v.ExitCode, v.Reasons, int(c.want))
+	}
+	if sc := res.Scenarios[0]; v.Pass && len(sc.Config.Consume) > 0 && sc.Totals.Delivered != sc.Totals.Acked {
+		return fmt.Errorf("passed with %d of %d records delivered", sc.Totals.Delivered, sc.Totals.Acked)
+	}
+	return nil
+}
+
+// checkOutputsAgree reads the verdict back from the summary, results.json and junit.xml.
+func checkOutputsAgree(res *report.Results) error {
+	var summary, results, junit bytes.Buffer
+	var fromJSON struct{ Verdict report.Verdict }
+	var fromXML struct {
+		Failures int `xml:"failures,attr"`
+		Errors   int `xml:"errors,attr"`
+	}
+	if err := errors.Join(
+		report.WriteVerdict(&summary, res, nil, false),
+		report.WriteJSON(&results, res), json.Unmarshal(results.Bytes(), &fromJSON),
+		report.WriteJUnit(&junit, res), xml.Unmarshal(junit.Bytes(), &fromXML),
+	); err != nil {
+		return err
+	}
+	var wrong []string
+	for output, passed := range map[string]bool{
+		"the summary":  !strings.Contains(summary.String(), "FAIL"),
+		"results.json": fromJSON.Verdict.Pass,
+		"junit.xml":    fromXML.Failures+fromXML.Errors == 0,
+	} {
+		if passed != (res.Verdict.ExitCode == int(plan.ExitPass)) {
+			wrong = append(wrong, output)
+		}
+	}
+	if slices.Sort(wrong); len(wrong) > 0 {
+		return fmt.Errorf("exit code %d is contradicted by %s", res.Verdict.ExitCode, strings.Join(wrong, " and "))
+	}
+	return nil
+}

@@ -1,0 +1,56 @@
+package drive
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
+)
+
+// The topic holds the load and the counted probes, and no generated ID occurs twice.
+func TestProbesAreCountedAndUnique(t *testing.T) {
+	t.Parallel()
+	for name, segments := range map[string]int{"one generator": 0, "two segments": 2} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			bubble(t, func(t *testing.T) {
+				c := fake(t)
+				p := load(func(sc *plan.Scenario) {
+					f := &sc.Produce[0]
+					f.Topic.Keep, f.Key = true, plan.Key{Kind: "sequential"}
+					f.Value = plan.Value{Kind: "template", Text: "{{0}} {{1}}", List: []plan.Value{{Kind: "uuid"}, {Kind: "seq"}}}
+					sc.Stages = sc.Stages[1:]
+				})
+				var res *report.Results
+				if segments > 0 {
+					res = inSegments(t, options(c, Options{}), p, segments)
+				} else {
+					res = run(t, c, p)
+				}
+				expect(t, res, plan.ExitPass)
+				totals, stored := res.Scenarios[0].Totals, int64(0)
+				for _, partition := range c.PartitionInfos("orders") {
+					stored += partition.HighWatermark
+				}
+				if totals.ProbeRecords == 0 || stored != totals.Acked+totals.ProbeRecords {
+					t.Fatalf("the topic has %d records, the report %d and %d probes", stored, totals.Acked, totals.ProbeRecords)
+				}
+				client, seen := c.client(t, kgo.ConsumeTopics("orders")), map[string]bool{}
+				for stored > 0 {
+					client.PollFetches(t.Context()).EachRecord(func(r *kgo.Record) {
+						stored--
+						for _, id := range append(strings.Fields(string(r.Value)), string(r.Key)) {
+							if seen[id] {
+								t.Errorf("%s occurs twice", id)
+							}
+							seen[id] = true
+						}
+					})
+				}
+			})
+		})
+	}
+}
