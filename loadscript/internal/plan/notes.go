@@ -8,6 +8,11 @@ import (
 // Notes returns warnings about constructs that are valid but probably unintended.
 func (p *Plan) Notes() (list []Problem) {
 	for i := range p.Scenarios {
+		for _, st := range p.Scenarios[i].Stages {
+			if st.Note != "" {
+				list = append(list, Problem{Pos: st.Pos, Message: st.Note, Example: `shape.curve(…, column = "NAME")`})
+			}
+		}
 		for _, t := range p.Scenarios[i].Thresholds {
 			m, _ := LookupMetric(t.Metric)
 			if m.Unit == UnitPercent && strings.HasPrefix(t.Op, "<") && t.Value >= 1 && !strings.Contains(t.Expr, "%") {

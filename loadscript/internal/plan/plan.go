@@ -229,6 +229,7 @@ type Stage struct {
 	To        float64       `json:"to"`
 	Amplitude float64       `json:"amplitude,omitempty"` // wave: records per second above and below From, at most From
 	Period    time.Duration `json:"period_ns,omitempty"` // wave: > 0
+	Note      string        `json:"note,omitempty"`      // shape.curve: which of several rate columns it used
 }
 
 // Arrivals is the spacing of intended send times.

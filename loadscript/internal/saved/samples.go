@@ -3,10 +3,9 @@ package saved
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"path"
 	"strings"
-
-	"github.com/streambus/streambus/internal/text"
 )
 
 // IsTable reports whether the name is that of a CSV or TSV file, whose first row is usually a header.
@@ -21,63 +20,74 @@ func extension(name string) string { return path.Ext(strings.TrimSuffix(strings.
 //
 //	.csv, .tsv   its rows, including the header; quoted cells may contain newlines
 //	JSON         the array elements or documents of multi-line JSON, each compacted to one line
-//	all others   its non-empty lines, without line endings
+//	all others   its non-blank lines, without line endings
 //
 // The records are slices of raw where possible.
 func Samples(name string, raw []byte, limit int) ([][]byte, error) {
-	raw, err := unpack(raw, limit)
+	src, err := Text(raw, limit)
 	if err != nil {
 		return nil, err
 	}
-	src := text.ToUTF8(raw)
 	if IsTable(name) {
-		return rows(src), nil
+		return rows(src)
 	}
 	lines := lines(src)
-	if documents := documents(src, lines, extension(name) == ".json"); documents != nil {
-		return documents, nil
+	documents, err := documents(src, lines, extension(name) == ".json")
+	if documents != nil || err != nil {
+		return documents, err
 	}
 	return lines, nil
 }
 
 func lines(text []byte) (list [][]byte) {
 	for line := range bytes.Lines(text) {
-		if line = bytes.TrimRight(line, "\r\n"); len(line) > 0 {
-			list = append(list, line)
+		if len(bytes.TrimSpace(line)) > 0 {
+			list = append(list, bytes.TrimRight(line, "\r\n"))
 		}
 	}
 	return list
 }
 
-// rows splits at newlines outside quotes. An escaped quote ("") needs no special case: it closes and reopens.
-func rows(text []byte) (list [][]byte) {
-	begin, quoted := 0, false
-	for i, c := range text {
-		switch {
-		case c == '"':
-			quoted = !quoted
-		case c == '\n' && !quoted:
-			list, begin = append(list, text[begin:i]), i+1
+// rows splits at newlines outside quotes, and drops rows without content. Only a quote at the start of a cell opens, so
+// that 5" is plain text. An escaped quote ("") closes and reopens.
+func rows(text []byte) (list [][]byte, err error) {
+	body, _ := CutSeparatorLine(text)
+	add := func(row []byte) {
+		if len(bytes.Trim(row, ",;\t \r")) > 0 {
+			list = append(list, bytes.TrimRight(row, "\r"))
 		}
 	}
-	list = append(list, text[begin:])
-	kept := list[:0]
-	for _, row := range list {
-		if row = bytes.TrimRight(row, "\r\n"); len(row) > 0 {
-			kept = append(kept, row)
+	begin, quoted, mayOpen := len(text)-len(body), false, true
+	for i := begin; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '"' && (quoted || mayOpen):
+			quoted, mayOpen = !quoted, true
+		case quoted, c == ' ':
+		case c == '\n':
+			add(text[begin:i])
+			begin, mayOpen = i+1, true
+		default:
+			mayOpen = strings.IndexByte(",;|\t", c) >= 0
 		}
 	}
-	return kept
+	if quoted {
+		return nil, fmt.Errorf("has a quote in the row at line %d that is never closed", lineAt(text, begin))
+	}
+	add(text[begin:])
+	return list, nil
 }
+
+func lineAt(text []byte, offset int) int { return 1 + bytes.Count(text[:offset], []byte("\n")) }
 
 // documents returns the documents or array elements of multi-line JSON, or nil for NDJSON and non-JSON text. If whole
 // is set, the file should be one document, so a single-line array is split too.
-func documents(text []byte, lines [][]byte, whole bool) (list [][]byte) {
-	if len(lines) == 0 || lines[0][0] != '{' && lines[0][0] != '[' {
-		return nil
+func documents(text []byte, lines [][]byte, whole bool) (list [][]byte, err error) {
+	if len(lines) == 0 {
+		return nil, nil
 	}
-	if !(whole && len(lines) == 1) && json.Valid(lines[0]) {
-		return nil
+	first := bytes.TrimSpace(lines[0])
+	if first[0] != '{' && first[0] != '[' || !(whole && len(lines) == 1) && json.Valid(first) {
+		return nil, nil
 	}
 	compact := func(document []byte) {
 		var out bytes.Buffer
@@ -87,8 +97,12 @@ func documents(text []byte, lines [][]byte, whole bool) (list [][]byte) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	for d.More() {
 		var document json.RawMessage
-		if d.Decode(&document) != nil {
-			return nil // lines that only start like JSON: "[info] started"
+		if err := d.Decode(&document); err != nil {
+			if len(first) > 1 && !(whole && len(lines) > 1) {
+				return nil, nil // lines that only start like JSON: "[info] started"
+			}
+			at := len(text) - len(bytes.TrimLeft(text[d.InputOffset():], " \t\r\n"))
+			return nil, fmt.Errorf("is not valid JSON in the document that starts in line %d: %w", lineAt(text, at), err)
 		}
 		var elements []json.RawMessage
 		if document[0] != '[' || json.Unmarshal(document, &elements) != nil {
@@ -99,5 +113,5 @@ func documents(text []byte, lines [][]byte, whole bool) (list [][]byte) {
 			compact(e)
 		}
 	}
-	return list
+	return list, nil
 }

@@ -62,6 +62,11 @@ func TestSamples(t *testing.T) {
 		{"a line that is an array", "x.ndjson", []byte("[1, 2]\n"), []string{"[1, 2]"}},
 		{"what only looks like JSON", "x.log", []byte("[info] a\n[warn] b\n"), []string{"[info] a", "[warn] b"}},
 		{"a table", "X.CSV", []byte("id,text\r\n1,\"a\nb \"\"c\"\"\"\r\n2,d\r\n"), []string{"id,text", "1,\"a\nb \"\"c\"\"\"", "2,d"}},
+		{"a line of spaces", "x.ndjson", []byte("{\"id\":1}\n \t\n{\"id\":2}"), two},
+		{"carriage returns", "x.ndjson", []byte("{\"id\":1}\r{\"id\":2}\r"), two},
+		{"an indented array", "x.json", []byte("  [\n{\"id\": 1},\n{\"id\": 2}]"), two},
+		{"Excel's separator line and empty rows", "x.csv", []byte("sep=;\r\nid;n\r\n;\r\n1;2\r\n"), []string{"id;n", "1;2"}},
+		{"a quote inside a cell", "x.csv", []byte("id,size\n1,5\" disk\n2,d"), []string{"id,size", "1,5\" disk", "2,d"}},
 		{"no text", "x.txt", nil, nil},
 	} {
 		list, err := Samples(c.name, c.raw, 1<<20)
@@ -84,6 +89,18 @@ func TestUnreadableSamples(t *testing.T) {
 	} {
 		if _, err := Samples("x.txt", raw, 1<<20); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("%s: %v, want the cause by name", name, err)
+		}
+	}
+}
+
+func TestMalformedSamples(t *testing.T) {
+	for _, c := range []struct{ name, text, want string }{
+		{"x.csv", "id,text\n1,\"a\n2,b\n", "row at line 2 that is never closed"},
+		{"x.json", "[\n{\"id\": 1},\n]\n", "not valid JSON in the document that starts in line 1"},
+		{"x.txt", "{\n\"id\": 1\n}\n{\n\"id\": 2\n", "starts in line 4"},
+	} {
+		if _, err := Samples(c.name, []byte(c.text), 1<<20); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%q: %v, want %s", c.text, err, c.want)
 		}
 	}
 }

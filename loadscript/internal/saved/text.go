@@ -6,8 +6,37 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"unicode/utf8"
+
+	"github.com/streambus/streambus/internal/text"
 )
+
+// Text returns the content of a text file that decompresses to at most limit bytes. It decodes UTF-16, drops a byte
+// order mark, and turns line ends into line feeds if they are all carriage returns.
+func Text(raw []byte, limit int) ([]byte, error) {
+	raw, err := unpack(raw, limit)
+	if err != nil {
+		return nil, err
+	}
+	src := text.ToUTF8(raw)
+	if !bytes.Contains(src, []byte("\n")) {
+		src = bytes.ReplaceAll(src, []byte("\r"), []byte("\n"))
+	}
+	return src, nil
+}
+
+var separatorLine = regexp.MustCompile(`^"?(?i:sep)=([,;|\t])"?[,;]*\r?\n`)
+
+// CutSeparatorLine removes a first line such as "sep=;", which tells Excel a table's delimiter. delimiter is 0 if there
+// is no such line.
+func CutSeparatorLine(src []byte) (rest []byte, delimiter rune) {
+	m := separatorLine.FindSubmatch(src)
+	if m == nil {
+		return src, 0
+	}
+	return src[len(m[0]):], rune(m[1][0])
+}
 
 // CheckUTF8 reports the first line that is not UTF-8. A file in a legacy code page would otherwise lose characters
 // silently.

@@ -23,6 +23,7 @@ type stage struct {
 	from      *units.Rate // ramp: initial rate; nil: the previous stage's final rate
 	amplitude units.Rate
 	period    time.Duration
+	note      string // see plan.Stage
 }
 
 func buildHold(c *call) (any, error) { return buildStage(c, "hold", "rate") }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/script/curve"
 )
 
 // loadFrom writes the files to a directory and loads x.star.
@@ -72,28 +73,22 @@ func TestCurveKeepsRequestedDuration(t *testing.T) {
 	}
 }
 
-func TestParseCurveFormats(t *testing.T) {
-	for text, want := range map[string]string{
-		"\ufeff0,5\n10,7":     "0s 5, 10s 7",
-		"0,5\n10,7":           "0s 5, 10s 7",
-		"0s, 5/s\n1m, 2k/s\n": "0s 5, 1m0s 2000",
-		"\ufefftime,rate\r\n2026-11-23T10:00:00Z,5\r\n2026-11-23T10:05:00Z,6\r\n": "0s 5, 5m0s 6",
-		"# a comment\n00:10:00,5,more\n00:10:30,6,more":                           "0s 5, 30s 6",
-		"1795000000,1\n1795000060,2":                                              "0s 1, 1m0s 2",
-		"0,5\n10,7\n5,8":                                                          `row 3, "5": times must increase`,
-		"0,5\nnoon,7":                                                             `row 2, "noon,7": want a time and a rate`,
-		"0,5\n10,-7":                                                              `row 2, "10,-7": want a time and a rate`,
-		"0\n10":                                                                   "row 1 has no second column",
-		"time,rate\n0,5":                                                          "has 1 rows with a time and a rate",
-		"":                                                                        "has 0 rows",
-	} {
-		points, err := parseCurve([]byte(text))
-		var got []string
-		for _, p := range points {
-			got = append(got, fmt.Sprintf("%s %v", p.at, p.rate))
+// The file is decoded like a sample file, and a rate column that the script does not choose gets a note.
+func TestCurveColumns(t *testing.T) {
+	for _, c := range []struct {
+		args  string
+		to    float64
+		notes int
+	}{{``, 3, 1}, {`, column = "us"`, 4, 0}} {
+		p, diags := loadFrom(t, map[string]string{
+			"day.csv": "\ufeffTime,eu,us\r06:00,1,2\r07:00,3,4\r",
+			"x.star":  `scenario("day", produce("orders"), stages = shape.curve("day.csv"` + c.args + `))`,
+		})
+		if diags != "" {
+			t.Fatal(diags)
 		}
-		if s := strings.Join(got, ", "); err == nil && s != want || err != nil && !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: %s %v, want %s", text, s, err, want)
+		if st := p.Scenarios[0].Stages[0]; st.Duration != time.Hour || st.To != c.to || len(p.Notes()) != c.notes {
+			t.Errorf("%q: %+v with notes %v", c.args, st, p.Notes())
 		}
 	}
 }
@@ -102,7 +97,7 @@ func FuzzCurve(f *testing.F) {
 	f.Add("0,5\n10,7", 3)
 	f.Add("time,rate\n00:00,1e3\n\"00:05\",NaN", 1)
 	f.Fuzz(func(t *testing.T, text string, n int) {
-		points, err := parseCurve([]byte(text))
+		points, _, err := curve.Parse([]byte(text), curve.Options{})
 		if err != nil {
 			return
 		}

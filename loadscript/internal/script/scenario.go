@@ -127,7 +127,7 @@ func addStages(c *call, s *plan.Scenario, stages []*built) {
 		if !ok {
 			return
 		}
-		out := plan.Stage{Kind: st.kind, Name: st.name, Pos: b.pos, Duration: st.duration, From: to, To: to}
+		out := plan.Stage{Kind: st.kind, Name: st.name, Pos: b.pos, Duration: st.duration, From: to, To: to, Note: st.note}
 		switch st.kind {
 		case "ramp":
 			out.From = before

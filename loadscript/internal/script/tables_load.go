@@ -81,13 +81,15 @@ var stageTables = []*Builtin{
 	{
 		Name: "shape.curve", Since: since, Max: 1, Returns: "a list of ramp(…) stages named curve-1, curve-2, …", build: buildCurve,
 		Doc: "Replays a recorded rate curve. The CSV file has a time and a rate per row, and the rate is interpolated linearly. Times are " +
-			"clock times, timestamps, durations or seconds. The file must be under the script's directory.",
+			"clock times, dates, Unix times (seconds to nanoseconds), durations or seconds. Exports of Grafana, pandas and spreadsheets work: " +
+			"any common delimiter, title rows, an index column, decimal commas and gaps. An ambiguous file is an error. The file must be under the script's directory.",
 		Example: `shape.curve("lib/monday.csv", duration = "10m", peak = "5k/s")`,
 		Params: []Param{
 			{Name: "path", Type: typeString, Doc: "relative to the script's directory", Example: `"lib/monday.csv"`},
 			{Name: "duration", Type: optional(typeDuration), Default: starlark.None, Doc: "scale the curve to this length; None: as recorded", Example: `"10m"`},
 			{Name: "peak", Type: optional(typeRate), Default: starlark.None, Unit: ratesUnit, Doc: "scale the curve to this peak rate; None: as recorded", Example: `"5k/s"`},
 			{Name: "stages", Type: intRange(1, 1000), Default: starlark.MakeInt(30), Doc: "approximate the curve with at most this many ramps, preserving the highest peaks", Example: "30"},
+			{Name: "column", Type: optional(typeString), Default: starlark.None, Doc: "the rate column's header, or its number from 1; None: the column after the time", Example: `"orders"`},
 		},
 	},
 }
