@@ -2,9 +2,9 @@ package api
 
 import (
 	"fmt"
-	"net"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/wire"
 )
@@ -12,13 +12,17 @@ import (
 // An isolated broker (lifecycle.Isolation) may have been replaced as the leader without knowing it. Its own metadata
 // would send clients back to it, so it makes them ask another broker.
 
-// errRedirected closes a connection without a log line. Clients react to that by asking another broker; to an error
-// response they would ask this one again.
-var errRedirected = fmt.Errorf("this broker is isolated, and its metadata may be stale: %w", net.ErrClosed)
+// errRedirected resets a connection. Clients react to that by asking another broker; after an error response they would
+// ask this one again.
+var errRedirected = fmt.Errorf("this broker is isolated, and its metadata may be stale: %w", listen.ErrReset)
+
+// cliClientID is the client.id of the streambus commands, with which an operator examines an isolated broker.
+const cliClientID = "streambus-cli"
 
 // redirects reports whether a request must go to another broker.
-func (s *Server) redirects(key wire.Key) bool {
-	return (key == wire.KeyMetadata || key == wire.KeyFindCoordinator) && s.Cluster.Isolation().Redirects(time.Now())
+func (s *Server) redirects(key wire.Key, clientID string) bool {
+	return (key == wire.KeyMetadata || key == wire.KeyFindCoordinator) && clientID != cliClientID &&
+		s.Cluster.Isolation().Redirects(time.Now())
 }
 
 // checkWritable fails if another broker may lead the partition by now. Errors: partition.ErrDeposed.

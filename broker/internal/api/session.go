@@ -125,7 +125,7 @@ func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (
 	if c.s.Topics == nil && r.key != wire.KeyPeer {
 		return nil, errStarting
 	}
-	if c.s.redirects(r.key) {
+	if c.s.redirects(r.key, c.header.ClientID) {
 		return nil, errRedirected
 	}
 	c.s.Requests.Begin(r.key, r.version)

@@ -56,6 +56,10 @@ func newConn(s *Server, d *acceptor, nc net.Conn) *conn {
 // ErrClientGone is the cause of a connection's context once the client has disconnected.
 var ErrClientGone = errors.New("the client closed the connection")
 
+// ErrReset, returned by a Session, resets the connection without a log line. Clients retry after a reset, whereas
+// franz-go takes an orderly close before the first response for a SASL misconfiguration.
+var ErrReset = fmt.Errorf("the connection is reset: %w", net.ErrClosed)
+
 func (c *conn) run() {
 	if err := c.guard(c.setUp); err != nil {
 		c.report("connection closed before its first request", err)
@@ -77,7 +81,9 @@ func (c *conn) run() {
 	c.queueInline()
 	close(c.queue)
 	<-written
-	if c.stopped.Load() || c.closing {
+	if tcp, ok := c.nc.(*net.TCPConn); ok && errors.Is(err, ErrReset) {
+		_ = tcp.SetLinger(0) // fails only if it is closed already
+	} else if c.stopped.Load() || c.closing {
 		c.linger()
 	} else {
 		c.closeNotify()
