@@ -18,6 +18,7 @@ type meter struct {
 	lagWatcher *lagWatcher
 	sampler    *measure.Sampler
 	monitor    *evaluate.Monitor
+	complete   func(*measure.Sample) // adds what the sampler does not know
 	write      func(measure.Sample)
 	show       func(phase string)
 
@@ -34,6 +35,11 @@ func newMeter(s *scenario) *meter {
 		show:    func(phase string) { s.opts.Progress(s.snapshot(phase)) },
 	}
 	m.sampler = measure.NewSampler(s.metrics, s.clocks, m, s.opts.BrokerPIDs, s.opts.BrokerHTTP)
+	m.complete = func(sample *measure.Sample) {
+		if s.replies != nil {
+			s.replies.sample(&sample.Second)
+		}
+	}
 	m.phase.Store("running")
 	return m
 }
@@ -60,6 +66,7 @@ func (m *meter) start(ctx context.Context) (stop func()) {
 }
 
 func (m *meter) emit(sample measure.Sample, final bool) {
+	m.complete(&sample)
 	m.write(sample)
 	m.monitor.Observe(sample, m.phase.Load().(string))
 	if m.steady != nil {

@@ -46,6 +46,9 @@ func (s *scenario) collect(ctx context.Context) *evaluate.Evaluator {
 	for _, f := range s.consumers {
 		o.Consumers = append(o.Consumers, f.outcome())
 	}
+	if s.replies != nil {
+		o.Replies = s.replies.matcher.Result()
+	}
 	o.End, o.Interrupted, o.BrokerDied = s.clocks.Load.Now(), ctx.Err() != nil, died(s.opts.Dead)
 	return evaluate.New(s.meter.monitor, s.metrics, o)
 }

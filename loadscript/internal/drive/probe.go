@@ -122,7 +122,7 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 				}
 				wg.Add(1)
 				sent.Add(1)
-				p.client.Produce(ctx, probes.record(sh, part), func(_ *kgo.Record, err error) {
+				p.client.Produce(ctx, sh.replies.probe(probes.record(sh, part)), func(_ *kgo.Record, err error) {
 					defer wg.Done()
 					if n := completed.Add(1); !again {
 						ctx.Progress(int(n), int(sent.Load()), "probe records are acknowledged")

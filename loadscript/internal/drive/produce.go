@@ -18,6 +18,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/reply"
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
@@ -33,6 +34,7 @@ type shard struct {
 	share       pace.Share         // of the schedule
 	concurrency int                // closed model: limit on records in flight
 	responses   *pace.Responses    // closed model: responses of the current run
+	replies     *replyReader       // nil unless its records are requests
 	clients     []*producer
 	turn        int
 	values      *gen.Values
@@ -70,8 +72,9 @@ type record struct {
 	responses *pace.Responses
 	txn       *txnProducer
 	from      *producer
-	base      int64 // offset base of the topic's incarnation
-	err       error // in a transaction: the record's own produce error and offset
+	request   reply.ID // if the shard's records are requests
+	base      int64    // offset base of the topic's incarnation
+	err       error    // in a transaction: the record's own produce error and offset
 	offset    int64
 	buf       []byte // stamp header, key, value, header values
 	ends      []int  // end of each header value in buf
@@ -250,6 +253,9 @@ func (sh *shard) Send(h pace.Dispatch) {
 	sh.turn = (sh.turn + 1) % len(sh.clients)
 	rec := sh.pool.Get().(*record)
 	sh.fill(rec, p, h)
+	if sh.replies != nil {
+		sh.replies.request(rec, h.Now)
+	}
 	if !h.Backpressured {
 		sh.lag.Record(rec.slot, h.Now-h.Intended)
 	}
@@ -398,6 +404,7 @@ func ledgerOffset(offset, base int64) int64 {
 }
 
 func (rec *record) failed(err error) {
+	rec.cancelRequest()
 	rec.shard.slot(rec.slot).Failed.Add(1)
 	// When a batch is rejected, franz-go fails all other batches of the partition. With idempotence the broker rejects
 	// those too. Without it they may have been appended, so only the first record is known to have failed.
@@ -429,6 +436,7 @@ func (rec *record) recordWait() {
 }
 
 func (rec *record) aborted(intended bool) {
+	rec.cancelRequest()
 	if slot := rec.shard.slot(rec.slot); intended {
 		slot.Aborted.Add(1)
 	} else {

@@ -32,6 +32,7 @@ type scenario struct {
 	shards     []*shard
 	consumers  consumers
 	lagWatcher *lagWatcher
+	replies    *replyReader // nil without replies(…)
 
 	meter   *meter
 	partial *distributed.Writer
@@ -155,6 +156,12 @@ func (s *scenario) prepare(parent context.Context) error {
 	if err != nil && ctx.TimedOut() {
 		err = fmt.Errorf("%w; no progress for %s: if the cluster needs longer, raise --prepare-limit", err, s.opts.Prepare)
 	}
+	if err == nil && s.replies != nil { // limited by the reply timeout instead
+		s.opts.Progress(s.snapshot("waiting for the application"))
+		var notes []string
+		notes, err = s.replies.awaitProbes(parent)
+		s.outcome.Notes = append(s.outcome.Notes, notes...)
+	}
 	return err
 }
 
@@ -168,6 +175,9 @@ func (s *scenario) open(ctx *setup.IdleContext) error {
 		return err
 	}
 	if err := s.openProducers(); err != nil {
+		return err
+	}
+	if err := s.openReplies(ctx); err != nil {
 		return err
 	}
 	if err := s.openConsumers(ctx); err != nil {
@@ -206,6 +216,7 @@ func (s *scenario) stopClients(ctx context.Context) {
 		sh.close()
 	}
 	s.consumers.stop()
+	s.replies.close()
 	for range 200 { // a closed client calls its promises from another goroutine
 		if s.inFlight.records.Load() == 0 {
 			return
@@ -297,6 +308,9 @@ func (s *scenario) runLoad(ctx context.Context, result *report.Scenario) error {
 		drain.convergeSegments(ctx)
 	} else {
 		drain.converge(ctx)
+	}
+	if s.replies != nil {
+		s.replies.drain(ctx)
 	}
 	stop()
 	return nil

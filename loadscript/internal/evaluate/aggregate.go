@@ -30,7 +30,7 @@ func newAggregate(metric, stat, topic, group string) *aggregate {
 // isLatency reports whether a metric is a latency distribution.
 func isLatency(metric string) bool {
 	switch metric {
-	case "produce.latency", "produce.service_time", "produce.delay", "e2e.latency", "generator.lag", "process.latency":
+	case "produce.latency", "produce.service_time", "produce.delay", "e2e.latency", "generator.lag", "process.latency", "reply.latency":
 		return true
 	}
 	return false

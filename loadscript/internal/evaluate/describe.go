@@ -62,6 +62,9 @@ func Describe(c *workload.Schedule, topics []Topic) report.Scenario {
 		}
 		r.Flows = append(r.Flows, line+f.ClientSettings())
 	}
+	if f := c.Plan.Replies; f != nil {
+		r.Flows = append(r.Flows, "replies "+f.Describe())
+	}
 	var at time.Duration
 	for _, st := range c.Plan.Stages {
 		r.Stages = append(r.Stages, report.Stage{Name: st.Name, StartNs: int64(at), EndNs: int64(at + st.Duration), From: st.From, To: st.To})

@@ -60,6 +60,7 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 			r.Thresholds = append(r.Thresholds, ev.Threshold(r, t))
 		}
 		ev.addImplied(r, ev.outcome.Interrupted)
+		ev.replies(r)
 	}
 	notes, findings := ev.watchedGroups(r.Series)
 	r.Notes, ev.outcome.Findings = append(r.Notes, notes...), append(ev.outcome.Findings, findings...)

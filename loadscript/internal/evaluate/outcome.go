@@ -8,6 +8,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/reply"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
@@ -26,6 +27,7 @@ type Outcome struct {
 	Topics    []Topic // in script order
 	Consumers Consumers
 	Watched   map[string]GroupLag // only groups that could be measured
+	Replies   reply.Result        // for a scenario with replies(…)
 
 	End         time.Duration // on the load clock
 	Interrupted bool

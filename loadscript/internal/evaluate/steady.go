@@ -93,6 +93,8 @@ func rowValue(row report.Second, metric, stat string) (v float64, ok bool) {
 		q = row.E2E
 	case "process.latency":
 		q = row.Process
+	case "reply.latency":
+		q = row.Reply
 	}
 	by := map[string]int64{"p50": q.P50Ns, "p90": q.P90Ns, "p99": q.P99Ns, "p99.9": q.P999Ns, "max": q.MaxNs}
 	ns, known := by[stat]

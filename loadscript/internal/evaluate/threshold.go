@@ -202,6 +202,8 @@ func (ev *Evaluator) countStat(metric, topic string, lo, hi int) (v float64, kno
 		return float64(c.Dropped), true
 	case "late":
 		return float64(c.Late), true
+	case "reply.missing", "reply.missing_rate", "reply.repeated":
+		return ev.replyStat(metric, lo, hi), true
 	}
 	return 0, false
 }

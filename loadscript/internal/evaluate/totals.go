@@ -153,6 +153,7 @@ func (ev *Evaluator) latencies(r *report.Scenario) {
 		series *hist.Series
 		have   bool
 	}{
+		{"reply.latency", ev.metrics.Reply, ev.metrics.Reply != nil},
 		{"produce.latency", ev.metrics.Latency, len(ev.plan.Produce) > 0},
 		{"produce.service_time", ev.metrics.Service, len(ev.plan.Produce) > 0},
 		// a closed model has no intended times
@@ -167,7 +168,7 @@ func (ev *Evaluator) latencies(r *report.Scenario) {
 		metric := report.Metric{Name: m.name, Whole: report.NewLatency(m.series.Merged(1, n+1))}
 		for i := range n {
 			metric.Stages = append(metric.Stages, report.NewLatency(m.series.Slot(i+1)))
-			if m.name == "produce.latency" || m.name == "e2e.latency" {
+			if m.name == "produce.latency" || m.name == "e2e.latency" || m.name == "reply.latency" {
 				r.Curves = append(r.Curves, curve(m.name, ev.plan.Stages[i].Name, m.series.Slot(i+1)))
 			}
 		}

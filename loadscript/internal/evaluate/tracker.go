@@ -59,7 +59,7 @@ func (w *tracker) newAggregate() *aggregate {
 // bySlot reports whether the slots, which group records by intended time, provide the metric.
 func bySlot(metric string) bool {
 	switch metric {
-	case "errors.rate", "dropped", "late":
+	case "errors.rate", "dropped", "late", "reply.missing", "reply.missing_rate", "reply.repeated":
 		return true
 	}
 	return isLatency(metric)

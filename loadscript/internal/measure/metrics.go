@@ -26,6 +26,7 @@ type Metrics struct {
 	Lag        *hist.Series // Delay of records not blocked by the in-flight limit: the generator's own lag
 	E2E        *hist.Series
 	Process    *hist.Series // nil if the scenario has no processing flow
+	Reply      *hist.Series // nil if the scenario reads no replies
 
 	ProduceThrottle, ConsumeThrottle Throttle
 
@@ -45,6 +46,9 @@ func NewMetrics(c *workload.Schedule) *Metrics {
 	}
 	if len(c.Plan.Processes()) > 0 {
 		m.Process = hist.NewSeries(n)
+	}
+	if c.Plan.Replies != nil {
+		m.Reply = hist.NewSeries(n)
 	}
 	m.addSubmetrics(c.Plan)
 	return m
@@ -111,6 +115,9 @@ func (m *Metrics) all() []*hist.Series {
 	if m.Process != nil {
 		list = append(list, m.Process)
 	}
+	if m.Reply != nil {
+		list = append(list, m.Reply)
+	}
 	return list
 }
 
@@ -119,6 +126,9 @@ func (m *Metrics) Latencies() map[string]*hist.Series {
 	named := map[string]*hist.Series{"produce.latency": m.Latency, "produce.service_time": m.Service, "produce.delay": m.Delay, "e2e.latency": m.E2E, "generator.lag": m.Lag}
 	if m.Process != nil {
 		named["process.latency"] = m.Process
+	}
+	if m.Reply != nil {
+		named["reply.latency"] = m.Reply
 	}
 	return named
 }

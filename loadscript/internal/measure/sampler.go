@@ -135,6 +135,9 @@ func (s *Sampler) take() Sample {
 	if m.Process != nil {
 		row.Processed, row.Process = now.processed-before.processed, report.NewQuantiles(m.Process.Fold())
 	}
+	if m.Reply != nil {
+		row.Reply = report.NewQuantiles(m.Reply.Fold())
+	}
 	m.Lag.Fold()
 	row.ProduceThrottleNs, row.ConsumeThrottleNs = int64(m.ProduceThrottle.take(time.Now())), int64(m.ConsumeThrottle.take(time.Now()))
 	row.Lags, row.Lag = s.clients.Lags()

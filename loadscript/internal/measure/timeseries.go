@@ -72,6 +72,7 @@ func mergeRows(a, b report.Second) report.Second {
 	}
 	m.Bytes, m.ReadBytes = a.Bytes+b.Bytes, a.ReadBytes+b.ReadBytes
 	m.Processed, m.Process = a.Processed+b.Processed, worse(a.Process, b.Process)
+	m.Replies, m.Reply = a.Replies.Plus(b.Replies), worse(a.Reply, b.Reply)
 	m.Topics, m.Groups = report.AddParts(a.Topics, b.Topics), report.AddParts(a.Groups, b.Groups)
 	m.Brokers = nil
 	for _, y := range b.Brokers {

@@ -281,6 +281,9 @@ func (s *Scenario) chartTotals(out *strings.Builder) {
 	for _, w := range s.Watch {
 		row("watch", "%s", w.describe())
 	}
+	if s.Replies != nil {
+		row("replies", "%s", s.Replies.Describe())
+	}
 	row("verify", "%s", describeVerify(s.Verify))
 	name := "thresholds"
 	for _, line := range s.criteria() {

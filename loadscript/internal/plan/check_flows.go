@@ -24,6 +24,7 @@ func (c *flowChecker) scenario(s *Scenario) {
 		c.consume(&s.Consume[i], s)
 	}
 	c.watch(s)
+	c.replies(s)
 }
 
 var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
@@ -185,7 +186,7 @@ func (c *flowChecker) consume(f *Consume, s *Scenario) {
 			names = append(names, p.Topic.Name)
 		}
 		c.report(Problem{Pos: f.Pos, Arg: "topic", Wrong: f.Topic.Name, Among: names,
-			Message: fmt.Sprintf("nothing produces to topic %q: this consumer would wait forever", f.Topic.Name),
+			Message: fmt.Sprintf("nothing produces to topic %q: this consumer would wait forever; if your application answers there, use replies(%[1]q)", f.Topic.Name),
 			Example: fmt.Sprintf("produce(%q), consume(%[1]q)", names[0])})
 	}
 }

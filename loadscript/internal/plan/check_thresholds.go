@@ -33,6 +33,8 @@ func (c *thresholdChecker) sampled(pos Pos, metric, stat string) {
 		c.add(pos, "metric", fmt.Sprintf("%s needs a consumer, and scenario %q has none", m.Name, c.s.Name), `scenario("e2e", produce("orders"), consume("orders", group = "g"), …)`)
 	case m.Writes && len(c.s.Processes()) == 0:
 		c.needsProcess(pos, "metric", m)
+	default:
+		c.replyMetric(pos, m, true)
 	}
 }
 
@@ -70,6 +72,7 @@ func (c *thresholdChecker) threshold(t *Threshold) {
 	if t.Topic != "" {
 		c.topicLabel(t, m)
 	}
+	c.replyMetric(t.Pos, m, t.Window > 0 || t.OutsideFaults || t.Abort)
 	c.windows(t)
 	peak := c.s.PeakRate()
 	if m.Unit == UnitRate && (t.Op == ">" && t.Value >= peak || t.Op == ">=" && t.Value > peak) && m.Name == "produce.rate" && peak > 0 {

@@ -26,6 +26,7 @@ type Metric struct {
 	ConsumerOnly bool     // needs a consumer-only scenario
 	Faults       bool     // needs a fault in the scenario
 	Writes       bool     // needs a process(…) flow
+	Replies      bool     // needs a replies(…) flow
 	PerSecond    bool     // has a per-second series, as trend() and steady() require
 	Doc          string
 }
@@ -67,6 +68,14 @@ var metrics = []Metric{
 		Doc: "the longest throttle time that a broker imposed on a producer in each second, because of a quota; 0 without throttling"},
 	{Name: "consume.throttle_time", Unit: UnitDuration, Stats: gaugeStats, Reads: true, PerSecond: true,
 		Doc: "the longest throttle time that a broker imposed on a consumer or a process(…) flow in each second"},
+	{Name: "reply.latency", Unit: UnitDuration, Stats: latencyStats, Replies: true, PerSecond: true,
+		Doc: "replies(…): from a request's intended send time to the delivery of its first reply; missing replies are not included"},
+	{Name: "reply.missing", Unit: UnitCount, Bare: true, Replies: true,
+		Doc: "replies(…): requests without a reply within the timeout; the default threshold is \"reply.missing <= 0\""},
+	{Name: "reply.missing_rate", Unit: UnitPercent, Bare: true, Replies: true,
+		Doc: "replies(…): reply.missing as a fraction of the requests"},
+	{Name: "reply.repeated", Unit: UnitCount, Bare: true, Replies: true,
+		Doc: "replies(…): further replies to a request within the timeout; the default threshold is \"reply.repeated <= 0\""},
 	{Name: "errors.rate", Unit: UnitPercent, Bare: true, Topics: true,
 		Doc: "fraction of sent records that were rejected or never acknowledged; the default threshold is \"errors.rate <= 0.1%\""},
 	{Name: "late", Unit: UnitCount, Bare: true,

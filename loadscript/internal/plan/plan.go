@@ -45,8 +45,9 @@ type Scenario struct {
 	Beside   string        `json:"beside,omitempty"` // an earlier scenario that this one runs concurrently with
 	Produce  []Produce     `json:"produce"`
 	Consume  []Consume     `json:"consume,omitempty"`
-	Watch    []Watch       `json:"watch,omitempty"` // external groups whose lag is measured
-	Stages   []Stage       `json:"stages"`          // combined rate of all produce flows
+	Watch    []Watch       `json:"watch,omitempty"`   // external groups whose lag is measured
+	Replies  *Replies      `json:"replies,omitempty"` // an external application's replies to the produced records
+	Stages   []Stage       `json:"stages"`            // combined rate of all produce flows
 	Arrivals Arrivals      `json:"arrivals"`
 	Warmup   time.Duration `json:"warmup_ns"`          // excluded from metrics, still verified
 	Drain    time.Duration `json:"drain_ns"`           // timeout of the drain phase after the last stage

@@ -94,6 +94,7 @@ type Scenario struct {
 	Ran        bool               `json:"ran"` // false: it failed before the first record; see Error
 	Error      string             `json:"error,omitempty"`
 	Totals     Totals             `json:"totals"`
+	Replies    *Replies           `json:"replies,omitempty"` // with replies(…)
 	Metrics    []Metric           `json:"metrics"`
 	Drain      Drain              `json:"drain"`
 	Ledger     []ledger.Verdict   `json:"ledger"`
@@ -385,6 +386,8 @@ type Second struct {
 	ReadBytes int64            `json:"read_bytes,omitempty"`  // delivered value bytes
 	Processed int64            `json:"processed,omitempty"`   // committed by process(…)
 	Process   Quantiles        `json:"process,omitzero"`
+	Replies   ReplySecond      `json:"replies,omitzero"`
+	Reply     Quantiles        `json:"reply,omitzero"` // reply.latency
 
 	ProduceThrottleNs int64 `json:"produce_throttle_ns,omitempty"` // the longest throttle time in effect
 	ConsumeThrottleNs int64 `json:"consume_throttle_ns,omitempty"`

@@ -380,6 +380,7 @@ func (r *Second) add(next *Second) {
 	r.Bytes, r.ReadBytes = r.Bytes+next.Bytes, r.ReadBytes+next.ReadBytes
 	r.Processed, r.Process = r.Processed+next.Processed, worst(r.Process, next.Process)
 	r.ProduceThrottleNs, r.ConsumeThrottleNs = max(r.ProduceThrottleNs, next.ProduceThrottleNs), max(r.ConsumeThrottleNs, next.ConsumeThrottleNs)
+	r.Replies, r.Reply = r.Replies.Plus(next.Replies), worst(r.Reply, next.Reply)
 	r.Topics, r.Groups = AddParts(r.Topics, next.Topics), AddParts(r.Groups, next.Groups)
 	for g, n := range next.Lags {
 		if r.Lags == nil {

@@ -204,6 +204,9 @@ func (t *textWriter) totals(s *Scenario) {
 	if n.ProbeRecords > 0 {
 		rows = append(rows, []string{"probes", formatCount(n.ProbeRecords), probeRecordsNote})
 	}
+	if r := s.Replies; r != nil {
+		rows = append(rows, []string{"answered", formatCount(r.Answered), r.summary()})
+	}
 	rows = append(rows, []string{"errors", plan.FormatPercent(n.ErrorsRate),
 		fmt.Sprintf("%s failed, %s unknown, %s dropped, %s late", formatCount(n.Failed), formatCount(n.Unknown), formatCount(n.Dropped), formatCount(n.Late))})
 	t.list(append(rows, last))
@@ -251,8 +254,9 @@ func (t *textWriter) latencies(s *Scenario) {
 }
 
 func (t *textWriter) stages(s *Scenario) {
-	rows := [][]string{{"stage", "length", "offered", "achieved", "p50", "p99", "max", "e2e p99", "errors"}}
-	produce, e2e := s.metric("produce.latency"), s.metric("e2e.latency")
+	farName, far := s.farLatency()
+	rows := [][]string{{"stage", "length", "offered", "achieved", "p50", "p99", "max", farName + " p99", "errors"}}
+	produce := s.metric("produce.latency")
 	for i, st := range s.Stages {
 		row := []string{st.Name, plan.FormatDuration(time.Duration(st.EndNs - st.StartNs)), s.stageRate(&st, st.OfferedRate), s.stageRate(&st, st.AckedRate)}
 		none := &Latency{}
@@ -260,12 +264,20 @@ func (t *textWriter) stages(s *Scenario) {
 		if produce != nil {
 			p = produce.stage(i)
 		}
-		if e2e != nil {
-			e = e2e.stage(i)
+		if far != nil {
+			e = far.stage(i)
 		}
 		rows = append(rows, append(row, p.cell(0), p.cell(2), p.cell(4), e.cell(2), formatCount(st.Errors)))
 	}
 	t.table("  ", rows)
+}
+
+// farLatency returns the latency that stage tables show next to the produce latency, or nil, and its short name.
+func (s *Scenario) farLatency() (name string, m *Metric) {
+	if s.Replies != nil {
+		return "reply", s.metric("reply.latency")
+	}
+	return "e2e", s.metric("e2e.latency")
 }
 
 // metric finds a metric by name; nil when the scenario has none of that name.

@@ -50,11 +50,12 @@ func (c *call) topicOf(param string) topicUse {
 	return t
 }
 
-// flow is a produce, consume or watch value. Its topic may still be only a name.
+// flow is a produce, consume, watch or replies value. Its topic may still be only a name.
 type flow struct {
 	produce *plan.Produce
 	consume *plan.Consume
 	watch   *plan.Watch
+	replies *plan.Replies
 	topic   topicUse
 }
 

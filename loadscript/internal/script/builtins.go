@@ -29,7 +29,7 @@ var scenarioTables = []*Builtin{
 		Name: "scenario", Since: since, Max: 1, Effect: true, Example: smokeExample, build: buildScenario,
 		Doc: "Declares a load test: its flows and their rate over time. Scenarios run sequentially in declaration order, " +
 			"unless beside is set. Define the load with stages, with rate and duration, or with an executor.",
-		Rest: &Param{Name: "flows", Type: typeFlow, Doc: "produce(…), consume(…), process(…) and watch(…); produce flows without their own rate share the scenario's rate evenly"},
+		Rest: &Param{Name: "flows", Type: typeFlow, Doc: "produce(…), consume(…), process(…), watch(…) and replies(…); produce flows without their own rate share the scenario's rate evenly"},
 		Params: []Param{
 			{Name: "name", Type: typeName, Doc: "unique name, shown in the report", Example: `"spike"`},
 			{Name: "stages", Type: optional(typeStages), Default: starlark.None, Doc: "the load over time: hold(…), ramp(…), wave(…), steps(…), shape.…"},
@@ -134,6 +134,7 @@ var scenarioTables = []*Builtin{
 			{Name: "topic", Type: optional(typeName), Default: starlark.None, Doc: "measure lag only on this topic; None: on every topic with committed offsets", Example: `"orders"`},
 		},
 	},
+	repliesTable,
 	{
 		Name: "txn", Since: since, Max: 1, Returns: "transactions, for produce(transaction = …) and process(transaction = …)", build: buildTxn,
 		Doc:     "Groups the records of each producer into transactions.",

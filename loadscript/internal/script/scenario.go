@@ -37,6 +37,7 @@ func buildScenario(c *call) (any, error) {
 	for _, r := range c.rest {
 		addFlow(&s, r.(*built).value.(flow))
 	}
+	addReplies(c, &s)
 	addSchedule(c, &s)
 	addInvariants(c, &s)
 	addThresholds(c, &s)
@@ -48,6 +49,9 @@ func buildScenario(c *call) (any, error) {
 }
 
 func addFlow(s *plan.Scenario, f flow) {
+	if f.replies != nil {
+		return // see addReplies
+	}
 	if f.watch != nil {
 		s.Watch = append(s.Watch, *f.watch)
 		return

@@ -46,6 +46,8 @@ func (g Segment) Validate(p *plan.Plan) error {
 			return refuse(s, "steady(…) would end the warm-up at a different time in each segment")
 		case !onlyNetworkFaults(s.Faults):
 			return refuse(s, "only network faults can be injected in all segments at once: latency, packet_loss, bandwidth and partition")
+		case s.Replies != nil:
+			return refuse(s, "replies(…) matches each reply in the process that sent its request; run without --segment")
 		case len(s.Produce) == 0:
 			return refuse(s, "it sends nothing")
 		}

@@ -1,0 +1,196 @@
+package drive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/kclient"
+	"github.com/streambus/streambus/loadscript/internal/pace"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/reply"
+	"github.com/streambus/streambus/loadscript/internal/report"
+)
+
+// replyReader reads an application's replies and matches them to the scenario's requests.
+type replyReader struct {
+	run       *execution
+	plan      *plan.Replies
+	matcher   *reply.Matcher
+	requestID func(*kgo.Record) []byte
+	client    *kgo.Client
+	reading   sync.WaitGroup
+	probes    atomic.Int64          // probe requests sent
+	denied    atomic.Pointer[error] // an authorization error, which waiting does not resolve
+	sampled   reply.Counts          // totals at the last sample; used only by the sampler
+}
+
+// replyPollInterval is how often a waiting phase checks the matcher.
+const replyPollInterval = 10 * time.Millisecond
+
+// locate returns a function that extracts a record's correlation ID, which is empty if the record has none.
+func locate(l plan.Locator) func(*kgo.Record) []byte {
+	switch l.Kind {
+	case "header":
+		return func(r *kgo.Record) (id []byte) {
+			for _, h := range r.Headers {
+				if h.Key == l.Name {
+					id = h.Value // the last one counts, as in Kafka's lastHeader
+				}
+			}
+			return id
+		}
+	case "field":
+		path := gen.FieldPath(l.Name)
+		return func(r *kgo.Record) []byte {
+			id, _ := gen.Field(r.Value, path)
+			return id
+		}
+	}
+	return func(r *kgo.Record) []byte { return r.Key }
+}
+
+// openReplies starts reading the reply topic at its current end, and attaches the reader to the request topic's shards.
+func (s *scenario) openReplies(ctx context.Context) error {
+	flow := s.plan.Replies
+	if flow == nil {
+		return nil
+	}
+	topics, err := s.admin.ListTopics(ctx, flow.Topic)
+	if err = cmp.Or(err, topics[flow.Topic].Err); errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return fmt.Errorf("the reply topic %s does not exist: check its name, or create it before the run", flow.Topic)
+	}
+	var ends []int64
+	if err == nil {
+		ends, err = kclient.EndOffsets(ctx, s.admin, flow.Topic, int32(len(topics[flow.Topic].Partitions)))
+	}
+	if err != nil {
+		return fmt.Errorf("%w: looking up the reply topic %s: %w", kclient.ErrUnreachable, flow.Topic, err)
+	}
+	from := map[int32]kgo.Offset{}
+	for p, end := range ends {
+		from[int32(p)] = kgo.NewOffset().At(end)
+	}
+	isolation := kgo.ReadUncommitted()
+	if flow.Isolation == "read_committed" {
+		isolation = kgo.ReadCommitted()
+	}
+	client, err := kgo.NewClient(append(s.links.clientOpts("replies", "replies", flow.Topic),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{flow.Topic: from}),
+		kgo.FetchMaxWait(plan.DefaultFetchWait), kgo.FetchIsolationLevel(isolation),
+	)...)
+	if err != nil {
+		return err
+	}
+	s.replies = &replyReader{
+		run: s.execution, plan: flow, client: client, requestID: locate(flow.Request),
+		matcher: reply.NewMatcher(s.metrics.SlotCount(), flow.Timeout, reply.MaxTracked),
+	}
+	for _, sh := range s.shards {
+		if sh.flow.Topic.Name == flow.To {
+			sh.replies = s.replies
+		}
+	}
+	latency := s.metrics.Recorder(s.metrics.Reply)
+	s.replies.reading.Go(func() { s.replies.read(context.WithoutCancel(ctx), latency.Record) })
+	return nil
+}
+
+// read passes replies to the matcher until the client is closed.
+func (r *replyReader) read(ctx context.Context, record func(slot int, latency time.Duration)) {
+	replyID := locate(r.plan.Reply)
+	for {
+		fetches := r.client.PollFetches(ctx)
+		if fetches.IsClientClosed() {
+			return
+		}
+		now := r.run.clocks.NowNs()
+		fetches.EachError(func(_ string, _ int32, err error) {
+			err = fmt.Errorf("reading replies from %s: %w", r.plan.Topic, err)
+			if r.run.countError(err); kclient.IsDenied(err) {
+				r.denied.Store(&err)
+			}
+		})
+		kclient.BackOff(r.client, fetches)
+		fetches.EachRecord(func(rec *kgo.Record) {
+			if slot, latency, first := r.matcher.Reply(replyID(rec), now); first {
+				record(slot, latency)
+			}
+		})
+	}
+}
+
+// probe tracks a probe record and returns it. It does nothing on a nil reader.
+func (r *replyReader) probe(rec *kgo.Record) *kgo.Record {
+	if r != nil {
+		r.probes.Add(1)
+		r.matcher.Probe(r.requestID(rec))
+	}
+	return rec
+}
+
+// awaitProbes waits until the application has answered the probes, so that the load does not start on a cold
+// application. Unanswered probes are only noted: the application may have joined after they were sent.
+func (r *replyReader) awaitProbes(ctx context.Context) (notes []string, err error) {
+	defer r.matcher.Start()
+	for end := time.Now().Add(r.plan.Timeout); r.matcher.PendingProbes() > 0 && time.Now().Before(end); {
+		if denied := r.denied.Load(); denied != nil {
+			return nil, fmt.Errorf("%w: %w", kclient.ErrUnreachable, *denied)
+		}
+		if err := pace.Sleep(ctx, replyPollInterval); err != nil {
+			return nil, err
+		}
+	}
+	if n := r.matcher.PendingProbes(); n > 0 {
+		notes = append(notes, fmt.Sprintf("%d of %d probe requests had no reply in %s after %s: the application may not have been ready when the load began",
+			n, r.probes.Load(), r.plan.Topic, plan.FormatDuration(r.plan.Timeout)))
+	}
+	return notes, nil
+}
+
+// request tracks a record that is about to be sent.
+func (r *replyReader) request(rec *record, now time.Duration) {
+	clock := r.run.clocks.Load
+	rec.request = r.matcher.Request(r.requestID(&rec.kafka), rec.slot, clock.Unix(rec.intended), clock.Unix(now))
+}
+
+// cancelRequest records that the record is not in the log for the application to answer.
+func (rec *record) cancelRequest() {
+	if r := rec.shard.replies; r != nil {
+		r.matcher.Cancel(rec.request)
+	}
+}
+
+// sample adds the outcomes since the last sample to a row.
+func (r *replyReader) sample(row *report.Second) {
+	r.matcher.Expire(r.run.clocks.NowNs())
+	now := reply.Sum(r.matcher.Result().Slots)
+	row.Replies.Answered, row.Replies.Missing, row.Replies.Repeated = now.Answered-r.sampled.Answered, now.Missing-r.sampled.Missing, now.Repeated-r.sampled.Repeated
+	r.sampled = now
+}
+
+// drain waits out the timeout of the last request, because its reply may still be repeated. It returns at once after an
+// interrupt, and the unanswered requests then stay pending.
+func (r *replyReader) drain(ctx context.Context) {
+	for r.matcher.Expire(r.run.clocks.NowNs()) > 0 && !died(r.run.opts.Dead) {
+		if pace.Sleep(ctx, replyPollInterval) != nil {
+			return
+		}
+	}
+}
+
+// close stops reading. It is idempotent and does nothing on a nil reader.
+func (r *replyReader) close() {
+	if r != nil {
+		r.client.Close()
+		r.reading.Wait()
+	}
+}

@@ -1,0 +1,114 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Replies is a topic on which an external application answers the records that the scenario produces. The run only
+// reads it, so it is not among the scenario's Topics.
+type Replies struct {
+	Pos       Pos           `json:"pos"`
+	Topic     string        `json:"topic"`
+	To        string        `json:"to"`      // the topic of the requests
+	Request   Locator       `json:"request"` // of the correlation ID in a request
+	Reply     Locator       `json:"reply"`   // of the same ID in a reply
+	Timeout   time.Duration `json:"timeout_ns"`
+	Isolation string        `json:"isolation"`
+}
+
+// MaxReplyTimeout is the highest latency that the histograms resolve.
+const MaxReplyTimeout = time.Minute
+
+// Locator says where a record carries a correlation ID.
+type Locator struct {
+	Kind string `json:"kind"`           // "key", "header", "field"
+	Name string `json:"name,omitempty"` // the header's name, or the field's path in a JSON value
+}
+
+// ParseLocator parses "key", "header:NAME" or "field:PATH".
+func ParseLocator(s string) (l Locator, ok bool) {
+	l.Kind, l.Name, _ = strings.Cut(s, ":")
+	return l, s == "key" || l.Name != "" && (l.Kind == "header" || l.Kind == "field")
+}
+
+func (l Locator) String() string { return strings.TrimSpace(l.Kind + " " + l.Name) }
+
+// Describe returns a line about the flow, for the plan and the report.
+func (r *Replies) Describe() string {
+	by := r.Request.String()
+	if r.Reply != r.Request {
+		by += " in the request and " + r.Reply.String() + " in the reply"
+	}
+	return fmt.Sprintf("%s: requests in %s, matched by %s, timeout %s", r.Topic, r.To, by, FormatDuration(r.Timeout))
+}
+
+const repliesExample = `produce("requests", headers = {"id": gen.uuid()}), replies("responses", match = "header:id")`
+
+// replies validates a scenario's replies(…) flow.
+func (c *flowChecker) replies(s *Scenario) {
+	r := s.Replies
+	if r == nil {
+		return
+	}
+	var produced []string
+	for i := range s.Produce {
+		p := &s.Produce[i]
+		if produced = append(produced, p.Topic.Name); p.Topic.Name == r.To {
+			c.requestID(r, p)
+		}
+	}
+	switch {
+	case len(produced) == 0:
+		c.add(r.Pos, "", "replies(…) needs a produce(…) that sends the requests", repliesExample)
+	case r.To == "":
+		c.add(r.Pos, "", fmt.Sprintf("scenario %q produces to several topics: say which one holds the requests", s.Name), fmt.Sprintf("to = %q", produced[0]))
+	case !slices.Contains(produced, r.To):
+		c.report(Problem{Pos: r.Pos, Arg: "to", Wrong: r.To, Among: produced, Message: fmt.Sprintf("scenario %q does not produce to topic %q", s.Name, r.To)})
+	}
+	if slices.ContainsFunc(s.Topics(), func(t Topic) bool { return t.Name == r.Topic }) {
+		c.add(r.Pos, "topic", fmt.Sprintf("another flow of scenario %q uses topic %q: the replies need a topic that only the application writes", s.Name, r.Topic), repliesExample)
+	}
+	if r.Timeout <= 0 || r.Timeout > MaxReplyTimeout {
+		c.add(r.Pos, "timeout", fmt.Sprintf("timeout = %s: must be above 0s and at most %s", FormatDuration(r.Timeout), FormatDuration(MaxReplyTimeout)), `timeout = "10s"`)
+	}
+	if s.Executor != nil && s.Executor.Kind == "find_max_rate" {
+		c.add(r.Pos, "", "find_max_rate(…) does not wait for replies between its rates: raise the rate with steps(…) and read reply.latency by stage",
+			`stages = steps("1k/s", "10k/s", step = "1k/s", each = "30s")`)
+	}
+}
+
+// requestID rejects a flow whose records cannot carry a unique ID. The run detects the cases that depend on the values.
+func (c *flowChecker) requestID(r *Replies, p *Produce) {
+	switch r.Request.Kind {
+	case "key":
+		if slices.Contains([]string{"none", "uniform", "zipf", "hot"}, p.Key.Kind) {
+			c.add(r.Pos, "match", fmt.Sprintf("matching by key needs a unique key in each request, but the keys of %q are %s", r.To, p.Key.describe()),
+				fmt.Sprintf("produce(%q, key = keys.sequential())", r.To))
+		}
+	case "header":
+		if !slices.ContainsFunc(p.Headers, func(h Header) bool { return h.Key == r.Request.Name }) {
+			c.add(r.Pos, "match", fmt.Sprintf("the requests in %q have no header %q", r.To, r.Request.Name),
+				fmt.Sprintf("produce(%q, headers = {%q: gen.uuid()})", r.To, r.Request.Name))
+		}
+	case "field":
+		if p.Value.Kind == "bytes" || p.Value.Schema != nil {
+			c.add(r.Pos, "match", fmt.Sprintf("matching by field needs JSON values in %q; for other formats, match by key or header", r.To),
+				fmt.Sprintf(`produce(%q, value = gen.json({"id": gen.uuid()}))`, r.To))
+		}
+	}
+}
+
+// replyMetric validates the use of a metric of replies. sampled is set if the use needs a value for each second.
+func (c *thresholdChecker) replyMetric(pos Pos, m Metric, sampled bool) {
+	switch {
+	case !m.Replies:
+	case c.s.Replies == nil:
+		c.add(pos, "", fmt.Sprintf("%s needs a replies(…), and scenario %q has none", m.Name, c.s.Name), repliesExample)
+	case sampled && !m.PerSecond:
+		c.add(pos, "", m.Name+" is final only after the timeout, so it cannot be used with window, outside_faults or abort",
+			fmt.Sprintf(`threshold("%s <= 0", during = "peak")`, m.Name))
+	}
+}

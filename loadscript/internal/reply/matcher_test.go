@@ -1,0 +1,67 @@
+package reply
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func TestOutcomes(t *testing.T) {
+	m := NewMatcher(2, 100, 10)
+	m.Probe([]byte("answered")) // both have the ID of a later request
+	m.Probe([]byte("slow probe"))
+	if m.Reply([]byte("answered"), 0); m.PendingProbes() != 1 {
+		t.Errorf("%d pending probes, want 1", m.PendingProbes())
+	}
+	m.Start()
+	for _, id := range []string{"answered", "dropped", "late", "answered", "", "slow probe"} {
+		m.Request([]byte(id), 1, 10, 15)
+	}
+	m.Cancel(m.Request([]byte("rejected"), 1, 10, 15))
+	m.Request([]byte("warm-up"), 0, 50, 50)
+	if slot, latency, first := m.Reply([]byte("answered"), 110); slot != 1 || latency != 100 || !first {
+		t.Errorf("slot %d, latency %d, first %t; want the time since the intended send", slot, latency, first)
+	}
+	for id, now := range map[string]int64{"answered": 110, "late": 111, "foreign": 20, "slow probe": 20, "": 20} {
+		if _, _, first := m.Reply([]byte(id), now); first {
+			t.Errorf("reply %q was measured", id)
+		}
+	}
+	if tracked := m.Expire(111); tracked != 1 {
+		t.Errorf("%d requests are tracked, want 1", tracked)
+	}
+	want := Result{Slots: []Counts{{}, {Answered: 1, Missing: 2, Repeated: 1}}, Pending: 1, Unmatched: 2, Anonymous: 1, Skipped: 1, NoID: 1, ReusedID: 1}
+	if diff := cmp.Diff(want, m.Result()); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestMemoryIsBounded(t *testing.T) {
+	const n, limit = 100_000, 50
+	for name, c := range map[string]struct {
+		timeout int64
+		answer  bool
+		want    Result
+	}{
+		"by the timeout":      {10, false, Result{Slots: []Counts{{Missing: n - 11}}, Pending: 11}},
+		"answered ones leave": {n, true, Result{Slots: []Counts{{Answered: n}}}},
+		"by the limit":        {n, false, Result{Slots: []Counts{{}}, Pending: limit, Overflow: n - limit}},
+	} {
+		m := NewMatcher(1, 0, limit)
+		m.timeout = c.timeout
+		m.Start()
+		for i := range int64(n) {
+			id := strconv.AppendInt(nil, i, 10)
+			if m.Request(id, 0, i, i); c.answer {
+				m.Reply(id, i)
+			}
+			if len(m.requests) > limit || cap(m.order) > 4*limit {
+				t.Fatalf("%s: %d requests, queue capacity %d", name, len(m.requests), cap(m.order))
+			}
+		}
+		if diff := cmp.Diff(c.want, m.Result()); diff != "" {
+			t.Errorf("%s: %s", name, diff)
+		}
+	}
+}
