@@ -30,6 +30,8 @@ var metrics = []metric{
 	{"consume.rate", true, showRate, func(s *report.Scenario) (float64, bool) {
 		return s.Totals.ConsumeRate, len(s.Config.Consume) > 0
 	}},
+	{"reply.latency.p50", false, showLatency, latency("reply.latency", .5, func(l *report.Latency) int64 { return l.P50Ns })},
+	{"reply.latency.p99", false, showLatency, latency("reply.latency", .99, func(l *report.Latency) int64 { return l.P99Ns })},
 	{"e2e.latency.p50", false, showLatency, latency("e2e.latency", .5, func(l *report.Latency) int64 { return l.P50Ns })},
 	{"e2e.latency.p99", false, showLatency, latency("e2e.latency", .99, func(l *report.Latency) int64 { return l.P99Ns })},
 	{"errors.rate", false, plan.FormatPercent, func(s *report.Scenario) (float64, bool) { return s.Totals.ErrorsRate, true }},

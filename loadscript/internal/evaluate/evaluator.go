@@ -72,6 +72,9 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 	}
 	if ev.schedule.ConsumeOnly() {
 		r.Notes = append(r.Notes, ev.outcome.Consumers.catchUpNotes()...)
+		for _, f := range ev.outcome.Consumers {
+			r.CatchUps = append(r.CatchUps, report.CatchUp{Consumer: workload.ConsumerName(f.Plan), Backlog: f.Backlog, Left: f.BacklogLeft, TookNs: int64(f.CatchUp)})
+		}
 	}
 	for _, v := range r.Ledger {
 		for _, view := range v.Views {

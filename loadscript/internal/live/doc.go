@@ -7,7 +7,7 @@
 // All series have the prefix streambus_benchmark_ and the label scenario:
 //
 //	latency_seconds{metric}       histogram: produce.latency, produce.service_time, produce.delay, e2e.latency,
-//	                              process.latency
+//	                              process.latency, reply.latency
 //	records_total{outcome}        offered, handed (sent to the client), acked, failed, dropped, delivered
 //	rate_records{kind}            per second: offered, acked, delivered
 //	errors_total                  records that failed or have an unknown outcome

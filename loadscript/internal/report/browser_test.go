@@ -117,3 +117,12 @@ func TestPageDrawsProcessedRecords(t *testing.T) {
 		t.Errorf("%s plots, want the 8 of every scenario and that of what was processed; error %q", attribute(dom, "data-plots"), e)
 	}
 }
+
+func TestPageDrawsReplies(t *testing.T) {
+	r := sample("checkout", 1, 60)
+	addReplies(&r.Scenarios[0])
+	dom := dump(t, r)
+	if e := attribute(dom, "data-error"); e != "" || attribute(dom, "data-plots") != "10" {
+		t.Errorf("%s plots, want the 8 of every scenario and 2 of replies; error %q", attribute(dom, "data-plots"), e)
+	}
+}

@@ -126,6 +126,7 @@ var csvHead = []string{
 	"e2e_p50_ms", "e2e_p99_ms", "e2e_max_ms", "generator_cores", "generator_rss_bytes", "generator_gc_pause_ms",
 	"broker_cores", "broker_rss_bytes", "broker_disk_read", "broker_disk_write", "broker_net_in", "broker_net_out",
 	"produce_throttle_ms", "consume_throttle_ms",
+	"reply_p50_ms", "reply_p99_ms", "reply_max_ms", "replies_missing", "replies_repeated",
 }
 
 // WriteCSV writes series.csv: one row per scenario and second. Unknown values are empty; broker values are summed.
@@ -179,6 +180,7 @@ func csvRow(scenario, stage string, row Second) []string {
 		ms(row.Delay, row.Delay.P99Ns), ms(e, e.P50Ns), ms(e, e.P99Ns), ms(e, e.MaxNs), cores(row.GenCPU), whole(float64(row.GenRSS)),
 		f(float64(row.GCPauseNs) / 1e6), cores(row.BrokerCPU), whole(float64(all.RSS)), whole(all.DiskRead), whole(all.DiskWrite), whole(all.NetIn),
 		whole(all.NetOut), f(float64(row.ProduceThrottleNs) / 1e6), f(float64(row.ConsumeThrottleNs) / 1e6),
+		ms(row.Reply, row.Reply.P50Ns), ms(row.Reply, row.Reply.P99Ns), ms(row.Reply, row.Reply.MaxNs), count(row.Replies.Missing), count(row.Replies.Repeated),
 	}
 }
 

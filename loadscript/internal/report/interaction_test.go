@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -88,7 +89,7 @@ func TestPageInteraction(t *testing.T) {
 	at := func(plot string) string { return legendTime(t, ctx, plot) }
 	announced := func() string { return js[string](t, ctx, `document.querySelector(".live").textContent`) }
 	if !eventually(func() bool {
-		return at("rate") == "3 s" && at("cpu") == "3 s" && strings.Contains(announced(), "offered")
+		return regexp.MustCompile(`^3 s \(\d\d:\d\d:\d\d\)$`).MatchString(at("rate")) && at("cpu") == at("rate") && strings.Contains(announced(), "offered")
 	}) {
 		t.Errorf("after three steps the rate is at %q, the processor at %q; said: %q", at("rate"), at("cpu"), announced())
 	}

@@ -94,7 +94,8 @@ type Scenario struct {
 	Ran        bool               `json:"ran"` // false: it failed before the first record; see Error
 	Error      string             `json:"error,omitempty"`
 	Totals     Totals             `json:"totals"`
-	Replies    *Replies           `json:"replies,omitempty"` // with replies(…)
+	Replies    *Replies           `json:"replies,omitempty"`   // with replies(…)
+	CatchUps   []CatchUp          `json:"catch_ups,omitempty"` // consumer-only scenarios
 	Metrics    []Metric           `json:"metrics"`
 	Drain      Drain              `json:"drain"`
 	Ledger     []ledger.Verdict   `json:"ledger"`

@@ -20,6 +20,8 @@ type plotData struct {
 	Warmup   float64      `json:"warmup"`
 	End      float64      `json:"end"` // of the last stage
 	Reads    bool         `json:"reads"`
+	Writes   bool         `json:"writes"`
+	Clock    float64      `json:"clock"` // wall-clock time of t = 0, as seconds since midnight in the run's time zone
 	Stages   []span       `json:"stages"`
 	Faults   []span       `json:"faults"`
 	Marks    []mark       `json:"marks"` // point events: rebalances, leader changes, aborts
@@ -81,7 +83,7 @@ const (
 func newPlotData(s *Scenario, points int) plotData {
 	// Empty lists, not nil ones: nil would be null on the page.
 	d := plotData{
-		Name: s.Name, Warmup: seconds(s.WarmupNs), Reads: len(s.Config.Consume) > 0,
+		Name: s.Name, Warmup: seconds(s.WarmupNs), Reads: len(s.Config.Consume) > 0, Writes: !s.consumerOnly(), Clock: timeOfDay(s.Started),
 		Stages: []span{}, Faults: []span{}, Marks: []mark{}, Silences: []span{}, T: []float64{}, Series: []namedData{}, Lags: []namedData{}, Parts: []partData{},
 		Brokers: []brokerData{}, Curves: []curveData{}, Heat: newHeat(s.Heat),
 	}
@@ -101,6 +103,11 @@ func newPlotData(s *Scenario, points int) plotData {
 	for _, c := range plotColumns {
 		d.Series = append(d.Series, namedData{c.key, column(rows, c.digits, c.of)})
 	}
+	if s.Replies != nil {
+		for _, c := range replyColumns {
+			d.Series = append(d.Series, namedData{c.key, column(rows, c.digits, c.of)})
+		}
+	}
 	d.lags(rows)
 	d.parts(rows)
 	d.brokers(rows)
@@ -109,6 +116,11 @@ func newPlotData(s *Scenario, points int) plotData {
 }
 
 func seconds(ns int64) float64 { return float64(ns) / 1e9 }
+
+func timeOfDay(t time.Time) float64 {
+	h, m, s := t.Clock()
+	return float64(h*3600+m*60+s) + seconds(int64(t.Nanosecond()))
+}
 
 // events splits the events into intervals and points. A fault that is still active lasts to the end.
 func (d *plotData) events(s *Scenario) {
@@ -266,12 +278,27 @@ func column(rows []Second, digits int, of func(*Second) float64) []*float64 {
 	return values
 }
 
-// plotColumns defines the page's series. A negative value means unknown; digits is the precision that a plot needs.
-var plotColumns = []struct {
+// plotColumn defines a series of the page. A negative value means unknown; digits is the precision that a plot needs.
+type plotColumn struct {
 	key    string
 	digits int
 	of     func(*Second) float64
-}{
+}
+
+// replyColumns are the series of a scenario with replies(…).
+var replyColumns = []plotColumn{
+	{"answered", 4, func(r *Second) float64 { return perSecond(r, float64(r.Replies.Answered)) }},
+	{"missing", 4, func(r *Second) float64 { return perSecond(r, float64(r.Replies.Missing)) }},
+	{"repeated", 4, func(r *Second) float64 { return perSecond(r, float64(r.Replies.Repeated)) }},
+	{"rn", 3, func(r *Second) float64 { return float64(r.Reply.N) }},
+	{"r50", 3, func(r *Second) float64 { return ms(r.Reply, r.Reply.P50Ns) }},
+	{"r99", 3, func(r *Second) float64 { return ms(r.Reply, r.Reply.P99Ns) }},
+	{"r999", 3, func(r *Second) float64 { return ms(r.Reply, r.Reply.P999Ns) }},
+	{"rmax", 3, func(r *Second) float64 { return ms(r.Reply, r.Reply.MaxNs) }},
+}
+
+// plotColumns are the series of every scenario.
+var plotColumns = []plotColumn{
 	{"offered", 4, func(r *Second) float64 { return perSecond(r, r.Offered) }},
 	{"acked", 4, func(r *Second) float64 { return perSecond(r, float64(r.Acked)) }},
 	{"delivered", 4, func(r *Second) float64 { return perSecond(r, float64(r.Delivered)) }},

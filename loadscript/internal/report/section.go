@@ -19,8 +19,11 @@ type section struct {
 	Open       bool
 	Pass       bool
 	Reads      bool
-	Writes     bool // there are producers
-	Processes  bool // there is a process(…) flow
+	Writes     bool   // there are producers
+	Processes  bool   // there is a process(…) flow
+	Lead       []card // the figures that the scenario was about
+	LagFirst   bool   // the lag plot leads
+	Far        string // short name of the latency in the stage table's last column; empty if there is none
 	Cards      []card
 	Checks     []check
 	Heads      []string
@@ -91,7 +94,8 @@ func newSection(i int, s *Scenario, n int) section {
 	for _, c := range quantileColumns {
 		sec.Heads = append(sec.Heads, c.name)
 	}
-	sec.Cards, sec.Checks = cards(s), checks(s)
+	sec.Lead, sec.Cards, sec.Checks = leadCards(s), cards(s), checks(s)
+	sec.LagFirst = s.aboutLag() || len(s.CatchUps) > 0
 	sec.Faults, sec.ProbeRows, sec.EventRows, sec.Plan = recoveries(s), probes(s), events(s), planRows(s)
 	sec.Heat = newHeat(s.Heat) != nil
 	sec.Lagged = slices.ContainsFunc(s.Series, func(r Second) bool { return len(r.Lags) > 0 })
@@ -112,7 +116,11 @@ func newSection(i int, s *Scenario, n int) section {
 	for j := range s.Metrics {
 		sec.Metrics = append(sec.Metrics, latencyRow{s.Metrics[j].Name, cells(&s.Metrics[j].Whole)})
 	}
-	produce, e2e := s.metric("produce.latency"), s.metric("e2e.latency")
+	produce := s.metric("produce.latency")
+	farName, far := s.farLatency()
+	if far != nil {
+		sec.Far = farName
+	}
 	for j, st := range s.Stages {
 		row := stageRow{
 			Name: st.Name, Length: plan.FormatDuration(time.Duration(st.EndNs - st.StartNs)),
@@ -123,8 +131,8 @@ func newSection(i int, s *Scenario, n int) section {
 		} else {
 			row.Cells = cells(&Latency{})
 		}
-		if sec.Reads && e2e != nil {
-			row.Cells = append(row.Cells, cells(e2e.stage(j))[2])
+		if far != nil {
+			row.Cells = append(row.Cells, cells(far.stage(j))[2])
 		}
 		sec.Rows = append(sec.Rows, row)
 	}
@@ -155,27 +163,26 @@ func cells(l *Latency) (list []cell) {
 	return list
 }
 
-// cards returns the headline figures.
+// cards returns the headline figures that follow leadCards.
 func cards(s *Scenario) []card {
 	if !s.Ran {
 		return nil
 	}
 	t := &s.Totals
 	if s.consumerOnly() {
-		lag := card{"Lag", formatCount(int64(s.Peaks["lag"])), "maximum", ""}
-		if len(s.Config.Consume) == 0 {
-			return []card{lag}
+		var list []card
+		if len(s.Config.Consume) > 0 {
+			list = []card{{"Records", formatCount(t.Delivered), "read", ""}, {"Mean rate", FormatRate(t.ConsumeRate), "over the whole run, idle time included", ""}}
 		}
-		return []card{{"Consumed", FormatRate(t.ConsumeRate), "mean over the run", ""}, {"Records", formatCount(t.Delivered), "read", ""}, lag}
+		if !s.aboutLag() {
+			list = append(list, lagCard(s))
+		}
+		return list
 	}
 	list := []card{{"Achieved", FormatRate(t.AckedRate), "of " + FormatRate(t.OfferedRate) + " offered", ""}}
-	if s.MaxRate > 0 {
-		list = append(list, card{"Maximum rate", FormatRate(s.MaxRate), "highest passing of " + formatCount(int64(len(s.Probes))) + " probes", ""})
-	}
 	for _, m := range []struct{ metric, name string }{{"produce.latency", "Produce"}, {"process.latency", "Process"}, {"e2e.latency", "End to end"}} {
-		if v := s.metric(m.metric); v != nil {
-			c := cells(&v.Whole)
-			list = append(list, card{m.name + " p99", c[2].Text, "p50 " + c[0].Text + ", max " + c[4].Text, weakClass(c[2].Weak)})
+		if c, ok := latencyCard(s, m.metric, m.name); ok {
+			list = append(list, c)
 		}
 	}
 	list = append(list, card{"Records", formatCount(t.Acked), formatBytes(t.Bytes) + " of values; " + s.outcome(), ""})
@@ -190,9 +197,6 @@ func cards(s *Scenario) []card {
 		if bad > 0 {
 			c.Class = "bad"
 		}
-		list = append(list, c)
-	}
-	if c, ok := recoveryCard(s); ok {
 		list = append(list, c)
 	}
 	c := card{"Errors", formatCount(t.Failed + t.Unknown), formatCount(t.Dropped) + " dropped, " + formatCount(t.Late) + " late", "good"}

@@ -25,6 +25,8 @@
     return h ? `${h}h${String(m).padStart(2, "0")}m` + (s % 60 ? r + "s" : "") : m ? `${m}m` + (s % 60 ? r + "s" : "") : r + " s";
   };
 
+  const wall = (d, v) => new Date((d.clock + v) * 1e3).toISOString().slice(11, 19); // the clock is already in the run's zone
+
   // Bands behind the plot: every second stage, the warm-up, and the names of the stages.
   const bands = (d, stages) => ({hooks: {drawClear: [u => {
     const {ctx} = u, {left, top, width, height} = u.bbox, px = devicePixelRatio;
@@ -97,22 +99,25 @@
   // Without a cursor, as in print, the legend shows each line's maximum.
   const highest = values => (values || []).reduce((most, v) => v != null && (most == null || v > most) ? v : most, null);
   const line = (label, c, value, extra) => Object.assign({label, stroke: color(c), width: 1.6, points: {show: false},
-    value: (u, v, s, i) => { const most = i == null ? highest(u.data && u.data[s]) : null; return most == null ? value(v) : "≤ " + value(most); }}, extra);
+    value: (u, v, s, i) => { const most = i == null ? highest(u.data && u.data[s]) : null; return most == null ? value(v) : "up to " + value(most); }}, extra);
 
   const spans = [.1, .2, .5, 1, 2, 5, 10, 15, 20, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200, 86400]; // ticks of time
   const time = (d, el, series, values, y, extra) => ({
     options: Object.assign({
-      width: el.clientWidth, height: 215,
+      width: el.clientWidth, height: 231, padding: [null, 28, null, null],
       cursor: {sync: {key: "s" + d.index}, focus: {prox: 24}, drag: {x: true, y: false}, points: {size: 6}},
       focus: {alpha: .35},
       scales: Object.assign({x: {time: false, range: (u, a, b) => a == d.t[0] && b == d.t[d.t.length - 1] ? [Math.min(0, a), Math.max(b, d.end)] : [a, b]}}, y.scales),
-      axes: [axis({values: (u, ticks) => ticks.map(clock), incrs: spans, space: 70, size: 28, gap: 4})].concat(y.axes),
-      series: [{label: "time", value: (u, v) => v == null ? "all" : clock(v)}].concat(series),
+      axes: [axis({values: (u, ticks) => ticks.map(v => clock(v) + (v % 1 ? "" : "\n" + wall(d, v))), incrs: spans, space: 90, size: 44, lineGap: 1.25, gap: 4})].concat(y.axes),
+      series: [{label: "time", value: (u, v) => v == null ? "whole run" : `${clock(v)} (${wall(d, v)})`}].concat(series),
       plugins: [bands(d, true)].concat((extra && extra.more) || []),
     }, extra),
     values: [d.t].concat(values),
   });
-  const resource = (d, el, series, values, format, floor) => values.some(present) ? time(d, el, series, values, linear(format, floor), {height: 128, plugins: [bands(d, false)]}) : null;
+  const resource = (d, el, series, values, format, floor) => {
+    const leads = el.closest("figure").matches(":first-of-type"); // full height, with the names of the stages
+    return values.some(present) ? time(d, el, series, values, linear(format, floor), leads ? {} : {height: 144, plugins: [bands(d, false)]}) : null;
+  };
   // One line per broker, and the generator's if it is known.
   const nodes = (d, keys, own, format) => {
     const series = [], values = [];
@@ -147,9 +152,10 @@
       const strong = all.map((v, i) => n[i] >= need ? v : null);
       const weak = all.map((v, i) => v != null && !(n[i] >= need && n[i - 1] >= need && n[i + 1] >= need) ? v : null);
       const rare = !present(strong) && present(all);
+      if (rare && q == .999) return; // it would only retrace the maximum
       series.push(line(rare ? label + " (few samples)" : label, c, latency, {dash: q == 1 ? [2, 3] : undefined, width: q == 1 ? 1.2 : 1.8, spanGaps: false}));
       values.push(rare ? all : strong);
-      if (rare) { const s = series[series.length - 1]; s.stroke = fade(color(c), .5); s.dash = [6, 4]; s.width = 1.2; }
+      if (rare) { const s = series[series.length - 1]; s.dash = [8, 5]; s.width = 1.4; }
       else if (present(weak)) { series.push(Object.assign(line(label, c, latency), {stroke: fade(color(c), .45), dash: [6, 4], width: 1.2, class: "quiet"})); values.push(weak); }
     });
     if (!values.some(present)) return null;
@@ -171,14 +177,21 @@
     rate(d, el) {
       const series = [line("offered", "c", v => v == null ? "–" : number(v) + "/s", {dash: [6, 4], width: 1.6}), line("achieved", "a", v => v == null ? "–" : number(v) + "/s", {width: 2, fill: fade(color("a"), .09)})];
       const values = [column(d, "offered"), column(d, "acked")];
+      if (!d.writes) series.length = values.length = 0;
       if (d.reads) { series.push(line("consumed", "b", v => v == null ? "–" : number(v) + "/s")); values.push(column(d, "delivered")); }
+      if (present(column(d, "answered"))) { series.push(line("answered", "k7", rate)); values.push(column(d, "answered")); }
       [["errors", "errors", "d"], ["dropped", "dropped", "k5"]].forEach(([key, name, c]) => {
         const v = column(d, key);
         if (!v.some(v => v > 0)) return;
         series.push(line(name, c, rate, {width: 2}));
         values.push(v.map((n, i) => n > 0 || v[i - 1] > 0 || v[i + 1] > 0 ? n : null)); // no line along the axis
       });
-      return time(d, el, series, values, linear(number));
+      return series.length ? time(d, el, series, values, linear(number)) : null;
+    },
+    reply: (d, el) => percentiles(d, el, "r", "rn"),
+    replies(d, el) {
+      const lines = [["missing", "d"], ["repeated", "k7", [5, 3]]];
+      return resource(d, el, lines.map(([key, c, dash]) => line(key, c, rate, {width: 1.8, dash})), lines.map(([key]) => column(d, key)), number);
     },
     produce: (d, el) => percentiles(d, el, "p", "n"),
     e2e: (d, el) => percentiles(d, el, "e", "en"),
@@ -195,7 +208,7 @@
     parts: (d, el) => resource(d, el, d.parts.map((p, i) => partLine(p, i, rate)), d.parts.map(p => p.rate), number),
     partlatency(d, el) {
       const some = d.parts.filter(p => present(p.p99));
-      return some.length ? time(d, el, some.map(p => partLine(p, d.parts.indexOf(p), latency)), some.map(p => p.p99), logarithmic(), {height: 170, plugins: [bands(d, false)]}) : null;
+      return some.length ? time(d, el, some.map(p => partLine(p, d.parts.indexOf(p), latency)), some.map(p => p.p99), logarithmic(), {height: 186, plugins: [bands(d, false)]}) : null;
     },
     lag(d, el) {
       const series = [], values = [];
@@ -251,7 +264,7 @@
       const y = logarithmic();
       y.scales.y.range = () => [edge(lo), edge(hi + 1)];
       const made = time(d, el, [{label: "latency", stroke: "transparent", points: {show: false}}], [d.t.map(() => edge(lo))], y, {
-        height: 190, legend: {show: false}, plugins: [bands(d, false), {hooks: {drawAxes: [cells], setCursor: [read]}}],
+        height: 206, legend: {show: false}, plugins: [bands(d, false), {hooks: {drawAxes: [cells], setCursor: [read]}}],
       });
       made.options.cursor.points = {show: false};
       return made;
@@ -291,7 +304,7 @@
       };
       const y = {scales: {y: {dir: -1, range: () => [0, lanes.length]}}, axes: [axis({size: 68, splits: () => lanes.map((l, i) => i + .5), values: () => lanes.map(l => one ? "partition " + l.slice(l.lastIndexOf("/") + 1) : short(l)), font: "11px system-ui,sans-serif", grid: {show: false}, ticks: {show: false}})]};
       const made = time(d, el, [{label: "silence", stroke: "transparent", points: {show: false}}], [d.t.map(() => 0)], y, {
-        height: 44 + 17 * lanes.length, legend: {show: false}, plugins: [bands(d, false), {hooks: {draw: [bars], setCursor: [read]}}],
+        height: 60 + 17 * lanes.length, legend: {show: false}, plugins: [bands(d, false), {hooks: {draw: [bars], setCursor: [read]}}],
       });
       made.options.cursor.points = {show: false};
       return made;
@@ -303,7 +316,7 @@
       const series = [], tables = [];
       curves.forEach((c, i) => {
         const enough = c.x[c.x.length - 1] / 20, y = positive(c.y), k = "k" + (i % 8 + 1), at = c.x.findIndex(x => x > enough);
-        series.push(line(c.stage, k, latency, {spanGaps: true, width: 2, dash: i >= 8 ? [6, 4] : undefined}));
+        series.push(line(c.stage, k, latency, {value: (u, v) => v == null ? "" : latency(v), spanGaps: true, width: 2, dash: i >= 8 ? [6, 4] : undefined}));
         tables.push([c.x.slice(0, at), y.slice(0, at)]);
         series.push(Object.assign(line(c.stage, k, latency, {spanGaps: true}), {stroke: fade(color(k), .45), dash: [4, 4], width: 1.4, class: "quiet"}));
         tables.push([c.x.slice(Math.max(at - 1, 0)), y.slice(Math.max(at - 1, 0))]);
@@ -316,7 +329,7 @@
           width: el.clientWidth, height: 310, padding: [null, 40, null, null], cursor: {focus: {prox: 24}, points: {size: 6}, drag: {x: false, y: false}}, focus: {alpha: .3},
           scales: {x: {time: false, distr: 3, log: 10, range: () => [1, Math.pow(10, Math.max(2, Math.ceil(Math.log10(last))))]}, y: {distr: 3, log: 10, range: logRange}},
           axes: [logAxis({values: (u, t) => t.map(v => v == null ? "" : name(v)), size: 28, gap: 4}), logarithmic().axes[0]],
-          series: [{label: "percentile", value: (u, v) => v == null ? "all" : trim((100 * (1 - 1 / v)).toFixed(4)) + "%"}].concat(series),
+          series: [{label: "percentile", value: (u, v) => v == null ? "–" : trim((100 * (1 - 1 / v)).toFixed(4)) + "%"}].concat(series),
         },
         values: joined,
       };

@@ -1,0 +1,116 @@
+package report
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/streambus/streambus/loadscript/internal/plan"
+)
+
+// CatchUp is how one consume flow of a consumer-only scenario read its backlog.
+type CatchUp struct {
+	Consumer string `json:"consumer"`
+	Backlog  int64  `json:"backlog"` // records at the start
+	Left     int64  `json:"left"`    // those still unread at the end
+	TookNs   int64  `json:"took_ns"` // 0: it did not finish
+}
+
+// leadCards returns the figures that the scenario was about, which the page shows first. It is empty for a plain load,
+// whose usual cards already start with the rate and the latency.
+func leadCards(s *Scenario) (list []card) {
+	if s.Replies != nil {
+		list = append(list, replyCards(s)...)
+	}
+	if c, ok := catchUpCard(s); ok {
+		list = append(list, c)
+	}
+	if s.aboutLag() {
+		list = append(list, lagCard(s))
+	}
+	if s.MaxRate > 0 {
+		list = append(list, card{"Maximum rate", FormatRate(s.MaxRate), "highest passing of " + formatCount(int64(len(s.Probes))) + " probes", ""})
+	}
+	if c, ok := recoveryCard(s); ok {
+		list = append(list, c)
+	}
+	return list
+}
+
+// aboutLag reports whether the script watches a group or limits the lag.
+func (s *Scenario) aboutLag() bool {
+	return len(s.Config.Watch) > 0 || slices.ContainsFunc(s.Config.Thresholds, func(t plan.Threshold) bool { return t.Metric == "consume.lag" })
+}
+
+// classOf returns "bad" if a threshold on the metric failed, and otherwise class.
+func (s *Scenario) classOf(metric, class string) string {
+	if slices.ContainsFunc(s.Thresholds, func(t Threshold) bool { return !t.Pass && strings.HasPrefix(t.Expr, metric) }) {
+		return "bad"
+	}
+	return class
+}
+
+// latencyCard shows the p99 of a metric. ok is false if the scenario does not measure it.
+func latencyCard(s *Scenario, metric, name string) (c card, ok bool) {
+	m := s.metric(metric)
+	if m == nil {
+		return card{}, false
+	}
+	q := cells(&m.Whole)
+	return card{name + " p99", q[2].Text, "p50 " + q[0].Text + ", max " + q[4].Text, s.classOf(metric, weakClass(q[2].Weak))}, true
+}
+
+func replyCards(s *Scenario) (list []card) {
+	if c, ok := latencyCard(s, "reply.latency", "Reply latency"); ok {
+		list = append(list, c)
+	}
+	r := s.Replies
+	return append(list,
+		card{"Missing replies", formatCount(r.Missing), "of " + formatCount(r.Answered+r.Missing) + " requests", s.classOf("reply.missing", "")},
+		card{"Repeated replies", formatCount(r.Repeated), "and " + formatCount(r.Unmatched) + " late or unmatched", s.classOf("reply.repeated", "")})
+}
+
+// catchUpCard shows the flow that finished its backlog last, or one that did not finish.
+func catchUpCard(s *Scenario) (c card, ok bool) {
+	var longest int64
+	for _, f := range s.CatchUps {
+		switch {
+		case f.Backlog == 0:
+		case f.TookNs == 0:
+			note := f.Consumer + " read " + formatCount(f.Backlog-f.Left) + " of " + formatCount(f.Backlog) + " records"
+			return card{"Catch-up rate", "not caught up", note, s.classOf("consume.catch_up", "weak")}, true
+		case f.TookNs > longest:
+			note := f.Consumer + " read " + formatCount(f.Backlog) + " records in " + FormatLatency(f.TookNs)
+			c, longest = card{"Catch-up rate", FormatRate(float64(f.Backlog) / seconds(f.TookNs)), note, s.classOf("consume.catch_up", "")}, f.TookNs
+		}
+	}
+	return c, longest > 0
+}
+
+// lagCard shows the highest lag among the groups that the script watches or names in a lag threshold, or else among all.
+func lagCard(s *Scenario) card {
+	named := map[string]bool{}
+	for _, w := range s.Config.Watch {
+		named[w.Group] = true
+	}
+	all := false
+	for _, t := range s.Config.Thresholds {
+		if t.Metric == "consume.lag" {
+			named[t.Group], all = true, all || t.Group == ""
+		}
+	}
+	worst, most, last := "", int64(-1), map[string]int64{}
+	for i := range s.Series {
+		row := &s.Series[i]
+		measured := row.TNs > s.WarmupNs && (len(s.Stages) == 0 || row.TNs-row.WidthNs < s.Stages[len(s.Stages)-1].EndNs) // as for thresholds
+		for group, lag := range row.Lags {
+			last[group] = lag
+			if measured && (all || len(named) == 0 || named[group]) && (lag > most || lag == most && group < worst) {
+				worst, most = group, lag
+			}
+		}
+	}
+	if most < 0 {
+		return card{"Peak lag", "–", "not measured", s.classOf("consume.lag", "weak")}
+	}
+	return card{"Peak lag", formatCount(most), "records, in " + worst + "; " + formatCount(last[worst]) + " at the end", s.classOf("consume.lag", "")}
+}

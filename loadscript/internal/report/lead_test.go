@@ -1,0 +1,50 @@
+package report
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/loadscript/internal/plan"
+)
+
+// addReplies turns a sample scenario into one that measures replies.
+func addReplies(s *Scenario) {
+	s.Replies = &Replies{Answered: 991, Missing: 9, Repeated: 12}
+	s.Metrics = append(s.Metrics, Metric{Name: "reply.latency", Whole: Latency{Count: 5000, P50Ns: 40e6, P99Ns: 500e6, MaxNs: 600e6}})
+	for i := range s.Series {
+		s.Series[i].Reply, s.Series[i].Replies = s.Series[i].Produce, ReplySecond{Answered: 100, Missing: 1}
+	}
+}
+
+func TestPageLeadsWithWhatTheRunWasAbout(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*Scenario)
+		want   card
+		plot   string
+	}{
+		"replies": {addReplies, card{"Reply latency p99", "500 ms", "p50 40.0 ms, max 600 ms", ""}, "reply"},
+		"watch": {func(s *Scenario) {
+			s.WarmupNs, s.Series[0].Lags = int64(time.Second), map[string]int64{"billing": 5000}
+			s.Config.Watch = []plan.Watch{{Group: "billing"}}
+			s.Thresholds = []Threshold{{Expr: "consume.lag.max{group=billing} < 100"}}
+			s.Series[1].Lags, s.Series[2].Lags = map[string]int64{"billing": 2367, "own": 9000}, map[string]int64{"billing": 5}
+		}, card{"Peak lag", "2,367", "records, in billing; 5 at the end", "bad"}, "lag"},
+		"catch-up": {func(s *Scenario) {
+			s.Config.Consume = []plan.Consume{{Group: "slow"}}
+			s.CatchUps = []CatchUp{{"group slow", 20000, 0, int64(4 * time.Second)}, {"group fast", 20000, 0, int64(time.Second)}}
+		}, card{"Catch-up rate", FormatRate(5000), "group slow read 20,000 records in 4.00 s", ""}, "lag"},
+	} {
+		r := sample(name, 1, 10)
+		s := &r.Scenarios[0]
+		c.change(s)
+		if got := leadCards(s); len(got) == 0 || got[0] != c.want {
+			t.Errorf("%s: lead cards %q, want %q first", name, got, c.want)
+		}
+		page := render(t, r)
+		before, plots, _ := strings.Cut(page, `data-plot="`)
+		if !strings.HasPrefix(plots, c.plot+`"`) || !strings.Contains(before, c.want.Name) || !strings.Contains(before, "<h3>Latency</h3>") {
+			t.Errorf("%s: the first plot is %.10s, or the lead card or the latency table follows it", name, plots)
+		}
+	}
+}
