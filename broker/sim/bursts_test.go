@@ -8,10 +8,12 @@ import (
 	"github.com/streambus/streambus/broker/internal/partition"
 )
 
-// TestBursts plays a healthy cluster whose partitions are idle for longer than the lag limit between bursts of writes.
+// TestBursts simulates a healthy cluster whose partitions are idle for longer than the lag limit between bursts of
+// writes.
 func TestBursts(t *testing.T) { seeds(t, bursts) }
 
-// burst lets the cluster idle, and then writes to one partition. The leader's lag check runs while the writes are in flight.
+// burst lets the cluster idle, and then writes to one partition. The leader's lag check runs while the writes are in
+// flight.
 func (w *world) burst() {
 	w.sleep(w.limits.lag/2 + w.between(0, 3*w.limits.lag))
 	index := int32(w.rng.IntN(w.limits.partitions))
@@ -19,7 +21,7 @@ func (w *world) burst() {
 	for range 1 + w.rng.IntN(4) {
 		p := w.produce(index, true, func(ok bool) {
 			if !ok {
-				w.broken("V37: a healthy cluster refuses a write to partition %d", index)
+				w.failf("V37: a healthy cluster rejected a write to partition %d", index)
 			}
 		})
 		w.sleep(w.between(0, 8*time.Millisecond))
@@ -27,7 +29,7 @@ func (w *world) burst() {
 	}
 	w.sleep(100 * time.Millisecond)
 	if now := w.newest.ByID.Get(w.topic).Replicas[index]; now.PartitionEpoch != before.PartitionEpoch {
-		w.broken("V37: partition %d of a healthy cluster changed from %+v to %+v", index, before, now)
+		w.failf("V37: partition %d of a healthy cluster changed from %+v to %+v", index, before, now)
 	}
 }
 

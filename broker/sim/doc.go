@@ -1,79 +1,88 @@
-// Package sim holds the tests that play whole clusters from a seed: the pure cores of the product (quorum.Core, meta.Store with its Image,
-// control.Rules, partition.Core and Role, txn.Txn, group.Offsets) on one loop, with a model of a log, of the network and of time. Nothing in it depends
-// on the machine: a seed gives the same steps each time.
+// Package sim is a deterministic cluster simulator. Its tests run the product's pure cores (quorum.Core, meta.Store and
+// Image, control.Rules, partition.Core and Role, txn.Txn, group.Offsets) on one event loop, with models of the log, the
+// network and time. A seed produces the same steps on every run and machine, and each failure prints the command that
+// repeats it.
 //
-//	world_test.go    time, and connections: messages of one arrive in order, late, or not at all
-//	node_test.go     a machine, and the process on it: its part in the quorum, in the metadata, and as the controller
-//	replica_test.go  a partition of a process: what partition.Partition does around its Core
-//	hands_test.go    planned changes of leaders
-//	copy_test.go     followers and leaders: what follow does, and api for it
-//	mend_test.go     damaged copies, which are given up and made anew: TestDamage
-//	changes_test.go  people delete records and topics, and take brokers for gone: TestChanges
-//	survival_test.go one broker decides alone, and those that it gave up come back: TestSurvival
-//	pipelining_test.go leaders fail while followers are ahead of their flush, also among brokers of two releases: TestPipelining
-//	bursts_test.go   partitions of a healthy cluster idle between bursts of writes: TestBursts
-//	full_test.go     disks stay full: TestFullDisks
-//	log_test.go      the model of a log, which TestModel holds against engine.Log
-//	faults_test.go   what goes wrong
-//	truth_test.go    what must hold, after each step and when all is well again
-//	rules_test.go    what must hold of a broker's ways, before any harm is done
-//	sim_test.go      the tests; each failure prints the line that repeats it
-//	planted_test.go  bugs planted in the product's source, each of which must be found
+// The model:
 //
-// Transactions and committed offsets:
+//	world_test.go            time, events and connections, whose messages arrive in order, late or never
+//	node_test.go             a machine and its broker process: Raft member, controller and broker lifecycle
+//	replica_test.go          a replica: what partition.Partition does around its Core
+//	replication_test.go      follower fetchers and the leader's fetch sessions
+//	transfer_test.go         leadership transfers
+//	log_test.go              the log, which TestModel compares with engine.Log
+//	producers_test.go        producer state, which TestProducers compares with engine.Log
+//	txn_coordinator_test.go  the transaction coordinator
+//	offsets_test.go          the group coordinator, and consumers that commit offsets
 //
-//	deals_test.go        clients that write in transactions, and what must be so by what they were told
-//	coordinator_test.go  their coordinators
-//	offsets_test.go      who has the committed offsets, and clients that commit
-//	producers_test.go    what a log knows of producers, and what it takes of them: TestProducers holds it against engine.Log
+// Faults and workloads:
 //
-// Known losses of other systems, event by event:
+//	sim_test.go              the driver
+//	faults_test.go           crashes, pauses, network partitions and disk faults: TestSeeds
+//	txn_clients_test.go      transactional producers: TestTransactions
+//	corruption_test.go       corrupt replicas are rebuilt: TestCorruption
+//	admin_test.go            record deletion, topic re-creation and unregistration: TestAdminOperations
+//	force_quorum_test.go     one broker forces a new quorum, and the others rejoin: TestForceQuorum
+//	pipelining_test.go       leaders fail while followers are ahead of their flush, in mixed versions: TestPipelining
+//	bursts_test.go           partitions of a healthy cluster idle between bursts of writes: TestBursts
+//	full_test.go             disks stay full: TestFullDisks
 //
-//	losses_test.go   and losses_brokers_test.go tell them; story_test.go is what a story can have happen
-//	known_test.go    testdata/losses.txt lists all that are known, and where each is tried
+// Checks:
 //
-// # What must hold after each step
+//	oracle_test.go           invariants of the committed records and the metadata
+//	protocol_test.go         invariants of each broker's behaviour, which fail before data is lost
+//	planted_test.go          bugs planted in the source, each of which the simulator must find
+//	losses_test.go           with losses_brokers_test.go: known bugs of other systems, scripted with scenario_test.go
+//	known_losses_test.go     checks testdata/losses.txt, which maps those bugs to tests
 //
-//	V1   What was acknowledged by all in sync, or shown to a reader, is in the log of each later leader, at the same offset.
-//	V2   Some broker that may lead has it on its disk; V3 each of them has.
-//	V4   Below its high watermark a replica lacks nothing that others have.
-//	V5   The same offset and epoch hold the same records, on all disks.
-//	V6   What a reader has seen never changes.
-//	V7   A leader is in sync; V8 who may lead has the partition; V9 who is fenced or leaving is not in sync.
-//	V10  A leader that may commit waits for all who may lead next.
-//	V11  The high watermark passes nothing that one of these has not flushed.
-//	V12  It never falls while a leader leads.
-//	V13  One broker appends in an epoch, and epochs in a log never fall.
-//	V14  What is committed is never cut off by a replica that may lead, or that knows the epoch in which it was committed.
-//	V15  Followers report, and leaders acknowledge, only what is flushed.
+// # Invariants after each step
+//
+// A replica is electable if it is in the ISR or among the eligible leader replicas (ELR).
+//
+//	V1   A record that was acknowledged with acks=all or read is in every later leader's log, at the same offset.
+//	V2   Some electable replica has it on disk.
+//	V3   Every electable replica has it on disk.
+//	V4   A replica is missing no record below its high watermark.
+//	V5   The same offset and leader epoch hold the same records on every replica (log matching).
+//	V6   A record that a consumer has read never changes.
+//	V7   The leader is in the ISR.
+//	V8   Every ISR member is an assigned replica, and is not in the ELR.
+//	V9   No fenced or shutting-down broker is in the ISR.
+//	V10  A leader that may commit waits for every electable replica.
+//	V11  The high watermark passes only records that all of those have flushed.
+//	V12  The high watermark never decreases within a leader epoch.
+//	V13  One broker appends in each leader epoch, and the epochs in a log never decrease.
+//	V14  A replica that is electable, or knows the epoch in which a record was committed, never truncates it.
+//	V15  Followers report, and leaders acknowledge, only flushed records.
 //	V16  Records are acknowledged in the epoch in which they were appended.
-//	V17  Epochs and versions of a partition never fall.
-//	V18  A replica is copied from the leader of its epoch, and from nobody else.
-//	V19  One broker leads the quorum in a term, and all have the same metadata at the same index.
-//	V20  A member of the quorum has one disk in all time.
-//	V21  Readers of a topic see what was written to it, and not to an older one of its name.
-//	V22  An offset that was committed, or a newer one, is what the group is told.
-//	V24  A coordinator begins with all that was durable.
-//	V25  A producer ID with an epoch is given to one client.
-//	V35  What a leader has acknowledged alone is committed, if it makes way by plan.
-//	V36  What a client was told is deleted no later leader has.
-//	V37  A healthy cluster refuses no write and changes no ISR, however long a partition was idle.
-//	V38  After a restart a replica shows at least what it had checkpointed as committed, also below min ISR.
+//	V17  Leader epochs and partition epochs never decrease.
+//	V18  A follower fetches only from the leader of its epoch.
+//	V19  Each Raft term has one leader, and all brokers have the same metadata at the same index.
+//	V20  A Raft member ID belongs to one disk forever.
+//	V21  Consumers read the records of their topic, not those of a deleted topic of the same name.
+//	V22  An offset fetch returns the last acknowledged commit or a newer one.
+//	V24  A new transaction coordinator loads all durable state.
+//	V25  A producer ID and epoch are given to one client.
+//	V35  A planned leadership transfer loses no record that was acknowledged with acks=1.
+//	V36  No later leader has records whose deletion was acknowledged.
+//	V37  A healthy cluster rejects no write and changes no ISR, however long a partition was idle.
+//	V38  After a restart the high watermark is at least the checkpointed one, also below min ISR.
 //	V39  A broker with a full disk leads only what healthy replicas cannot serve, and leadership does not flap.
 //
-// (V23, that no two members consume a partition, is held by TestGroupInvariants of group/consumer.)
+// TestGroupInvariants of group/consumer checks V23: no two members of a group consume the same partition.
 //
-// # And soon after the last fault
+// # Liveness after the last fault
 //
-//	V30  Each broker is unfenced, and each partition has a leader.
-//	V31  Each replica is in sync, and has the same log.
-//	V32  Each transaction has ended, and V34 no partition has one open.
+//	V30  Every broker is unfenced, and every partition has a leader.
+//	V31  Every replica is in the ISR and has the same log.
+//	V32  Every transaction has ended.
 //	V33  New records are acknowledged.
+//	V34  No partition has an open transaction.
 //
-// Then the logs are held to what clients were told:
+// # Final comparison of the logs with the clients' responses
 //
-//	V26  The sequences of a producer have no gap, and none comes twice.
-//	V27  A transaction that a client was told is committed has all its records, and one that is aborted has none that count.
-//	V28  All partitions of a transaction have the same outcome, and so have the offsets that were committed in it.
-//	V29  No marker of a coordinator lies behind one of a newer coordinator.
+//	V26  A producer's sequence numbers have no gap and no duplicate.
+//	V27  A transaction reported as committed has all its records. One reported as aborted has none visible.
+//	V28  All partitions and offset commits of a transaction have the same outcome.
+//	V29  No marker follows one of a newer coordinator epoch.
 package sim

@@ -11,15 +11,15 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// faults are what may go wrong, and what somebody may do. Each seed has some of them more often than others, and some not at all.
+// faults are the failures and admin operations of every mode. Each seed weights them differently, and omits some.
 var faults = []func(w *world, n, o *node){
 	func(w *world, n, _ *node) { w.kill(n, w.between(0, 8*time.Second)) },
-	func(w *world, n, _ *node) { w.kill(n, 0) }, // and is back before anybody misses it
-	func(w *world, n, _ *node) { // the power goes at the next write of metadata
+	func(w *world, n, _ *node) { w.kill(n, 0) }, // restarts within its session
+	func(w *world, n, _ *node) { // power cut at the next metadata write
 		n.journal.fail = 1 + w.rng.IntN(2)
-		w.back(n, w.between(0, 5*time.Second))
+		w.restartAfter(n, w.between(0, 5*time.Second))
 	},
-	func(w *world, _, _ *node) { // all lose power
+	func(w *world, _, _ *node) { // power cut of the whole cluster
 		for _, n := range w.nodes {
 			w.kill(n, w.between(0, 5*time.Second))
 		}
@@ -29,62 +29,62 @@ var faults = []func(w *world, n, o *node){
 	(*world).sever,
 	func(w *world, n, o *node) {
 		if n.p != nil && o.p != nil && n != o {
-			w.say("connections between %d and %d break", n.id, o.id)
-			n.p.hangUp(o.p)
-			o.p.hangUp(n.p)
+			w.tracef("connections between brokers %d and %d break", n.id, o.id)
+			n.p.disconnect(o.p)
+			o.p.disconnect(n.p)
 		}
 	},
 	func(w *world, n, _ *node) {
 		n.slow = w.between(time.Millisecond, 6*time.Second)
-		most := w.between(0, 10*time.Second)
-		w.say("the disk of broker %d is slow: up to %v", n.id, n.slow)
-		w.after(most, nil, func() { n.slow = 0 })
+		limit := w.between(0, 10*time.Second)
+		w.tracef("the disk of broker %d is slow: up to %v", n.id, n.slow)
+		w.after(limit, nil, func() { n.slow = 0 })
 		if p := n.p; p != nil && w.chance(2) {
-			w.after(w.between(0, most), p, func() { p.stall(w.between(0, 5*time.Second)) })
+			w.after(w.between(0, limit), p, func() { p.stall(w.between(0, 5*time.Second)) })
 		}
 	},
 	(*world).failDisk,
 	func(w *world, n, _ *node) {
 		if n.p != nil && n.p.opened {
-			w.say("broker %d is asked to leave", n.id)
-			n.p.leaving = true
+			w.tracef("broker %d begins a controlled shutdown", n.id)
+			n.p.shuttingDown = true
 			n.p.resign()
 			w.after(w.between(100*time.Millisecond, 3*time.Second), nil, func() { w.kill(n, w.between(0, 3*time.Second)) })
 		}
 	},
 	func(w *world, n, _ *node) {
 		if n.p != nil && n.p.opened {
-			w.say("broker %d wants others to lead", n.id)
+			w.tracef("broker %d transfers its leaderships", n.id)
 			n.p.resign()
 		}
 	},
-	func(w *world, _, _ *node) { w.move() },
+	func(w *world, _, _ *node) { w.reassign() },
 	func(w *world, _, _ *node) { w.trim() },
-	func(w *world, _, _ *node) { w.want(1 + w.rng.IntN(2)) },
+	func(w *world, _, _ *node) { w.setMinISR(1 + w.rng.IntN(2)) },
 }
 
-// fault has something go wrong, or somebody change the cluster.
-func (w *world) fault() {
+// injectFault picks a fault by this seed's weights.
+func (w *world) injectFault() {
 	all := 0
-	for _, odds := range w.limits.odds {
-		all += odds
+	for _, weight := range w.limits.weights {
+		all += weight
 	}
 	x := w.rng.IntN(all)
-	for i, odds := range w.limits.odds {
-		if x -= odds; x < 0 {
+	for i, weight := range w.limits.weights {
+		if x -= weight; x < 0 {
 			faults[i](w, w.nodes[w.rng.IntN(len(w.nodes))], w.nodes[w.rng.IntN(len(w.nodes))])
 			return
 		}
 	}
 }
 
-// want has topics want so many in sync from now on. Brokers hear of it one by one.
-func (w *world) want(minISR int) {
-	w.say("%d must be in sync", minISR)
+// setMinISR changes min.insync.replicas. Each broker applies the change after its own delay.
+func (w *world) setMinISR(minISR int) {
+	w.tracef("min ISR is now %d", minISR)
 	w.limits.minISR = minISR
 	for _, n := range w.nodes {
 		if n.p != nil {
-			n.p.look()
+			n.p.reconcile()
 		}
 	}
 }
@@ -92,33 +92,33 @@ func (w *world) want(minISR int) {
 // failDisk makes every further flush of a broker fail. Its process ends a little later.
 func (w *world) failDisk(n, _ *node) {
 	if n.p != nil {
-		w.say("the disk of broker %d fails", n.id)
-		n.dead = true
+		w.tracef("the disk of broker %d fails", n.id)
+		n.diskFailed = true
 		w.after(w.between(100*time.Millisecond, 3*time.Second), nil, func() { w.kill(n, w.between(0, 3*time.Second)) })
 	}
 }
 
-// pause stops a process for a while, as a busy machine does.
+// pause suspends a process for a while, as an overloaded machine does.
 func (w *world) pause(n, _ *node) {
 	if n.p != nil {
 		d := w.between(50*time.Millisecond, 10*time.Second)
-		w.say("broker %d stands still for %v", n.id, d)
-		n.p.paused = max(n.p.paused, w.now+d) // what waits for the end of the first pause must not be overtaken
+		w.tracef("broker %d pauses for %v", n.id, d)
+		n.p.paused = max(n.p.paused, w.now+d) // a second pause must not reorder the events that wait for the first
 	}
 }
 
-// fill has a disk be full for a while.
-func (w *world) fill() {
+// fillDisk makes a random disk full for a while.
+func (w *world) fillDisk() {
 	n := w.nodes[w.rng.IntN(len(w.nodes))]
-	w.say("the disk of broker %d is full", n.id)
+	w.tracef("the disk of broker %d is full", n.id)
 	n.setFull(true)
 	w.after(w.between(0, 20*time.Second), nil, func() { n.setFull(false) })
 }
 
-// trim has a leader let go of old records.
+// trim applies retention on random leaders.
 func (w *world) trim() {
-	if w.deals != nil {
-		return // the model knows producers by their records
+	if w.txns != nil {
+		return // the model derives producer state from the records
 	}
 	for _, n := range w.nodes {
 		if n.p == nil {
@@ -127,55 +127,55 @@ func (w *world) trim() {
 		for _, at := range n.p.partitions() {
 			if r := n.p.replicas[at]; r.role.Leads() && w.chance(2) {
 				to := r.log.start + batch.Offset(w.rng.Int64N(int64(r.core.HighWatermark()-min(r.log.start, r.core.HighWatermark())+1)))
-				w.say("broker %d lets go of %d below %d", n.id, at.Index, to)
+				w.tracef("broker %d trims partition %d below offset %d", n.id, at.Index, to)
 				r.trim(to)
 			}
 		}
 	}
 }
 
-// trim is Lead.Trim.
+// trim models partition.Leader.Trim.
 func (r *replica) trim(to batch.Offset) {
 	r.log.trim(to)
-	t := r.p.w.truth[r.at]
+	t := r.p.w.oracles[r.at]
 	t.start = max(t.start, r.log.start)
-	r.feed()
+	r.wakeFollowers()
 }
 
-// kill ends the process of a broker, and starts another one later.
+// kill crashes a broker and restarts it later.
 func (w *world) kill(n *node, later time.Duration) {
-	if w.careful || w.calm { // if a disk was lost a moment ago, one more would be one too many
+	if w.noKills || w.faultsOff { // right after a disk loss, another failure would exceed the fault tolerance
 		return
 	}
 	if n.p != nil {
 		n.p.stop("killed")
 	}
-	w.back(n, later)
+	w.restartAfter(n, later)
 }
 
-func (w *world) back(n *node, later time.Duration) {
+func (w *world) restartAfter(n *node, later time.Duration) {
 	w.after(later+5*time.Millisecond, nil, func() {
-		if n.p == nil && !n.away {
+		if n.p == nil && !n.keepDown {
 			n.start()
 		}
 	})
 }
 
-// empty puts another disk in the place of a broker's.
-func (n *node) empty() {
+// replaceDisk gives a broker an empty disk.
+func (n *node) replaceDisk() {
 	n.journal, n.logs, n.disk = &journal{}, map[string]*log{}, meta.UUID{}
 }
 
-// wipe replaces the disk of a broker, if nothing is lost by that alone.
+// wipe replaces a broker's disk, unless that alone would lose data.
 func (w *world) wipe(n *node) {
-	for _, t := range w.truth {
+	for _, t := range w.oracles {
 		topic := w.newest.ByID.Get(t.at.Topic)
 		if topic == nil {
 			continue
 		}
 		at := topic.Replicas[t.at.Index]
 		have := slices.Clone(at.ISR)
-		if len(have) < w.limits.minISR { // else records may count without the others from now on
+		if len(have) < w.limits.minISR { // otherwise records may be committed without the ELR from now on
 			have = append(have, at.Eligible...)
 		}
 		others := slices.DeleteFunc(have, func(b int32) bool { return b == n.id })
@@ -183,30 +183,31 @@ func (w *world) wipe(n *node) {
 			return
 		}
 	}
-	if len(w.cut) > 0 || !w.whole() {
+	if len(w.cut) > 0 || !w.healthy() {
 		return
 	}
-	n.p.stop("its disk is replaced")
-	n.empty()
-	w.back(n, w.between(100*time.Millisecond, 5*time.Second))
-	w.careful = true
-	w.run(20*time.Second, func() bool { return n.known(w.newest) })
-	w.careful = false
+	n.p.stop("disk replaced")
+	n.replaceDisk()
+	w.restartAfter(n, w.between(100*time.Millisecond, 5*time.Second))
+	w.noKills = true
+	w.run(20*time.Second, func() bool { return n.diskRegistered(w.newest) })
+	w.noKills = false
 }
 
-// whole says that all brokers are well, and that the quorum has made good all older losses.
-func (w *world) whole() bool {
+// healthy reports whether all brokers are healthy and the quorum has recovered from earlier disk losses.
+func (w *world) healthy() bool {
 	for _, o := range w.nodes {
-		if o.p == nil || o.p.paused > w.now || !o.p.opened || o.dead || o.journal.fail > 0 || o.p.leaving { // it is not known what it has, or for how long
+		// its state is unknown or about to change
+		if o.p == nil || o.p.paused > w.now || !o.p.opened || o.diskFailed || o.journal.fail > 0 || o.p.shuttingDown {
 			return false
 		}
-		if o.p.asking || len(o.p.wanted) > 0 { // the copy that is left may be about to leave the ISR
+		if o.p.proposing || len(o.p.proposals) > 0 { // the remaining replica may be about to leave the ISR
 			return false
 		}
 	}
 	for _, n := range w.nodes {
 		for _, l := range n.logs {
-			if l.damaged || l.shut { // it may be about to go
+			if l.corrupt || l.offline { // it may be about to be rebuilt
 				return false
 			}
 		}
@@ -220,12 +221,12 @@ func (w *world) whole() bool {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(w.nodes, func(o *node) bool { // it may yet want the vote of a member that is gone
+	return !slices.ContainsFunc(w.nodes, func(o *node) bool { // a lagging broker may still need the vote of a removed member
 		return o.p.core.State().Applied != p.core.State().Applied
 	})
 }
 
-// sever cuts a link one way or both, or all of a broker's.
+// sever cuts one link in one or both directions, or all links of a broker.
 func (w *world) sever(n, o *node) {
 	d := w.between(100*time.Millisecond, 10*time.Second)
 	var links [][2]int32
@@ -240,7 +241,7 @@ func (w *world) sever(n, o *node) {
 		}
 	}
 	links = slices.DeleteFunc(links, func(l [2]int32) bool { return l[0] == l[1] })
-	w.say("cut for %v: %v", d, links)
+	w.tracef("links cut for %v: %v", d, links)
 	for _, l := range links {
 		w.cut[l] = true
 	}
@@ -251,8 +252,8 @@ func (w *world) sever(n, o *node) {
 	})
 }
 
-// move has somebody move a partition, or call off a move.
-func (w *world) move() {
+// reassign starts or cancels a partition reassignment.
+func (w *world) reassign() {
 	p := w.controller()
 	if p == nil {
 		return
@@ -270,12 +271,12 @@ func (w *world) move() {
 		if t == nil {
 			return nil, nil
 		}
-		w.say("somebody moves %d to %v", n, to)
+		w.tracef("admin reassigns partition %d to %v", n, to)
 		return w.rules().Reassign(i, t, n, to)
 	})
 }
 
-// controller is who leads the quorum, and knows it.
+// controller returns a process that considers itself the quorum leader, or nil.
 func (w *world) controller() *process {
 	for _, n := range w.nodes {
 		if n.p != nil && n.p.core.State().Leads {
@@ -285,15 +286,15 @@ func (w *world) controller() *process {
 	return nil
 }
 
-// found starts all brokers, and makes a topic: on these, or where it is placed.
-func (w *world) found(on ...int32) {
+// bootstrap starts all brokers and creates the topic, on the given brokers or where the controller places it.
+func (w *world) bootstrap(on ...int32) {
 	for _, n := range w.nodes {
 		n.start()
 	}
-	w.expect(30*time.Second, "V30: a cluster is founded", func() string {
+	w.expect(30*time.Second, "V30: the cluster bootstraps", func() string {
 		p := w.controller()
 		if p == nil || len(p.core.State().Voters) < 3 {
-			return "there are not three voters"
+			return "fewer than three voters"
 		}
 		return w.unfenced(p.store.Image())
 	})
@@ -310,16 +311,16 @@ func (w *world) found(on ...int32) {
 		placed, err := control.Place(i, nil, w.limits.partitions, w.limits.replicas, w.rng.Uint64())
 		return meta.NewTopic(w.topic, "t", nil, placed...), err
 	})
-	if w.deals != nil {
+	if w.txns != nil {
 		p.command(func(i *meta.Image) ([]meta.Change, error) {
 			placed, err := control.Place(i, nil, 2, 3, w.rng.Uint64())
-			return meta.NewTopic(w.deals.topic, "state", nil, placed...), err
+			return meta.NewTopic(w.txns.topic, "state", nil, placed...), err
 		})
 	}
-	w.expect(30*time.Second, "V31: a topic is made", w.unsettled)
+	w.expect(30*time.Second, "V31: the topic is created", w.unsettled)
 }
 
-// expect has time pass until nothing is missing.
+// expect runs the simulation until missing returns "", and fails if that takes longer than span.
 func (w *world) expect(span time.Duration, what string, missing func() string) {
 	last, next := "", w.now
 	if !w.run(span, func() bool {
@@ -332,59 +333,59 @@ func (w *world) expect(span time.Duration, what string, missing func() string) {
 	}) {
 		for _, n := range w.nodes {
 			if n.p != nil {
-				w.say("broker %d: %+v, %+v, metadata at %d, opened %t, telling %t",
-					n.id, w.newest.Registered[n.id], n.p.core.State(), n.p.store.Image().Index(), n.p.opened, n.p.telling)
+				w.tracef("broker %d: %+v, %+v, metadata at %d, opened %t, reporting %t",
+					n.id, w.newest.Registered[n.id], n.p.core.State(), n.p.store.Image().Index(), n.p.opened, n.p.reporting)
 				for _, at := range n.p.partitions() {
-					w.say("broker %d: %d %+v", n.id, at.Index, n.p.replicas[at].core)
+					w.tracef("broker %d: %d %+v", n.id, at.Index, n.p.replicas[at].core)
 				}
 			}
 		}
-		w.broken("%s: not after %v: %s", what, span, last)
+		w.failf("%s: timed out after %v: %s", what, span, last)
 	}
 }
 
 func (w *world) unfenced(i *meta.Image) string {
 	for _, n := range w.nodes {
-		if b := i.Registered[n.id]; b == nil || b.Fenced || b.ShuttingDown || n.p == nil || n.p.of(i) == nil {
+		if b := i.Registered[n.id]; b == nil || b.Fenced || b.ShuttingDown || n.p == nil || n.p.registered(i) == nil {
 			return "not all brokers are ready"
 		}
 	}
 	return ""
 }
 
-// unsettled says what is still missing when nothing goes wrong any more.
+// unsettled describes what has not yet recovered after the last fault, or returns "".
 func (w *world) unsettled() string {
 	if x := w.unfenced(w.newest); x != "" {
 		return x
 	}
 	topics := []meta.UUID{w.topic}
-	if w.deals != nil {
-		topics = append(topics, w.deals.topic)
+	if w.txns != nil {
+		topics = append(topics, w.txns.topic)
 	}
 	for _, n := range w.nodes {
 		if i := n.p.store.Image(); i.Index() != w.newest.Index() {
-			return fmt.Sprintf("broker %d is at entry %d of %d", n.id, i.Index(), w.newest.Index())
+			return fmt.Sprintf("broker %d has applied metadata index %d of %d", n.id, i.Index(), w.newest.Index())
 		}
 		if !slices.ContainsFunc(w.nodes, func(o *node) bool {
 			return slices.Contains(o.p.core.State().Voters, peer.MemberOf(n.p.store.Member().Directory()))
 		}) && len(w.nodes) == 3 {
-			return fmt.Sprintf("broker %d does not vote", n.id)
+			return fmt.Sprintf("broker %d is not a voter", n.id)
 		}
 	}
 	for _, id := range topics {
 		t := w.newest.ByID.Get(id)
 		if t == nil {
-			return "there is no topic"
+			return "the topic does not exist"
 		}
-		if x := w.differ(t); x != "" {
+		if x := w.divergence(t); x != "" {
 			return x
 		}
 	}
 	return ""
 }
 
-// differ says which replicas of a topic are not the same yet.
-func (w *world) differ(t *meta.Topic) string {
+// divergence describes a replica of a topic that has not caught up, or returns "".
+func (w *world) divergence(t *meta.Topic) string {
 	for index, at := range t.Replicas {
 		if at.Leader == meta.NoBroker || len(at.ISR) < len(at.Brokers) || len(at.Eligible) > 0 {
 			return fmt.Sprintf("partition %d: %+v", index, at)
@@ -394,24 +395,25 @@ func (w *world) differ(t *meta.Topic) string {
 		for _, b := range at.Brokers {
 			r := w.nodes[b-1].p.replicas[key]
 			if lead == nil || r == nil || r.role.PartitionEpoch != at.PartitionEpoch {
-				return fmt.Sprintf("broker %d does not know its part in %d", b, index)
+				return fmt.Sprintf("broker %d has not applied its role in partition %d", b, index)
 			}
-			if r.log.damaged {
-				return fmt.Sprintf("broker %d has damaged records in %d", b, index)
+			if r.log.corrupt {
+				return fmt.Sprintf("broker %d has corrupt records in partition %d", b, index)
 			}
 			if r.log.flushed != lead.log.end || r.core.HighWatermark() != lead.log.end {
-				return fmt.Sprintf("broker %d has %d of %d up to %d, and shows %d; the leader's %d", b, index, r.log.flushed, r.log.end, r.core.HighWatermark(), lead.log.end)
+				return fmt.Sprintf("broker %d, partition %d: flushed %d, log end %d, high watermark %d; the leader's log end is %d", b, index, r.log.flushed, r.log.end, r.core.HighWatermark(), lead.log.end)
 			}
 			from := max(r.log.start, lead.log.start)
 			if !slices.Equal(r.log.read(from, lead.log.end, 1<<30), lead.log.read(from, lead.log.end, 1<<30)) {
-				return fmt.Sprintf("broker %d and broker %d have other records in %d", b, at.Leader, index)
+				return fmt.Sprintf("brokers %d and %d have different records in partition %d", b, at.Leader, index)
 			}
 		}
 	}
 	return ""
 }
 
-// produce has a client write to a partition, by whoever says that it leads it, and gives him; nil: nobody does.
+// produce writes to a broker that considers itself the partition's leader, and returns its process, or nil if there is
+// none. all selects acks=all instead of acks=1.
 func (w *world) produce(index int32, all bool, done func(ok bool)) (asked *process) {
 	key := control.Partition{Topic: w.topic, Index: index}
 	var leads []*replica
@@ -424,19 +426,19 @@ func (w *world) produce(index int32, all bool, done func(ok bool)) (asked *proce
 		return nil
 	}
 	r := leads[w.rng.IntN(len(leads))]
-	if w.careful || w.calm { // the client has refreshed its metadata
+	if w.noKills || w.faultsOff { // the client has refreshed its metadata
 		r = slices.MaxFunc(leads, func(a, b *replica) int { return int(a.role.Epoch - b.role.Epoch) })
 	}
 	records := 1
-	if !w.careful {
+	if !w.noKills {
 		records += w.rng.IntN(3)
 	}
 	w.after(w.between(0, 2*time.Millisecond), r.p, func() {
 		r.produce(records, all, func(e entry, ok bool) {
 			if ok && all {
-				w.truth[key].ack(r.p, e)
+				w.oracles[key].ack(r.p, e)
 			} else if ok {
-				w.truth[key].ackAlone(r.p, e)
+				w.oracles[key].ackLocal(r.p, e)
 			}
 			done(ok)
 		})

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestFullDisks plays a cluster under load whose only fault is that disks are full for a long time.
+// TestFullDisks simulates a cluster under load whose only fault is that disks are full for a long time.
 func TestFullDisks(t *testing.T) { seeds(t, fullDisks) }
 
 // setFull fills or frees a disk. The controller learns of it a little later.
@@ -30,13 +30,13 @@ func (w *world) fillSome() {
 	full := func(id int32) bool { return w.nodes[id-1].full }
 	for index, at := range w.newest.ByID.Get(w.topic).Replicas {
 		if was := before[index]; at.Epoch != was.Epoch && (full(at.Leader) || at.Epoch > was.Epoch+1) {
-			w.broken("V39: leadership of %d flaps, or went to a full broker: %+v, then %+v", index, was, at)
+			w.failf("V39: leadership of partition %d flaps, or went to a full broker: %+v, then %+v", index, was, at)
 		}
 		healthy := len(slices.DeleteFunc(slices.Clone(at.ISR), full))
-		w.plays(allFull, healthy == 0)
-		w.plays(fullPreferred, full(at.Brokers[0]) && !full(at.Leader))
+		w.cover(allFull, healthy == 0)
+		w.cover(fullPreferred, full(at.Brokers[0]) && !full(at.Leader))
 		if full(at.Leader) && healthy >= w.limits.minISR {
-			w.broken("V39: a full broker leads %d, although enough healthy replicas are in sync: %+v", index, at)
+			w.failf("V39: a full broker leads partition %d, although enough healthy replicas are in sync: %+v", index, at)
 		}
 	}
 }

@@ -9,25 +9,26 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// entry is a batch in the model of a log.
+// entry is a batch in the log model.
 type entry struct {
 	base, next batch.Offset
 	epoch      batch.Epoch
 	value      uint64 // stands for its records
 }
 
-// log is what engine.Log promises, without a disk: TestModel holds it against one. What lies in [start, flushed) outlives a crash.
+// log models the contract of engine.Log without a disk; TestModel compares the two. Offsets [start, flushed) survive a
+// crash.
 type log struct {
 	start, flushed, end batch.Offset
 	sending             batch.Offset // the end of the batches that a leader is flushing and may send; 0: none
 	fence               batch.Epoch
 	entries             []entry
 	epochs              []epochStart
-	cuts                int          // a flush that began before one says nothing
+	truncations         int          // a truncation voids the flushes that began before it
 	high                batch.Offset // the checkpointed high watermark
-	damaged             bool
-	shut                bool      // it cannot be opened
-	topic               meta.UUID // whose it is, which its name does not say
+	corrupt             bool
+	offline             bool      // the log cannot be opened
+	topic               meta.UUID // the topic ID, which the log's name does not include
 }
 
 type epochStart struct {
@@ -60,37 +61,37 @@ func (l *log) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
 	return e, end, true
 }
 
-// sendable is engine.Replica.SendableEnd.
+// sendable models engine.Replica.SendableEnd.
 func (l *log) sendable() batch.Offset { return max(l.sending, l.flushed) }
 
 // sendableLog is the history that a leader compares its followers with.
 type sendableLog struct{ *log }
 
-// EpochEnd is engine.Replica.EpochEnd.
+// EpochEnd models engine.Replica.EpochEnd.
 func (l sendableLog) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
 	return (&log{flushed: l.sendable(), epochs: l.epochs}).EpochEnd(e)
 }
 
-// append takes records as a leader does.
+// append appends records as a leader.
 func (l *log) append(epoch batch.Epoch, records int, value uint64) (entry, error) {
 	if epoch < l.fence {
 		return entry{}, engine.ErrFencedLeader
 	}
 	e := entry{l.end, l.end + batch.Offset(records), epoch, value}
-	l.take(e)
+	l.add(e)
 	return e, nil
 }
 
-// receive takes a batch as another log has it. What is missing before it is missing there, too.
+// receive appends a batch from the leader. An offset gap before it exists on the leader too.
 func (l *log) receive(e entry) error {
 	if e.base < l.end {
-		return fmt.Errorf("%w: %d is received where %d is next", engine.ErrOffsetOutOfRange, e.base, l.end)
+		return fmt.Errorf("%w: received offset %d, but the next offset is %d", engine.ErrOffsetOutOfRange, e.base, l.end)
 	}
-	l.take(e)
+	l.add(e)
 	return nil
 }
 
-func (l *log) take(e entry) {
+func (l *log) add(e entry) {
 	if n := len(l.epochs); n == 0 || e.epoch > l.epochs[n-1].epoch {
 		for n > 0 && l.epochs[n-1].at >= e.base {
 			n--
@@ -100,8 +101,8 @@ func (l *log) take(e entry) {
 	l.entries, l.end = append(l.entries, e), e.next
 }
 
-// cut removes every batch that ends above to, durably. What waits for a flush gets one first.
-func (l *log) cut(to batch.Offset) {
+// truncate durably removes every batch that ends above to, and flushes the rest.
+func (l *log) truncate(to batch.Offset) {
 	if to >= l.end {
 		return
 	}
@@ -110,24 +111,24 @@ func (l *log) cut(to batch.Offset) {
 		to = min(to, l.entries[n].base)
 	}
 	l.entries = l.entries[:n:n]
-	l.end, l.flushed, l.sending, l.cuts = to, to, 0, l.cuts+1
+	l.end, l.flushed, l.sending, l.truncations = to, to, 0, l.truncations+1
 	l.high = min(l.high, to)
-	l.start = min(l.start, to) // it may lie within the batch that goes
+	l.start = min(l.start, to) // the start may be inside the removed batch
 	l.epochs = slices.DeleteFunc(slices.Clone(l.epochs), func(s epochStart) bool { return s.at >= to })
 }
 
-// find is the first batch that ends above an offset.
+// find returns the index of the first batch that ends above an offset.
 func (l *log) find(at batch.Offset) int {
 	n, _ := slices.BinarySearchFunc(l.entries, at+1, func(e entry, o batch.Offset) int { return int(e.next - o) })
 	return n
 }
 
-// restart empties the log, which begins anew at an offset.
+// restart empties the log and starts it at an offset.
 func (l *log) restart(at batch.Offset) {
-	*l = log{start: at, flushed: at, end: at, fence: l.fence, cuts: l.cuts + 1, topic: l.topic}
+	*l = log{start: at, flushed: at, end: at, fence: l.fence, truncations: l.truncations + 1, topic: l.topic}
 }
 
-// trim moves the start.
+// trim advances the log start offset.
 func (l *log) trim(to batch.Offset) {
 	if to <= l.start {
 		return
@@ -144,7 +145,7 @@ func (l *log) trim(to batch.Offset) {
 	}
 }
 
-// crash leaves what was flushed, and so many of the batches behind that.
+// crash keeps the flushed batches, and up to more of the unflushed ones.
 func (l *log) crash(more int) {
 	n := min(l.find(l.flushed)+more, len(l.entries))
 	l.fence, l.sending = 0, 0
@@ -158,11 +159,11 @@ func (l *log) crash(more int) {
 	l.epochs = slices.DeleteFunc(slices.Clone(l.epochs), func(s epochStart) bool { return s.at >= l.end })
 }
 
-// read gives the batches that hold or follow an offset, up to another.
-func (l *log) read(from, upper batch.Offset, most int) []entry {
+// read returns at most limit batches that end in (from, upper].
+func (l *log) read(from, upper batch.Offset, limit int) []entry {
 	n := l.find(from)
 	m := n
-	for m < len(l.entries) && m-n < most && l.entries[m].next <= upper {
+	for m < len(l.entries) && m-n < limit && l.entries[m].next <= upper {
 		m++
 	}
 	return l.entries[n:m:m]

@@ -19,11 +19,11 @@ import (
 )
 
 var (
-	modelSeed = flag.Uint64("model.seed", 0, "hold the model against the engine by this seed only")
-	modelFlag = flag.Int("model.histories", testenv.Size(20, 50), "hold the model against the engine in so many histories")
+	modelSeed = flag.Uint64("model.seed", 0, "compare the log model with the engine for this seed only")
+	modelFlag = flag.Int("model.histories", testenv.Size(20, 50), "number of random histories in which to compare the log model with the engine")
 )
 
-// twin is a log of the engine's, and the model that is to be the same.
+// twin is an engine log and the model that must match it.
 type twin struct {
 	rng    *rand.Rand
 	mem    *disk.Mem
@@ -32,7 +32,7 @@ type twin struct {
 	model  log
 	epoch  batch.Epoch
 	values uint64
-	said   string // what was done last
+	lastOp string // the last operation
 }
 
 func (w *twin) open() (err error) {
@@ -44,36 +44,36 @@ func (w *twin) open() (err error) {
 	return err
 }
 
-// some makes a batch that stands for a value.
-func (w *twin) some(records int) batch.Batch {
+// newBatch builds a batch that encodes the next value.
+func (w *twin) newBatch(records int) batch.Batch {
 	var b batch.Builder
 	w.values++
 	for range records {
-		b.Add(midnight, nil, binary.BigEndian.AppendUint64(nil, w.values))
+		b.Add(startTime, nil, binary.BigEndian.AppendUint64(nil, w.values))
 	}
 	return b.Batch()
 }
 
-// flushed waits until all is on the disk, which the model is told.
-func (w *twin) flushed() error {
+// flush waits until the log is flushed, and updates the model.
+func (w *twin) flush() error {
 	for until := time.Now().Add(time.Minute); w.log.FlushedEnd() < w.log.EndOffset(); time.Sleep(50 * time.Microsecond) {
 		if time.Now().After(until) {
-			return errors.New("nothing is flushed")
+			return errors.New("timed out waiting for a flush")
 		}
 	}
 	w.model.flushed = w.model.end
 	return nil
 }
 
-// step does something to both.
+// step applies a random operation to both.
 func (w *twin) step() error {
 	n, replica := 1+w.rng.IntN(4), engine.ReplicaOf(w.log)
 	upTo := func(lo, hi batch.Offset) batch.Offset { return lo + batch.Offset(w.rng.Int64N(int64(hi-lo)+1)) }
 	switch x := w.rng.IntN(100); {
 	case x < 40:
 		epoch := w.epoch + batch.Epoch(w.rng.IntN(8)/7)
-		w.said = fmt.Sprintf("append %d in epoch %d", n, epoch)
-		_, err := w.log.Append(w.some(n), epoch, nil)
+		w.lastOp = fmt.Sprintf("append %d in epoch %d", n, epoch)
+		_, err := w.log.Append(w.newBatch(n), epoch, nil)
 		_, same := w.model.append(epoch, n, w.values)
 		if errors.Is(err, engine.ErrFencedLeader) && same != nil {
 			return nil
@@ -82,12 +82,12 @@ func (w *twin) step() error {
 		return errors.Join(err, same)
 	case x < 60:
 		w.epoch += batch.Epoch(w.rng.IntN(3) / 2)
-		at := w.model.end + batch.Offset(max(0, w.rng.IntN(6)-4)) // the leader may have compacted what lies between
+		at := w.model.end + batch.Offset(max(0, w.rng.IntN(6)-4)) // the leader may have compacted the gap away
 		if w.rng.IntN(10) == 0 {
 			at -= 1
 		}
-		w.said = fmt.Sprintf("receive %d at %d in epoch %d", n, at, w.epoch)
-		b := w.some(n)
+		w.lastOp = fmt.Sprintf("receive %d at %d in epoch %d", n, at, w.epoch)
+		b := w.newBatch(n)
 		b.Stamp(max(at, 0), w.epoch)
 		err, same := replica.Receive(b, nil), w.model.receive(entry{max(at, 0), max(at, 0) + batch.Offset(n), w.epoch, w.values})
 		if errors.Is(err, engine.ErrOffsetOutOfRange) && same != nil {
@@ -95,30 +95,30 @@ func (w *twin) step() error {
 		}
 		return errors.Join(err, same)
 	case x < 70:
-		if err := w.flushed(); err != nil {
+		if err := w.flush(); err != nil {
 			return err
 		}
 		to := upTo(w.model.start, w.model.end)
-		w.said = fmt.Sprintf("cut to %d", to)
-		w.model.cut(to)
+		w.lastOp = fmt.Sprintf("truncate to %d", to)
+		w.model.truncate(to)
 		return w.log.Truncate(to)
 	case x < 78:
-		if err := w.flushed(); err != nil {
+		if err := w.flush(); err != nil {
 			return err
 		}
 		to := upTo(w.model.start, w.model.end)
-		w.said = fmt.Sprintf("trim to %d", to)
+		w.lastOp = fmt.Sprintf("trim to %d", to)
 		w.model.trim(to)
 		replica.SetHighWatermark(w.model.end)
 		return w.log.Trim(to)
 	case x < 82:
 		at := upTo(0, w.model.end+10)
-		w.said = fmt.Sprintf("begin anew at %d", at)
+		w.lastOp = fmt.Sprintf("restart at %d", at)
 		w.model.restart(at)
 		return replica.Restart(at)
 	case x < 88:
 		w.epoch += batch.Epoch(w.rng.IntN(2))
-		w.said = fmt.Sprintf("fence %d", w.epoch)
+		w.lastOp = fmt.Sprintf("fence %d", w.epoch)
 		w.model.fence = max(w.model.fence, w.epoch)
 		replica.Fence(w.epoch)
 		return nil
@@ -127,7 +127,7 @@ func (w *twin) step() error {
 	}
 }
 
-// crash cuts the power. The model is told how many batches were there beyond those of which it was known, which it takes as they were.
+// crash cuts the power. The model keeps as many unflushed batches as the engine recovered.
 func (w *twin) crash() error {
 	w.model.flushed = max(w.model.flushed, w.log.FlushedEnd())
 	w.mem = w.mem.Crash(w.rng, w.rng.Float64())
@@ -140,21 +140,21 @@ func (w *twin) crash() error {
 			more++
 		}
 	}
-	w.said = fmt.Sprintf("power cut; flushed were %d of %d, %d are there", w.model.flushed, w.model.end, end)
+	w.lastOp = fmt.Sprintf("power cut: %d of %d flushed, %d recovered", w.model.flushed, w.model.end, end)
 	w.model.crash(more)
 	return nil
 }
 
-// same compares all that can be seen of both.
-func (w *twin) same() error {
-	if err := w.flushed(); err != nil {
+// compare compares all observable state.
+func (w *twin) compare() error {
+	if err := w.flush(); err != nil {
 		return err
 	}
 	var a, b partition.History = w.log, &w.model
 	if a.StartOffset() != b.StartOffset() || a.FlushedEnd() != b.FlushedEnd() || a.EndOffset() != b.EndOffset() {
 		return fmt.Errorf("the log has [%d, %d, %d), the model [%d, %d, %d)", a.StartOffset(), a.FlushedEnd(), a.EndOffset(), b.StartOffset(), b.FlushedEnd(), b.EndOffset())
 	}
-	oldest := w.epoch + 3 // what is known of epochs of which no record is left depends on which files are
+	oldest := w.epoch + 3 // for epochs without records, the result depends on which segments remain
 	if len(w.model.entries) > 0 {
 		oldest = w.model.entries[0].epoch
 	}
@@ -193,7 +193,8 @@ func (w *twin) same() error {
 	return nil
 }
 
-// TestModel holds the model of a log against the engine, in random histories with power cuts: without it the simulation would prove the model.
+// TestModel compares the log model with the engine in random histories with power cuts. Without it, the simulator's
+// results would hold only for the model.
 func TestModel(t *testing.T) {
 	first, n := testenv.Seed(0), *modelFlag
 	if *modelSeed != 0 {
@@ -201,17 +202,17 @@ func TestModel(t *testing.T) {
 	}
 	for i := range uint64(n) {
 		w := &twin{rng: rand.New(rand.NewPCG(first+i, 2)), mem: disk.NewMem()}
-		var said []string
+		var result []string
 		err := w.open()
 		for step := 0; step < 60 && err == nil; step++ {
 			err = w.step()
-			said = append(said, w.said)
+			result = append(result, w.lastOp)
 			if err == nil && w.rng.IntN(2) == 0 {
-				err = w.same()
+				err = w.compare()
 			}
 		}
 		if err := errors.Join(err, w.engine.Close()); err != nil {
-			t.Fatalf("%v\nafter %q\nrepeat: go test ./broker/sim -count=1 -run '^TestModel$' -model.seed=%d", err, said, first+i)
+			t.Fatalf("%v\nafter %q\nrepeat: go test ./broker/sim -count=1 -run '^TestModel$' -model.seed=%d", err, result, first+i)
 		}
 	}
 }

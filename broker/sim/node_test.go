@@ -17,7 +17,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// node is a machine: what outlives its processes.
+// node is a machine: the state that survives a restart of the broker.
 type node struct {
 	legacy bool // it runs a release without pipelining, which sends only flushed records
 
@@ -25,30 +25,31 @@ type node struct {
 	id           int32
 	journal      *journal
 	logs         map[string]*log
-	disk         meta.UUID     // names its data directory; zero: it is empty
-	p            *process      // nil: none runs
-	slow         time.Duration // how long a flush may take
-	dead         bool          // its disk takes nothing any more
-	full         bool          // its disk has no room for records
-	reportedFull bool          // as far as the controller knows
-	away         bool          // it must not start now
+	disk         meta.UUID     // the data directory's ID; zero if the disk is empty
+	p            *process      // nil if the broker is down
+	slow         time.Duration // maximum flush latency
+	diskFailed   bool          // every flush fails
+	full         bool          // the disk is full
+	reportedFull bool          // the controller's view of full
+	keepDown     bool          // the broker must not start now
 }
 
-// known says that the disk of a broker is the one that it has registered. With another one it is out before it can do anything.
-func (n *node) known(i *meta.Image) bool {
+// diskRegistered reports whether the broker has the disk that it registered. With another disk, it loses its ISR and
+// ELR memberships before it can act.
+func (n *node) diskRegistered(i *meta.Image) bool {
 	b := i.Registered[n.id]
 	return b != nil && b.Directory == n.disk
 }
 
-// journal is the log of a node's metadata. Each write is flushed before it returns.
+// journal is a node's metadata log. Each write is flushed before it returns.
 type journal struct {
 	batches []batch.Batch
 	end     batch.Offset
-	fail    int // the power goes at the next write: 1 before it is on the disk, 2 after
+	fail    int // cut the power at the next write: 1 before it is durable, 2 after
 	p       *process
 }
 
-var errPower = errors.New("the power is gone")
+var errPower = errors.New("power cut")
 
 func (j *journal) Write(_ context.Context, b batch.Batch) error {
 	if j.fail == 1 || j.p.doomed {
@@ -81,43 +82,43 @@ func (j *journal) Replay(f func(batch.Batch) error) error {
 	return nil
 }
 
-// process is a life of a broker: its part in the quorum, in the metadata, and as the controller.
+// process is one incarnation of a broker: its Raft member, metadata, replicas and controller.
 type process struct {
-	n      *node
-	w      *world
-	over   bool
-	doomed bool          // it ends after this step
-	paused time.Duration // it does nothing until then
+	n       *node
+	w       *world
+	stopped bool
+	doomed  bool          // it crashes after this step
+	paused  time.Duration // it runs no event before this time
 
-	core  *quorum.Core
-	store *meta.Store
-	self  quorum.Member
-	life  meta.UUID
-	seen  *meta.Image // the newest that was looked at
-	lines map[int32]*conn
+	core        *quorum.Core
+	store       *meta.Store
+	self        quorum.Member
+	incarnation meta.UUID
+	seen        *meta.Image // the newest image that work has seen
+	raftConns   map[int32]*conn
 
-	spoke   time.Duration // when another member of the quorum was heard of last
-	opened  bool          // its partitions have their roles
-	telling bool
-	leaving bool
-	hangs   bool // its disk does
-	making  bool // its partitions are about to follow the metadata
+	lastContact  time.Duration // when the last Raft message arrived
+	opened       bool          // its replicas have their roles
+	reporting    bool
+	shuttingDown bool
+	stalled      bool // its disk is stalled
+	reconciling  bool // a reconciliation with the metadata is scheduled
 
-	decisions []decision
-	deciding  func(error) // what the decision that is under way ends with; nil: none is
-	alive     control.Alive
-	term      uint64
-	reigning  int // decisions of the controller's own that are not carried out yet
-	balanced  time.Duration
-	handed    time.Duration // when it last had partitions change hands
-	widened   *meta.Image   // the newest for which topics have got the replicas that they should have
+	decisions   []decision
+	deciding    func(error) // the callback of the decision in progress, or nil
+	alive       control.Alive
+	term        uint64
+	commands    int // pending decisions that the controller itself started
+	balanced    time.Duration
+	transferred time.Duration // when it last started leadership transfers
+	widened     *meta.Image   // the newest image that was checked for missing replicas
 
-	replicas map[control.Partition]*replica
-	sources  map[int32]*source
-	wanted   map[control.Partition]wanted
-	asking   bool // for who is in sync
-	office   *office
-	keeper   *keeper
+	replicas         map[control.Partition]*replica
+	fetchers         map[int32]*fetcher
+	proposals        map[control.Partition]proposal
+	proposing        bool // an ISR change request is in flight
+	coordinator      *txnCoordinator
+	groupCoordinator *groupCoordinator
 }
 
 type decision struct {
@@ -125,49 +126,49 @@ type decision struct {
 	done func(error)
 }
 
-// tick is a tenth of the time for which the leader of the quorum may be silent.
+// tick is a tenth of the Raft election timeout.
 const tick = 100 * time.Millisecond
 
 func (n *node) start() {
-	n.legacy = n.w.with == pipelining && n.w.chance(5)
+	n.legacy = n.w.mode == pipelining && n.w.chance(5)
 	w := n.w
 	p := &process{
-		n: n, w: w, life: meta.NewUUID(), lines: map[int32]*conn{}, replicas: map[control.Partition]*replica{}, sources: map[int32]*source{},
-		wanted: map[control.Partition]wanted{}, alive: control.Alive{Session: w.limits.session}, spoke: w.now,
+		n: n, w: w, incarnation: meta.NewUUID(), raftConns: map[int32]*conn{}, replicas: map[control.Partition]*replica{}, fetchers: map[int32]*fetcher{},
+		proposals: map[control.Partition]proposal{}, alive: control.Alive{Session: w.limits.session}, lastContact: w.now,
 	}
-	n.p, n.journal.p, n.journal.fail, n.dead = p, p, 0, false
-	store, err := meta.OpenMember(context.Background(), n.journal, func(err error) { w.broken("V19: broker %d cannot apply: %v", n.id, err) })
+	n.p, n.journal.p, n.journal.fail, n.diskFailed = p, p, 0, false
+	store, err := meta.OpenMember(context.Background(), n.journal, func(err error) { w.failf("V19: broker %d cannot apply metadata: %v", n.id, err) })
 	if err != nil {
-		w.broken("V19: broker %d cannot open its metadata: %v", n.id, err)
+		w.failf("V19: broker %d cannot open its metadata: %v", n.id, err)
 	}
 	p.store, p.self, n.disk = store, peer.MemberOf(store.Member().Directory()), store.Member().Directory()
-	p.votes()
+	p.checkMemberDisk()
 	if w.newest == nil && n.id == 1 && len(store.Member().QuorumState()) == 0 {
 		if err := store.Member().Bootstrap(context.Background(), n.id, quorum.Found(p.self)); err != nil {
-			w.broken("found: %v", err)
+			w.failf("bootstrap: %v", err)
 		}
 	}
 	p.core, err = quorum.NewCore(quorum.Options{Self: p.self, Machine: store.Member().Machine(), Kept: store.Member().QuorumState(), Send: p.sendRaft, Era: p.era()})
 	if err != nil {
-		w.broken("broker %d cannot open its quorum: %v", n.id, err)
+		w.failf("broker %d cannot open its quorum: %v", n.id, err)
 	}
 	store.SetQuorum(p)
-	w.say("broker %d starts as %x", n.id, p.self)
+	w.tracef("broker %d starts as %x", n.id, p.self)
 	p.work()
 	p.every(tick, func() { p.core.Tick(); p.work() })
-	p.every(w.limits.session/10, p.reign)
-	p.every(time.Second, p.look)
-	p.every(200*time.Millisecond, p.stay)
-	if w.deals != nil {
-		p.every(10*time.Millisecond, p.coordinate)
+	p.every(w.limits.session/10, p.runController)
+	p.every(time.Second, p.reconcile)
+	p.every(200*time.Millisecond, p.stayUnfenced)
+	if w.txns != nil {
+		p.every(10*time.Millisecond, p.runCoordinators)
 	}
-	if w.with == damage {
-		p.every(time.Second, p.mend)
+	if w.mode == corruption {
+		p.every(time.Second, p.repairReplicas)
 	}
 	p.register()
 }
 
-// era is the newest that others are known to be in, as cluster.checkOthers has it.
+// era returns the newest quorum era among the reachable peers, as lifecycle.Lifecycle.ChooseEra does.
 func (p *process) era() (newest uint64) {
 	for _, o := range p.w.nodes {
 		if o.p != nil && o.p != p && !p.w.cut[[2]int32{p.n.id, o.id}] && !p.w.cut[[2]int32{o.id, p.n.id}] {
@@ -177,21 +178,21 @@ func (p *process) era() (newest uint64) {
 	return newest
 }
 
-// every has f run again and again.
+// every runs f periodically.
 func (p *process) every(d time.Duration, f func()) {
 	var next func()
 	next = func() { f(); p.w.after(d, p, next) }
 	p.w.after(d, p, next)
 }
 
-// stop ends the process. What was not flushed may be there afterwards, or not.
-func (p *process) stop(why string) {
-	if p.over {
+// stop crashes the process. Unflushed batches may or may not survive.
+func (p *process) stop(reason string) {
+	if p.stopped {
 		return
 	}
 	w, n := p.w, p.n
-	w.say("broker %d ends: %s", n.id, why)
-	p.over, n.p = true, nil
+	w.tracef("broker %d stops: %s", n.id, reason)
+	p.stopped, n.p = true, nil
 	p.close()
 	p.powerOff(func() {
 		for _, name := range slices.Sorted(maps.Keys(n.logs)) {
@@ -200,9 +201,9 @@ func (p *process) stop(why string) {
 	})
 	for _, o := range w.nodes {
 		if o.p != nil {
-			o.p.hangUp(p)
+			o.p.disconnect(p)
 		}
-		if q := o.p; q != nil && !w.cut[[2]int32{n.id, o.id}] { // its connections end, and who dials again finds nobody
+		if q := o.p; q != nil && !w.cut[[2]int32{n.id, o.id}] { // the peer's connections break, and a new dial is refused
 			w.after(w.between(time.Millisecond, 200*time.Millisecond), q, func() {
 				if n.p == nil {
 					q.core.Gone(p.self)
@@ -214,21 +215,21 @@ func (p *process) stop(why string) {
 	}
 }
 
-// work has the quorum do what there is to do, and looks at what has changed.
+// work drives the Raft core and reacts to new metadata.
 func (p *process) work() {
 	if p.core.Work() != nil {
-		return // its disk is gone
+		return // the disk has failed
 	}
 	if s := p.core.State(); s.Leader == p.self {
 		if old := p.w.terms[s.Term]; old != 0 && old != p.self {
-			p.w.broken("V19: broker %d leads the quorum in term %d, as %x did", p.n.id, s.Term, old)
+			p.w.failf("V19: broker %d leads the quorum in term %d, but so did %x", p.n.id, s.Term, old)
 		}
 		p.w.terms[s.Term] = p.self
 	}
 	if i := p.store.Image(); i != p.seen {
 		p.seen = i
 		p.w.applied(p, i)
-		p.look()
+		p.reconcile()
 	}
 }
 
@@ -236,10 +237,10 @@ func (p *process) sendRaft(to quorum.Member, message []byte) {
 	w := p.w
 	for _, o := range w.nodes {
 		if q := o.p; q != nil && q.self == to {
-			c := p.lines[o.id]
+			c := p.raftConns[o.id]
 			if c == nil || c.to != q || c.broken {
 				c = w.dial(p, q)
-				p.lines[o.id] = c
+				p.raftConns[o.id] = c
 			}
 			if len(c.queue)-c.done > 1000 {
 				return
@@ -249,7 +250,7 @@ func (p *process) sendRaft(to quorum.Member, message []byte) {
 				if q.core.State().Leads && quorum.Answers(message) {
 					q.alive.Heard(p.n.id, w.time())
 				}
-				q.spoke = w.now
+				q.lastContact = w.now
 				q.core.Step(message)
 				q.work()
 			})
@@ -263,7 +264,7 @@ func (p *process) Leads() (uint64, bool) {
 	return s.Term, s.Leads
 }
 
-// Propose implements meta.Quorum. It does not wait: decide does.
+// Propose implements meta.Quorum. It does not block; decide waits for the result.
 func (p *process) Propose(_ context.Context, term uint64, data []byte) (uint64, error) {
 	done := p.decisions[0].done
 	p.deciding = done
@@ -277,7 +278,7 @@ func (p *process) Propose(_ context.Context, term uint64, data []byte) (uint64, 
 	return 0, nil
 }
 
-// decide carries out what waits to be decided, one after the other, as the Store's turn has it.
+// decide runs the queued decisions one at a time, as meta.Store serializes them.
 func (p *process) decide(more ...decision) {
 	p.decisions = append(p.decisions, more...)
 	for p.deciding == nil && len(p.decisions) > 0 {
@@ -292,10 +293,10 @@ func (p *process) decide(more ...decision) {
 	}
 }
 
-// reign is what the leader of the quorum does as the controller.
-func (p *process) reign() {
+// runController is one iteration of the active controller's loop (controller.Controller.Run).
+func (p *process) runController() {
 	w, s := p.w, p.core.State()
-	if !s.Leads || p.reigning > 0 || p.store.Image() == nil {
+	if !s.Leads || p.commands > 0 || p.store.Image() == nil {
 		return
 	}
 	if p.term != s.Term {
@@ -307,7 +308,7 @@ func (p *process) reign() {
 	silent := p.alive.Silent(i, w.time())
 	slices.Sort(silent)
 	for _, id := range silent {
-		w.say("controller %d fences %d", p.n.id, id)
+		w.tracef("controller %d fences broker %d", p.n.id, id)
 		p.command(func(i *meta.Image) ([]meta.Change, error) { return w.rules().Fence(i, id), nil })
 	}
 	var brokers []*meta.Broker
@@ -319,7 +320,8 @@ func (p *process) reign() {
 	for _, b := range brokers {
 		e.Brokers = append(e.Brokers, control.Candidate{
 			ID: b.ID, Member: peer.MemberOf(b.Directory), Rack: b.Rack, Down: b.Fenced || b.ShuttingDown,
-			Dead: b.Fenced && !p.alive.Is(b.ID, w.time()), // at once, so that faults often meet a change of voters
+			// without a grace period, so that faults often coincide with voter changes
+			Dead: b.Fenced && !p.alive.Is(b.ID, w.time()),
 		})
 	}
 	if len(e.Progress) > 0 && len(brokers) > 0 {
@@ -330,40 +332,41 @@ func (p *process) reign() {
 	if len(w.rules().Reconcile(i)) > 0 {
 		p.command(func(i *meta.Image) ([]meta.Change, error) { return w.rules().Reconcile(i), nil })
 	}
-	if w.with == changes && i != p.widened {
+	if w.mode == adminOperations && i != p.widened {
 		p.widened = i
-		p.command(func(i *meta.Image) ([]meta.Change, error) { return w.rules().Widen(i, three), nil })
+		p.command(func(i *meta.Image) ([]meta.Change, error) { return w.rules().Widen(i, replicationFactor), nil })
 	}
-	if w.now-p.handed < 500*time.Millisecond {
+	if w.now-p.transferred < 500*time.Millisecond {
 		return
 	}
-	p.handed = w.now
-	p.handOver(i, w.rules().AwaitingTransfer(i, 10))
-	p.handOver(i, w.rules().Unwritable(i, 10))
+	p.transferred = w.now
+	p.electPreferred(i, w.rules().AwaitingTransfer(i, 10))
+	p.electPreferred(i, w.rules().Unwritable(i, 10))
 	if w.now-p.balanced > 5*time.Second {
 		p.balanced = w.now
-		p.handOver(i, w.rules().Imbalanced(i, 10))
+		p.electPreferred(i, w.rules().Imbalanced(i, 10))
 	}
 }
 
-// command has the controller decide something by itself.
+// command queues a decision that the controller itself starts.
 func (p *process) command(f func(*meta.Image) ([]meta.Change, error)) {
-	p.reigning++
-	p.decide(decision{f, func(error) { p.reigning-- }})
+	p.commands++
+	p.decide(decision{f, func(error) { p.commands-- }})
 }
 
 var (
-	errNotController = errors.New("it is not the controller")
-	errTimeout       = errors.New("no answer")
+	errNotController = errors.New("not the controller")
+	errTimeout       = errors.New("request timed out")
 )
 
-// ask has the controller, wherever it is, do something, until the patience ends: then it is not known whether it did.
-func (p *process) ask(patience time.Duration, f func(*meta.Image) ([]meta.Change, error), done func(error)) {
-	p.call(patience, func(*process) func(*meta.Image) ([]meta.Change, error) { return f }, done)
+// submit asks the active controller for a decision, and retries until the timeout. After a timeout the outcome is
+// unknown.
+func (p *process) submit(timeout time.Duration, f func(*meta.Image) ([]meta.Change, error), done func(error)) {
+	p.call(timeout, func(*process) func(*meta.Image) ([]meta.Change, error) { return f }, done)
 }
 
-// call is ask for what depends on what the controller knows of this broker.
-func (p *process) call(patience time.Duration, f func(to *process) func(*meta.Image) ([]meta.Change, error), done func(error)) {
+// call is submit for a decision that depends on the controller's state, such as broker sessions.
+func (p *process) call(timeout time.Duration, f func(to *process) func(*meta.Image) ([]meta.Change, error), done func(error)) {
 	w, over := p.w, false
 	end := func(err error) {
 		if !over {
@@ -371,7 +374,7 @@ func (p *process) call(patience time.Duration, f func(to *process) func(*meta.Im
 			done(err)
 		}
 	}
-	w.after(patience, p, func() { end(errTimeout) })
+	w.after(timeout, p, func() { end(errTimeout) })
 	var try func()
 	again := func() { w.after(50*time.Millisecond, p, try) }
 	try = func() {
@@ -383,12 +386,12 @@ func (p *process) call(patience time.Duration, f func(to *process) func(*meta.Im
 			again()
 			return
 		}
-		w.call(p, to, func(answer func(error)) {
+		w.call(p, to, func(respond func(error)) {
 			if !to.store.IsController() {
-				answer(errNotController)
+				respond(errNotController)
 				return
 			}
-			to.decide(decision{f(to), answer})
+			to.decide(decision{f(to), respond})
 		}, func(err error) {
 			if errors.Is(err, errNotController) || errors.Is(err, meta.ErrNotController) || errors.Is(err, quorum.ErrNotLeader) || errors.Is(err, quorum.ErrUnknown) {
 				again()
@@ -400,12 +403,12 @@ func (p *process) call(patience time.Duration, f func(to *process) func(*meta.Im
 	try()
 }
 
-// cutOff says that nobody has told this process anything for so long that its metadata may be out of date.
+// cutOff reports whether this process has received no Raft message for a session, so its metadata may be stale.
 func (p *process) cutOff() bool {
-	return !p.core.State().Leads && p.w.now-p.spoke > p.w.limits.session
+	return !p.core.State().Leads && p.w.now-p.lastContact > p.w.limits.session
 }
 
-// controller is who this process takes for it.
+// controller returns the process that this one considers the active controller, or nil.
 func (p *process) controller() *process {
 	leader := p.core.State().Leader
 	if p.cutOff() {
@@ -413,7 +416,7 @@ func (p *process) controller() *process {
 	}
 	for _, o := range p.w.nodes {
 		if o.p != nil && leader == 0 && o.p != p && !p.w.cut[[2]int32{p.n.id, o.id}] && !p.w.cut[[2]int32{o.id, p.n.id}] {
-			leader = o.p.core.State().Leader // it is asked who leads
+			leader = o.p.core.State().Leader // ask a peer for the leader
 		}
 	}
 	for _, o := range p.w.nodes {
@@ -424,8 +427,8 @@ func (p *process) controller() *process {
 	return nil
 }
 
-// call asks another process. Its answer may be lost, and it may come to it late.
-func (w *world) call(from, to *process, f func(answer func(error)), done func(error)) {
+// call sends a request to another process. The request may be delayed, and the request or its response lost.
+func (w *world) call(from, to *process, f func(respond func(error)), done func(error)) {
 	if from == to {
 		f(done)
 		return
@@ -445,19 +448,19 @@ func (w *world) call(from, to *process, f func(answer func(error)), done func(er
 			}
 		})
 	}
-	late := w.between(0, 3*time.Millisecond) + w.held(6*time.Second)
+	late := w.between(0, 3*time.Millisecond) + w.stallTime(6*time.Second)
 	w.after(late, to, arrive)
-	w.after(late, from, func() { // it breaks with the other process
-		if to.over {
+	w.after(late, from, func() { // the connection breaks if the peer has crashed
+		if to.stopped {
 			done(errNotController)
 		}
 	})
 }
 
-// registration is what the broker says of itself.
+// registration returns the broker's registration record.
 func (p *process) registration() meta.Broker {
 	b := meta.Broker{
-		ID: p.n.id, Directory: p.store.Member().Directory(), Incarnation: p.life, PeerListener: "P", Endpoints: []meta.Endpoint{{Listener: "P", Host: "h", Port: 1}},
+		ID: p.n.id, Directory: p.store.Member().Directory(), Incarnation: p.incarnation, PeerListener: "P", Endpoints: []meta.Endpoint{{Listener: "P", Host: "h", Port: 1}},
 		Features: map[string]meta.Range{},
 	}
 	for _, f := range meta.Features {
@@ -466,9 +469,9 @@ func (p *process) registration() meta.Broker {
 	return b
 }
 
-// register tells the controller of this life, until its own metadata knows.
+// register registers this incarnation with the controller, and retries until it succeeds.
 func (p *process) register() {
-	p.telling = true
+	p.reporting = true
 	b := p.registration()
 	p.call(5*time.Second, func(to *process) func(*meta.Image) ([]meta.Change, error) {
 		return func(i *meta.Image) ([]meta.Change, error) {
@@ -479,82 +482,85 @@ func (p *process) register() {
 			return changes, err
 		}
 	}, func(err error) {
-		p.telling = false
+		p.reporting = false
 		switch {
-		case errors.Is(err, control.ErrDuplicateBroker): // an older life, with another disk, is not missed yet
-			p.telling = true
+		// the session of an earlier incarnation with another disk has not expired
+		case errors.Is(err, control.ErrDuplicateBroker):
+			p.reporting = true
 			p.w.after(50*time.Millisecond, p, p.register)
 		case errors.Is(err, errTimeout):
 			p.register()
 		case err != nil:
-			p.w.broken("broker %d cannot register: %v", p.n.id, err)
+			p.w.failf("broker %d cannot register: %v", p.n.id, err)
 		default:
-			p.look()
+			p.reconcile()
 		}
 	})
 }
 
-// of is this life, as the metadata has it.
-func (p *process) of(i *meta.Image) *meta.Broker {
-	if b := i.Registered[p.n.id]; b != nil && b.Incarnation == p.life {
+// registered returns this incarnation's registration in an image, or nil.
+func (p *process) registered(i *meta.Image) *meta.Broker {
+	if b := i.Registered[p.n.id]; b != nil && b.Incarnation == p.incarnation {
 		return b
 	}
 	return nil
 }
 
-// stay tells the controller that this broker can lead, if it thinks otherwise.
-func (p *process) stay() {
-	b := p.of(p.store.Image())
-	if p.telling || b != nil && (!p.opened || p.hangs || !b.Fenced && !p.leaving || b.ShuttingDown) && !p.cutOff() {
+// stayUnfenced asks the controller to unfence this broker or to begin its controlled shutdown, as
+// lifecycle.Lifecycle.stayUnfenced does.
+func (p *process) stayUnfenced() {
+	b := p.registered(p.store.Image())
+	if p.reporting || b != nil && (!p.opened || p.stalled || !b.Fenced && !p.shuttingDown || b.ShuttingDown) && !p.cutOff() {
 		return
 	}
-	if b == nil { // it was forgotten, and is here; or an older life was late
+	if b == nil { // it was unregistered, or a delayed registration of an earlier incarnation replaced it
 		p.register()
 		return
 	}
-	p.telling = true
-	leave := p.leaving
+	p.reporting = true
+	leave := p.shuttingDown
 	p.call(5*time.Second, func(to *process) func(*meta.Image) ([]meta.Change, error) {
-		answers := to.alive.Is(p.n.id, p.w.time())
+		alive := to.alive.Is(p.n.id, p.w.time())
 		return func(i *meta.Image) ([]meta.Change, error) {
 			if leave {
 				changes, _, err := p.w.rules().Leave(i, p.n.id, b.Epoch)
 				return changes, err
 			}
 			changes, err := p.w.rules().Ready(i, p.n.id, b.Epoch)
-			if !answers { // as cluster.takeState has it
+			if !alive { // as in controller.Controller.updateState
 				changes = nil
 			}
 			return changes, err
 		}
 	}, func(err error) {
-		if p.telling = false; errors.Is(err, control.ErrNotRegistered) { // its metadata does not know that yet, or never will
+		// its own metadata does not show that yet, and may never
+		if p.reporting = false; errors.Is(err, control.ErrNotRegistered) {
 			p.register()
 		}
 	})
 }
 
-// stall has others lead while this broker's disk hangs, as cluster.watchDisk does.
-func (p *process) stall(most time.Duration) {
-	b := p.of(p.store.Image())
-	if p.hangs || b == nil || b.Fenced || p.w.careful || p.w.calm {
+// stall gives up all leaderships while this broker's disk is stalled, as lifecycle.Lifecycle.watchDisk does.
+func (p *process) stall(limit time.Duration) {
+	b := p.registered(p.store.Image())
+	if p.stalled || b == nil || b.Fenced || p.w.noKills || p.w.faultsOff {
 		return
 	}
-	p.hangs = true
-	p.w.after(most, p, func() { p.hangs = false })
+	p.stalled = true
+	p.w.after(limit, p, func() { p.stalled = false })
 	fenced := false
-	p.ask(time.Second, func(i *meta.Image) ([]meta.Change, error) {
+	p.submit(time.Second, func(i *meta.Image) ([]meta.Change, error) {
 		changes, err := p.w.rules().Stall(i, p.n.id, b.Epoch)
 		fenced = len(changes) > 0
 		return changes, err
 	}, func(err error) {
-		if err != nil || !fenced || !p.hangs {
+		if err != nil || !fenced || !p.stalled {
 			return
 		}
-		p.w.say("broker %d leads nothing any more: its disk hangs", p.n.id)
+		p.w.tracef("broker %d gives up its leaderships: disk stalled", p.n.id)
 		for _, at := range p.partitions() {
 			if r := p.replicas[at]; r.role.Leads() {
-				r.step(partition.Deposed{Epoch: r.role.Epoch}) // as Partition.Depose
+				r.step(partition.Deposed{Epoch: r.role.Epoch}) // as in partition.Leader.Depose
 			}
 		}
 	})
@@ -567,8 +573,8 @@ func (w *world) rules() control.Rules {
 	}
 }
 
-// sumOf is a checksum of an Image.
-func sumOf(p *process) uint64 {
+// checksum hashes a process's metadata image.
+func checksum(p *process) uint64 {
 	h := fnv.New64a()
 	h.Write(p.store.Member().Machine().State())
 	return h.Sum64()

@@ -13,51 +13,51 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// keeper has the committed offsets, for as long as its broker leads their partition: a group.Coordinator over the model of a log. It has no members, so
-// nothing in it goes by the clock.
-type keeper struct {
+// groupCoordinator is a group.Coordinator on the log model. It exists while its broker leads the offsets partition. Its
+// groups have no members, so it needs no timers.
+type groupCoordinator struct {
 	r      *replica
 	epoch  batch.Epoch
 	groups *group.Coordinator
 }
 
-// committedOffsets is what a transaction calls their partition.
+// committedOffsets is the offsets partition's name in a transaction.
 var committedOffsets = txn.TopicPartition{Topic: "offsets"}
 
-// keep has one begin and end here.
-func (p *process) keep() {
-	r := p.replicas[control.Partition{Topic: p.w.deals.topic, Index: 1}]
-	if p.keeper != nil && p.keeper.over() {
+// runGroupCoordinator loads and unloads the group coordinator of this process.
+func (p *process) runGroupCoordinator() {
+	r := p.replicas[control.Partition{Topic: p.w.txns.topic, Index: 1}]
+	if p.groupCoordinator != nil && p.groupCoordinator.deposed() {
 		p.close()
 	}
-	if p.keeper != nil || r == nil || !r.role.Leads() || !r.core.Readable() {
+	if p.groupCoordinator != nil || r == nil || !r.role.Leads() || !r.core.Readable() {
 		return
 	}
-	p.w.plays(loadBelowMinISR, !r.core.Settled())
-	k := &keeper{r: r, epoch: r.role.Epoch}
+	p.w.cover(loadBelowMinISR, !r.core.Settled())
+	k := &groupCoordinator{r: r, epoch: r.role.Epoch}
 	offsets, err := group.OpenOffsets(context.Background(), func(context.Context, bool) ([]group.Log, error) { return []group.Log{k}, nil }, p.w.time)
 	if err != nil {
-		p.w.broken("broker %d cannot load offsets: %v", p.n.id, err)
+		p.w.failf("broker %d cannot load offsets: %v", p.n.id, err)
 	}
 	k.groups = group.Start(group.Limits{}, offsets)
-	p.keeper = k
+	p.groupCoordinator = k
 }
 
-// close ends it.
+// close unloads the group coordinator.
 func (p *process) close() {
-	if p.keeper != nil {
-		p.keeper.groups.Close()
-		p.keeper = nil
+	if p.groupCoordinator != nil {
+		p.groupCoordinator.groups.Close()
+		p.groupCoordinator = nil
 	}
 }
 
-func (k *keeper) over() bool {
-	return k.r.gone || !k.r.role.Leads() || k.r.role.Epoch != k.epoch
+func (k *groupCoordinator) deposed() bool {
+	return k.r.removed || !k.r.role.Leads() || k.r.role.Epoch != k.epoch
 }
 
-// Append implements group.Log, as partition.Term does.
-func (k *keeper) Append(b batch.Batch, _ engine.Owner, waits partition.Waiter) (engine.Appended, error) {
-	if k.over() {
+// Append implements group.Log, as partition.Leadership does.
+func (k *groupCoordinator) Append(b batch.Batch, _ engine.Owner, waits partition.Waiter) (engine.Appended, error) {
+	if k.deposed() {
 		return engine.Appended{}, partition.ErrNotLeader
 	}
 	if !k.r.role.HasMinISR() {
@@ -67,9 +67,9 @@ func (k *keeper) Append(b batch.Batch, _ engine.Owner, waits partition.Waiter) (
 		if !b.Transactional() {
 			return b, nil
 		}
-		known := k.r.log.producer(k.r.p.w.means, b.ProducerID())
+		known := k.r.log.producer(k.r.p.w.payloads, b.ProducerID())
 		if _, by, ok := b.ControlType(); ok {
-			return b, known.ends(ended{txn.SendMarker{Producer: txn.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}}, batch.Epoch(by), batch.MarkerNumber(b)})
+			return b, known.checkMarker(marker{txn.SendMarker{Producer: txn.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}}, batch.Epoch(by), batch.MarkerNumber(b)})
 		}
 		if b.ProducerEpoch() < known.epoch {
 			return b, engine.ErrFencedProducer
@@ -84,16 +84,16 @@ func (k *keeper) Append(b batch.Batch, _ engine.Owner, waits partition.Waiter) (
 			waits.Done(partition.ErrNotLeader)
 			return
 		}
-		k.r.p.w.truth[k.r.at].ack(k.r.p, e)
+		k.r.p.w.oracles[k.r.at].ack(k.r.p, e)
 		waits.Done(nil)
 	})
 	return engine.Appended{Base: e.base, Last: e.base}, nil
 }
 
 // Replay implements group.Log.
-func (k *keeper) Replay(f func(batch.Batch) error) error {
+func (k *groupCoordinator) Replay(f func(batch.Batch) error) error {
 	for _, e := range k.r.log.read(0, k.r.core.ReplayEnd(), 1<<30) {
-		if b, ok := k.r.p.w.means[e.value].(batch.Batch); ok {
+		if b, ok := k.r.p.w.payloads[e.value].(batch.Batch); ok {
 			if err := f(b); err != nil {
 				return err
 			}
@@ -102,117 +102,117 @@ func (k *keeper) Replay(f func(batch.Batch) error) error {
 	return nil
 }
 
-// commit takes an offset that counts if a transaction is committed.
-func (p *process) commit(id string, who txn.Producer, offset batch.Offset, protocol int16, answer func(any)) {
-	k := p.keeper
-	if k == nil || k.over() {
-		answer(errNotCoordinator)
+// commit handles a transactional offset commit.
+func (p *process) commit(id string, producer txn.Producer, offset batch.Offset, protocol int16, respond func(any)) {
+	k := p.groupCoordinator
+	if k == nil || k.deposed() {
+		respond(errNotCoordinator)
 		return
 	}
-	k.r.expect(id, who, committedOffsets, protocol, func(l *leave, why any) {
+	k.r.verifyTxn(id, producer, committedOffsets, protocol, func(l *guard, reason any) {
 		switch {
-		case why != nil:
-			answer(why)
+		case reason != nil:
+			respond(reason)
 		case l.ended:
-			answer(partition.ErrTxnEnded)
+			respond(partition.ErrTxnEnded)
 		default:
 			at := []group.Committed{{TopicPartition: consumed, Offset: offset}}
-			r := group.CommitRequest{Group: id, Generation: group.NoGeneration, Producer: &group.Producer{ID: who.ID, Epoch: who.Epoch}, Offsets: at}
-			if err := k.groups.CommitOffsets(context.Background(), r, hears(func(err error) { answer(err) })); err != nil {
-				answer(err)
+			r := group.CommitRequest{Group: id, Generation: group.NoGeneration, Producer: &group.Producer{ID: producer.ID, Epoch: producer.Epoch}, Offsets: at}
+			if err := k.groups.CommitOffsets(context.Background(), r, waiterFunc(func(err error) { respond(err) })); err != nil {
+				respond(err)
 			}
 		}
 	})
 }
 
-// markOffsets writes a marker behind offsets that were committed in a transaction, and decides them.
-func (p *process) markOffsets(x ended, answer func(any)) {
-	k := p.keeper
-	if k == nil || k.over() {
-		answer(errNotCoordinator)
+// markOffsets writes a transaction marker to the offsets partition, which commits or aborts the pending offsets.
+func (p *process) markOffsets(x marker, respond func(any)) {
+	k := p.groupCoordinator
+	if k == nil || k.deposed() {
+		respond(errNotCoordinator)
 		return
 	}
-	err := k.r.forbid(x)
+	err := k.r.invalidateGuards(x)
 	if err == nil {
-		err = k.groups.Offsets.Marker(context.Background(), 0, group.Producer{ID: x.Producer.ID, Epoch: x.Producer.Epoch}, int32(x.by), x.number, x.Commit, hears(func(err error) { answer(err) }))
+		err = k.groups.Offsets.Marker(context.Background(), 0, group.Producer{ID: x.Producer.ID, Epoch: x.Producer.Epoch}, int32(x.coordinatorEpoch), x.number, x.Commit, waiterFunc(func(err error) { respond(err) }))
 	}
 	switch {
-	case errors.Is(err, errWritten), errors.Is(err, engine.ErrFencedProducer), errors.Is(err, engine.ErrFencedCoordinator):
-		answer(nil)
+	case errors.Is(err, errDuplicateMarker), errors.Is(err, engine.ErrFencedProducer), errors.Is(err, engine.ErrFencedCoordinator):
+		respond(nil)
 	case err != nil:
-		answer(err)
+		respond(err)
 	}
 }
 
-// committer is a consumer that commits larger and larger offsets, and asks what it has committed.
+// committer is a consumer that commits increasing offsets and fetches them back.
 type committer struct {
 	w     *world
 	group string
 	next  batch.Offset
-	acked batch.Offset // the largest one that it was told counts
+	acked batch.Offset // the highest acknowledged commit
 }
 
 var consumed = group.TopicPartition{Topic: "t"}
 
 func (c *committer) work() {
-	if c.w.calm {
+	if c.w.faultsOff {
 		return
 	}
 	c.w.after(c.w.between(time.Millisecond, 300*time.Millisecond), nil, func() {
 		if c.w.chance(2) {
-			c.look()
+			c.fetchOffset()
 			return
 		}
 		c.next++
 		at := c.next
-		c.ask(func(k *keeper, answer func(any)) {
+		c.call(func(k *groupCoordinator, respond func(any)) {
 			if c.next != at {
-				return // the client has given up, and its connection is gone
+				return // the client has timed out and closed its connection
 			}
-			err := k.groups.Offsets.Commit(context.Background(), c.group, []group.Committed{{TopicPartition: consumed, Offset: at}}, hears(func(err error) { answer(err) }))
+			err := k.groups.Offsets.Commit(context.Background(), c.group, []group.Committed{{TopicPartition: consumed, Offset: at}}, waiterFunc(func(err error) { respond(err) }))
 			if err != nil {
-				answer(err)
+				respond(err)
 			}
-		}, func(said any) {
-			if said == nil {
+		}, func(result any) {
+			if result == nil {
 				c.acked = at
-				c.w.deals.commits++
+				c.w.txns.commits++
 			}
 		})
 	})
 }
 
-// look asks for what is committed. A broker that does not know yet that another one leads has what counted before: it asks the others before it tells that
-// to a client, which is not played here.
-func (c *committer) look() {
+// fetchOffset checks V22. A deposed coordinator is exempt: a real one confirms its leadership before it responds, which
+// the model omits.
+func (c *committer) fetchOffset() {
 	before := c.acked
-	c.ask(func(k *keeper, answer func(any)) {
+	c.call(func(k *groupCoordinator, respond func(any)) {
 		got, _ := k.groups.Offsets.Get(c.group, consumed)
-		if at := c.w.newest.ByID.Get(c.w.deals.topic).Replicas[1]; got.Offset < before && at.Epoch == k.epoch {
-			c.w.broken("V22: %s has committed %d, and broker %d says %d", c.group, before, k.r.p.n.id, got.Offset)
+		if at := c.w.newest.ByID.Get(c.w.txns.topic).Replicas[1]; got.Offset < before && at.Epoch == k.epoch {
+			c.w.failf("V22: %s has committed %d, but broker %d returns %d", c.group, before, k.r.p.n.id, got.Offset)
 		}
-		answer(nil)
+		respond(nil)
 	}, func(any) {})
 }
 
-func (c *committer) ask(f func(k *keeper, answer func(any)), done func(any)) {
-	to := c.w.leader(c.w.newest, c.w.deals.topic, 1)
-	c.w.request(nil, to, func(answer func(any)) {
-		if to.keeper == nil || to.keeper.over() {
-			answer(errNotCoordinator)
+func (c *committer) call(f func(k *groupCoordinator, respond func(any)), done func(any)) {
+	to := c.w.leader(c.w.newest, c.w.txns.topic, 1)
+	c.w.request(nil, to, func(respond func(any)) {
+		if to.groupCoordinator == nil || to.groupCoordinator.deposed() {
+			respond(errNotCoordinator)
 			return
 		}
-		f(to.keeper, answer)
-	}, func(said any) {
-		if err, failed := said.(error); !failed || !errors.Is(err, errTimeout) {
-			done(said)
+		f(to.groupCoordinator, respond)
+	}, func(result any) {
+		if err, failed := result.(error); !failed || !errors.Is(err, errTimeout) {
+			done(result)
 		}
 		c.work()
 	})
 }
 
-// hears is a partition.Waiter.
-type hears func(error)
+// waiterFunc adapts a function to partition.Waiter.
+type waiterFunc func(error)
 
 // Done implements partition.Waiter.
-func (f hears) Done(err error) { f(err) }
+func (f waiterFunc) Done(err error) { f(err) }

@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// schedule is an order of events that the seeds of a game must reach.
+// schedule is an order of events that the seeds of a mode must reach.
 type schedule string
 
 const (
@@ -27,20 +27,21 @@ const (
 	fullPreferred   schedule = "a healthy replica leads in place of a preferred leader whose disk is full"
 )
 
-// schedules lists what the seeds of a game must play. Without it, a change of the model could silently stop testing them.
-var schedules = map[game][]schedule{
+// schedules lists the required coverage of each mode. Without it, a change of the model could silently stop testing
+// them.
+var schedules = map[mode][]schedule{
 	pipelining:   {ackAhead, leaderLoses, leaderReturns, flushFails, severalFetches, responseGap, oldLeader, oldFollower},
 	transactions: {loadBelowMinISR},
 	fullDisks:    {allFull, fullPreferred},
 }
 
-// TestPipelining plays seeds in which leaders fail while followers are ahead of their flush.
+// TestPipelining simulates leaders that fail while followers are ahead of their flush.
 func TestPipelining(t *testing.T) { seeds(t, pipelining) }
 
-// plays counts a schedule if it happens now.
-func (w *world) plays(s schedule, happens bool) {
+// cover counts a schedule if it happens now.
+func (w *world) cover(s schedule, happens bool) {
 	if happens {
-		w.played[s]++
+		w.covered[s]++
 	}
 }
 
@@ -54,7 +55,7 @@ func (w *world) overtake() {
 	leader := w.nodes[topic.Replicas[index].Leader-1]
 	other := w.nodes[w.rng.IntN(len(w.nodes))]
 	slow := []*node{leader, leader, other}[w.rng.IntN(3)] // a slow follower fills its window
-	w.say("the disk of broker %d is slow during a burst to %d", slow.id, index)
+	w.tracef("the disk of broker %d is slow during a burst to %d", slow.id, index)
 	slow.slow = w.between(5*time.Millisecond, 200*time.Millisecond)
 	w.after(time.Second, nil, func() { slow.slow = 0 })
 	for range 5 + w.rng.IntN(30) {
@@ -87,7 +88,8 @@ func (w *world) overtake() {
 	}
 }
 
-// replicated returns the batches from an offset on that a leader appended in its current epoch and a follower has flushed.
+// replicated returns the batches from an offset on that a leader appended in its current epoch and a follower has
+// flushed.
 func (r *replica) replicated(from batch.Offset) (all []entry) {
 	if !r.role.Leads() {
 		return nil
@@ -120,7 +122,7 @@ func (p *process) powerOff(crash func()) {
 	for r, all := range ahead {
 		for _, e := range all {
 			if e.next > r.log.end {
-				p.w.plays(leaderLoses, true)
+				p.w.cover(leaderLoses, true)
 				p.w.lostBy[e.value] = p.n.id
 			}
 		}

@@ -17,12 +17,12 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var plantedFlag = flag.Int("sim.planted", testenv.Size(1, -1), "plant the first so many bugs; -1: all")
+var plantedFlag = flag.Int("sim.planted", testenv.Size(1, -1), "number of bugs to plant; -1 for all")
 
-// seedsAMinute is about how many seeds a free processor plays in a minute.
+// seedsAMinute is about how many seeds an idle CPU runs in a minute.
 const seedsAMinute = 3000
 
-// TestPlanted plants bugs in the source, each of which a minute of seeds must find: else the seeds that pass prove little.
+// TestPlanted plants bugs in the source. A minute of seeds must find each one, or passing seeds would prove little.
 func TestPlanted(t *testing.T) {
 	root, err := filepath.Abs("../..")
 	if err != nil {
@@ -31,7 +31,7 @@ func TestPlanted(t *testing.T) {
 	left := *plantedFlag
 	seeds := []string{"-sim.seeds", fmt.Sprint(seedsAMinute)}
 	if left >= 0 {
-		seeds = nil // the known ones
+		seeds = nil // the default seeds
 	}
 	for _, plan := range plans {
 		for _, bug := range plan.bugs {
@@ -44,7 +44,7 @@ func TestPlanted(t *testing.T) {
 	}
 }
 
-// plant changes the source, and has tests find that.
+// plant builds the simulator with the bug, and requires that tests report an invariant violation.
 func (bug bug) plant(t *testing.T, root, tests string, seeds []string) {
 	dir := t.TempDir()
 	program, list := filepath.Join(dir, "sim.test"), filepath.Join(dir, "overlay.json")
@@ -60,7 +60,7 @@ func (bug bug) plant(t *testing.T, root, tests string, seeds []string) {
 			t.Fatal(err)
 		}
 		if n := strings.Count(string(src), e.old); n != 1 {
-			t.Fatalf("%s has %q %d times: plant the bug anew", e.file, e.old, n)
+			t.Fatalf("%s contains %q %d times, want once: update the planted bug", e.file, e.old, n)
 		}
 		changed[name] = filepath.Join(dir, filepath.Base(e.file))
 		if err := os.WriteFile(changed[name], []byte(strings.Replace(string(src), e.old, e.new, 1)), 0o666); err != nil {
@@ -81,21 +81,21 @@ func (bug bug) plant(t *testing.T, root, tests string, seeds []string) {
 	out, err := exec.CommandContext(t.Context(), program, append([]string{"-test.run", tests, "-test.failfast"}, seeds...)...).CombinedOutput()
 	var exit *exec.ExitError
 	if err == nil {
-		t.Fatal("nobody noticed")
+		t.Fatal("the planted bug was not detected")
 	} else if !errors.As(err, &exit) {
 		t.Fatal(err)
 	}
-	if rule := firstOf(string(out)); rule != "" {
+	if rule := firstViolation(string(out)); rule != "" {
 		t.Logf("after %v: %s", time.Since(began).Round(time.Millisecond), rule)
 	} else {
-		t.Errorf("the tests fail, but by no rule:\n%.2000s", out)
+		t.Errorf("the tests fail without an invariant violation:\n%.2000s", out)
 	}
 }
 
-// firstOf is the first line that names a rule; "": none does.
-func firstOf(out string) string {
+// firstViolation returns the first line of test output that reports a violation, or "".
+func firstViolation(out string) string {
 	for line := range strings.Lines(out) {
-		if _, rule, ok := strings.Cut(line, "_test.go:"); ok && (strings.Contains(rule, ": V") || strings.Contains(rule, "never: ")) {
+		if _, rule, ok := strings.Cut(line, "_test.go:"); ok && (strings.Contains(rule, ": V") || strings.Contains(rule, "scenario timed out")) {
 			return strings.TrimSpace(rule)
 		}
 	}

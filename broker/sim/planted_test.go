@@ -9,23 +9,23 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// edit changes a place in the source.
+// edit is a text replacement in a source file.
 type edit struct{ file, old, new string }
 
 const (
-	core      = "broker/internal/partition/core.go"
-	position  = "broker/internal/partition/position.go"
-	progress  = "broker/internal/partition/progress.go"
-	brokers   = "broker/internal/control/brokers.go"
-	replicas  = "broker/internal/control/partitions.go"
-	exhausted = "broker/internal/control/exhausted.go"
-	moves     = "broker/internal/control/reassign.go"
-	follower  = "broker/sim/copy_test.go"
-	following = "broker/sim/replica_test.go"
-	begins    = "broker/sim/coordinator_test.go"
+	core             = "broker/internal/partition/core.go"
+	position         = "broker/internal/partition/position.go"
+	progress         = "broker/internal/partition/progress.go"
+	brokers          = "broker/internal/control/brokers.go"
+	replicas         = "broker/internal/control/partitions.go"
+	exhausted        = "broker/internal/control/exhausted.go"
+	reassign         = "broker/internal/control/reassign.go"
+	replicationModel = "broker/sim/replication_test.go"
+	replicaModel     = "broker/sim/replica_test.go"
+	coordinatorModel = "broker/sim/txn_coordinator_test.go"
 )
 
-// bug is a change of the source that must not pass.
+// bug is a source change that the simulator must detect.
 type bug struct {
 	name  string
 	edits []edit
@@ -36,86 +36,86 @@ var restartKeepsEpoch = []edit{{brokers,
 	"b.Fenced, b.ShuttingDown = old == nil, false\n\tc := r.on(i)",
 }}
 
-// planted are bugs, most of them known from other systems, or from this one.
+// planted are general bugs. Most have occurred in another system or in this one.
 var planted = []bug{
-	{"followers report what they have not flushed", []edit{
+	{"followers report unflushed records", []edit{
 		{position, "end := log.FlushedEnd()", "end := log.EndOffset()"},
-		{follower, "if c.left || s.window(c) > 0 || c.r.log.flushed == c.r.log.end {", "if true {"},
-		{follower, " && c.unflushed[n] <= c.r.log.flushed {", " {"},
+		{replicationModel, "if c.removed || s.window(c) > 0 || c.r.log.flushed == c.r.log.end {", "if true {"},
+		{replicationModel, " && c.unflushed[n] <= c.r.log.flushed {", " {"},
 	}},
-	{"who lacks what the leader began with is in sync (KAFKA-7128)", []edit{{core, "|| f.end < c.start ||", "||"}}},
-	{"a broker that is back at once goes on in its epoch", restartKeepsEpoch},
-	{"followers cut to the high watermark (KIP-101)", []edit{{following, "Flushed: r.log.flushed, Now: r.p.w.time()})\n",
-		"Flushed: r.log.flushed, Now: r.p.w.time()})\n	if role.Follows() && r.log.flushed == r.log.end {\n		r.log.cut(r.core.HighWatermark())\n		r.step(partition.Truncated{End: r.log.end})\n	}\n",
+	{"a follower below the leader's epoch start joins the ISR (KAFKA-7128)", []edit{{core, "|| f.end < c.start ||", "||"}}},
+	{"a quickly restarted leader keeps its epoch", restartKeepsEpoch},
+	{"followers truncate to the high watermark (KIP-101)", []edit{{replicaModel, "Flushed: r.log.flushed, Now: r.p.w.time()})\n",
+		"Flushed: r.log.flushed, Now: r.p.w.time()})\n	if role.Follows() && r.log.flushed == r.log.end {\n		r.log.truncate(r.core.HighWatermark())\n		r.step(partition.Truncated{End: r.log.end})\n	}\n",
 	}}},
-	{"who is being taken in is not waited for", []edit{{core, "case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):", "case !c.role.inSync(b):"}}},
-	{"a request without an answer is taken for refused (KIP-497)", []edit{{core, "		if c.proposed = nil; changed {", "		if c.proposed, c.maybeInISR = nil, nil; changed {"}}},
-	{"where an epoch ends is not looked at (KIP-279)", []edit{{position, "(epoch < f.LastEpoch || end < f.End)", "epoch < f.LastEpoch"}}},
-	{"few in sync commit alone (KIP-966)", []edit{{core, "case len(c.role.ISR) < c.role.effectiveMinISR():", "case false:"}}},
-	{"fewer in sync are enough while somebody may lead who left before", []edit{{replicas, "return max(minISR, len(at.ISR)+1)", "return minISR"}}},
-	{"the controller takes proposals for older versions", []edit{{"broker/internal/control/alter.go", " || at.PartitionEpoch != p.Version:", ":"}}},
-	{"who lost a replica and got it back is taken to have it", []edit{{replicas, " || len(minus(old.Brokers, r.Brokers)) > 0", ""}}},
-	{"a broker that lost its disk is still in sync", []edit{{brokers, "lost := old != nil && old.Directory != b.Directory", "lost := false"}}},
-	{"a lost disk does not end what was proposed before (KIP-903)", []edit{{brokers, "		at.PartitionEpoch++ // invalidates", "		// invalidates"}}},
-	{"an append counts for whoever leads by now (KAFKA-20634)", []edit{{core, "	case epoch != c.role.Epoch || !c.role.Leads():\n		return false, true\n", ""}}},
-	{"who follows says where its disk ends while more is on its way there", []edit{{follower, "	s.soak()\n	due", "	due"}}},
-	{"answers of an older epoch count (KAFKA-13266)", []edit{{follower, " || in.epoch != r.role.Epoch", ""}}},
-	{"a leader does not count its own disk", []edit{{core, "	end := c.flushed\n", "	end := c.end\n"}}},
-	{"a leader that was to hand over goes on as if nobody could decide on that any more (KAFKA-20554)", []edit{{core, "return c.role.PartitionEpoch >= c.transferUntil", "return true"}}},
-	{"others lead by what a leader has said before it went on", []edit{{"broker/internal/control/reassign.go", "(p.Until == 0 || at.PartitionEpoch < p.Until)", "true"}}},
-	{"an answer counts to what was asked before more came", []edit{{position, "return end <= start || end == log.StartOffset()", "return end >= 0"}}},
-	{"a follower goes on to ask the leader that it had", []edit{{"broker/internal/partition/role.go", "r.Epoch != old.Epoch || r.Leader != old.Leader", "r.Follows() != old.Follows()"}}},
-	{"two disks vote as one member", []edit{{"broker/internal/peer/target.go", "binary.BigEndian.Uint64(directory[:])>>1 | 1", "binary.BigEndian.Uint64(directory[:])>>60 | 1"}}},
-	{"a follower passes over a batch", []edit{{follower, "		if e.next <= r.log.end {", "		if e.next <= r.log.end || e.base == r.log.end && len(in.entries) == 5 && e == in.entries[0] {"}}},
-	{"the high watermark is forgotten at a restart", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = 0"}}},
-	{"a restarted replica takes its whole log for committed", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = e.Flushed"}}},
-	{"votes are forgotten", []edit{{"broker/internal/quorum/core.go",
+	{"the leader does not wait for a pending ISR member", []edit{{core, "case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):", "case !c.role.inSync(b):"}}},
+	{"a timed-out ISR change counts as rejected (KIP-497)", []edit{{core, "		if c.proposed = nil; changed {", "		if c.proposed, c.maybeInISR = nil, nil; changed {"}}},
+	{"the end offset of an epoch is ignored (KIP-279)", []edit{{position, "(epoch < f.LastEpoch || end < f.End)", "epoch < f.LastEpoch"}}},
+	{"the high watermark advances below min ISR (KIP-966)", []edit{{core, "case len(c.role.ISR) < c.role.effectiveMinISR():", "case false:"}}},
+	{"a lower min ISR applies while the ELR is not empty", []edit{{replicas, "return max(minISR, len(at.ISR)+1)", "return minISR"}}},
+	{"the controller accepts ISR changes with a stale partition epoch", []edit{{"broker/internal/control/alter.go", " || at.PartitionEpoch != p.Version:", ":"}}},
+	{"a replica that is reassigned away and back keeps its fetch state", []edit{{replicas, " || len(minus(old.Brokers, r.Brokers)) > 0", ""}}},
+	{"a broker that lost its disk stays electable", []edit{{brokers, "lost := old != nil && old.Directory != b.Directory", "lost := false"}}},
+	{"a lost disk does not invalidate pending ISR changes (KIP-903)", []edit{{brokers, "		at.PartitionEpoch++ // invalidates", "		// invalidates"}}},
+	{"an append is acknowledged in a later epoch (KAFKA-20634)", []edit{{core, "	case epoch != c.role.Epoch || !c.role.Leads():\n		return false, true\n", ""}}},
+	{"a follower rewinds its fetch while it has unflushed records", []edit{{replicationModel, "	s.deferUnflushed()\n	due", "	due"}}},
+	{"responses of an older epoch are accepted (KAFKA-13266)", []edit{{replicationModel, " || in.epoch != r.role.Epoch", ""}}},
+	{"the high watermark ignores the leader's own flush", []edit{{core, "	end := c.flushed\n", "	end := c.end\n"}}},
+	{"a leader acknowledges locally while its transfer may still commit (KAFKA-20554)", []edit{{core, "return c.role.PartitionEpoch >= c.transferUntil", "return true"}}},
+	{"the controller accepts an expired leadership transfer", []edit{{"broker/internal/control/reassign.go", "(p.Until == 0 || at.PartitionEpoch < p.Until)", "true"}}},
+	{"a stale out-of-range response restarts the follower's log", []edit{{position, "return end <= start || end == log.StartOffset()", "return end >= 0"}}},
+	{"a follower keeps fetching from its previous leader", []edit{{"broker/internal/partition/role.go", "r.Epoch != old.Epoch || r.Leader != old.Leader", "r.Follows() != old.Follows()"}}},
+	{"two disks share a Raft member ID", []edit{{"broker/internal/peer/target.go", "binary.BigEndian.Uint64(directory[:])>>1 | 1", "binary.BigEndian.Uint64(directory[:])>>60 | 1"}}},
+	{"a follower skips a batch", []edit{{replicationModel, "		if e.next <= r.log.end {", "		if e.next <= r.log.end || e.base == r.log.end && len(in.entries) == 5 && e == in.entries[0] {"}}},
+	{"a restart resets the high watermark", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = 0"}}},
+	{"a restarted replica treats its whole log as committed", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = e.Flushed"}}},
+	{"Raft votes are not persisted", []edit{{"broker/internal/quorum/core.go",
 		"len(parts) > 0 || old.GetTerm() != vote.GetTerm() || old.GetVote() != vote.GetVote() ||", "len(parts) > 0 ||",
 	}}},
 }
 
-// plantedDeals are bugs that only transactions, and committed offsets, can show.
-var plantedDeals = []bug{
-	{"a coordinator loads before it is known what was acknowledged", []edit{{begins, "p.office == nil && !r.core.Settled()", "false"}}},
+// plantedTxn are bugs that only transactions and offset commits reveal.
+var plantedTxn = []bug{
+	{"a transaction coordinator loads before the high watermark has settled", []edit{{coordinatorModel, "p.coordinator == nil && !r.core.Settled()", "false"}}},
 	{"a group coordinator below min ISR loads only up to the high watermark", []edit{{core, "return max(c.high, c.start)", "return c.high"}}},
-	{"offsets of aborted transactions count", []edit{{"broker/internal/group/offset_cache.go", "if commit && g.offsets", "if g.offsets"}}},
-	{"the next coordinator writes no markers", []edit{{"broker/internal/txn/core.go", "		if t.meta.State.prepared() {\n			t.startMarkers()\n		}\n	case Tick", "	case Tick"}}},
-	{"a producer is fenced in its own epoch", []edit{{"broker/internal/txn/init.go", "	m.Epoch = min(m.Epoch, lastEpoch) + 1", "	_ = 0"}}},
-	{"markers of coordinators that were replaced count (KAFKA-9144)", []edit{{"broker/sim/producers_test.go", "x.by < k.by", "false"}}},
-	{"a marker that comes late ends the next transaction", []edit{{"broker/sim/producers_test.go", "x.number <= k.number", "false"}}},
+	{"offsets of aborted transactions are committed", []edit{{"broker/internal/group/offset_cache.go", "if commit && g.offsets", "if g.offsets"}}},
+	{"a new coordinator does not resume writing markers", []edit{{"broker/internal/txn/core.go", "		if t.meta.State.prepared() {\n			t.startMarkers()\n		}\n	case Tick", "	case Tick"}}},
+	{"fencing a producer does not bump its epoch", []edit{{"broker/internal/txn/init.go", "	m.Epoch = min(m.Epoch, lastEpoch) + 1", "	_ = 0"}}},
+	{"markers of a fenced coordinator are accepted (KAFKA-9144)", []edit{{"broker/sim/producers_test.go", "x.coordinatorEpoch < k.coordinatorEpoch", "false"}}},
+	{"a delayed marker ends the next transaction", []edit{{"broker/sim/producers_test.go", "x.number <= k.number", "false"}}},
 }
 
-// plantedDamage are bugs that only damaged copies, and full disks, can show.
-var plantedDamage = []bug{
-	{"a damaged copy goes that nobody can spare", []edit{{"broker/internal/control/replicas.go", "len(others) >= max(min(r.MinISR(t), remaining), 1)", "len(others) >= 0*remaining"}}},
-	{"who has no room is not waited for before the controller has taken him out", []edit{{core,
+// plantedCorruption are bugs that only corrupt replicas and full disks reveal.
+var plantedCorruption = []bug{
+	{"a corrupt replica is discarded although the partition needs it", []edit{{"broker/internal/control/replicas.go", "len(others) >= max(min(r.MinISR(t), remaining), 1)", "len(others) >= 0*remaining"}}},
+	{"the leader stops waiting for a full follower that is still in the ISR", []edit{{core,
 		"case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):", "case f != nil && f.full || !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
 	}}},
-	{"a copy that nobody can open is kept for ever", []edit{{"broker/sim/mend_test.go", "!p.w.rules().CanSpare(i, p.n.id, all[0])", "true"}}},
-	{"a copy is given up in the same epoch", []edit{{"broker/internal/control/replicas.go", "		at.Epoch++\n", ""}}},
+	{"an offline replica is never rebuilt", []edit{{"broker/sim/corruption_test.go", "!p.w.rules().CanSpare(i, p.n.id, all[0])", "true"}}},
+	{"a replica leaves the ISR without a leader epoch bump", []edit{{"broker/internal/control/replicas.go", "		at.Epoch++\n", ""}}},
 }
 
-// plantedChanges are bugs that show when people change the cluster.
-var plantedChanges = []bug{
-	{"records are deleted that somebody has who may lead again", []edit{{core, "if !c.role.Leads() || !c.role.HasMinISR() {", "if !c.role.Leads() {"}}},
-	{"a topic is made again, and has the old one's log (KAFKA-14616)", []edit{{following, "		if i.ByID.Get(id) == nil {", "		if false {"}}},
-	{"a broker is forgotten that has what others lack", []edit{{brokers, " || len(minus(others, at.ISR)) > 0 {", " {"}}},
-	{"the next controller decides before it knows what the last one has decided", []edit{{"broker/internal/quorum/core.go",
+// plantedAdmin are bugs that admin operations reveal.
+var plantedAdmin = []bug{
+	{"a deletion is acknowledged while an ELR member still has the records", []edit{{core, "if !c.role.Leads() || !c.role.HasMinISR() {", "if !c.role.Leads() {"}}},
+	{"a re-created topic keeps the old log (KAFKA-14616)", []edit{{replicaModel, "		if i.ByID.Get(id) == nil {", "		if false {"}}},
+	{"a broker is unregistered although other replicas lack its records", []edit{{brokers, " || len(minus(others, at.ISR)) > 0 {", " {"}}},
+	{"a new controller decides before it has applied the previous term", []edit{{"broker/internal/quorum/core.go",
 		"c.state.Leads = c.eras.newest == c.state.Term && c.state.Leader == c.self", "c.state.Leads = c.state.Leader == c.self",
 	}}},
 }
 
-// plantedSurvival are bugs that show when one broker decides alone, and the others come back.
-var plantedSurvival = []bug{
-	{"who decides alone gives epochs that the others may have given", []edit{{"broker/internal/control/force.go", "lostEpochs      = 1_000_000\n", "lostEpochs      = 1\n"}}},
-	{"those that were given up elect a leader", []edit{{"broker/internal/quorum/era.go", "return e.heard > EraOf(e.newest)", "return false"}}},
+// plantedForceQuorum are bugs that show when one broker forces a new quorum and the others rejoin.
+var plantedForceQuorum = []bug{
+	{"a forced quorum reuses leader epochs of the old quorum", []edit{{"broker/internal/control/force.go", "lostEpochs      = 1_000_000\n", "lostEpochs      = 1\n"}}},
+	{"the voters of the old quorum elect a leader", []edit{{"broker/internal/quorum/era.go", "return e.heard > EraOf(e.newest)", "return false"}}},
 }
 
 // plantedPipelining are bugs that show when a leader sends ahead of its flush, and ahead of acknowledgements.
 var plantedPipelining = []bug{
 	{"the high watermark counts only the followers' flushes", []edit{{core, "	end := c.flushed\n", "	end := max(c.flushed, c.end)\n"}}},
 	{"a follower ahead of the leader's flush counts as diverged", []edit{
-		{follower, "ValidateFetch(sendableLog{r.log},", "ValidateFetch(r.log,"},
+		{replicationModel, "ValidateFetch(sendableLog{r.log},", "ValidateFetch(r.log,"},
 		{position, "own := f.LastEpoch == r.Epoch &&", "own := false &&"},
 	}},
 	{"a follower keeps records that its leader lost", []edit{{position, " || end < f.End)", ")"}}},
@@ -135,16 +135,16 @@ var plantedBursts = []bug{
 var plantedFull = []bug{
 	{"a leader with a full disk keeps its partitions", []edit{{exhausted, "at.Leader == id && c.replacement", "false && c.replacement"}}},
 	{"a full broker gets its leadership back", []edit{
-		{moves, " && !c.exhausted(preferred) {", " {"}, {moves, "case c.exhausted(preferred) &&", "case false &&"},
+		{reassign, " && !c.exhausted(preferred) {", " {"}, {reassign, "case c.exhausted(preferred) &&", "case false &&"},
 	}},
 }
 
-// plans say which tests are to find which bugs.
+// plans assign each bug to the tests that must find it.
 var plans = []struct {
 	tests string
 	bugs  []bug
 }{
-	{"^(TestLosses|TestSeeds)$", planted}, {"^TestTransactions$", plantedDeals}, {"^TestDamage$", plantedDamage}, {"^TestChanges$", plantedChanges}, {"^TestSurvival$", plantedSurvival},
+	{"^(TestLosses|TestSeeds)$", planted}, {"^TestTransactions$", plantedTxn}, {"^TestCorruption$", plantedCorruption}, {"^TestAdminOperations$", plantedAdmin}, {"^TestForceQuorum$", plantedForceQuorum},
 	{"^TestPipelining$", plantedPipelining}, {"^TestBursts$", plantedBursts}, {"^TestFullDisks$", plantedFull},
 }
 
@@ -156,7 +156,7 @@ func TestPlantedBugsApply(t *testing.T) {
 			for _, e := range bug.edits {
 				src, err := os.ReadFile(filepath.Join(testenv.Root(), e.file))
 				if err != nil || !strings.Contains(string(src), e.old) {
-					t.Errorf("%s: %s has no %q any more: %v", bug.name, e.file, e.old, err)
+					t.Errorf("%s: %s no longer contains %q: %v", bug.name, e.file, e.old, err)
 				}
 			}
 		}

@@ -10,64 +10,64 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// sent is a record of a transaction.
-type sent struct {
-	who      txn.Producer
+// txnData is a data record of a transaction.
+type txnData struct {
+	producer txn.Producer
 	sequence int
-	deal     int // the transaction, as its client counts them
+	txnNum   int // the transaction's number
 }
 
-// ended is a marker of a transaction.
-type ended struct {
+// marker is a transaction marker.
+type marker struct {
 	txn.SendMarker
-	by     batch.Epoch // of the coordinator
-	number int64       // counts what coordinators have sent
+	coordinatorEpoch batch.Epoch
+	number           int64 // numbers the markers in the order sent
 }
 
-// producer is what a log knows of a producer, as engine.Log does: TestProducers holds it against one.
+// producer models the producer state of engine.Log; TestProducers compares the two.
 type producer struct {
-	epoch  batch.ProducerEpoch
-	last   int           // sequence in that epoch; -1: none
-	there  map[int]entry // in that epoch, by sequence
-	by     batch.Epoch   // the coordinator that ended its last transaction
-	number int64         // the highest of that one's markers
-	open   bool          // it has a transaction open
-	began  bool          // a marker is the first that is known of it: it may go on with any sequence
+	epoch            batch.ProducerEpoch
+	last             int           // the last sequence in that epoch, or -1
+	batches          map[int]entry // the batches of that epoch, by sequence
+	coordinatorEpoch batch.Epoch   // of its last marker
+	number           int64         // the highest marker number of that coordinator
+	open             bool          // it has an open transaction
+	began            bool          // its first known batch is a marker, so any sequence may follow
 }
 
-func (l *log) producer(means map[uint64]any, id batch.ProducerID) producer {
-	k := producer{epoch: txn.NoEpoch, last: -1, by: batch.NoEpoch}
+func (l *log) producer(payloads map[uint64]any, id batch.ProducerID) producer {
+	k := producer{epoch: txn.NoEpoch, last: -1, coordinatorEpoch: batch.NoEpoch}
 	in := func(epoch batch.ProducerEpoch) {
 		if epoch != k.epoch {
 			k.began = k.epoch == txn.NoEpoch
-			k.epoch, k.last, k.there = epoch, -1, map[int]entry{}
+			k.epoch, k.last, k.batches = epoch, -1, map[int]entry{}
 		}
 	}
-	end := func(by batch.Epoch, number int64) {
-		if by != k.by {
+	end := func(coordinatorEpoch batch.Epoch, number int64) {
+		if coordinatorEpoch != k.coordinatorEpoch {
 			k.number = 0
 		}
-		k.open, k.by, k.number = false, by, max(k.number, number)
+		k.open, k.coordinatorEpoch, k.number = false, coordinatorEpoch, max(k.number, number)
 	}
 	for _, e := range l.entries {
-		switch x := means[e.value].(type) {
-		case sent:
-			if x.who.ID == id {
-				in(x.who.Epoch)
-				k.last, k.there[x.sequence] = x.sequence, e
+		switch x := payloads[e.value].(type) {
+		case txnData:
+			if x.producer.ID == id {
+				in(x.producer.Epoch)
+				k.last, k.batches[x.sequence] = x.sequence, e
 				k.open = true
 			}
-		case ended:
+		case marker:
 			if x.Producer.ID == id {
 				in(x.Producer.Epoch)
-				end(x.by, x.number)
+				end(x.coordinatorEpoch, x.number)
 			}
 		case batch.Batch: // of committed offsets
 			if x.Transactional() && x.ProducerID() == id {
 				in(x.ProducerEpoch())
 				if k.open = !x.Control(); x.Control() {
-					_, by, _ := x.ControlType()
-					end(batch.Epoch(by), batch.MarkerNumber(x))
+					_, coordinatorEpoch, _ := x.ControlType()
+					end(batch.Epoch(coordinatorEpoch), batch.MarkerNumber(x))
 				}
 			}
 		}
@@ -75,154 +75,157 @@ func (l *log) producer(means map[uint64]any, id batch.ProducerID) producer {
 	return k
 }
 
-// window is how many batches of a producer are known again.
+// window is how many of a producer's last batches are recognized as duplicates.
 const window = 5
 
-// takes says whether a record may follow, or where it is already.
-func (k producer) takes(x sent) (at entry, again bool, err error) {
-	switch e, there := k.there[x.sequence]; {
+// checkRecord reports whether a record may be appended. For a duplicate it returns the original.
+func (k producer) checkRecord(x txnData) (at entry, duplicate bool, err error) {
+	switch e, there := k.batches[x.sequence]; {
 	case k.epoch == txn.NoEpoch:
 		return at, false, nil
-	case x.who.Epoch < k.epoch:
+	case x.producer.Epoch < k.epoch:
 		return at, false, engine.ErrFencedProducer
-	case x.who.Epoch == k.epoch && there && x.sequence > k.last-window:
+	case x.producer.Epoch == k.epoch && there && x.sequence > k.last-window:
 		return e, true, nil
-	case x.who.Epoch == k.epoch && k.began && k.last < 0:
+	case x.producer.Epoch == k.epoch && k.began && k.last < 0:
 		return at, false, nil
-	case x.who.Epoch > k.epoch && x.sequence > 0, x.who.Epoch == k.epoch && x.sequence != k.last+1:
+	case x.producer.Epoch > k.epoch && x.sequence > 0, x.producer.Epoch == k.epoch && x.sequence != k.last+1:
 		return at, false, engine.ErrOutOfOrderSequence
 	}
 	return at, false, nil
 }
 
-// ends says whether a marker may follow.
-func (k producer) ends(x ended) error {
+// checkMarker reports whether a marker may be appended.
+func (k producer) checkMarker(x marker) error {
 	switch {
 	case x.Producer.Epoch < k.epoch:
 		return engine.ErrFencedProducer
-	case x.by < k.by:
+	case x.coordinatorEpoch < k.coordinatorEpoch:
 		return engine.ErrFencedCoordinator
-	case k.open && x.by == k.by && x.number > 0 && x.number <= k.number: // it has begun the next transaction
+	// the producer has begun its next transaction
+	case k.open && x.coordinatorEpoch == k.coordinatorEpoch && x.number > 0 && x.number <= k.number:
 		return engine.ErrFencedCoordinator
 	}
 	return nil
 }
 
-// leave is partition.Leave.
-type leave struct {
+// guard models partition.VerificationGuard.
+type guard struct {
 	epoch batch.ProducerEpoch
 	ended bool
 }
 
-var errLost = errors.New("it is not known whether it counts")
+var errUnknownOutcome = errors.New("the outcome of the write is unknown")
 
-// expect asks for leave to append records of a transaction, as api does: the transaction's coordinator is asked, unless it goes on here.
-func (r *replica) expect(id string, who txn.Producer, part txn.TopicPartition, protocol int16, then func(l *leave, why any)) {
-	l := &leave{epoch: who.Epoch}
-	if r.leaves == nil {
-		r.leaves = map[batch.ProducerID][]*leave{}
+// verifyTxn verifies with the coordinator that the partition is in the transaction, as package api does. It skips that
+// if the transaction is already open in this log.
+func (r *replica) verifyTxn(id string, producer txn.Producer, part txn.TopicPartition, protocol int16, then func(l *guard, reason any)) {
+	l := &guard{epoch: producer.Epoch}
+	if r.guards == nil {
+		r.guards = map[batch.ProducerID][]*guard{}
 	}
-	r.leaves[who.ID] = append(r.leaves[who.ID], l)
+	r.guards[producer.ID] = append(r.guards[producer.ID], l)
 	p := r.p
-	if k := r.log.producer(p.w.means, who.ID); k.open && k.epoch == who.Epoch {
+	if k := r.log.producer(p.w.payloads, producer.ID); k.open && k.epoch == producer.Epoch {
 		then(l, nil)
 		return
 	}
-	to := p.w.leader(p.store.Image(), p.w.deals.topic, 0)
-	p.w.request(p, to, func(answer func(any)) {
-		to.consult(id, func(t txn.Ticket) txn.Event {
-			return txn.Admit{Ticket: t, Producer: who, Partitions: []txn.TopicPartition{part}, Implicit: protocol >= 2}
-		}, answer)
-	}, func(said any) {
-		if a, ok := said.(txn.AdmitResult); ok {
-			if said = nil; a.Errs[0] != nil {
-				said = a.Errs[0]
+	to := p.w.leader(p.store.Image(), p.w.txns.topic, 0)
+	p.w.request(p, to, func(respond func(any)) {
+		to.callCoordinator(id, func(t txn.Ticket) txn.Event {
+			return txn.Admit{Ticket: t, Producer: producer, Partitions: []txn.TopicPartition{part}, Implicit: protocol >= 2}
+		}, respond)
+	}, func(result any) {
+		if a, ok := result.(txn.AdmitResult); ok {
+			if result = nil; a.Errs[0] != nil {
+				result = a.Errs[0]
 			}
 		}
-		then(l, said)
+		then(l, result)
 	})
 }
 
-// take has the leader of a partition take a record of a transaction.
-func (p *process) take(at control.Partition, id string, x sent, protocol int16, answer func(any)) {
+// produceTxn handles a transactional produce request.
+func (p *process) produceTxn(at control.Partition, id string, x txnData, protocol int16, respond func(any)) {
 	r := p.replicas[at]
 	if r == nil || !r.role.Leads() {
-		answer(partition.ErrNotLeader)
+		respond(partition.ErrNotLeader)
 		return
 	}
-	r.expect(id, x.who, txn.TopicPartition{Topic: "t", Partition: at.Index}, protocol, func(l *leave, why any) {
-		if why != nil {
-			answer(why)
+	r.verifyTxn(id, x.producer, txn.TopicPartition{Topic: "t", Partition: at.Index}, protocol, func(l *guard, reason any) {
+		if reason != nil {
+			respond(reason)
 			return
 		}
-		r.enter(l, x, answer)
+		r.appendGuarded(l, x, respond)
 	})
 }
 
-// enter appends a record for which there is leave.
-func (r *replica) enter(l *leave, x sent, answer func(any)) {
-	var why error
+// appendGuarded appends a verified record, unless a marker has invalidated its guard.
+func (r *replica) appendGuarded(l *guard, x txnData, respond func(any)) {
+	var reason error
 	var there entry
-	var again bool
+	var duplicate bool
 	r.write(1, true, func() (any, error) {
-		if why = partition.ErrTxnEnded; !l.ended {
-			there, again, why = r.log.producer(r.p.w.means, x.who.ID).takes(x)
+		if reason = partition.ErrTxnEnded; !l.ended {
+			there, duplicate, reason = r.log.producer(r.p.w.payloads, x.producer.ID).checkRecord(x)
 		}
-		if again {
-			why = errLost // that it is there does not say that it counts
+		if duplicate {
+			reason = errUnknownOutcome // the original may not be committed yet
 		}
-		return x, why
+		return x, reason
 	}, func(e entry, ok bool) {
 		tell := func(e entry, ok bool) {
 			if !ok {
-				answer(errLost)
+				respond(errUnknownOutcome)
 				return
 			}
-			r.p.w.truth[r.at].ack(r.p, e)
-			answer(nil)
+			r.p.w.oracles[r.at].ack(r.p, e)
+			respond(nil)
 		}
 		switch {
-		case again:
+		case duplicate:
 			r.await(r.role.Epoch, there, true, tell)
-		case why != nil:
-			answer(why)
+		case reason != nil:
+			respond(reason)
 		default:
 			tell(e, ok)
 		}
 	})
 }
 
-// mark has the leader of a partition write a marker, as partition.Lead.Mark does, and who calls it.
-func (p *process) mark(at control.Partition, x ended, answer func(any)) {
+// writeMarker models partition.Leader.AppendMarker and its caller.
+func (p *process) writeMarker(at control.Partition, x marker, respond func(any)) {
 	r := p.replicas[at]
 	if r == nil || !r.role.Leads() {
-		answer(partition.ErrNotLeader)
+		respond(partition.ErrNotLeader)
 		return
 	}
-	var why error
+	var reason error
 	r.write(1, true, func() (any, error) {
-		if why = r.forbid(x); why == nil {
-			why = r.log.producer(p.w.means, x.Producer.ID).ends(x)
+		if reason = r.invalidateGuards(x); reason == nil {
+			reason = r.log.producer(p.w.payloads, x.Producer.ID).checkMarker(x)
 		}
-		return x, why
+		return x, reason
 	}, func(_ entry, ok bool) {
 		switch {
-		case ok, errors.Is(why, errWritten), errors.Is(why, engine.ErrFencedProducer), errors.Is(why, engine.ErrFencedCoordinator):
-			answer(nil)
+		case ok, errors.Is(reason, errDuplicateMarker), errors.Is(reason, engine.ErrFencedProducer), errors.Is(reason, engine.ErrFencedCoordinator):
+			respond(nil)
 		default:
-			answer(errLost)
+			respond(errUnknownOutcome)
 		}
 	})
 }
 
-var errWritten = errors.New("it is there already")
+var errDuplicateMarker = errors.New("duplicate marker")
 
-// forbid has nothing more of a transaction land behind its marker, unless that is there already.
-func (r *replica) forbid(x ended) error {
-	if k := r.log.producer(r.p.w.means, x.Producer.ID); x.EpochBumped && k.open && k.epoch >= x.Producer.Epoch {
-		return errWritten
+// invalidateGuards prevents appends of a transaction after its marker. It returns errDuplicateMarker if the marker was
+// already written.
+func (r *replica) invalidateGuards(x marker) error {
+	if k := r.log.producer(r.p.w.payloads, x.Producer.ID); x.EpochBumped && k.open && k.epoch >= x.Producer.Epoch {
+		return errDuplicateMarker
 	}
-	for _, l := range r.leaves[x.Producer.ID] {
+	for _, l := range r.guards[x.Producer.ID] {
 		l.ended = l.ended || !x.EpochBumped || l.epoch < x.Producer.Epoch
 	}
 	return nil

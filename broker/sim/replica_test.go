@@ -17,44 +17,44 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// replica is a partition of a process: a Core, and what partition.Partition does for it.
+// replica is a partition.Core and a model of the partition.Partition around it.
 type replica struct {
-	p    *process
-	at   control.Partition
-	log  *log
-	role partition.Role
-	core partition.Core
-	gone bool
+	p       *process
+	at      control.Partition
+	log     *log
+	role    partition.Role
+	core    partition.Core
+	removed bool
 
 	flushing  bool
-	failed    bool      // a flush has failed
-	committed []waiting // for all replicas
-	alone     []waiting // for this broker
-	shown     batch.Offset
-	epochHigh batch.Offset // the high watermark, as the leader of this epoch had it last
-	asked     []int32      // who it has asked to be in sync, in this version of its role
-	leaves    map[batch.ProducerID][]*leave
+	failed    bool     // a flush has failed
+	committed []waiter // appends with acks=all
+	local     []waiter // appends with acks=1
+	exposed   batch.Offset
+	epochHigh batch.Offset // the last high watermark in this leader epoch
+	proposed  []int32      // the brokers in the ISR changes proposed in this partition epoch
+	guards    map[batch.ProducerID][]*guard
 }
 
-type waiting struct {
+type waiter struct {
 	until batch.Offset
 	done  func(ok bool)
 }
 
-// look has the partitions follow the metadata, some time after it has changed.
-func (p *process) look() {
-	if p.making {
+// reconcile applies the metadata to the replicas after a random delay.
+func (p *process) reconcile() {
+	if p.reconciling {
 		return
 	}
-	if !p.opened && p.of(p.store.Image()) == nil {
-		return // what it led before is somebody else's by now
+	if !p.opened && p.registered(p.store.Image()) == nil {
+		return // it is not registered yet, so its old roles are stale
 	}
-	p.making = true
-	late := p.w.between(0, 10*time.Millisecond) + p.w.held(2*time.Second)
+	p.reconciling = true
+	late := p.w.between(0, 10*time.Millisecond) + p.w.stallTime(2*time.Second)
 	p.w.after(late, p, func() {
-		p.making = false
+		p.reconciling = false
 		i := p.store.Image()
-		p.make(i)
+		p.applyImage(i)
 		p.opened = true
 		for _, at := range p.partitions() {
 			r := p.replicas[at]
@@ -64,16 +64,16 @@ func (p *process) look() {
 			r.log.high = r.core.HighWatermark() // the engine's periodic checkpoint
 		}
 		if i != p.store.Image() {
-			p.look()
+			p.reconcile()
 		}
 	})
 }
 
-// partitions are those that are here, in order.
-func (p *process) partitions() []control.Partition { return inOrder(p.replicas) }
+// partitions returns the hosted partitions, sorted.
+func (p *process) partitions() []control.Partition { return sortedKeys(p.replicas) }
 
-// inOrder are the keys of a map, in an order that does not change.
-func inOrder[V any](m map[control.Partition]V) []control.Partition {
+// sortedKeys returns the keys of a map in a deterministic order.
+func sortedKeys[V any](m map[control.Partition]V) []control.Partition {
 	if len(m) == 0 {
 		return nil
 	}
@@ -92,12 +92,12 @@ func byPartition(a, b control.Partition) int {
 	return cmp.Compare(a.Index, b.Index)
 }
 
-// make makes the partitions here what an Image says, as package topics does.
-func (p *process) make(i *meta.Image) {
+// applyImage creates, updates and deletes replicas to match an image, as package topics does.
+func (p *process) applyImage(i *meta.Image) {
 	ctx := context.Background()
 	for _, at := range p.partitions() {
 		if i.ByID.Get(at.Topic) == nil {
-			p.replicas[at].leave()
+			p.replicas[at].remove()
 		}
 	}
 	held, err := p.store.Member().Hosted(ctx)
@@ -124,17 +124,17 @@ func (p *process) make(i *meta.Image) {
 	for _, name := range slices.Sorted(i.Topics.Keys()) {
 		t := i.Topics.Get(name)
 		for n, r := range t.Replicas {
-			p.place(t, control.Partition{Topic: t.ID, Index: int32(n)}, r)
+			p.applyPartition(t, control.Partition{Topic: t.ID, Index: int32(n)}, r)
 		}
 	}
 }
 
-// place gives one partition its place.
-func (p *process) place(t *meta.Topic, at control.Partition, r meta.Replicas) {
+// applyPartition applies one partition's assignment.
+func (p *process) applyPartition(t *meta.Topic, at control.Partition, r meta.Replicas) {
 	was, name := p.replicas[at], logName(t.Name, at.Index)
 	if !slices.Contains(r.Brokers, p.n.id) {
 		if was != nil {
-			was.leave()
+			was.remove()
 			delete(p.n.logs, name)
 		}
 		return
@@ -145,8 +145,8 @@ func (p *process) place(t *meta.Topic, at control.Partition, r meta.Replicas) {
 	moved := was == nil || role.LeaderChanged(&was.role)
 	if was == nil {
 		l := p.n.logs[name]
-		if l != nil && l.shut {
-			if !role.Follows() || counts(r, p.n.id) {
+		if l != nil && l.offline {
+			if !role.Follows() || electable(r, p.n.id) {
 				return // it is offline
 			}
 			l = nil
@@ -157,102 +157,102 @@ func (p *process) place(t *meta.Topic, at control.Partition, r meta.Replicas) {
 		}
 		was = &replica{p: p, at: at, log: l, core: partition.Core{Lag: p.w.limits.lag}}
 		p.replicas[at] = was
-		if !counts(r, p.n.id) { // it serves no reader before it has compared its log with the leader's and joined the ISR
-			was.shown = l.high
+		if !electable(r, p.n.id) { // it serves no consumer before it has truncated to the leader's log and joined the ISR
+			was.exposed = l.high
 		}
 	} else if moved {
 		p.unfollow(was)
 	}
-	was.take(role)
+	was.setRole(role)
 	if moved && role.Follows() {
-		p.follow(was, role.Leader, was.anew(r))
+		p.follow(was, role.Leader, was.mustRebuild(r))
 	}
-	was.copies()
+	was.checkFetchers()
 }
 
-// take is Partition.Take.
-func (r *replica) take(role partition.Role) {
+// setRole models partition.Partition.SetRole.
+func (r *replica) setRole(role partition.Role) {
 	if role.Epoch < r.role.Epoch || role.PartitionEpoch < r.role.PartitionEpoch {
-		r.p.w.broken("V17: broker %d goes back from %+v to %+v", r.p.n.id, r.role, role)
+		r.p.w.failf("V17: the role of broker %d regresses from %+v to %+v", r.p.n.id, r.role, role)
 	}
 	if role.Epoch != r.role.Epoch {
 		r.epochHigh = 0
-		r.p.w.say("broker %d: %d is led by %d in epoch %d, ISR %v; it has [%d, %d, %d)", r.p.n.id, r.at.Index, role.Leader, role.Epoch, role.ISR, r.log.start, r.log.flushed, r.log.end)
+		r.p.w.tracef("broker %d: partition %d has leader %d, epoch %d, ISR %v; log start %d, flushed %d, end %d", r.p.n.id, r.at.Index, role.Leader, role.Epoch, role.ISR, r.log.start, r.log.flushed, r.log.end)
 	}
 	r.log.fence = max(r.log.fence, role.Epoch)
 	r.step(partition.RoleChanged{Role: role, High: max(r.log.high, r.log.start), End: r.log.end, Flushed: r.log.flushed, Now: r.p.w.time()})
 	if high := r.core.HighWatermark(); high < r.log.high {
-		r.p.w.broken("V38: broker %d shows %d up to %d, and has checkpointed %d", r.p.n.id, r.at.Index, high, r.log.high)
+		r.p.w.failf("V38: broker %d, partition %d: high watermark %d is below the checkpointed %d", r.p.n.id, r.at.Index, high, r.log.high)
 	}
 }
 
-// leave ends a replica that is not to be here any more.
-func (r *replica) leave() {
+// remove closes a replica that is no longer assigned to this broker.
+func (r *replica) remove() {
 	r.p.unfollow(r)
-	r.gone = true
-	r.refuse()
+	r.removed = true
+	r.failWaiters()
 	delete(r.p.replicas, r.at)
 }
 
-func (r *replica) refuse() {
-	all := append(r.committed, r.alone...)
-	r.committed, r.alone = nil, nil
+func (r *replica) failWaiters() {
+	all := append(r.committed, r.local...)
+	r.committed, r.local = nil, nil
 	for _, w := range all {
 		w.done(false)
 	}
 }
 
-// step is Partition.step.
+// step feeds an event to the Core and carries out its effects, as partition.Partition does.
 func (r *replica) step(e partition.Event) {
 	w := r.p.w
 	fx := r.core.Step(e)
 	if r.core.Role().PartitionEpoch != r.role.PartitionEpoch {
-		r.asked = nil
+		r.proposed = nil
 	}
 	r.role = r.core.Role()
-	r.look()
+	r.check()
 	if fx.Resign || fx.Fail {
-		r.refuse()
-		r.feed()
+		r.failWaiters()
+		r.wakeFollowers()
 	}
 	if fx.Committed != batch.NoOffset {
-		r.committed = tell(r.committed, fx.Committed)
+		r.committed = notify(r.committed, fx.Committed)
 	}
 	if fx.LocalAck != batch.NoOffset {
-		r.alone = tell(r.alone, fx.LocalAck)
+		r.local = notify(r.local, fx.LocalAck)
 	}
 	if fx.Flushed != batch.NoOffset {
-		r.feed()
-		if s := r.p.sources[r.role.Leader]; s != nil {
-			s.dry()
+		r.wakeFollowers()
+		if s := r.p.fetchers[r.role.Leader]; s != nil {
+			s.ackFlushed()
 		}
 	}
 	if fx.ProposeISR != nil {
-		w.say("broker %d asks for ISR %v of %d, in version %d", r.p.n.id, fx.ProposeISR, r.at.Index, r.role.PartitionEpoch)
-		r.asked = append(r.asked, fx.ProposeISR...)
+		w.tracef("broker %d proposes ISR %v for partition %d in partition epoch %d", r.p.n.id, fx.ProposeISR, r.at.Index, r.role.PartitionEpoch)
+		r.proposed = append(r.proposed, fx.ProposeISR...)
 		r.p.propose(r, fx.ProposeISR)
 	}
 }
 
-// look holds the high watermark to what is true.
-func (r *replica) look() {
+// check checks the invariants of the high watermark.
+func (r *replica) check() {
 	high := r.core.HighWatermark()
 	if r.role.Leads() {
-		r.p.w.truth[r.at].begins(r)
-		r.knows()
+		r.p.w.oracles[r.at].checkLogStart(r)
+		r.checkMaximalISR()
 		if high < r.epochHigh {
-			r.p.w.broken("V12: broker %d leads %d in epoch %d, and its high watermark falls from %d to %d", r.p.n.id, r.at.Index, r.role.Epoch, r.epochHigh, high)
+			r.p.w.failf("V12: broker %d leads partition %d in epoch %d, and its high watermark decreases from %d to %d", r.p.n.id, r.at.Index, r.role.Epoch, r.epochHigh, high)
 		}
 		r.epochHigh = high
 	}
-	if high > r.shown {
-		r.commits(high)
-		r.p.w.truth[r.at].show(r, r.shown, high)
+	if high > r.exposed {
+		r.checkCommit(high)
+		r.p.w.oracles[r.at].expose(r, r.exposed, high)
 	}
-	r.shown = high
+	r.exposed = high
 }
 
-func tell(all []waiting, end batch.Offset) []waiting {
+func notify(all []waiter, end batch.Offset) []waiter {
 	for len(all) > 0 && all[0].until <= end {
 		done := all[0].done
 		all = all[1:]
@@ -261,7 +261,7 @@ func tell(all []waiting, end batch.Offset) []waiting {
 	return all
 }
 
-func add(all []waiting, w waiting) []waiting {
+func insertWaiter(all []waiter, w waiter) []waiter {
 	i := len(all)
 	for i > 0 && all[i-1].until > w.until {
 		i--
@@ -269,13 +269,14 @@ func add(all []waiting, w waiting) []waiting {
 	return slices.Insert(all, i, w)
 }
 
-// produce is Partition.Append, or, if not all, AppendHere. Whoever appends may have to wait between two steps of it. done is told what was appended:
-// nothing, if it was refused.
+// produce models Partition.Append if all is set, and AppendLocal otherwise. The appending goroutine may be delayed
+// between its steps. done receives the appended entry, which is zero if the append was rejected.
 func (r *replica) produce(records int, all bool, done func(e entry, ok bool)) {
 	r.write(records, all, func() (any, error) { return nil, nil }, done)
 }
 
-// write is produce of records that mean something. what says what, when the log takes them, or that it must not.
+// write is produce with a payload. The callback runs at the moment of the append, and returns the payload or rejects
+// the append.
 func (r *replica) write(records int, all bool, what func() (any, error), done func(e entry, ok bool)) {
 	w, role := r.p.w, r.role
 	if least := min(max(role.MinISR, 1), len(role.Replicas)); !role.Leads() || all && len(role.ISR) < least {
@@ -283,7 +284,7 @@ func (r *replica) write(records int, all bool, what func() (any, error), done fu
 		return
 	}
 	wait := func(f func()) {
-		if d := w.held(3 * time.Second); d > 0 {
+		if d := w.stallTime(3 * time.Second); d > 0 {
 			w.after(d, r.p, f)
 			return
 		}
@@ -299,15 +300,15 @@ func (r *replica) write(records int, all bool, what func() (any, error), done fu
 	})
 }
 
-// append has the log take records, and begins to flush them.
+// append appends records to the log and starts a flush.
 func (r *replica) append(epoch batch.Epoch, records int, what func() (any, error)) (entry, error) {
 	w := r.p.w
-	means, err := what()
+	payloads, err := what()
 	if err != nil {
 		return entry{}, err
 	}
 	w.values++
-	if r.gone {
+	if r.removed {
 		return entry{}, partition.ErrClosed
 	}
 	if r.p.n.full {
@@ -317,63 +318,63 @@ func (r *replica) append(epoch batch.Epoch, records int, what func() (any, error
 	if err != nil {
 		return entry{}, err
 	}
-	w.truth[r.at].appended(r, e)
-	if means != nil {
-		w.means[e.value] = means
+	w.oracles[r.at].appended(r, e)
+	if payloads != nil {
+		w.payloads[e.value] = payloads
 	}
 	r.flush()
 	return e, nil
 }
 
-// await has done told when an entry counts that was appended in an epoch.
+// await calls done when an entry that was appended in an epoch is acknowledged or has failed.
 func (r *replica) await(epoch batch.Epoch, e entry, all bool, done func(e entry, ok bool)) {
 	ready, lost := r.core.AckStatus(epoch, e.next, all)
 	if !lost {
 		r.core.Step(partition.Appended{End: e.next})
 	}
-	q := &r.alone
+	q := &r.local
 	if all {
 		q = &r.committed
 	}
-	answer := func(ok bool) {
+	respond := func(ok bool) {
 		if ok {
-			r.acknowledges(epoch, e)
+			r.checkAck(epoch, e)
 		}
 		done(e, ok)
 	}
-	if ready || lost || r.gone {
-		answer(ready)
+	if ready || lost || r.removed {
+		respond(ready)
 		return
 	}
-	*q = add(*q, waiting{e.next, answer})
+	*q = insertWaiter(*q, waiter{e.next, respond})
 }
 
-// flush brings to the disk what there is, some time later.
+// flush flushes the log up to its current end, after a random delay.
 func (r *replica) flush() {
 	if r.flushing || r.log.flushed == r.log.end {
 		return
 	}
 	r.flushing = true
-	end, cut := r.log.end, r.log.cuts
+	end, cut := r.log.end, r.log.truncations
 	r.p.w.after(r.p.w.between(100*time.Microsecond, max(r.p.n.slow, 2*time.Millisecond)), r.p, func() {
 		r.flushing = false
-		if r.gone {
+		if r.removed {
 			return
 		}
-		if r.p.n.dead {
-			r.p.w.plays(flushFails, !r.failed && len(r.replicated(r.log.flushed)) > 0)
+		if r.p.n.diskFailed {
+			r.p.w.cover(flushFails, !r.failed && len(r.replicated(r.log.flushed)) > 0)
 			r.failed, r.log.sending = true, 0
 			r.step(partition.Failed{})
 			return
 		}
-		if r.log.cuts == cut {
+		if r.log.truncations == cut {
 			r.wrote(end)
 		}
 		r.flush()
 	})
-	if r.role.Leads() && !r.failed && !r.p.n.legacy && !r.p.w.chance(10) { // the engine's cache may have no room
+	if r.role.Leads() && !r.failed && !r.p.n.legacy && !r.p.w.chance(10) { // the engine's cache may be full
 		r.log.sending = end
-		r.feed()
+		r.wakeFollowers()
 	}
 }
 
@@ -382,44 +383,44 @@ func (r *replica) wrote(end batch.Offset) {
 	r.step(partition.Flushed{End: end})
 }
 
-type wanted struct {
+type proposal struct {
 	control.Proposal
-	refused func()
+	failed func()
 }
 
-// propose has the controller asked for who is in sync, as cluster.isrs does: all at once, one request at a time.
+// propose queues an ISR change. As in lifecycle.Lifecycle.ProposeISR, changes are batched, with one request in flight.
 func (p *process) propose(r *replica, isr []int32) {
-	p.wanted[r.at] = wanted{control.Proposal{Partition: r.at, Epoch: r.role.Epoch, Version: r.role.PartitionEpoch, ISR: isr}, func() { r.step(partition.ProposalFailed{}) }}
+	p.proposals[r.at] = proposal{control.Proposal{Partition: r.at, Epoch: r.role.Epoch, Version: r.role.PartitionEpoch, ISR: isr}, func() { r.step(partition.ProposalFailed{}) }}
 	p.w.after(0, p, p.proposeAll)
 }
 
 func (p *process) proposeAll() {
-	if p.asking || len(p.wanted) == 0 {
+	if p.proposing || len(p.proposals) == 0 {
 		return
 	}
-	var all []wanted
-	ask := make([]control.Proposal, 0, len(p.wanted))
-	for _, at := range inOrder(p.wanted) {
-		all, ask = append(all, p.wanted[at]), append(ask, p.wanted[at].Proposal)
+	var all []proposal
+	ask := make([]control.Proposal, 0, len(p.proposals))
+	for _, at := range sortedKeys(p.proposals) {
+		all, ask = append(all, p.proposals[at]), append(ask, p.proposals[at].Proposal)
 	}
-	clear(p.wanted)
+	clear(p.proposals)
 	epoch := int64(0)
-	if b := p.of(p.store.Image()); b != nil {
+	if b := p.registered(p.store.Image()); b != nil {
 		epoch = b.Epoch
 	}
-	p.asking = true
+	p.proposing = true
 	refused := make([]bool, len(all))
-	p.ask(2*time.Second, func(i *meta.Image) ([]meta.Change, error) {
+	p.submit(2*time.Second, func(i *meta.Image) ([]meta.Change, error) {
 		changes, errs, err := p.w.rules().Alter(i, p.n.id, epoch, ask)
 		for n, e := range errs {
 			refused[n] = e != nil
 		}
 		return changes, err
 	}, func(err error) {
-		p.asking = false
+		p.proposing = false
 		for n, x := range all {
 			if err != nil || refused[n] {
-				x.refused()
+				x.failed()
 			}
 		}
 		p.proposeAll()

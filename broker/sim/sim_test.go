@@ -17,143 +17,143 @@ import (
 )
 
 var (
-	seedFlag  = flag.Uint64("sim.seed", 0, "play this seed only, and tell all that happens")
-	seedsFlag = flag.Int("sim.seeds", 0, "play so many new seeds")
-	forFlag   = flag.Duration("sim.for", 0, "play new seeds for so long")
+	seedFlag  = flag.Uint64("sim.seed", 0, "run this seed only, and print its trace")
+	seedsFlag = flag.Int("sim.seeds", 0, "number of new seeds to run")
+	forFlag   = flag.Duration("sim.for", 0, "run new seeds for this long")
 )
 
-// game is what a seed is played with, beside the faults that all have.
-type game string
+// mode selects the workload and the additional faults of a simulation.
+type mode string
 
 const (
-	plain        game = ""
-	transactions game = "transactions" // clients write in them
-	damage       game = "damage"       // disks lose records, or have no room for more
-	changes      game = "changes"      // people delete records and topics, and brokers come and go
-	survival     game = "survival"     // one decides alone, and the others come back
-	pipelining   game = "pipelining"   // leaders fail while followers are ahead of their flush
-	bursts       game = "bursts"       // no faults; partitions idle between bursts of writes
-	fullDisks    game = "full"         // disks are full for a long time, and nothing else goes wrong
+	plain           mode = ""
+	transactions    mode = "transactions" // transactional producers and offset commits
+	corruption      mode = "corruption"   // corrupt replicas and full disks
+	adminOperations mode = "admin"        // record deletion, topic re-creation and unregistration
+	forcedQuorum    mode = "force-quorum" // one broker forces a new quorum, and the others rejoin
+	pipelining      mode = "pipelining"   // leaders fail while followers are ahead of their flush
+	bursts          mode = "bursts"       // no faults; partitions idle between bursts of writes
+	fullDisks       mode = "full"         // disks are full for a long time; no other faults
 )
 
-// play plays a seed to its end. It gives what did not hold; "": all did.
-func play(t *testing.T, seed uint64, with game, loud bool) (w *world, wrong string) {
+// simulate runs one seed, and returns the invariant violation or "".
+func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failure string) {
 	cryptotest.SetGlobalRandom(t, seed)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	l := limits{
 		brokers: 3 + rng.IntN(2), partitions: 1 + rng.IntN(3), minISR: 1 + rng.IntN(2),
-		lag: time.Duration(1+rng.IntN(5)) * time.Second, session: time.Duration(1+rng.IntN(3)) * time.Second, faults: 5 + rng.IntN(25), late: 1 << (1 + rng.IntN(8)),
+		lag: time.Duration(1+rng.IntN(5)) * time.Second, session: time.Duration(1+rng.IntN(3)) * time.Second, faults: 5 + rng.IntN(25), stallOneIn: 1 << (1 + rng.IntN(8)),
 	}
 	for range faults {
-		l.odds = append(l.odds, max(0, rng.IntN(14)-3))
+		l.weights = append(l.weights, max(0, rng.IntN(14)-3))
 	}
-	l.odds[rng.IntN(len(faults))] += 10
-	if with == transactions {
-		l.late *= 16 // each has many steps, and nothing would ever be decided
+	l.weights[rng.IntN(len(faults))] += 10
+	if m == transactions {
+		l.stallOneIn *= 16 // a transaction has many steps, and would otherwise never finish
 	}
 	l.replicas = 3
-	switch with {
-	case changes:
+	switch m {
+	case adminOperations:
 		l.brokers++
-	case damage:
+	case corruption:
 		l.replicas -= rng.IntN(3) / 2
 	}
 	w = newWorld(rng, l)
-	w.with = with
-	w.loud = loud
-	w.say("%+v", w.limits)
+	w.mode = m
+	w.tracing = tracing
+	w.tracef("%+v", w.limits)
 	defer func() {
 		for _, n := range w.nodes {
 			if n.p != nil {
 				n.p.close()
 			}
 		}
-		if wrong = string(asViolation(recover())); wrong != "" {
-			w.say("%s", wrong)
+		if failure = string(asViolation(recover())); failure != "" {
+			w.tracef("%s", failure)
 		}
 	}()
-	if with == transactions {
-		w.deals = newDeals(w)
+	if m == transactions {
+		w.txns = newTxnWorkload(w)
 	}
-	w.calm = with == bursts || with == fullDisks
-	w.found()
-	if with == bursts {
+	w.faultsOff = m == bursts || m == fullDisks
+	w.bootstrap()
+	if m == bursts {
 		for range 5 {
 			w.burst()
 		}
 		return w, ""
 	}
-	if with == fullDisks {
+	if m == fullDisks {
 		for range 3 {
 			w.fillSome()
 		}
 		w.heal()
 		return w, ""
 	}
-	if with != transactions {
+	if m != transactions {
 		w.clients()
 	} else {
-		for _, c := range w.deals.clients {
+		for _, c := range w.txns.clients {
 			c.work()
 		}
 		for n := range 2 {
 			(&committer{w: w, group: fmt.Sprint("group ", n)}).work()
 		}
 	}
-	if with == changes {
-		w.again()
+	if m == adminOperations {
+		w.ensureTopic()
 	}
 	for range w.limits.faults {
 		w.run(w.between(10*time.Millisecond, 3*time.Second), nil)
-		w.fault()
-		if with == damage && w.chance(2) {
-			w.damage()
+		w.injectFault()
+		if m == corruption && w.chance(2) {
+			w.corrupt()
 		}
-		if with == damage && w.chance(3) {
-			w.fill()
+		if m == corruption && w.chance(3) {
+			w.fillDisk()
 		}
-		if with == pipelining {
+		if m == pipelining {
 			w.overtake()
 		}
-		if with == changes {
-			w.change()
+		if m == adminOperations {
+			w.adminOperation()
 		}
-		if with == survival && w.chance(8) {
-			w.outlive()
+		if m == forcedQuorum && w.chance(8) {
+			w.loseQuorum()
 		}
 	}
 	w.heal()
-	if with == transactions {
-		w.expect(40*time.Second, "V32, V34", w.undecided)
-		w.judge()
+	if m == transactions {
+		w.expect(40*time.Second, "V32, V34", w.unfinishedTxns)
+		w.checkTxns()
 	}
 	return w, ""
 }
 
-// clients write all the time.
+// clients produces continuously until the cluster heals.
 func (w *world) clients() {
-	if !w.calm {
+	if !w.faultsOff {
 		w.produce(int32(w.rng.IntN(w.limits.partitions)), !w.chance(5), func(bool) {})
 		w.after(w.between(time.Millisecond, 150*time.Millisecond), nil, w.clients)
 	}
 }
 
-// heal ends all faults: soon all must be well.
+// heal ends all faults, and checks that the cluster recovers.
 func (w *world) heal() {
-	w.say("all is well from now on")
-	w.calm = true
+	w.tracef("all faults end")
+	w.faultsOff = true
 	clear(w.cut)
 	for _, n := range w.nodes {
 		n.slow, n.journal.fail, n.full, n.reportedFull = 0, 0, false, false
-		if n.p != nil && (n.p.leaving || n.dead) {
-			n.p.stop("it was about to")
+		if n.p != nil && (n.p.shuttingDown || n.diskFailed) {
+			n.p.stop("shutdown or disk failure in progress")
 		}
 		if n.p == nil {
 			n.start()
 		}
 	}
-	if w.with == damage {
-		w.after(10*time.Second, nil, w.repair)
+	if w.mode == corruption {
+		w.after(10*time.Second, nil, w.manualRepair)
 	}
 	w.expect(40*time.Second, "V30, V31, V34", w.unsettled)
 	for index := range int32(w.limits.partitions) {
@@ -163,7 +163,7 @@ func (w *world) heal() {
 			if acked {
 				return ""
 			}
-			if asked == nil || asked.over { // it may be told that the leader is another one by now, or hear nothing from one that has ended
+			if asked == nil || asked.stopped { // retry after a leader change or a crash of the leader
 				asked = w.produce(index, true, func(ok bool) { asked, acked = nil, ok })
 			}
 			return fmt.Sprintf("partition %d", index)
@@ -172,102 +172,102 @@ func (w *world) heal() {
 	w.expect(10*time.Second, "V31, V34", w.unsettled)
 }
 
-// known is how many seeds are played unless a flag asks for new ones. They are the same each time, except in a nightly
-// run, since a change must not fail for what it has not done.
-var known = testenv.Size(350, 7000)
+// defaultSeeds is the number of seeds unless a flag asks for new ones. They are fixed, except in a nightly run, so that
+// a change does not fail on an unrelated bug.
+var defaultSeeds = testenv.Size(350, 7000)
 
-// shares say how many times fewer seeds are played with something than with nothing: each takes longer, or has less to find.
-var shares = map[game]int{plain: 1, transactions: 5, damage: 2, changes: 2, survival: 5, pipelining: 2, bursts: 20, fullDisks: 15}
+// seedDivisors reduce the number of seeds for modes that are slower or have less to find.
+var seedDivisors = map[mode]int{plain: 1, transactions: 5, corruption: 2, adminOperations: 2, forcedQuorum: 5, pipelining: 2, bursts: 20, fullDisks: 15}
 
-// TestSeeds plays seeds, new ones if it is asked to.
+// TestSeeds simulates producers under the common faults.
 func TestSeeds(t *testing.T) { seeds(t, plain) }
 
-// TestTransactions plays seeds with clients that write in transactions.
+// TestTransactions adds transactional producers and offset commits.
 func TestTransactions(t *testing.T) { seeds(t, transactions) }
 
-// TestDamage plays seeds in which copies are damaged, and made anew, and disks are full.
-func TestDamage(t *testing.T) { seeds(t, damage) }
+// TestCorruption adds corrupt replicas and full disks.
+func TestCorruption(t *testing.T) { seeds(t, corruption) }
 
-// TestChanges plays seeds in which people change the cluster.
-func TestChanges(t *testing.T) { seeds(t, changes) }
+// TestAdminOperations adds record deletion, topic re-creation and unregistration.
+func TestAdminOperations(t *testing.T) { seeds(t, adminOperations) }
 
-// TestSurvival plays seeds in which one broker decides alone.
-func TestSurvival(t *testing.T) { seeds(t, survival) }
+// TestForceQuorum adds forced quorums.
+func TestForceQuorum(t *testing.T) { seeds(t, forcedQuorum) }
 
-func seeds(t *testing.T, with game) {
-	defer debug.SetGCPercent(debug.SetGCPercent(800)) // a world is small, and nearly all that it makes is gone at once
+func seeds(t *testing.T, m mode) {
+	defer debug.SetGCPercent(debug.SetGCPercent(800)) // the live heap is small, and nearly all allocations are short-lived
 	first, count := uint64(time.Now().UnixNano()), *seedsFlag
 	if count == 0 && *forFlag == 0 {
-		first, count = testenv.Seed(0), known
+		first, count = testenv.Seed(0), defaultSeeds
 	}
-	count = (count + shares[with] - 1) / shares[with]
+	count = (count + seedDivisors[m] - 1) / seedDivisors[m]
 	if *seedFlag != 0 {
-		w, wrong := play(t, *seedFlag, with, true)
-		t.Logf("%s", strings.Join(w.log, "\n"))
-		if wrong != "" {
-			t.Error(wrong)
+		w, failure := simulate(t, *seedFlag, m, true)
+		t.Logf("%s", strings.Join(w.trace, "\n"))
+		if failure != "" {
+			t.Error(failure)
 		}
 		return
 	}
 	began, n, steps, acked, ended, commits := time.Now(), 0, 0, 0, 0, 0
-	played := map[schedule]int{}
+	covered := map[schedule]int{}
 	for ; n < count || count == 0 && time.Since(began) < *forFlag; n++ {
 		seed := first + uint64(n)
-		w, wrong := play(t, seed, with, false)
-		if steps += w.steps; wrong != "" {
-			t.Fatalf("%s, after %d seeds that passed\nrepeat: go test ./broker/sim -count=1 -v -run '^%s$' -sim.seed=%d", wrong, n, t.Name(), seed)
+		w, failure := simulate(t, seed, m, false)
+		if steps += w.steps; failure != "" {
+			t.Fatalf("%s, after %d seeds that passed\nrepeat: go test ./broker/sim -count=1 -v -run '^%s$' -sim.seed=%d", failure, n, t.Name(), seed)
 		}
-		for _, x := range w.truth {
+		for _, x := range w.oracles {
 			acked += x.acked
 		}
-		for s, times := range w.played {
-			played[s] += times
+		for s, times := range w.covered {
+			covered[s] += times
 		}
-		if w.deals != nil {
-			ended, commits = ended+len(w.deals.ends), commits+w.deals.commits
-		}
-	}
-	for _, s := range schedules[with] {
-		if t.Logf("%d times: %s", played[s], s); played[s] == 0 {
-			t.Errorf("no seed played this schedule: %s", s)
+		if w.txns != nil {
+			ended, commits = ended+len(w.txns.outcomes), commits+w.txns.commits
 		}
 	}
-	t.Logf("%d seeds from %d on, %d steps, %d acknowledged batches, %d transactions, %d commits of offsets, %v", n, first, steps, acked, ended, commits, time.Since(began))
+	for _, s := range schedules[m] {
+		if t.Logf("%d times: %s", covered[s], s); covered[s] == 0 {
+			t.Errorf("no seed reached this schedule: %s", s)
+		}
+	}
+	t.Logf("%d seeds from %d on, %d steps, %d acknowledged batches, %d transactions, %d offset commits, %v", n, first, steps, acked, ended, commits, time.Since(began))
 }
 
 //go:embed testdata/seeds.txt
-var found string
+var regressionSeeds string
 
-// TestFoundSeeds plays the seeds that have found something.
-func TestFoundSeeds(t *testing.T) {
-	for line := range strings.Lines(found) {
+// TestRegressionSeeds runs the seeds that once found a bug.
+func TestRegressionSeeds(t *testing.T) {
+	for line := range strings.Lines(regressionSeeds) {
 		number, what, _ := strings.Cut(strings.TrimSpace(line), " ")
-		with, seedText, ok := strings.Cut(number, ":")
+		m, seedText, ok := strings.Cut(number, ":")
 		if !ok {
-			with, seedText = "", number
+			m, seedText = "", number
 		}
 		seed, err := strconv.ParseUint(seedText, 10, 64)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, wrong := play(t, seed, game(with), false); wrong != "" {
-			t.Errorf("seed %d (%s): %s", seed, what, wrong)
+		if _, failure := simulate(t, seed, mode(m), false); failure != "" {
+			t.Errorf("seed %d (%s): %s", seed, what, failure)
 		}
 	}
 }
 
-// TestRepeats: a seed gives the same steps each time.
-func TestRepeats(t *testing.T) {
-	sum := func(seed uint64, with game) uint64 {
-		w, wrong := play(t, seed, with, true)
+// TestDeterminism checks that a seed produces the same trace on each run.
+func TestDeterminism(t *testing.T) {
+	sum := func(seed uint64, m mode) uint64 {
+		w, failure := simulate(t, seed, m, true)
 		h := fnv.New64a()
-		fmt.Fprint(h, w.log, wrong, w.steps)
+		fmt.Fprint(h, w.trace, failure, w.steps)
 		return h.Sum64()
 	}
 	for seed := range uint64(6) {
-		for _, with := range []game{plain, transactions, damage, changes, survival, pipelining, bursts, fullDisks} {
-			if a, b := sum(seed, with), sum(seed, with); a != b {
-				t.Errorf("seed %d was played twice, and went another way (%s)", seed, with)
+		for _, m := range []mode{plain, transactions, corruption, adminOperations, forcedQuorum, pipelining, bursts, fullDisks} {
+			if a, b := sum(seed, m), sum(seed, m); a != b {
+				t.Errorf("two runs of seed %d differ (%s)", seed, m)
 			}
 		}
 	}

@@ -10,53 +10,53 @@ import (
 	"github.com/streambus/streambus/broker/internal/quorum"
 )
 
-// world is brokers, what is between them, and time.
+// world is the simulated cluster: brokers, network and time.
 type world struct {
-	rng     *rand.Rand
-	now     time.Duration // since the beginning
-	queue   events
-	seq     int
-	steps   int
-	nodes   []*node
-	cut     map[[2]int32]bool // nothing arrives from the first at the second
-	calm    bool              // nothing goes wrong any more
-	careful bool              // no process may end now
+	rng       *rand.Rand
+	now       time.Duration // since startTime
+	queue     events
+	seq       int
+	steps     int
+	nodes     []*node
+	cut       map[[2]int32]bool // directed links that deliver nothing
+	faultsOff bool              // no more faults are injected
+	noKills   bool              // no process may be killed now
 
-	limits  limits
-	topic   meta.UUID
-	newest  *meta.Image
-	before  uint64                     // the index of the one before
-	sums    map[uint64]uint64          // of each Image, by its index
-	terms   map[uint64]quorum.Member   // who led the quorum in each
-	members map[quorum.Member]*journal // the disk of each
-	truth   map[control.Partition]*truth
-	values  uint64         // records that were produced
-	means   map[uint64]any // what they mean, by their value, where somebody cares
+	limits   limits
+	topic    meta.UUID
+	newest   *meta.Image
+	before   uint64                     // the index of the previous image
+	sums     map[uint64]uint64          // image checksums, by index
+	terms    map[uint64]quorum.Member   // the Raft leader of each term
+	members  map[quorum.Member]*journal // the disk of each Raft member
+	oracles  map[control.Partition]*oracle
+	values   uint64         // batches produced; numbers their values
+	payloads map[uint64]any // the content of transactional and coordinator batches, by value
 
-	played map[schedule]int
-	lostBy map[uint64]int32 // the leader that lost a batch which a follower had, by the batch's value
+	covered map[schedule]int
+	lostBy  map[uint64]int32 // the leader that lost a batch which a follower had, by the batch's value
 
-	with  game
-	deals *deals // nil: nobody has transactions
+	mode mode
+	txns *txnWorkload // nil in modes without transactions
 
-	log  []string // what happened, if it is wanted
-	loud bool
+	trace   []string // the trace, if tracing is set
+	tracing bool
 }
 
-// limits are drawn once for each seed.
+// limits are the parameters drawn for each seed.
 type limits struct {
 	brokers, partitions, minISR int
 	lag, session                time.Duration
 	faults                      int
-	odds                        []int // of each fault
-	replicas                    int   // of a partition, at first
-	late                        int   // once in so many times somebody has to wait for long
+	weights                     []int // the weight of each fault
+	replicas                    int   // the initial replication factor
+	stallOneIn                  int   // one in this many steps is delayed (stallTime)
 }
 
 func newWorld(rng *rand.Rand, l limits) *world {
 	w := &world{
 		rng: rng, limits: l, cut: map[[2]int32]bool{}, sums: map[uint64]uint64{}, terms: map[uint64]quorum.Member{}, members: map[quorum.Member]*journal{},
-		truth: map[control.Partition]*truth{}, means: map[uint64]any{}, played: map[schedule]int{}, lostBy: map[uint64]int32{},
+		oracles: map[control.Partition]*oracle{}, payloads: map[uint64]any{}, covered: map[schedule]int{}, lostBy: map[uint64]int32{},
 	}
 	for id := range int32(l.brokers) {
 		w.nodes = append(w.nodes, &node{w: w, id: id + 1, journal: &journal{}, logs: map[string]*log{}})
@@ -64,12 +64,12 @@ func newWorld(rng *rand.Rand, l limits) *world {
 	return w
 }
 
-// midnight is when a world begins.
-var midnight = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
+// startTime is the wall clock at the start of a simulation.
+var startTime = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-func (w *world) time() time.Time { return midnight.Add(w.now) }
+func (w *world) time() time.Time { return startTime.Add(w.now) }
 
-// event is something that happens in a process, or, where that is nil, to the world.
+// event is a scheduled function. It runs in process p, or outside any process if p is nil.
 type event struct {
 	at  time.Duration
 	seq int
@@ -77,10 +77,10 @@ type event struct {
 	f   func()
 }
 
-// before says which of two events comes first.
+// before orders events by time, and then by creation.
 func (e *event) before(o *event) bool { return e.at < o.at || e.at == o.at && e.seq < o.seq }
 
-// events are a heap: the first is at 0, and none comes before the one at half its place.
+// events is a binary min-heap.
 type events []event
 
 func (q *events) push(e event) {
@@ -93,7 +93,7 @@ func (q *events) push(e event) {
 	all[at], *q = e, all
 }
 
-// pop takes the first.
+// pop removes and returns the earliest event.
 func (q *events) pop() event {
 	all := *q
 	first, last := all[0], all[len(all)-1]
@@ -115,22 +115,22 @@ func (q *events) pop() event {
 	return first
 }
 
-// after has f run in a process, if that lives so long.
+// after schedules f, which is dropped if p has stopped by then.
 func (w *world) after(d time.Duration, p *process, f func()) {
 	w.seq++
 	w.queue.push(event{w.now + d, w.seq, p, f})
 }
 
-// run has time pass until done, or until it is over.
+// run runs events for at most span, and reports whether done returned true.
 func (w *world) run(span time.Duration, done func() bool) bool {
 	for until := w.now + span; len(w.queue) > 0 && w.queue[0].at <= until; {
 		e := w.queue.pop()
 		w.now = max(w.now, e.at)
 		if p := e.p; p != nil {
-			if p.over {
+			if p.stopped {
 				continue
 			}
-			if p.paused > w.now { // it finds out when it goes on
+			if p.paused > w.now { // deliver the event when the process resumes
 				e.at = p.paused
 				w.queue.push(e)
 				continue
@@ -139,9 +139,9 @@ func (w *world) run(span time.Duration, done func() bool) bool {
 		e.f()
 		w.steps++
 		if e.p != nil && e.p.doomed {
-			e.p.stop("its disk is gone")
-			if w.calm {
-				w.back(e.p.n, 0)
+			e.p.stop("power cut")
+			if w.faultsOff {
+				w.restartAfter(e.p.n, 0)
 			}
 		}
 		if done != nil && done() {
@@ -151,17 +151,17 @@ func (w *world) run(span time.Duration, done func() bool) bool {
 	return false
 }
 
-// say notes what happens.
-func (w *world) say(format string, args ...any) {
-	if w.loud {
-		w.log = append(w.log, fmt.Sprintf("%9.4f ", w.now.Seconds())+fmt.Sprintf(format, args...))
+// tracef adds a line to the trace.
+func (w *world) tracef(format string, args ...any) {
+	if w.tracing {
+		w.trace = append(w.trace, fmt.Sprintf("%9.4f ", w.now.Seconds())+fmt.Sprintf(format, args...))
 	}
 }
 
-// violation is what a world ends with if something does not hold.
+// violation is the panic value of a failed invariant.
 type violation string
 
-// asViolation takes what a world has ended with; "": nothing. Any other panic goes on.
+// asViolation converts the result of recover, which may be nil. It re-raises any other panic.
 func asViolation(x any) violation {
 	v, ok := x.(violation)
 	if !ok && x != nil {
@@ -170,46 +170,46 @@ func asViolation(x any) violation {
 	return v
 }
 
-func (w *world) broken(format string, args ...any) {
+func (w *world) failf(format string, args ...any) {
 	panic(violation(fmt.Sprintf(format, args...)))
 }
 
-// chance says yes once in n.
+// chance returns true with probability 1/n.
 func (w *world) chance(n int) bool { return w.rng.IntN(n) == 0 }
 
-// held says how long somebody has to wait for a processor, a lock, or his turn: mostly not at all.
-func (w *world) held(most time.Duration) time.Duration {
-	if w.calm || !w.chance(w.limits.late) {
+// stallTime draws a scheduling or lock delay, which is usually 0.
+func (w *world) stallTime(limit time.Duration) time.Duration {
+	if w.faultsOff || !w.chance(w.limits.stallOneIn) {
 		return 0
 	}
-	return w.between(0, most)
+	return w.between(0, limit)
 }
 
-// between draws a time, short ones more often.
-func (w *world) between(least, most time.Duration) time.Duration {
+// between draws a duration, biased towards short ones.
+func (w *world) between(least, limit time.Duration) time.Duration {
 	x := w.rng.Float64()
-	return least + time.Duration(x*x*x*float64(most-least))
+	return least + time.Duration(x*x*x*float64(limit-least))
 }
 
-// conn is one way of a connection.
+// conn is one direction of a connection.
 type conn struct {
 	w        *world
 	from, to *process
 	broken   bool
 	queue    []func()
-	done     int           // of the queue
-	last     time.Duration // when the last one is to arrive
-	next     func()        // arrive
+	done     int           // delivered messages of the queue
+	last     time.Duration // when the last message arrives
+	next     func()        // c.arrive, bound once
 }
 
-// dial gives one way of a connection.
+// dial opens one direction of a connection.
 func (w *world) dial(from, to *process) *conn {
 	c := &conn{w: w, from: from, to: to}
 	c.next = c.arrive
 	return c
 }
 
-// send has f happen at the other end, after all that was sent before.
+// send runs f at the receiver, after all earlier messages.
 func (c *conn) send(f func()) {
 	if c.broken {
 		return
@@ -223,7 +223,7 @@ func (c *conn) arrive() {
 	if c.broken || c.done == len(c.queue) {
 		return
 	}
-	if c.w.cut[[2]int32{c.from.n.id, c.to.n.id}] { // it is sent again until it gets through
+	if c.w.cut[[2]int32{c.from.n.id, c.to.n.id}] { // retransmit until the link heals
 		c.w.after(20*time.Millisecond, c.to, c.next)
 		return
 	}
@@ -235,8 +235,9 @@ func (c *conn) arrive() {
 	f()
 }
 
-// end breaks it. What the other process has read already it still works on, whatever comes by another connection meanwhile.
-func (c *conn) end() {
+// close breaks the connection. The receiver still processes the messages that it has already read, possibly after
+// messages of a newer connection.
+func (c *conn) close() {
 	if c.broken {
 		return
 	}

@@ -11,36 +11,36 @@ import (
 	"github.com/streambus/streambus/broker/internal/quorum"
 )
 
-// outlive has all brokers end, and the one that ran last decide alone from then on. The others come back with their disks, or some with new ones. Those that
-// do may have gone on without it for a while, as somebody has chosen: what they did is void.
-func (w *world) outlive() {
+// loseQuorum stops all brokers and forces a new quorum on the one that stopped last. The others rejoin, one possibly
+// with a new disk. They may first have run on as the old quorum; the operator's choice voids what they did then.
+func (w *world) loseQuorum() {
 	at := slices.IndexFunc(w.nodes, func(n *node) bool {
 		p := n.p
-		return p != nil && p.paused <= w.now && p.opened && !n.dead && n.journal.fail == 0 && p.store.Image() == w.newest && p.of(w.newest) != nil && !p.of(w.newest).Fenced
+		return p != nil && p.paused <= w.now && p.opened && !n.diskFailed && n.journal.fail == 0 && p.store.Image() == w.newest && p.registered(w.newest) != nil && !p.registered(w.newest).Fenced
 	})
-	if at < 0 || w.careful {
+	if at < 0 || w.noKills {
 		return
 	}
 	clear(w.cut)
-	w.careful = true // nobody else ends, nor is started, but as it is told here
-	defer func() { w.careful = false }()
+	w.noKills = true // suppress all other crashes and restarts
+	defer func() { w.noKills = false }()
 	last := w.nodes[at]
 	others := slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n == last })
 	stop := func(all ...*node) {
 		for _, n := range all {
-			if n.away = true; n.p != nil {
-				n.p.stop("somebody ends it")
+			if n.keepDown = true; n.p != nil {
+				n.p.stop("stopped by the operator")
 			}
 		}
 	}
 	start := func(n *node) {
-		n.away = false
+		n.keepDown = false
 		n.start()
 	}
 	stop(others...)
 	w.run(w.between(0, 2*time.Second), nil)
 	stop(last)
-	knows := last.decideAlone()
+	knows := last.forceQuorum()
 	if back := w.fork(); w.chance(3) {
 		for _, n := range others {
 			start(n)
@@ -49,20 +49,20 @@ func (w *world) outlive() {
 		stop(others...)
 		back()
 	} else if w.chance(2) {
-		if n := others[w.rng.IntN(len(others))]; spares(knows, n, last) {
-			n.empty()
+		if n := others[w.rng.IntN(len(others))]; canLoseDisk(knows, n, last) {
+			n.replaceDisk()
 		}
 	}
 	start(last)
-	w.expect(10*time.Second, "V30: one decides alone", func() string {
+	w.expect(10*time.Second, "V30: the forced quorum elects its leader", func() string {
 		if s := last.p.core.State(); !s.Leads || s.Era == 0 {
-			return "it does not lead"
+			return "the broker is not the quorum leader"
 		}
 		return ""
 	})
 	for _, n := range others {
 		w.after(w.between(0, 5*time.Second), nil, func() { start(n) })
-		if w.chance(2) { // and once more
+		if w.chance(2) { // restart it a second time
 			w.after(w.between(5*time.Second, 10*time.Second), nil, func() {
 				stop(n)
 				start(n)
@@ -70,13 +70,13 @@ func (w *world) outlive() {
 		}
 	}
 	w.run(10*time.Second, nil)
-	w.expect(60*time.Second, "V30: all are with the one that decided alone", func() string { return w.unfenced(w.newest) })
+	w.expect(60*time.Second, "V30: all brokers join the forced quorum", func() string { return w.unfenced(w.newest) })
 }
 
-// decideAlone is broker.ForceNewQuorum. It gives what the broker knows then, which may be more than was committed.
-func (n *node) decideAlone() *meta.Image {
+// forceQuorum models broker.ForceNewQuorum. It returns the resulting image, which may include uncommitted entries.
+func (n *node) forceQuorum() *meta.Image {
 	w, ctx := n.w, context.Background()
-	fail := func(err error) { w.broken("broker %d cannot decide alone: %v", n.id, err) }
+	fail := func(err error) { w.failf("broker %d cannot force a new quorum: %v", n.id, err) }
 	n.journal.p, n.journal.fail = new(process), 0
 	store, err := meta.OpenMember(ctx, n.journal, fail)
 	if err != nil {
@@ -95,29 +95,30 @@ func (n *node) decideAlone() *meta.Image {
 	if err != nil {
 		fail(err)
 	}
-	w.say("broker %d decides alone from now on", n.id)
+	w.tracef("broker %d forces a new quorum", n.id)
 	return i
 }
 
-// fork gives what takes the world's knowledge back to what it is now. What was written where stays known: no other record may have the same place.
+// fork returns a function that rolls the oracle back to its current state. The values by epoch and offset are kept,
+// because no other record may ever reuse a position.
 func (w *world) fork() (back func()) {
-	newest, was := w.newest, map[control.Partition]truth{}
-	for at, t := range w.truth {
+	newest, was := w.newest, map[control.Partition]oracle{}
+	for at, t := range w.oracles {
 		was[at] = *t
 	}
 	return func() {
-		w.say("what was done since one was to decide alone is void")
+		w.tracef("the old quorum's later history is discarded")
 		w.newest = newest
-		for at, t := range w.truth {
+		for at, t := range w.oracles {
 			old := was[at]
 			t.seen, t.seenIn, t.high = slices.Clip(old.seen), slices.Clip(old.seenIn), old.high
-			t.alone, t.ends = slices.Clip(old.alone), slices.Clip(old.ends)
+			t.ackedLocally, t.leaderChanges = slices.Clip(old.ackedLocally), slices.Clip(old.leaderChanges)
 		}
 	}
 }
 
-// spares says whether a disk may be lost: the last broker has all that counts.
-func spares(i *meta.Image, n, last *node) bool {
+// canLoseDisk reports whether last is electable wherever n is, so that n may lose its disk.
+func canLoseDisk(i *meta.Image, n, last *node) bool {
 	for t := range i.Topics.Values() {
 		for _, at := range t.Replicas {
 			if have := append(slices.Clone(at.ISR), at.Eligible...); slices.Contains(have, n.id) && !slices.Contains(have, last.id) {
@@ -128,5 +129,5 @@ func spares(i *meta.Image, n, last *node) bool {
 	return true
 }
 
-// inEra is an entry as it is told: whoever decides alone leaps as far as it likes, whatever the seed is.
+// inEra returns an index relative to its era, for the trace. The jump between eras does not depend on the seed.
 func inEra(index uint64) uint64 { return index % 1_000_000_000 }

@@ -12,9 +12,9 @@ import (
 //go:embed testdata/losses.txt
 var knownLosses string
 
-// TestKnownLosses holds the list of known losses to the tests that there are: each has one, or a reason why it needs none.
+// TestKnownLosses checks that each entry of losses.txt names existing tests, or gives a reason why it needs none.
 func TestKnownLosses(t *testing.T) {
-	source := map[string]string{} // of the tests in a package
+	source := map[string]string{} // the test source, by package
 	read := func(dir string) string {
 		if text, ok := source[dir]; ok {
 			return text
@@ -35,7 +35,7 @@ func TestKnownLosses(t *testing.T) {
 		return source[dir]
 	}
 	const all = 61
-	listed, answers := 0, 1
+	listed, references := 0, 1
 	for line := range strings.Lines(knownLosses) {
 		line = strings.TrimRight(line, "\n")
 		entry, indented := strings.CutPrefix(line, "\t")
@@ -43,24 +43,24 @@ func TestKnownLosses(t *testing.T) {
 		case line == "" || strings.HasPrefix(line, "#"):
 		case !indented:
 			if listed++; !strings.HasPrefix(line, fmt.Sprint(listed, " ")) {
-				t.Errorf("%q is number %d", line, listed)
+				t.Errorf("%q should have number %d", line, listed)
 			}
-			if answers == 0 {
-				t.Errorf("the one before %q has neither a test nor a reason", line)
+			if references == 0 {
+				t.Errorf("the entry before %q has neither a test nor a reason", line)
 			}
-			answers = 0
+			references = 0
 		case strings.HasPrefix(entry, "- "):
-			answers++
+			references++
 		default:
-			answers++
+			references++
 			dir, test, _ := strings.Cut(entry, " ")
 			name, part, parts := strings.Cut(test, "/")
 			if text := read(dir); !strings.Contains(text, "\nfunc "+name+"(") || parts && !strings.Contains(text, fmt.Sprintf("%q", part)) {
-				t.Errorf("there is no %s in %s", test, dir)
+				t.Errorf("test %s does not exist in %s", test, dir)
 			}
 		}
 	}
-	if listed != all || answers == 0 {
-		t.Errorf("%d are listed, %d are known", listed, all)
+	if listed != all || references == 0 {
+		t.Errorf("%d entries, want %d, each with a test or a reason", listed, all)
 	}
 }

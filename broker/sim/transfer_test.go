@@ -11,46 +11,47 @@ import (
 	"github.com/streambus/streambus/broker/internal/partition"
 )
 
-var errYield = errors.New("others cannot lead now")
+var errTransfer = errors.New("leadership transfer failed")
 
-// yield is partition.Lead.Yield. It keeps no appends out: that is for their producers' sake.
-func (p *process) yield(term control.Term, answer func(error)) {
+// prepareTransfer models partition.Leader.PrepareTransfer. It does not block appends: the broker does that only to
+// spare producers an error, and safety must not depend on it.
+func (p *process) prepareTransfer(term control.Term, respond func(error)) {
 	r := p.replicas[term.Partition]
 	if r == nil || !r.role.Leads() || r.role.Epoch != term.Epoch || len(r.role.ISR) < 2 {
-		answer(errYield)
+		respond(errTransfer)
 		return
 	}
 	r.step(partition.TransferStarted{Until: max(term.Until, r.role.PartitionEpoch+1)})
 	p.w.after(p.w.between(0, time.Second), p, func() {
-		if !r.gone {
+		if !r.removed {
 			r.step(partition.TransferAborted{})
 		}
 	})
 	r.await(term.Epoch, entry{next: r.log.end}, true, func(_ entry, ok bool) {
 		if !ok {
-			answer(errYield)
+			respond(errTransfer)
 			return
 		}
-		answer(nil)
+		respond(nil)
 	})
 }
 
-// handOver has partitions led by their preferred brokers.
-func (p *process) handOver(i *meta.Image, all []control.Partition) {
+// electPreferred runs a preferred leader election for each partition.
+func (p *process) electPreferred(i *meta.Image, all []control.Partition) {
 	slices.SortFunc(all, byPartition)
 	for _, at := range all {
 		p.elect(i, at)
 	}
 }
 
-// elect has a partition led by its preferred broker, as cluster.Elect does.
+// elect drains the leader and elects the preferred replica, as controller.Controller.Elect does.
 func (p *process) elect(i *meta.Image, at control.Partition) {
 	w, now := p.w, i.ByID.Get(at.Topic).Replicas[at.Index]
 	leader, term := w.nodes[now.Leader-1].p, control.TermOf(at, now)
 	if leader == nil {
 		return
 	}
-	w.call(p, leader, func(answer func(error)) { leader.yield(term, answer) }, func(err error) {
+	w.call(p, leader, func(respond func(error)) { leader.prepareTransfer(term, respond) }, func(err error) {
 		if err != nil {
 			return
 		}
@@ -64,24 +65,24 @@ func (p *process) elect(i *meta.Image, at control.Partition) {
 	})
 }
 
-// resign has others lead what this broker leads, as cluster.departure does when it goes down, or when its copies are damaged.
+// resign transfers all leaderships of this broker, as lifecycle.Lifecycle.TransferLeadership does.
 func (p *process) resign() {
 	i := p.store.Image()
-	b := p.of(i)
+	b := p.registered(i)
 	for _, at := range p.partitions() {
 		t := i.ByID.Get(at.Topic)
 		if b == nil || t == nil || t.Replicas[at.Index].Leader != p.n.id {
 			continue
 		}
 		term := control.TermOf(at, t.Replicas[at.Index])
-		if p.leaving {
+		if p.shuttingDown {
 			term.Until = math.MaxInt32
 		}
-		p.yield(term, func(err error) {
+		p.prepareTransfer(term, func(err error) {
 			if err != nil {
 				return
 			}
-			p.ask(5*time.Second, func(i *meta.Image) ([]meta.Change, error) {
+			p.submit(5*time.Second, func(i *meta.Image) ([]meta.Change, error) {
 				return p.w.rules().Resign(i, p.n.id, b.Epoch, []control.Term{term})
 			}, func(error) {})
 		})
