@@ -17,6 +17,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/inspect"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -150,6 +151,10 @@ func crashOnce(rng *rand.Rand) error {
 					m.acked = 0
 				}
 			}
+		}
+		var found findings // `streambus log verify` must accept every state that recovery accepts
+		if err := inspect.Path(mem, "/d", inspect.Options{Verify: true}, &found); len(found) > 0 || err != nil && len(logs) > 0 {
+			return fmt.Errorf("round %d: offline verification: %+v, %v", round, found, err)
 		}
 		if err := verify(mem, logs); err != nil {
 			return fmt.Errorf("round %d: %w", round, err)

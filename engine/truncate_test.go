@@ -105,6 +105,9 @@ func TestCloseWhileTruncateWaits(t *testing.T) {
 		shortage.Store(false)
 		close(resume)
 		must(t, <-closed)
+		if found := corruptions(t, mem); len(found) > 0 {
+			t.Errorf("offline verification: %+v", found)
+		}
 		e = mustOpen(t, smallOptions(mem, "/d"))
 		w := newWatcher()
 		l := mustLog(t, e, "t-0", LogOptions{Observer: w})

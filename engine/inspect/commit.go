@@ -83,13 +83,14 @@ type entry struct {
 
 // replay is the state of a pass over the frames. each receives the entries of intact frames.
 type replay struct {
-	from  uint64        // frames below are covered by the checkpoint
-	end   uint64        // every frame below this LSN is intact
-	clean bool          // clean shutdown: nothing follows from
-	gap   bool          // some frames are corrupt, so later entries cannot be interpreted
-	prev  *filePosition // the previous file, or nil
-	next  string        // the file in which the previous one says that the log continues, if any
-	each  func(file string, f frame, e entry) error
+	from    uint64        // frames below are covered by the checkpoint
+	end     uint64        // every frame below this LSN is intact
+	clean   bool          // clean shutdown: nothing follows from
+	unnamed bool          // the checkpoint names no file, so a start may have been recycling all of them
+	gap     bool          // some frames are corrupt, so later entries cannot be interpreted
+	prev    *filePosition // the previous file, or nil
+	next    string        // the file in which the previous one says that the log continues, if any
+	each    func(file string, f frame, e entry) error
 }
 
 // filePosition is the end of a file's frames.
@@ -104,7 +105,7 @@ type filePosition struct {
 // alone.
 func (r dirs) replayOf(dir string) *replay {
 	if k := checkpoints(r).loadIfValid(path.Join(dir, checkpointName)); k != nil {
-		return &replay{from: k.lsn, clean: k.clean}
+		return &replay{from: k.lsn, clean: k.clean, unnamed: k.file == 0}
 	}
 	return &replay{}
 }

@@ -130,7 +130,7 @@ func (r dirs) inOrder(name string, last *commitEnd, p *replay) (*commitEnd, erro
 	case last != nil && (c.seq != last.sequence+1 || c.start != last.lsn):
 		err = r.corrupt(at(name, 0, commitHeader), "file %d begins at LSN %d, but the previous file, %d, ends at LSN %d: a file is missing; restore it from a backup",
 			c.seq, c.start, last.sequence, last.lsn)
-	case last == nil && p.from > 0 && c.start > p.from:
+	case last == nil && p.from > 0 && c.start > p.from && !p.unnamed: // otherwise a frame here reports a missing file
 		err = r.corrupt(at(name, 0, commitHeader), "the first file begins at LSN %d, after the checkpoint's LSN %d: a file is missing; restore it from a backup", c.start, p.from)
 	}
 	return now, err

@@ -267,11 +267,11 @@ func (k *checkpointState) extent(id uint64, base batch.Offset) extent {
 		ext.durable, ext.next, ext.prefixes, ext.sumSource, ext.gap = s.position, s.end, s.prefixes, "the checkpoint", s.compacted
 	}
 	switch {
+	case s.truncating: // even a clean shutdown may leave the bytes to the next start
+		ext.above = "it is above the checkpoint and was truncated"
 	case k.clean && s.placing:
 		ext.above = "it is the padding of a direct write, which the next start removes"
 	case k.clean:
-	case s.truncating:
-		ext.above = "it is above the checkpoint and was truncated"
 	case s.unlogged:
 		ext.above = "it is above the checkpoint of an unlogged log; the next start keeps the complete batches before it"
 	default:

@@ -178,6 +178,7 @@ func (v *verifier) loadCheckpoint(used bool) error {
 func (v *verifier) commitLog() error {
 	p := &replay{}
 	if v.k != nil {
+		p.unnamed = v.k.file == 0
 		p.from, p.clean, p.each = v.k.lsn, v.k.clean, func(file string, f frame, e entry) error {
 			if p.gap {
 				return nil // the gap is already reported
@@ -230,12 +231,11 @@ func (v *verifier) redo(file string, f frame, e entry) error {
 	if f.lsn < s.lsn || e.next <= s.end {
 		return nil
 	}
-	same, fresh := e.segment == s.segment && e.position == s.position, e.segment == e.base && e.position == 0
-	// it was truncated in a gap at the start of that segment
-	if s.compacted && e.segment > s.segment && e.segment < e.base && e.position == 0 {
-		fresh = true
-	}
-	if e.base != s.end || !same && !fresh {
+	// These are the conditions of recovery. Only a compacted log may have offset gaps.
+	follows := e.base == s.end || s.compacted && e.base > s.end
+	sameSegment := e.segment == s.segment && e.position == s.position
+	newSegment := e.position == 0 && (e.segment == s.end || s.emptied(e.segment))
+	if !follows || !sameSegment && !newSegment {
 		v.bad[e.log] = true
 		return v.corrupt(at(file, f.pos, f.pos+f.size()).offsets(s.end, e.base),
 			"log %d (%s) ends at offset %d (byte %d of segment %d), but the commit log continues at LSN %d with offset %d at byte %d of segment %d",
@@ -246,6 +246,12 @@ func (v *verifier) redo(file string, f frame, e entry) error {
 		return v.placed(f, e)
 	}
 	return nil
+}
+
+// emptied reports whether the segment at base may be empty although the log ends above base. That happens when a
+// compacted log is truncated in a gap at the start of that segment.
+func (s *logState) emptied(base batch.Offset) bool {
+	return s.compacted && base > s.segment && base < s.end
 }
 
 // missing reports logs that are in the checkpoint or the commit log but have no directory.
@@ -406,7 +412,7 @@ func (l *logVerifier) segments() error {
 		if ext.limit = ext.next; i+1 < len(l.bases) && ext.all() {
 			ext.limit = l.bases[i+1]
 		}
-		if known && (ext.above == "" || ext.durable > 0) {
+		if known && (ext.above == "" || ext.durable > 0) && (l.s == nil || !l.s.emptied(base)) {
 			if err := l.follows(name, next, base); err != nil {
 				return err
 			}
@@ -418,7 +424,7 @@ func (l *logVerifier) segments() error {
 			return err
 		}
 		next, known = end, ext.above == ""
-		if i+1 < len(l.bases) {
+		if i+1 < len(l.bases) && !l.truncating(ext) {
 			if err := l.chain(base, l.bases[i+1]); err != nil {
 				return err
 			}
@@ -426,6 +432,10 @@ func (l *logVerifier) segments() error {
 	}
 	return l.comp.report(l.run)
 }
+
+// truncating reports whether a segment is part of an unfinished truncation. Its side files and the segments after it
+// are then partly removed, and the next start removes the rest.
+func (l *logVerifier) truncating(ext extent) bool { return l.s != nil && l.s.truncating && !ext.all() }
 
 // chain checks that the next segment is the one that this segment's seal names.
 func (l *logVerifier) chain(base, next batch.Offset) error {
@@ -504,7 +514,11 @@ func (l *logVerifier) checkSegment(name string, base batch.Offset, ext extent) (
 			ext.prefixes, ext.sumSource = h.prefixes, "its seal"
 		}
 	}
-	check, err := indexes{l.run}.openIndexCheck(beside(indexSuffix), beside(timeSuffix), base)
+	index, timeIndex := beside(indexSuffix), beside(timeSuffix)
+	if l.truncating(ext) || ext.above != "" && beside(sealSuffix) == "" {
+		index, timeIndex = "", "" // they may be left from before a truncation, and the next start does not use them
+	}
+	check, err := indexes{l.run}.openIndexCheck(index, timeIndex, base)
 	if err != nil {
 		return base, err
 	}
