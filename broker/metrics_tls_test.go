@@ -38,7 +38,7 @@ func TestMetricsByCertificate(t *testing.T) {
 		path string
 		want int
 	}{
-		{"nobody", anonymous, "/readyz", 200}, {"nobody", anonymous, "/metrics", 403}, {"a super user", admin, "/metrics", 200},
+		{"anonymous", anonymous, "/readyz", 200}, {"anonymous", anonymous, "/metrics", 403}, {"a super user", admin, "/metrics", 200},
 		{"a user without permission", prometheus, "/metrics", 403},
 	} {
 		if got := ask(x.c, x.path); got != x.want {

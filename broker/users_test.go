@@ -31,7 +31,7 @@ func TestClientQuotas(t *testing.T) {
 		op    op
 		want  wire.ErrorCode
 	}{
-		"nobody":         {nil, rate, wire.CodeInvalidRequest},
+		"no entity":      {nil, rate, wire.CodeInvalidRequest},
 		"unknown entity": {[]part{{EntityType: "planet", EntityName: ptr("x")}}, rate, wire.CodeInvalidRequest},
 		"unknown key":    {[]part{user}, op{Key: "no_such", Value: 1}, wire.CodeInvalidRequest},
 		"negative":       {[]part{user}, op{Key: rate.Key, Value: -1}, wire.CodeInvalidRequest},

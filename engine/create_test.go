@@ -42,7 +42,7 @@ func openConcurrently(e *Engine, n int) map[string]*Log {
 func TestConcurrentCreationsShareASync(t *testing.T) {
 	const n = 100
 	synctest.Test(t, func(t *testing.T) {
-		var files, folders, all atomic.Int64
+		var files, logDirs, all atomic.Int64
 		first := make(chan struct{})
 		var counting atomic.Bool
 		e := mustOpen(t, smallOptions(disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
@@ -51,7 +51,7 @@ func TestConcurrentCreationsShareASync(t *testing.T) {
 			case op == "sync" && path.Base(name) == logdir.MetaFile:
 				files.Add(1)
 			case op == "syncdir" && name != "/d" && name != "/d/"+logdir.CommitDir:
-				folders.Add(1)
+				logDirs.Add(1)
 			case op == "syncdir" && name == "/d":
 				if all.Add(1) == 1 {
 					<-first
@@ -68,8 +68,8 @@ func TestConcurrentCreationsShareASync(t *testing.T) {
 			t.Fatalf("%d logs of %d were made", got, n)
 		}
 		counting.Store(false)
-		if files.Load() != n || folders.Load() != n || all.Load() != 2 {
-			t.Errorf("%d logs: %d syncs of files, %d of log directories, %d of the data directory; want %d, %d and 2", n, files.Load(), folders.Load(), all.Load(), n, n)
+		if files.Load() != n || logDirs.Load() != n || all.Load() != 2 {
+			t.Errorf("%d logs: %d syncs of files, %d of log directories, %d of the data directory; want %d, %d and 2", n, files.Load(), logDirs.Load(), all.Load(), n, n)
 		}
 		if err := e.Close(); err != nil {
 			t.Error(err)

@@ -35,8 +35,8 @@
 // by direct I/O if available. The frame holds only its batch headers. Every other batch is in the frame.
 //
 // Between the flush and the write to its segment, a batch in the frame is pending in the write-behind queue
-// (writebehind.go). Operations that need it in the file (a large read, a checkpoint, Trim, Truncate) write it first. Logs
-// without pending batches cost nothing.
+// (writebehind.go). Operations that need it in the file (a large read, a checkpoint, Trim, Truncate) write it first.
+// Logs without pending batches cost nothing.
 //
 // That describes an Fsync log. Interval and PageCache logs are unlogged: they bypass the commit log, and a second
 // committer writes their batches to the segments and then reports them. Recovery keeps what reached the disk, up to the

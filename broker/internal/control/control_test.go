@@ -226,7 +226,7 @@ func TestMoves(t *testing.T) {
 	if at := c.at(); !slices.Equal(at.Brokers, []int32{4, 5}) || len(at.Adding)+len(at.Removing) > 0 {
 		t.Fatalf("canceled: %+v", at)
 	}
-	for name, brokers := range map[string][]int32{"nobody": {}, "twice": {1, 1}, "unknown": {9}} {
+	for name, brokers := range map[string][]int32{"empty": {}, "twice": {1, 1}, "unknown": {9}} {
 		if _, err := c.rules.Reassign(c.image, topic(), 0, brokers); !errors.Is(err, ErrAssignment) {
 			t.Errorf("%s: %v", name, err)
 		}

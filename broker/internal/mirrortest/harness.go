@@ -30,8 +30,8 @@ var SourceSettings = []string{"log.retention.ms=-1", "message.max.bytes=3000000"
 // StartTarget starts an empty StreamBus broker with settings, and returns its address.
 type StartTarget func(t *testing.T, settings ...string) string
 
-// patience bounds a scenario that would otherwise hang.
-const patience = 4 * time.Minute
+// scenarioTimeout bounds a scenario that would otherwise hang.
+const scenarioTimeout = 4 * time.Minute
 
 // Run runs the named scenarios, or all, in parallel. They share the source, and each has its own target.
 func Run(t *testing.T, source Source, start StartTarget, names ...string) {
@@ -41,7 +41,7 @@ func Run(t *testing.T, source Source, start StartTarget, names ...string) {
 		}
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), scenarioTimeout)
 			defer cancel()
 			e := &env{T: t, ctx: ctx, prefix: s.name + ".", endpoints: source, start: start}
 			e.source, e.target = e.connect(admin.Options{Brokers: []string{source.Addr}}), e.newTarget(s.target...)

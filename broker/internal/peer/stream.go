@@ -20,7 +20,7 @@ const (
 	exitProbes = 10
 
 	// heartbeatTimeout is the TCP user timeout of a Stream. TCP's backoff retransmits after 0.2, 0.6, 1.4 and 3 s, so
-	// it would stretch an outage to twice its length. A Stream abandons the connection instead, and redials eagerly.
+	// it would extend an outage to twice its length. A Stream abandons the connection instead, and redials eagerly.
 	heartbeatTimeout = 200 * time.Millisecond
 
 	// bulkBytes is the message size from which a Stream uses the ordinary userTimeout for a while: a snapshot fills the
