@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// MaxTracked is the limit on tracked requests in a run. They take about 60 bytes each.
+// MaxTracked is the limit on tracked requests in a run. They take about 65 bytes each.
 const MaxTracked = 2_000_000
 
 // ID is the hash of a correlation ID. At MaxTracked requests, one lookup in 10^13 collides.

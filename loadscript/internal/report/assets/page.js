@@ -179,7 +179,7 @@
       const values = [column(d, "offered"), column(d, "acked")];
       if (!d.writes) series.length = values.length = 0;
       if (d.reads) { series.push(line("consumed", "b", v => v == null ? "–" : number(v) + "/s")); values.push(column(d, "delivered")); }
-      if (present(column(d, "answered"))) { series.push(line("answered", "k7", rate)); values.push(column(d, "answered")); }
+      if (present(column(d, "answered"))) { series.push(line("answered", d.reads ? "k7" : "b", rate)); values.push(column(d, "answered")); }
       [["errors", "errors", "d"], ["dropped", "dropped", "k5"]].forEach(([key, name, c]) => {
         const v = column(d, key);
         if (!v.some(v => v > 0)) return;
@@ -316,7 +316,7 @@
       const series = [], tables = [];
       curves.forEach((c, i) => {
         const enough = c.x[c.x.length - 1] / 20, y = positive(c.y), k = "k" + (i % 8 + 1), at = c.x.findIndex(x => x > enough);
-        series.push(line(c.stage, k, latency, {value: (u, v) => v == null ? "" : latency(v), spanGaps: true, width: 2, dash: i >= 8 ? [6, 4] : undefined}));
+        series.push(line(c.stage, k, latency, {value: (u, v) => latency(v), spanGaps: true, width: 2, dash: i >= 8 ? [6, 4] : undefined}));
         tables.push([c.x.slice(0, at), y.slice(0, at)]);
         series.push(Object.assign(line(c.stage, k, latency, {spanGaps: true}), {stroke: fade(color(k), .45), dash: [4, 4], width: 1.4, class: "quiet"}));
         tables.push([c.x.slice(Math.max(at - 1, 0)), y.slice(Math.max(at - 1, 0))]);
