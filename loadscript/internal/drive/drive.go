@@ -32,10 +32,7 @@ func Run(ctx context.Context, p *plan.Plan, opts Options) *report.Results {
 	code := plan.ExitPass
 	err := runAll(ctx, p, opts, res)
 	if err != nil {
-		code = plan.ExitUnreachable
-		if errors.Is(err, setup.ErrOccupied) {
-			code = plan.ExitConfig
-		}
+		code = exitCode(err)
 		res.Verdict.Reasons = append(res.Verdict.Reasons, err.Error())
 		if kclient.IsDenied(err) {
 			res.Verdict.Reasons = append(res.Verdict.Reasons, kclient.ACLAdvice(opts.Security))
@@ -48,6 +45,17 @@ func Run(ctx context.Context, p *plan.Plan, opts Options) *report.Results {
 		res.Verdict.Meaning = fmt.Sprintf("segment %d of %d is complete; `loadscript merge` evaluates the run", opts.Segment.Index, opts.Segment.Of)
 	}
 	return res
+}
+
+// errMismatch means that the cluster is reachable but lacks a topic or partition that the script requires.
+var errMismatch = errors.New("the script does not fit the cluster")
+
+// exitCode classifies an error that stopped a run.
+func exitCode(err error) plan.ExitCode {
+	if errors.Is(err, setup.ErrOccupied) || errors.Is(err, errMismatch) {
+		return plan.ExitConfig
+	}
+	return plan.ExitUnreachable
 }
 
 func runAll(ctx context.Context, p *plan.Plan, opts Options, res *report.Results) error {

@@ -90,7 +90,8 @@ func (s *scenario) openProducers() error {
 		flow := &s.plan.Produce[f]
 		state := s.topics[flow.Topic.Name]
 		if flow.Pinned && flow.Partition >= int(state.partitions) {
-			return fmt.Errorf("partition = %d, but topic %s has %s, numbered from 0", flow.Partition, flow.Topic.Name, text.Plural(int(state.partitions), "partition"))
+			return fmt.Errorf("%w: partition = %d, but topic %s has %s, numbered from 0",
+				errMismatch, flow.Partition, flow.Topic.Name, text.Plural(int(state.partitions), "partition"))
 		}
 		n := max(s.opts.Segment.Count(flow.Producers), 1)
 		shards := shardCount(n)

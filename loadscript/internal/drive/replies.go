@@ -66,7 +66,7 @@ func (s *scenario) openReplies(ctx context.Context) error {
 	}
 	topics, err := s.admin.ListTopics(ctx, flow.Topic)
 	if err = cmp.Or(err, topics[flow.Topic].Err); errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return fmt.Errorf("the reply topic %s does not exist: check its name, or create it before the run", flow.Topic)
+		return fmt.Errorf("%w: the reply topic %s does not exist; check its name, or create it before the run", errMismatch, flow.Topic)
 	}
 	var ends []int64
 	if err == nil {

@@ -151,7 +151,7 @@ func TestRepliesThatCannotBeMatched(t *testing.T) {
 		"290 requests reused the key":       {plan.ExitInvalid, func(sc *plan.Scenario) { sc.Produce[0].Key.N = 10 }},
 		"300 requests had no field nowhere": {plan.ExitInvalid, func(sc *plan.Scenario) { sc.Replies.Request = plan.Locator{Kind: "field", Name: "nowhere"} }},
 		"reply.missing <= 0: 300":           {plan.ExitThreshold, func(sc *plan.Scenario) { sc.Replies.Reply = plan.Locator{Kind: "header", Name: "other"} }},
-		"reply topic typo does not exist":   {plan.ExitUnreachable, func(sc *plan.Scenario) { sc.Replies.Topic = "typo" }},
+		"reply topic typo does not exist":   {plan.ExitConfig, func(sc *plan.Scenario) { sc.Replies.Topic = "typo" }},
 	} {
 		res := runReplies(t, prompt, c.change)
 		if reasons := strings.Join(res.Verdict.Reasons, "\n"); res.Verdict.ExitCode != int(c.code) || !strings.Contains(reasons, want) {

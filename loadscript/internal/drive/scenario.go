@@ -105,7 +105,7 @@ func (s *scenario) ready(ctx context.Context, result *report.Scenario) (bool, er
 		return false, nil
 	}
 	result.Error = err.Error()
-	result.ExitCode = int(plan.ExitUnreachable)
+	result.ExitCode = int(exitCode(err))
 	return false, err
 }
 

@@ -30,6 +30,7 @@ func TestTargetPartition(t *testing.T) {
 			t.Errorf("end offsets %v (%v), want all records in partition 1", ends, err)
 		}
 		res := run(t, b, pinned(3))
+		expect(t, res, plan.ExitConfig)
 		if reasons := strings.Join(res.Verdict.Reasons, "\n"); !strings.Contains(reasons, "partition = 3, but topic orders has 3 partitions") {
 			t.Errorf("reasons: %s", reasons)
 		}
