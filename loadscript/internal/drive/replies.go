@@ -86,6 +86,7 @@ func (s *scenario) openReplies(ctx context.Context) error {
 	client, err := kgo.NewClient(append(s.links.clientOpts("replies", "replies", flow.Topic),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{flow.Topic: from}),
 		kgo.FetchMaxWait(plan.DefaultFetchWait), kgo.FetchIsolationLevel(isolation),
+		kgo.WithHooks(throttleHook{&s.metrics.ConsumeThrottle}),
 	)...)
 	if err != nil {
 		return err

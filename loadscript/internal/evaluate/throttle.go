@@ -27,7 +27,7 @@ func throttleNotes(rows []report.Second) (notes []string) {
 		}
 		if longest > 0 {
 			notes = append(notes, fmt.Sprintf(
-				"the cluster throttled the %s during %s of the run, for up to %s at a time: rates and latencies reflect a quota (%s or request_percentage), not the cluster's capacity",
+				"the cluster throttled the %s during %s of the load and the drain, for up to %s at a time: rates and latencies reflect a quota (%s or request_percentage), not the cluster's capacity",
 				side.clients, plan.FormatDuration(max(during.Round(time.Second), time.Second)), report.FormatLatency(longest), side.quota))
 		}
 	}

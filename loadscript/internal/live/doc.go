@@ -13,6 +13,7 @@
 //	errors_total                  records that failed or have an unknown outcome
 //	in_flight_records             sent to the client and not yet acknowledged
 //	lag_records{group}            consumer lag of a group, or of the slowest consumer (group "")
+//	throttle_seconds{client}      longest throttle time in the last second: producer, consumer
 //	elapsed_seconds               since the scenario started
 //	cpu_cores{process}            generator, brokers
 //	stage{stage}                  1 for the current stage

@@ -37,7 +37,7 @@ func running() *Metrics {
 		m.Begin(name, time.Now())
 		for i := range 2 {
 			m.Second(name, report.Second{
-				TNs: int64(i+1) * 1e9, WidthNs: 1e9, Offered: 1000.5, Handed: 1000, Acked: 101, Errors: 3, Delivered: 90, InFlight: 7, GenCPU: .5, BrokerCPU: -1,
+				TNs: int64(i+1) * 1e9, WidthNs: 1e9, Offered: 1000.5, Handed: 1000, Acked: 101, Errors: 3, Delivered: 90, InFlight: 7, ProduceThrottleNs: 25e7, GenCPU: .5, BrokerCPU: -1,
 				Lags: map[string]int64{"billing": 12},
 			}, latencies)
 		}
@@ -59,6 +59,7 @@ var expected = []string{
 	`streambus_benchmark_errors_total{scenario="second"} 6`,
 	`streambus_benchmark_rate_records{kind="offered",scenario="second"} 1000.5`,
 	`streambus_benchmark_in_flight_records{scenario="second"} 7`,
+	`streambus_benchmark_throttle_seconds{client="producer",scenario="second"} 0.25`,
 	`streambus_benchmark_lag_records{group="billing",scenario="second"} 12`,
 	`streambus_benchmark_stage{scenario="second",stage="peak"} 1`,
 	`streambus_benchmark_fault{fault="kill leader",scenario="second",target="broker 2"} 1`,

@@ -32,6 +32,7 @@ var (
 	errorsDesc   = desc("errors_total", "Records that failed or have an unknown outcome.", "scenario")
 	inFlightDesc = desc("in_flight_records", "Records sent to the client and not yet acknowledged.", "scenario")
 	lagDesc      = desc("lag_records", "Consumer lag in records. The empty group is the slowest consumer.", "scenario", "group")
+	throttleDesc = desc("throttle_seconds", "Longest throttle time that a broker imposed in the last second.", "scenario", "client")
 	elapsedDesc  = desc("elapsed_seconds", "Time since the scenario's first record was due.", "scenario")
 	cpuDesc      = desc("cpu_cores", "CPU cores in use in the last second.", "scenario", "process")
 	stageDesc    = desc("stage", "1 for the scenario's current stage.", "scenario", "stage")
@@ -188,6 +189,8 @@ func (s *scenario) gauges(send func(*prometheus.Desc, prometheus.ValueType, floa
 	gauge(rateDesc, float64(row.Acked)/width, "acked")
 	gauge(rateDesc, float64(row.Delivered)/width, "delivered")
 	gauge(inFlightDesc, float64(row.InFlight))
+	gauge(throttleDesc, time.Duration(row.ProduceThrottleNs).Seconds(), "producer")
+	gauge(throttleDesc, time.Duration(row.ConsumeThrottleNs).Seconds(), "consumer")
 	gauge(elapsedDesc, time.Duration(row.TNs).Seconds())
 	gauge(cpuDesc, row.GenCPU, "generator")
 	if row.BrokerCPU >= 0 {
