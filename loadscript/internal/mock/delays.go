@@ -138,6 +138,22 @@ func (b *Broker) offLoop(f func()) {
 	b.SleepControl(f)
 }
 
+// delayAssignment holds SyncGroup requests until Options.RebalanceDelay after the first. Members have joined meanwhile,
+// but own no partitions.
+func (b *Broker) delayAssignment() {
+	var until time.Time // kfake calls control functions serially
+	b.ControlKey(int16(kmsg.SyncGroup), func(kmsg.Request) (kmsg.Response, error, bool) {
+		b.KeepControl()
+		if until.IsZero() {
+			until = time.Now().Add(b.opts.RebalanceDelay)
+		}
+		if left := time.Until(until); left > 0 {
+			b.offLoop(func() { b.sleep(left) })
+		}
+		return nil, nil, false
+	})
+}
+
 // sleep waits for d, or until the broker is closed.
 func (b *Broker) sleep(d time.Duration) {
 	t := time.NewTimer(d)

@@ -55,15 +55,12 @@ type Options struct {
 	Delays  *Delays       // nil responds at once
 	Network *Network      // nil listens on loopback
 
-	RebalanceDelay time.Duration // group.initial.rebalance.delay.ms; default 10 ms
+	RebalanceDelay time.Duration // delays the first assignment, like Kafka's group.initial.rebalance.delay.ms
 }
 
 func (o *Options) defaults() {
 	if o.At == 0 {
 		o.At = 40
-	}
-	if o.RebalanceDelay == 0 {
-		o.RebalanceDelay = 10 * time.Millisecond
 	}
 	if o.Pause == 0 {
 		o.Pause = 2 * time.Second
@@ -89,7 +86,7 @@ func Start(opts Options) (*Broker, error) {
 	b := &Broker{opts: opts, closing: make(chan struct{})}
 	conf := []kfake.Opt{
 		kfake.NumBrokers(1),
-		kfake.BrokerConfigs(map[string]string{"group.initial.rebalance.delay.ms": fmt.Sprint(opts.RebalanceDelay.Milliseconds())}),
+		kfake.BrokerConfigs(map[string]string{"group.initial.rebalance.delay.ms": "10"}),
 	}
 	listen := net.Listen
 	if opts.Network != nil {
@@ -145,6 +142,9 @@ func Start(opts Options) (*Broker, error) {
 	default:
 		c.Close()
 		return nil, fmt.Errorf("unknown mock broker bug %q", opts.Bug)
+	}
+	if opts.RebalanceDelay > 0 {
+		b.delayAssignment()
 	}
 	if opts.Delays != nil {
 		b.delay()
