@@ -50,7 +50,7 @@ func compareReads(t *testing.T, opts script.Options) {
 		text, _ := json.MarshalIndent(s, "", " ")
 		seen[i] = string(text)
 		if s.Plan != nil {
-			for _, p := range pools(s.Plan) {
+			for _, p := range s.Plan.Pools() {
 				seen[i] += fmt.Sprintf("pool %q\n", *p)
 			}
 		}
