@@ -68,6 +68,11 @@ func (d *Dialer) dial(ctx context.Context, to Target, connect connector) (*Conn,
 	}
 	conn := newConn(c, d.ClientID)
 	conn.tcp, _ = tcp.(*net.TCPConn)
+	conn.onClose = func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		delete(d.conns, conn)
+	}
 	if to.Member == 0 {
 		return conn, nil
 	}
@@ -98,13 +103,11 @@ func (d *Dialer) verify(ctx context.Context, conn *Conn, to Target) error {
 	if MemberOf(g.Directory) != to.Member {
 		return fmt.Errorf("%w: %s leads to broker %d with data directory %v", ErrWrongBroker, to.Address, g.Node, g.Directory)
 	}
-	conn.onClose = func() {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		delete(d.conns, conn)
-	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if conn.closed.Load() { // ctx ended with the response
+		return fmt.Errorf("greet the broker at %s: %w", to.Address, context.Cause(ctx))
+	}
 	if d.conns == nil {
 		d.conns = map[*Conn]identity{}
 	}
