@@ -46,7 +46,8 @@ func newReader(from, to, bytes int) *reader {
 	r.req.ReplicaID, r.req.MaxWaitMs, r.req.MinBytes, r.req.MaxBytes = -1, 100, 1, 50<<20
 	t := wire.FetchRequestTopic{Name: []byte(topic)}
 	for p := from; p < to; p++ {
-		t.Partitions = append(t.Partitions, wire.FetchRequestPartition{PartitionIndex: int32(p), CurrentLeaderEpoch: -1, LastFetchedEpoch: -1, LogStartOffset: -1, PartitionMaxBytes: int32(bytes)})
+		t.Partitions = append(t.Partitions, wire.FetchRequestPartition{PartitionIndex: int32(p), CurrentLeaderEpoch: -1,
+			LastFetchedEpoch: -1, LogStartOffset: -1, PartitionMaxBytes: int32(bytes)})
 	}
 	r.req.Topics = []wire.FetchRequestTopic{t}
 	return r
@@ -68,7 +69,8 @@ func (r *reader) run(b *testing.B, addr string, t *bare.Tally) {
 			p.FetchOffset = r.next[p.PartitionIndex]
 		}
 		begin := time.Now()
-		frame = wire.AppendRequestFrame(frame[:0], wire.RequestHeader{Key: wire.KeyFetch, Version: fetchVersion, ClientID: "bench", HasClientID: true}, &r.req)
+		frame = wire.AppendRequestFrame(frame[:0], wire.RequestHeader{Key: wire.KeyFetch, Version: fetchVersion,
+			ClientID: "bench", HasClientID: true}, &r.req)
 		if _, err = c.Write(frame); err == nil {
 			r.body, err = readFrame(in, r.body)
 		}
@@ -202,7 +204,8 @@ func BenchmarkConsumer_Throughput(b *testing.B) {
 func consumeAll(b *testing.B, record int, codec string, total int) {
 	const partitions = 10
 	server, sink := withTopic(b, setup{}, partitions), startSink(b)
-	producer := newClient(b, server.addr, kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(codecs[codec]), kgo.ProducerLinger(5*time.Millisecond), kgo.MaxBufferedRecords(max(1000, 32<<20/record)))
+	producer := newClient(b, server.addr, kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(codecs[codec]),
+		kgo.ProducerLinger(5*time.Millisecond), kgo.MaxBufferedRecords(max(1000, 32<<20/record)))
 	values := values(record)
 	for i := range total / record {
 		producer.Produce(context.Background(), &kgo.Record{Value: values[i%len(values)]}, nil)
@@ -226,7 +229,8 @@ func consumeAll(b *testing.B, record int, codec string, total int) {
 
 // readOnce reads the whole topic with a new client.
 func readOnce(b *testing.B, addr string, wires *wireBytes, records int, t *bare.Tally) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.Dialer(wires.dial), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.Dialer(wires.dial), kgo.ConsumeTopics(topic),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		b.Fatal(err)
 	}

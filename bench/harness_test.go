@@ -97,7 +97,8 @@ func processDir(b *testing.B) string {
 
 func (s setup) run(b *testing.B) *server {
 	b.Helper()
-	args := []string{"broker", "--data-dir", filepath.Join(processDir(b), "data"), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners="}
+	args := []string{"broker", "--data-dir", filepath.Join(processDir(b), "data"), "--set",
+		"listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners="}
 	if *profile != "" {
 		args = append(args, "--set", "http.listeners=http://127.0.0.1:0", "--set", "http.pprof.enable=true")
 	}
@@ -334,7 +335,8 @@ func call(b *testing.B, addr string, version int16, req, resp wire.Message) {
 		b.Fatal(err)
 	}
 	defer func() { _ = c.Close() }()
-	if _, err := c.Write(wire.AppendRequestFrame(nil, wire.RequestHeader{Key: req.Key(), Version: version, ClientID: "bench", HasClientID: true}, req)); err != nil {
+	if _, err := c.Write(wire.AppendRequestFrame(nil,
+		wire.RequestHeader{Key: req.Key(), Version: version, ClientID: "bench", HasClientID: true}, req)); err != nil {
 		b.Fatal(err)
 	}
 	body, err := readFrame(c, nil)

@@ -23,9 +23,11 @@ const (
 // requests returns a Produce request with one batch for each partition in [from, to).
 func requests(topic string, from, to, records, bytes int) (frames [][]byte) {
 	for p := from; p < to; p++ {
-		frames = append(frames, wire.AppendRequestFrame(nil, wire.RequestHeader{Key: wire.KeyProduce, Version: produceVersion, CorrelationID: int32(p), ClientID: "bench", HasClientID: true},
+		frames = append(frames, wire.AppendRequestFrame(nil,
+			wire.RequestHeader{Key: wire.KeyProduce, Version: produceVersion, CorrelationID: int32(p), ClientID: "bench", HasClientID: true},
 			&wire.ProduceRequest{Acks: -1, TimeoutMs: 30_000, Topics: []wire.ProduceRequestTopic{
-				{Name: []byte(topic), Partitions: []wire.ProduceRequestPartition{{PartitionIndex: int32(p), Records: batchOf(records, bytes)}}}}}))
+				{Name: []byte(topic),
+					Partitions: []wire.ProduceRequestPartition{{PartitionIndex: int32(p), Records: batchOf(records, bytes)}}}}}))
 	}
 	return frames
 }
@@ -123,7 +125,8 @@ func (p *pump) readResponses(c net.Conn, sent <-chan time.Time, t *bare.Tally) (
 // not checked.
 func pumps(n, partitions, records, bytes, inFlight int) (broker, sink []*pump) {
 	for i := range n {
-		p := pump{frames: requests(topic, i*partitions/n, (i+1)*partitions/n, records, bytes), records: records, inFlight: inFlight, check: produceError}
+		p := pump{frames: requests(topic, i*partitions/n, (i+1)*partitions/n, records, bytes), records: records,
+			inFlight: inFlight, check: produceError}
 		q := p
 		q.check = nil
 		broker, sink = append(broker, &p), append(sink, &q)
@@ -147,7 +150,8 @@ func BenchmarkProducer_Throughput(b *testing.B) {
 		setup
 		batch, partitions int
 	}{
-		{setup{}, 1 << 10, 10}, {setup{}, 16 << 10, 1}, {setup{}, 16 << 10, 10}, {setup{}, 16 << 10, 100}, {setup{}, 16 << 10, 1000}, {setup{}, 16 << 10, 5000}, {setup{}, 64 << 10, 10},
+		{setup{}, 1 << 10, 10}, {setup{}, 16 << 10, 1}, {setup{}, 16 << 10, 10}, {setup{}, 16 << 10, 100},
+		{setup{}, 16 << 10, 1000}, {setup{}, 16 << 10, 5000}, {setup{}, 64 << 10, 10},
 		{setup{durability: "page-cache"}, 16 << 10, 10}, {setup{io: "sync"}, 16 << 10, 10},
 	} {
 		b.Run(c.name(fmt.Sprintf("batch=%dKiB/partitions=%d", c.batch>>10, c.partitions)), func(b *testing.B) {
@@ -190,7 +194,8 @@ func (s setup) name(what string) string {
 }
 
 var codecs = map[string]kgo.CompressionCodec{
-	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+	"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 }
 
 // produceAll measures a client at full speed against a sink that receives 64 KiB batches. MB counts value bytes;
@@ -200,7 +205,8 @@ func produceAll(b *testing.B, s setup, record int, codec string) {
 	server, bareSink := withTopic(b, s, partitions), startSink(b)
 	var wires wireBytes
 	client := newClient(b, server.addr, kgo.Dialer(wires.dial), kgo.ProducerBatchCompression(codecs[codec]), kgo.DefaultProduceTopic(topic),
-		kgo.MaxBufferedRecords(max(1000, 32<<20/record)), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerLinger(time.Millisecond))
+		kgo.MaxBufferedRecords(max(1000, 32<<20/record)), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
+		kgo.ProducerLinger(time.Millisecond))
 	values := values(record)
 	var last struct{ wire, bytes int64 }
 	produce := func() (t bare.Tally) {
@@ -234,7 +240,8 @@ func produceAll(b *testing.B, s setup, record int, codec string) {
 
 func newClient(b *testing.B, addr string, opts ...kgo.Opt) *kgo.Client {
 	b.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addr), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression())}, opts...)...)
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addr), kgo.ProducerLinger(0),
+		kgo.ProducerBatchCompression(kgo.NoCompression())}, opts...)...)
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -41,7 +41,8 @@ func BenchmarkTLS_Produce(b *testing.B) {
 			for _, p := range clear {
 				p.check = produceError // this baseline is a broker
 			}
-			measure(b, side{server, concurrently(b, server.secure, secure)}, "plaintext", side{server, concurrently(b, server.addr, clear)}, nil)
+			measure(b, side{server, concurrently(b, server.secure, secure)}, "plaintext",
+				side{server, concurrently(b, server.addr, clear)}, nil)
 		})
 	}
 }

@@ -31,11 +31,14 @@ func TestACLsSurviveKill9(t *testing.T) {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for i := range 10_000 {
 		one := kmsg.NewCreateACLsRequestCreation()
-		one.ResourceType, one.ResourceName, one.ResourcePatternType = kmsg.ACLResourceTypeTopic, fmt.Sprint("topic-", i), kmsg.ACLResourcePatternTypeLiteral
-		one.Principal, one.Host, one.Operation, one.PermissionType = fmt.Sprint("User:", i%100), "*", kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
+		one.ResourceType, one.ResourceName, one.ResourcePatternType = kmsg.ACLResourceTypeTopic, fmt.Sprint("topic-", i),
+			kmsg.ACLResourcePatternTypeLiteral
+		one.Principal, one.Host, one.Operation, one.PermissionType = fmt.Sprint("User:", i%100), "*",
+			kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
 		req.Creations = append(req.Creations, one)
 	}
-	if resp, err := req.RequestWith(within(t, testTimeout), client(t, b.addr)); err != nil || len(resp.Results) != len(req.Creations) || resp.Results[0].ErrorCode != 0 {
+	if resp, err := req.RequestWith(within(t, testTimeout), client(t, b.addr)); err != nil ||
+		len(resp.Results) != len(req.Creations) || resp.Results[0].ErrorCode != 0 {
 		t.Fatal(err)
 	}
 	b.kill()

@@ -52,13 +52,16 @@ func TestACLsAuthorizeClients(t *testing.T) {
 	if err := c.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("x")}).FirstErr(); err != nil {
 		t.Error(err)
 	}
-	if err := c.ProduceSync(t.Context(), &kgo.Record{Topic: "secrets", Value: []byte("x")}).FirstErr(); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+	if err := c.ProduceSync(t.Context(), &kgo.Record{Topic: "secrets", Value: []byte("x")}).FirstErr(); !errors.Is(err,
+		kerr.TopicAuthorizationFailed) {
 		t.Error(err)
 	}
-	if logs := b.logs.String(); !strings.Contains(logs, `audit.allow_it="streambus acl create --allow User:ANONYMOUS --operation describe --topic secrets"`) {
+	if logs := b.logs.String(); !strings.Contains(logs,
+		`audit.allow_it="streambus acl create --allow User:ANONYMOUS --operation describe --topic secrets"`) {
 		t.Errorf("the log does not suggest the missing ACL:\n%s", logs)
 	}
-	made, err := b.admin().CreateACLs(t.Context(), kadm.NewACLs().Clusters().Operations(kmsg.ACLOperationAll).Allow("User:ANONYMOUS").AllowHosts())
+	made, err := b.admin().CreateACLs(t.Context(),
+		kadm.NewACLs().Clusters().Operations(kmsg.ACLOperationAll).Allow("User:ANONYMOUS").AllowHosts())
 	if err != nil || len(made) != 1 || !errors.Is(made[0].Err, kerr.ClusterAuthorizationFailed) {
 		t.Errorf("an unauthorized client created an ACL: %v, %v", made, err)
 	}
@@ -80,17 +83,20 @@ func TestACLsAndQuotasApplyToPrincipal(t *testing.T) {
 	for _, name := range users {
 		l.user(name, "secret")
 	}
-	rule := kadm.NewACLs().Topics("t").Operations(kmsg.ACLOperationWrite).ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:alice", "User:bob").AllowHosts()
+	rule := kadm.NewACLs().Topics("t").Operations(kmsg.ACLOperationWrite).ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:alice",
+		"User:bob").AllowHosts()
 	if _, err := l.admin().CreateACLs(t.Context(), rule); err != nil {
 		t.Fatal(err)
 	}
 	a := connect(t, l.addr)
-	if _, err := a.AlterQuotas(t.Context(), admin.Entity{"user": "alice"}, map[string]float64{"producer_byte_rate": 5000}, nil, false); err != nil {
+	if _, err := a.AlterQuotas(t.Context(), admin.Entity{"user": "alice"},
+		map[string]float64{"producer_byte_rate": 5000}, nil, false); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range users {
 		h := &throttles{}
-		c := client(t, l.saslAddr, kgo.SASL(scram.Auth{User: name, Pass: "secret"}.AsSha512Mechanism()), kgo.ClientID("alice"), kgo.WithHooks(h), kgo.DefaultProduceTopic("t"))
+		c := client(t, l.saslAddr, kgo.SASL(scram.Auth{User: name, Pass: "secret"}.AsSha512Mechanism()),
+			kgo.ClientID("alice"), kgo.WithHooks(h), kgo.DefaultProduceTopic("t"))
 		err := c.ProduceSync(within(t, testTimeout), kgo.SliceRecord([]byte(strings.Repeat("x", 100_000)))).FirstErr()
 		if name == "mallory" != errors.Is(err, kerr.TopicAuthorizationFailed) || name != "mallory" && err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -99,7 +105,8 @@ func TestACLsAndQuotasApplyToPrincipal(t *testing.T) {
 			t.Errorf("%s with client ID alice: throttled is %t", name, held)
 		}
 	}
-	l.wantLog("access denied", "audit.principal=User:mallory", "audit.mechanism=SCRAM-SHA-512", "audit.listener=SASL_PLAINTEXT", "audit.client=alice")
+	l.wantLog("access denied", "audit.principal=User:mallory", "audit.mechanism=SCRAM-SHA-512",
+		"audit.listener=SASL_PLAINTEXT", "audit.client=alice")
 }
 
 // A CIDR range is enforced after a restart, and an ACL with a host name is reported.
@@ -108,7 +115,8 @@ func TestCIDRACLs(t *testing.T) {
 	dir := memDir(t)
 	b := start(t, dir, enforceACLs, "super.users=User:ANONYMOUS")
 	create := func(rule *kadm.ACLBuilder, topic string) error {
-		made, err := b.admin().CreateACLs(t.Context(), rule.Topics(topic).Operations(kmsg.ACLOperationWrite).ResourcePatternType(kadm.ACLPatternLiteral))
+		made, err := b.admin().CreateACLs(t.Context(),
+			rule.Topics(topic).Operations(kmsg.ACLOperationWrite).ResourcePatternType(kadm.ACLPatternLiteral))
 		if err != nil {
 			t.Fatal(err)
 		}

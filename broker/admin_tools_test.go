@@ -16,7 +16,8 @@ func TestAdminAPIs(t *testing.T) {
 	if _, err := adm.CreateTopic(ctx, 2, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
-	quotas := []kadm.AlterClientQuotaEntry{{Entity: kadm.ClientQuotaEntity{{Type: "user", Name: ptr("u")}}, Ops: []kadm.AlterClientQuotaOp{{Key: "request_percentage", Value: 1e6}}}}
+	quotas := []kadm.AlterClientQuotaEntry{{Entity: kadm.ClientQuotaEntity{{Type: "user", Name: ptr("u")}},
+		Ops: []kadm.AlterClientQuotaOp{{Key: "request_percentage", Value: 1e6}}}}
 	if set, err := adm.AlterClientQuotas(ctx, quotas); err != nil || set[0].Err != nil {
 		t.Error(err, set)
 	}
@@ -24,7 +25,8 @@ func TestAdminAPIs(t *testing.T) {
 	if err != nil || len(got) != 1 || got[0].Values[0].Value != 1e6 {
 		t.Errorf("%+v, %v", got, err)
 	}
-	users, err := adm.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: "u", Mechanism: kadm.ScramSha512, Iterations: 5000, Password: "p"}})
+	users, err := adm.AlterUserSCRAMs(ctx, nil,
+		[]kadm.UpsertSCRAM{{User: "u", Mechanism: kadm.ScramSha512, Iterations: 5000, Password: "p"}})
 	if err != nil || users["u"].Err != nil {
 		t.Error(err, users)
 	}

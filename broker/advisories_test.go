@@ -84,11 +84,13 @@ func TestClientSuppliedNamesGrantNothing(t *testing.T) {
 	b := startSASL(t, memDir(t), "super.users=User:ANONYMOUS;User:admin")
 	b.user("mallory", "secret")
 	const wantText = "User:admin"
-	c := client(t, b.saslAddr, kgo.SASL(mechanisms("", "mallory", "secret")[0]), kgo.ClientID(wantText), kgo.DefaultProduceTopic("t"), kgo.RequestRetries(0))
+	c := client(t, b.saslAddr, kgo.SASL(mechanisms("", "mallory", "secret")[0]), kgo.ClientID(wantText),
+		kgo.DefaultProduceTopic("t"), kgo.RequestRetries(0))
 	if _, err := b.admin().CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
-	record := &kgo.Record{Key: []byte(wantText), Value: []byte(wantText), Headers: []kgo.RecordHeader{{Key: "principal", Value: []byte(wantText)}}}
+	record := &kgo.Record{Key: []byte(wantText), Value: []byte(wantText),
+		Headers: []kgo.RecordHeader{{Key: "principal", Value: []byte(wantText)}}}
 	if err := c.ProduceSync(within(t, testTimeout), record).FirstErr(); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Errorf("produce: %v", err)
 	}

@@ -50,8 +50,9 @@ func (l *authentication) byListener(ctx context.Context) (map[string]*api.SASLCo
 			authenticator = authn.New(authn.Options{Verifiers: l.store, Secret: secret[:], MaxHashing: max(runtime.GOMAXPROCS(0)/2, 1)})
 		}
 		x := &api.SASLConfig{
-			Authenticator: authenticator, Protocol: string(listener.Protocol), Mechanisms: c.For(listener.Name, "sasl.enabled.mechanisms").Items,
-			MaxLife: map[string]time.Duration{}, MessageBytes: c.Int("sasl.server.max.receive.size"),
+			Authenticator: authenticator, Protocol: string(listener.Protocol),
+			Mechanisms: c.For(listener.Name, "sasl.enabled.mechanisms").Items,
+			MaxLife:    map[string]time.Duration{}, MessageBytes: c.Int("sasl.server.max.receive.size"),
 			Delay: millis(c, "connection.failed.authentication.delay.ms"),
 		}
 		for _, mechanism := range x.Mechanisms {

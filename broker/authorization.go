@@ -67,7 +67,8 @@ func (w *httpAuthorizer) allows(r *http.Request) bool {
 	if rules.Set().View(principal, address).Allows(acl.Describe, acl.Cluster, acl.ClusterName) {
 		return true
 	}
-	w.audit.Denied(audit.Actor{Principal: principal, Mechanism: "SSL", Address: address.String(), Listener: httpName, Client: r.UserAgent()}, r.Method+" "+r.URL.Path,
+	w.audit.Denied(audit.Actor{Principal: principal, Mechanism: "SSL", Address: address.String(), Listener: httpName,
+		Client: r.UserAgent()}, r.Method+" "+r.URL.Path,
 		audit.Action{Op: acl.Describe, Type: acl.Cluster, Name: acl.ClusterName},
 		func() acl.Decision {
 			return rules.Set().Explain(principal, address, acl.Describe, acl.Cluster, acl.ClusterName)

@@ -61,7 +61,8 @@ func TestBootstrapUsersInCluster(t *testing.T) {
 	if err := os.WriteFile(file, []byte("admin:secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := startCluster(t, "bootstrap.user.file="+file, "super.users=User:admin", "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,BROKERS:PLAINTEXT")
+	c := startCluster(t, "bootstrap.user.file="+file, "super.users=User:admin",
+		"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,BROKERS:PLAINTEXT")
 	made := 0
 	for i, b := range c.brokers {
 		made += strings.Count(b.logs.String(), "created the initial users")

@@ -80,7 +80,8 @@ type Broker struct {
 // New opens and recovers the data directory and starts serving. The caller must call Close. Errors: ErrPlaintext,
 // ErrListen, engine.ErrLocked, engine.ErrCorrupt, or I/O errors, each with advice for the operator.
 func New(ctx context.Context, o Options) (*Broker, error) {
-	b := &Broker{o: o, now: time.Now, audit: audit.New(o.Logger, o.Config.Bool("audit.allowed")), tasks: periodicTasks{draining: make(chan struct{})}, health: newHealth("")}
+	b := &Broker{o: o, now: time.Now, audit: audit.New(o.Logger, o.Config.Bool("audit.allowed")),
+		tasks: periodicTasks{draining: make(chan struct{})}, health: newHealth("")}
 	if err := b.listeners.check(o.Config, o.Insecure, time.Now); err != nil {
 		return nil, err
 	}
@@ -160,12 +161,14 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	b.health.topics.Store(b.topics.Catalog)
 	b.quotas = quota.New(quota.Windows{
 		Num: c.Int("quota.window.num"), Size: time.Duration(c.Int("quota.window.size.seconds")) * time.Second,
-		ControllerNum: c.Int("controller.quota.window.num"), ControllerSize: time.Duration(c.Int("controller.quota.window.size.seconds")) * time.Second,
+		ControllerNum:  c.Int("controller.quota.window.num"),
+		ControllerSize: time.Duration(c.Int("controller.quota.window.size.seconds")) * time.Second,
 	})
 	store.Watch(func(i *meta.Image) { b.quotas.Set(i.Quotas) })
 	b.authorizer = openAuthorizer(c, store, b.o.Logger)
 	b.health.authorizer.Store(b.authorizer)
-	b.coordinators = coordination{config: c, logger: b.o.Logger, topics: b.topics, membership: b.membership, now: b.now, steady: b.engine.SteadyTime}
+	b.coordinators = coordination{config: c, logger: b.o.Logger, topics: b.topics, membership: b.membership, now: b.now,
+		steady: b.engine.SteadyTime}
 	return b.coordinators.open(ctx)
 }
 
@@ -225,10 +228,12 @@ func (b *Broker) serve(ctx context.Context) error {
 			ForwardBytes:   forwardBytes(b.memory),
 		},
 		Store: b.topics.Store(), Topics: b.topics, Groups: b.coordinators.groups,
-		Txns:     api.Txns{Local: b.coordinators.txns, Remote: b.coordinators.remoteCoordinators(), Markers: b.coordinators.markers, OffsetsOf: b.coordinators.offsetsOf},
-		Security: api.Security{SASL: logins, Authorizer: b.authorizer, ForwardedAuthorizer: b.membership.authorizer(b.topics.Store()), Audit: b.audit},
-		Disk:     api.Disk{Dir: c.DataDir(), Usage: b.health.usage, Err: b.engine.Err},
-		Quotas:   b.quotas, Quorum: b.quorum, Levels: b.coordinators.levels(),
+		Txns: api.Txns{Local: b.coordinators.txns, Remote: b.coordinators.remoteCoordinators(),
+			Markers: b.coordinators.markers, OffsetsOf: b.coordinators.offsetsOf},
+		Security: api.Security{SASL: logins, Authorizer: b.authorizer,
+			ForwardedAuthorizer: b.membership.authorizer(b.topics.Store()), Audit: b.audit},
+		Disk:   api.Disk{Dir: c.DataDir(), Usage: b.health.usage, Err: b.engine.Err},
+		Quotas: b.quotas, Quorum: b.quorum, Levels: b.coordinators.levels(),
 		Requests: requests, Now: b.now, Logger: b.o.Logger, Draining: b.tasks.draining,
 		Cluster: b.membership.clusterOrNil(), PeerListener: b.membership.listenerName(), FetchFromFollower: c.NearestReplicas(),
 	})
@@ -253,7 +258,8 @@ func (b *Broker) serve(ctx context.Context) error {
 	}
 	b.metrics.Attach(&metrics.Sources{
 		NodeID: int32(c.Int("node.id")), Address: endpoints[b.listeners.configured[0].Name].String(),
-		Engine: b.engine, Topics: b.topics.Catalog, Groups: b.coordinators.groups, Listen: b.server, Requests: requests, Certificates: b.listeners.certificateMetrics, Audit: b.audit,
+		Engine: b.engine, Topics: b.topics.Catalog, Groups: b.coordinators.groups, Listen: b.server, Requests: requests,
+		Certificates: b.listeners.certificateMetrics, Audit: b.audit,
 		Cluster: b.membership.metricsSource(), Responses: responses,
 	})
 	if b.membership != nil {
@@ -274,13 +280,15 @@ func (b *Broker) serve(ctx context.Context) error {
 		recovery = fmt.Sprintf("after a crash: %d group commits replayed", s.Frames)
 	}
 	b.o.Logger.Info("broker is ready", "listen", bound, "advertised", advertised, "data_dir", c.DataDir(),
-		"durability", durability(c), "io", b.engine.IO(), "recovery", recovery, "logs", s.Logs, "opened_in", s.Duration.Round(time.Millisecond))
+		"durability", durability(c), "io", b.engine.IO(), "recovery", recovery, "logs", s.Logs, "opened_in",
+		s.Duration.Round(time.Millisecond))
 	return nil
 }
 
 // quorum returns the state of the metadata log.
 func (b *Broker) quorum() api.Quorum {
-	return api.Quorum{Epoch: int64(b.metadataLog.Epoch()), End: int64(b.metadataLog.Log().EndOffset()), High: int64(b.metadataLog.HighWatermark())}
+	return api.Quorum{Epoch: int64(b.metadataLog.Epoch()), End: int64(b.metadataLog.Log().EndOffset()),
+		High: int64(b.metadataLog.HighWatermark())}
 }
 
 // users returns the store of SCRAM credentials.

@@ -28,20 +28,23 @@ type certificate struct {
 	urgency int        // of the last expiry warning
 }
 
-var clientAuth = map[string]tls.ClientAuthType{"none": tls.NoClientCert, "requested": tls.VerifyClientCertIfGiven, "required": tls.RequireAndVerifyClientCert}
+var clientAuth = map[string]tls.ClientAuthType{"none": tls.NoClientCert, "requested": tls.VerifyClientCertIfGiven,
+	"required": tls.RequireAndVerifyClientCert}
 
 // loadCertificate loads a listener's configured certificate. host is its advertised host, or "" if it has none.
 func loadCertificate(c *config.Config, l config.Listener, host string, now func() time.Time) (*certificate, error) {
 	f := certs.Files{
-		Identity: sources(c.Alternatives(l.Name, config.IdentityKeys...), config.IdentityKeys), Format: c.For(l.Name, "ssl.keystore.type").Raw,
-		Secrets: certs.Secrets{Store: c.For(l.Name, "ssl.keystore.password").Raw, Key: c.For(l.Name, "ssl.key.password").Raw},
-		KeyFile: c.For(l.Name, "ssl.key.password.file").Raw, Peers: l.InterBroker,
+		Identity: sources(c.Alternatives(l.Name, config.IdentityKeys...), config.IdentityKeys),
+		Format:   c.For(l.Name, "ssl.keystore.type").Raw,
+		Secrets:  certs.Secrets{Store: c.For(l.Name, "ssl.keystore.password").Raw, Key: c.For(l.Name, "ssl.key.password").Raw},
+		KeyFile:  c.For(l.Name, "ssl.key.password.file").Raw, Peers: l.InterBroker,
 	}
 	if host != "" {
 		f.Hosts = []string{host}
 	}
 	s := certs.Settings{
-		Versions: c.For(l.Name, "ssl.enabled.protocols").Items, Suites: c.For(l.Name, "ssl.cipher.suites").Items, Auth: clientAuth[c.ClientAuth(l)],
+		Versions: c.For(l.Name, "ssl.enabled.protocols").Items, Suites: c.For(l.Name, "ssl.cipher.suites").Items,
+		Auth: clientAuth[c.ClientAuth(l)],
 	}
 	if l.Name == httpName && c.Bool("http.client.certificates.enable") {
 		s.Auth = tls.VerifyClientCertIfGiven // probes have no certificate
@@ -138,7 +141,8 @@ func (c *certificate) logIdentity(log *slog.Logger, what string) {
 	if err != nil {
 		name = leaf.Subject.String()
 	}
-	log.Info(what, "listener", c.listener, "subject", name, "hosts", strings.Join(certs.Hosts(leaf), ","), "until", leaf.NotAfter.UTC().Format(time.RFC3339))
+	log.Info(what, "listener", c.listener, "subject", name, "hosts", strings.Join(certs.Hosts(leaf), ","), "until",
+		leaf.NotAfter.UTC().Format(time.RFC3339))
 	for _, w := range id.Warnings {
 		log.Warn(w, "listener", c.listener)
 	}

@@ -22,18 +22,22 @@ func TestProduceAndConsume(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
 	for name, codec := range map[string]kgo.CompressionCodec{
-		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+		"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := b.client(kgo.DefaultProduceTopic("t-"+name), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(codec), kgo.ConsumeTopics("t-"+name))
+			c := b.client(kgo.DefaultProduceTopic("t-"+name), kgo.AllowAutoTopicCreation(),
+				kgo.ProducerBatchCompression(codec), kgo.ConsumeTopics("t-"+name))
 			var want []string
 			for i := range 500 {
 				want = append(want, fmt.Sprintf("value %d %s", i, strings.Repeat("x", i)))
-				c.Produce(t.Context(), &kgo.Record{Key: []byte("k"), Value: []byte(want[i]), Headers: []kgo.RecordHeader{{Key: "h", Value: nil}}}, func(r *kgo.Record, err error) {
-					if err != nil {
-						t.Errorf("record: %v", err)
-					}
-				})
+				c.Produce(t.Context(),
+					&kgo.Record{Key: []byte("k"), Value: []byte(want[i]),
+						Headers: []kgo.RecordHeader{{Key: "h", Value: nil}}}, func(r *kgo.Record, err error) {
+						if err != nil {
+							t.Errorf("record: %v", err)
+						}
+					})
 			}
 			if err := c.Flush(within(t, testTimeout)); err != nil {
 				t.Fatal(err)
@@ -63,7 +67,8 @@ func TestAcks(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
 	for name, acks := range map[string]kgo.Acks{"none": kgo.NoAck(), "leader": kgo.LeaderAck(), "all": kgo.AllISRAcks()} {
-		c := b.client(kgo.DefaultProduceTopic("acks-"+name), kgo.AllowAutoTopicCreation(), kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite(), kgo.ConsumeTopics("acks-"+name))
+		c := b.client(kgo.DefaultProduceTopic("acks-"+name), kgo.AllowAutoTopicCreation(), kgo.RequiredAcks(acks),
+			kgo.DisableIdempotentWrite(), kgo.ConsumeTopics("acks-"+name))
 		if err := c.ProduceSync(t.Context(), kgo.StringRecord(name)).FirstErr(); err != nil {
 			t.Fatal(name, err)
 		}
@@ -117,7 +122,8 @@ func TestTopicsByAdmin(t *testing.T) {
 	b = start(t, dir)
 	adm = b.admin()
 	topics, err := adm.ListTopics(ctx)
-	if err != nil || len(topics) != 1 || topics["a.b"].ID != created.ID || len(topics["a.b"].Partitions) != 3 || topics["a.b"].Partitions[2].LeaderEpoch != 1 {
+	if err != nil || len(topics) != 1 || topics["a.b"].ID != created.ID || len(topics["a.b"].Partitions) != 3 ||
+		topics["a.b"].Partitions[2].LeaderEpoch != 1 {
 		t.Fatalf("after a restart: %+v, %v", topics, err)
 	}
 	if _, err := adm.DeleteTopic(ctx, "a.b"); err != nil {
@@ -316,7 +322,8 @@ func TestGroupSharesPartitionsAndKeepsOffsets(t *testing.T) {
 
 func (b *inProcess) member(id string, opts ...kgo.Opt) *kgo.Client {
 	return b.client(append([]kgo.Opt{kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(), kgo.ClientID(id),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.HeartbeatInterval(50 * time.Millisecond), kgo.FetchMaxWait(100 * time.Millisecond)}, opts...)...)
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.HeartbeatInterval(50 * time.Millisecond),
+		kgo.FetchMaxWait(100 * time.Millisecond)}, opts...)...)
 }
 
 func TestStaticMemberRestartsWithoutRebalance(t *testing.T) {
@@ -327,7 +334,8 @@ func TestStaticMemberRestartsWithoutRebalance(t *testing.T) {
 	}
 	assigned := make(chan int, 10)
 	opts := func(name string) []kgo.Opt {
-		return []kgo.Opt{kgo.InstanceID(name), kgo.SessionTimeout(forever), kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, m map[string][]int32) { assigned <- len(m["t"]) })}
+		return []kgo.Opt{kgo.InstanceID(name), kgo.SessionTimeout(forever),
+			kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, m map[string][]int32) { assigned <- len(m["t"]) })}
 	}
 	one := b.member("x", opts("one")...)
 	select {
@@ -393,7 +401,8 @@ func TestIdempotence(t *testing.T) {
 	check := func(name string, got kmsg.ProduceResponseTopicPartition, code *kerr.Error, base int64) {
 		t.Helper()
 		if want := codeOf(code); got.ErrorCode != want || got.BaseOffset != base {
-			t.Errorf("%s: %v at %d (%v), want %d at %d", name, kerr.ErrorForCode(got.ErrorCode), got.BaseOffset, deref(got.ErrorMessage), want, base)
+			t.Errorf("%s: %v at %d (%v), want %d at %d", name, kerr.ErrorForCode(got.ErrorCode), got.BaseOffset,
+				deref(got.ErrorMessage), want, base)
 		}
 	}
 	check("first", produceRaw(t, c, "t", built(id, 0, 0, "a", "b")), nil, 0)

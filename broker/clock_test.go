@@ -75,7 +75,8 @@ func TestClockJumps(t *testing.T) {
 	}
 	var lost atomic.Int64
 	out := func(context.Context, *kgo.Client, map[string][]int32) { lost.Add(1) }
-	member := br.client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("sent"), kgo.SessionTimeout(time.Minute), kgo.HeartbeatInterval(50*time.Millisecond),
+	member := br.client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("sent"), kgo.SessionTimeout(time.Minute),
+		kgo.HeartbeatInterval(50*time.Millisecond),
 		kgo.OnPartitionsLost(out), kgo.OnPartitionsRevoked(out), kgo.DisableAutoCommit())
 	writer := br.client(kgo.TransactionalID("t"), kgo.DefaultProduceTopic("aside"), kgo.TransactionTimeout(time.Minute))
 	plain := br.client(kgo.ConsumeTopics("sent", "appended"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
@@ -140,7 +141,8 @@ func TestClockJumps(t *testing.T) {
 				return
 			}
 			at := want[i]
-			if r.Topic == "sent" && i > 0 && time.Since(r.Timestamp) > 2*time.Minute || r.Topic == "appended" && at.Sub(r.Timestamp).Abs() > time.Minute {
+			if r.Topic == "sent" && i > 0 && time.Since(r.Timestamp) > 2*time.Minute ||
+				r.Topic == "appended" && at.Sub(r.Timestamp).Abs() > time.Minute {
 				t.Errorf("%s: record %d has the time %v, when the clock said %v", r.Topic, i, r.Timestamp, at)
 			}
 		})

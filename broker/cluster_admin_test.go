@@ -22,7 +22,8 @@ import (
 )
 
 // quorumOf returns the quorum's voters and observers. They may be empty during an election.
-func quorumOf(ctx context.Context, t *testing.T, cl *kgo.Client) (leader int32, voters, observers map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
+func quorumOf(ctx context.Context, t *testing.T,
+	cl *kgo.Client) (leader int32, voters, observers map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
 	t.Helper()
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	topic := kmsg.NewDescribeQuorumRequestTopic()
@@ -74,7 +75,8 @@ func TestClusterAdminAPIs(t *testing.T) {
 		return m.Topics["orders"].Partitions[p]
 	}
 
-	if dry, err := adm.ValidateCreateTopics(ctx, 1, -1, nil, "dry"); err != nil || dry["dry"].Err != nil || dry["dry"].ReplicationFactor != 3 {
+	if dry, err := adm.ValidateCreateTopics(ctx, 1, -1, nil, "dry"); err != nil || dry["dry"].Err != nil ||
+		dry["dry"].ReplicationFactor != 3 {
 		t.Errorf("a valid topic: %+v, %v", dry, err)
 	}
 	if dry, err := adm.ValidateCreateTopics(ctx, 1, 4, nil, "dry"); err != nil || !errors.Is(dry["dry"].Err, kerr.InvalidReplicationFactor) {
@@ -110,7 +112,8 @@ func TestClusterAdminAPIs(t *testing.T) {
 		}
 	}
 	output := c.brokers[0].logs.String() + c.brokers[1].logs.String() + c.brokers[2].logs.String()
-	if _, what, _ := strings.Cut(output, "partition reassignments altered"); !strings.Contains(strings.SplitN(what, "\n", 2)[0], "partitions=1") {
+	if _, what, _ := strings.Cut(output, "partition reassignments altered"); !strings.Contains(strings.SplitN(what, "\n",
+		2)[0], "partitions=1") {
 		t.Errorf("one partition is reassigned, and the recorded ones are %q", strings.SplitN(what, "\n", 2)[0])
 	}
 	testenv.Eventually(t, "orders-0 is on brokers 3 and 1", func() bool { return slices.Equal(replicas(0).Replicas, []int32{3, 1}) })
@@ -130,7 +133,8 @@ func TestClusterAdminAPIs(t *testing.T) {
 
 	for _, id := range []int32{1, 2, 3} { // one broker describes another
 		r, err := adm.DescribeBrokerConfigs(ctx, id)
-		if err != nil || len(r) != 1 || !slices.ContainsFunc(r[0].Configs, func(c kadm.Config) bool { return c.Key == "node.id" && c.MaybeValue() == string(rune('0'+id)) }) {
+		if err != nil || len(r) != 1 || !slices.ContainsFunc(r[0].Configs,
+			func(c kadm.Config) bool { return c.Key == "node.id" && c.MaybeValue() == string(rune('0'+id)) }) {
 			t.Errorf("settings of broker %d: %+v, %v", id, r, err)
 		}
 	}
@@ -188,7 +192,8 @@ func TestMisconfiguredClusters(t *testing.T) {
 	t.Parallel()
 	ports := freeport.Find(t, 6)
 	set := func(i int, more ...string) []string {
-		return append([]string{fmt.Sprint("node.id=", i+1), fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,INTERNAL://127.0.0.1:%d", ports[i], ports[3+i]),
+		return append([]string{fmt.Sprint("node.id=", i+1),
+			fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,INTERNAL://127.0.0.1:%d", ports[i], ports[3+i]),
 			"inter.broker.listener.name=INTERNAL", "listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT"}, more...)
 	}
 	first, found := start(t, memDir(t), set(0)...), fmt.Sprintf("controller.quorum.bootstrap.servers=127.0.0.1:%d", ports[3])

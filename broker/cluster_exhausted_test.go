@@ -38,7 +38,8 @@ func TestExhaustedLeaderHandsOver(t *testing.T) {
 				t.Helper()
 				testenv.Eventually(t, what, func() bool {
 					m, err := adm.Metadata(ctx, "busy", "idle")
-					return err == nil && (m.Topics["busy"].Partitions[0].Leader == 1) == want && (m.Topics["idle"].Partitions[0].Leader == 1) == want
+					return err == nil && (m.Topics["busy"].Partitions[0].Leader == 1) == want &&
+						(m.Topics["idle"].Partitions[0].Leader == 1) == want
 				})
 			}
 			for _, topic := range []string{"busy", "idle"} {
@@ -56,7 +57,8 @@ func TestExhaustedLeaderHandsOver(t *testing.T) {
 			ledByFirst("healthy brokers lead", false)
 			var idle kadm.TopicsSet
 			idle.Add("idle", 0)
-			if elected, err := adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, idle); err != nil || elected["idle"][0].Err != kerr.PreferredLeaderNotAvailable {
+			if elected, err := adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, idle); err != nil ||
+				elected["idle"][0].Err != kerr.PreferredLeaderNotAvailable {
 				t.Errorf("preferred election of the exhausted broker: %+v, %v", elected, err)
 			}
 

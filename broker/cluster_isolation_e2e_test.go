@@ -28,7 +28,8 @@ func TestIsolatedLeader(t *testing.T) {
 	address := func(i int) string { return fmt.Sprintf("127.0.0.1:%d", ports[i]) }
 	var all []*process
 	for i := range 3 {
-		all = append(all, spawnBroker(t, testenv.MemDir(t), "PLAINTEXT://"+address(i)+",BROKERS://"+address(3+i), fmt.Sprint("node.id=", i+1),
+		all = append(all, spawnBroker(t, testenv.MemDir(t), "PLAINTEXT://"+address(i)+",BROKERS://"+address(3+i),
+			fmt.Sprint("node.id=", i+1),
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
 			"controller.quorum.bootstrap.servers="+strings.Join([]string{address(3), address(4), address(5)}, ","),
 			"http.listeners=http://"+address(6+i)))
@@ -66,21 +67,24 @@ func TestIsolatedLeader(t *testing.T) {
 		code, body := get(t, readiness, "/readyz")
 		return code == 503 && strings.Contains(body, `"isolated"`)
 	})
-	direct := client(leader, kgo.MaxVersions(kversion.V3_0_0()), kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck())).SeedBrokers()[0]
+	direct := client(leader, kgo.MaxVersions(kversion.V3_0_0()), kgo.DisableIdempotentWrite(),
+		kgo.RequiredAcks(kgo.LeaderAck())).SeedBrokers()[0]
 	testenv.Eventually(t, "a metadata request is reset", func() bool {
 		_, err := direct.Request(ctx, kmsg.NewPtrMetadataRequest())
 		return errors.Is(err, syscall.ECONNRESET)
 	})
 	produce := kmsg.NewPtrProduceRequest()
 	produce.Topics = []kmsg.ProduceRequestTopic{{Topic: "orders", Partitions: []kmsg.ProduceRequestTopicPartition{{}}}}
-	if resp, err := produce.RequestWith(ctx, direct); err != nil || resp.Topics[0].Partitions[0].ErrorCode != kerr.NotLeaderForPartition.Code {
+	if resp, err := produce.RequestWith(ctx, direct); err != nil ||
+		resp.Topics[0].Partitions[0].ErrorCode != kerr.NotLeaderForPartition.Code {
 		t.Errorf("produce with acks=1: %+v, %v", resp, err)
 	}
 	fetch := kmsg.NewPtrFetchRequest()
 	partition := kmsg.NewFetchRequestTopicPartition()
 	partition.PartitionMaxBytes = 1 << 20
 	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "orders", Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
-	if resp, err := fetch.RequestWith(ctx, direct); err != nil || !bytes.Contains(resp.Topics[0].Partitions[0].RecordBatches, []byte("committed")) {
+	if resp, err := fetch.RequestWith(ctx, direct); err != nil ||
+		!bytes.Contains(resp.Topics[0].Partitions[0].RecordBatches, []byte("committed")) {
 		t.Errorf("fetch: %+v, %v", resp, err)
 	}
 

@@ -119,7 +119,8 @@ func TestClusterMetrics(t *testing.T) {
 		`kafka_server_replicamanager_underreplicatedpartitions`:                          0,
 		`kafka_server_replicamanager_offlinereplicacount`:                                0,
 	}, 0, 1, 2)
-	if in, out := all.sum["streambus_replication_received_bytes_total"], all.sum["streambus_replication_sent_bytes_total"]; in == 0 || out == 0 {
+	if in, out := all.sum["streambus_replication_received_bytes_total"],
+		all.sum["streambus_replication_sent_bytes_total"]; in == 0 || out == 0 {
 		t.Errorf("the brokers have sent %v bytes to each other, and received %v", out, in)
 	}
 	const times = `kafka_network_requestmetrics_totaltimems{quantile="0.5",request="Fetch%s"}`

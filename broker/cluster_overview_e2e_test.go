@@ -25,7 +25,8 @@ func TestOverviewWithUnresponsiveBrokers(t *testing.T) {
 	}
 	var all []*process
 	for i := range 3 {
-		all = append(all, spawnBroker(t, t.TempDir(), fmt.Sprintf("PLAINTEXT://%s,BROKERS://%s", clients[i], servers[i]), fmt.Sprint("node.id=", i+1),
+		all = append(all, spawnBroker(t, t.TempDir(), fmt.Sprintf("PLAINTEXT://%s,BROKERS://%s", clients[i], servers[i]),
+			fmt.Sprint("node.id=", i+1),
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
 			"controller.quorum.bootstrap.servers="+strings.Join(servers, ",")))
 	}

@@ -18,7 +18,8 @@ func TestOverviewWithLostDirectory(t *testing.T) {
 	c := startCluster(t)
 	cl := c.client(kgo.DefaultProduceTopic("lone"))
 	adm := kadm.NewClient(cl)
-	if _, err := adm.CreateTopic(within(t, testTimeout), 1, 1, map[string]*string{"min.insync.replicas": kadm.StringPtr("1")}, "lone"); err != nil {
+	if _, err := adm.CreateTopic(within(t, testTimeout), 1, 1,
+		map[string]*string{"min.insync.replicas": kadm.StringPtr("1")}, "lone"); err != nil {
 		t.Fatal(err)
 	}
 	if err := cl.ProduceSync(within(t, testTimeout), kgo.StringRecord("x")).FirstErr(); err != nil {
@@ -36,7 +37,8 @@ func TestOverviewWithLostDirectory(t *testing.T) {
 	other := connect(t, c.brokers[(i+1)%3].addr)
 	testenv.Eventually(t, "another broker reports the offline partition", func() bool {
 		o, err := other.Overview(within(t, testTimeout))
-		return err == nil && strings.Contains(strings.Join(o.Remarks, "\n"), fmt.Sprintf("Partition lone-0 (broker %d) cannot be read or written", id))
+		return err == nil && strings.Contains(strings.Join(o.Remarks, "\n"),
+			fmt.Sprintf("Partition lone-0 (broker %d) cannot be read or written", id))
 	})
 	testenv.Eventually(t, "another broker reports no leader", func() bool {
 		m, err := kadm.NewClient(client(t, c.brokers[(i+1)%3].addr)).Metadata(within(t, testTimeout), "lone")

@@ -28,20 +28,23 @@ func TestChangesAreSeenEverywhere(t *testing.T) {
 		changer, asked := conns[i%3], conns[(i+1+i/3%2)%3]
 		want := fmt.Sprint(1_000_000 + i)
 		set := wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{
-			{ResourceType: 2, ResourceName: "t", Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: "retention.ms", Value: &want}}}}}
+			{ResourceType: 2, ResourceName: "t",
+				Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: "retention.ms", Value: &want}}}}}
 		var done wire.IncrementalAlterConfigsResponse
 		if changer.call(1, &set, &done); done.Responses[0].ErrorCode != wire.CodeNone {
 			t.Fatal(done.Responses[0].ErrorCode)
 		}
 		var got wire.DescribeConfigsResponse
-		asked.call(4, &wire.DescribeConfigsRequest{Resources: []wire.DescribeConfigsRequestResource{{ResourceType: 2, ResourceName: "t", ConfigurationKeys: []string{"retention.ms"}}}}, &got)
+		asked.call(4, &wire.DescribeConfigsRequest{Resources: []wire.DescribeConfigsRequestResource{{ResourceType: 2,
+			ResourceName: "t", ConfigurationKeys: []string{"retention.ms"}}}}, &got)
 		if of := got.Results[0].Configs; len(of) != 1 || of[0].Value == nil || *of[0].Value != want {
 			t.Errorf("change %d: want %s, is described as %+v", i, want, of)
 		}
 		var quotas wire.AlterClientQuotasResponse
 		name := fmt.Sprint("client-", i)
 		changer.call(1, &wire.AlterClientQuotasRequest{Entries: []wire.AlterClientQuotasRequestEntry{{
-			Entity: []wire.AlterClientQuotasRequestEntity{{EntityType: "client-id", EntityName: &name}}, Ops: []wire.AlterClientQuotasRequestOp{{Key: "producer_byte_rate", Value: 1000}}}}}, &quotas)
+			Entity: []wire.AlterClientQuotasRequestEntity{{EntityType: "client-id", EntityName: &name}},
+			Ops:    []wire.AlterClientQuotasRequestOp{{Key: "producer_byte_rate", Value: 1000}}}}}, &quotas)
 		var all wire.DescribeClientQuotasResponse
 		if asked.call(1, &wire.DescribeClientQuotasRequest{}, &all); len(all.Entries) != i+1 {
 			t.Errorf("change %d: %d quotas are described", i, len(all.Entries))
@@ -92,8 +95,9 @@ func TestChangeWaitsForSlowBroker(t *testing.T) {
 		}
 	}
 	from, to := int32(controllerIndex+1), int32(3-controllerIndex-slow+1)
-	create := wire.CreateTopicsRequest{TimeoutMs: 60_000, Topics: []wire.CreateTopicsRequestTopic{{Name: "t", NumPartitions: -1, ReplicationFactor: -1,
-		Assignments: []wire.CreateTopicsRequestAssignment{{BrokerIDs: []int32{from}}}}}}
+	create := wire.CreateTopicsRequest{TimeoutMs: 60_000,
+		Topics: []wire.CreateTopicsRequestTopic{{Name: "t", NumPartitions: -1, ReplicationFactor: -1,
+			Assignments: []wire.CreateTopicsRequestAssignment{{BrokerIDs: []int32{from}}}}}}
 	var made wire.CreateTopicsResponse
 	if dial(t, c.brokers[controllerIndex].addr).call(7, &create, &made); made.Topics[0].ErrorCode != wire.CodeNone {
 		t.Fatal(made.Topics[0].ErrorCode)

@@ -37,7 +37,8 @@ func TestConfigChangeIsRetried(t *testing.T) {
 	full.Store(true)
 	some := "1000"
 	set := wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{
-		{ResourceType: 2, ResourceName: "orders", Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: "flush.messages", Value: &some}}}}}
+		{ResourceType: 2, ResourceName: "orders",
+			Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: "flush.messages", Value: &some}}}}}
 	var done wire.IncrementalAlterConfigsResponse
 	// the broker with the full disk responds after it has tried to apply the change
 	dial(t, c.brokers[0].addr).call(1, &set, &done)

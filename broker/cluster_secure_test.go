@@ -73,14 +73,16 @@ func TestRollingSecurityMigration(t *testing.T) {
 	}
 	roll(adm, func(i int) []string {
 		return []string{
-			fmt.Sprintf("listeners=%s,SASL_SSL://127.0.0.1:%d", open[i], locked[i]), "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,BROKERS:SSL",
+			fmt.Sprintf("listeners=%s,SASL_SSL://127.0.0.1:%d", open[i], locked[i]),
+			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,BROKERS:SSL",
 			"inter.broker.tls.optional=true", "super.users=User:ANONYMOUS", "tls.cert.file=" + filepath.Join(dir, certs.ServerFile),
 			"tls.key.file=" + filepath.Join(dir, certs.ServerKeyFile), "tls.ca.file=" + filepath.Join(dir, certs.CAFile),
 		}
 	})
 
 	// The clients get users, ACLs and new addresses.
-	if _, err := adm.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: "alice", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: "wonder"}}); err != nil {
+	if _, err := adm.AlterUserSCRAMs(ctx, nil,
+		[]kadm.UpsertSCRAM{{User: "alice", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: "wonder"}}); err != nil {
 		t.Fatal(err)
 	}
 	rules := kadm.NewACLs().Topics("orders").Operations(kmsg.ACLOperationAll).ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:alice").AllowHosts()
@@ -91,19 +93,22 @@ func TestRollingSecurityMigration(t *testing.T) {
 	for _, port := range locked {
 		seeds = append(seeds, fmt.Sprint("127.0.0.1:", port))
 	}
-	alice := c.client(kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic("orders"), kgo.DialTLSConfig(trusting), kgo.SASL(mechanisms("", "alice", "wonder")[0]))
+	alice := c.client(kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic("orders"), kgo.DialTLSConfig(trusting),
+		kgo.SASL(mechanisms("", "alice", "wonder")[0]))
 	stopAlice := write(alice, "alice")
 	written := stop()
 
 	// A second rolling restart removes plaintext.
 	roll(kadm.NewClient(alice), func(i int) []string {
 		_, brokers, _ := strings.Cut(open[i], ",")
-		return []string{fmt.Sprintf("listeners=SASL_SSL://127.0.0.1:%d,%s", locked[i], brokers), "inter.broker.tls.optional=false", "super.users="}
+		return []string{fmt.Sprintf("listeners=SASL_SSL://127.0.0.1:%d,%s", locked[i], brokers),
+			"inter.broker.tls.optional=false", "super.users="}
 	})
 	written += stopAlice()
 
 	got := map[string]int{}
-	reader := c.client(kgo.SeedBrokers(seeds...), kgo.ConsumeTopics("orders"), kgo.DialTLSConfig(trusting), kgo.SASL(mechanisms("", "alice", "wonder")[0]))
+	reader := c.client(kgo.SeedBrokers(seeds...), kgo.ConsumeTopics("orders"), kgo.DialTLSConfig(trusting),
+		kgo.SASL(mechanisms("", "alice", "wonder")[0]))
 	for n := 0; n < written && ctx.Err() == nil; {
 		reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
 			got[string(r.Value)]++

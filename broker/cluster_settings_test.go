@@ -63,7 +63,8 @@ func TestAlterOtherBrokerSettings(t *testing.T) {
 	id, more := fmt.Sprint(i+1), "127.0.0.3:30"
 	adm := kadm.NewClient(c.client())
 	testenv.Eventually(t, "accepted by the restarted broker", func() bool {
-		r, err := adm.AlterBrokerConfigs(within(t, testTimeout), []kadm.AlterConfig{{Op: kadm.AppendConfig, Name: key, Value: &more}}, int32(i+1))
+		r, err := adm.AlterBrokerConfigs(within(t, testTimeout),
+			[]kadm.AlterConfig{{Op: kadm.AppendConfig, Name: key, Value: &more}}, int32(i+1))
 		return err == nil && r[0].Err == nil
 	})
 	has := func(want string) func() bool {
@@ -75,10 +76,12 @@ func TestAlterOtherBrokerSettings(t *testing.T) {
 	testenv.Eventually(t, "appended to its own list", has("127.0.0.2:20,127.0.0.5:50,127.0.0.3:30"))
 	c.brokers[i].stop()
 	other := connect(t, c.brokers[(i+1)%3].addr)
-	if _, err := other.AlterSettings(within(t, testTimeout), admin.Resource{Broker: id}, map[string]string{key: "127.0.0.4:40"}, nil, false); err != nil {
+	if _, err := other.AlterSettings(within(t, testTimeout), admin.Resource{Broker: id},
+		map[string]string{key: "127.0.0.4:40"}, nil, false); err != nil {
 		t.Errorf("alter the settings of a broker that is down: %v", err)
 	}
-	r, err := kadm.NewClient(client(t, c.brokers[(i+1)%3].addr)).AlterBrokerConfigs(within(t, testTimeout), []kadm.AlterConfig{{Op: kadm.AppendConfig, Name: key, Value: &more}})
+	r, err := kadm.NewClient(client(t, c.brokers[(i+1)%3].addr)).AlterBrokerConfigs(within(t, testTimeout),
+		[]kadm.AlterConfig{{Op: kadm.AppendConfig, Name: key, Value: &more}})
 	if err != nil || r[0].Err != nil {
 		t.Error("append to a cluster-wide setting: ", r, err)
 	}

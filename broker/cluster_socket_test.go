@@ -17,9 +17,11 @@ import (
 func TestSocketReachesOtherBrokers(t *testing.T) {
 	t.Parallel()
 	const silent = 300_000 // records with acks=0
-	c := startClusterOnDisk(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
+	c := startClusterOnDisk(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"super.users=User:ANONYMOUS")
 	ctx := within(t, forever) // its output is large
-	cl := c.client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl := c.client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.DefaultProduceTopic("orders"),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	adm := kadm.NewClient(cl)
 	if _, err := adm.CreateTopic(ctx, 3, 3, nil, "orders"); err != nil {
 		t.Fatal(err)

@@ -205,7 +205,8 @@ func TestNotLeaderResponsesNameLeader(t *testing.T) {
 		}
 		produce := kmsg.NewPtrProduceRequest()
 		produce.Acks, produce.TimeoutMillis = -1, 1000
-		produce.Topics = []kmsg.ProduceRequestTopic{{Topic: "orders", TopicID: orders.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: oneRecord()}}}}
+		produce.Topics = []kmsg.ProduceRequestTopic{{Topic: "orders", TopicID: orders.ID,
+			Partitions: []kmsg.ProduceRequestTopicPartition{{Records: oneRecord()}}}}
 		resp, err := produce.RequestWith(ctx, cl.Broker(int(id+1)))
 		if err != nil {
 			t.Fatal(err)
@@ -225,7 +226,8 @@ func TestNotLeaderResponsesNameLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 		f := got.Topics[0].Partitions[0]
-		if f.ErrorCode != kerr.NotLeaderForPartition.Code || f.CurrentLeader.LeaderID != leader || len(got.Brokers) != 1 || int(got.Brokers[0].Port) != at {
+		if f.ErrorCode != kerr.NotLeaderForPartition.Code || f.CurrentLeader.LeaderID != leader ||
+			len(got.Brokers) != 1 || int(got.Brokers[0].Port) != at {
 			t.Errorf("broker %d on a fetch from broker %d at port %d: %+v, %+v", id+1, leader, at, f, got.Brokers)
 		}
 	}

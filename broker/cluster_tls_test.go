@@ -19,7 +19,8 @@ import (
 func TestBrokersOverTLS(t *testing.T) {
 	t.Parallel()
 	dir, trusting := newCerts(t)
-	c := startCluster(t, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:SSL", "tls.cert.file="+filepath.Join(dir, certs.ServerFile),
+	c := startCluster(t, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:SSL",
+		"tls.cert.file="+filepath.Join(dir, certs.ServerFile),
 		"tls.key.file="+filepath.Join(dir, certs.ServerKeyFile), "tls.ca.file="+filepath.Join(dir, certs.CAFile))
 	cl := c.client(kgo.DefaultProduceTopic("orders"))
 	if _, err := kadm.NewClient(cl).CreateTopic(within(t, testTimeout), 3, 3, nil, "orders"); err != nil {

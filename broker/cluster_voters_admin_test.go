@@ -42,7 +42,8 @@ func TestOperatorMovesVotes(t *testing.T) {
 		{"add 4", func() ([]admin.QuorumMember, error) { return a.AddVoter(ctx, 4) }, []int32{2, 3, 4}, ""},
 		{"add 4 again", func() ([]admin.QuorumMember, error) { return a.AddVoter(ctx, 4) }, []int32{2, 3, 4}, ""},
 		{"remove 2", func() ([]admin.QuorumMember, error) { return a.RemoveVoter(ctx, 2) }, []int32{2, 3, 4}, "rack"},
-		{"move 3 1", func() ([]admin.QuorumMember, error) { return a.MoveVoter(ctx, 3, 1) }, []int32{2, 3, 4}, "rack-1 would hold a majority"},
+		{"move 3 1", func() ([]admin.QuorumMember, error) { return a.MoveVoter(ctx, 3, 1) }, []int32{2, 3, 4},
+			"rack-1 would hold a majority"},
 		{"remove 4", func() ([]admin.QuorumMember, error) { return a.RemoveVoter(ctx, 4) }, []int32{1, 2, 3}, ""},
 		{"move 1 4", func() ([]admin.QuorumMember, error) { return a.MoveVoter(ctx, 1, 4) }, []int32{2, 3, 4}, ""},
 	} {

@@ -9,7 +9,8 @@ import (
 )
 
 // describe requests one resource's settings, by name.
-func (c *rawConn) describe(version int16, req wire.DescribeConfigsRequest) (map[string]wire.DescribeConfigsResponseConfig, wire.DescribeConfigsResponseResult) {
+func (c *rawConn) describe(version int16,
+	req wire.DescribeConfigsRequest) (map[string]wire.DescribeConfigsResponseConfig, wire.DescribeConfigsResponseResult) {
 	c.t.Helper()
 	var resp wire.DescribeConfigsResponse
 	c.call(version, &req, &resp)
@@ -24,7 +25,8 @@ func (c *rawConn) describe(version int16, req wire.DescribeConfigsRequest) (map[
 }
 
 func settingsOf(kind int8, name string, keys ...string) wire.DescribeConfigsRequest {
-	return wire.DescribeConfigsRequest{Resources: []wire.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name, ConfigurationKeys: keys}}}
+	return wire.DescribeConfigsRequest{Resources: []wire.DescribeConfigsRequestResource{{ResourceType: kind,
+		ResourceName: name, ConfigurationKeys: keys}}}
 }
 
 func TestDescribeConfigsVersions(t *testing.T) {
@@ -37,10 +39,12 @@ func TestDescribeConfigsVersions(t *testing.T) {
 		req.IncludeSynonyms, req.IncludeDocumentation = true, v >= 3
 		got, res := c.describe(v, req)
 		e := got["cleanup.policy"]
-		if res.ErrorCode != wire.CodeNone || len(got) != 2 || e.Value == nil || *e.Value != "delete" || e.ConfigSource != wire.ConfigSourceDefault {
+		if res.ErrorCode != wire.CodeNone || len(got) != 2 || e.Value == nil || *e.Value != "delete" ||
+			e.ConfigSource != wire.ConfigSourceDefault {
 			t.Fatalf("version %d: %+v", v, res)
 		}
-		if v >= 3 != (e.ConfigType == wire.ConfigTypeList) || v >= 3 != (e.Documentation != nil && *e.Documentation != "") || len(e.Synonyms) == 0 {
+		if v >= 3 != (e.ConfigType == wire.ConfigTypeList) ||
+			v >= 3 != (e.Documentation != nil && *e.Documentation != "") || len(e.Synonyms) == 0 {
 			t.Errorf("version %d: %+v", v, e)
 		}
 	}
@@ -63,7 +67,8 @@ func TestDescribeConfigsVersions(t *testing.T) {
 		{0, "", wire.CodeInvalidRequest},
 		{99, "t", wire.CodeInvalidRequest},
 	} {
-		if _, res := c.describe(4, settingsOf(bad.kind, bad.name)); res.ErrorCode != bad.want || res.ErrorMessage == nil || len(res.Configs) > 0 ||
+		if _, res := c.describe(4, settingsOf(bad.kind, bad.name)); res.ErrorCode != bad.want ||
+			res.ErrorMessage == nil || len(res.Configs) > 0 ||
 			res.ResourceName != bad.name || res.ResourceType != bad.kind {
 			t.Errorf("%d %q: %+v, want %v", bad.kind, bad.name, res, bad.want)
 		}
@@ -81,9 +86,12 @@ func TestAlteredSettingsPersist(t *testing.T) {
 		var resp wire.IncrementalAlterConfigsResponse
 		c.call(v, &wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{
 			{ResourceType: wire.ConfigResourceTopic, ResourceName: "t", Configs: []wire.IncrementalAlterConfigsRequestConfig{
-				{Name: "retention.ms", Value: ptr("60000")}, {Name: "cleanup.policy", ConfigOperation: wire.ConfigOperationAppend, Value: ptr("compact")}}},
-			{ResourceType: wire.ConfigResourceBroker, ResourceName: "", Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: "log.retention.ms", Value: ptr("7000")}}},
-			{ResourceType: wire.ConfigResourceGroup, ResourceName: "g", Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: "consumer.session.timeout.ms", Value: ptr("46000")}}},
+				{Name: "retention.ms", Value: ptr("60000")},
+				{Name: "cleanup.policy", ConfigOperation: wire.ConfigOperationAppend, Value: ptr("compact")}}},
+			{ResourceType: wire.ConfigResourceBroker, ResourceName: "",
+				Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: "log.retention.ms", Value: ptr("7000")}}},
+			{ResourceType: wire.ConfigResourceGroup, ResourceName: "g",
+				Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: "consumer.session.timeout.ms", Value: ptr("46000")}}},
 		}}, &resp)
 		if len(resp.Responses) != 3 {
 			t.Fatalf("%+v", resp)
@@ -96,7 +104,8 @@ func TestAlteredSettingsPersist(t *testing.T) {
 	}
 	for range 2 {
 		got, _ := c.describe(4, settingsOf(wire.ConfigResourceTopic, "t", "retention.ms", "cleanup.policy"))
-		if e := got["retention.ms"]; *e.Value != "60000" || e.ConfigSource != wire.ConfigSourceTopic || *got["cleanup.policy"].Value != "delete,compact" {
+		if e := got["retention.ms"]; *e.Value != "60000" || e.ConfigSource != wire.ConfigSourceTopic ||
+			*got["cleanup.policy"].Value != "delete,compact" {
 			t.Errorf("%+v, %s", e, *got["cleanup.policy"].Value)
 		}
 		got, _ = c.describe(4, settingsOf(wire.ConfigResourceBroker, "", "log.retention.ms"))
@@ -114,8 +123,9 @@ func TestAlteredSettingsPersist(t *testing.T) {
 	// AlterConfigs resets the settings that it omits.
 	for v := int16(0); v <= 2; v++ {
 		var resp wire.AlterConfigsResponse
-		c.call(v, &wire.AlterConfigsRequest{Resources: []wire.AlterConfigsRequestResource{{ResourceType: wire.ConfigResourceTopic, ResourceName: "t",
-			Configs: []wire.AlterConfigsRequestConfig{{Name: "max.message.bytes", Value: ptr("5000")}}}}}, &resp)
+		c.call(v, &wire.AlterConfigsRequest{Resources: []wire.AlterConfigsRequestResource{{ResourceType: wire.ConfigResourceTopic,
+			ResourceName: "t",
+			Configs:      []wire.AlterConfigsRequestConfig{{Name: "max.message.bytes", Value: ptr("5000")}}}}}, &resp)
 		if resp.Responses[0].ErrorCode != wire.CodeNone {
 			t.Errorf("version %d: %+v", v, resp)
 		}
@@ -138,11 +148,12 @@ func TestAlterConfigsRefuses(t *testing.T) {
 		sets []set
 		want wire.ErrorCode
 	}{
-		"no topic":       {2, "none", []set{{Name: "retention.ms", Value: ptr("1")}}, wire.CodeUnknownTopicOrPartition},
-		"no such key":    {2, "t", []set{{Name: "no.such", Value: ptr("1")}}, wire.CodeInvalidConfig},
-		"bad value":      {2, "t", []set{{Name: "retention.ms", Value: ptr("soon")}}, wire.CodeInvalidConfig},
-		"null":           {2, "t", []set{{Name: "retention.ms"}}, wire.CodeInvalidRequest},
-		"twice":          {2, "t", []set{{Name: "retention.ms", Value: ptr("1")}, {Name: "retention.ms", Value: ptr("2")}}, wire.CodeInvalidRequest},
+		"no topic":    {2, "none", []set{{Name: "retention.ms", Value: ptr("1")}}, wire.CodeUnknownTopicOrPartition},
+		"no such key": {2, "t", []set{{Name: "no.such", Value: ptr("1")}}, wire.CodeInvalidConfig},
+		"bad value":   {2, "t", []set{{Name: "retention.ms", Value: ptr("soon")}}, wire.CodeInvalidConfig},
+		"null":        {2, "t", []set{{Name: "retention.ms"}}, wire.CodeInvalidRequest},
+		"twice": {2, "t", []set{{Name: "retention.ms", Value: ptr("1")},
+			{Name: "retention.ms", Value: ptr("2")}}, wire.CodeInvalidRequest},
 		"unknown op":     {2, "t", []set{{Name: "retention.ms", ConfigOperation: 9, Value: ptr("1")}}, wire.CodeInvalidRequest},
 		"append number":  {2, "t", []set{{Name: "retention.ms", ConfigOperation: 2, Value: ptr("1")}}, wire.CodeInvalidConfig},
 		"other broker":   {4, "77", []set{{Name: "log.retention.ms", Value: ptr("1")}}, wire.CodeInvalidRequest},
@@ -151,22 +162,27 @@ func TestAlterConfigsRefuses(t *testing.T) {
 		"client metrics": {16, "m", []set{{Name: "interval.ms", Value: ptr("1")}}, wire.CodeInvalidRequest},
 	} {
 		var resp wire.IncrementalAlterConfigsResponse
-		c.call(1, &wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{{ResourceType: bad.kind, ResourceName: bad.name, Configs: bad.sets}}}, &resp)
+		c.call(1, &wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{{ResourceType: bad.kind,
+			ResourceName: bad.name, Configs: bad.sets}}}, &resp)
 		if r := resp.Responses[0]; r.ErrorCode != bad.want || r.ErrorMessage == nil {
 			t.Errorf("%s: %v, want %v", what, r.ErrorCode, bad.want)
 		}
 	}
-	one := wire.IncrementalAlterConfigsRequestResource{ResourceType: 2, ResourceName: "t", Configs: []set{{Name: "retention.ms", Value: ptr("1234")}}}
+	one := wire.IncrementalAlterConfigsRequestResource{ResourceType: 2, ResourceName: "t",
+		Configs: []set{{Name: "retention.ms", Value: ptr("1234")}}}
 	var resp wire.IncrementalAlterConfigsResponse
 	c.call(1, &wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{one, one}}, &resp)
-	if len(resp.Responses) != 2 || resp.Responses[0].ErrorCode != wire.CodeInvalidRequest || resp.Responses[1].ErrorCode != wire.CodeInvalidRequest {
+	if len(resp.Responses) != 2 || resp.Responses[0].ErrorCode != wire.CodeInvalidRequest ||
+		resp.Responses[1].ErrorCode != wire.CodeInvalidRequest {
 		t.Errorf("one resource twice: %+v", resp)
 	}
-	c.call(1, &wire.IncrementalAlterConfigsRequest{ValidateOnly: true, Resources: []wire.IncrementalAlterConfigsRequestResource{one}}, &resp)
+	c.call(1, &wire.IncrementalAlterConfigsRequest{ValidateOnly: true,
+		Resources: []wire.IncrementalAlterConfigsRequestResource{one}}, &resp)
 	if resp.Responses[0].ErrorCode != wire.CodeNone {
 		t.Errorf("%+v", resp)
 	}
-	two := wire.AlterConfigsRequestResource{ResourceType: 2, ResourceName: "t", Configs: []wire.AlterConfigsRequestConfig{{Name: "retention.ms", Value: ptr("1234")}}}
+	two := wire.AlterConfigsRequestResource{ResourceType: 2, ResourceName: "t",
+		Configs: []wire.AlterConfigsRequestConfig{{Name: "retention.ms", Value: ptr("1234")}}}
 	var old wire.AlterConfigsResponse
 	c.call(2, &wire.AlterConfigsRequest{Resources: []wire.AlterConfigsRequestResource{two, two}}, &old)
 	if len(old.Responses) != 2 || old.Responses[0].ErrorCode != wire.CodeInvalidRequest {
@@ -220,7 +236,8 @@ func TestAdminClientAltersSettings(t *testing.T) {
 	if _, err := adm.CreateTopic(ctx, 1, 1, map[string]*string{"retention.ms": ptr("5")}, "t"); err != nil {
 		t.Fatal(err)
 	}
-	res, err := adm.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "retention.ms"}, {Op: kadm.SetConfig, Name: "segment.ms", Value: ptr("99999")}}, "t")
+	res, err := adm.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "retention.ms"},
+		{Op: kadm.SetConfig, Name: "segment.ms", Value: ptr("99999")}}, "t")
 	if err != nil || res[0].Err != nil {
 		t.Fatal(err, res)
 	}

@@ -59,7 +59,8 @@ func (c *connections) capByFiles(setting, conns int) int {
 // capByMemory lowers max.connections to what the memory limit allows, and logs that. The caller holds mu.
 func (c *connections) capByMemory(setting int) int {
 	if setting > c.memoryLimit && !c.cappedByMemory {
-		c.logger.Info("the memory limit allows fewer connections than max.connections", "max.connections", setting, "allowed", c.memoryLimit)
+		c.logger.Info("the memory limit allows fewer connections than max.connections", "max.connections", setting,
+			"allowed", c.memoryLimit)
 	}
 	c.cappedByMemory = setting > c.memoryLimit
 	return min(setting, c.memoryLimit)
@@ -72,7 +73,8 @@ func (c *connections) limit() {
 	v := c.live.View()
 	perIP, _ := config.PerIP(v.Value("max.connections.per.ip.overrides").Items) // validated when it was set
 	c.server.SetLimits(listen.Limits{
-		Conns: c.capByFiles(c.capByMemory(v.Int("max.connections")), c.server.Conns()) + socketConns, ConnsPerIP: v.Int("max.connections.per.ip"), PerIP: perIP,
+		Conns:      c.capByFiles(c.capByMemory(v.Int("max.connections")), c.server.Conns()) + socketConns,
+		ConnsPerIP: v.Int("max.connections.per.ip"), PerIP: perIP,
 		Delay: func(ip string) time.Duration { return c.quotas.Connect(time.Now(), ip) },
 	})
 }

@@ -37,13 +37,14 @@ func TestConsumeInGroup(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		t.Cleanup(stop)
 		all.Go(func() {
-			if _, err := c.Consume(ctx, admin.ConsumeOptions{Topic: "t", Group: "g", From: admin.Position{Kind: admin.AtStart}}, func(r *admin.Record) error {
-				mu.Lock()
-				defer mu.Unlock()
-				shown[string(r.Key)+string(r.Value)]++
-				by[who]++
-				return nil
-			}); err != nil {
+			if _, err := c.Consume(ctx,
+				admin.ConsumeOptions{Topic: "t", Group: "g", From: admin.Position{Kind: admin.AtStart}}, func(r *admin.Record) error {
+					mu.Lock()
+					defer mu.Unlock()
+					shown[string(r.Key)+string(r.Value)]++
+					by[who]++
+					return nil
+				}); err != nil {
 				t.Error(err)
 			}
 		})

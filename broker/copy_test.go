@@ -40,7 +40,8 @@ func TestCopy(t *testing.T) {
 	t.Parallel()
 	addr := start(t, memDir(t), largeBatches).addr
 	c := connect(t, addr)
-	odd := [][]byte{nil, {}, []byte("null"), []byte("a\nb\r\n"), []byte(`"\x00`), {0, 0xff, 0xc3}, []byte("\u202e\ufffd ä"), []byte(": %k {}"), bytes.Repeat([]byte("long"), 300_000)}
+	odd := [][]byte{nil, {}, []byte("null"), []byte("a\nb\r\n"), []byte(`"\x00`), {0, 0xff, 0xc3},
+		[]byte("\u202e\ufffd ä"), []byte(": %k {}"), bytes.Repeat([]byte("long"), 300_000)}
 	times := []int64{0, 1, 1_700_000_000_000, time.Now().UnixMilli(), time.Now().UnixMicro(), time.Now().UnixNano(), math.MaxInt64}
 	var want []recordFields
 	for i := range 4 * len(odd) {
@@ -52,8 +53,10 @@ func TestCopy(t *testing.T) {
 	}
 	slices.SortStableFunc(want, func(a, b recordFields) int { return int(a.Partition - b.Partition) })
 
-	settings := map[string]string{"message.timestamp.after.max.ms": "9223372036854775807", "max.message.bytes": "2000000", "retention.ms": "-1"}
-	if _, err := c.CreateTopics(t.Context(), admin.NewTopic{Partitions: 3, Replication: 1, Settings: settings}, "from", "to", "back"); err != nil {
+	settings := map[string]string{"message.timestamp.after.max.ms": "9223372036854775807",
+		"max.message.bytes": "2000000", "retention.ms": "-1"}
+	if _, err := c.CreateTopics(t.Context(), admin.NewTopic{Partitions: 3, Replication: 1, Settings: settings}, "from",
+		"to", "back"); err != nil {
 		t.Fatal(err)
 	}
 	show, err := admin.Layout(admin.ExactLayout)
@@ -62,11 +65,13 @@ func TestCopy(t *testing.T) {
 	}
 	var text []byte
 	for _, r := range want {
-		text = show(text, &kgo.Record{Partition: r.Partition, Timestamp: time.UnixMilli(r.Time), Key: r.Key, Value: r.Value, Headers: r.Headers})
+		text = show(text, &kgo.Record{Partition: r.Partition, Timestamp: time.UnixMilli(r.Time), Key: r.Key,
+			Value: r.Value, Headers: r.Headers})
 	}
 	write := func(topic, codec string, in io.Reader) {
 		t.Helper()
-		rows, err := c.Produce(t.Context(), admin.ProduceOptions{Topic: topic, Partition: -1, Layout: admin.ExactLayout, Compression: codec}, in)
+		rows, err := c.Produce(t.Context(), admin.ProduceOptions{Topic: topic, Partition: -1, Layout: admin.ExactLayout,
+			Compression: codec}, in)
 		n := int64(0)
 		for _, row := range rows {
 			n += row.Records
@@ -88,7 +93,8 @@ func TestCopy(t *testing.T) {
 		slices.SortStableFunc(got, func(a, b recordFields) int { return int(a.Partition - b.Partition) })
 		equal(t, topic, want, got)
 		// An independent client sees the same keys, values and headers.
-		other := client(t, addr, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxPartitionBytes(8<<20))
+		other := client(t, addr, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+			kgo.FetchMaxPartitionBytes(8<<20))
 		var seen []recordFields
 		for ctx := within(t, testTimeout); len(seen) < len(want); {
 			fetches := other.PollFetches(ctx)
@@ -111,7 +117,8 @@ func TestCopy(t *testing.T) {
 		done := make(chan error, 1)
 		go func() {
 			var buf []byte
-			_, err := c.Consume(t.Context(), admin.ConsumeOptions{Topic: from, From: admin.Position{Kind: admin.AtStart}, ToEnd: true}, func(rec *admin.Record) error {
+			_, err := c.Consume(t.Context(), admin.ConsumeOptions{Topic: from, From: admin.Position{Kind: admin.AtStart},
+				ToEnd: true}, func(rec *admin.Record) error {
 				buf = show(buf[:0], rec)
 				_, err := w.Write(buf)
 				return err

@@ -18,7 +18,8 @@ func TestCorruptReplicaIsRepaired(t *testing.T) {
 			t.Parallel()
 			c := startCluster(t, "leader.imbalance.check.interval.seconds=1")
 			ctx := within(t, 2*testTimeout)
-			cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchMaxBytes(10_000), kgo.ProducerBatchCompression(kgo.NoCompression()))
+			cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchMaxBytes(10_000),
+				kgo.ProducerBatchCompression(kgo.NoCompression()))
 			adm := kadm.NewClient(cl)
 			segment := "100000"
 			if _, err := adm.CreateTopic(ctx, 1, 3, map[string]*string{"segment.bytes": &segment}, "orders"); err != nil {

@@ -27,7 +27,8 @@ func Describe(c *config.Config) (lines, warnings []string, err error) {
 				return nil, nil, err
 			}
 			id := x.reloader.Identity()
-			encryption = fmt.Sprintf("TLS, with a certificate for %s until %s", strings.Join(certs.Hosts(id.Certificate.Leaf), ", "), id.Certificate.Leaf.NotAfter.UTC().Format(time.DateOnly))
+			encryption = fmt.Sprintf("TLS, with a certificate for %s until %s",
+				strings.Join(certs.Hosts(id.Certificate.Leaf), ", "), id.Certificate.Leaf.NotAfter.UTC().Format(time.DateOnly))
 			warnings = append(warnings, id.Warnings...)
 			if l.InterBroker {
 				if warning := admissionWarning(c, l, x, c.Value(allowedHostsKey), nil); warning != "" {
@@ -44,7 +45,8 @@ func Describe(c *config.Config) (lines, warnings []string, err error) {
 			audience = "other brokers"
 		}
 		lines = append(lines, fmt.Sprintf("listener %s: %s, %s; %s; advertised to %s as %s",
-			l.Name, l.Bind.Addr(), encryption, describeAuthentication(c, l), audience, net.JoinHostPort(advertisedHost(l), strconv.Itoa(port))))
+			l.Name, l.Bind.Addr(), encryption, describeAuthentication(c, l), audience,
+			net.JoinHostPort(advertisedHost(l), strconv.Itoa(port))))
 	}
 	more, err := checkFiles(c)
 	if err != nil {
@@ -115,9 +117,11 @@ func SecureConfig(dir string, hosts []string, certificates bool) string {
 	} else {
 		fmt.Fprintf(&out, "listeners: %s://:9093\nadvertised.listeners: %s://%s\n", protocol, protocol, net.JoinHostPort(hosts[0], "9093"))
 	}
-	fmt.Fprintf(&out, "tls.cert.file: %q\ntls.key.file: %q\n", filepath.Join(dir, certs.ServerFile), filepath.Join(dir, certs.ServerKeyFile))
+	fmt.Fprintf(&out, "tls.cert.file: %q\ntls.key.file: %q\n", filepath.Join(dir, certs.ServerFile),
+		filepath.Join(dir, certs.ServerKeyFile))
 	if certificates {
-		fmt.Fprintf(&out, "ssl.client.auth: required # `streambus tls client NAME` issues a client certificate\ntls.ca.file: %q\n", filepath.Join(dir, certs.CAFile))
+		fmt.Fprintf(&out, "ssl.client.auth: required # `streambus tls client NAME` issues a client certificate\ntls.ca.file: %q\n",
+			filepath.Join(dir, certs.CAFile))
 		fmt.Fprintf(&out, "super.users: User:CN=%s # other principals need ACLs: `streambus acl create`\n", AdminCertificate)
 	}
 	return out.String()

@@ -57,7 +57,8 @@ func TestFullDisk(t *testing.T) {
 	var committed wire.OffsetCommitResponse
 	commit := new(wire.OffsetCommitRequest)
 	commit.Default()
-	commit.GroupID, commit.Topics = "g", []wire.OffsetCommitRequestTopic{{Name: "t", Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: 1}}}}
+	commit.GroupID, commit.Topics = "g",
+		[]wire.OffsetCommitRequestTopic{{Name: "t", Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: 1}}}}
 	if c.call(8, commit, &committed); committed.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
 		t.Errorf("offset commit failed despite the reserve: %v", committed.Topics[0].Partitions[0].ErrorCode)
 	}
@@ -92,7 +93,8 @@ func TestDescribeLogDirs(t *testing.T) {
 	b := start(t, dir)
 	c := dial(t, b.addr)
 	c.create("t", 2)
-	if err := b.client(kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), &kgo.Record{Topic: "t", Partition: 1, Value: make([]byte, 1000)}).FirstErr(); err != nil {
+	if err := b.client(kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(),
+		&kgo.Record{Topic: "t", Partition: 1, Value: make([]byte, 1000)}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "counted", func() bool { // the size is updated just after the acknowledgement
@@ -108,13 +110,15 @@ func TestDescribeLogDirs(t *testing.T) {
 			t.Fatalf("version %d: %+v", v, resp)
 		}
 		d := resp.Results[0]
-		if p := d.Topics[0].Partitions; d.LogDir != dir || d.ErrorCode != wire.CodeNone || p[0].PartitionSize != 0 || p[1].PartitionSize < 1000 || p[1].OffsetLag != 0 {
+		if p := d.Topics[0].Partitions; d.LogDir != dir || d.ErrorCode != wire.CodeNone || p[0].PartitionSize != 0 ||
+			p[1].PartitionSize < 1000 || p[1].OffsetLag != 0 {
 			t.Errorf("version %d: %+v", v, d)
 		}
 		if v < 4 && d.TotalBytes != -1 || v >= 4 && (d.TotalBytes <= 0 || d.UsableBytes <= 0 || d.UsableBytes > d.TotalBytes) {
 			t.Errorf("version %d: %d of %d bytes", v, d.UsableBytes, d.TotalBytes)
 		}
-		c.call(v, &wire.DescribeLogDirsRequest{Topics: []topic{{Name: "t", Partitions: []int32{1, 1, 7}}, {Name: "none", Partitions: []int32{0}}}}, &resp)
+		c.call(v, &wire.DescribeLogDirsRequest{Topics: []topic{{Name: "t", Partitions: []int32{1, 1, 7}},
+			{Name: "none", Partitions: []int32{0}}}}, &resp)
 		if x := resp.Results[0].Topics; len(x) != 1 || len(x[0].Partitions) != 1 || x[0].Partitions[0].PartitionIndex != 1 {
 			t.Errorf("version %d: %+v", v, x)
 		}

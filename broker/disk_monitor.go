@@ -24,7 +24,8 @@ func (s *stallMonitor) observe(pending time.Duration, now time.Time) {
 	switch {
 	case pending > stallThreshold:
 		if s.last.IsZero() {
-			s.log.Warn("disk is stalled; producers are blocked until it responds. Check dmesg and iostat -x 1", "since", pending.Round(time.Second))
+			s.log.Warn("disk is stalled; producers are blocked until it responds. Check dmesg and iostat -x 1", "since",
+				pending.Round(time.Second))
 		}
 		s.last = now
 	case !s.last.IsZero() && now.Sub(s.last) > stallClearAfter:

@@ -26,11 +26,13 @@ func (c *rawConn) fillsUp(topic string, produce func() wire.ProduceResponseParti
 			taken++
 		}
 	}
-	if refused.ErrorCode != wire.CodeKafkaStorageError || !refused.ErrorCode.Retriable() || refused.ErrorMessage == nil || !strings.Contains(*refused.ErrorMessage, "full") {
+	if refused.ErrorCode != wire.CodeKafkaStorageError || !refused.ErrorCode.Retriable() ||
+		refused.ErrorMessage == nil || !strings.Contains(*refused.ErrorMessage, "full") {
 		c.t.Fatalf("on the full disk: %v, %v; want a retriable error that says so", refused.ErrorCode, refused.ErrorMessage)
 	}
 	var fetched wire.FetchResponse
-	if c.call(11, fetchRequest(topic, 0, 0), &fetched); fetched.Topics[0].Partitions[0].HighWatermark != taken || len(fetched.Topics[0].Partitions[0].Records) == 0 {
+	if c.call(11, fetchRequest(topic, 0, 0), &fetched); fetched.Topics[0].Partitions[0].HighWatermark != taken ||
+		len(fetched.Topics[0].Partitions[0].Records) == 0 {
 		c.t.Errorf("reads fail: %+v", fetched.Topics[0].Partitions[0].ErrorCode)
 	}
 	return taken
@@ -113,7 +115,8 @@ func TestCorruptPartitionIsOffline(t *testing.T) {
 	if len(fetched.Topics[0].Partitions[0].Records) == 0 {
 		t.Errorf("the other partition: %+v", fetched)
 	}
-	for kind, want := range map[int8]wire.ErrorCode{wire.ElectionPreferred: wire.CodePreferredLeaderNotAvailable, wire.ElectionUnclean: wire.CodeEligibleLeadersNotAvailable} {
+	for kind, want := range map[int8]wire.ErrorCode{wire.ElectionPreferred: wire.CodePreferredLeaderNotAvailable,
+		wire.ElectionUnclean: wire.CodeEligibleLeadersNotAvailable} {
 		var elected wire.ElectLeadersResponse
 		c.call(2, &wire.ElectLeadersRequest{ElectionType: kind}, &elected)
 		if len(elected.Topics) != 1 || len(elected.Topics[0].Partitions) != 1 || elected.Topics[0].Partitions[0].ErrorCode != want {
@@ -121,7 +124,8 @@ func TestCorruptPartitionIsOffline(t *testing.T) {
 		}
 	}
 	var trimmed wire.DeleteRecordsResponse
-	c.call(2, &wire.DeleteRecordsRequest{Topics: []wire.DeleteRecordsRequestTopic{{Name: "t", Partitions: []wire.DeleteRecordsRequestPartition{{Offset: -1}}}}}, &trimmed)
+	c.call(2, &wire.DeleteRecordsRequest{Topics: []wire.DeleteRecordsRequestTopic{{Name: "t",
+		Partitions: []wire.DeleteRecordsRequestPartition{{Offset: -1}}}}}, &trimmed)
 	if p := trimmed.Topics[0].Partitions[0]; p.ErrorCode != wire.CodeKafkaStorageError || p.LowWatermark != -1 {
 		t.Errorf("delete records of the corrupt partition: %+v", p)
 	}

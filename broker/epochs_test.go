@@ -69,14 +69,16 @@ func TestProducersExpire(t *testing.T) {
 	conn.call(9, produceRequest("t", 0, built(4711, 0, 0, "v")), &produced)
 	known := func() int {
 		var resp wire.DescribeProducersResponse
-		conn.call(0, &wire.DescribeProducersRequest{Topics: []wire.DescribeProducersRequestTopic{{Name: "t", PartitionIndexes: []int32{0}}}}, &resp)
+		conn.call(0, &wire.DescribeProducersRequest{Topics: []wire.DescribeProducersRequestTopic{{Name: "t",
+			PartitionIndexes: []int32{0}}}}, &resp)
 		return len(resp.Topics[0].Partitions[0].ActiveProducers)
 	}
 	if n := known(); n != 1 {
 		t.Fatalf("%d producers are known after one has written", n)
 	}
-	set := wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{{ResourceType: 4, Configs: []wire.IncrementalAlterConfigsRequestConfig{
-		{Name: "producer.id.expiration.ms", Value: new("1")}}}}}
+	set := wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{{ResourceType: 4,
+		Configs: []wire.IncrementalAlterConfigsRequestConfig{
+			{Name: "producer.id.expiration.ms", Value: new("1")}}}}}
 	var resp wire.IncrementalAlterConfigsResponse
 	if conn.call(1, &set, &resp); resp.Responses[0].ErrorCode != wire.CodeNone {
 		t.Fatal(resp.Responses[0].ErrorCode)
@@ -87,7 +89,9 @@ func TestProducersExpire(t *testing.T) {
 // latest returns the end offset and leader epoch of partition 0.
 func (c *rawConn) latest(topic string) (end int64, epoch int32) {
 	c.t.Helper()
-	req := &wire.ListOffsetsRequest{ReplicaID: -1, Topics: []wire.ListOffsetsRequestTopic{{Name: topic, Partitions: []wire.ListOffsetsRequestPartition{{CurrentLeaderEpoch: -1, Timestamp: -1}}}}}
+	req := &wire.ListOffsetsRequest{ReplicaID: -1,
+		Topics: []wire.ListOffsetsRequestTopic{{Name: topic,
+			Partitions: []wire.ListOffsetsRequestPartition{{CurrentLeaderEpoch: -1, Timestamp: -1}}}}}
 	var resp wire.ListOffsetsResponse
 	c.call(5, req, &resp)
 	p := resp.Topics[0].Partitions[0]
@@ -124,7 +128,8 @@ func (c *rawConn) produceOnes(topic string, n int) {
 func (c *rawConn) deleteBelow(topic string, offset int64) {
 	c.t.Helper()
 	var resp wire.DeleteRecordsResponse
-	c.call(2, &wire.DeleteRecordsRequest{Topics: []wire.DeleteRecordsRequestTopic{{Name: topic, Partitions: []wire.DeleteRecordsRequestPartition{{Offset: offset}}}}}, &resp)
+	c.call(2, &wire.DeleteRecordsRequest{Topics: []wire.DeleteRecordsRequestTopic{{Name: topic,
+		Partitions: []wire.DeleteRecordsRequestPartition{{Offset: offset}}}}}, &resp)
 	if e := resp.Topics[0].Partitions[0].ErrorCode; e != wire.CodeNone {
 		c.t.Fatal(e)
 	}

@@ -25,7 +25,8 @@ func TestJavaSurvivesCoordinatorFailover(t *testing.T) {
 	}
 	classes := t.TempDir()
 	path := filepath.Join(jars, "*") + ":" + classes
-	if out, err := exec.Command("javac", "-nowarn", "-d", classes, "-cp", path, filepath.Join("clients", "java", "Exactly.java")).CombinedOutput(); err != nil {
+	if out, err := exec.Command("javac", "-nowarn", "-d", classes, "-cp", path,
+		filepath.Join("clients", "java", "Exactly.java")).CombinedOutput(); err != nil {
 		t.Fatalf("javac: %v\n%s", err, out)
 	}
 	c := spawnCluster(t)
@@ -39,7 +40,8 @@ func TestJavaSurvivesCoordinatorFailover(t *testing.T) {
 	output := map[string]*safeBuffer{}
 	for _, protocol := range protocols {
 		output[protocol] = &safeBuffer{}
-		java := exec.CommandContext(ctx, "java", "-cp", path, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "Exactly", strings.Join(c.seeds(), ","), "in", protocol, protocol)
+		java := exec.CommandContext(ctx, "java", "-cp", path, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m",
+			"-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "Exactly", strings.Join(c.seeds(), ","), "in", protocol, protocol)
 		java.Stdout, java.Stderr = output[protocol], output[protocol]
 		if err := java.Start(); err != nil {
 			t.Fatal(err)
@@ -75,7 +77,8 @@ func TestJavaSurvivesCoordinatorFailover(t *testing.T) {
 	}
 	for _, protocol := range protocols {
 		seen := map[string]int{}
-		consumer := c.client(kgo.ConsumeTopics(protocol), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		consumer := c.client(kgo.ConsumeTopics(protocol), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+			kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 		for n := 0; n < 4*each && ctx.Err() == nil; {
 			consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { seen[string(r.Value)]++; n++ })
 		}

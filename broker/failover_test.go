@@ -181,7 +181,8 @@ func TestProduceWithoutFollowers(t *testing.T) {
 		t.Helper()
 		r := kmsg.NewPtrProduceRequest()
 		r.Acks, r.TimeoutMillis = acks, 300
-		r.Topics = []kmsg.ProduceRequestTopic{{Topic: "orders", TopicID: m.Topics["orders"].ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: oneRecord()}}}}
+		r.Topics = []kmsg.ProduceRequestTopic{{Topic: "orders", TopicID: m.Topics["orders"].ID,
+			Partitions: []kmsg.ProduceRequestTopicPartition{{Records: oneRecord()}}}}
 		resp, err := r.RequestWith(within(t, testTimeout), cl.Broker(int(leader)))
 		if err != nil {
 			t.Fatal(err)

@@ -25,9 +25,11 @@ func TestStartOnFullDisk(t *testing.T) {
 	if _, err := own.WriteString("1 delay=0s full=true skew=0s\n"); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(within(t, testTimeout), testenv.Program(t, "streambus"), "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners=")
+	cmd := exec.CommandContext(within(t, testTimeout), testenv.Program(t, "streambus"), "broker", "--data-dir",
+		t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners=")
 	cmd.Env, cmd.ExtraFiles = append(os.Environ(), "STREAMBUS_FAILPOINTS=3"), []*os.File{child}
-	if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != 1 || !strings.Contains(string(out), "no space left on device; ") || !strings.Contains(string(out), "free some space") {
+	if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != 1 || !strings.Contains(string(out),
+		"no space left on device; ") || !strings.Contains(string(out), "free some space") {
 		t.Errorf("exit code %d\n%s", cmd.ProcessState.ExitCode(), out)
 	}
 }
@@ -39,7 +41,8 @@ func TestFailpointsVariable(t *testing.T) {
 	if logs := br.logs.String(); strings.Contains(logs, "FAILPOINT") || strings.Contains(logs, "with failpoints") {
 		t.Errorf("failpoints are on without the variable:\n%s", logs)
 	}
-	_, stderr, code := output(t, []string{"STREAMBUS_FAILPOINTS=/tmp/control"}, "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners=")
+	_, stderr, code := output(t, []string{"STREAMBUS_FAILPOINTS=/tmp/control"}, "broker", "--data-dir", t.TempDir(),
+		"--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners=")
 	if code != 78 || !strings.Contains(stderr, "STREAMBUS_FAILPOINTS=/tmp/control") || !strings.Contains(stderr, "unset it") {
 		t.Errorf("exit code %d\n%s", code, stderr)
 	}

@@ -75,24 +75,32 @@ func TestFeatures(t *testing.T) {
 		updates []update
 		want    wire.ErrorCode
 	}{
-		"unknown":                    {1, []update{{Feature: "no.such", MaxVersionLevel: 1, UpgradeType: 1}}, wire.CodeInvalidUpdateVersion},
-		"too high":                   {1, []update{{Feature: "transaction.version", MaxVersionLevel: 3, UpgradeType: 1}}, wire.CodeInvalidUpdateVersion},
-		"too low":                    {1, []update{{Feature: "metadata.version", MaxVersionLevel: 6, UpgradeType: 2}}, wire.CodeInvalidUpdateVersion},
-		"downgrade without the flag": {1, []update{{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 1}}, wire.CodeInvalidUpdateVersion},
-		"downgrade, v0":              {0, []update{{Feature: "transaction.version", MaxVersionLevel: 1}}, wire.CodeInvalidUpdateVersion},
-		"unknown upgrade type":       {2, []update{{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 9}}, wire.CodeInvalidUpdateVersion},
-		"twice":                      {2, []update{{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2}, {Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2}}, wire.CodeInvalidRequest},
-		"one is wrong":               {2, []update{{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2}, {Feature: "no.such", MaxVersionLevel: 1, UpgradeType: 1}}, wire.CodeInvalidUpdateVersion},
+		"unknown": {1, []update{{Feature: "no.such", MaxVersionLevel: 1, UpgradeType: 1}}, wire.CodeInvalidUpdateVersion},
+		"too high": {1, []update{{Feature: "transaction.version", MaxVersionLevel: 3, UpgradeType: 1}},
+			wire.CodeInvalidUpdateVersion},
+		"too low": {1, []update{{Feature: "metadata.version", MaxVersionLevel: 6, UpgradeType: 2}},
+			wire.CodeInvalidUpdateVersion},
+		"downgrade without the flag": {1, []update{{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 1}},
+			wire.CodeInvalidUpdateVersion},
+		"downgrade, v0": {0, []update{{Feature: "transaction.version", MaxVersionLevel: 1}}, wire.CodeInvalidUpdateVersion},
+		"unknown upgrade type": {2, []update{{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 9}},
+			wire.CodeInvalidUpdateVersion},
+		"twice": {2, []update{{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2},
+			{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2}}, wire.CodeInvalidRequest},
+		"one is wrong": {2, []update{{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2},
+			{Feature: "no.such", MaxVersionLevel: 1, UpgradeType: 1}}, wire.CodeInvalidUpdateVersion},
 	} {
 		if resp := ask(bad.version, false, bad.updates...); resp.ErrorCode != bad.want {
 			t.Errorf("%s: %v, want %v", what, resp.ErrorCode, bad.want)
 		}
 	}
-	if resp := ask(1, true, update{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2}); resp.ErrorCode != wire.CodeNone || len(resp.Results) != 1 {
+	if resp := ask(1, true, update{Feature: "transaction.version", MaxVersionLevel: 1,
+		UpgradeType: 2}); resp.ErrorCode != wire.CodeNone || len(resp.Results) != 1 {
 		t.Errorf("%+v", resp)
 	}
 	is(4, supported, fresh) // nothing has changed so far
-	if resp := ask(0, false, update{Feature: "transaction.version", MaxVersionLevel: 1, AllowDowngrade: true}); resp.ErrorCode != wire.CodeNone || len(resp.Results) != 1 {
+	if resp := ask(0, false, update{Feature: "transaction.version", MaxVersionLevel: 1,
+		AllowDowngrade: true}); resp.ErrorCode != wire.CodeNone || len(resp.Results) != 1 {
 		t.Errorf("%+v", resp)
 	}
 	const down = "metadata.version 25-25 transaction.version 1-1 "
@@ -102,7 +110,8 @@ func TestFeatures(t *testing.T) {
 	b = start(t, dir)
 	c = dial(t, b.addr)
 	is(4, supported, down)
-	if resp := ask(2, false, update{Feature: "transaction.version", MaxVersionLevel: 2, UpgradeType: 1}); resp.ErrorCode != wire.CodeNone || len(resp.Results) != 0 {
+	if resp := ask(2, false, update{Feature: "transaction.version", MaxVersionLevel: 2,
+		UpgradeType: 1}); resp.ErrorCode != wire.CodeNone || len(resp.Results) != 0 {
 		t.Errorf("%+v", resp)
 	}
 	is(4, supported, down) // the coordinator started with 1
@@ -121,15 +130,18 @@ func TestDescribeQuorum(t *testing.T) {
 	c := dial(t, b.addr)
 	ask := func(version int16, topic string, partition int32) (wire.DescribeQuorumResponse, wire.DescribeQuorumResponsePartition) {
 		var resp wire.DescribeQuorumResponse
-		c.call(version, &wire.DescribeQuorumRequest{Topics: []wire.DescribeQuorumRequestTopic{{Name: topic, Partitions: []wire.DescribeQuorumRequestPartition{{PartitionIndex: partition}}}}}, &resp)
+		c.call(version, &wire.DescribeQuorumRequest{Topics: []wire.DescribeQuorumRequestTopic{{Name: topic,
+			Partitions: []wire.DescribeQuorumRequestPartition{{PartitionIndex: partition}}}}}, &resp)
 		return resp, resp.Topics[0].Partitions[0]
 	}
 	_, first := ask(0, "__cluster_metadata", 0)
 	c.create("t", 1)
 	for v := int16(0); v <= 2; v++ {
 		resp, p := ask(v, "__cluster_metadata", 0)
-		if p.ErrorCode != wire.CodeNone || p.LeaderID != 1 || len(p.CurrentVoters) != 1 || p.CurrentVoters[0].ReplicaID != 1 || len(p.Observers) != 0 ||
-			p.HighWatermark <= first.HighWatermark || p.CurrentVoters[0].LogEndOffset < p.HighWatermark || v > 0 != (p.CurrentVoters[0].LastFetchTimestamp > 0) {
+		if p.ErrorCode != wire.CodeNone || p.LeaderID != 1 || len(p.CurrentVoters) != 1 ||
+			p.CurrentVoters[0].ReplicaID != 1 || len(p.Observers) != 0 ||
+			p.HighWatermark <= first.HighWatermark || p.CurrentVoters[0].LogEndOffset < p.HighWatermark ||
+			v > 0 != (p.CurrentVoters[0].LastFetchTimestamp > 0) {
 			t.Errorf("version %d: %+v", v, p)
 		}
 		if v == 2 != (len(resp.Nodes) == 1 && fmt.Sprintf("127.0.0.1:%d", resp.Nodes[0].Listeners[0].Port) == b.addr) {

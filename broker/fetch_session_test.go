@@ -40,11 +40,13 @@ func (c *sessionConsumer) request(byID bool, ids map[string]wire.UUID) *wire.Fet
 		}
 		var p wire.FetchRequestPartition
 		p.PartitionIndex, p.FetchOffset, p.CurrentLeaderEpoch, p.LastFetchedEpoch, p.PartitionMaxBytes = k.index, c.at[k], -1, -1, 4000
-		r.Topics = append(r.Topics, wire.FetchRequestTopic{Name: name(k), TopicID: ids[k.name], Partitions: []wire.FetchRequestPartition{p}})
+		r.Topics = append(r.Topics,
+			wire.FetchRequestTopic{Name: name(k), TopicID: ids[k.name], Partitions: []wire.FetchRequestPartition{p}})
 	}
 	for k := range c.sent {
 		if _, wanted := c.at[k]; !wanted && c.epoch > 0 {
-			r.ForgottenTopics = append(r.ForgottenTopics, wire.FetchRequestForgottenTopic{Name: name(k), TopicID: ids[k.name], Partitions: []int32{k.index}})
+			r.ForgottenTopics = append(r.ForgottenTopics,
+				wire.FetchRequestForgottenTopic{Name: name(k), TopicID: ids[k.name], Partitions: []int32{k.index}})
 		}
 	}
 	c.sent = maps.Clone(c.at)
@@ -73,7 +75,8 @@ func TestFetchSessions(t *testing.T) {
 		for _, topic := range all.Topics {
 			ids[*topic.Name] = topic.TopicID
 		}
-		keys := slices.SortedFunc(maps.Keys(logs), func(a, b partKey) int { return int(a.index-b.index)*2 + int(a.name[0]) - int(b.name[0]) })
+		keys := slices.SortedFunc(maps.Keys(logs),
+			func(a, b partKey) int { return int(a.index-b.index)*2 + int(a.name[0]) - int(b.name[0]) })
 		named := func(topic *wire.FetchResponseTopic, index int32) partKey {
 			for name, id := range ids {
 				if string(topic.Name) == name || id == topic.TopicID {
@@ -117,7 +120,8 @@ func TestFetchSessions(t *testing.T) {
 			}
 			for k := range c.at {
 				if c.high[k] != logs[k] {
-					t.Fatalf("version %d, step %d: the consumer believes that %v ends at %d, it does at %d", version, step, k, c.high[k], logs[k])
+					t.Fatalf("version %d, step %d: the consumer believes that %v ends at %d, it does at %d", version,
+						step, k, c.high[k], logs[k])
 				}
 				if rng.IntN(2) == 0 {
 					c.at[k] = logs[k] // consumed
@@ -159,7 +163,8 @@ func TestRepeatedFetchErrorIsDelayed(t *testing.T) {
 	b := start(t, memDir(t))
 	conn := dial(t, b.addr)
 	conn.create("t", 2)
-	ask := wire.FetchRequest{ReplicaID: -1, MaxBytes: 1 << 20, MinBytes: 1, MaxWaitMs: 3_600_000, Topics: []wire.FetchRequestTopic{{Name: []byte("t")}}}
+	ask := wire.FetchRequest{ReplicaID: -1, MaxBytes: 1 << 20, MinBytes: 1, MaxWaitMs: 3_600_000,
+		Topics: []wire.FetchRequestTopic{{Name: []byte("t")}}}
 	for i, offset := range []int64{100, 0} { // the first is beyond the end
 		ask.Topics[0].Partitions = append(ask.Topics[0].Partitions, wire.FetchRequestPartition{
 			PartitionIndex: int32(i), FetchOffset: offset, CurrentLeaderEpoch: -1, LastFetchedEpoch: -1, PartitionMaxBytes: 1000})

@@ -38,7 +38,8 @@ func TestNearestReplica(t *testing.T) {
 		}
 		asked := kmsg.NewFetchRequestTopicPartition()
 		asked.PartitionMaxBytes, asked.FetchOffset = 1<<20, offset
-		r.Topics = []kmsg.FetchRequestTopic{{Topic: "orders", TopicID: m.Topics["orders"].ID, Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
+		r.Topics = []kmsg.FetchRequestTopic{{Topic: "orders", TopicID: m.Topics["orders"].ID,
+			Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
 		resp, err := r.RequestWith(ctx, cl.Broker(int(broker)))
 		if err != nil {
 			t.Fatal(err)
@@ -47,7 +48,8 @@ func TestNearestReplica(t *testing.T) {
 	}
 	rack := fmt.Sprint("rack-", near)
 	if p := fetch(leader, rack, 0); p.PreferredReadReplica != near || len(p.RecordBatches) > 0 {
-		t.Errorf("the leader sends a consumer in %s to broker %d with %d bytes, want %d with none", rack, p.PreferredReadReplica, len(p.RecordBatches), near)
+		t.Errorf("the leader sends a consumer in %s to broker %d with %d bytes, want %d with none", rack,
+			p.PreferredReadReplica, len(p.RecordBatches), near)
 	}
 	if p := fetch(near, rack, 0); p.ErrorCode != 0 || len(p.RecordBatches) == 0 {
 		t.Errorf("the follower gives %d bytes, %v", len(p.RecordBatches), kerr.ErrorForCode(p.ErrorCode))

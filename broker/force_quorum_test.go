@@ -50,7 +50,8 @@ func TestForceNewQuorum(t *testing.T) {
 	write(cl, 0, 100)
 	testenv.Eventually(t, "all in sync", func() bool { // otherwise the survivor could not know that it has all records
 		m, err := adm.Metadata(ctx, "orders")
-		return err == nil && !slices.ContainsFunc(m.Topics["orders"].Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return len(p.ISR) < 3 })
+		return err == nil && !slices.ContainsFunc(m.Topics["orders"].Partitions.Sorted(),
+			func(p kadm.PartitionDetail) bool { return len(p.ISR) < 3 })
 	})
 	cl.Close()
 	for _, i := range []int{1, 2, 0} { // the survivor ran last
@@ -123,7 +124,8 @@ func TestLostVotersReturn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b, err := broker.New(ctx, broker.Options{Config: settings, Logger: slog.New(slog.DiscardHandler)}); err == nil || !strings.Contains(err.Error(), "--new-quorum") {
+	if b, err := broker.New(ctx, broker.Options{Config: settings, Logger: slog.New(slog.DiscardHandler)}); err == nil ||
+		!strings.Contains(err.Error(), "--new-quorum") {
 		t.Errorf("it starts although the old quorum is running: %v", err)
 		if err == nil {
 			_ = b.Close()

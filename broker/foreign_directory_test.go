@@ -21,7 +21,8 @@ func TestForeignDirectoryBlocksCreation(t *testing.T) {
 	dir := t.TempDir()
 	foreign := []string{filepath.Join(dir, "orders-0"), filepath.Join(dir, "grows-1"), filepath.Join(dir, "auto-0")}
 	for _, name := range foreign {
-		if err := errors.Join(os.Mkdir(name, 0o700), os.WriteFile(filepath.Join(name, "00000000000000000000.log"), []byte("Kafka's"), 0o600)); err != nil {
+		if err := errors.Join(os.Mkdir(name, 0o700),
+			os.WriteFile(filepath.Join(name, "00000000000000000000.log"), []byte("Kafka's"), 0o600)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -29,7 +30,8 @@ func TestForeignDirectoryBlocksCreation(t *testing.T) {
 	a := connect(t, b.addr)
 	refused := func(err error, path string) {
 		t.Helper()
-		if !errors.Is(err, kerr.KafkaStorageError) || !strings.Contains(err.Error(), "directory "+path+" was not created") || !strings.Contains(err.Error(), "move it out") {
+		if !errors.Is(err, kerr.KafkaStorageError) || !strings.Contains(err.Error(),
+			"directory "+path+" was not created") || !strings.Contains(err.Error(), "move it out") {
 			t.Errorf("%v", err)
 		}
 	}
@@ -47,7 +49,8 @@ func TestForeignDirectoryBlocksCreation(t *testing.T) {
 	}
 
 	late := filepath.Join(dir, "late-0") // it appears while the broker runs, which must not treat it as a disk failure
-	if err := errors.Join(os.Mkdir(late, 0o700), os.WriteFile(filepath.Join(late, "00000000000000000000.log"), []byte("Kafka's"), 0o600)); err != nil {
+	if err := errors.Join(os.Mkdir(late, 0o700),
+		os.WriteFile(filepath.Join(late, "00000000000000000000.log"), []byte("Kafka's"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	refused(create("late"), late)
@@ -58,7 +61,8 @@ func TestForeignDirectoryBlocksCreation(t *testing.T) {
 	cl := b.client(kgo.DefaultProduceTopic("auto"), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1))
 	written := make(chan error, 1)
 	cl.Produce(within(t, testTimeout), kgo.StringRecord("x"), func(_ *kgo.Record, err error) { written <- err })
-	testenv.Eventually(t, "the log names the directory", func() bool { return strings.Contains(b.logs.String(), "directory "+foreign[2]+" was not created") })
+	testenv.Eventually(t, "the log names the directory",
+		func() bool { return strings.Contains(b.logs.String(), "directory "+foreign[2]+" was not created") })
 	for _, name := range foreign {
 		if err := os.Rename(name, filepath.Join(t.TempDir(), "away")); err != nil {
 			t.Fatal(err)

@@ -38,13 +38,15 @@ func (c *coordination) openGroups(ctx context.Context) error {
 func (c *coordination) openClusterGroups(ctx context.Context) error {
 	limits := c.groupLimits(clusterTopics(c.topics.Store()))
 	limits.CommitTimeout = group.DefaultCommitTimeout
-	c.groups = coordinators.New(coordinators.Options[*group.Coordinator]{Logger: c.logger, BelowMinISR: true, IsCoordinator: c.leaders().due(topics.OffsetsTopic), LedPartitions: c.leaders().led(topics.OffsetsTopic), Open: func(ctx context.Context, log partition.Leadership) (*group.Coordinator, error) {
-		offsets, err := group.OpenOffsets(ctx, func(context.Context, bool) ([]group.Log, error) { return []group.Log{log}, nil }, c.now)
-		if err != nil {
-			return nil, err
-		}
-		return group.Start(limits, offsets), nil
-	}})
+	c.groups = coordinators.New(coordinators.Options[*group.Coordinator]{Logger: c.logger, BelowMinISR: true,
+		IsCoordinator: c.leaders().due(topics.OffsetsTopic), LedPartitions: c.leaders().led(topics.OffsetsTopic),
+		Open: func(ctx context.Context, log partition.Leadership) (*group.Coordinator, error) {
+			offsets, err := group.OpenOffsets(ctx, func(context.Context, bool) ([]group.Log, error) { return []group.Log{log}, nil }, c.now)
+			if err != nil {
+				return nil, err
+			}
+			return group.Start(limits, offsets), nil
+		}})
 	_, err := c.topics.Watch(ctx, func(e topics.Event) {
 		assign(c.groups, topics.OffsetsTopic, e)
 		if e.Kind == topics.Deleted {

@@ -183,7 +183,8 @@ func TestIsolatedCoordinator(t *testing.T) {
 	var conn *rawConn
 	committed := func() (int64, wire.ErrorCode) {
 		var resp wire.OffsetFetchResponse
-		conn.call(8, &wire.OffsetFetchRequest{Groups: []wire.OffsetFetchRequestGroup{{GroupID: "g", Topics: []wire.OffsetFetchRequestTopic{{Name: "orders", PartitionIndexes: []int32{0}}}}}}, &resp)
+		conn.call(8, &wire.OffsetFetchRequest{Groups: []wire.OffsetFetchRequestGroup{{GroupID: "g",
+			Topics: []wire.OffsetFetchRequestTopic{{Name: "orders", PartitionIndexes: []int32{0}}}}}}, &resp)
 		if g := resp.Groups[0]; g.ErrorCode != wire.CodeNone {
 			return -1, g.ErrorCode
 		}

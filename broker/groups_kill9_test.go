@@ -31,7 +31,8 @@ func TestGroupsSurviveKill9(t *testing.T) {
 		t.Fatalf("%+v", joined)
 	}
 	for name, req := range map[string]*wire.OffsetCommitRequest{
-		"old": {GroupID: "old", MemberID: classic, GenerationID: 1}, "new": {GroupID: "new", MemberID: "m1", GenerationID: joined.MemberEpoch},
+		"old": {GroupID: "old", MemberID: classic, GenerationID: 1},
+		"new": {GroupID: "new", MemberID: "m1", GenerationID: joined.MemberEpoch},
 	} {
 		if code := c.commit(10, req, id, 7); code != wire.CodeNone {
 			t.Fatal(name, code)
@@ -47,16 +48,19 @@ func TestGroupsSurviveKill9(t *testing.T) {
 			t.Errorf("classic: %v", hb.ErrorCode)
 		}
 		var sync wire.SyncGroupResponse
-		if c.call(4, &wire.SyncGroupRequest{GroupID: "old", MemberID: classic, GenerationID: 1}, &sync); sync.ErrorCode != 0 || string(sync.Assignment) != "all" {
+		if c.call(4, &wire.SyncGroupRequest{GroupID: "old", MemberID: classic, GenerationID: 1},
+			&sync); sync.ErrorCode != 0 || string(sync.Assignment) != "all" {
 			t.Errorf("classic: %+v", sync)
 		}
-		again := &wire.ConsumerGroupHeartbeatRequest{GroupID: "new", MemberID: "m1", MemberEpoch: joined.MemberEpoch, RebalanceTimeoutMs: -1}
+		again := &wire.ConsumerGroupHeartbeatRequest{GroupID: "new", MemberID: "m1", MemberEpoch: joined.MemberEpoch,
+			RebalanceTimeoutMs: -1}
 		var resp wire.ConsumerGroupHeartbeatResponse
 		if c.call(1, again, &resp); resp.ErrorCode != 0 || resp.MemberEpoch != joined.MemberEpoch {
 			t.Errorf("KIP-848: %+v", resp)
 		}
 		for _, g := range []string{"old", "new"} {
-			if got := c.fetched(8, wire.OffsetFetchRequestGroup{GroupID: g}); len(got.Topics) != 1 || got.Topics[0].Partitions[0].CommittedOffset != 7 {
+			if got := c.fetched(8, wire.OffsetFetchRequestGroup{GroupID: g}); len(got.Topics) != 1 ||
+				got.Topics[0].Partitions[0].CommittedOffset != 7 {
 				t.Errorf("%s: %+v", g, got)
 			}
 		}
@@ -130,7 +134,8 @@ func TestMembersSurviveBrokerRestart(t *testing.T) {
 			}
 			return
 		}
-		if err := f.Err(); errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) {
+		if err := f.Err(); errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kerr.UnknownMemberID) ||
+			errors.Is(err, kerr.IllegalGeneration) {
 			t.Fatalf("no more records arrive: %v", err)
 		}
 	}

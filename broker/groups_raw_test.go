@@ -34,7 +34,8 @@ func (c *rawConn) classicMember(group, protocol string, topics ...string) string
 		c.t.Fatalf("%+v", joined)
 	}
 	var sync wire.SyncGroupResponse
-	c.call(5, &wire.SyncGroupRequest{GroupID: group, MemberID: joined.MemberID, GenerationID: 1, ProtocolType: ptr("consumer"), ProtocolName: &protocol,
+	c.call(5, &wire.SyncGroupRequest{GroupID: group, MemberID: joined.MemberID, GenerationID: 1,
+		ProtocolType: ptr("consumer"), ProtocolName: &protocol,
 		Assignments: []wire.SyncGroupRequestAssignment{{MemberID: joined.MemberID, Assignment: []byte("all")}}}, &sync)
 	if sync.ErrorCode != wire.CodeNone {
 		c.t.Fatalf("%+v", sync)
@@ -51,7 +52,8 @@ func joinRequest(group, member string, topics ...string) *wire.ConsumerGroupHear
 // commit commits an offset for partition 0 of topic t, which has the given ID, and returns the partition's error code.
 func (c *rawConn) commit(version int16, req *wire.OffsetCommitRequest, id wire.UUID, offset int64) wire.ErrorCode {
 	c.t.Helper()
-	req.Topics = []wire.OffsetCommitRequestTopic{{Name: "t", TopicID: id, Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: offset, CommittedLeaderEpoch: -1}}}}
+	req.Topics = []wire.OffsetCommitRequestTopic{{Name: "t", TopicID: id,
+		Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: offset, CommittedLeaderEpoch: -1}}}}
 	if version >= 10 {
 		req.Topics[0].Name = ""
 	}
@@ -87,11 +89,13 @@ func TestDescribeGroupsByVersion(t *testing.T) {
 			t.Fatalf("version %d: %+v", v, resp)
 		}
 		g, none := resp.Groups[0], resp.Groups[1]
-		if g.ErrorCode != 0 || g.GroupState != "Stable" || g.ProtocolData != "range" || g.Members[0].MemberID != member || string(g.Members[0].MemberAssignment) != "all" ||
+		if g.ErrorCode != 0 || g.GroupState != "Stable" || g.ProtocolData != "range" ||
+			g.Members[0].MemberID != member || string(g.Members[0].MemberAssignment) != "all" ||
 			g.Members[0].ClientHost != "/127.0.0.1" || (g.AuthorizedOperations == 1<<3|1<<6|1<<8|1<<10|1<<11) != (v >= 3) {
 			t.Errorf("version %d: %+v", v, g)
 		}
-		if none.GroupState != "Dead" || (none.ErrorCode == wire.CodeGroupIDNotFound) != (v >= 6) || (none.ErrorMessage != nil) != (v >= 6) || v < 6 && none.ErrorCode != 0 {
+		if none.GroupState != "Dead" || (none.ErrorCode == wire.CodeGroupIDNotFound) != (v >= 6) ||
+			(none.ErrorMessage != nil) != (v >= 6) || v < 6 && none.ErrorCode != 0 {
 			t.Errorf("version %d: %+v", v, none)
 		}
 	}
@@ -149,8 +153,10 @@ func TestConsumerGroupHeartbeatErrors(t *testing.T) {
 	static := joinRequest("g", "m1", "t")
 	static.InstanceID = &instance
 	var first wire.ConsumerGroupHeartbeatResponse
-	if c.call(1, static, &first); first.ErrorCode != 0 || *first.MemberID != "m1" || first.MemberEpoch != 1 || first.HeartbeatIntervalMs != 5000 ||
-		len(first.Assignment.Topics) != 1 || first.Assignment.Topics[0].TopicID != c.topicID("t") || len(first.Assignment.Topics[0].Partitions) != 2 {
+	if c.call(1, static, &first); first.ErrorCode != 0 || *first.MemberID != "m1" || first.MemberEpoch != 1 ||
+		first.HeartbeatIntervalMs != 5000 ||
+		len(first.Assignment.Topics) != 1 || first.Assignment.Topics[0].TopicID != c.topicID("t") ||
+		len(first.Assignment.Topics[0].Partitions) != 2 {
 		t.Fatalf("%+v", first)
 	}
 	for name, one := range map[string]struct {
@@ -158,18 +164,28 @@ func TestConsumerGroupHeartbeatErrors(t *testing.T) {
 		change  func(*wire.ConsumerGroupHeartbeatRequest)
 		want    wire.ErrorCode
 	}{
-		"no group":                            {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.GroupID = "" }, wire.CodeInvalidRequest},
-		"no member":                           {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberID = "" }, wire.CodeInvalidRequest},
-		"no such epoch":                       {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -3 }, wire.CodeInvalidRequest},
-		"nothing subscribed":                  {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicNames = nil }, wire.CodeInvalidRequest},
-		"a regular expression":                {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicRegex = &bad }, wire.CodeInvalidRegularExpression},
-		"unsupported assignor":                {0, func(r *wire.ConsumerGroupHeartbeatRequest) { r.ServerAssignor = &uniform }, wire.CodeUnsupportedAssignor},
-		"stranger":                            {0, func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberID, r.MemberEpoch = "x", 1 }, wire.CodeUnknownMemberID},
-		"future epoch":                        {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberID, r.MemberEpoch = "m1", 9 }, wire.CodeFencedMemberEpoch},
-		"another's instance":                  {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.InstanceID = &instance }, wire.CodeUnreleasedInstanceID},
-		"unknown member with an epoch":        {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.InstanceID, r.MemberEpoch = &instance, 1 }, wire.CodeFencedInstanceID},
-		"leave an unknown group":              {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.GroupID, r.MemberEpoch = "none", -1 }, wire.CodeGroupIDNotFound},
-		"static leave without an instance ID": {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberID, r.MemberEpoch = "m1", -2 }, wire.CodeInvalidRequest},
+		"no group":  {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.GroupID = "" }, wire.CodeInvalidRequest},
+		"no member": {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberID = "" }, wire.CodeInvalidRequest},
+		"no such epoch": {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -3 },
+			wire.CodeInvalidRequest},
+		"nothing subscribed": {1,
+			func(r *wire.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicNames = nil }, wire.CodeInvalidRequest},
+		"a regular expression": {1,
+			func(r *wire.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicRegex = &bad }, wire.CodeInvalidRegularExpression},
+		"unsupported assignor": {0,
+			func(r *wire.ConsumerGroupHeartbeatRequest) { r.ServerAssignor = &uniform }, wire.CodeUnsupportedAssignor},
+		"stranger": {0,
+			func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberID, r.MemberEpoch = "x", 1 }, wire.CodeUnknownMemberID},
+		"future epoch": {1,
+			func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberID, r.MemberEpoch = "m1", 9 }, wire.CodeFencedMemberEpoch},
+		"another's instance": {1,
+			func(r *wire.ConsumerGroupHeartbeatRequest) { r.InstanceID = &instance }, wire.CodeUnreleasedInstanceID},
+		"unknown member with an epoch": {1,
+			func(r *wire.ConsumerGroupHeartbeatRequest) { r.InstanceID, r.MemberEpoch = &instance, 1 }, wire.CodeFencedInstanceID},
+		"leave an unknown group": {1,
+			func(r *wire.ConsumerGroupHeartbeatRequest) { r.GroupID, r.MemberEpoch = "none", -1 }, wire.CodeGroupIDNotFound},
+		"static leave without an instance ID": {1,
+			func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberID, r.MemberEpoch = "m1", -2 }, wire.CodeInvalidRequest},
 	} {
 		req := joinRequest("g", "m9", "t")
 		one.change(req)
@@ -206,16 +222,19 @@ func TestConsumerGroupDescribeByVersion(t *testing.T) {
 	c.call(1, joinRequest("g", "m", "t"), &joined)
 	for v := int16(0); v <= 1; v++ {
 		var resp wire.ConsumerGroupDescribeResponse
-		c.call(v, &wire.ConsumerGroupDescribeRequest{GroupIDs: []string{"g", "classic", "none", "", "g"}, IncludeAuthorizedOperations: v == 1}, &resp)
+		c.call(v, &wire.ConsumerGroupDescribeRequest{GroupIDs: []string{"g", "classic", "none", "", "g"},
+			IncludeAuthorizedOperations: v == 1}, &resp)
 		if len(resp.Groups) != 4 {
 			t.Fatalf("%+v", resp)
 		}
 		g := resp.Groups[0]
-		if g.ErrorCode != 0 || g.GroupState != "Stable" || g.GroupEpoch != 1 || len(g.Members) != 1 || (g.AuthorizedOperations == 1<<3|1<<6|1<<8|1<<10|1<<11) != (v == 1) {
+		if g.ErrorCode != 0 || g.GroupState != "Stable" || g.GroupEpoch != 1 || len(g.Members) != 1 ||
+			(g.AuthorizedOperations == 1<<3|1<<6|1<<8|1<<10|1<<11) != (v == 1) {
 			t.Fatalf("version %d: %+v", v, g)
 		}
 		m := g.Members[0]
-		if len(m.Assignment.Topics) != 1 || m.Assignment.Topics[0].Name != "t" || len(m.TargetAssignment.Topics[0].Partitions) != 2 || (m.MemberType == wire.MemberTypeConsumer) != (v == 1) {
+		if len(m.Assignment.Topics) != 1 || m.Assignment.Topics[0].Name != "t" ||
+			len(m.TargetAssignment.Topics[0].Partitions) != 2 || (m.MemberType == wire.MemberTypeConsumer) != (v == 1) {
 			t.Errorf("version %d: %+v", v, m)
 		}
 		for i, want := range []wire.ErrorCode{wire.CodeGroupIDNotFound, wire.CodeGroupIDNotFound, wire.CodeInvalidGroupID} {
@@ -362,13 +381,15 @@ func TestStaticConsumerRejoins(t *testing.T) {
 	if got := join("m2"); got.ErrorCode != wire.CodeUnreleasedInstanceID {
 		t.Errorf("while it is active: %+v", got)
 	}
-	leave := &wire.ConsumerGroupHeartbeatRequest{GroupID: "g", MemberID: "m1", InstanceID: &instance, MemberEpoch: wire.MemberEpochLeaveStatic, RebalanceTimeoutMs: -1}
+	leave := &wire.ConsumerGroupHeartbeatRequest{GroupID: "g", MemberID: "m1", InstanceID: &instance,
+		MemberEpoch: wire.MemberEpochLeaveStatic, RebalanceTimeoutMs: -1}
 	var left wire.ConsumerGroupHeartbeatResponse
 	if c.call(1, leave, &left); left.ErrorCode != 0 || left.MemberEpoch != wire.MemberEpochLeaveStatic {
 		t.Errorf("leave: %+v", left)
 	}
 	back := join("m2")
-	if back.ErrorCode != 0 || back.MemberEpoch != first.MemberEpoch || len(back.Assignment.Topics) != 1 || len(back.Assignment.Topics[0].Partitions) != 2 {
+	if back.ErrorCode != 0 || back.MemberEpoch != first.MemberEpoch || len(back.Assignment.Topics) != 1 ||
+		len(back.Assignment.Topics[0].Partitions) != 2 {
 		t.Errorf("back: %+v", back)
 	}
 	var d wire.ConsumerGroupDescribeResponse
@@ -383,11 +404,13 @@ func TestALargeGroup(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t), largeBatches)
 	conn := dial(t, b.addr)
-	join := &wire.JoinGroupRequest{GroupID: "g", SessionTimeoutMs: 60_000, RebalanceTimeoutMs: 60_000, ProtocolType: "many", Protocols: []wire.JoinGroupRequestProtocol{{Name: "p", Metadata: make([]byte, 1200<<10)}}}
+	join := &wire.JoinGroupRequest{GroupID: "g", SessionTimeoutMs: 60_000, RebalanceTimeoutMs: 60_000,
+		ProtocolType: "many", Protocols: []wire.JoinGroupRequestProtocol{{Name: "p", Metadata: make([]byte, 1200<<10)}}}
 	var joined wire.JoinGroupResponse
 	conn.call(3, join, &joined)
 	var synced wire.SyncGroupResponse
-	if conn.call(3, &wire.SyncGroupRequest{GroupID: "g", MemberID: joined.MemberID, GenerationID: joined.GenerationID}, &synced); synced.ErrorCode != wire.CodeNone {
+	if conn.call(3, &wire.SyncGroupRequest{GroupID: "g", MemberID: joined.MemberID, GenerationID: joined.GenerationID},
+		&synced); synced.ErrorCode != wire.CodeNone {
 		t.Error(synced.ErrorCode)
 	}
 }

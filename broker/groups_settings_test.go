@@ -39,7 +39,8 @@ func TestGroupSettings(t *testing.T) {
 		t.Errorf("a group that sets nothing: %+v", s)
 	}
 	change := []config.Change{{Name: "consumer.session.timeout.ms", Value: ptrTo("300")}}
-	if err := b.topics.Configs.IncrementalAlter(t.Context(), topics.Resource{Kind: topics.GroupResource, Name: "g"}, nil, change, false); err != nil {
+	if err := b.topics.Configs.IncrementalAlter(t.Context(), topics.Resource{Kind: topics.GroupResource, Name: "g"}, nil,
+		change, false); err != nil {
 		t.Fatal(err)
 	}
 	if s := got.Settings("g"); s != (group.Settings{Session: 300 * time.Millisecond, Heartbeat: 7 * time.Millisecond}) {
@@ -51,7 +52,8 @@ func TestGroupSettings(t *testing.T) {
 	got.Settings, got.Topics, got.Now, got.Steady, got.Log = nil, nil, nil, nil, nil
 	if want := (group.Limits{
 		MinSession: time.Second, MaxSession: 2 * time.Second, MaxSize: 3, InitialDelay: 4 * time.Millisecond,
-		ConsumerMaxSize: 5, Assignors: []string{"range"}, Migration: group.OnlyDowngrade, Retention: 8 * time.Minute, CheckInterval: 9 * time.Millisecond,
+		ConsumerMaxSize: 5, Assignors: []string{"range"}, Migration: group.OnlyDowngrade, Retention: 8 * time.Minute,
+		CheckInterval: 9 * time.Millisecond,
 	}); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v\nwant %+v", got, want)
 	}

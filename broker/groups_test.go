@@ -20,7 +20,8 @@ var fastHeartbeats = []string{"group.consumer.min.heartbeat.interval.ms=20", "gr
 
 // kip848Member returns a KIP-848 member of group g.
 func kip848Member(t *testing.T, addr, id string, opts ...kgo.Opt) *kgo.Client {
-	return (&inProcess{t: t, addr: addr}).member(id, append([]kgo.Opt{kgo.ServerSideBalancer(), kgo.Balancers(kgo.CooperativeStickyBalancer())}, opts...)...)
+	return (&inProcess{t: t, addr: addr}).member(id,
+		append([]kgo.Opt{kgo.ServerSideBalancer(), kgo.Balancers(kgo.CooperativeStickyBalancer())}, opts...)...)
 }
 
 // fillT writes n records round-robin to the four partitions of topic t.
@@ -28,7 +29,8 @@ func fillT(t *testing.T, addr string, n int) {
 	t.Helper()
 	p := client(t, addr, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for i := range n {
-		if err := p.ProduceSync(within(t, testTimeout), &kgo.Record{Topic: "t", Partition: int32(i % 4), Value: fmt.Append(nil, i)}).FirstErr(); err != nil {
+		if err := p.ProduceSync(within(t, testTimeout),
+			&kgo.Record{Topic: "t", Partition: int32(i % 4), Value: fmt.Append(nil, i)}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -96,7 +98,8 @@ func TestKIP848ConsumerGroup(t *testing.T) {
 	d := awaitStable(t, b.addr, 2)
 	all := d.AssignedPartitions()
 	if len(all["t"]) != 4 || !slices.ContainsFunc(d.Members, func(m kadm.ConsumerGroupMember) bool {
-		return m.InstanceID != nil && *m.InstanceID == "first" && m.RackID != nil && *m.RackID == "r1" && m.ClientID == "one" && m.ClientHost == "/127.0.0.1" &&
+		return m.InstanceID != nil && *m.InstanceID == "first" && m.RackID != nil && *m.RackID == "r1" &&
+			m.ClientID == "one" && m.ClientHost == "/127.0.0.1" &&
 			m.MemberType == 1 && len(m.Assignment["t"]) == 2 && slices.Equal(m.SubscribedTopics, []string{"t"})
 	}) {
 		t.Errorf("two members: %+v", d)
@@ -113,7 +116,8 @@ func TestKIP848ConsumerGroup(t *testing.T) {
 	}
 	checkAdminView(t, b.addr)
 	_, own := get(t, b.HTTPAddr(), "/metrics")
-	if states, members := value(t, own, `streambus_groups{state="Stable"}`), value(t, own, `streambus_group_members`); states != "1" || members != "2" {
+	if states, members := value(t, own, `streambus_groups{state="Stable"}`),
+		value(t, own, `streambus_group_members`); states != "1" || members != "2" {
 		t.Errorf("metrics: %s stable groups, %s members", states, members)
 	}
 	if resp, err := adm.DeleteGroup(ctx, "g"); !errors.Is(err, kerr.NonEmptyGroup) {
@@ -132,7 +136,8 @@ func checkAdminView(t *testing.T, addr string) {
 		t.Fatalf("%+v, %v", lags, err)
 	}
 	for i, l := range lags {
-		if l.State != "Stable" || l.Topic != "t" || l.Partition != int32(i) || l.Committed != 10 || l.End != 10 || l.Lag != 0 || l.Member == "" || l.Client == "" {
+		if l.State != "Stable" || l.Topic != "t" || l.Partition != int32(i) || l.Committed != 10 || l.End != 10 ||
+			l.Lag != 0 || l.Member == "" || l.Client == "" {
 			t.Errorf("%+v", l)
 		}
 	}
@@ -164,7 +169,8 @@ func TestGroupsByAdmin(t *testing.T) {
 	})
 	all, err := adm.DescribeGroups(ctx, "g", "none")
 	g := all["g"]
-	if err != nil || len(g.Members) != 1 || g.ProtocolType != "consumer" || g.Members[0].ClientID != "m" || g.Members[0].ClientHost != "/127.0.0.1" ||
+	if err != nil || len(g.Members) != 1 || g.ProtocolType != "consumer" || g.Members[0].ClientID != "m" ||
+		g.Members[0].ClientHost != "/127.0.0.1" ||
 		*g.Members[0].InstanceID != "static" || len(g.AuthorizedOperations) != 5 {
 		t.Errorf("%+v, %v", g, err)
 	}
@@ -182,7 +188,8 @@ func TestGroupsByAdmin(t *testing.T) {
 		t.Errorf("offsets of subscribed and unsubscribed topics: %+v, %v", resp, err)
 	}
 	if resp, err := adm.DeleteOffsets(ctx, "simple", kadm.TopicsSet{"t": {0: {}, 9: {}}, "no": {0: {}}}); err != nil ||
-		resp["t"][0] != nil || !errors.Is(resp["t"][9], kerr.UnknownTopicOrPartition) || !errors.Is(resp["no"][0], kerr.UnknownTopicOrPartition) {
+		resp["t"][0] != nil || !errors.Is(resp["t"][9], kerr.UnknownTopicOrPartition) ||
+		!errors.Is(resp["no"][0], kerr.UnknownTopicOrPartition) {
 		t.Errorf("offsets: %+v, %v", resp, err)
 	}
 	if left, err := adm.FetchOffsets(ctx, "simple"); err != nil || len(left) != 1 || left["u"][1].At != 4 {
@@ -201,7 +208,8 @@ func TestGroupsByAdmin(t *testing.T) {
 		}
 	}
 	leave := kadm.LeaveGroup("g").InstanceIDs("static", "stranger")
-	if resp, err := adm.LeaveGroup(ctx, leave); err != nil || resp["static"].Err != nil || !errors.Is(resp["stranger"].Err, kerr.UnknownMemberID) {
+	if resp, err := adm.LeaveGroup(ctx, leave); err != nil || resp["static"].Err != nil ||
+		!errors.Is(resp["stranger"].Err, kerr.UnknownMemberID) {
 		t.Errorf("leave: %+v, %v", resp, err)
 	}
 	m.Close()
@@ -284,7 +292,8 @@ func TestOffsetMetadataLimitIsASetting(t *testing.T) {
 		text := strings.Repeat("m", n)
 		req := new(wire.OffsetCommitRequest)
 		req.Default()
-		req.GroupID, req.Topics = "g", []wire.OffsetCommitRequestTopic{{Name: "t", Partitions: []wire.OffsetCommitRequestPartition{{CommittedMetadata: &text}}}}
+		req.GroupID, req.Topics = "g",
+			[]wire.OffsetCommitRequestTopic{{Name: "t", Partitions: []wire.OffsetCommitRequestPartition{{CommittedMetadata: &text}}}}
 		var resp wire.OffsetCommitResponse
 		if c.call(8, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != want {
 			t.Errorf("%d bytes: %v", n, resp.Topics[0].Partitions[0].ErrorCode)
@@ -307,7 +316,8 @@ func TestBothProtocolsInOneGroup(t *testing.T) {
 		fillT(t, b.addr, 8)
 		for len(seen) < want {
 			for _, m := range members {
-				m.PollFetches(within(t, 50*time.Millisecond)).EachRecord(func(r *kgo.Record) { seen[fmt.Sprint(r.Partition, r.Offset)] = true })
+				m.PollFetches(within(t,
+					50*time.Millisecond)).EachRecord(func(r *kgo.Record) { seen[fmt.Sprint(r.Partition, r.Offset)] = true })
 			}
 			if ctx.Err() != nil {
 				t.Fatalf("%d of %d records", len(seen), want)

@@ -113,7 +113,8 @@ func TestGrowth(t *testing.T) {
 	set := func(i int) []string {
 		return append([]string{fmt.Sprint("node.id=", i+1), keepForever,
 			fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,INTERNAL://127.0.0.1:%d", ports[i], ports[3+i]),
-			"inter.broker.listener.name=INTERNAL", "listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT"}, longTimeouts...)
+			"inter.broker.listener.name=INTERNAL",
+			"listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT"}, longTimeouts...)
 	}
 	first := start(t, dir, fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", ports[0]), keepForever)
 	addr := first.addr
@@ -145,7 +146,8 @@ func TestGrowth(t *testing.T) {
 	done, finish := context.WithCancel(within(t, forever)) // the last record follows the expansion
 	defer finish()
 	reading.Go(func() {
-		c := client(t, addr, kgo.ConsumeTopics("going"), kgo.ConsumerGroup("readers-of-going"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+		c := client(t, addr, kgo.ConsumeTopics("going"), kgo.ConsumerGroup("readers-of-going"),
+			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 		for done.Err() == nil {
 			c.PollFetches(done).EachRecord(func(r *kgo.Record) {
 				if seen[string(r.Value)]++; string(r.Value) == "last" {
@@ -162,10 +164,12 @@ func TestGrowth(t *testing.T) {
 	start(t, memDir(t), append(set(2), found)...)
 	a := connect(t, addr)
 	left := 0
-	if _, err := a.SetReplicationFactor(within(t, testTimeout), 3, admin.ReassignOptions{Progress: func(now, _ int) { left = now }}); err != nil || left > 0 {
+	if _, err := a.SetReplicationFactor(within(t, testTimeout), 3,
+		admin.ReassignOptions{Progress: func(now, _ int) { left = now }}); err != nil || left > 0 {
 		t.Fatalf("%v; %d partitions were last out of sync", err, left)
 	}
-	if _, err := a.AlterSettings(within(t, testTimeout), admin.Resource{}, map[string]string{"default.replication.factor": "3", "min.insync.replicas": "2"}, nil, false); err != nil {
+	if _, err := a.AlterSettings(within(t, testTimeout), admin.Resource{},
+		map[string]string{"default.replication.factor": "3", "min.insync.replicas": "2"}, nil, false); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "all replicas are in sync, including internal topics", func() bool {

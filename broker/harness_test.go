@@ -34,7 +34,8 @@ func TestMain(m *testing.M) {
 
 // small keeps data directories small and quick to make. A commit log file just holds a batch of message.max.bytes:
 // zeroing these files is most of what a start costs.
-var small = []string{"commit.log.file.bytes=1179648", "commit.log.files=2", "group.initial.rebalance.delay.ms=50", "log.reserve.bytes=0", "http.listeners="}
+var small = []string{"commit.log.file.bytes=1179648", "commit.log.files=2", "group.initial.rebalance.delay.ms=50",
+	"log.reserve.bytes=0", "http.listeners="}
 
 // largeBatches is for tests that write more than message.max.bytes at once.
 const largeBatches = "commit.log.file.bytes=2097152"

@@ -79,7 +79,8 @@ func (h *health) Ready() httpd.Readiness {
 	case metrics.Starting:
 		r.Reasons = []httpd.Reason{{Code: "starting", Message: "opening the data directory"}}
 	case metrics.Recovering:
-		r.Reasons = []httpd.Reason{{Code: "recovering", Message: "recovering acknowledged records; the time depends on the amount of data to replay"}}
+		r.Reasons = []httpd.Reason{{Code: "recovering",
+			Message: "recovering acknowledged records; the time depends on the amount of data to replay"}}
 		r.Progress = map[string]any{"group_commits_replayed": h.replayed.Load()}
 		if e := h.engine.Load(); e != nil {
 			r.Progress["logs_open"], r.Progress["logs"] = e.Opened()
@@ -96,10 +97,14 @@ func (h *health) Ready() httpd.Readiness {
 		r.Reasons = append(r.Reasons, httpd.Reason{Code: "disk_unwritable", Message: err.Error()})
 	}
 	if n := h.catchingUp(); s == metrics.Ready && n > 0 {
-		r.Reasons = append(r.Reasons, httpd.Reason{Code: "catching_up", Message: fmt.Sprintf("%d replicas are still catching up and not in the ISR; do not stop another broker yet", n)})
+		r.Reasons = append(r.Reasons,
+			httpd.Reason{Code: "catching_up",
+				Message: fmt.Sprintf("%d replicas are still catching up and not in the ISR; do not stop another broker yet", n)})
 	}
 	if i := h.cluster.Load().Isolation(); i != nil {
-		r.Reasons = append(r.Reasons, httpd.Reason{Code: "isolated", Message: i.Reason + "; other brokers may lead its partitions, so it rejects writes and redirects clients"})
+		r.Reasons = append(r.Reasons,
+			httpd.Reason{Code: "isolated",
+				Message: i.Reason + "; other brokers may lead its partitions, so it rejects writes and redirects clients"})
 	}
 	r.Ready = len(r.Reasons) == 0
 	if why := h.waiting(); s == metrics.Ready && why != "" {
@@ -139,7 +144,9 @@ func (h *health) degradations() (all []httpd.Reason) {
 		return nil
 	}
 	if pending := e.Flushing(); pending > stallThreshold {
-		all = append(all, httpd.Reason{Code: "disk_hangs", Message: fmt.Sprintf("disk has been stalled for %v and producers are blocked; check dmesg and iostat -x 1", pending.Round(time.Second))})
+		all = append(all, httpd.Reason{Code: "disk_hangs",
+			Message: fmt.Sprintf("disk has been stalled for %v and producers are blocked; check dmesg and iostat -x 1",
+				pending.Round(time.Second))})
 	}
 	for _, l := range e.Shortages() {
 		code := "disk_full"
@@ -150,11 +157,13 @@ func (h *health) degradations() (all []httpd.Reason) {
 	}
 	if t := h.topics.Load(); t != nil {
 		if n := t.Offline(); n > 0 {
-			all = append(all, httpd.Reason{Code: "partitions_offline", Message: fmt.Sprintf("%d corrupt partitions are offline; the startup log names them and the fix", n)})
+			all = append(all, httpd.Reason{Code: "partitions_offline",
+				Message: fmt.Sprintf("%d corrupt partitions are offline; the startup log names them and the fix", n)})
 		}
 	}
 	if n := e.CorruptRanges(); n > 0 {
-		all = append(all, httpd.Reason{Code: "records_damaged", Message: fmt.Sprintf("%d offset ranges are corrupt and not served; the broker's log names them and the fix", n)})
+		all = append(all, httpd.Reason{Code: "records_damaged",
+			Message: fmt.Sprintf("%d offset ranges are corrupt and not served; the broker's log names them and the fix", n)})
 	}
 	return all
 }
@@ -168,7 +177,8 @@ func (h *health) usage() (total, usable int64) {
 	}
 	unit := cmp.Or(st.Frsize, st.Bsize) // the unit of the block counts
 	total, usable = int64(st.Blocks)*unit, int64(st.Bavail)*unit
-	if e := h.engine.Load(); e != nil && slices.ContainsFunc(e.Shortages(), func(l engine.Shortage) bool { return errors.Is(l.Err, engine.ErrFull) }) {
+	if e := h.engine.Load(); e != nil && slices.ContainsFunc(e.Shortages(),
+		func(l engine.Shortage) bool { return errors.Is(l.Err, engine.ErrFull) }) {
 		usable = 0
 	}
 	return total, usable

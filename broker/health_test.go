@@ -64,12 +64,13 @@ func TestUnwritableDirectoryIsReported(t *testing.T) {
 func TestAFullDiskIsAReason(t *testing.T) {
 	for errno, code := range map[error]string{syscall.ENOSPC: "disk_full", syscall.EMFILE: "files_exhausted"} {
 		h := newHealth("")
-		e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", CommitFileBytes: 64 << 10, ReserveBytes: -1, FS: disk.Inject(disk.NewMem(), func(op disk.Op, _ string) error {
-			if op == "mkdir" && h.state() == metrics.Ready {
-				return errno
-			}
-			return nil
-		})})
+		e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", CommitFileBytes: 64 << 10, ReserveBytes: -1,
+			FS: disk.Inject(disk.NewMem(), func(op disk.Op, _ string) error {
+				if op == "mkdir" && h.state() == metrics.Ready {
+					return errno
+				}
+				return nil
+			})})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -82,7 +83,8 @@ func TestAFullDiskIsAReason(t *testing.T) {
 		if _, err := e.OpenLog("t-0", engine.LogOptions{}); !errors.Is(err, errno) {
 			t.Fatal(err)
 		}
-		if r := h.Ready(); !r.Ready || len(r.Reasons) != 1 || r.Reasons[0].Code != code || !strings.Contains(r.Reasons[0].Message, errno.Error()) {
+		if r := h.Ready(); !r.Ready || len(r.Reasons) != 1 || r.Reasons[0].Code != code ||
+			!strings.Contains(r.Reasons[0].Message, errno.Error()) {
 			t.Errorf("%v: %+v", errno, r)
 		}
 		if err := h.Alive(); err != nil {

@@ -40,7 +40,8 @@ func openHTTP(o Options, h *health, s *metrics.Gatherer, x *certificate, a *audi
 	}
 	ln, err := net.Listen("tcp", e.Addr())
 	if errors.Is(err, syscall.EADDRINUSE) && !chosen {
-		o.Logger.Warn("HTTP port is in use, so health probes and metrics are disabled; choose another with --set http.listeners=http://127.0.0.1:PORT", "http", e.Addr())
+		o.Logger.Warn("HTTP port is in use, so health probes and metrics are disabled; choose another with --set http.listeners=http://127.0.0.1:PORT",
+			"http", e.Addr())
 		return nil, nil
 	}
 	if err != nil {
@@ -57,7 +58,8 @@ func openHTTP(o Options, h *health, s *metrics.Gatherer, x *certificate, a *audi
 			c.CertAuthorized = (&httpAuthorizer{o.Config, x.rules, h, a}).allows
 		}
 		c.Hosts = func(name string) bool {
-			return slices.Contains(o.Config.Value("http.hosts").Items, name) || x.reloader.Identity().Certificate.Leaf.VerifyHostname(name) == nil
+			return slices.Contains(o.Config.Value("http.hosts").Items, name) ||
+				x.reloader.Identity().Certificate.Leaf.VerifyHostname(name) == nil
 		}
 	}
 	served := httpd.Serve(ln, c)

@@ -22,7 +22,8 @@ import (
 func TestMetricsReflectTraffic(t *testing.T) {
 	t.Parallel()
 	dir, _ := newCerts(t)
-	b := start(t, t.TempDir(), append(overTLS(dir), anyHTTP, "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", enforceACLs, "allow.everyone.if.no.acl.found=true")...)
+	b := start(t, t.TempDir(), append(overTLS(dir), anyHTTP, "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0",
+		enforceACLs, "allow.everyone.if.no.acl.found=true")...)
 	b.createACL(false, kmsg.ACLOperationDescribe, "secrets")
 	c := b.client(kgo.DefaultProduceTopic("a"), kgo.AllowAutoTopicCreation())
 	for range 3 {
@@ -73,8 +74,10 @@ func TestMetricsReflectTraffic(t *testing.T) {
 			t.Errorf("%s is %s, want %s", sample, got, want)
 		}
 	}
-	for _, sample := range []string{`streambus_fetched_bytes_total{topic="a"}`, `streambus_commit_groups_total{durability="fsync"}`, `streambus_received_bytes_total`,
-		`streambus_commit_seconds_count{durability="fsync"}`, `streambus_disk_free_bytes`, `streambus_connections`, `go_goroutines`, `process_open_fds`} {
+	for _, sample := range []string{`streambus_fetched_bytes_total{topic="a"}`,
+		`streambus_commit_groups_total{durability="fsync"}`, `streambus_received_bytes_total`,
+		`streambus_commit_seconds_count{durability="fsync"}`, `streambus_disk_free_bytes`, `streambus_connections`,
+		`go_goroutines`, `process_open_fds`} {
 		if got := value(t, own, sample); got == "0" {
 			t.Errorf("%s is 0", sample)
 		}
@@ -96,7 +99,8 @@ func TestMetricsReflectTraffic(t *testing.T) {
 			t.Errorf("%s is %s, want %s", sample, got, want)
 		}
 	}
-	for _, series := range []string{`quantile="0.5",request="Fetch"`, `quantile="0.50",request="Fetch"`, `quantile="0.50",request="FetchConsumer"`, `quantile="0.999",request="Produce"`} {
+	for _, series := range []string{`quantile="0.5",request="Fetch"`, `quantile="0.50",request="Fetch"`,
+		`quantile="0.50",request="FetchConsumer"`, `quantile="0.999",request="Produce"`} {
 		value(t, kafka, "kafka_network_requestmetrics_totaltimems{"+series+"}")
 	}
 	everyNameIsDocumented(t, own+kafka)
@@ -177,7 +181,8 @@ func TestDefaultPortTaken(t *testing.T) {
 	if ln, err := net.Listen("tcp", "127.0.0.1:9644"); err == nil {
 		defer ln.Close()
 	} // on error the port is already taken
-	p := spawn(t, "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "commit.log.file.bytes=2097152", "--set", "commit.log.files=2")
+	p := spawn(t, "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set",
+		"commit.log.file.bytes=2097152", "--set", "commit.log.files=2")
 	p.waitReady()
 	if !strings.Contains(p.stderr.String(), "health probes and metrics are disabled") {
 		t.Errorf("no warning is logged:\n%s", p.stderr)

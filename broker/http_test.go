@@ -87,7 +87,8 @@ func TestFailedDiskIsReported(t *testing.T) {
 	c.create("a", 1)
 	broken.Store(true)
 	var lost wire.ProduceResponse
-	if c.call(9, produceRequest("a", 0, built(-1, 0, 0, "lost")), &lost); lost.Topics[0].Partitions[0].ErrorCode != wire.CodeKafkaStorageError {
+	if c.call(9, produceRequest("a", 0, built(-1, 0, 0, "lost")),
+		&lost); lost.Topics[0].Partitions[0].ErrorCode != wire.CodeKafkaStorageError {
 		t.Errorf("%+v", lost)
 	}
 	if code, body := get(t, b.HTTPAddr(), "/healthz"); code != 503 || !strings.Contains(body, "restart") {
@@ -116,7 +117,8 @@ func TestReadyOnlyAfterRecovery(t *testing.T) {
 		return nil
 	})
 	port := freeport.Find(t, 1)[0]
-	set := append(append([]string{}, small...), "listeners=PLAINTEXT://127.0.0.1:0", fmt.Sprintf("http.listeners=http://127.0.0.1:%d", port))
+	set := append(append([]string{}, small...), "listeners=PLAINTEXT://127.0.0.1:0",
+		fmt.Sprintf("http.listeners=http://127.0.0.1:%d", port))
 	c, err := config.Load(config.Sources{DataDir: "/data", Set: set})
 	if err != nil {
 		t.Fatal(err)

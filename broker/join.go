@@ -52,13 +52,15 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	membership.Exhausted = func() bool { return len(b.engine.Shortages()) > 0 }
 	membership.OnIsolated = func() { b.server.Disconnect() } // only after Ready; fails the requests that wait for the ISR
 	o.cluster = cluster.New(membership)
-	early := api.New(api.Options{NodeID: o.node(), Store: store, Cluster: o.cluster, PeerListener: l.Name, Logger: b.o.Logger, Draining: b.tasks.draining})
-	o.server = listen.Serve([]listen.Listener{b.listeners.forBrokers(o.calls.Dialer.AllowPlaintext, peers, func(p listen.Peer) listen.Session {
-		if s := o.handlers.Load(); s != nil {
-			return s.Session(p)
-		}
-		return early.Session(p)
-	})}, listen.Options{Logger: b.o.Logger, IdleTimeout: time.Hour, BudgetBytes: peerBytes(b.memory)})
+	early := api.New(api.Options{NodeID: o.node(), Store: store, Cluster: o.cluster, PeerListener: l.Name,
+		Logger: b.o.Logger, Draining: b.tasks.draining})
+	o.server = listen.Serve([]listen.Listener{b.listeners.forBrokers(o.calls.Dialer.AllowPlaintext, peers,
+		func(p listen.Peer) listen.Session {
+			if s := o.handlers.Load(); s != nil {
+				return s.Session(p)
+			}
+			return early.Session(p)
+		})}, listen.Options{Logger: b.o.Logger, IdleTimeout: time.Hour, BudgetBytes: peerBytes(b.memory)})
 	o.followers = replication.New(o.followerOptions(store, live, b.memory.Replication))
 	waits := o.cluster.Lifecycle.Waiting
 	b.health.waits.Store(&waits)
@@ -79,7 +81,8 @@ func dialer(o Options, l config.Listener, x *certificate, peers *certs.Peers) *p
 		d.AllowPlaintext = c.Value("inter.broker.tls.optional").On
 	}
 	if d.AllowPlaintext {
-		o.Logger.Warn("the inter-broker listener also accepts unauthenticated plaintext connections; once all brokers use TLS, restart them without inter.broker.tls.optional", "listener", l.Name)
+		o.Logger.Warn("the inter-broker listener also accepts unauthenticated plaintext connections; once all brokers use TLS, restart them without inter.broker.tls.optional",
+			"listener", l.Name)
 	}
 	return d
 }
@@ -97,7 +100,8 @@ func controllerSettings(c *config.Config, store *meta.Store) *config.Live {
 func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluster.Options {
 	c := o.config
 	return cluster.Options{
-		Node: o.node(), Rack: c.Value("broker.rack").Raw, Listener: o.listener.Name, Store: store, Servers: c.Servers(), Dialer: o.calls.Dialer,
+		Node: o.node(), Rack: c.Value("broker.rack").Raw, Listener: o.listener.Name, Store: store, Servers: c.Servers(),
+		Dialer:   o.calls.Dialer,
 		Election: millis(c, "controller.quorum.election.timeout.ms"), Session: millis(c, "broker.session.timeout.ms"),
 		Rebalance: rebalanceInterval(c), Logger: o.logger,
 		Rules: control.Rules{

@@ -55,7 +55,8 @@ func TestKcat(t *testing.T) {
 	if got := kcat(t, "", "-b", b.addr, "-G", "g", "-q", "-X", "auto.offset.reset=earliest", "-c", "6", "k-none"); got != want+want {
 		t.Errorf("group: %q", got)
 	}
-	if got := kcat(t, "", "-b", b.addr, "-L"); !strings.Contains(got, `topic "k-zstd" with 1 partitions`) || !strings.Contains(got, "(controller)") {
+	if got := kcat(t, "", "-b", b.addr, "-L"); !strings.Contains(got, `topic "k-zstd" with 1 partitions`) ||
+		!strings.Contains(got, "(controller)") {
 		t.Errorf("-L:\n%s", got)
 	}
 	if got := kcat(t, "", "-b", b.addr, "-Q", "-t", "k-none:0:-1"); !strings.Contains(got, "offset 6") {
@@ -82,7 +83,8 @@ func TestLargeFetchesGoBySendfile(t *testing.T) {
 		t.Skip("strace is not installed: apt-get install strace")
 	}
 	trace := filepath.Join(t.TempDir(), "trace")
-	args := []string{"-f", "-e", "trace=sendfile", "-o", trace, testenv.Program(t, "streambus"), "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners="}
+	args := []string{"-f", "-e", "trace=sendfile", "-o", trace, testenv.Program(t, "streambus"), "broker", "--data-dir",
+		t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners="}
 	for _, s := range small {
 		args = append(args, "--set", s)
 	}

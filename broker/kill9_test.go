@@ -35,7 +35,8 @@ func newKillRun(t *testing.T) *killRun {
 	seed := testenv.Seed(asked)
 	t.Logf("to repeat: KILL9_SEED=%d go test -tags e2e ./broker -run '^%s$'", seed, t.Name())
 	return &killRun{
-		t: t, dir: t.TempDir(), listener: fmt.Sprintf("PLAINTEXT://127.0.0.1:%d", freeport.Find(t, 1)[0]), rng: rand.New(rand.NewPCG(seed, 0)),
+		t: t, dir: t.TempDir(), listener: fmt.Sprintf("PLAINTEXT://127.0.0.1:%d", freeport.Find(t, 1)[0]),
+		rng: rand.New(rand.NewPCG(seed, 0)),
 	}
 }
 
@@ -125,7 +126,8 @@ type killWriter struct {
 
 func newKillWriter(t *testing.T, addr string, id int) *killWriter {
 	w := &killWriter{t: t, id: id, idempotent: id%2 == 0, pad: strings.Repeat("x", 100+id*200), acked: map[int]int64{}}
-	opts := []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.MaxBufferedRecords(200), kgo.UnknownTopicRetries(-1), kgo.AlwaysRetryEOF()}
+	opts := []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RequiredAcks(kgo.AllISRAcks()),
+		kgo.MaxBufferedRecords(200), kgo.UnknownTopicRetries(-1), kgo.AlwaysRetryEOF()}
 	if !w.idempotent {
 		opts = append(opts, kgo.DisableIdempotentWrite())
 	}
@@ -139,16 +141,17 @@ func (w *killWriter) run(ctx context.Context) {
 	for ; ctx.Err() == nil; w.next++ {
 		n := w.next
 		value := fmt.Sprintf("%d %d %s", w.id, n, w.pad)
-		w.client.Produce(context.Background(), &kgo.Record{Topic: killTopic, Partition: w.partition(), Value: []byte(value)}, func(rec *kgo.Record, err error) {
-			switch {
-			case err == nil:
-				w.mu.Lock()
-				w.acked[n] = rec.Offset
-				w.mu.Unlock()
-			case w.idempotent || !errors.Is(err, kerr.NotLeaderForPartition):
-				w.t.Errorf("producer %d: record %d: %v", w.id, n, err)
-			}
-		})
+		w.client.Produce(context.Background(),
+			&kgo.Record{Topic: killTopic, Partition: w.partition(), Value: []byte(value)}, func(rec *kgo.Record, err error) {
+				switch {
+				case err == nil:
+					w.mu.Lock()
+					w.acked[n] = rec.Offset
+					w.mu.Unlock()
+				case w.idempotent || !errors.Is(err, kerr.NotLeaderForPartition):
+					w.t.Errorf("producer %d: record %d: %v", w.id, n, err)
+				}
+			})
 	}
 	if err := w.client.Flush(within(w.t, testTimeout)); err != nil {
 		w.t.Errorf("producer %d: %d records got no response: %v", w.id, w.client.BufferedProduceRecords(), err)
@@ -161,7 +164,8 @@ func (r *killRun) check(addr string) (acked int) {
 	count := map[int]int{} // of each producer, the records seen for the first time
 	r.read(addr, func(rec *kgo.Record) {
 		var id, n int
-		if _, err := fmt.Sscanf(string(rec.Value), "%d %d", &id, &n); err != nil || id >= len(r.writers) || int32(id%killPartitions) != rec.Partition {
+		if _, err := fmt.Sscanf(string(rec.Value), "%d %d", &id, &n); err != nil || id >= len(r.writers) ||
+			int32(id%killPartitions) != rec.Partition {
 			r.t.Fatalf("partition %d offset %d holds %.40q, which no producer wrote there", rec.Partition, rec.Offset, rec.Value)
 		}
 		w := r.writers[id]
@@ -182,7 +186,8 @@ func (r *killRun) check(addr string) (acked int) {
 	})
 	for _, w := range r.writers {
 		for n, at := range w.acked {
-			r.t.Errorf("producer %d was told that record %d is at offset %d of partition %d; it is not there (highest seen: %d)", w.id, n, at, w.partition(), last[w.id])
+			r.t.Errorf("producer %d was told that record %d is at offset %d of partition %d; it is not there (highest seen: %d)",
+				w.id, n, at, w.partition(), last[w.id])
 			break // one error per producer is enough
 		}
 	}

@@ -40,7 +40,8 @@ func TestKill9Transactions(t *testing.T) {
 		before := ends.committed.Load()
 		testenv.Eventually(t, "one more transaction is committed", func() bool { return ends.committed.Load() > before })
 	})
-	testenv.Eventually(t, "enough is committed, and something aborted", func() bool { return int(ends.committed.Load()) >= kills && ends.aborted.Load() > 0 })
+	testenv.Eventually(t, "enough is committed, and something aborted",
+		func() bool { return int(ends.committed.Load()) >= kills && ends.aborted.Load() > 0 })
 	stop()
 	running.Wait()
 	for _, w := range producers { // each producer initializes again, which aborts its open transaction
@@ -63,7 +64,8 @@ func TestKill9Transactions(t *testing.T) {
 		for n, was := range w.outcomes {
 			got := seen[txnID{w.id, n}]
 			count[was]++
-			if was == committed && got != perTransaction || was == aborted && got != 0 || was == unknown && got != 0 && got != perTransaction {
+			if was == committed && got != perTransaction || was == aborted && got != 0 ||
+				was == unknown && got != 0 && got != perTransaction {
 				t.Errorf("transaction %d of %d was %s, and %d of its %d records are seen", n, w.id, was, got, perTransaction)
 			}
 			delete(seen, txnID{w.id, n})
@@ -103,7 +105,8 @@ type txnProducer struct {
 func (w *txnProducer) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		if w.c == nil {
-			w.c = client(w.t, w.addr, kgo.TransactionalID(fmt.Sprint("teller-", w.id)), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.AlwaysRetryEOF(), kgo.UnknownTopicRetries(-1))
+			w.c = client(w.t, w.addr, kgo.TransactionalID(fmt.Sprint("teller-", w.id)),
+				kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.AlwaysRetryEOF(), kgo.UnknownTopicRetries(-1))
 		}
 		was := w.one(ctx, len(w.outcomes))
 		w.outcomes = append(w.outcomes, was)
@@ -125,7 +128,8 @@ func (w *txnProducer) one(ctx context.Context, n int) outcome {
 	}
 	var batch []*kgo.Record
 	for j := range perTransaction {
-		batch = append(batch, &kgo.Record{Topic: killTopic, Partition: int32((n + j) % killPartitions), Value: fmt.Appendf(nil, "%d %06d %d", w.id, n, j)})
+		batch = append(batch, &kgo.Record{Topic: killTopic, Partition: int32((n + j) % killPartitions),
+			Value: fmt.Appendf(nil, "%d %06d %d", w.id, n, j)})
 	}
 	bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), 20*time.Second)
 	defer cancel()

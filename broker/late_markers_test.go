@@ -32,14 +32,16 @@ func writeLateMarkers(t *testing.T, b *inProcess) {
 	c.call(3, &wire.AddPartitionsToTxnRequest{TransactionalID: id, ProducerID: who.ProducerID, ProducerEpoch: who.ProducerEpoch,
 		Topics: []wire.AddPartitionsToTxnRequestTopic{{Name: "t", Partitions: []int32{0}}}}, &added)
 	var addedOffsets wire.AddOffsetsToTxnResponse
-	c.call(3, &wire.AddOffsetsToTxnRequest{TransactionalID: id, ProducerID: who.ProducerID, ProducerEpoch: who.ProducerEpoch, GroupID: "g"}, &addedOffsets)
+	c.call(3, &wire.AddOffsetsToTxnRequest{TransactionalID: id, ProducerID: who.ProducerID,
+		ProducerEpoch: who.ProducerEpoch, GroupID: "g"}, &addedOffsets)
 	if who.ErrorCode != 0 || added.Topics[0].Partitions[0].ErrorCode != 0 || addedOffsets.ErrorCode != 0 {
 		t.Fatalf("%+v %+v %+v", who, added, addedOffsets)
 	}
 	sequence := batch.Sequence(0)
 	begin := func() { // the coordinator does not see the markers, and treats this as the same transaction
 		t.Helper()
-		record := batch.Builder{ProducerID: batch.ProducerID(who.ProducerID), ProducerEpoch: batch.ProducerEpoch(who.ProducerEpoch), BaseSequence: sequence, Sequenced: true, Transactional: true}
+		record := batch.Builder{ProducerID: batch.ProducerID(who.ProducerID),
+			ProducerEpoch: batch.ProducerEpoch(who.ProducerEpoch), BaseSequence: sequence, Sequenced: true, Transactional: true}
 		record.Add(time.UnixMilli(1000), nil, []byte("x"))
 		sequence++
 		req := produceRequest("t", 0, record.Batch())
@@ -47,8 +49,10 @@ func writeLateMarkers(t *testing.T, b *inProcess) {
 		var produced wire.ProduceResponse
 		c.call(9, req, &produced)
 		var committed wire.TxnOffsetCommitResponse
-		c.call(3, &wire.TxnOffsetCommitRequest{TransactionalID: id, ProducerID: who.ProducerID, ProducerEpoch: who.ProducerEpoch, GroupID: "g", GenerationID: -1,
-			Topics: []wire.TxnOffsetCommitRequestTopic{{Name: "t", Partitions: []wire.TxnOffsetCommitRequestPartition{{CommittedOffset: 5}}}}}, &committed)
+		c.call(3, &wire.TxnOffsetCommitRequest{TransactionalID: id, ProducerID: who.ProducerID,
+			ProducerEpoch: who.ProducerEpoch, GroupID: "g", GenerationID: -1,
+			Topics: []wire.TxnOffsetCommitRequestTopic{{Name: "t",
+				Partitions: []wire.TxnOffsetCommitRequestPartition{{CommittedOffset: 5}}}}}, &committed)
 		if produced.Topics[0].Partitions[0].ErrorCode != 0 || committed.Topics[0].Partitions[0].ErrorCode != 0 {
 			t.Fatalf("%+v %+v", produced, committed)
 		}
@@ -58,7 +62,8 @@ func writeLateMarkers(t *testing.T, b *inProcess) {
 		var resp wire.WriteTxnMarkersResponse
 		c.call(2, &wire.WriteTxnMarkersRequest{Number: number, Markers: []wire.WriteTxnMarkersRequestMarker{{
 			ProducerID: who.ProducerID, ProducerEpoch: who.ProducerEpoch, TransactionResult: true, CoordinatorEpoch: 7,
-			Topics: []wire.WriteTxnMarkersRequestTopic{{Name: "t", PartitionIndexes: []int32{0}}, {Name: "__consumer_offsets", PartitionIndexes: []int32{0}}},
+			Topics: []wire.WriteTxnMarkersRequestTopic{{Name: "t", PartitionIndexes: []int32{0}},
+				{Name: "__consumer_offsets", PartitionIndexes: []int32{0}}},
 		}}}, &resp)
 		for _, at := range resp.Markers[0].Topics {
 			if got := at.Partitions[0].ErrorCode; got != want {

@@ -37,11 +37,13 @@ func TestPlannedLeaderChanges(t *testing.T) {
 	sent, longest := make([]atomic.Int64, 6), maxLatency{}
 	for p := range 6 {
 		producers.Go(func() {
-			cl := c.client(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
+			cl := c.client(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(),
+				kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
 				kgo.RetryBackoffFn(func(int) time.Duration { return 5 * time.Millisecond }), kgo.MetadataMinAge(10*time.Millisecond))
 			for ctx.Err() == nil {
 				begin := time.Now()
-				if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: int32(p), Value: []byte(fmt.Sprint(sent[p].Load()))}).FirstErr(); err != nil {
+				if err := cl.ProduceSync(t.Context(),
+					&kgo.Record{Topic: "orders", Partition: int32(p), Value: []byte(fmt.Sprint(sent[p].Load()))}).FirstErr(); err != nil {
 					t.Errorf("partition %d, record %d: %v", p, sent[p].Load(), err)
 					return
 				}
@@ -87,7 +89,8 @@ func TestPlannedLeaderChanges(t *testing.T) {
 	}
 	t.Logf("elections: producers waited at most %v", longest.take())
 	// the leaders' replicas are removed and added back
-	for n, to := range [][3][]int32{{{2, 3}, {3, 1}, {1, 2}}, {{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}, {{2, 3}, {3, 1}, {1, 2}}, {{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}} {
+	for n, to := range [][3][]int32{{{2, 3}, {3, 1}, {1, 2}}, {{1, 2, 3}, {2, 3, 1}, {3, 1, 2}},
+		{{2, 3}, {3, 1}, {1, 2}}, {{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}} {
 		var all kadm.AlterPartitionAssignmentsReq
 		for p := range int32(6) {
 			all.Assign("orders", p, to[p%3])
@@ -99,7 +102,8 @@ func TestPlannedLeaderChanges(t *testing.T) {
 			continue
 		}
 		testenv.Eventually(t, "the partitions have moved", func() bool {
-			r, err := adm.ListPartitionReassignments(within(t, testTimeout), kadm.TopicsSet{"orders": {0: {}, 1: {}, 2: {}, 3: {}, 4: {}, 5: {}}})
+			r, err := adm.ListPartitionReassignments(within(t, testTimeout),
+				kadm.TopicsSet{"orders": {0: {}, 1: {}, 2: {}, 3: {}, 4: {}, 5: {}}})
 			return err == nil && len(r) == 0
 		})
 	}

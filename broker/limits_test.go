@@ -68,7 +68,8 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 	const n = 5000
 	b := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
 	b.waitReady()
-	hello := wire.AppendRequestFrame(nil, wire.RequestHeader{Key: wire.KeyAPIVersions, Version: 3, CorrelationID: 1, ClientID: "crowd", HasClientID: true},
+	hello := wire.AppendRequestFrame(nil, wire.RequestHeader{Key: wire.KeyAPIVersions, Version: 3, CorrelationID: 1,
+		ClientID: "crowd", HasClientID: true},
 		&wire.APIVersionsRequest{ClientSoftwareName: []byte("crowd"), ClientSoftwareVersion: []byte("1")})
 	resp := make([]byte, 4)
 	ask := func(all []net.Conn) {
@@ -289,7 +290,8 @@ func TestManyUnauthenticatedConnections(t *testing.T) {
 		if i%2 == 0 {
 			announced = 60_000 // the maximum size
 		}
-		if _, err := c.Write(append(binary.BigEndian.AppendUint32(nil, announced), 0, 18, 0, 3, 0, 0)); err != nil && !errors.Is(err, syscall.EPIPE) && !errors.Is(err, syscall.ECONNRESET) {
+		if _, err := c.Write(append(binary.BigEndian.AppendUint32(nil, announced), 0, 18, 0, 3, 0, 0)); err != nil &&
+			!errors.Is(err, syscall.EPIPE) && !errors.Is(err, syscall.ECONNRESET) {
 			t.Fatal(err)
 		}
 	}

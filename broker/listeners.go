@@ -139,7 +139,8 @@ func (d *listeners) endpoints() map[string]api.Endpoint {
 func (d *listeners) registered() (out []meta.Endpoint) {
 	advertisedEndpoints := d.endpoints()
 	for _, l := range d.configured {
-		out = append(out, meta.Endpoint{Listener: l.Name, Host: advertisedEndpoints[l.Name].Host, Port: uint16(advertisedEndpoints[l.Name].Port), Protocol: string(l.Protocol)})
+		out = append(out, meta.Endpoint{Listener: l.Name, Host: advertisedEndpoints[l.Name].Host,
+			Port: uint16(advertisedEndpoints[l.Name].Port), Protocol: string(l.Protocol)})
 	}
 	return out
 }
@@ -164,7 +165,8 @@ func (d *listeners) forClients(session func(listen.Peer) listen.Session) []liste
 		}
 	}
 	if d.socket != nil {
-		out = append(out, listen.Listener{Socket: d.socket, Name: socketListener, Protocol: string(config.Plaintext), NewSession: session, Reserve: socketConns})
+		out = append(out, listen.Listener{Socket: d.socket, Name: socketListener, Protocol: string(config.Plaintext),
+			NewSession: session, Reserve: socketConns})
 	}
 	return out
 }
@@ -198,7 +200,8 @@ func brokerName(s *tls.ConnectionState) (string, error) {
 
 func (d *listeners) listenerAt(i int, session func(listen.Peer) listen.Session) listen.Listener {
 	l := d.configured[i]
-	out := listen.Listener{Socket: d.bound[i], Name: l.Name, Protocol: string(l.Protocol), NewSession: session, RequiresAuth: l.Protocol.SASL()}
+	out := listen.Listener{Socket: d.bound[i], Name: l.Name, Protocol: string(l.Protocol), NewSession: session,
+		RequiresAuth: l.Protocol.SASL()}
 	if c := d.certificate(l.Name); c != nil {
 		out.TLS, out.TrustedIssuers = c.reloader.Config, c.trustedIssuers
 		if c.rules != nil {

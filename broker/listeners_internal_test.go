@@ -20,8 +20,10 @@ func TestBrokersBypassPrincipalMapping(t *testing.T) {
 		t.Fatal(err)
 	}
 	c, err := config.Load(config.Sources{DataDir: t.TempDir(), Set: []string{
-		"listeners=PLAINTEXT://127.0.0.1:0,BROKERS://127.0.0.1:0", "listener.security.protocol.map=BROKERS:SSL", "inter.broker.listener.name=BROKERS",
-		"tls.cert.file=" + filepath.Join(dir, certs.ServerFile), "tls.key.file=" + filepath.Join(dir, certs.ServerKeyFile), "tls.ca.file=" + filepath.Join(dir, certs.CAFile),
+		"listeners=PLAINTEXT://127.0.0.1:0,BROKERS://127.0.0.1:0", "listener.security.protocol.map=BROKERS:SSL",
+		"inter.broker.listener.name=BROKERS",
+		"tls.cert.file=" + filepath.Join(dir, certs.ServerFile),
+		"tls.key.file=" + filepath.Join(dir, certs.ServerKeyFile), "tls.ca.file=" + filepath.Join(dir, certs.CAFile),
 		"ssl.principal.mapping.rules=RULE:CN=([^,]+),OU=apps/$1/",
 	}})
 	if err != nil {
@@ -64,13 +66,15 @@ func TestBusyPortAmongSeveral(t *testing.T) {
 // The inter-broker listener is described as advertised to brokers, not to clients.
 func TestDescribeInterBrokerListener(t *testing.T) {
 	c, err := config.Load(config.Sources{DataDir: t.TempDir(), Set: []string{
-		"listeners=PLAINTEXT://127.0.0.1:1,BROKERS://127.0.0.1:2", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
+		"listeners=PLAINTEXT://127.0.0.1:1,BROKERS://127.0.0.1:2",
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
 	}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	lines, _, err := Describe(c)
-	if err != nil || len(lines) != 2 || !strings.HasSuffix(lines[0], "advertised to clients as 127.0.0.1:1") || !strings.HasSuffix(lines[1], "advertised to other brokers as 127.0.0.1:2") {
+	if err != nil || len(lines) != 2 || !strings.HasSuffix(lines[0], "advertised to clients as 127.0.0.1:1") ||
+		!strings.HasSuffix(lines[1], "advertised to other brokers as 127.0.0.1:2") {
 		t.Errorf("%q, %v", lines, err)
 	}
 }

@@ -13,7 +13,8 @@ import (
 // Every response advertises the address of the listener that the client used, and that address works.
 func TestEachListenerHasItsAddress(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), "listeners=INSIDE://127.0.0.1:0,OUTSIDE://127.0.0.1:0", "listener.security.protocol.map=INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT",
+	b := start(t, memDir(t), "listeners=INSIDE://127.0.0.1:0,OUTSIDE://127.0.0.1:0",
+		"listener.security.protocol.map=INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT",
 		"advertised.listeners=OUTSIDE://localhost:0")
 	for name, host := range map[string]string{"INSIDE": "127.0.0.1", "OUTSIDE": "localhost"} {
 		t.Run(name, func(t *testing.T) {

@@ -115,7 +115,8 @@ func (m *markers) append(x txn.Marker, p *partition.Partition, w waiterFunc) err
 		if m.clustered {
 			index = 0 // the coordinator's only partition
 		}
-		return c.Offsets.Marker(context.Background(), index, group.Producer{ID: x.ID, Epoch: x.Epoch}, int32(x.CoordinatorEpoch), x.Number, x.Commit, w)
+		return c.Offsets.Marker(context.Background(), index, group.Producer{ID: x.ID, Epoch: x.Epoch},
+			int32(x.CoordinatorEpoch), x.Number, x.Commit, w)
 	}
 	kind := batch.Abort
 	if x.Commit {

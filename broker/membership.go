@@ -89,7 +89,8 @@ func (o *membership) member() topics.Cluster {
 		StopFetching: o.followers.Stop,
 		LeaveISR:     o.cluster.Lifecycle.LeaveISR, ReportOffline: o.cluster.Lifecycle.ReportOffline, Resign: o.cluster.Lifecycle.Resign,
 		Create: func(ctx context.Context, s topics.Spec) error {
-			return errors.Join(o.cluster.Peers.Change(ctx, rpc.CallCreateTopic, rpc.TopicSpec(s)), o.topics.Await(ctx, o.topics.Store().Image().Index()))
+			return errors.Join(o.cluster.Peers.Change(ctx, rpc.CallCreateTopic, rpc.TopicSpec(s)),
+				o.topics.Await(ctx, o.topics.Store().Image().Index()))
 		},
 	}
 }
@@ -121,7 +122,8 @@ func (o *membership) await(ctx context.Context, index uint64) error {
 	return o.topics.Await(ctx, index)
 }
 
-// PrepareTransfer implements lifecycle.Partitions. It prepares partitions for a leadership transfer, if the topics are open.
+// PrepareTransfer implements lifecycle.Partitions. It prepares partitions for a leadership transfer, if the topics are
+// open.
 func (o *membership) PrepareTransfer(ctx context.Context, all []control.Term) []bool {
 	if o.handlers.Load() == nil {
 		return make([]bool, len(all))

@@ -59,7 +59,8 @@ func highWatermarksRequest(of []group.TopicPartition) *wire.ListOffsetsRequest {
 			r.Topics = append(r.Topics, wire.ListOffsetsRequestTopic{Name: at.Topic})
 		}
 		last := &r.Topics[len(r.Topics)-1]
-		last.Partitions = append(last.Partitions, wire.ListOffsetsRequestPartition{PartitionIndex: at.Partition, CurrentLeaderEpoch: -1, Timestamp: -1})
+		last.Partitions = append(last.Partitions, wire.ListOffsetsRequestPartition{PartitionIndex: at.Partition,
+			CurrentLeaderEpoch: -1, Timestamp: -1})
 	}
 	return r
 }

@@ -48,7 +48,8 @@ func TestMetricsByCertificate(t *testing.T) {
 	b.wantLog(`audit.request="GET /metrics" audit.operation=describe audit.resource=cluster`)
 	b.wantLog(`audit.allow_it="streambus acl create --allow User:CN=prometheus --operation describe --cluster"`)
 	rule := kadm.NewACLs().Clusters().Operations(kmsg.ACLOperationDescribe).Allow("User:CN=prometheus").AllowHosts()
-	if made, err := kadm.NewClient(b.client(kgo.DialTLSConfig(admin))).CreateACLs(t.Context(), rule); err != nil || len(made) != 1 || made[0].Err != nil {
+	if made, err := kadm.NewClient(b.client(kgo.DialTLSConfig(admin))).CreateACLs(t.Context(), rule); err != nil ||
+		len(made) != 1 || made[0].Err != nil {
 		t.Fatal(made, err)
 	}
 	if got := ask(prometheus, "/metrics/kafka"); got != 200 {

@@ -42,7 +42,8 @@ func TestMirrorCompactedTail(t *testing.T) {
 	t.Cleanup(source.Close)
 	ctx, b := within(t, testTimeout), start(t, memDir(t))
 	from, to := connect(t, source.ListenAddrs()[0]), connect(t, b.addr)
-	if _, err := from.CreateTopics(ctx, admin.NewTopic{Partitions: 1, Replication: 1, Settings: map[string]string{"cleanup.policy": "compact"}}, "t"); err != nil {
+	if _, err := from.CreateTopics(ctx,
+		admin.NewTopic{Partitions: 1, Replication: 1, Settings: map[string]string{"cleanup.policy": "compact"}}, "t"); err != nil {
 		t.Fatal(err)
 	}
 	source.ControlKey(int16(kmsg.ListOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
@@ -59,7 +60,8 @@ func TestMirrorCompactedTail(t *testing.T) {
 		resp, asked := req.ResponseKind().(*kmsg.FetchResponse), req.(*kmsg.FetchRequest).Topics[0]
 		p := kmsg.NewFetchResponseTopicPartition()
 		p.HighWatermark = 5
-		resp.Topics = []kmsg.FetchResponseTopic{{Topic: asked.Topic, TopicID: asked.TopicID, Partitions: []kmsg.FetchResponseTopicPartition{p}}}
+		resp.Topics = []kmsg.FetchResponseTopic{{Topic: asked.Topic, TopicID: asked.TopicID,
+			Partitions: []kmsg.FetchResponseTopicPartition{p}}}
 		time.Sleep(20 * time.Millisecond) // a broker would wait for records
 		return resp, nil, true
 	})

@@ -289,7 +289,8 @@ func startLoad(c *mixedCluster) *orderedLoad {
 func (l *orderedLoad) await(t *testing.T, more int64) {
 	want := [3]int64{l.acked[0].Load(), l.acked[1].Load(), l.acked[2].Load()}
 	for i := range want {
-		testenv.Eventually(t, fmt.Sprint("partition ", i, " acknowledges records"), func() bool { return l.acked[i].Load() >= want[i]+more/3 })
+		testenv.Eventually(t, fmt.Sprint("partition ", i, " acknowledges records"),
+			func() bool { return l.acked[i].Load() >= want[i]+more/3 })
 	}
 }
 

@@ -32,7 +32,8 @@ func issuer(t *testing.T) (settings []string, token func(audience string, life t
 	if err != nil {
 		t.Fatal(err)
 	}
-	keys, err := json.Marshal(map[string]any{"keys": []map[string]string{{"kty": "EC", "crv": "P-256", "kid": "1", "x": text(point[1:33]), "y": text(point[33:])}}})
+	keys, err := json.Marshal(map[string]any{"keys": []map[string]string{{"kty": "EC", "crv": "P-256", "kid": "1",
+		"x": text(point[1:33]), "y": text(point[33:])}}})
 	file := filepath.Join(t.TempDir(), "jwks.json")
 	if err == nil {
 		err = os.WriteFile(file, keys, 0o600)
@@ -40,7 +41,8 @@ func issuer(t *testing.T) (settings []string, token func(audience string, life t
 	if err != nil {
 		t.Fatal(err)
 	}
-	settings = []string{"sasl.enabled.mechanisms=OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url=file://" + file, "sasl.oauthbearer.expected.issuer=https://id",
+	settings = []string{"sasl.enabled.mechanisms=OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url=file://" + file,
+		"sasl.oauthbearer.expected.issuer=https://id",
 		"sasl.oauthbearer.expected.audience=streambus", "sasl.oauthbearer.clock.skew.seconds=0"}
 	return settings, func(audience string, life time.Duration) string {
 		now := time.Now()

@@ -22,14 +22,22 @@ func TestOffsetsByTopicIDAndEpoch(t *testing.T) {
 		id      wire.UUID
 		want    wire.ErrorCode
 	}{
-		"by a member":                           {9, wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 1}, id, wire.CodeNone},
-		"by topic id":                           {10, wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 1}, id, wire.CodeNone},
-		"by an unknown id":                      {10, wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 1}, unknown, wire.CodeUnknownTopicID},
-		"of a stale epoch":                      {9, wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 0}, id, wire.CodeStaleMemberEpoch},
-		"by a non-member":                       {9, wire.OffsetCommitRequest{GroupID: "g", MemberID: "x", GenerationID: 1}, id, wire.CodeUnknownMemberID},
-		"without epochs":                        {8, wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 1}, id, wire.CodeUnsupportedVersion},
-		"to an unknown group":                   {9, wire.OffsetCommitRequest{GroupID: "none", MemberID: "m", GenerationID: 1}, id, wire.CodeGroupIDNotFound},
-		"to an unknown group, with generations": {8, wire.OffsetCommitRequest{GroupID: "none", MemberID: "m", GenerationID: 1}, id, wire.CodeIllegalGeneration},
+		"by a member": {9,
+			wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 1}, id, wire.CodeNone},
+		"by topic id": {10,
+			wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 1}, id, wire.CodeNone},
+		"by an unknown id": {10,
+			wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 1}, unknown, wire.CodeUnknownTopicID},
+		"of a stale epoch": {9,
+			wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 0}, id, wire.CodeStaleMemberEpoch},
+		"by a non-member": {9,
+			wire.OffsetCommitRequest{GroupID: "g", MemberID: "x", GenerationID: 1}, id, wire.CodeUnknownMemberID},
+		"without epochs": {8,
+			wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 1}, id, wire.CodeUnsupportedVersion},
+		"to an unknown group": {9,
+			wire.OffsetCommitRequest{GroupID: "none", MemberID: "m", GenerationID: 1}, id, wire.CodeGroupIDNotFound},
+		"to an unknown group, with generations": {8,
+			wire.OffsetCommitRequest{GroupID: "none", MemberID: "m", GenerationID: 1}, id, wire.CodeIllegalGeneration},
 	} {
 		if got := c.commit(one.version, &one.req, one.id, 7); got != one.want {
 			t.Errorf("%s: %v, want %v", name, got, one.want)
@@ -46,8 +54,9 @@ func TestOffsetsByTopicIDAndEpoch(t *testing.T) {
 		"all topics, by id": {10, wire.OffsetFetchRequestGroup{GroupID: "g", MemberEpoch: -1}, wire.CodeNone},
 		"by a member":       {9, wire.OffsetFetchRequestGroup{GroupID: "g", MemberID: &m, MemberEpoch: 1, Topics: asked}, wire.CodeNone},
 		"by id":             {10, wire.OffsetFetchRequestGroup{GroupID: "g", MemberID: &m, MemberEpoch: 1, Topics: asked}, wire.CodeNone},
-		"of a stale epoch":  {9, wire.OffsetFetchRequestGroup{GroupID: "g", MemberID: &m, MemberEpoch: 0, Topics: asked}, wire.CodeStaleMemberEpoch},
-		"by a non-member":   {10, wire.OffsetFetchRequestGroup{GroupID: "g", MemberID: &x, MemberEpoch: 1}, wire.CodeUnknownMemberID},
+		"of a stale epoch": {9, wire.OffsetFetchRequestGroup{GroupID: "g", MemberID: &m, MemberEpoch: 0, Topics: asked},
+			wire.CodeStaleMemberEpoch},
+		"by a non-member": {10, wire.OffsetFetchRequestGroup{GroupID: "g", MemberID: &x, MemberEpoch: 1}, wire.CodeUnknownMemberID},
 	} {
 		got := c.fetched(one.version, one.req)
 		switch {
@@ -55,12 +64,14 @@ func TestOffsetsByTopicIDAndEpoch(t *testing.T) {
 			t.Errorf("%s: %+v, want %v", name, got, one.want)
 		case one.want != 0 && len(got.Topics) != 0:
 			t.Errorf("%s: topics returned with an error: %+v", name, got)
-		case one.want == 0 && (len(got.Topics) != 1 || got.Topics[0].Partitions[0].CommittedOffset != 7 || (got.Topics[0].TopicID == id) != (one.version >= 10)):
+		case one.want == 0 && (len(got.Topics) != 1 || got.Topics[0].Partitions[0].CommittedOffset != 7 ||
+			(got.Topics[0].TopicID == id) != (one.version >= 10)):
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
 	asked[0].TopicID = unknown
-	if got := c.fetched(10, wire.OffsetFetchRequestGroup{GroupID: "g", MemberEpoch: -1, Topics: asked}); got.ErrorCode != 0 || got.Topics[0].TopicID != unknown ||
+	if got := c.fetched(10, wire.OffsetFetchRequestGroup{GroupID: "g", MemberEpoch: -1,
+		Topics: asked}); got.ErrorCode != 0 || got.Topics[0].TopicID != unknown ||
 		got.Topics[0].Partitions[0].ErrorCode != wire.CodeUnknownTopicID || got.Topics[0].Partitions[0].CommittedOffset != -1 {
 		t.Errorf("an unknown id: %+v", got)
 	}
@@ -76,10 +87,13 @@ func TestPendingOffsetsAreUnstable(t *testing.T) {
 	var init wire.InitProducerIDResponse
 	c.call(4, &wire.InitProducerIDRequest{TransactionalID: &txn, TransactionTimeoutMs: 60_000, ProducerID: -1, ProducerEpoch: -1}, &init)
 	var added wire.AddOffsetsToTxnResponse
-	c.call(3, &wire.AddOffsetsToTxnRequest{TransactionalID: txn, ProducerID: init.ProducerID, ProducerEpoch: init.ProducerEpoch, GroupID: "g"}, &added)
+	c.call(3, &wire.AddOffsetsToTxnRequest{TransactionalID: txn, ProducerID: init.ProducerID,
+		ProducerEpoch: init.ProducerEpoch, GroupID: "g"}, &added)
 	var pending wire.TxnOffsetCommitResponse
-	c.call(3, &wire.TxnOffsetCommitRequest{TransactionalID: txn, ProducerID: init.ProducerID, ProducerEpoch: init.ProducerEpoch, GroupID: "g", GenerationID: -1,
-		Topics: []wire.TxnOffsetCommitRequestTopic{{Name: "t", Partitions: []wire.TxnOffsetCommitRequestPartition{{CommittedOffset: 5}}}}}, &pending)
+	c.call(3, &wire.TxnOffsetCommitRequest{TransactionalID: txn, ProducerID: init.ProducerID,
+		ProducerEpoch: init.ProducerEpoch, GroupID: "g", GenerationID: -1,
+		Topics: []wire.TxnOffsetCommitRequestTopic{{Name: "t",
+			Partitions: []wire.TxnOffsetCommitRequestPartition{{CommittedOffset: 5}}}}}, &pending)
 	if init.ErrorCode != 0 || added.ErrorCode != 0 || pending.Topics[0].Partitions[0].ErrorCode != 0 {
 		t.Fatalf("%+v %+v %+v", init, added, pending)
 	}
@@ -103,7 +117,8 @@ func TestPendingOffsetsAreUnstable(t *testing.T) {
 		}
 	}
 	var ended wire.EndTxnResponse
-	if c.call(3, &wire.EndTxnRequest{TransactionalID: txn, ProducerID: init.ProducerID, ProducerEpoch: init.ProducerEpoch, Committed: true}, &ended); ended.ErrorCode != 0 {
+	if c.call(3, &wire.EndTxnRequest{TransactionalID: txn, ProducerID: init.ProducerID,
+		ProducerEpoch: init.ProducerEpoch, Committed: true}, &ended); ended.ErrorCode != 0 {
 		t.Fatalf("%+v", ended)
 	}
 	testenv.Eventually(t, "committed", func() bool {

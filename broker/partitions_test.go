@@ -21,13 +21,15 @@ func TestDeleteRecords(t *testing.T) {
 		Configs: []wire.CreateTopicsRequestConfig{{Name: "cleanup.policy", Value: ptr("compact")}}}}}, &made)
 	cl := b.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for i := range 12 {
-		if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Partition: int32(i % 3), Value: []byte{byte(i)}}).FirstErr(); err != nil {
+		if err := cl.ProduceSync(t.Context(),
+			&kgo.Record{Topic: "t", Partition: int32(i % 3), Value: []byte{byte(i)}}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	ask := func(version int16, topic string, parts ...wire.DeleteRecordsRequestPartition) []wire.DeleteRecordsResponsePartition {
 		var resp wire.DeleteRecordsResponse
-		c.call(version, &wire.DeleteRecordsRequest{Topics: []wire.DeleteRecordsRequestTopic{{Name: topic, Partitions: parts}}, TimeoutMs: 1000}, &resp)
+		c.call(version, &wire.DeleteRecordsRequest{Topics: []wire.DeleteRecordsRequestTopic{{Name: topic,
+			Partitions: parts}}, TimeoutMs: 1000}, &resp)
 		if len(resp.Topics) != 1 || resp.Topics[0].Name != topic {
 			t.Fatalf("%+v", resp)
 		}
@@ -42,7 +44,8 @@ func TestDeleteRecords(t *testing.T) {
 	}
 	for v := int16(0); v <= 2; v++ {
 		got := ask(v, "t", at(0, 2), at(1, -1), at(2, 5), at(3, 0), at(2, -2))
-		want := []out{is(0, 2, 0), is(1, 4, 0), is(2, -1, wire.CodeOffsetOutOfRange), is(3, -1, wire.CodeUnknownTopicOrPartition), is(2, -1, wire.CodeOffsetOutOfRange)}
+		want := []out{is(0, 2, 0), is(1, 4, 0), is(2, -1, wire.CodeOffsetOutOfRange),
+			is(3, -1, wire.CodeUnknownTopicOrPartition), is(2, -1, wire.CodeOffsetOutOfRange)}
 		if !slices.Equal(got, want) {
 			t.Errorf("version %d: %+v", v, got)
 		}
@@ -81,15 +84,18 @@ func TestCreatePartitions(t *testing.T) {
 			}
 		}
 	}
-	if got := ask(3, false, topic{Name: "t", Count: 7, Assignments: []on{{BrokerIDs: []int32{1}}, {BrokerIDs: []int32{1}}}}); got[0].ErrorCode != wire.CodeNone {
+	if got := ask(3, false, topic{Name: "t", Count: 7,
+		Assignments: []on{{BrokerIDs: []int32{1}}, {BrokerIDs: []int32{1}}}}); got[0].ErrorCode != wire.CodeNone {
 		t.Errorf("%+v", got)
 	}
 	for want, bad := range map[wire.ErrorCode][]topic{
-		wire.CodeInvalidPartitions:       {{Name: "t", Count: 7}, {Name: "t", Count: 1}, {Name: "t", Count: -1}, {Name: "t", Count: 1 << 30}},
+		wire.CodeInvalidPartitions: {{Name: "t", Count: 7}, {Name: "t", Count: 1}, {Name: "t", Count: -1},
+			{Name: "t", Count: 1 << 30}},
 		wire.CodeUnknownTopicOrPartition: {{Name: "none", Count: 2}},
 		wire.CodeInvalidReplicaAssignment: {
 			{Name: "t", Count: 8, Assignments: []on{}}, {Name: "t", Count: 8, Assignments: []on{{BrokerIDs: []int32{2}}}},
-			{Name: "t", Count: 8, Assignments: []on{{BrokerIDs: []int32{1, 1}}}}, {Name: "t", Count: 8, Assignments: []on{{BrokerIDs: []int32{1}}, {BrokerIDs: []int32{1}}}},
+			{Name: "t", Count: 8, Assignments: []on{{BrokerIDs: []int32{1, 1}}}},
+			{Name: "t", Count: 8, Assignments: []on{{BrokerIDs: []int32{1}}, {BrokerIDs: []int32{1}}}},
 		},
 	} {
 		for _, one := range bad {
@@ -100,7 +106,8 @@ func TestCreatePartitions(t *testing.T) {
 			}
 		}
 	}
-	if got := ask(3, false, topic{Name: "t", Count: 8}, topic{Name: "t", Count: 9}); len(got) != 1 || got[0].Name != "t" || got[0].ErrorCode != wire.CodeInvalidRequest {
+	if got := ask(3, false, topic{Name: "t", Count: 8}, topic{Name: "t", Count: 9}); len(got) != 1 ||
+		got[0].Name != "t" || got[0].ErrorCode != wire.CodeInvalidRequest {
 		t.Errorf("%+v", got)
 	}
 	cl := b.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -141,7 +148,8 @@ func TestDescribeTopicPartitionsPages(t *testing.T) {
 					for _, p := range x.Partitions {
 						n++
 						fmt.Fprintf(&got, "%s%d ", *x.Name, p.PartitionIndex)
-						if p.LeaderID != 1 || !slices.Equal(p.ReplicaNodes, []int32{1}) || !slices.Equal(p.IsrNodes, []int32{1}) || p.EligibleLeaderReplicas == nil {
+						if p.LeaderID != 1 || !slices.Equal(p.ReplicaNodes, []int32{1}) ||
+							!slices.Equal(p.IsrNodes, []int32{1}) || p.EligibleLeaderReplicas == nil {
 							t.Errorf("%+v", p)
 						}
 					}
@@ -191,15 +199,18 @@ func TestReassignmentsOfOneBroker(t *testing.T) {
 		move := func(i int32, to []int32) wire.AlterPartitionReassignmentsRequestPartition {
 			return wire.AlterPartitionReassignmentsRequestPartition{PartitionIndex: i, Replicas: to}
 		}
-		req.Topics = []wire.AlterPartitionReassignmentsRequestTopic{{Name: "t", Partitions: []wire.AlterPartitionReassignmentsRequestPartition{
-			move(0, []int32{1}), move(1, nil), move(1, []int32{2}), move(1, []int32{}), move(1, []int32{1, 1}), move(2, []int32{1}), move(-1, nil)}}}
+		req.Topics = []wire.AlterPartitionReassignmentsRequestTopic{{Name: "t",
+			Partitions: []wire.AlterPartitionReassignmentsRequestPartition{
+				move(0, []int32{1}), move(1, nil), move(1, []int32{2}), move(1, []int32{}), move(1, []int32{1, 1}),
+				move(2, []int32{1}), move(-1, nil)}}}
 		var resp wire.AlterPartitionReassignmentsResponse
 		c.call(v, req, &resp)
 		var got []wire.ErrorCode
 		for _, p := range resp.Topics[0].Partitions {
 			got = append(got, p.ErrorCode)
 		}
-		if want := []wire.ErrorCode{0, wire.CodeNoReassignmentInProgress, wire.CodeInvalidReplicaAssignment, wire.CodeInvalidReplicaAssignment, wire.CodeInvalidReplicaAssignment,
+		if want := []wire.ErrorCode{0, wire.CodeNoReassignmentInProgress, wire.CodeInvalidReplicaAssignment,
+			wire.CodeInvalidReplicaAssignment, wire.CodeInvalidReplicaAssignment,
 			wire.CodeUnknownTopicOrPartition, wire.CodeUnknownTopicOrPartition}; resp.ErrorCode != 0 || !slices.Equal(got, want) {
 			t.Errorf("version %d: %v, want %v", v, got, want)
 		}
@@ -218,9 +229,12 @@ func TestElectLeaders(t *testing.T) {
 	for v := int16(0); v <= 2; v++ {
 		for kind := range min(int8(v), 1) + 1 {
 			var resp wire.ElectLeadersResponse
-			c.call(v, &wire.ElectLeadersRequest{ElectionType: kind, Topics: []wire.ElectLeadersRequestTopic{{Name: "t", Partitions: []int32{0, 1}}, {Name: "none", Partitions: []int32{0}}}}, &resp)
+			c.call(v, &wire.ElectLeadersRequest{ElectionType: kind,
+				Topics: []wire.ElectLeadersRequestTopic{{Name: "t", Partitions: []int32{0, 1}},
+					{Name: "none", Partitions: []int32{0}}}}, &resp)
 			if resp.ErrorCode != 0 || len(resp.Topics) != 2 || resp.Topics[0].Partitions[0].ErrorCode != wire.CodeElectionNotNeeded ||
-				resp.Topics[0].Partitions[1].ErrorCode != wire.CodeUnknownTopicOrPartition || resp.Topics[1].Partitions[0].ErrorCode != wire.CodeUnknownTopicOrPartition {
+				resp.Topics[0].Partitions[1].ErrorCode != wire.CodeUnknownTopicOrPartition ||
+				resp.Topics[1].Partitions[0].ErrorCode != wire.CodeUnknownTopicOrPartition {
 				t.Errorf("version %d: %+v", v, resp)
 			}
 			if c.call(v, &wire.ElectLeadersRequest{ElectionType: kind}, &resp); resp.ErrorCode != 0 || len(resp.Topics) != 0 {

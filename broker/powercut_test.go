@@ -24,7 +24,8 @@ import (
 var (
 	cutSeed = flag.Uint64("broker.cutseed", 0, "seed for the data that survives a power cut; 0: fixed, or fresh in a nightly run")
 	cutStep = flag.Int("broker.cutstep", 0, "cut the power at this operation only; 0: see broker.cuts")
-	cuts    = flag.Int("broker.cuts", testenv.Size(5, 15), "number of evenly spread power cuts for each protocol; -1: at each of about 500 operations")
+	cuts    = flag.Int("broker.cuts", testenv.Size(5, 15),
+		"number of evenly spread power cuts for each protocol; -1: at each of about 500 operations")
 )
 
 // cutDisk is an in-memory disk that loses power at its nth mutating operation. Later operations fail, and left holds
@@ -164,7 +165,8 @@ func runCut(t *testing.T, seed uint64, protocol int16, at int) (steps int) {
 			break
 		}
 	}
-	if at == 0 && (len(acked.ended) != cutTransactions || slices.Contains(acked.ended, unknown) || acked.plain != cutTransactions || acked.member == "") {
+	if at == 0 && (len(acked.ended) != cutTransactions || slices.Contains(acked.ended, unknown) ||
+		acked.plain != cutTransactions || acked.member == "") {
 		t.Fatalf("no power cut, but %+v", acked)
 	}
 	c.Close()
@@ -186,7 +188,8 @@ func cutTransaction(ctx context.Context, t *testing.T, c *kgo.Client, n int64) o
 	}
 	written := make(chan error, 1)
 	go func() {
-		written <- c.ProduceSync(ctx, &kgo.Record{Topic: cutTopic, Partition: 0, Value: fmt.Append(nil, n)}, &kgo.Record{Topic: cutTopic, Partition: 1, Value: fmt.Append(nil, n)}).FirstErr()
+		written <- c.ProduceSync(ctx, &kgo.Record{Topic: cutTopic, Partition: 0, Value: fmt.Append(nil, n)},
+			&kgo.Record{Topic: cutTopic, Partition: 1, Value: fmt.Append(nil, n)}).FirstErr()
 	}()
 	select {
 	case err := <-written:
@@ -217,7 +220,8 @@ func cutTransaction(ctx context.Context, t *testing.T, c *kgo.Client, n int64) o
 	commit.TransactionalID, commit.ProducerID, commit.ProducerEpoch, commit.Group, commit.Generation = "cut", id, epoch, "copy", -1
 	p := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 	p.Offset = n + 1
-	commit.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "in", TopicID: listed["in"].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}}}
+	commit.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "in", TopicID: listed["in"].ID,
+		Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}}}
 	committing, err := commit.RequestWith(ctx, c)
 	if err != nil {
 		return unknown

@@ -70,7 +70,8 @@ func (c *processCluster) client(opts ...kgo.Opt) *kgo.Client {
 	// in sequence, and 20 s for a produce request.
 	limit := 3 * time.Second
 	cl, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(c.seeds()...), kgo.RequestTimeoutOverhead(limit), kgo.ProduceRequestTimeout(limit), kgo.MetadataMinAge(50 * time.Millisecond),
+		kgo.SeedBrokers(c.seeds()...), kgo.RequestTimeoutOverhead(limit), kgo.ProduceRequestTimeout(limit),
+		kgo.MetadataMinAge(50 * time.Millisecond),
 		// so that Close does not try to leave groups: restarted brokers stop first
 		kgo.UnknownTopicRetries(-1), kgo.WithContext(c.t.Context()),
 	}, opts...)...)

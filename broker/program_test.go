@@ -63,18 +63,25 @@ func TestExitCodes(t *testing.T) {
 		{"extra argument", []string{"broker", "x"}, nil, 2, []string{"x"}},
 		{"no data dir", []string{"broker"}, nil, 2, []string{"--data-dir ./data"}},
 		{"bad file", []string{"broker", "--data-dir", dir, "--config", bad}, nil, 78, []string{bad + ":2", "log.segment.bytes"}},
-		{"bad environment", []string{"config", "check"}, []string{"STREAMBUS_NUM_PARTITIONS=x"}, 78, []string{"STREAMBUS_NUM_PARTITIONS", "num.partitions"}},
+		{"bad environment", []string{"config", "check"}, []string{"STREAMBUS_NUM_PARTITIONS=x"}, 78,
+			[]string{"STREAMBUS_NUM_PARTITIONS", "num.partitions"}},
 		{"good", []string{"config", "check"}, nil, 0, nil},
-		{"public plaintext listener", []string{"broker", "--data-dir", dir, "--set", "listeners=PLAINTEXT://0.0.0.0:0"}, nil, 78, []string{"--insecure"}},
+		{"public plaintext listener", []string{"broker", "--data-dir", dir, "--set", "listeners=PLAINTEXT://0.0.0.0:0"},
+			nil, 78, []string{"--insecure"}},
 		{"missing bootstrap user file", []string{"broker", "--data-dir", t.TempDir(), "--set", "listeners=SASL_PLAINTEXT://127.0.0.1:0",
-			"--set", "commit.log.file.bytes=2097152", "--set", "bootstrap.user.file=" + filepath.Join(dir, "users")}, nil, 78, []string{"no such file"}},
+			"--set", "commit.log.file.bytes=2097152", "--set", "bootstrap.user.file=" + filepath.Join(dir, "users")},
+			nil, 78, []string{"no such file"}},
 		{"busy port", []string{"broker", "--data-dir", dir, "--set", fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", port)}, nil, 1,
 			[]string{fmt.Sprint("port ", port), "in use", "--set listeners="}},
-		{"busy port of a second broker", []string{"broker", "--nodes", "2", "--data-dir", filepath.Join(dir, "two"), "--set", fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", port-101)}, nil, 1,
+		{"busy port of a second broker", []string{"broker", "--nodes", "2", "--data-dir", filepath.Join(dir, "two"),
+			"--set", fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", port-101)}, nil, 1,
 			[]string{"in use", "--set listeners=PLAINTEXT://127.0.0.1:PORT"}},
-		{"no such address", []string{"broker", "--data-dir", dir, "--set", "listeners=PLAINTEXT://192.0.2.1:1", "--insecure"}, nil, 1, []string{"192.0.2.1:1", "--set listeners="}},
-		{"a file for a directory", []string{"broker", "--data-dir", notADir, "--set", "listeners=PLAINTEXT://127.0.0.1:0"}, nil, 1, []string{notADir, "--data-dir"}},
-		{"an unwritable directory", []string{"broker", "--data-dir", "/proc/streambus", "--set", "listeners=PLAINTEXT://127.0.0.1:0"}, nil, 1, []string{"/proc/streambus"}},
+		{"no such address", []string{"broker", "--data-dir", dir, "--set", "listeners=PLAINTEXT://192.0.2.1:1",
+			"--insecure"}, nil, 1, []string{"192.0.2.1:1", "--set listeners="}},
+		{"a file for a directory", []string{"broker", "--data-dir", notADir, "--set",
+			"listeners=PLAINTEXT://127.0.0.1:0"}, nil, 1, []string{notADir, "--data-dir"}},
+		{"an unwritable directory", []string{"broker", "--data-dir", "/proc/streambus", "--set",
+			"listeners=PLAINTEXT://127.0.0.1:0"}, nil, 1, []string{"/proc/streambus"}},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -123,7 +130,8 @@ func TestVersionJSON(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &v); err != nil || code != 0 {
 		t.Fatalf("%v, exit code %d:\n%s", err, code, out)
 	}
-	if len(v.APIs) != len(api.Served()) || v.APIs[0].Name != "Produce" || v.APIs[0].Max != api.Served()[0].Max || !strings.HasPrefix(v.Go, "go1.") {
+	if len(v.APIs) != len(api.Served()) || v.APIs[0].Name != "Produce" || v.APIs[0].Max != api.Served()[0].Max ||
+		!strings.HasPrefix(v.Go, "go1.") {
 		t.Errorf("%+v", v)
 	}
 }

@@ -29,7 +29,9 @@ func TestMutationsHaveAQuota(t *testing.T) {
 	}
 	create := func(version int16, name string, validateOnly bool) wire.CreateTopicsResponse {
 		var resp wire.CreateTopicsResponse
-		dial(t, b.addr).call(version, &wire.CreateTopicsRequest{ValidateOnly: validateOnly, Topics: []wire.CreateTopicsRequestTopic{{Name: name, NumPartitions: 3, ReplicationFactor: 1}}}, &resp)
+		dial(t, b.addr).call(version,
+			&wire.CreateTopicsRequest{ValidateOnly: validateOnly,
+				Topics: []wire.CreateTopicsRequestTopic{{Name: name, NumPartitions: 3, ReplicationFactor: 1}}}, &resp)
 		return resp
 	}
 	if r := create(7, "checked", true); r.Topics[0].ErrorCode != wire.CodeNone || r.ThrottleTimeMs != 0 {
@@ -38,7 +40,8 @@ func TestMutationsHaveAQuota(t *testing.T) {
 	if r := create(7, "first", false); r.Topics[0].ErrorCode != wire.CodeNone || r.ThrottleTimeMs <= 0 {
 		t.Errorf("the first: %v, %d ms", r.Topics[0].ErrorCode, r.ThrottleTimeMs)
 	}
-	if r := create(7, "second", false); r.Topics[0].ErrorCode != wire.CodeThrottlingQuotaExceeded || r.ThrottleTimeMs <= 0 || r.Topics[0].ErrorMessage == nil {
+	if r := create(7, "second", false); r.Topics[0].ErrorCode != wire.CodeThrottlingQuotaExceeded ||
+		r.ThrottleTimeMs <= 0 || r.Topics[0].ErrorMessage == nil {
 		t.Errorf("the second: %v, %d ms", r.Topics[0].ErrorCode, r.ThrottleTimeMs)
 	}
 	if r := create(5, "old", false); r.Topics[0].ErrorCode != wire.CodeNone || r.ThrottleTimeMs <= 0 {
@@ -46,7 +49,8 @@ func TestMutationsHaveAQuota(t *testing.T) {
 	}
 	grow := func(version int16, n int32) wire.CreatePartitionsResponse {
 		var resp wire.CreatePartitionsResponse
-		dial(t, b.addr).call(version, &wire.CreatePartitionsRequest{Topics: []wire.CreatePartitionsRequestTopic{{Name: "t", Count: n}}}, &resp)
+		dial(t, b.addr).call(version,
+			&wire.CreatePartitionsRequest{Topics: []wire.CreatePartitionsRequestTopic{{Name: "t", Count: n}}}, &resp)
 		return resp
 	}
 	if r := grow(3, 3); r.Results[0].ErrorCode != wire.CodeThrottlingQuotaExceeded || r.ThrottleTimeMs <= 0 {
@@ -77,7 +81,8 @@ func TestMutationsHaveAQuota(t *testing.T) {
 		t.Errorf("%d topics, want first and old", len(all.Topics))
 	}
 	all = wire.MetadataResponse{}
-	dial(t, b.addr).call(12, &wire.MetadataRequest{AllowAutoTopicCreation: true, Topics: []wire.MetadataRequestTopic{{Name: ptr("needed")}}}, &all)
+	dial(t, b.addr).call(12, &wire.MetadataRequest{AllowAutoTopicCreation: true,
+		Topics: []wire.MetadataRequestTopic{{Name: ptr("needed")}}}, &all)
 	if all.Topics[0].ErrorCode != wire.CodeNone || all.ThrottleTimeMs <= 0 {
 		t.Errorf("an auto-created topic: %v, %d ms", all.Topics[0].ErrorCode, all.ThrottleTimeMs)
 	}
@@ -104,7 +109,8 @@ func TestDeleteTopicsRules(t *testing.T) {
 		got = append(got, x.ErrorCode)
 	}
 	// A topic named by both name and ID gets one result and is not deleted.
-	if want := []wire.ErrorCode{wire.CodeInvalidRequest, wire.CodeInvalidRequest, wire.CodeInvalidRequest, wire.CodeUnknownTopicID, wire.CodeNone}; !slices.Equal(got, want) {
+	if want := []wire.ErrorCode{wire.CodeInvalidRequest, wire.CodeInvalidRequest, wire.CodeInvalidRequest,
+		wire.CodeUnknownTopicID, wire.CodeNone}; !slices.Equal(got, want) {
 		t.Fatalf("%v, want %v", got, want)
 	}
 	if first := resp.Topics[0]; first.TopicID != all.Topics[0].TopicID {
@@ -194,7 +200,8 @@ func TestQuotaThrottlesProducer(t *testing.T) {
 		return h.n.Load()
 	}
 	backfill := admin.Entity{"client-id": "backfill"}
-	if rows, err := a.AlterQuotas(ctx, backfill, map[string]float64{"producer_byte_rate": 5000}, nil, true); err != nil || rows[0].Done != "could_be_set" || produce("backfill") != 0 {
+	if rows, err := a.AlterQuotas(ctx, backfill, map[string]float64{"producer_byte_rate": 5000}, nil,
+		true); err != nil || rows[0].Done != "could_be_set" || produce("backfill") != 0 {
 		t.Errorf("validate only: %+v, %v, or the quota took effect", rows, err)
 	}
 	if _, err := a.AlterQuotas(ctx, backfill, map[string]float64{"producer_byte_rate": 5000}, nil, false); err != nil {
@@ -206,7 +213,8 @@ func TestQuotaThrottlesProducer(t *testing.T) {
 	if produce("other") != 0 {
 		t.Error("another client was throttled")
 	}
-	if rows, err := a.AlterQuotas(ctx, backfill, nil, []string{"producer_byte_rate"}, false); err != nil || rows[0].Done != "removed" || rows[0].Value != 5000 {
+	if rows, err := a.AlterQuotas(ctx, backfill, nil, []string{"producer_byte_rate"}, false); err != nil ||
+		rows[0].Done != "removed" || rows[0].Value != 5000 {
 		t.Errorf("%+v, %v", rows, err)
 	}
 	if produce("backfill") != 0 {

@@ -92,7 +92,8 @@ func (c *rawConn) closed() {
 func (c *rawConn) create(topic string, partitions int32) {
 	c.t.Helper()
 	var resp wire.CreateTopicsResponse
-	c.call(5, &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: topic, NumPartitions: partitions, ReplicationFactor: 1}}}, &resp)
+	c.call(5, &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: topic, NumPartitions: partitions,
+		ReplicationFactor: 1}}}, &resp)
 	if e := resp.Topics[0].ErrorCode; e != wire.CodeNone {
 		c.t.Fatal(e)
 	}
@@ -176,7 +177,8 @@ func TestAPIVersionsOfAnUnknownVersion(t *testing.T) {
 	c.bytes(hex(10, 0, 18, 0, 99, 0, 0, 0, 42, 0, 0))
 	var resp wire.APIVersionsResponse
 	c.recv(0, 42, &resp)
-	if resp.ErrorCode != wire.CodeUnsupportedVersion || len(resp.APIKeys) != 1 || resp.APIKeys[0] != (wire.Range{Key: wire.KeyAPIVersions, Max: 5}) {
+	if resp.ErrorCode != wire.CodeUnsupportedVersion || len(resp.APIKeys) != 1 ||
+		resp.APIKeys[0] != (wire.Range{Key: wire.KeyAPIVersions, Max: 5}) {
 		t.Errorf("%+v", resp)
 	}
 	// the connection stays usable
@@ -185,7 +187,8 @@ func TestAPIVersionsOfAnUnknownVersion(t *testing.T) {
 	for _, f := range resp.FinalizedFeatures {
 		levels[string(f.Name)] = f.MaxVersionLevel
 	}
-	if resp.ErrorCode != wire.CodeNone || levels["metadata.version"] != 25 || levels["transaction.version"] != 2 || levels["group.version"] != 1 {
+	if resp.ErrorCode != wire.CodeNone || levels["metadata.version"] != 25 || levels["transaction.version"] != 2 ||
+		levels["group.version"] != 1 {
 		t.Errorf("%+v", resp)
 	}
 	for _, f := range resp.SupportedFeatures {
@@ -194,7 +197,8 @@ func TestAPIVersionsOfAnUnknownVersion(t *testing.T) {
 		}
 	}
 	for name, bad := range map[string][]byte{"no name": {}, "a space": []byte("a b")} {
-		if c.call(3, &wire.APIVersionsRequest{ClientSoftwareName: bad, ClientSoftwareVersion: []byte("1")}, &resp); resp.ErrorCode != wire.CodeInvalidRequest {
+		if c.call(3, &wire.APIVersionsRequest{ClientSoftwareName: bad, ClientSoftwareVersion: []byte("1")},
+			&resp); resp.ErrorCode != wire.CodeInvalidRequest {
 			t.Errorf("%s: %v", name, resp.ErrorCode)
 		}
 	}
@@ -267,7 +271,8 @@ func TestFetchRules(t *testing.T) {
 		c.call(11, r, &resp)
 	}
 	both(func(*wire.FetchRequest) {})
-	if len(part(0).Records) != 3*len(one) || len(part(1).Records) != 3*len(one) || part(0).HighWatermark != 3 || part(0).LastStableOffset != 3 || resp.SessionID != 0 {
+	if len(part(0).Records) != 3*len(one) || len(part(1).Records) != 3*len(one) || part(0).HighWatermark != 3 ||
+		part(0).LastStableOffset != 3 || resp.SessionID != 0 {
 		t.Errorf("all: %+v", resp)
 	}
 	both(func(r *wire.FetchRequest) { r.MaxBytes = 1 })
@@ -341,7 +346,8 @@ func TestJoinNeedsAMemberIDSinceVersion4(t *testing.T) {
 		t.Fatalf("v4: %+v", resp)
 	}
 	join.MemberID = resp.MemberID
-	if c.call(4, join, &resp); resp.ErrorCode != wire.CodeNone || resp.Leader != join.MemberID || resp.GenerationID != 1 || string(resp.Members[0].Metadata) != "me" {
+	if c.call(4, join, &resp); resp.ErrorCode != wire.CodeNone || resp.Leader != join.MemberID ||
+		resp.GenerationID != 1 || string(resp.Members[0].Metadata) != "me" {
 		t.Fatalf("v4 with the id: %+v", resp)
 	}
 	join.GroupID, join.MemberID = "g3", ""
@@ -360,7 +366,8 @@ func TestJoinNeedsAMemberIDSinceVersion4(t *testing.T) {
 	if c.call(1, &wire.LeaveGroupRequest{GroupID: "g", MemberID: "x"}, &left); left.ErrorCode != wire.CodeUnknownMemberID {
 		t.Errorf("LeaveGroup v1 of a non-member: %+v", left)
 	}
-	if c.call(4, &wire.LeaveGroupRequest{GroupID: "g", Members: []wire.LeaveGroupRequestMember{{MemberID: "x"}}}, &left); left.ErrorCode != wire.CodeNone || left.Members[0].ErrorCode != wire.CodeUnknownMemberID {
+	if c.call(4, &wire.LeaveGroupRequest{GroupID: "g", Members: []wire.LeaveGroupRequestMember{{MemberID: "x"}}},
+		&left); left.ErrorCode != wire.CodeNone || left.Members[0].ErrorCode != wire.CodeUnknownMemberID {
 		t.Errorf("LeaveGroup v4 of a non-member: %+v", left)
 	}
 }
@@ -371,7 +378,8 @@ func TestShutdownCompletesParkedRequests(t *testing.T) {
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	f := c.send(11, fetchRequest("t", 0, 0))
-	j := c.send(0, &wire.JoinGroupRequest{GroupID: "g", SessionTimeoutMs: 60_000, ProtocolType: "x", Protocols: []wire.JoinGroupRequestProtocol{{Name: "p"}}})
+	j := c.send(0, &wire.JoinGroupRequest{GroupID: "g", SessionTimeoutMs: 60_000, ProtocolType: "x",
+		Protocols: []wire.JoinGroupRequestProtocol{{Name: "p"}}})
 	simple := dial(t, b.addr) // commits succeed until the join has started, and with it the fetch before it
 	commit := new(wire.OffsetCommitRequest)
 	commit.Default()
@@ -401,7 +409,8 @@ func TestOffsetCommitRules(t *testing.T) {
 		req := new(wire.OffsetCommitRequest)
 		req.Default()
 		req.GroupID = "g"
-		req.Topics = []wire.OffsetCommitRequestTopic{{Name: "t", Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: 5, CommittedLeaderEpoch: -1}}}}
+		req.Topics = []wire.OffsetCommitRequestTopic{{Name: "t",
+			Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: 5, CommittedLeaderEpoch: -1}}}}
 		change(req)
 		var resp wire.OffsetCommitResponse
 		c.call(version, req, &resp)
@@ -412,11 +421,14 @@ func TestOffsetCommitRules(t *testing.T) {
 		change func(*wire.OffsetCommitRequest)
 		want   wire.ErrorCode
 	}{
-		"simple consumer":       {func(*wire.OffsetCommitRequest) {}, wire.CodeNone},
-		"no such generation":    {func(r *wire.OffsetCommitRequest) { r.GroupID, r.GenerationID, r.MemberID = "none", 3, "m" }, wire.CodeIllegalGeneration},
-		"no such topic":         {func(r *wire.OffsetCommitRequest) { r.Topics[0].Name = "u" }, wire.CodeUnknownTopicOrPartition},
-		"no such partition":     {func(r *wire.OffsetCommitRequest) { r.Topics[0].Partitions[0].PartitionIndex = 1 }, wire.CodeUnknownTopicOrPartition},
-		"metadata is too large": {func(r *wire.OffsetCommitRequest) { r.Topics[0].Partitions[0].CommittedMetadata = &long }, wire.CodeOffsetMetadataTooLarge},
+		"simple consumer": {func(*wire.OffsetCommitRequest) {}, wire.CodeNone},
+		"no such generation": {func(r *wire.OffsetCommitRequest) { r.GroupID, r.GenerationID, r.MemberID = "none", 3, "m" },
+			wire.CodeIllegalGeneration},
+		"no such topic": {func(r *wire.OffsetCommitRequest) { r.Topics[0].Name = "u" }, wire.CodeUnknownTopicOrPartition},
+		"no such partition": {func(r *wire.OffsetCommitRequest) { r.Topics[0].Partitions[0].PartitionIndex = 1 },
+			wire.CodeUnknownTopicOrPartition},
+		"metadata is too large": {func(r *wire.OffsetCommitRequest) { r.Topics[0].Partitions[0].CommittedMetadata = &long },
+			wire.CodeOffsetMetadataTooLarge},
 	} {
 		for _, version := range []int16{2, 5, 6, 8} {
 			if got := commit(version, c.change); got != c.want {
@@ -426,7 +438,8 @@ func TestOffsetCommitRules(t *testing.T) {
 	}
 	var got wire.OffsetFetchResponse
 	c.call(8, &wire.OffsetFetchRequest{Groups: []wire.OffsetFetchRequestGroup{
-		{GroupID: "g"}, {GroupID: "nobody"}, {GroupID: "nobody", Topics: []wire.OffsetFetchRequestTopic{{Name: "t", PartitionIndexes: []int32{0}}}}}}, &got)
+		{GroupID: "g"}, {GroupID: "nobody"},
+		{GroupID: "nobody", Topics: []wire.OffsetFetchRequestTopic{{Name: "t", PartitionIndexes: []int32{0}}}}}}, &got)
 	if p := got.Groups[0].Topics[0].Partitions[0]; p.CommittedOffset != 5 || p.ErrorCode != 0 {
 		t.Errorf("g: %+v", got)
 	}
@@ -462,24 +475,29 @@ func TestMetadataVersions(t *testing.T) {
 				t.Errorf("version %d, none: %+v", v, got)
 			}
 		}
-		got := ask(v, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: name("t")}, {Name: name("bad name")}}, AllowAutoTopicCreation: false})
+		got := ask(v, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: name("t")},
+			{Name: name("bad name")}}, AllowAutoTopicCreation: false})
 		if got[0].ErrorCode != 0 || got[1].ErrorCode != wire.CodeInvalidTopicException {
 			t.Errorf("version %d, by name: %+v", v, got)
 		}
 	}
 	id := ask(12, &wire.MetadataRequest{})[0].TopicID
-	got := ask(12, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{TopicID: id}, {TopicID: wire.UUID{1}}}, IncludeTopicAuthorizedOperations: true})
+	got := ask(12, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{TopicID: id}, {TopicID: wire.UUID{1}}},
+		IncludeTopicAuthorizedOperations: true})
 	if *got[0].Name != "t" || got[0].TopicAuthorizedOperations != 3576 || got[1].ErrorCode != wire.CodeUnknownTopicID {
 		t.Errorf("by id: %+v", got)
 	}
-	got = ask(13, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{TopicID: id, Name: name("")}, {TopicID: wire.UUID{1}, Name: name("new")}}, AllowAutoTopicCreation: true})
+	got = ask(13, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{TopicID: id, Name: name("")},
+		{TopicID: wire.UUID{1}, Name: name("new")}}, AllowAutoTopicCreation: true})
 	if *got[0].Name != "t" || got[1].ErrorCode != wire.CodeUnknownTopicID || got[1].Name != nil {
 		t.Errorf("by id, with a name that is ignored: %+v", got)
 	}
-	if got := ask(4, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: name("new")}}, AllowAutoTopicCreation: false}); got[0].ErrorCode != wire.CodeUnknownTopicOrPartition {
+	if got := ask(4, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: name("new")}},
+		AllowAutoTopicCreation: false}); got[0].ErrorCode != wire.CodeUnknownTopicOrPartition {
 		t.Errorf("new, without auto-creation: %+v", got)
 	}
-	if got := ask(4, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: name("new")}}, AllowAutoTopicCreation: true}); got[0].ErrorCode != 0 || len(got[0].Partitions) != 1 {
+	if got := ask(4, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: name("new")}},
+		AllowAutoTopicCreation: true}); got[0].ErrorCode != 0 || len(got[0].Partitions) != 1 {
 		t.Errorf("new, with auto-creation: %+v", got)
 	}
 }

@@ -17,7 +17,8 @@ func TestOverlappingReassignments(t *testing.T) {
 	c := startCluster(t)
 	ctx := within(t, 2*testTimeout)
 	a := connect(t, c.brokers[0].addr)
-	if _, err := a.CreateTopics(ctx, admin.NewTopic{Partitions: 1, Replication: 1, Settings: map[string]string{"min.insync.replicas": "1"}}, "slow"); err != nil {
+	if _, err := a.CreateTopics(ctx,
+		admin.NewTopic{Partitions: 1, Replication: 1, Settings: map[string]string{"min.insync.replicas": "1"}}, "slow"); err != nil {
 		t.Fatal(err)
 	}
 	for range 4 {
@@ -41,7 +42,8 @@ func TestOverlappingReassignments(t *testing.T) {
 
 	// A replica that the reassignment is removing must not be counted.
 	plan, err := a.SetReplicationFactor(ctx, 2, admin.ReassignOptions{DryRun: true}, "slow")
-	if err != nil || len(plan) != 1 || !slices.Equal(plan[0].Before, to) || len(plan[0].Replicas) != 2 || !slices.Contains(plan[0].Replicas, to[0]) {
+	if err != nil || len(plan) != 1 || !slices.Equal(plan[0].Before, to) || len(plan[0].Replicas) != 2 ||
+		!slices.Contains(plan[0].Replicas, to[0]) {
 		t.Errorf("two replicas of a partition moving to %v: %+v, %v", to, plan, err)
 	}
 	// Repeating the same command waits too.

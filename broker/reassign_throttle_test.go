@@ -37,7 +37,8 @@ func newThrottleFixture(t *testing.T) throttleFixture {
 	}
 	cl := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for i := range int32(8) {
-		if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Partition: i % 2, Value: bytes.Repeat([]byte("x"), 900_000)}).FirstErr(); err != nil {
+		if err := cl.ProduceSync(ctx,
+			&kgo.Record{Topic: "t", Partition: i % 2, Value: bytes.Repeat([]byte("x"), 900_000)}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -140,7 +141,8 @@ func TestThrottleIsRestored(t *testing.T) {
 
 			first := f.start(0, 20)
 			f.await("20", "0:3,0:2")
-			if o, err := f.a.Overview(f.Context()); err != nil || len(o.Remarks) > 0 && !strings.Contains(o.Remarks[0], "balance") || o.Brokers[1].Behind > 0 || o.Moving != 1 {
+			if o, err := f.a.Overview(f.Context()); err != nil || len(o.Remarks) > 0 && !strings.Contains(o.Remarks[0],
+				"balance") || o.Brokers[1].Behind > 0 || o.Moving != 1 {
 				t.Errorf("a replica being added counts as missing: %+v, %v", o, err)
 			}
 			second := f.start(1, 10)

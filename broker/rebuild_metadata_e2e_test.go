@@ -40,7 +40,9 @@ func TestRebuildMetadata(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := broker.New(t.Context(), broker.Options{Config: c, Logger: slog.New(slog.DiscardHandler)}); !errors.Is(err, engine.ErrCorrupt) || !strings.Contains(err.Error(), "--new-metadata "+dir) {
+	if _, err := broker.New(t.Context(),
+		broker.Options{Config: c, Logger: slog.New(slog.DiscardHandler)}); !errors.Is(err, engine.ErrCorrupt) ||
+		!strings.Contains(err.Error(), "--new-metadata "+dir) {
 		t.Fatalf("%v; want ErrCorrupt and the repair command", err)
 	}
 	found, err := broker.RebuildMetadata(t.Context(), dir)

@@ -40,7 +40,8 @@ func TestReplicasAreByteIdentical(t *testing.T) {
 		for at := from; at < to; at += 10 {
 			var batch []*kgo.Record
 			for i := at; i < at+10; i++ {
-				batch = append(batch, &kgo.Record{Topic: topic, Key: fmt.Append(nil, i%7), Value: fmt.Appendf(nil, "%d%s", i, strings.Repeat("x", 50))})
+				batch = append(batch,
+					&kgo.Record{Topic: topic, Key: fmt.Append(nil, i%7), Value: fmt.Appendf(nil, "%d%s", i, strings.Repeat("x", 50))})
 			}
 			if err := cl.ProduceSync(ctx, batch...).FirstErr(); err != nil {
 				t.Fatal(err)

@@ -34,8 +34,11 @@ func TestInvalidFollowerFetchFailsImmediately(t *testing.T) {
 	conn := dial(t, address)
 	fetch := func(session, epoch int32) int32 {
 		return conn.send(17, &wire.FetchRequest{
-			ReplicaID: leader%3 + 1, MaxWaitMs: 3_600_000, MinBytes: 1, MaxBytes: 1000, SessionEpoch: session, Topics: []wire.FetchRequestTopic{
-				{TopicID: wire.UUID(topic.ID), Partitions: []wire.FetchRequestPartition{{CurrentLeaderEpoch: epoch, FetchOffset: 1, LastFetchedEpoch: topic.Partitions[0].LeaderEpoch, PartitionMaxBytes: 1000}}}},
+			ReplicaID: leader%3 + 1, MaxWaitMs: 3_600_000, MinBytes: 1, MaxBytes: 1000, SessionEpoch: session,
+			Topics: []wire.FetchRequestTopic{
+				{TopicID: wire.UUID(topic.ID),
+					Partitions: []wire.FetchRequestPartition{{CurrentLeaderEpoch: epoch, FetchOffset: 1,
+						LastFetchedEpoch: topic.Partitions[0].LeaderEpoch, PartitionMaxBytes: 1000}}}},
 		})
 	}
 	waits := fetch(0, topic.Partitions[0].LeaderEpoch)

@@ -76,7 +76,8 @@ func startFollowerAhead(t *testing.T) *followerAhead {
 	cl := c.client()
 	testenv.Eventually(t, "three brokers vote", func() bool {
 		r := kmsg.NewPtrDescribeQuorumRequest()
-		r.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
+		r.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata",
+			Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
 		got, err := r.RequestWith(t.Context(), cl)
 		return err == nil && len(got.Topics) == 1 && len(got.Topics[0].Partitions[0].CurrentVoters) == 3
 	})

@@ -99,7 +99,8 @@ func TestNewReplicaKnowsTheProducers(t *testing.T) {
 			t.Parallel()
 			c := startCluster(t)
 			adm := kadm.NewClient(c.client())
-			if _, err := connect(t, c.brokers[0].addr).CreateTopics(within(t, testTimeout), admin.NewTopic{Partitions: 1, Replication: 1}, "orders"); err != nil {
+			if _, err := connect(t, c.brokers[0].addr).CreateTopics(within(t, testTimeout),
+				admin.NewTopic{Partitions: 1, Replication: 1}, "orders"); err != nil {
 				t.Fatal(err)
 			}
 			reassign(t, adm, "orders", 1)

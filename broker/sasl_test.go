@@ -27,7 +27,8 @@ type saslBroker struct {
 
 func startSASL(t *testing.T, dir string, set ...string) *saslBroker {
 	t.Helper()
-	b := start(t, dir, append([]string{"listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256,PLAIN",
+	b := start(t, dir, append([]string{"listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0",
+		"sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256,PLAIN",
 		"connection.failed.authentication.delay.ms=1", "super.users=User:ANONYMOUS"}, set...)...)
 	return &saslBroker{b, b.Address("SASL_PLAINTEXT").String()}
 }
@@ -175,11 +176,13 @@ func TestRequestsBeforeAuthentication(t *testing.T) {
 	c := dial(t, b.saslAddr)
 	for v := int16(0); v <= 4; v++ {
 		var versions wire.APIVersionsResponse
-		if c.call(v, &wire.APIVersionsRequest{ClientSoftwareName: []byte("raw"), ClientSoftwareVersion: []byte("1")}, &versions); versions.ErrorCode != 0 || len(versions.APIKeys) < 50 {
+		if c.call(v, &wire.APIVersionsRequest{ClientSoftwareName: []byte("raw"), ClientSoftwareVersion: []byte("1")},
+			&versions); versions.ErrorCode != 0 || len(versions.APIKeys) < 50 {
 			t.Errorf("ApiVersions %d: %+v", v, versions)
 		}
 	}
-	if code := choose(c, "GSSAPI"); code != wire.CodeUnsupportedSaslMechanism || strings.Join(handshake.Mechanisms, ",") != "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN" {
+	if code := choose(c, "GSSAPI"); code != wire.CodeUnsupportedSaslMechanism || strings.Join(handshake.Mechanisms,
+		",") != "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN" {
 		t.Errorf("%v, %q", code, handshake.Mechanisms)
 	}
 	b.wantLog(`GSSAPI`, "sasl.enabled.mechanisms has only SCRAM-SHA-512, SCRAM-SHA-256, PLAIN")
@@ -197,7 +200,8 @@ func TestRequestsBeforeAuthentication(t *testing.T) {
 
 	c = dial(t, b.saslAddr)
 	var auth wire.SASLAuthenticateResponse
-	if c.call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte("\x00alice\x00wonder")}, &auth); auth.ErrorCode != wire.CodeIllegalSaslState {
+	if c.call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte("\x00alice\x00wonder")},
+		&auth); auth.ErrorCode != wire.CodeIllegalSaslState {
 		t.Errorf("%+v", auth)
 	}
 	c.closed()
@@ -254,7 +258,8 @@ func TestSessionLifetime(t *testing.T) {
 	old.send(1, &wire.MetadataRequest{})
 	old.closed()
 
-	for what, second := range map[string][2]string{"another user": {"PLAIN", "\x00bob\x00builder"}, "a wrong password": {"PLAIN", "\x00alice\x00wrong"}, "another mechanism": {"SCRAM-SHA-512", "n,,n=alice,r=x"}} {
+	for what, second := range map[string][2]string{"another user": {"PLAIN", "\x00bob\x00builder"},
+		"a wrong password": {"PLAIN", "\x00alice\x00wrong"}, "another mechanism": {"SCRAM-SHA-512", "n,,n=alice,r=x"}} {
 		c := dial(t, b.saslAddr)
 		authenticate(c, "PLAIN", "\x00alice\x00wonder")
 		if r := authenticate(c, second[0], second[1]); r.ErrorCode == 0 {
@@ -295,8 +300,10 @@ func TestJAASConfigIsRejected(t *testing.T) {
 	b := startSASL(t, memDir(t))
 	value := "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=wonder;"
 	for _, key := range []string{"sasl.jaas.config", "listener.name.sasl_plaintext.plain.sasl.jaas.config"} {
-		done, err := b.admin().AlterBrokerConfigs(within(t, testTimeout), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &value}}, 1)
-		if err != nil || len(done) != 1 || done[0].Err == nil || strings.Contains(done[0].ErrMessage, "wonder") || !strings.Contains(done[0].ErrMessage, "streambus user create NAME") {
+		done, err := b.admin().AlterBrokerConfigs(within(t, testTimeout),
+			[]kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &value}}, 1)
+		if err != nil || len(done) != 1 || done[0].Err == nil || strings.Contains(done[0].ErrMessage, "wonder") ||
+			!strings.Contains(done[0].ErrMessage, "streambus user create NAME") {
 			t.Errorf("%s: %+v, %v", key, done, err)
 		}
 	}

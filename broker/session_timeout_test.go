@@ -23,7 +23,8 @@ func TestSessionTimeoutFailsOver(t *testing.T) {
 	for name, controls := range map[string]bool{"a broker": false, "the controller": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, memDir, append(defaultTimeouts, "controlled.shutdown.enable=false", "leader.imbalance.check.interval.seconds=1")...)
+			c := newCluster(t, memDir,
+				append(defaultTimeouts, "controlled.shutdown.enable=false", "leader.imbalance.check.interval.seconds=1")...)
 			links := make([]*link, 3)
 			var servers []string
 			for i := range links {
@@ -56,7 +57,8 @@ func TestSessionTimeoutFailsOver(t *testing.T) {
 				if victim = int(awaitController(t, cl)) - 1; !controls {
 					victim = (victim + 1) % 3
 				}
-				return slices.ContainsFunc(awaitFullISR(t, adm, "orders"), func(p kadm.PartitionDetail) bool { return int(p.Leader) == victim+1 })
+				return slices.ContainsFunc(awaitFullISR(t, adm, "orders"),
+					func(p kadm.PartitionDetail) bool { return int(p.Leader) == victim+1 })
 			})
 			links[victim].silent.Store(true)
 			c.brokers[victim].stop()

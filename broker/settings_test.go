@@ -39,13 +39,15 @@ func TestProduceEnforcesTopicSettings(t *testing.T) {
 		{kgo.Record{Topic: "times", Value: []byte("v")}, kgo.AllISRAcks(), nil},
 		{kgo.Record{Topic: "stamped", Value: []byte(strings.Repeat("v", 10_000)), Timestamp: old}, kgo.AllISRAcks(), nil},
 	} {
-		p := b.client(kgo.RequiredAcks(c.acks), kgo.DisableIdempotentWrite(), kgo.RecordRetries(0), kgo.ProducerBatchCompression(kgo.GzipCompression()))
+		p := b.client(kgo.RequiredAcks(c.acks), kgo.DisableIdempotentWrite(), kgo.RecordRetries(0),
+			kgo.ProducerBatchCompression(kgo.GzipCompression()))
 		if err := p.ProduceSync(ctx, &c.r).FirstErr(); !errors.Is(err, c.want) {
 			t.Errorf("%s, acks %v: %v, want %v", c.r.Topic, c.acks, err, c.want)
 		}
 	}
 	got := b.client(kgo.ConsumeTopics("stamped")).PollFetches(ctx).Records()
-	if len(got) != 1 || len(got[0].Value) != 10_000 || got[0].Attrs.CompressionType() != 4 || got[0].Attrs.TimestampType() != 1 || time.Since(got[0].Timestamp) > time.Hour {
+	if len(got) != 1 || len(got[0].Value) != 10_000 || got[0].Attrs.CompressionType() != 4 ||
+		got[0].Attrs.TimestampType() != 1 || time.Since(got[0].Timestamp) > time.Hour {
 		t.Errorf("%+v", got)
 	}
 }

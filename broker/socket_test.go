@@ -49,7 +49,8 @@ func TestSocket(t *testing.T) {
 			if err := b.client(through).ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr(); err != nil {
 				t.Error(err)
 			}
-			done, err := adm.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: "alice", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: "wonder"}})
+			done, err := adm.AlterUserSCRAMs(ctx, nil,
+				[]kadm.UpsertSCRAM{{User: "alice", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: "wonder"}})
 			if err = errors.Join(err, done.Error()); err != nil {
 				t.Error(err)
 			}
@@ -57,7 +58,8 @@ func TestSocket(t *testing.T) {
 			if _, err := kadm.NewClient(alice).CreateTopic(ctx, 1, 1, nil, "u"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 				t.Errorf("alice, who has no ACL, creates a topic: %v", err)
 			}
-			if !strings.Contains(b.logs.String(), `audit.principal=Unix:`) || !strings.Contains(b.logs.String(), "audit.principal=User:alice") {
+			if !strings.Contains(b.logs.String(), `audit.principal=Unix:`) || !strings.Contains(b.logs.String(),
+				"audit.principal=User:alice") {
 				t.Errorf("the log does not identify the socket's client:\n%s", b.logs)
 			}
 			b.stop()

@@ -46,7 +46,8 @@ func newCerts(t *testing.T) (dir string, trusting *tls.Config) {
 
 // overTLS returns the settings of a broker with a TLS listener.
 func overTLS(dir string) []string {
-	return []string{"listeners=SSL://127.0.0.1:0", "tls.cert.file=" + filepath.Join(dir, certs.ServerFile), "tls.key.file=" + filepath.Join(dir, certs.ServerKeyFile)}
+	return []string{"listeners=SSL://127.0.0.1:0", "tls.cert.file=" + filepath.Join(dir, certs.ServerFile),
+		"tls.key.file=" + filepath.Join(dir, certs.ServerKeyFile)}
 }
 
 // Records make a round trip over TLS. A new certificate applies to new connections, and open ones stay up.
@@ -54,7 +55,8 @@ func TestTLS(t *testing.T) {
 	t.Parallel()
 	dir, trusting := newCerts(t)
 	b := start(t, memDir(t), overTLS(dir)...)
-	c := b.client(kgo.DialTLSConfig(trusting), kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	c := b.client(kgo.DialTLSConfig(trusting), kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation(),
+		kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	value := bytes.Repeat([]byte("0123456789abcdef"), 50_000)
 	for range 5 {
 		if err := c.ProduceSync(within(t, testTimeout), &kgo.Record{Value: value}).FirstErr(); err != nil {
@@ -219,7 +221,9 @@ func TestMetricsOverTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := broker.New(t.Context(), broker.Options{Config: c, Logger: slog.New(slog.DiscardHandler)}); !errors.Is(err, broker.ErrPlaintext) || !strings.Contains(err.Error(), "http.token.file") {
+	if _, err := broker.New(t.Context(),
+		broker.Options{Config: c, Logger: slog.New(slog.DiscardHandler)}); !errors.Is(err, broker.ErrPlaintext) ||
+		!strings.Contains(err.Error(), "http.token.file") {
 		t.Errorf("a public listener starts without a token: %v", err)
 	}
 	b := start(t, memDir(t), append(set, "http.token.file="+token)...)
@@ -260,13 +264,15 @@ func TestMetricsOverTLS(t *testing.T) {
 		metrics = body
 		return value(t, metrics, `streambus_tls_handshakes_total{listener="SSL",result="done"}`) != "0"
 	})
-	end, err := strconv.ParseFloat(value(t, metrics, `streambus_tls_certificate_expiry_timestamp_seconds{listener="SSL",role="server"}`), 64)
+	end, err := strconv.ParseFloat(value(t, metrics,
+		`streambus_tls_certificate_expiry_timestamp_seconds{listener="SSL",role="server"}`), 64)
 	if days := time.Until(time.Unix(int64(end), 0)).Hours() / 24; err != nil || days < 824 || days > 826 {
 		t.Errorf("the certificate expires in %v days, %v", days, err)
 	}
 	for sample, want := range map[string]string{
-		`streambus_tls_handshakes_total{listener="SSL",result="done"}`: "1", `streambus_tls_handshakes_total{listener="SSL",result="failed"}`: "0",
-		`streambus_tls_reload_failed{listener="SSL"}`: "0", `streambus_tls_reload_failed{listener="http"}`: "0",
+		`streambus_tls_handshakes_total{listener="SSL",result="done"}`:   "1",
+		`streambus_tls_handshakes_total{listener="SSL",result="failed"}`: "0",
+		`streambus_tls_reload_failed{listener="SSL"}`:                    "0", `streambus_tls_reload_failed{listener="http"}`: "0",
 	} {
 		if got := value(t, metrics, sample); got != want {
 			t.Errorf("%s is %s, want %s", sample, got, want)
@@ -279,7 +285,8 @@ func TestMetricsOverTLS(t *testing.T) {
 func startMTLS(t *testing.T, set ...string) (b *inProcess, dir string, as func(name string) *tls.Config) {
 	t.Helper()
 	dir, trusting := newCerts(t)
-	b = start(t, memDir(t), append(append(overTLS(dir), "ssl.client.auth=required", "tls.ca.file="+filepath.Join(dir, certs.CAFile), "super.users=User:CN=admin"), set...)...)
+	b = start(t, memDir(t), append(append(overTLS(dir), "ssl.client.auth=required",
+		"tls.ca.file="+filepath.Join(dir, certs.CAFile), "super.users=User:CN=admin"), set...)...)
 	return b, dir, func(name string) *tls.Config {
 		made, err := certs.Client(dir, name, time.Now())
 		if err != nil {
@@ -303,7 +310,8 @@ func pairOf(t *testing.T, cert, key string) tls.Certificate {
 // mayCreate returns the result of a client's attempt to create a topic.
 func mayCreate(t *testing.T, b *inProcess, as *tls.Config, topic string) error {
 	t.Helper()
-	_, err := kadm.NewClient(b.client(kgo.DialTLSConfig(as), kgo.RetryTimeout(5*time.Second))).CreateTopic(within(t, testTimeout), 1, 1, nil, topic)
+	_, err := kadm.NewClient(b.client(kgo.DialTLSConfig(as), kgo.RetryTimeout(5*time.Second))).CreateTopic(within(t,
+		testTimeout), 1, 1, nil, topic)
 	return err
 }
 
@@ -419,7 +427,8 @@ func TestConnectionsDoNotLeakBytes(t *testing.T) {
 		}
 		readers.Go(func() {
 			for range 3 { // from the beginning
-				c := client(t, b.Address(listener).String(), transport(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxPartitionBytes(300_000))
+				c := client(t, b.Address(listener).String(), transport(), kgo.ConsumeTopics(topic),
+					kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxPartitionBytes(300_000))
 				for n := 0; n < records; {
 					fetched := c.PollFetches(within(t, testTimeout))
 					if err := fetched.Err(); err != nil {
@@ -483,7 +492,8 @@ func TestFromPlaintextToTLS(t *testing.T) {
 func TestSecretsAreNotExposed(t *testing.T) {
 	t.Parallel()
 	dir, trusting := newCerts(t)
-	b := start(t, memDir(t), append(overTLS(dir), anyHTTP, "ssl.keystore.password=hunter2", "ssl.key.password=hunter2", "listener.name.ssl.ssl.truststore.password=hunter2")...)
+	b := start(t, memDir(t), append(overTLS(dir), anyHTTP, "ssl.keystore.password=hunter2", "ssl.key.password=hunter2",
+		"listener.name.ssl.ssl.truststore.password=hunter2")...)
 	adm := kadm.NewClient(b.client(kgo.DialTLSConfig(trusting)))
 	described, err := adm.DescribeBrokerConfigs(t.Context(), 1)
 	if err != nil {
@@ -491,7 +501,8 @@ func TestSecretsAreNotExposed(t *testing.T) {
 	}
 	_, metrics := get(t, b.HTTPAddr(), "/metrics")
 	b.Reload()
-	for what, text := range map[string]string{"the log": b.logs.String(), "DescribeConfigs": fmt.Sprintf("%+v", described), "/metrics": metrics} {
+	for what, text := range map[string]string{"the log": b.logs.String(),
+		"DescribeConfigs": fmt.Sprintf("%+v", described), "/metrics": metrics} {
 		if strings.Contains(text, "hunter2") || len(text) < 100 {
 			t.Errorf("%s is empty or contains the password:\n%s", what, text)
 		}

@@ -30,12 +30,14 @@ const markerWait = 3 * time.Second
 func (c *coordination) openClusterTransactions(ctx context.Context) error {
 	o, leaders := c.membership, c.leaders()
 	o.markers = remote.NewMarkers(&o.calls, leaders.of, c.markers)
-	c.txns = coordinators.New(coordinators.Options[*txn.Coordinator]{Logger: c.logger, IsCoordinator: leaders.due(topics.TransactionsTopic), LedPartitions: leaders.led(topics.TransactionsTopic), Open: func(ctx context.Context, log partition.Leadership) (*txn.Coordinator, error) {
-		t := c.txnOptions(func(context.Context, bool) ([]txn.Log, error) { return []txn.Log{log}, nil }, o.markers)
-		t.AdmitWait = markerWait
-		t.FeatureLevel = c.txnVersion // dynamic, because all brokers advertise a new level at once
-		return txn.Open(ctx, t)
-	}})
+	c.txns = coordinators.New(coordinators.Options[*txn.Coordinator]{Logger: c.logger,
+		IsCoordinator: leaders.due(topics.TransactionsTopic), LedPartitions: leaders.led(topics.TransactionsTopic),
+		Open: func(ctx context.Context, log partition.Leadership) (*txn.Coordinator, error) {
+			t := c.txnOptions(func(context.Context, bool) ([]txn.Log, error) { return []txn.Log{log}, nil }, o.markers)
+			t.AdmitWait = markerWait
+			t.FeatureLevel = c.txnVersion // dynamic, because all brokers advertise a new level at once
+			return txn.Open(ctx, t)
+		}})
 	_, err := c.topics.Watch(ctx, func(e topics.Event) { assign(c.txns, topics.TransactionsTopic, e) })
 	return err
 }
@@ -72,7 +74,8 @@ func (c *coordination) remoteCoordinators() *remote.Coordinators {
 		return nil
 	}
 	leaders := c.leaders()
-	return &remote.Coordinators{Pool: &c.membership.calls, Local: c.txns, Locate: func(id string) remote.Location { return leaders.coordinator(topics.TransactionsTopic, id) }}
+	return &remote.Coordinators{Pool: &c.membership.calls, Local: c.txns,
+		Locate: func(id string) remote.Location { return leaders.coordinator(topics.TransactionsTopic, id) }}
 }
 
 // offsetsOf returns a group's partition of __consumer_offsets, creating the topic if necessary.

@@ -22,7 +22,8 @@ func transact(t *testing.T, c *kgo.Client, topic, value string, n int, end kgo.T
 		t.Fatal(err)
 	}
 	for i := range n {
-		c.Produce(t.Context(), &kgo.Record{Topic: topic, Partition: int32(i % 3), Value: fmt.Appendf(nil, "%s %d", value, i)}, func(_ *kgo.Record, err error) {
+		c.Produce(t.Context(), &kgo.Record{Topic: topic, Partition: int32(i % 3),
+			Value: fmt.Appendf(nil, "%s %d", value, i)}, func(_ *kgo.Record, err error) {
 			if err != nil {
 				t.Errorf("%s: %v", value, err)
 			}
@@ -134,7 +135,8 @@ func TestTransactions(t *testing.T) {
 	if err != nil || len(writers.SortedProducers()) != 1 {
 		t.Fatalf("producers are %+v, %v", writers, err)
 	}
-	if p := writers.SortedProducers()[0]; p.ProducerID != described["teller"].ProducerID || p.CurrentTxnStartOffset < 0 || p.LastTimestamp < time.Now().Add(-time.Minute).UnixMilli() {
+	if p := writers.SortedProducers()[0]; p.ProducerID != described["teller"].ProducerID ||
+		p.CurrentTxnStartOffset < 0 || p.LastTimestamp < time.Now().Add(-time.Minute).UnixMilli() {
 		t.Errorf("the producer is %+v", p)
 	}
 	successor := b.client(kgo.TransactionalID("teller"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -174,7 +176,8 @@ func TestExactlyOnce(t *testing.T) {
 	var copied atomic.Int64 // by transactions that are known to have committed
 	work := func(id string, least int) {
 		s, err := kgo.NewGroupTransactSession(
-			kgo.SeedBrokers(b.addr), kgo.TransactionalID(id), kgo.ConsumerGroup("copiers"), kgo.ConsumeTopics("in"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+			kgo.SeedBrokers(b.addr), kgo.TransactionalID(id), kgo.ConsumerGroup("copiers"), kgo.ConsumeTopics("in"),
+			kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 			kgo.DefaultProduceTopic("out"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.ProducerLinger(0),
 		)
 		if err != nil {

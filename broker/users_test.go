@@ -18,8 +18,10 @@ func TestClientQuotas(t *testing.T) {
 	alter := func(version int16, validateOnly bool, parts []part, ops ...op) wire.ErrorCode {
 		t.Helper()
 		var resp wire.AlterClientQuotasResponse
-		c.call(version, &wire.AlterClientQuotasRequest{ValidateOnly: validateOnly, Entries: []wire.AlterClientQuotasRequestEntry{{Entity: parts, Ops: ops}}}, &resp)
-		if len(resp.Entries) != 1 || len(resp.Entries[0].Entity) != len(parts) || (resp.Entries[0].ErrorCode == 0) != (resp.Entries[0].ErrorMessage == nil) {
+		c.call(version, &wire.AlterClientQuotasRequest{ValidateOnly: validateOnly,
+			Entries: []wire.AlterClientQuotasRequestEntry{{Entity: parts, Ops: ops}}}, &resp)
+		if len(resp.Entries) != 1 || len(resp.Entries[0].Entity) != len(parts) ||
+			(resp.Entries[0].ErrorCode == 0) != (resp.Entries[0].ErrorMessage == nil) {
 			t.Fatalf("%+v", resp)
 		}
 		return resp.Entries[0].ErrorCode
@@ -35,7 +37,8 @@ func TestClientQuotas(t *testing.T) {
 		"unknown entity": {[]part{{EntityType: "planet", EntityName: ptr("x")}}, rate, wire.CodeInvalidRequest},
 		"unknown key":    {[]part{user}, op{Key: "no_such", Value: 1}, wire.CodeInvalidRequest},
 		"negative":       {[]part{user}, op{Key: rate.Key, Value: -1}, wire.CodeInvalidRequest},
-		"ip with user":   {[]part{user, {EntityType: "ip", EntityName: ptr("127.0.0.1")}}, op{Key: "connection_creation_rate", Value: 1}, wire.CodeInvalidRequest},
+		"ip with user": {[]part{user, {EntityType: "ip", EntityName: ptr("127.0.0.1")}},
+			op{Key: "connection_creation_rate", Value: 1}, wire.CodeInvalidRequest},
 	} {
 		if got := alter(1, false, bad.parts, bad.op); got != bad.want {
 			t.Errorf("%s: %v, want %v", what, got, bad.want)
@@ -77,7 +80,8 @@ func TestClientQuotas(t *testing.T) {
 		t.Errorf("%q although nothing was set", got)
 	}
 	for v := int16(0); v <= 1; v++ {
-		if a, b := alter(v, false, []part{user}, rate, op{Key: "request_percentage", Value: 12.5}), alter(v, false, []part{user, any}, rate); a != 0 || b != 0 {
+		if a, b := alter(v, false, []part{user}, rate, op{Key: "request_percentage", Value: 12.5}),
+			alter(v, false, []part{user, any}, rate); a != 0 || b != 0 {
 			t.Fatal(a, b)
 		}
 	}
@@ -186,24 +190,29 @@ func TestWithoutSecurity(t *testing.T) {
 		req.ResourceType, req.Operation, req.PermissionType = wire.ACLResourceAny, wire.ACLOperationAny, wire.ACLPermissionAny
 		c.call(v, req, &described)
 		var created wire.CreateACLsResponse
-		creation := wire.CreateACLsRequestCreation{ResourceType: 2, ResourceName: "t", PatternType: 3, Principal: "User:u", Host: "*", Operation: 3, PermissionType: 3}
+		creation := wire.CreateACLsRequestCreation{ResourceType: 2, ResourceName: "t", PatternType: 3,
+			Principal: "User:u", Host: "*", Operation: 3, PermissionType: 3}
 		c.call(v, &wire.CreateACLsRequest{Creations: []wire.CreateACLsRequestCreation{creation, creation}}, &created)
 		var deleted wire.DeleteACLsResponse
-		c.call(v, &wire.DeleteACLsRequest{Filters: []wire.DeleteACLsRequestFilter{{ResourceType: 1, PatternType: 1, Operation: 1, PermissionType: 1}}}, &deleted)
-		if described.ErrorCode != wire.CodeSecurityDisabled || described.ErrorMessage == nil || len(created.Results) != 2 || created.Results[1].ErrorCode != wire.CodeSecurityDisabled ||
+		c.call(v, &wire.DeleteACLsRequest{Filters: []wire.DeleteACLsRequestFilter{{ResourceType: 1, PatternType: 1,
+			Operation: 1, PermissionType: 1}}}, &deleted)
+		if described.ErrorCode != wire.CodeSecurityDisabled || described.ErrorMessage == nil ||
+			len(created.Results) != 2 || created.Results[1].ErrorCode != wire.CodeSecurityDisabled ||
 			len(deleted.Results) != 1 || deleted.Results[0].ErrorCode != wire.CodeSecurityDisabled {
 			t.Errorf("version %d: %+v; %+v; %+v", v, described, created, deleted)
 		}
 	}
 	for v := int16(0); v <= 1; v++ {
 		var resp wire.SASLHandshakeResponse
-		if c.call(v, &wire.SASLHandshakeRequest{Mechanism: []byte("PLAIN")}, &resp); resp.ErrorCode != wire.CodeIllegalSaslState || len(resp.Mechanisms) > 0 {
+		if c.call(v, &wire.SASLHandshakeRequest{Mechanism: []byte("PLAIN")},
+			&resp); resp.ErrorCode != wire.CodeIllegalSaslState || len(resp.Mechanisms) > 0 {
 			t.Errorf("version %d: %+v", v, resp)
 		}
 	}
 	for v := int16(0); v <= 2; v++ {
 		var resp wire.SASLAuthenticateResponse
-		if c.call(v, &wire.SASLAuthenticateRequest{AuthBytes: []byte("\x00u\x00p")}, &resp); resp.ErrorCode != wire.CodeIllegalSaslState || resp.ErrorMessage == nil {
+		if c.call(v, &wire.SASLAuthenticateRequest{AuthBytes: []byte("\x00u\x00p")},
+			&resp); resp.ErrorCode != wire.CodeIllegalSaslState || resp.ErrorMessage == nil {
 			t.Errorf("version %d: %+v", v, resp)
 		}
 	}

@@ -33,7 +33,8 @@ func TestCompose(t *testing.T) {
 					Healthcheck struct{ Test []string }
 				}
 			}
-			if err := yaml.Unmarshal([]byte(text(t, name)), &file); err != nil || len(file.Services) != n || !strings.HasPrefix(file.Name, "streambus") {
+			if err := yaml.Unmarshal([]byte(text(t, name)), &file); err != nil || len(file.Services) != n ||
+				!strings.HasPrefix(file.Name, "streambus") {
 				t.Fatalf("%d services of %q, %v", len(file.Services), file.Name, err)
 			}
 			var all []deployed
@@ -75,7 +76,8 @@ func TestCompose(t *testing.T) {
 			outside, inside := strings.Join(b.addresses("9092"), ","), strings.Join(b.addresses("19092"), ",")
 			streambus("", "topic", "create", "greetings", "--brokers", outside)
 			streambus("hello\n", "topic", "produce", "greetings", "--brokers", inside)
-			if out := streambus("", "topic", "consume", "greetings", "--from", "start", "--exit-at-end", "--brokers", outside); out != "hello\n" {
+			if out := streambus("", "topic", "consume", "greetings", "--from", "start", "--exit-at-end", "--brokers",
+				outside); out != "hello\n" {
 				t.Errorf("consumed %q", out)
 			}
 		})

@@ -33,7 +33,8 @@ func served(t *testing.T) map[string]metric {
 	for _, m := range row.FindAllStringSubmatch(text(t, "../docs/reference/metrics.md"), -1) {
 		all[m[1]] = metric{kind: m[2], labels: strings.FieldsFunc(m[3], func(r rune) bool { return r == ',' || r == ' ' })}
 	}
-	for _, name := range []string{"process_cpu_seconds_total", "process_resident_memory_bytes", "process_open_fds", "go_goroutines", "go_memstats_heap_inuse_bytes"} {
+	for _, name := range []string{"process_cpu_seconds_total", "process_resident_memory_bytes", "process_open_fds",
+		"go_goroutines", "go_memstats_heap_inuse_bytes"} {
 		all[name] = metric{}
 	}
 	line := regexp.MustCompile(`(?m)^//\t([a-z_]+)(?:\{([a-z,]*)\})? +(histogram)?`)
@@ -231,7 +232,8 @@ func unit(t *testing.T) map[string][]string {
 func TestUnit(t *testing.T) {
 	u := unit(t)
 	for key, want := range map[string]string{
-		"Type": "notify", "LimitMEMLOCK": "infinity", "NoNewPrivileges": "yes", "ProtectSystem": "strict", "TimeoutStartSec": "infinity", "StateDirectory": "streambus",
+		"Type": "notify", "LimitMEMLOCK": "infinity", "NoNewPrivileges": "yes", "ProtectSystem": "strict",
+		"TimeoutStartSec": "infinity", "StateDirectory": "streambus",
 	} {
 		if !slices.Contains(u[key], want) {
 			t.Errorf("%s is %v, want %s", key, u[key], want)
@@ -277,7 +279,8 @@ func TestSeccomp(t *testing.T) {
 	if p.DefaultAction != "SCMP_ACT_ERRNO" {
 		t.Errorf("the default is %s", p.DefaultAction)
 	}
-	for _, n := range []string{"io_uring_setup", "io_uring_enter", "io_uring_register", "fdatasync", "cachestat", "pwritev2", "preadv2", "sendfile", "futex", "epoll_pwait"} {
+	for _, n := range []string{"io_uring_setup", "io_uring_enter", "io_uring_register", "fdatasync", "cachestat",
+		"pwritev2", "preadv2", "sendfile", "futex", "epoll_pwait"} {
 		if !allowed[n] {
 			t.Errorf("%s is not allowed", n)
 		}
@@ -289,7 +292,8 @@ func TestSeccomp(t *testing.T) {
 			t.Errorf("%s is not allowed, so no container starts by this profile", n)
 		}
 	}
-	for _, n := range []string{"ptrace", "mount", "umount2", "bpf", "kexec_load", "init_module", "setns", "unshare", "userfaultfd", "perf_event_open", "process_vm_readv", "reboot", "keyctl"} {
+	for _, n := range []string{"ptrace", "mount", "umount2", "bpf", "kexec_load", "init_module", "setns", "unshare",
+		"userfaultfd", "perf_event_open", "process_vm_readv", "reboot", "keyctl"} {
 		if allowed[n] {
 			t.Errorf("%s is allowed", n)
 		}
@@ -298,7 +302,8 @@ func TestSeccomp(t *testing.T) {
 
 func TestImage(t *testing.T) {
 	d := text(t, "Dockerfile")
-	for _, want := range []string{"FROM scratch", "USER 10001:10001", `ENTRYPOINT ["/usr/bin/streambus"]`, `CMD ["broker"]`, "-tags iouring", "-checklinkname=0", "STOPSIGNAL SIGTERM"} {
+	for _, want := range []string{"FROM scratch", "USER 10001:10001", `ENTRYPOINT ["/usr/bin/streambus"]`,
+		`CMD ["broker"]`, "-tags iouring", "-checklinkname=0", "STOPSIGNAL SIGTERM"} {
 		if !strings.Contains(d, want) {
 			t.Errorf("the Dockerfile has no %s", want)
 		}

@@ -70,7 +70,8 @@ func pods(t *testing.T) (all []deployed) {
 		for _, port := range []string{"9092", "9093"} {
 			d.names[fmt.Sprintf("streambus-%d.streambus-brokers.apps.svc:%s", i, port)] = port
 		}
-		fields := map[string]string{"metadata.name": fmt.Sprint("streambus-", i), "metadata.namespace": "apps", "metadata.labels['apps.kubernetes.io/pod-index']": fmt.Sprint(i)}
+		fields := map[string]string{"metadata.name": fmt.Sprint("streambus-", i), "metadata.namespace": "apps",
+			"metadata.labels['apps.kubernetes.io/pod-index']": fmt.Sprint(i)}
 		var before []string // a value may refer to earlier variables
 		for _, e := range container.Env {
 			value := e.Value
@@ -96,7 +97,8 @@ func TestRollingRestart(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	p := startAll(ctx, t, program, pods(t))
-	client, err := kgo.NewClient(kgo.SeedBrokers(p.addresses("9092")...), kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
+	client, err := kgo.NewClient(kgo.SeedBrokers(p.addresses("9092")...), kgo.DefaultProduceTopic("orders"),
+		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
 		kgo.MetadataMinAge(50*time.Millisecond))
 	if err != nil {
 		t.Fatal(err)

@@ -38,7 +38,8 @@ func TestRelease(t *testing.T) {
 		if _, err := os.Stat(filepath.Join("..", b.Main, "main.go")); err != nil {
 			t.Errorf("%s: %v", b.Binary, err)
 		}
-		if !slices.Equal(b.Tags, []string{variable(t, makefile, "TAGS")}) || !strings.Contains(strings.Join(b.Ldflags, " "), variable(t, makefile, "LDFLAGS")) {
+		if !slices.Equal(b.Tags, []string{variable(t, makefile, "TAGS")}) ||
+			!strings.Contains(strings.Join(b.Ldflags, " "), variable(t, makefile, "LDFLAGS")) {
 			t.Errorf("%s is built with tags %v and %v, unlike by make", b.Binary, b.Tags, b.Ldflags)
 		}
 		released = append(released, b.Main)
@@ -81,7 +82,8 @@ func TestRelease(t *testing.T) {
 			t.Errorf("%s names nothing, or not what it looks like: %v", pattern, err)
 		}
 	}
-	for _, what := range []string{"scripts/*.star", "scripts/lib/*.star", "deploy/*.service", "deploy/*.yml", "deploy/*.yaml", "deploy/*.json", "deploy/grafana/*"} {
+	for _, what := range []string{"scripts/*.star", "scripts/lib/*.star", "deploy/*.service", "deploy/*.yml",
+		"deploy/*.yaml", "deploy/*.json", "deploy/grafana/*"} {
 		files, err := filepath.Glob(filepath.Join("..", what))
 		if err != nil || len(files) == 0 {
 			t.Errorf("%s: %v", what, err)

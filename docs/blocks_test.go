@@ -70,7 +70,8 @@ func parse(markdown string) (all []block, err error) {
 	lines := strings.Split(markdown, "\n")
 	for i := 0; i < len(lines); i++ {
 		if lines[i] != "```sh" {
-			if strings.HasPrefix(lines[i], "```bash") || strings.HasPrefix(lines[i], "```shell") || strings.HasPrefix(lines[i], "```console") {
+			if strings.HasPrefix(lines[i], "```bash") || strings.HasPrefix(lines[i], "```shell") ||
+				strings.HasPrefix(lines[i], "```console") {
 				return nil, fmt.Errorf("line %d: write ```sh, so that the block is run", i+1)
 			}
 			if m := saved.FindStringSubmatch(lines[i]); m != nil && i+1 < len(lines) && strings.HasPrefix(lines[i+1], "```") {
@@ -173,14 +174,16 @@ func TestParse(t *testing.T) {
 		t.Errorf("%+v\nwant %+v", all, want)
 	}
 	all, err = parse("<!-- test: save a.py -->\n```python\nprint(1)\n```\n<!-- test: needs python prints 1 -->\n```sh\npython3 a.py\n```\n")
-	if err != nil || len(all) != 2 || all[0].save != "a.py" || all[0].text != "print(1)\n" || all[1].needs != "python" || all[1].prints != "1" {
+	if err != nil || len(all) != 2 || all[0].save != "a.py" || all[0].text != "print(1)\n" || all[1].needs != "python" ||
+		all[1].prints != "1" {
 		t.Errorf("%+v, %v", all, err)
 	}
 	all, err = parse("<!-- test: stop background until up -->\n```sh\nfour\n```\n")
 	if err != nil || len(all) != 1 || !all[0].stop || all[0].until != "up" {
 		t.Errorf("%+v, %v", all, err)
 	}
-	for _, bad := range []string{"<!-- test: save a.py -->\n```python\n", "<!-- test: needs cobol -->\n```sh\n```", "<!-- test: prints -->\n```sh\n```", "```bash\n```", "```sh\n", "<!-- test: warp -->\n```sh\n```", "<!-- test: slow -->\ntext"} {
+	for _, bad := range []string{"<!-- test: save a.py -->\n```python\n", "<!-- test: needs cobol -->\n```sh\n```",
+		"<!-- test: prints -->\n```sh\n```", "```bash\n```", "```sh\n", "<!-- test: warp -->\n```sh\n```", "<!-- test: slow -->\ntext"} {
 		if _, err := parse(bad); err == nil {
 			t.Errorf("%q is accepted", bad)
 		}

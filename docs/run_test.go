@@ -43,8 +43,10 @@ func script(name, repo string, all []block, slow bool) string {
 		}
 		if b.until != "" {
 			// The loop ends when the text appears or the program exits. The guide's timeout bounds it.
-			fmt.Fprintf(&s, "exec %s >block-%d.log 2>&1 &\np=$!\nbackground=\"$p $background\"\n", strings.TrimPrefix(strings.TrimSpace(b.text), "exec "), b.line)
-			fmt.Fprintf(&s, "until grep -qF -- %s block-%d.log; do runs $p || { cat block-%d.log; exit 1; }; sleep 0.1; done\n", quote(b.until), b.line, b.line)
+			fmt.Fprintf(&s, "exec %s >block-%d.log 2>&1 &\np=$!\nbackground=\"$p $background\"\n",
+				strings.TrimPrefix(strings.TrimSpace(b.text), "exec "), b.line)
+			fmt.Fprintf(&s, "until grep -qF -- %s block-%d.log; do runs $p || { cat block-%d.log; exit 1; }; sleep 0.1; done\n",
+				quote(b.until), b.line, b.line)
 			continue
 		}
 		text := b.text
@@ -62,7 +64,8 @@ func script(name, repo string, all []block, slow bool) string {
 			}
 			codes := cmp.Or(b.exit, "0")
 			// set +e, because errexit is disabled inside a command on the left of ||.
-			text = fmt.Sprintf("set +e\n( set -e\n%s)\ncode=$?\nset -e\ncase ,%s, in *,$code,*) ;; *) echo \"exit code $code, want %s\"; exit 1 ;; esac\n", text, codes, codes)
+			text = fmt.Sprintf("set +e\n( set -e\n%s)\ncode=$?\nset -e\ncase ,%s, in *,$code,*) ;; *) echo \"exit code $code, want %s\"; exit 1 ;; esac\n",
+				text, codes, codes)
 		}
 		s.WriteString(text)
 	}

@@ -25,7 +25,8 @@ func skipDaysUnderRace(t *testing.T) {
 
 // restartRepeatedly opens and closes an engine repeatedly, like a broker that restarts every night, and calls during in
 // each run. It uses synctest's clock.
-func restartRepeatedly(t *testing.T, n int, each time.Duration, o Options, logs map[string]LogOptions, during func(run int, logs map[string]*Log)) {
+func restartRepeatedly(t *testing.T, n int, each time.Duration, o Options, logs map[string]LogOptions,
+	during func(run int, logs map[string]*Log)) {
 	t.Helper()
 	for run := range n {
 		e := mustOpen(t, o)
@@ -56,25 +57,26 @@ func TestAgesSurviveRestarts(t *testing.T) {
 			"future":  func() int64 { return time.Now().AddDate(1000, 0, 0).UnixMilli() },
 		}
 		var written []time.Time // by offset, the same in each log
-		restartRepeatedly(t, 20, day/2, o, map[string]LogOptions{"stamped": lo, "zero": lo, "future": lo}, func(run int, logs map[string]*Log) {
-			time.Sleep(day / 4)
-			for name, l := range logs {
-				start, end := l.StartOffset(), batch.Offset(len(written))
-				// A segment is active for three days, and its last record is kept three more. Checks are half a day
-				// apart.
-				if start < end && time.Since(written[start]) > 7*day {
-					t.Errorf("run %d: %q begins with a record that is %v old", run, name, time.Since(written[start]))
-				}
-				if kept := time.Duration(0); start > 0 {
-					if kept = time.Since(written[start-1]); kept < 3*day {
-						t.Errorf("run %d: %q has lost a record that is %v old", run, name, kept)
+		restartRepeatedly(t, 20, day/2, o, map[string]LogOptions{"stamped": lo, "zero": lo, "future": lo},
+			func(run int, logs map[string]*Log) {
+				time.Sleep(day / 4)
+				for name, l := range logs {
+					start, end := l.StartOffset(), batch.Offset(len(written))
+					// A segment is active for three days, and its last record is kept three more. Checks are half a day
+					// apart.
+					if start < end && time.Since(written[start]) > 7*day {
+						t.Errorf("run %d: %q begins with a record that is %v old", run, name, time.Since(written[start]))
 					}
+					if kept := time.Duration(0); start > 0 {
+						if kept = time.Since(written[start-1]); kept < 3*day {
+							t.Errorf("run %d: %q has lost a record that is %v old", run, name, kept)
+						}
+					}
+					w.end = 0
+					appendAll(t, l, w, makeBatch("v", 1, stamps[name]()))
 				}
-				w.end = 0
-				appendAll(t, l, w, makeBatch("v", 1, stamps[name]()))
-			}
-			written = append(written, time.Now())
-		})
+				written = append(written, time.Now())
+			})
 	})
 }
 
@@ -85,16 +87,17 @@ func TestQuietLogAgesOverRestarts(t *testing.T) {
 		o := smallOptions(disk.NewMem(), "/d")
 		o.TidyInterval = time.Minute
 		w := newWatcher()
-		restartRepeatedly(t, 8, day/2, o, map[string]LogOptions{"t-0": {Observer: w, RetentionTime: 3 * day}}, func(run int, logs map[string]*Log) {
-			l := logs["t-0"]
-			if run == 0 {
-				appendAll(t, l, w, makeBatch("v", 1, 0))
-			}
-			time.Sleep(time.Hour)
-			if gone := l.StartOffset() == 1; gone != (run >= 6) {
-				t.Errorf("after %d runs of half a day, the record is gone: %t", run, gone)
-			}
-		})
+		restartRepeatedly(t, 8, day/2, o, map[string]LogOptions{"t-0": {Observer: w, RetentionTime: 3 * day}},
+			func(run int, logs map[string]*Log) {
+				l := logs["t-0"]
+				if run == 0 {
+					appendAll(t, l, w, makeBatch("v", 1, 0))
+				}
+				time.Sleep(time.Hour)
+				if gone := l.StartOffset() == 1; gone != (run >= 6) {
+					t.Errorf("after %d runs of half a day, the record is gone: %t", run, gone)
+				}
+			})
 	})
 }
 

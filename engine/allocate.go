@@ -241,7 +241,8 @@ func (x *pendingTasks) deleteSegments() {
 	l.mu.Unlock()
 	for _, seg := range segs {
 		if err := l.e.vol.ClassifyOpen(l.dir.Hide(seg.Base)); err != nil {
-			l.e.o.Logger.Warn("cannot remove a deleted segment; retrying after the next checkpoint", "log", l.name, "segment", int64(seg.Base), "err", err)
+			l.e.o.Logger.Warn("cannot remove a deleted segment; retrying after the next checkpoint", "log", l.name,
+				"segment", int64(seg.Base), "err", err)
 			l.ckpt.markObsolete([]*segment.Segment{seg})
 			continue
 		}
@@ -269,7 +270,8 @@ func (x *checkpointState) retire(seg *segment.Segment) {
 	l := x.l
 	warn := func(err error) {
 		if err != nil {
-			l.e.o.Logger.Warn("cannot free a deleted segment's space until the log is reopened", "log", l.name, "segment", int64(seg.Base), "err", err)
+			l.e.o.Logger.Warn("cannot free a deleted segment's space until the log is reopened", "log", l.name,
+				"segment", int64(seg.Base), "err", err)
 		}
 	}
 	warn(seg.Retire(func(f disk.File) {

@@ -112,7 +112,8 @@ func (c *writeCase) measure(b *testing.B) {
 	e := way.open(b, dir, &n)
 	settle(b, e)
 	fillCache(b)
-	l := newLoad(openLogs(b, e, "bench", c.partitions, engine.LogOptions{Durability: c.durability}), c.writers, c.inFlight, c.records, bytes)
+	l := newLoad(openLogs(b, e, "bench", c.partitions, engine.LogOptions{Durability: c.durability}), c.writers,
+		c.inFlight, c.records, bytes)
 	others := c.others(b, e, l)
 	for _, o := range append(others, variant{load: l}) { // first segments are reserved, pools filled
 		mustRun(b)(o.load.round(*roundTime / 2))

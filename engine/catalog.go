@@ -25,7 +25,8 @@ type catalog struct {
 
 func newCatalog(r *recovery.Result) *catalog {
 	c := &catalog{
-		logs: map[string]*Log{}, known: r.Logs, ids: map[string]uint64{}, corrupt: r.Corrupt, orphans: r.Orphans, nextLog: r.NextLog, drops: map[uint64]*drop{},
+		logs: map[string]*Log{}, known: r.Logs, ids: map[string]uint64{}, corrupt: r.Corrupt, orphans: r.Orphans,
+		nextLog: r.NextLog, drops: map[uint64]*drop{},
 	}
 	for id, s := range c.known {
 		c.ids[s.Name] = id

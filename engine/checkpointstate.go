@@ -63,7 +63,8 @@ func (x *checkpointState) capture(clean bool) (s commit.LogState, d checkpointWo
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s = commit.LogState{
-		ID: l.id, Name: l.name, Start: l.core.Start, End: l.core.Written, LSN: x.lsn, Truncations: x.truncations, Unlogged: l.opts().Durability != Fsync || x.unlogging, Truncating: x.truncating,
+		ID: l.id, Name: l.name, Start: l.core.Start, End: l.core.Written, LSN: x.lsn, Truncations: x.truncations,
+		Unlogged: l.opts().Durability != Fsync || x.unlogging, Truncating: x.truncating,
 		Compacted: x.compacted, Cleaned: x.cleaned, InitialSync: x.initialSync, Placing: x.placing.Load(),
 	}
 	least := int64(snapshotBytes)
@@ -167,7 +168,8 @@ func (x *checkpointState) writeSnapshot(b []byte) error {
 		return nil
 	}
 	defer l.locks.unlock(core.SnapshotLock)
-	if err := l.e.vol.Classify(logstate.Write(l.dir.FS, path.Join(l.dir.Path, logstate.SnapshotFile), b)); err != nil && !fault.Transient(err) {
+	if err := l.e.vol.Classify(logstate.Write(l.dir.FS, path.Join(l.dir.Path, logstate.SnapshotFile), b)); err != nil &&
+		!fault.Transient(err) {
 		return err
 	}
 	return nil
@@ -241,7 +243,8 @@ func (p *logSegment) snapshot(producers []byte) []byte {
 		}
 	}
 	at := logstate.Point{
-		Log: l.id, Truncations: l.ckpt.truncations, Segment: p.seg.Base, Position: p.seg.Size(), Next: p.seg.Next(), LastPos: p.lastPos, LastCRC: p.lastCRC,
+		Log: l.id, Truncations: l.ckpt.truncations, Segment: p.seg.Base, Position: p.seg.Size(), Next: p.seg.Next(),
+		LastPos: p.lastPos, LastCRC: p.lastCRC,
 	}
 	return l.state.Encode(at, producers, unsealed)
 }

@@ -32,7 +32,8 @@ func (x maintenanceLock) compact(c *compaction) error {
 	list, segs := x.cleanable(steady, l.e.vol.Elapsed())
 	defer release(list)
 	now := steady.UnixMilli()
-	policy := compact.Policy{MinDirtyRatio: o.MinDirtyRatio, MinLagMs: o.MinCompactionLag.Milliseconds(), MaxLagMs: o.MaxCompactionLag.Milliseconds()}
+	policy := compact.Policy{MinDirtyRatio: o.MinDirtyRatio, MinLagMs: o.MinCompactionLag.Milliseconds(),
+		MaxLagMs: o.MaxCompactionLag.Milliseconds()}
 	cleaned, stable := x.bounds()
 	if o.MaxCompactionLag > 0 {
 		if err := readOldestTimes(list, segs, cleaned); err != nil {

@@ -106,10 +106,12 @@ func TestCompaction(t *testing.T) {
 	clock.Store(1_900_000_000_000)
 	mem := disk.NewMem()
 	o := smallOptions(mem, "/d")
-	o.Now, o.CleanerBytes, o.CleanBytesPerSecond, o.TidyInterval = func() time.Time { return time.UnixMilli(clock.Load()) }, 1<<16, 1<<40, time.Hour
+	o.Now, o.CleanerBytes, o.CleanBytesPerSecond, o.TidyInterval = func() time.Time { return time.UnixMilli(clock.Load()) },
+		1<<16, 1<<40, time.Hour
 	e := mustOpen(t, o)
 	w := newWatcher()
-	lo := LogOptions{Observer: w, SegmentBytes: 3000, IndexIntervalBytes: 300, Compact: true, MinDirtyRatio: 0.01, DeleteRetention: time.Second, MinCompactionLag: time.Minute}
+	lo := LogOptions{Observer: w, SegmentBytes: 3000, IndexIntervalBytes: 300, Compact: true, MinDirtyRatio: 0.01,
+		DeleteRetention: time.Second, MinCompactionLag: time.Minute}
 	l := mustLog(t, e, "t-0", lo)
 	rng := rand.New(rand.NewPCG(1, 2))
 	want := map[string]string{}
@@ -188,7 +190,8 @@ func TestCompactionIsOverdueByTheOldestRecord(t *testing.T) {
 	w := newWatcher()
 	l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 3000, Compact: true, MinDirtyRatio: 1, MaxCompactionLag: time.Hour})
 	appendAll(t, l, w, keyed("k", "old", begin), keyed("k", "new", begin+50*minute))
-	appendAll(t, l, w, keyed("fills the segment", strings.Repeat("x", 2900), begin+50*minute), keyed("is in the next one", "x", begin+50*minute))
+	appendAll(t, l, w, keyed("fills the segment", strings.Repeat("x", 2900), begin+50*minute),
+		keyed("is in the next one", "x", begin+50*minute))
 	for _, c := range []struct {
 		at   int64
 		want int
@@ -220,7 +223,8 @@ func TestCompactionCutAnywhere(t *testing.T) {
 		o := crashOptions(disk.Inject(mem, cut.rule))
 		o.CleanerBytes, o.CleanBytesPerSecond, o.TidyInterval = 1<<14, 1<<40, time.Hour
 		w := newWatcher()
-		lo := LogOptions{Observer: w, SegmentBytes: 2000, IndexIntervalBytes: 300, Compact: true, MinDirtyRatio: 0.01, MinCompactionLag: time.Minute}
+		lo := LogOptions{Observer: w, SegmentBytes: 2000, IndexIntervalBytes: 300, Compact: true, MinDirtyRatio: 0.01,
+			MinCompactionLag: time.Minute}
 		var late atomic.Bool
 		o.Now = func() time.Time {
 			if late.Load() {
@@ -369,7 +373,8 @@ func TestTruncateInAGapOfACompactedLog(t *testing.T) {
 			e := mustOpen(t, o)
 			again := mustLog(t, e, "t-0", lo)
 			if got, _ := latest(t, again); !maps.Equal(got, want) || again.EndOffset() != base+1+batch.Offset(n) {
-				t.Fatalf("%v: after %d records more, and a crash: it ends at %d, want %d; %d keys, want %d", durability, n, again.EndOffset(), int(base)+1+n, len(got), len(want))
+				t.Fatalf("%v: after %d records more, and a crash: it ends at %d, want %d; %d keys, want %d", durability,
+					n, again.EndOffset(), int(base)+1+n, len(got), len(want))
 			}
 			if found, err := e.Verify(nil); err != nil || len(found) > 0 {
 				t.Fatalf("%v, %v", found, err)
@@ -403,7 +408,8 @@ func TestSwapInThePlaceOfAnEmptySegment(t *testing.T) {
 	o.CleanerBytes, o.CleanBytesPerSecond, o.TidyInterval = 1<<16, 1<<40, time.Hour
 	e := mustOpen(t, o)
 	w := newWatcher()
-	lo := LogOptions{Observer: w, SegmentBytes: 3000, IndexIntervalBytes: 300, Compact: true, MinDirtyRatio: 0.01, MinCompactionLag: time.Hour}
+	lo := LogOptions{Observer: w, SegmentBytes: 3000, IndexIntervalBytes: 300, Compact: true, MinDirtyRatio: 0.01,
+		MinCompactionLag: time.Hour}
 	l := mustLog(t, e, "t-0", lo)
 	want := map[string]string{}
 	for i := range 120 {
@@ -482,7 +488,8 @@ func trimAndClose(t *testing.T, n int64) (more bool) {
 	o.CleanerBytes, o.CleanBytesPerSecond, o.TidyInterval = 1<<16, 1<<40, time.Hour
 	e = mustOpen(t, o)
 	w := newWatcher()
-	lo := LogOptions{Observer: w, SegmentBytes: 3000, IndexIntervalBytes: 300, Compact: true, MinDirtyRatio: 0.01, MinCompactionLag: time.Hour}
+	lo := LogOptions{Observer: w, SegmentBytes: 3000, IndexIntervalBytes: 300, Compact: true, MinDirtyRatio: 0.01,
+		MinCompactionLag: time.Hour}
 	l = mustLog(t, e, "t-0", lo)
 	for i := range 100 { // each key stays
 		appendAll(t, l, w, keyed(fmt.Sprint("key", i), strings.Repeat("x", 100), time.Now().UnixMilli()))

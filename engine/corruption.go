@@ -45,7 +45,8 @@ func (p *logSegment) corruptionOf(d *segment.Corruption) Corruption {
 func (p *logSegment) quarantine(d Corruption) (fresh bool) {
 	l := p.log
 	l.mu.Lock()
-	known := !slices.Contains(l.segments.list, p) || slices.ContainsFunc(p.corrupt, func(have Corruption) bool { return have.First == d.First && have.Next == d.Next })
+	known := !slices.Contains(l.segments.list, p) || slices.ContainsFunc(p.corrupt,
+		func(have Corruption) bool { return have.First == d.First && have.Next == d.Next })
 	if !known {
 		p.corrupt = append(p.corrupt, d)
 		slices.SortFunc(p.corrupt, func(a, b Corruption) int { return int(a.First - b.First) })

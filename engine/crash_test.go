@@ -104,7 +104,8 @@ func (c *cutter) rule(op disk.Op, name string) error {
 }
 
 func crashOptions(fs disk.FS) Options {
-	return Options{FS: fs, Dir: "/d", CommitFileBytes: 64 << 10, CommitFiles: 3, GroupBytes: 16 << 10, ReserveBytes: -1, CacheBytes: 64 << 10,
+	return Options{FS: fs, Dir: "/d", CommitFileBytes: 64 << 10, CommitFiles: 3, GroupBytes: 16 << 10, ReserveBytes: -1,
+		CacheBytes:     64 << 10,
 		WriteOnceBytes: 2500, LargeCacheBytes: 256 << 10,
 		CleanerBytes: 16 << 10, CleanBytesPerSecond: 1 << 40, TidyInterval: 1000 * time.Hour, retryBackoff: time.Millisecond}
 }
@@ -228,7 +229,8 @@ func runProcess(rng *rand.Rand, e *Engine, logs map[string]*model) error {
 			if m := logs[name]; m != nil && open[name] != nil {
 				m.epoch++
 				ReplicaOf(open[name]).Fence(m.epoch)
-				if _, err := open[name].Append(makeBatch("late", 1, 0), m.epoch-1, nil); !errors.Is(err, ErrFencedLeader) && !errors.Is(err, ErrClosed) && e.Err() == nil && !disk.IsFull(err) {
+				if _, err := open[name].Append(makeBatch("late", 1, 0), m.epoch-1, nil); !errors.Is(err,
+					ErrFencedLeader) && !errors.Is(err, ErrClosed) && e.Err() == nil && !disk.IsFull(err) {
 					return fmt.Errorf("a leader of epoch %d appends in epoch %d: %v", m.epoch-1, m.epoch, err)
 				}
 			}
@@ -257,8 +259,9 @@ func runProcess(rng *rand.Rand, e *Engine, logs map[string]*model) error {
 				}
 				w := newWatcher()
 				var err error
-				o := LogOptions{Observer: w, SegmentBytes: 6000, IndexIntervalBytes: 500, Durability: durabilities[name], FlushInterval: time.Millisecond,
-					Compact: name == compacted, MinDirtyRatio: 0.01, Replicated: name == compacted}
+				o := LogOptions{Observer: w, SegmentBytes: 6000, IndexIntervalBytes: 500, Durability: durabilities[name],
+					FlushInterval: time.Millisecond,
+					Compact:       name == compacted, MinDirtyRatio: 0.01, Replicated: name == compacted}
 				if err = retry(func() error { l, err = e.OpenLog(name, o); return err }); err != nil {
 					return nil
 				}
@@ -399,7 +402,8 @@ func restartOne(rng *rand.Rand, l *Log, w *watcher, m *model) bool {
 	}
 	w.forget()
 	m.restarting = true
-	if retry(func() error { return ReplicaOf(l).Restart(batch.Offset(at)) }) != nil || int(l.StartOffset()) != at || int(l.EndOffset()) != at {
+	if retry(func() error { return ReplicaOf(l).Restart(batch.Offset(at)) }) != nil || int(l.StartOffset()) != at ||
+		int(l.EndOffset()) != at {
 		return false
 	}
 	w.Flushed(batch.Offset(at))
@@ -475,7 +479,8 @@ func verify(mem *disk.Mem, logs map[string]*model) error {
 }
 
 func compare(e *Engine, name string, m *model) error {
-	l, err := e.OpenLog(name, LogOptions{IndexIntervalBytes: 500, Durability: durabilities[name], Compact: name == compacted, MinDirtyRatio: 0.01})
+	l, err := e.OpenLog(name, LogOptions{IndexIntervalBytes: 500, Durability: durabilities[name],
+		Compact: name == compacted, MinDirtyRatio: 0.01})
 	if err != nil {
 		return err
 	}

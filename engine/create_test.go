@@ -69,7 +69,8 @@ func TestConcurrentCreationsShareASync(t *testing.T) {
 		}
 		counting.Store(false)
 		if files.Load() != n || logDirs.Load() != n || all.Load() != 2 {
-			t.Errorf("%d logs: %d syncs of files, %d of log directories, %d of the data directory; want %d, %d and 2", n, files.Load(), logDirs.Load(), all.Load(), n, n)
+			t.Errorf("%d logs: %d syncs of files, %d of log directories, %d of the data directory; want %d, %d and 2", n,
+				files.Load(), logDirs.Load(), all.Load(), n, n)
 		}
 		if err := e.Close(); err != nil {
 			t.Error(err)

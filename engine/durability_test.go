@@ -73,7 +73,8 @@ func TestUnloggedLogsSyncNothingBeforeTheyAnswer(t *testing.T) {
 				appendAll(t, l, w, makeBatch(fmt.Sprint(i), 2, 0))
 			}
 			if c.syncs.Load() != syncs || c.commitWrites.Load() != commits || c.segmentWrites.Load() == 0 {
-				t.Errorf("%d syncs, %d writes to the commit log, %d to segments; want none, none, some", c.syncs.Load()-syncs, c.commitWrites.Load()-commits, c.segmentWrites.Load())
+				t.Errorf("%d syncs, %d writes to the commit log, %d to segments; want none, none, some",
+					c.syncs.Load()-syncs, c.commitWrites.Load()-commits, c.segmentWrites.Load())
 			}
 			if got := values(t, l, 0, 1000); len(got) != 42 {
 				t.Errorf("%d records can be read", len(got))
@@ -353,7 +354,8 @@ func TestClockIsWrongForAWhile(t *testing.T) {
 		w := newWatcher()
 		logs := map[string]*Log{} // of producers' times, and of the broker's
 		for _, name := range []string{"sent", "appended"} {
-			logs[name] = mustLog(t, e, name, LogOptions{Observer: w, SegmentBytes: 1000, RetentionTime: 4 * time.Hour, SegmentAge: time.Hour})
+			logs[name] = mustLog(t, e, name, LogOptions{Observer: w, SegmentBytes: 1000, RetentionTime: 4 * time.Hour,
+				SegmentAge: time.Hour})
 		}
 		write := func() {
 			for name, l := range logs {

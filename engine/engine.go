@@ -133,7 +133,8 @@ func (e *Engine) start(ctx context.Context) error {
 		e.closeCaches()
 		return fmt.Errorf("commit log of %s: %w", e.o.Dir, err)
 	}
-	e.unlogged = commit.StartUnlogged(commit.Options{GroupBytes: e.o.GroupBytes, QueueBytes: e.o.QueueBytes, Target: &publisher{e: e, unlogged: true}})
+	e.unlogged = commit.StartUnlogged(commit.Options{GroupBytes: e.o.GroupBytes, QueueBytes: e.o.QueueBytes,
+		Target: &publisher{e: e, unlogged: true}})
 	e.vol.OnFail(e.committer.Fail)
 	e.vol.OnFail(e.unlogged.Fail)
 	if err := e.checkpointCommitFile(); err != nil {
@@ -277,7 +278,8 @@ func (e *Engine) Close() error {
 		}
 	}
 	if fault.Transient(err) {
-		e.o.Logger.Warn("closed without a checkpoint; the next start will take longer, but no acknowledged data is lost", "dir", e.o.Dir, "err", err)
+		e.o.Logger.Warn("closed without a checkpoint; the next start will take longer, but no acknowledged data is lost",
+			"dir", e.o.Dir, "err", err)
 		err = nil
 	}
 	e.tasks.close()

@@ -81,7 +81,8 @@ func (r *released) Release() { r.n.Add(1) }
 
 // smallOptions turns the periodic retention check off. A test that needs it calls it or sets an interval.
 func smallOptions(fs disk.FS, dir string) Options {
-	return Options{FS: fs, Dir: dir, CommitFileBytes: 256 << 10, CommitFiles: 3, ReserveBytes: -1, CacheBytes: 1 << 20, TidyInterval: 1000 * time.Hour}
+	return Options{FS: fs, Dir: dir, CommitFileBytes: 256 << 10, CommitFiles: 3, ReserveBytes: -1, CacheBytes: 1 << 20,
+		TidyInterval: 1000 * time.Hour}
 }
 
 func mustOpen(t *testing.T, o Options) *Engine {
@@ -318,7 +319,8 @@ func TestOffsetForTime(t *testing.T) {
 		}
 		appendAll(t, l, w, makeBatch("v", 3, ms))
 	}
-	for _, c := range []struct{ ms, offset, at int64 }{{0, 0, 0}, {1, 1, 1}, {2, 2, 2}, {3, 3, 10}, {12, 5, 12}, {65, 24, 80}, {190, 57, 190}, {192, 59, 192}} {
+	for _, c := range []struct{ ms, offset, at int64 }{{0, 0, 0}, {1, 1, 1}, {2, 2, 2}, {3, 3, 10}, {12, 5, 12},
+		{65, 24, 80}, {190, 57, 190}, {192, 59, 192}} {
 		got, ok, err := l.OffsetForTime(c.ms)
 		if err != nil || !ok || int64(got.Offset) != c.offset || got.Timestamp != c.at || got.Epoch != 3 {
 			t.Errorf("time %d: got %+v %v %v, want offset %d at %d", c.ms, got, ok, err, c.offset, c.at)
@@ -347,7 +349,8 @@ func TestOffsetForTimeFindsNothingThatWasTrimmed(t *testing.T) {
 		start batch.Offset
 		ms    int64
 		want  batch.Offset // -1: none
-	}{{0, 400, 0}, {1, 400, 1}, {2, 501, 2}, {2, 502, 2}, {3, 400, 15}, {4, 101, 4}, {5, 101, 5}, {6, 101, 15}, {16, 600, 16}, {18, 600, -1}} {
+	}{{0, 400, 0}, {1, 400, 1}, {2, 501, 2}, {2, 502, 2}, {3, 400, 15}, {4, 101, 4}, {5, 101, 5}, {6, 101, 15},
+		{16, 600, 16}, {18, 600, -1}} {
 		if err := l.Trim(c.start); err != nil {
 			t.Fatal(err)
 		}
@@ -576,7 +579,8 @@ func TestNothingIsFlushedIntoADeletedDirectory(t *testing.T) {
 
 func TestNamesAreChecked(t *testing.T) {
 	e := mustOpen(t, smallOptions(disk.NewMem(), "/d"))
-	for _, bad := range []string{"", ".", "..", "a/b", "commit", "checkpoint", "checkpoint.tmp", ".lock", ".scrub", "7.new", "7.deleted", strings.Repeat("x", 256), "a b", "é"} {
+	for _, bad := range []string{"", ".", "..", "a/b", "commit", "checkpoint", "checkpoint.tmp", ".lock", ".scrub",
+		"7.new", "7.deleted", strings.Repeat("x", 256), "a b", "é"} {
 		if _, err := e.OpenLog(bad, LogOptions{}); err == nil {
 			t.Errorf("%q was accepted as a name", bad)
 		}

@@ -59,7 +59,8 @@ func fullOnce(rng *rand.Rand) (refused int, err error) {
 	}
 	var logs []*log
 	options := func(w *watcher) LogOptions {
-		return LogOptions{Observer: w, SegmentBytes: 1 << 20, Durability: []Durability{Fsync, Fsync, PageCache, Interval}[rng.IntN(4)], FlushInterval: time.Second}
+		return LogOptions{Observer: w, SegmentBytes: 1 << 20,
+			Durability: []Durability{Fsync, Fsync, PageCache, Interval}[rng.IntN(4)], FlushInterval: time.Second}
 	}
 	change := func(l *log) {
 		o := options(nil)
@@ -184,7 +185,8 @@ func fullOnce(rng *rand.Rand) (refused int, err error) {
 			return refused, err
 		}
 		if got, err := readValues(again, 0, 1<<20); err != nil || !slices.Equal(got, l.values) {
-			return refused, fmt.Errorf("%s after a restart: %d records are read, %d were acknowledged: %w", l.name, len(got), len(l.values), err)
+			return refused, fmt.Errorf("%s after a restart: %d records are read, %d were acknowledged: %w", l.name,
+				len(got), len(l.values), err)
 		}
 	}
 	return refused, nil

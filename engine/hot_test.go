@@ -58,7 +58,8 @@ func TestTailIsReadWithoutSystemCalls(t *testing.T) {
 			l.recent = known
 			l.mu.Unlock()
 			if string(cold) != string(got) || next != coldNext {
-				t.Fatalf("offset %d, at most %d: %d bytes to %d from memory, %d to %d from the file", from, maxBytes, len(got), next, len(cold), coldNext)
+				t.Fatalf("offset %d, at most %d: %d bytes to %d from memory, %d to %d from the file", from, maxBytes,
+					len(got), next, len(cold), coldNext)
 			}
 		}
 	}
@@ -158,7 +159,8 @@ func TestReadGoesOnBehindTheSegment(t *testing.T) {
 		size    int
 		restart bool
 	}{
-		"small": {100, false}, "large": {hotBytes * 2 / 3, false}, "small, begun before a restart": {100, true}, "large, begun before a restart": {hotBytes * 2 / 3, true},
+		"small": {100, false}, "large": {hotBytes * 2 / 3, false}, "small, begun before a restart": {100, true},
+		"large, begun before a restart": {hotBytes * 2 / 3, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := smallOptions(disk.NewMem(), "/d")

@@ -29,8 +29,10 @@ func TestInitialSyncSurvivesAPowerCut(t *testing.T) {
 		e = mustOpen(t, crashOptions(mem.Crash(rand.New(rand.NewPCG(uint64(n), 1)), 0.5)))
 		l = mustLog(t, e, "t-0", LogOptions{Compact: true})
 		syncing, sameEpoch := ReplicaOf(l).InitialSync(5)
-		if _, other := ReplicaOf(l).InitialSync(6); other || l.EndOffset() > 0 && !(syncing && sameEpoch) || err == nil && l.EndOffset() != 5 {
-			t.Errorf("power cut at operation %d (%v): it ends at %d; in initial sync: %t, with that leader: %t, with the next one: %t", n, err, l.EndOffset(), syncing, sameEpoch, other)
+		if _, other := ReplicaOf(l).InitialSync(6); other || l.EndOffset() > 0 && !(syncing && sameEpoch) ||
+			err == nil && l.EndOffset() != 5 {
+			t.Errorf("power cut at operation %d (%v): it ends at %d; in initial sync: %t, with that leader: %t, with the next one: %t",
+				n, err, l.EndOffset(), syncing, sameEpoch, other)
 		}
 		_ = e.Close()
 	}

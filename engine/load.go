@@ -53,7 +53,8 @@ func (x *loader) segments() error {
 		return err
 	}
 	if bases[0] > x.s.Start {
-		return fmt.Errorf("%w: log %s begins at offset %d, but its first segment at %d: one is missing; restore it from a backup", ErrCorrupt, x.l.name, x.s.Start, bases[0])
+		return fmt.Errorf("%w: log %s begins at offset %d, but its first segment at %d: one is missing; restore it from a backup",
+			ErrCorrupt, x.l.name, x.s.Start, bases[0])
 	}
 	if err := x.loadSnapshot(bases); err != nil {
 		return err
@@ -62,12 +63,15 @@ func (x *loader) segments() error {
 	for i, base := range bases {
 		switch {
 		case base < next:
-			return fmt.Errorf("%w: log %s: segment %s begins before the previous one ends (%d)", ErrCorrupt, x.l.name, segment.Name(base), next)
+			return fmt.Errorf("%w: log %s: segment %s begins before the previous one ends (%d)", ErrCorrupt, x.l.name,
+				segment.Name(base), next)
 		case base > next && !x.s.Compacted:
-			return fmt.Errorf("%w: log %s: the segment that begins at offset %d is missing; restore it from a backup", ErrCorrupt, x.l.name, next)
+			return fmt.Errorf("%w: log %s: the segment that begins at offset %d is missing; restore it from a backup",
+				ErrCorrupt, x.l.name, next)
 		}
 		if end := x.sealedEnd(); end != batch.NoOffset && base != end {
-			return fmt.Errorf("%w: log %s: segment %s is missing, although the previous segment's seal names it; restore it from a backup", ErrCorrupt, x.l.name, segment.Name(end))
+			return fmt.Errorf("%w: log %s: segment %s is missing, although the previous segment's seal names it; restore it from a backup",
+				ErrCorrupt, x.l.name, segment.Name(end))
 		}
 		if next, err = x.segment(base, i == len(bases)-1); err != nil {
 			return err

@@ -50,7 +50,8 @@ func newLog(e *Engine, s commit.LogState, o LogOptions) *Log {
 	l := &Log{e: e, id: s.ID, name: s.Name, dir: logdir.In(e.o.FS, e.o.Dir, s.Name), core: core.New(s.Start, s.End)}
 	l.segments.l, l.tasks.l = l, l
 	l.locks = opLocks{l: l, interrupted: make(chan struct{})}
-	l.ckpt = checkpointState{l: l, lsn: s.LSN, truncations: s.Truncations, compacted: s.Compacted, gaps: s.Compacted, cleaned: s.Cleaned, initialSync: s.InitialSync}
+	l.ckpt = checkpointState{l: l, lsn: s.LSN, truncations: s.Truncations, compacted: s.Compacted, gaps: s.Compacted,
+		cleaned: s.Cleaned, initialSync: s.InitialSync}
 	l.replica.replicated = o.Replicated
 	l.changed.L = &l.mu
 	l.o.Store(&o)
@@ -92,7 +93,8 @@ type Appended struct {
 // ErrTooManyTransactions, ErrFailed, ErrClosed.
 func (l *Log) Append(b batch.Batch, epoch batch.Epoch, own Owner) (Appended, error) {
 	if limit := l.opts().MaxBatchBytes; len(b) > limit || b.Control() && len(b) > segment.MaxControl {
-		return Appended{}, fmt.Errorf("%w: %d bytes; the limit of %s is %d, or %d for a control batch", ErrTooLarge, len(b), l.name, limit, segment.MaxControl)
+		return Appended{}, fmt.Errorf("%w: %d bytes; the limit of %s is %d, or %d for a control batch", ErrTooLarge,
+			len(b), l.name, limit, segment.MaxControl)
 	}
 	for {
 		at, err := appendOp{l, l.via(), epoch, false}.run(b, own)
@@ -233,7 +235,8 @@ func (a appendOp) accept(b batch.Batch, own Owner) (Appended, error) {
 		p.seg.Aborted().Add(entry)
 	}
 	// Once queued, the batch may be released at any moment. If Enqueue fails, the log is permanently failed or closed.
-	err := a.via.Enqueue(commit.Entry{Kind: commit.Append, Log: l.id, Segment: p.seg.Base, Position: l.segments.tail, Batch: b, Ref: p, Owner: own})
+	err := a.via.Enqueue(commit.Entry{Kind: commit.Append, Log: l.id, Segment: p.seg.Base, Position: l.segments.tail,
+		Batch: b, Ref: p, Owner: own})
 	if err != nil {
 		return Appended{}, l.e.commitError(err)
 	}

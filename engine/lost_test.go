@@ -62,10 +62,13 @@ func TestOneLostLogIsOffline(t *testing.T) {
 			harm: func(t *testing.T, dir string) { move(t, dir, "a-0", "../"+filepath.Base(dir)+"-away") },
 			back: func(t *testing.T, dir string) { move(t, dir, "../"+filepath.Base(dir)+"-away", "a-0") }, says: "is missing",
 		},
-		"directory renamed":  {harm: func(t *testing.T, dir string) { move(t, dir, "a-0", "a-0.old") }, says: "was renamed", known: true},
-		"log.meta gone":      {harm: func(t *testing.T, dir string) { must(t, os.Remove(filepath.Join(dir, "a-0", "log.meta"))) }, says: "log repair", known: true},
-		"log.meta corrupt":   {harm: func(t *testing.T, dir string) { flip(t, filepath.Join(dir, "a-0", "log.meta"), 17) }, says: "log repair", known: true},
-		"log.meta too short": {harm: func(t *testing.T, dir string) { must(t, os.Truncate(filepath.Join(dir, "a-0", "log.meta"), 5)) }, says: "log repair", known: true},
+		"directory renamed": {harm: func(t *testing.T, dir string) { move(t, dir, "a-0", "a-0.old") }, says: "was renamed", known: true},
+		"log.meta gone": {harm: func(t *testing.T, dir string) { must(t, os.Remove(filepath.Join(dir, "a-0", "log.meta"))) },
+			says: "log repair", known: true},
+		"log.meta corrupt": {harm: func(t *testing.T, dir string) { flip(t, filepath.Join(dir, "a-0", "log.meta"), 17) },
+			says: "log repair", known: true},
+		"log.meta too short": {harm: func(t *testing.T, dir string) { must(t, os.Truncate(filepath.Join(dir, "a-0", "log.meta"), 5)) },
+			says: "log repair", known: true},
 	} {
 		for _, how := range []string{"closed", "crashed", "crashed, known"} {
 			if c.known && how == "crashed" {
@@ -76,7 +79,8 @@ func TestOneLostLogIsOffline(t *testing.T) {
 				c.harm(t, dir)
 				for range 3 { // it stays so
 					e := mustOpen(t, smallOptions(disk.OS{}, dir))
-					if l, err := e.OpenLog("a-0", LogOptions{Earlier: true}); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), c.says) {
+					if l, err := e.OpenLog("a-0", LogOptions{Earlier: true}); !errors.Is(err, ErrCorrupt) ||
+						!strings.Contains(err.Error(), c.says) {
 						t.Fatalf("%v, %v; want ErrCorrupt that says %q", l, err, c.says)
 					}
 					if got := values(t, mustLog(t, e, "b-0", LogOptions{Earlier: true}), 0, 1000); len(got) != 3 {
@@ -143,7 +147,8 @@ func TestGivenUpLogGoesOn(t *testing.T) {
 			appendAll(t, l, w, makeBatch("more", 2, 0))
 			must(t, e.Close())
 		}
-		if got := values(t, mustLog(t, mustOpen(t, smallOptions(disk.OS{}, dir)), "a-0", LogOptions{}), 3, 1000); len(got) != 4 || got[0] != "3=more-0" {
+		if got := values(t, mustLog(t, mustOpen(t, smallOptions(disk.OS{}, dir)), "a-0", LogOptions{}), 3,
+			1000); len(got) != 4 || got[0] != "3=more-0" {
 			t.Errorf("%s: %v", how, got)
 		}
 	}

@@ -91,7 +91,8 @@ func (c maintenanceLock) nextUnsealed() (p *logSegment, next, end batch.Offset) 
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i, p := range l.segments.list {
-		if i+1 < len(l.segments.list) && !l.core.Closed() && !p.seg.Sealed() && len(p.corrupt) == 0 && l.core.Written >= l.segments.list[i+1].seg.Base {
+		if i+1 < len(l.segments.list) && !l.core.Closed() && !p.seg.Sealed() && len(p.corrupt) == 0 &&
+			l.core.Written >= l.segments.list[i+1].seg.Base {
 			p.seg.Acquire()
 			return p, p.seg.Next(), l.segments.list[i+1].seg.Base
 		}

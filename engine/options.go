@@ -95,7 +95,8 @@ func (o *Options) validate() error {
 	case o.Dir == "":
 		return fmt.Errorf("engine: no data directory specified")
 	case o.CommitFileBytes < 64<<10 || o.CommitFileBytes%disk.PageSize != 0:
-		return fmt.Errorf("engine: a commit-log file of %d bytes: must be a multiple of %d and at least 64 KiB", o.CommitFileBytes, disk.PageSize)
+		return fmt.Errorf("engine: a commit-log file of %d bytes: must be a multiple of %d and at least 64 KiB",
+			o.CommitFileBytes, disk.PageSize)
 	case o.CommitFiles < 2:
 		return fmt.Errorf("engine: %d commit-log files: at least 2 are needed", o.CommitFiles)
 	case o.WatermarkInterval < 0:

@@ -123,7 +123,8 @@ func (t *publisher) stage(s *share, group []commit.Entry) bool {
 		for _, i := range rest[:n] {
 			end += copy(mem[end:], group[i].Batch)
 		}
-		s.extents = append(s.extents, chunk.Extent(mem[len(head):end], group[rest[0]].Batch.BaseOffset(), group[rest[n-1]].Batch.NextOffset()))
+		s.extents = append(s.extents,
+			chunk.Extent(mem[len(head):end], group[rest[0]].Batch.BaseOffset(), group[rest[n-1]].Batch.NextOffset()))
 		whole := end &^ (disk.PageSize - 1)
 		if head, rest = mem[whole:end], rest[n:]; len(rest) > 0 {
 			mem = mem[:whole]

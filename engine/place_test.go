@@ -202,7 +202,8 @@ func TestSlowReadersDoNotStopWrites(t *testing.T) {
 	}
 	was := e.Stats()
 	if !bytes.Equal(pinned, all) || was.DirectBytes == 0 || was.BufferedOnceBytes == 0 {
-		t.Errorf("the readers got %d bytes of %d; %d were direct, %d buffered", len(pinned), len(all), was.DirectBytes, was.BufferedOnceBytes)
+		t.Errorf("the readers got %d bytes of %d; %d were direct, %d buffered", len(pinned), len(all), was.DirectBytes,
+			was.BufferedOnceBytes)
 	}
 	all = append(all, appendLarge(t, l, w, 40)...) // evicts the first ones
 	if got, err := readBytes(l, 0, 1<<20); err != nil || !bytes.Equal(got, all) || e.Stats().BufferedOnceBytes != was.BufferedOnceBytes {

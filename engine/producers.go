@@ -26,7 +26,8 @@ func (l *Log) Producers() []ProducerState {
 	defer l.mu.Unlock()
 	out := make([]ProducerState, 0, l.state.Producers.Len())
 	l.state.Producers.Each(func(id batch.ProducerID, epoch batch.ProducerEpoch, last batch.Sequence, at batch.Offset) {
-		p := ProducerState{ID: id, Epoch: epoch, LastSequence: last, Last: at, TxnStart: batch.NoOffset, Coordinator: l.state.Producers.Coordinator(id)}
+		p := ProducerState{ID: id, Epoch: epoch, LastSequence: last, Last: at, TxnStart: batch.NoOffset,
+			Coordinator: l.state.Producers.Coordinator(id)}
 		if o, open := l.state.Txns.Of(id); open {
 			p.TxnStart = o.First
 		}

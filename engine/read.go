@@ -302,7 +302,8 @@ func (x *segmentList) window(from, end batch.Offset) (w window, err error) {
 	if err != nil {
 		return w, err
 	}
-	w = window{log: l, segment: p, seg: seg, sums: seg.Sums(), floor: seg.FloorOffset(from), limit: limit, next: l.core.Written, whole: true, end: end}
+	w = window{log: l, segment: p, seg: seg, sums: seg.Sums(), floor: seg.FloorOffset(from), limit: limit,
+		next: l.core.Written, whole: true, end: end}
 	if i+1 < len(x.list) {
 		w.next = min(w.next, x.list[i+1].seg.Base)
 	}

@@ -31,7 +31,8 @@ func newCleaning(t *testing.T, fs disk.FS, o LogOptions) *cleaning {
 	c := &cleaning{t: t, w: newWatcher(), o: o}
 	c.clock.Store(1_900_000_000_000)
 	eo := smallOptions(fs, "/d")
-	eo.Now, eo.CleanerBytes, eo.CleanBytesPerSecond, eo.TidyInterval = func() time.Time { return time.UnixMilli(c.clock.Load()) }, 1<<16, 1<<40, time.Hour
+	eo.Now, eo.CleanerBytes, eo.CleanBytesPerSecond, eo.TidyInterval = func() time.Time { return time.UnixMilli(c.clock.Load()) },
+		1<<16, 1<<40, time.Hour
 	c.e = mustOpen(t, eo)
 	c.o.Observer, c.o.SegmentBytes, c.o.IndexIntervalBytes = c.w, 3000, 300
 	c.o.Compact, c.o.MinDirtyRatio, c.o.DeleteRetention, c.o.MinCompactionLag = true, 0.01, time.Second, time.Hour

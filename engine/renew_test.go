@@ -50,7 +50,8 @@ func TestCheckpointIsRebuilt(t *testing.T) {
 					must(t, err)
 					must(t, f.Truncate(50))
 				}
-				if _, err := Open(context.Background(), smallOptions(after, "/d")); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "log repair") {
+				if _, err := Open(context.Background(), smallOptions(after, "/d")); !errors.Is(err, ErrCorrupt) ||
+					!strings.Contains(err.Error(), "log repair") {
 					t.Fatalf("%v; want ErrCorrupt that names the remedy", err)
 				}
 				if err := RebuildCheckpoint(after, "/d"); err != nil {

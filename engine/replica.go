@@ -117,7 +117,8 @@ func (r Replica) Trim(to batch.Offset) error {
 // ErrClosed.
 func (r Replica) Receive(b batch.Batch, own Owner) error {
 	if most := commit.MaxBatch(r.l.e.o.CommitFileBytes); int64(len(b)) > most || b.Control() && len(b) > segment.MaxControl {
-		return fmt.Errorf("%w: %d bytes; the limit of %s is %d for a replicated batch, or %d for a control batch", ErrTooLarge, len(b), r.l.name, most, segment.MaxControl)
+		return fmt.Errorf("%w: %d bytes; the limit of %s is %d for a replicated batch, or %d for a control batch",
+			ErrTooLarge, len(b), r.l.name, most, segment.MaxControl)
 	}
 	for {
 		switch _, err := (appendOp{r.l, r.l.via(), r.epoch, true}).run(b, own); {

@@ -386,7 +386,8 @@ func copyThroughCuts(rng *rand.Rand, from *Log) error {
 			return err // the rest was acknowledged by the page cache
 		}
 		if err != nil || !bytes.Equal(got, want) {
-			return fmt.Errorf("%v: the follower [%d, %d) has %d bytes, the leader [%d, %d) %d; %v", d, l.StartOffset(), l.EndOffset(), len(got), from.StartOffset(), from.EndOffset(), len(want), err)
+			return fmt.Errorf("%v: the follower [%d, %d) has %d bytes, the leader [%d, %d) %d; %v", d, l.StartOffset(),
+				l.EndOffset(), len(got), from.StartOffset(), from.EndOffset(), len(want), err)
 		}
 		return nil
 	}

@@ -410,7 +410,8 @@ func loseEndOfCommitLog(t *testing.T, segmentBytes int64) {
 func TestVerifyBesideCompaction(t *testing.T) {
 	var verify atomic.Pointer[func()]
 	o := smallOptions(disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
-		if f := verify.Load(); f != nil && (op == "rename" || op == "syncdir") && strings.HasPrefix(name, "/d/t-0") && verify.CompareAndSwap(f, nil) {
+		if f := verify.Load(); f != nil && (op == "rename" || op == "syncdir") && strings.HasPrefix(name, "/d/t-0") &&
+			verify.CompareAndSwap(f, nil) {
 			(*f)()
 		}
 		return nil

@@ -163,7 +163,8 @@ func TestShortageIsLoggedOnce(t *testing.T) {
 			if err := e.Close(); err != nil {
 				t.Fatal(err)
 			}
-			if log := said.String(); strings.Count(log, "\n") != 2 || !strings.Contains(log, "level=WARN msg=\""+c.begin) || !strings.Contains(log, c.over) {
+			if log := said.String(); strings.Count(log, "\n") != 2 ||
+				!strings.Contains(log, "level=WARN msg=\""+c.begin) || !strings.Contains(log, c.over) {
 				t.Errorf("log:\n%s", log)
 			}
 		})

@@ -82,8 +82,10 @@ func (e *Engine) Stats() Stats {
 		BehindLimitBytes: e.writeBehind.hard, ReplayBytes: logged.Uncovered,
 		Checkpoints: e.count.checkpoints.Load(), Compactions: e.count.compactions.Load(),
 		CompactedIn: e.count.cleanedIn.Load(), CompactedOut: e.count.cleanedOut.Load(), CompactedRecords: e.count.recordsCleaned.Load(),
-		Scrubs: e.count.scrubs.Load(), ScrubbedBytes: e.count.scrubbed.Load(), FullRefusals: e.count.full.Load(), ScarceRefusals: e.count.scarce.Load(),
-		ReserveBytes: e.o.ReserveBytes, CacheBytes: max(e.o.CacheBytes, 0), ScrubPerSecond: e.o.ScrubBytesPerSecond, Failed: e.Err() != nil,
+		Scrubs: e.count.scrubs.Load(), ScrubbedBytes: e.count.scrubbed.Load(), FullRefusals: e.count.full.Load(),
+		ScarceRefusals: e.count.scarce.Load(),
+		ReserveBytes:   e.o.ReserveBytes, CacheBytes: max(e.o.CacheBytes, 0), ScrubPerSecond: e.o.ScrubBytesPerSecond,
+		Failed: e.Err() != nil,
 	}
 	if at := e.count.lastCheckpoint.Load(); at != 0 {
 		s.LastCheckpoint = time.Unix(0, at)

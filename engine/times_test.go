@@ -96,7 +96,8 @@ func TestTimes(t *testing.T) {
 				}
 				got, ok, err := l.OffsetForTime(ms)
 				if err != nil || ok != (want >= 0) || ok && (int(got.Offset) != want || got.Timestamp != times[want]) {
-					return fmt.Errorf("time %d: %+v, %t, %v; want %d, the log is [%d, %d): %v", ms, got, ok, err, want, l.StartOffset(), l.EndOffset(), times)
+					return fmt.Errorf("time %d: %+v, %t, %v; want %d, the log is [%d, %d): %v", ms, got, ok, err, want,
+						l.StartOffset(), l.EndOffset(), times)
 				}
 				want = -1
 				for o := int(l.StartOffset()); o < len(times); o++ {
@@ -106,7 +107,8 @@ func TestTimes(t *testing.T) {
 				}
 				got, ok, err = l.MaxTimestamp()
 				if err != nil || ok != (want >= 0) || ok && (int(got.Offset) != want || got.Timestamp != times[want]) {
-					return fmt.Errorf("newest: %+v, %t, %v; want %d, the log is [%d, %d): %v", got, ok, err, want, l.StartOffset(), l.EndOffset(), times)
+					return fmt.Errorf("newest: %+v, %t, %v; want %d, the log is [%d, %d): %v", got, ok, err, want,
+						l.StartOffset(), l.EndOffset(), times)
 				}
 			}
 		}

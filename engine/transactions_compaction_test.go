@@ -49,10 +49,12 @@ func TestCompactionOfTransactions(t *testing.T) {
 	clock.Store(10_000_000)
 	mem := disk.NewMem()
 	o := smallOptions(mem, "/d")
-	o.Now, o.CleanerBytes, o.CleanBytesPerSecond, o.TidyInterval = func() time.Time { return time.UnixMilli(clock.Load()) }, 1<<16, 1<<40, time.Hour
+	o.Now, o.CleanerBytes, o.CleanBytesPerSecond, o.TidyInterval = func() time.Time { return time.UnixMilli(clock.Load()) },
+		1<<16, 1<<40, time.Hour
 	e := mustOpen(t, o)
 	w := newWatcher()
-	lo := LogOptions{Observer: w, SegmentBytes: 3000, IndexIntervalBytes: 300, Compact: true, MinDirtyRatio: 0.01, DeleteRetention: time.Second}
+	lo := LogOptions{Observer: w, SegmentBytes: 3000, IndexIntervalBytes: 300, Compact: true, MinDirtyRatio: 0.01,
+		DeleteRetention: time.Second}
 	l := mustLog(t, e, "t-0", lo)
 	seed := testenv.Seed(*txnSeed)
 	t.Logf("repeat: go test ./engine -run '^TestCompactionOfTransactions$' -txn.seed=%d", seed)

@@ -174,7 +174,8 @@ func inTransaction(b batch.Batch) batch.Batch {
 // sentOf returns the model of an appended batch.
 func sentOf(b batch.Batch, at Appended) sent {
 	t, _, _ := b.ControlType()
-	return sent{base: at.Base, next: at.Last + 1, id: b.ProducerID(), txn: b.Transactional() && !b.Control(), marker: b.Control(), commit: b.Control() && t == batch.Commit}
+	return sent{base: at.Base, next: at.Last + 1, id: b.ProducerID(), txn: b.Transactional() && !b.Control(),
+		marker: b.Control(), commit: b.Control() && t == batch.Commit}
 }
 
 var (
@@ -249,7 +250,8 @@ func (s *txnHistory) open() (err error) {
 		return err
 	}
 	s.w = newWatcher()
-	if s.l, err = s.e.OpenLog("t-0", LogOptions{Observer: s.w, SegmentBytes: 1200, IndexIntervalBytes: 300, Replicated: s.compact, Compact: s.compact, MinDirtyRatio: 0.01}); err != nil {
+	if s.l, err = s.e.OpenLog("t-0", LogOptions{Observer: s.w, SegmentBytes: 1200, IndexIntervalBytes: 300,
+		Replicated: s.compact, Compact: s.compact, MinDirtyRatio: 0.01}); err != nil {
 		return err
 	}
 	s.settled, s.w.end = 0, s.l.FlushedEnd() // not reported to the observer
@@ -329,7 +331,8 @@ func (s *txnHistory) append() error {
 		if s.rng.IntN(2) == 0 { // as of version 2 of transactions
 			c.epoch, c.seq = c.epoch+1, 0
 		}
-		b, c.open = batch.EndTxnMarker([]batch.ControlType{batch.Abort, batch.Abort, batch.Commit}[s.rng.IntN(3)], id, c.epoch, 1, time.UnixMilli(1000)), false
+		b, c.open = batch.EndTxnMarker([]batch.ControlType{batch.Abort, batch.Abort, batch.Commit}[s.rng.IntN(3)], id,
+			c.epoch, 1, time.UnixMilli(1000)), false
 	}
 	c.maybe = c.maybe && b.ProducerID() != id
 	at, err := s.l.Append(b, 1, nil)

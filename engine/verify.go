@@ -120,10 +120,12 @@ func (v verifier) sealed(p *logSegment) (done bool, err error) {
 	for _, d := range found {
 		if d.First == batch.NoOffset {
 			sideFile = true
-			l.e.o.Logger.Warn("segment side file is corrupt; it will be rebuilt at the next start", "log", l.name, "path", d.Path, "err", d.Err)
+			l.e.o.Logger.Warn("segment side file is corrupt; it will be rebuilt at the next start", "log", l.name,
+				"path", d.Path, "err", d.Err)
 			continue
 		}
-		p.quarantine(Corruption{l.name, d.First, d.Next, fmt.Errorf("%w: %s, bytes [%d, %d): %w", ErrCorrupt, d.Path, d.Lo, d.Hi, d.Err), d.Lo})
+		p.quarantine(Corruption{l.name, d.First, d.Next,
+			fmt.Errorf("%w: %s, bytes [%d, %d): %w", ErrCorrupt, d.Path, d.Lo, d.Hi, d.Err), d.Lo})
 	}
 	if err == nil && sideFile && l.segments.has(p) {
 		err = l.e.vol.ClassifyOpen(l.dir.Unseal(p.seg.Base))

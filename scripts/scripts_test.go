@@ -76,9 +76,10 @@ func TestGuide(t *testing.T) {
 		flags, records, text string
 	}{
 		"throughput": {"--duration 30m --rate 10000 --producers 10 --consumers 10", "18,000,000", "10 producers"},
-		"stress":     {"--duration 10m --rate 50000 --producers 20 --consumers 20", "30,900,000", "20 members"}, // 30 million of them at the peak
-		"soak":       {"--duration 24h --rate 5000", "432,000,000", "retention.ms"},
-		"spike":      {"--duration 5m --rate 1000 --spike-rate 10000 --spike-duration 30s", "588,000", "10k/s"},
+		// 30 million of them at the peak
+		"stress": {"--duration 10m --rate 50000 --producers 20 --consumers 20", "30,900,000", "20 members"},
+		"soak":   {"--duration 24h --rate 5000", "432,000,000", "retention.ms"},
+		"spike":  {"--duration 5m --rate 1000 --spike-rate 10000 --spike-duration 30s", "588,000", "10k/s"},
 	} {
 		plain, _, _ := loadscript(t, "plan", name+".star")
 		out, errs, code := loadscript(t, append([]string{"plan", name + ".star"}, strings.Fields(c.flags)...)...)
@@ -99,7 +100,8 @@ func TestGuide(t *testing.T) {
 		}
 	}
 	sizing, _, _ := loadscript(t, "plan", "sizing.star")
-	for _, limit := range []string{"5k/s", "20k/s", "100k/s", "broker.cpu < 1", "broker.cpu < 10", "broker.memory.rss.max < 500MB", "broker.net.in"} {
+	for _, limit := range []string{"5k/s", "20k/s", "100k/s", "broker.cpu < 1", "broker.cpu < 10",
+		"broker.memory.rss.max < 500MB", "broker.net.in"} {
 		if !strings.Contains(sizing, limit) {
 			t.Errorf("sizing does not know of %s", limit)
 		}

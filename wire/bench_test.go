@@ -86,7 +86,8 @@ func forShapes(b *testing.B, api string, f func(b *testing.B, topics, partitions
 // Fetch response as a follower does.
 func BenchmarkProtocol_Decode(b *testing.B) {
 	b.Run("api=Header", func(b *testing.B) {
-		frame := AppendRequestHeader(nil, RequestHeader{Key: KeyProduce, Version: 9, CorrelationID: 7, ClientID: "producer-1", HasClientID: true})
+		frame := AppendRequestHeader(nil, RequestHeader{Key: KeyProduce, Version: 9, CorrelationID: 7,
+			ClientID: "producer-1", HasClientID: true})
 		var h RequestHeader
 		b.ReportAllocs()
 		for b.Loop() {

@@ -71,7 +71,8 @@ func bigDescribeDelegationTokenResponse(n int) Message {
 	r := new(DescribeDelegationTokenResponse)
 	for i := range n {
 		r.Tokens = append(r.Tokens, DescribeDelegationTokenResponseToken{
-			PrincipalType: "User", PrincipalName: name(i), TokenID: name(i), HMAC: make([]byte, 64), Renewers: []DelegationTokenPrincipal{{"User", name(i)}},
+			PrincipalType: "User", PrincipalName: name(i), TokenID: name(i), HMAC: make([]byte, 64),
+			Renewers: []DelegationTokenPrincipal{{"User", name(i)}},
 		})
 	}
 	return r

@@ -207,7 +207,8 @@ func bigWriteTxnMarkers(n int) Message {
 func bigTxnOffsetCommit(n int) Message {
 	r := &TxnOffsetCommitRequest{TransactionalID: "tx", GroupID: "g"}
 	for i := range n {
-		r.Topics = append(r.Topics, TxnOffsetCommitRequestTopic{Name: name(i), Partitions: []TxnOffsetCommitRequestPartition{{CommittedOffset: 7}}})
+		r.Topics = append(r.Topics,
+			TxnOffsetCommitRequestTopic{Name: name(i), Partitions: []TxnOffsetCommitRequestPartition{{CommittedOffset: 7}}})
 	}
 	return r
 }

@@ -69,7 +69,8 @@ func FuzzReadFrame(f *testing.F) {
 		if err == nil && len(frame) > limit {
 			t.Fatalf("%d bytes, limit %d", len(frame), limit)
 		}
-		known := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, ErrFrame) || errors.Is(err, ErrFrameTooLarge)
+		known := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, ErrFrame) ||
+			errors.Is(err, ErrFrameTooLarge)
 		if err != nil && !known {
 			t.Fatalf("unexpected class: %v", err)
 		}

@@ -60,7 +60,8 @@ var goldenRequests = []struct {
 		&FetchRequest{
 			ReplicaID: -1, ReplicaEpoch: -1, MaxWaitMs: 500, MinBytes: 1, MaxBytes: 0x3200000, SessionEpoch: -1,
 			Topics: []FetchRequestTopic{{Name: []byte("t"), Partitions: []FetchRequestPartition{{
-				CurrentLeaderEpoch: -1, FetchOffset: 16, LastFetchedEpoch: -1, PartitionMaxBytes: 1 << 20, LogStartOffset: -1, HighWatermark: math.MaxInt64,
+				CurrentLeaderEpoch: -1, FetchOffset: 16, LastFetchedEpoch: -1, PartitionMaxBytes: 1 << 20,
+				LogStartOffset: -1, HighWatermark: math.MaxInt64,
 			}}}},
 		},
 	},
@@ -232,7 +233,8 @@ func TestMetadataAllTopics(t *testing.T) {
 // TestUnsupportedAPIVersions pins the response to a future ApiVersions version: version 0, error 35 and only the
 // ApiVersions range, as in Kafka 4.3.1.
 func TestUnsupportedAPIVersions(t *testing.T) {
-	frame := AppendResponseFrame(nil, 77, UnsupportedAPIVersions([]Range{{KeyProduce, 0, 11}, {KeyAPIVersions, 0, 4}, {KeyDescribeCluster, 0, 2}}), 0)
+	frame := AppendResponseFrame(nil, 77,
+		UnsupportedAPIVersions([]Range{{KeyProduce, 0, 11}, {KeyAPIVersions, 0, 4}, {KeyDescribeCluster, 0, 2}}), 0)
 	if want := unhex("00000010 0000004d 0023 00000001 0012 0000 0004"); !bytes.Equal(frame, want) {
 		t.Errorf("%x, want\n%x", frame, want)
 	}

@@ -21,7 +21,8 @@ func TestPeer(t *testing.T) {
 		}
 	}
 	frame := AppendRequestFrame(nil, RequestHeader{CorrelationID: 7}, &PeerRequest{})
-	if h, body, err := DecodeRequestHeader(frame[SizePrefixBytes:]); err != nil || h.Key != KeyPeer || h.CorrelationID != 7 || len(body) != 19 {
+	if h, body, err := DecodeRequestHeader(frame[SizePrefixBytes:]); err != nil || h.Key != KeyPeer ||
+		h.CorrelationID != 7 || len(body) != 19 {
 		t.Errorf("%+v, %d bytes, %v", h, len(body), err)
 	}
 	for _, r := range Codecs() {

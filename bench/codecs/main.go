@@ -72,7 +72,8 @@ func run(count, mb, size int, bin string) (err error) {
 		return err
 	}
 	defer kafka.stop()
-	sides := []side{{"streambus", ours, nil}, {"trusting", ours, map[string]string{"compressed.records.check": "false"}}, {"kafka", kafka, nil}}
+	sides := []side{{"streambus", ours, nil}, {"trusting", ours, map[string]string{"compressed.records.check": "false"}},
+		{"kafka", kafka, nil}}
 	if err := warm(sides, mb, size); err != nil {
 		return err
 	}
@@ -111,7 +112,8 @@ func warm(sides []side, mb, size int) error {
 				return err
 			}
 			for i := range sides {
-				if _, err := sides[i].produce(fmt.Sprintf("warm-%s-%s-%d", c.name, sides[i].name, turn), b, max(mb*1e6/plain, 1)); err != nil {
+				if _, err := sides[i].produce(fmt.Sprintf("warm-%s-%s-%d", c.name, sides[i].name, turn), b,
+					max(mb*1e6/plain, 1)); err != nil {
 					return fmt.Errorf("%s, %s: %w", sides[i].name, c.name, err)
 				}
 			}
@@ -169,7 +171,8 @@ func (s *side) produce(topic string, b batch.Batch, n int) (time.Duration, error
 	if err := create(c, topic, s.config); err != nil {
 		return 0, err
 	}
-	frame := wire.AppendRequestFrame(nil, wire.RequestHeader{Key: wire.KeyProduce, Version: 9, CorrelationID: 1, HasClientID: true}, &wire.ProduceRequest{
+	frame := wire.AppendRequestFrame(nil, wire.RequestHeader{Key: wire.KeyProduce, Version: 9, CorrelationID: 1,
+		HasClientID: true}, &wire.ProduceRequest{
 		Acks: 1, TimeoutMs: 30_000,
 		Topics: []wire.ProduceRequestTopic{{Name: []byte(topic), Partitions: []wire.ProduceRequestPartition{{Records: b}}}},
 	})
@@ -249,7 +252,8 @@ func create(c io.ReadWriter, topic string, config map[string]string) error {
 		t.Configs = append(t.Configs, wire.CreateTopicsRequestConfig{Name: k, Value: &v})
 	}
 	req := wire.CreateTopicsRequest{TimeoutMs: 30_000, Topics: []wire.CreateTopicsRequestTopic{t}}
-	if _, err := c.Write(wire.AppendRequestFrame(nil, wire.RequestHeader{Key: wire.KeyCreateTopics, Version: 5, HasClientID: true}, &req)); err != nil {
+	if _, err := c.Write(wire.AppendRequestFrame(nil,
+		wire.RequestHeader{Key: wire.KeyCreateTopics, Version: 5, HasClientID: true}, &req)); err != nil {
 		return err
 	}
 	var resp wire.CreateTopicsResponse
@@ -273,7 +277,8 @@ func startStreamBus(bin, dir string) (*broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	return spawn(addr, filepath.Join(bin, "streambus"), "broker", "--data-dir", dir, "--set", "listeners=PLAINTEXT://"+addr, "--set", "http.listeners=",
+	return spawn(addr, filepath.Join(bin, "streambus"), "broker", "--data-dir", dir, "--set",
+		"listeners=PLAINTEXT://"+addr, "--set", "http.listeners=",
 		"--set", "log.flush.interval.messages=9223372036854775807")
 }
 

@@ -81,7 +81,8 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 				continue
 			}
 			dir := filepath.Join(tmp, fmt.Sprintf("%s-%d", s.script, pass))
-			command := append([]string{"run", filepath.Join(*scripts, s.script+".star"), "--quiet", "--out", dir, "--duration", duration.String()}, s.params...)
+			command := append([]string{"run", filepath.Join(*scripts, s.script+".star"), "--quiet", "--out", dir,
+				"--duration", duration.String()}, s.params...)
 			if i := slices.Index(command, quarter); i >= 0 {
 				command[i] = (*duration / 4).String()
 			}

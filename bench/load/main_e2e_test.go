@@ -26,7 +26,8 @@ func fakeLoadscript(t *testing.T, code int) string {
 func TestOutcomes(t *testing.T) {
 	for code, good := range map[int]bool{0: true, 99: true, 95: true, 96: false, 104: false, 1: false} {
 		var out, errs bytes.Buffer
-		err := run(context.Background(), []string{"-loadscript", fakeLoadscript(t, code), "-scripts", "s", "-count", "2", "spike", "latency"}, &out, &errs)
+		err := run(context.Background(), []string{"-loadscript", fakeLoadscript(t, code), "-scripts", "s", "-count", "2",
+			"spike", "latency"}, &out, &errs)
 		if (err == nil) != good {
 			t.Fatalf("exit code %d: %v", code, err)
 		}
@@ -39,7 +40,8 @@ func TestOutcomes(t *testing.T) {
 		if strings.Count(out.String(), "outcome: "+outcomes[code]+"\n") != 4 {
 			t.Errorf("exit code %d: the outcome is missing:\n%s", code, out.String())
 		}
-		if got := strings.Count(out.String(), "BenchmarkLoad/s/spike.star 1 5 records/s\n"); got != 2 || strings.Count(out.String(), "latency.star") != 2 || strings.Contains(out.String(), "soak") {
+		if got := strings.Count(out.String(), "BenchmarkLoad/s/spike.star 1 5 records/s\n"); got != 2 ||
+			strings.Count(out.String(), "latency.star") != 2 || strings.Contains(out.String(), "soak") {
 			t.Errorf("exit code %d: printed\n%s", code, out.String())
 		}
 	}

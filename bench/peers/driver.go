@@ -182,7 +182,8 @@ func (d *kafkaDriver) offer(ctx context.Context, topic string, o offered) (acks,
 	}
 	defer producer.Close()
 	// A partition that joins the fetch session late is not read until the fetch in flight returns.
-	consumer, err := d.client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(50*time.Millisecond))
+	consumer, err := d.client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.FetchMaxWait(50*time.Millisecond))
 	if err != nil {
 		return nil, nil, err
 	}

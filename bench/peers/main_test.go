@@ -14,8 +14,10 @@ import (
 
 func TestReportPairsRoundsAndGivesMedians(t *testing.T) {
 	all := results{
-		"streambus-fsync": {{"start/all": 1, "produce/client": 50}, {"start/all": 4, "produce/client": 60}, {"start/all": 2, "produce/client": 70}},
-		"kafka":           {{"start/all": 2, "produce/client": 100}, {"start/all": 2, "produce/client": 100}, {"start/all": 2, "produce/client": 100}},
+		"streambus-fsync": {{"start/all": 1, "produce/client": 50}, {"start/all": 4, "produce/client": 60},
+			{"start/all": 2, "produce/client": 70}},
+		"kafka": {{"start/all": 2, "produce/client": 100}, {"start/all": 2, "produce/client": 100},
+			{"start/all": 2, "produce/client": 100}},
 	}
 	var out bytes.Buffer
 	if err := reportShort(&out, all); err != nil {
@@ -144,7 +146,8 @@ func TestSetupErrors(t *testing.T) {
 	if err := (&paths{jars: "/nowhere"}).kafkaMissing(); err == nil || !strings.Contains(err.Error(), "leave Kafka out") {
 		t.Errorf("got %v", err)
 	}
-	if err := run(t.Context(), []string{"nats", "rabbit"}, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), "rabbit: no such peer") {
+	if err := run(t.Context(), []string{"nats", "rabbit"}, io.Discard, io.Discard); err == nil ||
+		!strings.Contains(err.Error(), "rabbit: no such peer") {
 		t.Errorf("an unknown peer: %v", err)
 	}
 	if _, err := parse([]string{"-loads", "1MB,2MB"}, io.Discard); err == nil || !strings.Contains(err.Error(), "2MB: no such load") {
@@ -202,7 +205,8 @@ func TestSettingsArePrinted(t *testing.T) {
 	p := &plan{paths: paths{jars: t.TempDir()}, fill: true}
 	var out bytes.Buffer
 	p.describe(&out, p.sides())
-	for _, want := range []string{"\nsettings: short loads: records of 1 KiB", "\nmemory-before: all but 512 MiB of free memory is turned into page cache before each load\n", "\nsettings-kafka-flush: "} {
+	for _, want := range []string{"\nsettings: short loads: records of 1 KiB",
+		"\nmemory-before: all but 512 MiB of free memory is turned into page cache before each load\n", "\nsettings-kafka-flush: "} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in\n%s", want, out.String())
 		}

@@ -180,7 +180,8 @@ func produceRequest(topic string, partition int32, records, bytes int) []byte {
 		b.Add(now, nil, value)
 	}
 	return requestFrame(nil, &wire.ProduceRequest{Acks: -1, TimeoutMs: 30_000, Topics: []wire.ProduceRequestTopic{
-		{Name: []byte(topic), Partitions: []wire.ProduceRequestPartition{{PartitionIndex: partition, Records: b.Batch()}}}}}, produceVersion)
+		{Name: []byte(topic), Partitions: []wire.ProduceRequestPartition{{PartitionIndex: partition,
+			Records: b.Batch()}}}}}, produceVersion)
 }
 
 // producer sends the same request repeatedly.
@@ -272,7 +273,8 @@ func (c *consumer) run(want int64) error {
 	req.ReplicaID, req.MaxWaitMs, req.MinBytes, req.MaxBytes = -1, 500, 1, 50<<20
 	partitions := make([]wire.FetchRequestPartition, connections)
 	for i := range partitions {
-		partitions[i] = wire.FetchRequestPartition{PartitionIndex: int32(i), CurrentLeaderEpoch: -1, LastFetchedEpoch: -1, LogStartOffset: -1,
+		partitions[i] = wire.FetchRequestPartition{PartitionIndex: int32(i), CurrentLeaderEpoch: -1,
+			LastFetchedEpoch: -1, LogStartOffset: -1,
 			PartitionMaxBytes: 1 << 20}
 	}
 	req.Topics = []wire.FetchRequestTopic{{Name: []byte(c.topic), Partitions: partitions}}

@@ -39,7 +39,8 @@ var shortMeasures = []struct {
 	driver   string
 	measures []measure
 }{
-	{"client", []measure{{"produce", "MB_s", "more"}, {"produce-CPU", "s_Mrecord", "less"}, {"consume", "MB_s", "more"}, {"consume-CPU", "s_Mrecord", "less"}}},
+	{"client", []measure{{"produce", "MB_s", "more"}, {"produce-CPU", "s_Mrecord", "less"}, {"consume", "MB_s", "more"},
+		{"consume-CPU", "s_Mrecord", "less"}}},
 	{"client", latencies},
 	{"client", []measure{{"rate-CPU", "s_Mrecord", "less"}}},
 	{"kafka-producer-perf-test", []measure{{"produce", "MiB_s", "more"}}},
@@ -50,7 +51,8 @@ var shortMeasures = []struct {
 
 // sustainedMeasures lists the sustained loads' metrics in output order. Each load has a subset.
 var sustainedMeasures = []measure{
-	{"produce", "MB_s", "more"}, {"synced", "MB_s", "more"}, {"disk-written", "B_B", "less"}, {"CPU", "s_GB", "less"}, {"ack-p99", "us", "less"},
+	{"produce", "MB_s", "more"}, {"synced", "MB_s", "more"}, {"disk-written", "B_B", "less"}, {"CPU", "s_GB", "less"},
+	{"ack-p99", "us", "less"},
 	{"retained", "ratio", "more"}, {"disk-read", "MB", "less"}, {"lag", "MB", "less"},
 	{"small-p50", "us", "less"}, {"small-p99", "us", "less"},
 	{"cores", "cores", "less"}, {"e2e-p50", "us", "less"}, {"e2e-p95", "us", "less"}, {"e2e-p99", "us", "less"},

@@ -61,9 +61,12 @@ func (p *paths) sides() []side {
 	}
 	return []side{
 		{streambus, "defaults", ours(p.streambus), openKafka, true, true},
-		{"streambus-page-cache", "log.flush.interval.messages=" + maxLong, ours(p.streambus, "log.flush.interval.messages="+maxLong), openKafka, true, false},
-		{"kafka", "defaults, one node (KRaft), " + strings.Join(kafkaNoDelays, " ") + "; JVM " + strings.Join(kafkaJVM[:len(kafkaJVM)-2], " "), p.kafka(), openKafka, true, true},
-		{"kafka-flush", "log.flush.interval.messages=1, which is flush.messages=1 for all topics; otherwise as kafka", p.kafka("log.flush.interval.messages=1"), openKafka, true, false},
+		{"streambus-page-cache", "log.flush.interval.messages=" + maxLong,
+			ours(p.streambus, "log.flush.interval.messages="+maxLong), openKafka, true, false},
+		{"kafka", "defaults, one node (KRaft), " + strings.Join(kafkaNoDelays, " ") + "; JVM " +
+			strings.Join(kafkaJVM[:len(kafkaJVM)-2], " "), p.kafka(), openKafka, true, true},
+		{"kafka-flush", "log.flush.interval.messages=1, which is flush.messages=1 for all topics; otherwise as kafka",
+			p.kafka("log.flush.interval.messages=1"), openKafka, true, false},
 		{"nats", "JetStream, file storage, defaults (a flush every 2 minutes)", p.nats(), openNATS, false, false},
 		{"nats-sync", "JetStream, file storage, sync_interval: always", p.nats("always"), openNATS, false, false},
 		{baseline, "another streambus program, defaults", ours(p.baseline), openKafka, true, true},
@@ -97,7 +100,8 @@ share.coordinator.state.topic.min.isr=1
 			return nil, err
 		}
 		java := append([]string{"java", "-cp", filepath.Join(p.jars, "*")}, kafkaJVM...)
-		format := append(append([]string{}, java...), "-XX:TieredStopAtLevel=1", "kafka.tools.StorageTool", "format", "-t", "U3RyZWFtQnVzUGVlcnMtMQ", "-c", config)
+		format := append(append([]string{}, java...), "-XX:TieredStopAtLevel=1", "kafka.tools.StorageTool", "format",
+			"-t", "U3RyZWFtQnVzUGVlcnMtMQ", "-c", config)
 		if out, err := exec.Command(format[0], format[1:]...).CombinedOutput(); err != nil {
 			return nil, fmt.Errorf("format Kafka's log directory: %w: %s", err, out)
 		}

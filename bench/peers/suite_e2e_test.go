@@ -20,8 +20,10 @@ func TestSustainedLoads(t *testing.T) {
 		t.Fatalf("%v\n%s", err, errs.String())
 	}
 	for _, want := range []string{
-		"load=1MB/measure=synced-MB_s/", "load=64KB/measure=CPU-s_GB/", "load=tail/measure=retained-ratio/", "load=tail/measure=disk-read-MB/",
-		"load=mixed/measure=small-p99-us/better=less/peer=baseline", "load=rate-1KiB/measure=cores-cores/", "load=rate-10KiB/measure=e2e-p95-us/",
+		"load=1MB/measure=synced-MB_s/", "load=64KB/measure=CPU-s_GB/", "load=tail/measure=retained-ratio/",
+		"load=tail/measure=disk-read-MB/",
+		"load=mixed/measure=small-p99-us/better=less/peer=baseline", "load=rate-1KiB/measure=cores-cores/",
+		"load=rate-10KiB/measure=e2e-p95-us/",
 	} {
 		if !strings.Contains(out.String(), "\nBenchmarkSustained/"+want) {
 			t.Errorf("no %q in\n%s", want, out.String())

@@ -146,7 +146,8 @@ func (s *suite) fixedRate(ctx context.Context, b *broker, l load) (figures, erro
 	if err != nil {
 		return nil, err
 	}
-	return figures{"cores": cores, "e2e-p50": percentile(received, 50), "e2e-p95": percentile(received, 95), "e2e-p99": percentile(received, 99)}, nil
+	return figures{"cores": cores, "e2e-p50": percentile(received, 50), "e2e-p95": percentile(received, 95),
+		"e2e-p99": percentile(received, 99)}, nil
 }
 
 func (s *suite) bulk(ctx context.Context, b *broker, l load, bytes int64) (figures, error) {

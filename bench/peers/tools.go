@@ -41,7 +41,8 @@ var (
 // perfTools runs producer-perf-test and consumer-perf-test and returns their MiB/s. The topic must be empty.
 func (p *paths) perfTools(ctx context.Context, addr, topic string, records int) (producer, consumer float64, err error) {
 	n := strconv.Itoa(records)
-	output, err := p.kafkaTool(ctx, "ProducerPerformance", "--topic", topic, "--num-records", n, "--record-size", strconv.Itoa(recordBytes), "--throughput", "-1",
+	output, err := p.kafkaTool(ctx, "ProducerPerformance", "--topic", topic, "--num-records", n, "--record-size",
+		strconv.Itoa(recordBytes), "--throughput", "-1",
 		"--producer-props", "bootstrap.servers="+addr, "acks=all")
 	if err != nil {
 		return 0, 0, err
@@ -53,7 +54,8 @@ func (p *paths) perfTools(ctx context.Context, addr, topic string, records int) 
 	if producer, err = strconv.ParseFloat(all[len(all)-1][3], 64); err != nil {
 		return 0, 0, err
 	}
-	output, err = p.kafkaTool(ctx, "ConsumerPerformance", "--topic", topic, "--bootstrap-server", addr, "--num-records", n, "--timeout", "60000")
+	output, err = p.kafkaTool(ctx, "ConsumerPerformance", "--topic", topic, "--bootstrap-server", addr, "--num-records",
+		n, "--timeout", "60000")
 	if err != nil {
 		return 0, 0, err
 	}
@@ -81,7 +83,8 @@ func (p *paths) script(ctx context.Context, addr, dir string, d time.Duration) (
 	if err := os.WriteFile(star, peerStar, 0o600); err != nil {
 		return nil, err
 	}
-	cmd := exec.CommandContext(ctx, p.loadscript, "run", star, "--quiet", "--brokers", addr, "--duration", d.String(), "--rate", strconv.Itoa(rate), "--out", out)
+	cmd := exec.CommandContext(ctx, p.loadscript, "run", star, "--quiet", "--brokers", addr, "--duration", d.String(),
+		"--rate", strconv.Itoa(rate), "--out", out)
 	output, err := cmd.CombinedOutput()
 	var exit *exec.ExitError
 	if err != nil && (!errors.As(err, &exit) || !loadscriptExits[exit.ExitCode()]) {

@@ -71,7 +71,8 @@ func commit(ctx context.Context) string {
 	}
 	name := strings.TrimSpace(string(id))
 	// Ignore the files that benchmark runs write.
-	if changed, err := exec.CommandContext(ctx, "git", "status", "--porcelain", "--", ":/", ":/!bench/results", ":/!docs").Output(); err != nil || len(changed) > 0 {
+	if changed, err := exec.CommandContext(ctx, "git", "status", "--porcelain", "--", ":/", ":/!bench/results",
+		":/!docs").Output(); err != nil || len(changed) > 0 {
 		name += "-dirty"
 	}
 	return name

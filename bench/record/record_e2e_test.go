@@ -15,11 +15,13 @@ import (
 func TestFailedBenchmarksAreNotRecorded(t *testing.T) {
 	dir := t.TempDir()
 	var out, errs bytes.Buffer
-	err := run(context.Background(), []string{"-name", "x", "-record", "-dir", dir, "-last", dir, "--", "-run", "^$", "./no-such-package"}, &out, &errs)
+	err := run(context.Background(), []string{"-name", "x", "-record", "-dir", dir, "-last", dir, "--", "-run", "^$",
+		"./no-such-package"}, &out, &errs)
 	if err == nil {
 		t.Fatal("no error for a missing package")
 	}
-	err = run(context.Background(), []string{"-name", "x", "-record", "-dir", dir, "-last", dir, "-exec", "--", "echo", "PASS"}, &out, &errs)
+	err = run(context.Background(), []string{"-name", "x", "-record", "-dir", dir, "-last", dir, "-exec", "--", "echo",
+		"PASS"}, &out, &errs)
 	if err == nil || !strings.Contains(err.Error(), "no benchmark was run") {
 		t.Errorf("a run without any benchmark: %v", err)
 	}
@@ -31,11 +33,13 @@ func TestFailedBenchmarksAreNotRecorded(t *testing.T) {
 func TestLatestOutputIsSaved(t *testing.T) {
 	last := t.TempDir()
 	var out, errs bytes.Buffer
-	if err := run(context.Background(), []string{"-name", "x", "-last", last, "-exec", "--", "echo", "BenchmarkX 1 5 ns/op"}, &out, &errs); err != nil {
+	if err := run(context.Background(), []string{"-name", "x", "-last", last, "-exec", "--", "echo",
+		"BenchmarkX 1 5 ns/op"}, &out, &errs); err != nil {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(filepath.Join(last, "x.txt"))
-	if err != nil || string(text) != out.String() || !strings.Contains(out.String(), "\nBenchmarkX 1 5 ns/op\n") || !strings.Contains(out.String(), "\ncommand: echo BenchmarkX") {
+	if err != nil || string(text) != out.String() || !strings.Contains(out.String(), "\nBenchmarkX 1 5 ns/op\n") ||
+		!strings.Contains(out.String(), "\ncommand: echo BenchmarkX") {
 		t.Errorf("%v: kept %q, printed %q", err, text, out.String())
 	}
 }

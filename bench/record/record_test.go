@@ -27,7 +27,8 @@ func TestMountOfFindsTheDeepest(t *testing.T) {
 nonsense
 32 30 8:3 / /data rw,discard - ext4 /dev/sdc rw
 `
-	for dir, want := range map[string]string{"/x": "/dev/sda1", "/data": "/dev/sdc", "/data/a": "/dev/sdc", "/data2/b": "tmpfs", "/data3": "/dev/sda1"} {
+	for dir, want := range map[string]string{"/x": "/dev/sda1", "/data": "/dev/sdc", "/data/a": "/dev/sdc",
+		"/data2/b": "tmpfs", "/data3": "/dev/sda1"} {
 		if m := mountOf(info, dir); m.source != want {
 			t.Errorf("%s is on %q, want %q", dir, m.source, want)
 		}

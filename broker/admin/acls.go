@@ -84,7 +84,8 @@ func (c *Client) ACLs(ctx context.Context, filter ACL) ([]ACL, error) {
 	rows := []ACL{}
 	for _, on := range resp.Resources {
 		for _, a := range on.ACLs {
-			rows = append(rows, ACL{a.Principal, a.Host, a.PermissionType.String(), a.Operation.String(), on.ResourceType.String(), on.ResourceName, on.ResourcePatternType.String()})
+			rows = append(rows, ACL{a.Principal, a.Host, a.PermissionType.String(), a.Operation.String(),
+				on.ResourceType.String(), on.ResourceName, on.ResourcePatternType.String()})
 		}
 	}
 	sortACLs(rows)
@@ -122,7 +123,8 @@ func (c *Client) CreateACLs(ctx context.Context, rules []ACL) ([]ACL, error) {
 		if i >= len(rules) {
 			break
 		}
-		if err := c.responseError(fmt.Sprintf("create ACL for %s on %s %s", rules[i].Principal, rules[i].Resource, rules[i].Name), r.ErrorCode, r.ErrorMessage); err != nil {
+		if err := c.responseError(fmt.Sprintf("create ACL for %s on %s %s", rules[i].Principal, rules[i].Resource,
+			rules[i].Name), r.ErrorCode, r.ErrorMessage); err != nil {
 			errs = append(errs, err)
 			continue
 		}
@@ -155,11 +157,13 @@ func (c *Client) DeleteACLs(ctx context.Context, filter ACL) ([]ACL, error) {
 			errs = append(errs, err)
 		}
 		for _, a := range f.MatchingACLs {
-			if err := c.responseError(fmt.Sprintf("delete ACL for %s on %s", a.Principal, a.ResourceName), a.ErrorCode, a.ErrorMessage); err != nil {
+			if err := c.responseError(fmt.Sprintf("delete ACL for %s on %s", a.Principal, a.ResourceName), a.ErrorCode,
+				a.ErrorMessage); err != nil {
 				errs = append(errs, err)
 				continue
 			}
-			rows = append(rows, ACL{a.Principal, a.Host, a.PermissionType.String(), a.Operation.String(), a.ResourceType.String(), a.ResourceName, a.ResourcePatternType.String()})
+			rows = append(rows, ACL{a.Principal, a.Host, a.PermissionType.String(), a.Operation.String(),
+				a.ResourceType.String(), a.ResourceName, a.ResourcePatternType.String()})
 		}
 	}
 	sortACLs(rows)

@@ -37,7 +37,8 @@ func TestParsePosition(t *testing.T) {
 		"@2026-11-24T10:00:00Z": {Kind: AtTime, Time: time.Date(2026, 11, 24, 10, 0, 0, 0, time.UTC)},
 		"@-2h":                  {Kind: AtTime, Time: now.Add(-2 * time.Hour)},
 	} {
-		if got, err := ParsePosition(s, now); err != nil || !got.Time.Equal(want.Time) || got.Kind != want.Kind || got.Offset != want.Offset || got.Shift != want.Shift {
+		if got, err := ParsePosition(s, now); err != nil || !got.Time.Equal(want.Time) || got.Kind != want.Kind ||
+			got.Offset != want.Offset || got.Shift != want.Shift {
 			t.Errorf("%q: %+v, %v; want %+v", s, got, err, want)
 		}
 	}
@@ -54,20 +55,27 @@ func TestParseQuota(t *testing.T) {
 		key, text string
 		want      float64
 	}{
-		{"producer_byte_rate", "1", 1}, {"producer_byte_rate", "0", 0}, {"consumer_byte_rate", "10MB", 10_000_000}, {"producer_byte_rate", "10MiB", 10_485_760},
+		{"producer_byte_rate", "1", 1}, {"producer_byte_rate", "0", 0}, {"consumer_byte_rate", "10MB", 10_000_000},
+		{"producer_byte_rate", "10MiB", 10_485_760},
 		{"producer_byte_rate", "1.1MB", 1_100_000}, {"producer_byte_rate", "2.3GB", 2_300_000_000}, {"producer_byte_rate", "500kB", 500_000},
-		{"producer_byte_rate", "500KB", 500_000}, {"producer_byte_rate", "1KiB", 1024}, {"producer_byte_rate", "1GiB", 1 << 30}, {"producer_byte_rate", "7B", 7},
-		{"request_percentage", "50", 50}, {"request_percentage", "12.5%", 12.5}, {"controller_mutation_rate", "0.5", 0.5}, {"connection_creation_rate", "20", 20},
+		{"producer_byte_rate", "500KB", 500_000}, {"producer_byte_rate", "1KiB", 1024},
+		{"producer_byte_rate", "1GiB", 1 << 30}, {"producer_byte_rate", "7B", 7},
+		{"request_percentage", "50", 50}, {"request_percentage", "12.5%", 12.5},
+		{"controller_mutation_rate", "0.5", 0.5}, {"connection_creation_rate", "20", 20},
 	} {
 		if got, err := ParseQuota(c.key, c.text); err != nil || got != c.want {
 			t.Errorf("%s=%s: %v, %v; want %v", c.key, c.text, got, err, c.want)
 		}
 	}
 	for _, c := range []struct{ key, text, wantText string }{
-		{"producer_byte_rate", "", "10MB"}, {"producer_byte_rate", "10mb", "10MB"}, {"producer_byte_rate", "10M", "MiB"}, {"producer_byte_rate", "10 MB", "10MB"},
-		{"producer_byte_rate", "-1", "bytes per second"}, {"producer_byte_rate", "1e6", "bytes per second"}, {"producer_byte_rate", "NaN", "bytes per second"},
-		{"producer_byte_rate", "MB", "bytes per second"}, {"producer_byte_rate", "5%", "bytes per second"}, {"producer_byte_rate", strings.Repeat("9", 400), "too large"},
-		{"request_percentage", "5MB", "percent"}, {"controller_mutation_rate", "5%", "a rate per second"}, {"connection_creation_rate", "1kB", "a rate per second"},
+		{"producer_byte_rate", "", "10MB"}, {"producer_byte_rate", "10mb", "10MB"}, {"producer_byte_rate", "10M", "MiB"},
+		{"producer_byte_rate", "10 MB", "10MB"},
+		{"producer_byte_rate", "-1", "bytes per second"}, {"producer_byte_rate", "1e6", "bytes per second"},
+		{"producer_byte_rate", "NaN", "bytes per second"},
+		{"producer_byte_rate", "MB", "bytes per second"}, {"producer_byte_rate", "5%", "bytes per second"},
+		{"producer_byte_rate", strings.Repeat("9", 400), "too large"},
+		{"request_percentage", "5MB", "percent"}, {"controller_mutation_rate", "5%", "a rate per second"},
+		{"connection_creation_rate", "1kB", "a rate per second"},
 	} {
 		if got, err := ParseQuota(c.key, c.text); err == nil || !strings.Contains(err.Error(), c.wantText) {
 			t.Errorf("%s=%s: %v, %v; want an error with %q", c.key, c.text, got, err, c.wantText)
@@ -118,10 +126,12 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 		t.Error("a nil error became an error")
 	}
 	message := "because"
-	if err := c.responseError("x", kerr.PolicyViolation.Code, &message); !strings.Contains(err.Error(), message) || !errors.Is(err, kerr.PolicyViolation) {
+	if err := c.responseError("x", kerr.PolicyViolation.Code, &message); !strings.Contains(err.Error(), message) ||
+		!errors.Is(err, kerr.PolicyViolation) {
 		t.Errorf("%v", err)
 	}
-	if err := c.responseError("x", kerr.InvalidRequest.Code, &message); err.Error() != "x: INVALID_REQUEST: because" || !errors.Is(err, kerr.InvalidRequest) {
+	if err := c.responseError("x", kerr.InvalidRequest.Code, &message); err.Error() != "x: INVALID_REQUEST: because" ||
+		!errors.Is(err, kerr.InvalidRequest) {
 		t.Errorf("want only the broker's message: %v", err)
 	}
 }
@@ -215,7 +225,8 @@ func TestPartialSuccess(t *testing.T) {
 	defer cluster.Close()
 	c := connect(t, Options{Brokers: cluster.ListenAddrs()})
 	made, err := c.CreateTopics(t.Context(), NewTopic{Partitions: 1, Replication: 1}, "new", "there")
-	if len(made) != 1 || made[0].Topic != "new" || !errors.Is(err, kerr.TopicAlreadyExists) || !strings.Contains(err.Error(), "create topic there") {
+	if len(made) != 1 || made[0].Topic != "new" || !errors.Is(err, kerr.TopicAlreadyExists) ||
+		!strings.Contains(err.Error(), "create topic there") {
 		t.Errorf("%+v, %v", made, err)
 	}
 	gone, err := c.DeleteTopics(t.Context(), false, "new", "none")
@@ -235,7 +246,8 @@ func TestPartialSuccess(t *testing.T) {
 		t.Errorf("a last line without a newline: %+v, %v", sent, err)
 	}
 	enough := errors.New("enough")
-	if n, err := c.Consume(t.Context(), ConsumeOptions{Topic: "there", From: Position{Kind: AtStart}}, func(*Record) error { return enough }); n != 0 || !errors.Is(err, enough) {
+	if n, err := c.Consume(t.Context(), ConsumeOptions{Topic: "there", From: Position{Kind: AtStart}},
+		func(*Record) error { return enough }); n != 0 || !errors.Is(err, enough) {
 		t.Errorf("%d, %v", n, err)
 	}
 	if _, err := c.Trim(t.Context(), "there", nil, Position{Kind: AtStart}); err == nil {

@@ -80,7 +80,8 @@ func (c *Client) Settings(ctx context.Context, of Resource, all bool, keys ...st
 			return nil, err
 		}
 		for _, s := range r.Configs {
-			byDefault := s.IsDefault || s.Source == kmsg.ConfigSourceDefaultConfig || s.Source == kmsg.ConfigSourceStaticBrokerConfig && of.Topic != ""
+			byDefault := s.IsDefault || s.Source == kmsg.ConfigSourceDefaultConfig ||
+				s.Source == kmsg.ConfigSourceStaticBrokerConfig && of.Topic != ""
 			if len(keys) == 0 && !all && byDefault {
 				continue
 			}
@@ -151,7 +152,8 @@ func checkValues(set map[string]string) error {
 
 // sendChange sends a change of settings. Kafka accepts a change of one broker's settings at that broker only. If it is
 // unreachable another broker gets the request, which StreamBus accepts.
-func sendChange(ctx context.Context, c *Client, of Resource, what string, req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error) {
+func sendChange(ctx context.Context, c *Client, of Resource, what string,
+	req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error) {
 	if of.Topic != "" || of.Broker == "" {
 		return call[*kmsg.IncrementalAlterConfigsResponse](ctx, c, what, req)
 	}
@@ -182,7 +184,8 @@ func responds(ctx context.Context, broker kmsg.Requestor) bool {
 func brokerResource(id int32) Resource { return Resource{Broker: strconv.Itoa(int(id))} }
 
 // topicValues returns the effective values of some settings, by topic and key. Topics that do not exist are left out.
-func (c *Client) topicValues(ctx context.Context, from kmsg.Requestor, topics []string, keys ...string) (map[string]map[string]string, error) {
+func (c *Client) topicValues(ctx context.Context, from kmsg.Requestor, topics []string,
+	keys ...string) (map[string]map[string]string, error) {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
 	values := map[string]map[string]string{}
@@ -190,7 +193,8 @@ func (c *Client) topicValues(ctx context.Context, from kmsg.Requestor, topics []
 	for some := range slices.Chunk(topics, itemsPerRequest) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for _, topic := range some {
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: keys})
+			req.Resources = append(req.Resources,
+				kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: keys})
 		}
 		resp, err := req.RequestWith(ctx, from)
 		if err != nil {

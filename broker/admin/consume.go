@@ -43,7 +43,8 @@ func (c *Client) Consume(ctx context.Context, o ConsumeOptions, show func(*Recor
 	if err != nil {
 		return 0, err
 	}
-	r := &consumer{c: c, o: o, show: show, end: end, positions: map[int32]int64{}, lastData: time.Now(), f: &fetcher{c: c, topic: o.Topic, committed: o.Committed, next: map[int32]int64{}}}
+	r := &consumer{c: c, o: o, show: show, end: end, positions: map[int32]int64{}, lastData: time.Now(),
+		f: &fetcher{c: c, topic: o.Topic, committed: o.Committed, next: map[int32]int64{}}}
 	if o.ToEnd {
 		r.f.end = end
 	}
@@ -134,7 +135,8 @@ func (r *consumer) handleError(ctx context.Context, err error) (bool, error) {
 		}
 	}
 	var code *kerr.Error
-	if errors.As(err, &code) && !code.Retriable || errors.Is(err, errRecreated) || errors.Is(err, batch.ErrCorrupt) || errors.Is(err, codec.ErrCorrupt) || r.o.ToEnd && time.Since(r.lastData) > r.c.o.Timeout {
+	if errors.As(err, &code) && !code.Retriable || errors.Is(err, errRecreated) || errors.Is(err, batch.ErrCorrupt) ||
+		errors.Is(err, codec.ErrCorrupt) || r.o.ToEnd && time.Since(r.lastData) > r.c.o.Timeout {
 		return true, r.c.explain("read "+r.o.Topic, err)
 	}
 	wait(ctx, retryBackoff)

@@ -24,7 +24,8 @@ func (c *Client) consumerGroup(ctx context.Context, group string) (kadm.Describe
 // consumerMembers returns the Members rows of a KIP-848 group.
 func consumerMembers(g kadm.DescribedConsumerGroup) (rows []Member) {
 	for _, m := range g.Members {
-		row := Member{Group: g.Group, State: g.State, Member: m.MemberID, Instance: deref(m.InstanceID, ""), Client: m.ClientID, Host: m.ClientHost,
+		row := Member{Group: g.Group, State: g.State, Member: m.MemberID, Instance: deref(m.InstanceID, ""),
+			Client: m.ClientID, Host: m.ClientHost,
 			Strategy: g.AssignorName, Assigned: []string{}}
 		for _, t := range m.Assignment.Sorted() {
 			row.Partitions += len(t.Partitions)

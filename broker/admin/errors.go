@@ -60,7 +60,8 @@ var advice = map[error]string{
 var selfEvident = []*kerr.Error{kerr.UnknownTopicOrPartition, kerr.TopicAlreadyExists, kerr.GroupIDNotFound, kerr.NonEmptyGroup}
 
 // genericAdvice are the codes whose advice is shown only if the broker sent no message.
-var genericAdvice = []*kerr.Error{kerr.InvalidTopicException, kerr.InvalidConfig, kerr.KafkaStorageError, kerr.PolicyViolation, kerr.SecurityDisabled}
+var genericAdvice = []*kerr.Error{kerr.InvalidTopicException, kerr.InvalidConfig, kerr.KafkaStorageError,
+	kerr.PolicyViolation, kerr.SecurityDisabled}
 
 // explain wraps err with the failed operation and with advice.
 func (c *Client) explain(what string, err error) error {
@@ -79,7 +80,8 @@ func (c *Client) explain(what string, err error) error {
 	case unsupported(err):
 		return fmt.Errorf("%s: %w (%s); `streambus cluster api-versions` lists the supported requests", what, ErrUnsupported, text)
 	case strings.Contains(text, "controller broker is not available"): // franz-go has no sentinel error for this
-		return fmt.Errorf("%s: %w", what, advised{err, "the cluster has no active controller; `streambus cluster` shows which brokers are down"})
+		return fmt.Errorf("%s: %w", what,
+			advised{err, "the cluster has no active controller; `streambus cluster` shows which brokers are down"})
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("%s: %w", what, advised{err, "interrupted"})
 	case c.o.Dial != nil && errors.Is(err, syscall.EACCES):
@@ -88,21 +90,27 @@ func (c *Client) explain(what string, err error) error {
 	case c.o.Dial != nil && errors.As(err, &network):
 		return fmt.Errorf("%s: %w at %s (%w): is a broker running on this data directory?", what, ErrUnreachable, c.o.Via, err)
 	case strings.Contains(text, "the beginning of an HTTP response"): // franz-go has no sentinel error for this
-		return fmt.Errorf("%s: %w at %s: that port speaks HTTP, like a broker's http.listeners; use the port of a Kafka listener, usually 9092", what, ErrUnreachable, brokers)
+		return fmt.Errorf("%s: %w at %s: that port speaks HTTP, like a broker's http.listeners; use the port of a Kafka listener, usually 9092",
+			what, ErrUnreachable, brokers)
 	case strings.Contains(text, "tls: "), strings.Contains(text, "x509: "):
 		return fmt.Errorf("%s: %w", what, advised{err, text + tlsHint(err)})
 	// franz-go redials at the deadline
 	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &network) && network.Timeout():
-		return fmt.Errorf("%s: %w within %v at %s: the broker is down, overloaded or waiting for other brokers (check its log and /readyz), or this is not a Kafka listener; raise --timeout to wait longer", what, ErrUnreachable, c.o.Timeout, brokers)
+		return fmt.Errorf("%s: %w within %v at %s: the broker is down, overloaded or waiting for other brokers (check its log and /readyz), or this is not a Kafka listener; raise --timeout to wait longer",
+			what, ErrUnreachable, c.o.Timeout, brokers)
 	// the bootstrap broker responded, but another one did not
 	case errors.As(err, &network) && len(c.kgo.DiscoveredBrokers()) > 0:
-		return fmt.Errorf("%s: %w", what, advised{errors.Join(ErrUnreachable, err), fmt.Sprintf("a required broker is unreachable (%v); `streambus cluster` shows which brokers are down; if it is up, check its advertised.listeners", err)})
+		return fmt.Errorf("%s: %w", what,
+			advised{errors.Join(ErrUnreachable, err),
+				fmt.Sprintf("a required broker is unreachable (%v); `streambus cluster` shows which brokers are down; if it is up, check its advertised.listeners", err)})
 	case errors.Is(err, syscall.ECONNREFUSED), errors.As(err, &network):
-		return fmt.Errorf("%s: %w at %s (%w): is the broker running, and is this its address? Set the address with --bootstrap-server HOST:PORT", what, ErrUnreachable, brokers, err)
+		return fmt.Errorf("%s: %w at %s (%w): is the broker running, and is this its address? Set the address with --bootstrap-server HOST:PORT",
+			what, ErrUnreachable, brokers, err)
 	case c.o.Dial != nil && errors.Is(err, io.EOF):
 		return fmt.Errorf("%s: %w at %s: the broker closed the connection; its log gives the reason", what, ErrUnreachable, brokers)
 	case errors.Is(err, io.EOF):
-		return fmt.Errorf("%s: %w at %s: the broker closed the connection; possible causes are missing TLS or SASL authentication, TLS on a plaintext listener, a wrong password (see --tls, --sasl-mechanism), or the max.connections limit", what, ErrUnreachable, brokers)
+		return fmt.Errorf("%s: %w at %s: the broker closed the connection; possible causes are missing TLS or SASL authentication, TLS on a plaintext listener, a wrong password (see --tls, --sasl-mechanism), or the max.connections limit",
+			what, ErrUnreachable, brokers)
 	}
 	return fmt.Errorf("%s: %w", what, err)
 }
@@ -116,7 +124,8 @@ func tlsHint(err error) string {
 	case errors.As(err, &authority):
 		return "; pass the certificate of the broker's CA with --tls-ca"
 	case errors.As(err, &host) && host.Certificate != nil && !hasSAN(host.Certificate):
-		return fmt.Sprintf("; the certificate has no subjectAltName: --tls-allow-cn accepts its common name, %q", host.Certificate.Subject.CommonName)
+		return fmt.Sprintf("; the certificate has no subjectAltName: --tls-allow-cn accepts its common name, %q",
+			host.Certificate.Subject.CommonName)
 	case errors.As(err, &host):
 		return "; connect by a name in the certificate, or set the expected name with --tls-server-name"
 	case errors.As(err, &record):
@@ -130,7 +139,8 @@ func tlsHint(err error) string {
 // unsupported reports whether the cluster does not support a request. franz-go has no sentinel error for this.
 func unsupported(err error) bool {
 	text := err.Error()
-	return strings.Contains(text, "request key is unknown") || strings.Contains(text, "broker is too old") || strings.Contains(text, "is not supported")
+	return strings.Contains(text, "request key is unknown") || strings.Contains(text, "broker is too old") ||
+		strings.Contains(text, "is not supported")
 }
 
 // retriable reports whether a retry may succeed.

@@ -42,7 +42,8 @@ func TestUnreachableAdvice(t *testing.T) {
 // TestClosedSocket checks that an error on the admin socket mentions neither a TCP address nor TLS.
 func TestClosedSocket(t *testing.T) {
 	t.Parallel()
-	c := &Client{o: Options{Brokers: []string{DefaultBroker}, Via: "data/broker.sock", Dial: func(context.Context) (net.Conn, error) { return nil, io.EOF }}}
+	c := &Client{o: Options{Brokers: []string{DefaultBroker}, Via: "data/broker.sock",
+		Dial: func(context.Context) (net.Conn, error) { return nil, io.EOF }}}
 	text := c.explain("write", io.EOF).Error()
 	if !strings.Contains(text, "data/broker.sock") || strings.Contains(text, DefaultBroker) || strings.Contains(text, "TLS") {
 		t.Error(text)

@@ -255,7 +255,8 @@ func (f *fetcher) unpack(all []*Record, b batch.Batch, partition int32, next int
 			return true
 		}
 		rec := &Record{
-			Topic: f.topic, Partition: partition, Offset: int64(r.Offset), Timestamp: time.UnixMilli(r.Timestamp), Key: r.Key, Value: r.Value,
+			Topic: f.topic, Partition: partition, Offset: int64(r.Offset), Timestamp: time.UnixMilli(r.Timestamp),
+			Key: r.Key, Value: r.Value,
 			Attrs: kgo.NewRecordAttrs(attrs), ProducerID: id, ProducerEpoch: epoch, LeaderEpoch: leader,
 		}
 		for _, h := range r.Headers() {
@@ -271,7 +272,8 @@ func (f *fetcher) unpack(all []*Record, b batch.Batch, partition int32, next int
 func (f *fetcher) legacy(got chunk, p *kmsg.FetchResponseTopicPartition, rest []byte) chunk {
 	old := *p
 	old.RecordBatches = rest
-	fp, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: got.next, Topic: f.topic, Partition: p.Partition}, &old, kgo.DefaultDecompressor(), nil)
+	fp, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: got.next, Topic: f.topic,
+		Partition: p.Partition}, &old, kgo.DefaultDecompressor(), nil)
 	got.records, got.next, got.err = append(got.records, fp.Records...), next, fp.Err
 	return got
 }

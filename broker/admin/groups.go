@@ -77,7 +77,8 @@ func (c *Client) Lags(ctx context.Context, groups ...string) ([]Lag, error) {
 			continue
 		}
 		for _, l := range g.Lag.Sorted() {
-			row := Lag{Group: g.Group, State: g.State, Topic: l.Topic, Partition: l.Partition, Committed: l.Commit.At, End: l.End.Offset, Lag: l.Lag}
+			row := Lag{Group: g.Group, State: g.State, Topic: l.Topic, Partition: l.Partition, Committed: l.Commit.At,
+				End: l.End.Offset, Lag: l.Lag}
 			if l.Member != nil {
 				row.Member, row.Client, row.Host = l.Member.MemberID, l.Member.ClientID, l.Member.ClientHost
 			}
@@ -121,7 +122,8 @@ func (c *Client) Members(ctx context.Context, groups ...string) ([]Member, error
 			continue
 		}
 		for _, m := range g.Members {
-			row := Member{Group: g.Group, State: g.State, Member: m.MemberID, Instance: deref(m.InstanceID, ""), Client: m.ClientID, Host: m.ClientHost,
+			row := Member{Group: g.Group, State: g.State, Member: m.MemberID, Instance: deref(m.InstanceID, ""),
+				Client: m.ClientID, Host: m.ClientHost,
 				Strategy: g.Protocol, Assigned: []string{}}
 			if a, ok := m.Assigned.AsConsumer(); ok {
 				for _, t := range a.Topics {
@@ -208,7 +210,8 @@ func (c *Client) PlanReset(ctx context.Context, group string, scope Scope, to Po
 	return rows, nil
 }
 
-func (c *Client) planTopic(ctx context.Context, group, topic string, partitions []int32, fetched kadm.OffsetResponses, to Position) ([]OffsetReset, error) {
+func (c *Client) planTopic(ctx context.Context, group, topic string, partitions []int32, fetched kadm.OffsetResponses,
+	to Position) ([]OffsetReset, error) {
 	starts, err := c.resolve(ctx, topic, partitions, Position{Kind: AtStart})
 	if err != nil {
 		return nil, err

@@ -61,7 +61,8 @@ func listenersOf(value map[string]string) (all []Listener) {
 			l.Address = t
 		}
 		host, port, err := net.SplitHostPort(l.Address)
-		if err != nil || host == "" || host == "0.0.0.0" || host == "::" || port == "0" || slices.Contains(strings.Split(controllers, ","), l.Name) {
+		if err != nil || host == "" || host == "0.0.0.0" || host == "::" || port == "0" ||
+			slices.Contains(strings.Split(controllers, ","), l.Name) {
 			continue
 		}
 		if l.Protocol = protocolOf[l.Name]; l.Protocol == "" {

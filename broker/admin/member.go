@@ -46,7 +46,8 @@ func (c *Client) join(o ConsumeOptions) (*member, error) {
 			}
 		}
 	}
-	client, err := kgo.NewClient(append(slices.Clone(c.opts), kgo.ConsumerGroup(o.Group), kgo.ConsumeTopics(o.Topic), kgo.DisableAutoCommit(),
+	client, err := kgo.NewClient(append(slices.Clone(c.opts), kgo.ConsumerGroup(o.Group), kgo.ConsumeTopics(o.Topic),
+		kgo.DisableAutoCommit(),
 		kgo.Balancers(kgo.RangeBalancer(), kgo.RoundRobinBalancer()), // all clients support these, so mixed groups work
 		kgo.OnPartitionsAssigned(tell(false)), kgo.OnPartitionsRevoked(tell(true)), kgo.OnPartitionsLost(tell(true)))...)
 	if err != nil {
@@ -165,7 +166,8 @@ func (r *consumer) applyChange(ctx context.Context, m *member, mv assignmentChan
 // offsets. The fetcher reports a deleted topic.
 func (r *consumer) commitLenient(ctx context.Context, m *member) error {
 	err := r.commit(ctx, m)
-	for _, why := range []error{kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.RebalanceInProgress, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID} {
+	for _, why := range []error{kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.RebalanceInProgress,
+		kerr.UnknownTopicOrPartition, kerr.UnknownTopicID} {
 		if errors.Is(err, why) {
 			return nil
 		}
@@ -184,19 +186,20 @@ func (r *consumer) commit(ctx context.Context, m *member) (err error) {
 	}
 	ctx, done := r.c.withTimeout(context.WithoutCancel(ctx))
 	defer done()
-	m.CommitOffsetsSync(ctx, map[string]map[int32]kgo.EpochOffset{r.o.Topic: offsets}, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, failed error) {
-		err = failed
-		if resp == nil {
-			return
-		}
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				if err == nil {
-					err = kerr.ErrorForCode(p.ErrorCode)
+	m.CommitOffsetsSync(ctx, map[string]map[int32]kgo.EpochOffset{r.o.Topic: offsets},
+		func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, failed error) {
+			err = failed
+			if resp == nil {
+				return
+			}
+			for _, t := range resp.Topics {
+				for _, p := range t.Partitions {
+					if err == nil {
+						err = kerr.ErrorForCode(p.ErrorCode)
+					}
 				}
 			}
-		}
-	})
+		})
 	if err == nil {
 		clear(r.positions)
 	}

@@ -137,7 +137,8 @@ func (o MirrorOptions) options() (mirror.Options, error) {
 func mirrorRows(rows []mirror.Row) []MirrorRow {
 	out := make([]MirrorRow, len(rows))
 	for i, r := range rows {
-		out[i] = MirrorRow{Topic: r.Topic, Partitions: r.Partitions, Copied: r.Records, Lag: r.Lag, Groups: r.Groups, LagUnknown: r.LagUnknown}
+		out[i] = MirrorRow{Topic: r.Topic, Partitions: r.Partitions, Copied: r.Records, Lag: r.Lag, Groups: r.Groups,
+			LagUnknown: r.LagUnknown}
 		if r.Err != nil {
 			out[i].Error = r.Err.Error()
 		}

@@ -60,7 +60,8 @@ func TestMirrorBackEnds(t *testing.T) {
 	}
 }
 
-// TestMirrorBackOnce: records whose acknowledgement was late are not written again, although they are above the high watermark.
+// TestMirrorBackOnce: records whose acknowledgement was late are not written again, although they are above the high
+// watermark.
 func TestMirrorBackOnce(t *testing.T) {
 	t.Parallel()
 	_, from := fake(t, "t")
@@ -106,7 +107,8 @@ func TestMirrorBackOnce(t *testing.T) {
 	})
 }
 
-// TestMirrorBackAfterAKill: what the command wrote before it was killed is not written again, although it is above the high watermark.
+// TestMirrorBackAfterAKill: what the command wrote before it was killed is not written again, although it is above the
+// high watermark.
 func TestMirrorBackAfterAKill(t *testing.T) {
 	t.Parallel()
 	_, from := fake(t, "t")
@@ -119,7 +121,8 @@ func TestMirrorBackAfterAKill(t *testing.T) {
 		}
 		defer producer.Close()
 		for _, v := range all {
-			if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte(v), Timestamp: written}).FirstErr(); err != nil {
+			if err := producer.ProduceSync(t.Context(),
+				&kgo.Record{Topic: "t", Value: []byte(v), Timestamp: written}).FirstErr(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -158,7 +161,8 @@ func TestMirrorWaitsForOffsets(t *testing.T) {
 		r := req.(*kmsg.OffsetCommitRequest)
 		resp := r.ResponseKind().(*kmsg.OffsetCommitResponse)
 		p := kmsg.OffsetCommitResponseTopicPartition{ErrorCode: kerr.UnknownTopicOrPartition.Code}
-		resp.Topics = []kmsg.OffsetCommitResponseTopic{{Topic: r.Topics[0].Topic, TopicID: r.Topics[0].TopicID, Partitions: []kmsg.OffsetCommitResponseTopicPartition{p}}}
+		resp.Topics = []kmsg.OffsetCommitResponseTopic{{Topic: r.Topics[0].Topic, TopicID: r.Topics[0].TopicID,
+			Partitions: []kmsg.OffsetCommitResponseTopicPartition{p}}}
 		return resp, nil, !ready.Load()
 	})
 	shown := 0

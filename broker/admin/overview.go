@@ -151,7 +151,8 @@ func describeNodes(ctx context.Context, c *Client) (all []Node, cluster string, 
 		return nil, "", nil, err
 	}
 	for _, b := range resp.Brokers {
-		m := Node{ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: deref(b.Rack, ""), State: "here", Controller: b.NodeID == resp.ControllerID}
+		m := Node{ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: deref(b.Rack, ""), State: "here",
+			Controller: b.NodeID == resp.ControllerID}
 		if b.IsFenced {
 			m.State = "away"
 		}
@@ -176,7 +177,8 @@ func allTopicsFrom(ctx context.Context, c *Client, informant kmsg.Requestor) ([]
 		return strings.Compare(deref(a.Topic, ""), deref(b.Topic, ""))
 	})
 	for i := range resp.Topics {
-		slices.SortFunc(resp.Topics[i].Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
+		slices.SortFunc(resp.Topics[i].Partitions,
+			func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
 	}
 	return resp.Topics, nil
 }

@@ -110,7 +110,8 @@ func (p *plan) dropIndex(topic string, at []int32) int {
 func (p *plan) next(topic string, beside, others []int32) (next int32, found bool) {
 	for b := range p.racks {
 		if !slices.Contains(others, b) && (!found || cmp.Or(
-			cmp.Compare(p.inRack(beside, p.racks[b]), p.inRack(beside, p.racks[next])), p.compare(topic, b, next, replicaCount), cmp.Compare(b, next)) < 0) {
+			cmp.Compare(p.inRack(beside, p.racks[b]), p.inRack(beside, p.racks[next])),
+			p.compare(topic, b, next, replicaCount), cmp.Compare(b, next)) < 0) {
 			next, found = b, true
 		}
 	}

@@ -47,7 +47,8 @@ func (b retrying) Request(ctx context.Context, req kmsg.Request) (kmsg.Response,
 
 // firstSeedResponse sends a request to all bootstrap brokers, and returns the first response and its sender. ask builds
 // one request per broker. what describes the operation in errors.
-func firstSeedResponse[R kmsg.Response](ctx context.Context, c *Client, what string, ask func() kmsg.Request) (r R, from kmsg.Requestor, err error) {
+func firstSeedResponse[R kmsg.Response](ctx context.Context, c *Client, what string,
+	ask func() kmsg.Request) (r R, from kmsg.Requestor, err error) {
 	r, from, err = firstResponse(ctx, c.kgo.SeedBrokers(), ask, func(R) bool { return true })
 	return r, from, c.explain(what, err)
 }
@@ -67,13 +68,15 @@ func describeViaOthers(ctx context.Context, c *Client, ask func() kmsg.Request) 
 	if _, err := c.kgo.Request(ctx, brokersRequest()); err != nil { // lets franz-go discover the brokers
 		return nil, nil
 	}
-	reported, by, _ = firstResponse(ctx, c.kgo.DiscoveredBrokers(), ask, func(r *kmsg.DescribeClusterResponse) bool { return r.ErrorCode == 0 && r.ControllerID >= 0 })
+	reported, by, _ = firstResponse(ctx, c.kgo.DiscoveredBrokers(), ask,
+		func(r *kmsg.DescribeClusterResponse) bool { return r.ErrorCode == 0 && r.ControllerID >= 0 })
 	return reported, by
 }
 
 // firstResponse sends a request to the brokers concurrently, and returns the first accepted response and its sender. If
 // there is none, from is nil and err is the first error.
-func firstResponse[R kmsg.Response](ctx context.Context, of []*kgo.Broker, ask func() kmsg.Request, accept func(R) bool) (r R, from kmsg.Requestor, err error) {
+func firstResponse[R kmsg.Response](ctx context.Context, of []*kgo.Broker, ask func() kmsg.Request,
+	accept func(R) bool) (r R, from kmsg.Requestor, err error) {
 	type reply struct {
 		from     kmsg.Requestor
 		reported kmsg.Response

@@ -99,8 +99,10 @@ func TestOverviewAsksTheControllerLast(t *testing.T) {
 		switch asked = append(asked, key); key {
 		case kmsg.ApiVersions: // kfake has no quorum
 			resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
-			for _, key := range []kmsg.Key{kmsg.ApiVersions, kmsg.Metadata, kmsg.DescribeCluster, kmsg.DescribeConfigs, kmsg.DescribeLogDirs, kmsg.ListPartitionReassignments, kmsg.DescribeQuorum} {
-				resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MaxVersion: kmsg.RequestForKey(key.Int16()).MaxVersion()})
+			for _, key := range []kmsg.Key{kmsg.ApiVersions, kmsg.Metadata, kmsg.DescribeCluster, kmsg.DescribeConfigs,
+				kmsg.DescribeLogDirs, kmsg.ListPartitionReassignments, kmsg.DescribeQuorum} {
+				resp.ApiKeys = append(resp.ApiKeys,
+					kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MaxVersion: kmsg.RequestForKey(key.Int16()).MaxVersion()})
 			}
 			return resp, nil, true
 		case kmsg.DescribeQuorum:

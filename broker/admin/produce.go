@@ -100,7 +100,8 @@ func (c *Client) Produce(ctx context.Context, p ProduceOptions, in io.Reader) ([
 
 // sender returns a sender for p without contacting a broker.
 func (c *Client) sender(p ProduceOptions) (*sender, error) {
-	codec, ok := map[string]batch.Codec{"": batch.None, "none": batch.None, "gzip": batch.Gzip, "snappy": batch.Snappy, "lz4": batch.LZ4, "zstd": batch.Zstd}[p.Compression]
+	codec, ok := map[string]batch.Codec{"": batch.None, "none": batch.None, "gzip": batch.Gzip, "snappy": batch.Snappy,
+		"lz4": batch.LZ4, "zstd": batch.Zstd}[p.Compression]
 	if !ok {
 		return nil, fmt.Errorf("%w: compression must be none, gzip, snappy, lz4 or zstd, not %q", ErrOptions, p.Compression)
 	}
@@ -114,7 +115,8 @@ func (c *Client) sender(p ProduceOptions) (*sender, error) {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
 	return &sender{
-		c: c, client: client, topic: p.Topic, onCreate: p.Made, codec: codec, maxBatchBytes: batchBytes, idempotent: p.Acks == "" || p.Acks == "all", noAcks: p.Acks == "none",
+		c: c, client: client, topic: p.Topic, onCreate: p.Made, codec: codec, maxBatchBytes: batchBytes,
+		idempotent: p.Acks == "" || p.Acks == "all", noAcks: p.Acks == "none",
 		partitioner: kgo.UniformBytesPartitioner(batchBytes/16, false, true, nil).ForTopic(p.Topic).(kgo.TopicBackupPartitioner),
 		id:          batch.NoProducerID, by: map[int32]*Produced{},
 	}, nil

@@ -33,7 +33,8 @@ func produceResponder(t *testing.T, timeout time.Duration, respond func(try int,
 		resp := r.ResponseKind().(*kmsg.ProduceResponse)
 		p := kmsg.NewProduceResponseTopicPartition()
 		p.Partition, p.ErrorCode, p.ErrorMessage = part.Partition, code, &message
-		resp.Topics = []kmsg.ProduceResponseTopic{{Topic: r.Topics[0].Topic, TopicID: r.Topics[0].TopicID, Partitions: []kmsg.ProduceResponseTopicPartition{p}}}
+		resp.Topics = []kmsg.ProduceResponseTopic{{Topic: r.Topics[0].Topic, TopicID: r.Topics[0].TopicID,
+			Partitions: []kmsg.ProduceResponseTopicPartition{p}}}
 		return resp, nil, true
 	})
 	return connect(t, Options{Brokers: cluster.ListenAddrs(), Timeout: timeout})
@@ -66,7 +67,8 @@ func TestProduceRetries(t *testing.T) {
 	if err != nil || len(rows) != 1 || rows[0] != (Produced{Topic: "t", Records: 1000, Last: 999}) {
 		t.Errorf("%+v, %v", rows, err)
 	}
-	rows, err = c.Produce(t.Context(), ProduceOptions{Topic: "t", Partition: -1, Layout: "%v\n"}, strings.NewReader("a\n"+strings.Repeat("x", 3000)))
+	rows, err = c.Produce(t.Context(), ProduceOptions{Topic: "t", Partition: -1, Layout: "%v\n"},
+		strings.NewReader("a\n"+strings.Repeat("x", 3000)))
 	if !errors.Is(err, kerr.MessageTooLarge) || len(rows) != 1 || rows[0].Records != 1 {
 		t.Errorf("one record that is too large: %+v, %v", rows, err)
 	}

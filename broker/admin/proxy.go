@@ -22,7 +22,8 @@ func (o *Options) dialProxied(ctx context.Context, _, address string) (net.Conn,
 	}
 	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) }) // an error surfaces at the next read
 	defer stop()
-	ask := wire.AppendRequestFrame(nil, wire.RequestHeader{Key: wire.KeyAPIVersions, ClientID: wire.Through + address, HasClientID: true}, &wire.APIVersionsRequest{})
+	ask := wire.AppendRequestFrame(nil, wire.RequestHeader{Key: wire.KeyAPIVersions, ClientID: wire.Through + address,
+		HasClientID: true}, &wire.APIVersionsRequest{})
 	if _, err = c.Write(ask); err == nil {
 		_, err = wire.ReadFrame(c, 1<<20, nil)
 	}

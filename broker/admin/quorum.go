@@ -40,7 +40,8 @@ func (q quorum) directory(id int32) ([16]byte, error) {
 }
 
 func (q quorum) votes(id int32) bool {
-	return slices.ContainsFunc(q.CurrentVoters, func(m kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool { return m.ReplicaID == id })
+	return slices.ContainsFunc(q.CurrentVoters,
+		func(m kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool { return m.ReplicaID == id })
 }
 
 func (c *Client) describeQuorum(ctx context.Context, from kmsg.Requestor) (quorum, error) {
@@ -206,7 +207,8 @@ func (c *Client) setVote(ctx context.Context, id int32, votes bool) error {
 		}
 		wait(ctx, pollInterval)
 	}
-	return advised{context.Cause(ctx), what + ": the controller accepted the change, but the quorum does not show it; check `streambus cluster voters` and the controller's log"}
+	return advised{context.Cause(ctx),
+		what + ": the controller accepted the change, but the quorum does not show it; check `streambus cluster voters` and the controller's log"}
 }
 
 func (c *Client) addRaftVoter(ctx context.Context, what string, v quorumView, id int32, directory [16]byte) error {

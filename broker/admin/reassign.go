@@ -35,7 +35,8 @@ func (c *Client) SetReplicationFactor(ctx context.Context, factor int, how Reass
 		return nil, err
 	}
 	if factor < 1 || factor > len(racks) {
-		return nil, fmt.Errorf("replication factor %d is out of range: there are %d live brokers, and each holds at most one replica of a partition", factor, len(racks))
+		return nil, fmt.Errorf("replication factor %d is out of range: there are %d live brokers, and each holds at most one replica of a partition",
+			factor, len(racks))
 	}
 	some, err := topicFilter(all, topics)
 	if err != nil {
@@ -130,8 +131,8 @@ func (c *Client) Drain(ctx context.Context, id int32, how ReassignOptions) ([]As
 	return moved, transferSoleVote(ctx, c, id)
 }
 
-// transferSoleVote moves the vote of a sole voter to another broker: once it has stopped, nothing could unregister it. With several
-// voters the controller replaces it when it is unregistered.
+// transferSoleVote moves the vote of a sole voter to another broker: once it has stopped, nothing could unregister it.
+// With several voters the controller replaces it when it is unregistered.
 func transferSoleVote(ctx context.Context, c *Client, id int32) error {
 	v, err := c.viewQuorum(ctx)
 	if err != nil || !v.votes(id) || len(v.CurrentVoters) > 1 {

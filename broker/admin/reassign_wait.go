@@ -81,7 +81,8 @@ func (c *Client) awaitReassignments(ctx context.Context, how ReassignOptions, al
 		all = max(all, left)
 		switch {
 		case ctx.Err() != nil && how.Throttle > 0:
-			return advised{context.Cause(ctx), "interrupted; the reassignment continues without the throttle. Run the command again to throttle it and wait for it"}
+			return advised{context.Cause(ctx),
+				"interrupted; the reassignment continues without the throttle. Run the command again to throttle it and wait for it"}
 		case ctx.Err() != nil:
 			return advised{context.Cause(ctx), "interrupted; the reassignment continues, and `streambus cluster` shows its progress"}
 		case err != nil:

@@ -60,7 +60,8 @@ func serveScram(c net.Conn) {
 		switch key := int16(binary.BigEndian.Uint16(b)); key {
 		case 18:
 			r := kmsg.NewPtrApiVersionsResponse()
-			r.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: 18, MaxVersion: 0}, {ApiKey: 17, MaxVersion: 1}, {ApiKey: 36, MaxVersion: 1}, {ApiKey: 3, MaxVersion: 1}}
+			r.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: 18, MaxVersion: 0}, {ApiKey: 17, MaxVersion: 1},
+				{ApiKey: 36, MaxVersion: 1}, {ApiKey: 3, MaxVersion: 1}}
 			r.ErrorCode = map[bool]int16{true: 35}[b[3] > 0] // UNSUPPORTED_VERSION above version 0
 			resp = r
 		case 17:

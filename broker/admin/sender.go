@@ -266,7 +266,8 @@ func (s *sender) round(ctx context.Context) error {
 			req.Topics = []kmsg.ProduceRequestTopic{{Topic: s.topic, TopicID: s.topicID}}
 			requests[l.leader] = req
 		}
-		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ProduceRequestTopicPartition{Partition: int32(i), Records: l.sealed})
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions,
+			kmsg.ProduceRequestTopicPartition{Partition: int32(i), Records: l.sealed})
 	}
 	type answer struct {
 		leader int32

@@ -127,12 +127,14 @@ func (t *throttle) apply(ctx context.Context) error {
 		switch {
 		case len(missing) == 0 || slices.Contains(list, "*"):
 		case len(strings.Join(slices.Concat(list, missing), ",")) > math.MaxInt16:
-			t.notice("Topic %s has more moving replicas than %s can list; all its out-of-sync replicas are throttled meanwhile.", topic, throttledReplicas)
+			t.notice("Topic %s has more moving replicas than %s can list; all its out-of-sync replicas are throttled meanwhile.",
+				topic, throttledReplicas)
 			t.replaced[topic] = list
 			changes = append(changes, topicChange{topic, throttledReplicas, kmsg.IncrementalAlterConfigOpSet, "*"})
 		default:
 			t.added[topic] = slices.Concat(except(t.added[topic], missing), missing)
-			changes = append(changes, topicChange{topic, throttledReplicas, kmsg.IncrementalAlterConfigOpAppend, strings.Join(missing, ",")})
+			changes = append(changes, topicChange{topic, throttledReplicas, kmsg.IncrementalAlterConfigOpAppend,
+				strings.Join(missing, ",")})
 		}
 	}
 	return t.c.alterTopics(ctx, changes)
@@ -229,11 +231,13 @@ func (t *throttle) restoreLists(ctx context.Context) error {
 	touched := maps.Clone(t.added)
 	for topic, list := range t.replaced {
 		touched[topic] = t.added[topic]
-		changes = append(changes, topicChange{topic, throttledReplicas, kmsg.IncrementalAlterConfigOpSet, strings.Join(except(list, t.added[topic]), ",")})
+		changes = append(changes, topicChange{topic, throttledReplicas, kmsg.IncrementalAlterConfigOpSet,
+			strings.Join(except(list, t.added[topic]), ",")})
 	}
 	for topic, entries := range t.added {
 		if _, done := t.replaced[topic]; !done {
-			changes = append(changes, topicChange{topic, throttledReplicas, kmsg.IncrementalAlterConfigOpSubtract, strings.Join(entries, ",")})
+			changes = append(changes, topicChange{topic, throttledReplicas, kmsg.IncrementalAlterConfigOpSubtract,
+				strings.Join(entries, ",")})
 		}
 	}
 	failed := t.c.alterTopics(ctx, changes)

@@ -99,7 +99,8 @@ func (c *Client) Partitions(ctx context.Context, topics ...string) ([]Partition,
 // ignoreLeaderless returns nil if err is only about leaderless partitions, which the caller reports individually.
 func ignoreLeaderless(err error) error {
 	var all *kadm.ShardErrors
-	if errors.As(err, &all) && !slices.ContainsFunc(all.Errs, func(e kadm.ShardError) bool { return !errors.Is(e.Err, kerr.LeaderNotAvailable) }) {
+	if errors.As(err, &all) && !slices.ContainsFunc(all.Errs,
+		func(e kadm.ShardError) bool { return !errors.Is(e.Err, kerr.LeaderNotAvailable) }) {
 		return nil
 	}
 	return err

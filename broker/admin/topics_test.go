@@ -15,7 +15,8 @@ func TestNewTopicsInOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(cluster.Close)
-	rows, err := connect(t, Options{Brokers: cluster.ListenAddrs()}).CreateTopics(t.Context(), NewTopic{Partitions: 1, Replication: 1}, "f", "e", "d", "c", "b", "a")
+	rows, err := connect(t, Options{Brokers: cluster.ListenAddrs()}).CreateTopics(t.Context(),
+		NewTopic{Partitions: 1, Replication: 1}, "f", "e", "d", "c", "b", "a")
 	var names []string
 	for _, r := range rows {
 		names = append(names, r.Topic)

@@ -37,7 +37,8 @@ var internalOutages = map[string]string{
 }
 
 // diagnose examines a cluster's partitions and brokers. settings are those of the under-replicated topics.
-func diagnose(o *Overview, all []kmsg.MetadataResponseTopic, running map[partitionKey]reassignment, settings map[string]map[string]string) findings {
+func diagnose(o *Overview, all []kmsg.MetadataResponseTopic, running map[partitionKey]reassignment,
+	settings map[string]map[string]string) findings {
 	f := findings{internal: map[string]nameList{}}
 	live, replicas := map[int32]bool{}, 0
 	for _, b := range o.Brokers {
@@ -108,35 +109,45 @@ func (f findings) warnings(o *Overview) []string {
 	lagging := f.lagWarnings()
 	if !o.controlled() {
 		warn(true, "The cluster has no active controller: a majority of the quorum voters must be up and connected. Until then the metadata cannot change, and partitions cannot fail over.")
-		warn(len(f.fenced) > 0, "Restart broker %s, or check the network between the brokers. If a majority of the voters have permanently lost their disks, `streambus log repair --new-quorum` makes a surviving broker the only voter.", strings.Join(f.fenced, " and broker "))
+		warn(len(f.fenced) > 0, "Restart broker %s, or check the network between the brokers. If a majority of the voters have permanently lost their disks, `streambus log repair --new-quorum` makes a surviving broker the only voter.",
+			strings.Join(f.fenced, " and broker "))
 		waits := slices.Concat(f.leaderFenced, f.disksLost) // without a controller, it is unknown whether these are lost
 		warn(len(waits) > 0, "%s cannot be read or written until then: no live broker is the leader.", waits.of("partition"))
 		f.fenced, f.disksLost = nil, nil
 	}
 	for _, b := range f.silent {
-		warn(true, "Broker %d did not respond at %s within %v, although it is not fenced. Check its process, log and disk, and the network between it and this host.", b.ID, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), probeTimeout)
+		warn(true, "Broker %d did not respond at %s within %v, although it is not fenced. Check its process, log and disk, and the network between it and this host.",
+			b.ID, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), probeTimeout)
 	}
 	warn(len(f.full) > 0, "%s full, so writes there are rejected or delayed. Free or add disk space, or shorten the topics' retention.", f.full.disks())
-	warn(len(f.unopenable) > 0, "%s cannot be read or written: the in-sync replica on that broker has missing or corrupt files. The broker's log names them and says what to do.", f.unopenable.of("partition"))
-	warn(len(f.brokersDown) > 0, "%s cannot be read or written: no in-sync replica is online. Restart their brokers.", f.brokersDown.of("partition"))
-	warn(len(f.disksLost) > 0, "%s cannot be read or written: the disk of the last in-sync replica is lost. `streambus cluster elect --unclean TOPIC` continues with whatever the other replicas have, which may be nothing.", f.disksLost.of("partition"))
-	warn(len(f.belowMinISR) > 0, "%s cannot be written with acks=all: the ISR is smaller than min.insync.replicas.", f.belowMinISR.of("partition"))
+	warn(len(f.unopenable) > 0, "%s cannot be read or written: the in-sync replica on that broker has missing or corrupt files. The broker's log names them and says what to do.",
+		f.unopenable.of("partition"))
+	warn(len(f.brokersDown) > 0, "%s cannot be read or written: no in-sync replica is online. Restart their brokers.",
+		f.brokersDown.of("partition"))
+	warn(len(f.disksLost) > 0, "%s cannot be read or written: the disk of the last in-sync replica is lost. `streambus cluster elect --unclean TOPIC` continues with whatever the other replicas have, which may be nothing.",
+		f.disksLost.of("partition"))
+	warn(len(f.belowMinISR) > 0, "%s cannot be written with acks=all: the ISR is smaller than min.insync.replicas.",
+		f.belowMinISR.of("partition"))
 	for _, topic := range slices.Sorted(maps.Keys(f.internal)) {
 		warn(true, "%s below min ISR: %s. Bring the missing replicas back, or accept less durability with `streambus config set --topic %s %s=1`.",
 			upperFirst(f.internal[topic].are("internal partition")), internalOutages[topic], topic, minISR)
 	}
-	warn(len(f.fenced) == 1, "Broker %s is down. Restart it, or check its log if it is running. If it is permanently lost, run `streambus cluster drain %[1]s` and then `streambus cluster unregister %[1]s`.", strings.Join(f.fenced, ""))
-	warn(len(f.fenced) > 1, "Brokers %s are down. Restart them, or check their logs if they are running. For each that is permanently lost, run `streambus cluster drain ID` and then `streambus cluster unregister ID`.", strings.Join(f.fenced, ", "))
+	warn(len(f.fenced) == 1, "Broker %s is down. Restart it, or check its log if it is running. If it is permanently lost, run `streambus cluster drain %[1]s` and then `streambus cluster unregister %[1]s`.",
+		strings.Join(f.fenced, ""))
+	warn(len(f.fenced) > 1, "Brokers %s are down. Restart them, or check their logs if they are running. For each that is permanently lost, run `streambus cluster drain ID` and then `streambus cluster unregister ID`.",
+		strings.Join(f.fenced, ", "))
 	out = append(append(out, quorumWarnings(o.Brokers)...), lagging...)
 	warn(len(f.empty) > 0, "%s no partitions. `streambus cluster balance` gives each broker its share.", f.empty.have("broker"))
-	warn(len(f.unreplicated) > 0, "%s only one replica, which is lost with its broker. `streambus topic alter TOPIC --replication-factor %d` adds more.", f.unreplicated.have("topic"), min(3, len(o.Brokers)))
+	warn(len(f.unreplicated) > 0, "%s only one replica, which is lost with its broker. `streambus topic alter TOPIC --replication-factor %d` adds more.",
+		f.unreplicated.have("topic"), min(3, len(o.Brokers)))
 	votes := 0
 	for _, b := range o.Brokers {
 		if b.Votes {
 			votes++
 		}
 	}
-	warn(votes == 1 && len(o.Brokers) == 2, "Only one of the two brokers is a quorum voter, so the metadata cannot change while it is down. With three brokers, any one may fail.")
+	warn(votes == 1 && len(o.Brokers) == 2,
+		"Only one of the two brokers is a quorum voter, so the metadata cannot change while it is down. With three brokers, any one may fail.")
 	return out
 }
 

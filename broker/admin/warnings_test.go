@@ -7,7 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// nodesOf makes brokers 1, 2, … from their racks. An upper-case rack marks a voter, and a trailing ! a broker that is down.
+// nodesOf makes brokers 1, 2, … from their racks. An upper-case rack marks a voter, and a trailing ! a broker that is
+// down.
 func nodesOf(racks string) (all []Node) {
 	for i, text := range strings.Fields(racks) {
 		rack, down := strings.CutSuffix(text, "!")
@@ -83,17 +84,19 @@ func TestLagWarnings(t *testing.T) {
 		progress                        progress
 		want                            []string
 	}{
-		"catching up":    {progress: advancing, want: []string{out + "it is catching up"}},
-		"cut link":       {progress: stalled, want: []string{out + "it replicated nothing from the leader, broker 1"}},
-		"no report":      {want: []string{out + "it did not report"}},
-		"full disk":      {heard: probeResult{full: nameList{"3"}}, want: []string{"disk of broker 3 is full", out + "it cannot replicate"}},
-		"silent":         {heard: probeResult{silent: []Node{{ID: 3}}}, want: []string{"Broker 3 did not respond", out + "it does not respond"}},
-		"fenced":         {racks: "a b c!", want: []string{"Broker 3 is down"}},
-		"offline":        {offline: []int32{3}, want: []string{out + "its replica is offline"}},
-		"throttled":      {throttled: "1:1, 0:3", progress: stalled, want: []string{out + "replication is throttled"}},
-		"being added":    {adding: []int32{3}, minISR: "3"},
-		"below min ISR":  {minISR: "3", want: []string{"t-0 cannot be written with acks=all", out}},
-		"internal topic": {topic: "__consumer_offsets", minISR: "3", want: []string{"__consumer_offsets-0 is below min ISR: the consumer groups", "out of the ISR"}},
+		"catching up": {progress: advancing, want: []string{out + "it is catching up"}},
+		"cut link":    {progress: stalled, want: []string{out + "it replicated nothing from the leader, broker 1"}},
+		"no report":   {want: []string{out + "it did not report"}},
+		"full disk":   {heard: probeResult{full: nameList{"3"}}, want: []string{"disk of broker 3 is full", out + "it cannot replicate"}},
+		"silent": {heard: probeResult{silent: []Node{{ID: 3}}},
+			want: []string{"Broker 3 did not respond", out + "it does not respond"}},
+		"fenced":        {racks: "a b c!", want: []string{"Broker 3 is down"}},
+		"offline":       {offline: []int32{3}, want: []string{out + "its replica is offline"}},
+		"throttled":     {throttled: "1:1, 0:3", progress: stalled, want: []string{out + "replication is throttled"}},
+		"being added":   {adding: []int32{3}, minISR: "3"},
+		"below min ISR": {minISR: "3", want: []string{"t-0 cannot be written with acks=all", out}},
+		"internal topic": {topic: "__consumer_offsets", minISR: "3",
+			want: []string{"__consumer_offsets-0 is below min ISR: the consumer groups", "out of the ISR"}},
 	} {
 		if c.topic == "" {
 			c.topic = "t"

@@ -47,11 +47,14 @@ func TestACLsWithKafkaACLs(t *testing.T) {
 		want []string
 		not  string
 	}{
-		{"--add --allow-principal User:alice --producer --topic orders --transactional-id etl", []string{"operation=CREATE", "name=etl"}, ""},
-		{"--add --allow-principal User:bob --consumer --topic ord --group billing --resource-pattern-type prefixed", []string{"patternType=PREFIXED"}, ""},
+		{"--add --allow-principal User:alice --producer --topic orders --transactional-id etl",
+			[]string{"operation=CREATE", "name=etl"}, ""},
+		{"--add --allow-principal User:bob --consumer --topic ord --group billing --resource-pattern-type prefixed",
+			[]string{"patternType=PREFIXED"}, ""},
 		{"--add --deny-principal User:mallory --deny-host 10.0.0.1 --operation All --topic pay", []string{"permissionType=DENY"}, ""},
 		{"--list", []string{
-			"(principal=User:alice, host=*, operation=WRITE, permissionType=ALLOW)", "(principal=User:bob, host=*, operation=READ, permissionType=ALLOW)",
+			"(principal=User:alice, host=*, operation=WRITE, permissionType=ALLOW)",
+			"(principal=User:bob, host=*, operation=READ, permissionType=ALLOW)",
 			"(principal=User:mallory, host=10.0.0.1, operation=ALL, permissionType=DENY)",
 		}, ""},
 		{"--list --topic orders --resource-pattern-type match", []string{"name=ord,", "name=orders,"}, "mallory"},
@@ -92,7 +95,8 @@ func TestACLsWithPython(t *testing.T) {
 func TestUsersWithKafkaConfigs(t *testing.T) {
 	jars, g := requireJars(t, "kafka-4"), startSASLBroker(t)
 	file := filepath.Join(t.TempDir(), "client.properties")
-	text := strings.ReplaceAll(g.run("", "client", "config", "--for", "java", "--user", "alice", "--listener", "S512"), "PASSWORD", inJAAS(testPassword))
+	text := strings.ReplaceAll(g.run("", "client", "config", "--for", "java", "--user", "alice", "--listener", "S512"),
+		"PASSWORD", inJAAS(testPassword))
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +107,9 @@ func TestUsersWithKafkaConfigs(t *testing.T) {
 		{"--alter --delete-config SCRAM-SHA-512", "Completed updating config for user bob", "out "},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-		args := append([]string{"org.apache.kafka.tools.ConfigCommand", "--bootstrap-server", g.broker.Address("S512").String(), "--command-config", file, "--entity-type", "users", "--entity-name", "bob"}, strings.Fields(c.args)...)
+		args := append([]string{"org.apache.kafka.tools.ConfigCommand", "--bootstrap-server",
+			g.broker.Address("S512").String(), "--command-config", file, "--entity-type", "users", "--entity-name",
+			"bob"}, strings.Fields(c.args)...)
 		out, err := exec.CommandContext(ctx, "java", jvm(jars, args...)...).CombinedOutput()
 		cancel()
 		if err != nil || !strings.Contains(string(out), c.want) {

@@ -99,7 +99,8 @@ func groupText(members []assign.Member, partitions map[assign.ID]int32) string {
 		for i, topic := range m.Topics {
 			topics[i] = fmt.Sprint(topic[7])
 		}
-		fmt.Fprintf(&b, "member %s %s %s %s\n", m.ID, cmp.Or(m.Instance, "-"), cmp.Or(strings.Join(topics, ","), "-"), cmp.Or(partitionsText(m.Current), "-"))
+		fmt.Fprintf(&b, "member %s %s %s %s\n", m.ID, cmp.Or(m.Instance, "-"), cmp.Or(strings.Join(topics, ","), "-"),
+			cmp.Or(partitionsText(m.Current), "-"))
 	}
 	return b.String() + "assign\n"
 }

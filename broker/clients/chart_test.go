@@ -66,7 +66,8 @@ func (c *chart) keep(old []byte) {
 	for line := range strings.Lines(string(old)) {
 		cells := strings.Split(strings.Trim(strings.TrimSpace(line), "| "), " | ")
 		for i, is := range cells[1:] {
-			if at := [2]string{cells[0], clientKinds[min(i, len(clientKinds)-1)].name}; len(cells) == len(clientKinds)+1 && c.cells[at] == "" {
+			if at := [2]string{cells[0], clientKinds[min(i, len(clientKinds)-1)].name}; len(cells) == len(clientKinds)+
+				1 && c.cells[at] == "" {
 				c.cells[at] = is
 			}
 		}

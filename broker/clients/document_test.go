@@ -73,9 +73,11 @@ cluster does. Some need a setting or application code:
 
 * **Sarama** defaults to acks=1, so records that only the killed leader had are lost. Set ` + "`Producer.RequiredAcks = WaitForAll`" + `.
 * **kafkajs** fails concurrent sends while it reconnects ("Broker not connected"). Wait for one ` + "`send`" + ` before the next, or retry.
-* **kafkajs**: a consumer keeps contacting the killed group coordinator. It restarts after ten seconds, and consumes nothing until its old session has expired. That can take 40 s in total. A shorter ` + "`sessionTimeout`" + ` (30 s by default) shortens it.
+* **kafkajs**: a consumer keeps contacting the killed group coordinator. It restarts after ten seconds, and consumes nothing until its old session has expired. That can take 40 s in total. A shorter ` +
+	"`sessionTimeout`" + ` (30 s by default) shortens it.
 * **franz-go**: ` + "`PollFetches`" + ` may return a dial error. Keep polling.
-* **franz-go** refreshes metadata at most every 5 seconds. If a leader is killed within 5 seconds of the last change, producing resumes only after that time. Set ` + "`MetadataMinAge`" + ` to 250 ms.
+* **franz-go** refreshes metadata at most every 5 seconds. If a leader is killed within 5 seconds of the last change, producing resumes only after that time. Set ` +
+	"`MetadataMinAge`" + ` to 250 ms.
 * **franz-go** with ` + "`Rack`" + ` keeps fetching from a killed follower until it is back or the partition's leader changes.
 `
 

@@ -50,7 +50,8 @@ func startTestCluster(t *testing.T) *testCluster {
 			fmt.Sprint("node.id=", i+1), fmt.Sprintf("listeners=PLAINTEXT://%s,BROKERS://%s", c.clients[i], servers[i]),
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
 			"controller.quorum.bootstrap.servers=" + strings.Join(servers, ","), "default.replication.factor=3", "min.insync.replicas=2",
-			"commit.log.file.bytes=16777216", "commit.log.files=2", "log.reserve.bytes=0", "http.listeners=", "offsets.topic.num.partitions=6",
+			"commit.log.file.bytes=16777216", "commit.log.files=2", "log.reserve.bytes=0", "http.listeners=",
+			"offsets.topic.num.partitions=6",
 		} {
 			args = append(args, "--set", s)
 		}
@@ -124,7 +125,8 @@ var steadyClients = []*steady{
 	{name: "kafka-python", cmd: steadyPython("kafka-python")},
 	{name: "kafkajs", cmd: func(ctx context.Context, t *testing.T, addresses, topic string) *exec.Cmd {
 		cmd := exec.CommandContext(ctx, "node", filepath.Join("node", "steady.js"), addresses, topic)
-		cmd.Env = append(os.Environ(), "NODE_PATH="+filepath.Join(requireJars(t, "node"), "node_modules"), "KAFKAJS_NO_PARTITIONER_WARNING=1")
+		cmd.Env = append(os.Environ(), "NODE_PATH="+filepath.Join(requireJars(t, "node"), "node_modules"),
+			"KAFKAJS_NO_PARTITIONER_WARNING=1")
 		return cmd
 	}},
 	{name: "Sarama", cmd: func(ctx context.Context, t *testing.T, addresses, topic string) *exec.Cmd {
@@ -156,7 +158,8 @@ func steadyJava(name string) func(context.Context, *testing.T, string, string) *
 
 func steadyPython(library string) func(context.Context, *testing.T, string, string) *exec.Cmd {
 	return func(ctx context.Context, t *testing.T, addresses, topic string) *exec.Cmd {
-		return exec.CommandContext(ctx, filepath.Join(requireJars(t, "python"), "bin", "python"), "-B", filepath.Join("python", "steady.py"), library, addresses, topic)
+		return exec.CommandContext(ctx, filepath.Join(requireJars(t, "python"), "bin", "python"), "-B",
+			filepath.Join("python", "steady.py"), library, addresses, topic)
 	}
 }
 

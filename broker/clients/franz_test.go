@@ -432,7 +432,8 @@ func (f *franz) txnOffsets() error {
 	if err := f.send(in, 1, numbered(0, 10)); err != nil {
 		return err
 	}
-	s, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(f.peer.addr), kgo.TransactionalID(in), kgo.ConsumerGroup(in), kgo.ConsumeTopics(in),
+	s, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(f.peer.addr), kgo.TransactionalID(in), kgo.ConsumerGroup(in),
+		kgo.ConsumeTopics(in),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.RetryTimeout(time.Minute))
 	if err != nil {
 		return err

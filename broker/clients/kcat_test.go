@@ -117,7 +117,8 @@ func (k kcat) group() error {
 	if err := (&franz{run: k.run}).createWith(topic, 4); err != nil {
 		return err
 	}
-	args := []string{"-G", topic, "-q", "-u", "-X", "auto.offset.reset=earliest", "-X", "heartbeat.interval.ms=200", "-X", "session.timeout.ms=45000", topic}
+	args := []string{"-G", topic, "-q", "-u", "-X", "auto.offset.reset=earliest", "-X", "heartbeat.interval.ms=200",
+		"-X", "session.timeout.ms=45000", topic}
 	produce := func(from, to int) error {
 		for p := range 4 {
 			var values []string

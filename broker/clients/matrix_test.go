@@ -21,7 +21,8 @@ import (
 )
 
 var (
-	peerKind = flag.String("peer", "streambus", "broker under test: `streambus`, cluster for three brokers, or kafka to validate the tests themselves")
+	peerKind = flag.String("peer", "streambus",
+		"broker under test: `streambus`, cluster for three brokers, or kafka to validate the tests themselves")
 	onlyRows = flag.String("rows", "", "run the rows that match this `regexp` only")
 	record   = flag.Bool("record", false, "write docs/reference/clients.md; needs all rows and StreamBus as the peer")
 )

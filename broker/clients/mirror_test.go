@@ -21,14 +21,16 @@ import (
 // lose all of them.
 var mirroredTopics = map[string]map[string]string{
 	"ledger": {"retention.ms": "-1", "compression.type": "zstd", "compression.zstd.level": "9"},
-	"table":  {"cleanup.policy": "compact", "file.delete.delay.ms": "1000", "index.interval.bytes": "0", "segment.bytes": "1048576", "max.message.bytes": "2147483647"},
-	"kept":   {"cleanup.policy": "", "retention.bytes": "-2", "compression.gzip.level": "9", "local.retention.ms": "1000"},
+	"table": {"cleanup.policy": "compact", "file.delete.delay.ms": "1000", "index.interval.bytes": "0",
+		"segment.bytes": "1048576", "max.message.bytes": "2147483647"},
+	"kept": {"cleanup.policy": "", "retention.bytes": "-2", "compression.gzip.level": "9", "local.retention.ms": "1000"},
 }
 
 // unmirroredSettings are the settings that only one cluster has or that MirrorMaker 2 excludes.
 var unmirroredSettings = []string{
 	"compressed.records.check", "mirror.enable", // StreamBus only
-	"follower.replication.throttled.replicas", "leader.replication.throttled.replicas", "message.timestamp.type", "min.insync.replicas", "unclean.leader.election.enable",
+	"follower.replication.throttled.replicas", "leader.replication.throttled.replicas", "message.timestamp.type",
+	"min.insync.replicas", "unclean.leader.election.enable",
 }
 
 // TestMirrorMaker migrates from Apache Kafka as the guide describes. MirrorMaker 2 must sync all topic settings,
@@ -56,7 +58,8 @@ func TestMirrorMaker(t *testing.T) {
 	if err := source.CommitAllOffsets(ctx, "billing", offsetsOf("ledger", 400)); err != nil {
 		t.Fatal(err)
 	}
-	text := strings.NewReplacer("kafka1:9092", from.addr, "streambus1:9092", to.addr).Replace(codeBlock(t, "../../docs/migrate-from-kafka.md", "properties"))
+	text := strings.NewReplacer("kafka1:9092", from.addr, "streambus1:9092", to.addr).Replace(codeBlock(t,
+		"../../docs/migrate-from-kafka.md", "properties"))
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

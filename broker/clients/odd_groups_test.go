@@ -33,9 +33,11 @@ var oddGroups = []odd{
 
 	{steps: `OffsetFetch {Group: <our-group|my-none|"">, Groups: [{Group: <our-group|my-none|"">}]}`},
 	{steps: `OffsetFetch {Group: our-group, Topics: [{Topic: <our-one|my-none|a/b|"">, Partitions: <[0]|[1]|[-1]|[]>}], Groups: [{Group: our-group, Topics: [{Topic: <our-one|my-none|a/b|"">, Partitions: <[0]|[1]|[-1]|[]>}]}]}`},
-	{steps: `OffsetFetch {Group: our-group, Topics: [{Topic: our-one, Partitions: [0, 0]}], Groups: [{Group: our-group, Topics: [{Topic: our-one, Partitions: [0, 0]}]}]}`, deviation: onceDescribed},
+	{steps: `OffsetFetch {Group: our-group, Topics: [{Topic: our-one, Partitions: [0, 0]}], Groups: [{Group: our-group, Topics: [{Topic: our-one, Partitions: [0, 0]}]}]}`,
+		deviation: onceDescribed},
 	{steps: `OffsetFetch {Group: our-group, Topics: [], Groups: [{Group: our-group, Topics: []}]}`},
-	{steps: `OffsetFetch {Group: our-group, Topics: [{Topic: our-one, Partitions: [0]}, {Topic: our-one, Partitions: [0]}], Groups: [{Group: our-group, Topics: [{Topic: our-one, Partitions: [0]}, {Topic: our-one, Partitions: [0]}]}]}`, deviation: onceDescribed},
+	{steps: `OffsetFetch {Group: our-group, Topics: [{Topic: our-one, Partitions: [0]}, {Topic: our-one, Partitions: [0]}], Groups: [{Group: our-group, Topics: [{Topic: our-one, Partitions: [0]}, {Topic: our-one, Partitions: [0]}]}]}`,
+		deviation: onceDescribed},
 	{steps: `OffsetFetch/8 {Groups: [{Group: our-group}, {Group: our-group}]}`, deviation: onceDescribed},
 	{steps: `OffsetFetch/8 {Groups: <[]|[{Group: our-group}, {Group: my-none}]>}`},
 	{steps: `OffsetFetch/9 {Groups: [{Group: <our-group|my-none>, MemberID: <~|""|nobody>, MemberEpoch: <-1|0|1>}]}`},
@@ -51,7 +53,8 @@ var oddGroups = []odd{
 		<DescribeGroups {Groups: [my-group]}|DeleteGroups {Groups: [my-group]}|ListGroups {}>`, deviation: deletedImmediately},
 
 	{steps: `JoinGroup {Group: <my-group|"">, SessionTimeoutMillis: <10000|0|-1|5999|1800001>, RebalanceTimeoutMillis: <10000|0|-1>, MemberID: <""|nobody>, InstanceID: <~|me|a/b|.>, ProtocolType: <consumer|other|"">, Protocols: <[{Name: range, Metadata: x}]|[]|[{Name: "", Metadata: x}]>}`},
-	{steps: joined + `JoinGroup {Group: my-group, SessionTimeoutMillis: 10000, RebalanceTimeoutMillis: 10000, InstanceID: me, MemberID: $MemberID, ProtocolType: consumer, Protocols: [{Name: other, Metadata: x}]}`, deviation: onlyMember},
+	{steps: joined + `JoinGroup {Group: my-group, SessionTimeoutMillis: 10000, RebalanceTimeoutMillis: 10000, InstanceID: me, MemberID: $MemberID, ProtocolType: consumer, Protocols: [{Name: other, Metadata: x}]}`,
+		deviation: onlyMember},
 	{steps: joined + `JoinGroup {Group: my-group, SessionTimeoutMillis: 10000, RebalanceTimeoutMillis: 10000, InstanceID: <me|other|~>, MemberID: <""|nobody>, ProtocolType: <consumer|connect>, Protocols: [{Name: other, Metadata: x}]}`},
 	{steps: joined + `Heartbeat {Group: my-group, Generation: <$Generation|$Generation+1|-1>, MemberID: <$MemberID|nobody|"">, InstanceID: <~|me|other>}`},
 	{steps: joined + `SyncGroup {Group: my-group, Generation: <$Generation|$Generation+1>, MemberID: <$MemberID|nobody>, InstanceID: <~|me|other>, ProtocolType: <consumer|connect>, Protocol: <range|other>, GroupAssignment: <[{MemberID: $MemberID, MemberAssignment: a}]|[]|[{MemberID: nobody, MemberAssignment: a}]|[{MemberID: $MemberID, MemberAssignment: a}, {MemberID: $MemberID, MemberAssignment: b}]>}`},
@@ -75,11 +78,14 @@ var oddGroups = []odd{
 	{steps: committed + `DeleteGroups {Groups: [my-group]}
 		<OffsetFetch {Group: my-group, Groups: [{Group: my-group}]}|DescribeGroups {Groups: [my-group]}|DeleteGroups {Groups: [my-group]}|ListGroups {}>`},
 
-	{steps: `ConsumerGroupHeartbeat {Group: my-group, MemberID: me, RebalanceTimeoutMillis: -2, SubscribedTopicNames: [our-one], Topics: []}`, deviation: rejectsInvalid},
+	{steps: `ConsumerGroupHeartbeat {Group: my-group, MemberID: me, RebalanceTimeoutMillis: -2, SubscribedTopicNames: [our-one], Topics: []}`,
+		deviation: rejectsInvalid},
 	{steps: `ConsumerGroupHeartbeat {Group: my-group, MemberID: me, InstanceID: "", RebalanceTimeoutMillis: 10000, SubscribedTopicNames: [our-one], Topics: []}`},
 	{steps: `ConsumerGroupHeartbeat {Group: <my-group|"">, MemberID: <me|"">, MemberEpoch: <0|1|-1|-2|-3>, InstanceID: <~|a>, RackID: <~|a>, RebalanceTimeoutMillis: <10000|0|-1>, SubscribedTopicNames: <[our-one]|[]|[my-none]|[""]|[our-one, our-one]|~>, ServerAssignor: <~|range|nonsense>, Topics: <[]|[{TopicID: our-one, Partitions: [0]}]>}`},
-	{steps: `ConsumerGroupHeartbeat {Group: my-group, MemberID: me, RackID: "", RebalanceTimeoutMillis: 10000, SubscribedTopicNames: [our-one], Topics: []}`, deviation: optionalFields},
-	{steps: `ConsumerGroupHeartbeat {Group: my-group, MemberID: me, RebalanceTimeoutMillis: 10000, SubscribedTopicNames: [our-one], <ServerAssignor: "", Topics: []|Topics: ~>}`, deviation: optionalFields},
+	{steps: `ConsumerGroupHeartbeat {Group: my-group, MemberID: me, RackID: "", RebalanceTimeoutMillis: 10000, SubscribedTopicNames: [our-one], Topics: []}`,
+		deviation: optionalFields},
+	{steps: `ConsumerGroupHeartbeat {Group: my-group, MemberID: me, RebalanceTimeoutMillis: 10000, SubscribedTopicNames: [our-one], <ServerAssignor: "", Topics: []|Topics: ~>}`,
+		deviation: optionalFields},
 	{steps: `ConsumerGroupHeartbeat {Group: my-group, MemberID: "", MemberEpoch: <1|-1|-2>}`},
 	{steps: `ConsumerGroupHeartbeat/1 {Group: my-group, MemberID: me, RebalanceTimeoutMillis: 10000, SubscribedTopicRegex: <"my-none.*"|""|"("|"(?=x)x">, SubscribedTopicNames: <~|[]>, Topics: []}`},
 	{steps: consumerJoined + `ConsumerGroupHeartbeat {Group: my-group, MemberID: <me|other>, MemberEpoch: <$MemberEpoch|$MemberEpoch+1|-1|-2>}`},
@@ -92,7 +98,8 @@ var oddGroups = []odd{
 	{steps: committed + consumerJoined + `ConsumerGroupHeartbeat {Group: my-group, MemberID: me, MemberEpoch: -1}
 		<DescribeGroups {Groups: [my-group]}|ConsumerGroupDescribe {Groups: [my-group]}|ListGroups {}|OffsetFetch {Group: my-group, Groups: [{Group: my-group}]}|DeleteGroups {Groups: [my-group]}>`},
 	{steps: consumerJoined + `ConsumerGroupHeartbeat {Group: my-group, MemberID: me, MemberEpoch: -1}
-		JoinGroup {Group: my-group, SessionTimeoutMillis: 10000, RebalanceTimeoutMillis: 10000, InstanceID: me, ProtocolType: consumer, Protocols: [{Name: range, Metadata: x}]}`, deviation: generationContinues},
+		JoinGroup {Group: my-group, SessionTimeoutMillis: 10000, RebalanceTimeoutMillis: 10000, InstanceID: me, ProtocolType: consumer, Protocols: [{Name: range, Metadata: x}]}`,
+		deviation: generationContinues},
 	{steps: `ConsumerGroupDescribe {Groups: [my-none, my-none]}`, deviation: onceDescribed},
 	{steps: `ConsumerGroupDescribe {Groups: <[my-none]|[]|[""]|[our-group]>, IncludeAuthorizedOperations: <false|true>}`},
 }

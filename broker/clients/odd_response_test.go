@@ -40,7 +40,8 @@ func (t formatter) structure(v reflect.Value) string {
 		switch {
 		case name == "ErrorCode":
 			text = wire.ErrorCode(f.Int()).String()
-		case reflect.DeepEqual(f.Interface(), plain.Field(i).Interface()), text == "[]" && f.Kind() == reflect.Slice && (f.Len() > 0 || name == "AbortedTransactions"), name == "ErrorMessage" && text == `""`:
+		case reflect.DeepEqual(f.Interface(), plain.Field(i).Interface()), text == "[]" && f.Kind() == reflect.Slice &&
+			(f.Len() > 0 || name == "AbortedTransactions"), name == "ErrorMessage" && text == `""`:
 			continue
 		case brokerSpecific[name], brokerSpecific[v.Type().Name()+"."+name]:
 			text = "…"
@@ -53,7 +54,8 @@ func (t formatter) structure(v reflect.Value) string {
 }
 
 // omittedFields are not part of the response, or are transient.
-var omittedFields = map[string]bool{"Version": true, "UnknownTags": true, "ThrottleMillis": true, "DescribeQuorumResponseTopicPartition.LeaderEpoch": true}
+var omittedFields = map[string]bool{"Version": true, "UnknownTags": true, "ThrottleMillis": true,
+	"DescribeQuorumResponseTopicPartition.LeaderEpoch": true}
 
 // brokerSpecific fields hold a broker's own messages, addresses, counters or sizes.
 var brokerSpecific = map[string]bool{"ErrorMessage": true, "Host": true, "Port": true, "ClusterID": true, "Dir": true, "Documentation": true,

@@ -44,7 +44,8 @@ const sharedSetup = `CreateTopics {Topics: [{Topic: our-one, NumPartitions: 1, R
 func runAll(t *testing.T, to *target) map[string]responses {
 	t.Helper()
 	for _, step := range lines(sharedSetup) {
-		if answer, err := to.runCase(to.run+"world", []string{step}, newest); err != nil || strings.Count(answer, "ErrorCode") != strings.Count(answer, "ErrorCode: NONE") {
+		if answer, err := to.runCase(to.run+"world", []string{step}, newest); err != nil ||
+			strings.Count(answer, "ErrorCode") != strings.Count(answer, "ErrorCode: NONE") {
 			t.Fatalf("%s: %s, %v", step, answer, err)
 		}
 	}
@@ -118,7 +119,8 @@ type caseRunner struct {
 
 // runCase returns the response to the last step.
 func (to *target) runCase(mine string, steps []string, lastVersion int16) (string, error) {
-	a := caseRunner{target: to, prefix: mine, vars: map[string]string{"long": strings.Repeat("x", 250)}, requests: strings.Join(steps, "\n")}
+	a := caseRunner{target: to, prefix: mine, vars: map[string]string{"long": strings.Repeat("x", 250)},
+		requests: strings.Join(steps, "\n")}
 	defer a.disconnect()
 	var last string
 	for i, line := range steps {

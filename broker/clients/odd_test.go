@@ -72,7 +72,8 @@ func TestOdd(t *testing.T) {
 					unlike += fmt.Sprintf("\nlast in version %d\n%s", v.version, difference(v.text, w))
 				}
 				if w := excused[ask].of(v.version); row.isRecorded() && v.text != w {
-					t.Errorf("%s\nlast in version %d: the documented deviation is\n  %s\nbut the response is\n  %s\nrun make docs if that is intended", ask, v.version, w, v.text)
+					t.Errorf("%s\nlast in version %d: the documented deviation is\n  %s\nbut the response is\n  %s\nrun make docs if that is intended",
+						ask, v.version, w, v.text)
 				}
 			}
 			switch {
@@ -121,8 +122,9 @@ func difference(got, want string) string {
 // startStreamBus starts a fresh in-process broker.
 func startStreamBus(t *testing.T) *target {
 	t.Helper()
-	c, err := config.Load(config.Sources{DataDir: t.TempDir(), Set: []string{"listeners=PLAINTEXT://127.0.0.1:0", "http.listeners=", "node.id=1",
-		"commit.log.file.bytes=16777216", "commit.log.files=2", "log.reserve.bytes=0", "group.initial.rebalance.delay.ms=0"}})
+	c, err := config.Load(config.Sources{DataDir: t.TempDir(),
+		Set: []string{"listeners=PLAINTEXT://127.0.0.1:0", "http.listeners=", "node.id=1",
+			"commit.log.file.bytes=16777216", "commit.log.files=2", "log.reserve.bytes=0", "group.initial.rebalance.delay.ms=0"}})
 	if err != nil {
 		t.Fatal(err)
 	}

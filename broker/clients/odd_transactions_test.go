@@ -20,7 +20,8 @@ var oddTransactions = []odd{
 	{steps: `InitProducerID {TransactionalID: ~, TransactionTimeoutMillis: <0|-1>}`},
 	{steps: `InitProducerID/5 {TransactionalID: ~, TransactionTimeoutMillis: 10000, ProducerID: <-1|99|-2>, ProducerEpoch: <-1|0|-2>}`},
 	{steps: `InitProducerID/5 {TransactionalID: my-transaction, TransactionTimeoutMillis: 10000, ProducerID: <99|-1>, ProducerEpoch: <0|-1>}`},
-	{steps: `InitProducerID/5 {TransactionalID: my-transaction, TransactionTimeoutMillis: 10000, <ProducerID: -2, ProducerEpoch: 0|ProducerID: 99, ProducerEpoch: -2>}`, deviation: rejectsInvalid},
+	{steps: `InitProducerID/5 {TransactionalID: my-transaction, TransactionTimeoutMillis: 10000, <ProducerID: -2, ProducerEpoch: 0|ProducerID: 99, ProducerEpoch: -2>}`,
+		deviation: rejectsInvalid},
 	{steps: producer + `InitProducerID/5 {TransactionalID: my-transaction, TransactionTimeoutMillis: 10000, ProducerID: <$ProducerID|$ProducerID+1>, ProducerEpoch: <$ProducerEpoch|$ProducerEpoch+1|-1>}`},
 
 	{steps: `AddPartitionsToTxn/3 {TransactionalID: <my-none|"">, ProducerID: <99|-1>, ProducerEpoch: 0, Topics: [{Topic: our-three, Partitions: [0]}]}`},
@@ -30,7 +31,8 @@ var oddTransactions = []odd{
 	{steps: producer + `AddPartitionsToTxn {Transactions: [{TransactionalID: my-transaction, ProducerID: $ProducerID, ProducerEpoch: $ProducerEpoch, VerifyOnly: <false|true>, Topics: [{Topic: our-three, Partitions: [0]}]}]}`},
 
 	{steps: `AddOffsetsToTxn {TransactionalID: <my-none|"">, ProducerID: <99|-1>, Group: my-group}`},
-	{steps: producer + `AddOffsetsToTxn {TransactionalID: my-transaction, ProducerID: $ProducerID, ProducerEpoch: $ProducerEpoch, Group: ""}`, deviation: rejectsInvalid},
+	{steps: producer + `AddOffsetsToTxn {TransactionalID: my-transaction, ProducerID: $ProducerID, ProducerEpoch: $ProducerEpoch, Group: ""}`,
+		deviation: rejectsInvalid},
 	{steps: producer + `AddOffsetsToTxn {TransactionalID: my-transaction, ProducerID: <$ProducerID|$ProducerID+1>, ProducerEpoch: <$ProducerEpoch|$ProducerEpoch+1|-1>, Group: my-group}`},
 
 	{steps: `EndTxn {TransactionalID: <my-none|"">, ProducerID: <99|-1>, Commit: <true|false>}`},

@@ -86,7 +86,8 @@ func (p *peer) serve(t *testing.T, nodes int, set ...string) (address string) {
 	if nodes > 1 {
 		args = append(args, "--nodes", fmt.Sprint(nodes))
 	}
-	for _, s := range append(set, "group.initial.rebalance.delay.ms=100", "commit.log.file.bytes=16777216", "commit.log.files=2", "log.reserve.bytes=0") {
+	for _, s := range append(set, "group.initial.rebalance.delay.ms=100", "commit.log.file.bytes=16777216",
+		"commit.log.files=2", "log.reserve.bytes=0") {
 		args = append(args, "--set", s)
 	}
 	ready := make(chan string, nodes)
@@ -146,7 +147,8 @@ num.partitions=1
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	format := exec.Command("java", jvm(jars, "kafka.tools.StorageTool", "format", "--ignore-formatted", "-t", "U3RyZWFtQnVzQ2xpZW50cw", "-c", config)...)
+	format := exec.Command("java", jvm(jars, "kafka.tools.StorageTool", "format", "--ignore-formatted", "-t",
+		"U3RyZWFtQnVzQ2xpZW50cw", "-c", config)...)
 	if out, err := format.CombinedOutput(); err != nil {
 		t.Fatalf("format Kafka's directory: %v\n%s", err, out)
 	}

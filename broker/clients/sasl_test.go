@@ -39,12 +39,14 @@ type saslBroker struct {
 // saslListeners lists the listeners and their mechanisms.
 var saslListeners = []struct{ name, mechanism, protocol string }{
 	{"S512", "SCRAM-SHA-512", "SASL_PLAINTEXT"}, {"PLAIN", "PLAIN", "SASL_PLAINTEXT"},
-	{"TLS512", "SCRAM-SHA-512", "SASL_SSL"}, {"TLS256", "SCRAM-SHA-256", "SASL_SSL"}, {"TLSPLAIN", "PLAIN", "SASL_SSL"}, {"TOKENS", "OAUTHBEARER", "SASL_SSL"},
+	{"TLS512", "SCRAM-SHA-512", "SASL_SSL"}, {"TLS256", "SCRAM-SHA-256", "SASL_SSL"}, {"TLSPLAIN", "PLAIN", "SASL_SSL"},
+	{"TOKENS", "OAUTHBEARER", "SASL_SSL"},
 }
 
 func startSASLBroker(t *testing.T, set ...string) *saslBroker {
 	t.Helper()
-	g := &saslBroker{t: t, dir: t.TempDir(), certs: filepath.Join(t.TempDir(), "certs"), program: testenv.Program(t, "streambus"), logs: &tail{}, tokens: startProvider(t)}
+	g := &saslBroker{t: t, dir: t.TempDir(), certs: filepath.Join(t.TempDir(), "certs"),
+		program: testenv.Program(t, "streambus"), logs: &tail{}, tokens: startProvider(t)}
 	if out, err := exec.Command(g.program, "tls", "init", g.certs).CombinedOutput(); err != nil {
 		t.Fatalf("tls init: %v\n%s", err, out)
 	}
@@ -58,7 +60,8 @@ func startSASLBroker(t *testing.T, set ...string) *saslBroker {
 	set = append(set, g.tokens.settings()...)
 	set = append(set, "listeners="+strings.Join(listeners, ","), "listener.security.protocol.map="+strings.Join(protocols, ","),
 		"tls.cert.file="+filepath.Join(g.certs, "server.pem"), "tls.key.file="+filepath.Join(g.certs, "server.key"),
-		"http.listeners=http://127.0.0.1:0", "allow.everyone.if.no.acl.found=true", "commit.log.file.bytes=2097152", "commit.log.files=2", "log.reserve.bytes=0")
+		"http.listeners=http://127.0.0.1:0", "allow.everyone.if.no.acl.found=true", "commit.log.file.bytes=2097152",
+		"commit.log.files=2", "log.reserve.bytes=0")
 	c, err := config.Load(config.Sources{DataDir: g.dir, Set: set})
 	if err != nil {
 		t.Fatal(err)
@@ -200,7 +203,8 @@ func goAttempt(name string) func(*attempt) (*exec.Cmd, error) {
 		} else if strings.Contains(code, "oauth.Auth") {
 			mechanism = "oauth"
 		}
-		program := strings.NewReplacer("// CONFIG\n", code+"\n", "// TYPES\n", types, "MECHANISM", mechanism, `os.Getenv("ADDRESS")`, fmt.Sprintf("%q", address)).Replace(string(frame))
+		program := strings.NewReplacer("// CONFIG\n", code+"\n", "// TYPES\n", types, "MECHANISM", mechanism,
+			`os.Getenv("ADDRESS")`, fmt.Sprintf("%q", address)).Replace(string(frame))
 		errs := []error{os.WriteFile(filepath.Join(v.dir, "main.go"), []byte(program), 0o600)}
 		for _, f := range []string{"go.mod", "go.sum"} {
 			b, err := os.ReadFile(filepath.Join("login", f))
@@ -220,7 +224,8 @@ func goAttempt(name string) func(*attempt) (*exec.Cmd, error) {
 
 // connect runs a client against a listener with the output of `client config`, optionally edited by change. It returns
 // the client's result and the elapsed time.
-func (g *saslBroker) connect(t *testing.T, w clientKind, listener, user, password string, ms int, change func(string) string) (result string, took time.Duration) {
+func (g *saslBroker) connect(t *testing.T, w clientKind, listener, user, password string, ms int,
+	change func(string) string) (result string, took time.Duration) {
 	t.Helper()
 	v := &attempt{dir: t.TempDir(), ms: ms, t: t}
 	ask := []string{"client", "config", "--for", w.config, "--user", user, "--listener", listener}
@@ -231,7 +236,8 @@ func (g *saslBroker) connect(t *testing.T, w clientKind, listener, user, passwor
 	if err := os.WriteFile(token, []byte(g.tokens.token("streambus")+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	v.text = strings.NewReplacer("PASSWORD", w.quote(password), "TOKEN_FILE", token, "TOKEN_URL", g.tokens.endpoint).Replace(g.run("", ask...))
+	v.text = strings.NewReplacer("PASSWORD", w.quote(password), "TOKEN_FILE", token, "TOKEN_URL",
+		g.tokens.endpoint).Replace(g.run("", ask...))
 	if change != nil {
 		v.text = change(v.text)
 	}
@@ -325,7 +331,8 @@ func TestAuthentication(t *testing.T) {
 // toPlainListener points a SCRAM-SHA-512 configuration at the listener that accepts only PLAIN.
 func (g *saslBroker) toPlainListener(text string) string {
 	other := regexp.MustCompile(`127\.0\.0\.1:\d+`)
-	return other.ReplaceAllString(text, other.FindString(g.run("", "client", "config", "--for", "librdkafka", "--user", "alice", "--listener", "PLAIN")))
+	return other.ReplaceAllString(text,
+		other.FindString(g.run("", "client", "config", "--for", "librdkafka", "--user", "alice", "--listener", "PLAIN")))
 }
 
 // withoutSASL removes the SASL settings from any client configuration.

@@ -28,14 +28,17 @@ func TestJavaKeyStores(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"server", "client"} {
-		keytool("-genkeypair", "-keystore", name+".keystore.jks", "-alias", name, "-keyalg", "RSA", "-validity", "30", "-dname", "CN="+name+",O=Example", "-ext", "SAN=ip:127.0.0.1")
+		keytool("-genkeypair", "-keystore", name+".keystore.jks", "-alias", name, "-keyalg", "RSA", "-validity", "30",
+			"-dname", "CN="+name+",O=Example", "-ext", "SAN=ip:127.0.0.1")
 		keytool("-exportcert", "-keystore", name+".keystore.jks", "-alias", name, "-rfc", "-file", name+".pem")
 		keytool("-importcert", "-keystore", name+".trusted.jks", "-alias", name, "-file", name+".pem")
 	}
 	at := func(name string) string { return filepath.Join(dir, name) }
 	c, err := config.Load(config.Sources{DataDir: t.TempDir(), Set: []string{
-		"listeners=SSL://127.0.0.1:0", "ssl.keystore.type=JKS", "ssl.keystore.location=" + at("server.keystore.jks"), "ssl.keystore.password=hunter22", "ssl.key.password=hunter22",
-		"ssl.client.auth=required", "ssl.truststore.location=" + at("client.trusted.jks"), "ssl.truststore.password=hunter22", "super.users=User:CN=client,O=Example",
+		"listeners=SSL://127.0.0.1:0", "ssl.keystore.type=JKS", "ssl.keystore.location=" + at("server.keystore.jks"),
+		"ssl.keystore.password=hunter22", "ssl.key.password=hunter22",
+		"ssl.client.auth=required", "ssl.truststore.location=" + at("client.trusted.jks"),
+		"ssl.truststore.password=hunter22", "super.users=User:CN=client,O=Example",
 		"http.listeners=", "commit.log.file.bytes=2097152", "commit.log.files=2", "log.reserve.bytes=0",
 	}})
 	if err != nil {
@@ -47,7 +50,8 @@ func TestJavaKeyStores(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = b.Close() })
-	text := "bootstrap.servers=" + b.Addr().String() + "\nsecurity.protocol=SSL\nssl.truststore.location=" + at("server.trusted.jks") + "\nssl.truststore.password=hunter22\n" +
+	text := "bootstrap.servers=" + b.Addr().String() + "\nsecurity.protocol=SSL\nssl.truststore.location=" +
+		at("server.trusted.jks") + "\nssl.truststore.password=hunter22\n" +
 		"ssl.keystore.location=" + at("client.keystore.jks") + "\nssl.keystore.password=hunter22\nssl.key.password=hunter22\n"
 	if err := os.WriteFile(at("client.properties"), []byte(text), 0o600); err != nil {
 		t.Fatal(err)

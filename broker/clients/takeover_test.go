@@ -39,7 +39,8 @@ func readAll(ctx context.Context, t *testing.T, p *peer, committed bool, topics 
 	if committed {
 		level = kgo.ReadCommitted()
 	}
-	c, err := kgo.NewClient(kgo.SeedBrokers(p.addr), kgo.ConsumeTopics(topics...), kgo.FetchIsolationLevel(level), kgo.FetchMaxWait(200*time.Millisecond), kgo.KeepControlRecords())
+	c, err := kgo.NewClient(kgo.SeedBrokers(p.addr), kgo.ConsumeTopics(topics...), kgo.FetchIsolationLevel(level),
+		kgo.FetchMaxWait(200*time.Millisecond), kgo.KeepControlRecords())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,20 +102,25 @@ func topicSpecs() []topicSpec {
 	all := []topicSpec{
 		{name: "orders", partitions: 5, settings: []string{"retention.ms", "-1"}, records: 60_000},
 		{name: "payments", partitions: 3, settings: []string{"max.message.bytes", "2000000", "min.insync.replicas", "1"}, records: 20_000},
-		{name: "clicks.v1", partitions: 12, settings: []string{"retention.bytes", "1000000000"}, records: 30_000, opts: zipped(kgo.Lz4Compression())},
+		{name: "clicks.v1", partitions: 12, settings: []string{"retention.bytes", "1000000000"}, records: 30_000,
+			opts: zipped(kgo.Lz4Compression())},
 		{name: "plain", partitions: 1, records: 10_000, opts: zipped(kgo.NoCompression())},
 		{name: "gzipped", partitions: 1, records: 5_000, opts: zipped(kgo.GzipCompression())},
 		{name: "snappy_one", partitions: 2, records: 5_000, opts: zipped(kgo.SnappyCompression())},
 		{name: "zstd", partitions: 2, settings: []string{"compression.type", "zstd"}, records: 5_000, opts: zipped(kgo.ZstdCompression())},
-		{name: "table", partitions: 1, settings: []string{"cleanup.policy", "compact", "segment.bytes", "1048576", "min.cleanable.dirty.ratio", "0.01"}, records: 20_000, size: 100},
-		{name: "both", partitions: 2, settings: []string{"cleanup.policy", "compact,delete", "min.compaction.lag.ms", "60000"}, records: 5_000},
-		{name: "small-segments", partitions: 1, settings: []string{"segment.bytes", "1048576"}, records: 10_000, size: 1_000, opts: zipped(kgo.NoCompression())},
+		{name: "table", partitions: 1, settings: []string{"cleanup.policy", "compact", "segment.bytes", "1048576",
+			"min.cleanable.dirty.ratio", "0.01"}, records: 20_000, size: 100},
+		{name: "both", partitions: 2, settings: []string{"cleanup.policy", "compact,delete", "min.compaction.lag.ms",
+			"60000"}, records: 5_000},
+		{name: "small-segments", partitions: 1, settings: []string{"segment.bytes", "1048576"}, records: 10_000,
+			size: 1_000, opts: zipped(kgo.NoCompression())},
 		{name: "stamped", partitions: 2, settings: []string{"message.timestamp.type", "LogAppendTime"}, records: 5_000},
 		{name: "large", partitions: 1, settings: []string{"max.message.bytes", "5000000"}, records: 20, size: 700_000},
 		{name: "trimmed", partitions: 1, records: 5_000, trim: 3_333},
 		{name: "trimmed-whole", partitions: 1, records: 1_000, trim: 1_000},
 		{name: "singles", partitions: 1, records: 980, opts: []kgo.Opt{kgo.ProducerLinger(0), kgo.MaxBufferedRecords(1)}},
-		{name: "not-idempotent", partitions: 2, records: 5_000, opts: []kgo.Opt{kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck())}},
+		{name: "not-idempotent", partitions: 2, records: 5_000,
+			opts: []kgo.Opt{kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck())}},
 		{name: "moved", partitions: 2, records: 6_000, transactional: true},
 		{name: "moved-compacted", partitions: 1, settings: []string{"cleanup.policy", "compact"}, records: 3_000, transactional: true},
 		{name: "one", partitions: 1, records: 4_000},
@@ -126,7 +132,8 @@ func topicSpecs() []topicSpec {
 // fill produces n records with repeating keys and some tombstones.
 func (k topicSpec) fill(ctx context.Context, t *testing.T, p *peer, n int) {
 	t.Helper()
-	opts := append([]kgo.Opt{kgo.SeedBrokers(p.addr), kgo.DefaultProduceTopic(k.name), kgo.ProducerBatchMaxBytes(min(int32(64<<10+2*k.size), 1_000_000))}, k.opts...)
+	opts := append([]kgo.Opt{kgo.SeedBrokers(p.addr), kgo.DefaultProduceTopic(k.name),
+		kgo.ProducerBatchMaxBytes(min(int32(64<<10+2*k.size), 1_000_000))}, k.opts...)
 	if k.transactional {
 		opts = append(opts, kgo.TransactionalID("mover-"+k.name))
 	}
@@ -138,7 +145,8 @@ func (k topicSpec) fill(ctx context.Context, t *testing.T, p *peer, n int) {
 	filler := bytes.Repeat([]byte(k.name), k.size/len(k.name)+1)[:k.size]
 	records := make([]*kgo.Record, n)
 	for i := range records {
-		records[i] = &kgo.Record{Key: fmt.Append(nil, i%100), Value: append(fmt.Append(nil, k.name, i), filler...), Headers: []kgo.RecordHeader{{Key: "n", Value: fmt.Append(nil, i)}}}
+		records[i] = &kgo.Record{Key: fmt.Append(nil, i%100), Value: append(fmt.Append(nil, k.name, i), filler...),
+			Headers: []kgo.RecordHeader{{Key: "n", Value: fmt.Append(nil, i)}}}
 		if i%50 == 7 {
 			records[i].Value = nil
 		}
@@ -315,7 +323,8 @@ func TestTakeOver(t *testing.T) {
 	if err := target.CommitAllOffsets(ctx, "group-0", offsetsOf("orders", 4321)); err != nil {
 		t.Fatal(err)
 	}
-	out, err = exec.CommandContext(ctx, program, append([]string{"mirror", "back", "--once", "--topic", strings.Join(returned, ",")}, args[1:]...)...).CombinedOutput()
+	out, err = exec.CommandContext(ctx, program,
+		append([]string{"mirror", "back", "--once", "--topic", strings.Join(returned, ",")}, args[1:]...)...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -335,7 +344,8 @@ func TestMirrorFromKafka(t *testing.T) {
 	kafka := &peer{proxy: newProxy(t), dataDir: testenv.MemDir(t), exited: make(chan struct{}), logs: &tail{}}
 	kafka.addr = kafka.proxy.addr()
 	kafka.configure = func(properties string) string {
-		properties = strings.NewReplacer("listeners=", "listeners=SASL://"+sasl+",", "protocol.map=", "protocol.map=SASL:SASL_PLAINTEXT,").Replace(properties)
+		properties = strings.NewReplacer("listeners=", "listeners=SASL://"+sasl+",", "protocol.map=",
+			"protocol.map=SASL:SASL_PLAINTEXT,").Replace(properties)
 		return properties + strings.Join(append([]string{
 			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
 			"sasl.enabled.mechanisms=SCRAM-SHA-512",

@@ -81,11 +81,14 @@ func TestClientsOverTLS(t *testing.T) {
 			}{
 				{"mTLS", "correct configuration", endpoint{addr: b.at["SSL"], ca: b.ca, cert: b.admin}, ""},
 				{"unknown CA", "untrusted CA", endpoint{addr: b.at["SSL"], ca: b.other, cert: b.admin}, "give it the CA's certificate"},
-				{"wrong host name", "host name not in the certificate", endpoint{addr: b.at["ELSEWHERE"], ca: b.ca, cert: b.admin}, "a host name that the certificate lists"},
+				{"wrong host name", "host name not in the certificate",
+					endpoint{addr: b.at["ELSEWHERE"], ca: b.ca, cert: b.admin}, "a host name that the certificate lists"},
 				{"no certificate", "no client certificate", endpoint{addr: b.at["SSL"], ca: b.ca}, "the client sent no certificate"},
-				{"no ACL", "principal without ACLs", endpoint{addr: b.at["SSL"], ca: b.ca, cert: b.bob}, "streambus acl create --allow User:CN=bob"},
+				{"no ACL", "principal without ACLs", endpoint{addr: b.at["SSL"], ca: b.ca, cert: b.bob},
+					"streambus acl create --allow User:CN=bob"},
 				{"no TLS", "plaintext on the TLS port", endpoint{addr: b.at["SSL"]}, "set security.protocol=SSL"},
-				{"unexpected TLS", "TLS on the plaintext port", endpoint{addr: b.at["PLAINTEXT"], ca: b.ca}, "set security.protocol=PLAINTEXT"},
+				{"unexpected TLS", "TLS on the plaintext port", endpoint{addr: b.at["PLAINTEXT"], ca: b.ca},
+					"set security.protocol=PLAINTEXT"},
 			} {
 				if c.d.timeout = time.Minute; c.logged != "" {
 					c.d.timeout = 15 * time.Second
@@ -96,11 +99,14 @@ func TestClientsOverTLS(t *testing.T) {
 				err := hello(ctx, t, c.d, fmt.Sprintf("hello-%d", i))
 				cancel()
 				t.Logf("%s (%.1f s): %v", c.what, time.Since(start).Seconds(), err)
-				for until := time.Now().Add(30 * time.Second); !strings.Contains(b.logs.String()[seen:], c.logged) && time.Now().Before(until); {
+				for until := time.Now().Add(30 * time.Second); !strings.Contains(b.logs.String()[seen:], c.logged) &&
+					time.Now().Before(until); {
 					time.Sleep(10 * time.Millisecond) // the log arrives through a pipe
 				}
 				log := b.logs.String()[seen:]
-				securityChart.set(c.row, name, passed((c.logged == "") == (err == nil) && !errors.Is(err, context.DeadlineExceeded) && strings.Contains(log, c.logged)))
+				securityChart.set(c.row, name,
+					passed((c.logged == "") == (err == nil) && !errors.Is(err, context.DeadlineExceeded) &&
+						strings.Contains(log, c.logged)))
 				switch {
 				case c.logged == "" && err != nil:
 					t.Errorf("%s: %v\n%s", c.what, err, log)
@@ -156,7 +162,8 @@ func startTLSBroker(t *testing.T, program string) *tlsBroker {
 	}
 	names := []string{"SSL", "ELSEWHERE", "PLAINTEXT"} // the certificate is not for 127.0.0.2
 	args := []string{"broker", "--data-dir", filepath.Join(dir, "data"), "--config", filepath.Join(dir, "certs", "streambus.yaml")}
-	for _, s := range []string{"listeners=SSL://127.0.0.1:0,ELSEWHERE://127.0.0.2:0,PLAINTEXT://127.0.0.1:0", "listener.security.protocol.map=ELSEWHERE:SSL", "http.listeners=",
+	for _, s := range []string{"listeners=SSL://127.0.0.1:0,ELSEWHERE://127.0.0.2:0,PLAINTEXT://127.0.0.1:0",
+		"listener.security.protocol.map=ELSEWHERE:SSL", "http.listeners=",
 		"group.initial.rebalance.delay.ms=100", "commit.log.file.bytes=2097152", "commit.log.files=2", "log.reserve.bytes=0"} {
 		args = append(args, "--set", s)
 	}
@@ -272,7 +279,8 @@ func pythonHello(library string) func(context.Context, *testing.T, endpoint, str
 				set["ssl_certfile"], set["ssl_keyfile"] = d.cert, strings.TrimSuffix(d.cert, ".pem")+".key"
 			}
 		}
-		cmd := exec.CommandContext(ctx, filepath.Join(dir, "bin", "python"), "-B", filepath.Join("python", "hello.py"), library, settings(t, set), topic)
+		cmd := exec.CommandContext(ctx, filepath.Join(dir, "bin", "python"), "-B", filepath.Join("python", "hello.py"),
+			library, settings(t, set), topic)
 		cmd.Env = d.environment()
 		return outcomeOf(ctx, cmd)
 	}
@@ -311,7 +319,8 @@ var sarama, javaClasses string
 func buildJava(t *testing.T) {
 	t.Helper()
 	javaClasses = t.TempDir()
-	if out, err := exec.Command("javac", "-nowarn", "-d", javaClasses, "-cp", filepath.Join(requireJars(t, "kafka-3"), "*"), "java/Hello.java").CombinedOutput(); err != nil {
+	if out, err := exec.Command("javac", "-nowarn", "-d", javaClasses, "-cp",
+		filepath.Join(requireJars(t, "kafka-3"), "*"), "java/Hello.java").CombinedOutput(); err != nil {
 		t.Fatalf("javac: %v\n%s", err, out)
 	}
 }
@@ -340,7 +349,8 @@ func saramaHello(ctx context.Context, _ *testing.T, d endpoint, topic string) er
 }
 
 func franzHello(ctx context.Context, t *testing.T, d endpoint, topic string) error {
-	o := []kgo.Opt{kgo.SeedBrokers(d.addr), kgo.DefaultProduceTopic(topic), kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+	o := []kgo.Opt{kgo.SeedBrokers(d.addr), kgo.DefaultProduceTopic(topic), kgo.AllowAutoTopicCreation(),
+		kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.RecordDeliveryTimeout(d.timeout), kgo.Dialer((&net.Dialer{Timeout: d.timeout}).DialContext)}
 	if d.ca != "" {
 		c := &tls.Config{RootCAs: x509.NewCertPool()}

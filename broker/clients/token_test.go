@@ -67,7 +67,8 @@ func (p *provider) token(audience string) string {
 	}
 	now := time.Now().Unix()
 	signed := part(map[string]string{"alg": "RS256", "typ": "JWT", "kid": "1"}) + "." +
-		part(map[string]any{"iss": "https://id.example.com", "aud": audience, "sub": "alice", "iat": now, "exp": now + 3600, "scope": "kafka"})
+		part(map[string]any{"iss": "https://id.example.com", "aud": audience, "sub": "alice", "iat": now,
+			"exp": now + 3600, "scope": "kafka"})
 	sum := sha256.Sum256([]byte(signed))
 	signature, err := rsa.SignPKCS1v15(rand.Reader, p.key, crypto.SHA256, sum[:])
 	if err != nil {
@@ -78,7 +79,8 @@ func (p *provider) token(audience string) string {
 
 // settings returns the broker settings that accept the provider's tokens.
 func (p *provider) settings() []string {
-	return []string{"sasl.oauthbearer.jwks.endpoint.url=" + p.keys, "sasl.oauthbearer.expected.issuer=https://id.example.com", "sasl.oauthbearer.expected.audience=streambus"}
+	return []string{"sasl.oauthbearer.jwks.endpoint.url=" + p.keys,
+		"sasl.oauthbearer.expected.issuer=https://id.example.com", "sasl.oauthbearer.expected.audience=streambus"}
 }
 
 // TestOwnToolsUseTokens authenticates streambus and loadscript with a token, and checks that another audience's token
@@ -98,8 +100,9 @@ func TestOwnToolsUseTokens(t *testing.T) {
 		}
 		in := []string{"--brokers", address, "--tls-ca", filepath.Join(g.certs, "ca.pem"), "--sasl-token-file", token}
 		for name, cmd := range map[string]*exec.Cmd{
-			"streambus":  exec.Command(g.program, append([]string{"topic", "list"}, in...)...),
-			"loadscript": exec.Command(loadscript, append([]string{"run", script, "--out", filepath.Join(t.TempDir(), "results")}, in...)...),
+			"streambus": exec.Command(g.program, append([]string{"topic", "list"}, in...)...),
+			"loadscript": exec.Command(loadscript,
+				append([]string{"run", script, "--out", filepath.Join(t.TempDir(), "results")}, in...)...),
 		} {
 			if out, err := cmd.CombinedOutput(); (err == nil) != good {
 				t.Errorf("%s with a token for %s: %v\n%s\n%s", name, audience, err, out, g.logs)

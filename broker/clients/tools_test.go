@@ -64,8 +64,10 @@ func runTools(r *run) error {
 			"--reader-property", "parse.key=true", "--reader-property", "parse.headers=true")
 	})
 	r.try("kafka-console-consumer", func() error {
-		return t.expect("h:x\tk1\tv1\nh:y\tk2\tv2", "", "kafka-console-consumer", "--topic", topic, "--from-beginning", "--group", r.prefix+"console",
-			"--max-messages", "2", "--timeout-ms", "60000", "--formatter-property", "print.key=true", "--formatter-property", "print.headers=true")
+		return t.expect("h:x\tk1\tv1\nh:y\tk2\tv2", "", "kafka-console-consumer", "--topic", topic, "--from-beginning",
+			"--group", r.prefix+"console",
+			"--max-messages", "2", "--timeout-ms", "60000", "--formatter-property", "print.key=true",
+			"--formatter-property", "print.headers=true")
 	})
 	r.try("kafka-producer-perf-test", func() error {
 		return t.expect("10000 records sent", "", "kafka-producer-perf-test", "--topic", r.prefix+"perf", "--num-records", "10000",

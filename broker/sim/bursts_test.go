@@ -25,7 +25,8 @@ func (w *world) burst() {
 			}
 		})
 		w.sleep(w.between(0, 8*time.Millisecond))
-		p.replicas[control.Partition{Topic: w.topic, Index: index}].step(partition.Tick{Now: w.time(), Eligible: p.store.Image().EligibleForISR})
+		p.replicas[control.Partition{Topic: w.topic, Index: index}].step(partition.Tick{Now: w.time(),
+			Eligible: p.store.Image().EligibleForISR})
 	}
 	w.sleep(100 * time.Millisecond)
 	if now := w.newest.ByID.Get(w.topic).Replicas[index]; now.PartitionEpoch != before.PartitionEpoch {

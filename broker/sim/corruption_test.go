@@ -85,7 +85,8 @@ func (w *world) manualRepair() {
 		for _, b := range append(slices.Clone(now.ISR), now.Eligible...) {
 			n := w.nodes[b-1]
 			l := n.logs[logName("t", at.Index)]
-			if n.p != nil && n.p.replicas[at] == nil && l != nil && l.offline && !w.rules().CanSpare(w.newest, b, control.Term{Partition: at, Epoch: now.Epoch}) {
+			if n.p != nil && n.p.replicas[at] == nil && l != nil && l.offline && !w.rules().CanSpare(w.newest, b,
+				control.Term{Partition: at, Epoch: now.Epoch}) {
 				n.p.stop("stopped for a manual repair")
 				l.offline = false
 				n.start()

@@ -401,7 +401,8 @@ func (w *world) divergence(t *meta.Topic) string {
 				return fmt.Sprintf("broker %d has corrupt records in partition %d", b, index)
 			}
 			if r.log.flushed != lead.log.end || r.core.HighWatermark() != lead.log.end {
-				return fmt.Sprintf("broker %d, partition %d: flushed %d, log end %d, high watermark %d; the leader's log end is %d", b, index, r.log.flushed, r.log.end, r.core.HighWatermark(), lead.log.end)
+				return fmt.Sprintf("broker %d, partition %d: flushed %d, log end %d, high watermark %d; the leader's log end is %d",
+					b, index, r.log.flushed, r.log.end, r.core.HighWatermark(), lead.log.end)
 			}
 			from := max(r.log.start, lead.log.start)
 			if !slices.Equal(r.log.read(from, lead.log.end, 1<<30), lead.log.read(from, lead.log.end, 1<<30)) {

@@ -16,7 +16,8 @@ import (
 func (w *world) loseQuorum() {
 	at := slices.IndexFunc(w.nodes, func(n *node) bool {
 		p := n.p
-		return p != nil && p.paused <= w.now && p.opened && !n.diskFailed && n.journal.fail == 0 && p.store.Image() == w.newest && p.registered(w.newest) != nil && !p.registered(w.newest).Fenced
+		return p != nil && p.paused <= w.now && p.opened && !n.diskFailed && n.journal.fail == 0 &&
+			p.store.Image() == w.newest && p.registered(w.newest) != nil && !p.registered(w.newest).Fenced
 	})
 	if at < 0 || w.noKills {
 		return

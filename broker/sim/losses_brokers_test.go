@@ -60,7 +60,8 @@ var controllerLosses = []loss{
 			y = s.nodes[2]
 		}
 		s.disconnect(old.n, s.nodes...)
-		s.until("a new quorum leader is elected", func() bool { return x.p.core.State().Leader == x.p.self || y.p.core.State().Leader == y.p.self })
+		s.until("a new quorum leader is elected",
+			func() bool { return x.p.core.State().Leader == x.p.self || y.p.core.State().Leader == y.p.self })
 		if y.p.core.State().Leader == y.p.self {
 			x, y = y, x
 		}

@@ -101,7 +101,8 @@ var replicationLosses = []loss{
 		s.start(s.b)
 		s.until("b has caught up", func() bool { r := s.replica(s.b); return r != nil && r.log.flushed == s.oracles[r.at].high })
 		r := s.replica(s.a)
-		at := control.Proposal{Partition: r.at, Epoch: r.role.Epoch, Version: r.role.PartitionEpoch, ISR: append(slices.Clone(r.role.ISR), s.b.id)}
+		at := control.Proposal{Partition: r.at, Epoch: r.role.Epoch, Version: r.role.PartitionEpoch,
+			ISR: append(slices.Clone(r.role.ISR), s.b.id)}
 		if slices.Contains(r.role.ISR, s.b.id) {
 			s.failf("b joined the ISR too early for this scenario")
 		}

@@ -20,7 +20,8 @@ import (
 
 var (
 	modelSeed = flag.Uint64("model.seed", 0, "compare the log model with the engine for this seed only")
-	modelFlag = flag.Int("model.histories", testenv.Size(20, 50), "number of random histories in which to compare the log model with the engine")
+	modelFlag = flag.Int("model.histories", testenv.Size(20, 50),
+		"number of random histories in which to compare the log model with the engine")
 )
 
 // twin is an engine log and the model that must match it.
@@ -36,7 +37,8 @@ type twin struct {
 }
 
 func (w *twin) open() (err error) {
-	w.engine, err = engine.Open(context.Background(), engine.Options{FS: w.mem, Dir: "/d", CommitFileBytes: 256 << 10, CommitFiles: 3, ReserveBytes: -1, CacheBytes: 1 << 20})
+	w.engine, err = engine.Open(context.Background(), engine.Options{FS: w.mem, Dir: "/d", CommitFileBytes: 256 << 10,
+		CommitFiles: 3, ReserveBytes: -1, CacheBytes: 1 << 20})
 	if err != nil {
 		return err
 	}
@@ -152,7 +154,8 @@ func (w *twin) compare() error {
 	}
 	var a, b partition.History = w.log, &w.model
 	if a.StartOffset() != b.StartOffset() || a.FlushedEnd() != b.FlushedEnd() || a.EndOffset() != b.EndOffset() {
-		return fmt.Errorf("the log has [%d, %d, %d), the model [%d, %d, %d)", a.StartOffset(), a.FlushedEnd(), a.EndOffset(), b.StartOffset(), b.FlushedEnd(), b.EndOffset())
+		return fmt.Errorf("the log has [%d, %d, %d), the model [%d, %d, %d)", a.StartOffset(), a.FlushedEnd(),
+			a.EndOffset(), b.StartOffset(), b.FlushedEnd(), b.EndOffset())
 	}
 	oldest := w.epoch + 3 // for epochs without records, the result depends on which segments remain
 	if len(w.model.entries) > 0 {

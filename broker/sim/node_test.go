@@ -133,11 +133,13 @@ func (n *node) start() {
 	n.legacy = n.w.mode == pipelining && n.w.chance(5)
 	w := n.w
 	p := &process{
-		n: n, w: w, incarnation: meta.NewUUID(), raftConns: map[int32]*conn{}, replicas: map[control.Partition]*replica{}, fetchers: map[int32]*fetcher{},
+		n: n, w: w, incarnation: meta.NewUUID(), raftConns: map[int32]*conn{},
+		replicas: map[control.Partition]*replica{}, fetchers: map[int32]*fetcher{},
 		proposals: map[control.Partition]proposal{}, alive: control.Alive{Session: w.limits.session}, lastContact: w.now,
 	}
 	n.p, n.journal.p, n.journal.fail, n.diskFailed = p, p, 0, false
-	store, err := meta.OpenMember(context.Background(), n.journal, func(err error) { w.failf("V19: broker %d cannot apply metadata: %v", n.id, err) })
+	store, err := meta.OpenMember(context.Background(), n.journal,
+		func(err error) { w.failf("V19: broker %d cannot apply metadata: %v", n.id, err) })
 	if err != nil {
 		w.failf("V19: broker %d cannot open its metadata: %v", n.id, err)
 	}
@@ -148,7 +150,8 @@ func (n *node) start() {
 			w.failf("bootstrap: %v", err)
 		}
 	}
-	p.core, err = quorum.NewCore(quorum.Options{Self: p.self, Machine: store.Member().Machine(), Kept: store.Member().QuorumState(), Send: p.sendRaft, Era: p.era()})
+	p.core, err = quorum.NewCore(quorum.Options{Self: p.self, Machine: store.Member().Machine(),
+		Kept: store.Member().QuorumState(), Send: p.sendRaft, Era: p.era()})
 	if err != nil {
 		w.failf("broker %d cannot open its quorum: %v", n.id, err)
 	}
@@ -393,7 +396,8 @@ func (p *process) call(timeout time.Duration, f func(to *process) func(*meta.Ima
 			}
 			to.decide(decision{f(to), respond})
 		}, func(err error) {
-			if errors.Is(err, errNotController) || errors.Is(err, meta.ErrNotController) || errors.Is(err, quorum.ErrNotLeader) || errors.Is(err, quorum.ErrUnknown) {
+			if errors.Is(err, errNotController) || errors.Is(err, meta.ErrNotController) ||
+				errors.Is(err, quorum.ErrNotLeader) || errors.Is(err, quorum.ErrUnknown) {
 				again()
 				return
 			}
@@ -460,8 +464,9 @@ func (w *world) call(from, to *process, f func(respond func(error)), done func(e
 // registration returns the broker's registration record.
 func (p *process) registration() meta.Broker {
 	b := meta.Broker{
-		ID: p.n.id, Directory: p.store.Member().Directory(), Incarnation: p.incarnation, PeerListener: "P", Endpoints: []meta.Endpoint{{Listener: "P", Host: "h", Port: 1}},
-		Features: map[string]meta.Range{},
+		ID: p.n.id, Directory: p.store.Member().Directory(), Incarnation: p.incarnation, PeerListener: "P",
+		Endpoints: []meta.Endpoint{{Listener: "P", Host: "h", Port: 1}},
+		Features:  map[string]meta.Range{},
 	}
 	for _, f := range meta.Features {
 		b.Features[f.Name] = meta.Range{Min: f.Min, Max: f.Max}

@@ -35,7 +35,8 @@ func (p *process) runGroupCoordinator() {
 	}
 	p.w.cover(loadBelowMinISR, !r.core.Settled())
 	k := &groupCoordinator{r: r, epoch: r.role.Epoch}
-	offsets, err := group.OpenOffsets(context.Background(), func(context.Context, bool) ([]group.Log, error) { return []group.Log{k}, nil }, p.w.time)
+	offsets, err := group.OpenOffsets(context.Background(),
+		func(context.Context, bool) ([]group.Log, error) { return []group.Log{k}, nil }, p.w.time)
 	if err != nil {
 		p.w.failf("broker %d cannot load offsets: %v", p.n.id, err)
 	}
@@ -69,7 +70,8 @@ func (k *groupCoordinator) Append(b batch.Batch, _ engine.Owner, waits partition
 		}
 		known := k.r.log.producer(k.r.p.w.payloads, b.ProducerID())
 		if _, by, ok := b.ControlType(); ok {
-			return b, known.checkMarker(marker{txn.SendMarker{Producer: txn.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}}, batch.Epoch(by), batch.MarkerNumber(b)})
+			return b, known.checkMarker(marker{txn.SendMarker{Producer: txn.Producer{ID: b.ProducerID(),
+				Epoch: b.ProducerEpoch()}}, batch.Epoch(by), batch.MarkerNumber(b)})
 		}
 		if b.ProducerEpoch() < known.epoch {
 			return b, engine.ErrFencedProducer
@@ -117,7 +119,8 @@ func (p *process) commit(id string, producer txn.Producer, offset batch.Offset, 
 			respond(partition.ErrTxnEnded)
 		default:
 			at := []group.Committed{{TopicPartition: consumed, Offset: offset}}
-			r := group.CommitRequest{Group: id, Generation: group.NoGeneration, Producer: &group.Producer{ID: producer.ID, Epoch: producer.Epoch}, Offsets: at}
+			r := group.CommitRequest{Group: id, Generation: group.NoGeneration,
+				Producer: &group.Producer{ID: producer.ID, Epoch: producer.Epoch}, Offsets: at}
 			if err := k.groups.CommitOffsets(context.Background(), r, waiterFunc(func(err error) { respond(err) })); err != nil {
 				respond(err)
 			}
@@ -134,7 +137,9 @@ func (p *process) markOffsets(x marker, respond func(any)) {
 	}
 	err := k.r.invalidateGuards(x)
 	if err == nil {
-		err = k.groups.Offsets.Marker(context.Background(), 0, group.Producer{ID: x.Producer.ID, Epoch: x.Producer.Epoch}, int32(x.coordinatorEpoch), x.number, x.Commit, waiterFunc(func(err error) { respond(err) }))
+		err = k.groups.Offsets.Marker(context.Background(), 0,
+			group.Producer{ID: x.Producer.ID, Epoch: x.Producer.Epoch}, int32(x.coordinatorEpoch), x.number, x.Commit,
+			waiterFunc(func(err error) { respond(err) }))
 	}
 	switch {
 	case errors.Is(err, errDuplicateMarker), errors.Is(err, engine.ErrFencedProducer), errors.Is(err, engine.ErrFencedCoordinator):
@@ -169,7 +174,8 @@ func (c *committer) work() {
 			if c.next != at {
 				return // the client has timed out and closed its connection
 			}
-			err := k.groups.Offsets.Commit(context.Background(), c.group, []group.Committed{{TopicPartition: consumed, Offset: at}}, waiterFunc(func(err error) { respond(err) }))
+			err := k.groups.Offsets.Commit(context.Background(), c.group,
+				[]group.Committed{{TopicPartition: consumed, Offset: at}}, waiterFunc(func(err error) { respond(err) }))
 			if err != nil {
 				respond(err)
 			}

@@ -97,7 +97,8 @@ func (t *oracle) checkLogStart(r *replica) {
 		return
 	}
 	if topic := t.w.newest.ByID.Get(t.at.Topic); topic != nil && topic.Replicas[t.at.Index].Epoch == r.role.Epoch {
-		t.w.failf("V36: broker %d leads partition %d with log start offset %d, but records below %d were deleted", r.p.n.id, t.at.Index, r.log.start, t.deleted)
+		t.w.failf("V36: broker %d leads partition %d with log start offset %d, but records below %d were deleted",
+			r.p.n.id, t.at.Index, r.log.start, t.deleted)
 	}
 }
 
@@ -173,7 +174,8 @@ func (t *oracle) checkDurable(i *meta.Image, from batch.Offset) {
 		}
 	}
 	if !kept {
-		t.w.failf("V2: no electable replica of partition %d (ISR %v, ELR %v, partition epoch %d) has the committed records", t.at.Index, at.ISR, at.Eligible, at.PartitionEpoch)
+		t.w.failf("V2: no electable replica of partition %d (ISR %v, ELR %v, partition epoch %d) has the committed records",
+			t.at.Index, at.ISR, at.Eligible, at.PartitionEpoch)
 	}
 }
 
@@ -209,7 +211,8 @@ func (w *world) applied(p *process, i *meta.Image) {
 	}
 	for _, n := range w.nodes {
 		if b := i.Registered[n.id]; b != nil && (old == nil || old.Registered[n.id] != b) {
-			w.tracef("entry %d: broker %d is registered with epoch %d, fenced %t, shutting down %t", inEra(i.Index()), n.id, inEra(uint64(b.Epoch)), b.Fenced, b.ShuttingDown)
+			w.tracef("entry %d: broker %d is registered with epoch %d, fenced %t, shutting down %t", inEra(i.Index()),
+				n.id, inEra(uint64(b.Epoch)), b.Fenced, b.ShuttingDown)
 		}
 	}
 	for _, name := range slices.Sorted(i.Topics.Keys()) {
@@ -228,15 +231,18 @@ func (w *world) applied(p *process, i *meta.Image) {
 
 // checkPartitionChange checks a partition's new metadata.
 func (w *world) checkPartitionChange(i *meta.Image, t *meta.Topic, n int32, was, at meta.Replicas) {
-	w.tracef("entry %d: partition %d has leader %d, epoch %d, partition epoch %d, ISR %v, ELR %v, replicas %v", inEra(i.Index()), n, at.Leader, at.Epoch, at.PartitionEpoch, at.ISR, at.Eligible, at.Brokers)
-	if at.Epoch < was.Epoch || at.PartitionEpoch < was.PartitionEpoch || at.Leader != was.Leader && at.Epoch == was.Epoch && was.Brokers != nil {
+	w.tracef("entry %d: partition %d has leader %d, epoch %d, partition epoch %d, ISR %v, ELR %v, replicas %v",
+		inEra(i.Index()), n, at.Leader, at.Epoch, at.PartitionEpoch, at.ISR, at.Eligible, at.Brokers)
+	if at.Epoch < was.Epoch || at.PartitionEpoch < was.PartitionEpoch ||
+		at.Leader != was.Leader && at.Epoch == was.Epoch && was.Brokers != nil {
 		w.failf("V17: %+v follows %+v", at, was)
 	}
 	if at.Leader == meta.NoBroker && len(at.ISR) > 0 || at.Leader != meta.NoBroker && !slices.Contains(at.ISR, at.Leader) {
 		w.failf("V7: %+v", at)
 	}
 	for _, b := range at.ISR {
-		if x := i.Registered[b]; x == nil || x.Fenced || x.ShuttingDown || !slices.Contains(at.Brokers, b) || slices.Contains(at.Eligible, b) {
+		if x := i.Registered[b]; x == nil || x.Fenced || x.ShuttingDown || !slices.Contains(at.Brokers, b) ||
+			slices.Contains(at.Eligible, b) {
 			w.failf("V8, V9: %+v with %+v", at, x)
 		}
 	}

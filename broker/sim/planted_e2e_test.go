@@ -74,11 +74,13 @@ func (bug bug) plant(t *testing.T, root, tests string, seeds []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-c", "-overlay", list, "-o", program, ".").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-c", "-overlay", list, "-o", program,
+		".").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	began := time.Now()
-	out, err := exec.CommandContext(t.Context(), program, append([]string{"-test.run", tests, "-test.failfast"}, seeds...)...).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), program,
+		append([]string{"-test.run", tests, "-test.failfast"}, seeds...)...).CombinedOutput()
 	var exit *exec.ExitError
 	if err == nil {
 		t.Fatal("the planted bug was not detected")
@@ -95,7 +97,8 @@ func (bug bug) plant(t *testing.T, root, tests string, seeds []string) {
 // firstViolation returns the first line of test output that reports a violation, or "".
 func firstViolation(out string) string {
 	for line := range strings.Lines(out) {
-		if _, rule, ok := strings.Cut(line, "_test.go:"); ok && (strings.Contains(rule, ": V") || strings.Contains(rule, "scenario timed out")) {
+		if _, rule, ok := strings.Cut(line, "_test.go:"); ok && (strings.Contains(rule, ": V") ||
+			strings.Contains(rule, "scenario timed out")) {
 			return strings.TrimSpace(rule)
 		}
 	}

@@ -48,25 +48,41 @@ var planted = []bug{
 	{"followers truncate to the high watermark (KIP-101)", []edit{{replicaModel, "Flushed: r.log.flushed, Now: r.p.w.time()})\n",
 		"Flushed: r.log.flushed, Now: r.p.w.time()})\n	if role.Follows() && r.log.flushed == r.log.end {\n		r.log.truncate(r.core.HighWatermark())\n		r.step(partition.Truncated{End: r.log.end})\n	}\n",
 	}}},
-	{"the leader does not wait for a pending ISR member", []edit{{core, "case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):", "case !c.role.inSync(b):"}}},
-	{"a timed-out ISR change counts as rejected (KIP-497)", []edit{{core, "		if c.proposed = nil; changed {", "		if c.proposed, c.maybeInISR = nil, nil; changed {"}}},
+	{"the leader does not wait for a pending ISR member",
+		[]edit{{core, "case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):", "case !c.role.inSync(b):"}}},
+	{"a timed-out ISR change counts as rejected (KIP-497)",
+		[]edit{{core, "		if c.proposed = nil; changed {", "		if c.proposed, c.maybeInISR = nil, nil; changed {"}}},
 	{"the end offset of an epoch is ignored (KIP-279)", []edit{{position, "(epoch < f.LastEpoch || end < f.End)", "epoch < f.LastEpoch"}}},
-	{"the high watermark advances below min ISR (KIP-966)", []edit{{core, "case len(c.role.ISR) < c.role.effectiveMinISR():", "case false:"}}},
+	{"the high watermark advances below min ISR (KIP-966)",
+		[]edit{{core, "case len(c.role.ISR) < c.role.effectiveMinISR():", "case false:"}}},
 	{"a lower min ISR applies while the ELR is not empty", []edit{{replicas, "return max(minISR, len(at.ISR)+1)", "return minISR"}}},
-	{"the controller accepts ISR changes with a stale partition epoch", []edit{{"broker/internal/control/alter.go", " || at.PartitionEpoch != p.Version:", ":"}}},
-	{"a replica that is reassigned away and back keeps its fetch state", []edit{{replicas, " || len(minus(old.Brokers, r.Brokers)) > 0", ""}}},
-	{"a broker that lost its disk stays electable", []edit{{brokers, "lost := old != nil && old.Directory != b.Directory", "lost := false"}}},
-	{"a lost disk does not invalidate pending ISR changes (KIP-903)", []edit{{brokers, "		at.PartitionEpoch++ // invalidates", "		// invalidates"}}},
-	{"an append is acknowledged in a later epoch (KAFKA-20634)", []edit{{core, "	case epoch != c.role.Epoch || !c.role.Leads():\n		return false, true\n", ""}}},
-	{"a follower rewinds its fetch while it has unflushed records", []edit{{replicationModel, "	s.deferUnflushed()\n	due", "	due"}}},
+	{"the controller accepts ISR changes with a stale partition epoch",
+		[]edit{{"broker/internal/control/alter.go", " || at.PartitionEpoch != p.Version:", ":"}}},
+	{"a replica that is reassigned away and back keeps its fetch state",
+		[]edit{{replicas, " || len(minus(old.Brokers, r.Brokers)) > 0", ""}}},
+	{"a broker that lost its disk stays electable",
+		[]edit{{brokers, "lost := old != nil && old.Directory != b.Directory", "lost := false"}}},
+	{"a lost disk does not invalidate pending ISR changes (KIP-903)",
+		[]edit{{brokers, "		at.PartitionEpoch++ // invalidates", "		// invalidates"}}},
+	{"an append is acknowledged in a later epoch (KAFKA-20634)",
+		[]edit{{core, "	case epoch != c.role.Epoch || !c.role.Leads():\n		return false, true\n", ""}}},
+	{"a follower rewinds its fetch while it has unflushed records",
+		[]edit{{replicationModel, "	s.deferUnflushed()\n	due", "	due"}}},
 	{"responses of an older epoch are accepted (KAFKA-13266)", []edit{{replicationModel, " || in.epoch != r.role.Epoch", ""}}},
 	{"the high watermark ignores the leader's own flush", []edit{{core, "	end := c.flushed\n", "	end := c.end\n"}}},
-	{"a leader acknowledges locally while its transfer may still commit (KAFKA-20554)", []edit{{core, "return c.role.PartitionEpoch >= c.transferUntil", "return true"}}},
-	{"the controller accepts an expired leadership transfer", []edit{{"broker/internal/control/reassign.go", "(p.Until == 0 || at.PartitionEpoch < p.Until)", "true"}}},
-	{"a stale out-of-range response restarts the follower's log", []edit{{position, "return end <= start || end == log.StartOffset()", "return end >= 0"}}},
-	{"a follower keeps fetching from its previous leader", []edit{{"broker/internal/partition/role.go", "r.Epoch != old.Epoch || r.Leader != old.Leader", "r.Follows() != old.Follows()"}}},
-	{"two disks share a Raft member ID", []edit{{"broker/internal/peer/target.go", "binary.BigEndian.Uint64(directory[:])>>1 | 1", "binary.BigEndian.Uint64(directory[:])>>60 | 1"}}},
-	{"a follower skips a batch", []edit{{replicationModel, "		if e.next <= r.log.end {", "		if e.next <= r.log.end || e.base == r.log.end && len(in.entries) == 5 && e == in.entries[0] {"}}},
+	{"a leader acknowledges locally while its transfer may still commit (KAFKA-20554)",
+		[]edit{{core, "return c.role.PartitionEpoch >= c.transferUntil", "return true"}}},
+	{"the controller accepts an expired leadership transfer",
+		[]edit{{"broker/internal/control/reassign.go", "(p.Until == 0 || at.PartitionEpoch < p.Until)", "true"}}},
+	{"a stale out-of-range response restarts the follower's log",
+		[]edit{{position, "return end <= start || end == log.StartOffset()", "return end >= 0"}}},
+	{"a follower keeps fetching from its previous leader",
+		[]edit{{"broker/internal/partition/role.go", "r.Epoch != old.Epoch || r.Leader != old.Leader", "r.Follows() != old.Follows()"}}},
+	{"two disks share a Raft member ID",
+		[]edit{{"broker/internal/peer/target.go", "binary.BigEndian.Uint64(directory[:])>>1 | 1",
+			"binary.BigEndian.Uint64(directory[:])>>60 | 1"}}},
+	{"a follower skips a batch", []edit{{replicationModel, "		if e.next <= r.log.end {",
+		"		if e.next <= r.log.end || e.base == r.log.end && len(in.entries) == 5 && e == in.entries[0] {"}}},
 	{"a restart resets the high watermark", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = 0"}}},
 	{"a restarted replica treats its whole log as committed", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = e.Flushed"}}},
 	{"Raft votes are not persisted", []edit{{"broker/internal/quorum/core.go",
@@ -76,20 +92,29 @@ var planted = []bug{
 
 // plantedTxn are bugs that only transactions and offset commits reveal.
 var plantedTxn = []bug{
-	{"a transaction coordinator loads before the high watermark has settled", []edit{{coordinatorModel, "p.coordinator == nil && !r.core.Settled()", "false"}}},
-	{"a group coordinator below min ISR loads only up to the high watermark", []edit{{core, "return max(c.high, c.start)", "return c.high"}}},
-	{"offsets of aborted transactions are committed", []edit{{"broker/internal/group/offset_cache.go", "if commit && g.offsets", "if g.offsets"}}},
-	{"a new coordinator does not resume writing markers", []edit{{"broker/internal/txn/core.go", "		if t.meta.State.prepared() {\n			t.startMarkers()\n		}\n	case Tick", "	case Tick"}}},
-	{"fencing a producer does not bump its epoch", []edit{{"broker/internal/txn/init.go", "	m.Epoch = min(m.Epoch, lastEpoch) + 1", "	_ = 0"}}},
-	{"markers of a fenced coordinator are accepted (KAFKA-9144)", []edit{{"broker/sim/producers_test.go", "x.coordinatorEpoch < k.coordinatorEpoch", "false"}}},
+	{"a transaction coordinator loads before the high watermark has settled",
+		[]edit{{coordinatorModel, "p.coordinator == nil && !r.core.Settled()", "false"}}},
+	{"a group coordinator below min ISR loads only up to the high watermark",
+		[]edit{{core, "return max(c.high, c.start)", "return c.high"}}},
+	{"offsets of aborted transactions are committed",
+		[]edit{{"broker/internal/group/offset_cache.go", "if commit && g.offsets", "if g.offsets"}}},
+	{"a new coordinator does not resume writing markers",
+		[]edit{{"broker/internal/txn/core.go",
+			"		if t.meta.State.prepared() {\n			t.startMarkers()\n		}\n	case Tick", "	case Tick"}}},
+	{"fencing a producer does not bump its epoch",
+		[]edit{{"broker/internal/txn/init.go", "	m.Epoch = min(m.Epoch, lastEpoch) + 1", "	_ = 0"}}},
+	{"markers of a fenced coordinator are accepted (KAFKA-9144)",
+		[]edit{{"broker/sim/producers_test.go", "x.coordinatorEpoch < k.coordinatorEpoch", "false"}}},
 	{"a delayed marker ends the next transaction", []edit{{"broker/sim/producers_test.go", "x.number <= k.number", "false"}}},
 }
 
 // plantedCorruption are bugs that only corrupt replicas and full disks reveal.
 var plantedCorruption = []bug{
-	{"a corrupt replica is discarded although the partition needs it", []edit{{"broker/internal/control/replicas.go", "len(others) >= max(min(r.MinISR(t), remaining), 1)", "len(others) >= 0*remaining"}}},
+	{"a corrupt replica is discarded although the partition needs it",
+		[]edit{{"broker/internal/control/replicas.go", "len(others) >= max(min(r.MinISR(t), remaining), 1)", "len(others) >= 0*remaining"}}},
 	{"the leader stops waiting for a full follower that is still in the ISR", []edit{{core,
-		"case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):", "case f != nil && f.full || !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
+		"case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
+		"case f != nil && f.full || !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
 	}}},
 	{"an offline replica is never rebuilt", []edit{{"broker/sim/corruption_test.go", "!p.w.rules().CanSpare(i, p.n.id, all[0])", "true"}}},
 	{"a replica leaves the ISR without a leader epoch bump", []edit{{"broker/internal/control/replicas.go", "		at.Epoch++\n", ""}}},
@@ -97,8 +122,10 @@ var plantedCorruption = []bug{
 
 // plantedAdmin are bugs that admin operations reveal.
 var plantedAdmin = []bug{
-	{"a deletion is acknowledged while an ELR member still has the records", []edit{{core, "if !c.role.Leads() || !c.role.HasMinISR() {", "if !c.role.Leads() {"}}},
-	{"a re-created topic keeps the old log (KAFKA-14616)", []edit{{replicaModel, "		if i.ByID.Get(id) == nil {", "		if false {"}}},
+	{"a deletion is acknowledged while an ELR member still has the records",
+		[]edit{{core, "if !c.role.Leads() || !c.role.HasMinISR() {", "if !c.role.Leads() {"}}},
+	{"a re-created topic keeps the old log (KAFKA-14616)",
+		[]edit{{replicaModel, "		if i.ByID.Get(id) == nil {", "		if false {"}}},
 	{"a broker is unregistered although other replicas lack its records", []edit{{brokers, " || len(minus(others, at.ISR)) > 0 {", " {"}}},
 	{"a new controller decides before it has applied the previous term", []edit{{"broker/internal/quorum/core.go",
 		"c.state.Leads = c.eras.newest == c.state.Term && c.state.Leader == c.self", "c.state.Leads = c.state.Leader == c.self",
@@ -107,13 +134,16 @@ var plantedAdmin = []bug{
 
 // plantedForceQuorum are bugs that show when one broker forces a new quorum and the others rejoin.
 var plantedForceQuorum = []bug{
-	{"a forced quorum reuses leader epochs of the old quorum", []edit{{"broker/internal/control/force.go", "lostEpochs      = 1_000_000\n", "lostEpochs      = 1\n"}}},
-	{"the voters of the old quorum elect a leader", []edit{{"broker/internal/quorum/era.go", "return e.heard > EraOf(e.newest)", "return false"}}},
+	{"a forced quorum reuses leader epochs of the old quorum",
+		[]edit{{"broker/internal/control/force.go", "lostEpochs      = 1_000_000\n", "lostEpochs      = 1\n"}}},
+	{"the voters of the old quorum elect a leader",
+		[]edit{{"broker/internal/quorum/era.go", "return e.heard > EraOf(e.newest)", "return false"}}},
 }
 
 // plantedPipelining are bugs that show when a leader sends ahead of its flush, and ahead of acknowledgements.
 var plantedPipelining = []bug{
-	{"the high watermark counts only the followers' flushes", []edit{{core, "	end := c.flushed\n", "	end := max(c.flushed, c.end)\n"}}},
+	{"the high watermark counts only the followers' flushes",
+		[]edit{{core, "	end := c.flushed\n", "	end := max(c.flushed, c.end)\n"}}},
 	{"a follower ahead of the leader's flush counts as diverged", []edit{
 		{replicationModel, "ValidateFetch(sendableLog{r.log},", "ValidateFetch(r.log,"},
 		{position, "own := f.LastEpoch == r.Epoch &&", "own := false &&"},
@@ -121,7 +151,8 @@ var plantedPipelining = []bug{
 	{"a follower keeps records that its leader lost", []edit{{position, " || end < f.End)", ")"}}},
 	{"a leader that lost records keeps its epoch", restartKeepsEpoch},
 	{"a follower appends a response that follows a dropped one", []edit{{progress, "return from <= max(end, c.covered)", "return true"}}},
-	{"the leader does not rewind after a follower's error", []edit{{progress, "= offset, p.inflight[:0], 0", "= max(p.next, offset), p.inflight[:0], 0"}}},
+	{"the leader does not rewind after a follower's error",
+		[]edit{{progress, "= offset, p.inflight[:0], 0", "= max(p.next, offset), p.inflight[:0], 0"}}},
 	{"acknowledgements do not open the window", []edit{{progress, "p.inflight[n].from < offset", "false"}}},
 }
 
@@ -144,7 +175,8 @@ var plans = []struct {
 	tests string
 	bugs  []bug
 }{
-	{"^(TestLosses|TestSeeds)$", planted}, {"^TestTransactions$", plantedTxn}, {"^TestCorruption$", plantedCorruption}, {"^TestAdminOperations$", plantedAdmin}, {"^TestForceQuorum$", plantedForceQuorum},
+	{"^(TestLosses|TestSeeds)$", planted}, {"^TestTransactions$", plantedTxn}, {"^TestCorruption$", plantedCorruption},
+	{"^TestAdminOperations$", plantedAdmin}, {"^TestForceQuorum$", plantedForceQuorum},
 	{"^TestPipelining$", plantedPipelining}, {"^TestBursts$", plantedBursts}, {"^TestFullDisks$", plantedFull},
 }
 

@@ -16,7 +16,8 @@ func TestProducers(t *testing.T) {
 	accepted, rejected, duplicates := 0, 0, 0
 	for seed := range uint64(30) {
 		rng := rand.New(rand.NewPCG(seed, 3))
-		e, err := engine.Open(t.Context(), engine.Options{FS: disk.NewMem(), Dir: "/d", CommitFileBytes: 256 << 10, CommitFiles: 3, ReserveBytes: -1})
+		e, err := engine.Open(t.Context(), engine.Options{FS: disk.NewMem(), Dir: "/d", CommitFileBytes: 256 << 10,
+			CommitFiles: 3, ReserveBytes: -1})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -37,26 +38,31 @@ func TestProducers(t *testing.T) {
 			var original entry
 			var duplicate bool
 			if rng.IntN(4) == 0 {
-				x := marker{txn.SendMarker{Producer: producer, Commit: rng.IntN(2) == 0}, max(k.coordinatorEpoch, 0) + batch.Epoch(rng.IntN(3)-1), max(0, k.number+rng.Int64N(4)-1)}
+				x := marker{txn.SendMarker{Producer: producer, Commit: rng.IntN(2) == 0},
+					max(k.coordinatorEpoch, 0) + batch.Epoch(rng.IntN(3)-1), max(0, k.number+rng.Int64N(4)-1)}
 				x.coordinatorEpoch = max(x.coordinatorEpoch, 0)
 				kind := batch.Abort
 				if x.Commit {
 					kind = batch.Commit
 				}
-				b, meaning, want = batch.NumberedMarker(kind, producer.ID, producer.Epoch, int32(x.coordinatorEpoch), x.number, startTime), x, k.checkMarker(x)
+				b, meaning, want = batch.NumberedMarker(kind, producer.ID, producer.Epoch, int32(x.coordinatorEpoch),
+					x.number, startTime), x, k.checkMarker(x)
 			} else {
 				x := txnData{producer: producer, sequence: max(0, k.last+1+[]int{0, 0, 0, 0, 1, -1, -2, -4, -6}[rng.IntN(9)])}
 				if producer.Epoch != k.epoch && rng.IntN(2) == 0 {
 					x.sequence = 0
 				}
-				add := batch.Builder{ProducerID: producer.ID, ProducerEpoch: producer.Epoch, BaseSequence: batch.Sequence(x.sequence), Sequenced: true, Transactional: true}
+				add := batch.Builder{ProducerID: producer.ID, ProducerEpoch: producer.Epoch,
+					BaseSequence: batch.Sequence(x.sequence), Sequenced: true, Transactional: true}
 				add.Add(startTime, nil, []byte("x"))
 				b, meaning = add.Batch(), x
 				original, duplicate, want = k.checkRecord(x)
 			}
 			at, err := l.Append(b, 1, nil)
-			if !errors.Is(err, want) || err != nil && want == nil || err == nil && (at.Duplicate != duplicate || duplicate && at.Base != original.base) {
-				t.Fatalf("seed %d, step %d: %+v after %+v: the log says %+v, %v; the model %+v, %t, %v", seed, step, meaning, k, at, err, original, duplicate, want)
+			if !errors.Is(err, want) || err != nil && want == nil ||
+				err == nil && (at.Duplicate != duplicate || duplicate && at.Base != original.base) {
+				t.Fatalf("seed %d, step %d: %+v after %+v: the log says %+v, %v; the model %+v, %t, %v", seed, step,
+					meaning, k, at, err, original, duplicate, want)
 			}
 			switch {
 			case err != nil:

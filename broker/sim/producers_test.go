@@ -209,7 +209,8 @@ func (p *process) writeMarker(at control.Partition, x marker, respond func(any))
 		return x, reason
 	}, func(_ entry, ok bool) {
 		switch {
-		case ok, errors.Is(reason, errDuplicateMarker), errors.Is(reason, engine.ErrFencedProducer), errors.Is(reason, engine.ErrFencedCoordinator):
+		case ok, errors.Is(reason, errDuplicateMarker), errors.Is(reason, engine.ErrFencedProducer),
+			errors.Is(reason, engine.ErrFencedCoordinator):
 			respond(nil)
 		default:
 			respond(errUnknownOutcome)

@@ -31,7 +31,8 @@ func (r *replica) checkMaximalISR() {
 	}
 	for _, b := range at.Brokers {
 		if electable(*at, b) && !r.inMaximalISR(b) {
-			r.p.w.failf("V10: broker %d leads partition %d with ISR %v and proposed %v; the controller has %+v", r.p.n.id, r.at.Index, r.role.ISR, r.proposed, *at)
+			r.p.w.failf("V10: broker %d leads partition %d with ISR %v and proposed %v; the controller has %+v",
+				r.p.n.id, r.at.Index, r.role.ISR, r.proposed, *at)
 		}
 	}
 }
@@ -40,7 +41,8 @@ func (r *replica) checkMaximalISR() {
 func (r *replica) checkCommit(high batch.Offset) {
 	w, at := r.p.w, r.assignment()
 	if high > r.log.flushed {
-		w.failf("V11, V12: broker %d, partition %d: high watermark %d is above the flushed end %d", r.p.n.id, r.at.Index, high, r.log.flushed)
+		w.failf("V11, V12: broker %d, partition %d: high watermark %d is above the flushed end %d", r.p.n.id, r.at.Index,
+			high, r.log.flushed)
 	}
 	if at == nil || at.PartitionEpoch != r.role.PartitionEpoch {
 		return // a follower may since have been allowed to discard its replica
@@ -49,7 +51,8 @@ func (r *replica) checkCommit(high batch.Offset) {
 	for _, b := range at.Brokers {
 		n := w.nodes[b-1]
 		if l := n.logs[name]; r.inMaximalISR(b) && n.diskRegistered(w.newest) && (l == nil || l.flushed < high) {
-			w.failf("V11: broker %d commits partition %d up to %d with ISR %v and proposed %v, but broker %d has not flushed that", r.p.n.id, r.at.Index, high, r.role.ISR, r.proposed, b)
+			w.failf("V11: broker %d commits partition %d up to %d with ISR %v and proposed %v, but broker %d has not flushed that",
+				r.p.n.id, r.at.Index, high, r.role.ISR, r.proposed, b)
 		}
 	}
 }
@@ -57,17 +60,20 @@ func (r *replica) checkCommit(high batch.Offset) {
 // checkAck checks that acknowledged records are flushed (V15) and were appended in the current epoch (V16).
 func (r *replica) checkAck(epoch batch.Epoch, e entry) {
 	if r.role.Epoch != epoch || !r.role.Leads() {
-		r.p.w.failf("V16: broker %d acknowledges %+v of partition %d, appended in epoch %d, in role %+v", r.p.n.id, e, r.at.Index, epoch, r.role)
+		r.p.w.failf("V16: broker %d acknowledges %+v of partition %d, appended in epoch %d, in role %+v", r.p.n.id, e,
+			r.at.Index, epoch, r.role)
 	}
 	if e.next > r.log.flushed {
-		r.p.w.failf("V15: broker %d acknowledges %+v of partition %d, but has flushed only up to %d", r.p.n.id, e, r.at.Index, r.log.flushed)
+		r.p.w.failf("V15: broker %d acknowledges %+v of partition %d, but has flushed only up to %d", r.p.n.id, e,
+			r.at.Index, r.log.flushed)
 	}
 }
 
 // checkFetchOffset checks V15: a follower reports only flushed records.
 func (r *replica) checkFetchOffset(end batch.Offset) {
 	if end > r.log.flushed {
-		r.p.w.failf("V15: broker %d fetches partition %d at offset %d, but has flushed only up to %d", r.p.n.id, r.at.Index, end, r.log.flushed)
+		r.p.w.failf("V15: broker %d fetches partition %d at offset %d, but has flushed only up to %d", r.p.n.id,
+			r.at.Index, end, r.log.flushed)
 	}
 }
 

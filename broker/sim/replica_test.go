@@ -140,7 +140,8 @@ func (p *process) applyPartition(t *meta.Topic, at control.Partition, r meta.Rep
 		return
 	}
 	role := partition.Role{
-		Self: p.n.id, Leader: r.Leader, Epoch: r.Epoch, PartitionEpoch: r.PartitionEpoch, Replicas: r.Brokers, ISR: r.ISR, MinISR: control.EffectiveMinISR(r, p.w.limits.minISR),
+		Self: p.n.id, Leader: r.Leader, Epoch: r.Epoch, PartitionEpoch: r.PartitionEpoch, Replicas: r.Brokers,
+		ISR: r.ISR, MinISR: control.EffectiveMinISR(r, p.w.limits.minISR),
 	}
 	moved := was == nil || role.LeaderChanged(&was.role)
 	if was == nil {
@@ -177,7 +178,8 @@ func (r *replica) setRole(role partition.Role) {
 	}
 	if role.Epoch != r.role.Epoch {
 		r.epochHigh = 0
-		r.p.w.tracef("broker %d: partition %d has leader %d, epoch %d, ISR %v; log start %d, flushed %d, end %d", r.p.n.id, r.at.Index, role.Leader, role.Epoch, role.ISR, r.log.start, r.log.flushed, r.log.end)
+		r.p.w.tracef("broker %d: partition %d has leader %d, epoch %d, ISR %v; log start %d, flushed %d, end %d",
+			r.p.n.id, r.at.Index, role.Leader, role.Epoch, role.ISR, r.log.start, r.log.flushed, r.log.end)
 	}
 	r.log.fence = max(r.log.fence, role.Epoch)
 	r.step(partition.RoleChanged{Role: role, High: max(r.log.high, r.log.start), End: r.log.end, Flushed: r.log.flushed, Now: r.p.w.time()})
@@ -228,7 +230,8 @@ func (r *replica) step(e partition.Event) {
 		}
 	}
 	if fx.ProposeISR != nil {
-		w.tracef("broker %d proposes ISR %v for partition %d in partition epoch %d", r.p.n.id, fx.ProposeISR, r.at.Index, r.role.PartitionEpoch)
+		w.tracef("broker %d proposes ISR %v for partition %d in partition epoch %d", r.p.n.id, fx.ProposeISR, r.at.Index,
+			r.role.PartitionEpoch)
 		r.proposed = append(r.proposed, fx.ProposeISR...)
 		r.p.propose(r, fx.ProposeISR)
 	}
@@ -241,7 +244,8 @@ func (r *replica) check() {
 		r.p.w.oracles[r.at].checkLogStart(r)
 		r.checkMaximalISR()
 		if high < r.epochHigh {
-			r.p.w.failf("V12: broker %d leads partition %d in epoch %d, and its high watermark decreases from %d to %d", r.p.n.id, r.at.Index, r.role.Epoch, r.epochHigh, high)
+			r.p.w.failf("V12: broker %d leads partition %d in epoch %d, and its high watermark decreases from %d to %d",
+				r.p.n.id, r.at.Index, r.role.Epoch, r.epochHigh, high)
 		}
 		r.epochHigh = high
 	}
@@ -390,7 +394,8 @@ type proposal struct {
 
 // propose queues an ISR change. As in lifecycle.Lifecycle.ProposeISR, changes are batched, with one request in flight.
 func (p *process) propose(r *replica, isr []int32) {
-	p.proposals[r.at] = proposal{control.Proposal{Partition: r.at, Epoch: r.role.Epoch, Version: r.role.PartitionEpoch, ISR: isr}, func() { r.step(partition.ProposalFailed{}) }}
+	p.proposals[r.at] = proposal{control.Proposal{Partition: r.at, Epoch: r.role.Epoch, Version: r.role.PartitionEpoch,
+		ISR: isr}, func() { r.step(partition.ProposalFailed{}) }}
 	p.w.after(0, p, p.proposeAll)
 }
 

@@ -165,7 +165,8 @@ func (s *fetcher) connect() bool {
 		return false
 	}
 	s.out = w.dial(s.p, to)
-	s.session = &fetchSession{p: to, out: w.dial(to, s.p), to: s, partitions: map[control.Partition]*sessionPartition{}, staleHigh: map[control.Partition]*sessionPartition{}}
+	s.session = &fetchSession{p: to, out: w.dial(to, s.p), to: s, partitions: map[control.Partition]*sessionPartition{},
+		staleHigh: map[control.Partition]*sessionPartition{}}
 	return true
 }
 
@@ -396,7 +397,8 @@ func (f *fetchSession) fetch(gone, parts []control.Partition, all []fetchAt) {
 		diverged, err := r.role.ValidateFetch(sendableLog{r.log}, pos.Position)
 		if err != nil || diverged != nil {
 			f.forget(at)
-			f.pending = append(f.pending, partitionResponse{at: at, epoch: pos.Epoch, diverged: diverged, err: err, start: r.log.start, high: -1})
+			f.pending = append(f.pending, partitionResponse{at: at, epoch: pos.Epoch, diverged: diverged, err: err,
+				start: r.log.start, high: -1})
 			continue
 		}
 		f.p.w.cover(ackAhead, pos.End > r.log.flushed)
@@ -405,7 +407,8 @@ func (f *fetchSession) fetch(gone, parts []control.Partition, all []fetchAt) {
 			pos.window = 0
 		}
 		a.progress.Ack(pos.End, pos.window)
-		r.step(partition.Fetched{Epoch: pos.Epoch, Broker: pos.Broker, BrokerEpoch: pos.BrokerEpoch, End: pos.End, Start: pos.Start, HasDeleted: pos.Start < r.log.start, Full: pos.Full, Eligible: fit, Now: f.p.w.time()})
+		r.step(partition.Fetched{Epoch: pos.Epoch, Broker: pos.Broker, BrokerEpoch: pos.BrokerEpoch, End: pos.End,
+			Start: pos.Start, HasDeleted: pos.Start < r.log.start, Full: pos.Full, Eligible: fit, Now: f.p.w.time()})
 		f.partitions[at], f.staleHigh[at] = a, a
 	}
 	f.count++
@@ -489,7 +492,8 @@ func (f *fetchSession) send(at control.Partition, a *sessionPartition, entries [
 func (f *fetchSession) addHighWatermarks(out []partitionResponse) []partitionResponse {
 	for _, at := range sortedKeys(f.staleHigh) {
 		a := f.staleHigh[at]
-		if high := a.r.core.HighWatermark(); a.r.role.Leads() && a.r.role.Epoch == a.epoch && high > a.sentHigh && !slices.ContainsFunc(out, func(t partitionResponse) bool { return t.at == at }) {
+		if high := a.r.core.HighWatermark(); a.r.role.Leads() && a.r.role.Epoch == a.epoch && high > a.sentHigh &&
+			!slices.ContainsFunc(out, func(t partitionResponse) bool { return t.at == at }) {
 			out = append(out, a.response(at, nil))
 		}
 	}

@@ -42,7 +42,8 @@ func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failur
 	rng := rand.New(rand.NewPCG(seed, 1))
 	l := limits{
 		brokers: 3 + rng.IntN(2), partitions: 1 + rng.IntN(3), minISR: 1 + rng.IntN(2),
-		lag: time.Duration(1+rng.IntN(5)) * time.Second, session: time.Duration(1+rng.IntN(3)) * time.Second, faults: 5 + rng.IntN(25), stallOneIn: 1 << (1 + rng.IntN(8)),
+		lag: time.Duration(1+rng.IntN(5)) * time.Second, session: time.Duration(1+rng.IntN(3)) * time.Second,
+		faults: 5 + rng.IntN(25), stallOneIn: 1 << (1 + rng.IntN(8)),
 	}
 	for range faults {
 		l.weights = append(l.weights, max(0, rng.IntN(14)-3))
@@ -177,7 +178,8 @@ func (w *world) heal() {
 var defaultSeeds = testenv.Size(350, 7000)
 
 // seedDivisors reduce the number of seeds for modes that are slower or have less to find.
-var seedDivisors = map[mode]int{plain: 1, transactions: 5, corruption: 2, adminOperations: 2, forcedQuorum: 5, pipelining: 2, bursts: 20, fullDisks: 15}
+var seedDivisors = map[mode]int{plain: 1, transactions: 5, corruption: 2, adminOperations: 2, forcedQuorum: 5,
+	pipelining: 2, bursts: 20, fullDisks: 15}
 
 // TestSeeds simulates producers under the common faults.
 func TestSeeds(t *testing.T) { seeds(t, plain) }
@@ -215,7 +217,8 @@ func seeds(t *testing.T, m mode) {
 		seed := first + uint64(n)
 		w, failure := simulate(t, seed, m, false)
 		if steps += w.steps; failure != "" {
-			t.Fatalf("%s, after %d seeds that passed\nrepeat: go test ./broker/sim -count=1 -v -run '^%s$' -sim.seed=%d", failure, n, t.Name(), seed)
+			t.Fatalf("%s, after %d seeds that passed\nrepeat: go test ./broker/sim -count=1 -v -run '^%s$' -sim.seed=%d",
+				failure, n, t.Name(), seed)
 		}
 		for _, x := range w.oracles {
 			acked += x.acked
@@ -232,7 +235,8 @@ func seeds(t *testing.T, m mode) {
 			t.Errorf("no seed reached this schedule: %s", s)
 		}
 	}
-	t.Logf("%d seeds from %d on, %d steps, %d acknowledged batches, %d transactions, %d offset commits, %v", n, first, steps, acked, ended, commits, time.Since(began))
+	t.Logf("%d seeds from %d on, %d steps, %d acknowledged batches, %d transactions, %d offset commits, %v", n, first,
+		steps, acked, ended, commits, time.Since(began))
 }
 
 //go:embed testdata/seeds.txt

@@ -38,7 +38,8 @@ type txnClient struct {
 }
 
 func newTxnWorkload(w *world) *txnWorkload {
-	d := &txnWorkload{topic: meta.NewUUID(), durable: map[string]entry{}, owners: map[txn.Producer]*txnClient{}, offsetGroups: map[int]string{}, outcomes: map[int]bool{}, acked: map[int][]uint64{}}
+	d := &txnWorkload{topic: meta.NewUUID(), durable: map[string]entry{}, owners: map[txn.Producer]*txnClient{},
+		offsetGroups: map[int]string{}, outcomes: map[int]bool{}, acked: map[int][]uint64{}}
 	for n, id := range []string{"a", "a", "b"} {
 		d.clients = append(d.clients, &txnClient{w: w, n: n, id: id, protocol: int16(w.rng.IntN(2) * 2), producer: txn.None})
 	}
@@ -121,13 +122,14 @@ func (c *txnClient) begin() {
 		all = append(all, txn.TopicPartition{Topic: "t", Partition: n})
 	}
 	all = append(all, committedOffsets)
-	c.callCoordinator(20, func(t txn.Ticket) txn.Event { return txn.Add{Ticket: t, Producer: c.producer, Partitions: all} }, func(result any) {
-		if _, failed := result.(error); failed {
-			c.init()
-			return
-		}
-		send()
-	})
+	c.callCoordinator(20, func(t txn.Ticket) txn.Event { return txn.Add{Ticket: t, Producer: c.producer, Partitions: all} },
+		func(result any) {
+			if _, failed := result.(error); failed {
+				c.init()
+				return
+			}
+			send()
+		})
 }
 
 // init sends InitProducerId, with the previous ID and epoch or as a new producer.
@@ -288,7 +290,8 @@ func (w *world) checkTxns() {
 				there[x.txnNum][keyOf(n, x.sequence)] = true
 			case marker:
 				if x.coordinatorEpoch < by[x.Producer.ID] {
-					w.failf("V29: a marker of coordinator epoch %d at offset %d of partition %d follows one of epoch %d", x.coordinatorEpoch, e.base, n, by[x.Producer.ID])
+					w.failf("V29: a marker of coordinator epoch %d at offset %d of partition %d follows one of epoch %d",
+						x.coordinatorEpoch, e.base, n, by[x.Producer.ID])
 				}
 				by[x.Producer.ID] = x.coordinatorEpoch
 				for _, r := range open[x.Producer.ID] {

@@ -42,7 +42,8 @@ type txnRecord struct {
 
 func (w *world) txnLimits() txn.Limits {
 	return txn.Limits{
-		Version: 2, MaxTimeout: time.Minute, AbortInterval: time.Second, Expiration: 1000 * time.Hour, AdmitWait: 3 * time.Second, Now: w.time,
+		Version: 2, MaxTimeout: time.Minute, AbortInterval: time.Second, Expiration: 1000 * time.Hour,
+		AdmitWait: 3 * time.Second, Now: w.time,
 	}
 }
 

@@ -55,7 +55,8 @@ type limits struct {
 
 func newWorld(rng *rand.Rand, l limits) *world {
 	w := &world{
-		rng: rng, limits: l, cut: map[[2]int32]bool{}, sums: map[uint64]uint64{}, terms: map[uint64]quorum.Member{}, members: map[quorum.Member]*journal{},
+		rng: rng, limits: l, cut: map[[2]int32]bool{}, sums: map[uint64]uint64{}, terms: map[uint64]quorum.Member{},
+		members: map[quorum.Member]*journal{},
 		oracles: map[control.Partition]*oracle{}, payloads: map[uint64]any{}, covered: map[schedule]int{}, lostBy: map[uint64]int32{},
 	}
 	for id := range int32(l.brokers) {

@@ -258,7 +258,8 @@ func (b Batch) checkHeader() error {
 	if b.LastOffsetDelta() < 0 || b.Count() < 0 {
 		return fmt.Errorf("%w: lastOffsetDelta %d, %d records", ErrCorrupt, b.LastOffsetDelta(), b.Count())
 	}
-	if id := b.ProducerID(); id < NoProducerID || (id != NoProducerID && (b.ProducerEpoch() < 0 || b.BaseSequence() < 0 && !b.unnumbered()) && !b.Control()) {
+	if id := b.ProducerID(); id < NoProducerID ||
+		(id != NoProducerID && (b.ProducerEpoch() < 0 || b.BaseSequence() < 0 && !b.unnumbered()) && !b.Control()) {
 		return fmt.Errorf("%w: producer id %d with epoch %d and sequence %d", ErrCorrupt, id, b.ProducerEpoch(), b.BaseSequence())
 	}
 	return nil

@@ -18,7 +18,8 @@ func build(n int) Batch {
 		if i%3 == 0 {
 			key = nil
 		}
-		b.Add(time.UnixMilli(int64(1000+i)), key, bytes.Repeat([]byte{byte(i)}, i*20), Header{[]byte("h"), []byte("v")}, Header{[]byte("empty"), nil})
+		b.Add(time.UnixMilli(int64(1000+i)), key, bytes.Repeat([]byte{byte(i)}, i*20), Header{[]byte("h"), []byte("v")},
+			Header{[]byte("empty"), nil})
 	}
 	return b.Batch()
 }
@@ -32,7 +33,8 @@ func TestBuilderAgreesWithOracle(t *testing.T) {
 		t.Fatal(err)
 	}
 	if k.FirstOffset != 99 || k.PartitionLeaderEpoch != 4 || k.Magic != 2 || uint32(k.CRC) != b.ComputeCRC() || k.LastOffsetDelta != 4 ||
-		k.FirstTimestamp != 1000 || k.MaxTimestamp != 1004 || k.ProducerID != 7 || k.ProducerEpoch != 2 || k.FirstSequence != 2147483646 || k.NumRecords != 5 {
+		k.FirstTimestamp != 1000 || k.MaxTimestamp != 1004 || k.ProducerID != 7 || k.ProducerEpoch != 2 ||
+		k.FirstSequence != 2147483646 || k.NumRecords != 5 {
 		t.Fatalf("the oracle reads %+v", k)
 	}
 	if b.LastSequence() != 2 {
@@ -47,7 +49,8 @@ func TestBuilderAgreesWithOracle(t *testing.T) {
 		}
 		n, width := kmsgVarint(rest)
 		rest = rest[width+n:]
-		if r.Offset != Offset(99+i) || r.Timestamp != int64(1000+i) || !bytes.Equal(r.Key, kr.Key) || (r.Key == nil) != (i%3 == 0) || !bytes.Equal(r.Value, kr.Value) {
+		if r.Offset != Offset(99+i) || r.Timestamp != int64(1000+i) || !bytes.Equal(r.Key, kr.Key) ||
+			(r.Key == nil) != (i%3 == 0) || !bytes.Equal(r.Value, kr.Value) {
 			t.Fatalf("record %d: %+v, the oracle has %+v", i, r, kr)
 		}
 		if d := cmp.Diff(r.Headers(), []Header{{[]byte("h"), []byte("v")}, {[]byte("empty"), nil}}); d != "" {
@@ -218,7 +221,8 @@ func TestBatchesWithoutSequence(t *testing.T) {
 		b := Builder{ProducerID: 7, ProducerEpoch: 1, BaseSequence: NoSequence, Sequenced: true, Transactional: c.transactional}
 		b.Add(time.UnixMilli(1), []byte("k"), []byte("v"))
 		got := b.Batch()
-		if stored, fresh := got.Check() == nil, got.CheckFresh() == nil; stored != c.stored || fresh != c.fresh || got.Transactional() != c.transactional {
+		if stored, fresh := got.Check() == nil, got.CheckFresh() == nil; stored != c.stored || fresh != c.fresh ||
+			got.Transactional() != c.transactional {
 			t.Errorf("%+v: stored %t, fresh %t", c, stored, fresh)
 		}
 	}

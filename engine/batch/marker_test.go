@@ -31,7 +31,8 @@ func TestMarkerAgreesWithOracle(t *testing.T) {
 		if err := b.CheckFresh(); err != nil {
 			t.Fatal(err)
 		}
-		if !b.Control() || !b.Transactional() || b.ProducerID() != 9 || b.ProducerEpoch() != 32767 || b.BaseSequence() != NoSequence || b.MaxTimestamp() != 77 {
+		if !b.Control() || !b.Transactional() || b.ProducerID() != 9 || b.ProducerEpoch() != 32767 ||
+			b.BaseSequence() != NoSequence || b.MaxTimestamp() != 77 {
 			t.Errorf("marker %x", []byte(b))
 		}
 		var key kmsg.ControlRecordKey
@@ -172,7 +173,8 @@ func FuzzControlType(f *testing.F) {
 			t.Errorf("number %d is lost", n)
 		}
 		again := EndTxnMarker(c, b.ProducerID(), b.ProducerEpoch(), epoch, time.UnixMilli(1))
-		if c2, epoch2, ok := again.ControlType(); c2 != c || epoch2 != epoch || !ok || again.Check() != nil && b.ProducerID() >= NoProducerID {
+		if c2, epoch2, ok := again.ControlType(); c2 != c || epoch2 != epoch || !ok ||
+			again.Check() != nil && b.ProducerID() >= NoProducerID {
 			t.Errorf("%d of epoch %d became %d of %d, %t: %v", c, epoch, c2, epoch2, ok, again.Check())
 		}
 		if whole, err := First(in); err == nil && !bytes.Equal(whole, in) {

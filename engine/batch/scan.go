@@ -43,7 +43,8 @@ type Scanner struct {
 
 // Scan returns a Scanner over the records in pieces or, if pieces is nil, over those of the uncompressed batch b.
 func (b Batch) Scan(pieces Pieces) Scanner {
-	s := Scanner{Index: -1, pieces: pieces, more: math.MaxInt64, count: b.Count(), lastDelta: b.LastOffsetDelta(), Delta: -1, base: b.BaseTimestamp()}
+	s := Scanner{Index: -1, pieces: pieces, more: math.MaxInt64, count: b.Count(), lastDelta: b.LastOffsetDelta(),
+		Delta: -1, base: b.BaseTimestamp()}
 	if pieces == nil {
 		if s.p, s.more = b.Records(), 0; b.Codec() != None {
 			s.err = fmt.Errorf("records are compressed with codec %d", b.Codec())

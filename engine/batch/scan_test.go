@@ -59,7 +59,8 @@ func mixed() Batch {
 		if i%2 == 1 {
 			key = nil
 		}
-		b.Add(time.UnixMilli(int64(1_000_000-i*70_000)), key, bytes.Repeat([]byte("v"), size), slices.Repeat([]Header{{Key: []byte("h"), Value: nil}}, i)...)
+		b.Add(time.UnixMilli(int64(1_000_000-i*70_000)), key, bytes.Repeat([]byte("v"), size),
+			slices.Repeat([]Header{{Key: []byte("h"), Value: nil}}, i)...)
 	}
 	return b.Batch()
 }
@@ -86,7 +87,8 @@ func TestScanReadsAllPieces(t *testing.T) {
 	if _, err := walk(b, &chunker{rest: b.Records()[:500], size: 100, err: broken}); !errors.Is(err, broken) {
 		t.Errorf("within a record: %v", err)
 	}
-	for name, records := range map[string][]byte{"truncated": b.Records()[:len(b.Records())-1], "a byte too many": append(bytes.Clone(b.Records()), 0), "none": nil} {
+	for name, records := range map[string][]byte{"truncated": b.Records()[:len(b.Records())-1],
+		"a byte too many": append(bytes.Clone(b.Records()), 0), "none": nil} {
 		if _, err := walk(b, &chunker{rest: records, size: 100}); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -131,7 +133,8 @@ func FuzzScan(f *testing.F) {
 		}
 		var each []byte
 		i := 0
-		if err := b.Each(func(r Record) bool { each = fmt.Appendln(each, i, r.Timestamp, r.Key != nil); i++; return true }); err != nil || string(each) != whole {
+		if err := b.Each(func(r Record) bool { each = fmt.Appendln(each, i, r.Timestamp, r.Key != nil); i++; return true }); err != nil ||
+			string(each) != whole {
 			t.Fatalf("Each: %v\n%s\nScan:\n%s", err, each, whole)
 		}
 	})

@@ -37,7 +37,8 @@ func TestRecoded(t *testing.T) {
 	x.Stamp(9, 4)
 	packed := append(make([]byte, HeaderSize), "not really zstd"...)
 	y := x.Recoded(packed, Zstd)
-	if err := y.Check(); err != nil || y.Codec() != Zstd || y.BaseOffset() != 9 || y.LeaderEpoch() != 4 || string(y.Records()) != "not really zstd" {
+	if err := y.Check(); err != nil || y.Codec() != Zstd || y.BaseOffset() != 9 || y.LeaderEpoch() != 4 ||
+		string(y.Records()) != "not really zstd" {
 		t.Fatalf("%v: codec %d, offset %d", err, y.Codec(), y.BaseOffset())
 	}
 	z := y.Recoded(append(make([]byte, HeaderSize), x.Records()...), None)

@@ -26,7 +26,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 var codecs = []batch.Codec{batch.None, batch.Gzip, batch.Snappy, batch.LZ4, batch.Zstd}
 
 var oracles = map[batch.Codec]kgo.CompressionCodec{
-	batch.Gzip: kgo.GzipCompression(), batch.Snappy: kgo.SnappyCompression(), batch.LZ4: kgo.Lz4Compression(), batch.Zstd: kgo.ZstdCompression(),
+	batch.Gzip: kgo.GzipCompression(), batch.Snappy: kgo.SnappyCompression(), batch.LZ4: kgo.Lz4Compression(),
+	batch.Zstd: kgo.ZstdCompression(),
 }
 
 // payloads are inputs of the shapes that matter: none, tiny, below and above every block size, compressible or not.
@@ -187,7 +188,8 @@ func TestLZ4Frames(t *testing.T) {
 			if flags&4 != 0 {
 				n = uint64(len(plain))
 			}
-			f := frame(lz4.BlockSizeOption(size), lz4.BlockChecksumOption(flags&1 != 0), lz4.ChecksumOption(flags&2 != 0), lz4.SizeOption(n))
+			f := frame(lz4.BlockSizeOption(size), lz4.BlockChecksumOption(flags&1 != 0),
+				lz4.ChecksumOption(flags&2 != 0), lz4.SizeOption(n))
 			two := append(bytes.Clone(f), f...)
 			if got, err := Decode(nil, batch.LZ4, two, 2*len(plain)); err != nil || !bytes.Equal(got, append(bytes.Clone(plain), plain...)) {
 				t.Fatalf("block size %d flags %d: %d bytes, %v", size, flags, len(got), err)
@@ -210,7 +212,8 @@ func TestLZ4Frames(t *testing.T) {
 	linked := bytes.Clone(encode(t, batch.LZ4, plain))
 	linked[4] &^= lz4Independent
 	linked[6] = byte(xxh32(linked[4:6]) >> 8)
-	for name, in := range map[string][]byte{"linked blocks": linked, "legacy": frame(lz4.LegacyOption(true)), "no end mark": good[:len(good)-8]} {
+	for name, in := range map[string][]byte{"linked blocks": linked, "legacy": frame(lz4.LegacyOption(true)),
+		"no end mark": good[:len(good)-8]} {
 		if _, err := Decode(nil, batch.LZ4, in, len(plain)); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -219,7 +222,8 @@ func TestLZ4Frames(t *testing.T) {
 
 // TestXXH32 has the values of xxhash_spec.md's reference and of the library, whose checksums TestLZ4Frames compares too.
 func TestXXH32(t *testing.T) {
-	for in, want := range map[string]uint32{"": 0x02cc5d05, "a": 0x550d7456, "abc": 0x32d153ff, "Nobody inspects the spammish repetition": 0xe2293b2f} {
+	for in, want := range map[string]uint32{"": 0x02cc5d05, "a": 0x550d7456, "abc": 0x32d153ff,
+		"Nobody inspects the spammish repetition": 0xe2293b2f} {
 		if got := xxh32([]byte(in)); got != want {
 			t.Errorf("%q: %08x, want %08x", in, got, want)
 		}

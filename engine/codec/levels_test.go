@@ -37,7 +37,8 @@ func TestLevels(t *testing.T) {
 		codec     batch.Codec
 		low, high Levels
 	}{
-		{batch.Gzip, Levels{Gzip: 1}, Levels{Gzip: 9}}, {batch.LZ4, Levels{LZ4: 9}, Levels{LZ4: 17}}, {batch.Zstd, Levels{Zstd: 1}, Levels{Zstd: 19}},
+		{batch.Gzip, Levels{Gzip: 1}, Levels{Gzip: 9}}, {batch.LZ4, Levels{LZ4: 9}, Levels{LZ4: 17}},
+		{batch.Zstd, Levels{Zstd: 1}, Levels{Zstd: 19}},
 	} {
 		if low, high := pack(c.low, c.codec, large), pack(c.high, c.codec, large); len(high) >= len(low) {
 			t.Errorf("codec %d: %d bytes at %+v, %d at %+v", c.codec, len(low), c.low, len(high), c.high)

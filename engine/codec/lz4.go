@@ -217,7 +217,8 @@ func encodeLZ4(dst, src []byte, level lz4.CompressionLevel) []byte {
 	e, ok := pool.Get().(*lz4Encoder)
 	if !ok {
 		e = &lz4Encoder{w: lz4.NewWriter(nil)}
-		must(e.w.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ConcurrencyOption(1), lz4.ChecksumOption(false), lz4.CompressionLevelOption(level)))
+		must(e.w.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ConcurrencyOption(1), lz4.ChecksumOption(false),
+			lz4.CompressionLevelOption(level)))
 	}
 	e.out.b = dst
 	e.w.Reset(&e.out)

@@ -145,7 +145,8 @@ func TestZerosAfterGzip(t *testing.T) {
 			t.Errorf("Reader, limit %d: %q, %v", limit, got, err)
 		}
 	}
-	for name, in := range map[string][]byte{"trailing junk": append(bytes.Clone(one), "ju\x00\x00"...), "only zeros": make([]byte, 30), "a member after zeros": append(bytes.Clone(padded), one...)} {
+	for name, in := range map[string][]byte{"trailing junk": append(bytes.Clone(one), "ju\x00\x00"...),
+		"only zeros": make([]byte, 30), "a member after zeros": append(bytes.Clone(padded), one...)} {
 		if got, err := Decode(nil, batch.Gzip, in, 1<<20); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}

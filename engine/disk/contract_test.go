@@ -15,7 +15,8 @@ import (
 
 // everywhere runs a test on every backend, each in its own empty directory.
 func everywhere(t *testing.T, f func(t *testing.T, fsys FS, dir string)) {
-	for name, fsys := range map[string]FS{"os": OS{}, "mem": NewMem(), "injected": Inject(OS{}, func(Op, string) error { return nil }), "failpoints": new(Failpoints).Over(OS{})} {
+	for name, fsys := range map[string]FS{"os": OS{}, "mem": NewMem(),
+		"injected": Inject(OS{}, func(Op, string) error { return nil }), "failpoints": new(Failpoints).Over(OS{})} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			if err := fsys.MkdirAll(dir); err != nil {
@@ -92,7 +93,8 @@ func TestNames(t *testing.T) {
 				t.Errorf("%s: %v, want %v", what, c.got, c.want)
 			}
 		}
-		if err := errors.Join(fsys.Rename(at("a"), at("b")), fsys.Rename(at("sub"), at("gone")), fsys.SyncDir(dir), fsys.Remove(at("b"))); err != nil {
+		if err := errors.Join(fsys.Rename(at("a"), at("b")), fsys.Rename(at("sub"), at("gone")), fsys.SyncDir(dir),
+			fsys.Remove(at("b"))); err != nil {
 			t.Fatal(err)
 		}
 		if got := names(t, fsys, dir); !slices.Equal(got, []string{"gone/"}) {

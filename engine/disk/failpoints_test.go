@@ -137,7 +137,8 @@ func TestFailpointsDelay(t *testing.T) {
 func TestFailpointsDelayChangesInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, c := range []struct{ first, then, want time.Duration }{
-			{time.Hour, 0, time.Second}, {time.Hour, 3 * time.Second, 3 * time.Second}, {time.Hour, time.Millisecond, time.Second}, {2 * time.Second, time.Minute, time.Minute},
+			{time.Hour, 0, time.Second}, {time.Hour, 3 * time.Second, 3 * time.Second},
+			{time.Hour, time.Millisecond, time.Second}, {2 * time.Second, time.Minute, time.Minute},
 		} {
 			var p Failpoints
 			f := put(t, p.Over(NewMem()), "/f", nil)
@@ -221,7 +222,8 @@ func TestFailpointsFull(t *testing.T) {
 			t.Errorf("overwriting a file that was opened on the full disk: %v", err)
 		}
 		p.Set(Fault{})
-		if err := errors.Join(log.WriteVec([][]byte{make([]byte, 99)}, 0), put(t, d, at("new"), []byte("x")).Sync(), d.MkdirAll(at("dir/deep"))); err != nil {
+		if err := errors.Join(log.WriteVec([][]byte{make([]byte, 99)}, 0), put(t, d, at("new"), []byte("x")).Sync(),
+			d.MkdirAll(at("dir/deep"))); err != nil {
 			t.Errorf("after clearing the fault: %v", err)
 		}
 		if free, err := d.Free(dir); free == 0 || err != nil {

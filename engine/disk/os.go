@@ -135,7 +135,8 @@ func (o *osFile) ReadCached(p []byte, off int64) (n int, err error) {
 	for n < len(p) {
 		v := unix.Iovec{Base: &p[n]}
 		v.SetLen(len(p) - n)
-		got, _, errno := unix.Syscall6(unix.SYS_PREADV2, uintptr(o.fd), uintptr(unsafe.Pointer(&v)), 1, uintptr(off+int64(n)), 0, unix.RWF_NOWAIT)
+		got, _, errno := unix.Syscall6(unix.SYS_PREADV2, uintptr(o.fd), uintptr(unsafe.Pointer(&v)), 1,
+			uintptr(off+int64(n)), 0, unix.RWF_NOWAIT)
 		switch {
 		case errno == unix.EINTR:
 		case errno == unix.EAGAIN || errno == unix.EOPNOTSUPP:
@@ -282,7 +283,8 @@ func Named(f File) (named, known bool) {
 	// which allocates the empty path.
 	var x unix.Statx_t
 	var path byte
-	_, _, errno := unix.Syscall6(unix.SYS_STATX, fd, uintptr(unsafe.Pointer(&path)), unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, unix.STATX_NLINK, uintptr(unsafe.Pointer(&x)), 0)
+	_, _, errno := unix.Syscall6(unix.SYS_STATX, fd, uintptr(unsafe.Pointer(&path)),
+		unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, unix.STATX_NLINK, uintptr(unsafe.Pointer(&x)), 0)
 	if errno != 0 || x.Mask&unix.STATX_NLINK == 0 {
 		return false, false
 	}

@@ -76,7 +76,8 @@ type store struct {
 
 func openStore(fs disk.FS, dir string) (*store, error) {
 	e, err := engine.Open(context.Background(), engine.Options{
-		FS: fs, Dir: dir, CommitFileBytes: 128 << 10, CommitFiles: 3, ReserveBytes: -1, CacheBytes: 1 << 20, ScrubInterval: -1, TidyInterval: time.Hour,
+		FS: fs, Dir: dir, CommitFileBytes: 128 << 10, CommitFiles: 3, ReserveBytes: -1, CacheBytes: 1 << 20,
+		ScrubInterval: -1, TidyInterval: time.Hour,
 		CleanerBytes: 16 << 10, CleanBytesPerSecond: 1 << 40,
 	})
 	return &store{e, fs, dir, map[string]*log{}}, err
@@ -84,7 +85,8 @@ func openStore(fs disk.FS, dir string) (*store, error) {
 
 func (s *store) open(name string, d engine.Durability) (*log, error) {
 	w := newWatcher()
-	l, err := s.OpenLog(name, engine.LogOptions{Durability: d, SegmentBytes: 6 << 10, IndexIntervalBytes: 1 << 10, FlushInterval: time.Hour, Observer: w,
+	l, err := s.OpenLog(name, engine.LogOptions{Durability: d, SegmentBytes: 6 << 10, IndexIntervalBytes: 1 << 10,
+		FlushInterval: time.Hour, Observer: w,
 		Compact: name == "a", MinDirtyRatio: 0.01})
 	if err != nil {
 		return nil, err
@@ -98,7 +100,8 @@ func makeBatch(i int) batch.Batch {
 	b := batch.Builder{}
 	for j := range i%5 + 1 {
 		value := fmt.Appendf(nil, "value %d of batch %d %0*d", j, i, i%7*60, 0)
-		b.Add(time.UnixMilli(1700000000000+int64(i*1000+j)), fmt.Appendf(nil, "key %d", j), value, batch.Header{Key: []byte("h"), Value: nil})
+		b.Add(time.UnixMilli(1700000000000+int64(i*1000+j)), fmt.Appendf(nil, "key %d", j), value,
+			batch.Header{Key: []byte("h"), Value: nil})
 	}
 	out := b.Batch()
 	if c := batch.Codec(i % 5); c != batch.None {
@@ -174,7 +177,8 @@ func build(t testing.TB, fs disk.FS, dir string) *store {
 	for _, x := range []struct {
 		name string
 		d    engine.Durability
-	}{{"orders-0", engine.Fsync}, {"trimmed-0", engine.Fsync}, {"cut-0", engine.Fsync}, {"loose-0", engine.PageCache}, {"timed-0", engine.Interval}, {"gone-0", engine.Fsync}} {
+	}{{"orders-0", engine.Fsync}, {"trimmed-0", engine.Fsync}, {"cut-0", engine.Fsync}, {"loose-0", engine.PageCache},
+		{"timed-0", engine.Interval}, {"gone-0", engine.Fsync}} {
 		l, err := s.open(x.name, x.d)
 		must(t, err)
 		must(t, l.append(120))

@@ -99,7 +99,8 @@ func (r checkpoints) checkpointHeader(w *window, k *checkpointState) (good bool,
 		return false, -1, r.unreadable(w, 0, err)
 	}
 	if len(h) < checkpointHeader || string(h[:8]) != checkpointMagic {
-		return false, -1, r.corrupt(at(w.name, 0, w.size), "not a checkpoint: it does not begin with %q; restore the file or the data directory from a backup", checkpointMagic)
+		return false, -1, r.corrupt(at(w.name, 0, w.size),
+			"not a checkpoint: it does not begin with %q; restore the file or the data directory from a backup", checkpointMagic)
 	}
 	crc := le.Uint32(h[8:])
 	n = int64(le.Uint32(h[12:]))
@@ -111,12 +112,15 @@ func (r checkpoints) checkpointHeader(w *window, k *checkpointState) (good bool,
 	got := crc32.Update(rest, castagnoli, []byte(checkpointMagic))
 	good = got == crc
 	if !good {
-		if err := r.corrupt(at(w.name, 0, w.size), "checksum is %s, but the header says %s; restore the file or the data directory from a backup", hex32(got), hex32(crc)); err != nil {
+		if err := r.corrupt(at(w.name, 0, w.size),
+			"checksum is %s, but the header says %s; restore the file or the data directory from a backup", hex32(got),
+			hex32(crc)); err != nil {
 			return false, -1, err
 		}
 	}
 	if r.show() {
-		err = r.row(w.name, "checkpoint", Field{"at", int64(0)}, Field{"size", w.size}, Field{"crc", hex32(crc)}, Field{"state", state(good)},
+		err = r.row(w.name, "checkpoint", Field{"at", int64(0)}, Field{"size", w.size}, Field{"crc", hex32(crc)},
+			Field{"state", state(good)},
 			Field{"logs", n}, Field{"lsn", k.lsn}, Field{"nextLog", k.next}, Field{"clean", k.clean}, Field{"file", int64(k.file)})
 	}
 	return good, n, err
@@ -133,13 +137,16 @@ func (r checkpoints) checkpointLog(w *window, pos int64) (s *logState, size int6
 	}
 	flags := le.Uint32(b[52:])
 	s = &logState{
-		id: le.Uint64(b), start: batch.Offset(le.Uint64(b[8:])), end: batch.Offset(le.Uint64(b[16:])), segment: batch.Offset(le.Uint64(b[24:])),
-		position: int64(le.Uint32(b[32:])), lsn: le.Uint64(b[40:]), truncations: le.Uint32(b[48:]), unlogged: flags&1 != 0, truncating: flags&2 != 0, compacted: flags&4 != 0,
+		id: le.Uint64(b), start: batch.Offset(le.Uint64(b[8:])), end: batch.Offset(le.Uint64(b[16:])),
+		segment:  batch.Offset(le.Uint64(b[24:])),
+		position: int64(le.Uint32(b[32:])), lsn: le.Uint64(b[40:]), truncations: le.Uint32(b[48:]),
+		unlogged: flags&1 != 0, truncating: flags&2 != 0, compacted: flags&4 != 0,
 		cleaned: batch.Offset(le.Uint64(b[56:])), prefixes: le.Uint32(b[64:]), initialSync: flags>>8 != 0, placing: flags&8 != 0,
 	}
 	n, rolled := int64(le.Uint32(b[36:])), int64(le.Uint32(b[68:]))
 	if n > maxName || n+rolled*chainSize > w.size-pos-logStateSize {
-		return nil, 0, fmt.Sprintf("name of %d bytes (limit %d) and %d rolled segments, with %d bytes remaining", n, maxName, rolled, w.size-pos-logStateSize), nil
+		return nil, 0, fmt.Sprintf("name of %d bytes (limit %d) and %d rolled segments, with %d bytes remaining", n,
+			maxName, rolled, w.size-pos-logStateSize), nil
 	}
 	s.rolled = rolled
 	if b, err = w.bytes(pos+logStateSize, int(n)); err != nil {
@@ -175,12 +182,14 @@ func (r checkpoints) meta(name string) (id uint64, ok bool, err error) {
 		return 0, false, r.unreadable(w, 0, err)
 	}
 	if w.size != metaSize || string(b[:8]) != metaMagic {
-		return 0, false, r.corrupt(at(name, 0, w.size), "not a log.meta: want %d bytes that begin with %q; restore it from a backup", metaSize, metaMagic)
+		return 0, false, r.corrupt(at(name, 0, w.size),
+			"not a log.meta: want %d bytes that begin with %q; restore it from a backup", metaSize, metaMagic)
 	}
 	got, want := crcOf(b[12:]), le.Uint32(b[8:])
 	id = le.Uint64(b[16:])
 	if got != want {
-		if err := r.corrupt(at(name, 0, w.size), "checksum is %s, but the file says %s; restore it from a backup", hex32(got), hex32(want)); err != nil {
+		if err := r.corrupt(at(name, 0, w.size), "checksum is %s, but the file says %s; restore it from a backup",
+			hex32(got), hex32(want)); err != nil {
 			return 0, false, err
 		}
 	}

@@ -257,7 +257,8 @@ func TestBusyEngine(t *testing.T) {
 		}
 	}()
 	for i := range 60 {
-		if g := inspectPath(t, mem, []string{"/d", "/d/commit", "/d/trimmed-0"}[i%3], inspect.Options{Verify: true}); len(g.corruption()) > 0 {
+		if g := inspectPath(t, mem, []string{"/d", "/d/commit", "/d/trimmed-0"}[i%3],
+			inspect.Options{Verify: true}); len(g.corruption()) > 0 {
 			t.Errorf("pass %d: %+v", i, g.corruption())
 		}
 	}
@@ -275,7 +276,8 @@ func TestReadOnly(t *testing.T) {
 	_, create := d.Create("/d/y")
 	_, lock := d.Lock("/d/.lock")
 	for what, err := range map[string]error{
-		"create": create, "lock": lock, "rename": d.Rename("/d/x", "/d/y"), "remove": d.Remove("/d/x"), "mkdir": d.MkdirAll("/e"), "syncdir": d.SyncDir("/d"),
+		"create": create, "lock": lock, "rename": d.Rename("/d/x", "/d/y"), "remove": d.Remove("/d/x"),
+		"mkdir": d.MkdirAll("/e"), "syncdir": d.SyncDir("/d"),
 		"write": f.WriteVec([][]byte{{2}}, 0), "sync": f.Sync(), "truncate": f.Truncate(0), "allocate": f.Allocate(9),
 	} {
 		if !errors.Is(err, syscall.EROFS) {

@@ -129,7 +129,8 @@ func (r dirs) commitLog(name string, p *replay) error {
 		p.end = max(p.end, c.start)
 	}
 	if w.size != c.bytes {
-		if err := r.corrupt(at(name, min(w.size, c.bytes), max(w.size, c.bytes)), "the file has %d bytes, but its header says %d", w.size, c.bytes); err != nil {
+		if err := r.corrupt(at(name, min(w.size, c.bytes), max(w.size, c.bytes)),
+			"the file has %d bytes, but its header says %d", w.size, c.bytes); err != nil {
 			return err
 		}
 	}
@@ -146,7 +147,8 @@ func (c *commitFile) header() (ok bool, err error) {
 		if strings.HasSuffix(c.name, spareSuffix) {
 			return false, c.blank()
 		}
-		return false, c.corrupt(at(c.name, 0, commitHeader), "no header of a commit log file: it does not begin with %q; restore the file or the data directory from a backup", commitMagic)
+		return false, c.corrupt(at(c.name, 0, commitHeader),
+			"no header of a commit log file: it does not begin with %q; restore the file or the data directory from a backup", commitMagic)
 	}
 	version, crc, got := le.Uint32(b[8:]), le.Uint32(b[12:]), crc32.Update(crcOf(b[16:commitHeader]), castagnoli, b[:12])
 	c.seq, c.generation, c.start, c.bytes = le.Uint64(b[16:]), le.Uint64(b[24:]), le.Uint64(b[32:]), int64(le.Uint64(b[40:]))
@@ -220,10 +222,13 @@ func (c *commitFile) frame(at uint64, p *replay) (f frame, bad string, err error
 		return f, "", err
 	}
 	if c.show() && f.mark() {
-		err = c.row(c.name, "mark", Field{"at", f.pos}, Field{"lsn", f.lsn}, Field{"durable", f.durable}, Field{"generation", hex64(c.generation)}, Field{"crc", hex32(f.crc)}, Field{"turn", f.rotate}, Field{"state", state(true)})
+		err = c.row(c.name, "mark", Field{"at", f.pos}, Field{"lsn", f.lsn}, Field{"durable", f.durable},
+			Field{"generation", hex64(c.generation)}, Field{"crc", hex32(f.crc)}, Field{"turn", f.rotate}, Field{"state", state(true)})
 	} else if c.show() {
-		err = c.row(c.name, "frame", Field{"at", f.pos}, Field{"lsn", f.lsn}, Field{"durable", f.durable}, Field{"entries", int64(f.entries)},
-			Field{"payload", f.payload}, Field{"size", f.size()}, Field{"generation", hex64(c.generation)}, Field{"crc", hex32(f.crc)}, Field{"state", state(bad == "")})
+		err = c.row(c.name, "frame", Field{"at", f.pos}, Field{"lsn", f.lsn}, Field{"durable", f.durable},
+			Field{"entries", int64(f.entries)},
+			Field{"payload", f.payload}, Field{"size", f.size()}, Field{"generation", hex64(c.generation)},
+			Field{"crc", hex32(f.crc)}, Field{"state", state(bad == "")})
 	}
 	if err == nil && bad == "" {
 		err = c.checkPreviousFile(f, p)
@@ -233,7 +238,8 @@ func (c *commitFile) frame(at uint64, p *replay) (f frame, bad string, err error
 	}
 	if f.durable > p.end && f.lsn >= p.from && p.each != nil {
 		err = c.corrupt(location{c.name, f.pos, f.pos + f.size(), batch.NoOffset, batch.NoOffset},
-			"the frame at LSN %d says that everything below LSN %d was flushed, but the log is readable only up to LSN %d; restore the missing file from a backup", f.lsn, f.durable, p.end)
+			"the frame at LSN %d says that everything below LSN %d was flushed, but the log is readable only up to LSN %d; restore the missing file from a backup",
+			f.lsn, f.durable, p.end)
 		if err != nil {
 			return f, "", err
 		}
@@ -323,7 +329,8 @@ func (c *commitFile) check(f frame) (bad string, err error) {
 func (c *commitFile) entry(i int) entry {
 	b := c.tab[frameHeader+i*entrySize:]
 	return entry{
-		kind: b[0], epoch: batch.Epoch(le.Uint32(b[4:])), base: batch.Offset(le.Uint64(b[8:])), size: int64(le.Uint32(b[16:])), crc: le.Uint32(b[20:]),
+		kind: b[0], epoch: batch.Epoch(le.Uint32(b[4:])), base: batch.Offset(le.Uint64(b[8:])),
+		size: int64(le.Uint32(b[16:])), crc: le.Uint32(b[20:]),
 		log: le.Uint64(b[24:]), segment: batch.Offset(le.Uint64(b[32:])), position: int64(le.Uint64(b[40:])),
 	}
 }
@@ -340,7 +347,8 @@ func (c *commitFile) checkEntry(e *entry, pos, end int64) (bad string, err error
 		return c.checkPlaced(e, pos, end)
 	}
 	if e.kind != kindAppend || e.size < batch.HeaderSize || e.size > end-pos || e.position < 0 {
-		return fmt.Sprintf("invalid entry: kind %d, size %d with %d bytes remaining, segment position %d", e.kind, e.size, end-pos, e.position), nil
+		return fmt.Sprintf("invalid entry: kind %d, size %d with %d bytes remaining, segment position %d", e.kind,
+			e.size, end-pos, e.position), nil
 	}
 	b, err := c.window.bytes(pos, batch.HeaderSize)
 	if err != nil {
@@ -390,7 +398,8 @@ func (c *commitFile) entries(f frame, p *replay) error {
 		}
 		if err == nil && c.show() {
 			err = c.row(c.name, "entry", Field{"at", pos}, Field{"frame", f.lsn}, Field{"does", kindName(e.kind)}, Field{"log", e.log},
-				Field{"base", int64(e.base)}, Field{"next", int64(e.next)}, Field{"size", e.size}, Field{"epoch", int64(e.epoch)}, Field{"crc", hex32(e.crc)},
+				Field{"base", int64(e.base)}, Field{"next", int64(e.next)}, Field{"size", e.size},
+				Field{"epoch", int64(e.epoch)}, Field{"crc", hex32(e.crc)},
 				Field{"segment", int64(e.segment)}, Field{"position", e.position})
 		}
 		if err != nil {
@@ -462,7 +471,8 @@ func (c *commitFile) invalidFrame(lsn uint64, bad string, p *replay) (next uint6
 	}
 	if lsn < p.from && p.from <= c.end() {
 		return p.from, c.corrupt(at(c.name, c.position(lsn), c.position(p.from)),
-			"the frame at LSN %d is corrupt (%s); the checkpoint covers everything below LSN %d, so recovery does not need it", lsn, bad, p.from)
+			"the frame at LSN %d is corrupt (%s); the checkpoint covers everything below LSN %d, so recovery does not need it",
+			lsn, bad, p.from)
 	}
 	if begun {
 		return 0, c.note(at(c.name, c.position(lsn), c.position(lsn)+frameHeader),

@@ -124,25 +124,36 @@ func TestLostAndMixedUpFilesAreFound(t *testing.T) {
 		file string
 		says string
 	}{
-		"checkpoint deleted":       {func(m map[string][]byte) { delete(m, "/d/checkpoint") }, "/d/checkpoint", "missing"},
-		"checkpoint empty":         {func(m map[string][]byte) { m["/d/checkpoint"] = nil }, "/d/checkpoint", "not a checkpoint"},
-		"checkpoint truncated":     {func(m map[string][]byte) { m["/d/checkpoint"] = m["/d/checkpoint"][:90] }, "/d/checkpoint", "checksum"},
-		"meta deleted":             {func(m map[string][]byte) { delete(m, "/d/cut-0/log.meta") }, "/d/cut-0/log.meta", "no log.meta"},
-		"meta of another log":      {func(m map[string][]byte) { m["/d/cut-0/log.meta"] = m["/d/orders-0/log.meta"] }, "/d/orders-0/log.meta", "same log"},
-		"first segment deleted":    {func(m map[string][]byte) { delete(m, orders[0]) }, "/d/orders-0", "segments are missing"},
-		"middle segment deleted":   {func(m map[string][]byte) { delete(m, orders[1]); delete(m, side(orders[1], ".seal")) }, orders[2], "missing"},
-		"last segment deleted":     {func(m map[string][]byte) { delete(m, orders[len(orders)-1]) }, orders[len(orders)-1], "missing"},
-		"last segment truncated":   {func(m map[string][]byte) { last := orders[len(orders)-1]; m[last] = m[last][:len(m[last])-1] }, orders[len(orders)-1], "left"},
-		"last segment too long":    {func(m map[string][]byte) { last := orders[len(orders)-1]; m[last] = append(bytes.Clone(m[last]), 0) }, orders[len(orders)-1], "left"},
+		"checkpoint deleted": {func(m map[string][]byte) { delete(m, "/d/checkpoint") }, "/d/checkpoint", "missing"},
+		"checkpoint empty":   {func(m map[string][]byte) { m["/d/checkpoint"] = nil }, "/d/checkpoint", "not a checkpoint"},
+		"checkpoint truncated": {func(m map[string][]byte) { m["/d/checkpoint"] = m["/d/checkpoint"][:90] },
+			"/d/checkpoint", "checksum"},
+		"meta deleted": {func(m map[string][]byte) { delete(m, "/d/cut-0/log.meta") }, "/d/cut-0/log.meta", "no log.meta"},
+		"meta of another log": {func(m map[string][]byte) { m["/d/cut-0/log.meta"] = m["/d/orders-0/log.meta"] },
+			"/d/orders-0/log.meta", "same log"},
+		"first segment deleted": {func(m map[string][]byte) { delete(m, orders[0]) }, "/d/orders-0", "segments are missing"},
+		"middle segment deleted": {func(m map[string][]byte) { delete(m, orders[1]); delete(m, side(orders[1], ".seal")) },
+			orders[2], "missing"},
+		"last segment deleted": {func(m map[string][]byte) { delete(m, orders[len(orders)-1]) }, orders[len(orders)-1], "missing"},
+		"last segment truncated": {func(m map[string][]byte) { last := orders[len(orders)-1]; m[last] = m[last][:len(m[last])-1] },
+			orders[len(orders)-1], "left"},
+		"last segment too long": {func(m map[string][]byte) { last := orders[len(orders)-1]; m[last] = append(bytes.Clone(m[last]), 0) },
+			orders[len(orders)-1], "left"},
 		"sealed segment truncated": {func(m map[string][]byte) { m[orders[1]] = m[orders[1]][:len(m[orders[1]])-7] }, orders[1], "seal"},
 		"sealed segment zeroed":    {func(m map[string][]byte) { m[orders[1]] = make([]byte, len(m[orders[1]])) }, orders[1], "restore"},
-		"segments swapped":         {func(m map[string][]byte) { m[orders[0]], m[orders[1]] = m[orders[1]], m[orders[0]] }, orders[0], "restore"},
+		"segments swapped": {func(m map[string][]byte) { m[orders[0]], m[orders[1]] = m[orders[1]], m[orders[0]] },
+			orders[0], "restore"},
 		"segment of another place": {func(m map[string][]byte) { m[orders[0]] = m[orders[2]] }, orders[0], "the seal says"},
-		"segment renamed":          {func(m map[string][]byte) { m["/d/orders-0/7.log"] = m[orders[0]]; delete(m, orders[0]) }, "/d/orders-0/7.log", "name"},
-		"seals swapped":            {func(m map[string][]byte) { m[side(orders[0], ".seal")] = m[side(orders[1], ".seal")] }, side(orders[0], ".seal"), "mixed up"},
-		"seal truncated":           {func(m map[string][]byte) { n := side(orders[0], ".seal"); m[n] = m[n][:4096] }, side(orders[0], ".seal"), "blocks"},
-		"index deleted":            {func(m map[string][]byte) { delete(m, side(orders[0], ".index")) }, side(orders[0], ".index"), "not exist"},
-		"index truncated":          {func(m map[string][]byte) { n := side(orders[0], ".index"); m[n] = m[n][:len(m[n])-8] }, side(orders[0], ".index"), "the seal says"},
+		"segment renamed": {func(m map[string][]byte) { m["/d/orders-0/7.log"] = m[orders[0]]; delete(m, orders[0]) },
+			"/d/orders-0/7.log", "name"},
+		"seals swapped": {func(m map[string][]byte) { m[side(orders[0], ".seal")] = m[side(orders[1], ".seal")] },
+			side(orders[0], ".seal"), "mixed up"},
+		"seal truncated": {func(m map[string][]byte) { n := side(orders[0], ".seal"); m[n] = m[n][:4096] },
+			side(orders[0], ".seal"), "blocks"},
+		"index deleted": {func(m map[string][]byte) { delete(m, side(orders[0], ".index")) },
+			side(orders[0], ".index"), "not exist"},
+		"index truncated": {func(m map[string][]byte) { n := side(orders[0], ".index"); m[n] = m[n][:len(m[n])-8] },
+			side(orders[0], ".index"), "the seal says"},
 		"index without a seal": {func(m map[string][]byte) {
 			delete(m, side(orders[0], ".seal"))
 			n := side(orders[0], ".index")
@@ -164,14 +175,17 @@ func TestLostAndMixedUpFilesAreFound(t *testing.T) {
 			m[last] = bytes.Clone(m[last])
 			m[last][15] ^= 1
 		}, orders[len(orders)-1], "checksum of the first"},
-		"invalid snapshot": {func(m map[string][]byte) { m["/d/cut-0/recap"] = []byte("nonsense") }, "/d/cut-0/recap", "not a state snapshot"},
+		"invalid snapshot": {func(m map[string][]byte) { m["/d/cut-0/recap"] = []byte("nonsense") }, "/d/cut-0/recap",
+			"not a state snapshot"},
 		"commit log file renamed": {func(m map[string][]byte) {
 			n := commits(m)[0]
 			m["/d/commit/00000000000000099999.commit"] = m[n]
 			delete(m, n)
 		}, "/d/commit/00000000000000099999.commit", "belongs to"},
-		"commit log file truncated": {func(m map[string][]byte) { n := commits(m)[0]; m[n] = m[n][:8192] }, commits(all)[0], "its header says"},
-		"commit log file zeroed":    {func(m map[string][]byte) { n := commits(m)[0]; m[n] = make([]byte, len(m[n])) }, commits(all)[0], "no header"},
+		"commit log file truncated": {func(m map[string][]byte) { n := commits(m)[0]; m[n] = m[n][:8192] },
+			commits(all)[0], "its header says"},
+		"commit log file zeroed": {func(m map[string][]byte) { n := commits(m)[0]; m[n] = make([]byte, len(m[n])) },
+			commits(all)[0], "no header"},
 	} {
 		t.Run(what, func(t *testing.T) {
 			m := maps.Clone(all)
@@ -219,12 +233,14 @@ func TestCommitLogOfACrash(t *testing.T) {
 		t.Errorf("the last frame: %+v", g.findings)
 	}
 	at := field(frames[12], "at").(int64)
-	if g := flip(12); len(g.corruption()) != 1 || g.corruption()[0].File != name || g.corruption()[0].Lo != at || !strings.Contains(g.corruption()[0].What, "flushed") {
+	if g := flip(12); len(g.corruption()) != 1 || g.corruption()[0].File != name || g.corruption()[0].Lo != at ||
+		!strings.Contains(g.corruption()[0].What, "flushed") {
 		t.Errorf("frame 12: %+v", g.findings)
 	}
 	m := maps.Clone(all)
 	drop(m, "/d/a/")
-	if g := inspectPath(t, diskOf(t, m), "/d", inspect.Options{Verify: true}); len(g.corruption()) == 0 || !strings.Contains(g.corruption()[0].What, "directory") {
+	if g := inspectPath(t, diskOf(t, m), "/d", inspect.Options{Verify: true}); len(g.corruption()) == 0 ||
+		!strings.Contains(g.corruption()[0].What, "directory") {
 		t.Errorf("without the directory: %+v", g.findings)
 	}
 }
@@ -308,7 +324,8 @@ func TestMarksAreShownAndProve(t *testing.T) {
 		t.Errorf("without a mark: %+v", g.findings)
 	}
 	for _, flipped := range []int64{at, at + 5, at + 20, at + 60, at + 150} {
-		if g := with(mark, flipped); len(g.corruption()) != 1 || g.corruption()[0].File != name || !strings.Contains(g.corruption()[0].What, "flushed") {
+		if g := with(mark, flipped); len(g.corruption()) != 1 || g.corruption()[0].File != name ||
+			!strings.Contains(g.corruption()[0].What, "flushed") {
 			t.Errorf("byte %d: %+v", flipped, g.findings)
 		}
 	}

@@ -64,7 +64,8 @@ func basesOf(entries []disk.Entry) (out []batch.Offset) {
 // logDirAlone is logDir for a directory named by the caller. It uses the parent directory's checkpoint.
 func (r dirs) logDirAlone(dir string) error {
 	checkpoint := path.Join(path.Dir(dir), checkpointName)
-	return r.rechecked(r.stampOf(checkpoint, dir), func(r *run) error { return dirs{r}.logDir(dir, checkpoints{r}.loadIfValid(checkpoint)) })
+	return r.rechecked(r.stampOf(checkpoint, dir),
+		func(r *run) error { return dirs{r}.logDir(dir, checkpoints{r}.loadIfValid(checkpoint)) })
 }
 
 // commitDirAlone is commitDir for a directory named by the caller.
@@ -128,10 +129,12 @@ func (r dirs) inOrder(name string, last *commitEnd, p *replay) (*commitEnd, erro
 	now := &commitEnd{c.seq, c.end()}
 	switch {
 	case last != nil && (c.seq != last.sequence+1 || c.start != last.lsn):
-		err = r.corrupt(at(name, 0, commitHeader), "file %d begins at LSN %d, but the previous file, %d, ends at LSN %d: a file is missing; restore it from a backup",
+		err = r.corrupt(at(name, 0, commitHeader),
+			"file %d begins at LSN %d, but the previous file, %d, ends at LSN %d: a file is missing; restore it from a backup",
 			c.seq, c.start, last.sequence, last.lsn)
 	case last == nil && p.from > 0 && c.start > p.from && !p.unnamed: // otherwise a frame here reports a missing file
-		err = r.corrupt(at(name, 0, commitHeader), "the first file begins at LSN %d, after the checkpoint's LSN %d: a file is missing; restore it from a backup", c.start, p.from)
+		err = r.corrupt(at(name, 0, commitHeader),
+			"the first file begins at LSN %d, after the checkpoint's LSN %d: a file is missing; restore it from a backup", c.start, p.from)
 	}
 	return now, err
 }

@@ -15,7 +15,8 @@ func sorted(m map[string][]byte) []string { return slices.Sorted(maps.Keys(m)) }
 
 // fuzzNames has one name of each kind. The last ones are recognized only by their content.
 var fuzzNames = []string{
-	"checkpoint", ".lock", "00000000000000000003.commit", "1.spare", "log.meta", "recap", "00000000000000000000.log", "00000000000000000000.index",
+	"checkpoint", ".lock", "00000000000000000003.commit", "1.spare", "log.meta", "recap", "00000000000000000000.log",
+	"00000000000000000000.index",
 	"00000000000000000000.timeindex", "00000000000000000000.seal", "checkpoint.tmp", "00000000000000000000.log.deleted", "recap.damaged2",
 	"0.log", "unknown",
 }

@@ -46,7 +46,8 @@ func (r indexes) openPoints(name string, entry int64) (*points, error) {
 	}
 	p := &points{window: w, entry: entry}
 	if left := w.size % entry; left != 0 {
-		if err := r.corrupt(at(name, w.size-left, w.size), "size %d is not a multiple of %d; remove the file, and the next start rebuilds it", w.size, entry); err != nil {
+		if err := r.corrupt(at(name, w.size-left, w.size),
+			"size %d is not a multiple of %d; remove the file, and the next start rebuilds it", w.size, entry); err != nil {
 			w.close()
 			return nil, err
 		}
@@ -214,10 +215,12 @@ func (c *indexCheck) end(r *run, size int64) error {
 	}
 	r = c.reporter(r)
 	if c.hasOffset && !c.offsets.bad {
-		return r.corrupt(at(c.offsets.name, c.offsets.pos-indexEntry, c.offsets.size), "the entry points to byte %d, where no batch begins; the .log has %d bytes; %s", c.position, size, rebuildAdvice)
+		return r.corrupt(at(c.offsets.name, c.offsets.pos-indexEntry, c.offsets.size),
+			"the entry points to byte %d, where no batch begins; the .log has %d bytes; %s", c.position, size, rebuildAdvice)
 	}
 	if c.hasTime && !c.times.bad {
-		return r.corrupt(at(c.times.name, c.times.pos-timeEntry, c.times.size), "the entry refers to offset %d, but the .log ends at %d; %s", c.base+batch.Offset(c.timeRelative), c.last, rebuildAdvice)
+		return r.corrupt(at(c.times.name, c.times.pos-timeEntry, c.times.size),
+			"the entry refers to offset %d, but the .log ends at %d; %s", c.base+batch.Offset(c.timeRelative), c.last, rebuildAdvice)
 	}
 	return nil
 }

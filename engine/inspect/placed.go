@@ -11,7 +11,8 @@ import (
 // checkPlaced checks the entry of a placed batch, whose payload at pos is the batch's header.
 func (c *commitFile) checkPlaced(e *entry, pos, end int64) (bad string, err error) {
 	if e.size != batch.HeaderSize || e.size > end-pos || e.position < 0 {
-		return fmt.Sprintf("invalid placed entry: header of %d bytes with %d remaining, segment position %d", e.size, end-pos, e.position), nil
+		return fmt.Sprintf("invalid placed entry: header of %d bytes with %d remaining, segment position %d", e.size,
+			end-pos, e.position), nil
 	}
 	h, err := c.window.bytes(pos, batch.HeaderSize)
 	if err != nil {

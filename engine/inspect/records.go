@@ -42,8 +42,10 @@ func (s *segmentReader) showBatch(h, b batch.Batch, pos, n int64, good bool) err
 	if h.Attributes()&horizonBit != 0 { // it replaces the base timestamp (KIP-534)
 		first, horizon = -1, first
 	}
-	err := s.row(s.name, "batch", Field{"at", pos}, Field{"base", int64(h.BaseOffset())}, Field{"last", int64(h.LastOffset())}, Field{"size", n},
-		Field{"crc", hex32(h.CRC())}, Field{"state", state(good)}, Field{"epoch", int64(h.LeaderEpoch())}, Field{"producer", int64(h.ProducerID())},
+	err := s.row(s.name, "batch", Field{"at", pos}, Field{"base", int64(h.BaseOffset())},
+		Field{"last", int64(h.LastOffset())}, Field{"size", n},
+		Field{"crc", hex32(h.CRC())}, Field{"state", state(good)}, Field{"epoch", int64(h.LeaderEpoch())},
+		Field{"producer", int64(h.ProducerID())},
 		Field{"producerEpoch", int64(h.ProducerEpoch())}, Field{"sequence", int64(h.BaseSequence())}, Field{"records", int64(h.Count())},
 		Field{"codec", codecName(h.Codec())}, Field{"flags", flags(h)}, Field{"time", first}, Field{"maxTime", Millis(h.MaxTimestamp())},
 		Field{"horizon", horizon})
@@ -104,7 +106,8 @@ func (s *segmentReader) showRecord(h batch.Batch, rec batch.Record, pos int64) e
 	}
 	headers := rec.Headers()
 	fields := []Field{
-		{"batch", pos}, {"offset", int64(rec.Offset)}, {"time", Millis(rec.Timestamp)}, {"keySize", sizeOf(rec.Key)}, {"valueSize", sizeOf(rec.Value)},
+		{"batch", pos}, {"offset", int64(rec.Offset)}, {"time", Millis(rec.Timestamp)}, {"keySize", sizeOf(rec.Key)},
+		{"valueSize", sizeOf(rec.Value)},
 		{"headers", int64(len(headers))}, {"marker", marker},
 	}
 	if s.o.Values {

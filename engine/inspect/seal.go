@@ -83,7 +83,8 @@ func (r seals) checkEnds(log string, h sealHead) error {
 	case err != nil:
 		return r.unreadable(w, h.size-n, err)
 	case first != h.first && last != h.last:
-		return r.corrupt(at(log, 0, h.size).offsets(h.base, h.next), "neither its first nor its last %d bytes match what was sealed: the file was replaced or is corrupt; restore it from a backup", n)
+		return r.corrupt(at(log, 0, h.size).offsets(h.base, h.next),
+			"neither its first nor its last %d bytes match what was sealed: the file was replaced or is corrupt; restore it from a backup", n)
 	}
 	return nil // a single mismatch is reported with its block
 }
@@ -98,13 +99,15 @@ func (r seals) sealHeader(w *window) (h sealHead, ok bool, err error) {
 		return h, false, r.unreadable(w, 0, err)
 	}
 	h = sealHead{
-		base: batch.Offset(le.Uint64(b[16:])), next: batch.Offset(le.Uint64(b[24:])), end: batch.Offset(le.Uint64(b[104:])), size: int64(le.Uint64(b[32:])),
+		base: batch.Offset(le.Uint64(b[16:])), next: batch.Offset(le.Uint64(b[24:])),
+		end: batch.Offset(le.Uint64(b[104:])), size: int64(le.Uint64(b[32:])),
 		log: le.Uint64(b[112:]), first: le.Uint32(b[120:]), last: le.Uint32(b[124:]), prefixes: le.Uint32(b[100:]),
 		aborted: int64(le.Uint32(b[128:])), abortedCRC: le.Uint32(b[132:]),
 	}
 	crc, got, blocks, tableCRC := le.Uint32(b[8:]), crcOf(b[12:]), int64(le.Uint32(b[76:])), le.Uint32(b[80:])
 	fields := []Field{
-		{"at", int64(0)}, {"log", h.log}, {"base", int64(h.base)}, {"next", int64(h.next)}, {"end", int64(h.end)}, {"bytes", h.size}, {"batches", int64(le.Uint64(b[64:]))},
+		{"at", int64(0)}, {"log", h.log}, {"base", int64(h.base)}, {"next", int64(h.next)}, {"end", int64(h.end)},
+		{"bytes", h.size}, {"batches", int64(le.Uint64(b[64:]))},
 		{"newest", Millis(le.Uint64(b[40:]))}, {"newestAt", int64(le.Uint64(b[48:]))}, {"newestPosition", int64(le.Uint64(b[56:]))},
 		{"blocks", blocks}, {"offsets", int64(le.Uint32(b[84:]))}, {"times", int64(le.Uint32(b[92:]))},
 		{"prefixes", hex32(h.prefixes)}, {"aborted", h.aborted}, {"crc", hex32(crc)},
@@ -124,7 +127,8 @@ func (r seals) sealHeader(w *window) (h sealHead, ok bool, err error) {
 	case h.next < h.base || h.end < h.next:
 		err = r.corrupt(head, "invalid header: offsets [%d, %d), next segment at %d; %s", h.base, h.next, h.end, rebuildAdvice)
 	case h.size < 0 || h.size > 1<<31 || blocks != (h.size+seal.BlockSize-1)/seal.BlockSize || w.size != sealHeader+blockCRC*blocks:
-		err = r.corrupt(head, "the file has %d bytes, but the header says %d blocks for a .log of %d bytes; %s", w.size, blocks, h.size, rebuildAdvice)
+		err = r.corrupt(head, "the file has %d bytes, but the header says %d blocks for a .log of %d bytes; %s", w.size,
+			blocks, h.size, rebuildAdvice)
 	default:
 		ok = true
 	}
@@ -143,7 +147,8 @@ func (r seals) sealTable(w *window, want uint32) (ok bool, err error) {
 		return false, r.unreadable(w, sealHeader, err)
 	}
 	if got != want {
-		return false, r.corrupt(at(w.name, sealHeader, w.size), "table checksum is %s, but the header says %s; %s", hex32(got), hex32(want), rebuildAdvice)
+		return false, r.corrupt(at(w.name, sealHeader, w.size), "table checksum is %s, but the header says %s; %s",
+			hex32(got), hex32(want), rebuildAdvice)
 	}
 	return true, nil
 }

@@ -71,7 +71,8 @@ func (r *run) segment(name string, ext extent, check *indexCheck, comp *compacti
 	}
 	defer w.close()
 	if !named {
-		if err := r.corrupt(at(name, 0, w.size), "invalid segment name: want 20 digits and %s; move the file out of the directory", logSuffix); err != nil {
+		if err := r.corrupt(at(name, 0, w.size),
+			"invalid segment name: want 20 digits and %s; move the file out of the directory", logSuffix); err != nil {
 			return base, err
 		}
 		base = 0
@@ -135,9 +136,11 @@ func (s *segmentReader) header(pos int64) (h batch.Batch, n int64, bad string, e
 	case o < s.want:
 		return nil, 0, fmt.Sprintf("offset %d, want at least %d", o, s.want), nil
 	case delta < 0 || int64(o-s.base) > math.MaxInt32-delta:
-		return nil, 0, fmt.Sprintf("base offset %d with last offset delta %d does not fit a segment that begins at %d", o, delta, s.base), nil
+		return nil, 0, fmt.Sprintf("base offset %d with last offset delta %d does not fit a segment that begins at %d",
+			o, delta, s.base), nil
 	case s.mustBeIntact(pos) && s.ext.limit >= 0 && o+batch.Offset(delta) >= s.ext.limit:
-		return nil, 0, fmt.Sprintf("base offset %d with last offset delta %d, but the segment's offsets must be below %d", o, delta, s.ext.limit), nil
+		return nil, 0, fmt.Sprintf("base offset %d with last offset delta %d, but the segment's offsets must be below %d",
+			o, delta, s.ext.limit), nil
 	}
 	return h, n, "", nil
 }
@@ -160,7 +163,8 @@ func (s *segmentReader) batch(h batch.Batch, n int64) error {
 	s.gap(h)
 	s.comp.observe(h)
 	if bad != nil {
-		err := s.corrupt(at(s.name, pos, pos+n).offsets(h.BaseOffset(), h.NextOffset()), "%v; restore the file from a backup, or delete the records", bad)
+		err := s.corrupt(at(s.name, pos, pos+n).offsets(h.BaseOffset(), h.NextOffset()),
+			"%v; restore the file from a backup, or delete the records", bad)
 		if err != nil {
 			return err
 		}
@@ -186,7 +190,8 @@ func (s *segmentReader) checkPrefixSum() error {
 	if s.ext.sumSource == "" || s.holes || s.sum == s.ext.prefixes {
 		return nil
 	}
-	return s.corrupt(at(s.name, 0, s.pos).offsets(s.base, s.want), "the checksum of the first %d bytes of all batches is %s, but %s says %s: an offset, epoch or length was changed; restore the file from a backup",
+	return s.corrupt(at(s.name, 0, s.pos).offsets(s.base, s.want),
+		"the checksum of the first %d bytes of all batches is %s, but %s says %s: an offset, epoch or length was changed; restore the file from a backup",
 		batchCRCFrom, hex32(s.sum), s.ext.sumSource, hex32(s.ext.prefixes))
 }
 
@@ -254,7 +259,8 @@ func (s *segmentReader) checkDurableEnd() error {
 			"the next offset at byte %d is %d, but the checkpoint says %d", s.pos, s.want, s.ext.next)
 	}
 	if s.pos > s.ext.durable {
-		return s.corrupt(at(s.name, s.ext.durable, s.pos), "the checkpoint says that a batch ends at byte %d, but it extends to byte %d", s.ext.durable, s.pos)
+		return s.corrupt(at(s.name, s.ext.durable, s.pos),
+			"the checkpoint says that a batch ends at byte %d, but it extends to byte %d", s.ext.durable, s.pos)
 	}
 	if s.pos == s.ext.durable {
 		return s.checkPrefixSum()
@@ -282,7 +288,9 @@ func (s *segmentReader) finish() error {
 			return s.corrupt(at(s.name, s.size, s.ext.durable).offsets(s.want, max(s.ext.next, batch.NoOffset)),
 				"the file has %d bytes, but %d were durable; restore it from a backup", s.size, s.ext.durable)
 		case s.ext.above == "" && s.size > s.ext.durable:
-			return s.corrupt(at(s.name, s.ext.durable, s.size), "the checkpoint of a clean shutdown says %d bytes, but the file has %d; restore one of them from a backup", s.ext.durable, s.size)
+			return s.corrupt(at(s.name, s.ext.durable, s.size),
+				"the checkpoint of a clean shutdown says %d bytes, but the file has %d; restore one of them from a backup",
+				s.ext.durable, s.size)
 		case !s.tail:
 			if err := s.checkDurableEnd(); err != nil {
 				return err

@@ -64,8 +64,10 @@ func (r snapshots) snapshot(name string) error {
 	}
 	crc, cuts, epochs := le.Uint32(h[8:]), le.Uint32(h[12:]), int64(le.Uint32(h[60:]))
 	fields := []Field{
-		{"at", int64(0)}, {"log", le.Uint64(h[16:])}, {"cuts", int64(cuts)}, {"segment", int64(le.Uint64(h[24:]))}, {"position", int64(le.Uint64(h[32:]))},
-		{"next", int64(le.Uint64(h[40:]))}, {"lastPosition", int64(le.Uint64(h[48:]))}, {"lastCRC", hex32(le.Uint32(h[56:]))}, {"epochs", epochs}, {"crc", hex32(crc)},
+		{"at", int64(0)}, {"log", le.Uint64(h[16:])}, {"cuts", int64(cuts)}, {"segment", int64(le.Uint64(h[24:]))},
+		{"position", int64(le.Uint64(h[32:]))},
+		{"next", int64(le.Uint64(h[40:]))}, {"lastPosition", int64(le.Uint64(h[48:]))},
+		{"lastCRC", hex32(le.Uint32(h[56:]))}, {"epochs", epochs}, {"crc", hex32(crc)},
 	}
 	got, err := w.crc(12, w.size)
 	if err != nil {
@@ -83,8 +85,10 @@ func (r snapshots) snapshot(name string) error {
 	}
 	c := &cursor{w, snapshotHeader}
 	for _, part := range []func() error{
-		func() error { return r.snapshotEpochs(c, epochs) }, func() error { return r.snapshotIndex(c) }, func() error { return r.snapshotSums(c, int64(le.Uint64(h[24:]))) },
-		func() error { return r.snapshotProducers(c) }, func() error { return r.snapshotTransactions(c) }, func() error { return r.snapshotAborted(c) },
+		func() error { return r.snapshotEpochs(c, epochs) }, func() error { return r.snapshotIndex(c) },
+		func() error { return r.snapshotSums(c, int64(le.Uint64(h[24:]))) },
+		func() error { return r.snapshotProducers(c) }, func() error { return r.snapshotTransactions(c) },
+		func() error { return r.snapshotAborted(c) },
 	} {
 		if err := part(); errors.Is(err, io.ErrUnexpectedEOF) {
 			if got != crc {
@@ -130,7 +134,8 @@ func (r snapshots) snapshotEpochs(c *cursor, n int64) error {
 		if !r.show() {
 			continue
 		}
-		if err := r.row(c.name, "epoch", Field{"at", at}, Field{"epoch", int64(int32(le.Uint32(b)))}, Field{"start", int64(le.Uint64(b[4:]))}); err != nil {
+		if err := r.row(c.name, "epoch", Field{"at", at}, Field{"epoch", int64(int32(le.Uint32(b)))},
+			Field{"start", int64(le.Uint64(b[4:]))}); err != nil {
 			return err
 		}
 	}
@@ -145,8 +150,10 @@ func (r snapshots) snapshotIndex(c *cursor) error {
 	}
 	base, n := int64(le.Uint64(b)), int64(le.Uint32(b[56:]))
 	if r.show() {
-		err = r.row(c.name, "heap", Field{"at", at}, Field{"base", base}, Field{"interval", int64(le.Uint64(b[8:]))}, Field{"indexed", int64(le.Uint64(b[16:]))},
-			Field{"newest", Millis(le.Uint64(b[24:]))}, Field{"newestAt", int64(le.Uint64(b[32:]))}, Field{"newestPosition", int64(le.Uint64(b[40:]))}, Field{"entries", n})
+		err = r.row(c.name, "heap", Field{"at", at}, Field{"base", base}, Field{"interval", int64(le.Uint64(b[8:]))},
+			Field{"indexed", int64(le.Uint64(b[16:]))},
+			Field{"newest", Millis(le.Uint64(b[24:]))}, Field{"newestAt", int64(le.Uint64(b[32:]))},
+			Field{"newestPosition", int64(le.Uint64(b[40:]))}, Field{"entries", n})
 	}
 	for i := int64(0); i < n && err == nil; i++ {
 		if i%heapRun == 0 {
@@ -159,7 +166,8 @@ func (r snapshots) snapshotIndex(c *cursor) error {
 			return err
 		}
 		if offset := base + int64(le.Uint32(b)); r.show() && offset >= int64(r.o.From) {
-			err = r.row(c.name, "point", Field{"at", at}, Field{"offset", offset}, Field{"position", int64(le.Uint32(b[4:]))}, Field{"state", "ok"})
+			err = r.row(c.name, "point", Field{"at", at}, Field{"offset", offset},
+				Field{"position", int64(le.Uint32(b[4:]))}, Field{"state", "ok"})
 		}
 	}
 	return err
@@ -182,7 +190,8 @@ func (r snapshots) snapshotSums(c *cursor, base int64) error {
 			return err
 		}
 		if r.show() {
-			err = r.row(c.name, "group", Field{"at", at}, Field{"position", int64(le.Uint32(b))}, Field{"offset", base + int64(le.Uint32(b[8:]))}, Field{"before", hex32(le.Uint32(b[4:]))})
+			err = r.row(c.name, "group", Field{"at", at}, Field{"position", int64(le.Uint32(b))},
+				Field{"offset", base + int64(le.Uint32(b[8:]))}, Field{"before", hex32(le.Uint32(b[4:]))})
 		}
 	}
 	return err
@@ -214,7 +223,8 @@ func (r snapshots) snapshotProducers(c *cursor) error {
 			if !r.show() {
 				return nil
 			}
-			return r.row(c.name, "producer", Field{"at", at}, Field{"producer", id}, Field{"producerEpoch", int64(epoch)}, Field{"first", int64(first)},
+			return r.row(c.name, "producer", Field{"at", at}, Field{"producer", id},
+				Field{"producerEpoch", int64(epoch)}, Field{"first", int64(first)},
 				Field{"last", int64(last)}, Field{"base", int64(base)})
 		}
 		if sent == 0 { // a marker began the epoch

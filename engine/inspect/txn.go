@@ -29,7 +29,8 @@ func (r snapshots) snapshotTransactions(c *cursor) error {
 		if !r.show() {
 			continue
 		}
-		err = r.row(c.name, "open", Field{"at", at}, Field{"producer", int64(le.Uint64(b))}, Field{"producerEpoch", int64(int16(le.Uint16(b[16:])))}, Field{"first", int64(le.Uint64(b[8:]))})
+		err = r.row(c.name, "open", Field{"at", at}, Field{"producer", int64(le.Uint64(b))},
+			Field{"producerEpoch", int64(int16(le.Uint16(b[16:])))}, Field{"first", int64(le.Uint64(b[8:]))})
 		if err != nil {
 			return err
 		}
@@ -42,7 +43,8 @@ func (r snapshots) snapshotTransactions(c *cursor) error {
 		if !r.show() {
 			continue
 		}
-		if err = r.row(c.name, "ended", Field{"at", at}, Field{"first", int64(le.Uint64(b))}, Field{"marker", int64(le.Uint64(b[8:]))}); err != nil {
+		if err = r.row(c.name, "ended", Field{"at", at}, Field{"first", int64(le.Uint64(b))},
+			Field{"marker", int64(le.Uint64(b[8:]))}); err != nil {
 			return err
 		}
 	}
@@ -62,7 +64,8 @@ func (r snapshots) snapshotAborted(c *cursor) error {
 		}
 		n := int64(le.Uint32(b[20:]))
 		if r.show() {
-			err = r.row(c.name, "unsealed", Field{"at", at}, Field{"base", int64(le.Uint64(b))}, Field{"bytes", int64(le.Uint64(b[8:]))}, Field{"prefixes", hex32(le.Uint32(b[16:]))}, Field{"aborted", n})
+			err = r.row(c.name, "unsealed", Field{"at", at}, Field{"base", int64(le.Uint64(b))},
+				Field{"bytes", int64(le.Uint64(b[8:]))}, Field{"prefixes", hex32(le.Uint32(b[16:]))}, Field{"aborted", n})
 		}
 		for i := int64(0); i < n && err == nil; i++ {
 			at := c.pos
@@ -86,7 +89,8 @@ type abortedTxn struct{ first, last, stable batch.Offset }
 func (r indexes) aborted(name string, at int64, b []byte) (a abortedTxn, err error) {
 	a = abortedTxn{batch.Offset(be.Uint64(b[10:])), batch.Offset(be.Uint64(b[18:])), batch.Offset(be.Uint64(b[26:]))}
 	if r.show() && a.last >= r.o.From {
-		err = r.row(name, "aborted", Field{"at", at}, Field{"version", int64(be.Uint16(b))}, Field{"producer", int64(be.Uint64(b[2:]))}, Field{"first", int64(a.first)},
+		err = r.row(name, "aborted", Field{"at", at}, Field{"version", int64(be.Uint16(b))},
+			Field{"producer", int64(be.Uint64(b[2:]))}, Field{"first", int64(a.first)},
 			Field{"marker", int64(a.last)}, Field{"stable", int64(a.stable)})
 	}
 	return a, err
@@ -149,7 +153,9 @@ func (r indexes) txnSealed(w *window) error {
 		return r.unreadable(w, 0, err)
 	}
 	if w.size != h.aborted*abortedEntry || got != h.abortedCRC {
-		return r.corrupt(at(w.name, 0, w.size), "it has %d bytes and checksum %s, but the seal says %d entries and %s; %s", w.size, hex32(got), h.aborted, hex32(h.abortedCRC), rebuildTxnAdvice)
+		return r.corrupt(at(w.name, 0, w.size),
+			"it has %d bytes and checksum %s, but the seal says %d entries and %s; %s", w.size, hex32(got), h.aborted,
+			hex32(h.abortedCRC), rebuildTxnAdvice)
 	}
 	return nil
 }

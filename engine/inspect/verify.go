@@ -141,7 +141,8 @@ func (v *verifier) readIDs(names []string) error {
 			return err
 		}
 		if other, twice := v.found[id]; twice {
-			err := v.corrupt(at(path.Join(dir, metaName), 0, metaSize), "%s and %s claim the same log ID %d; move the copy out of the data directory", dir, path.Join(v.dir, other), id)
+			err := v.corrupt(at(path.Join(dir, metaName), 0, metaSize),
+				"%s and %s claim the same log ID %d; move the copy out of the data directory", dir, path.Join(v.dir, other), id)
 			if err != nil {
 				return err
 			}
@@ -193,7 +194,8 @@ func (v *verifier) commitLog() error {
 			_ = f.Close() // read-only
 		} else if !isMissing(err) {
 			return err
-		} else if err := v.corrupt(at(name, 0, 0), "the newest commit log file, which the checkpoint names, is missing; restore it from a backup"); err != nil {
+		} else if err := v.corrupt(at(name, 0, 0),
+			"the newest commit log file, which the checkpoint names, is missing; restore it from a backup"); err != nil {
 			return err
 		}
 	}
@@ -202,7 +204,8 @@ func (v *verifier) commitLog() error {
 		return nil
 	}
 	if err == nil && p.next != "" {
-		err = v.corrupt(at(p.next, 0, 0), "the file is missing, but the previous one says that the commit log continues here; restore it from a backup")
+		err = v.corrupt(at(p.next, 0, 0),
+			"the file is missing, but the previous one says that the commit log continues here; restore it from a backup")
 	}
 	return err
 }
@@ -217,7 +220,8 @@ func (v *verifier) redo(file string, f frame, e entry) error {
 		return nil
 	case !exists:
 		if !v.dropped[e.log] {
-			v.stray[e.log] = fmt.Sprintf("%s holds records of log %d at LSN %d, but the log has no directory and was not dropped; restore the directory from a backup", file, e.log, f.lsn)
+			v.stray[e.log] = fmt.Sprintf("%s holds records of log %d at LSN %d, but the log has no directory and was not dropped; restore the directory from a backup",
+				file, e.log, f.lsn)
 		}
 		return nil
 	case e.kind == kindTrim || v.bad[e.log]:
@@ -300,7 +304,8 @@ func (r dirs) verifyLog(dir string, entries []disk.Entry, k *checkpointState) er
 	}
 	id, ok, err := checkpoints(r).meta(path.Join(dir, metaName))
 	if isMissing(err) {
-		if err := r.corrupt(at(path.Join(dir, metaName), 0, 0), "the directory has no %s; restore the file, or move the directory out of the data directory", metaName); err != nil {
+		if err := r.corrupt(at(path.Join(dir, metaName), 0, 0),
+			"the directory has no %s; restore the file, or move the directory out of the data directory", metaName); err != nil {
 			return err
 		}
 	} else if err != nil {
@@ -311,7 +316,8 @@ func (r dirs) verifyLog(dir string, entries []disk.Entry, k *checkpointState) er
 	}
 	if l.k != nil {
 		if l.s = l.k.logs[id]; l.s == nil && l.k.clean {
-			if err := r.corrupt(at(dir, 0, 0), "the checkpoint of a clean shutdown does not list log %d; restore it from a backup, or move the directory out of the data directory", id); err != nil {
+			if err := r.corrupt(at(dir, 0, 0),
+				"the checkpoint of a clean shutdown does not list log %d; restore it from a backup, or move the directory out of the data directory", id); err != nil {
 				return err
 			}
 		}
@@ -345,7 +351,8 @@ func (l *logVerifier) others(entries []disk.Entry) error {
 		case e.Dir:
 			err = l.note(at(name, 0, 0), "not a file of the engine")
 		case e.Name == metaName:
-		case strings.HasSuffix(e.Name, sealSuffix), strings.HasSuffix(e.Name, indexSuffix), strings.HasSuffix(e.Name, timeSuffix), strings.HasSuffix(e.Name, logSuffix):
+		case strings.HasSuffix(e.Name, sealSuffix), strings.HasSuffix(e.Name, indexSuffix),
+			strings.HasSuffix(e.Name, timeSuffix), strings.HasSuffix(e.Name, logSuffix):
 			err = l.sideFile(e.Name)
 		default:
 			if err = l.file(name); errors.Is(err, ErrUnknown) {
@@ -367,7 +374,8 @@ func (l *logVerifier) sideFile(name string) error {
 		}
 		base, ok := baseOf(name, suffix)
 		if !ok {
-			return l.corrupt(at(path.Join(l.dir, name), 0, 0), "invalid segment file name: want 20 digits and %s; move the file out of the directory", suffix)
+			return l.corrupt(at(path.Join(l.dir, name), 0, 0),
+				"invalid segment file name: want 20 digits and %s; move the file out of the directory", suffix)
 		}
 		if !slices.Contains(l.bases, base) {
 			return l.note(at(path.Join(l.dir, name), 0, 0), "its .log is missing")
@@ -387,12 +395,14 @@ func (l *logVerifier) ends() error {
 	}
 	if !slices.Contains(l.bases, l.s.segment) {
 		name := path.Join(l.dir, fmt.Sprintf("%020d%s", l.s.segment, logSuffix))
-		if err := l.corrupt(at(name, 0, l.s.position), "the segment in which the checkpoint says that the log ends is missing; restore it from a backup"); err != nil {
+		if err := l.corrupt(at(name, 0, l.s.position),
+			"the segment in which the checkpoint says that the log ends is missing; restore it from a backup"); err != nil {
 			return err
 		}
 	}
 	if first := l.bases[0]; first > l.s.start && l.s.start < l.s.end {
-		return l.corrupt(at(l.dir, 0, 0).offsets(l.s.start, first), "the log starts at offset %d, but its first segment at %d: segments are missing; restore them from a backup", l.s.start, first)
+		return l.corrupt(at(l.dir, 0, 0).offsets(l.s.start, first),
+			"the log starts at offset %d, but its first segment at %d: segments are missing; restore them from a backup", l.s.start, first)
 	}
 	return nil
 }
@@ -403,7 +413,8 @@ func (l *logVerifier) segments() error {
 	for i, base := range l.bases {
 		name := path.Join(l.dir, fmt.Sprintf("%020d%s", base, logSuffix))
 		if l.s != nil && i+1 < len(l.bases) && l.bases[i+1] <= l.s.start {
-			if err := l.note(at(name, 0, 0), "the whole segment is below the log start offset %d; it is removed after the next checkpoint", l.s.start); err != nil {
+			if err := l.note(at(name, 0, 0),
+				"the whole segment is below the log start offset %d; it is removed after the next checkpoint", l.s.start); err != nil {
 				return err
 			}
 			continue
@@ -448,7 +459,8 @@ func (l *logVerifier) chain(base, next batch.Offset) error {
 	}
 	name := path.Join(l.dir, fmt.Sprintf("%020d%s", h.end, logSuffix))
 	return l.corrupt(at(name, 0, 0).offsets(min(h.end, next), max(h.end, next)),
-		"the seal of segment %d says that the next segment begins at offset %d, but it begins at %d: a file is missing or was added; restore the log from a backup", base, h.end, next)
+		"the seal of segment %d says that the next segment begins at offset %d, but it begins at %d: a file is missing or was added; restore the log from a backup",
+		base, h.end, next)
 }
 
 // head reads a seal's header, if it exists and is valid.
@@ -471,7 +483,8 @@ func (l *logVerifier) head(base batch.Offset) (h sealHead, ok bool, err error) {
 // follows checks that a segment begins where the one before it ends.
 func (l *logVerifier) follows(name string, next, base batch.Offset) error {
 	if base < next {
-		return l.corrupt(at(name, 0, 0).offsets(base, next), "the segment overlaps the previous one, which ends at offset %d; restore one of them from a backup", next)
+		return l.corrupt(at(name, 0, 0).offsets(base, next),
+			"the segment overlaps the previous one, which ends at offset %d; restore one of them from a backup", next)
 	}
 	if base > next && !l.o.Compacted {
 		l.comp.gap(at(name, 0, 0).offsets(next, base))
@@ -506,7 +519,9 @@ func (l *logVerifier) checkSegment(name string, base batch.Offset, ext extent) (
 			return base, err
 		}
 		if ok && l.meta && h.log != l.id {
-			if err := l.corrupt(at(n, 112, 120), "it seals a segment of log %d, but this is log %d: files were mixed up; restore them from a backup", h.log, l.id); err != nil {
+			if err := l.corrupt(at(n, 112, 120),
+				"it seals a segment of log %d, but this is log %d: files were mixed up; restore them from a backup",
+				h.log, l.id); err != nil {
 				return base, err
 			}
 		}

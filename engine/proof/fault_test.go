@@ -25,7 +25,8 @@ var faultsFlag = flag.Int("proof.faults", 1, "number of histories that TestEvery
 
 // faultOps lists the operations of disk.Inject, including the directory sync.
 var faultOps = []disk.Op{
-	"create", "open", "rename", "remove", "mkdir", "readdir", "syncdir", "free", "lock", "read", "write", "sync", "allocate", "truncate", "size",
+	"create", "open", "rename", "remove", "mkdir", "readdir", "syncdir", "free", "lock", "read", "write", "sync",
+	"allocate", "truncate", "size",
 }
 
 // errShort simulates a partial read or write.

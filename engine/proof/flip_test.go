@@ -22,7 +22,8 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var flipsFlag = flag.Int("proof.flips", testenv.Size(3000, 20000), "number of random bit flips in segments and commit-log files; -1 flips every bit")
+var flipsFlag = flag.Int("proof.flips", testenv.Size(3000, 20000),
+	"number of random bit flips in segments and commit-log files; -1 flips every bit")
 
 // undetected lists the corruption that the engine is known to miss, by image, file kind, corruption class and outcome.
 // Any other miss fails the test. The nightly tier logs entries that no longer occur, so that they can be removed.
@@ -376,7 +377,8 @@ func (im *image) flipRunning(t *testing.T, flips int, rng *rand.Rand, found *fin
 			t.Fatal(err)
 		}
 	}
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(im.files)), func(n string) bool { return kind(n) != "*.log" || len(im.files[n]) == 0 })
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(im.files)),
+		func(n string) bool { return kind(n) != "*.log" || len(im.files[n]) == 0 })
 	for range flips {
 		name := names[rng.IntN(len(names))]
 		bit := rng.IntN(8 * len(im.files[name]))

@@ -91,7 +91,8 @@ func (c groupCut) write(fs disk.FS, dir string, model *ledger) error {
 		case off.Load():
 			return errPowerCut
 		case !doomed.Load():
-		case call.Op == "write" && (isCommit(call.Name) || path.Ext(call.Name) == ".log" && groupSizes[path.Base(path.Dir(call.Name))] > placedFrom):
+		case call.Op == "write" && (isCommit(call.Name) || path.Ext(call.Name) == ".log" &&
+			groupSizes[path.Base(path.Dir(call.Name))] > placedFrom):
 			n := writes.Add(1)
 			defer off.Store(isCommit(call.Name)) // the frame is the last write of a group
 			return c.survivals[n-1].apply(call)

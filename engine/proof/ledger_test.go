@@ -198,13 +198,15 @@ func (l *ledger) compareLog(e *engine.Engine, name string, a *logModel) error {
 		return err
 	}
 	l.found += len(found)
-	if a.dropping && a.reopened && !slices.ContainsFunc(slices.Collect(maps.Values(found)), func(id victim.ID) bool { return !a.afterDrop(id) }) {
+	if a.dropping && a.reopened && !slices.ContainsFunc(slices.Collect(maps.Values(found)),
+		func(id victim.ID) bool { return !a.afterDrop(id) }) {
 		l.settleDrop(name, a) // no batch predates the interrupted Drop, so the Drop took effect
 		a = l.logs[name]
 	}
 	for base, id := range a.acked {
 		if got, ok := found[base]; !ok || got != id {
-			return fmt.Errorf("log %s holds %d batches up to offset %d: at offset %d, %v was acknowledged but %v was found", name, len(found), log.FlushedEnd(), base, id, got)
+			return fmt.Errorf("log %s holds %d batches up to offset %d: at offset %d, %v was acknowledged but %v was found",
+				name, len(found), log.FlushedEnd(), base, id, got)
 		}
 	}
 	if err := checkOrder(found); err != nil {
@@ -289,17 +291,20 @@ func TestLedgerSeesEachFault(t *testing.T) {
 		record func(l *ledger) error
 		want   string // "" means no violation
 	}{
-		"good":           {[]victim.ID{id(0, 0), id(0, 1)}, func(l *ledger) error { return l.acknowledged(id(0, 1), base(id(0, 0))) }, ""},
-		"lost":           {[]victim.ID{id(0, 0)}, func(l *ledger) error { return l.acknowledged(id(0, 1), base(id(0, 0))) }, "was acknowledged"},
-		"elsewhere":      {[]victim.ID{id(0, 0), id(0, 1)}, func(l *ledger) error { return l.acknowledged(id(0, 1), 50) }, "was acknowledged"},
-		"twice":          {[]victim.ID{id(0, 0), id(0, 0)}, func(*ledger) error { return nil }, "is next"},
-		"hole":           {[]victim.ID{id(0, 0), id(0, 2)}, func(*ledger) error { return nil }, "is next"},
-		"order":          {[]victim.ID{id(0, 1), id(0, 0)}, func(*ledger) error { return nil }, "is next"},
-		"back from drop": {[]victim.ID{id(0, 0)}, func(l *ledger) error { l.dropped("t-0", incarnation{1, 0}); l.creating("t-0"); return nil }, "was dropped"},
-		"not dropped":    {[]victim.ID{id(0, 0)}, func(l *ledger) error { l.dropped("t-0", incarnation{1, 0}); return nil }, "reappeared"},
-		"another log":    {[]victim.ID{{Log: "t-1", Life: 1}}, func(*ledger) error { return nil }, "never appended"},
-		"future":         {[]victim.ID{{Log: "t-0", Life: 9}}, func(*ledger) error { return nil }, "the latest run is"},
-		"log gone":       {nil, func(l *ledger) error { return l.acknowledged(victim.ID{Log: "t-7"}, 0) }, "is gone"},
+		"good": {[]victim.ID{id(0, 0), id(0, 1)}, func(l *ledger) error { return l.acknowledged(id(0, 1), base(id(0, 0))) }, ""},
+		"lost": {[]victim.ID{id(0, 0)},
+			func(l *ledger) error { return l.acknowledged(id(0, 1), base(id(0, 0))) }, "was acknowledged"},
+		"elsewhere": {[]victim.ID{id(0, 0), id(0, 1)},
+			func(l *ledger) error { return l.acknowledged(id(0, 1), 50) }, "was acknowledged"},
+		"twice": {[]victim.ID{id(0, 0), id(0, 0)}, func(*ledger) error { return nil }, "is next"},
+		"hole":  {[]victim.ID{id(0, 0), id(0, 2)}, func(*ledger) error { return nil }, "is next"},
+		"order": {[]victim.ID{id(0, 1), id(0, 0)}, func(*ledger) error { return nil }, "is next"},
+		"back from drop": {[]victim.ID{id(0, 0)},
+			func(l *ledger) error { l.dropped("t-0", incarnation{1, 0}); l.creating("t-0"); return nil }, "was dropped"},
+		"not dropped": {[]victim.ID{id(0, 0)}, func(l *ledger) error { l.dropped("t-0", incarnation{1, 0}); return nil }, "reappeared"},
+		"another log": {[]victim.ID{{Log: "t-1", Life: 1}}, func(*ledger) error { return nil }, "never appended"},
+		"future":      {[]victim.ID{{Log: "t-0", Life: 9}}, func(*ledger) error { return nil }, "the latest run is"},
+		"log gone":    {nil, func(l *ledger) error { return l.acknowledged(victim.ID{Log: "t-7"}, 0) }, "is gone"},
 		"two at offset": {nil, func(l *ledger) error {
 			return errors.Join(l.acknowledged(id(0, 0), 0), l.acknowledged(id(0, 1), 0))
 		}, "was assigned to both"},

@@ -39,7 +39,8 @@ func isCommit(name string) bool { return path.Ext(name) == ".commit" }
 func isPlaced(c *victim.Call) bool { return c.Direct && path.Ext(c.Name) == ".log" }
 
 // sometimes applies bug to one in n of the matching operations.
-func sometimes(n int, match func(c *victim.Call) bool, bug func(c *victim.Call, do func() error) error) func(*rand.Rand) func(*victim.Call, func() error) error {
+func sometimes(n int, match func(c *victim.Call) bool,
+	bug func(c *victim.Call, do func() error) error) func(*rand.Rand) func(*victim.Call, func() error) error {
 	return func(rng *rand.Rand) func(*victim.Call, func() error) error {
 		var mu sync.Mutex
 		return func(c *victim.Call, do func() error) error {
@@ -60,39 +61,52 @@ func sometimes(n int, match func(c *victim.Call) bool, bug func(c *victim.Call, 
 func skipOp(*victim.Call, func() error) error { return nil }
 
 var plantedBugs = []plantedBug{
-	{name: "acknowledged before the flush", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "sync" && isCommit(c.Name) }, skipOp)},
-	{name: "one flush in ten left out", around: sometimes(10, func(c *victim.Call) bool { return c.Op == "sync" && isCommit(c.Name) }, skipOp)},
-	{name: "segments not synced before a checkpoint", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "sync" && path.Ext(c.Name) == ".log" }, skipOp)},
+	{name: "acknowledged before the flush",
+		around: sometimes(1, func(c *victim.Call) bool { return c.Op == "sync" && isCommit(c.Name) }, skipOp)},
+	{name: "one flush in ten left out",
+		around: sometimes(10, func(c *victim.Call) bool { return c.Op == "sync" && isCommit(c.Name) }, skipOp)},
+	{name: "segments not synced before a checkpoint",
+		around: sometimes(1, func(c *victim.Call) bool { return c.Op == "sync" && path.Ext(c.Name) == ".log" }, skipOp)},
 	{name: "direct write not synced", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "sync" && isPlaced(c) }, skipOp)},
 	{name: "direct write dropped", around: sometimes(10, func(c *victim.Call) bool { return c.Op == "write" && isPlaced(c) }, skipOp)},
-	{name: "direct write forgets the start of its first page", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "write" && isPlaced(c) },
-		func(c *victim.Call, do func() error) error {
-			clear(c.Bufs[0][:disk.SectorSize])
-			return do()
-		})},
-	{name: "segment name not synced before a frame refers to it", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "syncdir" && kind(c.Name) == "t-*" }, skipOp)},
-	{name: "padding left in a rolled segment", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "truncate" && path.Ext(c.Name) == ".log" }, skipOp)},
+	{name: "direct write forgets the start of its first page",
+		around: sometimes(1, func(c *victim.Call) bool { return c.Op == "write" && isPlaced(c) },
+			func(c *victim.Call, do func() error) error {
+				clear(c.Bufs[0][:disk.SectorSize])
+				return do()
+			})},
+	{name: "segment name not synced before a frame refers to it",
+		around: sometimes(1, func(c *victim.Call) bool { return c.Op == "syncdir" && kind(c.Name) == "t-*" }, skipOp)},
+	{name: "padding left in a rolled segment",
+		around: sometimes(1, func(c *victim.Call) bool { return c.Op == "truncate" && path.Ext(c.Name) == ".log" }, skipOp)},
 	{name: "directories not synced", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "syncdir" }, skipOp)},
-	{name: "data directory not synced", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "syncdir" && c.Name == "/d" }, skipOp)},
-	{name: "commit-log directory not synced", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "syncdir" && path.Base(c.Name) == "commit" }, skipOp)},
+	{name: "data directory not synced",
+		around: sometimes(1, func(c *victim.Call) bool { return c.Op == "syncdir" && c.Name == "/d" }, skipOp)},
+	{name: "commit-log directory not synced",
+		around: sometimes(1, func(c *victim.Call) bool { return c.Op == "syncdir" && path.Base(c.Name) == "commit" }, skipOp)},
 	{name: "failed flush retried", around: retriedSync},
-	{name: "write to the commit log dropped", around: sometimes(10, func(c *victim.Call) bool { return c.Op == "write" && isCommit(c.Name) }, skipOp)},
-	{name: "write to a segment dropped", around: sometimes(10, func(c *victim.Call) bool { return c.Op == "write" && path.Ext(c.Name) == ".log" }, skipOp)},
-	{name: "write to the wrong place", around: sometimes(10, func(c *victim.Call) bool { return c.Op == "write" && path.Ext(c.Name) == ".log" && c.Off > 0 },
-		func(c *victim.Call, _ func() error) error { return c.File.WriteVec(c.Bufs, c.Off-1) })},
-	{name: "buffers overwritten after a write", around: sometimes(10, func(c *victim.Call) bool { return c.Op == "write" && isCommit(c.Name) },
-		func(c *victim.Call, do func() error) error {
-			err := do()
-			for _, b := range c.Bufs[1:] { // the batches
-				mine := slices.Clone(b)
-				mine[len(mine)-1] ^= 1
-				_ = c.File.WriteVec([][]byte{mine}, c.Off+offsetOf(c.Bufs, b)) // in memory; does not fail
-			}
-			return err
-		})},
+	{name: "write to the commit log dropped",
+		around: sometimes(10, func(c *victim.Call) bool { return c.Op == "write" && isCommit(c.Name) }, skipOp)},
+	{name: "write to a segment dropped",
+		around: sometimes(10, func(c *victim.Call) bool { return c.Op == "write" && path.Ext(c.Name) == ".log" }, skipOp)},
+	{name: "write to the wrong place",
+		around: sometimes(10, func(c *victim.Call) bool { return c.Op == "write" && path.Ext(c.Name) == ".log" && c.Off > 0 },
+			func(c *victim.Call, _ func() error) error { return c.File.WriteVec(c.Bufs, c.Off-1) })},
+	{name: "buffers overwritten after a write",
+		around: sometimes(10, func(c *victim.Call) bool { return c.Op == "write" && isCommit(c.Name) },
+			func(c *victim.Call, do func() error) error {
+				err := do()
+				for _, b := range c.Bufs[1:] { // the batches
+					mine := slices.Clone(b)
+					mine[len(mine)-1] ^= 1
+					_ = c.File.WriteVec([][]byte{mine}, c.Off+offsetOf(c.Bufs, b)) // in memory; does not fail
+				}
+				return err
+			})},
 	{name: "batch reused before it is released", owner: func(b batch.Batch) engine.Owner { return early(b) }},
 	{name: "corruption mistaken for the end of the log", around: earlyEnd, start: true},
-	{name: "removed files come back", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "rename" && path.Ext(c.To) == ".deleted" }, skipOp)},
+	{name: "removed files come back",
+		around: sometimes(1, func(c *victim.Call) bool { return c.Op == "rename" && path.Ext(c.To) == ".deleted" }, skipOp)},
 }
 
 // early is the Owner of a batch that was already modified before its release.

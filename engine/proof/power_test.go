@@ -59,10 +59,12 @@ func cutPower(t *testing.T, kind string) {
 		}
 		err := l.cutOnce(v, dir, seed+uint64(n), &probe, &kept)
 		if err != nil {
-			t.Fatalf("power cut %d on %s: %v\nrepeat: go test ./engine/proof -count=1 -run 'TestPowerCut/%s' -proof.seed=%d -proof.powercuts=%d", n+1, kind, err, kind, seed, n+1)
+			t.Fatalf("power cut %d on %s: %v\nrepeat: go test ./engine/proof -count=1 -run 'TestPowerCut/%s' -proof.seed=%d -proof.powercuts=%d",
+				n+1, kind, err, kind, seed, n+1)
 		}
 	}
-	t.Logf("%d power cuts on %s: %d acknowledged batches verified; of %d unsynced files, %d survived; seed %d", cuts, kind, l.acks, probe, kept, seed)
+	t.Logf("%d power cuts on %s: %d acknowledged batches verified; of %d unsynced files, %d survived; seed %d", cuts,
+		kind, l.acks, probe, kept, seed)
 	if kept > probe/2 {
 		t.Errorf("%d of %d unsynced files survived: the simulated power cut is ineffective", kept, probe)
 	}

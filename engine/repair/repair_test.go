@@ -183,7 +183,8 @@ func TestRecordsAreLeftAlone(t *testing.T) {
 	flip(t, strings.TrimSuffix(name, ".log")+".index", 3)
 	before := names(t, dir)
 	steps, left := repair.PlanOf(verify(t, dir))
-	if len(left) == 0 || slices.ContainsFunc(steps, func(s repair.Step) bool { return strings.Contains(s.File, strings.Repeat("0", 20)+".") }) {
+	if len(left) == 0 || slices.ContainsFunc(steps,
+		func(s repair.Step) bool { return strings.Contains(s.File, strings.Repeat("0", 20)+".") }) {
 		t.Errorf("steps %+v, left %+v", steps, left)
 	}
 	if after := names(t, dir); !slices.Equal(before, after) {

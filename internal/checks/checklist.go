@@ -37,7 +37,8 @@ func monitoring(ctx context.Context, url string) Result {
 	r := Result{Condition: "metrics at " + url, Required: "HTTP 200", Severity: Warning}
 	n, err := get(ctx, url)
 	if err != nil {
-		r.Current, r.Do = err.Error(), "pass the broker's metrics URL with --metrics; in production, scrape it with Prometheus (deploy/prometheus.yml)"
+		r.Current, r.Do = err.Error(),
+			"pass the broker's metrics URL with --metrics; in production, scrape it with Prometheus (deploy/prometheus.yml)"
 		return r
 	}
 	r.Current, r.Passed = Bytes(n), true

@@ -103,11 +103,14 @@ func TestGovernor(t *testing.T) {
 	}{
 		{"none", cpufreq.State{}, nil, 0, true, Warning, "no cpufreq"},
 		{"unreadable", cpufreq.State{}, fs.ErrPermission, 0, false, Stop, "permission"},
-		{"capped", cpufreq.State{Policies: []cpufreq.Policy{{Name: "policy0", Governor: "performance", MaxKHz: 1e6, HardwareMaxKHz: 2e6}}}, nil, 1, false, Warning, "1000 MHz"},
+		{"capped", cpufreq.State{Policies: []cpufreq.Policy{{Name: "policy0", Governor: "performance", MaxKHz: 1e6,
+			HardwareMaxKHz: 2e6}}}, nil, 1, false, Warning, "1000 MHz"},
 		{"turbo", cpufreq.State{Policies: []cpufreq.Policy{{Governor: "performance"}}, Boost: &on}, nil, 1, false, Warning, "on"},
 		{"no turbo", cpufreq.State{Policies: []cpufreq.Policy{{Governor: "performance"}}, Boost: &off}, nil, 1, true, Warning, "off"},
-		{"slow", cpufreq.State{Policies: []cpufreq.Policy{{Governor: "powersave", Driver: "acpi-cpufreq"}}}, nil, 0, false, Stop, "powersave"},
-		{"adaptive", cpufreq.State{Policies: []cpufreq.Policy{{Governor: "powersave", Driver: "amd-pstate-epp"}}}, nil, 0, false, Warning, "powersave"},
+		{"slow", cpufreq.State{Policies: []cpufreq.Policy{{Governor: "powersave", Driver: "acpi-cpufreq"}}}, nil, 0,
+			false, Stop, "powersave"},
+		{"adaptive", cpufreq.State{Policies: []cpufreq.Policy{{Governor: "powersave", Driver: "amd-pstate-epp"}}}, nil,
+			0, false, Warning, "powersave"},
 	} {
 		t.Run(c.name, func(t *testing.T) { expect(t, Governor(c.state, c.err)[c.at], c.passed, c.severity, c.current) })
 	}
@@ -222,7 +225,8 @@ func TestChecklist(t *testing.T) {
 	expect(t, rollback(plan), true, Warning, "plan.txt")
 	expect(t, rollback(""), false, Warning, "none")
 	expect(t, rollback(filepath.Join(dir, "x")), false, Warning, "no such file")
-	if all := checklist(ctx, Options{Brokers: []string{"127.0.0.1:1"}, Checklist: true}); len(all) != 2 || !strings.Contains(all[0].Condition, "http://127.0.0.1:9644/metrics") {
+	if all := checklist(ctx, Options{Brokers: []string{"127.0.0.1:1"}, Checklist: true}); len(all) != 2 ||
+		!strings.Contains(all[0].Condition, "http://127.0.0.1:9644/metrics") {
 		t.Errorf("%+v", all)
 	}
 }

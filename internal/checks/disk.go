@@ -43,14 +43,16 @@ func disk(ctx context.Context, dir string, needSpace, needWrite int64) []Result 
 		space.Do = "free some space or shorten the test: a full disk aborts it"
 	}
 	all := []Result{space}
-	flush := Result{Condition: "flush of 4 KiB (write and fdatasync)", Required: fmt.Sprintf("median <= %v", maxFlushLatency), Severity: Warning}
+	flush := Result{Condition: "flush of 4 KiB (write and fdatasync)",
+		Required: fmt.Sprintf("median <= %v", maxFlushLatency), Severity: Warning}
 	write := Result{Condition: "disk write speed, flushed", Required: "any", Severity: Warning}
 	if needWrite > 0 {
 		write.Required, write.Severity = ">= "+Bytes(needWrite)+"/s", Stop
 	}
 	p, err := probe(ctx, dir, free-reservedSpace)
 	if err != nil {
-		flush.Current, flush.Severity, flush.Do = err.Error(), Stop, "the directory is not writable: choose another --dir or fix its permissions"
+		flush.Current, flush.Severity, flush.Do = err.Error(), Stop,
+			"the directory is not writable: choose another --dir or fix its permissions"
 		return append(all, flush)
 	}
 	median, high := p.flushes[len(p.flushes)/2], p.flushes[len(p.flushes)*99/100]
@@ -134,7 +136,8 @@ func (s system) fileSystem(dir string) []Result {
 	switch m.FSType {
 	case "ext4", "xfs":
 	case "tmpfs", "ramfs":
-		kind.Passed, kind.Severity, kind.Do = false, Stop, "the directory is in memory: nothing is durable and the results do not reflect a disk; choose another --dir"
+		kind.Passed, kind.Severity, kind.Do = false, Stop,
+			"the directory is in memory: nothing is durable and the results do not reflect a disk; choose another --dir"
 	default:
 		kind.Passed, kind.Do = false, "only ext4 and xfs are crash-tested; performance and behaviour after a power failure may differ"
 	}

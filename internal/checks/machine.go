@@ -28,8 +28,10 @@ const (
 
 // load samples background CPU use and pressure. The caller must be idle meanwhile.
 func (s system) load(ctx context.Context, window time.Duration) []Result {
-	busy := Result{Condition: "CPU used by others", Required: fmt.Sprintf("<= %.0f %%", maxBusy*100), Current: unknown, Severity: Warning, Passed: true}
-	steal := Result{Condition: "CPU stolen by the host", Required: fmt.Sprintf("<= %.0f %%", maxSteal*100), Current: unknown, Severity: Warning, Passed: true}
+	busy := Result{Condition: "CPU used by others", Required: fmt.Sprintf("<= %.0f %%", maxBusy*100), Current: unknown,
+		Severity: Warning, Passed: true}
+	steal := Result{Condition: "CPU stolen by the host", Required: fmt.Sprintf("<= %.0f %%", maxSteal*100),
+		Current: unknown, Severity: Warning, Passed: true}
 	if b, st, ok := s.sampleCPU(ctx, window); ok {
 		busy.Current, busy.Passed = percent(b), b <= maxBusy
 		steal.Current, steal.Passed = percent(st), st <= maxSteal
@@ -86,7 +88,8 @@ func shares(a, b procfs.CPUStat) (busy, steal float64, ok bool) {
 
 // pressure checks the kernel's pressure stall information (Documentation/accounting/psi.rst).
 func (s system) pressure(what string) Result {
-	r := Result{Condition: "pressure: " + what, Required: fmt.Sprintf("<= %.0f %% of the last 10 s", maxPressure), Current: unknown, Severity: Warning, Passed: true}
+	r := Result{Condition: "pressure: " + what, Required: fmt.Sprintf("<= %.0f %% of the last 10 s", maxPressure),
+		Current: unknown, Severity: Warning, Passed: true}
 	fs, err := procfs.NewFS(s.path("proc"))
 	if err != nil {
 		return r
@@ -112,7 +115,8 @@ func Governor(s cpufreq.State, err error) []Result {
 	r := Result{Condition: "CPU governor", Required: "performance", Severity: Warning}
 	switch {
 	case err != nil:
-		r.Current, r.Severity, r.Do = err.Error(), Stop, "cannot determine the CPU frequency policy: make /sys/devices/system/cpu/cpufreq readable"
+		r.Current, r.Severity, r.Do = err.Error(), Stop,
+			"cannot determine the CPU frequency policy: make /sys/devices/system/cpu/cpufreq readable"
 		return []Result{r}
 	case len(s.Policies) == 0:
 		r.Current, r.Passed = "no cpufreq (virtual machine or firmware-controlled)", true
@@ -134,7 +138,8 @@ func Governor(s cpufreq.State, err error) []Result {
 }
 
 func policy(p cpufreq.Policy) []Result {
-	r := Result{Condition: "CPU governor, " + p.Name, Required: "performance", Current: p.Governor, Severity: Warning, Passed: p.Governor == "performance"}
+	r := Result{Condition: "CPU governor, " + p.Name, Required: "performance", Current: p.Governor, Severity: Warning,
+		Passed: p.Governor == "performance"}
 	if p.Driver != "" {
 		r.Current += " (" + p.Driver + ")"
 	}
@@ -148,7 +153,8 @@ func policy(p cpufreq.Policy) []Result {
 	}
 	all := []Result{r}
 	if p.MaxKHz > 0 && p.MaxKHz < p.HardwareMaxKHz {
-		all = append(all, Result{Condition: "CPU clock limit, " + p.Name, Required: megahertz(p.HardwareMaxKHz), Current: megahertz(p.MaxKHz), Severity: Warning,
+		all = append(all, Result{Condition: "CPU clock limit, " + p.Name, Required: megahertz(p.HardwareMaxKHz),
+			Current: megahertz(p.MaxKHz), Severity: Warning,
 			Do: fmt.Sprintf("echo %d | sudo tee /sys/devices/system/cpu/cpufreq/%s/scaling_max_freq", p.HardwareMaxKHz, p.Name)})
 	}
 	return all
@@ -160,7 +166,8 @@ func megahertz(kHz int64) string { return fmt.Sprintf("%d MHz", kHz/1000) }
 var fastClocks = []string{"tsc", "kvm-clock", "hyperv_clocksource_tsc_page", "arch_sys_counter", "riscv_clocksource"}
 
 func (s system) clockSource() Result {
-	r := Result{Condition: "clock source", Required: "read without a system call", Current: s.line("sys/devices/system/clocksource/clocksource0/current_clocksource"), Severity: Warning}
+	r := Result{Condition: "clock source", Required: "read without a system call",
+		Current: s.line("sys/devices/system/clocksource/clocksource0/current_clocksource"), Severity: Warning}
 	if r.Passed = r.Current == unknown || slices.Contains(fastClocks, r.Current); !r.Passed {
 		r.Do = "each clock read costs about a microsecond; dmesg | grep -i clocksource shows why the kernel stopped using the TSC"
 	}
@@ -202,9 +209,11 @@ func (s system) swap() Result {
 
 // maps checks the limit on memory mappings per process.
 func (s system) maps() Result {
-	r := Result{Condition: "vm.max_map_count", Required: fmt.Sprintf(">= %d", minMapCount), Current: s.line("proc/sys/vm/max_map_count"), Severity: Warning, Passed: true}
+	r := Result{Condition: "vm.max_map_count", Required: fmt.Sprintf(">= %d", minMapCount),
+		Current: s.line("proc/sys/vm/max_map_count"), Severity: Warning, Passed: true}
 	if n, err := strconv.ParseInt(r.Current, 10, 64); err == nil && n < minMapCount {
-		r.Passed, r.Do = false, fmt.Sprintf("beyond about %d segments, a broker loads indexes into memory instead of mapping them: sudo sysctl vm.max_map_count=%d", n/2, minMapCount)
+		r.Passed, r.Do = false, fmt.Sprintf("beyond about %d segments, a broker loads indexes into memory instead of mapping them: sudo sysctl vm.max_map_count=%d",
+			n/2, minMapCount)
 	}
 	return r
 }
@@ -231,7 +240,8 @@ func uring() Result {
 }
 
 func openFiles() Result {
-	r := Result{Condition: "limit of open files", Required: fmt.Sprintf(">= %d", minOpenFiles), Current: unknown, Severity: Warning, Passed: true}
+	r := Result{Condition: "limit of open files", Required: fmt.Sprintf(">= %d", minOpenFiles), Current: unknown,
+		Severity: Warning, Passed: true}
 	n, ok := limit(unix.RLIMIT_NOFILE)
 	if !ok {
 		return r
@@ -244,7 +254,8 @@ func openFiles() Result {
 }
 
 func lockedMemory() Result {
-	r := Result{Condition: "limit of locked memory", Required: ">= " + Bytes(minLockedMemory), Current: unknown, Severity: Warning, Passed: true}
+	r := Result{Condition: "limit of locked memory", Required: ">= " + Bytes(minLockedMemory), Current: unknown,
+		Severity: Warning, Passed: true}
 	n, ok := limit(unix.RLIMIT_MEMLOCK)
 	if !ok {
 		return r

@@ -34,7 +34,8 @@ func Help(text string, columns int) string {
 		heading = block[len(block)-1]
 		switch flat := block[0][0] != ' '; {
 		// a list
-		case flat && slices.ContainsFunc(block, func(l string) bool { return len(l) > 1 && strings.ContainsAny(l[:1], "*-#") && l[1] == ' ' }):
+		case flat && slices.ContainsFunc(block,
+			func(l string) bool { return len(l) > 1 && strings.ContainsAny(l[:1], "*-#") && l[1] == ' ' }):
 			return block
 		case flat:
 			return fill(strings.Join(block, " "), columns)

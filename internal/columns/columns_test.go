@@ -65,10 +65,12 @@ func TestHelp(t *testing.T) {
 }
 
 func TestTables(t *testing.T) {
-	if got, want := Tables("a.star  5s   what it is for, in…\nb.star  10m  short\n", 28), "a.star  5s   what it is for, in…\nb.star  10m  short\n"; got != want {
+	if got, want := Tables("a.star  5s   what it is for, in…\nb.star  10m  short\n", 28),
+		"a.star  5s   what it is for, in…\nb.star  10m  short\n"; got != want {
 		t.Errorf("wrapped a column narrower than minWidth:\n%s", got)
 	}
-	if got, want := Tables("What comes is a table with what there is.\n\n  a  b\n", 24), "What comes is a table\nwith what there is.\n\n  a  b\n"; got != want {
+	if got, want := Tables("What comes is a table with what there is.\n\n  a  b\n", 24),
+		"What comes is a table\nwith what there is.\n\n  a  b\n"; got != want {
 		t.Errorf("24 columns:\n%s", got)
 	}
 	got := Tables("a.star  5s   what it is for, as its first line says…\nb.star  10m  short\n", 40)

@@ -60,18 +60,21 @@ func TestRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := s.Policies[0]
-	if p.Name != "policy0" || p.Driver != "acpi-cpufreq" || p.CPUs != "0" || p.MaxKHz != 2e6 || p.HardwareMaxKHz != 3e6 || len(p.Available) != 3 {
+	if p.Name != "policy0" || p.Driver != "acpi-cpufreq" || p.CPUs != "0" || p.MaxKHz != 2e6 ||
+		p.HardwareMaxKHz != 3e6 || len(p.Available) != 3 {
 		t.Errorf("read %+v", p)
 	}
 	if s.Boost != nil {
 		t.Errorf("boost = %v without a boost file, want nil", *s.Boost)
 	}
 	put(t, tree, "cpufreq", "boost", "1")
-	if s, _ = tree.Read(); s.Boost == nil || !*s.Boost || !strings.HasPrefix(s.BoostOff, "echo 0 ") || !strings.HasSuffix(s.BoostOff, "cpufreq/boost") {
+	if s, _ = tree.Read(); s.Boost == nil || !*s.Boost || !strings.HasPrefix(s.BoostOff, "echo 0 ") ||
+		!strings.HasSuffix(s.BoostOff, "cpufreq/boost") {
 		t.Errorf("cpufreq/boost 1 is on: %q", s.BoostOff)
 	}
 	put(t, tree, "intel_pstate", "no_turbo", "1") // takes precedence over cpufreq/boost
-	if s, _ = tree.Read(); s.Boost == nil || *s.Boost || !strings.HasPrefix(s.BoostOff, "echo 1 ") || !strings.HasSuffix(s.BoostOff, "intel_pstate/no_turbo") {
+	if s, _ = tree.Read(); s.Boost == nil || *s.Boost || !strings.HasPrefix(s.BoostOff, "echo 1 ") ||
+		!strings.HasSuffix(s.BoostOff, "intel_pstate/no_turbo") {
 		t.Errorf("intel_pstate/no_turbo 1 is off: %q", s.BoostOff)
 	}
 }

@@ -82,7 +82,8 @@ func compare(a, b set, margin, alpha float64) (changes []change, missing []strin
 		c.beyondMargin = math.Abs(c.worse) > margin
 	}
 	slices.SortFunc(changes, func(x, y change) int {
-		return cmp.Or(cmp.Compare(btoi(y.significant), btoi(x.significant)), cmp.Compare(y.worse, x.worse), cmp.Compare(x.name+x.unit, y.name+y.unit))
+		return cmp.Or(cmp.Compare(btoi(y.significant), btoi(x.significant)), cmp.Compare(y.worse, x.worse),
+			cmp.Compare(x.name+x.unit, y.name+y.unit))
 	})
 	return changes, missing
 }
@@ -194,7 +195,8 @@ func verdict(changes []change, missing []string, margin, alpha float64, out io.W
 		default:
 			noise++
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%.4g\t%.4g\t%+.1f %%\t%.3g\t%d+%d\t%s\n", word, c.name, c.unit, c.old, c.new, 100*(c.new/nonzero(c.old)-1), c.p, c.n1, c.n2, percent(c.detectable))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%.4g\t%.4g\t%+.1f %%\t%.3g\t%d+%d\t%s\n", word, c.name, c.unit, c.old, c.new,
+			100*(c.new/nonzero(c.old)-1), c.p, c.n1, c.n2, percent(c.detectable))
 	}
 	if err := w.Flush(); err != nil {
 		return err
@@ -203,7 +205,8 @@ func verdict(changes []change, missing []string, margin, alpha float64, out io.W
 		fmt.Fprintln(out, "not compared:", m)
 	}
 	fmt.Fprintf(out, "\n%d comparisons, Mann-Whitney U with Holm's correction at %.3g, margin %s:\n", len(changes), alpha, percent(margin))
-	fmt.Fprintf(out, "%d significantly worse beyond the margin, %d better, %d within noise (~) or the margin (small)\n", worse, better, len(changes)-worse-better-blind)
+	fmt.Fprintf(out, "%d significantly worse beyond the margin, %d better, %d within noise (~) or the margin (small)\n",
+		worse, better, len(changes)-worse-better-blind)
 	if blind > 0 {
 		fmt.Fprintf(out, "%d blind: too few samples for any significant result over %d comparisons; raise COUNT\n", blind, len(changes))
 	}
@@ -215,7 +218,8 @@ func verdict(changes []change, missing []string, margin, alpha float64, out io.W
 	}
 	slices.Sort(seen)
 	if noise > 0 {
-		fmt.Fprintf(out, "smallest detectable change (80 %% power): min %s, median %s, max %s\n", percent(seen[0]), percent(median(seen)), percent(seen[len(seen)-1]))
+		fmt.Fprintf(out, "smallest detectable change (80 %% power): min %s, median %s, max %s\n", percent(seen[0]),
+			percent(median(seen)), percent(seen[len(seen)-1]))
 	}
 	switch {
 	case worse > 0:
@@ -226,7 +230,8 @@ func verdict(changes []change, missing []string, margin, alpha float64, out io.W
 	case blind == len(changes):
 		fmt.Fprintln(out, "verdict: none, there are too few values")
 	case len(seen) > 0 && median(seen) > margin:
-		fmt.Fprintf(out, "verdict: not changed beyond noise and margin, but half of the comparisons would have missed a change of less than %s\n", percent(median(seen)))
+		fmt.Fprintf(out, "verdict: not changed beyond noise and margin, but half of the comparisons would have missed a change of less than %s\n",
+			percent(median(seen)))
 	default:
 		fmt.Fprintln(out, "verdict: not changed beyond noise and margin")
 	}

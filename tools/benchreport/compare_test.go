@@ -82,7 +82,8 @@ func TestNoisyRunReportsDetectableChange(t *testing.T) {
 	}
 	changes, missing := compare(values(100), values(105), 0.05, 0.05)
 	var out bytes.Buffer
-	if err := verdict(changes, missing, 0.05, 0.05, &out); err != nil || !strings.Contains(out.String(), "margin, but half of the comparisons would have missed a change of less than ") {
+	if err := verdict(changes, missing, 0.05, 0.05, &out); err != nil || !strings.Contains(out.String(),
+		"margin, but half of the comparisons would have missed a change of less than ") {
 		t.Errorf("%v\n%s", err, out.String())
 	}
 }

@@ -124,7 +124,8 @@ func (d *doc) summary(s set) {
 	d.line("")
 	d.line("* **Targets:** %d of %d are met.%s", measured-len(missed), measured, list(" Missed: ", missed))
 	d.sustainedSummary(s)
-	d.line("* **Other brokers at equal durability:** StreamBus is better in %d of %d metrics.%s", compared-len(lost), compared, list(" It is worse in: ", lost))
+	d.line("* **Other brokers at equal durability:** StreamBus is better in %d of %d metrics.%s", compared-len(lost),
+		compared, list(" It is worse in: ", lost))
 	d.line("* **Compare ratios, not absolute figures.** Each result has a baseline from the same run. Broker and clients shared the cores of a virtual machine whose speed varies from minute to minute.")
 }
 
@@ -150,7 +151,9 @@ func (d *doc) runs(s set) {
 		}
 		seen[r.file] = true
 		c := r.config
-		d.line("| [%s](../../bench/results/%s) | %s | %s, %s cores, %s, %s | %s | %s | %s |", strings.TrimSuffix(r.file, ".txt"), r.file, c["commit"], c["processor"], c["cores"], c["memory"], c["kernel"], c["filesystem"], c["go"], c["load"])
+		d.line("| [%s](../../bench/results/%s) | %s | %s, %s cores, %s, %s | %s | %s | %s |",
+			strings.TrimSuffix(r.file, ".txt"), r.file, c["commit"], c["processor"], c["cores"], c["memory"],
+			c["kernel"], c["filesystem"], c["go"], c["load"])
 	}
 }
 
@@ -183,7 +186,8 @@ func (d *doc) targets(s set) {
 	for _, z := range sizes {
 		for _, t := range targets {
 			if v, ok := t.measured(s, z); ok && t.limitUnit == "ms" {
-				latency.bars = append(latency.bars, bar{label: z.Title + ", " + strings.TrimPrefix(t.what, "end-to-end latency "), value: v, mark: t.limit})
+				latency.bars = append(latency.bars,
+					bar{label: z.Title + ", " + strings.TrimPrefix(t.what, "end-to-end latency "), value: v, mark: t.limit})
 			} else if ok && t.limitUnit == "msgs/s" {
 				rates.bars = append(rates.bars, bar{label: t.what + ", " + z.Title, value: v, mark: t.limit})
 			}
@@ -202,7 +206,8 @@ func (d *doc) baselines(s set) {
 	d.line("")
 	d.line("| unit | the baseline |")
 	d.line("|---|---|")
-	for _, b := range [][2]string{{"x-device", "writes and flushes"}, {"x-bare-group", "group-commits records"}, {"x-bare-append", "appends to files"}, {"x-bare-reads", "reads files"},
+	for _, b := range [][2]string{{"x-device", "writes and flushes"}, {"x-bare-group", "group-commits records"},
+		{"x-bare-append", "appends to files"}, {"x-bare-reads", "reads files"},
 		{"x-sink", "reads frames from the network, then writes and flushes them"}, {"x-sendfile", "sends files with sendfile"}} {
 		d.line("| `%s` | %s |", b[0], b[1])
 	}
@@ -218,7 +223,8 @@ func (d *doc) baselines(s set) {
 			for _, r := range s.under(family) {
 				for _, unit := range []string{"x-device", "x-bare-group", "x-bare-append", "x-bare-reads", "x-sink", "x-sendfile"} {
 					if v, ok := r.values[unit]; ok {
-						p.bars = append(p.bars, bar{label: shortLabel(family, r.tail()) + " " + unit, value: v, lo: r.values[unit+":min"], hi: r.values[unit+":max"]})
+						p.bars = append(p.bars, bar{label: shortLabel(family, r.tail()) + " " + unit, value: v,
+							lo: r.values[unit+":min"], hi: r.values[unit+":max"]})
 					}
 				}
 			}
@@ -230,7 +236,8 @@ func (d *doc) baselines(s set) {
 // shortLabel removes the parts that all labels have in common.
 func shortLabel(family, tail string) string {
 	_, family, _ = strings.Cut(family, "_")
-	tail = strings.NewReplacer("durability=fsync/", "", "durability=", "", "codec=none/", "", "partitions=", "p=", "client=", "").Replace(tail)
+	tail = strings.NewReplacer("durability=fsync/", "", "durability=", "", "codec=none/", "", "partitions=", "p=",
+		"client=", "").Replace(tail)
 	return family + " " + tail
 }
 
@@ -277,9 +284,11 @@ func (d *doc) peers(s set) {
 
 // peerMeasures lists the metrics of bench/peers in table order.
 var peerMeasures = []struct{ name, title string }{
-	{"produce-MB_s", "produce throughput, MB/s"}, {"produce-MiB_s", "produce throughput, MiB/s"}, {"consume-MB_s", "consume throughput, MB/s"}, {"consume-MiB_s", "consume throughput, MiB/s"},
+	{"produce-MB_s", "produce throughput, MB/s"}, {"produce-MiB_s", "produce throughput, MiB/s"},
+	{"consume-MB_s", "consume throughput, MB/s"}, {"consume-MiB_s", "consume throughput, MiB/s"},
 	{"ack-p50-us", "ack p50, µs"}, {"ack-p99-us", "ack p99, µs"}, {"e2e-p50-us", "end-to-end p50, µs"}, {"e2e-p99-us", "end-to-end p99, µs"},
-	{"produce-CPU-s_Mrecord", "produce CPU, s"}, {"consume-CPU-s_Mrecord", "consume CPU, s"}, {"rate-CPU-s_Mrecord", "CPU at 2,000 records/s, s"},
+	{"produce-CPU-s_Mrecord", "produce CPU, s"}, {"consume-CPU-s_Mrecord", "consume CPU, s"},
+	{"rate-CPU-s_Mrecord", "CPU at 2,000 records/s, s"},
 	{"idle-CPU-pct", "idle CPU, %"}, {"RSS-MiB", "memory (RSS), MiB"}, {"start-s", "startup time, s"},
 }
 
@@ -312,7 +321,8 @@ func (d *doc) peer(r result) {
 	case by == "client":
 		by = "franz-go"
 	}
-	d.line("| %s | %s | %s | %s | %s | %s | %s | %s |", title, by, part(r.name, "peer"), part(r.name, "streambus"), number(r.values["streambus"]), number(r.values["peer"]), cell, better)
+	d.line("| %s | %s | %s | %s | %s | %s | %s | %s |", title, by, part(r.name, "peer"), part(r.name, "streambus"),
+		number(r.values["streambus"]), number(r.values["peer"]), cell, better)
 }
 
 // peerWins reports whether the peer is better.

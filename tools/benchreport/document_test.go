@@ -85,13 +85,15 @@ func TestTargetsUseNewestRun(t *testing.T) {
 
 func TestFailedOutcomeIsShown(t *testing.T) {
 	dir := t.TempDir()
-	record(t, dir, "l.txt", "2026-01-01T00:00:00Z", "outcome: a threshold failed", "BenchmarkLoad/scenario=a/stage=all 5 2000000 p50-ns", "outcome: passed", "BenchmarkLoad/scenario=b/stage=all 5 7 records/s")
+	record(t, dir, "l.txt", "2026-01-01T00:00:00Z", "outcome: a threshold failed",
+		"BenchmarkLoad/scenario=a/stage=all 5 2000000 p50-ns", "outcome: passed", "BenchmarkLoad/scenario=b/stage=all 5 7 records/s")
 	files, err := documents(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	text := string(files["benchmarks.md"])
-	if !strings.Contains(text, "| scenario=a/stage=all (a threshold failed) | | 2000 |") || !strings.Contains(text, "| scenario=b/stage=all | 7.00 | |") {
+	if !strings.Contains(text, "| scenario=a/stage=all (a threshold failed) | | 2000 |") ||
+		!strings.Contains(text, "| scenario=b/stage=all | 7.00 | |") {
 		t.Errorf("unexpected table:\n%s", text)
 	}
 }
@@ -106,7 +108,8 @@ func TestPeersThatWinAreBold(t *testing.T) {
 		t.Fatal(err)
 	}
 	text := string(files["benchmarks.md"])
-	if !strings.Contains(text, "| produce throughput, MB/s | x | kafka | fsync | 50.0 | 100 | **0.5 (0.4 to 0.6)** | more |") || !strings.Contains(text, "| p99-us | x | kafka | fsync | 50.0 | 100 | 0.5 (0.4 to 0.6) | less |") {
+	if !strings.Contains(text, "| produce throughput, MB/s | x | kafka | fsync | 50.0 | 100 | **0.5 (0.4 to 0.6)** | more |") ||
+		!strings.Contains(text, "| p99-us | x | kafka | fsync | 50.0 | 100 | 0.5 (0.4 to 0.6) | less |") {
 		t.Errorf("unexpected table:\n%s", text)
 	}
 }
@@ -114,13 +117,17 @@ func TestPeersThatWinAreBold(t *testing.T) {
 func TestLikeForLike(t *testing.T) {
 	values := map[string]float64{"x-peer": 0.5, "x-peer:min": 0.25, "x-peer:max": 1}
 	for name, want := range map[string]bar{
-		"Peer/measure=start-s/driver=all/better=less/peer=kafka-flush/streambus=fsync":             {label: "startup time, kafka-flush", value: 2, lo: 1, hi: 4},
-		"Peer/measure=produce-MB_s/driver=client/better=more/peer=nats/streambus=page-cache":       {label: "produce throughput, nats", value: 0.5, lo: 0.25, hi: 1},
-		"Peer/measure=produce-MB_s/driver=client/better=more/peer=kafka/streambus=fsync":           {},
-		"Peer/measure=produce-MB_s/driver=client/better=more/peer=nats-sync/streambus=page-cache":  {},
-		"Peer/measure=ack-p50-us/driver=loadscript/better=less/peer=kafka/streambus=page-cache":    {},
-		"Peer/measure=produce-MiB_s/driver=kafka-x/better=more/peer=kafka/streambus=page-cache":    {label: "produce throughput, kafka, Kafka's tool", value: 0.5, lo: 0.25, hi: 1},
-		"Peer/measure=rate-CPU-s_Mrecord/driver=client/better=more/peer=nats/streambus=page-cache": {label: "CPU at 2,000 records/s, nats", value: 0.5, lo: 0.25, hi: 1},
+		"Peer/measure=start-s/driver=all/better=less/peer=kafka-flush/streambus=fsync": {label: "startup time, kafka-flush",
+			value: 2, lo: 1, hi: 4},
+		"Peer/measure=produce-MB_s/driver=client/better=more/peer=nats/streambus=page-cache": {label: "produce throughput, nats",
+			value: 0.5, lo: 0.25, hi: 1},
+		"Peer/measure=produce-MB_s/driver=client/better=more/peer=kafka/streambus=fsync":          {},
+		"Peer/measure=produce-MB_s/driver=client/better=more/peer=nats-sync/streambus=page-cache": {},
+		"Peer/measure=ack-p50-us/driver=loadscript/better=less/peer=kafka/streambus=page-cache":   {},
+		"Peer/measure=produce-MiB_s/driver=kafka-x/better=more/peer=kafka/streambus=page-cache": {label: "produce throughput, kafka, Kafka's tool",
+			value: 0.5, lo: 0.25, hi: 1},
+		"Peer/measure=rate-CPU-s_Mrecord/driver=client/better=more/peer=nats/streambus=page-cache": {label: "CPU at 2,000 records/s, nats",
+			value: 0.5, lo: 0.25, hi: 1},
 	} {
 		if got, ok := likeForLike(result{name: name, values: values}); got != want || ok != (want != bar{}) {
 			t.Errorf("%s: %+v, %v", name, got, ok)
@@ -144,7 +151,8 @@ func TestNaturalOrder(t *testing.T) {
 func TestHelp(t *testing.T) {
 	for _, args := range [][]string{{"--help"}, {"help"}, {"compare", "-h"}} {
 		var out bytes.Buffer
-		if err := run(args, &out, io.Discard); !errors.Is(err, flag.ErrHelp) || !strings.Contains(out.String(), "benchreport compare [-margin") {
+		if err := run(args, &out, io.Discard); !errors.Is(err, flag.ErrHelp) || !strings.Contains(out.String(),
+			"benchreport compare [-margin") {
 			t.Errorf("%q: %v, %q", args, err, out.String())
 		}
 	}
@@ -152,7 +160,8 @@ func TestHelp(t *testing.T) {
 
 func TestReportIsSelfContained(t *testing.T) {
 	dir := t.TempDir()
-	in := record(t, dir, "r.txt", "2026-01-01T00:00:00Z", "BenchmarkA_B/x=<1>-2 7 12.5 MB/s 333 p99-us 0.7 x-sink 0.6 x-sink:min 0.8 x-sink:max", "BenchmarkA_B/x=2-2 7 2000 MB/s")
+	in := record(t, dir, "r.txt", "2026-01-01T00:00:00Z",
+		"BenchmarkA_B/x=<1>-2 7 12.5 MB/s 333 p99-us 0.7 x-sink 0.6 x-sink:min 0.8 x-sink:max", "BenchmarkA_B/x=2-2 7 2000 MB/s")
 	if err := run([]string{"report", "-o", dir, in}, io.Discard, io.Discard); err != nil {
 		t.Fatal(err)
 	}
@@ -169,7 +178,8 @@ func TestReportIsSelfContained(t *testing.T) {
 			t.Errorf("%q is missing", want)
 		}
 	}
-	if bytes.Contains(html, []byte("x=<1>")) || bytes.Contains(html, []byte("src=")) || bytes.Count(html, []byte("href=")) != bytes.Count(html, []byte(`href="#`)) {
+	if bytes.Contains(html, []byte("x=<1>")) || bytes.Contains(html, []byte("src=")) ||
+		bytes.Count(html, []byte("href=")) != bytes.Count(html, []byte(`href="#`)) {
 		t.Error("the page has an unescaped name or an external link")
 	}
 }

@@ -43,7 +43,8 @@ func (p *plot) svg() string {
 	}
 	height := topHeight + barHeight*len(p.bars) + 6
 	var b strings.Builder
-	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%d" height="%d" role="img" aria-label="%s">`, plotWidth, height, plotWidth, height, html.EscapeString(p.title))
+	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%d" height="%d" role="img" aria-label="%s">`,
+		plotWidth, height, plotWidth, height, html.EscapeString(p.title))
 	b.WriteString(style)
 	x, scale := p.axis()
 	what := p.unit + scale
@@ -66,7 +67,8 @@ func (p *plot) svg() string {
 				class = "l"
 			}
 		}
-		fmt.Fprintf(&b, `<rect class="%s" x="%.1f" y="%d" width="%.1f" height="%d" rx="2"/>`, class, min(from, end), y+2, max(1, math.Abs(end-from)), barHeight-6)
+		fmt.Fprintf(&b, `<rect class="%s" x="%.1f" y="%d" width="%.1f" height="%d" rx="2"/>`, class, min(from, end), y+2,
+			max(1, math.Abs(end-from)), barHeight-6)
 		end = max(end, from)
 		if one.lo > 0 && one.hi > 0 {
 			fmt.Fprintf(&b, `<line class="w" x1="%.1f" x2="%.1f" y1="%d" y2="%d"/>`, x(one.lo), x(one.hi), y+9, y+9)

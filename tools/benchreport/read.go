@@ -28,7 +28,9 @@ type result struct {
 }
 
 // configKeys lists the configuration lines to show, in order.
-var configKeys = []string{"commit", "date", "machine", "processor", "cores", "memory", "kernel", "governor", "filesystem", "disk", "go", "load", "preflight", "durability", "memory-before", "settings", "sustained", "version-kafka", "version-baseline", "command"}
+var configKeys = []string{"commit", "date", "machine", "processor", "cores", "memory", "kernel", "governor",
+	"filesystem", "disk", "go", "load", "preflight", "durability", "memory-before", "settings", "sustained",
+	"version-kafka", "version-baseline", "command"}
 
 // readFiles parses results files. A malformed line is an error that names its position.
 func readFiles(names []string) (s set, err error) {
@@ -65,7 +67,8 @@ func newResult(rec *benchfmt.Result, file string) result {
 	if base := strings.TrimSuffix(string(rec.Name.Full()), "-"+gomaxprocs(rec.Name)); gomaxprocs(rec.Name) != "" {
 		name = base
 	}
-	r := result{name: name, outcome: rec.GetConfig("outcome"), pkg: path.Base(rec.GetConfig("pkg")), file: file, config: map[string]string{}, values: map[string]float64{}}
+	r := result{name: name, outcome: rec.GetConfig("outcome"), pkg: path.Base(rec.GetConfig("pkg")), file: file,
+		config: map[string]string{}, values: map[string]float64{}}
 	for _, k := range configKeys {
 		if v := rec.GetConfig(k); v != "" {
 			r.config[k] = v
@@ -237,4 +240,6 @@ func (s set) units() (out []string) {
 }
 
 // leading lists the units that come first in tables.
-var leading = []string{"MB/s", "records/s", "consumed/s", "p50-us", "p95-us", "p99-us", "p99.9-us", "e2e-p50-us", "e2e-p99-us", "e2e-p99.9-us", "p50-ms", "p99-ms", "kafka-p50-ms", "p50-records/s", "kafka-p50-records/s", "times", "kafka-times", "CPU-s/GB", "CPU-s/Mrecord", "cores", "peak-RSS-MiB", "cpu-ns/op", "ns/op", "B/op", "allocs/op"}
+var leading = []string{"MB/s", "records/s", "consumed/s", "p50-us", "p95-us", "p99-us", "p99.9-us", "e2e-p50-us",
+	"e2e-p99-us", "e2e-p99.9-us", "p50-ms", "p99-ms", "kafka-p50-ms", "p50-records/s", "kafka-p50-records/s", "times",
+	"kafka-times", "CPU-s/GB", "CPU-s/Mrecord", "cores", "peak-RSS-MiB", "cpu-ns/op", "ns/op", "B/op", "allocs/op"}

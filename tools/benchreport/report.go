@@ -118,7 +118,8 @@ func newFamily(name string, rows set) family {
 	if slices.ContainsFunc(f.Units, supersedesTime) {
 		f.Units = slices.DeleteFunc(f.Units, func(u string) bool { return u == "ns/op" })
 	}
-	for _, choice := range [][]string{{"MB/s", "s/start", "cores", "ns/op"}, {"p99-us"}, {"x-device", "x-sink", "x-sendfile", "x-bare-reads", "x-bare-pread", "x-clean", "x-peer"}} {
+	for _, choice := range [][]string{{"MB/s", "s/start", "cores", "ns/op"}, {"p99-us"},
+		{"x-device", "x-sink", "x-sendfile", "x-bare-reads", "x-bare-pread", "x-clean", "x-peer"}} {
 		for _, unit := range choice {
 			p := plot{title: name, unit: unit}
 			if strings.HasPrefix(unit, "x-") {
@@ -126,7 +127,8 @@ func newFamily(name string, rows set) family {
 			}
 			for _, r := range rows {
 				if value, ok := r.values[unit]; ok {
-					p.bars = append(p.bars, bar{label: strings.TrimPrefix(shortLabel(name, r.tail()), "_ "), value: value, lo: r.values[unit+":min"], hi: r.values[unit+":max"]})
+					p.bars = append(p.bars, bar{label: strings.TrimPrefix(shortLabel(name, r.tail()), "_ "),
+						value: value, lo: r.values[unit+":min"], hi: r.values[unit+":max"]})
 				}
 			}
 			if svg := p.svg(); svg != "" {

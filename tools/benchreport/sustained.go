@@ -14,7 +14,8 @@ type labelled struct{ name, title string }
 var (
 	sustainedLoads = []labelled{
 		{"1MB", "1 MB batches"}, {"64KB", "64 KB batches"}, {"tail", "1 MB batches, two consumers at the tail"},
-		{"mixed", "1 MB batches and a 1 KiB producer"}, {"rate-1KiB", "10,000 records/s of 1 KiB"}, {"rate-10KiB", "10,000 records/s of 10 KiB"},
+		{"mixed", "1 MB batches and a 1 KiB producer"}, {"rate-1KiB", "10,000 records/s of 1 KiB"},
+		{"rate-10KiB", "10,000 records/s of 10 KiB"},
 	}
 	sustainedMeasures = []labelled{
 		{"produce-MB_s", "throughput, MB/s"}, {"synced-MB_s", "throughput with a final sync, MB/s"},
@@ -132,7 +133,8 @@ func (d *doc) sustainedSummary(s set) {
 		d.line("* **Sustained load:** %d of %d targets are met.%s", checked-len(missed), checked, list(" Missed: ", missed))
 	}
 	if compared > 0 {
-		d.line("* **Kafka with default settings**, which does not flush, wins in %d of %d sustained-load metrics.%s", len(lost), compared, list(" They are: ", lost))
+		d.line("* **Kafka with default settings**, which does not flush, wins in %d of %d sustained-load metrics.%s",
+			len(lost), compared, list(" They are: ", lost))
 	}
 }
 
@@ -177,6 +179,7 @@ func (d *doc) sustained(s set) {
 		} else if target != "" {
 			target = "**" + target + ", missed**"
 		}
-		d.line("| %s | %s | %s | %s | %s | %s | %s | %s |", load, what, number(r.values["streambus"]), peer, peerValue, ratio, part(r.name, "better"), target)
+		d.line("| %s | %s | %s | %s | %s | %s | %s | %s |", load, what, number(r.values["streambus"]), peer, peerValue,
+			ratio, part(r.name, "better"), target)
 	}
 }

@@ -120,7 +120,8 @@ func TestOrder(t *testing.T) {
 		{"early", file(head, syn, three, one, two), "1 > lost 0 \"one \"\n1 > lost 0 \"two \"\n1 > lost 0 \"three\"\n1 end\n"},
 		{"twice", file(head, syn, one, one, syn, two, one), "1 > lost 0 \"one \"\n1 > lost 0 \"two \"\n1 end\n"},
 		{"lost", file(head, syn, one, three), "1 > lost 0 \"one \"\n1 > lost 4 \"three\"\n1 end\n"},
-		{"lost before the end", file(append(slices.Clip(head), file(nil, syn, one, three)...), fins...), "1 > lost 0 \"one \"\n1 > lost 4 \"three\"\n1 end\n"},
+		{"lost before the end", file(append(slices.Clip(head), file(nil, syn, one, three)...), fins...),
+			"1 > lost 0 \"one \"\n1 > lost 4 \"three\"\n1 end\n"},
 		{"from the middle", file(head, two, three), "1 > lost 0 \"two \"\n1 > lost 0 \"three\"\n1 end\n"},
 		{"only the end", file(head, fins...), ""},
 	} {

@@ -165,7 +165,8 @@ func (d *drawing) frame(f *frame, from int64, row int) {
 	}
 	y := d.bottom - (row+1)*rowHeight
 	fmt.Fprintf(d.w, `<g class="f" data-x="%.2f" data-w="%.2f" data-n="%s"><title>%s: %s, %.2f %%</title><rect x="%.2f" y="%d" width="%.2f" height="%d" rx="1.5" fill="%s"/><text x="%.2f" y="%d">%s</text></g>`+"\n",
-		x, wide, html.EscapeString(shortName(f.name)), html.EscapeString(f.name), amount(f.value, d.unit), 100*float64(f.value)/float64(d.total),
+		x, wide, html.EscapeString(shortName(f.name)), html.EscapeString(f.name), amount(f.value, d.unit),
+		100*float64(f.value)/float64(d.total),
 		x, y, wide, rowHeight-1, colour(f.name), x+3, y+12, html.EscapeString(fit(shortName(f.name), wide)))
 	children := slices.SortedFunc(maps.Values(f.children), func(a, b *frame) int {
 		return cmp.Or(cmp.Compare(b.value, a.value), cmp.Compare(a.name, b.name))
@@ -197,7 +198,8 @@ func colour(name string) string {
 		hue = 210
 	case strings.HasPrefix(name, "runtime.") || strings.HasPrefix(name, "runtime/"):
 		hue = 0
-	case strings.HasPrefix(name, "syscall.") || strings.HasPrefix(name, "internal/runtime/syscall") || strings.HasPrefix(name, "golang.org/x/sys/"):
+	case strings.HasPrefix(name, "syscall.") || strings.HasPrefix(name, "internal/runtime/syscall") ||
+		strings.HasPrefix(name, "golang.org/x/sys/"):
 		hue = 130
 	}
 	shade := 0

@@ -78,13 +78,15 @@ func TestJSON(t *testing.T) {
 
 func TestSetRestore(t *testing.T) {
 	root, state := sys(t, "schedutil", "acpi-cpufreq"), filepath.Join(t.TempDir(), "state.json")
-	if code, out, errs := governor("--set", "performance", "--sys", root, "--state", state); code != exitOK || !strings.Contains(out, "true") {
+	if code, out, errs := governor("--set", "performance", "--sys", root, "--state", state); code != exitOK ||
+		!strings.Contains(out, "true") {
 		t.Fatalf("exit code %d\n%s%s", code, out, errs)
 	}
 	if code, out, errs := governor("--restore", "--sys", root, "--state", state); code != exitOK || !strings.Contains(out, "schedutil") {
 		t.Fatalf("exit code %d\n%s%s", code, out, errs)
 	}
-	if code, _, errs := governor("--restore", "--sys", root, "--state", state); code != exitFailure || !strings.Contains(errs, "no saved governors") {
+	if code, _, errs := governor("--restore", "--sys", root, "--state", state); code != exitFailure ||
+		!strings.Contains(errs, "no saved governors") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
 }

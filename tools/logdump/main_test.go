@@ -85,7 +85,8 @@ func dataDir(t *testing.T) string {
 
 func makeBatch(i int) batch.Batch {
 	b := batch.Builder{ProducerID: 7, ProducerEpoch: 1, BaseSequence: batch.Sequence(i / 2), Sequenced: i%2 == 0}
-	b.Add(time.UnixMilli(1700000000000+int64(i)), []byte("key"), fmt.Appendf(nil, "a value\x00\x1b[31m %d %0*d", i, 70, 0), batch.Header{Key: []byte("h"), Value: []byte{0xff}})
+	b.Add(time.UnixMilli(1700000000000+int64(i)), []byte("key"),
+		fmt.Appendf(nil, "a value\x00\x1b[31m %d %0*d", i, 70, 0), batch.Header{Key: []byte("h"), Value: []byte{0xff}})
 	if i == 5 {
 		b.Add(time.UnixMilli(1700000000009), nil, nil)
 	}
@@ -200,7 +201,8 @@ func TestUsage(t *testing.T) {
 	if code != exitOK || !strings.Contains(stdout, "Examples:") {
 		t.Errorf("--help: exit %d, %q", code, stdout)
 	}
-	for _, args := range [][]string{{}, {"--nonsense", "/"}, {"--format=xml", "/"}, {"--max=-1", "/"}, {"--verify", "--records", "/"}, {"/does/not/exist"}} {
+	for _, args := range [][]string{{}, {"--nonsense", "/"}, {"--format=xml", "/"}, {"--max=-1", "/"},
+		{"--verify", "--records", "/"}, {"/does/not/exist"}} {
 		if stdout, stderr, code := dump(args...); code != exitUsage || stdout != "" || !strings.HasPrefix(stderr, "logdump: ") {
 			t.Errorf("%v: exit %d, %q, %q", args, code, stdout, stderr)
 		}

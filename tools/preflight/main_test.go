@@ -37,7 +37,8 @@ func TestChecklist(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The test may run on tmpfs, which is fatal, so check individual results and not the exit code.
-	_, out, errs := preflight("--json", "--window", "10ms", "--dir", ".", "--brokers", cluster.ListenAddrs()[0], "--rollback-plan", plan, "--baseline", "../../bench/results")
+	_, out, errs := preflight("--json", "--window", "10ms", "--dir", ".", "--brokers", cluster.ListenAddrs()[0],
+		"--rollback-plan", plan, "--baseline", "../../bench/results")
 	var all []checks.Result
 	if err := json.Unmarshal([]byte(out), &all); err != nil {
 		t.Fatalf("%v: %s", err, errs)

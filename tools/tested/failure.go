@@ -62,7 +62,8 @@ func truncateMessages(lines []string) (out []string) {
 // Parallel or Run.
 func testPositions(stacks string) (all []string) {
 	for stack := range strings.SplitSeq(stacks, "\n\n") {
-		if !strings.Contains(stack, "\ntesting.tRunner(") || strings.Contains(stack, "\ntesting.(*T).Parallel(") || strings.Contains(stack, "\ntesting.(*T).Run(") {
+		if !strings.Contains(stack, "\ntesting.tRunner(") || strings.Contains(stack, "\ntesting.(*T).Parallel(") ||
+			strings.Contains(stack, "\ntesting.(*T).Run(") {
 			continue
 		}
 		for l := range strings.Lines(stack) {

@@ -68,14 +68,19 @@ func TestReport(t *testing.T) {
 		want     []string
 		never    string
 	}{
-		{"./a", 0, []string{`(?m)^ok\s+example.org/m/a\s`, `(?m)^  promtool is not installed \(apt-get install prometheus\)\n\s+example.org/m/a TestOther/x, example.org/m/a TestTool$`,
-			`no reason given\n\s+\S+ TestMute`, `Finished in \d+s\.\n2 passed, 0 failed, 3 skipped\n$`}, "hidden output|=== RUN|looking for|Failures"},
-		{"./...", 1, []string{`b_test.go:5: 2 is not 3`, `--- FAIL: TestBad/x`, `panic: out of cheese`, `cannot use "text"`, `FAIL\s+example.org/m/d \[build failed\]`,
+		{"./a", 0, []string{`(?m)^ok\s+example.org/m/a\s`,
+			`(?m)^  promtool is not installed \(apt-get install prometheus\)\n\s+example.org/m/a TestOther/x, example.org/m/a TestTool$`,
+			`no reason given\n\s+\S+ TestMute`, `Finished in \d+s\.\n2 passed, 0 failed, 3 skipped\n$`},
+			"hidden output|=== RUN|looking for|Failures"},
+		{"./...", 1, []string{`b_test.go:5: 2 is not 3`, `--- FAIL: TestBad/x`, `panic: out of cheese`,
+			`cannot use "text"`, `FAIL\s+example.org/m/d \[build failed\]`,
 			`e\s+\[no test files\]`, `3 skipped\n$`,
-			`(?s)Failures:.*  FAIL \S+/b TestBad/x\n +b_test.go:5: 2 is not 3\n`, `  FAIL \S+/c TestPanic\n +panic: out of cheese.*\n +at \S+/c_test.go:5\n`,
+			`(?s)Failures:.*  FAIL \S+/b TestBad/x\n +b_test.go:5: 2 is not 3\n`,
+			`  FAIL \S+/c TestPanic\n +panic: out of cheese.*\n +at \S+/c_test.go:5\n`,
 			`  FAIL \S+/b TestLogs\n +b_test.go:6: the cause\n +b_test.go:6: the log:\n( +a line\n){2}  FAIL`,
 			`  FAIL \S+/b TestMany\n +b_test.go:7: wrong 0\n(.*\n){15} +b_test.go:7: wrong 99\n`,
-			`  FAIL \S+/d\n`, `  FAIL \S+/f TestHang\n +panic: overdue\n +at \S+/f_test.go:[78]\n`}, `hidden output|=== RUN|  FAIL \S+/(b TestBad|b|c|f|f TestLater)\n|at \S+/f_test.go:5`},
+			`  FAIL \S+/d\n`, `  FAIL \S+/f TestHang\n +panic: overdue\n +at \S+/f_test.go:[78]\n`},
+			`hidden output|=== RUN|  FAIL \S+/(b TestBad|b|c|f|f TestLater)\n|at \S+/f_test.go:5`},
 	} {
 		var out, errs strings.Builder
 		code, err := run([]string{c.packages}, &out, &errs)

@@ -157,7 +157,8 @@ func (r *report) close(module string, took time.Duration) {
 		fmt.Fprintf(r.out, "  %s\n      %s%s\n", why, strings.Join(names, ", "), more)
 	}
 	r.printFailures(module)
-	fmt.Fprintf(r.out, "\nFinished in %s.\n%d passed, %d failed, %d skipped\n", took.Round(time.Second), r.counts["pass"], r.counts["fail"], r.counts["skip"])
+	fmt.Fprintf(r.out, "\nFinished in %s.\n%d passed, %d failed, %d skipped\n", took.Round(time.Second),
+		r.counts["pass"], r.counts["fail"], r.counts["skip"])
 }
 
 // maxNames is the number of tests listed per skip reason.

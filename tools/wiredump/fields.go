@@ -59,7 +59,8 @@ var hidden = map[string]bool{"AuthBytes": true, "Salt": true, "SaltedPassword": 
 var secretNames = []string{"password", "secret", "jaas", "token", "credential"}
 
 // alwaysShown lists identifying fields, which are printed even at their default value.
-var alwaysShown = map[string]bool{"PartitionIndex": true, "Key": true, "NodeID": true, "LeaderID": true, "Acks": true, "BaseOffset": true, "Offset": true}
+var alwaysShown = map[string]bool{"PartitionIndex": true, "Key": true, "NodeID": true, "LeaderID": true, "Acks": true,
+	"BaseOffset": true, "Offset": true}
 
 // maxQuote is the number of bytes shown of an opaque field.
 const maxQuote = 64
@@ -230,7 +231,8 @@ func batchTree(b batch.Batch) object {
 		{"BaseTimestamp", b.BaseTimestamp()}, {"MaxTimestamp", b.MaxTimestamp()},
 	}
 	if b.ProducerID() >= 0 {
-		o = append(o, member{"ProducerID", int64(b.ProducerID())}, member{"ProducerEpoch", int64(b.ProducerEpoch())}, member{"BaseSequence", int64(b.BaseSequence())})
+		o = append(o, member{"ProducerID", int64(b.ProducerID())}, member{"ProducerEpoch", int64(b.ProducerEpoch())},
+			member{"BaseSequence", int64(b.BaseSequence())})
 	}
 	if b.Transactional() {
 		o = append(o, member{"Transactional", true})

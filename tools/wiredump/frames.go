@@ -152,7 +152,8 @@ func (c *conversation) frame(at time.Time, fromClient bool, frame []byte) error 
 
 func (c *conversation) request(at time.Time, frame []byte) error {
 	h, body, err := wire.DecodeRequestHeader(frame)
-	e := event{At: at, Conn: c.id, From: c.client, To: c.server, Kind: "request", Key: h.Key, Version: h.Version, Correlation: h.CorrelationID, Bytes: len(frame)}
+	e := event{At: at, Conn: c.id, From: c.client, To: c.server, Kind: "request", Key: h.Key, Version: h.Version,
+		Correlation: h.CorrelationID, Bytes: len(frame)}
 	if h.HasClientID {
 		e.ClientID = &h.ClientID
 	}
@@ -274,12 +275,14 @@ func (c *conversation) end(at time.Time) error {
 	for _, fromClient := range []bool{true, false} {
 		f := c.side(fromClient)
 		if len(f.buf) > 0 {
-			if err := c.emitProblem(at, fromClient, "broken", io.ErrUnexpectedEOF.Error()+": the connection or capture ends inside a frame", len(f.buf)); err != nil {
+			if err := c.emitProblem(at, fromClient, "broken",
+				io.ErrUnexpectedEOF.Error()+": the connection or capture ends inside a frame", len(f.buf)); err != nil {
 				return err
 			}
 		}
 		if f.skip > 0 {
-			if err := c.emitProblem(at, fromClient, "lost", fmt.Sprintf("skipped %d bytes while looking for a frame boundary", f.skip), 0); err != nil {
+			if err := c.emitProblem(at, fromClient, "lost",
+				fmt.Sprintf("skipped %d bytes while looking for a frame boundary", f.skip), 0); err != nil {
 				return err
 			}
 		}

@@ -59,7 +59,8 @@ func (k *recorder) sendRequest(t *testing.T, id int32, m wire.Message, version i
 
 func (k *recorder) sendResponse(t *testing.T, id int32, m wire.Message, version int16) {
 	t.Helper()
-	must(t, k.feed(noon.Add(time.Duration(id)*time.Millisecond+1500*time.Microsecond), false, 0, wire.AppendResponseFrame(nil, id, m, version)))
+	must(t, k.feed(noon.Add(time.Duration(id)*time.Millisecond+1500*time.Microsecond), false, 0,
+		wire.AppendResponseFrame(nil, id, m, version)))
 }
 
 // records returns two batches followed by the start of a third.
@@ -134,7 +135,8 @@ func TestAllMessages(t *testing.T) {
 				if len(k.events) != 2 || k.p.problems > 0 || k.events[1].Took != 1500*time.Microsecond {
 					t.Fatalf("%d events: %s", len(k.events), k.out.String())
 				}
-				if n := strings.Count(k.out.String(), "\n"); n < 3 && reflect.TypeOf(q).Elem().NumField()+reflect.TypeOf(a).Elem().NumField() > 0 {
+				if n := strings.Count(k.out.String(), "\n"); n < 3 && reflect.TypeOf(q).Elem().NumField()+
+					reflect.TypeOf(a).Elem().NumField() > 0 {
 					t.Errorf("only %d lines: %s", n, k.out.String())
 				}
 				for i, e := range k.events {
@@ -229,7 +231,8 @@ func TestChunkBoundaries(t *testing.T) {
 // After a gap, decoding resumes at the next chunk that starts with a frame.
 func TestResyncAfterGap(t *testing.T) {
 	k := newRecorder()
-	frame := wire.AppendRequestFrame(nil, wire.RequestHeader{CorrelationID: 5, ClientID: "app", HasClientID: true}, wire.NewRequest(wire.KeyListGroups))
+	frame := wire.AppendRequestFrame(nil, wire.RequestHeader{CorrelationID: 5, ClientID: "app", HasClientID: true},
+		wire.NewRequest(wire.KeyListGroups))
 	must(t, k.feed(noon, true, 0, frame[:6]))
 	must(t, k.feed(noon, true, 100, []byte("the rest of something large")))
 	must(t, k.feed(noon, true, 0, frame))
@@ -310,7 +313,8 @@ func TestCorruptRecords(t *testing.T) {
 	b := records()
 	b[70] ^= 1
 	k := newRecorder()
-	k.sendRequest(t, 1, &wire.ProduceRequest{Acks: 1, Topics: []wire.ProduceRequestTopic{{Name: []byte("x"), Partitions: []wire.ProduceRequestPartition{{Records: b}}}}}, 9)
+	k.sendRequest(t, 1, &wire.ProduceRequest{Acks: 1,
+		Topics: []wire.ProduceRequestTopic{{Name: []byte("x"), Partitions: []wire.ProduceRequestPartition{{Records: b}}}}}, 9)
 	if out := k.out.String(); !strings.Contains(out, "CRC mismatch") {
 		t.Error(out)
 	}
@@ -326,15 +330,18 @@ func TestCorruptRecords(t *testing.T) {
 func TestOutputErrorStopsDecoding(t *testing.T) {
 	want := errors.New("full")
 	c := newConversation(1, "", "", 100, func(event) error { return want })
-	if err := c.feed(noon, true, 0, wire.AppendRequestFrame(nil, wire.RequestHeader{}, wire.NewRequest(wire.KeyListGroups))); !errors.Is(err, want) {
+	if err := c.feed(noon, true, 0,
+		wire.AppendRequestFrame(nil, wire.RequestHeader{}, wire.NewRequest(wire.KeyListGroups))); !errors.Is(err, want) {
 		t.Error(err)
 	}
 }
 
 // No input causes a panic, and the buffers never exceed the bytes received.
 func FuzzFeed(f *testing.F) {
-	f.Add(wire.AppendRequestFrame(nil, wire.RequestHeader{}, wire.NewRequest(wire.KeyListGroups)), wire.AppendResponseFrame(nil, 0, wire.NewResponse(wire.KeyListGroups), 0), uint8(3), true)
-	q := &wire.ProduceRequest{Acks: 1, Topics: []wire.ProduceRequestTopic{{Name: []byte("x"), Partitions: []wire.ProduceRequestPartition{{Records: records()}}}}}
+	f.Add(wire.AppendRequestFrame(nil, wire.RequestHeader{}, wire.NewRequest(wire.KeyListGroups)),
+		wire.AppendResponseFrame(nil, 0, wire.NewResponse(wire.KeyListGroups), 0), uint8(3), true)
+	q := &wire.ProduceRequest{Acks: 1,
+		Topics: []wire.ProduceRequestTopic{{Name: []byte("x"), Partitions: []wire.ProduceRequestPartition{{Records: records()}}}}}
 	f.Add(wire.AppendRequestFrame(nil, wire.RequestHeader{Version: 9}, q), []byte("\x00\x00\x00\x04\x00\x00\x00\x00"), uint8(40), false)
 	f.Fuzz(func(t *testing.T, requests, responses []byte, size uint8, asJSON bool) {
 		var out bytes.Buffer

@@ -121,7 +121,8 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		fmt.Fprintf(stderr, "wiredump: %v\nTry `wiredump --help`.\n", err)
 		return exitUsage
 	}
-	p := &printer{w: bufio.NewWriterSize(stdout, 64<<10), json: c.json, all: c.all, maxElements: c.maxElements, live: c.listen != "" || c.file == "-"}
+	p := &printer{w: bufio.NewWriterSize(stdout, 64<<10), json: c.json, all: c.all, maxElements: c.maxElements,
+		live: c.listen != "" || c.file == "-"}
 	switch {
 	case c.listen != "":
 		err = c.runProxy(ctx, p, stderr)

@@ -31,7 +31,8 @@ func dump(stdin []byte, args ...string) (code int, stdout, stderr string) {
 }
 
 func request(id int32) []byte {
-	return wire.AppendRequestFrame(nil, wire.RequestHeader{CorrelationID: id, ClientID: "app", HasClientID: true}, wire.NewRequest(wire.KeyListGroups))
+	return wire.AppendRequestFrame(nil, wire.RequestHeader{CorrelationID: id, ClientID: "app", HasClientID: true},
+		wire.NewRequest(wire.KeyListGroups))
 }
 
 func response(id int32) []byte {
@@ -98,7 +99,8 @@ func TestCapture(t *testing.T) {
 	must(t, w.Data(noon.Add(2e6), to, from, response(1)))
 	must(t, w.Close(noon, from, to))
 	code, out, errs := dump(b.Bytes(), "-")
-	if code != exitOK || !strings.Contains(out, "#1 [::1]:9092 > [::1]:4000 response ListGroups 0 id 1") || !strings.Contains(out, "after 2ms") {
+	if code != exitOK || !strings.Contains(out, "#1 [::1]:9092 > [::1]:4000 response ListGroups 0 id 1") ||
+		!strings.Contains(out, "after 2ms") {
 		t.Errorf("exit code %d\n%s%s", code, out, errs)
 	}
 	if code, _, errs = dump(b.Bytes()[:b.Len()-3], "-"); code != exitProblem || !strings.Contains(errs, "truncated") {

@@ -73,7 +73,8 @@ func (p *printer) end() error {
 }
 
 func (p *printer) line(e event, fields object) error {
-	j := jsonEvent{Connection: e.Conn, From: e.From, To: e.To, Kind: e.Kind, ClientID: e.ClientID, Bytes: e.Bytes, TookNs: int64(e.Took), Fields: fields, Problem: e.Problem, Note: e.Note}
+	j := jsonEvent{Connection: e.Conn, From: e.From, To: e.To, Kind: e.Kind, ClientID: e.ClientID, Bytes: e.Bytes,
+		TookNs: int64(e.Took), Fields: fields, Problem: e.Problem, Note: e.Note}
 	if !e.At.IsZero() {
 		j.Time = e.At.Format(time.RFC3339Nano)
 	}

@@ -15,7 +15,8 @@ func TestFile(t *testing.T) {
 	if m.Name() != "OAUTHBEARER" {
 		t.Error(m.Name())
 	}
-	for text, want := range map[string]string{"a.b.c\n": "", " d.e.f": "", "": "empty", "\n": "empty", `{"access_token": "secret"}`: "more than a token", "secret\x01auth=Bearer x": "more than a token"} {
+	for text, want := range map[string]string{"a.b.c\n": "", " d.e.f": "", "": "empty", "\n": "empty",
+		`{"access_token": "secret"}`: "more than a token", "secret\x01auth=Bearer x": "more than a token"} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -41,7 +41,8 @@ var iterationCount = regexp.MustCompile(`,i=([0-9]+)`)
 func (b boundedSession) Challenge(in []byte) (done bool, out []byte, err error) {
 	if m := iterationCount.FindSubmatch(in); m != nil {
 		if n, err := strconv.Atoi(string(m[1])); err != nil || n > maxIterations {
-			return false, nil, fmt.Errorf("the server requires %.20s SCRAM iterations, more than the limit of %d: is it a Kafka broker?", m[1], maxIterations)
+			return false, nil, fmt.Errorf("the server requires %.20s SCRAM iterations, more than the limit of %d: is it a Kafka broker?",
+				m[1], maxIterations)
 		}
 	}
 	return b.Session.Challenge(in)

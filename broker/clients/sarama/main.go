@@ -1,5 +1,6 @@
-// Command sarama runs the cells of Sarama: sarama ADDRESS PREFIX default|max, the last one being the protocol version it is told to
-// assume, since Sarama does not negotiate it. It is a module of its own so that StreamBus does not depend on Sarama.
+// Command sarama runs the cells of Sarama: sarama ADDRESS PREFIX default|max, the last one being the protocol version
+// it is told to assume, since Sarama does not negotiate it. It is a module of its own so that StreamBus does not depend
+// on Sarama.
 package main
 
 import (
@@ -95,7 +96,8 @@ func large() (values []string) {
 
 func (w *row) messages(topic string, partitions int32, values []string) (all []*sarama.ProducerMessage) {
 	for i, v := range values {
-		all = append(all, &sarama.ProducerMessage{Topic: w.prefix + topic, Partition: int32(i) % partitions, Value: sarama.StringEncoder(v)})
+		all = append(all, &sarama.ProducerMessage{Topic: w.prefix + topic, Partition: int32(i) % partitions,
+			Value: sarama.StringEncoder(v)})
 	}
 	return all
 }
@@ -300,7 +302,8 @@ type member struct {
 func (*member) Setup(sarama.ConsumerGroupSession) error   { return nil }
 func (*member) Cleanup(sarama.ConsumerGroupSession) error { return nil }
 
-// ConsumeClaim commits the records received so far: a commit waits behind a fetch. Sarama reports a failed commit on its error channel, before Commit returns.
+// ConsumeClaim commits the records received so far: a commit waits behind a fetch. Sarama reports a failed commit on
+// its error channel, before Commit returns.
 func (m *member) ConsumeClaim(s sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
 	for {
 		select {
@@ -573,7 +576,8 @@ func (w *row) administer() {
 	})
 	cell("offsets", func() error {
 		for _, at := range []int64{7, 3} {
-			r, err := w.admin.AlterConsumerGroupOffsets(group, map[string]map[int32]sarama.OffsetAndMetadata{topic: {0: {Offset: at, LeaderEpoch: -1}}}, nil)
+			r, err := w.admin.AlterConsumerGroupOffsets(group,
+				map[string]map[int32]sarama.OffsetAndMetadata{topic: {0: {Offset: at, LeaderEpoch: -1}}}, nil)
 			if err != nil || r.Errors[topic][0] != sarama.ErrNoError {
 				return fmt.Errorf("%+v: %w", r, err)
 			}

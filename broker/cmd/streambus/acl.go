@@ -106,7 +106,8 @@ func (u *aclFlags) list(filter bool) (all []admin.ACL, err error) {
 			operations = []string{""}
 		}
 		if len(operations) == 0 {
-			return nil, fmt.Errorf("%w: --produce applies to a topic and a transactional ID, --consume to a topic and a group; specify --operation for %s %s", errUsage, strings.ToLower(a.Resource), a.Name)
+			return nil, fmt.Errorf("%w: --produce applies to a topic and a transactional ID, --consume to a topic and a group; specify --operation for %s %s",
+				errUsage, strings.ToLower(a.Resource), a.Name)
 		}
 		for _, op := range operations {
 			a.Operation = op
@@ -146,7 +147,8 @@ func principal(name string) string {
 func (u *aclFlags) wildcardWarnings() (all []string) {
 	for _, name := range []string{u.topic, u.group, u.transactionalID} {
 		if len(name) > 1 && strings.HasSuffix(name, "*") {
-			all = append(all, fmt.Sprintf("%q is matched literally; to match by prefix, use: %s --prefixed", name, strings.TrimRight(name, "*")))
+			all = append(all, fmt.Sprintf("%q is matched literally; to match by prefix, use: %s --prefixed", name,
+				strings.TrimRight(name, "*")))
 		}
 	}
 	return all
@@ -171,7 +173,8 @@ func (u *aclFlags) unknownUserWarnings(ctx context.Context, a *admin.Client) (al
 	}
 	for _, p := range u.allow {
 		name := strings.TrimPrefix(principal(p), "User:")
-		if name != "*" && name != "ANONYMOUS" && !strings.Contains(name, "=") && !slices.ContainsFunc(known, func(k admin.User) bool { return k.User == name }) {
+		if name != "*" && name != "ANONYMOUS" && !strings.Contains(name, "=") && !slices.ContainsFunc(known,
+			func(k admin.User) bool { return k.User == name }) {
 			all = append(all, fmt.Sprintf("user %s has no SCRAM credential; create one with `streambus user create %s`", name, name))
 		}
 	}
@@ -181,7 +184,8 @@ func (u *aclFlags) unknownUserWarnings(ctx context.Context, a *admin.Client) (al
 func aclList(r *remote) *cobra.Command {
 	u := &aclFlags{}
 	c := &cobra.Command{
-		Use: "list", Short: "List all ACLs, or those that match the flags", Args: cobra.NoArgs, Example: "  streambus acl list\n  streambus acl list --allow alice",
+		Use: "list", Short: "List all ACLs, or those that match the flags", Args: cobra.NoArgs,
+		Example: "  streambus acl list\n  streambus acl list --allow alice",
 	}
 	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.ACL, error) {
 		filters, err := u.list(true)
@@ -236,7 +240,8 @@ func aclCreate(r *remote) *cobra.Command {
 		return created, err
 	})
 	u.flags(c)
-	c.Flags().BoolVar(&u.produce, "produce", false, "producer permissions: write, describe and create on the topic; write and describe on --transactional-id, if given")
+	c.Flags().BoolVar(&u.produce, "produce", false,
+		"producer permissions: write, describe and create on the topic; write and describe on --transactional-id, if given")
 	c.Flags().BoolVar(&u.consume, "consume", false, "consumer permissions: read and describe on the topic, read on --group")
 	return c
 }

@@ -24,7 +24,8 @@ type decision struct {
 func aclWhy(r *remote) *cobra.Command {
 	u := &aclFlags{}
 	c := &cobra.Command{
-		Use: "why USER OPERATION [TOPIC]", Short: "Show whether a user is authorized for an operation, and which ACL decides", Args: cobra.RangeArgs(2, 3),
+		Use:   "why USER OPERATION [TOPIC]",
+		Short: "Show whether a user is authorized for an operation, and which ACL decides", Args: cobra.RangeArgs(2, 3),
 		Long: `Show whether a user is authorized for an operation on a topic, a group, a transactional ID or the cluster, and which ACL
 decides. The user * lists every principal named in an ACL or in super.users, and all others as User:*.`,
 		Example: `  streambus acl why alice write orders
@@ -66,7 +67,8 @@ func (u *aclFlags) decide(ctx context.Context, a *admin.Client, user, operation 
 	for _, x := range []struct {
 		on   acl.Type
 		name string
-	}{{acl.Topic, u.topic}, {acl.Group, u.group}, {acl.TransactionalID, u.transactionalID}, {acl.Cluster, map[bool]string{true: acl.ClusterName}[u.cluster]}} {
+	}{{acl.Topic, u.topic}, {acl.Group, u.group}, {acl.TransactionalID, u.transactionalID},
+		{acl.Cluster, map[bool]string{true: acl.ClusterName}[u.cluster]}} {
 		if x.name != "" {
 			on, name = append(on, x.on), x.name
 		}

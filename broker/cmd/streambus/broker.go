@@ -62,8 +62,10 @@ unknown STREAMBUS_ variable is ignored with a warning, unless it is a misspelled
 	}
 	s.flags(c)
 	c.Flags().BoolVar(&insecure, "insecure", false, "allow listeners without TLS or authentication on non-loopback addresses")
-	c.Flags().StringVar(&io, "io", "", "disk I/O backend: `auto`, uring or sync (the setting disk.io; auto uses io_uring if the kernel allows it)")
-	c.Flags().IntVar(&nodes, "nodes", 1, "run a local cluster of `N` brokers, each in a subdirectory of the data directory, with ports 100 apart")
+	c.Flags().StringVar(&io, "io", "",
+		"disk I/O backend: `auto`, uring or sync (the setting disk.io; auto uses io_uring if the kernel allows it)")
+	c.Flags().IntVar(&nodes, "nodes", 1,
+		"run a local cluster of `N` brokers, each in a subdirectory of the data directory, with ports 100 apart")
 	c.Flags().TextVar(&level, "log-level", level, "log level: debug, info, warn or error")
 	return c
 }
@@ -77,14 +79,16 @@ func runBroker(s *settings, insecure bool, level slog.Level) error {
 		return errNoDataDir
 	}
 	if n := nodesIn(cfg.DataDir()); n > 0 && !holdsBroker(cfg.DataDir()) {
-		return fmt.Errorf("%w: %s holds the data of %d brokers: pass --nodes %d, or choose another directory", config.ErrInvalid, cfg.DataDir(), n, n)
+		return fmt.Errorf("%w: %s holds the data of %d brokers: pass --nodes %d, or choose another directory",
+			config.ErrInvalid, cfg.DataDir(), n, n)
 	}
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
 	for _, w := range cfg.Warnings {
 		log.Warn(w)
 	}
 	if keys := noEffectKeys(cfg); len(keys) > 0 {
-		log.Info("some settings are accepted but have no effect; `streambus config check FILE` explains why", "settings", strings.Join(keys, ", "))
+		log.Info("some settings are accepted but have no effect; `streambus config check FILE` explains why", "settings",
+			strings.Join(keys, ", "))
 	}
 	points, err := failpoint.Inherited(os.Getenv(config.FailpointsVariable))
 	if err != nil {

@@ -72,7 +72,8 @@ func check(s *settings, out, notes io.Writer) error {
 	}
 	for _, l := range cfg.Listeners() {
 		if lacks := cfg.MissingProtection(l); lacks != "" {
-			fmt.Fprintf(notes, "note: listener %s on %s is reachable from other hosts and has %s; the broker needs --insecure to start\n", l.Name, l.Bind.Addr(), lacks)
+			fmt.Fprintf(notes, "note: listener %s on %s is reachable from other hosts and has %s; the broker needs --insecure to start\n",
+				l.Name, l.Bind.Addr(), lacks)
 		}
 	}
 	lines, warnings, err := broker.Describe(cfg)

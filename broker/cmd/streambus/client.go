@@ -77,7 +77,8 @@ broker behind a silent network partition. Raise the timeouts for a slow link or 
 				return fmt.Errorf("%w: listener %s (%s) requires authentication: specify --user", errUsage, a.Name, a.Address)
 			}
 			if a.TLS() && a.CA == "" {
-				fmt.Fprintln(c.ErrOrStderr(), "note: the client will use the system's trust store; for a private CA, as from `streambus tls init`, pass --trust ca.pem")
+				fmt.Fprintln(c.ErrOrStderr(),
+					"note: the client will use the system's trust store; for a private CA, as from `streambus tls init`, pass --trust ca.pem")
 			}
 			return t.Execute(c.OutOrStdout(), a)
 		}),
@@ -112,7 +113,8 @@ func kindsOfClient() []string { return slices.Sorted(maps.Keys(configTexts)) }
 
 // configs are the parsed configTexts. The template functions quote values for each client's language.
 var configs = func() *template.Template {
-	root := template.New("").Funcs(template.FuncMap{"jaas": quoteJAAS, "property": escapeProperty, "line": oneLine, "js": quoteJS, "py": quoteJS, "lower": strings.ToLower})
+	root := template.New("").Funcs(template.FuncMap{"jaas": quoteJAAS, "property": escapeProperty, "line": oneLine,
+		"js": quoteJS, "py": quoteJS, "lower": strings.ToLower})
 	for name, text := range configTexts {
 		template.Must(root.New(name).Parse(strings.TrimPrefix(text, "\n")))
 	}

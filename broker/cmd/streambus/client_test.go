@@ -9,15 +9,17 @@ import (
 
 // TestClientConfigs checks the quoting of each format. Package clients runs the real clients on the output.
 func TestClientConfigs(t *testing.T) {
-	a := clientParams{Listener: admin.Listener{Name: "OUTSIDE", Address: "kafka.example.com:9093", Protocol: "SASL_SSL", Mechanisms: []string{"PLAIN", "SCRAM-SHA-256"}}, User: `a"b\c ü`, CA: "/ca dir/ca.pem"}
+	a := clientParams{Listener: admin.Listener{Name: "OUTSIDE", Address: "kafka.example.com:9093", Protocol: "SASL_SSL",
+		Mechanisms: []string{"PLAIN", "SCRAM-SHA-256"}}, User: `a"b\c ü`, CA: "/ca dir/ca.pem"}
 	for kind, want := range map[string][]string{
 		"java": {"security.protocol=SASL_SSL\n", "ssl.truststore.location=/ca dir/ca.pem\n", "sasl.mechanism=SCRAM-SHA-256\n",
 			`ScramLoginModule required username="a\\"b\\\\c \u00fc" password="PASSWORD";`},
-		"librdkafka": {"security.protocol=sasl_ssl\n", "ssl.ca.location=/ca dir/ca.pem\n", `sasl.username=a"b\c ü` + "\n", "sasl.password=PASSWORD\n"},
-		"python":     {`"sasl_plain_username": "a\"b\\c ü",`, `"ssl_cafile": "/ca dir/ca.pem",`},
-		"kafkajs":    {`username: "a\"b\\c ü"`, `mechanism: "scram-sha-256"`, `readFileSync("/ca dir/ca.pem"`},
-		"go":         {`scram.Auth{User: "a\"b\\c ü", Pass: "PASSWORD"}.AsSha256Mechanism()`, "RootCAs: roots"},
-		"sarama":     {`config.Net.SASL.User = "a\"b\\c ü"`, "sarama.SASLTypeSCRAMSHA256", "hash: scram.SHA256}"},
+		"librdkafka": {"security.protocol=sasl_ssl\n", "ssl.ca.location=/ca dir/ca.pem\n",
+			`sasl.username=a"b\c ü` + "\n", "sasl.password=PASSWORD\n"},
+		"python":  {`"sasl_plain_username": "a\"b\\c ü",`, `"ssl_cafile": "/ca dir/ca.pem",`},
+		"kafkajs": {`username: "a\"b\\c ü"`, `mechanism: "scram-sha-256"`, `readFileSync("/ca dir/ca.pem"`},
+		"go":      {`scram.Auth{User: "a\"b\\c ü", Pass: "PASSWORD"}.AsSha256Mechanism()`, "RootCAs: roots"},
+		"sarama":  {`config.Net.SASL.User = "a\"b\\c ü"`, "sarama.SASLTypeSCRAMSHA256", "hash: scram.SHA256}"},
 	} {
 		var b strings.Builder
 		if err := configs.ExecuteTemplate(&b, kind, a); err != nil {
@@ -41,15 +43,18 @@ func TestClientConfigs(t *testing.T) {
 // TestClientConfigsShortenRecovery pins the settings for which docs/operations/tuning.md gives measured gaps.
 func TestClientConfigsShortenRecovery(t *testing.T) {
 	for kind, want := range map[string][]string{
-		"java":       {"\nrequest.timeout.ms=5000\n", "\nsocket.connection.setup.timeout.ms=2000\n", "\nsocket.connection.setup.timeout.max.ms=5000\n"},
+		"java": {"\nrequest.timeout.ms=5000\n", "\nsocket.connection.setup.timeout.ms=2000\n",
+			"\nsocket.connection.setup.timeout.max.ms=5000\n"},
 		"librdkafka": {"\nsocket.timeout.ms=5000\n", "\nsocket.connection.setup.timeout.ms=5000\n"},
 		"python":     {`"request_timeout_ms": 5000,`},
 		"kafkajs":    {"requestTimeout: 5000,", "metadataMaxAge: 5000"},
-		"go":         {"RequestTimeoutOverhead(2*", "ProduceRequestTimeout(3*", "FetchMaxWait(time.Second)", "DialTimeout(2*", "MetadataMinAge(250*"},
-		"sarama":     {"\nconfig.Net.DialTimeout = 2 *", "\nconfig.Net.ReadTimeout = 5 *"},
+		"go": {"RequestTimeoutOverhead(2*", "ProduceRequestTimeout(3*", "FetchMaxWait(time.Second)",
+			"DialTimeout(2*", "MetadataMinAge(250*"},
+		"sarama": {"\nconfig.Net.DialTimeout = 2 *", "\nconfig.Net.ReadTimeout = 5 *"},
 	} {
 		var b strings.Builder
-		if err := configs.ExecuteTemplate(&b, kind, clientParams{Listener: admin.Listener{Address: "h:9092", Protocol: "PLAINTEXT"}}); err != nil {
+		if err := configs.ExecuteTemplate(&b, kind,
+			clientParams{Listener: admin.Listener{Address: "h:9092", Protocol: "PLAINTEXT"}}); err != nil {
 			t.Fatal(err)
 		}
 		for _, w := range want {

@@ -25,10 +25,13 @@ writes with acks=all while its ISR has at least min.insync.replicas members.
 A broker joins when it starts with the cluster's controller.quorum.bootstrap.servers. It gets replicas of new topics
 automatically, and its share of existing ones with balance. To decommission a broker: drain it, stop it, unregister it.
 `+connectionHelp,
-		show("info", "List the brokers", listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.Broker, error) { return a.Brokers(ctx) })),
+		show("info", "List the brokers",
+			listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.Broker, error) { return a.Brokers(ctx) })),
 		featuresCommand(r, show),
-		show("log-dirs", "List the data directories", listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.LogDir, error) { return a.LogDirs(ctx) })),
-		show("api-versions", "List the Kafka API keys and versions that each broker serves", listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.API, error) { return a.APIs(ctx) })),
+		show("log-dirs", "List the data directories",
+			listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.LogDir, error) { return a.LogDirs(ctx) })),
+		show("api-versions", "List the Kafka API keys and versions that each broker serves",
+			listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.API, error) { return a.APIs(ctx) })),
 		balanceCommand(r), reassignCommand(r), drainCommand(r), unregisterCommand(r), electCommand(r), votersCommand(r), quotasCommand(r),
 	)
 	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, _ []string) error {
@@ -53,7 +56,8 @@ func printOverview(c *cobra.Command, f format, o admin.Overview) error {
 		return printJSON(c.OutOrStdout(), o)
 	}
 	out := c.OutOrStdout()
-	fmt.Fprintf(out, "Cluster %s: %s, %s with %s.\n\n", o.Cluster, text.Plural(len(o.Brokers), "broker"), text.Plural(o.Topics, "topic"), text.Plural(o.Partitions, "partition"))
+	fmt.Fprintf(out, "Cluster %s: %s, %s with %s.\n\n", o.Cluster, text.Plural(len(o.Brokers), "broker"),
+		text.Plural(o.Topics, "topic"), text.Plural(o.Partitions, "partition"))
 	if err := printRows(c, f, o.Brokers); err != nil {
 		return err
 	}
@@ -72,7 +76,8 @@ func printOverview(c *cobra.Command, f format, o admin.Overview) error {
 
 func unregisterCommand(r *remote) *cobra.Command {
 	return &cobra.Command{
-		Use: "unregister ID", Aliases: []string{"forget"}, Short: "Remove a decommissioned broker from the cluster", Args: cobra.ExactArgs(1),
+		Use: "unregister ID", Aliases: []string{"forget"}, Short: "Remove a decommissioned broker from the cluster",
+		Args: cobra.ExactArgs(1),
 		Long: `Remove a decommissioned broker from the cluster. It must be stopped and hold no replicas: ` + "`streambus cluster drain ID`" + `
 reassigns them, whether the broker is running or not. If it is a quorum voter, another broker takes its vote.
 

@@ -60,8 +60,9 @@ func getCommand() *cobra.Command {
 	r := &resourceFlags{}
 	var all bool
 	c := &cobra.Command{
-		Use: "get [KEY...]", Short: "Show settings of a topic or broker", Example: "  streambus config get --topic orders\n  streambus config get --topic orders --all\n  streambus config get --broker 1 log.retention.ms",
-		Long: "Show settings of a topic or broker: the named keys, or else those that are set explicitly, or with --all every one.\n" + connectionHelp,
+		Use: "get [KEY...]", Short: "Show settings of a topic or broker",
+		Example: "  streambus config get --topic orders\n  streambus config get --topic orders --all\n  streambus config get --broker 1 log.retention.ms",
+		Long:    "Show settings of a topic or broker: the named keys, or else those that are set explicitly, or with --all every one.\n" + connectionHelp,
 	}
 	c.RunE = listing(&r.remote, func(ctx context.Context, a *admin.Client, keys []string) ([]admin.Setting, error) {
 		of, err := r.of()

@@ -92,7 +92,8 @@ timestamps formatted as %d{go#2006-01-02 15:04:05#}. On a terminal, control char
 		}),
 	}
 	c.Flags().StringVar(&from, "from", "end", "`POSITION` to start from")
-	c.Flags().StringVar(&o.Group, "group", "", "join this consumer `GROUP`: resume at its committed offsets, and commit the printed records")
+	c.Flags().StringVar(&o.Group, "group", "",
+		"join this consumer `GROUP`: resume at its committed offsets, and commit the printed records")
 	c.Flags().Int64VarP(&o.Max, "max", "n", 0, "exit after this many records; 0 means no limit")
 	c.Flags().BoolVarP(&o.ToEnd, "exit-at-end", "e", false, "exit at the current end offsets")
 	c.Flags().BoolVar(&o.Committed, "read-committed", false, "skip records of open and aborted transactions")
@@ -102,7 +103,8 @@ timestamps formatted as %d{go#2006-01-02 15:04:05#}. On a terminal, control char
 }
 
 func asJSON(dst []byte, r *admin.Record) []byte {
-	c := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC().Format(time.RFC3339Nano), Key: content(r.Key), Value: content(r.Value), Headers: []header{}}
+	c := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset,
+		Time: r.Timestamp.UTC().Format(time.RFC3339Nano), Key: content(r.Key), Value: content(r.Value), Headers: []header{}}
 	for _, h := range r.Headers {
 		c.Headers = append(c.Headers, header{h.Key, content(h.Value)})
 	}

@@ -13,5 +13,6 @@ func containerLoopbackWarning(pid int, cfg *config.Config) string {
 			return ""
 		}
 	}
-	return "the broker listens only on loopback, so it is unreachable from outside its container, even through published ports. " + "To accept outside clients: --insecure --set listeners=PLAINTEXT://:9092 --set advertised.listeners=PLAINTEXT://127.0.0.1:9092"
+	return "the broker listens only on loopback, so it is unreachable from outside its container, even through published ports. " +
+		"To accept outside clients: --insecure --set listeners=PLAINTEXT://:9092 --set advertised.listeners=PLAINTEXT://127.0.0.1:9092"
 }

@@ -11,9 +11,10 @@ import (
 )
 
 func featuresCommand(r *remote, show func(use, short string, run func(*cobra.Command, []string) error) *cobra.Command) *cobra.Command {
-	c := show("features", "List or set feature levels", listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.Feature, error) {
-		return a.Features(ctx)
-	}))
+	c := show("features", "List or set feature levels",
+		listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.Feature, error) {
+			return a.Features(ctx)
+		}))
 	c.Long = `List each feature's finalized level, and the range of levels that all live brokers support.
 
 An upgrade keeps the old levels, so that old and new brokers interoperate and an upgraded broker can be rolled back. When

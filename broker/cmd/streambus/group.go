@@ -70,7 +70,8 @@ func groupDescribe(r *remote) *cobra.Command {
 
 func groupDelete(r *remote) *cobra.Command {
 	c := &cobra.Command{
-		Use: "delete GROUP...", Short: "Delete groups and their committed offsets", Args: cobra.MinimumNArgs(1), Example: "  streambus group delete billing --yes",
+		Use: "delete GROUP...", Short: "Delete groups and their committed offsets", Args: cobra.MinimumNArgs(1),
+		Example: "  streambus group delete billing --yes",
 	}
 	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Result, error) {
 		if err := r.confirm(c, "delete the groups %s and their committed offsets", strings.Join(args, ", ")); err != nil {
@@ -87,7 +88,8 @@ func groupReset(r *remote) *cobra.Command {
 	var to string
 	var execute bool
 	c := &cobra.Command{
-		Use: "reset-offsets GROUP --to POSITION", Short: "Reset a group's committed offsets; a dry run without --execute", Args: cobra.ExactArgs(1),
+		Use:   "reset-offsets GROUP --to POSITION",
+		Short: "Reset a group's committed offsets; a dry run without --execute", Args: cobra.ExactArgs(1),
 		Long: `Reset a group's committed offsets, in every partition that has one or in those that --topic names. Without --execute this
 is a dry run. The group must have no members. Each offset is clamped to the partition's start and end offsets.
 ` + positionsHelp,
@@ -145,7 +147,8 @@ func scopeOf(topics []string) (admin.Scope, error) {
 func groupDeleteOffsets(r *remote) *cobra.Command {
 	var topics []string
 	c := &cobra.Command{
-		Use: "delete-offsets GROUP --topic TOPIC[:PARTITION,...]", Short: "Delete a group's committed offsets for topics", Args: cobra.ExactArgs(1),
+		Use:   "delete-offsets GROUP --topic TOPIC[:PARTITION,...]",
+		Short: "Delete a group's committed offsets for topics", Args: cobra.ExactArgs(1),
 		Example: "  streambus group delete-offsets billing --topic orders --yes",
 	}
 	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.DeletedOffset, error) {

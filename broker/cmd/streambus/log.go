@@ -91,7 +91,8 @@ Exit codes: 0 no corruption, 1 corruption found, 75 the data directory is in use
 			}
 			defer unlock()
 			corrupt, err := inspectPaths(c, args, o, f, show.NewProgress(c.ErrOrStderr()))
-			return failOnCorruption(corrupt, err, "restore the files from a backup; `streambus log repair` rebuilds derived files such as indexes")
+			return failOnCorruption(corrupt, err,
+				"restore the files from a backup; `streambus log repair` rebuilds derived files such as indexes")
 		},
 	}
 	c.Flags().BoolVar(&o.Compacted, "compacted", false, "treat the logs as compacted, so that offset gaps are not corruption")
@@ -135,7 +136,8 @@ The broker must be stopped. Exit codes: 0 no corruption remains, 1 corruption re
 				if err := runRecovery(c, args[0], f, broker.ForceNewQuorum); err != nil {
 					return failure{err}
 				}
-				fmt.Fprintln(c.ErrOrStderr(), "this broker is the only quorum voter from its next start; the listed partitions stay offline until a broker with a complete replica (column WHOLE) returns, or until `streambus cluster elect --unclean`")
+				fmt.Fprintln(c.ErrOrStderr(),
+					"this broker is the only quorum voter from its next start; the listed partitions stay offline until a broker with a complete replica (column WHOLE) returns, or until `streambus cluster elect --unclean`")
 				return nil
 			}
 			if newMetadata {
@@ -151,9 +153,12 @@ The broker must be stopped. Exit codes: 0 no corruption remains, 1 corruption re
 		},
 	}
 	c.Flags().BoolVar(&dry, "dry-run", false, "print the steps without applying them")
-	c.Flags().BoolVar(&newMetadata, "new-metadata", false, "rebuild a lost metadata log from the partition directories; repairs nothing else")
-	c.Flags().BoolVar(&newQuorum, "new-quorum", false, "unsafe recovery: make this broker the only voter after a majority of voters is lost; repairs nothing else")
-	c.Flags().StringSliceVar(&giveUp, "give-up", nil, "recreate the `PARTITION` (orders-0), whose directory is missing, without its records")
+	c.Flags().BoolVar(&newMetadata, "new-metadata", false,
+		"rebuild a lost metadata log from the partition directories; repairs nothing else")
+	c.Flags().BoolVar(&newQuorum, "new-quorum", false,
+		"unsafe recovery: make this broker the only voter after a majority of voters is lost; repairs nothing else")
+	c.Flags().StringSliceVar(&giveUp, "give-up", nil,
+		"recreate the `PARTITION` (orders-0), whose directory is missing, without its records")
 	c.Flags().Var(&f, "format", "output format: text or json")
 	return c
 }
@@ -388,7 +393,8 @@ func resetLostLogs(ctx context.Context, dir string, names []string) (steps []rep
 	if slices.Contains(names, "__cluster_metadata-0") {
 		return nil, fmt.Errorf("the metadata log cannot be given up: `streambus log repair --new-metadata %s` rebuilds it from the partition directories", dir)
 	}
-	e, err := engine.Open(ctx, engine.Options{Dir: dir, IO: "sync", CommitFileBytes: engine.CommitFileBytes(disk.OS{}, dir), ReserveBytes: -1})
+	e, err := engine.Open(ctx, engine.Options{Dir: dir, IO: "sync",
+		CommitFileBytes: engine.CommitFileBytes(disk.OS{}, dir), ReserveBytes: -1})
 	if errors.Is(err, engine.ErrLocked) {
 		return nil, fmt.Errorf("%w; stop that broker first", err)
 	} else if err != nil {

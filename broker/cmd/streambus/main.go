@@ -94,7 +94,8 @@ Exit codes: 0 success, 1 failure, 2 usage error, 75 the data directory is in use
 		}
 		return c.Help()
 	}
-	root.AddCommand(brokerCommand(), topicCommand(), groupCommand(), configCommand(), userCommand(), clientCommand(), aclCommand(), mirrorCommand(), tlsCommand(), clusterCommand(), logCommand(), versionCommand())
+	root.AddCommand(brokerCommand(), topicCommand(), groupCommand(), configCommand(), userCommand(), clientCommand(),
+		aclCommand(), mirrorCommand(), tlsCommand(), clusterCommand(), logCommand(), versionCommand())
 	root.SetGlobalNormalizationFunc(normalizeFlagName)
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		if c.HasAvailableSubCommands() && c != root { // the flag usually belongs to a misspelled subcommand

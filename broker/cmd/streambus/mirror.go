@@ -40,7 +40,8 @@ __streambus_mirror_state. A topic that cannot be mirrored is reported, and does 
 	}
 	back := m.backCommand()
 	for _, x := range []*cobra.Command{c, back} {
-		x.Flags().BoolVar(&m.o.Until, "once", false, "exit when caught up with an idle source; the exit code is 0 only if verification passes")
+		x.Flags().BoolVar(&m.o.Until, "once", false,
+			"exit when caught up with an idle source; the exit code is 0 only if verification passes")
 	}
 	m.register(c)
 	c.AddCommand(m.verifyCommand(), m.cutoverCommand(), back)

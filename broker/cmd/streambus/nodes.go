@@ -126,7 +126,8 @@ func (l *supervisor) logReady() {
 	for _, n := range l.nodes {
 		all = append(all, n.addrs.clients)
 	}
-	l.log.Info(fmt.Sprintf("%d brokers are ready: use any of them as --bootstrap-server; Ctrl-C stops all", len(all)), "bootstrap.servers", strings.Join(all, ","))
+	l.log.Info(fmt.Sprintf("%d brokers are ready: use any of them as --bootstrap-server; Ctrl-C stops all", len(all)),
+		"bootstrap.servers", strings.Join(all, ","))
 }
 
 // start runs a node in its own process group, so that Ctrl-C reaches only the supervisor, which forwards it.
@@ -135,7 +136,8 @@ func (l *supervisor) start(n *node) error {
 	if err != nil {
 		return fmt.Errorf("locate the streambus executable: %w", err)
 	}
-	notify, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: fmt.Sprintf("@streambus-%d-%d-%d", os.Getpid(), n.id, time.Now().UnixNano())})
+	notify, err := net.ListenUnixgram("unixgram",
+		&net.UnixAddr{Name: fmt.Sprintf("@streambus-%d-%d-%d", os.Getpid(), n.id, time.Now().UnixNano())})
 	if err != nil {
 		return fmt.Errorf("listen for the readiness of node %d: %w", n.id, err)
 	}

@@ -38,7 +38,8 @@ func planNodes(s *settings, count int, flags []string) ([]*node, error) {
 		return nil, errNoDataDir
 	}
 	if v := base.Value("advertised.listeners"); v.Source != config.Default {
-		return nil, fmt.Errorf("%w: %s: advertised.listeners = %q: the brokers of --nodes cannot share one address; remove the setting", config.ErrInvalid, v.Source, v.Raw)
+		return nil, fmt.Errorf("%w: %s: advertised.listeners = %q: the brokers of --nodes cannot share one address; remove the setting",
+			config.ErrInvalid, v.Source, v.Raw)
 	}
 	if err := checkNodesDir(dir, count); err != nil {
 		return nil, err
@@ -90,7 +91,8 @@ func (s *settings) args() []string {
 // checkNodesDir rejects a data directory that holds a standalone broker, or more than count nodes.
 func checkNodesDir(dir string, count int) error {
 	if holdsBroker(dir) {
-		return fmt.Errorf("%w: %s holds the data of one broker: omit --nodes, or choose another directory for the cluster", config.ErrInvalid, dir)
+		return fmt.Errorf("%w: %s holds the data of one broker: omit --nodes, or choose another directory for the cluster",
+			config.ErrInvalid, dir)
 	}
 	if n := nodesIn(dir); n > count {
 		return fmt.Errorf("%w: %s holds the data of %d brokers: pass --nodes %d, or choose another directory", config.ErrInvalid, dir, n, n)
@@ -190,7 +192,8 @@ func portOf(e config.Endpoint, i int) (string, error) {
 		return e.Addr(), l.Close()
 	}
 	if e.Port += i * portsStep; e.Port > math.MaxUint16 {
-		return "", fmt.Errorf("%w: the ports of --nodes are %d apart, and port %d is out of range: choose a lower base port", config.ErrInvalid, portsStep, e.Port)
+		return "", fmt.Errorf("%w: the ports of --nodes are %d apart, and port %d is out of range: choose a lower base port",
+			config.ErrInvalid, portsStep, e.Port)
 	}
 	return e.Addr(), nil
 }

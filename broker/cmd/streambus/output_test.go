@@ -48,7 +48,8 @@ func TestTablesAreForAwk(t *testing.T) {
 			t.Errorf("unescaped control character: %q", line)
 		}
 	}
-	for i, want := range map[int]string{0: "NAME IDS WORDS COUNT", 1: "plain 1,2 a:0,1;b:2 1", 2: "- - - 0", 3: `"two\x20words" - "x\x20y" -1`} {
+	for i, want := range map[int]string{0: "NAME IDS WORDS COUNT", 1: "plain 1,2 a:0,1;b:2 1", 2: "- - - 0",
+		3: `"two\x20words" - "x\x20y" -1`} {
 		if got := strings.Join(strings.Fields(lines[i]), " "); got != want {
 			t.Errorf("line %d: %q, want %q", i, got, want)
 		}
@@ -73,7 +74,8 @@ func TestTextStaysText(t *testing.T) {
 		t.Errorf("%v\n%s", err, out.String())
 	}
 	for in, want := range map[string]string{
-		"": "-", "käse 東京": "käse 東京", `a\b "c"`: `a\b "c"`, "\ufffd": "\ufffd", "a  b": `"a  b"`, " a": `" a"`, "a ": `"a "`, `"a"`: `"\"a\""`,
+		"": "-", "käse 東京": "käse 東京", `a\b "c"`: `a\b "c"`, "\ufffd": "\ufffd", "a  b": `"a  b"`, " a": `" a"`,
+		"a ": `"a "`, `"a"`: `"\"a\""`,
 		"a\tb": `"a\tb"`, "a\x1b[31m": `"a\x1b[31m"`, "a\xff": `"a\xff"`, "a\u202eb": `"a\u202eb"`, "a\u00a0b": `"a\u00a0b"`,
 	} {
 		if got := quotePhrase(in); got != want {
@@ -116,7 +118,8 @@ func TestRecordsInJSON(t *testing.T) {
 // TestCommitOfGoInstall checks that the commit is parsed from a pseudo-version.
 func TestCommitOfGoInstall(t *testing.T) {
 	for version, want := range map[string]string{
-		"v0.0.0-20261218174301-0054844abcde": "0054844abcde", "v1.2.4-0.20261218174301-0054844abcde": "0054844abcde", "v1.2.3-pre.0.20261218174301-0054844abcde+dirty": "0054844abcde",
+		"v0.0.0-20261218174301-0054844abcde": "0054844abcde", "v1.2.4-0.20261218174301-0054844abcde": "0054844abcde",
+		"v1.2.3-pre.0.20261218174301-0054844abcde+dirty": "0054844abcde",
 		"v1.2.3": "", "(devel)": "",
 	} {
 		got := ""

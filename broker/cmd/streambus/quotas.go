@@ -70,7 +70,8 @@ func quotasSet(r *remote) *cobra.Command {
 			return nil, err
 		}
 		if len(args) == 0 {
-			return nil, fmt.Errorf("%w: specify quotas as KEY=VALUE; valid keys for %s: %s", errUsage, of, strings.Join(admin.QuotaKeys(of), ", "))
+			return nil, fmt.Errorf("%w: specify quotas as KEY=VALUE; valid keys for %s: %s", errUsage, of,
+				strings.Join(admin.QuotaKeys(of), ", "))
 		}
 		values := map[string]float64{}
 		for _, arg := range args {
@@ -110,7 +111,8 @@ A less specific quota may apply afterwards. A quota that was not set is shown as
 			return nil, err
 		}
 		if len(args) == 0 {
-			return nil, fmt.Errorf("%w: specify the quotas to remove; valid keys for %s: %s", errUsage, of, strings.Join(admin.QuotaKeys(of), ", "))
+			return nil, fmt.Errorf("%w: specify the quotas to remove; valid keys for %s: %s", errUsage, of,
+				strings.Join(admin.QuotaKeys(of), ", "))
 		}
 		for _, key := range args {
 			if err := admin.CheckQuotaKey(of, key); err != nil {

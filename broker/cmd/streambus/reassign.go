@@ -34,7 +34,8 @@ func reassignCommand(r *remote) *cobra.Command {
 	var how admin.ReassignOptions
 	var to string
 	c := &cobra.Command{
-		Use: "reassign TOPIC[:PARTITION,...] --to ID,...", Aliases: []string{"move"}, Short: "Reassign partitions to the given brokers", Args: cobra.ExactArgs(1),
+		Use: "reassign TOPIC[:PARTITION,...] --to ID,...", Aliases: []string{"move"},
+		Short: "Reassign partitions to the given brokers", Args: cobra.ExactArgs(1),
 		Long: `Reassign partitions: each gets a replica on every broker that --to names, and on no other. The first broker is the preferred
 leader; with several partitions the brokers take turns. Clients keep working meanwhile.
 
@@ -97,7 +98,8 @@ replicas of new topics. If it is the only quorum voter, as in a cluster of two, 
 // --throttle into how.
 func reassignFlags(c *cobra.Command, how *admin.ReassignOptions) (throttle func() error) {
 	var rate string
-	c.Flags().StringVar(&rate, "throttle", "", "limit replication to `BYTES` per second per broker, as in 50MB; applies only to the replicas being added")
+	c.Flags().StringVar(&rate, "throttle", "",
+		"limit replication to `BYTES` per second per broker, as in 50MB; applies only to the replicas being added")
 	c.Flags().BoolVar(&how.NoWait, "no-wait", false, "do not wait for the new replicas to join the ISR")
 	c.Flags().BoolVar(&how.DryRun, "dry-run", false, "print the plan without applying it")
 	how.Progress = func(left, all int) {

@@ -43,7 +43,8 @@ var defaultTimeout = 10 * time.Second
 
 func (r *remote) flags(c *cobra.Command) {
 	f := c.PersistentFlags()
-	f.StringSliceVar(&r.o.Brokers, "bootstrap-server", []string{admin.DefaultBroker}, "`HOST:PORT` of bootstrap brokers; alias --brokers, environment "+serversVariable)
+	f.StringSliceVar(&r.o.Brokers, "bootstrap-server", []string{admin.DefaultBroker},
+		"`HOST:PORT` of bootstrap brokers; alias --brokers, environment "+serversVariable)
 	f.Var(&r.format, "format", "output format: text or json")
 	f.StringVar(&r.dataDir, "data-dir", "", "connect through the admin socket in a local broker's data directory `DIR`")
 	f.DurationVar(&r.o.Timeout, "timeout", defaultTimeout, "how long to wait for the cluster")
@@ -52,7 +53,8 @@ func (r *remote) flags(c *cobra.Command) {
 	f.StringVar(&r.o.CertFile, "tls-cert", "", "PEM `FILE` with the client certificate for mTLS (implies --tls)")
 	f.StringVar(&r.o.KeyFile, "tls-key", "", "PEM `FILE` with the client certificate's private key")
 	f.StringVar(&r.o.ServerName, "tls-server-name", "", "host `NAME` to verify in the broker's certificate, if it differs from the address")
-	f.BoolVar(&r.o.AllowCommonName, "tls-allow-cn", false, "accept a certificate that names the broker only in its common name, as Java clients do")
+	f.BoolVar(&r.o.AllowCommonName, "tls-allow-cn", false,
+		"accept a certificate that names the broker only in its common name, as Java clients do")
 	f.StringVar(&r.o.SASL, "sasl-mechanism", "", "SASL `MECHANISM`: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 (the default) or OAUTHBEARER")
 	f.StringVar(&r.o.User, "sasl-user", "", "user `NAME` to authenticate as")
 	f.StringVar(&r.o.PasswordFile, "sasl-password-file", "", "`FILE` whose first line is the password (default: prompt on the terminal)")

@@ -66,8 +66,10 @@ func startBroker(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	bin := filepath.Join(filepath.SplitList(ts.Getenv("PATH"))[0], "streambus")
 	r := &brokerProcess{errs: &bytes.Buffer{}, done: make(chan error, 1)}
-	r.cmd = exec.Command(bin, append([]string{"broker", "--data-dir", ts.MkAbs("data"), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners=",
-		"--set", "commit.log.file.bytes=2097152", "--set", "commit.log.files=2", "--set", "group.initial.rebalance.delay.ms=0", "--set", "log.segment.bytes=65536", "--set", "log.reserve.bytes=0"}, args...)...)
+	r.cmd = exec.Command(bin, append([]string{"broker", "--data-dir", ts.MkAbs("data"), "--set",
+		"listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners=",
+		"--set", "commit.log.file.bytes=2097152", "--set", "commit.log.files=2", "--set",
+		"group.initial.rebalance.delay.ms=0", "--set", "log.segment.bytes=65536", "--set", "log.reserve.bytes=0"}, args...)...)
 	r.cmd.Dir = ts.MkAbs(".")
 	r.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	out, err := r.cmd.StderrPipe()
@@ -171,7 +173,8 @@ func startKfake(ts *testscript.TestScript, neg bool, args []string) {
 	case neg || len(args) > 1 || len(args) == 1 && args[0] != "secure":
 		ts.Fatalf("usage: kfake [secure]")
 	case len(args) == 1:
-		opts = append(opts, kfake.EnableACLs(), kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-256", "root", "secret"), kfake.Superuser("PLAIN", "root", "secret"))
+		opts = append(opts, kfake.EnableACLs(), kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-256", "root", "secret"),
+			kfake.Superuser("PLAIN", "root", "secret"))
 	}
 	c, err := kfake.NewCluster(opts...)
 	ts.Check(err)

@@ -19,7 +19,8 @@ type settings struct {
 func (s *settings) flags(c *cobra.Command) {
 	c.Flags().StringVar(&s.file, "config", "", "configuration `FILE`: YAML with Kafka's keys, nested or dotted, or a server.properties")
 	c.Flags().StringVar(&s.dataDir, "data-dir", "", "data directory `DIR`, created if missing (the setting log.dirs)")
-	c.Flags().StringArrayVar(&s.set, "set", nil, "override a setting with `KEY=VALUE`; repeatable, and takes precedence over file and environment")
+	c.Flags().StringArrayVar(&s.set, "set", nil,
+		"override a setting with `KEY=VALUE`; repeatable, and takes precedence over file and environment")
 }
 
 func (s *settings) load() (*config.Config, error) {

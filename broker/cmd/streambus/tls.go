@@ -71,8 +71,10 @@ func tlsInit(c *cobra.Command, dir string, hosts []string, certificates bool) er
 		return err
 	}
 	about := map[string]string{
-		certs.CAFile: "CA certificate; clients need it to trust the broker", certs.CAKeyFile: "CA private key; it can impersonate any client, so store it offline",
-		certs.ServerFile: "broker certificate, valid for 825 days", certs.ServerKeyFile: "its private key", name: "broker configuration that uses these files",
+		certs.CAFile:     "CA certificate; clients need it to trust the broker",
+		certs.CAKeyFile:  "CA private key; it can impersonate any client, so store it offline",
+		certs.ServerFile: "broker certificate, valid for 825 days", certs.ServerKeyFile: "its private key",
+		name: "broker configuration that uses these files",
 	}
 	at := "localhost"
 	if len(hosts) > 0 {
@@ -149,7 +151,8 @@ The same CA signs it, so ca.key must be in DIR. A running broker reloads the cer
 			if err != nil {
 				return failure{err}
 			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s is valid until %s\n", filepath.Join(args[0], certs.ServerFile), until.UTC().Format(time.DateOnly))
+			_, err = fmt.Fprintf(c.OutOrStdout(), "%s is valid until %s\n", filepath.Join(args[0], certs.ServerFile),
+				until.UTC().Format(time.DateOnly))
 			return err
 		},
 	}
@@ -188,7 +191,8 @@ client with that certificate. Use --mapping-rules to try a value of ssl.principa
 		},
 	}
 	c.Flags().Var(&f, "format", "output format: text or json")
-	c.Flags().StringVar(&mapping, "mapping-rules", "DEFAULT", "`RULES` that map a subject to a principal, as in ssl.principal.mapping.rules")
+	c.Flags().StringVar(&mapping, "mapping-rules", "DEFAULT",
+		"`RULES` that map a subject to a principal, as in ssl.principal.mapping.rules")
 	c.Flags().StringVar(&passwordFile, "password-file", "", "`FILE` whose first line is the password of a PKCS#12 file or key")
 	return c
 }
@@ -227,7 +231,8 @@ func certificatesOf(ctx context.Context, what, passwordFile string) ([]*x509.Cer
 	// Skip verification: the command displays the chain whatever its issuer, and sends no data.
 	d := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}
 	c, err := d.DialContext(ctx, "tcp", what)
-	if header := (tls.RecordHeaderError{}); errors.As(err, &header) || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, context.DeadlineExceeded) {
+	if header := (tls.RecordHeaderError{}); errors.As(err, &header) || errors.Is(err, io.EOF) ||
+		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, context.DeadlineExceeded) {
 		return nil, fmt.Errorf("%s does not speak TLS: %w", what, err)
 	}
 	if errors.Is(err, syscall.ECONNREFUSED) {

@@ -17,7 +17,8 @@ import (
 func topicCommand() *cobra.Command {
 	r := &remote{}
 	c := parent("topic", "Manage topics; produce and consume records", `Create, describe, alter and delete topics; produce and consume records.
-`+connectionHelp, topicList(r), topicDescribe(r), topicCreate(r), topicAlter(r), topicDelete(r), topicAddPartitions(r), topicTrim(r), topicProduce(r), topicConsume(r))
+`+connectionHelp, topicList(r), topicDescribe(r), topicCreate(r), topicAlter(r), topicDelete(r), topicAddPartitions(r),
+		topicTrim(r), topicProduce(r), topicConsume(r))
 	c.Example = `  streambus topic create orders --partitions 6 --config retention.ms=86400000
   echo hello | streambus topic produce orders
   streambus topic consume orders --from start --exit-at-end`
@@ -40,7 +41,8 @@ func topicList(r *remote) *cobra.Command {
 
 func topicDescribe(r *remote) *cobra.Command {
 	return &cobra.Command{
-		Use: "describe TOPIC...", Short: "Show each partition's leader, replicas, ISR, and start and end offsets", Args: cobra.MinimumNArgs(1),
+		Use: "describe TOPIC...", Short: "Show each partition's leader, replicas, ISR, and start and end offsets",
+		Args:    cobra.MinimumNArgs(1),
 		Long:    "Show each partition's leader, replicas, ISR, and start and end offsets. `streambus config get --topic TOPIC` shows the settings.",
 		Example: "  streambus topic describe orders\n  streambus topic describe orders --format json | jq 'map(.end - .start) | add'",
 		RunE: listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Partition, error) {
@@ -127,7 +129,8 @@ func printResult[T any](c *cobra.Command, r *remote, all []T, err error) error {
 	return errors.Join(printRows(c, r.format, all), err)
 }
 
-func alterSettings(ctx context.Context, c *cobra.Command, a *admin.Client, of admin.Resource, set, unset []string, dry bool) ([]admin.Result, error) {
+func alterSettings(ctx context.Context, c *cobra.Command, a *admin.Client, of admin.Resource, set, unset []string,
+	dry bool) ([]admin.Result, error) {
 	values, err := parsePairs("set", set)
 	if err != nil {
 		return nil, err
@@ -205,7 +208,8 @@ A POSITION is one of:
 func topicTrim(r *remote) *cobra.Command {
 	var before string
 	c := &cobra.Command{
-		Use: "trim TOPIC[:PARTITION,...] --before POSITION", Short: "Delete the records before an offset or a time", Args: cobra.ExactArgs(1),
+		Use: "trim TOPIC[:PARTITION,...] --before POSITION", Short: "Delete the records before an offset or a time",
+		Args: cobra.ExactArgs(1),
 		Long: `Delete the records before an offset or a time. They become unreadable immediately, and their disk space is freed soon after.
 ` + positionsHelp,
 		Example: "  streambus topic trim orders --before @-24h --yes\n  streambus topic trim orders:0 --before 4711",

@@ -55,7 +55,8 @@ func versionCommand() *cobra.Command {
 }
 
 func buildVersion() versionInfo {
-	a := versionInfo{Version: "unknown", Commit: "unknown", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH, IO: engine.IO()}
+	a := versionInfo{Version: "unknown", Commit: "unknown", Go: runtime.Version(),
+		Platform: runtime.GOOS + "/" + runtime.GOARCH, IO: engine.IO()}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		a.Version = info.Main.Version
 		for _, s := range info.Settings {

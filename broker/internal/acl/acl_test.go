@@ -21,7 +21,8 @@ type model struct {
 
 func (m model) matching(t Type, name string) (found []Rule) {
 	for _, r := range m.rules {
-		if r.Type == t && (r.Pattern == Literal && (r.Name == "*" || r.Name == name) || r.Pattern == Prefixed && strings.HasPrefix(name, r.Name)) {
+		if r.Type == t && (r.Pattern == Literal && (r.Name == "*" || r.Name == name) ||
+			r.Pattern == Prefixed && strings.HasPrefix(name, r.Name)) {
 			found = append(found, r)
 		}
 	}
@@ -79,7 +80,8 @@ func (m model) any(principal string, host netip.Addr, o Op, t Type) bool {
 	}
 	return slices.ContainsFunc(allow, func(a Rule) bool {
 		return a.Pattern == Literal && a.Name == "*" || !slices.ContainsFunc(deny, func(d Rule) bool {
-			return d.Pattern == Prefixed && strings.HasPrefix(a.Name, d.Name) || a.Pattern == Literal && d.Pattern == Literal && a.Name == d.Name
+			return d.Pattern == Prefixed && strings.HasPrefix(a.Name, d.Name) ||
+				a.Pattern == Literal && d.Pattern == Literal && a.Name == d.Name
 		})
 	})
 }
@@ -87,9 +89,10 @@ func (m model) any(principal string, host netip.Addr, o Op, t Type) bool {
 var (
 	principals = []string{"User:a", "User:b", "User:*", "User:root"}
 	hosts      = []string{"*", "10.0.0.1", "::ffff:10.0.0.1", "0:0:0:0:0:0:0:1", "a.host", "10.0.0.0/8", "10.0.0.2/31", "0.0.0.0/0", "::/0"}
-	from       = []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("::ffff:10.0.0.1"), netip.MustParseAddr("::1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("11.0.0.1"), {}}
-	kinds      = []Type{Topic, Group}
-	some       = []Op{Read, Write, Delete, Describe, AlterConfigs, DescribeConfigs}
+	from       = []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("::ffff:10.0.0.1"),
+		netip.MustParseAddr("::1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("11.0.0.1"), {}}
+	kinds = []Type{Topic, Group}
+	some  = []Op{Read, Write, Delete, Describe, AlterConfigs, DescribeConfigs}
 )
 
 func randomRule(t *rapid.T) Rule {
@@ -105,7 +108,8 @@ func randomRule(t *rapid.T) Rule {
 // TestDecisions compares every decision and its explanation with the model, for random rules (R1, R2, R3).
 func TestDecisions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := model{rules: rapid.SliceOfN(rapid.Custom(randomRule), 0, 12).Draw(t, "rules"), super: []string{"User:root"}, allowIfNoACL: rapid.Bool().Draw(t, "allow if no ACL")}
+		m := model{rules: rapid.SliceOfN(rapid.Custom(randomRule), 0, 12).Draw(t, "rules"), super: []string{"User:root"},
+			allowIfNoACL: rapid.Bool().Draw(t, "allow if no ACL")}
 		s := New(slices.Values(m.rules), Options{Super: m.super, AllowIfNoACL: m.allowIfNoACL})
 		for _, p := range []string{"User:a", "User:b", "User:c", "User:root"} {
 			for _, host := range from {
@@ -121,7 +125,8 @@ func TestDecisions(t *testing.T) {
 								t.Fatalf("%s from %s: %v on %v %s: %t, want %t", p, host, o, kind, name, got, want)
 							}
 							why := s.Explain(p, host, o, kind, name)
-							if why.Allowed != want || why.Rule != nil && !slices.Contains(m.rules, *why.Rule) || want && !why.Super && !why.NoACL && why.Rule == nil {
+							if why.Allowed != want || why.Rule != nil && !slices.Contains(m.rules, *why.Rule) ||
+								want && !why.Super && !why.NoACL && why.Rule == nil {
 								t.Fatalf("%s from %s: %v on %v %s: %v, want %t", p, host, o, kind, name, why, want)
 							}
 						}
@@ -190,7 +195,8 @@ func TestCheck(t *testing.T) {
 	for _, change := range []func(*Rule){
 		func(r *Rule) { r.Type = Any }, func(r *Rule) { r.Type = 8 }, func(r *Rule) { r.Type = -1 }, func(r *Rule) { r.Pattern = Match },
 		func(r *Rule) { r.Op = Any }, func(r *Rule) { r.Op = 16 }, func(r *Rule) { r.Permission = Any }, func(r *Rule) { r.Name = "" },
-		func(r *Rule) { r.Type = Cluster }, func(r *Rule) { r.Principal = "alice" }, func(r *Rule) { r.Principal = "" }, func(r *Rule) { r.Name = strings.Repeat("n", maxText+1) },
+		func(r *Rule) { r.Type = Cluster }, func(r *Rule) { r.Principal = "alice" }, func(r *Rule) { r.Principal = "" },
+		func(r *Rule) { r.Name = strings.Repeat("n", maxText+1) },
 	} {
 		r := good
 		change(&r)
@@ -203,7 +209,8 @@ func TestCheck(t *testing.T) {
 // Principals and addresses to which the same rules apply share one View.
 func TestViewsAreShared(t *testing.T) {
 	s := New(slices.Values([]Rule{{Topic, Literal, "t", "User:a", "10.0.0.1", Read, Allow}}), Options{})
-	if s.View("User:b", from[0]) != s.View("User:c", from[1]) || s.View("User:a", from[2]) != s.View("User:a", from[3]) || s.View("User:a", from[0]) == s.View("User:a", from[3]) {
+	if s.View("User:b", from[0]) != s.View("User:c", from[1]) || s.View("User:a", from[2]) != s.View("User:a",
+		from[3]) || s.View("User:a", from[0]) == s.View("User:a", from[3]) {
 		t.Error("views are not shared as they should be")
 	}
 }

@@ -18,7 +18,8 @@ type Filter struct {
 // Check validates a filter. Unknown positive values are valid and match nothing. Errors: ErrRule.
 func (f Filter) Check() error {
 	if f.Type < Any || f.Pattern < Any || f.Op < Any || f.Permission < Any {
-		return fmt.Errorf("%w: filter with resource type %d, pattern type %d, operation %d, permission %d; use 1 for any", ErrRule, f.Type, f.Pattern, f.Op, f.Permission)
+		return fmt.Errorf("%w: filter with resource type %d, pattern type %d, operation %d, permission %d; use 1 for any",
+			ErrRule, f.Type, f.Pattern, f.Op, f.Permission)
 	}
 	return nil
 }

@@ -31,7 +31,8 @@ func TestIndexForgetsRemovedRules(t *testing.T) {
 		for r := range left {
 			want = want.With(r)
 		}
-		if !reflect.DeepEqual(got, want) || !slices.Equal(slices.SortedFunc(got.All(), Compare), slices.SortedFunc(maps.Keys(left), Compare)) {
+		if !reflect.DeepEqual(got, want) || !slices.Equal(slices.SortedFunc(got.All(), Compare),
+			slices.SortedFunc(maps.Keys(left), Compare)) {
 			t.Fatalf("has %v, want %v", slices.Collect(got.All()), left)
 		}
 	})

@@ -32,7 +32,8 @@ const (
 // ClusterName is the name of the cluster resource.
 const ClusterName = "kafka-cluster"
 
-var typeNames = [types]string{Any: "any", Topic: "topic", Group: "group", Cluster: "cluster", TransactionalID: "transactional-id", DelegationToken: "delegation-token", User: "user"}
+var typeNames = [types]string{Any: "any", Topic: "topic", Group: "group", Cluster: "cluster",
+	TransactionalID: "transactional-id", DelegationToken: "delegation-token", User: "user"}
 
 func (t Type) String() string { return enumName(typeNames[:], int8(t)) }
 
@@ -245,6 +246,7 @@ func parseEnum(words []string, s string) (int8, bool) {
 
 // Compare orders rules by resource, then by principal.
 func Compare(a, b Rule) int {
-	return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(a.Principal, b.Principal),
+	return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Pattern, b.Pattern),
+		cmp.Compare(a.Principal, b.Principal),
 		cmp.Compare(a.Host, b.Host), cmp.Compare(a.Op, b.Op), cmp.Compare(a.Permission, b.Permission))
 }

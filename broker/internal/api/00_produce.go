@@ -205,7 +205,8 @@ func refuseBatch(s *Server, part *wire.ProduceResponsePartition, err error) {
 	if bad := (*admit.Rejection)(nil); errors.As(err, &bad) {
 		part.RecordErrors = make([]wire.ProduceResponseRecordError, 0, len(bad.Records))
 		for _, f := range bad.Records {
-			part.RecordErrors = append(part.RecordErrors, wire.ProduceResponseRecordError{BatchIndex: f.Index, BatchIndexErrorMessage: &f.Reason})
+			part.RecordErrors = append(part.RecordErrors,
+				wire.ProduceResponseRecordError{BatchIndex: f.Index, BatchIndexErrorMessage: &f.Reason})
 		}
 	}
 }
@@ -405,7 +406,8 @@ func resized[T any](capacity *int, s []T, n int) []T {
 
 // appendBatch validates and appends one partition's batch. After an error nothing was appended, and a is not pending.
 // in is the batch's transaction verification result.
-func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTopic, part *wire.ProduceRequestPartition, a *ack, in batchAdmission) error {
+func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTopic, part *wire.ProduceRequestPartition,
+	a *ack, in batchAdmission) error {
 	if req.Acks < -1 || req.Acks > 1 {
 		return fmt.Errorf("%w, not %d", errAcks, req.Acks)
 	}
@@ -426,7 +428,8 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	case b.Transactional() && in.err != nil:
 		return in.err
 	}
-	if reason := r.session.refused.predecessorError(t, part.PartitionIndex, b); reason != nil && !engine.ReplicaOf(to.Log()).HasSequence(b.ProducerID()) {
+	if reason := r.session.refused.predecessorError(t, part.PartitionIndex, b); reason != nil &&
+		!engine.ReplicaOf(to.Log()).HasSequence(b.ProducerID()) {
 		return reason
 	}
 	sent := b

@@ -267,7 +267,8 @@ func (f *pendingFetch) awaitLeadership(ctx context.Context) {
 	_ = f.s.Topics.Until(ctx, func() bool {
 		return !slices.ContainsFunc(f.set.topics, func(t wire.FetchRequestTopic) bool {
 			return slices.ContainsFunc(t.Partitions, func(in wire.FetchRequestPartition) bool {
-				topic, _, err := f.s.metadata.leaderPartition(t.Name, t.TopicID, f.version >= 13, in.PartitionIndex, batch.Epoch(max(in.CurrentLeaderEpoch, -1)))
+				topic, _, err := f.s.metadata.leaderPartition(t.Name, t.TopicID, f.version >= 13, in.PartitionIndex,
+					batch.Epoch(max(in.CurrentLeaderEpoch, -1)))
 				return err != nil && f.s.metadata.mayLeadSoon(topic, in.PartitionIndex)
 			})
 		})
@@ -311,7 +312,8 @@ func setFetchError(s *Server, t *wire.FetchRequestTopic, out *wire.FetchResponse
 // get past it; later batches only if they fit (KIP-74).
 //
 // A read_committed consumer reads up to the last stable offset, and gets the list of aborted transactions (KIP-98).
-func (f *pendingFetch) readPartition(t *wire.FetchRequestTopic, in *wire.FetchRequestPartition, out *wire.FetchResponsePartition) (engine.Span, *partition.Partition, error) {
+func (f *pendingFetch) readPartition(t *wire.FetchRequestTopic, in *wire.FetchRequestPartition,
+	out *wire.FetchResponsePartition) (engine.Span, *partition.Partition, error) {
 	p, err := f.partition(t, in.PartitionIndex)
 	if err != nil {
 		return engine.Span{}, nil, err
@@ -375,7 +377,8 @@ const abortedBytes = 96
 
 // aborted lists the transactions that the consumer must skip in span. If there is no memory for that list, it shortens
 // the span to its first batch. It releases the span on an error.
-func (f *pendingFetch) aborted(p *partition.Partition, span engine.Span, from, upper batch.Offset, out *wire.FetchResponsePartition) (_ engine.Span, err error) {
+func (f *pendingFetch) aborted(p *partition.Partition, span engine.Span, from, upper batch.Offset,
+	out *wire.FetchResponsePartition) (_ engine.Span, err error) {
 	f.abortedTxns, err = p.Log().Aborted(f.abortedTxns[:0], from, span.Next())
 	if more := f.listed + len(f.abortedTxns) - f.listable; err == nil && more > 0 {
 		if f.memory.tryResize(f.memory.bytes + more*abortedBytes) {
@@ -396,7 +399,8 @@ func (f *pendingFetch) aborted(p *partition.Partition, span engine.Span, from, u
 	f.listed += len(f.abortedTxns)
 	out.AbortedTransactions = make([]wire.AbortedTransaction, 0, len(f.abortedTxns)) // empty, not null
 	for _, a := range f.abortedTxns {
-		out.AbortedTransactions = append(out.AbortedTransactions, wire.AbortedTransaction{ProducerID: int64(a.ProducerID), FirstOffset: int64(a.First)})
+		out.AbortedTransactions = append(out.AbortedTransactions,
+			wire.AbortedTransaction{ProducerID: int64(a.ProducerID), FirstOffset: int64(a.First)})
 	}
 	return span, nil
 }

@@ -132,7 +132,8 @@ func awaitHighWatermark(r *request, p *partition.Partition) (err error) {
 
 // fillFound reports a record found by timestamp only if it is below end, since later records may still be truncated.
 // Errors: errUnsettled.
-func fillFound(r *request, p *partition.Partition, find func() (engine.Timestamped, bool, error), end func() batch.Offset, out *wire.ListOffsetsResponsePartition) error {
+func fillFound(r *request, p *partition.Partition, find func() (engine.Timestamped, bool, error),
+	end func() batch.Offset, out *wire.ListOffsetsResponsePartition) error {
 	found, ok, err := find()
 	if err != nil || !ok {
 		return err

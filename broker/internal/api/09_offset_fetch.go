@@ -60,7 +60,8 @@ type offsetKey struct {
 func dedupOffsets(group string, requested []wire.OffsetFetchRequestTopic, repeat func(offsetKey) bool) {
 	for i := range requested {
 		t := &requested[i]
-		t.PartitionIndexes = slices.DeleteFunc(t.PartitionIndexes, func(p int32) bool { return repeat(offsetKey{group, t.Name, t.TopicID, p}) })
+		t.PartitionIndexes = slices.DeleteFunc(t.PartitionIndexes,
+			func(p int32) bool { return repeat(offsetKey{group, t.Name, t.TopicID, p}) })
 	}
 }
 
@@ -97,10 +98,12 @@ func committedBy(r *request, in *wire.OffsetFetchRequestGroup, stable, confirmed
 
 // prepareOffsetFetch builds the response topics, fills in the errors that are known here, and adds the other partitions
 // to ask. slots holds the response entry for each partition in ask.
-func prepareOffsetFetch(r *request, requested []wire.OffsetFetchRequestTopic, ask *group.FetchRequest) (out []wire.OffsetFetchResponseTopic, slots []*wire.OffsetFetchResponsePartition) {
+func prepareOffsetFetch(r *request, requested []wire.OffsetFetchRequestTopic,
+	ask *group.FetchRequest) (out []wire.OffsetFetchResponseTopic, slots []*wire.OffsetFetchResponsePartition) {
 	out = make([]wire.OffsetFetchResponseTopic, len(requested))
 	for i, t := range requested {
-		out[i] = wire.OffsetFetchResponseTopic{Name: t.Name, TopicID: t.TopicID, Partitions: make([]wire.OffsetFetchResponsePartition, len(t.PartitionIndexes))}
+		out[i] = wire.OffsetFetchResponseTopic{Name: t.Name, TopicID: t.TopicID,
+			Partitions: make([]wire.OffsetFetchResponsePartition, len(t.PartitionIndexes))}
 		if denied := r.authorizeTopic(acl.Describe, []byte(t.Name), t.TopicID, r.version >= 10); denied != nil {
 			out[i].Partitions = refusedPartitions(t.PartitionIndexes, r.s.codeOf(denied))
 			continue
@@ -170,7 +173,8 @@ func refusedOffsets(requested []wire.OffsetFetchRequestTopic, code wire.ErrorCod
 func refusedPartitions(indexes []int32, code wire.ErrorCode) []wire.OffsetFetchResponsePartition {
 	out := make([]wire.OffsetFetchResponsePartition, len(indexes))
 	for i, p := range indexes {
-		out[i] = wire.OffsetFetchResponsePartition{PartitionIndex: p, CommittedOffset: -1, CommittedLeaderEpoch: -1, Metadata: new(string), ErrorCode: code}
+		out[i] = wire.OffsetFetchResponsePartition{PartitionIndex: p, CommittedOffset: -1, CommittedLeaderEpoch: -1,
+			Metadata: new(string), ErrorCode: code}
 	}
 	return out
 }

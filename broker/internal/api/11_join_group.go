@@ -75,7 +75,8 @@ func joinResponse(s *Server, a group.JoinResult) *wire.JoinGroupResponse {
 		ProtocolType: orNil(a.ProtocolType), ProtocolName: orNil(a.Protocol), Members: []wire.JoinGroupResponseMember{},
 	}
 	for _, m := range a.Members {
-		resp.Members = append(resp.Members, wire.JoinGroupResponseMember{MemberID: m.Member, GroupInstanceID: orNil(m.Instance), Metadata: m.Metadata})
+		resp.Members = append(resp.Members,
+			wire.JoinGroupResponseMember{MemberID: m.Member, GroupInstanceID: orNil(m.Instance), Metadata: m.Metadata})
 	}
 	return resp
 }

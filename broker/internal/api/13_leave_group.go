@@ -47,7 +47,8 @@ func leaveResponse(r *request, members []wire.LeaveGroupRequestMember, errs []er
 		if r.version <= 2 || errors.Is(err, group.ErrNotAvailable) { // applies to all members or none
 			resp.ErrorCode = r.s.codeOf(err)
 		}
-		resp.Members[i] = wire.LeaveGroupResponseMember{MemberID: m.MemberID, GroupInstanceID: m.GroupInstanceID, ErrorCode: r.s.codeOf(err)}
+		resp.Members[i] = wire.LeaveGroupResponseMember{MemberID: m.MemberID, GroupInstanceID: m.GroupInstanceID,
+			ErrorCode: r.s.codeOf(err)}
 	}
 	return resp
 }

@@ -30,7 +30,8 @@ func listGroups(r *request) (listen.Pending, error) {
 	seesAll := r.allowed(acl.Describe, acl.Cluster, acl.ClusterName)
 	for _, g := range all {
 		if seesAll || r.allowed(acl.Describe, acl.Group, g.Group) {
-			resp.Groups = append(resp.Groups, wire.ListGroupsResponseGroup{GroupID: g.Group, ProtocolType: g.ProtocolType, GroupState: g.State, GroupType: g.Type})
+			resp.Groups = append(resp.Groups,
+				wire.ListGroupsResponseGroup{GroupID: g.Group, ProtocolType: g.ProtocolType, GroupState: g.State, GroupType: g.Type})
 		}
 	}
 	return r.respond(resp), nil

@@ -30,10 +30,12 @@ func apiVersions(r *request) (listen.Pending, error) {
 	resp.FinalizedFeaturesEpoch = image.FeaturesEpoch
 	for _, f := range meta.Features {
 		if highest := highestLevel(r.s, f.Name); highest > 0 {
-			resp.SupportedFeatures = append(resp.SupportedFeatures, wire.APIVersionsSupportedFeature{Name: f.Name, MinVersion: f.Min, MaxVersion: highest})
+			resp.SupportedFeatures = append(resp.SupportedFeatures,
+				wire.APIVersionsSupportedFeature{Name: f.Name, MinVersion: f.Min, MaxVersion: highest})
 		}
 		if level := effectiveLevel(r.s, image, f.Name); level > 0 { // 0 means not finalized
-			resp.FinalizedFeatures = append(resp.FinalizedFeatures, wire.APIVersionsFinalizedFeature{Name: f.Name, MinVersionLevel: level, MaxVersionLevel: level})
+			resp.FinalizedFeatures = append(resp.FinalizedFeatures,
+				wire.APIVersionsFinalizedFeature{Name: f.Name, MinVersionLevel: level, MaxVersionLevel: level})
 		}
 	}
 	return r.respond(resp), nil

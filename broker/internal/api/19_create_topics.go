@@ -44,7 +44,8 @@ func createTopics(r *request) (listen.Pending, error) {
 			err = createOne(r, t, req.ValidateOnly, &out)
 		}
 		if collision := (*topics.CollisionError)(nil); errors.As(err, &collision) && !r.allowed(acl.Describe, acl.Topic, collision.Other) {
-			err = fmt.Errorf("%w: %q collides with an existing topic, because metric names do not distinguish '.' from '_'", topics.ErrName, t.Name)
+			err = fmt.Errorf("%w: %q collides with an existing topic, because metric names do not distinguish '.' from '_'",
+				topics.ErrName, t.Name)
 		}
 		if err != nil {
 			out.ErrorCode, out.ErrorMessage = createCode(r.s, err), message(err)
@@ -108,7 +109,8 @@ func createOne(r *request, in wire.CreateTopicsRequestTopic, validateOnly bool, 
 	}
 	out.NumPartitions, out.ReplicationFactor = int32(spec.Partitions), int16(factor)
 	for _, e := range r.s.Topics.Configs.Effective(spec.Settings) {
-		out.Configs = append(out.Configs, wire.CreateTopicsResponseConfig{Name: e.Name, Value: e.Value, ReadOnly: e.ReadOnly, ConfigSource: int8(e.Origin), IsSensitive: e.Sensitive})
+		out.Configs = append(out.Configs, wire.CreateTopicsResponseConfig{Name: e.Name, Value: e.Value,
+			ReadOnly: e.ReadOnly, ConfigSource: int8(e.Origin), IsSensitive: e.Sensitive})
 	}
 	return nil
 }
@@ -156,7 +158,8 @@ func checkAssignments(s *Server, in wire.CreateTopicsRequestTopic) error {
 	seen := make([]bool, len(in.Assignments))
 	for _, a := range in.Assignments {
 		if a.PartitionIndex < 0 || int(a.PartitionIndex) >= len(seen) || seen[a.PartitionIndex] {
-			return fmt.Errorf("%w: partitions must be numbered consecutively from 0, but the request has partition %d", errAssignment, a.PartitionIndex)
+			return fmt.Errorf("%w: partitions must be numbered consecutively from 0, but the request has partition %d",
+				errAssignment, a.PartitionIndex)
 		}
 		seen[a.PartitionIndex] = true
 		if s.Cluster != nil {
@@ -166,7 +169,8 @@ func checkAssignments(s *Server, in wire.CreateTopicsRequestTopic) error {
 			continue
 		}
 		if !slices.Equal(a.BrokerIDs, []int32{s.NodeID}) {
-			return fmt.Errorf("%w: partition %d is assigned to brokers %v, but the only broker is %d", errAssignment, a.PartitionIndex, a.BrokerIDs, s.NodeID)
+			return fmt.Errorf("%w: partition %d is assigned to brokers %v, but the only broker is %d", errAssignment,
+				a.PartitionIndex, a.BrokerIDs, s.NodeID)
 		}
 	}
 	return nil

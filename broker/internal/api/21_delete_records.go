@@ -23,14 +23,16 @@ func deleteRecords(r *request) (listen.Pending, error) {
 	done := make(chan struct{})
 	allowed := make([]wire.DeleteRecordsRequestTopic, len(req.Topics)) // denied topics stay empty
 	for i, t := range req.Topics {
-		resp.Topics[i] = wire.DeleteRecordsResponseTopic{Name: t.Name, Partitions: make([]wire.DeleteRecordsResponsePartition, len(t.Partitions))}
+		resp.Topics[i] = wire.DeleteRecordsResponseTopic{Name: t.Name,
+			Partitions: make([]wire.DeleteRecordsResponsePartition, len(t.Partitions))}
 		denied := r.authorize(acl.Delete, acl.Topic, t.Name)
 		if denied == nil {
 			allowed[i] = t
 			continue
 		}
 		for j, p := range t.Partitions {
-			resp.Topics[i].Partitions[j] = wire.DeleteRecordsResponsePartition{PartitionIndex: p.PartitionIndex, LowWatermark: -1, ErrorCode: r.s.codeOf(denied)}
+			resp.Topics[i].Partitions[j] = wire.DeleteRecordsResponsePartition{PartitionIndex: p.PartitionIndex,
+				LowWatermark: -1, ErrorCode: r.s.codeOf(denied)}
 		}
 	}
 	client := r.caller
@@ -67,7 +69,8 @@ func trim(ctx context.Context, s *Server, in []wire.DeleteRecordsRequestTopic, o
 			wg.Go(func() {
 				defer func() { <-slots }()
 				low, err := s.Topics.DeleteRecords(ctx, t.Name, p.PartitionIndex, p.Offset)
-				out[i].Partitions[j] = wire.DeleteRecordsResponsePartition{PartitionIndex: p.PartitionIndex, LowWatermark: low, ErrorCode: s.codeOf(err)}
+				out[i].Partitions[j] = wire.DeleteRecordsResponsePartition{PartitionIndex: p.PartitionIndex,
+					LowWatermark: low, ErrorCode: s.codeOf(err)}
 				if err != nil {
 					out[i].Partitions[j].LowWatermark = -1
 				}

@@ -66,7 +66,8 @@ func addPartitionsToTxn(r *request) (listen.Pending, error) {
 			if r.version <= 3 {
 				resp.Topics = a.resp
 			} else {
-				resp.Transactions = append(resp.Transactions, wire.AddPartitionsToTxnResponseTransaction{TransactionalID: a.id, Topics: a.resp})
+				resp.Transactions = append(resp.Transactions,
+					wire.AddPartitionsToTxnResponseTransaction{TransactionalID: a.id, Topics: a.resp})
 			}
 		}
 		return resp

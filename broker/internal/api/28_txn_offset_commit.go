@@ -57,8 +57,9 @@ func txnCommit(r *request, req *wire.TxnOffsetCommitRequest, all []group.Committ
 	}
 	commit := func() error {
 		return g.CommitOffsets(r.ctx, group.CommitRequest{
-			Group: req.GroupID, Identity: group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)}, Generation: group.Generation(req.GenerationID),
-			Producer: &group.Producer{ID: producer.ID, Epoch: producer.Epoch}, Epochs: r.version >= 6, Offsets: all,
+			Group: req.GroupID, Identity: group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
+			Generation: group.Generation(req.GenerationID),
+			Producer:   &group.Producer{ID: producer.ID, Epoch: producer.Epoch}, Epochs: r.version >= 6, Offsets: all,
 		}, done)
 	}
 	if r.s.Txns.Remote != nil {
@@ -110,7 +111,8 @@ func refusedTxnCommit(req *wire.TxnOffsetCommitRequest, code wire.ErrorCode) *wi
 	for _, t := range req.Topics {
 		out := wire.TxnOffsetCommitResponseTopic{Name: t.Name, TopicID: t.TopicID}
 		for _, p := range t.Partitions {
-			out.Partitions = append(out.Partitions, wire.TxnOffsetCommitResponsePartition{PartitionIndex: p.PartitionIndex, ErrorCode: code})
+			out.Partitions = append(out.Partitions,
+				wire.TxnOffsetCommitResponsePartition{PartitionIndex: p.PartitionIndex, ErrorCode: code})
 		}
 		resp.Topics = append(resp.Topics, out)
 	}

@@ -28,7 +28,8 @@ func describeACLs(r *request) (listen.Pending, error) {
 	}
 	r.catchUp()
 	filter := acl.Filter{
-		Type: acl.Type(req.ResourceType), Pattern: acl.Pattern(req.PatternType), Name: req.ResourceName, Principal: req.Principal, Host: req.Host,
+		Type: acl.Type(req.ResourceType), Pattern: acl.Pattern(req.PatternType), Name: req.ResourceName,
+		Principal: req.Principal, Host: req.Host,
 		Op: acl.Op(req.Operation), Permission: acl.Permission(req.PermissionType),
 	}
 	err := authorizeACLAdmin(r, acl.Describe)
@@ -41,12 +42,14 @@ func describeACLs(r *request) (listen.Pending, error) {
 	resp := new(wire.DescribeACLsResponse)
 	for _, a := range r.s.Store.Image().ACLs.Find(filter) { // sorted by resource
 		on := wire.DescribeACLsResponseResource{ResourceType: int8(a.Type), ResourceName: a.Name, PatternType: int8(a.Pattern)}
-		if n := len(resp.Resources); n == 0 || resp.Resources[n-1].ResourceType != on.ResourceType || resp.Resources[n-1].ResourceName != on.ResourceName ||
+		if n := len(resp.Resources); n == 0 || resp.Resources[n-1].ResourceType != on.ResourceType ||
+			resp.Resources[n-1].ResourceName != on.ResourceName ||
 			resp.Resources[n-1].PatternType != on.PatternType {
 			resp.Resources = append(resp.Resources, on)
 		}
 		last := &resp.Resources[len(resp.Resources)-1]
-		last.ACLs = append(last.ACLs, wire.DescribeACLsResponseACL{Principal: a.Principal, Host: a.Host, Operation: int8(a.Op), PermissionType: int8(a.Permission)})
+		last.ACLs = append(last.ACLs, wire.DescribeACLsResponseACL{Principal: a.Principal, Host: a.Host,
+			Operation: int8(a.Op), PermissionType: int8(a.Permission)})
 	}
 	return r.respond(resp), nil
 }

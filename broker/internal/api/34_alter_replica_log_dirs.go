@@ -22,7 +22,8 @@ func alterReplicaLogDirs(r *request) (listen.Pending, error) {
 	for _, dir := range req.Dirs {
 		here := filepath.Clean(dir.Path) == filepath.Clean(r.s.Disk.Dir)
 		for _, t := range dir.Topics {
-			out := wire.AlterReplicaLogDirsResponseResult{TopicName: t.Name, Partitions: make([]wire.AlterReplicaLogDirsResponsePartition, len(t.Partitions))}
+			out := wire.AlterReplicaLogDirsResponseResult{TopicName: t.Name,
+				Partitions: make([]wire.AlterReplicaLogDirsResponsePartition, len(t.Partitions))}
 			for i, p := range t.Partitions {
 				code := wire.CodeLogDirNotFound
 				if denied != nil {

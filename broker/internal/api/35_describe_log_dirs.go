@@ -47,7 +47,8 @@ func appendSizes(to []wire.DescribeLogDirsResponseTopic, t *topics.Topic, only m
 			continue
 		}
 		if p, err := t.Partition(i); err == nil {
-			out.Partitions = append(out.Partitions, wire.DescribeLogDirsResponsePartition{PartitionIndex: i, PartitionSize: p.Log().SizeBytes()})
+			out.Partitions = append(out.Partitions,
+				wire.DescribeLogDirsResponsePartition{PartitionIndex: i, PartitionSize: p.Log().SizeBytes()})
 		}
 	}
 	if len(out.Partitions) == 0 {

@@ -23,7 +23,8 @@ func createPartitions(r *request) (listen.Pending, error) {
 		} else if times[t.Name] == 1 {
 			err = growOne(r, t, req.ValidateOnly)
 		}
-		resp.Results = append(resp.Results, wire.CreatePartitionsResponseResult{Name: t.Name, ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)})
+		resp.Results = append(resp.Results, wire.CreatePartitionsResponseResult{Name: t.Name, ErrorCode: r.s.codeOf(err),
+			ErrorMessage: message(err)})
 	}
 	return r.respond(resp), nil
 }

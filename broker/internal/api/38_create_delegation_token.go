@@ -20,7 +20,8 @@ func createDelegationToken(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	resp := &wire.CreateDelegationTokenResponse{
-		ErrorCode: tokenErrorCode(r.id), PrincipalType: "User", PrincipalName: r.id.User(), TokenRequesterPrincipalType: "User", TokenRequesterPrincipalName: r.id.User(),
+		ErrorCode: tokenErrorCode(r.id), PrincipalType: "User", PrincipalName: r.id.User(),
+		TokenRequesterPrincipalType: "User", TokenRequesterPrincipalName: r.id.User(),
 		IssueTimestampMs: -1, ExpiryTimestampMs: -1, MaxTimestampMs: -1,
 	}
 	if owner := deref(req.OwnerPrincipalName); owner != "" {

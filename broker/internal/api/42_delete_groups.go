@@ -33,7 +33,8 @@ func deleteGroups(r *request) (listen.Pending, error) {
 			deleted[id] = f
 			r.auditChange("group deleted", "group", auditGroup(id))
 		}
-		resp.Results = append(resp.Results, wire.DeleteGroupsResponseResult{GroupID: id, ErrorCode: r.s.groupCode(err), ErrorMessage: message(err)})
+		resp.Results = append(resp.Results, wire.DeleteGroupsResponseResult{GroupID: id, ErrorCode: r.s.groupCode(err),
+			ErrorMessage: message(err)})
 	}
 	ready := func() bool {
 		for _, f := range deleted {

@@ -34,7 +34,8 @@ func electLeaders(r *request) (listen.Pending, error) {
 		for _, in := range req.Topics {
 			out := wire.ElectLeadersResponseTopic{Name: in.Name}
 			for _, p := range in.Partitions {
-				out.Partitions = append(out.Partitions, wire.ElectLeadersResponsePartition{PartitionIndex: p, ErrorCode: resp.ErrorCode, ErrorMessage: message(reqErr)})
+				out.Partitions = append(out.Partitions,
+					wire.ElectLeadersResponsePartition{PartitionIndex: p, ErrorCode: resp.ErrorCode, ErrorMessage: message(reqErr)})
 			}
 			resp.Topics = append(resp.Topics, out)
 		}
@@ -65,7 +66,8 @@ func electLeaders(r *request) (listen.Pending, error) {
 			if all && (errors.Is(err, errElected) || errors.Is(err, control.ErrNoElection)) {
 				continue // a request for all partitions omits those that need no election
 			}
-			out.Partitions = append(out.Partitions, wire.ElectLeadersResponsePartition{PartitionIndex: p, ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)})
+			out.Partitions = append(out.Partitions,
+				wire.ElectLeadersResponsePartition{PartitionIndex: p, ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)})
 		}
 		if !all || len(out.Partitions) > 0 {
 			resp.Topics = append(resp.Topics, out)

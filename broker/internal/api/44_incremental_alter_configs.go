@@ -73,7 +73,8 @@ func remoteLists(r *request, of topics.Resource, changes []config.Change) (map[s
 	}
 	const version = 4
 	var got wire.DescribeConfigsResponse
-	if err := askBroker(r.ctx, r, id, version, &wire.DescribeConfigsRequest{Resources: []wire.DescribeConfigsRequestResource{one}}, &got); err != nil {
+	if err := askBroker(r.ctx, r, id, version,
+		&wire.DescribeConfigsRequest{Resources: []wire.DescribeConfigsRequestResource{one}}, &got); err != nil {
 		return nil, fmt.Errorf("%w: %w; set the whole list instead", errList, err)
 	}
 	lists := map[string]string{}

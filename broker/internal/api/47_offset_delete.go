@@ -46,7 +46,8 @@ func offsetDelete(r *request) (listen.Pending, error) {
 
 // prepareOffsetDelete builds the response with its per-partition errors, and lists the other partitions with their
 // response entries.
-func prepareOffsetDelete(r *request, req *wire.OffsetDeleteRequest) (resp *wire.OffsetDeleteResponse, all []group.TopicPartition, slots []*wire.OffsetDeleteResponsePartition) {
+func prepareOffsetDelete(r *request,
+	req *wire.OffsetDeleteRequest) (resp *wire.OffsetDeleteResponse, all []group.TopicPartition, slots []*wire.OffsetDeleteResponsePartition) {
 	resp = &wire.OffsetDeleteResponse{Topics: make([]wire.OffsetDeleteResponseTopic, len(req.Topics))}
 	for i, t := range req.Topics {
 		out := &resp.Topics[i]

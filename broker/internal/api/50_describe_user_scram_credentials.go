@@ -15,7 +15,8 @@ func describeUserScramCredentials(r *request) (listen.Pending, error) {
 	if denied := r.authorizeCluster(acl.Describe); denied != nil {
 		resp := &wire.DescribeUserSCRAMCredentialsResponse{ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)}
 		for range req.Users { // as Kafka does, without their names
-			resp.Results = append(resp.Results, wire.DescribeUserSCRAMCredentialsResponseResult{ErrorCode: resp.ErrorCode, ErrorMessage: resp.ErrorMessage})
+			resp.Results = append(resp.Results,
+				wire.DescribeUserSCRAMCredentialsResponseResult{ErrorCode: resp.ErrorCode, ErrorMessage: resp.ErrorMessage})
 		}
 		return r.respond(resp), nil
 	}
@@ -25,9 +26,11 @@ func describeUserScramCredentials(r *request) (listen.Pending, error) {
 	}
 	resp := new(wire.DescribeUserSCRAMCredentialsResponse)
 	for _, found := range r.s.Store.Image().DescribeScram(users) {
-		out := wire.DescribeUserSCRAMCredentialsResponseResult{User: found.User, ErrorCode: r.s.codeOf(found.Err), ErrorMessage: message(found.Err)}
+		out := wire.DescribeUserSCRAMCredentialsResponseResult{User: found.User, ErrorCode: r.s.codeOf(found.Err),
+			ErrorMessage: message(found.Err)}
 		for _, c := range found.Creds {
-			out.CredentialInfos = append(out.CredentialInfos, wire.DescribeUserSCRAMCredentialsResponseInfo{Mechanism: int8(c.Mechanism), Iterations: c.Iterations})
+			out.CredentialInfos = append(out.CredentialInfos,
+				wire.DescribeUserSCRAMCredentialsResponseInfo{Mechanism: int8(c.Mechanism), Iterations: c.Iterations})
 		}
 		resp.Results = append(resp.Results, out)
 	}

@@ -19,7 +19,8 @@ func alterUserScramCredentials(r *request) (listen.Pending, error) {
 	var upserts []meta.ScramUpsert
 	for _, u := range req.Upsertions {
 		upserts = append(upserts, meta.ScramUpsert{
-			User: u.Name, Mechanism: meta.Mechanism(u.Mechanism), Iterations: u.Iterations, Salt: bytes.Clone(u.Salt), SaltedPassword: bytes.Clone(u.SaltedPassword),
+			User: u.Name, Mechanism: meta.Mechanism(u.Mechanism), Iterations: u.Iterations, Salt: bytes.Clone(u.Salt),
+			SaltedPassword: bytes.Clone(u.SaltedPassword),
 		})
 	}
 	var deletes []meta.ScramKey
@@ -36,7 +37,8 @@ func alterUserScramCredentials(r *request) (listen.Pending, error) {
 			users = append(users, u.User)
 		}
 		for _, user := range uniqueNames(users) {
-			resp.Results = append(resp.Results, wire.AlterUserSCRAMCredentialsResponseResult{User: user, ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)})
+			resp.Results = append(resp.Results,
+				wire.AlterUserSCRAMCredentialsResponseResult{User: user, ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)})
 		}
 		return r.respond(resp), nil
 	}

@@ -62,7 +62,8 @@ func fillQuorum(r *request, q *wire.DescribeQuorumResponsePartition) error {
 	if r.s.Cluster == nil {
 		own := r.s.Quorum()
 		q.LeaderID, q.LeaderEpoch, q.HighWatermark = r.s.NodeID, int32(own.Epoch), own.High
-		q.CurrentVoters = []wire.DescribeQuorumResponseReplica{{ReplicaID: r.s.NodeID, LogEndOffset: own.End, LastFetchTimestamp: now, LastCaughtUpTimestamp: now}}
+		q.CurrentVoters = []wire.DescribeQuorumResponseReplica{{ReplicaID: r.s.NodeID, LogEndOffset: own.End,
+			LastFetchTimestamp: now, LastCaughtUpTimestamp: now}}
 		return nil
 	}
 	state, seats, err := r.s.Cluster.Controller.Members(r.ctx)
@@ -75,7 +76,8 @@ func fillQuorum(r *request, q *wire.DescribeQuorumResponsePartition) error {
 		if s.Broker == meta.NoBroker {
 			continue // not registered yet, or any more
 		}
-		m := wire.DescribeQuorumResponseReplica{ReplicaID: s.Broker, ReplicaDirectoryID: wire.UUID(s.Directory), LogEndOffset: int64(s.End), LastFetchTimestamp: -1, LastCaughtUpTimestamp: -1}
+		m := wire.DescribeQuorumResponseReplica{ReplicaID: s.Broker, ReplicaDirectoryID: wire.UUID(s.Directory),
+			LogEndOffset: int64(s.End), LastFetchTimestamp: -1, LastCaughtUpTimestamp: -1}
 		if !s.LastContact.IsZero() {
 			m.LastFetchTimestamp = now - time.Since(s.LastContact).Milliseconds()
 			if s.End == end {

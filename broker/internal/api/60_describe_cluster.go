@@ -17,10 +17,12 @@ func describeCluster(r *request) (listen.Pending, error) {
 	switch req.EndpointType {
 	case wire.EndpointBrokers:
 	case wire.EndpointControllers:
-		resp.ErrorCode, resp.ErrorMessage = wire.CodeMismatchedEndpointType, message(fmt.Errorf("this is a broker's endpoint, not a controller's"))
+		resp.ErrorCode, resp.ErrorMessage = wire.CodeMismatchedEndpointType,
+			message(fmt.Errorf("this is a broker's endpoint, not a controller's"))
 		return r.respond(resp), nil
 	default:
-		resp.ErrorCode, resp.ErrorMessage = wire.CodeUnsupportedEndpointType, message(fmt.Errorf("unknown endpoint type %d", req.EndpointType))
+		resp.ErrorCode, resp.ErrorMessage = wire.CodeUnsupportedEndpointType,
+			message(fmt.Errorf("unknown endpoint type %d", req.EndpointType))
 		return r.respond(resp), nil
 	}
 	resp.ClusterID = r.s.Store.Image().ClusterID.String()
@@ -31,7 +33,8 @@ func describeCluster(r *request) (listen.Pending, error) {
 				continue
 			}
 		}
-		resp.Brokers = append(resp.Brokers, wire.DescribeClusterResponseBroker{BrokerID: n.id, Host: n.host, Port: n.port, Rack: n.rack, IsFenced: n.fenced})
+		resp.Brokers = append(resp.Brokers, wire.DescribeClusterResponseBroker{BrokerID: n.id, Host: n.host,
+			Port: n.port, Rack: n.rack, IsFenced: n.fenced})
 	}
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = r.clusterOperations()

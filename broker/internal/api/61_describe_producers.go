@@ -22,7 +22,8 @@ func describeProducers(r *request) (listen.Pending, error) {
 	resp := &wire.DescribeProducersResponse{Topics: make([]wire.DescribeProducersResponseTopic, len(req.Topics))}
 	repeat := repeated[group.TopicPartition]()
 	for i, t := range req.Topics {
-		t.PartitionIndexes = slices.DeleteFunc(t.PartitionIndexes, func(p int32) bool { return repeat(group.TopicPartition{Topic: t.Name, Partition: p}) })
+		t.PartitionIndexes = slices.DeleteFunc(t.PartitionIndexes,
+			func(p int32) bool { return repeat(group.TopicPartition{Topic: t.Name, Partition: p}) })
 		out := &resp.Topics[i]
 		out.Name = t.Name
 		out.Partitions = make([]wire.DescribeProducersResponsePartition, len(t.PartitionIndexes))

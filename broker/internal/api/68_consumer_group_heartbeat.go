@@ -35,7 +35,8 @@ func consumerGroupHeartbeat(r *request) (listen.Pending, error) {
 	}
 	h := consumer.Heartbeat{
 		Member: req.MemberID, Instance: deref(req.InstanceID), Epoch: req.MemberEpoch, Rack: req.RackID, RebalanceMs: req.RebalanceTimeoutMs,
-		Topics: req.SubscribedTopicNames, HasTopics: req.SubscribedTopicNames != nil, Regex: req.SubscribedTopicRegex, Assignor: req.ServerAssignor,
+		Topics: req.SubscribedTopicNames, HasTopics: req.SubscribedTopicNames != nil, Regex: req.SubscribedTopicRegex,
+		Assignor: req.ServerAssignor,
 		HasOwned: req.Topics != nil, ClientID: r.client, ClientHost: r.clientHost(), RequireMemberID: r.version >= 1,
 	}
 	if !r.unrestricted() {
@@ -72,13 +73,15 @@ func consumerHeartbeatResponse(s *Server, a group.HeartbeatResult) *wire.Consume
 	if a.Err != nil {
 		return &wire.ConsumerGroupHeartbeatResponse{ErrorCode: s.codeOf(a.Err), ErrorMessage: message(a.Err)}
 	}
-	resp := &wire.ConsumerGroupHeartbeatResponse{MemberID: orNil(a.Member), MemberEpoch: a.Epoch, HeartbeatIntervalMs: int32(a.Interval.Milliseconds())}
+	resp := &wire.ConsumerGroupHeartbeatResponse{MemberID: orNil(a.Member), MemberEpoch: a.Epoch,
+		HeartbeatIntervalMs: int32(a.Interval.Milliseconds())}
 	if !a.HasAssignment {
 		return resp
 	}
 	resp.Assignment = &wire.ConsumerGroupHeartbeatResponseAssignment{}
 	for _, t := range byTopic(a.Assigned) {
-		resp.Assignment.Topics = append(resp.Assignment.Topics, wire.ConsumerGroupHeartbeatResponseTopic{TopicID: t.id, Partitions: t.partitions})
+		resp.Assignment.Topics = append(resp.Assignment.Topics,
+			wire.ConsumerGroupHeartbeatResponseTopic{TopicID: t.id, Partitions: t.partitions})
 	}
 	return resp
 }

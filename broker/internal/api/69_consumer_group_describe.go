@@ -59,7 +59,8 @@ func describeConsumers(r *request, id string) (out wire.ConsumerGroupDescribeRes
 	for i, m := range d.Members {
 		to := &out.Members[i]
 		*to = wire.ConsumerGroupDescribeResponseMember{
-			MemberID: m.ID, InstanceID: orNil(m.Instance), RackID: orNil(m.Rack), MemberEpoch: m.Epoch, ClientID: m.ClientID, ClientHost: m.ClientHost,
+			MemberID: m.ID, InstanceID: orNil(m.Instance), RackID: orNil(m.Rack), MemberEpoch: m.Epoch,
+			ClientID: m.ClientID, ClientHost: m.ClientHost,
 			SubscribedTopicNames: m.Topics, SubscribedTopicRegex: &m.Regex, MemberType: wire.MemberTypeConsumer,
 			Assignment: namedAssignment(d.Image, m.Assigned), TargetAssignment: namedAssignment(d.Image, m.Target),
 		}

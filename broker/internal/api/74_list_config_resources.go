@@ -10,7 +10,8 @@ import (
 )
 
 // listable are the valid resource types. Broker loggers and client metrics are valid but always empty.
-var listable = []int8{wire.ConfigResourceTopic, wire.ConfigResourceBroker, wire.ConfigResourceBrokerLogger, wire.ConfigResourceClientMetrics, wire.ConfigResourceGroup}
+var listable = []int8{wire.ConfigResourceTopic, wire.ConfigResourceBroker, wire.ConfigResourceBrokerLogger,
+	wire.ConfigResourceClientMetrics, wire.ConfigResourceGroup}
 
 // listConfigResources lists the resources that have settings. Version 0 (KIP-714) lists only client metrics.
 func listConfigResources(r *request) (listen.Pending, error) {
@@ -35,7 +36,8 @@ func listConfigResources(r *request) (listen.Pending, error) {
 		kinds = append(kinds, topics.ResourceKind(k))
 	}
 	for _, found := range r.s.Topics.Configs.Resources(kinds) {
-		resp.ConfigResources = append(resp.ConfigResources, wire.ListConfigResourcesResponseResource{ResourceName: found.Name, ResourceType: int8(found.Kind)})
+		resp.ConfigResources = append(resp.ConfigResources,
+			wire.ListConfigResourcesResponseResource{ResourceName: found.Name, ResourceType: int8(found.Kind)})
 	}
 	return r.respond(resp), nil
 }

@@ -27,7 +27,9 @@ func describeTopicPartitions(r *request) (listen.Pending, error) {
 		at := wire.DescribeTopicPartitionsRequestTopic{Name: from.TopicName}
 		if from.PartitionIndex < 0 || len(req.Topics) > 0 && !slices.Contains(req.Topics, at) {
 			for _, t := range req.Topics {
-				resp.Topics = append(resp.Topics, wire.DescribeTopicPartitionsResponseTopic{Name: &t.Name, ErrorCode: r.s.codeOf(errCursor), TopicAuthorizedOperations: wire.NoAuthorizedOperations})
+				resp.Topics = append(resp.Topics,
+					wire.DescribeTopicPartitionsResponseTopic{Name: &t.Name, ErrorCode: r.s.codeOf(errCursor),
+						TopicAuthorizedOperations: wire.NoAuthorizedOperations})
 			}
 			return r.respond(resp), nil
 		}

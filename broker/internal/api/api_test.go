@@ -55,7 +55,8 @@ func newFixtureOn(t testing.TB, fs disk.FS) *fixture {
 func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 	t.Helper()
 	overdue.Watch(t)
-	e, err := engine.Open(context.Background(), engine.Options{Dir: "/d", FS: fs, CommitFileBytes: commitFileBytes, CommitFiles: 2, ReserveBytes: -1})
+	e, err := engine.Open(context.Background(), engine.Options{Dir: "/d", FS: fs, CommitFileBytes: commitFileBytes,
+		CommitFiles: 2, ReserveBytes: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,19 +82,24 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	groups := group.Start(group.Limits{MinSession: time.Millisecond, CommitTimeout: group.DefaultCommitTimeout, Topics: imagesOf(registry.Catalog)}, offsets)
+	groups := group.Start(group.Limits{MinSession: time.Millisecond, CommitTimeout: group.DefaultCommitTimeout,
+		Topics: imagesOf(registry.Catalog)}, offsets)
 	offsetsOf := func(context.Context, string) (txn.TopicPartition, error) {
 		return txn.TopicPartition{Topic: topics.OffsetsTopic}, nil
 	}
-	txns, err := txn.Open(context.Background(), txn.Options{Limits: txn.Limits{Version: 2}, Logs: transactionLogs(registry), Sink: discardMarkers{}, IDs: store, OffsetsPartition: offsetsOf})
+	txns, err := txn.Open(context.Background(),
+		txn.Options{Limits: txn.Limits{Version: 2}, Logs: transactionLogs(registry), Sink: discardMarkers{}, IDs: store,
+			OffsetsPartition: offsetsOf})
 	if err != nil {
 		t.Fatal(err)
 	}
 	draining := make(chan struct{})
 	close(draining) // so that no long poll waits
 	f.Server = New(Options{
-		NodeID: 1, Endpoints: map[string]Endpoint{"PLAINTEXT": {"h", 9}, "OUTSIDE": {"o", 10}}, AutoCreate: false, Limits: Limits{FetchBytes: 1 << 20, ForwardBytes: 1 << 20}, Store: store, Topics: registry, Groups: coordinators.Standalone(groups),
-		Txns: Txns{Local: coordinators.Standalone(txns), Markers: discardMarkers{}, OffsetsOf: offsetsOf}, Disk: Disk{Dir: "/d", Usage: func() (int64, int64) { return -1, -1 }, Err: e.Err},
+		NodeID: 1, Endpoints: map[string]Endpoint{"PLAINTEXT": {"h", 9}, "OUTSIDE": {"o", 10}}, AutoCreate: false,
+		Limits: Limits{FetchBytes: 1 << 20, ForwardBytes: 1 << 20}, Store: store, Topics: registry, Groups: coordinators.Standalone(groups),
+		Txns:   Txns{Local: coordinators.Standalone(txns), Markers: discardMarkers{}, OffsetsOf: offsetsOf},
+		Disk:   Disk{Dir: "/d", Usage: func() (int64, int64) { return -1, -1 }, Err: e.Err},
 		Quorum: func() Quorum { return Quorum{} }, Logger: log, Draining: draining,
 	})
 	f.session = f.Session(listen.Peer{Remote: &net.TCPAddr{}, Listener: "PLAINTEXT"})
@@ -301,9 +307,12 @@ func FuzzServe(f *testing.F) {
 			}
 		}
 	}
-	f.Add(frameOf(5, &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: "t", NumPartitions: 1, ReplicationFactor: 1}}}))
-	f.Add(frameOf(9, &wire.ProduceRequest{Acks: 1, Topics: []wire.ProduceRequestTopic{{Name: []byte("t"), Partitions: []wire.ProduceRequestPartition{{Records: make([]byte, 61)}}}}}))
-	f.Add(frameOf(4, &wire.JoinGroupRequest{GroupID: "g", ProtocolType: "x", SessionTimeoutMs: 100, Protocols: []wire.JoinGroupRequestProtocol{{Name: "p"}}}))
+	f.Add(frameOf(5, &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: "t", NumPartitions: 1,
+		ReplicationFactor: 1}}}))
+	f.Add(frameOf(9, &wire.ProduceRequest{Acks: 1,
+		Topics: []wire.ProduceRequestTopic{{Name: []byte("t"), Partitions: []wire.ProduceRequestPartition{{Records: make([]byte, 61)}}}}}))
+	f.Add(frameOf(4, &wire.JoinGroupRequest{GroupID: "g", ProtocolType: "x", SessionTimeoutMs: 100,
+		Protocols: []wire.JoinGroupRequestProtocol{{Name: "p"}}}))
 	fx := newFixture(f)
 	fx.Logger = slog.New(slog.DiscardHandler)
 	f.Fuzz(func(t *testing.T, frame []byte) {

@@ -29,7 +29,8 @@ var (
 )
 
 // denials maps each resource type to its error.
-var denials = map[acl.Type]error{acl.Topic: errTopicDenied, acl.Group: errGroupDenied, acl.Cluster: errClusterDenied, acl.TransactionalID: errTxnDenied}
+var denials = map[acl.Type]error{acl.Topic: errTopicDenied, acl.Group: errGroupDenied, acl.Cluster: errClusterDenied,
+	acl.TransactionalID: errTxnDenied}
 
 // Authorizer holds the current ACLs. It is safe for concurrent use.
 type Authorizer struct {
@@ -137,7 +138,8 @@ func (c *caller) authorize(o acl.Op, t acl.Type, name string) error {
 
 // actor identifies the client in the audit log.
 func (c *caller) actor() audit.Actor {
-	return audit.Actor{Principal: c.id.Principal, Mechanism: c.id.Mechanism, Address: c.id.address(), Listener: c.id.Listener, Client: c.client, Via: c.id.Via}
+	return audit.Actor{Principal: c.id.Principal, Mechanism: c.id.Mechanism, Address: c.id.address(),
+		Listener: c.id.Listener, Client: c.client, Via: c.id.Via}
 }
 
 // auditChange logs a change that the client made.

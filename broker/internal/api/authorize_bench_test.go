@@ -16,7 +16,8 @@ import (
 func manyACLs(n int) []acl.Rule {
 	all := make([]acl.Rule, n)
 	for i := range all {
-		all[i] = acl.Rule{Type: acl.Topic, Pattern: acl.Literal, Name: fmt.Sprint("topic-", i%5000), Principal: fmt.Sprint("User:", i/5000), Host: "*", Op: acl.Read, Permission: acl.Allow}
+		all[i] = acl.Rule{Type: acl.Topic, Pattern: acl.Literal, Name: fmt.Sprint("topic-", i%5000),
+			Principal: fmt.Sprint("User:", i/5000), Host: "*", Op: acl.Read, Permission: acl.Allow}
 		if i%10 == 9 {
 			all[i].Pattern = acl.Prefixed
 		}

@@ -66,7 +66,9 @@ listener.name.users.plain.sasl.jaas.config=org.apache.kafka.common.security.plai
 		t.Fatal(err)
 	}
 	java := func(args ...string) *exec.Cmd {
-		cmd := exec.Command("java", append([]string{"-cp", filepath.Join(jars, "*"), "-Xmx512m", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"}, args...)...)
+		cmd := exec.Command("java",
+			append([]string{"-cp", filepath.Join(jars, "*"), "-Xmx512m", "-XX:TieredStopAtLevel=1",
+				"-Dorg.slf4j.simpleLogger.defaultLogLevel=error"}, args...)...)
 		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 		return cmd
 	}
@@ -137,7 +139,8 @@ func TestDenialsMatchKafka(t *testing.T) {
 	for _, on := range []acl.Type{acl.Group, acl.TransactionalID} {
 		f.allow(t, "member", on, "own", acl.All)
 		operator.call(t, 3, &wire.CreateACLsRequest{Creations: []wire.CreateACLsRequestCreation{{ResourceType: int8(on), ResourceName: "own",
-			PatternType: int8(acl.Literal), Principal: "User:member", Host: "*", Operation: int8(acl.All), PermissionType: int8(acl.Allow)}}})
+			PatternType: int8(acl.Literal), Principal: "User:member", Host: "*", Operation: int8(acl.All),
+			PermissionType: int8(acl.Allow)}}})
 	}
 	other := cmp.FilterPath(func(p cmp.Path) bool { // cluster-specific fields and message texts
 		field := p.Last().String()
@@ -148,7 +151,8 @@ func TestDenialsMatchKafka(t *testing.T) {
 		kafka := connect(t, addr, user)
 		for _, m := range sampleRequests("absent", wire.UUID{9}) {
 			k := m.Key()
-			if unlikeKafka[k] != "" || k == wire.KeySASLHandshake || k == wire.KeySASLAuthenticate || user == "member" && k == wire.KeyOffsetFetch {
+			if unlikeKafka[k] != "" || k == wire.KeySASLHandshake || k == wire.KeySASLAuthenticate ||
+				user == "member" && k == wire.KeyOffsetFetch {
 				continue // Kafka has no coordinator yet for a new group
 			}
 			if all, ok := m.(*wire.DescribeUserSCRAMCredentialsRequest); ok && all.Users == nil {
@@ -159,7 +163,8 @@ func TestDenialsMatchKafka(t *testing.T) {
 					continue
 				}
 				want, ours := read(t, k, v, kafka.call(t, v, m)), read(t, k, v, f.raw(t, f.as(user), v, m))
-				if diff := cmp.Diff(want, ours, other, cmpopts.EquateEmpty(), cmp.Exporter(func(reflect.Type) bool { return true })); diff != "" {
+				if diff := cmp.Diff(want, ours, other, cmpopts.EquateEmpty(),
+					cmp.Exporter(func(reflect.Type) bool { return true })); diff != "" {
 					t.Errorf("%s, %v %d (-Kafka +StreamBus):\n%s", user, k, v, diff)
 				}
 			}

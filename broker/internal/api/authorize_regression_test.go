@@ -86,8 +86,9 @@ func TestClientsCannotFetchAsFollowers(t *testing.T) {
 
 // fetchRequest returns a fetch of one partition.
 func fetchRequest(topic string, session, epoch, replica int32) *wire.FetchRequest {
-	return &wire.FetchRequest{ReplicaID: replica, MaxBytes: 1 << 20, SessionID: session, SessionEpoch: epoch, MaxWaitMs: 60_000, MinBytes: 1, Topics: []wire.FetchRequestTopic{
-		{Name: []byte(topic), Partitions: []wire.FetchRequestPartition{{CurrentLeaderEpoch: -1, PartitionMaxBytes: 1 << 20}}}}}
+	return &wire.FetchRequest{ReplicaID: replica, MaxBytes: 1 << 20, SessionID: session, SessionEpoch: epoch,
+		MaxWaitMs: 60_000, MinBytes: 1, Topics: []wire.FetchRequestTopic{
+			{Name: []byte(topic), Partitions: []wire.FetchRequestPartition{{CurrentLeaderEpoch: -1, PartitionMaxBytes: 1 << 20}}}}}
 }
 
 // Only its creator can use a fetch session (EMQX's CVE-2026-6564).
@@ -102,7 +103,8 @@ func TestFetchSessionsHaveOwners(t *testing.T) {
 	if id == 0 {
 		t.Fatal("no session")
 	}
-	if got := responseTo[*wire.FetchResponse](t, f, f.as("bob"), 12, fetchRequest("t", id, 1, -1)).ErrorCode; got != wire.CodeFetchSessionIDNotFound {
+	if got := responseTo[*wire.FetchResponse](t, f, f.as("bob"), 12,
+		fetchRequest("t", id, 1, -1)).ErrorCode; got != wire.CodeFetchSessionIDNotFound {
 		t.Errorf("bob resumed alice's session: %v", got)
 	}
 	responseTo[*wire.FetchResponse](t, f, f.as("bob"), 12, fetchRequest("t", id, -1, -1)) // must not close alice's session
@@ -146,7 +148,8 @@ func TestRevokedWhileWaiting(t *testing.T) {
 	if err == nil {
 		err = wire.Decode(&resp, 12, body)
 	}
-	if err != nil || resp.Topics[0].Partitions[0].ErrorCode != wire.CodeTopicAuthorizationFailed || len(resp.Topics[0].Partitions[0].Records) > 0 {
+	if err != nil || resp.Topics[0].Partitions[0].ErrorCode != wire.CodeTopicAuthorizationFailed ||
+		len(resp.Topics[0].Partitions[0].Records) > 0 {
 		t.Errorf("%+v, %v", resp, err)
 	}
 }
@@ -197,7 +200,8 @@ func TestOneDenyOfTwo(t *testing.T) {
 		if s.caller.refreshACLs(); s.caller.allowed(acl.Read, acl.Topic, "t") {
 			t.Errorf("allowed with %d denies", 2-i)
 		}
-		if _, err := f.Store.DeleteACLs(t.Context(), []acl.Filter{{Type: acl.Topic, Pattern: acl.Any, Host: &host, Op: acl.Any, Permission: acl.Deny}}); err != nil {
+		if _, err := f.Store.DeleteACLs(t.Context(),
+			[]acl.Filter{{Type: acl.Topic, Pattern: acl.Any, Host: &host, Op: acl.Any, Permission: acl.Deny}}); err != nil {
 			t.Fatal(err)
 		}
 	}

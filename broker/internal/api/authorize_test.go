@@ -32,7 +32,8 @@ func (f *fixture) allow(t testing.TB, user string, on acl.Type, name string, ops
 	t.Helper()
 	var rules []acl.Rule
 	for _, o := range ops {
-		rules = append(rules, acl.Rule{Type: on, Pattern: acl.Literal, Name: name, Principal: "User:" + user, Host: "*", Op: o, Permission: acl.Allow})
+		rules = append(rules, acl.Rule{Type: on, Pattern: acl.Literal, Name: name, Principal: "User:" + user, Host: "*",
+			Op: o, Permission: acl.Allow})
 	}
 	if err := f.Store.CreateACLs(t.Context(), rules); err != nil {
 		t.Fatal(err)
@@ -226,7 +227,8 @@ func exposureWith(t *testing.T, k wire.Key, has permissions) (seen exposure) {
 }
 
 var refusals = []wire.ErrorCode{
-	wire.CodeTopicAuthorizationFailed, wire.CodeGroupAuthorizationFailed, wire.CodeClusterAuthorizationFailed, wire.CodeTransactionalIDAuthorizationFailed,
+	wire.CodeTopicAuthorizationFailed, wire.CodeGroupAuthorizationFailed, wire.CodeClusterAuthorizationFailed,
+	wire.CodeTransactionalIDAuthorizationFailed,
 }
 
 func (s *exposure) scan(v reflect.Value) {
@@ -285,11 +287,13 @@ func TestForwardedRequestIsAudited(t *testing.T) {
 		Principal: "User:alice", Host: netip.MustParseAddr("10.0.0.7"), Listener: "CLIENTS", Mechanism: "SCRAM-SHA-512"}}
 	name := "c"
 	request := wire.AlterClientQuotasRequest{Entries: []wire.AlterClientQuotasRequestEntry{{
-		Entity: []wire.AlterClientQuotasRequestEntity{{EntityType: "client-id", EntityName: &name}}, Ops: []wire.AlterClientQuotasRequestOp{{Key: "producer_byte_rate", Value: 1000}}}}}
+		Entity: []wire.AlterClientQuotasRequestEntity{{EntityType: "client-id", EntityName: &name}},
+		Ops:    []wire.AlterClientQuotasRequestOp{{Key: "producer_byte_rate", Value: 1000}}}}}
 	if _, err := f.Forwarded(t.Context(), requested.asForwarded(), frameOf(1, &request)); err != nil {
 		t.Fatal(err)
 	}
-	if want := "audit.principal=User:alice audit.mechanism=SCRAM-SHA-512 audit.address=10.0.0.7 audit.listener=CLIENTS"; !strings.Contains(logs.String(), want) || !strings.Contains(logs.String(), "audit.via_broker=2") {
+	if want := "audit.principal=User:alice audit.mechanism=SCRAM-SHA-512 audit.address=10.0.0.7 audit.listener=CLIENTS"; !strings.Contains(logs.String(), want) ||
+		!strings.Contains(logs.String(), "audit.via_broker=2") {
 		t.Errorf("audit log: %s", logs.String())
 	}
 }
@@ -312,7 +316,8 @@ func TestForwardedRequestIsAuthorized(t *testing.T) {
 	for user, want := range map[string]wire.ErrorCode{"mallory": wire.CodeTopicAuthorizationFailed, "admin": wire.CodeNone} {
 		s := &session{s: there.Server}
 		s.setIdentity(&Identity{Principal: "User:" + user, Host: netip.MustParseAddr("10.0.0.7")})
-		request := wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: "of-" + user, NumPartitions: 1, ReplicationFactor: 1}}, TimeoutMs: 1000}
+		request := wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: "of-" + user,
+			NumPartitions: 1, ReplicationFactor: 1}}, TimeoutMs: 1000}
 		got, err := f.Forwarded(t.Context(), s.caller.asForwarded(), frameOf(5, &request))
 		if err != nil {
 			t.Fatal(err)

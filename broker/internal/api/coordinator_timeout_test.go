@@ -23,14 +23,17 @@ func TestCoordinatorReplicationTimeout(t *testing.T) {
 		if _, err := f.Topics.Create(t.Context(), topics.Spec{Name: "t", Partitions: 1}); err != nil {
 			t.Fatal(err)
 		}
-		commit := &wire.OffsetCommitRequest{GroupID: "g", GenerationID: -1, Topics: []wire.OffsetCommitRequestTopic{{Name: "t", Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: 1}}}}}
+		commit := &wire.OffsetCommitRequest{GroupID: "g", GenerationID: -1,
+			Topics: []wire.OffsetCommitRequestTopic{{Name: "t", Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: 1}}}}}
 		f.call(t, 8, commit, new(wire.OffsetCommitResponse))
 		id, ids := "x", []wire.InitProducerIDResponse{{}, {}, {}}
 		for i, id := range []string{"a", "b", "c"} {
-			f.call(t, 4, &wire.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMs: 60_000, ProducerID: -1, ProducerEpoch: -1}, &ids[i])
+			f.call(t, 4, &wire.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMs: 60_000, ProducerID: -1,
+				ProducerEpoch: -1}, &ids[i])
 		}
 		add := func(i int, id string) *wire.AddPartitionsToTxnRequest {
-			return &wire.AddPartitionsToTxnRequest{TransactionalID: id, ProducerID: ids[i].ProducerID, ProducerEpoch: ids[i].ProducerEpoch, Topics: []wire.AddPartitionsToTxnRequestTopic{{Name: "t", Partitions: []int32{0}}}}
+			return &wire.AddPartitionsToTxnRequest{TransactionalID: id, ProducerID: ids[i].ProducerID,
+				ProducerEpoch: ids[i].ProducerEpoch, Topics: []wire.AddPartitionsToTxnRequestTopic{{Name: "t", Partitions: []int32{0}}}}
 		}
 		f.call(t, 3, add(1, "b"), new(wire.AddPartitionsToTxnResponse))
 
@@ -52,13 +55,23 @@ func TestCoordinatorReplicationTimeout(t *testing.T) {
 			code    func(wire.Message)
 		}{
 			{8, commit, func(m wire.Message) { code = m.(*wire.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode }},
-			{0, &wire.OffsetDeleteRequest{GroupID: "g", Topics: []wire.OffsetDeleteRequestTopic{{Name: "t", Partitions: []wire.OffsetDeleteRequestPartition{{}}}}}, func(m wire.Message) { code = m.(*wire.OffsetDeleteResponse).ErrorCode }},
-			{2, &wire.DeleteGroupsRequest{GroupIDs: []string{"g"}}, func(m wire.Message) { code = m.(*wire.DeleteGroupsResponse).Results[0].ErrorCode }},
-			{0, &wire.ConsumerGroupHeartbeatRequest{GroupID: "new", MemberID: "m", RebalanceTimeoutMs: 100, SubscribedTopicNames: []string{"t"}, Topics: []wire.ConsumerGroupHeartbeatRequestTopic{}}, func(m wire.Message) { code = m.(*wire.ConsumerGroupHeartbeatResponse).ErrorCode }},
-			{4, &wire.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMs: 60_000, ProducerID: -1, ProducerEpoch: -1}, func(m wire.Message) { code = m.(*wire.InitProducerIDResponse).ErrorCode }},
+			{0, &wire.OffsetDeleteRequest{GroupID: "g",
+				Topics: []wire.OffsetDeleteRequestTopic{{Name: "t",
+					Partitions: []wire.OffsetDeleteRequestPartition{{}}}}},
+				func(m wire.Message) { code = m.(*wire.OffsetDeleteResponse).ErrorCode }},
+			{2, &wire.DeleteGroupsRequest{GroupIDs: []string{"g"}},
+				func(m wire.Message) { code = m.(*wire.DeleteGroupsResponse).Results[0].ErrorCode }},
+			{0, &wire.ConsumerGroupHeartbeatRequest{GroupID: "new", MemberID: "m", RebalanceTimeoutMs: 100,
+				SubscribedTopicNames: []string{"t"}, Topics: []wire.ConsumerGroupHeartbeatRequestTopic{}},
+				func(m wire.Message) { code = m.(*wire.ConsumerGroupHeartbeatResponse).ErrorCode }},
+			{4, &wire.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMs: 60_000, ProducerID: -1,
+				ProducerEpoch: -1}, func(m wire.Message) { code = m.(*wire.InitProducerIDResponse).ErrorCode }},
 			{3, add(0, "a"), func(m wire.Message) { code = m.(*wire.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode }},
-			{3, &wire.EndTxnRequest{TransactionalID: "b", ProducerID: ids[1].ProducerID, ProducerEpoch: ids[1].ProducerEpoch, Committed: true}, func(m wire.Message) { code = m.(*wire.EndTxnResponse).ErrorCode }},
-			{3, &wire.AddOffsetsToTxnRequest{TransactionalID: "c", ProducerID: ids[2].ProducerID, ProducerEpoch: ids[2].ProducerEpoch, GroupID: "g"}, func(m wire.Message) { code = m.(*wire.AddOffsetsToTxnResponse).ErrorCode }},
+			{3, &wire.EndTxnRequest{TransactionalID: "b", ProducerID: ids[1].ProducerID,
+				ProducerEpoch: ids[1].ProducerEpoch, Committed: true}, func(m wire.Message) { code = m.(*wire.EndTxnResponse).ErrorCode }},
+			{3, &wire.AddOffsetsToTxnRequest{TransactionalID: "c", ProducerID: ids[2].ProducerID,
+				ProducerEpoch: ids[2].ProducerEpoch, GroupID: "g"},
+				func(m wire.Message) { code = m.(*wire.AddOffsetsToTxnResponse).ErrorCode }},
 		} {
 			out, ok := f.do(ctx, frameOf(x.version, x.req))
 			if !ok {
@@ -81,10 +94,11 @@ func TestAddOffsetsWithoutAController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		f.Cluster = new(members.Cluster)
-		c, err := txn.Open(t.Context(), txn.Options{Logs: transactionLogs(f.Topics), Sink: discardMarkers{}, IDs: f.Store, OffsetsPartition: func(ctx context.Context, _ string) (at txn.TopicPartition, err error) {
-			<-ctx.Done()
-			return at, ctx.Err()
-		}})
+		c, err := txn.Open(t.Context(), txn.Options{Logs: transactionLogs(f.Topics), Sink: discardMarkers{},
+			IDs: f.Store, OffsetsPartition: func(ctx context.Context, _ string) (at txn.TopicPartition, err error) {
+				<-ctx.Done()
+				return at, ctx.Err()
+			}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,24 +16,33 @@ func TestErrorCodesMatchKafka(t *testing.T) {
 		sent
 		want wire.ErrorCode
 	}{
-		{"an id without an epoch", sent{4, &wire.InitProducerIDRequest{TransactionTimeoutMs: 1000, ProducerID: 5, ProducerEpoch: -1}}, wire.CodeInvalidRequest},
-		{"an epoch without an id", sent{4, &wire.InitProducerIDRequest{TransactionTimeoutMs: 1000, ProducerID: -1, ProducerEpoch: 5}}, wire.CodeInvalidRequest},
-		{"a transactional id without an epoch", sent{4, &wire.InitProducerIDRequest{TransactionalID: &x, TransactionTimeoutMs: 1000, ProducerID: 5, ProducerEpoch: -1}}, wire.CodeInvalidRequest},
+		{"an id without an epoch", sent{4, &wire.InitProducerIDRequest{TransactionTimeoutMs: 1000, ProducerID: 5,
+			ProducerEpoch: -1}}, wire.CodeInvalidRequest},
+		{"an epoch without an id", sent{4, &wire.InitProducerIDRequest{TransactionTimeoutMs: 1000, ProducerID: -1,
+			ProducerEpoch: 5}}, wire.CodeInvalidRequest},
+		{"a transactional id without an epoch",
+			sent{4, &wire.InitProducerIDRequest{TransactionalID: &x, TransactionTimeoutMs: 1000, ProducerID: 5,
+				ProducerEpoch: -1}}, wire.CodeInvalidRequest},
 		{"both", sent{4, &wire.InitProducerIDRequest{TransactionTimeoutMs: 1000, ProducerID: 5, ProducerEpoch: 5}}, wire.CodeNone},
 		{"neither", sent{4, &wire.InitProducerIDRequest{TransactionTimeoutMs: 1000, ProducerID: -1, ProducerEpoch: -1}}, wire.CodeNone},
 		{"no protocol names", sent{5, &wire.SyncGroupRequest{GroupID: "g", MemberID: "m"}}, wire.CodeInconsistentGroupProtocol},
-		{"no protocol name", sent{5, &wire.SyncGroupRequest{GroupID: "g", MemberID: "m", ProtocolType: &x}}, wire.CodeInconsistentGroupProtocol},
-		{"no protocol type", sent{5, &wire.SyncGroupRequest{GroupID: "g", MemberID: "m", ProtocolName: &x}}, wire.CodeInconsistentGroupProtocol},
-		{"both names", sent{5, &wire.SyncGroupRequest{GroupID: "g", MemberID: "m", ProtocolType: &x, ProtocolName: &x}}, wire.CodeUnknownMemberID},
+		{"no protocol name", sent{5, &wire.SyncGroupRequest{GroupID: "g", MemberID: "m", ProtocolType: &x}},
+			wire.CodeInconsistentGroupProtocol},
+		{"no protocol type", sent{5, &wire.SyncGroupRequest{GroupID: "g", MemberID: "m", ProtocolName: &x}},
+			wire.CodeInconsistentGroupProtocol},
+		{"both names", sent{5, &wire.SyncGroupRequest{GroupID: "g", MemberID: "m", ProtocolType: &x, ProtocolName: &x}},
+			wire.CodeUnknownMemberID},
 		{"version without names", sent{4, &wire.SyncGroupRequest{GroupID: "g", MemberID: "m"}}, wire.CodeUnknownMemberID},
-		{"an empty instance id", sent{1, &wire.ConsumerGroupHeartbeatRequest{GroupID: "g", MemberID: "m", InstanceID: &empty, RebalanceTimeoutMs: 1000,
+		{"an empty instance id", sent{1, &wire.ConsumerGroupHeartbeatRequest{GroupID: "g", MemberID: "m",
+			InstanceID: &empty, RebalanceTimeoutMs: 1000,
 			SubscribedTopicNames: []string{"t"}, Topics: []wire.ConsumerGroupHeartbeatRequestTopic{}}}, wire.CodeInvalidRequest},
 		{"group \"\"", sent{3, &wire.FindCoordinatorRequest{KeyType: wire.CoordinatorGroup}}, wire.CodeNone},
 		{"transactional id \"\"", sent{3, &wire.FindCoordinatorRequest{KeyType: wire.CoordinatorTransaction}}, wire.CodeNone},
 		{"unknown coordinator type", sent{3, &wire.FindCoordinatorRequest{KeyType: 9}}, wire.CodeInvalidRequest},
 		{"existing topic, three replicas", creating("t", 1, 3), wire.CodeTopicAlreadyExists},
 		{"existing topic, no partitions", creating("t", 0, 1), wire.CodeTopicAlreadyExists},
-		{"existing topic, invalid setting", creating("t", 1, 1, wire.CreateTopicsRequestConfig{Name: "no.such", Value: &x}), wire.CodeTopicAlreadyExists},
+		{"existing topic, invalid setting",
+			creating("t", 1, 1, wire.CreateTopicsRequestConfig{Name: "no.such", Value: &x}), wire.CodeTopicAlreadyExists},
 		{"invalid name, three replicas", creating("a/b", 0, 3), wire.CodeInvalidTopicException},
 		{"new topic, three replicas", creating("u", 1, 3), wire.CodeInvalidReplicationFactor},
 	} {
@@ -59,7 +68,8 @@ func TestErrorCodesMatchKafka(t *testing.T) {
 }
 
 func creating(name string, partitions int32, replicas int16, settings ...wire.CreateTopicsRequestConfig) sent {
-	return sent{5, &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: name, NumPartitions: partitions, ReplicationFactor: replicas, Configs: settings}}}}
+	return sent{5, &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: name,
+		NumPartitions: partitions, ReplicationFactor: replicas, Configs: settings}}}}
 }
 
 // AlterReplicaLogDirs accepts only the replica's current directory.
@@ -74,8 +84,10 @@ func TestOneLogDirectory(t *testing.T) {
 		} {
 			var resp wire.AlterReplicaLogDirsResponse
 			f.call(t, version, &wire.AlterReplicaLogDirsRequest{Dirs: []wire.AlterReplicaLogDirsRequestDir{
-				{Path: path, Topics: []wire.AlterReplicaLogDirsRequestTopic{{Name: "t", Partitions: []int32{0, 9}}, {Name: "none", Partitions: []int32{0}}}}}}, &resp)
-			got := [3]wire.ErrorCode{resp.Results[0].Partitions[0].ErrorCode, resp.Results[0].Partitions[1].ErrorCode, resp.Results[1].Partitions[0].ErrorCode}
+				{Path: path, Topics: []wire.AlterReplicaLogDirsRequestTopic{{Name: "t", Partitions: []int32{0, 9}},
+					{Name: "none", Partitions: []int32{0}}}}}}, &resp)
+			got := [3]wire.ErrorCode{resp.Results[0].Partitions[0].ErrorCode, resp.Results[0].Partitions[1].ErrorCode,
+				resp.Results[1].Partitions[0].ErrorCode}
 			if got != want {
 				t.Errorf("version %d, to %s: %v, want %v", version, path, got, want)
 			}

@@ -51,7 +51,8 @@ func (l *metadataView) followerInRack(rack string, p *partition.Partition, from 
 	}
 	for _, id := range p.Role().ISR {
 		b := brokers[id]
-		if b != nil && b.Rack == rack && !b.Fenced && !b.ShuttingDown && !l.cluster.Detector.Suspected(id) && (partition.Leader{Partition: p}).FollowerReached(id, from) {
+		if b != nil && b.Rack == rack && !b.Fenced && !b.ShuttingDown && !l.cluster.Detector.Suspected(id) &&
+			(partition.Leader{Partition: p}).FollowerReached(id, from) {
 			return id
 		}
 	}

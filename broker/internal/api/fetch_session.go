@@ -100,7 +100,8 @@ func hasLongName(r *wire.FetchRequest) bool {
 
 // begin applies a request to its session, and returns a copy of the session's partitions. A nil session without an
 // error means a full fetch.
-func (s *fetchSessions) begin(owner string, r *wire.FetchRequest, byTopicID bool, now time.Time) (session *fetchSession, set fetchSet, code wire.ErrorCode) {
+func (s *fetchSessions) begin(owner string, r *wire.FetchRequest, byTopicID bool,
+	now time.Time) (session *fetchSession, set fetchSet, code wire.ErrorCode) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.SessionEpoch == 0 || r.SessionEpoch == -1 {
@@ -239,7 +240,8 @@ func (f *fetchSession) recordResponse(resp *wire.FetchResponse, keep func(topic,
 		for j := range t.Partitions {
 			out := &t.Partitions[j]
 			p := f.index[f.key(t.Name, t.TopicID, out.PartitionIndex)]
-			changed := p == nil || out.ErrorCode != wire.CodeNone || out.RecordsSize > 0 || out.PreferredReadReplica >= 0 || out.HighWatermark != p.high || out.LogStartOffset != p.start
+			changed := p == nil || out.ErrorCode != wire.CodeNone || out.RecordsSize > 0 ||
+				out.PreferredReadReplica >= 0 || out.HighWatermark != p.high || out.LogStartOffset != p.start
 			if p != nil {
 				p.high, p.start, p.sentError = out.HighWatermark, out.LogStartOffset, out.ErrorCode
 				if out.ErrorCode != wire.CodeNone {

@@ -14,10 +14,13 @@ import (
 // controllerKeys are the requests that only the controller handles, whichever broker receives them.
 // ListPartitionReassignments is one, because a lagging broker would report a new reassignment as complete.
 var controllerKeys = map[wire.Key]bool{
-	wire.KeyCreateTopics: true, wire.KeyDeleteTopics: true, wire.KeyCreatePartitions: true, wire.KeyAlterConfigs: true, wire.KeyIncrementalAlterConfigs: true,
-	wire.KeyCreateACLs: true, wire.KeyDeleteACLs: true, wire.KeyAlterClientQuotas: true, wire.KeyAlterUserSCRAMCredentials: true,
-	wire.KeyUpdateFeatures: true, wire.KeyElectLeaders: true, wire.KeyAlterPartitionReassignments: true,
-	wire.KeyListPartitionReassignments: true, wire.KeyUnregisterBroker: true, wire.KeyDescribeQuorum: true, wire.KeyAddRaftVoter: true, wire.KeyRemoveRaftVoter: true,
+	wire.KeyCreateTopics: true, wire.KeyDeleteTopics: true, wire.KeyCreatePartitions: true, wire.KeyAlterConfigs: true,
+	wire.KeyIncrementalAlterConfigs: true,
+	wire.KeyCreateACLs:              true, wire.KeyDeleteACLs: true, wire.KeyAlterClientQuotas: true,
+	wire.KeyAlterUserSCRAMCredentials: true,
+	wire.KeyUpdateFeatures:            true, wire.KeyElectLeaders: true, wire.KeyAlterPartitionReassignments: true,
+	wire.KeyListPartitionReassignments: true, wire.KeyUnregisterBroker: true, wire.KeyDescribeQuorum: true,
+	wire.KeyAddRaftVoter: true, wire.KeyRemoveRaftVoter: true,
 }
 
 // mustForward reports whether the request is for the controller and that is another broker. Without a controller, this

@@ -12,10 +12,12 @@ import (
 func TestMarkAmbiguous(t *testing.T) {
 	exists := "topic already exists: \"a\""
 	m := &wire.CreateTopicsResponse{Topics: []wire.CreateTopicsResponseTopic{
-		{Name: "a", ErrorCode: wire.CodeTopicAlreadyExists, ErrorMessage: &exists}, {Name: "b"}, {Name: "c", ErrorCode: wire.CodeInvalidPartitions},
+		{Name: "a", ErrorCode: wire.CodeTopicAlreadyExists, ErrorMessage: &exists}, {Name: "b"},
+		{Name: "c", ErrorCode: wire.CodeInvalidPartitions},
 	}}
 	markAmbiguous(m)
-	if a, b, c := m.Topics[0], m.Topics[1], m.Topics[2]; a.ErrorCode != wire.CodeRequestTimedOut || !strings.Contains(*a.ErrorMessage, exists) || b.ErrorCode != wire.CodeNone || c.ErrorCode != wire.CodeInvalidPartitions {
+	if a, b, c := m.Topics[0], m.Topics[1], m.Topics[2]; a.ErrorCode != wire.CodeRequestTimedOut ||
+		!strings.Contains(*a.ErrorMessage, exists) || b.ErrorCode != wire.CodeNone || c.ErrorCode != wire.CodeInvalidPartitions {
 		t.Errorf("%+v", m)
 	}
 	rules := &wire.DeleteACLsResponse{Results: []wire.DeleteACLsResponseResult{{}, {MatchingACLs: make([]wire.DeleteACLsResponseACL, 1)}}}

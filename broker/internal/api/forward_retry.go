@@ -16,7 +16,8 @@ const controllerRetryDelay = 50 * time.Millisecond
 
 // forwardWithRetry sends a request to successive controllers until no item is left or ctx ends. partial is the response
 // so far, or nil. send delivers one request; resent means that an earlier controller may have received it too.
-func forwardWithRetry(ctx context.Context, r *request, partial wire.Message, send func(request []byte) (frame []byte, resent bool, err error)) (_ wire.Message, err error) {
+func forwardWithRetry(ctx context.Context, r *request, partial wire.Message,
+	send func(request []byte) (frame []byte, resent bool, err error)) (_ wire.Message, err error) {
 	defer r.s.recoverPanic(&err)
 	ambiguous := false
 	body, fill := r.frame.Body, retryWhole(true)
@@ -68,7 +69,8 @@ type mergeFunc func(next wire.Message) wire.Message
 func trimToUnfinished(req, partial wire.Message) mergeFunc {
 	switch partial := partial.(type) {
 	case *wire.CreateTopicsResponse:
-		return retryItems(&req.(*wire.CreateTopicsRequest).Topics, partial, func(m *wire.CreateTopicsResponse) []wire.CreateTopicsResponseTopic { return m.Topics },
+		return retryItems(&req.(*wire.CreateTopicsRequest).Topics, partial,
+			func(m *wire.CreateTopicsResponse) []wire.CreateTopicsResponseTopic { return m.Topics },
 			func(p wire.CreateTopicsResponseTopic) wire.ErrorCode { return p.ErrorCode })
 	case *wire.DeleteTopicsResponse:
 		req := req.(*wire.DeleteTopicsRequest)
@@ -79,10 +81,12 @@ func trimToUnfinished(req, partial wire.Message) mergeFunc {
 		}
 		return retryItems(&req.Topics, partial, topics, code)
 	case *wire.CreatePartitionsResponse:
-		return retryItems(&req.(*wire.CreatePartitionsRequest).Topics, partial, func(m *wire.CreatePartitionsResponse) []wire.CreatePartitionsResponseResult { return m.Results },
+		return retryItems(&req.(*wire.CreatePartitionsRequest).Topics, partial,
+			func(m *wire.CreatePartitionsResponse) []wire.CreatePartitionsResponseResult { return m.Results },
 			func(p wire.CreatePartitionsResponseResult) wire.ErrorCode { return p.ErrorCode })
 	case *wire.AlterConfigsResponse:
-		return retryItems(&req.(*wire.AlterConfigsRequest).Resources, partial, func(m *wire.AlterConfigsResponse) []wire.AlterConfigsResponseResource { return m.Responses },
+		return retryItems(&req.(*wire.AlterConfigsRequest).Resources, partial,
+			func(m *wire.AlterConfigsResponse) []wire.AlterConfigsResponseResource { return m.Responses },
 			func(p wire.AlterConfigsResponseResource) wire.ErrorCode { return p.ErrorCode })
 	case *wire.IncrementalAlterConfigsResponse:
 		return retryItems(&req.(*wire.IncrementalAlterConfigsRequest).Resources, partial,
@@ -91,13 +95,16 @@ func trimToUnfinished(req, partial wire.Message) mergeFunc {
 			},
 			func(p wire.IncrementalAlterConfigsResponseResource) wire.ErrorCode { return p.ErrorCode })
 	case *wire.AlterClientQuotasResponse:
-		return retryItems(&req.(*wire.AlterClientQuotasRequest).Entries, partial, func(m *wire.AlterClientQuotasResponse) []wire.AlterClientQuotasResponseEntry { return m.Entries },
+		return retryItems(&req.(*wire.AlterClientQuotasRequest).Entries, partial,
+			func(m *wire.AlterClientQuotasResponse) []wire.AlterClientQuotasResponseEntry { return m.Entries },
 			func(p wire.AlterClientQuotasResponseEntry) wire.ErrorCode { return p.ErrorCode })
 	case *wire.CreateACLsResponse:
-		return retryItems(&req.(*wire.CreateACLsRequest).Creations, partial, func(m *wire.CreateACLsResponse) []wire.CreateACLsResponseResult { return m.Results },
+		return retryItems(&req.(*wire.CreateACLsRequest).Creations, partial,
+			func(m *wire.CreateACLsResponse) []wire.CreateACLsResponseResult { return m.Results },
 			func(p wire.CreateACLsResponseResult) wire.ErrorCode { return p.ErrorCode })
 	case *wire.DeleteACLsResponse:
-		return retryItems(&req.(*wire.DeleteACLsRequest).Filters, partial, func(m *wire.DeleteACLsResponse) []wire.DeleteACLsResponseResult { return m.Results },
+		return retryItems(&req.(*wire.DeleteACLsRequest).Filters, partial,
+			func(m *wire.DeleteACLsResponse) []wire.DeleteACLsResponseResult { return m.Results },
 			func(p wire.DeleteACLsResponseResult) wire.ErrorCode { return p.ErrorCode })
 	case *wire.AlterUserSCRAMCredentialsResponse: // all valid changes are applied together
 		return retryWhole(slices.ContainsFunc(partial.Results, func(r wire.AlterUserSCRAMCredentialsResponseResult) bool {

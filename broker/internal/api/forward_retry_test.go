@@ -42,7 +42,8 @@ func TestForwardRetriesUnfinishedItems(t *testing.T) {
 		want     []wire.ErrorCode
 	}{
 		"three controllers": {nil, []attempt{
-			{"abcd", false, []wire.CreateTopicsResponseTopic{topic("a", wire.CodeNone), topic("b", wire.CodeNotController), topic("c", wire.CodeTopicAlreadyExists), topic("d", wire.CodeNotController)}},
+			{"abcd", false, []wire.CreateTopicsResponseTopic{topic("a", wire.CodeNone),
+				topic("b", wire.CodeNotController), topic("c", wire.CodeTopicAlreadyExists), topic("d", wire.CodeNotController)}},
 			{"bd", false, []wire.CreateTopicsResponseTopic{topic("b", wire.CodeTopicAlreadyExists), topic("d", wire.CodeNotController)}},
 			{"d", false, []wire.CreateTopicsResponseTopic{topic("d", wire.CodeNone)}},
 		}, []wire.ErrorCode{wire.CodeNone, wire.CodeTopicAlreadyExists, wire.CodeTopicAlreadyExists, wire.CodeNone}},
@@ -51,11 +52,13 @@ func TestForwardRetriesUnfinishedItems(t *testing.T) {
 			{"d", false, []wire.CreateTopicsResponseTopic{topic("d", wire.CodeNone)}},
 		}, make([]wire.ErrorCode, 4)},
 		"a controller fails before responding": {nil, []attempt{
-			{"abcd", false, []wire.CreateTopicsResponseTopic{topic("a", wire.CodeTopicAlreadyExists), topic("b", wire.CodeNotController), topic("c", wire.CodeNone), topic("d", wire.CodeNone)}},
+			{"abcd", false, []wire.CreateTopicsResponseTopic{topic("a", wire.CodeTopicAlreadyExists),
+				topic("b", wire.CodeNotController), topic("c", wire.CodeNone), topic("d", wire.CodeNone)}},
 			{"b", true, []wire.CreateTopicsResponseTopic{topic("b", wire.CodeTopicAlreadyExists)}},
 		}, []wire.ErrorCode{wire.CodeTopicAlreadyExists, wire.CodeRequestTimedOut, wire.CodeNone, wire.CodeNone}},
 		"no next controller": {nil, []attempt{
-			{"abcd", false, []wire.CreateTopicsResponseTopic{topic("a", wire.CodeNone), topic("b", wire.CodeNone), topic("c", wire.CodeNone), topic("d", wire.CodeNotController)}},
+			{"abcd", false, []wire.CreateTopicsResponseTopic{topic("a", wire.CodeNone), topic("b", wire.CodeNone),
+				topic("c", wire.CodeNone), topic("d", wire.CodeNotController)}},
 			{"d", false, nil},
 		}, []wire.ErrorCode{wire.CodeNone, wire.CodeNone, wire.CodeNone, wire.CodeNotController}},
 	} {
@@ -77,7 +80,8 @@ func TestForwardRetriesUnfinishedItems(t *testing.T) {
 				if now.results == nil {
 					return nil, false, lost
 				}
-				return wire.AppendResponseFrame(nil, h.CorrelationID, &wire.CreateTopicsResponse{Topics: now.results}, version)[wire.SizePrefixBytes:], now.repeat, nil
+				return wire.AppendResponseFrame(nil, h.CorrelationID, &wire.CreateTopicsResponse{Topics: now.results},
+					version)[wire.SizePrefixBytes:], now.repeat, nil
 			})
 			if err != nil || len(c.attempts) > 0 {
 				t.Fatalf("%v; %d attempts were not made", err, len(c.attempts))
@@ -89,13 +93,15 @@ func TestForwardRetriesUnfinishedItems(t *testing.T) {
 			}
 		})
 	}
-	if _, err := forwardWithRetry(t.Context(), r, nil, func([]byte) ([]byte, bool, error) { return nil, false, lost }); !errors.Is(err, lost) {
+	if _, err := forwardWithRetry(t.Context(), r, nil,
+		func([]byte) ([]byte, bool, error) { return nil, false, lost }); !errors.Is(err, lost) {
 		t.Error(err)
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	none := &wire.CreateTopicsResponse{Topics: []wire.CreateTopicsResponseTopic{{}, {}, {}, {ErrorCode: wire.CodeNotController}}}
-	if got, err := forwardWithRetry(ended, r, none, func([]byte) ([]byte, bool, error) { return nil, false, lost }); err != nil || got != wire.Message(none) {
+	if got, err := forwardWithRetry(ended, r, none,
+		func([]byte) ([]byte, bool, error) { return nil, false, lost }); err != nil || got != wire.Message(none) {
 		t.Errorf("%+v, %v", got, err)
 	}
 }
@@ -117,7 +123,8 @@ func TestTrimToUnfinished(t *testing.T) {
 		response func(codes) wire.Message
 	}{
 		{func(n []string) wire.Message {
-			return &wire.CreateTopicsRequest{Topics: each(n, func(n string) wire.CreateTopicsRequestTopic { return wire.CreateTopicsRequestTopic{Name: n} })}
+			return &wire.CreateTopicsRequest{Topics: each(n,
+				func(n string) wire.CreateTopicsRequestTopic { return wire.CreateTopicsRequestTopic{Name: n} })}
 		}, func(c codes) wire.Message {
 			return &wire.CreateTopicsResponse{Topics: each(c, func(c wire.ErrorCode) wire.CreateTopicsResponseTopic {
 				return wire.CreateTopicsResponseTopic{ErrorCode: c}
@@ -129,14 +136,16 @@ func TestTrimToUnfinished(t *testing.T) {
 			})}
 		}},
 		{func(n []string) wire.Message {
-			return &wire.DeleteTopicsRequest{Topics: each(n, func(n string) wire.DeleteTopicsRequestTopic { return wire.DeleteTopicsRequestTopic{Name: &n} })}
+			return &wire.DeleteTopicsRequest{Topics: each(n,
+				func(n string) wire.DeleteTopicsRequestTopic { return wire.DeleteTopicsRequestTopic{Name: &n} })}
 		}, func(c codes) wire.Message {
 			return &wire.DeleteTopicsResponse{Topics: each(c, func(c wire.ErrorCode) wire.DeleteTopicsResponseTopic {
 				return wire.DeleteTopicsResponseTopic{ErrorCode: c}
 			})}
 		}},
 		{func(n []string) wire.Message {
-			return &wire.CreatePartitionsRequest{Topics: each(n, func(n string) wire.CreatePartitionsRequestTopic { return wire.CreatePartitionsRequestTopic{Name: n} })}
+			return &wire.CreatePartitionsRequest{Topics: each(n,
+				func(n string) wire.CreatePartitionsRequestTopic { return wire.CreatePartitionsRequestTopic{Name: n} })}
 		}, func(c codes) wire.Message {
 			return &wire.CreatePartitionsResponse{Results: each(c, func(c wire.ErrorCode) wire.CreatePartitionsResponseResult {
 				return wire.CreatePartitionsResponseResult{ErrorCode: c}
@@ -156,9 +165,10 @@ func TestTrimToUnfinished(t *testing.T) {
 				return wire.IncrementalAlterConfigsRequestResource{ResourceName: n}
 			})}
 		}, func(c codes) wire.Message {
-			return &wire.IncrementalAlterConfigsResponse{Responses: each(c, func(c wire.ErrorCode) wire.IncrementalAlterConfigsResponseResource {
-				return wire.IncrementalAlterConfigsResponseResource{ErrorCode: c}
-			})}
+			return &wire.IncrementalAlterConfigsResponse{Responses: each(c,
+				func(c wire.ErrorCode) wire.IncrementalAlterConfigsResponseResource {
+					return wire.IncrementalAlterConfigsResponseResource{ErrorCode: c}
+				})}
 		}},
 		{func(n []string) wire.Message {
 			return &wire.AlterClientQuotasRequest{Entries: each(n, func(n string) wire.AlterClientQuotasRequestEntry {
@@ -170,23 +180,26 @@ func TestTrimToUnfinished(t *testing.T) {
 			})}
 		}},
 		{func(n []string) wire.Message {
-			return &wire.CreateACLsRequest{Creations: each(n, func(n string) wire.CreateACLsRequestCreation { return wire.CreateACLsRequestCreation{ResourceName: n} })}
+			return &wire.CreateACLsRequest{Creations: each(n,
+				func(n string) wire.CreateACLsRequestCreation { return wire.CreateACLsRequestCreation{ResourceName: n} })}
 		}, func(c codes) wire.Message {
 			return &wire.CreateACLsResponse{Results: each(c, func(c wire.ErrorCode) wire.CreateACLsResponseResult {
 				return wire.CreateACLsResponseResult{ErrorCode: c}
 			})}
 		}},
 		{func(n []string) wire.Message {
-			return &wire.DeleteACLsRequest{Filters: each(n, func(n string) wire.DeleteACLsRequestFilter { return wire.DeleteACLsRequestFilter{ResourceName: &n} })}
+			return &wire.DeleteACLsRequest{Filters: each(n,
+				func(n string) wire.DeleteACLsRequestFilter { return wire.DeleteACLsRequestFilter{ResourceName: &n} })}
 		}, func(c codes) wire.Message {
 			return &wire.DeleteACLsResponse{Results: each(c, func(c wire.ErrorCode) wire.DeleteACLsResponseResult {
 				return wire.DeleteACLsResponseResult{ErrorCode: c}
 			})}
 		}},
 		{nil, func(c codes) wire.Message {
-			return &wire.AlterUserSCRAMCredentialsResponse{Results: each(c, func(c wire.ErrorCode) wire.AlterUserSCRAMCredentialsResponseResult {
-				return wire.AlterUserSCRAMCredentialsResponseResult{ErrorCode: c}
-			})}
+			return &wire.AlterUserSCRAMCredentialsResponse{Results: each(c,
+				func(c wire.ErrorCode) wire.AlterUserSCRAMCredentialsResponseResult {
+					return wire.AlterUserSCRAMCredentialsResponseResult{ErrorCode: c}
+				})}
 		}},
 		{nil, func(c codes) wire.Message { return &wire.UpdateFeaturesResponse{ErrorCode: c[0]} }},
 		{nil, func(c codes) wire.Message { return &wire.UnregisterBrokerResponse{ErrorCode: c[0]} }},

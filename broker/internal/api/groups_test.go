@@ -49,7 +49,8 @@ func TestClosedCoordinatorInEveryVersion(t *testing.T) {
 	requested := []wire.OffsetFetchRequestTopic{{Name: "t", PartitionIndexes: []int32{3}}}
 	reqs := []wire.Message{
 		&wire.OffsetFetchRequest{GroupID: "g", Topics: requested, Groups: []wire.OffsetFetchRequestGroup{{GroupID: "g", Topics: requested}}},
-		&wire.JoinGroupRequest{GroupID: "g", SessionTimeoutMs: 100, ProtocolType: "x", Protocols: []wire.JoinGroupRequestProtocol{{Name: "p"}}},
+		&wire.JoinGroupRequest{GroupID: "g", SessionTimeoutMs: 100, ProtocolType: "x",
+			Protocols: []wire.JoinGroupRequestProtocol{{Name: "p"}}},
 		&wire.HeartbeatRequest{GroupID: "g", MemberID: "m"},
 		&wire.LeaveGroupRequest{GroupID: "g", MemberID: "m", Members: []wire.LeaveGroupRequestMember{{MemberID: "m"}}},
 		&wire.SyncGroupRequest{GroupID: "g", MemberID: "m", ProtocolType: orNil("x"), ProtocolName: orNil("p")},
@@ -65,7 +66,8 @@ func TestClosedCoordinatorInEveryVersion(t *testing.T) {
 		for v := r.min; v <= r.max; v++ {
 			resp := wire.NewResponse(req.Key())
 			f.call(t, v, req, resp)
-			if codes := codesIn(resp, v); len(codes) == 0 || slices.ContainsFunc(codes, func(c wire.ErrorCode) bool { return c != wire.CodeCoordinatorNotAvailable }) {
+			if codes := codesIn(resp, v); len(codes) == 0 ||
+				slices.ContainsFunc(codes, func(c wire.ErrorCode) bool { return c != wire.CodeCoordinatorNotAvailable }) {
 				t.Errorf("%v %d: %v in %+v", req.Key(), v, codes, resp)
 			}
 		}
@@ -156,20 +158,23 @@ func TestDuplicatesDoNotGrowResponses(t *testing.T) {
 	}
 	asks := map[string]func(n int) wire.Message{
 		"offsets": func(n int) wire.Message {
-			return &wire.OffsetFetchRequest{GroupID: "g", Topics: offsets(n), Groups: []wire.OffsetFetchRequestGroup{{GroupID: "g", Topics: offsets(n)}}}
+			return &wire.OffsetFetchRequest{GroupID: "g", Topics: offsets(n),
+				Groups: []wire.OffsetFetchRequestGroup{{GroupID: "g", Topics: offsets(n)}}}
 		},
 		"settings": func(n int) wire.Message {
 			one := []wire.DescribeConfigsRequestResource{{ResourceType: wire.ConfigResourceBroker, ResourceName: "1"}}
 			return &wire.DescribeConfigsRequest{Resources: slices.Repeat(one, n), IncludeSynonyms: true, IncludeDocumentation: true}
 		},
 		"producers": func(n int) wire.Message {
-			return &wire.DescribeProducersRequest{Topics: []wire.DescribeProducersRequestTopic{{Name: "t", PartitionIndexes: make([]int32, n)}}}
+			return &wire.DescribeProducersRequest{Topics: []wire.DescribeProducersRequestTopic{{Name: "t",
+				PartitionIndexes: make([]int32, n)}}}
 		},
 		"transactions": func(n int) wire.Message {
 			return &wire.DescribeTransactionsRequest{TransactionalIDs: slices.Repeat([]string{"x"}, n)}
 		},
 		"sizes": func(n int) wire.Message {
-			return &wire.DescribeLogDirsRequest{Topics: slices.Repeat([]wire.DescribeLogDirsRequestTopic{{Name: "t", Partitions: []int32{0}}}, n)}
+			return &wire.DescribeLogDirsRequest{Topics: slices.Repeat([]wire.DescribeLogDirsRequestTopic{{Name: "t",
+				Partitions: []int32{0}}}, n)}
 		},
 		"topics": func(n int) wire.Message {
 			return &wire.MetadataRequest{Topics: slices.Repeat([]wire.MetadataRequestTopic{{Name: &name}}, n)}
@@ -223,22 +228,26 @@ func TestCommitsStoreTopicID(t *testing.T) {
 	for _, version := range []int16{8, 10} {
 		var resp wire.OffsetCommitResponse
 		f.call(t, version, &wire.OffsetCommitRequest{GroupID: "g", GenerationID: -1, Topics: []wire.OffsetCommitRequestTopic{
-			{Name: "t", TopicID: wire.UUID(topic.ID), Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: int64(version)}}}}}, &resp)
+			{Name: "t", TopicID: wire.UUID(topic.ID),
+				Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: int64(version)}}}}}, &resp)
 		code = max(code, resp.Topics[0].Partitions[0].ErrorCode)
 		f.committed(t, topic.ID, int64(version))
 	}
 	id, epoch := f.initProducer(t)
-	f.call(t, 3, &wire.AddOffsetsToTxnRequest{TransactionalID: "x", ProducerID: id, ProducerEpoch: epoch, GroupID: "g"}, new(wire.AddOffsetsToTxnResponse))
+	f.call(t, 3, &wire.AddOffsetsToTxnRequest{TransactionalID: "x", ProducerID: id, ProducerEpoch: epoch, GroupID: "g"},
+		new(wire.AddOffsetsToTxnResponse))
 	var resp wire.TxnOffsetCommitResponse
-	f.call(t, 3, &wire.TxnOffsetCommitRequest{TransactionalID: "x", GroupID: "g", ProducerID: id, ProducerEpoch: epoch, GenerationID: -1, Topics: []wire.TxnOffsetCommitRequestTopic{
-		{Name: "t", Partitions: []wire.TxnOffsetCommitRequestPartition{{CommittedOffset: 11}}}}}, &resp)
+	f.call(t, 3, &wire.TxnOffsetCommitRequest{TransactionalID: "x", GroupID: "g", ProducerID: id, ProducerEpoch: epoch,
+		GenerationID: -1, Topics: []wire.TxnOffsetCommitRequestTopic{
+			{Name: "t", Partitions: []wire.TxnOffsetCommitRequestPartition{{CommittedOffset: 11}}}}}, &resp)
 	if code = max(code, resp.Topics[0].Partitions[0].ErrorCode); code != wire.CodeNone {
 		t.Fatal(code)
 	}
 	g, err := f.Groups.TryGet("g")
 	done := partition.NewFuture()
 	if err == nil {
-		err = g.Offsets.Marker(t.Context(), partition.ForKey("g", f.Topics.Topic(topics.OffsetsTopic).Partitions), group.Producer{ID: batch.ProducerID(id), Epoch: batch.ProducerEpoch(epoch)}, 0, 0, true, done)
+		err = g.Offsets.Marker(t.Context(), partition.ForKey("g", f.Topics.Topic(topics.OffsetsTopic).Partitions),
+			group.Producer{ID: batch.ProducerID(id), Epoch: batch.ProducerEpoch(epoch)}, 0, 0, true, done)
 	}
 	if err != nil || done.Wait(t.Context()) != nil {
 		t.Fatal(err)

@@ -24,7 +24,8 @@ func TestLargeRequestsAreNotPooled(t *testing.T) {
 	for name, request := range map[string]func(partitions int) []byte{
 		"produce": func(n int) []byte { return producingTo(n, batch.HeaderSize) },
 		"fetch": func(n int) []byte {
-			return frameOf(12, &wire.FetchRequest{ReplicaID: -1, SessionEpoch: -1, MaxBytes: 1, Topics: []wire.FetchRequestTopic{{Partitions: make([]wire.FetchRequestPartition, n)}}})
+			return frameOf(12, &wire.FetchRequest{ReplicaID: -1, SessionEpoch: -1, MaxBytes: 1,
+				Topics: []wire.FetchRequestTopic{{Partitions: make([]wire.FetchRequestPartition, n)}}})
 		},
 	} {
 		used := func() int {
@@ -79,17 +80,21 @@ func TestTooManyElements(t *testing.T) {
 		version int16
 		request wire.Message
 	}{
-		{2, &wire.ElectLeadersRequest{Topics: []wire.ElectLeadersRequestTopic{{Name: "a", Partitions: half}, {Name: "b", Partitions: half}}}},
-		{0, &wire.ListPartitionReassignmentsRequest{Topics: []wire.ListPartitionReassignmentsRequestTopic{{Name: "a", PartitionIndexes: make([]int32, maxElements)}}}},
+		{2, &wire.ElectLeadersRequest{Topics: []wire.ElectLeadersRequestTopic{{Name: "a", Partitions: half},
+			{Name: "b", Partitions: half}}}},
+		{0, &wire.ListPartitionReassignmentsRequest{Topics: []wire.ListPartitionReassignmentsRequestTopic{{Name: "a",
+			PartitionIndexes: make([]int32, maxElements)}}}},
 		{0, &wire.DescribeTransactionsRequest{TransactionalIDs: slices.Repeat([]string{"some name"}, maxElements+1)}},
 	} {
 		frame := listen.NewFrame(frameOf(c.version, c.request))
-		if _, err := f.session.Serve(t.Context(), frame); !errors.Is(err, wire.ErrBudget) || !strings.Contains(err.Error(), "more than 1000000 elements") {
+		if _, err := f.session.Serve(t.Context(), frame); !errors.Is(err, wire.ErrBudget) ||
+			!strings.Contains(err.Error(), "more than 1000000 elements") {
 			t.Errorf("%v: %v", c.request.Key(), err)
 		}
 		frame.Release()
 	}
-	limit := &wire.ListPartitionReassignmentsRequest{Topics: []wire.ListPartitionReassignmentsRequestTopic{{Name: "a", PartitionIndexes: make([]int32, maxElements-1)}}}
+	limit := &wire.ListPartitionReassignmentsRequest{Topics: []wire.ListPartitionReassignmentsRequestTopic{{Name: "a",
+		PartitionIndexes: make([]int32, maxElements-1)}}}
 	if _, ok := f.do(t.Context(), frameOf(0, limit)); !ok {
 		t.Error("a request at the limit got no response")
 	}

@@ -27,7 +27,8 @@ const leaderWait = 500 * time.Millisecond
 // leaderPartition finds a partition that this broker leads, and checks the client's leader epoch if it has one. Errors:
 // topics.ErrNoTopic, errTopicID, topics.ErrPartition, topics.ErrOffline, partition.ErrFencedEpoch,
 // partition.ErrUnknownEpoch, partition.ErrNotLeader.
-func (l *metadataView) leaderPartition(name []byte, id wire.UUID, byID bool, index int32, epoch batch.Epoch) (*topics.Topic, *partition.Partition, error) {
+func (l *metadataView) leaderPartition(name []byte, id wire.UUID, byID bool, index int32,
+	epoch batch.Epoch) (*topics.Topic, *partition.Partition, error) {
 	t, err := l.topic(name, id, byID)
 	if err != nil {
 		return nil, nil, err
@@ -58,7 +59,8 @@ func (l *metadataView) mayLeadSoon(t *topics.Topic, index int32) bool {
 		return false
 	}
 	at, ok := l.replicas(t, index)
-	return ok && slices.Contains(at.Brokers, l.node) && (at.Leader == l.node || at.Leader == meta.NoBroker || l.cluster.Detector.Suspected(at.Leader))
+	return ok && slices.Contains(at.Brokers, l.node) && (at.Leader == l.node || at.Leader == meta.NoBroker ||
+		l.cluster.Detector.Suspected(at.Leader))
 }
 
 // leadersOf lists the other brokers that lead partitions of the topics. known is false if any topic is unknown here.
@@ -104,7 +106,8 @@ func (l *metadataView) awaitLeaders(ctx context.Context, requested []wire.Metada
 }
 
 // leaderPartition is metadataView.leaderPartition with a brief wait if this broker is about to become the leader.
-func (r *request) leaderPartition(name []byte, id wire.UUID, byID bool, index int32, epoch batch.Epoch) (*topics.Topic, *partition.Partition, error) {
+func (r *request) leaderPartition(name []byte, id wire.UUID, byID bool, index int32,
+	epoch batch.Epoch) (*topics.Topic, *partition.Partition, error) {
 	t, p, err := r.s.metadata.leaderPartition(name, id, byID, index, epoch)
 	if err == nil || r.s.Cluster == nil || !mayBeStale(err) {
 		return t, p, err
@@ -113,7 +116,8 @@ func (r *request) leaderPartition(name []byte, id wire.UUID, byID bool, index in
 }
 
 // awaitLeaderPartition is separate so that the fast path does not allocate the closure.
-func (r *request) awaitLeaderPartition(name []byte, id wire.UUID, byID bool, index int32, epoch batch.Epoch) (t *topics.Topic, p *partition.Partition, err error) {
+func (r *request) awaitLeaderPartition(name []byte, id wire.UUID, byID bool, index int32,
+	epoch batch.Epoch) (t *topics.Topic, p *partition.Partition, err error) {
 	r.wait(func(ctx context.Context) {
 		r.s.metadata.catchUp(ctx)
 		_ = r.s.Topics.Until(ctx, func() bool {
@@ -213,7 +217,8 @@ func awaitCoordinator[C coordinators.Coordinator](r *request, all *coordinators.
 
 // mayBeStale reports whether err may only mean that the client's metadata is newer than this broker's.
 func mayBeStale(err error) bool {
-	return errors.Is(err, partition.ErrNotLeader) && !errors.Is(err, partition.ErrDeposed) || errors.Is(err, partition.ErrUnknownEpoch) || errors.Is(err, topics.ErrNoTopic) ||
+	return errors.Is(err, partition.ErrNotLeader) && !errors.Is(err, partition.ErrDeposed) ||
+		errors.Is(err, partition.ErrUnknownEpoch) || errors.Is(err, topics.ErrNoTopic) ||
 		errors.Is(err, errTopicID) || errors.Is(err, topics.ErrPartition)
 }
 

@@ -54,7 +54,8 @@ func TestLoadingCoordinatorIsAwaitedOnce(t *testing.T) {
 			version int16
 			req     wire.Message
 		}{
-			{9, &wire.OffsetFetchRequest{Groups: fetched}}, {5, &wire.DescribeGroupsRequest{Groups: names}}, {2, &wire.DeleteGroupsRequest{GroupIDs: names}},
+			{9, &wire.OffsetFetchRequest{Groups: fetched}}, {5, &wire.DescribeGroupsRequest{Groups: names}},
+			{2, &wire.DeleteGroupsRequest{GroupIDs: names}},
 			{0, &wire.DescribeTransactionsRequest{TransactionalIDs: names}}, {1, &wire.ConsumerGroupDescribeRequest{GroupIDs: names}},
 		} {
 			begin := time.Now() // synctest's clock advances only in waits

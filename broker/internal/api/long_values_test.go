@@ -33,8 +33,10 @@ func TestListSettingsStayEncodable(t *testing.T) {
 	add := func(value string) wire.ErrorCode {
 		t.Helper()
 		var resp wire.IncrementalAlterConfigsResponse
-		f.call(t, 1, &wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{{ResourceType: wire.ConfigResourceTopic, ResourceName: "t",
-			Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: name, ConfigOperation: int8(config.OpAppend), Value: &value}}}}}, &resp)
+		f.call(t, 1, &wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{{ResourceType: wire.ConfigResourceTopic,
+			ResourceName: "t",
+			Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: name, ConfigOperation: int8(config.OpAppend),
+				Value: &value}}}}}, &resp)
 		return resp.Responses[0].ErrorCode
 	}
 	if got := add(part(0)); got != wire.CodeNone {
@@ -48,7 +50,8 @@ func TestListSettingsStayEncodable(t *testing.T) {
 	}
 	long := part(0) + "," + part(10)
 	set := []config.Change{{Name: name, Op: config.OpSet, Value: &long}}
-	if err := f.Topics.Configs.IncrementalAlter(t.Context(), topics.Resource{Kind: topics.TopicResource, Name: "t"}, nil, set, false); err != nil {
+	if err := f.Topics.Configs.IncrementalAlter(t.Context(), topics.Resource{Kind: topics.TopicResource, Name: "t"}, nil,
+		set, false); err != nil {
 		t.Fatal(err)
 	}
 	if got := described(); got != nil {

@@ -24,7 +24,8 @@ func TestEveryRequestIsCounted(t *testing.T) {
 	if _, responded := f.do(t.Context(), ok[:len(ok)-3]); responded {
 		t.Fatal("a truncated request got a response")
 	}
-	if got, want := f.Requests.Of(wire.KeyHeartbeat), (metrics.Counts{Total: 2, Ended: 2, Errors: 1}); got != want || f.Requests.Malformed.Load() != 1 {
+	if got, want := f.Requests.Of(wire.KeyHeartbeat), (metrics.Counts{Total: 2, Ended: 2, Errors: 1}); got != want ||
+		f.Requests.Malformed.Load() != 1 {
 		t.Errorf("malformed: %+v, want %+v; %d malformed", got, want, f.Requests.Malformed.Load())
 	}
 	if _, responded := f.do(t.Context(), frameOf(9, &wire.ProduceRequest{Acks: 0})); !responded { // no response and no error

@@ -191,7 +191,8 @@ func (l *metadataView) placement(t *topics.Topic, index int32) placement {
 	me := []int32{l.node}
 	open, err := t.Partition(index)
 	if err != nil {
-		return placement{Replicas: meta.Replicas{Brokers: me, Leader: meta.NoBroker, Epoch: -1}, offline: me, code: wire.CodeLeaderNotAvailable}
+		return placement{Replicas: meta.Replicas{Brokers: me, Leader: meta.NoBroker, Epoch: -1}, offline: me,
+			code: wire.CodeLeaderNotAvailable}
 	}
 	return placement{Replicas: meta.Replicas{Brokers: me, ISR: me, Leader: l.node, Epoch: open.Epoch()}}
 }

@@ -24,7 +24,9 @@ func TestOffsetsOfANewLeader(t *testing.T) {
 	ask := func(version int16, ts int64) (wire.ErrorCode, int64) {
 		t.Helper()
 		var resp wire.ListOffsetsResponse
-		f.call(t, version, &wire.ListOffsetsRequest{ReplicaID: -1, Topics: []wire.ListOffsetsRequestTopic{{Name: "t", Partitions: []wire.ListOffsetsRequestPartition{{CurrentLeaderEpoch: -1, Timestamp: ts}}}}}, &resp)
+		f.call(t, version, &wire.ListOffsetsRequest{ReplicaID: -1,
+			Topics: []wire.ListOffsetsRequestTopic{{Name: "t",
+				Partitions: []wire.ListOffsetsRequestPartition{{CurrentLeaderEpoch: -1, Timestamp: ts}}}}}, &resp)
 		return resp.Topics[0].Partitions[0].ErrorCode, resp.Topics[0].Partitions[0].Offset
 	}
 	expect := func(when string, version int16, ts int64, code wire.ErrorCode, want int64) {

@@ -108,7 +108,8 @@ func (f *fixture) create(t *testing.T, name string) {
 
 func produceOf(acks int16, b batch.Builder) sent {
 	b.Add(time.UnixMilli(1), nil, []byte("v"))
-	req := &wire.ProduceRequest{Acks: acks, Topics: []wire.ProduceRequestTopic{{Name: []byte("t"), Partitions: []wire.ProduceRequestPartition{{Records: b.Batch()}}}}}
+	req := &wire.ProduceRequest{Acks: acks,
+		Topics: []wire.ProduceRequestTopic{{Name: []byte("t"), Partitions: []wire.ProduceRequestPartition{{Records: b.Batch()}}}}}
 	if b.Transactional {
 		req.TransactionalID = []byte("x")
 	}
@@ -116,8 +117,10 @@ func produceOf(acks int16, b batch.Builder) sent {
 }
 
 func fetchOf(topic string, offset int64, wait time.Duration) sent {
-	return sent{12, &wire.FetchRequest{ReplicaID: -1, MaxWaitMs: int32(wait.Milliseconds()), MinBytes: 1, MaxBytes: 1 << 20, SessionEpoch: -1, Topics: []wire.FetchRequestTopic{
-		{Name: []byte(topic), Partitions: []wire.FetchRequestPartition{{FetchOffset: offset, PartitionMaxBytes: 1 << 20, CurrentLeaderEpoch: -1, LastFetchedEpoch: -1}}}}}}
+	return sent{12, &wire.FetchRequest{ReplicaID: -1, MaxWaitMs: int32(wait.Milliseconds()), MinBytes: 1,
+		MaxBytes: 1 << 20, SessionEpoch: -1, Topics: []wire.FetchRequestTopic{
+			{Name: []byte(topic), Partitions: []wire.FetchRequestPartition{{FetchOffset: offset, PartitionMaxBytes: 1 << 20,
+				CurrentLeaderEpoch: -1, LastFetchedEpoch: -1}}}}}}
 }
 
 func listOf(timestamp int64) sent {
@@ -126,7 +129,8 @@ func listOf(timestamp int64) sent {
 }
 
 func trimTo(offset int64) sent {
-	return sent{2, &wire.DeleteRecordsRequest{Topics: []wire.DeleteRecordsRequestTopic{{Name: "t", Partitions: []wire.DeleteRecordsRequestPartition{{Offset: offset}}}}}}
+	return sent{2, &wire.DeleteRecordsRequest{Topics: []wire.DeleteRecordsRequestTopic{{Name: "t",
+		Partitions: []wire.DeleteRecordsRequestPartition{{Offset: offset}}}}}}
 }
 
 func commitOf(offset int64) sent {
@@ -135,9 +139,11 @@ func commitOf(offset int64) sent {
 }
 
 var (
-	offsetFetchReq  = sent{7, &wire.OffsetFetchRequest{GroupID: "g", Topics: []wire.OffsetFetchRequestTopic{{Name: "t", PartitionIndexes: []int32{0}}}}}
+	offsetFetchReq = sent{7, &wire.OffsetFetchRequest{GroupID: "g",
+		Topics: []wire.OffsetFetchRequestTopic{{Name: "t", PartitionIndexes: []int32{0}}}}}
 	deleteGroupReq  = sent{2, &wire.DeleteGroupsRequest{GroupIDs: []string{"g"}}}
-	offsetDeleteReq = sent{0, &wire.OffsetDeleteRequest{GroupID: "g", Topics: []wire.OffsetDeleteRequestTopic{{Name: "t", Partitions: []wire.OffsetDeleteRequestPartition{{}}}}}}
+	offsetDeleteReq = sent{0, &wire.OffsetDeleteRequest{GroupID: "g",
+		Topics: []wire.OffsetDeleteRequestTopic{{Name: "t", Partitions: []wire.OffsetDeleteRequestPartition{{}}}}}}
 )
 
 func committedIn(m wire.Message) int64 {
@@ -153,7 +159,8 @@ func (f *fixture) initProducer(t *testing.T) (id int64, epoch int16) {
 	t.Helper()
 	x, resp := "x", wire.InitProducerIDResponse{ErrorCode: wire.CodeConcurrentTransactions}
 	for resp.ErrorCode == wire.CodeConcurrentTransactions { // the previous transaction's markers are in flight
-		f.call(t, 4, &wire.InitProducerIDRequest{TransactionalID: &x, TransactionTimeoutMs: 60_000, ProducerID: -1, ProducerEpoch: -1}, &resp)
+		f.call(t, 4, &wire.InitProducerIDRequest{TransactionalID: &x, TransactionTimeoutMs: 60_000, ProducerID: -1,
+			ProducerEpoch: -1}, &resp)
 	}
 	if resp.ErrorCode != wire.CodeNone {
 		t.Fatal(resp.ErrorCode)
@@ -179,10 +186,12 @@ func TestRequestsSeeEarlierEffects(t *testing.T) {
 		pair func(t *testing.T, f *fixture, round int) (first, second sent, check pairCheck)
 	}{
 		{"Produce, ListOffsets of the end", func(_ *testing.T, _ *fixture, round int) (sent, sent, pairCheck) {
-			return produceOf(-1, batch.Builder{}), listOf(latestTimestamp), func(_, m wire.Message) (any, any) { return listedIn(m), int64(round + 1) }
+			return produceOf(-1, batch.Builder{}), listOf(latestTimestamp),
+				func(_, m wire.Message) (any, any) { return listedIn(m), int64(round + 1) }
 		}},
 		{"Produce without acks, ListOffsets of the end", func(_ *testing.T, _ *fixture, round int) (sent, sent, pairCheck) {
-			return produceOf(0, batch.Builder{}), listOf(latestTimestamp), func(_, m wire.Message) (any, any) { return listedIn(m), int64(round + 1) }
+			return produceOf(0, batch.Builder{}), listOf(latestTimestamp),
+				func(_, m wire.Message) (any, any) { return listedIn(m), int64(round + 1) }
 		}},
 		{"Produce without acks, Fetch", func(_ *testing.T, _ *fixture, round int) (sent, sent, pairCheck) {
 			// from the new end offset
@@ -192,8 +201,10 @@ func TestRequestsSeeEarlierEffects(t *testing.T) {
 		}},
 		{"Produce, OffsetForLeaderEpoch", func(_ *testing.T, f *fixture, round int) (sent, sent, pairCheck) {
 			p, _ := f.Topics.Topic("t").Partition(0)
-			return produceOf(1, batch.Builder{}), sent{4, &wire.OffsetForLeaderEpochRequest{ReplicaID: -1, Topics: []wire.OffsetForLeaderEpochRequestTopic{
-					{Name: "t", Partitions: []wire.OffsetForLeaderEpochRequestPartition{{CurrentLeaderEpoch: -1, LeaderEpoch: int32(p.Epoch())}}}}}},
+			return produceOf(1, batch.Builder{}),
+				sent{4, &wire.OffsetForLeaderEpochRequest{ReplicaID: -1, Topics: []wire.OffsetForLeaderEpochRequestTopic{
+					{Name: "t", Partitions: []wire.OffsetForLeaderEpochRequestPartition{{CurrentLeaderEpoch: -1,
+						LeaderEpoch: int32(p.Epoch())}}}}}},
 				func(_, m wire.Message) (any, any) {
 					return m.(*wire.OffsetForLeaderEpochResponse).Topics[0].Partitions[0].EndOffset, int64(round + 1)
 				}
@@ -207,20 +218,23 @@ func TestRequestsSeeEarlierEffects(t *testing.T) {
 			if f.Topics.Topic("t") == nil {
 				f.create(t, "t")
 			}
-			return produceOf(-1, batch.Builder{}), sent{5, &wire.DeleteTopicsRequest{TopicNames: []string{"t"}}}, func(m, _ wire.Message) (any, any) {
-				return m.(*wire.ProduceResponse).Topics[0].Partitions[0].ErrorCode, wire.CodeNone
-			}
+			return produceOf(-1, batch.Builder{}), sent{5, &wire.DeleteTopicsRequest{TopicNames: []string{"t"}}},
+				func(m, _ wire.Message) (any, any) {
+					return m.(*wire.ProduceResponse).Topics[0].Partitions[0].ErrorCode, wire.CodeNone
+				}
 		}},
 		{"DeleteRecords, ListOffsets of the start", func(t *testing.T, f *fixture, round int) (sent, sent, pairCheck) {
 			f.call(t, 9, produceOf(-1, batch.Builder{}).m, new(wire.ProduceResponse))
-			return trimTo(int64(round + 1)), listOf(earliestTimestamp), func(_, m wire.Message) (any, any) { return listedIn(m), int64(round + 1) }
+			return trimTo(int64(round + 1)), listOf(earliestTimestamp),
+				func(_, m wire.Message) (any, any) { return listedIn(m), int64(round + 1) }
 		}},
 		{"OffsetCommit, OffsetFetch", func(_ *testing.T, _ *fixture, round int) (sent, sent, pairCheck) {
 			return commitOf(int64(round)), offsetFetchReq, func(_, m wire.Message) (any, any) { return committedIn(m), int64(round) }
 		}},
 		{"OffsetCommit, ListGroups", func(t *testing.T, f *fixture, _ int) (sent, sent, pairCheck) {
 			f.call(t, 2, deleteGroupReq.m, new(wire.DeleteGroupsResponse))
-			return commitOf(1), sent{4, &wire.ListGroupsRequest{}}, func(_, m wire.Message) (any, any) { return len(m.(*wire.ListGroupsResponse).Groups), 1 }
+			return commitOf(1), sent{4, &wire.ListGroupsRequest{}},
+				func(_, m wire.Message) (any, any) { return len(m.(*wire.ListGroupsResponse).Groups), 1 }
 		}},
 		{"OffsetCommit, DescribeGroups", func(t *testing.T, f *fixture, _ int) (sent, sent, pairCheck) {
 			f.call(t, 2, deleteGroupReq.m, new(wire.DeleteGroupsResponse))
@@ -249,22 +263,27 @@ func TestRequestsSeeEarlierEffects(t *testing.T) {
 		{"InitProducerId, AddPartitionsToTxn", func(t *testing.T, f *fixture, _ int) (sent, sent, pairCheck) {
 			id, epoch := f.initProducer(t)
 			x := "x"
-			init := sent{4, &wire.InitProducerIDRequest{TransactionalID: &x, TransactionTimeoutMs: 60_000, ProducerID: id, ProducerEpoch: epoch}}
+			init := sent{4, &wire.InitProducerIDRequest{TransactionalID: &x, TransactionTimeoutMs: 60_000,
+				ProducerID: id, ProducerEpoch: epoch}}
 			return init, addingTo(id, epoch), func(_, m wire.Message) (any, any) { // the previous epoch
 				return m.(*wire.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode, wire.CodeProducerFenced
 			}
 		}},
 		{"AddPartitionsToTxn, EndTxn", func(t *testing.T, f *fixture, _ int) (sent, sent, pairCheck) {
 			id, epoch := f.initProducer(t)
-			return addingTo(id, epoch), sent{3, &wire.EndTxnRequest{TransactionalID: "x", ProducerID: id, ProducerEpoch: epoch, Committed: true}}, func(_, m wire.Message) (any, any) {
-				return m.(*wire.EndTxnResponse).ErrorCode, wire.CodeNone
-			}
+			return addingTo(id, epoch),
+				sent{3, &wire.EndTxnRequest{TransactionalID: "x", ProducerID: id, ProducerEpoch: epoch,
+					Committed: true}}, func(_, m wire.Message) (any, any) {
+					return m.(*wire.EndTxnResponse).ErrorCode, wire.CodeNone
+				}
 		}},
 		{"AddPartitionsToTxn, Produce", func(t *testing.T, f *fixture, _ int) (sent, sent, pairCheck) {
 			id, epoch := f.initProducer(t)
-			b := batch.Builder{ProducerID: batch.ProducerID(id), ProducerEpoch: batch.ProducerEpoch(epoch), Sequenced: true, Transactional: true}
+			b := batch.Builder{ProducerID: batch.ProducerID(id), ProducerEpoch: batch.ProducerEpoch(epoch),
+				Sequenced: true, Transactional: true}
 			return addingTo(id, epoch), produceOf(-1, b), func(_, m wire.Message) (any, any) {
-				defer f.call(t, 3, &wire.EndTxnRequest{TransactionalID: "x", ProducerID: id, ProducerEpoch: epoch}, new(wire.EndTxnResponse))
+				defer f.call(t, 3, &wire.EndTxnRequest{TransactionalID: "x", ProducerID: id, ProducerEpoch: epoch},
+					new(wire.EndTxnResponse))
 				return m.(*wire.ProduceResponse).Topics[0].Partitions[0].ErrorCode, wire.CodeNone
 			}
 		}},
@@ -360,11 +379,14 @@ func TestAdminChangesAreVisibleToTheNextRequest(t *testing.T) {
 	name, value := "t", "12345"
 	metadata := sent{8, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: &name}}}}
 	responses, _ := f.pipeline(t, nil,
-		sent{4, &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: name, NumPartitions: 1, ReplicationFactor: 1}}}}, metadata,
+		sent{4, &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: name, NumPartitions: 1,
+			ReplicationFactor: 1}}}}, metadata,
 		sent{1, &wire.CreatePartitionsRequest{Topics: []wire.CreatePartitionsRequestTopic{{Name: name, Count: 3}}}}, metadata,
 		sent{1, &wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{
-			{ResourceType: 2, ResourceName: name, Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: "retention.ms", Value: &value}}}}}},
-		sent{1, &wire.DescribeConfigsRequest{Resources: []wire.DescribeConfigsRequestResource{{ResourceType: 2, ResourceName: name, ConfigurationKeys: []string{"retention.ms"}}}}},
+			{ResourceType: 2, ResourceName: name,
+				Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: "retention.ms", Value: &value}}}}}},
+		sent{1, &wire.DescribeConfigsRequest{Resources: []wire.DescribeConfigsRequestResource{{ResourceType: 2,
+			ResourceName: name, ConfigurationKeys: []string{"retention.ms"}}}}},
 		sent{5, &wire.DeleteTopicsRequest{TopicNames: []string{name}}}, metadata,
 	)
 	topic := func(i int) wire.MetadataResponseTopic { return responses[i].(*wire.MetadataResponse).Topics[0] }
@@ -399,7 +421,8 @@ func TestDisconnectWhileRequestWaits(t *testing.T) {
 	if _, err := serve(listOf(latestTimestamp)); !errors.Is(err, context.Canceled) {
 		t.Errorf("%v, want context.Canceled", err)
 	}
-	if got, want := f.Requests.Of(wire.KeyListOffsets), (metrics.Counts{Total: 1, Ended: 1}); got != want || f.Requests.Malformed.Load() != 0 || f.Requests.Unanswered.Load() != 1 {
+	if got, want := f.Requests.Of(wire.KeyListOffsets), (metrics.Counts{Total: 1, Ended: 1}); got != want ||
+		f.Requests.Malformed.Load() != 0 || f.Requests.Unanswered.Load() != 1 {
 		t.Errorf("%+v; %d malformed, %d unanswered", got, f.Requests.Malformed.Load(), f.Requests.Unanswered.Load())
 	}
 	release()

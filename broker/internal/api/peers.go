@@ -107,7 +107,8 @@ func decodeForwarded(r *request, frame []byte, err error) (wire.Message, error) 
 // nil if there is no response.
 func (s *Server) Forwarded(ctx context.Context, client rpc.Caller, frame []byte) (_ []byte, err error) {
 	defer s.recoverPanic(&err) // it may run outside any connection
-	id := &Identity{Principal: client.Principal, Super: client.Super, Listener: client.Listener, Mechanism: client.Mechanism, Via: client.Broker}
+	id := &Identity{Principal: client.Principal, Super: client.Super, Listener: client.Listener,
+		Mechanism: client.Mechanism, Via: client.Broker}
 	id.Host, _ = netip.ParseAddr(client.Host) // a Unix socket client has no address
 	c := &session{s: s, enforceACLs: client.Bound}
 	ctx, cancel := context.WithCancel(ctx)

@@ -84,7 +84,8 @@ func TestForwardedPanicIsRecovered(t *testing.T) {
 func TestNeedsPropagation(t *testing.T) {
 	moving := &wire.ListPartitionReassignmentsResponse{Topics: make([]wire.ListPartitionReassignmentsResponseTopic, 1)}
 	for response, want := range map[wire.Message]bool{
-		moving: false, &wire.DescribeQuorumResponse{}: false, &wire.ListPartitionReassignmentsResponse{}: true, &wire.DeleteACLsResponse{}: true,
+		moving: false, &wire.DescribeQuorumResponse{}: false, &wire.ListPartitionReassignmentsResponse{}: true,
+		&wire.DeleteACLsResponse{}: true,
 	} {
 		if needsPropagation(response) != want {
 			t.Errorf("%T%+[1]v waits for all brokers: %v", response, !want)

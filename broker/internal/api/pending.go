@@ -69,7 +69,8 @@ func (r *request) respondLater(ready func() bool, wait func(context.Context) (wi
 
 // respondAfterReplication is respondLater for a request that waits only for a coordinator's records. If they are not
 // replicated in time, onTimeout builds the response from group.ErrLate, which clients retry.
-func (r *request) respondAfterReplication(ready func() bool, wait func(context.Context) (wire.Message, error), onTimeout func(err error) wire.Message) listen.Pending {
+func (r *request) respondAfterReplication(ready func() bool, wait func(context.Context) (wire.Message, error),
+	onTimeout func(err error) wire.Message) listen.Pending {
 	if r.s.Cluster == nil {
 		return r.respondLater(ready, wait)
 	}
@@ -120,5 +121,6 @@ func (w *delayedResponse) Finish(ctx context.Context, o *listen.Out) error {
 	if err := w.memory.resize(ctx, total); err != nil {
 		return fmt.Errorf("%v %d: %w", m.Key(), w.version, err)
 	}
-	return (&readyResponse{s: w.s, corr: w.corr, version: w.version, m: m, throttleTime: w.throttleTime, memory: w.memory, size: size}).Finish(ctx, o)
+	return (&readyResponse{s: w.s, corr: w.corr, version: w.version, m: m, throttleTime: w.throttleTime,
+		memory: w.memory, size: size}).Finish(ctx, o)
 }

@@ -83,7 +83,8 @@ func admitAll(r *request, req *wire.ProduceRequest) (a admission, err error) {
 				} else if this == producer {
 					parts, at = append(parts, txn.TopicPartition{Topic: topic.Name, Partition: part.PartitionIndex}), append(at, n)
 				} else {
-					a.all[n].err = fmt.Errorf("%w: a transactional request has batches of two producers, %d and %d", errRecords, producer.ID, this.ID)
+					a.all[n].err = fmt.Errorf("%w: a transactional request has batches of two producers, %d and %d",
+						errRecords, producer.ID, this.ID)
 				}
 			}
 			n++

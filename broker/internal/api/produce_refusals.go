@@ -81,7 +81,8 @@ func (x *refusedBatches) record(s *Server, t *wire.ProduceRequestTopic, part *wi
 // retriable reports whether a producer resends the same batch after this code.
 func retriable(code wire.ErrorCode) bool {
 	switch code {
-	case wire.CodeNotLeaderOrFollower, wire.CodeNotEnoughReplicas, wire.CodeKafkaStorageError, wire.CodeUnknownTopicOrPartition, wire.CodeUnknownTopicID,
+	case wire.CodeNotLeaderOrFollower, wire.CodeNotEnoughReplicas, wire.CodeKafkaStorageError,
+		wire.CodeUnknownTopicOrPartition, wire.CodeUnknownTopicID,
 		wire.CodeConcurrentTransactions:
 		return true
 	}

@@ -36,7 +36,9 @@ func TestPipelineBehindARefusedBatch(t *testing.T) {
 		b := batch.Builder{Sequenced: true, ProducerID: 5, BaseSequence: sequence}
 		b.Add(time.UnixMilli(1), nil, nil)
 		var resp wire.ProduceResponse
-		f.call(t, 9, &wire.ProduceRequest{Acks: -1, Topics: []wire.ProduceRequestTopic{{Name: []byte("t"), Partitions: []wire.ProduceRequestPartition{{Records: b.Batch()}}}}}, &resp)
+		f.call(t, 9, &wire.ProduceRequest{Acks: -1,
+			Topics: []wire.ProduceRequestTopic{{Name: []byte("t"),
+				Partitions: []wire.ProduceRequestPartition{{Records: b.Batch()}}}}}, &resp)
 		return resp.Topics[0].Partitions[0].ErrorCode
 	}
 	expect := func(sequence batch.Sequence, want wire.ErrorCode) {
@@ -74,7 +76,8 @@ func TestRepeatedRefusalExtendsWindow(t *testing.T) {
 		record := func(sequence batch.Sequence, err error) error {
 			b := batch.Builder{Sequenced: true, ProducerID: 5, BaseSequence: sequence}
 			b.Add(time.UnixMilli(1), nil, nil)
-			return refused.record(new(Server), &wire.ProduceRequestTopic{Name: []byte("t")}, &wire.ProduceRequestPartition{Records: b.Batch()}, err)
+			return refused.record(new(Server), &wire.ProduceRequestTopic{Name: []byte("t")},
+				&wire.ProduceRequestPartition{Records: b.Batch()}, err)
 		}
 		for range 2 {
 			_ = record(1, partition.ErrNotEnoughReplicas)

@@ -24,7 +24,8 @@ func (c *session) selectProxyTarget(r *request) {
 		return
 	}
 	for id, b := range r.s.Store.Image().Registered {
-		if id != r.s.NodeID && slices.ContainsFunc(b.Endpoints, func(e meta.Endpoint) bool { return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))) == address }) {
+		if id != r.s.NodeID && slices.ContainsFunc(b.Endpoints,
+			func(e meta.Endpoint) bool { return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))) == address }) {
 			c.proxyTo = &id
 		}
 	}

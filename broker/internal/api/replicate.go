@@ -70,7 +70,8 @@ const maxWaitingFetches = 2
 func replicate(r *request, req *wire.FetchRequest) (listen.Pending, error) {
 	f := r.session.feed
 	if f == nil || req.SessionEpoch == 0 {
-		f = &feed{reader: partition.NewReader(), partitions: map[*partition.Partition]*followerPartition{}, behind: map[*partition.Partition]*followerPartition{}}
+		f = &feed{reader: partition.NewReader(), partitions: map[*partition.Partition]*followerPartition{},
+			behind: map[*partition.Partition]*followerPartition{}}
 		r.session.feed = f
 		context.AfterFunc(r.ctx, f.close)
 	}

@@ -32,7 +32,8 @@ func TestProducerStateCountsAgainstTheResponseLimit(t *testing.T) {
 	below := wire.FetchRequestPartition{CurrentLeaderEpoch: int32(p.Epoch()), LastFetchedEpoch: -1}
 	for _, requested := range [][]wire.FetchRequestPartition{{below, below}, nil} {
 		resp := followerRequest(t, c, &wire.FetchRequest{
-			ReplicaID: 1, MaxBytes: 1, SessionEpoch: 1, Topics: []wire.FetchRequestTopic{{TopicID: wire.UUID(topic.ID), Partitions: requested}},
+			ReplicaID: 1, MaxBytes: 1, SessionEpoch: 1,
+			Topics: []wire.FetchRequestTopic{{TopicID: wire.UUID(topic.ID), Partitions: requested}},
 		})
 		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 			t.Fatalf("want one partition: %+v", resp)

@@ -13,12 +13,15 @@ import (
 )
 
 // fetchAsFollower fetches a partition from offset 0 with a size limit, on a new follower connection.
-func (f *fixture) fetchAsFollower(ctx context.Context, t *testing.T, topic *topics.Topic, p *partition.Partition, limit int32) (*feed, wire.FetchResponse) {
+func (f *fixture) fetchAsFollower(ctx context.Context, t *testing.T, topic *topics.Topic, p *partition.Partition,
+	limit int32) (*feed, wire.FetchResponse) {
 	t.Helper()
 	c := f.Session(listen.Peer{}).(*session)
 	c.setIdentity(&Identity{Broker: true})
 	frame := listen.NewFrame(frameOf(13, &wire.FetchRequest{ReplicaID: 1, MaxBytes: limit, Topics: []wire.FetchRequestTopic{
-		{TopicID: wire.UUID(topic.ID), Partitions: []wire.FetchRequestPartition{{CurrentLeaderEpoch: int32(p.Epoch()), LastFetchedEpoch: -1, PartitionMaxBytes: 1 << 20}}},
+		{TopicID: wire.UUID(topic.ID),
+			Partitions: []wire.FetchRequestPartition{{CurrentLeaderEpoch: int32(p.Epoch()), LastFetchedEpoch: -1,
+				PartitionMaxBytes: 1 << 20}}},
 	}}))
 	defer frame.Release()
 	fetch, err := c.Serve(ctx, frame)

@@ -24,17 +24,20 @@ func TestDuplicateTopics(t *testing.T) {
 	f, id := oddFixture(t)
 	name := "t"
 	var seen wire.MetadataResponse
-	f.call(t, 12, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: &name}, {Name: &name}, {TopicID: id}, {TopicID: id}}}, &seen)
+	f.call(t, 12, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: &name}, {Name: &name}, {TopicID: id},
+		{TopicID: id}}}, &seen)
 	if len(seen.Topics) != 2 || seen.Topics[0].ErrorCode != wire.CodeNone {
 		t.Errorf("Metadata: %+v", seen.Topics)
 	}
 	var created wire.CreateTopicsResponse
-	f.call(t, 7, &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: "n", NumPartitions: 1, ReplicationFactor: 1}, {Name: "n", NumPartitions: 2, ReplicationFactor: 1}}}, &created)
+	f.call(t, 7, &wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestTopic{{Name: "n", NumPartitions: 1,
+		ReplicationFactor: 1}, {Name: "n", NumPartitions: 2, ReplicationFactor: 1}}}, &created)
 	if len(created.Topics) != 1 || created.Topics[0].ErrorCode != wire.CodeInvalidRequest || created.Topics[0].Configs == nil {
 		t.Errorf("CreateTopics: %+v", created.Topics)
 	}
 	var grown wire.CreatePartitionsResponse
-	f.call(t, 3, &wire.CreatePartitionsRequest{Topics: []wire.CreatePartitionsRequestTopic{{Name: "t", Count: 3}, {Name: "t", Count: 4}}}, &grown)
+	f.call(t, 3, &wire.CreatePartitionsRequest{Topics: []wire.CreatePartitionsRequestTopic{{Name: "t", Count: 3},
+		{Name: "t", Count: 4}}}, &grown)
 	if len(grown.Results) != 1 || grown.Results[0].ErrorCode != wire.CodeInvalidRequest {
 		t.Errorf("CreatePartitions: %+v", grown.Results)
 	}
@@ -46,9 +49,11 @@ func TestDuplicateTopics(t *testing.T) {
 		{[]wire.DeleteTopicsRequestTopic{{Name: &name}, {Name: &name}}, []wire.ErrorCode{wire.CodeInvalidRequest}},
 		{[]wire.DeleteTopicsRequestTopic{{TopicID: id}, {TopicID: id}}, []wire.ErrorCode{wire.CodeInvalidRequest}},
 		{[]wire.DeleteTopicsRequestTopic{{Name: &name}, {TopicID: id}}, []wire.ErrorCode{wire.CodeInvalidRequest}},
-		{[]wire.DeleteTopicsRequestTopic{{Name: &name, TopicID: id}, {}}, []wire.ErrorCode{wire.CodeInvalidRequest, wire.CodeInvalidRequest}},
+		{[]wire.DeleteTopicsRequestTopic{{Name: &name, TopicID: id}, {}},
+			[]wire.ErrorCode{wire.CodeInvalidRequest, wire.CodeInvalidRequest}},
 		{[]wire.DeleteTopicsRequestTopic{{Name: &other}, {Name: &other}}, []wire.ErrorCode{wire.CodeInvalidRequest}},
-		{[]wire.DeleteTopicsRequestTopic{{Name: &other}, {TopicID: wire.UUID{1}}}, []wire.ErrorCode{wire.CodeUnknownTopicOrPartition, wire.CodeUnknownTopicID}},
+		{[]wire.DeleteTopicsRequestTopic{{Name: &other}, {TopicID: wire.UUID{1}}},
+			[]wire.ErrorCode{wire.CodeUnknownTopicOrPartition, wire.CodeUnknownTopicID}},
 		{[]wire.DeleteTopicsRequestTopic{{Name: &name}}, []wire.ErrorCode{wire.CodeNone}},
 	} {
 		var gone wire.DeleteTopicsResponse
@@ -72,7 +77,8 @@ func TestOddRequests(t *testing.T) {
 	list := func(isolation int8, partitions ...int32) *wire.ListOffsetsRequest {
 		in := wire.ListOffsetsRequestTopic{Name: "t"}
 		for _, p := range partitions {
-			in.Partitions = append(in.Partitions, wire.ListOffsetsRequestPartition{PartitionIndex: p, CurrentLeaderEpoch: -1, Timestamp: -1})
+			in.Partitions = append(in.Partitions,
+				wire.ListOffsetsRequestPartition{PartitionIndex: p, CurrentLeaderEpoch: -1, Timestamp: -1})
 		}
 		return &wire.ListOffsetsRequest{ReplicaID: -1, IsolationLevel: isolation, Topics: []wire.ListOffsetsRequestTopic{in}}
 	}
@@ -83,8 +89,10 @@ func TestOddRequests(t *testing.T) {
 		}
 	}
 	fetch := func(isolation int8, offset int64, session, epoch int32) *wire.FetchRequest {
-		return &wire.FetchRequest{ReplicaID: -1, MaxBytes: 100, IsolationLevel: isolation, SessionID: session, SessionEpoch: epoch, Topics: []wire.FetchRequestTopic{
-			{Name: []byte("t"), Partitions: []wire.FetchRequestPartition{{FetchOffset: offset, CurrentLeaderEpoch: -1, PartitionMaxBytes: 100}}}}}
+		return &wire.FetchRequest{ReplicaID: -1, MaxBytes: 100, IsolationLevel: isolation, SessionID: session,
+			SessionEpoch: epoch, Topics: []wire.FetchRequestTopic{
+				{Name: []byte("t"), Partitions: []wire.FetchRequestPartition{{FetchOffset: offset, CurrentLeaderEpoch: -1,
+					PartitionMaxBytes: 100}}}}}
 	}
 	for i, c := range []struct {
 		version int16
@@ -94,11 +102,15 @@ func TestOddRequests(t *testing.T) {
 		{11, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{TopicID: id}}}, "INVALID_REQUEST"},
 		{5, list(0, 1), "[NONE]"}, {5, list(0, 0, 0), "[INVALID_REQUEST INVALID_REQUEST]"}, {5, list(7, 0), "[INVALID_REQUEST]"},
 		{0, page("t", 0), "NONE 1"}, {0, page("t", -1), "INVALID_REQUEST 0"}, {0, page("s", 0), "INVALID_REQUEST 0"},
-		{12, fetch(0, 0, 0, -1), "NONE NONE 0"}, {12, fetch(0, 5, 0, -1), "NONE OFFSET_OUT_OF_RANGE -1"}, {12, fetch(2, 0, 0, -1), "INVALID_REQUEST INVALID_REQUEST -1"},
+		{12, fetch(0, 0, 0, -1), "NONE NONE 0"}, {12, fetch(0, 5, 0, -1), "NONE OFFSET_OUT_OF_RANGE -1"},
+		{12, fetch(2, 0, 0, -1), "INVALID_REQUEST INVALID_REQUEST -1"},
 		{12, fetch(0, 0, 7, -2), "FETCH_SESSION_ID_NOT_FOUND"},
-		{2, &wire.ElectLeadersRequest{ElectionType: 3, Topics: []wire.ElectLeadersRequestTopic{{Name: "t", Partitions: []int32{0, 1}}}}, "INVALID_REQUEST 2"},
-		{0, &wire.DescribeProducersRequest{Topics: []wire.DescribeProducersRequestTopic{{Name: "a/b", PartitionIndexes: []int32{0}}}}, "INVALID_TOPIC_EXCEPTION"},
-		{0, &wire.DescribeProducersRequest{Topics: []wire.DescribeProducersRequestTopic{{Name: "none", PartitionIndexes: []int32{0}}}}, "UNKNOWN_TOPIC_OR_PARTITION"},
+		{2, &wire.ElectLeadersRequest{ElectionType: 3,
+			Topics: []wire.ElectLeadersRequestTopic{{Name: "t", Partitions: []int32{0, 1}}}}, "INVALID_REQUEST 2"},
+		{0, &wire.DescribeProducersRequest{Topics: []wire.DescribeProducersRequestTopic{{Name: "a/b",
+			PartitionIndexes: []int32{0}}}}, "INVALID_TOPIC_EXCEPTION"},
+		{0, &wire.DescribeProducersRequest{Topics: []wire.DescribeProducersRequestTopic{{Name: "none",
+			PartitionIndexes: []int32{0}}}}, "UNKNOWN_TOPIC_OR_PARTITION"},
 		{2, &wire.DescribeClusterRequest{EndpointType: 2}, "MISMATCHED_ENDPOINT_TYPE \"\""},
 	} {
 		resp := wire.NewResponse(c.req.Key())

@@ -117,16 +117,20 @@ func TestRequestsBeyondTheMemoryLimitAreRefused(t *testing.T) {
 		names.Topics = append(names.Topics, wire.MetadataRequestTopic{Name: new(fmt.Sprint(i))})
 	}
 	for i := range 600 {
-		configs.Resources = append(configs.Resources, wire.DescribeConfigsRequestResource{ResourceType: wire.ConfigResourceGroup, ResourceName: fmt.Sprint(i)})
-		creations.Topics = append(creations.Topics, wire.CreateTopicsRequestTopic{Name: fmt.Sprint(i), NumPartitions: 1, ReplicationFactor: 1})
+		configs.Resources = append(configs.Resources,
+			wire.DescribeConfigsRequestResource{ResourceType: wire.ConfigResourceGroup, ResourceName: fmt.Sprint(i)})
+		creations.Topics = append(creations.Topics, wire.CreateTopicsRequestTopic{Name: fmt.Sprint(i), NumPartitions: 1,
+			ReplicationFactor: 1})
 	}
 	fetch := &wire.FetchRequest{ReplicaID: -1, Topics: []wire.FetchRequestTopic{{Partitions: make([]wire.FetchRequestPartition, 100_000)}}}
-	for _, body := range [][]byte{frameOf(4, names), frameOf(4, configs), frameOf(7, creations), frameOf(12, fetch), producingTo(100_000, 100)} {
+	for _, body := range [][]byte{frameOf(4, names), frameOf(4, configs), frameOf(7, creations), frameOf(12, fetch),
+		producingTo(100_000, 100)} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		_, err := f.session.Serve(t.Context(), listen.NewFrame(body))
 		runtime.ReadMemStats(&after)
-		if allocated := after.TotalAlloc - before.TotalAlloc; !errors.Is(err, memory.ErrTooLarge) || allocated > 2*pool || f.Memory.Stats().Used != 0 {
+		if allocated := after.TotalAlloc - before.TotalAlloc; !errors.Is(err, memory.ErrTooLarge) ||
+			allocated > 2*pool || f.Memory.Stats().Used != 0 {
 			t.Errorf("key %d: %v; allocated %d bytes; %+v", body[1], err, allocated, f.Memory.Stats())
 		}
 	}
@@ -137,7 +141,8 @@ func TestListingsReleaseSlots(t *testing.T) {
 	f := newFixture(t)
 	f.limitMemory(64 << 20)
 	for _, groups := range []int{1, 1, 1, 1000, 1000} {
-		p, err := f.session.Serve(t.Context(), listen.NewFrame(frameOf(5, &wire.DescribeGroupsRequest{Groups: strings.Fields(strings.Repeat("group ", groups))})))
+		p, err := f.session.Serve(t.Context(),
+			listen.NewFrame(frameOf(5, &wire.DescribeGroupsRequest{Groups: strings.Fields(strings.Repeat("group ", groups))})))
 		var o listen.Out
 		if err != nil || p.Finish(t.Context(), &o) != nil {
 			t.Fatal(err)
@@ -180,7 +185,8 @@ func TestRequestsDoNotPileUp(t *testing.T) {
 	f.Memory.Account(nil).Lease(memory.Normal).TryResize(f.Memory.Largest())
 	f.waitingBytes.Store(f.Memory.Largest())
 	large := frameOf(5, &wire.DescribeGroupsRequest{Groups: []string{strings.Repeat("g", 10_000)}})
-	if _, err := f.session.Serve(t.Context(), listen.NewFrame(large)); !errors.Is(err, errOverloaded) || f.waitingBytes.Load() != f.Memory.Largest() {
+	if _, err := f.session.Serve(t.Context(), listen.NewFrame(large)); !errors.Is(err, errOverloaded) ||
+		f.waitingBytes.Load() != f.Memory.Largest() {
 		t.Errorf("%v; %d bytes wait", err, f.waitingBytes.Load())
 	}
 	if _, ok := f.do(t.Context(), frameOf(4, &wire.HeartbeatRequest{GroupID: "g"})); !ok {

@@ -76,7 +76,8 @@ func (c *session) saslRejection(k wire.Key) string {
 		}
 	case k == wire.KeySASLHandshake:
 	case e.user == "" && k != wire.KeyAPIVersions && k != wire.KeySASLAuthenticate: // SaslAuthenticate gets an error response
-		return fmt.Sprintf("the client sent %v before authenticating; set security.protocol=%s and sasl.mechanism=%s on the client", k, e.Protocol, e.Mechanisms[0])
+		return fmt.Sprintf("the client sent %v before authenticating; set security.protocol=%s and sasl.mechanism=%s on the client",
+			k, e.Protocol, e.Mechanisms[0])
 	case !c.caller.id.Expires.IsZero() && time.Now().After(c.caller.id.Expires):
 		return fmt.Sprintf("the client sent %v after its session expired (connections.max.reauth.ms, or its token); a client that does not re-authenticate will reconnect", k)
 	}
@@ -100,10 +101,12 @@ func chooseMechanism(r *request, mechanism string) wire.ErrorCode {
 		logNoSASL(r)
 		return wire.CodeIllegalSaslState
 	case !slices.Contains(e.Mechanisms, mechanism):
-		r.s.failures.log(r, "", fmt.Sprintf("the client requested SASL mechanism %.50q, but sasl.enabled.mechanisms has only %s", mechanism, strings.Join(e.Mechanisms, ", ")))
+		r.s.failures.log(r, "", fmt.Sprintf("the client requested SASL mechanism %.50q, but sasl.enabled.mechanisms has only %s",
+			mechanism, strings.Join(e.Mechanisms, ", ")))
 		return wire.CodeUnsupportedSaslMechanism // it may choose another one
 	case e.user != "" && mechanism != e.mechanism:
-		r.s.failures.log(r, e.user, fmt.Sprintf("the client authenticated with %s and tried to re-authenticate with %s", e.mechanism, mechanism))
+		r.s.failures.log(r, e.user,
+			fmt.Sprintf("the client authenticated with %s and tried to re-authenticate with %s", e.mechanism, mechanism))
 		e.closing = true
 		return wire.CodeIllegalSaslState
 	}
@@ -121,7 +124,8 @@ func (c *session) saslStep(ctx context.Context, in []byte) (out []byte, lifetime
 	e := c.sasl
 	if len(in) > e.MessageBytes {
 		e.closing = true
-		return nil, 0, &authn.Failure{Why: fmt.Sprintf("a SASL message of %d bytes exceeds the limit of %d (sasl.server.max.receive.size)", len(in), e.MessageBytes)}
+		return nil, 0, &authn.Failure{Why: fmt.Sprintf("a SASL message of %d bytes exceeds the limit of %d (sasl.server.max.receive.size)",
+			len(in), e.MessageBytes)}
 	}
 	within, cancel := context.WithTimeout(ctx, authTimeout)
 	defer cancel()
@@ -144,7 +148,8 @@ func (c *session) saslStep(ctx context.Context, in []byte) (out []byte, lifetime
 func (c *session) completeAuth(ctx context.Context, r *authn.Result) (lifetime time.Duration, err error) {
 	e := c.sasl
 	if e.user != "" && e.user != r.User {
-		return 0, &authn.Failure{User: r.User, Why: fmt.Sprintf("re-authentication as a different user; the connection belongs to %.100q", e.user)}
+		return 0, &authn.Failure{User: r.User,
+			Why: fmt.Sprintf("re-authentication as a different user; the connection belongs to %.100q", e.user)}
 	}
 	lifetime = e.MaxLife[e.mechanism]
 	if !r.Expires.IsZero() {

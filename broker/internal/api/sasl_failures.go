@@ -67,7 +67,8 @@ func (f *authFailures) log(r *request, user, reason string) {
 	if !powerOfTen(f.kinds[k]) {
 		return
 	}
-	f.logger.Warn("authentication failed", "why", k.reason, "user", k.user, "listener", k.listener, "remote", k.host, "client_id", k.client, "times_this_minute", f.kinds[k])
+	f.logger.Warn("authentication failed", "why", k.reason, "user", k.user, "listener", k.listener, "remote", k.host,
+		"client_id", k.client, "times_this_minute", f.kinds[k])
 }
 
 // clip truncates a client-supplied string, and copies it so that it does not pin a larger one.

@@ -22,7 +22,8 @@ const notServed = `
 | Feature | What a client sees | Reason and alternative |
 |---|---|---|
 | Share groups (KIP-932) | "The cluster does not support the share group protocol" | Records are assigned by partition only. Use a consumer group |
-| Streams groups (KIP-1071) | "The cluster does not support the STREAMS group protocol" | Kafka Streams works with ` + "`group.protocol=classic`" + `, its default |
+| Streams groups (KIP-1071) | "The cluster does not support the STREAMS group protocol" | Kafka Streams works with ` +
+	"`group.protocol=classic`" + `, its default |
 | BROKER_LOGGER settings | INVALID_REQUEST | There are no per-class loggers. Start the broker with ` + "`--log-level`" + ` |
 | JMX | No JMX port | StreamBus does not run on a JVM. [Metrics](metrics.md) are served over HTTP; /metrics/kafka uses the JMX exporter's names |
 | Protocol versions older than Kafka 2.1 | The connection is closed | Kafka 4 dropped them too (KIP-896). See [troubleshooting](../operations/troubleshooting.md#clients-cannot-connect) |

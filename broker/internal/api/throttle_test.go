@@ -12,7 +12,8 @@ import (
 
 // throttleOf covers every served response that has a throttle time in the protocol.
 func TestResponsesCarryThrottleTime(t *testing.T) {
-	without := map[wire.Key]bool{wire.KeySASLHandshake: true, wire.KeySASLAuthenticate: true, wire.KeyWriteTxnMarkers: true, wire.KeyDescribeQuorum: true}
+	without := map[wire.Key]bool{wire.KeySASLHandshake: true, wire.KeySASLAuthenticate: true,
+		wire.KeyWriteTxnMarkers: true, wire.KeyDescribeQuorum: true}
 	for _, r := range Served() {
 		m := wire.NewResponse(r.Key)
 		at := throttleOf(m)
@@ -123,7 +124,8 @@ func TestQuotasUseThePrincipal(t *testing.T) {
 }
 
 func TestThrottleMs(t *testing.T) {
-	for d, want := range map[time.Duration]int32{0: 0, 1: 1, time.Millisecond: 1, time.Millisecond + 1: 2, time.Duration(math.MaxInt32) * time.Second: math.MaxInt32} {
+	for d, want := range map[time.Duration]int32{0: 0, 1: 1, time.Millisecond: 1, time.Millisecond + 1: 2,
+		time.Duration(math.MaxInt32) * time.Second: math.MaxInt32} {
 		if got := throttleMs(d); got != want {
 			t.Errorf("%v: %d, want %d", d, got, want)
 		}

@@ -43,7 +43,8 @@ func TestDisconnectReleasesAdmissions(t *testing.T) {
 	for _, id := range ids {
 		var ended wire.EndTxnResponse
 		for ended.ErrorCode = wire.CodeConcurrentTransactions; ended.ErrorCode == wire.CodeConcurrentTransactions; {
-			f.call(t, 4, &wire.EndTxnRequest{TransactionalID: id, ProducerID: producers[id].ProducerID, ProducerEpoch: producers[id].ProducerEpoch, Committed: true}, &ended)
+			f.call(t, 4, &wire.EndTxnRequest{TransactionalID: id, ProducerID: producers[id].ProducerID,
+				ProducerEpoch: producers[id].ProducerEpoch, Committed: true}, &ended)
 		}
 		if ended.ErrorCode != wire.CodeNone {
 			t.Errorf("%s: %v", id, ended.ErrorCode)

@@ -60,7 +60,8 @@ func TestTxnOffsetCommitByTopicID(t *testing.T) {
 		var resp wire.TxnOffsetCommitResponse
 		f.call(t, c.version, &wire.TxnOffsetCommitRequest{
 			TransactionalID: "x", GroupID: c.group, ProducerID: id, ProducerEpoch: epoch, GenerationID: c.generation, MemberID: "m",
-			Topics: []wire.TxnOffsetCommitRequestTopic{{Name: "t", TopicID: c.topic, Partitions: []wire.TxnOffsetCommitRequestPartition{{CommittedOffset: 7}}}},
+			Topics: []wire.TxnOffsetCommitRequestTopic{{Name: "t", TopicID: c.topic,
+				Partitions: []wire.TxnOffsetCommitRequestPartition{{CommittedOffset: 7}}}},
 		}, &resp)
 		if got := resp.Topics[0]; got.Partitions[0].ErrorCode != c.want || got.TopicID != c.topic {
 			t.Errorf("%+v: %+v", c, got)

@@ -28,7 +28,8 @@ import (
 type Actor struct{ Principal, Mechanism, Address, Listener, Client, Via string }
 
 func (w Actor) fields() []any {
-	out := []any{"principal", truncate(w.Principal), "mechanism", w.Mechanism, "address", w.Address, "listener", w.Listener, "client", truncate(w.Client)}
+	out := []any{"principal", truncate(w.Principal), "mechanism", w.Mechanism, "address", w.Address, "listener",
+		w.Listener, "client", truncate(w.Client)}
 	if w.Via != "" {
 		out = append(out, "via_broker", w.Via)
 	}
@@ -134,7 +135,8 @@ func (l *Log) record(who Actor, request string, a Action, explain func() acl.Dec
 		return
 	}
 	v := explain()
-	args := append(who.fields(), "request", request, "operation", a.Op.String(), "resource", a.Type.String(), "name", a.Name, "decision", v.String())
+	args := append(who.fields(), "request", request, "operation", a.Op.String(), "resource", a.Type.String(), "name",
+		a.Name, "decision", v.String())
 	if !allowed && !long {
 		args = append(args, "allow_it", GrantHint(who.Principal, a, v))
 	}
@@ -200,7 +202,8 @@ var shellSafe = regexp.MustCompile(`^[A-Za-z0-9._:=,][A-Za-z0-9._:=,-]*$`)
 // GrantHint returns the command that would allow a denied action. Administrators paste it into a shell and clients
 // choose the names, so it gives no command for unsafe names.
 func GrantHint(principal string, a Action, v acl.Decision) string {
-	on := map[acl.Type]string{acl.Topic: "--topic " + a.Name, acl.Group: "--group " + a.Name, acl.TransactionalID: "--transactional-id " + a.Name, acl.Cluster: "--cluster"}[a.Type]
+	on := map[acl.Type]string{acl.Topic: "--topic " + a.Name, acl.Group: "--group " + a.Name,
+		acl.TransactionalID: "--transactional-id " + a.Name, acl.Cluster: "--cluster"}[a.Type]
 	switch {
 	case v.Rule != nil:
 		return "a deny ACL applies, which overrides all allow ACLs"

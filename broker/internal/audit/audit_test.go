@@ -30,7 +30,8 @@ func TestDenialsAreCounted(t *testing.T) {
 			return lines
 		}
 		lines := deny(5)
-		for _, want := range []string{"access denied", "audit.principal=User:alice", "audit.address=10.0.0.1", "audit.request=Produce", "audit.count=1",
+		for _, want := range []string{"access denied", "audit.principal=User:alice", "audit.address=10.0.0.1",
+			"audit.request=Produce", "audit.count=1",
 			`audit.allow_it="streambus acl create --allow User:alice --operation write --topic orders"`} {
 			if !strings.Contains(lines, want) {
 				t.Errorf("%s\nlacks %s", lines, want)
@@ -66,7 +67,8 @@ func TestDenialsAreBounded(t *testing.T) {
 	var out strings.Builder
 	l := New(slog.New(slog.NewTextHandler(&out, nil)), false)
 	for i := range 3 * maxTracked {
-		l.Denied(Actor{Principal: "User:scanner"}, "Metadata", Action{acl.Describe, acl.Topic, fmt.Sprint(i, strings.Repeat("x", 1000))}, noRule)
+		l.Denied(Actor{Principal: "User:scanner"}, "Metadata",
+			Action{acl.Describe, acl.Topic, fmt.Sprint(i, strings.Repeat("x", 1000))}, noRule)
 	}
 	if len(l.recent) > maxTracked {
 		t.Errorf("%d entries are tracked", len(l.recent))
@@ -86,8 +88,10 @@ func TestGrantHintIsShellSafe(t *testing.T) {
 		verdict   acl.Decision
 		want      string
 	}{
-		{"User:alice", Action{acl.Read, acl.Group, "billing"}, acl.Decision{}, "streambus acl create --allow User:alice --operation read --group billing"},
-		{"User:CN=a,OU=b", Action{acl.IdempotentWrite, acl.Cluster, acl.ClusterName}, acl.Decision{}, "streambus acl create --allow User:CN=a,OU=b --topic TOPIC --produce"},
+		{"User:alice", Action{acl.Read, acl.Group, "billing"}, acl.Decision{},
+			"streambus acl create --allow User:alice --operation read --group billing"},
+		{"User:CN=a,OU=b", Action{acl.IdempotentWrite, acl.Cluster, acl.ClusterName}, acl.Decision{},
+			"streambus acl create --allow User:CN=a,OU=b --topic TOPIC --produce"},
 		{"User:alice", Action{acl.Write, acl.TransactionalID, "x; rm -rf ~"}, acl.Decision{}, "unusual characters"},
 		{"User:alice", Action{acl.Read, acl.Group, "$(id)"}, acl.Decision{}, "unusual characters"},
 		{"User:alice", Action{acl.Read, acl.Group, "--brokers=elsewhere"}, acl.Decision{}, "unusual characters"},
@@ -96,7 +100,8 @@ func TestGrantHintIsShellSafe(t *testing.T) {
 		{"User:a b", Action{acl.Read, acl.Topic, "t"}, acl.Decision{}, "unusual characters"},
 		{"User:alice", Action{acl.Read, acl.Topic, "t"}, acl.Decision{Rule: &deny}, "a deny ACL applies"},
 	} {
-		if got := GrantHint(c.principal, c.act, c.verdict); !strings.Contains(got, c.want) || strings.Contains(got, "streambus") != strings.HasPrefix(c.want, "streambus") {
+		if got := GrantHint(c.principal, c.act, c.verdict); !strings.Contains(got, c.want) ||
+			strings.Contains(got, "streambus") != strings.HasPrefix(c.want, "streambus") {
 			t.Errorf("%v: %q, want %q", c.act, got, c.want)
 		}
 	}

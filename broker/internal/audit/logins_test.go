@@ -35,7 +35,8 @@ func TestLoginsAreCounted(t *testing.T) {
 	}
 	l.AuthFailed("CLIENTS", "PLAIN")
 	got := l.Logins()
-	if in, out := got[Login{Listener: "CLIENTS", Mechanism: "PLAIN"}], got[Login{"CLIENTS", "PLAIN", true}]; in != 2 || out != 1 || len(got) != 2 {
+	if in, out := got[Login{Listener: "CLIENTS", Mechanism: "PLAIN"}], got[Login{"CLIENTS", "PLAIN", true}]; in != 2 ||
+		out != 1 || len(got) != 2 {
 		t.Errorf("%v", got)
 	}
 }

@@ -108,7 +108,8 @@ func (a *Authenticator) verifier(user string, ms ...meta.Mechanism) (v meta.Scra
 	l := c.pick(a.o.Secret, user)
 	why = "unknown user"
 	if own, exists := shapesOf(i, user); exists {
-		l, why = own, fmt.Sprintf("the user has credentials for %v only: set the password again for both mechanisms", meta.ScramSHA256+meta.ScramSHA512-ms[0])
+		l, why = own, fmt.Sprintf("the user has credentials for %v only: set the password again for both mechanisms",
+			meta.ScramSHA256+meta.ScramSHA512-ms[0])
 	}
 	v = decoy(a.o.Secret, user, ms[0], l[ms[0]-meta.ScramSHA256])
 	for _, m := range ms {

@@ -108,7 +108,8 @@ func authenticate(ctx context.Context, d *Authenticator, m sasl.Mechanism) (done
 
 func mechanisms(zid, user, password string) []sasl.Mechanism {
 	a := franzscram.Auth{Zid: zid, User: user, Pass: password}
-	return []sasl.Mechanism{a.AsSha512Mechanism(), a.AsSha256Mechanism(), franzplain.Auth{Zid: zid, User: user, Pass: password}.AsMechanism()}
+	return []sasl.Mechanism{a.AsSha512Mechanism(), a.AsSha256Mechanism(),
+		franzplain.Auth{Zid: zid, User: user, Pass: password}.AsMechanism()}
 }
 
 func TestPasswordAuthentication(t *testing.T) {
@@ -162,7 +163,8 @@ func TestBadMessages(t *testing.T) {
 	d := newAuthenticator(u)
 	d.o.Nonce = func() string { return "S" }
 	for _, first := range []string{
-		"", "n", "n,", "n,,", "n,,n=alice", "n,,r=x,n=alice", "n,,n=,r=x", "n,,n=a=b,r=x", "n,,n=a=2,r=x", "n,,n=alice,r=", "n,,n=alice,r=a b", "n,,n=alice,r=\x7f",
+		"", "n", "n,", "n,,", "n,,n=alice", "n,,r=x,n=alice", "n,,n=,r=x", "n,,n=a=b,r=x", "n,,n=a=2,r=x",
+		"n,,n=alice,r=", "n,,n=alice,r=a b", "n,,n=alice,r=\x7f",
 		"p=tls-unique,,n=alice,r=x", "n,alice,n=alice,r=x", "n,,m=ext,n=alice,r=x", "x,,n=alice,r=x", "\x00alice\x00wonder",
 	} {
 		c, _ := d.Begin("SCRAM-SHA-256")
@@ -195,7 +197,8 @@ func TestBadMessages(t *testing.T) {
 		{proof("c=,r=CS"), false},
 		{proof("r=CS,c=biws"), false},
 		{proof("c=!,r=CS"), false},
-		{"c=biws,r=CS", false}, {"c=biws,r=CS,p=", false}, {"c=biws,r=CS,p=AAAA", false}, {"c=biws,r=CS,p=!", false}, {",p=", false}, {"", false},
+		{"c=biws,r=CS", false}, {"c=biws,r=CS,p=", false}, {"c=biws,r=CS,p=AAAA", false}, {"c=biws,r=CS,p=!", false},
+		{",p=", false}, {"", false},
 	} {
 		c, _ := d.Begin("SCRAM-SHA-256")
 		if _, _, err := c.Step(t.Context(), []byte("n,,n=alice,r=C,tokenauth=true")); err != nil {
@@ -205,7 +208,8 @@ func TestBadMessages(t *testing.T) {
 			t.Errorf("final %q: %v, %v", x.final, done, err)
 		}
 	}
-	for _, message := range []string{"", "alice", "alice\x00wonder", "\x00alice\x00", "\x00\x00wonder", "\x00alice\x00wonder\x00", "\x00\x00"} {
+	for _, message := range []string{"", "alice", "alice\x00wonder", "\x00alice\x00", "\x00\x00wonder",
+		"\x00alice\x00wonder\x00", "\x00\x00"} {
 		c, _ := d.Begin(Plain)
 		if _, done, err := c.Step(t.Context(), []byte(message)); err == nil || done != nil {
 			t.Errorf("PLAIN %q: %v, %v", message, done, err)

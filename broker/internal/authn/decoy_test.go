@@ -55,7 +55,8 @@ func TestDecoysFollowPopulation(t *testing.T) {
 	u := users{}
 	add := func(name string, rounds int32, salt string, ms ...meta.Mechanism) {
 		for _, m := range ms {
-			u[meta.ScramKey{User: name, Mechanism: m}] = meta.Scram{Mechanism: m, Iterations: rounds, Salt: salt, StoredKey: "x", ServerKey: "x"}
+			u[meta.ScramKey{User: name, Mechanism: m}] = meta.Scram{Mechanism: m, Iterations: rounds, Salt: salt,
+				StoredKey: "x", ServerKey: "x"}
 		}
 	}
 	both, tools, others := []meta.Mechanism{meta.ScramSHA256, meta.ScramSHA512}, strings.Repeat("a", 25), strings.Repeat("\xff", 24)

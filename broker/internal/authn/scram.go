@@ -41,7 +41,8 @@ func (s *scram) begin(in []byte) (out []byte, _ *Result, err error) {
 	}
 	s.verifier, s.unknown = s.auth.verifier(s.first.user, s.mechanism)
 	s.nonce = s.first.nonce + s.auth.o.Nonce()
-	s.serverFirst = fmt.Sprintf("r=%s,s=%s,i=%d", s.nonce, base64.StdEncoding.EncodeToString([]byte(s.verifier.Salt)), s.verifier.Iterations)
+	s.serverFirst = fmt.Sprintf("r=%s,s=%s,i=%d", s.nonce, base64.StdEncoding.EncodeToString([]byte(s.verifier.Salt)),
+		s.verifier.Iterations)
 	return []byte(s.serverFirst), nil, nil
 }
 

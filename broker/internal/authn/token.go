@@ -52,7 +52,8 @@ func (t *Tokens) check(ctx context.Context, token string) (r Result, err error) 
 	all := map[string]any{}
 	err = errors.New("the token's signature matches none of the provider's keys")
 	for _, k := range keys {
-		if (k.Algorithm == "" || k.Algorithm == head.Algorithm) && k.Use != "enc" && k.IsPublic() && parsed.Claims(k.Key, &claims, &all) == nil {
+		if (k.Algorithm == "" || k.Algorithm == head.Algorithm) && k.Use != "enc" && k.IsPublic() && parsed.Claims(k.Key,
+			&claims, &all) == nil {
 			err = nil
 			break
 		}
@@ -66,7 +67,8 @@ func (t *Tokens) check(ctx context.Context, token string) (r Result, err error) 
 	case claims.Issuer != t.Issuer && (t.Issuer != "" || !t.AnyIssuer):
 		return r, fmt.Errorf("the token's issuer is %.200q; sasl.oauthbearer.expected.issuer is %q", claims.Issuer, t.Issuer)
 	case !hasAudience(claims.Audience, t.Audiences) && (len(t.Audiences) > 0 || !t.AnyAudience):
-		return r, fmt.Errorf("the token's audience is %.200q; sasl.oauthbearer.expected.audience is %q", []string(claims.Audience), t.Audiences)
+		return r, fmt.Errorf("the token's audience is %.200q; sasl.oauthbearer.expected.audience is %q",
+			[]string(claims.Audience), t.Audiences)
 	case claims.Expiry == nil || claims.IssuedAt == nil:
 		return r, errors.New("the token lacks the iat or exp claim")
 	case !now.Before(claims.Expiry.Time().Add(t.Skew)):

@@ -61,7 +61,8 @@ func TestTokens(t *testing.T) {
 	}
 	now := time.Unix(time.Now().Unix(), 0)
 	tokens := &Tokens{
-		Keys: ring{"ec": &ec.PublicKey, "rsa": &rs.PublicKey}, Issuer: "https://id", Audiences: []string{"kafka", "other"}, Subject: "sub", Prefix: "oauth-",
+		Keys: ring{"ec": &ec.PublicKey, "rsa": &rs.PublicKey}, Issuer: "https://id",
+		Audiences: []string{"kafka", "other"}, Subject: "sub", Prefix: "oauth-",
 		Skew: 30 * time.Second, Now: func() time.Time { return now },
 	}
 	d := New(Options{Tokens: tokens})
@@ -79,11 +80,12 @@ func TestTokens(t *testing.T) {
 	}
 	part := base64.RawURLEncoding.EncodeToString
 	for name, x := range map[string]struct{ token, why string }{
-		"ECDSA":                  {sign(t, jose.ES256, ec, "ec", good), ""},
-		"RSA":                    {sign(t, jose.PS256, rs, "rsa", good), ""},
-		"no key id":              {sign(t, jose.RS256, rs, "", good), ""},
-		"several audiences":      {sign(t, jose.ES256, ec, "ec", with("aud", []string{"x", "other"})), ""},
-		"none":                   {part([]byte(`{"alg":"none"}`)) + "." + part([]byte(`{"iss":"https://id","aud":"kafka","sub":"alice","iat":1,"exp":99999999999}`)) + ".", "unsupported algorithm"},
+		"ECDSA":             {sign(t, jose.ES256, ec, "ec", good), ""},
+		"RSA":               {sign(t, jose.PS256, rs, "rsa", good), ""},
+		"no key id":         {sign(t, jose.RS256, rs, "", good), ""},
+		"several audiences": {sign(t, jose.ES256, ec, "ec", with("aud", []string{"x", "other"})), ""},
+		"none": {part([]byte(`{"alg":"none"}`)) + "." +
+			part([]byte(`{"iss":"https://id","aud":"kafka","sub":"alice","iat":1,"exp":99999999999}`)) + ".", "unsupported algorithm"},
 		"the public key as HMAC": {sign(t, jose.HS256, public, "rsa", good), "unsupported algorithm"},
 		"another key":            {sign(t, jose.ES256, other, "ec", good), "signature matches none"},
 		"an unknown key":         {sign(t, jose.ES256, ec, "new", good), `the token's signing key is unknown (kid "new")`},
@@ -96,13 +98,15 @@ func TestTokens(t *testing.T) {
 		"not yet":                {sign(t, jose.ES256, ec, "ec", with("nbf", now.Unix()+100)), "not valid yet"},
 		"from the future":        {sign(t, jose.ES256, ec, "ec", with("iat", now.Unix()+100)), "not valid yet"},
 		"no subject":             {sign(t, jose.ES256, ec, "ec", with("sub", nil)), `no string claim "sub"`},
-		"another case":           {sign(t, jose.ES256, ec, "ec", func() map[string]any { c := with("sub", nil); c["SUB"] = "alice"; return c }()), `no string claim "sub"`},
-		"no token at all":        {"secret", "not a JWT"},
+		"another case": {sign(t, jose.ES256, ec, "ec",
+			func() map[string]any { c := with("sub", nil); c["SUB"] = "alice"; return c }()), `no string claim "sub"`},
+		"no token at all": {"secret", "not a JWT"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			done, challenges, err := authenticate(t.Context(), d, franzoauth.Auth{Token: x.token}.AsMechanism())
 			if x.why == "" {
-				if err != nil || done == nil || done.User != "oauth-alice" || !done.Expires.Equal(time.Unix(now.Unix()+130, 0)) || done.Stored {
+				if err != nil || done == nil || done.User != "oauth-alice" ||
+					!done.Expires.Equal(time.Unix(now.Unix()+130, 0)) || done.Stored {
 					t.Errorf("%+v, %v", done, err)
 				}
 				return

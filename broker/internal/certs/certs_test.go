@@ -50,54 +50,78 @@ func TestFileFormats(t *testing.T) {
 		refused string // part of the error; "" if accepted
 		warned  string
 	}{
-		"key and chain apart":        {files: Files{Identity: from("rsa.pem", "chain.pem", "rsa.key")}},
-		"key first":                  {files: Files{Identity: written(t, key+chain)}},
-		"chain in any order":         {files: Files{Identity: written(t, read(t, "chain.pem")+key+read(t, "rsa.pem"))}},
-		"CRLF":                       {files: Files{Identity: written(t, strings.ReplaceAll(key+chain, "\n", "\r\n"))}},
-		"byte-order mark":            {files: Files{Identity: written(t, "\xef\xbb\xbf"+key+chain)}},
-		"no last newline":            {files: Files{Identity: written(t, strings.TrimSpace(key+chain))}},
-		"Bag Attributes":             {files: Files{Identity: from("bag.pem")}},
-		"text in the settings":       {files: Files{Identity: []Source{{Text: key}, {Text: chain}}}},
-		"the same on one line":       {files: Files{Identity: []Source{{Text: joined}}}},
-		"PKCS#8":                     {files: Files{Identity: from("rsa.pem", "chain.pem", "pkcs8.key")}},
-		"DER":                        {files: Files{Identity: from("cert.der", "chain.pem", "key.der")}},
-		"encrypted":                  {files: Files{Identity: from("rsa.pem", "chain.pem", "encrypted.key"), Secrets: secret}},
-		"encrypted, SHA-512":         {files: Files{Identity: from("rsa.pem", "chain.pem", "encrypted-sha512.key"), Secrets: secret}},
-		"PKCS#12":                    {files: Files{Identity: from("openssl.p12"), Secrets: secret}},
-		"legacy PKCS#12":             {files: Files{Identity: from("legacy.p12"), Secrets: secret}},
-		"PKCS#12 called .jks":        {files: Files{Identity: from("keytool.jks"), Secrets: secret, Format: "JKS"}},
-		"password in a file":         {files: Files{Identity: from("rsa.pem", "chain.pem", "encrypted.key"), KeyFile: written(t, "secret\r\n")[0].Path}},
-		"a stranger's too":           {files: Files{Identity: from("rsa.pem", "chain.pem", "rsa.key", "other.pem")}, warned: "CN=Stranger is not part of the chain"},
-		"no password":                {files: Files{Identity: from("rsa.pem", "encrypted.key")}, refused: "encrypted.key has an encrypted private key: a password is required: set ssl.key.password.file"},
-		"wrong password":             {files: Files{Identity: from("rsa.pem", "encrypted.key"), Secrets: Secrets{Key: "hunter2"}}, refused: "cannot be decrypted with the given password"},
-		"scrypt":                     {files: Files{Identity: from("rsa.pem", "scrypt.key"), Secrets: secret}, refused: "openssl pkcs8 -topk8 -v2 aes-256-cbc -in testdata/scrypt.key"},
-		"3DES":                       {files: Files{Identity: from("rsa.pem", "des3.key"), Secrets: secret}, refused: "openssl pkcs8 -topk8 -v2 aes-256-cbc -in testdata/des3.key"},
-		"OpenSSL's old encryption":   {files: Files{Identity: from("rsa.pem", "old.key"), Secrets: secret}, refused: "openssl pkcs8 -topk8 -in testdata/old.key"},
-		"real JKS":                   {files: Files{Identity: from("real.jks"), Secrets: secret}, refused: "keytool -importkeystore -srckeystore testdata/real.jks"},
-		"JCEKS":                      {files: Files{Identity: from("real.jceks"), Secrets: secret}, refused: "keytool -importkeystore -srckeystore testdata/real.jceks"},
-		"PKCS#12, no password":       {files: Files{Identity: from("openssl.p12")}, refused: "is encrypted: a password is required: set ssl.key.password.file"},
-		"PKCS#12, wrong password":    {files: Files{Identity: from("openssl.p12"), Secrets: Secrets{Store: "hunter2"}}, refused: "cannot be decrypted"},
-		"no key":                     {files: Files{Identity: from("rsa.pem", "middle.pem")}, refused: "holds 2 certificates, but no private key"},
-		"a public key":               {files: Files{Identity: from("public.key", "rsa.pem")}, refused: "holds a certificate and a public key, but no private key"},
-		"a request":                  {files: Files{Identity: from("rsa.csr.pem", "rsa.key")}, refused: "holds a private key and a certificate request, but no certificate"},
-		"another's key":              {files: Files{Identity: from("rsa.pem", "ca.key")}, refused: "does not match the certificate of CN=broker.example,O=Example,C=XX"},
-		"two keys":                   {files: Files{Identity: from("rsa.pem", "rsa.key", "ca.pem", "ca.key")}, refused: "2 private keys; keep only one"},
-		"two keys in PKCS#12":        {files: Files{Identity: from("two-keys.p12"), Secrets: secret}, refused: "-srcalias ALIAS"},
-		"CR line endings":            {files: Files{Identity: written(t, strings.ReplaceAll(key+chain, "\n", "\r"))}},
-		"concatenated marks":         {files: Files{Identity: written(t, "\ufeff"+key+"\ufeff"+chain)}},
-		"wrong declared type":        {files: Files{Identity: from("openssl.p12"), Secrets: secret, Format: "PEM"}, refused: "openssl.p12 is PKCS12, but its type is configured as PEM"},
-		"no such file":               {files: Files{Identity: from("nowhere.pem")}, refused: "testdata/nowhere.pem cannot be read: no such file"},
-		"a directory":                {files: Files{Identity: from("../testdata")}, refused: "is a directory"},
-		"an empty file":              {files: Files{Identity: written(t, "\n")}, refused: "is empty"},
-		"something else":             {files: Files{Identity: written(t, "hunter2")}, refused: "neither PEM"},
-		"UTF-16":                     {files: Files{Identity: written(t, "\xff\xfeh\x00")}, refused: "save it as UTF-8"},
-		"not for this host":          {files: Files{Identity: from("rsa.pem", "chain.pem", "rsa.key"), Hosts: []string{"broker.example", "10.0.0.1"}}, warned: "advertised host 10.0.0.1 is not"},
-		"trust: PEM":                 {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("ca.pem")}},
-		"trust: keytool's store":     {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("truststore.jks"), TrustSecret: "secret"}},
-		"trust: a key store":         {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("openssl.p12"), TrustSecret: "secret"}},
-		"trust: not marked for Java": {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("certs-only.p12"), TrustSecret: "secret"}, refused: "openssl pkcs12 -in testdata/certs-only.p12 -nokeys"},
-		"trust: no password":         {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("truststore.jks")}, refused: "is encrypted: a password is required: ssl.truststore.password"},
-		"trust: a key":               {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("rsa.key")}, refused: "holds a private key, but no certificate to trust"},
+		"key and chain apart":  {files: Files{Identity: from("rsa.pem", "chain.pem", "rsa.key")}},
+		"key first":            {files: Files{Identity: written(t, key+chain)}},
+		"chain in any order":   {files: Files{Identity: written(t, read(t, "chain.pem")+key+read(t, "rsa.pem"))}},
+		"CRLF":                 {files: Files{Identity: written(t, strings.ReplaceAll(key+chain, "\n", "\r\n"))}},
+		"byte-order mark":      {files: Files{Identity: written(t, "\xef\xbb\xbf"+key+chain)}},
+		"no last newline":      {files: Files{Identity: written(t, strings.TrimSpace(key+chain))}},
+		"Bag Attributes":       {files: Files{Identity: from("bag.pem")}},
+		"text in the settings": {files: Files{Identity: []Source{{Text: key}, {Text: chain}}}},
+		"the same on one line": {files: Files{Identity: []Source{{Text: joined}}}},
+		"PKCS#8":               {files: Files{Identity: from("rsa.pem", "chain.pem", "pkcs8.key")}},
+		"DER":                  {files: Files{Identity: from("cert.der", "chain.pem", "key.der")}},
+		"encrypted":            {files: Files{Identity: from("rsa.pem", "chain.pem", "encrypted.key"), Secrets: secret}},
+		"encrypted, SHA-512":   {files: Files{Identity: from("rsa.pem", "chain.pem", "encrypted-sha512.key"), Secrets: secret}},
+		"PKCS#12":              {files: Files{Identity: from("openssl.p12"), Secrets: secret}},
+		"legacy PKCS#12":       {files: Files{Identity: from("legacy.p12"), Secrets: secret}},
+		"PKCS#12 called .jks":  {files: Files{Identity: from("keytool.jks"), Secrets: secret, Format: "JKS"}},
+		"password in a file": {files: Files{Identity: from("rsa.pem", "chain.pem", "encrypted.key"),
+			KeyFile: written(t, "secret\r\n")[0].Path}},
+		"a stranger's too": {files: Files{Identity: from("rsa.pem", "chain.pem", "rsa.key", "other.pem")},
+			warned: "CN=Stranger is not part of the chain"},
+		"no password": {files: Files{Identity: from("rsa.pem", "encrypted.key")},
+			refused: "encrypted.key has an encrypted private key: a password is required: set ssl.key.password.file"},
+		"wrong password": {files: Files{Identity: from("rsa.pem", "encrypted.key"),
+			Secrets: Secrets{Key: "hunter2"}}, refused: "cannot be decrypted with the given password"},
+		"scrypt": {files: Files{Identity: from("rsa.pem", "scrypt.key"), Secrets: secret},
+			refused: "openssl pkcs8 -topk8 -v2 aes-256-cbc -in testdata/scrypt.key"},
+		"3DES": {files: Files{Identity: from("rsa.pem", "des3.key"), Secrets: secret},
+			refused: "openssl pkcs8 -topk8 -v2 aes-256-cbc -in testdata/des3.key"},
+		"OpenSSL's old encryption": {files: Files{Identity: from("rsa.pem", "old.key"), Secrets: secret},
+			refused: "openssl pkcs8 -topk8 -in testdata/old.key"},
+		"real JKS": {files: Files{Identity: from("real.jks"), Secrets: secret},
+			refused: "keytool -importkeystore -srckeystore testdata/real.jks"},
+		"JCEKS": {files: Files{Identity: from("real.jceks"), Secrets: secret},
+			refused: "keytool -importkeystore -srckeystore testdata/real.jceks"},
+		"PKCS#12, no password": {files: Files{Identity: from("openssl.p12")},
+			refused: "is encrypted: a password is required: set ssl.key.password.file"},
+		"PKCS#12, wrong password": {files: Files{Identity: from("openssl.p12"), Secrets: Secrets{Store: "hunter2"}},
+			refused: "cannot be decrypted"},
+		"no key": {files: Files{Identity: from("rsa.pem", "middle.pem")},
+			refused: "holds 2 certificates, but no private key"},
+		"a public key": {files: Files{Identity: from("public.key", "rsa.pem")},
+			refused: "holds a certificate and a public key, but no private key"},
+		"a request": {files: Files{Identity: from("rsa.csr.pem", "rsa.key")},
+			refused: "holds a private key and a certificate request, but no certificate"},
+		"another's key": {files: Files{Identity: from("rsa.pem", "ca.key")},
+			refused: "does not match the certificate of CN=broker.example,O=Example,C=XX"},
+		"two keys": {files: Files{Identity: from("rsa.pem", "rsa.key", "ca.pem", "ca.key")},
+			refused: "2 private keys; keep only one"},
+		"two keys in PKCS#12": {files: Files{Identity: from("two-keys.p12"), Secrets: secret}, refused: "-srcalias ALIAS"},
+		"CR line endings":     {files: Files{Identity: written(t, strings.ReplaceAll(key+chain, "\n", "\r"))}},
+		"concatenated marks":  {files: Files{Identity: written(t, "\ufeff"+key+"\ufeff"+chain)}},
+		"wrong declared type": {files: Files{Identity: from("openssl.p12"), Secrets: secret, Format: "PEM"},
+			refused: "openssl.p12 is PKCS12, but its type is configured as PEM"},
+		"no such file": {files: Files{Identity: from("nowhere.pem")},
+			refused: "testdata/nowhere.pem cannot be read: no such file"},
+		"a directory":    {files: Files{Identity: from("../testdata")}, refused: "is a directory"},
+		"an empty file":  {files: Files{Identity: written(t, "\n")}, refused: "is empty"},
+		"something else": {files: Files{Identity: written(t, "hunter2")}, refused: "neither PEM"},
+		"UTF-16":         {files: Files{Identity: written(t, "\xff\xfeh\x00")}, refused: "save it as UTF-8"},
+		"not for this host": {files: Files{Identity: from("rsa.pem", "chain.pem", "rsa.key"),
+			Hosts: []string{"broker.example", "10.0.0.1"}}, warned: "advertised host 10.0.0.1 is not"},
+		"trust: PEM": {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("ca.pem")}},
+		"trust: keytool's store": {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("truststore.jks"),
+			TrustSecret: "secret"}},
+		"trust: a key store": {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("openssl.p12"),
+			TrustSecret: "secret"}},
+		"trust: not marked for Java": {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("certs-only.p12"),
+			TrustSecret: "secret"}, refused: "openssl pkcs12 -in testdata/certs-only.p12 -nokeys"},
+		"trust: no password": {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("truststore.jks")},
+			refused: "is encrypted: a password is required: ssl.truststore.password"},
+		"trust: a key": {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("rsa.key")},
+			refused: "holds a private key, but no certificate to trust"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			id, err := Load(tc.files, time.Now())
@@ -114,7 +138,8 @@ func TestFileFormats(t *testing.T) {
 			if leaf := id.Certificate.Leaf; nameOf(leaf) != "CN=broker.example,O=Example,C=XX" {
 				t.Errorf("the leaf is %s", nameOf(leaf))
 			}
-			if warned := strings.Join(id.Warnings, "\n"); !strings.Contains(warned, tc.warned) || tc.warned == "" && strings.Contains(warned, "not part of the chain") {
+			if warned := strings.Join(id.Warnings, "\n"); !strings.Contains(warned, tc.warned) ||
+				tc.warned == "" && strings.Contains(warned, "not part of the chain") {
 				t.Errorf("warned of %q, want %q", warned, tc.warned)
 			}
 			if len(tc.files.Trust) > 0 && len(id.Trusted) == 0 {
@@ -155,7 +180,8 @@ func TestIterationsAreBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Load(Files{Identity: written(t, string(b)), Secrets: secret}, time.Now()); err == nil || !strings.Contains(err.Error(), "iterations") {
+	if _, err := Load(Files{Identity: written(t, string(b)), Secrets: secret}, time.Now()); err == nil ||
+		!strings.Contains(err.Error(), "iterations") {
 		t.Errorf("a billion rounds: %v", err)
 	}
 }
@@ -272,8 +298,10 @@ func TestRules(t *testing.T) {
 		}
 	}
 	for bad, why := range map[string]string{
-		"RULE:a": "must be", "default": "must be", "RULE:(?=x)/y/": "look-ahead", "DEFAULT DEFAULT": "separated by commas", "RULE:a/b/X": "separated by commas",
-		"RULE:(?<name>.*)/${nmae}/": `no group named "nmae"`, "RULE:(.*)/${1}/": `no group named "1"`, "RULE:(?<name>.*)/${name/": "closing brace",
+		"RULE:a": "must be", "default": "must be", "RULE:(?=x)/y/": "look-ahead",
+		"DEFAULT DEFAULT": "separated by commas", "RULE:a/b/X": "separated by commas",
+		"RULE:(?<name>.*)/${nmae}/": `no group named "nmae"`, "RULE:(.*)/${1}/": `no group named "1"`,
+		"RULE:(?<name>.*)/${name/": "closing brace",
 	} {
 		if _, err := ParseRules(bad); err == nil || !strings.Contains(err.Error(), why) {
 			t.Errorf("%s: %v, want %q", bad, err, why)
@@ -296,7 +324,8 @@ func TestSuitesAndVersions(t *testing.T) {
 	}
 	id := &Identity{}
 	c := id.Config(Settings{Versions: []string{"TLSv1.2"}, Suites: []string{"TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"}})
-	if c.MaxVersion != tls.VersionTLS12 || !slices.Equal(c.CipherSuites, []uint16{tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}) || !c.SessionTicketsDisabled {
+	if c.MaxVersion != tls.VersionTLS12 ||
+		!slices.Equal(c.CipherSuites, []uint16{tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}) || !c.SessionTicketsDisabled {
 		t.Errorf("%+v", c)
 	}
 }

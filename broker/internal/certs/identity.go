@@ -147,7 +147,8 @@ func (id *Identity) assemble(p *bundle, files string) error {
 	}
 	for _, c := range p.certs {
 		if !slices.ContainsFunc(id.Chain, c.Equal) {
-			id.Warnings = append(id.Warnings, fmt.Sprintf("%s: the certificate of %s is not part of the chain and is not sent", files, nameOf(c)))
+			id.Warnings = append(id.Warnings,
+				fmt.Sprintf("%s: the certificate of %s is not part of the chain and is not sent", files, nameOf(c)))
 		}
 	}
 	if len(id.Chain) == 1 && len(leaf.IssuingCertificateURL) > 0 && !selfSigned(leaf) {
@@ -209,11 +210,13 @@ func (id *Identity) check(hosts []string, now time.Time) error {
 		}
 	}
 	if len(missing) > 0 {
-		id.rejections = append(id.rejections, fmt.Sprintf("the advertised host %s is not in the certificate of %s (valid for %s): most clients will reject it",
-			strings.Join(missing, " and "), nameOf(leaf), strings.Join(Hosts(leaf), ", ")))
+		id.rejections = append(id.rejections,
+			fmt.Sprintf("the advertised host %s is not in the certificate of %s (valid for %s): most clients will reject it",
+				strings.Join(missing, " and "), nameOf(leaf), strings.Join(Hosts(leaf), ", ")))
 	}
 	if len(leaf.ExtKeyUsage) > 0 && !IsFor(leaf, x509.ExtKeyUsageServerAuth) {
-		id.rejections = append(id.rejections, fmt.Sprintf("the certificate of %s lacks the extended key usage serverAuth: clients will reject it", nameOf(leaf)))
+		id.rejections = append(id.rejections,
+			fmt.Sprintf("the certificate of %s lacks the extended key usage serverAuth: clients will reject it", nameOf(leaf)))
 	}
 	return nil
 }
@@ -228,9 +231,11 @@ func IsFor(c *x509.Certificate, use x509.ExtKeyUsage) bool {
 func (id *Identity) peerWarnings(now time.Time) (warnings []string) {
 	leaf := id.Certificate.Leaf
 	if !IsFor(leaf, x509.ExtKeyUsageServerAuth) || !IsFor(leaf, x509.ExtKeyUsageClientAuth) {
-		warnings = append(warnings, fmt.Sprintf("the certificate of %s needs the extended key usages serverAuth and clientAuth for inter-broker mTLS: other brokers will reject it", nameOf(leaf)))
+		warnings = append(warnings,
+			fmt.Sprintf("the certificate of %s needs the extended key usages serverAuth and clientAuth for inter-broker mTLS: other brokers will reject it", nameOf(leaf)))
 	}
-	all := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
+	all := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), CurrentTime: now,
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
 	for _, c := range id.Trusted {
 		all.Roots.AddCert(c)
 	}
@@ -238,7 +243,8 @@ func (id *Identity) peerWarnings(now time.Time) (warnings []string) {
 		all.Intermediates.AddCert(c)
 	}
 	if _, err := leaf.Verify(all); err != nil {
-		warnings = append(warnings, fmt.Sprintf("the certificate of %s is not signed by a trusted CA (tls.ca.file, ssl.truststore.location): brokers with the same CAs will reject it", nameOf(leaf)))
+		warnings = append(warnings,
+			fmt.Sprintf("the certificate of %s is not signed by a trusted CA (tls.ca.file, ssl.truststore.location): brokers with the same CAs will reject it", nameOf(leaf)))
 	}
 	return warnings
 }
@@ -248,7 +254,8 @@ func checkValidity(c *x509.Certificate, now time.Time) error {
 	case now.After(c.NotAfter):
 		return fmt.Errorf("the certificate of %s expired on %s: renew it", nameOf(c), day(c.NotAfter))
 	case now.Before(c.NotBefore):
-		return fmt.Errorf("the certificate of %s is not valid before %s: check this machine's clock", nameOf(c), c.NotBefore.UTC().Format(time.RFC3339))
+		return fmt.Errorf("the certificate of %s is not valid before %s: check this machine's clock", nameOf(c),
+			c.NotBefore.UTC().Format(time.RFC3339))
 	}
 	return nil
 }

@@ -102,7 +102,8 @@ func Client(dir, name string, now time.Time) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return files, errors.Join(write(dir, files[0], 0o600, client.private, client.certificate(), id.certificate()), write(dir, files[1], 0o600, client.private))
+	return files, errors.Join(write(dir, files[0], 0o600, client.private, client.certificate(), id.certificate()),
+		write(dir, files[1], 0o600, client.private))
 }
 
 func loadCA(dir string, now time.Time) (*pair, error) {
@@ -121,7 +122,8 @@ func absent(dir string, files []string) error {
 	for _, name := range files {
 		switch _, err := os.Lstat(filepath.Join(dir, name)); {
 		case err == nil:
-			return fmt.Errorf("%s already exists and is not overwritten: choose another directory, or move the file away", filepath.Join(dir, name))
+			return fmt.Errorf("%s already exists and is not overwritten: choose another directory, or move the file away",
+				filepath.Join(dir, name))
 		case !errors.Is(err, fs.ErrNotExist):
 			return err
 		}
@@ -186,7 +188,8 @@ func Renew(dir string, more []string, now time.Time) (until time.Time, err error
 	}
 	old := all[0]
 	template := &x509.Certificate{
-		Subject: old.Subject, DNSNames: old.DNSNames, IPAddresses: old.IPAddresses, KeyUsage: old.KeyUsage, ExtKeyUsage: old.ExtKeyUsage, NotAfter: now.AddDate(0, 0, serverDays),
+		Subject: old.Subject, DNSNames: old.DNSNames, IPAddresses: old.IPAddresses, KeyUsage: old.KeyUsage,
+		ExtKeyUsage: old.ExtKeyUsage, NotAfter: now.AddDate(0, 0, serverDays),
 	}
 	addHosts(template, more)
 	next, err := ca.sign(template, old.PublicKey, now)

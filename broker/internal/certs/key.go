@@ -40,7 +40,8 @@ func parseKey(b *pem.Block, s Source, password string) (any, error) {
 		}
 		return key, nil
 	default:
-		return nil, fmt.Errorf("has an unsupported %s; convert it: openssl pkcs8 -topk8 -nocrypt -in %s -out %s", b.Type, shellQuote(s.Path), shellQuote(s.Path+".pkcs8"))
+		return nil, fmt.Errorf("has an unsupported %s; convert it: openssl pkcs8 -topk8 -nocrypt -in %s -out %s", b.Type,
+			shellQuote(s.Path), shellQuote(s.Path+".pkcs8"))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("has an invalid private key: %w", err)

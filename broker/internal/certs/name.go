@@ -64,7 +64,8 @@ func (p attribute) String() string {
 func textOf(v asn1.RawValue) (string, bool) {
 	const universal = 28
 	switch v.Tag {
-	case asn1.TagUTF8String, asn1.TagPrintableString, asn1.TagIA5String, asn1.TagGeneralString, asn1.TagT61String, asn1.TagBMPString, universal:
+	case asn1.TagUTF8String, asn1.TagPrintableString, asn1.TagIA5String, asn1.TagGeneralString, asn1.TagT61String,
+		asn1.TagBMPString, universal:
 		return string(v.Bytes), v.Class == asn1.ClassUniversal
 	}
 	return "", false

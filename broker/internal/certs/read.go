@@ -128,7 +128,8 @@ func (p *bundle) keyStore(b []byte, s Source, secret Secrets) error {
 		}
 		if strings.Contains(err.Error(), "exactly one key bag") { // the library has no error value for it
 			return fmt.Errorf("holds more than one private key; list the aliases with `keytool -list -keystore %[1]s`, and copy "+
-				"the broker's to a new store: keytool -importkeystore -srckeystore %[1]s -srcalias ALIAS -destkeystore broker.p12", shellQuote(s.Path))
+				"the broker's to a new store: keytool -importkeystore -srckeystore %[1]s -srcalias ALIAS -destkeystore broker.p12",
+				shellQuote(s.Path))
 		}
 		return storeError(err, secret)
 	}
@@ -149,7 +150,8 @@ func (p *bundle) trustStore(b []byte, s Source, secret Secrets) error {
 		p.certs = append(append(p.certs, chain...), leaf)
 		return nil
 	}
-	return fmt.Errorf("marks no certificate as trusted (%w), so Java would not trust any either; extract them: openssl pkcs12 -in %s -nokeys -out ca.pem", err, shellQuote(s.Path))
+	return fmt.Errorf("marks no certificate as trusted (%w), so Java would not trust any either; extract them: openssl pkcs12 -in %s -nokeys -out ca.pem",
+		err, shellQuote(s.Path))
 }
 
 // errNoPassword reports that a password is missing.
@@ -190,8 +192,10 @@ func (p *bundle) der(b []byte, s Source, secret Secrets) error {
 
 // unusableBlocks describes PEM block types that users supply by mistake.
 var unusableBlocks = map[string]string{
-	"CERTIFICATE REQUEST": "a certificate request", "NEW CERTIFICATE REQUEST": "a certificate request", "PUBLIC KEY": "a public key", "RSA PUBLIC KEY": "a public key",
-	"OPENSSH PRIVATE KEY": "an SSH key", "PKCS7": "a PKCS#7 bundle", "X509 CRL": "a revocation list", "TRUSTED CERTIFICATE": "a certificate in OpenSSL's own format",
+	"CERTIFICATE REQUEST": "a certificate request", "NEW CERTIFICATE REQUEST": "a certificate request",
+	"PUBLIC KEY": "a public key", "RSA PUBLIC KEY": "a public key",
+	"OPENSSH PRIVATE KEY": "an SSH key", "PKCS7": "a PKCS#7 bundle", "X509 CRL": "a revocation list",
+	"TRUSTED CERTIFICATE": "a certificate in OpenSSL's own format",
 }
 
 func (p *bundle) pem(b []byte, s Source, secret Secrets) error {

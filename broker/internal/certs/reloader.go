@@ -70,7 +70,8 @@ func (r *Reloader) Reload(force bool) (renewed bool, err error) {
 	r.seen = fingerprint
 	id, err := Load(r.files, r.now())
 	if r.withheld = err == nil && lastValid && len(id.rejections) > 0 && len(last.rejections) == 0; r.withheld {
-		err = fmt.Errorf("%s; it will be used anyway after a restart or when the current certificate expires", strings.Join(id.rejections, "; "))
+		err = fmt.Errorf("%s; it will be used anyway after a restart or when the current certificate expires",
+			strings.Join(id.rejections, "; "))
 	}
 	if err != nil {
 		if r.unconfirmed = !again && !force; r.unconfirmed {

@@ -103,7 +103,8 @@ func TestIssued(t *testing.T) {
 			t.Errorf("%q became a client", name)
 		}
 	}
-	if id, err = Load(Files{Identity: []Source{{Path: filepath.Join(dir, made[0])}}}, time.Now()); err != nil || nameOf(id.Certificate.Leaf) != "CN=alice" {
+	if id, err = Load(Files{Identity: []Source{{Path: filepath.Join(dir, made[0])}}}, time.Now()); err != nil ||
+		nameOf(id.Certificate.Leaf) != "CN=alice" {
 		t.Errorf("alice.pem: %+v, %v", id, err)
 	}
 	for _, name := range append(made, CAKeyFile, ServerKeyFile) {
@@ -140,7 +141,8 @@ func TestRenewed(t *testing.T) {
 	if hosts := strings.Join(Hosts(after.Certificate.Leaf), ","); hosts != "kafka.example,localhost,more.example,127.0.0.1,::1,10.0.0.5" {
 		t.Errorf("it is for %s", hosts)
 	}
-	if after.Certificate.Leaf.Equal(before) || len(after.Warnings) > 0 || len(after.Chain) != 2 || until.Before(before.NotAfter.AddDate(0, 0, 799)) {
+	if after.Certificate.Leaf.Equal(before) || len(after.Warnings) > 0 || len(after.Chain) != 2 ||
+		until.Before(before.NotAfter.AddDate(0, 0, 799)) {
 		t.Errorf("%+v, until %v", after, until)
 	}
 }

@@ -34,7 +34,8 @@ func CheckVersions(names []string) string {
 // CheckSuites describes the problem with a list of cipher suites, or returns "".
 func CheckSuites(names []string) string {
 	if _, unknown := suites(names); unknown != "" {
-		return fmt.Sprintf("%s is not supported; the TLS 1.3 suites are always enabled, and the supported TLS 1.2 suites are: %s", unknown, strings.Join(supportedSuites(), ", "))
+		return fmt.Sprintf("%s is not supported; the TLS 1.3 suites are always enabled, and the supported TLS 1.2 suites are: %s",
+			unknown, strings.Join(supportedSuites(), ", "))
 	}
 	return ""
 }

@@ -32,8 +32,8 @@ func TestSwappedAddresses(t *testing.T) {
 	stopAll(nodes...)
 }
 
-// TestConnectionsFollowIdentity checks that a connection fails if it reaches another broker, and is closed when its broker
-// registers again, although the old process has broken no connection.
+// TestConnectionsFollowIdentity checks that a connection fails if it reaches another broker, and is closed when its
+// broker registers again, although the old process has broken no connection.
 func TestConnectionsFollowIdentity(t *testing.T) {
 	t.Parallel()
 	nodes := newNodes(t, 2)

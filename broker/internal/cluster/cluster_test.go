@@ -38,7 +38,8 @@ func TestBootstrapAndFailover(t *testing.T) {
 	others := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == old })
 	for _, lost := range []bool{false, true, false} { // whether the connection is lost before the response
 		old.loses.Store(lost)
-		if got, again, err := others[0].c.Peers.Forward(t.Context(), rpc.Caller{Principal: "User:a"}, []byte("ask")); err != nil || string(got) != "User:a: ask" || again != lost {
+		if got, again, err := others[0].c.Peers.Forward(t.Context(), rpc.Caller{Principal: "User:a"},
+			[]byte("ask")); err != nil || string(got) != "User:a: ask" || again != lost {
 			t.Errorf("%q, asked again: %v, %v", got, again, err)
 		}
 	}
@@ -55,13 +56,15 @@ func TestBootstrapAndFailover(t *testing.T) {
 		t.Errorf("login secrets %v and %v; %v, %v", secret, again, err, err2)
 	}
 	user := func(name string) []meta.ScramUpsert {
-		return []meta.ScramUpsert{{User: name, Mechanism: meta.ScramSHA256, Iterations: meta.MinIterations, Salt: []byte("\xff"), SaltedPassword: []byte("p")}}
+		return []meta.ScramUpsert{{User: name, Mechanism: meta.ScramSHA256, Iterations: meta.MinIterations,
+			Salt: []byte("\xff"), SaltedPassword: []byte("p")}}
 	}
 	made, err := others[0].c.Peers.FirstUsers(t.Context(), user("ann"))
 	if again, err2 := others[1].c.Peers.FirstUsers(t.Context(), user("bob")); !made || again || err != nil || err2 != nil {
 		t.Errorf("first users: %v, then %v; %v, %v", made, again, err, err2)
 	}
-	if i := others[1].store.Image(); !i.HasUser("ann") || i.HasUser("bob") || i.Scram[meta.ScramKey{User: "ann", Mechanism: meta.ScramSHA256}].Salt != "\xff" {
+	if i := others[1].store.Image(); !i.HasUser("ann") || i.HasUser("bob") || i.Scram[meta.ScramKey{User: "ann",
+		Mechanism: meta.ScramSHA256}].Salt != "\xff" {
 		t.Errorf("users: %v", i.Scram)
 	}
 	began := time.Now()
@@ -196,7 +199,8 @@ func TestClientPortAsBootstrapServer(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	opened := make(chan error)
 	go func() { opened <- n.c.Open(ctx) }()
-	testenv.Eventually(t, "the broker names the setting", func() bool { return strings.Contains(n.c.Lifecycle.Waiting(), "inter.broker.listener.name") })
+	testenv.Eventually(t, "the broker names the setting",
+		func() bool { return strings.Contains(n.c.Lifecycle.Waiting(), "inter.broker.listener.name") })
 	cancel()
 	if err := <-opened; !errors.Is(err, context.Canceled) {
 		t.Errorf("Open: %v", err)
@@ -213,7 +217,8 @@ func TestOtherClusterIsRejected(t *testing.T) {
 	defer nodes[1].stop()
 	pool := peer.Pool{Dialer: &peer.Dialer{Timeout: longTimeout}}
 	defer pool.Close()
-	_, err := pool.Call(t.Context(), peer.Target{Address: nodes[1].at}, &wire.PeerRequest{ClusterID: wire.UUID(nodes[0].store.Image().ClusterID), Call: rpc.CallProducerIDs})
+	_, err := pool.Call(t.Context(), peer.Target{Address: nodes[1].at},
+		&wire.PeerRequest{ClusterID: wire.UUID(nodes[0].store.Image().ClusterID), Call: rpc.CallProducerIDs})
 	if r := (*peer.RemoteError)(nil); !errors.As(err, &r) || r.Code != wire.CodeInconsistentClusterID {
 		t.Error(err)
 	}

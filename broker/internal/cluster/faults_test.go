@@ -39,8 +39,8 @@ func TestVotersSurviveARack(t *testing.T) {
 	stopAll(nodes[:3]...)
 }
 
-// TestFlappingBrokerStaysFenced lets a broker's session expire twice. It must return at once the first time, and only after
-// a hold the second time.
+// TestFlappingBrokerStaysFenced lets a broker's session expire twice. It must return at once the first time, and only
+// after a hold the second time.
 func TestFlappingBrokerStaysFenced(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

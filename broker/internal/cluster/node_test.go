@@ -99,7 +99,8 @@ func (n *node) begin() {
 		n.listen()
 	}
 	var err error
-	if n.engine, err = engine.Open(n.t.Context(), engine.Options{Dir: "/d", FS: disk.Inject(n.disk, n.write), CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1}); err != nil {
+	if n.engine, err = engine.Open(n.t.Context(),
+		engine.Options{Dir: "/d", FS: disk.Inject(n.disk, n.write), CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1}); err != nil {
 		n.t.Fatal(err)
 	}
 	journal, err := partition.Open(n.engine, "__cluster_metadata-0", 0, meta.LogOptions())

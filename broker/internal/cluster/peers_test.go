@@ -41,7 +41,8 @@ func TestCallsEndWhenPeerIsFenced(t *testing.T) {
 		}
 	})
 	wg.Go(func() {
-		if _, err := asker.c.Peers.Proxy(ctx, old.id, rpc.Caller{}, []byte("write")); !errors.Is(err, peer.ErrNoResponse) || ctx.Err() != nil {
+		if _, err := asker.c.Peers.Proxy(ctx, old.id, rpc.Caller{}, []byte("write")); !errors.Is(err,
+			peer.ErrNoResponse) || ctx.Err() != nil {
 			t.Errorf("a request for that broker: %v, and the caller says %v", err, ctx.Err())
 		}
 	})

@@ -30,7 +30,8 @@ func TestReplaced(t *testing.T) {
 		if err != nil { // the controller has changed
 			continue
 		}
-		if at := slices.IndexFunc(nodes, func(n *node) bool { return slices.Contains(s.Learners, n.c.Peers.Member) }); len(s.Voters) == 3 && at >= 0 {
+		if at := slices.IndexFunc(nodes,
+			func(n *node) bool { return slices.Contains(s.Learners, n.c.Peers.Member) }); len(s.Voters) == 3 && at >= 0 {
 			learner = nodes[at]
 		}
 	}

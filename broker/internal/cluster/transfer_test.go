@@ -60,7 +60,8 @@ func (l *leader) Depose()                          {}
 // broker.
 func newController(t testing.TB, l lifecycle.Partitions, tune ...func(*Options)) (c *Cluster, at func() meta.Replicas) {
 	t.Helper()
-	e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", FS: disk.NewMem(), CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1})
+	e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", FS: disk.NewMem(), CommitFileBytes: 1 << 20,
+		CommitFiles: 2, ReserveBytes: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +89,8 @@ func newController(t testing.TB, l lifecycle.Partitions, tune ...func(*Options))
 	t.Cleanup(c.Close)
 	topic := meta.NewUUID()
 	if err := s.Decide(t.Context(), func(*meta.Image) ([]meta.Change, error) {
-		return append(meta.NewTopic(topic, "t", nil, meta.Placement{Replicas: meta.Replicas{Brokers: []int32{2, 1}, ISR: []int32{2, 1}, Leader: 1}}),
+		return append(meta.NewTopic(topic, "t", nil,
+			meta.Placement{Replicas: meta.Replicas{Brokers: []int32{2, 1}, ISR: []int32{2, 1}, Leader: 1}}),
 			meta.RegisterBroker(meta.Broker{ID: 1, Directory: s.Member().Directory(), Incarnation: c.Peers.Incarnation}),
 			meta.RegisterBroker(meta.Broker{ID: 2, Directory: meta.NewUUID(), Incarnation: meta.NewUUID()})), nil
 	}); err != nil {
@@ -104,7 +106,8 @@ func TestElectLate(t *testing.T) {
 	c, at := newController(t, l)
 	l.then = func() {
 		i := c.o.Store.Image()
-		p := control.Proposal{Partition: control.Partition{Topic: i.Topics.Get("t").ID}, Epoch: at().Epoch, Version: at().PartitionEpoch, ISR: at().ISR}
+		p := control.Proposal{Partition: control.Partition{Topic: i.Topics.Get("t").ID}, Epoch: at().Epoch,
+			Version: at().PartitionEpoch, ISR: at().ISR}
 		var got rpc.AlterISRResult
 		request := rpc.AlterISR{Node: 1, Epoch: i.Registered[1].Epoch, All: []rpc.Proposal{rpc.FromProposal(p)}}
 		if err := c.Peers.CallController(t.Context(), rpc.CallAlterISR, request, &got); err != nil || got.Refused[0] {
@@ -116,7 +119,8 @@ func TestElectLate(t *testing.T) {
 		t.Errorf("%v, %v; %+v; resumed %v", errs, err, at(), l.resumed)
 	}
 	l.then = func() {}
-	if errs, err := c.Controller.Elect(t.Context(), []controller.Election{{Topic: "t"}}, false); err != nil || errs[0] != nil || at().Leader != 2 {
+	if errs, err := c.Controller.Elect(t.Context(), []controller.Election{{Topic: "t"}}, false); err != nil ||
+		errs[0] != nil || at().Leader != 2 {
 		t.Errorf("%v, %v; %+v", errs, err, at())
 	}
 }
@@ -127,7 +131,8 @@ func TestElectIsCanceled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	l := &leader{then: cancel}
 	c, at := newController(t, l)
-	if errs, err := c.Controller.Elect(ctx, []controller.Election{{Topic: "t"}}, false); !errors.Is(err, context.Canceled) || at().Leader != 1 {
+	if errs, err := c.Controller.Elect(ctx, []controller.Election{{Topic: "t"}}, false); !errors.Is(err,
+		context.Canceled) || at().Leader != 1 {
 		t.Errorf("%v, %v; %+v", errs, err, at())
 	}
 }
@@ -139,7 +144,8 @@ func TestResign(t *testing.T) {
 	for _, offline := range []bool{false, true} {
 		l := &leader{offline: offline, then: func() {}}
 		c, at := newController(t, l)
-		if err := c.Lifecycle.TransferLeadership(t.Context()); err != nil || (at().Leader == 1) != offline || (l.asked == 0) != offline || (l.until < math.MaxInt32) != offline {
+		if err := c.Lifecycle.TransferLeadership(t.Context()); err != nil || (at().Leader == 1) != offline ||
+			(l.asked == 0) != offline || (l.until < math.MaxInt32) != offline {
 			t.Errorf("offline %t: %v, asked %d times, until version %d; %+v", offline, err, l.asked, l.until, at())
 		}
 	}

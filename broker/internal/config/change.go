@@ -73,7 +73,8 @@ func Apply(table []Def, set map[string]string, now func(name string) Value, chan
 			}
 			list := strings.Join(edited(items, splitList(*c.Value), c.Op), ",")
 			if c.Op == OpAppend && len(list) > maxValueBytes {
-				return nil, fmt.Errorf("%w: %s would have %d bytes, but the protocol can describe at most %d", ErrSetting, c.Name, len(list), maxValueBytes)
+				return nil, fmt.Errorf("%w: %s would have %d bytes, but the protocol can describe at most %d",
+					ErrSetting, c.Name, len(list), maxValueBytes)
 			}
 			out[c.Name] = list
 		}

@@ -79,14 +79,16 @@ func (l *loader) cluster() {
 			}
 		}
 	}
-	forKafka := len(c.Value("controller.listener.names").Items) > 0 || slices.ContainsFunc(c.Unused, func(i Unused) bool { return i.Key == "zookeeper.connect" })
+	forKafka := len(c.Value("controller.listener.names").Items) > 0 ||
+		slices.ContainsFunc(c.Unused, func(i Unused) bool { return i.Key == "zookeeper.connect" })
 	c.clustered = len(servers) > 1 || !forKafka && c.Value("inter.broker.listener.name").Raw != "" && len(c.Value("listeners").Items) > 1
 	if c.clustered {
 		c.servers = servers
 		return
 	}
 	if v := c.Value("default.replication.factor"); v.Num != 1 && v.Num != -1 {
-		l.errorf("%s: default.replication.factor = %q: a standalone broker holds one replica of each partition; set it to 1", v.Source, v.Raw)
+		l.errorf("%s: default.replication.factor = %q: a standalone broker holds one replica of each partition; set it to 1",
+			v.Source, v.Raw)
 	}
 	for _, d := range clusterDefs {
 		if v := c.Value(d.Name); d.ClusterOnly && v.Source != Default && !strings.EqualFold(v.Raw, d.Default) {
@@ -102,7 +104,9 @@ func (l *loader) noClientListener(name string) string {
 	if firstName(c.Value("controller.listener.names")) == name {
 		return fmt.Sprintf("%s is for brokers only (controller.listener.names): add a listener for clients, with another name and port", name)
 	}
-	return fmt.Sprintf("clients and brokers cannot share a listener, and %s is the inter-broker listener (inter.broker.listener.name): keep it for clients, and add one for brokers, as in listeners=%s,BROKERS://:9093 "+"with inter.broker.listener.name=BROKERS and listener.security.protocol.map=BROKERS:SSL,%s:%s", name, c.Value("listeners").Raw, name, l.protocols()[name])
+	return fmt.Sprintf("clients and brokers cannot share a listener, and %s is the inter-broker listener (inter.broker.listener.name): keep it for clients, and add one for brokers, as in listeners=%s,BROKERS://:9093 "+
+		"with inter.broker.listener.name=BROKERS and listener.security.protocol.map=BROKERS:SSL,%s:%s", name,
+		c.Value("listeners").Raw, name, l.protocols()[name])
 }
 
 // firstName returns the first listener name in a setting.
@@ -125,11 +129,13 @@ func (l *loader) interBrokerName() string {
 			continue
 		}
 		if protocolOf[name].SASL() {
-			l.errorf("%s: %s = %q: brokers authenticate each other by their certificates (mTLS), not by SASL: make listener %s use SSL, with ssl.client.auth=required", v.Source, key, v.Raw, name)
+			l.errorf("%s: %s = %q: brokers authenticate each other by their certificates (mTLS), not by SASL: make listener %s use SSL, with ssl.client.auth=required",
+				v.Source, key, v.Raw, name)
 		}
 		return name
 	}
-	l.errorf("controller.quorum.bootstrap.servers (%s) names other brokers, but there is no inter-broker listener: add one, as in listeners=%s,BROKERS://:9093 "+"with inter.broker.listener.name=BROKERS and listener.security.protocol.map=BROKERS:SSL,%s",
+	l.errorf("controller.quorum.bootstrap.servers (%s) names other brokers, but there is no inter-broker listener: add one, as in listeners=%s,BROKERS://:9093 "+
+		"with inter.broker.listener.name=BROKERS and listener.security.protocol.map=BROKERS:SSL,%s",
 		c.Value("controller.quorum.bootstrap.servers").Source, c.Value("listeners").Raw, "PLAINTEXT:PLAINTEXT")
 	return ""
 }

@@ -49,10 +49,13 @@ func TestMessagesAreGolden(t *testing.T) {
 		{"not a mapping", "s.yaml", "- a\n", nil, nil, `s.yaml:1: the file must hold key: value pairs`},
 		{"nested list", "s.yaml", "log.dirs: [[a]]\n", nil, nil, `s.yaml:1: log.dirs must be a list of scalars`},
 		{"no equals sign", "s.properties", "node.id\n", nil, nil, `s.properties:1: node.id has no value: it must be key=value`},
-		{"a key in several lines", "s.properties", "ssl.keystore.key=-----BEGIN PRIVATE KEY-----\nMIGHAgEAMBMGByqGSM49\nhunter2=\n", nil, nil,
-			"s.properties:2: not a setting; to continue a value on the next line, end its line with a \\\n" + "  s.properties:3: not a setting; to continue a value on the next line, end its line with a \\"},
+		{"a key in several lines", "s.properties",
+			"ssl.keystore.key=-----BEGIN PRIVATE KEY-----\nMIGHAgEAMBMGByqGSM49\nhunter2=\n", nil, nil,
+			"s.properties:2: not a setting; to continue a value on the next line, end its line with a \\\n" +
+				"  s.properties:3: not a setting; to continue a value on the next line, end its line with a \\"},
 		{"set without value", "", "", []string{"x"}, nil, `--set x: it must be key=value`},
-		{"set a secret without equals sign", "", "", []string{"ssl.key.password hunter2"}, nil, `--set ssl.key.password: it must be key=value`},
+		{"set a secret without equals sign", "", "", []string{"ssl.key.password hunter2"}, nil,
+			`--set ssl.key.password: it must be key=value`},
 		{"UTF-16", "s.properties", "\xff\xfen\x00o\x00", nil, nil,
 			"s.properties: it is not UTF-8, but probably UTF-16, which some editors call Unicode: save it as UTF-8"},
 		{"UTF-16 without a mark", "s.yaml", "n\x00o\x00", nil, nil,
@@ -61,18 +64,23 @@ func TestMessagesAreGolden(t *testing.T) {
 		{"tab", "s.yaml", "log:\n\tdirs: x\n", nil, nil,
 			"s.yaml: not YAML: line 2: found character that cannot start any token; line 2 is indented by a tab, but YAML requires spaces"},
 		{"no such file", "none.yaml", "", nil, nil, `cannot read the configuration file: open none.yaml: no such file or directory`},
-		{"SSL", "", "", []string{"listeners=SSL://:9093"}, nil, "listener SSL uses TLS (SSL) but has no certificate: set ssl.keystore.location, " + "or tls.cert.file and tls.key.file; `streambus tls init ./certs` creates them"},
+		{"SSL", "", "", []string{"listeners=SSL://:9093"}, nil,
+			"listener SSL uses TLS (SSL) but has no certificate: set ssl.keystore.location, " +
+				"or tls.cert.file and tls.key.file; `streambus tls init ./certs` creates them"},
 		{"listener without protocol", "", "", []string{"listeners=localhost:9092"}, nil,
 			`--set: listeners = "localhost:9092": it must look like PLAINTEXT://host:port`},
 		{"port", "", "", []string{"listeners=PLAINTEXT://h:99999"}, nil,
 			`--set: listeners = "PLAINTEXT://h:99999": the port "99999" must be a number from 0 to 65535`},
 		{"advertised", "", "", []string{"advertised.listeners=PLAINTEXT://0.0.0.0:1"}, nil,
 			`--set: advertised.listeners = "PLAINTEXT://0.0.0.0:1": clients cannot connect to a wildcard address; advertise a reachable one`},
-		{"http", "", "", []string{"http.listeners=127.0.0.1:1"}, nil, `--set: http.listeners = "127.0.0.1:1": it must look like http://host:port or https://host:port`},
-		{"two http", "", "", []string{"http.listeners=http://a:1,http://b:1"}, nil, `--set: http.listeners = "http://a:1,http://b:1": only one HTTP listener is supported`},
+		{"http", "", "", []string{"http.listeners=127.0.0.1:1"}, nil,
+			`--set: http.listeners = "127.0.0.1:1": it must look like http://host:port or https://host:port`},
+		{"two http", "", "", []string{"http.listeners=http://a:1,http://b:1"}, nil,
+			`--set: http.listeners = "http://a:1,http://b:1": only one HTTP listener is supported`},
 		{"pprof for all", "", "", []string{"http.listeners=http://:1", "http.pprof.enable=true"}, nil,
 			`http.pprof.enable (--set) needs http.listeners (--set) on loopback, because profiles expose the broker's memory`},
-		{"two dirs", "", "", []string{"log.dirs=/a,/b"}, nil, `--set: log.dirs = "/a,/b": only one data directory is supported; combine several disks with RAID or LVM`},
+		{"two dirs", "", "", []string{"log.dirs=/a,/b"}, nil,
+			`--set: log.dirs = "/a,/b": only one data directory is supported; combine several disks with RAID or LVM`},
 		{"across", "", "", []string{"group.min.session.timeout.ms=9", "group.max.session.timeout.ms=8"}, nil,
 			`group.min.session.timeout.ms = 9 (--set) is above group.max.session.timeout.ms = 8 (--set)`},
 		{"second document", "s.yaml", "node.id: 1\n---\nnum.partitions: 2\n", nil, nil,
@@ -156,7 +164,8 @@ func TestKafkaDefaultFileLoads(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []Listener{{"PLAINTEXT", Plaintext, Endpoint{"PLAINTEXT", "", 9092}, Endpoint{"PLAINTEXT", "localhost", 9092}, false}}
-	if got := c.Listeners(); !slices.Equal(got, want) || got[0].Bind.Loopback() || got[0].Bind.Addr() != ":9092" || !got[0].Advertised.Loopback() {
+	if got := c.Listeners(); !slices.Equal(got, want) || got[0].Bind.Loopback() || got[0].Bind.Addr() != ":9092" ||
+		!got[0].Advertised.Loopback() {
 		t.Errorf("Listeners = %+v, want %+v", got, want)
 	}
 	if c.Int("node.id") != 7 || c.DataDir() != "/tmp/kraft-combined-logs" {
@@ -171,7 +180,8 @@ func TestKafkaDefaultFileLoads(t *testing.T) {
 func TestPropertiesSyntax(t *testing.T) {
 	text := "! comment\r\n  node.id : 4\nlisteners = \\\n   PLAINTEXT\\://127.0.0.1\\:1\n\nlog.dirs=/d\\u00e4t\\\\a\nnum.partitions\t3\na.\\=b=\n"
 	got, problems := readProperties("f", []byte(text))
-	want := []entry{{"node.id", "4", "f:2"}, {"listeners", "PLAINTEXT://127.0.0.1:1", "f:3"}, {"log.dirs", "/dät\\a", "f:6"}, {"num.partitions", "3", "f:7"}, {"a.=b", "", "f:8"}}
+	want := []entry{{"node.id", "4", "f:2"}, {"listeners", "PLAINTEXT://127.0.0.1:1", "f:3"},
+		{"log.dirs", "/dät\\a", "f:6"}, {"num.partitions", "3", "f:7"}, {"a.=b", "", "f:8"}}
 	if !slices.Equal(got, want) || problems != nil {
 		t.Errorf("got %q, %q; want %q", got, problems, want)
 	}
@@ -183,10 +193,12 @@ func TestFileEncodings(t *testing.T) {
 	latin1 := strings.NewReplacer("\u00f6", "\xf6", "\u00df", "\xdf").Replace(text)
 	for name, f := range map[string]struct{ file, text string }{
 		"byte-order mark": {"s.properties", "\ufeff" + text}, "CRLF": {"s.properties", strings.ReplaceAll(text, "\n", "\r\n")},
-		"CR": {"s.properties", strings.ReplaceAll(text, "\n", "\r")}, "Latin-1": {"s.properties", latin1}, "capitals": {"SERVER.PROPERTIES", text},
+		"CR": {"s.properties", strings.ReplaceAll(text, "\n", "\r")}, "Latin-1": {"s.properties", latin1},
+		"capitals":     {"SERVER.PROPERTIES", text},
 		"another name": {"server.conf", text}, "appended": {"s.properties", "node.id=1\n" + text},
 		"YAML with empty documents": {"s.yaml", "---\n# header\n---\nnode.id: 7\rlog.dirs: /data\n---\n"},
-		"YAML with a mark":          {"s.yaml", "\ufeffnode.id: 7\r\nlog.dirs: /data\r\n"}, "YAML by another name": {"streambus.conf", "# a=b\nnode.id: 7\nlog.dirs: /data\n"},
+		"YAML with a mark":          {"s.yaml", "\ufeffnode.id: 7\r\nlog.dirs: /data\r\n"},
+		"YAML by another name":      {"streambus.conf", "# a=b\nnode.id: 7\nlog.dirs: /data\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, err := Load(Sources{File: write(t, f.file, f.text)})
@@ -221,14 +233,19 @@ log.dir=/data
 	for _, i := range c.Unused {
 		withoutEffect = append(withoutEffect, i.Key)
 	}
-	want := []string{"inter.broker.protocol.version", "zookeeper.connect", "confluent.license.topic.replication.factor", "log.cleaner.threads"}
-	if l := c.Listeners()[0]; !slices.Equal(withoutEffect, want) || c.DataDir() != "/data" || c.Int("node.id") != 0 || l.Bind.Port != 9092 || l.Advertised.Host != "kafka" || len(c.Warnings) != 2 {
+	want := []string{"inter.broker.protocol.version", "zookeeper.connect", "confluent.license.topic.replication.factor",
+		"log.cleaner.threads"}
+	if l := c.Listeners()[0]; !slices.Equal(withoutEffect, want) || c.DataDir() != "/data" || c.Int("node.id") != 0 ||
+		l.Bind.Port != 9092 || l.Advertised.Host != "kafka" || len(c.Warnings) != 2 {
 		t.Errorf("without effect are %q, want %q; %v", withoutEffect, want, c.Warnings)
 	}
 	for set, want := range map[string]string{
-		"delete.topic.enable=false": "topic deletion cannot be disabled", "listeners=SASL_SSL://:9093": "has no certificate", "process.roles=controller": "both roles",
-		"authorizer.class.name=org.example.Authorizer": "an authorizer is built in", "remote.log.storage.system.enable=true": "tiered storage",
-		"create.topic.policy.class.name=x": "Java classes", "config.providers=file": "not resolved", "log.dirs=/a,/b": "one data directory", "num.io.threads=0": "at least 1",
+		"delete.topic.enable=false":  "topic deletion cannot be disabled",
+		"listeners=SASL_SSL://:9093": "has no certificate", "process.roles=controller": "both roles",
+		"authorizer.class.name=org.example.Authorizer": "an authorizer is built in",
+		"remote.log.storage.system.enable=true":        "tiered storage",
+		"create.topic.policy.class.name=x":             "Java classes", "config.providers=file": "not resolved",
+		"log.dirs=/a,/b": "one data directory", "num.io.threads=0": "at least 1",
 	} {
 		if _, err := Load(Sources{Set: []string{set}}); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", set, err, want)
@@ -308,7 +325,8 @@ func TestDocsAndTable(t *testing.T) {
 			t.Errorf("%s: duplicate, undocumented, or also listed as ignored", d.Name)
 		}
 		seen[d.Name] = true
-		if head, line := "## `"+d.Name+"`", "* `"+d.Name+"`: "; !strings.Contains(docs.String(), head) && !strings.Contains(docs.String(), line) {
+		if head, line := "## `"+d.Name+"`", "* `"+d.Name+"`: "; !strings.Contains(docs.String(), head) &&
+			!strings.Contains(docs.String(), line) {
 			t.Errorf("docs lack %s", d.Name)
 		}
 	}
@@ -342,20 +360,25 @@ func TestBrokerID(t *testing.T) {
 		want int
 		warn string
 	}{
-		"alone":                        {file: "broker.id=7\n", want: 7},
-		"both, equal":                  {file: "broker.id=7\nnode.id=7\n", want: 7},
-		"both":                         {file: "broker.id=7\nnode.id=8\n", want: 8, warn: "broker.id = 7 (s.properties:1) is overridden by node.id = 8 (s.properties:2)"},
-		"node.id in the environment":   {file: "broker.id=7\n", env: []string{"STREAMBUS_NODE_ID=9"}, want: 9, warn: "broker.id = 7 (s.properties:1) is overridden by node.id = 9 (environment STREAMBUS_NODE_ID)"},
-		"broker.id in the environment": {file: "node.id=7\n", env: []string{"STREAMBUS_BROKER_ID=9"}, want: 7, warn: "broker.id = 9 (environment STREAMBUS_BROKER_ID) is overridden by node.id = 7 (s.properties:1)"},
-		"any":                          {file: "broker.id=-1\n", want: 1},
+		"alone":       {file: "broker.id=7\n", want: 7},
+		"both, equal": {file: "broker.id=7\nnode.id=7\n", want: 7},
+		"both": {file: "broker.id=7\nnode.id=8\n", want: 8,
+			warn: "broker.id = 7 (s.properties:1) is overridden by node.id = 8 (s.properties:2)"},
+		"node.id in the environment": {file: "broker.id=7\n", env: []string{"STREAMBUS_NODE_ID=9"}, want: 9,
+			warn: "broker.id = 7 (s.properties:1) is overridden by node.id = 9 (environment STREAMBUS_NODE_ID)"},
+		"broker.id in the environment": {file: "node.id=7\n", env: []string{"STREAMBUS_BROKER_ID=9"}, want: 7,
+			warn: "broker.id = 9 (environment STREAMBUS_BROKER_ID) is overridden by node.id = 7 (s.properties:1)"},
+		"any": {file: "broker.id=-1\n", want: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := Load(Sources{File: write(t, "s.properties", c.file), Environ: c.env})
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got.Int("node.id") != c.want || got.Int("broker.id") != c.want || len(got.Unused) > 0 || strings.Join(got.Warnings, "; ") != c.warn {
-				t.Errorf("node.id = %d, broker.id = %d, want %d; %q, %v", got.Int("node.id"), got.Int("broker.id"), c.want, got.Warnings, got.Unused)
+			if got.Int("node.id") != c.want || got.Int("broker.id") != c.want || len(got.Unused) > 0 ||
+				strings.Join(got.Warnings, "; ") != c.warn {
+				t.Errorf("node.id = %d, broker.id = %d, want %d; %q, %v", got.Int("node.id"), got.Int("broker.id"),
+					c.want, got.Warnings, got.Unused)
 			}
 		})
 	}

@@ -43,7 +43,8 @@ var saslDefs = []Def{
 		Doc: "The issuer that a token must have. OAUTHBEARER requires it, unless sasl.oauthbearer.allow.unverified.issuer is set."},
 	{Name: "sasl.oauthbearer.jwks.ca.file", Kind: String, Nullable: true, Own: true, Importance: Low, PerListener: true,
 		Doc: "A PEM file with the CA certificates that verify the HTTPS server of sasl.oauthbearer.jwks.endpoint.url, in place of the system's. It is read at startup."},
-	{Name: "sasl.oauthbearer.jwks.endpoint.refresh.ms", Kind: Long, Default: "3600000", Lo: 1000, Hi: maxInt32, Importance: Low, PerListener: true,
+	{Name: "sasl.oauthbearer.jwks.endpoint.refresh.ms", Kind: Long, Default: "3600000", Lo: 1000, Hi: maxInt32,
+		Importance: Low, PerListener: true,
 		Doc: "How often the broker refreshes the provider's keys. A token with an unknown key triggers a refresh."},
 	{Name: "sasl.oauthbearer.jwks.endpoint.url", Kind: String, Nullable: true, Check: checkKeys, PerListener: true,
 		Doc: "The URL of the provider's public keys (JWKS): https://…, or file:///…, which is reloaded when it changes. OAUTHBEARER requires it."},
@@ -102,7 +103,8 @@ func (l *loader) checkSASL() {
 		}
 	}
 	if v := c.Value("sasl.enabled.mechanisms"); !any && len(c.listeners) > 0 && v.Raw != Find("sasl.enabled.mechanisms").Default {
-		l.errorf("%s: sasl.enabled.mechanisms = %q: no listener uses SASL_SSL or SASL_PLAINTEXT; remove the setting, or give a listener one of these protocols", v.Source, v.Raw)
+		l.errorf("%s: sasl.enabled.mechanisms = %q: no listener uses SASL_SSL or SASL_PLAINTEXT; remove the setting, or give a listener one of these protocols",
+			v.Source, v.Raw)
 	}
 }
 

@@ -8,15 +8,18 @@ import (
 // absentDefs are Kafka settings with values that request an unsupported feature. Those values are rejected: ignoring
 // them would let an operator believe that, for example, topics cannot be deleted or a policy is enforced.
 var absentDefs = []Def{
-	{Name: "alter.config.policy.class.name", Kind: Class, Nullable: true, Importance: Low, Check: none(noClasses + "only ACLs restrict changes of settings"),
-		Doc: "The Java class that validates changes of settings. Not supported."},
-	{Name: "client.quota.callback.class", Kind: Class, Nullable: true, Importance: Low, Check: none(noClasses + "quotas are set by user and client ID"),
-		Doc: "The Java class that computes quotas. Not supported."},
+	{Name: "alter.config.policy.class.name", Kind: Class, Nullable: true, Importance: Low,
+		Check: none(noClasses + "only ACLs restrict changes of settings"),
+		Doc:   "The Java class that validates changes of settings. Not supported."},
+	{Name: "client.quota.callback.class", Kind: Class, Nullable: true, Importance: Low,
+		Check: none(noClasses + "quotas are set by user and client ID"),
+		Doc:   "The Java class that computes quotas. Not supported."},
 	{Name: "config.providers", Kind: List, Importance: Low, Dynamic: true,
 		Check: none("variables like ${file:...} are not resolved; write the values out, or set them in the environment: STREAMBUS_NUM_PARTITIONS is num.partitions"),
 		Doc:   "The providers that resolve variables like ${file:...}. Not supported, so it must be empty."},
-	{Name: "create.topic.policy.class.name", Kind: Class, Nullable: true, Importance: Low, Check: none(noClasses + "only ACLs restrict topic creation"),
-		Doc: "The Java class that validates new topics. Not supported."},
+	{Name: "create.topic.policy.class.name", Kind: Class, Nullable: true, Importance: Low,
+		Check: none(noClasses + "only ACLs restrict topic creation"),
+		Doc:   "The Java class that validates new topics. Not supported."},
 	{Name: "delete.topic.enable", Kind: Bool, Default: "true", Importance: High,
 		Check: only("true", "topic deletion cannot be disabled; remove the setting, and restrict deletion with ACLs"),
 		Doc:   "Whether topics can be deleted. Only true is accepted."},
@@ -61,7 +64,8 @@ func checkRoles(v Value) string {
 
 // unitDefs are alternative names and units of other settings. Each applies only if the main setting is not set.
 var unitDefs = []Def{
-	{Name: "broker.id", Kind: Int, Default: "-1", Importance: High, Doc: "The name of node.id before Kafka 3. It applies if node.id is not set, and always shows the same value."},
+	{Name: "broker.id", Kind: Int, Default: "-1", Importance: High,
+		Doc: "The name of node.id before Kafka 3. It applies if node.id is not set, and always shows the same value."},
 	{Name: "log.dir", Kind: List, Nullable: true, Importance: High, Check: checkLogDirs, Doc: "The same as log.dirs."},
 	{Name: "log.retention.hours", Kind: Int, Default: "168", Importance: High, Doc: "log.retention.ms in hours."},
 	{Name: "log.retention.minutes", Kind: Int, Nullable: true, Importance: High, Doc: "log.retention.ms in minutes."},

@@ -12,7 +12,8 @@ import (
 // FailpointsVariable enables failpoints in a broker under test (package failpoint). It is not a setting.
 const FailpointsVariable = "STREAMBUS_FAILPOINTS"
 
-// serviceLink matches the NAME=value pairs that Kubernetes and Docker inject for a service named streambus or streambus-*.
+// serviceLink matches the NAME=value pairs that Kubernetes and Docker inject for a service named streambus or
+// streambus-*.
 var serviceLink = regexp.MustCompile(
 	`^STREAMBUS_(\w+_)?(SERVICE_HOST=|SERVICE_PORT(_\w+)?=|PORT_\d+_(TCP|UDP|SCTP)(_\w+)?=|PORT=(tcp|udp|sctp)://)`)
 

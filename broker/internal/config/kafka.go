@@ -30,7 +30,8 @@ func readNoEffect() (defs []Def, passed map[string]string) {
 		d := parseKafkaDef(strings.Split(strings.TrimSuffix(line, "\n"), "\t"))
 		facts[d.Name] = d
 	}
-	for _, name := range []string{"follower.replication.throttled.rate", "leader.replication.throttled.rate", "replica.alter.log.dirs.io.max.bytes.per.second"} {
+	for _, name := range []string{"follower.replication.throttled.rate", "leader.replication.throttled.rate",
+		"replica.alter.log.dirs.io.max.bytes.per.second"} {
 		// Kafka defines these three separately, because they can only be set dynamically.
 		facts[name] = Def{Name: name, Kind: Long, Default: strconv.FormatInt(maxInt64, 10), Hi: maxInt64, Dynamic: true}
 	}
@@ -68,10 +69,12 @@ func parseKafkaDef(f []string) Def {
 	if len(f) != 6 {
 		panic(fmt.Sprintf("config: kafka.tsv: %q must have 6 columns", f))
 	}
-	kinds := map[string]Kind{"string": String, "int": Int, "long": Long, "boolean": Bool, "list": List, "double": Double, "short": Short, "class": Class, "password": String}
+	kinds := map[string]Kind{"string": String, "int": Int, "long": Long, "boolean": Bool, "list": List, "double": Double,
+		"short": Short, "class": Class, "password": String}
 	d := Def{
-		Name: f[0], Kind: kinds[f[1]], Sensitive: f[1] == "password", Importance: map[string]Importance{"high": High, "medium": Medium, "low": Low}[f[2]],
-		Dynamic: f[3] != "read-only", PerBroker: f[3] == "per-broker", Default: f[4],
+		Name: f[0], Kind: kinds[f[1]], Sensitive: f[1] == "password",
+		Importance: map[string]Importance{"high": High, "medium": Medium, "low": Low}[f[2]],
+		Dynamic:    f[3] != "read-only", PerBroker: f[3] == "per-broker", Default: f[4],
 	}
 	if d.Default == "null" {
 		d.Default, d.Nullable = "", true

@@ -15,8 +15,10 @@ func TestDefsMatchKafka(t *testing.T) {
 		"update mode": { // these need a restart here; key files are reloaded, but their paths cannot be set remotely
 			"default.replication.factor", // dynamic here, but not in Kafka
 			"listeners", "listener.security.protocol.map", "sasl.enabled.mechanisms", "sasl.jaas.config",
-			"ssl.cipher.suites", "ssl.client.auth", "ssl.enabled.protocols", "ssl.key.password", "ssl.keystore.certificate.chain", "ssl.keystore.key", "ssl.keystore.location",
-			"ssl.keystore.password", "ssl.keystore.type", "ssl.truststore.certificates", "ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.type",
+			"ssl.cipher.suites", "ssl.client.auth", "ssl.enabled.protocols", "ssl.key.password",
+			"ssl.keystore.certificate.chain", "ssl.keystore.key", "ssl.keystore.location",
+			"ssl.keystore.password", "ssl.keystore.type", "ssl.truststore.certificates", "ssl.truststore.location",
+			"ssl.truststore.password", "ssl.truststore.type",
 		},
 		"default": {
 			"log.dir", "node.id", // Kafka requires node.id, and defaults to /tmp

@@ -128,12 +128,14 @@ func (l *loader) listeners() {
 		name := e.Name
 		protocol, ok := protocolOf[name]
 		if !ok {
-			problem(given, "listeners", "listener %s has no security protocol: add it to listener.security.protocol.map, as in %s:PLAINTEXT", name, name)
+			problem(given, "listeners",
+				"listener %s has no security protocol: add it to listener.security.protocol.map, as in %s:PLAINTEXT", name, name)
 			continue
 		}
 		for _, other := range l.cfg.listeners {
 			if other.Name == name {
-				problem(given, "listeners", "two listeners are named %s; rename one, and add its protocol to listener.security.protocol.map", name)
+				problem(given, "listeners",
+					"two listeners are named %s; rename one, and add its protocol to listener.security.protocol.map", name)
 			} else if e.collides(other.Bind) {
 				problem(given, "listeners", "%s and %s have the same port", other.Name, name)
 			}
@@ -176,7 +178,8 @@ func (l *loader) checkTLS() {
 		l.cipherSuites(x.Name)
 		hasSSL = hasSSL || x.Protocol == SSL
 		if len(l.cfg.Alternatives(x.Name, IdentityKeys...)) == 0 {
-			l.errorf("listener %s uses TLS (%s) but has no certificate: set ssl.keystore.location, "+"or tls.cert.file and tls.key.file; `streambus tls init ./certs` creates them", x.Name, x.Protocol)
+			l.errorf("listener %s uses TLS (%s) but has no certificate: set ssl.keystore.location, "+
+				"or tls.cert.file and tls.key.file; `streambus tls init ./certs` creates them", x.Name, x.Protocol)
 		}
 		if l.cfg.ClientAuth(x) != "none" && len(l.cfg.Alternatives(x.Name, TrustKeys...)) == 0 {
 			l.errorf("listener %s requests client certificates (ssl.client.auth) but trusts no CA: set ssl.truststore.location", x.Name)
@@ -196,7 +199,9 @@ func (l *loader) checkTLS() {
 		}
 	}
 	if asks.Raw != "none" && !hasSSL {
-		l.cfg.Warnings = append(l.cfg.Warnings, fmt.Sprintf("ssl.client.auth = %s (%s) has no effect: no listener uses SSL; "+"a SASL_SSL listener needs the per-listener setting %sNAME.ssl.client.auth", asks.Raw, asks.Source, listenerPrefix))
+		l.cfg.Warnings = append(l.cfg.Warnings,
+			fmt.Sprintf("ssl.client.auth = %s (%s) has no effect: no listener uses SSL; "+
+				"a SASL_SSL listener needs the per-listener setting %sNAME.ssl.client.auth", asks.Raw, asks.Source, listenerPrefix))
 	}
 }
 

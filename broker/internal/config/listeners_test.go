@@ -12,7 +12,8 @@ import (
 // TestListenersByName uses listeners on two networks, one with a custom name.
 func TestListenersByName(t *testing.T) {
 	c, err := Load(Sources{Set: []string{
-		"listeners=internal://10.0.0.5:9092,PLAINTEXT://127.0.0.1:0,CONTROLLER://:9093", "listener.security.protocol.map=INTERNAL:plaintext,CONTROLLER:SSL",
+		"listeners=internal://10.0.0.5:9092,PLAINTEXT://127.0.0.1:0,CONTROLLER://:9093",
+		"listener.security.protocol.map=INTERNAL:plaintext,CONTROLLER:SSL",
 		"advertised.listeners=INTERNAL://kafka:19092,CONTROLLER://kafka:9093", "controller.listener.names=CONTROLLER",
 		"listener.name.controller.ssl.keystore.location=/k.jks",
 	}})
@@ -40,22 +41,33 @@ func TestInvalidListeners(t *testing.T) {
 		set  []string
 		want string
 	}{
-		"unknown protocol":                   {[]string{"listeners=CLIENTS://:9092"}, "listener CLIENTS has no security protocol: add it to listener.security.protocol.map, as in CLIENTS:PLAINTEXT"},
-		"bad map":                            {[]string{"listener.security.protocol.map=A:TLS"}, `"A:TLS" must be NAME:PROTOCOL`},
-		"same name":                          {[]string{"listeners=PLAINTEXT://:1,PLAINTEXT://:2"}, "two listeners are named PLAINTEXT"},
-		"same port":                          {[]string{"listeners=A://h:1,B://:1", "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT"}, "A and B have the same port"},
-		"the port of HTTP":                   {[]string{"listeners=PLAINTEXT://:9644"}, "http.listeners (default) and listener PLAINTEXT (--set) have the same port, 9644"},
-		"none":                               {[]string{"listeners="}, "it must name a listener for clients"},
-		"a controller only":                  {[]string{"listeners=CONTROLLER://:1", "controller.listener.names=CONTROLLER"}, "it must name a listener for clients"},
-		"another is advertised":              {[]string{"listeners=A://:1,B://:2", "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT", "advertised.listeners=C://h:1"}, "listeners (--set) has no C"},
-		"advertised twice":                   {[]string{"listeners=A://:1,B://:2", "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT", "advertised.listeners=A://h:1,A://i:1"}, "A is listed twice"},
-		"setting of an unknown listener":     {[]string{"listener.name.plain.ssl.client.auth=required"}, "listeners (default) has PLAINTEXT, so the prefix may be listener.name.plaintext."},
-		"not a per-listener setting":         {[]string{"listener.name.plaintext.max.connections=5"}, "all listeners share this setting: give it as max.connections"},
-		"unknown key":                        {[]string{"listener.name.plaintext.max.conections=5"}, `did you mean "max.connections"?`},
-		"JAAS of a mechanism":                {[]string{"listener.name.plaintext.plain.sasl.jaas.config=secret"}, `= "[hidden]": JAAS credentials are not supported`},
-		"no trust store":                     {[]string{"listeners=SSL://:1", "tls.cert.file=c", "tls.key.file=k", "ssl.client.auth=required"}, "trusts no CA"},
-		"client certificates without HTTPS":  {[]string{"http.client.certificates.enable=true"}, "use https:// in http.listeners"},
-		"HTTPS without a trust store":        {[]string{"http.client.certificates.enable=true", "http.listeners=https://:1", "tls.cert.file=c", "tls.key.file=k"}, "no CA is configured"},
+		"unknown protocol": {[]string{"listeners=CLIENTS://:9092"},
+			"listener CLIENTS has no security protocol: add it to listener.security.protocol.map, as in CLIENTS:PLAINTEXT"},
+		"bad map":   {[]string{"listener.security.protocol.map=A:TLS"}, `"A:TLS" must be NAME:PROTOCOL`},
+		"same name": {[]string{"listeners=PLAINTEXT://:1,PLAINTEXT://:2"}, "two listeners are named PLAINTEXT"},
+		"same port": {[]string{"listeners=A://h:1,B://:1",
+			"listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT"}, "A and B have the same port"},
+		"the port of HTTP": {[]string{"listeners=PLAINTEXT://:9644"},
+			"http.listeners (default) and listener PLAINTEXT (--set) have the same port, 9644"},
+		"none": {[]string{"listeners="}, "it must name a listener for clients"},
+		"a controller only": {[]string{"listeners=CONTROLLER://:1",
+			"controller.listener.names=CONTROLLER"}, "it must name a listener for clients"},
+		"another is advertised": {[]string{"listeners=A://:1,B://:2",
+			"listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT", "advertised.listeners=C://h:1"}, "listeners (--set) has no C"},
+		"advertised twice": {[]string{"listeners=A://:1,B://:2",
+			"listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT", "advertised.listeners=A://h:1,A://i:1"}, "A is listed twice"},
+		"setting of an unknown listener": {[]string{"listener.name.plain.ssl.client.auth=required"},
+			"listeners (default) has PLAINTEXT, so the prefix may be listener.name.plaintext."},
+		"not a per-listener setting": {[]string{"listener.name.plaintext.max.connections=5"},
+			"all listeners share this setting: give it as max.connections"},
+		"unknown key": {[]string{"listener.name.plaintext.max.conections=5"}, `did you mean "max.connections"?`},
+		"JAAS of a mechanism": {[]string{"listener.name.plaintext.plain.sasl.jaas.config=secret"},
+			`= "[hidden]": JAAS credentials are not supported`},
+		"no trust store": {[]string{"listeners=SSL://:1", "tls.cert.file=c", "tls.key.file=k",
+			"ssl.client.auth=required"}, "trusts no CA"},
+		"client certificates without HTTPS": {[]string{"http.client.certificates.enable=true"}, "use https:// in http.listeners"},
+		"HTTPS without a trust store": {[]string{"http.client.certificates.enable=true",
+			"http.listeners=https://:1", "tls.cert.file=c", "tls.key.file=k"}, "no CA is configured"},
 		"a TLS engine":                       {[]string{"ssl.engine.factory.class=org.example.Engine"}, "Java classes cannot be loaded"},
 		"an old version":                     {[]string{"ssl.enabled.protocols=TLSv1.1"}, "TLSv1.1 is not supported"},
 		"a rule for Java only":               {[]string{"ssl.principal.mapping.rules=RULE:(?=x)/y/"}, "look-ahead"},
@@ -89,7 +101,8 @@ func TestNoSecuritySettingIsIgnored(t *testing.T) {
 		if !locks || slices.Contains(harmless, k.Name) {
 			continue
 		}
-		other := map[Kind]string{Int: "301", Long: "301", Short: "301", Double: "0.7", Bool: map[string]string{"true": "false", "false": "true"}[k.Default]}[k.Kind]
+		other := map[Kind]string{Int: "301", Long: "301", Short: "301", Double: "0.7",
+			Bool: map[string]string{"true": "false", "false": "true"}[k.Default]}[k.Kind]
 		if other == "" {
 			other = "required"
 		}

@@ -133,7 +133,8 @@ func (v *View) CheckBroker(broker, cluster map[string]string) (problem string) {
 	next.broker, problems = parseAll(broker, dynamicBroker, nil)
 	next.cluster, problems = parseAll(cluster, dynamicCluster, problems)
 	const factor = "default.replication.factor"
-	if n := next.Int(factor); !v.static.clustered && n > 1 && n != v.Int(factor) { // a stored value must not block other changes
+	// a stored value must not block other changes
+	if n := next.Int(factor); !v.static.clustered && n > 1 && n != v.Int(factor) {
 		problems = append(problems, fmt.Sprintf("%s = %d: a standalone broker holds one replica of each partition", factor, n))
 	}
 	return strings.Join(append(problems, checkOrder(next.Value)...), "; ")

@@ -48,7 +48,8 @@ func TestLayers(t *testing.T) {
 	var seen []int64
 	cancel := l.Watch(func(v *View) { seen = append(seen, v.Long("log.retention.ms")) })
 	l.Set(nil, map[string]string{"log.retention.ms": "2000"})
-	if over := l.Set(map[string]string{"log.retention.ms": "3000", "node.id": "9", "max.connections": "no"}, map[string]string{"log.retention.ms": "2000"}); len(over) != 2 {
+	if over := l.Set(map[string]string{"log.retention.ms": "3000", "node.id": "9", "max.connections": "no"},
+		map[string]string{"log.retention.ms": "2000"}); len(over) != 2 {
 		t.Errorf("ignored: %q", over)
 	}
 	v := l.View()
@@ -63,10 +64,12 @@ func TestLayers(t *testing.T) {
 		return strings.Join(out, " ")
 	}
 	const chain = "log.retention.ms=3000@2 log.retention.ms=2000@3 log.retention.ms=1000@4 log.retention.ms=604800000@5"
-	if got := v.Describe([]string{"log.retention.ms"}); len(got) != 1 || text(got[0]) != chain || got[0].ReadOnly || got[0].Origin != FromBroker {
+	if got := v.Describe([]string{"log.retention.ms"}); len(got) != 1 || text(got[0]) != chain || got[0].ReadOnly ||
+		got[0].Origin != FromBroker {
 		t.Errorf("%+v", got)
 	}
-	if got := v.DescribeTopic(map[string]string{"retention.ms": "4000"}, []string{"retention.ms"}); text(got[0]) != "retention.ms=4000@1 "+chain {
+	if got := v.DescribeTopic(map[string]string{"retention.ms": "4000"},
+		[]string{"retention.ms"}); text(got[0]) != "retention.ms=4000@1 "+chain {
 		t.Errorf("%+v", got)
 	}
 	if got := v.DescribeTopic(nil, nil); len(got) != len(TopicDefs) || text(got[len(got)-6]) != chain || *got[len(got)-6].Value != "3000" {
@@ -109,19 +112,26 @@ func TestChecks(t *testing.T) {
 	}
 	for _, c := range []struct{ got, want string }{
 		{v.CheckTopic(m("cleanup.policy", "compact,delete", "min.insync.replicas", "2", "preallocate", "true")), ""},
-		{v.CheckTopic(m("cleanup.policy", "shred")), `cleanup.policy = "shred": it must be delete, compact, both, or empty to keep everything`},
-		{v.CheckTopic(m("compression.type", "brotli")), `compression.type = "brotli": it must be producer, uncompressed, gzip, snappy, lz4 or zstd`},
+		{v.CheckTopic(m("cleanup.policy", "shred")),
+			`cleanup.policy = "shred": it must be delete, compact, both, or empty to keep everything`},
+		{v.CheckTopic(m("compression.type", "brotli")),
+			`compression.type = "brotli": it must be producer, uncompressed, gzip, snappy, lz4 or zstd`},
 		{v.CheckTopic(m("compression.zstd.level", "23")), `compression.zstd.level = "23": it must be a whole number from -131072 to 22`},
 		{v.CheckTopic(m("min.cleanable.dirty.ratio", "NaN")), `min.cleanable.dirty.ratio = "NaN": it must be a number`},
-		{v.CheckTopic(m("min.compaction.lag.ms", "2", "max.compaction.lag.ms", "1")), "min.compaction.lag.ms = 2 is above max.compaction.lag.ms = 1"},
+		{v.CheckTopic(m("min.compaction.lag.ms", "2", "max.compaction.lag.ms", "1")),
+			"min.compaction.lag.ms = 2 is above max.compaction.lag.ms = 1"},
 		{v.CheckTopic(m("max.message.bytes", "2000000000")), ""},
-		{v.CheckTopic(m("remote.storage.enable", "true")), `remote.storage.enable = "true": tiered storage is not supported: all records stay on the broker's disk, subject to retention.ms and retention.bytes; remove the setting, or set it to false`},
-		{v.CheckTopic(m("leader.replication.throttled.replicas", "0:1,x")), `leader.replication.throttled.replicas = "0:1,x": it must be *, or a list of PARTITION:BROKER`},
+		{v.CheckTopic(m("remote.storage.enable", "true")),
+			`remote.storage.enable = "true": tiered storage is not supported: all records stay on the broker's disk, subject to retention.ms and retention.bytes; remove the setting, or set it to false`},
+		{v.CheckTopic(m("leader.replication.throttled.replicas", "0:1,x")),
+			`leader.replication.throttled.replicas = "0:1,x": it must be *, or a list of PARTITION:BROKER`},
 		{v.CheckTopic(m("a.b", "1")), "unknown setting a.b"},
 		{v.CheckGroup(m("consumer.session.timeout.ms", "45000")), ""},
-		{v.CheckGroup(m("consumer.session.timeout.ms", "1")), "consumer.session.timeout.ms = 1: it must be from 45000 (group.consumer.min.session.timeout.ms) to 60000 (group.consumer.max.session.timeout.ms)"},
+		{v.CheckGroup(m("consumer.session.timeout.ms", "1")),
+			"consumer.session.timeout.ms = 1: it must be from 45000 (group.consumer.min.session.timeout.ms) to 60000 (group.consumer.max.session.timeout.ms)"},
 		{v.CheckBroker(nil, m("max.connections.per.ip.overrides", "127.0.0.1:5,::1:6")), ""},
-		{v.CheckBroker(nil, m("max.connections.per.ip.overrides", "localhost:5")), `max.connections.per.ip.overrides = "localhost:5": "localhost:5" must be ADDRESS:COUNT`},
+		{v.CheckBroker(nil, m("max.connections.per.ip.overrides", "localhost:5")),
+			`max.connections.per.ip.overrides = "localhost:5": "localhost:5" must be ADDRESS:COUNT`},
 		{v.CheckBroker(m("node.id", "2"), nil), "node.id: it cannot be changed dynamically"},
 		{v.CheckBroker(m("message.max.bytes", "200000000"), nil), ""},
 	} {
@@ -145,13 +155,17 @@ func TestApply(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" || err != nil || !maps.Equal(before, kept) {
 		t.Errorf("%v, %v: %s", err, before, diff)
 	}
-	if got, err := Apply(TopicDefs, nil, func(string) Value { return l.View().Topic(nil, "cleanup.policy") }, []Change{{"cleanup.policy", OpAppend, s("compact")}}); err != nil || got["cleanup.policy"] != "delete,compact" {
+	if got, err := Apply(TopicDefs, nil, func(string) Value { return l.View().Topic(nil, "cleanup.policy") },
+		[]Change{{"cleanup.policy", OpAppend, s("compact")}}); err != nil || got["cleanup.policy"] != "delete,compact" {
 		t.Errorf("append to a default: %v, %v", got, err)
 	}
-	if got, err := Apply(TopicDefs, want, now, []Change{{"cleanup.policy", OpSubtract, s("delete")}}); err != nil || got["cleanup.policy"] != "compact" {
+	if got, err := Apply(TopicDefs, want, now, []Change{{"cleanup.policy", OpSubtract, s("delete")}}); err != nil ||
+		got["cleanup.policy"] != "compact" {
 		t.Errorf("subtract: %v, %v", got, err)
 	}
-	if got, err := Apply(TopicDefs, want, now, []Change{{"cleanup.policy", OpSubtract, s("delete,compact")}}); err != nil || got["cleanup.policy"] != "" || l.View().CheckTopic(got) != "" {
+	if got, err := Apply(TopicDefs, want, now,
+		[]Change{{"cleanup.policy", OpSubtract, s("delete,compact")}}); err != nil || got["cleanup.policy"] != "" ||
+		l.View().CheckTopic(got) != "" {
 		t.Errorf("subtract all: %v, %v", got, err)
 	}
 	for name, c := range map[string]struct {

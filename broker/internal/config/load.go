@@ -84,7 +84,8 @@ func Load(s Sources) (*Config, error) {
 	}
 	for _, x := range l.cfg.Listeners() {
 		if e, on, _ := l.cfg.HTTP(); on && e.collides(x.Bind) {
-			l.errorf("http.listeners (%s) and listener %s (%s) have the same port, %d", l.cfg.Value("http.listeners").Source, x.Name, l.cfg.Value("listeners").Source, e.Port)
+			l.errorf("http.listeners (%s) and listener %s (%s) have the same port, %d",
+				l.cfg.Value("http.listeners").Source, x.Name, l.cfg.Value("listeners").Source, e.Port)
 		}
 	}
 	if len(l.problems) > 0 {
@@ -128,7 +129,8 @@ func (l *loader) putAll(entries []entry, lastWins bool) {
 	seen := map[string]string{}
 	for _, e := range entries {
 		if first, twice := seen[e.key]; twice && lastWins {
-			l.cfg.Warnings = append(l.cfg.Warnings, fmt.Sprintf("%s: %s was already given at %s; the last value applies", e.source, e.key, first))
+			l.cfg.Warnings = append(l.cfg.Warnings,
+				fmt.Sprintf("%s: %s was already given at %s; the last value applies", e.source, e.key, first))
 		} else if twice {
 			l.errorf("%s: %s was already given at %s", e.source, e.key, first)
 			continue
@@ -198,7 +200,8 @@ func (l *loader) nodeID() {
 	case now.Source == Default:
 		l.cfg.values["node.id"] = old
 	case old.Num != now.Num:
-		l.cfg.Warnings = append(l.cfg.Warnings, fmt.Sprintf("broker.id = %d (%s) is overridden by node.id = %d (%s)", old.Num, old.Source, now.Num, now.Source))
+		l.cfg.Warnings = append(l.cfg.Warnings,
+			fmt.Sprintf("broker.id = %d (%s) is overridden by node.id = %d (%s)", old.Num, old.Source, now.Num, now.Source))
 	}
 }
 

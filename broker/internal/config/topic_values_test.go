@@ -13,7 +13,8 @@ var unlikeKafka = map[string]struct {
 	values []string
 	why    string
 }{
-	"segment.bytes":             {[]string{"14", "17", "18", "22", "23", "1048575"}, "Kafka accepted 14 and more before version 4, and migrated topics have such values"},
+	"segment.bytes": {[]string{"14", "17", "18", "22", "23", "1048575"},
+		"Kafka accepted 14 and more before version 4, and migrated topics have such values"},
 	"cleanup.policy":            {[]string{"delete,"}, "empty list items are ignored"},
 	"remote.storage.enable":     {[]string{"true"}, "Kafka also rejects it on a broker without tiered storage"},
 	"min.cleanable.dirty.ratio": {[]string{"NaN"}, "not a number"},

@@ -168,7 +168,8 @@ func checkAdvertised(v Value) string {
 func checkProtocolMap(v Value) string {
 	for _, item := range splitList(v.Raw) {
 		name, protocol, ok := strings.Cut(item, ":")
-		if p := Protocol(strings.ToUpper(strings.TrimSpace(protocol))); !ok || strings.TrimSpace(name) == "" || !slices.Contains(protocols, p) {
+		if p := Protocol(strings.ToUpper(strings.TrimSpace(protocol))); !ok || strings.TrimSpace(name) == "" ||
+			!slices.Contains(protocols, p) {
 			return fmt.Sprintf("%q must be NAME:PROTOCOL, where PROTOCOL is PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", item)
 		}
 	}

@@ -53,7 +53,8 @@ func (c *change) alter(leader int32, p Proposal) error {
 	at := t.Replicas[p.Index]
 	switch {
 	case at.Leader != leader || at.Epoch != p.Epoch || at.PartitionEpoch != p.Version:
-		return fmt.Errorf("%w: the leader of %s-%d is broker %d in epoch %d, version %d", ErrStale, t.Name, p.Index, at.Leader, at.Epoch, at.PartitionEpoch)
+		return fmt.Errorf("%w: the leader of %s-%d is broker %d in epoch %d, version %d", ErrStale, t.Name, p.Index,
+			at.Leader, at.Epoch, at.PartitionEpoch)
 	case !slices.Contains(p.ISR, leader):
 		return fmt.Errorf("%w: the proposed ISR of %s-%d lacks the leader", ErrStale, t.Name, p.Index)
 	}
@@ -62,7 +63,8 @@ func (c *change) alter(leader int32, p Proposal) error {
 			return fmt.Errorf("%w: broker %d is not eligible for the ISR of %s-%d", ErrStale, b, t.Name, p.Index)
 		}
 	}
-	at.Eligible = append(slices.Clone(at.Eligible), slices.DeleteFunc(slices.Clone(at.ISR), func(b int32) bool { return slices.Contains(p.ISR, b) })...)
+	at.Eligible = append(slices.Clone(at.Eligible),
+		slices.DeleteFunc(slices.Clone(at.ISR), func(b int32) bool { return slices.Contains(p.ISR, b) })...)
 	at.ISR = p.ISR
 	at.PartitionEpoch++ // even if the ISR is the same: this invalidates earlier proposals still in flight
 	c.set(t, p.Index, at)

@@ -15,7 +15,8 @@ func TestLeadersWaitForAllPartitions(t *testing.T) {
 	c.ready(1)
 	catchUp := func(topic meta.UUID, partition int32) {
 		at := c.image.ByID.Get(topic).Replicas[partition]
-		changes, errs, err := c.rules.Alter(c.image, at.Leader, c.image.Registered[at.Leader].Epoch, []Proposal{{Partition{topic, partition}, at.Epoch, at.PartitionEpoch, []int32{2, 3, 1}}})
+		changes, errs, err := c.rules.Alter(c.image, at.Leader, c.image.Registered[at.Leader].Epoch,
+			[]Proposal{{Partition{topic, partition}, at.Epoch, at.PartitionEpoch, []int32{2, 3, 1}}})
 		if c.do(changes, err); errs[0] != nil {
 			t.Fatal(errs[0])
 		}

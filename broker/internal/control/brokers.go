@@ -32,7 +32,8 @@ func (r Rules) Register(i *meta.Image, b meta.Broker, alive bool) ([]meta.Change
 	case old != nil && old.Incarnation == b.Incarnation:
 		return nil, nil // a retry after a lost response
 	case old != nil && old.Directory != b.Directory && alive:
-		return nil, fmt.Errorf("%w: broker %d is alive, with another data directory; give each broker its own node.id", ErrDuplicateBroker, b.ID)
+		return nil, fmt.Errorf("%w: broker %d is alive, with another data directory; give each broker its own node.id",
+			ErrDuplicateBroker, b.ID)
 	case b.Directory == meta.UUID{} || b.Incarnation == meta.UUID{} || b.Endpoint(b.PeerListener) == nil:
 		return nil, fmt.Errorf("%w of broker %d: it has no data directory ID or no inter-broker listener", ErrRegistration, b.ID)
 	}
@@ -43,7 +44,8 @@ func (r Rules) Register(i *meta.Image, b meta.Broker, alive bool) ([]meta.Change
 	}
 	for _, f := range meta.Features {
 		if at, can := i.Level(f.Name), b.Features[f.Name]; at < can.Min || at > can.Max {
-			return nil, fmt.Errorf("%w: %s is at level %d, and broker %d supports %d to %d", ErrFeatures, f.Name, at, b.ID, can.Min, can.Max)
+			return nil, fmt.Errorf("%w: %s is at level %d, and broker %d supports %d to %d", ErrFeatures, f.Name, at,
+				b.ID, can.Min, can.Max)
 		}
 	}
 	b.Fenced, b.ShuttingDown = true, false
@@ -153,7 +155,8 @@ func (r Rules) Unregister(i *meta.Image, id int32, want func(*meta.Topic) int) (
 			others := minus(at.Brokers, gone)
 			moves := len(at.Removing)+len(minus(at.Adding, gone)) > 0
 			if want(t) == 0 || moves || len(others) == 0 || len(minus(others, at.ISR)) > 0 {
-				return nil, fmt.Errorf("%w: broker %d has %s-%d; reassign its partitions first: streambus cluster drain %d", ErrHasReplicas, id, t.Name, p, id)
+				return nil, fmt.Errorf("%w: broker %d has %s-%d; reassign its partitions first: streambus cluster drain %d",
+					ErrHasReplicas, id, t.Name, p, id)
 			}
 			at.Brokers, at.Adding = others, nil
 			c.set(t, int32(p), at)

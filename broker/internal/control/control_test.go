@@ -44,7 +44,8 @@ func (c *cluster) do(changes []meta.Change, err error) {
 
 func registration(id int32, life, disk byte) meta.Broker {
 	return meta.Broker{
-		ID: id, Directory: meta.UUID{byte(id), disk, 1}, Incarnation: meta.UUID{byte(id), life, 2}, PeerListener: "P", Rack: fmt.Sprint("rack ", id%2),
+		ID: id, Directory: meta.UUID{byte(id), disk, 1}, Incarnation: meta.UUID{byte(id), life, 2}, PeerListener: "P",
+		Rack:      fmt.Sprint("rack ", id%2),
 		Endpoints: []meta.Endpoint{{Listener: "P", Host: "h", Port: 1}}, Features: features(),
 	}
 }
@@ -78,7 +79,8 @@ func (c *cluster) reportOffline(id int32) {
 
 func (c *cluster) propose(isr ...int32) error {
 	at := c.at()
-	changes, errs, err := c.rules.Alter(c.image, at.Leader, c.image.Registered[at.Leader].Epoch, []Proposal{{Partition{meta.UUID{1}, 0}, at.Epoch, at.PartitionEpoch, isr}})
+	changes, errs, err := c.rules.Alter(c.image, at.Leader, c.image.Registered[at.Leader].Epoch,
+		[]Proposal{{Partition{meta.UUID{1}, 0}, at.Epoch, at.PartitionEpoch, isr}})
 	c.do(changes, err)
 	return errs[0]
 }
@@ -102,14 +104,17 @@ func TestPartitionsFollowTheirBrokers(t *testing.T) {
 		{"the leader dies", func(c *cluster) { c.fence(1) }, "leader 2, epoch 1, ISR [2 3], eligible []"},
 		{"below min ISR, replicas that leave stay eligible", func(c *cluster) { c.fence(3, 2) }, "leader 1, epoch 0, ISR [1], eligible [2]"},
 		{"all die", func(c *cluster) { c.fence(3, 2, 1) }, "leader -1, epoch 1, ISR [], eligible [1 2]"},
-		{"a replica that left above min ISR is not eligible", func(c *cluster) { c.fence(3, 2, 1); c.ready(3) }, "leader -1, epoch 1, ISR [], eligible [1 2]"},
-		{"any eligible replica may lead, in any order of failure", func(c *cluster) { c.fence(3, 2, 1); c.ready(2) }, "leader 2, epoch 2, ISR [2], eligible [1]"},
+		{"a replica that left above min ISR is not eligible", func(c *cluster) { c.fence(3, 2, 1); c.ready(3) },
+			"leader -1, epoch 1, ISR [], eligible [1 2]"},
+		{"any eligible replica may lead, in any order of failure", func(c *cluster) { c.fence(3, 2, 1); c.ready(2) },
+			"leader 2, epoch 2, ISR [2], eligible [1]"},
 		{"an unclean election takes any replica", func(c *cluster) {
 			c.fence(3, 2, 1)
 			c.rules.Unclean = func(*meta.Topic) bool { return true }
 			c.ready(3)
 		}, "leader 3, epoch 2, ISR [3], eligible [1 2]"},
-		{"a leader that restarts within its session gets a new epoch", func(c *cluster) { c.register(1, 9); c.ready(1) }, "leader 2, epoch 1, ISR [2 3], eligible []"},
+		{"a leader that restarts within its session gets a new epoch", func(c *cluster) { c.register(1, 9); c.ready(1) },
+			"leader 2, epoch 1, ISR [2 3], eligible []"},
 		{"a broker with an empty disk is not eligible", func(c *cluster) {
 			c.fence(3, 2, 1)
 			c.do(c.rules.Register(c.image, registration(1, 9, 9), false))
@@ -119,9 +124,14 @@ func TestPartitionsFollowTheirBrokers(t *testing.T) {
 		{"and grows", func(c *cluster) { _ = c.propose(1); _ = c.propose(1, 3) }, "leader 1, epoch 0, ISR [1 3], eligible []"},
 		{"the leader's replica is offline", func(c *cluster) { c.reportOffline(1) }, "leader 2, epoch 1, ISR [2 3], eligible []"},
 		{"no other replica can lead", func(c *cluster) { c.fence(3, 2); c.reportOffline(1) }, "leader -1, epoch 1, ISR [], eligible [1 2]"},
-		{"an ineligible broker changes nothing", func(c *cluster) { c.fence(3, 2); c.reportOffline(1); c.ready(3); c.do(c.rules.Reconcile(c.image), nil) }, "leader -1, epoch 1, ISR [], eligible [1 2]"},
-		{"an eligible one does", func(c *cluster) { c.fence(3, 2); c.reportOffline(1); c.ready(2) }, "leader 2, epoch 2, ISR [2], eligible [1]"},
-		{"the broker may lead again after unfencing", func(c *cluster) { c.fence(3, 2); c.reportOffline(1); c.register(1, 9); c.ready(1) }, "leader 1, epoch 2, ISR [1], eligible [2]"},
+		{"an ineligible broker changes nothing",
+			func(c *cluster) { c.fence(3, 2); c.reportOffline(1); c.ready(3); c.do(c.rules.Reconcile(c.image), nil) },
+			"leader -1, epoch 1, ISR [], eligible [1 2]"},
+		{"an eligible one does", func(c *cluster) { c.fence(3, 2); c.reportOffline(1); c.ready(2) },
+			"leader 2, epoch 2, ISR [2], eligible [1]"},
+		{"the broker may lead again after unfencing",
+			func(c *cluster) { c.fence(3, 2); c.reportOffline(1); c.register(1, 9); c.ready(1) },
+			"leader 1, epoch 2, ISR [1], eligible [2]"},
 		{"an unclean election takes another", func(c *cluster) {
 			c.fence(3, 2)
 			c.reportOffline(1)
@@ -520,7 +530,8 @@ func TestInvariants(t *testing.T) {
 		whole, lost := map[int32]bool{1: true, 2: true, 3: true}, false // a disk, in this step
 		check := func(before meta.Replicas) {
 			at := c.at()
-			if at.Epoch < before.Epoch || at.PartitionEpoch < before.PartitionEpoch || !at.Equal(before) && at.PartitionEpoch == before.PartitionEpoch || at.Leader != before.Leader && at.Epoch == before.Epoch {
+			if at.Epoch < before.Epoch || at.PartitionEpoch < before.PartitionEpoch ||
+				!at.Equal(before) && at.PartitionEpoch == before.PartitionEpoch || at.Leader != before.Leader && at.Epoch == before.Epoch {
 				t.Fatalf("C4, C5: %+v became %+v", before, at)
 			}
 			for _, b := range append(slices.Clone(at.ISR), at.Eligible...) {
@@ -625,7 +636,8 @@ func TestSurrender(t *testing.T) {
 	}
 	was, leader := at(), at().Leader
 	surrender(leader)
-	if now := at(); now.Leader == leader || slices.Contains(now.ISR, leader) || slices.Contains(now.Eligible, leader) || now.Epoch <= was.Epoch {
+	if now := at(); now.Leader == leader || slices.Contains(now.ISR, leader) || slices.Contains(now.Eligible, leader) ||
+		now.Epoch <= was.Epoch {
 		t.Errorf("%+v after %+v", now, was)
 	}
 	left := at()

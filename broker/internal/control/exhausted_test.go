@@ -15,7 +15,8 @@ func TestExhaustedBrokers(t *testing.T) {
 		t.Helper()
 		full = exhausted
 		due := func() bool {
-			return len(slices.Concat(c.rules.AwaitingTransfer(c.image, 1), c.rules.Unwritable(c.image, 1), c.rules.Imbalanced(c.image, 1))) > 0
+			return len(slices.Concat(c.rules.AwaitingTransfer(c.image, 1), c.rules.Unwritable(c.image, 1),
+				c.rules.Imbalanced(c.image, 1))) > 0
 		}
 		if due() {
 			c.do(c.rules.Elect(c.image, c.image.Topics.Get("a"), 0, false))

@@ -31,7 +31,8 @@ func (f *fake) Close() { f.open.Unlock() }
 func openLeader(t *testing.T) *partition.Partition {
 	t.Helper()
 	overdue.Watch(t)
-	e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", FS: disk.NewMem(), CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1})
+	e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", FS: disk.NewMem(), CommitFileBytes: 1 << 20,
+		CommitFiles: 2, ReserveBytes: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,20 +50,22 @@ func TestDirectory(t *testing.T) {
 	proceed := make(chan error)
 	var due atomic.Bool
 	var led []int32
-	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), IsCoordinator: func(string) bool { return due.Load() }, LedPartitions: func() []int32 { return led }, Open: func(ctx context.Context, log partition.Leadership) (*fake, error) {
-		select {
-		case err := <-proceed:
-			if err != nil {
-				return nil, err
+	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler),
+		IsCoordinator: func(string) bool { return due.Load() }, LedPartitions: func() []int32 { return led },
+		Open: func(ctx context.Context, log partition.Leadership) (*fake, error) {
+			select {
+			case err := <-proceed:
+				if err != nil {
+					return nil, err
+				}
+			case <-ctx.Done():
+				return nil, ctx.Err()
 			}
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-		if !open.TryLock() {
-			t.Error("O1: the previous coordinator is still open")
-		}
-		return &fake{int32(log.Epoch()), &open}, nil
-	}})
+			if !open.TryLock() {
+				t.Error("O1: the previous coordinator is still open")
+			}
+			return &fake{int32(log.Epoch()), &open}, nil
+		}})
 	check := func(what string, want error, epoch int32) {
 		t.Helper()
 		if c, err := d.TryGet("id"); !errors.Is(err, want) || c != nil && c.epoch != epoch {
@@ -119,11 +122,12 @@ func TestEachReachesLoadingCoordinators(t *testing.T) {
 	p := openLeader(t)
 	var open sync.Mutex
 	proceed := make(chan struct{})
-	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), IsCoordinator: func(string) bool { return true }, Open: func(context.Context, partition.Leadership) (*fake, error) {
-		open.Lock()
-		<-proceed
-		return &fake{1, &open}, nil
-	}})
+	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), IsCoordinator: func(string) bool { return true },
+		Open: func(context.Context, partition.Leadership) (*fake, error) {
+			open.Lock()
+			<-proceed
+			return &fake{1, &open}, nil
+		}})
 	defer d.Close()
 	d.SetPartitionCount(1)
 	d.Update(0, p)
@@ -152,10 +156,11 @@ func TestEachReachesLoadingCoordinators(t *testing.T) {
 func TestResignWithoutUpdate(t *testing.T) {
 	p := openLeader(t)
 	var open sync.Mutex
-	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), IsCoordinator: func(string) bool { return true }, Open: func(_ context.Context, log partition.Leadership) (*fake, error) {
-		open.Lock()
-		return &fake{int32(log.Epoch()), &open}, nil
-	}})
+	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), IsCoordinator: func(string) bool { return true },
+		Open: func(_ context.Context, log partition.Leadership) (*fake, error) {
+			open.Lock()
+			return &fake{int32(log.Epoch()), &open}, nil
+		}})
 	defer d.Close()
 	d.SetPartitionCount(1)
 	d.Update(0, p)
@@ -190,13 +195,14 @@ func TestLoadBelowMinISR(t *testing.T) {
 	loaded := map[bool]chan int{false: make(chan int, 1), true: make(chan int, 1)}
 	var all []*Directory[*fake]
 	for _, below := range []bool{false, true} {
-		d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), BelowMinISR: below, Open: func(_ context.Context, log partition.Leadership) (*fake, error) {
-			batches, c := 0, &fake{open: new(sync.Mutex)}
-			c.open.Lock()
-			err := log.Replay(func(batch.Batch) error { batches++; return nil })
-			loaded[below] <- batches
-			return c, err
-		}})
+		d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), BelowMinISR: below,
+			Open: func(_ context.Context, log partition.Leadership) (*fake, error) {
+				batches, c := 0, &fake{open: new(sync.Mutex)}
+				c.open.Lock()
+				err := log.Replay(func(batch.Batch) error { batches++; return nil })
+				loaded[below] <- batches
+				return c, err
+			}})
 		d.Update(0, p)
 		all = append(all, d)
 	}

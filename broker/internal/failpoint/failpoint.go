@@ -102,7 +102,8 @@ type Points struct {
 // after an error.
 func Serve(conn net.Conn, log *slog.Logger) (*Points, error) {
 	p := &Points{conn: conn, log: log}
-	log.Warn("FAILPOINTS ARE ON: the parent process can inject disk and clock faults; use this broker only for tests", "enabled_by", config.FailpointsVariable)
+	log.Warn("FAILPOINTS ARE ON: the parent process can inject disk and clock faults; use this broker only for tests",
+		"enabled_by", config.FailpointsVariable)
 	lines := bufio.NewScanner(conn)
 	lines.Buffer(make([]byte, 0, MaxLine), MaxLine)
 	_ = conn.SetReadDeadline(time.Now().Add(firstRequestTimeout)) // the read reports any error

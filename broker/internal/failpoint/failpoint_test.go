@@ -41,7 +41,8 @@ func TestParse(t *testing.T) {
 	}
 	invalid := map[string]uint64{
 		"": 0, " ": 0, healthy: 0, "-1 " + healthy: 0, "18446744073709551616 " + healthy: 0, "\x00\xff\x80": 0,
-		"7": 7, "7 delay=1s": 7, "7 delay=1s full=true": 7, "7  " + healthy: 7, "7 " + healthy + " ": 7, "7 " + healthy + " skew=0s": 7, "7 full=true delay=1s skew=0s": 7,
+		"7": 7, "7 delay=1s": 7, "7 delay=1s full=true": 7, "7  " + healthy: 7, "7 " + healthy + " ": 7,
+		"7 " + healthy + " skew=0s": 7, "7 full=true delay=1s skew=0s": 7,
 	}
 	for _, delay := range []string{"delay=", "delay=1", "delay=-1s", "delay=1h0m1s", "delay=9e99h", "1s"} {
 		invalid["7 "+delay+" full=true skew=0s"] = 7
@@ -49,7 +50,8 @@ func TestParse(t *testing.T) {
 	for _, full := range []string{"true", "full=", "full=TRUE", "full=1", "full=true\t"} {
 		invalid["7 delay=1s "+full+" skew=0s"] = 7
 	}
-	for _, skew := range []string{"skew=", "skew=1", "skew=87600h0m0.000000001s", "skew=-87601h", "skew=-9223372036854775808ns", "skew=9e99h", "1s"} {
+	for _, skew := range []string{"skew=", "skew=1", "skew=87600h0m0.000000001s", "skew=-87601h",
+		"skew=-9223372036854775808ns", "skew=9e99h", "1s"} {
 		invalid["7 delay=1s full=true "+skew] = 7
 	}
 	for line, want := range invalid {
@@ -61,7 +63,8 @@ func TestParse(t *testing.T) {
 
 // FuzzParse checks that accepted requests are within the limits and round-trip.
 func FuzzParse(f *testing.F) {
-	for _, line := range []string{"17 delay=200ms full=false skew=0s", "1 delay=0s full=true skew=-5s", "7 delay=1h full=false skew=1h", "x", ""} {
+	for _, line := range []string{"17 delay=200ms full=false skew=0s", "1 delay=0s full=true skew=-5s",
+		"7 delay=1h full=false skew=1h", "x", ""} {
 		f.Add(line)
 	}
 	f.Fuzz(func(t *testing.T, line string) {
@@ -160,7 +163,8 @@ func TestRequests(t *testing.T) {
 	if _, err := d.Create("/f"); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("a new file on the full disk: %v", err)
 	}
-	for _, garbled := range []string{"", "nonsense", "2", "2 delay=x full=true skew=0s", "\x00\x01\xff", strings.Repeat("9", 200), "2 delay=0s full=no skew=0s"} {
+	for _, garbled := range []string{"", "nonsense", "2", "2 delay=x full=true skew=0s", "\x00\x01\xff",
+		strings.Repeat("9", 200), "2 delay=0s full=no skew=0s"} {
 		if got := p.request(garbled); !strings.Contains(got, " error ") {
 			t.Errorf("%q: %q", garbled, got)
 		}
@@ -187,7 +191,8 @@ func TestRequests(t *testing.T) {
 	}
 	logs := p.logs.String()
 	for what, want := range map[string]int{
-		"FAILPOINTS ARE ON": 1, "level=WARN": 11, "=0s disk_full=true": 1, "disk_delay=1ms": 1, "invalid request ignored": 7, "faults cleared": 1,
+		"FAILPOINTS ARE ON": 1, "level=WARN": 11, "=0s disk_full=true": 1, "disk_delay=1ms": 1,
+		"invalid request ignored": 7, "faults cleared": 1,
 	} {
 		if n := strings.Count(logs, what); n != want {
 			t.Errorf("the log says %q %d times, want %d:\n%s", what, n, want, logs)
@@ -226,7 +231,8 @@ func TestDisconnectClearsFaults(t *testing.T) {
 			if free, err := d.Free("/"); free == 0 || err != nil {
 				t.Errorf("the disk is still full: %d bytes free, %v", free, err)
 			}
-			testenv.Eventually(t, "the lost connection is logged", func() bool { return strings.Contains(p.logs.String(), "lost the connection") })
+			testenv.Eventually(t, "the lost connection is logged",
+				func() bool { return strings.Contains(p.logs.String(), "lost the connection") })
 			if err := points.Close(); err != nil {
 				t.Error(err)
 			}
@@ -235,8 +241,10 @@ func TestDisconnectClearsFaults(t *testing.T) {
 }
 
 func TestFirstRequest(t *testing.T) {
-	for first, want := range map[string]string{"": "closed", "hello\n": "does not begin with", "1 delay=-1s full=false skew=0s\n": "from 0s", strings.Repeat("x", 2*MaxLine): "too long"} {
-		if _, points, err := begin(t, first); err == nil || points != nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), config.FailpointsVariable) {
+	for first, want := range map[string]string{"": "closed", "hello\n": "does not begin with",
+		"1 delay=-1s full=false skew=0s\n": "from 0s", strings.Repeat("x", 2*MaxLine): "too long"} {
+		if _, points, err := begin(t, first); err == nil || points != nil || !strings.Contains(err.Error(), want) ||
+			!strings.Contains(err.Error(), config.FailpointsVariable) {
 			t.Errorf("%.20q: %v, want an error that says %q", first, err, want)
 		}
 	}
@@ -262,11 +270,13 @@ func TestInherited(t *testing.T) {
 	}
 	defer tcpSocket.Close()
 	for value, want := range map[string]string{
-		"x": "file descriptor number", "-1": "file descriptor number", "0": "at least 3", "2": "at least 3", "99999999999": "number", "1000000": "not a socket",
+		"x": "file descriptor number", "-1": "file descriptor number", "0": "at least 3", "2": "at least 3",
+		"99999999999": "number", "1000000": "not a socket",
 		fmt.Sprint(file.Fd()): "not a socket", fmt.Sprint(tcpSocket.Fd()): "not a Unix socket", "/tmp/control": "file descriptor number",
 	} {
 		conn, err := Inherited(value)
-		if conn != nil || !errors.Is(err, config.ErrInvalid) || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "unset it") {
+		if conn != nil || !errors.Is(err, config.ErrInvalid) || !strings.Contains(err.Error(), want) ||
+			!strings.Contains(err.Error(), "unset it") {
 			t.Errorf("%s: %v, want an error that says %q", value, err, want)
 		}
 	}

@@ -31,7 +31,8 @@ func (w *fakeTopics) limits() Limits { return Limits{Topics: w.image.Load} }
 
 // full returns a heartbeat with all fields set.
 func full(member string, epoch int32, owned ...consumer.TopicPartition) consumer.Heartbeat {
-	return consumer.Heartbeat{Member: member, Epoch: epoch, RebalanceMs: 60000, Topics: []string{"t"}, HasTopics: true, Owned: owned, HasOwned: true, ClientID: "c"}
+	return consumer.Heartbeat{Member: member, Epoch: epoch, RebalanceMs: 60000, Topics: []string{"t"}, HasTopics: true,
+		Owned: owned, HasOwned: true, ClientID: "c"}
 }
 
 func minimal(member string, epoch int32) consumer.Heartbeat {
@@ -90,7 +91,8 @@ func TestConsumerGroupSurvivesCrash(t *testing.T) {
 		if a := beat(t, c, "g", minimal("m1", 1)); len(a.Assigned) != 2 {
 			t.Errorf("%+v: two must go to m2", a)
 		}
-		if got, err := c.FetchOffsets(FetchRequest{Group: "g", Member: "m1", Epoch: 1, Partitions: []TopicPartition{{"t", 0}, {"t", 1}}}); err != nil || got[0].Offset != 5 || got[1].Offset != -1 {
+		if got, err := c.FetchOffsets(FetchRequest{Group: "g", Member: "m1", Epoch: 1,
+			Partitions: []TopicPartition{{"t", 0}, {"t", 1}}}); err != nil || got[0].Offset != 5 || got[1].Offset != -1 {
 			t.Errorf("%+v %v", got, err)
 		}
 		if _, err := c.FetchOffsets(FetchRequest{Group: "g", Member: "m1", Epoch: 7}); !errors.Is(err, ErrStaleEpoch) {
@@ -152,7 +154,8 @@ func TestConsumerHeartbeatWaitsForDurability(t *testing.T) {
 		if a := wait(t, c.ConsumerHeartbeat("none", consumer.Heartbeat{Member: "m", Epoch: -3})); !errors.Is(a.Err, ErrInvalidRequest) {
 			t.Error(a.Err)
 		}
-		if a := wait(t, c.ConsumerHeartbeat("none", consumer.Heartbeat{})); !errors.Is(a.Err, ErrInvalidRequest) || c.groups.byID["none"] != nil {
+		if a := wait(t, c.ConsumerHeartbeat("none", consumer.Heartbeat{})); !errors.Is(a.Err, ErrInvalidRequest) ||
+			c.groups.byID["none"] != nil {
 			t.Errorf("%+v; want ErrInvalidRequest and no group", a)
 		}
 	})
@@ -169,7 +172,8 @@ func assignment(t *testing.T, a SyncResult) (out []TopicPartition) {
 }
 
 func classicJoin(member string) Join {
-	return Join{Identity: Identity{Member: member}, ProtocolType: ConsumerType, Protocols: []Protocol{{"range", subscriptionBytes("t")}}, SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute}
+	return Join{Identity: Identity{Member: member}, ProtocolType: ConsumerType,
+		Protocols: []Protocol{{"range", subscriptionBytes("t")}}, SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute}
 }
 
 // TestOnlineMigration upgrades a classic group and downgrades it again. Offsets are kept, and no partition has two
@@ -179,9 +183,11 @@ func TestOnlineMigration(t *testing.T) {
 		s, w := &memLog{}, newFakeTopics(fourPartitions)
 		c := startOn(t, w.limits(), s)
 		first := wait(t, c.Join("g", "old", classicJoin("")))
-		all := []consumer.TopicPartition{{Topic: consumer.ID{1}, Partition: 0}, {Topic: consumer.ID{1}, Partition: 1}, {Topic: consumer.ID{1}, Partition: 2}, {Topic: consumer.ID{1}, Partition: 3}}
+		all := []consumer.TopicPartition{{Topic: consumer.ID{1}, Partition: 0}, {Topic: consumer.ID{1}, Partition: 1},
+			{Topic: consumer.ID{1}, Partition: 2}, {Topic: consumer.ID{1}, Partition: 3}}
 		ident := Identity{Member: first.Member}
-		wait(t, c.Sync("g", Sync{Identity: ident, Generation: 1, Assignments: map[string][]byte{ident.Member: encodeAssignment(w.image.Load(), all, nil)}}))
+		wait(t, c.Sync("g", Sync{Identity: ident, Generation: 1,
+			Assignments: map[string][]byte{ident.Member: encodeAssignment(w.image.Load(), all, nil)}}))
 		commitOffset(t, c, "g", "t", 7)
 
 		n := beat(t, c, "g", full("new", 0)) // the upgrade
@@ -198,7 +204,8 @@ func TestOnlineMigration(t *testing.T) {
 		if j.Err != nil || j.Generation != 2 || j.Protocol != "range" || j.Leader != "" || len(j.Members) != 0 {
 			t.Fatalf("%+v", j)
 		}
-		if got := assignment(t, wait(t, c.Sync("g", Sync{Identity: ident, Generation: 2, ProtocolType: "consumer", Protocol: "range"}))); len(got) != 2 {
+		if got := assignment(t, wait(t,
+			c.Sync("g", Sync{Identity: ident, Generation: 2, ProtocolType: "consumer", Protocol: "range"}))); len(got) != 2 {
 			t.Errorf("%v", got)
 		}
 		if err := c.Heartbeat("g", ident, 2); err != nil {
@@ -208,14 +215,17 @@ func TestOnlineMigration(t *testing.T) {
 			t.Errorf("%+v", a)
 		}
 		d, err := c.Admin.ConsumerDescribe("g")
-		if err != nil || d.State != consumer.Stable || !slices.ContainsFunc(d.Members, func(m consumer.MemberDescription) bool { return m.Classic }) {
+		if err != nil || d.State != consumer.Stable || !slices.ContainsFunc(d.Members,
+			func(m consumer.MemberDescription) bool { return m.Classic }) {
 			t.Errorf("%+v %v", d, err)
 		}
 		for i, err := range []error{
-			wait(t, c.Sync("g", Sync{Identity: ident, Generation: 1})).Err, c.Heartbeat("g", ident, 1), c.Heartbeat("g", Identity{Member: "new"}, 2),
+			wait(t, c.Sync("g", Sync{Identity: ident, Generation: 1})).Err, c.Heartbeat("g", ident, 1),
+			c.Heartbeat("g", Identity{Member: "new"}, 2),
 			wait(t, c.Join("g", "", nonConsumerJoin("connect"))).Err, wait(t, c.Join("g", "", nonConsumerJoin("consumer"))).Err,
 		} {
-			want := []error{ErrIllegalGeneration, ErrIllegalGeneration, ErrUnknownMember, ErrInconsistentProtocol, ErrInconsistentProtocol}[i]
+			want := []error{ErrIllegalGeneration, ErrIllegalGeneration, ErrUnknownMember, ErrInconsistentProtocol,
+				ErrInconsistentProtocol}[i]
 			if !errors.Is(err, want) {
 				t.Errorf("%d: %v, want %v", i, err, want)
 			}

@@ -199,7 +199,8 @@ func (c *Coordinator) LeaveAsync(id string, members []Identity, reasons ...strin
 func (c *Coordinator) restore() {
 	if c.limits.Topics != nil { // the broker may have crashed between deleting a topic and deleting its offsets
 		now := c.Image()
-		c.Offsets.dropTopics(c.ctx, c.Offsets.Names(), func(o Committed) bool { _, exists := now.Topic(o.Topic); return !exists || o.recreated(now) })
+		c.Offsets.dropTopics(c.ctx, c.Offsets.Names(),
+			func(o Committed) bool { _, exists := now.Topic(o.Topic); return !exists || o.recreated(now) })
 	}
 	now := time.Now() // only now: the log may be slow, and no heartbeat can arrive yet
 	for id, f := range c.Offsets.loaded {

@@ -97,7 +97,8 @@ func startOn(t *testing.T, l Limits, logs ...*memLog) *Coordinator {
 }
 
 func anyJoin(member string) Join {
-	return Join{Identity: Identity{Member: member}, ProtocolType: "consumer", Protocols: ranged, SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute, RequireKnownID: true}
+	return Join{Identity: Identity{Member: member}, ProtocolType: "consumer", Protocols: ranged,
+		SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute, RequireKnownID: true}
 }
 
 func wait[T any](t *testing.T, r *Reply[T]) T {
@@ -122,7 +123,8 @@ func TestCoordinatorTimers(t *testing.T) {
 		if joined.Err != nil || time.Since(began) != time.Second {
 			t.Errorf("after %v: %+v; want a generation right after the initial delay", time.Since(began), joined)
 		}
-		synced := wait(t, c.Sync("g", Sync{Identity: Identity{Member: first.Member}, Generation: 1, Assignments: map[string][]byte{first.Member: []byte("all")}}))
+		synced := wait(t, c.Sync("g", Sync{Identity: Identity{Member: first.Member}, Generation: 1,
+			Assignments: map[string][]byte{first.Member: []byte("all")}}))
 		if string(synced.Assignment) != "all" {
 			t.Errorf("%+v", synced)
 		}
@@ -273,7 +275,8 @@ func TestCommitVisibleAfterFlush(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	s.appendErr = engine.ErrFull
-	if err := c.Commit(t.Context(), "g", Identity{}, NoGeneration, []Committed{at("t", 0, 1)}, partition.NewFuture()); !errors.Is(err, engine.ErrFull) {
+	if err := c.Commit(t.Context(), "g", Identity{}, NoGeneration, []Committed{at("t", 0, 1)},
+		partition.NewFuture()); !errors.Is(err, engine.ErrFull) {
 		t.Error(err)
 	}
 	if err := c.Commit(t.Context(), "g2", Identity{}, 4, nil, partition.NewFuture()); !errors.Is(err, ErrIllegalGeneration) {
@@ -287,7 +290,8 @@ func TestOffsetsAreLoaded(t *testing.T) {
 	for i := range 50 {
 		f := partition.NewFuture()
 		all := []Committed{{TopicPartition{"t", int32(i % 3)}, consumer.ID{9}, batch.Offset(i), 4, fmt.Sprint("meta ", i)}}
-		if err := errors.Join(c.Commit(t.Context(), fmt.Sprint("group ", i%7), Identity{}, NoGeneration, all, f), f.Wait(t.Context())); err != nil {
+		if err := errors.Join(c.Commit(t.Context(), fmt.Sprint("group ", i%7), Identity{}, NoGeneration, all, f),
+			f.Wait(t.Context())); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -320,7 +324,8 @@ func TestOffsetsAreLoaded(t *testing.T) {
 
 // Java: Math.abs("…".hashCode()) % n.
 func TestPartitionForMatchesKafka(t *testing.T) {
-	for group, want := range map[string]int{"": 0, "a": 47, "console-consumer-1": 24, "hello": 22, "ä": 28, "polygenelubricants": 0, "😀group": 32} {
+	for group, want := range map[string]int{"": 0, "a": 47, "console-consumer-1": 24, "hello": 22, "ä": 28,
+		"polygenelubricants": 0, "😀group": 32} {
 		if got := partition.ForKey(group, 50); got != want {
 			t.Errorf("%q: %d, want %d", group, got, want)
 		}
@@ -330,7 +335,8 @@ func TestPartitionForMatchesKafka(t *testing.T) {
 func FuzzLoad(f *testing.F) {
 	for _, p := range []keyValue{
 		{offsetKey("g", TopicPartition{"t", 1}), &record.OffsetValue{Offset: 5, Metadata: "m", CommitMs: 7}},
-		{record.Key{Kind: record.Classic, Group: "g"}, &record.ClassicValue{Generation: 1, Members: []record.ClassicMember{{ID: "m"}, {ID: "m"}}}},
+		{record.Key{Kind: record.Classic, Group: "g"},
+			&record.ClassicValue{Generation: 1, Members: []record.ClassicMember{{ID: "m"}, {ID: "m"}}}},
 	} {
 		key, _ := p.key.Append(nil)
 		value, _ := record.Append(nil, p.value)
@@ -383,8 +389,10 @@ func TestMemberCommitToOffsetsOnlyGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, epochs := range []bool{false, true} {
-		for id, want := range map[string]error{"g": ErrUnknownMember, "none": map[bool]error{false: ErrIllegalGeneration, true: ErrNotFound}[epochs]} {
-			r := CommitRequest{Group: id, Identity: Identity{Member: "m"}, Generation: 3, Epochs: epochs, Offsets: []Committed{at("t", 0, 2)}}
+		for id, want := range map[string]error{"g": ErrUnknownMember,
+			"none": map[bool]error{false: ErrIllegalGeneration, true: ErrNotFound}[epochs]} {
+			r := CommitRequest{Group: id, Identity: Identity{Member: "m"}, Generation: 3, Epochs: epochs,
+				Offsets: []Committed{at("t", 0, 2)}}
 			if err := c.CommitOffsets(t.Context(), r, partition.NewFuture()); !errors.Is(err, want) {
 				t.Errorf("group %q, epochs %v: %v, want %v", id, epochs, err, want)
 			}

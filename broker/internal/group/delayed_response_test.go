@@ -17,7 +17,9 @@ func TestCommitTimeout(t *testing.T) {
 		j.RequireKnownID, j.SessionTimeout = false, 20*time.Minute
 		a := wait(t, c.Join("g", "client", j))
 		ident := Identity{Member: a.Member}
-		if got := wait(t, c.Sync("g", Sync{Identity: ident, Generation: 1, Assignments: map[string][]byte{a.Member: []byte("mine")}})); !errors.Is(got.Err, ErrNotAvailable) {
+		if got := wait(t, c.Sync("g",
+			Sync{Identity: ident, Generation: 1,
+				Assignments: map[string][]byte{a.Member: []byte("mine")}})); !errors.Is(got.Err, ErrNotAvailable) {
 			t.Errorf("sync: %+v", got)
 		}
 		if err := c.Heartbeat("g", ident, 1); !errors.Is(err, ErrNotAvailable) {

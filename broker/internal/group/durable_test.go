@@ -22,7 +22,8 @@ func formGroup(t *testing.T, c *Coordinator, group string, topics ...string) str
 	j := anyJoin("")
 	j.RequireKnownID, j.Protocols = false, []Protocol{{"range", subscriptionBytes(topics...)}}
 	a := wait(t, c.Join(group, "client", j))
-	s := wait(t, c.Sync(group, Sync{Identity: Identity{Member: a.Member}, Generation: a.Generation, Assignments: map[string][]byte{a.Member: []byte("mine")}}))
+	s := wait(t, c.Sync(group, Sync{Identity: Identity{Member: a.Member}, Generation: a.Generation,
+		Assignments: map[string][]byte{a.Member: []byte("mine")}}))
 	if a.Err != nil || s.Err != nil || string(s.Assignment) != "mine" {
 		t.Fatalf("%+v %+v", a, s)
 	}
@@ -50,7 +51,8 @@ func TestMembersSurviveCrash(t *testing.T) {
 			t.Errorf("the next heartbeat: %v", err)
 		}
 		d, err := again.Admin.Describe("g")
-		if err != nil || d.State != "Stable" || len(d.Members) != 1 || d.Members[0].ClientID != "client" || string(d.Members[0].Assignment) != "mine" {
+		if err != nil || d.State != "Stable" || len(d.Members) != 1 || d.Members[0].ClientID != "client" ||
+			string(d.Members[0].Assignment) != "mine" {
 			t.Errorf("%+v %v", d, err)
 		}
 		time.Sleep(10*time.Second + time.Millisecond) // the session restarted at load
@@ -73,7 +75,8 @@ func TestSyncWaitsForDurability(t *testing.T) {
 		j := anyJoin("")
 		j.RequireKnownID = false
 		a := wait(t, c.Join("g", "client", j))
-		sync := c.Sync("g", Sync{Identity: Identity{Member: a.Member}, Generation: 1, Assignments: map[string][]byte{a.Member: []byte("mine")}})
+		sync := c.Sync("g", Sync{Identity: Identity{Member: a.Member}, Generation: 1,
+			Assignments: map[string][]byte{a.Member: []byte("mine")}})
 		again := c.Sync("g", Sync{Identity: Identity{Member: a.Member}, Generation: 1})
 		synctest.Wait()
 		if sync.Ready() || again.Ready() {
@@ -214,10 +217,12 @@ func TestTransactionsOfMembers(t *testing.T) {
 			t.Errorf("%+v %d: %v, want %v", x.ident, x.g, err, x.want)
 		}
 	}
-	if err := c.CommitOffsets(t.Context(), CommitRequest{Group: "none", Generation: 3, Epochs: true}, partition.NewFuture()); !errors.Is(err, ErrNotFound) {
+	if err := c.CommitOffsets(t.Context(), CommitRequest{Group: "none", Generation: 3, Epochs: true},
+		partition.NewFuture()); !errors.Is(err, ErrNotFound) {
 		t.Errorf("version 9, no group: %v", err)
 	}
-	if err := c.CommitOffsets(t.Context(), CommitRequest{Group: "g", Generation: -1}, partition.NewFuture()); !errors.Is(err, ErrUnknownMember) {
+	if err := c.CommitOffsets(t.Context(), CommitRequest{Group: "g", Generation: -1},
+		partition.NewFuture()); !errors.Is(err, ErrUnknownMember) {
 		t.Errorf("no member, not transactional: %v", err)
 	}
 }
@@ -402,7 +407,8 @@ func TestPerCommitRetention(t *testing.T) {
 		c := startOn(t, Limits{Retention: -1, CheckInterval: time.Minute}, s)
 		for topic, retention := range map[string]time.Duration{"short": time.Hour, "long": 3 * time.Hour, "kept": 0} {
 			w := partition.NewFuture()
-			r := CommitRequest{Group: "g", Generation: NoGeneration, Retention: retention, Offsets: []Committed{{TopicPartition: TopicPartition{topic, 0}, Offset: 7}}}
+			r := CommitRequest{Group: "g", Generation: NoGeneration, Retention: retention,
+				Offsets: []Committed{{TopicPartition: TopicPartition{topic, 0}, Offset: 7}}}
 			if err := errors.Join(c.CommitOffsets(t.Context(), r, w), w.Wait(t.Context())); err != nil {
 				t.Fatal(err)
 			}

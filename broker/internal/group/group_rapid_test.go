@@ -83,7 +83,8 @@ func (m *model) checkRestore(t *rapid.T) {
 	}
 	again := Restore(m.g.limits, m.now, read)
 	if again.rebalance.generation > m.g.rebalance.generation || (len(again.members.byID) == 0) != (again.State() == Empty) {
-		t.Fatalf("G8: generation %d with %d members in state %v after a restart, %d before", again.rebalance.generation, len(again.members.byID), again.State(), m.g.rebalance.generation)
+		t.Fatalf("G8: generation %d with %d members in state %v after a restart, %d before", again.rebalance.generation,
+			len(again.members.byID), again.State(), m.g.rebalance.generation)
 	}
 	if m.g.State() != Stable {
 		return
@@ -193,10 +194,12 @@ func TestGroupInvariants(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"join": func(t *rapid.T) {
 				ident := m.ident(t)
-				protocols := rapid.SampledFrom([][]Protocol{ranged, ranged, {{"range", nil}, {"sticky", nil}}, {{"odd", nil}}}).Draw(t, "protocols")
+				protocols := rapid.SampledFrom([][]Protocol{ranged, ranged, {{"range", nil}, {"sticky", nil}},
+					{{"odd", nil}}}).Draw(t, "protocols")
 				known, skip := rapid.Bool().Draw(t, "required"), rapid.Bool().Draw(t, "skip")
 				m.send(t, func(ticket Ticket) Event {
-					return Join{Ticket: ticket, Identity: ident, NewID: fmt.Sprint("m", ticket), ProtocolType: "consumer", Protocols: protocols,
+					return Join{Ticket: ticket, Identity: ident, NewID: fmt.Sprint("m", ticket),
+						ProtocolType: "consumer", Protocols: protocols,
 						SessionTimeout: 10 * time.Second, RebalanceTimeout: 30 * time.Second, RequireKnownID: known, CanSkip: skip}
 				})
 			},
@@ -269,7 +272,8 @@ func (m *model) client(t *rapid.T, id *string, action int, active bool) {
 	mem := m.g.members.byID[*id]
 	join := func(id string) {
 		m.send(t, func(ticket Ticket) Event {
-			return Join{Ticket: ticket, Identity: Identity{id, ""}, NewID: fmt.Sprint("m", ticket), ProtocolType: "consumer", Protocols: ranged,
+			return Join{Ticket: ticket, Identity: Identity{id, ""}, NewID: fmt.Sprint("m", ticket),
+				ProtocolType: "consumer", Protocols: ranged,
 				SessionTimeout: 10 * time.Second, RebalanceTimeout: 30 * time.Second, RequireKnownID: true}
 		})
 	}

@@ -60,7 +60,8 @@ func (b *harness) join(id, instance string, protocols ...Protocol) Ticket {
 	}
 	t := b.ticket()
 	b.step(Join{Ticket: t, Identity: Identity{id, instance}, NewID: fmt.Sprintf("new-%d", t), ProtocolType: "consumer",
-		Protocols: protocols, SessionTimeout: 10 * time.Second, RebalanceTimeout: 60 * time.Second, RequireKnownID: instance == "", CanSkip: true})
+		Protocols: protocols, SessionTimeout: 10 * time.Second, RebalanceTimeout: 60 * time.Second,
+		RequireKnownID: instance == "", CanSkip: true})
 	return t
 }
 
@@ -441,7 +442,8 @@ func TestDescribeDuringRebalance(t *testing.T) {
 	show := func(want State, protocol, metadata, assignment string) {
 		t.Helper()
 		d := b.g.describe()
-		if m := d.Members[0]; d.State != want.String() || d.Protocol != protocol || string(m.Metadata) != metadata || string(m.Assignment) != assignment {
+		if m := d.Members[0]; d.State != want.String() || d.Protocol != protocol || string(m.Metadata) != metadata ||
+			string(m.Assignment) != assignment {
 			t.Errorf("%+v, want %v %q %q %q", d, want, protocol, metadata, assignment)
 		}
 	}

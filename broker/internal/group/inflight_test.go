@@ -28,7 +28,8 @@ func TestDeleteWithCommitInFlight(t *testing.T) {
 		"the old offset expires in a group that had members":      {member, expire, false, 0, 2},
 		"the old offset expires and the new one is transactional": {simple, expire, true, 0, 2},
 		"the topic is deleted":                                    {simple, func(c *Coordinator) { c.TopicsDeleted("t") }, false, 1, -1},
-		"the group is deleted":                                    {member, func(c *Coordinator) { _ = c.Admin.Delete(t.Context(), "g", partition.NewFuture()) }, false, 1, -1},
+		"the group is deleted": {member,
+			func(c *Coordinator) { _ = c.Admin.Delete(t.Context(), "g", partition.NewFuture()) }, false, 1, -1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

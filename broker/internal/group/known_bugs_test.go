@@ -13,7 +13,8 @@ func TestKnownBugs(t *testing.T) {
 	// member returns a JoinGroup whose session outlasts the test.
 	member := func(id string) Join {
 		j := anyJoin(id)
-		j.RequireKnownID, j.SessionTimeout, j.RebalanceTimeout, j.Protocols = false, 100*time.Hour, 100*time.Hour, []Protocol{{"range", subscriptionBytes("t")}}
+		j.RequireKnownID, j.SessionTimeout, j.RebalanceTimeout, j.Protocols = false, 100*time.Hour, 100*time.Hour,
+			[]Protocol{{"range", subscriptionBytes("t")}}
 		return j
 	}
 	has := func(t *testing.T, c *Coordinator, when string, want bool) {

@@ -62,7 +62,8 @@ func (r *memberSet) lookup(ident Identity) (*member, error) {
 			return nil, fmt.Errorf("%w: no static member %q", ErrUnknownMember, ident.Instance)
 		}
 		if m.Member != ident.Member {
-			return nil, fmt.Errorf("%w: instance %q belongs to member %q, not %q", ErrFencedInstance, ident.Instance, m.Member, ident.Member)
+			return nil, fmt.Errorf("%w: instance %q belongs to member %q, not %q", ErrFencedInstance, ident.Instance,
+				m.Member, ident.Member)
 		}
 	}
 	m, ok := r.byID[ident.Member]

@@ -120,7 +120,8 @@ func (c *core) downgrade(now time.Time) []keyValue {
 		return nil
 	}
 	image := c.limits.image()
-	v := &record.ClassicValue{ProtocolType: ConsumerType, Generation: c.consumer.Epoch(), Leader: members[0].Member, StateMs: c.limits.wall(now).UnixMilli()}
+	v := &record.ClassicValue{ProtocolType: ConsumerType, Generation: c.consumer.Epoch(), Leader: members[0].Member,
+		StateMs: c.limits.wall(now).UnixMilli()}
 	v.Protocol = commonProtocol(members)
 	for _, m := range members {
 		i := slices.IndexFunc(m.Protocols, func(p record.ClassicProtocol) bool { return p.Name == v.Protocol })
@@ -129,7 +130,8 @@ func (c *core) downgrade(now time.Time) []keyValue {
 		}
 		v.Members = append(v.Members, record.ClassicMember{
 			ID: m.Member, Instance: m.Instance, ClientID: m.ClientID, ClientHost: m.ClientHost, RebalanceMs: millis(m.Rebalance),
-			SessionMs: millis(m.Session), Subscription: m.Protocols[i].Metadata, Assignment: encodeAssignment(image, m.Assigned, m.Protocols[i].Metadata),
+			SessionMs: millis(m.Session), Subscription: m.Protocols[i].Metadata,
+			Assignment: encodeAssignment(image, m.Assigned, m.Protocols[i].Metadata),
 		})
 	}
 	kvs := append(c.keyValues(c.consumer.Tombstones()), keyValue{c.key(record.Classic), v})

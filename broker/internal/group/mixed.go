@@ -84,7 +84,8 @@ func (c *core) joinConsumer(now time.Time, j Join) (fx []Effect, kvs []keyValue)
 	if a.Err != nil {
 		return []Effect{{j.Ticket, a}}, nil
 	}
-	ident.NewID, ident.ClientID, ident.ClientHost, ident.Session, ident.Rebalance = j.NewID, j.ClientID, j.ClientHost, j.SessionTimeout, j.RebalanceTimeout
+	ident.NewID, ident.ClientID, ident.ClientHost, ident.Session, ident.Rebalance = j.NewID, j.ClientID, j.ClientHost,
+		j.SessionTimeout, j.RebalanceTimeout
 	joined, records, err := c.consumer.Join(now, c.limits.image(), ident)
 	kvs = c.keyValues(records)
 	if a.Err = err; err == nil {
@@ -98,7 +99,8 @@ func (c *core) joinConsumer(now time.Time, j Join) (fx []Effect, kvs []keyValue)
 }
 
 func (c *core) syncConsumer(now time.Time, s Sync) SyncResult {
-	assigned, metadata, name, err := c.consumer.Sync(now, s.Identity.Member, s.Identity.Instance, int32(s.Generation), s.ProtocolType, s.Protocol)
+	assigned, metadata, name, err := c.consumer.Sync(now, s.Identity.Member, s.Identity.Instance, int32(s.Generation),
+		s.ProtocolType, s.Protocol)
 	if err != nil {
 		return SyncResult{Err: err}
 	}

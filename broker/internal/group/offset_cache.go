@@ -249,7 +249,8 @@ func (g *groupOffsets) obsolete(is func(Committed) bool) []TopicPartition {
 }
 
 // expired returns the expired offsets. remaining reports whether the group has others.
-func (g *groupOffsets) expired(now time.Time, retention time.Duration, since time.Time, subscribed func(string) bool) (due []TopicPartition, remaining bool) {
+func (g *groupOffsets) expired(now time.Time, retention time.Duration, since time.Time,
+	subscribed func(string) bool) (due []TopicPartition, remaining bool) {
 	set := map[TopicPartition]bool{}
 	for tp, s := range g.offsets {
 		if g.hasPending(tp) || len(g.inFlight[tp]) > 0 || subscribed != nil && subscribed(tp.Topic) || !s.expired(now, retention, since) {

@@ -14,7 +14,8 @@ func TestOffsetCacheTopicIndex(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a := newOffsetCache()
 		for range 40 {
-			group, producer := rapid.SampledFrom([]string{"g", "h"}).Draw(t, "group"), batch.ProducerID(rapid.IntRange(1, 2).Draw(t, "producer"))
+			group, producer := rapid.SampledFrom([]string{"g", "h"}).Draw(t, "group"),
+				batch.ProducerID(rapid.IntRange(1, 2).Draw(t, "producer"))
 			s := stored{Committed: at(rapid.SampledFrom([]string{"t", "u"}).Draw(t, "topic"), 0, 1)}
 			s.Partition = rapid.Int32Range(0, 1).Draw(t, "partition")
 			switch rapid.IntRange(0, 4).Draw(t, "operation") {

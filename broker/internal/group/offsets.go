@@ -50,7 +50,8 @@ func newOffsets(logs Logs, now func() time.Time) *Offsets {
 	if now == nil {
 		now = time.Now
 	}
-	return &Offsets{writers: writers{logs: logs, now: now}, topics: new(Limits).image, cache: newOffsetCache(), loaded: map[string]*loadedGroup{}}
+	return &Offsets{writers: writers{logs: logs, now: now}, topics: new(Limits).image, cache: newOffsetCache(),
+		loaded: map[string]*loadedGroup{}}
 }
 
 // Has reports whether the group has committed, pending or in-flight offsets.
@@ -125,7 +126,8 @@ func (o *Offsets) existing(group string, all []TopicPartition) []TopicPartition 
 }
 
 // expired returns the group's expired offsets. remaining reports whether it has others.
-func (o *Offsets) expired(group string, now time.Time, retention time.Duration, since time.Time, subscribed func(string) bool) (due []TopicPartition, remaining bool) {
+func (o *Offsets) expired(group string, now time.Time, retention time.Duration, since time.Time,
+	subscribed func(string) bool) (due []TopicPartition, remaining bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.cache.get(group).expired(now, retention, since, subscribed)
@@ -143,7 +145,8 @@ func (o *Offsets) Commit(ctx context.Context, group string, all []Committed, w p
 
 func (o *Offsets) commit(l *writer, group string, retention time.Duration, all []Committed, w partition.Waiter) error {
 	rows, kvs := offsetRecords(group, all, l.now(), retention)
-	return o.writeInFlight(group, rows, w, func(apply func(error)) error { return l.write(kvs, apply) }, func() { o.cache.put(group, rows...) })
+	return o.writeInFlight(group, rows, w, func(apply func(error)) error { return l.write(kvs, apply) },
+		func() { o.cache.put(group, rows...) })
 }
 
 func offsetRecords(group string, all []Committed, now time.Time, retention time.Duration) (rows []stored, kvs []keyValue) {
@@ -155,7 +158,8 @@ func offsetRecords(group string, all []Committed, now time.Time, retention time.
 	for i, c := range all {
 		rows[i] = stored{Committed: c, committedMs: ms, expireMs: expire}
 		kvs[i] = keyValue{offsetKey(group, c.TopicPartition), &record.OffsetValue{
-			Offset: int64(c.Offset), Epoch: int32(c.Epoch), Metadata: c.Metadata, CommitMs: ms, ExpireMs: expire, HasExpiry: expire > 0, Topic: c.TopicID,
+			Offset: int64(c.Offset), Epoch: int32(c.Epoch), Metadata: c.Metadata, CommitMs: ms, ExpireMs: expire,
+			HasExpiry: expire > 0, Topic: c.TopicID,
 		}}
 	}
 	return rows, kvs
@@ -186,14 +190,16 @@ func (o *Offsets) txnCommit(l *writer, group string, p Producer, all []Committed
 		w.Done(nil)
 		return nil
 	}
-	return o.writeInFlight(group, rows, w, func(apply func(error)) error { return l.append(built, apply) }, func() { o.cache.putPending(l, group, p.ID, rows...) })
+	return o.writeInFlight(group, rows, w, func(apply func(error)) error { return l.append(built, apply) },
+		func() { o.cache.putPending(l, group, p.ID, rows...) })
 }
 
 // Marker ends a producer's transaction in a partition of __consumer_offsets, which applies or discards its pending
 // offsets. It notifies w when the marker is durable and applied. A marker without an open transaction is written too,
 // and is harmless. number is as for batch.NumberedMarker. Errors: ErrNotAvailable for an unknown partition, and engine
 // errors.
-func (o *Offsets) Marker(ctx context.Context, index int, p Producer, coordinatorEpoch int32, number int64, commit bool, w partition.Waiter) error {
+func (o *Offsets) Marker(ctx context.Context, index int, p Producer, coordinatorEpoch int32, number int64, commit bool,
+	w partition.Waiter) error {
 	all, err := o.writers.all(ctx, true)
 	if err != nil {
 		return err

@@ -88,7 +88,8 @@ func TestClassicRebalancesAreLogged(t *testing.T) {
 		log.expect(t, `old_state=Stable .* changed its subscription; client reason: needs\\nu"`, `completed.* generation=2`)
 
 		sync(join("b", "", "u", ""))
-		log.expect(t, `client b at /h\) joined`, `generation=3 members=1 duration=10s removed="member a-.* did not rejoin within the rebalance timeout"`)
+		log.expect(t, `client b at /h\) joined`,
+			`generation=3 members=1 duration=10s removed="member a-.* did not rejoin within the rebalance timeout"`)
 
 		time.Sleep(31 * time.Second)
 		log.expect(t, `member b-.* timed out: no heartbeat within the session timeout of 30s`, `new_state=Empty generation=4 members=0`)
@@ -149,7 +150,8 @@ func TestRebalanceLogIsBounded(t *testing.T) {
 			t.Fatalf("one group storms and one does not: %d lines", len(got))
 		}
 		time.Sleep(logWindow)
-		log.expect(t, fmt.Sprintf(`too often.* group=storm suppressed_lines=%d state=Empty epoch=200 members=0 last_reason=".* left"`, 400-linesPerGroup))
+		log.expect(t, fmt.Sprintf(`too often.* group=storm suppressed_lines=%d state=Empty epoch=200 members=0 last_reason=".* left"`,
+			400-linesPerGroup))
 
 		for i := range linesPerBroker {
 			cycle(fmt.Sprint("group-", i))

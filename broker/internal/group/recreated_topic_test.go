@@ -19,7 +19,8 @@ func TestRecreatedTopic(t *testing.T) {
 	commit := func(t *testing.T, c *Coordinator, id consumer.ID, o batch.Offset, p *Producer) *partition.Future {
 		done := partition.NewFuture()
 		all := []Committed{{TopicPartition: TopicPartition{"t", 0}, TopicID: id, Offset: o, Epoch: batch.NoEpoch}}
-		if err := c.CommitOffsets(t.Context(), CommitRequest{Group: "g", Generation: NoGeneration, Producer: p, Offsets: all}, done); err != nil {
+		if err := c.CommitOffsets(t.Context(), CommitRequest{Group: "g", Generation: NoGeneration, Producer: p,
+			Offsets: all}, done); err != nil {
 			t.Fatal(err)
 		}
 		return done
@@ -109,7 +110,8 @@ func TestTopicDeletionSkipsUnrelatedGroups(t *testing.T) {
 	c := startOn(t, Limits{}, &memLog{})
 	defer c.Close()
 	done := partition.NewFuture()
-	if err := c.Offsets.Commit(t.Context(), "g", []Committed{{TopicPartition: TopicPartition{"t", 0}}}, done); err != nil || done.Wait(t.Context()) != nil {
+	if err := c.Offsets.Commit(t.Context(), "g", []Committed{{TopicPartition: TopicPartition{"t", 0}}},
+		done); err != nil || done.Wait(t.Context()) != nil {
 		t.Fatal(err)
 	}
 	l, err := c.Offsets.writers.forGroup(t.Context(), "g")

@@ -49,8 +49,9 @@ func Restore(l Limits, now time.Time, v *record.ClassicValue) *Group {
 		m := &member{
 			Identity: Identity{one.ID, one.Instance}, clientID: one.ClientID, clientHost: one.ClientHost,
 			protocols:        []Protocol{{v.Protocol, one.Subscription}},
-			rebalanceTimeout: time.Duration(one.RebalanceMs) * time.Millisecond, sessionTimeout: time.Duration(one.SessionMs) * time.Millisecond,
-			assignment: one.Assignment, synced: true,
+			rebalanceTimeout: time.Duration(one.RebalanceMs) * time.Millisecond,
+			sessionTimeout:   time.Duration(one.SessionMs) * time.Millisecond,
+			assignment:       one.Assignment, synced: true,
 		}
 		g.members.add(m)
 		g.touch(m)

@@ -38,5 +38,6 @@ func groupStats(g *core) Stats {
 
 // States returns all group states: those of the classic protocol, then those specific to consumer groups.
 func States() []string {
-	return []string{Empty.String(), PreparingRebalance.String(), CompletingRebalance.String(), Stable.String(), string(consumer.Assigning), string(consumer.Reconciling)}
+	return []string{Empty.String(), PreparingRebalance.String(), CompletingRebalance.String(), Stable.String(),
+		string(consumer.Assigning), string(consumer.Reconciling)}
 }

@@ -30,7 +30,8 @@ func (g *Group) checkSync(e Sync) (*member, error) {
 		return nil, err
 	}
 	if r := &g.rebalance; e.ProtocolType != "" && e.ProtocolType != r.protocolType || e.Protocol != "" && e.Protocol != r.protocol {
-		return nil, fmt.Errorf("%w: %q %q, the group has %q %q", ErrInconsistentProtocol, e.ProtocolType, e.Protocol, r.protocolType, r.protocol)
+		return nil, fmt.Errorf("%w: %q %q, the group has %q %q", ErrInconsistentProtocol, e.ProtocolType, e.Protocol,
+			r.protocolType, r.protocol)
 	}
 	if g.State() == PreparingRebalance {
 		return nil, ErrRebalanceInProgress

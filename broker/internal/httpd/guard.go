@@ -65,7 +65,8 @@ func guard(o Options, next http.Handler) http.Handler {
 		}
 		// an IP address cannot be rebound
 		if !o.Loopback && o.Hosts != nil && net.ParseIP(hostOf(r.Host)) == nil && !o.Hosts(hostOf(r.Host)) {
-			http.Error(w, "unknown host name: use a name in the listener's certificate, or add this one to http.hosts", http.StatusMisdirectedRequest)
+			http.Error(w, "unknown host name: use a name in the listener's certificate, or add this one to http.hosts",
+				http.StatusMisdirectedRequest)
 			return
 		}
 		if !slices.Contains(probes, r.URL.Path) && !o.authorized(r) {
@@ -75,7 +76,8 @@ func guard(o Options, next http.Handler) http.Handler {
 		r.Body = http.MaxBytesReader(w, r.Body, 1<<10) // no route reads a body
 		defer func() {
 			if p := recover(); p != nil {
-				o.Logger.Error("BUG: recovered from a panic in an HTTP handler", "path", r.URL.Path, "panic", p, "stack", string(debug.Stack()))
+				o.Logger.Error("BUG: recovered from a panic in an HTTP handler", "path", r.URL.Path, "panic", p, "stack",
+					string(debug.Stack()))
 				http.Error(w, "internal error; see the broker's log", http.StatusInternalServerError)
 			}
 		}()

@@ -73,12 +73,14 @@ func Serve(ln net.Listener, o Options) *Server {
 		write = 2 * time.Minute // a CPU profile takes 30 s or more
 	}
 	s := &Server{ln: ln, http: &http.Server{
-		Handler: Handler(o), ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: write, IdleTimeout: 30 * time.Second,
+		Handler: Handler(o), ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: write,
+		IdleTimeout:    30 * time.Second,
 		MaxHeaderBytes: headerBytes, ErrorLog: slog.NewLogLogger(o.Logger.Handler(), slog.LevelDebug),
 	}}
 	var from net.Listener = limitListener{ln, make(chan struct{}, maxConns)}
 	if o.TLS != nil {
-		from = tls.NewListener(from, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return o.TLS(), nil }})
+		from = tls.NewListener(from,
+			&tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return o.TLS(), nil }})
 	}
 	s.wg.Go(func() {
 		if err := s.http.Serve(from); !errors.Is(err, http.ErrServerClosed) {

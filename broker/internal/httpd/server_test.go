@@ -39,7 +39,8 @@ func (s *source) Ready() Readiness {
 }
 
 func handler(s *source, loopback bool, log io.Writer) http.Handler {
-	return Handler(Options{Source: s, Native: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(), Loopback: loopback, Logger: slog.New(slog.NewTextHandler(log, nil))})
+	return Handler(Options{Source: s, Native: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(),
+		Loopback: loopback, Logger: slog.New(slog.NewTextHandler(log, nil))})
 }
 
 func request(h http.Handler, method, path, host string) *httptest.ResponseRecorder {
@@ -57,8 +58,10 @@ func TestRoutes(t *testing.T) {
 		method, path string
 		code         int
 	}{
-		{"GET", "/healthz", 200}, {"HEAD", "/healthz", 200}, {"GET", "/readyz", 200}, {"GET", "/metrics", 200}, {"GET", "/metrics/kafka", 200}, {"GET", "/", 200},
-		{"POST", "/healthz", 405}, {"DELETE", "/readyz", 405}, {"GET", "/nothing", 404}, {"GET", "/debug/pprof/", 404}, {"GET", "/metrics/../etc", 307},
+		{"GET", "/healthz", 200}, {"HEAD", "/healthz", 200}, {"GET", "/readyz", 200}, {"GET", "/metrics", 200},
+		{"GET", "/metrics/kafka", 200}, {"GET", "/", 200},
+		{"POST", "/healthz", 405}, {"DELETE", "/readyz", 405}, {"GET", "/nothing", 404}, {"GET", "/debug/pprof/", 404},
+		{"GET", "/metrics/../etc", 307},
 	} {
 		w := request(h, c.method, c.path, "x")
 		if w.Code != c.code {
@@ -78,7 +81,8 @@ func TestRoutes(t *testing.T) {
 	}
 	w := request(h, "GET", "/readyz", "x")
 	var got Readiness
-	if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || w.Code != 503 || got.Reasons[0].Code != "recovering" || got.Progress["logs"] != 3.0 {
+	if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || w.Code != 503 || got.Reasons[0].Code != "recovering" ||
+		got.Progress["logs"] != 3.0 {
 		t.Errorf("readyz: %d %s, %v", w.Code, w.Body, err)
 	}
 }
@@ -98,7 +102,8 @@ func TestRebinding(t *testing.T) {
 
 func TestPanicIsContained(t *testing.T) {
 	var log strings.Builder
-	if w := request(handler(&source{panic: true}, false, &log), "GET", "/readyz", "x"); w.Code != 500 || !strings.Contains(log.String(), "BUG") {
+	if w := request(handler(&source{panic: true}, false, &log), "GET", "/readyz", "x"); w.Code != 500 ||
+		!strings.Contains(log.String(), "BUG") {
 		t.Errorf("%d, %s", w.Code, log.String())
 	}
 }
@@ -109,7 +114,8 @@ func serve(t *testing.T) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := Serve(ln, Options{Source: &source{}, Native: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler)})
+	s := Serve(ln, Options{Source: &source{}, Native: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(),
+		Logger: slog.New(slog.DiscardHandler)})
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 		defer cancel()
@@ -191,7 +197,8 @@ func FuzzHandler(f *testing.F) {
 func TestToken(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	s := &source{alive: errors.New("/secret/path"), ready: Readiness{State: "ready", Reasons: []Reason{{"disk_full", "/secret/path"}}}}
-	h := Handler(Options{Source: s, Native: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler), Token: Token{file}})
+	h := Handler(Options{Source: s, Native: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(),
+		Logger: slog.New(slog.DiscardHandler), Token: Token{file}})
 	show := func(path, authorization string) *httptest.ResponseRecorder {
 		r := httptest.NewRequest("GET", path, nil)
 		if authorization != "" {
@@ -241,7 +248,8 @@ func TestCertificateOrToken(t *testing.T) {
 	if err := os.WriteFile(file, []byte("one"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	h := Handler(Options{Source: &source{}, Native: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler), Token: Token{file},
+	h := Handler(Options{Source: &source{}, Native: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(),
+		Logger: slog.New(slog.DiscardHandler), Token: Token{file},
 		CertAuthorized: func(r *http.Request) bool { return r.Host == "friend" }})
 	for _, c := range []struct {
 		host, presented string
@@ -259,9 +267,11 @@ func TestCertificateOrToken(t *testing.T) {
 
 // Off loopback, a host name must be on the allowed list (H3).
 func TestAllowedHosts(t *testing.T) {
-	h := Handler(Options{Source: &source{ready: Readiness{Ready: true}}, Native: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler),
+	h := Handler(Options{Source: &source{ready: Readiness{Ready: true}}, Native: prometheus.NewRegistry(),
+		Kafka: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler),
 		Hosts: func(name string) bool { return name == "kafka.example" }})
-	for host, code := range map[string]int{"kafka.example:9644": 200, "10.0.0.5:9644": 200, "[::1]": 200, "evil.example": 421, "kafka.example.evil.example:1": 421} {
+	for host, code := range map[string]int{"kafka.example:9644": 200, "10.0.0.5:9644": 200, "[::1]": 200,
+		"evil.example": 421, "kafka.example.evil.example:1": 421} {
 		if w := request(h, "GET", "/readyz", host); w.Code != code {
 			t.Errorf("%s: %d, want %d", host, w.Code, code)
 		}

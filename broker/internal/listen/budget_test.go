@@ -30,7 +30,8 @@ func TestFramesNeverDeadlock(t *testing.T) {
 				var wg sync.WaitGroup
 				for range senders {
 					wg.Go(func() {
-						fr := &frameReader{r: lockstepReader{bytes.NewReader(bytes.Repeat(one, frames))}, limit: size, budget: budget, arm: func(int) {}}
+						fr := &frameReader{r: lockstepReader{bytes.NewReader(bytes.Repeat(one, frames))}, limit: size,
+							budget: budget, arm: func(int) {}}
 						for range frames {
 							f, err := fr.next(context.Background())
 							if err != nil {

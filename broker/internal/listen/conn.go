@@ -132,7 +132,8 @@ func (s *Server) guard(remote net.Addr, f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			s.Panics.Add(1)
-			s.o.Logger.Error("BUG: panic while serving a connection; closing it", "remote", remote, "panic", p, "stack", string(debug.Stack()))
+			s.o.Logger.Error("BUG: panic while serving a connection; closing it", "remote", remote, "panic", p, "stack",
+				string(debug.Stack()))
 			err = fmt.Errorf("panic: %v", p)
 		}
 	}()
@@ -198,7 +199,8 @@ func (c *conn) awaitRequest(in *input) error {
 		switch {
 		case err == nil || c.stopped.Load():
 			return nil
-		case errors.Is(err, os.ErrDeadlineExceeded) && c.waiting.Load() > 0 && (c.authDeadline.IsZero() || time.Now().Before(c.authDeadline)):
+		case errors.Is(err, os.ErrDeadlineExceeded) && c.waiting.Load() > 0 &&
+			(c.authDeadline.IsZero() || time.Now().Before(c.authDeadline)):
 			continue
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			return io.EOF // close an idle connection silently, as Kafka does

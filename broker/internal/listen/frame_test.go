@@ -70,7 +70,8 @@ func TestLargeFramesHaveStepDeadlines(t *testing.T) {
 	frame := append(binary.BigEndian.AppendUint32(nil, size), make([]byte, size)...)
 	for _, largest := range []int{0, size} {
 		most, all := 0, 0
-		fr := &frameReader{r: bytes.NewReader(frame), limit: size, budget: newFrameBudget(4 * size), largest: largest, arm: func(n int) { most, all = max(most, n), all+n }}
+		fr := &frameReader{r: bytes.NewReader(frame), limit: size, budget: newFrameBudget(4 * size), largest: largest,
+			arm: func(n int) { most, all = max(most, n), all+n }}
 		f, err := fr.next(t.Context())
 		if err != nil {
 			t.Fatal(err)

@@ -292,7 +292,8 @@ func TestPanicsAreContained(t *testing.T) {
 		c := connect(t, s)
 		c.send(body)
 		c.wantClosed()
-		if n := s.Panics.Load(); n != int64(i+1) || !strings.Contains(log.String(), "BUG") || !strings.Contains(log.String(), "listen_test.go") {
+		if n := s.Panics.Load(); n != int64(i+1) || !strings.Contains(log.String(), "BUG") ||
+			!strings.Contains(log.String(), "listen_test.go") {
 			t.Errorf("L4: %q: %d panics counted; log:\n%s", body, n, log)
 		}
 	}
@@ -352,7 +353,8 @@ func TestWrongProtocolsAreNamed(t *testing.T) {
 			t.Fatal(err)
 		}
 		response, _ := io.ReadAll(c) // a reset is as good as EOF if there is no response
-		if http := want == "http.listeners"; http != strings.HasPrefix(string(response), "HTTP/1.1 400 ") || http != strings.Contains(string(response), want) {
+		if http := want == "http.listeners"; http != strings.HasPrefix(string(response), "HTTP/1.1 400 ") ||
+			http != strings.Contains(string(response), want) {
 			t.Errorf("%q got the response %q", sent, response)
 		}
 		if strings.Count(log.String(), "\n") != 1 || !strings.Contains(log.String(), want) {

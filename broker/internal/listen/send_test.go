@@ -128,7 +128,8 @@ func TestSendWithAndWithoutScratch(t *testing.T) {
 			if _, err := io.ReadFull(there, got); errors.Join(err, <-sent) != nil || !bytes.Equal(got, want) {
 				t.Fatalf("chunked %v, %d bytes of scratch: the response differs: %v", chunked, free, err)
 			}
-			if uncopied := s.count.SendfileBytes.Load() > 0; uncopied != (free == 0 && !chunked) || s.scratch.used.Load() != 0 || held.n != 1 {
+			if uncopied := s.count.SendfileBytes.Load() > 0; uncopied != (free == 0 && !chunked) ||
+				s.scratch.used.Load() != 0 || held.n != 1 {
 				t.Errorf("chunked %v, %d bytes of scratch: sendfile %v, %d bytes still borrowed, released %d times",
 					chunked, free, uncopied, s.scratch.used.Load(), held.n)
 			}

@@ -82,7 +82,8 @@ func (c *conn) explainHandshake(err error) error {
 			leaf := untrusted.UnverifiedCertificates[0]
 			of, by = leaf.Subject.String(), leaf.Issuer.String()
 		}
-		return fmt.Errorf("the client certificate (%q, issued by %q) is not trusted (trusted issuers: %s): %w", of, by, c.listener.trusted(), untrusted.Err)
+		return fmt.Errorf("the client certificate (%q, issued by %q) is not trusted (trusted issuers: %s): %w", of, by,
+			c.listener.trusted(), untrusted.Err)
 	case strings.HasSuffix(err.Error(), "client didn't provide a certificate"):
 		return fmt.Errorf("the client sent no certificate, but ssl.client.auth=required (trusted issuers: %s)", c.listener.trusted())
 	case (errors.Is(err, io.EOF) || isReset(err)) && c.tlsSocket.received:
@@ -124,7 +125,8 @@ const certRejected = "the client rejected this broker's certificate; give it the
 const silentCloseInterval = 10 * time.Minute
 
 // errSilentClose describes clients such as Node.js, which verify the certificate after the handshake and send no alert.
-var errSilentClose = errors.New("the client disconnected after receiving the certificate; unless it is a health check, " + certRejected + certRejected)
+var errSilentClose = errors.New("the client disconnected after receiving the certificate; unless it is a health check, " +
+	certRejected + certRejected)
 
 // silentClose returns errSilentClose if it is due to be logged, and io.EOF otherwise.
 func (d *acceptor) silentClose() error {

@@ -17,12 +17,14 @@ func TestLimit(t *testing.T) {
 		"nothing can be read": {nil, math.MaxInt64, "nothing"},
 		"the machine":         {map[string]string{"proc/meminfo": meminfo}, 16 << 30, "the machine's memory"},
 		"version 2, a container": {map[string]string{
-			"proc/meminfo": meminfo, "proc/self/cgroup": "0::/\n", "proc/self/mountinfo": "30 23 0:26 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 cgroup2 rw\n",
+			"proc/meminfo": meminfo, "proc/self/cgroup": "0::/\n",
+			"proc/self/mountinfo":      "30 23 0:26 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 cgroup2 rw\n",
 			"sys/fs/cgroup/memory.max": "536870912\n",
 		}, 512 << 20, "/sys/fs/cgroup/memory.max"},
 		"version 2, limit on an ancestor": {map[string]string{
 			"proc/self/cgroup": "0::/kubepods/pod1/c\n", "proc/self/mountinfo": "30 23 0:26 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n",
-			"sys/fs/cgroup/kubepods/pod1/c/memory.max": "max\n", "sys/fs/cgroup/kubepods/pod1/memory.max": "1073741824\n", "sys/fs/cgroup/kubepods/memory.max": "8589934592\n",
+			"sys/fs/cgroup/kubepods/pod1/c/memory.max": "max\n",
+			"sys/fs/cgroup/kubepods/pod1/memory.max":   "1073741824\n", "sys/fs/cgroup/kubepods/memory.max": "8589934592\n",
 		}, 1 << 30, "/sys/fs/cgroup/kubepods/pod1/memory.max"},
 		"version 2, memory.high below memory.max": {map[string]string{
 			"proc/self/cgroup": "0::/a\n", "proc/self/mountinfo": "30 23 0:26 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n",
@@ -31,19 +33,22 @@ func TestLimit(t *testing.T) {
 		"version 1, nested": {map[string]string{
 			"proc/self/cgroup":                               "4:memory:/a/b\n1:cpu:/\n0::/\n",
 			"proc/self/mountinfo":                            v1 + "36 32 0:33 / /sys/fs/cgroup/memory rw - cgroup cgroup rw,memory\n",
-			"sys/fs/cgroup/memory/a/b/memory.limit_in_bytes": "9223372036854771712\n", "sys/fs/cgroup/memory/a/memory.limit_in_bytes": "268435456\n",
-			"sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
+			"sys/fs/cgroup/memory/a/b/memory.limit_in_bytes": "9223372036854771712\n",
+			"sys/fs/cgroup/memory/a/memory.limit_in_bytes":   "268435456\n",
+			"sys/fs/cgroup/memory/memory.limit_in_bytes":     "9223372036854771712\n",
 		}, 256 << 20, "/sys/fs/cgroup/memory/a/memory.limit_in_bytes"},
 		"version 1, a container with a host path": {map[string]string{
-			"proc/self/cgroup":                           "4:memory:/docker/1f2e\n",
-			"proc/self/mountinfo":                        v1 + "36 32 0:33 /docker/1f2e /sys/fs/cgroup/memory ro - cgroup cgroup rw,memory\n",
+			"proc/self/cgroup": "4:memory:/docker/1f2e\n",
+			"proc/self/mountinfo": v1 +
+				"36 32 0:33 /docker/1f2e /sys/fs/cgroup/memory ro - cgroup cgroup rw,memory\n",
 			"sys/fs/cgroup/memory/memory.limit_in_bytes": "134217728\n",
 		}, 128 << 20, "/sys/fs/cgroup/memory/memory.limit_in_bytes"},
 		"a name outside of the namespace": {map[string]string{
 			"proc/self/cgroup": "0::/../../other\n", "proc/self/mountinfo": "30 23 0:26 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n",
 			"sys/fs/cgroup/memory.max": "1000000\n", "other/memory.max": "1\n",
 		}, 1e6, "/sys/fs/cgroup/memory.max"},
-		"junk": {map[string]string{"proc/meminfo": "MemTotal:", "proc/self/cgroup": "0\n::\n:::\n\n", "proc/self/mountinfo": "- cgroup2\n - a b c\n"}, math.MaxInt64, "nothing"},
+		"junk": {map[string]string{"proc/meminfo": "MemTotal:", "proc/self/cgroup": "0\n::\n:::\n\n",
+			"proc/self/mountinfo": "- cgroup2\n - a b c\n"}, math.MaxInt64, "nothing"},
 	} {
 		root := fstest.MapFS{}
 		for path, text := range c.files {

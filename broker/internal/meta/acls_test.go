@@ -14,7 +14,8 @@ func rulesOf(n int) []acl.Rule {
 	rules := make([]acl.Rule, n)
 	for i := range rules {
 		rules[i] = acl.Rule{
-			Type: acl.Topic, Pattern: acl.Literal, Name: fmt.Sprint("a-topic-with-a-name-", i), Principal: fmt.Sprint("User:", i%100), Host: "*",
+			Type: acl.Topic, Pattern: acl.Literal, Name: fmt.Sprint("a-topic-with-a-name-", i),
+			Principal: fmt.Sprint("User:", i%100), Host: "*",
 			Op: acl.Read, Permission: acl.Allow,
 		}
 	}
@@ -79,7 +80,8 @@ func TestACLsOfAnySize(t *testing.T) {
 	long := strings.Repeat("x", 1<<15-6)
 	var rules []acl.Rule
 	for i := range 20 {
-		rules = append(rules, acl.Rule{Type: acl.Topic, Pattern: acl.Literal, Name: fmt.Sprint(i, long), Principal: "User:" + long, Host: long, Op: acl.Read, Permission: acl.Deny})
+		rules = append(rules, acl.Rule{Type: acl.Topic, Pattern: acl.Literal, Name: fmt.Sprint(i, long),
+			Principal: "User:" + long, Host: long, Op: acl.Read, Permission: acl.Deny})
 	}
 	if err := s.CreateACLs(t.Context(), rules); err != nil || len(s.Image().ACLs.all()) != len(rules) {
 		t.Errorf("%v, %d rules", err, len(s.Image().ACLs.all()))

@@ -53,9 +53,10 @@ func (b *Broker) Endpoint(listener string) *Endpoint {
 
 // Replicas is a partition's replica assignment, ISR and leader. It is immutable.
 type Replicas struct {
-	Brokers        []int32 // all replicas, including those being added; the first is the preferred leader
-	ISR            []int32
-	Eligible       []int32 // eligible leader replicas: they left an ISR below min ISR, so they have all committed records (KIP-966)
+	Brokers []int32 // all replicas, including those being added; the first is the preferred leader
+	ISR     []int32
+	// eligible leader replicas: they left an ISR below min ISR, so they have all committed records (KIP-966)
+	Eligible       []int32
 	Adding         []int32 // by a reassignment in progress
 	Removing       []int32
 	Leader         int32       // or NoBroker
@@ -68,7 +69,8 @@ func (r Replicas) Factor() int { return max(len(r.Brokers)-len(r.Adding), 1) }
 
 // Equal compares all fields.
 func (r Replicas) Equal(o Replicas) bool {
-	return slices.Equal(r.Brokers, o.Brokers) && slices.Equal(r.ISR, o.ISR) && slices.Equal(r.Eligible, o.Eligible) && slices.Equal(r.Adding, o.Adding) &&
+	return slices.Equal(r.Brokers, o.Brokers) && slices.Equal(r.ISR, o.ISR) && slices.Equal(r.Eligible, o.Eligible) &&
+		slices.Equal(r.Adding, o.Adding) &&
 		slices.Equal(r.Removing, o.Removing) && r.Leader == o.Leader && r.Epoch == o.Epoch && r.PartitionEpoch == o.PartitionEpoch
 }
 
@@ -149,7 +151,8 @@ func (i *Image) asCluster(node int32) *Image {
 	n.clustered, n.index, n.Deleted = true, 1, nil
 	for t := range i.Topics.Values() {
 		own := *t
-		own.Replicas = slices.Repeat([]Replicas{{Brokers: []int32{node}, ISR: []int32{node}, Leader: node, Epoch: i.Epoch(t) + 1}}, t.Partitions)
+		own.Replicas = slices.Repeat([]Replicas{{Brokers: []int32{node}, ISR: []int32{node}, Leader: node,
+			Epoch: i.Epoch(t) + 1}}, t.Partitions)
 		n.setTopic(&own)
 		n.countShares([]int32{node}, t.Partitions)
 	}

@@ -232,7 +232,8 @@ func (d *draft) place(r record) error {
 			return fmt.Errorf("%w: topic %q: partition %d does not exist or has no replicas", errRecord, t.Name, p.Partition)
 		}
 		if was := &t.Replicas[p.Partition]; was.Epoch > p.Epoch || was.PartitionEpoch > p.PartitionEpoch {
-			return fmt.Errorf("%w: %s-%d goes back from leader epoch %d, partition epoch %d to %d, %d", errRecord, t.Name, p.Partition, was.Epoch, was.PartitionEpoch, p.Epoch, p.PartitionEpoch)
+			return fmt.Errorf("%w: %s-%d goes back from leader epoch %d, partition epoch %d to %d, %d", errRecord,
+				t.Name, p.Partition, was.Epoch, was.PartitionEpoch, p.Epoch, p.PartitionEpoch)
 		}
 		if was := t.Replicas[p.Partition].Brokers; !slices.Equal(was, p.Brokers) {
 			d.countShares(was, -1)
@@ -252,7 +253,8 @@ func (d *draft) restore(r record) error {
 			return fmt.Errorf("%w: snapshot has two cluster records", errRecord)
 		}
 		if r.starts > 1<<31-1 || int64(r.next) < 0 || int64(r.epoch) < 0 {
-			return fmt.Errorf("%w: snapshot has %d starts, producer ID %d, features epoch %d", errRecord, r.starts, int64(r.next), int64(r.epoch))
+			return fmt.Errorf("%w: snapshot has %d starts, producer ID %d, features epoch %d", errRecord, r.starts,
+				int64(r.next), int64(r.epoch))
 		}
 		d.ClusterID, d.starts, d.NextProducerID, d.FeaturesEpoch = r.id, int(r.starts), int64(r.next), int64(r.epoch)
 		return nil
@@ -260,7 +262,8 @@ func (d *draft) restore(r record) error {
 		if int(r.starts) > d.starts {
 			return fmt.Errorf("%w: topic %q was created at start %d of %d", errRecord, r.name, r.starts, d.starts)
 		}
-		return d.add(&Topic{ID: r.id, Name: r.name, Partitions: int(r.partitions), Settings: r.settings, createdAtStart: int(r.starts)}, r.deleted)
+		return d.add(&Topic{ID: r.id, Name: r.name, Partitions: int(r.partitions), Settings: r.settings,
+			createdAtStart: int(r.starts)}, r.deleted)
 	case clusterFormed:
 		d.clustered, d.index = true, r.next
 		return nil

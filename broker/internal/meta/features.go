@@ -106,7 +106,8 @@ func (i *Image) checkFeature(u FeatureUpdate) error {
 	// including brokers that are down, which could not rejoin otherwise
 	for _, id := range slices.Sorted(maps.Keys(i.Registered)) {
 		if can := i.Registered[id].Features[u.Name]; u.Level > can.Max || u.Level < can.Min {
-			return fmt.Errorf("%w: %s at level %d; broker %d supports %d to %d, so upgrade it first", ErrFeature, u.Name, u.Level, id, can.Min, can.Max)
+			return fmt.Errorf("%w: %s at level %d; broker %d supports %d to %d, so upgrade it first", ErrFeature, u.Name,
+				u.Level, id, can.Min, can.Max)
 		}
 	}
 	return nil

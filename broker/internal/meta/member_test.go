@@ -26,7 +26,8 @@ func start(t testing.TB, j *memJournal, id quorum.Member, bootstrap bool, send f
 			t.Fatal(err)
 		}
 	}
-	q, err := quorum.Open(quorum.Options{Self: id, Machine: s.Member().Machine(), Kept: s.Member().QuorumState(), Send: send}, 100*time.Millisecond)
+	q, err := quorum.Open(quorum.Options{Self: id, Machine: s.Member().Machine(), Kept: s.Member().QuorumState(),
+		Send: send}, 100*time.Millisecond)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +56,8 @@ func TestStandaloneBootstrapsCluster(t *testing.T) {
 	i := s.Image()
 	orders := i.Topics.Get("orders")
 	want := Replicas{Brokers: []int32{1}, ISR: []int32{1}, Leader: 1, Epoch: before.Epoch(before.Topics.Get("orders")) + 1}
-	if !i.Clustered() || i.ClusterID != before.ClusterID || i.GroupSettings["g"]["k"] != "v" || len(orders.Replicas) != 2 || !orders.Replicas[1].Equal(want) {
+	if !i.Clustered() || i.ClusterID != before.ClusterID || i.GroupSettings["g"]["k"] != "v" ||
+		len(orders.Replicas) != 2 || !orders.Replicas[1].Equal(want) {
 		t.Errorf("%+v; %+v", i, orders)
 	}
 	if hosted, _ := s.Member().Hosted(t.Context()); hosted.Len() != 2 || hosted.Get(gone.ID) != "gone" || hosted.Get(orders.ID) != "orders" {
@@ -81,7 +83,8 @@ func TestMemberRestarts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	broker := Broker{ID: 1, Directory: dir, Incarnation: NewUUID(), PeerListener: "INTERNAL", Rack: "r", Endpoints: []Endpoint{{"INTERNAL", "h", 9093, "SSL"}}, Features: map[string]Range{"x": {0, 2}}}
+	broker := Broker{ID: 1, Directory: dir, Incarnation: NewUUID(), PeerListener: "INTERNAL", Rack: "r",
+		Endpoints: []Endpoint{{"INTERNAL", "h", 9093, "SSL"}}, Features: map[string]Range{"x": {0, 2}}}
 	if err := errors.Join(
 		s.Member().AddHosted(t.Context(), map[UUID]string{topic.ID: "a", NewUUID(): "b"}),
 		s.Decide(t.Context(), func(*Image) ([]Change, error) { return []Change{RegisterBroker(broker)}, nil }),
@@ -140,7 +143,9 @@ func TestMemberRestoresSnapshot(t *testing.T) {
 			t.Errorf("%s:\n%s", what, diff)
 		}
 	}
-	if hosted, _ := again.Member().Hosted(t.Context()); hosted.Len() != 1 || again.Member().Directory() != late.Member().Directory() || !slices.EqualFunc(again.Member().QuorumState(), [][]byte{part}, bytes.Equal) {
+	if hosted, _ := again.Member().Hosted(t.Context()); hosted.Len() != 1 ||
+		again.Member().Directory() != late.Member().Directory() || !slices.EqualFunc(again.Member().QuorumState(),
+		[][]byte{part}, bytes.Equal) {
 		t.Errorf("hosted %v, quorum state %q", hosted, again.Member().QuorumState())
 	}
 }
@@ -153,7 +158,8 @@ func TestOnlyTheControllerWrites(t *testing.T) {
 	if _, err := s.Topics().Create(t.Context(), "a", 1, nil); !errors.Is(err, ErrNotController) {
 		t.Error(err)
 	}
-	if r := s.Users().Alter(t.Context(), nil, []ScramKey{{"ann", ScramSHA256}, {"ann", ScramSHA512}}); len(r) != 1 || !errors.Is(r[0].Err, ErrNotController) {
+	if r := s.Users().Alter(t.Context(), nil, []ScramKey{{"ann", ScramSHA256}, {"ann", ScramSHA512}}); len(r) != 1 ||
+		!errors.Is(r[0].Err, ErrNotController) {
 		t.Errorf("%+v", r)
 	}
 }

@@ -160,7 +160,8 @@ func anyRecord(t *rapid.T) record {
 	text := func(what string) string { return rapid.String().Draw(t, what) }
 	r.id[3] = rapid.Byte().Draw(t, "id")
 	switch r.kind {
-	case groupSettings, featureLevel, scramSet, scramRemoved, producerIDs, brokerSettings, clientQuotas, snapshotPart, brokerStarted, aclsCreated, aclsDeleted,
+	case groupSettings, featureLevel, scramSet, scramRemoved, producerIDs, brokerSettings, clientQuotas, snapshotPart,
+		brokerStarted, aclsCreated, aclsDeleted,
 		quorumPart, clusterFormed, brokerRegistered, brokerChanged, brokerRemoved:
 		r.id = UUID{}
 	}
@@ -186,7 +187,8 @@ func anyRecord(t *rapid.T) record {
 	case featureLevel:
 		r.level = rapid.Uint16().Draw(t, "level")
 	case scramSet:
-		r.scram = Scram{Iterations: rapid.Int32().Draw(t, "iterations"), Salt: text("salt"), StoredKey: text("stored"), ServerKey: text("server")}
+		r.scram = Scram{Iterations: rapid.Int32().Draw(t, "iterations"), Salt: text("salt"), StoredKey: text("stored"),
+			ServerKey: text("server")}
 		r.scram.Mechanism = Mechanism(rapid.Int8().Draw(t, "mechanism"))
 	case scramRemoved:
 		r.scram.Mechanism = Mechanism(rapid.Int8().Draw(t, "mechanism"))
@@ -195,7 +197,8 @@ func anyRecord(t *rapid.T) record {
 	case aclsCreated, aclsDeleted:
 		for range rapid.IntRange(0, 3).Draw(t, "rules") {
 			r.acls = append(r.acls, acl.Rule{
-				Type: acl.Type(rapid.Int8().Draw(t, "type")), Pattern: acl.Pattern(rapid.Int8().Draw(t, "pattern")), Name: text("about"), Principal: text("principal"),
+				Type: acl.Type(rapid.Int8().Draw(t, "type")), Pattern: acl.Pattern(rapid.Int8().Draw(t, "pattern")),
+				Name: text("about"), Principal: text("principal"),
 				Host: text("host"), Op: acl.Op(rapid.Int8().Draw(t, "op")), Permission: acl.Permission(rapid.Int8().Draw(t, "permission")),
 			})
 		}
@@ -243,15 +246,18 @@ func anyPlaced(t *rapid.T) Placement {
 		return nil
 	}
 	return Placement{rapid.Int32Range(0, 99).Draw(t, "partition"), Replicas{
-		Brokers: brokers("brokers"), ISR: brokers("isr"), Eligible: brokers("eligible"), Adding: brokers("adding"), Removing: brokers("removing"),
-		Leader: rapid.Int32Range(-1, 9).Draw(t, "leader"), Epoch: batch.Epoch(rapid.Int32Range(0, 99).Draw(t, "leader epoch")), PartitionEpoch: rapid.Int32Range(0, 99).Draw(t, "version"),
+		Brokers: brokers("brokers"), ISR: brokers("isr"), Eligible: brokers("eligible"), Adding: brokers("adding"),
+		Removing: brokers("removing"),
+		Leader:   rapid.Int32Range(-1, 9).Draw(t, "leader"),
+		Epoch:    batch.Epoch(rapid.Int32Range(0, 99).Draw(t, "leader epoch")), PartitionEpoch: rapid.Int32Range(0, 99).Draw(t, "version"),
 	}}
 }
 
 // FuzzState checks that no snapshot or entry from another broker causes a panic, and that an accepted state can be
 // encoded again.
 func FuzzState(f *testing.F) {
-	i, err := (&Image{}).With(3, append(NewTopic(UUID{1}, "a", map[string]string{"k": "v"}, Placement{0, Replicas{Brokers: []int32{1}, Leader: 1}}),
+	i, err := (&Image{}).With(3, append(NewTopic(UUID{1}, "a", map[string]string{"k": "v"},
+		Placement{0, Replicas{Brokers: []int32{1}, Leader: 1}}),
 		RegisterBroker(Broker{ID: 1, PeerListener: "P", Endpoints: []Endpoint{{"P", "h", 1, "SSL"}}}))...)
 	if err != nil {
 		f.Fatal(err)
@@ -314,18 +320,24 @@ func TestOpenRejectsInvalidRecords(t *testing.T) {
 		"grown, unknown":               {record{kind: partitionsSet, id: id, partitions: 2}.append(nil)},
 		"zero partitions set":          {created, record{kind: partitionsSet, id: id}.append(nil)},
 		"empty quota entity":           {record{kind: clientQuotas}.append(nil)},
-		"non-numeric quota":            {record{kind: clientQuotas, entity: quota.Entity{User: quota.DefaultPart}, settings: map[string]string{"a": "b"}}.append(nil)},
-		"a quota of NaN":               {record{kind: clientQuotas, entity: quota.Entity{User: quota.DefaultPart}, settings: map[string]string{"a": "NaN"}}.append(nil)},
-		"a level below 0":              {record{kind: featureLevel, name: "x", level: 1 << 15}.append(nil)},
-		"part in a batch":              {created, record{kind: snapshotPart}.append(nil)},
-		"part 1 first":                 {record{kind: snapshotPart, index: 1}.append(nil)},
-		"state, no part":               {record{kind: clusterState}.append(nil)},
-		"change in a part":             {record{kind: snapshotPart}.append(nil), created},
-		"two states":                   {record{kind: snapshotPart}.append(nil), record{kind: clusterState, starts: 1}.append(nil), record{kind: clusterState, starts: 1}.append(nil)},
-		"created in a future start":    {record{kind: snapshotPart}.append(nil), record{kind: topicState, id: id, name: "a", partitions: 1, starts: 1}.append(nil)},
-		"a bit of 2":                   {{byte(snapshotPart), 0, 0, 0, 0, 0, 2}},
-		"unknown ACL operation":        {record{kind: aclsCreated, acls: []acl.Rule{{Type: acl.Topic, Pattern: acl.Literal, Name: "t", Principal: "User:a", Host: "*", Op: 16, Permission: acl.Deny}}}.append(nil)},
-		"a part of 3":                  {{byte(clientQuotas), 0, 3, 0, 0, 0, 0}},
+		"non-numeric quota": {record{kind: clientQuotas, entity: quota.Entity{User: quota.DefaultPart},
+			settings: map[string]string{"a": "b"}}.append(nil)},
+		"a quota of NaN": {record{kind: clientQuotas, entity: quota.Entity{User: quota.DefaultPart},
+			settings: map[string]string{"a": "NaN"}}.append(nil)},
+		"a level below 0":  {record{kind: featureLevel, name: "x", level: 1 << 15}.append(nil)},
+		"part in a batch":  {created, record{kind: snapshotPart}.append(nil)},
+		"part 1 first":     {record{kind: snapshotPart, index: 1}.append(nil)},
+		"state, no part":   {record{kind: clusterState}.append(nil)},
+		"change in a part": {record{kind: snapshotPart}.append(nil), created},
+		"two states": {record{kind: snapshotPart}.append(nil),
+			record{kind: clusterState, starts: 1}.append(nil), record{kind: clusterState, starts: 1}.append(nil)},
+		"created in a future start": {record{kind: snapshotPart}.append(nil),
+			record{kind: topicState, id: id, name: "a", partitions: 1, starts: 1}.append(nil)},
+		"a bit of 2": {{byte(snapshotPart), 0, 0, 0, 0, 0, 2}},
+		"unknown ACL operation": {record{kind: aclsCreated,
+			acls: []acl.Rule{{Type: acl.Topic, Pattern: acl.Literal, Name: "t", Principal: "User:a", Host: "*", Op: 16,
+				Permission: acl.Deny}}}.append(nil)},
+		"a part of 3": {{byte(clientQuotas), 0, 3, 0, 0, 0, 0}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := Open(t.Context(), &memJournal{batches: []batch.Batch{built(records...)}}); !errors.Is(err, errRecord) {

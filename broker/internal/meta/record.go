@@ -160,7 +160,8 @@ var errRecord = errors.New("invalid metadata record")
 // encode is append with the size limits checked. Errors: ErrTooLong.
 func (r record) encode(dst []byte) ([]byte, error) {
 	longest := 0
-	for _, s := range [...]string{r.name, r.entity.User.Name, r.entity.ClientID.Name, r.entity.IP.Name, r.scram.Salt, r.scram.StoredKey, r.scram.ServerKey} {
+	for _, s := range [...]string{r.name, r.entity.User.Name, r.entity.ClientID.Name, r.entity.IP.Name, r.scram.Salt,
+		r.scram.StoredKey, r.scram.ServerKey} {
 		longest = max(longest, len(s))
 	}
 	for k, v := range r.settings {
@@ -182,7 +183,8 @@ func (r record) encode(dst []byte) ([]byte, error) {
 func (r record) append(dst []byte) []byte {
 	dst = append(dst, byte(r.kind), recordVersion)
 	switch r.kind {
-	case clusterCreated, topicDeleted, topicDropped, topicChanged, topicCreated, partitionsSet, clusterState, topicState, loginSecret, directory, topicHosted, topicReleased, replicasSet:
+	case clusterCreated, topicDeleted, topicDropped, topicChanged, topicCreated, partitionsSet, clusterState, topicState,
+		loginSecret, directory, topicHosted, topicReleased, replicasSet:
 		dst = append(dst, r.id[:]...)
 	case groupSettings, featureLevel, scramSet, scramRemoved:
 		dst = appendString(dst, r.name)
@@ -282,10 +284,12 @@ func decodeRecord(b []byte) (record, error) {
 	d := decoder{b: b}
 	r := record{kind: kind(d.u8())}
 	if v := d.u8(); v != recordVersion {
-		return r, fmt.Errorf("%w: kind %d has version %d, but this broker supports %d: a newer release wrote it, so run that release or a later one", errRecord, r.kind, v, recordVersion)
+		return r, fmt.Errorf("%w: kind %d has version %d, but this broker supports %d: a newer release wrote it, so run that release or a later one",
+			errRecord, r.kind, v, recordVersion)
 	}
 	switch r.kind {
-	case clusterCreated, topicDeleted, topicDropped, topicChanged, topicCreated, partitionsSet, clusterState, topicState, loginSecret, directory, topicHosted, topicReleased, replicasSet:
+	case clusterCreated, topicDeleted, topicDropped, topicChanged, topicCreated, partitionsSet, clusterState, topicState,
+		loginSecret, directory, topicHosted, topicReleased, replicasSet:
 		r.id = d.uuid()
 	case groupSettings, featureLevel, scramSet, scramRemoved:
 		r.name = d.string()
@@ -325,7 +329,8 @@ func (d *decoder) body(r *record) {
 	case scramRemoved:
 		r.scram.Mechanism = Mechanism(d.u8())
 	case scramSet:
-		r.scram = Scram{Mechanism: Mechanism(d.u8()), Iterations: int32(d.u32()), Salt: d.string(), StoredKey: d.string(), ServerKey: d.string()}
+		r.scram = Scram{Mechanism: Mechanism(d.u8()), Iterations: int32(d.u32()), Salt: d.string(),
+			StoredKey: d.string(), ServerKey: d.string()}
 	case snapshotPart:
 		r.index, r.last = d.u32(), d.bit()
 	case clusterState:

@@ -104,7 +104,8 @@ func (u *ScramUpsert) credential() (Scram, error) {
 	case h == nil:
 		return Scram{}, fmt.Errorf("%w: %v", ErrMechanism, u.Mechanism)
 	case u.Iterations < MinIterations || u.Iterations > MaxIterations:
-		return Scram{}, fmt.Errorf("%w: %d iterations; they must be from %d to %d", ErrCredential, u.Iterations, MinIterations, MaxIterations)
+		return Scram{}, fmt.Errorf("%w: %d iterations; they must be from %d to %d", ErrCredential, u.Iterations,
+			MinIterations, MaxIterations)
 	// as in Kafka, any other length is accepted, though the user may then be unable to authenticate
 	case len(u.SaltedPassword) == 0:
 		return Scram{}, fmt.Errorf("%w: the salted password is empty", ErrCredential)

@@ -15,7 +15,8 @@ func TestSharesFollowTopics(t *testing.T) {
 		images := []*Image{{clustered: true}}
 		for range rapid.IntRange(1, 30).Draw(t, "changes") {
 			i, id := images[len(images)-1], UUID{rapid.ByteRange(1, 3).Draw(t, "topic")}
-			recs := placedRecords(id, []Placement{{rapid.Int32Range(0, 1).Draw(t, "partition"), Replicas{Brokers: brokers.Draw(t, "brokers")}}})
+			recs := placedRecords(id,
+				[]Placement{{rapid.Int32Range(0, 1).Draw(t, "partition"), Replicas{Brokers: brokers.Draw(t, "brokers")}}})
 			if i.ByID.Get(id) == nil {
 				recs = append([]record{{kind: topicCreated, id: id, name: id.String(), partitions: 2}}, recs...)
 			} else if rapid.IntRange(0, 3).Draw(t, "delete") == 0 {

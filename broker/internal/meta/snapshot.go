@@ -36,7 +36,8 @@ func (i *Image) records() []record {
 	}
 	topic := func(t *Topic, deleted bool) {
 		out = append(out, record{
-			kind: topicState, id: t.ID, name: t.Name, partitions: uint32(t.Partitions), settings: t.Settings, starts: uint32(t.createdAtStart), deleted: deleted,
+			kind: topicState, id: t.ID, name: t.Name, partitions: uint32(t.Partitions), settings: t.Settings,
+			starts: uint32(t.createdAtStart), deleted: deleted,
 		})
 		placed := make([]Placement, len(t.Replicas))
 		for p, r := range t.Replicas {
@@ -50,7 +51,8 @@ func (i *Image) records() []record {
 	for _, name := range slices.Sorted(i.Topics.Keys()) {
 		topic(i.Topics.Get(name), false)
 	}
-	for _, t := range slices.SortedFunc(maps.Values(i.Deleted), func(a, b *Topic) int { return strings.Compare(string(a.ID[:]), string(b.ID[:])) }) {
+	for _, t := range slices.SortedFunc(maps.Values(i.Deleted),
+		func(a, b *Topic) int { return strings.Compare(string(a.ID[:]), string(b.ID[:])) }) {
 		topic(t, true)
 	}
 	for _, node := range sortedKeys(i.BrokerSettings) {
@@ -83,7 +85,8 @@ func (i *Image) size() int {
 	if i.clustered {
 		topics *= 2 // plus their replicas
 	}
-	return topics + len(i.Deleted) + len(i.BrokerSettings) + len(i.GroupSettings) + len(i.Quotas) + len(i.Scram) + len(i.features) + len(i.Registered) +
+	return topics + len(i.Deleted) + len(i.BrokerSettings) + len(i.GroupSettings) + len(i.Quotas) + len(i.Scram) +
+		len(i.features) + len(i.Registered) +
 		i.ACLs.Index().Len()/aclsPerRecord
 }
 

@@ -63,9 +63,11 @@ func change(t *rapid.T, s *Store) error {
 			{Key: quota.ProducerByteRate, Value: 1 + float64(rapid.IntRange(0, 9).Draw(t, "rate")), Remove: rapid.Bool().Draw(t, "remove")},
 		}}}, false)[0]
 	case 8:
-		return s.UpdateFeatures(ctx, []FeatureUpdate{{"transaction.version", int16(rapid.IntRange(0, 2).Draw(t, "level")), UnsafeDowngrade}}, false)
+		return s.UpdateFeatures(ctx,
+			[]FeatureUpdate{{"transaction.version", int16(rapid.IntRange(0, 2).Draw(t, "level")), UnsafeDowngrade}}, false)
 	case 9:
-		rule := acl.Rule{Type: acl.Topic, Pattern: acl.Literal, Name: name, Principal: "User:a", Host: "*", Op: acl.Read, Permission: acl.Allow}
+		rule := acl.Rule{Type: acl.Topic, Pattern: acl.Literal, Name: name, Principal: "User:a", Host: "*", Op: acl.Read,
+			Permission: acl.Allow}
 		if rapid.Bool().Draw(t, "delete") {
 			_, err := s.DeleteACLs(ctx, []acl.Filter{{Type: acl.Any, Pattern: acl.Any, Name: &name, Op: acl.Any, Permission: acl.Any}})
 			return err
@@ -223,7 +225,8 @@ func TestTooLong(t *testing.T) {
 	before := s.Image()
 	for name, settings := range map[string]map[string]string{
 		"a value": {"k": strings.Repeat("v", 65536)},
-		"all":     {"a": strings.Repeat("v", 65000), "b": strings.Repeat("v", 65000), "c": strings.Repeat("v", 65000), "d": strings.Repeat("v", 65000), "e": strings.Repeat("v", 65000)},
+		"all": {"a": strings.Repeat("v", 65000), "b": strings.Repeat("v", 65000), "c": strings.Repeat("v", 65000),
+			"d": strings.Repeat("v", 65000), "e": strings.Repeat("v", 65000)},
 	} {
 		if err := s.SetGroup(t.Context(), "g", settings); !errors.Is(err, ErrTooLong) || s.Image() != before {
 			t.Errorf("%s: %v", name, err)
@@ -291,11 +294,14 @@ func TestAlterScram(t *testing.T) {
 		return ScramUpsert{user, m, iterations, []byte("salt"), make([]byte, size)}
 	}
 	results := s.Users().Alter(t.Context(), []ScramUpsert{
-		set("ann", ScramSHA256, 4096, 32), set("ann", ScramSHA512, 8192, 64), set("few", ScramSHA256, 4095, 32), set("many", ScramSHA256, 16385, 32),
+		set("ann", ScramSHA256, 4096, 32), set("ann", ScramSHA512, 8192, 64), set("few", ScramSHA256, 4095, 32),
+		set("many", ScramSHA256, 16385, 32),
 		set("odd", 3, 4096, 32), set("none", ScramSHA256, 4096, 0), set("", ScramSHA256, 4096, 32),
-		set("twice", ScramSHA256, 4096, 32), set("twice", ScramSHA256, 4096, 32), set("half", ScramSHA256, 4096, 32), set("half", ScramSHA512, 1, 64),
+		set("twice", ScramSHA256, 4096, 32), set("twice", ScramSHA256, 4096, 32), set("half", ScramSHA256, 4096, 32),
+		set("half", ScramSHA512, 1, 64),
 	}, []ScramKey{{"gone", ScramSHA256}, {"gone", ScramSHA256}})
-	want := map[string]error{"ann": nil, "few": ErrCredential, "many": ErrCredential, "odd": ErrMechanism, "none": ErrCredential, "": ErrCredential,
+	want := map[string]error{"ann": nil, "few": ErrCredential, "many": ErrCredential, "odd": ErrMechanism,
+		"none": ErrCredential, "": ErrCredential,
 		"twice": ErrDuplicate, "half": ErrCredential, "gone": ErrUser}
 	if len(results) != len(want) {
 		t.Errorf("%d results", len(results))
@@ -338,13 +344,15 @@ func TestDeletingOneDenyKeepsTheOther(t *testing.T) {
 	gone := "10.0.0.1"
 	err := s.CreateACLs(t.Context(), []acl.Rule{rule("*", acl.Allow), rule("*", acl.Deny), rule(gone, acl.Deny)})
 	if err == nil {
-		_, err = s.DeleteACLs(t.Context(), []acl.Filter{{Type: acl.Topic, Pattern: acl.Any, Host: &gone, Op: acl.Any, Permission: acl.Deny}})
+		_, err = s.DeleteACLs(t.Context(),
+			[]acl.Filter{{Type: acl.Topic, Pattern: acl.Any, Host: &gone, Op: acl.Any, Permission: acl.Deny}})
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, when := range []string{"at once", "after a restart", "after a snapshot"} {
-		if rules := s.Image().ACLs.all(); len(rules) != 2 || rules[0].Host != "*" || rules[1].Host != "*" || rules[0].Permission == rules[1].Permission {
+		if rules := s.Image().ACLs.all(); len(rules) != 2 || rules[0].Host != "*" || rules[1].Host != "*" ||
+			rules[0].Permission == rules[1].Permission {
 			t.Errorf("%s: %v", when, rules)
 		}
 		if when == "after a restart" {
@@ -368,7 +376,8 @@ func TestQuotas(t *testing.T) {
 	if err := alter(true, quota.Change{Key: quota.RequestPercentage, Value: 0.1}); err != nil || len(s.Image().Quotas) != 0 {
 		t.Errorf("validate only: %v, %v", err, s.Image().Quotas)
 	}
-	if err := alter(false, quota.Change{Key: quota.RequestPercentage, Value: 0.1}, quota.Change{Key: quota.ProducerByteRate, Value: 1 << 40}); err != nil {
+	if err := alter(false, quota.Change{Key: quota.RequestPercentage, Value: 0.1},
+		quota.Change{Key: quota.ProducerByteRate, Value: 1 << 40}); err != nil {
 		t.Fatal(err)
 	}
 	if err := alter(false, quota.Change{Key: quota.ProducerByteRate, Value: -1}); !errors.Is(err, quota.ErrRequest) {
@@ -384,7 +393,8 @@ func TestQuotas(t *testing.T) {
 	if diff := cmp.Diff(map[string]float64{quota.RequestPercentage: 0.1, quota.ProducerByteRate: 1 << 40}, s.Image().Quotas[e]); diff != "" {
 		t.Error(diff)
 	}
-	if err := alter(false, quota.Change{Key: quota.RequestPercentage, Remove: true}, quota.Change{Key: quota.ProducerByteRate, Remove: true}); err != nil || len(s.Image().Quotas) != 0 {
+	if err := alter(false, quota.Change{Key: quota.RequestPercentage, Remove: true},
+		quota.Change{Key: quota.ProducerByteRate, Remove: true}); err != nil || len(s.Image().Quotas) != 0 {
 		t.Errorf("%v, %v", err, s.Image().Quotas)
 	}
 }
@@ -420,7 +430,8 @@ func TestSecretsAreNotPrinted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := fmt.Sprintf("%v %+v %v", c, []Scram{c}, u); strings.Contains(got, "salt") || strings.Contains(got, "112") || strings.Contains(got, c.StoredKey) {
+	if got := fmt.Sprintf("%v %+v %v", c, []Scram{c}, u); strings.Contains(got, "salt") ||
+		strings.Contains(got, "112") || strings.Contains(got, c.StoredKey) {
 		t.Error(got)
 	}
 }

@@ -7,7 +7,8 @@ func (i *Image) Clustered() bool { return i.clustered }
 
 // NewTopic creates a topic with its partitions, as Topics.CreatePlaced does.
 func NewTopic(id UUID, name string, settings map[string]string, placed ...Placement) []Change {
-	return append([]Change{{record{kind: topicCreated, id: id, name: name, partitions: uint32(len(placed)), settings: settings}}}, Place(id, placed...)...)
+	return append([]Change{{record{kind: topicCreated, id: id, name: name, partitions: uint32(len(placed)),
+		settings: settings}}}, Place(id, placed...)...)
 }
 
 // RemoveTopic deletes a topic, as Topics.Delete does.

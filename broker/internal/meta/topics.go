@@ -75,14 +75,16 @@ func (t Topics) Dropped(ctx context.Context, id UUID) error {
 }
 
 // CreatePlaced is Create in a cluster: place assigns the replicas. It also returns place's error.
-func (t Topics) CreatePlaced(ctx context.Context, name string, partitions int, settings map[string]string, place func(*Image) ([]Placement, error)) (*Topic, error) {
+func (t Topics) CreatePlaced(ctx context.Context, name string, partitions int, settings map[string]string,
+	place func(*Image) ([]Placement, error)) (*Topic, error) {
 	id := NewUUID()
 	err := t.writer.changes(ctx, func(i *Image) ([]record, error) {
 		if i.Topics.Get(name) != nil {
 			return nil, fmt.Errorf("%w: %q", ErrExists, name)
 		}
 		placed, err := place(i)
-		return append([]record{{kind: topicCreated, id: id, name: name, partitions: uint32(partitions), settings: cloneSettings(settings)}}, placedRecords(id, placed)...), err
+		return append([]record{{kind: topicCreated, id: id, name: name, partitions: uint32(partitions),
+			settings: cloneSettings(settings)}}, placedRecords(id, placed)...), err
 	})
 	if err != nil {
 		return nil, err

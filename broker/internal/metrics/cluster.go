@@ -89,7 +89,8 @@ type clusterStats struct {
 // cluster reads the metadata. A standalone broker is a cluster of one, in which corrupt partitions have no leader.
 func (r *Sources) cluster(local replicaStats) (c clusterStats) {
 	if r.Cluster == nil {
-		return clusterStats{isController: true, hasController: true, brokers: 1, topics: len(r.Topics.All()), partitions: local.total, leaderless: local.offline}
+		return clusterStats{isController: true, hasController: true, brokers: 1, topics: len(r.Topics.All()),
+			partitions: local.total, leaderless: local.offline}
 	}
 	i := r.Cluster.Image()
 	c.isController, c.hasController = r.Cluster.IsController(), r.Cluster.HasController()

@@ -32,13 +32,17 @@ func TestOnlyControllerReportsClusterCounts(t *testing.T) {
 		want     clusterStats
 		once     float64
 	}{
-		{1, true, clusterStats{isController: true, hasController: true, brokers: 2, fencedBrokers: 1, topics: 1, partitions: 2, leaderless: 1}, 1},
-		{3, false, clusterStats{hasController: true, fenced: true, brokers: 2, fencedBrokers: 1, topics: 1, partitions: 2, leaderless: 1}, 0},
+		{1, true, clusterStats{isController: true, hasController: true, brokers: 2, fencedBrokers: 1, topics: 1,
+			partitions: 2, leaderless: 1}, 1},
+		{3, false, clusterStats{hasController: true, fenced: true, brokers: 2, fencedBrokers: 1, topics: 1,
+			partitions: 2, leaderless: 1}, 0},
 		// not registered
-		{4, false, clusterStats{hasController: true, fenced: true, brokers: 2, fencedBrokers: 1, topics: 1, partitions: 2, leaderless: 1}, 0},
+		{4, false, clusterStats{hasController: true, fenced: true, brokers: 2, fencedBrokers: 1, topics: 1,
+			partitions: 2, leaderless: 1}, 0},
 	} {
 		r := &Sources{NodeID: c.node, Cluster: &Cluster{
-			Image: func() *meta.Image { return image }, IsController: func() bool { return c.controls }, HasController: func() bool { return true },
+			Image: func() *meta.Image { return image }, IsController: func() bool { return c.controls },
+			HasController: func() bool { return true },
 		}}
 		got := r.cluster(replicaStats{})
 		if got != c.want || got.ifController(got.leaderless) != c.once {

@@ -75,7 +75,8 @@ func (g *Gatherer) Attach(s *Sources) { g.sources.Store(s) }
 
 // Native returns the gatherer for /metrics.
 func (g *Gatherer) Native() prometheus.Gatherer {
-	return registry(collector{g, Native, (*Gatherer).native}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return registry(collector{g, Native, (*Gatherer).native}, collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 }
 
 // Kafka returns the gatherer for /metrics/kafka.

@@ -11,7 +11,8 @@ import (
 
 // kafka fills /metrics/kafka.
 func (g *Gatherer) kafka(e *emitter) {
-	e.num("kafka_server_kafkaserver_brokerstate", map[State]float64{Starting: 1, Recovering: 2, Ready: 3, Draining: 6, Failed: 6}[g.state()])
+	e.num("kafka_server_kafkaserver_brokerstate", map[State]float64{Starting: 1, Recovering: 2, Ready: 3, Draining: 6,
+		Failed: 6}[g.state()])
 	r := g.sources.Load()
 	if r == nil {
 		return

@@ -29,7 +29,8 @@ func TestUnknownLagIsOmitted(t *testing.T) {
 		shown[m.Desc()]++
 	}
 	for name, want := range map[string]int{
-		"kafka_consumergroup_current_offset": 4, "kafka_consumergroup_current_offset_sum": 2, "kafka_consumergroup_lag": 3, "kafka_consumergroup_lag_sum": 1,
+		"kafka_consumergroup_current_offset": 4, "kafka_consumergroup_current_offset_sum": 2,
+		"kafka_consumergroup_lag": 3, "kafka_consumergroup_lag_sum": 1,
 	} {
 		if got := shown[table[name].desc]; got != want {
 			t.Errorf("%s has %d series, want %d", name, got, want)

@@ -16,11 +16,13 @@ func TestNestedErrorCodesAreCounted(t *testing.T) {
 	}{
 		{&wire.HeartbeatResponse{ErrorCode: wire.CodeUnknownMemberID}, map[wire.ErrorCode]uint64{wire.CodeUnknownMemberID: 1}},
 		{&wire.ProduceResponse{Topics: []wire.ProduceResponseTopic{
-			{Partitions: []wire.ProduceResponsePartition{{ErrorCode: n}, {ErrorCode: u}}}, {Partitions: []wire.ProduceResponsePartition{{ErrorCode: u}}},
+			{Partitions: []wire.ProduceResponsePartition{{ErrorCode: n}, {ErrorCode: u}}},
+			{Partitions: []wire.ProduceResponsePartition{{ErrorCode: u}}},
 		}}, map[wire.ErrorCode]uint64{n: 1, u: 2}},
 		{&wire.FetchResponse{ErrorCode: n, Topics: []wire.FetchResponseTopic{{Partitions: []wire.FetchResponsePartition{{ErrorCode: big}}}}},
 			map[wire.ErrorCode]uint64{n: 1, wire.CodeUnknownServerError: 1}},
-		{&wire.MetadataResponse{Topics: []wire.MetadataResponseTopic{{ErrorCode: u}, {Partitions: []wire.MetadataResponsePartition{{}, {}}}}},
+		{&wire.MetadataResponse{Topics: []wire.MetadataResponseTopic{{ErrorCode: u},
+			{Partitions: []wire.MetadataResponsePartition{{}, {}}}}},
 			map[wire.ErrorCode]uint64{n: 4, u: 1}},
 	} {
 		r.Begin(c.m.Key(), 0)

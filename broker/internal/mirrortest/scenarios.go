@@ -137,7 +137,8 @@ func replacedSource(e *env) {
 
 	other := e.newTarget()
 	other.create(good)
-	if err := e.target.Mirror(e.ctx, other.Client, admin.MirrorOptions{}); err == nil || !strings.Contains(err.Error(), "--from names cluster") {
+	if err := e.target.Mirror(e.ctx, other.Client, admin.MirrorOptions{}); err == nil || !strings.Contains(err.Error(),
+		"--from names cluster") {
 		e.Errorf("mirroring from another cluster: %v", err)
 	}
 
@@ -315,7 +316,8 @@ func missingPermissions(e *env) {
 	e.target.wantCommitted("g", open, 5)
 }
 
-// restrictedTarget starts a target whose clients have the permissions that docs/migrate-from-kafka.md lists, and no others.
+// restrictedTarget starts a target whose clients have the permissions that docs/migrate-from-kafka.md lists, and no
+// others.
 func (e *env) restrictedTarget() *cluster {
 	c := e.newTarget(withAuthorizer[0], "allow.everyone.if.no.acl.found=true")
 	var acls []admin.ACL

@@ -22,7 +22,8 @@ func TestHangIsReported(t *testing.T) {
 	command := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestHangIsReported$")
 	command.Env = append(os.Environ(), variable+"=yes")
 	out, err := command.CombinedOutput()
-	if text := string(out); err == nil || !strings.Contains(text, "TestHangIsReported is still running after") || !strings.Contains(text, "overdue.blockForever") {
+	if text := string(out); err == nil || !strings.Contains(text, "TestHangIsReported is still running after") ||
+		!strings.Contains(text, "overdue.blockForever") {
 		t.Errorf("%v\n%s", err, text)
 	}
 }

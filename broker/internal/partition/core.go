@@ -319,7 +319,8 @@ func (c *Core) committable() batch.Offset {
 		f := c.followers[b]
 		switch {
 		case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):
-			if f == nil || f.ineligible || f.full || f.end < c.high || c.now.Sub(f.fetchedAt) > fetchSilenceLimit || c.now.Sub(f.caughtUp) > c.Lag {
+			if f == nil || f.ineligible || f.full || f.end < c.high || c.now.Sub(f.fetchedAt) > fetchSilenceLimit ||
+				c.now.Sub(f.caughtUp) > c.Lag {
 				continue
 			}
 			// it is about to join the ISR, and would never catch up with a high watermark that did not wait
@@ -357,7 +358,8 @@ func (c *Core) recordFetch(e Fetched) {
 // maybeExpandISR proposes to add a follower that has caught up.
 func (c *Core) maybeExpandISR(broker int32, eligible EligibleFunc) []int32 {
 	f := c.followers[broker]
-	if f == nil || !c.role.Leads() || c.failed || c.proposed != nil || c.role.inSync(broker) || f.end == batch.NoOffset || f.end < c.high || f.end < c.start || f.hasDeleted || f.full || !eligible(broker, f.brokerEpoch) {
+	if f == nil || !c.role.Leads() || c.failed || c.proposed != nil || c.role.inSync(broker) ||
+		f.end == batch.NoOffset || f.end < c.high || f.end < c.start || f.hasDeleted || f.full || !eligible(broker, f.brokerEpoch) {
 		return nil
 	}
 	if len(c.role.ISR) < c.role.effectiveMinISR() && f.end < c.end && c.now.Sub(f.caughtUp) > c.Lag/2 {

@@ -16,12 +16,13 @@ func TestDeposeFailsBlockedAppends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
 		hangs := false
-		e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1, QueueBytes: 1, FS: disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
-			if hangs && op == "sync" && strings.Contains(name, "/commit/") {
-				<-release
-			}
-			return nil
-		})})
+		e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", CommitFileBytes: 1 << 20, CommitFiles: 2,
+			ReserveBytes: -1, QueueBytes: 1, FS: disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
+				if hangs && op == "sync" && strings.Contains(name, "/commit/") {
+					<-release
+				}
+				return nil
+			})})
 		if err != nil {
 			t.Fatal(err)
 		}

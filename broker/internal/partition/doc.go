@@ -41,8 +41,8 @@
 // # Locks
 //
 // Partition.mu guards the core and the waiters. Its holder does no I/O, no blocking channel operation, and no call into
-// the engine except Replica.SetHighWatermark, which only stores a number. Waiters are notified after it is released, on the
-// goroutine that delivered the event. That is often an engine goroutine, so a Waiter must not block either.
+// the engine except Replica.SetHighWatermark, which only stores a number. Waiters are notified after it is released, on
+// the goroutine that delivered the event. That is often an engine goroutine, so a Waiter must not block either.
 //
 // verifications.mu is held across appends of transactional records and markers, and is taken before all other locks of
 // an append.

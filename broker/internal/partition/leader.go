@@ -27,7 +27,8 @@ func (l Leader) RecordFetch(f Position, eligible EligibleFunc) (*Diverged, error
 	r := l.Role()
 	diverged, err := r.ValidateFetch(sendableLog{l.log}, f)
 	if diverged == nil && err == nil {
-		l.step(Fetched{Epoch: r.Epoch, Broker: f.Broker, BrokerEpoch: f.BrokerEpoch, End: f.End, Start: f.Start, HasDeleted: f.Start < l.Start(), Full: f.Full, Eligible: eligible, Now: time.Now()}, nil)
+		l.step(Fetched{Epoch: r.Epoch, Broker: f.Broker, BrokerEpoch: f.BrokerEpoch, End: f.End, Start: f.Start,
+			HasDeleted: f.Start < l.Start(), Full: f.Full, Eligible: eligible, Now: time.Now()}, nil)
 	}
 	return diverged, err
 }

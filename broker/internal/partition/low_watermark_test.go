@@ -16,7 +16,8 @@ func TestLowWatermarkAcrossLeaderChanges(t *testing.T) {
 	has := func(when string, said bool, want int64) {
 		t.Helper()
 		if said {
-			if _, err := l.RecordFetch(Position{Broker: 2, Epoch: p.Epoch(), LastEpoch: 1, End: p.log.EndOffset(), Start: p.log.StartOffset()}, eligible); err != nil {
+			if _, err := l.RecordFetch(Position{Broker: 2, Epoch: p.Epoch(), LastEpoch: 1, End: p.log.EndOffset(),
+				Start: p.log.StartOffset()}, eligible); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -63,7 +63,8 @@ func TestAppendMirroredKeepsRecords(t *testing.T) {
 	if err := p.Write(t.Context(), records(2)); err != nil {
 		t.Fatal(err)
 	}
-	if err := engine.ReplicaOf(p.log).ForEpoch(3).Restart(1); !errors.Is(err, engine.ErrOffsetOutOfRange) || p.log.StartOffset() != 0 || p.log.EndOffset() != 2 {
+	if err := engine.ReplicaOf(p.log).ForEpoch(3).Restart(1); !errors.Is(err, engine.ErrOffsetOutOfRange) ||
+		p.log.StartOffset() != 0 || p.log.EndOffset() != 2 {
 		t.Errorf("%v; the log has [%d, %d)", err, p.log.StartOffset(), p.log.EndOffset())
 	}
 }

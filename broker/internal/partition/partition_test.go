@@ -38,7 +38,8 @@ func open(t *testing.T, fs disk.FS) (*engine.Engine, *Partition) {
 func openAs(t *testing.T, r Role) *Partition {
 	t.Helper()
 	overdue.Watch(t)
-	e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", FS: disk.NewMem(), CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1})
+	e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", FS: disk.NewMem(), CommitFileBytes: 1 << 20,
+		CommitFiles: 2, ReserveBytes: -1})
 	if err != nil {
 		t.Fatal(err)
 	}

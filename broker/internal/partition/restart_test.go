@@ -22,7 +22,8 @@ func TestCheckpointedHighWatermark(t *testing.T) {
 		{"never above the flushed end", []Event{start(6, 1)}, 6, false, false},
 		{"at min ISR it waits for the followers", []Event{start(10, 1, 2)}, 8, false, false},
 		{"until they confirm", []Event{start(10, 1, 2), fetched(5, 2, 0, 10, eligible, noon)}, 10, true, true},
-		{"a later role does not restore it again", []Event{start(10, 1), RoleChanged{Role: leaderOfThree(6, 1, 1), High: 10, End: 10, Flushed: 10}}, 8, false, true},
+		{"a later role does not restore it again",
+			[]Event{start(10, 1), RoleChanged{Role: leaderOfThree(6, 1, 1), High: 10, End: 10, Flushed: 10}}, 8, false, true},
 	} {
 		var core Core
 		for _, e := range c.events {

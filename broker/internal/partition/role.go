@@ -47,7 +47,8 @@ func (r *Role) LeaderChanged(old *Role) bool { return r.Epoch != old.Epoch || r.
 
 // newer reports whether r supersedes o. MinISR may change without a new partition epoch.
 func (r *Role) newer(o *Role) bool {
-	return r.Epoch > o.Epoch || r.Epoch == o.Epoch && (r.PartitionEpoch > o.PartitionEpoch || r.PartitionEpoch == o.PartitionEpoch && r.MinISR != o.MinISR)
+	return r.Epoch > o.Epoch || r.Epoch == o.Epoch && (r.PartitionEpoch > o.PartitionEpoch ||
+		r.PartitionEpoch == o.PartitionEpoch && r.MinISR != o.MinISR)
 }
 
 // effectiveMinISR returns MinISR, limited to between 1 and the replication factor.

@@ -14,14 +14,16 @@ import (
 // replica may still have the deleted record.
 func TestTombstonesWaitForAllReplicas(t *testing.T) {
 	e, err := engine.Open(t.Context(), engine.Options{
-		Dir: "/d", FS: disk.NewMem(), CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1, TidyInterval: time.Millisecond, CleanerBytes: 1 << 16,
+		Dir: "/d", FS: disk.NewMem(), CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1,
+		TidyInterval: time.Millisecond, CleanerBytes: 1 << 16,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = e.Close() })
 	role := Role{Self: 1, Leader: 1, Epoch: 1, Replicas: []int32{1, 2}, ISR: []int32{1}, MinISR: 1}
-	p, err := OpenAs(e, "p-0", role, engine.LogOptions{SegmentBytes: 2000, Compact: true, MinDirtyRatio: 1e-9, DeleteRetention: time.Millisecond},
+	p, err := OpenAs(e, "p-0", role, engine.LogOptions{SegmentBytes: 2000, Compact: true, MinDirtyRatio: 1e-9,
+		DeleteRetention: time.Millisecond},
 		&Peers{Lag: time.Hour, ProposeISR: func(*Partition, Role, []int32) {}})
 	if err != nil {
 		t.Fatal(err)

@@ -33,7 +33,8 @@ type VerificationGuard struct {
 // StartVerification returns a guard. Call it before verifying the producer's transaction with its coordinator.
 func (l Leader) StartVerification(id batch.ProducerID, epoch batch.ProducerEpoch) *VerificationGuard {
 	x := &l.verifications
-	guard := &VerificationGuard{p: l.Partition, id: id, epoch: epoch, leaderEpoch: l.Epoch()} // read the epoch before the log's state
+	// read the epoch before the log's state
+	guard := &VerificationGuard{p: l.Partition, id: id, epoch: epoch, leaderEpoch: l.Epoch()}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.guards == nil {

@@ -88,7 +88,8 @@ func (w *waiters) collect(fx Effects) (n notifications) {
 
 // takeAll removes all waiters, to fail them.
 func (w *waiters) takeAll() notifications {
-	return notifications{failed: append(w.committed.takeAll(), w.local.takeAll()...), wake: w.readers.take(maxOffset), followers: w.followers.take(maxOffset)}
+	return notifications{failed: append(w.committed.takeAll(), w.local.takeAll()...), wake: w.readers.take(maxOffset),
+		followers: w.followers.take(maxOffset)}
 }
 
 // deliver notifies the waiters. The caller must not hold a lock.

@@ -83,7 +83,8 @@ func TestUserTimeoutIsSet(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := raw.Control(func(fd uintptr) {
-		if ms, err := unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT); err != nil || ms != int(userTimeout.Milliseconds()) {
+		if ms, err := unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT); err != nil ||
+			ms != int(userTimeout.Milliseconds()) {
 			t.Errorf("TCP_USER_TIMEOUT is %d ms, %v", ms, err)
 		}
 	}); err != nil {

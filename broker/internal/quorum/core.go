@@ -155,7 +155,8 @@ func NewCore(o Options) (*Core, error) {
 
 // isSoleCandidate reports whether this member is the only voter and does not lead yet.
 func (c *Core) isSoleCandidate() bool {
-	return !c.eras.over() && slices.Equal(c.state.Voters, []Member{c.self}) && len(c.store.members.GetVotersOutgoing()) == 0 && c.node.BasicStatus().Lead == 0
+	return !c.eras.over() && slices.Equal(c.state.Voters, []Member{c.self}) &&
+		len(c.store.members.GetVotersOutgoing()) == 0 && c.node.BasicStatus().Lead == 0
 }
 
 // setMembers records the configuration.
@@ -340,7 +341,8 @@ func (c *Core) Members() (all []Progress) {
 		return nil
 	}
 	c.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		all = append(all, Progress{Member(id), !slices.Contains(c.state.Voters, Member(id)), p.Match, p.RecentActive || Member(id) == c.self})
+		all = append(all, Progress{Member(id), !slices.Contains(c.state.Voters, Member(id)), p.Match,
+			p.RecentActive || Member(id) == c.self})
 	})
 	return all
 }

@@ -100,7 +100,8 @@ type envelope struct {
 }
 
 func newWorld(t *testing.T, founder Member, others ...Member) *world {
-	w := &world{t: t, rng: newRand(t), disks: map[Member]*disk{founder: {kept: Found(founder)}}, cores: map[Member]*Core{}, cut: map[[2]Member]bool{}}
+	w := &world{t: t, rng: newRand(t), disks: map[Member]*disk{founder: {kept: Found(founder)}},
+		cores: map[Member]*Core{}, cut: map[[2]Member]bool{}}
 	for _, m := range others {
 		w.disks[m] = &disk{}
 	}
@@ -389,7 +390,8 @@ func TestForgotten(t *testing.T) {
 	w.propose(c, "a")
 	w.work(c.self)
 	w.settle("the leader has its acknowledgement", func() bool {
-		return slices.ContainsFunc(c.Members(), func(p Progress) bool { return p.Member == m && p.Match == c.State().Applied }) && len(w.truth) == 1
+		return slices.ContainsFunc(c.Members(),
+			func(p Progress) bool { return p.Member == m && p.Match == c.State().Applied }) && len(w.truth) == 1
 	})
 	w.disks[m], w.wire = backup, nil
 	w.start(m)
@@ -424,7 +426,8 @@ func TestWholeStateBesideAFullDisk(t *testing.T) {
 			c.Change(voters, learners)
 			w.work(c.self)
 			now := slices.Sorted(slices.Values(voters))
-			return slices.Equal(c.State().Voters, now) && len(c.State().Learners) == len(learners) && len(c.store.members.GetVotersOutgoing()) == 0
+			return slices.Equal(c.State().Voters, now) && len(c.State().Learners) == len(learners) &&
+				len(c.store.members.GetVotersOutgoing()) == 0
 		})
 	}
 	vote([]Member{c.self, late, other}, []Member{4})
@@ -575,7 +578,8 @@ func TestAnyFaults(t *testing.T) {
 	heal()
 	w.settle("all have applied the same", func() bool {
 		c := w.leader()
-		return c != nil && !slices.ContainsFunc(all, func(m Member) bool { return !slices.Equal(w.disks[m].applied, w.disks[c.self].applied) })
+		return c != nil && !slices.ContainsFunc(all,
+			func(m Member) bool { return !slices.Equal(w.disks[m].applied, w.disks[c.self].applied) })
 	})
 	got := w.disks[1].applied
 	at := 0
@@ -597,7 +601,8 @@ func TestAnyFaults(t *testing.T) {
 func TestAnswers(t *testing.T) {
 	for number := range raftpb.MessageType_name {
 		kind := raftpb.MessageType(number)
-		m := encode(&raftpb.Message{Type: &kind, To: new(uint64(4)), From: new(uint64(9)), Term: new(uint64(4)), Entries: []*raftpb.Entry{{}}})
+		m := encode(&raftpb.Message{Type: &kind, To: new(uint64(4)), From: new(uint64(9)), Term: new(uint64(4)),
+			Entries: []*raftpb.Entry{{}}})
 		if want := kind == raftpb.MsgAppResp || kind == raftpb.MsgHeartbeatResp; Answers(m) != want || Answers(Fill(m, 100)) != want {
 			t.Errorf("%v: want %t", kind, want)
 		}

@@ -123,7 +123,8 @@ func (q *Quorum) publish(now State) {
 	q.publishing.Lock()
 	defer q.publishing.Unlock()
 	old := q.state.Load()
-	if old != nil && old.Leader == now.Leader && old.Term == now.Term && old.Leads == now.Leads && old.Applied == now.Applied && old.Era == now.Era && old.Led == now.Led &&
+	if old != nil && old.Leader == now.Leader && old.Term == now.Term && old.Leads == now.Leads &&
+		old.Applied == now.Applied && old.Era == now.Era && old.Led == now.Led &&
 		slices.Equal(old.Voters, now.Voters) && slices.Equal(old.Learners, now.Learners) {
 		return
 	}

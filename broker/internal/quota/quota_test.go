@@ -60,7 +60,8 @@ func TestPrecedence(t *testing.T) {
 
 func TestBucketSharing(t *testing.T) {
 	for words, shares := range map[string]struct{ otherClient, otherUser bool }{
-		"u:ann c:app": {false, false}, "u:*": {true, false}, "u:* c:*": {false, false}, "c:*": {false, true}, "c:app": {false, true}, "u:ann": {true, false},
+		"u:ann c:app": {false, false}, "u:*": {true, false}, "u:* c:*": {false, false}, "c:*": {false, true},
+		"c:app": {false, true}, "u:ann": {true, false},
 	} {
 		m := New(Windows{Num: 1})
 		m.Set(quotas(t, ConsumerByteRate, map[string]float64{words: 100}))
@@ -323,7 +324,8 @@ func TestEntitiesAndValues(t *testing.T) {
 		t.Errorf("%q", e.IP.Name)
 	}
 	user := Entity{User: DefaultPart}
-	if _, err := Alter(user, nil, []Change{{Key: ProducerByteRate, Value: 1}, {Key: ProducerByteRate, Remove: true}}); !errors.Is(err, ErrRequest) {
+	if _, err := Alter(user, nil, []Change{{Key: ProducerByteRate, Value: 1},
+		{Key: ProducerByteRate, Remove: true}}); !errors.Is(err, ErrRequest) {
 		t.Errorf("changed twice: %v", err)
 	}
 	if _, err := Alter(user, nil, []Change{{Key: "x", Remove: true}}); !errors.Is(err, ErrRequest) {
@@ -332,7 +334,8 @@ func TestEntitiesAndValues(t *testing.T) {
 }
 
 func TestDescribe(t *testing.T) {
-	all := quotas(t, ProducerByteRate, map[string]float64{"u:ann": 1, "u:bob": 1, "u:*": 1, "u:ann c:app": 1, "u:ann c:*": 1, "c:app": 1, "c:*": 1})
+	all := quotas(t, ProducerByteRate, map[string]float64{"u:ann": 1, "u:bob": 1, "u:*": 1, "u:ann c:app": 1,
+		"u:ann c:*": 1, "c:app": 1, "c:*": 1})
 	for e, q := range quotas(t, ConnectionRate, map[string]float64{"i:10.0.0.1": 1}) {
 		all[e] = q
 	}

@@ -38,7 +38,8 @@ func newFollower(t *testing.T, fs disk.FS) *follower {
 	f.manager = New(o)
 	f.fetcher = newFetcher(f.manager, 2)
 	for n, name := range []string{"t-0", "t-1"} {
-		p, err := partition.OpenAs(e, name, f.role, engine.LogOptions{}, &partition.Peers{Lag: time.Hour, ProposeISR: func(*partition.Partition, partition.Role, []int32) {}})
+		p, err := partition.OpenAs(e, name, f.role, engine.LogOptions{},
+			&partition.Peers{Lag: time.Hour, ProposeISR: func(*partition.Partition, partition.Role, []int32) {}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -60,7 +61,8 @@ func batchAt(at batch.Offset, epoch batch.Epoch) []byte {
 
 // response builds the leader's response for one partition in an epoch.
 func response(index int32, epoch int32, high int64, records ...[]byte) wire.FetchResponsePartition {
-	p := wire.FetchResponsePartition{PartitionIndex: index, HighWatermark: high, Tags: &wire.FetchResponseTags{CurrentLeader: &wire.LeaderIDAndEpoch{LeaderID: 2, LeaderEpoch: epoch}}}
+	p := wire.FetchResponsePartition{PartitionIndex: index, HighWatermark: high,
+		Tags: &wire.FetchResponseTags{CurrentLeader: &wire.LeaderIDAndEpoch{LeaderID: 2, LeaderEpoch: epoch}}}
 	for _, r := range records {
 		p.Records = append(p.Records, r...)
 	}
@@ -70,7 +72,8 @@ func response(index int32, epoch int32, high int64, records ...[]byte) wire.Fetc
 // deliver applies a response.
 func (f *follower) deliver(all ...wire.FetchResponsePartition) {
 	f.t.Helper()
-	if err := f.fetcher.handleResponse(&wire.FetchResponse{Topics: []wire.FetchResponseTopic{{TopicID: wire.UUID(topic), Partitions: all}}}, nil); err != nil {
+	if err := f.fetcher.handleResponse(&wire.FetchResponse{Topics: []wire.FetchResponseTopic{{TopicID: wire.UUID(topic),
+		Partitions: all}}}, nil); err != nil {
 		f.t.Fatal(err)
 	}
 }
@@ -94,7 +97,8 @@ func (f *follower) wantOffsets(index int, end, high batch.Offset) {
 		time.Sleep(100 * time.Microsecond)
 	}
 	if p := f.partitions[index]; p.Log().EndOffset() != end || p.HighWatermark() != high {
-		f.t.Errorf("partition %d has log end offset %d and high watermark %d; want %d and %d", index, p.Log().EndOffset(), p.HighWatermark(), end, high)
+		f.t.Errorf("partition %d has log end offset %d and high watermark %d; want %d and %d", index,
+			p.Log().EndOffset(), p.HighWatermark(), end, high)
 	}
 }
 

@@ -56,8 +56,9 @@ type replica struct {
 	removed         bool
 	start           batch.Offset // the log start offset last reported to the leader
 	realign         func() error // a pending realignment, which suspends its fetches, or nil
-	rebuild         bool         // retry realign until it succeeds: no fetch response would reveal that the log must be discarded
-	free            func()       // if not nil, called when the realignment of a removed replica ends
+	// retry realign until it succeeds: no fetch response would reveal that the log must be discarded
+	rebuild bool
+	free    func() // if not nil, called when the realignment of a removed replica ends
 
 	pipelined  bool // the last response was appended, so the leader may keep its send position
 	continuity partition.Continuity
@@ -66,7 +67,9 @@ type replica struct {
 }
 
 func newFetcher(m *Manager, leader int32) *fetcher {
-	return &fetcher{manager: m, leader: leader, woken: make(chan struct{}, 1), replicas: map[control.Partition]*replica{}, ids: map[*partition.Partition]control.Partition{}, realigning: realignments{running: map[*partition.Partition]*replica{}}, reader: partition.NewReader()}
+	return &fetcher{manager: m, leader: leader, woken: make(chan struct{}, 1),
+		replicas: map[control.Partition]*replica{}, ids: map[*partition.Partition]control.Partition{},
+		realigning: realignments{running: map[*partition.Partition]*replica{}}, reader: partition.NewReader()}
 }
 
 func (f *fetcher) wake() {
@@ -202,7 +205,8 @@ func (f *fetcher) refetchAll() {
 func (f *fetcher) maybeFetch() (wait time.Duration, err error) {
 	f.mu.Lock()
 	wait = f.releaseDelayed()
-	if brokerEpoch := f.manager.o.BrokerEpoch(); brokerEpoch != f.brokerEpoch { // the leader ignores fetches with an older broker epoch
+	// the leader ignores fetches with an older broker epoch
+	if brokerEpoch := f.manager.o.BrokerEpoch(); brokerEpoch != f.brokerEpoch {
 		f.brokerEpoch = brokerEpoch
 		f.refetchAll()
 	}
@@ -270,12 +274,14 @@ func (f *fetcher) request() *wire.FetchRequest {
 		}
 		last := &req.Topics[len(req.Topics)-1]
 		last.Partitions = append(last.Partitions, wire.FetchRequestPartition{
-			PartitionIndex: r.id.Index, CurrentLeaderEpoch: int32(pos.Epoch), FetchOffset: int64(pos.End), LastFetchedEpoch: int32(pos.LastEpoch),
+			PartitionIndex: r.id.Index, CurrentLeaderEpoch: int32(pos.Epoch), FetchOffset: int64(pos.End),
+			LastFetchedEpoch:  int32(pos.LastEpoch),
 			PartitionMaxBytes: int32(f.maxBytes(r)), LogStartOffset: int64(r.start), WindowBytes: int32(f.window(r)),
 		})
 	}
 	for _, at := range f.removed {
-		req.ForgottenTopics = append(req.ForgottenTopics, wire.FetchRequestForgottenTopic{TopicID: wire.UUID(at.Topic), Partitions: []int32{at.Index}})
+		req.ForgottenTopics = append(req.ForgottenTopics, wire.FetchRequestForgottenTopic{TopicID: wire.UUID(at.Topic),
+			Partitions: []int32{at.Index}})
 	}
 	clear(f.pending)
 	f.pending, f.removed = f.pending[:0], nil

@@ -28,7 +28,8 @@ func TestFullDiskIsReportedToLeader(t *testing.T) {
 	f.fetcher.request()
 	wantFetch := func(end int64, maxBytes int32) {
 		t.Helper()
-		if r := f.fetcher.request(); len(r.Topics) != 1 || r.Topics[0].Partitions[0].FetchOffset != end || r.Topics[0].Partitions[0].PartitionMaxBytes != maxBytes {
+		if r := f.fetcher.request(); len(r.Topics) != 1 || r.Topics[0].Partitions[0].FetchOffset != end ||
+			r.Topics[0].Partitions[0].PartitionMaxBytes != maxBytes {
 			t.Errorf("fetched %+v; want offset %d, at most %d bytes", r.Topics, end, maxBytes)
 		}
 	}

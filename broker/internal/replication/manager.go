@@ -56,7 +56,8 @@ type Manager struct {
 
 // New returns a Manager. The caller must call Close.
 func New(o Options) *Manager {
-	m := &Manager{o: o, budget: memory.NewBudget(o.BufferBytes), fetchers: map[int32]*fetcher{}, byPartition: map[*partition.Partition]*fetcher{}}
+	m := &Manager{o: o, budget: memory.NewBudget(o.BufferBytes), fetchers: map[int32]*fetcher{},
+		byPartition: map[*partition.Partition]*fetcher{}}
 	m.states = statelog.New(o.Logger)
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m

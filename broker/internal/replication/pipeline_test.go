@@ -124,7 +124,8 @@ func TestBufferReturnsToTheBudget(t *testing.T) {
 	}
 	in := response(0, 5, 0)
 	in.Records = buf.memory.B[:copy(buf.memory.B, run)]
-	response := wire.FetchResponse{Topics: []wire.FetchResponseTopic{{TopicID: wire.UUID(topic), Partitions: []wire.FetchResponsePartition{in}}}}
+	response := wire.FetchResponse{Topics: []wire.FetchResponseTopic{{TopicID: wire.UUID(topic),
+		Partitions: []wire.FetchResponsePartition{in}}}}
 	if err := f.fetcher.handleResponse(&response, buf); err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,8 @@ func TestUnreachableLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		f := New(Options{
-			Disconnected: func(int32, error) {}, Target: func(int32) peer.Target { return peer.Target{Address: "kafka-3:9093"} }, BrokerEpoch: func() int64 { return 0 },
+			Disconnected: func(int32, error) {},
+			Target:       func(int32) peer.Target { return peer.Target{Address: "kafka-3:9093"} }, BrokerEpoch: func() int64 { return 0 },
 			Logger: slog.New(slog.NewTextHandler(&log, nil)),
 		})
 		defer f.Close()
@@ -33,7 +34,8 @@ func TestUnreachableLeader(t *testing.T) {
 		}
 		s.reachability.recovered(s)
 		s.reachability.recovered(s)
-		if got := log.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "no such host") || !strings.Contains(got, "kafka-3:9093") || !strings.Contains(got, "reachable again") {
+		if got := log.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "no such host") ||
+			!strings.Contains(got, "kafka-3:9093") || !strings.Contains(got, "reachable again") {
 			t.Error(got)
 		}
 	})

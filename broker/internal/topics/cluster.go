@@ -47,7 +47,8 @@ func OpenClustered(ctx context.Context, e *engine.Engine, s *meta.Store, live *c
 	k := newRegistry(c, s, live, log)
 	k.backend, k.forward = &clusterBackend{catalog: c, store: s, live: live, notices: k.notices}, m.Create
 	k.reconciler = &reconciler{
-		catalog: c, configs: k.Configs, replicas: &replicaManager{Cluster: m, catalog: c, engine: e, live: live, store: s, log: log, states: statelog.New(log)},
+		catalog: c, configs: k.Configs, replicas: &replicaManager{Cluster: m, catalog: c, engine: e, live: live,
+			store: s, log: log, states: statelog.New(log)},
 		engine: e, store: s, live: live, log: log, wake: make(chan struct{}, 1),
 	}
 	k.reconciler.replicas.free = k.reconciler.trigger

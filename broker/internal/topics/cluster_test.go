@@ -63,7 +63,8 @@ func startClustered(t *testing.T, fs disk.FS, m Cluster, missed func(*meta.Image
 	}
 	s.SetQuorum(&soloQuorum{s.Member().Machine(), s.Image().Index()})
 	if err := s.Decide(t.Context(), func(i *meta.Image) ([]meta.Change, error) {
-		return append(missed(i), meta.RegisterBroker(meta.Broker{ID: 1, Directory: s.Member().Directory(), Incarnation: meta.NewUUID()})), nil
+		return append(missed(i), meta.RegisterBroker(meta.Broker{ID: 1, Directory: s.Member().Directory(),
+			Incarnation: meta.NewUUID()})), nil
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +102,8 @@ func TestDurabilityChangeIsRetried(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		after, err := engine.Open(t.Context(), engine.Options{Dir: "/d", FS: mem.Crash(rand.New(rand.NewPCG(1, 1)), 0), CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1})
+		after, err := engine.Open(t.Context(), engine.Options{Dir: "/d", FS: mem.Crash(rand.New(rand.NewPCG(1, 1)), 0),
+			CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -83,8 +83,10 @@ func TestCreationDoesNotBlockOthers(t *testing.T) {
 	}
 	whole := func(topic *Topic, partitions, maxBytes int) {
 		t.Helper()
-		if topic != r.Topic("big") || topic.Partitions != partitions || len(topic.slots) != partitions || topic.options.MaxBatchBytes != maxBytes {
-			t.Errorf("%d partitions, %d of them open, batch limit %d; want %d and %d", topic.Partitions, len(topic.slots), topic.options.MaxBatchBytes, partitions, maxBytes)
+		if topic != r.Topic("big") || topic.Partitions != partitions || len(topic.slots) != partitions ||
+			topic.options.MaxBatchBytes != maxBytes {
+			t.Errorf("%d partitions, %d of them open, batch limit %d; want %d and %d", topic.Partitions,
+				len(topic.slots), topic.options.MaxBatchBytes, partitions, maxBytes)
 		}
 		for i := range topic.Partitions {
 			if _, err := topic.Partition(int32(i)); err != nil {

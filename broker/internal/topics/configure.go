@@ -202,7 +202,8 @@ func (c *Configs) Alter(ctx context.Context, r Resource, next map[string]*string
 // IncrementalAlter applies changes to a resource's overrides atomically, and is otherwise like Alter. If the resource
 // is another broker, whose configuration file is unknown here, lists has its current values of the list settings that
 // changes append to or subtract from. Otherwise lists is nil.
-func (c *Configs) IncrementalAlter(ctx context.Context, r Resource, lists map[string]string, changes []config.Change, validateOnly bool) error {
+func (c *Configs) IncrementalAlter(ctx context.Context, r Resource, lists map[string]string, changes []config.Change,
+	validateOnly bool) error {
 	return c.alter(ctx, r, validateOnly, func(t *target) (map[string]string, error) {
 		own := map[string]string{}
 		maps.Copy(own, lists)

@@ -79,9 +79,11 @@ func TestSettingsOfATopicChangeWhileItIsOpen(t *testing.T) {
 	r := open(t, fs)
 	first := r.create("a", 2)
 	res := Resource{TopicResource, "a"}
-	r.mustSet(res, "max.message.bytes=1000", "cleanup.policy=compact", "message.timestamp.type=LogAppendTime", "min.insync.replicas=2", "compression.type=zstd")
+	r.mustSet(res, "max.message.bytes=1000", "cleanup.policy=compact", "message.timestamp.type=LogAppendTime",
+		"min.insync.replicas=2", "compression.type=zstd")
 	a := r.Topic("a")
-	want := admit.Rules{RequiresKey: true, AppendTime: true, BeforeMs: 1<<63 - 1, AfterMs: 3600000, Recode: true, Codec: batch.Zstd, Levels: codec.Levels{Gzip: -1, LZ4: 9, Zstd: 3}, MaxBytes: 1000}
+	want := admit.Rules{RequiresKey: true, AppendTime: true, BeforeMs: 1<<63 - 1, AfterMs: 3600000, Recode: true,
+		Codec: batch.Zstd, Levels: codec.Levels{Gzip: -1, LZ4: 9, Zstd: 3}, MaxBytes: 1000}
 	if a.Rules != want || first.Rules == want {
 		t.Errorf("%+v, want %+v; and the old Topic must stay as it was", a.Rules, want)
 	}
@@ -309,7 +311,8 @@ func TestAddPartitionsRejectsOrphanLog(t *testing.T) {
 	if _, err := r.engine.OpenLog("a-1", engine.LogOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.AddPartitions(t.Context(), "a", 2, nil); !errors.Is(err, ErrDirConflict) || r.store.Image().Topics.Get("a").Partitions != 1 {
+	if _, err := r.AddPartitions(t.Context(), "a", 2, nil); !errors.Is(err, ErrDirConflict) ||
+		r.store.Image().Topics.Get("a").Partitions != 1 {
 		t.Errorf("T3: %v", err)
 	}
 }
@@ -351,7 +354,8 @@ func TestWatch(t *testing.T) {
 	r.create("a", 1)
 	var seen []string
 	cancel, err := r.Watch(t.Context(), func(e Event) {
-		seen = append(seen, fmt.Sprint(e.Topic.Name, " ", []string{"created", "deleted", "grown", "changed"}[e.Kind], " ", e.Topic.Partitions))
+		seen = append(seen, fmt.Sprint(e.Topic.Name, " ", []string{"created", "deleted", "grown", "changed"}[e.Kind],
+			" ", e.Topic.Partitions))
 		if visible := r.Topic(e.Topic.Name); (visible == nil) != (e.Kind == Deleted) {
 			t.Errorf("%s: the event preceded the change to the view", e.Topic.Name)
 		}
@@ -549,8 +553,10 @@ func TestSettingsWithoutEffectAreKept(t *testing.T) {
 	fs := disk.NewMem()
 	r := open(t, fs)
 	set := map[string]string{
-		"retention.ms": "-1", "file.delete.delay.ms": "1000", "local.retention.ms": "5", "local.retention.bytes": "-2", "remote.log.copy.disable": "true",
-		"remote.log.delete.on.disable": "false", "remote.storage.enable": "false", "message.format.version": "3.0-IV1", "follower.replication.throttled.replicas": "0:1",
+		"retention.ms": "-1", "file.delete.delay.ms": "1000", "local.retention.ms": "5", "local.retention.bytes": "-2",
+		"remote.log.copy.disable":      "true",
+		"remote.log.delete.on.disable": "false", "remote.storage.enable": "false", "message.format.version": "3.0-IV1",
+		"follower.replication.throttled.replicas": "0:1",
 	}
 	var wg sync.WaitGroup
 	for _, name := range []string{"a", "b", "c", "d"} {
@@ -563,8 +569,10 @@ func TestSettingsWithoutEffectAreKept(t *testing.T) {
 	wg.Wait()
 	r.mustSet(Resource{BrokerResource, ""}, "leader.replication.throttled.rate=1000000", "log.cleaner.threads=2")
 	r.mustSet(Resource{BrokerResource, "1"}, "num.io.threads=16", "num.network.threads=16")
-	r.mustSet(Resource{TopicResource, "a"}, "file.delete.delay.ms=2000", "message.downconversion.enable=false", "unclean.leader.election.enable=true")
-	for _, name := range []string{"file.delete.delay.ms", "local.retention.ms", "remote.log.copy.disable", "leader.replication.throttled.rate", "log.cleaner.threads", "num.io.threads", "num.network.threads"} {
+	r.mustSet(Resource{TopicResource, "a"}, "file.delete.delay.ms=2000", "message.downconversion.enable=false",
+		"unclean.leader.election.enable=true")
+	for _, name := range []string{"file.delete.delay.ms", "local.retention.ms", "remote.log.copy.disable",
+		"leader.replication.throttled.rate", "log.cleaner.threads", "num.io.threads", "num.network.threads"} {
 		if got := strings.Count(r.logs.String(), "setting="+name+" "); got != 1 {
 			t.Errorf("%s is logged %d times", name, got)
 		}
@@ -578,7 +586,8 @@ func TestSettingsWithoutEffectAreKept(t *testing.T) {
 	}
 	r.close()
 	r = open(t, fs)
-	for name, want := range map[string]string{"file.delete.delay.ms": "2000@1", "local.retention.ms": "5@1", "local.retention.bytes": "-2@1", "retention.ms": "-1@1"} {
+	for name, want := range map[string]string{"file.delete.delay.ms": "2000@1", "local.retention.ms": "5@1",
+		"local.retention.bytes": "-2@1", "retention.ms": "-1@1"} {
 		if got := r.value(Resource{TopicResource, "a"}, name); got != want {
 			t.Errorf("after a restart, %s is %s, want %s", name, got, want)
 		}

@@ -10,8 +10,9 @@ import (
 
 // internalTopics maps the internal topics, other than the metadata log, to the broker settings that configure them.
 var internalTopics = map[string]struct{ partitions, segmentBytes, replicas string }{
-	OffsetsTopic:      {"offsets.topic.num.partitions", "offsets.topic.segment.bytes", "offsets.topic.replication.factor"},
-	TransactionsTopic: {"transaction.state.log.num.partitions", "transaction.state.log.segment.bytes", "transaction.state.log.replication.factor"},
+	OffsetsTopic: {"offsets.topic.num.partitions", "offsets.topic.segment.bytes", "offsets.topic.replication.factor"},
+	TransactionsTopic: {"transaction.state.log.num.partitions", "transaction.state.log.segment.bytes",
+		"transaction.state.log.replication.factor"},
 }
 
 // InternalReplicationFactor returns the configured replication factor of an internal topic, which it gets once there
@@ -44,8 +45,8 @@ func withDefaults(v *config.View, t *meta.Topic) map[string]string {
 	return settings
 }
 
-// describeSettings lists a topic's settings as they are in effect. The default of an internal topic is shown as a default,
-// so that tools do not take it for an override.
+// describeSettings lists a topic's settings as they are in effect. The default of an internal topic is shown as a
+// default, so that tools do not take it for an override.
 func describeSettings(v *config.View, t *meta.Topic, names []string) []config.Entry {
 	settings := withDefaults(v, t)
 	entries := v.DescribeTopic(settings, names)

@@ -42,9 +42,11 @@ func TestMinISROfInternalTopics(t *testing.T) {
 
 // TestBrokerMinISRReachesOpenPartitions changes the cluster-wide default while nothing else about the topic changes.
 func TestBrokerMinISRReachesOpenPartitions(t *testing.T) {
-	r := startClustered(t, disk.NewMem(), Cluster{StopFetching: func(*partition.Partition, func()) bool { return true }}, func(*meta.Image) []meta.Change {
-		return meta.NewTopic(meta.UUID{1}, "a", nil, meta.Placement{Replicas: meta.Replicas{Brokers: []int32{1, 2}, ISR: []int32{1}, Leader: 1}})
-	})
+	r := startClustered(t, disk.NewMem(), Cluster{StopFetching: func(*partition.Partition, func()) bool { return true }},
+		func(*meta.Image) []meta.Change {
+			return meta.NewTopic(meta.UUID{1}, "a", nil,
+				meta.Placement{Replicas: meta.Replicas{Brokers: []int32{1, 2}, ISR: []int32{1}, Leader: 1}})
+		})
 	p, err := r.Topic("a").Partition(0)
 	if err != nil {
 		t.Fatal(err)

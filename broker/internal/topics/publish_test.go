@@ -26,7 +26,8 @@ func TestTopicsChangeTogether(t *testing.T) {
 	}, func(*meta.Image) (all []meta.Change) {
 		for i := range topics {
 			ids = append(ids, meta.NewUUID())
-			all = append(all, meta.NewTopic(ids[i], fmt.Sprint("t", i), nil, meta.Placement{Replicas: meta.Replicas{Brokers: []int32{2, 1}, ISR: []int32{2, 1}, Leader: 2}})...)
+			all = append(all, meta.NewTopic(ids[i], fmt.Sprint("t", i), nil,
+				meta.Placement{Replicas: meta.Replicas{Brokers: []int32{2, 1}, ISR: []int32{2, 1}, Leader: 2}})...)
 		}
 		return all
 	})
@@ -53,7 +54,9 @@ func TestTopicsChangeTogether(t *testing.T) {
 	defer cancel()
 	if err := r.Store().Decide(t.Context(), func(*meta.Image) (all []meta.Change, err error) {
 		for _, id := range ids {
-			all = append(all, meta.Place(id, meta.Placement{Replicas: meta.Replicas{Brokers: []int32{2, 1}, ISR: []int32{1}, Leader: 1, Epoch: 1, PartitionEpoch: 1}})...)
+			all = append(all, meta.Place(id,
+				meta.Placement{Replicas: meta.Replicas{Brokers: []int32{2, 1}, ISR: []int32{1}, Leader: 1, Epoch: 1,
+					PartitionEpoch: 1}})...)
 		}
 		return all, nil
 	}); err != nil {

@@ -80,7 +80,8 @@ func (r *reconciler) run() {
 			r.tick(time.Now()) // a broker may have become eligible for the ISR
 		}
 		hint := time.AfterFunc(slowApply, func() {
-			r.log.Warn("applying cluster metadata is slow; partitions newly led by this broker are unavailable until it completes", "for", slowApply)
+			r.log.Warn("applying cluster metadata is slow; partitions newly led by this broker are unavailable until it completes",
+				"for", slowApply)
 		})
 		err := r.apply(r.ctx, r.store.Image())
 		hint.Stop()
@@ -145,7 +146,8 @@ func (r *reconciler) apply(ctx context.Context, i *meta.Image) error {
 		if t == nil {
 			continue
 		}
-		if old := r.catalog.ByID(t.ID); old != nil && old.Topic == t && !old.needsRetry() && !(r.staleRoles && old.staleMinISR(r.live.View())) {
+		if old := r.catalog.ByID(t.ID); old != nil && old.Topic == t && !old.needsRetry() &&
+			!(r.staleRoles && old.staleMinISR(r.live.View())) {
 			continue
 		}
 		changed = append(changed, t)

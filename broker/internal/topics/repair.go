@@ -49,7 +49,8 @@ func (r *reconciler) reportUnhealthy(stuck map[control.Term]bool) (stuckNow map[
 	}
 	if len(offline) > 0 {
 		if err := r.replicas.ReportOffline(r.ctx, offline); err != nil && r.ctx.Err() == nil {
-			r.log.Warn("cannot report offline replicas to the controller, so clients are still sent here; retrying", "partitions", len(offline), "err", err)
+			r.log.Warn("cannot report offline replicas to the controller, so clients are still sent here; retrying",
+				"partitions", len(offline), "err", err)
 		}
 	}
 	var stillStuck []control.Term
@@ -60,7 +61,8 @@ func (r *reconciler) reportUnhealthy(stuck map[control.Term]bool) (stuckNow map[
 	}
 	if len(stillStuck) > 0 {
 		if err := r.replicas.Resign(r.ctx, stillStuck); err != nil && r.ctx.Err() == nil {
-			r.log.Warn("cannot resign from partitions that are not open yet, so their clients wait; retrying", "partitions", len(stillStuck), "err", err)
+			r.log.Warn("cannot resign from partitions that are not open yet, so their clients wait; retrying",
+				"partitions", len(stillStuck), "err", err)
 		}
 	}
 	return stuckNow

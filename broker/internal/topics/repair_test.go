@@ -23,7 +23,8 @@ func TestUnopenableReplicas(t *testing.T) {
 		{"leader", meta.Replicas{Brokers: both, Leader: 1, ISR: both}, 0, 1},
 	} {
 		c := newCatalog(&progress{changed: make(chan struct{})})
-		c.publish(view{}.with(&Topic{Topic: &meta.Topic{ID: id, Name: "t", Partitions: 1, Replicas: []meta.Replicas{x.at}}, slots: []slot{{err: engine.ErrCorrupt}}}))
+		c.publish(view{}.with(&Topic{Topic: &meta.Topic{ID: id, Name: "t", Partitions: 1,
+			Replicas: []meta.Replicas{x.at}}, slots: []slot{{err: engine.ErrCorrupt}}}))
 		u := &reconciler{catalog: c, replicas: &replicaManager{Cluster: Cluster{Node: 1}}}
 		corrupt, offline, stuck := u.unhealthy()
 		if len(corrupt) != x.corrupt || len(offline) != x.offline || len(stuck) > 0 {

@@ -42,7 +42,8 @@ func (r *replicaManager) apply(t *Topic, n int, was slot) (now slot, changed boo
 		if was.p != nil {
 			r.StopFetching(was.p, nil)
 			was.p.Close()
-			r.states.Change("deleting replica", logName(t.Name, n), "the partition was reassigned", "epoch", to.Epoch, "replicas", to.Brokers)
+			r.states.Change("deleting replica", logName(t.Name, n), "the partition was reassigned", "epoch", to.Epoch,
+				"replicas", to.Brokers)
 			past := was.traffic()
 			return slot{past: &past}, true, dropLogs(r.engine, t.Name, n, n+1)
 		}
@@ -110,7 +111,8 @@ func (r *replicaManager) dropReassigned(i *meta.Image, hosted immutable.Map[meta
 		t := i.Topics.Get(topic)
 		gone := t != nil && hosted.Get(t.ID) != "" && n < len(t.Replicas) && !slices.Contains(t.Replicas[n].Brokers, r.Node)
 		if gone {
-			r.log.Info("deleting stale replica: the partition was reassigned", "partition", logName(topic, n), "brokers", t.Replicas[n].Brokers)
+			r.log.Info("deleting stale replica: the partition was reassigned", "partition", logName(topic, n), "brokers",
+				t.Replicas[n].Brokers)
 		}
 		return gone
 	})
@@ -122,7 +124,8 @@ func (r *replicaManager) open(t *Topic, n int, at control.Partition, role partit
 	o.Earlier = r.catalog.view.Load().byName.Len() == 0
 	name := logName(t.Name, n)
 	peers := &partition.Peers{Lag: r.Lag, ProposeISR: func(p *partition.Partition, was partition.Role, isr []int32) {
-		r.ProposeISR(control.Proposal{Partition: at, Epoch: was.Epoch, Version: was.PartitionEpoch, ISR: isr}, partition.Leader{Partition: p}.ProposalFailed)
+		r.ProposeISR(control.Proposal{Partition: at, Epoch: was.Epoch, Version: was.PartitionEpoch, ISR: isr},
+			partition.Leader{Partition: p}.ProposalFailed)
 	}}
 	p, err := partition.OpenAs(r.engine, name, role, o, peers)
 	if errors.Is(err, engine.ErrCorrupt) && role.Follows() && !r.electable(t.Replicas[n]) {

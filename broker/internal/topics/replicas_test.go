@@ -155,7 +155,8 @@ func TestInitialSyncAcrossRestart(t *testing.T) {
 				defer cancel()
 				for _, isr := range [][]int32{both, other} {
 					at.ISR, at.PartitionEpoch = isr, at.PartitionEpoch+1
-					err := first.Store().Decide(ctx, func(*meta.Image) ([]meta.Change, error) { return meta.Place(id, meta.Placement{Replicas: at}), nil })
+					err := first.Store().Decide(ctx,
+						func(*meta.Image) ([]meta.Change, error) { return meta.Place(id, meta.Placement{Replicas: at}), nil })
 					if err == nil {
 						err = first.Await(ctx, first.Store().Image().Index())
 					}

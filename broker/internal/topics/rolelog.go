@@ -29,7 +29,8 @@ func (r *replicaManager) logRole(p *partition.Partition, was, now *partition.Rol
 	var left, joined []string
 	for _, b := range was.ISR {
 		if !slices.Contains(now.ISR, b) {
-			why := removalReason(r.store.Image().Registered[b], partition.Leader{Partition: p}.RemovalReason(b), slices.Contains(now.Replicas, b))
+			why := removalReason(r.store.Image().Registered[b], partition.Leader{Partition: p}.RemovalReason(b),
+				slices.Contains(now.Replicas, b))
 			left = append(left, fmt.Sprintf("broker %d %s", b, why))
 		}
 	}
@@ -44,7 +45,8 @@ func (r *replicaManager) logRole(p *partition.Partition, was, now *partition.Rol
 	}
 	change := func(message string, reasons []string) {
 		if len(reasons) > 0 {
-			r.states.Change(message, name, strings.Join(reasons, ", "), "epoch", now.Epoch, "old_isr", was.ISR, "isr", now.ISR, "min_isr", now.MinISR)
+			r.states.Change(message, name, strings.Join(reasons, ", "), "epoch", now.Epoch, "old_isr", was.ISR, "isr",
+				now.ISR, "min_isr", now.MinISR)
 		}
 	}
 	change("ISR shrank", left)

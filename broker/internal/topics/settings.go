@@ -103,7 +103,8 @@ func rulesOf(v *config.View, set map[string]string) admit.Rules {
 }
 
 // codecs are the values of compression.type other than "producer", which keeps the batch's codec.
-var codecs = map[string]batch.Codec{"uncompressed": batch.None, "gzip": batch.Gzip, "snappy": batch.Snappy, "lz4": batch.LZ4, "zstd": batch.Zstd}
+var codecs = map[string]batch.Codec{"uncompressed": batch.None, "gzip": batch.Gzip, "snappy": batch.Snappy,
+	"lz4": batch.LZ4, "zstd": batch.Zstd}
 
 // durability maps flush.messages and flush.ms. A flush for every record happens before the acknowledgement. Otherwise
 // flush.ms sets the interval, and without one the kernel decides.

@@ -198,7 +198,8 @@ func (b *standaloneBackend) checkAssignments(first int, assignments [][]int32) e
 	node := int32(b.live.View().Int("node.id"))
 	for i, brokers := range assignments {
 		if !slices.Equal(brokers, []int32{node}) {
-			return fmt.Errorf("%w: partition %d is assigned to brokers %v, but the only broker is %d", ErrAssignment, first+i, brokers, node)
+			return fmt.Errorf("%w: partition %d is assigned to brokers %v, but the only broker is %d", ErrAssignment,
+				first+i, brokers, node)
 		}
 	}
 	return nil

@@ -58,7 +58,8 @@ func (t *Txn) onAdmit(e Admit) {
 		t.respond(e.Ticket, e.rejectAll(err))
 		return
 	}
-	ending := t.meta.State.prepared() || t.pending != nil && (t.pending.next.State.prepared() || t.pending.tombstone || t.pending.rerun != nil)
+	ending := t.meta.State.prepared() || t.pending != nil && (t.pending.next.State.prepared() || t.pending.tombstone ||
+		t.pending.rerun != nil)
 	switch {
 	case !ending && t.meta.State == Ongoing && t.meta.hasAll(e.Partitions):
 		t.admit(e)

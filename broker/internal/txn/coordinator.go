@@ -238,7 +238,8 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, respond func(any))
 		case Write:
 			c.write(e, f)
 		case SendMarker:
-			m := Marker{TopicPartition: f.Partition, Producer: f.Producer, Commit: f.Commit, CoordinatorEpoch: e.log.Epoch(), EpochBumped: f.EpochBumped}
+			m := Marker{TopicPartition: f.Partition, Producer: f.Producer, Commit: f.Commit,
+				CoordinatorEpoch: e.log.Epoch(), EpochBumped: f.EpochBumped}
 			c.opts.Sink.WriteMarker(m, func(err error) { c.inbox.post(e, MarkerWritten{f.Partition, err}) })
 		case Allocate:
 			c.allocate(e)

@@ -28,7 +28,8 @@ func TestTransactionsSurviveRestart(t *testing.T) {
 		checkErr(t, "add", wait(t, c.AddPartitions("id", self, tps(0, 1), 0)).Err, nil)
 		checkErr(t, "add offsets", wait(t, c.AddOffsets(t.Context(), "id", self, "ggg")).Err, nil)
 		want, err := c.Describe("id")
-		if err != nil || want.State != Ongoing || len(want.Partitions) != 3 || want.StartedMs != time.Now().UnixMilli() || want.TimeoutMs != 60_000 {
+		if err != nil || want.State != Ongoing || len(want.Partitions) != 3 ||
+			want.StartedMs != time.Now().UnixMilli() || want.TimeoutMs != 60_000 {
 			t.Fatalf("%+v, %v", want, err)
 		}
 		c.Close()

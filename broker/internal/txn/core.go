@@ -99,7 +99,8 @@ type pending struct {
 // New returns the state machine of an unknown ID. Its first event must be an Init.
 func New(l Limits) *Txn {
 	l.defaults()
-	m := Meta{Producer: None, LastEpoch: NoEpoch, PreviousID: batch.NoProducerID, NextID: batch.NoProducerID, UpdatedMs: NoTime, StartedMs: NoTime}
+	m := Meta{Producer: None, LastEpoch: NoEpoch, PreviousID: batch.NoProducerID, NextID: batch.NoProducerID,
+		UpdatedMs: NoTime, StartedMs: NoTime}
 	return &Txn{limits: l, meta: m, fresh: true, spare: batch.NoProducerID}
 }
 

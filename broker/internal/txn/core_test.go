@@ -69,7 +69,8 @@ func TestProtocol2(t *testing.T) {
 
 func TestAddErrors(t *testing.T) {
 	self := Producer{7, 5}
-	for state, want := range map[State]error{Ongoing: nil, Empty: nil, CompleteCommit: nil, PrepareCommit: ErrConcurrent, PrepareAbort: ErrConcurrent} {
+	for state, want := range map[State]error{Ongoing: nil, Empty: nil, CompleteCommit: nil, PrepareCommit: ErrConcurrent,
+		PrepareAbort: ErrConcurrent} {
 		l := harnessAt(t, meta(state, 7, 5, 0))
 		checkErr(t, state.String(), l.add(self, 1), want)
 		checkErr(t, "id", l.add(Producer{8, 5}, 1), ErrInvalidMapping)
@@ -186,7 +187,8 @@ func TestFailedWrites(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		for what, ask := range map[string]func(l *harness) error{
 			"init": func(l *harness) error { return l.init(nil).Err }, "add": func(l *harness) error { return l.add(self, 1) },
-			"end": func(l *harness) error { return l.end(self, true, 2).Err }, "admit": func(l *harness) error { return l.admit(self, true, 1)[0] },
+			"end":   func(l *harness) error { return l.end(self, true, 2).Err },
+			"admit": func(l *harness) error { return l.admit(self, true, 1)[0] },
 		} {
 			l := harnessAt(t, meta(Ongoing, 7, 5, 2))
 			before, _ := l.core.Meta()

@@ -30,8 +30,9 @@ func TestList(t *testing.T) {
 			unknown []string
 			err     error
 		}{
-			"all":       {f: Filter{MinDurationMs: -1}, want: []string{"app-1", "app-2", "b"}},
-			"state":     {f: Filter{MinDurationMs: -1, States: []string{"Empty", "Nonsense"}}, want: []string{"b"}, unknown: []string{"Nonsense"}},
+			"all": {f: Filter{MinDurationMs: -1}, want: []string{"app-1", "app-2", "b"}},
+			"state": {f: Filter{MinDurationMs: -1, States: []string{"Empty", "Nonsense"}}, want: []string{"b"},
+				unknown: []string{"Nonsense"}},
 			"no state":  {f: Filter{MinDurationMs: -1, States: []string{"Nonsense"}}, unknown: []string{"Nonsense"}},
 			"producer":  {f: Filter{MinDurationMs: -1, ProducerIDs: ids[1:2]}, want: []string{"app-2"}},
 			"longer":    {f: Filter{MinDurationMs: 2500}, want: []string{"app-1"}},

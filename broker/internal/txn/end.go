@@ -208,7 +208,8 @@ func (t *Txn) sendWithheld(parts []TopicPartition) {
 	for _, p := range parts {
 		if s, ok := t.markers[p]; ok && s == markerWithheld && t.admitted[p] == 0 {
 			t.markers[p] = markerSent
-			t.emit(SendMarker{Partition: p, Producer: t.meta.Producer, Commit: t.meta.State == PrepareCommit, EpochBumped: t.meta.Version >= 2})
+			t.emit(SendMarker{Partition: p, Producer: t.meta.Producer, Commit: t.meta.State == PrepareCommit,
+				EpochBumped: t.meta.Version >= 2})
 		}
 	}
 }

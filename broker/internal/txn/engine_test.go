@@ -207,7 +207,8 @@ func (s *engineEnv) check(t *testing.T, seed uint64, acked []ack) {
 	for _, p := range acked {
 		for _, part := range p.parts {
 			if !in[p.producer][part.Partition] || (outcome[p.producer] == batch.Commit) != p.commit {
-				t.Errorf("seed %d, X2: commit %t of %+v in %+v was acknowledged; markers in %v are %v", seed, p.commit, p.producer, part, in[p.producer], outcome[p.producer])
+				t.Errorf("seed %d, X2: commit %t of %+v in %+v was acknowledged; markers in %v are %v", seed, p.commit,
+					p.producer, part, in[p.producer], outcome[p.producer])
 			}
 		}
 	}

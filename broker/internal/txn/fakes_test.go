@@ -128,9 +128,10 @@ func (r *fakeEnv) logs(_ context.Context, create bool) ([]Log, error) {
 }
 
 func (r *fakeEnv) options() Options {
-	return Options{Limits: Limits{Version: 2}, Logs: r.logs, Sink: r, IDs: r, OffsetsPartition: func(_ context.Context, g string) (TopicPartition, error) {
-		return TopicPartition{"__consumer_offsets", int32(len(g))}, nil
-	}}
+	return Options{Limits: Limits{Version: 2}, Logs: r.logs, Sink: r, IDs: r,
+		OffsetsPartition: func(_ context.Context, g string) (TopicPartition, error) {
+			return TopicPartition{"__consumer_offsets", int32(len(g))}, nil
+		}}
 }
 
 func (r *fakeEnv) start(t *testing.T, change ...func(*Options)) *Coordinator {

@@ -34,7 +34,8 @@ func (c *Coordinator) inspect(p completion) Event {
 		return ev
 	case Written:
 		if ev.Err != nil {
-			c.warn("failed to write transaction state; the producer will retry", "transactionalId", p.entry.id, "lost", ev.Lost, "err", ev.Err)
+			c.warn("failed to write transaction state; the producer will retry", "transactionalId", p.entry.id, "lost",
+				ev.Lost, "err", ev.Err)
 		}
 	}
 	return p.event

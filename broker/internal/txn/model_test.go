@@ -77,7 +77,8 @@ func newModel(t *testing.T, seed uint64, crashAt int) *model {
 	w.core = New(w.limits)
 	if w.r.IntN(2) == 0 { // start with nearly exhausted epochs
 		m := w.core.meta
-		m.Producer, m.State, m.TimeoutMs, m.UpdatedMs = Producer{w.nextID, lastEpoch - batch.ProducerEpoch(w.r.IntN(8))}, Empty, 1000, w.now.UnixMilli()
+		m.Producer, m.State, m.TimeoutMs, m.UpdatedMs = Producer{w.nextID, lastEpoch - batch.ProducerEpoch(w.r.IntN(8))},
+			Empty, 1000, w.now.UnixMilli()
 		w.durable, w.issued = &m, m.Producer
 		w.core = Load(w.limits, w.now, m)
 		w.step(Resume{})
@@ -87,7 +88,8 @@ func newModel(t *testing.T, seed uint64, crashAt int) *model {
 
 func (w *model) fatalf(format string, args ...any) {
 	w.t.Helper()
-	w.t.Fatalf("%s\nrepeat: go test ./broker/internal/txn -run %s -txn.seed=%d -txn.crash=%d", fmt.Sprintf(format, args...), w.t.Name(), w.seed, w.crashAt)
+	w.t.Fatalf("%s\nrepeat: go test ./broker/internal/txn -run %s -txn.seed=%d -txn.crash=%d",
+		fmt.Sprintf(format, args...), w.t.Name(), w.seed, w.crashAt)
 }
 
 // step runs the core and records its effects, crashing at effect number crashAt.

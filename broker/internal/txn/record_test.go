@@ -17,7 +17,8 @@ import (
 
 func someMeta() Meta {
 	return Meta{
-		Producer: Producer{7, 3}, LastEpoch: NoEpoch, PreviousID: 7, NextID: batch.NoProducerID, TimeoutMs: 60000, State: PrepareCommit, Version: 2,
+		Producer: Producer{7, 3}, LastEpoch: NoEpoch, PreviousID: 7, NextID: batch.NoProducerID, TimeoutMs: 60000,
+		State: PrepareCommit, Version: 2,
 		Partitions: []TopicPartition{{"__consumer_offsets", 12}, {"orders", 0}, {"orders", 5}},
 		UpdatedMs:  1700000000123, StartedMs: 1700000000000,
 	}
@@ -45,7 +46,8 @@ func TestRecordsAreFrozen(t *testing.T) {
 		{"value 1, all tags", "0001" + "0000000000000007" + "0003" + "0000ea60" + "02" +
 			"03" + "13" + offsets + "02" + "0000000c" + "00" + "07" + orders + "03" + "00000000" + "00000005" + "00" +
 			"0000018bcfe5687b" + "0000018bcfe56800" +
-			"04" + "0008" + "0000000000000007" + "0108" + "0000000000000063" + "0202" + "0002" + "6402" + "0002", appendValue(nil, &overflow, 1)},
+			"04" + "0008" + "0000000000000007" + "0108" + "0000000000000063" + "0202" + "0002" + "6402" + "0002",
+			appendValue(nil, &overflow, 1)},
 		{"value 0, empty", "0000" + "0000000000000007" + "0003" + "0000ea60" + "00" + "ffffffff" +
 			"0000018bcfe5687b" + "ffffffffffffffff", appendValue(nil, &empty, 0)},
 		{"value 1, empty", "0001" + "0000000000000007" + "0003" + "0000ea60" + "00" + "00" +
@@ -68,7 +70,8 @@ func TestRecordsAgreeWithOracle(t *testing.T) {
 		m.NextID, m.LastEpoch = 44, 2
 		want := kmsg.TxnMetadataValue{
 			Version: min(feature, 1), ProducerID: 7, ProducerEpoch: 3, TimeoutMillis: 60000, State: 2,
-			Topics:              []kmsg.TxnMetadataValueTopic{{Topic: "__consumer_offsets", Partitions: []int32{12}}, {Topic: "orders", Partitions: []int32{0, 5}}},
+			Topics: []kmsg.TxnMetadataValueTopic{{Topic: "__consumer_offsets", Partitions: []int32{12}},
+				{Topic: "orders", Partitions: []int32{0, 5}}},
 			LastUpdateTimestamp: m.UpdatedMs, StartTimestamp: m.StartedMs,
 			PreviousProducerID: 7, NextProducerID: 44, ClientTransactionVersion: 2, NextProducerEpoch: -1,
 		}

@@ -24,7 +24,8 @@ const (
 	PrepareEpochFence State = 7
 )
 
-var stateNames = [...]string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence"}
+var stateNames = [...]string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort",
+	"Dead", "PrepareEpochFence"}
 
 func (s State) String() string { return stateNames[s] }
 

@@ -20,12 +20,14 @@ func TestErrorForVersion(t *testing.T) {
 		{OpEndTxn, 1, ErrFenced, ErrInvalidEpoch}, {OpEndTxn, 2, ErrFenced, ErrFenced}, {OpEndTxn, 1, ErrConcurrent, ErrConcurrent},
 		{OpProduce, 13, ErrFenced, ErrInvalidEpoch},
 		{OpProduce, 10, ErrAbortable, ErrInvalidState}, {OpProduce, 11, ErrAbortable, ErrAbortable},
-		{OpProduce, 11, ErrConcurrent, ErrTryAgain}, {OpProduce, 12, ErrConcurrent, ErrConcurrent}, {OpProduce, 12, ErrNotAvailable, ErrTryAgain},
+		{OpProduce, 11, ErrConcurrent, ErrTryAgain}, {OpProduce, 12, ErrConcurrent, ErrConcurrent},
+		{OpProduce, 12, ErrNotAvailable, ErrTryAgain},
 		{OpProduce, 7, ErrInvalidMapping, ErrInvalidMapping},
 		{OpTxnOffsetCommit, 5, ErrFenced, ErrInvalidEpoch},
 		{OpTxnOffsetCommit, 3, ErrAbortable, ErrInvalidState}, {OpTxnOffsetCommit, 4, ErrAbortable, ErrAbortable},
 		{OpTxnOffsetCommit, 4, ErrConcurrent, ErrNotAvailable}, {OpTxnOffsetCommit, 5, ErrConcurrent, ErrConcurrent},
-		{OpEndTxn, 0, nil, nil}, {OpProduce, 12, ErrTooManyPartitions, ErrAbortable}, {OpTxnOffsetCommit, 5, ErrTooManyPartitions, ErrAbortable},
+		{OpEndTxn, 0, nil, nil}, {OpProduce, 12, ErrTooManyPartitions, ErrAbortable},
+		{OpTxnOffsetCommit, 5, ErrTooManyPartitions, ErrAbortable},
 		{OpAddPartitions, 3, ErrTooManyPartitions, ErrTooManyPartitions}, {OpAddOffsets, 4, ErrTooManyPartitions, ErrTooManyPartitions},
 	} {
 		got := ErrorForVersion(c.op, c.version, c.err)

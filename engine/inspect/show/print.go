@@ -54,7 +54,8 @@ func (p *Printer) Finding(f inspect.Finding) error {
 	} else {
 		p.notes++
 	}
-	fields := []inspect.Field{{Name: "lo", Value: f.Lo}, {Name: "hi", Value: f.Hi}, {Name: "first", Value: offset(f.First)}, {Name: "next", Value: offset(f.Next)}}
+	fields := []inspect.Field{{Name: "lo", Value: f.Lo}, {Name: "hi", Value: f.Hi},
+		{Name: "first", Value: offset(f.First)}, {Name: "next", Value: offset(f.Next)}}
 	p.line.Reset()
 	if p.json {
 		p.object(kind, f.File, append(fields, inspect.Field{Name: "what", Value: f.What}))

@@ -117,7 +117,8 @@ func (c *Checkpoint) Append(dst []byte) []byte {
 		dst = binary.LittleEndian.AppendUint32(dst, uint32(len(l.Name)))
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(l.LSN))
 		dst = binary.LittleEndian.AppendUint32(dst, l.Truncations)
-		dst = binary.LittleEndian.AppendUint32(dst, asBit(l.Unlogged)|asBit(l.Truncating)<<1|asBit(l.Compacted)<<2|asBit(l.Placing)<<3|l.InitialSync<<8)
+		dst = binary.LittleEndian.AppendUint32(dst,
+			asBit(l.Unlogged)|asBit(l.Truncating)<<1|asBit(l.Compacted)<<2|asBit(l.Placing)<<3|l.InitialSync<<8)
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(l.Cleaned))
 		dst = binary.LittleEndian.AppendUint32(dst, l.Prefix)
 		dst = binary.LittleEndian.AppendUint32(dst, uint32(len(l.Rolled)))

@@ -172,7 +172,8 @@ func TestReplayReturnsFlushedEntries(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if want := len(r.flushed) - m.n; len(got) < want || strings.Join(got, "\n") != strings.Join(r.flushed[len(r.flushed)-len(got):], "\n") || rec.End != c.Durable() {
+		if want := len(r.flushed) - m.n; len(got) < want ||
+			strings.Join(got, "\n") != strings.Join(r.flushed[len(r.flushed)-len(got):], "\n") || rec.End != c.Durable() {
 			t.Fatalf("from LSN %d: %d entries up to %d, want at least the last %d up to %d", m.at, len(got), rec.End, want, c.Durable())
 		}
 	}
@@ -370,7 +371,8 @@ func TestStaleFramesAreRejected(t *testing.T) {
 
 func TestCheckpointRoundTripAndCorruption(t *testing.T) {
 	c := Checkpoint{LSN: 1 << 40, NextLog: 9, Clean: true, Logs: []LogState{
-		{ID: 3, Name: "orders-0", Start: 5, End: 1 << 50, Segment: 77, Position: 1<<31 - 1, Prefix: 0xfedcba98, Rolled: []Chain{{5, 6}, {1 << 60, 1<<32 - 1}}}, {ID: 8, Name: "x", Compacted: true, InitialSync: InitialSyncTag(1<<31 - 1)},
+		{ID: 3, Name: "orders-0", Start: 5, End: 1 << 50, Segment: 77, Position: 1<<31 - 1, Prefix: 0xfedcba98,
+			Rolled: []Chain{{5, 6}, {1 << 60, 1<<32 - 1}}}, {ID: 8, Name: "x", Compacted: true, InitialSync: InitialSyncTag(1<<31 - 1)},
 	}}
 	b := c.Append(nil)
 	got, err := ParseCheckpoint(b)

@@ -36,7 +36,8 @@ func newFilling(t *testing.T, fsys disk.FS, hold int) *filling {
 	t.Helper()
 	f := &filling{t: t, r: newRecorder(), second: path.Join(testDir, "2"+spareSuffix), hold: hold, unblock: make(chan struct{})}
 	c, err := Start(Options{
-		FS: disk.Inject(fsys, f.rule), Dir: testDir, FileBytes: 4 * int64(len(zeros)), Files: 3, GroupBytes: 8 << 10, QueueBytes: 1 << 20, Target: f.r,
+		FS: disk.Inject(fsys, f.rule), Dir: testDir, FileBytes: 4 * int64(len(zeros)), Files: 3, GroupBytes: 8 << 10,
+		QueueBytes: 1 << 20, Target: f.r,
 	}, 0)
 	if err != nil {
 		t.Fatal(err)

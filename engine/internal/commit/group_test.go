@@ -19,7 +19,8 @@ func TestSmallBatchOvertakesTheBacklog(t *testing.T) {
 	g := newGrouper(16 << 20)
 	group, rest := g.take(nil, queue)
 	if last := group[len(group)-1]; len(group) != 4 || last.Log != 2 || len(rest) != 63 {
-		t.Errorf("a group of %d entries that ends with log %d, and %d are left; want three large ones and log 2's", len(group), last.Log, len(rest))
+		t.Errorf("a group of %d entries that ends with log %d, and %d are left; want three large ones and log 2's",
+			len(group), last.Log, len(rest))
 	}
 }
 
@@ -38,7 +39,8 @@ func TestGroupsKeepEachLogInOrderAndFitAFrame(t *testing.T) {
 			var group []Entry
 			group, queue = g.take(nil, queue)
 			if group[0].Position != head || len(group) > 1 && frameSize(group) > maxBytes {
-				t.Fatalf("a group of %d entries and %d bytes begins with %d, the queue with %d", len(group), frameSize(group), group[0].Position, head)
+				t.Fatalf("a group of %d entries and %d bytes begins with %d, the queue with %d", len(group),
+					frameSize(group), group[0].Position, head)
 			}
 			for _, e := range group {
 				got[e.Log] = append(got[e.Log], e.Position)

@@ -228,7 +228,8 @@ func TestAMarkProvesEarlierFrames(t *testing.T) {
 				t.Fatal(err)
 			}
 			got, _, err := replay(s.fs, 0, false)
-			if good && (err != nil || !slices.Equal(got, s.flushed)) || !good && (!errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), s.f.name)) {
+			if good && (err != nil || !slices.Equal(got, s.flushed)) ||
+				!good && (!errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), s.f.name)) {
 				t.Fatalf("%s: %d entries, %v", what, len(got), err)
 			}
 			if err := s.f.WriteVec([][]byte{was}, pos); err != nil {
@@ -297,7 +298,8 @@ func TestInvalidFileHeaders(t *testing.T) {
 			binary.LittleEndian.PutUint32(h[12:], crc32.Checksum(h[16:], castagnoli))
 		}
 		_, err := parseHeader(h)
-		if good := version == fileVersion || version == placingVersion; good != (err == nil) || errors.Is(err, ErrCorrupt) || !good && !strings.Contains(err.Error(), "version") {
+		if good := version == fileVersion || version == placingVersion; good != (err == nil) ||
+			errors.Is(err, ErrCorrupt) || !good && !strings.Contains(err.Error(), "version") {
 			t.Errorf("version %d: %v", version, err)
 		}
 	}

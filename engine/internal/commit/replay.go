@@ -38,7 +38,8 @@ func Replay(fs disk.FS, dir string, c *Checkpoint, apply func(LSN, []Entry) erro
 		}
 	}
 	if r.continues {
-		return r, fmt.Errorf("%w: %s is missing, but the previous file says that the log continues there; restore it from a backup", ErrCorrupt, fileName(dir, r.last+1))
+		return r, fmt.Errorf("%w: %s is missing, but the previous file says that the log continues there; restore it from a backup",
+			ErrCorrupt, fileName(dir, r.last+1))
 	}
 	return r, nil
 }
@@ -126,7 +127,8 @@ func (s *scanner) frames(apply func(LSN, []Entry) error) error {
 			return err
 		}
 		if f.durable > s.r.End {
-			return fmt.Errorf("%w: the frame or mark at LSN %d says that everything below LSN %d was flushed, but the log is readable only up to LSN %d", ErrCorrupt, f.lsn, f.durable, s.r.End)
+			return fmt.Errorf("%w: the frame or mark at LSN %d says that everything below LSN %d was flushed, but the log is readable only up to LSN %d",
+				ErrCorrupt, f.lsn, f.durable, s.r.End)
 		}
 		if f.mark() {
 			s.r.continues = f.rotate
@@ -222,7 +224,8 @@ func (s *scanner) lookAhead() error {
 				continue
 			}
 			if f.durable > s.at {
-				return fmt.Errorf("%s: %w: the frame at LSN %d (byte %d) is invalid, but the frame at LSN %d says that it was flushed; restore the file or the data directory from a backup", s.name, ErrCorrupt, s.at, s.h.position(s.at), at)
+				return fmt.Errorf("%s: %w: the frame at LSN %d (byte %d) is invalid, but the frame at LSN %d says that it was flushed; restore the file or the data directory from a backup",
+					s.name, ErrCorrupt, s.at, s.h.position(s.at), at)
 			}
 		}
 	}

@@ -86,7 +86,8 @@ func (s *supply) checkFreeSpace() error {
 		return err
 	}
 	if free < need {
-		return fmt.Errorf("%s: %w: the commit log needs %d MiB, but %d MiB are free; free some space or lower commit.log.file.bytes", s.o.Dir, syscall.ENOSPC, need>>20, free>>20)
+		return fmt.Errorf("%s: %w: the commit log needs %d MiB, but %d MiB are free; free some space or lower commit.log.file.bytes",
+			s.o.Dir, syscall.ENOSPC, need>>20, free>>20)
 	}
 	return nil
 }

@@ -75,8 +75,10 @@ func rotateWithFaults(t *testing.T, rng *rand.Rand) (refused int, err error) {
 		cuts  []func() error // checks of the crashed disks
 		put   []string
 	)
-	odds := map[disk.Op]float64{"create": rng.Float64() * 1.2, "allocate": rng.Float64(), "open": rng.Float64(), "rename": rng.Float64() / 2, "syncdir": rng.Float64() / 2}
-	causes := map[disk.Op]error{"create": syscall.ENOSPC, "allocate": syscall.EDQUOT, "open": syscall.EMFILE, "rename": syscall.ENOSPC, "syncdir": syscall.EMFILE}
+	odds := map[disk.Op]float64{"create": rng.Float64() * 1.2, "allocate": rng.Float64(), "open": rng.Float64(),
+		"rename": rng.Float64() / 2, "syncdir": rng.Float64() / 2}
+	causes := map[disk.Op]error{"create": syscall.ENOSPC, "allocate": syscall.EDQUOT, "open": syscall.EMFILE,
+		"rename": syscall.ENOSPC, "syncdir": syscall.EMFILE}
 	r := newRecorder()
 	recycle := func() {
 		last = Checkpoint{LSN: r.c.Durable(), File: r.c.File()}
@@ -95,11 +97,13 @@ func rotateWithFaults(t *testing.T, rng *rand.Rand) (refused int, err error) {
 			case len(got) == 0 && flushed <= before:
 				return nil
 			case len(got) == 0:
-				return fmt.Errorf("after a power cut: replayed nothing from LSN %d; %d entries were flushed, at most %d below that LSN", from, flushed, before)
+				return fmt.Errorf("after a power cut: replayed nothing from LSN %d; %d entries were flushed, at most %d below that LSN",
+					from, flushed, before)
 			}
 			n := slices.Index(put, got[0])
 			if end := n + len(got); n < 0 || n > before || end < flushed || end > len(put) || !slices.Equal(got, put[n:end]) {
-				return fmt.Errorf("after a power cut: replayed entries [%d, %d) from LSN %d; %d were flushed, at most %d below that LSN", n, end, from, flushed, before)
+				return fmt.Errorf("after a power cut: replayed entries [%d, %d) from LSN %d; %d were flushed, at most %d below that LSN",
+					n, end, from, flushed, before)
 			}
 			return nil
 		})

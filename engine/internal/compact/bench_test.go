@@ -22,7 +22,8 @@ func benchLog(t testing.TB, cd batch.Codec, size, recordSize int) (log []byte, e
 			for v.Len() < recordSize-30 {
 				fmt.Fprintf(&v, `{"field%d":"%x"},`, v.Len(), r.Uint32())
 			}
-			s.records = append(s.records, rec{ms: 1000 + int64(i), key: fmt.Appendf(nil, "user-%012d", k/2), value: v.Bytes()[:recordSize-30]})
+			s.records = append(s.records, rec{ms: 1000 + int64(i), key: fmt.Appendf(nil, "user-%012d", k/2),
+				value: v.Bytes()[:recordSize-30]})
 		}
 		b := pack(t, s)
 		log, end = append(log, b...), b.NextOffset()

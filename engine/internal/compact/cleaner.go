@@ -250,11 +250,13 @@ func verify(b batch.Batch) error {
 	case len(whole) != len(b):
 		return fmt.Errorf("%w: %d bytes given, the batch has %d", batch.ErrCorrupt, len(b), len(whole))
 	case b.ComputeCRC() != b.CRC():
-		return fmt.Errorf("%w: batch at offset %d: CRC is %08x, header says %08x", batch.ErrCorrupt, b.BaseOffset(), b.ComputeCRC(), b.CRC())
+		return fmt.Errorf("%w: batch at offset %d: CRC is %08x, header says %08x", batch.ErrCorrupt, b.BaseOffset(),
+			b.ComputeCRC(), b.CRC())
 	case b.BaseOffset() < 0 || b.LastOffsetDelta() < 0 || b.BaseOffset() > math.MaxInt64-1-batch.Offset(b.LastOffsetDelta()):
 		return fmt.Errorf("%w: base offset %d, last offset delta %d", batch.ErrCorrupt, b.BaseOffset(), b.LastOffsetDelta())
 	case b.Count() < 0 || int64(b.Count()) > int64(b.LastOffsetDelta())+1:
-		return fmt.Errorf("%w: batch at offset %d: %d records for offset deltas 0..%d", batch.ErrCorrupt, b.BaseOffset(), b.Count(), b.LastOffsetDelta())
+		return fmt.Errorf("%w: batch at offset %d: %d records for offset deltas 0..%d", batch.ErrCorrupt, b.BaseOffset(),
+			b.Count(), b.LastOffsetDelta())
 	case b.Count() == 0 && b.Codec() == batch.None && len(b) != batch.HeaderSize:
 		return fmt.Errorf("%w: batch at offset %d: no records, but %d bytes", batch.ErrCorrupt, b.BaseOffset(), len(b)-batch.HeaderSize)
 	}
@@ -265,7 +267,8 @@ func verify(b batch.Batch) error {
 func (c *Cleaner) records(b batch.Batch) ([]byte, error) {
 	if b.Codec() == batch.None {
 		if len(b.Records()) > c.limit {
-			return nil, fmt.Errorf("%w: batch at offset %d: %d bytes, the limit is %d", ErrUnreadable, b.BaseOffset(), len(b.Records()), c.limit)
+			return nil, fmt.Errorf("%w: batch at offset %d: %d bytes, the limit is %d", ErrUnreadable, b.BaseOffset(),
+				len(b.Records()), c.limit)
 		}
 		return b.Records(), nil
 	}

@@ -71,7 +71,8 @@ func TestOptions(t *testing.T) {
 func TestTombstones(t *testing.T) {
 	c := newCleaner(t, 1<<16, 1<<16)
 	for _, cd := range codecs {
-		log, end := logOf(t, spec{codec: cd, records: []rec{kv("a", "1"), kv("b", "1")}}, spec{codec: cd, records: []rec{{ms: 7, key: []byte("a")}, kv("c", "1")}},
+		log, end := logOf(t, spec{codec: cd, records: []rec{kv("a", "1"), kv("b", "1")}},
+			spec{codec: cd, records: []rec{{ms: 7, key: []byte("a")}, kv("c", "1")}},
 			spec{codec: cd, records: []rec{kv("z", "1")}})
 		r := Round{End: end, NowMs: 1000, DeleteRetentionMs: 100}
 		log, st := run(t, c, r, log)
@@ -111,7 +112,8 @@ func TestTombstoneRetentionSaturates(t *testing.T) {
 // With LogAppendTime the largest timestamp applies to all records, whichever are kept.
 func TestLogAppendTime(t *testing.T) {
 	c := newCleaner(t, 1<<16, 1<<16)
-	log, end := logOf(t, spec{bits: logAppendTimeBit, records: []rec{{ms: 9000, key: []byte("a"), value: []byte("1")}, kv("b", "1")}}, spec{records: []rec{kv("a", "2")}})
+	log, end := logOf(t, spec{bits: logAppendTimeBit, records: []rec{{ms: 9000, key: []byte("a"), value: []byte("1")},
+		kv("b", "1")}}, spec{records: []rec{kv("a", "2")}})
 	log, _ = run(t, c, Round{End: end}, log)
 	wantOffsets(t, log, 1, 2)
 	if b := split(t, log)[0]; b.MaxTimestamp() != 9000 {
@@ -122,7 +124,8 @@ func TestLogAppendTime(t *testing.T) {
 // If aborts are unknown, a transactional record supersedes nothing but can be superseded.
 func TestUndecidedTransactions(t *testing.T) {
 	c := newCleaner(t, 1<<16, 1<<16)
-	log, end := logOf(t, spec{records: []rec{kv("a", "1")}}, spec{bits: transactionalBit, producer: 4, records: []rec{kv("a", "2"), kv("b", "1")}},
+	log, end := logOf(t, spec{records: []rec{kv("a", "1")}},
+		spec{bits: transactionalBit, producer: 4, records: []rec{kv("a", "2"), kv("b", "1")}},
 		spec{records: []rec{kv("b", "2")}})
 	log, _ = run(t, c, Round{End: end}, log)
 	wantOffsets(t, log, 0, 1, 3)
@@ -138,10 +141,12 @@ func TestMarkers(t *testing.T) {
 		return s
 	}
 	ends := func(id batch.ProducerID, kind byte) spec {
-		return spec{bits: transactionalBit | controlBit, producer: id, records: []rec{{ms: 7, key: []byte{0, 0, 0, kind}, value: make([]byte, 6)}}}
+		return spec{bits: transactionalBit | controlBit, producer: id,
+			records: []rec{{ms: 7, key: []byte{0, 0, 0, kind}, value: make([]byte, 6)}}}
 	}
 	other := ends(2, 9) // not a transaction marker
-	log, end := logOf(t, tx(1, "a"), ends(1, 0), tx(1, "b"), ends(1, 1), tx(1, "c"), ends(1, 1), other, spec{records: []rec{kv("b", "2"), kv("z", "1")}})
+	log, end := logOf(t, tx(1, "a"), ends(1, 0), tx(1, "b"), ends(1, 1), tx(1, "c"), ends(1, 1), other,
+		spec{records: []rec{kv("b", "2"), kv("z", "1")}})
 	c := newCleaner(t, 1<<16, 1<<16)
 	unknown, _ := run(t, c, Round{End: end, NowMs: 1, DeleteRetentionMs: 100}, log)
 	wantOffsets(t, unknown, 0, 1, 3, 4, 5, 6, 7, 8) // b is superseded; all markers are kept
@@ -197,7 +202,8 @@ func TestKeysLikeAMarkers(t *testing.T) {
 // Undecided tombstones have superseded nothing, so dropping them would resurrect the deleted records.
 func TestUndecidedTombstonesStay(t *testing.T) {
 	c := newCleaner(t, 1<<16, 1<<16)
-	log, end := logOf(t, spec{records: []rec{kv("a", "1")}}, spec{bits: transactionalBit, producer: 4, records: []rec{{ms: 1, key: []byte("a")}}})
+	log, end := logOf(t, spec{records: []rec{kv("a", "1")}},
+		spec{bits: transactionalBit, producer: 4, records: []rec{{ms: 1, key: []byte("a")}}})
 	for now := range int64(3) {
 		var st Stats
 		if log, st = run(t, c, Round{End: end, NowMs: 1000 * now, DeleteRetentionMs: 1}, log); st.Rewritten != 0 || st.KeptRecords != 2 {
@@ -319,7 +325,8 @@ func TestRecordsLimit(t *testing.T) {
 			}
 			_, mapErr := c.Map(b)
 			out, _, err := c.Clean(nil, b)
-			if errors.Is(mapErr, ErrUnreadable) != want || errors.Is(err, ErrUnreadable) != want || bytes.Equal(out, b) != want || c.Mapped() != 2 {
+			if errors.Is(mapErr, ErrUnreadable) != want || errors.Is(err, ErrUnreadable) != want ||
+				bytes.Equal(out, b) != want || c.Mapped() != 2 {
 				t.Fatalf("codec %d limit %d: %v, %v", cd, limit, mapErr, err)
 			}
 		}
@@ -450,7 +457,8 @@ func TestMemoryIsBounded(t *testing.T) {
 // FuzzClean: no panic on any batch, errors of the two classes only, K3, K4, and bounded memory.
 func FuzzClean(f *testing.F) {
 	for _, cd := range codecs {
-		f.Add([]byte(pack(f, spec{codec: cd, records: []rec{kv("a", "1"), kv("a", "2"), {ms: 5, key: []byte("b")}, {value: []byte("x")}}})), int64(4), int64(5), true)
+		f.Add([]byte(pack(f, spec{codec: cd, records: []rec{kv("a", "1"), kv("a", "2"), {ms: 5, key: []byte("b")},
+			{value: []byte("x")}}})), int64(4), int64(5), true)
 		for _, bad := range invalidBatches(f, cd) {
 			if len(bad) < 10_000 {
 				f.Add([]byte(bad), int64(1), int64(9), false)
@@ -465,7 +473,8 @@ func FuzzClean(f *testing.F) {
 			in[16] = 2
 			finalize(in) // so that the fuzzer gets past the CRC
 		}
-		r := Round{End: batch.Offset(end & (1<<40 - 1)), NowMs: now, DeleteRetentionMs: 1, KeepEmpty: func(batch.ProducerID, batch.Offset) bool { return keep }}
+		r := Round{End: batch.Offset(end & (1<<40 - 1)), NowMs: now, DeleteRetentionMs: 1,
+			KeepEmpty: func(batch.ProducerID, batch.Offset) bool { return keep }}
 		if end&(1<<41) != 0 {
 			r.Aborted = func(batch.Batch) bool { return keep }
 		}
@@ -487,14 +496,16 @@ func FuzzClean(f *testing.F) {
 				t.Fatal(e)
 			}
 		}
-		if errors.Is(err, ErrUnreadable) != (st.Unreadable == 1) || errors.Is(err, batch.ErrCorrupt) && len(out) != 0 || int64(len(out)) != st.KeptBytes {
+		if errors.Is(err, ErrUnreadable) != (st.Unreadable == 1) || errors.Is(err, batch.ErrCorrupt) && len(out) != 0 ||
+			int64(len(out)) != st.KeptBytes {
 			t.Fatalf("%d bytes came out, %+v, %v", len(out), st, err)
 		}
 		if err != nil || len(out) == 0 {
 			return
 		}
 		before, after := batch.Batch(in), batch.Batch(out)
-		if before.Check() == nil && after.Check() != nil || after.BaseOffset() != before.BaseOffset() || after.LastOffset() != before.LastOffset() {
+		if before.Check() == nil && after.Check() != nil || after.BaseOffset() != before.BaseOffset() ||
+			after.LastOffset() != before.LastOffset() {
 			t.Fatalf("a valid batch became invalid: %v", after.Check())
 		}
 		if again, _, err := c.Clean(nil, after); (now+1 > now) && (err != nil || !bytes.Equal(again, out)) {

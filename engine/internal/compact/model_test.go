@@ -92,7 +92,8 @@ func unpack(t tb, b batch.Batch) (out []rec) {
 			t.Fatalf("the oracle cannot read a record: %v", err)
 		}
 		plain = plain[width+int(n):]
-		x := rec{offset: batch.Offset(k.FirstOffset + int64(r.OffsetDelta)), ms: k.FirstTimestamp + r.TimestampDelta64, key: r.Key, value: r.Value}
+		x := rec{offset: batch.Offset(k.FirstOffset + int64(r.OffsetDelta)), ms: k.FirstTimestamp + r.TimestampDelta64,
+			key: r.Key, value: r.Value}
 		for _, h := range r.Headers {
 			x.header += string(h.Value)
 		}
@@ -375,7 +376,8 @@ func modelRun(t *rapid.T) {
 		}
 		now += rapid.Int64Range(0, 300).Draw(t, "passes")
 		r := Round{
-			Start: start, End: m.next - batch.Offset(rapid.IntRange(0, int(m.next-start)).Draw(t, "too young")), NowMs: now, DeleteRetentionMs: 100,
+			Start: start, End: m.next - batch.Offset(rapid.IntRange(0, int(m.next-start)).Draw(t, "too young")),
+			NowMs: now, DeleteRetentionMs: 100,
 			Aborted:   func(b batch.Batch) bool { return m.aborted[b.BaseOffset()] },
 			KeepEmpty: func(id batch.ProducerID, last batch.Offset) bool { return m.preserve[last] },
 		}

@@ -33,7 +33,8 @@ func TestOffsetMapModel(t *testing.T) {
 		for range 2 { // the second time after Reset
 			want := map[string]batch.Offset{}
 			for i := range rapid.IntRange(0, 120).Draw(t, "puts") {
-				key := bytes.Repeat([]byte{byte(rapid.IntRange(0, 80).Draw(t, "key"))}, rapid.SampledFrom([]int{0, 1, 240, 241, 1000}).Draw(t, "length"))
+				key := bytes.Repeat([]byte{byte(rapid.IntRange(0, 80).Draw(t, "key"))},
+					rapid.SampledFrom([]int{0, 1, 240, 241, 1000}).Draw(t, "length"))
 				old, known := want[string(key)]
 				o := batch.Offset(rapid.IntRange(0, 1000).Draw(t, "offset"))
 				if m.Put(key, o) {

@@ -13,7 +13,8 @@ import (
 func four() []Segment {
 	var out []Segment
 	for i := range batch.Offset(4) {
-		out = append(out, Segment{Base: 100 * i, Next: 100*i + 100, SizeBytes: 1000, OldestMs: int64(100 * i), NewestMs: int64(100*i + 99), Active: i == 3})
+		out = append(out, Segment{Base: 100 * i, Next: 100*i + 100, SizeBytes: 1000, OldestMs: int64(100 * i),
+			NewestMs: int64(100*i + 99), Active: i == 3})
 	}
 	return out
 }
@@ -82,7 +83,8 @@ func TestPlansMakeProgress(t *testing.T) {
 		var ss []Segment
 		next := batch.Offset(rapid.IntRange(0, 50).Draw(t, "base"))
 		for range rapid.IntRange(1, 6).Draw(t, "segments") {
-			s := Segment{Base: next, SizeBytes: rapid.Int64Range(0, 100).Draw(t, "size"), NewestMs: rapid.Int64Range(0, 100).Draw(t, "newest")}
+			s := Segment{Base: next, SizeBytes: rapid.Int64Range(0, 100).Draw(t, "size"),
+				NewestMs: rapid.Int64Range(0, 100).Draw(t, "newest")}
 			next += batch.Offset(rapid.IntRange(1, 50).Draw(t, "offsets"))
 			s.Next = next
 			ss = append(ss, s)
@@ -92,7 +94,8 @@ func TestPlansMakeProgress(t *testing.T) {
 		cleaned, stable := batch.Offset(rapid.IntRange(0, 300).Draw(t, "cleaned")), batch.Offset(rapid.IntRange(0, 300).Draw(t, "stable"))
 		plan, due := Choose(ss, cleaned, stable, p, 100)
 		active := ss[len(ss)-1].Base
-		if plan.Start < ss[0].Base || plan.Start > next || plan.End < plan.Start || plan.End > max(active, plan.Start) || plan.End > max(stable, plan.Start) {
+		if plan.Start < ss[0].Base || plan.Start > next || plan.End < plan.Start || plan.End > max(active, plan.Start) ||
+			plan.End > max(stable, plan.Start) {
 			t.Fatalf("%+v of a log [%d, %d), stable to %d", plan, ss[0].Base, next, stable)
 		}
 		n := 0

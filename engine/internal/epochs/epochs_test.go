@@ -24,7 +24,8 @@ func TestEndOf(t *testing.T) {
 		end        batch.Offset
 		ok         bool
 	}{
-		{batch.NoEpoch, batch.NoEpoch, batch.NoOffset, false}, {1, 1, 0, true}, {2, 2, 10, true}, {3, 2, 10, true}, {4, 4, 30, true}, {6, 4, 30, true}, {7, 7, 99, true}, {8, 7, 99, true},
+		{batch.NoEpoch, batch.NoEpoch, batch.NoOffset, false}, {1, 1, 0, true}, {2, 2, 10, true}, {3, 2, 10, true},
+		{4, 4, 30, true}, {6, 4, 30, true}, {7, 7, 99, true}, {8, 7, 99, true},
 	} {
 		epoch, end, ok := h.EndOf(c.ask, 99)
 		if epoch != c.epoch || end != c.end || ok != c.ok {
@@ -72,7 +73,8 @@ func TestAgainstTheBatches(t *testing.T) {
 					for at < len(batches) && batches[at].Epoch == batches[i].Epoch {
 						at++
 					}
-					if e, end, ok := h.EndOf(batches[i].Epoch, batch.Offset(len(batches))); !ok || e != batches[i].Epoch || end != batch.Offset(at) {
+					if e, end, ok := h.EndOf(batches[i].Epoch, batch.Offset(len(batches))); !ok ||
+						e != batches[i].Epoch || end != batch.Offset(at) {
 						t.Fatalf("epoch %d of offset %d ends at %d (%d, %t), want %d", batches[i].Epoch, i, end, e, ok, at)
 					}
 				}

@@ -125,7 +125,8 @@ func (x *Files) checkShape(b Bounds) error {
 	if n := x.times.n; n > 0 {
 		first, last := x.newestLast(0), x.newestLast(n-1)
 		if first < x.base || first >= last && n > 1 || last >= b.Next {
-			return fmt.Errorf("%w: %s covers offsets %d to %d, but the segment holds [%d, %d)", ErrCorrupt, x.times.name, first, last, x.base, b.Next)
+			return fmt.Errorf("%w: %s covers offsets %d to %d, but the segment holds [%d, %d)", ErrCorrupt, x.times.name,
+				first, last, x.base, b.Next)
 		}
 		if from, to := x.newest(0), x.newest(n-1); from <= NoTime || from >= to && n > 1 {
 			return fmt.Errorf("%w: %s has invalid timestamps %d to %d", ErrCorrupt, x.times.name, from, to)

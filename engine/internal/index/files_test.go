@@ -77,7 +77,8 @@ func TestOpenRejectsCorruption(t *testing.T) {
 				t.Fatalf("byte %d of %s changed: %v", i, suffix, err)
 			}
 		}
-		if _, err := Open(put(func(f map[string][]byte) { f[suffix] = nil }), "/", base, Bounds{size, next, &sums}); !errors.Is(err, ErrCorrupt) {
+		if _, err := Open(put(func(f map[string][]byte) { f[suffix] = nil }), "/", base,
+			Bounds{size, next, &sums}); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("an empty %s: %v", suffix, err)
 		}
 		one := put(func(map[string][]byte) {})

@@ -52,7 +52,8 @@ func ParseHeap(b []byte, base batch.Offset, size int64, next batch.Offset) (x He
 	x.indexed, x.newest, x.newestLast = v[2], Stamp{Time: v[3], Base: batch.Offset(v[4]), Pos: v[5]}, batch.Offset(v[6])
 	b = b[heapHeader:]
 	if batch.Offset(v[0]) != base || n > len(b)/8 || x.indexed < 0 || x.indexed > size || x.newest.Pos < 0 || x.newest.Pos > size {
-		return Heap{}, nil, fmt.Errorf("%w: the index of segment %d has %d entries in %d bytes and ends at byte %d of %d", ErrCorrupt, base, n, len(b), x.indexed, size)
+		return Heap{}, nil, fmt.Errorf("%w: the index of segment %d has %d entries in %d bytes and ends at byte %d of %d",
+			ErrCorrupt, base, n, len(b), x.indexed, size)
 	}
 	last := entry{}
 	for i := range n {

@@ -45,7 +45,8 @@ func (f Dir) Segments() ([]batch.Offset, error) {
 		}
 		n, err := strconv.ParseInt(digits, 10, 64)
 		if err != nil || n < 0 || segment.Name(batch.Offset(n)) != e.Name {
-			return nil, fmt.Errorf("%w: %s is not a valid segment name; move the file out of the directory", fault.ErrCorrupt, path.Join(f.Path, e.Name))
+			return nil, fmt.Errorf("%w: %s is not a valid segment name; move the file out of the directory",
+				fault.ErrCorrupt, path.Join(f.Path, e.Name))
 		}
 		out = append(out, batch.Offset(n))
 	}

@@ -27,7 +27,8 @@ var validName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,255}$`)
 // CheckName returns an error if name is not a valid log name.
 func CheckName(name string) error {
 	switch {
-	case !validName.MatchString(name), name == ".", name == "..", name == LockFile, name == CommitDir, name == ScrubFile, name == ScrubFile+disk.TmpSuffix,
+	case !validName.MatchString(name), name == ".", name == "..", name == LockFile, name == CommitDir, name == ScrubFile,
+		name == ScrubFile+disk.TmpSuffix,
 		strings.HasPrefix(name, CheckpointFile), strings.HasSuffix(name, newSuffix), strings.HasSuffix(name, deletedSuffix):
 		return fmt.Errorf("invalid log name %q: use 1 to 255 letters, digits, '.', '_' or '-', and no name that the engine reserves", name)
 	}

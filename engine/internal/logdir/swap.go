@@ -112,7 +112,8 @@ func (f Dir) finishSwap(name string) error {
 	n, err := strconv.ParseInt(strings.TrimSuffix(name, segment.Suffix), 10, 64)
 	base := batch.Offset(n)
 	if err != nil || segment.Name(base) != name {
-		return fmt.Errorf("%w: %s is not a valid segment name; move the file out of the directory", fault.ErrCorrupt, path.Join(f.Path, name+swapSuffix))
+		return fmt.Errorf("%w: %s is not a valid segment name; move the file out of the directory", fault.ErrCorrupt,
+			path.Join(f.Path, name+swapSuffix))
 	}
 	next, err := swapEnd(f.FS, path.Join(f.Path, name+swapSuffix), base)
 	if err != nil {

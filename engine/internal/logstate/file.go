@@ -110,7 +110,8 @@ func parseBody(b []byte) (*body, error) {
 		return nil, fmt.Errorf("%w: %d epochs in %d bytes, position %d, last batch at %d", ErrCorrupt, n, len(b), r.Position, r.LastPos)
 	}
 	for range n {
-		r.epochs = append(r.epochs, epochs.Entry{Epoch: batch.Epoch(binary.LittleEndian.Uint32(b)), Start: batch.Offset(binary.LittleEndian.Uint64(b[4:]))})
+		r.epochs = append(r.epochs, epochs.Entry{Epoch: batch.Epoch(binary.LittleEndian.Uint32(b)),
+			Start: batch.Offset(binary.LittleEndian.Uint64(b[4:]))})
 		b = b[epochSize:]
 	}
 	r.rest = b

@@ -52,7 +52,8 @@ func Walk(seg *segment.Segment, size int64, next batch.Offset, f func(h batch.Ba
 	var bad error
 	err := seg.Walk(0, size, func(pos int64, h batch.Batch, _ int64) bool {
 		if h.BaseOffset() < least || h.NextOffset() > next {
-			bad = fmt.Errorf("%w: %s at byte %d: offsets [%d, %d) are outside [%d, %d)", fault.ErrCorrupt, seg.Path, pos, h.BaseOffset(), h.NextOffset(), least, next)
+			bad = fmt.Errorf("%w: %s at byte %d: offsets [%d, %d) are outside [%d, %d)", fault.ErrCorrupt, seg.Path, pos,
+				h.BaseOffset(), h.NextOffset(), least, next)
 			return false
 		}
 		least = h.NextOffset()

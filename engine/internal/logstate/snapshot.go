@@ -85,7 +85,8 @@ func (r *Snapshot) parseAborted(b []byte) (rest []byte, err error) {
 			return nil, errors.New("truncated segment entry")
 		}
 		k := segmentAborts{
-			base: batch.Offset(binary.LittleEndian.Uint64(b)), size: int64(binary.LittleEndian.Uint64(b[8:])), prefixes: binary.LittleEndian.Uint32(b[16:]),
+			base: batch.Offset(binary.LittleEndian.Uint64(b)), size: int64(binary.LittleEndian.Uint64(b[8:])),
+			prefixes: binary.LittleEndian.Uint32(b[16:]),
 		}
 		if k.aborted, b, err = txn.ParseIndex(b[unsealedSize:], k.base, r.Next); err != nil {
 			return nil, err

@@ -47,7 +47,8 @@ func (m *State) Check(b batch.Batch) (at batch.Offset, duplicate bool, err error
 // checkMarker rejects a late marker: its transaction has ended and the producer has begun another.
 func (m *State) checkMarker(b batch.Batch) error {
 	if o, open := m.Txns.Of(b.ProducerID()); open && m.Producers.Ended(b) {
-		return fmt.Errorf("%w: marker %d of producer %d arrived during its next transaction, open since offset %d", fault.ErrFencedCoordinator, batch.MarkerNumber(b), b.ProducerID(), o.First)
+		return fmt.Errorf("%w: marker %d of producer %d arrived during its next transaction, open since offset %d",
+			fault.ErrFencedCoordinator, batch.MarkerNumber(b), b.ProducerID(), o.First)
 	}
 	return nil
 }
@@ -71,7 +72,8 @@ func (m *State) checkTransaction(b batch.Batch) error {
 		}
 	case open > 0 && id != batch.NoProducerID:
 		if o, inside := m.Txns.Of(id); inside {
-			return fmt.Errorf("%w: non-transactional batch from producer %d, whose transaction is open since offset %d", fault.ErrInvalidTxnState, id, o.First)
+			return fmt.Errorf("%w: non-transactional batch from producer %d, whose transaction is open since offset %d",
+				fault.ErrInvalidTxnState, id, o.First)
 		}
 	}
 	return nil

@@ -55,14 +55,16 @@ func (h *history) apply(t testing.TB, b batch.Batch, epoch batch.Epoch) {
 }
 
 func newBatch(id batch.ProducerID, epoch batch.ProducerEpoch, sequence batch.Sequence, transactional bool) batch.Batch {
-	b := batch.Builder{ProducerID: id, ProducerEpoch: epoch, BaseSequence: sequence, Sequenced: id != batch.NoProducerID, Transactional: transactional}
+	b := batch.Builder{ProducerID: id, ProducerEpoch: epoch, BaseSequence: sequence, Sequenced: id != batch.NoProducerID,
+		Transactional: transactional}
 	b.Add(time.UnixMilli(1_700_000_000_000), nil, []byte("value"))
 	return b.Batch()
 }
 
 func (h *history) point() Point {
 	last := h.all[len(h.all)-1]
-	return Point{Log: 7, Truncations: 2, Segment: 0, Position: h.seg.Size(), Next: h.seg.Next(), LastPos: h.seg.Size() - int64(len(last)), LastCRC: last.CRC()}
+	return Point{Log: 7, Truncations: 2, Segment: 0, Position: h.seg.Size(), Next: h.seg.Next(),
+		LastPos: h.seg.Size() - int64(len(last)), LastCRC: last.CRC()}
 }
 
 func TestSnapshotRoundTrip(t *testing.T) {
@@ -217,7 +219,8 @@ func TestLateMarkerDoesNotEndNextTransaction(t *testing.T) {
 		number      int64
 		late        bool
 	}{{3, 11, true}, {3, 12, true}, {3, 13, false}, {3, 0, false}, {2, 13, true}, {4, 1, false}} {
-		if _, _, err := h.state.Check(marker(c.coordinator, c.number)); errors.Is(err, fault.ErrFencedCoordinator) != c.late || err != nil && !c.late {
+		if _, _, err := h.state.Check(marker(c.coordinator, c.number)); errors.Is(err,
+			fault.ErrFencedCoordinator) != c.late || err != nil && !c.late {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

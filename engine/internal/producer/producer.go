@@ -126,7 +126,8 @@ func (t *Table) Check(b batch.Batch) (base batch.Offset, duplicate bool, err err
 		return 0, false, fmt.Errorf("%w: producer %d has epoch %d, batch has %d", ErrFenced, id, s.epoch, epoch)
 	case b.Control():
 		if by, ended := coordinator(b); ended && by < t.Coordinator(id) {
-			return 0, false, fmt.Errorf("%w: producer %d has seen coordinator epoch %d, but the marker has %d", ErrReplaced, id, t.Coordinator(id), by)
+			return 0, false, fmt.Errorf("%w: producer %d has seen coordinator epoch %d, but the marker has %d",
+				ErrReplaced, id, t.Coordinator(id), by)
 		}
 		return 0, false, nil // I4
 	case first == batch.NoSequence: // I4

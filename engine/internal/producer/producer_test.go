@@ -68,19 +68,25 @@ func TestTable(t *testing.T) {
 		"in order": {{0, 0, 3, "accepted"}, {0, 3, 1, "accepted"}, {0, 4, 2, "accepted"}},
 		// older state may have been evicted
 		"the first may be anything": {{5, 77, 1, "accepted"}, {5, 78, 1, "accepted"}},
-		"again":                     {{0, 0, 3, "accepted"}, {0, 0, 3, "duplicate of 0"}, {0, 3, 1, "accepted"}, {0, 0, 3, "duplicate of 0"}},
-		"a gap":                     {{0, 0, 3, "accepted"}, {0, 4, 1, "out of order"}, {0, 3, 1, "accepted"}},
-		"a partial duplicate":       {{0, 0, 3, "accepted"}, {0, 0, 2, "out of order"}, {0, 1, 2, "out of order"}},
-		"sequence wraparound":       {{0, math.MaxInt32 - 1, 3, "accepted"}, {0, 1, 1, "accepted"}, {0, math.MaxInt32 - 1, 3, "duplicate of 0"}},
+		"again": {{0, 0, 3, "accepted"}, {0, 0, 3, "duplicate of 0"}, {0, 3, 1, "accepted"},
+			{0, 0, 3, "duplicate of 0"}},
+		"a gap":               {{0, 0, 3, "accepted"}, {0, 4, 1, "out of order"}, {0, 3, 1, "accepted"}},
+		"a partial duplicate": {{0, 0, 3, "accepted"}, {0, 0, 2, "out of order"}, {0, 1, 2, "out of order"}},
+		"sequence wraparound": {{0, math.MaxInt32 - 1, 3, "accepted"}, {0, 1, 1, "accepted"},
+			{0, math.MaxInt32 - 1, 3, "duplicate of 0"}},
 		// I4
-		"without sequences":               {{3, -1, 3, "accepted"}, {3, -1, 3, "accepted"}, {2, -1, 1, "fenced"}, {4, -1, 1, "accepted"}, {3, -1, 1, "fenced"}},
+		"without sequences": {{3, -1, 3, "accepted"}, {3, -1, 3, "accepted"}, {2, -1, 1, "fenced"},
+			{4, -1, 1, "accepted"}, {3, -1, 1, "fenced"}},
 		"an older epoch":                  {{3, 0, 1, "accepted"}, {2, 1, 1, "fenced"}, {2, 0, 1, "fenced"}},
 		"a newer epoch begins at 0":       {{3, 0, 9, "accepted"}, {4, 9, 1, "out of order"}, {4, 0, 1, "accepted"}, {4, 1, 1, "accepted"}},
 		"a newer epoch resets the window": {{3, 0, 1, "accepted"}, {4, 0, 1, "accepted"}, {4, 0, 1, "duplicate of 1"}, {3, 0, 1, "fenced"}},
-		"the window holds five batches": {{0, 0, 1, "accepted"}, {0, 1, 1, "accepted"}, {0, 2, 1, "accepted"}, {0, 3, 1, "accepted"}, {0, 4, 1, "accepted"},
+		"the window holds five batches": {{0, 0, 1, "accepted"}, {0, 1, 1, "accepted"}, {0, 2, 1, "accepted"},
+			{0, 3, 1, "accepted"}, {0, 4, 1, "accepted"},
 			{0, 0, 1, "duplicate of 0"}, {0, 5, 1, "accepted"}, {0, 1, 1, "duplicate of 1"}, {0, 0, 1, "out of order"}},
-		"a marker has no sequence":   {{0, 0, 3, "accepted"}, {0, 0, 0, "accepted"}, {0, 0, 0, "accepted"}, {0, 3, 1, "accepted"}, {0, 0, 3, "duplicate of 0"}},
-		"a marker begins an epoch":   {{0, 0, 3, "accepted"}, {1, 0, 0, "accepted"}, {0, 3, 1, "fenced"}, {1, 3, 1, "out of order"}, {1, 0, 1, "accepted"}, {1, 1, 1, "accepted"}},
+		"a marker has no sequence": {{0, 0, 3, "accepted"}, {0, 0, 0, "accepted"}, {0, 0, 0, "accepted"},
+			{0, 3, 1, "accepted"}, {0, 0, 3, "duplicate of 0"}},
+		"a marker begins an epoch": {{0, 0, 3, "accepted"}, {1, 0, 0, "accepted"}, {0, 3, 1, "fenced"},
+			{1, 3, 1, "out of order"}, {1, 0, 1, "accepted"}, {1, 1, 1, "accepted"}},
 		"a marker of an older epoch": {{3, 0, 1, "accepted"}, {2, 0, 0, "fenced"}, {3, 1, 1, "accepted"}},
 		// its earlier batches may have been deleted
 		"a marker of an unknown producer": {{4, 0, 0, "accepted"}, {3, 0, 1, "fenced"}, {4, 7, 1, "accepted"}, {4, 9, 1, "out of order"}},
@@ -212,7 +218,8 @@ func TestRebuiltTableIsEquivalent(t *testing.T) {
 			}
 			if dup { // I2
 				for _, old := range log {
-					if old.BaseOffset() == base && (old.ProducerID() != b.ProducerID() || old.BaseSequence() != b.BaseSequence() || old.Count() != b.Count()) {
+					if old.BaseOffset() == base && (old.ProducerID() != b.ProducerID() ||
+						old.BaseSequence() != b.BaseSequence() || old.Count() != b.Count()) {
 						t.Fatalf("a duplicate got the offsets of another batch")
 					}
 				}

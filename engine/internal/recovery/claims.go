@@ -32,7 +32,8 @@ func (r *recovery) assign(c *claims) error {
 				r.dirs[id] = s.Name
 			}
 		case !known:
-			return fmt.Errorf("%w: directories %s claim the same log ID %d; move all but the original out of %s", fault.ErrCorrupt, names, id, r.o.Dir)
+			return fmt.Errorf("%w: directories %s claim the same log ID %d; move all but the original out of %s",
+				fault.ErrCorrupt, names, id, r.o.Dir)
 		}
 		for _, name := range names {
 			if name != r.dirs[id] {
@@ -79,7 +80,8 @@ func (r *recovery) checkForeign(c *commit.Checkpoint, s commit.LogState) error {
 	for _, base := range bases {
 		var size int64
 		if size, err = f.Size(base); err == nil && size > 0 {
-			err = fmt.Errorf("%w: %s holds records that are in neither the checkpoint nor the commit log, so it was copied from elsewhere; move it out of the data directory", fault.ErrCorrupt, f.Path)
+			err = fmt.Errorf("%w: %s holds records that are in neither the checkpoint nor the commit log, so it was copied from elsewhere; move it out of the data directory",
+				fault.ErrCorrupt, f.Path)
 		}
 		if err != nil {
 			break
@@ -94,7 +96,8 @@ func (r *recovery) lost(s commit.LogState) error {
 	case s.Name == "":
 		return nameless(s)
 	case renamed:
-		return fmt.Errorf("%w: directory %s was renamed to %s; run `streambus log repair %s` to restore its name", fault.ErrCorrupt, path.Join(r.o.Dir, s.Name), name, r.o.Dir)
+		return fmt.Errorf("%w: directory %s was renamed to %s; run `streambus log repair %s` to restore its name",
+			fault.ErrCorrupt, path.Join(r.o.Dir, s.Name), name, r.o.Dir)
 	}
 	return fmt.Errorf("%w: directory %s is missing, with the records below offset %d; restore it from a backup while the broker is stopped, delete the topic, or continue without those records: `streambus log repair --give-up %s %s`",
 		fault.ErrCorrupt, path.Join(r.o.Dir, s.Name), s.End, s.Name, r.o.Dir)
@@ -103,5 +106,6 @@ func (r *recovery) lost(s commit.LogState) error {
 // nameless returns the error for a log that was created after the last checkpoint and whose directory is missing. The
 // commit log has its records but not its name.
 func nameless(s commit.LogState) error {
-	return fmt.Errorf("%w: the directory of log %d is missing, with the records below offset %d; restore it from a backup while the broker is stopped, or delete the topic", fault.ErrCorrupt, s.ID, s.End)
+	return fmt.Errorf("%w: the directory of log %d is missing, with the records below offset %d; restore it from a backup while the broker is stopped, or delete the topic",
+		fault.ErrCorrupt, s.ID, s.End)
 }

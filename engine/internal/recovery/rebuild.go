@@ -77,7 +77,8 @@ func scanLogState(fsys disk.FS, dir, name string) (s commit.LogState, err error)
 		case err != nil:
 			return s, err
 		case base != s.End && size > 0: // the gap is from a power cut or from compaction, so truncating is not safe
-			return s, fmt.Errorf("%w: %s does not follow the previous segment, which ends at offset %d; restore the checkpoint from a backup", fault.ErrCorrupt, file, s.End)
+			return s, fmt.Errorf("%w: %s does not follow the previous segment, which ends at offset %d; restore the checkpoint from a backup",
+				fault.ErrCorrupt, file, s.End)
 		// created ahead of use; the next start truncates the previous segment
 		case base != s.End, base > s.Segment && size == 0:
 			continue

@@ -193,7 +193,8 @@ func (r *recovery) truncate(s commit.LogState) error {
 		}
 	}
 	if !slices.Contains(bases, s.Segment) {
-		return fmt.Errorf("%w: segment %s of log %s is missing; restore it from a backup", fault.ErrCorrupt, segment.Name(s.Segment), s.Name)
+		return fmt.Errorf("%w: segment %s of log %s is missing; restore it from a backup", fault.ErrCorrupt,
+			segment.Name(s.Segment), s.Name)
 	}
 	return r.truncateSegment(f, s)
 }
@@ -223,7 +224,8 @@ func (r *recovery) checkNoLostTail(f disk.File, name string, pos, size int64, s 
 	if err != nil || lost == nil || !s.Accepts(lost.BaseOffset()) {
 		return err
 	}
-	return fmt.Errorf("%w: the commit log ends at offset %d of log %s, but %s holds acknowledged records after that: its tail was lost or corrupted, possibly with records of other logs; restore %s from a backup", fault.ErrCorrupt, s.End, s.Name, name, path.Join(r.o.Dir, logdir.CommitDir))
+	return fmt.Errorf("%w: the commit log ends at offset %d of log %s, but %s holds acknowledged records after that: its tail was lost or corrupted, possibly with records of other logs; restore %s from a backup",
+		fault.ErrCorrupt, s.End, s.Name, name, path.Join(r.o.Dir, logdir.CommitDir))
 }
 
 // truncateSegment truncates the last segment to its known size.

@@ -65,7 +65,8 @@ const replayedEvery = 64
 // packages, I/O errors.
 func Run(ctx context.Context, o Options) (*Result, error) {
 	r := &recovery{
-		o: o, dirs: map[uint64]string{}, renamed: map[uint64]string{}, unidentified: map[uint64]error{}, dropped: map[uint64]bool{}, open: map[uint64]*segment.Segment{},
+		o: o, dirs: map[uint64]string{}, renamed: map[uint64]string{}, unidentified: map[uint64]error{},
+		dropped: map[uint64]bool{}, open: map[uint64]*segment.Segment{},
 		names:  map[string]bool{},
 		Result: Result{Logs: map[uint64]commit.LogState{}, Corrupt: map[uint64]error{}, Orphans: map[string]bool{}},
 	}
@@ -148,7 +149,8 @@ func (r *recovery) loadCheckpoint(logs int) (*commit.Checkpoint, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		files, lerr := r.o.FS.ReadDir(dir)
 		if logs > 0 || len(files) > 0 {
-			return nil, fmt.Errorf("%w: %s is missing, but the directory holds %d logs and %d commit log files; restore the file from a backup, or rebuild it: `streambus log repair %s`", fault.ErrCorrupt, name, logs, len(files), r.o.Dir)
+			return nil, fmt.Errorf("%w: %s is missing, but the directory holds %d logs and %d commit log files; restore the file from a backup, or rebuild it: `streambus log repair %s`",
+				fault.ErrCorrupt, name, logs, len(files), r.o.Dir)
 		}
 		if lerr != nil && !errors.Is(lerr, fs.ErrNotExist) {
 			return nil, lerr

@@ -79,7 +79,8 @@ func crash(t *testing.T, s commit.LogState, stored []batch.Batch, frames []commi
 	}
 	flushed := make(flushes, len(frames))
 	log, err := commit.Start(commit.Options{
-		FS: x.mem, Dir: path.Join(dir, logdir.CommitDir), FileBytes: 64 << 10, Files: 2, GroupBytes: 1 << 10, QueueBytes: 1 << 20, Target: flushed,
+		FS: x.mem, Dir: path.Join(dir, logdir.CommitDir), FileBytes: 64 << 10, Files: 2, GroupBytes: 1 << 10,
+		QueueBytes: 1 << 20, Target: flushed,
 	}, found.End)
 	if err != nil {
 		t.Fatal(err)
@@ -126,18 +127,29 @@ func TestRun(t *testing.T) {
 		frames []commit.Entry
 		want   string
 	}{
-		"nothing happened":                     {want: "[0, 0) [0]"},
-		"the commit log continues":             {stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, size, 1), appended(0, 2*size, 2)}, want: "[0, 3) [0]"},
-		"in a new segment":                     {stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, size, 1), appended(2, 0, 2)}, want: "[0, 3) [0 2]"},
-		"frames that the checkpoint covers":    {stored: []batch.Batch{one(0), one(1)}, frames: []commit.Entry{appended(0, 0, 0), appended(0, size, 1), appended(0, 2*size, 2)}, want: "[0, 3) [0]"},
-		"truncated records stay removed":       {s: commit.LogState{LSN: later}, stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, size, 1)}, want: "[0, 1) [0]"},
-		"a trim":                               {stored: []batch.Batch{one(0), one(1)}, frames: []commit.Entry{trimmed(1)}, want: "[1, 2) [0]"},
-		"a trim from before a reset":           {s: commit.LogState{LSN: later}, stored: []batch.Batch{one(0)}, frames: []commit.Entry{trimmed(1)}, want: "[0, 1) [0]"},
-		"records are missing":                  {stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, 2*size, 2)}, want: "the commit log continues"},
-		"offsets are missing":                  {stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, size, 2)}, want: "the commit log continues"},
-		"gaps in a replica of a compacted log": {s: commit.LogState{Compacted: true}, stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, size, 2), appended(3, 0, 7)}, want: "[0, 8) [0 3]"},
-		"missing bytes in a compacted log":     {s: commit.LogState{Compacted: true}, stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, 2*size, 2)}, want: "the commit log continues"},
-		"it was dropped":                       {stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, size, 1), {Kind: commit.Drop, Log: 1}}, want: "gone"},
+		"nothing happened": {want: "[0, 0) [0]"},
+		"the commit log continues": {stored: []batch.Batch{one(0)},
+			frames: []commit.Entry{appended(0, size, 1), appended(0, 2*size, 2)}, want: "[0, 3) [0]"},
+		"in a new segment": {stored: []batch.Batch{one(0)},
+			frames: []commit.Entry{appended(0, size, 1), appended(2, 0, 2)}, want: "[0, 3) [0 2]"},
+		"frames that the checkpoint covers": {stored: []batch.Batch{one(0), one(1)},
+			frames: []commit.Entry{appended(0, 0, 0), appended(0, size, 1), appended(0, 2*size, 2)}, want: "[0, 3) [0]"},
+		"truncated records stay removed": {s: commit.LogState{LSN: later}, stored: []batch.Batch{one(0)},
+			frames: []commit.Entry{appended(0, size, 1)}, want: "[0, 1) [0]"},
+		"a trim": {stored: []batch.Batch{one(0), one(1)},
+			frames: []commit.Entry{trimmed(1)}, want: "[1, 2) [0]"},
+		"a trim from before a reset": {s: commit.LogState{LSN: later}, stored: []batch.Batch{one(0)},
+			frames: []commit.Entry{trimmed(1)}, want: "[0, 1) [0]"},
+		"records are missing": {stored: []batch.Batch{one(0)},
+			frames: []commit.Entry{appended(0, 2*size, 2)}, want: "the commit log continues"},
+		"offsets are missing": {stored: []batch.Batch{one(0)},
+			frames: []commit.Entry{appended(0, size, 2)}, want: "the commit log continues"},
+		"gaps in a replica of a compacted log": {s: commit.LogState{Compacted: true}, stored: []batch.Batch{one(0)},
+			frames: []commit.Entry{appended(0, size, 2), appended(3, 0, 7)}, want: "[0, 8) [0 3]"},
+		"missing bytes in a compacted log": {s: commit.LogState{Compacted: true}, stored: []batch.Batch{one(0)},
+			frames: []commit.Entry{appended(0, 2*size, 2)}, want: "the commit log continues"},
+		"it was dropped": {stored: []batch.Batch{one(0)},
+			frames: []commit.Entry{appended(0, size, 1), {Kind: commit.Drop, Log: 1}}, want: "gone"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			x := crash(t, c.s, c.stored, c.frames)

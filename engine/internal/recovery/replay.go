@@ -123,7 +123,8 @@ func (r *recovery) segment(name string, e *commit.Entry) (*segment.Segment, erro
 		r.names[name] = true
 		seg, err = f.Create(e.Segment, 0)
 	} else if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("%w: the commit log continues at byte %d of segment %s of log %s, which is missing; restore it from a backup", fault.ErrCorrupt, e.Position, segment.Name(e.Segment), name)
+		err = fmt.Errorf("%w: the commit log continues at byte %d of segment %s of log %s, which is missing; restore it from a backup",
+			fault.ErrCorrupt, e.Position, segment.Name(e.Segment), name)
 	}
 	if err != nil {
 		return nil, err

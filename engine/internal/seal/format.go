@@ -114,14 +114,17 @@ func parse(b []byte, base batch.Offset) (Header, error) {
 		End:      batch.Offset(le.Uint64(b[104:])),
 		Log:      le.Uint64(b[112:]),
 		tableCRC: le.Uint32(b[80:]), firstCRC: le.Uint32(b[120:]), lastCRC: le.Uint32(b[124:]),
-		Index:   index.Sums{Offsets: le.Uint32(b[84:]), OffsetsCRC: le.Uint32(b[88:]), Times: le.Uint32(b[92:]), TimesCRC: le.Uint32(b[96:])},
+		Index: index.Sums{Offsets: le.Uint32(b[84:]), OffsetsCRC: le.Uint32(b[88:]), Times: le.Uint32(b[92:]),
+			TimesCRC: le.Uint32(b[96:])},
 		Aborted: txn.Sum{Entries: le.Uint32(b[128:]), CRC: le.Uint32(b[132:])},
 	}
 	switch {
 	case h.Base != base:
 		return Header{}, fmt.Errorf("%w: it seals segment %d, not %d", ErrCorrupt, h.Base, base)
-	case h.Size < 0 || h.Size > math.MaxInt32 || h.Next < h.Base || h.Next-h.Base > math.MaxInt32+1 || h.End < h.Next || int64(le.Uint32(b[76:])) != h.blocks(),
-		h.Batches < 0 || h.Batches > h.Size/batch.HeaderSize, int64(h.Aborted.Entries) > h.Batches, h.Aborted.Entries == 0 && h.Aborted.CRC != 0, h.Newest.Pos < 0 || h.Newest.Pos > h.Size:
+	case h.Size < 0 || h.Size > math.MaxInt32 || h.Next < h.Base || h.Next-h.Base > math.MaxInt32+1 || h.End < h.Next ||
+		int64(le.Uint32(b[76:])) != h.blocks(),
+		h.Batches < 0 || h.Batches > h.Size/batch.HeaderSize, int64(h.Aborted.Entries) > h.Batches,
+		h.Aborted.Entries == 0 && h.Aborted.CRC != 0, h.Newest.Pos < 0 || h.Newest.Pos > h.Size:
 		return Header{}, fmt.Errorf("%w: impossible values %+v", ErrCorrupt, h)
 	}
 	return h, nil
@@ -182,7 +185,8 @@ func (h *Header) CheckEnds(log io.ReaderAt) error {
 			return err
 		}
 		if got := crc32.Checksum(b, castagnoli); got != end.want {
-			return fmt.Errorf("%w: CRC of bytes [%d, %d) is %08x, but the seal says %08x", ErrCorrupt, end.at, end.at+int64(len(b)), got, end.want)
+			return fmt.Errorf("%w: CRC of bytes [%d, %d) is %08x, but the seal says %08x", ErrCorrupt, end.at,
+				end.at+int64(len(b)), got, end.want)
 		}
 		if h.Size <= endSize {
 			break // both checksums cover the whole file

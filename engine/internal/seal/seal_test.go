@@ -98,7 +98,8 @@ func sealed(t testing.TB, log []byte) (*disk.Mem, Header) {
 }
 
 func source(log []byte) Source {
-	return Source{Dir: "/", Base: base, Log: bytes.NewReader(log), Size: int64(len(log)), LogID: 77, End: base + 1<<40, Aborted: aborted(len(log))}
+	return Source{Dir: "/", Base: base, Log: bytes.NewReader(log), Size: int64(len(log)), LogID: 77, End: base + 1<<40,
+		Aborted: aborted(len(log))}
 }
 
 // aborted returns one entry for a large .log, and none for a small one.
@@ -136,7 +137,8 @@ func TestBuildDescribesTheSegment(t *testing.T) {
 			want := Header{
 				Base: base, Next: base, Size: int64(len(log)), Newest: index.Stamp{Time: -1}, Batches: int64(len(all)),
 				Index: h.Index, End: base + 1<<40, Log: 77, Aborted: h.Aborted, tableCRC: h.tableCRC,
-				firstCRC: crc32.Checksum(log[:min(4096, len(log))], castagnoli), lastCRC: crc32.Checksum(log[max(0, len(log)-4096):], castagnoli),
+				firstCRC: crc32.Checksum(log[:min(4096, len(log))], castagnoli),
+				lastCRC:  crc32.Checksum(log[max(0, len(log)-4096):], castagnoli),
 			}
 			for _, p := range all {
 				want.Next = p.NextOffset()
@@ -395,7 +397,8 @@ func TestCrash(t *testing.T) {
 			if h == was {
 				size = len(old)
 			}
-			if got, err := readAborted(after, h); err == nil && !slices.Equal(got, aborted(size)) || err != nil && !errors.Is(err, txn.ErrCorrupt) {
+			if got, err := readAborted(after, h); err == nil && !slices.Equal(got, aborted(size)) ||
+				err != nil && !errors.Is(err, txn.ErrCorrupt) {
 				t.Fatalf("crash after %d operations: aborted %v, %v", n, got, err)
 			}
 		}

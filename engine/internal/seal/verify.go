@@ -216,7 +216,8 @@ func (v *verifier) ranges(name string, f disk.File, indexed bool) {
 		}
 		lo, hi := int64(from)*BlockSize, min(int64(i+1)*BlockSize, v.h.Size)
 		first, next := l.touched(lo, hi)
-		v.report(Corruption{Path: name, Lo: lo, Hi: hi, First: first, Next: next, Err: fmt.Errorf("%s at byte %d: %w", name, lo, v.bad[from])})
+		v.report(Corruption{Path: name, Lo: lo, Hi: hi, First: first, Next: next,
+			Err: fmt.Errorf("%s at byte %d: %w", name, lo, v.bad[from])})
 	}
 	if x != nil {
 		_ = x.Close() // read-only

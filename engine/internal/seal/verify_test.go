@@ -19,7 +19,8 @@ func TestEveryFlipIsReported(t *testing.T) {
 	log, all := fill(newRand(t), BlockSize-6500, 2000)
 	d, h := sealed(t, log)
 	flips := 0
-	for _, name := range []string{logName, Name("/", base), "/00000000000000007000.index", "/00000000000000007000.timeindex", "/00000000000000007000.txnindex"} {
+	for _, name := range []string{logName, Name("/", base), "/00000000000000007000.index",
+		"/00000000000000007000.timeindex", "/00000000000000007000.txnindex"} {
 		whole := content(t, d, name)
 		f, err := d.Open(name)
 		if err != nil {
@@ -176,16 +177,19 @@ func TestVerifyMissingAndResizedFiles(t *testing.T) {
 		corrupt func(d *disk.Mem)
 		want    Corruption
 	}{
-		"no log":            {func(d *disk.Mem) { _ = d.Remove(logName) }, Corruption{Path: logName, Hi: size}},
-		"a truncated log":   {func(d *disk.Mem) { cut(d, logName, size-1) }, Corruption{Path: logName, Lo: last, Hi: size}},
-		"an empty log":      {func(d *disk.Mem) { cut(d, logName, 0) }, Corruption{Path: logName, Hi: size}},
-		"an extended log":   {func(d *disk.Mem) { cut(d, logName, size+5) }, Corruption{Path: logName, Lo: size, Hi: size + 5}},
-		"no index":          {func(d *disk.Mem) { _ = d.Remove("/00000000000000007000.index") }, Corruption{Path: "/00000000000000007000.index"}},
-		"a truncated index": {func(d *disk.Mem) { cut(d, "/00000000000000007000.timeindex", 3) }, Corruption{Path: "/00000000000000007000.timeindex"}},
-		"no .txnindex":      {func(d *disk.Mem) { _ = d.Remove("/00000000000000007000.txnindex") }, Corruption{Path: "/00000000000000007000.txnindex"}},
-		"a truncated seal":  {func(d *disk.Mem) { cut(d, Name("/", base), 4096+4) }, Corruption{Path: Name("/", base)}},
-		"an extended seal":  {func(d *disk.Mem) { cut(d, Name("/", base), 9999) }, Corruption{Path: Name("/", base)}},
-		"an empty seal":     {func(d *disk.Mem) { cut(d, Name("/", base), 0) }, Corruption{Path: Name("/", base)}},
+		"no log":          {func(d *disk.Mem) { _ = d.Remove(logName) }, Corruption{Path: logName, Hi: size}},
+		"a truncated log": {func(d *disk.Mem) { cut(d, logName, size-1) }, Corruption{Path: logName, Lo: last, Hi: size}},
+		"an empty log":    {func(d *disk.Mem) { cut(d, logName, 0) }, Corruption{Path: logName, Hi: size}},
+		"an extended log": {func(d *disk.Mem) { cut(d, logName, size+5) }, Corruption{Path: logName, Lo: size, Hi: size + 5}},
+		"no index": {func(d *disk.Mem) { _ = d.Remove("/00000000000000007000.index") },
+			Corruption{Path: "/00000000000000007000.index"}},
+		"a truncated index": {func(d *disk.Mem) { cut(d, "/00000000000000007000.timeindex", 3) },
+			Corruption{Path: "/00000000000000007000.timeindex"}},
+		"no .txnindex": {func(d *disk.Mem) { _ = d.Remove("/00000000000000007000.txnindex") },
+			Corruption{Path: "/00000000000000007000.txnindex"}},
+		"a truncated seal": {func(d *disk.Mem) { cut(d, Name("/", base), 4096+4) }, Corruption{Path: Name("/", base)}},
+		"an extended seal": {func(d *disk.Mem) { cut(d, Name("/", base), 9999) }, Corruption{Path: Name("/", base)}},
+		"an empty seal":    {func(d *disk.Mem) { cut(d, Name("/", base), 0) }, Corruption{Path: Name("/", base)}},
 		"another's seal": {func(d *disk.Mem) {
 			b := content(t, d, Name("/", base))
 			h, _ := parse(b[:headerSize], base)
@@ -197,7 +201,8 @@ func TestVerifyMissingAndResizedFiles(t *testing.T) {
 		d := fresh()
 		c.corrupt(d)
 		bad := verify(t, d)
-		if len(bad) != 1 || bad[0].Path != c.want.Path || c.want.Hi > 0 && (bad[0].Lo != c.want.Lo || bad[0].Hi != c.want.Hi) || bad[0].Err == nil {
+		if len(bad) != 1 || bad[0].Path != c.want.Path ||
+			c.want.Hi > 0 && (bad[0].Lo != c.want.Lo || bad[0].Hi != c.want.Hi) || bad[0].Err == nil {
 			t.Errorf("%s: %+v, want %+v", what, bad, c.want)
 		}
 	}

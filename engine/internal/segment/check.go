@@ -219,7 +219,8 @@ func (c *checker) blocks(p []byte, pos int64) error {
 			continue
 		}
 		lo := pos + int64(i)
-		err := fmt.Errorf("block CRC is %08x, but the seal says %08x", crc32.Checksum(p[i:min(i+blockSize, len(p))], castagnoli), c.x.table.Sum(lo/blockSize))
+		err := fmt.Errorf("block CRC is %08x, but the seal says %08x",
+			crc32.Checksum(p[i:min(i+blockSize, len(p))], castagnoli), c.x.table.Sum(lo/blockSize))
 		for i += blockSize; bad(i); i += blockSize {
 		}
 		return c.corruptBlocks(lo, min(pos+int64(i), c.x.size), err)

@@ -27,7 +27,8 @@ import (
 func TestOpenSealedReadsLittle(t *testing.T) {
 	checkLeaks(t)
 	rng := newRand(t)
-	want := map[string]int{"open .log": 1, "size .log": 1, "read .log": 2, "open .seal": 1, "size .seal": 1, "read .seal": 1, "map .index": 1, "map .timeindex": 1}
+	want := map[string]int{"open .log": 1, "size .log": 1, "read .log": 2, "open .seal": 1, "size .seal": 1,
+		"read .seal": 1, "map .index": 1, "map .timeindex": 1}
 	for _, aborted := range []bool{false, true} {
 		if aborted {
 			want["open .txnindex"], want["size .txnindex"], want["read .txnindex"] = 1, 1, 1
@@ -160,7 +161,8 @@ func TestOpenSealedDistinguishesErrors(t *testing.T) {
 				}
 				return nil
 			})
-			if _, err := OpenSealed(d, "/d", 300, logID); !errors.Is(err, cause) || errors.Is(err, ErrUnsealed) || errors.Is(err, ErrCorrupt) {
+			if _, err := OpenSealed(d, "/d", 300, logID); !errors.Is(err, cause) || errors.Is(err, ErrUnsealed) ||
+				errors.Is(err, ErrCorrupt) {
 				t.Errorf("%v at %s: %v", cause, op, err)
 			}
 		}
@@ -289,7 +291,8 @@ func FuzzOpenSealed(f *testing.F) {
 		}
 		return b
 	}
-	log, sealFile, offsets, times, aborted := read(Suffix), read(seal.Suffix), read(index.OffsetSuffix), read(index.TimeSuffix), read(txn.Suffix)
+	log, sealFile, offsets, times, aborted := read(Suffix), read(seal.Suffix), read(index.OffsetSuffix),
+		read(index.TimeSuffix), read(txn.Suffix)
 	f.Add(sealFile, offsets, times, aborted)
 	f.Add(sealFile[:4096], offsets[:8], times[:12], aborted[:34])
 	f.Fuzz(func(t *testing.T, sealFile, offsets, times, aborted []byte) {
@@ -298,7 +301,8 @@ func FuzzOpenSealed(f *testing.F) {
 			binary.LittleEndian.PutUint32(sealFile[8:], crc32.Checksum(sealFile[12:4096], castagnoli))
 		}
 		d := disk.NewMem()
-		for suffix, b := range map[string][]byte{Suffix: log, seal.Suffix: sealFile, index.OffsetSuffix: offsets, index.TimeSuffix: times, txn.Suffix: aborted} {
+		for suffix, b := range map[string][]byte{Suffix: log, seal.Suffix: sealFile, index.OffsetSuffix: offsets,
+			index.TimeSuffix: times, txn.Suffix: aborted} {
 			file, err := d.Create("/00000000000000000000" + suffix)
 			if err != nil {
 				t.Fatal(err)

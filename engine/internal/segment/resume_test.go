@@ -67,8 +67,10 @@ func TestResumeEqualsScan(t *testing.T) {
 				t.Fatal(err)
 			}
 			a, b := want.AppendIndex(nil), got.AppendIndex(nil)
-			if !bytes.Equal(a, b) || want.Size() != got.Size() || want.Next() != got.Next() || fmt.Sprint(want.Newest()) != fmt.Sprint(got.Newest()) {
-				t.Fatalf("round %d, truncated at %d of %d: newest %+v, want %+v; %d and %d bytes of index", round, pos, from.Size(), got.Newest(), want.Newest(), len(b), len(a))
+			if !bytes.Equal(a, b) || want.Size() != got.Size() || want.Next() != got.Next() ||
+				fmt.Sprint(want.Newest()) != fmt.Sprint(got.Newest()) {
+				t.Fatalf("round %d, truncated at %d of %d: newest %+v, want %+v; %d and %d bytes of index", round, pos,
+					from.Size(), got.Newest(), want.Newest(), len(b), len(a))
 			}
 			if headers > 200 {
 				t.Errorf("%d headers were read", headers)

@@ -106,7 +106,8 @@ func (x *Sums) accept(h seal.Header) error {
 	case h.Next != x.next:
 		return fmt.Errorf("%w: it ends at offset %d, but %d was readable", seal.ErrCorrupt, h.Next, x.next)
 	case h.Prefix != x.sum:
-		return fmt.Errorf("%w: checksum of the batch headers is %08x, but was %08x when they were written", seal.ErrCorrupt, h.Prefix, x.sum)
+		return fmt.Errorf("%w: checksum of the batch headers is %08x, but was %08x when they were written",
+			seal.ErrCorrupt, h.Prefix, x.sum)
 	}
 	return nil
 }
@@ -158,7 +159,8 @@ func (s *Segment) openSideFiles(dir string, log uint64) error {
 		return unsealed(err)
 	}
 	if h.Log != log {
-		return fmt.Errorf("%w: %s belongs to log %d, but is in the directory of log %d; restore the files from a backup", ErrCorrupt, seal.Name(dir, s.Base), h.Log, log)
+		return fmt.Errorf("%w: %s belongs to log %d, but is in the directory of log %d; restore the files from a backup",
+			ErrCorrupt, seal.Name(dir, s.Base), h.Log, log)
 	}
 	size, err := s.file.Size()
 	if err != nil {

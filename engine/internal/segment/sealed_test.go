@@ -126,7 +126,8 @@ func lookups(t testing.TB, s *Segment, all []placed) []int64 {
 		out = append(out, s.FloorOffset(o))
 		if found, ok, err := s.Find(o, s.FloorOffset(o), s.Size()); err != nil {
 			t.Fatal(err)
-		} else if i := slices.IndexFunc(all, func(p placed) bool { return p.NextOffset() > o }); ok != (i >= 0) || ok && found.Pos != all[i].pos {
+		} else if i := slices.IndexFunc(all, func(p placed) bool { return p.NextOffset() > o }); ok != (i >= 0) ||
+			ok && found.Pos != all[i].pos {
 			t.Fatalf("offset %d is found at %d, %t", o, found.Pos, ok)
 		}
 	}

@@ -98,7 +98,8 @@ func TestScanRebuildsTheIndex(t *testing.T) {
 	if err != nil || next != all[len(all)-1].NextOffset() || seen != len(all) {
 		t.Fatalf("next %d after %d batches, %v", next, seen, err)
 	}
-	if !reflect.DeepEqual(again.heap, s.heap) || !reflect.DeepEqual(again.prefixes, s.prefixes) || again.PrefixSum() != s.PrefixSum() || again.Next() != s.Next() || again.Newest() != s.Newest() || again.Size() != s.Size() {
+	if !reflect.DeepEqual(again.heap, s.heap) || !reflect.DeepEqual(again.prefixes, s.prefixes) ||
+		again.PrefixSum() != s.PrefixSum() || again.Next() != s.Next() || again.Newest() != s.Newest() || again.Size() != s.Size() {
 		t.Error("the rebuilt index or sums differ from those kept while writing")
 	}
 }

@@ -65,7 +65,8 @@ func parsePrefixes(b []byte, base batch.Offset, size int64, next batch.Offset) (
 	p.sum = le.Uint32(b)
 	b = b[8:]
 	if n > int64(len(b)/groupSize) || (n == 0) != (size == 0) || n == 0 && p.sum != 0 {
-		return prefixes{}, nil, fmt.Errorf("%w: %d groups of prefix sums in %d bytes, for a segment of %d", index.ErrCorrupt, n, len(b), size)
+		return prefixes{}, nil, fmt.Errorf("%w: %d groups of prefix sums in %d bytes, for a segment of %d",
+			index.ErrCorrupt, n, len(b), size)
 	}
 	p.groups = make([]group, n)
 	last := group{}
@@ -80,7 +81,9 @@ func parsePrefixes(b []byte, base batch.Offset, size int64, next batch.Offset) (
 		}
 		ends := i == len(p.groups)-1 && int64(g.pos) >= first+seal.BlockSize // a batch must begin in the last group's own block
 		if int64(g.pos) < first || ends || int64(g.pos) >= size || base+batch.Offset(g.base) >= next {
-			return prefixes{}, nil, fmt.Errorf("%w: group %d of prefix sums is %+v, in a segment of %d bytes with offsets [%d, %d)", index.ErrCorrupt, i, g, size, base, next)
+			return prefixes{}, nil,
+				fmt.Errorf("%w: group %d of prefix sums is %+v, in a segment of %d bytes with offsets [%d, %d)",
+					index.ErrCorrupt, i, g, size, base, next)
 		}
 		p.groups[i], last = g, g
 	}

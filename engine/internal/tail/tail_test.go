@@ -106,7 +106,8 @@ func TestHeldBytesAreNotEvicted(t *testing.T) {
 }
 
 func TestTooLargeOrTooSmall(t *testing.T) {
-	for name, c := range map[string]*Cache{"nil": nil, "no memory": New(nil, 10, nil), "one chunk": New(make([]byte, 19), 10, nil), "two": New(make([]byte, 20), 10, nil)} {
+	for name, c := range map[string]*Cache{"nil": nil, "no memory": New(nil, 10, nil),
+		"one chunk": New(make([]byte, 19), 10, nil), "two": New(make([]byte, 20), 10, nil)} {
 		if _, ok := put(c, make([]byte, 11)); ok {
 			t.Errorf("%s: took a batch larger than a chunk", name)
 		}

@@ -23,7 +23,8 @@ func within(t *testing.T, input int, f func()) {
 
 func someTable() *Table {
 	var table Table
-	for i, b := range []batch.Batch{data(1, 1, true), data(2, 1, true), data(3, 1, true), marker(2, batch.Commit), data(4, 1, true), marker(3, batch.Abort)} {
+	for i, b := range []batch.Batch{data(1, 1, true), data(2, 1, true), data(3, 1, true), marker(2, batch.Commit),
+		data(4, 1, true), marker(3, batch.Abort)} {
 		b.Stamp(batch.Offset(i), 0)
 		table.Update(b)
 	}

@@ -51,7 +51,8 @@ func (x *Index) last() Aborted {
 
 // follows reports whether a may come after before (T4).
 func (a Aborted) follows(before Aborted) bool {
-	return a.ProducerID >= 0 && 0 <= a.First && a.First < a.Last && before.Last < a.Last && before.LastStable <= a.LastStable && a.LastStable <= a.Last+1
+	return a.ProducerID >= 0 && 0 <= a.First && a.First < a.Last && before.Last < a.Last &&
+		before.LastStable <= a.LastStable && a.LastStable <= a.Last+1
 }
 
 // Len is the number of entries.

@@ -31,7 +31,8 @@ func TestModel(t *testing.T) {
 			h.step()
 		}
 		if h.err != nil {
-			t.Fatalf("%v\nrepeat with: go test ./engine/internal/txn -run '^%s$' -seed=%d -histories=1\n%s", h.err, t.Name(), seed+i, h.trace.String())
+			t.Fatalf("%v\nrepeat with: go test ./engine/internal/txn -run '^%s$' -seed=%d -histories=1\n%s", h.err,
+				t.Name(), seed+i, h.trace.String())
 		}
 		aborted += len(naiveAborted(h.all))
 		reads += h.reads
@@ -146,7 +147,8 @@ func (h *history) append(b batch.Batch) {
 	h.next = b.NextOffset()
 	h.all = append(h.all, b)
 	c, _, ok := b.ControlType()
-	h.tracef("[%d, %d) producer %d, %d records, transactional %t, control %t, type %d %t", b.BaseOffset(), b.NextOffset(), b.ProducerID(), b.Count(), b.Transactional(), b.Control(), c, ok)
+	h.tracef("[%d, %d) producer %d, %d records, transactional %t, control %t, type %d %t", b.BaseOffset(),
+		b.NextOffset(), b.ProducerID(), b.Count(), b.Transactional(), b.Control(), c, ok)
 	h.update(b)
 }
 

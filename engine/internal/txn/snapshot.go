@@ -53,7 +53,8 @@ func Parse(b []byte, next batch.Offset) (t Table, rest []byte, err error) {
 	}
 	for range open {
 		o := parseOpen(b)
-		if before, ok := t.last(); o.ProducerID < 0 || o.Epoch < 0 || o.First < 0 || o.First >= next || ok && o.First <= before || t.of[o.ProducerID] != nil {
+		if before, ok := t.last(); o.ProducerID < 0 || o.Epoch < 0 || o.First < 0 || o.First >= next ||
+			ok && o.First <= before || t.of[o.ProducerID] != nil {
 			return Table{}, nil, fmt.Errorf("%w: open transaction %+v in a log that ends at %d", ErrCorrupt, o, next)
 		}
 		t.open(o)
@@ -63,7 +64,8 @@ func Parse(b []byte, next batch.Offset) (t Table, rest []byte, err error) {
 	for range ended {
 		d := decided{batch.Offset(binary.LittleEndian.Uint64(b)), batch.Offset(binary.LittleEndian.Uint64(b[8:]))}
 		if d.first <= before.first || d.marker <= before.marker || d.first >= d.marker || d.marker >= next {
-			return Table{}, nil, fmt.Errorf("%w: a transaction over offsets %d to %d after %+v in a log that ends at %d", ErrCorrupt, d.first, d.marker, before, next)
+			return Table{}, nil, fmt.Errorf("%w: a transaction over offsets %d to %d after %+v in a log that ends at %d",
+				ErrCorrupt, d.first, d.marker, before, next)
 		}
 		t.decided, before = append(t.decided, d), d
 		b = b[decidedSize:]

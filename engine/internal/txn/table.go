@@ -106,7 +106,8 @@ func (t *Table) end(id batch.ProducerID, marker batch.Offset, abort bool) (a Abo
 		return a, false
 	}
 	if last := len(t.decided) - 1; marker <= n.First || last >= 0 && marker <= t.decided[last].marker {
-		panic(fmt.Sprintf("T3: the transaction of producer %d that begins at offset %d has an out-of-order marker at %d", id, n.First, marker))
+		panic(fmt.Sprintf("T3: the transaction of producer %d that begins at offset %d has an out-of-order marker at %d",
+			id, n.First, marker))
 	}
 	delete(t.of, id)
 	t.unlink(n)

@@ -108,30 +108,40 @@ func TestAsKafkaDoes(t *testing.T) {
 			{"data 1", "stable 0"}, {"data 2", "stable 0"}, {"abort 2", "stable 0, aborted 2 [2, 4] 0"}, {"data 2", "stable 0"},
 			{"abort 1", "stable 5, aborted 1 [0, 7] 5"}, {"commit 2", "stable 9"}},
 		"transactions end in any order": {
-			{"data 1", "stable 0"}, {"data 2", "stable 0"}, {"data 3", "stable 0"}, {"commit 2", "stable 0"}, {"commit 1", "stable 4"}, {"abort 3", "stable 9, aborted 3 [4, 8] 9"}},
+			{"data 1", "stable 0"}, {"data 2", "stable 0"}, {"data 3", "stable 0"}, {"commit 2", "stable 0"},
+			{"commit 1", "stable 4"}, {"abort 3", "stable 9, aborted 3 [4, 8] 9"}},
 		"a producer's next transaction is another": {
-			{"data 1", "stable 0"}, {"abort 1", "stable 3, aborted 1 [0, 2] 3"}, {"data 1", "stable 3"}, {"abort 1", "stable 6, aborted 1 [3, 5] 6"}},
+			{"data 1", "stable 0"}, {"abort 1", "stable 3, aborted 1 [0, 2] 3"}, {"data 1", "stable 3"},
+			{"abort 1", "stable 6, aborted 1 [3, 5] 6"}},
 		"a marker without a transaction ends nothing": { // it is still written, but not indexed
-			{"abort 1", "stable 1"}, {"commit 1", "stable 2"}, {"data 2", "stable 2"}, {"abort 1", "stable 2"}, {"abort 2", "stable 6, aborted 2 [2, 5] 6"}, {"abort 2", "stable 7"}},
-		"only a transaction's own producer ends it":           {{"data 1", "stable 0"}, {"abort 2", "stable 0"}, {"commit 1", "stable 4"}},
-		"control batches of other types are ignored":          {{"leader 1", "stable 1"}, {"data 1", "stable 1"}, {"leader 1", "stable 1"}, {"commit 1", "stable 5"}},
-		"an emptied marker is ignored":                        {{"data 1", "stable 0"}, {"emptied-abort 1", "stable 0"}, {"abort 1", "stable 4, aborted 1 [0, 3] 4"}},
-		"an unreadable marker is ignored":                     {{"data 1", "stable 0"}, {"unreadable-abort 1", "stable 0"}},
-		"an emptied batch begins nothing":                     {{"emptied-data 1", "stable 2"}, {"abort 1", "stable 3"}, {"emptied-data 1", "stable 5"}, {"data 1", "stable 5"}},
+			{"abort 1", "stable 1"}, {"commit 1", "stable 2"}, {"data 2", "stable 2"}, {"abort 1", "stable 2"},
+			{"abort 2", "stable 6, aborted 2 [2, 5] 6"}, {"abort 2", "stable 7"}},
+		"only a transaction's own producer ends it": {{"data 1", "stable 0"}, {"abort 2", "stable 0"}, {"commit 1", "stable 4"}},
+		"control batches of other types are ignored": {{"leader 1", "stable 1"}, {"data 1", "stable 1"},
+			{"leader 1", "stable 1"}, {"commit 1", "stable 5"}},
+		"an emptied marker is ignored": {{"data 1", "stable 0"}, {"emptied-abort 1", "stable 0"},
+			{"abort 1", "stable 4, aborted 1 [0, 3] 4"}},
+		"an unreadable marker is ignored": {{"data 1", "stable 0"}, {"unreadable-abort 1", "stable 0"}},
+		"an emptied batch begins nothing": {{"emptied-data 1", "stable 2"}, {"abort 1", "stable 3"},
+			{"emptied-data 1", "stable 5"}, {"data 1", "stable 5"}},
 		"a transactional batch without a producer is ignored": {{"none-transactional", "stable 2"}},
 		"a plain batch within a transaction changes nothing": { // the append path rejects it
 			{"data 1", "stable 0"}, {"plain 1", "stable 0"}, {"commit 1", "stable 5"}},
-		"the high watermark bounds the last stable offset": {{"high 0", "stable 0"}, {"none", "stable 0"}, {"high 2", "stable 2"}, {"none", "stable 2"}},
+		"the high watermark bounds the last stable offset": {{"high 0", "stable 0"}, {"none", "stable 0"},
+			{"high 2", "stable 2"}, {"none", "stable 2"}},
 		"a transaction that begins above the high watermark is ignored": {
 			{"none", "stable 2"}, {"data 1", "stable 2"}, {"high 1", "stable 1"}},
 		"a transaction is not stable until its marker is replicated": {
-			{"high 0", "stable 0"}, {"none", "stable 0"}, {"data 1", "stable 0"}, {"commit 1", "stable 0"}, {"high 2", "stable 2"}, {"high 3", "stable 2"},
+			{"high 0", "stable 0"}, {"none", "stable 0"}, {"data 1", "stable 0"}, {"commit 1", "stable 0"},
+			{"high 2", "stable 2"}, {"high 3", "stable 2"},
 			{"high 4", "stable 2"}, {"high 5", "stable 5"}},
 		"the oldest unreplicated transaction counts, even if it ended last": {
-			{"high 0", "stable 0"}, {"none", "stable 0"}, {"data 1", "stable 0"}, {"data 2", "stable 0"}, {"commit 2", "stable 0"}, {"high 7", "stable 2"},
+			{"high 0", "stable 0"}, {"none", "stable 0"}, {"data 1", "stable 0"}, {"data 2", "stable 0"},
+			{"commit 2", "stable 0"}, {"high 7", "stable 2"},
 			{"commit 1", "stable 2"}, {"high 8", "stable 8"}},
 		"the oldest unreplicated transaction counts, even if it ended first": {
-			{"high 0", "stable 0"}, {"data 1", "stable 0"}, {"commit 1", "stable 0"}, {"data 2", "stable 0"}, {"high 2", "stable 0"}, {"commit 2", "stable 0"},
+			{"high 0", "stable 0"}, {"data 1", "stable 0"}, {"commit 1", "stable 0"}, {"data 2", "stable 0"},
+			{"high 2", "stable 0"}, {"commit 2", "stable 0"},
 			{"high 3", "stable 3"}, {"high 5", "stable 3"}, {"high 6", "stable 6"}},
 	} {
 		l := player{high: -1}
@@ -204,9 +214,10 @@ func TestOutOfOrderBatchesPanic(t *testing.T) {
 	for name, all := range map[string][]batch.Batch{
 		"a start at another's start": {at(data(1, 1, true), 5), at(data(2, 1, true), 5)},
 		"an end before its start":    {at(data(1, 1, true), 5), at(marker(1, batch.Abort), 4)},
-		"an end before another's":    {at(data(1, 1, true), 5), at(data(2, 1, true), 6), at(marker(1, batch.Abort), 9), at(marker(2, batch.Abort), 9)},
-		"an end in the transaction":  {at(data(1, 1, true), 5), at(marker(1, batch.Abort), 5)},
-		"a commit before its start":  {at(data(1, 1, true), 5), at(marker(1, batch.Commit), 3)},
+		"an end before another's": {at(data(1, 1, true), 5), at(data(2, 1, true), 6), at(marker(1, batch.Abort), 9),
+			at(marker(2, batch.Abort), 9)},
+		"an end in the transaction": {at(data(1, 1, true), 5), at(marker(1, batch.Abort), 5)},
+		"a commit before its start": {at(data(1, 1, true), 5), at(marker(1, batch.Commit), 3)},
 	} {
 		func() {
 			defer func() {

@@ -78,7 +78,8 @@ func TestCommitQueueResults(t *testing.T) {
 			q := &commitQueue{q: ring, onFailure: func(err error) { reported = err }}
 			defer q.Close()
 			werr, serr := writeAndSync(t, s, q, 3)
-			if !errors.Is(werr, c.want) || !errors.Is(serr, c.want) || !errors.Is(reported, c.submitErr) || c.want != nil && !disk.SyncFailed(serr) {
+			if !errors.Is(werr, c.want) || !errors.Is(serr, c.want) || !errors.Is(reported, c.submitErr) ||
+				c.want != nil && !disk.SyncFailed(serr) {
 				t.Errorf("write: %v, sync: %v, ring: %v", werr, serr, reported)
 			}
 		})

@@ -108,7 +108,8 @@ func compare(t *testing.T, ops []disk.ReadOp) {
 		n, err := plain(op.File).ReadAt(p, op.Off)
 		same := (op.Err == nil) == (err == nil) && (err == nil || op.Err.Error() == err.Error())
 		if op.N != n || !same || !bytes.Equal(op.P[:n], p[:n]) {
-			t.Fatalf("op %d, %d bytes at %d: %d, %v; ReadAt gives %d, %v (bytes equal: %t)", i, len(p), op.Off, op.N, op.Err, n, err, bytes.Equal(op.P, p))
+			t.Fatalf("op %d, %d bytes at %d: %d, %v; ReadAt gives %d, %v (bytes equal: %t)", i, len(p), op.Off, op.N,
+				op.Err, n, err, bytes.Equal(op.P, p))
 		}
 	}
 }

@@ -41,7 +41,8 @@ var shortageKinds = [...]struct {
 	begin, over string
 }{
 	{fault.ErrFull, "disk is full; operations that need space are rejected or delayed, others continue", "disk space is available again"},
-	{fault.ErrResourceExhausted, "out of file descriptors or memory; operations that need them are rejected or delayed, others continue", "file descriptors and memory are available again"},
+	{fault.ErrResourceExhausted, "out of file descriptors or memory; operations that need them are rejected or delayed, others continue",
+		"file descriptors and memory are available again"},
 }
 
 // persists probes whether the resource is still exhausted.
@@ -151,7 +152,8 @@ func (v *Volume) asShortage(err error) error {
 		v.shortages.needed.Store(MinAllocation)
 		return v.recordShortage(fault.ErrFull, "%w", err)
 	case disk.IsResourceExhausted(err):
-		return v.recordShortage(fault.ErrResourceExhausted, "%w; raise the limit of open files (ulimit -n, LimitNOFILE=), or close connections", err)
+		return v.recordShortage(fault.ErrResourceExhausted,
+			"%w; raise the limit of open files (ulimit -n, LimitNOFILE=), or close connections", err)
 	}
 	return nil
 }

@@ -161,7 +161,9 @@ func (v *Volume) CheckSpace(n int64, reserved bool) error {
 	}
 	if free-n < v.o.Reserve {
 		v.shortages.needed.Store(n)
-		return v.recordShortage(fault.ErrFull, "%s has %d MiB free, of which %d MiB are kept in reserve; free some space or lower the reserve", v.o.Dir, free>>20, v.o.Reserve>>20)
+		return v.recordShortage(fault.ErrFull,
+			"%s has %d MiB free, of which %d MiB are kept in reserve; free some space or lower the reserve", v.o.Dir,
+			free>>20, v.o.Reserve>>20)
 	}
 	return nil
 }

@@ -40,7 +40,8 @@ func TestCommitted(t *testing.T) {
 func TestFormat(t *testing.T) {
 	entries := []Entry{{Log: 1, High: 2, Epoch: 3}}
 	b := Encode(entries)
-	if want := "\x01\x00\x00\x00\x00\x00\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00\x03\x00\x00\x00"; string(b[:8]) != "SBHIGHW1" || string(b[12:]) != want {
+	if want := "\x01\x00\x00\x00\x00\x00\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00\x03\x00\x00\x00"; string(b[:8]) != "SBHIGHW1" ||
+		string(b[12:]) != want {
 		t.Errorf("encoded as %q", b)
 	}
 	if got, err := Parse(b); err != nil || !slices.Equal(got, entries) {

@@ -171,7 +171,8 @@ func (f *scriptFlags) read(ctx context.Context, path string, settings []script.S
 
 // options returns the options for evaluating the script.
 func (f *scriptFlags) options(path string, settings []script.Setting, stderr io.Writer) script.Options {
-	o := script.Options{Path: strings.TrimPrefix(path, bundledPrefix), Settings: settings, Print: stderr, MaxSteps: f.maxSteps, Bundled: bundled(path)}
+	o := script.Options{Path: strings.TrimPrefix(path, bundledPrefix), Settings: settings, Print: stderr,
+		MaxSteps: f.maxSteps, Bundled: bundled(path)}
 	if path == stdinPath {
 		o.Path, o.Source = stdinName, f.stdin
 	}
@@ -180,7 +181,8 @@ func (f *scriptFlags) options(path string, settings []script.Setting, stderr io.
 
 func (f *scriptFlags) add(flags *pflag.FlagSet) {
 	flags.StringArrayVarP(&f.params, "param", "p", nil, "set a script parameter: -p `name=value` is the same as --name value")
-	flags.StringVar(&f.brokers, "brokers", "", "bootstrap servers, as `host:port,...` (also --bootstrap-server); default: start an embedded broker")
+	flags.StringVar(&f.brokers, "brokers", "",
+		"bootstrap servers, as `host:port,...` (also --bootstrap-server); default: start an embedded broker")
 	flags.StringVar(&f.brokers, "bootstrap-server", "", "the same as --brokers")
 	flags.Lookup("bootstrap-server").Hidden = true
 	flags.StringVar(&f.only, "only", "", "select only the scenario with this `name`")
@@ -226,7 +228,8 @@ type loaded struct {
 
 // load evaluates a script with its settings. It prints diagnostics to stderr; the error then carries only the exit
 // code.
-func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, settings []script.Setting, stderr io.Writer) (*loaded, error) {
+func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, settings []script.Setting,
+	stderr io.Writer) (*loaded, error) {
 	s, err := f.read(ctx, path, settings, stderr)
 	if err := loadError(ctx, path, err, stderr); err != nil {
 		if unknown := unknownSettings(cmd, path, s); unknown != nil {

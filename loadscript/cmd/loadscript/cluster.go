@@ -26,8 +26,10 @@ type clusterFlags struct {
 }
 
 func (f *clusterFlags) add(flags *pflag.FlagSet) {
-	flags.StringVar(&f.cluster, "cluster", "", "cluster to start on this machine, as `kind:brokers`: local:3 (StreamBus) or kafka:3; default: local, with as many brokers as the script asks for")
-	flags.StringVar(&f.kafkaHome, "kafka-home", os.Getenv("KAFKA_HOME"), "`directory` of Apache Kafka 4 or its jars, for --cluster kafka:3 (also KAFKA_HOME)")
+	flags.StringVar(&f.cluster, "cluster", "",
+		"cluster to start on this machine, as `kind:brokers`: local:3 (StreamBus) or kafka:3; default: local, with as many brokers as the script asks for")
+	flags.StringVar(&f.kafkaHome, "kafka-home", os.Getenv("KAFKA_HOME"),
+		"`directory` of Apache Kafka 4 or its jars, for --cluster kafka:3 (also KAFKA_HOME)")
 	flags.Lookup("kafka-home").DefValue = "" // keep the help independent of the environment
 }
 
@@ -67,11 +69,13 @@ func capabilities(brokers []string, o cluster.Options) plan.Capabilities {
 	links := []string{"latency", "packet_loss", "bandwidth", "partition", "rebalance", "random"}
 	if len(brokers) > 0 {
 		// --brokers overrides local(…).
-		return plan.Capabilities{Name: "the brokers of --brokers, whose processes the run does not control", MaxLocal: plan.MaxClients, Faults: links, Roles: plan.TargetKinds,
+		return plan.Capabilities{Name: "the brokers of --brokers, whose processes the run does not control",
+			MaxLocal: plan.MaxClients, Faults: links, Roles: plan.TargetKinds,
 			Hint: "loadscript run --cluster local:3 …"}
 	}
 	a := plan.Capabilities{
-		Name: "one StreamBus broker", Brokers: o.Nodes, MaxLocal: o.Nodes, Faults: append(links, "kill", "pause", "restart"), Roles: plan.TargetKinds, CanIsolate: true,
+		Name: "one StreamBus broker", Brokers: o.Nodes, MaxLocal: o.Nodes,
+		Faults: append(links, "kill", "pause", "restart"), Roles: plan.TargetKinds, CanIsolate: true,
 		Hint: fmt.Sprintf("loadscript run --cluster local:%d …", o.Nodes+1),
 	}
 	if o.Nodes > 1 {

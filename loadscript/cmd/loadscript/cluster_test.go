@@ -13,7 +13,8 @@ import (
 
 func TestClusterFlag(t *testing.T) {
 	for text, want := range map[string]cluster.Options{
-		"": {Kind: cluster.StreamBus, Nodes: 1}, "local": {Kind: cluster.StreamBus, Nodes: 1}, "local:1": {Kind: cluster.StreamBus, Nodes: 1},
+		"": {Kind: cluster.StreamBus, Nodes: 1}, "local": {Kind: cluster.StreamBus, Nodes: 1},
+		"local:1": {Kind: cluster.StreamBus, Nodes: 1},
 		"local:3": {Kind: cluster.StreamBus, Nodes: 3}, "kafka": {Kind: cluster.Kafka, Nodes: 1}, "kafka:3": {Kind: cluster.Kafka, Nodes: 3},
 	} {
 		got, err := (&clusterFlags{cluster: text}).options(&plan.Plan{})
@@ -38,7 +39,8 @@ func TestClusterFlag(t *testing.T) {
 	if o, err := (&clusterFlags{cluster: "kafka:3"}).options(p); err != nil || !o.Links {
 		t.Errorf("%+v, %v: faults on links need links", o, err)
 	}
-	for _, f := range []plan.Fault{{Kind: "slow_disk"}, {Kind: "clock_skew"}, {Kind: "random", Choices: []plan.Fault{{Kind: "kill"}, {Kind: "disk_full"}}}} {
+	for _, f := range []plan.Fault{{Kind: "slow_disk"}, {Kind: "clock_skew"},
+		{Kind: "random", Choices: []plan.Fault{{Kind: "kill"}, {Kind: "disk_full"}}}} {
 		p := &plan.Plan{Scenarios: []plan.Scenario{{}, {Faults: []plan.Fault{f}}}}
 		if o, err := (&clusterFlags{}).options(p); err != nil || !o.Failpoints || o.Links {
 			t.Errorf("%+v, %v: faults of disks need failpoints, and no links", o, err)
@@ -74,13 +76,23 @@ scenario(
 		code plan.ExitCode
 		says []string
 	}{
-		"--cluster local:3":               {plan.ExitScript, []string{"failover.star:7:", "local(brokers = 4) is not available on 3 StreamBus brokers", "--cluster local:4"}},
-		"--brokers 127.0.0.1:1":           {plan.ExitScript, []string{"failover.star:9:", "fault.kill cannot be applied", "--cluster local:3", "failover.star:10:", "fault.slow_disk cannot be applied to the brokers of --brokers", "failover.star:11:", "fault.disk_full cannot be applied to the brokers of --brokers", "failover.star:12:", "fault.clock_skew cannot be applied to the brokers of --brokers", "--cluster local:1"}},
-		"--cluster kafka:3":               {plan.ExitScript, []string{"failover.star:10:", "fault.slow_disk cannot be applied to 3 brokers of Apache Kafka: it needs a StreamBus broker", "failover.star:11:", "fault.disk_full cannot be applied to 3 brokers of Apache Kafka", "failover.star:12:", "fault.clock_skew cannot be applied to 3 brokers of Apache Kafka: it needs a StreamBus broker", "requires root", "--cluster local:1"}},
+		"--cluster local:3": {plan.ExitScript,
+			[]string{"failover.star:7:", "local(brokers = 4) is not available on 3 StreamBus brokers", "--cluster local:4"}},
+		"--brokers 127.0.0.1:1": {plan.ExitScript,
+			[]string{"failover.star:9:", "fault.kill cannot be applied", "--cluster local:3", "failover.star:10:",
+				"fault.slow_disk cannot be applied to the brokers of --brokers", "failover.star:11:",
+				"fault.disk_full cannot be applied to the brokers of --brokers", "failover.star:12:",
+				"fault.clock_skew cannot be applied to the brokers of --brokers", "--cluster local:1"}},
+		"--cluster kafka:3": {plan.ExitScript,
+			[]string{"failover.star:10:",
+				"fault.slow_disk cannot be applied to 3 brokers of Apache Kafka: it needs a StreamBus broker",
+				"failover.star:11:", "fault.disk_full cannot be applied to 3 brokers of Apache Kafka",
+				"failover.star:12:", "fault.clock_skew cannot be applied to 3 brokers of Apache Kafka: it needs a StreamBus broker", "requires root", "--cluster local:1"}},
 		"--cluster kafka:3 --brokers x:1": {plan.ExitConfig, []string{"mutually exclusive"}},
 	} {
 		var errs bytes.Buffer
-		code := execute(t.Context(), append([]string{"run", script, "--out", filepath.Join(dir, "out")}, strings.Fields(args)...), &errs, &errs)
+		code := execute(t.Context(),
+			append([]string{"run", script, "--out", filepath.Join(dir, "out")}, strings.Fields(args)...), &errs, &errs)
 		for _, s := range want.says {
 			if !strings.Contains(errs.String(), s) {
 				t.Errorf("%q: no %q in\n%s", args, s, errs.String())
@@ -95,7 +107,8 @@ scenario(
 	}
 	var errs bytes.Buffer
 	p := tinyPlan()
-	code := runPlan(t.Context(), p, runOptions{Cluster: clusterFlags{cluster: "kafka:3", kafkaHome: dir}, Out: t.TempDir(), Stdout: &errs, Stderr: &errs})
+	code := runPlan(t.Context(), p, runOptions{Cluster: clusterFlags{cluster: "kafka:3", kafkaHome: dir},
+		Out: t.TempDir(), Stdout: &errs, Stderr: &errs})
 	if code != plan.ExitConfig || !strings.Contains(errs.String(), "kafka-server-4") {
 		t.Errorf("a directory without Kafka: exit code %d\n%s", code, errs.String())
 	}

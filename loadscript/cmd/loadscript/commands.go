@@ -24,7 +24,8 @@ import (
 )
 
 // scriptCommand builds run, check or plan, which share their command-line parsing.
-func scriptCommand(use, short, long, example string, stdout, stderr io.Writer, f *scriptFlags, run func(cmd *cobra.Command, cl commandLine) error) *cobra.Command {
+func scriptCommand(use, short, long, example string, stdout, stderr io.Writer, f *scriptFlags,
+	run func(cmd *cobra.Command, cl commandLine) error) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: use, Short: short, Long: long, Example: example,
 		DisableFlagParsing: true, // splitArgs parses, because the script's flags are not known yet
@@ -58,7 +59,8 @@ func scriptCommand(use, short, long, example string, stdout, stderr io.Writer, f
 			cl.scripts = []string{plainScript}
 		}
 		if len(cl.scripts) == 0 {
-			return usagef("%s needs a script, or a load: %s @std/smoke.star, %[1]s --topic orders --rate 2k/s", cmd.CommandPath(), cmd.CommandPath())
+			return usagef("%s needs a script, or a load: %s @std/smoke.star, %[1]s --topic orders --rate 2k/s",
+				cmd.CommandPath(), cmd.CommandPath())
 		}
 		return run(cmd, cl)
 	}
@@ -149,14 +151,16 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringVarP(&opts.Out, "out", "o", "", "`directory` for the results (default loadscript-results/SCRIPT-TIME)")
 	flags.BoolVarP(&opts.Quiet, "quiet", "q", false, "hide progress; print only the summary")
-	flags.StringVar(&opts.Format, "format", "text", "summary format: `text|json|kafka-perf`; kafka-perf matches the final line of kafka-producer-perf-test")
+	flags.StringVar(&opts.Format, "format", "text",
+		"summary format: `text|json|kafka-perf`; kafka-perf matches the final line of kafka-producer-perf-test")
 	flags.StringVar(&opts.Live.Prometheus, "prometheus", "", "serve live metrics at http://`host:port`/metrics")
 	flags.StringVar(&opts.Live.RemoteWrite, "remote-write", "", "send live metrics to this Prometheus remote-write `URL`")
 	flags.IntVar(&repeats.repeat, "repeat", 0, "run `N` times, into OUT/1, OUT/2, … (with --ab: per side, default 10)")
 	flags.StringVar(&repeats.ab, "ab", "", "compare two streambus binaries in interleaved runs: `base=PATH,cand=PATH`")
 	flags.StringVar(&opts.Streambus, "streambus", "", "`path` of the streambus binary for the embedded broker")
 	opts.Cluster.add(flags)
-	flags.BoolVar(&opts.NewTopics, "only-new-topics", false, "exit with code 104 before sending if a target topic exists and was not created or filled by loadscript")
+	flags.BoolVar(&opts.NewTopics, "only-new-topics", false,
+		"exit with code 104 before sending if a target topic exists and was not created or filled by loadscript")
 	flags.DurationVar(&opts.Prepare, "prepare-limit", drive.DefaultPrepare, "give up if setup makes no progress for this `time`")
 	opts.RegistryFlags.add(flags)
 	part.add(flags)
@@ -164,7 +168,8 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 	return cmd
 }
 
-func run(cmd *cobra.Command, cl commandLine, f *scriptFlags, secure *securityFlags, repeats *repeatFlags, part *segmentFlags, opts *runOptions) error {
+func run(cmd *cobra.Command, cl commandLine, f *scriptFlags, secure *securityFlags, repeats *repeatFlags,
+	part *segmentFlags, opts *runOptions) error {
 	path, settings, err := oneScript(cmd, cl, f)
 	if err != nil {
 		return err

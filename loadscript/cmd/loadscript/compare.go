@@ -61,7 +61,8 @@ func newCompare(stdout io.Writer) *cobra.Command {
 				for _, r := range rows {
 					names = append(names, r.Scenario+" "+r.Metric)
 				}
-				return &exit{code: plan.ExitThreshold, msg: fmt.Sprintf("significant regression of more than %v %%: %s", margin, strings.Join(names, ", "))}
+				return &exit{code: plan.ExitThreshold,
+					msg: fmt.Sprintf("significant regression of more than %v %%: %s", margin, strings.Join(names, ", "))}
 			}
 			return nil
 		},

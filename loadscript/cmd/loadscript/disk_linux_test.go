@@ -34,8 +34,10 @@ func TestRunPlanOnAFullDisk(t *testing.T) {
 	spare := t.TempDir()
 	t.Setenv("TMPDIR", spare)
 	var out, errs bytes.Buffer
-	code := runPlan(t.Context(), tinyPlan(), runOptions{Brokers: c.ListenAddrs(), Out: filepath.Join(dir, "out"), Quiet: true, Stdout: &out, Stderr: &errs})
-	if code != plan.ExitInternal || !strings.Contains(errs.String(), "no space left on device (free some space, or choose another directory with --out)") {
+	code := runPlan(t.Context(), tinyPlan(), runOptions{Brokers: c.ListenAddrs(), Out: filepath.Join(dir, "out"),
+		Quiet: true, Stdout: &out, Stderr: &errs})
+	if code != plan.ExitInternal || !strings.Contains(errs.String(),
+		"no space left on device (free some space, or choose another directory with --out)") {
 		t.Errorf("exit code %d\n%s", code, errs.String())
 	}
 	if !strings.Contains(out.String(), "300 acknowledged, 0 lost") || !strings.Contains(out.String(), spare) {

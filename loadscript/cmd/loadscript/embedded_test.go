@@ -47,7 +47,8 @@ func TestRunPlanWhenTheBrokerCrashes(t *testing.T) {
 	bin := testenv.Program(t, "fakestreambus")
 	t.Setenv("FAKE_STREAMBUS", "crash")
 	var out, errs bytes.Buffer
-	code := runPlan(t.Context(), tinyPlan(), runOptions{Streambus: bin, Out: t.TempDir(), Format: "text", Quiet: true, Stdout: &out, Stderr: &errs})
+	code := runPlan(t.Context(), tinyPlan(), runOptions{Streambus: bin, Out: t.TempDir(), Format: "text", Quiet: true,
+		Stdout: &out, Stderr: &errs})
 	if code != plan.ExitUnreachable || !strings.Contains(out.String(), "something terrible happened") {
 		t.Errorf("exit code %d, want %d and the end of the log\n%s%s", code, plan.ExitUnreachable, out.String(), errs.String())
 	}
@@ -57,7 +58,8 @@ func TestRunPlanInterruptedAtOnce(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	var out, errs bytes.Buffer
-	if code := runPlan(ctx, tinyPlan(), runOptions{Streambus: testenv.Program(t, "fakestreambus"), Out: t.TempDir(), Stdout: &out, Stderr: &errs}); code != plan.ExitSignal {
+	if code := runPlan(ctx, tinyPlan(), runOptions{Streambus: testenv.Program(t, "fakestreambus"), Out: t.TempDir(),
+		Stdout: &out, Stderr: &errs}); code != plan.ExitSignal {
 		t.Errorf("exit code %d, want %d: %s", code, plan.ExitSignal, errs.String())
 	}
 	if noted := errs.String(); !strings.Contains(noted, "before the cluster was up") || strings.Contains(noted, "its log ends with") {
@@ -71,7 +73,8 @@ func TestABInterleaves(t *testing.T) {
 	dir := t.TempDir()
 	var out, errs bytes.Buffer
 	m := &repeatFlags{repeat: 2, sides: []side{{"base", bin}, {"cand", bin}}}
-	if code := m.run(t.Context(), tinyPlan(), runOptions{Out: dir, Format: "text", Quiet: true, Stdout: &out, Stderr: &errs}); code != plan.ExitPass {
+	if code := m.run(t.Context(), tinyPlan(), runOptions{Out: dir, Format: "text", Quiet: true, Stdout: &out,
+		Stderr: &errs}); code != plan.ExitPass {
 		t.Fatalf("exit code %d\n%s%s", code, out.String(), errs.String())
 	}
 	at := -1

@@ -37,7 +37,8 @@ func TestPKCS12Stores(t *testing.T) {
 		}
 		return path
 	}
-	keys, trusted := file(pkcs12.Modern.Encode(key, cert, nil, "secret")), file(pkcs12.Modern.EncodeTrustStore([]*x509.Certificate{cert}, "secret"))
+	keys, trusted := file(pkcs12.Modern.Encode(key, cert, nil, "secret")),
+		file(pkcs12.Modern.EncodeTrustStore([]*x509.Certificate{cert}, "secret"))
 	right, wrong := file([]byte("secret\r\n"), nil), file([]byte("other"), nil)
 
 	flags := securityFlags{serverName: "broker", keystore: storeFlags{keys, right}, truststore: storeFlags{trusted, right}}
@@ -48,7 +49,8 @@ func TestPKCS12Stores(t *testing.T) {
 	near, far := net.Pipe()
 	defer near.Close()
 	defer far.Close()
-	server := tls.Server(far, &tls.Config{Certificates: s.TLS.Certificates, ClientCAs: s.TLS.RootCAs, ClientAuth: tls.RequireAndVerifyClientCert})
+	server := tls.Server(far, &tls.Config{Certificates: s.TLS.Certificates, ClientCAs: s.TLS.RootCAs,
+		ClientAuth: tls.RequireAndVerifyClientCert})
 	accepted := make(chan error, 1)
 	go func() { accepted <- server.Handshake() }()
 	if err := tls.Client(near, s.TLS).Handshake(); err != nil {

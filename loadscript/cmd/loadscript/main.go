@@ -65,7 +65,8 @@ func onSignals(parent context.Context) (context.Context, func()) {
 					if time.Since(first) < duplicateWindow || sig == syscall.SIGHUP {
 						continue
 					}
-					fmt.Fprintln(os.Stderr, "loadscript: second signal, exiting immediately: no report and no verification; the results directory has the time series so far")
+					fmt.Fprintln(os.Stderr,
+						"loadscript: second signal, exiting immediately: no report and no verification; the results directory has the time series so far")
 					os.Exit(int(plan.ExitKilled))
 				}
 				first = time.Now()

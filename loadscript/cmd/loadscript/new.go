@@ -64,7 +64,9 @@ func newNew(stdout io.Writer) *cobra.Command {
 				return fmt.Errorf("writing %s: %w", path, err)
 			}
 			// Use the name that the program was called by, such as bin/loadscript.
-			_, err = fmt.Fprintf(stdout, "created %s\n  %[2]s run %[1]s                        # against an embedded broker\n  %[2]s run %[1]s --brokers host:9092\n", path, os.Args[0])
+			_, err = fmt.Fprintf(stdout,
+				"created %s\n  %[2]s run %[1]s                        # against an embedded broker\n  %[2]s run %[1]s --brokers host:9092\n",
+				path, os.Args[0])
 			return err
 		},
 	}

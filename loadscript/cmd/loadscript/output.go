@@ -65,7 +65,8 @@ func openOutputs(p *plan.Plan, opts runOptions, note func(string)) (_ *outputs, 
 			}
 		}
 		if opts.Live.RemoteWrite != "" {
-			o.pusher, err = live.NewPusher(opts.Live.RemoteWrite, metrics, func(err error) { note(fmt.Sprintf("remote write: %v; the run continues", err)) })
+			o.pusher, err = live.NewPusher(opts.Live.RemoteWrite, metrics,
+				func(err error) { note(fmt.Sprintf("remote write: %v; the run continues", err)) })
 			if err != nil {
 				return nil, fmt.Errorf("--remote-write: %w", err)
 			}

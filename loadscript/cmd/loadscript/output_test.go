@@ -41,11 +41,14 @@ func TestAFullDiskFailsTheRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out, errs bytes.Buffer
-	code := runPlan(t.Context(), tinyPlan(), runOptions{Brokers: fakeCluster(t), Out: dir, Format: "text", Quiet: true, Stdout: &out, Stderr: &errs})
-	if code != plan.ExitInternal || !strings.Contains(out.String(), "FAIL  exit code 1") || !strings.Contains(out.String(), "ok    invariant  no_loss") {
+	code := runPlan(t.Context(), tinyPlan(), runOptions{Brokers: fakeCluster(t), Out: dir, Format: "text", Quiet: true,
+		Stdout: &out, Stderr: &errs})
+	if code != plan.ExitInternal || !strings.Contains(out.String(), "FAIL  exit code 1") ||
+		!strings.Contains(out.String(), "ok    invariant  no_loss") {
 		t.Errorf("exit code %d\n%s", code, out.String())
 	}
-	if s := errs.String(); !strings.Contains(s, report.SeriesFile) || !strings.Contains(s, "no space left on device") || !strings.Contains(s, "--out") {
+	if s := errs.String(); !strings.Contains(s, report.SeriesFile) || !strings.Contains(s, "no space left on device") ||
+		!strings.Contains(s, "--out") {
 		t.Errorf("stderr: %s", s)
 	}
 	if st, err := os.Stat(filepath.Join(dir, report.PageFile)); err != nil || st.Size() == 0 {
@@ -71,10 +74,12 @@ func TestRemoteWriteOfARun(t *testing.T) {
 		Brokers: fakeCluster(t), Out: t.TempDir(), Format: "kafka-perf", Quiet: true, Stdout: &out, Stderr: &errs,
 		Live: liveOptions{Prometheus: "127.0.0.1:0", RemoteWrite: receiver.URL + "/api/v1/write"},
 	})
-	if code != plan.ExitPass || errs.Len() > 0 || !strings.HasPrefix(out.String(), "300 records sent, ") || strings.Count(out.String(), "\n") != 1 {
+	if code != plan.ExitPass || errs.Len() > 0 || !strings.HasPrefix(out.String(), "300 records sent, ") ||
+		strings.Count(out.String(), "\n") != 1 {
 		t.Errorf("exit code %d\n%s%s", code, out.String(), errs.String())
 	}
-	for _, want := range []string{"streambus_benchmark_latency_seconds_bucket", "produce.latency", "e2e.latency", "streambus_benchmark_records_total"} {
+	for _, want := range []string{"streambus_benchmark_latency_seconds_bucket", "produce.latency", "e2e.latency",
+		"streambus_benchmark_records_total"} {
 		if !bytes.Contains(got, []byte(want)) {
 			t.Errorf("the receiver did not see %s", want)
 		}
@@ -139,7 +144,8 @@ func TestRepeatAndCompare(t *testing.T) {
 	var out, errs bytes.Buffer
 	m := &repeatFlags{repeat: 2}
 	for _, side := range []string{"a", "b"} {
-		code := m.run(t.Context(), tinyPlan(), runOptions{Brokers: brokers, Out: filepath.Join(dir, side), Format: "json", Quiet: true, Stdout: &out, Stderr: &errs})
+		code := m.run(t.Context(), tinyPlan(),
+			runOptions{Brokers: brokers, Out: filepath.Join(dir, side), Format: "json", Quiet: true, Stdout: &out, Stderr: &errs})
 		if code != plan.ExitPass {
 			t.Fatalf("exit code %d\n%s%s", code, out.String(), errs.String())
 		}
@@ -159,7 +165,8 @@ func TestRepeatAndCompare(t *testing.T) {
 	}
 	out.Reset()
 	page := filepath.Join(dir, "compare.html")
-	if code := execute(t.Context(), []string{"compare", filepath.Join(dir, "a"), filepath.Join(dir, "b"), "--html", page, "--gate"}, &out, &errs); code != plan.ExitPass {
+	if code := execute(t.Context(), []string{"compare", filepath.Join(dir, "a"), filepath.Join(dir, "b"), "--html", page,
+		"--gate"}, &out, &errs); code != plan.ExitPass {
 		t.Errorf("exit code %d: %s", code, errs.String())
 	}
 	if st, err := os.Stat(page); err != nil || st.Size() == 0 || !strings.Contains(out.String(), "too few runs to detect any change") {
@@ -184,7 +191,8 @@ func TestRepeatWithProgress(t *testing.T) {
 	t.Parallel()
 	var out, errs bytes.Buffer
 	m := &repeatFlags{repeat: 1}
-	if code := m.run(t.Context(), tinyPlan(), runOptions{Brokers: fakeCluster(t), Out: t.TempDir(), Format: "text", Stdout: &out, Stderr: &errs}); code != plan.ExitPass {
+	if code := m.run(t.Context(), tinyPlan(), runOptions{Brokers: fakeCluster(t), Out: t.TempDir(), Format: "text",
+		Stdout: &out, Stderr: &errs}); code != plan.ExitPass {
 		t.Fatalf("exit code %d\n%s%s", code, out.String(), errs.String())
 	}
 	if !strings.HasPrefix(out.String(), "run 1 of 1\nPASS") || !strings.Contains(errs.String(), "tiny: ") {

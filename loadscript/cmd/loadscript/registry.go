@@ -18,10 +18,13 @@ type registryFlags struct {
 }
 
 func (f *registryFlags) add(flags *pflag.FlagSet) {
-	flags.StringVar(&f.url, "schema-registry", "", "`URL` of a schema registry; gen.avro and gen.protobuf keys and values are prefixed with their schema ID")
+	flags.StringVar(&f.url, "schema-registry", "",
+		"`URL` of a schema registry; gen.avro and gen.protobuf keys and values are prefixed with their schema ID")
 	flags.StringVar(&f.user, "schema-registry-user", "", "user `name` or API key for the schema registry")
-	flags.StringVar(&f.passwordFile, "schema-registry-password-file", "", "`file` whose first line is the schema registry's password or API secret")
-	flags.StringVar(&f.ca, "schema-registry-ca", "", "PEM `file` of CA certificates to trust for the schema registry (default: the system's and --tls-ca)")
+	flags.StringVar(&f.passwordFile, "schema-registry-password-file", "",
+		"`file` whose first line is the schema registry's password or API secret")
+	flags.StringVar(&f.ca, "schema-registry-ca", "",
+		"PEM `file` of CA certificates to trust for the schema registry (default: the system's and --tls-ca)")
 	flags.StringVar(&f.cert, "schema-registry-cert", "", "PEM `file` with the client certificate for the schema registry")
 	flags.StringVar(&f.key, "schema-registry-key", "", "PEM `file` with the private key of --schema-registry-cert")
 }

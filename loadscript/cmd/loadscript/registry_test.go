@@ -111,7 +111,8 @@ func TestRunWithRegistry(t *testing.T) {
 	defer cluster.Close()
 	var out, errs bytes.Buffer
 	begin, cert := time.Now(), filepath.Join(dir, "cert.pem")
-	code := execute(t.Context(), []string{"run", filepath.Join(dir, "s.star"), "--brokers", cluster.ListenAddrs()[0], "-q", "--out", filepath.Join(dir, "out"),
+	code := execute(t.Context(), []string{"run", filepath.Join(dir, "s.star"), "--brokers", cluster.ListenAddrs()[0],
+		"-q", "--out", filepath.Join(dir, "out"),
 		"--schema-registry", strings.Replace(s.URL, "://", "://key:"+registryPassword+"@", 1),
 		"--schema-registry-ca", cert, "--schema-registry-cert", cert, "--schema-registry-key", filepath.Join(dir, "key.pem")}, &out, &errs)
 	printed := out.String() + errs.String()

@@ -42,7 +42,8 @@ events.jsonl if they are missing. It then prints the summary. The exit code refl
 				if quiet {
 					continue
 				}
-				if err := report.WriteVerdict(stdout, res, []string{"report   " + filepath.Join(dir, report.PageFile)}, colored(stdout)); err != nil {
+				if err := report.WriteVerdict(stdout, res, []string{"report   " + filepath.Join(dir, report.PageFile)},
+					colored(stdout)); err != nil {
 					return &exit{code: plan.ExitInternal, msg: fmt.Sprintf("print summary: %v", err)}
 				}
 			}

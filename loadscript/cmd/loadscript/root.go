@@ -31,7 +31,8 @@ func usagef(format string, args ...any) error {
 // execute runs one command line and returns the exit code of the process.
 func execute(ctx context.Context, args []string, stdout, stderr io.Writer) plan.ExitCode {
 	if len(args) > 0 && strings.HasSuffix(args[0], ".star") {
-		fmt.Fprintf(stderr, "loadscript: missing command before %s\n  did you mean `loadscript run %s`?\n", args[0], strings.Join(args, " "))
+		fmt.Fprintf(stderr, "loadscript: missing command before %s\n  did you mean `loadscript run %s`?\n", args[0],
+			strings.Join(args, " "))
 		return plan.ExitConfig
 	}
 	root := newRoot(stdout, stderr)
@@ -117,7 +118,8 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	root.DisableSuggestions = true
 	root.CompletionOptions.HiddenDefaultCmd = false
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return flagError(cmd, err) })
-	root.AddCommand(newRun(stdout, stderr), newCheck(stdout, stderr), newPlan(stdout, stderr), newCompare(stdout), newMerge(stdout, stderr), newReport(stdout), newTest(stdout, stderr),
+	root.AddCommand(newRun(stdout, stderr), newCheck(stdout, stderr), newPlan(stdout, stderr), newCompare(stdout),
+		newMerge(stdout, stderr), newReport(stdout), newTest(stdout, stderr),
 		newFmt(os.Stdin, stdout, stderr), newDoc(stdout), newList(stdout), newNew(stdout), newSelftest(stdout), which)
 	root.InitDefaultCompletionCmd("completion") // the argument is irrelevant: the subcommands already exist
 	for _, c := range root.Commands() {

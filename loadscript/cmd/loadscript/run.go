@@ -92,7 +92,8 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	}
 	progress := report.NewProgress(opts.Stderr, columns.Of(opts.Stderr), colored(opts.Stderr))
 	options := drive.Options{
-		Brokers: opts.Brokers, Security: opts.Security, OnlyNewTopics: opts.NewTopics, Prepare: opts.Prepare, Segment: opts.Segment, RunID: opts.RunID,
+		Brokers: opts.Brokers, Security: opts.Security, OnlyNewTopics: opts.NewTopics, Prepare: opts.Prepare,
+		Segment: opts.Segment, RunID: opts.RunID,
 		Cluster: report.Cluster{Shared: len(opts.Brokers) == 0 || local(opts.Brokers)},
 		Note:    func(format string, a ...any) { progress.Note(fmt.Sprintf(format, a...)) },
 	}
@@ -163,7 +164,8 @@ func deliver(res *report.Results, opts runOptions) plan.ExitCode {
 	if opts.Out != "" {
 		dir, err := writeFiles(opts.Out, res)
 		if err != nil {
-			fmt.Fprintf(opts.Stderr, "loadscript: the result files are incomplete: %s; the summary below is complete\n", describeFileError(err))
+			fmt.Fprintf(opts.Stderr, "loadscript: the result files are incomplete: %s; the summary below is complete\n",
+				describeFileError(err))
 		}
 		if dir != "" {
 			files = []string{

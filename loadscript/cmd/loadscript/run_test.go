@@ -48,7 +48,8 @@ func TestRunPlanAgainstBrokers(t *testing.T) {
 	var out, errs bytes.Buffer
 	dir := filepath.Join(t.TempDir(), "results")
 	code := runPlan(t.Context(), tinyPlan(), runOptions{Brokers: c.ListenAddrs(), Out: dir, Format: "text", Stdout: &out, Stderr: &errs})
-	if code != plan.ExitPass || !strings.Contains(out.String(), "PASS  exit code 0") || !strings.Contains(out.String(), "300 acknowledged, 0 lost") {
+	if code != plan.ExitPass || !strings.Contains(out.String(), "PASS  exit code 0") || !strings.Contains(out.String(),
+		"300 acknowledged, 0 lost") {
 		t.Errorf("exit code %d\n%s%s", code, out.String(), errs.String())
 	}
 	if !strings.Contains(errs.String(), "tiny: preparing") {
@@ -102,12 +103,15 @@ func TestRunPlanWhenBrokersGoAway(t *testing.T) {
 	defer wg.Wait()
 	var out, errs bytes.Buffer
 	dir := t.TempDir()
-	code := runPlan(t.Context(), p, runOptions{Brokers: c.ListenAddrs(), Out: dir, Format: "text", Quiet: true, Stdout: &out, Stderr: &errs})
-	if code != plan.ExitUnreachable || !strings.Contains(out.String(), "is the broker running") || !strings.Contains(out.String(), "not verified") {
+	code := runPlan(t.Context(), p, runOptions{Brokers: c.ListenAddrs(), Out: dir, Format: "text", Quiet: true,
+		Stdout: &out, Stderr: &errs})
+	if code != plan.ExitUnreachable || !strings.Contains(out.String(), "is the broker running") ||
+		!strings.Contains(out.String(), "not verified") {
 		t.Errorf("exit code %d\n%s%s", code, out.String(), errs.String())
 	}
 	var res report.Results
-	if text, err := os.ReadFile(filepath.Join(dir, report.ResultsFile)); err != nil || json.Unmarshal(text, &res) != nil || res.Scenarios[0].Totals.Acked < 100 {
+	if text, err := os.ReadFile(filepath.Join(dir, report.ResultsFile)); err != nil ||
+		json.Unmarshal(text, &res) != nil || res.Scenarios[0].Totals.Acked < 100 {
 		t.Errorf("the results so far are not kept: %v", err)
 	}
 }
@@ -137,7 +141,8 @@ func TestRunPlanWithAWrongPassword(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out, errs bytes.Buffer
-		code := runPlan(t.Context(), tinyPlan(), runOptions{Brokers: c.ListenAddrs(), Security: secure, Out: t.TempDir(), Quiet: true, Stdout: &out, Stderr: &errs})
+		code := runPlan(t.Context(), tinyPlan(), runOptions{Brokers: c.ListenAddrs(), Security: secure, Out: t.TempDir(),
+			Quiet: true, Stdout: &out, Stderr: &errs})
 		if code != want.code || !strings.Contains(out.String(), want.text) {
 			t.Errorf("password %s: exit code %d\n%s%s", password, code, out.String(), errs.String())
 		}
@@ -146,7 +151,8 @@ func TestRunPlanWithAWrongPassword(t *testing.T) {
 
 func TestLocal(t *testing.T) {
 	t.Parallel()
-	for addr, want := range map[string]bool{"127.0.0.1:9092": true, "localhost:9092": true, "[::1]:9092": true, "10.1.2.3:9092": false, "kafka:9092": false} {
+	for addr, want := range map[string]bool{"127.0.0.1:9092": true, "localhost:9092": true, "[::1]:9092": true,
+		"10.1.2.3:9092": false, "kafka:9092": false} {
 		if got := local([]string{addr}); got != want {
 			t.Errorf("local(%s) = %t", addr, got)
 		}

@@ -34,7 +34,8 @@ func rescale(s *script.Script) error {
 		if err := scale(s.Plan, set); err != nil {
 			return err
 		}
-		s.Plan.Params = append(s.Plan.Params, plan.Param{Name: set.Name, Default: "as the script says", Value: set.Value, Help: help, Set: true})
+		s.Plan.Params = append(s.Plan.Params, plan.Param{Name: set.Name, Default: "as the script says", Value: set.Value,
+			Help: help, Set: true})
 	}
 	return nil
 }

@@ -35,7 +35,8 @@ func (f *securityFlags) add(flags *pflag.FlagSet) {
 	f.keystore.add(flags, "tls-keystore", "the client's private key and certificate, for mutual TLS")
 	f.truststore.add(flags, "tls-truststore", "the CA certificates to trust")
 	flags.StringVar(&f.serverName, "tls-server-name", "", "`name` to verify in the brokers' certificates, if it differs from their address")
-	flags.StringVar(&f.mechanism, "sasl-mechanism", "", "SASL `mechanism`: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 (the default) or OAUTHBEARER")
+	flags.StringVar(&f.mechanism, "sasl-mechanism", "",
+		"SASL `mechanism`: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 (the default) or OAUTHBEARER")
 	flags.StringVar(&f.user, "sasl-user", "", "SASL user `name`")
 	flags.StringVar(&f.passwordFile, "sasl-password-file", "", "`file` whose first line is the password")
 	flags.StringVar(&f.tokenFile, "sasl-token-file", "", "`file` with an OAUTHBEARER token; it is reread at each authentication")
@@ -79,7 +80,8 @@ func (f *securityFlags) security(brokers []string) (s kclient.Security, err erro
 	if len(brokers) == 0 {
 		return s, usagef("--tls and --sasl flags require --brokers: the embedded broker uses neither")
 	}
-	if f.tls || f.ca != "" || f.cert != "" || f.key != "" || f.serverName != "" || f.keystore != (storeFlags{}) || f.truststore != (storeFlags{}) {
+	if f.tls || f.ca != "" || f.cert != "" || f.key != "" || f.serverName != "" || f.keystore != (storeFlags{}) ||
+		f.truststore != (storeFlags{}) {
 		if s.TLS, err = f.config(); err != nil {
 			return s, err
 		}

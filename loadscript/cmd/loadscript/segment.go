@@ -29,13 +29,16 @@ type segmentFlags struct {
 const partialFile = "segment.json.gz"
 
 func (f *segmentFlags) add(flags *pflag.FlagSet) {
-	flags.StringVar(&f.segment, "segment", "", "run one segment of a distributed run, such as `2/4`; `loadscript merge` combines the results")
+	flags.StringVar(&f.segment, "segment", "",
+		"run one segment of a distributed run, such as `2/4`; `loadscript merge` combines the results")
 	flags.StringVar(&f.runID, "run-id", "", "unique `name` of the run, the same for all of its segments")
-	flags.StringVar(&f.start, "start-at", "", "start `time` of the segments, such as 2026-12-18T16:00:00Z; default: as soon as all are ready")
+	flags.StringVar(&f.start, "start-at", "",
+		"start `time` of the segments, such as 2026-12-18T16:00:00Z; default: as soon as all are ready")
 }
 
 // read validates the flags. runID is 0 if none was given.
-func (f *segmentFlags) read(flags *pflag.FlagSet, p *plan.Plan, brokers []string, repeats *repeatFlags) (g workload.Segment, runID uint64, err error) {
+func (f *segmentFlags) read(flags *pflag.FlagSet, p *plan.Plan, brokers []string,
+	repeats *repeatFlags) (g workload.Segment, runID uint64, err error) {
 	if f.runID != "" {
 		sum := fnv.New64a()
 		_, _ = io.WriteString(sum, f.runID) // cannot fail
@@ -48,7 +51,8 @@ func (f *segmentFlags) read(flags *pflag.FlagSet, p *plan.Plan, brokers []string
 		return g, runID, nil
 	}
 	var rest string
-	if n, _ := fmt.Sscanf(f.segment+" .", "%d/%d %s", &g.Index, &g.Of, &rest); n != 3 || rest != "." || g.Index < 1 || g.Index > g.Of || g.Of > workload.MaxSegments {
+	if n, _ := fmt.Sscanf(f.segment+" .", "%d/%d %s", &g.Index, &g.Of, &rest); n != 3 || rest != "." || g.Index < 1 ||
+		g.Index > g.Of || g.Of > workload.MaxSegments {
 		return g, 0, usagef("--segment %s: want INDEX/COUNT, such as 1/4 to 4/4, with at most %d segments", f.segment, workload.MaxSegments)
 	}
 	if f.start != "" {

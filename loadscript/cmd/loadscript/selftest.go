@@ -321,7 +321,8 @@ func (t trial) check(r *trialResult, sc report.Scenario) string {
 		}
 	}
 	if strings.Contains(t.fires, ".") {
-		failed := slices.ContainsFunc(sc.Thresholds, func(th report.Threshold) bool { return strings.HasPrefix(th.Expr, t.fires) && !th.Pass })
+		failed := slices.ContainsFunc(sc.Thresholds,
+			func(th report.Threshold) bool { return strings.HasPrefix(th.Expr, t.fires) && !th.Pass })
 		if !failed {
 			wrong = append(wrong, "no threshold on "+t.fires+" failed")
 		}

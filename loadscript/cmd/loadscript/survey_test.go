@@ -25,7 +25,8 @@ func TestClusterInUse(t *testing.T) {
 		}
 		return out.String()
 	}
-	if out := command(plan.ExitPass, "plan", "../../../scripts/smoke.star", "--brokers", at); !strings.Contains(out, "none of the plan's topics") {
+	if out := command(plan.ExitPass, "plan", "../../../scripts/smoke.star", "--brokers", at); !strings.Contains(out,
+		"none of the plan's topics") {
 		t.Errorf("nothing is in use:\n%s", out)
 	}
 	if err := b.CreateTopic("loadscript-smoke", 1, nil); err != nil {

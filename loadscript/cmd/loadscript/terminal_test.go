@@ -111,7 +111,8 @@ func TestDisplayOnATerminal(t *testing.T) {
 	})
 	p := tinyPlan()
 	p.Scenarios[0].Stages[0].Duration = 2200 * time.Millisecond
-	if code := runPlan(t.Context(), p, runOptions{Brokers: c.ListenAddrs(), Out: t.TempDir(), Format: "text", Stdout: io.Discard, Stderr: tty}); code != plan.ExitPass {
+	if code := runPlan(t.Context(), p, runOptions{Brokers: c.ListenAddrs(), Out: t.TempDir(), Format: "text",
+		Stdout: io.Discard, Stderr: tty}); code != plan.ExitPass {
 		t.Errorf("exit code %d", code)
 	}
 	tty.Close()

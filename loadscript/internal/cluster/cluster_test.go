@@ -131,7 +131,8 @@ func TestInterruptedWhileStarting(t *testing.T) {
 	t.Setenv("FAKE_STREAMBUS", "mute")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := Start(ctx, Options{Binary: testenv.Program(t, "fakestreambus"), Dir: t.TempDir(), Log: filepath.Join(t.TempDir(), "log")}); !errors.Is(err, context.Canceled) {
+	if _, err := Start(ctx, Options{Binary: testenv.Program(t, "fakestreambus"), Dir: t.TempDir(),
+		Log: filepath.Join(t.TempDir(), "log")}); !errors.Is(err, context.Canceled) {
 		t.Errorf("error %v, want one that wraps context.Canceled", err)
 	}
 }

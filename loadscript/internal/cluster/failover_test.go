@@ -30,8 +30,10 @@ var (
 // events are the faults that hit a partition leader. Each returns the resulting write unavailability.
 var events = []event{
 	{"calm", nothing, (*failover).calm}, {"leader", nothing, (*failover).killLeader}, {"controller", nothing, (*failover).killController},
-	{"move", nothing, (*failover).move}, {"shutdown", nothing, (*failover).shutdown}, {"exit", nothing, (*failover).exit}, {"power", nothing, (*failover).power},
-	{"silent", links, (*failover).cutLeader}, {"silent-controller", links, (*failover).cutController}, {"hang", failpoints, (*failover).hang},
+	{"move", nothing, (*failover).move}, {"shutdown", nothing, (*failover).shutdown},
+	{"exit", nothing, (*failover).exit}, {"power", nothing, (*failover).power},
+	{"silent", links, (*failover).cutLeader}, {"silent-controller", links, (*failover).cutController},
+	{"hang", failpoints, (*failover).hang},
 }
 
 type event struct {
@@ -114,9 +116,11 @@ func runFailovers(b *testing.B, kind string, count int, needs need, out map[stri
 	if len(todo) == 0 && !full {
 		return
 	}
-	o := Options{Kind: kind, Nodes: 3, Links: needs == links, Failpoints: needs == failpoints, Log: filepath.Join(b.TempDir(), kind+".log"), Config: []string{"auto.leader.rebalance.enable=false"}}
+	o := Options{Kind: kind, Nodes: 3, Links: needs == links, Failpoints: needs == failpoints,
+		Log: filepath.Join(b.TempDir(), kind+".log"), Config: []string{"auto.leader.rebalance.enable=false"}}
 	if kind == Kafka {
-		o.KafkaHome, o.JVM = os.Getenv("KAFKA_HOME"), []string{"-Xmx1G", "-Xms1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"}
+		o.KafkaHome, o.JVM = os.Getenv("KAFKA_HOME"), []string{"-Xmx1G", "-Xms1G", "-XX:+UseG1GC",
+			"-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"}
 		o.Config = append(o.Config, "min.insync.replicas=2")
 	}
 	fail := b.Errorf
@@ -186,8 +190,10 @@ const failoverTopic = "failover"
 
 // newProbe returns a client with minimal backoff.
 func newProbe(seeds []string) (*kgo.Client, error) {
-	return kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.MetadataMinAge(20*time.Millisecond),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 5 * time.Millisecond }), kgo.DialTimeout(time.Second), kgo.RetryTimeout(time.Minute), kgo.DisableClientMetrics())
+	return kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerLinger(0), kgo.MetadataMinAge(20*time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 5 * time.Millisecond }), kgo.DialTimeout(time.Second),
+		kgo.RetryTimeout(time.Minute), kgo.DisableClientMetrics())
 }
 
 func (f *failover) create(partitions int) error {
@@ -219,15 +225,16 @@ func (f *failover) write(ctx context.Context) {
 		if f.client.BufferedProduceRecords() > 5000 {
 			continue
 		}
-		f.client.Produce(ctx, &kgo.Record{Topic: failoverTopic, Partition: f.partition.Load(), Value: make([]byte, 100)}, func(_ *kgo.Record, err error) {
-			if err != nil {
-				return
-			}
-			f.mu.Lock()
-			defer f.mu.Unlock()
-			now := time.Now()
-			f.longest, f.last = max(f.longest, now.Sub(f.last)), now
-		})
+		f.client.Produce(ctx, &kgo.Record{Topic: failoverTopic, Partition: f.partition.Load(), Value: make([]byte, 100)},
+			func(_ *kgo.Record, err error) {
+				if err != nil {
+					return
+				}
+				f.mu.Lock()
+				defer f.mu.Unlock()
+				now := time.Now()
+				f.longest, f.last = max(f.longest, now.Sub(f.last)), now
+			})
 	}
 }
 
@@ -411,7 +418,8 @@ func (f *failover) firstWrite(seeds []string, heal func()) (time.Duration, error
 			defer client.Close()
 			ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 			defer cancel()
-			if client.ProduceSync(ctx, &kgo.Record{Topic: failoverTopic, Partition: f.partition.Load(), Value: []byte("new")}).FirstErr() == nil {
+			if client.ProduceSync(ctx, &kgo.Record{Topic: failoverTopic, Partition: f.partition.Load(),
+				Value: []byte("new")}).FirstErr() == nil {
 				select {
 				case written <- time.Since(begun):
 				default:
@@ -440,7 +448,8 @@ func (f *failover) move() (time.Duration, error) {
 	i := slices.IndexFunc(all, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Partition == f.partition.Load() })
 	p := all[i]
 	order := append(slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return id == p.Leader }), p.Leader)
-	alter, topic, part := kmsg.NewPtrAlterPartitionAssignmentsRequest(), kmsg.NewAlterPartitionAssignmentsRequestTopic(), kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
+	alter, topic, part := kmsg.NewPtrAlterPartitionAssignmentsRequest(), kmsg.NewAlterPartitionAssignmentsRequestTopic(),
+		kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 	part.Partition, part.Replicas = p.Partition, order
 	topic.Topic, topic.Partitions = failoverTopic, append(topic.Partitions, part)
 	alter.Topics, alter.TimeoutMillis = append(alter.Topics, topic), 10_000
@@ -481,7 +490,8 @@ func (f *failover) power() (time.Duration, error) {
 
 // throughput returns the acknowledged records per second at full speed.
 func (f *failover) throughput(length time.Duration) float64 {
-	client, err := kgo.NewClient(kgo.SeedBrokers(f.c.Addrs()...), kgo.DefaultProduceTopic(failoverTopic), kgo.ProducerLinger(10*time.Millisecond), kgo.MaxBufferedRecords(200_000))
+	client, err := kgo.NewClient(kgo.SeedBrokers(f.c.Addrs()...), kgo.DefaultProduceTopic(failoverTopic),
+		kgo.ProducerLinger(10*time.Millisecond), kgo.MaxBufferedRecords(200_000))
 	if err != nil {
 		return 0
 	}

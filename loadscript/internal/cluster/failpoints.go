@@ -141,7 +141,8 @@ func (p *failpointConn) close() { _ = p.conn.Close() }
 // Disk delays each write and flush of the broker at addr, fills its disk, or both, until heal is called. The fault
 // survives restarts, and concurrent faults add up. It is in effect when Disk returns and removed when heal returns.
 // heal returns the number of delayed operations or rejected allocations, or -1 if the broker exited meanwhile.
-func (c *Cluster) Disk(ctx context.Context, addr string, delay time.Duration, full bool) (heal func(context.Context) (affected int64, err error), err error) {
+func (c *Cluster) Disk(ctx context.Context, addr string, delay time.Duration,
+	full bool) (heal func(context.Context) (affected int64, err error), err error) {
 	affected := func(s hits) int64 { return s.slowed }
 	if full {
 		affected = func(s hits) int64 { return s.refused }
@@ -151,11 +152,13 @@ func (c *Cluster) Disk(ctx context.Context, addr string, delay time.Duration, fu
 
 // Clock shifts the clock of the broker at addr by skew, and otherwise works like Disk. heal returns the number of
 // skewed clock reads.
-func (c *Cluster) Clock(ctx context.Context, addr string, skew time.Duration) (heal func(context.Context) (affected int64, err error), err error) {
+func (c *Cluster) Clock(ctx context.Context, addr string,
+	skew time.Duration) (heal func(context.Context) (affected int64, err error), err error) {
 	return c.inject(ctx, addr, injection{skew: skew}, func(s hits) int64 { return s.misled })
 }
 
-func (c *Cluster) inject(ctx context.Context, addr string, f injection, affected func(hits) int64) (heal func(context.Context) (int64, error), err error) {
+func (c *Cluster) inject(ctx context.Context, addr string, f injection,
+	affected func(hits) int64) (heal func(context.Context) (int64, error), err error) {
 	n, p, err := c.nodes.running(addr)
 	if err != nil {
 		return nil, err

@@ -92,7 +92,8 @@ func TestDiskFaultsAddUp(t *testing.T) {
 	forever := disk(t, c, time.Hour, false)
 	slower()
 	forever()
-	expectRequests(t, c, healthy, "delay=100ms full=false skew=0s", "delay=150ms full=false skew=0s", "delay=150ms full=true skew=0s", "delay=50ms full=true skew=0s", "delay=50ms full=false skew=0s",
+	expectRequests(t, c, healthy, "delay=100ms full=false skew=0s", "delay=150ms full=false skew=0s",
+		"delay=150ms full=true skew=0s", "delay=50ms full=true skew=0s", "delay=50ms full=false skew=0s",
 		"delay=1h0m0s full=false skew=0s", "delay=1h0m0s full=false skew=0s", healthy)
 	if _, err := c.Disk(t.Context(), "127.0.0.1:1", 0, true); err == nil || !strings.Contains(err.Error(), "not a broker of this run") {
 		t.Errorf("a broker that is not ours: %v", err)
@@ -124,7 +125,8 @@ func TestClockFaultsAddUp(t *testing.T) {
 	full()
 	ahead()
 	behind()
-	expectRequests(t, c, healthy, "delay=0s full=false skew=87600h0m0s", "delay=0s full=false skew=87600h0m0s", "delay=0s full=true skew=87600h0m0s", "delay=0s full=true skew=87600h0m0s",
+	expectRequests(t, c, healthy, "delay=0s full=false skew=87600h0m0s", "delay=0s full=false skew=87600h0m0s",
+		"delay=0s full=true skew=87600h0m0s", "delay=0s full=true skew=87600h0m0s",
 		"delay=0s full=true skew=87599h59m55s", "delay=0s full=false skew=87599h59m55s", "delay=0s full=false skew=-5s", healthy)
 }
 

@@ -83,12 +83,14 @@ func kafkaNodes(ctx context.Context, o *Options, root string, free []int) (list 
 			jvm = []string{"-Xmx384m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "-XX:-UsePerfData"}
 		}
 		jvm = append(slices.Clip(jvm), "-Djdk.net.hosts.file="+hosts, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", classes)
-		format := exec.CommandContext(ctx, java, append(jvm, "kafka.tools.StorageTool", "format", "-t", "TG9hZHNjcmlwdENsdXN0ZQ", "-c", config)...)
+		format := exec.CommandContext(ctx, java,
+			append(jvm, "kafka.tools.StorageTool", "format", "-t", "TG9hZHNjcmlwdENsdXN0ZQ", "-c", config)...)
 		if out, err := format.CombinedOutput(); err != nil {
 			return nil, links, fmt.Errorf("cluster: format storage of Kafka node %d: %w\n%s", id, err, strings.TrimSpace(string(out)))
 		}
 		list = append(list, &node{
-			id: int32(id), addr: fmt.Sprintf("127.0.0.1:%d", ports[i].client), log: logFile(o.Log, id), name: fmt.Sprintf("Kafka node %d", id),
+			id: int32(id), addr: fmt.Sprintf("127.0.0.1:%d", ports[i].client), log: logFile(o.Log, id),
+			name:    fmt.Sprintf("Kafka node %d", id),
 			command: func() *exec.Cmd { return exec.Command(java, append(jvm, "kafka.Kafka", config)...) },
 		})
 	}

@@ -23,7 +23,8 @@ func kafkaHome(t *testing.T) string {
 
 // Three nodes form a cluster and communicate only through the links.
 func TestKafkaCluster(t *testing.T) {
-	c, err := Start(t.Context(), Options{Kind: Kafka, Nodes: 3, KafkaHome: kafkaHome(t), Links: true, Log: filepath.Join(t.TempDir(), "broker.log")})
+	c, err := Start(t.Context(), Options{Kind: Kafka, Nodes: 3, KafkaHome: kafkaHome(t), Links: true,
+		Log: filepath.Join(t.TempDir(), "broker.log")})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -42,7 +42,8 @@ func openLinks(o *Options, ports func(to int) []int) (*proxy.Net, error) {
 				continue
 			}
 			for _, port := range ports(to) {
-				if _, err := links.Between(int32(from), int32(to), fmt.Sprintf("%s:%d", linkAddr(from, to), port), fmt.Sprintf("127.0.0.1:%d", port)); err != nil {
+				if _, err := links.Between(int32(from), int32(to), fmt.Sprintf("%s:%d", linkAddr(from, to), port),
+					fmt.Sprintf("127.0.0.1:%d", port)); err != nil {
 					return links, fmt.Errorf("cluster: the link from node %d to node %d: %w", from, to, err)
 				}
 			}

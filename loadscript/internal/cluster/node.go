@@ -45,7 +45,8 @@ func (n *node) process() *process {
 
 // await waits until the node responds and lists at least this many brokers.
 func (n *node) await(ctx context.Context, brokers int) error {
-	if err := n.process().await(ctx, n.name+" on "+n.addr, func(ctx context.Context) error { return ping(ctx, n.addr, brokers) }); err != nil {
+	if err := n.process().await(ctx, n.name+" on "+n.addr,
+		func(ctx context.Context) error { return ping(ctx, n.addr, brokers) }); err != nil {
 		return err
 	}
 	return n.awaitFailpoints(ctx)

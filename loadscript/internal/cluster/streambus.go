@@ -58,11 +58,13 @@ func streamBusNodes(_ context.Context, o *Options, root string, free []int) (lis
 	for i, p := range ports {
 		id := i + 1
 		n := &node{
-			id: int32(id), addr: fmt.Sprintf("127.0.0.1:%d", p.client), http: fmt.Sprintf("127.0.0.1:%d", p.web), log: logFile(o.Log, id), name: binary,
+			id: int32(id), addr: fmt.Sprintf("127.0.0.1:%d", p.client), http: fmt.Sprintf("127.0.0.1:%d", p.web),
+			log: logFile(o.Log, id), name: binary,
 			faults: map[*injection]bool{},
 		}
 		args := []string{"broker", "--data-dir", filepath.Join(root, fmt.Sprint("data", id))}
-		for _, s := range slices.Concat([]string{"http.listeners=http://" + n.http, "group.initial.rebalance.delay.ms=100", "commit.log.file.bytes=67108864"},
+		for _, s := range slices.Concat([]string{"http.listeners=http://" + n.http,
+			"group.initial.rebalance.delay.ms=100", "commit.log.file.bytes=67108864"},
 			streamBusConfig(id, ports, links != nil), o.Config) {
 			args = append(args, "--set", s)
 		}
@@ -87,8 +89,10 @@ func streamBusConfig(id int, ports []streamBusNode, linked bool) []string {
 	}
 	replicas := min(3, len(ports))
 	return []string{
-		fmt.Sprint("node.id=", id), clients + ",BROKERS://" + servers[id-1], "listener.security.protocol.map=BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
-		"controller.quorum.bootstrap.servers=" + strings.Join(servers, ","), "inter.broker.address.overrides=" + strings.Join(overrides, ","),
+		fmt.Sprint("node.id=", id), clients + ",BROKERS://" + servers[id-1],
+		"listener.security.protocol.map=BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
+		"controller.quorum.bootstrap.servers=" + strings.Join(servers, ","),
+		"inter.broker.address.overrides=" + strings.Join(overrides, ","),
 		fmt.Sprint("default.replication.factor=", replicas), fmt.Sprint("min.insync.replicas=", max(1, replicas-1)),
 	}
 }

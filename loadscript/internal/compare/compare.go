@@ -260,7 +260,8 @@ func warnings(a, b *Group, ia, ib GroupInfo, rows []Row) (list []string) {
 	}
 	for _, g := range []GroupInfo{ia, ib} {
 		if g.Invalid > 0 {
-			list = append(list, fmt.Sprintf("%s: %d of %d runs are invalid measurements; they are included", g.Label, g.Invalid, len(g.Runs)))
+			list = append(list, fmt.Sprintf("%s: %d of %d runs are invalid measurements; they are included", g.Label,
+				g.Invalid, len(g.Runs)))
 		}
 	}
 	return list

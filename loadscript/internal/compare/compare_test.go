@@ -29,21 +29,26 @@ func run(rnd *rand.Rand, at time.Time, p50, p99, noise float64) *report.Results 
 	e := report.Latency{Count: 500, P50Ns: f(p50 + 1), P99Ns: f(p99 + 1)} // too few for p99
 	s := report.Scenario{
 		Name: "spike", Ran: true, Seed: 1, Validity: report.Validity{Valid: true}, Totals: report.Totals{Acked: 50_000, AckedRate: 5000},
-		Metrics: []report.Metric{{Name: "produce.latency", Whole: l, Stages: []report.Latency{l}}, {Name: "e2e.latency", Whole: e, Stages: []report.Latency{e}}},
-		Stages:  []report.Stage{{Name: "steady", EndNs: 10e9, Records: 50_000}},
+		Metrics: []report.Metric{{Name: "produce.latency", Whole: l, Stages: []report.Latency{l}},
+			{Name: "e2e.latency", Whole: e, Stages: []report.Latency{e}}},
+		Stages: []report.Stage{{Name: "steady", EndNs: 10e9, Records: 50_000}},
 	}
 	s.Config = plan.Scenario{Produce: []plan.Produce{{}}}
 	c := report.Curve{Metric: "produce.latency", Stage: "steady"}
 	for q := 0.0; q < 4; q += .1 {
-		c.Points = append(c.Points, report.CurvePoint{Inverse: math.Pow(10, q), ValueNs: int64(float64(l.P50Ns) * math.Pow(float64(l.P99Ns)/float64(l.P50Ns), q/2))})
+		c.Points = append(c.Points,
+			report.CurvePoint{Inverse: math.Pow(10, q),
+				ValueNs: int64(float64(l.P50Ns) * math.Pow(float64(l.P99Ns)/float64(l.P50Ns), q/2))})
 	}
 	s.Curves = []report.Curve{c}
 	for i := range 10 {
-		s.Series = append(s.Series, report.Second{TNs: int64(i+1) * 1e9, WidthNs: 1e9, Acked: 5000, BrokerCPU: .5 * (1 + rnd.NormFloat64()*noise)})
+		s.Series = append(s.Series, report.Second{TNs: int64(i+1) * 1e9, WidthNs: 1e9, Acked: 5000,
+			BrokerCPU: .5 * (1 + rnd.NormFloat64()*noise)})
 	}
 	return &report.Results{
-		Schema: report.SchemaVersion, Script: "spike.star", Started: at, Host: report.Host{Name: "m", Cores: 2}, Scenarios: []report.Scenario{s},
-		Params: []plan.Param{{Name: "linger", Value: "0ms"}}, Verdict: report.Verdict{Pass: true},
+		Schema: report.SchemaVersion, Script: "spike.star", Started: at, Host: report.Host{Name: "m", Cores: 2},
+		Scenarios: []report.Scenario{s},
+		Params:    []plan.Param{{Name: "linger", Value: "0ms"}}, Verdict: report.Verdict{Pass: true},
 	}
 }
 
@@ -141,7 +146,8 @@ func TestOneRunAllowsNoInference(t *testing.T) { // C1
 
 func TestFewRunsAreTooFew(t *testing.T) {
 	c := Compare(groups(3, .03, 3, 1), DefaultMargin)
-	if r := rowOf(t, c, "produce.latency.p99"); r.Outcome != TooFew || r.Detectable != nil || !strings.Contains(strings.Join(c.Pairs[0].Warnings, "\n"), "no change can be significant") {
+	if r := rowOf(t, c, "produce.latency.p99"); r.Outcome != TooFew || r.Detectable != nil ||
+		!strings.Contains(strings.Join(c.Pairs[0].Warnings, "\n"), "no change can be significant") {
 		t.Errorf("%+v", r)
 	}
 }
@@ -228,7 +234,8 @@ func TestPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	html := b.String()
-	if strings.Contains(html, hostile) || strings.Contains(html, "<script") || strings.Contains(html, "NaN") || strings.Contains(html, "style=") {
+	if strings.Contains(html, hostile) || strings.Contains(html, "<script") || strings.Contains(html, "NaN") ||
+		strings.Contains(html, "style=") {
 		t.Error("an unescaped name, a script or NaN reached the page")
 	}
 	if n := strings.Count(html, "<polyline"); n != 19 {
@@ -272,7 +279,8 @@ func TestLoad(t *testing.T) {
 	if s := strings.Join(got, " "); s != "base/1 base/2 base/10 cand-a cand-b base/2" {
 		t.Errorf("runs %s", s)
 	}
-	for args, want := range map[string]string{"base base": "given twice", "nowhere base": "directory not found", "base/2/.. base/1/nothing": "directory not found"} {
+	for args, want := range map[string]string{"base base": "given twice", "nowhere base": "directory not found",
+		"base/2/.. base/1/nothing": "directory not found"} {
 		list := strings.Fields(args)
 		for i := range list {
 			list[i] = dir + "/" + list[i]

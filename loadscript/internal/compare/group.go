@@ -84,7 +84,8 @@ func resultDirs(path string) ([]string, error) {
 		}
 	}
 	if len(dirs) == 0 {
-		return nil, fmt.Errorf("compare: %s and its subdirectories contain no %s: is it a results directory of `loadscript run`?", path, report.ResultsFile)
+		return nil, fmt.Errorf("compare: %s and its subdirectories contain no %s: is it a results directory of `loadscript run`?",
+			path, report.ResultsFile)
 	}
 	slices.SortFunc(dirs, naturalOrder)
 	return dirs, nil

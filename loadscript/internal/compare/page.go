@@ -145,7 +145,8 @@ func dots(p *Pair, r *Row) dotPlot {
 		if s.N == 0 {
 			continue
 		}
-		l := dotLine{Label: p.A, Class: "a", Y: rowHeight*float64(i) + rowHeight/2, MedianX: x(s.Median), Median: r.median(s), Interval: r.interval(s)}
+		l := dotLine{Label: p.A, Class: "a", Y: rowHeight*float64(i) + rowHeight/2, MedianX: x(s.Median),
+			Median: r.median(s), Interval: r.interval(s)}
 		if i == 1 {
 			l.Label, l.Class = p.B, "b"
 		}

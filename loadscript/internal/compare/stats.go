@@ -101,8 +101,8 @@ func fisher(a, n, b, m int) float64 {
 // maxExact is the largest sample size for the exact distribution of U; larger ones use the normal approximation.
 const maxExact = 40
 
-// criticalU is the largest U of the smaller side for which the two-sided p-value is at most level, with samples of n and m
-// without ties; -1 when no outcome is so rare.
+// criticalU is the largest U of the smaller side for which the two-sided p-value is at most level, with samples of n
+// and m without ties; -1 when no outcome is so rare.
 func criticalU(n, m int, level float64) int {
 	if n > maxExact || m > maxExact {
 		mean, sd := float64(n*m)/2, math.Sqrt(float64(n*m*(n+m+1))/12)

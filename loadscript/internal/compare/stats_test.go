@@ -7,15 +7,18 @@ import (
 	"github.com/streambus/streambus/internal/stats"
 )
 
-// The critical values of the two-sided test at 5 %, as printed in tables of the Mann-Whitney U test (Milton 1964, Siegel 1956).
+// The critical values of the two-sided test at 5 %, as printed in tables of the Mann-Whitney U test (Milton 1964,
+// Siegel 1956).
 func TestCriticalValuesAreThoseOfTheTables(t *testing.T) {
 	for _, c := range []struct {
 		n, m int
 		p    float64
 		want int
 	}{
-		{3, 3, .05, -1}, {3, 5, .05, 0}, {4, 4, .05, 0}, {4, 5, .05, 1}, {5, 5, .05, 2}, {6, 6, .05, 5}, {7, 7, .05, 8}, {8, 8, .05, 13}, {9, 9, .05, 17},
-		{10, 10, .05, 23}, {8, 12, .05, 22}, {12, 8, .05, 22}, {15, 15, .05, 64}, {20, 20, .05, 127}, {5, 5, .01, 0}, {10, 10, .01, 16}, {20, 20, .01, 105},
+		{3, 3, .05, -1}, {3, 5, .05, 0}, {4, 4, .05, 0}, {4, 5, .05, 1}, {5, 5, .05, 2}, {6, 6, .05, 5}, {7, 7, .05, 8},
+		{8, 8, .05, 13}, {9, 9, .05, 17},
+		{10, 10, .05, 23}, {8, 12, .05, 22}, {12, 8, .05, 22}, {15, 15, .05, 64}, {20, 20, .05, 127}, {5, 5, .01, 0},
+		{10, 10, .01, 16}, {20, 20, .01, 105},
 	} {
 		if got := criticalU(c.n, c.m, c.p); got != c.want {
 			t.Errorf("n=%d, m=%d, p <= %v: U <= %d, want %d", c.n, c.m, c.p, got, c.want)
@@ -35,7 +38,8 @@ func TestUTest(t *testing.T) {
 		{[]float64{1, 2, 3, 4}, []float64{5, 6, 7, 8}, 2.0 / 70},
 		{[]float64{1, 2, 3}, []float64{4, 5, 6}, 0.1},
 		{[]float64{5, 5, 5}, []float64{5, 5, 5}, 1},
-		// Hollander and Wolfe, Nonparametric Statistical Methods, table 4.1: permeability of membranes, U = 15; R's wilcox.test gives 0.2544.
+		// Hollander and Wolfe, Nonparametric Statistical Methods, table 4.1: permeability of membranes, U = 15; R's
+		// wilcox.test gives 0.2544.
 		{[]float64{.80, .83, 1.89, 1.04, 1.45, 1.38, 1.91, 1.64, .73, 1.46}, []float64{1.15, .88, .90, .74, 1.21}, 0.2544},
 	} {
 		if got := stats.UTest(c.a, c.b); math.Abs(got-c.want) > 5e-5 {
@@ -56,7 +60,8 @@ func TestKolmogorovSmirnov(t *testing.T) {
 		a, b []float64
 		want float64 // as R's ks.test(exact = TRUE) has it
 	}{
-		{ten[:5], ten[5:], 2.0 / 252}, {ten, shifted(6.5), 0.01234}, {ten, shifted(5.5), 0.05245}, {ten, ten, 1}, {ten[:3], ten[3:7], 2.0 / 35},
+		{ten[:5], ten[5:], 2.0 / 252}, {ten, shifted(6.5), 0.01234}, {ten, shifted(5.5), 0.05245}, {ten, ten, 1},
+		{ten[:3], ten[3:7], 2.0 / 35},
 	} {
 		if got := ksTest(c.a, c.b); math.Abs(got-c.want) > 1e-5 {
 			t.Errorf("%v against %v: p = %v, want %v", c.a, c.b, got, c.want)

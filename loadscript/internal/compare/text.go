@@ -35,7 +35,8 @@ func WriteText(w io.Writer, c *Comparison) error {
 
 func writePair(b *strings.Builder, c *Comparison, i int) {
 	p := &c.Pairs[i]
-	fmt.Fprintf(b, "A  %s  (%s)\nB  %s  (%s)\n", p.A, text.Plural(len(c.Groups[0].Runs), "run"), p.B, text.Plural(len(c.Groups[i+1].Runs), "run"))
+	fmt.Fprintf(b, "A  %s  (%s)\nB  %s  (%s)\n", p.A, text.Plural(len(c.Groups[0].Runs), "run"), p.B,
+		text.Plural(len(c.Groups[i+1].Runs), "run"))
 	for _, d := range p.Differences {
 		fmt.Fprintf(b, "   differs: %s\n", d)
 	}
@@ -47,7 +48,8 @@ func writePair(b *strings.Builder, c *Comparison, i int) {
 		fmt.Fprintln(tw, "  metric\tA median\t95% CI\tB median\t95% CI\tchange\t\t")
 		for ; j < len(p.Rows) && p.Rows[j].Scenario == name; j++ {
 			r := &p.Rows[j]
-			fmt.Fprintf(tw, "  %s\t%s\t%s\t%s\t%s\t%s\t%s\t\n", r.Metric, r.median(&r.A), r.interval(&r.A), r.median(&r.B), r.interval(&r.B), r.change(), r.finding())
+			fmt.Fprintf(tw, "  %s\t%s\t%s\t%s\t%s\t%s\t%s\t\n", r.Metric, r.median(&r.A), r.interval(&r.A),
+				r.median(&r.B), r.interval(&r.B), r.change(), r.finding())
 		}
 		_ = tw.Flush() // cannot fail: writes to memory
 	}
@@ -144,7 +146,8 @@ func WriteGroup(w io.Writer, g Group) error {
 			fmt.Fprintf(&b, "\nscenario %s\n", scenario)
 			fmt.Fprintln(tw, "  metric\tmedian\t95% CI\tmin\tmax")
 		}
-		fmt.Fprintf(tw, "  %s\t%s\t%s\t%s\t%s\n", r.Metric, r.median(&r.A), r.interval(&r.A), r.show(slices.Min(r.A.Values)), r.show(slices.Max(r.A.Values)))
+		fmt.Fprintf(tw, "  %s\t%s\t%s\t%s\t%s\n", r.Metric, r.median(&r.A), r.interval(&r.A),
+			r.show(slices.Min(r.A.Values)), r.show(slices.Max(r.A.Values)))
 	}
 	_ = tw.Flush() // cannot fail: writes to memory
 	_, err := io.WriteString(w, b.String())

@@ -158,9 +158,11 @@ func checkDeliveries(o *evaluate.Outcome) {
 		}
 		for _, v := range o.Verdicts {
 			for _, view := range v.Views {
-				if o.Drain.Converged && v.Topic == c.Plan.Topic.Name && view.Name == workload.ConsumerName(c.Plan) && view.Unseen > 0 && !view.Complete {
+				if o.Drain.Converged && v.Topic == c.Plan.Topic.Name && view.Name == workload.ConsumerName(c.Plan) &&
+					view.Unseen > 0 && !view.Complete {
 					o.Drain.Converged = false
-					o.Drain.Detail = fmt.Sprintf("%s did not receive %d of the %d acknowledged records of %s", view.Name, view.Unseen, v.Acked, v.Topic)
+					o.Drain.Detail = fmt.Sprintf("%s did not receive %d of the %d acknowledged records of %s", view.Name,
+						view.Unseen, v.Acked, v.Topic)
 				}
 			}
 		}

@@ -24,7 +24,8 @@ func TestSecondsOfSegments(t *testing.T) {
 		begin, end time.Duration
 		want       int64
 	}{
-		{0, time.Second, 1}, {0, 1010 * time.Millisecond, 1}, {1010 * time.Millisecond, 2 * time.Second, 2}, {5 * time.Second, 6005 * time.Millisecond, 6},
+		{0, time.Second, 1}, {0, 1010 * time.Millisecond, 1}, {1010 * time.Millisecond, 2 * time.Second, 2},
+		{5 * time.Second, 6005 * time.Millisecond, 6},
 		{6005 * time.Millisecond, 6200 * time.Millisecond, 7}, {6 * time.Second, 6800 * time.Millisecond, 7}, {0, 300 * time.Millisecond, 1},
 	} {
 		if n := secondOf(report.Second{TNs: int64(c.end), WidthNs: int64(c.end - c.begin)}); n != c.want {
@@ -105,7 +106,8 @@ func TestMergeSumsSegments(t *testing.T) {
 		}
 		got := []int64{sc.Totals.Offered, sc.Totals.Handed, sc.Totals.Acked, sc.Totals.Delivered, sc.Metrics[0].Whole.Count, verified}
 		if !res.Verdict.Pass || slices.Min(got) != records || slices.Max(got) != records {
-			t.Errorf("%s: offered, sent, acked, delivered, timed and verified: %v, want %d each; %q", name, got, records, res.Verdict.Reasons)
+			t.Errorf("%s: offered, sent, acked, delivered, timed and verified: %v, want %d each; %q", name, got, records,
+				res.Verdict.Reasons)
 		}
 	}
 }

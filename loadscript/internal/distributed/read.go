@@ -47,7 +47,8 @@ func ReadPartial(r io.Reader) (*Partial, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case l == nil || l.Head == nil || l.Head.Plan == nil || l.Head.Of < 1 || l.Head.Of > workload.MaxSegments || l.Head.Index < 1 || l.Head.Index > l.Head.Of:
+	case l == nil || l.Head == nil || l.Head.Plan == nil || l.Head.Of < 1 || l.Head.Of > workload.MaxSegments ||
+		l.Head.Index < 1 || l.Head.Index > l.Head.Of:
 		return nil, ErrInvalid
 	case l.Head.Schema != schemaVersion:
 		return nil, fmt.Errorf("%w: the file has schema %d, and this loadscript reads schema %d", ErrInvalid, l.Head.Schema, schemaVersion)
@@ -80,7 +81,8 @@ func checkPartials(partials []*Partial) error {
 		h := p.head
 		switch {
 		case h.RunID != first.RunID || h.Of != first.Of:
-			return fmt.Errorf("segment %d of %d belongs to run %s, and segment %d of %d to run %s: cannot merge two runs", first.Index, first.Of, first.RunID, h.Index, h.Of, h.RunID)
+			return fmt.Errorf("segment %d of %d belongs to run %s, and segment %d of %d to run %s: cannot merge two runs",
+				first.Index, first.Of, first.RunID, h.Index, h.Of, h.RunID)
 		case planText(h.Plan) != script:
 			return fmt.Errorf("segments %d and %d were given different scripts or settings", first.Index, h.Index)
 		case have[h.Index]:

@@ -109,7 +109,8 @@ func (g *merger) replay(seconds []secondLine) error {
 		row.Delivered, row.InFlight = row.Delivered+a.Delivered, row.InFlight+a.InFlight
 		row.Bytes, row.ReadBytes = row.Bytes+a.Bytes, row.ReadBytes+a.ReadBytes
 		row.GenCPU, row.GenRSS, row.GCPauseNs = max(row.GenCPU, a.GenCPU), max(row.GenRSS, a.GenRSS), max(row.GCPauseNs, a.GCPauseNs)
-		row.ProduceThrottleNs, row.ConsumeThrottleNs = max(row.ProduceThrottleNs, a.ProduceThrottleNs), max(row.ConsumeThrottleNs, a.ConsumeThrottleNs)
+		row.ProduceThrottleNs, row.ConsumeThrottleNs = max(row.ProduceThrottleNs, a.ProduceThrottleNs),
+			max(row.ConsumeThrottleNs, a.ConsumeThrottleNs)
 		if len(row.Brokers) == 0 { // all segments that can see the brokers see the same values
 			row.Brokers, row.BrokerCPU = a.Brokers, a.BrokerCPU
 		}
@@ -139,7 +140,8 @@ func (g *merger) replay(seconds []secondLine) error {
 	begin := g.monitor.Last().TNs // segments sample at slightly different times; the latest ends the second
 	row.TNs = max(row.TNs, begin+1)
 	row.WidthNs = row.TNs - begin
-	row.Offered = plan.CumulativeRecords(g.plan.Stages, time.Duration(row.TNs)) - plan.CumulativeRecords(g.plan.Stages, time.Duration(begin))
+	row.Offered = plan.CumulativeRecords(g.plan.Stages, time.Duration(row.TNs)) - plan.CumulativeRecords(g.plan.Stages,
+		time.Duration(begin))
 	if g.schedule.Closed() {
 		row.Offered = float64(row.Handed)
 	}

@@ -19,7 +19,8 @@ func TestMissingACLs(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		allow := func(kind kmsg.ACLResourceType, operations ...kmsg.ACLOperation) (list []kfake.ACL) {
 			for _, op := range operations {
-				list = append(list, kfake.ACL{Resource: kind, Name: "*", Pattern: kmsg.ACLResourcePatternTypeLiteral, Operation: op, Allow: true})
+				list = append(list, kfake.ACL{Resource: kind, Name: "*", Pattern: kmsg.ACLResourcePatternTypeLiteral,
+					Operation: op, Allow: true})
 			}
 			return list
 		}
@@ -52,10 +53,12 @@ func TestMissingACLs(t *testing.T) {
 				}
 				sc.Stages = []plan.Stage{{Kind: "hold", Name: "steady", Duration: 200 * time.Millisecond, From: 1000, To: 1000}}
 			})
-			res := Run(t.Context(), p, options(c, Options{Security: kclient.Security{Mechanism: "PLAIN", User: run.user, Password: "secret"}, Note: t.Logf}))
+			res := Run(t.Context(), p,
+				options(c, Options{Security: kclient.Security{Mechanism: "PLAIN", User: run.user, Password: "secret"}, Note: t.Logf}))
 			expect(t, res, run.code)
 			reasons := strings.Join(res.Verdict.Reasons, "\n")
-			if run.code != plan.ExitPass && (!strings.Contains(reasons, run.why) || !strings.Contains(reasons, "acl create --allow "+run.user)) {
+			if run.code != plan.ExitPass && (!strings.Contains(reasons, run.why) ||
+				!strings.Contains(reasons, "acl create --allow "+run.user)) {
 				t.Errorf("%s: the reasons do not say %q, or not what allows it:\n%s", run.user, run.why, reasons)
 			}
 			for _, s := range res.Scenarios {

@@ -39,7 +39,8 @@ func partitionsAdded(t *testing.T, opts Options, p *plan.Plan, more ...kgo.Opt) 
 		}
 		client.ForceMetadataRefresh()
 		for p := range int32(6) {
-			if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: p, Value: []byte("of an application")}).FirstErr(); err != nil {
+			if err := client.ProduceSync(t.Context(),
+				&kgo.Record{Topic: "orders", Partition: p, Value: []byte("of an application")}).FirstErr(); err != nil {
 				t.Error(p, err)
 			}
 		}

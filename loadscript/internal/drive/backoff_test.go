@@ -43,7 +43,8 @@ func consumersBackOff(t *testing.T, c *mock.Broker, opts Options) {
 		return resp, nil, len(resp.Topics) > 0
 	})
 	begun := time.Now()
-	runDuring(t, opts, load(withGroup(1), newProtocol, func(sc *plan.Scenario) { sc.Drain = time.Second }), time.Second, func() { failing.Store(true) })
+	runDuring(t, opts, load(withGroup(1), newProtocol, func(sc *plan.Scenario) { sc.Drain = time.Second }), time.Second,
+		func() { failing.Store(true) })
 	const partitions, readers = 3, 2
 	most := int64(time.Since(begun)/kclient.FetchBackoff+1) * partitions * readers
 	if n := refused.Load(); n == 0 || n > most {

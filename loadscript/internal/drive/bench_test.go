@@ -156,8 +156,10 @@ func perfTest(b *testing.B, jars, addr string, records int64, size int) (rate, c
 		return string(out), cmd
 	}
 	run("org.apache.kafka.tools.TopicCommand", "--bootstrap-server", addr, "--create", "--topic", topic, "--partitions", "6")
-	out, cmd := run("org.apache.kafka.tools.ProducerPerformance", "--topic", topic, "--num-records", fmt.Sprint(records), "--record-size", fmt.Sprint(size),
-		"--throughput", "-1", "--producer-props", "bootstrap.servers="+addr, "acks=all", "batch.size=65536", "linger.ms=0", "compression.type=none")
+	out, cmd := run("org.apache.kafka.tools.ProducerPerformance", "--topic", topic, "--num-records", fmt.Sprint(records),
+		"--record-size", fmt.Sprint(size),
+		"--throughput", "-1", "--producer-props", "bootstrap.servers="+addr, "acks=all", "batch.size=65536",
+		"linger.ms=0", "compression.type=none")
 	lines := bufio.NewScanner(strings.NewReader(out))
 	for lines.Scan() { // the last such line is the total: "3000000 records sent, 412000.5 records/sec (39.29 MB/sec), …"
 		if _, after, ok := strings.Cut(lines.Text(), " records sent, "); ok {

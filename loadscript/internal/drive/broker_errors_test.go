@@ -128,7 +128,8 @@ func TestRefusedLoadIsNoPass(t *testing.T) {
 	t.Parallel()
 	p := load(nonIdempotent, func(sc *plan.Scenario) {
 		sc.Produce[0].Topic.Config = []plan.Config{{Name: "max.message.bytes", Value: "3000"}}
-		sc.Produce[0].Value = plan.Value{Kind: "bytes", Size: 1000, Sizes: &plan.Sizes{Kind: "mix", Values: []int{100, 8000}, Weights: []float64{3, 1}}}
+		sc.Produce[0].Value = plan.Value{Kind: "bytes", Size: 1000,
+			Sizes: &plan.Sizes{Kind: "mix", Values: []int{100, 8000}, Weights: []float64{3, 1}}}
 	})
 	res := runVirtual(t, p)
 	expect(t, res, plan.ExitThreshold)
@@ -188,7 +189,8 @@ func TestCoordinatedOmission(t *testing.T) {
 			t.Errorf("p90 from the intended time is %s: the freeze is hidden", report.FormatLatency(latency.P90Ns))
 		}
 		if service.P90Ns > latency.P90Ns/2 {
-			t.Errorf("p90 of the service time is %s, of the latency %s: the in-flight limit did not hold", report.FormatLatency(service.P90Ns), report.FormatLatency(latency.P90Ns))
+			t.Errorf("p90 of the service time is %s, of the latency %s: the in-flight limit did not hold",
+				report.FormatLatency(service.P90Ns), report.FormatLatency(latency.P90Ns))
 		}
 		if sc.Totals.Pressed == 0 || sc.Peaks["unavailable_ns"] < float64(500*time.Millisecond) {
 			t.Errorf("pressed %d, unavailable %v: want the freeze in both", sc.Totals.Pressed, time.Duration(sc.Peaks["unavailable_ns"]))

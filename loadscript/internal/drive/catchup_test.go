@@ -31,14 +31,16 @@ func TestConsumeOnly(t *testing.T) {
 		if err := client.Flush(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		flow := plan.Consume{Topic: plan.Topic{Name: "clicks"}, Group: "readers", Members: 2, Isolation: "read_uncommitted", Start: "earliest"}
+		flow := plan.Consume{Topic: plan.Topic{Name: "clicks"}, Group: "readers", Members: 2,
+			Isolation: "read_uncommitted", Start: "earliest"}
 		slow := flow
 		slow.Group, slow.Members, slow.ThinkTime = "slow", 1, 500*time.Millisecond
 		scenario := func(flows ...plan.Consume) *plan.Plan {
 			return &plan.Plan{Scenarios: []plan.Scenario{{
 				Name: "catch up", Consume: flows, Arrivals: plan.Uniform, Drain: 500 * time.Millisecond,
-				Stages:     []plan.Stage{{Kind: "hold", Name: "read", Duration: 1500 * time.Millisecond}},
-				Thresholds: []plan.Threshold{{Expr: "consume.catch_up < 1h", Metric: "consume.catch_up", Op: "<", Value: float64(time.Hour)}},
+				Stages: []plan.Stage{{Kind: "hold", Name: "read", Duration: 1500 * time.Millisecond}},
+				Thresholds: []plan.Threshold{{Expr: "consume.catch_up < 1h", Metric: "consume.catch_up", Op: "<",
+					Value: float64(time.Hour)}},
 			}}}
 		}
 		if problems := scenario(flow).Check(); len(problems) > 0 {
@@ -53,7 +55,8 @@ func TestConsumeOnly(t *testing.T) {
 
 		res = Run(t.Context(), scenario(slow), opts)
 		expect(t, res, plan.ExitThreshold)
-		if reasons := strings.Join(res.Verdict.Reasons, "\n"); !strings.Contains(reasons, "consume.catch_up < 1h: not measured") || !strings.Contains(reasons, "records behind") {
+		if reasons := strings.Join(res.Verdict.Reasons, "\n"); !strings.Contains(reasons,
+			"consume.catch_up < 1h: not measured") || !strings.Contains(reasons, "records behind") {
 			t.Errorf("the verdict does not say that the group is behind:\n%s", reasons)
 		}
 

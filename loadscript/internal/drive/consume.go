@@ -245,7 +245,8 @@ func (f *consumeFlow) noteErrors(fetches kgo.Fetches) (recreated bool) {
 // noteError records a fetch error. A CRC mismatch is corruption. Most retriable errors are ignored, because the client
 // retries.
 func (f *consumeFlow) noteError(partition int32, err error) {
-	if errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrClientClosed) || kerr.IsRetriable(err) && !isRecreated(err) && !isStorageError(err) {
+	if errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrClientClosed) ||
+		kerr.IsRetriable(err) && !isRecreated(err) && !isStorageError(err) {
 		return
 	}
 	if isCorruptBatch(err) && partition >= 0 && partition < f.topic.partitions {

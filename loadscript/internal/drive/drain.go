@@ -34,7 +34,8 @@ type drainer struct {
 // newDrainer requires that the scenario's clients are open.
 func newDrainer(s *scenario) *drainer {
 	return &drainer{
-		plan: s.plan, opts: s.opts, fixtures: s.fixtures, admin: s.admin, clocks: s.clocks, topics: s.topics, consumers: s.consumers, inFlight: s.inFlight, meter: s.meter, outcome: s.outcome,
+		plan: s.plan, opts: s.opts, fixtures: s.fixtures, admin: s.admin, clocks: s.clocks, topics: s.topics,
+		consumers: s.consumers, inFlight: s.inFlight, meter: s.meter, outcome: s.outcome,
 	}
 }
 
@@ -100,9 +101,11 @@ func (d *drainer) converge(ctx context.Context) {
 	d.outcome.Drain.Converged = behind == 0 && d.inFlight.records.Load() == 0
 	switch {
 	case d.inFlight.records.Load() > 0:
-		d.outcome.Drain.Detail = fmt.Sprintf("%d records had no response after %s", d.inFlight.records.Load(), roundTime(time.Duration(d.outcome.Drain.TookNs)))
+		d.outcome.Drain.Detail = fmt.Sprintf("%d records had no response after %s", d.inFlight.records.Load(),
+			roundTime(time.Duration(d.outcome.Drain.TookNs)))
 	case behind > 0:
-		d.outcome.Drain.Detail = fmt.Sprintf("consumers were still %d records behind after %s", behind, roundTime(time.Duration(d.outcome.Drain.TookNs)))
+		d.outcome.Drain.Detail = fmt.Sprintf("consumers were still %d records behind after %s", behind,
+			roundTime(time.Duration(d.outcome.Drain.TookNs)))
 	}
 }
 
@@ -117,7 +120,9 @@ func (d *drainer) convergeSegments(ctx context.Context) {
 			d.outcome.Notes = append(d.outcome.Notes, err.Error())
 		}
 		if len(missing) > 0 {
-			d.outcome.Findings = append(d.outcome.Findings, report.Finding{Name: "all segments " + what, Required: "within " + plan.FormatDuration(limit), Measured: fmt.Sprintf("not %v", missing)})
+			d.outcome.Findings = append(d.outcome.Findings,
+				report.Finding{Name: "all segments " + what, Required: "within " + plan.FormatDuration(limit),
+					Measured: fmt.Sprintf("not %v", missing)})
 		}
 	}
 	await("have their responses", registry.StepAcked)

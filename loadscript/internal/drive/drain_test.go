@@ -50,11 +50,12 @@ func TestConvergesWithoutKnowingTheEnds(t *testing.T) {
 			_ = pace.Sleep(t.Context(), 3*time.Second)
 			silent.Store(false)
 		}}
-		res := Run(t.Context(), load(withGroup(1), func(sc *plan.Scenario) { sc.Drain = 30 * time.Second }), options(c, Options{Note: t.Logf, Sink: d, Progress: func(s report.Snapshot) {
-			if s.Phase == "verifying" {
-				unknown.Store(false)
-			}
-		}}))
+		res := Run(t.Context(), load(withGroup(1), func(sc *plan.Scenario) { sc.Drain = 30 * time.Second }),
+			options(c, Options{Note: t.Logf, Sink: d, Progress: func(s report.Snapshot) {
+				if s.Phase == "verifying" {
+					unknown.Store(false)
+				}
+			}}))
 		d.wg.Wait()
 		if d := res.Scenarios[0].Drain; !d.Converged {
 			t.Errorf("drain %+v: want it to converge", d)

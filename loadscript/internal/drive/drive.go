@@ -42,7 +42,8 @@ func Run(ctx context.Context, p *plan.Plan, opts Options) *report.Results {
 	res.ElapsedNs = int64(time.Since(begun))
 	evaluate.Finish(res, code)
 	if opts.Segment.Distributed() && res.Verdict.Pass {
-		res.Verdict.Meaning = fmt.Sprintf("segment %d of %d is complete; `loadscript merge` evaluates the run", opts.Segment.Index, opts.Segment.Of)
+		res.Verdict.Meaning = fmt.Sprintf("segment %d of %d is complete; `loadscript merge` evaluates the run",
+			opts.Segment.Index, opts.Segment.Of)
 	}
 	return res
 }

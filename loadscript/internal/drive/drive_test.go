@@ -137,7 +137,8 @@ func TestEveryKindOfFlow(t *testing.T) {
 		"round robin":  key(plan.Key{Kind: "round_robin", N: 7}),
 		"keys in values": func(sc *plan.Scenario) {
 			sc.Produce[0].Key = plan.Key{Kind: "field", Path: "id"}
-			sc.Produce[0].Value = plan.Value{Kind: "json", Size: 100, Fields: []plan.Field{{Name: "id", Value: plan.Value{Kind: "int", Lo: 1, Hi: 9}}}}
+			sc.Produce[0].Value = plan.Value{Kind: "json", Size: 100,
+				Fields: []plan.Field{{Name: "id", Value: plan.Value{Kind: "int", Lo: 1, Hi: 9}}}}
 			sc.Produce[0].Headers = []plan.Header{{Key: "source", Value: plan.Value{Kind: "const", Text: `"test"`}}}
 		},
 		"zstd":          func(sc *plan.Scenario) { sc.Produce[0].Compression = "zstd" },
@@ -150,7 +151,8 @@ func TestEveryKindOfFlow(t *testing.T) {
 		},
 		"two readers": func(sc *plan.Scenario) {
 			withGroup(2)(sc)
-			sc.Consume = append(sc.Consume, plan.Consume{Topic: sc.Produce[0].Topic, Members: 1, Start: "earliest", Isolation: "read_uncommitted"})
+			sc.Consume = append(sc.Consume, plan.Consume{Topic: sc.Produce[0].Topic, Members: 1, Start: "earliest",
+				Isolation: "read_uncommitted"})
 		},
 		"two flows": func(sc *plan.Scenario) {
 			second := sc.Produce[0]
@@ -294,7 +296,8 @@ func TestReadersThatAreBehind(t *testing.T) {
 		if !c.waiting {
 			cancel()
 		}
-		s := &scenario{execution: &execution{plan: &sc}, outcome: &evaluate.Outcome{}, consumers: []*consumeFlow{r}, shards: []*shard{{topic: f}}}
+		s := &scenario{execution: &execution{plan: &sc}, outcome: &evaluate.Outcome{}, consumers: []*consumeFlow{r},
+			shards: []*shard{{topic: f}}}
 		r.run = s.execution
 		err := (&prober{plan: s.plan, shards: s.shards, consumers: s.consumers, outcome: s.outcome}).run(ctx)
 		cancel()

@@ -29,7 +29,8 @@ type executor struct {
 // newExecutor requires that the scenario's clients are open.
 func newExecutor(s *scenario) *executor {
 	return &executor{
-		plan: s.plan, schedule: s.schedule, opts: s.opts, clocks: s.clocks, shards: s.shards, meter: s.meter, timeline: s.timeline, outcome: s.outcome,
+		plan: s.plan, schedule: s.schedule, opts: s.opts, clocks: s.clocks, shards: s.shards, meter: s.meter,
+		timeline: s.timeline, outcome: s.outcome,
 	}
 }
 
@@ -58,7 +59,8 @@ func (o *executor) runClosed(ctx context.Context, begin time.Duration) {
 		until = begin + e.Duration
 	}
 	o.runShards(ctx, until, func(ctx context.Context, sh *shard) pace.Counts {
-		p := pace.Closed{Clock: o.clocks.Load, Clients: sh.concurrency, Think: e.Think, Until: until, Records: workload.Split(records, sh.index, len(o.shards))}
+		p := pace.Closed{Clock: o.clocks.Load, Clients: sh.concurrency, Think: e.Think, Until: until,
+			Records: workload.Split(records, sh.index, len(o.shards))}
 		if sh.concurrency == 0 || e.Kind == workload.ExecutorRecords && p.Records == 0 {
 			return pace.Counts{} // there are more shards than clients or records
 		}

@@ -39,7 +39,8 @@ func TestRecordsAreCounted(t *testing.T) {
 // Twenty clients with 50 ms of think time send at most 400 records a second, and have no schedule to be late for.
 func TestClientsWaitForResponses(t *testing.T) {
 	t.Parallel()
-	res := runVirtual(t, load(under(plan.Executor{Kind: "clients", Clients: 20, Think: 50 * time.Millisecond, Duration: time.Second}), withGroup(1), newProtocol))
+	res := runVirtual(t, load(under(plan.Executor{Kind: "clients", Clients: 20, Think: 50 * time.Millisecond,
+		Duration: time.Second}), withGroup(1), newProtocol))
 	expect(t, res, plan.ExitPass)
 	sc := res.Scenarios[0]
 	if n := sc.Totals.Acked; n < 20 || n > 400 {
@@ -79,7 +80,8 @@ func TestFullSpeedKeepsItsWindow(t *testing.T) {
 // In a closed model each client waits for the commit, so a transaction cannot have more records than there are clients.
 func TestClientsInTransactions(t *testing.T) {
 	t.Parallel()
-	res := run(t, loopback(t), load(under(plan.Executor{Kind: "clients", Clients: 10, Duration: 500 * time.Millisecond}), transactional(0.2)))
+	res := run(t, loopback(t), load(under(plan.Executor{Kind: "clients", Clients: 10, Duration: 500 * time.Millisecond}),
+		transactional(0.2)))
 	expect(t, res, plan.ExitPass)
 	counted(t, res.Scenarios[0], res.Scenarios[0].Totals.Handed)
 	if res.Scenarios[0].Totals.Acked < 10 {
@@ -107,7 +109,8 @@ func TestSteadyWarmUp(t *testing.T) {
 	}, newProtocol))
 	expect(t, res, plan.ExitPass)
 	sc := res.Scenarios[0]
-	if sc.WarmupNs < int64(3*time.Second) || sc.Stages[0].Name != "warm-up" || sc.Stages[0].EndNs != sc.WarmupNs || sc.Stages[1].StartNs != sc.WarmupNs {
+	if sc.WarmupNs < int64(3*time.Second) || sc.Stages[0].Name != "warm-up" || sc.Stages[0].EndNs != sc.WarmupNs ||
+		sc.Stages[1].StartNs != sc.WarmupNs {
 		t.Errorf("warm-up %d ns, stages %+v; want the cut at the end of a stage of its own", sc.WarmupNs, sc.Stages)
 	}
 	if n := sc.Metrics[0].Whole.Count; n != 1500 || sc.Totals.Acked <= 1500+2000 {
@@ -171,7 +174,8 @@ func TestFindMaxRate(t *testing.T) {
 	t.Parallel()
 	virtual(t, mock.Options{}, func(t *testing.T, _ *mock.Broker, opts Options) {
 		slo := plan.Threshold{Expr: "produce.rate < 400", Metric: "produce.rate", Op: "<", Value: 400}
-		res := Run(t.Context(), load(under(plan.Executor{Kind: "find_max_rate", SLO: []plan.Threshold{slo}, StartRate: 150, Hold: time.Second, Tolerance: 0.3}), withGroup(1),
+		res := Run(t.Context(), load(under(plan.Executor{Kind: "find_max_rate", SLO: []plan.Threshold{slo},
+			StartRate: 150, Hold: time.Second, Tolerance: 0.3}), withGroup(1),
 			func(sc *plan.Scenario) { sc.Warmup = 200 * time.Millisecond }), opts)
 		expect(t, res, plan.ExitPass)
 		sc := res.Scenarios[0]
@@ -183,8 +187,10 @@ func TestFindMaxRate(t *testing.T) {
 		if want := []bool{true, true, false, false, true}; sc.MaxRate != 375 || !slices.Equal(held, want) {
 			t.Errorf("found %v/s; probes %+v; want 375/s, after %v", sc.MaxRate, sc.Probes, want)
 		}
-		if sc.Totals.Acked != int64(math.Ceil(sc.MaxRate)) || len(sc.Stages) != 1 || sc.Stages[0].From != sc.MaxRate || len(sc.Thresholds) != 1 || !sc.Thresholds[0].Pass {
-			t.Errorf("totals %+v, stages %+v, thresholds %+v: want those of the highest rate that held", sc.Totals, sc.Stages, sc.Thresholds)
+		if sc.Totals.Acked != int64(math.Ceil(sc.MaxRate)) || len(sc.Stages) != 1 || sc.Stages[0].From != sc.MaxRate ||
+			len(sc.Thresholds) != 1 || !sc.Thresholds[0].Pass {
+			t.Errorf("totals %+v, stages %+v, thresholds %+v: want those of the highest rate that held", sc.Totals,
+				sc.Stages, sc.Thresholds)
 		}
 		if sc.Ledger[0].Acked <= sc.Totals.Acked {
 			t.Errorf("%d records verified, want those of all probes", sc.Ledger[0].Acked)
@@ -198,7 +204,8 @@ func TestFindMaxRate(t *testing.T) {
 func TestFindMaxRateThatDoesNotExist(t *testing.T) {
 	t.Parallel()
 	slo := plan.Threshold{Expr: "produce.latency.p50 < 1ns", Metric: "produce.latency", Stat: "p50", Op: "<", Value: 1}
-	res := runVirtual(t, load(under(plan.Executor{Kind: "find_max_rate", SLO: []plan.Threshold{slo}, StartRate: 6, Hold: 300 * time.Millisecond, Tolerance: 0.1})))
+	res := runVirtual(t, load(under(plan.Executor{Kind: "find_max_rate", SLO: []plan.Threshold{slo}, StartRate: 6,
+		Hold: 300 * time.Millisecond, Tolerance: 0.1})))
 	expect(t, res, plan.ExitThreshold)
 	sc := res.Scenarios[0]
 	if sc.MaxRate != 0 || len(sc.Probes) != 3 || strings.Contains(sc.Probes[2].Detail, "p50 < 1ns does not hold") == false {

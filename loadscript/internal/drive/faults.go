@@ -26,7 +26,8 @@ func (s *scenario) injectFaults(ctx context.Context) (heal func(), err error) {
 		end = plan.MaxDuration // the faults end when the load has sent all its records
 	}
 	engine := fault.Engine{
-		Clock: s.clocks.Load.Restart(), Seed: s.plan.Seed, Event: s.timeline.Start, Control: s.opts.Control, Members: s.consumers.changeMembers, Seeds: s.opts.Brokers,
+		Clock: s.clocks.Load.Restart(), Seed: s.plan.Seed, Event: s.timeline.Start, Control: s.opts.Control,
+		Members: s.consumers.changeMembers, Seeds: s.opts.Brokers,
 		Inspect: func(ctx context.Context, f *plan.Fault) (*fault.View, error) {
 			return faultView(ctx, client, s.fixtures.Groups.Names(), f)
 		},

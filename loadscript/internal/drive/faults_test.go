@@ -75,7 +75,8 @@ func faultEvents(sc report.Scenario) (list []report.Event) {
 func TestLatencyFault(t *testing.T) {
 	t.Parallel()
 	res := runUntilRecovered(t, load(withGroup(1), withFaults(0,
-		plan.Fault{Kind: "latency", Targets: everyBroker, At: 300 * time.Millisecond, Duration: 600 * time.Millisecond, Delay: 60 * time.Millisecond})), options(loopback(t), Options{Note: t.Logf}))
+		plan.Fault{Kind: "latency", Targets: everyBroker, At: 300 * time.Millisecond, Duration: 600 * time.Millisecond,
+			Delay: 60 * time.Millisecond})), options(loopback(t), Options{Note: t.Logf}))
 	expect(t, res, plan.ExitSignal)
 	sc := res.Scenarios[0]
 	events := faultEvents(sc)
@@ -98,14 +99,17 @@ func TestCutOffReader(t *testing.T) {
 		Targets: []plan.Target{{Kind: "client", Flow: "consume:orders:billing"}},
 	})), options(loopback(t), Options{Note: t.Logf}))
 	expect(t, res, plan.ExitSignal)
-	if e := faultEvents(res.Scenarios[0]); len(e) != 1 || e[0].Target != "client consume:orders:billing" || !strings.Contains(e[0].Detail, "no ping came through") {
+	if e := faultEvents(res.Scenarios[0]); len(e) != 1 || e[0].Target != "client consume:orders:billing" ||
+		!strings.Contains(e[0].Detail, "no ping came through") {
 		t.Errorf("events %+v", e)
 	}
 }
 
 func TestRebalanceFault(t *testing.T) {
 	t.Parallel()
-	res := runVirtual(t, load(withGroup(2), withFaults(time.Minute, plan.Fault{Kind: "rebalance", Group: "billing", Leave: 1, At: 10 * time.Second, RejoinAfter: 20 * time.Second}),
+	res := runVirtual(t, load(withGroup(2),
+		withFaults(time.Minute, plan.Fault{Kind: "rebalance", Group: "billing", Leave: 1, At: 10 * time.Second,
+			RejoinAfter: 20 * time.Second}),
 		func(sc *plan.Scenario) { sc.Stages[0].From, sc.Stages[0].To = 20, 20 }, newProtocol))
 	expect(t, res, plan.ExitPass)
 	sc := res.Scenarios[0]
@@ -127,7 +131,8 @@ func TestRebalanceFault(t *testing.T) {
 func TestFaultInQuietLastStage(t *testing.T) {
 	t.Parallel()
 	res := runVirtual(t, load(withGroup(2), withFaults(300*time.Millisecond,
-		plan.Fault{Kind: "rebalance", Group: "billing", Leave: 1, At: 700 * time.Millisecond, RejoinAfter: 100 * time.Millisecond}), func(sc *plan.Scenario) {
+		plan.Fault{Kind: "rebalance", Group: "billing", Leave: 1, At: 700 * time.Millisecond,
+			RejoinAfter: 100 * time.Millisecond}), func(sc *plan.Scenario) {
 		sc.Stages = append(sc.Stages, plan.Stage{Kind: "hold", Name: "quiet", Duration: 1200 * time.Millisecond})
 	}, newProtocol))
 	expect(t, res, plan.ExitPass)
@@ -156,8 +161,11 @@ func TestLatencyFaultWithTLSAndSASL(t *testing.T) {
 	conf, roots := certified(t)
 	c := loopback(t, kfake.Superuser("SCRAM-SHA-256", "alice", "secret"), kfake.EnableSASL(), kfake.TLS(conf))
 	p := load(withGroup(1), withFaults(0,
-		plan.Fault{Kind: "latency", Targets: everyBroker, At: 200 * time.Millisecond, Duration: 500 * time.Millisecond, Delay: 30 * time.Millisecond}))
-	res := runUntilRecovered(t, p, options(c, Options{Note: t.Logf, Security: kclient.Security{TLS: &tls.Config{RootCAs: roots}, Mechanism: "SCRAM-SHA-256", User: "alice", Password: "secret", TokenFile: ""}}))
+		plan.Fault{Kind: "latency", Targets: everyBroker, At: 200 * time.Millisecond, Duration: 500 * time.Millisecond,
+			Delay: 30 * time.Millisecond}))
+	res := runUntilRecovered(t, p, options(c,
+		Options{Note: t.Logf, Security: kclient.Security{TLS: &tls.Config{RootCAs: roots}, Mechanism: "SCRAM-SHA-256",
+			User: "alice", Password: "secret", TokenFile: ""}}))
 	expect(t, res, plan.ExitSignal)
 	if e := faultEvents(res.Scenarios[0]); len(e) != 1 || !strings.Contains(e[0].Detail, "pings took at least") {
 		t.Errorf("events %+v", e)
@@ -182,7 +190,8 @@ func TestCoordinatorOfSubstituteGroup(t *testing.T) {
 			t.Fatal(err)
 		}
 		if one.Coordinators["billing"] != other.Coordinators["billing"] {
-			t.Errorf("%s: its coordinator is %d as a target, and %d at the other end", names["billing"], one.Coordinators["billing"], other.Coordinators["billing"])
+			t.Errorf("%s: its coordinator is %d as a target, and %d at the other end", names["billing"],
+				one.Coordinators["billing"], other.Coordinators["billing"])
 		}
 		seen[one.Coordinators["billing"]] = true
 	}

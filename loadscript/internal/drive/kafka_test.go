@@ -26,7 +26,8 @@ func threeKafkas(t *testing.T, session time.Duration) *cluster.Cluster {
 	}
 	c, err := cluster.Start(t.Context(), cluster.Options{
 		Kind: cluster.Kafka, Nodes: 3, KafkaHome: home, Links: true, Dir: t.TempDir(), Log: filepath.Join(t.TempDir(), "broker.log"),
-		Config: []string{fmt.Sprint("broker.session.timeout.ms=", session.Milliseconds()), "broker.heartbeat.interval.ms=500", "replica.lag.time.max.ms=5000"},
+		Config: []string{fmt.Sprint("broker.session.timeout.ms=", session.Milliseconds()),
+			"broker.heartbeat.interval.ms=500", "replica.lag.time.max.ms=5000"},
 	})
 	if errors.Is(err, cluster.ErrNoKafka) {
 		t.Skipf("%v: `make test-clients` fetches it", err)
@@ -66,7 +67,8 @@ func TestFailoverOnKafka(t *testing.T) {
 		plan.Fault{Kind: "partition", Symmetric: true, Targets: leader, At: 45 * s, Duration: 8 * s},
 		plan.Fault{Kind: "partition", Targets: controller, At: 65 * s, Duration: 8 * s},
 		plan.Fault{Kind: "kill", Targets: controller, At: 85 * s, RestartAfter: 5 * s},
-		plan.Fault{Kind: "latency", Targets: []plan.Target{{Kind: "brokers"}}, At: 105 * s, Duration: 5 * s, Delay: 40 * time.Millisecond, Jitter: 10 * time.Millisecond},
+		plan.Fault{Kind: "latency", Targets: []plan.Target{{Kind: "brokers"}}, At: 105 * s, Duration: 5 * s,
+			Delay: 40 * time.Millisecond, Jitter: 10 * time.Millisecond},
 	)
 	opts := clusterOptions(t, c)
 	opts.Peers = c.Peers()
@@ -80,12 +82,14 @@ func TestFailoverOnKafka(t *testing.T) {
 	if len(events) != len(p.Scenarios[0].Faults) {
 		t.Fatalf("%d events, want one for each of %d faults", len(events), len(p.Scenarios[0].Faults))
 	}
-	for i, seen := range []string{"confirmed dead", "confirmed paused", "no ping came through", "no ping came through", "confirmed dead", "pings took at least"} {
+	for i, seen := range []string{"confirmed dead", "confirmed paused", "no ping came through", "no ping came through",
+		"confirmed dead", "pings took at least"} {
 		if !strings.Contains(events[i].Detail, seen) {
 			t.Errorf("%s: %q, want that %s", events[i].Name, events[i].Detail, seen)
 		}
 	}
-	if v := sc.Ledger[0]; v.Lost != 0 || v.Duplicates != 0 || v.Acked == 0 || v.Aborted == 0 || v.Acked+v.Aborted+v.Failed+v.Unknown != sc.Totals.Handed {
+	if v := sc.Ledger[0]; v.Lost != 0 || v.Duplicates != 0 || v.Acked == 0 || v.Aborted == 0 ||
+		v.Acked+v.Aborted+v.Failed+v.Unknown != sc.Totals.Handed {
 		t.Errorf("ledger %+v of %d records", v, sc.Totals.Handed)
 	}
 	if len(sc.Recoveries) != len(events) {
@@ -97,12 +101,15 @@ func TestFailoverOnKafka(t *testing.T) {
 func logFaults(t *testing.T, sc report.Scenario) {
 	t.Helper()
 	for _, e := range faultEvents(sc) {
-		t.Logf("%8s to %8s  %s of %s: %s %s", time.Duration(e.TNs).Round(time.Millisecond), time.Duration(e.EndNs).Round(time.Millisecond), e.Name, e.Target, e.Detail, e.Error)
+		t.Logf("%8s to %8s  %s of %s: %s %s", time.Duration(e.TNs).Round(time.Millisecond),
+			time.Duration(e.EndNs).Round(time.Millisecond), e.Name, e.Target, e.Detail, e.Error)
 	}
 	for _, r := range sc.Recoveries {
-		t.Logf("%s: silent for %s, recovered after %s (%s)", r.Fault, time.Duration(r.UnavailableNs).Round(time.Millisecond), time.Duration(r.RecoveryNs).Round(time.Millisecond), r.Detail)
+		t.Logf("%s: silent for %s, recovered after %s (%s)", r.Fault,
+			time.Duration(r.UnavailableNs).Round(time.Millisecond), time.Duration(r.RecoveryNs).Round(time.Millisecond), r.Detail)
 	}
-	t.Logf("%d offered, %d acknowledged, %d unknown, %d failed, %d dropped; drain %+v", sc.Totals.Offered, sc.Totals.Acked, sc.Totals.Unknown, sc.Totals.Failed, sc.Totals.Dropped, sc.Drain)
+	t.Logf("%d offered, %d acknowledged, %d unknown, %d failed, %d dropped; drain %+v", sc.Totals.Offered,
+		sc.Totals.Acked, sc.Totals.Unknown, sc.Totals.Failed, sc.Totals.Dropped, sc.Drain)
 }
 
 // Processing on Apache Kafka is exactly-once while a leader is killed and a member leaves.

@@ -62,7 +62,8 @@ func watchedGroup(t *testing.T, c *mock.Broker, opts Options) {
 
 	res = Run(t.Context(), watch("nobody", "", 1e9), opts)
 	expect(t, res, plan.ExitInvalid)
-	if reasons := strings.Join(res.Verdict.Reasons, "\n"); !strings.Contains(reasons, "group nobody is watched: required committed offsets for topic orders, measured none") {
+	if reasons := strings.Join(res.Verdict.Reasons, "\n"); !strings.Contains(reasons,
+		"group nobody is watched: required committed offsets for topic orders, measured none") {
 		t.Errorf("reasons:\n%s", reasons)
 	}
 	after, err := admin.FetchOffsets(t.Context(), "billing")

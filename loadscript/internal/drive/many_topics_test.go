@@ -24,14 +24,16 @@ func TestManyTopics(t *testing.T) {
 			f.Topic.Name = fmt.Sprintf("t-%d", i)
 			sc.Produce = append(sc.Produce, f)
 			if i%3 == 0 {
-				sc.Consume = append(sc.Consume, plan.Consume{Topic: f.Topic, Group: "of-" + f.Topic.Name, Members: 1, Isolation: "read_uncommitted", Start: "earliest"})
+				sc.Consume = append(sc.Consume, plan.Consume{Topic: f.Topic, Group: "of-" + f.Topic.Name, Members: 1,
+					Isolation: "read_uncommitted", Start: "earliest"})
 			}
 		}
 	}))
 	expect(t, res, plan.ExitPass)
 	s := res.Scenarios[0]
 	if s.Totals.Acked != 1500 || s.Totals.Delivered != 500 || s.Metrics[0].Whole.Count != 1500 || len(s.Parts) != 0 {
-		t.Errorf("%+v, %d latencies, %d submetrics: want 1,500 records, 500 of them read, and no submetrics", s.Totals, s.Metrics[0].Whole.Count, len(s.Parts))
+		t.Errorf("%+v, %d latencies, %d submetrics: want 1,500 records, 500 of them read, and no submetrics", s.Totals,
+			s.Metrics[0].Whole.Count, len(s.Parts))
 	}
 }
 
@@ -80,7 +82,8 @@ func TestManyTopicsArePrepared(t *testing.T) {
 		}
 		// 200 and 100 topics; 200 partitions and 4 times 200 more
 		if requests.Load() != 7 || largest.Load() > partitionsPerRequest {
-			t.Errorf("%d requests, the largest for %d partitions: want 7, of at most %d", requests.Load(), largest.Load(), partitionsPerRequest)
+			t.Errorf("%d requests, the largest for %d partitions: want 7, of at most %d", requests.Load(),
+				largest.Load(), partitionsPerRequest)
 		}
 	})
 }

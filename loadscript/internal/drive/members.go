@@ -102,7 +102,8 @@ func (f *consumeFlow) RemoveMembers(n int) error {
 
 // join starts one member. The caller holds membership.
 func (f *consumeFlow) join() error {
-	m := &member{flow: f, number: f.joined, ended: make(chan struct{}), done: map[int32]kgo.EpochOffset{}, e2e: f.recorders[f.joined%len(f.recorders)]}
+	m := &member{flow: f, number: f.joined, ended: make(chan struct{}), done: map[int32]kgo.EpochOffset{},
+		e2e: f.recorders[f.joined%len(f.recorders)]}
 	var err error
 	if f.process != nil {
 		err = m.openProcessor()
@@ -273,13 +274,14 @@ func (m *member) commit() bool {
 	m.mu.Unlock()
 	ctx, cancel := context.WithCancel(context.Background())
 	timeout := time.AfterFunc(commitSendTimeout, cancel)
-	m.client.CommitOffsets(setup.MarkCommits(ctx), m.beginCommit(offsets), func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
-		m.handleCommit(offsets, resp, err)
-		m.mu.Lock()
-		m.committing = false
-		m.mu.Unlock()
-		cancel()
-	})
+	m.client.CommitOffsets(setup.MarkCommits(ctx), m.beginCommit(offsets),
+		func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
+			m.handleCommit(offsets, resp, err)
+			m.mu.Lock()
+			m.committing = false
+			m.mu.Unlock()
+			cancel()
+		})
 	return timeout.Stop()
 }
 
@@ -326,9 +328,10 @@ func (m *member) revoked(gone map[string][]int32) {
 	if len(last) > 0 {
 		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 		defer cancel()
-		m.client.CommitOffsetsSync(setup.MarkCommits(ctx), m.beginCommit(last), func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
-			m.handleCommit(last, resp, err)
-		})
+		m.client.CommitOffsetsSync(setup.MarkCommits(ctx), m.beginCommit(last),
+			func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
+				m.handleCommit(last, resp, err)
+			})
 	}
 	m.flow.reassign(m.number, gone, -1)
 }

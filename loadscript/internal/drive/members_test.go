@@ -193,7 +193,8 @@ func membersComeAndGo(t *testing.T, opts Options, protocol string, length, betwe
 		sc.Consume[0].Commit = plan.Commit{Kind: "every", Every: 50 * time.Millisecond}
 		sc.Stages = []plan.Stage{{Kind: "hold", Name: "steady", Duration: length, From: rate, To: rate}}
 		sc.Verify = append(slices.Clone(sc.Verify), plan.CommittedOffsets)
-		sc.Thresholds = []plan.Threshold{{Expr: "rebalance.duration.max < 1m", Metric: "rebalance.duration", Stat: "max", Op: "<", Value: 60e9}}
+		sc.Thresholds = []plan.Threshold{{Expr: "rebalance.duration.max < 1m", Metric: "rebalance.duration", Stat: "max",
+			Op: "<", Value: 60e9}}
 	}), func(s *scenario) {
 		f := s.consumers[0]
 		errs = append(errs, f.RemoveMembers(1), f.AddMembers(2))
@@ -271,7 +272,8 @@ func TestAFaultIsMeasured(t *testing.T) {
 		if len(sc.Recoveries) != 1 {
 			t.Fatalf("recoveries %+v", sc.Recoveries)
 		}
-		if r := sc.Recoveries[0]; r.Fault != "pause the broker" || r.EndNs-r.BeginNs < int64(pause) || r.UnavailableNs < 2.9e9 || r.UnavailableNs > 4e9 || r.RecoveryNs < 0 || r.RecoveryNs > 5e9 {
+		if r := sc.Recoveries[0]; r.Fault != "pause the broker" || r.EndNs-r.BeginNs < int64(pause) ||
+			r.UnavailableNs < 2.9e9 || r.UnavailableNs > 4e9 || r.RecoveryNs < 0 || r.RecoveryNs > 5e9 {
 			t.Errorf("recovery %+v", r)
 		}
 		if len(sc.Silences) != 3 {
@@ -286,17 +288,22 @@ func TestAbortStopsTheLoad(t *testing.T) {
 	virtual(t, mock.Options{}, func(t *testing.T, _ *mock.Broker, opts Options) {
 		res := Run(t.Context(), load(withGroup(1), func(sc *plan.Scenario) {
 			sc.Stages[0].Duration = time.Hour
-			sc.Thresholds = []plan.Threshold{{Expr: "consume.rate.min > 1M/s", Metric: "consume.rate", Stat: "min", Op: ">", Value: 1e6, Abort: true}}
+			sc.Thresholds = []plan.Threshold{{Expr: "consume.rate.min > 1M/s", Metric: "consume.rate", Stat: "min",
+				Op: ">", Value: 1e6, Abort: true}}
 		}), opts)
 		expect(t, res, plan.ExitThreshold)
 		sc := res.Scenarios[0]
-		if sc.Totals.Acked < 500 || sc.Totals.Acked > 2500 || sc.Ledger[0].Acked != sc.Totals.Acked || sc.Ledger[0].Unseen != 0 || !sc.Drain.Converged {
+		if sc.Totals.Acked < 500 || sc.Totals.Acked > 2500 || sc.Ledger[0].Acked != sc.Totals.Acked ||
+			sc.Ledger[0].Unseen != 0 || !sc.Drain.Converged {
 			t.Errorf("totals %+v, ledger %+v: want the records of the first second or two, all of them seen", sc.Totals, sc.Ledger[0])
 		}
-		if !slices.ContainsFunc(sc.Events, func(e report.Event) bool { return e.Kind == "abort" && strings.Contains(e.Name, "consume.rate.min") }) || sc.Thresholds[0].Detail == "" {
+		if !slices.ContainsFunc(sc.Events,
+			func(e report.Event) bool { return e.Kind == "abort" && strings.Contains(e.Name, "consume.rate.min") }) ||
+			sc.Thresholds[0].Detail == "" {
 			t.Errorf("events %+v, threshold %+v: the abort is not reported", sc.Events, sc.Thresholds[0])
 		}
-		if first, second := sc.Stages[0], sc.Stages[1]; first.EndNs > 3e9 || second.StartNs != first.EndNs || second.EndNs != first.EndNs || first.AckedRate < 900 || second.AckedRate != 0 {
+		if first, second := sc.Stages[0], sc.Stages[1]; first.EndNs > 3e9 || second.StartNs != first.EndNs ||
+			second.EndNs != first.EndNs || first.AckedRate < 900 || second.AckedRate != 0 {
 			t.Errorf("stages %+v: want what there was of them", sc.Stages)
 		}
 		for _, f := range sc.Validity.Findings {
@@ -315,7 +322,8 @@ func TestProtocolThatTheClusterDoesNotKnow(t *testing.T) {
 		c.ControlKey(int16(kmsg.ApiVersions), func(kreq kmsg.Request) (kmsg.Response, error, bool) {
 			c.KeepControl()
 			resp := kreq.ResponseKind().(*kmsg.ApiVersionsResponse)
-			for key, most := range map[int16]int16{0: 9, 1: 11, 2: 5, 3: 9, 8: 7, 9: 7, 10: 3, 11: 6, 12: 4, 13: 4, 14: 4, 15: 4, 16: 3, 18: 3, 19: 5, 20: 4, 22: 3, 42: 2} {
+			for key, most := range map[int16]int16{0: 9, 1: 11, 2: 5, 3: 9, 8: 7, 9: 7, 10: 3, 11: 6, 12: 4, 13: 4,
+				14: 4, 15: 4, 16: 3, 18: 3, 19: 5, 20: 4, 22: 3, 42: 2} {
 				k := kmsg.NewApiVersionsResponseApiKey()
 				k.ApiKey, k.MaxVersion = key, most
 				resp.ApiKeys = append(resp.ApiKeys, k)
@@ -324,7 +332,8 @@ func TestProtocolThatTheClusterDoesNotKnow(t *testing.T) {
 		})
 		res := run(t, c, load(withGroup(1), func(sc *plan.Scenario) { sc.Consume[0].Protocol = "consumer" }))
 		expect(t, res, plan.ExitUnreachable)
-		if want := `protocol = "classic"`; !slices.ContainsFunc(res.Verdict.Reasons, func(r string) bool { return strings.Contains(r, want) }) {
+		if want := `protocol = "classic"`; !slices.ContainsFunc(res.Verdict.Reasons,
+			func(r string) bool { return strings.Contains(r, want) }) {
 			t.Errorf("reasons %q, want a way out: %s", res.Verdict.Reasons, want)
 		}
 	})

@@ -15,7 +15,8 @@ import (
 func (s *scenario) topicOutcomes() (list []evaluate.Topic) {
 	for _, t := range s.plan.Topics() {
 		if f := s.topics[t.Name]; f != nil {
-			list = append(list, evaluate.Topic{Name: t.Name, Created: f.created, Replication: f.replication, Settings: f.settings, Stalls: f.stalls})
+			list = append(list, evaluate.Topic{Name: t.Name, Created: f.created, Replication: f.replication,
+				Settings: f.settings, Stalls: f.stalls})
 		}
 	}
 	return list
@@ -72,10 +73,13 @@ func (s *scenario) addNotes() {
 		case f.deleted:
 			s.outcome.Notes = append(s.outcome.Notes, "topic "+t.Name+" was deleted during the run: all its records are gone")
 		case f.base.Load() > 0:
-			s.outcome.Notes = append(s.outcome.Notes, "topic "+t.Name+" was deleted and re-created during the run: its earlier records are gone")
+			s.outcome.Notes = append(s.outcome.Notes,
+				"topic "+t.Name+" was deleted and re-created during the run: its earlier records are gone")
 		}
 		if s.topics[t.Name].grown.Load() {
-			s.outcome.Notes = append(s.outcome.Notes, fmt.Sprintf("topic %s gained partitions during the run: only the first %d are used and measured", t.Name, s.topics[t.Name].partitions))
+			s.outcome.Notes = append(s.outcome.Notes,
+				fmt.Sprintf("topic %s gained partitions during the run: only the first %d are used and measured", t.Name,
+					s.topics[t.Name].partitions))
 		}
 	}
 	s.outcome.Notes = append(s.outcome.Notes, evaluate.ModelNotes(s.schedule)...)

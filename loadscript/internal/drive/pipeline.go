@@ -40,7 +40,8 @@ type pendingRecord struct {
 func newPipeline(f *consumeFlow, out *topicState) (_ *pipeline, err error) {
 	m := f.run.metrics
 	out.ledger.Follow(f.topic.ledger)
-	p := &pipeline{flow: f, out: out, latency: m.Recorder(m.Process, m.Submetric("", f.plan.Group).Process), open: map[int32][]pendingRecord{}, committed: map[int32]int64{}}
+	p := &pipeline{flow: f, out: out, latency: m.Recorder(m.Process, m.Submetric("", f.plan.Group).Process),
+		open: map[int32][]pendingRecord{}, committed: map[int32]int64{}}
 	if v := f.plan.Process.Value; v != nil {
 		p.values, err = gen.NewValues(*v, f.run.plan.Seed^1<<40, 0, 1)
 	}

@@ -58,7 +58,8 @@ func (p *prober) run(ctx *setup.IdleContext) error {
 				}
 			}
 			for _, name := range late {
-				p.outcome.Notes = append(p.outcome.Notes, name+" was still reading older records when the load began: its lag and latencies include that backlog")
+				p.outcome.Notes = append(p.outcome.Notes,
+					name+" was still reading older records when the load began: its lag and latencies include that backlog")
 			}
 			for _, f := range p.consumers {
 				f.started.Store(true)
@@ -131,7 +132,8 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 						acked.Add(1)
 					} else {
 						select {
-						case errs <- fmt.Errorf("%w: a probe record to %s/%d failed: %w", kclient.ErrUnreachable, sh.topic.plan.Name, part, err):
+						case errs <- fmt.Errorf("%w: a probe record to %s/%d failed: %w", kclient.ErrUnreachable,
+							sh.topic.plan.Name, part, err):
 						default: // keep the first error
 						}
 					}

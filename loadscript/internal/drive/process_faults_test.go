@@ -20,7 +20,8 @@ func streambus(t *testing.T, failpoints bool) *cluster.Cluster {
 	t.Helper()
 	binary := testenv.Program(t, "streambus")
 	log := filepath.Join(t.TempDir(), "broker.log")
-	c, err := cluster.Start(t.Context(), cluster.Options{Binary: binary, Dir: testenv.MemDir(t), Log: log, Failpoints: failpoints, Ready: 2 * time.Minute})
+	c, err := cluster.Start(t.Context(), cluster.Options{Binary: binary, Dir: testenv.MemDir(t), Log: log,
+		Failpoints: failpoints, Ready: 2 * time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,8 +39,10 @@ func TestBrokerIsKilledAndLosesNothing(t *testing.T) {
 	t.Parallel()
 	c := streambus(t, false)
 	p := load(withGroup(2), withFaults(0,
-		plan.Fault{Kind: "kill", Targets: []plan.Target{{Kind: "leader", Topic: "orders"}}, At: 500 * time.Millisecond, RestartAfter: 500 * time.Millisecond},
-		plan.Fault{Kind: "pause", Targets: []plan.Target{{Kind: "coordinator", Group: "billing"}}, At: 2500 * time.Millisecond, Duration: 500 * time.Millisecond},
+		plan.Fault{Kind: "kill", Targets: []plan.Target{{Kind: "leader", Topic: "orders"}}, At: 500 * time.Millisecond,
+			RestartAfter: 500 * time.Millisecond},
+		plan.Fault{Kind: "pause", Targets: []plan.Target{{Kind: "coordinator", Group: "billing"}},
+			At: 2500 * time.Millisecond, Duration: 500 * time.Millisecond},
 		plan.Fault{Kind: "restart", Targets: []plan.Target{{Kind: "controller"}}, At: 4 * time.Second},
 	))
 	res := runUntilRecovered(t, p, clusterOptions(t, c))
@@ -56,7 +59,8 @@ func TestBrokerIsKilledAndLosesNothing(t *testing.T) {
 	}
 	allArrived(t, &sc)
 	if len(sc.Recoveries) != 3 || sc.Peaks["unavailable_ns"] < float64(400*time.Millisecond) {
-		t.Errorf("recoveries %+v, unavailable for %s: want three, and half a second", sc.Recoveries, time.Duration(sc.Peaks["unavailable_ns"]))
+		t.Errorf("recoveries %+v, unavailable for %s: want three, and half a second", sc.Recoveries,
+			time.Duration(sc.Peaks["unavailable_ns"]))
 	}
 }
 
@@ -79,12 +83,14 @@ func TestSlowDisk(t *testing.T) {
 	const delay = 100 * time.Millisecond
 	c := streambus(t, true)
 	res := runUntilRecovered(t, load(withGroup(1), withFaults(0, plan.Fault{
-		Kind: "slow_disk", Targets: []plan.Target{{Kind: "leader", Topic: "orders"}}, At: time.Second, Delay: delay, Duration: 5 * time.Second,
+		Kind: "slow_disk", Targets: []plan.Target{{Kind: "leader", Topic: "orders"}}, At: time.Second, Delay: delay,
+		Duration: 5 * time.Second,
 	})), clusterOptions(t, c))
 	expect(t, res, plan.ExitSignal)
 	sc := res.Scenarios[0]
 	events := faultEvents(sc)
-	if len(events) != 1 || events[0].Error != "" || !strings.HasPrefix(events[0].Target, "broker 1 (") || !strings.Contains(events[0].Detail, "takes 100ms longer; ") ||
+	if len(events) != 1 || events[0].Error != "" || !strings.HasPrefix(events[0].Target, "broker 1 (") ||
+		!strings.Contains(events[0].Detail, "takes 100ms longer; ") ||
 		!strings.Contains(events[0].Detail, " writes and flushes were slow") {
 		t.Fatalf("events %+v: want one that was felt", events)
 	}
@@ -119,7 +125,8 @@ func TestDiskFull(t *testing.T) {
 		sc.Produce[0].Value.Size = 10_000
 		// forces new segments, however slow the machine
 		sc.Produce[0].Topic.Config = []plan.Config{{Name: "segment.bytes", Value: "1048576"}}
-	}, withGroup(2), withFaults(0, plan.Fault{Kind: "disk_full", Targets: everyBroker, At: time.Second, Duration: 4 * time.Second})), clusterOptions(t, c))
+	}, withGroup(2), withFaults(0, plan.Fault{Kind: "disk_full", Targets: everyBroker, At: time.Second,
+		Duration: 4 * time.Second})), clusterOptions(t, c))
 	expect(t, res, plan.ExitSignal)
 	sc := res.Scenarios[0]
 	events := faultEvents(sc)
@@ -152,7 +159,8 @@ func TestClockSkew(t *testing.T) {
 	p := load(withGroup(2), withFaults(0,
 		plan.Fault{Kind: "clock_skew", Targets: everyBroker, At: time.Second, Skew: year, Duration: time.Second},
 		plan.Fault{Kind: "clock_skew", Targets: everyBroker, At: 3 * time.Second, Skew: -year, Duration: time.Second},
-		plan.Fault{Kind: "clock_skew", Targets: []plan.Target{{Kind: "leader", Topic: "orders"}}, At: 5 * time.Second, Skew: -5 * time.Second, Duration: 3 * time.Second},
+		plan.Fault{Kind: "clock_skew", Targets: []plan.Target{{Kind: "leader", Topic: "orders"}}, At: 5 * time.Second,
+			Skew: -5 * time.Second, Duration: 3 * time.Second},
 		plan.Fault{Kind: "kill", Targets: everyBroker, At: 6 * time.Second, RestartAfter: 500 * time.Millisecond},
 		plan.Fault{Kind: "clock_skew", Targets: everyBroker, At: 8500 * time.Millisecond, Skew: 5 * time.Second, Duration: time.Second},
 	), func(sc *plan.Scenario) {
@@ -168,7 +176,8 @@ func TestClockSkew(t *testing.T) {
 	if len(events) != 5 {
 		t.Fatalf("events %+v, want five", events)
 	}
-	for i, says := range []string{"365d ahead; it read the clock ", "365d behind; it read the clock ", "5s behind; ", "confirmed dead", "5s ahead; it read the clock "} {
+	for i, says := range []string{"365d ahead; it read the clock ", "365d behind; it read the clock ", "5s behind; ",
+		"confirmed dead", "5s ahead; it read the clock "} {
 		if e := events[i]; e.Error != "" || !strings.Contains(e.Detail, says) {
 			t.Errorf("event %+v: want one that says %q", e, says)
 		}

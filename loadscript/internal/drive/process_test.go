@@ -19,8 +19,10 @@ func processed(abort float64) func(*plan.Scenario) {
 	return func(sc *plan.Scenario) {
 		to := sc.Produce[0].Topic
 		to.Name, to.Partitions = "invoices", 0
-		sc.Consume = append(sc.Consume, plan.Consume{Topic: sc.Produce[0].Topic, Group: "billing", Members: 2, Isolation: "read_committed", Start: "earliest",
-			Commit: plan.Commit{Kind: "every", Every: 50 * time.Millisecond}, Process: &plan.Process{To: to, Transaction: &plan.Txn{Records: 40, Abort: abort}}})
+		sc.Consume = append(sc.Consume, plan.Consume{Topic: sc.Produce[0].Topic, Group: "billing", Members: 2,
+			Isolation: "read_committed", Start: "earliest",
+			Commit:  plan.Commit{Kind: "every", Every: 50 * time.Millisecond},
+			Process: &plan.Process{To: to, Transaction: &plan.Txn{Records: 40, Abort: abort}}})
 		for _, isolation := range []string{"read_committed", "read_uncommitted"} {
 			sc.Consume = append(sc.Consume, plan.Consume{Topic: to, Group: isolation, Members: 1, Isolation: isolation, Start: "earliest"})
 		}

@@ -19,7 +19,8 @@ import (
 // order makes the records small JSON documents with two headers.
 func order(sc *plan.Scenario) {
 	sc.Produce[0].Value = plan.Value{Kind: "json", Size: 150, Fields: []plan.Field{
-		{Name: "id", Value: plan.Value{Kind: "uuid"}}, {Name: "at", Value: plan.Value{Kind: "now"}}, {Name: "pad", Value: plan.Value{Kind: "filler"}},
+		{Name: "id", Value: plan.Value{Kind: "uuid"}}, {Name: "at", Value: plan.Value{Kind: "now"}},
+		{Name: "pad", Value: plan.Value{Kind: "filler"}},
 	}}
 	sc.Produce[0].Headers = []plan.Header{
 		{Key: "kind", Value: plan.Value{Kind: "const", Text: `"order"`}}, {Key: "n", Value: plan.Value{Kind: "seq"}},

@@ -55,7 +55,8 @@ func recreateTopic(t *testing.T, c *kfake.Cluster, opts Options, p *plan.Plan) {
 	sc := res.Scenarios[0]
 	v := sc.Ledger[0]
 	if sc.Totals.Acked < sc.Totals.Offered-10 {
-		t.Errorf("%d of %d records acknowledged (%d failed, %d unknown); want the clients to go on", sc.Totals.Acked, sc.Totals.Offered, sc.Totals.Failed, sc.Totals.Unknown)
+		t.Errorf("%d of %d records acknowledged (%d failed, %d unknown); want the clients to go on", sc.Totals.Acked,
+			sc.Totals.Offered, sc.Totals.Failed, sc.Totals.Unknown)
 	}
 	if v.Inconsistent+v.Duplicates+v.Reordered+v.Corrupt+v.Phantom+v.Offsets > 0 {
 		t.Errorf("%+v: want nothing but losses", v)

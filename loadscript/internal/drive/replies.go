@@ -174,7 +174,8 @@ func (rec *record) cancelRequest() {
 func (r *replyReader) sample(row *report.Second) {
 	r.matcher.Expire(r.run.clocks.NowNs())
 	now := reply.Sum(r.matcher.Result().Slots)
-	row.Replies.Answered, row.Replies.Missing, row.Replies.Repeated = now.Answered-r.sampled.Answered, now.Missing-r.sampled.Missing, now.Repeated-r.sampled.Repeated
+	row.Replies.Answered, row.Replies.Missing, row.Replies.Repeated = now.Answered-r.sampled.Answered,
+		now.Missing-r.sampled.Missing, now.Repeated-r.sampled.Repeated
 	r.sampled = now
 }
 

@@ -37,7 +37,8 @@ func respond(t *testing.T, b fakeBroker, runID uint64, delays func(n int) []time
 					wg.Go(func() {
 						select {
 						case <-time.After(d):
-							client.Produce(ctx, &kgo.Record{Key: r.Key, Headers: r.Headers, Value: fmt.Appendf(nil, `{"request":%s}`, r.Value)}, nil)
+							client.Produce(ctx,
+								&kgo.Record{Key: r.Key, Headers: r.Headers, Value: fmt.Appendf(nil, `{"request":%s}`, r.Value)}, nil)
 						case <-ctx.Done():
 						}
 					})
@@ -64,7 +65,8 @@ func runReplies(t *testing.T, delays func(n int) []time.Duration, change func(*p
 			p, key := &sc.Produce[0], plan.Locator{Kind: "key"}
 			p.Linger, p.Key, p.Headers = 0, plan.Key{Kind: "sequential"}, []plan.Header{{Key: "id", Value: plan.Value{Kind: "uuid"}}}
 			p.Value = plan.Value{Kind: "json", Fields: []plan.Field{{Name: "id", Value: plan.Value{Kind: "uuid"}}}}
-			sc.Replies = &plan.Replies{Topic: "replies", To: "orders", Request: key, Reply: key, Timeout: replyTimeout, Isolation: "read_committed"}
+			sc.Replies = &plan.Replies{Topic: "replies", To: "orders", Request: key, Reply: key, Timeout: replyTimeout,
+				Isolation: "read_committed"}
 			change(sc)
 		}), options(b, Options{RunID: runID}))
 	})
@@ -100,7 +102,8 @@ func TestRepliesAreCounted(t *testing.T) {
 		if want := (report.Replies{Answered: 291, Missing: 9, Repeated: 12, Unmatched: 3}); *s.Replies != want {
 			t.Errorf("%s: %+v, want %+v", by, *s.Replies, want)
 		}
-		if reasons := strings.Join(s.Reasons, "\n"); !strings.Contains(reasons, "reply.missing <= 0: 9") || !strings.Contains(reasons, "reply.repeated <= 0: 12") {
+		if reasons := strings.Join(s.Reasons, "\n"); !strings.Contains(reasons, "reply.missing <= 0: 9") ||
+			!strings.Contains(reasons, "reply.repeated <= 0: 12") {
 			t.Errorf("%s: reasons: %s", by, reasons)
 		}
 		var rows report.ReplySecond
@@ -121,7 +124,8 @@ func TestRepliesAreCounted(t *testing.T) {
 func TestReplyThresholds(t *testing.T) {
 	t.Parallel()
 	limits := []plan.Threshold{
-		{Metric: "reply.missing", Value: 9}, {Metric: "reply.missing", During: "down", Value: 3}, {Metric: "reply.missing_rate", Value: 0.03},
+		{Metric: "reply.missing", Value: 9}, {Metric: "reply.missing", During: "down", Value: 3},
+		{Metric: "reply.missing_rate", Value: 0.03},
 		{Metric: "reply.repeated", Value: 12}, {Metric: "reply.latency", Stat: "p50", Value: float64(replyDelay + 5*time.Millisecond)},
 	}
 	for i := range limits {
@@ -147,11 +151,13 @@ func TestRepliesThatCannotBeMatched(t *testing.T) {
 		code   plan.ExitCode
 		change func(*plan.Scenario)
 	}{
-		"":                                  {plan.ExitPass, func(*plan.Scenario) {}},
-		"290 requests reused the key":       {plan.ExitInvalid, func(sc *plan.Scenario) { sc.Produce[0].Key.N = 10 }},
-		"300 requests had no field nowhere": {plan.ExitInvalid, func(sc *plan.Scenario) { sc.Replies.Request = plan.Locator{Kind: "field", Name: "nowhere"} }},
-		"reply.missing <= 0: 300":           {plan.ExitThreshold, func(sc *plan.Scenario) { sc.Replies.Reply = plan.Locator{Kind: "header", Name: "other"} }},
-		"reply topic typo does not exist":   {plan.ExitConfig, func(sc *plan.Scenario) { sc.Replies.Topic = "typo" }},
+		"":                            {plan.ExitPass, func(*plan.Scenario) {}},
+		"290 requests reused the key": {plan.ExitInvalid, func(sc *plan.Scenario) { sc.Produce[0].Key.N = 10 }},
+		"300 requests had no field nowhere": {plan.ExitInvalid,
+			func(sc *plan.Scenario) { sc.Replies.Request = plan.Locator{Kind: "field", Name: "nowhere"} }},
+		"reply.missing <= 0: 300": {plan.ExitThreshold,
+			func(sc *plan.Scenario) { sc.Replies.Reply = plan.Locator{Kind: "header", Name: "other"} }},
+		"reply topic typo does not exist": {plan.ExitConfig, func(sc *plan.Scenario) { sc.Replies.Topic = "typo" }},
 	} {
 		res := runReplies(t, prompt, c.change)
 		if reasons := strings.Join(res.Verdict.Reasons, "\n"); res.Verdict.ExitCode != int(c.code) || !strings.Contains(reasons, want) {

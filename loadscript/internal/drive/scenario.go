@@ -131,7 +131,8 @@ func (s *scenario) execute(ctx context.Context, result *report.Scenario) error {
 	result.Config, result.Stages, result.WarmupNs = final.Config, final.Stages, final.WarmupNs
 	if s.opts.Segment.Distributed() {
 		if err != nil {
-			s.outcome.Findings = append(s.outcome.Findings, report.Finding{Name: "records read back", Required: "all of this segment's partitions", Measured: err.Error()})
+			s.outcome.Findings = append(s.outcome.Findings,
+				report.Finding{Name: "records read back", Required: "all of this segment's partitions", Measured: err.Error()})
 		}
 		evaluator.Flush()
 		s.writePartial(result.Started)

@@ -85,7 +85,8 @@ type search struct {
 // newSearch requires that the scenario's clients are open.
 func newSearch(s *scenario) *search {
 	return &search{
-		plan: s.plan, schedule: s.schedule, opts: s.opts, clocks: s.clocks, topics: s.topics, inFlight: s.inFlight, meter: s.meter, timeline: s.timeline,
+		plan: s.plan, schedule: s.schedule, opts: s.opts, clocks: s.clocks, topics: s.topics, inFlight: s.inFlight,
+		meter: s.meter, timeline: s.timeline,
 		metrics: s.metrics, outcome: s.outcome, executor: newExecutor(s), drain: newDrainer(s), collect: s.collect,
 	}
 }
@@ -127,8 +128,9 @@ func (x *search) run(ctx context.Context) (trials []report.Probe, maxRate float6
 	}
 	x.restore(kept)
 	if b.low > 0 {
-		x.outcome.Notes = append(x.outcome.Notes, fmt.Sprintf("highest passing rate: %s, of %d tried; latencies, counts and the series are from that trial, and the ledger covers all trials",
-			plan.FormatRate(b.low), len(trials)))
+		x.outcome.Notes = append(x.outcome.Notes,
+			fmt.Sprintf("highest passing rate: %s, of %d tried; latencies, counts and the series are from that trial, and the ledger covers all trials",
+				plan.FormatRate(b.low), len(trials)))
 	}
 	return trials, b.low
 }
@@ -136,7 +138,8 @@ func (x *search) run(ctx context.Context) (trials []report.Probe, maxRate float6
 // warmUp runs the warm-up before the first trial.
 func (x *search) warmUp(ctx context.Context) {
 	length := x.plan.Warmup
-	stages := []plan.Stage{{Kind: "hold", Name: "warm-up", Duration: length, From: x.plan.Executor.StartRate, To: x.plan.Executor.StartRate}}
+	stages := []plan.Stage{{Kind: "hold", Name: "warm-up", Duration: length, From: x.plan.Executor.StartRate,
+		To: x.plan.Executor.StartRate}}
 	x.schedule.SetStages(stages, workload.EndlessWarmup)
 	stop := x.meter.start(context.WithoutCancel(ctx))
 	x.executor.runOpen(ctx, stages, 0)
@@ -181,7 +184,8 @@ func (x *search) try(ctx context.Context, rate float64) (report.Probe, measureme
 	}
 	limit := max(time.Duration(float64(e.Hold)*catchUpShare), minCatchUp)
 	if took := time.Duration(x.outcome.Drain.TookNs); took > limit {
-		fail(fmt.Sprintf("took %s to catch up after the load ended, more than %s", plan.FormatDuration(roundTime(took)), plan.FormatDuration(limit)))
+		fail(fmt.Sprintf("took %s to catch up after the load ended, more than %s", plan.FormatDuration(roundTime(took)),
+			plan.FormatDuration(limit)))
 	}
 	if !x.outcome.Drain.Converged {
 		fail("the cluster did not converge: " + x.outcome.Drain.Detail)

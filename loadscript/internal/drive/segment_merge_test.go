@@ -77,11 +77,13 @@ func TestRebalancesAroundTheStart(t *testing.T) {
 		clocks := measure.NewClocks()
 		clocks.ZeroNs.Store(time.Now().Add(10 * time.Second).UnixNano())
 		f := &consumeFlow{
-			run:  &execution{clocks: clocks, timeline: measure.NewTimeline(nil, clocks, nil), opts: Options{Segment: workload.Segment{Index: 1, Of: 2}}},
+			run: &execution{clocks: clocks, timeline: measure.NewTimeline(nil, clocks, nil),
+				opts: Options{Segment: workload.Segment{Index: 1, Of: 2}}},
 			plan: &plan.Consume{Group: "billing"}, topic: &topicState{plan: plan.Topic{Name: "orders"}, partitions: 2},
 			assignment: assignment{owners: map[int32]int{0: 1}, held: map[int]int{0: 1}, running: true},
 		}
-		for _, took := range []time.Duration{time.Second, 11 * time.Second, 3 * time.Second} { // before, across and after the start
+		// before, across and after the start
+		for _, took := range []time.Duration{time.Second, 11 * time.Second, 3 * time.Second} {
 			f.reassign(0, map[string][]int32{"orders": {0}}, -1)
 			time.Sleep(took)
 			f.reassign(0, map[string][]int32{"orders": {0}}, 1)

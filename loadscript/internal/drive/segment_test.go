@@ -64,7 +64,8 @@ func TestFourSegmentsAreOneRun(t *testing.T) {
 				{Expr: "max", Metric: "produce.latency", Stat: "max", Op: "<", Value: float64(time.Minute)},
 				{Expr: "rate", Metric: "produce.rate", Op: ">", Value: 1},
 				{Expr: "e2e", Metric: "e2e.latency", Stat: "max", Op: "<", Value: float64(time.Minute), Topic: "orders"},
-				{Expr: "windows", Metric: "produce.latency", Stat: "max", Op: "<", Value: float64(time.Minute), Window: time.Second, OfWindows: 1},
+				{Expr: "windows", Metric: "produce.latency", Stat: "max", Op: "<", Value: float64(time.Minute),
+					Window: time.Second, OfWindows: 1},
 				{Expr: "error windows", Metric: "errors.rate", Op: "<", Value: 0.5, Window: time.Second, OfWindows: 1},
 			}
 		})
@@ -81,7 +82,8 @@ func TestFourSegmentsAreOneRun(t *testing.T) {
 			}
 			end = row.TNs
 		}
-		if a.Totals.Offered != b.Totals.Offered || a.Totals.Acked != b.Totals.Acked || a.Totals.Delivered != b.Totals.Delivered || a.Totals.Bytes != b.Totals.Bytes {
+		if a.Totals.Offered != b.Totals.Offered || a.Totals.Acked != b.Totals.Acked ||
+			a.Totals.Delivered != b.Totals.Delivered || a.Totals.Bytes != b.Totals.Bytes {
 			t.Errorf("one generator: %+v\nfour: %+v", a.Totals, b.Totals)
 		}
 		for i := range a.Metrics {
@@ -93,7 +95,8 @@ func TestFourSegmentsAreOneRun(t *testing.T) {
 		}
 		for i := range a.Thresholds[:3] { // the worst window is another one each time
 			if a.Thresholds[i].Samples != b.Thresholds[i].Samples {
-				t.Errorf("%s: %d samples of one generator, %d of four", a.Thresholds[i].Expr, a.Thresholds[i].Samples, b.Thresholds[i].Samples)
+				t.Errorf("%s: %d samples of one generator, %d of four", a.Thresholds[i].Expr, a.Thresholds[i].Samples,
+					b.Thresholds[i].Samples)
 			}
 		}
 		one, four := a.Ledger[0], b.Ledger[0]
@@ -119,7 +122,9 @@ func TestSegmentsOfDifferentLengthAreMerged(t *testing.T) {
 		var wg sync.WaitGroup
 		for i, to := range []*bytes.Buffer{&long, &short} {
 			wg.Go(func() {
-				Run(t.Context(), p, options(c, Options{RunID: 4712, Segment: workload.Segment{Index: i + 1, Of: 2, Lead: testLead, Partial: to}, Note: t.Logf}))
+				Run(t.Context(), p,
+					options(c, Options{RunID: 4712, Segment: workload.Segment{Index: i + 1, Of: 2, Lead: testLead,
+						Partial: to}, Note: t.Logf}))
 			})
 		}
 		wg.Wait()
@@ -144,7 +149,8 @@ func TestSegmentsOfDifferentLengthAreMerged(t *testing.T) {
 func TestSegmentsShareClosedModels(t *testing.T) {
 	t.Parallel()
 	for _, e := range []plan.Executor{
-		{Kind: "records", Records: 1501}, {Kind: "full_speed", Duration: time.Second, InFlight: 30}, {Kind: "clients", Duration: time.Second, Clients: 2, Think: 5 * time.Millisecond},
+		{Kind: "records", Records: 1501}, {Kind: "full_speed", Duration: time.Second, InFlight: 30},
+		{Kind: "clients", Duration: time.Second, Clients: 2, Think: 5 * time.Millisecond},
 	} {
 		t.Run(e.Kind, func(t *testing.T) {
 			t.Parallel()
@@ -153,7 +159,8 @@ func TestSegmentsShareClosedModels(t *testing.T) {
 				sc.Thresholds = []plan.Threshold{{Expr: "rate", Metric: "produce.rate", Op: ">", Value: 1}}
 			})
 			sc := inSegments(t, options(loopback(t), Options{}), p, 3).Scenarios[0] // with two clients, one segment has none
-			if !sc.Validity.Valid || sc.ExitCode != 0 || sc.Totals.Acked == 0 || sc.Totals.Acked != sc.Totals.Delivered || sc.Totals.Acked != sc.Totals.Offered {
+			if !sc.Validity.Valid || sc.ExitCode != 0 || sc.Totals.Acked == 0 ||
+				sc.Totals.Acked != sc.Totals.Delivered || sc.Totals.Acked != sc.Totals.Offered {
 				t.Errorf("%q: %+v", sc.Reasons, sc.Totals)
 			}
 			if e.Records > 0 && sc.Totals.Acked != e.Records {
@@ -172,7 +179,8 @@ func TestSegmentsShareClosedModels(t *testing.T) {
 // A network fault is injected in all segments at once and reported as one fault.
 func TestSegmentsShareFaultsOnLinks(t *testing.T) {
 	t.Parallel()
-	p := load(withGroup(2), withFaults(6*time.Second, plan.Fault{Kind: "latency", Targets: everyBroker, At: time.Second, Duration: 4 * time.Second, Delay: 100 * time.Millisecond}))
+	p := load(withGroup(2), withFaults(6*time.Second, plan.Fault{Kind: "latency", Targets: everyBroker, At: time.Second,
+		Duration: 4 * time.Second, Delay: 100 * time.Millisecond}))
 	sc := inSegments(t, options(loopback(t), Options{}), p, 2).Scenarios[0]
 	faults := faultEvents(sc)
 	if len(faults) != 1 || faults[0].Error != "" || faults[0].EndNs <= faults[0].TNs || len(sc.Recoveries) != 1 {

@@ -31,7 +31,8 @@ func TestTargetPartition(t *testing.T) {
 		}
 		res := run(t, b, pinned(3))
 		expect(t, res, plan.ExitConfig)
-		if reasons := strings.Join(res.Verdict.Reasons, "\n"); !strings.Contains(reasons, "partition = 3, but topic orders has 3 partitions") {
+		if reasons := strings.Join(res.Verdict.Reasons, "\n"); !strings.Contains(reasons,
+			"partition = 3, but topic orders has 3 partitions") {
 			t.Errorf("reasons: %s", reasons)
 		}
 	})
@@ -63,8 +64,9 @@ func TestClientSettingsReachTheBroker(t *testing.T) {
 		}()
 		expect(t, run(t, b, load(func(sc *plan.Scenario) {
 			sc.Consume = []plan.Consume{{
-				Topic: sc.Produce[0].Topic, Group: "g", Members: 1, Isolation: "read_uncommitted", Start: "earliest", ClientID: "billing-app",
-				Fetch: plan.Fetch{MinBytes: 100, MaxBytes: 200 << 20, PartitionBytes: 4096, MaxWait: 50 * time.Millisecond},
+				Topic: sc.Produce[0].Topic, Group: "g", Members: 1, Isolation: "read_uncommitted", Start: "earliest",
+				ClientID: "billing-app",
+				Fetch:    plan.Fetch{MinBytes: 100, MaxBytes: 200 << 20, PartitionBytes: 4096, MaxWait: 50 * time.Millisecond},
 			}}
 		})), plan.ExitPass)
 		if got := <-members; !slices.Equal(got, []string{"billing-app"}) {

@@ -112,7 +112,8 @@ func TestAnApplicationMissesNothing(t *testing.T) {
 			}
 		}
 		p := load(withGroup(2), func(sc *plan.Scenario) {
-			sc.Thresholds = []plan.Threshold{{Expr: "consume.lag.max{group=billing} < 100000", Metric: "consume.lag", Stat: "max", Op: "<", Value: 1e5, Group: "billing"}}
+			sc.Thresholds = []plan.Threshold{{Expr: "consume.lag.max{group=billing} < 100000", Metric: "consume.lag",
+				Stat: "max", Op: "<", Value: 1e5, Group: "billing"}}
 		})
 		res := Run(t.Context(), p, opts)
 		expect(t, res, plan.ExitPass)
@@ -120,7 +121,8 @@ func TestAnApplicationMissesNothing(t *testing.T) {
 			s.order(t, next)
 		}
 		s.await(t, orders)
-		if !noted(res, "group billing is in use by 1 member", "reads as group billing-loadscript-") || !noted(res, "topic orders holds records that no run wrote") {
+		if !noted(res, "group billing is in use by 1 member", "reads as group billing-loadscript-") ||
+			!noted(res, "topic orders holds records that no run wrote") {
 			t.Errorf("the report does not say what is in use: %q", res.Scenarios[0].Notes)
 		}
 		if th := res.Scenarios[0].Thresholds; len(th) == 0 || th[0].Shown == "not measured" {
@@ -259,7 +261,8 @@ func TestSurvey(t *testing.T) {
 		s.order(t, 0)
 		s.await(t, 1)
 		notes, err := Survey(t.Context(), p, options(c, Options{}))
-		if err != nil || len(notes) != 2 || !strings.Contains(notes[0], "billing-loadscript-RUN") || !strings.Contains(notes[1], "topic orders holds") {
+		if err != nil || len(notes) != 2 || !strings.Contains(notes[0], "billing-loadscript-RUN") ||
+			!strings.Contains(notes[1], "topic orders holds") {
 			t.Errorf("%q, %v", notes, err)
 		}
 	})

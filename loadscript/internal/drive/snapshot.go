@@ -11,7 +11,8 @@ import (
 // snapshot returns the scenario's state for the live display.
 func (s *scenario) snapshot(phase string) report.Snapshot {
 	snap := report.Snapshot{
-		Scenario: s.plan.Name, Index: s.position.index, Count: s.position.count, Round: s.position.round, Phase: phase, Total: s.plan.Duration(),
+		Scenario: s.plan.Name, Index: s.position.index, Count: s.position.count, Round: s.position.round, Phase: phase,
+		Total:    s.plan.Duration(),
 		InFlight: s.inFlight.records.Load(), Reads: len(s.plan.Consume) > 0, Alone: s.schedule.ConsumeOnly(),
 	}
 	if snap.Total >= workload.OpenEnded {

@@ -59,7 +59,8 @@ func TestSoakUsesConstantMemory(t *testing.T) {
 			sc.Produce[0].Producers = 1
 			sc.Stages = []plan.Stage{{Kind: "hold", Name: "steady", Duration: day, From: rate, To: rate}}
 			sc.Thresholds = []plan.Threshold{
-				{Expr: "p99 < 1s in windows", Metric: "produce.latency", Stat: "max", Op: "<", Value: 1e9, Window: time.Minute, OfWindows: 0.999},
+				{Expr: "p99 < 1s in windows", Metric: "produce.latency", Stat: "max", Op: "<", Value: 1e9,
+					Window: time.Minute, OfWindows: 0.999},
 			}
 			sc.Trends = []plan.Trend{{Expr: "p50 < 1ms/h", Metric: "produce.latency", Stat: "p50", Op: "<", Value: 1e6, Per: time.Hour}}
 		})
@@ -86,9 +87,11 @@ func TestSoakUsesConstantMemory(t *testing.T) {
 		records := int64(day / every)
 		v := sc.Ledger[0]
 		if sc.Totals.Acked != records || v.Views[0].Seen+v.Expired != records || v.Expired < records*22/24 || v.Lost != 0 {
-			t.Errorf("%d acknowledged, %d read back, %d removed by retention, %d lost; want %d in all", sc.Totals.Acked, v.Views[0].Seen, v.Expired, v.Lost, records)
+			t.Errorf("%d acknowledged, %d read back, %d removed by retention, %d lost; want %d in all", sc.Totals.Acked,
+				v.Views[0].Seen, v.Expired, v.Lost, records)
 		}
-		if sink.begun != 1 || sink.seconds < int((day-every)/time.Second) || sink.acked != records || sink.latencies != records || sink.events == 0 {
+		if sink.begun != 1 || sink.seconds < int((day-every)/time.Second) || sink.acked != records ||
+			sink.latencies != records || sink.events == 0 {
 			t.Errorf("the sink saw %+v", sink)
 		}
 		if len(sc.Series) > measure.MaxRows || len(sc.Heat.Columns) > measure.MaxHeatmapColumns {

@@ -17,14 +17,16 @@ func twoTopics(sc *plan.Scenario) {
 	payments.Topic.Name, payments.Producers, payments.Rate, payments.Value.Size = "payments", 3, 200, 1000
 	sc.Produce = append(sc.Produce, payments)
 	for _, f := range sc.Produce {
-		sc.Consume = append(sc.Consume, plan.Consume{Topic: f.Topic, Group: "of-" + f.Topic.Name, Members: 1, Isolation: "read_uncommitted", Start: "earliest"})
+		sc.Consume = append(sc.Consume, plan.Consume{Topic: f.Topic, Group: "of-" + f.Topic.Name, Members: 1,
+			Isolation: "read_uncommitted", Start: "earliest"})
 	}
 }
 
 func TestSubmetrics(t *testing.T) {
 	t.Parallel()
 	limit := func(metric, stat, op string, value float64, topic, group, during string) plan.Threshold {
-		return plan.Threshold{Expr: metric + topic + group + during, Metric: metric, Stat: stat, Op: op, Value: value, Topic: topic, Group: group, During: during}
+		return plan.Threshold{Expr: metric + topic + group + during, Metric: metric, Stat: stat, Op: op, Value: value,
+			Topic: topic, Group: group, During: during}
 	}
 	res := runVirtual(t, load(twoTopics, func(sc *plan.Scenario) {
 		sc.Thresholds = []plan.Threshold{

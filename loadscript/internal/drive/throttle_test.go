@@ -53,7 +53,8 @@ func TestThrottlingIsReported(t *testing.T) {
 				if !sc.Thresholds[0].Pass || sc.Thresholds[1].Value != float64(300*time.Millisecond) {
 					t.Errorf("thresholds %+v: want 0 and 300 ms", sc.Thresholds)
 				}
-				if notes := strings.Join(sc.Notes, "\n"); !strings.Contains(notes, "throttled the consumers") || strings.Contains(notes, "throttled the producers") {
+				if notes := strings.Join(sc.Notes, "\n"); !strings.Contains(notes, "throttled the consumers") ||
+					strings.Contains(notes, "throttled the producers") {
 					t.Errorf("notes:\n%s", notes)
 				}
 				var page bytes.Buffer

@@ -18,7 +18,8 @@ func transactional(abort float64) func(*plan.Scenario) {
 	return func(sc *plan.Scenario) {
 		sc.Produce[0].Transaction = &plan.Txn{Records: 50, Abort: abort}
 		for _, isolation := range []string{"read_committed", "read_uncommitted"} {
-			sc.Consume = append(sc.Consume, plan.Consume{Topic: sc.Produce[0].Topic, Group: isolation, Members: 1, Isolation: isolation, Start: "earliest"})
+			sc.Consume = append(sc.Consume, plan.Consume{Topic: sc.Produce[0].Topic, Group: isolation, Members: 1,
+				Isolation: isolation, Start: "earliest"})
 		}
 	}
 }
@@ -28,7 +29,8 @@ func counted(t *testing.T, sc report.Scenario, records int64) {
 	t.Helper()
 	n := sc.Totals
 	if n.Acked+n.Aborted+n.Failed+n.Unknown != n.Handed || n.Handed != records {
-		t.Errorf("%d acked, %d aborted, %d failed, %d unknown of %d handed over, want %d", n.Acked, n.Aborted, n.Failed, n.Unknown, n.Handed, records)
+		t.Errorf("%d acked, %d aborted, %d failed, %d unknown of %d handed over, want %d", n.Acked, n.Aborted, n.Failed,
+			n.Unknown, n.Handed, records)
 	}
 }
 
@@ -102,7 +104,8 @@ func TestCommitsThatFail(t *testing.T) {
 					resp.ErrorCode = fault.responses[n].Code
 					return resp, nil, true
 				})
-				res := Run(t.Context(), load(transactional(0), func(sc *plan.Scenario) { sc.Produce[0].Producers = 1 }), options(c, Options{Note: t.Logf}))
+				res := Run(t.Context(), load(transactional(0), func(sc *plan.Scenario) { sc.Produce[0].Producers = 1 }),
+					options(c, Options{Note: t.Logf}))
 				sc := res.Scenarios[0]
 				if sc.Totals.Unknown+sc.Totals.Failed > 0 { // rejected and unknown records fail the run
 					expect(t, res, plan.ExitThreshold)

@@ -37,7 +37,8 @@ type verifier struct {
 }
 
 func newVerifier(s *scenario) *verifier {
-	return &verifier{plan: s.plan, opts: s.opts, admin: s.admin, clocks: s.clocks, topics: s.topics, consumers: s.consumers, outcome: s.outcome}
+	return &verifier{plan: s.plan, opts: s.opts, admin: s.admin, clocks: s.clocks, topics: s.topics,
+		consumers: s.consumers, outcome: s.outcome}
 }
 
 // run verifies all topics and stores their verdicts in the outcome.
@@ -178,7 +179,8 @@ const deletedChecks = 6
 
 // written reports whether the scenario writes to the topic.
 func (a *verifier) written(f *topicState) bool {
-	return a.plan.Processed(f.plan.Name) || slices.ContainsFunc(a.plan.Produce, func(p plan.Produce) bool { return p.Topic.Name == f.plan.Name })
+	return a.plan.Processed(f.plan.Name) || slices.ContainsFunc(a.plan.Produce,
+		func(p plan.Produce) bool { return p.Topic.Name == f.plan.Name })
 }
 
 // transactional reports whether the scenario writes to the topic in transactions.
@@ -271,7 +273,8 @@ const storageErrorTimeout = 3 * time.Second
 
 // unread returns the offsets at which to start reading the partitions that hold unread records, and the position of
 // every partition. It marks the segment's other partitions as complete.
-func unread(f *topicState, reader *ledger.Reader, starts, ends []int64, segment workload.Segment) (next map[int32]kgo.Offset, position []int64) {
+func unread(f *topicState, reader *ledger.Reader, starts, ends []int64,
+	segment workload.Segment) (next map[int32]kgo.Offset, position []int64) {
 	next, position = map[int32]kgo.Offset{}, make([]int64, f.partitions)
 	for p := range f.partitions {
 		position[p] = starts[p]

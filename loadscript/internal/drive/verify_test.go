@@ -56,7 +56,8 @@ func TestLostAfterTheyWereDelivered(t *testing.T) {
 		expect(t, res, plan.ExitInvariant)
 		<-gone
 		if v := res.Scenarios[0].Ledger[0]; v.Gone == 0 || v.Undelivered != 0 {
-			t.Errorf("%d no longer in the log, %d never delivered; want the 150 that were removed, without probes, and 0", v.Gone, v.Undelivered)
+			t.Errorf("%d no longer in the log, %d never delivered; want the 150 that were removed, without probes, and 0",
+				v.Gone, v.Undelivered)
 		}
 	})
 }

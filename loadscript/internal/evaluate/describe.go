@@ -18,8 +18,10 @@ func Describe(c *workload.Schedule, topics []Topic) report.Scenario {
 	r := report.Scenario{
 		Name: c.Plan.Name, Seed: c.Plan.Seed, WarmupNs: int64(c.Plan.Warmup), Config: config(c.Script, topics),
 		// Lists in results.json are empty rather than null.
-		Flows: []string{}, Stages: []report.Stage{}, Metrics: []report.Metric{}, Ledger: []ledger.Verdict{}, Invariants: []report.Invariant{},
-		Thresholds: []report.Threshold{}, Series: []report.Second{}, Curves: []report.Curve{}, Validity: report.Validity{Findings: []report.Finding{}},
+		Flows: []string{}, Stages: []report.Stage{}, Metrics: []report.Metric{}, Ledger: []ledger.Verdict{},
+		Invariants: []report.Invariant{},
+		Thresholds: []report.Threshold{}, Series: []report.Second{}, Curves: []report.Curve{},
+		Validity: report.Validity{Findings: []report.Finding{}},
 	}
 	for _, f := range c.Plan.Produce {
 		line := fmt.Sprintf("produce %s: %s, %s, keys %s, acks=%s, idempotent=%t, compression %s, linger %s",
@@ -67,7 +69,8 @@ func Describe(c *workload.Schedule, topics []Topic) report.Scenario {
 	}
 	var at time.Duration
 	for _, st := range c.Plan.Stages {
-		r.Stages = append(r.Stages, report.Stage{Name: st.Name, StartNs: int64(at), EndNs: int64(at + st.Duration), From: st.From, To: st.To})
+		r.Stages = append(r.Stages, report.Stage{Name: st.Name, StartNs: int64(at), EndNs: int64(at + st.Duration),
+			From: st.From, To: st.To})
 		at += st.Duration
 	}
 	for _, w := range c.Plan.Watch {
@@ -161,7 +164,8 @@ func actualTopic(t plan.Topic, f *Topic) plan.Topic {
 
 // processText describes a processing flow for the report.
 func processText(f *plan.Consume) string {
-	line := fmt.Sprintf("process %s: group %s, %s, writes to %s, commits every %s", f.Topic.Name, f.Group, text.Plural(max(f.Members, 1), "member"), f.Process.To.Name, plan.FormatDuration(f.Commit.Every))
+	line := fmt.Sprintf("process %s: group %s, %s, writes to %s, commits every %s", f.Topic.Name, f.Group,
+		text.Plural(max(f.Members, 1), "member"), f.Process.To.Name, plan.FormatDuration(f.Commit.Every))
 	if t := f.Process.Transaction; t != nil {
 		line += fmt.Sprintf(" or %s, %s of the transactions aborted", text.Plural(t.Records, "record"), plan.FormatPercent(t.Abort))
 	}
@@ -175,7 +179,8 @@ func ModelNotes(c *workload.Schedule) (notes []string) {
 	}
 	if c.Closed() {
 		notes = append(notes, fmt.Sprintf(
-			"%s is a closed model: each record waits for a response, so latency counts from the actual send and a slow broker slows the load down", c.Plan.Executor.Kind))
+			"%s is a closed model: each record waits for a response, so latency counts from the actual send and a slow broker slows the load down",
+			c.Plan.Executor.Kind))
 	}
 	return notes
 }

@@ -73,14 +73,16 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 	if ev.schedule.ConsumeOnly() {
 		r.Notes = append(r.Notes, ev.outcome.Consumers.catchUpNotes()...)
 		for _, f := range ev.outcome.Consumers {
-			r.CatchUps = append(r.CatchUps, report.CatchUp{Consumer: workload.ConsumerName(f.Plan), Backlog: f.Backlog, Left: f.BacklogLeft, TookNs: int64(f.CatchUp)})
+			r.CatchUps = append(r.CatchUps, report.CatchUp{Consumer: workload.ConsumerName(f.Plan), Backlog: f.Backlog,
+				Left: f.BacklogLeft, TookNs: int64(f.CatchUp)})
 		}
 	}
 	for _, v := range r.Ledger {
 		for _, view := range v.Views {
 			if view.Redelivered > 0 {
-				r.Notes = append(r.Notes, fmt.Sprintf("%s got records of %s again, %s in all, because they were uncommitted at a rebalance; the log holds them once",
-					view.Name, v.Topic, plan.FormatCount(view.Redelivered)))
+				r.Notes = append(r.Notes,
+					fmt.Sprintf("%s got records of %s again, %s in all, because they were uncommitted at a rebalance; the log holds them once",
+						view.Name, v.Topic, plan.FormatCount(view.Redelivered)))
 			}
 		}
 	}
@@ -88,10 +90,14 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 		if n := len(f.Rebalances); n > 0 {
 			var out report.Threshold
 			longest(&out, "max", ev.outcome.Consumers.rebalanceTimes(f.Plan.Group, workload.Window{From: 0, To: ev.outcome.End}))
-			r.Notes = append(r.Notes, fmt.Sprintf("%s was rebalanced %s during the run; the longest rebalance took %s", workload.ConsumerName(f.Plan), times(n), report.FormatLatency(int64(out.Value))))
+			r.Notes = append(r.Notes,
+				fmt.Sprintf("%s was rebalanced %s during the run; the longest rebalance took %s",
+					workload.ConsumerName(f.Plan), times(n), report.FormatLatency(int64(out.Value))))
 		}
 		if f.Plan.Rate > 0 {
-			r.Notes = append(r.Notes, fmt.Sprintf("%s reads at most %s: the run does not wait for it to catch up, and it does not count in e2e.latency", workload.ConsumerName(f.Plan), plan.FormatRate(f.Plan.Rate)))
+			r.Notes = append(r.Notes,
+				fmt.Sprintf("%s reads at most %s: the run does not wait for it to catch up, and it does not count in e2e.latency",
+					workload.ConsumerName(f.Plan), plan.FormatRate(f.Plan.Rate)))
 		}
 	}
 	code, reasons := plan.ExitPass, []string(nil)
@@ -133,7 +139,8 @@ func failures(r *report.Scenario, interrupted bool) (list []failure) {
 	}
 	for _, f := range r.Validity.Findings {
 		if !f.Pass {
-			list = append(list, failure{plan.ExitInvalid, fmt.Sprintf("measurement invalid: %s: required %s, measured %s", f.Name, f.Required, f.Measured)})
+			list = append(list, failure{plan.ExitInvalid,
+				fmt.Sprintf("measurement invalid: %s: required %s, measured %s", f.Name, f.Required, f.Measured)})
 		}
 	}
 	for _, t := range r.Thresholds {

@@ -75,7 +75,8 @@ func TestValidity(t *testing.T) {
 		"generator takes the machine":               {50 * ms, 2 * ms, full, seconds(100, 1e6), nil, false},
 		"generator took the machine for one second": {50 * ms, 2 * ms, full, append(seconds(9, 0.1), seconds(1, 1e6)...), nil, true},
 		"not sent, no backpressure":                 {50 * ms, 2 * ms, pace.Counts{Offered: 1000, Sent: 900}, nil, nil, false},
-		"not sent because of backpressure":          {50 * ms, 2 * ms, pace.Counts{Offered: 1000, Sent: 900, Backpressured: 10}, nil, nil, true},
+		"not sent because of backpressure": {50 * ms, 2 * ms,
+			pace.Counts{Offered: 1000, Sent: 900, Backpressured: 10}, nil, nil, true},
 	} {
 		s, r := measured(c.latency, c.lag, c.counts, c.rows, c.thresholds...)
 		if v := s.validity(r, false); v.Valid != c.valid {
@@ -91,7 +92,8 @@ func TestValidity(t *testing.T) {
 		s.monitor.limits.FreeSpace = func() (int64, string, error) { return c.free, "/tmp/data", nil }
 		r.Totals.ErrorsRate = c.errors
 		if v := s.validity(r, false); v.Valid != c.valid {
-			t.Errorf("%d bytes are left, and of the records %v were refused: valid %t, want %t: %+v", c.free, c.errors, v.Valid, c.valid, v.Findings)
+			t.Errorf("%d bytes are left, and of the records %v were refused: valid %t, want %t: %+v", c.free, c.errors,
+				v.Valid, c.valid, v.Findings)
 		}
 	}
 	s, r := measured(50*ms, ms, full, nil)
@@ -112,13 +114,17 @@ func TestMostSevereFailureWins(t *testing.T) {
 		interrupted bool
 		want        plan.ExitCode
 	}{
-		"nothing":                            {report.Scenario{}, false, plan.ExitPass},
-		"signal":                             {report.Scenario{}, true, plan.ExitSignal},
-		"threshold over signal":              {report.Scenario{Thresholds: []report.Threshold{threshold}}, true, plan.ExitThreshold},
-		"invalid over threshold":             {report.Scenario{Thresholds: []report.Threshold{threshold}, Validity: invalid}, false, plan.ExitInvalid},
-		"unverified over invalid":            {report.Scenario{Invariants: []report.Invariant{unverified}, Validity: invalid}, false, plan.ExitUnreachable},
-		"invariant over all":                 {report.Scenario{Invariants: []report.Invariant{unverified, bad}, Validity: invalid, Thresholds: []report.Threshold{threshold}}, true, plan.ExitInvariant},
-		"unrequested invariants are ignored": {report.Scenario{Invariants: []report.Invariant{{Name: "in_order", Count: 9}}}, false, plan.ExitPass},
+		"nothing":               {report.Scenario{}, false, plan.ExitPass},
+		"signal":                {report.Scenario{}, true, plan.ExitSignal},
+		"threshold over signal": {report.Scenario{Thresholds: []report.Threshold{threshold}}, true, plan.ExitThreshold},
+		"invalid over threshold": {report.Scenario{Thresholds: []report.Threshold{threshold},
+			Validity: invalid}, false, plan.ExitInvalid},
+		"unverified over invalid": {report.Scenario{Invariants: []report.Invariant{unverified},
+			Validity: invalid}, false, plan.ExitUnreachable},
+		"invariant over all": {report.Scenario{Invariants: []report.Invariant{unverified, bad},
+			Validity: invalid, Thresholds: []report.Threshold{threshold}}, true, plan.ExitInvariant},
+		"unrequested invariants are ignored": {report.Scenario{Invariants: []report.Invariant{{Name: "in_order",
+			Count: 9}}}, false, plan.ExitPass},
 	} {
 		code := plan.ExitPass
 		for _, f := range failures(&c.scenario, c.interrupted) {

@@ -83,7 +83,8 @@ func (ev *Evaluator) invariants(r *report.Scenario, verifyErr error) {
 	add("in_order", want[plan.InOrder], sum.Reordered, fmt.Sprintf("%d out of order", sum.Reordered), ledger.Reordered)
 	add("no_corruption", want[plan.NoCorruption], sum.Corrupt, fmt.Sprintf("%d corrupt", sum.Corrupt), ledger.Corrupt)
 	add("no_phantoms", any, sum.Phantom, fmt.Sprintf("%d in the log although never sent or rejected", sum.Phantom), ledger.Phantom)
-	add("consistent_offsets", any && want[plan.NoLoss], sum.Inconsistent, fmt.Sprintf("%d offsets with two records", sum.Inconsistent), ledger.Inconsistent)
+	add("consistent_offsets", any && want[plan.NoLoss], sum.Inconsistent,
+		fmt.Sprintf("%d offsets with two records", sum.Inconsistent), ledger.Inconsistent)
 	if once != nil {
 		once.Judged = want[plan.ExactlyOnce]
 		if once.Count == 0 && unverified != "" {
@@ -93,7 +94,8 @@ func (ev *Evaluator) invariants(r *report.Scenario, verifyErr error) {
 	}
 	if want[plan.ReadCommitted] || sum.AbortedRead+sum.Torn > 0 {
 		add("read_committed", want[plan.ReadCommitted], sum.AbortedRead+sum.Torn,
-			fmt.Sprintf("%d records of aborted transactions delivered, %d partial transactions", sum.AbortedRead, sum.Torn), ledger.AbortedRead, ledger.Torn)
+			fmt.Sprintf("%d records of aborted transactions delivered, %d partial transactions", sum.AbortedRead,
+				sum.Torn), ledger.AbortedRead, ledger.Torn)
 	}
 	if want[plan.CommittedOffsets] || sum.Offsets > 0 {
 		add("committed_offsets", want[plan.CommittedOffsets], sum.Offsets,

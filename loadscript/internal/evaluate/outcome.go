@@ -86,9 +86,11 @@ func (fs Consumers) catchUpNotes() (notes []string) {
 		case size == 0:
 			notes = append(notes, workload.ConsumerName(f.Plan)+" found nothing to read: it was already at the log end")
 		case took == 0:
-			notes = append(notes, fmt.Sprintf("%s has read %s of its backlog of %s records", workload.ConsumerName(f.Plan), plan.FormatCount(size-f.BacklogLeft), plan.FormatCount(size)))
+			notes = append(notes, fmt.Sprintf("%s has read %s of its backlog of %s records",
+				workload.ConsumerName(f.Plan), plan.FormatCount(size-f.BacklogLeft), plan.FormatCount(size)))
 		default:
-			notes = append(notes, fmt.Sprintf("%s read its backlog of %s records in %s: %s", workload.ConsumerName(f.Plan), plan.FormatCount(size), report.FormatLatency(int64(took)),
+			notes = append(notes, fmt.Sprintf("%s read its backlog of %s records in %s: %s",
+				workload.ConsumerName(f.Plan), plan.FormatCount(size), report.FormatLatency(int64(took)),
 				report.FormatRate(float64(size)/took.Seconds())))
 		}
 	}
@@ -127,7 +129,8 @@ func (ev *Evaluator) watchedGroups(rows []report.Second) (notes []string, findin
 			if !lag.empty() {
 				s.Max = int64(lag.max)
 			}
-			notes = append(notes, fmt.Sprintf("watched group %s was at most %s records behind, and %s at the end", g.Group, plan.FormatCount(s.Max), plan.FormatCount(s.Last)))
+			notes = append(notes, fmt.Sprintf("watched group %s was at most %s records behind, and %s at the end",
+				g.Group, plan.FormatCount(s.Max), plan.FormatCount(s.Last)))
 			continue
 		}
 		f := report.Finding{Name: "group " + g.Group + " is watched", Required: "committed offsets on this cluster", Measured: "none"}

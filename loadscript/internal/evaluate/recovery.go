@@ -81,7 +81,8 @@ func (b baseline) String() string {
 	if !b.known {
 		return fmt.Sprintf("no baseline: fewer than %d undisturbed seconds before the fault", minBaselineRows)
 	}
-	return fmt.Sprintf("rate %s to %s, p99 up to %s", plan.FormatRate(b.low*b.rate), plan.FormatRate(b.high*b.rate), report.FormatLatency(b.p99))
+	return fmt.Sprintf("rate %s to %s, p99 up to %s", plan.FormatRate(b.low*b.rate), plan.FormatRate(b.high*b.rate),
+		report.FormatLatency(b.p99))
 }
 
 // faultTracker tracks the recovery from one fault.

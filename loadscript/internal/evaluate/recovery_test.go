@@ -34,7 +34,8 @@ func faulty(seconds int, row func(end int) report.Second) (report.Recovery, []in
 			disturbed = append(disturbed, end)
 		}
 	}
-	stalls := []report.Silence{{BeginNs: 10e9, EndNs: 39e9}, {BeginNs: 41e9, EndNs: 47e9}, {BeginNs: 49e9, EndNs: 52e9}, {BeginNs: 80e9, EndNs: 99e9}}
+	stalls := []report.Silence{{BeginNs: 10e9, EndNs: 39e9}, {BeginNs: 41e9, EndNs: 47e9}, {BeginNs: 49e9, EndNs: 52e9},
+		{BeginNs: 80e9, EndNs: 99e9}}
 	list := rs.results(stalls)
 	if len(list) != 1 {
 		return report.Recovery{Detail: "no recovery at all"}, disturbed
@@ -212,9 +213,11 @@ func TestNextFaultEndsTheWindow(t *testing.T) {
 // A threshold reports that a recovery cut short by the next fault is a lower bound.
 func TestThresholdOnRecoveryCutShort(t *testing.T) {
 	t.Parallel()
-	r := &report.Scenario{Recoveries: []report.Recovery{{Fault: "a", EndNs: 10e9, RecoveryNs: -1, Next: "b", NextNs: 14e9}, {Fault: "b", EndNs: 16e9, RecoveryNs: 1e9}}}
+	r := &report.Scenario{Recoveries: []report.Recovery{{Fault: "a", EndNs: 10e9, RecoveryNs: -1, Next: "b",
+		NextNs: 14e9}, {Fault: "b", EndNs: 16e9, RecoveryNs: 1e9}}}
 	var out report.Threshold
-	if why := recoveryTimes(r, &out, plan.Threshold{Metric: "recovery.time"}); why != "" || out.Value != 4e9 || out.Detail != "at least: 1 of 2 not recovered before the next fault" {
+	if why := recoveryTimes(r, &out, plan.Threshold{Metric: "recovery.time"}); why != "" || out.Value != 4e9 ||
+		out.Detail != "at least: 1 of 2 not recovered before the next fault" {
 		t.Errorf("%+v, %q", out, why)
 	}
 }

@@ -30,7 +30,8 @@ func (ev *Evaluator) replies(r *report.Scenario) {
 		return
 	}
 	all := reply.Sum(got.Slots)
-	r.Replies = &report.Replies{Answered: all.Answered, Missing: all.Missing, Repeated: all.Repeated, Unmatched: got.Unmatched + got.Anonymous, Pending: got.Pending}
+	r.Replies = &report.Replies{Answered: all.Answered, Missing: all.Missing, Repeated: all.Repeated,
+		Unmatched: got.Unmatched + got.Anonymous, Pending: got.Pending}
 	ev.impliedReplies(r, "reply.missing", func(c reply.Counts) int64 { return c.Missing })
 	ev.impliedReplies(r, "reply.repeated", func(c reply.Counts) int64 { return c.Repeated })
 
@@ -42,7 +43,8 @@ func (ev *Evaluator) replies(r *report.Scenario) {
 	}
 	add(&untracked, got.NoID, "request", "had no %s", flow.Request)
 	add(&untracked, got.ReusedID, "request", "reused the %s of another within the timeout", flow.Request)
-	add(&untracked, got.Overflow, "request", "exceeded the limit of %s awaiting a reply; lower the timeout", plan.FormatCount(reply.MaxTracked))
+	add(&untracked, got.Overflow, "request", "exceeded the limit of %s awaiting a reply; lower the timeout",
+		plan.FormatCount(reply.MaxTracked))
 	f := report.Finding{Name: "requests tracked", Required: "all, each by a unique ID", Measured: "all", Pass: len(untracked) == 0}
 	if !f.Pass {
 		f.Measured = strings.Join(untracked, "; ")
@@ -50,7 +52,8 @@ func (ev *Evaluator) replies(r *report.Scenario) {
 	ev.outcome.Findings = append(ev.outcome.Findings, f)
 
 	add(&r.Notes, got.Anonymous, "record", "in %s had no %s: check match and reply_match", flow.Topic, flow.Reply)
-	add(&r.Notes, got.Unmatched, "record", "in %s matched no request of the last %s: late replies, or replies to other clients", flow.Topic, plan.FormatDuration(flow.Timeout))
+	add(&r.Notes, got.Unmatched, "record",
+		"in %s matched no request of the last %s: late replies, or replies to other clients", flow.Topic, plan.FormatDuration(flow.Timeout))
 	add(&r.Notes, got.Skipped, "request", "had the ID of an unanswered probe: not counted as answered or missing")
 	add(&r.Notes, got.Pending, "request", "still awaited a reply when the run stopped")
 }

@@ -221,7 +221,8 @@ func (ev *Evaluator) addImplied(r *report.Scenario, interrupted bool) {
 	if t := &r.Totals; !own["errors.rate"] && !interrupted && t.ErrorsRate > impliedErrorRate {
 		r.Thresholds = append(r.Thresholds, report.Threshold{
 			Expr: "errors.rate <= " + plan.FormatPercent(impliedErrorRate), Value: t.ErrorsRate,
-			Shown:  fmt.Sprintf("%s: %s rejected, %s without a response", plan.FormatPercent(t.ErrorsRate), plan.FormatCount(t.Failed), plan.FormatCount(t.Unknown)),
+			Shown: fmt.Sprintf("%s: %s rejected, %s without a response", plan.FormatPercent(t.ErrorsRate),
+				plan.FormatCount(t.Failed), plan.FormatCount(t.Unknown)),
 			Detail: "implied: unacknowledged records fail the run unless the script sets a limit",
 		})
 	}

@@ -36,7 +36,8 @@ func (ev *Evaluator) feed(row report.Second, latency time.Duration) {
 
 // first evaluates the first threshold.
 func (ev *Evaluator) first() report.Threshold {
-	return ev.Threshold(&report.Scenario{Series: ev.monitor.Series(), Recoveries: ev.monitor.recoveries.results(nil)}, ev.plan.Thresholds[0])
+	return ev.Threshold(&report.Scenario{Series: ev.monitor.Series(), Recoveries: ev.monitor.recoveries.results(nil)},
+		ev.plan.Thresholds[0])
 }
 
 func TestWindows(t *testing.T) {
@@ -181,11 +182,13 @@ func TestGauges(t *testing.T) {
 		{"broker.disk.read", "mean", "", 2}, {"broker.disk.write", "max", "", 50}, {"broker.fds", "max", "", 20},
 		{"broker.net.in", "max", "", -1}, {"broker.net.out", "", "", -1}, {"broker.goroutines", "max", "", -1},
 		{"generator.cpu", "max", "", 0.75}, {"generator.memory.rss", "max", "", 64 << 20}, {"generator.gc_pause", "max", "", 3e6},
-		{"consume.lag", "max", "", 600}, {"consume.lag", "", "", 600}, {"consume.lag", "max", "ledger", 60}, {"consume.lag", "max", "nobody", -1},
+		{"consume.lag", "max", "", 600}, {"consume.lag", "", "", 600}, {"consume.lag", "max", "ledger", 60},
+		{"consume.lag", "max", "nobody", -1},
 		{"consume.rate", "min", "", 980}, {"produce.rate", "mean", "", 1000}, {"errors.rate", "", "", 0.01},
 		{"produce.unavailable", "", "", 0}, {"rebalance.duration", "max", "", 0}, {"recovery.time", "", "", -1},
 	} {
-		s := minute(t, plan.Threshold{Metric: c.metric, Stat: c.stat, Group: c.group, Op: "<", Value: math.MaxFloat64, OutsideFaults: c.metric == "errors.rate"})
+		s := minute(t, plan.Threshold{Metric: c.metric, Stat: c.stat, Group: c.group, Op: "<", Value: math.MaxFloat64,
+			OutsideFaults: c.metric == "errors.rate"})
 		for end := 1; end <= 60; end++ {
 			row := second(end, 1000, 1000, 5)
 			row.Delivered, row.Errors = 980+int64(end%3), 10

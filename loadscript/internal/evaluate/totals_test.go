@@ -13,12 +13,14 @@ import (
 func TestTopicRates(t *testing.T) {
 	t.Parallel()
 	second := func(at time.Duration, orders int64) report.Second {
-		return report.Second{TNs: int64(at), WidthNs: int64(time.Second), Acked: orders, Topics: map[string]report.PartSecond{"orders": {Records: orders, Bytes: 10 * orders}}}
+		return report.Second{TNs: int64(at), WidthNs: int64(time.Second), Acked: orders,
+			Topics: map[string]report.PartSecond{"orders": {Records: orders, Bytes: 10 * orders}}}
 	}
 	// the last came after the load
 	rows := []report.Second{second(time.Second, 100), second(2*time.Second, 300), second(3*time.Second, 1600)}
 	w := workload.Window{From: 0, To: 2 * time.Second}
-	if records, bytes, known := topicRates(rows, w, "orders"); !known || records != 200 || bytes != 2000 || records != meanRate(rows, w, acked) {
+	if records, bytes, known := topicRates(rows, w, "orders"); !known || records != 200 || bytes != 2000 ||
+		records != meanRate(rows, w, acked) {
 		t.Errorf("%v/s, %v B/s, known: %v; want 200/s and 2,000 B/s, as the whole", records, bytes, known)
 	}
 	if _, _, known := topicRates(rows, w, "payments"); known {

@@ -152,14 +152,16 @@ func (w *tracker) abortReason() string {
 		if q, ok := quantileOf(w.plan.Stat); ok && w.planned > 0 { // an executor may not know the total in advance
 			may, n := (1-q)*max(w.planned, float64(g.latencies.Count())), float64(g.latencies.Count())
 			if now := 1 - may/n; now > 0 && !compare(float64(g.latencies.Quantile(now)), w.plan.Op, limit) {
-				return fmt.Sprintf("more than %s of the %s records have been slower", plan.FormatPercent(1-q), plan.FormatCount(int64(w.planned)))
+				return fmt.Sprintf("more than %s of the %s records have been slower", plan.FormatPercent(1-q),
+					plan.FormatCount(int64(w.planned)))
 			}
 		}
 	case w.plan.Metric == "errors.rate" && upper && w.planned > 0:
 		if least := g.sum / max(w.planned, g.sent, 1); !compare(least, w.plan.Op, limit) {
 			return fmt.Sprintf("%s errors already", plan.FormatCount(int64(g.sum)))
 		}
-	case (w.plan.Metric == "dropped" || w.plan.Metric == "late" || g.stat == "max") && upper, g.stat == "min" && !upper && !math.IsInf(g.min, 1):
+	case (w.plan.Metric == "dropped" || w.plan.Metric == "late" || g.stat == "max") && upper,
+		g.stat == "min" && !upper && !math.IsInf(g.min, 1):
 		if !compare(out.Value, w.plan.Op, limit) {
 			return "already " + w.format(out.Value)
 		}
@@ -178,7 +180,8 @@ func (w *tracker) windowResult(out *report.Threshold) {
 	share := float64(w.passed) / float64(w.evaluated)
 	out.Value, out.Samples = w.worst.Value, w.worst.Samples
 	out.Pass = share >= w.required()-1e-9
-	out.Shown = fmt.Sprintf("%s of %s windows held, worst %s", plan.FormatCount(int64(w.passed)), plan.FormatCount(int64(w.evaluated)), w.format(w.worst.Value))
+	out.Shown = fmt.Sprintf("%s of %s windows held, worst %s", plan.FormatCount(int64(w.passed)),
+		plan.FormatCount(int64(w.evaluated)), w.format(w.worst.Value))
 	if out.Weak = w.weak > 0; out.Weak {
 		out.Detail = fmt.Sprintf("%d windows have too few samples: %s means little in them", w.weak, w.plan.Stat)
 	}

@@ -43,15 +43,18 @@ func TestTrends(t *testing.T) {
 		c.trend.Metric = "broker.memory.rss"
 		tr := &trend{plan: c.trend}
 		for end := 1; end <= c.seconds; end++ {
-			row := report.Second{TNs: int64(end) * 1e9, WidthNs: 1e9, Brokers: []report.Broker{{RSS: int64(c.rss(float64(end)/3600) * (1 << 20))}}}
+			row := report.Second{TNs: int64(end) * 1e9, WidthNs: 1e9,
+				Brokers: []report.Broker{{RSS: int64(c.rss(float64(end)/3600) * (1 << 20))}}}
 			tr.observe(measure.Sample{Second: row}, workload.Window{From: 0, To: time.Hour})
 		}
 		out := tr.result()
-		if !math.IsNaN(c.slope) && (out.Pass != c.pass || math.Abs(out.Slope-c.slope) > max(math.Abs(c.slope)*0.1, 200<<10)) || out.Weak != c.weak {
+		if !math.IsNaN(c.slope) && (out.Pass != c.pass || math.Abs(out.Slope-c.slope) > max(math.Abs(c.slope)*0.1,
+			200<<10)) || out.Weak != c.weak {
 			t.Errorf("%s: %+v, want slope %v, pass %t, weak %t; again: rand.NewPCG(%#x, 1)", name, out, c.slope, c.pass, c.weak, seed)
 		}
 	}
-	if out := (&trend{plan: plan.Trend{Metric: "broker.memory.rss", Per: time.Hour}}).result(); out.Pass || out.Weak || out.Shown != "not measured" {
+	if out := (&trend{plan: plan.Trend{Metric: "broker.memory.rss", Per: time.Hour}}).result(); out.Pass || out.Weak ||
+		out.Shown != "not measured" {
 		t.Errorf("without a value: %+v", out)
 	}
 }

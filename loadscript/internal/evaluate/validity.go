@@ -52,7 +52,8 @@ func (ev *Evaluator) validity(r *report.Scenario, interrupted bool) report.Valid
 	n := len(ev.plan.Stages)
 	lag := ev.metrics.Lag.Merged(1, n+1).Quantile(.99)
 	limit := max(time.Duration(float64(ev.metrics.Latency.Merged(1, n+1).Quantile(.99))*lagShare), ev.monitor.limits.LagFloor)
-	late := report.Finding{Name: "generator lag p99", Required: "<= " + report.FormatLatency(int64(limit)), Measured: report.FormatLatency(int64(lag)), Pass: lag <= limit}
+	late := report.Finding{Name: "generator lag p99", Required: "<= " + report.FormatLatency(int64(limit)),
+		Measured: report.FormatLatency(int64(lag)), Pass: lag <= limit}
 	if !late.Pass && ev.lagIsHarmless(r, lag) {
 		late.Pass, late.Warn = true, true
 		late.Detail = "the machine was busy; the latencies include the lag, so they err on the high side"
@@ -67,9 +68,11 @@ func (ev *Evaluator) validity(r *report.Scenario, interrupted bool) report.Valid
 		// Allow one busy second, or process startup would invalidate every short run.
 		ok := share <= maxBusyShare || busy <= 1
 		f := report.Finding{Name: fmt.Sprintf("generator above %.0f %% of %d cores", ev.monitor.limits.CPUShare*100, ev.outcome.Cores),
-			Required: fmt.Sprintf("<= %.0f %% of the seconds", maxBusyShare*100), Measured: fmt.Sprintf("%.0f %% (%d of %d s)", share*100, busy, rows), Pass: ok}
+			Required: fmt.Sprintf("<= %.0f %% of the seconds", maxBusyShare*100),
+			Measured: fmt.Sprintf("%.0f %% (%d of %d s)", share*100, busy, rows), Pass: ok}
 		if !ok && ev.schedule.Closed() {
-			f.Pass, f.Warn, f.Detail = true, true, "a closed model sends as much as it can: the rate may be the generator's limit rather than the broker's"
+			f.Pass, f.Warn, f.Detail = true, true,
+				"a closed model sends as much as it can: the rate may be the generator's limit rather than the broker's"
 		}
 		find(f)
 	}
@@ -84,7 +87,8 @@ func (ev *Evaluator) validity(r *report.Scenario, interrupted bool) report.Valid
 		add("records sent", fmt.Sprintf(">= %.0f %% of the plan", sentShare*100), text, share >= sentShare || pressed)
 	}
 	if free, dir, err := ev.freeSpace(); err == nil && free < minFreeSpace && (r.Totals.ErrorsRate > 0 || r.Totals.Dropped > 0) {
-		add("free space for the brokers' data", ">= "+plan.FormatSize(minFreeSpace), fmt.Sprintf("%s left in %s: free some space, or set TMPDIR to another directory", plan.FormatSize(float64(free)), dir), false)
+		add("free space for the brokers' data", ">= "+plan.FormatSize(minFreeSpace),
+			fmt.Sprintf("%s left in %s: free some space, or set TMPDIR to another directory", plan.FormatSize(float64(free)), dir), false)
 	}
 	if r.Totals.Acked == 0 && !interrupted && !ev.schedule.Segment.Distributed() { // a segment may have no clients
 		add("records acknowledged", "> 0", "0: nothing was measured", false)

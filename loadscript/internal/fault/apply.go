@@ -186,7 +186,8 @@ func (s *activeFault) healFailpoints(ctx context.Context) (detail string, err er
 	}
 	if sum > 0 {
 		seen := map[string]string{
-			"disk_full": "%s allocations were refused", "slow_disk": "%s writes and flushes were slow", "clock_skew": "it read the clock %s times",
+			"disk_full": "%s allocations were refused", "slow_disk": "%s writes and flushes were slow",
+			"clock_skew": "it read the clock %s times",
 		}[s.fault.Kind]
 		return fmt.Sprintf(seen, plan.FormatCount(sum)), nil
 	}

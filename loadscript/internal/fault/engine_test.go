@@ -211,16 +211,28 @@ func TestDisksAndClocks(t *testing.T) {
 		want  []string
 		not   string
 	}{
-		"all affected":          {"disk_full", nil, []string{"; 14 allocations were refused"}, "it "},
-		"one affected":          {"slow_disk", map[string]error{"felt 127.0.0.1:1": errors.New("0")}, []string{"; 7 writes and flushes were slow"}, "it "},
-		"no allocations":        {"disk_full", map[string]error{"felt 127.0.0.1:1": errors.New("0"), "felt 127.0.0.1:2": errors.New("0")}, []string{"it had no effect", "nothing was allocated"}, "healed"},
-		"no writes":             {"slow_disk", map[string]error{"felt 127.0.0.1:1": errors.New("0"), "felt 127.0.0.1:2": errors.New("0")}, []string{"it had no effect", "nothing was written"}, "healed"},
-		"no clock reads":        {"clock_skew", map[string]error{"felt 127.0.0.1:1": errors.New("0"), "felt 127.0.0.1:2": errors.New("0")}, []string{"it had no effect", "nothing read the clock"}, "healed"},
-		"one broker exited":     {"slow_disk", map[string]error{"felt 127.0.0.1:1": errors.New("-1"), "felt 127.0.0.1:2": errors.New("0")}, []string{"because a broker has exited"}, "it had"},
-		"one cannot be applied": {"disk_full", map[string]error{"disk (1s, full true) 127.0.0.1:2": errors.New("no")}, []string{"it could not be applied: no", "heal 127.0.0.1:1"}, "heal 127.0.0.1:2"},
-		"one cannot be healed":  {"slow_disk", map[string]error{"heal 127.0.0.1:2": errors.New("no")}, []string{"it could not be healed: no", "heal 127.0.0.1:1"}, "effect"},
+		"all affected": {"disk_full", nil, []string{"; 14 allocations were refused"}, "it "},
+		"one affected": {"slow_disk", map[string]error{"felt 127.0.0.1:1": errors.New("0")},
+			[]string{"; 7 writes and flushes were slow"}, "it "},
+		"no allocations": {"disk_full",
+			map[string]error{"felt 127.0.0.1:1": errors.New("0"), "felt 127.0.0.1:2": errors.New("0")},
+			[]string{"it had no effect", "nothing was allocated"}, "healed"},
+		"no writes": {"slow_disk",
+			map[string]error{"felt 127.0.0.1:1": errors.New("0"), "felt 127.0.0.1:2": errors.New("0")},
+			[]string{"it had no effect", "nothing was written"}, "healed"},
+		"no clock reads": {"clock_skew",
+			map[string]error{"felt 127.0.0.1:1": errors.New("0"), "felt 127.0.0.1:2": errors.New("0")},
+			[]string{"it had no effect", "nothing read the clock"}, "healed"},
+		"one broker exited": {"slow_disk",
+			map[string]error{"felt 127.0.0.1:1": errors.New("-1"), "felt 127.0.0.1:2": errors.New("0")},
+			[]string{"because a broker has exited"}, "it had"},
+		"one cannot be applied": {"disk_full", map[string]error{"disk (1s, full true) 127.0.0.1:2": errors.New("no")},
+			[]string{"it could not be applied: no", "heal 127.0.0.1:1"}, "heal 127.0.0.1:2"},
+		"one cannot be healed": {"slow_disk", map[string]error{"heal 127.0.0.1:2": errors.New("no")},
+			[]string{"it could not be healed: no", "heal 127.0.0.1:1"}, "effect"},
 	} {
-		got := strings.Join(play(t, 100*s, c.fails, plan.Fault{Kind: c.kind, Targets: brokers, At: 10 * s, Delay: s, Skew: s, Duration: s}), "\n")
+		got := strings.Join(play(t, 100*s, c.fails, plan.Fault{Kind: c.kind, Targets: brokers, At: 10 * s, Delay: s,
+			Skew: s, Duration: s}), "\n")
 		for _, want := range c.want {
 			if !strings.Contains(got, want) {
 				t.Errorf("%s: no %q in\n%s", name, want, got)
@@ -347,7 +359,8 @@ func TestFailuresAreHealed(t *testing.T) {
 		plan.Fault{Kind: "restart", Targets: leader, At: 10 * s},
 		plan.Fault{Kind: "pause", Targets: leader, At: 20 * s, Duration: s},
 	), "\n")
-	for _, want := range []string{"10s  launch 127.0.0.1:1", "20s  resume 127.0.0.1:1", "restart leader(orders/0) of \"broker 1 (127.0.0.1:1)\"; it could not be applied"} {
+	for _, want := range []string{"10s  launch 127.0.0.1:1", "20s  resume 127.0.0.1:1",
+		"restart leader(orders/0) of \"broker 1 (127.0.0.1:1)\"; it could not be applied"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)
 		}

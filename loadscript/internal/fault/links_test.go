@@ -73,7 +73,8 @@ func newClient(t *testing.T, seeds []string) *kgo.Client {
 func (b *bench) produce(t *testing.T) {
 	t.Helper()
 	for p := range int32(3) {
-		if err := b.client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: p, Value: make([]byte, 5000)}).FirstErr(); err != nil {
+		if err := b.client.ProduceSync(t.Context(),
+			&kgo.Record{Topic: "orders", Partition: p, Value: make([]byte, 5000)}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -110,9 +111,12 @@ func TestLinkFaultsAreConfirmed(t *testing.T) {
 		target string
 		detail []string
 	}{
-		{plan.Fault{Kind: "latency", Targets: []plan.Target{{Kind: "brokers"}}, Delay: 20 * time.Millisecond, Duration: 2 * time.Second}, "broker 2", []string{"pings took at least ", "over 3 links"}},
-		{plan.Fault{Kind: "partition", Targets: leader, Symmetric: true, Duration: 500 * time.Millisecond}, "broker", []string{"no ping came through"}},
-		{plan.Fault{Kind: "partition", Targets: []plan.Target{{Kind: "client", Flow: "produce:orders"}}, Duration: 500 * time.Millisecond}, "client produce:orders", []string{"no ping came through", "3 links"}},
+		{plan.Fault{Kind: "latency", Targets: []plan.Target{{Kind: "brokers"}}, Delay: 20 * time.Millisecond,
+			Duration: 2 * time.Second}, "broker 2", []string{"pings took at least ", "over 3 links"}},
+		{plan.Fault{Kind: "partition", Targets: leader, Symmetric: true, Duration: 500 * time.Millisecond}, "broker",
+			[]string{"no ping came through"}},
+		{plan.Fault{Kind: "partition", Targets: []plan.Target{{Kind: "client", Flow: "produce:orders"}},
+			Duration: 500 * time.Millisecond}, "client produce:orders", []string{"no ping came through", "3 links"}},
 		{plan.Fault{Kind: "bandwidth", Targets: []plan.Target{{Kind: "brokers"}}, Bandwidth: 1e5}, "broker 0", []string{"frames, "}},
 		{plan.Fault{Kind: "packet_loss", Targets: []plan.Target{{Kind: "brokers"}}, Loss: 0.5}, "broker 1", []string{" stalls"}},
 	} {
@@ -181,7 +185,8 @@ func TestRulesBetweenTwo(t *testing.T) {
 // A network fault without traffic reports that it had no effect (F3).
 func TestNoTraffic(t *testing.T) {
 	b := newBench(t)
-	b.engine.Run(t.Context(), []plan.Fault{{Kind: "bandwidth", Targets: []plan.Target{{Kind: "brokers"}}, Bandwidth: 1e6, Duration: 10 * time.Millisecond}}, time.Hour)
+	b.engine.Run(t.Context(), []plan.Fault{{Kind: "bandwidth", Targets: []plan.Target{{Kind: "brokers"}}, Bandwidth: 1e6,
+		Duration: 10 * time.Millisecond}}, time.Hour)
 	if len(b.events) != 2 || !strings.Contains(b.events[1].Error, "no traffic") {
 		t.Errorf("%+v", b.events)
 	}
@@ -191,7 +196,8 @@ func TestSameListener(t *testing.T) {
 	for _, c := range []struct {
 		a, b string
 		same bool
-	}{{"localhost:9092", "127.0.0.1:9092", true}, {"localhost:9092", "127.0.0.1:9093", false}, {"127.0.0.2:1", "127.0.0.1:1", false}, {"nonsense", "127.0.0.1:1", false}} {
+	}{{"localhost:9092", "127.0.0.1:9092", true}, {"localhost:9092", "127.0.0.1:9093", false},
+		{"127.0.0.2:1", "127.0.0.1:1", false}, {"nonsense", "127.0.0.1:1", false}} {
 		if got := sameListener(t.Context(), c.a, c.b); got != c.same {
 			t.Errorf("%s and %s: %t", c.a, c.b, got)
 		}
@@ -207,8 +213,10 @@ func TestAPingThatTheEndCutsShort(t *testing.T) {
 		<-b.began
 		cancel()
 	}()
-	b.engine.Run(ctx, []plan.Fault{{Kind: "latency", Targets: []plan.Target{{Kind: "brokers"}}, Delay: time.Hour, Duration: time.Hour}}, time.Hour)
-	if len(b.events) != 1 || !strings.Contains(b.events[0].Detail, "no ping came back within ") || strings.Contains(b.events[0].Detail, "within 3h") {
+	b.engine.Run(ctx, []plan.Fault{{Kind: "latency", Targets: []plan.Target{{Kind: "brokers"}}, Delay: time.Hour,
+		Duration: time.Hour}}, time.Hour)
+	if len(b.events) != 1 || !strings.Contains(b.events[0].Detail, "no ping came back within ") ||
+		strings.Contains(b.events[0].Detail, "within 3h") {
 		t.Errorf("%+v", b.events)
 	}
 }

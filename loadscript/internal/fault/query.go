@@ -14,7 +14,8 @@ const responseWindow = 200 * time.Millisecond
 
 // queryAll sends a request to all brokers concurrently and returns the response with the highest rank. During a fault,
 // a paused broker does not respond and a partitioned one has stale metadata.
-func queryAll[R kmsg.Response](ctx context.Context, client *kgo.Client, newRequest func() kmsg.Request, rank func(R) int64) (best R, err error) {
+func queryAll[R kmsg.Response](ctx context.Context, client *kgo.Client, newRequest func() kmsg.Request,
+	rank func(R) int64) (best R, err error) {
 	brokers := client.DiscoveredBrokers()
 	if len(brokers) == 0 {
 		brokers = client.SeedBrokers()

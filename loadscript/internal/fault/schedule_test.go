@@ -36,9 +36,12 @@ func TestSchedule(t *testing.T) {
 		"kill and back":             {plan.Fault{Kind: "kill", At: 10 * s, RestartAfter: 20 * s}, [][2]time.Duration{{10 * s, 30 * s}}},
 		"restart takes what it may": {plan.Fault{Kind: "restart", At: 10 * s}, [][2]time.Duration{{10 * s, 10 * s}}},
 		"leave and stay away":       {plan.Fault{Kind: "rebalance", At: 10 * s, Leave: 1}, [][2]time.Duration{{10 * s, 10 * s}}},
-		"repeated":                  {plan.Fault{Kind: "pause", At: 30 * s, Every: 30 * s, Duration: 5 * s}, [][2]time.Duration{{30 * s, 35 * s}, {60 * s, 65 * s}, {90 * s, 95 * s}}},
-		"from a moment on":          {plan.Fault{Kind: "pause", At: 20 * s, Every: 50 * s, Duration: 5 * s}, [][2]time.Duration{{20 * s, 25 * s}, {70 * s, 75 * s}}},
-		"never overlaps itself":     {plan.Fault{Kind: "kill", At: 40 * s, Every: 40 * s}, [][2]time.Duration{{40 * s, 80 * s}, {80 * s, 100 * s}}},
+		"repeated": {plan.Fault{Kind: "pause", At: 30 * s, Every: 30 * s, Duration: 5 * s},
+			[][2]time.Duration{{30 * s, 35 * s}, {60 * s, 65 * s}, {90 * s, 95 * s}}},
+		"from a moment on": {plan.Fault{Kind: "pause", At: 20 * s, Every: 50 * s, Duration: 5 * s},
+			[][2]time.Duration{{20 * s, 25 * s}, {70 * s, 75 * s}}},
+		"never overlaps itself": {plan.Fault{Kind: "kill", At: 40 * s, Every: 40 * s},
+			[][2]time.Duration{{40 * s, 80 * s}, {80 * s, 100 * s}}},
 	} {
 		got := Schedule([]plan.Fault{c.fault}, 1, 100*s)
 		if !reflect.DeepEqual(spans(got[0]), c.want) {
@@ -52,7 +55,8 @@ func TestSchedule(t *testing.T) {
 
 // The seed determines the random faults, and every choice is eventually drawn (F1).
 func TestRandomSchedule(t *testing.T) {
-	f := plan.Fault{Kind: "random", At: 10 * s, Every: 10 * s, Seed: 7, Choices: []plan.Fault{{Kind: "kill", RestartAfter: 5 * s}, {Kind: "pause", Duration: 5 * s}, {Kind: "restart"}}}
+	f := plan.Fault{Kind: "random", At: 10 * s, Every: 10 * s, Seed: 7,
+		Choices: []plan.Fault{{Kind: "kill", RestartAfter: 5 * s}, {Kind: "pause", Duration: 5 * s}, {Kind: "restart"}}}
 	kinds := func(seed uint64) (list []string) {
 		f.Seed = seed
 		for _, b := range Schedule([]plan.Fault{f}, 1, time.Hour)[0] {
@@ -77,7 +81,8 @@ var three = View{
 	Brokers:    []Broker{{1, "a:1"}, {2, "b:1"}, {3, "c:1"}},
 	Controller: 2,
 	Partitions: map[Partition]Replicas{
-		{"orders", 0}: {3, []int32{3, 1, 2}}, {"orders", 1}: {-1, []int32{1}}, {"orders", 2}: {2, []int32{2}}, {"orders", 3}: {9, []int32{9, 1}},
+		{"orders", 0}: {3, []int32{3, 1, 2}}, {"orders", 1}: {-1, []int32{1}}, {"orders", 2}: {2, []int32{2}},
+		{"orders", 3}: {9, []int32{9, 1}},
 	},
 	Coordinators: map[string]int32{"billing": 1},
 }
@@ -109,7 +114,8 @@ func TestResolve(t *testing.T) {
 		"brokers":            {[]plan.Target{{Kind: "brokers"}}, 0, []int32{1, 2, 3}},
 		"rolling":            {[]plan.Target{{Kind: "rolling"}}, 1, []int32{2}},
 		"rolling, again":     {[]plan.Target{{Kind: "rolling"}}, 3, []int32{1}},
-		"two, each once":     {[]plan.Target{{Kind: "leader", Topic: "orders"}, {Kind: "broker", ID: 3}, {Kind: "broker", ID: 1}}, 0, []int32{1, 3}},
+		"two, each once": {[]plan.Target{{Kind: "leader", Topic: "orders"}, {Kind: "broker", ID: 3},
+			{Kind: "broker", ID: 1}}, 0, []int32{1, 3}},
 	} {
 		got, err := ids(Injection{Fault: &plan.Fault{Targets: c.targets}, After: c.after})
 		if c.want == nil {
@@ -143,7 +149,8 @@ func TestResolve(t *testing.T) {
 }
 
 func TestNeedsLinks(t *testing.T) {
-	if NeedsLinks([]plan.Fault{{Kind: "kill"}, {Kind: "rebalance"}}) || !NeedsLinks([]plan.Fault{{Kind: "random", Choices: []plan.Fault{{Kind: "bandwidth"}}}}) {
+	if NeedsLinks([]plan.Fault{{Kind: "kill"}, {Kind: "rebalance"}}) ||
+		!NeedsLinks([]plan.Fault{{Kind: "random", Choices: []plan.Fault{{Kind: "bandwidth"}}}}) {
 		t.Error("which faults need links is wrong")
 	}
 }

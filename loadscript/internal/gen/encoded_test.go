@@ -11,7 +11,8 @@ import (
 func TestMismatchRepeatsLastValidValue(t *testing.T) {
 	v := plan.Value{Kind: "encoded", Header: []byte("H"), List: []plan.Value{{Kind: "seq"}},
 		Schema: &plan.Schema{Kind: "avro", Text: `{"type": "bytes", "logicalType": "decimal", "precision": 1}`}}
-	for worker, want := range map[int]string{3: "H\x02\x03H\x02\x03", 11: "H\x02\x00H\x02\x00"} { // the second never has a valid value
+	// the second never has a valid value
+	for worker, want := range map[int]string{3: "H\x02\x03H\x02\x03", 11: "H\x02\x00H\x02\x00"} {
 		g, err := NewValues(v, 1, worker, 12)
 		if err != nil {
 			t.Fatal(err)
@@ -28,7 +29,8 @@ func BenchmarkEncoded(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	order := plan.Value{Kind: "json", Fields: []plan.Field{{Name: "id", Value: plan.Value{Kind: "seq"}}, {Name: "item", Value: plan.Value{Kind: "uuid"}}}}
+	order := plan.Value{Kind: "json", Fields: []plan.Field{{Name: "id", Value: plan.Value{Kind: "seq"}},
+		{Name: "item", Value: plan.Value{Kind: "uuid"}}}}
 	for _, s := range []*plan.Schema{
 		{Kind: "avro", Text: `{"type": "record", "name": "O", "fields": [{"name": "id", "type": "long"}, {"name": "item", "type": "string"}]}`},
 		{Kind: "protobuf", Message: "shop.Order", Descriptors: [][]byte{set}},

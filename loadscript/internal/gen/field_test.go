@@ -9,7 +9,8 @@ import (
 func TestField(t *testing.T) {
 	const value = ` { "id" : 17, "a,b": [1, {"id": 2}], "customer": {"name": "J\u00f6rg \"x\"", "id": "c-5", "none": null, "deep": {"x": 1.5e3}}, "list": [1,2] , "last": true }`
 	for path, want := range map[string]string{
-		"id": "17", "customer.id": "c-5", "customer.name": `Jörg "x"`, "customer.deep.x": "1.5e3", "list": "[1,2]", "last": "true", "a,b": `[1, {"id": 2}]`,
+		"id": "17", "customer.id": "c-5", "customer.name": `Jörg "x"`, "customer.deep.x": "1.5e3", "list": "[1,2]",
+		"last": "true", "a,b": `[1, {"id": 2}]`,
 		"customer.none": "", "customer.no": "", "id.x": "", "no": "", "": "",
 	} {
 		got, ok := Field([]byte(value), FieldPath(path))
@@ -21,7 +22,8 @@ func TestField(t *testing.T) {
 
 // Field agrees with encoding/json on any JSON object, and terminates on any other input.
 func FuzzField(f *testing.F) {
-	for _, s := range []string{`{"a":1}`, `{"b":"\"","a":"x\\"}`, `{"a":{"a":[]}}`, `{"a"`, `{"a":"`, `[{"a":1}]`, `{"b":[{"a":2},"}"],"a":null}`} {
+	for _, s := range []string{`{"a":1}`, `{"b":"\"","a":"x\\"}`, `{"a":{"a":[]}}`, `{"a"`, `{"a":"`, `[{"a":1}]`,
+		`{"b":[{"a":2},"}"],"a":null}`} {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, value []byte) {

@@ -47,7 +47,8 @@ type record struct {
 func drawRecord(t *rapid.T) record {
 	r := record{
 		stamp: Stamp{
-			RunID: rapid.Uint64().Draw(t, "run"), IntendedNs: rapid.Int64().Draw(t, "intended"), Sequence: rapid.Int64Min(0).Draw(t, "sequence"),
+			RunID: rapid.Uint64().Draw(t, "run"), IntendedNs: rapid.Int64().Draw(t, "intended"),
+			Sequence: rapid.Int64Min(0).Draw(t, "sequence"),
 			Producer: rapid.Uint32().Draw(t, "producer"), Partition: rapid.Int32Min(0).Draw(t, "partition"),
 		},
 		value: rapid.SliceOfN(rapid.Byte(), 0, 200).Draw(t, "value"),
@@ -148,7 +149,8 @@ func FuzzDecode(f *testing.F) {
 		if condition != Intact {
 			return
 		}
-		// Whatever decodes as intact is what Encode writes for that stamp; an empty key and none are the same on the wire.
+		// Whatever decodes as intact is what Encode writes for that stamp; an empty key and none are the same on the
+		// wire.
 		again, head := bytes.Clone(value), bytes.Clone(header)
 		Encode(s, key, again, head)
 		if len(key) > 0 && !(bytes.Equal(again, value) && bytes.Equal(head, header)) {

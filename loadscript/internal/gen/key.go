@@ -123,9 +123,9 @@ func (g *Keys) next() uint64 {
 	}
 }
 
-// zipf draws ranks in [0, n) with P(rank r) proportional to (r+1)^-s, for any s > 0, in constant time and without a table:
-// rejection-inversion after Hörmann and Derflinger, "Rejection-inversion to generate variates from monotone discrete
-// distributions" (1996). math/rand's Zipf needs s > 1, and YCSB's customary 0.99 is below that.
+// zipf draws ranks in [0, n) with P(rank r) proportional to (r+1)^-s, for any s > 0, in constant time and without a
+// table: rejection-inversion after Hörmann and Derflinger, "Rejection-inversion to generate variates from monotone
+// discrete distributions" (1996). math/rand's Zipf needs s > 1, and YCSB's customary 0.99 is below that.
 type zipf struct {
 	n, s           float64
 	hX1, hN, limit float64

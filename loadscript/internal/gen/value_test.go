@@ -27,7 +27,8 @@ const at = 1_700_000_000_123_456_789 // 2023-11-14T22:13:20.123456Z
 
 // leaves are all the kinds that a document can contain.
 var leaves = []plan.Value{
-	{Kind: "seq"}, {Kind: "uuid"}, {Kind: "now"}, {Kind: "int", Lo: -3, Hi: 3}, {Kind: "const", Text: `"a \"b\" \\ c"`}, {Kind: "const", Text: "null"},
+	{Kind: "seq"}, {Kind: "uuid"}, {Kind: "now"}, {Kind: "int", Lo: -3, Hi: 3}, {Kind: "const", Text: `"a \"b\" \\ c"`},
+	{Kind: "const", Text: "null"},
 	{Kind: "pick", List: []plan.Value{{Kind: "const", Text: `"eur"`}, {Kind: "const", Text: `12.5`}}},
 	{Kind: "text", Size: 20}, {Kind: "bytes", Size: 17, Compressible: 0.3},
 	{Kind: "pool", Pool: [][]byte{[]byte("plain"), []byte(`with "quotes"` + "\n\t\x01"), {0xff, 'x'}}},
@@ -83,8 +84,10 @@ func TestLeavesMean(t *testing.T) {
 		Line  string `json:"line"`
 	}
 	g := values(t, plan.Value{Kind: "json", Fields: []plan.Field{
-		{Name: "seq", Value: plan.Value{Kind: "seq"}}, {Name: "id", Value: plan.Value{Kind: "uuid"}}, {Name: "at", Value: plan.Value{Kind: "now"}},
-		{Name: "n", Value: plan.Value{Kind: "int", Lo: math.MinInt64, Hi: math.MaxInt64}}, {Name: "word", Value: plan.Value{Kind: "text", Size: 12}},
+		{Name: "seq", Value: plan.Value{Kind: "seq"}}, {Name: "id", Value: plan.Value{Kind: "uuid"}},
+		{Name: "at", Value: plan.Value{Kind: "now"}},
+		{Name: "n", Value: plan.Value{Kind: "int", Lo: math.MinInt64, Hi: math.MaxInt64}},
+		{Name: "word", Value: plan.Value{Kind: "text", Size: 12}},
 		{Name: "price", Value: plan.Value{Kind: "template", Text: `{{0}} "EUR"`, List: []plan.Value{{Kind: "int", Lo: 5, Hi: 5}}}},
 		{Name: "line", Value: plan.Value{Kind: "pool", Pool: [][]byte{[]byte("a\"1"), []byte("b\\2")}}},
 	}}, 1)
@@ -109,7 +112,8 @@ func TestLeavesMean(t *testing.T) {
 
 // A template's literal text is kept verbatim, and it is padded if it has a size.
 func TestTemplates(t *testing.T) {
-	g := values(t, plan.Value{Kind: "template", Text: "id={{1}};{{0}}|{{1}}", List: []plan.Value{{Kind: "const", Text: `"x"`}, {Kind: "seq"}}}, 1)
+	g := values(t, plan.Value{Kind: "template", Text: "id={{1}};{{0}}|{{1}}",
+		List: []plan.Value{{Kind: "const", Text: `"x"`}, {Kind: "seq"}}}, 1)
 	for _, want := range []string{"id=0;x|0", "id=1;x|1"} {
 		if got := g.Append(nil, 0); string(got) != want {
 			t.Errorf("got %q, want %q", got, want)
@@ -156,8 +160,9 @@ func TestSizes(t *testing.T) {
 		"normal":    {plan.Sizes{Kind: "normal", A: 1000, B: 100}, 1000, map[float64]float64{.5: 1000, .8413: 1100}},
 		"lognormal": {plan.Sizes{Kind: "lognormal", A: 600, B: 8192}, 0, map[float64]float64{.5: 600, .99: 8192}},
 		"cut":       {plan.Sizes{Kind: "lognormal", A: 600, B: 8192, Max: 4000}, 0, map[float64]float64{.5: 600, .99: 4000, 1: 4000}},
-		"mix":       {plan.Sizes{Kind: "mix", Values: []int{1024, 65536}, Weights: []float64{9, 1}}, .9*1024 + .1*65536, map[float64]float64{.5: 1024, .95: 65536}},
-		"fixed":     {plan.Sizes{Kind: "fixed", A: 77}, 77, map[float64]float64{0: 77, 1: 77}},
+		"mix": {plan.Sizes{Kind: "mix", Values: []int{1024, 65536}, Weights: []float64{9, 1}}, .9*1024 + .1*65536,
+			map[float64]float64{.5: 1024, .95: 65536}},
+		"fixed": {plan.Sizes{Kind: "fixed", A: 77}, 77, map[float64]float64{0: 77, 1: 77}},
 	} {
 		g := values(t, plan.Value{Kind: "text", Sizes: &c.sizes}, 9)
 		const n = 40_000
@@ -210,7 +215,8 @@ func TestGeneratingDoesNotAllocate(t *testing.T) { // G4
 		t.Fatal(err)
 	}
 	for _, v := range append(leaves, document(2000, 3), plan.Value{Kind: "bytes", Sizes: &plan.Sizes{Kind: "uniform", A: 0, B: 4000}},
-		plan.Value{Kind: "json", Fields: []plan.Field{{Name: "s", Value: document(0, -1)}}, Sizes: &plan.Sizes{Kind: "lognormal", A: 700, B: 3000, Max: 4000}}) {
+		plan.Value{Kind: "json", Fields: []plan.Field{{Name: "s", Value: document(0, -1)}},
+			Sizes: &plan.Sizes{Kind: "lognormal", A: 700, B: 3000, Max: 4000}}) {
 		g := values(t, v, 1)
 		buf, key, header := make([]byte, 0, 4096), make([]byte, 0, MaxKeySize), make([]byte, StampSize)
 		g.scratch = make([]byte, 0, 100)
@@ -311,7 +317,8 @@ func TestMeanMatchesGeneratedValues(t *testing.T) {
 		"lognormal":      sizes("lognormal", 600, 8<<10, 0),
 		"normal, wide":   sizes("normal", 300, 600, 0),
 		"normal, cut":    sizes("normal", 1000, 500, 1200),
-		"document":       {Kind: "json", Fields: []plan.Field{{Name: "n", Value: plan.Value{Kind: "seq"}}, {Name: "u", Value: plan.Value{Kind: "uuid"}}}},
+		"document": {Kind: "json", Fields: []plan.Field{{Name: "n", Value: plan.Value{Kind: "seq"}},
+			{Name: "u", Value: plan.Value{Kind: "uuid"}}}},
 	} {
 		want, err := Mean(v)
 		if err != nil {

@@ -105,7 +105,8 @@ func TestEnough(t *testing.T) {
 		n    int64
 		q    float64
 		want bool
-	}{{999, .99, false}, {1000, .99, true}, {9999, .999, false}, {10_000, .999, true}, {20, .5, true}, {19, .5, false}, {1, 1, true}, {0, 1, false}} {
+	}{{999, .99, false}, {1000, .99, true}, {9999, .999, false}, {10_000, .999, true}, {20, .5, true}, {19, .5, false},
+		{1, 1, true}, {0, 1, false}} {
 		if got := Enough(c.n, c.q); got != c.want {
 			t.Errorf("Enough(%d, %v) = %t", c.n, c.q, got)
 		}

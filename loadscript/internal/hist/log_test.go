@@ -32,7 +32,8 @@ func TestLogIsReadByItsReader(t *testing.T) {
 			t.Fatalf("interval %d: %v, %v", second, h, err)
 		}
 		p99 := h.ValueAtQuantile(99)
-		if want := int64(990_000 * (second + 1)); h.Tag() != "produce.latency" || h.TotalCount() != 1000 || p99 < want*999/1000 || p99 > want*1001/1000 {
+		if want := int64(990_000 * (second + 1)); h.Tag() != "produce.latency" || h.TotalCount() != 1000 ||
+			p99 < want*999/1000 || p99 > want*1001/1000 {
 			t.Errorf("interval %d: tag %q, %d values, p99 %d ns, want %d", second, h.Tag(), h.TotalCount(), p99, want)
 		}
 		if h.EndTimeMs()-h.StartTimeMs() != 1000 {

@@ -32,7 +32,8 @@ func (c Config) Explain(limit time.Duration, err error) error {
 	case errors.Is(err, kerr.SaslAuthenticationFailed) && s.Mechanism == OAuthBearer:
 		hint = "authentication failed: the token in --sasl-token-file must be valid for this cluster and not expired; the broker's log has the reason"
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
-		hint = fmt.Sprintf("authentication of %q failed: --sasl-user and --sasl-password-file must match a %s user of the cluster", s.User, s.Mechanism)
+		hint = fmt.Sprintf("authentication of %q failed: --sasl-user and --sasl-password-file must match a %s user of the cluster",
+			s.User, s.Mechanism)
 	case errors.As(err, &early):
 		hint = "the broker closed the connection at once, which usually means a TLS or SASL mismatch: check --tls and --sasl-mechanism"
 	case s.Mechanism != "" && errors.Is(err, io.EOF):
@@ -56,7 +57,8 @@ func (c Config) Explain(limit time.Duration, err error) error {
 	case errors.Is(err, context.DeadlineExceeded) && s.TLS != nil:
 		hint = fmt.Sprintf("no response within %s: is there a broker with TLS (--tls) at this address?", plan.FormatDuration(limit))
 	case errors.Is(err, context.DeadlineExceeded):
-		hint = fmt.Sprintf("no response within %s: is there a Kafka broker at this address, and no firewall in between?", plan.FormatDuration(limit))
+		hint = fmt.Sprintf("no response within %s: is there a Kafka broker at this address, and no firewall in between?",
+			plan.FormatDuration(limit))
 	}
 	at := strings.Join(c.Brokers, ",")
 	if hint == "" {
@@ -70,7 +72,8 @@ var ErrUnreadable = errors.New("the records could not be verified")
 
 // IsDenied reports whether err is an authorization failure.
 func IsDenied(err error) bool {
-	for _, e := range []error{ErrUnreadable, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed, kerr.ClusterAuthorizationFailed} {
+	for _, e := range []error{ErrUnreadable, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed,
+		kerr.TransactionalIDAuthorizationFailed, kerr.ClusterAuthorizationFailed} {
 		if errors.Is(err, e) {
 			return true
 		}
@@ -81,7 +84,8 @@ func IsDenied(err error) bool {
 // ACLAdvice explains which ACLs a run needs.
 func ACLAdvice(s Security) string {
 	return fmt.Sprintf("a run creates, writes, reads and deletes its topics, and reads as its groups. This ACL allows that for all names that begin with loadscript-: "+
-		"streambus acl create --allow %s --topic loadscript- --group loadscript- --transactional-id loadscript- --prefixed --operation all", cmp.Or(s.User, "USER"))
+		"streambus acl create --allow %s --topic loadscript- --group loadscript- --transactional-id loadscript- --prefixed --operation all",
+		cmp.Or(s.User, "USER"))
 }
 
 // IsGroupNotFound reports whether err means that the group does not exist.

@@ -27,7 +27,8 @@ func StartOffsets(ctx context.Context, admin *kadm.Client, topic string, partiti
 // ListOffsets returns an offset for each partition of the topics, which are given with their partition counts. It
 // retries retriable errors, such as a leader change, until ctx ends. progress, if not nil, receives the number of
 // offsets found so far.
-func ListOffsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topics map[string]int32, progress func(known int)) (map[string][]int64, error) {
+func ListOffsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error),
+	topics map[string]int32, progress func(known int)) (map[string][]int64, error) {
 	names := slices.Sorted(maps.Keys(topics))
 	for pause := MinBackoff; ; pause = NextBackoff(pause) {
 		listed, err := list(ctx, names...)

@@ -102,7 +102,8 @@ func (g *gap) search(lo, hi, start, next, end int64) (left, uncertain int64) {
 
 func (g *gap) example(seq int64) Example {
 	e := Example{
-		Kind: Lost, Topic: g.reader.topic.name, Partition: g.stream.partition, Producer: g.stream.producer, Sequence: seq, Offset: -1, Other: -1,
+		Kind: Lost, Topic: g.reader.topic.name, Partition: g.stream.partition, Producer: g.stream.producer,
+		Sequence: seq, Offset: -1, Other: -1,
 		Reader: g.reader.name, Text: "acknowledged but missing",
 	}
 	run, ok := g.stream.acked.find(seq)
@@ -135,7 +136,8 @@ func (g *gap) unexpected(lo, hi int64, kind Kind, text string) {
 			off = -1
 		}
 		g.found.add(Example{
-			Kind: kind, Topic: g.reader.topic.name, Partition: g.stream.partition, Producer: g.stream.producer, Sequence: seq, Offset: off, Other: -1,
+			Kind: kind, Topic: g.reader.topic.name, Partition: g.stream.partition, Producer: g.stream.producer,
+			Sequence: seq, Offset: off, Other: -1,
 			Reader: g.reader.name, Text: text,
 		})
 	}

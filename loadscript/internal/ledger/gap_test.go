@@ -33,7 +33,8 @@ func TestLossBesideRetention(t *testing.T) {
 			for name, topic := range map[string]*Topic{"one ledger": b.t, "joined ledgers": joined} {
 				v := topic.Verify([]int64{start})
 				if v.Lost < c.want || c.want == 0 && v.Lost > 0 || v.Unseen < c.unseen || c.unseen == 0 && v.Unseen > 0 || v.Expired > start {
-					t.Errorf("%s: %d lost, %d unseen, %d removed by retention; want %d, %d and %d", name, v.Lost, v.Unseen, v.Expired, c.want, c.unseen, start)
+					t.Errorf("%s: %d lost, %d unseen, %d removed by retention; want %d, %d and %d", name, v.Lost,
+						v.Unseen, v.Expired, c.want, c.unseen, start)
 				}
 			}
 		})

@@ -83,7 +83,8 @@ func (r *Reader) Stored(partition int32, offset int64) {
 	defer c.mu.Unlock()
 	switch {
 	case c.known && offset < c.last:
-		r.violate(c, partition, offset, c.last, fmt.Sprintf("the broker returns %d as committed, but had acknowledged the second offset", offset))
+		r.violate(c, partition, offset, c.last,
+			fmt.Sprintf("the broker returns %d as committed, but had acknowledged the second offset", offset))
 	case c.known && offset > c.highest:
 		r.violate(c, partition, offset, c.highest, "the broker returns this offset as committed, but no commit exceeded the second offset")
 	}

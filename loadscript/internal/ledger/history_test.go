@@ -395,7 +395,8 @@ func (s *model) expect(o *modelReader, starts []int64) (v expectation, lost map[
 		}
 	}
 	for _, list := range streams {
-		v.reordered = v.reordered || !slices.IsSortedFunc(list, func(a, b *modelRecord) int { return cmp.Compare(o.got[a][0], o.got[b][0]) })
+		v.reordered = v.reordered ||
+			!slices.IsSortedFunc(list, func(a, b *modelRecord) int { return cmp.Compare(o.got[a][0], o.got[b][0]) })
 	}
 	return v, lost
 }
@@ -464,7 +465,8 @@ func (s *model) compare(o *modelReader, r *Reader, starts []int64, evicted bool)
 		}
 	}
 	if got != want {
-		return fmt.Errorf("%s (committed %t, log %t, forgotten %t), logs begin at %v:\n got %+v\nwant %+v", o.name, o.committed, o.log, evicted, starts, full, want)
+		return fmt.Errorf("%s (committed %t, log %t, forgotten %t), logs begin at %v:\n got %+v\nwant %+v", o.name,
+			o.committed, o.log, evicted, starts, full, want)
 	}
 	if s.back || evicted || s.can(repeats) || !view.Complete {
 		return nil
@@ -499,7 +501,8 @@ func (s *model) sums(v Verdict) error {
 	for _, view := range v.Views {
 		want.Lost = max(want.Lost, view.Lost)
 	}
-	got := Verdict{Sent: v.Sent, Acked: v.Acked, Failed: v.Failed, Aborted: v.Aborted, Unknown: v.Unknown, UnknownSeen: v.UnknownSeen, Lost: max(v.Gone, v.Undelivered)}
+	got := Verdict{Sent: v.Sent, Acked: v.Acked, Failed: v.Failed, Aborted: v.Aborted, Unknown: v.Unknown,
+		UnknownSeen: v.UnknownSeen, Lost: max(v.Gone, v.Undelivered)}
 	if diff := gocmp.Diff(want, got); diff != "" || v.Lost != want.Lost {
 		return fmt.Errorf("%d lost, and the sums differ:\n%s", v.Lost, diff)
 	}
@@ -515,7 +518,8 @@ func TestHistories(t *testing.T) {
 	for i := range uint64(n) {
 		var told strings.Builder
 		if err := generateHistory(rand.New(rand.NewPCG(seed+i, 11)), &told).check(); err != nil {
-			t.Fatalf("%v\nrepeat: go test ./loadscript/internal/ledger -run '^%s$' -ledger.seed=%d -ledger.histories=1\n%s", err, t.Name(), seed+i, told.String())
+			t.Fatalf("%v\nrepeat: go test ./loadscript/internal/ledger -run '^%s$' -ledger.seed=%d -ledger.histories=1\n%s",
+				err, t.Name(), seed+i, told.String())
 		}
 	}
 }

@@ -85,7 +85,8 @@ func (t *Topic) keyState() (list []KeyState) {
 func (t *Topic) joinKeys(list []KeyState) error {
 	for _, s := range list {
 		if s.Partition < 0 || int(s.Partition) >= len(t.keyed) {
-			return fmt.Errorf("%w: a key in partition %d of topic %s, which is not compacted or has no such partition", ErrState, s.Partition, t.name)
+			return fmt.Errorf("%w: a key in partition %d of topic %s, which is not compacted or has no such partition",
+				ErrState, s.Partition, t.name)
 		}
 		t.keyed[s.Partition].note(s.Hash, newest{s.Offset, s.Acked, s.Null})
 	}

@@ -269,7 +269,8 @@ func (r *Reader) Seen(partition int32, offset int64, s gen.Stamp) (first bool) {
 	p := r.parts[partition]
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	example := Example{Topic: t.name, Partition: partition, Producer: s.Producer, Sequence: s.Sequence, Offset: offset, Other: -1, Reader: r.name}
+	example := Example{Topic: t.name, Partition: partition, Producer: s.Producer, Sequence: s.Sequence, Offset: offset,
+		Other: -1, Reader: r.name}
 	others := stream == nil && t.opts.Shared
 	phantom := s.Partition != partition || s.Sequence < 0 || !others && (stream == nil || s.Sequence >= stream.sent.Load())
 	if fresh, _ := p.offsets.insert(offset, offset); !fresh && (phantom && consistent || p.has(s)) {
@@ -341,7 +342,8 @@ func (r *Reader) Corrupt(partition int32, offset int64, s gen.Stamp) {
 	}
 	p.counts.corrupt++
 	p.examples.add(Example{
-		Kind: Corrupt, Topic: t.name, Partition: partition, Producer: s.Producer, Sequence: s.Sequence, Offset: offset, Other: -1, Reader: r.name,
+		Kind: Corrupt, Topic: t.name, Partition: partition, Producer: s.Producer, Sequence: s.Sequence, Offset: offset,
+		Other: -1, Reader: r.name,
 		Text: "key, value or stamp differ from what was sent",
 	})
 	stream := t.streams[partition][s.Producer]
@@ -363,7 +365,8 @@ func (r *Reader) Unreadable(partition int32, why string) {
 		return // the client retries, but each batch counts once
 	}
 	p.counts.corrupt++
-	p.examples.add(Example{Kind: Corrupt, Topic: r.topic.name, Partition: partition, Sequence: -1, Offset: -1, Other: -1, Reader: r.name, Text: why})
+	p.examples.add(Example{Kind: Corrupt, Topic: r.topic.name, Partition: partition, Sequence: -1, Offset: -1, Other: -1,
+		Reader: r.name, Text: why})
 }
 
 // Foreign records a record from another application or run.

@@ -30,7 +30,8 @@ func newBroker(partitions int32) *broker {
 // send sends a record and leaves its outcome open.
 func (b *broker) send(producer uint32, partition int32) entry {
 	stream := b.t.Stream(producer, partition)
-	e := entry{stamp: gen.Stamp{RunID: runID, Sequence: stream.Sent(), Producer: producer, Partition: partition}, key: []byte("k"), value: make([]byte, 80)}
+	e := entry{stamp: gen.Stamp{RunID: runID, Sequence: stream.Sent(), Producer: producer, Partition: partition},
+		key: []byte("k"), value: make([]byte, 80)}
 	gen.Encode(e.stamp, e.key, e.value, nil)
 	return e
 }
@@ -614,7 +615,8 @@ func TestTruncatedAndRewrittenLog(t *testing.T) {
 	group.Complete(0)
 	v := topic.Verify(nil)
 	if v.Lost != 5 || v.Gone != 5 || v.Undelivered != 0 {
-		t.Errorf("%d lost, %d gone, %d never delivered; want the five records that were replaced or cut off: %v", v.Lost, v.Gone, v.Undelivered, v.Examples)
+		t.Errorf("%d lost, %d gone, %d never delivered; want the five records that were replaced or cut off: %v", v.Lost,
+			v.Gone, v.Undelivered, v.Examples)
 	}
 	for _, e := range v.Examples {
 		if e.Kind == Lost && (e.Sequence < 5 || e.Sequence > 9) {

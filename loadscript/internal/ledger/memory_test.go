@@ -50,7 +50,8 @@ func TestMemoryGrowsWithGapsNotWithRecords(t *testing.T) {
 	}
 	for _, stream := range streams {
 		if len(stream.acked.runs) != 1 || len(r.parts[0].streams[stream.producer].runs) != 1 {
-			t.Errorf("producer %d: %d intervals acknowledged, %d seen; want one each", stream.producer, len(stream.acked.runs), len(r.parts[0].streams[stream.producer].runs))
+			t.Errorf("producer %d: %d intervals acknowledged, %d seen; want one each", stream.producer,
+				len(stream.acked.runs), len(r.parts[0].streams[stream.producer].runs))
 		}
 	}
 

@@ -91,7 +91,8 @@ func (t *Topic) State() State {
 			l := streams[producer]
 			l.mu.Lock()
 			if sent := l.sent.Load(); sent > 0 {
-				s.Streams = append(s.Streams, StreamState{l.producer, l.partition, sent, l.acked.state(), l.failed.state(), l.aborted.state()})
+				s.Streams = append(s.Streams,
+					StreamState{l.producer, l.partition, sent, l.acked.state(), l.failed.state(), l.aborted.state()})
 			}
 			l.mu.Unlock()
 		}
@@ -121,7 +122,8 @@ func (r *Reader) state() ReaderState {
 	out := ReaderState{Name: r.name, Committed: r.committed, Log: r.log}
 	for partition, p := range r.parts {
 		p.mu.Lock()
-		share := ReaderShare{Partition: int32(partition), Offsets: p.offsets.state(), Complete: p.complete, Examples: slices.Clone(p.examples.list), Streams: map[uint32]Runs{}}
+		share := ReaderShare{Partition: int32(partition), Offsets: p.offsets.state(), Complete: p.complete,
+			Examples: slices.Clone(p.examples.list), Streams: map[uint32]Runs{}}
 		c := p.counts
 		share.Counts = Counts{c.duplicates, c.reordered, c.corrupt, c.phantom, c.inconsistent, c.foreign, c.redelivered, p.unidentified}
 		for producer, set := range p.streams {
@@ -175,7 +177,8 @@ func Join(states []State, opts Options) (*Topic, error) {
 	t := NewTopic(first.Topic, first.Partitions, first.RunID, opts)
 	for _, s := range states {
 		if s.Topic != first.Topic || s.Partitions != first.Partitions || s.RunID != first.RunID {
-			return nil, fmt.Errorf("%w: topic %s with %d partitions, run %x, is not topic %s with %d, run %x", ErrState, s.Topic, s.Partitions, s.RunID, first.Topic, first.Partitions, first.RunID)
+			return nil, fmt.Errorf("%w: topic %s with %d partitions, run %x, is not topic %s with %d, run %x", ErrState,
+				s.Topic, s.Partitions, s.RunID, first.Topic, first.Partitions, first.RunID)
 		}
 		if err := t.join(s); err != nil {
 			return nil, err
@@ -194,7 +197,8 @@ const maxJoined = 1 << 20
 func (t *Topic) join(s State) error {
 	for _, l := range s.Streams {
 		if l.Partition < 0 || l.Partition >= t.Partitions() || t.streams[l.Partition][l.Producer] != nil {
-			return fmt.Errorf("%w: producer %d in partition %d of topic %s is a duplicate or out of range", ErrState, l.Producer, l.Partition, t.name)
+			return fmt.Errorf("%w: producer %d in partition %d of topic %s is a duplicate or out of range", ErrState,
+				l.Producer, l.Partition, t.name)
 		}
 		stream := t.Stream(l.Producer, l.Partition)
 		var errs [3]error
@@ -277,7 +281,8 @@ func (r *Reader) join(s ReaderState) error {
 			r.seen.Add(set.count() - before)
 		}
 		c := share.Counts
-		p.counts.add(counts{duplicates: c.Duplicates, reordered: c.Reordered, corrupt: c.Corrupt, phantom: c.Phantom, inconsistent: c.Inconsistent, foreign: c.Foreign, redelivered: c.Redelivered})
+		p.counts.add(counts{duplicates: c.Duplicates, reordered: c.Reordered, corrupt: c.Corrupt, phantom: c.Phantom,
+			inconsistent: c.Inconsistent, foreign: c.Foreign, redelivered: c.Redelivered})
 		p.unidentified += c.Unidentified
 		p.complete = p.complete || share.Complete
 		p.commits.bad += share.Offending
@@ -303,7 +308,8 @@ func (t *Topic) findPhantoms() {
 				}
 				set.minus(&known, func(lo, hi int64) {
 					p.counts.phantom += hi - lo
-					p.examples.add(Example{Kind: Phantom, Topic: t.name, Partition: int32(partition), Producer: producer, Sequence: lo, Offset: -1, Other: -1,
+					p.examples.add(Example{Kind: Phantom, Topic: t.name, Partition: int32(partition), Producer: producer,
+						Sequence: lo, Offset: -1, Other: -1,
 						Reader: r.name, Text: "no generator sent this record"})
 				})
 			}

@@ -9,7 +9,8 @@ import (
 )
 
 // transaction sends n records to each of the partitions, stores those that are not to be left out, and returns its parts.
-func (b *broker) transaction(producer uint32, partitions []int32, n int, leaveOut func(partition int32, i int) bool) (entries []entry, parts []Part) {
+func (b *broker) transaction(producer uint32, partitions []int32, n int,
+	leaveOut func(partition int32, i int) bool) (entries []entry, parts []Part) {
 	for _, p := range partitions {
 		part := Part{Stream: b.t.Stream(producer, p)}
 		for i := range n {

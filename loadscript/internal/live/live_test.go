@@ -23,7 +23,8 @@ import (
 // running returns a run in its second scenario, with an active fault.
 func running() *Metrics {
 	m := NewMetrics(&plan.Plan{Script: "x.star", Scenarios: []plan.Scenario{
-		{Name: "first"}, {Name: "second", Stages: []plan.Stage{{Name: "before", Duration: time.Second}, {Name: "peak", Duration: time.Minute}}},
+		{Name: "first"}, {Name: "second", Stages: []plan.Stage{{Name: "before", Duration: time.Second},
+			{Name: "peak", Duration: time.Minute}}},
 	}}, "1.0")
 	h := hist.New()
 	for range 100 {
@@ -37,7 +38,8 @@ func running() *Metrics {
 		m.Begin(name, time.Now())
 		for i := range 2 {
 			m.Second(name, report.Second{
-				TNs: int64(i+1) * 1e9, WidthNs: 1e9, Offered: 1000.5, Handed: 1000, Acked: 101, Errors: 3, Delivered: 90, InFlight: 7, ProduceThrottleNs: 25e7, GenCPU: .5, BrokerCPU: -1,
+				TNs: int64(i+1) * 1e9, WidthNs: 1e9, Offered: 1000.5, Handed: 1000, Acked: 101, Errors: 3, Delivered: 90,
+				InFlight: 7, ProduceThrottleNs: 25e7, GenCPU: .5, BrokerCPU: -1,
 				Lags: map[string]int64{"billing": 12},
 			}, latencies)
 		}
@@ -106,7 +108,8 @@ func TestScrape(t *testing.T) {
 	}
 }
 
-// decode reads a WriteRequest with protowire and prints its series as the text format does, with labels in the protocol's order.
+// decode reads a WriteRequest with protowire and prints its series as the text format does, with labels in the
+// protocol's order.
 func decode(t *testing.T, b []byte) (lines []string) {
 	t.Helper()
 	fields := func(b []byte, see func(protowire.Number, []byte, uint64)) {
@@ -216,7 +219,8 @@ func TestRemoteWrite(t *testing.T) {
 			t.Errorf("no %s in%s", want, lines)
 		}
 	}
-	if !strings.Contains(lines, `streambus_benchmark_latency_seconds_bucket{le="0.005",metric="produce.latency",scenario="second"} 200`) || !strings.Contains(lines, `streambus_benchmark_latency_seconds_sum`) {
+	if !strings.Contains(lines, `streambus_benchmark_latency_seconds_bucket{le="0.005",metric="produce.latency",scenario="second"} 200`) ||
+		!strings.Contains(lines, `streambus_benchmark_latency_seconds_sum`) {
 		t.Errorf("no histogram in%s", lines)
 	}
 
@@ -232,7 +236,8 @@ func TestRemoteWrite(t *testing.T) {
 // A request that fails temporarily is retried, and later requests stay in order.
 func TestRemoteWriteTriesAgain(t *testing.T) {
 	var mu sync.Mutex
-	codes := []int{http.StatusServiceUnavailable, http.StatusTooManyRequests, http.StatusNoContent, http.StatusInternalServerError, http.StatusNoContent}
+	codes := []int{http.StatusServiceUnavailable, http.StatusTooManyRequests, http.StatusNoContent,
+		http.StatusInternalServerError, http.StatusNoContent}
 	var requests []string // code and body of each request
 	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
@@ -253,7 +258,8 @@ func TestRemoteWriteTriesAgain(t *testing.T) {
 	if err := p.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if len(requests) != 5 || requests[0] != requests[1] || requests[1] != requests[2] || requests[2] == requests[3] || requests[3] != requests[4] {
+	if len(requests) != 5 || requests[0] != requests[1] || requests[1] != requests[2] || requests[2] == requests[3] ||
+		requests[3] != requests[4] {
 		t.Errorf("%d requests; want the state three times, and then the end of the series twice", len(requests))
 	}
 }

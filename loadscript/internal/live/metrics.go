@@ -17,7 +17,8 @@ const namespace = "streambus_benchmark"
 // edges are the upper bounds of the histograms' buckets.
 var edges = []time.Duration{
 	100 * time.Microsecond, 250 * time.Microsecond, 500 * time.Microsecond, time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond,
-	10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond, 250 * time.Millisecond, 500 * time.Millisecond,
+	10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond, 250 * time.Millisecond,
+	500 * time.Millisecond,
 	time.Second, 2500 * time.Millisecond, 5 * time.Second, 10 * time.Second, 30 * time.Second, time.Minute,
 }
 
@@ -26,7 +27,8 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 }
 
 var (
-	latencyDesc  = desc("latency_seconds", "Record latency by loadscript metric. Measured from the intended send time, except for produce.service_time.", "scenario", "metric")
+	latencyDesc = desc("latency_seconds",
+		"Record latency by loadscript metric. Measured from the intended send time, except for produce.service_time.", "scenario", "metric")
 	recordsDesc  = desc("records_total", "Records by outcome. The outcome handed counts records sent to the client.", "scenario", "outcome")
 	rateDesc     = desc("rate_records", "Records per second in the last second.", "scenario", "kind")
 	errorsDesc   = desc("errors_total", "Records that failed or have an unknown outcome.", "scenario")
@@ -161,7 +163,8 @@ func (m *Metrics) Collect(out chan<- prometheus.Metric) {
 func (s *scenario) counters(out chan<- prometheus.Metric, send func(*prometheus.Desc, prometheus.ValueType, float64, ...string)) {
 	t := &s.total
 	for outcome, v := range map[string]float64{
-		"offered": t.Offered, "handed": float64(t.Handed), "acked": float64(t.Acked), "failed": float64(t.Errors), "dropped": float64(t.Dropped),
+		"offered": t.Offered, "handed": float64(t.Handed), "acked": float64(t.Acked), "failed": float64(t.Errors),
+		"dropped":   float64(t.Dropped),
 		"delivered": float64(t.Delivered),
 	} {
 		send(recordsDesc, prometheus.CounterValue, v, s.name, outcome)

@@ -58,7 +58,8 @@ func NewPusher(endpoint string, m *Metrics, report func(error)) (*Pusher, error)
 	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
 		return nil, fmt.Errorf("invalid remote-write URL %q: want a URL such as http://prometheus:9090/api/v1/write", endpoint)
 	}
-	p := &Pusher{url: endpoint, agent: "loadscript/" + m.version, registry: prometheus.NewRegistry(), client: &http.Client{Timeout: pushTimeout, Transport: &http.Transport{}}}
+	p := &Pusher{url: endpoint, agent: "loadscript/" + m.version, registry: prometheus.NewRegistry(),
+		client: &http.Client{Timeout: pushTimeout, Transport: &http.Transport{}}}
 	p.registry.MustRegister(m)
 	p.series.instance, _ = os.Hostname() // on error the label is empty and omitted
 	ctx, cancel := context.WithCancel(context.Background())
@@ -168,7 +169,8 @@ func (p *Pusher) post(ctx context.Context, body []byte) (retriable bool, err err
 	defer resp.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 300)) // only for the error message
 	if resp.StatusCode/100 != 2 {
-		return resp.StatusCode/100 == 5 || resp.StatusCode == http.StatusTooManyRequests, fmt.Errorf("%s %s", resp.Status, strings.TrimSpace(string(text)))
+		return resp.StatusCode/100 == 5 || resp.StatusCode == http.StatusTooManyRequests,
+			fmt.Errorf("%s %s", resp.Status, strings.TrimSpace(string(text)))
 	}
 	return false, nil
 }

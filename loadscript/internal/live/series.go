@@ -24,7 +24,8 @@ type series struct {
 	at       time.Time       // of the last request
 }
 
-// request encodes the families as a prometheus.WriteRequest. Its parts, as prompb/remote.proto and types.proto number them:
+// request encodes the families as a prometheus.WriteRequest. Its parts, as prompb/remote.proto and types.proto number
+// them:
 //
 //	WriteRequest  1: TimeSeries*
 //	TimeSeries    1: Label*   2: Sample*

@@ -82,6 +82,7 @@ func (c *Counters) fields() [9]*atomic.Int64 {
 type Traffic struct{ Sent, Acked, Errors, Dropped, Delivered, Bytes, ReadBytes int64 }
 
 func (t Traffic) since(b Traffic) Traffic {
-	return Traffic{t.Sent - b.Sent, t.Acked - b.Acked, t.Errors - b.Errors, t.Dropped - b.Dropped, t.Delivered - b.Delivered, t.Bytes - b.Bytes,
+	return Traffic{t.Sent - b.Sent, t.Acked - b.Acked, t.Errors - b.Errors, t.Dropped - b.Dropped,
+		t.Delivered - b.Delivered, t.Bytes - b.Bytes,
 		t.ReadBytes - b.ReadBytes}
 }

@@ -40,7 +40,8 @@ func TestHeatmap(t *testing.T) {
 		if len(out.Columns) > MaxHeatmapColumns || seconds <= MaxHeatmapColumns && len(out.Columns) != seconds {
 			t.Errorf("%d seconds: %d columns", seconds, len(out.Columns))
 		}
-		if covered := time.Duration(out.WidthNs) * time.Duration(len(out.Columns)); covered < time.Duration(seconds)*time.Second || covered-time.Duration(out.WidthNs) >= time.Duration(seconds)*time.Second {
+		if covered := time.Duration(out.WidthNs) * time.Duration(len(out.Columns)); covered < time.Duration(seconds)*time.Second ||
+			covered-time.Duration(out.WidthNs) >= time.Duration(seconds)*time.Second {
 			t.Errorf("%d seconds: %d columns of %v", seconds, len(out.Columns), time.Duration(out.WidthNs))
 		}
 		counts := map[int64]int64{} // by lower edge

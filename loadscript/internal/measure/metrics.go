@@ -123,7 +123,8 @@ func (m *Metrics) all() []*hist.Series {
 
 // Latencies returns the latency series by metric name.
 func (m *Metrics) Latencies() map[string]*hist.Series {
-	named := map[string]*hist.Series{"produce.latency": m.Latency, "produce.service_time": m.Service, "produce.delay": m.Delay, "e2e.latency": m.E2E, "generator.lag": m.Lag}
+	named := map[string]*hist.Series{"produce.latency": m.Latency, "produce.service_time": m.Service,
+		"produce.delay": m.Delay, "e2e.latency": m.E2E, "generator.lag": m.Lag}
 	if m.Process != nil {
 		named["process.latency"] = m.Process
 	}

@@ -45,7 +45,8 @@ func addSubmetricLines(row *report.Second, parts []SubmetricSample) {
 			if row.Topics == nil {
 				row.Topics = map[string]report.PartSecond{}
 			}
-			row.Topics[p.Topic] = report.PartSecond{Records: t.Acked, Errors: t.Errors, Bytes: t.Bytes, P99Ns: int64(p.Latency.Second().Quantile(.99))}
+			row.Topics[p.Topic] = report.PartSecond{Records: t.Acked, Errors: t.Errors, Bytes: t.Bytes,
+				P99Ns: int64(p.Latency.Second().Quantile(.99))}
 		case p.Group != "" && len(row.Groups) < maxSubmetricLines:
 			if row.Groups == nil {
 				row.Groups = map[string]report.PartSecond{}

@@ -62,7 +62,8 @@ func (m *Metrics) addSubmetrics(sc *plan.Scenario) {
 		}
 		return p
 	})
-	add(sc.GroupNames(), func(t plan.Threshold) string { return t.Group }, func(name string) *Submetric { return &Submetric{Group: name, counterSet: -1} })
+	add(sc.GroupNames(), func(t plan.Threshold) string { return t.Group },
+		func(name string) *Submetric { return &Submetric{Group: name, counterSet: -1} })
 }
 
 // open allocates a submetric's counters and histograms.

@@ -78,7 +78,8 @@ func mergeRows(a, b report.Second) report.Second {
 	for _, y := range b.Brokers {
 		for _, x := range a.Brokers {
 			if x.ID == y.ID {
-				y.CPU, y.RSS, y.FDs, y.Goroutines = mean(x.CPU, y.CPU), max(x.RSS, y.RSS), max(x.FDs, y.FDs), max(x.Goroutines, y.Goroutines)
+				y.CPU, y.RSS, y.FDs, y.Goroutines = mean(x.CPU, y.CPU), max(x.RSS, y.RSS), max(x.FDs, y.FDs),
+					max(x.Goroutines, y.Goroutines)
 				y.DiskRead, y.DiskWrite = mean(x.DiskRead, y.DiskRead), mean(x.DiskWrite, y.DiskWrite)
 				y.NetIn, y.NetOut = mean(x.NetIn, y.NetIn), mean(x.NetOut, y.NetOut)
 			}

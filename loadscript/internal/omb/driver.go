@@ -44,7 +44,8 @@ type driver struct {
 
 // newDriver returns the most common settings of the benchmark's Kafka drivers.
 func newDriver() *driver {
-	return &driver{acks: "all", compression: "none", linger: driverLinger, batch: driverBatch, idempotent: true, commit: plan.Commit{Kind: "poll"},
+	return &driver{acks: "all", compression: "none", linger: driverLinger, batch: driverBatch, idempotent: true,
+		commit:    plan.Commit{Kind: "poll"},
 		isolation: "read_uncommitted", start: "earliest"}
 }
 
@@ -96,10 +97,14 @@ var (
 		}},
 	}
 	// ignoredProperties are Java client properties that do not change what is sent, or when.
-	ignoredProperties = []string{"client.id", "client.dns.lookup", "key.serializer", "value.serializer", "key.deserializer", "value.deserializer", "buffer.memory", "send.buffer.bytes",
-		"receive.buffer.bytes", "max.request.size", "max.block.ms", "request.timeout.ms", "delivery.timeout.ms", "default.api.timeout.ms", "retries", "retry.backoff.ms", "metadata.max.age.ms",
-		"max.in.flight.requests.per.connection", "connections.max.idle.ms", "fetch.min.bytes", "fetch.max.bytes", "fetch.max.wait.ms", "max.partition.fetch.bytes", "max.poll.records",
-		"max.poll.interval.ms", "session.timeout.ms", "heartbeat.interval.ms", "reconnect.backoff.ms", "reconnect.backoff.max.ms", "partitioner.class"}
+	ignoredProperties = []string{"client.id", "client.dns.lookup", "key.serializer", "value.serializer",
+		"key.deserializer", "value.deserializer", "buffer.memory", "send.buffer.bytes",
+		"receive.buffer.bytes", "max.request.size", "max.block.ms", "request.timeout.ms", "delivery.timeout.ms",
+		"default.api.timeout.ms", "retries", "retry.backoff.ms", "metadata.max.age.ms",
+		"max.in.flight.requests.per.connection", "connections.max.idle.ms", "fetch.min.bytes", "fetch.max.bytes",
+		"fetch.max.wait.ms", "max.partition.fetch.bytes", "max.poll.records",
+		"max.poll.interval.ms", "session.timeout.ms", "heartbeat.interval.ms", "reconnect.backoff.ms",
+		"reconnect.backoff.max.ms", "partitioner.class"}
 )
 
 func among(v string, choices []string) error {

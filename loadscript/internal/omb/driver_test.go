@@ -74,7 +74,8 @@ func TestDriverFile(t *testing.T) {
 	}
 	sc := s.Plan.Scenarios[0]
 	p, c := sc.Produce[0], sc.Consume[0]
-	if p.Acks != "1" || p.Idempotent || p.Linger != 10*time.Millisecond || p.BatchBytes != 2<<20 || p.Compression != "lz4" || p.Topic.Replication != 3 || len(p.Topic.Config) != 2 {
+	if p.Acks != "1" || p.Idempotent || p.Linger != 10*time.Millisecond || p.BatchBytes != 2<<20 ||
+		p.Compression != "lz4" || p.Topic.Replication != 3 || len(p.Topic.Config) != 2 {
 		t.Errorf("%+v", p)
 	}
 	if c.Start != "latest" || c.Commit != (plan.Commit{Kind: "every", Every: 2 * time.Second}) {

@@ -77,28 +77,45 @@ type key struct {
 var keys = []key{
 	{"name", "name of the workload", `name: 1 topic 16 partitions 1kb`, textField(func(w *workload) *string { return &w.Name })},
 	{"topics", "number of topics", "topics: 1", integer(1, maxTopics, func(w *workload) *int { return &w.Topics })},
-	{"partitionsPerTopic", "partitions of each topic", "partitionsPerTopic: 16", integer(1, plan.MaxPartitions, func(w *workload) *int { return &w.PartitionsPerTopic })},
+	{"partitionsPerTopic", "partitions of each topic", "partitionsPerTopic: 16",
+		integer(1, plan.MaxPartitions, func(w *workload) *int { return &w.PartitionsPerTopic })},
 	{"keyDistributor", "how keys are chosen: NO_KEY, KEY_ROUND_ROBIN, RANDOM_NANO", `keyDistributor: "NO_KEY"`, distributor},
-	{"messageSize", "size of each value in bytes", "messageSize: 1024", integer(1, plan.MaxValueBytes, func(w *workload) *int { return &w.MessageSize })},
-	{"useRandomizedPayloads", "random values instead of a payload file", "useRandomizedPayloads: true", boolean(func(w *workload) *bool { return &w.UseRandomizedPayloads })},
-	{"randomBytesRatio", "incompressible fraction of a random value", "randomBytesRatio: 0.5", number(0, 1, func(w *workload) *float64 { return &w.RandomBytesRatio })},
-	{"randomizedPayloadPoolSize", "number of random values; ignored, since every value is new", "randomizedPayloadPoolSize: 1000", ignored(1, math.MaxInt32)},
-	{"payloadFile", "file that holds the value", `payloadFile: "payload/payload-1Kb.data"`, textField(func(w *workload) *string { return &w.PayloadFile })},
-	{"subscriptionsPerTopic", "consumer groups of each topic", "subscriptionsPerTopic: 1", integer(0, 10_000, func(w *workload) *int { return &w.SubscriptionsPerTopic })},
-	{"producersPerTopic", "producers of each topic", "producersPerTopic: 1", integer(1, plan.MaxClients, func(w *workload) *int { return &w.ProducersPerTopic })},
-	{"consumerPerSubscription", "members of each consumer group", "consumerPerSubscription: 1", integer(1, plan.MaxClients, func(w *workload) *int { return &w.ConsumerPerSubscription })},
-	{"producerRate", "total records per second; 0: find the maximum; 10000000 or more: full speed", "producerRate: 50000", number(0, plan.MaxRate, func(w *workload) *float64 { return &w.ProducerRate })},
-	{"consumerBacklogSizeGB", "backlog to build before the consumers start", "consumerBacklogSizeGB: 0", number(0, 1<<20, func(w *workload) *float64 { return &w.ConsumerBacklogSizeGB })},
+	{"messageSize", "size of each value in bytes", "messageSize: 1024",
+		integer(1, plan.MaxValueBytes, func(w *workload) *int { return &w.MessageSize })},
+	{"useRandomizedPayloads", "random values instead of a payload file", "useRandomizedPayloads: true",
+		boolean(func(w *workload) *bool { return &w.UseRandomizedPayloads })},
+	{"randomBytesRatio", "incompressible fraction of a random value", "randomBytesRatio: 0.5",
+		number(0, 1, func(w *workload) *float64 { return &w.RandomBytesRatio })},
+	{"randomizedPayloadPoolSize", "number of random values; ignored, since every value is new",
+		"randomizedPayloadPoolSize: 1000", ignored(1, math.MaxInt32)},
+	{"payloadFile", "file that holds the value", `payloadFile: "payload/payload-1Kb.data"`,
+		textField(func(w *workload) *string { return &w.PayloadFile })},
+	{"subscriptionsPerTopic", "consumer groups of each topic", "subscriptionsPerTopic: 1",
+		integer(0, 10_000, func(w *workload) *int { return &w.SubscriptionsPerTopic })},
+	{"producersPerTopic", "producers of each topic", "producersPerTopic: 1",
+		integer(1, plan.MaxClients, func(w *workload) *int { return &w.ProducersPerTopic })},
+	{"consumerPerSubscription", "members of each consumer group", "consumerPerSubscription: 1",
+		integer(1, plan.MaxClients, func(w *workload) *int { return &w.ConsumerPerSubscription })},
+	{"producerRate", "total records per second; 0: find the maximum; 10000000 or more: full speed",
+		"producerRate: 50000", number(0, plan.MaxRate, func(w *workload) *float64 { return &w.ProducerRate })},
+	{"consumerBacklogSizeGB", "backlog to build before the consumers start", "consumerBacklogSizeGB: 0",
+		number(0, 1<<20, func(w *workload) *float64 { return &w.ConsumerBacklogSizeGB })},
 	{"backlogDrainRatio", "ignored: the backlog is always drained completely", "backlogDrainRatio: 1.0", ignored(0, 1)},
-	{"testDurationMinutes", "length of the measurement", "testDurationMinutes: 15", number(0, 366*24*60, func(w *workload) *float64 { return &w.TestDurationMinutes })},
-	{"producerStartRate", "initial rate of a rising load or a search", "producerStartRate: 10000", number(1, plan.MaxRate, func(w *workload) *float64 { return &w.ProducerStartRate })},
-	{"producerIncrementRate", "step from producerStartRate to producerRate; 0: constant rate", "producerIncrementRate: 100", number(0, plan.MaxRate, func(w *workload) *float64 { return &w.ProducerIncrementRate })},
-	{"producerIncrementSeconds", "length of each step", "producerIncrementSeconds: 60", number(1, 366*24*3600, func(w *workload) *float64 { return &w.ProducerIncrementSeconds })},
+	{"testDurationMinutes", "length of the measurement", "testDurationMinutes: 15",
+		number(0, 366*24*60, func(w *workload) *float64 { return &w.TestDurationMinutes })},
+	{"producerStartRate", "initial rate of a rising load or a search", "producerStartRate: 10000",
+		number(1, plan.MaxRate, func(w *workload) *float64 { return &w.ProducerStartRate })},
+	{"producerIncrementRate", "step from producerStartRate to producerRate; 0: constant rate",
+		"producerIncrementRate: 100", number(0, plan.MaxRate, func(w *workload) *float64 { return &w.ProducerIncrementRate })},
+	{"producerIncrementSeconds", "length of each step", "producerIncrementSeconds: 60",
+		number(1, 366*24*3600, func(w *workload) *float64 { return &w.ProducerIncrementSeconds })},
 	{"acceptableBacklog", "ignored: consumers must keep up with each probed rate", "acceptableBacklog: 10000", ignored(0, math.MaxInt32)},
-	{"messageRateReceivedForSubscription", "ignored: Kafka has no subscription filters", "messageRateReceivedForSubscription: 100", ignored(0, 100)},
+	{"messageRateReceivedForSubscription", "ignored: Kafka has no subscription filters",
+		"messageRateReceivedForSubscription: 100", ignored(0, 100)},
 	{"producerPauseBeforeDrain", "pause before draining a backlog; only 0 is supported", "producerPauseBeforeDrain: 0", onlyZero},
 	{"producerPauseDuringDrain", "pause while draining a backlog; only 0 is supported", "producerPauseDuringDrain: 0", onlyZero},
-	{"warmupDurationMinutes", "length of the warm-up", "warmupDurationMinutes: 1", number(0, 366*24*60, func(w *workload) *float64 { return &w.WarmupDurationMinutes })},
+	{"warmupDurationMinutes", "length of the warm-up", "warmupDurationMinutes: 1",
+		number(0, 366*24*60, func(w *workload) *float64 { return &w.WarmupDurationMinutes })},
 }
 
 // Load reads a workload file and, unless driverPath is empty, a driver file. The error is a script.Errors or an
@@ -247,7 +264,8 @@ func (r *parser) unknown(name *yaml.Node) {
 
 // crossCheck validates the constraints between keys.
 func (r *parser) crossCheck(w *workload) {
-	for _, name := range []string{"topics", "partitionsPerTopic", "messageSize", "subscriptionsPerTopic", "producersPerTopic", "producerRate", "testDurationMinutes"} {
+	for _, name := range []string{"topics", "partitionsPerTopic", "messageSize", "subscriptionsPerTopic",
+		"producersPerTopic", "producerRate", "testDurationMinutes"} {
 		if r.at[name] != nil {
 			continue
 		}
@@ -258,19 +276,23 @@ func (r *parser) crossCheck(w *workload) {
 		}
 	}
 	if w.SubscriptionsPerTopic > 0 && r.at["consumerPerSubscription"] == nil {
-		r.report(r.pos(r.at["subscriptionsPerTopic"]), "consumerPerSubscription is missing: members of each consumer group", "", "consumerPerSubscription: 1")
+		r.report(r.pos(r.at["subscriptionsPerTopic"]),
+			"consumerPerSubscription is missing: members of each consumer group", "", "consumerPerSubscription: 1")
 	}
 	if r.at["testDurationMinutes"] != nil && w.TestDurationMinutes == 0 {
 		r.report(r.pos(r.at["testDurationMinutes"]), "testDurationMinutes must be above 0", "", "testDurationMinutes: 15")
 	}
 	if w.Topics*max(w.SubscriptionsPerTopic, 1) > maxFlows {
-		r.report(r.pos(r.at["topics"]), fmt.Sprintf("%d topics with %d subscriptions each are more than %s", w.Topics, w.SubscriptionsPerTopic, plan.FormatCount(maxFlows)), "", "topics: 100")
+		r.report(r.pos(r.at["topics"]),
+			fmt.Sprintf("%d topics with %d subscriptions each are more than %s", w.Topics, w.SubscriptionsPerTopic,
+				plan.FormatCount(maxFlows)), "", "topics: 100")
 	}
 	if w.ConsumerBacklogSizeGB > 0 && w.SubscriptionsPerTopic == 0 {
 		r.report(r.pos(r.at["consumerBacklogSizeGB"]), "a backlog needs consumers that drain it", "", "subscriptionsPerTopic: 1")
 	}
 	if !w.UseRandomizedPayloads && w.PayloadFile == "" {
-		r.report(r.pos(r.at["messageSize"]), "no values: set payloadFile or useRandomizedPayloads", "", "useRandomizedPayloads: true\nrandomBytesRatio: 0.5")
+		r.report(r.pos(r.at["messageSize"]), "no values: set payloadFile or useRandomizedPayloads", "",
+			"useRandomizedPayloads: true\nrandomBytesRatio: 0.5")
 	}
 }
 
@@ -293,11 +315,15 @@ func (r *parser) payload(w *workload) []byte {
 			continue
 		}
 		if len(text) != w.MessageSize {
-			r.report(r.pos(r.at["payloadFile"]), fmt.Sprintf("%s has %d bytes, but messageSize is %d", path, len(text), w.MessageSize), "", fmt.Sprintf("messageSize: %d", len(text)))
+			r.report(r.pos(r.at["payloadFile"]),
+				fmt.Sprintf("%s has %d bytes, but messageSize is %d", path, len(text), w.MessageSize), "",
+				fmt.Sprintf("messageSize: %d", len(text)))
 		}
 		return text
 	}
-	r.report(r.pos(r.at["payloadFile"]), fmt.Sprintf("file not found: %s; searched the workload's directory, its parent and the current directory", w.PayloadFile), "", "useRandomizedPayloads: true\nrandomBytesRatio: 0.5")
+	r.report(r.pos(r.at["payloadFile"]),
+		fmt.Sprintf("file not found: %s; searched the workload's directory, its parent and the current directory",
+			w.PayloadFile), "", "useRandomizedPayloads: true\nrandomBytesRatio: 0.5")
 	return nil
 }
 
@@ -318,11 +344,15 @@ func (r *parser) plan(w *workload, d *driver) *plan.Plan {
 	base := strings.Trim(invalidTopicChars.ReplaceAllString(name, "-"), "-.")
 	base = firstNonEmpty(base[:min(len(base), 200)], "omb")
 	for i := range w.Topics {
-		t := plan.Topic{Name: fmt.Sprintf("%s-%d", base, i), Pos: r.pos(r.at["topics"]), Partitions: w.PartitionsPerTopic, Replication: d.replication, Config: d.topic}
-		s.Produce = append(s.Produce, plan.Produce{Topic: t, Pos: r.pos(r.at["producersPerTopic"]), Producers: w.ProducersPerTopic, Value: value, Key: w.key(),
-			Acks: d.acks, Idempotent: d.idempotent, Compression: d.compression, Linger: d.linger, BatchBytes: max(d.batch, 2*w.MessageSize+plan.BatchOverhead)})
+		t := plan.Topic{Name: fmt.Sprintf("%s-%d", base, i), Pos: r.pos(r.at["topics"]),
+			Partitions: w.PartitionsPerTopic, Replication: d.replication, Config: d.topic}
+		s.Produce = append(s.Produce, plan.Produce{Topic: t, Pos: r.pos(r.at["producersPerTopic"]),
+			Producers: w.ProducersPerTopic, Value: value, Key: w.key(),
+			Acks: d.acks, Idempotent: d.idempotent, Compression: d.compression, Linger: d.linger,
+			BatchBytes: max(d.batch, 2*w.MessageSize+plan.BatchOverhead)})
 		for j := range w.SubscriptionsPerTopic {
-			s.Consume = append(s.Consume, plan.Consume{Topic: t, Pos: r.pos(r.at["subscriptionsPerTopic"]), Group: fmt.Sprintf("%s-sub-%d", t.Name, j), Members: w.ConsumerPerSubscription,
+			s.Consume = append(s.Consume, plan.Consume{Topic: t, Pos: r.pos(r.at["subscriptionsPerTopic"]),
+				Group: fmt.Sprintf("%s-sub-%d", t.Name, j), Members: w.ConsumerPerSubscription,
 				Isolation: d.isolation, Start: d.start, Commit: d.commit, Protocol: "classic"})
 		}
 	}
@@ -384,14 +414,16 @@ func (r *parser) backlog(w *workload, s plan.Scenario) plan.Scenario {
 		return s
 	}
 	length := time.Duration(math.Ceil(float64(records) / w.ProducerRate * 1e9))
-	s.Stages = []plan.Stage{{Kind: "hold", Name: "backlog", Pos: r.pos(r.at["consumerBacklogSizeGB"]), Duration: length, From: w.ProducerRate, To: w.ProducerRate}}
+	s.Stages = []plan.Stage{{Kind: "hold", Name: "backlog", Pos: r.pos(r.at["consumerBacklogSizeGB"]), Duration: length,
+		From: w.ProducerRate, To: w.ProducerRate}}
 	return s
 }
 
 // maxRateSearch searches for the highest sustainable rate. Above it, latency from the intended send time grows without
 // bound. The test duration allows about ten probes.
 func (r *parser) maxRateSearch(s plan.Scenario, test time.Duration) *plan.Executor {
-	e := &plan.Executor{Kind: "find_max_rate", Pos: r.pos(r.at["producerRate"]), StartRate: 10_000, Tolerance: 0.05, Hold: min(max(test/10, 10*time.Second), time.Minute)}
+	e := &plan.Executor{Kind: "find_max_rate", Pos: r.pos(r.at["producerRate"]), StartRate: 10_000, Tolerance: 0.05,
+		Hold: min(max(test/10, 10*time.Second), time.Minute)}
 	metrics := []string{"produce.latency"}
 	if len(s.Consume) > 0 {
 		metrics = append(metrics, "e2e.latency")
@@ -423,7 +455,8 @@ func firstNonEmpty(a, b string) string {
 
 func textField(field func(*workload) *string) func(*workload, *yaml.Node) error {
 	return func(w *workload, v *yaml.Node) error {
-		if v.Kind != yaml.ScalarNode || len(v.Value) > 200 || strings.ContainsFunc(v.Value, func(r rune) bool { return r < ' ' || r == 0x7f || r == 0xFFFD }) {
+		if v.Kind != yaml.ScalarNode || len(v.Value) > 200 ||
+			strings.ContainsFunc(v.Value, func(r rune) bool { return r < ' ' || r == 0x7f || r == 0xFFFD }) {
 			return errors.New("must be one short line of text")
 		}
 		*field(w) = v.Value

@@ -67,10 +67,12 @@ func load(t *testing.T, text string) *plan.Plan {
 func TestUsualWorkload(t *testing.T) {
 	s := load(t, usual).Scenarios[0]
 	p, c := s.Produce[0], s.Consume[0]
-	if s.Name != "1-topic-16-partitions-1kb" || s.Duration() != 16*time.Minute || s.Warmup != time.Minute || s.PeakRate() != 50_000 || s.Stages[0].Pos.Line != 12 {
+	if s.Name != "1-topic-16-partitions-1kb" || s.Duration() != 16*time.Minute || s.Warmup != time.Minute ||
+		s.PeakRate() != 50_000 || s.Stages[0].Pos.Line != 12 {
 		t.Errorf("scenario %+v", s)
 	}
-	if p.Topic.Name != "1-topic-16-partitions-1kb-0" || p.Topic.Partitions != 16 || p.Value.Kind != "pool" || len(p.Value.Pool[0]) != 1024 || p.Key.Kind != "none" || p.Acks != "all" {
+	if p.Topic.Name != "1-topic-16-partitions-1kb-0" || p.Topic.Partitions != 16 || p.Value.Kind != "pool" ||
+		len(p.Value.Pool[0]) != 1024 || p.Key.Kind != "none" || p.Acks != "all" {
 		t.Errorf("produce %+v", p)
 	}
 	if c.Group != "1-topic-16-partitions-1kb-0-sub-0" || c.Members != 1 || c.Topic.Name != p.Topic.Name {
@@ -79,15 +81,18 @@ func TestUsualWorkload(t *testing.T) {
 }
 
 func TestOtherWorkloads(t *testing.T) {
-	random := strings.NewReplacer(`payloadFile: "payload/payload-1Kb.data"`, "useRandomizedPayloads: TRUE\nrandomBytesRatio: 0.25\nrandomizedPayloadPoolSize: 100",
+	random := strings.NewReplacer(`payloadFile: "payload/payload-1Kb.data"`,
+		"useRandomizedPayloads: TRUE\nrandomBytesRatio: 0.25\nrandomizedPayloadPoolSize: 100",
 		"NO_KEY", "KEY_ROUND_ROBIN", "topics: 1", "topics: 3", "subscriptionsPerTopic: 1", "subscriptionsPerTopic: 2").Replace(usual)
 	s := load(t, random).Scenarios[0]
-	if len(s.Produce) != 3 || len(s.Consume) != 6 || s.Produce[2].Value.Compressible != 0.75 || s.Produce[0].Key.Kind != "round_robin" || s.Produce[0].Key.N != 10_000 {
+	if len(s.Produce) != 3 || len(s.Consume) != 6 || s.Produce[2].Value.Compressible != 0.75 ||
+		s.Produce[0].Key.Kind != "round_robin" || s.Produce[0].Key.N != 10_000 {
 		t.Errorf("%+v", s)
 	}
 
 	most := load(t, strings.Replace(usual, "producerRate: 50000", "producerRate: 0", 1)).Scenarios[0]
-	if e := most.Executor; e == nil || e.Kind != "find_max_rate" || e.Hold != time.Minute || len(e.SLO) != 2 || len(most.Stages) != 0 || most.Warmup != 0 {
+	if e := most.Executor; e == nil || e.Kind != "find_max_rate" || e.Hold != time.Minute || len(e.SLO) != 2 ||
+		len(most.Stages) != 0 || most.Warmup != 0 {
 		t.Errorf("%+v", most)
 	}
 
@@ -96,13 +101,16 @@ func TestOtherWorkloads(t *testing.T) {
 		t.Fatalf("%d scenarios", len(withBacklog.Scenarios))
 	}
 	first := withBacklog.Scenarios[0]
-	if got := first.Records(); got != 2<<20 || len(first.Consume) != 0 || first.Produce[0].Topic.Name != withBacklog.Scenarios[1].Consume[0].Topic.Name { // 2 GiB of 1 KiB
+	// 2 GiB of 1 KiB
+	if got := first.Records(); got != 2<<20 || len(first.Consume) != 0 ||
+		first.Produce[0].Topic.Name != withBacklog.Scenarios[1].Consume[0].Topic.Name {
 		t.Errorf("%d records, %+v", got, first)
 	}
 	if second := withBacklog.Scenarios[1]; !second.Backlog || first.Backlog || second.Drain < time.Hour {
 		t.Errorf("the backlog is not part of the load: %+v", second)
 	}
-	both := load(t, strings.NewReplacer("consumerBacklogSizeGB: 0", "consumerBacklogSizeGB: 1", "producerRate: 50000", "producerRate: 0").Replace(usual))
+	both := load(t, strings.NewReplacer("consumerBacklogSizeGB: 0", "consumerBacklogSizeGB: 1", "producerRate: 50000",
+		"producerRate: 0").Replace(usual))
 	if e := both.Scenarios[0].Executor; e == nil || e.Records != 1<<20 {
 		t.Errorf("%+v", e)
 	}
@@ -126,7 +134,8 @@ func TestFullSpeed(t *testing.T) {
 
 // Some of the benchmark's files have a rising rate, and durations taken from the environment.
 func TestRisingRate(t *testing.T) {
-	text := strings.NewReplacer("producerRate: 50000", "producerStartRate: 100\nproducerRate: 350\nproducerIncrementRate: 100\nproducerIncrementSeconds: 30\nacceptableBacklog: 1",
+	text := strings.NewReplacer("producerRate: 50000",
+		"producerStartRate: 100\nproducerRate: 350\nproducerIncrementRate: 100\nproducerIncrementSeconds: 30\nacceptableBacklog: 1",
 		"testDurationMinutes: 15", "testDurationMinutes: ${ombTestDuration:-4}\nproducerPauseDuringDrain: 0\nmessageRateReceivedForSubscription: 50").Replace(usual)
 	s := load(t, text).Scenarios[0]
 	var got []string
@@ -178,8 +187,10 @@ func TestErrors(t *testing.T) {
 			continue
 		case !errors.As(err, &diags):
 			t.Errorf("%q: %T %v", tc.new, err, err)
-		case diags[0].Pos.Line != tc.line && tc.want != "invalid YAML" || !strings.Contains(diags[0].Message, tc.want) || diags[0].Suggest != tc.suggest:
-			t.Errorf("%q: line %d %s | %s, want line %d %s | %s", tc.new, diags[0].Pos.Line, diags[0].Message, diags[0].Suggest, tc.line, tc.want, tc.suggest)
+		case diags[0].Pos.Line != tc.line && tc.want != "invalid YAML" || !strings.Contains(diags[0].Message, tc.want) ||
+			diags[0].Suggest != tc.suggest:
+			t.Errorf("%q: line %d %s | %s, want line %d %s | %s", tc.new, diags[0].Pos.Line, diags[0].Message,
+				diags[0].Suggest, tc.line, tc.want, tc.suggest)
 		}
 	}
 	if _, err := Load("testdata/none.yaml", ""); !errors.Is(err, fs.ErrNotExist) {
@@ -192,7 +203,8 @@ func TestErrors(t *testing.T) {
 		}
 	}
 	// All errors are reported together.
-	_, err := Load(layout(t, strings.NewReplacer("topics: 1", "topics: 0", "messageSize: 1024", "messageSize: big", "producerRate", "rate").Replace(usual)), "")
+	_, err := Load(layout(t, strings.NewReplacer("topics: 1", "topics: 0", "messageSize: 1024", "messageSize: big",
+		"producerRate", "rate").Replace(usual)), "")
 	var diags script.Errors
 	if !errors.As(err, &diags) || len(diags) != 3 {
 		t.Errorf("%v", err)

@@ -19,7 +19,8 @@ func TestFineSleeps(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	for _, d := range []time.Duration{-time.Second, 0, 1, 100 * time.Microsecond, time.Millisecond, 5 * time.Millisecond, 20 * time.Millisecond} {
+	for _, d := range []time.Duration{-time.Second, 0, 1, 100 * time.Microsecond, time.Millisecond, 5 * time.Millisecond,
+		20 * time.Millisecond} {
 		begun := f.Now()
 		if err := f.Sleep(t.Context(), d); err != nil {
 			t.Fatal(err)

@@ -7,8 +7,10 @@ import (
 
 func TestCheckOn(t *testing.T) {
 	every := append(append([]string{"rebalance"}, processFaults...), linkFaults...)
-	local := Capabilities{Name: "three local brokers", Brokers: 3, MaxLocal: 3, Faults: every, Roles: TargetKinds, CanIsolate: true, Hint: "use another cluster"}
-	external := Capabilities{Name: "the brokers of --brokers", MaxLocal: 3, Faults: append([]string{"rebalance"}, linkFaults...), Roles: TargetKinds, Hint: "run it with --cluster kafka:3"}
+	local := Capabilities{Name: "three local brokers", Brokers: 3, MaxLocal: 3, Faults: every, Roles: TargetKinds,
+		CanIsolate: true, Hint: "use another cluster"}
+	external := Capabilities{Name: "the brokers of --brokers", MaxLocal: 3,
+		Faults: append([]string{"rebalance"}, linkFaults...), Roles: TargetKinds, Hint: "run it with --cluster kafka:3"}
 	one := Capabilities{Name: "one StreamBus broker", Brokers: 1, MaxLocal: 1, Faults: every, Roles: []string{"leader"}, CanIsolate: true}
 	withFailpoints := one
 	withFailpoints.Faults = append(append([]string{}, every...), brokerFaults...)
@@ -19,29 +21,40 @@ func TestCheckOn(t *testing.T) {
 		on       Capabilities
 		want     string // empty: supported
 	}{
-		"kill on local":                   {Scenario{Faults: []Fault{at("kill", leader)}}, local, ""},
-		"kill on external":                {Scenario{Faults: []Fault{at("kill", leader)}}, external, "fault.kill cannot be applied to the brokers of --brokers"},
-		"latency on external":             {Scenario{Faults: []Fault{at("latency", leader)}}, external, ""},
-		"partition on local":              {Scenario{Faults: []Fault{at("partition", leader)}}, local, ""},
-		"partition a single broker":       {Scenario{Faults: []Fault{at("partition", leader)}}, one, ""},
-		"partition an external broker":    {Scenario{Faults: []Fault{at("partition", client, leader)}}, external, "isolate target.leader from the other brokers"},
-		"partition a client on external":  {Scenario{Faults: []Fault{at("partition", client)}}, external, ""},
-		"a slow disk":                     {Scenario{Faults: []Fault{at("slow_disk", leader)}}, withFailpoints, ""},
-		"a full disk":                     {Scenario{Faults: []Fault{at("disk_full", leader)}}, withFailpoints, ""},
-		"slow disk without failpoints":    {Scenario{Faults: []Fault{at("slow_disk", leader)}}, local, "cannot be applied to three local brokers: it needs a StreamBus broker that the run starts itself"},
-		"full disk on external":           {Scenario{Faults: []Fault{at("disk_full", leader)}}, external, "cannot be applied to the brokers of --brokers: it needs a StreamBus broker that the run starts itself"},
-		"disk fault among random choices": {Scenario{Faults: []Fault{{Kind: "random", Choices: []Fault{at("kill", leader), at("disk_full", leader)}}}}, local, "fault.disk_full"},
-		"a clock":                         {Scenario{Faults: []Fault{at("clock_skew", leader)}}, withFailpoints, ""},
-		"clock skew without failpoints":   {Scenario{Faults: []Fault{at("clock_skew", leader)}}, local, "cannot be applied to three local brokers: it needs a StreamBus broker that the run starts itself"},
-		"clock skew on external":          {Scenario{Faults: []Fault{at("clock_skew", leader)}}, external, "cannot be applied to the brokers of --brokers: it needs a StreamBus broker that the run starts itself"},
-		"one choice of several":           {Scenario{Faults: []Fault{{Kind: "random", Choices: []Fault{at("latency", leader), at("kill", leader)}}}}, external, "fault.kill"},
-		"an unknown role":                 {Scenario{Faults: []Fault{at("kill", Target{Kind: "controller"})}}, one, "target.controller"},
-		"no such broker":                  {Scenario{Faults: []Fault{at("latency", Target{Kind: "broker", ID: 9})}}, one, "target.broker(9) cannot be found on one StreamBus broker: the only broker ID is 1"},
-		"no such broker among three":      {Scenario{Faults: []Fault{at("latency", Target{Kind: "broker"})}}, local, "broker IDs are 1 to 3"},
-		"the third of three":              {Scenario{Faults: []Fault{at("latency", Target{Kind: "broker", ID: 3})}}, local, ""},
-		"unknown broker count":            {Scenario{Faults: []Fault{at("latency", Target{Kind: "broker", ID: 9})}}, external, ""},
-		"too many local brokers":          {Scenario{Cluster: &Local{Brokers: 3}}, one, "local(brokers = 3) is not available on one StreamBus broker"},
-		"three of three":                  {Scenario{Cluster: &Local{Brokers: 3}}, local, ""},
+		"kill on local": {Scenario{Faults: []Fault{at("kill", leader)}}, local, ""},
+		"kill on external": {Scenario{Faults: []Fault{at("kill", leader)}}, external,
+			"fault.kill cannot be applied to the brokers of --brokers"},
+		"latency on external":       {Scenario{Faults: []Fault{at("latency", leader)}}, external, ""},
+		"partition on local":        {Scenario{Faults: []Fault{at("partition", leader)}}, local, ""},
+		"partition a single broker": {Scenario{Faults: []Fault{at("partition", leader)}}, one, ""},
+		"partition an external broker": {Scenario{Faults: []Fault{at("partition", client, leader)}}, external,
+			"isolate target.leader from the other brokers"},
+		"partition a client on external": {Scenario{Faults: []Fault{at("partition", client)}}, external, ""},
+		"a slow disk":                    {Scenario{Faults: []Fault{at("slow_disk", leader)}}, withFailpoints, ""},
+		"a full disk":                    {Scenario{Faults: []Fault{at("disk_full", leader)}}, withFailpoints, ""},
+		"slow disk without failpoints": {Scenario{Faults: []Fault{at("slow_disk", leader)}}, local,
+			"cannot be applied to three local brokers: it needs a StreamBus broker that the run starts itself"},
+		"full disk on external": {Scenario{Faults: []Fault{at("disk_full", leader)}}, external,
+			"cannot be applied to the brokers of --brokers: it needs a StreamBus broker that the run starts itself"},
+		"disk fault among random choices": {Scenario{Faults: []Fault{{Kind: "random",
+			Choices: []Fault{at("kill", leader), at("disk_full", leader)}}}}, local, "fault.disk_full"},
+		"a clock": {Scenario{Faults: []Fault{at("clock_skew", leader)}}, withFailpoints, ""},
+		"clock skew without failpoints": {Scenario{Faults: []Fault{at("clock_skew", leader)}}, local,
+			"cannot be applied to three local brokers: it needs a StreamBus broker that the run starts itself"},
+		"clock skew on external": {Scenario{Faults: []Fault{at("clock_skew", leader)}}, external,
+			"cannot be applied to the brokers of --brokers: it needs a StreamBus broker that the run starts itself"},
+		"one choice of several": {Scenario{Faults: []Fault{{Kind: "random",
+			Choices: []Fault{at("latency", leader), at("kill", leader)}}}}, external, "fault.kill"},
+		"an unknown role": {Scenario{Faults: []Fault{at("kill", Target{Kind: "controller"})}}, one, "target.controller"},
+		"no such broker": {Scenario{Faults: []Fault{at("latency", Target{Kind: "broker", ID: 9})}}, one,
+			"target.broker(9) cannot be found on one StreamBus broker: the only broker ID is 1"},
+		"no such broker among three": {Scenario{Faults: []Fault{at("latency", Target{Kind: "broker"})}}, local,
+			"broker IDs are 1 to 3"},
+		"the third of three":   {Scenario{Faults: []Fault{at("latency", Target{Kind: "broker", ID: 3})}}, local, ""},
+		"unknown broker count": {Scenario{Faults: []Fault{at("latency", Target{Kind: "broker", ID: 9})}}, external, ""},
+		"too many local brokers": {Scenario{Cluster: &Local{Brokers: 3}}, one,
+			"local(brokers = 3) is not available on one StreamBus broker"},
+		"three of three": {Scenario{Cluster: &Local{Brokers: 3}}, local, ""},
 	} {
 		got := (&Plan{Scenarios: []Scenario{c.scenario}}).CheckOn(c.on)
 		switch {

@@ -170,7 +170,8 @@ func (s *Scenario) chartStages(out *strings.Builder) {
 	var start time.Duration
 	for i, st := range s.Stages {
 		n := CumulativeRecords(s.Stages, start+st.Duration) - CumulativeRecords(s.Stages, start)
-		fmt.Fprintf(tw, "  %c\t%s\t%s\t%s\t%s\t%s\n", stageLetter(i), st.Name, FormatDuration(start), FormatDuration(st.Duration), st.describeRate(),
+		fmt.Fprintf(tw, "  %c\t%s\t%s\t%s\t%s\t%s\n", stageLetter(i), st.Name, FormatDuration(start),
+			FormatDuration(st.Duration), st.describeRate(),
 			FormatCount(int64(math.Round(n))))
 		start += st.Duration
 	}
@@ -257,7 +258,8 @@ func (s *Scenario) chartTotals(out *strings.Builder) {
 		row("warm-up", "the first %s are not measured", FormatDuration(s.Warmup))
 	}
 	if st := s.Steady; st != nil {
-		row("warm-up", "until %s is steady within %s over %s, at most %s", metricStat(st.Metric, st.Stat), FormatPercent(st.Within), FormatDuration(st.Over), FormatDuration(st.Timeout))
+		row("warm-up", "until %s is steady within %s over %s, at most %s", metricStat(st.Metric, st.Stat),
+			FormatPercent(st.Within), FormatDuration(st.Over), FormatDuration(st.Timeout))
 	}
 	if s.Executor == nil {
 		row("records", "%s (%s arrivals, seed %d)", FormatCount(t.Records), s.Arrivals, s.Seed)
@@ -355,7 +357,8 @@ func (p *Plan) chartCluster(out *strings.Builder) {
 		}
 		clients = max(clients, n)
 	}
-	fmt.Fprintf(out, "\n  at least %s, %s at a time, values up to %s\n", text.Plural(brokers, "broker"), text.Plural(clients, "client"), FormatSize(float64(largest)))
+	fmt.Fprintf(out, "\n  at least %s, %s at a time, values up to %s\n", text.Plural(brokers, "broker"),
+		text.Plural(clients, "client"), FormatSize(float64(largest)))
 	for _, need := range p.needs() {
 		fmt.Fprintf(out, "  %s\n", need)
 	}

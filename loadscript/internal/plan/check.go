@@ -70,7 +70,8 @@ func (p *problems) knownGroup(pos Pos, arg, group string, s *Scenario) bool {
 		has = "it has " + quoteList(names)
 	}
 	p.report(Problem{Pos: pos, Arg: arg, Wrong: group, Among: names,
-		Message: fmt.Sprintf("scenario %q has no group %q; %s", s.Name, group, has), Example: fmt.Sprintf("consume(%q, group = %q)", firstTopic(s), group)})
+		Message: fmt.Sprintf("scenario %q has no group %q; %s", s.Name, group, has),
+		Example: fmt.Sprintf("consume(%q, group = %q)", firstTopic(s), group)})
 	return false
 }
 

@@ -76,14 +76,16 @@ func (c *faultChecker) scenario() {
 		return
 	}
 	if len(c.s.Faults) > 0 && c.s.Executor != nil && c.s.Executor.Kind == "find_max_rate" {
-		c.add(c.s.Pos, "faults", "find_max_rate(…) cannot be combined with faults: they would affect only some of the probed rates", `executor = full_speed("1m"), or stages`)
+		c.add(c.s.Pos, "faults", "find_max_rate(…) cannot be combined with faults: they would affect only some of the probed rates",
+			`executor = full_speed("1m"), or stages`)
 	}
 	length, known := c.s.Length()
 	for i := range c.s.Faults {
 		f := &c.s.Faults[i]
 		before := len(*c.problems)
 		if known && f.At >= length {
-			c.add(f.Pos, "at", fmt.Sprintf("fault.%s begins at %s, but the load of scenario %q ends at %s", f.Kind, FormatDuration(f.At), c.s.Name, FormatDuration(length)),
+			c.add(f.Pos, "at", fmt.Sprintf("fault.%s begins at %s, but the load of scenario %q ends at %s", f.Kind,
+				FormatDuration(f.At), c.s.Name, FormatDuration(length)),
 				fmt.Sprintf("at = %q", FormatDuration(length/2)))
 		}
 		c.fault(f)
@@ -103,7 +105,8 @@ func (c *faultChecker) repetition(f *Fault, length time.Duration) {
 		return
 	}
 	if lasts := f.End(f.At, length) - f.At; lasts > f.Every && !(f.Kind == "kill" && f.RestartAfter == 0 && f.At+f.Every >= length) {
-		c.add(f.Pos, "every", fmt.Sprintf("fault.%s repeats every %s but lasts %s: its occurrences would overlap", f.Kind, FormatDuration(f.Every), FormatDuration(lasts)),
+		c.add(f.Pos, "every", fmt.Sprintf("fault.%s repeats every %s but lasts %s: its occurrences would overlap",
+			f.Kind, FormatDuration(f.Every), FormatDuration(lasts)),
 			fmt.Sprintf("every = %q", FormatDuration(2*lasts)))
 	}
 	if length/f.Every > maxOccurrences {
@@ -124,8 +127,11 @@ func (c *faultChecker) overlaps(before []Fault, f *Fault, length time.Duration) 
 		for _, a := range o.Occurrences(length, compared) {
 			for _, b := range f.Occurrences(length, compared) {
 				if a < f.End(b, length) && b < o.End(a, length) || a == b {
-					c.add(f.Pos, "", fmt.Sprintf("fault.%s at %s overlaps fault.%s (%s:%d), active from %s to %s, on the same %s", f.Kind, FormatDuration(b), o.Kind,
-						o.Pos.File, o.Pos.Line, FormatDuration(a), FormatDuration(o.End(a, length)), targetNoun(f)), fmt.Sprintf("at = %q", FormatDuration(o.End(a, length)+10*time.Second)))
+					c.add(f.Pos, "",
+						fmt.Sprintf("fault.%s at %s overlaps fault.%s (%s:%d), active from %s to %s, on the same %s",
+							f.Kind, FormatDuration(b), o.Kind,
+							o.Pos.File, o.Pos.Line, FormatDuration(a), FormatDuration(o.End(a, length)), targetNoun(f)),
+						fmt.Sprintf("at = %q", FormatDuration(o.End(a, length)+10*time.Second)))
 					return
 				}
 			}
@@ -202,15 +208,19 @@ func (c *faultChecker) faultParams(f *Fault) {
 	switch f.Kind {
 	case "latency":
 		if f.Delay == 0 || f.Jitter > f.Delay {
-			c.add(f.Pos, "jitter", fmt.Sprintf("delay %s with jitter %s: the delay must be above 0s, and the jitter must not exceed it", FormatDuration(f.Delay), FormatDuration(f.Jitter)), `delay = "80ms", jitter = "20ms"`)
+			c.add(f.Pos, "jitter", fmt.Sprintf("delay %s with jitter %s: the delay must be above 0s, and the jitter must not exceed it",
+				FormatDuration(f.Delay), FormatDuration(f.Jitter)),
+				`delay = "80ms", jitter = "20ms"`)
 		}
 	case "slow_disk":
 		if f.Delay == 0 || f.Delay > maxDiskDelay {
-			c.add(f.Pos, "delay", fmt.Sprintf("delay %s: must be above 0s and at most %s", FormatDuration(f.Delay), FormatDuration(maxDiskDelay)), `delay = "200ms"`)
+			c.add(f.Pos, "delay", fmt.Sprintf("delay %s: must be above 0s and at most %s", FormatDuration(f.Delay),
+				FormatDuration(maxDiskDelay)), `delay = "200ms"`)
 		}
 	case "packet_loss":
 		if !(f.Loss > 0 && f.Loss < 1) {
-			c.add(f.Pos, "loss", fmt.Sprintf("loss %s: must be above 0%% and below 100%% (use fault.partition to drop all traffic)", FormatPercent(f.Loss)), `loss = "1%"`)
+			c.add(f.Pos, "loss", fmt.Sprintf("loss %s: must be above 0%% and below 100%% (use fault.partition to drop all traffic)",
+				FormatPercent(f.Loss)), `loss = "1%"`)
 		}
 	case "bandwidth":
 		if !(f.Bandwidth >= 1) {
@@ -218,7 +228,8 @@ func (c *faultChecker) faultParams(f *Fault) {
 		}
 	case "clock_skew":
 		if f.Skew == 0 || f.Skew.Abs() > maxSkew {
-			c.add(f.Pos, "skew", fmt.Sprintf("skew %s: must not be 0s, and at most %s ahead or behind", FormatDuration(f.Skew), FormatDuration(maxSkew)), `skew = "-5s"`)
+			c.add(f.Pos, "skew", fmt.Sprintf("skew %s: must not be 0s, and at most %s ahead or behind",
+				FormatDuration(f.Skew), FormatDuration(maxSkew)), `skew = "-5s"`)
 		}
 	}
 }
@@ -231,13 +242,15 @@ func (c *faultChecker) target(t Target, f *Fault) {
 		c.knownGroup(t.Pos, "group", t.Group, c.s)
 	case "client":
 		if !slices.Contains(linkFaults, f.Kind) {
-			c.add(t.Pos, "", fmt.Sprintf("fault.%s applies only to brokers: a client target accepts only network faults", f.Kind), "fault.latency(target.client(\"produce:orders\"), …), or fault.rebalance(\"billing\", leave = 1, …)")
+			c.add(t.Pos, "", fmt.Sprintf("fault.%s applies only to brokers: a client target accepts only network faults",
+				f.Kind), "fault.latency(target.client(\"produce:orders\"), …), or fault.rebalance(\"billing\", leave = 1, …)")
 			return
 		}
 		names := c.s.FlowNames()
 		if !slices.Contains(names, t.Flow) {
 			c.report(Problem{Pos: t.Pos, Arg: "flow", Wrong: t.Flow, Among: names,
-				Message: fmt.Sprintf("scenario %q has no flow %q; it has %s", c.s.Name, t.Flow, quoteList(names)), Example: fmt.Sprintf("target.client(%q)", firstOr(names, "produce:orders"))})
+				Message: fmt.Sprintf("scenario %q has no flow %q; it has %s", c.s.Name, t.Flow, quoteList(names)),
+				Example: fmt.Sprintf("target.client(%q)", firstOr(names, "produce:orders"))})
 		}
 	default:
 		if !slices.Contains(TargetKinds, t.Kind) {
@@ -254,20 +267,25 @@ func (c *faultChecker) targetTopic(t Target) {
 			continue
 		}
 		if topic.Partitions > 0 && t.Partition >= topic.Partitions || t.Partition < 0 {
-			c.add(t.Pos, "partition", fmt.Sprintf("topic %q has partitions 0 to %d; partition %d does not exist", t.Topic, topic.Partitions-1, t.Partition), "partition = 0")
+			c.add(t.Pos, "partition",
+				fmt.Sprintf("topic %q has partitions 0 to %d; partition %d does not exist", t.Topic, topic.Partitions-1,
+					t.Partition), "partition = 0")
 		}
 		if t.Kind == "follower" && topic.Replication == 1 {
-			c.add(t.Pos, "", fmt.Sprintf("topic %q has replication factor 1, so it has no followers", t.Topic), fmt.Sprintf("topic(%q, replication = 3)", t.Topic))
+			c.add(t.Pos, "", fmt.Sprintf("topic %q has replication factor 1, so it has no followers", t.Topic),
+				fmt.Sprintf("topic(%q, replication = 3)", t.Topic))
 		}
 		return
 	}
 	c.report(Problem{Pos: t.Pos, Arg: "topic", Wrong: t.Topic, Among: names,
-		Message: fmt.Sprintf("scenario %q uses no topic %q; it uses %s", c.s.Name, t.Topic, quoteList(names)), Example: fmt.Sprintf("target.leader(%q, partition = 0)", firstOr(names, "orders"))})
+		Message: fmt.Sprintf("scenario %q uses no topic %q; it uses %s", c.s.Name, t.Topic, quoteList(names)),
+		Example: fmt.Sprintf("target.leader(%q, partition = 0)", firstOr(names, "orders"))})
 }
 
 func (c *faultChecker) rebalance(f *Fault) {
 	if f.Join < 0 || f.Leave < 0 || f.Join+f.Leave == 0 || f.Join > MaxClients {
-		c.add(f.Pos, "", "fault.rebalance: between 1 and 10,000 members must join or leave", `fault.rebalance("billing", leave = 1, rejoin_after = "30s", at = "1m")`)
+		c.add(f.Pos, "", "fault.rebalance: between 1 and 10,000 members must join or leave",
+			`fault.rebalance("billing", leave = 1, rejoin_after = "30s", at = "1m")`)
 	}
 	if !c.knownGroup(f.Pos, "group", f.Group, c.s) {
 		return
@@ -279,7 +297,8 @@ func (c *faultChecker) rebalance(f *Fault) {
 		}
 	}
 	if f.Leave > members {
-		c.add(f.Pos, "leave", fmt.Sprintf("%d members cannot leave: group %q has %d", f.Leave, f.Group, members), fmt.Sprintf("leave = %d", members))
+		c.add(f.Pos, "leave", fmt.Sprintf("%d members cannot leave: group %q has %d", f.Leave, f.Group, members),
+			fmt.Sprintf("leave = %d", members))
 	}
 }
 

@@ -35,20 +35,24 @@ func (c *flowChecker) topic(t Topic) {
 			continue
 		}
 		if !sameTopic(first, t) && first.Pos != t.Pos {
-			c.add(t.Pos, "name", fmt.Sprintf("topic %q is defined differently at %s:%d: define it once and reuse the value", t.Name, first.Pos.File, first.Pos.Line),
+			c.add(t.Pos, "name", fmt.Sprintf("topic %q is defined differently at %s:%d: define it once and reuse the value",
+				t.Name, first.Pos.File, first.Pos.Line),
 				`orders = topic("orders", partitions = 12), then produce(orders) and consume(orders)`)
 		}
 		return
 	}
 	c.topics = append(c.topics, t)
 	if !topicName.MatchString(t.Name) || t.Name == "." || t.Name == ".." {
-		c.add(t.Pos, "name", fmt.Sprintf("invalid topic name %q: use 1 to 249 characters from a-z A-Z 0-9 . _ -", t.Name), `topic("orders")`)
+		c.add(t.Pos, "name", fmt.Sprintf("invalid topic name %q: use 1 to 249 characters from a-z A-Z 0-9 . _ -",
+			t.Name), `topic("orders")`)
 	}
 	if t.Partitions < 0 || t.Partitions > MaxPartitions {
 		c.add(t.Pos, "partitions", fmt.Sprintf("%d partitions: must be between 1 and %d", t.Partitions, MaxPartitions), "partitions = 12")
 	}
 	if t.Replication > 0 && t.MinInsync > t.Replication {
-		c.add(t.Pos, "min_insync", fmt.Sprintf("min_insync = %d with replication = %d: no write could ever be acknowledged", t.MinInsync, t.Replication), "replication = 3, min_insync = 2")
+		c.add(t.Pos, "min_insync", fmt.Sprintf("min_insync = %d with replication = %d: no write could ever be acknowledged",
+			t.MinInsync, t.Replication),
+			"replication = 3, min_insync = 2")
 	}
 	for i, kv := range t.Config {
 		if kv.Name == "min.insync.replicas" && t.MinInsync > 0 {
@@ -61,7 +65,8 @@ func (c *flowChecker) topic(t Topic) {
 }
 
 func sameTopic(a, b Topic) bool {
-	return a.Partitions == b.Partitions && a.Replication == b.Replication && a.MinInsync == b.MinInsync && a.Keep == b.Keep && slices.Equal(a.Config, b.Config)
+	return a.Partitions == b.Partitions && a.Replication == b.Replication && a.MinInsync == b.MinInsync &&
+		a.Keep == b.Keep && slices.Equal(a.Config, b.Config)
 }
 
 func (c *flowChecker) produce(p *Produce) {
@@ -78,18 +83,23 @@ func (c *flowChecker) produce(p *Produce) {
 		c.add(p.Pos, "acks", fmt.Sprintf("acks = %q: must be one of %q", p.Acks, AcksChoices), `acks = "all"`)
 	}
 	if !slices.Contains(CompressionChoices, p.Compression) {
-		c.add(p.Pos, "compression", fmt.Sprintf("compression = %q: must be one of %q", p.Compression, CompressionChoices), `compression = "zstd"`)
+		c.add(p.Pos, "compression",
+			fmt.Sprintf("compression = %q: must be one of %q", p.Compression, CompressionChoices), `compression = "zstd"`)
 	}
 	if p.Idempotent && (p.Acks == "1" || p.Acks == "0") {
-		c.add(p.Pos, "idempotent", fmt.Sprintf("an idempotent producer needs acks = \"all\", this one has acks = %q", p.Acks), `produce("orders", acks = "all", idempotent = True)`)
+		c.add(p.Pos, "idempotent", fmt.Sprintf("an idempotent producer needs acks = \"all\", this one has acks = %q",
+			p.Acks), `produce("orders", acks = "all", idempotent = True)`)
 	}
 	if t := p.Transaction; t != nil {
 		switch {
 		case !p.Idempotent || p.Acks != "all":
-			c.add(p.Pos, "transaction", fmt.Sprintf("transactions need acks = \"all\" and idempotent = True, this flow has acks = %q, idempotent = %s", p.Acks, starlarkBool(p.Idempotent)),
+			c.add(p.Pos, "transaction",
+				fmt.Sprintf("transactions need acks = \"all\" and idempotent = True, this flow has acks = %q, idempotent = %s",
+					p.Acks, starlarkBool(p.Idempotent)),
 				`produce("payments", acks = "all", transaction = txn(records = 50))`)
 		case t.Records < 1 || !(t.Abort >= 0 && t.Abort <= 1):
-			c.add(t.Pos, "", fmt.Sprintf("invalid transaction settings: %d records, %s aborted", t.Records, FormatPercent(t.Abort)), "txn(records = 50, abort = 0.05)")
+			c.add(t.Pos, "", fmt.Sprintf("invalid transaction settings: %d records, %s aborted", t.Records,
+				FormatPercent(t.Abort)), "txn(records = 50, abort = 0.05)")
 		}
 	}
 	c.key(p)
@@ -125,7 +135,8 @@ func (c *flowChecker) key(p *Produce) {
 			c.add(p.Pos, "key", "keys.field needs the name of the field that holds the key", `keys.field("customer")`)
 		}
 		if !slices.Contains([]string{"json", "template", "pool", "pick", "const", "encoded"}, p.Value.Kind) {
-			c.add(p.Pos, "key", fmt.Sprintf("keys.field(%q) needs JSON values, got %s", k.Path, p.Value.describe()), `value = gen.json({"customer": gen.int(1, 1000)}), key = keys.field("customer")`)
+			c.add(p.Pos, "key", fmt.Sprintf("keys.field(%q) needs JSON values, got %s", k.Path, p.Value.describe()),
+				`value = gen.json({"customer": gen.int(1, 1000)}), key = keys.field("customer")`)
 		}
 		return
 	case "generated":
@@ -144,14 +155,16 @@ func (c *flowChecker) key(p *Produce) {
 		}
 	case "hot":
 		if !(k.Hot > 0 && k.Hot < 1 && k.Share > 0 && k.Share < 1) {
-			c.add(p.Pos, "key", fmt.Sprintf("keys.hot with hot = %v, share = %v: both must be between 0 and 1", k.Hot, k.Share), "keys.hot(keys = 100000, hot = 0.01, share = 0.8)")
+			c.add(p.Pos, "key", fmt.Sprintf("keys.hot with hot = %v, share = %v: both must be between 0 and 1", k.Hot,
+				k.Share), "keys.hot(keys = 100000, hot = 0.01, share = 0.8)")
 		}
 	default:
 		c.add(p.Pos, "key", fmt.Sprintf("unknown key distribution %q", k.Kind), "key = keys.zipf(100000)")
 		return
 	}
 	if k.N < 1 {
-		c.add(p.Pos, "key", fmt.Sprintf("keys.%s with %d keys: needs at least one", k.Kind, k.N), fmt.Sprintf("key = keys.%s(100000)", k.Kind))
+		c.add(p.Pos, "key", fmt.Sprintf("keys.%s with %d keys: needs at least one", k.Kind, k.N),
+			fmt.Sprintf("key = keys.%s(100000)", k.Kind))
 	}
 }
 
@@ -166,7 +179,8 @@ func (c *flowChecker) consume(f *Consume, s *Scenario) {
 			fmt.Sprintf(`consume(%q, group = "billing", members = %d)`, f.Topic.Name, f.Members))
 	}
 	if !slices.Contains(IsolationChoices, f.Isolation) {
-		c.add(f.Pos, "isolation", fmt.Sprintf("isolation = %q: must be one of %q", f.Isolation, IsolationChoices), `isolation = "read_committed"`)
+		c.add(f.Pos, "isolation", fmt.Sprintf("isolation = %q: must be one of %q", f.Isolation, IsolationChoices),
+			`isolation = "read_committed"`)
 	}
 	if !slices.Contains(StartChoices, f.Start) {
 		c.add(f.Pos, "start", fmt.Sprintf("start = %q: must be one of %q", f.Start, StartChoices), `start = "earliest"`)

@@ -26,20 +26,23 @@ func (c *loadChecker) scenario() {
 func (c *loadChecker) executor() {
 	e := c.s.Executor
 	if len(c.s.Stages) > 0 {
-		c.add(c.s.Pos, "stages", "the load is given twice: by executor and by stages", `executor = full_speed("1m"), or stages = [hold("30s", "2k/s")]`)
+		c.add(c.s.Pos, "stages", "the load is given twice: by executor and by stages",
+			`executor = full_speed("1m"), or stages = [hold("30s", "2k/s")]`)
 	}
 	if c.s.Arrivals == Poisson {
 		c.add(c.s.Pos, "arrivals", fmt.Sprintf("%s(…) has no rate schedule, so arrivals cannot be set", e.Kind), "")
 	}
 	for _, p := range c.s.Produce {
 		if p.Rate > 0 {
-			c.add(p.Pos, "rate", fmt.Sprintf("%s(…) has no rate schedule, so a flow cannot set its own rate", e.Kind), `duration = "30s" instead of the executor`)
+			c.add(p.Pos, "rate", fmt.Sprintf("%s(…) has no rate schedule, so a flow cannot set its own rate", e.Kind),
+				`duration = "30s" instead of the executor`)
 		}
 	}
 	switch e.Kind {
 	case "clients", "full_speed":
 		if e.Duration <= 0 || e.Duration > MaxDuration {
-			c.add(e.Pos, "duration", fmt.Sprintf("%s must last longer than 0s, and at most %s", e.Kind, FormatDuration(MaxDuration)), e.Kind+`("1m")`)
+			c.add(e.Pos, "duration",
+				fmt.Sprintf("%s must last longer than 0s, and at most %s", e.Kind, FormatDuration(MaxDuration)), e.Kind+`("1m")`)
 		}
 		if e.Kind == "clients" && (e.Clients < 1 || e.Clients > MaxClients) {
 			c.add(e.Pos, "n", fmt.Sprintf("%d clients: must be between 1 and %d", e.Clients, MaxClients), `clients(50, "1m")`)
@@ -59,13 +62,15 @@ func (c *loadChecker) executor() {
 	if e.Kind == "find_max_rate" && (c.s.Warmup > 0 || c.s.Steady != nil) {
 		c.add(c.s.Pos, "warmup", "find_max_rate(…) does not support a warm-up: each probed rate is evaluated in full", "")
 	} else if c.s.Steady != nil {
-		c.add(c.s.Steady.Pos, "", fmt.Sprintf("steady(…) warms up at the rate of the first stage, and %s(…) has none", e.Kind), `warmup = "10s"`)
+		c.add(c.s.Steady.Pos, "", fmt.Sprintf("steady(…) warms up at the rate of the first stage, and %s(…) has none",
+			e.Kind), `warmup = "10s"`)
 	}
 }
 
 func (c *loadChecker) findMaxRate(e *Executor) {
 	if !(e.StartRate > 0 && e.StartRate <= MaxRate) {
-		c.add(e.Pos, "start", fmt.Sprintf("%s: must be above 0/s and at most %s", FormatRate(e.StartRate), FormatRate(MaxRate)), `start = "10k/s"`)
+		c.add(e.Pos, "start", fmt.Sprintf("%s: must be above 0/s and at most %s", FormatRate(e.StartRate),
+			FormatRate(MaxRate)), `start = "10k/s"`)
 	}
 	if e.Hold < time.Second {
 		c.add(e.Pos, "hold", fmt.Sprintf("%s is too short to evaluate a rate: use at least 1s", FormatDuration(e.Hold)), `hold = "30s"`)
@@ -91,22 +96,27 @@ func (c *loadChecker) stages() {
 	seen := map[string]int{}
 	for i, st := range c.s.Stages {
 		if j, ok := seen[st.Name]; ok {
-			c.add(st.Pos, "name", fmt.Sprintf("stage %d has the name %q, which stage %d already uses: thresholds refer to stages by name", i+1, st.Name, j+1),
+			c.add(st.Pos, "name", fmt.Sprintf("stage %d has the name %q, which stage %d already uses: thresholds refer to stages by name",
+				i+1, st.Name, j+1),
 				`hold("30s", "2k/s", name = "after")`)
 		}
 		seen[st.Name] = i
 		if st.Duration <= 0 {
-			c.add(st.Pos, "duration", fmt.Sprintf("stage %q must last longer than %s", st.Name, FormatDuration(st.Duration)), `hold("30s", "2k/s")`)
+			c.add(st.Pos, "duration",
+				fmt.Sprintf("stage %q must last longer than %s", st.Name, FormatDuration(st.Duration)), `hold("30s", "2k/s")`)
 		}
 		if st.Kind == "wave" && (st.Period <= 0 || !(st.Amplitude >= 0 && st.Amplitude <= st.From)) {
-			c.add(st.Pos, "amplitude", fmt.Sprintf("stage %q oscillates by %s around %s every %s: the amplitude must be between 0/s and the mean, and the period above 0s", st.Name,
-				FormatRate(st.Amplitude), FormatRate(st.From), FormatDuration(st.Period)), `wave("2k/s", "1k/s", period = "10m", duration = "1h")`)
+			c.add(st.Pos, "amplitude",
+				fmt.Sprintf("stage %q oscillates by %s around %s every %s: the amplitude must be between 0/s and the mean, and the period above 0s", st.Name,
+					FormatRate(st.Amplitude), FormatRate(st.From), FormatDuration(st.Period)),
+				`wave("2k/s", "1k/s", period = "10m", duration = "1h")`)
 			continue
 		}
 		for _, r := range []float64{st.From, st.To, st.From + st.Amplitude} {
 			if math.IsNaN(r) || r < 0 || r > MaxRate {
 				arg := map[string]string{"hold": "rate", "ramp": "to", "wave": "mean"}[st.Kind]
-				c.add(st.Pos, arg, fmt.Sprintf("stage %q offers %s: a rate must be between 0/s and %s", st.Name, FormatRate(r), FormatRate(MaxRate)), `hold("30s", "2k/s")`)
+				c.add(st.Pos, arg, fmt.Sprintf("stage %q offers %s: a rate must be between 0/s and %s", st.Name,
+					FormatRate(r), FormatRate(MaxRate)), `hold("30s", "2k/s")`)
 				break
 			}
 		}
@@ -115,7 +125,8 @@ func (c *loadChecker) stages() {
 		return // avoid follow-on errors
 	}
 	if d := c.s.Duration(); d > MaxDuration {
-		c.add(c.s.Pos, "", fmt.Sprintf("scenario %q would last %s, more than %s", c.s.Name, FormatDuration(d), FormatDuration(MaxDuration)), "")
+		c.add(c.s.Pos, "", fmt.Sprintf("scenario %q would last %s, more than %s", c.s.Name, FormatDuration(d),
+			FormatDuration(MaxDuration)), "")
 	} else if c.s.Records() < 1 && len(c.s.Produce) > 0 {
 		c.add(c.s.Pos, "", fmt.Sprintf("scenario %q offers less than one record in total", c.s.Name), `rate = "1k/s", duration = "30s"`)
 	}
@@ -137,7 +148,8 @@ func (c *loadChecker) settings() {
 		producers += p.Producers
 	}
 	if c.s.MaxInFlight < 0 || c.s.MaxInFlight > 0 && c.s.MaxInFlight < producers {
-		c.add(c.s.Pos, "max_in_flight", fmt.Sprintf("%d records in flight are too few for %d producers: each needs at least one", c.s.MaxInFlight, producers),
+		c.add(c.s.Pos, "max_in_flight",
+			fmt.Sprintf("%d records in flight are too few for %d producers: each needs at least one", c.s.MaxInFlight, producers),
 			fmt.Sprintf("max_in_flight = %d", max(1000, producers)))
 	}
 	for i, v := range c.s.Verify {
@@ -149,14 +161,16 @@ func (c *loadChecker) settings() {
 		}
 	}
 	if slices.Contains(c.s.Verify, ReadCommitted) && !c.s.ReadsTransactions() {
-		c.add(c.s.Pos, "verify", "read_committed() needs a transactional producer and a read_committed consumer of its topic", `produce("pay", transaction = txn(records = 50)), consume("pay", isolation = "read_committed")`)
+		c.add(c.s.Pos, "verify", "read_committed() needs a transactional producer and a read_committed consumer of its topic",
+			`produce("pay", transaction = txn(records = 50)), consume("pay", isolation = "read_committed")`)
 	}
 	if slices.Contains(c.s.Verify, ExactlyOnce) && len(c.s.Processes()) == 0 {
 		c.add(c.s.Pos, "verify", "exactly_once() needs a process(…) flow", `process("orders", to = "invoices", group = "billing")`)
 	}
 	commits := slices.ContainsFunc(c.s.Consume, func(f Consume) bool { return f.Group != "" && f.Commit.Kind != "none" })
 	if slices.Contains(c.s.Verify, CommittedOffsets) && !commits {
-		c.add(c.s.Pos, "verify", "committed_offsets() needs a group that commits offsets", `consume("orders", group = "billing", commit = "1s")`)
+		c.add(c.s.Pos, "verify", "committed_offsets() needs a group that commits offsets",
+			`consume("orders", group = "billing", commit = "1s")`)
 	}
 	if c.s.Start < 0 || c.s.Start > MaxDuration {
 		c.add(c.s.Pos, "start", fmt.Sprintf("invalid start delay %s", FormatDuration(c.s.Start)), `start = "5s"`)
@@ -164,16 +178,21 @@ func (c *loadChecker) settings() {
 	if st := c.s.Steady; st != nil {
 		(&thresholdChecker{c.problems, c.s}).sampled(st.Pos, st.Metric, st.Stat)
 		if !(st.Within > 0) || st.Over <= 0 || st.Timeout < st.Over {
-			c.add(st.Pos, "", "steady(…) needs a tolerance above 0%, a window, and a timeout at least as long as the window", `steady("produce.rate", within = "2%", over = "60s", timeout = "10m")`)
+			c.add(st.Pos, "", "steady(…) needs a tolerance above 0%, a window, and a timeout at least as long as the window",
+				`steady("produce.rate", within = "2%", over = "60s", timeout = "10m")`)
 		}
 		if len(c.s.Stages) > 0 && c.s.Stages[0].From == 0 {
-			c.add(st.Pos, "", fmt.Sprintf("steady(…) warms up at the first stage's initial rate, but stage %q starts at 0/s", c.s.Stages[0].Name), `stages = [hold("30s", "2k/s"), …]`)
+			c.add(st.Pos, "", fmt.Sprintf("steady(…) warms up at the first stage's initial rate, but stage %q starts at 0/s",
+				c.s.Stages[0].Name),
+				`stages = [hold("30s", "2k/s"), …]`)
 		}
 	}
 	if l := c.s.Cluster; l != nil && (l.Brokers < 1 || l.Brokers > MaxLocalBrokers) {
 		c.add(l.Pos, "brokers", fmt.Sprintf("%d local brokers: must be between 1 and %d", l.Brokers, MaxLocalBrokers), "local(brokers = 3)")
 	}
-	if slices.Contains(c.s.Verify, NoLoss) && len(c.s.Produce) > 0 && !slices.ContainsFunc(c.s.Produce, func(p Produce) bool { return p.Acks != "0" }) {
-		c.add(c.s.Pos, "verify", `no_loss() needs acknowledgements, but every flow has acks = "0", which guarantees no delivery`, `produce("orders", acks = "all")`)
+	if slices.Contains(c.s.Verify, NoLoss) && len(c.s.Produce) > 0 && !slices.ContainsFunc(c.s.Produce,
+		func(p Produce) bool { return p.Acks != "0" }) {
+		c.add(c.s.Pos, "verify", `no_loss() needs acknowledgements, but every flow has acks = "0", which guarantees no delivery`,
+			`produce("orders", acks = "all")`)
 	}
 }

@@ -11,8 +11,9 @@ import (
 func validPlan() *Plan {
 	orders := Topic{Name: "orders", Partitions: 12, Replication: 3, MinInsync: 2}
 	return &Plan{Script: "x.star", Scenarios: []Scenario{{
-		Name:     "spike",
-		Produce:  []Produce{{Topic: orders, Producers: 4, Value: Value{Kind: "bytes", Size: 1024}, Key: Key{Kind: "zipf", N: 1000, S: 0.99}, Acks: "all", Idempotent: true, Compression: "none", BatchBytes: 1 << 20}},
+		Name: "spike",
+		Produce: []Produce{{Topic: orders, Producers: 4, Value: Value{Kind: "bytes", Size: 1024},
+			Key: Key{Kind: "zipf", N: 1000, S: 0.99}, Acks: "all", Idempotent: true, Compression: "none", BatchBytes: 1 << 20}},
 		Consume:  []Consume{{Topic: orders, Group: "g", Members: 4, Isolation: "read_uncommitted", Start: "earliest"}},
 		Stages:   []Stage{{Kind: "hold", Name: "hold-1", Duration: time.Minute, From: 1000, To: 1000}},
 		Arrivals: Uniform, Warmup: time.Second, Drain: time.Minute,
@@ -98,7 +99,8 @@ func TestCheckFinds(t *testing.T) {
 		{"0 clients", "n", func(_ *Plan, s *Scenario) {
 			s.Stages, s.Executor = nil, &Executor{Kind: "clients", Duration: time.Minute}
 		}},
-		{"must last longer than 0s", "duration", func(_ *Plan, s *Scenario) { s.Stages, s.Executor, s.Warmup = nil, &Executor{Kind: "full_speed"}, 0 }},
+		{"must last longer than 0s", "duration",
+			func(_ *Plan, s *Scenario) { s.Stages, s.Executor, s.Warmup = nil, &Executor{Kind: "full_speed"}, 0 }},
 		{"at least one record", "n", func(_ *Plan, s *Scenario) { s.Stages, s.Executor = nil, &Executor{Kind: "records"} }},
 		{"too short to evaluate", "hold", func(_ *Plan, s *Scenario) {
 			s.Stages, s.Warmup = nil, 0
@@ -117,7 +119,8 @@ func TestCheckFinds(t *testing.T) {
 			s.Produce[0].Value = Value{Kind: "json", List: []Value{{Kind: "pick"}}}
 		}},
 		{"is empty", "value", func(_ *Plan, s *Scenario) { s.Produce[0].Value = Value{Kind: "int", Lo: 5, Hi: 1} }},
-		{"invalid size distribution", "value", func(_ *Plan, s *Scenario) { s.Produce[0].Value.Sizes = &Sizes{Kind: "lognormal", A: 5, B: 1, Max: 10} }},
+		{"invalid size distribution", "value",
+			func(_ *Plan, s *Scenario) { s.Produce[0].Value.Sizes = &Sizes{Kind: "lognormal", A: 5, B: 1, Max: 10} }},
 		{"does not fit into a batch", "value", func(_ *Plan, s *Scenario) {
 			s.Produce[0].Headers = []Header{{Key: "h", Value: Value{Kind: "text", Size: 1 << 20}}}
 		}},
@@ -144,7 +147,8 @@ func TestCheckFinds(t *testing.T) {
 		{"must last longer", "duration", fault(Fault{Kind: "pause", Targets: []Target{{Kind: "random"}}})},
 		{"above 0s", "delay", fault(Fault{Kind: "slow_disk", Duration: 1, Targets: []Target{{Kind: "random"}}})},
 		{"at most 1h", "delay", fault(Fault{Kind: "slow_disk", Delay: time.Hour + 1, Duration: 1, Targets: []Target{{Kind: "random"}}})},
-		{"applies only to brokers", "", fault(Fault{Kind: "disk_full", Duration: 1, Targets: []Target{{Kind: "client", Flow: "produce:orders"}}})},
+		{"applies only to brokers", "",
+			fault(Fault{Kind: "disk_full", Duration: 1, Targets: []Target{{Kind: "client", Flow: "produce:orders"}}})},
 		{"at least 1B/s", "limit", fault(Fault{Kind: "bandwidth", Duration: 1, Targets: []Target{{Kind: "random"}}})},
 		{"must not be 0s", "skew", fault(Fault{Kind: "clock_skew", Duration: 1, Targets: []Target{{Kind: "random"}}})},
 		{"at most 3650d", "skew", fault(Fault{Kind: "clock_skew", Skew: -maxSkew - 1, Duration: 1, Targets: []Target{{Kind: "random"}}})},
@@ -153,11 +157,13 @@ func TestCheckFinds(t *testing.T) {
 		{"must join or leave", "", fault(Fault{Kind: "rebalance", Group: "g"})},
 		{"more than 100,000 times", "every", fault(Fault{Kind: "restart", Every: 1, Targets: []Target{{Kind: "random"}}})},
 		{"overlaps", "", func(_ *Plan, s *Scenario) { // the third pause overlaps the restart
-			s.Faults = []Fault{{Kind: "pause", At: time.Second, Every: 10 * time.Second, Duration: time.Second, Targets: []Target{{Kind: "broker", ID: 1}}},
+			s.Faults = []Fault{{Kind: "pause", At: time.Second, Every: 10 * time.Second, Duration: time.Second,
+				Targets: []Target{{Kind: "broker", ID: 1}}},
 				{Kind: "restart", At: 21500 * time.Millisecond, Targets: []Target{{Kind: "brokers"}}}}
 		}},
 		{"a window must last at least 1s", "window", func(_ *Plan, s *Scenario) { s.Thresholds[0].Window = 1 }},
-		{"longer than the evaluated period", "window", func(_ *Plan, s *Scenario) { s.Thresholds[0].Window, s.Thresholds[0].OfWindows = time.Hour, 1 }},
+		{"longer than the evaluated period", "window",
+			func(_ *Plan, s *Scenario) { s.Thresholds[0].Window, s.Thresholds[0].OfWindows = time.Hour, 1 }},
 		{"is not measured per group", "", func(_ *Plan, s *Scenario) { s.Thresholds[0].Group = "g" }},
 	} {
 		p := validPlan()
@@ -192,7 +198,8 @@ func TestCheckAcceptsDisjointFaults(t *testing.T) {
 
 // Estimated sizes are close to the sizes of generated values.
 func TestMeanSize(t *testing.T) {
-	object := Value{Kind: "json", Fields: []Field{{"id", Value{Kind: "seq"}}, {"c", Value{Kind: "pick", List: []Value{{Kind: "const", Text: `"de"`}, {Kind: "const", Text: `"fra"`}}}}}}
+	object := Value{Kind: "json", Fields: []Field{{"id", Value{Kind: "seq"}},
+		{"c", Value{Kind: "pick", List: []Value{{Kind: "const", Text: `"de"`}, {Kind: "const", Text: `"fra"`}}}}}}
 	for _, tc := range []struct {
 		v        Value
 		want     float64
@@ -201,10 +208,13 @@ func TestMeanSize(t *testing.T) {
 	}{
 		{Value{Kind: "bytes", Size: 1024}, 1024, 1024, "1KiB"},
 		{object, 24.5, 25, "json of about 25B"}, // {"id":12345678,"c":"fra"}
-		{Value{Kind: "template", Text: "a{{0}}b{{1}}", List: []Value{{Kind: "const", Text: "xyz"}, {Kind: "int", Hi: 99}}}, 7, 7, "template of about 7B"},
+		{Value{Kind: "template", Text: "a{{0}}b{{1}}",
+			List: []Value{{Kind: "const", Text: "xyz"}, {Kind: "int", Hi: 99}}}, 7, 7, "template of about 7B"},
 		{Value{Kind: "bytes", Size: 300, Sizes: &Sizes{Kind: "uniform", A: 200, B: 400}}, 300, 400, "200B to 400B"},
-		{Value{Kind: "text", Size: 1000, Sizes: &Sizes{Kind: "lognormal", A: 1000, B: 1024, Max: 5000}}, 1000, 5000, "text of lognormal(p50 1000B, p99 1KiB)"},
-		{Value{Kind: "bytes", Sizes: &Sizes{Kind: "mix", Values: []int{100, 200}, Weights: []float64{3, 1}}}, 125, 200, "a mix of 100B, 200B"},
+		{Value{Kind: "text", Size: 1000, Sizes: &Sizes{Kind: "lognormal", A: 1000, B: 1024, Max: 5000}}, 1000, 5000,
+			"text of lognormal(p50 1000B, p99 1KiB)"},
+		{Value{Kind: "bytes", Sizes: &Sizes{Kind: "mix", Values: []int{100, 200}, Weights: []float64{3, 1}}}, 125, 200,
+			"a mix of 100B, 200B"},
 		{Value{Kind: "pool", Path: "x.ndjson", Size: 2, Pool: [][]byte{[]byte("a"), []byte("abc")}}, 2, 3, "x.ndjson (2B on average)"},
 	} {
 		if got := tc.v.MeanSize(); math.Abs(got-tc.want) > 0.5 {

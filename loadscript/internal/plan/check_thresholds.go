@@ -30,7 +30,8 @@ func (c *thresholdChecker) sampled(pos Pos, metric, stat string) {
 	case !ok || !m.HasStat(stat) || !m.PerSecond:
 		c.add(pos, "metric", fmt.Sprintf("%s.%s has no per-second series", metric, stat), "")
 	case m.Reads && len(c.s.Consume) == 0:
-		c.add(pos, "metric", fmt.Sprintf("%s needs a consumer, and scenario %q has none", m.Name, c.s.Name), `scenario("e2e", produce("orders"), consume("orders", group = "g"), …)`)
+		c.add(pos, "metric", fmt.Sprintf("%s needs a consumer, and scenario %q has none", m.Name, c.s.Name),
+			`scenario("e2e", produce("orders"), consume("orders", group = "g"), …)`)
 	case m.Writes && len(c.s.Processes()) == 0:
 		c.needsProcess(pos, "metric", m)
 	default:
@@ -40,27 +41,32 @@ func (c *thresholdChecker) sampled(pos Pos, metric, stat string) {
 
 // needsProcess reports a metric that requires a process(…) flow.
 func (c *thresholdChecker) needsProcess(pos Pos, arg string, m Metric) {
-	c.add(pos, arg, fmt.Sprintf("%s needs a process(…), and scenario %q has none", m.Name, c.s.Name), `scenario("bills", produce("orders"), process("orders", to = "invoices", group = "billing"), …)`)
+	c.add(pos, arg, fmt.Sprintf("%s needs a process(…), and scenario %q has none", m.Name, c.s.Name),
+		`scenario("bills", produce("orders"), process("orders", to = "invoices", group = "billing"), …)`)
 }
 
 func (c *thresholdChecker) threshold(t *Threshold) {
 	m, ok := LookupMetric(t.Metric)
 	if !ok || !m.HasStat(t.Stat) || !slices.Contains(Operators, t.Op) || math.IsNaN(t.Value) || t.Value < 0 {
-		c.add(t.Pos, "", fmt.Sprintf("threshold %q: %s.%s %s %v cannot be evaluated", t.Expr, t.Metric, t.Stat, t.Op, t.Value), `"produce.latency.p99 < 50ms"`)
+		c.add(t.Pos, "", fmt.Sprintf("threshold %q: %s.%s %s %v cannot be evaluated", t.Expr, t.Metric, t.Stat, t.Op,
+			t.Value), `"produce.latency.p99 < 50ms"`)
 		return
 	}
 	watched := m.Groups && c.s.Watches(t.Group)
 	if m.Reads && len(c.s.Consume) == 0 && !watched {
-		c.add(t.Pos, "", fmt.Sprintf("%s needs a consumer, and scenario %q has none", t.Metric, c.s.Name), `scenario("e2e", produce("orders"), consume("orders", group = "g"), …)`)
+		c.add(t.Pos, "", fmt.Sprintf("%s needs a consumer, and scenario %q has none", t.Metric, c.s.Name),
+			`scenario("e2e", produce("orders"), consume("orders", group = "g"), …)`)
 	}
 	if m.Writes && len(c.s.Consume) > 0 && len(c.s.Processes()) == 0 {
 		c.needsProcess(t.Pos, "", m)
 	}
 	if m.ConsumerOnly && len(c.s.Produce) > 0 {
-		c.add(t.Pos, "", fmt.Sprintf("%s needs a consumer-only scenario, but scenario %q has a produce(…)", t.Metric, c.s.Name), `scenario("catch up", consume("orders", group = "g"), duration = "1m")`)
+		c.add(t.Pos, "", fmt.Sprintf("%s needs a consumer-only scenario, but scenario %q has a produce(…)", t.Metric,
+			c.s.Name), `scenario("catch up", consume("orders", group = "g"), duration = "1m")`)
 	}
 	if m.Faults && len(c.s.Faults) == 0 {
-		c.add(t.Pos, "", fmt.Sprintf("%s needs a fault, and scenario %q has none", t.Metric, c.s.Name), `faults = [fault.kill(target.random(), at = "30s", restart_after = "10s")]`)
+		c.add(t.Pos, "", fmt.Sprintf("%s needs a fault, and scenario %q has none", t.Metric, c.s.Name),
+			`faults = [fault.kill(target.random(), at = "30s", restart_after = "10s")]`)
 	}
 	if t.Group != "" {
 		if !m.Groups {
@@ -76,7 +82,8 @@ func (c *thresholdChecker) threshold(t *Threshold) {
 	c.windows(t)
 	peak := c.s.PeakRate()
 	if m.Unit == UnitRate && (t.Op == ">" && t.Value >= peak || t.Op == ">=" && t.Value > peak) && m.Name == "produce.rate" && peak > 0 {
-		c.add(t.Pos, "", fmt.Sprintf("%q can never pass: the stages offer at most %s", t.Expr, FormatRate(peak)), fmt.Sprintf("%q", "produce.rate > "+FormatRate(peak*0.95)))
+		c.add(t.Pos, "", fmt.Sprintf("%q can never pass: the stages offer at most %s", t.Expr, FormatRate(peak)),
+			fmt.Sprintf("%q", "produce.rate > "+FormatRate(peak*0.95)))
 	}
 	if t.During == "" {
 		return
@@ -93,7 +100,9 @@ func (c *thresholdChecker) threshold(t *Threshold) {
 		end += st.Duration
 		if st.Name == t.During {
 			if end <= c.s.Warmup {
-				c.add(t.Pos, "during", fmt.Sprintf("stage %q ends at %s, inside the warm-up of %s: nothing is measured there", st.Name, FormatDuration(end), FormatDuration(c.s.Warmup)), "")
+				c.add(t.Pos, "during",
+					fmt.Sprintf("stage %q ends at %s, inside the warm-up of %s: nothing is measured there", st.Name,
+						FormatDuration(end), FormatDuration(c.s.Warmup)), "")
 			}
 			return
 		}
@@ -126,7 +135,8 @@ func (c *thresholdChecker) topicLabel(t *Threshold, m Metric) {
 		what = "does not consume"
 	}
 	c.report(Problem{Pos: t.Pos, Wrong: t.Topic, Among: names,
-		Message: fmt.Sprintf("scenario %q %s topic %q, only %s", c.s.Name, what, t.Topic, quoteList(names)), Example: fmt.Sprintf("%q", strings.Replace(t.Expr, t.Topic, names[0], 1))})
+		Message: fmt.Sprintf("scenario %q %s topic %q, only %s", c.s.Name, what, t.Topic, quoteList(names)),
+		Example: fmt.Sprintf("%q", strings.Replace(t.Expr, t.Topic, names[0], 1))})
 }
 
 // windows validates the settings of a windowed threshold.
@@ -135,7 +145,9 @@ func (c *thresholdChecker) windows(t *Threshold) {
 		return
 	}
 	if t.Window < time.Second || !(t.OfWindows > 0 && t.OfWindows <= 1) {
-		c.add(t.Pos, "window", fmt.Sprintf("%s of the %s windows: a window must last at least 1s, and more than 0%% of the windows must pass", FormatPercent(t.OfWindows), FormatDuration(t.Window)), `window = "1m", of_windows = 0.999`)
+		c.add(t.Pos, "window", fmt.Sprintf("%s of the %s windows: a window must last at least 1s, and more than 0%% of the windows must pass",
+			FormatPercent(t.OfWindows), FormatDuration(t.Window)),
+			`window = "1m", of_windows = 0.999`)
 		return
 	}
 	length, known := c.s.Length()
@@ -145,7 +157,8 @@ func (c *thresholdChecker) windows(t *Threshold) {
 		}
 	}
 	if known && t.Window > length {
-		c.add(t.Pos, "window", fmt.Sprintf("a window of %s is longer than the evaluated period of %s", FormatDuration(t.Window), FormatDuration(length)), fmt.Sprintf("window = %q", FormatDuration(max(length/20, time.Second))))
+		c.add(t.Pos, "window", fmt.Sprintf("a window of %s is longer than the evaluated period of %s",
+			FormatDuration(t.Window), FormatDuration(length)), fmt.Sprintf("window = %q", FormatDuration(max(length/20, time.Second))))
 	}
 }
 

@@ -22,7 +22,8 @@ func (c *flowChecker) value(p *Produce) {
 	c.valueTree(v, p.Pos, "value", 0)
 	largest := v.LargestSize()
 	if largest < 1 || largest > MaxValueBytes {
-		c.add(p.Pos, "value", fmt.Sprintf("a value of %s: must be between 1B and %s", FormatSize(float64(largest)), FormatSize(MaxValueBytes)), `value = gen.bytes("1KiB")`)
+		c.add(p.Pos, "value", fmt.Sprintf("a value of %s: must be between 1B and %s", FormatSize(float64(largest)),
+			FormatSize(MaxValueBytes)), `value = gen.bytes("1KiB")`)
 	}
 	if len(*c.problems) > before {
 		return
@@ -36,8 +37,10 @@ func (c *flowChecker) value(p *Produce) {
 		largest += len(h.Key) + h.Value.LargestSize()
 	}
 	if len(*c.problems) == before && largest+BatchOverhead > p.BatchBytes {
-		c.add(p.Pos, "value", fmt.Sprintf("a value of %s does not fit into a batch of %s", FormatSize(float64(largest)), FormatSize(float64(p.BatchBytes))),
-			fmt.Sprintf("batch = %q (the topic's max.message.bytes must allow it too)", FormatSize(float64(nextPowerOfTwo(largest+BatchOverhead)))))
+		c.add(p.Pos, "value", fmt.Sprintf("a value of %s does not fit into a batch of %s", FormatSize(float64(largest)),
+			FormatSize(float64(p.BatchBytes))),
+			fmt.Sprintf("batch = %q (the topic's max.message.bytes must allow it too)",
+				FormatSize(float64(nextPowerOfTwo(largest+BatchOverhead)))))
 	}
 }
 
@@ -49,7 +52,8 @@ func (c *flowChecker) valueTree(v Value, pos Pos, arg string, depth int) {
 	case !slices.Contains(ValueKinds, v.Kind):
 		c.add(pos, arg, fmt.Sprintf("unknown value generator %q", v.Kind), `gen.bytes("1KiB")`)
 	case v.Compressible < 0 || v.Compressible > 1 || math.IsNaN(v.Compressible):
-		c.add(pos, arg, fmt.Sprintf("compressible = %v: must be between 0 and 1", v.Compressible), `value = gen.bytes("1KiB", compressible = 0.5)`)
+		c.add(pos, arg, fmt.Sprintf("compressible = %v: must be between 0 and 1", v.Compressible),
+			`value = gen.bytes("1KiB", compressible = 0.5)`)
 	case v.Kind == "pool" && len(v.Pool) == 0:
 		c.add(pos, arg, fmt.Sprintf("there are no values in %s", v.Path), "")
 	case v.Kind == "encoded":
@@ -90,6 +94,7 @@ func (c *flowChecker) sizes(s Sizes, pos Pos, arg string) {
 		ok = len(s.Values) > 0 && len(s.Values) == len(s.Weights) && slices.Min(s.Values) >= 1 && slices.Min(s.Weights) > 0
 	}
 	if !ok {
-		c.add(pos, arg, fmt.Sprintf("invalid size distribution: sizes.%s with %v and %v", s.Kind, s.A, s.B), `sizes.lognormal(p50 = "600B", p99 = "8KiB")`)
+		c.add(pos, arg, fmt.Sprintf("invalid size distribution: sizes.%s with %v and %v", s.Kind, s.A, s.B),
+			`sizes.lognormal(p50 = "600B", p99 = "8KiB")`)
 	}
 }

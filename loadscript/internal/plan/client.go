@@ -70,7 +70,8 @@ func (f Fetch) sizes() []fetchSize {
 
 func (c *flowChecker) clientID(pos Pos, id string) {
 	if len(id) > maxClientID {
-		c.add(pos, "client_id", fmt.Sprintf("a client ID of %d bytes: at most %d are allowed", len(id), maxClientID), `client_id = "checkout"`)
+		c.add(pos, "client_id", fmt.Sprintf("a client ID of %d bytes: at most %d are allowed", len(id), maxClientID),
+			`client_id = "checkout"`)
 	}
 }
 
@@ -91,7 +92,8 @@ func (c *flowChecker) consumerSettings(f *Consume) {
 	for _, size := range f.Fetch.sizes() {
 		switch shown := FormatSize(float64(size.bytes)); {
 		case size.bytes < 0 || size.bytes > maxFetchBytes:
-			c.add(f.Pos, size.arg, fmt.Sprintf("%s = %s: must be at most %s", size.arg, shown, FormatSize(maxFetchBytes)), size.arg+` = "1MiB"`)
+			c.add(f.Pos, size.arg, fmt.Sprintf("%s = %s: must be at most %s", size.arg, shown,
+				FormatSize(maxFetchBytes)), size.arg+` = "1MiB"`)
 		case size.bytes > most:
 			c.add(f.Pos, size.arg, fmt.Sprintf("%s = %s exceeds the %s of a whole fetch response: raise fetch_max", size.arg, shown,
 				FormatSize(float64(most))), fmt.Sprintf("fetch_max = %q", shown))

@@ -99,7 +99,8 @@ func (e *Executor) describe() string {
 	case "records":
 		return FormatCount(e.Records) + " records at full speed"
 	}
-	return fmt.Sprintf("search for the highest passing rate, from %s, %s per probe, to within %s", FormatRate(e.StartRate), FormatDuration(e.Hold), FormatPercent(e.Tolerance))
+	return fmt.Sprintf("search for the highest passing rate, from %s, %s per probe, to within %s",
+		FormatRate(e.StartRate), FormatDuration(e.Hold), FormatPercent(e.Tolerance))
 }
 
 // criteria returns one line per threshold and trend.
@@ -292,7 +293,8 @@ func (p *Plan) needs() []string {
 	for _, n := range []struct {
 		what  string
 		kinds []string
-	}{{"control of the brokers' processes", process}, {"a proxy in front of the brokers", link}, {"a StreamBus broker that the run starts, with failpoints", broker}} {
+	}{{"control of the brokers' processes", process}, {"a proxy in front of the brokers", link},
+		{"a StreamBus broker that the run starts, with failpoints", broker}} {
 		if len(n.kinds) > 0 {
 			needs = append(needs, fmt.Sprintf("%s, for %s", n.what, strings.Join(n.kinds, ", ")))
 		}

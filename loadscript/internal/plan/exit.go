@@ -56,7 +56,8 @@ func (c ExitCode) String() string {
 }
 
 // bySeverity orders the exit codes from least to most severe.
-var bySeverity = []ExitCode{ExitPass, ExitSignal, ExitThreshold, ExitInvalid, ExitUnreachable, ExitInternal, ExitKilled, ExitConfig, ExitScript, ExitInvariant}
+var bySeverity = []ExitCode{ExitPass, ExitSignal, ExitThreshold, ExitInvalid, ExitUnreachable, ExitInternal, ExitKilled,
+	ExitConfig, ExitScript, ExitInvariant}
 
 // Worse returns the more severe code. A violated invariant outranks everything, an invalid measurement outranks a
 // failed threshold (its numbers cannot be trusted), and a failed threshold outranks a signal.

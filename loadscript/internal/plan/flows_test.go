@@ -35,7 +35,8 @@ func TestFlowsAddUp(t *testing.T) {
 }
 
 func TestScaledFlowsKeepTheirProportion(t *testing.T) {
-	p := Plan{Scenarios: []Scenario{{Produce: []Produce{{Rate: 100}, {}}, Stages: []Stage{{Kind: "hold", Duration: time.Second, From: 1000, To: 1000}}}}}
+	p := Plan{Scenarios: []Scenario{{Produce: []Produce{{Rate: 100}, {}},
+		Stages: []Stage{{Kind: "hold", Duration: time.Second, From: 1000, To: 1000}}}}}
 	if err := p.ScaleRate(500); err != nil || p.Scenarios[0].Produce[0].Rate != 50 {
 		t.Errorf("half of 100/s is %v (%v)", p.Scenarios[0].Produce[0].Rate, err)
 	}

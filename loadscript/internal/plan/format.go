@@ -10,7 +10,8 @@ import (
 // These formats use script syntax, so a script can parse them back. Values are rounded to two decimals; durations are
 // exact.
 
-// FormatDuration prints "5m", "1m30s", "2d", "1.5s": as time.Duration does, without trailing zero units and with whole days.
+// FormatDuration prints "5m", "1m30s", "2d", "1.5s": as time.Duration does, without trailing zero units and with whole
+// days.
 func FormatDuration(d time.Duration) string {
 	const day = 24 * time.Hour
 	if d != 0 && d%day == 0 {

@@ -83,7 +83,8 @@ func (st Stage) angle(t time.Duration) float64 {
 // Bytes is the size of all values offered, by the mean value size.
 func (s Scenario) Bytes() int64 { return int64(float64(s.Records()) * s.MeanValueSize()) }
 
-// MeanValueSize is the mean size in bytes of a record's value over all that the scenario offers; 0 without a produce flow.
+// MeanValueSize is the mean size in bytes of a record's value over all that the scenario offers; 0 without a produce
+// flow.
 func (s Scenario) MeanValueSize() float64 {
 	sum := 0.0
 	for i, p := range s.Produce {
@@ -132,9 +133,9 @@ func CumulativeRecords(stages []Stage, t time.Duration) float64 {
 	return sum
 }
 
-// TimeOf is the time at which record n (counted from 0) is due: the inverse of CumulativeRecords, to the nanosecond. Where
-// nothing is offered for a while, record n is due when load comes back. For n at or past the total it is the duration of
-// all stages, for n < 0 it is that of n = 0.
+// TimeOf is the time at which record n (counted from 0) is due: the inverse of CumulativeRecords, to the nanosecond.
+// Where nothing is offered for a while, record n is due when load comes back. For n at or past the total it is the
+// duration of all stages, for n < 0 it is that of n = 0.
 func TimeOf(stages []Stage, n float64) time.Duration {
 	n = max(n, 0)
 	var start time.Duration
@@ -203,7 +204,8 @@ func (st Stage) inverseWave(m float64) time.Duration {
 			hi = at
 		}
 		next := lo + (hi-lo)/2
-		if rate := st.RateAt(at); step < 8 && math.Abs(miss) < rate*st.Period.Seconds() { // it converges within a few steps or not at all
+		// it converges within a few steps or not at all
+		if rate := st.RateAt(at); step < 8 && math.Abs(miss) < rate*st.Period.Seconds() {
 			near := at - time.Duration(math.Round(miss/rate*1e9))
 			switch { // within a nanosecond: close the bounds around it
 			case near == at && miss < 0:

@@ -151,7 +151,8 @@ func TestRecordsCountsWhatIsDue(t *testing.T) {
 		if n == 0 {
 			t.Skip("nothing offered")
 		}
-		if at, end := TimeOf(s.Stages, float64(n)), s.Duration(); CumulativeRecords(s.Stages, end)-CumulativeRecords(s.Stages, at) > 1e-6*max(1, float64(n)*1e-6)+s.PeakRate()*3e-9 {
+		if at, end := TimeOf(s.Stages, float64(n)), s.Duration(); CumulativeRecords(s.Stages,
+			end)-CumulativeRecords(s.Stages, at) > 1e-6*max(1, float64(n)*1e-6)+s.PeakRate()*3e-9 {
 			t.Fatalf("record %d of %d would be due at %s, before the end %s", n, n, at, end)
 		}
 		c := CumulativeRecords(s.Stages, s.Duration())

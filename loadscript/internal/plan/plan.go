@@ -151,7 +151,9 @@ type Commit struct {
 
 // Value is a tree of generators for a record value. Its leaves draw from the flow's seeded random source.
 type Value struct {
-	Kind string `json:"kind"` // "bytes", "text", "json", "template", "pool" (a file's lines, gen.custom), "seq", "uuid", "now", "pick", "int", "filler", "const", "encoded"
+	// "bytes", "text", "json", "template", "pool" (a file's lines, gen.custom), "seq", "uuid", "now", "pick", "int",
+	// "filler", "const", "encoded"
+	Kind string `json:"kind"`
 	// total bytes; the mean for Sizes and pool; json, template: 0 = natural length, otherwise a "filler" pads to it
 	Size         int     `json:"size"`
 	Sizes        *Sizes  `json:"sizes,omitempty"`  // nil: every value has Size
@@ -263,12 +265,14 @@ var Invariants = []Invariant{NoLoss, NoDuplicates, InOrder, NoCorruption, Exactl
 
 // Threshold is `metric.stat op value`, evaluated over the whole run or one stage.
 type Threshold struct {
-	Expr          string        `json:"expr"` // as written
-	Pos           Pos           `json:"pos"`
-	Metric        string        `json:"metric"`                   // "produce.latency"
-	Stat          string        `json:"stat,omitempty"`           // "p99", "max", …; empty for plain numbers such as errors.rate
-	Op            string        `json:"op"`                       // "<", "<=", ">", ">="
-	Value         float64       `json:"value"`                    // in the metric's base unit: nanoseconds, records/s, fraction, count
+	Expr   string `json:"expr"` // as written
+	Pos    Pos    `json:"pos"`
+	Metric string `json:"metric"` // "produce.latency"
+	// "p99", "max", …; empty for plain numbers such as errors.rate
+	Stat string `json:"stat,omitempty"`
+	Op   string `json:"op"` // "<", "<=", ">", ">="
+	// in the metric's base unit: nanoseconds, records/s, fraction, count
+	Value         float64       `json:"value"`
 	During        string        `json:"during,omitempty"`         // stage name; empty = whole run after warm-up
 	Group         string        `json:"group,omitempty"`          // label: "consume.lag.max{group=ledger}"
 	Topic         string        `json:"topic,omitempty"`          // label: "produce.latency.p99{topic=payments}"
@@ -280,12 +284,13 @@ type Threshold struct {
 
 // Trend is a limit on a metric's slope over the run after the warm-up, by least squares.
 type Trend struct {
-	Expr     string        `json:"expr"` // "broker.memory.rss < 1MiB/h"
-	Pos      Pos           `json:"pos"`
-	Metric   string        `json:"metric"`
-	Stat     string        `json:"stat,omitempty"`
-	Op       string        `json:"op"`                 // "<", "<=", ">", ">="
-	Value    float64       `json:"value"`              // in the metric's base unit, or a fraction of its mean if Relative, per Per
+	Expr   string `json:"expr"` // "broker.memory.rss < 1MiB/h"
+	Pos    Pos    `json:"pos"`
+	Metric string `json:"metric"`
+	Stat   string `json:"stat,omitempty"`
+	Op     string `json:"op"` // "<", "<=", ">", ">="
+	// in the metric's base unit, or a fraction of its mean if Relative, per Per
+	Value    float64       `json:"value"`
 	Relative bool          `json:"relative,omitempty"` // "2%/h"
 	Per      time.Duration `json:"per_ns"`
 }
@@ -323,15 +328,20 @@ type Local struct {
 
 // Fault is one injected fault, or a recurring one if Every is set. At counts from the start of the stages.
 type Fault struct {
-	Kind         string        `json:"kind"` // "kill", "pause", "restart", "partition", "latency", "packet_loss", "bandwidth", "slow_disk", "disk_full", "clock_skew", "rebalance", "random"
-	Pos          Pos           `json:"pos"`
-	Targets      []Target      `json:"targets,omitempty"`          // partition: the side that is isolated from everything else
-	To           []Target      `json:"to,omitempty"`               // partition, latency, packet_loss, bandwidth: only the links to these
-	At           time.Duration `json:"at_ns"`                      // "peak+5s" is already resolved
-	Every        time.Duration `json:"every_ns,omitempty"`         // repeat from At (default: Every) until the last stage ends
-	Duration     time.Duration `json:"duration_ns,omitempty"`      // of pause, partition, latency, packet_loss, bandwidth, slow_disk, disk_full, clock_skew
+	// "kill", "pause", "restart", "partition", "latency", "packet_loss", "bandwidth", "slow_disk", "disk_full",
+	// "clock_skew", "rebalance", "random"
+	Kind    string   `json:"kind"`
+	Pos     Pos      `json:"pos"`
+	Targets []Target `json:"targets,omitempty"` // partition: the side that is isolated from everything else
+	// partition, latency, packet_loss, bandwidth: only the links to these
+	To    []Target      `json:"to,omitempty"`
+	At    time.Duration `json:"at_ns"`              // "peak+5s" is already resolved
+	Every time.Duration `json:"every_ns,omitempty"` // repeat from At (default: Every) until the last stage ends
+	// of pause, partition, latency, packet_loss, bandwidth, slow_disk, disk_full, clock_skew
+	Duration     time.Duration `json:"duration_ns,omitempty"`
 	RestartAfter time.Duration `json:"restart_after_ns,omitempty"` // kill: 0 = when the stages have ended
-	Symmetric    bool          `json:"symmetric,omitempty"`        // partition: both directions; else only what the target sends is lost
+	// partition: both directions; else only what the target sends is lost
+	Symmetric bool `json:"symmetric,omitempty"`
 	// latency: added per direction; slow_disk: added per write and flush
 	Delay  time.Duration `json:"delay_ns,omitempty"`
 	Jitter time.Duration `json:"jitter_ns,omitempty"` // latency: uniform, plus or minus
@@ -349,7 +359,8 @@ type Fault struct {
 
 // Target selects the broker or client that a fault affects. Roles such as leader are resolved when the fault starts.
 type Target struct {
-	Kind      string `json:"kind"` // "leader", "follower", "controller", "coordinator", "broker", "brokers", "random", "rolling", "client"
+	// "leader", "follower", "controller", "coordinator", "broker", "brokers", "random", "rolling", "client"
+	Kind      string `json:"kind"`
 	Pos       Pos    `json:"pos"`
 	Topic     string `json:"topic,omitempty"`     // leader, follower
 	Partition int    `json:"partition,omitempty"` // leader, follower

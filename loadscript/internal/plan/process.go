@@ -50,13 +50,17 @@ func (c *flowChecker) processes(s *Scenario) {
 		case f.Group == "" || f.Isolation != "read_committed" || f.Commit.Kind != "every" || f.Commit.Every <= 0:
 			c.add(f.Pos, "", "process(…) needs a group, read_committed isolation and a commit interval", example)
 		case !sources[from.Name]:
-			c.add(f.Pos, "topic", fmt.Sprintf("no earlier flow in scenario %q writes to topic %q, so the output cannot be verified against the input", s.Name, from.Name), example)
+			c.add(f.Pos, "topic", fmt.Sprintf("no earlier flow in scenario %q writes to topic %q, so the output cannot be verified against the input",
+				s.Name, from.Name), example)
 		case read[to.Name]:
-			c.add(f.Pos, "to", fmt.Sprintf("topic %q is the input of this process(…) or an earlier one, which would form a cycle", to.Name), example)
+			c.add(f.Pos, "to", fmt.Sprintf("topic %q is the input of this process(…) or an earlier one, which would form a cycle",
+				to.Name), example)
 		case sources[to.Name]:
-			c.add(f.Pos, "to", fmt.Sprintf("another flow in scenario %q writes to topic %q, so the output cannot be identified", s.Name, to.Name), example)
+			c.add(f.Pos, "to", fmt.Sprintf("another flow in scenario %q writes to topic %q, so the output cannot be identified",
+				s.Name, to.Name), example)
 		case from.Partitions > to.Partitions && to.Partitions > 0:
-			c.add(f.Pos, "to", fmt.Sprintf("topic %q has %s, and %q has %d: each record goes to the partition of the same number", to.Name, text.Plural(to.Partitions, "partition"), from.Name, from.Partitions),
+			c.add(f.Pos, "to", fmt.Sprintf("topic %q has %s, and %q has %d: each record goes to the partition of the same number",
+				to.Name, text.Plural(to.Partitions, "partition"), from.Name, from.Partitions),
 				fmt.Sprintf("topic(%q, partitions = %d)", to.Name, from.Partitions))
 		}
 		sources[to.Name], c.produced[to.Name] = true, true
@@ -64,7 +68,9 @@ func (c *flowChecker) processes(s *Scenario) {
 			c.value(&Produce{Topic: to, Pos: f.Pos, Value: *f.Process.Value, BatchBytes: 1 << 20})
 		}
 		if t := f.Process.Transaction; t != nil && (t.Records < 1 || !(t.Abort >= 0 && t.Abort < 1)) {
-			c.add(t.Pos, "", fmt.Sprintf("invalid transaction settings: %d records, %s aborted; some transactions must commit", t.Records, FormatPercent(t.Abort)), "txn(records = 50, abort = 0.05)")
+			c.add(t.Pos, "", fmt.Sprintf("invalid transaction settings: %d records, %s aborted; some transactions must commit",
+				t.Records, FormatPercent(t.Abort)),
+				"txn(records = 50, abort = 0.05)")
 		}
 	}
 	if len(sources) == 0 || len(read) == 0 {
@@ -72,7 +78,9 @@ func (c *flowChecker) processes(s *Scenario) {
 	}
 	for _, p := range s.Produce {
 		if !p.Idempotent && read[p.Topic.Name] {
-			c.add(p.Pos, "idempotent", "the input of process(…) must come from idempotent producers: otherwise a retry can duplicate a record, which is then processed twice", `produce("orders", idempotent = True)`)
+			c.add(p.Pos, "idempotent",
+				"the input of process(…) must come from idempotent producers: otherwise a retry can duplicate a record, which is then processed twice",
+				`produce("orders", idempotent = True)`)
 		}
 	}
 }

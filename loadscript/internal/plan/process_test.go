@@ -14,7 +14,8 @@ func processingPlan() *Plan {
 	from := s.Produce[0].Topic
 	for _, to := range []string{"invoices", "mails"} {
 		s.Consume = append(s.Consume, Consume{Topic: from, Group: "to-" + to, Members: 2, Isolation: "read_committed", Start: "earliest",
-			Commit: Commit{Kind: "every", Every: time.Second}, Process: &Process{To: Topic{Name: to}, Transaction: &Txn{Records: 10, Abort: 0.5}}})
+			Commit:  Commit{Kind: "every", Every: time.Second},
+			Process: &Process{To: Topic{Name: to}, Transaction: &Txn{Records: 10, Abort: 0.5}}})
 		from = Topic{Name: to}
 	}
 	s.Verify = append(s.Verify, ExactlyOnce)
@@ -38,7 +39,8 @@ func TestProcessing(t *testing.T) {
 		{"cannot be verified", "topic", func(s *Scenario) { s.Consume[0], s.Consume[1] = s.Consume[1], s.Consume[0] }},
 		{"form a cycle", "to", func(s *Scenario) { s.Consume[0].Process.To.Name = "orders" }},
 		{"form a cycle", "to", func(s *Scenario) { s.Consume[1].Process.To.Name = "orders" }},
-		{"cannot be identified", "to", func(s *Scenario) { s.Consume[1].Topic, s.Consume[1].Process.To.Name = s.Consume[0].Topic, "invoices" }},
+		{"cannot be identified", "to",
+			func(s *Scenario) { s.Consume[1].Topic, s.Consume[1].Process.To.Name = s.Consume[0].Topic, "invoices" }},
 		{"partition of the same number", "to", func(s *Scenario) { s.Consume[0].Process.To.Partitions = 3 }},
 		{"must come from idempotent", "idempotent", func(s *Scenario) { s.Produce[0].Idempotent = false }},
 		{"must commit", "", func(s *Scenario) { s.Consume[0].Process.Transaction.Abort = 1 }},

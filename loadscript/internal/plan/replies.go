@@ -64,15 +64,19 @@ func (c *flowChecker) replies(s *Scenario) {
 	case len(produced) == 0:
 		c.add(r.Pos, "", "replies(…) needs a produce(…) that sends the requests", repliesExample)
 	case r.To == "":
-		c.add(r.Pos, "", fmt.Sprintf("scenario %q produces to several topics: say which one holds the requests", s.Name), fmt.Sprintf("to = %q", produced[0]))
+		c.add(r.Pos, "", fmt.Sprintf("scenario %q produces to several topics: say which one holds the requests", s.Name),
+			fmt.Sprintf("to = %q", produced[0]))
 	case !slices.Contains(produced, r.To):
-		c.report(Problem{Pos: r.Pos, Arg: "to", Wrong: r.To, Among: produced, Message: fmt.Sprintf("scenario %q does not produce to topic %q", s.Name, r.To)})
+		c.report(Problem{Pos: r.Pos, Arg: "to", Wrong: r.To, Among: produced,
+			Message: fmt.Sprintf("scenario %q does not produce to topic %q", s.Name, r.To)})
 	}
 	if slices.ContainsFunc(s.Topics(), func(t Topic) bool { return t.Name == r.Topic }) {
-		c.add(r.Pos, "topic", fmt.Sprintf("another flow of scenario %q uses topic %q: the replies need a topic that only the application writes", s.Name, r.Topic), repliesExample)
+		c.add(r.Pos, "topic", fmt.Sprintf("another flow of scenario %q uses topic %q: the replies need a topic that only the application writes",
+			s.Name, r.Topic), repliesExample)
 	}
 	if r.Timeout <= 0 || r.Timeout > MaxReplyTimeout {
-		c.add(r.Pos, "timeout", fmt.Sprintf("timeout = %s: must be above 0s and at most %s", FormatDuration(r.Timeout), FormatDuration(MaxReplyTimeout)), `timeout = "10s"`)
+		c.add(r.Pos, "timeout", fmt.Sprintf("timeout = %s: must be above 0s and at most %s", FormatDuration(r.Timeout),
+			FormatDuration(MaxReplyTimeout)), `timeout = "10s"`)
 	}
 	if s.Executor != nil && s.Executor.Kind == "find_max_rate" {
 		c.add(r.Pos, "", "find_max_rate(…) does not wait for replies between its rates: raise the rate with steps(…) and read reply.latency by stage",
@@ -85,7 +89,8 @@ func (c *flowChecker) requestID(r *Replies, p *Produce) {
 	switch r.Request.Kind {
 	case "key":
 		if slices.Contains([]string{"none", "uniform", "zipf", "hot"}, p.Key.Kind) {
-			c.add(r.Pos, "match", fmt.Sprintf("matching by key needs a unique key in each request, but the keys of %q are %s", r.To, p.Key.describe()),
+			c.add(r.Pos, "match", fmt.Sprintf("matching by key needs a unique key in each request, but the keys of %q are %s",
+				r.To, p.Key.describe()),
 				fmt.Sprintf("produce(%q, key = keys.sequential())", r.To))
 		}
 	case "header":

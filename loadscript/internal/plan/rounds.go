@@ -53,7 +53,8 @@ func checkRounds(found *problems, p *Plan) {
 			has = "there are " + quoteList(names)
 		}
 		found.report(Problem{Pos: s.Pos, Arg: "beside", Wrong: s.Beside, Among: names,
-			Message: fmt.Sprintf("no earlier scenario is named %q; %s", s.Beside, has), Example: `scenario("payments", …, beside = "orders")`})
+			Message: fmt.Sprintf("no earlier scenario is named %q; %s", s.Beside, has),
+			Example: `scenario("payments", …, beside = "orders")`})
 	}
 	for _, round := range p.Rounds() {
 		for n, i := range round {
@@ -69,13 +70,17 @@ func checkDisjoint(found *problems, a, b *Scenario) {
 	const hint = `scenario("both", produce("orders", rate = "1k/s"), produce("payments", rate = "50/s"), duration = "30s")`
 	for _, t := range b.Topics() {
 		if slices.ContainsFunc(a.Topics(), func(o Topic) bool { return o.Name == t.Name }) {
-			found.add(b.Pos, "beside", fmt.Sprintf("scenarios %q and %q run concurrently and both use topic %q: put its flows into one scenario", a.Name, b.Name, t.Name), hint)
+			found.add(b.Pos, "beside",
+				fmt.Sprintf("scenarios %q and %q run concurrently and both use topic %q: put its flows into one scenario",
+					a.Name, b.Name, t.Name), hint)
 			return
 		}
 	}
 	for _, g := range b.GroupNames() {
 		if slices.Contains(a.GroupNames(), g) {
-			found.add(b.Pos, "beside", fmt.Sprintf("scenarios %q and %q run concurrently and both use group %q: put its flows into one scenario", a.Name, b.Name, g), hint)
+			found.add(b.Pos, "beside",
+				fmt.Sprintf("scenarios %q and %q run concurrently and both use group %q: put its flows into one scenario",
+					a.Name, b.Name, g), hint)
 			return
 		}
 	}

@@ -24,7 +24,8 @@ func TestEffectsAddUp(t *testing.T) {
 	for _, c := range []struct{ other, want Effect }{
 		{Effect{}, a},
 		{Effect{Hold: true, Bandwidth: 50}, Effect{a.Delay, a.Jitter, 0.5, 50, true}},
-		{Effect{Delay: time.Second, Jitter: time.Second, Loss: 0.5, Bandwidth: 200}, Effect{1010 * time.Millisecond, 1001 * time.Millisecond, 0.75, 100, false}},
+		{Effect{Delay: time.Second, Jitter: time.Second, Loss: 0.5, Bandwidth: 200},
+			Effect{1010 * time.Millisecond, 1001 * time.Millisecond, 0.75, 100, false}},
 	} {
 		if got := a.and(c.other); got != c.want {
 			t.Errorf("%+v and %+v = %+v, want %+v", a, c.other, got, c.want)
@@ -68,7 +69,8 @@ func TestStalls(t *testing.T) {
 		loss  float64
 		want  float64 // fraction of chunks that stall
 	}{
-		{100, 0, 0}, {0, 0.5, 0}, {100, 0.01, 0.01}, {100, 0.2, 0.2}, {3 * segmentSize, 0.1, 1 - math.Pow(0.9, 3)}, {10 * segmentSize, 0.1, 1 - math.Pow(0.9, 10)},
+		{100, 0, 0}, {0, 0.5, 0}, {100, 0.01, 0.01}, {100, 0.2, 0.2}, {3 * segmentSize, 0.1, 1 - math.Pow(0.9, 3)},
+		{10 * segmentSize, 0.1, 1 - math.Pow(0.9, 10)},
 	} {
 		stalled := 0
 		for range rounds {

@@ -91,7 +91,8 @@ func between(t testing.TB, upstream string) (*Net, *Link, net.Conn) {
 func TestNothingIsChanged(t *testing.T) {
 	rng := random(t)
 	for name, e := range map[string]Effect{
-		"nothing": {}, "latency": {Delay: 2 * time.Millisecond, Jitter: 2 * time.Millisecond}, "narrow": {Bandwidth: 20e6}, "loss": {Loss: 0.002},
+		"nothing": {}, "latency": {Delay: 2 * time.Millisecond, Jitter: 2 * time.Millisecond},
+		"narrow": {Bandwidth: 20e6}, "loss": {Loss: 0.002},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n, l, c := between(t, echo(t, func([]byte) {}))
@@ -392,7 +393,8 @@ func TestClientStaysBehindTheFront(t *testing.T) {
 	n, _, client, dialled := kafka(t, kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("g"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for i := range 30 {
-		if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: int32(i % 3), Value: []byte("v")}).FirstErr(); err != nil {
+		if err := client.ProduceSync(t.Context(),
+			&kgo.Record{Topic: "orders", Partition: int32(i % 3), Value: []byte("v")}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -85,7 +85,8 @@ func (b *Barrier) AwaitStart(ctx context.Context, progress func(ready int)) (tim
 		case g.Index > 1 && !first.IsZero():
 			return first, b.publish(ctx, StepReady, first)
 		case time.Since(since) > joinTimeout:
-			return start, fmt.Errorf("%w: %d of %d segments are ready, and none has joined for %s", kclient.ErrUnreachable, ready, g.Of, joinTimeout)
+			return start, fmt.Errorf("%w: %d of %d segments are ready, and none has joined for %s",
+				kclient.ErrUnreachable, ready, g.Of, joinTimeout)
 		}
 		if pace.Sleep(ctx, barrierPollInterval) != nil {
 			return start, errors.Join(err, ctx.Err())
@@ -104,7 +105,8 @@ func (b *Barrier) publish(ctx context.Context, step int, start time.Time) error 
 		mine[b.topic] = e
 	})
 	if err != nil && ctx.Err() == nil {
-		return fmt.Errorf("%w: segments synchronize through the offsets of groups %s…, and committing them failed: %w", kclient.ErrUnreachable, groupPrefix, err)
+		return fmt.Errorf("%w: segments synchronize through the offsets of groups %s…, and committing them failed: %w",
+			kclient.ErrUnreachable, groupPrefix, err)
 	}
 	return err
 }

@@ -68,7 +68,8 @@ const (
 
 // New returns the handle of the run with the given ID. Nothing is written until Update.
 func New(admin *kadm.Client, runID uint64) *Registry {
-	return &Registry{admin: admin, Group: fmt.Sprintf("%s%016x", groupPrefix, runID), Process: processID(), commitLock: make(chan struct{}, 1),
+	return &Registry{admin: admin, Group: fmt.Sprintf("%s%016x", groupPrefix, runID), Process: processID(),
+		commitLock: make(chan struct{}, 1),
 		heartbeats: map[string]heartbeat{}, mine: map[string]Entry{}}
 }
 

@@ -31,7 +31,8 @@ func TestOutcomes(t *testing.T) {
 	if tracked := m.Expire(111); tracked != 1 {
 		t.Errorf("%d requests are tracked, want 1", tracked)
 	}
-	want := Result{Slots: []Counts{{}, {Answered: 1, Missing: 2, Repeated: 1}}, Pending: 1, Unmatched: 2, Anonymous: 1, Skipped: 1, NoID: 1, ReusedID: 1}
+	want := Result{Slots: []Counts{{}, {Answered: 1, Missing: 2, Repeated: 1}}, Pending: 1, Unmatched: 2, Anonymous: 1,
+		Skipped: 1, NoID: 1, ReusedID: 1}
 	if diff := cmp.Diff(want, m.Result()); diff != "" {
 		t.Error(diff)
 	}

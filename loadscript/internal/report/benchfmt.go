@@ -65,9 +65,12 @@ func WriteBench(w io.Writer, r *Results) error {
 
 // benchUnits lists the units in output order.
 var benchUnits = []struct{ unit, better, metric string }{
-	{"records/s", "higher", ""}, {"consumed/s", "higher", ""}, {"max-rate/s", "higher", ""}, {"errors/op", "lower", ""}, {"max-lag", "lower", ""},
-	{"p50-ns", "lower", "produce.latency"}, {"p99-ns", "lower", "produce.latency"}, {"p99.9-ns", "lower", "produce.latency"}, {"max-ns", "lower", "produce.latency"},
-	{"e2e-p50-ns", "lower", "e2e.latency"}, {"e2e-p99-ns", "lower", "e2e.latency"}, {"e2e-p99.9-ns", "lower", "e2e.latency"}, {"e2e-max-ns", "lower", "e2e.latency"},
+	{"records/s", "higher", ""}, {"consumed/s", "higher", ""}, {"max-rate/s", "higher", ""}, {"errors/op", "lower", ""},
+	{"max-lag", "lower", ""},
+	{"p50-ns", "lower", "produce.latency"}, {"p99-ns", "lower", "produce.latency"},
+	{"p99.9-ns", "lower", "produce.latency"}, {"max-ns", "lower", "produce.latency"},
+	{"e2e-p50-ns", "lower", "e2e.latency"}, {"e2e-p99-ns", "lower", "e2e.latency"},
+	{"e2e-p99.9-ns", "lower", "e2e.latency"}, {"e2e-max-ns", "lower", "e2e.latency"},
 }
 
 func benchLine(b *strings.Builder, scenario, stage string, n int64, rates map[string]float64, of func(*Metric) *Latency, metrics []Metric) {

@@ -36,7 +36,8 @@ func TestBenchFileIsReadByBenchstat(t *testing.T) {
 	if err != nil {
 		t.Fatalf("benchstat: %v\n%s", err, stderr.String())
 	}
-	for _, want := range []string{"param-spike-rate: 5k/s", "Load/scenario=scripts_spike_one.star_0/stage=all,4500", "records/s", "p99-sec", "e2e-p99.9-sec"} {
+	for _, want := range []string{"param-spike-rate: 5k/s", "Load/scenario=scripts_spike_one.star_0/stage=all,4500",
+		"records/s", "p99-sec", "e2e-p99.9-sec"} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("benchstat does not show %q:\n%s%s", want, out, stderr.String())
 		}

@@ -89,7 +89,8 @@ func TestPageOfRealisticRun(t *testing.T) {
 	if strings.Contains(dom, `<p class="empty">`) {
 		t.Error("a plot has nothing to draw")
 	}
-	for _, want := range []string{"kill leader(orders/0)", "4.20 s", "broker 3", "billing", "audit", "Slowest recovery", "SHA-256", "run too short"} {
+	for _, want := range []string{"kill leader(orders/0)", "4.20 s", "broker 3", "billing", "audit", "Slowest recovery",
+		"SHA-256", "run too short"} {
 		if !strings.Contains(dom, want) {
 			t.Errorf("the page does not show %q", want)
 		}

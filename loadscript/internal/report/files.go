@@ -65,7 +65,8 @@ func ReadResults(dir string) (*Results, error) {
 		return nil, fmt.Errorf("report: %s is corrupt or is not a loadscript results file: %w", filepath.Join(dir, ResultsFile), err)
 	}
 	if r.Schema != SchemaVersion {
-		return nil, fmt.Errorf("report: %s has schema %d; this loadscript reads schema %d", filepath.Join(dir, ResultsFile), r.Schema, SchemaVersion)
+		return nil, fmt.Errorf("report: %s has schema %d; this loadscript reads schema %d",
+			filepath.Join(dir, ResultsFile), r.Schema, SchemaVersion)
 	}
 	return &r, nil
 }
@@ -178,9 +179,11 @@ func csvRow(scenario, stage string, row Second) []string {
 		count(row.InFlight), count(row.Lag),
 		ms(p, p.P50Ns), ms(p, p.P90Ns), ms(p, p.P99Ns), ms(p, p.P999Ns), ms(p, p.MaxNs), ms(row.Service, row.Service.P99Ns),
 		ms(row.Delay, row.Delay.P99Ns), ms(e, e.P50Ns), ms(e, e.P99Ns), ms(e, e.MaxNs), cores(row.GenCPU), whole(float64(row.GenRSS)),
-		f(float64(row.GCPauseNs) / 1e6), cores(row.BrokerCPU), whole(float64(all.RSS)), whole(all.DiskRead), whole(all.DiskWrite), whole(all.NetIn),
+		f(float64(row.GCPauseNs) / 1e6), cores(row.BrokerCPU), whole(float64(all.RSS)), whole(all.DiskRead),
+		whole(all.DiskWrite), whole(all.NetIn),
 		whole(all.NetOut), f(float64(row.ProduceThrottleNs) / 1e6), f(float64(row.ConsumeThrottleNs) / 1e6),
-		ms(row.Reply, row.Reply.P50Ns), ms(row.Reply, row.Reply.P99Ns), ms(row.Reply, row.Reply.MaxNs), count(row.Replies.Missing), count(row.Replies.Repeated),
+		ms(row.Reply, row.Reply.P50Ns), ms(row.Reply, row.Reply.P99Ns), ms(row.Reply, row.Reply.MaxNs),
+		count(row.Replies.Missing), count(row.Replies.Repeated),
 	}
 }
 

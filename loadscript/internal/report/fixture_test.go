@@ -39,27 +39,35 @@ func realisticRun(secs int, seed uint64) *Results {
 	at := func(f float64) int64 { return int64(f*float64(secs)) * 1e9 }
 	s := Scenario{
 		Name: "spike", Seed: seed, Ran: true, Started: started, WarmupNs: at(.06),
-		Flows: []string{"produce orders: 4 producers, 1KiB values, keys zipf(100000, s=0.99), acks=all, idempotent=true, compression none, linger 0s", "consume orders: group billing, 4 members, from earliest, read_uncommitted", "consume orders: group audit, 2 members, from earliest, read_committed"},
+		Flows: []string{"produce orders: 4 producers, 1KiB values, keys zipf(100000, s=0.99), acks=all, idempotent=true, compression none, linger 0s",
+			"consume orders: group billing, 4 members, from earliest, read_uncommitted",
+			"consume orders: group audit, 2 members, from earliest, read_committed"},
 		Stages: []Stage{
 			{Name: "before", EndNs: at(.3), From: 2000, To: 2000}, {Name: "up", StartNs: at(.3), EndNs: at(.35), From: 2000, To: 12_000},
-			{Name: "spike", StartNs: at(.35), EndNs: at(.6), From: 12_000, To: 12_000}, {Name: "down", StartNs: at(.6), EndNs: at(.65), From: 12_000, To: 2000},
+			{Name: "spike", StartNs: at(.35), EndNs: at(.6), From: 12_000, To: 12_000},
+			{Name: "down", StartNs: at(.6), EndNs: at(.65), From: 12_000, To: 2000},
 			{Name: "after", StartNs: at(.65), EndNs: end, From: 2000, To: 2000},
 		},
 		Drain: Drain{TookNs: 4e8, Converged: true}, Validity: Validity{Valid: true, Findings: []Finding{
-			{Name: "generator lag p99", Required: "<= 20 ms", Measured: "1.9 ms", Pass: true}, {Name: "records handed over", Required: ">= 99 % of the plan", Measured: "100.00 %", Pass: true},
+			{Name: "generator lag p99", Required: "<= 20 ms", Measured: "1.9 ms", Pass: true},
+			{Name: "records handed over", Required: ">= 99 % of the plan", Measured: "100.00 %", Pass: true},
 		}},
 		Peaks: map[string]float64{"lag": 0, "in_flight": 0},
 	}
 	topic := plan.Topic{Name: "orders", Partitions: 12, Replication: 3, MinInsync: 2}
-	s.Config = plan.Scenario{Name: "spike", Arrivals: plan.Poisson, Seed: seed, Drain: time.Minute, Warmup: time.Duration(s.WarmupNs), Verify: []plan.Invariant{plan.NoLoss, plan.NoDuplicates, plan.InOrder, plan.NoCorruption},
-		Produce: []plan.Produce{{Topic: topic, Producers: 4}}, Consume: []plan.Consume{{Topic: topic, Group: "billing", Members: 4}, {Topic: topic, Group: "audit", Members: 2}}}
+	s.Config = plan.Scenario{Name: "spike", Arrivals: plan.Poisson, Seed: seed, Drain: time.Minute,
+		Warmup: time.Duration(s.WarmupNs), Verify: []plan.Invariant{plan.NoLoss, plan.NoDuplicates, plan.InOrder, plan.NoCorruption},
+		Produce: []plan.Produce{{Topic: topic, Producers: 4}},
+		Consume: []plan.Consume{{Topic: topic, Group: "billing", Members: 4}, {Topic: topic, Group: "audit", Members: 2}}}
 	kill, back := at(.45), at(.45)+max(at(.1), 2e9)
 	s.Events = []Event{
 		{TNs: kill, EndNs: back, Kind: "fault", Name: "kill leader(orders/0)", Target: "broker 2 (10.0.0.2:9092)"},
-		{TNs: kill + 2e9, Kind: "leader", Name: "orders/0", Detail: "2 → 3"}, {TNs: kill + 3e9, Kind: "rebalance", Name: "billing", Detail: "took 1.2 s"},
+		{TNs: kill + 2e9, Kind: "leader", Name: "orders/0", Detail: "2 → 3"},
+		{TNs: kill + 3e9, Kind: "rebalance", Name: "billing", Detail: "took 1.2 s"},
 		{TNs: back + 5e9, Kind: "leader", Name: "orders/0", Detail: "3 → 2"},
 	}
-	s.Recoveries = []Recovery{{Fault: "kill leader(orders/0)", Target: "broker 2 (10.0.0.2:9092)", BeginNs: kill, EndNs: back, UnavailableNs: 2_310_000_000, RecoveryNs: 4_200_000_000, Detail: "rate 11.4k to 12.6k/s, p99 below 24 ms"}}
+	s.Recoveries = []Recovery{{Fault: "kill leader(orders/0)", Target: "broker 2 (10.0.0.2:9092)", BeginNs: kill,
+		EndNs: back, UnavailableNs: 2_310_000_000, RecoveryNs: 4_200_000_000, Detail: "rate 11.4k to 12.6k/s, p99 below 24 ms"}}
 	for _, p := range []int32{0, 3, 6, 9} {
 		s.Silences = append(s.Silences, Silence{"orders", p, kill + rnd.Int64N(5e7), kill + 2e9 + rnd.Int64N(5e8)})
 	}
@@ -129,16 +137,22 @@ func realisticRun(secs int, seed uint64) *Results {
 		e2e.P50Ns, e2e.P99Ns, e2e.P999Ns, e2e.MaxNs = q.P50Ns*13/10, q.P99Ns*12/10+3e6, q.P999Ns*11/10+4e6, q.MaxNs+6e6
 		audit = max(audit+acked-7000, 40*rnd.Float64())
 		row := Second{
-			TNs: t + 1e9, WidthNs: 1e9, Offered: offered, Handed: int64(handed), Acked: int64(acked), Delivered: int64(acked), InFlight: int64(acked*base/1000 + waiting),
-			Lag: int64(max(audit, 30*rnd.Float64())), Produce: q, Service: q, Delay: Quantiles{q.N, 4e5, 7e5, 1_900_000, 25e5, 4e6}, E2E: e2e,
-			GenCPU: .2 + load*.9 + rnd.Float64()*.05, GenRSS: 180<<20 + int64(rnd.IntN(12<<20)), GCPauseNs: int64(rnd.IntN(900_000)), BrokerCPU: 0,
+			TNs: t + 1e9, WidthNs: 1e9, Offered: offered, Handed: int64(handed), Acked: int64(acked),
+			Delivered: int64(acked), InFlight: int64(acked*base/1000 + waiting),
+			Lag: int64(max(audit, 30*rnd.Float64())), Produce: q, Service: q,
+			Delay: Quantiles{q.N, 4e5, 7e5, 1_900_000, 25e5, 4e6}, E2E: e2e,
+			GenCPU: .2 + load*.9 + rnd.Float64()*.05, GenRSS: 180<<20 + int64(rnd.IntN(12<<20)),
+			GCPauseNs: int64(rnd.IntN(900_000)), BrokerCPU: 0,
 			Lags: map[string]int64{"billing": int64(20 + rnd.Float64()*60 + waiting), "audit": int64(audit)},
 		}
 		if down {
 			row.Errors = int64(rnd.IntN(40))
 		}
 		for id := range int32(3) {
-			b := Broker{ID: id + 1, CPU: (.1 + load*.6) * (1 + rnd.Float64()*.1), RSS: 420<<20 + int64(i)*300_000 + int64(id)*20<<20 + int64(rnd.IntN(8<<20)), DiskRead: rnd.Float64() * 2e5, DiskWrite: acked * 1100 * (1 + rnd.Float64()*.2), NetIn: acked * 1150, NetOut: acked * 2400, FDs: 200, Goroutines: 90}
+			b := Broker{ID: id + 1, CPU: (.1 + load*.6) * (1 + rnd.Float64()*.1),
+				RSS:      420<<20 + int64(i)*300_000 + int64(id)*20<<20 + int64(rnd.IntN(8<<20)),
+				DiskRead: rnd.Float64() * 2e5, DiskWrite: acked * 1100 * (1 + rnd.Float64()*.2), NetIn: acked * 1150,
+				NetOut: acked * 2400, FDs: 200, Goroutines: 90}
 			if id == 1 && t >= kill && t < back {
 				b = Broker{ID: 2, CPU: -1, RSS: -1, DiskRead: -1, DiskWrite: -1, NetIn: -1, NetOut: -1, FDs: -1, Goroutines: -1}
 			}
@@ -163,7 +177,8 @@ func realisticRun(secs int, seed uint64) *Results {
 	}
 	t := &s.Totals
 	t.Handed, t.Delivered, t.Bytes = t.Acked, t.Acked, t.Acked<<10
-	t.OfferedRate, t.AckedRate, t.ConsumeRate = float64(t.Offered)/float64(secs), float64(t.Acked)/float64(secs), float64(t.Acked)/float64(secs)
+	t.OfferedRate, t.AckedRate, t.ConsumeRate = float64(t.Offered)/float64(secs), float64(t.Acked)/float64(secs),
+		float64(t.Acked)/float64(secs)
 	l := NewLatency(&whole)
 	l.Count = t.Acked
 	for _, name := range []string{"produce.latency", "produce.service_time", "produce.delay", "e2e.latency"} {
@@ -175,17 +190,22 @@ func realisticRun(secs int, seed uint64) *Results {
 	}
 	s.Ledger = []ledger.Verdict{{Topic: "orders", Sent: t.Acked, Acked: t.Acked, Unknown: t.Unknown}}
 	for _, n := range []string{"no_loss", "no_duplicates", "in_order", "no_corruption"} {
-		s.Invariants = append(s.Invariants, Invariant{Name: n, Judged: true, Pass: true, Detail: fmt.Sprintf("%s acknowledged, 0 violations", formatCount(t.Acked))})
+		s.Invariants = append(s.Invariants,
+			Invariant{Name: n, Judged: true, Pass: true, Detail: fmt.Sprintf("%s acknowledged, 0 violations", formatCount(t.Acked))})
 	}
 	s.Thresholds = []Threshold{
-		{Expr: "produce.latency.p99 < 50ms", Shown: FormatLatency(l.P99Ns), Pass: l.P99Ns < 5e7}, {Expr: "recovery.time < 15s", Shown: "4.20 s", Pass: true}, {Expr: "errors.rate < 0.1%", Shown: "0.02%", Pass: true},
+		{Expr: "produce.latency.p99 < 50ms", Shown: FormatLatency(l.P99Ns), Pass: l.P99Ns < 5e7},
+		{Expr: "recovery.time < 15s", Shown: "4.20 s", Pass: true}, {Expr: "errors.rate < 0.1%", Shown: "0.02%", Pass: true},
 	}
 	s.Trends = []Trend{{Expr: "broker.memory.rss < 1MiB/h", Shown: "1.03 GiB/h", Pass: true, Weak: true}}
 	return &Results{
-		Schema: SchemaVersion, RunID: "c533fd11b2478fe9", Script: "scripts/spike.star", Title: "A spike with a broker killed in the middle of it", Version: "0.1.0 (4f02fbf)",
-		Params: []plan.Param{{Name: "rate", Value: "2k/s", Set: true}, {Name: "spike_rate", Value: "12k/s", Set: true}, {Name: "partitions", Value: "12"}}, Started: started, ElapsedNs: end + 3e9,
+		Schema: SchemaVersion, RunID: "c533fd11b2478fe9", Script: "scripts/spike.star",
+		Title: "A spike with a broker killed in the middle of it", Version: "0.1.0 (4f02fbf)",
+		Params: []plan.Param{{Name: "rate", Value: "2k/s", Set: true}, {Name: "spike_rate", Value: "12k/s", Set: true},
+			{Name: "partitions", Value: "12"}}, Started: started, ElapsedNs: end + 3e9,
 		Sources: []Source{{"scripts/spike.star", "5f0c9ae6b1c1f4bd7c0f1d5c5be5c2a45b0e3b1f7f9a3f16a0a8ad4f3c6f2d11"}},
-		Host:    Host{Name: "bench-1", OS: "linux", Arch: "amd64", Kernel: "6.12.9", CPU: "AMD EPYC 9654", Cores: 16, Memory: 64 << 30, Go: "go1.26.8"},
+		Host: Host{Name: "bench-1", OS: "linux", Arch: "amd64", Kernel: "6.12.9", CPU: "AMD EPYC 9654", Cores: 16,
+			Memory: 64 << 30, Go: "go1.26.8"},
 		Cluster: Cluster{Brokers: []string{"10.0.0.1:9092", "10.0.0.2:9092", "10.0.0.3:9092"}, Nodes: 3}, Scenarios: []Scenario{s},
 		Verdict: Verdict{Pass: true, Meaning: "passed: every threshold and every invariant held"},
 	}

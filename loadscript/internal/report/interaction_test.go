@@ -36,7 +36,8 @@ func open(t *testing.T) context.Context {
 	if err := os.WriteFile(path, []byte(render(t, realisticRun(180, 1))), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("chromium"), chromedp.NoSandbox, chromedp.UserDataDir(filepath.Join(dir, "profile")), chromedp.WindowSize(1200, 900),
+	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("chromium"), chromedp.NoSandbox,
+		chromedp.UserDataDir(filepath.Join(dir, "profile")), chromedp.WindowSize(1200, 900),
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND"), chromedp.WSURLReadTimeout(timeout))
 	ctx, stop := chromedp.NewExecAllocator(t.Context(), opts...)
 	t.Cleanup(stop)
@@ -85,11 +86,13 @@ func TestPageInteraction(t *testing.T) {
 	}
 
 	// The keyboard moves one cursor across all plots, and the live region announces the values.
-	do(chromedp.Focus(`[data-plot="rate"]`), chromedp.KeyEvent(kb.ArrowRight), chromedp.KeyEvent(kb.ArrowRight), chromedp.KeyEvent(kb.ArrowRight))
+	do(chromedp.Focus(`[data-plot="rate"]`), chromedp.KeyEvent(kb.ArrowRight), chromedp.KeyEvent(kb.ArrowRight),
+		chromedp.KeyEvent(kb.ArrowRight))
 	at := func(plot string) string { return legendTime(t, ctx, plot) }
 	announced := func() string { return js[string](t, ctx, `document.querySelector(".live").textContent`) }
 	if !eventually(func() bool {
-		return regexp.MustCompile(`^3 s \(\d\d:\d\d:\d\d\)$`).MatchString(at("rate")) && at("cpu") == at("rate") && strings.Contains(announced(), "offered")
+		return regexp.MustCompile(`^3 s \(\d\d:\d\d:\d\d\)$`).MatchString(at("rate")) && at("cpu") == at("rate") &&
+			strings.Contains(announced(), "offered")
 	}) {
 		t.Errorf("after three steps the rate is at %q, the processor at %q; said: %q", at("rate"), at("cpu"), announced())
 	}
@@ -104,7 +107,8 @@ func TestPageInteraction(t *testing.T) {
 	drag := func(x float64) chromedp.Action[chromedp.Void] {
 		return chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, x, over.Y, chromedp.ButtonLeft)
 	}
-	do(move(left(.5)), chromedp.MouseEvent(input.DispatchMouseEventTypeMousePressed, left(.5), over.Y, chromedp.ButtonLeft), drag(left(.6)), drag(left(.75)),
+	do(move(left(.5)), chromedp.MouseEvent(input.DispatchMouseEventTypeMousePressed, left(.5), over.Y,
+		chromedp.ButtonLeft), drag(left(.6)), drag(left(.75)),
 		chromedp.MouseEvent(input.DispatchMouseEventTypeMouseReleased, left(.75), over.Y, chromedp.ButtonLeft), move(left(.01)))
 	for _, plot := range []string{"rate", "produce", "memory"} {
 		if !eventually(func() bool { return strings.HasPrefix(at(plot), "1m3") }) {

@@ -53,9 +53,10 @@ func WriteJUnit(w io.Writer, r *Results) error {
 		bad += out.Suites[i].Failures + out.Suites[i].Errors
 	}
 	if !r.Verdict.Pass && bad == 0 {
-		out.Suites = append(out.Suites, junitSuite{Name: "run", Started: r.Started.UTC().Format(time.RFC3339), Tests: 1, Errors: 1, Cases: []junitCase{{
-			Class: "run", Name: "verdict", Error: &junitText{r.Verdict.Meaning, strings.Join(r.Verdict.Reasons, "\n")},
-		}}})
+		out.Suites = append(out.Suites, junitSuite{Name: "run", Started: r.Started.UTC().Format(time.RFC3339), Tests: 1,
+			Errors: 1, Cases: []junitCase{{
+				Class: "run", Name: "verdict", Error: &junitText{r.Verdict.Meaning, strings.Join(r.Verdict.Reasons, "\n")},
+			}}})
 	}
 	for _, s := range out.Suites {
 		out.Tests, out.Failures, out.Errors = out.Tests+s.Tests, out.Failures+s.Failures, out.Errors+s.Errors

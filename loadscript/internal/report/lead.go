@@ -28,7 +28,8 @@ func leadCards(s *Scenario) (list []card) {
 		list = append(list, lagCard(s))
 	}
 	if s.MaxRate > 0 {
-		list = append(list, card{"Maximum rate", FormatRate(s.MaxRate), "highest passing of " + formatCount(int64(len(s.Probes))) + " probes", ""})
+		list = append(list, card{"Maximum rate", FormatRate(s.MaxRate),
+			"highest passing of " + formatCount(int64(len(s.Probes))) + " probes", ""})
 	}
 	if c, ok := recoveryCard(s); ok {
 		list = append(list, c)
@@ -38,7 +39,8 @@ func leadCards(s *Scenario) (list []card) {
 
 // aboutLag reports whether the script watches a group or limits the lag.
 func (s *Scenario) aboutLag() bool {
-	return len(s.Config.Watch) > 0 || slices.ContainsFunc(s.Config.Thresholds, func(t plan.Threshold) bool { return t.Metric == "consume.lag" })
+	return len(s.Config.Watch) > 0 || slices.ContainsFunc(s.Config.Thresholds,
+		func(t plan.Threshold) bool { return t.Metric == "consume.lag" })
 }
 
 // classOf returns "bad" if a threshold on the metric failed, and otherwise class.
@@ -65,8 +67,10 @@ func replyCards(s *Scenario) (list []card) {
 	}
 	r := s.Replies
 	return append(list,
-		card{"Missing replies", formatCount(r.Missing), "of " + formatCount(r.Answered+r.Missing) + " requests", s.classOf("reply.missing", "")},
-		card{"Repeated replies", formatCount(r.Repeated), "and " + formatCount(r.Unmatched) + " late or unmatched", s.classOf("reply.repeated", "")})
+		card{"Missing replies", formatCount(r.Missing), "of " + formatCount(r.Answered+r.Missing) + " requests",
+			s.classOf("reply.missing", "")},
+		card{"Repeated replies", formatCount(r.Repeated), "and " + formatCount(r.Unmatched) + " late or unmatched",
+			s.classOf("reply.repeated", "")})
 }
 
 // catchUpCard shows the flow that finished its backlog last, or one that did not finish.
@@ -80,7 +84,8 @@ func catchUpCard(s *Scenario) (c card, ok bool) {
 			return card{"Catch-up rate", "not caught up", note, s.classOf("consume.catch_up", "weak")}, true
 		case f.TookNs > longest:
 			note := f.Consumer + " read " + formatCount(f.Backlog) + " records in " + FormatLatency(f.TookNs)
-			c, longest = card{"Catch-up rate", FormatRate(float64(f.Backlog) / seconds(f.TookNs)), note, s.classOf("consume.catch_up", "")}, f.TookNs
+			c, longest = card{"Catch-up rate", FormatRate(float64(f.Backlog) / seconds(f.TookNs)), note,
+				s.classOf("consume.catch_up", "")}, f.TookNs
 		}
 	}
 	return c, longest > 0
@@ -101,7 +106,8 @@ func lagCard(s *Scenario) card {
 	worst, most, last := "", int64(-1), map[string]int64{}
 	for i := range s.Series {
 		row := &s.Series[i]
-		measured := row.TNs > s.WarmupNs && (len(s.Stages) == 0 || row.TNs-row.WidthNs < s.Stages[len(s.Stages)-1].EndNs) // as for thresholds
+		// as for thresholds
+		measured := row.TNs > s.WarmupNs && (len(s.Stages) == 0 || row.TNs-row.WidthNs < s.Stages[len(s.Stages)-1].EndNs)
 		for group, lag := range row.Lags {
 			last[group] = lag
 			if measured && (all || len(named) == 0 || named[group]) && (lag > most || lag == most && group < worst) {
@@ -112,5 +118,6 @@ func lagCard(s *Scenario) card {
 	if most < 0 {
 		return card{"Peak lag", "–", "not measured", s.classOf("consume.lag", "weak")}
 	}
-	return card{"Peak lag", formatCount(most), "records, in " + worst + "; " + formatCount(last[worst]) + " at the end", s.classOf("consume.lag", "")}
+	return card{"Peak lag", formatCount(most), "records, in " + worst + "; " + formatCount(last[worst]) + " at the end",
+		s.classOf("consume.lag", "")}
 }

@@ -124,7 +124,8 @@ func generator(r *Results) string {
 	for _, h := range r.Generators {
 		names, cores = append(names, h.Name), cores+h.Cores
 	}
-	return fmt.Sprintf("%s with %s: %s", text.Plural(len(names), "segment"), text.Plural(cores, "core"), strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), ", "))
+	return fmt.Sprintf("%s with %s: %s", text.Plural(len(names), "segment"), text.Plural(cores, "core"),
+		strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), ", "))
 }
 
 func environment(r *Results) [][2]string {
@@ -135,7 +136,8 @@ func environment(r *Results) [][2]string {
 	if r.Host.Memory > 0 {
 		list = append(list, [2]string{"Memory", formatBytes(r.Host.Memory)})
 	}
-	list = append(list, [2]string{"System", oneLine(r.Host.OS + " " + r.Host.Kernel + ", " + r.Host.Go)}, [2]string{"Brokers", strings.Join(r.Cluster.Brokers, ", ")})
+	list = append(list, [2]string{"System", oneLine(r.Host.OS + " " + r.Host.Kernel + ", " + r.Host.Go)},
+		[2]string{"Brokers", strings.Join(r.Cluster.Brokers, ", ")})
 	for _, p := range r.Params {
 		line := p.Value
 		if !p.Set {

@@ -84,7 +84,8 @@ func newPlotData(s *Scenario, points int) plotData {
 	// Empty lists, not nil ones: nil would be null on the page.
 	d := plotData{
 		Name: s.Name, Warmup: seconds(s.WarmupNs), Reads: len(s.Config.Consume) > 0, Writes: !s.consumerOnly(), Clock: timeOfDay(s.Started),
-		Stages: []span{}, Faults: []span{}, Marks: []mark{}, Silences: []span{}, T: []float64{}, Series: []namedData{}, Lags: []namedData{}, Parts: []partData{},
+		Stages: []span{}, Faults: []span{}, Marks: []mark{}, Silences: []span{}, T: []float64{}, Series: []namedData{},
+		Lags: []namedData{}, Parts: []partData{},
 		Brokers: []brokerData{}, Curves: []curveData{}, Heat: newHeat(s.Heat),
 	}
 	for _, st := range s.Stages {
@@ -178,7 +179,8 @@ func (d *plotData) lags(rows []Second) {
 			worst[g] = max(worst[g], n)
 		}
 	}
-	groups := slices.SortedFunc(maps.Keys(worst), func(a, b string) int { return cmp.Or(cmp.Compare(worst[b], worst[a]), cmp.Compare(a, b)) })
+	groups := slices.SortedFunc(maps.Keys(worst),
+		func(a, b string) int { return cmp.Or(cmp.Compare(worst[b], worst[a]), cmp.Compare(a, b)) })
 	groups = groups[:min(len(groups), maxGroups)]
 	slices.Sort(groups)
 	for _, g := range groups {
@@ -406,7 +408,8 @@ func (r *Second) add(next *Second) {
 	r.Produce, r.E2E, r.Delay = worst(r.Produce, next.Produce), worst(r.E2E, next.E2E), worst(r.Delay, next.Delay)
 	r.Bytes, r.ReadBytes = r.Bytes+next.Bytes, r.ReadBytes+next.ReadBytes
 	r.Processed, r.Process = r.Processed+next.Processed, worst(r.Process, next.Process)
-	r.ProduceThrottleNs, r.ConsumeThrottleNs = max(r.ProduceThrottleNs, next.ProduceThrottleNs), max(r.ConsumeThrottleNs, next.ConsumeThrottleNs)
+	r.ProduceThrottleNs, r.ConsumeThrottleNs = max(r.ProduceThrottleNs, next.ProduceThrottleNs),
+		max(r.ConsumeThrottleNs, next.ConsumeThrottleNs)
 	r.Replies, r.Reply = r.Replies.Plus(next.Replies), worst(r.Reply, next.Reply)
 	r.Topics, r.Groups = AddParts(r.Topics, next.Topics), AddParts(r.Groups, next.Groups)
 	for g, n := range next.Lags {

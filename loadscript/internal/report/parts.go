@@ -31,7 +31,8 @@ func topicTable(s *Scenario) partTable {
 		if p.OfferedRate > 0 {
 			offered = cell{Text: FormatRate(p.OfferedRate)}
 		}
-		row := partRow{Name: p.Topic, Bad: p.Failed+p.Unknown+p.Dropped > 0, Cells: []cell{offered, {Text: FormatRate(p.AckedRate)}, {Text: formatBytes(int64(p.BytesRate)) + "/s"}}}
+		row := partRow{Name: p.Topic, Bad: p.Failed+p.Unknown+p.Dropped > 0,
+			Cells: []cell{offered, {Text: FormatRate(p.AckedRate)}, {Text: formatBytes(int64(p.BytesRate)) + "/s"}}}
 		row.Cells = append(row.Cells, keyPercentiles(p.Produce)...)
 		row.Cells = append(row.Cells, cell{Text: formatCount(p.Failed + p.Unknown)}, cell{Text: formatCount(p.Dropped)})
 		t.Rows = append(t.Rows, row)
@@ -50,7 +51,8 @@ func groupTable(s *Scenario) partTable {
 		if e2e == nil {
 			e2e = &Latency{}
 		}
-		row := partRow{Name: p.Group, Cells: []cell{{Text: formatCount(p.Delivered)}, {Text: formatBytes(p.ReadBytes)}, {Text: formatCount(p.Lag), Title: "maximum"}}}
+		row := partRow{Name: p.Group, Cells: []cell{{Text: formatCount(p.Delivered)}, {Text: formatBytes(p.ReadBytes)},
+			{Text: formatCount(p.Lag), Title: "maximum"}}}
 		row.Cells = append(row.Cells, keyPercentiles(e2e)...)
 		t.Rows = append(t.Rows, row)
 	}
@@ -108,7 +110,8 @@ func (d *plotData) parts(rows []Second) {
 				most[name] += p.Records
 			}
 		}
-		names := slices.SortedFunc(maps.Keys(most), func(a, b string) int { return cmp.Or(cmp.Compare(most[b], most[a]), cmp.Compare(a, b)) })
+		names := slices.SortedFunc(maps.Keys(most),
+			func(a, b string) int { return cmp.Or(cmp.Compare(most[b], most[a]), cmp.Compare(a, b)) })
 		names = names[:min(len(names), maxGroups)]
 		slices.Sort(names)
 		for _, name := range names {

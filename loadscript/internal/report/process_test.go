@@ -35,7 +35,8 @@ func TestProcessedRecordsAreShown(t *testing.T) {
 
 // addProcessing gives a scenario a group that processes records.
 func addProcessing(s *Scenario) {
-	s.Config.Consume = []plan.Consume{{Topic: plan.Topic{Name: "orders"}, Group: "billing", Process: &plan.Process{To: plan.Topic{Name: "invoices"}}}}
+	s.Config.Consume = []plan.Consume{{Topic: plan.Topic{Name: "orders"}, Group: "billing",
+		Process: &plan.Process{To: plan.Topic{Name: "invoices"}}}}
 	s.Metrics = append(s.Metrics, Metric{Name: "process.latency", Whole: s.Metrics[0].Whole})
 	s.Totals.Processed, s.Totals.ProcessRate = 19_000, 316
 	for i := range s.Series {

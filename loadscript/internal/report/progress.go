@@ -108,7 +108,8 @@ func (p *Progress) showPlain(s Snapshot) {
 		return
 	}
 	if s.Alone {
-		p.write(fmt.Sprintf("%s: %s %s of %s, consumed %s, lag %s\n", s.Scenario, where(s), clock(s.Elapsed), clock(s.Total), FormatRate(s.Consumed), formatCount(s.Lag)))
+		p.write(fmt.Sprintf("%s: %s %s of %s, consumed %s, lag %s\n", s.Scenario, where(s), clock(s.Elapsed),
+			clock(s.Total), FormatRate(s.Consumed), formatCount(s.Lag)))
 		return
 	}
 	text := fmt.Sprintf("%s: %s %s of %s, offered %s, achieved %s, p50 %s, p99 %s, in flight %s", s.Scenario, where(s),
@@ -167,13 +168,15 @@ func (p *Progress) lines(s Snapshot) []string {
 	if s.Alone {
 		return []string{
 			head,
-			fmt.Sprintf("  %s%s %3.0f%%  %s, %s left", strings.Repeat("█", full), p.paint.dim(strings.Repeat("░", bar-full)), share*100, clock(min(s.Elapsed, s.Total)), clock(left)),
+			fmt.Sprintf("  %s%s %3.0f%%  %s, %s left", strings.Repeat("█", full),
+				p.paint.dim(strings.Repeat("░", bar-full)), share*100, clock(min(s.Elapsed, s.Total)), clock(left)),
 			fmt.Sprintf("  consumed %s  lag %s", FormatRate(s.Consumed), formatCount(s.Lag)),
 		}
 	}
 	lines := []string{
 		head,
-		fmt.Sprintf("  %s%s %3.0f%%  %s, %s left", strings.Repeat("█", full), p.paint.dim(strings.Repeat("░", bar-full)), share*100, clock(min(s.Elapsed, s.Total)), clock(left)),
+		fmt.Sprintf("  %s%s %3.0f%%  %s, %s left", strings.Repeat("█", full), p.paint.dim(strings.Repeat("░", bar-full)),
+			share*100, clock(min(s.Elapsed, s.Total)), clock(left)),
 		fmt.Sprintf("  offered %s  %s", FormatRate(s.Offered), p.achieved(s)),
 		fmt.Sprintf("  p50 %s  p99 %s  in flight %s", latency(s.P50), latency(s.P99), formatCount(s.InFlight)),
 	}

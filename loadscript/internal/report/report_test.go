@@ -25,7 +25,8 @@ const hostile = `<img src=x onerror="document.documentElement.dataset.owned=1"><
 // sample returns a run of n scenarios of secs seconds each, with name in every externally supplied string.
 func sample(name string, n, secs int) *Results {
 	r := &Results{
-		Schema: SchemaVersion, RunID: "0123456789abcdef", Script: name, Title: name, Started: time.Unix(1_795_000_000, 0).UTC(), ElapsedNs: int64(secs) * 1e9,
+		Schema: SchemaVersion, RunID: "0123456789abcdef", Script: name, Title: name,
+		Started: time.Unix(1_795_000_000, 0).UTC(), ElapsedNs: int64(secs) * 1e9,
 		Params: []plan.Param{{Name: name, Value: name, Set: true}}, Host: Host{Name: name, Cores: 2, CPU: name},
 		Cluster: Cluster{Brokers: []string{name}, Nodes: 1, Shared: true, Exit: name},
 		Verdict: Verdict{ExitCode: 99, Meaning: "a threshold failed", Reasons: []string{name}},
@@ -46,22 +47,28 @@ func sampleScenario(name string, secs int) Scenario {
 	end := int64(secs) * 1e9
 	s := Scenario{
 		Name: name, Ran: true, Flows: []string{name}, Notes: []string{name}, WarmupNs: end / 10,
-		Stages: []Stage{{Name: name, EndNs: end / 2, From: 1000, To: 1000, OfferedRate: 1000, AckedRate: 999}, {Name: "peak", StartNs: end / 2, EndNs: end, OfferedRate: 9000, AckedRate: 8000, Errors: 3}},
-		Totals: Totals{Offered: 20_003, Handed: 20_003, Acked: 20_000, Unknown: 3, Delivered: 20_000, Bytes: 20 << 20, OfferedRate: 5000, AckedRate: 4500},
+		Stages: []Stage{{Name: name, EndNs: end / 2, From: 1000, To: 1000, OfferedRate: 1000, AckedRate: 999},
+			{Name: "peak", StartNs: end / 2, EndNs: end, OfferedRate: 9000, AckedRate: 8000, Errors: 3}},
+		Totals: Totals{Offered: 20_003, Handed: 20_003, Acked: 20_000, Unknown: 3, Delivered: 20_000, Bytes: 20 << 20,
+			OfferedRate: 5000, AckedRate: 4500},
 		Metrics: []Metric{
-			{Name: "produce.latency", Whole: l, Stages: []Latency{l, few}}, {Name: "produce.service_time", Whole: l, Stages: []Latency{l, few}},
+			{Name: "produce.latency", Whole: l, Stages: []Latency{l, few}},
+			{Name: "produce.service_time", Whole: l, Stages: []Latency{l, few}},
 			{Name: "produce.delay", Whole: l, Stages: []Latency{l, few}}, {Name: "e2e.latency", Whole: l, Stages: []Latency{l, few}},
 		},
 		Drain: Drain{TookNs: 5e6, Converged: true},
 		Ledger: []ledger.Verdict{{
 			Topic: name, Sent: 20_003, Acked: 20_000, Unknown: 3, Lost: 2, Views: []ledger.View{{Name: name, Seen: 19_998}},
-			Examples: []ledger.Example{{Kind: ledger.Lost, Topic: name, Offset: 17, Other: -1, Reader: name, Text: "acknowledged but missing"}},
+			Examples: []ledger.Example{{Kind: ledger.Lost, Topic: name, Offset: 17, Other: -1, Reader: name,
+				Text: "acknowledged but missing"}},
 		}},
-		Invariants: []Invariant{{Name: "no_loss", Judged: true, Count: 2, Detail: name, Examples: []string{name}}, {Name: "in_order", Judged: true, Pass: true, Detail: "0 out of order"}},
+		Invariants: []Invariant{{Name: "no_loss", Judged: true, Count: 2, Detail: name, Examples: []string{name}},
+			{Name: "in_order", Judged: true, Pass: true, Detail: "0 out of order"}},
 		Thresholds: []Threshold{{Expr: name, During: name, Shown: "12.0 ms"}, {Expr: "errors.rate < 1%", Shown: "0%", Pass: true}},
-		Validity:   Validity{Valid: true, Findings: []Finding{{Name: "generator lag p99", Required: "<= 20 ms", Measured: "2 ms", Pass: true}}},
-		Curves:     []Curve{sampleCurve("produce.latency", name, h), sampleCurve("e2e.latency", name, h)},
-		ExitCode:   96, Reasons: []string{name},
+		Validity: Validity{Valid: true,
+			Findings: []Finding{{Name: "generator lag p99", Required: "<= 20 ms", Measured: "2 ms", Pass: true}}},
+		Curves:   []Curve{sampleCurve("produce.latency", name, h), sampleCurve("e2e.latency", name, h)},
+		ExitCode: 96, Reasons: []string{name},
 	}
 	s.Config.Consume = []plan.Consume{{Group: name}}
 	for i := range secs {
@@ -216,18 +223,23 @@ func TestVerdictText(t *testing.T) {
 
 func TestVerdictTextOfFaultsAndProbes(t *testing.T) {
 	r := realisticRun(60, 1)
-	r.Scenarios[0].Recoveries = append(r.Scenarios[0].Recoveries, Recovery{Fault: "pause controller", Target: "broker 1", BeginNs: 5e10, EndNs: 55e9, RecoveryNs: -1},
-		Recovery{Fault: "restart broker", Target: "broker 3", BeginNs: 45e9, EndNs: 46e9, RecoveryNs: -1, Next: "pause controller", NextNs: 5e10})
-	r.Scenarios[0].Probes = []Probe{{10_000, true, "produce.latency.p99 = 12 ms < 20 ms"}, {20_000, false, "produce.latency.p99 = 31 ms, not < 20 ms"}}
+	r.Scenarios[0].Recoveries = append(r.Scenarios[0].Recoveries,
+		Recovery{Fault: "pause controller", Target: "broker 1", BeginNs: 5e10, EndNs: 55e9, RecoveryNs: -1},
+		Recovery{Fault: "restart broker", Target: "broker 3", BeginNs: 45e9, EndNs: 46e9, RecoveryNs: -1,
+			Next: "pause controller", NextNs: 5e10})
+	r.Scenarios[0].Probes = []Probe{{10_000, true, "produce.latency.p99 = 12 ms < 20 ms"},
+		{20_000, false, "produce.latency.p99 = 31 ms, not < 20 ms"}}
 	r.Scenarios[0].MaxRate = 10_000
 	var b bytes.Buffer
 	if err := WriteVerdict(&b, r, nil, false); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		`kill leader\(orders/0\), broker 2 \(10.0.0.2:9092\) +27s +6.00 s +2.31 s +4.20 s`, `pause controller, broker 1 +50s +5.00 s +0 ns +never`,
+		`kill leader\(orders/0\), broker 2 \(10.0.0.2:9092\) +27s +6.00 s +2.31 s +4.20 s`,
+		`pause controller, broker 1 +50s +5.00 s +0 ns +never`,
 		`restart broker, broker 3 +45s +1.00 s +0 ns +not recovered before the next fault, 4.00 s later`,
-		`FAIL  20,000/s  produce.latency.p99 = 31 ms, not < 20 ms`, `highest passing rate: 10,000/s`, `warn  trend      broker.memory.rss < 1MiB/h: 1.03 GiB/h \(run too short`,
+		`FAIL  20,000/s  produce.latency.p99 = 31 ms, not < 20 ms`, `highest passing rate: 10,000/s`,
+		`warn  trend      broker.memory.rss < 1MiB/h: 1.03 GiB/h \(run too short`,
 	} {
 		if !regexp.MustCompile(want).MatchString(b.String()) {
 			t.Errorf("no %s in\n%s", want, b.String())
@@ -266,7 +278,8 @@ func TestUnverifiedReasonShownOnce(t *testing.T) {
 func TestThresholdNamesIncludeScope(t *testing.T) {
 	s := Scenario{Thresholds: []Threshold{{Expr: "a < 1", During: "peak"}, {Expr: "b < 1"}, {Expr: "c < 1"}, {Expr: "late < 1%"}}}
 	s.Config.Thresholds = []plan.Threshold{
-		{Expr: "a < 1", OutsideFaults: true}, {Expr: "b < 1", Window: time.Minute, OfWindows: .999}, {Expr: "c < 1", Window: 10 * time.Second, OfWindows: 1},
+		{Expr: "a < 1", OutsideFaults: true}, {Expr: "b < 1", Window: time.Minute, OfWindows: .999},
+		{Expr: "c < 1", Window: 10 * time.Second, OfWindows: 1},
 	}
 	var got []string
 	for i := range s.Thresholds {
@@ -308,7 +321,8 @@ func TestFewSamplesAreNotShown(t *testing.T) { // R3
 }
 
 func TestFormats(t *testing.T) {
-	for ns, want := range map[int64]string{0: "0 ns", 999: "999 ns", 1000: "1.00 µs", 99_940: "99.9 µs", 99_960: "100 µs", 4_210_000: "4.21 ms", 1_900_000_000: "1.90 s", 60_000_000_000: "60.0 s"} {
+	for ns, want := range map[int64]string{0: "0 ns", 999: "999 ns", 1000: "1.00 µs", 99_940: "99.9 µs",
+		99_960: "100 µs", 4_210_000: "4.21 ms", 1_900_000_000: "1.90 s", 60_000_000_000: "60.0 s"} {
 		if got := FormatLatency(ns); got != want {
 			t.Errorf("FormatLatency(%d) = %q, want %q", ns, got, want)
 		}
@@ -349,7 +363,8 @@ func TestPlainProgress(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(b.String()), "\n")
 	// preparing; 1 s; 6 s (5 s later); 8 s (new stage); 12 s (a fault); 13 s (another phase); the note
 	if len(lines) != 7 || strings.Contains(b.String(), "\x1b") || !strings.Contains(lines[3], "peak 8s of 1m") ||
-		!strings.HasSuffix(lines[4], ", fault: kill leader(orders/0)") || !strings.Contains(lines[5], "p50 -, p99 -,") || lines[6] != "loadscript: something happened" {
+		!strings.HasSuffix(lines[4], ", fault: kill leader(orders/0)") || !strings.Contains(lines[5], "p50 -, p99 -,") ||
+		lines[6] != "loadscript: something happened" {
 		t.Errorf("%d lines:\n%s", len(lines), b.String())
 	}
 }

@@ -88,7 +88,8 @@ const maxEventRows = 200
 
 func newSection(i int, s *Scenario, n int) section {
 	sec := section{
-		Scenario: s, Index: i, Pass: s.Ran && s.ExitCode == 0, Reads: len(s.Config.Consume) > 0, Writes: !s.consumerOnly(), Processes: s.processes(),
+		Scenario: s, Index: i, Pass: s.Ran && s.ExitCode == 0, Reads: len(s.Config.Consume) > 0,
+		Writes: !s.consumerOnly(), Processes: s.processes(),
 		Open: n <= 3 || i == 0 || s.ExitCode != 0,
 	}
 	for _, c := range quantileColumns {
@@ -124,7 +125,8 @@ func newSection(i int, s *Scenario, n int) section {
 	for j, st := range s.Stages {
 		row := stageRow{
 			Name: st.Name, Length: plan.FormatDuration(time.Duration(st.EndNs - st.StartNs)),
-			Offered: s.stageRate(&st, st.OfferedRate), Achieved: s.stageRate(&st, st.AckedRate), Consumed: s.stageRate(&st, st.ConsumeRate), Errors: formatCount(st.Errors),
+			Offered: s.stageRate(&st, st.OfferedRate), Achieved: s.stageRate(&st, st.AckedRate),
+			Consumed: s.stageRate(&st, st.ConsumeRate), Errors: formatCount(st.Errors),
 		}
 		if produce != nil {
 			row.Cells = cells(produce.stage(j))
@@ -155,7 +157,8 @@ func cells(l *Latency) (list []cell) {
 			list = append(list, cell{Text: "–", Title: "no samples", Weak: true})
 		case !hist.Enough(l.Count, c.q):
 			need := int64(math.Ceil(10/(1-c.q) - 1e-6))
-			list = append(list, cell{FormatLatency(c.of(l)), fmt.Sprintf("%s samples; a reliable %s needs %s", formatCount(l.Count), c.name, formatCount(need)), true})
+			list = append(list, cell{FormatLatency(c.of(l)),
+				fmt.Sprintf("%s samples; a reliable %s needs %s", formatCount(l.Count), c.name, formatCount(need)), true})
 		default:
 			list = append(list, cell{FormatLatency(c.of(l)), fmt.Sprintf("%s samples", formatCount(l.Count)), false})
 		}
@@ -172,7 +175,8 @@ func cards(s *Scenario) []card {
 	if s.consumerOnly() {
 		var list []card
 		if len(s.Config.Consume) > 0 {
-			list = []card{{"Records", formatCount(t.Delivered), "read", ""}, {"Mean rate", FormatRate(t.ConsumeRate), "over the whole run, idle time included", ""}}
+			list = []card{{"Records", formatCount(t.Delivered), "read", ""},
+				{"Mean rate", FormatRate(t.ConsumeRate), "over the whole run, idle time included", ""}}
 		}
 		if !s.aboutLag() {
 			list = append(list, lagCard(s))
@@ -180,7 +184,8 @@ func cards(s *Scenario) []card {
 		return list
 	}
 	list := []card{{"Achieved", FormatRate(t.AckedRate), "of " + FormatRate(t.OfferedRate) + " offered", ""}}
-	for _, m := range []struct{ metric, name string }{{"produce.latency", "Produce"}, {"process.latency", "Process"}, {"e2e.latency", "End to end"}} {
+	for _, m := range []struct{ metric, name string }{{"produce.latency", "Produce"}, {"process.latency", "Process"},
+		{"e2e.latency", "End to end"}} {
 		if c, ok := latencyCard(s, m.metric, m.name); ok {
 			list = append(list, c)
 		}
@@ -280,7 +285,8 @@ func recoveryCard(s *Scenario) (card, bool) {
 		never = never || took < 0
 		worst = max(worst, took)
 	}
-	c := card{"Slowest recovery", formatRecovery(worst), "of " + text.Plural(len(s.Recoveries), "fault") + ", unavailable for up to " + FormatLatency(silent), ""}
+	c := card{"Slowest recovery", formatRecovery(worst),
+		"of " + text.Plural(len(s.Recoveries), "fault") + ", unavailable for up to " + FormatLatency(silent), ""}
 	if unknown > 0 {
 		c.Note += fmt.Sprintf("; %d not recovered before the next fault", unknown)
 	}

@@ -68,12 +68,14 @@ func TestRecorderKeepsWhatWasMeasuredSoFar(t *testing.T) {
 		t.Errorf("stages %q", got)
 	}
 	log := lines(t, filepath.Join(dir, LatencyFile))
-	if len(log) != 3+4*2 || !strings.HasPrefix(log[3], "Tag=e2e.latency,0.000000,1.000000,3.0") || !strings.HasPrefix(log[10], "Tag=produce.latency,3.000000,1.000000,") {
+	if len(log) != 3+4*2 || !strings.HasPrefix(log[3], "Tag=e2e.latency,0.000000,1.000000,3.0") ||
+		!strings.HasPrefix(log[10], "Tag=produce.latency,3.000000,1.000000,") {
 		t.Errorf("latency.hlog:\n%.1500s", strings.Join(log, "\n"))
 	}
 	events := lines(t, filepath.Join(dir, EventsFile))
 	var e map[string]any
-	if err := json.Unmarshal([]byte(events[len(events)-1]), &e); err != nil || len(events) != 2 || e["scenario"] != "spike" || e["name"] != "kill broker 1" || e["end_ns"] != 2e9 {
+	if err := json.Unmarshal([]byte(events[len(events)-1]), &e); err != nil || len(events) != 2 ||
+		e["scenario"] != "spike" || e["name"] != "kill broker 1" || e["end_ns"] != 2e9 {
 		t.Errorf("events %q: %v", events, err)
 	}
 	record(rec, "soak", 25) // a two-hour scenario: ten-second intervals, the last one partial

@@ -183,7 +183,8 @@ func (t *textWriter) totals(s *Scenario) {
 	if s.consumerOnly() {
 		var rows [][]string
 		if len(s.Config.Consume) > 0 {
-			rows = append(rows, []string{"consumed", FormatRate(n.ConsumeRate), fmt.Sprintf("%s delivered, lag at most %s", formatCount(n.Delivered), formatCount(int64(s.Peaks["lag"])))})
+			rows = append(rows, []string{"consumed", FormatRate(n.ConsumeRate),
+				fmt.Sprintf("%s delivered, lag at most %s", formatCount(n.Delivered), formatCount(int64(s.Peaks["lag"])))})
 		}
 		for _, note := range s.Notes {
 			rows = append(rows, []string{"", "", note})
@@ -196,7 +197,8 @@ func (t *textWriter) totals(s *Scenario) {
 		{"achieved", FormatRate(n.AckedRate), s.outcome() + ", " + formatBytes(n.Bytes) + " of values"},
 	}
 	if len(s.Config.Consume) > 0 {
-		rows = append(rows, []string{"consumed", FormatRate(n.ConsumeRate), fmt.Sprintf("%s delivered, lag at most %s", formatCount(n.Delivered), formatCount(int64(s.Peaks["lag"])))})
+		rows = append(rows, []string{"consumed", FormatRate(n.ConsumeRate),
+			fmt.Sprintf("%s delivered, lag at most %s", formatCount(n.Delivered), formatCount(int64(s.Peaks["lag"])))})
 	}
 	if s.processes() {
 		rows = append(rows, []string{"processed", FormatRate(n.ProcessRate), formatCount(n.Processed) + " committed"})
@@ -208,7 +210,8 @@ func (t *textWriter) totals(s *Scenario) {
 		rows = append(rows, []string{"answered", formatCount(r.Answered), r.summary()})
 	}
 	rows = append(rows, []string{"errors", plan.FormatPercent(n.ErrorsRate),
-		fmt.Sprintf("%s failed, %s unknown, %s dropped, %s late", formatCount(n.Failed), formatCount(n.Unknown), formatCount(n.Dropped), formatCount(n.Late))})
+		fmt.Sprintf("%s failed, %s unknown, %s dropped, %s late", formatCount(n.Failed), formatCount(n.Unknown),
+			formatCount(n.Dropped), formatCount(n.Late))})
 	t.list(append(rows, last))
 }
 
@@ -258,7 +261,8 @@ func (t *textWriter) stages(s *Scenario) {
 	rows := [][]string{{"stage", "length", "offered", "achieved", "p50", "p99", "max", farName + " p99", "errors"}}
 	produce := s.metric("produce.latency")
 	for i, st := range s.Stages {
-		row := []string{st.Name, plan.FormatDuration(time.Duration(st.EndNs - st.StartNs)), s.stageRate(&st, st.OfferedRate), s.stageRate(&st, st.AckedRate)}
+		row := []string{st.Name, plan.FormatDuration(time.Duration(st.EndNs - st.StartNs)),
+			s.stageRate(&st, st.OfferedRate), s.stageRate(&st, st.AckedRate)}
 		none := &Latency{}
 		p, e := none, none
 		if produce != nil {

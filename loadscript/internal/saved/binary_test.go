@@ -11,7 +11,8 @@ func TestFramed(t *testing.T) {
 	if err != nil || len(list) != 3 || string(list[0]) != "a\nb" || len(list[1]) != 0 || string(list[2]) != "\x00" {
 		t.Errorf("%q, %v", list, err)
 	}
-	if _, err := Framed([]byte("\x00\x00\x00\x01a\x00\x00\x00\x05ab"), 100); err == nil || !strings.Contains(err.Error(), "record 2, at byte 5") {
+	if _, err := Framed([]byte("\x00\x00\x00\x01a\x00\x00\x00\x05ab"), 100); err == nil ||
+		!strings.Contains(err.Error(), "record 2, at byte 5") {
 		t.Errorf("%v", err)
 	}
 }

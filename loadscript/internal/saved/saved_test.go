@@ -85,7 +85,8 @@ func TestSamples(t *testing.T) {
 
 func TestUnreadableSamples(t *testing.T) {
 	for name, raw := range map[string][]byte{
-		"zstd": []byte("\x28\xb5\x2f\xfdxxxx"), "zip": []byte("PK\x03\x04xxxx"), "corrupt": zipped(t, "abc")[:15], "larger than": zipped(t, strings.Repeat("x", 2<<20)),
+		"zstd": []byte("\x28\xb5\x2f\xfdxxxx"), "zip": []byte("PK\x03\x04xxxx"), "corrupt": zipped(t, "abc")[:15],
+		"larger than": zipped(t, strings.Repeat("x", 2<<20)),
 	} {
 		if _, err := Samples("x.txt", raw, 1<<20); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("%s: %v, want the cause by name", name, err)

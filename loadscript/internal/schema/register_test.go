@@ -70,7 +70,8 @@ func TestAvroWithKeyAndReferences(t *testing.T) {
 		return f
 	}
 	registry := &fakeRegistry{readOnly: true, bodies: map[string]string{}}
-	if _, err := register(t, registry, Options{}, flow()); err == nil || !strings.Contains(err.Error(), "subject t-key: the schema is not registered, and registering it failed: the registry responded 403 Forbidden: no write permission") {
+	if _, err := register(t, registry, Options{}, flow()); err == nil || !strings.Contains(err.Error(),
+		"subject t-key: the schema is not registered, and registering it failed: the registry responded 403 Forbidden: no write permission") {
 		t.Errorf("a read-only account and an empty registry: %v", err)
 	}
 	for _, readOnly := range []bool{false, true} {
@@ -79,7 +80,8 @@ func TestAvroWithKeyAndReferences(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if key, value := flows[0].Key.Value.Header, flows[0].Value.Pool[0]; string(key) != "\x00\x00\x00\x00\x05" || string(value) != "\x00\x00\x00\x00\x07body" {
+		if key, value := flows[0].Key.Value.Header, flows[0].Value.Pool[0]; string(key) != "\x00\x00\x00\x00\x05" ||
+			string(value) != "\x00\x00\x00\x00\x07body" {
 			t.Errorf("read-only %t: key header %q, value %q", readOnly, key, value)
 		}
 	}
@@ -100,7 +102,8 @@ func TestProtobufIndexesFollowTheRegistry(t *testing.T) {
 		"is JSON, not Protobuf":            {ID: &id, Type: "JSON"},
 		"register the .proto file first":   {},
 	} {
-		flows, err := register(t, &fakeRegistry{latest: latest}, Options{}, pooled(plan.Schema{Kind: "protobuf", Message: "p.M", Place: []byte{2, 2}}))
+		flows, err := register(t, &fakeRegistry{latest: latest}, Options{},
+			pooled(plan.Schema{Kind: "protobuf", Message: "p.M", Place: []byte{2, 2}}))
 		if got := string(flows[0].Value.Pool[0]); got != want && !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %q, %v, want %q", got, err, want)
 		}

@@ -34,7 +34,8 @@ func (a *arguments) has(name string) bool {
 
 // reject records an error in an argument.
 func (a *arguments) reject(param, msg, suggest, example string) {
-	a.problems = append(a.problems, problem{param: param, index: a.positionOf(param), elem: -1, off: -1, msg: msg, suggest: suggest, example: example, hard: true})
+	a.problems = append(a.problems, problem{param: param, index: a.positionOf(param), elem: -1, off: -1, msg: msg,
+		suggest: suggest, example: example, hard: true})
 }
 
 func (a *arguments) positionOf(param string) int {

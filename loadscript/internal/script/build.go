@@ -123,7 +123,8 @@ func checkKeyInValue(c *call, p *plan.Produce) {
 			return
 		}
 	}
-	c.reject("key", fmt.Sprintf("no value has the field %q; a sample value is %s", p.Key.Path, diag.Clip(fmt.Sprintf("%q", value), 60)), "", `value = gen.json({"customer": gen.int(1, 1000)}), key = keys.field("customer")`)
+	c.reject("key", fmt.Sprintf("no value has the field %q; a sample value is %s", p.Key.Path,
+		diag.Clip(fmt.Sprintf("%q", value), 60)), "", `value = gen.json({"customer": gen.int(1, 1000)}), key = keys.field("customer")`)
 }
 
 // setRate sets a flow's own rate, converting a byte rate to records by the mean value size.
@@ -152,7 +153,8 @@ func buildConsume(c *call) (any, error) {
 		Commit:    arg[plan.Commit](c, "commit"),
 		Protocol:  arg[string](c, "protocol"),
 		ClientID:  arg[string](c, "client_id"),
-		Fetch:     plan.Fetch{MinBytes: c.fetchSize("fetch_min"), MaxBytes: c.fetchSize("fetch_max"), PartitionBytes: c.fetchSize("fetch_partition_max")},
+		Fetch: plan.Fetch{MinBytes: c.fetchSize("fetch_min"), MaxBytes: c.fetchSize("fetch_max"),
+			PartitionBytes: c.fetchSize("fetch_partition_max")},
 	}
 	if c.has("fetch_wait") {
 		f.Fetch.MaxWait = c.positive("fetch_wait")
@@ -184,7 +186,8 @@ func buildProcess(c *call) (any, error) {
 		p.Value = &v
 	}
 	return flow{topic: c.topic(), consume: &plan.Consume{
-		Pos: c.pos, Group: arg[string](c, "group"), Members: arg[int](c, "members"), ThinkTime: time.Duration(arg[units.Dur](c, "think_time")),
+		Pos: c.pos, Group: arg[string](c, "group"), Members: arg[int](c, "members"),
+		ThinkTime: time.Duration(arg[units.Dur](c, "think_time")),
 		Isolation: "read_committed", Start: "earliest", Commit: plan.Commit{Kind: "every", Every: c.positive("commit")}, Process: p,
 	}}, nil
 }
@@ -199,7 +202,8 @@ func buildTxn(c *call) (any, error) {
 
 func buildThreshold(c *call) (any, error) {
 	l := limit{Expr: arg[threshold.Expr](c, "expr"), during: arg[string](c, "during"), window: time.Duration(arg[units.Dur](c, "window")),
-		ofWindows: float64(arg[units.Percent](c, "of_windows")), outsideFaults: arg[bool](c, "outside_faults"), abort: arg[bool](c, "abort")}
+		ofWindows: float64(arg[units.Percent](c, "of_windows")), outsideFaults: arg[bool](c, "outside_faults"),
+		abort: arg[bool](c, "abort")}
 	switch {
 	case c.has("window") && l.window < time.Second:
 		c.reject("window", "must be at least 1s, the sampling interval", "", `window = "1m"`)
@@ -218,7 +222,8 @@ func buildTrend(c *call) (any, error) {
 	t, err := threshold.ParseSlope(arg[string](c, "slope"), m)
 	if err != nil {
 		i := c.positionOf("slope")
-		c.problems = append(c.problems, problem{param: "slope", index: i, elem: -1, off: err.Off, width: err.Width, text: arg[string](c, "slope"), msg: err.Msg, suggest: err.Suggest, example: err.Example})
+		c.problems = append(c.problems, problem{param: "slope", index: i, elem: -1, off: err.Off, width: err.Width,
+			text: arg[string](c, "slope"), msg: err.Msg, suggest: err.Suggest, example: err.Example})
 	}
 	t.Pos = c.pos
 	return t, nil

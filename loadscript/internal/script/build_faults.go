@@ -44,7 +44,9 @@ func flowName(f flow) string {
 func unpackFlowName(c *conv, v starlark.Value) any {
 	if s, ok := v.(starlark.String); ok {
 		if !strings.HasPrefix(string(s), "produce:") && !strings.HasPrefix(string(s), "consume:") {
-			c.reject(problem{text: string(s), width: len(s), msg: fmt.Sprintf(`must begin with "produce:" or "consume:", not %s`, diag.Clip(s.String(), 40)), suggest: strconv.Quote("produce:" + string(s))})
+			c.reject(problem{text: string(s), width: len(s),
+				msg:     fmt.Sprintf(`must begin with "produce:" or "consume:", not %s`, diag.Clip(s.String(), 40)),
+				suggest: strconv.Quote("produce:" + string(s))})
 		}
 		return string(s)
 	}
@@ -145,7 +147,8 @@ func addTimes(c *call, f *faultValue) {
 }
 
 func buildRebalance(c *call) (any, error) {
-	f := faultValue{Fault: plan.Fault{Kind: "rebalance", Pos: c.pos, Group: arg[string](c, "group"), Join: arg[int](c, "join"), Leave: arg[int](c, "leave"),
+	f := faultValue{Fault: plan.Fault{Kind: "rebalance", Pos: c.pos, Group: arg[string](c, "group"),
+		Join: arg[int](c, "join"), Leave: arg[int](c, "leave"),
 		RejoinAfter: time.Duration(arg[units.Dur](c, "rejoin_after"))}}
 	if f.Join == 0 && f.Leave == 0 {
 		c.reject("", "needs join or leave", "", c.table.Example)
@@ -155,7 +158,8 @@ func buildRebalance(c *call) (any, error) {
 }
 
 func buildRandomFault(c *call) (any, error) {
-	f := faultValue{Fault: plan.Fault{Kind: "random", Pos: c.pos, Seed: uint64(arg[units.Count](c, "seed"))}, choices: arg[[]faultValue](c, "choices")}
+	f := faultValue{Fault: plan.Fault{Kind: "random", Pos: c.pos, Seed: uint64(arg[units.Count](c, "seed"))},
+		choices: arg[[]faultValue](c, "choices")}
 	if len(f.choices) == 0 && !c.broken {
 		c.reject("choices", "the list is empty: give at least one fault", "", c.table.Example)
 	}
@@ -194,7 +198,9 @@ func addFaults(c *call, s *plan.Scenario) {
 		}
 		switch {
 		case !f.hasAt && f.Every == 0:
-			c.s.reportProblem(plan.Problem{Pos: f.Pos, Message: fmt.Sprintf("fault.%s has no start time: set at, or every to repeat it", f.Kind), Example: `at = "30s", or at = "peak+5s", or every = "1h"`})
+			c.s.reportProblem(plan.Problem{Pos: f.Pos,
+				Message: fmt.Sprintf("fault.%s has no start time: set at, or every to repeat it", f.Kind),
+				Example: `at = "30s", or at = "peak+5s", or every = "1h"`})
 			continue
 		case !f.hasAt:
 			out.At = f.Every
@@ -240,7 +246,8 @@ func resolveStart(c *call, s *plan.Scenario, f faultValue) (time.Duration, bool)
 		if len(names) == 0 {
 			msg = fmt.Sprintf("at = %q: scenario %q has no stages, so at must be a duration", text, s.Name)
 		}
-		return bad(plan.Problem{Message: msg, Wrong: wrong, Among: names, Example: `hold("20s", "20k/s", name = "peak") and at = "peak+5s"`})
+		return bad(plan.Problem{Message: msg, Wrong: wrong, Among: names,
+			Example: `hold("20s", "20k/s", name = "peak") and at = "peak+5s"`})
 	}
 	rest := text[len(name):]
 	if rest == "" {
@@ -248,13 +255,15 @@ func resolveStart(c *call, s *plan.Scenario, f faultValue) (time.Duration, bool)
 	}
 	d, err := units.ParseDuration(rest[1:])
 	if err != nil {
-		return bad(plan.Problem{Message: fmt.Sprintf("at = %q: %s after the stage name: want %s", text, units.AsError(err).Headline(), units.WantDuration), Example: fmt.Sprintf("at = %q", name+"+5s")})
+		return bad(plan.Problem{Message: fmt.Sprintf("at = %q: %s after the stage name: want %s", text,
+			units.AsError(err).Headline(), units.WantDuration), Example: fmt.Sprintf("at = %q", name+"+5s")})
 	}
 	if rest[0] == '-' {
 		d = -d
 	}
 	if found+d < 0 {
-		return bad(plan.Problem{Message: fmt.Sprintf("at = %q is before the first record: stage %q begins at %s", text, name, plan.FormatDuration(found))})
+		return bad(plan.Problem{Message: fmt.Sprintf("at = %q is before the first record: stage %q begins at %s", text,
+			name, plan.FormatDuration(found))})
 	}
 	return found + d, true
 }

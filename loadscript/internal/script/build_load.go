@@ -173,7 +173,8 @@ func buildClients(c *call) (any, error) {
 }
 
 func buildFullSpeed(c *call) (any, error) {
-	return executor{Executor: plan.Executor{Kind: "full_speed", Pos: c.pos, Duration: c.positive("duration"), InFlight: arg[int](c, "in_flight")}}, nil
+	return executor{Executor: plan.Executor{Kind: "full_speed", Pos: c.pos, Duration: c.positive("duration"),
+		InFlight: arg[int](c, "in_flight")}}, nil
 }
 
 func buildRecords(c *call) (any, error) {
@@ -185,7 +186,8 @@ func buildRecords(c *call) (any, error) {
 }
 
 func buildFindMaxRate(c *call) (any, error) {
-	e := executor{Executor: plan.Executor{Kind: "find_max_rate", Pos: c.pos, Hold: c.positive("hold"), Tolerance: float64(arg[units.Percent](c, "tolerance"))},
+	e := executor{Executor: plan.Executor{Kind: "find_max_rate", Pos: c.pos, Hold: c.positive("hold"),
+		Tolerance: float64(arg[units.Percent](c, "tolerance"))},
 		start: arg[units.Rate](c, "start"), slo: arg[[]limit](c, "slo")}
 	for i := range e.slo {
 		if e.slo[i].pos.Line == 0 {
@@ -206,13 +208,15 @@ func buildFindMaxRate(c *call) (any, error) {
 
 func buildSteady(c *call) (any, error) {
 	m := arg[threshold.Series](c, "metric")
-	st := &plan.Steady{Pos: c.pos, Metric: m.Metric, Stat: m.Stat, Within: float64(arg[units.Percent](c, "within")), Over: c.positive("over"),
+	st := &plan.Steady{Pos: c.pos, Metric: m.Metric, Stat: m.Stat, Within: float64(arg[units.Percent](c, "within")),
+		Over:    c.positive("over"),
 		Timeout: c.positive("timeout")}
 	if st.Within <= 0 {
 		c.reject("within", "must be more than 0%", "", `within = "5%"`)
 	}
 	if st.Timeout < st.Over {
-		c.reject("timeout", fmt.Sprintf("%s is shorter than the window of %s, so the warm-up would always time out", plan.FormatDuration(st.Timeout), plan.FormatDuration(st.Over)), "", c.table.Example)
+		c.reject("timeout", fmt.Sprintf("%s is shorter than the window of %s, so the warm-up would always time out",
+			plan.FormatDuration(st.Timeout), plan.FormatDuration(st.Over)), "", c.table.Example)
 	}
 	return st, nil
 }

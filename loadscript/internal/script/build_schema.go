@@ -143,7 +143,8 @@ func buildProtobuf(c *call) (any, error) {
 		rejectFile(c, "descriptors", path, err)
 		return nil, nil
 	}
-	return encoded(c, &plan.Schema{Kind: "protobuf", Message: name, Place: schema.AppendIndexes(nil, message.Indexes()), Descriptors: [][]byte{set}}, path), nil
+	return encoded(c, &plan.Schema{Kind: "protobuf", Message: name, Place: schema.AppendIndexes(nil, message.Indexes()),
+		Descriptors: [][]byte{set}}, path), nil
 }
 
 // encoded checks samples of the call's JSON generator against the schema. If cycling through the samples sends what the
@@ -221,5 +222,6 @@ func withDocuments(c *call) plan.Value {
 	if pool := call.args[call.table.index("pool")]; pool != nil && pool != starlark.None {
 		n = len(v.Pool)
 	}
-	return plan.Value{Kind: "encoded", Path: v.Path, Schema: v.Schema, Size: v.Size, Largest: v.LargestSize(), List: []plan.Value{limited(source, n)}}
+	return plan.Value{Kind: "encoded", Path: v.Path, Schema: v.Schema, Size: v.Size, Largest: v.LargestSize(),
+		List: []plan.Value{limited(source, n)}}
 }

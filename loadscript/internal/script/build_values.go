@@ -25,7 +25,8 @@ func setSize(c *call, v *plan.Value, param string) {
 		v.Size, v.Sizes = int(s.Mean()+0.5), &s
 	}
 	if v.Size < 1 || v.LargestSize() > plan.MaxValueBytes {
-		c.reject(param, fmt.Sprintf("must be from 1B to %s, not %s", plan.FormatSize(plan.MaxValueBytes), plan.FormatSize(float64(max(v.Size, v.LargestSize())))), "", c.table.Example)
+		c.reject(param, fmt.Sprintf("must be from 1B to %s, not %s", plan.FormatSize(plan.MaxValueBytes),
+			plan.FormatSize(float64(max(v.Size, v.LargestSize())))), "", c.table.Example)
 	}
 }
 
@@ -52,7 +53,8 @@ func buildJSON(c *call) (any, error) {
 			return v, nil
 		}
 		if slices.ContainsFunc(v.Fields, func(f plan.Field) bool { return f.Name == "filler" }) {
-			c.reject("size", `the field "filler" already exists: mark the field to pad with gen.filler()`, "", `gen.json({"id": gen.seq(), "rest": gen.filler()}, size = "1KiB")`)
+			c.reject("size", `the field "filler" already exists: mark the field to pad with gen.filler()`, "",
+				`gen.json({"id": gen.seq(), "rest": gen.filler()}, size = "1KiB")`)
 			return v, nil
 		}
 		v.Fields = append(v.Fields, plan.Field{Name: "filler", Value: plan.Value{Kind: "filler"}})
@@ -60,7 +62,8 @@ func buildJSON(c *call) (any, error) {
 	least := v.MeanSize()
 	setSize(c, &v, "size")
 	if len(c.problems) == 0 && v.MeanSize() < least {
-		c.reject("size", fmt.Sprintf("%s is too small: the fields alone take about %s", plan.FormatSize(v.MeanSize()), plan.FormatSize(least)), "", "")
+		c.reject("size", fmt.Sprintf("%s is too small: the fields alone take about %s", plan.FormatSize(v.MeanSize()),
+			plan.FormatSize(least)), "", "")
 	}
 	return v, nil
 }
@@ -135,7 +138,8 @@ func rejectPlaceholder(c *call, name string, values []plan.Field) {
 	if n := diag.Nearest(name, names); n != "" {
 		suggest = "{{" + n + "}}"
 	}
-	c.reject("text", fmt.Sprintf("there is no value for {{%s}}", diag.Clip(name, 40)), suggest, fmt.Sprintf(`gen.template("{{%s}}", {%[1]q: gen.int(1, 9)})`, diag.Clip(name, 40)))
+	c.reject("text", fmt.Sprintf("there is no value for {{%s}}", diag.Clip(name, 40)), suggest,
+		fmt.Sprintf(`gen.template("{{%s}}", {%[1]q: gen.int(1, 9)})`, diag.Clip(name, 40)))
 }
 
 // samplesOf reads the file that path names.
@@ -191,7 +195,8 @@ func buildCustom(c *call) (any, error) {
 		if !ok {
 			encoded, err := starlark.Call(c.thread, encode, starlark.Tuple{made}, nil)
 			if err != nil {
-				c.reject("fn", fmt.Sprintf("returned a %s, which is not a string, bytes or JSON-encodable", made.Type()), "", c.table.Example)
+				c.reject("fn", fmt.Sprintf("returned a %s, which is not a string, bytes or JSON-encodable", made.Type()),
+					"", c.table.Example)
 				return nil, nil
 			}
 			text = string(encoded.(starlark.String))
@@ -238,7 +243,8 @@ func buildSizes(c *call) (any, error) {
 	case "lognormal":
 		s.A, s.B = float64(arg[units.Size](c, "p50")), float64(arg[units.Size](c, "p99"))
 		if s.B <= s.A {
-			c.reject("p99", fmt.Sprintf("%s is not more than the p50 of %s", plan.FormatSize(s.B), plan.FormatSize(s.A)), "", c.table.Example)
+			c.reject("p99", fmt.Sprintf("%s is not more than the p50 of %s", plan.FormatSize(s.B), plan.FormatSize(s.A)),
+				"", c.table.Example)
 		}
 	case "mix":
 		m := arg[plan.Sizes](c, "weights")
@@ -251,7 +257,8 @@ func buildSizes(c *call) (any, error) {
 	if c.has("max") {
 		s.Max = int(arg[units.Size](c, "max"))
 		if float64(s.Max) < s.A {
-			c.reject("max", fmt.Sprintf("%s would clamp most values: it is below %s", plan.FormatSize(float64(s.Max)), plan.FormatSize(s.A)), "", c.table.Example)
+			c.reject("max", fmt.Sprintf("%s would clamp most values: it is below %s", plan.FormatSize(float64(s.Max)),
+				plan.FormatSize(s.A)), "", c.table.Example)
 		}
 	}
 	return s, nil
@@ -277,7 +284,8 @@ func buildKeys(c *call) (any, error) {
 			v    float64
 		}{{"hot", k.Hot}, {"share", k.Share}} {
 			if p.v <= 0 || p.v >= 1 {
-				c.reject(p.name, fmt.Sprintf("must be more than 0%% and less than 100%%, not %s", plan.FormatPercent(p.v)), "", c.table.Example)
+				c.reject(p.name, fmt.Sprintf("must be more than 0%% and less than 100%%, not %s",
+					plan.FormatPercent(p.v)), "", c.table.Example)
 			}
 		}
 	default:

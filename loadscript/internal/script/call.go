@@ -21,28 +21,29 @@ type call struct {
 
 // builtin wraps a Builtin as a Starlark callable.
 func (s *session) builtin(t *Builtin) *starlark.Builtin {
-	return starlark.NewBuiltin(t.Name, func(thread *starlark.Thread, _ *starlark.Builtin, args starlark.Tuple, kwargs []starlark.Tuple) (starlark.Value, error) {
-		c := &call{s: s, thread: thread, site: s.sources.site(thread), arguments: arguments{table: t}}
-		c.unpack(args, kwargs)
-		s.diags.incomplete = s.diags.incomplete || c.skippedItem
-		if len(c.problems) > 0 || c.broken {
-			return c.abandon(), nil
-		}
-		c.report(c.itemProblems)
-		v, err := t.build(c)
-		switch {
-		case err != nil:
-			return nil, err
-		case len(c.problems) > 0 || c.broken:
-			return c.abandon(), nil
-		case t.Effect:
-			return starlark.None, nil
-		}
-		if v, ok := v.(starlark.Value); ok {
-			return v, nil
-		}
-		return &built{table: t, pos: c.pos, args: c.given, value: v}, nil
-	})
+	return starlark.NewBuiltin(t.Name,
+		func(thread *starlark.Thread, _ *starlark.Builtin, args starlark.Tuple, kwargs []starlark.Tuple) (starlark.Value, error) {
+			c := &call{s: s, thread: thread, site: s.sources.site(thread), arguments: arguments{table: t}}
+			c.unpack(args, kwargs)
+			s.diags.incomplete = s.diags.incomplete || c.skippedItem
+			if len(c.problems) > 0 || c.broken {
+				return c.abandon(), nil
+			}
+			c.report(c.itemProblems)
+			v, err := t.build(c)
+			switch {
+			case err != nil:
+				return nil, err
+			case len(c.problems) > 0 || c.broken:
+				return c.abandon(), nil
+			case t.Effect:
+				return starlark.None, nil
+			}
+			if v, ok := v.(starlark.Value); ok {
+				return v, nil
+			}
+			return &built{table: t, pos: c.pos, args: c.given, value: v}, nil
+		})
 }
 
 // report records the problems as diagnostics and marks the plan incomplete.
@@ -129,13 +130,15 @@ func (c *call) argPos(name string, elem int) plan.Pos {
 // loads.
 func (c *call) rejectInModule() error {
 	if c.s.testing {
-		d := Diagnostic{Message: fmt.Sprintf("%s() cannot be called in a test: only a script can make declarations", c.table.Name), Example: `p = plan("spike.star", rate = "5k/s")`}
+		d := Diagnostic{Message: fmt.Sprintf("%s() cannot be called in a test: only a script can make declarations",
+			c.table.Name), Example: `p = plan("spike.star", rate = "5k/s")`}
 		c.s.sources.locate(&d, c.callee())
 		return &fatalError{d}
 	}
 	if name, ok := c.thread.Local(loadingKey).(string); ok {
 		d := Diagnostic{
-			Message: fmt.Sprintf("%s() cannot be called while module %s is loading: move it into a function that the script calls", c.table.Name, name),
+			Message: fmt.Sprintf("%s() cannot be called while module %s is loading: move it into a function that the script calls",
+				c.table.Name, name),
 			Example: fmt.Sprintf("def declare():\n    %s", c.table.Example),
 		}
 		c.s.sources.locate(&d, c.callee())

@@ -49,7 +49,8 @@ func TestCurve(t *testing.T) {
 	}
 	s := p.Scenarios[0]
 	if len(s.Stages) != 30 || s.Duration() != 1439*time.Second || math.Abs(s.PeakRate()-900) > 1e-6 || s.Stages[0].From != 100 {
-		t.Errorf("%d stages from %v/s for %s with a peak of %v/s: want 30 from 100/s for 1439s with 900/s", len(s.Stages), s.Stages[0].From, s.Duration(), s.PeakRate())
+		t.Errorf("%d stages from %v/s for %s with a peak of %v/s: want 30 from 100/s for 1439s with 900/s",
+			len(s.Stages), s.Stages[0].From, s.Duration(), s.PeakRate())
 	}
 	for minute := 0; minute < 1439; minute += 60 { // scaled to a tenth of the rate, and from minutes to seconds
 		want := (1000 + 500*math.Sin(float64(minute)/1440*2*math.Pi)) / 10
@@ -115,7 +116,8 @@ func TestSamplesAndTheirKeys(t *testing.T) {
 scenario("a", produce("a", value = gen.file("framed.bin", records = "length")), produce("b", value = gen.file("folder")), produce("c", value = gen.file("one.json", records = "whole")),
     produce("d", value = gen.file("orders.ndjson"), key = keys.field("customer.id")), rate = 5, duration = "5s")
 `,
-		"framed.bin": "\x00\x00\x00\x02\n\x00\x00\x00\x00\x01x", "folder/2.avro": "two\n", "folder/1.avro": "\x00one", "folder/.hidden": "no", "folder/sub/3": "no",
+		"framed.bin": "\x00\x00\x00\x02\n\x00\x00\x00\x00\x01x", "folder/2.avro": "two\n", "folder/1.avro": "\x00one",
+		"folder/.hidden": "no", "folder/sub/3": "no",
 		"one.json": "[1,\n2]", "orders.ndjson": `{"customer": {"id": 17}}`,
 	}
 	p, diags := loadFrom(t, files)
@@ -134,7 +136,8 @@ scenario("c", produce("a", key = keys.field("id")), rate = 5, duration = "5s")
 scenario("d", produce("a", value = gen.file("orders.ndjson", records = "length")), rate = 5, duration = "5s")
 `
 	_, diags = loadFrom(t, files)
-	for _, want := range []string{`no value has the field "id"`, `no value has the field "ID"`, `keys.field("id") needs JSON values`, "record 1, at byte 0"} {
+	for _, want := range []string{`no value has the field "id"`, `no value has the field "ID"`,
+		`keys.field("id") needs JSON values`, "record 1, at byte 0"} {
 		if !strings.Contains(diags, want) {
 			t.Errorf("no %q in\n%s", want, diags)
 		}

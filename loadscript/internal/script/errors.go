@@ -102,9 +102,11 @@ var separator = regexp.MustCompile(`[0-9]+(_[0-9]+)+`)
 
 // reserved maps Starlark's reserved but unused words to an alternative.
 var reserved = map[string]string{
-	"as": "", "assert": `if x < 1: fail("what is wrong")`, "async": "", "await": "", "class": "def f(x): …", "del": "", "except": "", "finally": "",
+	"as": "", "assert": `if x < 1: fail("what is wrong")`, "async": "", "await": "", "class": "def f(x): …", "del": "",
+	"except": "", "finally": "",
 	"from": `load("//lib/payloads.star", "order_event")`, "global": "", "import": `load("//lib/payloads.star", "order_event")`,
-	"is": "x == None", "nonlocal": "", "raise": `fail("what is wrong")`, "try": "", "while": "for i in range(10): …", "with": "", "yield": "",
+	"is": "x == None", "nonlocal": "", "raise": `fail("what is wrong")`, "try": "", "while": "for i in range(10): …",
+	"with": "", "yield": "",
 }
 
 var fromArgument = regexp.MustCompile(`^from\s*=[^=]`)
@@ -134,15 +136,18 @@ func explainSyntax(src *source, sp span, msg, got, want string) (message, sugges
 	switch {
 	case strings.Contains(msg, "excessive nesting"):
 		return "brackets or blocks are nested too deeply", "", ""
-	case strings.Contains(msg, "newline in string") || strings.Contains(msg, "unexpected new line in string") || strings.Contains(msg, "EOF in string"):
+	case strings.Contains(msg, "newline in string") || strings.Contains(msg, "unexpected new line in string") ||
+		strings.Contains(msg, "EOF in string"):
 		return "the string is not closed", "", `"30s"`
 	case got == "end of file" || got == "newline":
-		return fmt.Sprintf("the %s ends too early: expected %s%s", strings.TrimPrefix(strings.Replace(got, "newline", "line", 1), "end of "), want, semicolon(open)), "", ""
+		return fmt.Sprintf("the %s ends too early: expected %s%s",
+			strings.TrimPrefix(strings.Replace(got, "newline", "line", 1), "end of "), want, semicolon(open)), "", ""
 	case got == "indent":
 		return "unexpected indentation", "", ""
 	case strings.Contains(want, "','") || strings.Contains(want, "')'") || strings.Contains(want, "']'") || strings.Contains(want, "'}'"):
 		if open != "" && strings.TrimSpace(string(line[:min(sp.pos.Column-1, len(line))])) == "" {
-			return fmt.Sprintf("unexpected %s: is a comma missing on the line before, or is %s?", got, strings.Replace(open, "is not closed", "not closed", 1)), "", ""
+			return fmt.Sprintf("unexpected %s: is a comma missing on the line before, or is %s?", got,
+				strings.Replace(open, "is not closed", "not closed", 1)), "", ""
 		}
 		return fmt.Sprintf("unexpected %s: is a comma missing before it?", got), "", smokeExample
 	case want != "":

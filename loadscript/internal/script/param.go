@@ -18,7 +18,8 @@ import (
 // ReservedFlags are the flags of `loadscript run` that a script cannot declare as parameters. brokers is absent because
 // the parameter and the flag are the same setting. Newer flags are not added, so existing scripts keep their parameters
 // and set them with -p.
-var ReservedFlags = []string{"out", "only", "seed", "quiet", "format", "streambus", "help", "param", "p", "json", "width", "bootstrap_server", "version", "max_steps",
+var ReservedFlags = []string{"out", "only", "seed", "quiet", "format", "streambus", "help", "param", "p", "json",
+	"width", "bootstrap_server", "version", "max_steps",
 	"import_omb", "repeat", "ab", "prometheus", "remote_write", "cluster", "kafka_home", "sasl_mechanism", "sasl_user", "sasl_password_file",
 	"tls", "tls_ca", "tls_cert", "tls_key", "tls_server_name"}
 
@@ -66,7 +67,8 @@ func buildParam(c *call) (any, error) {
 func validParamName(c *call, name string) bool {
 	example := fmt.Sprintf(`param(%q, …)`, "spike_rate")
 	if !paramName.MatchString(name) {
-		c.reject("name", fmt.Sprintf("invalid parameter name %q: use at most 64 letters, digits and _, starting with a letter", diag.Clip(name, 40)), "", example)
+		c.reject("name", fmt.Sprintf("invalid parameter name %q: use at most 64 letters, digits and _, starting with a letter",
+			diag.Clip(name, 40)), "", example)
 		return false
 	}
 	if slices.Contains(ReservedFlags, name) {
@@ -111,7 +113,8 @@ func paramText(v starlark.Value) (text, kind string, ok bool) {
 // parseSetting parses a command-line value as the default's type. On error it returns the default's text.
 func parseSetting(set Setting, def starlark.Value, kind, text string) (starlark.Value, string, *Diagnostic) {
 	bad := func(why, suggest string) (starlark.Value, string, *Diagnostic) {
-		d := Diagnostic{Message: fmt.Sprintf("%s %q: %s (the default is %s)", set.Flag, set.Value, why, shownDefault(text)), Suggest: suggest, Flag: true}
+		d := Diagnostic{Message: fmt.Sprintf("%s %q: %s (the default is %s)", set.Flag, set.Value, why,
+			shownDefault(text)), Suggest: suggest, Flag: true}
 		if set.Bare {
 			d.Message = fmt.Sprintf("%s needs a value: %s (the default is %s)", set.Flag, kind, shownDefault(text))
 		}

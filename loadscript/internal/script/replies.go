@@ -16,12 +16,19 @@ var repliesTable = &Builtin{
 		"A missing or repeated reply fails the run unless a threshold allows it.",
 	Example: `replies("responses", match = "header:correlation_id", timeout = "5s")`,
 	Params: []Param{
-		{Name: "topic", Type: typeName, Doc: "existing topic that the application writes its replies to; the run only reads it", Example: `"responses"`},
-		{Name: "to", Type: optional(typeTopic), Default: starlark.None, Doc: "topic of the requests; None: the only topic that the scenario produces to", Example: `"requests"`},
-		{Name: "match", Type: typeString, Default: starlark.String("key"), Doc: `where a request carries its ID: "key", "header:NAME", or "field:PATH" in a JSON value`, Example: `"field:order.id"`},
-		{Name: "reply_match", Type: optional(typeString), Default: starlark.None, Doc: "where a reply carries that ID; None: as in the request", Example: `"field:request_id"`},
-		{Name: "timeout", Type: typeDuration, Default: starlark.String("10s"), Doc: "time from the intended send after which a reply is missing, at most 1m; the run waits this long after its last request", Example: `"5s"`},
-		{Name: "isolation", Type: typeIsolation, Default: starlark.String("read_committed"), Doc: "isolation.level: whether replies in open and aborted transactions count"},
+		{Name: "topic", Type: typeName,
+			Doc: "existing topic that the application writes its replies to; the run only reads it", Example: `"responses"`},
+		{Name: "to", Type: optional(typeTopic), Default: starlark.None,
+			Doc: "topic of the requests; None: the only topic that the scenario produces to", Example: `"requests"`},
+		{Name: "match", Type: typeString, Default: starlark.String("key"),
+			Doc: `where a request carries its ID: "key", "header:NAME", or "field:PATH" in a JSON value`, Example: `"field:order.id"`},
+		{Name: "reply_match", Type: optional(typeString), Default: starlark.None,
+			Doc: "where a reply carries that ID; None: as in the request", Example: `"field:request_id"`},
+		{Name: "timeout", Type: typeDuration, Default: starlark.String("10s"),
+			Doc:     "time from the intended send after which a reply is missing, at most 1m; the run waits this long after its last request",
+			Example: `"5s"`},
+		{Name: "isolation", Type: typeIsolation, Default: starlark.String("read_committed"),
+			Doc: "isolation.level: whether replies in open and aborted transactions count"},
 	},
 }
 
@@ -53,10 +60,12 @@ func addReplies(c *call, s *plan.Scenario) {
 			continue
 		}
 		if s.Replies != nil {
-			c.reject("", "a scenario takes one replies(…): put the other in a scenario that runs beside it", "", `scenario("refunds", …, beside = "orders")`)
+			c.reject("", "a scenario takes one replies(…): put the other in a scenario that runs beside it", "",
+				`scenario("refunds", …, beside = "orders")`)
 		}
 		r := *f.replies
-		if r.To == "" && len(s.Produce) > 0 && !slices.ContainsFunc(s.Produce, func(p plan.Produce) bool { return p.Topic.Name != s.Produce[0].Topic.Name }) {
+		if r.To == "" && len(s.Produce) > 0 && !slices.ContainsFunc(s.Produce,
+			func(p plan.Produce) bool { return p.Topic.Name != s.Produce[0].Topic.Name }) {
 			r.To = s.Produce[0].Topic.Name
 		}
 		s.Replies = &r

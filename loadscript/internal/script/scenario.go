@@ -83,7 +83,8 @@ func addSchedule(c *call, s *plan.Scenario) {
 	own := len(s.Produce) > 0 && s.Sharing() == 0
 	switch {
 	case own && rate:
-		c.reject("rate", "has no effect: every produce(…) sets its own rate", "", `scenario("shop", produce("orders", rate = "1k/s"), produce("payments", rate = "50/s"), duration = "30s")`)
+		c.reject("rate", "has no effect: every produce(…) sets its own rate", "",
+			`scenario("shop", produce("orders", rate = "1k/s"), produce("payments", rate = "50/s"), duration = "30s")`)
 	case stages && rate:
 		c.reject("rate", "the load is given twice: by stages and by rate", "", either)
 	case stages && duration:
@@ -94,7 +95,8 @@ func addSchedule(c *call, s *plan.Scenario) {
 		c.reject("rate", "needs duration to be set", "", `rate = "2k/s", duration = "30s"`)
 	// the flows set their own rates, or only consume
 	case duration && !rate && (own || len(s.Produce) == 0 && len(s.Consume)+len(s.Watch) > 0):
-		s.Stages = append(s.Stages, plan.Stage{Kind: "hold", Name: "hold-1", Pos: c.pos, Duration: time.Duration(arg[units.Dur](c, "duration"))})
+		s.Stages = append(s.Stages,
+			plan.Stage{Kind: "hold", Name: "hold-1", Pos: c.pos, Duration: time.Duration(arg[units.Dur](c, "duration"))})
 	case duration && !rate:
 		c.reject("duration", "needs rate to be set", "", `rate = "2k/s", duration = "30s"`)
 	case rate:
@@ -191,7 +193,8 @@ func inRecords(c *call, s *plan.Scenario, r units.Rate, param string) (float64, 
 	}
 	if size == 0 {
 		if len(s.Produce) == 0 && !c.broken {
-			c.reject(param, "a byte rate needs a produce flow, whose value size converts it to records", "", `scenario("x", produce("orders", value = gen.bytes("1KiB")), rate = "50MiB/s", duration = "30s")`)
+			c.reject(param, "a byte rate needs a produce flow, whose value size converts it to records", "",
+				`scenario("x", produce("orders", value = gen.bytes("1KiB")), rate = "50MiB/s", duration = "30s")`)
 		}
 		return 0, false
 	}
@@ -245,7 +248,8 @@ func addThresholds(c *call, s *plan.Scenario) {
 
 // thresholdOf builds a plan.Threshold, converting a byte rate to records.
 func thresholdOf(c *call, s *plan.Scenario, l limit, param string) (plan.Threshold, bool) {
-	t := plan.Threshold{Expr: l.Text, Pos: l.pos, Metric: l.Metric, Stat: l.Stat, Op: l.Op, Value: l.Value, During: l.during, Group: l.Group, Topic: l.Topic,
+	t := plan.Threshold{Expr: l.Text, Pos: l.pos, Metric: l.Metric, Stat: l.Stat, Op: l.Op, Value: l.Value,
+		During: l.during, Group: l.Group, Topic: l.Topic,
 		Window: l.window, OfWindows: l.ofWindows, OutsideFaults: l.outsideFaults, Abort: l.abort}
 	if l.Bytes {
 		v, ok := inRecords(c, s, units.Rate{PerSecond: l.Value, Bytes: true}, param)

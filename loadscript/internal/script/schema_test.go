@@ -88,7 +88,8 @@ func TestEncodedValuesAreDistinct(t *testing.T) {
 		{`gen.avro("string.avsc", gen.uuid())`, "encoded", 3000},
 		{`gen.avro("time.avsc", gen.now(), pool = 5)`, "encoded", 3000},
 		{`gen.protobuf("shop.desc", gen.json({"item": gen.uuid()}), message = "shop.Order")`, "encoded", 3000},
-		{`gen.protobuf("shop.desc", gen.json({"id": gen.seq(), "item": gen.text(sizes.lognormal(p50 = "9B", p99 = "30B"))}), message = "shop.Order")`, "encoded", 3000},
+		{`gen.protobuf("shop.desc", gen.json({"id": gen.seq(), "item": gen.text(sizes.lognormal(p50 = "9B", p99 = "30B"))}), message = "shop.Order")`,
+			"encoded", 3000},
 		{`gen.avro("id.avsc", gen.json({"id": gen.seq()}), pool = 10)`, "pool", 10},
 		{`gen.avro("id.avsc", gen.json({"id": gen.seq()}), pool = 10), key = keys.field("id")`, "encoded", 10},
 		{`gen.avro("id.avsc", gen.json({"id": gen.int(1, 1 << 60)}))`, "pool", 1000},
@@ -108,15 +109,19 @@ func TestEncodedValuesAreDistinct(t *testing.T) {
 func TestEncodedRecords(t *testing.T) {
 	for _, c := range [][3]string{
 		{`value = gen.avro("time.avsc", gen.now()), key = gen.seq()`, `["0" "1" "2"]`, `["\x00" "\x02" "\x04"]`},
-		{`value = gen.avro("decimal.avsc", gen.pick([1.5])), key = gen.pick([None])`, `["null" "null" "null"]`, `["\x04\x00\x96" "\x04\x00\x96" "\x04\x00\x96"]`},
-		{`value = gen.avro("decimal.avsc", gen.pick(['"12"']), avro_json = True), key = gen.avro("time.avsc", gen.now())`, `["\x00" "\x02" "\x04"]`, `["\x0412" "\x0412" "\x0412"]`},
+		{`value = gen.avro("decimal.avsc", gen.pick([1.5])), key = gen.pick([None])`, `["null" "null" "null"]`,
+			`["\x04\x00\x96" "\x04\x00\x96" "\x04\x00\x96"]`},
+		{`value = gen.avro("decimal.avsc", gen.pick(['"12"']), avro_json = True), key = gen.avro("time.avsc", gen.now())`,
+			`["\x00" "\x02" "\x04"]`, `["\x0412" "\x0412" "\x0412"]`},
 		{`value = gen.avro("cart.avsc", gen.json([{"of": {"id": gen.seq()}}]), references = ["line.avsc", "id.avsc"]), key = gen.avro("string.avsc", gen.template("k{{seq}}"))`,
 			`["\x04k0" "\x04k1" "\x04k2"]`, `["\x02\x00\x00" "\x02\x02\x00" "\x02\x04\x00"]`},
 		{`value = gen.avro("cart.avsc", gen.json([]), references = ["id.avsc", "line.avsc"]), key = gen.json({"a": [], "b": {}})`,
 			`["{\"a\":[],\"b\":{}}" "{\"a\":[],\"b\":{}}" "{\"a\":[],\"b\":{}}"]`, `["\x00" "\x00" "\x00"]`},
 		// A message with default values only is empty, which is not a tombstone.
-		{`value = gen.protobuf("shop.desc", gen.custom(lambda i: [{"id": 0}, None, {"id": 3}][i], pool = 3), message = "shop.Order")`, `["null" "null" "null"]`, `["" "null" "\b\x03"]`},
-		{`value = gen.protobuf("shop.desc", gen.custom(lambda i: {"id": i + 1}), message = "shop.Order"), key = keys.field("id")`, `["1" "2" "3"]`, `["\b\x01" "\b\x02" "\b\x03"]`},
+		{`value = gen.protobuf("shop.desc", gen.custom(lambda i: [{"id": 0}, None, {"id": 3}][i], pool = 3), message = "shop.Order")`,
+			`["null" "null" "null"]`, `["" "null" "\b\x03"]`},
+		{`value = gen.protobuf("shop.desc", gen.custom(lambda i: {"id": i + 1}), message = "shop.Order"), key = keys.field("id")`,
+			`["1" "2" "3"]`, `["\b\x01" "\b\x02" "\b\x03"]`},
 	} {
 		f, diags := loadProduce(t, c[0], nil)
 		if diags != "" {

@@ -47,9 +47,9 @@ type Script struct {
 // ErrTimeout is the cancellation cause of a script that exceeds its time limit.
 var ErrTimeout = errors.New("the script ran for too long: it should only describe the load and then end")
 
-// Load evaluates and validates a script in this process. Steps and time are bounded, but memory is not; see package sandbox. The
-// error is an Errors, an *fs.PathError if the file cannot be read, or the cause of ctx. Options.Print is used only
-// during the call.
+// Load evaluates and validates a script in this process. Steps and time are bounded, but memory is not; see package
+// sandbox. The error is an Errors, an *fs.PathError if the file cannot be read, or the cause of ctx. Options.Print is
+// used only during the call.
 func Load(ctx context.Context, opts Options) (*Script, error) {
 	opts = opts.WithDefaults()
 	s := newSession(opts, builtins)

@@ -40,8 +40,10 @@ func load(t *testing.T, text string, settings ...Setting) *Script {
 func TestDefaults(t *testing.T) {
 	s := load(t, `scenario("smoke", produce("orders"), consume("orders"), rate = "1k/s", duration = "30s")`).Plan.Scenarios[0]
 	want := plan.Scenario{
-		Name:     "smoke",
-		Produce:  []plan.Produce{{Producers: 1, Value: plan.Value{Kind: "bytes", Size: 1024}, Key: plan.Key{Kind: "none"}, Acks: "all", Idempotent: true, Compression: "none", BatchBytes: 1 << 20, Topic: plan.Topic{Name: "orders"}}},
+		Name: "smoke",
+		Produce: []plan.Produce{{Producers: 1, Value: plan.Value{Kind: "bytes", Size: 1024},
+			Key: plan.Key{Kind: "none"}, Acks: "all", Idempotent: true, Compression: "none", BatchBytes: 1 << 20,
+			Topic: plan.Topic{Name: "orders"}}},
 		Consume:  []plan.Consume{{Topic: plan.Topic{Name: "orders"}, Members: 1, Isolation: "read_uncommitted", Start: "earliest"}},
 		Stages:   []plan.Stage{{Kind: "hold", Name: "hold-1", Duration: 30 * time.Second, From: 1000, To: 1000}},
 		Arrivals: plan.Uniform, Drain: time.Minute, Seed: 1,
@@ -70,7 +72,8 @@ scenario(
 )`).Plan.Scenarios[0]
 	p := s.Produce[0]
 	wantTopic := plan.Topic{Name: "orders", Partitions: 12, Replication: 3, MinInsync: 2, Keep: true,
-		Config: []plan.Config{{Name: "retention.ms", Value: "3600000"}, {Name: "cleanup.policy", Value: "delete"}, {Name: "x.y", Value: "true"}, {Name: "z", Value: "5000"}}}
+		Config: []plan.Config{{Name: "retention.ms", Value: "3600000"}, {Name: "cleanup.policy", Value: "delete"},
+			{Name: "x.y", Value: "true"}, {Name: "z", Value: "5000"}}}
 	wantTopic.Pos = p.Topic.Pos
 	if d := cmp.Diff(wantTopic, p.Topic); d != "" {
 		t.Error(d)
@@ -78,8 +81,10 @@ scenario(
 	if d := cmp.Diff(p.Topic, s.Consume[0].Topic); d != "" {
 		t.Errorf("a topic named by a string is not the one described:\n%s", d)
 	}
-	if p.Producers != 4 || !reflect.DeepEqual(p.Value, plan.Value{Kind: "bytes", Size: 2000, Compressible: 0.5}) || p.Acks != "1" || p.Idempotent ||
-		p.Compression != "zstd" || p.Linger != 5*time.Millisecond || p.BatchBytes != 64<<10 || !reflect.DeepEqual(p.Key, plan.Key{Kind: "hot", N: 1000, Hot: 0.01, Share: 0.8}) {
+	if p.Producers != 4 || !reflect.DeepEqual(p.Value, plan.Value{Kind: "bytes", Size: 2000, Compressible: 0.5}) ||
+		p.Acks != "1" || p.Idempotent ||
+		p.Compression != "zstd" || p.Linger != 5*time.Millisecond || p.BatchBytes != 64<<10 ||
+		!reflect.DeepEqual(p.Key, plan.Key{Kind: "hot", N: 1000, Hot: 0.01, Share: 0.8}) {
 		t.Errorf("produce %+v", p)
 	}
 	c := s.Consume[0]
@@ -168,12 +173,14 @@ func TestDurArithmetic(t *testing.T) {
 		{`type(dur("1s"))`, "dur"},
 	} {
 		var out strings.Builder
-		_, err := Load(context.Background(), Options{Path: "x.star", Source: []byte("print(" + tc.expr + ")\n" + smokeExample), Print: &out})
+		_, err := Load(context.Background(),
+			Options{Path: "x.star", Source: []byte("print(" + tc.expr + ")\n" + smokeExample), Print: &out})
 		if got := strings.TrimSpace(strings.TrimPrefix(out.String(), "x.star:1: ")); err != nil || got != tc.want {
 			t.Errorf("%s = %s, %v; want %s", tc.expr, got, err, tc.want)
 		}
 	}
-	for _, expr := range []string{`dur("1s") / 0`, `dur("1s") // dur("0s")`, `dur("1s") % dur("0s")`, `dur("1s") + 1`, `1 + dur("1s")`, `dur("1s") * "x"`, `dur("1s") * dur("1s")`,
+	for _, expr := range []string{`dur("1s") / 0`, `dur("1s") // dur("0s")`, `dur("1s") % dur("0s")`, `dur("1s") + 1`,
+		`1 + dur("1s")`, `dur("1s") * "x"`, `dur("1s") * dur("1s")`,
 		`dur("10000d") * 1000000`, `~dur("1s")`, `dur("50000d") + dur("50000d") + dur("50000d")`, `hold(dur("1s") - dur("2s"), 1)`} {
 		if _, err := Load(context.Background(), Options{Path: "x.star", Source: []byte("print(" + expr + ")\n" + smokeExample)}); err == nil {
 			t.Errorf("%s: no error", expr)
@@ -292,7 +299,8 @@ func TestModules(t *testing.T) {
 
 // No path can load a module from outside the script's directory.
 func TestModulesStayInside(t *testing.T) {
-	dir := writeFiles(t, map[string]string{"secret.star": "key = 5\n", "s/x.star": "", "s/big.star": strings.Repeat("# filler\n", maxSource/9+1)})
+	dir := writeFiles(t, map[string]string{"secret.star": "key = 5\n", "s/x.star": "",
+		"s/big.star": strings.Repeat("# filler\n", maxSource/9+1)})
 	if err := os.Symlink(filepath.Join(dir, "secret.star"), filepath.Join(dir, "s", "link.star")); err != nil {
 		t.Skip(err)
 	}
@@ -302,8 +310,10 @@ func TestModulesStayInside(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "s", "folder.star"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	for _, label := range []string{"//link.star", ":link.star", "//up/secret.star", "//../secret.star", ":../secret.star", "//a/../../secret.star", "/etc/x.star",
-		"//" + filepath.Join(dir, "secret.star"), "//big.star", "//folder.star", "@std/x.star", "file:///x.star", "//", ":", "//.star\x00x.star", "//x.star", "//./x.star", "//..\\secret.star"} {
+	for _, label := range []string{"//link.star", ":link.star", "//up/secret.star", "//../secret.star",
+		":../secret.star", "//a/../../secret.star", "/etc/x.star",
+		"//" + filepath.Join(dir, "secret.star"), "//big.star", "//folder.star", "@std/x.star", "file:///x.star", "//",
+		":", "//.star\x00x.star", "//x.star", "//./x.star", "//..\\secret.star"} {
 		text := fmt.Sprintf("load(%q, \"key\")\n%s", label, smokeExample)
 		if _, err := Load(context.Background(), Options{Path: filepath.Join(dir, "s", "x.star"), Source: []byte(text)}); err == nil {
 			t.Errorf("load(%q) succeeded", label)
@@ -316,18 +326,21 @@ func TestModulesStayInside(t *testing.T) {
 // Each module has its own step limit, which stops an endless loop.
 func TestLimits(t *testing.T) {
 	dir := writeFiles(t, map[string]string{"m.star": "def f():\n    for i in range(1 << 60): pass\nf()\na = 1\n"})
-	_, err := Load(context.Background(), Options{Path: filepath.Join(dir, "x.star"), Source: []byte("load(\"//m.star\", \"a\")"), MaxSteps: 1000})
+	_, err := Load(context.Background(),
+		Options{Path: filepath.Join(dir, "x.star"), Source: []byte("load(\"//m.star\", \"a\")"), MaxSteps: 1000})
 	if err == nil || !strings.Contains(err.Error(), "exceeded the limit of 1,000 steps") {
 		t.Errorf("steps of a module: %v", err)
 	}
-	_, err = Load(context.Background(), Options{Path: "x.star", Source: []byte("for i in range(1 << 60): pass"), MaxSteps: 1 << 60, Timeout: time.Millisecond})
+	_, err = Load(context.Background(), Options{Path: "x.star", Source: []byte("for i in range(1 << 60): pass"),
+		MaxSteps: 1 << 60, Timeout: time.Millisecond})
 	if err == nil || !strings.Contains(err.Error(), "ran for too long") {
 		t.Errorf("wall clock: %v", err)
 	}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	gone := errors.New("gone")
 	cancel(gone)
-	if _, err = Load(ctx, Options{Path: "x.star", Source: []byte("for i in range(1 << 60): pass"), MaxSteps: 1 << 60}); !errors.Is(err, gone) {
+	if _, err = Load(ctx, Options{Path: "x.star", Source: []byte("for i in range(1 << 60): pass"),
+		MaxSteps: 1 << 60}); !errors.Is(err, gone) {
 		t.Errorf("context: %v", err)
 	}
 }
@@ -372,7 +385,8 @@ func TestTables(t *testing.T) {
 		if b.Name == "scenario" || b.Name == "fail" || strings.HasPrefix(b.Example, "verify") {
 			continue
 		}
-		if _, err := Load(context.Background(), Options{Path: "testdata/design/x.star", Source: []byte(b.Example + "\n" + smokeExample)}); err != nil {
+		if _, err := Load(context.Background(),
+			Options{Path: "testdata/design/x.star", Source: []byte(b.Example + "\n" + smokeExample)}); err != nil {
 			t.Errorf("the example of %s is wrong: %v", b.Name, err)
 		}
 	}
@@ -418,7 +432,8 @@ func FuzzScript(f *testing.F) {
 		if strings.Contains(text, "<<") || strings.Contains(text, "*") && len(text) > 200 {
 			t.Skip("steps do not bound memory")
 		}
-		s, err := Load(context.Background(), Options{Path: "fuzz-no-such-folder/x.star", Source: []byte(text), MaxSteps: 20_000, Timeout: 5 * time.Second})
+		s, err := Load(context.Background(), Options{Path: "fuzz-no-such-folder/x.star", Source: []byte(text),
+			MaxSteps: 20_000, Timeout: 5 * time.Second})
 		var e Errors
 		switch {
 		case err == nil:

@@ -24,7 +24,8 @@ type session struct {
 }
 
 func newSession(opts Options, tables []*Builtin) *session {
-	s := &session{opts: opts, dir: dirOf(opts.Path), sources: sources{files: map[string]*source{}}, modules: map[string]*module{}, tables: tables,
+	s := &session{opts: opts, dir: dirOf(opts.Path), sources: sources{files: map[string]*source{}},
+		modules: map[string]*module{}, tables: tables,
 		params: params{settings: opts.Settings, used: make([]bool, len(opts.Settings))}}
 	s.diags.sources = &s.sources
 	return s

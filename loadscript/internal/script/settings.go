@@ -83,7 +83,8 @@ func (p *params) attribute(d *Diagnostic, pr problem, label string) {
 		if d.Suggest != "" && pr.text == prm.raw {
 			d.Suggest = fmt.Sprintf("%s %s", prm.flag, unquoteWord(d.Suggest))
 		}
-		d.Notes = append([]string{fmt.Sprintf("used here as %s; declared by param(%q) at %s", label, prm.Name, posText(prm.pos))}, d.Notes...)
+		d.Notes = append([]string{fmt.Sprintf("used here as %s; declared by param(%q) at %s", label, prm.Name,
+			posText(prm.pos))}, d.Notes...)
 		return
 	}
 }

@@ -193,8 +193,8 @@ func element(e syntax.Expr, i int) (item syntax.Expr, exact bool) {
 	return e, false
 }
 
-// within narrows the span of a string literal to bytes [off, off+width) of its value. It stays on the whole literal when the
-// literal has escapes (positions would be off) or spans lines.
+// within narrows the span of a string literal to bytes [off, off+width) of its value. It stays on the whole literal
+// when the literal has escapes (positions would be off) or spans lines.
 func (s *source) within(e syntax.Expr, value string, off, width int) span {
 	sp := s.node(e)
 	lit, ok := e.(*syntax.Literal)

@@ -70,7 +70,8 @@ func stdPath(label string) (string, *Diagnostic) {
 	if _, err := readStd(label); err == nil && path.Clean(label) == label {
 		return label, nil
 	}
-	d := &Diagnostic{Message: fmt.Sprintf("load(%q): no such file in the @std library", diag.Clip(label, 80)), Notes: []string{"available: " + strings.Join(StdLabels(), ", ")},
+	d := &Diagnostic{Message: fmt.Sprintf("load(%q): no such file in the @std library", diag.Clip(label, 80)),
+		Notes:   []string{"available: " + strings.Join(StdLabels(), ", ")},
 		Example: `load("@std/payloads.star", "order_event")`}
 	if n := diag.Nearest(label, StdLabels()); n != "" {
 		d.Suggest = fmt.Sprintf("%q", n)

@@ -44,7 +44,8 @@ func TestStd(t *testing.T) {
 			case strings.HasPrefix(call, "stages"):
 				rest = call
 			}
-			text := fmt.Sprintf("load(%q, %q)\nscenario(\"a\", %s, consume(\"x\", group = \"g\"), faults = [fault.pause(target.random(), at = \"1s\", duration = \"1s\")], %s)", label, name, flow, rest)
+			text := fmt.Sprintf("load(%q, %q)\nscenario(\"a\", %s, consume(\"x\", group = \"g\"), faults = [fault.pause(target.random(), at = \"1s\", duration = \"1s\")], %s)",
+				label, name, flow, rest)
 			s := load(t, text).Plan.Scenarios[0]
 			checkStd(t, name, &s)
 		}

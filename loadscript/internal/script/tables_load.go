@@ -29,7 +29,8 @@ var stageTables = []*Builtin{
 			{Name: "duration", Type: typeDuration, Doc: "length of the load", Example: `"2s"`},
 			{Name: "to", Type: typeRate, Unit: ratesUnit, Doc: "final rate"},
 			stageName(`kind and position, such as "ramp-2"`),
-			{Name: "from_", Type: optional(typeRate), Default: starlark.None, Doc: "initial rate; None: the previous stage's final rate", Example: `"1k/s"`},
+			{Name: "from_", Type: optional(typeRate), Default: starlark.None,
+				Doc: "initial rate; None: the previous stage's final rate", Example: `"1k/s"`},
 		},
 	},
 	{
@@ -58,18 +59,21 @@ var stageTables = []*Builtin{
 			{Name: "base", Type: typeRate, Unit: ratesUnit, Doc: "baseline rate", Example: `"1k/s"`},
 			{Name: "peak", Type: typeRate, Unit: ratesUnit, Doc: "peak rate", Example: `"10k/s"`},
 			{Name: "before", Type: typeDuration, Default: starlark.String("30s"), Doc: "length of the baseline before the spike"},
-			{Name: "ramp", Type: typeDuration, Default: starlark.String("2s"), Doc: "length of the ramp up, and of the ramp down", Example: `"2s"`},
+			{Name: "ramp", Type: typeDuration, Default: starlark.String("2s"),
+				Doc: "length of the ramp up, and of the ramp down", Example: `"2s"`},
 			{Name: "hold", Type: typeDuration, Default: starlark.String("30s"), Doc: "length of the peak"},
 			{Name: "after", Type: typeDuration, Default: starlark.String("1m"), Doc: "length of the baseline after the spike"},
 		},
 	},
 	{
-		Name: "shape.soak", Since: since, Max: 2, Returns: "a list with a stage named steady, preceded by one named up if ramp is set", build: buildSoak,
+		Name: "shape.soak", Since: since, Max: 2,
+		Returns: "a list with a stage named steady, preceded by one named up if ramp is set", build: buildSoak,
 		Doc: "A soak test: constant load for a long time, to find leaks and gradual degradation.", Example: `shape.soak("5k/s", "24h")`,
 		Params: []Param{
 			{Name: "rate", Type: typeRate, Unit: ratesUnit, Doc: "the constant rate", Example: `"5k/s"`},
 			{Name: "duration", Type: typeDuration, Doc: "length of the load", Example: `"24h"`},
-			{Name: "ramp", Type: typeDuration, Default: starlark.String("0s"), Doc: "length of an initial ramp, in addition to duration", Example: `"1m"`},
+			{Name: "ramp", Type: typeDuration, Default: starlark.String("0s"),
+				Doc: "length of an initial ramp, in addition to duration", Example: `"1m"`},
 		},
 	},
 	{
@@ -86,10 +90,14 @@ var stageTables = []*Builtin{
 		Example: `shape.curve("lib/monday.csv", duration = "10m", peak = "5k/s")`,
 		Params: []Param{
 			{Name: "path", Type: typeString, Doc: "relative to the script's directory", Example: `"lib/monday.csv"`},
-			{Name: "duration", Type: optional(typeDuration), Default: starlark.None, Doc: "scale the curve to this length; None: as recorded", Example: `"10m"`},
-			{Name: "peak", Type: optional(typeRate), Default: starlark.None, Unit: ratesUnit, Doc: "scale the curve to this peak rate; None: as recorded", Example: `"5k/s"`},
-			{Name: "stages", Type: intRange(1, 1000), Default: starlark.MakeInt(30), Doc: "approximate the curve with at most this many ramps, preserving the highest peaks", Example: "30"},
-			{Name: "column", Type: optional(typeString), Default: starlark.None, Doc: "the rate column's header, or its number from 1; None: the column after the time", Example: `"orders"`},
+			{Name: "duration", Type: optional(typeDuration), Default: starlark.None,
+				Doc: "scale the curve to this length; None: as recorded", Example: `"10m"`},
+			{Name: "peak", Type: optional(typeRate), Default: starlark.None, Unit: ratesUnit,
+				Doc: "scale the curve to this peak rate; None: as recorded", Example: `"5k/s"`},
+			{Name: "stages", Type: intRange(1, 1000), Default: starlark.MakeInt(30),
+				Doc: "approximate the curve with at most this many ramps, preserving the highest peaks", Example: "30"},
+			{Name: "column", Type: optional(typeString), Default: starlark.None,
+				Doc: "the rate column's header, or its number from 1; None: the column after the time", Example: `"orders"`},
 		},
 	},
 }
@@ -117,7 +125,8 @@ var executorTables = []*Builtin{
 		Params: []Param{
 			{Name: "n", Type: intRange(1, plan.MaxClients), Doc: "number of clients", Example: "50"},
 			{Name: "duration", Type: typeDuration, Doc: "length of the load", Example: `"1m"`},
-			{Name: "think_time", Type: typeDuration, Default: starlark.String("0s"), Doc: "pause after each acknowledgement", Example: `"10ms"`},
+			{Name: "think_time", Type: typeDuration, Default: starlark.String("0s"),
+				Doc: "pause after each acknowledgement", Example: `"10ms"`},
 		},
 	},
 	{
@@ -126,7 +135,8 @@ var executorTables = []*Builtin{
 		Example: `full_speed("1m", in_flight = 10000)`,
 		Params: []Param{
 			{Name: "duration", Type: typeDuration, Doc: "length of the load", Example: `"1m"`},
-			{Name: "in_flight", Type: optional(intRange(1, math.MaxInt32)), Default: starlark.None, Doc: "limit on unacknowledged records; None: chosen by the engine", Example: "10000"},
+			{Name: "in_flight", Type: optional(intRange(1, math.MaxInt32)), Default: starlark.None,
+				Doc: "limit on unacknowledged records; None: chosen by the engine", Example: "10000"},
 		},
 	},
 	{
@@ -141,9 +151,11 @@ var executorTables = []*Builtin{
 		Example: `find_max_rate("produce.latency.p99 < 20ms", start = "10k/s", hold = "30s")`,
 		Params: []Param{
 			{Name: "slo", Type: typeSLO, Doc: "a threshold, or a list of thresholds, that a rate must pass"},
-			{Name: "start", Type: typeRate, Default: starlark.String("1k/s"), Unit: ratesUnit, Doc: "rate of the first probe", Example: `"10k/s"`},
+			{Name: "start", Type: typeRate, Default: starlark.String("1k/s"), Unit: ratesUnit,
+				Doc: "rate of the first probe", Example: `"10k/s"`},
 			{Name: "hold", Type: typeDuration, Default: starlark.String("30s"), Doc: "length of each probe"},
-			{Name: "tolerance", Type: typePercent, Default: starlark.String("5%"), Doc: "stop when the highest passing and lowest failing rates are this close", Example: `"5%"`},
+			{Name: "tolerance", Type: typePercent, Default: starlark.String("5%"),
+				Doc: "stop when the highest passing and lowest failing rates are this close", Example: `"5%"`},
 		},
 	},
 	{
@@ -152,7 +164,8 @@ var executorTables = []*Builtin{
 			"rolling window are within a fraction of its mean. If the timeout expires first, the measurement is invalid.",
 		Example: `warmup = steady("produce.rate", within = "2%", over = "60s", timeout = "10m")`,
 		Params: []Param{
-			{Name: "metric", Type: typeSeries, Doc: "a metric with a per-second series; see `loadscript doc thresholds`", Example: `"produce.rate"`},
+			{Name: "metric", Type: typeSeries, Doc: "a metric with a per-second series; see `loadscript doc thresholds`",
+				Example: `"produce.rate"`},
 			{Name: "within", Type: typePercent, Default: starlark.String("5%"), Doc: "tolerance, as a fraction of the mean"},
 			{Name: "over", Type: typeDuration, Default: starlark.String("30s"), Doc: "length of the window"},
 			{Name: "timeout", Type: typeDuration, Default: starlark.String("5m"), Doc: "maximum length of the warm-up", Example: `"10m"`},
@@ -163,6 +176,7 @@ var executorTables = []*Builtin{
 		Doc: "Starts a cluster on this machine for the run. Without it, the run uses --brokers or one embedded broker. " +
 			"The brokers are StreamBus, or Apache Kafka with `loadscript run --cluster kafka:3`.",
 		Example: `cluster = local(brokers = 3)`,
-		Params:  []Param{{Name: "brokers", Type: intRange(1, plan.MaxLocalBrokers), Default: starlark.MakeInt(1), Doc: "number of brokers", Example: "3"}},
+		Params: []Param{{Name: "brokers", Type: intRange(1, plan.MaxLocalBrokers), Default: starlark.MakeInt(1),
+			Doc: "number of brokers", Example: "3"}},
 	},
 }

@@ -18,7 +18,8 @@ var valueTables = []*Builtin{
 		Doc: "Random bytes of a fixed or varying size.", Example: `gen.bytes("1KiB", compressible = 0.5)`,
 		Params: []Param{
 			{Name: "size", Type: typeSizes, Doc: "size of each value, or sizes.…"},
-			{Name: "compressible", Type: typePercent, Default: starlark.Float(0), Doc: "compressible fraction of the value: 0.0 is random, 1.0 is constant", Example: "0.5"},
+			{Name: "compressible", Type: typePercent, Default: starlark.Float(0),
+				Doc: "compressible fraction of the value: 0.0 is random, 1.0 is constant", Example: "0.5"},
 		},
 	},
 	{
@@ -42,8 +43,10 @@ var valueTables = []*Builtin{
 		Example: `gen.template("{{seq}},{{now}},{{country}}", {"country": gen.pick(["de", "fr", "jp"])})`,
 		Params: []Param{
 			{Name: "text", Type: typeString, Doc: "the template", Example: `"{{seq}},{{now}}"`},
-			{Name: "values", Type: typeNamedValues, Default: starlark.NewDict(0), Doc: "generators or constants by name", Example: `{"country": gen.pick(["de", "fr"])}`},
-			{Name: "size", Type: optional(typeSizes), Default: starlark.None, Doc: "total size, reached by padding a gen.filler(); None: no padding"},
+			{Name: "values", Type: typeNamedValues, Default: starlark.NewDict(0), Doc: "generators or constants by name",
+				Example: `{"country": gen.pick(["de", "fr"])}`},
+			{Name: "size", Type: optional(typeSizes), Default: starlark.None,
+				Doc: "total size, reached by padding a gen.filler(); None: no padding"},
 		},
 	},
 	{
@@ -51,8 +54,11 @@ var valueTables = []*Builtin{
 		Doc: "Cycles through the records of a file. Records are its non-empty lines, the array elements or documents of a multi-line JSON file (each compacted to one line), " +
 			"or the rows of a .csv or .tsv file. UTF-16 and gzip are supported. Binary records are length-prefixed, or are the files of a directory. The file must be under the script's directory and at most 64MiB.",
 		Example: `gen.file("lib/orders.ndjson")`,
-		Params: []Param{{Name: "path", Type: typeString, Doc: "relative to the script's directory", Example: `"lib/orders.ndjson"`}, fileHeader,
-			{Name: "records", Type: choice("records", recordChoices), Default: starlark.String("lines"), Doc: "record format: one per line, prefixed by a 4-byte big-endian length, or the whole file; in a directory, each file is one record", Example: `"length"`}},
+		Params: []Param{{Name: "path", Type: typeString, Doc: "relative to the script's directory",
+			Example: `"lib/orders.ndjson"`}, fileHeader,
+			{Name: "records", Type: choice("records", recordChoices), Default: starlark.String("lines"),
+				Doc:     "record format: one per line, prefixed by a 4-byte big-endian length, or the whole file; in a directory, each file is one record",
+				Example: `"length"`}},
 	},
 	{
 		Name: "gen.custom", Since: since, Max: 1, Returns: forValue, build: buildCustom,
@@ -61,7 +67,8 @@ var valueTables = []*Builtin{
 		Example: `gen.custom(lambda i: {"id": i, "name": "user-%d" % i}, pool = 1000)`,
 		Params: []Param{
 			{Name: "fn", Type: typeFunction, Doc: "function that returns one value", Example: `lambda i: "value %d" % i`},
-			{Name: "pool", Type: intRange(1, maxPool), Default: starlark.MakeInt(1000), Doc: "number of values to precompute", Example: "1000"},
+			{Name: "pool", Type: intRange(1, maxPool), Default: starlark.MakeInt(1000),
+				Doc: "number of values to precompute", Example: "1000"},
 		},
 	},
 	{
@@ -74,10 +81,14 @@ var valueTables = []*Builtin{
 		Example: `gen.avro("lib/payment.avsc", gen.json({"id": gen.uuid(), "at": gen.now(), "amount": "12.34", "item": {"name": "lamp"}}), references = ["lib/item.avsc"])`,
 		Params: slices.Concat([]Param{
 			{Name: "schema", Type: typeString, Doc: "schema file, under the script's directory", Example: `"lib/order.avsc"`},
-			{Name: "value", Type: typeValue, Doc: "generator of the values, as JSON; other text, such as gen.uuid(), is a string", Example: `gen.json({"id": gen.seq()})`},
+			{Name: "value", Type: typeValue,
+				Doc:     "generator of the values, as JSON; other text, such as gen.uuid(), is a string",
+				Example: `gen.json({"id": gen.seq()})`},
 		}, encodedParams, []Param{
-			{Name: "references", Type: typeReferences, Default: starlark.NewList(nil), Doc: "schema files that define the types it uses; the subject of each is its type's full name, unless a dict maps files to subjects"},
-			{Name: "avro_json", Type: typeBool, Default: starlark.False, Doc: "the input is in Avro's JSON encoding, as avro-tools tojson writes it: unions name their branch, and a string in a decimal holds its bytes"},
+			{Name: "references", Type: typeReferences, Default: starlark.NewList(nil),
+				Doc: "schema files that define the types it uses; the subject of each is its type's full name, unless a dict maps files to subjects"},
+			{Name: "avro_json", Type: typeBool, Default: starlark.False,
+				Doc: "the input is in Avro's JSON encoding, as avro-tools tojson writes it: unions name their branch, and a string in a decimal holds its bytes"},
 		}),
 	},
 	{
@@ -95,7 +106,8 @@ var valueTables = []*Builtin{
 	leafTable("gen.seq", "0, 1, 2, … over all producers of the flow.", "gen.seq()"),
 	leafTable("gen.uuid", "A random version 4 UUID, determined by the seed.", "gen.uuid()"),
 	leafTable("gen.now", "The time at which the record is sent.", "gen.now()"),
-	leafTable("gen.filler", "Padding that brings the enclosing gen.json or gen.template to its size.", `gen.json({"id": gen.seq(), "rest": gen.filler()}, size = "1KiB")`),
+	leafTable("gen.filler", "Padding that brings the enclosing gen.json or gen.template to its size.",
+		`gen.json({"id": gen.seq(), "rest": gen.filler()}, size = "1KiB")`),
 	{
 		Name: "gen.pick", Since: since, Max: 1, Returns: forValue + ", or inside gen.json and gen.template", build: buildPick,
 		Doc:     "A uniformly random item of a list. As a record value, None is a tombstone, which deletes its key in a compacted topic; in JSON it is null.",
@@ -113,27 +125,37 @@ var valueTables = []*Builtin{
 
 	sizesTable("sizes.fixed", "A fixed size.", `sizes.fixed("1KiB")`, 1, Param{Name: "size", Type: typeSize, Doc: "the size"}),
 	sizesTable("sizes.uniform", "Uniformly distributed sizes.", `sizes.uniform("100B", "2KiB")`, 2,
-		Param{Name: "smallest", Type: typeSize, Doc: "minimum, inclusive", Example: `"100B"`}, Param{Name: "largest", Type: typeSize, Doc: "maximum, inclusive", Example: `"2KiB"`}),
+		Param{Name: "smallest", Type: typeSize, Doc: "minimum, inclusive", Example: `"100B"`},
+		Param{Name: "largest", Type: typeSize, Doc: "maximum, inclusive", Example: `"2KiB"`}),
 	sizesTable("sizes.normal", "Normally distributed sizes, at least 1B.", `sizes.normal("1KiB", "200B")`, 2,
-		Param{Name: "mean", Type: typeSize, Doc: "the mean"}, Param{Name: "sd", Type: typeSize, Doc: "the standard deviation", Example: `"200B"`}, sizesMax),
-	sizesTable("sizes.lognormal", "Log-normally distributed sizes: mostly small, with a long tail.", `sizes.lognormal(p50 = "600B", p99 = "8KiB")`, 0,
+		Param{Name: "mean", Type: typeSize, Doc: "the mean"},
+		Param{Name: "sd", Type: typeSize, Doc: "the standard deviation", Example: `"200B"`}, sizesMax),
+	sizesTable("sizes.lognormal", "Log-normally distributed sizes: mostly small, with a long tail.",
+		`sizes.lognormal(p50 = "600B", p99 = "8KiB")`, 0,
 		Param{Name: "p50", Type: typeSize, Doc: "median size", Example: `"600B"`},
 		Param{Name: "p99", Type: typeSize, Doc: "99th percentile size", Example: `"8KiB"`}, sizesMax),
 	sizesTable("sizes.mix", "A weighted mix of sizes.", `sizes.mix({"1KiB": 0.9, "64KiB": 0.1})`, 1,
 		Param{Name: "weights", Type: typeMix, Doc: "sizes and their relative weights", Example: `{"1KiB": 0.9, "64KiB": 0.1}`}),
 
 	keysTable("keys.none", "No keys: records spread evenly over the partitions.", `produce("orders", key = keys.none())`, 0),
-	keysTable("keys.sequential", "Sequential keys 0, 1, 2, … across all producers of the flow. Keys are unique until n is reached.", "keys.sequential()", 1,
-		Param{Name: "n", Type: optional(typeKeyCount), Default: starlark.None, Doc: "wrap around after this many keys; None: never", Example: "1000000"}),
-	keysTable("keys.round_robin", "Cycles through the keys 0 to n-1, across all producers of the flow.", "keys.round_robin(100000)", 1, keyCount),
+	keysTable("keys.sequential", "Sequential keys 0, 1, 2, … across all producers of the flow. Keys are unique until n is reached.",
+		"keys.sequential()", 1,
+		Param{Name: "n", Type: optional(typeKeyCount), Default: starlark.None,
+			Doc: "wrap around after this many keys; None: never", Example: "1000000"}),
+	keysTable("keys.round_robin", "Cycles through the keys 0 to n-1, across all producers of the flow.",
+		"keys.round_robin(100000)", 1, keyCount),
 	keysTable("keys.uniform", "Uniformly distributed keys.", "keys.uniform(100000)", 1, keyCount),
-	keysTable("keys.zipf", "Zipf-distributed keys: the k-th most popular of n keys has weight 1/k^s.", "keys.zipf(100000, s = 0.99)", 1, keyCount,
+	keysTable("keys.zipf", "Zipf-distributed keys: the k-th most popular of n keys has weight 1/k^s.",
+		"keys.zipf(100000, s = 0.99)", 1, keyCount,
 		Param{Name: "s", Type: floatRange(0, 10), Default: starlark.Float(0.99), Doc: "skew: 0.5 is mild, 0.99 matches YCSB, 2 is extreme"}),
-	keysTable("keys.hot", "Hot keys: a small fraction of the keys receives a large fraction of the records.", "keys.hot(keys = 1000000, hot = 0.01, share = 0.8)", 1,
+	keysTable("keys.hot", "Hot keys: a small fraction of the keys receives a large fraction of the records.",
+		"keys.hot(keys = 1000000, hot = 0.01, share = 0.8)", 1,
 		Param{Name: "keys", Type: typeKeyCount, Doc: "number of keys", Example: "1000000"},
 		Param{Name: "hot", Type: typePercent, Default: starlark.Float(0.01), Doc: "fraction of the keys that are hot", Example: "0.01"},
-		Param{Name: "share", Type: typePercent, Default: starlark.Float(0.8), Doc: "fraction of the records that use hot keys", Example: "0.8"}),
-	keysTable("keys.file", "Cycles through the lines of a file as keys. The file must be under the script's directory and at most 64MiB.", `keys.file("lib/customers.txt")`, 1,
+		Param{Name: "share", Type: typePercent, Default: starlark.Float(0.8),
+			Doc: "fraction of the records that use hot keys", Example: "0.8"}),
+	keysTable("keys.file", "Cycles through the lines of a file as keys. The file must be under the script's directory and at most 64MiB.",
+		`keys.file("lib/customers.txt")`, 1,
 		Param{Name: "path", Type: typeString, Doc: "relative to the script's directory", Example: `"lib/customers.txt"`}, fileHeader),
 	keysTable("keys.field", "Uses a field of the JSON value as the key. Values may be generated or read from a file; a value without the field has no key. "+
 		"With gen.avro and gen.protobuf, the field comes from the JSON before it is encoded, and the key is plain text.",
@@ -145,16 +167,19 @@ var valueTables = []*Builtin{
 var encodedParams = []Param{
 	{Name: "pool", Type: optional(intRange(1, maxPool)), Default: starlark.None, Example: "1000",
 		Doc: "cycle through this many values, even if IDs then repeat (with gen.now(): only check this many before the run); None: all records of a file or gen.custom, no limit with gen.seq(), gen.uuid(), gen.now() or keys.field, otherwise 1,000"},
-	{Name: "subject", Type: optional(typeName), Default: starlark.None, Doc: "subject in the schema registry; None: the topic name followed by -value or -key", Example: `"orders-value"`},
+	{Name: "subject", Type: optional(typeName), Default: starlark.None,
+		Doc: "subject in the schema registry; None: the topic name followed by -value or -key", Example: `"orders-value"`},
 }
 
 // fileHeader is shared by the built-ins that read sample files.
-var fileHeader = Param{Name: "header", Type: optional(typeBool), Default: starlark.None, Doc: "skip the first line; None: only for .csv and .tsv files", Example: "False"}
+var fileHeader = Param{Name: "header", Type: optional(typeBool), Default: starlark.None,
+	Doc: "skip the first line; None: only for .csv and .tsv files", Example: "False"}
 
 var (
 	typeKeyCount = intRange(1, math.MaxInt32)
 	keyCount     = Param{Name: "n", Type: typeKeyCount, Doc: "number of keys", Example: "100000"}
-	sizesMax     = Param{Name: "max", Type: optional(typeSize), Default: starlark.None, Doc: "clamp larger sizes to this; None: the largest value that fits a batch, or 1KiB for a key", Example: `"64KiB"`}
+	sizesMax     = Param{Name: "max", Type: optional(typeSize), Default: starlark.None,
+		Doc: "clamp larger sizes to this; None: the largest value that fits a batch, or 1KiB for a key", Example: `"64KiB"`}
 )
 
 func leafTable(name, doc, example string) *Builtin {

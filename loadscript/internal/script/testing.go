@@ -93,10 +93,13 @@ func (s *session) runTest(ctx context.Context, src *source, f *starlark.Function
 var testTables = []*Builtin{
 	assertTable("assert.eq", "Asserts that two values are equal.", "assert.eq(1 + 1, 2)", assertEqual, got, want),
 	assertTable("assert.ne", "Asserts that two values differ.", "assert.ne(1, 2)", assertEqual, got, want),
-	assertTable("assert.true", "Asserts that a condition is true.", "assert.true(1 < 2)", assertTrue, Param{Name: "cond", Type: typeAny, Doc: "the condition", Example: "1 < 2"}),
-	assertTable("assert.contains", "Asserts that a list, dict or string contains an item.", `assert.contains(["a", "b"], "a")`, assertContains, got,
+	assertTable("assert.true", "Asserts that a condition is true.", "assert.true(1 < 2)", assertTrue,
+		Param{Name: "cond", Type: typeAny, Doc: "the condition", Example: "1 < 2"}),
+	assertTable("assert.contains", "Asserts that a list, dict or string contains an item.",
+		`assert.contains(["a", "b"], "a")`, assertContains, got,
 		Param{Name: "item", Type: typeAny, Doc: "the expected item", Example: `"a"`}),
-	assertTable("assert.fails", "Asserts that a function fails with an error that matches a pattern.", `assert.fails(lambda: hold("5x", 1), "unknown unit")`, assertFails,
+	assertTable("assert.fails", "Asserts that a function fails with an error that matches a pattern.",
+		`assert.fails(lambda: hold("5x", 1), "unknown unit")`, assertFails,
 		Param{Name: "fn", Type: typeFunction, Doc: "function to call, without arguments", Example: `lambda: hold("5x", 1)`},
 		Param{Name: "pattern", Type: typeString, Doc: "regular expression that the message must match", Example: `"unknown unit"`}),
 }
@@ -107,8 +110,10 @@ var (
 )
 
 func assertTable(name, doc, example string, build func(*call) (any, error), params ...Param) *Builtin {
-	msg := Param{Name: "msg", Type: typeString, Default: starlark.String(""), Doc: "message shown on failure", Example: `"the spike is too short"`}
-	return &Builtin{Name: name, Doc: doc, Example: example, Max: min(len(params), 2), Params: append(slices.Clone(params), msg), Since: since, Effect: true, build: build}
+	msg := Param{Name: "msg", Type: typeString, Default: starlark.String(""), Doc: "message shown on failure",
+		Example: `"the spike is too short"`}
+	return &Builtin{Name: name, Doc: doc, Example: example, Max: min(len(params), 2),
+		Params: append(slices.Clone(params), msg), Since: since, Effect: true, build: build}
 }
 
 // failed records a failed assertion.
@@ -185,29 +190,30 @@ func assertFails(c *call) (any, error) {
 
 // planFunction returns the test built-in plan(path, **params), which evaluates a script with the given parameters.
 func (s *session) planFunction() *starlark.Builtin {
-	return starlark.NewBuiltin("plan", func(thread *starlark.Thread, _ *starlark.Builtin, args starlark.Tuple, kwargs []starlark.Tuple) (starlark.Value, error) {
-		name, ok := "", len(args) == 1
-		if ok {
-			name, ok = starlark.AsString(args[0])
-		}
-		if !ok {
-			return nil, fmt.Errorf(`plan: want one script and its parameters by name, such as plan("spike.star", rate = "5k/s")`)
-		}
-		var settings []Setting
-		for _, kv := range kwargs {
-			text, _, ok := paramText(kv[1])
-			if !ok {
-				return nil, fmt.Errorf("plan: %s must be a string, a number, a bool or a dur, not %s", kv[0], units.Describe(kv[1]))
+	return starlark.NewBuiltin("plan",
+		func(thread *starlark.Thread, _ *starlark.Builtin, args starlark.Tuple, kwargs []starlark.Tuple) (starlark.Value, error) {
+			name, ok := "", len(args) == 1
+			if ok {
+				name, ok = starlark.AsString(args[0])
 			}
-			key := string(kv[0].(starlark.String))
-			settings = append(settings, Setting{Name: key, Value: text, Flag: key})
-		}
-		p, err := s.planOf(name, settings)
-		if err != nil {
-			return nil, err
-		}
-		return planValue(p), nil
-	})
+			if !ok {
+				return nil, fmt.Errorf(`plan: want one script and its parameters by name, such as plan("spike.star", rate = "5k/s")`)
+			}
+			var settings []Setting
+			for _, kv := range kwargs {
+				text, _, ok := paramText(kv[1])
+				if !ok {
+					return nil, fmt.Errorf("plan: %s must be a string, a number, a bool or a dur, not %s", kv[0], units.Describe(kv[1]))
+				}
+				key := string(kv[0].(starlark.String))
+				settings = append(settings, Setting{Name: key, Value: text, Flag: key})
+			}
+			p, err := s.planOf(name, settings)
+			if err != nil {
+				return nil, err
+			}
+			return planValue(p), nil
+		})
 }
 
 // planOf evaluates a script under the test's directory.
@@ -255,7 +261,8 @@ func planValue(p *plan.Plan) starlark.Value {
 		for _, v := range sc.Verify {
 			verify = append(verify, string(v))
 		}
-		fields["name"], fields["stages"], fields["thresholds"], fields["verify"] = starlark.String(sc.Name), stringList(stages), stringList(thresholds), stringList(verify)
+		fields["name"], fields["stages"], fields["thresholds"], fields["verify"] = starlark.String(sc.Name),
+			stringList(stages), stringList(thresholds), stringList(verify)
 		scenarios = append(scenarios, starlarkstruct.FromStringDict(starlark.String("scenario"), fields))
 	}
 	fields := totalsFields(sum)
@@ -270,8 +277,9 @@ func totalsFields(t plan.Totals) starlark.StringDict {
 	for _, at := range t.FaultTimes {
 		times = append(times, units.Dur(at))
 	}
-	return starlark.StringDict{"records": starlark.MakeInt64(t.Records), "duration": units.Dur(t.Duration), "peak_rate": starlark.Float(t.PeakRate),
-		"bytes": starlark.MakeInt64(t.Bytes), "fault_times": starlark.NewList(times)}
+	return starlark.StringDict{"records": starlark.MakeInt64(t.Records), "duration": units.Dur(t.Duration),
+		"peak_rate": starlark.Float(t.PeakRate),
+		"bytes":     starlark.MakeInt64(t.Bytes), "fault_times": starlark.NewList(times)}
 }
 
 func stringList(words []string) *starlark.List {

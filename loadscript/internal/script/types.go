@@ -51,43 +51,51 @@ var (
 		}
 		return bool(b)
 	}}
-	typeDuration    = unitType[units.Dur]("duration", units.WantDuration, `"30s"`)
-	typeSize        = unitType[units.Size]("size", units.WantSize, `"1KiB"`)
-	typeRate        = unitType[units.Rate]("rate", units.WantRate, `"20k/s"`)
-	typePercent     = unitType[units.Percent]("percent", units.WantPercent, `"5%"`)
-	typeCount       = unitType[units.Count]("count", units.WantCount, "1000")
-	typeName        = &argType{name: "name", want: "a name", example: `"peak"`, unpack: unpackName}
-	typeTopic       = &argType{name: "topic", want: wantTopic, example: `"orders"`, unpack: unpackTopic}
-	typeValue       = &argType{name: "values", want: wantValue, example: `gen.bytes("1KiB")`, unpack: unpackValue}
-	typeKey         = &argType{name: "keys", want: wantKey, example: "keys.zipf(100000)", unpack: unpackKey}
-	typeFlow        = &argType{name: "flow", want: wantFlow, example: `produce("orders")`, unpack: unpackFlow}
-	typeStages      = &argType{name: "stages", want: wantStages, example: `[hold("30s", "2k/s"), ramp("2s", "20k/s")]`, unpack: unpackStages}
-	typeVerify      = &argType{name: "verify", want: wantVerify, example: "[no_loss(), in_order()]", unpack: unpackVerify}
-	typeLimits      = &argType{name: "thresholds", want: wantLimits, example: `["produce.latency.p99 < 50ms"]`, unpack: unpackThresholds}
-	typeExpr        = &argType{name: "threshold", want: wantExpr, example: `"produce.latency.p99 < 50ms"`, unpack: unpackExpr}
-	typeConfig      = &argType{name: "config", want: wantConfig, example: `{"retention.ms": "3600000"}`, unpack: unpackConfig}
-	typeSizes       = &argType{name: "sizes", want: wantSizes, example: `"1KiB"`, unpack: unpackSizes}
-	typeJSONTree    = &argType{name: "json", want: `a dict such as {"id": gen.seq()}, or a list`, example: `{"id": gen.seq()}`, unpack: unpackJSONTree}
-	typeNamedValues = &argType{name: "values", want: `a dict such as {"id": gen.seq()}`, example: `{"id": gen.seq()}`, unpack: unpackNamedValues}
-	typePickList    = &argType{name: "list", want: `a list such as ["de", "fr"]`, example: `["de", "fr"]`, unpack: unpackPickList}
-	typeHeaders     = &argType{name: "headers", want: `a dict such as {"source": "load"}`, example: `{"source": "load"}`, unpack: unpackHeaders}
-	typeFunction    = &argType{name: "function", want: "a function", example: "lambda i: str(i)", unpack: unpackFunction}
-	typeInt64       = &argType{name: "int", want: "a whole number", example: "1", unpack: unpackInt64}
-	typeMix         = &argType{name: "weights", want: `a dict such as {"1KiB": 0.9, "64KiB": 0.1}`, example: `{"1KiB": 0.9, "64KiB": 0.1}`, unpack: unpackMix}
-	typeTargets     = &argType{name: "targets", want: wantTargets, example: "target.random()", unpack: unpackTargets}
-	typeFlowName    = &argType{name: "flow", want: wantFlowName, example: `"produce:orders"`, unpack: unpackFlowName}
-	typeFaults      = &argType{name: "faults", want: wantFaults, example: `[fault.pause(target.random(), at = "30s", duration = "5s")]`, unpack: unpackFaults}
-	typeAt          = &argType{name: "time", want: wantAt, example: `"90s"`, unpack: unpackAt}
-	typeSkew        = &argType{name: "duration", want: wantSkew, example: `"-5s"`, unpack: unpackSkew}
-	typeBytesRate   = &argType{name: "byte rate", want: `bytes per second such as "1MiB/s"`, example: `"1MiB/s"`, unpack: unpackBytesRate}
-	typeRecordRate  = &argType{name: "rate", want: `records per second such as "1k/s"`, example: `"1k/s"`, unpack: unpackRecordRate}
-	typeCommit      = &argType{name: "commit", want: wantCommit, example: `"1s"`, unpack: unpackCommit}
-	typeWarmup      = &argType{name: "warmup", want: wantWarmup, example: `"10s"`, unpack: unpackWarmup}
-	typeSLO         = &argType{name: "thresholds", want: wantExpr, example: `"produce.latency.p99 < 20ms"`, unpack: unpackSLO}
-	typeSeries      = &argType{name: "metric", want: `a metric such as "produce.rate" or "produce.latency.p99"`, example: `"produce.rate"`, unpack: unpackSeries}
-	typeTxn         = builtType[*plan.Txn]("txn", "transactions such as txn(records = 50)", "txn(records = 50)", "txn")
-	typeCluster     = builtType[*plan.Local]("cluster", "a cluster: local(…)", "local(brokers = 1)", "local")
-	typeExecutor    = builtType[executor]("executor", `an executor such as full_speed("1m")`, `full_speed("1m")`, "clients", "full_speed", "records", "find_max_rate")
+	typeDuration = unitType[units.Dur]("duration", units.WantDuration, `"30s"`)
+	typeSize     = unitType[units.Size]("size", units.WantSize, `"1KiB"`)
+	typeRate     = unitType[units.Rate]("rate", units.WantRate, `"20k/s"`)
+	typePercent  = unitType[units.Percent]("percent", units.WantPercent, `"5%"`)
+	typeCount    = unitType[units.Count]("count", units.WantCount, "1000")
+	typeName     = &argType{name: "name", want: "a name", example: `"peak"`, unpack: unpackName}
+	typeTopic    = &argType{name: "topic", want: wantTopic, example: `"orders"`, unpack: unpackTopic}
+	typeValue    = &argType{name: "values", want: wantValue, example: `gen.bytes("1KiB")`, unpack: unpackValue}
+	typeKey      = &argType{name: "keys", want: wantKey, example: "keys.zipf(100000)", unpack: unpackKey}
+	typeFlow     = &argType{name: "flow", want: wantFlow, example: `produce("orders")`, unpack: unpackFlow}
+	typeStages   = &argType{name: "stages", want: wantStages, example: `[hold("30s", "2k/s"), ramp("2s", "20k/s")]`,
+		unpack: unpackStages}
+	typeVerify   = &argType{name: "verify", want: wantVerify, example: "[no_loss(), in_order()]", unpack: unpackVerify}
+	typeLimits   = &argType{name: "thresholds", want: wantLimits, example: `["produce.latency.p99 < 50ms"]`, unpack: unpackThresholds}
+	typeExpr     = &argType{name: "threshold", want: wantExpr, example: `"produce.latency.p99 < 50ms"`, unpack: unpackExpr}
+	typeConfig   = &argType{name: "config", want: wantConfig, example: `{"retention.ms": "3600000"}`, unpack: unpackConfig}
+	typeSizes    = &argType{name: "sizes", want: wantSizes, example: `"1KiB"`, unpack: unpackSizes}
+	typeJSONTree = &argType{name: "json", want: `a dict such as {"id": gen.seq()}, or a list`,
+		example: `{"id": gen.seq()}`, unpack: unpackJSONTree}
+	typeNamedValues = &argType{name: "values", want: `a dict such as {"id": gen.seq()}`, example: `{"id": gen.seq()}`,
+		unpack: unpackNamedValues}
+	typePickList = &argType{name: "list", want: `a list such as ["de", "fr"]`, example: `["de", "fr"]`, unpack: unpackPickList}
+	typeHeaders  = &argType{name: "headers", want: `a dict such as {"source": "load"}`, example: `{"source": "load"}`,
+		unpack: unpackHeaders}
+	typeFunction = &argType{name: "function", want: "a function", example: "lambda i: str(i)", unpack: unpackFunction}
+	typeInt64    = &argType{name: "int", want: "a whole number", example: "1", unpack: unpackInt64}
+	typeMix      = &argType{name: "weights", want: `a dict such as {"1KiB": 0.9, "64KiB": 0.1}`,
+		example: `{"1KiB": 0.9, "64KiB": 0.1}`, unpack: unpackMix}
+	typeTargets  = &argType{name: "targets", want: wantTargets, example: "target.random()", unpack: unpackTargets}
+	typeFlowName = &argType{name: "flow", want: wantFlowName, example: `"produce:orders"`, unpack: unpackFlowName}
+	typeFaults   = &argType{name: "faults", want: wantFaults,
+		example: `[fault.pause(target.random(), at = "30s", duration = "5s")]`, unpack: unpackFaults}
+	typeAt         = &argType{name: "time", want: wantAt, example: `"90s"`, unpack: unpackAt}
+	typeSkew       = &argType{name: "duration", want: wantSkew, example: `"-5s"`, unpack: unpackSkew}
+	typeBytesRate  = &argType{name: "byte rate", want: `bytes per second such as "1MiB/s"`, example: `"1MiB/s"`, unpack: unpackBytesRate}
+	typeRecordRate = &argType{name: "rate", want: `records per second such as "1k/s"`, example: `"1k/s"`, unpack: unpackRecordRate}
+	typeCommit     = &argType{name: "commit", want: wantCommit, example: `"1s"`, unpack: unpackCommit}
+	typeWarmup     = &argType{name: "warmup", want: wantWarmup, example: `"10s"`, unpack: unpackWarmup}
+	typeSLO        = &argType{name: "thresholds", want: wantExpr, example: `"produce.latency.p99 < 20ms"`, unpack: unpackSLO}
+	typeSeries     = &argType{name: "metric", want: `a metric such as "produce.rate" or "produce.latency.p99"`,
+		example: `"produce.rate"`, unpack: unpackSeries}
+	typeTxn      = builtType[*plan.Txn]("txn", "transactions such as txn(records = 50)", "txn(records = 50)", "txn")
+	typeCluster  = builtType[*plan.Local]("cluster", "a cluster: local(…)", "local(brokers = 1)", "local")
+	typeExecutor = builtType[executor]("executor", `an executor such as full_speed("1m")`, `full_speed("1m")`,
+		"clients", "full_speed", "records", "find_max_rate")
 
 	typeFlight = &argType{name: "count", want: `a whole number such as 10000, or "auto"`, example: "10000", unpack: unpackFlight}
 
@@ -150,7 +158,8 @@ func intRange(lo, hi int) *argType {
 		if err := n.Unpack(v); err != nil {
 			c.err(err, want)
 		} else if int64(n) < int64(lo) || int64(n) > int64(hi) {
-			c.reject(problem{text: string(v.(starlark.String)), width: v.(starlark.String).Len(), msg: fmt.Sprintf("must be %s, not %s", want, v)})
+			c.reject(problem{text: string(v.(starlark.String)), width: v.(starlark.String).Len(),
+				msg: fmt.Sprintf("must be %s, not %s", want, v)})
 		}
 		return int(n)
 	}}
@@ -253,17 +262,20 @@ func unpackTopicName(c *conv, v starlark.Value) any {
 	case s == "":
 		c.reject(problem{off: -1, msg: "must not be empty"})
 	case s == "." || s == ".." || len(s) > 249:
-		c.reject(problem{off: -1, msg: fmt.Sprintf("invalid topic name %q: it must have 1 to 249 characters and cannot be . or ..", diag.Clip(s, 40))})
+		c.reject(problem{off: -1, msg: fmt.Sprintf("invalid topic name %q: it must have 1 to 249 characters and cannot be . or ..",
+			diag.Clip(s, 40))})
 	case bad >= 0:
 		r := []rune(s[bad:])[0]
-		c.reject(problem{text: s, off: bad, width: len(string(r)), msg: fmt.Sprintf("invalid topic name %q: it contains %q, but only a-z A-Z 0-9 . _ - are allowed", diag.Clip(s, 40), r)})
+		c.reject(problem{text: s, off: bad, width: len(string(r)),
+			msg: fmt.Sprintf("invalid topic name %q: it contains %q, but only a-z A-Z 0-9 . _ - are allowed", diag.Clip(s, 40), r)})
 	}
 	return s
 }
 
 func unpackValue(c *conv, v starlark.Value) any {
 	if s, ok := v.(starlark.String); ok {
-		p := problem{text: string(s), width: len(s), msg: "must be " + wantValue + ", not the string " + diag.Clip(strconv.Quote(string(s)), 40)}
+		p := problem{text: string(s), width: len(s),
+			msg: "must be " + wantValue + ", not the string " + diag.Clip(strconv.Quote(string(s)), 40)}
 		if _, err := units.ParseSize(string(s)); err == nil {
 			p.suggest = fmt.Sprintf("gen.bytes(%q)", string(s))
 		}

@@ -97,7 +97,8 @@ func (t *tree) value(v starlark.Value, depth int) plan.Value {
 			return plan.Value{} // already reported
 		}
 		t.nodes = maxTreeNodes + 1
-		return t.reject(fmt.Sprintf("is too large: at most %s nodes and %d levels are allowed", plan.FormatCount(maxTreeNodes), maxTreeDepth))
+		return t.reject(fmt.Sprintf("is too large: at most %s nodes and %d levels are allowed",
+			plan.FormatCount(maxTreeNodes), maxTreeDepth))
 	}
 	switch v := v.(type) {
 	case broken:

@@ -27,7 +27,8 @@ func BrokerConfig(ctx context.Context, admin *kadm.Client, ids []int32) []report
 	brokers := map[setting][]string{}
 	for _, r := range described {
 		for _, c := range r.Configs {
-			if r.Err != nil || c.Sensitive || c.Value == nil || *c.Value == "" || c.Source == kmsg.ConfigSourceDefaultConfig || isSecret(c.Key) {
+			if r.Err != nil || c.Sensitive || c.Value == nil || *c.Value == "" ||
+				c.Source == kmsg.ConfigSourceDefaultConfig || isSecret(c.Key) {
 				continue
 			}
 			s := setting{c.Key, *c.Value}

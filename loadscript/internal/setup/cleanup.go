@@ -44,7 +44,8 @@ func (fx *Fixtures) Close(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, max(cleanupTimeout, fx.opts.Grace))
 	defer cancel()
 	if err := fx.otherRuns.registry.Close(ctx); err != nil && !fx.opts.BrokerDied() {
-		fx.opts.Note("cannot delete this run's registry group %s: %v; it holds no records and will expire", fx.otherRuns.registry.Group, err)
+		fx.opts.Note("cannot delete this run's registry group %s: %v; it holds no records and will expire",
+			fx.otherRuns.registry.Group, err)
 	}
 }
 
@@ -156,7 +157,8 @@ func (fx *Fixtures) awaitLiveness(ctx context.Context, used map[string]bool) ([]
 		if err != nil || unsure == "" || fx.opts.Interrupted() {
 			return others, err
 		}
-		fx.notices.show(fmt.Sprintf("another run has used topic %s: waiting up to %s to see whether that run is alive before deleting the topic", unsure, registry.SessionTimeout))
+		fx.notices.show(fmt.Sprintf("another run has used topic %s: waiting up to %s to see whether that run is alive before deleting the topic",
+			unsure, registry.SessionTimeout))
 		if pace.Sleep(ctx, 500*time.Millisecond) != nil {
 			return others, err
 		}

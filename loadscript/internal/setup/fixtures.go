@@ -123,7 +123,8 @@ func (fx *Fixtures) Topics(ctx *IdleContext, sc *plan.Scenario) (ready []Topic, 
 			notes = append(notes, warning)
 		}
 		if diffs := differences(t, topic.Partitions, topic.Settings); !topic.Created && len(diffs) > 0 {
-			notes = append(notes, fmt.Sprintf("topic %s already existed and differs from the script: %s", t.Name, strings.Join(diffs, "; ")))
+			notes = append(notes, fmt.Sprintf("topic %s already existed and differs from the script: %s", t.Name,
+				strings.Join(diffs, "; ")))
 		}
 	}
 	return ready, notes, nil

@@ -106,7 +106,8 @@ func (g *Groups) resolve(ctx context.Context, sc *plan.Scenario) (notes []string
 }
 
 func (g *Groups) substituteNote(group, why string) string {
-	return fmt.Sprintf("group %s %s: this run does not join it and reads as group %s, starting from its committed offsets", group, why, g.substitute(group))
+	return fmt.Sprintf("group %s %s: this run does not join it and reads as group %s, starting from its committed offsets",
+		group, why, g.substitute(group))
 }
 
 // claim records the scenario's groups in the registry.
@@ -137,7 +138,8 @@ func (g *Groups) inUse(ctx context.Context, groups []string) map[string]string {
 				foreign++
 			}
 		})
-		runs := len(clients[group]) > 0 && !slices.ContainsFunc(clients[group], func(id string) bool { return !strings.HasPrefix(id, "loadscript-") })
+		runs := len(clients[group]) > 0 && !slices.ContainsFunc(clients[group],
+			func(id string) bool { return !strings.HasPrefix(id, "loadscript-") })
 		switch {
 		case runs && foreign == 0:
 			reasons[group] = "has members from another run, which may have just been killed"
@@ -271,7 +273,8 @@ func (g *Groups) delete(ctx context.Context) {
 		delete(g.created, group)
 		r, err := g.admin.DeleteGroup(ctx, group)
 		// the last segment deletes it
-		if err = cmp.Or(err, r.Err); err != nil && !kclient.IsGroupNotFound(err) && !(g.opts.Segment.Distributed() && errors.Is(err, kerr.NonEmptyGroup)) {
+		if err = cmp.Or(err, r.Err); err != nil && !kclient.IsGroupNotFound(err) &&
+			!(g.opts.Segment.Distributed() && errors.Is(err, kerr.NonEmptyGroup)) {
 			g.opts.Note("cannot delete group %s, which this run created: %v", group, err)
 		}
 	}

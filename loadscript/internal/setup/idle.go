@@ -26,7 +26,8 @@ type IdleContext struct {
 
 // NewIdleContext returns a context that expires after limit without a call to Progress. It passes progress to show at
 // most once a second.
-func NewIdleContext(ctx context.Context, limit time.Duration, show func(detail string, since time.Duration)) (*IdleContext, context.CancelFunc) {
+func NewIdleContext(ctx context.Context, limit time.Duration,
+	show func(detail string, since time.Duration)) (*IdleContext, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	now := time.Now()
 	p := &IdleContext{Context: ctx, limit: limit, begun: now, shown: now, show: show}

@@ -50,7 +50,8 @@ func Survey(ctx context.Context, admin *kadm.Client, p *plan.Plan, opts Options)
 	}
 	notes := slices.Collect(maps.Values(fx.warnings))
 	for group, why := range fx.Groups.inUse(ctx, groupsOf(p.Scenarios...)) {
-		notes = append(notes, strings.ReplaceAll(fx.Groups.substituteNote(group, why), fx.Groups.substitute(group), group+"-loadscript-RUN"))
+		notes = append(notes, strings.ReplaceAll(fx.Groups.substituteNote(group, why), fx.Groups.substitute(group),
+			group+"-loadscript-RUN"))
 	}
 	slices.Sort(notes)
 	return notes, nil

@@ -109,7 +109,8 @@ func batchSize(list []plan.Topic) int {
 	first, partitions := list[0], 0
 	for i, t := range list {
 		partitions += max(t.Partitions, 1)
-		same := t.Partitions == first.Partitions && t.Replication == first.Replication && t.MinInsync == first.MinInsync && slices.Equal(t.Config, first.Config)
+		same := t.Partitions == first.Partitions && t.Replication == first.Replication &&
+			t.MinInsync == first.MinInsync && slices.Equal(t.Config, first.Config)
 		if i > 0 && (!same || partitions > partitionsPerRequest) {
 			return i
 		}
@@ -139,7 +140,8 @@ func (ts *topics) create(ctx context.Context, list []plan.Topic, progress func(p
 		names[i] = list[i].Name
 	}
 	failed := func(name string, err error, message string) error {
-		return fmt.Errorf("%w: creating topic %s (%d partitions, %d replicas): %w %s", kclient.ErrUnreachable, name, partitions, replication, err, message)
+		return fmt.Errorf("%w: creating topic %s (%d partitions, %d replicas): %w %s", kclient.ErrUnreachable, name,
+			partitions, replication, err, message)
 	}
 	responses, err := ts.admin.CreateTopics(ctx, min(partitions, partitionsPerRequest), replication, configs, names...)
 	if err != nil {
@@ -231,7 +233,8 @@ func (ts *topics) endOffsets(ctx *IdleContext, list []plan.Topic) (map[string][]
 		}
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%w: listing the offsets of %s: %w", kclient.ErrUnreachable, topicsNamed(slices.Sorted(maps.Keys(topics))), err)
+		return nil, fmt.Errorf("%w: listing the offsets of %s: %w", kclient.ErrUnreachable,
+			topicsNamed(slices.Sorted(maps.Keys(topics))), err)
 	}
 	return found, nil
 }

@@ -62,7 +62,8 @@ func (c *Schedule) addImplicitStages() {
 	}
 	if sc.Steady != nil && len(stages) > 0 {
 		first := plan.RateAt(stages, 0)
-		stages = slices.Concat([]plan.Stage{{Kind: "hold", Name: "warm-up", Pos: sc.Steady.Pos, Duration: sc.Steady.Timeout, From: first, To: first}}, stages)
+		stages = slices.Concat([]plan.Stage{{Kind: "hold", Name: "warm-up", Pos: sc.Steady.Pos,
+			Duration: sc.Steady.Timeout, From: first, To: first}}, stages)
 		warmup = EndlessWarmup
 	}
 	c.SetStages(stages, warmup)
@@ -129,7 +130,8 @@ func (c *Schedule) OfferedRate(r *report.Scenario, w Window) float64 {
 	if w.To <= w.From {
 		return 0
 	}
-	return (plan.CumulativeRecords(c.Plan.Stages, w.To) - plan.CumulativeRecords(c.Plan.Stages, w.From)) / (w.To - w.From).Seconds() * c.Segment.Fraction()
+	return (plan.CumulativeRecords(c.Plan.Stages, w.To) - plan.CumulativeRecords(c.Plan.Stages,
+		w.From)) / (w.To - w.From).Seconds() * c.Segment.Fraction()
 }
 
 // TopicRate returns the mean planned rate of a topic over w, or 0 if an executor drives the load.

@@ -67,7 +67,8 @@ func (g Segment) Validate(p *plan.Plan) error {
 // same time, so together they act as one fault.
 func onlyNetworkFaults(faults []plan.Fault) bool {
 	return !slices.ContainsFunc(faults, func(f plan.Fault) bool {
-		return !slices.Contains([]string{"latency", "packet_loss", "bandwidth", "partition", "random"}, f.Kind) || !onlyNetworkFaults(f.Choices)
+		return !slices.Contains([]string{"latency", "packet_loss", "bandwidth", "partition", "random"}, f.Kind) ||
+			!onlyNetworkFaults(f.Choices)
 	})
 }
 

@@ -101,11 +101,13 @@ func TestMismatches(t *testing.T) {
 		{orderType, `{"id": 1, "z": 1}`, `got "z": the record has no such field`},
 		{orderType, strings.Repeat(`{"id": 1, "next": `, 40) + "null" + strings.Repeat("}", 40), "too large or complex"},
 	} {
-		if got, err := parse(t, c[0]).NewEncoder(Plain).Append([]byte("x"), []byte(c[1])); err == nil || !strings.Contains(err.Error(), c[2]) || string(got) != "x" {
+		if got, err := parse(t, c[0]).NewEncoder(Plain).Append([]byte("x"), []byte(c[1])); err == nil ||
+			!strings.Contains(err.Error(), c[2]) || string(got) != "x" {
 			t.Errorf("%v: got %q, %v", c, got, err)
 		}
 	}
-	if _, err := parse(t, `["null", "string"]`).NewEncoder(Standard).Append(nil, []byte(`"x"`)); err == nil || !strings.Contains(err.Error(), "names the branch") {
+	if _, err := parse(t, `["null", "string"]`).NewEncoder(Standard).Append(nil, []byte(`"x"`)); err == nil ||
+		!strings.Contains(err.Error(), "names the branch") {
 		t.Errorf("a bare union value in the standard dialect: %v", err)
 	}
 }
@@ -146,7 +148,8 @@ func TestBudget(t *testing.T) {
 	for i := range 40 {
 		text = fmt.Sprintf(`{"type": "record", "name": "R%d", "fields": [{"name": "a", "type": %s, "default": {}}, {"name": "b", "type": "R%d", "default": {}}]}`, i+1, text, i)
 	}
-	if _, err := parse(t, text).NewEncoder(Plain).Append(nil, []byte(`{}`)); err == nil || !strings.Contains(err.Error(), "too large or complex") {
+	if _, err := parse(t, text).NewEncoder(Plain).Append(nil, []byte(`{}`)); err == nil ||
+		!strings.Contains(err.Error(), "too large or complex") {
 		t.Error(err)
 	}
 }

@@ -45,12 +45,14 @@ func TestMatchesProtoc(t *testing.T) {
 }
 
 func TestErrors(t *testing.T) {
-	for message, document := range map[string]string{"shop.Order": `{"nope": 1}`, "shop.Refund": `{"order": -1}`, "common.Money.Currency": `{}`} {
+	for message, document := range map[string]string{"shop.Order": `{"nope": 1}`, "shop.Refund": `{"order": -1}`,
+		"common.Money.Currency": `{}`} {
 		if got, err := parse(t, message).Append([]byte("x"), []byte(document)); err == nil || string(got) != "x" {
 			t.Errorf("%s: got %q, %v", document, got, err)
 		}
 	}
-	for _, c := range [][3]string{{"shop.desc", "shop.No", "has no message"}, {"shop.desc", "shop.State", "not a message"}, {"shop.proto", "shop.Order", "not a descriptor set"}} {
+	for _, c := range [][3]string{{"shop.desc", "shop.No", "has no message"},
+		{"shop.desc", "shop.State", "not a message"}, {"shop.proto", "shop.Order", "not a descriptor set"}} {
 		if _, err := Parse(read(t, c[0]), c[1]); err == nil || !strings.Contains(err.Error(), c[2]) {
 			t.Errorf("%v: %v", c, err)
 		}

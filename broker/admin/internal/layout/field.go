@@ -251,8 +251,9 @@ func (a *lookahead) ReadRune() (rune, int, error) {
 
 // The sizes of the number encodings, in bytes and in hexadecimal digits.
 var (
-	binaries = map[string]int{"big64": 8, "big32": 4, "big16": 2, "big8": 1, "byte": 1, "little64": 8, "little32": 4, "little16": 2, "little8": 1}
-	digits   = map[string]int{"hex64": 16, "hex32": 8, "hex16": 4, "hex8": 2, "hex4": 1}
+	binaries = map[string]int{"big64": 8, "big32": 4, "big16": 2, "big8": 1, "byte": 1, "little64": 8, "little32": 4,
+		"little16": 2, "little8": 1}
+	digits = map[string]int{"hex64": 16, "hex32": 8, "hex16": 4, "hex8": 2, "hex4": 1}
 )
 
 // checkNumber validates a number's encoding. length says that the number is a length, which may be a constant.

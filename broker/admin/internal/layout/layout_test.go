@@ -107,8 +107,10 @@ func TestRead(t *testing.T) {
 		}
 	}
 	for layout, wantText := range map[string]string{
-		"": "empty", "%q": "%q cannot be read", "%k%K": "%K must come before %k", "%K%K": "twice", "%h{%k}": "%H%h{...}", "%v{": "closing brace", "%v{x}": "{quoted}",
-		`\q`: "invalid escape", "%d{go#2006#}": "a number is decimal", "%V%v{json}": "self-delimiting", "%k{re[(]}": "missing", "%V{0}%v": "a constant", "%i%v": "cannot be read",
+		"": "empty", "%q": "%q cannot be read", "%k%K": "%K must come before %k", "%K%K": "twice", "%h{%k}": "%H%h{...}",
+		"%v{": "closing brace", "%v{x}": "{quoted}",
+		`\q`: "invalid escape", "%d{go#2006#}": "a number is decimal", "%V%v{json}": "self-delimiting",
+		"%k{re[(]}": "missing", "%V{0}%v": "a constant", "%i%v": "cannot be read",
 	} {
 		if _, err := NewReader(strings.NewReader(""), layout, nil); err == nil || !strings.Contains(err.Error(), wantText) {
 			t.Errorf("%q: got %v, want %q in it", layout, err, wantText)
@@ -119,8 +121,10 @@ func TestRead(t *testing.T) {
 // TestMatchesFranzGo checks that layouts parse as in franz-go's RecordReader, except that empty is not null.
 func TestMatchesFranzGo(t *testing.T) {
 	for layout, in := range map[string]string{
-		"%v\n": "a\nb\n", "%k:%v\n": "a:1\nb:2:3\n", `%k\t%v\x0a`: "a\t1\n", "%v": "all\nof it", "%K%k%V%v": "1a2bc", "%V{big16}%v": "\x00\x01a",
-		"%p,%o,%d,%e,%x,%y,%t,%v;": "1,2,3,4,5,6,t,v;", "%H{byte}%h{%k=%v;}%v\n": "\x02a=1;b=2;v\n", "%v{json}%k\n": "{ \"a\":1 }k\n", "%k{re[\\d+]}%v\n": "12a\n",
+		"%v\n": "a\nb\n", "%k:%v\n": "a:1\nb:2:3\n", `%k\t%v\x0a`: "a\t1\n", "%v": "all\nof it", "%K%k%V%v": "1a2bc",
+		"%V{big16}%v":              "\x00\x01a",
+		"%p,%o,%d,%e,%x,%y,%t,%v;": "1,2,3,4,5,6,t,v;", "%H{byte}%h{%k=%v;}%v\n": "\x02a=1;b=2;v\n",
+		"%v{json}%k\n": "{ \"a\":1 }k\n", "%k{re[\\d+]}%v\n": "12a\n",
 		"%k{hex}%%%v{base64}\n": "61%YQ==\n", "%V{bool}%v": "truea", "%V{hex8}%v": "01a", "%K{3}%k%v\n": "abcd\n",
 	} {
 		old, err := kgo.NewRecordReader(strings.NewReader(in), layout)
@@ -136,10 +140,12 @@ func TestMatchesFranzGo(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%q: %v", layout, err)
 			}
-			want = append(want, &kgo.Record{Key: rec.Key, Value: rec.Value, Headers: rec.Headers, Partition: rec.Partition, Timestamp: rec.Timestamp})
+			want = append(want, &kgo.Record{Key: rec.Key, Value: rec.Value, Headers: rec.Headers,
+				Partition: rec.Partition, Timestamp: rec.Timestamp})
 		}
 		got, err := readAll(t, layout, in, nil)
-		if diff := cmp.Diff(want, got, cmpopts.EquateEmpty(), cmpopts.IgnoreUnexported(kgo.Record{}, kgo.RecordAttrs{})); diff != "" || err != nil {
+		if diff := cmp.Diff(want, got, cmpopts.EquateEmpty(),
+			cmpopts.IgnoreUnexported(kgo.Record{}, kgo.RecordAttrs{})); diff != "" || err != nil {
 			t.Errorf("%q: %v\n%s", layout, err, diff)
 		}
 	}
@@ -170,7 +176,8 @@ func TestExact(t *testing.T) {
 	var text []byte
 	var want []*kgo.Record
 	for range 500 {
-		rec := &kgo.Record{Key: awkwardBytes(r), Value: awkwardBytes(r), Partition: r.Int32N(5), Timestamp: time.UnixMilli([]int64{-1, 0, 1, 1.7e12, 1.7e15, 1.7e18, math.MaxInt64}[r.IntN(7)])}
+		rec := &kgo.Record{Key: awkwardBytes(r), Value: awkwardBytes(r), Partition: r.Int32N(5),
+			Timestamp: time.UnixMilli([]int64{-1, 0, 1, 1.7e12, 1.7e15, 1.7e18, math.MaxInt64}[r.IntN(7)])}
 		for range r.IntN(3) {
 			rec.Headers = append(rec.Headers, kgo.RecordHeader{Key: string(awkwardBytes(r)), Value: awkwardBytes(r)})
 		}
@@ -187,7 +194,8 @@ func TestExact(t *testing.T) {
 }
 
 func TestWrite(t *testing.T) {
-	rec := &kgo.Record{Topic: "t", Key: nil, Value: []byte("a\n"), Offset: 7, Timestamp: time.UnixMilli(1), Headers: []kgo.RecordHeader{{Key: "h"}}}
+	rec := &kgo.Record{Topic: "t", Key: nil, Value: []byte("a\n"), Offset: 7, Timestamp: time.UnixMilli(1),
+		Headers: []kgo.RecordHeader{{Key: "h"}}}
 	for _, c := range []struct{ layout, null, want string }{
 		{"%t %o %k=%v", "", "t 7 =a\n"},
 		{"%K %k %V %v%h{ %k=%v}", "NULL", "4 NULL 2 a\n h=NULL"},

@@ -73,7 +73,8 @@ func writerOf(tokens []token, null string) (Writer, error) {
 // replaceNulls returns a copy of r with the null text in place of nulls, so that lengths match the output.
 func replaceNulls(r *kgo.Record, null []byte) *kgo.Record {
 	out := &kgo.Record{
-		Key: r.Key, Value: r.Value, Headers: slices.Clone(r.Headers), Timestamp: r.Timestamp, Topic: r.Topic, Partition: r.Partition, Attrs: r.Attrs,
+		Key: r.Key, Value: r.Value, Headers: slices.Clone(r.Headers), Timestamp: r.Timestamp, Topic: r.Topic,
+		Partition: r.Partition, Attrs: r.Attrs,
 		ProducerEpoch: r.ProducerEpoch, ProducerID: r.ProducerID, LeaderEpoch: r.LeaderEpoch, Offset: r.Offset,
 	}
 	if r.Key == nil {

@@ -73,8 +73,10 @@ func TestClaims(t *testing.T) {
 	s, id, now := newState(), topicID{1}, time.Now()
 	key := offsetsKey("c", "g", "t")
 	plan := func(writer string, source int64) groupChange {
-		p := position{partitionID: partitionID{"t", 0}, source: commit{offset: source}, target: commit{offset: 5}, claimed: []int64{5}, targetEnd: 100}
-		return planGroup(&group{name: "g", positions: []position{p}}, map[string]*side{"t": {id: id, logs: make([]partitionLog, 1)}}, "c", writer, false)
+		p := position{partitionID: partitionID{"t", 0}, source: commit{offset: source}, target: commit{offset: 5},
+			claimed: []int64{5}, targetEnd: 100}
+		return planGroup(&group{name: "g", positions: []position{p}},
+			map[string]*side{"t": {id: id, logs: make([]partitionLog, 1)}}, "c", writer, false)
 	}
 	a, b := plan("a", 7), plan("b", 8)
 	for i, step := range []struct {
@@ -99,12 +101,14 @@ func TestClaims(t *testing.T) {
 }
 
 var readOrders = acl{
-	"User:alice", "*", kmsg.ACLPermissionTypeAllow, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, "orders", kmsg.ACLResourcePatternTypeLiteral,
+	"User:alice", "*", kmsg.ACLPermissionTypeAllow, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, "orders",
+	kmsg.ACLResourcePatternTypeLiteral,
 }
 
 // stored is the format of StateTopic, which every later release must read.
 var stored = [][2]string{
-	{`{"kind":"topic","name":"t"}`, `{"target_id":"a","source_cluster":"c","source_id":"b","inherited":true,"overrides":["segment.ms"],"diverged":"why"}`},
+	{`{"kind":"topic","name":"t"}`,
+		`{"target_id":"a","source_cluster":"c","source_id":"b","inherited":true,"overrides":["segment.ms"],"diverged":"why"}`},
 	{`{"kind":"offsets","cluster":"c","name":"g","topic":"t"}`, `{"writer":"w","target_id":"AQAAAAAAAAAAAAAAAAAAAA","offsets":{"0":[5,7]}}`},
 	{`{"kind":"moved","cluster":"c","name":"g"}`, `true`},
 	{`{"kind":"acl","cluster":"c","acl":{"principal":"User:alice","host":"*","permission":"ALLOW","operation":"READ","resource":"TOPIC","name":"orders","pattern":"LITERAL"}}`, `"revoked"`},
@@ -182,7 +186,8 @@ func TestSelection(t *testing.T) {
 	}
 	prefixed := readOrders
 	prefixed.Pattern = kmsg.ACLResourcePatternTypePrefixed
-	for pattern, want := range map[string]bool{"orders-eu": true, "ord*": true, "ord?rs-eu": true, "orders-*": true, "ord": false, "pay*": false} {
+	for pattern, want := range map[string]bool{"orders-eu": true, "ord*": true, "ord?rs-eu": true, "orders-*": true,
+		"ord": false, "pay*": false} {
 		if got := (selection{pattern}).covers(prefixed); got != want {
 			t.Errorf("%s is covered by the prefix orders: %t", pattern, got)
 		}
@@ -194,7 +199,8 @@ func TestPlanSettingsOfOldKafka(t *testing.T) {
 	const unlimited = "9223372036854775807"
 	source := settings{
 		timestampDifference: {unlimited, false}, "message.format.version": {"2.8", true}, "remote.storage.enable": {"true", true},
-		"cleanup.policy": {"delete,compact", false}, "flush.messages": {unlimited, false}, "leader.replication.throttled.replicas": {"0:1", true},
+		"cleanup.policy": {"delete,compact", false}, "flush.messages": {unlimited, false},
+		"leader.replication.throttled.replicas": {"0:1", true},
 	}
 	target := settings{
 		"message.timestamp.after.max.ms": {"3600000", false}, "message.timestamp.before.max.ms": {unlimited, false},
@@ -202,7 +208,8 @@ func TestPlanSettingsOfOldKafka(t *testing.T) {
 		"leader.replication.throttled.replicas": {"", false},
 	}
 	got := fmt.Sprint(planSettings(source, target, nil))
-	if want := "{map[message.timestamp.after.max.ms:" + unlimited + "] [] [] [message.format.version=2.8 remote.storage.enable=true]}"; got != want {
+	if want := "{map[message.timestamp.after.max.ms:" + unlimited +
+		"] [] [] [message.format.version=2.8 remote.storage.enable=true]}"; got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
 }

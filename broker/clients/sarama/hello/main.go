@@ -1,5 +1,5 @@
-// Command hello sends a record with Sarama and reads it back: hello ADDRESS TOPIC [CA [CERTIFICATE KEY]]. CA is a file in PEM, or none for a
-// plaintext connection.
+// Command hello sends a record with Sarama and reads it back: hello ADDRESS TOPIC [CA [CERTIFICATE KEY]]. CA is a file
+// in PEM, or none for a plaintext connection.
 package main
 
 import (

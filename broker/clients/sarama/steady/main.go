@@ -1,6 +1,6 @@
-// Command steady writes and reads with Sarama's default settings until its input ends: steady ADDRESSES TOPIC. It prints "on" for each second in which
-// it did both, and at the end "pass", or "fail" and what a user would have seen. Sarama defaults to acks=1, so records lost with the leader
-// are not an error.
+// Command steady writes and reads with Sarama's default settings until its input ends: steady ADDRESSES TOPIC. It
+// prints "on" for each second in which it did both, and at the end "pass", or "fail" and what a user would have seen.
+// Sarama defaults to acks=1, so records lost with the leader are not an error.
 package main
 
 import (

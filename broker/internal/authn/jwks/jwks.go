@@ -76,7 +76,8 @@ func Open(ctx context.Context, o Options) (*Cache, error) {
 	}
 	at, _ := url.Parse(o.URL) // checked above
 	c := &Cache{o: o, url: at, fetching: make(chan struct{}, 1)}
-	c.http = http.Client{Transport: o.Transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	c.http = http.Client{Transport: o.Transport,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	c.keys.Store(&[]jose.JSONWebKey{})
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.refresh(ctx, 0)
@@ -148,7 +149,8 @@ func (c *Cache) refresh(ctx context.Context, minAge time.Duration) {
 			c.o.Logger.Info("JWKS refresh succeeded again", "url", c.o.URL, "keys", len(keys))
 		}
 	case !c.failing:
-		c.o.Logger.Warn("JWKS refresh failed; tokens signed with unknown keys are rejected", "url", c.o.URL, "keys", len(*c.keys.Load()), "err", err)
+		c.o.Logger.Warn("JWKS refresh failed; tokens signed with unknown keys are rejected", "url", c.o.URL, "keys",
+			len(*c.keys.Load()), "err", err)
 	}
 	c.failing = err != nil
 }

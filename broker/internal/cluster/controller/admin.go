@@ -65,7 +65,8 @@ func findTopic(i *meta.Image, topic string, partition int32) (*meta.Topic, error
 }
 
 // decideEach commits n independent decisions, many in one entry.
-func (c *Controller) decideEach(ctx context.Context, reason string, n int, f func(control.Rules, *meta.Image, int) ([]meta.Change, error)) ([]error, error) {
+func (c *Controller) decideEach(ctx context.Context, reason string, n int,
+	f func(control.Rules, *meta.Image, int) ([]meta.Change, error)) ([]error, error) {
 	errs := make([]error, n)
 	for begin := 0; begin < n; begin += maxPerEntry {
 		_, err := c.decide(ctx, reason, func(r control.Rules, i *meta.Image) (all []meta.Change, _ error) {

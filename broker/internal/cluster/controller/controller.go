@@ -122,7 +122,8 @@ func (c *Controller) Run(ctx context.Context) {
 		}
 		due, reason := c.o.Rules.AwaitingTransfer(c.o.Store.Image(), control.MaxTransfers), "reassignment removes the leader"
 		if len(due) == 0 {
-			due, reason = c.o.Rules.Unwritable(c.o.Store.Image(), control.MaxTransfers), "the leader is out of disk space or file descriptors"
+			due, reason = c.o.Rules.Unwritable(c.o.Store.Image(), control.MaxTransfers),
+				"the leader is out of disk space or file descriptors"
 		}
 		if len(due) == 0 && c.o.Rebalance > 0 && time.Since(rebalanced) > c.o.Rebalance && !c.links.any(time.Now()) {
 			due, reason = c.o.Rules.Imbalanced(c.o.Store.Image(), control.MaxTransfers), "automatic leader rebalance"
@@ -142,7 +143,8 @@ func (c *Controller) Run(ctx context.Context) {
 
 // decide commits a decision, and logs the leader changes and reassignments in it with the reason. changed reports whether
 // the decision changed anything.
-func (c *Controller) decide(ctx context.Context, reason string, f func(control.Rules, *meta.Image) ([]meta.Change, error)) (changed bool, err error) {
+func (c *Controller) decide(ctx context.Context, reason string,
+	f func(control.Rules, *meta.Image) ([]meta.Change, error)) (changed bool, err error) {
 	var transitions []control.Transition
 	rules := c.o.Rules
 	rules.Trace = func(t control.Transition) { transitions = append(transitions, t) }

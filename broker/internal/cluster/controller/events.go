@@ -29,7 +29,8 @@ func reassignmentEvent(old, now meta.Replicas) string {
 		return ""
 	case moving(now):
 		return "reassignment started"
-	case !moving(old) || slices.Equal(now.Brokers, target) && !slices.ContainsFunc(target, func(b int32) bool { return !slices.Contains(now.ISR, b) }):
+	case !moving(old) || slices.Equal(now.Brokers, target) && !slices.ContainsFunc(target,
+		func(b int32) bool { return !slices.Contains(now.ISR, b) }):
 		return "reassignment completed"
 	}
 	return "reassignment canceled"

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// PropagateTimeout is how long the controller waits for a live broker to apply a change. A silent one is fenced sooner.
+	// PropagateTimeout is how long the controller waits for a live broker to apply a change. A silent one is fenced
+	// sooner.
 	PropagateTimeout = 5 * time.Second
 	// laggardTimeout replaces it for a broker that timed out before. Its disk may be full, and an operator who deletes
 	// topics to free space must not wait for it each time.

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// deadAfterSessions is how many session timeouts a voter may be fenced before it loses its vote. A restart is shorter.
+	// deadAfterSessions is how many session timeouts a voter may be fenced before it loses its vote. A restart is
+	// shorter.
 	deadAfterSessions = 10
 	// voterChangeTimeout bounds a change of voters. Raft drops one that is proposed while another is in progress.
 	voterChangeTimeout = 5 * time.Second

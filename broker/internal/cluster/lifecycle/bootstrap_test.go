@@ -13,7 +13,8 @@ func TestChooseEra(t *testing.T) {
 	survivor := rpc.Greeting{Node: 1, Address: "a", Era: 7}
 	decides := rpc.Greeting{Node: 1, Address: "a", Era: 7, Led: true, Leader: "a"}
 	two, three := rpc.Greeting{Node: 2, Address: "b"}, rpc.Greeting{Node: 3, Address: "c"}
-	follows, leads := rpc.Greeting{Node: 2, Address: "b", Led: true, Leader: "c"}, rpc.Greeting{Node: 3, Address: "c", Led: true, Leader: "c"}
+	follows, leads := rpc.Greeting{Node: 2, Address: "b", Led: true, Leader: "c"}, rpc.Greeting{Node: 3, Address: "c",
+		Led: true, Leader: "c"}
 	lost := rpc.Greeting{Node: 3, Address: "c", Led: true} // it had a leader a moment ago
 	for name, c := range map[string]struct {
 		mine   rpc.Greeting
@@ -31,7 +32,8 @@ func TestChooseEra(t *testing.T) {
 		"the old quorum has just lost a member":              {survivor, []rpc.Greeting{lost}, 0, false, true, true},
 		"that member returns while the survivor waits":       {two, []rpc.Greeting{survivor, lost}, 0, true, false, false},
 		"that member returns while the survivor runs":        {two, []rpc.Greeting{decides, leads}, 0, true, false, false},
-		"the survivor rejoins its own generation":            {survivor, []rpc.Greeting{{Era: 7, Led: true, Leader: "d", Address: "d"}, two}, 7, true, false, false},
+		"the survivor rejoins its own generation": {survivor,
+			[]rpc.Greeting{{Era: 7, Led: true, Leader: "d", Address: "d"}, two}, 7, true, false, false},
 	} {
 		era, led, wait, err := chooseEra(c.mine, c.others)
 		if era != c.era || led != c.led || wait != c.wait || errors.Is(err, ErrOtherCluster) != c.refuse {

@@ -46,7 +46,8 @@ func (l *Lifecycle) watchDisk(ctx context.Context) {
 		if stall > l.o.Session && l.registered.Load() {
 			lastStall = time.Now()
 			if !l.diskStalled.Swap(true) {
-				l.o.Logger.Warn("the disk is stalled; giving up leadership until it responds again", "stalled_for", stall, "hold", diskHoldTime)
+				l.o.Logger.Warn("the disk is stalled; giving up leadership until it responds again", "stalled_for",
+					stall, "hold", diskHoldTime)
 			}
 		}
 		if l.diskStalled.Load() {

@@ -66,7 +66,8 @@ func assessIsolation(links []link, voters int, index uint64) *Isolation {
 	case ahead != meta.NoBroker:
 		return &Isolation{rivals: all, Reason: fmt.Sprintf("this broker gets no metadata from the controller, but broker %d does", ahead)}
 	case silentVoters > voters/2:
-		return &Isolation{rivals: silent, Reason: "this broker cannot reach a majority of the voters: no response from " + strings.Join(names, ", ")}
+		return &Isolation{rivals: silent,
+			Reason: "this broker cannot reach a majority of the voters: no response from " + strings.Join(names, ", ")}
 	}
 	return nil
 }

@@ -87,7 +87,8 @@ func New(o Options) *Lifecycle {
 // Run runs the background work until ctx ends. The quorum must be open.
 func (l *Lifecycle) Run(ctx context.Context) {
 	var wg sync.WaitGroup
-	for _, loop := range []func(context.Context){l.sendISRChanges, l.monitorLinks, l.auditPeers, l.stayUnfenced, l.watchDisk, l.reportExhaustion} {
+	for _, loop := range []func(context.Context){l.sendISRChanges, l.monitorLinks, l.auditPeers, l.stayUnfenced,
+		l.watchDisk, l.reportExhaustion} {
 		wg.Go(func() { loop(ctx) })
 	}
 	wg.Wait()

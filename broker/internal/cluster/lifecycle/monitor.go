@@ -143,7 +143,8 @@ func (l *Lifecycle) reportCutLinks(ctx context.Context, unreachable []int32) {
 	if len(unreachable) == 0 {
 		l.o.Logger.Info("no unfenced broker is unreachable any more", "were", before)
 	} else if !slices.Equal(before, unreachable) {
-		l.o.Logger.Warn("cannot reach brokers that the controller reaches; check the network, DNS and certificates between them", "brokers", unreachable)
+		l.o.Logger.Warn("cannot reach brokers that the controller reaches; check the network, DNS and certificates between them",
+			"brokers", unreachable)
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

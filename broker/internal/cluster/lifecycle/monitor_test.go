@@ -18,7 +18,8 @@ func TestDescribe(t *testing.T) {
 	at := func(port int) net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, 3), Port: port} }
 	for want, err := range map[string]error{
 		"i/o timeout": &net.OpError{Op: "read", Net: "tcp", Source: at(44322), Addr: at(9093), Err: errors.New("i/o timeout")},
-		"it rejects this broker's certificate, and its log says why: tls: certificate required": &net.OpError{Op: "remote error", Err: errors.New("tls: certificate required")},
+		"it rejects this broker's certificate, and its log says why: tls: certificate required": &net.OpError{Op: "remote error",
+			Err: errors.New("tls: certificate required")},
 		"x509: no name": errors.New("x509: no name"),
 	} {
 		if got := describe(fmt.Errorf("%w", err)); got != want {

@@ -123,7 +123,8 @@ func checkUniform(t *rapid.T, members []Member, partitions map[ID]int32) map[str
 		for _, other := range members {
 			for _, tp := range got[m.ID] {
 				if slices.Contains(other.Topics, tp.Topic) && len(got[other.ID])+1 < len(got[m.ID]) {
-					t.Fatalf("A2: %v would be better with %q, which has %d, than with %q, which has %d", tp, other.ID, len(got[other.ID]), m.ID, len(got[m.ID]))
+					t.Fatalf("A2: %v would be better with %q, which has %d, than with %q, which has %d", tp, other.ID,
+						len(got[other.ID]), m.ID, len(got[m.ID]))
 				}
 			}
 		}
@@ -214,7 +215,8 @@ func checkRanges(t *rapid.T, members []Member, partitions map[ID]int32, got map[
 			}
 		}
 		for b, m := range partitions {
-			same := !slices.ContainsFunc(members, func(m Member) bool { return slices.Contains(m.Topics, a) != slices.Contains(m.Topics, b) })
+			same := !slices.ContainsFunc(members,
+				func(m Member) bool { return slices.Contains(m.Topics, a) != slices.Contains(m.Topics, b) })
 			for _, id := range of {
 				if same && n == m && !slices.Equal(numbersOf(id, a), numbersOf(id, b)) {
 					t.Fatalf("A5: %q has %v of topic %v and %v of topic %v", id, numbersOf(id, a), a[0], numbersOf(id, b), b[0])

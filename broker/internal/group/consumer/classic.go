@@ -65,7 +65,8 @@ func (g *Group) Join(now time.Time, image *Image, j ClassicJoin) (ClassicJoined,
 // Sync returns a member's assignment, and the metadata and name of its preferred assignor. protocolType and protocol
 // are empty if the client omits them. Errors: ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration,
 // ErrInconsistentProtocol, ErrRebalanceInProgress.
-func (g *Group) Sync(now time.Time, id, instance string, epoch int32, protocolType, protocol string) (assigned []TopicPartition, metadata []byte, name string, err error) {
+func (g *Group) Sync(now time.Time, id, instance string, epoch int32,
+	protocolType, protocol string) (assigned []TopicPartition, metadata []byte, name string, err error) {
 	m, err := g.members.lookupClassic(id, instance)
 	if err != nil {
 		return nil, nil, "", err

@@ -24,11 +24,13 @@ type MemberDescription struct {
 
 // Describe returns the group's current state.
 func (g *Group) Describe() Description {
-	d := Description{State: g.State(), Epoch: g.epoch, AssignmentEpoch: g.assignments.targetEpoch, Assignor: g.members.assignor(g.assignors)}
+	d := Description{State: g.State(), Epoch: g.epoch, AssignmentEpoch: g.assignments.targetEpoch,
+		Assignor: g.members.assignor(g.assignors)}
 	for _, m := range g.members.sorted() {
 		d.Members = append(d.Members, MemberDescription{
-			ID: m.id, Instance: m.instance, Rack: m.rack, ClientID: m.clientID, ClientHost: m.clientHost, Epoch: m.epoch, Classic: m.classic != nil,
-			Topics: slices.Clone(m.topics), Regex: m.regex, Assigned: m.assigned, Target: g.assignments.target[m.id],
+			ID: m.id, Instance: m.instance, Rack: m.rack, ClientID: m.clientID, ClientHost: m.clientHost, Epoch: m.epoch,
+			Classic: m.classic != nil,
+			Topics:  slices.Clone(m.topics), Regex: m.regex, Assigned: m.assigned, Target: g.assignments.target[m.id],
 		})
 	}
 	return d

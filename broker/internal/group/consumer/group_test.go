@@ -24,7 +24,8 @@ func newHarness(t *testing.T) *harness {
 
 // full returns a heartbeat with all fields set.
 func full(id string, epoch int32, owned ...TopicPartition) Heartbeat {
-	return Heartbeat{Member: id, Epoch: epoch, RebalanceMs: 60000, Topics: []string{"t"}, HasTopics: true, Owned: owned, HasOwned: true, Session: session}
+	return Heartbeat{Member: id, Epoch: epoch, RebalanceMs: 60000, Topics: []string{"t"}, HasTopics: true, Owned: owned,
+		HasOwned: true, Session: session}
 }
 
 // minimal returns a heartbeat with no changes.
@@ -117,7 +118,8 @@ func TestTwoMembersShare(t *testing.T) {
 	if err := checkFetch(b.g, "z", 1); !errors.Is(err, ErrUnknownMember) {
 		t.Error(err)
 	}
-	if d := b.g.Describe(); d.Epoch != 2 || d.AssignmentEpoch != 2 || d.Assignor != "uniform" || len(d.Members) != 2 || len(d.Members[1].Target) != 2 {
+	if d := b.g.Describe(); d.Epoch != 2 || d.AssignmentEpoch != 2 || d.Assignor != "uniform" || len(d.Members) != 2 ||
+		len(d.Members[1].Target) != 2 {
 		t.Errorf("%+v", d)
 	}
 }
@@ -206,7 +208,8 @@ func TestAdminRemovesMembers(t *testing.T) {
 	e.Instance = "instance of b"
 	b.ok(e) // its assignment is kept
 	for who, want := range map[[2]string]error{
-		{"d", ""}: ErrUnknownMember, {"", "instance of d"}: ErrUnknownMember, {"", ""}: ErrUnknownMember, {"a", "instance of b"}: ErrFencedInstance,
+		{"d", ""}: ErrUnknownMember, {"", "instance of d"}: ErrUnknownMember, {"", ""}: ErrUnknownMember,
+		{"a", "instance of b"}: ErrFencedInstance,
 	} {
 		if _, err := b.g.Leave(b.now, who[0], who[1], ""); !errors.Is(err, want) || len(b.g.members.byID) != 3 {
 			t.Errorf("%q: %v", who, err)

@@ -141,7 +141,8 @@ func (m *Member) setAssignedAt(before func(TopicPartition) (epoch int32, had boo
 }
 
 func (m *Member) current() *record.CurrentValue {
-	return &record.CurrentValue{Epoch: m.epoch, Previous: m.previousEpoch, State: int8(m.state), Assigned: m.withEpochs(m.assigned), Revoking: m.withEpochs(m.revoking)}
+	return &record.CurrentValue{Epoch: m.epoch, Previous: m.previousEpoch, State: int8(m.state),
+		Assigned: m.withEpochs(m.assigned), Revoking: m.withEpochs(m.revoking)}
 }
 
 // withEpochs is byTopic with each partition's assignment epoch.

@@ -57,7 +57,8 @@ type model struct {
 }
 
 func newModel() *model {
-	m := &model{g: New(Limits{MaxSize: 200}), now: time.Unix(100, 0), topics: map[string]Topic{}, epochs: map[string]int32{}, restoreEvery: 7}
+	m := &model{g: New(Limits{MaxSize: 200}), now: time.Unix(100, 0), topics: map[string]Topic{},
+		epochs: map[string]int32{}, restoreEvery: 7}
 	m.alter("t0", 3)
 	return m
 }
@@ -149,14 +150,16 @@ func (m *model) checkRestore(t fatal) {
 
 // dump prints the state that must survive a restart.
 func dump(g *Group) string {
-	s := fmt.Sprintln(g.epoch, g.assignments.targetEpoch, g.subscriptions.hash, slices.Sorted(maps.Keys(g.subscriptions.regexes)), slices.Sorted(maps.Keys(g.members.static)), len(g.assignments.owners))
+	s := fmt.Sprintln(g.epoch, g.assignments.targetEpoch, g.subscriptions.hash,
+		slices.Sorted(maps.Keys(g.subscriptions.regexes)), slices.Sorted(maps.Keys(g.members.static)), len(g.assignments.owners))
 	for _, m := range g.members.sorted() {
 		v := m.value()
 		if v.Classic != nil {
 			s += fmt.Sprint(*v.Classic, " ")
 			v.Classic = nil
 		}
-		s += fmt.Sprintln(m.id, *v, m.epoch, m.previousEpoch, m.state, m.assigned, m.revoking, g.assignments.target[m.id], g.subscriptions.topicsOf(m))
+		s += fmt.Sprintln(m.id, *v, m.epoch, m.previousEpoch, m.state, m.assigned, m.revoking,
+			g.assignments.target[m.id], g.subscriptions.topicsOf(m))
 	}
 	return s
 }
@@ -389,7 +392,8 @@ func TestGroupInvariants(t *testing.T) {
 				m.leave(t, slices.Index(m.clients, c), epoch)
 			},
 			"topic": func(t *rapid.T) {
-				m.alter(rapid.SampledFrom([]string{"t0", "t1", "t2"}).Draw(t, "topic"), rapid.SampledFrom([]int32{0, 1, 4, 6}).Draw(t, "partitions"))
+				m.alter(rapid.SampledFrom([]string{"t0", "t1", "t2"}).Draw(t, "topic"),
+					rapid.SampledFrom([]int32{0, 1, 4, 6}).Draw(t, "partitions"))
 			},
 			"time":   func(t *rapid.T) { m.wait(t, time.Duration(rapid.IntRange(0, 20000).Draw(t, "ms"))*time.Millisecond) },
 			"settle": func(t *rapid.T) { m.converge(t) },
@@ -437,7 +441,8 @@ func FuzzRestore(f *testing.F) {
 		f.Add(int16(r.Key.Kind), r.Key.Name, b, b)
 	}
 	f.Fuzz(func(t *testing.T, kind int16, name string, a, b []byte) {
-		s := Stored{consumer: &record.ConsumerValue{Epoch: 3}, members: map[string]*record.MemberValue{"x": {Topics: []string{"t0"}}, name: {}}}
+		s := Stored{consumer: &record.ConsumerValue{Epoch: 3},
+			members: map[string]*record.MemberValue{"x": {Topics: []string{"t0"}}, name: {}}}
 		for i, v := range [][]byte{a, b} {
 			err := s.Apply(record.Key{Kind: record.Kind(kind), Name: []string{name, "x"}[i]}, v)
 			if err != nil {
@@ -454,7 +459,8 @@ func FuzzRestore(f *testing.F) {
 		image := NewImage(1, map[string]Topic{"t0": {ID{1}, 2}})
 		none := ""
 		for range 3 {
-			_, _, _ = g.Heartbeat(time.Unix(1, 0), image, Heartbeat{Member: "y", RebalanceMs: 1, Topics: []string{"t0"}, HasTopics: true, Regex: &none, Session: session})
+			_, _, _ = g.Heartbeat(time.Unix(1, 0), image, Heartbeat{Member: "y", RebalanceMs: 1, Topics: []string{"t0"},
+				HasTopics: true, Regex: &none, Session: session})
 		}
 		g.Tick(time.Unix(1<<40, 0))
 	})

@@ -17,15 +17,17 @@ var (
 	// One of each, with every field set.
 	values = map[Kind]Value{
 		Offset: &OffsetValue{Offset: 9, Epoch: 2, Metadata: "m", CommitMs: 5, Topic: topicA},
-		Classic: &ClassicValue{ProtocolType: "consumer", Generation: 7, Protocol: "range", Leader: "a", StateMs: 11, Members: []ClassicMember{
-			{"a", "i", "client", "/127.0.0.1", 30000, 10000, []byte("sub"), []byte("assigned")}, {ID: "b"}}},
+		Classic: &ClassicValue{ProtocolType: "consumer", Generation: 7, Protocol: "range", Leader: "a", StateMs: 11,
+			Members: []ClassicMember{
+				{"a", "i", "client", "/127.0.0.1", 30000, 10000, []byte("sub"), []byte("assigned")}, {ID: "b"}}},
 		Consumer: &ConsumerValue{Epoch: 3, MetadataHash: -4},
 		Member: &MemberValue{"i", "r", "client", "/::1", []string{"t", "u"}, "t.*", 300000, "uniform",
 			&ClassicInfo{10000, []ClassicProtocol{{"range", []byte("meta")}}}},
 		Target:       &TargetValue{Epoch: 4, TimestampMs: 5},
 		MemberTarget: &MemberTargetValue{[]TopicPartitions{{Topic: topicA, Partitions: []int32{0, 1}}}},
-		Current:      &CurrentValue{5, 4, 1, []TopicPartitions{{topicA, []int32{2}, []int32{4}}}, []TopicPartitions{{Topic: topicA, Partitions: []int32{3}}}},
-		Regex:        &RegexValue{[]string{"t1", "t2"}, 6, 7},
+		Current: &CurrentValue{5, 4, 1, []TopicPartitions{{topicA, []int32{2}, []int32{4}}},
+			[]TopicPartitions{{Topic: topicA, Partitions: []int32{3}}}},
+		Regex: &RegexValue{[]string{"t1", "t2"}, 6, 7},
 	}
 )
 
@@ -55,7 +57,8 @@ func TestValuesRoundTrip(t *testing.T) {
 
 func TestKeysRoundTrip(t *testing.T) {
 	for _, k := range []Key{
-		{Kind: Offset, Group: "g", Name: "t1", Partition: 3}, {Kind: Classic, Group: "g"}, {Kind: Consumer, Group: "g"}, {Kind: Partitions, Group: "g"},
+		{Kind: Offset, Group: "g", Name: "t1", Partition: 3}, {Kind: Classic, Group: "g"}, {Kind: Consumer, Group: "g"},
+		{Kind: Partitions, Group: "g"},
 		{Kind: Member, Group: "g", Name: "m"}, {Kind: Target, Group: "g"}, {Kind: MemberTarget, Group: "g", Name: "m"},
 		{Kind: Current, Group: "g", Name: "m"}, {Kind: Regex, Group: "g", Name: "a.*"},
 	} {
@@ -76,7 +79,8 @@ func TestKeysRoundTrip(t *testing.T) {
 	if _, err := (Key{Kind: Classic, Group: strings.Repeat("x", 1<<15)}).Append(nil); !errors.Is(err, ErrRecord) {
 		t.Errorf("a name too long for an int16 length: %v", err)
 	}
-	if _, err := Append(nil, &MemberValue{Classic: &ClassicInfo{Protocols: []ClassicProtocol{{Name: strings.Repeat("x", 1<<15)}}}}); !errors.Is(err, ErrRecord) {
+	if _, err := Append(nil, &MemberValue{Classic: &ClassicInfo{Protocols: []ClassicProtocol{{Name: strings.Repeat("x",
+		1<<15)}}}}); !errors.Is(err, ErrRecord) {
 		t.Errorf("a name that is too long in a tagged field: %v", err)
 	}
 }
@@ -84,16 +88,20 @@ func TestKeysRoundTrip(t *testing.T) {
 // TestKmsgAgrees checks the offset and classic group records against kmsg, in every version that both support.
 func TestKmsgAgrees(t *testing.T) {
 	for version := range int16(5) {
-		k := kmsg.OffsetCommitValue{Version: version, Offset: 9, LeaderEpoch: 2, Metadata: "m", CommitTimestamp: 5, ExpireTimestamp: 8, TopicID: topicA}
+		k := kmsg.OffsetCommitValue{Version: version, Offset: 9, LeaderEpoch: 2, Metadata: "m", CommitTimestamp: 5,
+			ExpireTimestamp: 8, TopicID: topicA}
 		got := new(OffsetValue)
 		err := Decode(k.AppendTo(nil), got)
-		if err != nil || got.Offset != 9 || got.Metadata != "m" || got.CommitMs != 5 || got.HasExpiry != (version == 1) || (got.Epoch == 2) != (version >= 3) || (got.Topic == topicA) != (version == 4) {
+		if err != nil || got.Offset != 9 || got.Metadata != "m" || got.CommitMs != 5 ||
+			got.HasExpiry != (version == 1) || (got.Epoch == 2) != (version >= 3) || (got.Topic == topicA) != (version == 4) {
 			t.Errorf("offset %d: %+v %v", version, got, err)
 		}
 	}
 	for version := range int16(4) {
-		g := kmsg.GroupMetadataValue{Version: version, ProtocolType: "consumer", Generation: 7, CurrentStateTimestamp: 11, Members: []kmsg.GroupMetadataValueMember{
-			{MemberID: "a", ClientID: "c", ClientHost: "h", RebalanceTimeoutMillis: 3, SessionTimeoutMillis: 4, Subscription: []byte("s"), Assignment: []byte("x")}}}
+		g := kmsg.GroupMetadataValue{Version: version, ProtocolType: "consumer", Generation: 7,
+			CurrentStateTimestamp: 11, Members: []kmsg.GroupMetadataValueMember{
+				{MemberID: "a", ClientID: "c", ClientHost: "h", RebalanceTimeoutMillis: 3, SessionTimeoutMillis: 4,
+					Subscription: []byte("s"), Assignment: []byte("x")}}}
 		gv := new(ClassicValue)
 		err := Decode(g.AppendTo(nil), gv)
 		want := ClassicMember{"a", "", "c", "h", 3, 4, []byte("s"), []byte("x")}
@@ -104,7 +112,8 @@ func TestKmsgAgrees(t *testing.T) {
 			t.Errorf("group %d: %+v %v", version, gv, err)
 		}
 	}
-	for kind, k := range map[Kind]interface{ ReadFrom([]byte) error }{Offset: new(kmsg.OffsetCommitValue), Classic: new(kmsg.GroupMetadataValue)} {
+	for kind, k := range map[Kind]interface{ ReadFrom([]byte) error }{Offset: new(kmsg.OffsetCommitValue),
+		Classic: new(kmsg.GroupMetadataValue)} {
 		got, err := Append(nil, values[kind])
 		if err != nil {
 			t.Fatal(err)

@@ -27,7 +27,8 @@ var (
 		{User: "alice", Mechanism: meta.ScramSHA256, Iterations: 4096, Salt: []byte("salt"), SaltedPassword: []byte("hash")},
 	}
 	broker = meta.Broker{
-		ID: 2, Directory: meta.UUID{1}, Incarnation: meta.UUID{2}, Epoch: 17, PeerListener: "BROKERS", Rack: "a", Fenced: true, ShuttingDown: true,
+		ID: 2, Directory: meta.UUID{1}, Incarnation: meta.UUID{2}, Epoch: 17, PeerListener: "BROKERS", Rack: "a",
+		Fenced: true, ShuttingDown: true,
 		Endpoints: []meta.Endpoint{{Listener: "BROKERS", Host: "b2", Port: 9093, Protocol: "SSL"}},
 		Features:  map[string]meta.Range{"group.version": {Min: 1, Max: 2}},
 	}
@@ -50,10 +51,11 @@ var (
 
 // samples holds a request and a response of every call: each is a Message, or the bytes of a framed body.
 var samples = map[int8][2]any{
-	CallRaft:        {EncodeRaft(1, 2, "b1:9093", []byte("raft")), []byte(nil)},
-	CallGreet:       {greeting, greeting},
-	CallRegister:    {FromBroker(broker), index},
-	CallState:       {BrokerState{Node: 2, Epoch: 17, Ready: true, Leave: true, Exhausted: true, Unreachable: []int32{3}}, BrokerStatus{Fenced: true}},
+	CallRaft:     {EncodeRaft(1, 2, "b1:9093", []byte("raft")), []byte(nil)},
+	CallGreet:    {greeting, greeting},
+	CallRegister: {FromBroker(broker), index},
+	CallState: {BrokerState{Node: 2, Epoch: 17, Ready: true, Leave: true, Exhausted: true,
+		Unreachable: []int32{3}}, BrokerStatus{Fenced: true}},
 	CallAlterISR:    {AlterISR{Node: 2, Epoch: 17, All: []Proposal{FromProposal(proposal)}}, AlterISRResult{[]bool{true}}},
 	CallForward:     {EncodeForward(caller, []byte("request")), EncodeForwardResult(42, []byte("response"))},
 	CallProducerIDs: {Empty{}, ProducerIDBlock{First: 1000, End: 2000}},

@@ -32,7 +32,8 @@ func build(t *testing.T, c batch.Codec, recs ...rec) batch.Batch {
 		if r.key != "" {
 			key = []byte(r.key)
 		}
-		b.Add(time.UnixMilli(r.ms), key, fmt.Appendf(nil, "value %d %s", i, strings.Repeat("x", 50)), batch.Header{Key: []byte("h"), Value: []byte("w")})
+		b.Add(time.UnixMilli(r.ms), key, fmt.Appendf(nil, "value %d %s", i, strings.Repeat("x", 50)),
+			batch.Header{Key: []byte("h"), Value: []byte("w")})
 	}
 	out := b.Batch()
 	if c == batch.None {
@@ -142,7 +143,8 @@ func TestRecodingAndStampingKeepTheRecords(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if err := out.CheckFresh(); err != nil || out.Codec() != to || out.ProducerID() != 5 || out.BaseSequence() != 9 || out.LogAppendTime() != stamp {
+				if err := out.CheckFresh(); err != nil || out.Codec() != to || out.ProducerID() != 5 ||
+					out.BaseSequence() != 9 || out.LogAppendTime() != stamp {
 					t.Errorf("%d to %d: %v", from, to, err)
 				}
 				if !stamp && text(t, out) != want {
@@ -206,7 +208,8 @@ func claim(b batch.Batch, ms int64) batch.Batch {
 func TestMaxTimestampIsRecomputed(t *testing.T) {
 	for _, c := range all {
 		honest := build(t, c, rec{now - 5000, "a"}, rec{now - 10, "b"}, rec{now - 4000, "c"})
-		for name, ms := range map[string]int64{"none": -1, "zero": 0, "too low": now - 4999, "the last one's": now - 4000, "right": now - 10, "too high": now + 7_200_000, "microseconds": now * 1000} {
+		for name, ms := range map[string]int64{"none": -1, "zero": 0, "too low": now - 4999,
+			"the last one's": now - 4000, "right": now - 10, "too high": now + 7_200_000, "microseconds": now * 1000} {
 			out, err := rules(func(r *Rules) { r.AfterMs = 3_600_000 }).Admit(claim(honest, ms), now)
 			if err != nil || !bytes.Equal(out, honest) {
 				t.Errorf("codec %d, %s: %v, largest timestamp is %d before now", c, name, err, now-out.MaxTimestamp())
@@ -303,7 +306,8 @@ func TestTrust(t *testing.T) {
 		}
 	}
 	for name, r := range map[string]*Rules{
-		"keys": rules(func(r *Rules) { r.Trust, r.RequiresKey = true, true }), "times": rules(func(r *Rules) { r.Trust, r.BeforeMs = true, 20 }),
+		"keys":  rules(func(r *Rules) { r.Trust, r.RequiresKey = true, true }),
+		"times": rules(func(r *Rules) { r.Trust, r.BeforeMs = true, 20 }),
 	} {
 		if _, err := r.Admit(good, now); err == nil {
 			t.Errorf("%s are not checked", name)
@@ -399,7 +403,8 @@ func TestCompressionLevel(t *testing.T) {
 		records = append(records, rec{now, fmt.Sprintf("{\"user\":%d,\"state\":\"open\"}", i*i%977)})
 	}
 	size := func(level int) int {
-		out, err := rules(func(r *Rules) { r.Recode, r.Codec, r.Levels.Gzip = true, batch.Gzip, level }).Admit(build(t, batch.None, records...), now)
+		out, err := rules(func(r *Rules) { r.Recode, r.Codec, r.Levels.Gzip = true, batch.Gzip, level }).Admit(build(t,
+			batch.None, records...), now)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -28,7 +28,8 @@ const (
 
 // Admit is txn.Coordinator.Admit for a local or remote coordinator, and returns an error or nil per partition. It
 // withholds no marker, so the partition must reject an append that follows one. It fails only if ctx ends.
-func (c *Coordinators) Admit(ctx context.Context, id string, producer txn.Producer, parts []txn.TopicPartition, implicit bool) ([]error, error) {
+func (c *Coordinators) Admit(ctx context.Context, id string, producer txn.Producer, parts []txn.TopicPartition,
+	implicit bool) ([]error, error) {
 	deadline := time.Now().Add(retryTimeout)
 	for {
 		errs, err := c.admit(ctx, id, producer, parts, implicit)
@@ -48,7 +49,8 @@ func (c *Coordinators) Admit(ctx context.Context, id string, producer txn.Produc
 }
 
 // admit makes one attempt. The second result is a failure to reach the coordinator, not an error of the transaction.
-func (c *Coordinators) admit(ctx context.Context, id string, producer txn.Producer, parts []txn.TopicPartition, implicit bool) ([]error, error) {
+func (c *Coordinators) admit(ctx context.Context, id string, producer txn.Producer, parts []txn.TopicPartition,
+	implicit bool) ([]error, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	at := c.Locate(id)
@@ -72,7 +74,8 @@ func (c *Coordinators) admit(ctx context.Context, id string, producer txn.Produc
 }
 
 func addPartitionsRequest(id string, producer txn.Producer, parts []txn.TopicPartition, implicit bool) *wire.AddPartitionsToTxnRequest {
-	one := wire.AddPartitionsToTxnRequestTransaction{TransactionalID: id, ProducerID: int64(producer.ID), ProducerEpoch: int16(producer.Epoch), VerifyOnly: !implicit}
+	one := wire.AddPartitionsToTxnRequestTransaction{TransactionalID: id, ProducerID: int64(producer.ID),
+		ProducerEpoch: int16(producer.Epoch), VerifyOnly: !implicit}
 	for _, p := range parts {
 		if n := len(one.Topics); n == 0 || one.Topics[n-1].Name != p.Topic {
 			one.Topics = append(one.Topics, wire.AddPartitionsToTxnRequestTopic{Name: p.Topic})

@@ -34,7 +34,9 @@ func (l *stallingLog) NewProducerID(context.Context) (batch.ProducerID, error) {
 func TestLocalCoordinatorTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := new(stallingLog)
-		here, err := txn.Open(t.Context(), txn.Options{Limits: txn.Limits{Version: 2}, IDs: log, Logs: func(context.Context, bool) ([]txn.Log, error) { return []txn.Log{log}, nil }})
+		here, err := txn.Open(t.Context(),
+			txn.Options{Limits: txn.Limits{Version: 2}, IDs: log,
+				Logs: func(context.Context, bool) ([]txn.Log, error) { return []txn.Log{log}, nil }})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -44,7 +46,8 @@ func TestLocalCoordinatorTimeout(t *testing.T) {
 			t.Fatal(err, producer.Err)
 		}
 		log.stalled.Store(true)
-		c := &Coordinators{Local: coordinators.Standalone(here), Locate: func(string) Location { return Location{Exists: true, Local: true} }}
+		c := &Coordinators{Local: coordinators.Standalone(here),
+			Locate: func(string) Location { return Location{Exists: true, Local: true} }}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		errs, err := c.Admit(ctx, "id", producer.Producer, []txn.TopicPartition{at("t", 0)}, true)

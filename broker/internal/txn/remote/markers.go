@@ -190,7 +190,8 @@ func markersRequest(all []queuedMarker) *wire.WriteTxnMarkersRequest {
 			i = len(req.Markers)
 			at[key] = i
 			one := wire.WriteTxnMarkersRequestMarker{
-				ProducerID: int64(s.ID), ProducerEpoch: int16(s.Epoch), TransactionResult: s.Commit, CoordinatorEpoch: int32(s.CoordinatorEpoch),
+				ProducerID: int64(s.ID), ProducerEpoch: int16(s.Epoch), TransactionResult: s.Commit,
+				CoordinatorEpoch: int32(s.CoordinatorEpoch),
 			}
 			if s.EpochBumped {
 				one.TransactionVersion = 2

@@ -116,7 +116,8 @@ func TestMarkersAreBatched(t *testing.T) {
 	var left sync.WaitGroup
 	write := func(id int64, p txn.TopicPartition, want error) {
 		left.Add(1)
-		m.WriteMarker(txn.Marker{TopicPartition: p, Producer: txn.Producer{ID: 1, Epoch: batch.ProducerEpoch(id)}, Commit: true}, func(err error) {
+		m.WriteMarker(txn.Marker{TopicPartition: p, Producer: txn.Producer{ID: 1, Epoch: batch.ProducerEpoch(id)},
+			Commit: true}, func(err error) {
 			defer left.Done()
 			if want == errAny && err != nil && !errors.Is(err, txn.ErrMarkerFenced) {
 				return
@@ -205,9 +206,11 @@ func TestAdmitRetriesDuringFailover(t *testing.T) {
 			return of
 		}
 		asked++
-		return &wire.AddPartitionsToTxnResponse{Transactions: []wire.AddPartitionsToTxnResponseTransaction{{TransactionalID: "id", Topics: []wire.AddPartitionsToTxnResponseTopic{
-			{Name: "t", Partitions: []wire.AddPartitionsToTxnResponsePartition{{PartitionIndex: 0, ErrorCode: code(wire.CodeNone)}, {PartitionIndex: 3, ErrorCode: code(wire.CodeTransactionAbortable)}}},
-		}}}}
+		return &wire.AddPartitionsToTxnResponse{Transactions: []wire.AddPartitionsToTxnResponseTransaction{{TransactionalID: "id",
+			Topics: []wire.AddPartitionsToTxnResponseTopic{
+				{Name: "t", Partitions: []wire.AddPartitionsToTxnResponsePartition{{PartitionIndex: 0,
+					ErrorCode: code(wire.CodeNone)}, {PartitionIndex: 3, ErrorCode: code(wire.CodeTransactionAbortable)}}},
+			}}}}
 	})
 	nowhere := true
 	c := &Coordinators{Pool: newPool(t), Locate: func(string) Location {
@@ -223,7 +226,8 @@ func TestAdmitRetriesDuringFailover(t *testing.T) {
 		t.Errorf("%v, %v", errs, err)
 	}
 	c.Locate = func(string) Location { return Location{} }
-	if errs, err := c.Admit(t.Context(), "id", txn.Producer{ID: 1}, []txn.TopicPartition{at("t", 0)}, true); err != nil || !slices.ContainsFunc(errs, func(err error) bool { return errors.Is(err, txn.ErrNotAvailable) }) {
+	if errs, err := c.Admit(t.Context(), "id", txn.Producer{ID: 1}, []txn.TopicPartition{at("t", 0)},
+		true); err != nil || !slices.ContainsFunc(errs, func(err error) bool { return errors.Is(err, txn.ErrNotAvailable) }) {
 		t.Errorf("without a coordinator: %v, %v", errs, err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -257,7 +261,8 @@ func TestMarkersAreNumbered(t *testing.T) {
 	m := NewMarkers(newPool(t), func(txn.TopicPartition) Location { return place.Load().(Location) }, numbers)
 	defer m.Close()
 	last := int64(0)
-	for _, at := range []Location{{Exists: true, Leader: peer.Target{Address: address}}, {Exists: true, Leader: peer.Target{Address: address}}, {Exists: true, Local: true}} {
+	for _, at := range []Location{{Exists: true, Leader: peer.Target{Address: address}},
+		{Exists: true, Leader: peer.Target{Address: address}}, {Exists: true, Local: true}} {
 		place.Store(at)
 		done := make(chan error, 1)
 		m.WriteMarker(txn.Marker{}, func(err error) { done <- err })

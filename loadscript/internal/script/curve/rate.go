@@ -34,7 +34,8 @@ func (t *table) rates(column int) ([]float64, error) {
 			rate, err := units.ParseRate(r.cell(column))
 			rates[i], ok = rate.PerSecond, err == nil && !rate.Bytes
 		} else if mark == 0 && strings.ContainsAny(m[1], ".,") {
-			return nil, r.errorf(column, "has either a decimal mark or a thousands separator: export the rates without thousands separators, or with another number of decimals")
+			return nil, r.errorf(column,
+				"has either a decimal mark or a thousands separator: export the rates without thousands separators, or with another number of decimals")
 		} else {
 			rates[i], ok = parseNumber(m[1], m[2], mark)
 			rates[i] *= map[string]float64{"": 1, "k": 1e3, "K": 1e3, "M": 1e6, "Mil": 1e6}[m[3]]

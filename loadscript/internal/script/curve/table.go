@@ -167,7 +167,8 @@ func (t *table) rateColumn(timeColumn int, name string) (column int, note string
 			case !startsWithNumber.MatchString(r.cells[i]):
 			case named && i >= len(t.header.cells), !named && name == "":
 				return 0, "", fmt.Errorf("row %d, %q: column %d has a number but no header: write rates without commas, "+
-					"or add a header and choose the rate with column = …", r.line, diag.Clip(strings.Join(r.cells, string(t.delimiter)), 60), i+1)
+					"or add a header and choose the rate with column = …", r.line,
+					diag.Clip(strings.Join(r.cells, string(t.delimiter)), 60), i+1)
 			case name == "" && len(unused) < 5 && !slices.Contains(unused, other):
 				unused = append(unused, other)
 			}

@@ -83,7 +83,8 @@ func parseClock(cell string) (time.Duration, bool) {
 
 // Date layouts. Only those with slashes and the year last differ between the two orders.
 var (
-	anyOrder   = []string{"2006-1-2", "2006/1/2", "2.1.2006", "2.1.06", "2-Jan-2006", "2-Jan-06", "2 Jan 2006", "Jan 2, 2006", "January 2, 2006", "2 January 2006"}
+	anyOrder = []string{"2006-1-2", "2006/1/2", "2.1.2006", "2.1.06", "2-Jan-2006", "2-Jan-06", "2 Jan 2006",
+		"Jan 2, 2006", "January 2, 2006", "2 January 2006"}
 	monthFirst = slices.Concat(anyOrder, []string{"1/2/2006", "1/2/06", "1-2-2006"})
 	dayFirst   = slices.Concat(anyOrder, []string{"2/1/2006", "2/1/06", "2-1-2006"})
 
@@ -156,7 +157,8 @@ func (t *table) offsets(column int, scaled bool) ([]time.Duration, error) {
 	var values []float64
 	for _, r := range t.rows {
 		if mark == 0 && eitherMark.MatchString(r.cell(column)) {
-			return nil, r.errorf(column, "has either a decimal mark or a thousands separator: export the times without thousands separators")
+			return nil, r.errorf(column,
+				"has either a decimal mark or a thousands separator: export the times without thousands separators")
 		}
 		if v, ok := number(r.cell(column)); ok {
 			values = append(values, v)

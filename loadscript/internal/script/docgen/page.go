@@ -14,12 +14,16 @@ var pageParts = []struct {
 	title, text string
 	tables      []*script.Builtin
 }{
-	{"Scenarios and flows", "A scenario is one load test, and its flows are the producers and consumers. A plain name refers to a topic with the\nbroker's defaults.", language.Scenarios},
-	{"Load over time", "Stages define an open model: records are sent on schedule however slow the broker is, and latency is measured from the\nintended send time. Shapes and steps are lists of stages, so they can be concatenated:\n`shape.soak(\"1k/s\", \"5m\") + [hold(\"1m\", \"5k/s\")]`.", language.Stages},
+	{"Scenarios and flows", "A scenario is one load test, and its flows are the producers and consumers. A plain name refers to a topic with the\nbroker's defaults.",
+		language.Scenarios},
+	{"Load over time", "Stages define an open model: records are sent on schedule however slow the broker is, and latency is measured from the\nintended send time. Shapes and steps are lists of stages, so they can be concatenated:\n`shape.soak(\"1k/s\", \"5m\") + [hold(\"1m\", \"5k/s\")]`.",
+		language.Stages},
 	{"Executors, warm-up and clusters", "", language.Executors},
 	{"Values, sizes and keys", "All generators are seeded: the same script, parameters and seed give the same records.", language.Values},
-	{"Targets and faults", "A target selects the broker or client that a fault affects. It is resolved when the fault starts, so a script cannot\ninspect or compare it. A fault that the cluster does not support is a script error, reported before the run starts.", language.Faults},
-	{"Invariants, thresholds and trends", "Invariants verify every record, thresholds limit metrics, and trends limit how fast metrics change.", language.Checks},
+	{"Targets and faults", "A target selects the broker or client that a fault affects. It is resolved when the fault starts, so a script cannot\ninspect or compare it. A fault that the cluster does not support is a script error, reported before the run starts.",
+		language.Faults},
+	{"Invariants, thresholds and trends",
+		"Invariants verify every record, thresholds limit metrics, and trends limit how fast metrics change.", language.Checks},
 	{"Parameters and durations", "", language.Settings},
 }
 
@@ -140,7 +144,8 @@ func pageMetrics(w io.Writer) {
 	fmt.Fprint(w, `## Metrics
 
 A threshold is "metric.statistic comparison value", with one of `+"`< <= > >=`"+`; "(none)" means that the statistic may be
-omitted. Some metrics accept a topic or group label: `+"`produce.latency.p99{topic=payments} < 50ms`, `consume.lag.max{group=billing} < 50k`"+`.
+omitted. Some metrics accept a topic or group label: `+
+		"`produce.latency.p99{topic=payments} < 50ms`, `consume.lag.max{group=billing} < 50k`"+`.
 trend() and steady() need a metric with a per-second series.
 
 | metric | unit | statistics | labels | series | description |

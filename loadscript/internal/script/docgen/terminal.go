@@ -83,7 +83,8 @@ func Doc(w io.Writer, name string) bool {
 }
 
 func printIndex(w io.Writer) {
-	fmt.Fprintf(w, "A script consists of one or more scenario(…) calls; the other functions build their arguments.\n\n  %s\n\n", language.Example)
+	fmt.Fprintf(w, "A script consists of one or more scenario(…) calls; the other functions build their arguments.\n\n  %s\n\n",
+		language.Example)
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, t := range language.Builtins {
 		fmt.Fprintf(tw, "  %s\t%s\n", t.Name, firstSentence(t.Doc))
@@ -259,7 +260,8 @@ the time outside faults, and trend(…) limits a slope. Some metrics accept a to
 	}
 	tw.Flush()
 	latency, _ := plan.LookupMetric("produce.latency")
-	fmt.Fprintf(w, "\nLatency statistics: %s. (none) means that the statistic\nmay be omitted: \"late < 1\". A rate without a statistic is its mean.\n", strings.Join(latency.Stats, " "))
+	fmt.Fprintf(w, "\nLatency statistics: %s. (none) means that the statistic\nmay be omitted: \"late < 1\". A rate without a statistic is its mean.\n",
+		strings.Join(latency.Stats, " "))
 }
 
 func printParams(w io.Writer) {

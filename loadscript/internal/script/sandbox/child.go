@@ -67,7 +67,8 @@ func limitSelf(req request) error {
 	limits := []struct {
 		what  int
 		value uint64
-	}{{syscall.RLIMIT_CPU, 4 * seconds}, {syscall.RLIMIT_FSIZE, 0}, {syscall.RLIMIT_CORE, 0}, {syscall.RLIMIT_NOFILE, 64}, {rlimitData, req.Memory}}
+	}{{syscall.RLIMIT_CPU, 4 * seconds}, {syscall.RLIMIT_FSIZE, 0}, {syscall.RLIMIT_CORE, 0},
+		{syscall.RLIMIT_NOFILE, 64}, {rlimitData, req.Memory}}
 	for _, l := range limits {
 		if l.what == rlimitData && raceDetector {
 			continue // the race detector's shadow memory alone exceeds it

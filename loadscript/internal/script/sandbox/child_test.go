@@ -26,7 +26,8 @@ func TestReadIsLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, opts := range []script.Options{
-		{Path: "x.star", Source: []byte("print('hello')\n" + smokeExample), Settings: []script.Setting{{Name: "unknown", Value: "5", Flag: "--unknown"}}},
+		{Path: "x.star", Source: []byte("print('hello')\n" + smokeExample),
+			Settings: []script.Setting{{Name: "unknown", Value: "5", Flag: "--unknown"}}},
 		{Path: "x.star", Source: []byte("hold(5)\nx = y\n")},
 		{Path: "x.star", Source: []byte{}},
 		{Path: "x.star", Source: []byte(`scenario("a", produce("x", value = gen.json({})), rate = 1, duration = "5s", verify = [])`)},
@@ -54,7 +55,8 @@ func compareReads(t *testing.T, opts script.Options) {
 				seen[i] += fmt.Sprintf("pool %q\n", *p)
 			}
 		}
-		seen[i] += fmt.Sprintf("unused %+v\nprinted %q\nerror %T %v missing %v\n", s.Unused, printed[i].String(), err, err, errors.Is(err, fs.ErrNotExist))
+		seen[i] += fmt.Sprintf("unused %+v\nprinted %q\nerror %T %v missing %v\n", s.Unused, printed[i].String(), err,
+			err, errors.Is(err, fs.ErrNotExist))
 		var diags script.Errors
 		if errors.As(err, &diags) {
 			var out strings.Builder
@@ -84,7 +86,8 @@ func TestReadBounds(t *testing.T) {
 			if raceDetector && strings.Contains(tc.want, "memory") {
 				t.Skip("the race detector's shadow memory is larger than any limit")
 			}
-			opts := script.Options{Path: "x.star", Source: []byte(tc.text + "\n" + smokeExample), MaxMemory: 192 << 20, MaxSteps: 3_000_000, Timeout: time.Minute}
+			opts := script.Options{Path: "x.star", Source: []byte(tc.text + "\n" + smokeExample), MaxMemory: 192 << 20,
+				MaxSteps: 3_000_000, Timeout: time.Minute}
 			if tc.want == "64MiB" {
 				opts.MaxMemory = 0 // reach the pool limit first, however late garbage is collected
 			}
@@ -114,7 +117,8 @@ func TestReadPrintsToFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	if _, err := Read(context.Background(), script.Options{Path: "x.star", Source: []byte("print('hello')\n" + smokeExample), Print: f}); err != nil {
+	if _, err := Read(context.Background(),
+		script.Options{Path: "x.star", Source: []byte("print('hello')\n" + smokeExample), Print: f}); err != nil {
 		t.Fatal(err)
 	}
 	if text, _ := os.ReadFile(f.Name()); string(text) != "x.star:1: hello\n" {

@@ -188,7 +188,8 @@ func (r *child) wait() (*response, error) {
 func (r *child) explain(err error) error {
 	stderr := r.crash.String()
 	switch {
-	case strings.Contains(stderr, "out of memory") || strings.Contains(stderr, "cannot allocate memory") || strings.HasPrefix(strings.TrimSpace(stderr), "SIGSEGV") || r.nearMemoryLimit():
+	case strings.Contains(stderr, "out of memory") || strings.Contains(stderr, "cannot allocate memory") ||
+		strings.HasPrefix(strings.TrimSpace(stderr), "SIGSEGV") || r.nearMemoryLimit():
 		return r.scriptError(fmt.Sprintf("the script needs more than %s of memory", plan.FormatSize(float64(r.opts.MaxMemory))),
 			"a script only describes the load; the engine generates the records")
 	case strings.Contains(stderr, "stack overflow") || strings.Contains(stderr, "stack exceeds"):

@@ -46,7 +46,8 @@ func ParseSlope(text string, f Series) (plan.Trend, *Error) {
 		if cut < 0 {
 			suggest = strconv.Quote(t.Op + " " + rest + "/h")
 		}
-		return t, &Error{Off: start + len(rest) - len(per), Width: len(per), Msg: "a slope needs a time unit: /s, /m, /h or /d", Suggest: suggest, Example: slopeExample}
+		return t, &Error{Off: start + len(rest) - len(per), Width: len(per),
+			Msg: "a slope needs a time unit: /s, /m, /h or /d", Suggest: suggest, Example: slopeExample}
 	}
 	t.Per = slopeTimes[rest[cut+1:]]
 	value, sign := rest[:cut], 1.0
@@ -55,7 +56,8 @@ func ParseSlope(text string, f Series) (plan.Trend, *Error) {
 	}
 	v, relative, err := slopeValue(value, f.Unit)
 	if err != nil {
-		return t, &Error{Off: start + err.Off, Width: max(err.Width, 1), Msg: fmt.Sprintf("%s; the slope of %s is %s per time, or percent", err.Headline(), f.Metric, err.Want), Example: slopeExample}
+		return t, &Error{Off: start + err.Off, Width: max(err.Width, 1),
+			Msg: fmt.Sprintf("%s; the slope of %s is %s per time, or percent", err.Headline(), f.Metric, err.Want), Example: slopeExample}
 	}
 	t.Value, t.Relative = sign*v, relative
 	t.Expr = f.Text + " slope " + strings.TrimSpace(text)

@@ -193,7 +193,8 @@ func (e *Expr) readLabel(text string, start, end int, m plan.Metric) *Error {
 	examples := map[string]string{"group": "{group=billing}", "topic": "{topic=orders}"}
 	labels := m.Labels()
 	if len(labels) == 0 {
-		return bad(fmt.Sprintf("%s takes no labels: it covers the whole scenario", m.Name), strings.TrimSpace(text[:start])+" "+strings.TrimSpace(text[end:]))
+		return bad(fmt.Sprintf("%s takes no labels: it covers the whole scenario", m.Name),
+			strings.TrimSpace(text[:start])+" "+strings.TrimSpace(text[end:]))
 	}
 	inside, closed := strings.CutSuffix(text[start+1:end], "}")
 	key, name, ok := strings.Cut(inside, "=")
@@ -202,7 +203,8 @@ func (e *Expr) readLabel(text string, start, end int, m plan.Metric) *Error {
 	case !closed:
 		return bad("the { is not closed: "+examples[labels[0]], "")
 	case !ok || !slices.Contains(labels, key):
-		return bad(fmt.Sprintf("%s %s: %s, not %s", only(labels), strings.Join(labels, " and "), examples[labels[0]], diag.Clip(text[start:end], 40)), "")
+		return bad(fmt.Sprintf("%s %s: %s, not %s", only(labels), strings.Join(labels, " and "), examples[labels[0]],
+			diag.Clip(text[start:end], 40)), "")
 	}
 	if u, err := strconv.Unquote(name); err == nil {
 		name = u
@@ -343,7 +345,8 @@ func (e *Expr) readValue(value string, off int, m plan.Metric) *Error {
 	}
 	for _, word := range []string{" and ", " or ", "&&", "||", ", "} {
 		if i := strings.Index(value, word); i >= 0 {
-			return &Error{Off: off + i, Width: len(word), Msg: "a threshold is one comparison: write two strings", Example: `["produce.latency.p99 < 50ms", "errors.rate < 0.1%"]`}
+			return &Error{Off: off + i, Width: len(word), Msg: "a threshold is one comparison: write two strings",
+				Example: `["produce.latency.p99 < 50ms", "errors.rate < 0.1%"]`}
 		}
 	}
 	if i := strings.IndexAny(value, "<>="); i >= 0 {

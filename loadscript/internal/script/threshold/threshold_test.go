@@ -42,16 +42,25 @@ func TestThresholdErrors(t *testing.T) {
 		{"", "[]", "this threshold is empty", ""},
 		{"produce.latncy.p99 < 50ms", "[produce.latncy.p99] < 50ms", `unknown metric "produce.latncy.p99"`, `"produce.latency.p99 < 50ms"`},
 		{"latency.p99 < 50ms", "[latency.p99] < 50ms", `unknown metric "latency.p99"`, `"produce.latency.p99 < 50ms"`},
-		{"produce.latency < 50ms", "[produce.latency] < 50ms", "produce.latency needs a statistic: min, mean, p50, p90, p95, p99, p99.9, p99.99, max", `"produce.latency.p99 < 50ms"`},
-		{"produce.latency.p98 < 50ms", "produce.latency.[p98] < 50ms", `produce.latency has no statistic "p98"; it has min, mean, p50, p90, p95, p99, p99.9, p99.99, max`, `"produce.latency.p99 < 50ms"`},
-		{"produce.latency.avg < 50ms", "produce.latency.[avg] < 50ms", `produce.latency has no statistic "avg"; it has min, mean, p50, p90, p95, p99, p99.9, p99.99, max`, `"produce.latency.mean < 50ms"`},
+		{"produce.latency < 50ms", "[produce.latency] < 50ms",
+			"produce.latency needs a statistic: min, mean, p50, p90, p95, p99, p99.9, p99.99, max", `"produce.latency.p99 < 50ms"`},
+		{"produce.latency.p98 < 50ms", "produce.latency.[p98] < 50ms",
+			`produce.latency has no statistic "p98"; it has min, mean, p50, p90, p95, p99, p99.9, p99.99, max`,
+			`"produce.latency.p99 < 50ms"`},
+		{"produce.latency.avg < 50ms", "produce.latency.[avg] < 50ms",
+			`produce.latency has no statistic "avg"; it has min, mean, p50, p90, p95, p99, p99.9, p99.99, max`,
+			`"produce.latency.mean < 50ms"`},
 		{"errors.rate.p99 < 1%", "errors.rate.[p99] < 1%", "errors.rate has no statistics: it is a single value", `"errors.rate < 1%"`},
 		{"late. < 1", "late[.] < 1", "a statistic is missing after this dot", `"late < 1"`},
-		{"produce.latency. < 1s", "[produce.latency.] < 1s", "produce.latency needs a statistic: min, mean, p50, p90, p95, p99, p99.9, p99.99, max", `"produce.latency.p99 < 1s"`},
+		{"produce.latency. < 1s", "[produce.latency.] < 1s",
+			"produce.latency needs a statistic: min, mean, p50, p90, p95, p99, p99.9, p99.99, max", `"produce.latency.p99 < 1s"`},
 		{"broker.cpux < 90%", "[broker.cpux] < 90%", `unknown metric "broker.cpux"`, `"broker.cpu < 90%"`},
-		{"broker.cpu < 2x", "broker.cpu < 2[x]", `"2x" has the unknown unit "x"; broker.cpu is compared with a number of CPU cores such as "1.5" or "150%"`, ""},
-		{"broker.disk.write < 5k/s", "broker.disk.write < [5k/s]", `"5k/s" is not bytes per second; broker.disk.write is compared with bytes per second such as "50MiB/s"`, ""},
-		{"broker.memory.rss < 5x", "broker.memory.rss < 5[x]", `"5x" has the unknown unit "x" (units: B KB MB GB, KiB MiB GiB); broker.memory.rss is compared with a size such as "512B", "1KiB" or "1.5MB"`, ""},
+		{"broker.cpu < 2x", "broker.cpu < 2[x]",
+			`"2x" has the unknown unit "x"; broker.cpu is compared with a number of CPU cores such as "1.5" or "150%"`, ""},
+		{"broker.disk.write < 5k/s", "broker.disk.write < [5k/s]",
+			`"5k/s" is not bytes per second; broker.disk.write is compared with bytes per second such as "50MiB/s"`, ""},
+		{"broker.memory.rss < 5x", "broker.memory.rss < 5[x]",
+			`"5x" has the unknown unit "x" (units: B KB MB GB, KiB MiB GiB); broker.memory.rss is compared with a size such as "512B", "1KiB" or "1.5MB"`, ""},
 		{"late{group=g} < 5", "late[{group=g}] < 5", "late takes no labels: it covers the whole scenario", `"late < 5"`},
 		{"consume.lag.max{grp=g} < 5", "consume.lag.max[{grp=g}] < 5", "the only label is group: {group=billing}, not {grp=g}", ""},
 		{"consume.lag.max{group=} < 5", "consume.lag.max[{group=}] < 5", "the group label needs one name: {group=billing}", ""},
@@ -60,9 +69,15 @@ func TestThresholdErrors(t *testing.T) {
 		{"late 0", "late [0]", "expected one of <, <=, >, >= here, found '0'", ""},
 		{"late", "late[]", "the comparison is missing: one of <, <=, >, >= and a value", ""},
 		{"late <", "late <[]", "the value to compare with is missing", ""},
-		{"produce.latency.p99 < 50", "produce.latency.p99 < [50]", `"50" has no unit; produce.latency.p99 is compared with a duration such as "30s", "1m30s" or "2d"`, `"produce.latency.p99 < 50ms"`},
-		{"produce.latency.p99 < 50 MS", "produce.latency.p99 < 50[ ]MS", `"50 MS" contains a space; produce.latency.p99 is compared with a duration such as "30s", "1m30s" or "2d"`, `"produce.latency.p99 < 50ms"`},
-		{"errors.rate < 5", "errors.rate < [5]", `"5" is more than 100%: a number without % is a fraction; errors.rate is compared with a percentage such as "5%" or 0.05`, `"errors.rate < 5%"`},
+		{"produce.latency.p99 < 50", "produce.latency.p99 < [50]",
+			`"50" has no unit; produce.latency.p99 is compared with a duration such as "30s", "1m30s" or "2d"`,
+			`"produce.latency.p99 < 50ms"`},
+		{"produce.latency.p99 < 50 MS", "produce.latency.p99 < 50[ ]MS",
+			`"50 MS" contains a space; produce.latency.p99 is compared with a duration such as "30s", "1m30s" or "2d"`,
+			`"produce.latency.p99 < 50ms"`},
+		{"errors.rate < 5", "errors.rate < [5]",
+			`"5" is more than 100%: a number without % is a fraction; errors.rate is compared with a percentage such as "5%" or 0.05`,
+			`"errors.rate < 5%"`},
 		{"late < 5 and dropped < 3", "late < 5[ and ]dropped < 3", "a threshold is one comparison: write two strings", ""},
 		{"1 < late < 3", "[1] < late < 3", `unknown metric "1"`, ""},
 		{"late < 3 < 5", "late < 3 [<] 5", "a threshold has one comparison", ""},
@@ -82,7 +97,8 @@ func FuzzThreshold(f *testing.F) {
 	for _, m := range plan.Metrics() {
 		f.Add(exampleFor(m))
 	}
-	for _, s := range []string{"produce.latency.p99 < 50ms", "late<1", "a{b}<c", "produce.latency. < 5s", "produce.latency.p99 < 5s \xff", "<", "late < 1 and late < 2", "\t", "errors.rate > 1e3"} {
+	for _, s := range []string{"produce.latency.p99 < 50ms", "late<1", "a{b}<c", "produce.latency. < 5s",
+		"produce.latency.p99 < 5s \xff", "<", "late < 1 and late < 2", "\t", "errors.rate > 1e3"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
@@ -101,7 +117,8 @@ func FuzzThreshold(f *testing.F) {
 }
 
 func FuzzSlope(f *testing.F) {
-	for _, s := range []string{"< 1MiB/h", "< 2%/h", "> -100/s/h", "<= 5ms/min", "<", "< /h", "< 5", "< -/h", "5/h", "< 1e3/h", " <5%/d ", "< 5\xff/h", "< %/h"} {
+	for _, s := range []string{"< 1MiB/h", "< 2%/h", "> -100/s/h", "<= 5ms/min", "<", "< /h", "< 5", "< -/h", "5/h",
+		"< 1e3/h", " <5%/d ", "< 5\xff/h", "< %/h"} {
 		for _, m := range plan.Metrics() {
 			f.Add(s, m.Name)
 		}

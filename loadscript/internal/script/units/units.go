@@ -273,7 +273,8 @@ var sizeUnits = map[string]float64{
 }
 
 var sizeWords = map[string]string{
-	"b": "B", "k": "KiB", "K": "KiB", "kb": "KB", "kib": "KiB", "Kib": "KiB", "KIB": "KiB", "Ki": "KiB", "m": "MiB", "M": "MiB", "mb": "MB", "Mb": "MB",
+	"b": "B", "k": "KiB", "K": "KiB", "kb": "KB", "kib": "KiB", "Kib": "KiB", "KIB": "KiB", "Ki": "KiB", "m": "MiB",
+	"M": "MiB", "mb": "MB", "Mb": "MB",
 	"mib": "MiB", "Mib": "MiB", "MIB": "MiB", "Mi": "MiB", "g": "GiB", "G": "GiB", "gb": "GB", "Gb": "GB", "gib": "GiB", "Gib": "GiB",
 	"GIB": "GiB", "Gi": "GiB", "bytes": "B", "byte": "B", "kiB": "KiB",
 }
@@ -388,10 +389,12 @@ func rateGuess(text string) string {
 	}
 	what, _, _ := strings.Cut(unit, "/")
 	what = strings.ToLower(what)
-	for _, word := range []string{"records", "record", "messages", "message", "msgs", "msg", "recs", "rec", "events", "req", "rps", "mps", "ps", "qps"} {
+	for _, word := range []string{"records", "record", "messages", "message", "msgs", "msg", "recs", "rec", "events",
+		"req", "rps", "mps", "ps", "qps"} {
 		what = strings.TrimSuffix(what, word)
 	}
-	canonical := map[string]string{"": "", "k": "k", "m": "M", "g": "G", "b": "B", "kb": "KB", "kib": "KiB", "mb": "MB", "mib": "MiB", "gb": "GB", "gib": "GiB", "bytes": "B"}
+	canonical := map[string]string{"": "", "k": "k", "m": "M", "g": "G", "b": "B", "kb": "KB", "kib": "KiB", "mb": "MB",
+		"mib": "MiB", "gb": "GB", "gib": "GiB", "bytes": "B"}
 	if c, ok := canonical[what]; ok {
 		return text[:off] + c + "/s"
 	}
@@ -457,7 +460,8 @@ func strictCount(text string) (Count, *Error) {
 	}
 	scale, ok := prefixes[unit]
 	if !ok {
-		return 0, &Error{Text: text, Off: off, Width: len(unit), Reason: fmt.Sprintf("has the unknown unit %q (k, M or G)", unit), Want: WantCount}
+		return 0, &Error{Text: text, Off: off, Width: len(unit),
+			Reason: fmt.Sprintf("has the unknown unit %q (k, M or G)", unit), Want: WantCount}
 	}
 	value *= scale
 	if value != math.Trunc(value) || value > 1<<53 {

@@ -200,7 +200,8 @@ func TestUnpackers(t *testing.T) {
 
 // A Dur round-trips through its string form.
 func TestDurRoundTrip(t *testing.T) {
-	for _, d := range []time.Duration{0, 1, time.Microsecond, 1500 * time.Millisecond, 5 * time.Minute, 90 * time.Second, 49 * time.Hour, 48 * time.Hour, 266666666667} {
+	for _, d := range []time.Duration{0, 1, time.Microsecond, 1500 * time.Millisecond, 5 * time.Minute, 90 * time.Second,
+		49 * time.Hour, 48 * time.Hour, 266666666667} {
 		got, err := ParseDuration(Dur(d).String())
 		if err != nil || got != d {
 			t.Errorf("%s prints as %q, which reads as %s, %v", d, Dur(d), got, err)
@@ -209,7 +210,8 @@ func TestDurRoundTrip(t *testing.T) {
 }
 
 func FuzzUnits(f *testing.F) {
-	for _, s := range []string{"30s", "1m30s", "2d", "1KiB", "20k/s", "50MiB/s", "5%", "100k", "", "-1", "1e9s", "999999999999999999999s", "5\xff", "µs", "1µs", "1.s", "1..s", "1/", "/s", "0x1s", "1_000/s", "1 000", " 5s "} {
+	for _, s := range []string{"30s", "1m30s", "2d", "1KiB", "20k/s", "50MiB/s", "5%", "100k", "", "-1", "1e9s",
+		"999999999999999999999s", "5\xff", "µs", "1µs", "1.s", "1..s", "1/", "/s", "0x1s", "1_000/s", "1 000", " 5s "} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
