@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -37,7 +38,7 @@ func startBulk(tb testing.TB, mode string) (b bulkBroker, stop func()) {
 		set[2] += fmt.Sprint(",BROKERS://127.0.0.1:", ports[1])
 		set = append(set, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS")
 	}
-	c, err := config.Load(config.Sources{DataDir: tb.TempDir(), Set: slices.Concat(small, set)})
+	c, err := config.Load(config.Sources{DataDir: testenv.MemDir(tb), Set: slices.Concat(small, set)})
 	if err != nil {
 		tb.Fatal(err)
 	}

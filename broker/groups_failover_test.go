@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"sync"
 	"syscall"
@@ -291,10 +292,19 @@ func TestIsolatedCoordinatorRedirectsMembers(t *testing.T) {
 			p.freeze()
 		}
 	}
-	testenv.Eventually(t, "the member is redirected", func() bool { return beat(conn) == wire.CodeNotCoordinator })
-	var resp wire.JoinGroupResponse
-	if waits.recv(3, corr, &resp); resp.ErrorCode != wire.CodeNotCoordinator {
-		t.Errorf("the member waiting for a rebalance got %v", resp.ErrorCode)
+	conn.closed() // an isolated broker disconnects its clients once
+	if code := beat(dial(t, fmt.Sprintf("%s:%d", here.Host, here.Port))); code != wire.CodeNotCoordinator {
+		t.Errorf("the member's heartbeat got %v", code)
+	}
+	// The waiting member is rejected, unless the disconnect comes first.
+	if frame, err := wire.ReadFrame(waits, 1<<20, nil); err == nil {
+		var resp wire.JoinGroupResponse
+		id, body, err := wire.DecodeResponseHeader(frame, wire.KeyJoinGroup, 3)
+		if err != nil || id != corr || wire.Decode(&resp, 3, body) != nil || resp.ErrorCode != wire.CodeNotCoordinator {
+			t.Errorf("the member waiting for a rebalance got %v, %v", resp.ErrorCode, err)
+		}
+	} else if !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("the member waiting for a rebalance: %v", err)
 	}
 	for _, p := range c.procs {
 		p.signal(syscall.SIGCONT)
