@@ -12,16 +12,11 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/internal/uplot"
 )
 
-// Embedded assets. uPlot 1.6.32 (MIT, assets/uPlot.LICENSE) draws the plots.
+// Embedded assets.
 var (
-	//go:embed assets/uPlot.iife.min.js
-	uplotJS string
-	//go:embed assets/uPlot.min.css
-	uplotCSS string
-	//go:embed assets/uPlot.LICENSE
-	uplotLicense string
 	//go:embed assets/page.js
 	pageJS string
 	//go:embed assets/page.css
@@ -57,9 +52,9 @@ const pagePoints = 3600
 
 // WritePage writes report.html (R2, R3, R4).
 func WritePage(w io.Writer, r *Results) error {
-	style, library, code := uplotCSS+pageCSS, uplotJS, pageJS
+	style, library, code := uplot.CSS+pageCSS, uplot.JS, pageJS
 	p := page{
-		Results: r, Style: template.CSS(style), Library: template.JS(library), Code: template.JS(code), License: uplotLicense,
+		Results: r, Style: template.CSS(style), Library: template.JS(library), Code: template.JS(code), License: uplot.License,
 		// With hashes instead of 'unsafe-inline', injected markup cannot run even if escaping fails.
 		CSP: fmt.Sprintf("default-src 'none'; script-src %s %s; style-src %s; img-src data:; base-uri 'none'; form-action 'none'",
 			SourceHash(library), SourceHash(code), SourceHash(style)),
