@@ -58,6 +58,7 @@ type Broker struct {
 	health     *health
 	metrics    *metrics.Gatherer
 	http       *httpd.Server     // nil if disabled
+	web        *httpd.Server     // nil if disabled
 	failpoints *failpoint.Points // nil if disabled
 
 	engine       *engine.Engine
@@ -273,6 +274,7 @@ func (b *Broker) serve(ctx context.Context) error {
 		disk := stallMonitor{log: b.o.Logger}
 		b.tasks.every(time.Second, func() { disk.observe(b.engine.Flushing(), time.Now()) })
 	}
+	b.openWeb(handlers, nil)
 	b.health.enter(metrics.Ready)
 	s := b.engine.Summary()
 	recovery := "clean"
@@ -352,9 +354,10 @@ func (b *Broker) close() (err error) {
 	if b.engine != nil { // requests, groups and transactions may be waiting for disk space
 		defer time.AfterFunc(DrainTimeout, b.engine.AbortWaits).Stop()
 	}
+	err = closeHTTP(b.web)
 	b.membership.controlledShutdown(b.engine)
 	if b.server != nil {
-		err = b.server.Drain()
+		err = errors.Join(err, b.server.Drain())
 	}
 	b.tasks.stop()
 	b.coordinators.close()

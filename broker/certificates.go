@@ -49,6 +49,10 @@ func loadCertificate(c *config.Config, l config.Listener, host string, now func(
 	if l.Name == httpName && c.Bool("http.client.certificates.enable") {
 		s.Auth = tls.VerifyClientCertIfGiven // probes have no certificate
 	}
+	name := l.Name
+	if mTLS := c.WebAuth().Certificate; l == webListener && mTLS != "" { // accept the clients of that listener
+		s.Auth, l = tls.VerifyClientCertIfGiven, config.Listener{Name: mTLS, Protocol: config.SSL}
+	}
 	// otherwise ignore the trust store: Kafka configurations often set one for outgoing connections
 	if s.Auth != tls.NoClientCert {
 		f.Trust = sources(c.Alternatives(l.Name, config.TrustKeys...), config.TrustKeys)
@@ -59,9 +63,9 @@ func loadCertificate(c *config.Config, l config.Listener, host string, now func(
 	}
 	k, err := certs.NewReloader(f, s, now)
 	if err != nil {
-		return nil, fmt.Errorf("%w: the certificate of listener %s: %w", config.ErrInvalid, l.Name, err)
+		return nil, fmt.Errorf("%w: the certificate of listener %s: %w", config.ErrInvalid, name, err)
 	}
-	return &certificate{listener: l.Name, reloader: k, rules: s.Rules}, nil
+	return &certificate{listener: name, reloader: k, rules: s.Rules}, nil
 }
 
 // mappingOf returns a listener's principal mapping rules.

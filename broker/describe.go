@@ -64,6 +64,9 @@ func checkFiles(c *config.Config) (warnings []string, err error) {
 			_, err = loadCertificate(c, config.Listener{Name: httpName, Protocol: config.SASLSSL}, "", time.Now)
 		}
 	}
+	if e, on, _ := c.Web(); on && e.Name == "HTTPS" && err == nil {
+		_, err = loadCertificate(c, webListener, "", time.Now)
+	}
 	for _, l := range c.Listeners() {
 		if c.UsesOAuth(l) {
 			o, failed := jwksOptions(c, l)

@@ -53,11 +53,24 @@ func (d *listeners) check(c *config.Config, insecure bool, now func() time.Time)
 		}
 		d.certificates = append(d.certificates, x)
 	}
+	if err := checkWeb(c, insecure); err != nil {
+		return err
+	}
+	if e, on, _ := c.Web(); on && e.Name == "HTTPS" {
+		x, err := loadCertificate(c, webListener, "", now)
+		if err != nil {
+			return err
+		}
+		d.certificates = append(d.certificates, x)
+	}
 	return errors.Join(d.bind(), d.close())
 }
 
 // httpName is the HTTP listener's name. Kafka listeners have upper-case names, so it cannot collide.
 const httpName = "http"
+
+// webListener selects the web listener's certificate.
+var webListener = config.Listener{Name: api.WebListener, Protocol: config.SASLSSL}
 
 // certificate returns a listener's certificate, or nil.
 func (d *listeners) certificate(listener string) *certificate {
@@ -132,6 +145,7 @@ func (d *listeners) endpoints() map[string]api.Endpoint {
 		out[l.Name] = e
 	}
 	out[socketListener] = out[d.configured[0].Name] // socket clients ignore it and keep using the socket
+	out[api.WebListener] = out[socketListener]
 	return out
 }
 

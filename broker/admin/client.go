@@ -30,6 +30,8 @@ type Options struct {
 	Dial func(ctx context.Context) (net.Conn, error)
 	Via  string
 
+	ClientID string // default streambus-cli
+
 	TLS               bool
 	CAFile            string // PEM; default: the system's trust store
 	CertFile, KeyFile string // PEM client certificate and key; set both or neither
@@ -71,7 +73,8 @@ func Connect(o Options) (*Client, error) {
 		}
 	}
 	opts := []kgo.Opt{
-		kgo.SeedBrokers(o.Brokers...), kgo.ClientID("streambus-cli"), kgo.ProducerLinger(0), kgo.MetadataMinAge(50 * time.Millisecond),
+		kgo.SeedBrokers(o.Brokers...), kgo.ClientID(cmp.Or(o.ClientID, "streambus-cli")),
+		kgo.ProducerLinger(0), kgo.MetadataMinAge(50 * time.Millisecond),
 		// ends before the context, so that the last error is reported
 		kgo.DialTimeout(min(o.Timeout, 5*time.Second)), kgo.RetryTimeout(o.Timeout * 9 / 10),
 		// bounds a connection's first response, which ignores contexts

@@ -56,7 +56,8 @@ func planNodes(s *settings, count int, flags []string) ([]*node, error) {
 	nodes := make([]*node, count)
 	for i, p := range addrs {
 		own := settings{file: s.file, dataDir: filepath.Join(dir, strconv.Itoa(i+1)), set: append(slices.Clip(s.set),
-			fmt.Sprint("node.id=", i+1), "listeners="+p.listeners, "http.listeners="+p.http, "listener.security.protocol.map="+protocols,
+			fmt.Sprint("node.id=", i+1), "listeners="+p.listeners, "http.listeners="+p.http, "web.listeners="+p.web,
+			"listener.security.protocol.map="+protocols,
 			"inter.broker.listener.name="+peersName, "controller.quorum.bootstrap.servers="+strings.Join(servers, ","))}
 		c, err := own.load()
 		if err != nil {
@@ -118,7 +119,7 @@ type nodeAddrs struct {
 	listeners string // value of the setting
 	clients   string // host:port of the first client listener
 	peers     string // host:port of the inter-broker listener
-	http      string // value of the setting
+	http, web string // values of the settings
 }
 
 // addrsOf returns the addresses of node i, counted from 0. Its ports are the configured ones plus i*portsStep. The
@@ -152,7 +153,26 @@ func addrsOf(c *config.Config, i int) (p nodeAddrs, err error) {
 		}
 		p.http = strings.ToLower(e.Name) + "://" + at
 	}
+	if e, serves, explicit := c.Web(); serves {
+		at, err := portOf(e, i)
+		if err == nil && !explicit && inUse(at) { // as a single broker does
+			at, err = portOf(config.Endpoint{Host: e.Host}, i)
+		}
+		if err != nil {
+			return p, err
+		}
+		p.web = strings.ToLower(e.Name) + "://" + at
+	}
 	return p, nil
+}
+
+// inUse reports whether another program listens on an address. The broker reports any other error.
+func inUse(address string) bool {
+	ln, err := net.Listen("tcp", address)
+	if err == nil {
+		err = ln.Close()
+	}
+	return errors.Is(err, syscall.EADDRINUSE)
 }
 
 // checkFree reports a port that is in use. It runs before any node starts, because a node's own error would name
@@ -160,14 +180,7 @@ func addrsOf(c *config.Config, i int) (p nodeAddrs, err error) {
 func (p nodeAddrs) checkFree() error {
 	for _, l := range append(strings.Split(p.listeners, ","), p.http) {
 		_, at, serves := strings.Cut(l, "://")
-		if !serves {
-			continue
-		}
-		ln, err := net.Listen("tcp", at)
-		if err == nil {
-			err = ln.Close()
-		}
-		if !errors.Is(err, syscall.EADDRINUSE) { // the broker reports any other error
+		if !serves || !inUse(at) {
 			continue
 		}
 		key, value := "listeners", p.listeners

@@ -15,12 +15,14 @@ import (
 
 // A data directory's Unix socket reaches one broker, but commands also need others, such as a partition's leader or a
 // group's coordinator. So a client of the socket may name a target broker for its connection (wire.Through), and its
-// requests are proxied unchanged. An older broker ignores this and responds itself.
+// requests are proxied unchanged. An older broker ignores this and responds itself. The console's in-process
+// connections do the same.
 
 // selectProxyTarget sets the connection's target broker, if the request names one.
 func (c *session) selectProxyTarget(r *request) {
 	address, ok := strings.CutPrefix(r.client, wire.Through)
-	if !ok || r.key != wire.KeyAPIVersions || r.s.Cluster == nil || r.id.Mechanism != byUnixSocket || r.id.Via != "" {
+	local := r.id.Mechanism == byUnixSocket || r.id.Listener == WebListener
+	if !ok || r.key != wire.KeyAPIVersions || r.s.Cluster == nil || !local || r.id.Via != "" {
 		return
 	}
 	for id, b := range r.s.Store.Image().Registered {
@@ -30,6 +32,11 @@ func (c *session) selectProxyTarget(r *request) {
 		}
 	}
 }
+
+// readOnly lists the frequently proxied requests that may arrive twice, and so can use pooled connections.
+var readOnly = []wire.Key{wire.KeyAPIVersions, wire.KeyListOffsets, wire.KeyOffsetFetch, wire.KeyFindCoordinator,
+	wire.KeyDescribeGroups, wire.KeyListGroups, wire.KeyConsumerGroupDescribe, wire.KeyDescribeConfigs, wire.KeyDescribeLogDirs,
+	wire.KeyDescribeProducers, wire.KeyDescribeCluster, wire.KeyDescribeQuorum, wire.KeyMetadata}
 
 // proxiedRequest is a request that another broker handles.
 type proxiedRequest struct {
@@ -58,7 +65,12 @@ func (*proxiedRequest) Ready() bool { return false }
 // Finish implements listen.Pending. A failure closes the connection, as if it had been to the target broker.
 func (p *proxiedRequest) Finish(ctx context.Context, o *listen.Out) error {
 	defer p.frame.Release()
-	resp, err := p.caller.session.s.Cluster.Peers.Proxy(ctx, p.to, p.caller.asForwarded(), p.frame.Body)
+	peers := p.caller.session.s.Cluster.Peers
+	send := peers.Proxy
+	if slices.Contains(readOnly, p.caller.key) {
+		send = peers.ProxyIdempotent
+	}
+	resp, err := send(ctx, p.to, p.caller.asForwarded(), p.frame.Body)
 	if err != nil {
 		return err
 	}

@@ -70,7 +70,7 @@ const (
 var Defs = slices.Concat(own, unused)
 
 // own are the settings that this package defines itself, as opposed to those from kafka.tsv.
-var own = slices.Concat(brokerDefs, clusterDefs, tlsDefs, logDefs, coordinatorDefs, quotaDefs, saslDefs, accessDefs, absentDefs, unitDefs)
+var own = slices.Concat(brokerDefs, webDefs, clusterDefs, tlsDefs, logDefs, coordinatorDefs, quotaDefs, saslDefs, accessDefs, absentDefs, unitDefs)
 
 // brokerDefs are the general broker settings.
 var brokerDefs = []Def{
@@ -97,7 +97,7 @@ var brokerDefs = []Def{
 	{Name: "http.client.certificates.enable", Kind: Bool, Default: "false", Own: true,
 		Doc: "Accept a client certificate instead of the token on an https listener in http.listeners. The certificate must be signed by a CA in tls.ca.file or ssl.truststore.location. If ACLs are enforced, its principal needs the Describe permission on the cluster."},
 	{Name: "http.hosts", Kind: List, Own: true, Importance: Low,
-		Doc: "Host names that clients may use for an https listener in http.listeners, in addition to those in its certificate."},
+		Doc: "Host names that clients may use for web.listeners and for an https listener in http.listeners, in addition to those in the certificate. web.listeners also accepts the advertised hosts."},
 	{Name: "http.pprof.enable", Kind: Bool, Default: "false", Own: true,
 		Doc: "Serve Go profiles at /debug/pprof/ on http.listeners. That listener must be on loopback, because profiles expose the broker's memory."},
 	{Name: "http.token.file", Nullable: true, Own: true,

@@ -11,7 +11,7 @@ import (
 // Docs writes the settings reference in Markdown: the effective settings in full, then Kafka's other settings as lists.
 func Docs(w io.Writer) error {
 	var out bytes.Buffer
-	counts := slices.Concat(brokerDefs, clusterDefs, tlsDefs, logDefs, coordinatorDefs, quotaDefs, saslDefs, accessDefs)
+	counts := slices.Concat(brokerDefs, webDefs, clusterDefs, tlsDefs, logDefs, coordinatorDefs, quotaDefs, saslDefs, accessDefs)
 	for _, part := range []struct {
 		head  string
 		table []Def

@@ -11,13 +11,14 @@ import (
 type requirement struct {
 	text     string // completes "no listener ..."
 	listener func(Listener) bool
-	http     bool // the HTTP listener meets it
+	http     bool // an HTTP listener meets it
 }
 
 // requirementOf returns the requirement of a key. ok is false if the key applies whatever the listeners are.
 func (c *Config) requirementOf(key string) (r requirement, ok bool) {
 	http, serves, _ := c.HTTP()
 	https, never := serves && http.Name == "HTTPS", func(Listener) bool { return false }
+	web, servesWeb, _ := c.Web()
 	switch {
 	case slices.Contains(TrustKeys, key) || strings.HasPrefix(key, "ssl.truststore."):
 		asks := func(l Listener) bool { return l.Protocol.TLS() && c.ClientAuth(l) != "none" }
@@ -26,7 +27,7 @@ func (c *Config) requirementOf(key string) (r requirement, ok bool) {
 		mTLS := func(l Listener) bool { return l.Protocol == SSL && c.Authenticates(l) }
 		return requirement{"authenticates clients by certificate (SSL and ssl.client.auth)", mTLS, c.Bool(httpCertificates)}, true
 	case find(tlsDefs, key) != nil:
-		return requirement{"uses TLS", func(l Listener) bool { return l.Protocol.TLS() }, https}, true
+		return requirement{"uses TLS", func(l Listener) bool { return l.Protocol.TLS() }, https || web.Name == "HTTPS"}, true
 	case strings.HasPrefix(key, oauthPrefix):
 		return requirement{"accepts OAUTHBEARER (sasl.enabled.mechanisms)", c.UsesOAuth, false}, true
 	case find(saslDefs, key) != nil && key != "bootstrap.user.file":
@@ -36,7 +37,10 @@ func (c *Config) requirementOf(key string) (r requirement, ok bool) {
 	case c.clustered && (key == "inter.broker.tls.optional" || key == "inter.broker.allowed.hosts"):
 		return requirement{"uses TLS between brokers", func(l Listener) bool { return l.InterBroker && l.Protocol.TLS() }, false}, true
 	case key == "http.hosts":
-		return requirement{"serves HTTPS to other machines (http.listeners)", never, https && !http.Loopback()}, true
+		return requirement{"serves HTTPS to other machines (http.listeners) or the console (web.listeners)", never,
+			https && !http.Loopback() || servesWeb}, true
+	case strings.HasPrefix(key, "console."):
+		return requirement{"serves the console (web.listeners)", never, servesWeb}, true
 	case key == "http.token.file" || key == "http.pprof.enable":
 		return requirement{"serves HTTP (http.listeners)", never, serves}, true
 	}

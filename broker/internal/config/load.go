@@ -74,6 +74,7 @@ func Load(s Sources) (*Config, error) {
 	l.cluster()
 	l.listeners()
 	l.checkAccess()
+	l.checkWeb()
 	l.checkSASL()
 	l.inapplicable()
 	l.problems = append(l.problems, checkOrder(l.cfg.Value)...)

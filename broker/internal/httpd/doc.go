@@ -1,5 +1,5 @@
-// Package httpd is the broker's HTTP server for liveness, readiness and metrics. It is read-only, exposes no records,
-// and knows the broker only through a Source.
+// Package httpd runs the broker's two HTTP listeners. Serve is for liveness, readiness and metrics. It is read-only,
+// exposes no records, and knows the broker only through a Source.
 //
 //	/healthz         200 unless the disk has failed (a full disk is healthy); never waits for another broker
 //	/readyz          200 when the broker serves requests, else 503; the JSON body has the state and any problems
@@ -11,6 +11,9 @@
 // give unauthenticated clients no details.
 //
 // The server starts before recovery and stops last, so that probes can observe startup and shutdown.
+//
+// ServeWeb is for the console and the schema registry. It has no sessions: each request carries its credentials, and
+// handlers get the client from CallerOf. Package web lists its invariants (W3 to W5, W8).
 //
 // # Invariants
 //

@@ -72,19 +72,23 @@ func Serve(ln net.Listener, o Options) *Server {
 	if o.Pprof {
 		write = 2 * time.Minute // a CPU profile takes 30 s or more
 	}
-	s := &Server{ln: ln, http: &http.Server{
-		Handler: Handler(o), ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: write,
-		IdleTimeout:    30 * time.Second,
-		MaxHeaderBytes: headerBytes, ErrorLog: slog.NewLogLogger(o.Logger.Handler(), slog.LevelDebug),
-	}}
-	var from net.Listener = limitListener{ln, make(chan struct{}, maxConns)}
-	if o.TLS != nil {
+	return start(ln, maxConns, o.TLS, o.Logger, "HTTP listener failed; health probes and metrics are unavailable",
+		&http.Server{Handler: Handler(o), ReadTimeout: 10 * time.Second, WriteTimeout: write})
+}
+
+// start runs h on ln with the limits that both listeners share. failure is the log message if the listener fails.
+func start(ln net.Listener, conns int, config func() *tls.Config, log *slog.Logger, failure string, h *http.Server) *Server {
+	h.ReadHeaderTimeout, h.IdleTimeout, h.MaxHeaderBytes = 5*time.Second, 30*time.Second, headerBytes
+	h.ErrorLog = slog.NewLogLogger(log.Handler(), slog.LevelDebug)
+	s := &Server{ln: ln, http: h}
+	var from net.Listener = limitListener{ln, make(chan struct{}, conns)}
+	if config != nil {
 		from = tls.NewListener(from,
-			&tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return o.TLS(), nil }})
+			&tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return config(), nil }})
 	}
 	s.wg.Go(func() {
-		if err := s.http.Serve(from); !errors.Is(err, http.ErrServerClosed) {
-			o.Logger.Error("HTTP listener failed; health probes and metrics are unavailable", "err", err)
+		if err := h.Serve(from); !errors.Is(err, http.ErrServerClosed) {
+			log.Error(failure, "err", err)
 		}
 	})
 	return s

@@ -130,6 +130,15 @@ func (p *Peers) Proxy(ctx context.Context, id int32, caller rpc.Caller, request 
 	return p.pool.CallOnce(ctx, peer.TargetOf(b), p.request(rpc.CallServe, rpc.EncodeForward(caller, request)))
 }
 
+// ProxyIdempotent is Proxy on a pooled connection, for a request that may arrive twice.
+func (p *Peers) ProxyIdempotent(ctx context.Context, id int32, caller rpc.Caller, request []byte) ([]byte, error) {
+	b := p.o.Store.Image().Registered[id]
+	if b == nil {
+		return nil, fmt.Errorf("%w: broker %d", control.ErrNotRegistered, id)
+	}
+	return p.pool.Call(ctx, peer.TargetOf(b), p.request(rpc.CallServe, rpc.EncodeForward(caller, request)))
+}
+
 func (p *Peers) request(call int8, body []byte) *wire.PeerRequest {
 	return &wire.PeerRequest{ClusterID: wire.UUID(p.o.Store.Image().ClusterID), Call: call, Body: body}
 }

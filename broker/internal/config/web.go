@@ -1,0 +1,80 @@
+package config
+
+import "slices"
+
+// webDefs are the settings of the web listener and the console.
+var webDefs = []Def{
+	{Name: "web.listeners", Kind: List, Default: "http://127.0.0.1:9645", Check: checkHTTP, Own: true,
+		Doc: "The address of the web console and the schema registry: http://host:port, or https://host:port with the certificate from tls.cert.file or ssl.keystore.location. Empty disables it. Requests authenticate with the credentials of the Kafka listeners. A non-loopback address needs https, or else --insecure. At its default, the listener is disabled if http.listeners is, and moves to a free port if 9645 is in use. A port in use never stops the broker."},
+	{Name: "console.enable", Kind: Bool, Default: "true", Own: true,
+		Doc: "Serve the web console at /console/ on web.listeners, and sample the rates and lags for its charts."},
+	{Name: "console.read.only", Kind: Bool, Default: "false", Own: true,
+		Doc: "Remove the console's forms, so that it changes nothing whatever the user's permissions are."},
+}
+
+// Web returns the endpoint of the web listener, whether it is enabled, and whether it was set explicitly. An operator
+// who has disabled http.listeners gets no other HTTP port without asking for one.
+func (c *Config) Web() (e Endpoint, on, explicit bool) {
+	v := c.Value("web.listeners")
+	explicit = v.Source != Default
+	if _, http, _ := c.HTTP(); len(v.Items) == 0 || !explicit && !http {
+		return e, false, explicit
+	}
+	e, _ = ParseEndpoint(v.Items[0])
+	return e, true, explicit
+}
+
+// WebAuth names the Kafka listeners whose credentials the web listener accepts. An empty name means that it does not
+// accept that kind.
+type WebAuth struct {
+	Password, Token, Certificate string
+	Anonymous                    bool // a request without credentials is User:ANONYMOUS
+}
+
+// WebAuth derives the web listener's authentication from the Kafka listeners, so that it admits no client that they
+// would all refuse.
+func (c *Config) WebAuth() (a WebAuth) {
+	web, _, _ := c.Web()
+	for _, l := range slices.Backward(c.listeners) { // the first listener wins
+		needsCertificate := l.Protocol.TLS() && c.ClientAuth(l) == "required"
+		if l.InterBroker || l.Protocol.SASL() && needsCertificate { // one factor must not replace two
+			continue
+		}
+		if slices.ContainsFunc(Mechanisms, func(m string) bool { return m != oauthBearer && c.accepts(l, m) }) {
+			a.Password = l.Name
+		}
+		if c.UsesOAuth(l) {
+			a.Token = l.Name
+		}
+		if l.Protocol == SSL && c.Authenticates(l) && web.Name == "HTTPS" {
+			a.Certificate = l.Name
+		}
+		if !l.Protocol.SASL() && !needsCertificate && (web.Loopback() || l.Bind.Wildcard() || l.Bind.Host == web.Host) {
+			a.Anonymous = true
+		}
+	}
+	return a
+}
+
+// checkWeb validates an explicit web.listeners. The default cannot fail, because it yields to other listeners.
+func (l *loader) checkWeb() {
+	e, on, explicit := l.cfg.Web()
+	if !on || !explicit {
+		return
+	}
+	source := l.cfg.Value("web.listeners").Source
+	if e.Name == "HTTPS" {
+		l.cipherSuites("web")
+		if len(l.cfg.Alternatives("", IdentityKeys...)) == 0 {
+			l.errorf("web.listeners uses TLS but has no certificate: set tls.cert.file and tls.key.file, or ssl.keystore.location, without a listener prefix")
+		}
+	}
+	if http, on, _ := l.cfg.HTTP(); on && e.collides(http) {
+		l.errorf("web.listeners (%s) and http.listeners (%s) have the same port, %d", source, l.cfg.Value("http.listeners").Source, e.Port)
+	}
+	for _, x := range l.cfg.listeners {
+		if e.collides(x.Bind) {
+			l.errorf("web.listeners (%s) and listener %s (%s) have the same port, %d", source, x.Name, l.cfg.Value("listeners").Source, e.Port)
+		}
+	}
+}
