@@ -1,18 +1,179 @@
-// Package schema holds what the record formats of a schema registry share: the encoder interface, the limits, and the
-// header that names a record's schema. The formats are in the subpackages avro and proto. No package here reads a file
-// or uses the network.
+// Package schema parses and compares the schemas of a schema registry, and converts records between their binary
+// encoding and JSON. It dispatches to the formats in the subpackages avro, proto and jsonschema.
 //
-//	JSON document --Encoder.Append--> body
-//	record = | 0 | schema ID, 4 bytes, big endian | Protobuf only: message indexes | body |
+//	s, err := schema.Parse(schema.Avro, text)
+//	reasons := s.Check(schema.Backward, schema.Strict, earlier)
+//	frame, err := schema.ReadFrame(record.Value, nil) // names the record's schema
+//	document, err := s.Decode(nil, frame)
+//
+// Schemas and records are untrusted: size and nesting are checked before a parser runs, and comparing and decoding have
+// budgets. No package here reads a file or uses the network.
 package schema
 
-import "encoding/binary"
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+
+	"github.com/streambus/streambus/wire/schema/compat"
+	"github.com/streambus/streambus/wire/schema/internal/limit"
+)
 
 // Limits on the work for one schema or document.
 const (
-	MaxDepth = 64       // nesting of types and values
-	MaxBytes = 64 << 20 // size of an encoded value
+	MaxText       = limit.Text  // size of a schema
+	MaxDepth      = limit.Depth // nesting of types and values
+	MaxBytes      = limit.Value // size of an encoded or decoded value
+	MaxReferences = 1000        // schemas that one schema references, directly or not
+	MaxTotalText  = 16 << 20    // their total size
 )
+
+// Type is a schema format, spelled as in the REST API.
+type Type string
+
+// The schema formats.
+const (
+	Avro     Type = "AVRO"
+	Protobuf Type = "PROTOBUF"
+	JSON     Type = "JSON"
+)
+
+// ParseType returns the format with the given name, in any case. As in the REST API, the empty name means Avro.
+func ParseType(name string) (Type, error) {
+	switch t := Type(strings.ToUpper(name)); t {
+	case "":
+		return Avro, nil
+	case Avro, Protobuf, JSON:
+		return t, nil
+	}
+	return "", fmt.Errorf("unknown schema type %.40q: use AVRO, PROTOBUF or JSON", name)
+}
+
+// Reference is a resolved reference. Name is how the referring text names it: an Avro type, the path of a Protobuf
+// import, or the URL in a $ref.
+type Reference struct {
+	Name   string
+	Schema *Schema
+}
+
+// Fingerprint is equal for two schemas that differ only in spelling: whitespace, comments, the order of JSON keys, the
+// qualification of names, or Protobuf text versus descriptor. It covers defaults, docs, options and the order of
+// fields and messages, but not the content of references. It can change between releases: never store it.
+type Fingerprint [sha256.Size]byte
+
+// Schema is a parsed schema. It is immutable and safe for concurrent use.
+type Schema struct {
+	kind        Type
+	text        string
+	references  []Reference
+	fingerprint Fingerprint
+	format      format
+}
+
+// format is a parsed schema of one Type. Only Protobuf uses message names and indexes.
+type format interface {
+	canonical() []byte
+	reads(c *compat.Check, writer format) []Reason
+	name(indexes []int) (string, error)
+	encoder(message string) (e Encoder, indexes []int, err error)
+	decode(dst, body []byte, indexes []int) ([]byte, error)
+}
+
+// Parse parses a schema that is to be registered. A Protobuf schema is the text of a .proto file or a base64
+// FileDescriptorProto. An empty type means Avro.
+func Parse(t Type, text string, references ...Reference) (*Schema, error) {
+	return parse(t, text, references, true)
+}
+
+// ParseStored is like Parse for a schema that some registry has already accepted. It tolerates violations of the
+// format's specification that do not affect the encoding, such as invalid Avro names.
+func ParseStored(t Type, text string, references ...Reference) (*Schema, error) {
+	return parse(t, text, references, false)
+}
+
+func parse(t Type, text string, references []Reference, strict bool) (*Schema, error) {
+	t, err := ParseType(string(t))
+	if err != nil {
+		return nil, err
+	}
+	if len(text) > MaxText {
+		return nil, fmt.Errorf("the schema has %d bytes, and the limit is %d: split it with references", len(text), MaxText)
+	}
+	all, err := closure(t, references)
+	if err != nil {
+		return nil, err
+	}
+	s := &Schema{kind: t, text: text, references: append([]Reference(nil), references...)}
+	switch t {
+	case Avro:
+		s.format, err = parseAvro(text, all, strict)
+	default:
+		err = fmt.Errorf("%s schemas are not supported", t)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.fingerprint = sha256.Sum256(append(s.format.canonical(), t...))
+	return s, nil
+}
+
+// closure returns the direct and indirect references, nearest first. Of several with one name, the nearest wins.
+func closure(t Type, direct []Reference) ([]Reference, error) {
+	var all []Reference
+	seen, size := map[string]bool{}, 0
+	for i, next := 0, direct; ; i, next = i+1, all[i].Schema.references {
+		for _, r := range next {
+			if seen[r.Name] {
+				continue
+			}
+			if r.Schema.kind != t {
+				return nil, fmt.Errorf("the reference %.100q is %s, but the schema is %s", r.Name, r.Schema.kind, t)
+			}
+			seen[r.Name], size, all = true, size+len(r.Schema.text), append(all, r)
+			if len(all) > MaxReferences || size > MaxTotalText {
+				return nil, fmt.Errorf("the schema references more than %d schemas or %d MiB, directly or indirectly",
+					MaxReferences, MaxTotalText>>20)
+			}
+		}
+		if i == len(all) {
+			return all, nil
+		}
+	}
+}
+
+// Type returns the schema's format.
+func (s *Schema) Type() Type { return s.kind }
+
+// Text returns the text to store and show: the parsed text, or for a Protobuf descriptor an equal .proto file.
+func (s *Schema) Text() string { return s.text }
+
+// Serialized returns the answer to format=serialized: the base64 descriptor of a Protobuf schema, and otherwise Text.
+func (s *Schema) Serialized() string {
+	return s.text
+}
+
+// Fingerprint returns the value that defines the equality of schemas.
+func (s *Schema) Fingerprint() Fingerprint { return s.fingerprint }
+
+// RecordName returns the name that the record name strategies use for a record of this schema: the full name of the
+// Avro type or of the Protobuf message that the frame selects, or the title of a JSON Schema.
+func (s *Schema) RecordName(f Frame) (string, error) {
+	indexes, _, err := f.split(s.kind)
+	if err != nil {
+		return "", err
+	}
+	return s.format.name(indexes)
+}
+
+// Decode appends a record's content to dst as one line of JSON, which an encoder of the schema accepts. On error it
+// returns dst unchanged.
+func (s *Schema) Decode(dst []byte, f Frame) ([]byte, error) {
+	indexes, body, err := f.split(s.kind)
+	if err != nil {
+		return dst, err
+	}
+	return s.format.decode(dst, body, indexes)
+}
 
 // Encoder converts JSON documents to a schema's binary encoding. It is not safe for concurrent use.
 type Encoder interface {
@@ -20,20 +181,32 @@ type Encoder interface {
 	Append(dst, document []byte) ([]byte, error)
 }
 
-// AppendHeader appends the magic byte and the schema ID of Confluent's wire format.
-func AppendHeader(dst []byte, id uint32) []byte {
-	return binary.BigEndian.AppendUint32(append(dst, 0), id)
+// NewEncoder returns an encoder of whole records: the header with the given schema ID, then the body. message names a
+// Protobuf message; the empty name means the file's first.
+func (s *Schema) NewEncoder(id uint32, message string) (Encoder, error) {
+	if message != "" && s.kind != Protobuf {
+		return nil, fmt.Errorf("only Protobuf schemas have messages, and this schema is %s", s.kind)
+	}
+	body, indexes, err := s.format.encoder(message)
+	if err != nil {
+		return nil, err
+	}
+	header := AppendHeader(nil, id)
+	if s.kind == Protobuf {
+		header = AppendIndexes(header, indexes)
+	}
+	return framed{header, body}, nil
 }
 
-// AppendIndexes appends the message indexes that follow the header of a Protobuf record: their count and each index as
-// zigzag varints, or a single 0 for the file's first message.
-func AppendIndexes(dst []byte, indexes []int) []byte {
-	if len(indexes) == 1 && indexes[0] == 0 {
-		return append(dst, 0)
+type framed struct {
+	header []byte
+	body   Encoder
+}
+
+func (f framed) Append(dst, document []byte) ([]byte, error) {
+	out, err := f.body.Append(append(dst, f.header...), document)
+	if err != nil {
+		return dst, err
 	}
-	dst = binary.AppendVarint(dst, int64(len(indexes)))
-	for _, i := range indexes {
-		dst = binary.AppendVarint(dst, int64(i))
-	}
-	return dst
+	return out, nil
 }

@@ -1,7 +1,6 @@
 package avro
 
 import (
-	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -11,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/streambus/streambus/wire/schema"
+	"github.com/streambus/streambus/wire/schema/internal/limit"
 )
 
 // Dialect says how to read the JSON values that have two possible meanings.
@@ -64,12 +63,11 @@ func (e *Encoder) Append(dst, document []byte) ([]byte, error) {
 		return dst, fmt.Errorf("invalid JSON: %w", json.Unmarshal(document, new(json.RawMessage)))
 	}
 	e.tokens, _ = tokenize(e.tokens[:0], document, 0)
-	e.out, e.limit, e.slots, e.steps = dst, len(dst)+schema.MaxBytes, e.slots[:0], baseSteps+stepsPerByte*len(document)
+	e.out, e.limit, e.slots, e.steps = dst, len(dst)+limit.Value, e.slots[:0], baseSteps+stepsPerByte*len(document)
 	ok := e.value(e.root, 0, e.dialect, 0)
 	switch {
 	case e.steps < 0 || len(e.out) > e.limit:
-		return dst, fmt.Errorf("the value is too large or complex: the limits are %d levels and %d MiB, and %d steps per byte",
-			schema.MaxDepth, schema.MaxBytes>>20, stepsPerByte)
+		return dst, limit.ErrValue
 	case !ok:
 		return dst, e.failure.err()
 	}
@@ -107,7 +105,7 @@ func (e *Encoder) value(t *node, i int, d Dialect, depth int) bool {
 	if v.count == 0 {
 		cost += len(v.text) / 16
 	}
-	if e.steps -= cost; e.steps < 0 || depth > schema.MaxDepth || len(e.out) > e.limit {
+	if e.steps -= cost; e.steps < 0 || depth > limit.Depth || len(e.out) > e.limit {
 		e.steps = -1
 		return false
 	}
@@ -283,10 +281,10 @@ func (e *Encoder) union(t *node, i int, d Dialect, depth int) bool {
 func (t *node) branch(name []byte) int {
 	short, matches := -1, 0
 	for n, b := range t.branches {
-		if cmp.Or(b.name, b.kind) == string(name) {
+		if b.typeName() == string(name) {
 			return n
 		}
-		if b.name != "" && b.name[strings.LastIndexByte(b.name, '.')+1:] == string(name) {
+		if b.name != "" && shortName(b.name) == string(name) {
 			short, matches = n, matches+1
 		}
 	}
