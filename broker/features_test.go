@@ -52,7 +52,8 @@ func TestFeatures(t *testing.T) {
 			t.Errorf("supported %q, want %q; finalized %q, want %q", s, wantSupported, f, wantFinalized)
 		}
 	}
-	const supported, fresh = "metadata.version 7-25 transaction.version 0-2 ", "metadata.version 25-25 transaction.version 2-2 "
+	const supported, fresh = "metadata.version 7-25 share.version 0-2 transaction.version 0-2 ",
+		"metadata.version 25-25 share.version 2-2 transaction.version 2-2 "
 	is(4, supported, fresh)
 	is(3, "", fresh)
 	if s, _, _ := c.featuresOf(3); s != "metadata.version 7-25 " { // older clients reject a minimum level of 0 (KAFKA-17011)

@@ -15,8 +15,8 @@
 //	bytes   | int32 size | header v0/v1          | body                  |
 //	          AppendResponseFrame(dst, correlationID, response, version)
 //
-// AppendFetchFrame omits the records and returns their positions, so that the broker can send them from a file (see
-// FetchResponse).
+// AppendFetchFrame and AppendShareFetchFrame omit the records and return their positions, so that the broker can send
+// them from a file (see FetchResponse).
 //
 // # Two kinds of codec
 //

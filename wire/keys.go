@@ -69,10 +69,17 @@ const (
 	KeyConsumerGroupDescribe        Key = 69
 	KeyListConfigResources          Key = 74
 	KeyDescribeTopicPartitions      Key = 75
+	KeyShareGroupHeartbeat          Key = 76
+	KeyShareGroupDescribe           Key = 77
+	KeyShareFetch                   Key = 78
+	KeyShareAcknowledge             Key = 79
 	KeyAddRaftVoter                 Key = 80
 	KeyRemoveRaftVoter              Key = 81
+	KeyDescribeShareGroupOffsets    Key = 90
+	KeyAlterShareGroupOffsets       Key = 91
+	KeyDeleteShareGroupOffsets      Key = 92
 
-	keyEnd = 82
+	keyEnd = 93
 
 	// KeyPeer is StreamBus's own key for inter-broker RPCs. Clients never send it.
 	KeyPeer Key = 20000
@@ -162,8 +169,15 @@ var apis = [keyEnd + 1]api{
 	KeyConsumerGroupDescribe:        {"ConsumerGroupDescribe", 0, 1, 0},
 	KeyListConfigResources:          {"ListConfigResources", 0, 1, 0},
 	KeyDescribeTopicPartitions:      {"DescribeTopicPartitions", 0, 0, 0},
+	KeyShareGroupHeartbeat:          {"ShareGroupHeartbeat", 1, 1, 0},
+	KeyShareGroupDescribe:           {"ShareGroupDescribe", 1, 1, 0},
+	KeyShareFetch:                   {"ShareFetch", 1, 2, 0},
+	KeyShareAcknowledge:             {"ShareAcknowledge", 1, 2, 0},
 	KeyAddRaftVoter:                 {"AddRaftVoter", 0, 1, 0},
 	KeyRemoveRaftVoter:              {"RemoveRaftVoter", 0, 0, 0},
+	KeyDescribeShareGroupOffsets:    {"DescribeShareGroupOffsets", 0, 1, 0},
+	KeyAlterShareGroupOffsets:       {"AlterShareGroupOffsets", 0, 0, 0},
+	KeyDeleteShareGroupOffsets:      {"DeleteShareGroupOffsets", 0, 0, 0},
 	keyEnd:                          {"Peer", 0, 0, 0},
 }
 

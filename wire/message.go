@@ -242,10 +242,24 @@ func newRequest(k Key) Message {
 		return new(ListConfigResourcesRequest)
 	case KeyDescribeTopicPartitions:
 		return new(DescribeTopicPartitionsRequest)
+	case KeyShareGroupHeartbeat:
+		return new(ShareGroupHeartbeatRequest)
+	case KeyShareGroupDescribe:
+		return new(ShareGroupDescribeRequest)
+	case KeyShareFetch:
+		return new(ShareFetchRequest)
+	case KeyShareAcknowledge:
+		return new(ShareAcknowledgeRequest)
 	case KeyAddRaftVoter:
 		return new(AddRaftVoterRequest)
 	case KeyRemoveRaftVoter:
 		return new(RemoveRaftVoterRequest)
+	case KeyDescribeShareGroupOffsets:
+		return new(DescribeShareGroupOffsetsRequest)
+	case KeyAlterShareGroupOffsets:
+		return new(AlterShareGroupOffsetsRequest)
+	case KeyDeleteShareGroupOffsets:
+		return new(DeleteShareGroupOffsetsRequest)
 	case KeyPeer:
 		return new(PeerRequest)
 	}
@@ -372,10 +386,24 @@ func newResponse(k Key) Message {
 		return new(ListConfigResourcesResponse)
 	case KeyDescribeTopicPartitions:
 		return new(DescribeTopicPartitionsResponse)
+	case KeyShareGroupHeartbeat:
+		return new(ShareGroupHeartbeatResponse)
+	case KeyShareGroupDescribe:
+		return new(ShareGroupDescribeResponse)
+	case KeyShareFetch:
+		return new(ShareFetchResponse)
+	case KeyShareAcknowledge:
+		return new(ShareAcknowledgeResponse)
 	case KeyAddRaftVoter:
 		return new(AddRaftVoterResponse)
 	case KeyRemoveRaftVoter:
 		return new(RemoveRaftVoterResponse)
+	case KeyDescribeShareGroupOffsets:
+		return new(DescribeShareGroupOffsetsResponse)
+	case KeyAlterShareGroupOffsets:
+		return new(AlterShareGroupOffsetsResponse)
+	case KeyDeleteShareGroupOffsets:
+		return new(DeleteShareGroupOffsetsResponse)
 	case KeyPeer:
 		return new(PeerResponse)
 	}

@@ -80,6 +80,7 @@ var kmsgNames = map[string][]string{
 	"APIKeys":                     {"ApiKeys"},
 	"Assignment":                  {"MemberAssignment"},
 	"Assignments":                 {"GroupAssignment", "ReplicaAssignment", "Assignment"},
+	"AssignorName":                {"Assignor"},
 	"AuthBytes":                   {"SASLAuthBytes"},
 	"BatchIndex":                  {"RelativeOffset"},
 	"BatchIndexErrorMessage":      {"ErrorMessage"},
@@ -163,6 +164,7 @@ var kmsgOnly = map[string]bool{
 	"ListOffsetsRequestTopicPartition.MaxNumOffsets":    true, // 0
 	"ListOffsetsResponseTopicPartition.OldStyleOffsets": true, // 0
 	"OffsetCommitRequestTopicPartition.Timestamp":       true, // 1
+	"ShareFetchRequestTopicPartition.PartitionMaxBytes": true, // 0
 	"TxnOffsetCommitRequestTopic.TopicID":               true, // 6
 	"TxnOffsetCommitResponseTopic.TopicID":              true, // 6
 }

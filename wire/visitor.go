@@ -30,6 +30,9 @@ type visitor struct {
 	longest  int         // length of the longest decoded string
 	dst      []byte      // when encoding
 
+	splicing bool  // encoding for AppendShareFetchFrame
+	cuts     []Cut // where it left out records
+
 	measuring bool // encoding only to count the bytes (Measure)
 	measured  Footprint
 	scratch   []byte // reusable dst for Measure

@@ -70,7 +70,7 @@ const (
 var Defs = slices.Concat(own, unused)
 
 // own are the settings that this package defines itself, as opposed to those from kafka.tsv.
-var own = slices.Concat(brokerDefs, webDefs, clusterDefs, tlsDefs, logDefs, coordinatorDefs, quotaDefs, saslDefs, accessDefs, absentDefs, unitDefs)
+var own = slices.Concat(brokerDefs, webDefs, clusterDefs, tlsDefs, logDefs, coordinatorDefs, shareDefs, quotaDefs, saslDefs, accessDefs, absentDefs, unitDefs)
 
 // brokerDefs are the general broker settings.
 var brokerDefs = []Def{

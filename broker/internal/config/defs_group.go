@@ -1,5 +1,7 @@
 package config
 
+import "slices"
+
 // coordinatorDefs are the settings of groups, committed offsets and transactions.
 var coordinatorDefs = []Def{
 	{Name: "group.initial.rebalance.delay.ms", Kind: Int, Default: "500", Lo: 0, Hi: maxInt32,
@@ -71,7 +73,20 @@ var quotaDefs = []Def{
 }
 
 // GroupDefs are the per-group settings.
-var GroupDefs = []Def{
+var GroupDefs = slices.Concat(consumerGroupDefs, shareGroupDefs, streamsGroupDefs)
+
+// groupBounds lists the group settings that the broker limits, with the broker settings that hold the limits.
+var groupBounds = []struct{ name, lo, hi string }{
+	{"consumer.heartbeat.interval.ms", "group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms"},
+	{"consumer.session.timeout.ms", "group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms"},
+	{"share.delivery.count.limit", "group.share.min.delivery.count.limit", "group.share.max.delivery.count.limit"},
+	{"share.heartbeat.interval.ms", "group.share.min.heartbeat.interval.ms", "group.share.max.heartbeat.interval.ms"},
+	{"share.partition.max.record.locks", "group.share.min.partition.max.record.locks", "group.share.max.partition.max.record.locks"},
+	{"share.record.lock.duration.ms", "group.share.min.record.lock.duration.ms", "group.share.max.record.lock.duration.ms"},
+	{"share.session.timeout.ms", "group.share.min.session.timeout.ms", "group.share.max.session.timeout.ms"},
+}
+
+var consumerGroupDefs = []Def{
 	{Name: "consumer.assignment.interval.ms", Kind: Int, Lo: 0, Hi: maxInt32,
 		Broker: "group.consumer.assignment.interval.ms", NoEffect: "the group coordinator neither batches writes nor delays assignments",
 		Doc: "The minimum time between two assignments of this consumer group."},
@@ -79,33 +94,9 @@ var GroupDefs = []Def{
 		Doc: "The heartbeat interval of this consumer group (KIP-848)."},
 	{Name: "consumer.session.timeout.ms", Kind: Int, Lo: 1, Hi: maxInt32, Broker: "group.consumer.session.timeout.ms",
 		Doc: "The coordinator removes a member of this consumer group (KIP-848) that sends no heartbeat for this long."},
-	{Name: "errors.deadletterqueue.copy.record.enable", Kind: Bool, Default: "false", NoEffect: noShareGroups,
-		Doc: "Whether the dead-letter topic receives the original record."},
-	{Name: "errors.deadletterqueue.topic.name", Kind: String, NoEffect: noShareGroups,
-		Doc: "The dead-letter topic of this share group."},
-	{Name: "share.assignment.interval.ms", Kind: Int, Lo: 0, Hi: maxInt32, Broker: "group.share.assignment.interval.ms",
-		NoEffect: noShareGroups,
-		Doc:      "The minimum time between two assignments of this share group."},
-	{Name: "share.auto.offset.reset", Kind: String, Default: "latest", NoEffect: noShareGroups,
-		Doc: "Where this share group starts to read a partition."},
-	{Name: "share.delivery.count.limit", Kind: Int, Lo: 2, Hi: maxInt32, Broker: "group.share.delivery.count.limit", NoEffect: noShareGroups,
-		Doc: "The maximum number of delivery attempts for a record."},
-	{Name: "share.heartbeat.interval.ms", Kind: Int, Lo: 1, Hi: maxInt32, Broker: "group.share.heartbeat.interval.ms",
-		NoEffect: noShareGroups,
-		Doc:      "The heartbeat interval of this share group."},
-	{Name: "share.isolation.level", Kind: String, Default: "read_uncommitted",
-		Check: oneOf("read_committed", "read_uncommitted"), NoEffect: noShareGroups,
-		Doc: "Whether this share group reads only committed records."},
-	{Name: "share.partition.max.record.locks", Kind: Int, Lo: 100, Hi: maxInt32,
-		Broker: "group.share.partition.max.record.locks", NoEffect: noShareGroups,
-		Doc: "The maximum number of locked records per partition."},
-	{Name: "share.record.lock.duration.ms", Kind: Int, Lo: 1000, Hi: maxInt32,
-		Broker: "group.share.record.lock.duration.ms", NoEffect: noShareGroups,
-		Doc: "How long an acquired record stays locked."},
-	{Name: "share.renew.acknowledge.enable", Kind: Bool, Default: "true", NoEffect: noShareGroups,
-		Doc: "Whether members may renew the lock of a record."},
-	{Name: "share.session.timeout.ms", Kind: Int, Lo: 1, Hi: maxInt32, Broker: "group.share.session.timeout.ms", NoEffect: noShareGroups,
-		Doc: "The session timeout of this share group."},
+}
+
+var streamsGroupDefs = []Def{
 	{Name: "streams.assignment.interval.ms", Kind: Int, Lo: 0, Hi: maxInt32,
 		Broker: "group.streams.assignment.interval.ms", NoEffect: noStreamsGroups,
 		Doc: "The minimum time between two assignments of this streams group."},

@@ -19,8 +19,8 @@ var TopicDefs = []Def{
 		Doc: "The zstd level for recompression. Levels map to four speeds: below 3, 3 to 5, 6 to 9, and from 10."},
 	{Name: "delete.retention.ms", Kind: Long, Lo: 0, Hi: maxInt64, Broker: "log.cleaner.delete.retention.ms",
 		Doc: "How long a compacted topic retains removable tombstones and transaction markers. They stay longer while a replica is out of sync."},
-	{Name: "errors.deadletterqueue.group.enable", Kind: Bool, Default: "false", NoEffect: noShareGroups,
-		Doc: "Whether share groups may use the topic as a dead-letter queue."},
+	{Name: "errors.deadletterqueue.group.enable", Kind: Bool, Default: "false",
+		Doc: "Allow share groups to write dead letters to this topic. The broker writes them without checking ACLs, so this setting is the permission."},
 	{Name: "file.delete.delay.ms", Kind: Long, Lo: 0, Hi: maxInt64, Broker: "log.segment.delete.delay.ms", NoEffect: deleteDelay,
 		Doc: "The delay before the files of a deleted segment are removed."},
 	{Name: "flush.messages", Kind: Long, Lo: 1, Hi: maxInt64, Broker: "log.flush.interval.messages",
@@ -95,7 +95,6 @@ const (
 	deleteDelay = "a deleted segment's files are removed after its last reader finishes and a checkpoint is written"
 
 	embeddedController = "every broker has an embedded controller"
-	noShareGroups      = "share groups are not supported"
 	noStreamsGroups    = "streams groups are not supported"
 )
 

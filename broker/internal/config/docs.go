@@ -11,7 +11,7 @@ import (
 // Docs writes the settings reference in Markdown: the effective settings in full, then Kafka's other settings as lists.
 func Docs(w io.Writer) error {
 	var out bytes.Buffer
-	counts := slices.Concat(brokerDefs, webDefs, clusterDefs, tlsDefs, logDefs, coordinatorDefs, quotaDefs, saslDefs, accessDefs)
+	counts := slices.Concat(brokerDefs, webDefs, clusterDefs, tlsDefs, logDefs, coordinatorDefs, shareDefs, quotaDefs, saslDefs, accessDefs)
 	for _, part := range []struct {
 		head  string
 		table []Def
@@ -112,6 +112,8 @@ setting named in its entry.
 `
 
 const groupsHead = `# Group settings
+
+Set them with ` + "`streambus config set --group NAME`" + `, before or after the group exists; no restart is needed.
 
 `
 

@@ -180,16 +180,13 @@ func (v *View) CheckGroup(set map[string]string) (problem string) {
 	if problem = checkAll(GroupDefs, set); problem != "" {
 		return problem
 	}
-	for name, limits := range map[string][2]string{
-		"consumer.heartbeat.interval.ms": {"group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms"},
-		"consumer.session.timeout.ms":    {"group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms"},
-	} {
-		n, lo, hi := v.Group(set, name).Num, v.Long(limits[0]), v.Long(limits[1])
-		if _, given := set[name]; given && (n < lo || n > hi) {
-			return fmt.Sprintf("%s = %d: it must be from %d (%s) to %d (%s)", name, n, lo, limits[0], hi, limits[1])
+	for _, b := range groupBounds {
+		n, lo, hi := v.Group(set, b.name).Num, v.Long(b.lo), v.Long(b.hi)
+		if _, given := set[b.name]; given && (n < lo || n > hi) {
+			return fmt.Sprintf("%s = %d: it must be from %d (%s) to %d (%s)", b.name, n, lo, b.lo, hi, b.hi)
 		}
 	}
-	return ""
+	return v.checkShare(set)
 }
 
 // WithoutEffect lists the settings in set that have a non-default value but no effect.

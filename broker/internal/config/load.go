@@ -209,14 +209,14 @@ func (l *loader) nodeID() {
 // checkOrder validates the pairs of broker settings of which one must not exceed the other.
 func checkOrder(value func(name string) Value) (problems []string) {
 	problem := func(format string, args ...any) { problems = append(problems, fmt.Sprintf(format, args...)) }
-	for _, pair := range [][2]string{
+	pairs := [][2]string{
 		{"group.min.session.timeout.ms", "group.max.session.timeout.ms"},
-		{"group.consumer.min.session.timeout.ms", "group.consumer.session.timeout.ms"},
-		{"group.consumer.session.timeout.ms", "group.consumer.max.session.timeout.ms"},
-		{"group.consumer.min.heartbeat.interval.ms", "group.consumer.heartbeat.interval.ms"},
-		{"group.consumer.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms"},
 		{"log.cleaner.min.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"},
-	} {
+	}
+	for _, b := range groupBounds {
+		pairs = append(pairs, [2]string{b.lo, "group." + b.name}, [2]string{"group." + b.name, b.hi})
+	}
+	for _, pair := range pairs {
 		if lo, hi := value(pair[0]), value(pair[1]); lo.Num > hi.Num {
 			problem("%s = %d (%s) is above %s = %d (%s)", pair[0], lo.Num, lo.Source, pair[1], hi.Num, hi.Source)
 		}

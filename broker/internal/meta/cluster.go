@@ -148,7 +148,7 @@ func recordsOf(changes []Change) []record {
 // asCluster converts a standalone broker's Image into that of a cluster with this one broker.
 func (i *Image) asCluster(node int32) *Image {
 	n := &draft{Image: *i}
-	n.clustered, n.index, n.Deleted = true, 1, nil
+	n.clustered, n.index, n.Deleted, n.features = true, 1, nil, i.initialLevels()
 	for t := range i.Topics.Values() {
 		own := *t
 		own.Replicas = slices.Repeat([]Replicas{{Brokers: []int32{node}, ISR: []int32{node}, Leader: node,

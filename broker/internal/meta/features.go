@@ -14,6 +14,8 @@ type Feature struct {
 	Min, Max int16 // supported levels; 0 means disabled
 	// the level until one is set; a later release must not raise it, or brokers of the two releases would disagree
 	Default int16
+	// if not 0, replaces Default on a standalone broker, and is set when a cluster is bootstrapped
+	Initial int16
 }
 
 // Features lists the features that this broker supports, sorted by name. Callers must not modify it.
@@ -23,8 +25,12 @@ type Feature struct {
 var Features = []Feature{
 	{Name: "group.version", Min: 0, Max: 1, Default: 1},
 	{Name: "metadata.version", Min: 7, Max: 25, Default: 25},
+	{Name: ShareVersion, Min: 0, Max: 2, Default: 0, Initial: 2},
 	{Name: "transaction.version", Min: 0, Max: 2, Default: 2},
 }
+
+// ShareVersion is the feature of share groups: level 1 enables them, and level 2 their dead-letter topics.
+const ShareVersion = "share.version"
 
 var (
 	// ErrFeature reports an unknown feature or an invalid level (Kafka: INVALID_UPDATE_VERSION).
@@ -39,11 +45,27 @@ func (i *Image) Level(name string) int16 {
 		return l
 	}
 	for _, f := range Features {
-		if f.Name == name {
+		switch {
+		case f.Name != name:
+		case f.Initial > 0 && !i.clustered:
+			return f.Initial
+		default:
 			return f.Default
 		}
 	}
 	return 0
+}
+
+// initialLevels returns the explicit feature levels of a cluster that is bootstrapped from i.
+func (i *Image) initialLevels() map[string]int16 {
+	levels := map[string]int16{}
+	maps.Copy(levels, i.features)
+	for _, f := range Features {
+		if f.Initial > 0 {
+			levels[f.Name] = i.Level(f.Name)
+		}
+	}
+	return levels
 }
 
 // Upgrade is the upgrade type of UpdateFeatures (KIP-778).
