@@ -29,6 +29,9 @@ func apiVersions(r *request) (listen.Pending, error) {
 	resp.APIKeys = r.s.ranges
 	resp.FinalizedFeaturesEpoch = image.FeaturesEpoch
 	for _, f := range meta.Features {
+		if f.Name == meta.RemoteStorage && !image.Tiered() { // tools would try to raise it, which only the controller may
+			continue
+		}
 		if highest := highestLevel(r.s, f.Name); highest > 0 {
 			resp.SupportedFeatures = append(resp.SupportedFeatures,
 				wire.APIVersionsSupportedFeature{Name: f.Name, MinVersion: f.Min, MaxVersion: highest})

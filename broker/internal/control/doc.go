@@ -13,6 +13,7 @@
 //	exhausted.go   brokers that are out of disk space or file descriptors
 //	links.go       routing around a cut link between two brokers
 //	force.go       a forced new quorum
+//	tiers.go       commits of the pointers of tiered partitions
 //	place.go       replica placement
 //	alive.go       Alive: broker sessions
 //	damper.go      Damper: a flapping broker stays fenced
@@ -27,4 +28,5 @@
 //	C4  Every new leader gets a higher epoch, even the same broker: a new incarnation may lack unacknowledged records.
 //	    Removing a replica bumps the epoch too.
 //	C5  Every change of a partition bumps its version. A proposal based on an older version changes nothing.
+//	C6  A pointer changes only in the current leader epoch, and its manifest only on top of its predecessor.
 package control

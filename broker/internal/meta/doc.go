@@ -23,7 +23,7 @@
 //	testsupport.go     what only other packages' tests use
 //
 // The remaining files each hold the operations on one kind of metadata: topics, settings, users, SCRAM credentials,
-// ACLs, quotas and features.
+// ACLs, quotas, features and tiered storage.
 //
 // # Locks
 //

@@ -86,6 +86,9 @@ func (d *draft) apply(r record) error {
 		own(d, &d.features)
 		d.features[r.name] = int16(r.level)
 		d.FeaturesEpoch++
+		if r.name == RemoteStorage && r.level == 0 { // so that snapshots hold no kind that an older release lacks
+			d.Tiers = Tiers{}
+		}
 	case scramSet:
 		own(d, &d.Scram)
 		d.Scram[ScramKey{r.name, r.scram.Mechanism}] = r.scram
@@ -100,6 +103,8 @@ func (d *draft) apply(r record) error {
 		return d.setBroker(r)
 	case replicasSet:
 		return d.place(r)
+	case pointerSet, tombstoneSet, tombstoneRemoved, backupSet:
+		return d.setTiers(r)
 	default:
 		return fmt.Errorf("%w: unexpected kind %d", errRecord, r.kind)
 	}
@@ -136,6 +141,7 @@ func (d *draft) alter(r record) error {
 		for _, at := range t.Replicas {
 			d.countShares(at.Brokers, -1)
 		}
+		d.deleteTiers(old)
 		if !d.clustered { // in a cluster each broker tracks its own remaining logs (Member.Hosted)
 			own(d, &d.Deleted)
 			d.Deleted[t.ID] = old
@@ -267,7 +273,8 @@ func (d *draft) restore(r record) error {
 	case clusterFormed:
 		d.clustered, d.index = true, r.next
 		return nil
-	case brokerSettings, groupSettings, clientQuotas, scramSet, featureLevel, aclsCreated, loginSecret, brokerRegistered, replicasSet:
+	case brokerSettings, groupSettings, clientQuotas, scramSet, featureLevel, aclsCreated, loginSecret, brokerRegistered, replicasSet,
+		pointerSet, tombstoneSet, backupSet:
 		epoch := d.FeaturesEpoch // the clusterState record has its final value
 		err := d.apply(r)
 		d.FeaturesEpoch = epoch

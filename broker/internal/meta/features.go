@@ -25,6 +25,7 @@ type Feature struct {
 var Features = []Feature{
 	{Name: "group.version", Min: 0, Max: 1, Default: 1},
 	{Name: "metadata.version", Min: 7, Max: 25, Default: 25},
+	{Name: RemoteStorage, Min: 0, Max: 1, Default: 0},
 	{Name: ShareVersion, Min: 0, Max: 2, Default: 0, Initial: 2},
 	{Name: "transaction.version", Min: 0, Max: 2, Default: 2},
 }
@@ -85,7 +86,7 @@ type FeatureUpdate struct {
 	Type  Upgrade
 }
 
-// UpdateFeatures sets levels atomically. No stored format depends on a level, so every downgrade is safe. Errors:
+// UpdateFeatures sets levels atomically. It refuses a downgrade that would lose data, whatever its type. Errors:
 // ErrFeature, ErrFeatureRequest, the journal's.
 func (s *Store) UpdateFeatures(ctx context.Context, updates []FeatureUpdate, validateOnly bool) error {
 	return s.changes(ctx, func(i *Image) (recs []record, err error) {
@@ -97,6 +98,11 @@ func (s *Store) UpdateFeatures(ctx context.Context, updates []FeatureUpdate, val
 			seen[u.Name] = true
 			if err := i.checkFeature(u); err != nil {
 				return nil, err
+			}
+			if u.Name == RemoteStorage {
+				if err := i.checkRemoteStorage(u.Level); err != nil {
+					return nil, err
+				}
 			}
 			if u.Level != i.Level(u.Name) {
 				recs = append(recs, record{kind: featureLevel, name: u.Name, level: uint16(u.Level)})

@@ -35,6 +35,7 @@ type Image struct {
 	FeaturesEpoch int64             // incremented by each change of a feature level
 	Registered    map[int32]*Broker // the brokers of a cluster
 	Shares        map[int32]Share   // of each broker that has replicas; derived from Topics
+	Tiers         Tiers
 
 	features  map[string]int16 // levels that were set explicitly
 	starts    int

@@ -156,7 +156,7 @@ func TestProducerIDsAreUnique(t *testing.T) {
 
 // anyRecord draws a record of any kind, with the fields that the kind stores.
 func anyRecord(t *rapid.T) record {
-	r := record{kind: kind(rapid.IntRange(int(clusterCreated), int(replicasSet)).Draw(t, "kind"))}
+	r := record{kind: kind(rapid.IntRange(int(clusterCreated), int(backupSet)).Draw(t, "kind"))}
 	text := func(what string) string { return rapid.String().Draw(t, what) }
 	r.id[3] = rapid.Byte().Draw(t, "id")
 	switch r.kind {
@@ -208,6 +208,14 @@ func anyRecord(t *rapid.T) record {
 		r.part = rapid.SliceOfN(rapid.Byte(), 1, 20).Draw(t, "part")
 	case brokerRegistered, brokerChanged, brokerRemoved:
 		r.broker = anyBroker(t, r.kind)
+	case pointerSet:
+		r.id, r.partitions, r.tier = UUID{1}, 3, &tierRecord{pointer: rapid.Make[Pointer]().Draw(t, "pointer")}
+	case tombstoneSet:
+		r.id, r.name = UUID{1}, "deleted"
+	case tombstoneRemoved:
+		r.id = UUID{1}
+	case backupSet:
+		r.id, r.tier = UUID{}, &tierRecord{backup: rapid.Make[Backup]().Draw(t, "backup")}
 	case replicasSet:
 		for range rapid.IntRange(0, 3).Draw(t, "partitions") {
 			r.placed = append(r.placed, anyPlaced(t))
@@ -294,7 +302,7 @@ func TestRecordsSurviveEncoding(t *testing.T) {
 			t.Fatalf("%+v: %+v, %v", r, got, err)
 		}
 		got.settings, r.settings = nil, nil
-		if diff := cmp.Diff(r, got, cmp.AllowUnexported(record{})); diff != "" {
+		if diff := cmp.Diff(r, got, cmp.AllowUnexported(record{}, tierRecord{})); diff != "" {
 			t.Fatal(diff)
 		}
 	})

@@ -63,6 +63,14 @@ import (
 //	29 replicasSet      id 16 | u16 × { partition u32 | leader u32 | leaderEpoch u32 | partitionEpoch u32 |
 //	                    replicas b | ISR b | eligible b | adding b | removing b }
 //
+// Tiered storage (tiers.go), only at remote.storage.version 1:
+//
+//	30 pointerSet       id 16 | partition u32 | epoch u32 | sequence u64 | nonce u64 | start u64 | end u64 |
+//	                    lastEpoch u32 | bytes u64 | maxTimestamp u64 | disabled u8
+//	31 tombstoneSet     id 16 | name s              in snapshots; topicDeleted implies it
+//	32 tombstoneRemoved id 16
+//	33 backupSet        number u64 | nonce u64 | first u64 | time u64 | detached u8
+//
 // Endpoints are u16 × { listener s | host s | port u16 | protocol s }, features are u16 × { name s | min u16 | max u16
 // }, and b is u8 × node u32.
 //
@@ -103,6 +111,10 @@ const (
 	brokerChanged
 	brokerRemoved
 	replicasSet
+	pointerSet
+	tombstoneSet
+	tombstoneRemoved
+	backupSet
 )
 
 // framesSnapshot reports whether records of this kind occur only in snapshots.
@@ -152,6 +164,7 @@ type record struct {
 	part       []byte // quorum state
 	broker     *Broker
 	placed     []Placement
+	tier       *tierRecord
 }
 
 // errRecord reports a stored record that is malformed or inconsistent.
@@ -184,7 +197,7 @@ func (r record) append(dst []byte) []byte {
 	dst = append(dst, byte(r.kind), recordVersion)
 	switch r.kind {
 	case clusterCreated, topicDeleted, topicDropped, topicChanged, topicCreated, partitionsSet, clusterState, topicState,
-		loginSecret, directory, topicHosted, topicReleased, replicasSet:
+		loginSecret, directory, topicHosted, topicReleased, replicasSet, pointerSet, tombstoneSet, tombstoneRemoved:
 		dst = append(dst, r.id[:]...)
 	case groupSettings, featureLevel, scramSet, scramRemoved:
 		dst = appendString(dst, r.name)
@@ -225,7 +238,7 @@ func (r record) append(dst []byte) []byte {
 		dst = appendACLs(dst, r.acls)
 	case quorumPart:
 		dst = append(dst, r.part...)
-	case topicHosted:
+	case topicHosted, tombstoneSet:
 		dst = appendString(dst, r.name)
 	case clusterFormed:
 		dst = binary.BigEndian.AppendUint64(dst, r.next)
@@ -233,6 +246,10 @@ func (r record) append(dst []byte) []byte {
 		dst = appendBroker(dst, r.kind, r.broker)
 	case replicasSet:
 		dst = appendPlaced(dst, r.placed)
+	case pointerSet:
+		dst = appendPointer(binary.BigEndian.AppendUint32(dst, r.partitions), r.tier.pointer)
+	case backupSet:
+		dst = appendBackup(dst, r.tier.backup)
 	}
 	if r.kind == topicState {
 		dst = append(binary.BigEndian.AppendUint32(dst, r.starts), bit(r.deleted))
@@ -289,12 +306,12 @@ func decodeRecord(b []byte) (record, error) {
 	}
 	switch r.kind {
 	case clusterCreated, topicDeleted, topicDropped, topicChanged, topicCreated, partitionsSet, clusterState, topicState,
-		loginSecret, directory, topicHosted, topicReleased, replicasSet:
+		loginSecret, directory, topicHosted, topicReleased, replicasSet, pointerSet, tombstoneSet, tombstoneRemoved:
 		r.id = d.uuid()
 	case groupSettings, featureLevel, scramSet, scramRemoved:
 		r.name = d.string()
 	case brokerStarted, producerIDs, brokerSettings, clientQuotas, snapshotPart, aclsCreated, aclsDeleted,
-		quorumPart, clusterFormed, brokerRegistered, brokerChanged, brokerRemoved:
+		quorumPart, clusterFormed, brokerRegistered, brokerChanged, brokerRemoved, backupSet:
 	default:
 		return r, fmt.Errorf("%w: unknown kind %d: a newer release wrote it, so run that release or a later one", errRecord, r.kind)
 	}
@@ -339,7 +356,7 @@ func (d *decoder) body(r *record) {
 		r.acls = d.acls()
 	case quorumPart:
 		r.part = d.take(len(d.b))
-	case topicHosted:
+	case topicHosted, tombstoneSet:
 		r.name = d.string()
 	case clusterFormed:
 		r.next = d.u64()
@@ -347,6 +364,10 @@ func (d *decoder) body(r *record) {
 		r.broker = d.broker(r.kind)
 	case replicasSet:
 		r.placed = d.placed()
+	case pointerSet:
+		r.partitions, r.tier = d.u32(), &tierRecord{pointer: d.pointer()}
+	case backupSet:
+		r.tier = &tierRecord{backup: d.backup()}
 	}
 }
 

@@ -75,7 +75,7 @@ func (i *Image) records() []record {
 	if i.LoginSecret != (UUID{}) {
 		out = append(out, record{kind: loginSecret, id: i.LoginSecret})
 	}
-	return append(out, aclRecords(aclsCreated, i.ACLs.all())...)
+	return append(i.Tiers.appendRecords(out), aclRecords(aclsCreated, i.ACLs.all())...)
 }
 
 // size estimates len(i.records()) without building them.
@@ -86,7 +86,7 @@ func (i *Image) size() int {
 		topics *= 2 // plus their replicas
 	}
 	return topics + len(i.Deleted) + len(i.BrokerSettings) + len(i.GroupSettings) + len(i.Quotas) + len(i.Scram) +
-		len(i.features) + len(i.Registered) +
+		len(i.features) + len(i.Registered) + i.Tiers.Pointers.Len() + i.Tiers.Tombstones.Len() +
 		i.ACLs.Index().Len()/aclsPerRecord
 }
 

@@ -34,6 +34,8 @@ func (c *Controller) Handle(ctx context.Context, call int8, body []byte) ([]byte
 		})
 	case rpc.CallAlterISR:
 		return Decoded(body, func(a rpc.AlterISR) (rpc.Message, error) { return c.alterISR(ctx, a) })
+	case rpc.CallCommitPointers:
+		return Decoded(body, func(all rpc.PointerCommits) (rpc.Message, error) { return CommitPointers(ctx, c.o.Store, all) })
 	case rpc.CallProducerIDs:
 		first, end, err := c.o.Store.ProducerIDs(ctx)
 		if errors.Is(err, quorum.ErrUnknown) || errors.Is(err, quorum.ErrClosed) { // losing a block is harmless, so retry
@@ -191,4 +193,21 @@ func (c *Controller) resign(ctx context.Context, request rpc.Resignation, reason
 		return rule(r, i, request.Node, request.Epoch, request.All.Control())
 	})
 	return c.indexAfter(err)
+}
+
+// CommitPointers commits the pointers of tiered partitions. A standalone broker calls it directly. Errors: those of
+// meta.Store.Decide.
+func CommitPointers(ctx context.Context, s *meta.Store, all rpc.PointerCommits) (result rpc.PointerResults, err error) {
+	result.Rejected = make([]string, len(all))
+	err = s.Decide(ctx, func(i *meta.Image) ([]meta.Change, error) {
+		changes, errs := control.CommitPointers(i, all.Control())
+		for n, e := range errs {
+			if e != nil {
+				result.Rejected[n] = e.Error()
+			}
+		}
+		return changes, nil
+	})
+	result.Index = s.Image().Index()
+	return result, err
 }

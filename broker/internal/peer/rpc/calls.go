@@ -3,6 +3,7 @@
 //
 //	calls.go     call numbers, and the framing of the bodies that are not plain JSON
 //	messages.go  the JSON messages
+//	tiers.go     the call and messages of tiered storage
 //	convert.go   conversions to and from the types of meta and control
 //
 // # Compatibility

@@ -26,6 +26,12 @@ var (
 	users     = []meta.ScramUpsert{
 		{User: "alice", Mechanism: meta.ScramSHA256, Iterations: 4096, Salt: []byte("salt"), SaltedPassword: []byte("hash")},
 	}
+	commits = []control.PointerCommit{{
+		TierKey: meta.TierKey{Topic: meta.UUID{7}, Partition: 3}, Op: control.Extend, Epoch: 4,
+		Base: meta.Stamp{Epoch: 3, Sequence: 8, Nonce: 77},
+		Pointer: meta.Pointer{Manifest: meta.Stamp{Epoch: 4, Sequence: 9, Nonce: 78}, Start: 10, End: 20, LastEpoch: 2,
+			Bytes: 1000, MaxTimestamp: 1700},
+	}}
 	broker = meta.Broker{
 		ID: 2, Directory: meta.UUID{1}, Incarnation: meta.UUID{2}, Epoch: 17, PeerListener: "BROKERS", Rack: "a",
 		Fenced: true, ShuttingDown: true,
@@ -51,9 +57,10 @@ var (
 
 // samples holds a request and a response of every call: each is a Message, or the bytes of a framed body.
 var samples = map[int8][2]any{
-	CallRaft:     {EncodeRaft(1, 2, "b1:9093", []byte("raft")), []byte(nil)},
-	CallGreet:    {greeting, greeting},
-	CallRegister: {FromBroker(broker), index},
+	CallRaft:           {EncodeRaft(1, 2, "b1:9093", []byte("raft")), []byte(nil)},
+	CallCommitPointers: {FromPointerCommits(commits), PointerResults{[]string{"stale"}, 42}},
+	CallGreet:          {greeting, greeting},
+	CallRegister:       {FromBroker(broker), index},
 	CallState: {BrokerState{Node: 2, Epoch: 17, Ready: true, Leave: true, Exhausted: true,
 		Unreachable: []int32{3}}, BrokerStatus{Fenced: true}},
 	CallAlterISR:    {AlterISR{Node: 2, Epoch: 17, All: []Proposal{FromProposal(proposal)}}, AlterISRResult{[]bool{true}}},
