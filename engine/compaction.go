@@ -129,12 +129,13 @@ func readOldestTimes(list []*logSegment, segs []compact.Segment, cleaned batch.O
 	return nil
 }
 
-// bounds returns where the last compaction ended, and the first offset that is uncommitted or in an open transaction.
+// bounds returns where the last compaction ended, and the first offset that is uncommitted, in an open transaction or
+// not uploaded.
 func (x maintenanceLock) bounds() (cleaned, stable batch.Offset) {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.ckpt.cleaned, l.state.Txns.Stable(min(l.core.Written, l.replica.ceiling(&l.core)))
+	return l.ckpt.cleaned, l.capUploaded(l.state.Txns.Stable(min(l.core.Written, l.replica.ceiling(&l.core))))
 }
 
 // aborted returns a function that reports whether a transactional batch was aborted.

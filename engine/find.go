@@ -25,17 +25,31 @@ var searchReaders = func() chan *codec.Reader {
 	return all
 }()
 
-// findInBatch finds the first record at or after start whose timestamp is at least ms.
+// findInBatch is FindTime for the batch at a position of a segment.
 func findInBatch(seg *segment.Segment, pos, size, ms int64, start batch.Offset) (t Timestamped, ok bool, err error) {
-	r := <-searchReaders
-	defer func() {
-		r.Free(keepPlainBytes)
-		searchReaders <- r
-	}()
+	r := <-searchReaders // first, so that it also bounds the batches in memory
+	defer releaseSearchReader(r)
 	b := batch.Batch(make([]byte, size))
 	if err := seg.ReadAt(b, pos); err != nil {
 		return t, false, fmt.Errorf("%s: read %d bytes at %d: %w", seg.Path, size, pos, err)
 	}
+	return findWith(r, b, ms, start)
+}
+
+// FindTime finds a batch's first record at or after start whose timestamp is at least ms. The caller has checked the
+// batch, and that its largest timestamp is at least ms.
+func FindTime(b batch.Batch, ms int64, start batch.Offset) (t Timestamped, ok bool, err error) {
+	r := <-searchReaders
+	defer releaseSearchReader(r)
+	return findWith(r, b, ms, start)
+}
+
+func releaseSearchReader(r *codec.Reader) {
+	r.Free(keepPlainBytes)
+	searchReaders <- r
+}
+
+func findWith(r *codec.Reader, b batch.Batch, ms int64, start batch.Offset) (t Timestamped, ok bool, err error) {
 	if b.Codec() == batch.None {
 		s := b.Scan(nil)
 		t, ok = firstOf(b, &s, ms, start)

@@ -147,6 +147,7 @@ type LogOptions struct {
 	Reserve            bool          // may use ReserveBytes; for the logs that deletions and commits depend on
 	Levels             codec.Levels  // compression levels for batches that compaction rewrites
 	Earlier            bool          // the log existed in an earlier run, so do not recreate it while any log is lost
+	Tiered             bool          // Replica.SetUploaded bounds retention and compaction
 	// the log is a replica: Replica.SetHighWatermark and Replica.SetLeader bound irreversible work
 	Replicated bool
 	Observer   Observer // may be nil

@@ -44,6 +44,16 @@ func spanOf(extents tail.Extents, from, end batch.Offset, maxBytes int) Span {
 	return Span{size: h.Size, next: next, hot: h}
 }
 
+// MemorySpan returns a Span of batches that the caller has read elsewhere, and that end at next. They must not change.
+func MemorySpan(next batch.Offset, batches ...[]byte) Span {
+	s := Span{next: next, hot: hots.Get().(*tail.Pinned)}
+	s.hot.Bufs = append(s.hot.Bufs, batches...)
+	for _, b := range batches {
+		s.size += len(b)
+	}
+	return s
+}
+
 // Size returns the length in bytes.
 func (s Span) Size() int { return s.size }
 

@@ -65,6 +65,7 @@ type replicaState struct {
 	follows    atomic.Bool  // the last batch came from a leader
 	fullISR    atomic.Bool  // every replica has all committed records
 	high       atomic.Int64 // the high watermark: records below it are never truncated
+	uploaded   atomic.Int64 // see SetUploaded
 }
 
 // ceiling returns the offset below which irreversible work is allowed: deletion, compaction and snapshots. The caller

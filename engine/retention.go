@@ -74,8 +74,14 @@ func (x *segmentList) retention(now time.Time, elapsed time.Duration) *trimOp {
 // retained returns the log start offset after retention. Retention deletes only whole, committed segments, and the
 // active segment only by time. The caller holds mu.
 func (x *segmentList) retained(now time.Time, elapsed time.Duration) batch.Offset {
+	l, o := x.l, x.l.opts()
+	return x.expired(o.RetentionBytes, o.RetentionTime, l.capUploaded(l.replica.ceiling(&l.core)), now, elapsed)
+}
+
+// expired is retained for the given limits, and for the segments that end at or below ceiling.
+func (x *segmentList) expired(bytes int64, age time.Duration, ceiling batch.Offset, now time.Time, elapsed time.Duration) batch.Offset {
 	l := x.l
-	start, ceiling := l.core.Start, l.replica.ceiling(&l.core)
+	start := l.core.Start
 	if l.core.Closed() || len(x.list) == 0 || l.replica.replicated && !l.replica.leads.Load() {
 		return start
 	}
@@ -92,8 +98,8 @@ func (x *segmentList) retained(now time.Time, elapsed time.Duration) batch.Offse
 		if size == 0 && i+1 < len(x.list) {
 			continue // emptied by compaction; it is deleted together with its successor
 		}
-		bySize := l.opts().RetentionBytes > 0 && total-size >= l.opts().RetentionBytes && i+1 < len(x.list)
-		byTime := l.opts().RetentionTime > 0 && size > 0 && p.age(now, elapsed) > l.opts().RetentionTime
+		bySize := bytes > 0 && total-size >= bytes && i+1 < len(x.list)
+		byTime := age > 0 && size > 0 && p.age(now, elapsed) > age
 		if !bySize && !byTime || next > ceiling {
 			break
 		}

@@ -1,0 +1,49 @@
+package engine
+
+import (
+	"time"
+
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// SetUploaded tells a log with LogOptions.Tiered that the records below end have a copy elsewhere. Retention and
+// compaction touch no record above it; Trim is not restricted. It is 0 after OpenLog, and may decrease, which does not
+// interrupt a compaction in progress. It only stores a number.
+func (r Replica) SetUploaded(end batch.Offset) { r.l.replica.uploaded.Store(int64(end)) }
+
+// capUploaded limits an offset below which retention or compaction may work.
+func (l *Log) capUploaded(end batch.Offset) batch.Offset {
+	if !l.opts().Tiered {
+		return end
+	}
+	return min(end, batch.Offset(l.replica.uploaded.Load()))
+}
+
+// Expired returns the log start offset that retention would choose with these limits, whatever is uploaded. The limits
+// are as in LogOptions. It deletes nothing, and does no I/O.
+func (r Replica) Expired(bytes int64, age time.Duration) batch.Offset {
+	l := r.l
+	now, elapsed := l.e.vol.SteadyTime(), l.e.vol.Elapsed()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.segments.expired(bytes, age, l.replica.ceiling(&l.core), now, elapsed)
+}
+
+// BytesFrom estimates the size of the batches from an offset on. It may include an index interval before them, and
+// omits those that are not in their segment yet. It does no I/O.
+func (r Replica) BytesFrom(from batch.Offset) (n int64) {
+	l := r.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if from >= l.core.Written {
+		return 0
+	}
+	for i := len(l.segments.list) - 1; i >= 0; i-- {
+		seg := l.segments.list[i].seg
+		if seg.Base <= from {
+			return n + seg.Size() - seg.FloorOffset(from)
+		}
+		n += seg.Size()
+	}
+	return n
+}
