@@ -99,6 +99,31 @@ func (s Span) AppendTo(dst []byte) ([]byte, error) {
 	return dst, nil
 }
 
+// Headers calls f with the header and size of each batch in the span, until f returns false. It reads no records. h
+// is valid only during the call. Errors: ErrCorrupt, I/O errors.
+func (s Span) Headers(f func(h batch.Batch, size int) bool) error {
+	if s.hot == nil && s.seg != nil {
+		err := s.seg.Walk(s.pos, s.pos+int64(s.size), func(_ int64, h batch.Batch, size int64) bool { return f(h, int(size)) })
+		if errors.Is(err, segment.ErrCorrupt) {
+			return fmt.Errorf("%w: %w", ErrCorrupt, err)
+		}
+		return err
+	}
+	for _, buf := range s.Buffers() { // each holds whole batches
+		for len(buf) > 0 {
+			b, err := batch.First(buf)
+			if err != nil {
+				return fmt.Errorf("%w: %w", ErrCorrupt, err)
+			}
+			if !f(b[:batch.HeaderSize], len(b)) {
+				return nil
+			}
+			buf = buf[len(b):]
+		}
+	}
+	return nil
+}
+
 // Release releases the file and the memory. It is safe on an empty Span, and more than once.
 func (s *Span) Release() {
 	if s.hot != nil {

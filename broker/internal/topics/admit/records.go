@@ -156,3 +156,22 @@ func classify(err error) error {
 	}
 	return fmt.Errorf("%w: %w", ErrRecord, err)
 }
+
+// EachRecord calls f for the records of a stored batch, until f returns false. It decompresses them within the same
+// budget as Admit, so f must not block. Errors: ErrRecord, ErrDecompressedSize.
+func (r *Rules) EachRecord(b batch.Batch, f func(batch.Record) bool) (err error) {
+	if b.Codec() != batch.None {
+		o := decompressors.Get().(*decompressor)
+		defer o.free()
+		limit := max(MaxDecompressedBytes, r.MaxBytes)
+		defer reserve(limit).Release(int64(limit) + decoderOverhead)
+		if o.plain, err = codec.Decode(b.Plain(o.plain[:0], nil), b.Codec(), b.Records(), limit); err != nil {
+			return classify(err)
+		}
+		b = o.plain
+	}
+	if err := b.Each(f); err != nil {
+		return classify(err)
+	}
+	return nil
+}
