@@ -59,13 +59,6 @@ func gzipLevel(v Value) string {
 	return ""
 }
 
-func noTiering(v Value) string {
-	if v.On {
-		return "tiered storage is not supported: all records stay on the broker's disk, subject to retention.ms and retention.bytes; remove the setting, or set it to false"
-	}
-	return ""
-}
-
 func checkAssignors(v Value) string {
 	for _, a := range v.Items {
 		if a != "uniform" && a != "range" {

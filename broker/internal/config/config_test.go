@@ -243,7 +243,6 @@ log.dir=/data
 		"delete.topic.enable=false":  "topic deletion cannot be disabled",
 		"listeners=SASL_SSL://:9093": "has no certificate", "process.roles=controller": "both roles",
 		"authorizer.class.name=org.example.Authorizer": "an authorizer is built in",
-		"remote.log.storage.system.enable=true":        "tiered storage",
 		"create.topic.policy.class.name=x":             "Java classes", "config.providers=file": "not resolved",
 		"log.dirs=/a,/b": "one data directory", "num.io.threads=0": "at least 1",
 	} {

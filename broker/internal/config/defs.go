@@ -41,6 +41,7 @@ type Def struct {
 	Name          string
 	Kind          Kind
 	Default       string             // unused if Broker is set
+	TieredDefault string             // replaces Default if tiered storage is on
 	Lo, Hi        int64              // inclusive limits of a number; both 0 means the type's range
 	Check         func(Value) string // describes an invalid value, or returns ""; runs after the type and range checks
 	Doc           string
@@ -54,6 +55,7 @@ type Def struct {
 	Dynamic       bool // can change without a restart; topic and group settings always can
 	Sensitive     bool // masked when printed
 	Own           bool // specific to StreamBus
+	Tiered        bool // has an effect only with tiered storage
 	ClusterOnly   bool // has an effect only in a cluster
 }
 
@@ -70,7 +72,7 @@ const (
 var Defs = slices.Concat(own, unused)
 
 // own are the settings that this package defines itself, as opposed to those from kafka.tsv.
-var own = slices.Concat(brokerDefs, webDefs, clusterDefs, tlsDefs, logDefs, coordinatorDefs, shareDefs, quotaDefs, saslDefs, accessDefs, absentDefs, unitDefs)
+var own = slices.Concat(brokerDefs, webDefs, clusterDefs, tlsDefs, logDefs, remoteDefs, coordinatorDefs, shareDefs, quotaDefs, saslDefs, accessDefs, absentDefs, unitDefs)
 
 // brokerDefs are the general broker settings.
 var brokerDefs = []Def{

@@ -33,10 +33,10 @@ var TopicDefs = []Def{
 		Doc: "The number of log bytes per entry of the sparse offset index. A change applies to new segments. Values below 64 act as 64."},
 	{Name: "leader.replication.throttled.replicas", Kind: List, Check: checkThrottled, NoEffect: oneSide,
 		Doc: "The replicas whose replication is throttled on the leader's side."},
-	{Name: "local.retention.bytes", Kind: Long, Lo: -2, Hi: maxInt64, Broker: "log.local.retention.bytes", NoEffect: notTiered,
-		Doc: "With tiered storage, the size limit of a partition's local log. -2 means retention.bytes."},
-	{Name: "local.retention.ms", Kind: Long, Lo: -2, Hi: maxInt64, Broker: "log.local.retention.ms", NoEffect: notTiered,
-		Doc: "With tiered storage, how long a segment stays on the local disk. -2 means retention.ms."},
+	{Name: "local.retention.bytes", Kind: Long, Lo: -2, Hi: maxInt64, Broker: "log.local.retention.bytes", Tiered: true,
+		Doc: "With tiered storage, the size limit of a partition's local log. -2 means retention.bytes, which also caps it. Records stay until they are uploaded."},
+	{Name: "local.retention.ms", Kind: Long, Lo: -2, Hi: maxInt64, Broker: "log.local.retention.ms", Tiered: true,
+		Doc: "With tiered storage, how long a segment stays on the local disk. -2 means retention.ms, which also caps it. Records stay until they are uploaded."},
 	{Name: "max.compaction.lag.ms", Kind: Long, Lo: 1, Hi: maxInt64, Broker: "log.cleaner.max.compaction.lag.ms",
 		Doc: "A record of this age is compacted regardless of the dirty ratio. If cleanup.policy is compact, the broker also rolls segments of this age."},
 	{Name: "max.decompressed.message.bytes", Kind: Int, Lo: 1, Hi: MaxRecordBytes, Broker: "max.decompressed.message.bytes",
@@ -59,16 +59,16 @@ var TopicDefs = []Def{
 		Doc: "The topic is a mirror topic, which `streambus mirror` fills at the offsets of another cluster. Until the cutover, producers are refused, and the source's log start offset applies instead of retention.ms and retention.bytes."},
 	{Name: "preallocate", Kind: Bool, Broker: "log.preallocate",
 		Doc: "Preallocate a whole segment when it is created, instead of in steps."},
-	{Name: "remote.copy.lag.bytes", Kind: Long, Lo: -1, Hi: maxInt64, Broker: "log.remote.copy.lag.bytes", NoEffect: notTiered,
+	{Name: "remote.copy.lag.bytes", Kind: Long, Lo: -1, Hi: maxInt64, Broker: "log.remote.copy.lag.bytes", NoEffect: uploadInterval,
 		Doc: "With tiered storage, how many bytes must follow a segment before it is uploaded; -1: local.retention.bytes."},
-	{Name: "remote.copy.lag.ms", Kind: Long, Lo: -1, Hi: maxInt64, Broker: "log.remote.copy.lag.ms", NoEffect: notTiered,
+	{Name: "remote.copy.lag.ms", Kind: Long, Lo: -1, Hi: maxInt64, Broker: "log.remote.copy.lag.ms", NoEffect: uploadInterval,
 		Doc: "With tiered storage, how old a segment must be before it is uploaded; -1: local.retention.ms."},
-	{Name: "remote.log.copy.disable", Kind: Bool, Default: "false", NoEffect: notTiered,
-		Doc: "With tiered storage, whether to stop uploading segments."},
-	{Name: "remote.log.delete.on.disable", Kind: Bool, Default: "false", NoEffect: notTiered,
-		Doc: "With tiered storage, whether disabling it deletes the uploaded segments."},
-	{Name: "remote.storage.enable", Kind: Bool, Default: "false", Check: noTiering,
-		Doc: "Enables tiered storage. Not supported, so only false is accepted."},
+	{Name: "remote.log.copy.disable", Kind: Bool, Default: "false", Tiered: true,
+		Doc: "With tiered storage, stop uploading. What is in the bucket stays readable."},
+	{Name: "remote.log.delete.on.disable", Kind: Bool, Default: "false", Tiered: true,
+		Doc: "With tiered storage, allow remote.storage.enable=false, which deletes the uploaded records."},
+	{Name: "remote.storage.enable", Kind: Bool, Default: "false", TieredDefault: "true",
+		Doc: "Upload the topic's records to the bucket. With false, a restore brings the topic back empty. true needs remote.storage.url on the brokers."},
 	{Name: "retention.bytes", Kind: Long, Broker: "log.retention.bytes",
 		Doc: "Retention deletes a partition's oldest segments as long as the remaining ones hold at least this many bytes. A negative value means no limit."},
 	{Name: "retention.ms", Kind: Long, Lo: -1, Hi: maxInt64, Broker: "log.retention.ms",
@@ -90,9 +90,9 @@ const MaxRecordBytes = maxInt32 - 8
 
 // Reasons why settings have no effect.
 const (
-	oneSide     = "replication is throttled on followers only (follower.replication.throttled.rate)"
-	notTiered   = "tiered storage is not supported"
-	deleteDelay = "a deleted segment's files are removed after its last reader finishes and a checkpoint is written"
+	oneSide        = "replication is throttled on followers only (follower.replication.throttled.rate)"
+	uploadInterval = "remote.upload.interval.ms decides when records are uploaded"
+	deleteDelay    = "a deleted segment's files are removed after its last reader finishes and a checkpoint is written"
 
 	embeddedController = "every broker has an embedded controller"
 	noStreamsGroups    = "streams groups are not supported"

@@ -25,8 +25,6 @@ var absentDefs = []Def{
 		Doc:   "Whether topics can be deleted. Only true is accepted."},
 	{Name: "process.roles", Kind: List, Nullable: true, Importance: High, Check: checkRoles, NoEffect: embeddedController,
 		Doc: "The roles of a node: broker, controller, or both."},
-	{Name: "remote.log.storage.system.enable", Kind: Bool, Default: "false", Check: noTiering,
-		Doc: "Enables tiered storage. Not supported, so only false is accepted."},
 	{Name: "transaction.two.phase.commit.enable", Kind: Bool, Default: "false", Importance: Low,
 		Check: only("false", "two-phase commit (KIP-939) is not supported: transactions time out after transaction.max.timeout.ms; remove the setting"),
 		Doc:   "Enables two-phase commit (KIP-939), in which transactions have no timeout. Not supported, so only false is accepted."},

@@ -66,7 +66,7 @@ func (d *Def) wireValue(raw string) *string {
 // Describe lists the named broker settings, or all of them, sorted by name.
 func (v *View) Describe(names []string) []Entry {
 	out := entries(Defs, names, func(d *Def) Entry {
-		return entryOf(d, v.chain(d), !d.Dynamic)
+		return entryOf(d.under(v.static.tiered), v.chain(d), !d.Dynamic)
 	})
 	return append(out, v.describePerListener(names)...)
 }
@@ -123,6 +123,7 @@ func (v *View) DescribeGroup(set map[string]string, names []string) []Entry {
 
 func (v *View) describe(table []Def, own Origin, set map[string]string, names []string) []Entry {
 	return entries(table, names, func(d *Def) Entry {
+		d = d.under(v.static.tiered)
 		var chain []Synonym
 		if raw, ok := set[d.Name]; ok {
 			chain = append(chain, Synonym{d.Name, d.wireValue(raw), own})
@@ -147,7 +148,7 @@ func (v *View) chain(d *Def) (out []Synonym) {
 	if x := v.static.Value(d.Name); x.Source != Default {
 		out = append(out, Synonym{d.Name, d.wireValue(x.Raw), FromStatic})
 	}
-	return append(out, Synonym{d.Name, d.wireValue(d.Default), FromDefault})
+	return append(out, Synonym{d.Name, d.wireValue(d.under(v.static.tiered).Default), FromDefault})
 }
 
 func entryOf(d *Def, chain []Synonym, readOnly bool) Entry {

@@ -11,7 +11,7 @@ import (
 // Docs writes the settings reference in Markdown: the effective settings in full, then Kafka's other settings as lists.
 func Docs(w io.Writer) error {
 	var out bytes.Buffer
-	counts := slices.Concat(brokerDefs, webDefs, clusterDefs, tlsDefs, logDefs, coordinatorDefs, shareDefs, quotaDefs, saslDefs, accessDefs)
+	counts := slices.Concat(brokerDefs, webDefs, clusterDefs, tlsDefs, logDefs, remoteDefs, coordinatorDefs, shareDefs, quotaDefs, saslDefs, accessDefs)
 	for _, part := range []struct {
 		head  string
 		table []Def
@@ -133,6 +133,9 @@ func (d *Def) facts() string {
 		facts = append(facts, "no default")
 	default:
 		facts = append(facts, "default "+d.Default)
+	}
+	if d.TieredDefault != "" {
+		facts = append(facts, "with tiered storage "+d.TieredDefault)
 	}
 	if d.Kind == Int || d.Kind == Long {
 		facts = append(facts, d.validRange())

@@ -12,7 +12,8 @@ import (
 const masked = "[hidden]"
 
 func (d *Def) shown(raw string) string {
-	if d.Sensitive && raw != "" {
+	// An invalid URL may hold a misplaced secret.
+	if raw != "" && (d.Sensitive || d.Name == remoteURL && checkRemoteURL(Value{Raw: raw}) != "") {
 		return masked
 	}
 	return raw

@@ -160,7 +160,7 @@ func (v *View) of(table []Def, set map[string]string, name string) Value {
 	if d.Broker != "" {
 		return v.Value(d.Broker)
 	}
-	x, _ := d.parse(d.Default, Default)
+	x, _ := d.parse(d.under(v.static.tiered).Default, Default)
 	return x
 }
 
@@ -168,6 +168,9 @@ func (v *View) of(table []Def, set map[string]string, name string) Value {
 func (v *View) CheckTopic(set map[string]string) (problem string) {
 	if problem = checkAll(TopicDefs, set); problem != "" {
 		return problem
+	}
+	if !v.static.tiered && v.Topic(set, "remote.storage.enable").On {
+		return "remote.storage.enable = true needs tiered storage: set remote.storage.url on all brokers"
 	}
 	if lo, hi := v.Topic(set, "min.compaction.lag.ms").Num, v.Topic(set, "max.compaction.lag.ms").Num; lo > hi {
 		return fmt.Sprintf("min.compaction.lag.ms = %d is above max.compaction.lag.ms = %d", lo, hi)
@@ -189,13 +192,14 @@ func (v *View) CheckGroup(set map[string]string) (problem string) {
 	return v.checkShare(set)
 }
 
-// WithoutEffect lists the settings in set that have a non-default value but no effect.
-func WithoutEffect(table []Def, set map[string]string) (out []*Def) {
+// WithoutEffect lists the settings in set that have a non-default value but no effect, with tiered storage on or off.
+func WithoutEffect(table []Def, set map[string]string, tiered bool) (out []*Def) {
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		d := find(table, name)
-		if d == nil || d.NoEffect == "" {
+		if d == nil || d.under(tiered).NoEffect == "" {
 			continue
 		}
+		d = d.under(tiered)
 		usual := d.Default
 		if d.Broker != "" {
 			usual = Find(d.Broker).Default

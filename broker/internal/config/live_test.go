@@ -122,7 +122,7 @@ func TestChecks(t *testing.T) {
 			"min.compaction.lag.ms = 2 is above max.compaction.lag.ms = 1"},
 		{v.CheckTopic(m("max.message.bytes", "2000000000")), ""},
 		{v.CheckTopic(m("remote.storage.enable", "true")),
-			`remote.storage.enable = "true": tiered storage is not supported: all records stay on the broker's disk, subject to retention.ms and retention.bytes; remove the setting, or set it to false`},
+			"remote.storage.enable = true needs tiered storage: set remote.storage.url on all brokers"},
 		{v.CheckTopic(m("leader.replication.throttled.replicas", "0:1,x")),
 			`leader.replication.throttled.replicas = "0:1,x": it must be *, or a list of PARTITION:BROKER`},
 		{v.CheckTopic(m("a.b", "1")), "unknown setting a.b"},

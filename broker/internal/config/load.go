@@ -19,6 +19,7 @@ type Config struct {
 	listeners []Listener
 	servers   []string                    // bootstrap servers; may be nil
 	clustered bool                        // the broker is not standalone
+	tiered    bool                        // tiered storage is on
 	named     map[string]map[string]Value // per-listener settings, by listener name and key
 	Warnings  []string                    // for the caller to log
 	Unused    []Unused                    // in source order
@@ -72,6 +73,7 @@ func Load(s Sources) (*Config, error) {
 	}
 	l.convert()
 	l.cluster()
+	l.remote()
 	l.listeners()
 	l.checkAccess()
 	l.checkWeb()

@@ -11,6 +11,7 @@ import (
 // notices logs each setting that is accepted but has no effect, once.
 type notices struct {
 	log    *slog.Logger
+	tiered bool     // tiered storage is on
 	logged sync.Map // setting names already logged
 }
 
@@ -31,7 +32,7 @@ func (n *notices) removed(name string) bool {
 
 // logNoEffect logs the settings in set that have no effect, each once.
 func (n *notices) logNoEffect(table []config.Def, set map[string]string) {
-	for _, d := range config.WithoutEffect(table, set) {
+	for _, d := range config.WithoutEffect(table, set, n.tiered) {
 		if _, logged := n.logged.LoadOrStore(d.Name, true); !logged {
 			n.log.Info("setting is stored but has no effect", "setting", d.Name, "why", d.NoEffect)
 		}

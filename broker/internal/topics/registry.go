@@ -37,7 +37,7 @@ type backend interface {
 
 // newRegistry applies the dynamic settings in the metadata. The caller sets the backend.
 func newRegistry(c *Catalog, s *meta.Store, live *config.Live, log *slog.Logger) *Registry {
-	n := &notices{log: log}
+	n := &notices{log: log, tiered: live.View().Remote().Enabled}
 	k := &Registry{
 		Catalog: c, Configs: &Configs{catalog: c, store: s, live: live, notices: n, log: log},
 		store: s, live: live, notices: n, names: nameLocks{held: map[string]chan struct{}{}},

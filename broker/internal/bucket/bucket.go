@@ -1,0 +1,139 @@
+// Package bucket is the object store behind tiered storage: an S3-compatible service, or a directory.
+//
+// A Store makes one attempt per call. Callers set the deadlines and retry.
+//
+// # Invariants
+//
+//	O1  An object is visible whole or not at all, and is durable once Put returns nil. A Put or Delete that returns an
+//	    error may still have taken effect, even later.
+//	O2  Every call returns soon after its context ends, and Put never reads its body after it has returned.
+//	O3  No error, log line or Location shows a credential.
+//	O4  Only RoleCredentials contact a cloud's metadata service.
+package bucket
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"sync"
+)
+
+// Store holds immutable objects. Names are slash-separated paths. It is safe for concurrent use.
+type Store interface {
+	// Put stores an object. It fails if the body does not match its size or, as far as the service checks, its MD5.
+	Put(ctx context.Context, name string, body Body) error
+	// Get reads length bytes at offset, or all from there if length is ToEnd. The reader ends early if the object does,
+	// and is valid until ctx ends. The error wraps ErrNotFound if the object does not exist.
+	Get(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error)
+	// List calls visit for each object below dir, which is empty or ends with a slash, in byte order of the names. It
+	// stops at the first error. visit may delete objects.
+	List(ctx context.Context, dir string, visit func(Object) error) error
+	// Delete removes an object. It is no error if there is none.
+	Delete(ctx context.Context, name string) error
+}
+
+// ToEnd is the length that makes Get read the rest of an object.
+const ToEnd = -1
+
+// Object is an entry of a listing.
+type Object struct {
+	Name string
+	Size int64
+}
+
+// Body is the content of an object. Put consumes its Reader, so a retry needs a new one.
+type Body struct {
+	Reader io.Reader
+	Size   int64
+	MD5    [md5.Size]byte
+}
+
+// Bytes returns the Body that holds b.
+func Bytes(b []byte) Body { return Body{bytes.NewReader(b), int64(len(b)), md5.Sum(b)} }
+
+var (
+	// ErrNotFound means that an object does not exist.
+	ErrNotFound = errors.New("object not found")
+	// ErrSize means that an object is shorter or longer than the caller expects.
+	ErrSize = errors.New("object has the wrong size")
+)
+
+// ReadAll reads a whole object of at most limit bytes.
+func ReadAll(ctx context.Context, s Store, name string, limit int64) ([]byte, error) {
+	r, err := s.Get(ctx, name, 0, ToEnd)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	b, err := io.ReadAll(io.LimitReader(r, limit+1))
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	case int64(len(b)) > limit:
+		return nil, fmt.Errorf("%w: %s has more than %d bytes", ErrSize, name, limit)
+	}
+	return b, nil
+}
+
+// ReadAt fills p with the object's bytes at offset.
+func ReadAt(ctx context.Context, s Store, name string, p []byte, offset int64) error {
+	r, err := s.Get(ctx, name, offset, int64(len(p)))
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	// Not io.ReadFull, which reports a short object like a broken connection.
+	for n := 0; n < len(p); {
+		more, err := r.Read(p[n:])
+		switch n += more; {
+		case err == nil || n == len(p):
+		case err == io.EOF:
+			return fmt.Errorf("%w: %s ends before byte %d", ErrSize, name, offset+int64(len(p)))
+		default:
+			return fmt.Errorf("read %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// Objects lists all objects below dir.
+func Objects(ctx context.Context, s Store, dir string) (all []Object, err error) {
+	err = s.List(ctx, dir, func(o Object) error {
+		all = append(all, o)
+		return nil
+	})
+	return all, err
+}
+
+func checkName(name string) error {
+	if !fs.ValidPath(name) || name == "." {
+		return fmt.Errorf("invalid object name %q", name)
+	}
+	return nil
+}
+
+// A loan is a reader that a background goroutine may use until it is revoked (O2). The body of an upload can be
+// memory-mapped, and the caller unmaps it when Put has returned.
+type loan struct {
+	mu sync.Mutex
+	r  io.Reader
+}
+
+func (l *loan) Read(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.r == nil {
+		return 0, context.Canceled
+	}
+	return l.r.Read(p)
+}
+
+func (l *loan) revoke() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.r = nil
+}

@@ -1,0 +1,157 @@
+package bucket_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/streambus/streambus/broker/internal/bucket"
+	"github.com/streambus/streambus/broker/internal/bucket/buckettest"
+)
+
+func TestContract(t *testing.T) {
+	for name, s := range map[string]bucket.Store{
+		"directory": bucket.Dir(filepath.Join(t.TempDir(), "new")),
+		"memory":    new(buckettest.Memory),
+		"wrapped":   buckettest.Wrap(new(buckettest.Memory)),
+	} {
+		t.Run(name, func(t *testing.T) { buckettest.Contract(t, s, 3) })
+	}
+}
+
+// stalled is a body whose first read signals, and whose reads never end the body.
+type stalled struct {
+	reading  func()
+	returned bool
+}
+
+func (s *stalled) Read([]byte) (int, error) {
+	if s.reading(); s.returned {
+		panic("the body was read after Put returned")
+	}
+	return 0, nil
+}
+
+func TestDirectoryHidesAnUnfinishedPut(t *testing.T) {
+	root := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		var during []os.DirEntry
+		body := &stalled{reading: func() {
+			during, _ = os.ReadDir(filepath.Join(root, "a"))
+			cancel()
+		}}
+		err := bucket.Dir(root).Put(ctx, "a/b", bucket.Body{Reader: body, Size: 1})
+		body.returned = true
+		synctest.Wait()
+		if object, ok := bucket.Partial(during[0].Name()); !errors.Is(err, context.Canceled) || !ok || object != "b" {
+			t.Errorf("%v, with the file %s", err, during[0].Name())
+		}
+	})
+	if left, err := bucket.Objects(t.Context(), bucket.Dir(root), ""); len(left) > 0 || err != nil {
+		t.Errorf("left %v, %v", left, err)
+	}
+}
+
+const secret = "hunter2secret"
+
+func TestParse(t *testing.T) {
+	for raw, want := range map[string]bucket.Location{
+		"/mnt/b": {Dir: "/mnt/b"}, "file:///mnt/b": {Dir: "/mnt/b"}, "b": {Dir: "b"},
+		"s3://logs": {Bucket: "logs"},
+		"s3://logs/a/b/?region=eu-west-1&endpoint=http://h:9000/&style=path": {
+			Bucket: "logs", Prefix: "a/b/", Endpoint: "http://h:9000", Region: "eu-west-1", Style: "path"},
+	} {
+		if got, err := bucket.Parse(raw); got != want || err != nil {
+			t.Errorf("%s: %+v, %v", raw, got, err)
+		}
+	}
+	for raw, want := range map[string]string{
+		"":                            "must be s3://",
+		"s3:/logs":                    "must be s3://",
+		"gs://logs":                   "must be s3://",
+		"s3://host:9000/logs":         "?endpoint=",
+		"s3://logs/a/../b":            "prefix",
+		"s3://logs?endpoint=h:9000":   "endpoint must be",
+		"s3://logs?region=a&region=b": "twice",
+		"s3://logs?secret=" + secret:  "only parameters",
+		"s3://id:" + secret + "@logs": "credentials",
+		"s3://logs?endpoint=https://id:" + secret + "@h": "credentials",
+	} {
+		if _, err := bucket.Parse(raw); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), secret) {
+			t.Errorf("%s: %v, want %s", raw, err, want)
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add("s3://logs/a/b?region=eu-west-1&endpoint=http://h:9000")
+	f.Fuzz(func(t *testing.T, raw string) {
+		if l, err := bucket.Parse(raw); err == nil {
+			if again, err := bucket.Parse(l.String()); again != l || err != nil {
+				t.Errorf("%+v prints as %s, which gives %+v, %v", l, l, again, err)
+			}
+		}
+	})
+}
+
+// TestS3Requests checks what a mock receives. The contract runs against a real server in the end-to-end tests.
+func TestS3Requests(t *testing.T) {
+	requests := make(chan http.Header, 10)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		requests <- r.Header
+		code, status := filepath.Base(r.URL.Path), http.StatusServiceUnavailable
+		if strings.HasPrefix(code, "NoSuch") {
+			status = http.StatusNotFound
+		}
+		w.WriteHeader(status)
+		fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%s</Message></Error>", code, r.Header.Get("X-Amz-Security-Token"))
+	}))
+	defer server.Close()
+	keys := filepath.Join(t.TempDir(), "keys")
+	os.WriteFile(keys, []byte("[p]\naws_access_key_id=fromfile\naws_secret_access_key=s\naws_session_token="+secret), 0o600)
+	env := map[string]string{"AWS_ACCESS_KEY_ID": "fromenv", "AWS_SECRET_ACCESS_KEY": "s", "AWS_SESSION_TOKEN": secret,
+		"AWS_SHARED_CREDENTIALS_FILE": keys, "AWS_PROFILE": "p"}
+	open := func(c bucket.Credentials) (bucket.Store, error) {
+		return bucket.Open(bucket.Location{Bucket: "logs", Endpoint: server.URL},
+			bucket.Options{Credentials: c, Getenv: func(k string) string { return env[k] }})
+	}
+	for _, source := range []bucket.Credentials{bucket.EnvCredentials, bucket.FileCredentials} {
+		s, err := open(source)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer bucket.Close(s)
+		err = s.Put(t.Context(), "SlowDown", bucket.Bytes([]byte("x")))
+		if err == nil || !strings.Contains(err.Error(), "503 SlowDown") || strings.Contains(err.Error(), secret) || len(requests) != 1 {
+			t.Fatalf("%v, after %d requests", err, len(requests))
+		}
+		// Several services reject the newer checksum headers and chunked signatures.
+		h := strings.ToLower(fmt.Sprint(<-requests))
+		if !strings.Contains(h, "content-md5") || !strings.Contains(h, "credential=from"+string(source)) ||
+			strings.Contains(h, "x-amz-checksum") || strings.Contains(h, "aws-chunked") || strings.Contains(h, "streaming") {
+			t.Errorf("the headers of a PUT: %s", h)
+		}
+		for code, missing := range map[string]bool{"NoSuchKey": true, "NoSuchBucket": false, "SlowDown": false} {
+			if _, err := s.Get(t.Context(), code, 0, 1); err == nil || errors.Is(err, bucket.ErrNotFound) != missing {
+				t.Errorf("%s: %v", code, err)
+			}
+			<-requests
+		}
+	}
+
+	os.WriteFile(keys, []byte(secret), 0o600)
+	delete(env, "AWS_ACCESS_KEY_ID")
+	for _, source := range []bucket.Credentials{bucket.EnvCredentials, bucket.FileCredentials} {
+		if _, err := open(source); err == nil || strings.Contains(err.Error(), secret) {
+			t.Errorf("%s without keys: %v", source, err)
+		}
+	}
+}

@@ -1,0 +1,154 @@
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// Options configure access to S3. The zero value takes the keys from the process's environment.
+type Options struct {
+	Credentials Credentials
+	Getenv      func(string) string // nil means os.Getenv
+	Transport   http.RoundTripper   // nil means one that honours HTTPS_PROXY and SSL_CERT_FILE
+}
+
+// Open returns the Store at a location. It sends no request, so it succeeds during an outage.
+func Open(l Location, o Options) (Store, error) {
+	if l.Bucket == "" {
+		return Dir(l.Dir), nil
+	}
+	if o.Getenv == nil {
+		o.Getenv = os.Getenv
+	}
+	keys, err := o.Credentials.provider(o.Getenv)
+	if err != nil {
+		return nil, err
+	}
+	scheme, host, _ := strings.Cut(cmp.Or(l.Endpoint, "https://s3.amazonaws.com"), "://")
+	if o.Transport == nil {
+		t, err := minio.DefaultTransport(scheme == "https")
+		if err != nil {
+			return nil, err
+		}
+		t.MaxIdleConnsPerHost, t.WriteBufferSize = 128, 64<<10
+		o.Transport = t
+	}
+	core, err := minio.NewCore(host, &minio.Options{
+		Creds: keys, Secure: scheme == "https", Transport: o.Transport, MaxRetries: 1,
+		Region:       cmp.Or(l.Region, o.Getenv("AWS_REGION"), "us-east-1"),
+		BucketLookup: map[string]minio.BucketLookupType{"path": minio.BucketLookupPath, "virtual": minio.BucketLookupDNS}[l.Style],
+	})
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", l, err)
+	}
+	return &s3{core, l, o.Transport}, nil
+}
+
+// Close releases the idle connections of a Store from Open.
+func Close(s Store) {
+	if s, ok := s.(*s3); ok {
+		(&http.Client{Transport: s.transport}).CloseIdleConnections()
+	}
+}
+
+// s3 is a Store that uses only PUT, ranged GET, ListObjectsV2 and DELETE, which every compatible service has.
+type s3 struct {
+	core      *minio.Core
+	at        Location
+	transport http.RoundTripper
+}
+
+func (s *s3) Put(ctx context.Context, name string, body Body) error {
+	if err := checkName(name); err != nil {
+		return err
+	}
+	lent := &loan{r: body.Reader}
+	defer lent.revoke()
+	// Without DisableContentSha256, plain HTTP would use aws-chunked encoding, which several services reject.
+	_, err := s.core.PutObject(ctx, s.at.Bucket, s.at.Prefix+name, lent, body.Size,
+		base64.StdEncoding.EncodeToString(body.MD5[:]), "", minio.PutObjectOptions{DisableContentSha256: true})
+	return s.explain("put", name, err)
+}
+
+func (s *s3) Get(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
+	if err := checkName(name); err != nil {
+		return nil, err
+	}
+	var o minio.GetObjectOptions
+	switch {
+	case length == 0:
+		return http.NoBody, nil
+	case length != ToEnd:
+		o.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+length-1))
+	case offset > 0:
+		o.Set("Range", fmt.Sprintf("bytes=%d-", offset))
+	}
+	r, _, _, err := s.core.GetObject(ctx, s.at.Bucket, s.at.Prefix+name, o)
+	if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
+		return http.NoBody, nil
+	}
+	return r, s.explain("get", name, err)
+}
+
+func (s *s3) List(ctx context.Context, dir string, visit func(Object) error) error {
+	for o := range s.core.ListObjectsIter(ctx, s.at.Bucket, minio.ListObjectsOptions{Prefix: s.at.Prefix + dir, Recursive: true}) {
+		if o.Err != nil {
+			return s.explain("list", dir, o.Err)
+		}
+		if strings.HasSuffix(o.Key, "/") { // the directory marker of a web console
+			continue
+		}
+		if err := visit(Object{strings.TrimPrefix(o.Key, s.at.Prefix), o.Size}); err != nil {
+			return err
+		}
+	}
+	return s.explain("list", dir, ctx.Err()) // the iterator ends silently with its context
+}
+
+func (s *s3) Delete(ctx context.Context, name string) error {
+	if err := checkName(name); err != nil {
+		return err
+	}
+	err := s.explain("delete", name, s.core.RemoveObject(ctx, s.at.Bucket, s.at.Prefix+name, minio.RemoveObjectOptions{}))
+	if errors.Is(err, ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+// explain adds advice to an error. It drops the service's message, which can quote the request's credentials (O3).
+func (s *s3) explain(op, name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	r := minio.ToErrorResponse(err)
+	advice := ""
+	switch r.Code {
+	case "":
+		if r.StatusCode == 0 {
+			return fmt.Errorf("%s %s: %w", op, name, err)
+		}
+	case "NoSuchKey":
+		return fmt.Errorf("%s %s: %w", op, name, ErrNotFound)
+	case "NoSuchBucket":
+		advice = ": create the bucket " + s.at.Bucket
+	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken":
+		advice = ": check the credentials"
+	case "AccessDenied":
+		advice = ": the credentials need s3:PutObject, s3:GetObject, s3:DeleteObject and s3:ListBucket"
+	case "AuthorizationHeaderMalformed", "PermanentRedirect", "InvalidRegion":
+		advice = ": add the bucket's region to the URL, as ?region=" + cmp.Or(r.Region, "REGION")
+	case "RequestTimeTooSkewed":
+		advice = ": synchronize this machine's clock"
+	}
+	return fmt.Errorf("%s %s: the store responded with %d %s%s", op, name, r.StatusCode, r.Code, advice)
+}

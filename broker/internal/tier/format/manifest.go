@@ -1,0 +1,175 @@
+package format
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// Object is the entry of an object of record batches. It covers the offsets [Base, End).
+type Object struct {
+	Base         batch.Offset `json:"base"`
+	End          batch.Offset `json:"end"`
+	Stamp        Stamp        `json:"stamp"`
+	Size         int64        `json:"size"`
+	MaxTimestamp int64        `json:"max_timestamp"`
+	TableSize    int64        `json:"table_size,omitempty"` // 0 if there is no table
+	CRC          uint32       `json:"crc32c"`               // of the table or, without one, of the only chunk
+	Level        int          `json:"level,omitempty"`      // how often its records were merged into a larger object
+}
+
+// PageRef is a manifest's entry for a page. It sums up the page's objects.
+type PageRef struct {
+	Base         batch.Offset `json:"base"`
+	End          batch.Offset `json:"end"`
+	Stamp        Stamp        `json:"stamp"`
+	Size         int64        `json:"size"`
+	MaxTimestamp int64        `json:"max_timestamp"`
+	CRC          uint32       `json:"crc32c"` // of the encoded page
+}
+
+// EpochStart is the first offset of a leader epoch.
+type EpochStart struct {
+	Epoch batch.Epoch  `json:"epoch"`
+	Start batch.Offset `json:"start"`
+}
+
+// Manifest lists a partition's objects in offset order: first those in Pages, then Objects. Entries do not overlap, and
+// there are no records in a gap between them.
+type Manifest struct {
+	Stamp   Stamp        `json:"stamp"`
+	Pages   []PageRef    `json:"pages,omitempty"`
+	Objects []Object     `json:"objects,omitempty"`
+	Epochs  []EpochStart `json:"epochs,omitempty"`
+}
+
+// Page holds entries that have moved out of the manifests.
+type Page struct {
+	Objects []Object `json:"objects"`
+}
+
+const (
+	// MaxManifestObjects is the number of entries beyond which Spill moves PageObjects of them to a page.
+	MaxManifestObjects = 512
+	// PageObjects is the number of entries in a page.
+	PageObjects = 256
+	// MaxManifestBytes is the most that a reader should accept for a manifest or a page.
+	MaxManifestBytes = 32 << 20
+	// maxTableBytes bounds what a reader allocates for a table. An object of nothing but aborts stays below it.
+	maxTableBytes = MaxObjectBytes
+)
+
+// Spill moves the oldest entries to a new page if there are too many, and returns the encoded page, or else nil. It does
+// not write to the slices of m, which an older manifest may share.
+func (m *Manifest) Spill(stamp Stamp) (page []byte) {
+	if len(m.Objects) <= MaxManifestObjects {
+		return nil
+	}
+	moved := m.Objects[:PageObjects]
+	page = seal(Page{moved})
+	m.Pages, m.Objects = append(slices.Clip(m.Pages), summarize(moved, stamp, page)), m.Objects[PageObjects:]
+	return page
+}
+
+func summarize(objects []Object, stamp Stamp, page []byte) PageRef {
+	r := PageRef{objects[0].Base, objects[len(objects)-1].End, stamp, 0, math.MinInt64, checksum(page)}
+	for _, o := range objects {
+		r.Size, r.MaxTimestamp = r.Size+o.Size, max(r.MaxTimestamp, o.MaxTimestamp)
+	}
+	return r
+}
+
+// Encode returns the manifest's bytes.
+func (m *Manifest) Encode() []byte { return seal(m) }
+
+// DecodeManifest decodes the manifest with the given stamp.
+func DecodeManifest(stamp Stamp, b []byte) (*Manifest, error) {
+	m := new(Manifest)
+	if err := unseal(b, m); err != nil {
+		return nil, err
+	}
+	if m.Stamp != stamp {
+		return nil, corrupt("it holds manifest %s", m.Stamp)
+	}
+	end := batch.Offset(0)
+	for _, p := range m.Pages {
+		if p.Base < end || p.End <= p.Base || p.Size <= 0 {
+			return nil, corrupt("page %s is out of order", p.Stamp)
+		}
+		end = p.End
+	}
+	for i, e := range m.Epochs {
+		if i > 0 && (e.Epoch <= m.Epochs[i-1].Epoch || e.Start < m.Epochs[i-1].Start) {
+			return nil, corrupt("leader epoch %d is out of order", e.Epoch)
+		}
+	}
+	if err := checkObjects(m.Objects, end); err != nil {
+		return nil, err
+	}
+	return m, nil
+}
+
+// DecodePage decodes the page that ref describes.
+func DecodePage(ref PageRef, b []byte) (*Page, error) {
+	p := new(Page)
+	if err := unseal(b, p); err != nil {
+		return nil, err
+	}
+	if len(p.Objects) == 0 || summarize(p.Objects, ref.Stamp, b) != ref {
+		return nil, corrupt("the page does not match the manifest's entry")
+	}
+	if err := checkObjects(p.Objects, 0); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+func checkObjects(objects []Object, end batch.Offset) error {
+	for _, o := range objects {
+		if o.Base < end || o.End <= o.Base || o.Size < batch.HeaderSize || o.Size > math.MaxInt32 ||
+			o.TableSize < 0 || o.TableSize > maxTableBytes || o.Level < 0 {
+			return corrupt("the entry at offset %d is invalid", o.Base)
+		}
+		end = o.End
+	}
+	return nil
+}
+
+// envelope is the JSON form of every object but record batches, tables and backups.
+type envelope struct {
+	Version int             `json:"version"`
+	CRC     uint32          `json:"crc32c"` // of Body
+	Body    json.RawMessage `json:"body"`
+}
+
+func (e envelope) encode() []byte {
+	return fmt.Appendf(nil, `{"version":%d,"crc32c":%d,"body":%s}`+"\n", e.Version, e.CRC, e.Body)
+}
+
+func seal(v any) []byte {
+	body, err := json.Marshal(v)
+	if err != nil {
+		panic(err) // none of the types can fail
+	}
+	return envelope{Version, checksum(body), body}.encode()
+}
+
+func unseal(b []byte, v any) error {
+	var e envelope
+	if err := json.Unmarshal(b, &e); err != nil {
+		return corrupt("invalid JSON")
+	}
+	if e.Version > Version {
+		return fmt.Errorf("%w: version %d", ErrVersion, e.Version)
+	}
+	if e.Version != Version || checksum(e.Body) != e.CRC || !slices.Equal(e.encode(), b) {
+		return corrupt("it fails its checksum")
+	}
+	if err := json.Unmarshal(e.Body, v); err != nil {
+		return corrupt("%v", err)
+	}
+	return nil
+}

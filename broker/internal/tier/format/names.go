@@ -1,0 +1,167 @@
+package format
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// Stamp makes the name of a partition's object unique, and orders the objects for garbage collection.
+//
+// A new object's stamp must be above that of the manifest that its own manifest replaces, and not above that of its own.
+type Stamp struct {
+	Epoch    batch.Epoch // the uploader's leader epoch
+	Sequence uint64
+	Nonce    uint64 // never 0
+}
+
+// NewStamp returns a stamp with a random nonce.
+func NewStamp(epoch batch.Epoch, sequence uint64) Stamp {
+	return Stamp{epoch, sequence, rand.Uint64() | 1}
+}
+
+// Compare orders stamps by epoch and sequence. It ignores the nonce.
+func (s Stamp) Compare(o Stamp) int {
+	return cmp.Or(cmp.Compare(s.Epoch, o.Epoch), cmp.Compare(s.Sequence, o.Sequence))
+}
+
+func (s Stamp) String() string { return fmt.Sprintf("%d-%d-%016x", s.Epoch, s.Sequence, s.Nonce) }
+
+// MarshalText implements encoding.TextMarshaler.
+func (s Stamp) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (s *Stamp) UnmarshalText(text []byte) error {
+	var ok bool
+	if *s, ok = parseStamp(string(text)); !ok {
+		return fmt.Errorf("invalid stamp %q", text)
+	}
+	return nil
+}
+
+// The parsers ignore errors, and instead check that the result prints as the input.
+func parseStamp(text string) (Stamp, bool) {
+	first, rest, _ := strings.Cut(text, "-")
+	second, third, _ := strings.Cut(rest, "-")
+	epoch, _ := strconv.ParseInt(first, 10, 32)
+	sequence, _ := strconv.ParseUint(second, 10, 64)
+	nonce, _ := strconv.ParseUint(third, 16, 64)
+	s := Stamp{batch.Epoch(epoch), sequence, nonce}
+	return s, s.String() == text
+}
+
+// The top level of a bucket.
+const (
+	ClusterName = "cluster.json"
+	BrokersDir  = "brokers/"
+	BackupsDir  = "backups/"
+	TopicsDir   = "topics/"
+)
+
+// BrokerName returns the name of the object that a broker's store check leaves.
+func BrokerName(node int32) string { return BrokersDir + strconv.Itoa(int(node)) }
+
+// Partition names the objects of a partition.
+type Partition struct {
+	Topic string // only for people who read a listing; a long one is truncated in names
+	ID    [16]byte
+	Index int32
+}
+
+// maxTopicName keeps a topic's directory below the 255 bytes that file systems allow.
+const maxTopicName = 200
+
+// TopicDir returns the directory of all partitions of the topic. The ID is hexadecimal, because file systems may ignore
+// case.
+func (p Partition) TopicDir() string {
+	return fmt.Sprintf("%s%.*s-%x/", TopicsDir, maxTopicName, p.Topic, p.ID)
+}
+
+// Dir returns the directory of the partition's objects.
+func (p Partition) Dir() string { return p.TopicDir() + strconv.Itoa(int(p.Index)) + "/" }
+
+// Log returns the name of an object's record batches.
+func (p Partition) Log(o Object) string { return Name{p, KindLog, o.Base, o.Stamp}.String() }
+
+// Chunks returns the name of an object's Table.
+func (p Partition) Chunks(o Object) string { return Name{p, KindChunks, o.Base, o.Stamp}.String() }
+
+// Manifest returns the name of a Manifest.
+func (p Partition) Manifest(s Stamp) string { return Name{p, KindManifest, 0, s}.String() }
+
+// Page returns the name of a Page.
+func (p Partition) Page(s Stamp) string { return Name{p, KindPage, 0, s}.String() }
+
+// Kind is the extension of the name of a partition's object.
+type Kind string
+
+// The kinds.
+const (
+	KindLog      Kind = "log"
+	KindChunks   Kind = "chunks"
+	KindManifest Kind = "manifest"
+	KindPage     Kind = "page"
+)
+
+// Name is the parsed name of a partition's object.
+type Name struct {
+	Partition Partition
+	Kind      Kind
+	Base      batch.Offset // of KindLog and KindChunks
+	Stamp     Stamp
+}
+
+func (n Name) String() string {
+	if n.Kind == KindLog || n.Kind == KindChunks {
+		return fmt.Sprintf("%s%020d.%s.%s", n.Partition.Dir(), n.Base, n.Stamp, n.Kind)
+	}
+	return fmt.Sprintf("%s%s.%s", n.Partition.Dir(), n.Stamp, n.Kind)
+}
+
+// ParseName parses the name of a partition's object. ok is false for anything that this package would not produce.
+func ParseName(name string) (n Name, ok bool) {
+	path := strings.Split(name, "/")
+	if len(path) != 4 {
+		return n, false
+	}
+	dash := strings.LastIndexByte(path[1], '-')
+	id, _ := hex.DecodeString(path[1][dash+1:])
+	index, _ := strconv.ParseUint(path[2], 10, 31)
+	n.Partition = Partition{Topic: path[1][:max(dash, 0)], Index: int32(index)}
+	copy(n.Partition.ID[:], id)
+
+	file := strings.Split(path[3], ".")
+	switch n.Kind = Kind(file[len(file)-1]); {
+	case len(file) == 3 && (n.Kind == KindLog || n.Kind == KindChunks):
+		base, _ := strconv.ParseUint(file[0], 10, 63)
+		n.Base = batch.Offset(base)
+	case len(file) != 2 || n.Kind != KindManifest && n.Kind != KindPage:
+		return n, false
+	}
+	n.Stamp, _ = parseStamp(file[len(file)-2])
+	return n, n.String() == name
+}
+
+// BackupID identifies a backup. Numbers increase; the nonce tells apart the backups of a cluster and of its copy.
+type BackupID struct {
+	Number uint64
+	Nonce  uint64
+}
+
+// Name returns the name of the backup's object. Names sort by number.
+func (id BackupID) Name() string {
+	return fmt.Sprintf("%s%019d-%016x.meta", BackupsDir, id.Number, id.Nonce)
+}
+
+// ParseBackupName is the inverse of BackupID.Name.
+func ParseBackupName(name string) (id BackupID, ok bool) {
+	number, nonce, _ := strings.Cut(strings.TrimSuffix(strings.TrimPrefix(name, BackupsDir), ".meta"), "-")
+	id.Number, _ = strconv.ParseUint(number, 10, 63)
+	id.Nonce, _ = strconv.ParseUint(nonce, 16, 64)
+	return id, id.Name() == name
+}
