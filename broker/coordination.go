@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/coordinators"
 	"github.com/streambus/streambus/broker/internal/group"
+	"github.com/streambus/streambus/broker/internal/share/remote"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/broker/internal/txn"
 )
@@ -23,9 +24,10 @@ type coordination struct {
 	now        func() time.Time // the wall clock
 	steady     func() time.Time // engine.Engine.SteadyTime
 
-	groups  *coordinators.Directory[*group.Coordinator]
-	txns    *coordinators.Directory[*txn.Coordinator]
-	markers *markers
+	groups     *coordinators.Directory[*group.Coordinator]
+	txns       *coordinators.Directory[*txn.Coordinator]
+	markers    *markers
+	shareState *remote.Store // how share partitions reach their groups' coordinators
 }
 
 // open opens the transaction coordinators last, because they immediately write markers to topics and groups.
@@ -37,12 +39,16 @@ func (c *coordination) open(ctx context.Context) error {
 	if err := openGroups(ctx); err != nil {
 		return err
 	}
+	c.openShareState()
 	c.markers = &markers{topics: c.topics.Catalog, groups: c.groups, clustered: c.membership != nil, now: c.now}
 	return openTransactions(ctx)
 }
 
 // close fails the requests that wait for a coordinator, and returns when no marker is being written.
 func (c *coordination) close() {
+	if c.shareState != nil {
+		c.shareState.Close()
+	}
 	if c.groups != nil {
 		c.groups.Close()
 	}

@@ -104,7 +104,7 @@ func TestFeatures(t *testing.T) {
 		AllowDowngrade: true}); resp.ErrorCode != wire.CodeNone || len(resp.Results) != 1 {
 		t.Errorf("%+v", resp)
 	}
-	const down = "metadata.version 25-25 transaction.version 1-1 "
+	const down = "metadata.version 25-25 share.version 2-2 transaction.version 1-1 "
 	is(4, supported, down)
 	_, _, before := c.featuresOf(4)
 	b.stop()

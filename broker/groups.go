@@ -67,6 +67,7 @@ func (c *coordination) groupLimits(seen func() *consumer.Image) group.Limits {
 		ConsumerMaxSize: s.Int("group.consumer.max.size"), Assignors: s.Value("group.consumer.assignors").Items,
 		Migration: migrations[s.Value("group.consumer.migration.policy").Raw],
 		Settings:  c.groupSettings, Topics: seen,
+		ShareMaxSize: s.Int("group.share.max.size"), ShareSettings: c.shareSettings, Brokers: c.preferredLeaders,
 		Retention:     time.Duration(s.Long("offsets.retention.minutes")) * time.Minute,
 		CheckInterval: millis(s, "offsets.retention.check.interval.ms"),
 		Now:           c.now, Steady: c.steady,

@@ -102,6 +102,7 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 	return cluster.Options{
 		Node: o.node(), Rack: c.Value("broker.rack").Raw, Listener: o.listener.Name, Store: store, Servers: c.Servers(),
 		Dialer:   o.calls.Dialer,
+		Shares:   o.serveShares,
 		Election: millis(c, "controller.quorum.election.timeout.ms"), Session: millis(c, "broker.session.timeout.ms"),
 		Rebalance: rebalanceInterval(c), Logger: o.logger,
 		Rules: control.Rules{

@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/replication"
+	shareremote "github.com/streambus/streambus/broker/internal/share/remote"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/broker/internal/txn/remote"
 	"github.com/streambus/streambus/engine"
@@ -39,8 +40,9 @@ type membership struct {
 	server    *listen.Server             // of the inter-broker listener
 	handlers  atomic.Pointer[api.Server] // nil until the topics are open; until then only cluster calls are served
 	listener  config.Listener
-	calls     peer.Pool // for transactions and metrics
+	calls     peer.Pool // for transactions, share groups and metrics
 	markers   *remote.Markers
+	shares    atomic.Pointer[shareremote.Server] // nil until the group coordinators are open
 }
 
 // node returns this broker's ID.

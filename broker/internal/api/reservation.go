@@ -245,7 +245,7 @@ func listsState(m wire.Message) bool {
 		*wire.DescribeProducersRequest, *wire.DescribeTransactionsRequest, *wire.ListTransactionsRequest,
 		*wire.DescribeACLsRequest, *wire.DescribeClientQuotasRequest, *wire.DescribeUserSCRAMCredentialsRequest,
 		*wire.DescribeLogDirsRequest, *wire.DescribeTopicPartitionsRequest, *wire.ListConfigResourcesRequest,
-		*wire.ListPartitionReassignmentsRequest:
+		*wire.ListPartitionReassignmentsRequest, *wire.ShareGroupDescribeRequest, *wire.DescribeShareGroupOffsetsRequest:
 		return true
 	}
 	return false

@@ -129,6 +129,13 @@ func sampleRequests(p string, id wire.UUID) []wire.Message {
 		&wire.ConsumerGroupHeartbeatRequest{GroupID: p + "-re", MemberID: member, RebalanceTimeoutMs: 1000,
 			SubscribedTopicRegex: &pattern, Topics: []wire.ConsumerGroupHeartbeatRequestTopic{}},
 		&wire.ConsumerGroupDescribeRequest{GroupIDs: []string{c, g}, IncludeAuthorizedOperations: true},
+		&wire.ShareGroupHeartbeatRequest{GroupID: p + "-share", MemberID: member, SubscribedTopicNames: []string{t}},
+		&wire.ShareGroupDescribeRequest{GroupIDs: []string{p + "-share", g}, IncludeAuthorizedOperations: true},
+		&wire.AlterShareGroupOffsetsRequest{GroupID: p + "-queue", Topics: []wire.AlterShareGroupOffsetsRequestTopic{
+			{Name: t, Partitions: []wire.AlterShareGroupOffsetsRequestPartition{{}}}}},
+		&wire.DescribeShareGroupOffsetsRequest{Groups: []wire.DescribeShareGroupOffsetsRequestGroup{{GroupID: p + "-share"},
+			{GroupID: p + "-queue", Topics: []wire.DescribeShareGroupOffsetsRequestTopic{{Name: t, Partitions: one}}}}},
+		&wire.DeleteShareGroupOffsetsRequest{GroupID: p + "-queue", Topics: []wire.DeleteShareGroupOffsetsRequestTopic{{Name: t}}},
 		&wire.ListConfigResourcesRequest{},
 		&wire.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 100},
 		&wire.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 100, Topics: []wire.DescribeTopicPartitionsRequestTopic{{Name: t}}},

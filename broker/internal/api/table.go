@@ -95,8 +95,13 @@ var table = map[wire.Key]row{
 	wire.KeyConsumerGroupDescribe:        {consumerGroupDescribe, 0, 1, permissions{ofGroup(acl.Describe), topic(acl.Describe)}},
 	wire.KeyListConfigResources:          {listConfigResources, 0, 1, permissions{cluster(acl.DescribeConfigs)}},
 	wire.KeyDescribeTopicPartitions:      {describeTopicPartitions, 0, 0, permissions{topic(acl.Describe)}},
+	wire.KeyShareGroupHeartbeat:          {shareGroupHeartbeat, 1, 1, permissions{ofGroup(acl.Read), topic(acl.Describe)}},
+	wire.KeyShareGroupDescribe:           {shareGroupDescribe, 1, 1, permissions{ofGroup(acl.Describe), topic(acl.Describe)}},
 	wire.KeyAddRaftVoter:                 {addRaftVoter, 0, 1, permissions{cluster(acl.Alter)}},
 	wire.KeyRemoveRaftVoter:              {removeRaftVoter, 0, 0, permissions{cluster(acl.Alter)}},
+	wire.KeyDescribeShareGroupOffsets:    {describeShareGroupOffsets, 0, 1, permissions{ofGroup(acl.Describe), topic(acl.Describe)}},
+	wire.KeyAlterShareGroupOffsets:       {alterShareGroupOffsets, 0, 0, permissions{ofGroup(acl.Read), topic(acl.Read)}},
+	wire.KeyDeleteShareGroupOffsets:      {deleteShareGroupOffsets, 0, 0, permissions{ofGroup(acl.Delete), topic(acl.Read)}},
 }
 
 // peers is the row of wire.KeyPeer, which is not advertised.

@@ -109,6 +109,16 @@ func throttleOf(m wire.Message) *int32 {
 		return &m.ThrottleTimeMs
 	case *wire.ConsumerGroupDescribeResponse:
 		return &m.ThrottleTimeMs
+	case *wire.ShareGroupHeartbeatResponse:
+		return &m.ThrottleTimeMs
+	case *wire.ShareGroupDescribeResponse:
+		return &m.ThrottleTimeMs
+	case *wire.DescribeShareGroupOffsetsResponse:
+		return &m.ThrottleTimeMs
+	case *wire.AlterShareGroupOffsetsResponse:
+		return &m.ThrottleTimeMs
+	case *wire.DeleteShareGroupOffsetsResponse:
+		return &m.ThrottleTimeMs
 	case *wire.ListConfigResourcesResponse:
 		return &m.ThrottleTimeMs
 	case *wire.UnregisterBrokerResponse:

@@ -35,6 +35,8 @@ type Options struct {
 
 	// Serve handles a client's request that another broker has forwarded.
 	Serve func(ctx context.Context, caller rpc.Caller, request []byte) ([]byte, error)
+	// Shares handles the calls that open and save share partitions.
+	Shares func(ctx context.Context, call int8, body []byte) ([]byte, error)
 	// CreateTopic creates, on the controller, a topic that another broker needs.
 	CreateTopic func(ctx context.Context, spec rpc.TopicSpec) error
 

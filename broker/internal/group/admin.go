@@ -33,7 +33,7 @@ type MemberDescription struct {
 	Metadata, Assignment []byte
 }
 
-// Describe describes a classic group. For a missing group or a consumer group it returns a Dead group and ErrNotFound
+// Describe describes a classic group. For a missing group or another type it returns a Dead group and ErrNotFound
 // (DescribeGroups before v6 omits the error). Other errors: ErrNotAvailable.
 func (a *Admin) Describe(id string) (Description, error) {
 	dead := Description{State: Dead.String()}
@@ -48,8 +48,8 @@ func (a *Admin) Describe(id string) (Description, error) {
 			return dead, noGroup(ErrNotFound, id)
 		case e.lockLive():
 			defer e.mu.Unlock()
-			if e.group.consumer != nil {
-				return dead, fmt.Errorf("%w: %q is a consumer group", ErrNotFound, id)
+			if e.group.classic == nil {
+				return dead, fmt.Errorf("%w: %q is a %s group", ErrNotFound, id, listed(&e.group).Type)
 			}
 			return e.group.classic.describe(), nil
 		}
@@ -103,7 +103,7 @@ type Listed struct {
 	Group        string
 	ProtocolType string
 	State        string
-	Type         string // "classic" or "consumer"
+	Type         string // "classic", "consumer" or "share"
 }
 
 // List returns the groups sorted by ID. states and types are optional, case-insensitive filters (KIP-518, KIP-848).
@@ -135,6 +135,9 @@ func (a *Admin) List(states, types []string) ([]Listed, error) {
 }
 
 func listed(g *core) Listed {
+	if g.share != nil {
+		return Listed{g.id, "share", g.state(), "share"}
+	}
 	if g.consumer != nil {
 		return Listed{g.id, ConsumerType, g.state(), "consumer"}
 	}
@@ -194,6 +197,9 @@ func (a *Admin) OffsetDelete(ctx context.Context, id string, all []TopicPartitio
 }
 
 func (a *Admin) offsetDeleteLocked(l *writer, e *entry, all []TopicPartition, w partition.Waiter) ([]error, error) {
+	if e.group.share != nil {
+		return nil, fmt.Errorf("%w: %q is a share group, which has no committed offsets", ErrNotFound, e.group.id)
+	}
 	subscribed, known := e.group.subscription()
 	if !known {
 		return nil, fmt.Errorf("%w: %q has members whose subscriptions are unknown", ErrNotEmpty, e.group.id)

@@ -19,6 +19,7 @@ import (
 type Coordinator struct {
 	Offsets *Offsets
 	Admin   Admin
+	Shares  Shares
 
 	limits  Limits
 	groups  *table
@@ -37,7 +38,7 @@ func Start(l Limits, o *Offsets) *Coordinator {
 	c := &Coordinator{Offsets: o, limits: l, timers: timerqueue.New[*entry]()}
 	o.topics = c.Image
 	c.groups = &table{limits: &c.limits, byID: map[string]*entry{}}
-	c.Admin, c.expirer = Admin{c.groups, o}, expirer{c.groups, o, &c.limits}
+	c.Admin, c.Shares, c.expirer = Admin{c.groups, o}, Shares{c}, expirer{c.groups, o, &c.limits}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.wg.Go(func() { c.timers.Run(c.ctx, c.tick) })
 	c.restore()
@@ -211,21 +212,28 @@ func (c *Coordinator) restore() {
 			g.updateEmptySince(f.updated)
 		case f.classic != nil:
 			g.classic = Restore(c.limits, now, f.classic)
+		case f.share != nil:
+			g.share = f.share
+			g.share.StartSessions(now.Add(withDefaults(c.limits.ShareSettings, id).Session))
 		default:
 			continue
 		}
 		e := newEntry(g)
-		c.groups.add(e)
+		if c.groups.add(e); g.share != nil {
+			c.groups.shares.Store(e, nil)
+		}
 		e.mu.Lock()
 		c.arm(e)
 		e.mu.Unlock()
 	}
 	c.Offsets.loaded = nil
+	c.Shares.tickAll()
 }
 
 // TopicsDeleted deletes all groups' offsets for the deleted topics, without waiting for durability. Offsets of new
 // topics with the same names are kept.
 func (c *Coordinator) TopicsDeleted(names ...string) {
+	c.Shares.tickAll()
 	now := c.Image()
 	c.Offsets.dropTopics(c.ctx, c.Offsets.groupsOf(names), func(o Committed) bool {
 		t, exists := now.Topic(o.Topic)

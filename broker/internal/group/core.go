@@ -6,15 +6,17 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/group/consumer"
 	"github.com/streambus/streambus/broker/internal/group/record"
+	"github.com/streambus/streambus/broker/internal/group/share"
 )
 
-// core is a group of either protocol and converts between them. Like both state machines it is pure: time is a
-// parameter, and it returns effects and records. Topic metadata comes from Limits.Topics.
+// core is a group of any type, and converts between classic and consumer groups. Like the state machines it is pure:
+// time is a parameter, and it returns effects and records. Topic metadata comes from Limits.Topics.
 type core struct {
 	id         string
 	limits     *Limits
-	classic    *Group // exactly one of classic and consumer is set
+	classic    *Group // exactly one of classic, consumer and share is set
 	consumer   *consumer.Group
+	share      *share.Group
 	emptySince time.Time // when a consumer group's last member left; zero if it has members
 
 	reported       phase     // as of the last call of transitions
@@ -33,6 +35,9 @@ func (c *core) updateEmptySince(now time.Time) {
 
 // step applies a classic-protocol event or a Tick.
 func (c *core) step(now time.Time, ev Event) ([]Effect, []keyValue) {
+	if c.share != nil {
+		return c.stepShare(now, ev)
+	}
 	if c.consumer != nil {
 		return c.stepConsumer(now, ev)
 	}
@@ -41,6 +46,9 @@ func (c *core) step(now time.Time, ev Event) ([]Effect, []keyValue) {
 
 // deadline returns when the next Tick is due.
 func (c *core) deadline() (at time.Time, ok bool) {
+	if c.share != nil {
+		return c.share.Deadline()
+	}
 	if c.consumer != nil {
 		return c.consumer.Deadline()
 	}
@@ -49,6 +57,9 @@ func (c *core) deadline() (at time.Time, ok bool) {
 
 // state returns Kafka's name for the group's state.
 func (c *core) state() string {
+	if c.share != nil {
+		return c.share.State()
+	}
 	if c.consumer != nil {
 		return string(c.consumer.State())
 	}
@@ -57,6 +68,9 @@ func (c *core) state() string {
 
 // empty reports whether the group has no members.
 func (c *core) empty() bool {
+	if c.share != nil {
+		return c.share.Len() == 0
+	}
 	if c.consumer != nil {
 		return c.consumer.Len() == 0
 	}
@@ -65,7 +79,7 @@ func (c *core) empty() bool {
 
 // noPendingMembers reports whether no client holds a member ID that it has yet to join with (KIP-394).
 func (c *core) noPendingMembers() bool {
-	return c.consumer != nil || len(c.classic.members.pending) == 0
+	return c.classic == nil || len(c.classic.members.pending) == 0
 }
 
 // unused reports whether the group is empty and has never had a generation.
@@ -76,7 +90,7 @@ func (c *core) unused() bool {
 // key returns the group's record key of a kind that has no name.
 func (c *core) key(kind record.Kind) record.Key { return record.Key{Kind: kind, Group: c.id} }
 
-// keyValues adds the group ID to a consumer group's records.
+// keyValues adds the group ID to the records of a consumer or share group.
 func (c *core) keyValues(records []consumer.Record) []keyValue {
 	out := make([]keyValue, len(records))
 	for i, r := range records {
@@ -89,6 +103,8 @@ func (c *core) keyValues(records []consumer.Record) []keyValue {
 // tombstones returns the records that delete the group. As in Kafka, a classic group without a generation has none.
 func (c *core) tombstones() []keyValue {
 	switch {
+	case c.share != nil:
+		return c.keyValues(c.share.Tombstones())
 	case c.consumer != nil:
 		return c.keyValues(c.consumer.Tombstones())
 	case c.classic.rebalance.generation == 0:
@@ -99,6 +115,9 @@ func (c *core) tombstones() []keyValue {
 
 // checkCommit validates an offset commit against the group's membership.
 func (c *core) checkCommit(now time.Time, r CommitRequest) error {
+	if c.share != nil {
+		return fmt.Errorf("%w: %q is a share group, which has no committed offsets", ErrNotFound, c.id)
+	}
 	if c.consumer != nil {
 		return checkConsumerCommit(c.consumer, c.limits.image(), r)
 	}
@@ -175,6 +194,9 @@ func (c *core) subscription() (subscribed func(topic string) bool, known bool) {
 // expiry returns the group's offset expiration rule: when retention starts (zero means at each commit) and which topics
 // are exempt. canExpire is false if no offset expires.
 func (c *core) expiry() (since time.Time, subscribed func(string) bool, canExpire bool) {
+	if c.share != nil {
+		return time.Time{}, nil, c.share.Partitions.Empty() // an idle queue keeps its position
+	}
 	if c.consumer != nil {
 		return c.emptySince, c.consumer.IsSubscribed, true
 	}

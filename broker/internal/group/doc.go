@@ -1,5 +1,5 @@
-// Package group is the group coordinator for the classic protocol and the consumer protocol (KIP-848). It tracks
-// membership, the group leader, generations and committed offsets.
+// Package group is the group coordinator for the classic protocol, the consumer protocol (KIP-848) and share groups
+// (KIP-932). It tracks membership, the group leader, generations, committed offsets and the state of share partitions.
 //
 // In the classic protocol the clients assign partitions, and the coordinator treats their metadata and assignments as
 // opaque bytes. Package api translates wire messages.
@@ -9,12 +9,13 @@
 // The cores are pure: they have no clock, goroutine or lock. Time is a parameter, a deadline tells the shell when to
 // send a Tick, and decisions are returned as effects and records.
 //
-//	core.go               core: a group of either protocol, as the shell sees it.
+//	core.go               core: a group of any type, as the shell sees it.
 //	group.go              Group: a classic group. It validates requests (join.go sync.go leave.go) and has three parts:
 //	rebalance.go            rebalance: the join and sync phases, and the group's record (save.go);
 //	member_set.go           memberSet: the members (member.go), their leader and protocol selection;
 //	step.go                 step: the time and the responses of the current event.
 //	consumer/             the KIP-848 state machine; assign/ has its assignors.
+//	share/                the state machine of share groups, which never convert to or from another type.
 //	mixed.go              requests of both protocols to a consumer group; migrate.go: upgrade and downgrade.
 //	transition.go         the starts and completions of rebalances, with their reasons.
 //	embedded.go           the consumer protocol embedded in classic metadata.
@@ -22,6 +23,7 @@
 // The shell runs the cores of many groups against __consumer_offsets:
 //
 //	coordinator.go        Coordinator: member requests (also consumer_heartbeat.go, commit.go) and timers.
+//	shares.go             Shares: all requests for share groups.
 //	admin.go              Admin: administrative requests and metrics (stats.go).
 //	rebalance_log.go      RebalanceLog: logs transitions at a bounded rate.
 //	expire.go             expirer: deletes expired offsets and groups.
@@ -85,5 +87,6 @@
 // # Offset expiration
 //
 // Expiration follows KIP-211; see expirer.expire. One difference: a commit to an empty group restarts that offset's
-// retention, whereas Kafka always counts from when the group became empty.
+// retention, whereas Kafka always counts from when the group became empty. The state of a share partition never
+// expires; it is deleted with its topic, or by an operator.
 package group

@@ -90,8 +90,15 @@ func (e *entry) save(ctx context.Context, o *Offsets, kvs []keyValue, respond fu
 	}
 	a.startTimer(e.group.limits.CommitTimeout)
 	l, err := o.writers.forGroup(ctx, e.group.id)
-	if err == nil {
-		err = l.write(kvs, t.Done)
+	for err == nil && len(kvs) > 0 {
+		first, rest := e.group.nextBatch(kvs)
+		done := t.Done
+		if len(rest) > 0 {
+			done = func(error) {} // if it fails, so does the last
+		}
+		if err = l.write(first, done); err == nil {
+			kvs = rest
+		}
 	}
 	switch {
 	case err == nil:
@@ -129,7 +136,13 @@ func (e *entry) delete(o *Offsets, l *writer, w partition.Waiter) error {
 		return fmt.Errorf("%w: %q has members", ErrNotEmpty, id)
 	}
 	// departed members may still be in the log
-	err := o.drop(l, id, o.partitionsOf(id), merge(e.unsaved, e.group.tombstones()), w)
+	last, rest := e.group.nextBatch(merge(e.unsaved, e.group.tombstones()))
+	for ; len(rest) > 0; last, rest = e.group.nextBatch(rest) {
+		if err := l.write(last, func(error) {}); err != nil {
+			return err
+		}
+	}
+	err := o.drop(l, id, o.partitionsOf(id), last, w)
 	if err == nil {
 		e.deleted = true
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/group/consumer"
+	"github.com/streambus/streambus/broker/internal/group/share"
 )
 
 // Limits configure a Coordinator. A zero value selects the default shown.
@@ -20,6 +21,11 @@ type Limits struct {
 	Migration       Migration                   // group.consumer.migration.policy
 	Settings        func(group string) Settings // per-group settings; nil uses the defaults; must not block
 	Topics          func() *consumer.Image      // the current metadata of all topics; nil means no topics; must not block
+
+	// Share groups (KIP-932).
+	ShareMaxSize  int                             // group.share.max.size; default 200
+	ShareSettings func(group string) Settings     // like Settings
+	Brokers       func(topic consumer.ID) []int32 // see share.Topics; must not block
 
 	Retention     time.Duration // offsets.retention.minutes; default 7 days, negative never expires
 	CheckInterval time.Duration // offsets.retention.check.interval.ms; default 10 min
@@ -42,6 +48,9 @@ func (l *Limits) defaults() {
 	}
 	if l.MaxSize == 0 {
 		l.MaxSize = 1<<31 - 1
+	}
+	if l.ShareMaxSize == 0 {
+		l.ShareMaxSize = 200
 	}
 	if l.Retention == 0 {
 		l.Retention = 7 * 24 * time.Hour
@@ -70,7 +79,7 @@ func (l *Limits) wall(step time.Time) time.Time {
 	return l.Now()
 }
 
-// Settings are the group configs of one consumer group (KIP-848). A zero value selects the default shown.
+// Settings are the group configs of one consumer or share group. A zero value selects the default shown.
 type Settings struct {
 	Session   time.Duration // consumer.session.timeout.ms; default 45 s
 	Heartbeat time.Duration // consumer.heartbeat.interval.ms; default 5 s
@@ -80,10 +89,13 @@ func (l *Limits) consumers() consumer.Limits {
 	return consumer.Limits{MaxSize: l.ConsumerMaxSize, Assignors: l.Assignors}
 }
 
-// settings returns a group's settings with defaults applied.
-func (l *Limits) settings(id string) (s Settings) {
-	if l.Settings != nil {
-		s = l.Settings(id)
+// settings returns a consumer group's settings.
+func (l *Limits) settings(id string) Settings { return withDefaults(l.Settings, id) }
+
+// withDefaults returns a group's settings with defaults applied. lookup may be nil.
+func withDefaults(lookup func(group string) Settings, id string) (s Settings) {
+	if lookup != nil {
+		s = lookup(id)
 	}
 	if s.Session == 0 {
 		s.Session = 45 * time.Second
@@ -103,4 +115,8 @@ func (l *Limits) image() *consumer.Image {
 		return noTopics
 	}
 	return l.Topics()
+}
+
+func (l *Limits) shareTopics() share.Topics {
+	return share.Topics{Image: l.image(), Brokers: l.Brokers}
 }

@@ -8,14 +8,17 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/group/consumer"
 	"github.com/streambus/streambus/broker/internal/group/record"
+	"github.com/streambus/streambus/broker/internal/group/share"
 	"github.com/streambus/streambus/engine/batch"
 )
 
 // loadedGroup is a group's state as read from the log.
 type loadedGroup struct {
-	classic  *record.ClassicValue
-	consumer consumer.Stored
-	updated  time.Time // timestamp of its latest record
+	classic      *record.ClassicValue
+	consumer     consumer.Stored
+	shareRecords share.Stored
+	share        *share.Group // from shareRecords, at the end of the load
+	updated      time.Time    // timestamp of its latest record
 }
 
 // OpenOffsets loads the committed offsets, and the groups that Start then takes over. now is the wall clock for commit
@@ -32,6 +35,11 @@ func OpenOffsets(ctx context.Context, logs Logs, now func() time.Time) (*Offsets
 		o.mu.Unlock()
 		if err != nil {
 			return nil, fmt.Errorf("committed offsets, partition %d: %w", i, err)
+		}
+	}
+	for id, f := range o.loaded {
+		if f.share, err = f.shareRecords.Restore(); err != nil {
+			return nil, fmt.Errorf("share group %q: %w", id, err)
 		}
 	}
 	return o, nil
@@ -99,6 +107,10 @@ func (l *loader) group(k record.Key, value []byte, at time.Time) error {
 	if f == nil {
 		f = new(loadedGroup)
 		l.loaded[k.Group] = f
+	}
+	if share.Holds(k.Kind) {
+		f.shareRecords.Apply(k, value)
+		return nil
 	}
 	f.updated = at
 	if k.Kind == record.Classic {

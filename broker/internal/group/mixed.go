@@ -9,6 +9,9 @@ import (
 
 // heartbeat handles a consumer-protocol heartbeat, upgrading the group first if needed.
 func (c *core) heartbeat(now time.Time, h consumer.Heartbeat) (consumer.Result, []keyValue, error) {
+	if c.share != nil {
+		return consumer.Result{}, nil, fmt.Errorf("%w: %q is a share group", ErrNotFound, c.id)
+	}
 	if c.consumer != nil {
 		a, records, err := c.consumer.Heartbeat(now, c.limits.image(), h)
 		kvs := c.keyValues(records)

@@ -77,6 +77,11 @@ func (l *RebalanceLog) record(now time.Time, t transition) {
 }
 
 func (l *RebalanceLog) write(t transition) {
+	if t.to.share {
+		l.log.Info("share group rebalanced", "group", t.group, "state", t.to.state, "epoch", t.to.epoch, "members", t.to.members,
+			"reason", t.reason)
+		return
+	}
 	protocol, epoch := "consumer", t.to.epochName()
 	if t.to.classic {
 		protocol = "classic"

@@ -30,6 +30,9 @@ func (a *Admin) Stats() []Stats {
 }
 
 func groupStats(g *core) Stats {
+	if g.share != nil {
+		return Stats{g.id, g.state(), g.share.Len()}
+	}
 	if g.consumer != nil {
 		return Stats{g.id, g.state(), g.consumer.Len()}
 	}

@@ -10,6 +10,7 @@ import (
 // table holds a Coordinator's groups by ID.
 type table struct {
 	limits *Limits
+	shares sync.Map // the keys are the entries of share groups
 
 	mu     sync.Mutex
 	byID   map[string]*entry
@@ -59,6 +60,7 @@ func (t *table) remove(e *entry) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.deleted && t.byID[e.group.id] == e {
+		t.shares.Delete(e)
 		delete(t.byID, e.group.id)
 	}
 }

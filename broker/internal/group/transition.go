@@ -13,6 +13,7 @@ type phase struct {
 	classic bool
 	epoch   int32 // the generation of a classic group
 	members int
+	share   bool
 }
 
 // settled reports whether no rebalance is in progress. Both protocols have these two states.
@@ -29,15 +30,24 @@ type transition struct {
 }
 
 func (c *core) phase() phase {
-	if c.consumer != nil {
-		return phase{c.state(), false, c.consumer.Epoch(), c.consumer.Len()}
+	switch {
+	case c.share != nil:
+		return phase{state: c.state(), epoch: c.share.Epoch(), members: c.share.Len(), share: true}
+	case c.consumer != nil:
+		return phase{state: c.state(), epoch: c.consumer.Epoch(), members: c.consumer.Len()}
 	}
-	return phase{c.state(), true, int32(c.classic.rebalance.generation), len(c.classic.members.order)}
+	return phase{state: c.state(), classic: true, epoch: int32(c.classic.rebalance.generation), members: len(c.classic.members.order)}
 }
 
 // transitions returns how rebalances have started or completed since the last call. A rebalance that is restarted has
-// several starts and one completion.
+// several starts and one completion. A share group changes its epoch in one step, which is one transition.
 func (c *core) transitions(now time.Time) (out []transition) {
+	if c.share != nil {
+		if reasons := c.share.TakeReasons(); reasons.Count > 0 {
+			out = append(out, transition{group: c.id, to: c.phase(), reason: reasons.String()})
+		}
+		return out
+	}
 	var reasons consumer.Reasons
 	if c.consumer != nil {
 		reasons = c.consumer.TakeReasons()

@@ -10,8 +10,9 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// maxIdle is the number of idle connections kept for each target.
-const maxIdle = 4
+// maxIdle is the number of idle connections kept for each target. It covers the concurrent saves of share groups, two
+// per coordinator, so that steady traffic does not redial.
+const maxIdle = 16
 
 // Pool reuses connections for occasional requests. It is safe for concurrent use.
 type Pool struct {

@@ -1,5 +1,5 @@
 // Package record encodes and decodes the records of __consumer_offsets. It uses Kafka's schemas, so kafka-dump-log
-// --offsets-decoder prints them and Kafka could load them. Packages group and group/consumer interpret them.
+// --offsets-decoder prints them and Kafka could load them. Package group and its state machines interpret them.
 //
 // # Format
 //
@@ -14,7 +14,10 @@
 //	 6     target assignment         group s
 //	 7     member target assignment  group s | member s
 //	 8     current assignment        group s | member s
+//	10     share group member        group s | member s     (KIP-932)
+//	11     share group               group s
 //	16     regular expression        group s | expression s
+//	1000   share partition           group s | topic ID | partition i32   (StreamBus's own, which Kafka skips)
 //
 // A value is a version followed by fields; a null value is a tombstone. Values of key types 3 and above, and version 4
 // of the others, are flexible: lengths are unsigned varints plus one (0 is null), and each struct ends with tagged

@@ -19,7 +19,10 @@ const (
 	Target       Kind = 6
 	MemberTarget Kind = 7
 	Current      Kind = 8
+	ShareMember  Kind = 10
+	Share        Kind = 11
 	Regex        Kind = 16
+	ShareState   Kind = 1000 // StreamBus's own
 )
 
 // Key is a record key. Kind determines which fields are used. It is comparable.
@@ -27,7 +30,8 @@ type Key struct {
 	Kind      Kind
 	Group     string
 	Name      string // the topic, the member or the regular expression
-	Partition int32  // for Offset
+	Topic     ID     // for ShareState
+	Partition int32  // for Offset and ShareState
 }
 
 func (k *Key) visit(c *codec) (known bool) {
@@ -39,11 +43,15 @@ func (k *Key) visit(c *codec) (known bool) {
 		c.str(&k.Group)
 		c.str(&k.Name)
 		c.i32(&k.Partition)
-	case Classic, Consumer, Partitions, Target:
+	case Classic, Consumer, Partitions, Target, Share:
 		c.str(&k.Group)
-	case Member, MemberTarget, Current, Regex:
+	case Member, MemberTarget, Current, Regex, ShareMember:
 		c.str(&k.Group)
 		c.str(&k.Name)
+	case ShareState:
+		c.str(&k.Group)
+		c.id(&k.Topic)
+		c.i32(&k.Partition)
 	default:
 		return false
 	}

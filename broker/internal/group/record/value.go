@@ -28,6 +28,12 @@ func New(k Kind) Value {
 		return new(CurrentValue)
 	case Regex:
 		return new(RegexValue)
+	case Share:
+		return new(ShareValue)
+	case ShareMember:
+		return new(ShareMemberValue)
+	case ShareState:
+		return new(ShareStateValue)
 	}
 	return nil
 }

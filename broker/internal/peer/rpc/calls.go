@@ -3,6 +3,7 @@
 //
 //	calls.go     call numbers, and the framing of the bodies that are not plain JSON
 //	messages.go  the JSON messages
+//	shares.go    the JSON messages of share groups
 //	tiers.go     the call and messages of tiered storage
 //	convert.go   conversions to and from the types of meta and control
 //
@@ -43,6 +44,8 @@ const (
 	CallFirstUsers  int8 = 14 // Credentials -> FirstUsersResult
 	CallResume      int8 = 15 // Terms -> Empty; any broker; cancels CallYield
 	CallAwaitIndex  int8 = 16 // MetadataIndex -> Empty, once the broker has applied that index; any broker
+	CallShareOpen   int8 = 17 // ShareOpen -> ShareOpened; the group's coordinator
+	CallShareSave   int8 = 18 // ShareSaves -> ShareResults; the groups' coordinator
 )
 
 // Encode returns the JSON body of a message.

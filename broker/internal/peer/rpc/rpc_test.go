@@ -53,6 +53,8 @@ var (
 	}
 	index       = MetadataIndex{42}
 	resignation = Resignation{Node: 2, Epoch: 17, All: FromTerms(terms), Shut: true}
+	shareKey    = ShareKey{Group: []byte("workers"), Topic: meta.UUID{7}, Partition: 3}
+	shareState  = ShareState{LogEpoch: 4, Start: 10, Finished: 2, Runs: []byte("runs")}
 )
 
 // samples holds a request and a response of every call: each is a Message, or the bytes of a framed body.
@@ -75,6 +77,8 @@ var samples = map[int8][2]any{
 	CallFirstUsers:  {FromCredentials(users), FirstUsersResult{Made: true, Index: 42}},
 	CallResume:      {FromTerms(terms), Empty{}},
 	CallAwaitIndex:  {index, Empty{}},
+	CallShareOpen:   {ShareOpen{shareKey, 4, 10}, ShareOpened{ShareDone, 1<<63 + 1, shareState}},
+	CallShareSave:   {ShareSaves{{shareKey, 1<<63 + 1, 5, shareState}}, ShareResults{ShareDone, ShareFenced, ShareNotFound, ShareUnavailable}},
 }
 
 // declarations returns the call numbers and the type names in the package's source.

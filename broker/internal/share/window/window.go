@@ -1,8 +1,8 @@
 // Package window holds the delivery state of one share partition (KIP-932): which offsets are available, acquired or
 // finished. It is a pure state machine without clock, lock or I/O; package share is its shell.
 //
-//	          start                                                end
-//	  Done ...  │ Acquired │ Done │ Available │ Dead │ Done │ Acquired │  never delivered ...
+//	        start                                                end
+//	Done ...  │ Acquired │ Done │ Available │ Dead │ Done │ Acquired │  never delivered ...
 //
 // Between start and end lie contiguous runs of offsets that have the same state. Equal neighbors merge, and start
 // advances over leading Done runs.

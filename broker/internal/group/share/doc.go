@@ -1,0 +1,22 @@
+// Package share is the coordinator's state machine for one share group (KIP-932): its members, their assignments, and
+// the persistent state of its share partitions. It is pure: time, topic metadata and random tokens are parameters, and
+// each change returns the records to write.
+//
+//	group.go       Group: membership and the group epoch
+//	assign.go      the assignor
+//	partitions.go  Partitions: the state of the share partitions, with Open, Save and the operator's changes
+//	restore.go     rebuilds a Group from its records
+//
+// Record locks belong to sessions on the partition leaders, not to members, and any number of members may consume a
+// partition. So assignments need no reconciliation and are not stored. They are a function of the members and the
+// topics, and the group epoch rises whenever either changes.
+//
+// # Invariants
+//
+//	H1  Every partition of a subscribed topic is assigned to at least one subscriber, and every subscriber gets at
+//	    least one of its partitions.
+//	H2  A member's assignment is the same throughout a group epoch, also after a coordinator failover.
+//	H3  A partition has a state before it is first assigned.
+//	H4  After an Open, a reset or a deletion, no Save with an earlier token succeeds.
+//	H5  Under one token, a Save never replaces the state of a later one.
+package share

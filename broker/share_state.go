@@ -1,0 +1,63 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/streambus/streambus/broker/internal/coordinators"
+	"github.com/streambus/streambus/broker/internal/group"
+	"github.com/streambus/streambus/broker/internal/group/consumer"
+	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/share/remote"
+	"github.com/streambus/streambus/broker/internal/topics"
+	"github.com/streambus/streambus/wire"
+)
+
+// openShareState connects this broker's share partitions with the group coordinators, and lets other brokers' reach
+// those on this broker.
+func (c *coordination) openShareState() {
+	o := remote.Options{Local: remote.Server{Groups: c.groups}}
+	if m := c.membership; m != nil {
+		m.shares.Store(&o.Local)
+		o.Locate = c.leaders().shareCoordinator
+		o.Call = func(ctx context.Context, to peer.Target, call int8, body []byte) ([]byte, error) {
+			return m.calls.Call(ctx, to, &wire.PeerRequest{ClusterID: wire.UUID(c.topics.Store().Image().ClusterID), Call: call, Body: body})
+		}
+	}
+	c.shareState = remote.New(o)
+}
+
+// serveShares implements cluster.Options.Shares.
+func (o *membership) serveShares(ctx context.Context, call int8, body []byte) ([]byte, error) {
+	if s := o.shares.Load(); s != nil {
+		return s.Handle(ctx, call, body)
+	}
+	return nil, coordinators.ErrLoading
+}
+
+// shareCoordinator locates a share group's coordinator.
+func (l leaders) shareCoordinator(id string) remote.Coordinator {
+	i := l.store.Image()
+	t := i.Topics.Get(topics.OffsetsTopic)
+	if t == nil {
+		return remote.Coordinator{}
+	}
+	index := partition.ForKey(id, t.Partitions)
+	leader := t.Replicas[index].Leader
+	return remote.Coordinator{Partition: int32(index), Local: leader == l.node, Broker: peer.TargetOf(i.Registered[leader])}
+}
+
+// preferredLeaders implements group.Limits.Brokers.
+func (c *coordination) preferredLeaders(id consumer.ID) (all []int32) {
+	if t := c.topics.Store().Image().ByID.Get(id); t != nil {
+		for _, r := range t.Replicas {
+			all = append(all, r.Brokers[0])
+		}
+	}
+	return all
+}
+
+func (c *coordination) shareSettings(id string) group.Settings {
+	s := c.topics.Live().View().Share(c.topics.Store().Image().GroupSettings[id])
+	return group.Settings{Session: s.Session, Heartbeat: s.Heartbeat}
+}
