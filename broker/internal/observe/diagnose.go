@@ -1,0 +1,272 @@
+package observe
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Cause is why a group lags.
+type Cause string
+
+// The causes, in the order in which Diagnose checks them.
+const (
+	NoMembers       Cause = "no members"
+	Rebalancing     Cause = "rebalancing"
+	Unassigned      Cause = "unassigned"
+	RecordsDeleted  Cause = "records deleted"
+	OpenTransaction Cause = "open transaction"
+	Throttled       Cause = "throttled"
+	Stuck           Cause = "stuck"
+	LagUnknown      Cause = "unknown"
+	TooSlow         Cause = "too slow"
+	CatchingUp      Cause = "catching up"
+	Lagging         Cause = "lagging"
+	UpToDate        Cause = "up to date"
+)
+
+// Diagnosis explains a group's lag.
+type Diagnosis struct {
+	Cause   Cause
+	Problem bool    // someone should act
+	Text    string  // one sentence
+	Advice  string  // may be empty
+	Record  *Offset // the record at which the group waits, if there is one
+}
+
+// Thresholds of the diagnosis.
+const (
+	stuckAfter      = 30 * time.Second // six times the clients' default auto.commit.interval.ms
+	stormWindow     = 5 * time.Minute
+	stormRebalances = 4
+	stormGap        = 10 * time.Second // rebalances closer together are one event, such as a deployment
+)
+
+// Diagnose returns the first cause that applies to a group, whose Partitions and totals are set.
+func Diagnose(g *Group) Diagnosis {
+	for _, rule := range []func(*Group) *Diagnosis{noMembers, rebalancing, unassigned, recordsDeleted, openTransaction, throttled, stuck} {
+		if d := rule(g); d != nil {
+			return *d
+		}
+	}
+	return trend(g)
+}
+
+// worst returns the partition that is furthest behind among those for which is holds, or nil, and their number.
+func (g *Group) worst(is func(PartitionLag) bool) (worst *PartitionLag, n int) {
+	for i, p := range g.Partitions {
+		if !is(p) {
+			continue
+		}
+		if n++; worst == nil || cmp.Or(cmp.Compare(p.Behind, worst.Behind), cmp.Compare(p.Lag(), worst.Lag())) > 0 {
+			worst = &g.Partitions[i]
+		}
+	}
+	return worst, n
+}
+
+// active reports whether the group consumes a partition. Offsets of topics that it has unsubscribed from remain for days.
+func (g *Group) active(p PartitionLag) bool { return p.Subscribed || len(g.Members) == 0 }
+
+// overdue reports whether a record has waited, and the committed offset has not moved, for longer than is normal.
+func overdue(p PartitionLag) bool {
+	return p.Waiting() && p.Unchanged >= stuckAfter && p.Behind >= stuckAfter
+}
+
+func (p *PartitionLag) name() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
+
+func (p *PartitionLag) record() *Offset {
+	if p == nil || !p.Waiting() {
+		return nil
+	}
+	return &Offset{p.Topic, p.Partition, p.Next}
+}
+
+func (g *Group) owner(p *PartitionLag) string {
+	if p.Owner < 0 {
+		return "its consumer"
+	}
+	m := g.Members[p.Owner]
+	return fmt.Sprintf("%s (%s)", cmp.Or(m.Instance, m.Consumer.ClientID, m.ID), m.Consumer.Host)
+}
+
+func noMembers(g *Group) *Diagnosis {
+	_, committing := g.worst(func(p PartitionLag) bool { return p.Offset >= 0 && p.Age < stuckAfter })
+	p, _ := g.worst(PartitionLag.Waiting)
+	if len(g.Members) > 0 || p == nil || committing > 0 && g.Out > 0 { // consumers that use assign() never join
+		return nil
+	}
+	return &Diagnosis{Cause: NoMembers, Problem: true, Record: p.record(),
+		Text:   fmt.Sprintf("The group has no members, and its lag is %s.", records(g.Lag)),
+		Advice: "Start its consumers. If they are running, look for them among the refused clients."}
+}
+
+func rebalancing(g *Group) *Diagnosis {
+	if len(g.Members) == 0 {
+		return nil
+	}
+	events, total, previous := 0, 0, stormWindow+stormGap
+	for _, r := range g.Rebalances {
+		if r.Age > stormWindow {
+			continue
+		}
+		if total++; previous-r.Age >= stormGap {
+			events, previous = events+1, r.Age
+		}
+	}
+	settled := g.State == "Stable" || g.State == "Empty"
+	if events < stormRebalances && total < MaxRebalances && settled {
+		return nil
+	}
+	if len(g.Rebalances) == 0 { // it began under another coordinator
+		return &Diagnosis{Cause: Rebalancing, Text: "The group is rebalancing."}
+	}
+	last := g.Rebalances[len(g.Rebalances)-1]
+	switch storm := events >= stormRebalances || total == MaxRebalances; {
+	case storm && last.Age < stormWindow/2:
+		return &Diagnosis{Cause: Rebalancing, Problem: true,
+			Text: fmt.Sprintf("The group has rebalanced %d times in %s, most recently because %s.", total, Duration(stormWindow), last.Reason),
+			Advice: "Look for consumers that restart, or that exceed max.poll.interval.ms or session.timeout.ms. " +
+				"With group.instance.id, a restart causes no rebalance."}
+	case settled:
+		return nil
+	case last.Age >= stuckAfter:
+		return &Diagnosis{Cause: Rebalancing, Problem: true,
+			Text:   fmt.Sprintf("The group has been rebalancing for %s, because %s.", Duration(last.Age), last.Reason),
+			Advice: "The rebalance waits until every member has polled. Look for one that is still processing records."}
+	}
+	return &Diagnosis{Cause: Rebalancing, Text: fmt.Sprintf("The group is rebalancing because %s.", last.Reason)}
+}
+
+// MaxRebalances is how many rebalances a coordinator reports for a group.
+const MaxRebalances = 10
+
+func unassigned(g *Group) *Diagnosis {
+	p, n := g.worst(func(p PartitionLag) bool { return p.Subscribed && p.Owner < 0 && p.Waiting() })
+	if p == nil {
+		return nil
+	}
+	return &Diagnosis{Cause: Unassigned, Problem: true, Record: p.record(),
+		Text:   fmt.Sprintf("Partition %s%s has a lag of %s and is assigned to no member.", p.name(), others(n), records(p.Lag())),
+		Advice: "Check the members' subscriptions and their assignor. They see a new partition only after metadata.max.age.ms."}
+}
+
+func recordsDeleted(g *Group) *Diagnosis {
+	p, n := g.worst(func(p PartitionLag) bool { return g.active(p) && p.Lag() > 0 && p.Offset < p.Start })
+	if p == nil {
+		return nil
+	}
+	return &Diagnosis{Cause: RecordsDeleted, Problem: true, Record: p.record(),
+		Text: fmt.Sprintf("Partition %s%s now starts at offset %d, so %s were deleted before the group committed them.",
+			p.name(), others(n), p.Start, records(p.Start-p.Offset)),
+		Advice: "The consumer continues as auto.offset.reset says. Raise the topic's retention, or consume faster."}
+}
+
+func openTransaction(g *Group) *Diagnosis {
+	p, n := g.worst(func(p PartitionLag) bool {
+		return g.active(p) && overdue(p) && p.Stable < p.End && p.Offset <= p.Stable && p.Next >= p.Stable
+	})
+	if p == nil {
+		return nil
+	}
+	return &Diagnosis{Cause: OpenTransaction, Problem: true, Record: p.record(),
+		Text: fmt.Sprintf("Partition %s%s is blocked at offset %d by a transaction that has been open for %s.",
+			p.name(), others(n), p.Stable, Duration(p.Behind)),
+		Advice: "Consumers with read_committed wait until its producer commits or aborts, or transaction.timeout.ms passes."}
+}
+
+func throttled(g *Group) *Diagnosis {
+	p, _ := g.worst(func(p PartitionLag) bool { return p.Throttled && p.Waiting() })
+	if p == nil {
+		return nil
+	}
+	return &Diagnosis{Cause: Throttled, Problem: true,
+		Text:   fmt.Sprintf("A fetch quota throttles %s, which is %s behind on partition %s.", g.owner(p), Duration(p.Behind), p.name()),
+		Advice: "Raise consumer_byte_rate for its user or client ID."}
+}
+
+func stuck(g *Group) *Diagnosis {
+	p, n := g.worst(func(p PartitionLag) bool { return g.active(p) && overdue(p) })
+	if p == nil {
+		return nil
+	}
+	what := fmt.Sprintf("has not committed for %s", Duration(p.Age))
+	if p.Age < stuckAfter {
+		what = fmt.Sprintf("has committed the same offset for %s", Duration(p.Unchanged))
+	}
+	return &Diagnosis{Cause: Stuck, Problem: true, Record: p.record(),
+		Text:   fmt.Sprintf("Partition %s%s is stuck at offset %d: %s %s.", p.name(), others(n), p.Offset, g.owner(p), what),
+		Advice: "The consumer may be failing on this record or one soon after it. Check its log."}
+}
+
+// trend compares the rates of a group that is making progress.
+func trend(g *Group) Diagnosis {
+	if p, n := g.worst(func(p PartitionLag) bool { return g.active(p) && (!p.Known || p.Behind < 0) }); p != nil {
+		return Diagnosis{Cause: LagUnknown, Problem: !p.Known,
+			Text: fmt.Sprintf("The lag of partition %s%s is unknown, because its leader did not report it.", p.name(), others(n))}
+	}
+	if _, n := g.worst(func(p PartitionLag) bool { return p.Offset >= 0 }); n == 0 {
+		return Diagnosis{Cause: LagUnknown, Text: "The group has not committed any offsets, so its lag is unknown."}
+	}
+	p, _ := g.worst(func(p PartitionLag) bool { return g.active(p) && p.Waiting() })
+	switch {
+	case p == nil:
+		return Diagnosis{Cause: UpToDate, Text: "The group has consumed every record."}
+	case p.Behind < stuckAfter:
+		return Diagnosis{Cause: UpToDate, Text: fmt.Sprintf("The group is keeping up: its oldest uncommitted record is %s old.", Duration(p.Behind))}
+	case g.Period < 3*Interval:
+		return Diagnosis{Cause: Lagging, Record: p.record(),
+			Text: fmt.Sprintf("The group is %s behind; its rate is still being measured.", Duration(p.Behind))}
+	case g.Out > g.In:
+		left := time.Duration(min(float64(g.Lag)/(g.Out-g.In), 1e9) * float64(time.Second))
+		return Diagnosis{Cause: CatchingUp,
+			Text: fmt.Sprintf("The group is %s behind and will catch up in about %s.", Duration(p.Behind), Duration(left))}
+	}
+	advice := "Add members, or make them process faster."
+	if _, n := g.worst(g.active); len(g.Members) >= n {
+		advice = "More members would have no partition to consume. Make them process faster, or add partitions."
+	}
+	return Diagnosis{Cause: TooSlow, Problem: true, Advice: advice,
+		Text: fmt.Sprintf("The group is %s behind and is not catching up: it consumes %s a second while %s arrive.",
+			Duration(p.Behind), records(int64(g.Out+0.5)), grouped(int64(g.In+0.5)))}
+}
+
+func others(n int) string {
+	if n > 1 {
+		return fmt.Sprintf(" (and %d more)", n-1)
+	}
+	return ""
+}
+
+func records(n int64) string {
+	if n == 1 {
+		return "1 record"
+	}
+	return grouped(n) + " records"
+}
+
+func grouped(n int64) string {
+	s := strconv.FormatInt(n, 10)
+	for i := len(s) - 3; i > 0; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return s
+}
+
+// Duration formats d in its two largest units, as in 3m10s.
+func Duration(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d < time.Second:
+		return fmt.Sprintf("%dms", max(d, 0).Milliseconds())
+	case d < time.Minute:
+		return fmt.Sprintf("%ds", d/time.Second)
+	case d < time.Hour:
+		return strings.Replace(fmt.Sprintf("%dm%ds", d/time.Minute, d%time.Minute/time.Second), "m0s", "m", 1)
+	case d < day:
+		return strings.Replace(fmt.Sprintf("%dh%dm", d/time.Hour, d%time.Hour/time.Minute), "h0m", "h", 1)
+	}
+	return strings.Replace(fmt.Sprintf("%dd%dh", d/day, d%day/time.Hour), "d0h", "d", 1)
+}

@@ -1,0 +1,24 @@
+// Package search finds records in partitions. It has no index, no goroutines and no state between calls, and it does
+// not authorize.
+//
+// A search is a sequence of steps. In each, the leaders scan a bounded part of their partitions and the cursor advances:
+//
+//	Cursor.Pending ──▶ Scan, on each leader ──▶ Cursor.Advance ──▶ matches, and the next Cursor
+//
+//	query.go     the query language
+//	match.go     matching one record
+//	json.go      finding a field in JSON without decoding it
+//	messages.go  a step's request and result
+//	scan.go      one step on one broker
+//	merge.go     ordering the matches of several partitions
+//	cursor.go    the position of a search across the cluster
+//	hash.go      the partitions to which clients send a key
+//
+// # Invariants
+//
+//	S1  The steps of a search return each matching record of its range exactly once, in offset order within a partition.
+//	    Partitions are interleaved by timestamp within a step.
+//	S2  A range shrinks only by offsets that were searched, deleted, or counted as Skipped.
+//	S3  A step stops at its limits of time, bytes and matches, and makes progress unless it reports an error.
+//	S4  A query is never executed, and matching takes time linear in the record's size.
+package search

@@ -1,0 +1,107 @@
+package search
+
+import (
+	"bytes"
+
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// Decoder converts a key or value that starts with a schema ID to JSON, and names its schema, as in "avro #12". It
+// returns nil if it cannot. The JSON is valid until the next call.
+type Decoder func(data []byte) (json []byte, schema string)
+
+// decode calls d only for data in the schema registry's format: a zero byte, a 32-bit ID and the payload.
+func (d Decoder) decode(data []byte) (json []byte, schema string) {
+	if d == nil || len(data) < 5 || data[0] != 0 {
+		return nil, ""
+	}
+	return d(data)
+}
+
+// Match reports whether a record matches every term. A nil key or value is null. headers is called only if a term
+// needs them. With a Decoder, which may be nil, terms also apply to the JSON form of the key and the value.
+func (q *Query) Match(key, value []byte, headers func() []batch.Header, d Decoder) bool {
+	for i := range q.terms {
+		if !q.terms[i].match(key, value, headers, d) {
+			return false
+		}
+	}
+	return true
+}
+
+func (t *term) match(key, value []byte, headers func() []batch.Header, d Decoder) bool {
+	switch t.kind {
+	case keyTerm:
+		if key != nil && bytes.Equal(key, t.text) {
+			return true
+		}
+		json, _ := d.decode(key)
+		return json != nil && bytes.Equal(unquote(json), t.text)
+	case headerTerm:
+		for _, h := range headers() {
+			if string(h.Key) == t.name && (t.anyValue || h.Value != nil && bytes.Equal(h.Value, t.text)) {
+				return true
+			}
+		}
+		return false
+	case fieldTerm:
+		if json, _ := d.decode(value); json != nil {
+			value = json
+		}
+		return t.matchField(value)
+	}
+	if t.occursIn(value, d) || t.occursIn(key, d) {
+		return true
+	}
+	if t.kind == textTerm {
+		for _, h := range headers() {
+			if bytes.Contains(h.Value, t.text) || bytes.Contains(h.Key, t.text) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// occursIn looks for the term's text or pattern in data, and in its decoded form.
+func (t *term) occursIn(data []byte, d Decoder) bool {
+	if data == nil {
+		return false
+	}
+	if t.kind == textTerm && bytes.Contains(data, t.text) || t.kind == patternTerm && t.pattern.Match(data) {
+		return true
+	}
+	json, _ := d.decode(data)
+	return json != nil && t.occursIn(json, nil)
+}
+
+// matchField compares a field with the operand: as numbers if both are numbers, and otherwise as text. A record
+// without the field matches no comparison, not even "!=".
+func (t *term) matchField(document []byte) bool {
+	field := lookup(document, t.path)
+	if field == nil {
+		return false
+	}
+	field = unquote(field) // Protobuf's JSON form quotes 64-bit integers
+	var order int
+	if t.number == nil {
+		order = bytes.Compare(field, t.text)
+	} else if n, ok := parseDecimal(field); ok {
+		order = n.compare(t.number)
+	} else {
+		return t.op == "!="
+	}
+	switch t.op {
+	case "=":
+		return order == 0
+	case "!=":
+		return order != 0
+	case "<":
+		return order < 0
+	case "<=":
+		return order <= 0
+	case ">":
+		return order > 0
+	}
+	return order >= 0
+}

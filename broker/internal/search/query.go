@@ -1,0 +1,207 @@
+package search
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"regexp/syntax"
+	"strconv"
+	"strings"
+)
+
+// Limits on a query, which bound the cost of matching (S4).
+const (
+	MaxQueryBytes   = 1024
+	maxTerms        = 16
+	maxInstructions = 500 // of a compiled pattern
+)
+
+// Syntax describes the query language for users.
+const Syntax = `A record matches a query if it matches every term. Terms are case-sensitive.
+  text               the key, the value or a header contains the text
+  key:K              the key is exactly K
+  header:N=V         header N is exactly V; header:N matches any value
+  /pattern/          the key or the value matches the RE2 pattern; /(?i)text/ ignores case
+  .path.to.field=V   a field of the JSON value is V; also !=, <, <=, >, >=. Array elements are .items.0
+Use double quotes for text with spaces or escapes: "not found", key:"a b", "\x00\x01".`
+
+// Query is a parsed query. The zero Query matches every record. It is safe for concurrent use.
+type Query struct {
+	terms []term
+}
+
+type termKind uint8
+
+const (
+	textTerm termKind = iota
+	keyTerm
+	headerTerm
+	patternTerm
+	fieldTerm
+)
+
+type term struct {
+	kind     termKind
+	text     []byte // the operand
+	name     string // of a header
+	anyValue bool   // the header only has to exist
+	pattern  *regexp.Regexp
+	path     []string
+	op       string
+	number   *decimal // text as a number, if it is one and was not quoted
+}
+
+// Parse parses a query in the language of Syntax.
+func Parse(text string) (*Query, error) {
+	if len(text) > MaxQueryBytes {
+		return nil, fmt.Errorf("the query has %d bytes; the limit is %d", len(text), MaxQueryBytes)
+	}
+	q, p := new(Query), parser{rest: text}
+	for {
+		if p.rest = strings.TrimLeft(p.rest, spaces); p.rest == "" {
+			return q, nil
+		}
+		if len(q.terms) == maxTerms {
+			return nil, fmt.Errorf("the query has more than %d terms; put a phrase in double quotes", maxTerms)
+		}
+		begin := p.rest
+		t, err := p.term()
+		if err == nil && p.rest != "" && !strings.ContainsRune(spaces, rune(p.rest[0])) {
+			err = errors.New("a space must follow the term")
+		}
+		if err != nil {
+			return nil, fmt.Errorf("invalid query at %.40q: %w. To search for it as text, put it in double quotes", begin, err)
+		}
+		q.terms = append(q.terms, t)
+	}
+}
+
+// Empty reports whether the query matches every record.
+func (q *Query) Empty() bool { return len(q.terms) == 0 }
+
+// Key returns the key that every match has, if the query names one.
+func (q *Query) Key() ([]byte, bool) {
+	for _, t := range q.terms {
+		if t.kind == keyTerm {
+			return t.text, true
+		}
+	}
+	return nil, false
+}
+
+const spaces = " \t\r\n"
+
+type parser struct{ rest string }
+
+func (p *parser) skip(prefix string) (found bool) {
+	p.rest, found = strings.CutPrefix(p.rest, prefix)
+	return found
+}
+
+func (p *parser) term() (term, error) {
+	switch {
+	case p.skip("key:"):
+		key, _, err := p.word("")
+		return term{kind: keyTerm, text: []byte(key)}, err
+	case p.skip("header:"):
+		return p.header()
+	case p.skip("/"):
+		return p.pattern()
+	case p.rest[0] == '.':
+		return p.field()
+	}
+	text, _, err := p.word("")
+	return term{kind: textTerm, text: []byte(text)}, err
+}
+
+// word reads a quoted string, or a non-empty run of bytes up to a space or one of stops.
+func (p *parser) word(stops string) (s string, quoted bool, err error) {
+	if strings.HasPrefix(p.rest, `"`) {
+		literal, err := strconv.QuotedPrefix(p.rest)
+		if err != nil {
+			return "", true, errors.New("the quoted text is not closed or has an invalid escape")
+		}
+		p.rest = p.rest[len(literal):]
+		s, err = strconv.Unquote(literal)
+		return s, true, err
+	}
+	end := strings.IndexAny(p.rest, spaces+stops)
+	if end < 0 {
+		end = len(p.rest)
+	}
+	if end == 0 {
+		return "", false, errors.New(`a name or value is missing (an empty one is "")`)
+	}
+	s, p.rest = p.rest[:end], p.rest[end:]
+	return s, false, nil
+}
+
+func (p *parser) header() (term, error) {
+	name, _, err := p.word("=")
+	if err != nil || !p.skip("=") {
+		return term{kind: headerTerm, name: name, anyValue: true}, err
+	}
+	value, _, err := p.word("")
+	return term{kind: headerTerm, name: name, text: []byte(value)}, err
+}
+
+func (p *parser) pattern() (term, error) {
+	end := 0
+	for ; end < len(p.rest) && p.rest[end] != '/'; end++ {
+		if p.rest[end] == '\\' {
+			end++
+		}
+	}
+	if end >= len(p.rest) {
+		return term{}, errors.New("the pattern has no closing slash")
+	}
+	source := p.rest[:end]
+	p.rest = p.rest[end+1:]
+	parsed, err := syntax.Parse(source, syntax.Perl)
+	if err != nil {
+		return term{}, err
+	}
+	if instructions(parsed) > maxInstructions { // before compiling, which expands repetitions
+		return term{}, errors.New("the pattern is too complex; use smaller repetition counts")
+	}
+	re, err := regexp.Compile(source)
+	return term{kind: patternTerm, pattern: re}, err
+}
+
+// instructions estimates the size of a compiled pattern. The parser has limited nested repetitions to 1,000 in total.
+func instructions(re *syntax.Regexp) int {
+	if re.Op == syntax.OpLiteral {
+		return len(re.Rune)
+	}
+	n := 1
+	for _, sub := range re.Sub {
+		n += instructions(sub)
+	}
+	if re.Op == syntax.OpRepeat {
+		n *= max(re.Min, re.Max, 1)
+	}
+	return n
+}
+
+func (p *parser) field() (term, error) {
+	t := term{kind: fieldTerm}
+	for p.skip(".") {
+		name, _, err := p.word(".=!<>")
+		if err != nil {
+			return t, err
+		}
+		t.path = append(t.path, name)
+	}
+	for _, op := range []string{"!=", "<=", ">=", "==", "=", "<", ">"} {
+		if !p.skip(op) {
+			continue
+		}
+		value, quoted, err := p.word("")
+		t.op, t.text = strings.Replace(op, "==", "=", 1), []byte(value)
+		if n, ok := parseDecimal(t.text); ok && !quoted {
+			t.number = &n
+		}
+		return t, err
+	}
+	return t, errors.New("a field needs a comparison without spaces, as in .status=FAILED")
+}
