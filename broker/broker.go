@@ -221,7 +221,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	requests := &metrics.Requests{}
 	responses := memory.NewPool(b.memory.Responses)
 	handlers := api.New(api.Options{
-		Memory: responses,
+		Memory: responses, Console: b.newConsole(),
 		NodeID: int32(c.Int("node.id")), Endpoints: endpoints, AutoCreate: c.Bool("auto.create.topics.enable"),
 		Limits: api.Limits{
 			FetchBytes: c.Int("fetch.max.bytes"), FetchSessions: c.Int("max.incremental.fetch.session.cache.slots"),
@@ -243,7 +243,7 @@ func (b *Broker) serve(ctx context.Context) error {
 		MaxRequestBytes: largestRequest(c, b.memory),
 		MaxConns:        c.Int("max.connections") + socketConns, MaxConnsPerIP: c.Int("max.connections.per.ip"),
 		InFlight: c.Int("queued.max.requests.per.connection"), BudgetBytes: b.memory.Requests,
-		IdleTimeout: millis(c, "connections.max.idle.ms"), Logger: b.o.Logger,
+		IdleTimeout: millis(c, "connections.max.idle.ms"), Logger: b.o.Logger, OnRefused: handlers.Console.Refused,
 	})
 	conns := &connections{live: b.topics.Live(), server: b.server, quotas: b.quotas, logger: b.o.Logger, memoryLimit: b.memory.Connections}
 	b.topics.Live().Watch(func(v *config.View) {
@@ -252,6 +252,7 @@ func (b *Broker) serve(ctx context.Context) error {
 		conns.limit()
 	})
 	b.tasks.every(filesInterval, conns.limit)
+	b.sampleHistory(handlers)
 	dir := directoryMonitor{log: b.o.Logger}
 	b.tasks.every(directoryInterval, func() { dir.observe(b.health.writable()) })
 	if len(b.listeners.certificates) > 0 {

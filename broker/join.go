@@ -110,6 +110,7 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 			Unclean: func(t *meta.Topic) bool { return live.View().Topic(t.Settings, "unclean.leader.election.enable").On },
 		},
 		Factor:     func(t *meta.Topic) int { return topics.InternalReplicationFactor(live.View(), t) },
+		Observe:    o.serveObserve,
 		Partitions: o, Serve: o.serveForwarded, CreateTopic: o.createTopic, Await: o.await,
 	}
 }

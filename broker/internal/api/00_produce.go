@@ -342,6 +342,7 @@ func appendAll(r *request, req *wire.ProduceRequest, p *pendingProduce) (failed,
 			}
 			if err != nil {
 				r.refuseBatch(a.part, err)
+				r.s.Console.batchRejected(r, t, a.part.ErrorCode, err)
 				failed = err
 			}
 		}

@@ -21,6 +21,7 @@
 //	replicate.go       the leader's side of replication
 //	peers.go           inter-broker requests
 //	forward*.go        forwarding to the controller, and retries after a controller change
+//	observe*.go        the console's queries, and what is recorded for them
 //	proxy.go           Unix socket connections that are proxied to another broker
 //
 // A handler receives a request, through which it decodes, waits and responds. The embedded caller authorizes.

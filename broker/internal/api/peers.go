@@ -83,6 +83,14 @@ func (c *caller) asForwarded() rpc.Caller {
 	}
 }
 
+// forwardedIdentity reverses asForwarded.
+func forwardedIdentity(client rpc.Caller) *Identity {
+	id := &Identity{Principal: client.Principal, Super: client.Super, Listener: client.Listener,
+		Mechanism: client.Mechanism, Via: client.Broker}
+	id.Host, _ = netip.ParseAddr(client.Host) // a Unix socket client has no address
+	return id
+}
+
 // decodeForwarded decodes the controller's response. An error closes the connection, so that the client tries another
 // broker.
 func decodeForwarded(r *request, frame []byte, err error) (wire.Message, error) {
@@ -107,16 +115,13 @@ func decodeForwarded(r *request, frame []byte, err error) (wire.Message, error) 
 // nil if there is no response.
 func (s *Server) Forwarded(ctx context.Context, client rpc.Caller, frame []byte) (_ []byte, err error) {
 	defer s.recoverPanic(&err) // it may run outside any connection
-	id := &Identity{Principal: client.Principal, Super: client.Super, Listener: client.Listener,
-		Mechanism: client.Mechanism, Via: client.Broker}
-	id.Host, _ = netip.ParseAddr(client.Host) // a Unix socket client has no address
 	c := &session{s: s, enforceACLs: client.Bound}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if s.Memory != nil {
 		c.account = s.Memory.Account(func(int64) { cancel() })
 	}
-	c.setIdentity(id)
+	c.setIdentity(forwardedIdentity(client))
 	f := listen.NewFrame(slices.Clone(frame))
 	defer f.Release()
 	p, err := c.Serve(ctx, f)

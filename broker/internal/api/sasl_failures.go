@@ -53,6 +53,7 @@ func delayOf(first time.Duration, n int) time.Duration {
 
 // log logs the reason for a failure, which the client is not told.
 func (f *authFailures) log(r *request, user, reason string) {
+	r.s.Console.authFailed(r, user, reason)
 	k := authFailure{r.clientHost(), clip(r.client), r.id.Listener, clip(user), reason}
 	now := time.Now().Unix() / 60
 	f.mu.Lock()

@@ -43,6 +43,7 @@ type Options struct {
 	Quorum            func() Quorum     // the metadata log's state
 	Levels            map[string]int16  // feature levels that are fixed until restart; other features follow the metadata
 	Requests          *metrics.Requests // optional
+	Console           *Console          // nil: nothing is recorded for the console
 	Now               func() time.Time  // the clock for setting and validating record timestamps; nil: time.Now
 	Logger            *slog.Logger
 	Draining          <-chan struct{} // closed at shutdown, which ends long polls
@@ -135,6 +136,9 @@ func (s *Server) Session(peer listen.Peer) listen.Session {
 	c := &session{s: s, order: requestOrder{ready: peer.Ready}}
 	if s.Memory != nil {
 		c.account = s.Memory.Account(func(bytes int64) { s.evict(peer, bytes) })
+	}
+	if s.Console != nil {
+		c.tracked = new(tracked)
 	}
 	if l := s.Security.SASL[peer.Listener]; l != nil {
 		c.sasl = &saslState{SASLConfig: l, disconnect: peer.Close, started: time.Now()}

@@ -27,6 +27,7 @@ type session struct {
 	proxyTo     *int32       // the broker that handles this connection's requests, or nil (proxy.go)
 
 	refused refusedBatches
+	tracked *tracked // nil: the console does not list this connection
 
 	account      *memory.Account // nil: requests reserve nothing
 	lease        *memory.Lease   // of the request being started
@@ -129,6 +130,7 @@ func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (
 		return nil, errRedirected
 	}
 	c.s.Requests.Begin(r.key, r.version)
+	c.track(ctx)
 	if reason := c.saslRejection(r.key); reason != "" {
 		c.s.failures.log(r, c.sasl.user, reason)
 		c.sasl.closing = true

@@ -28,6 +28,7 @@ type throttled interface{ throttle(time.Duration) }
 func (c *caller) charge(k quota.Kind, n int) time.Duration {
 	d := c.session.s.Quotas.Record(time.Now(), k, c.id.User(), c.client, float64(n))
 	c.session.mute(d)
+	c.session.tracked.count(k, n, d)
 	return d
 }
 
@@ -71,9 +72,13 @@ func (c *session) mute(d time.Duration) {
 	if d <= 0 {
 		return
 	}
-	until := int64(time.Since(c.s.started) + d)
+	now := int64(time.Since(c.s.started))
+	until := now + int64(d)
 	for old := c.muted.Load(); old < until; old = c.muted.Load() {
 		if c.muted.CompareAndSwap(old, until) {
+			if c.tracked != nil {
+				c.tracked.Throttled.Add(until - max(old, now))
+			}
 			return
 		}
 	}

@@ -60,6 +60,7 @@ type Log struct {
 	denied  [8][16]atomic.Uint64 // by type and operation
 	logins  logins
 	commits commits
+	watcher atomic.Pointer[func(Actor, Action, func() acl.Decision)]
 
 	mu       sync.Mutex
 	recent   map[eventKey]*repeats
@@ -110,7 +111,13 @@ func (l *Log) Denied(who Actor, request string, a Action, explain func() acl.Dec
 		l.denied[a.Type][a.Op].Add(1)
 	}
 	l.record(who, request, a, explain, false)
+	if f := l.watcher.Load(); f != nil {
+		(*f)(who, a, explain)
+	}
 }
+
+// OnDenied makes Denied also call f, for every denial.
+func (l *Log) OnDenied(f func(who Actor, a Action, explain func() acl.Decision)) { l.watcher.Store(&f) }
 
 // Allowed records an allowed operation.
 func (l *Log) Allowed(who Actor, request string, a Action, explain func() acl.Decision) {

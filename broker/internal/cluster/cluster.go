@@ -41,12 +41,13 @@ type Options struct {
 	CreateTopic func(ctx context.Context, spec rpc.TopicSpec) error
 
 	// The rest is optional.
-	Factor     func(*meta.Topic) int                         // see controller.Options
-	Flushing   func() time.Duration                          // see lifecycle.Options
-	Exhausted  func() bool                                   // see lifecycle.Options
-	OnIsolated func()                                        // see lifecycle.Options
-	Await      func(ctx context.Context, index uint64) error // returns when the local topics reflect a metadata entry
-	Now        func() time.Time                              // the wall clock, which other brokers compare with theirs
+	Observe    func(ctx context.Context, body []byte) ([]byte, error) // handles rpc.CallObserve
+	Factor     func(*meta.Topic) int                                  // see controller.Options
+	Flushing   func() time.Duration                                   // see lifecycle.Options
+	Exhausted  func() bool                                            // see lifecycle.Options
+	OnIsolated func()                                                 // see lifecycle.Options
+	Await      func(ctx context.Context, index uint64) error          // returns when the local topics reflect a metadata entry
+	Now        func() time.Time                                       // the wall clock, which other brokers compare with theirs
 }
 
 // Cluster is this broker's part in a cluster. It is safe for concurrent use.

@@ -37,6 +37,10 @@ func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 		return c.Controller.Serve(ctx, r.Body)
 	case rpc.CallShareOpen, rpc.CallShareSave:
 		return c.o.Shares(ctx, r.Call, r.Body)
+	case rpc.CallObserve:
+		if c.o.Observe != nil {
+			return c.o.Observe(ctx, r.Body)
+		}
 	case rpc.CallYield:
 		return controller.Decoded(r.Body, func(terms rpc.Terms) (rpc.Message, error) {
 			return rpc.YieldResult{Ready: c.o.Partitions.PrepareTransfer(ctx, terms.Control())}, nil

@@ -86,6 +86,7 @@ func (c *Coordinator) finishStep(e *entry) {
 	e.group.updateEmptySince(c.limits.wall(now))
 	for _, t := range e.group.transitions(now) { // under the lock, so that a group's lines are in order
 		c.limits.Log.record(now, t)
+		e.remember(now, t)
 	}
 	c.arm(e)
 	unused := e.group.unused() && e.armed.IsZero()

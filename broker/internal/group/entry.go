@@ -21,6 +21,8 @@ type entry struct {
 	armed     time.Time                   // when the group's timer fires; zero if it is not set
 	unsaved   []keyValue                  // records that the log rejected, to be written with the next ones (G7)
 	responses queue                       // responses that wait for earlier records to become durable
+
+	rebalances []RebalanceStart // the latest, oldest first
 }
 
 func newEntry(g core) *entry {

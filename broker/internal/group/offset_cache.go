@@ -36,6 +36,7 @@ type groupOffsets struct {
 type stored struct {
 	Committed
 	committedMs int64
+	changedMs   int64 // of the commit that last changed the offset, as far as the log still tells
 	expireMs    int64 // 0 means the broker's retention
 	seq         int64 // increases in log order
 }
@@ -51,8 +52,17 @@ func (a *offsetCache) put(group string, all ...stored) {
 	for _, s := range all {
 		a.lastSeq++
 		s.seq = a.lastSeq
-		g.offsets[s.TopicPartition] = s
+		g.set(s)
 	}
+}
+
+// set makes s the committed offset of its partition.
+func (g *groupOffsets) set(s stored) {
+	s.changedMs = s.committedMs
+	if old, ok := g.offsets[s.TopicPartition]; ok && old.Offset == s.Offset {
+		s.changedMs = old.changedMs
+	}
+	g.offsets[s.TopicPartition] = s
 }
 
 // get returns a group's offsets for reading; an unknown group has none.
@@ -156,7 +166,7 @@ func (a *offsetCache) completeTxn(l *writer, producer batch.ProducerID, commit b
 		}
 		for tp, s := range g.pending[producer] {
 			if commit && g.offsets[tp].seq < s.seq {
-				g.offsets[tp] = s
+				g.set(s)
 			}
 		}
 		ended := g.pending[producer]

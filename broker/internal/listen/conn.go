@@ -149,6 +149,7 @@ func (c *conn) report(what string, err error) {
 	// ignore the client's port
 	kind := what + c.listener.Name + c.ip + strings.ReplaceAll(err.Error(), c.nc.RemoteAddr().String(), "")
 	c.s.warnings.warn(kind, what, "listener", c.listener.Name, "remote", c.nc.RemoteAddr(), "err", err)
+	c.s.o.OnRefused(c.listener.Name, c.ip, err.Error())
 }
 
 // read serves requests until the client disconnects, violates the protocol, or the connection drains.

@@ -150,6 +150,7 @@ func (s *Server) admit(d *acceptor, nc net.Conn) {
 	if err := s.register(c); err != nil {
 		s.Refused.Add(1)
 		s.warnings.warn("refuse "+c.ip+err.Error(), "connection refused", "remote", nc.RemoteAddr(), "err", err)
+		s.o.OnRefused(d.Name, c.ip, err.Error())
 		_ = nc.Close() // nothing was sent or read
 		return
 	}

@@ -48,6 +48,8 @@ type Options struct {
 	BodyTimeout     time.Duration // per read of up to 1 MiB, plus a second per 128 KiB; default 30 s
 	WriteTimeout    time.Duration // per write step; default 30 s
 	Logger          *slog.Logger  // default: discard
+	// OnRefused is told why a client's connection was refused or closed. It must not block. Default: nothing.
+	OnRefused func(listener, ip, why string)
 }
 
 func (o *Options) defaults() {
@@ -60,6 +62,9 @@ func (o *Options) defaults() {
 	setDefault(&o.HeaderTimeout, 10*time.Second)
 	setDefault(&o.BodyTimeout, 30*time.Second)
 	setDefault(&o.WriteTimeout, 30*time.Second)
+	if o.OnRefused == nil {
+		o.OnRefused = func(_, _, _ string) {}
+	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -126,7 +126,7 @@ const silentCloseInterval = 10 * time.Minute
 
 // errSilentClose describes clients such as Node.js, which verify the certificate after the handshake and send no alert.
 var errSilentClose = errors.New("the client disconnected after receiving the certificate; unless it is a health check, " +
-	certRejected + certRejected)
+	certRejected)
 
 // silentClose returns errSilentClose if it is due to be logged, and io.EOF otherwise.
 func (d *acceptor) silentClose() error {

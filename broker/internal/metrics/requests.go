@@ -155,6 +155,14 @@ func (p *plan) walk(v reflect.Value, c *request) {
 	}
 }
 
+// Times returns the durations of a key's completed requests.
+func (r *Requests) Times(k wire.Key) (s timing.Snapshot) {
+	if c := r.of(k); c != nil {
+		return c.time.Snapshot()
+	}
+	return s
+}
+
 // Counts are the totals of one API key.
 type Counts struct {
 	Total    uint64 // received

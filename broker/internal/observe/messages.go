@@ -71,7 +71,7 @@ type Resources struct {
 type GroupsQuery struct {
 	IDs    []string `json:"IDs"`    // only these groups
 	Topic  string   `json:"Topic"`  // only the groups, and the partitions, of this topic
-	Window Window   `json:"Window"` // of the lag history; the zero Window omits it and the rebalances
+	Window Window   `json:"Window"` // of the lag history; the zero Window omits it and all but the last rebalance reason
 }
 
 // GroupReport is a group as its coordinator knows it. It omits the topics that the caller may not describe.

@@ -12,6 +12,7 @@
 //	scan.go      one step on one broker
 //	merge.go     ordering the matches of several partitions
 //	cursor.go    the position of a search across the cluster
+//	first.go     the first record that a consumer has yet to read
 //	hash.go      the partitions to which clients send a key
 //
 // # Invariants

@@ -71,9 +71,9 @@ type Scanner struct {
 // partScan is the state of one partition during a step.
 type partScan struct {
 	*Part
-	log     Log
-	end     batch.Offset // reads stay below it
-	window  int64        // offsets in the next backward read; bytes in the next forward read
+	log    Log
+	end    batch.Offset // reads stay below it
+	window int64        // offsets in the next backward read; bytes in the next forward read
 }
 
 // Scan runs a step. It always continues with the partition that is furthest behind in time, so that a step that ends
@@ -288,8 +288,8 @@ func (p *partScan) pass(from, to int64, backward bool) {
 	}
 }
 
-// IsAborted reports whether a batch belongs to one of the transactions.
-func IsAborted(b batch.Batch, aborted []engine.AbortedTxn) bool {
+// isAborted reports whether a batch belongs to one of the transactions.
+func isAborted(b batch.Batch, aborted []engine.AbortedTxn) bool {
 	return b.Transactional() && slices.ContainsFunc(aborted, func(a engine.AbortedTxn) bool {
 		return a.ProducerID == b.ProducerID() && a.First <= b.BaseOffset() && b.BaseOffset() < a.Last
 	})
@@ -301,7 +301,7 @@ func (s *Scanner) scanBatch(p *partScan, b batch.Batch) (finished bool, err erro
 	if base >= p.Rest.To || next <= p.Rest.From {
 		return true, nil
 	}
-	aborted := IsAborted(b, s.aborted)
+	aborted := isAborted(b, s.aborted)
 	if b.Control() || b.Count() == 0 || aborted && !s.req.Uncommitted {
 		p.pass(base, next, backward)
 		return true, nil

@@ -139,6 +139,11 @@ func (p *Peers) ProxyIdempotent(ctx context.Context, id int32, caller rpc.Caller
 	return p.pool.Call(ctx, peer.TargetOf(b), p.request(rpc.CallServe, rpc.EncodeForward(caller, request)))
 }
 
+// Observe sends a query of the console to a registered broker.
+func (p *Peers) Observe(ctx context.Context, b *meta.Broker, caller rpc.Caller, query []byte) ([]byte, error) {
+	return p.pool.Call(ctx, peer.TargetOf(b), p.request(rpc.CallObserve, rpc.EncodeForward(caller, query)))
+}
+
 func (p *Peers) request(call int8, body []byte) *wire.PeerRequest {
 	return &wire.PeerRequest{ClusterID: wire.UUID(p.o.Store.Image().ClusterID), Call: call, Body: body}
 }

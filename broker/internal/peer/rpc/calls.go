@@ -46,6 +46,7 @@ const (
 	CallAwaitIndex  int8 = 16 // MetadataIndex -> Empty, once the broker has applied that index; any broker
 	CallShareOpen   int8 = 17 // ShareOpen -> ShareOpened; the group's coordinator
 	CallShareSave   int8 = 18 // ShareSaves -> ShareResults; the groups' coordinator
+	CallObserve     int8 = 19 // EncodeForward of an observe.Query -> observe.Report, both pinned there; any broker
 )
 
 // Encode returns the JSON body of a message.

@@ -71,6 +71,7 @@ var samples = map[int8][2]any{
 	CallCreateTopic: {spec, index},
 	CallServe:       {EncodeForward(caller, []byte("request")), []byte("response")},
 	CallLoginSecret: {Empty{}, index},
+	CallObserve:     {EncodeForward(caller, []byte("query")), []byte("report")},
 	CallYield:       {FromTerms(terms), YieldResult{[]bool{true}}},
 	CallResign:      {resignation, index},
 	CallLeaveISR:    {resignation, index},

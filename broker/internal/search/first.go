@@ -1,0 +1,55 @@
+package search
+
+import (
+	"errors"
+
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// FirstRecord returns the first offset in [from, end) that a read_committed consumer would not skip, or else end. Its
+// timestamp is that of its batch, from the header. It reuses *buffer. With an error, the offset is how far it got.
+func FirstRecord(log Log, from, end batch.Offset, buffer *[]byte) (_ batch.Offset, ms int64, err error) {
+	const maxReads = 16
+	for reads, size := 0, 1; from < end; reads, size = reads+1, 64<<10 { // the first batch usually is the one
+		if reads == maxReads {
+			return from, 0, errors.New("too many aborted records to skip")
+		}
+		span, err := log.Read(from, end, size)
+		if err != nil {
+			return from, 0, err
+		}
+		next := span.Next()
+		*buffer, err = span.AppendTo((*buffer)[:0])
+		if span.Release(); err != nil {
+			return from, 0, err
+		}
+		for rest := *buffer; len(rest) > 0; {
+			b, err := batch.First(rest)
+			if err != nil {
+				return from, 0, err
+			}
+			if skip, err := skipped(log, b); err != nil || !skip {
+				return max(from, b.BaseOffset()), firstTimestamp(b), err
+			}
+			rest = rest[len(b):]
+		}
+		from = max(from, next)
+	}
+	return end, 0, nil
+}
+
+// skipped reports whether a batch has no records for a read_committed consumer.
+func skipped(log Log, b batch.Batch) (bool, error) {
+	if empty := b.Control() || b.Count() == 0; empty || !b.Transactional() {
+		return empty, nil
+	}
+	aborted, err := log.Aborted(nil, b.BaseOffset(), b.NextOffset())
+	return isAborted(b, aborted), err
+}
+
+func firstTimestamp(b batch.Batch) int64 {
+	if b.LogAppendTime() || b.DeleteHorizon() { // the base timestamp is not a record's
+		return b.MaxTimestamp()
+	}
+	return b.BaseTimestamp()
+}

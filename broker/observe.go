@@ -1,0 +1,41 @@
+package broker
+
+import (
+	"context"
+	"errors"
+
+	"github.com/streambus/streambus/broker/internal/api"
+	"github.com/streambus/streambus/broker/internal/observe"
+)
+
+// newConsole returns what the broker records for the console, or nil if no console can show it. A member of a cluster
+// records also without a web listener, since every broker's console shows the whole cluster.
+func (b *Broker) newConsole() *api.Console {
+	if _, on, _ := b.o.Config.Web(); !b.o.Config.Bool("console.enable") || !on && b.membership == nil {
+		return nil
+	}
+	console := api.NewConsole()
+	b.audit.OnDenied(console.Denied)
+	return console
+}
+
+// sampleHistory starts filling the console's history.
+func (b *Broker) sampleHistory(handlers *api.Server) {
+	if handlers.Console == nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	b.tasks.running.Go(func() { // shutdown must not wait for an unreachable leader
+		<-b.tasks.draining
+		cancel()
+	})
+	b.tasks.every(observe.Interval, func() { handlers.SampleHistory(ctx) })
+}
+
+// serveObserve handles another broker's query for its console.
+func (o *membership) serveObserve(ctx context.Context, body []byte) ([]byte, error) {
+	if s := o.handlers.Load(); s != nil {
+		return s.Observed(ctx, body)
+	}
+	return nil, errors.New("it is starting")
+}
