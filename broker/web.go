@@ -69,7 +69,13 @@ func (b *Broker) openWeb(handlers *api.Server, rest http.Handler) {
 	if x != nil {
 		o.TLS = x.reloader.Config
 	}
+	if c.Bool("console.enable") {
+		o.Console = b.console(handlers)
+	}
 	b.web = httpd.ServeWeb(ln, o)
+	if o.Console != nil {
+		log.Info("console is served", "url", consoleURL(e, ln.Addr().(*net.TCPAddr).Port, advertisedHost(c.Listeners()[0])))
+	}
 }
 
 // webCredentials checks credentials as the Kafka listeners in auth do. x is the web listener's certificate, if any.
@@ -101,9 +107,4 @@ func webCredentials(auth config.WebAuth, handlers *api.Server, x *certificate) h
 func identityOf(ctx context.Context) *api.Identity {
 	c := httpd.CallerOf(ctx)
 	return &api.Identity{Principal: c.Principal, Mechanism: c.Mechanism, Host: c.Host, Listener: api.WebListener}
-}
-
-// dialAs opens an in-process Kafka connection with the permissions and quotas of id.
-func (b *Broker) dialAs(handlers *api.Server, id *api.Identity) net.Conn {
-	return b.server.Pipe(api.WebListener, handlers.SessionAs(id))
 }

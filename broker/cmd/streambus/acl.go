@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/acl"
+	"github.com/streambus/streambus/broker/internal/aclclient"
 )
 
 func aclCommand() *cobra.Command {
@@ -32,22 +33,16 @@ type aclFlags struct {
 	produce, consume                    bool
 }
 
-// roleOperations are the operations that producers and consumers need, as in kafka-acls --producer and --consumer.
-var roleOperations = struct{ produce, consume map[string][]string }{
-	map[string][]string{"TOPIC": {"WRITE", "DESCRIBE", "CREATE"}, "TRANSACTIONAL_ID": {"WRITE", "DESCRIBE"}},
-	map[string][]string{"TOPIC": {"READ", "DESCRIBE"}, "GROUP": {"READ"}},
-}
-
 // operationsOn returns the distinct operations that the flags request for a resource type.
 func (u *aclFlags) operationsOn(resource string) (all []string) {
 	for _, op := range u.operations {
 		all = append(all, strings.ToUpper(strings.ReplaceAll(op, "-", "_")))
 	}
 	if u.produce {
-		all = append(all, roleOperations.produce[resource]...)
+		all = append(all, aclclient.Produce[resource]...)
 	}
 	if u.consume {
-		all = append(all, roleOperations.consume[resource]...)
+		all = append(all, aclclient.Consume[resource]...)
 	}
 	slices.Sort(all)
 	return slices.Compact(all)
@@ -122,25 +117,17 @@ func (u *aclFlags) list(filter bool) (all []admin.ACL, err error) {
 
 func (u *aclFlags) principals(a admin.ACL, filter bool) (all []admin.ACL) {
 	for _, p := range u.allow {
-		a.Principal, a.Permission = principal(p), "ALLOW"
+		a.Principal, a.Permission = aclclient.Principal(p), "ALLOW"
 		all = append(all, a)
 	}
 	for _, p := range u.deny {
-		a.Principal, a.Permission = principal(p), "DENY"
+		a.Principal, a.Permission = aclclient.Principal(p), "DENY"
 		all = append(all, a)
 	}
 	if filter && len(all) == 0 {
 		all = append(all, a)
 	}
 	return all
-}
-
-// principal adds the prefix "User:" to a bare name.
-func principal(name string) string {
-	if name == "" || strings.Contains(name, ":") {
-		return name
-	}
-	return "User:" + name
 }
 
 // wildcardWarnings warns of names that end in "*", which Kafka matches literally.
@@ -172,7 +159,7 @@ func (u *aclFlags) unknownUserWarnings(ctx context.Context, a *admin.Client) (al
 		return nil
 	}
 	for _, p := range u.allow {
-		name := strings.TrimPrefix(principal(p), "User:")
+		name := strings.TrimPrefix(aclclient.Principal(p), "User:")
 		if name != "*" && name != "ANONYMOUS" && !strings.Contains(name, "=") && !slices.ContainsFunc(known,
 			func(k admin.User) bool { return k.User == name }) {
 			all = append(all, fmt.Sprintf("user %s has no SCRAM credential; create one with `streambus user create %s`", name, name))

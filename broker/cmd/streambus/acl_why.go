@@ -4,13 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/acl"
+	"github.com/streambus/streambus/broker/internal/aclclient"
 	"github.com/streambus/streambus/broker/internal/audit"
 )
 
@@ -35,7 +33,7 @@ decides. The user * lists every principal named in an ACL or in super.users, and
 		if len(args) == 3 {
 			u.topic = args[2]
 		}
-		all, remedy, err := u.decide(ctx, a, principal(args[0]), args[1])
+		all, remedy, err := u.decide(ctx, a, aclclient.Principal(args[0]), args[1])
 		if err == nil && len(all) == 1 && !r.format.json {
 			fmt.Fprintln(c.OutOrStdout(), all[0].Why)
 			if remedy != "" {
@@ -83,7 +81,7 @@ func (u *aclFlags) decide(ctx context.Context, a *admin.Client, user, operation 
 			return nil, "", fmt.Errorf("%w: --host %q is not an IP address", errUsage, u.host)
 		}
 	}
-	set, known, err := loadAuthorizer(ctx, a)
+	set, known, err := aclclient.Load(ctx, a)
 	if err != nil {
 		return nil, "", err
 	}
@@ -99,45 +97,4 @@ func (u *aclFlags) decide(ctx context.Context, a *admin.Client, user, operation 
 		}
 	}
 	return all, remedy, nil
-}
-
-// loadAuthorizer returns the cluster's ACL set and the principals that it names. Settings that the cluster does not
-// report count as unset.
-func loadAuthorizer(ctx context.Context, a *admin.Client) (*acl.Set, []string, error) {
-	listed, err := a.ACLs(ctx, admin.ACL{})
-	if err != nil {
-		return nil, nil, err
-	}
-	brokers, err := a.Brokers(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	settings, err := a.Settings(ctx, admin.Resource{Broker: strconv.Itoa(int(brokers[0].ID))}, true)
-	if err != nil {
-		return nil, nil, err
-	}
-	var o acl.Options
-	for _, s := range settings {
-		switch s.Key {
-		case "super.users":
-			for p := range strings.SplitSeq(s.Value, ";") {
-				if p = strings.TrimSpace(p); p != "" {
-					o.Super = append(o.Super, p)
-				}
-			}
-		case "allow.everyone.if.no.acl.found":
-			o.AllowIfNoACL = s.Value == "true"
-		}
-	}
-	known := append([]string{acl.AllUsers}, o.Super...)
-	rules := make([]acl.Rule, 0, len(listed))
-	for _, l := range listed {
-		rule, err := acl.Parse(l.Resource, l.Pattern, l.Name, l.Principal, l.Host, l.Operation, l.Permission)
-		if err != nil {
-			return nil, nil, err
-		}
-		rules, known = append(rules, rule), append(known, l.Principal)
-	}
-	slices.Sort(known)
-	return acl.New(slices.Values(rules), o), slices.Compact(known), nil
 }

@@ -1,0 +1,78 @@
+package admin
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// TopicHealth is a topic with the number of its partitions that have a problem.
+type TopicHealth struct {
+	Topic
+	Offline         int `json:"offline"`          // without a leader
+	UnderReplicated int `json:"under_replicated"` // with a leader, and a replica outside the ISR
+}
+
+// TopicsHealth lists the named topics, or all including the internal ones.
+func (c *Client) TopicsHealth(ctx context.Context, topics ...string) ([]TopicHealth, error) {
+	ctx, done := c.withTimeout(ctx)
+	defer done()
+	known, err := c.lookupTopics(ctx, topics)
+	rows := make([]TopicHealth, len(known))
+	for i, t := range known {
+		rows[i].Topic = topicRow(t)
+		for _, p := range t.Partitions {
+			if p.Leader < 0 {
+				rows[i].Offline++
+			} else if len(p.ISR) < len(p.Replicas) {
+				rows[i].UnderReplicated++
+			}
+		}
+	}
+	return rows, err
+}
+
+// PartitionSizes returns the size in bytes of each partition's largest replica, by topic. It omits the replicas of
+// brokers that do not respond, and reports those in the error.
+func (c *Client) PartitionSizes(ctx context.Context) (map[string]map[int32]int64, error) {
+	ctx, done := c.withTimeout(ctx)
+	defer done()
+	all, err := c.kadm.DescribeAllLogDirs(ctx, nil)
+	sizes := map[string]map[int32]int64{}
+	all.Each(func(d kadm.DescribedLogDir) {
+		d.Topics.Each(func(p kadm.DescribedLogDirPartition) {
+			if sizes[p.Topic] == nil {
+				sizes[p.Topic] = map[int32]int64{}
+			}
+			sizes[p.Topic][p.Partition] = max(sizes[p.Topic][p.Partition], p.Size)
+		})
+	})
+	return sizes, c.explain("describe data directories", err)
+}
+
+// DeleteTopicByID deletes the topic with an ID as in [Topic], but never a newer topic of the same name.
+func (c *Client) DeleteTopicByID(ctx context.Context, id string) error {
+	var topic kmsg.DeleteTopicsRequestTopic
+	raw, err := base64.RawURLEncoding.DecodeString(id)
+	if err != nil || len(raw) != len(topic.TopicID) {
+		return fmt.Errorf("%w: %q is not a topic ID", ErrOptions, id)
+	}
+	topic.TopicID = [16]byte(raw)
+	ctx, done := c.withTimeout(ctx)
+	defer done()
+	req := kmsg.NewPtrDeleteTopicsRequest()
+	req.Topics, req.TimeoutMillis = []kmsg.DeleteTopicsRequestTopic{topic}, int32(min(c.o.Timeout.Milliseconds(), 1<<30))
+	what := "delete topic " + id
+	resp, err := call[*kmsg.DeleteTopicsResponse](ctx, c, what, req)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		err = errors.Join(err, c.responseError(what, t.ErrorCode, t.ErrorMessage))
+	}
+	return err
+}

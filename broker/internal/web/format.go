@@ -1,0 +1,122 @@
+package web
+
+import (
+	"fmt"
+	"math"
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// unknown stands for a value that is missing, which is not the same as zero (W9).
+const unknown = "–"
+
+// number converts any integer or float. Negative numbers and NaN mean unknown.
+func number(v any) (f float64, known bool) {
+	f = reflect.ValueOf(v).Convert(reflect.TypeFor[float64]()).Float()
+	return f, f >= 0
+}
+
+// formatCount formats a number with thousands separators. Integers keep all their 64 bits.
+func formatCount(v any) string {
+	f, known := number(v)
+	if !known {
+		return unknown
+	}
+	digits := strconv.FormatFloat(f, 'f', 0, 64)
+	if x := reflect.ValueOf(v); x.CanInt() {
+		digits = strconv.FormatInt(x.Int(), 10)
+	} else if 0 < f && f < 10 {
+		return strconv.FormatFloat(math.Round(f*10)/10, 'f', -1, 64)
+	}
+	for i := len(digits) - 3; i > 0; i -= 3 {
+		digits = digits[:i] + "," + digits[i:]
+	}
+	return digits
+}
+
+// formatBytes formats a size in decimal units, with up to three significant digits.
+func formatBytes(v any) string {
+	f, known := number(v)
+	if !known {
+		return unknown
+	}
+	units := []string{"B", "kB", "MB", "GB", "TB", "PB", "EB"}
+	for ; f >= 999.5 && len(units) > 1; units = units[1:] {
+		f /= 1000
+	}
+	if f >= 99.95 || units[0] == "B" {
+		return fmt.Sprintf("%.0f %s", f, units[0])
+	}
+	return strings.TrimSuffix(fmt.Sprintf("%.1f", f), ".0") + " " + units[0]
+}
+
+// formatRate formats bytes per second.
+func formatRate(v any) string {
+	if _, known := number(v); !known {
+		return unknown
+	}
+	return formatBytes(v) + "/s"
+}
+
+// formatDuration formats a duration with at most two units.
+func formatDuration(d time.Duration) string {
+	const day = 24 * time.Hour
+	two := func(large time.Duration, a string, small time.Duration, b string) string {
+		if d%large < small {
+			return fmt.Sprintf("%d%s", d/large, a)
+		}
+		return fmt.Sprintf("%d%s %d%s", d/large, a, d%large/small, b)
+	}
+	switch {
+	case d < 0:
+		return unknown
+	case d == 0:
+		return "0s"
+	case d < 10*time.Millisecond:
+		return fmt.Sprintf("%.1f ms", d.Seconds()*1000)
+	case d < time.Second:
+		return fmt.Sprintf("%d ms", d.Milliseconds())
+	case d < time.Minute:
+		return fmt.Sprintf("%ds", d/time.Second)
+	case d < time.Hour:
+		return two(time.Minute, "m", time.Second, "s")
+	case d < day:
+		return two(time.Hour, "h", time.Minute, "m")
+	}
+	return two(day, "d", time.Hour, "h")
+}
+
+// formatTime formats a time in UTC, and says so.
+func formatTime(t time.Time) string {
+	if t.IsZero() {
+		return unknown
+	}
+	return t.UTC().Format("2006-01-02 15:04:05 MST")
+}
+
+// plural formats a count with its noun.
+func plural(n any, noun string) string {
+	if f, _ := number(n); f != 1 {
+		noun += "s"
+	}
+	return formatCount(n) + " " + noun
+}
+
+// words turns a Kafka constant into the spelling of the command line: DESCRIBE_CONFIGS becomes describe-configs.
+func words(constant string) string { return strings.ToLower(strings.ReplaceAll(constant, "_", "-")) }
+
+// A span is a piece of a message.
+type span struct {
+	Text string
+	Code bool
+}
+
+// prose splits a message at backquotes, for the block "prose".
+func prose(message string) (spans []span) {
+	for i, text := range strings.Split(message, "`") {
+		spans = append(spans, span{text, i%2 == 1})
+	}
+	return spans
+}

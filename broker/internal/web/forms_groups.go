@@ -1,0 +1,104 @@
+package web
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/acl"
+)
+
+func groupPath(v values) string { return strings.TrimPrefix(groupURL(v["group"]), prefix) }
+
+var resetOffsetsForm = &form{
+	name: "reset-offsets", section: "Groups", title: "Reset offsets", done: "The offsets were reset.",
+	about:   "Sets where the group continues to consume. Stop its members first. You see a preview before anything changes.",
+	subject: []string{"group"},
+	fields: []field{
+		{Name: "to", Label: "Reset to", Required: true, Example: "start",
+			Help: "`start`, `end`, an offset, a shift such as `+1` or `-100`, a time such as `@2026-11-24T10:00:00Z`, or an age such as `@-1h`."},
+		{Name: "topics", Label: "Topics", Kind: "text", Example: "all with a committed offset",
+			Help: "One per line: `orders`, or `orders:0,4` for some partitions."},
+	},
+	needs: onSubject(acl.Read, acl.Group, "group"), back: groupPath,
+	command: func(v values) string {
+		return streambus("group reset-offsets", v["group"]).flag("--topic", v.lines("topics")...).
+			flag("--to", cmp.Or(v["to"], "POSITION")).on("--execute").String()
+	},
+	preview: previewReset, apply: applyReset,
+}
+
+// planLine is one partition in the token of a reset: topic, topic ID, partition and offset.
+const planLine = "%s %s %d %d\n"
+
+func previewReset(r *request, v values) (*preview, error) {
+	to, err := admin.ParsePosition(v["to"], time.Now())
+	if err != nil {
+		return nil, err
+	}
+	scope := admin.Scope{}
+	for _, line := range v.lines("topics") {
+		topic, partitions, err := admin.ParseTopicPartitions(line)
+		if _, twice := scope[topic]; twice {
+			err = invalid("Topic %s is listed twice. Put all its partitions on one line.", topic)
+		}
+		if err != nil {
+			return nil, err
+		}
+		scope[topic] = partitions
+	}
+	plan, err := r.admin.PlanReset(r.ctx, v["group"], scope, to)
+	if err != nil {
+		return nil, err
+	}
+	p := &preview{Columns: []string{"Topic", "Partition", "From", "To", "Lag after"}, Omitted: max(len(plan)-pageRows, 0)}
+	var token strings.Builder
+	var topic admin.TopicHealth
+	for i, m := range plan {
+		if topic.Topic.Topic != m.Topic {
+			if topic, err = r.topicNamed(m.Topic); err != nil {
+				return nil, err
+			}
+		}
+		fmt.Fprintf(&token, planLine, m.Topic, topic.ID, m.Partition, m.To)
+		if i < pageRows {
+			p.Rows = append(p.Rows, []string{m.Topic, fmt.Sprint(m.Partition), formatCount(m.From), formatCount(m.To), formatCount(m.Lag)})
+		}
+	}
+	p.Token = token.String()
+	return p, nil
+}
+
+// applyReset commits exactly the offsets of the preview, even if the topics have grown since.
+func applyReset(r *request, v values) (string, error) {
+	var plan []admin.OffsetReset
+	checked := ""
+	for _, line := range v.lines("plan") {
+		var m admin.OffsetReset
+		var id string
+		if _, err := fmt.Sscanf(line+"\n", planLine, &m.Topic, &id, &m.Partition, &m.To); err != nil {
+			return "", invalid("The preview is malformed. Request it again.")
+		}
+		if checked != m.Topic+id {
+			if err := r.checkTopicID(m.Topic, id); err != nil {
+				return "", err
+			}
+		}
+		plan, checked = append(plan, m), m.Topic+id
+	}
+	return groupURL(v["group"]), r.admin.ResetOffsets(r.ctx, v["group"], plan)
+}
+
+var deleteGroupForm = &form{
+	name: "delete-group", section: "Groups", title: "Delete group", done: "The group was deleted.",
+	about:   "Deletes the group's committed offsets. Stop its members first. This cannot be undone.",
+	subject: []string{"group"}, confirm: "group",
+	needs: onSubject(acl.Delete, acl.Group, "group"), back: groupPath,
+	command: func(v values) string { return streambus("group delete", v["group"]).String() },
+	apply: func(r *request, v values) (string, error) {
+		_, err := r.admin.DeleteGroups(r.ctx, v["group"])
+		return pathTo("/groups"), err
+	},
+}

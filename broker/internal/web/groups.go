@@ -1,0 +1,48 @@
+package web
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/streambus/streambus/broker/internal/observe"
+)
+
+// groupRow is a line of a list of groups.
+type groupRow struct {
+	observe.Group
+	Topics []string // those that it has committed offsets for, or is assigned
+}
+
+// groups returns the selected groups that the user may describe.
+func (r *request) groups(q observe.GroupsQuery) []groupRow {
+	groups, missing, err := r.observer().Groups(r.ctx, q)
+	r.warn(err)
+	r.warnMissing(missing)
+	rows := make([]groupRow, len(groups))
+	for i, g := range groups {
+		rows[i].Group = g
+		for _, c := range g.Commits { // sorted
+			rows[i].Topics = append(rows[i].Topics, c.Topic)
+		}
+		rows[i].Topics = slices.Compact(rows[i].Topics)
+		if !slices.ContainsFunc(g.Partitions, func(p observe.PartitionLag) bool { return p.Lag() >= 0 }) {
+			rows[i].Lag, rows[i].Behind, rows[i].Partial = observe.Unknown, observe.Unknown, false
+		}
+	}
+	return rows
+}
+
+func (r *request) groupTable(rows []groupRow) table[groupRow] {
+	text := func(g groupRow) string {
+		return strings.Join(append([]string{g.ID, g.State, string(g.Diagnosis.Cause)}, g.Topics...), " ")
+	}
+	return tableOf(r, rows, text, orders[groupRow]{
+		"name":   func(a, b groupRow) int { return cmp.Compare(a.ID, b.ID) },
+		"state":  func(a, b groupRow) int { return cmp.Compare(a.State, b.State) },
+		"lag":    func(a, b groupRow) int { return cmp.Compare(a.Lag, b.Lag) },
+		"behind": func(a, b groupRow) int { return cmp.Compare(a.Behind, b.Behind) },
+	})
+}
+
+func groupsPage(r *request) (any, error) { return r.groupTable(r.groups(observe.GroupsQuery{})), nil }
