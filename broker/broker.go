@@ -220,6 +220,8 @@ func (b *Broker) serve(ctx context.Context) error {
 	bound, advertised := b.listeners.addresses(endpoints)
 	requests := &metrics.Requests{}
 	responses := memory.NewPool(b.memory.Responses)
+	deadLetters := new(api.DeadLetters)
+	b.coordinators.openShares(deadLetters)
 	handlers := api.New(api.Options{
 		Memory: responses, Console: b.newConsole(),
 		NodeID: int32(c.Int("node.id")), Endpoints: endpoints, AutoCreate: c.Bool("auto.create.topics.enable"),
@@ -228,7 +230,7 @@ func (b *Broker) serve(ctx context.Context) error {
 			PagePartitions: c.Int("max.request.partition.size.limit"),
 			ForwardBytes:   forwardBytes(b.memory),
 		},
-		Store: b.topics.Store(), Topics: b.topics, Groups: b.coordinators.groups,
+		Store: b.topics.Store(), Topics: b.topics, Groups: b.coordinators.groups, Shares: b.coordinators.shares,
 		Txns: api.Txns{Local: b.coordinators.txns, Remote: b.coordinators.remoteCoordinators(),
 			Markers: b.coordinators.markers, OffsetsOf: b.coordinators.offsetsOf},
 		Security: api.Security{SASL: logins, Authorizer: b.authorizer,
@@ -238,6 +240,7 @@ func (b *Broker) serve(ctx context.Context) error {
 		Requests: requests, Now: b.now, Logger: b.o.Logger, Draining: b.tasks.draining,
 		Cluster: b.membership.clusterOrNil(), PeerListener: b.membership.listenerName(), FetchFromFollower: c.NearestReplicas(),
 	})
+	deadLetters.Server = handlers
 	b.topics.Store().Watch(handlers.Follow)
 	b.server = listen.Serve(b.listeners.forClients(handlers.Session), listen.Options{
 		MaxRequestBytes: largestRequest(c, b.memory),

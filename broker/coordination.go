@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/coordinators"
 	"github.com/streambus/streambus/broker/internal/group"
+	"github.com/streambus/streambus/broker/internal/share"
 	"github.com/streambus/streambus/broker/internal/share/remote"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/broker/internal/txn"
@@ -27,7 +28,8 @@ type coordination struct {
 	groups     *coordinators.Directory[*group.Coordinator]
 	txns       *coordinators.Directory[*txn.Coordinator]
 	markers    *markers
-	shareState *remote.Store // how share partitions reach their groups' coordinators
+	shareState *remote.Store  // how share partitions reach their groups' coordinators
+	shares     *share.Manager // the share partitions that this broker leads
 }
 
 // open opens the transaction coordinators last, because they immediately write markers to topics and groups.
@@ -46,6 +48,9 @@ func (c *coordination) open(ctx context.Context) error {
 
 // close fails the requests that wait for a coordinator, and returns when no marker is being written.
 func (c *coordination) close() {
+	if c.shares != nil {
+		c.shares.Close()
+	}
 	if c.shareState != nil {
 		c.shareState.Close()
 	}

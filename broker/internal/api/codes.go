@@ -15,6 +15,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/quorum"
 	"github.com/streambus/streambus/broker/internal/quota"
+	"github.com/streambus/streambus/broker/internal/share"
+	"github.com/streambus/streambus/broker/internal/share/window"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/broker/internal/txn"
 	"github.com/streambus/streambus/engine"
@@ -115,6 +117,14 @@ var codes = []struct {
 	{group.ErrInvalidRegex, wire.CodeInvalidRegularExpression},
 	{group.ErrInvalidRequest, wire.CodeInvalidRequest},
 	{group.ErrUnsupportedVersion, wire.CodeUnsupportedVersion},
+	{share.ErrSessionNotFound, wire.CodeShareSessionNotFound},
+	{share.ErrSessionEpoch, wire.CodeInvalidShareSessionEpoch},
+	{share.ErrSessionLimit, wire.CodeShareSessionLimitReached},
+	{share.ErrPartitionLimit, wire.CodeUnknownServerError}, // the one fitting code that clients accept for a partition
+	{share.ErrSaveTimeout, wire.CodeRequestTimedOut},
+	{window.ErrInvalidAck, wire.CodeInvalidRequest},
+	{window.ErrRecordState, wire.CodeInvalidRecordState},
+	{errShareRequest, wire.CodeInvalidRequest},
 	{topics.ErrAssignment, wire.CodeInvalidReplicaAssignment},
 	{topics.ErrChange, wire.CodeInvalidRequest},
 	{topics.ErrResource, wire.CodeInvalidRequest},

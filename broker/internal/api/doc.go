@@ -18,6 +18,7 @@
 //	leaders.go         leader lookup, and brief waits for leader changes
 //	produce_*.go       transaction verification, mirroring and pipelined retries
 //	fetch_*.go         fetch sessions, long polling, and fetching from followers
+//	dead_letters.go    producing the dead letters of share groups
 //	replicate.go       the leader's side of replication
 //	peers.go           inter-broker requests
 //	forward*.go        forwarding to the controller, and retries after a controller change

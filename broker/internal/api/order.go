@@ -37,6 +37,8 @@ func orderingOf(k wire.Key) ordering {
 		return pipelined
 	case wire.KeyFetch: // reads after the earlier responses are sent
 		return immediate
+	case wire.KeyShareFetch, wire.KeyShareAcknowledge: // they acknowledge before they return, and fetch as Fetch does
+		return immediate
 	case wire.KeyJoinGroup, wire.KeySyncGroup, wire.KeyHeartbeat, wire.KeyLeaveGroup, wire.KeyConsumerGroupHeartbeat,
 		wire.KeyShareGroupHeartbeat:
 		// These change the group before they return, though the response may wait for other members. A slow disk must

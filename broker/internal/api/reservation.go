@@ -53,6 +53,8 @@ func (c *session) reservation(k wire.Key) reservation {
 		m.class, m.prepaid = memory.Urgent, prepaidBytes
 	case k == wire.KeyFetch:
 		m.class, m.prepaid = memory.Poll, prepaidBytes
+	case k == wire.KeyShareFetch:
+		m.class = memory.Poll
 	case !mayBeLarge(k):
 		m.class = memory.Urgent
 	}
@@ -312,7 +314,7 @@ func (r *request) settleMemory(p listen.Pending) (err error) {
 		}
 		r.memory.leased(1)
 		p.memory, grace = r.memory, brokerDelay
-	case *pendingProduce:
+	case *pendingProduce, *pendingShareFetch:
 		grace = brokerDelay
 	}
 	r.memory.stallsAfter(grace + memory.StallTime)

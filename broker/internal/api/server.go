@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/metrics"
 	"github.com/streambus/streambus/broker/internal/quota"
+	"github.com/streambus/streambus/broker/internal/share"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/broker/internal/txn"
 	"github.com/streambus/streambus/broker/internal/txn/remote"
@@ -34,6 +35,7 @@ type Options struct {
 	Topics            *topics.Registry
 	Groups            *coordinators.Directory[*group.Coordinator]
 	Txns              Txns
+	Shares            *share.Manager
 	Quotas            *quota.Manager // nil: no quotas
 	Security          Security
 	Disk              Disk

@@ -97,6 +97,8 @@ var table = map[wire.Key]row{
 	wire.KeyDescribeTopicPartitions:      {describeTopicPartitions, 0, 0, permissions{topic(acl.Describe)}},
 	wire.KeyShareGroupHeartbeat:          {shareGroupHeartbeat, 1, 1, permissions{ofGroup(acl.Read), topic(acl.Describe)}},
 	wire.KeyShareGroupDescribe:           {shareGroupDescribe, 1, 1, permissions{ofGroup(acl.Describe), topic(acl.Describe)}},
+	wire.KeyShareFetch:                   {shareFetch, 1, 2, permissions{ofGroup(acl.Read), topic(acl.Read)}},
+	wire.KeyShareAcknowledge:             {shareAcknowledge, 1, 2, permissions{ofGroup(acl.Read), topic(acl.Read)}},
 	wire.KeyAddRaftVoter:                 {addRaftVoter, 0, 1, permissions{cluster(acl.Alter)}},
 	wire.KeyRemoveRaftVoter:              {removeRaftVoter, 0, 0, permissions{cluster(acl.Alter)}},
 	wire.KeyDescribeShareGroupOffsets:    {describeShareGroupOffsets, 0, 1, permissions{ofGroup(acl.Describe), topic(acl.Describe)}},

@@ -123,6 +123,10 @@ func throttleOf(m wire.Message) *int32 {
 		return &m.ThrottleTimeMs
 	case *wire.UnregisterBrokerResponse:
 		return &m.ThrottleTimeMs
+	case *wire.ShareFetchResponse:
+		return &m.ThrottleTimeMs
+	case *wire.ShareAcknowledgeResponse:
+		return &m.ThrottleTimeMs
 	case *wire.AddRaftVoterResponse:
 		return &m.ThrottleTimeMs
 	case *wire.RemoveRaftVoterResponse:

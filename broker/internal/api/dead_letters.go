@@ -1,0 +1,120 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/wire"
+)
+
+// DeadLetters implements share.DeadLetterSink. It sends ordinary requests, so that a dead letter passes the same checks
+// as any record. They bypass ACLs: the topic's name and its errors.deadletterqueue.group.enable are the permission.
+type DeadLetters struct{ *Server }
+
+const (
+	deadLetterPrefix = "errors.deadletterqueue.topic.name.prefix"
+	deadLetterEnable = "errors.deadletterqueue.group.enable"
+	deadLetterCreate = "errors.deadletterqueue.auto.create.topics.enable"
+
+	deadLetterTimeout = 10 * time.Second
+)
+
+// Prepare implements share.DeadLetterSink. It creates a missing topic if the broker's settings allow that.
+func (d DeadLetters) Prepare(ctx context.Context, name string) (maxBytes int, err error) {
+	v := d.Topics.Live().View()
+	if level := d.Store.Image().Level(meta.ShareVersion); level < 2 {
+		return 0, fmt.Errorf("dead-letter topics need share.version 2, and the cluster has %d", level)
+	}
+	if prefix := v.Value(deadLetterPrefix).Raw; !strings.HasPrefix(name, prefix) {
+		return 0, fmt.Errorf("the topic's name must start with %q (%s)", prefix, deadLetterPrefix)
+	}
+	if d.Topics.Topic(name) == nil && v.Bool(deadLetterCreate) {
+		if err := d.create(ctx, name); err != nil {
+			return 0, fmt.Errorf("create the topic: %w", err)
+		}
+	}
+	switch t := d.Topics.Topic(name); {
+	case t == nil:
+		return 0, fmt.Errorf("the topic does not exist; create it with %s=true", deadLetterEnable)
+	case !v.Topic(t.Settings, deadLetterEnable).On:
+		return 0, fmt.Errorf("the topic does not accept dead letters; set %s=true on it", deadLetterEnable)
+	default:
+		return t.Rules.MaxBytes, nil
+	}
+}
+
+func (d DeadLetters) create(ctx context.Context, name string) error {
+	on := "true"
+	req := &wire.CreateTopicsRequest{TimeoutMs: int32(deadLetterTimeout.Milliseconds()), Topics: []wire.CreateTopicsRequestTopic{{
+		Name: name, NumPartitions: -1, ReplicationFactor: -1, Configs: []wire.CreateTopicsRequestConfig{{Name: deadLetterEnable, Value: &on}}}}}
+	var resp wire.CreateTopicsResponse
+	if err := d.send(ctx, d.NodeID, 7, req, &resp); err != nil {
+		return err
+	}
+	if len(resp.Topics) != 1 {
+		return errDeadLetterResponse
+	}
+	if t := resp.Topics[0]; t.ErrorCode != wire.CodeNone && t.ErrorCode != wire.CodeTopicAlreadyExists {
+		return fmt.Errorf("%v: %s", t.ErrorCode, deref(t.ErrorMessage))
+	}
+	return nil
+}
+
+var errDeadLetterResponse = errors.New("the response does not match the request")
+
+// Write implements share.DeadLetterSink.
+func (d DeadLetters) Write(ctx context.Context, name string, source int32, b batch.Batch) error {
+	t := d.Topics.Topic(name)
+	if t == nil {
+		return noTopic(name)
+	}
+	index, leader := source%int32(t.Partitions), d.NodeID
+	if d.Cluster != nil {
+		at, ok := d.metadata.replicas(t, index)
+		if leader = at.Leader; !ok || leader == meta.NoBroker {
+			return fmt.Errorf("partition %d has no leader", index)
+		}
+	}
+	req := &wire.ProduceRequest{Acks: -1, TimeoutMs: int32(deadLetterTimeout.Milliseconds() / 2), Topics: []wire.ProduceRequestTopic{{
+		TopicID: wire.UUID(t.ID), Partitions: []wire.ProduceRequestPartition{{PartitionIndex: index, Records: b}}}}}
+	var resp wire.ProduceResponse
+	if err := d.send(ctx, leader, 13, req, &resp); err != nil {
+		return err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return errDeadLetterResponse
+	}
+	if p := resp.Topics[0].Partitions[0]; p.ErrorCode != wire.CodeNone {
+		return fmt.Errorf("partition %d: %v: %s", index, p.ErrorCode, deref(p.ErrorMessage))
+	}
+	return nil
+}
+
+// send has a broker, possibly this one, handle a request of this broker's own. It may arrive twice.
+func (d DeadLetters) send(ctx context.Context, to int32, version int16, req, resp wire.Message) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, deadLetterTimeout)
+	defer cancel()
+	node := strconv.Itoa(int(d.NodeID))
+	self := rpc.Caller{Principal: "Broker:" + node, Client: "streambus-dead-letters", Broker: node, Super: true}
+	frame := wire.AppendRequestFrame(nil, wire.RequestHeader{Version: version, ClientID: self.Client, HasClientID: true}, req)
+	if frame = frame[wire.SizePrefixBytes:]; to == d.NodeID {
+		frame, err = d.Forwarded(ctx, self, frame)
+	} else {
+		frame, err = d.Cluster.Peers.ProxyIdempotent(ctx, to, self, frame)
+	}
+	if err != nil {
+		return fmt.Errorf("broker %d: %w", to, err)
+	}
+	_, body, err := wire.DecodeResponseHeader(frame, req.Key(), version)
+	if err != nil {
+		return err
+	}
+	return wire.Decode(resp, version, body)
+}

@@ -1,0 +1,92 @@
+package share
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/share/window"
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// Limits of one fetch in one partition. Scattered redeliveries take a span each, without the bytes between them.
+const (
+	maxSpans = 8
+	maxReads = 64 // including those that find only markers and aborted records
+)
+
+// acquire locks records for a fetch, and adds them to out. It returns an error only if it acquired nothing.
+func (p *sharePartition) acquire(ctx context.Context, f *fetch, gate *Commit, out *Result) (err error) {
+	_, upper := p.log.ends(f.settings.Share)
+	if p.candidate(f, gate, 0, upper).Len() == 0 { // the common case of a long poll needs no turn
+		return nil
+	}
+	select {
+	case p.turn <- struct{}{}:
+		defer func() { <-p.turn }()
+	case <-ctx.Done():
+		return nil
+	}
+	from, more := batch.Offset(0), true
+	for n := 0; more && n < maxReads && len(out.Spans) < maxSpans && err == nil; n++ {
+		want := p.candidate(f, gate, from, upper)
+		if want.Len() == 0 {
+			break
+		}
+		from, more, err = p.acquireRange(ctx, f, want, upper, out)
+		if errors.Is(err, engine.ErrOffsetOutOfRange) && want.First < p.log.start() { // deleted meanwhile
+			from, more, err = want.First, true, nil
+		}
+	}
+	if len(out.Acquired) > 0 {
+		return nil
+	}
+	return err
+}
+
+// candidate returns the lowest range in [from, upper) that the fetch could acquire.
+func (p *sharePartition) candidate(f *fetch, gate *Commit, from, upper batch.Offset) window.Range {
+	logStart := p.log.start()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.usable(gate) {
+		return window.Range{}
+	}
+	p.w.Trim(logStart)
+	return p.w.Candidate(from, upper, &f.settings.policy)
+}
+
+// acquireRange reads the beginning of want and acquires from it. It returns where the read ended, and whether the fetch
+// may continue there. The caller holds the turn.
+func (p *sharePartition) acquireRange(ctx context.Context, f *fetch, want window.Range, upper batch.Offset,
+	out *Result) (next batch.Offset, more bool, err error) {
+	wanted := min(want.Len(), f.claim.Records)
+	if wanted < p.batchLen { // a read that ends within the first batch would find nothing
+		wanted = 1
+	}
+	want.Next = want.First + batch.Offset(wanted)
+	c, err := p.log.read(ctx, want, upper, f.bytes, f.settings.ReadCommitted, p.batches)
+	if err != nil {
+		return 0, false, err
+	}
+	if p.batches = c.batches; len(c.batches) > 0 {
+		p.batchLen = c.batches[len(c.batches)-1].Len()
+	}
+	before := f.claim.Records
+	if c.Size() <= f.bytes || !f.acquired { // the first batch is sent whatever its size (KIP-74)
+		_ = p.update(&f.settings, func(w *window.Window) error { // it may have been dropped
+			if !f.session.closed.Load() { // otherwise nothing would release the locks
+				out.Acquired, more = w.Acquire(out.Acquired, &f.claim, c.Range, c.batches, time.Now(), &f.settings.policy)
+			}
+			return nil
+		})
+	}
+	if f.claim.Records == before {
+		c.Release()
+		return c.Range.Next, more, nil
+	}
+	out.Spans, f.bytes, f.acquired = append(out.Spans, c.Span), f.bytes-c.Size(), true
+	p.log.Traffic.Sent(c.Size())
+	return c.Range.Next, more && f.bytes > 0, nil
+}

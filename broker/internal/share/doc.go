@@ -1,0 +1,37 @@
+// Package share is the partition leader's side of share groups (KIP-932): it locks records for consumers, applies their
+// acknowledgements, and saves the result with the group's coordinator. Package api speaks the protocol, package window
+// decides, and package group owns membership and the stored state.
+//
+//	manager.go      Manager: the sessions and share partitions of this broker
+//	session.go      Session: one member's partitions and locks
+//	fetch.go        a fetch over a session's partitions, and its long poll
+//	partition.go    one share partition: its window, timer and waiting fetches
+//	acquire.go      reading batches and locking their offsets
+//	persist.go      Open and Save
+//	deadletter.go   writing dead letters (KIP-1191)
+//	log.go          everything that a share partition reads from its log
+//	stats.go        the numbers behind the metrics
+//
+// A share partition exists only while a session uses it, or while it has locks, dead letters or changes to save. It
+// belongs to one leader epoch. Without share consumers the package runs no goroutine.
+//
+// # Invariants
+//
+//	S1   Within one Open, an offset has at most one owner.
+//	S2   Accept, release and reject succeed only once a state that contains them is committed.
+//	S3   A record whose accept or reject succeeded is never acquired under the same or a later token, except after a reset.
+//	S4   An offset becomes Done only by a transition that package window lists. Nothing is skipped.
+//	S5   The start offset decreases only by a reset, or because the log lost its tail.
+//	S6   After Open is answered, no Save with an earlier token succeeds, across coordinator failovers too.
+//	S7   Acquired ranges are ascending, disjoint, below the readable end of the log, and covered by the batches sent.
+//	S8   A refused acknowledgement changes nothing.
+//	S9   Unfinished offsets never grow beyond the limit plus one batch.
+//	S10  Dead becomes Done only after its dead letter is committed, or the group's dead-letter topic is cleared.
+//	S11  No fetch keeps waiting while it could acquire something.
+//	S12  No I/O and no callback runs under a share partition's mutex.
+//
+// # Locks
+//
+// Session.mu comes before Manager.mu, and that before sharePartition.mu. None is held across I/O or a blocking channel
+// operation. sharePartition.turn is held across reads of the log, and is taken with no lock held.
+package share

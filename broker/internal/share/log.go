@@ -1,0 +1,127 @@
+package share
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/share/window"
+	"github.com/streambus/streambus/broker/internal/topics/admit"
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// Source is a partition that this broker leads.
+type Source struct {
+	Topic     string
+	Rules     *admit.Rules // of the topic; they bound decompression
+	Partition *partition.Partition
+}
+
+// sourceLog is a Source in one leader epoch. Only this type reads records and offsets from it.
+type sourceLog struct {
+	partition.Leadership
+	topic string
+	rules *admit.Rules
+}
+
+func newLog(from Source) (_ sourceLog, ok bool) {
+	lead, ok := partition.Leader{Partition: from.Partition}.Leadership()
+	return sourceLog{lead, from.Topic, from.Rules}, ok && lead.Err() == nil
+}
+
+// serves reports whether l is the current leadership of a source.
+func (l *sourceLog) serves(from Source) bool { return l.Partition == from.Partition && !l.Ended() }
+
+// start returns the offset below which records are deleted.
+func (l *sourceLog) start() batch.Offset { return l.Start() }
+
+// ends returns the high watermark, and the offset below which the group may read.
+func (l *sourceLog) ends(s *config.Share) (high, upper batch.Offset) {
+	if s.ReadCommitted {
+		return l.Ends()
+	}
+	high = l.HighWatermark()
+	return high, high
+}
+
+// resetOffset returns where a group starts that has no start offset yet.
+func (l *sourceLog) resetOffset(_ context.Context, r config.OffsetReset) (batch.Offset, error) {
+	high := l.HighWatermark()
+	switch {
+	case r.Earliest:
+		return l.start(), nil
+	case r.ByDuration:
+		at, ok, err := l.Log().OffsetForTime(max(time.Now().Add(-r.Duration).UnixMilli(), 0))
+		if ok {
+			return min(at.Offset, high), nil
+		}
+		return high, err
+	}
+	return high, nil
+}
+
+// survivingEnd returns the offset up to which the log still has the records that it had in an earlier leader epoch.
+// It is lower than it was then only if unflushed records were lost, or after an unclean election.
+func (l *sourceLog) survivingEnd(epoch batch.Epoch) batch.Offset {
+	high := l.HighWatermark()
+	if _, end, ok := l.Log().EpochEnd(epoch); ok {
+		return min(end, high)
+	}
+	return high
+}
+
+// chunk is the result of one read.
+type chunk struct {
+	engine.Span
+	window.Range                // the offsets that it covers, including those that compaction removed
+	batches      []window.Batch // in the span
+}
+
+// read returns the batches from the one that holds want.First, as far as they end within want, and at least one. It
+// reuses the memory of batches. The caller must Release the chunk. Errors: those of engine.Log.Read.
+func (l *sourceLog) read(_ context.Context, want window.Range, upper batch.Offset, maxBytes int, committed bool,
+	batches []window.Batch) (c chunk, err error) {
+	if want.Len() > 1 {
+		c.Span, err = l.Read(want.First, want.Next, maxBytes)
+	}
+	if err == nil && c.Size() == 0 {
+		c.Span, err = l.Read(want.First, upper, 1)
+	}
+	if err != nil {
+		return chunk{}, err
+	}
+	c.Range, c.batches = window.Range{First: want.First, Next: c.Span.Next()}, batches[:0]
+	var aborted []engine.AbortedTxn
+	if committed {
+		aborted, err = l.Log().Aborted(nil, c.First, c.Range.Next)
+	}
+	if err == nil {
+		err = c.Headers(func(h batch.Batch, _ int) bool {
+			c.batches = append(c.batches, describe(h, aborted))
+			c.Range.Next = h.NextOffset()
+			return true
+		})
+	}
+	if err == nil && c.Len() <= 0 {
+		err = fmt.Errorf("%w: no batch at offset %d, below %d", engine.ErrCorrupt, want.First, upper)
+	}
+	if err != nil {
+		c.Release()
+		return chunk{}, err
+	}
+	return c, nil
+}
+
+// describe tells from a batch's header whether it has records to deliver. Unlike Fetch, ShareFetch has no list of
+// aborted transactions, so the broker must filter them.
+func describe(h batch.Batch, aborted []engine.AbortedTxn) window.Batch {
+	b := window.Batch{Range: window.Range{First: h.BaseOffset(), Next: h.NextOffset()}, Timestamp: h.MaxTimestamp()}
+	b.Skip = h.Control() || h.Count() == 0 || h.Transactional() && slices.ContainsFunc(aborted, func(a engine.AbortedTxn) bool {
+		return a.ProducerID == h.ProducerID() && a.First <= b.First && b.First < a.Last
+	})
+	return b
+}

@@ -1,0 +1,47 @@
+package broker
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/share"
+	"github.com/streambus/streambus/broker/internal/topics"
+)
+
+// openShares prepares to serve share consumers from the partitions that this broker leads.
+func (c *coordination) openShares(deadLetters share.DeadLetterSink) {
+	settings := &shareSettingsCache{topics: c.topics}
+	c.shares = share.New(share.Options{Store: c.shareState, Settings: settings.of, DeadLetters: deadLetters,
+		MaxSessions: c.config.Int("group.share.max.share.sessions"), Logger: c.logger})
+}
+
+// shareSettingsCache parses a share group's settings once for each version of the metadata.
+type shareSettingsCache struct {
+	topics *topics.Registry
+	latest atomic.Pointer[parsedShareSettings]
+}
+
+type parsedShareSettings struct {
+	image   *meta.Image
+	byGroup sync.Map // of *config.Share; the groups without settings of their own share the key ""
+}
+
+func (c *shareSettingsCache) of(group string) *config.Share {
+	image, parsed := c.topics.Store().Image(), c.latest.Load()
+	if parsed == nil || parsed.image != image {
+		parsed = &parsedShareSettings{image: image}
+		c.latest.Store(parsed)
+	}
+	own := image.GroupSettings[group]
+	if len(own) == 0 {
+		group = ""
+	}
+	s, ok := parsed.byGroup.Load(group)
+	if !ok {
+		fresh := c.topics.Live().View().Share(own)
+		s, _ = parsed.byGroup.LoadOrStore(group, &fresh)
+	}
+	return s.(*config.Share)
+}
