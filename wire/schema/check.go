@@ -55,6 +55,9 @@ type Version struct {
 	Schema *Schema
 }
 
+// stepsPerVersion extends the budget of a check, so that a long history of ordinary schemas does not exhaust it.
+const stepsPerVersion = 1 << 15
+
 // Check returns why s cannot follow the earlier versions, which are given oldest first, or nothing if it can. It reports
 // the conflicts with the latest version that has any. A check that exceeds its budget fails.
 func (s *Schema) Check(level Level, policy Policy, earlier []Version) []Reason {
@@ -64,6 +67,7 @@ func (s *Schema) Check(level Level, policy Policy, earlier []Version) []Reason {
 	base := Level(strings.TrimSuffix(string(level), "_TRANSITIVE"))
 	c := &compat.Check{Lenient: policy == Lenient}
 	for _, v := range slices.Backward(earlier) {
+		c.Spend(-stepsPerVersion)
 		var reasons []Reason
 		if base == Backward || base == Full {
 			c.Forward = false

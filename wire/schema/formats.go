@@ -3,6 +3,8 @@ package schema
 import (
 	"github.com/streambus/streambus/wire/schema/avro"
 	"github.com/streambus/streambus/wire/schema/compat"
+	"github.com/streambus/streambus/wire/schema/jsonschema"
+	"github.com/streambus/streambus/wire/schema/proto"
 )
 
 type avroFormat struct{ *avro.Schema }
@@ -31,3 +33,68 @@ func (f avroFormat) encoder(string) (Encoder, []int, error) {
 }
 
 func (f avroFormat) decode(dst, body []byte, _ []int) ([]byte, error) { return f.Decode(dst, body) }
+
+type protoFormat struct{ *proto.File }
+
+func parseProto(text string, references []Reference) (protoFormat, error) {
+	imports := make(map[string]*proto.File, len(references))
+	for _, r := range references {
+		imports[r.Name] = r.Schema.format.(protoFormat).File
+	}
+	f, err := proto.ParseFile(text, imports)
+	return protoFormat{f}, err
+}
+
+func (f protoFormat) canonical() []byte { return f.Canonical() }
+
+func (f protoFormat) reads(c *compat.Check, writer format) []Reason {
+	return f.Reads(c, writer.(protoFormat).File)
+}
+
+func (f protoFormat) name(indexes []int) (string, error) {
+	m, err := f.MessageAt(indexes)
+	if err != nil {
+		return "", err
+	}
+	return m.Name(), nil
+}
+
+func (f protoFormat) encoder(message string) (Encoder, []int, error) { return f.Message(message) }
+
+func (f protoFormat) decode(dst, body []byte, indexes []int) ([]byte, error) {
+	m, err := f.MessageAt(indexes)
+	if err != nil {
+		return dst, err
+	}
+	return m.Decode(dst, body)
+}
+
+type jsonFormat struct{ *jsonschema.Schema }
+
+func parseJSON(text string, references []Reference, strict bool) (format, error) {
+	parsed := make(map[string]*jsonschema.Schema, len(references))
+	for _, r := range references {
+		parsed[r.Name] = r.Schema.format.(jsonFormat).Schema
+	}
+	s, err := jsonschema.Parse([]byte(text), parsed)
+	if err == nil && strict {
+		err = s.Validate()
+	}
+	return jsonFormat{s}, err
+}
+
+func (f jsonFormat) canonical() []byte          { return f.Canonical() }
+func (f jsonFormat) name([]int) (string, error) { return f.Title(), nil }
+
+func (f jsonFormat) reads(c *compat.Check, writer format) []Reason {
+	return f.Reads(c, writer.(jsonFormat).Schema)
+}
+
+func (f jsonFormat) encoder(string) (Encoder, []int, error) {
+	e, err := f.NewEncoder()
+	return e, nil, err
+}
+
+func (jsonFormat) decode(dst, body []byte, _ []int) ([]byte, error) {
+	return jsonschema.Decode(dst, body)
+}

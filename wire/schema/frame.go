@@ -47,6 +47,14 @@ type Frame struct {
 	inHeader bool
 }
 
+// String returns the ID or GUID.
+func (f Frame) String() string {
+	if f.ByGUID {
+		return f.GUID.String()
+	}
+	return fmt.Sprint(f.ID)
+}
+
 // ErrNoFrame reports a key or value that does not name a schema.
 var ErrNoFrame = errors.New("the data does not start with a magic byte and a schema ID")
 

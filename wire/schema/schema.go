@@ -107,8 +107,13 @@ func parse(t Type, text string, references []Reference, strict bool) (*Schema, e
 	switch t {
 	case Avro:
 		s.format, err = parseAvro(text, all, strict)
-	default:
-		err = fmt.Errorf("%s schemas are not supported", t)
+	case Protobuf:
+		var f protoFormat
+		if f, err = parseProto(text, all); err == nil {
+			s.format, s.text = f, f.Text()
+		}
+	case JSON:
+		s.format, err = parseJSON(text, all, strict)
 	}
 	if err != nil {
 		return nil, err
@@ -149,6 +154,9 @@ func (s *Schema) Text() string { return s.text }
 
 // Serialized returns the answer to format=serialized: the base64 descriptor of a Protobuf schema, and otherwise Text.
 func (s *Schema) Serialized() string {
+	if f, ok := s.format.(protoFormat); ok {
+		return f.Serialized()
+	}
 	return s.text
 }
 
@@ -182,7 +190,8 @@ type Encoder interface {
 }
 
 // NewEncoder returns an encoder of whole records: the header with the given schema ID, then the body. message names a
-// Protobuf message; the empty name means the file's first.
+// Protobuf message; the empty name means the file's first. Validating with a JSON Schema has no work limit, so a broker
+// must not encode for that type.
 func (s *Schema) NewEncoder(id uint32, message string) (Encoder, error) {
 	if message != "" && s.kind != Protobuf {
 		return nil, fmt.Errorf("only Protobuf schemas have messages, and this schema is %s", s.kind)

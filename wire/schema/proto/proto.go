@@ -1,5 +1,5 @@
-// Package proto converts JSON documents to Protobuf's binary encoding, and finds the message indexes that identify a
-// message within a registered schema.
+// Package proto compiles and compares Protobuf schemas, converts between JSON documents and Protobuf's binary encoding,
+// and finds the message indexes that identify a message within a registered schema.
 package proto
 
 import (
@@ -13,6 +13,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/streambus/streambus/wire/schema/internal/jsontext"
+	"github.com/streambus/streambus/wire/schema/internal/limit"
 )
 
 // Message is a message type of a descriptor set. It implements schema.Encoder.
@@ -44,13 +47,18 @@ func Parse(set []byte, message string) (*Message, error) {
 }
 
 // Append implements schema.Encoder for documents in Protobuf's JSON mapping.
-func (m *Message) Append(dst, document []byte) ([]byte, error) {
+func (m *Message) Append(dst, document []byte) (out []byte, err error) {
+	out = dst
+	defer recoverAs(&err)
+	if jsontext.Depth(document) > 2*limit.Depth { // a list and a message per level
+		return dst, limit.ErrValue
+	}
 	v := dynamicpb.NewMessage(m.descriptor)
 	if err := (protojson.UnmarshalOptions{Resolver: m.types}).Unmarshal(document, v); err != nil {
 		return dst, err
 	}
 	// Unmarshal has checked the required fields.
-	out, err := proto.MarshalOptions{Deterministic: true, AllowPartial: true}.MarshalAppend(dst, v)
+	out, err = proto.MarshalOptions{Deterministic: true, AllowPartial: true}.MarshalAppend(dst, v)
 	if err != nil {
 		return dst, err
 	}

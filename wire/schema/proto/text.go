@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/wire/schema"
+	"github.com/streambus/streambus/wire/schema/internal/limit"
 )
 
 // tokens matches comments, strings, names and the punctuation that delimits declarations.
@@ -35,7 +35,7 @@ func IndexesInText(text, message string) (indexes []int, isText bool) {
 			pkg = last[1] + "."
 		case token == "}" && len(scopes) > 1:
 			scopes = scopes[:len(scopes)-1]
-		case token == "{" && len(scopes) > schema.MaxDepth:
+		case token == "{" && len(scopes) > limit.Depth:
 			return nil, isText
 		case token == "{" && last[0] == "message" && last[1] != "=" && (len(scopes) == 1 || top.name != ""):
 			isText = true

@@ -1,0 +1,123 @@
+package jsonschema
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	validator "github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/streambus/streambus/wire/schema/internal/jsontext"
+	"github.com/streambus/streambus/wire/schema/internal/limit"
+)
+
+// Decode appends a record's JSON to dst as one line, without validating it. On error it returns dst unchanged.
+func Decode(dst, body []byte) ([]byte, error) {
+	if len(body) > limit.Value || jsontext.Depth(body) > limit.Depth {
+		return dst, limit.ErrValue
+	}
+	buf := bytes.NewBuffer(dst)
+	if err := json.Compact(buf, bytes.ToValidUTF8(body, []byte("\uFFFD"))); err != nil {
+		return dst, fmt.Errorf("invalid JSON: %w", err)
+	}
+	return buf.Bytes(), nil
+}
+
+// Encoder implements schema.Encoder: it validates documents. Its work is not bounded, so a broker must not use it.
+type Encoder struct{ compiled *validator.Schema }
+
+var validatorDrafts = map[int]*validator.Draft{4: validator.Draft4, 6: validator.Draft6, 7: validator.Draft7,
+	2019: validator.Draft2019, 2020: validator.Draft2020}
+
+// NewEncoder compiles the schema for validation. Patterns that Go cannot evaluate, such as lookaheads, match anything.
+func (s *Schema) NewEncoder() (*Encoder, error) {
+	c := validator.NewCompiler()
+	c.UseLoader(loader{s}) // the default one opens files
+	c.UseRegexpEngine(func(expression string) (validator.Regexp, error) {
+		if re, err := regexp.Compile(expression); err == nil {
+			return re, nil
+		}
+		return anyString(expression), nil
+	})
+	compiled, err := c.Compile(rootURL)
+	if err != nil {
+		return nil, fmt.Errorf("cannot validate with this schema: %s", oneLine(err))
+	}
+	return &Encoder{compiled}, nil
+}
+
+// Append implements schema.Encoder.
+func (e *Encoder) Append(dst, document []byte) ([]byte, error) {
+	out, err := Decode(dst, document)
+	if err != nil {
+		return dst, err
+	}
+	v, err := validator.UnmarshalJSON(bytes.NewReader(document))
+	if err == nil {
+		err = e.compiled.Validate(v)
+	}
+	if err != nil {
+		return dst, errors.New(oneLine(err))
+	}
+	return out, nil
+}
+
+// oneLine joins the validator's list of causes, without its heading.
+func oneLine(err error) string {
+	lines := strings.Split(err.Error(), "\n")
+	if len(lines) > 1 {
+		lines = lines[1:]
+	}
+	for i, line := range lines {
+		lines[i] = strings.TrimLeft(line, " -")
+	}
+	return fmt.Sprintf("%.500s", strings.Join(lines, "; "))
+}
+
+const rootURL = "schema://registry/schema"
+
+// loader serves a schema and its references to the validator.
+type loader struct{ *Schema }
+
+func (l loader) Load(address string) (any, error) {
+	if address == rootURL {
+		return l.document.withDraft(), nil
+	}
+	var found *Schema
+	longest := 0
+	for _, name := range slices.Sorted(maps.Keys(l.references)) {
+		s, suffix := l.references[name], path.Clean("/"+name)
+		if name == address || s.document.id == address {
+			return s.document.withDraft(), nil
+		}
+		if len(suffix) > longest && strings.HasSuffix(address, suffix) { // a relative name
+			found, longest = s, len(suffix)
+		}
+	}
+	if found == nil {
+		return nil, ErrUnknownReference
+	}
+	return found.document.withDraft(), nil
+}
+
+// withDraft returns the document with the $schema under which it was parsed.
+func (d *document) withDraft() any {
+	root, ok := d.value.(object)
+	if !ok {
+		return d.value
+	}
+	root = maps.Clone(root)
+	root["$schema"] = validatorDrafts[d.draft].String()
+	return root
+}
+
+type anyString string
+
+func (s anyString) String() string        { return string(s) }
+func (anyString) MatchString(string) bool { return true }
