@@ -3,6 +3,8 @@ package broker_test
 import (
 	"fmt"
 	"net"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -87,4 +89,34 @@ func TestAlterOtherBrokerSettings(t *testing.T) {
 	}
 	c.start(i)
 	testenv.Eventually(t, "changed while it was down", has("127.0.0.4:40"))
+}
+
+// Concurrent changes to one topic's settings all take effect.
+func TestConcurrentTopicSettingChanges(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	adm, ctx := kadm.NewClient(c.client()), within(t, testTimeout)
+	createReplicated(t, adm, 1, "orders")
+	const writers, changes = 6, 5
+	var wg sync.WaitGroup
+	for w := range writers {
+		adm := kadm.NewClient(c.client()) // the requests of one connection would run in turn
+		wg.Go(func() {
+			for i := range changes {
+				change := kadm.AlterConfig{Op: kadm.AppendConfig, Name: throttledReplicas, Value: new(fmt.Sprintf("%d:%d", w, i))}
+				if r, err := adm.AlterTopicConfigs(ctx, []kadm.AlterConfig{change}, "orders"); err != nil || r[0].Err != nil {
+					t.Error(r, err)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	all, err := connect(t, c.brokers[0].addr).Settings(ctx, admin.Resource{Topic: "orders"}, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	i := slices.IndexFunc(all, func(s admin.Setting) bool { return s.Key == throttledReplicas })
+	if i < 0 || strings.Count(all[i].Value, ":") != writers*changes {
+		t.Errorf("after %d appends to %s, the settings are %v", writers*changes, throttledReplicas, all)
+	}
 }

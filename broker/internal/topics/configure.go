@@ -92,10 +92,15 @@ func (c *Configs) findTopic(name string) (*target, error) {
 	if t == nil {
 		return nil, fmt.Errorf("%w: %q", ErrNoTopic, name)
 	}
+	// In a cluster the catalog lags the metadata, and a change that started from it would undo the one before.
+	latest := c.store.Image().ByID.Get(t.ID)
+	if latest == nil {
+		return nil, fmt.Errorf("%w: %q", ErrNoTopic, name)
+	}
 	v := c.live.View()
 	return &target{
-		table: config.TopicDefs, overrides: t.Settings, class: ErrSetting,
-		current: func(name string) config.Value { return v.Topic(withDefaults(v, t.Topic), name) },
+		table: config.TopicDefs, overrides: latest.Settings, class: ErrSetting,
+		current: func(name string) config.Value { return v.Topic(withDefaults(v, latest), name) },
 		check: func(next map[string]string) string {
 			fault := v.CheckTopic(next)
 			if fault == "" && t.Internal && !slices.Equal(v.Topic(next, "cleanup.policy").Items, []string{"compact"}) {
