@@ -114,6 +114,7 @@ func crashOptions(fs disk.FS) Options {
 // change them between runs.
 func otherOptions(rng *rand.Rand, fs disk.FS) Options {
 	o := crashOptions(fs)
+	o.CommitInitialBytes = o.CommitFileBytes
 	o.CommitFileBytes <<= rng.IntN(2)
 	o.CommitFiles = 2 + rng.IntN(3)
 	o.IO = []string{"auto", "auto", "sync"}[rng.IntN(3)]

@@ -60,7 +60,7 @@ func (e *Engine) Drop(name string) error {
 	if !fault.Transient(finishErr) {
 		err = errors.Join(err, finishErr)
 	}
-	if finishErr != nil || int64(e.committer.Durable()-at) >= e.o.CommitFileBytes/2 {
+	if finishErr != nil || int64(e.committer.Durable()-at) >= e.committer.FileBytes()/2 {
 		e.checkpoints.request() // to finish the drop, or to recycle a commit-log file that the drop kept in use
 	}
 	return err

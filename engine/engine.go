@@ -126,7 +126,8 @@ func (e *Engine) start(ctx context.Context) error {
 	e.probeDirect()
 	e.committer, err = commit.Start(commit.Options{
 		FS: e.o.FS, Dir: path.Join(e.o.Dir, logdir.CommitDir), FileBytes: e.o.CommitFileBytes, Files: e.o.CommitFiles,
-		GroupBytes: e.o.GroupBytes, QueueBytes: e.o.QueueBytes, Placing: e.o.WriteOnceBytes >= 0, Target: &publisher{e: e},
+		InitialBytes: e.o.CommitInitialBytes,
+		GroupBytes:   e.o.GroupBytes, QueueBytes: e.o.QueueBytes, Placing: e.o.WriteOnceBytes >= 0, Target: &publisher{e: e},
 		Direct: e.direct.Load(), DirectRefused: e.disableDirect,
 	}, r.End)
 	if err != nil {
@@ -235,6 +236,8 @@ func (e *Engine) commitError(err error) error {
 		return ErrClosed
 	case errors.Is(err, ErrFencedLeader):
 		return err
+	case errors.Is(err, commit.ErrNoRoom):
+		return fmt.Errorf("%w: %w", ErrFull, err)
 	}
 	e.vol.MarkFailed(err)
 	return e.Err()

@@ -21,9 +21,11 @@ type Options struct {
 	FS              disk.FS          // default: the real file system
 	Failpoints      *disk.Failpoints // wraps the disk, to test callers against a slow or full one; default none, at no cost
 	Logger          *slog.Logger     // default: discard
-	CommitFileBytes int64            // size of one commit-log file, a multiple of 4096, at least 64 KiB; default 256 MiB
+	CommitFileBytes int64            // largest size of a commit-log file, a multiple of 4096, at least 64 KiB; default 256 MiB
 	CommitFiles     int              // maximum number of commit-log files; default 4, minimum 2
 	GroupBytes      int              // maximum size of one group commit; default 32 MiB
+	// size of the first commit-log files, with the same constraints; they grow with the load; default CommitFileBytes
+	CommitInitialBytes int64
 	// a log's share of a group goes straight to its segment from this size on; default 256 KiB; -1 = never
 	WriteOnceBytes int64
 	QueueBytes     int64 // maximum queued for the committer, beyond which Append blocks; default 64 MiB
@@ -59,6 +61,8 @@ func (o *Options) defaults() {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	setDefault(&o.CommitFileBytes, 256<<20)
+	setDefault(&o.CommitInitialBytes, o.CommitFileBytes)
+	o.CommitInitialBytes = min(o.CommitInitialBytes, o.CommitFileBytes)
 	setDefault(&o.CommitFiles, 4)
 	setDefault(&o.GroupBytes, 32<<20)
 	setDefault(&o.WriteOnceBytes, 256<<10)
@@ -97,6 +101,9 @@ func (o *Options) validate() error {
 	case o.CommitFileBytes < 64<<10 || o.CommitFileBytes%disk.PageSize != 0:
 		return fmt.Errorf("engine: a commit-log file of %d bytes: must be a multiple of %d and at least 64 KiB",
 			o.CommitFileBytes, disk.PageSize)
+	case o.CommitInitialBytes < 64<<10 || o.CommitInitialBytes%disk.PageSize != 0:
+		return fmt.Errorf("engine: an initial commit-log file of %d bytes: must be a multiple of %d and at least 64 KiB",
+			o.CommitInitialBytes, disk.PageSize)
 	case o.CommitFiles < 2:
 		return fmt.Errorf("engine: %d commit-log files: at least 2 are needed", o.CommitFiles)
 	case o.WatermarkInterval < 0:

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"github.com/edsrzf/mmap-go"
-	"golang.org/x/sys/unix"
 )
 
 // Arena is memory outside the Go heap. It is page-aligned, zeroed, fixed in size and never moved, so it suits io_uring,
@@ -38,7 +37,7 @@ func NewArena(size int) (*Arena, error) {
 
 // UseHugePages asks the kernel to back the arena with transparent huge pages. A direct write then pins few pages, and
 // reaches the device in few segments. The kernel may ignore it.
-func (a *Arena) UseHugePages() { _ = unix.Madvise(a.m, unix.MADV_HUGEPAGE) }
+func (a *Arena) UseHugePages() { adviseHugePages(a.m) }
 
 // Bytes is the whole arena, valid until Free.
 func (a *Arena) Bytes() []byte { return a.m }

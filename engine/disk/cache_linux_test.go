@@ -1,3 +1,5 @@
+//go:build !portable
+
 package disk
 
 import (
@@ -46,16 +48,6 @@ func evict(t testing.TB, f File) {
 	if err := unix.Fadvise(int(fd), 0, 0, unix.FADV_RANDOM); err != nil { // disable readahead
 		t.Fatal(err)
 	}
-}
-
-// eventually retries cond, because the kernel may briefly lock or evict a page.
-func eventually(cond func() bool) bool {
-	for range 100 {
-		if cond() {
-			return true
-		}
-	}
-	return false
 }
 
 // TestInCache reads pages of a cold file in random order: a range is in the cache when all of its pages were read, and

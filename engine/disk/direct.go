@@ -3,11 +3,8 @@ package disk
 import (
 	"errors"
 	"fmt"
-	"os"
 	"syscall"
 	"unsafe"
-
-	"golang.org/x/sys/unix"
 )
 
 // DirectOpener is an FS that can bypass the page cache (O_DIRECT).
@@ -34,9 +31,6 @@ func DirectRefused(err error) bool {
 
 // PageUp rounds n up to a multiple of PageSize.
 func PageUp(n int64) int64 { return (n + PageSize - 1) &^ (PageSize - 1) }
-
-// OpenDirect implements DirectOpener.
-func (OS) OpenDirect(name string) (File, error) { return openOS(name, os.O_RDWR|unix.O_DIRECT) }
 
 // OpenDirect implements DirectOpener. The file refuses a misaligned write, as Linux does.
 func (m *Mem) OpenDirect(name string) (File, error) {

@@ -165,8 +165,11 @@ func TestFailpointsFull(t *testing.T) {
 	everywhereOver(t, &p, func(t *testing.T, d FS, dir string) {
 		at := func(name string) string { return path.Join(dir, name) }
 		log := put(t, d, at("log"), make([]byte, 100))
-		if err := errors.Join(log.Allocate(5000), d.MkdirAll(at("dir"))); err != nil {
+		space := int64(5000)
+		if reserved, err := Reserve(log, space); errors.Join(err, d.MkdirAll(at("dir"))) != nil {
 			t.Fatal(err)
+		} else if !reserved { // the portable backend
+			space = 100
 		}
 		p.Set(Fault{Full: true})
 		defer p.Set(Fault{})
@@ -197,9 +200,9 @@ func TestFailpointsFull(t *testing.T) {
 			do   func() error
 		}{
 			{"overwrite", func() error { return log.WriteVec([][]byte{make([]byte, 100)}, 0) }},
-			{"write into preallocated space", func() error { return log.WriteVec([][]byte{make([]byte, 4000), make([]byte, 1000)}, 0) }},
+			{"write into preallocated space", func() error { return log.WriteVec([][]byte{make([]byte, 60), make([]byte, space-60)}, 0) }},
 			{"write nothing", func() error { return log.WriteVec(nil, 9999) }},
-			{"preallocate again", func() error { return log.Allocate(5000) }},
+			{"preallocate again", func() error { return log.Allocate(space) }},
 			{"sync", log.Sync},
 			{"existing directory", func() error { return d.MkdirAll(at("dir")) }},
 			{"rename", func() error { return d.Rename(at("log"), at("other")) }},
@@ -327,4 +330,14 @@ func TestFailpointsFullUsesNoSpace(t *testing.T) {
 	if refusals(&p) < 100 {
 		t.Errorf("too little coverage: only %d rejections", refusals(&p))
 	}
+}
+
+// eventually retries cond, because the kernel may briefly lock or evict a page.
+func eventually(cond func() bool) bool {
+	for range 100 {
+		if cond() {
+			return true
+		}
+	}
+	return false
 }

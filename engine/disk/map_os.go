@@ -41,22 +41,7 @@ func (OS) Map(name string) (*Mapping, error) {
 	return newMapping(m, m.Unmap), nil
 }
 
-// populate faults in every page. MADV_POPULATE_READ (Linux 5.14) reports an unreadable page as an error instead of a
-// fault, and blocks in a system call, which the scheduler can see. Older kernels use readahead and a touch under Guard.
-func populate(b []byte) error {
-	for {
-		switch err := unix.Madvise(b, unix.MADV_POPULATE_READ); err {
-		case unix.EINTR, unix.EAGAIN:
-		case unix.EINVAL:
-			return touch(b)
-		case unix.EFAULT: // where a load would be a SIGBUS
-			return unix.EIO
-		default:
-			return err
-		}
-	}
-}
-
+// touch faults in every page by reading it.
 func touch(b []byte) error {
 	_ = unix.Madvise(b, unix.MADV_WILLNEED) // a hint
 	var sum byte

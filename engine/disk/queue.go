@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"sync"
 	"sync/atomic"
-
-	"golang.org/x/sys/unix"
 )
 
 // WriteOp is File.WriteVec as an operation of a Queue.
@@ -94,11 +92,4 @@ func (Syscalls) Sync(ops []SyncOp) error {
 	}
 	wg.Wait()
 	return cmp.Or(errs...)
-}
-
-// StartWriteBack starts writeback of a range without waiting. The next sync reports any error.
-func StartWriteBack(f File, off, n int64) {
-	if fd, ok := f.Descriptor(); ok {
-		_ = unix.SyncFileRange(int(fd), off, n, unix.SYNC_FILE_RANGE_WRITE)
-	}
 }

@@ -33,16 +33,17 @@ type Target interface {
 	Failed(err error, entries []Entry)
 }
 
-// Options configures a Committer. All fields are required, except that an unlogged Committer needs only GroupBytes,
+// Options configures a Committer. All fields but InitialBytes are required, except that an unlogged Committer needs only GroupBytes,
 // QueueBytes and Target.
 type Options struct {
-	FS         disk.FS
-	Dir        string // the "commit" directory
-	FileBytes  int64  // multiple of disk.PageSize, >= 64 KiB
-	Files      int    // number of files in rotation, >= 2
-	GroupBytes int    // maximum batch bytes in a group, unless a single batch is larger
-	QueueBytes int64  // maximum queued bytes
-	Placing    bool   // Target may place batches. Releases before file version 3 cannot read such a log
+	FS           disk.FS
+	Dir          string // the "commit" directory
+	FileBytes    int64  // the largest size of a file; a multiple of disk.PageSize, >= 64 KiB
+	InitialBytes int64  // the size of the first files (growth.go), with the same constraints; 0: FileBytes
+	Files        int    // number of files in rotation, >= 2
+	GroupBytes   int    // maximum batch bytes in a group, unless a single batch is larger
+	QueueBytes   int64  // maximum queued bytes
+	Placing      bool   // Target may place batches. Releases before file version 3 cannot read such a log
 
 	// Direct lets small frames bypass the page cache. DirectRefused, which may be nil, is called if the file system
 	// then refuses one.
@@ -69,16 +70,18 @@ type Committer struct {
 	markDue bool
 	err     error // the first error (C4)
 
-	newest  atomic.Uint32 // see File
-	durable atomic.Uint64 // LSN; the commit goroutine advances it after Target.Flushed
-	covered atomic.Uint64 // LSN of the last checkpoint passed to Recycle
-	placed  atomic.Int64  // bytes placed since the last Recycle
-	count   counters
+	newest   atomic.Uint32 // see File
+	durable  atomic.Uint64 // LSN; the commit goroutine advances it after Target.Flushed
+	covered  atomic.Uint64 // LSN of the last checkpoint passed to Recycle
+	placed   atomic.Int64  // bytes placed since the last Recycle
+	smallest atomic.Int64  // see FileBytes
+	count    counters
 
 	// Owned by the commit goroutine.
 	cur       *file
-	at        LSN // of the next frame
-	frame     LSN // of the last frame
+	curSince  time.Time // when cur was taken
+	at        LSN       // of the next frame
+	frame     LSN       // of the last frame
 	spare     []Entry
 	head      []byte
 	vec       [][]byte
@@ -139,7 +142,7 @@ var processStart = time.Now()
 // Start opens a new file at or after LSN at, and starts the goroutines. Recovery must be complete, with a durable
 // checkpoint that covers everything below at.
 func Start(o Options, at LSN) (*Committer, error) {
-	c := &Committer{o: o, at: at, groups: newGrouper(min(int64(o.GroupBytes), o.FileBytes-2*disk.PageSize))}
+	c := &Committer{o: o, at: at, curSince: time.Now(), groups: newGrouper(int64(o.GroupBytes))}
 	c.work.L, c.space.L = &c.mu, &c.mu
 	c.durable.Store(uint64(at))
 	s, err := openSupply(o, at)
@@ -151,6 +154,7 @@ func Start(o Options, at LSN) (*Committer, error) {
 		return nil, err
 	}
 	c.at, c.out = c.cur.start, newWriter(o)
+	c.fitGroups()
 	c.covered.Store(uint64(c.at))
 	c.newest.Store(uint32(c.cur.sequence + 1))
 	c.wg.Go(c.run)
@@ -183,8 +187,11 @@ func MaxBatch(fileBytes int64) int64 {
 
 // Admit waits until n bytes fit in the queue, and reserves them. Call it before Enqueue with no lock held, and call
 // Release if Enqueue does not follow. Before it waits, and after each WakeWaiters, Admit calls canceled, which must
-// take no lock. Errors: ErrClosed, the first disk error, the error from canceled.
+// take no lock. Errors: ErrClosed, the first disk error, the error from canceled, ErrNoRoom.
 func (c *Committer) Admit(n int, canceled func() error) error {
+	if err := c.checkRoom(n); err != nil {
+		return err
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.queued > 0 && c.queued+int64(n) > queueLimit(c.o.QueueBytes, n) && c.err == nil && !c.closing {
@@ -357,7 +364,7 @@ func (c *Committer) commit(group []Entry) error {
 	}
 	size := frameSize(group)
 	if c.at+LSN(size) > c.cur.end()-disk.PageSize { // the last page is reserved for the rotation mark
-		if err := c.rotate(); err != nil {
+		if err := c.rotate(size); err != nil {
 			return err
 		}
 	}
@@ -381,8 +388,12 @@ func (c *Committer) askForCheckpoint(group []Entry, frameBytes int64) {
 		}
 	}
 	c.sinceFull += disk.PageUp(frameBytes) + placed
+	logged := int64(c.at - LSN(c.covered.Load()))
 	half := c.o.FileBytes * int64(c.o.Files) / 2
-	if int64(c.at-LSN(c.covered.Load()))+c.placed.Add(placed) > half && c.sinceFull > half/4 {
+	if now := c.smallest.Load() * int64(c.o.Files) / 2; logged > now { // the files have not grown to their full size
+		half = now
+	}
+	if logged+c.placed.Add(placed) > half && c.sinceFull > half/4 {
 		c.sinceFull = 0
 		c.o.Target.Full()
 	}
@@ -404,12 +415,15 @@ func (c *Committer) flush(group []Entry, placed []disk.SyncOp) error {
 	return c.cur.exists()
 }
 
-// rotate switches to the next file, and waits for one if none is free.
-func (c *Committer) rotate() error {
+// rotate switches to the next file, which must hold a frame of frameBytes, and waits for one if none is free.
+func (c *Committer) rotate(frameBytes int64) error {
+	if time.Since(c.curSince) < growthWindow && c.cur.position(c.at) > c.cur.size/2 {
+		c.files.requestGrowth()
+	}
 	if !c.files.hasNext() {
 		c.o.Target.Full() // freeing a file may require a checkpoint
 	}
-	next, err := c.files.next()
+	next, err := c.files.next(fileFor(frameBytes))
 	if err != nil {
 		return err
 	}
@@ -422,7 +436,8 @@ func (c *Committer) rotate() error {
 	if err != nil {
 		return errors.Join(err, next.Close())
 	}
-	c.cur, c.at = next, next.start
+	c.cur, c.at, c.curSince = next, next.start, time.Now()
+	c.fitGroups()
 	c.newest.Store(uint32(next.sequence + 1))
 	return nil
 }

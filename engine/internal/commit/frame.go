@@ -10,7 +10,8 @@
 // # Files
 //
 // Files are named DIR/commit/%020d.commit by sequence number. Each is zero-filled once (or partly preallocated), and is
-// recycled by renaming it to a later sequence once a checkpoint covers it. The first page is the file header:
+// recycled by renaming it to a later sequence once a checkpoint covers it. Files may differ in size (growth.go).
+// The first page is the file header:
 //
 //	 0  8  magic       "SBCOMMIT"
 //	 8  4  version     3 if frames may use kind 4 and flags; otherwise 2

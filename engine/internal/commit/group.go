@@ -37,6 +37,11 @@ func newGrouper(maxBytes int64) grouper {
 	return grouper{maxBytes: maxBytes, budget: min(maxBytes, minBudget), waiting: map[uint64]bool{}}
 }
 
+// resize changes the maximum size of a frame.
+func (g *grouper) resize(maxBytes int64) {
+	g.maxBytes, g.budget = maxBytes, min(max(g.budget, minBudget), maxBytes)
+}
+
 // take moves a group from the queue to dst: at least one entry, and those at the front that fit the budget. Small
 // entries further back join them if no earlier entry of their log stays behind, so the order within each log is kept.
 func (g *grouper) take(dst, queue []Entry) (group, rest []Entry) {

@@ -23,7 +23,11 @@ type supply struct {
 	cond       sync.Cond
 	used       []*usedFile // in order of sequence; the last is the current one, or the one prepared
 	ready      *file       // prepared and not yet taken
-	spare      []string    // paths of files of zeros or old frames
+	spare      []spareFile
+	size       int64       // of new files; owned by the caller of prepare
+	preparing  int64       // the size of the spare that prepare holds, or 0
+	growthDue  bool        // see requestGrowth
+	required   int64       // the file size that a waiting frame needs, or 0
 	reserved   *emptyFile  // the next spare, reserved but not filled; owned by the caller of prepare
 	seq        uint64      // of the next file
 	base       LSN         // of the next file
@@ -34,20 +38,27 @@ type supply struct {
 	err        error
 
 	reached atomic.Int64 // the committer's position in its current file; written by the commit goroutine
+	awaited atomic.Bool  // the committer waits for the next file
 }
 
 // retryDelay is how long the supply backs off after resource exhaustion, unless a file is recycled sooner.
 const retryDelay = time.Second
 
+// spareFile is a file of zeros or old frames.
+type spareFile struct {
+	name string
+	size int64
+}
+
 type usedFile struct {
-	name     string
+	spareFile
 	sequence uint64
 	end      LSN
 }
 
 // openSupply turns every file in the directory into a spare. A checkpoint must cover all of them.
 func openSupply(o Options, at LSN) (*supply, error) {
-	s := &supply{o: o, base: LSN(disk.PageUp(int64(at)))}
+	s := &supply{o: o, size: o.sizeFor(0), base: LSN(disk.PageUp(int64(at)))}
 	s.cond.L = &s.mu
 	l, err := list(o.FS, o.Dir)
 	if err != nil {
@@ -77,7 +88,7 @@ func openSupply(o Options, at LSN) (*supply, error) {
 
 // checkFreeSpace fails if the required files would not fit on the disk.
 func (s *supply) checkFreeSpace() error {
-	need := int64(minFiles-len(s.spare)) * s.o.FileBytes
+	need := int64(minFiles-len(s.spare)) * s.size
 	if need <= 0 {
 		return nil
 	}
@@ -102,7 +113,7 @@ func (s *supply) spareName() string {
 	return path.Join(s.o.Dir, strconv.Itoa(s.names)+spareSuffix)
 }
 
-// adopt keeps a spare if it has the right size and is needed, and removes it otherwise.
+// adopt keeps a spare if it has a permitted size and is needed, and removes it otherwise.
 func (s *supply) adopt(name string) error {
 	f, err := s.o.FS.Open(name)
 	if err != nil {
@@ -115,10 +126,10 @@ func (s *supply) adopt(name string) error {
 	if err != nil {
 		return err
 	}
-	if size != s.o.FileBytes || len(s.spare) >= s.o.Files {
+	if size != s.o.sizeFor(size) || len(s.spare) >= s.o.Files {
 		return s.o.FS.Remove(name)
 	}
-	s.spare = append(s.spare, name)
+	s.spare, s.size = append(s.spare, spareFile{name, size}), max(s.size, size)
 	return nil
 }
 
@@ -129,37 +140,43 @@ func (s *supply) first() (*file, error) {
 		return nil, err
 	}
 	if len(s.spare) == 0 {
-		if s.reserved, err = beginSpare(s.o.FS, s.spareName(), s.o.FileBytes); err != nil {
+		if s.reserved, err = beginSpare(s.o.FS, s.spareName(), s.size); err != nil {
 			return nil, errors.Join(err, f.Close())
 		}
 	}
-	s.used = append(s.used, &usedFile{name: f.name, sequence: f.sequence, end: f.end()})
+	s.used = append(s.used, &usedFile{spareFile{f.name, f.size}, f.sequence, f.end()})
 	return f, nil
 }
 
 // prepare turns a spare, or a new file, into the next file. One goroutine calls it at a time, and it does I/O without
 // the lock. On error the spare is kept.
 func (s *supply) prepare(background bool) (*file, error) {
+	size, required := s.nextSize()
 	s.mu.Lock()
-	var name string
+	var spare spareFile
 	if n := len(s.spare); n > 0 {
-		name, s.spare = s.spare[n-1], s.spare[:n-1]
+		spare, s.spare = s.spare[n-1], s.spare[:n-1]
 	}
-	h := header{sequence: s.seq, generation: newGeneration(), start: s.base, size: s.o.FileBytes, placing: s.o.Placing}
+	s.preparing = spare.size
+	h := header{sequence: s.seq, generation: newGeneration(), start: s.base, placing: s.o.Placing}
 	s.mu.Unlock()
-	name, err := s.asSpare(name, background)
+	spare, err := s.asSpare(spare, size, background)
+	if err == nil && background && spare.size < size {
+		spare, err = s.enlarge(spare, size, required)
+	}
 	var f *file
-	if err == nil {
-		f, name, err = takeSpare(s.o.FS, s.o.Dir, name, h)
+	if h.size = spare.size; err == nil {
+		f, spare.name, err = takeSpare(s.o.FS, s.o.Dir, spare.name, h)
 	}
 	if err == nil && s.o.Direct {
-		f.direct, _ = disk.OpenDirect(s.o.FS, name) // without it the file's writes are buffered
+		f.direct, _ = disk.OpenDirect(s.o.FS, spare.name) // without it the file's writes are buffered
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.preparing = spare.size
 	if err != nil {
-		if name != "" {
-			s.spare = append(s.spare, name)
+		if spare.name != "" {
+			s.spare = append(s.spare, spare)
 		}
 		return nil, err
 	}
@@ -167,30 +184,30 @@ func (s *supply) prepare(background bool) (*file, error) {
 	return f, nil
 }
 
-// asSpare creates a spare if name is empty, and otherwise renames a used file to a spare, so that a crash while the
-// header is rewritten cannot leave a name and header that disagree. It syncs the directory even for an existing spare,
-// because an earlier attempt may have failed to. It returns the file's current name, if any, even on error.
-func (s *supply) asSpare(name string, background bool) (string, error) {
+// asSpare creates a spare if f is zero, and otherwise renames a used file to a spare, so that a crash while the header
+// is rewritten cannot leave a name and header that disagree. It syncs the directory even for an existing spare, because
+// an earlier attempt may have failed to. It returns the file under its current name, if any, even on error.
+func (s *supply) asSpare(f spareFile, size int64, background bool) (spareFile, error) {
 	switch {
-	case name == "":
-		return s.newSpare(background)
-	case strings.HasSuffix(name, spareSuffix):
-		return name, s.o.FS.SyncDir(s.o.Dir)
+	case f.name == "":
+		return s.newSpare(size, background)
+	case strings.HasSuffix(f.name, spareSuffix):
+		return f, s.o.FS.SyncDir(s.o.Dir)
 	}
-	spare := s.spareName()
-	if err := s.o.FS.Rename(name, spare); err != nil {
-		return name, err
+	name := s.spareName()
+	if err := s.o.FS.Rename(f.name, name); err != nil {
+		return f, err
 	}
-	return spare, s.o.FS.SyncDir(s.o.Dir)
+	return spareFile{name, f.size}, s.o.FS.SyncDir(s.o.Dir)
 }
 
-// newSpare fills the reserved file, or a new one if there is none.
-func (s *supply) newSpare(background bool) (string, error) {
+// newSpare fills the reserved file, or a new one of the given size if there is none.
+func (s *supply) newSpare(size int64, background bool) (spareFile, error) {
 	b := s.reserved
 	if b == nil {
 		var err error
-		if b, err = beginSpare(s.o.FS, s.spareName(), s.o.FileBytes); err != nil {
-			return "", err
+		if b, err = beginSpare(s.o.FS, s.spareName(), size); err != nil {
+			return spareFile{}, err
 		}
 	}
 	s.reserved = nil
@@ -199,21 +216,28 @@ func (s *supply) newSpare(background bool) (string, error) {
 		stopEarly = s.outpaced
 	}
 	if err := b.fill(s.o.FS, stopEarly); err != nil {
-		return "", err
+		return spareFile{}, err
 	}
-	return b.name, nil
+	return spareFile{b.name, b.size}, nil
 }
 
 // outpaced reports whether the log advances faster than the next file is filled. The log would then have to wait for
 // the remaining zeros, which also compete with it for the disk. A burst of a sixteenth of a file is ignored.
-func (s *supply) outpaced(filled int64) bool { return s.reached.Load() > filled+s.o.FileBytes/16 }
+func (s *supply) outpaced(filled int64) bool {
+	return s.awaited.Load() || s.reached.Load() > filled+s.size/16
+}
+
+// isShortage reports whether an operation failed for lack of disk space, descriptors or memory, and may be retried.
+func isShortage(err error) bool {
+	return (disk.IsFull(err) || disk.IsResourceExhausted(err)) && !disk.SyncFailed(err)
+}
 
 // run keeps one file prepared, within the limit on files, until stop. While disk space or descriptors are exhausted,
 // the log rotates through the existing files or waits. A failed sync is fatal whatever its cause (disk.D3).
 func (s *supply) run(fail func(error)) {
 	for s.wantsFile() {
 		f, err := s.prepare(true)
-		if (disk.IsFull(err) || disk.IsResourceExhausted(err)) && !disk.SyncFailed(err) {
+		if isShortage(err) {
 			s.backOff()
 			continue
 		}
@@ -222,7 +246,7 @@ func (s *supply) run(fail func(error)) {
 			s.err = err
 		} else {
 			s.ready = f
-			s.used = append(s.used, &usedFile{name: f.name, sequence: f.sequence, end: f.end()})
+			s.used = append(s.used, &usedFile{spareFile{f.name, f.size}, f.sequence, f.end()})
 		}
 		s.mu.Unlock()
 		s.cond.Broadcast()
@@ -269,14 +293,23 @@ func (s *supply) hasNext() bool {
 	return s.ready != nil
 }
 
-// next takes the prepared file, waiting for it.
-func (s *supply) next() (*file, error) {
+// next takes the prepared file, waiting for one of at least minBytes.
+func (s *supply) next(minBytes int64) (*file, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.ready == nil && s.err == nil && !s.done {
+	s.awaited.Store(true)
+	defer s.awaited.Store(false)
+	for s.err == nil && !s.done && (s.ready == nil || s.ready.size < minBytes) {
+		if f := s.ready; f != nil { // too small: it becomes a spare again, which prepare enlarges
+			_ = f.Close() // its header is synced, and nothing else was written
+			s.ready, s.used, s.spare = nil, s.used[:len(s.used)-1], append(s.spare, spareFile{f.name, f.size})
+			s.seq, s.base, s.required = f.sequence, f.start, minBytes
+			s.cond.Broadcast()
+		}
 		s.cond.Wait()
 	}
-	if s.ready == nil {
+	s.required = 0
+	if s.ready == nil || s.ready.size < minBytes {
 		if s.err != nil {
 			return nil, s.err
 		}
@@ -296,7 +329,7 @@ func (s *supply) recycle(at LSN, named uint32) {
 	for len(s.used) > 1 && s.used[0].end <= at && uint32(s.used[0].sequence+1) != named {
 		// Insert at the front: the last spare may have failed to become the next file and still have that name, so it
 		// must be used first.
-		s.spare = slices.Insert(s.spare, 0, s.used[0].name)
+		s.spare = slices.Insert(s.spare, 0, s.used[0].spareFile)
 		s.used = s.used[1:]
 		s.backingOff = false // a spare is available now
 	}

@@ -123,7 +123,12 @@ func rotateWithFaults(t *testing.T, rng *rand.Rand) (refused int, err error) {
 		}
 		return causes[op]
 	})
-	c := start(t, fs, r, 0)
+	c, err := Start(Options{FS: fs, Dir: testDir, InitialBytes: 64 << 10, FileBytes: 64 << 10 << rng.IntN(3), Files: 3,
+		GroupBytes: 8 << 10, QueueBytes: 1 << 20, Target: r}, 0)
+	if err != nil {
+		return 0, err
+	}
+	r.c = c
 	mu.Lock()
 	begun = true
 	mu.Unlock()

@@ -1,4 +1,4 @@
-//go:build iouring
+//go:build iouring && linux && !portable
 
 package uring
 

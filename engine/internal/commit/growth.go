@@ -1,0 +1,114 @@
+package commit
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/streambus/streambus/engine/disk"
+)
+
+// Files start at Options.InitialBytes, so that an idle disk holds little. The next file is growthFactor times as large,
+// up to Options.FileBytes, if one was filled within growthWindow or is too small for a batch. Files never shrink.
+const (
+	growthFactor = 4
+	growthWindow = 10 * time.Second
+	// growthHeadroom is how many files of the new size must fit into the free space for the log to grow with the load.
+	growthHeadroom = 8
+)
+
+// ErrNoRoom means that a batch needs a larger file than the disk has room for.
+var ErrNoRoom = errors.New("no room for a larger commit-log file")
+
+// sizeFor returns the smallest permitted file size that is at least n, or the largest.
+func (o *Options) sizeFor(n int64) int64 {
+	size := o.InitialBytes
+	if size == 0 {
+		return o.FileBytes
+	}
+	for size < n {
+		size *= growthFactor
+	}
+	return min(size, o.FileBytes)
+}
+
+// fileFor returns the size of a file that just holds a frame: it also has a header page and one for the rotation mark.
+func fileFor(frameBytes int64) int64 { return frameBytes + 2*disk.PageSize }
+
+// requestGrowth makes later files larger, if the disk has room.
+func (s *supply) requestGrowth() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.growthDue = true
+}
+
+// nextSize returns the size for the file being prepared. required says that a frame is waiting for such a file.
+func (s *supply) nextSize() (size int64, required bool) {
+	s.mu.Lock()
+	due, need := s.growthDue, s.required
+	s.growthDue = false
+	s.mu.Unlock()
+	if larger := s.o.sizeFor(s.size + 1); due && larger > s.size {
+		if free, err := s.o.FS.Free(s.o.Dir); err == nil && free >= growthHeadroom*larger {
+			s.size = larger
+		}
+	}
+	if need > 0 {
+		s.size = max(s.size, s.o.sizeFor(need))
+	}
+	return s.size, need > 0
+}
+
+// enlarge replaces a spare with a new one of the given size. If resources are exhausted it keeps the old one, which is
+// an error only if that size is required.
+func (s *supply) enlarge(old spareFile, size int64, required bool) (spareFile, error) {
+	larger, err := s.newSpare(size, true)
+	switch {
+	case err == nil:
+		_ = s.o.FS.Remove(old.name) // it holds no data; if this fails, Open adopts or removes it
+		return larger, nil
+	case !required && isShortage(err):
+		return old, nil
+	}
+	return old, err
+}
+
+// smallest returns the size of the smallest file in rotation. A frame that fits it never waits for disk space.
+func (s *supply) smallest() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	size := s.o.FileBytes
+	for _, f := range s.used {
+		size = min(size, f.size)
+	}
+	for _, f := range s.spare {
+		size = min(size, f.size)
+	}
+	if s.preparing > 0 {
+		size = min(size, s.preparing)
+	}
+	return size
+}
+
+// fitGroups limits the next groups to what every file holds.
+func (c *Committer) fitGroups() {
+	size := c.files.smallest()
+	c.smallest.Store(size)
+	c.groups.resize(min(int64(c.o.GroupBytes), size-fileFor(0)))
+}
+
+// checkRoom refuses a batch of n bytes that needs a larger file than the disk has room for. Its frame would block the
+// log.
+func (c *Committer) checkRoom(n int) error {
+	if !c.logged() || int64(n) <= MaxBatch(c.smallest.Load()) {
+		return nil
+	}
+	size := c.o.sizeFor(fileFor(frameHeader + entrySize + int64(n)))
+	if free, err := c.o.FS.Free(c.o.Dir); err == nil && free < 2*size {
+		return fmt.Errorf("%w: a batch of %d bytes needs one of %d bytes", ErrNoRoom, n, size)
+	}
+	return nil
+}
+
+// FileBytes returns the size of the smallest file in rotation. Any goroutine may call it.
+func (c *Committer) FileBytes() int64 { return c.smallest.Load() }

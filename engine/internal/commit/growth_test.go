@@ -1,0 +1,114 @@
+package commit
+
+import (
+	"errors"
+	"path"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+)
+
+const initialBytes, fullBytes = 64 << 10, 1 << 20
+
+// growing is a commit log of two files that start small. It takes a checkpoint after every entry.
+type growing struct {
+	*testing.T
+	fs disk.FS
+	r  *recorder
+}
+
+func startGrowing(t *testing.T, fs disk.FS, at LSN) growing {
+	r := newRecorder()
+	c, err := Start(Options{FS: fs, Dir: testDir, InitialBytes: initialBytes, FileBytes: fullBytes, Files: 2,
+		GroupBytes: fullBytes, QueueBytes: 4 * fullBytes, Target: r}, at)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.c = c
+	t.Cleanup(func() { _ = c.Close() })
+	return growing{t, fs, r}
+}
+
+// write commits n entries of size bytes, with a pause after each.
+func (g growing) write(n, size int, pause time.Duration) {
+	g.Helper()
+	for range n {
+		before := g.r.numFlushed()
+		put(g.T, g.r.c, appendEntry(1, batch.Offset(before), size))
+		if err := g.r.waitFor(before + 1); err != nil {
+			g.Fatal(err)
+		}
+		synctest.Wait()
+		g.r.c.Recycle(&Checkpoint{LSN: g.r.c.Durable(), File: g.r.c.File()})
+		time.Sleep(pause)
+	}
+}
+
+func (g growing) wantSizes(want ...int64) {
+	g.Helper()
+	synctest.Wait()
+	entries, _ := g.fs.ReadDir(testDir)
+	var got []int64
+	for _, e := range entries {
+		f, err := g.fs.Open(path.Join(testDir, e.Name))
+		if err != nil {
+			g.Fatal(err)
+		}
+		size, _ := f.Size()
+		got = append(got, size)
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		g.Errorf("the files have %v bytes, want %v", got, want)
+	}
+}
+
+func TestFilesGrowWithTheLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := startGrowing(t, newDisk(t), 0)
+		g.write(100, 100, time.Second)
+		g.wantSizes(initialBytes, initialBytes)
+		g.write(700, 100, time.Millisecond)
+		g.wantSizes(fullBytes, fullBytes)
+
+		if err := g.r.c.Close(); err != nil {
+			t.Fatal(err)
+		}
+		startGrowing(t, g.fs, g.r.c.Durable()).wantSizes(fullBytes, fullBytes)
+	})
+}
+
+func TestLargeBatchGetsALargerFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := startGrowing(t, newDisk(t), 0)
+		g.write(1, 100, 0)
+		from := g.r.c.Durable()
+		large := appendEntry(1, 1, fullBytes/2)
+		put(t, g.r.c, large)
+		if err := g.r.waitFor(2); err != nil {
+			t.Fatal(err)
+		}
+		g.wantSizes(initialBytes, fullBytes)
+		if got, _, err := replay(g.fs, from, false); err != nil || !slices.Equal(got, []string{describe(large)}) {
+			t.Errorf("replayed %v, %v", got, err)
+		}
+	})
+}
+
+// On a nearly full disk the log keeps its small files, and refuses a batch that does not fit them instead of blocking.
+func TestFilesDoNotGrowOnAFullDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := newDisk(t)
+		fs.Capacity = 6 * initialBytes
+		g := startGrowing(t, fs, 0)
+		g.write(100, 100, 0)
+		if err := g.r.c.Admit(2*initialBytes, keepWaiting); !errors.Is(err, ErrNoRoom) {
+			t.Errorf("a batch larger than the files: %v", err)
+		}
+		g.write(100, 100, 0)
+		g.wantSizes(initialBytes, initialBytes)
+	})
+}
