@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/api"
@@ -41,10 +42,12 @@ var (
 
 // Options configure a Broker.
 type Options struct {
-	Config   *config.Config // required, with a data directory
-	Insecure bool           // allow plaintext listeners on non-loopback addresses
-	Logger   *slog.Logger   // required
-	FS       disk.FS        // default: the real file system
+	Config   *Config      // required, with a data directory: see LoadConfig
+	Insecure bool         // allow plaintext listeners on non-loopback addresses
+	Logger   *slog.Logger // default: discard
+	// OwnsProcess lets the broker set the Go runtime's memory limit. A program that embeds a broker leaves it unset.
+	OwnsProcess bool
+	FS          disk.FS // default: the real file system
 	// Failpoints is a connection to a program that may inject disk and clock faults (internal/failpoint). The broker
 	// takes ownership of it. Nil disables fault injection.
 	Failpoints net.Conn
@@ -74,13 +77,20 @@ type Broker struct {
 	authorizer *api.Authorizer // nil if authorization is off
 	audit      *audit.Log
 
-	tasks     periodicTasks
-	closeOnce func() error
+	tasks        periodicTasks
+	closeOnce    func() error
+	disconnected atomic.Bool // see Disconnect
 }
 
 // New opens and recovers the data directory and starts serving. The caller must call Close. Errors: ErrPlaintext,
 // ErrListen, engine.ErrLocked, engine.ErrCorrupt, or I/O errors, each with advice for the operator.
 func New(ctx context.Context, o Options) (*Broker, error) {
+	if o.Config == nil || o.Config.DataDir() == "" {
+		return nil, fmt.Errorf("%w: Options.Config must name a data directory: see LoadConfig", ErrConfig)
+	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
 	b := &Broker{o: o, now: time.Now, audit: audit.New(o.Logger, o.Config.Bool("audit.allowed")),
 		tasks: periodicTasks{draining: make(chan struct{})}, health: newHealth("")}
 	if err := b.listeners.check(o.Config, o.Insecure, time.Now); err != nil {
@@ -92,7 +102,7 @@ func New(ctx context.Context, o Options) (*Broker, error) {
 	}
 	version, goVersion := buildVersion()
 	b.metrics = metrics.New(version, goVersion, b.health.state)
-	b.memory = divideMemory(o.Config, o.Logger)
+	b.memory = divideMemory(o.Config, o.OwnsProcess, o.Logger)
 	var err error
 	if b.http, err = openHTTP(o, b.health, b.metrics, b.listeners.certificate(httpName), b.audit); err != nil {
 		return nil, err
@@ -136,7 +146,8 @@ func (b *Broker) open(ctx context.Context) (err error) {
 		Replayed: func(n int) { b.health.replayed.Store(int64(n)) },
 		Dir:      c.DataDir(), FS: b.o.FS, IO: c.Value("disk.io").Raw, Logger: b.o.Logger, ReserveBytes: reserve,
 		CommitFileBytes: c.Long("commit.log.file.bytes") &^ 4095, CommitFiles: c.Int("commit.log.files"),
-		TidyInterval: max(millis(c, "log.retention.check.interval.ms"), 10*time.Millisecond), Failpoints: b.failpoints.Disk(), Now: b.now,
+		CommitInitialBytes: c.Long("commit.log.initial.file.bytes") &^ 4095,
+		TidyInterval:       max(millis(c, "log.retention.check.interval.ms"), 10*time.Millisecond), Failpoints: b.failpoints.Disk(), Now: b.now,
 		CacheBytes: b.memory.Cache, LargeCacheBytes: cmp.Or(b.memory.LargeCache, -1), CleanerBytes: int(b.memory.Cleaner),
 		WriteOnceBytes:     cmp.Or(c.Long("write.once.min.bytes"), 1),
 		WatermarkInterval:  max(millis(c, "replica.high.watermark.checkpoint.interval.ms"), 100*time.Millisecond),
@@ -348,6 +359,20 @@ func (b *Broker) Reload() {
 	b.listeners.reloadCertificates(b.o.Logger, b.now, true)
 }
 
+// Disconnect closes the Kafka listeners and all their connections at once, so that clients and other brokers see what a
+// crash looks like. The caller must still call Close, which then hands nothing over and waits for no request.
+func (b *Broker) Disconnect() {
+	b.disconnected.Store(true)
+	servers := []*listen.Server{b.server}
+	if b.membership != nil {
+		servers = append(servers, b.membership.server)
+	}
+	for _, s := range servers {
+		_ = s.Drain() // a listener that fails to close accepts nothing either
+		s.Disconnect()
+	}
+}
+
 // Close drains and stops the broker, in the order given in the package comment. It is idempotent.
 func (b *Broker) Close() error {
 	return b.closeOnce()
@@ -359,7 +384,11 @@ func (b *Broker) close() (err error) {
 		defer time.AfterFunc(DrainTimeout, b.engine.AbortWaits).Stop()
 	}
 	err = closeHTTP(b.web)
-	b.membership.controlledShutdown(b.engine)
+	if b.disconnected.Load() {
+		b.engine.AbortWaits()
+	} else {
+		b.membership.controlledShutdown(b.engine)
+	}
 	if b.server != nil {
 		err = errors.Join(err, b.server.Drain())
 	}
@@ -367,7 +396,9 @@ func (b *Broker) close() (err error) {
 	b.coordinators.close()
 	if b.server != nil {
 		limit := DrainTimeout
-		if b.engine.Err() != nil {
+		if b.disconnected.Load() {
+			limit = 0
+		} else if b.engine.Err() != nil {
 			limit = failTimeout
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), limit)

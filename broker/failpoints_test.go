@@ -29,7 +29,9 @@ type faultInjector struct {
 // failpoints returns both ends of a failpoint connection, with the first command already sent.
 func failpoints(t *testing.T, fault string) (*faultInjector, net.Conn) {
 	t.Helper()
-	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	syscall.ForkLock.RLock() // no child process may inherit the pair
+	defer syscall.ForkLock.RUnlock()
+	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/metrics"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/disk"
 	"golang.org/x/sys/unix"
 )
 
@@ -171,12 +171,10 @@ func (h *health) degradations() (all []httpd.Reason) {
 // usage returns the total and usable bytes of the data directory's file system, or -1 if unknown. While appends are
 // rejected for lack of space, usable is 0 regardless of the reserve.
 func (h *health) usage() (total, usable int64) {
-	var st unix.Statfs_t
-	if h.dir == "" || unix.Statfs(h.dir, &st) != nil {
+	total, usable, err := disk.Usage(h.dir)
+	if err != nil { // also if the directory is not on the real file system
 		return -1, -1
 	}
-	unit := cmp.Or(st.Frsize, st.Bsize) // the unit of the block counts
-	total, usable = int64(st.Blocks)*unit, int64(st.Bavail)*unit
 	if e := h.engine.Load(); e != nil && slices.ContainsFunc(e.Shortages(),
 		func(l engine.Shortage) bool { return errors.Is(l.Err, engine.ErrFull) }) {
 		usable = 0

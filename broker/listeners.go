@@ -33,7 +33,7 @@ func (d *listeners) check(c *config.Config, insecure bool, now func() time.Time)
 		if missing := c.MissingProtection(l); missing != "" && !insecure {
 			return fmt.Errorf("%w on %q, which other machines can reach: listener %s has %s; "+
 				"listen on loopback (--set listeners=%s://127.0.0.1:%d), authenticate clients over TLS (`streambus tls init` sets that up), "+
-				"or pass --insecure on a private network", ErrPlaintext, l.Bind.Addr(), l.Name, missing, l.Name, l.Bind.Port)
+				"or pass --insecure (STREAMBUS_INSECURE=true) on a private network", ErrPlaintext, l.Bind.Addr(), l.Name, missing, l.Name, l.Bind.Port)
 		}
 		if !l.Protocol.TLS() {
 			continue

@@ -41,8 +41,8 @@ func requestBytes(c *config.Config) int64 {
 // lowers it.
 var goLimit = sync.OnceValue(func() int64 { return debug.SetMemoryLimit(-1) })
 
-// divideMemory divides the memory that the machine, the container and GOMEMLIMIT allow. It affects the whole process.
-func divideMemory(c *config.Config, log *slog.Logger) memory.Plan {
+// divideMemory divides the memory that the machine, the container and GOMEMLIMIT allow.
+func divideMemory(c *config.Config, ownsProcess bool, log *slog.Logger) memory.Plan {
 	bound := memory.Limit(os.DirFS("/"))
 	if n := goLimit(); n < bound.Bytes {
 		bound = memory.Bound{Bytes: n, Source: "GOMEMLIMIT"}
@@ -54,7 +54,7 @@ func divideMemory(c *config.Config, log *slog.Logger) memory.Plan {
 	}
 	plan := memory.Divide(bound.Bytes, wanted)
 	admit.SetMemory(plan.Decompression)
-	if plan.Heap != math.MaxInt64 {
+	if ownsProcess && plan.Heap != math.MaxInt64 {
 		debug.SetMemoryLimit(plan.Heap)
 	}
 	if plan.Requests < configured {

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -25,13 +26,13 @@ const socketListener = "unix"
 const socketConns = 16
 
 // maxSocketPath is the longest path that fits in sockaddr_un.
-const maxSocketPath = 107
+const maxSocketPath = len(unix.RawSockaddrUnix{}.Path) - 1
 
 // SocketPath returns a path to a data directory's socket that fits in a socket address. The caller must call release
 // after using the path.
 func SocketPath(dir string) (path string, release func(), err error) {
 	path = filepath.Join(dir, SocketName)
-	if len(path) <= maxSocketPath {
+	if len(path) <= maxSocketPath || runtime.GOOS != "linux" {
 		return path, func() {}, nil
 	}
 	d, err := os.Open(dir)
@@ -64,11 +65,17 @@ func openSocket(ctx context.Context, dir string) (*socket, error) {
 	defer release()
 	// The file inherits the socket's mode, so there is no moment at which other users can connect.
 	private := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) (err error) {
+		if runtime.GOOS != "linux" {
+			return nil // the data directory's mode protects it until the Chmod below
+		}
 		return errors.Join(raw.Control(func(fd uintptr) { err = unix.Fchmod(int(fd), 0o600) }), err)
 	}}
 	ln, err := private.Listen(ctx, "unix", path)
 	if err != nil {
 		return nil, err
+	}
+	if err := os.Chmod(name, 0o600); err != nil {
+		return nil, errors.Join(err, ln.Close())
 	}
 	ln.(*net.UnixListener).SetUnlinkOnClose(false)
 	return &socket{ln, name}, nil

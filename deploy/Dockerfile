@@ -16,6 +16,8 @@
 #     --set tls.cert.file=/certs/server.pem --set tls.key.file=/certs/server.key --set ssl.client.auth=required --set tls.ca.file=/certs/ca.pem \
 #     --set super.users=User:CN=admin
 #
+# /var/lib/kafka/data and /bitnami exist so that the volumes of a compose file written for Kafka get the right owner.
+#
 # Docker's default seccomp profile blocks io_uring; the broker then falls back to buffered system calls.
 FROM --platform=$BUILDPLATFORM golang:1.26-bookworm AS build
 ARG TARGETARCH
@@ -24,12 +26,12 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 RUN CGO_ENABLED=0 GOARCH=$TARGETARCH go build -trimpath -tags iouring -ldflags "-checklinkname=0 -s -w" -o /out/usr/bin/ ./broker/cmd/streambus ./loadscript/cmd/loadscript \
- && mkdir -p /out/var/lib/streambus /out/etc /out/tmp /out/usr/share/doc/streambus \
+ && mkdir -p /out/var/lib/streambus /out/var/lib/kafka/data /out/bitnami/kafka /out/etc /out/tmp /out/usr/share/doc/streambus \
  && cp LICENSE /out/usr/share/doc/streambus/copyright && sh deploy/licences.sh > /out/usr/share/doc/streambus/LICENCES \
  && echo 'streambus:x:10001:10001::/var/lib/streambus:/sbin/nologin' > /out/etc/passwd \
  && echo 'streambus:x:10001:' > /out/etc/group \
  && cp -r --parents /etc/ssl/certs/ca-certificates.crt /out/ \
- && chown -R 10001:10001 /out/var/lib/streambus && chmod 1777 /out/tmp
+ && chown -R 10001:10001 /out/var/lib/streambus /out/var/lib/kafka /out/bitnami && chmod 1777 /out/tmp
 
 FROM scratch
 COPY --from=build /out/ /

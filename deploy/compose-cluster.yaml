@@ -24,7 +24,6 @@ x-environment: &environment
   STREAMBUS_DEFAULT_REPLICATION_FACTOR: 3
   STREAMBUS_MIN_INSYNC_REPLICAS: 2
   STREAMBUS_HTTP_LISTENERS: http://:9644
-  STREAMBUS_COMMIT_LOG_FILE_BYTES: 16777216 # 64 MiB of commit log instead of 1 GiB
 services:
   streambus-1:
     <<: *broker

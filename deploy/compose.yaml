@@ -12,7 +12,6 @@ services:
       STREAMBUS_ADVERTISED_LISTENERS: HOST://127.0.0.1:9092,CONTAINERS://streambus:19092
       STREAMBUS_LISTENER_SECURITY_PROTOCOL_MAP: HOST:PLAINTEXT,CONTAINERS:PLAINTEXT
       STREAMBUS_HTTP_LISTENERS: http://:9644
-      STREAMBUS_COMMIT_LOG_FILE_BYTES: 16777216 # 64 MiB of commit log instead of 1 GiB
     ports: ["127.0.0.1:9092:9092", "127.0.0.1:9644:9644"]
     volumes: ["data:/var/lib/streambus"]
     healthcheck:

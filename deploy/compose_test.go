@@ -42,9 +42,7 @@ func TestCompose(t *testing.T) {
 			for service, s := range file.Services {
 				d := deployed{args: s.Command, names: map[string]string{service + ":19092": "19092", service + ":9093": "9093"}}
 				for key, value := range s.Environment {
-					if key != "STREAMBUS_COMMIT_LOG_FILE_BYTES" {
-						d.env = append(d.env, key+"="+value)
-					}
+					d.env = append(d.env, key+"="+value)
 				}
 				for _, p := range s.Ports {
 					at := strings.LastIndex(p, ":")

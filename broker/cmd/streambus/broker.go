@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 
@@ -22,56 +24,143 @@ import (
 )
 
 // errNoDataDir is a usage error.
-var errNoDataDir = errors.New("no data directory specified: pass --data-dir ./data, or set log.dirs")
+var errNoDataDir = errors.New("no data directory specified: pass --data-dir ./data, set log.dirs, or pass --dev for a temporary one")
+
+// brokerOptions holds the flags of the broker command.
+type brokerOptions struct {
+	settings
+	insecure, waitForConfig bool
+	io                      string
+	port                    uint16
+	nodes                   int
+	level                   slog.Level
+}
 
 func brokerCommand() *cobra.Command {
-	var s settings
-	var insecure bool
-	var io string
-	var nodes int
-	level := slog.LevelInfo
+	var o brokerOptions
 	c := &cobra.Command{
 		Use:   "broker --data-dir DIR",
 		Short: "Run a broker",
 		Long: `Run a broker on a data directory. On SIGTERM or SIGINT it stops accepting requests, completes those in flight, flushes,
 and exits with 0. A second SIGINT stops it immediately.
 
+With --dev it needs no other flag. It then uses a temporary data directory unless one is named, starts with small files,
+lets groups form without delay, and accepts any replication factor. When it is ready it prints its address on standard
+output, so a script can pass --port 0 and read that line. Records are flushed as in production.
+
 Settings have Kafka's names; "streambus config docs" lists them. In order of precedence, a value comes from: a dynamic
-setting ("streambus config set"), --set, the environment (STREAMBUS_NUM_PARTITIONS), the --config file, the default. An
-unknown STREAMBUS_ variable is ignored with a warning, unless it is a misspelled setting, which fails the startup.`,
-		Example: `  streambus broker --data-dir ./data
-  streambus broker --data-dir ./data --set listeners=PLAINTEXT://127.0.0.1:19092 --set num.partitions=3
+setting ("streambus config set"), --set, the environment (STREAMBUS_NUM_PARTITIONS), the --config file, the variables of
+Kafka's images (KAFKA_CFG_NUM_PARTITIONS, KAFKA_NUM_PARTITIONS), --dev, the default. An unknown variable is reported and
+ignored, but a misspelled STREAMBUS_ setting fails the startup.`,
+		Example: `  streambus broker --dev
+  streambus broker --data-dir ./data
+  streambus broker --data-dir ./data --port 19092 --set num.partitions=3
   streambus broker --data-dir ./data --nodes 3              # a local three-broker cluster: 9092, 9192 and 9292
   streambus broker --config /etc/streambus/streambus.yaml
   streambus broker --config server.properties --insecure    # accept plaintext connections from other hosts`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if io != "" {
-				s.set = append(s.set, "disk.io="+io)
-			}
-			run := func() error { return runBroker(&s, insecure, level) }
-			if c.Flags().Changed("nodes") {
-				run = func() error { return runNodes(&s, nodes, insecure, level) }
-			}
-			err := run()
+			err := o.run(c.Flags().Changed)
 			if err != nil && !errors.Is(err, errNoDataDir) && !errors.Is(err, errUsage) {
 				return failure{err}
 			}
 			return err
 		},
 	}
-	s.flags(c)
-	c.Flags().BoolVar(&insecure, "insecure", false, "allow listeners without TLS or authentication on non-loopback addresses")
-	c.Flags().StringVar(&io, "io", "",
+	o.flags(c)
+	f := c.Flags()
+	f.BoolVar(&o.dev, "dev", false, "use settings for development and tests, and print the address on standard output when ready")
+	f.Uint16Var(&o.port, "port", 9092, "listen for plaintext clients on this `PORT` of 127.0.0.1 (the setting listeners); 0 picks a free one")
+	f.BoolVar(&o.insecure, "insecure", false,
+		"allow listeners without TLS or authentication on non-loopback addresses (or set "+config.InsecureVariable+"=true)")
+	f.BoolVar(&o.waitForConfig, "wait-for-config", false,
+		"wait until the --config file exists, for a container whose published port is known only after it starts")
+	f.StringVar(&o.io, "io", "",
 		"disk I/O backend: `auto`, uring or sync (the setting disk.io; auto uses io_uring if the kernel allows it)")
-	c.Flags().IntVar(&nodes, "nodes", 1,
+	f.IntVar(&o.nodes, "nodes", 1,
 		"run a local cluster of `N` brokers, each in a subdirectory of the data directory, with ports 100 apart")
-	c.Flags().TextVar(&level, "log-level", level, "log level: debug, info, warn or error")
+	f.TextVar(&o.level, "log-level", slog.LevelInfo, "log level: debug, info, warn or error")
 	return c
 }
 
-func runBroker(s *settings, insecure bool, level slog.Level) error {
-	cfg, err := s.load()
+// run runs a broker, or a local cluster, until a signal arrives. given reports whether a flag is on the command line.
+func (o *brokerOptions) run(given func(flag string) bool) (err error) {
+	if err := o.applyFlags(given); err != nil {
+		return err
+	}
+	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: o.level}))
+	ctx, stop := untilSignal(log)
+	defer stop()
+	if o.waitForConfig {
+		if err := awaitFile(ctx, o.file, log); ctx.Err() != nil {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+	temporary, err := o.complete()
+	if err != nil {
+		return err
+	}
+	if temporary {
+		log.Info("the data directory is temporary, and is deleted when the broker stops; --data-dir keeps the data")
+		defer func() { err = errors.Join(err, os.RemoveAll(o.dataDir)) }()
+	}
+	if given("nodes") {
+		return runNodes(ctx, o, log)
+	}
+	return runBroker(ctx, o, log)
+}
+
+// applyFlags turns the flags that stand for settings into settings, and reads the variable for --insecure.
+func (o *brokerOptions) applyFlags(given func(flag string) bool) (err error) {
+	if o.io != "" {
+		o.set = append(o.set, "disk.io="+o.io)
+	}
+	if given("port") {
+		if slices.ContainsFunc(o.set, func(kv string) bool { return strings.HasPrefix(kv, "listeners=") }) {
+			return fmt.Errorf("%w: --port and --set listeners both choose the address: pass one of them", errUsage)
+		}
+		o.set = append(o.set, fmt.Sprint("listeners=PLAINTEXT://127.0.0.1:", o.port))
+	}
+	if given("port") && o.port == 0 { // several such brokers run side by side
+		o.set = slices.Insert(o.set, 0, "http.listeners=http://127.0.0.1:0", "web.listeners=http://127.0.0.1:0")
+	}
+	if o.waitForConfig && o.file == "" {
+		return fmt.Errorf("%w: --wait-for-config needs --config FILE", errUsage)
+	}
+	if value := os.Getenv(config.InsecureVariable); value != "" && !given("insecure") {
+		if o.insecure, err = strconv.ParseBool(value); err != nil {
+			return fmt.Errorf("%w: %s = %q: it must be true or false", config.ErrInvalid, config.InsecureVariable, value)
+		}
+	}
+	return nil
+}
+
+// complete chooses the data directory and the listener if the configuration leaves them open.
+func (o *brokerOptions) complete() (temporaryDir bool, err error) {
+	cfg, invalid := o.load()
+	if invalid != nil {
+		return false, nil // reported later: the settings of --nodes are valid only for its brokers
+	}
+	o.set = append(o.set, imageListeners(cfg, os.Environ())...)
+	if cfg.DataDir() == "" && o.dev {
+		o.dataDir, err = os.MkdirTemp("", "streambus-")
+		return err == nil, err
+	}
+	o.dataDir = cmp.Or(o.dataDir, composeDataDir(cfg.DataDir(), os.Getenv, holdsBroker, isMountPoint))
+	return false, nil
+}
+
+// announce prints the bootstrap addresses for a script, with --dev.
+func (o *brokerOptions) announce(addresses string) {
+	if o.dev {
+		fmt.Println(addresses)
+	}
+}
+
+func runBroker(ctx context.Context, o *brokerOptions, log *slog.Logger) error {
+	cfg, err := o.load()
 	if err != nil {
 		return err
 	}
@@ -82,9 +171,11 @@ func runBroker(s *settings, insecure bool, level slog.Level) error {
 		return fmt.Errorf("%w: %s holds the data of %d brokers: pass --nodes %d, or choose another directory",
 			config.ErrInvalid, cfg.DataDir(), n, n)
 	}
-	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
 	for _, w := range cfg.Warnings {
 		log.Warn(w)
+	}
+	for _, note := range cfg.Notes {
+		log.Info(note)
 	}
 	if keys := noEffectKeys(cfg); len(keys) > 0 {
 		log.Info("some settings are accepted but have no effect; `streambus config check FILE` explains why", "settings",
@@ -94,11 +185,9 @@ func runBroker(s *settings, insecure bool, level slog.Level) error {
 	if err != nil {
 		return err
 	}
-	ctx, stop := untilSignal(log)
-	defer stop()
 	hangups := make(chan os.Signal, 1) // buffers a SIGHUP that arrives during recovery
 	signal.Notify(hangups, syscall.SIGHUP)
-	b, err := broker.New(ctx, broker.Options{Config: cfg, Insecure: insecure, Logger: log, Failpoints: points})
+	b, err := broker.New(ctx, broker.Options{Config: cfg, Insecure: o.insecure, Logger: log, Failpoints: points, OwnsProcess: true})
 	if err != nil && ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		log.Info("broker stopped during startup")
 		return nil
@@ -110,6 +199,7 @@ func runBroker(s *settings, insecure bool, level slog.Level) error {
 		log.Warn(warning)
 	}
 	notifySystemd(log, daemon.SdNotifyReady)
+	o.announce(b.Addr().String())
 	defer reloadOnHangup(b, log, hangups)()
 	err = b.Run(ctx)
 	notifySystemd(log, daemon.SdNotifyStopping)

@@ -1,6 +1,22 @@
 package main
 
-import "github.com/streambus/streambus/broker/internal/config"
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/config"
+)
 
 // containerLoopbackWarning returns a warning if the broker runs in a container and listens only on loopback, where
 // published ports cannot reach it. A broker has PID 1 only in a container.
@@ -14,5 +30,77 @@ func containerLoopbackWarning(pid int, cfg *config.Config) string {
 		}
 	}
 	return "the broker listens only on loopback, so it is unreachable from outside its container, even through published ports. " +
-		"To accept outside clients: --insecure --set listeners=PLAINTEXT://:9092 --set advertised.listeners=PLAINTEXT://127.0.0.1:9092"
+		"To accept outside clients without TLS or authentication, set " + config.InsecureVariable + "=true in its environment"
+}
+
+// imageDataDir is where the image keeps its data, by setting dataDirVariable.
+const imageDataDir = "/var/lib/streambus"
+
+// kafkaVolumes are where compose files mount the volumes of Kafka's images, and the data directory in each.
+var kafkaVolumes = []struct{ mount, data string }{
+	{"/var/lib/kafka/data", "/var/lib/kafka/data"}, {"/bitnami/kafka", "/bitnami/kafka/data"}, {"/bitnami", "/bitnami/kafka/data"},
+}
+
+// composeDataDir returns the directory in which a compose file written for Kafka expects the data, or "" if the
+// configured one applies. It replaces only the image's default, and only while that is empty.
+func composeDataDir(configured string, getenv func(string) string, inUse, mounted func(string) bool) string {
+	if configured != imageDataDir || getenv(dataDirVariable) != imageDataDir || inUse(imageDataDir) {
+		return ""
+	}
+	if dir := cmp.Or(getenv("KAFKA_CFG_LOG_DIRS"), getenv("KAFKA_LOG_DIRS")); dir != "" {
+		return dir
+	}
+	for _, v := range kafkaVolumes {
+		if mounted(v.mount) {
+			return v.data
+		}
+	}
+	return ""
+}
+
+// imageListeners returns the default listener of Kafka's images as settings, if the broker runs in the image, has no
+// listener configured, and the environment allows plaintext.
+func imageListeners(cfg *config.Config, environ []string) []string {
+	insecure := slices.ContainsFunc(environ, func(kv string) bool {
+		value, found := strings.CutPrefix(kv, config.InsecureVariable+"=")
+		on, _ := strconv.ParseBool(value)
+		return found && on
+	})
+	if !insecure || !slices.Contains(environ, dataDirVariable+"="+imageDataDir) || cfg.Value("listeners").Source != config.Default {
+		return nil
+	}
+	bitnami := slices.ContainsFunc(environ, func(kv string) bool { return strings.HasPrefix(kv, "KAFKA_CFG_") })
+	if bitnami || cfg.Value("advertised.listeners").Source != config.Default {
+		return []string{"listeners=PLAINTEXT://:9092"} // Bitnami's image advertises the host name
+	}
+	return []string{"listeners=PLAINTEXT://:9092", "advertised.listeners=PLAINTEXT://localhost:9092"}
+}
+
+// isMountPoint reports whether dir is on another file system than its parent.
+func isMountPoint(dir string) bool {
+	var own, parent syscall.Stat_t
+	return syscall.Stat(dir, &own) == nil && syscall.Stat(filepath.Dir(dir), &parent) == nil && own.Dev != parent.Dev
+}
+
+// awaitFile returns when a file exists and its size has stopped changing. A program outside the container copies it in
+// once it knows which port was published.
+func awaitFile(ctx context.Context, path string, log *slog.Logger) error {
+	log.Info("waiting for the configuration file", "file", path)
+	for last := int64(0); ; {
+		info, err := os.Stat(path)
+		switch {
+		case err != nil && !errors.Is(err, fs.ErrNotExist):
+			return fmt.Errorf("%w: %w", config.ErrInvalid, err)
+		case err != nil:
+		case last > 0 && info.Size() == last:
+			return nil
+		default:
+			last = info.Size()
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
 }

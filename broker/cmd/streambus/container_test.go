@@ -1,6 +1,11 @@
 package main
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/broker/internal/config"
+)
 
 // TestContainerLoopbackWarning checks that only PID 1 warns, and only if all listeners are on loopback.
 func TestContainerLoopbackWarning(t *testing.T) {
@@ -25,6 +30,49 @@ func TestContainerLoopbackWarning(t *testing.T) {
 		}
 		if warning := containerLoopbackWarning(c.pid, cfg); (warning != "") != c.warns {
 			t.Errorf("PID %d with listeners %q: warning %q", c.pid, c.listeners, warning)
+		}
+	}
+}
+
+func TestComposeDataDir(t *testing.T) {
+	for _, c := range []struct {
+		configured, kafkaDirs, mount string
+		inUse                        bool
+		want                         string
+	}{
+		{configured: imageDataDir},
+		{configured: imageDataDir, mount: "/var/lib/kafka/data", want: "/var/lib/kafka/data"},
+		{configured: imageDataDir, mount: "/bitnami", want: "/bitnami/kafka/data"},
+		{configured: imageDataDir, kafkaDirs: "/tmp/kraft-combined-logs", want: "/tmp/kraft-combined-logs"},
+		{configured: imageDataDir, kafkaDirs: "/var/lib/kafka/data/1", mount: "/var/lib/kafka/data", want: "/var/lib/kafka/data/1"},
+		{configured: imageDataDir, kafkaDirs: "/kafka", inUse: true}, // an upgraded broker keeps its data
+		{configured: "/data", mount: "/var/lib/kafka/data"},
+	} {
+		env := map[string]string{dataDirVariable: c.configured, "KAFKA_LOG_DIRS": c.kafkaDirs}
+		got := composeDataDir(c.configured, func(name string) string { return env[name] },
+			func(string) bool { return c.inUse }, func(dir string) bool { return dir == c.mount })
+		if got != c.want {
+			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
+
+func TestImageListeners(t *testing.T) {
+	const image = dataDirVariable + "=" + imageDataDir + " "
+	for environment, want := range map[string]string{
+		image + "STREAMBUS_INSECURE=true":                                   "listeners=PLAINTEXT://:9092 advertised.listeners=PLAINTEXT://localhost:9092",
+		image + "STREAMBUS_INSECURE=true KAFKA_CFG_NODE_ID=0":               "listeners=PLAINTEXT://:9092",
+		image + "STREAMBUS_INSECURE=true KAFKA_LISTENERS=PLAINTEXT://:1234": "",
+		image + "STREAMBUS_INSECURE=false":                                  "",
+		"STREAMBUS_INSECURE=true":                                           "", // outside the image
+	} {
+		environ := strings.Fields(environment)
+		cfg, err := config.Load(config.Sources{Environ: environ})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(imageListeners(cfg, environ), " "); got != want {
+			t.Errorf("%s: %q, want %q", environment, got, want)
 		}
 	}
 }

@@ -24,10 +24,11 @@ const restartDelay = 5 * time.Second
 
 // supervisor runs a local cluster. Each broker is a child process that dies with this one. A single goroutine owns it.
 type supervisor struct {
-	log    *slog.Logger
-	nodes  []*node
-	exited chan *node // nodes whose process has exited; buffered for all nodes
-	ready  chan *node
+	log      *slog.Logger
+	announce func(addresses string)
+	nodes    []*node
+	exited   chan *node // nodes whose process has exited; buffered for all nodes
+	ready    chan *node
 }
 
 // node is one broker of the local cluster.
@@ -52,11 +53,10 @@ func (e startupError) Error() string {
 	return fmt.Sprintf("node %d failed to start (%v); see its log lines above", e.node.id, e.node.err)
 }
 
-// runNodes runs a local cluster of count brokers until a signal arrives.
-func runNodes(s *settings, count int, insecure bool, level slog.Level) error {
-	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
-	flags := []string{"--log-level", level.String()}
-	if insecure {
+// runNodes runs a local cluster of count brokers until ctx is done.
+func runNodes(ctx context.Context, o *brokerOptions, log *slog.Logger) error {
+	s, count, flags := &o.settings, o.nodes, []string{"--log-level", o.level.String()}
+	if o.insecure {
 		flags = append(flags, "--insecure")
 	}
 	nodes, err := planNodes(s, count, flags)
@@ -68,9 +68,7 @@ func runNodes(s *settings, count int, insecure bool, level slog.Level) error {
 			return fmt.Errorf("broker %d cannot listen: %w", n.id, err)
 		}
 	}
-	l := &supervisor{log: log, nodes: nodes, exited: make(chan *node, count), ready: make(chan *node, count)}
-	ctx, stop := untilSignal(log)
-	defer stop()
+	l := &supervisor{log: log, announce: o.announce, nodes: nodes, exited: make(chan *node, count), ready: make(chan *node, count)}
 	return l.run(ctx)
 }
 
@@ -128,6 +126,7 @@ func (l *supervisor) logReady() {
 	}
 	l.log.Info(fmt.Sprintf("%d brokers are ready: use any of them as --bootstrap-server; Ctrl-C stops all", len(all)),
 		"bootstrap.servers", strings.Join(all, ","))
+	l.announce(strings.Join(all, ","))
 }
 
 // start runs a node in its own process group, so that Ctrl-C reaches only the supervisor, which forwards it.
@@ -136,15 +135,15 @@ func (l *supervisor) start(n *node) error {
 	if err != nil {
 		return fmt.Errorf("locate the streambus executable: %w", err)
 	}
-	notify, err := net.ListenUnixgram("unixgram",
-		&net.UnixAddr{Name: fmt.Sprintf("@streambus-%d-%d-%d", os.Getpid(), n.id, time.Now().UnixNano())})
+	socket := notifySocketName(n.id)
+	notify, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket})
 	if err != nil {
 		return fmt.Errorf("listen for the readiness of node %d: %w", n.id, err)
 	}
 	cmd := exec.Command(self, n.args...)
 	lines := &prefixWriter{to: os.Stderr, prefix: fmt.Sprintf("node=%d ", n.id)}
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(slices.Clip(n.env), "NOTIFY_SOCKET="+notify.LocalAddr().String()), lines, lines
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	cmd.Env, cmd.Stderr = append(slices.Clip(n.env), "NOTIFY_SOCKET="+socket), lines
+	cmd.SysProcAttr = childAttr()
 	if err := cmd.Start(); err != nil {
 		return errors.Join(fmt.Errorf("start node %d: %w", n.id, err), notify.Close())
 	}
@@ -163,7 +162,7 @@ func (l *supervisor) start(n *node) error {
 	}()
 	go func() { // exits with the process; stop waits for it
 		n.err = cmd.Wait()
-		_ = notify.Close()
+		_, _ = notify.Close(), os.Remove(socket) // an abstract socket has no file
 		lines.flush()
 		l.exited <- n
 	}()

@@ -29,7 +29,7 @@ func planNodes(s *settings, count int, flags []string) ([]*node, error) {
 		return nil, fmt.Errorf("%w: --nodes %d: want 1 to %d; run a larger cluster on several hosts", errUsage, count, maxNodes)
 	}
 	// A standalone configuration rejects a replication factor above 1, so override it while validating the rest.
-	base, err := (&settings{file: s.file, dataDir: s.dataDir, set: append(slices.Clip(s.set), "default.replication.factor=1")}).load()
+	base, err := (&settings{dev: s.dev, file: s.file, dataDir: s.dataDir, set: append(slices.Clip(s.set), "default.replication.factor=1")}).load()
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func planNodes(s *settings, count int, flags []string) ([]*node, error) {
 	protocols := base.Value("listener.security.protocol.map").Raw + "," + peersName + ":PLAINTEXT"
 	nodes := make([]*node, count)
 	for i, p := range addrs {
-		own := settings{file: s.file, dataDir: filepath.Join(dir, strconv.Itoa(i+1)), set: append(slices.Clip(s.set),
+		own := settings{dev: s.dev, file: s.file, dataDir: filepath.Join(dir, strconv.Itoa(i+1)), set: append(slices.Clip(s.set),
 			fmt.Sprint("node.id=", i+1), "listeners="+p.listeners, "http.listeners="+p.http, "web.listeners="+p.web,
 			"listener.security.protocol.map="+protocols,
 			"inter.broker.listener.name="+peersName, "controller.quorum.bootstrap.servers="+strings.Join(servers, ","))}
@@ -80,6 +80,9 @@ func planNodes(s *settings, count int, flags []string) ([]*node, error) {
 // args returns the command line of a broker with these settings.
 func (s *settings) args() []string {
 	out := []string{"broker", "--data-dir", s.dataDir}
+	if s.dev {
+		out = append(out, "--dev")
+	}
 	if s.file != "" {
 		out = append(out, "--config", s.file)
 	}

@@ -14,6 +14,7 @@ type settings struct {
 	file    string
 	dataDir string
 	set     []string
+	dev     bool
 }
 
 func (s *settings) flags(c *cobra.Command) {
@@ -28,5 +29,5 @@ func (s *settings) load() (*config.Config, error) {
 		name, _, _ := strings.Cut(v, "=")
 		return isClientVariable(name)
 	})
-	return config.Load(config.Sources{File: s.file, Environ: environ, Set: s.set, DataDir: s.dataDir})
+	return config.Load(config.Sources{Dev: s.dev, File: s.file, Environ: environ, Set: s.set, DataDir: s.dataDir})
 }

@@ -141,12 +141,12 @@ func specOf(s *Server, in wire.CreateTopicsRequestTopic) (topics.Spec, error) {
 	case in.NumPartitions < 1:
 		return spec, fmt.Errorf("%w: %d", topics.ErrPartitions, in.NumPartitions)
 	}
-	if s.Cluster != nil && in.ReplicationFactor > 0 {
+	if (s.Cluster != nil || s.Topics.CapsReplicas()) && in.ReplicationFactor > 0 {
 		spec.Replicas = int(in.ReplicationFactor)
 		return spec, nil
 	}
 	if in.ReplicationFactor != -1 && in.ReplicationFactor != 1 {
-		return spec, fmt.Errorf("%w: %d; a standalone broker requires 1, or -1 for the default", errReplication, in.ReplicationFactor)
+		return spec, fmt.Errorf("%w: %d; a standalone broker requires 1, or -1 for the default (--dev accepts any)", errReplication, in.ReplicationFactor)
 	}
 	return spec, nil
 }

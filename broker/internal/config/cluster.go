@@ -86,7 +86,7 @@ func (l *loader) cluster() {
 		c.servers = servers
 		return
 	}
-	if v := c.Value("default.replication.factor"); v.Num != 1 && v.Num != -1 {
+	if v := c.Value("default.replication.factor"); v.Num != 1 && v.Num != -1 && !c.Bool("replication.factor.cap.enable") {
 		l.errorf("%s: default.replication.factor = %q: a standalone broker holds one replica of each partition; set it to 1",
 			v.Source, v.Raw)
 	}

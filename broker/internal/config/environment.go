@@ -12,10 +12,13 @@ import (
 // FailpointsVariable enables failpoints in a broker under test (package failpoint). It is not a setting.
 const FailpointsVariable = "STREAMBUS_FAILPOINTS"
 
-// serviceLink matches the NAME=value pairs that Kubernetes and Docker inject for a service named streambus or
-// streambus-*.
+// InsecureVariable stands for the flag --insecure. It is not a setting.
+const InsecureVariable = "STREAMBUS_INSECURE"
+
+// serviceLink matches the NAME=value pairs that Kubernetes and Docker inject for a service named streambus, kafka,
+// streambus-* or kafka-*.
 var serviceLink = regexp.MustCompile(
-	`^STREAMBUS_(\w+_)?(SERVICE_HOST=|SERVICE_PORT(_\w+)?=|PORT_\d+_(TCP|UDP|SCTP)(_\w+)?=|PORT=(tcp|udp|sctp)://)`)
+	`^(STREAMBUS|KAFKA)_(\w+_)?(SERVICE_HOST=|SERVICE_PORT(_\w+)?=|PORT_\d+_(TCP|UDP|SCTP)(_\w+)?=|PORT=(tcp|udp|sctp)://)`)
 
 // environ reads STREAMBUS_NODE_ID and the like. Orchestrators and CI systems put their own variables under the same
 // prefix, so an unknown one is only a warning, unless it is almost certainly a misspelled setting.
@@ -23,16 +26,21 @@ func (l *loader) environ(env []string) {
 	for _, kv := range env {
 		name, raw, _ := strings.Cut(kv, "=")
 		rest, ok := strings.CutPrefix(name, "STREAMBUS_")
-		if !ok || rest == "" || name == FailpointsVariable || serviceLink.MatchString(kv) {
+		if !ok || rest == "" || name == FailpointsVariable || name == InsecureVariable || serviceLink.MatchString(kv) {
 			continue
 		}
 		key := EnvKey(rest)
-		if Find(key) != nil || ignoreReason(key) != "" || strings.HasPrefix(key, listenerPrefix) || misspelled(key) {
+		if isKnownKey(key) || misspelled(key) {
 			l.put(entry{key, raw, "environment " + name})
 			continue
 		}
 		l.cfg.Warnings = append(l.cfg.Warnings, fmt.Sprintf("environment %s is ignored: unknown key %q%s", name, key, didYouMean(key)))
 	}
+}
+
+// isKnownKey reports whether the loader knows what to do with a key.
+func isKnownKey(key string) bool {
+	return Find(key) != nil || ignoreReason(key) != "" || strings.HasPrefix(key, listenerPrefix)
 }
 
 // misspelled reports whether an unknown key is within two edits of a setting and too long for that to be a coincidence,

@@ -155,6 +155,7 @@ func (l *loader) listeners() {
 		return
 	}
 	l.advertise(endpoints(l.cfg.Value("advertised.listeners"), controllers), protocolOf)
+	l.advertiseVoter()
 	l.perListener(controllers)
 	l.checkTLS()
 }

@@ -22,6 +22,7 @@ type Config struct {
 	tiered    bool                        // tiered storage is on
 	named     map[string]map[string]Value // per-listener settings, by listener name and key
 	Warnings  []string                    // for the caller to log
+	Notes     []string                    // like Warnings, but less important
 	Unused    []Unused                    // in source order
 }
 
@@ -30,8 +31,9 @@ type Unused struct{ Key, Why, Source string }
 
 // Sources are the inputs of Load. Zero fields are skipped.
 type Sources struct {
+	Dev     bool     // start from the development profile instead of the defaults
 	File    string   // path of a YAML or Java properties file
-	Environ []string // as from os.Environ; only STREAMBUS_* is used
+	Environ []string // as from os.Environ; STREAMBUS_* overrides File, which overrides KAFKA_*
 	Set     []string // key=value
 	DataDir string   // --data-dir, which sets log.dirs
 }
@@ -55,6 +57,10 @@ func Load(s Sources) (*Config, error) {
 		}
 		l.cfg.values[Defs[i].Name] = v
 	}
+	if s.Dev {
+		l.dev()
+	}
+	l.kafkaEnviron(s.Environ)
 	if s.File != "" {
 		l.file(s.File)
 	}
@@ -72,8 +78,10 @@ func Load(s Sources) (*Config, error) {
 		l.put(entry{"log.dirs", s.DataDir, "--data-dir"})
 	}
 	l.convert()
+	l.imageListeners()
 	l.cluster()
 	l.remote()
+	l.checkImageRoles()
 	l.listeners()
 	l.checkAccess()
 	l.checkWeb()

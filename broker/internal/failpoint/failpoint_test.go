@@ -283,7 +283,7 @@ func TestInherited(t *testing.T) {
 	if _, err := file.Write([]byte("still mine")); err != nil {
 		t.Errorf("a rejected descriptor was closed: %v", err)
 	}
-	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,8 +8,6 @@ import (
 	"net"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // Listener is one configured listener. All listeners of a Server share its limits, memory budget and counters.
@@ -81,13 +79,11 @@ func peerUID(u *net.UnixConn) (uid int, err error) {
 	if err != nil {
 		return -1, fmt.Errorf("unix socket: %w", err)
 	}
-	var cred *unix.Ucred
-	if err := errors.Join(raw.Control(func(fd uintptr) {
-		cred, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
-	}), err); err != nil {
+	controlErr := raw.Control(func(fd uintptr) { uid, err = socketUID(int(fd)) })
+	if err := errors.Join(controlErr, err); err != nil {
 		return -1, fmt.Errorf("get Unix socket peer credentials: %w", err)
 	}
-	return int(cred.Uid), nil
+	return uid, nil
 }
 
 // acceptor is a Listener with its runtime state.

@@ -81,7 +81,7 @@ func (s *sender) send(o *Out) error {
 	defer s.disarm()
 	from := 0
 	for _, sp := range o.spans {
-		if err := s.bytes(o.buf[from:sp.at], unix.MSG_MORE); err != nil {
+		if err := s.bytes(o.buf[from:sp.at], msgMore); err != nil {
 			return err
 		}
 		from = sp.at
@@ -169,7 +169,7 @@ func (s *sender) span(sp Span) error {
 	s.count.SendfileBytes.Add(int64(left))
 	return s.retry(func(fd int) (bool, error) {
 		s.count.SendfileCalls.Add(1)
-		n, err := unix.Sendfile(fd, int(in), &pos, min(left, maxSendfile))
+		n, err := sendfile(fd, int(in), &pos, min(left, maxSendfile))
 		if n == 0 && err == nil {
 			return false, fmt.Errorf("sendfile: the file ends %d bytes early: %w", left, io.ErrUnexpectedEOF)
 		}

@@ -1,11 +1,11 @@
-//go:build race
+//go:build race || !linux || portable
 
 package listen
 
 import "syscall"
 
-// Package syscall tells the race detector which memory a call touches, and that a read happens after the write that it
-// sees.
+// These calls are portable. Package syscall also tells the race detector which memory a call touches, and that a read
+// happens after the write that it sees.
 
 func recvSocket(fd int, b []byte) (int, error) {
 	n, err := syscall.Read(fd, b)

@@ -7,8 +7,6 @@ import (
 	"net"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // userTimeout is how long sent data may stay unacknowledged. By default the kernel retransmits for 15 minutes with
@@ -66,14 +64,13 @@ func eagerly(connect connector) connector {
 	}
 }
 
-// setUserTimeout sets TCP_USER_TIMEOUT. It fails only on a closed connection, which the next write reports.
+// setUserTimeout limits how long the kernel retransmits. It fails only on a closed connection, which the next write
+// reports.
 func setUserTimeout(c *net.TCPConn, d time.Duration) {
 	if c == nil {
 		return
 	}
 	if raw, err := c.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds()))
-		})
+		_ = raw.Control(func(fd uintptr) { _ = limitRetransmission(int(fd), d) })
 	}
 }

@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -103,7 +104,21 @@ func (r *Registry) Check(s *Spec) error {
 }
 
 // Replicas returns the replication factor that a checked Spec would get. Errors: control.ErrFactor.
-func (r *Registry) Replicas(s Spec) (int, error) { return r.backend.replicas(s) }
+func (r *Registry) Replicas(s Spec) (int, error) { return r.backend.replicas(r.capped(s)) }
+
+// CapsReplicas reports whether a replication factor above the number of brokers is lowered instead of refused.
+func (r *Registry) CapsReplicas() bool {
+	return r.live.View().Value("replication.factor.cap.enable").On
+}
+
+// capped lowers the replication factor of a Spec to the number of brokers, if that is enabled.
+func (r *Registry) capped(s Spec) Spec {
+	brokers := max(len(r.store.Image().Registered), 1)
+	if r.CapsReplicas() && !s.Internal && cmp.Or(s.Replicas, r.live.View().Int("default.replication.factor")) > brokers {
+		s.Replicas = brokers
+	}
+	return s
+}
 
 // Create durably creates a topic. It does not block changes to other topics. Errors: those of Check, ErrDirConflict,
 // engine.ErrFull and the disk's.
@@ -119,7 +134,13 @@ func (r *Registry) Create(ctx context.Context, s Spec) (*Topic, error) {
 	if err := r.Check(&s); err != nil {
 		return nil, err
 	}
-	return r.backend.create(ctx, s)
+	capped := r.capped(s)
+	t, err := r.backend.create(ctx, capped)
+	if err == nil && capped.Replicas != s.Replicas {
+		r.Configs.log.Info("topic has fewer replicas than requested, because there are not enough brokers (replication.factor.cap.enable)",
+			"topic", s.Name, "replicas", capped.Replicas)
+	}
+	return t, err
 }
 
 // forwardCreate asks the controller to create a topic. It does not lock the name, because this broker may become the
