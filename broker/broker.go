@@ -22,6 +22,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/metrics"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/quota"
+	"github.com/streambus/streambus/broker/internal/registry"
+	"github.com/streambus/streambus/broker/internal/registry/rest"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
@@ -69,6 +71,7 @@ type Broker struct {
 	membership   *membership // nil on a standalone broker
 	topics       *topics.Registry
 	coordinators coordination
+	schemas      *registry.Registry
 
 	listeners  listeners
 	server     *listen.Server
@@ -179,6 +182,9 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	store.Watch(func(i *meta.Image) { b.quotas.Set(i.Quotas) })
 	b.authorizer = openAuthorizer(c, store, b.o.Logger)
 	b.health.authorizer.Store(b.authorizer)
+	if err := b.openSchemas(ctx); err != nil {
+		return err
+	}
 	b.coordinators = coordination{config: c, logger: b.o.Logger, topics: b.topics, membership: b.membership, now: b.now,
 		steady: b.engine.SteadyTime}
 	return b.coordinators.open(ctx)
@@ -241,7 +247,7 @@ func (b *Broker) serve(ctx context.Context) error {
 			PagePartitions: c.Int("max.request.partition.size.limit"),
 			ForwardBytes:   forwardBytes(b.memory),
 		},
-		Store: b.topics.Store(), Topics: b.topics, Groups: b.coordinators.groups, Shares: b.coordinators.shares,
+		Store: b.topics.Store(), Topics: b.topics, Groups: b.coordinators.groups, Shares: b.coordinators.shares, Schemas: b.schemas,
 		Txns: api.Txns{Local: b.coordinators.txns, Remote: b.coordinators.remoteCoordinators(),
 			Markers: b.coordinators.markers, OffsetsOf: b.coordinators.offsetsOf},
 		Security: api.Security{SASL: logins, Authorizer: b.authorizer,
@@ -275,7 +281,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	b.metrics.Attach(&metrics.Sources{
 		NodeID: int32(c.Int("node.id")), Address: endpoints[b.listeners.configured[0].Name].String(),
 		Engine: b.engine, Topics: b.topics.Catalog, Groups: b.coordinators.groups, Listen: b.server, Requests: requests,
-		Certificates: b.listeners.certificateMetrics, Audit: b.audit,
+		Certificates: b.listeners.certificateMetrics, Audit: b.audit, Schemas: b.schemaMetrics,
 		Cluster: b.membership.metricsSource(), Responses: responses,
 	})
 	if b.membership != nil {
@@ -289,7 +295,7 @@ func (b *Broker) serve(ctx context.Context) error {
 		disk := stallMonitor{log: b.o.Logger}
 		b.tasks.every(time.Second, func() { disk.observe(b.engine.Flushing(), time.Now()) })
 	}
-	b.openWeb(handlers, nil)
+	b.openWeb(handlers, rest.New(b.schemasFor))
 	b.health.enter(metrics.Ready)
 	s := b.engine.Summary()
 	recovery := "clean"
@@ -394,6 +400,7 @@ func (b *Broker) close() (err error) {
 	}
 	b.tasks.stop()
 	b.coordinators.close()
+	b.schemas.Close()
 	if b.server != nil {
 		limit := DrainTimeout
 		if b.disconnected.Load() {

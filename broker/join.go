@@ -107,11 +107,11 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 		Rebalance: rebalanceInterval(c), Logger: o.logger,
 		Rules: control.Rules{
 			MinISR:  func(t *meta.Topic) int { return topics.MinISR(live.View(), t) },
-			Unclean: func(t *meta.Topic) bool { return live.View().Topic(t.Settings, "unclean.leader.election.enable").On },
+			Unclean: func(t *meta.Topic) bool { return topics.AllowsUncleanElection(live.View(), t) },
 		},
 		Factor:     func(t *meta.Topic) int { return topics.InternalReplicationFactor(live.View(), t) },
 		Observe:    o.serveObserve,
-		Partitions: o, Serve: o.serveForwarded, CreateTopic: o.createTopic, Await: o.await,
+		Partitions: o, Serve: o.serveForwarded, CreateTopic: o.createTopic, Await: o.await, Schemas: o.serveSchemas,
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/registry"
 	"github.com/streambus/streambus/broker/internal/replication"
 	shareremote "github.com/streambus/streambus/broker/internal/share/remote"
 	"github.com/streambus/streambus/broker/internal/topics"
@@ -34,7 +35,8 @@ const redirectPeriod = 500 * time.Millisecond
 type membership struct {
 	config    *config.Config
 	logger    *slog.Logger
-	topics    *topics.Registry // set before handlers
+	topics    *topics.Registry   // set before handlers
+	schemas   *registry.Registry // likewise
 	cluster   *cluster.Cluster
 	followers *replication.Manager
 	server    *listen.Server             // of the inter-broker listener

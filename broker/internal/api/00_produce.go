@@ -235,6 +235,8 @@ func produceCode(s *Server, err error) wire.ErrorCode {
 		return wire.CodeInvalidRequiredAcks
 	case errors.Is(err, errTimedOut):
 		return wire.CodeRequestTimedOut
+	case errors.Is(err, errNoRegistry):
+		return wire.CodeNotEnoughReplicas // retriable, without a metadata refresh
 	case errors.Is(err, errISRShrank):
 		return wire.CodeNotEnoughReplicasAfterAppend
 	case errors.Is(err, admit.ErrTimestamp):
@@ -434,7 +436,12 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 		return reason
 	}
 	sent := b
-	if b, err = topic.Rules.Admit(b, r.s.Now().UnixMilli()); err != nil {
+	if topic.Schemas.Enabled() {
+		b, err = admitWithSchemas(r, topic, b)
+	} else {
+		b, err = topic.Rules.Admit(b, r.s.Now().UnixMilli())
+	}
+	if err != nil {
 		return err
 	}
 	if topic.Rules.AppendTime {
@@ -484,6 +491,9 @@ func produceTarget(r *request, t *wire.ProduceRequestTopic, index int32) (*topic
 	topic, to, err := r.leaderPartition(t.Name, t.TopicID, r.version >= 13, index, batch.NoEpoch)
 	if topic != nil && topic.Internal {
 		return nil, nil, errInternal
+	}
+	if topic != nil && topic.Managed {
+		return nil, nil, topics.ErrManaged
 	}
 	if err == nil {
 		err = r.s.checkWritable(to)

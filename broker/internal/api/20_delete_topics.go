@@ -90,7 +90,9 @@ func findToDelete(s *Server, in wire.DeleteTopicsRequestTopic) (*topics.Topic, e
 	case in.Name != nil && byID, in.Name == nil && !byID:
 		return nil, errNameOrID
 	case byID:
-		if t := s.Topics.ByID(meta.UUID(in.TopicID)); t != nil && !t.Internal {
+		if t := s.Topics.ByID(meta.UUID(in.TopicID)); t != nil && t.Managed {
+			return nil, topics.ErrManaged
+		} else if t != nil && !t.Internal {
 			return t, nil
 		}
 		return nil, fmt.Errorf("%w: %v", errTopicID, meta.UUID(in.TopicID))
@@ -101,6 +103,8 @@ func findToDelete(s *Server, in wire.DeleteTopicsRequestTopic) (*topics.Topic, e
 		return nil, noTopic(*in.Name)
 	case t.Internal:
 		return nil, fmt.Errorf("%w: %s", topics.ErrInternal, t.Name)
+	case t.Managed:
+		return nil, topics.ErrManaged
 	}
 	return t, nil
 }

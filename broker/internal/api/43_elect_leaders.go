@@ -3,11 +3,14 @@ package api
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/cluster/controller"
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/listen"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -85,12 +88,32 @@ func holdElections(r *request, requested []wire.ElectLeadersRequestTopic, unclea
 		}
 	}
 	if r.s.Cluster != nil {
-		return r.s.Cluster.Controller.Elect(r.ctx, all, unclean)
+		return electUnlessManaged(r, all, unclean)
 	}
 	for _, e := range all {
 		errs = append(errs, standaloneElectionError(r.s, e.Topic, e.Partition, unclean))
 	}
 	return errs, nil
+}
+
+// electUnlessManaged asks the controller for the elections, except for an unclean one that could lose schemas.
+func electUnlessManaged(r *request, all []controller.Election, unclean bool) ([]error, error) {
+	t := r.s.Topics.Topic(topics.SchemasTopic)
+	if !unclean || t == nil || !t.Managed || t.Replicas[0].Leader != meta.NoBroker {
+		return r.s.Cluster.Controller.Elect(r.ctx, all, unclean)
+	}
+	refused := func(e controller.Election) bool { return e.Topic == t.Name }
+	errs, err := r.s.Cluster.Controller.Elect(r.ctx, slices.DeleteFunc(slices.Clone(all), refused), unclean)
+	if err != nil {
+		return nil, err
+	}
+	results := make([]error, len(all))
+	for i, e := range all {
+		if results[i] = topics.ErrManaged; !refused(e) {
+			results[i], errs = errs[0], errs[1:]
+		}
+	}
+	return results, nil
 }
 
 // standaloneElectionError explains why a standalone broker has nothing to elect. It never returns nil.

@@ -36,6 +36,7 @@ type Options struct {
 	Groups            *coordinators.Directory[*group.Coordinator]
 	Txns              Txns
 	Shares            *share.Manager
+	Schemas           Schemas
 	Quotas            *quota.Manager // nil: no quotas
 	Security          Security
 	Disk              Disk

@@ -39,6 +39,8 @@ type Options struct {
 	Shares func(ctx context.Context, call int8, body []byte) ([]byte, error)
 	// CreateTopic creates, on the controller, a topic that another broker needs.
 	CreateTopic func(ctx context.Context, spec rpc.TopicSpec) error
+	// Schemas handles the calls of the schema registry.
+	Schemas func(ctx context.Context, call int8, body []byte) ([]byte, error)
 
 	// The rest is optional.
 	Observe    func(ctx context.Context, body []byte) ([]byte, error) // handles rpc.CallObserve

@@ -50,6 +50,8 @@ func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 			c.o.Partitions.AbortTransfer(terms.Control())
 			return rpc.Empty{}, nil
 		})
+	case rpc.CallSchemaFetch, rpc.CallSchemaWrite:
+		return c.o.Schemas(ctx, r.Call, r.Body)
 	case rpc.CallAwaitIndex:
 		return controller.Decoded(r.Body, func(to rpc.MetadataIndex) (rpc.Message, error) {
 			return rpc.Empty{}, c.awaitIndex(ctx, to.Index)

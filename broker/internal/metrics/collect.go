@@ -48,6 +48,7 @@ type Sources struct {
 	Audit     *audit.Log
 	Cluster   *Cluster // nil on a standalone broker
 
+	Schemas      func() Schemas       // may be nil
 	Certificates func() []Certificate // of TLS listeners; may be nil
 }
 

@@ -56,6 +56,15 @@ var Native = []*Def{
 		"Authentication attempts, by result: done or failed. The broker's log gives the reason. UNIX is the socket in the data directory; mTLS is counted in streambus_tls_handshakes_total.",
 		"listener", "mechanism", "result"),
 
+	def("streambus_schema_subjects", Gauge,
+		"Subjects in the schema registry, including soft-deleted ones. 0 until this broker has loaded the registry."),
+	def("streambus_schema_versions", Gauge, "Schema versions, including soft-deleted ones."),
+	def("streambus_schema_bytes", Gauge, "Estimated memory of the stored schemas."),
+	def("streambus_schema_limit_bytes", Gauge, "The value of streambus_schema_bytes at which registration stops."),
+	def("streambus_schema_skipped_records", Gauge,
+		"Records of _schemas that the registry ignores, because they are unreadable or give one ID to different schemas."),
+	def("streambus_schema_rejected_batches_total", Counter, "Batches rejected with INVALID_RECORD by topics with schema validation."),
+
 	def("streambus_connections", Gauge, "Open connections."),
 	def("streambus_connections_limit", Gauge, "Connection limit: max.connections, or what the open-file limit allows."),
 	def("streambus_connections_accepted_total", Counter, "Connections accepted."),

@@ -37,6 +37,7 @@ func (g *Gatherer) native(e *emitter) {
 	e.engine(r.Engine.Stats())
 	e.num("streambus_disk_unanswered_seconds", r.Engine.Flushing().Seconds())
 	e.groups(r)
+	e.schemas(r)
 }
 
 func (e *emitter) requests(r *Requests) {

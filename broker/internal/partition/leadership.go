@@ -71,6 +71,13 @@ func (l Leadership) Settle(ctx context.Context) error {
 	return f.Wait(ctx)
 }
 
+// Settled reports whether Settle would succeed at once.
+func (l Leadership) Settled() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.err == nil && l.core.role.Epoch == l.epoch && l.core.Settled()
+}
+
 // AwaitReadable is Settle that also returns if the partition is below min ISR (Core.Readable). Replay may then give
 // records that were never acknowledged, and that a later leader may lack.
 func (l Leadership) AwaitReadable(ctx context.Context) error {

@@ -45,8 +45,8 @@ func (b *clusterBackend) factor(i *meta.Image, s Spec) int {
 	if s.Replicas > 0 {
 		return s.Replicas
 	}
-	if keys, own := internalTopics[s.Name]; own {
-		return min(b.live.View().Int(keys.replicas), len(control.Usable(i)))
+	if n := InternalReplicationFactor(b.live.View(), &meta.Topic{Name: s.Name, Settings: s.Settings}); n > 0 {
+		return min(n, len(control.Usable(i)))
 	}
 	return max(b.live.View().Int("default.replication.factor"), 1)
 }

@@ -26,7 +26,7 @@ func (c *Configs) changeTopic(ctx context.Context, t *Topic, next map[string]str
 		return err
 	}
 	for name, why := range fixedForInternal {
-		if value, set := next[name]; t.Internal && set && value != t.Settings[name] {
+		if value, set := next[name]; (t.Internal || t.Managed) && set && value != t.Settings[name] {
 			c.log.Warn("setting has no effect on an internal topic", "topic", t.Name, "setting", name, "why", why)
 		}
 	}

@@ -16,6 +16,8 @@ func (r *Registry) CheckPartitions(name string, total int, assignments [][]int32
 		return fmt.Errorf("%w: %q", ErrNoTopic, name)
 	case t.Internal:
 		return fmt.Errorf("%w: %q maps keys to partitions by its partition count", ErrInternal, name)
+	case t.Managed:
+		return ErrManaged
 	case total == t.Partitions:
 		return fmt.Errorf("%w: topic %q already has %d", ErrPartitions, name, total)
 	case total < t.Partitions:

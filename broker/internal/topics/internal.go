@@ -21,6 +21,9 @@ func InternalReplicationFactor(v *config.View, t *meta.Topic) int {
 	if keys, own := internalTopics[t.Name]; own {
 		return v.Int(keys.replicas)
 	}
+	if Managed(v, t) {
+		return v.Int(internalTopics[OffsetsTopic].replicas)
+	}
 	return 0
 }
 
@@ -35,8 +38,8 @@ func withDefaults(v *config.View, t *meta.Topic) map[string]string {
 		return t.Settings
 	case t.Name == TransactionsTopic:
 		minISR = v.Value("transaction.state.log.min.isr").Raw
-	case t.Name == OffsetsTopic && v.Value(minISRKey).Source == config.Default:
-		minISR = "2" // unless the operator chooses otherwise, committed offsets survive the loss of a disk
+	case (t.Name == OffsetsTopic || Managed(v, t)) && v.Value(minISRKey).Source == config.Default:
+		minISR = "2" // unless the operator chooses otherwise, committed offsets and schemas survive the loss of a disk
 	default:
 		return t.Settings
 	}

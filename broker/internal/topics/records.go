@@ -31,6 +31,8 @@ func (r *Registry) DeleteRecords(ctx context.Context, topic string, partition in
 	switch {
 	case t.Internal:
 		return -1, fmt.Errorf("%w: %q", ErrInternal, topic)
+	case t.Managed:
+		return -1, ErrManaged
 	case err != nil:
 		return -1, err
 	case !t.deletable && !t.Mirror: // a mirror topic follows the log start offset of its source

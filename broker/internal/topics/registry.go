@@ -93,6 +93,10 @@ func (r *Registry) Check(s *Spec) error {
 	if fault := r.live.View().CheckTopic(s.Settings); fault != "" {
 		return fmt.Errorf("%w: %s", ErrSetting, fault)
 	}
+	partitions := cmp.Or(len(s.Assigned), s.Partitions)
+	if fault := checkSchemaSettings(r.live.View(), r.store.Image(), s.Name, partitions, s.Settings); fault != "" {
+		return fmt.Errorf("%w: %s", ErrSetting, fault)
+	}
 	view := r.view.Load()
 	if view.byName.Get(s.Name) != nil {
 		return fmt.Errorf("%w: %q", ErrExists, s.Name)

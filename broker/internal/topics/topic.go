@@ -18,6 +18,8 @@ type Topic struct {
 	*meta.Topic
 	Internal  bool
 	Rules     admit.Rules // validation of produced batches
+	Schemas   SchemaRules // validation of their schema IDs
+	Managed   bool        // only the built-in schema registry writes it
 	Mirror    bool        // it mirrors another cluster's topic and rejects producers
 	deletable bool        // DeleteRecords is allowed
 	options   engine.LogOptions
@@ -85,9 +87,10 @@ func newTopic(v *config.View, t *meta.Topic, slots []slot) *Topic {
 		fewer.Partitions = len(slots)
 		t = &fewer
 	}
-	internal := Internal(t.Name)
+	internal, managed := Internal(t.Name), Managed(v, t)
 	return &Topic{
-		Topic: t, Internal: internal, Rules: rulesOf(v, t.Settings), options: logOptions(v, t.Settings, internal), slots: slots,
+		Topic: t, Internal: internal, Rules: rulesOf(v, t.Settings), slots: slots,
+		Schemas: schemaRulesOf(v, t.Settings), Managed: managed, options: logOptions(v, t.Settings, internal || managed),
 		deletable: deletable(v.Topic(t.Settings, "cleanup.policy").Items), Mirror: v.Topic(t.Settings, "mirror.enable").On,
 	}
 }

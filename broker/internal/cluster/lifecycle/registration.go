@@ -30,6 +30,7 @@ func (l *Lifecycle) Register(ctx context.Context) error {
 	for _, f := range meta.Features {
 		b.Features[f.Name] = meta.Range{Min: f.Min, Max: f.Max}
 	}
+	b.Features[meta.SchemaRegistry] = meta.Range{Max: 1}
 	var duplicate duplicateID
 	for {
 		var r rpc.MetadataIndex

@@ -120,6 +120,11 @@ func (p *Peers) Call(ctx context.Context, b *meta.Broker, call int8, request rpc
 	return p.pool.Call(ctx, peer.TargetOf(b), p.request(call, rpc.Encode(request)))
 }
 
+// CallOnce is Call for a request that must not arrive twice. Only peer.ErrNoResponse leaves its outcome unknown.
+func (p *Peers) CallOnce(ctx context.Context, b *meta.Broker, call int8, request rpc.Message) ([]byte, error) {
+	return p.pool.CallOnce(ctx, peer.TargetOf(b), p.request(call, rpc.Encode(request)))
+}
+
 // Proxy sends a client's request to the one broker that can handle it. It does not retry, because only the client knows
 // what may be repeated. Errors: control.ErrNotRegistered, and those of the connection.
 func (p *Peers) Proxy(ctx context.Context, id int32, caller rpc.Caller, request []byte) ([]byte, error) {

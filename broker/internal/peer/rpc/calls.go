@@ -47,6 +47,9 @@ const (
 	CallShareOpen   int8 = 17 // ShareOpen -> ShareOpened; the group's coordinator
 	CallShareSave   int8 = 18 // ShareSaves -> ShareResults; the groups' coordinator
 	CallObserve     int8 = 19 // EncodeForward of an observe.Query -> observe.Report, both pinned there; any broker
+
+	CallSchemaFetch int8 = 20 // SchemaFetch -> SchemaRecords; the leader of _schemas
+	CallSchemaWrite int8 = 21 // SchemaWrite -> SchemaResult; the leader of _schemas
 )
 
 // Encode returns the JSON body of a message.

@@ -80,6 +80,12 @@ var samples = map[int8][2]any{
 	CallAwaitIndex:  {index, Empty{}},
 	CallShareOpen:   {ShareOpen{shareKey, 4, 10}, ShareOpened{ShareDone, 1<<63 + 1, shareState}},
 	CallShareSave:   {ShareSaves{{shareKey, 1<<63 + 1, 5, shareState}}, ShareResults{ShareDone, ShareFenced, ShareNotFound, ShareUnavailable}},
+
+	CallSchemaFetch: {SchemaFetch{Topic: meta.UUID{7}, From: 5, Wait: true, Barrier: true},
+		SchemaRecords{Batches: []byte("batches"), Next: 8, End: 9, Settled: true}},
+	CallSchemaWrite: {SchemaWrite{Caller: caller, Op: "register", Subject: "orders-value", Version: 2, Value: `{"id":1}`,
+		Permanent: true, Force: true, Import: true},
+		SchemaResult{Code: 409, Message: "incompatible", Value: `{"id":1}`, Versions: []int32{1, 2}, End: 9}},
 }
 
 // declarations returns the call numbers and the type names in the package's source.

@@ -45,6 +45,14 @@ var Any = Rules{BeforeMs: math.MaxInt64, AfterMs: math.MaxInt64}
 // place, or a newly allocated one. nowMs is the broker's time. Errors: *Rejection (ErrRecord, ErrTimestamp), ErrRecord
 // for malformed or undecompressable records, ErrDecompressedSize.
 func (r *Rules) Admit(b batch.Batch, nowMs int64) (batch.Batch, error) {
+	return r.AdmitChecked(b, nowMs, nil)
+}
+
+// Check returns why a record is invalid, or "". It must not wait for I/O, because it holds decompression memory.
+type Check func(batch.Record) (reason string)
+
+// AdmitChecked is Admit with a check of each record's content, unless that is nil. It decompresses the whole batch.
+func (r *Rules) AdmitChecked(b batch.Batch, nowMs int64, check Check) (batch.Batch, error) {
 	switch {
 	case b.BaseOffset() != 0:
 		return nil, fmt.Errorf("%w: base offset is %d, but must be 0 because the broker assigns offsets", ErrRecord, b.BaseOffset())
@@ -52,8 +60,8 @@ func (r *Rules) Admit(b batch.Batch, nowMs int64) (batch.Batch, error) {
 		return nil, &Rejection{ErrTimestamp, []RecordError{{0, "a producer must not set the timestamp type to LogAppendTime"}}, 1}
 	}
 	newest := b.MaxTimestamp()
-	if r.mustScan(b, nowMs) {
-		out, found, err := r.process(b, nowMs)
+	if check != nil || r.mustScan(b, nowMs) {
+		out, found, err := r.process(b, nowMs, check)
 		if err != nil {
 			return nil, err
 		}

@@ -19,7 +19,7 @@
 // # Invariants
 //
 //	A1  Records are decompressed in chunks (codec.Reader) into reused memory. Nothing is copied or allocated, unless
-//	    the topic recompresses.
+//	    the topic recompresses or has a Check.
 //	A2  Concurrent decompressions use at most SetMemory's bytes together, except for a single larger one. Others wait.
 //	A3  An error leaves the batch unchanged.
 package admit

@@ -18,7 +18,7 @@ import (
 // decompressor holds reusable decompression buffers.
 type decompressor struct {
 	reader codec.Reader
-	plain  []byte // all records of a batch that is recompressed
+	plain  []byte // the header and all records of a batch that is recompressed or checked
 }
 
 var decompressors = sync.Pool{New: func() any { return new(decompressor) }}
@@ -65,10 +65,12 @@ func (o *decompressor) free() {
 }
 
 // process validates each record, and recompresses the batch if the rules require it. newest is the max timestamp.
-func (r *Rules) process(b batch.Batch, now int64) (out batch.Batch, newest int64, err error) {
+func (r *Rules) process(b batch.Batch, now int64, check Check) (out batch.Batch, newest int64, err error) {
 	recode := r.Recode && b.Codec() != r.Codec
 	if b.Codec() == batch.None && !recode {
-		newest, err = r.validate(b.Scan(nil), 0, now)
+		if newest, err = r.validate(b.Scan(nil), 0, now); err == nil && check != nil {
+			err = check.all(b)
+		}
 		return b, newest, err
 	}
 	o := decompressors.Get().(*decompressor)
@@ -78,7 +80,7 @@ func (r *Rules) process(b batch.Batch, now int64) (out batch.Batch, newest int64
 	if b.Codec() == batch.None {
 		maxRecord = 0 // as in Kafka, max.message.bytes alone bounds uncompressed records
 	}
-	if !recode {
+	if !recode && check == nil {
 		if err := o.reader.Reset(b.Codec(), b.Records(), limit); err != nil {
 			return nil, 0, classify(err)
 		}
@@ -91,15 +93,19 @@ func (r *Rules) process(b batch.Batch, now int64) (out batch.Batch, newest int64
 	if len(b) > largeCompressed && cap(o.plain) < keepBytes {
 		o.plain = make([]byte, 0, keepBytes)
 	}
-	if o.plain, err = codec.Decode(o.plain[:0], b.Codec(), b.Records(), limit); err != nil {
+	if o.plain, err = codec.Decode(b.Plain(o.plain[:0], nil), b.Codec(), b.Records(), limit); err != nil {
 		return nil, 0, classify(err)
 	}
-	if newest, err = r.validate(b.Scan(&singlePiece{o.plain}), maxRecord, now); err != nil {
-		return nil, 0, err
+	records := batch.Batch(o.plain).Records()
+	if newest, err = r.validate(b.Scan(&singlePiece{records}), maxRecord, now); err == nil && check != nil {
+		err = check.all(o.plain)
 	}
-	packed, err := r.Levels.Encode(make([]byte, batch.HeaderSize, batch.HeaderSize+len(o.plain)/2), r.Codec, o.plain)
+	if err != nil || !recode {
+		return b, newest, err
+	}
+	packed, err := r.Levels.Encode(make([]byte, batch.HeaderSize, batch.HeaderSize+len(records)/2), r.Codec, records)
 	if err != nil || len(packed) > math.MaxInt32 {
-		return nil, 0, fmt.Errorf("%w: cannot recompress %d bytes of records into one batch", ErrDecompressedSize, len(o.plain))
+		return nil, 0, fmt.Errorf("%w: cannot recompress %d bytes of records into one batch", ErrDecompressedSize, len(records))
 	}
 	return b.Recoded(packed, r.Codec), newest, nil
 }
@@ -148,6 +154,29 @@ func (r *Rules) validate(s batch.Scanner, maxRecord, now int64) (newest int64, e
 		return 0, bad
 	}
 	return newest, nil
+}
+
+// all checks the records of an uncompressed batch. Errors: *Rejection, ErrRecord for malformed records.
+func (c Check) all(b batch.Batch) error {
+	var bad *Rejection
+	var index int32
+	err := b.Each(func(r batch.Record) bool {
+		if reason := c(r); reason != "" {
+			var f *RecordError
+			if bad, f = bad.add(ErrRecord); f != nil {
+				*f = RecordError{index, reason}
+			}
+		}
+		index++
+		return bad == nil || bad.Total < maxRecordErrors // a reason costs far more than a record
+	})
+	switch {
+	case err != nil:
+		return classify(err)
+	case bad != nil:
+		return bad
+	}
+	return nil
 }
 
 func classify(err error) error {

@@ -1,0 +1,17 @@
+package meta
+
+import (
+	"maps"
+	"slices"
+)
+
+// SchemaRegistry is the capability of a broker to serve and protect the built-in schema registry. A broker registers a
+// capability like a feature, but the cluster has no level for it.
+const SchemaRegistry = "streambus.schema.registry"
+
+// Lacking returns the registered brokers, running or not, whose release lacks a capability.
+func (i *Image) Lacking(capability string) []int32 {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(i.Registered)), func(id int32) bool {
+		return i.Registered[id].Features[capability].Max > 0
+	})
+}

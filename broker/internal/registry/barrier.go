@@ -1,0 +1,163 @@
+package registry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
+)
+
+const (
+	// staleAfter is how long a read waits for a barrier before it responds with what this broker knows.
+	staleAfter = time.Second
+	// barrierTimeout is how much longer it waits if it knows nothing. It outlasts a failover.
+	barrierTimeout = 5 * time.Second
+)
+
+var (
+	errClosed       = errors.New("the broker is shutting down")
+	errNoController = errors.New("the cluster has no controller")
+)
+
+// barriers lets concurrent callers share a question to the leader. A caller joins the next round, because the answer to
+// one in flight may predate a write that the caller knows of.
+type barriers struct {
+	mu      sync.Mutex
+	running bool
+	next    *round
+}
+
+type round struct {
+	done chan struct{}
+	end  position
+	err  error
+}
+
+// Barrier returns when the local state has every write that was acknowledged before the call.
+func (r *Registry) Barrier(ctx context.Context) error {
+	r.start()
+	err := errNoLeader
+	for {
+		at, round := r.route(), r.joinRound()
+		select {
+		case <-round.done:
+		case <-ctx.Done():
+			return err
+		case <-r.ctx.Done():
+			return errClosed
+		}
+		if err = round.err; err == nil {
+			if err = r.await(ctx, round.end); !errors.Is(err, errNoLeader) {
+				return err
+			}
+		}
+		if !r.pause(ctx, at) {
+			return err
+		}
+	}
+}
+
+func (r *Registry) joinRound() *round {
+	b := &r.barriers
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.next == nil {
+		b.next = &round{done: make(chan struct{})}
+	}
+	if !b.running {
+		b.running = true
+		r.spawn(r.runRounds)
+	}
+	return b.next
+}
+
+func (r *Registry) runRounds() {
+	for b := &r.barriers; ; {
+		b.mu.Lock()
+		round := b.next
+		b.next, b.running = nil, round != nil
+		b.mu.Unlock()
+		if round == nil {
+			return
+		}
+		round.end, round.err = r.logEnd()
+		close(round.done)
+	}
+}
+
+// logEnd returns a position that includes every acknowledged write.
+func (r *Registry) logEnd() (position, error) {
+	ctx, cancel := context.WithTimeout(r.ctx, barrierTimeout)
+	defer cancel()
+	at := r.route()
+	if !at.exists() { // another broker may have just created it
+		if err := r.catchUpWithController(ctx); err != nil {
+			return position{}, err
+		}
+		if at = r.route(); !at.exists() {
+			return position{}, nil
+		}
+	}
+	defer context.AfterFunc(at.ctx, cancel)()
+	got, err := r.fetch(ctx, at, rpc.SchemaFetch{Topic: at.topic, Barrier: true})
+	return position{at.topic, got.End}, err
+}
+
+// catchUpWithController returns when this broker knows of _schemas what the controller knew at the call.
+func (r *Registry) catchUpWithController(ctx context.Context) error {
+	if r.o.Cluster == nil {
+		return nil
+	}
+	if id := r.o.Cluster.ControllerID(); id == meta.NoBroker || !r.o.Cluster.CaughtUpWith(ctx, []int32{id}) {
+		return errNoController
+	}
+	return r.o.Topics.Await(ctx, r.o.Topics.Store().Image().Index())
+}
+
+// view calls f with the published state, which f must not retain.
+func (r *Registry) view(f func(*state) error) (loaded bool, err error) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.replica.loaded, f(r.replica.state)
+}
+
+// fresh runs f after a barrier. Without a barrier, f may succeed on what this broker knows, but does not fail for
+// something that is missing (R6).
+func (r *Registry) fresh(ctx context.Context, f func() error) error {
+	soon, cancel := context.WithTimeout(ctx, staleAfter)
+	defer cancel()
+	if r.Barrier(soon) == nil {
+		return f()
+	}
+	if loaded, _ := r.view(func(*state) error { return nil }); loaded {
+		if err := f(); !dependsOnAbsence(err) {
+			return err
+		}
+	}
+	later, cancel := context.WithTimeout(ctx, barrierTimeout)
+	defer cancel()
+	if err := r.Barrier(later); err != nil {
+		return unavailable(err)
+	}
+	return f()
+}
+
+func unavailable(err error) error {
+	return &Error{StoreFailed, fmt.Sprintf("The schema registry is unavailable: %v. Try again, or try another broker.", err)}
+}
+
+// read is fresh for a query of the state.
+func read[T any](ctx context.Context, r *Registry, query func(*state) (T, error)) (out T, err error) {
+	err = r.fresh(ctx, func() error {
+		_, err := r.view(func(s *state) (err error) {
+			out, err = query(s)
+			return err
+		})
+		return err
+	})
+	return out, err
+}

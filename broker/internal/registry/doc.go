@@ -1,0 +1,27 @@
+// Package registry is the built-in schema registry. It stores schemas in the topic _schemas, in the record format of
+// Confluent's registry. Every broker follows that topic and serves reads from memory, and its leader is the only
+// writer. Package rest maps the HTTP API to a Session.
+//
+//	Session ── read ──▶ barrier ──▶ state ◀── follower ◀── committed records of _schemas
+//	   └────── write ─▶ leader: examine ─▶ decide ─▶ append ───────────▲
+//
+// record.go, state.go, query.go and decide.go are pure.
+//
+// # Invariants
+//
+//	R1   No ID is assigned twice in a context, across failover, hard deletion, compaction and restart. IMPORT may name
+//	     a hard-deleted ID, but never overwrites a live or soft-deleted one.
+//	R2   A write is one batch, and is acknowledged only when that is committed as with acks=all.
+//	R3   The writer decides only after applying its entire log, including an append whose outcome was unknown.
+//	R4   The log and any compaction of it yield the same state. Replay runs no API checks and parses no schema.
+//	R5   A deletion writes a tombstone for every spelling of the key that the log has.
+//	R6   "Not found" follows a successful barrier. Otherwise the error is a server error.
+//	R7   Stored text is never rewritten, so IDs and GUIDs survive upgrades. A schema that does not parse is still served.
+//	R8   An unreadable or conflicting record is skipped and reported. It never stops replay, and its ID stays reserved.
+//	R9   Registering a schema that equals one of the subject's returns that one's ID and writes nothing.
+//	R10  A soft-deleted schema remains readable by ID. A referenced version cannot be deleted.
+//	R11  A managed topic has no other writer and loses no record (package topics).
+//	R12  References resolve only within the registry and the built-in imports (package wire/schema).
+//	R13  The size of schemas, the work for one, concurrent parses and the memory of the state are bounded.
+//	R14  Topics without validation never depend on the registry. Every change is audited.
+package registry

@@ -1,0 +1,206 @@
+package registry
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/codec"
+)
+
+// replica is the state of one incarnation of _schemas up to an offset. Registry.mu guards the published one.
+type replica struct {
+	*state
+	topic  meta.UUID
+	next   int64
+	loaded bool  // it has reached the leader's high watermark once
+	err    error // why it never will
+}
+
+const (
+	fetchTimeout = 3 * fetchWait
+	// maxSilence is how long a follower may be out of contact. Compaction may have removed tombstones since.
+	maxSilence = time.Hour
+	// maxDecompressed limits a batch of another registry.
+	maxDecompressed = 64 << 20
+	// maxLogged is how many skipped records of one load are logged.
+	maxLogged = 20
+)
+
+// follower applies _schemas to a replica. It publishes the replica only once that is loaded, so a reload never takes
+// the published state back in time.
+type follower struct {
+	*Registry
+	own     *replica
+	epoch   batch.Epoch
+	began   time.Time // loading
+	contact time.Time
+	logged  int
+}
+
+// follow runs until the Registry closes.
+func (r *Registry) follow() {
+	f := follower{Registry: r}
+	for r.ctx.Err() == nil {
+		at := r.route()
+		switch {
+		case f.own == nil || f.own.topic != at.topic:
+			f.reload(at)
+			f.publish(&replica{state: newState(), topic: at.topic, loaded: !at.exists()})
+		case !at.managed && at.epoch != f.epoch, time.Since(f.contact) > maxSilence: // an unclean election truncates the log
+			f.reload(at)
+		}
+		if !at.exists() || f.own.err != nil {
+			<-at.ctx.Done()
+		} else if err := f.step(at); err != nil {
+			r.o.Logger.Debug("cannot fetch _schemas", "err", err)
+			r.pause(r.ctx, at)
+		}
+	}
+}
+
+func (f *follower) reload(at *routed) {
+	now := time.Now()
+	*f = follower{Registry: f.Registry, own: &replica{state: newState(), topic: at.topic}, epoch: at.epoch, began: now, contact: now}
+}
+
+func (f *follower) publish(p *replica) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.replica = p
+	close(f.advanced)
+	f.advanced = make(chan struct{})
+}
+
+// step fetches and applies the next records.
+func (f *follower) step(at *routed) error {
+	ctx, cancel := context.WithTimeout(at.ctx, fetchTimeout)
+	defer cancel()
+	p := f.own
+	got, err := f.fetch(ctx, at, rpc.SchemaFetch{Topic: at.topic, From: p.next, Wait: p.loaded})
+	if err != nil {
+		return err
+	}
+	f.contact, f.epoch = time.Now(), at.epoch
+	if got.Settled && got.End < p.next {
+		f.o.Logger.Warn("_schemas has lost records; reloading the schema registry", "applied", p.next, "end", got.End)
+		f.reload(at)
+		return nil
+	}
+	events := decodeBatches(got.Batches, p.next)
+	f.mu.Lock()
+	for _, e := range events {
+		p.apply(e)
+	}
+	p.next = max(p.next, got.Next)
+	loaded := !p.loaded && p.next >= got.End
+	p.loaded = p.loaded || loaded
+	f.mu.Unlock()
+	f.logSkipped(events)
+	if p.bytes > f.o.Memory/4 {
+		err := fmt.Errorf("the schemas in _schemas need more than %d MiB, a quarter of this broker's heap", f.o.Memory>>22)
+		f.o.Logger.Error("cannot load the schema registry; give the broker more memory", "err", err)
+		f.own = &replica{state: newState(), topic: at.topic, err: err}
+		f.publish(f.own)
+		return nil
+	}
+	if loaded {
+		f.o.Logger.Info("schema registry loaded", "subjects", len(p.subjects), "versions", p.versions, "managed", at.managed,
+			"skipped_records", len(p.unreadable)+len(p.conflicts), "took", time.Since(f.began).Round(time.Millisecond))
+	}
+	if p.loaded {
+		f.publish(p)
+	}
+	return nil
+}
+
+func (f *follower) logSkipped(events []event) {
+	for _, e := range events {
+		if e.err != nil && f.logged < maxLogged {
+			f.logged++
+			f.o.Logger.Warn("skipping an unreadable record of _schemas", "offset", e.offset,
+				"key", fmt.Sprintf("%.200s", e.spelling), "err", e.err)
+		}
+	}
+}
+
+// fetch asks the leader, which may be this broker.
+func (r *Registry) fetch(ctx context.Context, at *routed, request rpc.SchemaFetch) (got rpc.SchemaRecords, err error) {
+	if at.local != nil {
+		return r.serveFetch(ctx, request)
+	}
+	err = r.call(ctx, at, false, rpc.CallSchemaFetch, request, &got)
+	return got, err
+}
+
+// decodeBatches decodes the records from an offset on. An unreadable batch becomes one unreadable record (R8).
+func decodeBatches(data []byte, from int64) (events []event) {
+	for len(data) > 0 {
+		b, err := batch.First(data)
+		if err != nil {
+			return append(events, unreadableBatch(from, err))
+		}
+		if data = data[len(b):]; b.Control() || b.Count() == 0 {
+			continue
+		}
+		if b.Codec() != batch.None {
+			var plain []byte
+			if plain, err = codec.Decode(nil, b.Codec(), b.Records(), maxDecompressed); err == nil {
+				b = b.Plain(nil, plain)
+			}
+		}
+		if err == nil {
+			err = b.Each(func(r batch.Record) bool {
+				if int64(r.Offset) >= from {
+					events = append(events, decodeRecord(int64(r.Offset), r.Key, r.Value))
+				}
+				return true
+			})
+		}
+		if err != nil {
+			events = append(events, unreadableBatch(int64(b.BaseOffset()), err))
+		}
+	}
+	return events
+}
+
+func unreadableBatch(offset int64, err error) event {
+	return event{offset: offset, spelling: fmt.Sprintf("(the batch at offset %d)", offset), err: err}
+}
+
+// position is a point in the history of _schemas. The zero position is before the topic exists.
+type position struct {
+	topic meta.UUID
+	end   int64
+}
+
+// await waits until the published state has reached a position.
+func (r *Registry) await(ctx context.Context, to position) error {
+	for {
+		now := r.route().topic
+		if to.topic == (meta.UUID{}) {
+			to.topic = now // it may have been created since
+		}
+		r.mu.RLock()
+		p, advanced := *r.replica, r.advanced
+		r.mu.RUnlock()
+		switch {
+		case to.topic != now:
+			return errNoLeader // the topic was deleted
+		case p.topic == now && p.err != nil:
+			return p.err
+		case p.topic == now && p.loaded && p.next >= to.end:
+			return nil
+		}
+		select {
+		case <-advanced:
+		case <-ctx.Done():
+			return fmt.Errorf("this broker is still reading _schemas: %w", context.Cause(ctx))
+		case <-r.ctx.Done():
+			return errClosed
+		}
+	}
+}

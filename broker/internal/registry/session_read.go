@@ -1,0 +1,225 @@
+package registry
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/streambus/streambus/broker/internal/acl"
+	"github.com/streambus/streambus/wire/schema"
+)
+
+// Subjects returns the visible subjects with a prefix, sorted. AllContexts lists them all.
+func (s *Session) Subjects(ctx context.Context, prefix string, f Filter) ([]string, error) {
+	subjects, err := read(ctx, s.r, func(st *state) (out []string, _ error) {
+		for subject := range st.subjects {
+			if hasPrefix(subject, prefix) && st.has(subject, f) && (f != OnlyDeleted || !st.has(subject, Live)) {
+				out = append(out, subject)
+			}
+		}
+		return out, nil
+	})
+	subjects = slices.DeleteFunc(subjects, func(subject string) bool { return !s.visible(subject) })
+	slices.Sort(subjects)
+	return subjects, err
+}
+
+// Schemas returns the versions of the visible subjects with a prefix, sorted.
+func (s *Session) Schemas(ctx context.Context, prefix string, f Filter, latestOnly bool) ([]Version, error) {
+	all, err := read(ctx, s.r, func(st *state) (out []Version, _ error) {
+		for subject, entries := range st.subjects {
+			if hasPrefix(subject, prefix) && s.visible(subject) {
+				versions := f.copies(entries)
+				if latestOnly {
+					versions = versions[max(len(versions)-1, 0):]
+				}
+				out = append(out, versions...)
+			}
+		}
+		return out, nil
+	})
+	slices.SortFunc(all, bySubjectAndNumber)
+	return all, err
+}
+
+// Contexts returns the default context and those with a visible subject, sorted.
+func (s *Session) Contexts(ctx context.Context) ([]string, error) {
+	subjects, err := s.Subjects(ctx, AllContexts, WithDeleted)
+	contexts := map[string]bool{DefaultContext: true}
+	for _, subject := range subjects {
+		contexts[contextOf(subject)] = true
+	}
+	return slices.Sorted(maps.Keys(contexts)), err
+}
+
+// Versions returns the versions of a subject, oldest first.
+func (s *Session) Versions(ctx context.Context, subject string, f Filter) ([]Version, error) {
+	return read(ctx, s.r, func(st *state) ([]Version, error) {
+		subject, err := s.resolve(st, acl.Describe, subject)
+		if err != nil {
+			return nil, err
+		}
+		if !st.has(subject, min(f, WithDeleted)) {
+			return nil, subjectNotFound(subject)
+		}
+		return f.copies(st.subjects[subject]), nil
+	})
+}
+
+// Version returns a version by its number, which may be Latest. A user who may read a schema may also read the
+// versions that it references, because a deserializer fetches them.
+func (s *Session) Version(ctx context.Context, subject string, number int32, f Filter) (Version, error) {
+	return read(ctx, s.r, func(st *state) (Version, error) {
+		subject := st.alias(subject)
+		if !st.reachable(st.referrers[versionKey{subject, number}], s.visible) {
+			if err := s.authorize(acl.Describe, subject); err != nil {
+				return Version{}, err
+			}
+		}
+		return st.version(subject, number, f)
+	})
+}
+
+// ReferencedBy returns the IDs of the live, visible schemas that reference a version.
+func (s *Session) ReferencedBy(ctx context.Context, subject string, number int32) ([]int32, error) {
+	return read(ctx, s.r, func(st *state) (ids []int32, err error) {
+		subject, err := s.resolve(st, acl.Describe, subject)
+		if err != nil {
+			return nil, err
+		}
+		v, err := st.version(subject, number, WithDeleted)
+		for _, r := range Live.copies(st.referrers[versionKey{subject, v.Number}]) {
+			if s.visible(r.Subject) {
+				ids = append(ids, r.ID)
+			}
+		}
+		slices.Sort(ids)
+		return slices.Compact(ids), err
+	})
+}
+
+// ByID returns a version with an ID, even a soft-deleted one (R10). The user may be unable to describe its subject. hint
+// is a subject or context that the ID belongs to, and may be empty.
+func (s *Session) ByID(ctx context.Context, id int32, hint string) (Version, error) {
+	return s.identified(ctx, id, func(st *state, fresh bool) []*entry { return st.users(id, hint, fresh) })
+}
+
+// ByGUID is ByID for a GUID.
+func (s *Session) ByGUID(ctx context.Context, guid schema.GUID) (Version, error) {
+	return s.identified(ctx, guid, func(st *state, _ bool) []*entry { return st.guids[guid] })
+}
+
+// identified returns a schema that this broker knows at once, and otherwise after a barrier.
+func (s *Session) identified(ctx context.Context, name any, users func(st *state, fresh bool) []*entry) (v Version, err error) {
+	_, _ = s.r.view(func(st *state) error {
+		if known := users(st, false); st.reachable(known, s.visible) {
+			v = known[0].Version
+		}
+		return nil
+	})
+	if v.Schema != nil {
+		return v, nil
+	}
+	return read(ctx, s.r, func(st *state) (Version, error) {
+		known := users(st, true)
+		if len(known) == 0 {
+			return Version{}, schemaNotFound(name)
+		}
+		if err := s.authorizeUsers(st, known); err != nil {
+			return Version{}, err
+		}
+		return known[0].Version, nil
+	})
+}
+
+// Uses returns the visible versions with an ID, sorted.
+func (s *Session) Uses(ctx context.Context, id int32, hint string, f Filter) ([]Version, error) {
+	return read(ctx, s.r, func(st *state) ([]Version, error) {
+		users := st.users(id, hint, true)
+		if len(users) == 0 {
+			return nil, schemaNotFound(id)
+		}
+		versions := slices.DeleteFunc(f.copies(users), func(v Version) bool { return !s.visible(v.Subject) })
+		slices.SortFunc(versions, bySubjectAndNumber)
+		return versions, s.authorizeUsers(st, users)
+	})
+}
+
+// Parse returns the parsed form of a version that a Session has returned.
+func (s *Session) Parse(ctx context.Context, v Version) (*schema.Schema, error) {
+	parsed, err := s.r.parser.get(ctx, v.Schema)
+	if err != nil && !hasCode(err, TimedOut) {
+		return nil, Errorf(InvalidSchema, "The schema with ID %d cannot be parsed: %v", v.ID, err)
+	}
+	return parsed, err
+}
+
+// Resolve returns the parsed schema that a key or value names.
+func (s *Session) Resolve(ctx context.Context, f schema.Frame) (Version, *schema.Schema, error) {
+	var v Version
+	var err error
+	if f.ByGUID {
+		v, err = s.ByGUID(ctx, f.GUID)
+	} else {
+		v, err = s.ByID(ctx, int32(f.ID), "")
+	}
+	if err != nil {
+		return Version{}, nil, err
+	}
+	parsed, err := s.Parse(ctx, v)
+	return v, parsed, err
+}
+
+// Config returns the configuration of a subject, a context or, for "", the registry. If inherited is set, or for the
+// registry, that includes the fields from wider scopes and the defaults.
+func (s *Session) Config(ctx context.Context, scope string, inherited bool) (Config, error) {
+	if err := s.authorizeScope(scope); err != nil {
+		return nil, err
+	}
+	return read(ctx, s.r, func(st *state) (Config, error) {
+		if inherited || scope == "" {
+			return st.config(scope), nil
+		}
+		if st.configs[scope] == nil {
+			return nil, Errorf(ConfigNotFound, "Subject '%s' does not have subject-level compatibility configured", scope)
+		}
+		return st.configs[scope], nil
+	})
+}
+
+// Mode is Config for the mode.
+func (s *Session) Mode(ctx context.Context, scope string, inherited bool) (Mode, error) {
+	if err := s.authorizeScope(scope); err != nil {
+		return "", err
+	}
+	return read(ctx, s.r, func(st *state) (Mode, error) {
+		if at := s.r.route(); (inherited || scope == "") && at.exists() && !at.managed {
+			return ReadOnly, nil
+		} else if inherited || scope == "" {
+			return st.mode(scope), nil
+		}
+		if st.modes[scope] == "" {
+			return "", Errorf(ModeNotFound, "Subject '%s' does not have subject-level mode configured", scope)
+		}
+		return st.modes[scope], nil
+	})
+}
+
+// authorizeScope authorizes reading a configuration or mode. Every user may read those that subjects inherit.
+func (s *Session) authorizeScope(scope string) error {
+	if isScope(scope) {
+		return nil
+	}
+	return s.authorize(acl.Describe, scope)
+}
+
+// Skipped returns the records of _schemas that the registry ignores (R8). It requires Describe on the cluster.
+func (s *Session) Skipped(ctx context.Context) ([]Skipped, error) {
+	if err := s.authorizeCluster(acl.Describe); err != nil {
+		return nil, err
+	}
+	return read(ctx, s.r, func(st *state) ([]Skipped, error) { return st.skipped(), nil })
+}
+
+// ClusterID returns the ID of the Kafka cluster.
+func (s *Session) ClusterID() string { return s.r.o.Topics.Store().Image().ClusterID.String() }

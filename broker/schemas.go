@@ -1,0 +1,54 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/streambus/streambus/broker/internal/audit"
+	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/metrics"
+	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/registry"
+	"github.com/streambus/streambus/wire"
+)
+
+// openSchemas opens the schema registry, which loads in the background.
+func (b *Broker) openSchemas(ctx context.Context) (err error) {
+	o := registry.Options{Topics: b.topics, Memory: b.memory.Heap, Audit: b.audit, Now: b.now, Logger: b.o.Logger}
+	if b.membership != nil {
+		o.Cluster = registryPeers{b.membership.cluster.Peers, b.membership.cluster.Detector}
+	}
+	if b.schemas, err = registry.Open(ctx, o); b.membership != nil {
+		b.membership.schemas = b.schemas
+	}
+	return err
+}
+
+// registryPeers implements registry.Cluster.
+type registryPeers struct {
+	*peers.Peers
+	*peers.Detector
+}
+
+// serveSchemas handles another broker's call to the schema registry.
+func (o *membership) serveSchemas(ctx context.Context, call int8, body []byte) ([]byte, error) {
+	if o.handlers.Load() == nil {
+		return nil, peer.Reject(wire.CodeNotLeaderOrFollower, errors.New("the broker is starting"))
+	}
+	return o.schemas.Handle(ctx, call, body)
+}
+
+// schemasFor returns the schema registry with the permissions of a client of the web listener.
+func (b *Broker) schemasFor(r *http.Request) *registry.Session {
+	id := identityOf(r.Context())
+	u := registry.User{Host: id.Host, Request: r.Method + " " + r.URL.Path[:min(len(r.URL.Path), 256)],
+		Actor: audit.Actor{Principal: id.Principal, Mechanism: id.Mechanism, Address: id.Host.String(), Listener: id.Listener,
+			Client: r.UserAgent()}}
+	if b.authorizer != nil {
+		u.ACLs = b.authorizer.Set()
+	}
+	return b.schemas.As(u)
+}
+
+func (b *Broker) schemaMetrics() metrics.Schemas { return metrics.Schemas(b.schemas.Stats()) }
