@@ -19,6 +19,7 @@ type Fetch struct {
 	BatchSize int64 // unless Exact, deliveries are split at the first batch boundary after this many offsets
 
 	acquired bool // it has records, so it cannot take a suspect run
+	split    bool // the next offsets start a new Delivery
 }
 
 // Batch describes a batch of the log.
@@ -72,7 +73,7 @@ func (w *Window) Acquire(out []Delivery, f *Fetch, read Range, batches []Batch, 
 	if read.First > w.End() {
 		return out, false
 	}
-	a := acquisition{w: w, f: f, p: p, now: now, out: out, end: w.End(), room: p.MaxUnfinished - w.counts.Unfinished(), split: true}
+	a := acquisition{w: w, f: f, p: p, now: now, out: out, end: w.End(), room: p.MaxUnfinished - w.counts.Unfinished()}
 	at, more := read.First, true
 	for _, b := range batches {
 		a.skip(Range{at, b.First})
@@ -109,7 +110,6 @@ type acquisition struct {
 	ranges  []Range
 	skipped []bool // for each range
 	out     []Delivery
-	split   bool // the next offsets start a new Delivery
 }
 
 func (a *acquisition) skip(r Range) {
@@ -168,7 +168,7 @@ func (a *acquisition) take(b Batch, from batch.Offset) bool {
 	}
 	if n := len(a.out); n > 0 && !f.Exact { // the rest of a batch that another fetch began is a Delivery of its own
 		last := a.out[n-1]
-		a.split = a.split || last.Len() >= f.BatchSize || last.First > b.First
+		f.split = f.split || last.Len() >= f.BatchSize || last.First > b.First
 	}
 	return true
 }
@@ -196,10 +196,10 @@ func (a *acquisition) lock(r Range, count int16, most int64) (whole bool) {
 	if a.w.Events.Delivered += r.Len(); count > 0 {
 		a.w.Events.Redelivered += r.Len()
 	}
-	if n := len(a.out); !a.split && a.out[n-1].Next == r.First && a.out[n-1].Count == count+1 {
+	if n := len(a.out); n > 0 && !a.f.split && a.out[n-1].Next == r.First && a.out[n-1].Count == count+1 {
 		a.out[n-1].Next = r.Next
 	} else {
-		a.out, a.split = append(a.out, Delivery{r, count + 1}), false
+		a.out, a.f.split = append(a.out, Delivery{r, count + 1}), false
 	}
 	return whole
 }
