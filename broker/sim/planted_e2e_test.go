@@ -74,8 +74,12 @@ func (bug bug) plant(t *testing.T, root, tests string, seeds []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	pkg := "."
+	if tests == shareTests {
+		pkg = "../internal/share"
+	}
 	if out, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-c", "-overlay", list, "-o", program,
-		".").CombinedOutput(); err != nil {
+		pkg).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	began := time.Now()
@@ -98,7 +102,7 @@ func (bug bug) plant(t *testing.T, root, tests string, seeds []string) {
 func firstViolation(out string) string {
 	for line := range strings.Lines(out) {
 		if _, rule, ok := strings.Cut(line, "_test.go:"); ok && (strings.Contains(rule, ": V") ||
-			strings.Contains(rule, "scenario timed out")) {
+			strings.Contains(rule, "violation of S") || strings.Contains(rule, "scenario timed out")) {
 			return strings.TrimSpace(rule)
 		}
 	}

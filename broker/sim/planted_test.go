@@ -170,6 +170,24 @@ var plantedFull = []bug{
 	}},
 }
 
+const (
+	sharePersist = "broker/internal/share/persist.go"
+	shareState   = "broker/internal/group/share/partitions.go"
+	shareTests   = "^TestSimulation$" // in package share
+)
+
+// plantedShare are bugs of share partitions.
+var plantedShare = []bug{
+	{"an acknowledgement is answered with a Save that began before it",
+		[]edit{{sharePersist, "		return p.forceCommit()\n	}\n	return p.inFlight", "		if c := p.forceCommit(); p.inFlight == nil {\n			return c\n		}\n	}\n	return p.inFlight"}}},
+	{"a refused Save counts as committed", []edit{{sharePersist, "			p.refused(err)\n			return\n", ""}}},
+	{"a delayed Save replaces a later one", []edit{{shareState, "if s.Sequence > v.Sequence {", "if true {"}}},
+	{"a stale leader may save (KAFKA-17796)", []edit{{shareState, "was.Token == 0 || was.Token != int64(s.Token)", "was.Token == 0"}}},
+	{"a new leader loads only the start offset", []edit{{sharePersist, "got.Runs, time.Now()", "nil, time.Now()"}}},
+	{"a failed dead letter is dropped", []edit{{"broker/internal/share/deadletter.go",
+		"l.builder.Batch()); err != nil {", "l.builder.Batch()); false && err != nil {"}}},
+}
+
 // plans assign each bug to the tests that must find it.
 var plans = []struct {
 	tests string
@@ -178,6 +196,7 @@ var plans = []struct {
 	{"^(TestLosses|TestSeeds)$", planted}, {"^TestTransactions$", plantedTxn}, {"^TestCorruption$", plantedCorruption},
 	{"^TestAdminOperations$", plantedAdmin}, {"^TestForceQuorum$", plantedForceQuorum},
 	{"^TestPipelining$", plantedPipelining}, {"^TestBursts$", plantedBursts}, {"^TestFullDisks$", plantedFull},
+	{shareTests, plantedShare},
 }
 
 // TestPlantedBugsApply checks that each bug still matches the source. TestPlanted, which rebuilds the simulator for each

@@ -22,6 +22,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/overdue"
 	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/share"
+	"github.com/streambus/streambus/broker/internal/share/remote"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/broker/internal/txn"
 	"github.com/streambus/streambus/engine"
@@ -95,7 +97,12 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 	}
 	draining := make(chan struct{})
 	close(draining) // so that no long poll waits
+	shareState := remote.New(remote.Options{Local: remote.Server{Groups: coordinators.Standalone(groups)}})
+	shareSettings := registry.Live().View().Share(nil)
+	shares := share.New(share.Options{Store: shareState, Settings: func(string) *config.Share { return &shareSettings },
+		MaxSessions: 10, Logger: log})
 	f.Server = New(Options{
+		Shares: shares,
 		NodeID: 1, Endpoints: map[string]Endpoint{"PLAINTEXT": {"h", 9}, "OUTSIDE": {"o", 10}}, AutoCreate: false,
 		Limits: Limits{FetchBytes: 1 << 20, ForwardBytes: 1 << 20}, Store: store, Topics: registry, Groups: coordinators.Standalone(groups),
 		Txns:   Txns{Local: coordinators.Standalone(txns), Markers: discardMarkers{}, OffsetsOf: offsetsOf},
@@ -104,6 +111,8 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 	})
 	f.session = f.Session(listen.Peer{Remote: &net.TCPAddr{}, Listener: "PLAINTEXT"})
 	t.Cleanup(func() {
+		shares.Close()
+		shareState.Close()
 		groups.Close()
 		txns.Close()
 		registry.Close()

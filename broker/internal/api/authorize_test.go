@@ -204,6 +204,9 @@ func exposureWith(t *testing.T, k wire.Key, has permissions) (seen exposure) {
 			versions = append(versions, 9)
 		}
 		for _, v := range versions {
+			if m.Key() == wire.KeyShareFetch && k == wire.KeyShareAcknowledge {
+				f.raw(t, f.as("some"), v, m) // opens the session
+			}
 			if m.Key() != k {
 				continue
 			}

@@ -131,6 +131,10 @@ func sampleRequests(p string, id wire.UUID) []wire.Message {
 		&wire.ConsumerGroupDescribeRequest{GroupIDs: []string{c, g}, IncludeAuthorizedOperations: true},
 		&wire.ShareGroupHeartbeatRequest{GroupID: p + "-share", MemberID: member, SubscribedTopicNames: []string{t}},
 		&wire.ShareGroupDescribeRequest{GroupIDs: []string{p + "-share", g}, IncludeAuthorizedOperations: true},
+		&wire.ShareFetchRequest{GroupID: &g, MemberID: &member, Topics: []wire.ShareRequestTopic{
+			{TopicID: id, Partitions: []wire.ShareRequestPartition{{}}}}},
+		&wire.ShareAcknowledgeRequest{GroupID: &g, MemberID: &member, ShareSessionEpoch: 1, Topics: []wire.ShareRequestTopic{
+			{TopicID: id, Partitions: []wire.ShareRequestPartition{{AcknowledgementBatches: []wire.AcknowledgementBatch{{}}}}}}},
 		&wire.AlterShareGroupOffsetsRequest{GroupID: p + "-queue", Topics: []wire.AlterShareGroupOffsetsRequestTopic{
 			{Name: t, Partitions: []wire.AlterShareGroupOffsetsRequestPartition{{}}}}},
 		&wire.DescribeShareGroupOffsetsRequest{Groups: []wire.DescribeShareGroupOffsetsRequestGroup{{GroupID: p + "-share"},

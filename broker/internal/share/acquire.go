@@ -3,6 +3,7 @@ package share
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/share/window"
@@ -27,6 +28,9 @@ func (p *sharePartition) acquire(ctx context.Context, f *fetch, gate *Commit, ou
 		defer func() { <-p.turn }()
 	case <-ctx.Done():
 		return nil
+	}
+	if !slices.Contains(f.toNotify, p) {
+		f.toNotify = append(f.toNotify, p)
 	}
 	from, more := batch.Offset(0), true
 	for n := 0; more && n < maxReads && len(out.Spans) < maxSpans && err == nil; n++ {
@@ -75,7 +79,7 @@ func (p *sharePartition) acquireRange(ctx context.Context, f *fetch, want window
 	}
 	before := f.claim.Records
 	if c.Size() <= f.bytes || !f.acquired { // the first batch is sent whatever its size (KIP-74)
-		_ = p.update(&f.settings, func(w *window.Window) error { // it may have been dropped
+		_ = p.change(&f.settings, func(w *window.Window) error { // it may have been dropped
 			if !f.session.closed.Load() { // otherwise nothing would release the locks
 				out.Acquired, more = w.Acquire(out.Acquired, &f.claim, c.Range, c.batches, time.Now(), &f.settings.policy)
 			}

@@ -39,7 +39,7 @@ type fetch struct {
 	newError bool // a partition has failed that had not in the previous response
 	results  []Result
 	idle     []attachment      // the partitions that had nothing in the last attempt
-	woken    []*sharePartition // those of them that ended the last wait
+	toNotify []*sharePartition // those that woke the fetch, or that it read from
 }
 
 type attachment struct {
@@ -108,12 +108,12 @@ func (f *fetch) attempt(ctx context.Context, entries []*entry, first int) {
 	}
 }
 
-// passOn lets the partitions that woke this fetch wake the next one, if it left them something.
+// passOn lets the partitions wake their next fetch, if this one left them something.
 func (f *fetch) passOn() {
-	for _, p := range f.woken {
+	for _, p := range f.toNotify {
 		p.notify(&f.settings)
 	}
-	f.woken = f.woken[:0]
+	f.toNotify = f.toNotify[:0]
 }
 
 // wait parks the fetch at its idle partitions, and reports whether to try again.
@@ -133,7 +133,7 @@ func (f *fetch) wait(ctx context.Context, w *waiter, left time.Duration, superse
 	}
 	for _, at := range f.idle {
 		if at.p.unpark(w) {
-			f.woken = append(f.woken, at.p)
+			f.toNotify = append(f.toNotify, at.p)
 		}
 	}
 	return again

@@ -128,6 +128,12 @@ var errNotOpen = fmt.Errorf("%w: its lock ended when the partition's leader chan
 
 // update calls f with mu held, and then starts whatever its changes to the window require. Errors: errNotOpen, f's.
 func (p *sharePartition) update(s *settings, f func(w *window.Window) error) error {
+	defer p.notify(s)
+	return p.change(s, f)
+}
+
+// change is update for a caller that calls notify later.
+func (p *sharePartition) change(s *settings, f func(w *window.Window) error) error {
 	p.mu.Lock()
 	if p.w == nil || p.err != nil {
 		p.mu.Unlock()
@@ -142,14 +148,10 @@ func (p *sharePartition) update(s *settings, f func(w *window.Window) error) err
 		p.writing = true
 		p.m.running.Go(p.writeDeadLetters)
 	}
-	events, waiting := p.w.Events, len(p.waiting) > 0
+	events := p.w.Events
 	p.w.Events = window.Events{}
 	p.mu.Unlock()
-
 	p.m.counters.add(&events)
-	if waiting {
-		p.notify(s)
-	}
 	return err
 }
 
