@@ -17,7 +17,7 @@ builds:
     main: ./broker/cmd/streambus
     binary: streambus
     env: [CGO_ENABLED=0]
-    goos: [linux]
+    goos: [linux, darwin]
     goarch: [amd64, arm64]
     flags: [-trimpath, -buildvcs=true] # the second fails where it could not be told which version this is
     tags: [iouring]
@@ -27,29 +27,32 @@ builds:
     id: loadscript
     main: ./loadscript/cmd/loadscript
     binary: loadscript
-    goos: [linux, darwin]
   - <<: *build
     id: logdump
     main: ./tools/logdump
     binary: logdump
+    goos: [linux]
   - <<: *build
     id: wiredump
     main: ./tools/wiredump
     binary: wiredump
+    goos: [linux]
   - <<: *build
     id: preflight
     main: ./tools/preflight
     binary: preflight
+    goos: [linux]
   - <<: *build
     id: governor
     main: ./tools/governor
     binary: governor
+    goos: [linux]
 
 archives:
   - formats: [tar.gz]
     name_template: "{{ .ProjectName }}_{{ .Version }}_{{ .Os }}_{{ .Arch }}"
     wrap_in_directory: true
-    allow_different_binary_count: true # loadscript alone runs on macOS
+    allow_different_binary_count: true # only streambus and loadscript run on macOS
     # A pattern like deploy/**/* has what lies in folders below and nothing of deploy itself: so each kind is named.
     files:
       - {src: bin/extras/LICENCES, strip_parent: true}

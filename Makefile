@@ -19,7 +19,7 @@ demo: build ## start a broker, run a short spike against it, verify every record
 
 # Tests and lint use the tags and linker flags of `make build`: the shipped configuration is the tested one, and all share
 # one build cache. GOFLAGS also reaches the go commands that tests run.
-CHECKS := test test-often test-e2e test-race test-nightly test-docs test-clients test-clients-once coverage crash fuzz docs layers lint
+CHECKS := test test-portable test-often test-e2e test-race test-nightly test-docs test-clients test-clients-once coverage crash fuzz docs layers lint
 $(CHECKS): export GOFLAGS := $(GOFLAGS) -tags=$(TAGS) -ldflags=$(LDFLAGS)
 # The programs that end-to-end tests run; see tools/testenv.
 STANDINS := ./loadscript/internal/cluster/testdata/fakestreambus
@@ -76,6 +76,10 @@ test-nightly: test-programs ## both tiers with fresh seeds and large sizes, and 
 test-often: TIMES ?= 100
 test-often: ## make test with fresh property seeds, then each test of at most 0.1 s TIMES=100 times more, to find flaky ones
 	$(TESTED) -often $(TIMES) $(TEST) $(or $(PACKAGES),./...)
+
+.PHONY: test-portable
+test-portable: ## make test for the engine and the broker with the system calls that macOS uses; PACKAGES=
+	$(TESTED) -tags portable $(TEST) $(or $(PACKAGES),./engine/... ./broker/...)
 
 .PHONY: test-uring
 test-uring: ## make test for the engine and its io_uring backend
@@ -306,12 +310,12 @@ clean: ## remove build output and demo results
 	rm -rf bin demo-results
 
 .PHONY: lint
-lint: ## gofmt, go vet (of loadscript for macOS, too) and staticcheck, tagged tests included; rejects committed files over 1 MiB
+lint: ## gofmt, go vet (for macOS, too) and staticcheck, tagged tests included; rejects committed files over 1 MiB
 	@big="$$(git ls-tree -rl HEAD 2>/dev/null | awk '$$4 > 1048576 { print $$5 }')"; test -z "$$big" || { echo "$$big"; echo 'these files exceed 1 MiB: remove build output and downloads with git rm --cached'; exit 1; }
 	@files="$$(gofmt -l $(filter-out bin/,$(wildcard */)))"; test -z "$$files" || { echo "$$files"; echo 'run gofmt -w on the files above'; exit 1; }
 	$(GO) vet -tags $(TAGS),e2e,clients ./...
 	$(GO) vet -tags= ./engine/internal/uring
-	GOOS=darwin $(GO) vet ./loadscript/...
+	GOOS=darwin GOARCH=arm64 $(GO) vet ./engine/... ./broker/... ./loadscript/...
 	$(GO) tool staticcheck -tags $(TAGS),e2e,clients ./...
 
 # actionlint is not in go.mod, so that it adds nothing to the product's dependencies.

@@ -9,6 +9,25 @@ permissions:
   contents: read
 
 jobs:
+  # The portable system calls, on Linux and on macOS.
+  portable:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, macos-15, macos-15-intel]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: 1.26.x
+          check-latest: true
+      - name: Add the loopback addresses that Linux has by default
+        if: runner.os == 'macOS'
+        run: for n in $(seq 2 9); do sudo ifconfig lo0 alias "127.0.0.$n"; done
+      - run: make test-portable
+
   # Both tiers with fresh seeds and large sizes, and a cluster of mixed versions.
   tests:
     runs-on: ubuntu-24.04

@@ -44,6 +44,7 @@ gomod() { (cd "$here/sarama" && go build -o "$dest/sarama/sarama" .); }
 
 fetch kafka-3 "$here/java/kafka-3.xml" jars "$here/java/kafka-3.xml"
 fetch kafka-4 "$here/java/kafka-4.xml" jars "$here/java/kafka-4.xml"
+fetch junit "$here/java/junit.xml" jars "$here/java/junit.xml"
 fetch mirror "$here/java/mirror.xml" jars "$here/java/mirror.xml"
 fetch python "$here/python/requirements.txt" venv "$here/python/requirements.txt"
 fetch node "$here/node/package.json" npms
