@@ -18,7 +18,7 @@ import (
 // ErrOtherCluster means that a bootstrap server belongs to another cluster, or to another history of this one.
 var ErrOtherCluster = errors.New("another cluster")
 
-// bootstrapBackoff is the pause between two rounds of greetings at startup.
+// bootstrapBackoff is the longest pause between two rounds of greetings at startup.
 const bootstrapBackoff = 4 * peers.RetryBackoff
 
 // ShouldBootstrap reports whether this broker is to bootstrap the cluster rather than join it. If all brokers start with
@@ -31,13 +31,13 @@ func (l *Lifecycle) ShouldBootstrap(ctx context.Context) (bool, error) {
 	}
 	since := time.Now()
 	defer l.setWaiting(since, "")
-	for {
+	for backoff := 2 * time.Millisecond; ; backoff = min(2*backoff, bootstrapBackoff) { // brokers often start together
 		bootstrap, join, reason := l.meet(ctx)
 		if bootstrap || join {
 			return bootstrap, nil
 		}
 		l.setWaiting(since, "cannot bootstrap or join a cluster yet: "+reason)
-		if !peers.Sleep(ctx, bootstrapBackoff) {
+		if !peers.Sleep(ctx, backoff) {
 			return false, fmt.Errorf("wait for a cluster: %w; %s", context.Cause(ctx), reason)
 		}
 	}
