@@ -86,15 +86,22 @@ func ReadAt(ctx context.Context, s Store, name string, p []byte, offset int64) e
 		return err
 	}
 	defer r.Close()
-	// Not io.ReadFull, which reports a short object like a broken connection.
-	for n := 0; n < len(p); {
-		more, err := r.Read(p[n:])
-		switch n += more; {
-		case err == nil || n == len(p):
+	if err := ReadFull(r, p); err != nil {
+		return fmt.Errorf("read %s: %w", name, err)
+	}
+	return nil
+}
+
+// ReadFull fills p from the result of Get. Unlike io.ReadFull, it tells a short object (ErrSize) from a broken connection.
+func ReadFull(r io.Reader, p []byte) error {
+	for len(p) > 0 {
+		n, err := r.Read(p)
+		switch p = p[n:]; {
+		case err == nil || len(p) == 0:
 		case err == io.EOF:
-			return fmt.Errorf("%w: %s ends before byte %d", ErrSize, name, offset+int64(len(p)))
+			return ErrSize
 		default:
-			return fmt.Errorf("read %s: %w", name, err)
+			return err
 		}
 	}
 	return nil

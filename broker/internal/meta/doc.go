@@ -19,6 +19,7 @@
 //	cluster.go         brokers, replicas, and the controller's changes
 //	member.go          Member: a cluster broker's local state
 //	machine.go         Machine: the metadata as the quorum's state machine
+//	backup.go          an Image from a backup, for a restore
 //	producer_ids.go    producer ID allocation, in blocks
 //	testsupport.go     what only other packages' tests use
 //

@@ -57,24 +57,17 @@ func (m *Machine) Renew(parts [][]byte) error {
 
 // Restore implements quorum.Machine.
 func (m *Machine) Restore(index uint64, state []byte, parts [][]byte) error {
-	recs, err := decodeRecords(state)
+	next, err := DecodeState(state)
 	if err != nil {
 		m.member.fail(fmt.Errorf("metadata: snapshot at entry %d: %w", index, err))
 		return err
 	}
-	next := &draft{unshared: true}
-	for _, r := range recs {
-		if err := next.restore(r); err != nil {
-			m.member.fail(fmt.Errorf("metadata: snapshot at entry %d: %w", index, err))
-			return err
-		}
-	}
 	next.index = index
 	<-m.member.token
 	defer m.member.unlock()
-	if err := m.member.rewrite(&next.Image, m.member.local.hosted, parts); err != nil {
+	if err := m.member.rewrite(next, m.member.local.hosted, parts); err != nil {
 		return err
 	}
-	m.member.publisher.publish(&next.Image)
+	m.member.publisher.publish(next)
 	return nil
 }

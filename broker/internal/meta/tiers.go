@@ -50,7 +50,7 @@ type Backup struct {
 	Number uint64 // of the last backup that this cluster began; 0: none
 	Nonce  uint64 // of that backup
 	First  uint64 // the number of its first backup since it claimed the bucket
-	Time   int64  // of that backup, in ms
+	Time   int64  // of the last backup that it completed, in ms; 0: none
 	// Detached means that another cluster owns the bucket. This one reads it, and changes nothing in it.
 	Detached bool
 }

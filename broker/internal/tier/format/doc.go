@@ -2,7 +2,8 @@
 //
 //	cluster.json                        Cluster: the format version and the cluster ID
 //	brokers/<node>                      written by each broker's store check
-//	backups/<number>-<nonce>.meta       Backup: the metadata image, with each partition's manifest stamp
+//	backups/<number>-<nonce>-<time>.meta
+//	                                    Backup: the metadata image, with each partition's manifest stamp
 //	topics/<name>-<topic ID>/<partition>/
 //	    <base offset>.<stamp>.log       record batches and nothing else: a Kafka segment
 //	    <base offset>.<stamp>.chunks    Table: the chunks of that object, and its aborted transactions

@@ -47,8 +47,9 @@ func TestNamesArePinnedAndParse(t *testing.T) {
 	if _, ok := ParseName(long.Page(stamp)); !ok || len(long.TopicDir()) > 255 {
 		t.Errorf("the longest topic name gives %s", long.Page(stamp))
 	}
-	id := BackupID{12, 0xf}
-	if got, ok := ParseBackupName(id.Name()); id.Name() != "backups/0000000000000000012-000000000000000f.meta" || !ok || got != id {
+	id := BackupID{12, 0xf, 1500}
+	const want = "backups/0000000000000000012-000000000000000f-19700101T000001.500Z.meta"
+	if got, ok := ParseBackupName(id.Name()); id.Name() != want || !ok || got != id {
 		t.Errorf("%s parsed as %v, %t", id.Name(), got, ok)
 	}
 }
@@ -149,6 +150,9 @@ func decoders() map[string]struct {
 		valid  []byte
 		decode func([]byte) error
 	}{
+		"backup": {Backup{1, map[string]string{"k": "\n"}, []byte("a\nb")}.Encode(BackupID{}),
+			func(b []byte) error { _, err := DecodeBackup(BackupID{}, b); return err }},
+		"cluster":  {Cluster{"id"}.Encode(), func(b []byte) error { _, err := DecodeCluster(b); return err }},
 		"table":    {table, func(b []byte) error { _, err := DecodeTable(o, b); return err }},
 		"manifest": {manifestOf(2).Encode(), func(b []byte) error { _, err := DecodeManifest(stamp, b); return err }},
 		"page":     {page, func(b []byte) error { _, err := DecodePage(summarize(objects, stamp, page), b); return err }},
@@ -186,6 +190,8 @@ func FuzzDecode(f *testing.F) {
 			t.Error("the table does not round-trip")
 		}
 		sealed := envelope{Version, checksum(b), b}.encode()
+		DecodeCluster(sealed)
+		DecodeBackup(BackupID{}, sealed)
 		DecodePage(PageRef{0, 20, stamp, 200, 1, checksum(sealed)}, sealed)
 		if m, err := DecodeManifest(stamp, sealed); err == nil {
 			if _, err := DecodeManifest(stamp, m.Encode()); err != nil {

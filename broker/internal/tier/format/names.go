@@ -146,22 +146,3 @@ func ParseName(name string) (n Name, ok bool) {
 	n.Stamp, _ = parseStamp(file[len(file)-2])
 	return n, n.String() == name
 }
-
-// BackupID identifies a backup. Numbers increase; the nonce tells apart the backups of a cluster and of its copy.
-type BackupID struct {
-	Number uint64
-	Nonce  uint64
-}
-
-// Name returns the name of the backup's object. Names sort by number.
-func (id BackupID) Name() string {
-	return fmt.Sprintf("%s%019d-%016x.meta", BackupsDir, id.Number, id.Nonce)
-}
-
-// ParseBackupName is the inverse of BackupID.Name.
-func ParseBackupName(name string) (id BackupID, ok bool) {
-	number, nonce, _ := strings.Cut(strings.TrimSuffix(strings.TrimPrefix(name, BackupsDir), ".meta"), "-")
-	id.Number, _ = strconv.ParseUint(number, 10, 63)
-	id.Nonce, _ = strconv.ParseUint(nonce, 16, 64)
-	return id, id.Name() == name
-}

@@ -1,0 +1,179 @@
+// Package restore builds the data directory of a standalone broker from a backup.
+//
+//	plan.go     Plan: choosing and checking a backup, and the metadata that results
+//	restore.go  writing the directory, and claiming the bucket
+//	logs.go     one partition's log
+//	offsets.go  pure: the corrections to transactions and consumer positions
+//
+// Only compacted topics are downloaded. Any other log starts empty at the end of its remote log.
+//
+// # Invariants
+//
+//	V1  A restore reuses no leader epoch or producer ID of any backup in the bucket.
+//	V2  No committed offset or share start offset is above its partition's end, and no transaction is open.
+//	V3  A broker refuses the directory until it is complete and verified. An interrupted restore can be repeated.
+//	V4  The claim is the only change to the bucket. A read-only restore makes none, and its broker is detached.
+package restore
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/bucket"
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/tier/backup"
+	"github.com/streambus/streambus/broker/internal/tier/format"
+	"github.com/streambus/streambus/broker/internal/topics"
+	"github.com/streambus/streambus/engine/disk"
+)
+
+// Options configure a restore.
+type Options struct {
+	Store    bucket.Store // must set deadlines: see backup.Retrying
+	Dir      string
+	At       time.Time // zero means the last backup
+	ReadOnly bool      // do not claim the bucket
+	Force    bool      // claim it even if its owner seems to be running
+
+	Now      func() time.Time
+	FS       disk.FS
+	Logger   *slog.Logger
+	Parallel int // partitions at a time; 0 means one, on the caller's goroutine
+	// Progress may be nil. It is called by one goroutine at a time, with amounts in bytes.
+	Progress func(step string, done, total int64)
+}
+
+func (o *Options) progress(step string) func(done, total int64) {
+	return func(done, total int64) {
+		if o.Progress != nil {
+			o.Progress(step, done, total)
+		}
+	}
+}
+
+// A Plan is a backup whose objects exist, and the metadata of the broker that it becomes.
+type Plan struct {
+	Backup *backup.Backup
+	Image  *meta.Image
+	// Pinned are settings from the lost brokers' configuration files, which become cluster-wide dynamic settings.
+	Pinned map[string]string
+
+	claim    *backup.Claim // nil if read-only
+	settings *config.View
+}
+
+// NewPlan changes nothing. resumed is as for backup.Survey. Errors: backup.ErrRefused, the store's.
+func NewPlan(ctx context.Context, o Options, resumed string) (*Plan, error) {
+	listed, err := backup.List(ctx, o.Store)
+	if err != nil {
+		return nil, err
+	}
+	id, err := backup.Choose(listed, o.At)
+	if err != nil {
+		return nil, err
+	}
+	used, err := backup.Survey(ctx, o.Store, listed, o.Now(), o.Force || o.ReadOnly, resumed)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{Pinned: map[string]string{}}
+	if p.Backup, err = backup.Read(ctx, o.Store, id); err != nil {
+		return nil, fmt.Errorf("%w; --at TIME selects an earlier backup", err)
+	}
+	used.Add(p.Backup.Image)
+	report, err := backup.Verifier{Store: o.Store, Parallel: o.Parallel, Progress: o.progress("checking the backup")}.Verify(ctx, p.Backup.Image)
+	if err != nil {
+		return nil, err
+	}
+	if n := len(report.Defects); n > 0 {
+		return nil, fmt.Errorf("%w: %d objects of the backup from %s are missing or corrupt, such as %v; `streambus bucket verify` "+
+			"lists them, and --at TIME selects an earlier backup", backup.ErrRefused, n, id.At().Format(time.RFC3339), report.Defects[0])
+	}
+	state := meta.Backup{Number: id.Number, Nonce: id.Nonce, First: id.Number, Time: id.Time, Detached: true}
+	if !o.ReadOnly {
+		p.claim = new(backup.NewClaim(state, listed, o.Now()))
+		state = p.claim.State
+	}
+	cluster, err := p.pinSettings()
+	if err != nil {
+		return nil, err
+	}
+	p.Image, err = p.Backup.Image.AsStandalone(meta.Restored{
+		Epoch: int64(used.Epoch) + backup.LostEpochs, Without: topics.TransactionsTopic,
+		Changes: []meta.Change{
+			meta.AllocateProducerIDs(used.ProducerID + backup.LostProducerIDs), meta.SetBackup(state), meta.SetClusterSettings(cluster),
+		},
+	})
+	return p, err
+}
+
+// pinSettings returns the cluster-wide settings. Without the backup's defaults, a broker that is started without its old
+// configuration file would delete records that the old cluster kept.
+func (p *Plan) pinSettings() (map[string]string, error) {
+	cluster := map[string]string{}
+	maps.Copy(cluster, p.Backup.Image.BrokerSettings[meta.EveryBroker])
+	for key, value := range p.Backup.Defaults {
+		if _, ok := cluster[key]; !ok {
+			cluster[key], p.Pinned[key] = value, value
+		}
+	}
+	defaults, err := config.Load(config.Sources{})
+	if err != nil {
+		return nil, err
+	}
+	live := config.NewLive(defaults)
+	live.Set(nil, cluster)
+	p.settings = live.View()
+	return cluster, nil
+}
+
+// Claim makes the planned broker the bucket's owner, unless the restore is read-only.
+func (p *Plan) Claim(ctx context.Context, s bucket.Store) error {
+	if p.claim == nil {
+		return nil
+	}
+	return p.claim.Write(ctx, s, p.Image, p.settings, func(id format.BackupID) bool { return id == p.Backup.ID })
+}
+
+func (p *Plan) compacted(t *meta.Topic) bool {
+	return slices.Contains(p.settings.Topic(t.Settings, "cleanup.policy").Items, "compact")
+}
+
+// Topic sums up a restored topic.
+type Topic struct {
+	Topic      string `json:"topic"`
+	Partitions int    `json:"partitions"`
+	Offsets    int64  `json:"offsets"`
+	Bytes      int64  `json:"bytes"`
+	Location   string `json:"location"` // bucket, local (compacted), or none (not tiered)
+	// The replication factor in the old cluster. The restored broker has the only replica.
+	FormerReplicas int `json:"former_replicas"`
+}
+
+// Topics lists the restored topics by name.
+func (p *Plan) Topics() (all []Topic) {
+	for t := range p.Image.Topics.Values() {
+		row := Topic{Topic: t.Name, Partitions: t.Partitions, Location: "bucket", FormerReplicas: 1}
+		if t.Settings["remote.storage.enable"] != "" && !p.settings.Topic(t.Settings, "remote.storage.enable").On {
+			row.Location = "none"
+		} else if p.compacted(t) {
+			row.Location = "local"
+		}
+		if old := p.Backup.Image.ByID.Get(t.ID).Replicas; len(old) > 0 {
+			row.FormerReplicas = old[0].Factor()
+		}
+		for n := range int32(t.Partitions) {
+			at, _ := p.Image.Tiers.Pointer(t.ID, n)
+			row.Offsets, row.Bytes = row.Offsets+int64(at.End-at.Start), row.Bytes+at.Bytes
+		}
+		all = append(all, row)
+	}
+	slices.SortFunc(all, func(a, b Topic) int { return strings.Compare(a.Topic, b.Topic) })
+	return all
+}
