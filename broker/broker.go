@@ -13,6 +13,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/api"
 	"github.com/streambus/streambus/broker/internal/audit"
+	"github.com/streambus/streambus/broker/internal/bucket"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/failpoint"
 	"github.com/streambus/streambus/broker/internal/httpd"
@@ -53,6 +54,8 @@ type Options struct {
 	// Failpoints is a connection to a program that may inject disk and clock faults (internal/failpoint). The broker
 	// takes ownership of it. Nil disables fault injection.
 	Failpoints net.Conn
+
+	bucket bucket.Store // for tests: replaces the configured one
 }
 
 // Broker is a running broker.
@@ -70,6 +73,7 @@ type Broker struct {
 	metadataLog  *partition.Partition
 	membership   *membership // nil on a standalone broker
 	topics       *topics.Registry
+	tiering      tiering
 	coordinators coordination
 	schemas      *registry.Registry
 
@@ -174,6 +178,9 @@ func (b *Broker) open(ctx context.Context) (err error) {
 		return err
 	}
 	b.health.topics.Store(b.topics.Catalog)
+	if err := b.openTiering(); err != nil {
+		return err
+	}
 	b.quotas = quota.New(quota.Windows{
 		Num: c.Int("quota.window.num"), Size: time.Duration(c.Int("quota.window.size.seconds")) * time.Second,
 		ControllerNum:  c.Int("controller.quota.window.num"),
@@ -186,7 +193,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 		return err
 	}
 	b.coordinators = coordination{config: c, logger: b.o.Logger, topics: b.topics, membership: b.membership, now: b.now,
-		steady: b.engine.SteadyTime}
+		steady: b.engine.SteadyTime, tier: b.tiering.reader()}
 	return b.coordinators.open(ctx)
 }
 
@@ -197,6 +204,9 @@ func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) 
 		if store, err = b.joinCluster(ctx, l, live); err != nil {
 			return nil, err
 		}
+		if err := checkBucket(c, store.Image()); err != nil {
+			return nil, err
+		}
 		b.topics, err = topics.OpenClustered(ctx, b.engine, store, live, b.o.Logger, b.membership.member())
 		b.membership.topics = b.topics
 		return store, err
@@ -204,6 +214,9 @@ func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) 
 	if store, err = meta.Open(ctx, b.metadataLog); errors.Is(err, meta.ErrClustered) {
 		return nil, errStandalone(c, err)
 	} else if err != nil {
+		return nil, err
+	}
+	if err := checkBucket(c, store.Image()); err != nil {
 		return nil, err
 	}
 	b.topics, err = topics.Open(ctx, b.engine, store, live, b.o.Logger)
@@ -248,6 +261,7 @@ func (b *Broker) serve(ctx context.Context) error {
 			ForwardBytes:   forwardBytes(b.memory),
 		},
 		Store: b.topics.Store(), Topics: b.topics, Groups: b.coordinators.groups, Shares: b.coordinators.shares, Schemas: b.schemas,
+		Tier: b.tiering.reader(),
 		Txns: api.Txns{Local: b.coordinators.txns, Remote: b.coordinators.remoteCoordinators(),
 			Markers: b.coordinators.markers, OffsetsOf: b.coordinators.offsetsOf},
 		Security: api.Security{SASL: logins, Authorizer: b.authorizer,
@@ -282,7 +296,7 @@ func (b *Broker) serve(ctx context.Context) error {
 		NodeID: int32(c.Int("node.id")), Address: endpoints[b.listeners.configured[0].Name].String(),
 		Engine: b.engine, Topics: b.topics.Catalog, Groups: b.coordinators.groups, Listen: b.server, Requests: requests,
 		Certificates: b.listeners.certificateMetrics, Audit: b.audit, Schemas: b.schemaMetrics,
-		Cluster: b.membership.metricsSource(), Responses: responses,
+		Cluster: b.membership.metricsSource(), Responses: responses, Tier: b.tiering.manager,
 	})
 	if b.membership != nil {
 		b.membership.handlers.Store(handlers)
@@ -416,6 +430,7 @@ func (b *Broker) close() (err error) {
 	}
 	b.authn.close()
 	b.audit.Close()
+	b.tiering.close()
 	if b.topics != nil {
 		b.topics.Close()
 	}

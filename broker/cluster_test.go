@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/internal/bucket"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/freeport"
 	"github.com/streambus/streambus/engine/batch"
@@ -29,7 +30,8 @@ type testCluster struct {
 	sets    [][]string
 	disks   []disk.FS // nil: the disk that dirs[i] is on
 
-	failpoints []net.Conn // each is given to the next start of its broker; nil: none
+	bucket     bucket.Store // replaces the configured one; may be nil
+	failpoints []net.Conn   // each is given to the next start of its broker; nil: none
 }
 
 // Clusters use longTimeouts by default, so that a busy machine causes no fencing or controller change and a test can
@@ -112,7 +114,7 @@ func (c *testCluster) startAll() *testCluster {
 }
 
 func (c *testCluster) start(i int) {
-	c.brokers[i] = startWith(c.t, broker.Options{FS: c.disks[i], Failpoints: c.failpoints[i]}, c.dirs[i], c.sets[i]...)
+	c.brokers[i] = startWith(c.t, broker.Options{FS: c.disks[i], Failpoints: c.failpoints[i]}.WithBucket(c.bucket), c.dirs[i], c.sets[i]...)
 	c.failpoints[i] = nil
 }
 

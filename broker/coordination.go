@@ -11,6 +11,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/share"
 	"github.com/streambus/streambus/broker/internal/share/remote"
+	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/broker/internal/txn"
 )
@@ -18,6 +19,7 @@ import (
 // coordination holds the group and transaction coordinators. A standalone broker has one of each; a cluster member has
 // one for each partition of the internal topics that it leads.
 type coordination struct {
+	tier       *tier.Reader // nil without tiered storage
 	config     *config.Config
 	logger     *slog.Logger
 	topics     *topics.Registry

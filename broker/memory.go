@@ -50,7 +50,7 @@ func divideMemory(c *config.Config, ownsProcess bool, log *slog.Logger) memory.P
 	configured := requestBytes(c)
 	wanted := memory.Sizes{
 		Requests: configured, Responses: responseBytes, Decompression: admit.MaxUsefulMemory(), Cache: cacheBytes, Cleaner: cleanerBytes,
-		Replication: replicationBytes(c), LargeCache: c.Long("large.batch.cache.bytes"),
+		Replication: replicationBytes(c), LargeCache: c.Long("large.batch.cache.bytes"), RemoteCache: remoteCacheBytes(c),
 	}
 	plan := memory.Divide(bound.Bytes, wanted)
 	admit.SetMemory(plan.Decompression)

@@ -13,7 +13,7 @@ import (
 // openShares prepares to serve share consumers from the partitions that this broker leads.
 func (c *coordination) openShares(deadLetters share.DeadLetterSink) {
 	settings := &shareSettingsCache{topics: c.topics}
-	c.shares = share.New(share.Options{Store: c.shareState, Settings: settings.of, DeadLetters: deadLetters,
+	c.shares = share.New(share.Options{Store: c.shareState, Settings: settings.of, DeadLetters: deadLetters, Tier: c.tier,
 		MaxSessions: c.config.Int("group.share.max.share.sessions"), Logger: c.logger})
 }
 

@@ -25,6 +25,22 @@ groups:
           summary: "disk I/O on {{ $labels.instance }} has been stalled for {{ $value | humanizeDuration }}; producers are blocked"
           do: "Check dmesg and iostat -x 1. In a cluster, leadership fails over to other brokers if they are all up."
 
+      - alert: StreamBusUploadLag
+        expr: streambus_remote_upload_overdue_seconds > 600 or streambus_remote_enabled == 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "uploads from {{ $labels.instance }} to tiered storage are late; backups lack the newest records, and the local disk fills"
+          do: "Run streambus bucket. The broker's log gives the store's error; also check remote.log.manager.copy.max.bytes.per.second."
+
+      - alert: StreamBusRemoteReadsFail
+        expr: sum by (instance, topic) (rate(streambus_remote_errors_total{direction="download"}[5m])) > 0.1
+        for: 10m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} cannot read old records of {{ $labels.topic }} from tiered storage"
+          do: "The broker's log names the object and the error. If objects are corrupt or missing, run streambus bucket verify."
+
       - alert: StreamBusDamage
         expr: streambus_damaged_stretches > 0 or streambus_partitions_offline > 0
         labels: {severity: page}

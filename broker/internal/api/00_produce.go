@@ -482,7 +482,7 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 		unflushed.Add(-1)
 		return err
 	}
-	a.part.BaseOffset, a.part.LogStartOffset = int64(at.Base), int64(to.Start())
+	a.part.BaseOffset, a.part.LogStartOffset = int64(at.Base), int64(to.LogStart())
 	return nil
 }
 

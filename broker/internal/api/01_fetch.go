@@ -13,6 +13,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/quota"
+	"github.com/streambus/streambus/broker/internal/tier"
+	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
@@ -40,10 +42,11 @@ type pendingFetch struct {
 	cuts         []wire.Cut
 	abortedTxns  []engine.AbortedTxn // scratch space for one partition
 	capacity     int                 // partitions allocated in resp
-	noWait       bool                // do not wait: there is a new error, or nothing to fetch
-	mayLead      bool                // this broker may be about to lead a requested partition
-	awaited      bool                // awaitLeadership has run
-	ahead        bool                // the consumer is ahead of this follower on some partition
+	remote       remoteReads
+	noWait       bool // do not wait: there is a new error, or nothing to fetch
+	mayLead      bool // this broker may be about to lead a requested partition
+	awaited      bool // awaitLeadership has run
+	ahead        bool // the consumer is ahead of this follower on some partition
 }
 
 var pendingFetches = sync.Pool{New: func() any { return new(pendingFetch) }}
@@ -206,16 +209,31 @@ func (f *pendingFetch) poll(ctx context.Context) error {
 			f.awaitLeadership(ctx)
 			continue
 		}
+		if f.remote.lacking > 0 && f.spans.bytes == 0 {
+			if err := f.awaitRemoteMemory(ctx); err != nil {
+				return err
+			}
+			continue
+		}
 		left := time.Until(f.deadline)
 		if repeat {
 			left = min(left, time.Until(until))
 		}
-		if f.noWait || f.spans.bytes >= f.minBytes() || left <= 0 {
+		if f.noWait || f.spans.bytes >= f.minBytes() || f.remote.held > 0 && !f.remote.pending || left <= 0 {
 			return nil
+		}
+		retry := f.remote.pending && left > tier.RetryInterval
+		if retry {
+			left = tier.RetryInterval
 		}
 		more, err := f.wait(ctx, left)
 		if err != nil {
 			return err
+		}
+		select {
+		case <-f.s.Draining:
+		default:
+			more = more || retry
 		}
 		if repeat := f.refreshACLs(); !more && !repeat { // new ACLs may forbid what was read
 			if f.ahead {
@@ -233,7 +251,7 @@ func (f *pendingFetch) minBytes() int { return min(int(f.req.MinBytes), f.maxByt
 func (f *pendingFetch) read() (repeat bool) {
 	f.spans.drop()
 	f.resetResponse(wire.CodeNone)
-	f.ahead, f.listed = false, 0
+	f.ahead, f.listed, f.remote = false, 0, remoteReads{reserved: f.remote.reserved}
 	for i := range f.set.topics {
 		t := &f.set.topics[i]
 		denied := f.authorizeTopic(acl.Read, t.Name, t.TopicID, f.version >= 13)
@@ -299,7 +317,7 @@ func setFetchError(s *Server, t *wire.FetchRequestTopic, out *wire.FetchResponse
 	index := out.PartitionIndex
 	out.Default() // offsets are meaningless with an error
 	out.PartitionIndex, out.ErrorCode, out.HighWatermark = index, s.codeOf(err), -1
-	if out.ErrorCode == wire.CodeKafkaStorageError {
+	if out.ErrorCode == wire.CodeKafkaStorageError && !errors.Is(err, tier.ErrStore) {
 		name := string(t.Name) // empty if the client uses topic IDs
 		if topic := s.Topics.ByID(meta.UUID(t.TopicID)); topic != nil {
 			name = topic.Name
@@ -314,7 +332,7 @@ func setFetchError(s *Server, t *wire.FetchRequestTopic, out *wire.FetchResponse
 // A read_committed consumer reads up to the last stable offset, and gets the list of aborted transactions (KIP-98).
 func (f *pendingFetch) readPartition(t *wire.FetchRequestTopic, in *wire.FetchRequestPartition,
 	out *wire.FetchResponsePartition) (engine.Span, *partition.Partition, error) {
-	p, err := f.partition(t, in.PartitionIndex)
+	topic, p, err := f.partition(t, in.PartitionIndex)
 	if err != nil {
 		return engine.Span{}, nil, err
 	}
@@ -325,7 +343,7 @@ func (f *pendingFetch) readPartition(t *wire.FetchRequestTopic, in *wire.FetchRe
 		return engine.Span{}, nil, err
 	}
 	high, stable := p.Ends()
-	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = int64(high), int64(stable), int64(p.Start())
+	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = int64(high), int64(stable), int64(p.LogStart())
 	upper := high
 	if f.req.IsolationLevel == readCommitted {
 		upper = stable
@@ -347,21 +365,38 @@ func (f *pendingFetch) readPartition(t *wire.FetchRequestTopic, in *wire.FetchRe
 	if fits == 0 && f.spans.bytes > 0 {
 		return engine.Span{}, nil, nil
 	}
-	span, err := p.Read(from, upper, fits)
-	if err != nil {
-		return engine.Span{}, nil, err
+	tiered := topic.Tier.Enabled
+	if tiered && from < batch.Offset(out.LogStartOffset) { // the local log may not be trimmed yet
+		return engine.Span{}, nil, engine.ErrOffsetOutOfRange
 	}
-	if span.Size() > fits && f.spans.bytes > 0 {
-		span.Release()
+	span, err := f.readLocal(p, from, upper, fits, out)
+	switch {
+	case tiered && errors.Is(err, engine.ErrOffsetOutOfRange) && !p.Role().Leads():
+		f.noWait, out.PreferredReadReplica = true, p.Role().Leader // followers never read the bucket
 		return engine.Span{}, nil, nil
-	}
-	if f.req.IsolationLevel == readCommitted {
-		if span, err = f.aborted(p, span, from, upper, out); err != nil {
-			return engine.Span{}, nil, err
-		}
+	case tiered && errors.Is(err, engine.ErrOffsetOutOfRange):
+		return f.readRemote(topic, p, from, upper, fits, out)
+	case err != nil:
+		return engine.Span{}, nil, err
 	}
 	out.RecordsSize = span.Size()
 	return span, p, nil
+}
+
+// readLocal reads from the local log. The span is empty if its first batch does not fit the response.
+func (f *pendingFetch) readLocal(p *partition.Partition, from, upper batch.Offset, fits int,
+	out *wire.FetchResponsePartition) (engine.Span, error) {
+	span, err := p.Read(from, upper, fits)
+	switch {
+	case err != nil:
+		return engine.Span{}, err
+	case span.Size() > fits && f.spans.bytes > 0:
+		span.Release()
+		return engine.Span{}, nil
+	case f.req.IsolationLevel == readCommitted:
+		return f.aborted(p, span, from, upper, out)
+	}
+	return span, nil
 }
 
 // Isolation levels. read_committed hides aborted and open transactions.
@@ -397,24 +432,28 @@ func (f *pendingFetch) aborted(p *partition.Partition, span engine.Span, from, u
 		return engine.Span{}, err
 	}
 	f.listed += len(f.abortedTxns)
-	out.AbortedTransactions = make([]wire.AbortedTransaction, 0, len(f.abortedTxns)) // empty, not null
-	for _, a := range f.abortedTxns {
-		out.AbortedTransactions = append(out.AbortedTransactions,
-			wire.AbortedTransaction{ProducerID: int64(a.ProducerID), FirstOffset: int64(a.First)})
-	}
+	listAborted(f.abortedTxns, out)
 	return span, nil
 }
 
-func (f *pendingFetch) partition(t *wire.FetchRequestTopic, i int32) (*partition.Partition, error) {
+func listAborted(all []engine.AbortedTxn, out *wire.FetchResponsePartition) {
+	out.AbortedTransactions = make([]wire.AbortedTransaction, 0, len(all)) // empty, not null
+	for _, a := range all {
+		out.AbortedTransactions = append(out.AbortedTransactions,
+			wire.AbortedTransaction{ProducerID: int64(a.ProducerID), FirstOffset: int64(a.First)})
+	}
+}
+
+func (f *pendingFetch) partition(t *wire.FetchRequestTopic, i int32) (*topics.Topic, *partition.Partition, error) {
 	topic, err := f.s.metadata.topic(t.Name, t.TopicID, f.version >= 13)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	p, err := topic.Partition(i)
 	if err == nil && !p.Role().Leads() && !f.canServeAsFollower(p) {
-		return nil, partition.ErrNotLeader
+		return nil, nil, partition.ErrNotLeader
 	}
-	return p, err
+	return topic, p, err
 }
 
 // wait waits until a partition has new records. more is false on timeout or shutdown.
@@ -434,7 +473,7 @@ func (f *pendingFetch) park() bool {
 			if f.resp.Topics[i].Partitions[j].ErrorCode != wire.CodeNone {
 				continue // an error that the client has seen
 			}
-			p, err := f.partition(t, t.Partitions[j].PartitionIndex)
+			_, p, err := f.partition(t, t.Partitions[j].PartitionIndex)
 			if err != nil || !f.session.waiter.watch(p, batch.Offset(f.resp.Topics[i].Partitions[j].HighWatermark)) {
 				return false
 			}

@@ -9,6 +9,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/tier"
+	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
@@ -19,9 +21,9 @@ const (
 	latestTimestamp        = -1 // the high watermark
 	earliestTimestamp      = -2
 	maxTimestamp           = -3 // 7: KIP-734
-	earliestLocalTimestamp = -4 // 8: KIP-405; all is local
-	latestTieredTimestamp  = -5 // 9: nothing is tiered
-	earliestPendingUpload  = -6 // 11: KIP-1023; nothing is tiered
+	earliestLocalTimestamp = -4 // 8: KIP-405
+	latestTieredTimestamp  = -5 // 9: KIP-1005
+	earliestPendingUpload  = -6 // 11: KIP-1023
 )
 
 // errUnsettled means that a new leader's high watermark has not caught up yet (KIP-207).
@@ -42,6 +44,7 @@ func listOffsets(r *request) (listen.Pending, error) {
 		}
 	}
 	resp := &wire.ListOffsetsResponse{Topics: make([]wire.ListOffsetsResponseTopic, len(req.Topics))}
+	var remote remoteLookups
 	for i, t := range req.Topics {
 		out := &resp.Topics[i]
 		out.Name = t.Name
@@ -54,61 +57,110 @@ func listOffsets(r *request) (listen.Pending, error) {
 			if denied != nil {
 				err = denied
 			} else if times[group.TopicPartition{Topic: t.Name, Partition: p.PartitionIndex}] == 1 {
-				err = listOne(r, t.Name, p, req.IsolationLevel, &out.Partitions[j])
+				err = listOne(r, t.Name, p, req.IsolationLevel, &out.Partitions[j], &remote)
 			}
 			if err != nil {
-				out.Partitions[j].ErrorCode = listCode(r, err)
+				out.Partitions[j].ErrorCode = listCode(r.s, r.version, err)
 			}
 		}
 	}
-	return r.respond(resp), nil
+	return remote.respond(r, resp, req.TimeoutMs), nil
 }
 
-func listCode(r *request, err error) wire.ErrorCode {
+func listCode(s *Server, version int16, err error) wire.ErrorCode {
 	switch {
 	case errors.Is(err, errTimestamp):
 		return wire.CodeUnsupportedVersion
-	case errors.Is(err, errUnsettled) && r.version < 5:
+	case errors.Is(err, errUnsettled) && version < 5:
 		return wire.CodeLeaderNotAvailable
 	}
-	return r.s.codeOf(err)
+	return s.codeOf(err)
 }
 
-func listOne(r *request, topic string, in wire.ListOffsetsRequestPartition, isolation int8, out *wire.ListOffsetsResponsePartition) error {
+func listOne(r *request, topic string, in wire.ListOffsetsRequestPartition, isolation int8,
+	out *wire.ListOffsetsResponsePartition, remote *remoteLookups) error {
 	if isolation != readUncommitted && isolation != readCommitted {
 		return errIsolation
 	}
-	_, p, err := r.leaderPartition([]byte(topic), wire.UUID{}, false, in.PartitionIndex, batch.Epoch(in.CurrentLeaderEpoch))
+	t, p, err := r.leaderPartition([]byte(topic), wire.UUID{}, false, in.PartitionIndex, batch.Epoch(in.CurrentLeaderEpoch))
 	if err != nil {
 		return err
 	}
-	return fillOffset(r, p, in.Timestamp, isolation, out)
+	if ts := in.Timestamp; t.Tier.Enabled && (ts >= 0 || ts == maxTimestamp && r.version >= 7) {
+		s, version := r.s, r.version
+		*remote = append(*remote, func(ctx context.Context) {
+			if err := fillTiered(ctx, s.Tier.Log(t.Name, t.ID, in.PartitionIndex, p), p, ts, isolation, out); err != nil {
+				out.ErrorCode = listCode(s, version, err)
+			}
+		})
+		return nil
+	}
+	return fillOffset(r, t, p, in.Timestamp, isolation, out)
+}
+
+// readableEnd returns the limit of what a consumer may read.
+func readableEnd(p *partition.Partition, isolation int8) batch.Offset {
+	high, stable := p.Ends()
+	if isolation == readCommitted {
+		return stable
+	}
+	return high
+}
+
+// fillTiered is fillFound for a tiered partition.
+func fillTiered(ctx context.Context, log tier.Log, p *partition.Partition, ts int64, isolation int8,
+	out *wire.ListOffsetsResponsePartition) (err error) {
+	var found engine.Timestamped
+	var ok bool
+	if ts == maxTimestamp {
+		found, ok, err = log.MaxTimestamp(ctx)
+	} else {
+		found, ok, err = log.OffsetForTime(ctx, ts)
+	}
+	settled := partition.Leader{Partition: p}.Settled()
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return context.DeadlineExceeded
+	case err != nil || !ok:
+		return err
+	case found.Offset < readableEnd(p, isolation):
+		out.Offset, out.Timestamp, out.LeaderEpoch = int64(found.Offset), found.Timestamp, int32(found.Epoch)
+	case !settled:
+		return errUnsettled
+	}
+	return nil
 }
 
 // fillOffset looks up the offset for a timestamp. If no record matches, the offset stays -1, which is not an error.
-func fillOffset(r *request, p *partition.Partition, ts int64, isolation int8, out *wire.ListOffsetsResponsePartition) error {
+func fillOffset(r *request, t *topics.Topic, p *partition.Partition, ts int64, isolation int8,
+	out *wire.ListOffsetsResponsePartition) error {
 	at := func(o batch.Offset) {
 		out.Offset, out.LeaderEpoch = int64(o), int32(p.Epoch())
 	}
-	end := func() batch.Offset { // the limit of what the consumer may read
-		high, stable := p.Ends()
-		if isolation == readCommitted {
-			return stable
-		}
-		return high
-	}
+	end := func() batch.Offset { return readableEnd(p, isolation) }
+	start := p.Start()
+	remote, tiered := r.s.Store.Image().Tiers.Pointer(t.ID, out.PartitionIndex)
 	switch {
 	case ts == latestTimestamp:
 		if err := awaitHighWatermark(r, p); err != nil {
 			return err
 		}
 		at(end())
-	case ts == earliestTimestamp, ts == earliestLocalTimestamp && r.version >= 8:
-		at(p.Start())
+	case ts == earliestTimestamp:
+		at(p.LogStart())
+	case ts == earliestLocalTimestamp && r.version >= 8:
+		at(max(start, p.LogStart()))
 	case ts == maxTimestamp && r.version >= 7:
 		// as in Kafka, there is no fallback if that record is uncommitted
 		return fillFound(r, p, p.Log().MaxTimestamp, end, out)
-	case ts == latestTieredTimestamp && r.version >= 9, ts == earliestPendingUpload && r.version >= 11:
+	case ts == latestTieredTimestamp && r.version >= 9:
+		if tiered && remote.End > remote.Start {
+			out.Offset, out.LeaderEpoch = int64(remote.End-1), int32(remote.LastEpoch)
+		}
+	case ts == earliestPendingUpload && r.version >= 11:
+		if t.Tier.Enabled {
+			at(max(remote.End, start))
+		}
 	case ts < 0:
 		return fmt.Errorf("%w %d in version %d", errTimestamp, ts, r.version)
 	default:

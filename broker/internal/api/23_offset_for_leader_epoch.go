@@ -1,6 +1,8 @@
 package api
 
 import (
+	"context"
+
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/engine/batch"
@@ -15,6 +17,7 @@ func offsetForLeaderEpoch(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	resp := &wire.OffsetForLeaderEpochResponse{Topics: make([]wire.OffsetForLeaderEpochResponseTopic, len(req.Topics))}
+	var remote remoteLookups
 	broker := r.allowed(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 	for i, t := range req.Topics {
 		var denied error
@@ -29,22 +32,31 @@ func offsetForLeaderEpoch(r *request) (listen.Pending, error) {
 			out.Partitions[j].PartitionIndex = p.PartitionIndex
 			err := denied
 			if err == nil {
-				err = epochEnd(r, t.Name, p, &out.Partitions[j])
+				err = epochEnd(r, t.Name, p, &out.Partitions[j], &remote)
 			}
 			out.Partitions[j].ErrorCode = r.s.codeOf(err)
 		}
 	}
-	return r.respond(resp), nil
+	return remote.respond(r, resp, 0), nil
 }
 
-func epochEnd(r *request, topic string, in wire.OffsetForLeaderEpochRequestPartition, out *wire.OffsetForLeaderEpochResponsePartition) error {
-	_, p, err := r.leaderPartition([]byte(topic), wire.UUID{}, false, in.PartitionIndex, batch.Epoch(in.CurrentLeaderEpoch))
+func epochEnd(r *request, topic string, in wire.OffsetForLeaderEpochRequestPartition, out *wire.OffsetForLeaderEpochResponsePartition,
+	remote *remoteLookups) error {
+	t, p, err := r.leaderPartition([]byte(topic), wire.UUID{}, false, in.PartitionIndex, batch.Epoch(in.CurrentLeaderEpoch))
 	if err != nil {
 		return err
 	}
 	// the current epoch includes uncommitted records, as in Kafka
 	if requested := batch.Epoch(in.LeaderEpoch); requested == p.Epoch() {
 		out.LeaderEpoch, out.EndOffset = int32(requested), int64(p.Log().EndOffset())
+	} else if s := r.s; t.Tier.Enabled && requested < p.Epoch() {
+		*remote = append(*remote, func(ctx context.Context) {
+			if epoch, end, ok, err := s.Tier.Log(t.Name, t.ID, in.PartitionIndex, p).EpochEnd(ctx, requested); err != nil {
+				out.ErrorCode = wire.CodeKafkaStorageError // also for a timeout: clients retry this one
+			} else if ok {
+				out.LeaderEpoch, out.EndOffset = int32(epoch), int64(end)
+			}
+		})
 	} else if epoch, end, ok := p.Log().EpochEnd(requested); ok && requested < p.Epoch() {
 		out.LeaderEpoch, out.EndOffset = int32(epoch), int64(end)
 	}

@@ -112,7 +112,7 @@ func (l shareLags) fill(r *request) {
 		case meta.NoBroker:
 		case r.s.NodeID:
 			var end wire.ListOffsetsResponsePartition
-			if listOne(r, at.Topic, query, readUncommitted, &end) == nil {
+			if listOne(r, at.Topic, query, readUncommitted, &end, nil) == nil {
 				l.set(at, end.Offset)
 			}
 		default:

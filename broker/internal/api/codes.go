@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/quota"
 	"github.com/streambus/streambus/broker/internal/share"
 	"github.com/streambus/streambus/broker/internal/share/window"
+	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/broker/internal/txn"
 	"github.com/streambus/streambus/engine"
@@ -38,6 +39,7 @@ var codes = []struct {
 	{engine.ErrFull, wire.CodeKafkaStorageError},
 	{engine.ErrResourceExhausted, wire.CodeKafkaStorageError},
 	{engine.ErrCorrupt, wire.CodeKafkaStorageError},
+	{tier.ErrStore, wire.CodeKafkaStorageError},
 	{topics.ErrOffline, wire.CodeKafkaStorageError},
 	{topics.ErrDirConflict, wire.CodeKafkaStorageError}, // retriable: the topic opens once the directory is removed
 	{engine.ErrOffsetOutOfRange, wire.CodeOffsetOutOfRange},

@@ -24,6 +24,9 @@ func (f *pendingFetch) rack() string {
 // preferredReplica returns the broker to redirect the consumer to, or meta.NoBroker to serve it here.
 func (f *pendingFetch) preferredReplica(p *partition.Partition, from, high batch.Offset) int32 {
 	r := p.Role()
+	if r.Leads() && from < p.Start() { // followers never read the bucket
+		return meta.NoBroker
+	}
 	if r.Leads() {
 		return f.s.metadata.followerInRack(f.rack(), p, from)
 	}

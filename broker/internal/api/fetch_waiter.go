@@ -17,12 +17,17 @@ type fetchWaiter struct {
 	timer   *time.Timer // created on first use; stopped between waits
 }
 
-// watch registers for p's high watermark to pass high. It returns false if it already has.
-func (x *fetchWaiter) watch(p *partition.Partition, high batch.Offset) bool {
+// waker returns what ends a wait.
+func (x *fetchWaiter) waker() *partition.Reader {
 	if x.reader == nil {
 		x.reader = partition.NewReader()
 	}
-	if !p.Await(x.reader, high) {
+	return x.reader
+}
+
+// watch registers for p's high watermark to pass high. It returns false if it already has.
+func (x *fetchWaiter) watch(p *partition.Partition, high batch.Offset) bool {
+	if !p.Await(x.waker(), high) {
 		return false
 	}
 	x.watched = append(x.watched, p)

@@ -87,12 +87,14 @@ const positionsTime = time.Second
 func (c *caller) positions(ctx context.Context, offsets []observe.Offset) []observe.Position {
 	s := c.session.s
 	out, deadline := make([]observe.Position, len(offsets)), time.Now().Add(positionsTime)
+	reads, cancel := context.WithDeadline(ctx, deadline) // bounds the waits for tiered storage
+	defer cancel()
 	var buffer []byte
 	for i, o := range offsets {
 		if !c.mayDescribe(o.Topic) {
 			continue
 		}
-		log, err := s.leaderLog(ctx, o.Topic, o.Partition)
+		log, err := s.leaderLog(reads, o.Topic, o.Partition)
 		if err != nil {
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/quota"
 	"github.com/streambus/streambus/broker/internal/search"
+	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
@@ -38,8 +39,10 @@ func (c *caller) search(ctx context.Context, req search.Request) (*search.Result
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
+	reads, cancel := context.WithTimeout(ctx, search.StepTime+time.Second) // bounds the waits for tiered storage
+	defer cancel()
 	scanner := search.Scanner{
-		Open:      func(index int32) (search.Log, error) { return s.leaderLog(ctx, req.Topic, index) },
+		Open:      func(index int32) (search.Log, error) { return s.leaderLog(reads, req.Topic, index) },
 		ReadBytes: int64(s.Quotas.MaxFetchBytes(c.id.User(), c.client)),
 	}
 	if s.Console.Decoder != nil {
@@ -67,40 +70,43 @@ func (c *caller) search(ctx context.Context, req search.Request) (*search.Result
 // leaderLog returns a partition that this broker leads. A new leader refuses until its high watermark has caught up,
 // since a search would take the lower one for the end of the log.
 func (s *Server) leaderLog(ctx context.Context, topic string, index int32) (search.Log, error) {
-	_, p, err := s.metadata.leaderPartition([]byte(topic), wire.UUID{}, false, index, batch.NoEpoch)
+	t, p, err := s.metadata.leaderPartition([]byte(topic), wire.UUID{}, false, index, batch.NoEpoch)
 	if err != nil {
 		return nil, err
 	}
 	if !(partition.Leader{Partition: p}).Settled() {
 		return nil, errUnsettled
 	}
-	return partitionLog{ctx, p}, p.Err()
+	return &partitionLog{ctx: ctx, p: p, log: s.Tier.Log(t.Name, t.ID, index, p)}, p.Err()
 }
 
 // partitionLog implements search.Log.
 type partitionLog struct {
-	ctx context.Context
-	p   *partition.Partition
+	ctx     context.Context
+	p       *partition.Partition
+	log     tier.Log
+	aborted []engine.AbortedTxn // of the last read
 }
 
-func (l partitionLog) Bounds() (start, stable, high batch.Offset) {
+func (l *partitionLog) Bounds() (start, stable, high batch.Offset) {
 	high, stable = l.p.Ends()
-	return min(l.p.Start(), stable), stable, high
+	return min(l.p.LogStart(), stable), stable, high
 }
 
-func (l partitionLog) OffsetForTime(ms int64) (batch.Offset, error) {
-	found, ok, err := l.p.Log().OffsetForTime(ms)
+func (l *partitionLog) OffsetForTime(ms int64) (batch.Offset, error) {
+	found, ok, err := l.log.OffsetForTime(l.ctx, ms)
 	if !ok {
 		return batch.NoOffset, err
 	}
 	return found.Offset, err
 }
 
-func (l partitionLog) Read(from, end batch.Offset, maxBytes int) (search.Span, error) {
-	span, err := l.p.Read(from, end, maxBytes)
-	return &span, err
+func (l *partitionLog) Read(from, end batch.Offset, maxBytes int) (search.Span, error) {
+	got, err := l.log.Read(l.ctx, from, end, maxBytes)
+	l.aborted = got.Aborted
+	return &got.Span, err
 }
 
-func (l partitionLog) Aborted(dst []engine.AbortedTxn, from, end batch.Offset) ([]engine.AbortedTxn, error) {
-	return l.p.Log().Aborted(dst, from, end)
+func (l *partitionLog) Aborted(dst []engine.AbortedTxn, _, _ batch.Offset) ([]engine.AbortedTxn, error) {
+	return append(dst, l.aborted...), nil
 }

@@ -73,6 +73,6 @@ func appendMirrored(r *request, t *wire.ProduceRequestTopic, part *wire.ProduceR
 		a.p.remaining.Add(-1)
 		return err
 	}
-	a.part.BaseOffset, a.part.LogStartOffset = int64(to.Log().EndOffset()), int64(to.Start())
+	a.part.BaseOffset, a.part.LogStartOffset = int64(to.Log().EndOffset()), int64(to.LogStart())
 	return nil
 }

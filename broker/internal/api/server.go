@@ -18,6 +18,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/metrics"
 	"github.com/streambus/streambus/broker/internal/quota"
 	"github.com/streambus/streambus/broker/internal/share"
+	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/broker/internal/txn"
 	"github.com/streambus/streambus/broker/internal/txn/remote"
@@ -33,6 +34,7 @@ type Options struct {
 	Memory            *memory.Pool // for decoded requests and their responses; nil: unbounded
 	Store             *meta.Store
 	Topics            *topics.Registry
+	Tier              *tier.Reader // nil without tiered storage
 	Groups            *coordinators.Directory[*group.Coordinator]
 	Txns              Txns
 	Shares            *share.Manager

@@ -20,7 +20,7 @@ const (
 	Extend PointerOp = 1
 	// AdvanceStart deletes the records below Pointer.Start. It needs neither the bucket nor Base.
 	AdvanceStart PointerOp = 2
-	// Replace is Extend for a compacted log that has diverged from the bucket. The start and the end may decrease.
+	// Replace is Extend for a compacted log that has diverged from the bucket. The end may decrease.
 	Replace PointerOp = 3
 	// Disable drops the partition's remote records.
 	Disable PointerOp = 4
@@ -92,10 +92,10 @@ func (c PointerCommit) apply(i *meta.Image, old meta.Pointer, live bool) (meta.P
 		return old, fmt.Errorf("it builds on manifest %v, and the current one is %v", c.Base, old.Manifest)
 	case next.Manifest.Epoch != c.Epoch || next.Manifest.Sequence != c.Base.Sequence+1 || next.End < next.Start || next.Disabled:
 		return old, fmt.Errorf("invalid pointer %+v", next)
-	case c.Op == Replace || !live:
+	case !live:
 		return next, nil
 	}
-	if next = startAt(next, old.Start); next.End < old.End { // the start may have advanced during the upload
+	if next = startAt(next, old.Start); next.End < old.End && c.Op == Extend { // the start may have advanced meanwhile
 		return old, fmt.Errorf("the end would decrease from %d to %d", old.End, next.End)
 	}
 	return next, nil

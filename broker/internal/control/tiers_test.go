@@ -36,7 +36,7 @@ func TestCommitPointers(t *testing.T) {
 		"deposed leader":         {all: []PointerCommit{deposed}, rejected: true, want: old},
 		"two on one predecessor": {all: []PointerCommit{extend, upload(Extend, 10, 40)}, rejected: true, want: extend.Pointer},
 		"end decreases":          {all: []PointerCommit{upload(Extend, 10, 15)}, rejected: true, want: old},
-		"replace":                {all: []PointerCommit{upload(Replace, 0, 5)}, want: upload(Replace, 0, 5).Pointer},
+		"replace":                {all: []PointerCommit{upload(Replace, 0, 15)}, want: upload(Replace, 10, 15).Pointer},
 		"detached":               {all: []PointerCommit{extend}, detached: true, rejected: true, want: old},
 		"start decreases":        {all: []PointerCommit{advance(5)}, want: old},
 		"deletion during upload": {all: []PointerCommit{advance(25), extend}, want: upload(Extend, 25, 30).Pointer},

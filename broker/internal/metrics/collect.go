@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/memory"
+	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/timing"
@@ -46,7 +47,8 @@ type Sources struct {
 	Requests  *Requests
 	Responses *memory.Pool
 	Audit     *audit.Log
-	Cluster   *Cluster // nil on a standalone broker
+	Tier      *tier.Manager // nil without tiered storage
+	Cluster   *Cluster      // nil on a standalone broker
 
 	Schemas      func() Schemas       // may be nil
 	Certificates func() []Certificate // of TLS listeners; may be nil

@@ -162,6 +162,20 @@ var Native = []*Def{
 	def("streambus_group_members", Gauge, "Members of all consumer groups that this broker coordinates."),
 	def("streambus_group_series_left_out", Gauge,
 		"Committed offsets omitted from /metrics/kafka because there are too many or the group ID is not UTF-8."),
+
+	def("streambus_remote_enabled", Gauge,
+		"1 once all brokers have reached the bucket and uploads have begun. The streambus_remote metrics exist only with tiered storage."),
+	def("streambus_remote_upload_lag_seconds", Gauge,
+		"How long the oldest record has waited for its upload at this leader. It normally stays below remote.upload.interval.ms.", "topic"),
+	def("streambus_remote_upload_overdue_seconds", Gauge, "By how much the largest upload lag exceeds remote.upload.interval.ms."),
+	def("streambus_remote_upload_lag_bytes", Gauge, "Bytes that await their upload, in the partitions that this broker leads.", "topic"),
+	def("streambus_remote_size_bytes", Gauge, "Bytes of records in the bucket, in the partitions that this broker leads.", "topic"),
+	def("streambus_remote_requests_total", Counter, "Requests for a topic's objects, by direction: upload or download.", "topic", "direction"),
+	def("streambus_remote_errors_total", Counter,
+		"Those requests that failed, including downloads of corrupt or missing objects. The broker retries them.", "topic", "direction"),
+	def("streambus_remote_bytes_total", Counter, "Bytes of those requests that succeeded.", "topic", "direction"),
+	def("streambus_remote_cache_bytes", Gauge, "Memory held by downloads: chunks, chunk tables and manifests."),
+	def("streambus_remote_cache_limit_bytes", Gauge, "The limit of that memory: 256 MiB, or an eighth of the available memory."),
 }
 
 // Kafka lists the metrics that use the names of jmx_exporter's Kafka rules and of kafka_exporter, served at
@@ -229,6 +243,18 @@ var Kafka = []*Def{
 	def("kafka_consumergroup_lag_sum", Gauge,
 		"Sum of the lag over a topic's partitions for which the group has committed offsets.", "consumergroup", "topic"),
 	def("kafka_consumergroup_members", Gauge, "Members of a group.", "consumergroup"),
+
+	def("kafka_server_brokertopicmetrics_remotecopylagbytes", Gauge,
+		"Bytes that await their upload to tiered storage, in the partitions that this broker leads.", "topic"),
+	def("kafka_server_brokertopicmetrics_remotecopylagsegments", Gauge, "Objects that those bytes will take.", "topic"),
+	def("kafka_server_brokertopicmetrics_remotelogsizebytes", Gauge,
+		"Bytes of records in tiered storage, in the partitions that this broker leads.", "topic"),
+	def("kafka_server_brokertopicmetrics_remotecopybytes_total", Counter, "Bytes uploaded to tiered storage.", "topic"),
+	def("kafka_server_brokertopicmetrics_remotecopyrequests_total", Counter, "Upload requests.", "topic"),
+	def("kafka_server_brokertopicmetrics_remotecopyerrors_total", Counter, "Upload requests that failed.", "topic"),
+	def("kafka_server_brokertopicmetrics_remotefetchbytes_total", Counter, "Bytes downloaded from tiered storage.", "topic"),
+	def("kafka_server_brokertopicmetrics_remotefetchrequests_total", Counter, "Download requests.", "topic"),
+	def("kafka_server_brokertopicmetrics_remotefetcherrors_total", Counter, "Download requests that failed.", "topic"),
 }
 
 var table = func() map[string]*Def {

@@ -22,6 +22,7 @@ func (g *Gatherer) kafka(e *emitter) {
 	e.millis("kafka_log_logflushstats_logflushrateandtimems", r.Engine.Stats().Logged.Flush)
 	e.kafkaTopics(r)
 	e.kafkaGroups(r)
+	e.kafkaTier(r.Tier)
 }
 
 func (e *emitter) kafkaRequests(r *Requests) {
@@ -77,7 +78,7 @@ func (e *emitter) kafkaTopics(r *Sources) {
 // partition.
 func (e *emitter) kafkaPartition(p *partition.Partition, t *topics.Topic, i int, node int32) {
 	topic, at := t.Name, itoa(i)
-	start, role := float64(p.Start()), p.Role()
+	start, role := float64(p.LogStart()), p.Role()
 	e.num("kafka_log_log_size", float64(p.Log().SizeBytes()), topic, at)
 	e.num("kafka_log_log_logstartoffset", start, topic, at)
 	e.num("kafka_log_log_logendoffset", float64(p.Log().EndOffset()), topic, at)

@@ -38,6 +38,7 @@ func (g *Gatherer) native(e *emitter) {
 	e.num("streambus_disk_unanswered_seconds", r.Engine.Flushing().Seconds())
 	e.groups(r)
 	e.schemas(r)
+	e.tier(r.Tier)
 }
 
 func (e *emitter) requests(r *Requests) {
@@ -106,7 +107,7 @@ func (e *emitter) topics(c *topics.Catalog) (local replicaStats) {
 				continue
 			}
 			at := itoa(i)
-			e.num("streambus_partition_start_offset", float64(p.Start()), t.Name, at)
+			e.num("streambus_partition_start_offset", float64(p.LogStart()), t.Name, at)
 			e.num("streambus_partition_end_offset", float64(p.HighWatermark()), t.Name, at)
 			e.num("streambus_partition_size_bytes", float64(p.Log().SizeBytes()), t.Name, at)
 		}

@@ -210,6 +210,7 @@ func (c *Core) Step(e Event) Effects {
 		return fx
 	case Restarted:
 		c.end, c.flushed, c.high, c.leaderHigh = e.At, e.At, e.At, max(c.leaderHigh, e.At)
+		c.start = min(c.start, e.At)
 		return fx
 	case Tick:
 		c.now = e.Now

@@ -20,6 +20,7 @@
 //	follower.go      Follower: the operations of a follower
 //	journal.go       synchronous writes and replay, for internal topics
 //	leadership.go    Leadership: a coordinator's log, fenced to one leader epoch
+//	tiered.go        the log start offset of a tiered partition, and its check at an election
 //	traffic.go       client traffic counters
 //
 // # Invariants

@@ -18,6 +18,8 @@ type Partition struct {
 	high  atomic.Int64         // mirrors core.high for lock-free reads
 	peers *Peers               // nil on a standalone broker
 
+	remoteStart func() (batch.Offset, bool) // see SetRemoteStart; may be nil
+
 	Traffic       Traffic
 	verifications verifications
 	gate          appendGate
@@ -231,7 +233,7 @@ func (p *Partition) CancelAwait(r *Reader) {
 // HighWatermark returns the end of the committed records.
 func (p *Partition) HighWatermark() batch.Offset { return batch.Offset(p.high.Load()) }
 
-// Start returns the log start offset.
+// Start returns the first offset of the local log. Clients see LogStart.
 func (p *Partition) Start() batch.Offset { return p.log.StartOffset() }
 
 // Role returns the current role. Callers must not modify it.

@@ -22,7 +22,7 @@ type Log interface {
 	OffsetForTime(ms int64) (batch.Offset, error)
 	// Read is engine.Log.Read.
 	Read(from, end batch.Offset, maxBytes int) (Span, error)
-	// Aborted is engine.Log.Aborted.
+	// Aborted is engine.Log.Aborted for a range of the last Read. It may return those of all of that read.
 	Aborted(dst []engine.AbortedTxn, from, end batch.Offset) ([]engine.AbortedTxn, error)
 }
 

@@ -70,7 +70,7 @@ func (p *sharePartition) acquireRange(ctx context.Context, f *fetch, want window
 		wanted = 1
 	}
 	want.Next = want.First + batch.Offset(wanted)
-	c, err := p.log.read(ctx, want, upper, f.bytes, f.settings.ReadCommitted, p.batches)
+	c, err := p.log.read(ctx, f.waker(), want, upper, f.bytes, f.settings.ReadCommitted, p.batches)
 	if err != nil {
 		return 0, false, err
 	}

@@ -127,7 +127,7 @@ func (l *letters) more() bool { return len(l.dead) > 0 && !l.full }
 // has removed, or that cannot be decompressed, gets a letter with headers only.
 func (l *letters) copyBatch() error {
 	log, first := &l.p.log, l.dead[0].First
-	c, err := log.read(l.p.ctx, window.Range{First: first, Next: first + 1}, log.HighWatermark(), 1, false, nil)
+	c, err := log.read(l.p.ctx, nil, window.Range{First: first, Next: first + 1}, log.HighWatermark(), 1, false, nil)
 	if errors.Is(err, engine.ErrOffsetOutOfRange) && first < log.start() {
 		l.add(nil)
 		return nil

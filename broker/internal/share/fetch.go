@@ -2,9 +2,11 @@ package share
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/share/window"
+	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/engine"
 )
 
@@ -40,6 +42,24 @@ type fetch struct {
 	results  []Result
 	idle     []attachment      // the partitions that had nothing in the last attempt
 	toNotify []*sharePartition // those that woke the fetch, or that it read from
+
+	waiter      *waiter // created on first use
+	downloading bool    // in the last attempt a partition waited for tiered storage
+}
+
+func (f *fetch) waker() *waiter {
+	if f.waiter == nil {
+		f.waiter = &waiter{make(chan struct{}, 1)}
+	}
+	return f.waiter
+}
+
+// Wake implements tier.Waker.
+func (w *waiter) Wake() {
+	select {
+	case w.c <- struct{}{}:
+	default:
+	}
 }
 
 type attachment struct {
@@ -60,7 +80,6 @@ func (r Request) Fetch(ctx context.Context, o FetchOptions) []Result {
 	r.first = (first + 1) % max(len(entries), 1) // so that full partitions do not starve the others
 	r.mu.Unlock()
 
-	var w *waiter
 	for began := time.Now(); ctx.Err() == nil; {
 		f.attempt(ctx, entries, first)
 		f.passOn()
@@ -71,10 +90,7 @@ func (r Request) Fetch(ctx context.Context, o FetchOptions) []Result {
 		if f.acquired || f.newError || left <= 0 || o.MaxRecords <= 0 || len(entries) == 0 {
 			break
 		}
-		if w == nil {
-			w = &waiter{make(chan struct{}, 1)}
-		}
-		if !f.wait(ctx, w, left, r.superseded) {
+		if !f.wait(ctx, f.waker(), left, r.superseded) {
 			break
 		}
 	}
@@ -85,6 +101,7 @@ func (r Request) Fetch(ctx context.Context, o FetchOptions) []Result {
 // attempt tries each partition once, starting with entries[first].
 func (f *fetch) attempt(ctx context.Context, entries []*entry, first int) {
 	f.settings, f.results, f.idle = f.session.m.settings(f.session.id.Group), f.results[:0], f.idle[:0]
+	f.downloading = false
 	for i := range entries {
 		if f.acquired && (f.claim.Records <= 0 || f.bytes <= 0) {
 			return
@@ -99,7 +116,9 @@ func (f *fetch) attempt(ctx context.Context, entries []*entry, first int) {
 		if at.p != nil && f.claim.Records > 0 {
 			err = at.p.acquire(ctx, f, at.gate, &out)
 		}
-		if out.Err = err; err != nil || len(out.Acquired) > 0 {
+		if errors.Is(err, tier.ErrPending) { // not idle: the partition has records, and would wake the fetch at once
+			f.downloading = true
+		} else if out.Err = err; err != nil || len(out.Acquired) > 0 {
 			f.results = append(f.results, out)
 			f.newError = f.newError || err != nil && !f.session.hasFailed(e)
 		} else if at.p != nil {
@@ -121,12 +140,17 @@ func (f *fetch) wait(ctx context.Context, w *waiter, left time.Duration, superse
 	for _, at := range f.idle {
 		at.p.park(w, at.gate, &f.settings)
 	}
+	retry := f.downloading && left > tier.RetryInterval
+	if retry {
+		left = tier.RetryInterval
+	}
 	timer := time.NewTimer(left)
 	defer timer.Stop()
 	select {
 	case <-w.c:
 		again = true
 	case <-timer.C:
+		again = retry
 	case <-superseded:
 	case <-f.Stop:
 	case <-ctx.Done():

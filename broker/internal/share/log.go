@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/share/window"
+	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/broker/internal/topics/admit"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
@@ -24,20 +25,21 @@ type Source struct {
 // sourceLog is a Source in one leader epoch. Only this type reads records and offsets from it.
 type sourceLog struct {
 	partition.Leadership
-	topic string
-	rules *admit.Rules
+	topic   string
+	rules   *admit.Rules
+	records tier.Log // set by newPartition
 }
 
 func newLog(from Source) (_ sourceLog, ok bool) {
 	lead, ok := partition.Leader{Partition: from.Partition}.Leadership()
-	return sourceLog{lead, from.Topic, from.Rules}, ok && lead.Err() == nil
+	return sourceLog{Leadership: lead, topic: from.Topic, rules: from.Rules}, ok && lead.Err() == nil
 }
 
 // serves reports whether l is the current leadership of a source.
 func (l *sourceLog) serves(from Source) bool { return l.Partition == from.Partition && !l.Ended() }
 
 // start returns the offset below which records are deleted.
-func (l *sourceLog) start() batch.Offset { return l.Start() }
+func (l *sourceLog) start() batch.Offset { return l.LogStart() }
 
 // ends returns the high watermark, and the offset below which the group may read.
 func (l *sourceLog) ends(s *config.Share) (high, upper batch.Offset) {
@@ -49,13 +51,13 @@ func (l *sourceLog) ends(s *config.Share) (high, upper batch.Offset) {
 }
 
 // resetOffset returns where a group starts that has no start offset yet.
-func (l *sourceLog) resetOffset(_ context.Context, r config.OffsetReset) (batch.Offset, error) {
+func (l *sourceLog) resetOffset(ctx context.Context, r config.OffsetReset) (batch.Offset, error) {
 	high := l.HighWatermark()
 	switch {
 	case r.Earliest:
 		return l.start(), nil
 	case r.ByDuration:
-		at, ok, err := l.Log().OffsetForTime(max(time.Now().Add(-r.Duration).UnixMilli(), 0))
+		at, ok, err := l.records.OffsetForTime(ctx, max(time.Now().Add(-r.Duration).UnixMilli(), 0))
 		if ok {
 			return min(at.Offset, high), nil
 		}
@@ -82,30 +84,36 @@ type chunk struct {
 }
 
 // read returns the batches from the one that holds want.First, as far as they end within want, and at least one. It
-// reuses the memory of batches. The caller must Release the chunk. Errors: those of engine.Log.Read.
-func (l *sourceLog) read(_ context.Context, want window.Range, upper batch.Offset, maxBytes int, committed bool,
+// reuses the memory of batches. The caller must Release the chunk. If w is nil, it waits for tiered storage. Errors:
+// those of tier.Log.TryRead, the context's.
+func (l *sourceLog) read(ctx context.Context, w tier.Waker, want window.Range, upper batch.Offset, maxBytes int, committed bool,
 	batches []window.Batch) (c chunk, err error) {
-	if want.Len() > 1 {
-		c.Span, err = l.Read(want.First, want.Next, maxBytes)
+	read := func(end batch.Offset, maxBytes int) (tier.Records, error) {
+		if w == nil {
+			return l.records.Read(ctx, want.First, end, maxBytes)
+		}
+		return l.records.TryRead(want.First, end, maxBytes, w)
 	}
-	if err == nil && c.Size() == 0 {
-		c.Span, err = l.Read(want.First, upper, 1)
+	var got tier.Records
+	if want.Len() > 1 {
+		got, err = read(want.Next, maxBytes)
+	}
+	if err == nil && got.Size() == 0 {
+		got.Release()
+		got, err = read(upper, 1)
 	}
 	if err != nil {
 		return chunk{}, err
 	}
-	c.Range, c.batches = window.Range{First: want.First, Next: c.Span.Next()}, batches[:0]
-	var aborted []engine.AbortedTxn
-	if committed {
-		aborted, err = l.Log().Aborted(nil, c.First, c.Range.Next)
+	if !committed {
+		got.Aborted = nil
 	}
-	if err == nil {
-		err = c.Headers(func(h batch.Batch, _ int) bool {
-			c.batches = append(c.batches, describe(h, aborted))
-			c.Range.Next = h.NextOffset()
-			return true
-		})
-	}
+	c.Span, c.Range, c.batches = got.Compact(), window.Range{First: want.First, Next: got.Next()}, batches[:0]
+	err = c.Headers(func(h batch.Batch, _ int) bool {
+		c.batches = append(c.batches, describe(h, got.Aborted))
+		c.Range.Next = h.NextOffset()
+		return true
+	})
 	if err == nil && c.Len() <= 0 {
 		err = fmt.Errorf("%w: no batch at offset %d, below %d", engine.ErrCorrupt, want.First, upper)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/share/state"
 	"github.com/streambus/streambus/broker/internal/share/window"
+	"github.com/streambus/streambus/broker/internal/tier"
 )
 
 var (
@@ -37,6 +38,7 @@ const (
 
 // Options configure a Manager. All fields are required.
 type Options struct {
+	Tier  *tier.Reader // nil without tiered storage
 	Store state.Store
 	// Settings returns a group's current settings. It is called for every request, and must be fast.
 	Settings    func(group string) *config.Share

@@ -45,6 +45,7 @@ type sharePartition struct {
 type waiter struct{ c chan struct{} }
 
 func newPartition(m *Manager, key state.Key, log sourceLog) *sharePartition {
+	log.records = m.o.Tier.Log(log.topic, key.Topic, key.Partition, log.Partition)
 	p := &sharePartition{m: m, key: key, log: log, sessions: 1, records: partition.NewReader(),
 		rearm: make(chan struct{}, 1), save: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 	p.ctx, p.cancel = context.WithCancel(context.Background())

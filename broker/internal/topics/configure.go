@@ -106,7 +106,8 @@ func (c *Configs) findTopic(name string) (*target, error) {
 			if fault == "" && t.Internal && !slices.Equal(v.Topic(next, "cleanup.policy").Items, []string{"compact"}) {
 				fault = "the cleanup.policy of an internal topic must be compact"
 			}
-			return cmp.Or(fault, checkSchemaSettings(v, c.store.Image(), name, t.Partitions, next))
+			return cmp.Or(fault, checkSchemaSettings(v, c.store.Image(), name, t.Partitions, next),
+				checkTierChange(v, c.store.Image(), t, next))
 		},
 		set:      func(ctx context.Context, next map[string]string) error { return c.changeTopic(ctx, t, next) },
 		describe: func(names []string) []config.Entry { return describeSettings(v, t.Topic, names) },

@@ -56,8 +56,8 @@ func (c *Configs) refresh(old []*Topic) error {
 		if !c.catalog.clustered() {
 			now = c.store.Image().ByID.Get(o.ID)
 		}
-		t := newTopic(c.live.View(), now, o.slots)
-		if t.Topic == o.Topic && t.Rules == o.Rules && t.options == o.options {
+		t := newTopic(c.live.View(), c.store.Image(), now, o.slots)
+		if t.Topic == o.Topic && t.Rules == o.Rules && t.options == o.options && t.Tier == o.Tier {
 			continue
 		}
 		view = view.with(t)

@@ -38,7 +38,7 @@ func (b *publishBatcher) publish(r *reconciler, p *pendingTopic) error {
 	b.mu.Unlock()
 	view := *r.catalog.view.Load()
 	for _, p := range all {
-		next := newTopic(r.live.View(), p.Topic, p.slots) // the settings may have changed since
+		next := newTopic(r.live.View(), r.store.Image(), p.Topic, p.slots) // the settings may have changed since
 		if p.published, p.err = true, setOptions([]*Topic{next}); p.err == nil {
 			view = view.with(next)
 		}

@@ -159,7 +159,7 @@ func (r *reconciler) apply(ctx context.Context, i *meta.Image) error {
 	if err := r.store.Member().AddHosted(ctx, newlyHosted); err != nil {
 		return err
 	}
-	if err := forEach(len(changed), maxParallel, func(n int) error { return r.applyTopic(changed[n]) }); err != nil {
+	if err := forEach(len(changed), maxParallel, func(n int) error { return r.applyTopic(i, changed[n]) }); err != nil {
 		return err
 	}
 	r.staleRoles = false
@@ -258,16 +258,16 @@ func (r *reconciler) unpublishDeleted(ctx context.Context, before, i *meta.Image
 }
 
 // applyTopic opens, closes and updates a topic's local replicas, and publishes it.
-func (r *reconciler) applyTopic(t *meta.Topic) error {
+func (r *reconciler) applyTopic(i *meta.Image, t *meta.Topic) error {
 	old := r.catalog.ByID(t.ID)
 	slots, changed := make([]slot, t.Partitions), make([]bool, t.Partitions)
-	next := newTopic(r.live.View(), t, slots)
+	next := newTopic(r.live.View(), r.store.Image(), t, slots)
 	err := forEach(t.Partitions, parallelism(&next.options), func(n int) (err error) {
 		var was slot
 		if old != nil && n < len(old.slots) {
 			was = old.slots[n]
 		}
-		slots[n], changed[n], err = r.replicas.apply(next, n, was)
+		slots[n], changed[n], err = r.replicas.apply(i, next, n, was)
 		return err
 	})
 	if err != nil {

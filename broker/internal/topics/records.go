@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/meta"
 	partitions "github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -48,6 +49,9 @@ func (r *Registry) DeleteRecords(ctx context.Context, topic string, partition in
 	}
 	if before < ToHighWatermark || to > high {
 		return -1, fmt.Errorf("%w: %d; the high watermark is %d", ErrOffset, before, high)
+	}
+	if t.Tier.Enabled {
+		return r.deleteTiered(ctx, meta.TierKey{Topic: t.ID, Partition: partition}, p, to)
 	}
 	if err := (partitions.Leader{Partition: p}).Trim(to); err != nil {
 		return -1, err

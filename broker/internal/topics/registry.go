@@ -24,6 +24,8 @@ type Registry struct {
 	reconciler *reconciler // nil on a standalone broker
 
 	forward func(ctx context.Context, s Spec) error // Cluster.Create; nil on a standalone broker
+
+	advanceStart AdvanceStart // nil without tiered storage
 }
 
 // backend carries out the changes that a Registry has validated. For create, grow and delete the caller has locked the

@@ -36,7 +36,7 @@ func (r *replicaManager) hosts(t *meta.Topic) bool {
 
 // apply opens, updates or deletes the local replica of one partition. changed reports that it was added or removed, or
 // that its leader or leader epoch changed.
-func (r *replicaManager) apply(t *Topic, n int, was slot) (now slot, changed bool, err error) {
+func (r *replicaManager) apply(i *meta.Image, t *Topic, n int, was slot) (now slot, changed bool, err error) {
 	to := t.Replicas[n]
 	if !slices.Contains(to.Brokers, r.Node) {
 		if was.p != nil {
@@ -65,13 +65,18 @@ func (r *replicaManager) apply(t *Topic, n int, was slot) (now slot, changed boo
 		}
 		changed = true
 		r.logRole(was.p, &unopened, &role)
+		was.err = r.prepareToLead(i, t, n, was.p, role)
 	} else {
 		// no response of an older epoch may be applied after this
 		if changed = role.LeaderChanged(was.p.Role()); changed && !r.StopFetching(was.p, r.free) {
 			was.err = errTruncating
 			return was, false, nil
 		}
-		was.err = nil
+		if changed || was.err != nil {
+			if was.err = r.prepareToLead(i, t, n, was.p, role); was.err != nil { // it keeps its old role
+				return was, false, nil
+			}
+		}
 		r.catalog.Changes.record(was.p.Role(), &role)
 		r.logRole(was.p, was.p.Role(), &role)
 		was.p.SetRole(role)
@@ -80,6 +85,16 @@ func (r *replicaManager) apply(t *Topic, n int, was slot) (now slot, changed boo
 		r.StartFetching(was.p, FetchTarget{at, to.Leader, r.mustRebuild(t, was.p, to)})
 	}
 	return was, changed, nil
+}
+
+// prepareToLead aligns the log with tiered storage if role is the leader's. After an error the replica is offline.
+func (r *replicaManager) prepareToLead(i *meta.Image, t *Topic, n int, p *partition.Partition, role partition.Role) (err error) {
+	if role.Leads() {
+		if err = alignWithTier(p, i, t, n, r.log); err != nil {
+			r.log.Error("replica is offline", "partition", logName(t.Name, n), "err", err)
+		}
+	}
+	return err
 }
 
 // mustRebuild reports whether a follower must discard its log before it fetches from a new leader.
@@ -136,6 +151,7 @@ func (r *replicaManager) open(t *Topic, n int, at control.Partition, role partit
 	}
 	switch {
 	case err == nil:
+		attachTier(p, r.store, t, n)
 		return slot{p: p}, nil
 	case errors.Is(err, engine.ErrFailed), errors.Is(err, engine.ErrClosed):
 		return slot{}, err

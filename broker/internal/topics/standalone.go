@@ -59,7 +59,7 @@ func (b *standaloneBackend) load(ctx context.Context) error {
 
 // open opens the partitions of a topic that are not open yet. On error it closes them again.
 func (b *standaloneBackend) open(t *meta.Topic, open []slot) (*Topic, error) {
-	topic := newTopic(b.live.View(), t, append(slices.Clone(open), make([]slot, t.Partitions-len(open))...))
+	topic := newTopic(b.live.View(), b.store.Image(), t, append(slices.Clone(open), make([]slot, t.Partitions-len(open))...))
 	rest := topic.slots[len(open):]
 	err := forEach(len(rest), parallelism(&topic.options), func(i int) (err error) {
 		rest[i], err = b.openSlot(topic, len(open)+i)
@@ -78,6 +78,10 @@ func (b *standaloneBackend) openSlot(t *Topic, i int) (slot, error) {
 	o := t.options
 	o.Earlier = b.catalog.view.Load() == nil // during startup
 	p, err := partition.Open(b.engine, name, b.store.Image().Epoch(t.Topic), o)
+	if err == nil {
+		attachTier(p, b.store, t, i)
+		err = alignWithTier(p, b.store.Image(), t, i, b.log)
+	}
 	if errors.Is(err, engine.ErrCorrupt) && !o.Earlier {
 		return slot{}, fmt.Errorf("%w: %w", ErrDirConflict, err)
 	}
@@ -111,7 +115,7 @@ func (b *standaloneBackend) create(ctx context.Context, s Spec) (*Topic, error) 
 func (b *standaloneBackend) publish(made *Topic, kind Kind) (*Topic, error) {
 	<-b.catalog.token
 	defer b.catalog.unlock()
-	t := newTopic(b.live.View(), b.store.Image().ByID.Get(made.ID), made.slots)
+	t := newTopic(b.live.View(), b.store.Image(), b.store.Image().ByID.Get(made.ID), made.slots)
 	if t.options != made.options {
 		if err := setOptions([]*Topic{t}); err != nil {
 			return nil, err

@@ -21,7 +21,8 @@ type Topic struct {
 	Schemas   SchemaRules // validation of their schema IDs
 	Managed   bool        // only the built-in schema registry writes it
 	Mirror    bool        // it mirrors another cluster's topic and rejects producers
-	deletable bool        // DeleteRecords is allowed
+	Tier      Tier
+	deletable bool // DeleteRecords is allowed
 	options   engine.LogOptions
 	slots     []slot
 }
@@ -81,16 +82,18 @@ func (t *Topic) Traffic() (sum partition.Totals) {
 
 // newTopic builds a Topic from its metadata and open partitions. While the topic grows, the metadata has more
 // partitions than slots, and the Topic shows only the open ones.
-func newTopic(v *config.View, t *meta.Topic, slots []slot) *Topic {
+func newTopic(v *config.View, i *meta.Image, t *meta.Topic, slots []slot) *Topic {
 	if len(slots) < t.Partitions {
 		fewer := *t
 		fewer.Partitions = len(slots)
 		t = &fewer
 	}
 	internal, managed := Internal(t.Name), Managed(v, t)
+	options := logOptions(v, t.Settings, internal || managed)
+	tier := tierOf(v, i, t, &options)
 	return &Topic{
 		Topic: t, Internal: internal, Rules: rulesOf(v, t.Settings), slots: slots,
-		Schemas: schemaRulesOf(v, t.Settings), Managed: managed, options: logOptions(v, t.Settings, internal || managed),
+		Schemas: schemaRulesOf(v, t.Settings), Managed: managed, options: options, Tier: tier,
 		deletable: deletable(v.Topic(t.Settings, "cleanup.policy").Items), Mirror: v.Topic(t.Settings, "mirror.enable").On,
 	}
 }

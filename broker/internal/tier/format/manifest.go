@@ -16,6 +16,7 @@ type Object struct {
 	Stamp        Stamp        `json:"stamp"`
 	Size         int64        `json:"size"`
 	MaxTimestamp int64        `json:"max_timestamp"`
+	Uploaded     int64        `json:"uploaded,omitempty"`   // in ms; retention uses it if the timestamps are implausible
 	TableSize    int64        `json:"table_size,omitempty"` // 0 if there is no table
 	CRC          uint32       `json:"crc32c"`               // of the table or, without one, of the only chunk
 	Level        int          `json:"level,omitempty"`      // how often its records were merged into a larger object
@@ -68,10 +69,15 @@ func (m *Manifest) Spill(stamp Stamp) (page []byte) {
 	if len(m.Objects) <= MaxManifestObjects {
 		return nil
 	}
-	moved := m.Objects[:PageObjects]
-	page = seal(Page{moved})
-	m.Pages, m.Objects = append(slices.Clip(m.Pages), summarize(moved, stamp, page)), m.Objects[PageObjects:]
+	ref, page := NewPage(m.Objects[:PageObjects], stamp)
+	m.Pages, m.Objects = append(slices.Clip(m.Pages), ref), m.Objects[PageObjects:]
 	return page
+}
+
+// NewPage encodes a page of at least one object, and returns its entry.
+func NewPage(objects []Object, stamp Stamp) (ref PageRef, page []byte) {
+	page = seal(Page{objects})
+	return summarize(objects, stamp, page), page
 }
 
 func summarize(objects []Object, stamp Stamp, page []byte) PageRef {

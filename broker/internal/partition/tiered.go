@@ -1,0 +1,56 @@
+package partition
+
+import (
+	"fmt"
+
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// SetRemoteStart makes LogStart ask f, which returns the start that is committed for a tiered partition, if any. Call it
+// before the partition is shared.
+func (p *Partition) SetRemoteStart(f func() (start batch.Offset, ok bool)) { p.remoteStart = f }
+
+// LogStart returns the log start offset that clients see. The records from there to Start are in tiered storage only.
+func (p *Partition) LogStart() batch.Offset {
+	local := p.Start() // first: records are deleted locally only after a commit that f then reports
+	if p.remoteStart != nil {
+		if start, ok := p.remoteStart(); ok {
+			return start
+		}
+	}
+	return local
+}
+
+// Extends reports whether the log continues a history that ends at end with a batch of the given leader epoch. It does
+// unless it ends earlier, or has a batch of another epoch there. Errors: those of engine.Log.Read.
+func (p *Partition) Extends(end batch.Offset, last batch.Epoch) (bool, error) {
+	switch epoch, epochEnd, _ := p.log.EpochEnd(last); {
+	case p.log.EndOffset() < end:
+		return false, nil
+	case p.Start() >= end || last == batch.NoEpoch || epoch == last && epochEnd >= end:
+		return true, nil
+	}
+	// The epoch history may lack an epoch whose batches compaction has removed, so only a batch proves a divergence.
+	span, err := engine.ReplicaOf(p.log).Read(end-1, 1)
+	if err != nil {
+		return false, err
+	}
+	defer span.Release()
+	bytes, err := span.AppendTo(nil)
+	if err != nil || len(bytes) == 0 {
+		return err == nil, err
+	}
+	b := batch.Batch(bytes)
+	return b.BaseOffset() >= end || b.LeaderEpoch() == last, nil
+}
+
+// RestartAt empties the log and starts it at an offset. It must not be fetching or serving. Errors: the engine's.
+func (p *Partition) RestartAt(at batch.Offset) error {
+	if err := engine.ReplicaOf(p.log).Restart(at); err != nil {
+		return fmt.Errorf("restart the log at offset %d: %w", at, err)
+	}
+	p.step(Restarted{at}, nil)
+	engine.ReplicaOf(p.log).SetHighWatermark(at)
+	return nil
+}

@@ -1,0 +1,314 @@
+package tier
+
+import (
+	"container/list"
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+// ErrPending means that a download is in progress, and that the Waker will be woken when it ends.
+var ErrPending = errors.New("the records are being downloaded")
+
+// Waker is told that a download has ended. Wake must not block. partition.Reader is one.
+type Waker interface{ Wake() }
+
+const (
+	// protectTime is how long a download stays cached for its first reader. Without it, many readers could evict each
+	// other's chunks and none would progress.
+	protectTime = 2 * time.Second
+	// errorTime is how long readers get the error of a download before one starts it again.
+	errorTime = 500 * time.Millisecond
+	// maxQueued bounds the downloads that wait for memory or a slot. Further readers must ask again.
+	maxQueued = 4096
+	// entryBytes is the memory of an entry without its value.
+	entryBytes = 512
+)
+
+// key identifies a decoded object, or one chunk of an object.
+type key struct {
+	name  string
+	chunk int
+}
+
+// source describes how to get one value, or consecutive chunks with one request.
+type source struct {
+	keys  []key
+	sizes []int64 // may be estimates
+	// load delivers the values in order, starting with that of keys[from].
+	load func(ctx context.Context, from int, deliver func(value any, size int64)) error
+}
+
+type entry struct {
+	key     key
+	size    int64
+	value   any
+	err     error
+	in      *list.List    // cache.fresh or cache.used; nil while it is queued or loading
+	element *list.Element // of in
+	until   time.Time     // the end of its protection, or of its error
+	waiters map[Waker]struct{}
+	awaited bool  // a reader had to wait for it
+	window  int64 // the read-ahead of the reader that is expected here, in bytes
+}
+
+type download struct {
+	source
+	entries []*entry
+}
+
+// cache holds manifests, pages, tables and chunks within one budget (R9). A download gets its memory before it starts.
+// Downloads that a reader waits for start in arrival order, and read-ahead only gets what they leave. A value is
+// immutable, and a reader that keeps one beyond its eviction accounts for it.
+type cache struct {
+	budget int64
+	slots  func() int     // concurrent downloads
+	start  func(download) // runs one, and calls deliver and finish
+
+	mu      sync.Mutex
+	entries map[key]*entry
+	fresh   list.List // downloaded but not read, oldest first
+	used    list.List // evictable, least recently used first
+	bytes   int64     // of all entries that are not queued
+	unread  int64     // the part of bytes that is loading or fresh
+	queue   []download
+	running int
+	timer   *time.Timer // retries the queue when a protection ends
+}
+
+// get returns a cached value. Otherwise it queues the download and returns ErrPending.
+func (c *cache) get(k key, from func() source, w Waker) (any, error) {
+	c.mu.Lock()
+	e := c.find(k)
+	if e != nil && e.in != nil {
+		value, err, unblocks := e.value, e.err, e.in == &c.fresh && len(c.queue) > 0
+		c.touch(e)
+		c.mu.Unlock()
+		if unblocks {
+			c.dispatch()
+		}
+		return value, err
+	}
+	if e == nil && len(c.queue) < maxQueued {
+		d := c.add(from())
+		c.queue, e = append(c.queue, d), d.entries[0]
+	}
+	if e != nil {
+		if e.waiters == nil {
+			e.waiters = map[Waker]struct{}{}
+		}
+		e.waiters[w], e.awaited = struct{}{}, true
+	}
+	c.mu.Unlock()
+	c.dispatch()
+	return nil, ErrPending
+}
+
+// peek returns a cached value or nil. known reports that it is cached, on its way, or has just failed.
+func (c *cache) peek(k key) (value any, known bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.find(k); e != nil {
+		return e.value, true
+	}
+	return nil, false
+}
+
+// find returns an entry unless its error has expired. The caller holds mu.
+func (c *cache) find(k key) *entry {
+	e := c.entries[k]
+	if e != nil && e.err != nil && time.Now().After(e.until) {
+		c.remove(e)
+		return nil
+	}
+	return e
+}
+
+func (c *cache) add(s source) download {
+	d := download{source: s}
+	for n, k := range s.keys {
+		e := &entry{key: k, size: s.sizes[n] + entryBytes}
+		c.entries[k], d.entries = e, append(d.entries, e)
+	}
+	return d
+}
+
+// touch makes a downloaded entry the most recently used.
+func (c *cache) touch(e *entry) {
+	if e.in == &c.used {
+		c.used.MoveToBack(e.element)
+		return
+	}
+	if e.in != nil {
+		c.fresh.Remove(e.element)
+	}
+	c.unread -= e.size
+	e.in, e.element = &c.used, c.used.PushBack(e)
+}
+
+// remove evicts a downloaded entry.
+func (c *cache) remove(e *entry) {
+	c.touch(e)
+	c.used.Remove(e.element)
+	c.bytes -= e.size
+	delete(c.entries, e.key)
+}
+
+// reserve evicts entries until size more bytes fit, and counts them as unread if the unread bytes stay within limit. A
+// value above the limit is admitted alone.
+func (c *cache) reserve(size, limit int64) bool {
+	for now := time.Now(); c.fresh.Len() > 0 && now.After(c.fresh.Front().Value.(*entry).until); {
+		c.touch(c.fresh.Front().Value.(*entry))
+	}
+	if c.unread > 0 && c.unread+size > limit {
+		return false
+	}
+	c.bytes, c.unread = c.bytes+size, c.unread+size
+	c.evict()
+	return true
+}
+
+func (c *cache) evict() {
+	for c.bytes > c.budget && c.used.Len() > 0 {
+		c.remove(c.used.Front().Value.(*entry))
+	}
+}
+
+// dispatch starts queued downloads. They leave a quarter of the budget to what is in use, such as manifests and tables.
+func (c *cache) dispatch() {
+	for {
+		c.mu.Lock()
+		if len(c.queue) == 0 || c.running >= c.slots() {
+			c.mu.Unlock()
+			return
+		}
+		d := c.queue[0]
+		if !c.reserve(d.entries[0].size, c.budget/4*3) {
+			c.retryLater()
+			c.mu.Unlock()
+			return
+		}
+		c.queue[0] = download{}
+		c.queue, c.running = c.queue[1:], c.running+1
+		c.mu.Unlock()
+		c.start(d)
+	}
+}
+
+func (c *cache) retryLater() {
+	if c.fresh.Len() == 0 { // the end of a download dispatches
+		return
+	}
+	if c.timer != nil {
+		c.timer.Stop()
+	}
+	c.timer = time.AfterFunc(time.Until(c.fresh.Front().Value.(*entry).until)+time.Millisecond, c.dispatch)
+}
+
+// prefetch starts a download that no reader waits for, if that delays none. It reports whether it did.
+func (c *cache) prefetch(s source) bool {
+	var size int64
+	for _, n := range s.sizes {
+		size += n + entryBytes
+	}
+	c.mu.Lock()
+	ok := len(c.queue) == 0 && c.running < (c.slots()*3+3)/4 && size <= c.budget/2
+	for _, k := range s.keys {
+		ok = ok && c.find(k) == nil
+	}
+	if !ok || !c.reserve(size, c.budget/2) {
+		c.mu.Unlock()
+		return false
+	}
+	d := c.add(s)
+	c.running++
+	c.mu.Unlock()
+	c.start(d)
+	return true
+}
+
+// deliver completes an entry of a running download, with a value or an error.
+func (c *cache) deliver(e *entry, value any, size int64, err error) {
+	c.mu.Lock()
+	grown := size + entryBytes - e.size
+	e.value, e.err, e.size = value, err, e.size+grown
+	c.bytes, c.unread = c.bytes+grown, c.unread+grown
+	if err == nil {
+		e.in, e.element, e.until = &c.fresh, c.fresh.PushBack(e), time.Now().Add(protectTime)
+	} else {
+		e.until = time.Now().Add(errorTime)
+		c.touch(e)
+	}
+	c.evict()
+	waiters := e.waiters
+	e.waiters = nil
+	c.mu.Unlock()
+	for w := range waiters {
+		w.Wake()
+	}
+}
+
+// finish ends a download whose entries are all delivered.
+func (c *cache) finish() {
+	c.mu.Lock()
+	c.running--
+	c.mu.Unlock()
+	c.dispatch()
+}
+
+// insert caches a value that the caller has, if it fits.
+func (c *cache) insert(k key, value any, size int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := (&entry{key: k, value: value, size: size + entryBytes}); c.find(k) == nil && c.unread+e.size <= c.budget {
+		c.entries[k], c.bytes = e, c.bytes+e.size
+		e.in, e.element = &c.used, c.used.PushBack(e)
+		c.evict()
+	}
+}
+
+// drop evicts a value that is obsolete.
+func (c *cache) drop(k key) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.entries[k]; e != nil && e.in != nil {
+		c.remove(e)
+	}
+}
+
+// The bounds of a sequential reader's read-ahead.
+const (
+	minWindow = 4 << 20
+	maxWindow = 32 << 20
+)
+
+// window returns the read-ahead for a reader that has finished a chunk. It doubles if the reader had to wait for it.
+func (c *cache) window(k key) int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	window := int64(minWindow)
+	if e := c.entries[k]; e != nil && e.awaited {
+		window = max(window, 2*e.window)
+	} else if e != nil {
+		window = max(window, e.window)
+	}
+	return min(window, maxWindow, c.budget/8)
+}
+
+// expect passes a reader's read-ahead on to a chunk, and reports whether the cache knows the chunk.
+func (c *cache) expect(k key, window int64) (known bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.find(k)
+	if e != nil {
+		e.window = max(e.window, window)
+	}
+	return e != nil
+}
+
+func (c *cache) size() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.bytes
+}

@@ -1,0 +1,135 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// CommitFunc sends pointer commits to the controller, and returns when the local metadata has the result. rejected has
+// the reason for each commit, or "". After an error they may still take effect.
+type CommitFunc func(ctx context.Context, all []control.PointerCommit) (rejected []string, err error)
+
+const (
+	maxCommits    = 2000 // in one request
+	commitTimeout = 10 * time.Second
+)
+
+// commitQueue sends commits in batches, one request at a time.
+type commitQueue struct {
+	send CommitFunc
+	wake chan struct{}
+
+	mu       sync.Mutex
+	pending  []pendingCommit
+	unwaited map[meta.TierKey]bool // partitions with a commit from enqueue that has not ended
+}
+
+type pendingCommit struct {
+	control.PointerCommit
+	done chan error // nil for one from enqueue
+}
+
+// commit waits for the result. Errors: control.ErrPointer, the controller's, the context's.
+func (q *commitQueue) commit(ctx context.Context, c control.PointerCommit) error {
+	done := make(chan error, 1)
+	q.add(pendingCommit{c, done})
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// enqueue is commit for a caller that repeats it until the metadata shows the result.
+func (q *commitQueue) enqueue(c control.PointerCommit) { q.add(pendingCommit{PointerCommit: c}) }
+
+func (q *commitQueue) add(c pendingCommit) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if c.done == nil {
+		if q.unwaited[c.TierKey] {
+			return
+		}
+		if q.unwaited == nil {
+			q.unwaited = map[meta.TierKey]bool{}
+		}
+		q.unwaited[c.TierKey] = true
+	}
+	q.pending = append(q.pending, c)
+	select {
+	case q.wake <- struct{}{}:
+	default:
+	}
+}
+
+// advanceStart implements topics.AdvanceStart.
+func (q *commitQueue) advanceStart(ctx context.Context, at meta.TierKey, epoch batch.Epoch, start batch.Offset) error {
+	switch err := q.commit(ctx, advanceStart(at, epoch, start)); {
+	case errors.Is(err, control.ErrPointer):
+		return fmt.Errorf("%w: %w", partition.ErrNotLeader, err)
+	case err != nil:
+		return fmt.Errorf("%w: commit the log start offset: %v", context.DeadlineExceeded, err)
+	}
+	return nil
+}
+
+func (q *commitQueue) run(ctx context.Context) {
+	for {
+		select {
+		case <-q.wake:
+		case <-ctx.Done():
+			return
+		}
+		for some := q.next(); len(some) > 0; some = q.next() {
+			q.flush(ctx, some)
+		}
+	}
+}
+
+func (q *commitQueue) next() (some []pendingCommit) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	n := min(len(q.pending), maxCommits)
+	some, q.pending = q.pending[:n:n], q.pending[n:]
+	return some
+}
+
+func (q *commitQueue) flush(ctx context.Context, some []pendingCommit) {
+	all := make([]control.PointerCommit, len(some))
+	for n, c := range some {
+		all[n] = c.PointerCommit
+	}
+	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
+	defer cancel()
+	rejected, err := q.send(ctx, all)
+	if err == nil && len(rejected) != len(all) {
+		err = fmt.Errorf("the controller returned %d results for %d commits", len(rejected), len(all))
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for n, c := range some {
+		switch {
+		case c.done == nil:
+			delete(q.unwaited, c.TierKey)
+		case err == nil && rejected[n] != "":
+			c.done <- rejection(rejected[n])
+		default:
+			c.done <- err
+		}
+	}
+}
+
+// rejection is the text of the controller's control.ErrPointer.
+type rejection string
+
+func (r rejection) Error() string { return string(r) }
+func (r rejection) Unwrap() error { return control.ErrPointer }

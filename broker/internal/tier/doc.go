@@ -1,0 +1,42 @@
+// Package tier is the data path of tiered storage. A partition's leader uploads committed offset ranges, commits a
+// pointer to their manifest in the metadata, applies the total retention, and reads what is no longer local. The engine
+// and replication see only the local log, and followers never touch the bucket.
+//
+//	Start                 local start          End           last stable offset
+//	  │◀─── only in the bucket ──▶│◀─── in both ──▶│◀─── only local ──▶│
+//
+//	manager.go    Manager: polls the local replicas, and schedules the leaders' rounds
+//	enable.go     the store check, and raising remote.storage.version
+//	commits.go    pointer commits, batched per broker
+//	leader.go     what one leader has to do next; no I/O
+//	round.go      one round: retention, uploads, a new manifest, its commit
+//	object.go     cutting the log into objects, and uploading one
+//	extent.go     streaming a range of the local log
+//	retention.go  the total retention
+//	read.go       Log: reads by offset from either tier
+//	lookup.go     lookups by timestamp and by leader epoch
+//	download.go   manifests, tables and chunks through the cache; read-ahead
+//	cache.go      the memory budget and the download queue
+//	limits.go     concurrency, throttles, deadlines and backoff
+//	stats.go      counters for metrics
+//
+// Package format defines the objects, and control.CommitPointers decides about commits.
+//
+// # Invariants
+//
+//	R1  A local record is deleted or compacted only below the committed End or Start.
+//	R2  Only records below the last stable offset are uploaded.
+//	R3  No object is overwritten. A pointer is committed only after everything that it references is stored.
+//	R4  A pointer changes only in the current leader epoch, on top of its predecessor. A manifest references only its
+//	    predecessor's objects and new ones.
+//	R5  Start never decreases, and without compaction neither does End. Every record from Start to the high watermark is
+//	    in the bucket or on the leader.
+//	R6  An offset has the same batch in the bucket and on the leader, compaction aside.
+//	R7  No remote byte is served unchecked. A store failure never yields an out-of-range error or skips records.
+//	R8  Produce, replication, elections, local reads, start and shutdown never wait for the bucket.
+//	R9  The cache stays within its budget, and an upload holds one chunk in memory.
+//
+// # Locks
+//
+// leader.mu and cache.mu are never held across I/O, or together.
+package tier

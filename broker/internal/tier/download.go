@@ -1,0 +1,267 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"log/slog"
+	"math/rand/v2"
+	"sort"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/bucket"
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/tier/format"
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// ErrStore means that the bucket failed, or returned a corrupt object or none (Kafka: KAFKA_STORAGE_ERROR). The Reader
+// has logged it.
+var ErrStore = errors.New("cannot read from tiered storage")
+
+// Reader reads the remote records of all partitions of a broker. It is safe for concurrent use.
+type Reader struct {
+	ctx       context.Context // ends the downloads
+	store     bucket.Store
+	image     func() *meta.Image
+	settings  func() config.Remote
+	logger    *slog.Logger
+	cache     *cache
+	downloads *throttle
+	counters  sync.Map     // *counters by topic ID
+	warnedAt  atomic.Int64 // Unix seconds
+
+	// A simulation replaces these.
+	spawn  func(func())
+	sleep  func(context.Context, time.Duration) error
+	random func() uint64
+}
+
+func newReader(ctx context.Context, s bucket.Store, image func() *meta.Image, settings func() config.Remote, budget int64,
+	logger *slog.Logger) *Reader {
+	r := &Reader{ctx: ctx, store: s, image: image, settings: settings, logger: logger,
+		downloads: &throttle{rate: func() int64 { return settings().DownloadBytesPerSecond }},
+		spawn:     func(f func()) { go f() }, sleep: sleep, random: rand.Uint64}
+	r.cache = &cache{budget: budget, entries: map[key]*entry{}, slots: func() int { return settings().Downloads },
+		start: func(d download) { r.spawn(func() { r.download(d) }) }}
+	return r
+}
+
+// download outlives the read that started it, so a store that is slower than a fetch's wait still makes progress.
+func (r *Reader) download(d download) {
+	defer r.cache.finish()
+	done := 0
+	err := r.retry(r.ctx, func() error {
+		return d.load(r.ctx, done, func(value any, size int64) {
+			r.cache.deliver(d.entries[done], value, size, nil)
+			done++
+		})
+	})
+	if err == nil {
+		return
+	}
+	if now, last := time.Now().Unix(), r.warnedAt.Load(); r.ctx.Err() == nil && now >= last+10 && r.warnedAt.CompareAndSwap(last, now) {
+		r.logger.Error("cannot read from tiered storage; consumers retry. If objects are corrupt or missing, run `streambus bucket verify`",
+			"object", d.keys[0].name, "err", err)
+	}
+	for _, e := range d.entries[done:] {
+		r.cache.deliver(e, nil, 0, fmt.Errorf("%w: %s: %v", ErrStore, e.key.name, err)) // no cause may decide the error code (R7)
+	}
+}
+
+// request makes one request for about size bytes.
+func (r *Reader) request(ctx context.Context, p format.Partition, size int64, get func(context.Context) error) error {
+	if err := r.downloads.wait(ctx, size); err != nil {
+		return err
+	}
+	limited, cancel := context.WithTimeout(ctx, requestTimeout(size))
+	defer cancel()
+	err := get(limited)
+	if ctx.Err() == nil {
+		r.countersOf(p.ID).downloads.count(size, err)
+	}
+	return err
+}
+
+// whole returns the source of an object that is decoded as a whole. size is an estimate.
+func whole[T any](r *Reader, p format.Partition, name string, size, limit int64, decode func([]byte) (T, error)) source {
+	return source{[]key{{name: name}}, []int64{size}, func(ctx context.Context, _ int, deliver func(any, int64)) error {
+		return r.request(ctx, p, size, func(ctx context.Context) error {
+			b, err := bucket.ReadAll(ctx, r.store, name, limit)
+			if err != nil {
+				return err
+			}
+			value, err := decode(b)
+			if err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+			deliver(value, int64(len(b))*2) // decoded tables are larger than encoded ones
+			return nil
+		})
+	}}
+}
+
+// listBytes is the usual size of a manifest or a page.
+const listBytes = 16 << 10
+
+func (r *Reader) manifestSource(p format.Partition, s format.Stamp) source {
+	return whole(r, p, p.Manifest(s), listBytes, format.MaxManifestBytes, func(b []byte) (*format.Manifest, error) {
+		return format.DecodeManifest(s, b)
+	})
+}
+
+func (r *Reader) pageSource(p format.Partition, ref format.PageRef) source {
+	return whole(r, p, p.Page(ref.Stamp), listBytes, format.MaxManifestBytes, func(b []byte) (*format.Page, error) {
+		return format.DecodePage(ref, b)
+	})
+}
+
+func (r *Reader) tableSource(p format.Partition, o format.Object) source {
+	return whole(r, p, p.Chunks(o), o.TableSize, o.TableSize, func(b []byte) (*format.Table, error) { return format.DecodeTable(o, b) })
+}
+
+// chunkSource returns the source of the chunks [first, end) of an object: one ranged request.
+func (r *Reader) chunkSource(p format.Partition, name string, t *format.Table, first, end int) (s source) {
+	for n := first; n < end; n++ {
+		s.keys, s.sizes = append(s.keys, key{name, n}), append(s.sizes, t.Chunks[n].Size)
+	}
+	s.load = func(ctx context.Context, from int, deliver func(any, int64)) error {
+		chunks := t.Chunks[first+from : end]
+		last := chunks[len(chunks)-1]
+		size := last.Position + last.Size - chunks[0].Position
+		return r.request(ctx, p, size, func(ctx context.Context) error {
+			body, err := r.store.Get(ctx, name, chunks[0].Position, size)
+			if err != nil {
+				return err
+			}
+			defer body.Close()
+			for _, c := range chunks {
+				b := make([]byte, c.Size)
+				if _, err := io.ReadFull(body, b); err != nil {
+					return fmt.Errorf("read %d bytes at %d: %w", c.Size, c.Position, err)
+				}
+				if err := c.Verify(b); err != nil {
+					return err
+				}
+				deliver(b, c.Size)
+			}
+			return nil
+		})
+	}
+	return s
+}
+
+// load returns a cached value. Errors: ErrPending, ErrStore.
+func load[T any](r *Reader, s source, w Waker) (T, error) {
+	value, err := r.cache.get(s.keys[0], func() source { return s }, w)
+	typed, _ := value.(T)
+	return typed, err
+}
+
+// loadDirect returns a value from the cache or the store, without queueing behind readers.
+func loadDirect[T any](ctx context.Context, r *Reader, s source) (typed T, err error) {
+	if value, _ := r.cache.peek(s.keys[0]); value != nil {
+		return value.(T), nil
+	}
+	err = r.retry(ctx, func() error {
+		return s.load(ctx, 0, func(value any, size int64) {
+			typed = value.(T)
+			r.cache.insert(s.keys[0], value, size)
+		})
+	})
+	return typed, err
+}
+
+// loadAhead returns a cached value, or starts to prefetch it and returns ErrPending.
+func loadAhead[T any](r *Reader, s source) (typed T, err error) {
+	value, known := r.cache.peek(s.keys[0])
+	if !known {
+		r.cache.prefetch(s)
+	}
+	if value == nil {
+		return typed, ErrPending
+	}
+	return value.(T), nil
+}
+
+// objectsOf iterates over the objects that end above an offset. It ends after an error of page.
+func objectsOf(m *format.Manifest, from batch.Offset, page func(format.PageRef) (*format.Page, error)) iter.Seq2[format.Object, error] {
+	return func(yield func(format.Object, error) bool) {
+		each := func(objects []format.Object) bool {
+			for _, o := range objects[sort.Search(len(objects), func(n int) bool { return objects[n].End > from }):] {
+				if !yield(o, nil) {
+					return false
+				}
+			}
+			return true
+		}
+		for _, ref := range m.Pages[sort.Search(len(m.Pages), func(n int) bool { return m.Pages[n].End > from }):] {
+			p, err := page(ref)
+			if err != nil {
+				yield(format.Object{}, err)
+				return
+			}
+			if !each(p.Objects) {
+				return
+			}
+		}
+		each(m.Objects)
+	}
+}
+
+const (
+	// requestBytes is the size of a read-ahead request.
+	requestBytes = 4 << 20
+	// maxObjectsAhead bounds the read-ahead over small objects, each of which takes a request.
+	maxObjectsAhead = 8
+)
+
+// readAhead prefetches a window of bytes from an offset on, across objects, but nothing from the local log's start on.
+// It prefetches tables twice as far, because the chunks must wait for them.
+func (r *Reader) readAhead(p format.Partition, m *format.Manifest, from, localStart batch.Offset, window int64) {
+	left, objects := window, 0
+	for o, err := range objectsOf(m, from, func(ref format.PageRef) (*format.Page, error) {
+		return loadAhead[*format.Page](r, r.pageSource(p, ref))
+	}) {
+		if objects++; err != nil || left <= -window || o.Base >= localStart || objects > maxObjectsAhead {
+			return
+		}
+		t, err := tableOf(o, func() (*format.Table, error) { return loadAhead[*format.Table](r, r.tableSource(p, o)) })
+		if err != nil { // its chunks follow at the next call
+			left -= o.Size
+			continue
+		}
+		name, n := p.Log(o), t.Find(from)
+		needed := func(n int) bool { return n < len(t.Chunks) && t.Chunks[n].Base < localStart }
+		for ; needed(n) && left > 0; n++ {
+			if left -= t.Chunks[n].Size; r.cache.expect(key{name, n}, window) {
+				continue
+			}
+			end := n + 1
+			for needed(end) && t.Chunks[end].Position+t.Chunks[end].Size-t.Chunks[n].Position <= min(requestBytes, window) &&
+				!r.cache.expect(key{name, end}, window) {
+				end++
+			}
+			if !r.cache.prefetch(r.chunkSource(p, name, t, n, end)) {
+				return
+			}
+			r.cache.expect(key{name, n}, window)
+		}
+		if n < len(t.Chunks) {
+			left -= o.Size - t.Chunks[n].Position
+		}
+	}
+}
+
+// tableOf returns an object's table. It calls stored only if the object has one in the bucket.
+func tableOf(o format.Object, stored func() (*format.Table, error)) (*format.Table, error) {
+	if o.TableSize == 0 {
+		return format.DecodeTable(o, nil)
+	}
+	return stored()
+}

@@ -1,0 +1,100 @@
+package tier
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/bucket"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/tier/format"
+)
+
+// enableWarning is how long enabling may fail before the reason is logged. Brokers that start together need a moment.
+const enableWarning = 5 * time.Second
+
+// enable checks the store, and then, whenever this broker is the controller, raises the feature level once all brokers
+// have passed that check. Then it returns, so a downgrade lasts until the next start.
+func (m *Manager) enable(ctx context.Context) {
+	for failures := 1; !m.image().Tiers.Backup.Detached; failures++ {
+		err := m.checkStore(ctx)
+		if err == nil {
+			break
+		}
+		if failures == 1 && ctx.Err() == nil {
+			m.logger.Warn("the bucket failed its check; retrying. Check remote.storage.url and the credentials", "err", err)
+		}
+		if sleep(ctx, m.backoff(failures)) != nil {
+			return
+		}
+	}
+	var logged string
+	for since, failures := time.Now(), 0; !m.image().Tiered(); failures++ {
+		if store := m.o.Topics.Store(); store.IsController() {
+			err := m.checkBrokers(ctx)
+			if err == nil {
+				err = store.Decide(ctx, meta.EnableRemoteStorage)
+			}
+			if err == nil {
+				m.logger.Info("enabled tiered storage", "feature", meta.RemoteStorage)
+				return
+			}
+			if err.Error() != logged && time.Since(since) > enableWarning && ctx.Err() == nil {
+				logged = err.Error()
+				m.logger.Warn("tiered storage is not enabled yet, so nothing is uploaded or backed up", "reason", err)
+			}
+		}
+		if sleep(ctx, m.backoff(min(failures, 6))) != nil {
+			return
+		}
+	}
+}
+
+// brokerObject is what a broker's store check leaves. It names the incarnation, so one from an earlier run proves
+// nothing.
+func brokerObject(i *meta.Image, node int32) []byte {
+	var incarnation meta.UUID
+	if b := i.Registered[node]; b != nil {
+		incarnation = b.Incarnation
+	}
+	return fmt.Appendf(nil, `{"cluster":%q,"node":%d,"incarnation":%q}`+"\n", i.ClusterID, node, incarnation)
+}
+
+func (m *Manager) checkStore(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout(0))
+	defer cancel()
+	warning, err := bucket.Check(ctx, m.store, format.BrokerName(m.o.Node), brokerObject(m.image(), m.o.Node))
+	if warning != "" && err == nil {
+		m.logger.Warn("the bucket passed its check with a flaw", "flaw", warning)
+	}
+	return err
+}
+
+// checkBrokers returns nil if the store check of every registered broker is visible here. That also detects a directory
+// that the brokers do not share.
+func (m *Manager) checkBrokers(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout(0))
+	defer cancel()
+	image := m.image()
+	if _, err := meta.EnableRemoteStorage(image); err != nil {
+		return err
+	}
+	var missing []int32
+	for node := range image.Registered {
+		got, err := bucket.ReadAll(ctx, m.store, format.BrokerName(node), 1<<10)
+		if err != nil && !errors.Is(err, bucket.ErrNotFound) {
+			return err
+		}
+		if !bytes.Equal(got, brokerObject(image, node)) {
+			missing = append(missing, node)
+		}
+	}
+	if len(missing) > 0 {
+		slices.Sort(missing)
+		return fmt.Errorf("brokers %v have not written to this bucket; give all brokers the same remote.storage.url", missing)
+	}
+	return nil
+}

@@ -1,0 +1,184 @@
+package tier
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/tier/format"
+	"github.com/streambus/streambus/broker/internal/topics"
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// localLog is a local replica. The methods are those of partition.Partition, engine.Log and engine.Replica.
+type localLog interface {
+	Start() batch.Offset
+	Ends() (high, stable batch.Offset)
+	Settled() bool
+	Read(from, end batch.Offset, maxBytes int) (engine.Span, error)
+	Aborted(dst []engine.AbortedTxn, from, end batch.Offset) ([]engine.AbortedTxn, error)
+	EpochEnd(batch.Epoch) (epoch batch.Epoch, end batch.Offset, ok bool)
+	OffsetForTime(ms int64) (engine.Timestamped, bool, error)
+	MaxTimestamp() (engine.Timestamped, bool, error)
+	BytesFrom(batch.Offset) int64
+	Expired(bytes int64, age time.Duration) batch.Offset
+	SetUploaded(end batch.Offset)
+	Trim(to batch.Offset) error
+}
+
+// uploader is what the leaders of a broker share.
+type uploader struct {
+	*Reader
+	commit      func(context.Context, control.PointerCommit) error // returns when the local image has the result
+	wallClock   func() time.Time                                   // for retention
+	puts        *semaphore
+	throttle    *throttle
+	objectBytes int64
+}
+
+// leader uploads one partition in one leader epoch. It runs one round at a time.
+type leader struct {
+	*uploader
+	name   format.Partition
+	epoch  batch.Epoch
+	log    localLog
+	stats  *counters
+	logger *slog.Logger
+
+	mu        sync.Mutex
+	tier      topics.Tier
+	diverged  bool         // the compacted log does not continue the bucket's history
+	rewriting bool         // compaction must wait
+	backlog   backlog      // of the records that await their upload
+	inherited batch.Offset // the records below it may have waited long at the previous leader
+	drained   batch.Offset // there is nothing to upload below it, even if the last batch ends earlier
+	oldest    oldestObject
+	orphans   bool // a failed round may have left objects, which only a later manifest makes collectable
+	rewritten time.Time
+}
+
+func (u *uploader) newLeader(name format.Partition, epoch batch.Epoch, log localLog, tier topics.Tier) *leader {
+	l := &leader{uploader: u, name: name, epoch: epoch, log: log, tier: tier, stats: u.countersOf(name.ID),
+		logger: u.logger.With("topic", name.Topic, "partition", name.Index)}
+	_, l.inherited = log.Ends()
+	if at := l.pointer(); tier.Compact && at.End > log.Start() && at.LastEpoch != batch.NoEpoch {
+		last, end, _ := log.EpochEnd(at.LastEpoch)
+		l.diverged = last != at.LastEpoch || end < at.End
+	}
+	return l
+}
+
+func (l *leader) key() meta.TierKey { return meta.TierKey{Topic: l.name.ID, Partition: l.name.Index} }
+
+// pointer returns the committed pointer or, if there is none, an empty one at the start of the local log.
+func (l *leader) pointer() meta.Pointer {
+	start := l.log.Start()
+	at, ok := l.image().Tiers.Pointer(l.name.ID, l.name.Index)
+	if !ok {
+		return meta.Pointer{Manifest: at.Manifest, Start: start, End: start, LastEpoch: batch.NoEpoch}
+	}
+	return at
+}
+
+// observe brings the local log in line with the pointer (R1), and notes new records.
+func (l *leader) observe(now time.Time, tier topics.Tier, settings config.Remote) {
+	at := l.pointer()
+	high, stable := l.log.Ends()
+	if at.Start > l.log.Start() && at.Start <= high {
+		_ = l.log.Trim(at.Start) // the next call retries
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.tier = tier; l.diverged || l.rewriting {
+		l.log.SetUploaded(0)
+	} else {
+		l.log.SetUploaded(at.End)
+	}
+	uploaded := max(at.End, l.drained)
+	if l.diverged {
+		uploaded = l.log.Start()
+	}
+	l.backlog.update(now, uploaded, stable, settings.UploadInterval)
+}
+
+// plan is the work of one round.
+type plan struct {
+	op      control.PointerOp
+	upload  bool // the records from the pointer's end
+	all     bool // including a last object that is not full
+	rewrite bool // the whole local log, in place of the manifest's objects
+	tidy    bool // the manifest may have expired objects, or must supersede orphans
+}
+
+func (p plan) due() bool { return p.upload || p.rewrite || p.tidy }
+
+// minRewriteBytes keeps tiny compacted logs from being uploaded again for no gain.
+const minRewriteBytes = 64 << 10
+
+// plan decides what a round would do now.
+func (l *leader) plan(now time.Time, settings config.Remote) (p plan) {
+	if l.image().Tiers.Backup.Detached {
+		return p
+	}
+	at, start := l.pointer(), l.log.Start()
+	_, stable := l.log.Ends()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	p.op, p.tidy = control.Extend, l.orphans || l.oldestDue(at)
+	switch {
+	case l.diverged:
+		return plan{op: control.Replace, rewrite: l.log.Settled() && !l.tier.CopyDisabled}
+	case l.tier.CopyDisabled:
+	case l.tier.Compact && start <= at.Start && stable >= at.End && now.Sub(l.rewritten) >= settings.UploadInterval &&
+		at.Bytes > max(2*l.log.BytesFrom(start), minRewriteBytes):
+		p.rewrite = true
+	case stable > max(at.End, l.drained):
+		p.all = at.End < l.inherited || l.backlog.age(now) >= settings.UploadInterval
+		p.upload = p.all || l.log.BytesFrom(at.End)-l.log.BytesFrom(stable) >= l.objectBytes
+	}
+	return p
+}
+
+// lag returns the size and the age of the records that await their upload.
+func (l *leader) lag(now time.Time) (bytes int64, age time.Duration) {
+	end := l.pointer().End
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.tier.CopyDisabled || len(l.backlog) == 0 {
+		return 0, 0
+	}
+	return l.log.BytesFrom(end), l.backlog.age(now)
+}
+
+// backlog samples when records became ready for their upload, oldest first. Record timestamps cannot tell, because
+// producers choose them.
+type backlog []sample
+
+type sample struct {
+	end batch.Offset
+	at  time.Time
+}
+
+// update drops what is uploaded, and adds a sample unless the last is recent. Their spacing grows with the age, so an
+// outage adds few.
+func (b *backlog) update(now time.Time, uploaded, stable batch.Offset, interval time.Duration) {
+	*b = slices.DeleteFunc(*b, func(s sample) bool { return s.end <= uploaded })
+	switch n := len(*b); {
+	case stable <= uploaded:
+	case n == 0 || stable > (*b)[n-1].end && now.Sub((*b)[n-1].at) >= max(interval, b.age(now))/16:
+		*b = append(*b, sample{stable, now})
+	}
+}
+
+func (b backlog) age(now time.Time) time.Duration {
+	if len(b) == 0 {
+		return 0
+	}
+	return now.Sub(b[0].at)
+}

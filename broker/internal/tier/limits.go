@@ -1,0 +1,122 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/bucket"
+)
+
+// requestTimeout is the deadline of a request that transfers size bytes.
+func requestTimeout(size int64) time.Duration {
+	const slowest = 256 << 10 // bytes per second
+	return 30*time.Second + time.Duration(size/slowest)*time.Second
+}
+
+// attempts is how often a request is made before its round or its readers get the error.
+const attempts = 3
+
+// retry calls f until it succeeds or cannot.
+func (r *Reader) retry(ctx context.Context, f func() error) error {
+	for n := 1; ; n++ {
+		err := f()
+		if err == nil || n == attempts || errors.Is(err, bucket.ErrNotFound) || r.sleep(ctx, r.backoff(n)) != nil {
+			return err
+		}
+	}
+}
+
+// backoff returns the pause after consecutive failures, with jitter.
+func (r *Reader) backoff(failures int) time.Duration {
+	d := min(20*time.Millisecond<<min(failures, 10), 10*time.Second)
+	return d/2 + time.Duration(r.random()%uint64(d/2))
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// throttle limits the bytes per second over time (KIP-956). A request starts once the earlier ones are paid for.
+type throttle struct {
+	rate func() int64 // may change
+
+	mu   sync.Mutex
+	debt float64 // bytes
+	at   time.Time
+}
+
+func (t *throttle) wait(ctx context.Context, bytes int64) error {
+	for {
+		rate, now := t.rate(), time.Now()
+		if rate == math.MaxInt64 {
+			return nil
+		}
+		t.mu.Lock()
+		t.debt, t.at = max(t.debt-now.Sub(t.at).Seconds()*float64(rate), 0), now
+		seconds := t.debt / float64(rate)
+		if seconds == 0 {
+			t.debt = float64(bytes)
+		}
+		t.mu.Unlock()
+		if seconds == 0 {
+			return nil
+		}
+		if err := sleep(ctx, time.Duration(min(seconds, 1)*float64(time.Second))+time.Microsecond); err != nil {
+			return err
+		}
+	}
+}
+
+// semaphore admits callers in arrival order, up to a limit that may change.
+type semaphore struct {
+	limit func() int
+
+	mu      sync.Mutex
+	held    int
+	waiting []chan struct{}
+}
+
+func (s *semaphore) acquire(ctx context.Context) error {
+	admitted := make(chan struct{})
+	s.mu.Lock()
+	s.waiting = append(s.waiting, admitted)
+	s.admit()
+	s.mu.Unlock()
+	select {
+	case <-admitted:
+		return nil
+	case <-ctx.Done():
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if n := slices.Index(s.waiting, admitted); n >= 0 {
+		s.waiting = slices.Delete(s.waiting, n, n+1)
+	} else {
+		s.held--
+		s.admit()
+	}
+	return context.Cause(ctx)
+}
+
+func (s *semaphore) release() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.held--
+	s.admit()
+}
+
+func (s *semaphore) admit() {
+	for ; len(s.waiting) > 0 && s.held < s.limit(); s.waiting = s.waiting[1:] {
+		s.held++
+		close(s.waiting[0])
+	}
+}

@@ -1,0 +1,234 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/bucket"
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/tier/format"
+	"github.com/streambus/streambus/broker/internal/topics"
+	"github.com/streambus/streambus/engine"
+)
+
+// Options configure a Manager. All are required.
+type Options struct {
+	Node       int32
+	Bucket     bucket.Store
+	Topics     *topics.Registry
+	Commit     CommitFunc
+	CacheBytes int64
+	Retention  time.Duration    // between retention checks
+	Now        func() time.Time // the wall clock for retention: engine.Engine.SteadyTime
+	Logger     *slog.Logger
+}
+
+// Manager runs tiered storage on one broker. It is safe for concurrent use.
+type Manager struct {
+	*Reader
+	o        Options
+	uploader uploader
+	commits  commitQueue
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
+	finished chan *task
+
+	// Only run uses these.
+	tiered  bool // whether the topics reflect an image with tiered storage enabled
+	queue   []*task
+	active  int
+	checked time.Time // the last retention check
+	failing int       // leaders whose last round failed
+
+	mu    sync.Mutex // for Stats; only run changes tasks
+	tasks map[*partition.Partition]*task
+}
+
+// task is a leader and the state of its rounds.
+type task struct {
+	*leader
+	ctx      context.Context // ends with the leadership
+	cancel   context.CancelFunc
+	busy     bool // it is queued or in a round
+	err      error
+	failures int
+	retryAt  time.Time
+}
+
+// Open starts tiered storage. It does not wait for the bucket (R8). The caller must call Close.
+func Open(o Options) *Manager {
+	ctx, cancel := context.WithCancel(context.Background())
+	settings := func() config.Remote { return o.Topics.Live().View().Remote() }
+	m := &Manager{o: o, cancel: cancel, finished: make(chan *task), tasks: map[*partition.Partition]*task{},
+		commits: commitQueue{send: o.Commit, wake: make(chan struct{}, 1)}}
+	m.Reader = newReader(ctx, o.Bucket, o.Topics.Store().Image, settings, o.CacheBytes, o.Logger)
+	m.uploader = uploader{Reader: m.Reader, commit: m.commits.commit, wallClock: o.Now, objectBytes: format.MaxObjectBytes,
+		puts:     &semaphore{limit: func() int { return settings().Uploads }},
+		throttle: &throttle{rate: func() int64 { return settings().UploadBytesPerSecond }}}
+	o.Topics.SetAdvanceStart(m.commits.advanceStart)
+	m.running.Go(func() { m.commits.run(ctx) })
+	m.running.Go(func() { m.enable(ctx) })
+	m.running.Go(func() { m.run(ctx) })
+	return m
+}
+
+// Close cancels all uploads and downloads. What was not committed is uploaded again by the next leader.
+func (m *Manager) Close() {
+	m.cancel()
+	m.running.Wait()
+}
+
+func (m *Manager) run(ctx context.Context) {
+	poll := time.NewTimer(0)
+	defer poll.Stop()
+	for {
+		select {
+		case <-poll.C:
+			m.poll(ctx, time.Now())
+			poll.Reset(min(max(min(m.settings().UploadInterval, m.o.Retention)/2, 5*time.Millisecond), 500*time.Millisecond))
+		case t := <-m.finished:
+			m.settle(t, time.Now())
+		case <-ctx.Done():
+			return
+		}
+		m.startRounds(ctx)
+	}
+}
+
+// poll visits every local replica.
+func (m *Manager) poll(ctx context.Context, now time.Time) {
+	image, settings := m.image(), m.settings()
+	if image.Tiered() != m.tiered {
+		m.tiered = image.Tiered()
+		if err := m.o.Topics.RefreshTiers(ctx); err != nil && ctx.Err() == nil { // the topics retry it
+			m.logger.Warn("cannot apply tiered storage to all logs", "err", err)
+		}
+	}
+	retention := now.Sub(m.checked) >= m.o.Retention
+	if retention {
+		m.checked = now
+		m.dropCounters(image)
+	}
+	tasks := make(map[*partition.Partition]*task, len(m.tasks))
+	for _, t := range m.o.Topics.All() {
+		for n := range t.Partitions {
+			p, _ := t.Local(n)
+			if p == nil {
+				continue
+			}
+			at, live := image.Tiers.Pointer(t.ID, int32(n))
+			switch role := p.Role(); {
+			case role.Leads() && t.Tier.Enabled:
+				tasks[p] = m.lead(ctx, t, int32(n), p, role)
+				m.visit(tasks[p], t.Tier, now, settings, retention)
+			case role.Leads() && live && m.disabled(image, t):
+				m.commits.enqueue(control.PointerCommit{TierKey: meta.TierKey{Topic: t.ID, Partition: int32(n)}, Op: control.Disable,
+					Epoch: role.Epoch})
+			default:
+				engine.ReplicaOf(p.Log()).SetUploaded(at.End)
+			}
+		}
+	}
+	for p, t := range m.tasks {
+		if tasks[p] != t {
+			t.cancel()
+			m.setFailures(t, 0)
+		}
+	}
+	m.mu.Lock()
+	m.tasks = tasks
+	m.mu.Unlock()
+}
+
+// disabled reports whether tiering is off for a topic in the image, which may be newer than the topic.
+func (m *Manager) disabled(image *meta.Image, t *topics.Topic) bool {
+	now := image.ByID.Get(t.ID)
+	return now != nil && !m.o.Topics.Live().View().RemoteTopic(now.Settings).Enabled
+}
+
+// lead returns the task of a leadership, which may be new.
+func (m *Manager) lead(ctx context.Context, t *topics.Topic, n int32, p *partition.Partition, role *partition.Role) *task {
+	if old := m.tasks[p]; old != nil && old.epoch == role.Epoch {
+		return old
+	}
+	name := format.Partition{Topic: t.Name, ID: t.ID, Index: n}
+	next := &task{leader: m.uploader.newLeader(name, role.Epoch, replicaOf(p), t.Tier)}
+	next.ctx, next.cancel = context.WithCancel(ctx)
+	return next
+}
+
+// visit updates a leader, and queues it if it has work.
+func (m *Manager) visit(t *task, tier topics.Tier, now time.Time, settings config.Remote, retention bool) {
+	t.observe(now, tier, settings)
+	if retention {
+		if start, ok := t.localRetention(); ok {
+			m.commits.enqueue(advanceStart(t.key(), t.epoch, start))
+		}
+	}
+	switch {
+	case t.busy || now.Before(t.retryAt):
+	case t.plan(now, settings).due():
+		t.busy, m.queue = true, append(m.queue, t)
+	default:
+		m.setFailures(t, 0)
+	}
+}
+
+// startRounds starts queued rounds in order. There are more of them than concurrent requests, because a round also waits
+// for its commit. The more there are, the shorter each is, so that a backlog does not starve other partitions.
+func (m *Manager) startRounds(ctx context.Context) {
+	settings := m.settings()
+	limit := 4 * settings.Uploads
+	for ; len(m.queue) > 0 && m.active < limit; m.queue = m.queue[1:] {
+		t, maxObjects := m.queue[0], max(limit/(m.active+len(m.queue)), 1)
+		m.active++
+		m.running.Go(func() {
+			now := time.Now()
+			if p := t.plan(now, settings); p.due() && t.ctx.Err() == nil {
+				t.err = t.run(t.ctx, p, now, maxObjects)
+			}
+			select {
+			case m.finished <- t:
+			case <-ctx.Done():
+			}
+		})
+	}
+}
+
+// settle handles the end of a round. A leader never gives up.
+func (m *Manager) settle(t *task, now time.Time) {
+	err := t.err
+	m.active, t.busy, t.err = m.active-1, false, nil
+	switch {
+	case t.ctx.Err() != nil:
+	case err == nil:
+		m.setFailures(t, 0)
+		m.visit(t, t.tier, now, m.settings(), false)
+	// the partition or its pointer has changed, which the next poll sees
+	case errors.Is(err, control.ErrPointer), errors.Is(err, engine.ErrClosed), errors.Is(err, engine.ErrOffsetOutOfRange):
+		t.retryAt = now.Add(m.backoff(1))
+	default:
+		if m.failing == 0 {
+			t.logger.Warn("cannot upload to tiered storage; retrying. Records stay on the local disk until they are uploaded", "err", err)
+		}
+		m.setFailures(t, t.failures+1)
+		t.retryAt = now.Add(m.backoff(t.failures))
+	}
+}
+
+func (m *Manager) setFailures(t *task, n int) {
+	if t.failures == 0 && n > 0 {
+		m.failing++
+	} else if t.failures > 0 && n == 0 {
+		if m.failing--; m.failing == 0 {
+			m.logger.Info("no upload to tiered storage is failing any more")
+		}
+	}
+	t.failures = n
+}

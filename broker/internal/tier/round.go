@@ -1,0 +1,301 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/bucket"
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/tier/format"
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// round builds one manifest on top of the committed one.
+type round struct {
+	*leader
+	base    meta.Stamp
+	next    meta.Pointer
+	m       format.Manifest // shares its slices with the predecessor until they change
+	changed bool
+}
+
+// run carries out a plan, with at most maxObjects new objects unless it is a rewrite. If only some uploads fail, it
+// commits the objects before them and returns the error.
+func (l *leader) run(ctx context.Context, p plan, now time.Time, maxObjects int) error {
+	r, err := l.begin(ctx)
+	if err != nil {
+		return err
+	}
+	var incomplete error
+	switch {
+	case p.rewrite:
+		defer l.holdCompaction(now)()
+		err = r.rewrite(ctx, p.op)
+	case p.upload:
+		r.merge(ctx)
+		incomplete = r.extend(ctx, p.all, maxObjects)
+	}
+	if err == nil && (r.changed || incomplete == nil && l.hasOrphans()) {
+		err = r.finish(ctx, p.op)
+	}
+	if err == nil {
+		err = r.noteOldest(ctx)
+	}
+	return errors.Join(err, incomplete)
+}
+
+// begin loads the manifest, commits the start that retention calls for, and drops the entries below it.
+func (l *leader) begin(ctx context.Context) (*round, error) {
+	at := l.pointer()
+	r := &round{leader: l, base: at.Manifest, next: at}
+	if !at.HasManifest() {
+		return r, nil
+	}
+	m, err := loadDirect[*format.Manifest](ctx, l.Reader, l.manifestSource(l.name, format.Stamp(at.Manifest)))
+	if err != nil {
+		return nil, err
+	}
+	r.m = *m
+	l.mu.Lock()
+	tier, diverged := l.tier, l.diverged
+	l.mu.Unlock()
+	if diverged {
+		return r, nil
+	}
+	start, err := l.remoteRetention(ctx, at, m, tier)
+	if err == nil && start > at.Start {
+		r.next.Start = start
+		err = l.commit(ctx, advanceStart(l.key(), l.epoch, start))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return r, r.prune(ctx)
+}
+
+func advanceStart(at meta.TierKey, epoch batch.Epoch, start batch.Offset) control.PointerCommit {
+	return control.PointerCommit{TierKey: at, Op: control.AdvanceStart, Epoch: epoch, Pointer: meta.Pointer{Start: start}}
+}
+
+// newStamp returns a stamp for an object of this round. Every attempt gets its own (R3).
+func (r *round) newStamp() format.Stamp {
+	r.mu.Lock()
+	r.orphans = true
+	r.mu.Unlock()
+	return format.Stamp{Epoch: r.epoch, Sequence: r.base.Sequence + 1, Nonce: r.random() | 1}
+}
+
+func (l *leader) hasOrphans() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.orphans
+}
+
+// prune drops the entries below the start, so that garbage collection deletes their objects.
+func (r *round) prune(ctx context.Context) error {
+	m, start := &r.m, r.next.Start
+	for len(m.Epochs) > 1 && m.Epochs[1].Start <= start {
+		m.Epochs = m.Epochs[1:]
+	}
+	for len(m.Pages) > 0 && m.Pages[0].End <= start {
+		m.Pages, r.changed = m.Pages[1:], true
+	}
+	for len(m.Objects) > 0 && m.Objects[0].End <= start {
+		m.Objects, r.changed = m.Objects[1:], true
+	}
+	if len(m.Pages) == 0 || m.Pages[0].Base >= start {
+		return nil
+	}
+	page, err := r.pageLoader(ctx)(m.Pages[0])
+	if err != nil || page.Objects[0].End > start {
+		return err
+	}
+	kept := page.Objects[slices.IndexFunc(page.Objects, func(o format.Object) bool { return o.End > start }):]
+	ref, encoded := format.NewPage(kept, r.newStamp())
+	m.Pages, r.changed = append([]format.PageRef{ref}, m.Pages[1:]...), true
+	return r.putBytes(ctx, r.name.Page(ref.Stamp), encoded)
+}
+
+// extend uploads the records between the pointer's end and the last stable offset (R2).
+func (r *round) extend(ctx context.Context, all bool, maxObjects int) error {
+	from := r.next.End
+	if start := r.log.Start(); start > from && start > r.pointer().Start { // only after metadata was lost
+		r.logger.Warn("records are neither local nor in the manifest; consumers skip them", "from", from, "to", start)
+	}
+	from = max(from, r.log.Start())
+	_, stable := r.log.Ends()
+	done, drained, err := r.uploadRange(ctx, from, stable, all, maxObjects)
+	r.add(done)
+	if drained && len(done) == 0 {
+		r.mu.Lock()
+		r.drained, r.inherited = stable, 0
+		r.mu.Unlock()
+	}
+	return err
+}
+
+// add appends uploaded objects to the manifest.
+func (r *round) add(done []uploaded) {
+	m := &r.m
+	m.Objects, m.Epochs = slices.Clip(m.Objects), slices.Clip(m.Epochs)
+	for _, u := range done {
+		m.Objects, r.changed = append(m.Objects, u.Object), true
+		for _, e := range u.epochs {
+			if n := len(m.Epochs); n == 0 || e.Epoch > m.Epochs[n-1].Epoch && e.Start >= m.Epochs[n-1].Start {
+				m.Epochs = append(m.Epochs, e)
+			}
+		}
+		if u.End > r.next.End {
+			r.next.End, r.next.LastEpoch = u.End, u.epochs[len(u.epochs)-1].Epoch
+		}
+	}
+}
+
+// holdCompaction keeps compaction from starting until the returned function is called. Otherwise a rewrite could read a
+// record, and then miss its tombstone. A compaction in progress is harmless: it removes no tombstone together with the
+// records that the tombstone deletes.
+func (l *leader) holdCompaction(now time.Time) (release func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.rewriting, l.rewritten = true, now
+	l.log.SetUploaded(0)
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.rewriting = false
+	}
+}
+
+// rewrite uploads the whole compacted log in place of the manifest's objects.
+func (r *round) rewrite(ctx context.Context, op control.PointerOp) error {
+	from := max(r.next.Start, r.log.Start())
+	_, stable := r.log.Ends()
+	done, _, err := r.uploadRange(ctx, from, stable, true, math.MaxInt)
+	if err != nil {
+		return err
+	}
+	if r.m.Pages, r.m.Objects, r.changed = nil, nil, true; op == control.Replace {
+		r.logger.Warn("the compacted log has diverged from the bucket; replacing the remote log", "remote_end_offset", r.next.End)
+		r.m.Epochs, r.next.Start, r.next.End, r.next.LastEpoch = nil, from, from, batch.NoEpoch
+	}
+	r.add(done)
+	return nil
+}
+
+// Small objects are merged in groups of mergeCount, at most maxLevel times. That bounds both the entries of a slow
+// partition and how often a record is uploaded.
+const (
+	mergeCount = 16
+	maxLevel   = 3
+)
+
+// merge replaces the newest group of small objects with one, read from the local log. It is optional, so it gives up at
+// any error.
+func (r *round) merge(ctx context.Context) {
+	objects, start := r.m.Objects, r.log.Start()
+	for n := len(objects) - mergeCount; n >= 0 && objects[n].Base >= start; n-- {
+		group := objects[n:][:mergeCount]
+		first, last, size := group[0], group[mergeCount-1], int64(0)
+		for _, o := range group {
+			size += o.Size
+		}
+		if first.Level >= maxLevel || size > r.objectBytes || last.End-first.Base > maxObjectOffsets ||
+			slices.ContainsFunc(group, func(o format.Object) bool { return o.Level != first.Level }) {
+			continue
+		}
+		// With another size, compaction has removed records, perhaps the tombstone of one in an earlier object.
+		if u, err := r.upload(ctx, extent{first.Base, last.End, size}); err == nil {
+			u.Level, u.Uploaded = first.Level+1, last.Uploaded
+			r.m.Objects, r.changed = slices.Concat(objects[:n], []format.Object{u.Object}, objects[n+mergeCount:]), true
+		}
+		return
+	}
+}
+
+// finish stores the manifest and commits the pointer (R3).
+func (r *round) finish(ctx context.Context, op control.PointerOp) error {
+	m := &r.m
+	for len(m.Objects) > format.MaxManifestObjects {
+		stamp := r.newStamp()
+		if err := r.putBytes(ctx, r.name.Page(stamp), m.Spill(stamp)); err != nil {
+			return err
+		}
+	}
+	var encoded []byte
+	if err := r.retry(ctx, func() error {
+		m.Stamp = r.newStamp()
+		encoded = m.Encode()
+		return r.putBytes(ctx, r.name.Manifest(m.Stamp), encoded)
+	}); err != nil {
+		return err
+	}
+	r.next.Manifest = meta.Stamp(m.Stamp)
+	r.next.Bytes, r.next.MaxTimestamp = 0, -1
+	for _, p := range m.Pages {
+		r.next.Bytes, r.next.MaxTimestamp = r.next.Bytes+p.Size, max(r.next.MaxTimestamp, p.MaxTimestamp)
+	}
+	for _, o := range m.Objects {
+		r.next.Bytes, r.next.MaxTimestamp = r.next.Bytes+o.Size, max(r.next.MaxTimestamp, o.MaxTimestamp)
+	}
+	r.cache.insert(key{name: r.name.Manifest(m.Stamp)}, new(*m), int64(len(encoded))) // before readers see the pointer
+	if err := r.commit(ctx, control.PointerCommit{TierKey: r.key(), Op: op, Epoch: r.epoch, Base: r.base, Pointer: r.next}); err != nil {
+		return fmt.Errorf("commit the pointer: %w", err)
+	}
+	r.cache.drop(key{name: r.name.Manifest(format.Stamp(r.base))})
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.orphans = false; op == control.Replace {
+		r.diverged, r.drained = false, 0
+	}
+	return nil
+}
+
+// noteOldest remembers the manifest's first object for retention.
+func (r *round) noteOldest(ctx context.Context) error {
+	oldest := oldestObject{of: r.next.Manifest}
+	for o, err := range objectsOf(&r.m, 0, r.pageLoader(ctx)) {
+		if err != nil {
+			return err
+		}
+		oldest.object = o
+		break
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.oldest = oldest
+	return nil
+}
+
+func (l *leader) pageLoader(ctx context.Context) func(format.PageRef) (*format.Page, error) {
+	return func(ref format.PageRef) (*format.Page, error) {
+		return loadDirect[*format.Page](ctx, l.Reader, l.pageSource(l.name, ref))
+	}
+}
+
+// putBytes stores a small object.
+func (l *leader) putBytes(ctx context.Context, name string, b []byte) error {
+	if err := l.puts.acquire(ctx); err != nil {
+		return err
+	}
+	defer l.puts.release()
+	return l.put(ctx, name, bucket.Bytes(b))
+}
+
+// put makes one request. The caller holds a slot of puts.
+func (l *leader) put(ctx context.Context, name string, body bucket.Body) error {
+	if err := l.throttle.wait(ctx, body.Size); err != nil {
+		return err
+	}
+	limited, cancel := context.WithTimeout(ctx, requestTimeout(body.Size))
+	defer cancel()
+	err := l.store.Put(limited, name, body)
+	if ctx.Err() == nil {
+		l.stats.uploads.count(body.Size, err)
+	}
+	return err
+}

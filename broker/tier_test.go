@@ -1,0 +1,408 @@
+package broker_test
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/internal/bucket"
+	"github.com/streambus/streambus/broker/internal/bucket/buckettest"
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/wire"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// eagerTiering uploads at once, and deletes locally whatever is uploaded.
+var eagerTiering = []string{"remote.log.storage.system.enable=true", "remote.upload.interval.ms=20",
+	"log.retention.check.interval.ms=20", "log.local.retention.ms=1", "log.retention.ms=-1"}
+
+// The special timestamps of ListOffsets.
+const (
+	earliestOffset = -2
+	maxTimeOffset  = -3
+	earliestLocal  = -4
+	latestTiered   = -5
+	earliestUpload = -6
+)
+
+// tierEpoch is the timestamp of the record at offset 0 of produceNumbered.
+var tierEpoch = time.Now().Add(-time.Hour).Truncate(time.Second)
+
+// produceNumbered produces the records [from, to) to a partition. Each has its number as value and as timestamp delta.
+func produceNumbered(t *testing.T, cl *kgo.Client, topic string, partition int32, from, to int) {
+	t.Helper()
+	var records []*kgo.Record
+	for n := from; n < to; n++ {
+		records = append(records, &kgo.Record{Topic: topic, Partition: partition, Value: []byte(strconv.Itoa(n)),
+			Timestamp: tierEpoch.Add(time.Duration(n) * time.Millisecond)})
+	}
+	if err := cl.ProduceSync(within(t, testTimeout), records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// wantNumbered consumes n records, and checks that each partition has the values from first on at their own offsets.
+func wantNumbered(t *testing.T, cl *kgo.Client, first, n int) {
+	t.Helper()
+	defer cl.Close()
+	ctx, seen := within(t, testTimeout), map[string]int{}
+	for n > 0 {
+		fetches := cl.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			t.Fatalf("%d records are missing: %v", n, err)
+		}
+		for r := range fetches.RecordsAll() {
+			at := fmt.Sprint(r.Topic, r.Partition)
+			if want := first + seen[at]; string(r.Value) != strconv.Itoa(want) || r.Offset != int64(want) {
+				t.Fatalf("%s-%d has %q at offset %d, want %d", r.Topic, r.Partition, r.Value, r.Offset, want)
+			}
+			seen[at], n = seen[at]+1, n-1
+		}
+	}
+}
+
+func listRequest(topic string, partition int32, timestamp int64) *wire.ListOffsetsRequest {
+	return &wire.ListOffsetsRequest{ReplicaID: -1, Topics: []wire.ListOffsetsRequestTopic{{Name: topic,
+		Partitions: []wire.ListOffsetsRequestPartition{{PartitionIndex: partition, CurrentLeaderEpoch: -1, Timestamp: timestamp}}}}}
+}
+
+// offsetAt returns the result of ListOffsets, which is -1 after an error.
+func (c *rawConn) offsetAt(topic string, partition int32, timestamp int64) int64 {
+	c.t.Helper()
+	var resp wire.ListOffsetsResponse
+	c.call(11, listRequest(topic, partition, timestamp), &resp)
+	return resp.Topics[0].Partitions[0].Offset
+}
+
+func (c *rawConn) awaitOffset(topic string, partition int32, timestamp, want int64) {
+	c.t.Helper()
+	testenv.Eventually(c.t, fmt.Sprintf("ListOffsets(%d) of %s-%d is %d", timestamp, topic, partition, want), func() bool {
+		return c.offsetAt(topic, partition, timestamp) == want
+	})
+}
+
+func (c *rawConn) fetchCode(topic string, offset int64) wire.ErrorCode {
+	c.t.Helper()
+	var resp wire.FetchResponse
+	c.call(12, fetchRequest(topic, 0, offset), &resp)
+	return resp.Topics[0].Partitions[0].ErrorCode
+}
+
+func createWith(t *testing.T, adm *kadm.Client, topic string, partitions int32, settings ...string) {
+	t.Helper()
+	set := map[string]*string{}
+	for _, s := range settings {
+		name, value, _ := strings.Cut(s, "=")
+		set[name] = &value
+	}
+	if _, err := adm.CreateTopic(within(t, testTimeout), partitions, -1, set, topic); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func alterWith(t *testing.T, adm *kadm.Client, topic string, settings ...string) error {
+	t.Helper()
+	var changes []kadm.AlterConfig
+	for _, s := range settings {
+		name, value, _ := strings.Cut(s, "=")
+		changes = append(changes, kadm.AlterConfig{Name: name, Value: &value})
+	}
+	resp, err := adm.AlterTopicConfigs(within(t, testTimeout), changes, topic)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return resp[0].Err
+}
+
+func deleteBelow(t *testing.T, adm *kadm.Client, topic string, offset int64) {
+	t.Helper()
+	var to kadm.Offsets
+	to.AddOffset(topic, 0, offset, -1)
+	resp, err := adm.DeleteRecords(within(t, testTimeout), to)
+	if got := resp[topic][0]; err != nil || got.Err != nil || got.LowWatermark != offset {
+		t.Fatalf("DeleteRecords: %+v, %v", got, err)
+	}
+}
+
+var manualPartitions = kgo.RecordPartitioner(kgo.ManualPartitioner())
+
+// tieredBroker is a standalone broker with a directory store that can fail.
+type tieredBroker struct {
+	*inProcess
+	store *buckettest.Faulty
+	raw   *rawConn
+	adm   *kadm.Client
+	cl    *kgo.Client
+}
+
+func startTiered(t *testing.T, dir string, store *buckettest.Faulty, set ...string) *tieredBroker {
+	b := startWith(t, broker.Options{}.WithBucket(store), dir, append(slices.Clone(eagerTiering), set...)...)
+	return &tieredBroker{b, store, dial(t, b.addr), b.admin(), b.client(manualPartitions)}
+}
+
+func faultyDir(t *testing.T) *buckettest.Faulty { return buckettest.Wrap(bucket.Dir(t.TempDir())) }
+
+// remoteTopic creates a topic whose records [0, n) are only in the bucket.
+func (b *tieredBroker) remoteTopic(topic string, n int) {
+	b.t.Helper()
+	createWith(b.t, b.adm, topic, 1)
+	produceNumbered(b.t, b.cl, topic, 0, 0, n)
+	b.raw.awaitOffset(topic, 0, earliestLocal, int64(n))
+}
+
+func TestTieredReads(t *testing.T) {
+	t.Parallel()
+	b := startTiered(t, memDir(t), faultyDir(t), "http.listeners=http://127.0.0.1:0", "web.listeners=")
+	b.remoteTopic("t", 100)
+	produceNumbered(t, b.cl, "t", 0, 100, 200)
+	b.raw.awaitOffset("t", 0, earliestLocal, 200)
+	if err := alterWith(t, b.adm, "t", "remote.log.copy.disable=true"); err != nil {
+		t.Fatal(err)
+	}
+	b.stop() // a new leader epoch, and an empty cache
+	b = startTiered(t, b.dir, b.store, "http.listeners=http://127.0.0.1:0", "web.listeners=")
+	produceNumbered(t, b.cl, "t", 0, 200, 250)
+	wantNumbered(t, b.client(kgo.ConsumeTopics("t")), 0, 250)
+	ms := tierEpoch.UnixMilli()
+	for timestamp, want := range map[int64]int64{earliestOffset: 0, earliestLocal: 200, latestTiered: 199, earliestUpload: 200,
+		maxTimeOffset: 249, 0: 0, ms + 57: 57, ms + 199: 199, ms + 200: 200, ms + 250: -1} {
+		if got := b.raw.offsetAt("t", 0, timestamp); got != want {
+			t.Errorf("ListOffsets(%d) is %d, want %d", timestamp, got, want)
+		}
+	}
+	var epochs wire.OffsetForLeaderEpochResponse
+	b.raw.call(4, &wire.OffsetForLeaderEpochRequest{ReplicaID: -1, Topics: []wire.OffsetForLeaderEpochRequestTopic{{Name: "t",
+		Partitions: []wire.OffsetForLeaderEpochRequestPartition{{CurrentLeaderEpoch: -1}}}}}, &epochs)
+	if got := epochs.Topics[0].Partitions[0]; got.LeaderEpoch != 0 || got.EndOffset != 200 {
+		t.Errorf("epoch 0 ends at %+v", got)
+	}
+
+	t.Run("share group", func(t *testing.T) {
+		earliest := "earliest"
+		var resp wire.IncrementalAlterConfigsResponse
+		b.raw.call(1, &wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{{ResourceType: 32,
+			ResourceName: "workers", Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: "share.auto.offset.reset", Value: &earliest}}}}}, &resp)
+		wantNumbered(t, b.client(kgo.ConsumeTopics("t"), kgo.ShareGroup("workers")), 0, 250)
+	})
+
+	t.Run("aborted across objects and the local start (KAFKA-16780)", func(t *testing.T) {
+		createWith(t, b.adm, "txn", 1)
+		ctx := within(t, testTimeout)
+		cl := b.client(kgo.TransactionalID("id"), kgo.DefaultProduceTopic("txn"))
+		for n, commit := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit, kgo.TryAbort, kgo.TryCommit} {
+			err := errors.Join(cl.BeginTransaction(), cl.ProduceSync(ctx, kgo.StringRecord(fmt.Sprint(commit, n))).FirstErr())
+			if pending := b.raw.offsetAt("txn", 0, earliestUpload); err != nil || pending > int64(2*n) {
+				t.Fatalf("uploaded to %d in an open transaction, %v", pending, err)
+			}
+			if err := cl.EndTransaction(ctx, commit); err != nil {
+				t.Fatal(err)
+			}
+			b.raw.awaitOffset("txn", 0, earliestLocal, int64(2*n+2))
+		}
+		var got []string
+		for consumer := b.client(kgo.ConsumeTopics("txn"), kgo.FetchIsolationLevel(kgo.ReadCommitted())); len(got) < 2 && ctx.Err() == nil; {
+			consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
+		}
+		if !slices.Equal(got, []string{"true 1", "true 3"}) {
+			t.Errorf("read_committed got %q", got)
+		}
+	})
+
+	t.Run("a topic is deleted during an upload (Redpanda 29068)", func(t *testing.T) {
+		b.remoteTopic("again", 10)
+		wantNumbered(t, b.client(kgo.ConsumeTopics("again")), 0, 10)
+		resume := b.store.Inject(buckettest.Fault{Ops: buckettest.Put, Contains: "again-", Hang: true})
+		produceNumbered(t, b.cl, "again", 0, 10, 20)
+		if _, err := b.adm.DeleteTopic(within(t, testTimeout), "again"); err != nil {
+			t.Fatal(err)
+		}
+		b.cl.PurgeTopicsFromClient("again")
+		resume()
+		b.remoteTopic("again", 3)
+		if got := b.raw.offsetAt("again", 0, latestTiered); got != 2 {
+			t.Errorf("the new topic is tiered up to %d", got)
+		}
+		wantNumbered(t, b.client(kgo.ConsumeTopics("again")), 0, 3)
+	})
+
+	t.Run("settings (KIP-950)", func(t *testing.T) {
+		for _, refused := range []string{"remote.storage.enable=false", "cleanup.policy=compact"} {
+			if err := alterWith(t, b.adm, "t", refused); !errors.Is(err, kerr.InvalidConfig) {
+				t.Errorf("%s: %v", refused, err)
+			}
+		}
+		if err := alterWith(t, b.adm, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true"); err != nil {
+			t.Fatal(err)
+		}
+		b.raw.awaitOffset("t", 0, earliestOffset, 200)
+		if err := alterWith(t, b.adm, "t", "remote.storage.enable=true", "remote.log.copy.disable=false"); err != nil {
+			t.Fatal(err)
+		}
+		b.raw.awaitOffset("t", 0, earliestLocal, 250)
+		wantNumbered(t, b.client(kgo.ConsumeTopics("t")), 200, 50)
+	})
+
+	t.Run("total retention", func(t *testing.T) {
+		b.remoteTopic("old", 10)
+		if err := alterWith(t, b.adm, "old", "retention.ms=60000"); err != nil {
+			t.Fatal(err)
+		}
+		b.raw.awaitOffset("old", 0, earliestOffset, 10)
+		if code := b.raw.fetchCode("old", 0); code != wire.CodeOffsetOutOfRange {
+			t.Errorf("a fetch of an expired record: %v", code)
+		}
+	})
+
+	b.stop()
+	c, err := config.Load(config.Sources{DataDir: b.dir, Set: append([]string{"listeners=PLAINTEXT://127.0.0.1:0"}, small...)})
+	if err == nil {
+		_, err = broker.New(t.Context(), broker.Options{Config: c, FS: diskOf(b.dir), Logger: slog.New(slog.DiscardHandler)})
+	}
+	if err == nil || !strings.Contains(err.Error(), "remote.storage.url") {
+		t.Errorf("a start without the bucket: %v", err)
+	}
+}
+
+func TestTieredStoreFailures(t *testing.T) {
+	t.Parallel()
+	b := startTiered(t, memDir(t), faultyDir(t))
+	for _, topic := range []string{"t", "corrupt", "slow"} {
+		b.remoteTopic(topic, 10)
+	}
+	const wide = 50
+	createWith(t, b.adm, "remote", wide)
+	createWith(t, b.adm, "local", wide, "remote.storage.enable=false")
+	var producers sync.WaitGroup
+	for n := range int32(2 * wide) {
+		producers.Go(func() { produceNumbered(t, b.cl, []string{"remote", "local"}[n/wide], n%wide, 0, 5) })
+	}
+	producers.Wait()
+	for n := range int32(wide) {
+		b.raw.awaitOffset("remote", n, earliestLocal, 5)
+	}
+
+	// Start, produce, local reads and shutdown do not wait for a hung store, and nothing is deleted (Redpanda 29674).
+	recovered := b.store.Inject(buckettest.Fault{Ops: buckettest.Any, Hang: true})
+	produceNumbered(t, b.cl, "t", 0, 10, 20)
+	b.stop()
+	b = startTiered(t, b.dir, b.store)
+	produceNumbered(t, b.cl, "t", 0, 20, 30)
+	wantNumbered(t, b.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().At(10)}})), 10, 20)
+	wantNumbered(t, b.client(kgo.ConsumeTopics("local")), 0, 5*wide)
+
+	// Timestamp lookups time out, and delay no other connection (KIP-1075).
+	lookups, request := dial(t, b.addr), listRequest("remote", 0, 0)
+	for request.TimeoutMs = 20; len(request.Topics[0].Partitions) < wide; {
+		request.Topics[0].Partitions = append(request.Topics[0].Partitions,
+			wire.ListOffsetsRequestPartition{PartitionIndex: int32(len(request.Topics[0].Partitions)), CurrentLeaderEpoch: -1})
+	}
+	for range 500 / wide {
+		var resp wire.ListOffsetsResponse
+		lookups.call(11, request, &resp)
+		for _, p := range resp.Topics[0].Partitions {
+			if p.ErrorCode != wire.CodeRequestTimedOut {
+				t.Fatalf("a lookup in a hung store: %+v", p)
+			}
+		}
+	}
+	request.TimeoutMs = int32(forever.Milliseconds())
+	waiting := lookups.send(11, request)
+	if got := b.raw.offsetAt("t", 0, earliestLocal); got != 10 {
+		t.Errorf("the local log starts at %d during the outage", got)
+	}
+	deleteBelow(t, b.adm, "t", 4) // needs no bucket (KAFKA-15351)
+
+	// The backlog drains although nothing more is produced (Redpanda 8959), and uploads succeed while they report a failure.
+	b.store.Inject(buckettest.Fault{Ops: buckettest.Put, Contains: "topics/", Times: 4, Lie: true})
+	recovered()
+	lookups.recv(11, waiting, new(wire.ListOffsetsResponse))
+	b.raw.awaitOffset("t", 0, earliestLocal, 30)
+	wantNumbered(t, b.client(kgo.ConsumeTopics("t")), 4, 26)
+	wantNumbered(t, b.client(kgo.ConsumeTopics("remote", "local")), 0, 2*5*wide) // KAFKA-14915
+
+	// A download outlives the fetch that started it (KIP-1018).
+	finish := b.store.Inject(buckettest.Fault{Ops: buckettest.Get, Contains: ".log", Hang: true})
+	for range 5 {
+		request, resp := fetchRequest("slow", 0, 0), new(wire.FetchResponse)
+		request.MaxWaitMs = 1
+		if b.raw.call(12, request, resp); resp.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
+			t.Fatalf("a fetch during a slow download: %+v", resp.Topics[0].Partitions[0])
+		}
+	}
+	finish()
+	wantNumbered(t, b.client(kgo.ConsumeTopics("slow")), 0, 10)
+	gets := b.store.Calls(buckettest.Get, "slow-")
+	if gets = slices.DeleteFunc(gets, func(c buckettest.Call) bool { return !strings.HasSuffix(c.Name, ".log") }); len(gets) == 0 ||
+		slices.Contains(gets[1:], gets[0]) {
+		t.Errorf("downloads: %v", gets)
+	}
+
+	repair := b.store.Inject(buckettest.Fault{Ops: buckettest.Get, Contains: "corrupt-", Corrupt: true})
+	if code := b.raw.fetchCode("corrupt", 0); code != wire.CodeKafkaStorageError {
+		t.Errorf("a fetch of a corrupt object: %v", code)
+	}
+	b.wantLog("cannot read from tiered storage", "checksum")
+	repair()
+	testenv.Eventually(t, "the object is readable again", func() bool { return b.raw.fetchCode("corrupt", 0) == wire.CodeNone })
+}
+
+// An unclean election loses only what was not uploaded, and a replica that returns copies only the local tail.
+func TestTieredCluster(t *testing.T) {
+	t.Parallel()
+	store := faultyDir(t)
+	c := newCluster(t, memDir, append(slices.Clone(eagerTiering), "min.insync.replicas=1")...)
+	c.bucket = store
+	c.startAll()
+	ctx, cl := within(t, testTimeout), c.client(manualPartitions, kgo.DisableIdempotentWrite())
+	adm := kadm.NewClient(cl)
+	if _, err := adm.CreateTopic(ctx, 1, 2, map[string]*string{"unclean.leader.election.enable": new("true")}, "t"); err != nil {
+		t.Fatal(err)
+	}
+	bothInSync := func() (at kadm.PartitionDetail) {
+		testenv.Eventually(t, "both replicas are in sync", func() bool {
+			m, _ := adm.Metadata(ctx, "t")
+			at = m.Topics["t"].Partitions[0]
+			return len(at.ISR) == 2
+		})
+		return at
+	}
+	awaitController(t, cl)
+	at := bothInSync()
+	first := int(at.Leader - 1)
+	second := int(at.Replicas[0] + at.Replicas[1] - at.Leader - 1)
+	produceNumbered(t, cl, "t", 0, 0, 60)
+	c.brokers[second].stop()
+	produceNumbered(t, cl, "t", 0, 60, 100)
+	dial(t, c.brokers[first].addr).awaitOffset("t", 0, earliestLocal, 100)
+
+	recovered := store.Inject(buckettest.Fault{Ops: buckettest.Any, Fail: true})
+	deleteBelow(t, adm, "t", 7)
+	produceNumbered(t, cl, "t", 0, 100, 110)
+	c.brokers[first].stop()
+	c.start(second)
+	leader := dial(t, c.brokers[second].addr)
+	leader.awaitOffset("t", 0, -1, 100)
+	if got := leader.offsetAt("t", 0, earliestOffset); got != 7 {
+		t.Errorf("the log starts at %d after the failover (KAFKA-15352)", got)
+	}
+	produceNumbered(t, cl, "t", 0, 100, 130)
+	recovered()
+	leader.awaitOffset("t", 0, earliestLocal, 130)
+
+	c.start(first)
+	c.brokers[first].wantLog("reset log", "start_offset=130")
+	bothInSync()
+	c.brokers[second].stop()
+	produceNumbered(t, cl, "t", 0, 130, 140)
+	wantNumbered(t, c.client(kgo.ConsumeTopics("t")), 7, 133)
+}
