@@ -302,7 +302,7 @@ func TestOffsetsAreLoaded(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.Add(time.Now(), key, nil) // a tombstone
-	b.Add(time.Now(), []byte{0, 11, 0, 1, 'g'}, []byte("a share group of a real Kafka"))
+	b.Add(time.Now(), []byte{0, 17, 0, 1, 'g'}, []byte("a streams group of a real Kafka"))
 	if _, err := logs[partition.ForKey("group 0", 3)].Append(b.Batch(), nil, partition.NewFuture()); err != nil {
 		t.Fatal(err)
 	}
@@ -337,6 +337,7 @@ func FuzzLoad(f *testing.F) {
 		{offsetKey("g", TopicPartition{"t", 1}), &record.OffsetValue{Offset: 5, Metadata: "m", CommitMs: 7}},
 		{record.Key{Kind: record.Classic, Group: "g"},
 			&record.ClassicValue{Generation: 1, Members: []record.ClassicMember{{ID: "m"}, {ID: "m"}}}},
+		{record.Key{Kind: record.Share, Group: "g"}, &record.ShareValue{Epoch: 1}},
 	} {
 		key, _ := p.key.Append(nil)
 		value, _ := record.Append(nil, p.value)
@@ -355,6 +356,9 @@ func FuzzLoad(f *testing.F) {
 			return
 		}
 		for _, found := range o.loaded {
+			if _, err := found.shareRecords.Restore(); err != nil && !errors.Is(err, record.ErrRecord) {
+				t.Errorf("%v is not ErrRecord", err)
+			}
 			if found.classic != nil {
 				g := Restore(Limits{}, time.Unix(0, 0), found.classic)
 				g.Step(time.Unix(1<<40, 0), Tick{})

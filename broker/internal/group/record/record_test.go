@@ -27,7 +27,10 @@ var (
 		MemberTarget: &MemberTargetValue{[]TopicPartitions{{Topic: topicA, Partitions: []int32{0, 1}}}},
 		Current: &CurrentValue{5, 4, 1, []TopicPartitions{{topicA, []int32{2}, []int32{4}}},
 			[]TopicPartitions{{Topic: topicA, Partitions: []int32{3}}}},
-		Regex: &RegexValue{[]string{"t1", "t2"}, 6, 7},
+		Regex:       &RegexValue{[]string{"t1", "t2"}, 6, 7},
+		Share:       &ShareValue{3, 4},
+		ShareMember: &ShareMemberValue{"r", "client", "/::1", []string{"t"}},
+		ShareState:  &ShareStateValue{1, 2, 3, 4, 5, 6, []byte("runs")},
 	}
 )
 
@@ -61,6 +64,7 @@ func TestKeysRoundTrip(t *testing.T) {
 		{Kind: Partitions, Group: "g"},
 		{Kind: Member, Group: "g", Name: "m"}, {Kind: Target, Group: "g"}, {Kind: MemberTarget, Group: "g", Name: "m"},
 		{Kind: Current, Group: "g", Name: "m"}, {Kind: Regex, Group: "g", Name: "a.*"},
+		{Kind: Share, Group: "g"}, {Kind: ShareMember, Group: "g", Name: "m"}, {Kind: ShareState, Group: "g", Topic: topicA, Partition: 2},
 	} {
 		b, err := k.Append(nil)
 		if err != nil {
@@ -73,8 +77,8 @@ func TestKeysRoundTrip(t *testing.T) {
 			t.Errorf("%+v and a byte: %v", k, err)
 		}
 	}
-	if _, known, err := DecodeKey([]byte{0, 11, 1}); known || err != nil {
-		t.Errorf("R3: a share group's key: %t %v", known, err)
+	if _, known, err := DecodeKey([]byte{0, 17, 1}); known || err != nil {
+		t.Errorf("R3: a streams group's key: %t %v", known, err)
 	}
 	if _, err := (Key{Kind: Classic, Group: strings.Repeat("x", 1<<15)}).Append(nil); !errors.Is(err, ErrRecord) {
 		t.Errorf("a name too long for an int16 length: %v", err)
@@ -134,6 +138,11 @@ func TestBytesMatchKafka(t *testing.T) {
 		Target:       "\x00\x00" + "\x00\x00\x00\x04" + "\x01\x00\x08\x00\x00\x00\x00\x00\x00\x00\x05",
 		MemberTarget: "\x00\x00" + "\x02" + string(topicA[:]) + "\x03\x00\x00\x00\x00\x00\x00\x00\x01" + "\x00" + "\x00",
 		Regex:        "\x00\x00" + "\x03\x03t1\x03t2" + "\x00\x00\x00\x00\x00\x00\x00\x06" + "\x00\x00\x00\x00\x00\x00\x00\x07" + "\x00",
+		Share:        "\x00\x00" + "\x00\x00\x00\x03" + "\x00\x00\x00\x00\x00\x00\x00\x04" + "\x00",
+		ShareMember:  "\x00\x00" + "\x02r\x07client\x05/::1\x02\x02t" + "\x00",
+		// StreamBus's own schema, which later releases must still read
+		ShareState: "\x00\x00" + "\x00\x00\x00\x01" + "\x00\x00\x00\x00\x00\x00\x00\x02" + "\x00\x00\x00\x00\x00\x00\x00\x03" +
+			"\x00\x00\x00\x04" + "\x00\x00\x00\x00\x00\x00\x00\x05" + "\x00\x00\x00\x00\x00\x00\x00\x06" + "\x05runs\x00",
 		Member: "\x00\x00" + "\x02i\x02r\x07client\x05/::1\x03\x02t\x02u\x04t.*" + "\x00\x04\x93\xe0" + "\x08uniform" +
 			"\x01\x00\x13" + "\x01\x00\x00\x27\x10\x02\x06range\x05meta\x00\x00",
 	} {

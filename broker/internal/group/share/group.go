@@ -41,7 +41,7 @@ type Group struct {
 	epoch       int32
 	hash        int64 // of the subscribed topics, as of epoch
 	members     map[string]*member
-	subscribers map[string][]string // sorted member IDs, by topic name
+	subscribers map[string]int // the number of members, by topic name
 	reasons     consumer.Reasons
 }
 
@@ -55,7 +55,7 @@ func (m *member) label(id string) string { return consumer.Label(id, "", m.Clien
 
 // New returns an empty group and its record.
 func New() (*Group, []consumer.Record) {
-	g := &Group{epoch: 1, members: map[string]*member{}, subscribers: map[string][]string{}}
+	g := &Group{epoch: 1, members: map[string]*member{}, subscribers: map[string]int{}}
 	return g, []consumer.Record{g.record()}
 }
 
@@ -184,15 +184,13 @@ func (g *Group) update(h Heartbeat) (m *member, changed, resubscribed bool) {
 func (g *Group) subscribe(id string, topics []string) {
 	m := g.members[id]
 	for _, name := range m.Topics {
-		at, _ := slices.BinarySearch(g.subscribers[name], id)
-		if g.subscribers[name] = slices.Delete(g.subscribers[name], at, at+1); len(g.subscribers[name]) == 0 {
+		if g.subscribers[name]--; g.subscribers[name] == 0 {
 			delete(g.subscribers, name)
 		}
 	}
 	m.Topics = topics
 	for _, name := range topics {
-		at, _ := slices.BinarySearch(g.subscribers[name], id)
-		g.subscribers[name] = slices.Insert(g.subscribers[name], at, id)
+		g.subscribers[name]++
 	}
 }
 
@@ -237,12 +235,21 @@ func (g *Group) assignment(topics Topics, id string) (all []consumer.TopicPartit
 			continue
 		}
 		brokers := topics.brokers(t)
-		at, _ := slices.BinarySearch(g.subscribers[name], id)
-		for _, p := range slice(byBroker(brokers), brokers, at, len(g.subscribers[name])) {
+		for _, p := range slice(byBroker(brokers), brokers, g.rank(id, name), g.subscribers[name]) {
 			all = append(all, consumer.TopicPartition{Topic: t.ID, Partition: p})
 		}
 	}
 	return all
+}
+
+// rank returns a member's position among the subscribers of a topic, ordered by ID.
+func (g *Group) rank(id, topic string) (n int) {
+	for other, m := range g.members {
+		if _, subscribed := slices.BinarySearch(m.Topics, topic); subscribed && other < id {
+			n++
+		}
+	}
+	return n
 }
 
 // Deadline returns when the next session expires.
