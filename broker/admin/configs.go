@@ -14,16 +14,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Resource selects whose settings are meant: a topic, a broker, or the cluster-wide broker defaults (the zero value).
+// Resource selects whose settings are meant: a topic, a broker, a group, or the cluster-wide broker defaults (the zero
+// value).
 type Resource struct {
 	Topic  string
-	Broker string // broker ID; used if Topic is empty
+	Broker string // broker ID; used if Topic and Group are empty
+	Group  string // used if Topic is empty; the group need not exist
 }
 
 func (r Resource) String() string {
 	switch {
 	case r.Topic != "":
 		return "topic " + r.Topic
+	case r.Group != "":
+		return "group " + r.Group
 	case r.Broker != "":
 		return "broker " + r.Broker
 	}
@@ -33,6 +37,9 @@ func (r Resource) String() string {
 func (r Resource) kind() (t kmsg.ConfigResourceType, name string) {
 	if r.Topic != "" {
 		return kmsg.ConfigResourceTypeTopic, r.Topic
+	}
+	if r.Group != "" {
+		return kmsg.ConfigResourceTypeGroupConfig, r.Group
 	}
 	return kmsg.ConfigResourceTypeBroker, r.Broker
 }
@@ -81,7 +88,7 @@ func (c *Client) Settings(ctx context.Context, of Resource, all bool, keys ...st
 		}
 		for _, s := range r.Configs {
 			byDefault := s.IsDefault || s.Source == kmsg.ConfigSourceDefaultConfig ||
-				s.Source == kmsg.ConfigSourceStaticBrokerConfig && of.Topic != ""
+				s.Source == kmsg.ConfigSourceStaticBrokerConfig && of.Topic+of.Group != ""
 			if len(keys) == 0 && !all && byDefault {
 				continue
 			}
@@ -154,7 +161,7 @@ func checkValues(set map[string]string) error {
 // unreachable another broker gets the request, which StreamBus accepts.
 func sendChange(ctx context.Context, c *Client, of Resource, what string,
 	req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error) {
-	if of.Topic != "" || of.Broker == "" {
+	if of.Topic+of.Group != "" || of.Broker == "" {
 		return call[*kmsg.IncrementalAlterConfigsResponse](ctx, c, what, req)
 	}
 	m, to, err := firstSeedResponse[*kmsg.MetadataResponse](ctx, c, what, brokersRequest)

@@ -24,6 +24,11 @@ type ConsumeOptions struct {
 	ToEnd      bool         // stop at the end offsets that the partitions had at the start
 	Committed  bool         // use read_committed isolation
 	Idle       func() error // optional; called before waiting for more records; its error ends Consume
+
+	// ShareGroup is a share group to join. Records are accepted after show and then Idle have returned for them. From,
+	// unless it is the end, starts a group that is new to the topic. ToEnd waits until the group as a whole has finished
+	// the records up to the end offsets.
+	ShareGroup string
 }
 
 // Record is a consumed record. The caller owns its bytes.
@@ -32,12 +37,15 @@ type Record = kgo.Record
 // errDone ends the fetch loop successfully.
 var errDone = errors.New("done")
 
-// Consume calls show for each record, in order within each partition. It returns at Max records, at the end offsets
-// with ToEnd, when show fails, or when ctx is done, which is not an error. It commits offsets only with a Group.
-// Without ToEnd it waits indefinitely for an unavailable broker.
+// Consume calls show for each record, in order within each partition except in a share group. It returns at Max
+// records, at the end offsets with ToEnd, when show fails, or when ctx is done, which is not an error. It commits
+// offsets only with a Group. Without ToEnd it waits indefinitely for an unavailable broker.
 func (c *Client) Consume(ctx context.Context, o ConsumeOptions, show func(*Record) error) (n int64, err error) {
 	if o.Group != "" && len(o.Partitions) > 0 {
 		return 0, fmt.Errorf("%w: a group assigns the partitions itself; name the topic without partitions", ErrOptions)
+	}
+	if err := o.checkShare(); err != nil {
+		return 0, err
 	}
 	begin, end, err := c.offsetRange(ctx, o)
 	if err != nil {
@@ -47,6 +55,10 @@ func (c *Client) Consume(ctx context.Context, o ConsumeOptions, show func(*Recor
 		f: &fetcher{c: c, topic: o.Topic, committed: o.Committed, next: map[int32]int64{}}}
 	if o.ToEnd {
 		r.f.end = end
+	}
+	if o.ShareGroup != "" {
+		err := r.asShareMember(ctx, begin)
+		return r.n, err
 	}
 	if o.Group != "" {
 		err := r.asMember(ctx, begin)

@@ -15,7 +15,7 @@ import (
 type Group struct {
 	Group       string `json:"group"`
 	State       string `json:"state"`
-	Type        string `json:"type"` // protocol type, usually "consumer"
+	Type        string `json:"type"` // protocol type, usually "consumer"; "share" for a share group
 	Coordinator int32  `json:"coordinator"`
 }
 
@@ -40,7 +40,7 @@ type Lag struct {
 	State     string `json:"state"`
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Committed int64  `json:"committed"` // -1 if there is none
+	Committed int64  `json:"committed"` // of a share group, the start offset; -1 if there is none
 	End       int64  `json:"end"`
 	Lag       int64  `json:"lag"` // -1 if unknown
 	Member    string `json:"member"`
@@ -61,6 +61,14 @@ func (c *Client) Lags(ctx context.Context, groups ...string) ([]Lag, error) {
 		if notFound(g.State, g.DescribeErr) {
 			if d, found := c.consumerGroup(ctx, g.Group); found {
 				of, err := c.consumerLags(ctx, d)
+				if err != nil {
+					errs = append(errs, c.explain("group "+g.Group, err))
+				}
+				rows = append(rows, of...)
+				continue
+			}
+			if d, found := c.shareGroup(ctx, g.Group); found {
+				of, err := c.shareLags(ctx, d)
 				if err != nil {
 					errs = append(errs, c.explain("group "+g.Group, err))
 				}
@@ -114,6 +122,10 @@ func (c *Client) Members(ctx context.Context, groups ...string) ([]Member, error
 		if notFound(g.State, g.Err) {
 			if d, found := c.consumerGroup(ctx, g.Group); found {
 				rows = append(rows, consumerMembers(d)...)
+				continue
+			}
+			if d, found := c.shareGroup(ctx, g.Group); found {
+				rows = append(rows, shareMembers(d)...)
 				continue
 			}
 		}
@@ -186,7 +198,7 @@ type OffsetReset struct {
 func (c *Client) PlanReset(ctx context.Context, group string, scope Scope, to Position) ([]OffsetReset, error) {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
-	fetched, err := c.kadm.FetchOffsets(ctx, group)
+	fetched, err := c.groupOffsets(ctx, group)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // a new group has no offsets
 		return nil, c.explain("offsets of group "+group, err)
 	}
@@ -250,10 +262,14 @@ func committedOrEnd(committed, end int64) int64 {
 	return committed
 }
 
-// ResetOffsets commits a plan from PlanReset. It fails if the group has members.
+// ResetOffsets commits a plan from PlanReset. It fails if the group has members. A group that does not exist
+// becomes a consumer group.
 func (c *Client) ResetOffsets(ctx context.Context, group string, plan []OffsetReset) error {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
+	if _, share := c.shareGroup(ctx, group); share {
+		return c.ResetShareOffsets(ctx, group, plan)
+	}
 	var offsets kadm.Offsets
 	for _, m := range plan {
 		offsets.AddOffset(m.Topic, m.Partition, m.To, -1)
@@ -278,10 +294,14 @@ type DeletedOffset struct {
 	Partition int32  `json:"partition"`
 }
 
-// DeleteOffsets deletes a group's committed offsets. No member may be subscribed to the topics.
+// DeleteOffsets deletes a group's committed offsets. No member may be subscribed to the topics. A share group must have
+// no members, and scope must name whole topics.
 func (c *Client) DeleteOffsets(ctx context.Context, group string, scope Scope) ([]DeletedOffset, error) {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
+	if _, share := c.shareGroup(ctx, group); share {
+		return c.deleteShareOffsets(ctx, group, scope)
+	}
 	set := kadm.TopicsSet{}
 	for topic, partitions := range scope {
 		if len(partitions) == 0 {

@@ -18,7 +18,7 @@ func configCommand() *cobra.Command {
 		Use:   "config",
 		Short: "Validate and explain broker configuration; get and set dynamic settings",
 		Long: `check, dump and docs work offline, on the static configuration that a broker starts with. get, set and unset work on the
-topic and broker settings of a running cluster.`,
+topic, group and broker settings of a running cluster.`,
 		Example: `  streambus config check streambus.yaml
   streambus config get --topic orders --all
   streambus config set --topic orders retention.ms=3600000`,
@@ -29,16 +29,17 @@ topic and broker settings of a running cluster.`,
 	return c
 }
 
-// resourceFlags select the topic or broker whose settings a command reads or changes.
+// resourceFlags select the topic, group or broker whose settings a command reads or changes.
 type resourceFlags struct {
 	remote
-	topic, broker string
-	all           bool
+	topic, group, broker string
+	all                  bool
 }
 
 func (r *resourceFlags) flags(c *cobra.Command) {
 	r.remote.flags(c)
 	c.Flags().StringVar(&r.topic, "topic", "", "settings of the topic `NAME`")
+	c.Flags().StringVar(&r.group, "group", "", "settings of the consumer or share group `NAME`, which need not exist yet")
 	c.Flags().StringVar(&r.broker, "broker", "", "settings of the broker `ID`; default selects the cluster-wide defaults")
 	c.Flags().BoolVar(&r.all, "all-brokers", false, "cluster-wide broker defaults; the same as --broker default")
 }
@@ -47,22 +48,22 @@ func (r *resourceFlags) of() (of admin.Resource, err error) {
 	if r.all && r.broker == "" {
 		r.broker = "default"
 	}
-	if (r.topic == "") == (r.broker == "") {
-		return of, fmt.Errorf("%w: specify one of --topic NAME, --broker ID or --broker default", errUsage)
+	if r.topic+r.group+r.broker == "" || r.topic+r.group+r.broker != cmp.Or(r.topic, r.group, r.broker) {
+		return of, fmt.Errorf("%w: specify one of --topic NAME, --group NAME, --broker ID or --broker default", errUsage)
 	}
 	if r.broker == "default" {
 		return admin.Resource{}, nil
 	}
-	return admin.Resource{Topic: r.topic, Broker: r.broker}, nil
+	return admin.Resource{Topic: r.topic, Group: r.group, Broker: r.broker}, nil
 }
 
 func getCommand() *cobra.Command {
 	r := &resourceFlags{}
 	var all bool
 	c := &cobra.Command{
-		Use: "get [KEY...]", Short: "Show settings of a topic or broker",
+		Use: "get [KEY...]", Short: "Show settings of a topic, group or broker",
 		Example: "  streambus config get --topic orders\n  streambus config get --topic orders --all\n  streambus config get --broker 1 log.retention.ms",
-		Long:    "Show settings of a topic or broker: the named keys, or else those that are set explicitly, or with --all every one.\n" + connectionHelp,
+		Long:    "Show settings of a topic, group or broker: the named keys, or else those that are set explicitly, or with --all every one.\n" + connectionHelp,
 	}
 	c.RunE = listing(&r.remote, func(ctx context.Context, a *admin.Client, keys []string) ([]admin.Setting, error) {
 		of, err := r.of()
@@ -72,7 +73,7 @@ func getCommand() *cobra.Command {
 		settings, err := a.Settings(ctx, of, all, keys...)
 		if !r.format.json { // show the bare name, so that the cell is one word
 			for i := range settings {
-				settings[i].Resource = cmp.Or(r.topic, r.broker)
+				settings[i].Resource = cmp.Or(r.topic, r.group, r.broker)
 			}
 		}
 		return settings, err
@@ -86,9 +87,10 @@ func setCommand() *cobra.Command {
 	r := &resourceFlags{}
 	var dry bool
 	c := &cobra.Command{
-		Use: "set KEY=VALUE...", Short: "Change settings of a topic or broker", Args: cobra.MinimumNArgs(1),
-		Long: "Change settings of a topic or broker. The change is atomic.\n" + connectionHelp,
+		Use: "set KEY=VALUE...", Short: "Change settings of a topic, group or broker", Args: cobra.MinimumNArgs(1),
+		Long: "Change settings of a topic, group or broker. The change is atomic.\n" + connectionHelp,
 		Example: `  streambus config set --topic orders retention.ms=3600000 cleanup.policy=compact,delete
+  streambus config set --group workers share.redelivery.backoff.ms=1000 share.delivery.count.limit=8
   streambus config set --all-brokers default.replication.factor=3 min.insync.replicas=2`,
 	}
 	c.RunE = listing(&r.remote, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Result, error) {
@@ -107,8 +109,8 @@ func unsetCommand() *cobra.Command {
 	r := &resourceFlags{}
 	var dry bool
 	c := &cobra.Command{
-		Use: "unset KEY...", Short: "Reset settings of a topic or broker to their defaults", Args: cobra.MinimumNArgs(1),
-		Long:    "Reset settings of a topic or broker to their defaults. The change is atomic.\n" + connectionHelp,
+		Use: "unset KEY...", Short: "Reset settings of a topic, group or broker to their defaults", Args: cobra.MinimumNArgs(1),
+		Long:    "Reset settings of a topic, group or broker to their defaults. The change is atomic.\n" + connectionHelp,
 		Example: "  streambus config unset --topic orders retention.ms",
 	}
 	c.RunE = listing(&r.remote, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Result, error) {

@@ -40,6 +40,9 @@ func topicConsume(r *remote) *cobra.Command {
 The command fails if the topic is deleted. It commits no offsets unless --group names a consumer group. The group's members
 then share the partitions, and --from applies only if the group has no committed offsets.
 
+With --share-group, the topic is a queue: each record goes to one member, which accepts it after printing it. --from then
+applies only if the group is new to the topic, and --exit-at-end waits until the whole group has finished the records.
+
 A layout consists of %t (topic), %p (partition), %o (offset), %d (timestamp in milliseconds), %k (key), %v (value),
 %H (number of headers) and %h{...} (each header). Keys and values can be encoded as %v{quoted}, %v{hex} or %v{base64}, and
 timestamps formatted as %d{go#2006-01-02 15:04:05#}. On a terminal, control characters are escaped, as in \x1b. With
@@ -49,7 +52,8 @@ timestamps formatted as %d{go#2006-01-02 15:04:05#}. On a terminal, control char
   streambus topic consume orders --from start --exit-at-end      # all existing records
   streambus topic consume orders:0 --from -10 --max 10 --layout '%o %k=%v\n'
   streambus topic consume orders --from @-1h --format json | jq .value
-  streambus topic consume orders --group billing --from start    # from the group's committed offsets`,
+  streambus topic consume orders --group billing --from start    # from the group's committed offsets
+  streambus topic consume jobs --share-group workers --max 1     # take one job from a queue`,
 		RunE: r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) (err error) {
 			if o.Topic, o.Partitions, err = admin.ParseTopicPartitions(args[0]); err != nil {
 				return fmt.Errorf("%w: %w", errUsage, err)
@@ -65,7 +69,7 @@ timestamps formatted as %d{go#2006-01-02 15:04:05#}. On a terminal, control char
 				print = asJSON
 			}
 			out := bufio.NewWriterSize(terminalSafe(c.OutOrStdout()), 1<<16)
-			silent := o.From.Kind != admin.AtEnd || o.ToEnd || o.Group != "" || !isTerminal(c.ErrOrStderr())
+			silent := o.From.Kind != admin.AtEnd || o.ToEnd || o.Group+o.ShareGroup != "" || !isTerminal(c.ErrOrStderr())
 			o.Idle = func() error {
 				if !silent {
 					fmt.Fprintln(c.ErrOrStderr(), "waiting for new records; use --from start for existing records, or Ctrl-C to exit")
@@ -94,6 +98,7 @@ timestamps formatted as %d{go#2006-01-02 15:04:05#}. On a terminal, control char
 	c.Flags().StringVar(&from, "from", "end", "`POSITION` to start from")
 	c.Flags().StringVar(&o.Group, "group", "",
 		"join this consumer `GROUP`: resume at its committed offsets, and commit the printed records")
+	c.Flags().StringVar(&o.ShareGroup, "share-group", "", "join this share `GROUP`, and accept the printed records")
 	c.Flags().Int64VarP(&o.Max, "max", "n", 0, "exit after this many records; 0 means no limit")
 	c.Flags().BoolVarP(&o.ToEnd, "exit-at-end", "e", false, "exit at the current end offsets")
 	c.Flags().BoolVar(&o.Committed, "read-committed", false, "skip records of open and aborted transactions")

@@ -13,7 +13,8 @@ import (
 
 func groupCommand() *cobra.Command {
 	r := &remote{}
-	c := parent("group", "Inspect and delete consumer groups; reset and delete their offsets", `Inspect and delete consumer groups; reset and delete their committed offsets.
+	c := parent("group", "Inspect and delete consumer and share groups; reset and delete their offsets", `Inspect and delete consumer groups and share groups; reset and delete their committed offsets. For a share group, the start
+offset takes the place of the committed offset: all records below it are finished.
 `+connectionHelp, groupList(r), groupDescribe(r), groupDelete(r), groupReset(r), groupDeleteOffsets(r))
 	c.Example = `  streambus group describe billing
   streambus group reset-offsets billing --topic orders --to @-1h --execute`
@@ -23,7 +24,7 @@ func groupCommand() *cobra.Command {
 
 func groupList(r *remote) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "List consumer groups", Args: cobra.NoArgs, Example: "  streambus group list",
+		Use: "list", Short: "List consumer groups and share groups", Args: cobra.NoArgs, Example: "  streambus group list",
 		RunE: listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.Group, error) { return a.Groups(ctx) }),
 	}
 }
@@ -86,12 +87,13 @@ func groupDelete(r *remote) *cobra.Command {
 func groupReset(r *remote) *cobra.Command {
 	var topics []string
 	var to string
-	var execute bool
+	var execute, share bool
 	c := &cobra.Command{
 		Use:   "reset-offsets GROUP --to POSITION",
 		Short: "Reset a group's committed offsets; a dry run without --execute", Args: cobra.ExactArgs(1),
 		Long: `Reset a group's committed offsets, in every partition that has one or in those that --topic names. Without --execute this
 is a dry run. The group must have no members. Each offset is clamped to the partition's start and end offsets.
+A share group delivers all records from the new offsets on, including those that it had already finished.
 ` + positionsHelp,
 		Example: `  streambus group reset-offsets billing --to start                               # preview
   streambus group reset-offsets billing --to start --execute
@@ -114,7 +116,11 @@ is a dry run. The group must have no members. Each offset is clamped to the part
 			return err
 		}
 		if execute {
-			if err := a.ResetOffsets(ctx, args[0], plan); err != nil {
+			reset := a.ResetOffsets
+			if share {
+				reset = a.ResetShareOffsets
+			}
+			if err := reset(ctx, args[0], plan); err != nil {
 				return err
 			}
 		} else {
@@ -125,6 +131,7 @@ is a dry run. The group must have no members. Each offset is clamped to the part
 	c.Flags().StringArrayVar(&topics, "topic", nil, "`TOPIC[:PARTITION,...]` to reset; repeatable (default: all with a committed offset)")
 	c.Flags().StringVar(&to, "to", "", "`POSITION` to reset to")
 	c.Flags().BoolVar(&execute, "execute", false, "commit the new offsets")
+	c.Flags().BoolVar(&share, "share", false, "if the group does not exist, create a share group instead of a consumer group")
 	return c
 }
 

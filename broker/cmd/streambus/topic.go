@@ -150,7 +150,8 @@ func warnNoEffect(ctx context.Context, c *cobra.Command, a *admin.Client, of adm
 	// Only keys that this release knows as unused are worth a request. The change has succeeded, so an error here, such
 	// as a missing permission to describe settings, is not the command's.
 	var keys []string
-	for _, d := range slices.Concat(config.WithoutEffect(config.TopicDefs, set, false), config.WithoutEffect(config.Defs, set, false)) {
+	for _, d := range slices.Concat(config.WithoutEffect(config.TopicDefs, set, false), config.WithoutEffect(config.Defs, set, false),
+		config.WithoutEffect(config.GroupDefs, set, false)) {
 		keys = append(keys, d.Name)
 	}
 	reasons, _ := a.WithoutEffect(ctx, of, keys)

@@ -11,17 +11,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// listGroups returns the groups that the principal may describe, and whether each is known to have members.
-func (c *Cluster) listGroups(ctx context.Context) (map[string]bool, error) {
+// listedGroup is a group in a ListGroups response.
+type listedGroup struct {
+	members bool // it is known to have members
+	share   bool
+}
+
+// listGroups returns the groups that the principal may describe.
+func (c *Cluster) listGroups(ctx context.Context) (map[string]listedGroup, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	listed, err := kadm.NewClient(c.Client).ListGroups(ctx)
 	if err != nil {
 		return nil, c.wrap(err, "list groups", "DESCRIBE on the cluster")
 	}
-	groups := make(map[string]bool, len(listed))
+	groups := make(map[string]listedGroup, len(listed))
 	for name, g := range listed {
-		groups[name] = g.State != "" && g.State != "Empty" && g.State != "Dead"
+		groups[name] = listedGroup{g.State != "" && g.State != "Empty" && g.State != "Dead", g.ProtocolType == "share"}
 	}
 	return groups, nil
 }
@@ -54,6 +60,17 @@ func (c committed) of(id partitionID) commit {
 		return offset
 	}
 	return noCommit
+}
+
+// fetchGroups returns the committed offsets of every group, or the start offsets of a share group.
+func (c *Cluster) fetchGroups(ctx context.Context, groups []string, isShare func(string) bool) map[string]committed {
+	all := c.fetchOffsets(ctx, slices.DeleteFunc(slices.Clone(groups), isShare))
+	for _, name := range groups {
+		if isShare(name) {
+			all[name] = c.fetchStartOffsets(ctx, name)
+		}
+	}
+	return all
 }
 
 // fetchOffsets returns a result for every group.

@@ -164,6 +164,10 @@ func compareGroup(g *group) (checks []Check) {
 	if g.err != nil {
 		return []Check{unknown("group", g.name, g.err)}
 	}
+	for _, d := range g.settings {
+		checks = append(checks, Check{"group", g.name + "/" + d.key, d.source, d.target, Differs,
+			"`streambus mirror` sets it, or says why the target refuses it"})
+	}
 	moved, onSource, onTarget := g.hasMoved(), 0, 0
 	for _, p := range g.positions {
 		if p.source != noCommit {

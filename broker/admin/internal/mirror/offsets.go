@@ -21,9 +21,11 @@ type position struct {
 	targetEnd      int64
 }
 
-// group is a consumer group with offsets in mirrored partitions.
+// group is a consumer group or share group with offsets in mirrored partitions.
 type group struct {
 	name          string
+	share         bool
+	settings      []settingDifference // of a share group that has not moved
 	positions     []position
 	sourceMembers bool
 	targetMembers bool

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -53,7 +54,7 @@ func (m *mirror) syncGroups(ctx context.Context, s *snapshot, final bool) error 
 				g.name, evidence, m.target.Name))
 		}
 		c := planGroup(g, targets, s.sourceCluster, m.writer, final)
-		if entries = append(entries, c.before...); len(c.commits)+len(c.deletes) > 0 {
+		if entries = append(entries, c.before...); len(c.commits)+len(c.deletes)+len(g.settings) > 0 {
 			changes = append(changes, c)
 		}
 	}
@@ -71,6 +72,11 @@ func (m *mirror) syncGroups(ctx context.Context, s *snapshot, final bool) error 
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
+			if c.share {
+				failures[i] = errors.Join(m.target.setGroupSettings(ctx, c.name, c.settings),
+					m.target.alterStartOffsets(ctx, c.name, c.commits, c.deletes))
+				return
+			}
 			if len(c.commits) > 0 {
 				failures[i] = m.target.commitOffsets(ctx, c.name, c.commits)
 			}

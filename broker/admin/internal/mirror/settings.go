@@ -129,3 +129,18 @@ func weakens(key, from, to string) bool {
 	}
 	return false
 }
+
+// settingDifference is a setting whose effective values differ.
+type settingDifference struct{ key, source, target string }
+
+// compareShareSettings returns the settings of a share group that both clusters know and that differ. All but the
+// assignment interval decide what its consumers see, so inherited values count too.
+func compareShareSettings(source, target settings) (all []settingDifference) {
+	for _, key := range slices.Sorted(maps.Keys(source)) {
+		ofShare := strings.HasPrefix(key, "share.") && key != "share.assignment.interval.ms" || strings.HasPrefix(key, "errors.deadletterqueue.")
+		if have, known := target[key]; ofShare && known && have.value != source[key].value {
+			all = append(all, settingDifference{key, source[key].value, have.value})
+		}
+	}
+	return all
+}

@@ -148,11 +148,17 @@ func (m *mirror) observeGroups(ctx context.Context, s *snapshot) ([]*group, erro
 	names := slices.AppendSeq(m.store.groups(s.sourceCluster), maps.Keys(onSource))
 	slices.Sort(names)
 	names = slices.Compact(names)
-	targets := m.target.fetchOffsets(ctx, names)
+	isShare := func(name string) bool {
+		if g, ok := onSource[name]; ok {
+			return g.share
+		}
+		return onTarget[name].share
+	}
+	targets := m.target.fetchGroups(ctx, names, isShare)
 	if err := m.store.refresh(ctx); err != nil {
 		return nil, err
 	}
-	sources := m.source.fetchOffsets(ctx, names)
+	sources := m.source.fetchGroups(ctx, names, isShare)
 
 	mirrored := map[string]*topic{}
 	for _, t := range s.with(statusMirrored) {
@@ -162,7 +168,7 @@ func (m *mirror) observeGroups(ctx context.Context, s *snapshot) ([]*group, erro
 	for _, name := range names {
 		source, target := sources[name], targets[name]
 		g := &group{
-			name: name, sourceMembers: onSource[name], targetMembers: onTarget[name],
+			name: name, share: isShare(name), sourceMembers: onSource[name].members, targetMembers: onTarget[name].members,
 			moved: m.store.moved[movedKey(s.sourceCluster, name)], err: cmp.Or(source.err, target.err),
 		}
 		ids := slices.AppendSeq(slices.Collect(maps.Keys(source.offsets)), maps.Keys(target.offsets))
@@ -183,11 +189,24 @@ func (m *mirror) observeGroups(ctx context.Context, s *snapshot) ([]*group, erro
 				})
 			}
 		}
+		if _, exists := onSource[name]; exists && g.share && g.err == nil && len(g.positions) > 0 && !g.hasMoved() && !m.failback {
+			g.settings, g.err = m.observeShareSettings(ctx, name)
+		}
 		if source.err != nil || len(g.positions) > 0 {
 			groups = append(groups, g)
 		}
 	}
 	return groups, nil
+}
+
+// observeShareSettings compares the settings of a share group.
+func (m *mirror) observeShareSettings(ctx context.Context, group string) ([]settingDifference, error) {
+	source, err := m.source.groupSettings(ctx, group)
+	if err != nil {
+		return nil, err
+	}
+	target, err := m.target.groupSettings(ctx, group)
+	return compareShareSettings(source, target), err
 }
 
 // observeACLs plans the ACL changes. It reads the state, then the target, then the source, so that an ACL that another

@@ -1,0 +1,136 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Share groups (KIP-932) have their own requests. The methods for groups use them if a group turns out to be one. The
+// start offset of a share partition takes the place of the committed offset.
+
+// shareGroup describes a share group, and reports whether it exists.
+func (c *Client) shareGroup(ctx context.Context, group string) (kadm.DescribedShareGroup, bool) {
+	all, err := c.kadm.DescribeShareGroups(ctx, group)
+	d, found := all[group]
+	return d, err == nil && found && d.Err == nil
+}
+
+// shareMembers returns the Members rows of a share group.
+func shareMembers(g kadm.DescribedShareGroup) (rows []Member) {
+	for _, m := range g.Members {
+		row := Member{Group: g.GroupID, State: g.GroupState, Member: m.MemberID, Client: m.ClientID, Host: m.ClientHost,
+			Strategy: g.Assignor, Assigned: []string{}}
+		for _, t := range m.Assignment.Sorted() {
+			row.Partitions += len(t.Partitions)
+			row.Assigned = append(row.Assigned, topicPartitions(t.Topic, t.Partitions))
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// shareOffsets returns a share group's start offsets. A group that does not exist has none.
+func (c *Client) shareOffsets(ctx context.Context, group string) (kadm.ShareOffsets, error) {
+	all, err := c.kadm.DescribeShareGroupOffsets(ctx, group)
+	if err == nil {
+		err = errors.Join(all[group].Err, all[group].Offsets.Error())
+	}
+	return all[group].Offsets, err
+}
+
+// shareLags returns the Lags rows of a share group. They name no member, because many may consume a partition.
+func (c *Client) shareLags(ctx context.Context, g kadm.DescribedShareGroup) (rows []Lag, err error) {
+	offsets, err := c.shareOffsets(ctx, g.GroupID)
+	if err != nil {
+		return nil, err
+	}
+	sorted := offsets.Sorted()
+	for _, o := range sorted {
+		rows = append(rows, Lag{Group: g.GroupID, State: g.GroupState, Topic: o.Topic, Partition: o.Partition,
+			Committed: o.StartOffset, End: -1})
+	}
+	err = c.fillLag(ctx, rows)
+	for i, o := range sorted {
+		rows[i].Lag = o.Lag // only the coordinator knows the finished records above the start offset
+	}
+	return rows, err
+}
+
+// groupOffsets returns the committed offsets of a group, or the start offsets of a share group.
+func (c *Client) groupOffsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
+	if _, share := c.shareGroup(ctx, group); !share {
+		return c.kadm.FetchOffsets(ctx, group)
+	}
+	offsets, err := c.shareOffsets(ctx, group)
+	all := kadm.OffsetResponses{}
+	offsets.Each(func(o kadm.ShareOffset) {
+		all.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset}})
+	})
+	return all, err
+}
+
+// ResetShareOffsets is ResetOffsets for a share group, which it creates if necessary. All records from the new start
+// offsets on are delivered, including those that were already accepted.
+func (c *Client) ResetShareOffsets(ctx context.Context, group string, plan []OffsetReset) error {
+	ctx, done := c.withTimeout(ctx)
+	defer done()
+	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
+	req.GroupID = group
+	for _, m := range plan {
+		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != m.Topic {
+			req.Topics = append(req.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{Topic: m.Topic})
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: m.Partition, StartOffset: m.To})
+	}
+	what := "reset offsets of share group " + group
+	resp, err := call[*kmsg.AlterShareGroupOffsetsResponse](ctx, c, what, req)
+	if err != nil {
+		return err
+	}
+	errs := []error{c.responseError(what, resp.ErrorCode, resp.ErrorMessage)}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if resp.ErrorCode == 0 { // Kafka repeats a group's error for each partition
+				errs = append(errs, c.responseError(fmt.Sprintf("%s for %s-%d", what, t.Topic, p.Partition), p.ErrorCode, p.ErrorMessage))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// deleteShareOffsets is DeleteOffsets for a share group.
+func (c *Client) deleteShareOffsets(ctx context.Context, group string, scope Scope) ([]DeletedOffset, error) {
+	topics := slices.Sorted(maps.Keys(scope))
+	for _, topic := range topics {
+		if len(scope[topic]) > 0 {
+			return nil, fmt.Errorf("%w: a share group's offsets are deleted for whole topics; name %s without partitions", ErrOptions, topic)
+		}
+	}
+	what := "delete offsets of share group " + group
+	before, err := c.shareOffsets(ctx, group)
+	if err != nil {
+		return nil, c.explain(what, err)
+	}
+	results, err := c.kadm.DeleteShareGroupOffsets(ctx, group, topics...)
+	if err != nil {
+		return nil, c.explain(what, err)
+	}
+	rows, errs := []DeletedOffset{}, []error{}
+	for _, topic := range topics {
+		if err := results[topic]; err != nil {
+			errs = append(errs, c.explain(what+" for "+topic, err))
+			continue
+		}
+		for _, p := range slices.Sorted(maps.Keys(before[topic])) {
+			rows = append(rows, DeletedOffset{group, topic, p})
+		}
+	}
+	return rows, errors.Join(errs...)
+}
