@@ -25,7 +25,7 @@ type odd struct {
 }
 
 // oddRows is the whole table.
-var oddRows = slices.Concat(oddTopics, oddRecords, oddGroups, oddTransactions, oddAdmin)
+var oddRows = slices.Concat(oddTopics, oddRecords, oddGroups, oddTransactions, oddAdmin, oddShares)
 
 const kafkaVersion = "4.4.0" // of java/kafka-4.xml
 

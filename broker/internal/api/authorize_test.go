@@ -78,7 +78,8 @@ func (f *fixture) populate(t testing.TB, p string) wire.UUID {
 			if m.SubscribedTopicRegex == nil {
 				f.raw(t, operator, 1, m)
 			}
-		case *wire.FindCoordinatorRequest, *wire.OffsetCommitRequest, *wire.InitProducerIDRequest:
+		case *wire.FindCoordinatorRequest, *wire.OffsetCommitRequest, *wire.InitProducerIDRequest,
+			*wire.ShareGroupHeartbeatRequest, *wire.AlterShareGroupOffsetsRequest:
 			f.raw(t, operator, table[m.Key()].max, m)
 		case *wire.AddPartitionsToTxnRequest:
 			f.raw(t, operator, 3, m)

@@ -21,7 +21,6 @@ const notServed = `
 
 | Feature | What a client sees | Reason and alternative |
 |---|---|---|
-| Share groups (KIP-932) | "The cluster does not support the share group protocol" | Records are assigned by partition only. Use a consumer group |
 | Streams groups (KIP-1071) | "The cluster does not support the STREAMS group protocol" | Kafka Streams works with ` +
 	"`group.protocol=classic`" + `, its default |
 | BROKER_LOGGER settings | INVALID_REQUEST | There are no per-class loggers. Start the broker with ` + "`--log-level`" + ` |
