@@ -169,7 +169,7 @@ func (s *shareConsumer) checkEnd(ctx context.Context) error {
 		return confirmDeleted(ctx, s.c, s.o.Topic)
 	}
 	for p, end := range s.end {
-		if o, ok := offsets.Lookup(s.o.Topic, p); !ok || o.StartOffset < end {
+		if o, ok := offsets.Lookup(s.o.Topic, p); !ok || o.StartOffset < end && o.Lag != 0 { // Kafka's start offset trails
 			return nil
 		}
 	}

@@ -27,6 +27,8 @@
 //	                       testdata/unlike.txt (make docs)
 //	odd_kafka_test.go      TestOddOfKafka (build tag): Kafka's match odd.txt; make test-clients RECORD=1 rewrites it
 //
+// TestShareScenarios runs longer sequences for share groups, from testdata/shares.txt.
+//
 // # Invariants
 //
 //	C1  Where a client could misreport, a cell is checked twice: the program compares what it consumed with what it

@@ -51,6 +51,7 @@ var rows = []row{
 	{name: "Sarama max", from: "Go module", cells: features, run: runSarama("max")},
 	{name: "Kafka's tools", from: "Maven", cells: tools, run: runTools},
 	{name: "Kafka Streams", from: "Maven", cells: streams, run: runStreams},
+	{name: "Share groups", from: "the clients above", cells: shareCells, run: runShares},
 }
 
 // outcome is a cell's status ("pass", "fail" or "n.a.") and its reason.

@@ -32,7 +32,8 @@ const (
 	oneListener         = "Brokers and controllers are the same nodes, so DescribeQuorum returns the broker's listener."
 	optionalFields      = "A member that joins a KIP-848 group may omit its empty list of owned partitions, and may send an empty rack or assignor."
 	ownSettings         = "Topics have additional StreamBus configs and some different defaults, and DescribeConfigs lists the broker config that each inherits from."
-	notConfigured       = "Broker loggers, client metrics, share groups and streams groups have no configs."
+	notConfigured       = "Broker loggers and client metrics have no configs. Groups have additional StreamBus configs, and those of streams groups have no effect."
+	assignedAtOnce      = "The first heartbeat of a share group returns the assignment. Kafka returns it with a later heartbeat."
 	servedKeys          = "ApiVersions returns the keys and versions listed above."
 )
 
@@ -70,6 +71,9 @@ its responses with Kafka's recorded ones (broker/clients/testdata/odd.txt). The 
 	for _, why := range whys {
 		slices.Sort(of[why])
 		fmt.Fprintf(&b, "| %s | %s |\n", strings.Join(slices.Compact(of[why]), ", "), why)
+	}
+	for _, d := range shareDeviations {
+		fmt.Fprintf(&b, "| %s | %s |\n", d[0], d[1])
 	}
 	old, err := os.ReadFile(page)
 	if err != nil {

@@ -43,6 +43,7 @@ var mains = map[string]string{
 	"kafka-consumer-groups": "consumer.group.ConsumerGroupCommand", "kafka-delete-records": "DeleteRecordsCommand",
 	"kafka-log-dirs": "LogDirsCommand", "kafka-transactions": "TransactionsCommand",
 	"kafka-broker-api-versions": "BrokerApiVersionsCommand", "kafka-cluster": "ClusterTool", "kafka-dump-log": "DumpLogSegments",
+	"kafka-console-share-consumer": "consumer.ConsoleShareConsumer", "kafka-share-groups": "consumer.group.ShareGroupCommand",
 }
 
 // cli runs Kafka's tools with one JVM per command, as users do.

@@ -39,7 +39,9 @@ func describeShareGroupOffsets(r *request) (listen.Pending, error) {
 func describeShareOffsets(r *request, req wire.DescribeShareGroupOffsetsRequestGroup,
 	lags shareLags) (all []wire.DescribeShareGroupOffsetsResponseTopic, err error) {
 	g, err := r.shareCoordinator(acl.Describe, req.GroupID)
-	if err != nil {
+	if errors.Is(err, group.ErrInvalidGroup) {
+		return nil, nil
+	} else if err != nil {
 		return nil, err
 	}
 	offsets, err := g.Shares.Offsets(req.GroupID)
@@ -63,10 +65,10 @@ func describeShareOffsets(r *request, req wire.DescribeShareGroupOffsetsRequestG
 		}
 		for j, index := range t.Partitions {
 			p := &out.Partitions[j]
-			*p = wire.DescribeShareGroupOffsetsResponsePartition{PartitionIndex: index, StartOffset: share.Unresolved, LeaderEpoch: -1,
+			*p = wire.DescribeShareGroupOffsetsResponsePartition{PartitionIndex: index, StartOffset: share.Unresolved,
 				Lag: -1, ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)}
 			if o, ok := byPartition[consumer.TopicPartition{Topic: out.TopicID, Partition: index}]; ok && o.Start != share.Unresolved {
-				p.StartOffset, p.LeaderEpoch = o.Start, o.LeaderEpoch
+				p.StartOffset, p.LeaderEpoch = o.Start, max(o.LeaderEpoch, 0) // Kafka's default is 0
 				at := group.TopicPartition{Topic: t.Name, Partition: index}
 				lags[at] = append(lags[at], shareLag{o.Start + o.Finished, &p.Lag})
 			}

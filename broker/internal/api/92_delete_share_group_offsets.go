@@ -48,7 +48,7 @@ func deleteShareGroupOffsets(r *request) (listen.Pending, error) {
 			if out := &resp.Topics[slots[i]]; existed {
 				client.auditChange("share group offsets deleted", "group", auditGroup(req.GroupID), "topic", out.Name)
 			} else {
-				out.ErrorCode, out.ErrorMessage = r.s.codeOf(errNoShareOffsets), message(errNoShareOffsets)
+				out.TopicID, out.ErrorCode, out.ErrorMessage = wire.UUID{}, r.s.codeOf(errNoShareOffsets), message(errNoShareOffsets)
 			}
 		}
 		return resp, nil
