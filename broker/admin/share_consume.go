@@ -44,6 +44,9 @@ func (o ConsumeOptions) checkShare() error {
 
 // asShareMember consumes as a member of a share group. begin has the positions for a group that is new to the topic.
 func (r *consumer) asShareMember(ctx context.Context, begin map[int32]int64) (err error) {
+	if err := r.c.checkShareGroupName(ctx, r.o.ShareGroup); err != nil {
+		return err
+	}
 	if r.o.From.Kind != AtEnd {
 		if err := r.startShareGroup(ctx, begin); err != nil {
 			return err
@@ -71,6 +74,17 @@ func (r *consumer) asShareMember(ctx context.Context, begin map[int32]int64) (er
 		} else if err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// checkShareGroupName fails if a group of another type has the name. franz-go would try to join it forever.
+func (c *Client) checkShareGroupName(ctx context.Context, group string) error {
+	ctx, done := c.withTimeout(ctx)
+	defer done()
+	all, _ := c.kadm.ListGroups(ctx) // an unavailable coordinator need not be this group's
+	if g, exists := all[group]; exists && g.ProtocolType != "share" {
+		return notShareGroup(group)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -19,6 +20,10 @@ func (c *Client) shareGroup(ctx context.Context, group string) (kadm.DescribedSh
 	all, err := c.kadm.DescribeShareGroups(ctx, group)
 	d, found := all[group]
 	return d, err == nil && found && d.Err == nil
+}
+
+func notShareGroup(group string) error {
+	return fmt.Errorf("group %s exists and is not a share group; choose another name, or delete it", group)
 }
 
 // shareMembers returns the Members rows of a share group.
@@ -93,6 +98,9 @@ func (c *Client) ResetShareOffsets(ctx context.Context, group string, plan []Off
 	resp, err := call[*kmsg.AlterShareGroupOffsetsResponse](ctx, c, what, req)
 	if err != nil {
 		return err
+	}
+	if resp.ErrorCode == kerr.GroupIDNotFound.Code {
+		return notShareGroup(group)
 	}
 	errs := []error{c.responseError(what, resp.ErrorCode, resp.ErrorMessage)}
 	for _, t := range resp.Topics {
