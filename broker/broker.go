@@ -295,7 +295,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	b.metrics.Attach(&metrics.Sources{
 		NodeID: int32(c.Int("node.id")), Address: endpoints[b.listeners.configured[0].Name].String(),
 		Engine: b.engine, Topics: b.topics.Catalog, Groups: b.coordinators.groups, Listen: b.server, Requests: requests,
-		Certificates: b.listeners.certificateMetrics, Audit: b.audit, Schemas: b.schemaMetrics,
+		Certificates: b.listeners.certificateMetrics, Audit: b.audit, Schemas: b.schemaMetrics, Shares: b.coordinators.shares,
 		Cluster: b.membership.metricsSource(), Responses: responses, Tier: b.tiering.manager,
 	})
 	if b.membership != nil {

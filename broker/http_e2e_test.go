@@ -103,6 +103,9 @@ func TestMetricsReflectTraffic(t *testing.T) {
 		`quantile="0.50",request="FetchConsumer"`, `quantile="0.999",request="Produce"`} {
 		value(t, kafka, "kafka_network_requestmetrics_totaltimems{"+series+"}")
 	}
+	configureShareGroup(t, c, "queue", "share.auto.offset.reset=earliest")
+	b.client(kgo.ShareGroup("queue"), kgo.ConsumeTopics("a")).PollFetches(within(t, testTimeout))
+	_, own = get(t, b.HTTPAddr(), "/metrics")
 	everyNameIsDocumented(t, own+kafka)
 }
 

@@ -188,6 +188,21 @@ groups:
           summary: "{{ $labels.instance }} is receiving malformed requests"
           do: "Run bin/wiredump on a packet capture to see them. A common cause is a TLS client on a plaintext port."
 
+      - alert: StreamBusDeadLettersStuck
+        expr: streambus_share_unfinished_records{state="dead_letter_pending"} > 0 and on (instance) rate(streambus_share_dead_letter_errors_total[2m]) > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "share group {{ $labels.group }} cannot write {{ $value }} dead letters for {{ $labels.topic }}; the partition pauses at share.partition.max.record.locks"
+          do: "The broker's log has the reason (cannot write dead letters). Usually the dead-letter topic is missing or lacks errors.deadletterqueue.group.enable=true. No record is lost meanwhile."
+
+      - alert: StreamBusShareRecordsLost
+        expr: increase(streambus_share_lost_records_total[10m]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} deleted records before a share group had finished them"
+          do: "streambus_share_group_lag shows which group is behind. Add consumers, or raise the topic's retention."
+
       - alert: KafkaConsumerGroupLag
         expr: kafka_consumergroup_lag_sum > 100000 and deriv(kafka_consumergroup_lag_sum[15m]) > 0
         for: 15m

@@ -188,6 +188,14 @@ func (s Shares) read(id string, f func(*share.Group)) error {
 	return nil
 }
 
+// Names returns the IDs of the share groups, in any order.
+func (s Shares) Names() (all []string) {
+	for e := range s.c.groups.shares.Range {
+		all = append(all, e.(*entry).group.id)
+	}
+	return all
+}
+
 // tickAll makes every share group drop the state of deleted topics, without waiting for it.
 func (s Shares) tickAll() {
 	for e := range s.c.groups.shares.Range {

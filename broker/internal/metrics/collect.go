@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/memory"
+	"github.com/streambus/streambus/broker/internal/share"
 	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine"
@@ -43,6 +44,7 @@ type Sources struct {
 	Engine    *engine.Engine
 	Topics    *topics.Catalog
 	Groups    *coordinators.Directory[*group.Coordinator]
+	Shares    *share.Manager // may be nil
 	Listen    *listen.Server
 	Requests  *Requests
 	Responses *memory.Pool

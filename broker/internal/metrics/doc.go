@@ -10,6 +10,7 @@
 //	native.go    values of streambus_*
 //	kafka.go     values of kafka_*
 //	cluster.go   replica counts of this broker, and cluster-wide counts from the metadata
+//	shares.go    share groups
 //	tier.go      tiered storage
 //	lag.go       consumer lag, which needs the leaders' high watermarks
 //

@@ -57,6 +57,10 @@ func commits(r *Sources) (all []lag, omitted int) {
 // first, so that a high watermark can only be too new.
 func lags(r *Sources) []lag {
 	all, _ := commits(r)
+	return withHighWatermarks(r, all)
+}
+
+func withHighWatermarks(r *Sources, all []lag) []lag {
 	remote := map[int32][]*lag{} // by leader
 	for i := range all {
 		end, leader := localHighWatermark(r, all[i].TopicPartition)

@@ -37,6 +37,7 @@ func (g *Gatherer) native(e *emitter) {
 	e.engine(r.Engine.Stats())
 	e.num("streambus_disk_unanswered_seconds", r.Engine.Flushing().Seconds())
 	e.groups(r)
+	e.shares(r)
 	e.schemas(r)
 	e.tier(r.Tier)
 }

@@ -438,7 +438,7 @@ func TestDeadLetters(t *testing.T) {
 			a.fetch(3, "")
 			a.disconnect()
 			time.Sleep(time.Minute)
-			n.equal("partitions", n.Stats().Partitions, []PartitionStats{{"g", "jobs", 0, 3, window.Counts{Dead: 2}}})
+			n.equal("partitions", n.Stats().Partitions, []PartitionStats{{"g", "jobs", 0, window.Counts{Dead: 2}}})
 			n.sink.fail(false)
 			time.Sleep(maxRetry)
 			n.equal("letters", n.sink.all(), "[0 #1 rejected k=v0[] 1 #1 rejected k=v1[]]")

@@ -24,7 +24,6 @@ type Stats struct {
 type PartitionStats struct {
 	Group, Topic string
 	Partition    int32
-	Lag          int64 // unfinished offsets below the high watermark
 	window.Counts
 }
 
@@ -66,9 +65,7 @@ func (m *Manager) Stats() Stats {
 	for _, p := range all {
 		p.mu.Lock()
 		if p.w != nil && p.err == nil {
-			counts := p.w.Counts()
-			lag := max(int64(p.log.HighWatermark()-p.w.Start())-counts.Done, 0)
-			s.Partitions = append(s.Partitions, PartitionStats{p.key.Group, p.log.topic, p.key.Partition, lag, counts})
+			s.Partitions = append(s.Partitions, PartitionStats{p.key.Group, p.log.topic, p.key.Partition, p.w.Counts()})
 		}
 		p.mu.Unlock()
 	}

@@ -1,0 +1,28 @@
+//go:build e2e
+
+package broker_test
+
+import (
+	"testing"
+
+	"github.com/streambus/streambus/tools/testenv"
+)
+
+// TestShareKill9 repeatedly kills the broker with SIGKILL while workers empty a queue.
+func TestShareKill9(t *testing.T) {
+	t.Parallel()
+	r := newKillRun(t)
+	r.spawn()
+	r.proc.waitReady()
+	addr := r.proc.addr
+	c := client(t, addr)
+	q := newWorkQueue(t, c, "workers")
+	defer q.start(t.Context(), 3, addr)()
+	r.kill(testenv.Size(4, 40), func() {
+		before := q.finished()
+		q.produce(c, 1000)
+		testenv.Eventually(t, "the workers are busy", func() bool { return q.finished() > before })
+	})
+	q.check(addr)
+	t.Logf("%d jobs, %d confirmed", q.produced, q.finished())
+}
