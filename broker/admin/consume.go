@@ -29,6 +29,8 @@ type ConsumeOptions struct {
 	// unless it is the end, starts a group that is new to the topic. ToEnd waits until the group as a whole has finished
 	// the records up to the end offsets.
 	ShareGroup string
+	// Filter, if set, selects the records to deliver. The others do not count towards Max, but a Group commits them too.
+	Filter func(*Record) bool
 }
 
 // Record is a consumed record. The caller owns its bytes.
@@ -41,6 +43,9 @@ var errDone = errors.New("done")
 // records, at the end offsets with ToEnd, when show fails, or when ctx is done, which is not an error. It commits
 // offsets only with a Group. Without ToEnd it waits indefinitely for an unavailable broker.
 func (c *Client) Consume(ctx context.Context, o ConsumeOptions, show func(*Record) error) (n int64, err error) {
+	if o.ShareGroup != "" && o.Filter != nil {
+		return 0, fmt.Errorf("%w: a member of a share group cannot filter, because it would take the other records from the queue", ErrOptions)
+	}
 	if o.Group != "" && len(o.Partitions) > 0 {
 		return 0, fmt.Errorf("%w: a group assigns the partitions itself; name the topic without partitions", ErrOptions)
 	}
@@ -98,6 +103,9 @@ func (r *consumer) take(got chunk) error {
 	for _, rec := range got.records {
 		if r.o.ToEnd && rec.Offset >= r.end[rec.Partition] {
 			break
+		}
+		if r.o.Filter != nil && !r.o.Filter(rec) {
+			continue
 		}
 		r.positions[rec.Partition] = rec.Offset
 		if r.callbackErr = r.show(rec); r.callbackErr != nil {

@@ -13,6 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/search"
+	"github.com/streambus/streambus/engine/batch"
 )
 
 // jsonRecord is a record as --format json prints it. Bytes that are not UTF-8 become {"base64": "..."}.
@@ -33,7 +35,7 @@ type header struct {
 
 func topicConsume(r *remote) *cobra.Command {
 	o := admin.ConsumeOptions{}
-	var from, layout, null string
+	var from, layout, null, where string
 	c := &cobra.Command{
 		Use: "consume TOPIC[:PARTITION,...]", Short: "Consume records and print them to stdout", Args: cobra.ExactArgs(1),
 		Long: `Consume records and print them until interrupted, until --max records, or with --exit-at-end up to the current end offsets.
@@ -47,11 +49,15 @@ A layout consists of %t (topic), %p (partition), %o (offset), %d (timestamp in m
 %H (number of headers) and %h{...} (each header). Keys and values can be encoded as %v{quoted}, %v{hex} or %v{base64}, and
 timestamps formatted as %d{go#2006-01-02 15:04:05#}. On a terminal, control characters are escaped, as in \x1b. With
 --format json, each record is one line.
-` + positionsHelp + "\n" + copyHelp,
+
+--where prints only the records that match a query, as in the web console's search. The command still reads all records,
+and does not decode schemas. With --group, it also commits those that do not match.
+` + search.Syntax + "\n\n" + positionsHelp + "\n" + copyHelp,
 		Example: `  streambus topic consume orders                                 # new records
   streambus topic consume orders --from start --exit-at-end      # all existing records
   streambus topic consume orders:0 --from -10 --max 10 --layout '%o %k=%v\n'
   streambus topic consume orders --from @-1h --format json | jq .value
+  streambus topic consume orders --from start --exit-at-end --where 'key:o-4711 .status=FAILED'
   streambus topic consume orders --group billing --from start    # from the group's committed offsets
   streambus topic consume jobs --share-group workers --max 1     # take one job from a queue`,
 		RunE: r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) (err error) {
@@ -60,6 +66,9 @@ timestamps formatted as %d{go#2006-01-02 15:04:05#}. On a terminal, control char
 			}
 			if o.From, err = admin.ParsePosition(from, time.Now()); err != nil {
 				return fmt.Errorf("%w: --from: %w", errUsage, err)
+			}
+			if o.Filter, err = recordFilter(where); err != nil {
+				return fmt.Errorf("%w: --where: %w", errUsage, err)
 			}
 			print, err := admin.LayoutNull(unescape(layout), null)
 			if err != nil {
@@ -102,9 +111,26 @@ timestamps formatted as %d{go#2006-01-02 15:04:05#}. On a terminal, control char
 	c.Flags().Int64VarP(&o.Max, "max", "n", 0, "exit after this many records; 0 means no limit")
 	c.Flags().BoolVarP(&o.ToEnd, "exit-at-end", "e", false, "exit at the current end offsets")
 	c.Flags().BoolVar(&o.Committed, "read-committed", false, "skip records of open and aborted transactions")
+	c.Flags().StringVar(&where, "where", "", "print only the records that match this `QUERY`")
 	c.Flags().StringVar(&layout, "layout", `%v\n`, "output format of each record")
 	c.Flags().StringVar(&null, "null", "", "print this `TEXT` for a null key or value (default: nothing)")
 	return c
+}
+
+// recordFilter returns the filter for a query, or nil if it is empty.
+func recordFilter(text string) (func(*admin.Record) bool, error) {
+	query, err := search.Parse(text)
+	if err != nil || query.Empty() {
+		return nil, err
+	}
+	return func(r *admin.Record) bool {
+		return query.Match(r.Key, r.Value, func() (all []batch.Header) {
+			for _, h := range r.Headers {
+				all = append(all, batch.Header{Key: []byte(h.Key), Value: h.Value})
+			}
+			return all
+		}, nil)
+	}, nil
 }
 
 func asJSON(dst []byte, r *admin.Record) []byte {

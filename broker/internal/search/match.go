@@ -78,6 +78,9 @@ func (t *term) occursIn(data []byte, d Decoder) bool {
 // matchField compares a field with the operand: as numbers if both are numbers, and otherwise as text. A record
 // without the field matches no comparison, not even "!=".
 func (t *term) matchField(document []byte) bool {
+	if t.op == "=" && t.number == nil && !bytes.Contains(document, t.text) && bytes.IndexByte(document, '\\') < 0 {
+		return false // several times faster than the lookup
+	}
 	field := lookup(document, t.path)
 	if field == nil {
 		return false

@@ -189,13 +189,9 @@ func (s *Scanner) readForward(p *partScan) (Span, error) {
 // so it adapts a window of offsets until one read covers it. The window doubles across compaction gaps.
 func (s *Scanner) readBackward(p *partScan) (span Span, from int64, err error) {
 	to := p.Rest.To
-	if span, err = p.log.Read(batch.Offset(to-1), p.end, 1); err != nil {
+	end, err := s.readEnd(p)
+	if err != nil {
 		return nil, 0, err
-	}
-	end := span.Next() // a batch boundary, unlike to
-	span.Release()
-	if int64(end) < to {
-		return nil, 0, errUnreadable
 	}
 	if p.window == 0 {
 		p.window = int64(s.req.Matches)
@@ -206,8 +202,8 @@ func (s *Scanner) readBackward(p *partScan) (span Span, from int64, err error) {
 		if span, err = p.log.Read(batch.Offset(from), end, chunkBytes); err != nil {
 			return nil, 0, err
 		}
-		next := int64(span.Next())
-		if next >= to {
+		next := span.Next()
+		if int64(next) >= to || isGap(p.log, next, end) {
 			if span.Size() < chunkBytes/2 {
 				p.window += min(p.window, from)
 			}
@@ -217,8 +213,47 @@ func (s *Scanner) readBackward(p *partScan) (span Span, from int64, err error) {
 		if p.window == 1 {
 			return nil, 0, errUnreadable
 		}
-		p.window = min(p.window/2, to-next)
+		p.window = max(min(p.window/2, to-int64(next)), 1)
 	}
+}
+
+// readEnd returns the end of the remaining range or, if that is inside a batch, the end of the batch.
+func (s *Scanner) readEnd(p *partScan) (batch.Offset, error) {
+	to := batch.Offset(p.Rest.To)
+	span, err := p.log.Read(to-1, p.end, 1)
+	if err != nil {
+		return 0, err
+	}
+	defer span.Release()
+	if span.Next() <= to || span.Size() == 0 {
+		return to, nil
+	}
+	if err := s.copyChunk(span); err != nil {
+		return 0, err
+	}
+	b, err := batch.First(s.chunk)
+	if err != nil || b.BaseOffset() >= to { // the range ends in a gap
+		return to, err
+	}
+	return b.NextOffset(), nil
+}
+
+// isGap reports whether the log is known to have no batch in [from, end).
+func isGap(log Log, from, end batch.Offset) bool {
+	span, err := log.Read(from, end, 1)
+	if err != nil {
+		return false
+	}
+	defer span.Release()
+	return span.Size() == 0 && span.Next() >= end
+}
+
+func (s *Scanner) copyChunk(span Span) (err error) {
+	if !s.reserve(span.Size(), s.plainLimit) {
+		return fmt.Errorf("the broker has no memory for %d bytes of records now; try again", span.Size())
+	}
+	s.chunk, err = span.AppendTo(s.chunk[:0])
+	return err
 }
 
 // scanChunk searches the next batches of a partition.
@@ -255,10 +290,7 @@ func (s *Scanner) scanChunk(p *partScan) (err error) {
 // load copies a span's batches, in the order of the scan, and finds their aborted transactions. It releases the span.
 func (s *Scanner) load(p *partScan, span Span) (err error) {
 	defer span.Release()
-	if !s.reserve(span.Size(), s.plainLimit) {
-		return fmt.Errorf("the broker has no memory for %d bytes of records now; try again", span.Size())
-	}
-	if s.chunk, err = span.AppendTo(s.chunk[:0]); err != nil {
+	if err := s.copyChunk(span); err != nil {
 		return err
 	}
 	s.result.ReadBytes += int64(len(s.chunk))

@@ -1,0 +1,166 @@
+package search
+
+import (
+	"bytes"
+	"encoding/json"
+	"math/big"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const order = ` {"id": 9223372036854775807, "note":"a \"quoted\" }, text\\", "status":"FAILED", "total":12.50, "zip":"007",
+	"big":"9007199254740993", "paid":false, "coupon":null, "a.b":1, "caf\u00e9":"cr\u00e8me", "script":"${7*7}",
+	"items":[{"sku":"x","n":2},{"sku":"y","tags":[[],"]"]}], "customer":{"status":"gold"}, "at":"2026-03-01T10:00:00Z"}`
+
+func traceHeaders() []batch.Header {
+	return []batch.Header{{Key: []byte("trace"), Value: []byte("t-1")}, {Key: []byte("null")}, {Key: []byte("a b"), Value: []byte{}}}
+}
+
+func TestMatch(t *testing.T) {
+	for want, queries := range map[bool][]string{
+		true: {
+			``, `FAILED`, `o-47`, `t-1`, `"}, text"`, `FAILED gold`, `${7*7}`, `key:o-4711`, `key:"o-\x34711"`,
+			`header:trace`, `header:trace=t-1`, `header:null`, `header:"a b"=""`, `/FAIL(ED|ING)/`, `/(?i)failed/`, `/^o-\d+$/`,
+			`.status=FAILED`, `.status=="FAILED"`, `.status!=gold`, `.customer.status=gold`, `.items.1.sku=y`, `.items.1.tags.1=]`,
+			`.items.0.n>=2`, `.total=12.5`, `.total=1.25e1`, `.total<100`, `.total>-100`, `.total<=12.50`, `.paid=false`, `.coupon=null`,
+			`.id=9223372036854775807`, `.id>9223372036854775806`, `.big>9007199254740992`, `.zip=007`, `."a.b"=1`, `.café=crème`,
+			`.at>2026-02-28`, `.status!=3`, `.note="a \"quoted\" }, text\\"`,
+		},
+		false: {
+			`failed`, `FAILED silver`, `49`, `key:o-47`, `key:""`, `header:trace=t`, `header:span`, `header:null=""`, `/^FAILED/`,
+			`.status=gold`, `.sku=x`, `.missing!=1`, `.items.2.sku!=x`, `.items.-1.sku=y`, `.items.x=1`, `.status.0=F`, `.total="12.5"`,
+			`.total>100`, `.id=9223372036854775806`, `.id=9223372036854775808`, `.big=9007199254740992`, `.zip=7`, `.status>3`,
+		},
+	} {
+		for _, text := range queries {
+			q, err := Parse(text)
+			if err != nil {
+				t.Errorf("%s: %v", text, err)
+			} else if got := q.Match([]byte("o-4711"), []byte(order), traceHeaders, nil); got != want {
+				t.Errorf("%s: got %t", text, got)
+			}
+		}
+	}
+}
+
+func TestNullMatchesNothing(t *testing.T) {
+	for _, text := range []string{`key:""`, `""`, `//`, `.a!=1`} {
+		if q, _ := Parse(text); q.Match(nil, nil, func() []batch.Header { return nil }, nil) {
+			t.Errorf("%s matches a record with a null key and value", text)
+		}
+	}
+}
+
+func TestMatchDecoded(t *testing.T) {
+	decoder := func(data []byte) ([]byte, string) {
+		return map[byte][]byte{1: []byte(`"o-1"`), 2: []byte(`{"status":"FAILED"}`)}[data[4]], "test"
+	}
+	q, _ := Parse(`key:o-1 .status=FAILED FAIL /"status"/ raw`)
+	key, value := []byte("\x00\x00\x00\x00\x01k"), []byte("\x00\x00\x00\x00\x02raw")
+	if !q.Match(key, value, traceHeaders, decoder) || q.Match(key, value, traceHeaders, nil) {
+		t.Error("the record must match with the decoder, and only with it")
+	}
+}
+
+func TestParseErrors(t *testing.T) {
+	for text, want := range map[string]string{
+		`"open`: "not closed", `"a"b`: "a space must follow", `key:`: "missing", `header:=1`: "missing", `/api/v1`: "a space must follow",
+		`/open`: "no closing slash", `/a\`: "no closing slash", `/(/`: "missing closing )", `/(a{30}){30}/`: "too complex",
+		`.status`: "needs a comparison", `.status = x`: "needs a comparison", `.a=`: "missing", `..a=1`: "missing",
+		strings.Repeat("a ", maxTerms+1): "more than 16 terms", strings.Repeat("a", MaxQueryBytes+1): "the limit is 1024",
+	} {
+		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.40s: %v, want %q", text, err, want)
+		}
+	}
+}
+
+// FuzzQuery checks that no query panics or allocates much (S4).
+func FuzzQuery(f *testing.F) {
+	for _, text := range []string{`key:k header:a=b /x{400}/ .a.0."b">=1e3 "t"`, `/(\pL{20}){20}/`, `new ProcessBuilder("id").start()`} {
+		f.Add(text, []byte(order))
+	}
+	f.Fuzz(func(t *testing.T, text string, value []byte) {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		if q, err := Parse(text); err == nil {
+			q.Match(value, value[:min(len(value), 4096)], traceHeaders, nil)
+		}
+		if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > 64<<20 {
+			t.Errorf("%q allocates %d bytes", text, after.TotalAlloc-before.TotalAlloc)
+		}
+	})
+}
+
+// FuzzLookup compares lookup with encoding/json.
+func FuzzLookup(f *testing.F) {
+	for _, name := range []string{"id", "note", "items", "café", "at", "none"} {
+		f.Add([]byte(order), name)
+		f.Add([]byte(order[:100]), name)
+	}
+	f.Fuzz(func(t *testing.T, document []byte, name string) {
+		got := lookup(document, []string{name})
+		d := json.NewDecoder(bytes.NewReader(document))
+		if first, _ := d.Token(); !json.Valid(document) || first != json.Delim('{') || !bytes.Equal(bytes.ToValidUTF8(document, nil), document) {
+			return
+		}
+		var want json.RawMessage
+		for d.More() && want == nil {
+			key, _ := d.Token()
+			if _ = d.Decode(&want); key != name {
+				want = nil
+			}
+		}
+		if !bytes.Equal(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	})
+}
+
+// FuzzDecimal compares decimal with math/big.
+func FuzzDecimal(f *testing.F) {
+	numbers := []string{"0", "-0.0", "0e5", "1", "10", "1.0e1", "0.010", "1e-2", "-1", "-1.5", "9223372036854775807", "9223372036854775806"}
+	for _, a := range numbers {
+		for _, b := range numbers {
+			f.Add(a, b)
+		}
+	}
+	f.Fuzz(func(t *testing.T, a, b string) {
+		x, okX := parseDecimal([]byte(a))
+		y, okY := parseDecimal([]byte(b))
+		if !okX || !okY || max(x.exponent, -x.exponent, y.exponent, -y.exponent) > 1000 {
+			return
+		}
+		bigX, okX := new(big.Rat).SetString(a)
+		bigY, okY := new(big.Rat).SetString(b)
+		if okX && okY && x.compare(&y) != bigX.Cmp(bigY) {
+			t.Errorf("%s compared with %s is %d", a, b, x.compare(&y))
+		}
+	})
+}
+
+func FuzzCursor(f *testing.F) {
+	f.Add((&Cursor{TopicID: "id", Backward: true, Bytes: 7, Parts: []Position{{Range{0, 1, 1<<63 - 1}, 5}, {Range{3, AtTime, End}, End}}}).String())
+	f.Add("AAAAAP8")
+	f.Fuzz(func(t *testing.T, text string) {
+		if c, err := ParseCursor(text); err == nil {
+			if again, err := ParseCursor(c.String()); err != nil || again.String() != c.String() {
+				t.Errorf("%+v does not survive its text form: %v", c, err)
+			}
+		}
+	})
+}
+
+func TestKeyPartitions(t *testing.T) {
+	client := kgo.StickyKeyPartitioner(nil).ForTopic("t")
+	for n := range 12 {
+		key := []byte("order-4711-x")[:n+1]
+		if got, want := KeyPartitions(key, 97)[0], client.Partition(&kgo.Record{Key: key}, 97); int(got) != want {
+			t.Errorf("%s: partition %d, but franz-go chooses %d", key, got, want)
+		}
+	}
+}
