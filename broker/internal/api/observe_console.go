@@ -64,10 +64,11 @@ func (c *Console) Refused(listener, host, why string) {
 	})
 }
 
-// splitAdvice splits an error of the form "what happened; what to do".
+// splitAdvice splits an error of the form "what happened; what to do". Quoted text is the client's, and never advice.
 func splitAdvice(text string) (reason, fix string) {
-	reason, fix, _ = strings.Cut(text, "; ")
-	return reason, fix
+	quoted := strings.LastIndexByte(text, '"') + 1
+	reason, fix, _ = strings.Cut(text[quoted:], "; ")
+	return text[:quoted] + reason, fix
 }
 
 // withoutDigits makes errors equal that differ only in a port, a size or a count.

@@ -78,7 +78,7 @@ func Serve(ln net.Listener, o Options) *Server {
 
 // start runs h on ln with the limits that both listeners share. failure is the log message if the listener fails.
 func start(ln net.Listener, conns int, config func() *tls.Config, log *slog.Logger, failure string, h *http.Server) *Server {
-	h.ReadHeaderTimeout, h.IdleTimeout, h.MaxHeaderBytes = 5*time.Second, 30*time.Second, headerBytes
+	h.ReadHeaderTimeout, h.IdleTimeout, h.MaxHeaderBytes = 5*time.Second, 30*time.Second, max(h.MaxHeaderBytes, headerBytes)
 	h.ErrorLog = slog.NewLogLogger(log.Handler(), slog.LevelDebug)
 	s := &Server{ln: ln, http: h}
 	var from net.Listener = limitListener{ln, make(chan struct{}, conns)}

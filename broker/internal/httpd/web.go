@@ -67,7 +67,8 @@ const (
 // ServeWeb takes ownership of ln and serves the console and the API on it. The caller must call Close.
 func ServeWeb(ln net.Listener, o WebOptions) *Server {
 	return start(ln, maxWebConns, o.TLS, o.Logger, "web listener failed; the console and the schema registry are unavailable",
-		&http.Server{Handler: WebHandler(o), ReadTimeout: 30 * time.Second, WriteTimeout: time.Minute})
+		&http.Server{Handler: WebHandler(o), ReadTimeout: 30 * time.Second, WriteTimeout: time.Minute,
+			MaxHeaderBytes: 128 << 10}) // the URL of a search holds a position for each partition
 }
 
 // WebHandler checks the host, the origin and the credentials of each request, in that order, and then routes it.

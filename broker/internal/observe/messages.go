@@ -180,7 +180,7 @@ type Refusal struct {
 	Resource  string      `json:"Resource"`
 	Name      string      `json:"Name"`
 	Reason    string      `json:"Reason"`
-	Fix       string      `json:"Fix"` // advice, or a command if it starts with "streambus "; may be empty
+	Fix       string      `json:"Fix"` // advice, which for a denial may be a command; may be empty
 	Count     int64       `json:"Count"`
 	First     time.Time   `json:"First"`
 	Last      time.Time   `json:"Last"`

@@ -48,7 +48,7 @@ func (c Client) Search(ctx context.Context, req search.Request, cursor *search.C
 		return Step{}, err
 	}
 	req.TopicID, req.Backward, req.Matches = cursor.TopicID, cursor.Backward, min(max(req.Matches, 1), search.MaxMatches)
-	if key, ok := query.Key(); ok && len(leaders) > 0 && !cursor.Following() {
+	if key, ok := query.Key(); ok && len(leaders) > 0 && !cursor.Following {
 		likely := search.KeyPartitions(key, len(leaders))
 		first := slices.DeleteFunc(cursor.Pending(), func(r search.Range) bool { return !slices.Contains(likely, r.Partition) })
 		if len(first) > 0 {

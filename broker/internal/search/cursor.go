@@ -11,11 +11,12 @@ import (
 // Cursor is the position of a search in all of its partitions. Its text form travels in URLs, so no broker keeps state
 // for a search. It grants nothing: every step is authorized anew.
 type Cursor struct {
-	TopicID  string // empty before the first step
-	Backward bool
-	Bytes    int64      // searched so far
-	Skipped  int64      // offsets that could not be searched
-	Parts    []Position // sorted by partition
+	TopicID   string // empty before the first step
+	Backward  bool
+	Following bool       // see Follow
+	Bytes     int64      // searched so far
+	Skipped   int64      // offsets that were not searched
+	Parts     []Position // sorted by partition
 }
 
 // Position is the position in one partition.
@@ -63,16 +64,22 @@ func (c *Cursor) Pending() (all []Range) {
 	return all
 }
 
-// Follow extends a forward search to the current end of each partition.
-func (c *Cursor) Follow() {
-	for i := range c.Parts {
-		c.Parts[i].To = End
+// Follow returns the backward search for the records that have arrived since this backward search began. If c itself
+// follows and has not finished, the rest counts as Skipped: following shows the newest records, however fast they arrive.
+func (c *Cursor) Follow() *Cursor {
+	next := &Cursor{TopicID: c.TopicID, Backward: true, Following: true}
+	if c.Following {
+		_, remaining, _ := c.Progress()
+		next.Bytes, next.Skipped = c.Bytes, c.Skipped+remaining
 	}
-}
-
-// Following reports whether Follow has extended the search since its last step.
-func (c *Cursor) Following() bool {
-	return slices.ContainsFunc(c.Parts, func(p Position) bool { return p.Origin >= 0 && p.To == End || p.From == End })
+	for _, p := range c.Parts {
+		from := p.Origin
+		if from < 0 && c.Following { // its leader did not respond
+			from = p.From
+		}
+		next.Parts = append(next.Parts, Position{Range{p.Partition, from, End}, End})
+	}
+	return next
 }
 
 // Advance applies the leaders' results of one step, and returns the first n matches. It moves past only those.
@@ -107,7 +114,7 @@ func (c *Cursor) Advance(results []*Result, n int) []Record {
 
 // String returns the text form: URL-safe base64 of varints.
 //
-//	backward | bytes | skipped | length of the topic ID | topic ID | { partition | from | to-from | origin-from }
+//	backward | following | bytes | skipped | length of the topic ID | topic ID | { partition | from | to-from | origin-from }
 func (c *Cursor) String() string {
 	var b []byte
 	put := func(all ...int64) {
@@ -115,11 +122,8 @@ func (c *Cursor) String() string {
 			b = binary.AppendVarint(b, n)
 		}
 	}
-	direction := int64(0)
-	if c.Backward {
-		direction = 1
-	}
-	put(direction, c.Bytes, c.Skipped, int64(len(c.TopicID)))
+	flag := map[bool]int64{true: 1}
+	put(flag[c.Backward], flag[c.Following], c.Bytes, c.Skipped, int64(len(c.TopicID)))
 	b = append(b, c.TopicID...)
 	for _, p := range c.Parts {
 		put(int64(p.Partition), p.From, p.To-p.From, p.Origin-p.From)
@@ -143,7 +147,7 @@ func ParseCursor(text string) (*Cursor, error) {
 		b = b[n:]
 		return v
 	}
-	c := &Cursor{Backward: get() != 0, Bytes: get(), Skipped: get()}
+	c := &Cursor{Backward: get() != 0, Following: get() != 0, Bytes: get(), Skipped: get()}
 	size := get()
 	if !valid || size < 0 || size > int64(len(b)) || c.Bytes < 0 || c.Skipped < 0 {
 		return nil, ErrCursor

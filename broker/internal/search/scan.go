@@ -168,7 +168,7 @@ func (s *Scanner) checkLimits() {
 // reserve reports whether the step may hold a chunk and a decompressed batch of these sizes.
 func (s *Scanner) reserve(chunk, plain int) bool {
 	const viewBytes = 2 * maxViews * 100
-	matches := 2 * 4 * s.req.Matches * min(s.req.FieldBytes, max(chunk, plain)) // four fields, before and after a merge
+	matches := 2 * s.req.Matches * min(5*s.req.FieldBytes, max(chunk, plain)) // before and after a merge
 	return s.Reserve == nil || s.Reserve(max(chunk, cap(s.chunk))+codec.MemoryFactor*plain+viewBytes+matches)
 }
 

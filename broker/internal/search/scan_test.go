@@ -252,20 +252,38 @@ func TestPagesAreOrderedByTime(t *testing.T) {
 	}
 }
 
-func TestFollowAndRetention(t *testing.T) {
+func TestFollow(t *testing.T) {
 	logs := openLogs(t, engine.Options{}, 1, 0)
-	l, c, req := logs[0], NewCursor([]int32{0}, End, End, false), Request{Matches: 2}
-	l.put(1, batch.None, "old")
-	l.flush()
-	for _, want := range []string{"", "0@1 0@2", "0@6 0@7"} {
-		if c.Follow(); offsetsOf(step(t, scannerOf(logs), req, c, false)) != want {
-			t.Fatalf("want %q at %+v", want, c)
+	l, c := logs[0], NewCursor([]int32{0}, 0, End, true)
+	for _, next := range []struct {
+		produce int
+		want    string
+	}{{5, "0@4 0@3, 0"}, {0, ", 0"}, {2, "0@6 0@5, 0"}, {5, "0@11 0@10, 3"}, {1, "0@12, 3"}} {
+		for range next.produce {
+			l.put(1, batch.None, "v")
 		}
-		l.put(2, batch.None, "a", "b", "c", "d")
-		if l.flush(); l.next == 9 {
-			if err := l.log.Trim(6); err != nil {
+		l.flush()
+		records := step(t, scannerOf(logs), Request{Matches: 2}, c, false)
+		if c = c.Follow(); fmt.Sprintf("%s, %d", offsetsOf(records), c.Skipped) != next.want {
+			t.Fatalf("got %s with %d skipped, want %s", offsetsOf(records), c.Skipped, next.want)
+		}
+	}
+}
+
+func TestRetentionOvertakes(t *testing.T) {
+	for backward, want := range map[bool]string{false: "0@0 0@4 0@5", true: "0@5 0@4"} {
+		logs := openLogs(t, engine.Options{}, 1, 0)
+		logs[0].put(1, batch.None, "a", "b", "c", "d", "e", "f")
+		logs[0].flush()
+		var got []Record
+		for c := NewCursor([]int32{0}, 0, End, backward); len(c.Pending()) > 0; {
+			got = append(got, step(t, scannerOf(logs), Request{Matches: 1}, c, false)...)
+			if err := logs[0].log.Trim(4); err != nil {
 				t.Fatal(err)
 			}
+		}
+		if offsetsOf(got) != want {
+			t.Errorf("got %s, want %s", offsetsOf(got), want)
 		}
 	}
 }

@@ -21,16 +21,21 @@ func (r *request) groups(q observe.GroupsQuery) []groupRow {
 	r.warnMissing(missing)
 	rows := make([]groupRow, len(groups))
 	for i, g := range groups {
-		rows[i].Group = g
-		for _, c := range g.Commits { // sorted
-			rows[i].Topics = append(rows[i].Topics, c.Topic)
-		}
-		rows[i].Topics = slices.Compact(rows[i].Topics)
-		if !slices.ContainsFunc(g.Partitions, func(p observe.PartitionLag) bool { return p.Lag() >= 0 }) {
-			rows[i].Lag, rows[i].Behind, rows[i].Partial = observe.Unknown, observe.Unknown, false
-		}
+		rows[i] = groupRowOf(g)
 	}
 	return rows
+}
+
+func groupRowOf(g observe.Group) groupRow {
+	row := groupRow{Group: g}
+	for _, c := range g.Commits { // sorted
+		row.Topics = append(row.Topics, c.Topic)
+	}
+	row.Topics = slices.Compact(row.Topics)
+	if !slices.ContainsFunc(g.Partitions, func(p observe.PartitionLag) bool { return p.Lag() >= 0 }) {
+		row.Lag, row.Behind, row.Partial = observe.Unknown, observe.Unknown, false
+	}
+	return row
 }
 
 func (r *request) groupTable(rows []groupRow) table[groupRow] {

@@ -46,12 +46,13 @@ const (
 // console serves all paths below prefix.
 type console struct {
 	Options
-	slots chan struct{} // one per request in progress
+	slots     chan struct{} // one per request in progress
+	downloads chan struct{} // one per record that is being sent
 }
 
 // New returns the handler of the console.
 func New(o Options) http.Handler {
-	c := &console{Options: o, slots: make(chan struct{}, maxRequests)}
+	c := &console{Options: o, slots: make(chan struct{}, maxRequests), downloads: make(chan struct{}, maxDownloads)}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+prefix+"/assets/{name}", serveAsset)
 	for _, rt := range allRoutes(o.ReadOnly) {
