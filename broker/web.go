@@ -56,6 +56,9 @@ func (b *Broker) openWeb(handlers *api.Server, rest http.Handler) {
 			"choose another address with --set web.listeners=http://127.0.0.1:PORT", "web", e.Addr(), "err", err)
 		return
 	}
+	if port := ln.Addr().(*net.TCPAddr).Port; port != int(e.Port) {
+		handlers.WebURL.Store(new(strings.ToLower(e.Name) + "://" + net.JoinHostPort(e.Host, fmt.Sprint(port))))
+	}
 	hosts := slices.Clone(c.Value("http.hosts").Items)
 	for _, l := range c.Listeners() {
 		hosts = append(hosts, advertisedHost(l))

@@ -116,29 +116,41 @@ func checkBroker(addr string) error {
 // Close closes the connections.
 func (c *Client) Close() { c.kgo.Close() }
 
-func (o *Options) security() (opts []kgo.Opt, err error) {
+// tlsConfig returns nil if no option asks for TLS.
+func (o *Options) tlsConfig() (*tls.Config, error) {
 	if (o.CertFile == "") != (o.KeyFile == "") {
 		return nil, fmt.Errorf("%w: a client certificate needs its key, and a key its certificate", ErrOptions)
 	}
-	if o.TLS || o.CAFile != "" || o.CertFile != "" || o.ServerName != "" || o.AllowCommonName {
-		conf := &tls.Config{ServerName: o.ServerName}
-		if o.CAFile != "" {
-			pem, err := textfile.Read(o.CAFile)
-			if err != nil {
-				return nil, fmt.Errorf("%w: %w", ErrOptions, err)
-			}
-			conf.RootCAs = x509.NewCertPool()
-			if !conf.RootCAs.AppendCertsFromPEM(pem) {
-				return nil, fmt.Errorf("%w: %s contains no PEM certificate", ErrOptions, o.CAFile)
-			}
+	if !o.TLS && o.CAFile == "" && o.CertFile == "" && o.ServerName == "" && !o.AllowCommonName {
+		return nil, nil
+	}
+	conf := &tls.Config{ServerName: o.ServerName}
+	if o.CAFile != "" {
+		pem, err := textfile.Read(o.CAFile)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 		}
-		if o.CertFile != "" {
-			pair, err := loadKeyPair(o.CertFile, o.KeyFile)
-			if err != nil {
-				return nil, fmt.Errorf("%w: client certificate: %w", ErrOptions, err)
-			}
-			conf.Certificates = []tls.Certificate{pair}
+		conf.RootCAs = x509.NewCertPool()
+		if !conf.RootCAs.AppendCertsFromPEM(pem) {
+			return nil, fmt.Errorf("%w: %s contains no PEM certificate", ErrOptions, o.CAFile)
 		}
+	}
+	if o.CertFile != "" {
+		pair, err := loadKeyPair(o.CertFile, o.KeyFile)
+		if err != nil {
+			return nil, fmt.Errorf("%w: client certificate: %w", ErrOptions, err)
+		}
+		conf.Certificates = []tls.Certificate{pair}
+	}
+	return conf, nil
+}
+
+func (o *Options) security() (opts []kgo.Opt, err error) {
+	conf, err := o.tlsConfig()
+	if err != nil {
+		return nil, err
+	}
+	if conf != nil {
 		if o.AllowCommonName && o.Dial == nil {
 			opts = append(opts, kgo.Dialer(commonNameDialer(conf, min(o.Timeout, 5*time.Second))))
 		} else {

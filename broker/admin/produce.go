@@ -28,6 +28,9 @@ type ProduceOptions struct {
 	Acks        string            // all, leader or none
 	Flush       int               // maximum number of queued records; at least 1000
 	Made        func()            // optional; called if the cluster auto-created the topic
+
+	// Convert, if set, changes each record before it is sent. After its first error, no further record is read.
+	Convert func(*Record) error
 }
 
 // Header is a record header. A nil value is null.
@@ -73,7 +76,7 @@ func (c *Client) Produce(ctx context.Context, p ProduceOptions, in io.Reader) ([
 	go func() {
 		defer close(records)
 		placed := reader.Has('p')
-		for {
+		for n := 1; ; n++ {
 			rec, err := reader.Read()
 			if err != nil {
 				if !errors.Is(err, io.EOF) {
@@ -85,6 +88,12 @@ func (c *Client) Produce(ctx context.Context, p ProduceOptions, in io.Reader) ([
 				rec.Partition = p.Partition
 			}
 			rec.Headers = append(rec.Headers, headers...)
+			if p.Convert != nil {
+				if err := p.Convert(rec); err != nil {
+					readErr = fmt.Errorf("record %d of the input: %w", n, err)
+					return
+				}
+			}
 			select {
 			case records <- rec:
 			case <-ctx.Done():

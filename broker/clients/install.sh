@@ -46,6 +46,7 @@ fetch kafka-3 "$here/java/kafka-3.xml" jars "$here/java/kafka-3.xml"
 fetch kafka-4 "$here/java/kafka-4.xml" jars "$here/java/kafka-4.xml"
 fetch junit "$here/java/junit.xml" jars "$here/java/junit.xml"
 fetch mirror "$here/java/mirror.xml" jars "$here/java/mirror.xml"
+fetch avro "$here/java/avro.xml" jars "$here/java/avro.xml"
 fetch python "$here/python/requirements.txt" venv "$here/python/requirements.txt"
 fetch node "$here/node/package.json" npms
 fetch sarama "$here/sarama/go.sum" true

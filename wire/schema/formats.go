@@ -1,11 +1,26 @@
 package schema
 
 import (
+	"slices"
+
 	"github.com/streambus/streambus/wire/schema/avro"
 	"github.com/streambus/streambus/wire/schema/compat"
 	"github.com/streambus/streambus/wire/schema/jsonschema"
 	"github.com/streambus/streambus/wire/schema/proto"
 )
+
+// Imports returns the names of the references that a text needs: the imports of a .proto file that are not built in, or
+// the other documents that a JSON Schema refers to. An Avro schema does not tell them from misspelled types.
+func Imports(t Type, text string) ([]string, error) {
+	switch t {
+	case Protobuf:
+		paths, err := proto.Imports(text)
+		return slices.DeleteFunc(paths, proto.IsBuiltin), err
+	case JSON:
+		return jsonschema.Imports([]byte(text))
+	}
+	return nil, nil
+}
 
 type avroFormat struct{ *avro.Schema }
 

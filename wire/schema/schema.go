@@ -49,6 +49,19 @@ func ParseType(name string) (Type, error) {
 	return "", fmt.Errorf("unknown schema type %.40q: use AVRO, PROTOBUF or JSON", name)
 }
 
+// Title returns the format's name for people.
+func (t Type) Title() string {
+	switch t {
+	case Avro, "":
+		return "Avro"
+	case Protobuf:
+		return "Protobuf"
+	case JSON:
+		return "JSON Schema"
+	}
+	return string(t)
+}
+
 // Reference is a resolved reference. Name is how the referring text names it: an Avro type, the path of a Protobuf
 // import, or the URL in a $ref.
 type Reference struct {

@@ -31,7 +31,7 @@ func variableOf(flag string) string {
 
 // isClientVariable reports whether a variable configures the admin commands rather than a broker.
 func isClientVariable(variable string) bool {
-	found := variable == serversVariable
+	found := variable == serversVariable || variable == registryVariable
 	var r remote
 	c := &cobra.Command{}
 	r.flags(c)

@@ -26,6 +26,12 @@ type jsonRecord struct {
 	Key       any      `json:"key"`
 	Value     any      `json:"value"`
 	Headers   []header `json:"headers"`
+
+	// With --decode: the schema of the key and the value, or why they could not be decoded.
+	KeySchema   string `json:"key_schema,omitempty"`
+	KeyError    string `json:"key_error,omitempty"`
+	ValueSchema string `json:"value_schema,omitempty"`
+	ValueError  string `json:"value_error,omitempty"`
 }
 
 type header struct {
@@ -36,6 +42,7 @@ type header struct {
 func topicConsume(r *remote) *cobra.Command {
 	o := admin.ConsumeOptions{}
 	var from, layout, null, where string
+	var decode bool
 	c := &cobra.Command{
 		Use: "consume TOPIC[:PARTITION,...]", Short: "Consume records and print them to stdout", Args: cobra.ExactArgs(1),
 		Long: `Consume records and print them until interrupted, until --max records, or with --exit-at-end up to the current end offsets.
@@ -49,15 +56,17 @@ A layout consists of %t (topic), %p (partition), %o (offset), %d (timestamp in m
 %H (number of headers) and %h{...} (each header). Keys and values can be encoded as %v{quoted}, %v{hex} or %v{base64}, and
 timestamps formatted as %d{go#2006-01-02 15:04:05#}. On a terminal, control characters are escaped, as in \x1b. With
 --format json, each record is one line.
+` + decodeHelp + `
 
---where prints only the records that match a query, as in the web console's search. The command still reads all records,
-and does not decode schemas. With --group, it also commits those that do not match.
+--where prints only the records that match a query, as in the web console's search. The command still reads all records.
+With --decode, the query applies to their JSON. With --group, it also commits those that do not match.
 ` + search.Syntax + "\n\n" + positionsHelp + "\n" + copyHelp,
 		Example: `  streambus topic consume orders                                 # new records
   streambus topic consume orders --from start --exit-at-end      # all existing records
   streambus topic consume orders:0 --from -10 --max 10 --layout '%o %k=%v\n'
   streambus topic consume orders --from @-1h --format json | jq .value
   streambus topic consume orders --from start --exit-at-end --where 'key:o-4711 .status=FAILED'
+  streambus topic consume orders --decode                        # Avro, Protobuf or JSON Schema as JSON
   streambus topic consume orders --group billing --from start    # from the group's committed offsets
   streambus topic consume jobs --share-group workers --max 1     # take one job from a queue`,
 		RunE: r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) (err error) {
@@ -74,8 +83,19 @@ and does not decode schemas. With --group, it also commits those that do not mat
 			if err != nil {
 				return err
 			}
-			if r.format.json {
-				print = asJSON
+			var decoder *recordDecoder
+			if decode {
+				registry, err := r.openRegistry(ctx, a)
+				if err != nil {
+					return err
+				}
+				defer registry.Close()
+				// An interrupt must not look like a failure of the registry; each request has a timeout.
+				decoder = newRecordDecoder(context.WithoutCancel(ctx), registry, o.Topic, c.ErrOrStderr())
+				defer decoder.summarize()
+				o.Filter = decoder.filter(o.Filter)
+			} else if r.registry != "" {
+				return fmt.Errorf("%w: --schema-registry needs --decode", errUsage)
 			}
 			out := bufio.NewWriterSize(terminalSafe(c.OutOrStdout()), 1<<16)
 			silent := o.From.Kind != admin.AtEnd || o.ToEnd || o.Group+o.ShareGroup != "" || !isTerminal(c.ErrOrStderr())
@@ -87,9 +107,20 @@ and does not decode schemas. With --group, it also commits those that do not mat
 				return out.Flush()
 			}
 			var buf []byte
-			n, err := a.Consume(ctx, o, func(rec *admin.Record) error {
-				buf = print(buf[:0], rec)
-				_, err := out.Write(buf)
+			n, err := a.Consume(ctx, o, func(rec *admin.Record) (err error) {
+				var key, value decoded
+				if decode {
+					if key, value, err = decoder.decode(rec); err != nil {
+						return err
+					}
+					decoder.warn(rec, key, value)
+				}
+				if r.format.json {
+					buf = asJSON(buf[:0], rec, key, value)
+				} else {
+					buf = print(buf[:0], rec)
+				}
+				_, err = out.Write(buf)
 				return err
 			})
 			if left := out.Flush(); err == nil {
@@ -114,6 +145,8 @@ and does not decode schemas. With --group, it also commits those that do not mat
 	c.Flags().StringVar(&where, "where", "", "print only the records that match this `QUERY`")
 	c.Flags().StringVar(&layout, "layout", `%v\n`, "output format of each record")
 	c.Flags().StringVar(&null, "null", "", "print this `TEXT` for a null key or value (default: nothing)")
+	c.Flags().BoolVar(&decode, "decode", false, "print keys and values that have a schema as JSON")
+	r.registryFlag(c.Flags())
 	return c
 }
 
@@ -133,15 +166,16 @@ func recordFilter(text string) (func(*admin.Record) bool, error) {
 	}, nil
 }
 
-func asJSON(dst []byte, r *admin.Record) []byte {
+func asJSON(dst []byte, r *admin.Record, key, value decoded) []byte {
 	c := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset,
-		Time: r.Timestamp.UTC().Format(time.RFC3339Nano), Key: content(r.Key), Value: content(r.Value), Headers: []header{}}
+		Time: r.Timestamp.UTC().Format(time.RFC3339Nano), Key: key.content(r.Key), Value: value.content(r.Value), Headers: []header{},
+		KeySchema: key.schema, KeyError: key.err, ValueSchema: value.schema, ValueError: value.err}
 	for _, h := range r.Headers {
 		c.Headers = append(c.Headers, header{h.Key, content(h.Value)})
 	}
 	b, err := json.Marshal(c)
 	if err != nil {
-		panic("marshal record: " + err.Error()) // strings and numbers always marshal
+		panic("marshal record: " + err.Error()) // strings, numbers and decoded records always marshal
 	}
 	return append(append(dst, b...), '\n')
 }

@@ -105,7 +105,7 @@ func TestRecordsAreEscapedOnATerminal(t *testing.T) {
 }
 
 func TestRecordsInJSON(t *testing.T) {
-	b := asJSON(nil, &admin.Record{Topic: "t", Offset: 7, Key: nil, Value: []byte{0xff}, Headers: nil})
+	b := asJSON(nil, &admin.Record{Topic: "t", Offset: 7, Key: nil, Value: []byte{0xff}, Headers: nil}, decoded{}, decoded{})
 	var got map[string]any
 	if err := json.Unmarshal(b, &got); err != nil {
 		t.Fatal(err)

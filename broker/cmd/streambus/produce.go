@@ -21,6 +21,7 @@ func topicProduce(r *remote) *cobra.Command {
 	p := admin.ProduceOptions{}
 	var headers []string
 	var null string
+	var encode encodeFlags
 	c := &cobra.Command{
 		Use: "produce TOPIC", Short: "Produce records from stdin", Args: cobra.ExactArgs(1),
 		Long: `Produce records from stdin and print the acknowledged offsets. Each line is a record, unless --layout says otherwise.
@@ -37,11 +38,12 @@ A layout is text with these placeholders:
 
 An empty key or value is not null. --null NULL makes the text NULL null, and --null '' makes empty text null. A null value
 is a tombstone, which deletes its key from a compacted topic.
-` + copyHelp,
+` + encodeHelp + "\n" + copyHelp,
 		Example: `  echo hello | streambus topic produce orders
   printf 'alice:1\nbob:2\n' | streambus topic produce orders --layout '%k:%v\n'
   printf 'alice:NULL\n' | streambus topic produce latest --layout '%k:%v\n' --null NULL
-  streambus topic produce orders --compression zstd < lines.txt`,
+  streambus topic produce orders --compression zstd < lines.txt
+  streambus topic produce orders --encode < orders.ndjson`,
 		RunE: r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) (err error) {
 			p.Topic = args[0]
 			if p.HeaderList, err = headerList(headers); err != nil {
@@ -50,6 +52,9 @@ is a tombstone, which deletes its key from a compacted topic.
 			p.Layout = unescape(p.Layout)
 			if c.Flags().Changed("null") {
 				p.Null = &null
+			}
+			if p.Convert, err = encode.converter(ctx, r, a, p.Topic); err != nil {
+				return err
 			}
 			p.Made = func() {
 				fmt.Fprintf(c.ErrOrStderr(), "topic %s did not exist and was auto-created with the cluster's defaults\n", p.Topic)
@@ -67,6 +72,8 @@ is a tombstone, which deletes its key from a compacted topic.
 	c.Flags().StringArrayVar(&headers, "header", nil, "add the header `KEY=VALUE` to every record; repeatable")
 	c.Flags().StringVar(&p.Compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	c.Flags().StringVar(&p.Acks, "acks", "all", "required acknowledgements: all, leader or none")
+	encode.add(c)
+	r.registryFlag(c.Flags())
 	return c
 }
 

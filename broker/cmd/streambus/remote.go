@@ -20,10 +20,11 @@ import (
 
 // remote holds the flags of every command that connects to a cluster.
 type remote struct {
-	o       admin.Options
-	dataDir string
-	format  format
-	yes     bool
+	o        admin.Options
+	dataDir  string
+	registry string // --schema-registry
+	format   format
+	yes      bool
 }
 
 const connectionHelp = `

@@ -44,6 +44,9 @@ func describeConfigs(r *request) (listen.Pending, error) {
 		}
 		out.Configs = slices.Grow(out.Configs, len(entries))
 		for _, e := range entries {
+			if actual := r.s.WebURL.Load(); actual != nil && e.Name == "web.listeners" { // tools find the registry by it
+				e.Value = actual
+			}
 			out.Configs = append(out.Configs, settingOf(e, &req))
 		}
 		resp.Results = append(resp.Results, out)

@@ -84,6 +84,8 @@ type Security struct {
 // connections, and the budgets for forwarding and listings.
 type Server struct {
 	Options
+	// WebURL is the address of the web listener, once it has taken a free port instead of a configured one.
+	WebURL atomic.Pointer[string]
 	// the advertised versions; a field, since handlers cannot refer to table without an initialization cycle
 	ranges         []wire.Range
 	metadata       metadataView

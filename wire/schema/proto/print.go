@@ -89,7 +89,7 @@ func (p *printer) newScope(m *pb.DescriptorProto, prefix string) *scope {
 	s := &scope{DescriptorProto: m, prefix: prefix, implicit: map[string]int{}}
 	groups := map[string]bool{}
 	for _, f := range slices.Concat(m.Field, m.Extension) {
-		if f.GetType() == pb.FieldDescriptorProto_TYPE_GROUP {
+		if isGroup(f) {
 			groups[f.GetTypeName()] = true
 		}
 	}
@@ -103,6 +103,10 @@ func (p *printer) newScope(m *pb.DescriptorProto, prefix string) *scope {
 		}
 	}
 	return s
+}
+
+func isGroup(f *pb.FieldDescriptorProto) bool {
+	return f.GetType() == pb.FieldDescriptorProto_TYPE_GROUP
 }
 
 // declare prints the declared messages before position end.
@@ -144,6 +148,9 @@ func (p *printer) body(m *pb.DescriptorProto, prefix string) {
 			})
 		}
 		fields = fields[n:]
+	}
+	if !slices.ContainsFunc(m.Extension, isGroup) {
+		p.declare(s, len(m.NestedType))
 	}
 	for _, f := range m.Extension {
 		p.before(s, f)
