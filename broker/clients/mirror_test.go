@@ -28,7 +28,9 @@ var mirroredTopics = map[string]map[string]string{
 
 // unmirroredSettings are the settings that only one cluster has or that MirrorMaker 2 excludes.
 var unmirroredSettings = []string{
-	"compressed.records.check", "mirror.enable", // StreamBus only
+	"compressed.records.check", "mirror.enable", "schema.registry.managed", // StreamBus only
+	"confluent.key.schema.validation", "confluent.key.subject.name.strategy",
+	"confluent.value.schema.validation", "confluent.value.subject.name.strategy",
 	"follower.replication.throttled.replicas", "leader.replication.throttled.replicas", "message.timestamp.type",
 	"min.insync.replicas", "unclean.leader.election.enable",
 }

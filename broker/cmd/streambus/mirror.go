@@ -70,7 +70,9 @@ func (m *mirrorFlags) cutoverCommand() *cobra.Command {
 		Short: "Catch up, verify, and let producers write to the mirror topics",
 		Long: `Stop the source's producers and consumers first. The command mirrors until the source has received nothing for 3 seconds,
 verifies as ` + "`streambus mirror verify`" + ` does, and prints that table to stderr. If nothing differs, the topics accept producers
-from then on, and transactions that the source's producers have left open are aborted. Otherwise no topic is cut over.`,
+from then on, and transactions that the source's producers have left open are aborted. Otherwise no topic is cut over.
+
+The schema registry's topic _schemas is cut over only if --topic selects it. Do that last, once the old registry is read-only.`,
 		Example: "  streambus mirror cutover --from kafka-1:9092 --topic orders --topic 'payments-*'",
 		RunE: m.run(func(ctx context.Context, c *cobra.Command, target, source *admin.Client) error {
 			m.o.Report = func(checks []admin.MirrorCheck) {
@@ -117,7 +119,7 @@ func (m *mirrorFlags) register(c *cobra.Command) {
 	f.StringVar(&m.from.User, "from-sasl-user", "", "--sasl-user `NAME` for the source")
 	f.StringVar(&m.from.PasswordFile, "from-sasl-password-file", "", "--sasl-password-file `FILE` for the source")
 	f.StringVar(&m.from.TokenFile, "from-sasl-token-file", "", "--sasl-token-file `FILE` for the source")
-	f.StringSliceVar(&m.o.Topics, "topic", nil, "`NAME` or pattern (orders-*) of topics; default: all whose names do not begin with _")
+	f.StringSliceVar(&m.o.Topics, "topic", nil, "`NAME` or pattern (orders-*) of topics; default: all whose names do not begin with _, and for mirror and verify also _schemas")
 	f.IntVar(&m.o.Replicas, "replication-factor", 0, "replication factor of new mirror topics (default: the target's)")
 	f.BoolVar(&m.o.ACLs, "acls", true, "mirror the ACLs of the topics, of groups and of transactional IDs; --rules is the same flag")
 	f.BoolVar(&m.o.ACLs, "rules", true, "")

@@ -107,6 +107,11 @@ func (s *state) decideDeleteVersion(subject string, number int32, permanent bool
 	} else {
 		v.Deleted = true
 		c.set(k, encodeVersion(v))
+		for _, other := range s.ids[idKey{v.context, v.ID}] {
+			if other.conflict { // it would now have the earliest record, and so own the ID
+				c.set(key{kindSchema, other.Subject, other.Number}, encodeVersion(other.Version))
+			}
+		}
 	}
 	return c, nil
 }

@@ -68,17 +68,7 @@ type Registry struct {
 
 // Open returns a Registry, which the caller must close. It does not wait for the state to load.
 func Open(ctx context.Context, o Options) (*Registry, error) {
-	r := &Registry{o: o, replica: &replica{state: newState()}, advanced: make(chan struct{}), writer: make(chan struct{}, 1)}
-	r.ctx, r.cancel = context.WithCancel(context.Background())
-	r.parser = newParser(func(k versionKey) *Schema {
-		r.mu.RLock()
-		defer r.mu.RUnlock()
-		v, _ := r.replica.version(k.subject, k.number, WithDeleted)
-		return v.Schema
-	})
-	for i := range r.subjects {
-		r.subjects[i] = make(chan struct{}, 1)
-	}
+	r := newRegistry(o)
 	var err error
 	r.unwatch, err = o.Topics.Watch(ctx, func(e topics.Event) {
 		if e.Topic.Name == topics.SchemasTopic && r.route().managed || e.Kind != topics.Deleted && e.Topic.Schemas.Enabled() {
@@ -91,6 +81,21 @@ func Open(ctx context.Context, o Options) (*Registry, error) {
 	}
 	o.Topics.Store().Watch(func(*meta.Image) { r.route() })
 	return r, nil
+}
+
+func newRegistry(o Options) *Registry {
+	r := &Registry{o: o, replica: &replica{state: newState()}, advanced: make(chan struct{}), writer: make(chan struct{}, 1)}
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	r.parser = newParser(func(k versionKey) *Schema {
+		r.mu.RLock()
+		defer r.mu.RUnlock()
+		v, _ := r.replica.version(k.subject, k.number, WithDeleted)
+		return v.Schema
+	})
+	for i := range r.subjects {
+		r.subjects[i] = make(chan struct{}, 1)
+	}
+	return r
 }
 
 // Close fails the requests that wait, and returns when the background work has ended. A nil Registry is closed.

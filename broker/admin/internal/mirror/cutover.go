@@ -18,6 +18,7 @@ import (
 func Cutover(ctx context.Context, source, target *Cluster, o Options) ([]string, error) {
 	o.Once = true
 	m := newMirror(source, target, o)
+	m.cutover = true
 	v, err := m.run(ctx)
 	switch {
 	case errors.Is(err, errAllCutOver): // an earlier cutover may have died before its last step

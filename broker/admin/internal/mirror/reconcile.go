@@ -312,6 +312,10 @@ func (m *mirror) reportTopics(s *snapshot) {
 		}
 	}
 	for _, name := range s.unselected {
-		m.progress.noteTopic(name, "not mirrored, because the name begins with _; --topic '*' selects all topics")
+		if name == schemasTopic && !m.failback {
+			m.progress.noteTopic(name, "not selected, because "+m.whyUnselected(name))
+		} else {
+			m.progress.noteTopic(name, "not mirrored, because the name begins with _; --topic '*' selects all topics")
+		}
 	}
 }

@@ -42,6 +42,7 @@ type mirror struct {
 	selection      selection
 	source, target *Cluster
 	failback       bool
+	cutover        bool
 	writer         string // identifies this process in claims
 
 	store          *store

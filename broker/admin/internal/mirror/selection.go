@@ -8,10 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// selection holds topic names and patterns. An empty one selects every topic whose name does not begin with "_".
+// selection holds topic names and patterns. An empty one selects every topic whose name does not begin with "_";
+// mirror.includes adds schemasTopic.
 type selection []string
 
 const wildcards = `*?[\`
+
+// schemasTopic stores a schema registry.
+const schemasTopic = "_schemas"
 
 // neverMirrored are the topics that describe a cluster itself. Not every broker version marks them as internal.
 var neverMirrored = []string{

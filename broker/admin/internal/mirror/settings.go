@@ -36,7 +36,7 @@ const timestampDifference = "message.timestamp.difference.max.ms"
 
 // clusterSpecific reports whether a setting refers to the brokers or the storage of its own cluster.
 func clusterSpecific(key string) bool {
-	return key == mirrorEnable || strings.HasSuffix(key, ".throttled.replicas") ||
+	return key == mirrorEnable || key == "schema.registry.managed" || strings.HasSuffix(key, ".throttled.replicas") ||
 		strings.HasPrefix(key, "remote.") || strings.HasPrefix(key, "local.retention.")
 }
 

@@ -59,6 +59,9 @@ func (m *mirror) observe(ctx context.Context) (*snapshot, error) {
 	if !m.failback {
 		m.target.describeSettings(ctx, targets)
 	}
+	if len(m.selection) == 0 {
+		s.leaveOwnRegistry()
+	}
 	for _, t := range s.topics {
 		if m.failback {
 			t.classifyFailback(len(m.selection) > 0)
@@ -67,6 +70,33 @@ func (m *mirror) observe(ctx context.Context) (*snapshot, error) {
 		}
 	}
 	return s, ctx.Err()
+}
+
+// includes reports whether a topic is selected. By default a schema registry is mirrored, but not cut over with the
+// other topics: its clients keep using the old registry for a while, and the target needs the schemas that they add.
+func (m *mirror) includes(topic string) bool {
+	return m.selection.includes(topic) || len(m.selection) == 0 && topic == schemasTopic && !m.failback && !m.cutover
+}
+
+// whyUnselected explains why the default selection leaves a topic out.
+func (m *mirror) whyUnselected(topic string) string {
+	switch {
+	case topic != schemasTopic || m.failback:
+		return "its name begins with _"
+	case m.cutover:
+		return "it goes last: make the old schema registry read-only, then cut over with --topic " + schemasTopic
+	}
+	return "the target has a schema registry of its own (see `streambus schema import`)"
+}
+
+// leaveOwnRegistry deselects the source's schema registry if the target has one of its own.
+func (s *snapshot) leaveOwnRegistry() {
+	at := slices.IndexFunc(s.topics, func(t *topic) bool {
+		return t.name == schemasTopic && t.target != nil && t.target.err == nil && !t.target.settings[mirrorEnable].override
+	})
+	if at >= 0 {
+		s.topics, s.unselected = slices.Delete(s.topics, at, at+1), append(s.unselected, schemasTopic)
+	}
 }
 
 // selectTopics pairs the selected topics of the source, and those that were mirrored from it earlier, with the target's.
@@ -81,14 +111,14 @@ func (m *mirror) selectTopics(source, target metadata) *snapshot {
 	}
 	names := m.selection.literals()
 	for name := range source.topics {
-		if m.selection.includes(name) {
+		if m.includes(name) {
 			names = append(names, name)
 		} else if len(m.selection) == 0 && !slices.Contains(neverMirrored, name) {
 			s.unselected = append(s.unselected, name)
 		}
 	}
 	for name := range target.topics {
-		if r := record(name); r != nil && r.SourceCluster == source.clusterID && m.selection.includes(name) && !m.failback {
+		if r := record(name); r != nil && r.SourceCluster == source.clusterID && m.includes(name) && !m.failback {
 			names = append(names, name)
 		}
 	}

@@ -68,7 +68,7 @@ func (m *mirror) gatherEvidence(ctx context.Context, s *snapshot) evidence {
 // checkSelection points out topics that the operator may believe to be mirrored.
 func (m *mirror) checkSelection(ctx context.Context, s *snapshot) (checks []Check) {
 	for _, name := range s.unselected {
-		checks = append(checks, Check{"topic", name, "present", "", Note, "not selected, because its name begins with _"})
+		checks = append(checks, Check{"topic", name, "present", "", Note, "not selected, because " + m.whyUnselected(name)})
 	}
 	if len(m.selection) > 0 && len(m.selection.literals()) == len(m.selection) {
 		return checks
