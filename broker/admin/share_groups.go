@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,13 +41,19 @@ func shareMembers(g kadm.DescribedShareGroup) (rows []Member) {
 	return rows
 }
 
-// shareOffsets returns a share group's start offsets. A group that does not exist has none.
+// shareOffsets returns a share group's start offsets. A group that does not exist has none. It retries until ctx ends,
+// because franz-go does not wait for a cluster's first coordinator.
 func (c *Client) shareOffsets(ctx context.Context, group string) (kadm.ShareOffsets, error) {
-	all, err := c.kadm.DescribeShareGroupOffsets(ctx, group)
-	if err == nil {
-		err = errors.Join(all[group].Err, all[group].Offsets.Error())
+	for {
+		all, err := c.kadm.DescribeShareGroupOffsets(ctx, group)
+		err = cmp.Or(err, all[group].Err, all[group].Offsets.Error())
+		if retriable(err) {
+			if wait(ctx, retryBackoff); ctx.Err() == nil {
+				continue
+			}
+		}
+		return all[group].Offsets, err
 	}
-	return all[group].Offsets, err
 }
 
 // shareLags returns the Lags rows of a share group. They name no member, because many may consume a partition.
