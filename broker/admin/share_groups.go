@@ -47,7 +47,7 @@ func (c *Client) shareOffsets(ctx context.Context, group string) (kadm.ShareOffs
 	for {
 		all, err := c.kadm.DescribeShareGroupOffsets(ctx, group)
 		err = cmp.Or(err, all[group].Err, all[group].Offsets.Error())
-		if retriable(err) {
+		if err != nil && retriable(err) {
 			if wait(ctx, retryBackoff); ctx.Err() == nil {
 				continue
 			}
