@@ -3,9 +3,13 @@ package broker
 import (
 	"context"
 	"errors"
+	"net/netip"
 
+	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/api"
+	"github.com/streambus/streambus/broker/internal/audit"
 	"github.com/streambus/streambus/broker/internal/observe"
+	"github.com/streambus/streambus/broker/internal/registry"
 )
 
 // newConsole returns what the broker records for the console, or nil if no console can show it. A member of a cluster
@@ -15,6 +19,9 @@ func (b *Broker) newConsole() *api.Console {
 		return nil
 	}
 	console := api.NewConsole()
+	console.Decoder = func(ctx context.Context, who audit.Actor, host netip.Addr, acls *acl.Set) api.Decoder {
+		return b.schemas.As(registry.User{Actor: who, Host: host, ACLs: acls, Request: "search"}).Decoder(ctx)
+	}
 	b.audit.OnDenied(console.Denied)
 	return console
 }

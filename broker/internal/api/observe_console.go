@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"runtime"
 	"strings"
 	"time"
@@ -12,7 +13,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/observe"
 	"github.com/streambus/streambus/broker/internal/quota"
-	"github.com/streambus/streambus/broker/internal/search"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -21,13 +21,19 @@ type Console struct {
 	History     *observe.History
 	Connections observe.Connections
 	Refusals    observe.Refusals
-	// Decoder returns the decoder for one step of a search, which uses only the schemas that may allows. It is optional.
-	Decoder func(ctx context.Context, topic string, may func(acl.Op, acl.Type, string) bool) search.Decoder
+	// Decoder returns the decoder for one step of a client's search. acls is nil if the client may read every schema.
+	Decoder func(ctx context.Context, who audit.Actor, host netip.Addr, acls *acl.Set) Decoder
 
 	searches chan struct{} // one for each step in progress
 }
 
-// NewConsole returns an empty Console. Searches get at most a quarter of the processors.
+// Decoder decodes records by their schemas.
+type Decoder interface {
+	Decode(data []byte) (json []byte, schema string) // see search.Decoder
+	Incomplete() bool                                // data that may have a schema could not be decoded
+}
+
+// NewConsole returns an empty Console, whose Decoder the caller must set. Searches get at most a quarter of the processors.
 func NewConsole() *Console {
 	return &Console{History: observe.NewHistory(time.Now()), searches: make(chan struct{}, max(runtime.GOMAXPROCS(0)/4, 1))}
 }

@@ -43,15 +43,19 @@ func (c *caller) groupReports(ctx context.Context, q observe.GroupsQuery) (repor
 
 func (c *caller) groupReport(id string, g group.Inspection, q observe.GroupsQuery) observe.GroupReport {
 	s := c.session.s
-	out, now := observe.GroupReport{ID: id, State: g.State}, s.Now()
+	out, now := observe.GroupReport{ID: id, State: g.State, Share: g.Share}, s.Now()
 	commits := map[group.TopicPartition]observe.Commit{}
 	wanted := func(tp group.TopicPartition) bool {
 		return (q.Topic == "" || tp.Topic == q.Topic) && c.mayDescribe(tp.Topic) && s.metadata.exists(tp.Topic, tp.Partition) == nil
 	}
 	for _, o := range g.Offsets {
 		if wanted(o.TopicPartition) {
-			commits[o.TopicPartition] = observe.Commit{Topic: o.Topic, Partition: o.Partition, Offset: max(int64(o.Offset), -1),
-				Age: max(now.Sub(o.At), 0), Unchanged: max(now.Sub(o.Changed), 0), Owner: -1, Subscribed: g.Subscribed(o.Topic)}
+			commit := observe.Commit{Topic: o.Topic, Partition: o.Partition, Offset: max(int64(o.Offset), -1), Finished: o.Finished,
+				Owner: -1, Subscribed: g.Subscribed(o.Topic)}
+			if !g.Share {
+				commit.Age, commit.Unchanged = max(now.Sub(o.At), 0), max(now.Sub(o.Changed), 0)
+			}
+			commits[o.TopicPartition] = commit
 		}
 	}
 	for i, m := range g.Members {
@@ -64,6 +68,7 @@ func (c *caller) groupReport(id string, g group.Inspection, q observe.GroupsQuer
 			}
 			if commit.Owner, commit.Subscribed = i, true; ok || wanted(tp) {
 				commits[tp] = commit
+				out.Members[i].Partitions++
 			}
 		}
 	}
@@ -86,15 +91,15 @@ const positionsTime = time.Second
 // positions locates offsets in the partitions that this broker leads and the caller may describe.
 func (c *caller) positions(ctx context.Context, offsets []observe.Offset) []observe.Position {
 	s := c.session.s
-	out, deadline := make([]observe.Position, len(offsets)), time.Now().Add(positionsTime)
-	reads, cancel := context.WithDeadline(ctx, deadline) // bounds the waits for tiered storage
+	ctx, cancel := context.WithTimeout(ctx, positionsTime) // also ends a wait for tiered storage
 	defer cancel()
+	out := make([]observe.Position, len(offsets))
 	var buffer []byte
 	for i, o := range offsets {
 		if !c.mayDescribe(o.Topic) {
 			continue
 		}
-		log, err := s.leaderLog(reads, o.Topic, o.Partition)
+		log, err := s.leaderLog(ctx, o.Topic, o.Partition)
 		if err != nil {
 			continue
 		}
@@ -105,7 +110,7 @@ func (c *caller) positions(ctx context.Context, offsets []observe.Offset) []obse
 			continue
 		}
 		p.Next, p.Behind = max(o.Offset, p.Start), observe.Unknown
-		if time.Now().After(deadline) || ctx.Err() != nil {
+		if ctx.Err() != nil {
 			continue
 		}
 		if next, ms, err := search.FirstRecord(log, batch.Offset(p.Next), high, &buffer); err == nil && next == high {
@@ -124,11 +129,11 @@ const maxSampledOffsets = 50_000
 // watermark can only be too new.
 func (s *Server) sampleGroups(ctx context.Context) (samples []observe.GroupSample) {
 	var groups []string
-	var commits [][]group.Committed
+	var commits [][]group.TimedOffset
 	var partitions []observe.Offset
 	for _, coordinator := range s.Groups.Loaded() {
-		for _, id := range coordinator.Offsets.Names() {
-			if all := coordinator.Offsets.All(id); len(partitions)+len(all) <= maxSampledOffsets {
+		for id, all := range coordinator.Admin.Positions {
+			if len(partitions)+len(all) <= maxSampledOffsets {
 				groups, commits = append(groups, id), append(commits, all)
 				for _, c := range all {
 					partitions = append(partitions, observe.Offset{Topic: c.Topic, Partition: c.Partition, Offset: -1})
@@ -147,9 +152,9 @@ func (s *Server) sampleGroups(ctx context.Context) (samples []observe.GroupSampl
 			}
 			sum, at := &samples[len(samples)-1], positions[observe.Offset{Topic: c.Topic, Partition: c.Partition, Offset: -1}]
 			sum.Partitions, sum.Known = sum.Partitions+1, sum.Known && at.Known
-			sum.Committed += min(int64(c.Offset), at.End)
+			sum.Committed += min(int64(c.Offset)+c.Finished, at.End)
 			sum.End += at.End
-			sum.Lag += max(at.End-int64(c.Offset), 0)
+			sum.Lag += max(at.End-int64(c.Offset)-c.Finished, 0)
 		}
 	}
 	return samples

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/memory"
 	"github.com/streambus/streambus/broker/internal/observe"
 	"github.com/streambus/streambus/broker/internal/partition"
@@ -45,9 +46,8 @@ func (c *caller) search(ctx context.Context, req search.Request) (*search.Result
 		Open:      func(index int32) (search.Log, error) { return s.leaderLog(reads, req.Topic, index) },
 		ReadBytes: int64(s.Quotas.MaxFetchBytes(c.id.User(), c.client)),
 	}
-	if s.Console.Decoder != nil {
-		scanner.Decoder = s.Console.Decoder(ctx, req.Topic, c.allowed)
-	}
+	decoder := s.Console.Decoder(ctx, c.actor(), c.id.Host, c.acls())
+	scanner.Decoder = decoder.Decode
 	if s.Memory != nil {
 		lease, held := s.Memory.Account(func(int64) {}).Lease(memory.Normal), 0 // a step ends before it counts as stalled
 		defer lease.Release()
@@ -63,8 +63,16 @@ func (c *caller) search(ctx context.Context, req search.Request) (*search.Result
 		return nil, err
 	}
 	throttle := s.Quotas.Record(time.Now(), quota.Fetch, c.id.User(), c.client, float64(result.ReadBytes))
-	result.TopicID, result.ThrottleMs = id, int64(throttleMs(throttle))
+	result.TopicID, result.ThrottleMs, result.Undecoded = id, int64(throttleMs(throttle)), decoder.Incomplete()
 	return result, nil
+}
+
+// acls returns the ACLs that apply to the caller, or nil if none do.
+func (c *caller) acls() *acl.Set {
+	if c.unrestricted() {
+		return nil
+	}
+	return c.authorizer().Set()
 }
 
 // leaderLog returns a partition that this broker leads. A new leader refuses until its high watermark has caught up,
@@ -82,10 +90,9 @@ func (s *Server) leaderLog(ctx context.Context, topic string, index int32) (sear
 
 // partitionLog implements search.Log.
 type partitionLog struct {
-	ctx     context.Context
-	p       *partition.Partition
-	log     tier.Log
-	aborted []engine.AbortedTxn // of the last read
+	ctx context.Context
+	p   *partition.Partition
+	log tier.Log
 }
 
 func (l *partitionLog) Bounds() (start, stable, high batch.Offset) {
@@ -103,10 +110,10 @@ func (l *partitionLog) OffsetForTime(ms int64) (batch.Offset, error) {
 
 func (l *partitionLog) Read(from, end batch.Offset, maxBytes int) (search.Span, error) {
 	got, err := l.log.Read(l.ctx, from, end, maxBytes)
-	l.aborted = got.Aborted
-	return &got.Span, err
+	return &recordSpan{got}, err
 }
 
-func (l *partitionLog) Aborted(dst []engine.AbortedTxn, _, _ batch.Offset) ([]engine.AbortedTxn, error) {
-	return append(dst, l.aborted...), nil
-}
+// recordSpan implements search.Span.
+type recordSpan struct{ tier.Records }
+
+func (s *recordSpan) Aborted() []engine.AbortedTxn { return s.Records.Aborted }

@@ -5,13 +5,16 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/group/consumer"
+	"github.com/streambus/streambus/broker/internal/group/share"
+	"github.com/streambus/streambus/engine/batch"
 )
 
-// Inspection is a group of either protocol, with what explains its lag.
+// Inspection is a group of any type, with what explains its lag.
 type Inspection struct {
 	State      string // Kafka's state name
+	Share      bool
 	Members    []InspectedMember
-	Offsets    []TimedOffset           // sorted
+	Offsets    []TimedOffset           // grouped by topic
 	Rebalances []RebalanceStart        // the latest under this coordinator, oldest first
 	Subscribed func(topic string) bool // may be called at any time
 }
@@ -22,9 +25,11 @@ type InspectedMember struct {
 	Assigned                           []TopicPartition
 }
 
-// TimedOffset is a committed offset with the times of its last commit, and of the commit that last changed it.
+// TimedOffset is a committed offset with the times of its last commit, and of the commit that last changed it. For a
+// share group it is the start offset, without times.
 type TimedOffset struct {
 	Committed
+	Finished    int64 // of a share group: the offsets above the start offset that need no delivery
 	At, Changed time.Time
 }
 
@@ -44,7 +49,7 @@ func (e *entry) remember(now time.Time, t transition) {
 	}
 }
 
-// Inspect returns a group. ok is false if it does not exist, is a share group, or the coordinator is closed.
+// Inspect returns a group. ok is false if it does not exist or the coordinator is closed.
 func (a *Admin) Inspect(id string) (out Inspection, ok bool) {
 	e, open := a.groups.find(id, false)
 	if !open {
@@ -53,21 +58,21 @@ func (a *Admin) Inspect(id string) (out Inspection, ok bool) {
 	out = Inspection{State: Empty.String(), Offsets: a.offsets.timed(id)}
 	var classic Description
 	var modern consumer.Description
-	topics := map[string]bool{}
+	topics, image := map[string]bool{}, a.offsets.topics()
 	if ok = e != nil && e.lockLive(); ok {
-		if e.group.share != nil {
-			e.mu.Unlock()
-			return out, false
-		}
 		out.State, out.Rebalances = e.group.state(), slices.Clone(e.rebalances)
-		if e.group.consumer != nil {
-			modern = e.group.consumer.Describe()
-		} else {
-			classic = e.group.classic.describe()
+		switch g := &e.group; {
+		case g.share != nil:
+			out.Share, out.Offsets, modern = true, shareOffsets(g.share, image), g.share.Describe(g.limits.shareTopics())
+		case g.consumer != nil:
+			modern = g.consumer.Describe()
+		default:
+			classic = g.classic.describe()
 		}
-		if subscribed, known := e.group.subscription(); known {
+		if !out.Share {
+			subscribed, known := e.group.subscription()
 			for _, o := range out.Offsets {
-				topics[o.Topic] = subscribed(o.Topic)
+				topics[o.Topic] = known && subscribed(o.Topic)
 			}
 		}
 		e.mu.Unlock()
@@ -79,7 +84,6 @@ func (a *Admin) Inspect(id string) (out Inspection, ok bool) {
 		}
 		out.Members = append(out.Members, one)
 	}
-	image := a.offsets.topics()
 	for _, m := range modern.Members {
 		one := InspectedMember{ID: m.ID, Instance: m.Instance, ClientID: m.ClientID, ClientHost: m.ClientHost}
 		for _, tp := range m.Assigned {
@@ -93,6 +97,39 @@ func (a *Admin) Inspect(id string) (out Inspection, ok bool) {
 	return out, ok || len(out.Offsets) > 0
 }
 
+// shareOffsets returns a share group's start offsets in the topics that exist.
+func shareOffsets(g *share.Group, image *consumer.Image) (all []TimedOffset) {
+	for _, o := range g.Partitions.Offsets() {
+		if name, exists := image.Name(o.Topic); exists && o.Start != share.Unresolved {
+			at := Committed{TopicPartition: TopicPartition{name, o.Partition}, Offset: batch.Offset(o.Start)}
+			all = append(all, TimedOffset{Committed: at, Finished: o.Finished})
+		}
+	}
+	return all
+}
+
+// Positions returns where each group is in its partitions, by group ID: the committed offsets, or the start offsets of
+// a share group. Each group's partitions are grouped by topic.
+func (a *Admin) Positions(yield func(id string, offsets []TimedOffset) bool) {
+	for _, id := range a.offsets.Names() {
+		if !yield(id, a.offsets.timed(id)) {
+			return
+		}
+	}
+	for key := range a.groups.shares.Range {
+		if e := key.(*entry); e.lockLive() {
+			var offsets []TimedOffset
+			if e.group.share != nil {
+				offsets = shareOffsets(e.group.share, a.offsets.topics())
+			}
+			id := e.group.id
+			if e.mu.Unlock(); !yield(id, offsets) {
+				return
+			}
+		}
+	}
+}
+
 // timed returns the group's committed offsets with their times.
 func (o *Offsets) timed(group string) (all []TimedOffset) {
 	now := o.topics()
@@ -101,7 +138,7 @@ func (o *Offsets) timed(group string) (all []TimedOffset) {
 	g := o.cache.get(group)
 	for _, tp := range g.partitions(false) {
 		if s := g.offsets[tp]; !s.recreated(now) {
-			all = append(all, TimedOffset{s.Committed, time.UnixMilli(s.committedMs), time.UnixMilli(s.changedMs)})
+			all = append(all, TimedOffset{s.Committed, 0, time.UnixMilli(s.committedMs), time.UnixMilli(s.changedMs)})
 		}
 	}
 	return all

@@ -41,6 +41,7 @@ const (
 	stuckAfter      = 30 * time.Second // six times the clients' default auto.commit.interval.ms
 	stormWindow     = 5 * time.Minute
 	stormRebalances = 4
+	maxRebalances   = 10               // that a coordinator keeps for a group
 	stormGap        = 10 * time.Second // rebalances closer together are one event, such as a deployment
 )
 
@@ -95,7 +96,7 @@ func (g *Group) owner(p *PartitionLag) string {
 func noMembers(g *Group) *Diagnosis {
 	_, committing := g.worst(func(p PartitionLag) bool { return p.Offset >= 0 && p.Age < stuckAfter })
 	p, _ := g.worst(PartitionLag.Waiting)
-	if len(g.Members) > 0 || p == nil || committing > 0 && g.Out > 0 { // consumers that use assign() never join
+	if len(g.Members) > 0 || p == nil || !g.Share && committing > 0 && g.Out > 0 { // consumers that use assign() never join
 		return nil
 	}
 	return &Diagnosis{Cause: NoMembers, Problem: true, Record: p.record(),
@@ -104,7 +105,7 @@ func noMembers(g *Group) *Diagnosis {
 }
 
 func rebalancing(g *Group) *Diagnosis {
-	if len(g.Members) == 0 {
+	if len(g.Members) == 0 || g.Share { // members of a share group keep consuming while others join
 		return nil
 	}
 	events, total, previous := 0, 0, stormWindow+stormGap
@@ -117,31 +118,26 @@ func rebalancing(g *Group) *Diagnosis {
 		}
 	}
 	settled := g.State == "Stable" || g.State == "Empty"
-	if events < stormRebalances && total < MaxRebalances && settled {
-		return nil
+	last := Rebalance{Reason: "its coordinator changed during a rebalance"}
+	if len(g.Rebalances) > 0 {
+		last = g.Rebalances[len(g.Rebalances)-1]
 	}
-	if len(g.Rebalances) == 0 { // it began under another coordinator
-		return &Diagnosis{Cause: Rebalancing, Text: "The group is rebalancing."}
-	}
-	last := g.Rebalances[len(g.Rebalances)-1]
-	switch storm := events >= stormRebalances || total == MaxRebalances; {
-	case storm && last.Age < stormWindow/2:
+	switch {
+	// A storm may be so fast that the history holds only its last seconds.
+	case events >= stormRebalances && last.Age < stormWindow/2, total == maxRebalances && last.Age < stormGap:
 		return &Diagnosis{Cause: Rebalancing, Problem: true,
-			Text: fmt.Sprintf("The group has rebalanced %d times in %s, most recently because %s.", total, Duration(stormWindow), last.Reason),
+			Text: fmt.Sprintf("The group has rebalanced %d times in %s, most recently because %s.", total, duration(stormWindow), last.Reason),
 			Advice: "Look for consumers that restart, or that exceed max.poll.interval.ms or session.timeout.ms. " +
 				"With group.instance.id, a restart causes no rebalance."}
 	case settled:
 		return nil
 	case last.Age >= stuckAfter:
 		return &Diagnosis{Cause: Rebalancing, Problem: true,
-			Text:   fmt.Sprintf("The group has been rebalancing for %s, because %s.", Duration(last.Age), last.Reason),
+			Text:   fmt.Sprintf("The group has been rebalancing for %s, because %s.", duration(last.Age), last.Reason),
 			Advice: "The rebalance waits until every member has polled. Look for one that is still processing records."}
 	}
 	return &Diagnosis{Cause: Rebalancing, Text: fmt.Sprintf("The group is rebalancing because %s.", last.Reason)}
 }
-
-// MaxRebalances is how many rebalances a coordinator reports for a group.
-const MaxRebalances = 10
 
 func unassigned(g *Group) *Diagnosis {
 	p, n := g.worst(func(p PartitionLag) bool { return p.Subscribed && p.Owner < 0 && p.Waiting() })
@@ -173,7 +169,7 @@ func openTransaction(g *Group) *Diagnosis {
 	}
 	return &Diagnosis{Cause: OpenTransaction, Problem: true, Record: p.record(),
 		Text: fmt.Sprintf("Partition %s%s is blocked at offset %d by a transaction that has been open for %s.",
-			p.name(), others(n), p.Stable, Duration(p.Behind)),
+			p.name(), others(n), p.Stable, duration(p.Behind)),
 		Advice: "Consumers with read_committed wait until its producer commits or aborts, or transaction.timeout.ms passes."}
 }
 
@@ -183,7 +179,7 @@ func throttled(g *Group) *Diagnosis {
 		return nil
 	}
 	return &Diagnosis{Cause: Throttled, Problem: true,
-		Text:   fmt.Sprintf("A fetch quota throttles %s, which is %s behind on partition %s.", g.owner(p), Duration(p.Behind), p.name()),
+		Text:   fmt.Sprintf("A fetch quota throttles %s, which is %s behind on partition %s.", g.owner(p), duration(p.Behind), p.name()),
 		Advice: "Raise consumer_byte_rate for its user or client ID."}
 }
 
@@ -192,9 +188,9 @@ func stuck(g *Group) *Diagnosis {
 	if p == nil {
 		return nil
 	}
-	what := fmt.Sprintf("has not committed for %s", Duration(p.Age))
+	what := fmt.Sprintf("has not committed for %s", duration(p.Age))
 	if p.Age < stuckAfter {
-		what = fmt.Sprintf("has committed the same offset for %s", Duration(p.Unchanged))
+		what = fmt.Sprintf("has committed the same offset for %s", duration(p.Unchanged))
 	}
 	return &Diagnosis{Cause: Stuck, Problem: true, Record: p.record(),
 		Text:   fmt.Sprintf("Partition %s%s is stuck at offset %d: %s %s.", p.name(), others(n), p.Offset, g.owner(p), what),
@@ -215,22 +211,22 @@ func trend(g *Group) Diagnosis {
 	case p == nil:
 		return Diagnosis{Cause: UpToDate, Text: "The group has consumed every record."}
 	case p.Behind < stuckAfter:
-		return Diagnosis{Cause: UpToDate, Text: fmt.Sprintf("The group is keeping up: its oldest uncommitted record is %s old.", Duration(p.Behind))}
+		return Diagnosis{Cause: UpToDate, Text: fmt.Sprintf("The group is keeping up: its oldest uncommitted record is %s old.", duration(p.Behind))}
 	case g.Period < 3*Interval:
 		return Diagnosis{Cause: Lagging, Record: p.record(),
-			Text: fmt.Sprintf("The group is %s behind; its rate is still being measured.", Duration(p.Behind))}
+			Text: fmt.Sprintf("The group is %s behind; its rate is still being measured.", duration(p.Behind))}
 	case g.Out > g.In:
 		left := time.Duration(min(float64(g.Lag)/(g.Out-g.In), 1e9) * float64(time.Second))
 		return Diagnosis{Cause: CatchingUp,
-			Text: fmt.Sprintf("The group is %s behind and will catch up in about %s.", Duration(p.Behind), Duration(left))}
+			Text: fmt.Sprintf("The group is %s behind and will catch up in about %s.", duration(p.Behind), duration(left))}
 	}
 	advice := "Add members, or make them process faster."
-	if _, n := g.worst(g.active); len(g.Members) >= n {
+	if _, n := g.worst(g.active); len(g.Members) >= n && !g.Share {
 		advice = "More members would have no partition to consume. Make them process faster, or add partitions."
 	}
 	return Diagnosis{Cause: TooSlow, Problem: true, Advice: advice,
 		Text: fmt.Sprintf("The group is %s behind and is not catching up: it consumes %s a second while %s arrive.",
-			Duration(p.Behind), records(int64(g.Out+0.5)), grouped(int64(g.In+0.5)))}
+			duration(p.Behind), records(int64(g.Out+0.5)), grouped(int64(g.In+0.5)))}
 }
 
 func others(n int) string {
@@ -255,18 +251,18 @@ func grouped(n int64) string {
 	return s
 }
 
-// Duration formats d in its two largest units, as in 3m10s.
-func Duration(d time.Duration) string {
+// duration formats d in its two largest units, as in 3m 10s.
+func duration(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {
 	case d < time.Second:
-		return fmt.Sprintf("%dms", max(d, 0).Milliseconds())
+		return fmt.Sprintf("%d ms", max(d, 0).Milliseconds())
 	case d < time.Minute:
 		return fmt.Sprintf("%ds", d/time.Second)
 	case d < time.Hour:
-		return strings.Replace(fmt.Sprintf("%dm%ds", d/time.Minute, d%time.Minute/time.Second), "m0s", "m", 1)
+		return strings.Replace(fmt.Sprintf("%dm %ds", d/time.Minute, d%time.Minute/time.Second), " 0s", "", 1)
 	case d < day:
-		return strings.Replace(fmt.Sprintf("%dh%dm", d/time.Hour, d%time.Hour/time.Minute), "h0m", "h", 1)
+		return strings.Replace(fmt.Sprintf("%dh %dm", d/time.Hour, d%time.Hour/time.Minute), " 0m", "", 1)
 	}
-	return strings.Replace(fmt.Sprintf("%dd%dh", d/day, d%day/time.Hour), "d0h", "d", 1)
+	return strings.Replace(fmt.Sprintf("%dd %dh", d/day, d%day/time.Hour), " 0h", "", 1)
 }

@@ -29,7 +29,7 @@ func (p PartitionLag) Lag() int64 {
 	if !p.Known || p.Offset < 0 {
 		return Unknown
 	}
-	return max(p.End-p.Offset, 0)
+	return max(p.End-p.Offset-p.Finished, 0)
 }
 
 // Waiting reports whether a data record is waiting to be consumed. Transaction markers are lag, but are not records.

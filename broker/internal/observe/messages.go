@@ -78,6 +78,7 @@ type GroupsQuery struct {
 type GroupReport struct {
 	ID         string        `json:"ID"`
 	State      string        `json:"State"` // Kafka's name
+	Share      bool          `json:"Share"` // a share group: Commits has its start offsets, without times
 	Members    []Member      `json:"Members"`
 	Commits    []Commit      `json:"Commits"`    // sorted; they include assigned partitions without a committed offset
 	Rebalances []Rebalance   `json:"Rebalances"` // the latest, oldest first
@@ -95,9 +96,10 @@ type Consumer struct {
 
 // Member is a group member.
 type Member struct {
-	ID       string   `json:"ID"`
-	Instance string   `json:"Instance"` // group.instance.id
-	Consumer Consumer `json:"Consumer"`
+	ID         string   `json:"ID"`
+	Instance   string   `json:"Instance"` // group.instance.id
+	Consumer   Consumer `json:"Consumer"`
+	Partitions int      `json:"Partitions"` // assigned, of those in Commits
 }
 
 // Commit is a group's committed offset for a partition.
@@ -105,9 +107,10 @@ type Commit struct {
 	Topic      string        `json:"Topic"`
 	Partition  int32         `json:"Partition"`
 	Offset     int64         `json:"Offset"`     // -1: none
+	Finished   int64         `json:"Finished"`   // of a share group: offsets above Offset that need no delivery
 	Age        time.Duration `json:"Age"`        // since the last commit
 	Unchanged  time.Duration `json:"Unchanged"`  // since a commit last changed the offset
-	Owner      int           `json:"Owner"`      // index into Members, or -1
+	Owner      int           `json:"Owner"`      // index into Members, or -1; in a share group, one of several
 	Subscribed bool          `json:"Subscribed"` // a member subscribes to the topic, or has a partition of it
 }
 

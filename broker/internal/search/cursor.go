@@ -14,6 +14,7 @@ type Cursor struct {
 	TopicID   string // empty before the first step
 	Backward  bool
 	Following bool       // see Follow
+	Undecoded bool       // as in Result, in any step
 	Bytes     int64      // searched so far
 	Skipped   int64      // offsets that were not searched
 	Parts     []Position // sorted by partition
@@ -67,7 +68,7 @@ func (c *Cursor) Pending() (all []Range) {
 // Follow returns the backward search for the records that have arrived since this backward search began. If c itself
 // follows and has not finished, the rest counts as Skipped: following shows the newest records, however fast they arrive.
 func (c *Cursor) Follow() *Cursor {
-	next := &Cursor{TopicID: c.TopicID, Backward: true, Following: true}
+	next := &Cursor{TopicID: c.TopicID, Backward: true, Following: true, Undecoded: c.Undecoded}
 	if c.Following {
 		_, remaining, _ := c.Progress()
 		next.Bytes, next.Skipped = c.Bytes, c.Skipped+remaining
@@ -86,7 +87,7 @@ func (c *Cursor) Follow() *Cursor {
 func (c *Cursor) Advance(results []*Result, n int) []Record {
 	var parts []*Part
 	for _, r := range results {
-		c.Bytes, c.TopicID = c.Bytes+r.Bytes, r.TopicID
+		c.Bytes, c.TopicID, c.Undecoded = c.Bytes+r.Bytes, r.TopicID, c.Undecoded || r.Undecoded
 		for i := range r.Parts {
 			parts = append(parts, &r.Parts[i])
 		}
@@ -114,7 +115,7 @@ func (c *Cursor) Advance(results []*Result, n int) []Record {
 
 // String returns the text form: URL-safe base64 of varints.
 //
-//	backward | following | bytes | skipped | length of the topic ID | topic ID | { partition | from | to-from | origin-from }
+//	backward | following | undecoded | bytes | skipped | length of the topic ID | topic ID | { partition | from | to-from | origin-from }
 func (c *Cursor) String() string {
 	var b []byte
 	put := func(all ...int64) {
@@ -123,7 +124,7 @@ func (c *Cursor) String() string {
 		}
 	}
 	flag := map[bool]int64{true: 1}
-	put(flag[c.Backward], flag[c.Following], c.Bytes, c.Skipped, int64(len(c.TopicID)))
+	put(flag[c.Backward], flag[c.Following], flag[c.Undecoded], c.Bytes, c.Skipped, int64(len(c.TopicID)))
 	b = append(b, c.TopicID...)
 	for _, p := range c.Parts {
 		put(int64(p.Partition), p.From, p.To-p.From, p.Origin-p.From)
@@ -147,7 +148,7 @@ func ParseCursor(text string) (*Cursor, error) {
 		b = b[n:]
 		return v
 	}
-	c := &Cursor{Backward: get() != 0, Following: get() != 0, Bytes: get(), Skipped: get()}
+	c := &Cursor{Backward: get() != 0, Following: get() != 0, Undecoded: get() != 0, Bytes: get(), Skipped: get()}
 	size := get()
 	if !valid || size < 0 || size > int64(len(b)) || c.Bytes < 0 || c.Skipped < 0 {
 		return nil, ErrCursor

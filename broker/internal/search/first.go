@@ -3,6 +3,7 @@ package search
 import (
 	"errors"
 
+	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -18,7 +19,7 @@ func FirstRecord(log Log, from, end batch.Offset, buffer *[]byte) (_ batch.Offse
 		if err != nil {
 			return from, 0, err
 		}
-		next := span.Next()
+		next, aborted := span.Next(), span.Aborted()
 		*buffer, err = span.AppendTo((*buffer)[:0])
 		if span.Release(); err != nil {
 			return from, 0, err
@@ -28,8 +29,8 @@ func FirstRecord(log Log, from, end batch.Offset, buffer *[]byte) (_ batch.Offse
 			if err != nil {
 				return from, 0, err
 			}
-			if skip, err := skipped(log, b); err != nil || !skip {
-				return max(from, b.BaseOffset()), firstTimestamp(b), err
+			if !hidden(b, aborted) {
+				return max(from, b.BaseOffset()), firstTimestamp(b), nil
 			}
 			rest = rest[len(b):]
 		}
@@ -38,13 +39,9 @@ func FirstRecord(log Log, from, end batch.Offset, buffer *[]byte) (_ batch.Offse
 	return end, 0, nil
 }
 
-// skipped reports whether a batch has no records for a read_committed consumer.
-func skipped(log Log, b batch.Batch) (bool, error) {
-	if empty := b.Control() || b.Count() == 0; empty || !b.Transactional() {
-		return empty, nil
-	}
-	aborted, err := log.Aborted(nil, b.BaseOffset(), b.NextOffset())
-	return isAborted(b, aborted), err
+// hidden reports whether a batch has no records for a read_committed consumer.
+func hidden(b batch.Batch, aborted []engine.AbortedTxn) bool {
+	return b.Control() || b.Count() == 0 || isAborted(b, aborted)
 }
 
 func firstTimestamp(b batch.Batch) int64 {

@@ -10,9 +10,9 @@ import (
 // returns nil if it cannot. The JSON is valid until the next call.
 type Decoder func(data []byte) (json []byte, schema string)
 
-// decode calls d only for data in the schema registry's format: a zero byte, a 32-bit ID and the payload.
+// decode calls d only for data in the schema registry's format: a zero byte and an ID, or a one and a GUID.
 func (d Decoder) decode(data []byte) (json []byte, schema string) {
-	if d == nil || len(data) < 5 || data[0] != 0 {
+	if d == nil || len(data) < 5 || data[0] > 1 {
 		return nil, ""
 	}
 	return d(data)

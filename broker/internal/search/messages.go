@@ -48,6 +48,7 @@ type Result struct {
 	Bytes      int64  `json:"Bytes"`      // searched, after decompression
 	ReadBytes  int64  `json:"ReadBytes"`  // as stored
 	ThrottleMs int64  `json:"ThrottleMs"` // the fetch quota allows the next step only after this time
+	Undecoded  bool   `json:"Undecoded"`  // data that may have a schema was searched only as bytes
 }
 
 // Part is the outcome for one partition.

@@ -22,8 +22,6 @@ type Log interface {
 	OffsetForTime(ms int64) (batch.Offset, error)
 	// Read is engine.Log.Read.
 	Read(from, end batch.Offset, maxBytes int) (Span, error)
-	// Aborted is engine.Log.Aborted for a range of the last Read. It may return those of all of that read.
-	Aborted(dst []engine.AbortedTxn, from, end batch.Offset) ([]engine.AbortedTxn, error)
 }
 
 // Span is a range of whole batches, as in engine.Span.
@@ -31,6 +29,7 @@ type Span interface {
 	Size() int
 	Next() batch.Offset
 	AppendTo(dst []byte) ([]byte, error)
+	Aborted() []engine.AbortedTxn // the transactions that overlap it
 	Release()
 }
 
@@ -275,7 +274,7 @@ func (s *Scanner) scanChunk(p *partScan) (err error) {
 		return err
 	}
 	next := span.Next()
-	if err := s.load(p, span); err != nil {
+	if err := s.load(span); err != nil {
 		return err
 	}
 	for _, b := range s.batches {
@@ -287,14 +286,14 @@ func (s *Scanner) scanChunk(p *partScan) (err error) {
 	return nil
 }
 
-// load copies a span's batches, in the order of the scan, and finds their aborted transactions. It releases the span.
-func (s *Scanner) load(p *partScan, span Span) (err error) {
+// load copies a span's batches, in the order of the scan, and their aborted transactions. It releases the span.
+func (s *Scanner) load(span Span) error {
 	defer span.Release()
 	if err := s.copyChunk(span); err != nil {
 		return err
 	}
 	s.result.ReadBytes += int64(len(s.chunk))
-	s.batches, s.aborted = s.batches[:0], s.aborted[:0]
+	s.batches, s.aborted = s.batches[:0], span.Aborted()
 	for rest := s.chunk; len(rest) > 0; {
 		b, err := batch.First(rest)
 		if err != nil {
@@ -302,13 +301,10 @@ func (s *Scanner) load(p *partScan, span Span) (err error) {
 		}
 		s.batches, rest = append(s.batches, b), rest[len(b):]
 	}
-	if slices.ContainsFunc(s.batches, batch.Batch.Transactional) {
-		s.aborted, err = p.log.Aborted(s.aborted, s.batches[0].BaseOffset(), span.Next())
-	}
 	if s.req.Backward {
 		slices.Reverse(s.batches)
 	}
-	return err
+	return nil
 }
 
 // pass removes the searched offsets [from, to) from the end of the range at which the scan is.

@@ -86,12 +86,19 @@ func (l *testLog) OffsetForTime(ms int64) (batch.Offset, error) {
 func (l *testLog) Read(from, end batch.Offset, maxBytes int) (Span, error) {
 	l.reads++
 	s, err := l.log.Read(from, end, maxBytes)
-	return &s, err
+	if err != nil {
+		return nil, err
+	}
+	aborted, err := l.log.Aborted(nil, from, s.Next())
+	return &testSpan{s, aborted}, err
 }
 
-func (l *testLog) Aborted(dst []engine.AbortedTxn, from, end batch.Offset) ([]engine.AbortedTxn, error) {
-	return l.log.Aborted(dst, from, end)
+type testSpan struct {
+	engine.Span
+	aborted []engine.AbortedTxn
 }
+
+func (s *testSpan) Aborted() []engine.AbortedTxn { return s.aborted }
 
 // step runs one step, with each partition on a broker of its own if split is set. The cursor passes through its text form.
 func step(t testing.TB, s Scanner, req Request, c *Cursor, split bool) []Record {

@@ -25,8 +25,7 @@ type groupPartition struct {
 
 type groupMember struct {
 	observe.Member
-	Partitions int
-	Lag        int64
+	Lag int64
 }
 
 func groupPage(r *request) (any, error) {
@@ -39,7 +38,7 @@ func groupPage(r *request) (any, error) {
 	case len(groups) == 0 && len(missing) > 0:
 		return nil, statusError{http.StatusServiceUnavailable, "No broker that responded coordinates this group."}
 	case len(groups) == 0:
-		return nil, statusError{http.StatusNotFound, "There is no such consumer group. A group exists while it has members or committed offsets."}
+		return nil, statusError{http.StatusNotFound, "There is no such group. A group exists while it has members or committed offsets."}
 	}
 	g := groups[0]
 	d := &groupDetail{groupRow: groupRowOf(g), Rebalances: g.Rebalances,
@@ -55,7 +54,7 @@ func groupPage(r *request) (any, error) {
 		}
 		if p.Owner >= 0 {
 			m := &d.MemberRows[p.Owner]
-			rows[i].Member, m.Partitions, m.Lag = &g.Members[p.Owner], m.Partitions+1, addKnown(m.Lag, p.Lag())
+			rows[i].Member, m.Lag = &g.Members[p.Owner], addKnown(m.Lag, p.Lag())
 		}
 	}
 	slices.SortStableFunc(d.MemberRows, func(a, b groupMember) int { return cmp.Compare(a.Consumer.ClientID, b.Consumer.ClientID) })

@@ -1,0 +1,83 @@
+package observe
+
+import (
+	"testing"
+	"time"
+)
+
+func TestDiagnose(t *testing.T) {
+	const late = 190 * time.Second
+	behind := func(p *PartitionLag) { p.End, p.Stable, p.Behind = 38_100, 38_100, late }
+	halted := func(p *PartitionLag) { behind(p); p.Age, p.Unchanged = late, late }
+	rebalances := func(g *Group, ages ...time.Duration) {
+		for _, age := range ages {
+			g.Rebalances = append(g.Rebalances, Rebalance{age * time.Second, "member m left"})
+		}
+	}
+	for _, c := range []struct {
+		change  func(*Group, *PartitionLag)
+		cause   Cause
+		problem bool
+		text    string
+	}{
+		{func(*Group, *PartitionLag) {}, UpToDate, false, "The group is keeping up: its oldest uncommitted record is 2s old."},
+		{func(_ *Group, p *PartitionLag) { p.End, p.Next, p.Behind, p.Unchanged = 101, 101, 0, late }, // a transaction marker
+			UpToDate, false, "The group has consumed every record."},
+		{func(_ *Group, p *PartitionLag) { p.Age, p.Unchanged = late, late }, // a new record in a quiet partition
+			UpToDate, false, "The group is keeping up: its oldest uncommitted record is 2s old."},
+		{func(_ *Group, p *PartitionLag) { halted(p); p.Owner, p.Subscribed = -1, false }, // a former subscription
+			UpToDate, false, "The group has consumed every record."},
+		{func(g *Group, p *PartitionLag) { halted(p); g.Members, p.Owner, p.Subscribed = nil, -1, false },
+			NoMembers, true, "The group has no members, and its lag is 38,000 records."},
+		{func(g *Group, p *PartitionLag) { g.Members, p.Owner, p.Subscribed = nil, -1, false }, // it uses assign()
+			UpToDate, false, "The group is keeping up: its oldest uncommitted record is 2s old."},
+		{func(g *Group, p *PartitionLag) { halted(p); rebalances(g, 400, 200, 140, 80, 20) },
+			Rebalancing, true, "The group has rebalanced 4 times in 5m, most recently because member m left."},
+		{func(g *Group, _ *PartitionLag) { rebalances(g, 29, 28, 27, 26, 25, 24, 23, 22, 21, 20) }, // a deployment
+			UpToDate, false, "The group is keeping up: its oldest uncommitted record is 2s old."},
+		{func(g *Group, _ *PartitionLag) { rebalances(g, 9, 8, 7, 6, 5, 4, 3, 2, 1, 0) },
+			Rebalancing, true, "The group has rebalanced 10 times in 5m, most recently because member m left."},
+		{func(g *Group, _ *PartitionLag) { rebalances(g, 1); g.State = "Reconciling" },
+			Rebalancing, false, "The group is rebalancing because member m left."},
+		{func(g *Group, _ *PartitionLag) { rebalances(g, 70); g.State = "PreparingRebalance" },
+			Rebalancing, true, "The group has been rebalancing for 1m 10s, because member m left."},
+		{func(_ *Group, p *PartitionLag) { halted(p); p.Owner = -1 },
+			Unassigned, true, "Partition orders-4 has a lag of 38,000 records and is assigned to no member."},
+		{func(_ *Group, p *PartitionLag) { halted(p); p.Start, p.Next = 600, 600 },
+			RecordsDeleted, true, "Partition orders-4 now starts at offset 600, so 500 records were deleted before the group committed them."},
+		{func(_ *Group, p *PartitionLag) { halted(p); p.Stable = 100 },
+			OpenTransaction, true, "Partition orders-4 is blocked at offset 100 by a transaction that has been open for 3m 10s."},
+		{func(_ *Group, p *PartitionLag) { halted(p); p.Throttled = true },
+			Throttled, true, "A fetch quota throttles billing-2 (10.0.0.7), which is 3m 10s behind on partition orders-4."},
+		{func(_ *Group, p *PartitionLag) { halted(p); p.Stable = 200 },
+			Stuck, true, "Partition orders-4 is stuck at offset 100: billing-2 (10.0.0.7) has not committed for 3m 10s."},
+		{func(g *Group, p *PartitionLag) { halted(p); p.Age = 0; g.Partitions = append(g.Partitions, *p) },
+			Stuck, true, "Partition orders-4 (and 1 more) is stuck at offset 100: billing-2 (10.0.0.7) has committed the same offset for 3m 10s."},
+		{func(_ *Group, p *PartitionLag) { p.Position = Position{} },
+			LagUnknown, true, "The lag of partition orders-4 is unknown, because its leader did not report it."},
+		{func(_ *Group, p *PartitionLag) { p.Offset = -1 },
+			LagUnknown, false, "The group has not committed any offsets, so its lag is unknown."},
+		{func(_ *Group, p *PartitionLag) { behind(p) },
+			TooSlow, true, "The group is 3m 10s behind and is not catching up: it consumes 1,000 records a second while 1,200 arrive."},
+		{func(g *Group, p *PartitionLag) { behind(p); g.In = 900 },
+			CatchingUp, false, "The group is 3m 10s behind and will catch up in about 6m 20s."},
+		{func(g *Group, p *PartitionLag) { behind(p); g.Period = 0 },
+			Lagging, false, "The group is 3m 10s behind; its rate is still being measured."},
+	} {
+		g := &Group{
+			GroupReport: GroupReport{State: "Stable", In: 1200, Out: 1000, Period: time.Minute,
+				Members: []Member{{ID: "m", Consumer: Consumer{"billing-2", "10.0.0.7"}}}},
+			Partitions: []PartitionLag{{Commit: Commit{Topic: "orders", Partition: 4, Offset: 100, Subscribed: true},
+				Position: Position{Known: true, Stable: 105, End: 105, Next: 100, Behind: 2 * time.Second}}},
+		}
+		c.change(g, &g.Partitions[0])
+		g.Lag = g.Partitions[0].Lag()
+		d := Diagnose(g)
+		if d.Cause != c.cause || d.Problem != c.problem || d.Text != c.text {
+			t.Errorf("got  %s, %t: %s\nwant %s, %t: %s", d.Cause, d.Problem, d.Text, c.cause, c.problem, c.text)
+		}
+		if d.Cause == Stuck && (d.Record == nil || *d.Record != Offset{"orders", 4, 100}) {
+			t.Errorf("%s links to %v", d.Text, d.Record)
+		}
+	}
+}
