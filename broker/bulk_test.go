@@ -150,6 +150,9 @@ func runBulk(tb testing.TB, mode string, n int) (costs []bulkCost) {
 // The bytes allocated per topic or ACL hardly depend on how many there are. One copy of all of them
 // per change would break the limit. The test is not parallel, because it counts the allocations of the whole process.
 func TestBulkChangesScale(t *testing.T) {
+	if testenv.Race {
+		t.Skip("the race detector makes allocations of its own")
+	}
 	const limit = 2.5 // an update copies a path of a trie, which is up to twice as large at 1,000 keys as at 100
 	for _, mode := range bulkModes {
 		few, many := runBulk(t, mode, 100), runBulk(t, mode, 1000)

@@ -453,7 +453,7 @@ func TestSwapInThePlaceOfAnEmptySegment(t *testing.T) {
 func TestTrimAndCloseWhileACompactionWaits(t *testing.T) {
 	n := int64(0)
 	for trimAndClose(t, n) {
-		n++
+		n += testenv.Stride()
 	}
 	if n < 20 {
 		t.Errorf("a compaction needed a descriptor %d times", n)

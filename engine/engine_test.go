@@ -630,12 +630,8 @@ func TestFullDisk(t *testing.T) {
 // afterwards, that reads go on, and that a restart on the healed disk has everything that was acknowledged (E4, E6).
 func TestFirstDiskErrorIsFinal(t *testing.T) {
 	ops := 0
-	for n := 0; ; n++ {
-		mem := disk.NewMem()
-		if !failAt(t, mem, n) {
-			break
-		}
-		ops++
+	for failAt(t, disk.NewMem(), ops) {
+		ops += int(testenv.Stride())
 	}
 	if ops < 20 {
 		t.Fatalf("only %d operations were made to fail", ops)
@@ -911,7 +907,7 @@ func TestTruncateDuringACheckpointWithASnapshot(t *testing.T) {
 
 // A trim races with a truncation below it. Whichever comes second is rejected.
 func TestTrimDuringTruncate(t *testing.T) {
-	for i := range 300 {
+	for i := range testenv.Rounds(300, 300) {
 		mem := disk.NewMem()
 		e := mustOpen(t, smallOptions(mem, "/d"))
 		w := newWatcher()

@@ -25,7 +25,7 @@ var fullSeed = flag.Uint64("full.seed", 0, "seed of TestFullNowAndThen; 0 uses t
 // killed on a full disk.
 func TestFullNowAndThen(t *testing.T) {
 	seed := testenv.Seed(*fullSeed)
-	rounds := testenv.Size(15, 60)
+	rounds := testenv.Rounds(15, 60)
 	refused := 0
 	for i := range uint64(rounds) {
 		synctest.Test(t, func(t *testing.T) { // a checkpoint that found no space is retried a second later

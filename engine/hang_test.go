@@ -101,7 +101,7 @@ func hangOnce(t *testing.T, kind disk.Op, n int64) (waits, reached bool) {
 func TestAFencedLeaderWaitsForNoDisk(t *testing.T) {
 	step := int64(3)
 	if testenv.Race {
-		step = 7
+		step = 17
 	}
 	for _, kind := range []disk.Op{"write", "sync", "allocate", "create"} {
 		fenced := 0

@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/hang"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // cleaning is a log whose records are dated by a test clock.
@@ -190,7 +191,7 @@ func TestFollowerTrimsItsActiveSegment(t *testing.T) {
 func TestCloseBesideACompaction(t *testing.T) {
 	n := int64(0)
 	for closeDuringCompaction(t, n) {
-		n++
+		n += testenv.Stride()
 	}
 	if n < 20 {
 		t.Errorf("a compaction had %d operations", n)

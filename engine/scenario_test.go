@@ -241,7 +241,7 @@ func (d *scenario) do(e *Engine, l *Log) (done int, err error) {
 func atEachOperation(t *testing.T, f func(t *testing.T, d *scenario, outcomes []string, n int64) (more bool)) {
 	step := int64(1)
 	if testenv.Race || !testenv.Nightly() {
-		step = 7
+		step = 7 * testenv.Stride()
 	}
 	for _, d := range scenarios {
 		t.Run(d.name, func(t *testing.T) {

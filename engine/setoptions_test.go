@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // set applies change to a log's options.
@@ -207,7 +208,7 @@ func TestSetOptionsOfALogThatIsGone(t *testing.T) {
 // forth. Everything acknowledged under Fsync, or before a change that returned, survives, and so does a prefix of the
 // rest.
 func TestDurabilityChangeCutAnywhere(t *testing.T) {
-	for n := int64(0); ; n++ {
+	for n := int64(0); ; n += testenv.Stride() {
 		cut := &cutter{}
 		cut.left.Store(n)
 		mem := disk.NewMem()

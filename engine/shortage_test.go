@@ -22,7 +22,7 @@ import (
 
 var (
 	shortageSeed   = flag.Uint64("shortage.seed", 0, "seed of the first history of TestShortageAnywhere; 0 uses the test tier's seed")
-	shortageStates = flag.Int("shortage.states", testenv.Size(50, 400), "number of histories that TestShortageAnywhere runs")
+	shortageStates = flag.Int("shortage.states", testenv.Rounds(50, 400), "number of histories that TestShortageAnywhere runs")
 )
 
 // scarce fails a random fraction of the operations that need descriptors, memory or disk space.

@@ -35,6 +35,15 @@ func Rounds(quick, nightly int) int {
 	return Size(quick, nightly)
 }
 
+// Stride is the step of a test that repeats itself for each operation of a history. The per-commit race run takes a sample,
+// since `make test` covers every operation.
+func Stride() int64 {
+	if Race && !Nightly() {
+		return 5
+	}
+	return 1
+}
+
 // fixedSeed is the seed of every random test in the per-commit tiers.
 const fixedSeed = 1
 
