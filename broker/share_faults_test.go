@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/proof/victim"
 	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -231,6 +232,7 @@ func TestShareFailover(t *testing.T) {
 	var index int
 	q.group, index = groupCoordinatedApart(t, c, kadm.NewClient(cl))
 	q.configure(cl)
+	wantShareLeaderHint(t, c, cl)
 	stop := q.start(t.Context(), 3, c.Addrs()...)
 	defer stop()
 	for _, fault := range []func(){
@@ -250,6 +252,23 @@ func TestShareFailover(t *testing.T) {
 		awaitFullISR(t, kadm.NewClient(cl), "__consumer_offsets")
 	}
 	checkNoBugsLogged(t, c.Logs())
+}
+
+// wantShareLeaderHint checks that a follower sends a share consumer to the leader.
+func wantShareLeaderHint(t *testing.T, c *brokertest.Cluster, cl *kgo.Client) {
+	topics, err := kadm.NewClient(cl).ListTopics(t.Context(), "jobs")
+	if err != nil {
+		t.Fatal(err)
+	}
+	testenv.Eventually(t, "a follower names the leader", func() bool { // a busy machine may move the leader
+		leader := c.Leader("jobs", 0).ID()
+		m := rawShareMember{rawConn: dial(t, c.Broker(leader%3+1).Addr()), group: "g", id: "a", topic: wire.UUID(topics["jobs"].ID)}
+		defer m.Close()
+		var resp wire.ShareFetchResponse
+		m.call(2, m.request(0), &resp)
+		p := resp.Topics[0].Partitions[0]
+		return p.ErrorCode == wire.CodeNotLeaderOrFollower && int(p.CurrentLeader.LeaderID) == leader && len(resp.NodeEndpoints) == 1
+	})
 }
 
 // TestSharePowerCut cuts a broker's power at disk operations all over the life of a queue.

@@ -150,3 +150,14 @@ func TestShareFetch(t *testing.T) {
 		t.Error("the next fetch was not throttled")
 	}
 }
+
+// A queue reads records that are only in the bucket, and copies them into dead letters.
+func TestShareTieredRecords(t *testing.T) {
+	t.Parallel()
+	b := startTiered(t, memDir(t), faultyDir(t), "offsets.topic.num.partitions=1")
+	q := newWorkQueue(t, b.cl, "workers")
+	q.produce(b.cl, 30)
+	b.raw.awaitOffset("jobs", 0, earliestLocal, 30)
+	defer q.start(t.Context(), 2, b.addr)()
+	q.check(b.addr)
+}

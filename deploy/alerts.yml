@@ -194,7 +194,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "share group {{ $labels.group }} cannot write {{ $value }} dead letters for {{ $labels.topic }}; the partition pauses at share.partition.max.record.locks"
-          do: "The broker's log has the reason (cannot write dead letters). Usually the dead-letter topic is missing or lacks errors.deadletterqueue.group.enable=true. No record is lost meanwhile."
+          do: "The broker's log has the reason (cannot write dead letters). Usually the dead-letter topic is missing or lacks errors.deadletterqueue.group.enable=true. The records are kept meanwhile, until their topic's retention deletes them."
 
       - alert: StreamBusShareRecordsLost
         expr: increase(streambus_share_lost_records_total[10m]) > 0

@@ -11,8 +11,10 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/listen"
+	"github.com/streambus/streambus/broker/internal/memory"
 	"github.com/streambus/streambus/broker/internal/quota"
 	"github.com/streambus/streambus/broker/internal/share"
+	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
@@ -30,6 +32,7 @@ type pendingShareFetch struct {
 	fetches      bool // otherwise it only acknowledges
 	options      share.FetchOptions
 	throttleTime time.Duration
+	memory       reservation // set by settleMemory
 }
 
 func shareFetch(r *request) (listen.Pending, error) {
@@ -47,7 +50,8 @@ func shareFetch(r *request) (listen.Pending, error) {
 		fetches: req.ShareSessionEpoch != wire.ShareSessionClose && !req.IsRenewAck,
 		options: share.FetchOptions{MaxRecords: int(req.MaxRecords), BatchSize: int(req.BatchSize),
 			Exact: req.ShareAcquireMode == wire.AcquireRecordLimit, Deadline: time.Now().Add(wait), Stop: r.s.Draining,
-			MaxBytes: max(min(int(req.MaxBytes), r.s.Limits.FetchBytes, r.s.Quotas.MaxFetchBytes(r.id.User(), r.client)), 0)}}
+			MaxBytes: max(min(int(req.MaxBytes), r.s.Limits.FetchBytes, r.largest()/4,
+				r.s.Quotas.MaxFetchBytes(r.id.User(), r.client)), 0)}}
 	if req.ShareSessionEpoch == wire.ShareSessionClose {
 		session.Close()
 	}
@@ -128,6 +132,9 @@ func (f *pendingShareFetch) Finish(ctx context.Context, o *listen.Out) error {
 		}
 	}
 	resp, spans, size := f.response(results)
+	if err := f.reserveSpans(ctx, spans); err != nil {
+		return err
+	}
 	if size > 0 {
 		f.throttle(f.charge(quota.Fetch, size))
 	}
@@ -141,6 +148,27 @@ func (f *pendingShareFetch) Finish(ctx context.Context, o *listen.Out) error {
 		}
 	}
 	return nil
+}
+
+// reserveSpans reserves memory for the records that are not in a file: those from tiered storage keep up to twice their
+// size alive. It releases the spans if it fails.
+func (f *pendingShareFetch) reserveSpans(ctx context.Context, spans [][]engine.Span) error {
+	held := 0
+	for _, some := range spans {
+		for _, s := range some {
+			if _, _, inFile := s.File(); !inFile && s.Buffers() != nil {
+				held += 2 * s.Size()
+			}
+		}
+	}
+	err := f.memory.resize(ctx, f.memory.bytes+held)
+	for i := 0; err != nil && i < len(spans); i++ {
+		for j := range spans[i] {
+			spans[i][j].Release()
+		}
+	}
+	f.memory.stallsAfter(memory.StallTime)
+	return err
 }
 
 // resolve implements share.FetchOptions.Resolve.
@@ -186,7 +214,7 @@ func (f *pendingShareFetch) response(results []share.Result) (_ *wire.ShareFetch
 		}
 		out := wire.ShareFetchResponsePartition{PartitionIndex: x.Partition, ErrorCode: f.s.codeOf(x.Err), ErrorMessage: message(x.Err),
 			AcknowledgeErrorCode: f.s.codeOf(x.ackErr), AcknowledgeErrorMessage: message(x.ackErr)}
-		if out.ErrorCode == wire.CodeKafkaStorageError {
+		if out.ErrorCode == wire.CodeKafkaStorageError && !errors.Is(x.Err, tier.ErrStore) {
 			f.s.Logger.Error("cannot read partition", "topic_id", wire.UUID(x.Topic), "partition", x.Partition, "err", x.Err)
 		}
 		out.CurrentLeader = hints.ofShare(x.TopicPartition, out.ErrorCode, out.AcknowledgeErrorCode)

@@ -314,7 +314,10 @@ func (r *request) settleMemory(p listen.Pending) (err error) {
 		}
 		r.memory.leased(1)
 		p.memory, grace = r.memory, brokerDelay
-	case *pendingProduce, *pendingShareFetch:
+	case *pendingShareFetch:
+		r.memory.leased(1)
+		p.memory, grace = r.memory, brokerDelay
+	case *pendingProduce:
 		grace = brokerDelay
 	}
 	r.memory.stallsAfter(grace + memory.StallTime)

@@ -56,10 +56,7 @@ func (f *fetch) waker() *waiter {
 
 // Wake implements tier.Waker.
 func (w *waiter) Wake() {
-	select {
-	case w.c <- struct{}{}:
-	default:
-	}
+	signal(w.c)
 }
 
 type attachment struct {

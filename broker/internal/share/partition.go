@@ -152,7 +152,9 @@ func (p *sharePartition) change(s *settings, f func(w *window.Window) error) err
 	events := p.w.Events
 	p.w.Events = window.Events{}
 	p.mu.Unlock()
-	p.m.counters.add(&events)
+	if p.m.counters.add(&events); events.Trimmed > 0 {
+		p.m.o.Logger.Warn("records were deleted before a share group finished them", p.logArgs("offsets", events.Trimmed)...)
+	}
 	return err
 }
 

@@ -208,6 +208,8 @@ func (p *sharePartition) open() (last state.Save, err error) {
 	}
 	last = state.Save{Key: p.key, Token: got.Token}
 	if got.LogEpoch == state.NoEpoch { // tie the start offset to this log before anything is delivered from it
+		w.Trim(p.log.start())
+		w.Events = window.Events{} // the group never had those records, so it has not lost them
 		last.Sequence, last.State = 1, p.snapshot(w)
 		if err := p.m.o.Store.Save(p.ctx, last); err != nil {
 			return last, err

@@ -345,6 +345,13 @@ func TestPersistence(t *testing.T) {
 			n.produce(0, 1, 2)
 			a.fetch(10, "10-11#1")
 		},
+		"a reset below the log start loses nothing": func(n *node) {
+			n.produce(0, 1, 10)
+			n.fails("trim", n.logs[0].Trim(8), nil)
+			n.store.with(func() { resetTo(&n.store.state, 0) })
+			n.join("a", 1).fetch(10, "8-9#1")
+			n.equal("lost records", n.Stats().Trimmed, 0)
+		},
 		"offsets that the log lost and reused are delivered": func(n *node) {
 			n.produce(0, 1, 4)
 			n.failOver()
