@@ -90,6 +90,7 @@ func TestInvalidSchemas(t *testing.T) {
 		{Avro, `[["int"]]`, "directly contain", true},
 		{Avro, record(`{"name": "a-b", "type": "int"}`), `field name "a-b" is invalid`, true},
 		{Avro, record(`{"name": "a", "type": ` + record("") + `}`), "defined twice", true},
+		{Avro, `[{"type": "map", "values": ` + record("") + `}, ` + record("") + `]`, "", true}, // the same definition
 		{Avro, `{"type": "record", "name": "R"}`, "no list", true},
 		{Avro, `{"type": "record", "fields": []}`, "record name is missing", true},
 		{Avro, `{"type": "enum", "name": "E", "symbols": ["A", "A"]}`, "twice", true},

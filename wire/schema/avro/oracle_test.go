@@ -19,7 +19,7 @@ import (
 
 var (
 	seedFlag  = flag.Uint64("seed", 0, "seed of TestAgreesWithApacheAvro")
-	pairsFlag = flag.Int("pairs", 20_000, "pairs of valid schemas in TestAgreesWithApacheAvro")
+	pairsFlag = flag.Int("pairs", 23_000, "pairs of valid schemas in TestAgreesWithApacheAvro")
 )
 
 // generator draws a schema. Each choice depends only on the seed and on its place in the schema, unless noise replaces
@@ -102,8 +102,9 @@ func (g *generator) schema(place string, depth int) any {
 			if g.choose(at+"=", 2) == 0 {
 				f["default"] = nil
 			}
-			if g.choose(at+"@", 6) == 0 {
-				f["aliases"] = []string{g.pick(at+"#", "a", "b", "c", "d")}
+			// Apache Avro throws an exception for a field that is its own alias; Reads ignores that alias.
+			if alias := g.pick(at+"#", "a", "b", "c", "d"); alias != name && g.choose(at+"@", 6) == 0 {
+				f["aliases"] = []string{alias}
 			}
 			fields = append(fields, f)
 		}
@@ -151,8 +152,9 @@ func TestAgreesWithApacheAvro(t *testing.T) {
 	}
 	counts := map[string]int{}
 	for i, want := range theirs {
-		if counts[want]++; want == "ambiguous" { // Apache Avro throws an exception, which refuses the schema
-			want = "incompatible"
+		// Apache Avro throws an exception at an ambiguous alias, even in a branch of a union that plays no part.
+		if counts[want]++; want == "ambiguous" && ours[i] != "invalid" {
+			continue
 		}
 		if ours[i] != want {
 			if counts["disagreements"]++; counts["disagreements"] <= 5 {
@@ -160,5 +162,7 @@ func TestAgreesWithApacheAvro(t *testing.T) {
 			}
 		}
 	}
-	t.Log(counts)
+	if t.Log(counts); min(counts["compatible"], counts["incompatible"]) < *pairsFlag/4 {
+		t.Error("too few verdicts of one kind for the test to mean much")
+	}
 }

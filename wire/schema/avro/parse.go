@@ -6,6 +6,7 @@
 package avro
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -79,6 +80,11 @@ func Parse(text []byte, references ...*Schema) (*Schema, error) {
 	if p.root, err = p.parse(v, "", 0); err != nil {
 		return nil, err
 	}
+	for _, pair := range p.redefined {
+		if !pair[1].repeats(pair[0]) {
+			p.tolerate("the type %.100s is defined twice: refer to it by its name", pair[0].name)
+		}
+	}
 	return p.Schema, nil
 }
 
@@ -105,9 +111,11 @@ func (s *Schema) Uses() []*Schema { return slices.Clone(s.uses) }
 
 type parser struct {
 	*Schema
-	owners map[string]*Schema // the reference that defines each type
-	used   map[*Schema]bool
-	names  int // total length of the full names
+	owners    map[string]*Schema // the reference that defines each type
+	used      map[*Schema]bool
+	enclosing []*node    // the records whose fields are being parsed
+	redefined [][2]*node // the earlier and the later definition of a name
+	names     int        // total length of the full names
 }
 
 // maxNames bounds the full names of a schema, each of which can repeat a long namespace.
@@ -228,13 +236,30 @@ func (p *parser) define(t *node, namespace string) string {
 		return namespace
 	}
 	t.name, t.owner = p.fullName(name, namespace), p.Schema
-	if p.named[t.name] != nil || slices.Contains(primitives, t.name) {
+	if slices.Contains(primitives, t.name) {
+		p.tolerate("%s is the name of a primitive type", t.name)
+	}
+	if earlier := p.named[t.name]; slices.Contains(p.enclosing, earlier) {
 		p.tolerate("the type %.100s is defined twice: refer to it by its name", t.name)
+	} else if earlier != nil {
+		p.redefined = append(p.redefined, [2]*node{earlier, t})
 	}
 	p.named[t.name] = t // before its fields, which can refer to it
 	namespace = t.name[:max(strings.LastIndexByte(t.name, '.'), 0)]
 	t.aliases = p.aliases(t.attributes, namespace)
 	return namespace
+}
+
+// repeats reports whether t defines the same type as an earlier definition, which Apache Avro allows. Named types inside
+// it are compared by name; their own definitions are checked separately.
+func (t *node) repeats(earlier *node) bool {
+	same := func(a, b *node) bool { return a == b || a.name == b.name && (a.name != "" || a.repeats(b)) }
+	sameField := func(a, b field) bool {
+		return a.name == b.name && bytes.Equal(a.fallback, b.fallback) && same(a.of, b.of)
+	}
+	return t.kind == earlier.kind && t.size == earlier.size && t.String() == earlier.String() && same(t.items, earlier.items) &&
+		slices.Equal(t.symbols, earlier.symbols) && slices.EqualFunc(t.branches, earlier.branches, same) &&
+		slices.EqualFunc(t.fields, earlier.fields, sameField)
 }
 
 func shortName(full string) string { return full[strings.LastIndexByte(full, '.')+1:] }
@@ -302,7 +327,8 @@ func (p *parser) fields(t *node, list any, namespace string, depth int) error {
 	if !ok {
 		p.tolerate(`record %.100s has no list of "fields"`, t.name)
 	}
-	t.index = make(map[string]int, len(fields))
+	t.index, p.enclosing = make(map[string]int, len(fields)), append(p.enclosing, t)
+	defer func() { p.enclosing = p.enclosing[:len(p.enclosing)-1] }()
 	for i, f := range fields {
 		attributes, _ := f.(map[string]any)
 		name := take[string](attributes, "name")
