@@ -3,7 +3,9 @@ package script
 import (
 	"errors"
 	"fmt"
+	"path"
 	"slices"
+	"strings"
 
 	"go.starlark.net/starlark"
 
@@ -134,7 +136,7 @@ func readReferences(c *call, s *plan.Schema) (parsed []*avro.Schema, ok bool) {
 
 func buildProtobuf(c *call) (any, error) {
 	path, name := arg[string](c, "descriptors"), arg[string](c, "message")
-	set, err := c.s.dir.content(path)
+	set, err := descriptorSet(c, path)
 	var message *proto.Message
 	if err == nil {
 		message, err = proto.Parse(set, name)
@@ -145,6 +147,69 @@ func buildProtobuf(c *call) (any, error) {
 	}
 	return encoded(c, &plan.Schema{Kind: "protobuf", Message: name, Place: schema.AppendIndexes(nil, message.Indexes()),
 		Descriptors: [][]byte{set}}, path), nil
+}
+
+// descriptorSet reads a descriptor set, or compiles one from a .proto file.
+func descriptorSet(c *call, name string) ([]byte, error) {
+	if !strings.HasSuffix(name, ".proto") {
+		return c.s.dir.content(name)
+	}
+	name = path.Clean(strings.TrimPrefix(name, "//"))
+	text, err := schemaText(c, name)
+	if err != nil {
+		return nil, err
+	}
+	f, err := (&protoFiles{c, path.Dir(name), map[string]*proto.File{}}).compile(text)
+	if err != nil {
+		return nil, fmt.Errorf("does not compile: %w", err)
+	}
+	return f.DescriptorSet(name), nil
+}
+
+// protoFiles compiles a .proto file with its imports.
+type protoFiles struct {
+	c        *call
+	dir      string                 // of the file
+	imported map[string]*proto.File // nil while a file's own imports are being compiled
+}
+
+func (p *protoFiles) compile(text string) (*proto.File, error) {
+	if len(text) > schema.MaxText {
+		return nil, errors.New("it is larger than 1MiB")
+	}
+	names, err := schema.Imports(schema.Protobuf, text)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		f, seen := p.imported[name]
+		switch {
+		case f != nil:
+			continue
+		case seen:
+			return nil, fmt.Errorf("%s imports itself", name)
+		case len(p.imported) >= maxReferences:
+			return nil, fmt.Errorf("it imports more than %d files", maxReferences)
+		}
+		p.imported[name] = nil
+		text, err := p.find(name)
+		if err == nil {
+			p.imported[name], err = p.compile(text)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("import %q: %w", diag.Clip(name, 60), err)
+		}
+	}
+	return proto.ParseFile(text, p.imported)
+}
+
+// find reads an import from the file's directory, or from the nearest one above it up to the script's.
+func (p *protoFiles) find(name string) (string, error) {
+	for dir := p.dir; ; dir = path.Dir(dir) {
+		if text, err := schemaText(p.c, path.Join(dir, name)); err == nil || dir == path.Dir(dir) {
+			return text, err
+		}
+	}
 }
 
 // encoded checks samples of the call's JSON generator against the schema. If cycling through the samples sends what the

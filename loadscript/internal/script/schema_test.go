@@ -167,3 +167,32 @@ func TestSchemaErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestProtoFiles(t *testing.T) {
+	files := map[string]string{
+		"lib/shop/order.proto": `syntax = "proto3"; package shop; import "common/money.proto"; import "line.proto";
+			message Other {} message Order { Money total = 1; Line line = 2; }`,
+		"lib/shop/line.proto":    `syntax = "proto3"; import "common/money.proto"; message Line { Money price = 1; }`,
+		"lib/common/money.proto": `syntax = "proto3"; import "google/type/date.proto"; message Money { int32 cents = 1; }`,
+		"cycle.proto":            `import "cycle.proto";`,
+		"outside.proto":          `import "../outside.proto";`,
+		"wrong.proto":            "message M {\n optional Nope n = 1; }",
+	}
+	value := func(file string) string {
+		return `value = gen.protobuf("` + file + `", gen.json({"total": {"cents": 5}}), message = "shop.Order")`
+	}
+	f, diags := loadProduce(t, value("lib/shop/order.proto"), files)
+	if diags != "" {
+		t.Fatal(diags)
+	}
+	if _, values := records(t, f, 1); values[0] != "\x0a\x02\x08\x05" || string(f.Value.Schema.Place) != "\x02\x02" {
+		t.Errorf("value %q, indexes %q", values[0], f.Value.Schema.Place)
+	}
+	for file, want := range map[string]string{
+		"cycle.proto": "imports itself", "outside.proto": `import "../outside.proto": cannot read it`, "wrong.proto": "line 2",
+	} {
+		if _, diags := loadProduce(t, value(file), files); !strings.Contains(diags, want) {
+			t.Errorf("%s: got %s, want %s", file, diags, want)
+		}
+	}
+}

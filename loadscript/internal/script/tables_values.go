@@ -93,12 +93,13 @@ var valueTables = []*Builtin{
 	},
 	{
 		Name: "gen.protobuf", Since: since, Max: 2, Returns: forValue, build: buildProtobuf,
-		Doc: "Protobuf-encoded values, generated as for gen.avro. Create the descriptor set with `protoc --include_imports --descriptor_set_out=shop.desc shop.proto`. With " +
+		Doc: "Protobuf-encoded values, generated as for gen.avro. The schema is a .proto file, whose imports are looked up in its directory and then in those above it, " +
+			"or the output of `protoc --include_imports --descriptor_set_out`. With " +
 			"`run --schema-registry URL`, each value is prefixed with the ID of the subject's latest schema and the message's position in it. " +
 			"The JSON follows Protobuf's JSON mapping: bytes are base64, and gen.now() fills a google.protobuf.Timestamp.",
 		Example: `gen.protobuf("lib/shop.desc", gen.json({"id": gen.int(1, 1000)}), message = "shop.Order")`,
 		Params: append([]Param{
-			{Name: "descriptors", Type: typeString, Doc: "descriptor set file, under the script's directory", Example: `"lib/shop.desc"`},
+			{Name: "descriptors", Type: typeString, Doc: ".proto file or descriptor set, under the script's directory", Example: `"lib/shop.desc"`},
 			{Name: "value", Type: typeValue, Doc: "generator of the values, as JSON", Example: `gen.json({"id": gen.seq()})`},
 			{Name: "message", Type: typeName, Doc: "message type", Example: `"shop.Order"`},
 		}, encodedParams...),
