@@ -3,7 +3,9 @@ package broker_test
 import (
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -98,26 +100,26 @@ func (c *rawConn) fetchCode(topic string, offset int64) wire.ErrorCode {
 	return resp.Topics[0].Partitions[0].ErrorCode
 }
 
-func createWith(t *testing.T, adm *kadm.Client, topic string, partitions int32, settings ...string) {
+func createWith(t testing.TB, adm *kadm.Client, topic string, partitions int32, settings ...string) {
 	t.Helper()
 	set := map[string]*string{}
 	for _, s := range settings {
 		name, value, _ := strings.Cut(s, "=")
 		set[name] = &value
 	}
-	if _, err := adm.CreateTopic(within(t, testTimeout), partitions, -1, set, topic); err != nil {
+	if _, err := adm.CreateTopic(t.Context(), partitions, -1, set, topic); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func alterWith(t *testing.T, adm *kadm.Client, topic string, settings ...string) error {
+func alterWith(t testing.TB, adm *kadm.Client, topic string, settings ...string) error {
 	t.Helper()
 	var changes []kadm.AlterConfig
 	for _, s := range settings {
 		name, value, _ := strings.Cut(s, "=")
 		changes = append(changes, kadm.AlterConfig{Name: name, Value: &value})
 	}
-	resp, err := adm.AlterTopicConfigs(within(t, testTimeout), changes, topic)
+	resp, err := adm.AlterTopicConfigs(t.Context(), changes, topic)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +164,7 @@ func (b *tieredBroker) remoteTopic(topic string, n int) {
 
 func TestTieredReads(t *testing.T) {
 	t.Parallel()
-	b := startTiered(t, memDir(t), faultyDir(t), "http.listeners=http://127.0.0.1:0", "web.listeners=")
+	b := startTiered(t, memDir(t), faultyDir(t))
 	b.remoteTopic("t", 100)
 	produceNumbered(t, b.cl, "t", 0, 100, 200)
 	b.raw.awaitOffset("t", 0, earliestLocal, 200)
@@ -250,6 +252,57 @@ func TestTieredReads(t *testing.T) {
 		}
 		b.raw.awaitOffset("t", 0, earliestLocal, 250)
 		wantNumbered(t, b.client(kgo.ConsumeTopics("t")), 200, 50)
+	})
+
+	t.Run("merges and rewrites", func(t *testing.T) {
+		uploads := func(topic string) int { // of the first record
+			return len(slices.DeleteFunc(b.store.Calls(buckettest.Put, topic+"-"), func(c buckettest.Call) bool {
+				return !strings.Contains(c.Name, "/0/00000000000000000000.") || !strings.HasSuffix(c.Name, ".log")
+			}))
+		}
+		createWith(t, b.adm, "small", 1, "local.retention.ms=-1")
+		for n := range 17 {
+			produceNumbered(t, b.cl, "small", 0, n, n+1)
+			b.raw.awaitOffset("small", 0, latestTiered, int64(n))
+		}
+		if err := alterWith(t, b.adm, "small", "local.retention.ms=1"); err != nil || uploads("small") != 2 {
+			t.Fatalf("%d uploads of the first record, %v", uploads("small"), err)
+		}
+		b.raw.awaitOffset("small", 0, earliestLocal, 17)
+		wantNumbered(t, b.client(kgo.ConsumeTopics("small")), 0, 17)
+
+		createWith(t, b.adm, "compacted", 1, "cleanup.policy=compact", "segment.bytes=1048576")
+		for range 12 {
+			record := &kgo.Record{Topic: "compacted", Key: []byte("k"), Value: make([]byte, 600<<10)}
+			if err := b.cl.ProduceSync(within(t, testTimeout), record).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		testenv.Eventually(t, "the compacted log is uploaded again", func() bool { return uploads("compacted") > 1 })
+	})
+
+	t.Run("metrics", func(t *testing.T) {
+		defer b.store.Inject(buckettest.Fault{Ops: buckettest.Put, Contains: "small-", Fail: true})()
+		produceNumbered(t, b.cl, "small", 0, 17, 18)
+		for path, names := range map[string][]string{
+			"/metrics": {`streambus_remote_upload_lag_seconds{topic="small"}`, "streambus_remote_upload_overdue_seconds",
+				`streambus_remote_errors_total{direction="upload",topic="small"}`, "streambus_remote_cache_bytes"},
+			"/metrics/kafka": {`kafka_server_brokertopicmetrics_remotecopylagbytes{topic="small"}`,
+				`kafka_server_brokertopicmetrics_remotefetchbytes_total{topic="small"}`},
+		} {
+			testenv.Eventually(t, fmt.Sprint(names, " are positive"), func() bool {
+				resp, err := http.Get("http://" + b.HTTPAddr().String() + path)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer resp.Body.Close()
+				page, _ := io.ReadAll(resp.Body)
+				return !slices.ContainsFunc(names, func(name string) bool {
+					return !strings.Contains(string(page), "\n"+name+" ") || strings.Contains(string(page), "\n"+name+" 0\n")
+				})
+			})
+		}
+		http.DefaultClient.CloseIdleConnections()
 	})
 
 	t.Run("total retention", func(t *testing.T) {

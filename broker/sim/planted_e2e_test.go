@@ -3,6 +3,7 @@
 package sim
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -74,10 +75,7 @@ func (bug bug) plant(t *testing.T, root, tests string, seeds []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pkg := "."
-	if tests == shareTests {
-		pkg = "../internal/share"
-	}
+	pkg := cmp.Or(map[string]string{shareTests: "../internal/share", tierTests: "../internal/tier"}[tests], ".")
 	if out, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-c", "-overlay", list, "-o", program,
 		pkg).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -102,7 +100,7 @@ func (bug bug) plant(t *testing.T, root, tests string, seeds []string) {
 func firstViolation(out string) string {
 	for line := range strings.Lines(out) {
 		if _, rule, ok := strings.Cut(line, "_test.go:"); ok && (strings.Contains(rule, ": V") ||
-			strings.Contains(rule, "violation of S") || strings.Contains(rule, "scenario timed out")) {
+			strings.Contains(rule, "violation of ") || strings.Contains(rule, "scenario timed out")) {
 			return strings.TrimSpace(rule)
 		}
 	}

@@ -176,6 +176,34 @@ const (
 	shareTests   = "^TestSimulation$" // in package share
 )
 
+const (
+	tierRound   = "broker/internal/tier/round.go"
+	tierLeader  = "broker/internal/tier/leader.go"
+	tierObject  = "broker/internal/tier/object.go"
+	tierCommits = "broker/internal/control/tiers.go"
+	tierTests   = "^TestTiering$" // in package tier
+)
+
+// plantedTier are bugs of tiered storage.
+var plantedTier = []bug{
+	{"records are deleted before their upload is committed", []edit{{tierLeader, "l.log.SetUploaded(at.End)", "l.log.SetUploaded(stable)"}}},
+	{"records of an open transaction are uploaded", []edit{{tierRound,
+		"_, stable := r.log.Ends()\n\tdone, drained", "stable, _ := r.log.Ends()\n\tdone, drained"}}},
+	{"a retry overwrites an object", []edit{{tierRound, "Nonce: r.random() | 1", "Nonce: 1"}}},
+	{"objects after a failed upload are committed", []edit{{tierObject, "return done, false, out.err", "continue"},
+		{tierObject, " && !failed.Load()", ""}}},
+	{"a deposed leader commits (KAFKA-16511)", []edit{{tierCommits, "case c.Epoch != LeaderEpoch(i, t, c.Partition):", "case false:"}}},
+	{"a late commit replaces a newer manifest", []edit{{tierCommits, "case c.Base != old.Manifest:", "case false:"}}},
+	{"an upload undoes DeleteRecords (KAFKA-15352)", []edit{{tierCommits, "next = startAt(next, old.Start);", ""}}},
+	{"retention counts records in both tiers twice (KAFKA-20732)", []edit{{"broker/internal/tier/retention.go",
+		"at.Start, at.Bytes+l.log.BytesFrom(at.End)", "at.Start, at.Bytes+l.log.BytesFrom(0)"}}},
+	{"aborted transactions are not uploaded (KAFKA-16780)", []edit{{tierObject, "format.Stamp{}, aborted)", "format.Stamp{}, aborted[:0])"}}},
+	{"chunks are served unchecked", []edit{{"broker/internal/tier/download.go", "err := c.Verify(b); err != nil", "err := c.Verify(b); false"}}},
+	{"a diverged compacted log is extended", []edit{{tierLeader, "l.diverged = last != at.LastEpoch || end < at.End", "_, _ = last, end"}}},
+	{"compaction continues during a rewrite", []edit{{tierRound, "\t\tdefer l.holdCompaction(now)()\n", ""}}},
+	{"the cache never evicts", []edit{{"broker/internal/tier/cache.go", "for c.bytes > c.budget &&", "for false &&"}}},
+}
+
 // plantedShare are bugs of share partitions.
 var plantedShare = []bug{
 	{"an acknowledgement is answered with a Save that began before it",
@@ -196,7 +224,7 @@ var plans = []struct {
 	{"^(TestLosses|TestSeeds)$", planted}, {"^TestTransactions$", plantedTxn}, {"^TestCorruption$", plantedCorruption},
 	{"^TestAdminOperations$", plantedAdmin}, {"^TestForceQuorum$", plantedForceQuorum},
 	{"^TestPipelining$", plantedPipelining}, {"^TestBursts$", plantedBursts}, {"^TestFullDisks$", plantedFull},
-	{shareTests, plantedShare},
+	{shareTests, plantedShare}, {tierTests, plantedTier},
 }
 
 // TestPlantedBugsApply checks that each bug still matches the source. TestPlanted, which rebuilds the simulator for each

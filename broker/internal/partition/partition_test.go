@@ -356,3 +356,22 @@ func TestWriteEndsWithItsContext(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestExtends(t *testing.T) {
+	p := openAs(t, Standalone(3))
+	for _, epoch := range []batch.Epoch{3, 5} { // offsets 0 to 9, and 10 to 19
+		p.SetRole(Standalone(epoch))
+		if err := p.Write(t.Context(), records(10)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct {
+		end  batch.Offset
+		last batch.Epoch
+		want bool
+	}{{10, 3, true}, {20, 5, true}, {15, batch.NoEpoch, true}, {15, 3, false}, {15, 4, false}, {5, 2, false}, {21, 5, false}} {
+		if got, err := p.Extends(c.end, c.last); got != c.want || err != nil {
+			t.Errorf("a history that ends at %d in epoch %d: %t, %v", c.end, c.last, got, err)
+		}
+	}
+}

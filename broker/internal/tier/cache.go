@@ -125,10 +125,14 @@ func (c *cache) find(k key) *entry {
 	return e
 }
 
+// cost returns what a value counts against the budget. A giant batch counts less than its size, because it is useless
+// once it has evicted its own manifest and table.
+func (c *cache) cost(size int64) int64 { return min(size+entryBytes, c.budget/4) }
+
 func (c *cache) add(s source) download {
 	d := download{source: s}
 	for n, k := range s.keys {
-		e := &entry{key: k, size: s.sizes[n] + entryBytes}
+		e := &entry{key: k, size: c.cost(s.sizes[n])}
 		c.entries[k], d.entries = e, append(d.entries, e)
 	}
 	return d
@@ -155,13 +159,12 @@ func (c *cache) remove(e *entry) {
 	delete(c.entries, e.key)
 }
 
-// reserve evicts entries until size more bytes fit, and counts them as unread if the unread bytes stay within limit. A
-// value above the limit is admitted alone.
+// reserve evicts entries until size more bytes fit, and counts them as unread, if the unread bytes stay within limit.
 func (c *cache) reserve(size, limit int64) bool {
 	for now := time.Now(); c.fresh.Len() > 0 && now.After(c.fresh.Front().Value.(*entry).until); {
 		c.touch(c.fresh.Front().Value.(*entry))
 	}
-	if c.unread > 0 && c.unread+size > limit {
+	if c.unread+size > limit {
 		return false
 	}
 	c.bytes, c.unread = c.bytes+size, c.unread+size
@@ -210,10 +213,10 @@ func (c *cache) retryLater() {
 func (c *cache) prefetch(s source) bool {
 	var size int64
 	for _, n := range s.sizes {
-		size += n + entryBytes
+		size += c.cost(n)
 	}
 	c.mu.Lock()
-	ok := len(c.queue) == 0 && c.running < (c.slots()*3+3)/4 && size <= c.budget/2
+	ok := len(c.queue) == 0 && c.running < (c.slots()*3+3)/4
 	for _, k := range s.keys {
 		ok = ok && c.find(k) == nil
 	}
@@ -231,7 +234,7 @@ func (c *cache) prefetch(s source) bool {
 // deliver completes an entry of a running download, with a value or an error.
 func (c *cache) deliver(e *entry, value any, size int64, err error) {
 	c.mu.Lock()
-	grown := size + entryBytes - e.size
+	grown := c.cost(size) - e.size
 	e.value, e.err, e.size = value, err, e.size+grown
 	c.bytes, c.unread = c.bytes+grown, c.unread+grown
 	if err == nil {
@@ -261,7 +264,7 @@ func (c *cache) finish() {
 func (c *cache) insert(k key, value any, size int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e := (&entry{key: k, value: value, size: size + entryBytes}); c.find(k) == nil && c.unread+e.size <= c.budget {
+	if e := (&entry{key: k, value: value, size: c.cost(size)}); c.find(k) == nil && c.unread+e.size <= c.budget {
 		c.entries[k], c.bytes = e, c.bytes+e.size
 		e.in, e.element = &c.used, c.used.PushBack(e)
 		c.evict()

@@ -34,7 +34,7 @@
 //	R6  An offset has the same batch in the bucket and on the leader, compaction aside.
 //	R7  No remote byte is served unchecked. A store failure never yields an out-of-range error or skips records.
 //	R8  Produce, replication, elections, local reads, start and shutdown never wait for the bucket.
-//	R9  The cache stays within its budget, and an upload holds one chunk in memory.
+//	R9  The cache stays within its budget, unless one batch takes over a quarter of it. An upload holds one chunk in memory.
 //
 // # Locks
 //

@@ -1,0 +1,187 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/bucket/buckettest"
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/tier/format"
+	"github.com/streambus/streambus/broker/internal/topics"
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// calmWorld is a world without faults, whose leader has uploaded records of about size bytes and deleted them locally.
+func calmWorld(t *testing.T, records, size int, objectBytes int64) *world {
+	w := newWorld(t, 1, map[string]int{})
+	w.calm, w.faults = true, 0
+	l := w.current()
+	l.objectBytes = objectBytes
+	for n := range batch.Offset(records) {
+		r := newRecord(n, 0, time.Now().UnixMilli()+int64(n), size)
+		l.log.append(r)
+		w.history = append(w.history, r)
+	}
+	l.log.high = l.log.end
+	if err := l.run(t.Context(), plan{op: control.Extend, upload: true, all: true}, time.Now(), records); err != nil {
+		t.Fatal(err)
+	}
+	_ = l.log.Trim(l.log.end)
+	return w
+}
+
+// slowLog returns a Log whose downloads run concurrently and take 30 ms.
+func (w *world) slowLog(ctx context.Context, budget int64) (Log, *buckettest.Faulty) {
+	store := buckettest.Wrap(&w.objects)
+	store.Inject(buckettest.Fault{Ops: buckettest.Get, Delay: 30 * time.Millisecond})
+	w.settings.Downloads = 32
+	return Log{newReader(ctx, store, w.reader.image, w.reader.settings, budget, w.reader.logger), simPartition, w.current().log}, store
+}
+
+func TestPages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := calmWorld(t, 3*format.PageObjects+10, 1, 1)
+		for _, c := range []struct {
+			start          batch.Offset
+			pages, objects int
+		}{{0, 2, 778}, {100, 2, 678}, {300, 1, 478}, {600, 0, 178}} {
+			l := w.current()
+			_ = w.commit(advanceStart(l.key(), l.epoch, c.start))
+			w.round(l)
+			names, objects := w.referenced()
+			pages := 0
+			for name := range names {
+				if strings.HasSuffix(name, ".page") {
+					pages++
+				}
+			}
+			if pages != c.pages || len(objects) != c.objects {
+				t.Errorf("from offset %d: %d pages, %d objects; want %+v", c.start, pages, len(objects), c)
+			}
+			w.collect()
+			w.checkReads()
+		}
+	})
+}
+
+func TestSequentialReadsAreReadAhead(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it checksums 48 MiB several times")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		const records, size = 192, 250 << 10
+		w := calmWorld(t, records, size, 16<<20)
+		log, store := w.slowLog(t.Context(), 256<<20)
+		began := time.Now()
+		for next := batch.Offset(0); next < records; {
+			got, err := log.Read(t.Context(), next, records, 1<<20)
+			if err != nil {
+				t.Fatal(err)
+			}
+			next = got.Next()
+		}
+		// The clock is simulated. Without read-ahead each of the 48 chunks would take a round trip.
+		if trips := time.Since(began) / (30 * time.Millisecond); trips > 12 {
+			t.Errorf("the read took %d round trips", trips)
+		}
+		gets, downloaded := store.Calls(buckettest.Get, ".log"), int64(0)
+		for _, c := range gets {
+			downloaded += c.Length
+		}
+		if downloaded != w.pointer().Bytes || len(gets) > 18 || len(store.Calls(buckettest.Get, ".chunks")) != 3 {
+			t.Errorf("downloaded %d of %d bytes in %d requests", downloaded, w.pointer().Bytes, len(gets))
+		}
+	})
+}
+
+// A thousand random readers share a cache of a few chunks. Some give up before their download ends (KAFKA-19763).
+func TestRandomReadersStayWithinTheBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const records, budget = 400, 384 << 10
+		w := calmWorld(t, records, 4<<10, 1)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		log, _ := w.slowLog(ctx, budget)
+		var readers sync.WaitGroup
+		for n := range map[bool]int{true: 100, false: 1000}[testing.Short()] {
+			readers.Go(func() {
+				ctx, cancel := context.WithTimeout(ctx, []time.Duration{time.Hour, time.Hour, 100 * time.Millisecond}[n%3])
+				defer cancel()
+				offset := batch.Offset(rand.N(records))
+				got, err := log.Read(ctx, offset, records, 1)
+				if (err != nil || got.Next() != offset+1) && (n%3 < 2 || !errors.Is(err, context.DeadlineExceeded)) {
+					t.Errorf("reader %d at offset %d: up to %d, %v", n, offset, got.Next(), err)
+				}
+				if c := log.r.cache; c.size() > c.budget {
+					t.Errorf("the cache has %d of %d bytes", c.size(), c.budget)
+				}
+			})
+		}
+		readers.Wait()
+		time.Sleep(time.Hour)
+		if c := log.r.cache; c.running+len(c.queue) > 0 || c.fresh.Len()+c.used.Len() != len(c.entries) {
+			t.Errorf("%d downloads run, and %d are queued", c.running, len(c.queue))
+		}
+	})
+}
+
+func TestThrottle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limit, began := &throttle{rate: func() int64 { return 1000 }}, time.Now()
+		var requests sync.WaitGroup
+		for range 11 {
+			requests.Go(func() { _ = limit.wait(t.Context(), 3000) })
+		}
+		requests.Wait()
+		if took := time.Since(began).Round(time.Second); took != 30*time.Second {
+			t.Errorf("the last request started after %v of simulated time", took)
+		}
+	})
+}
+
+func TestExpired(t *testing.T) {
+	now := time.Now()
+	ago := func(hours int) int64 { return now.Add(-time.Duration(hours) * time.Hour).UnixMilli() }
+	byTime, bySize := topics.Tier{RetentionTime: 5 * time.Hour}, topics.Tier{RetentionBytes: 90}
+	for name, c := range map[string]struct {
+		object format.Object
+		tier   topics.Tier
+		want   bool
+	}{
+		"old records":             {format.Object{MaxTimestamp: ago(6), Uploaded: ago(0)}, byTime, true},
+		"recent records":          {format.Object{MaxTimestamp: ago(4), Uploaded: ago(3)}, byTime, false},
+		"no timestamps":           {format.Object{MaxTimestamp: -1, Uploaded: ago(4)}, byTime, false},
+		"timestamps of 9999":      {format.Object{MaxTimestamp: 1 << 48, Uploaded: ago(6)}, byTime, true},
+		"the limit remains":       {format.Object{Size: 10}, bySize, true},
+		"less would remain":       {format.Object{Size: 11}, bySize, false},
+		"obsolete copies counted": {format.Object{Size: 10}, topics.Tier{RetentionBytes: 90, Compact: true}, false},
+	} {
+		if got := expired(c.object, c.tier, 100, now); got != c.want {
+			t.Errorf("%s: expired is %t", name, got)
+		}
+	}
+}
+
+func TestBacklogAge(t *testing.T) {
+	var b backlog
+	now := time.Now()
+	for second := range batch.Offset(7 * 24 * 3600) {
+		if second%7 == 0 {
+			b.update(now.Add(time.Duration(second)*time.Second), 0, second+1, time.Minute)
+		}
+	}
+	if now = now.Add(7 * 24 * time.Hour); b.age(now) != 7*24*time.Hour || len(b) > 200 {
+		t.Errorf("after a week's outage the age is %v, with %d samples", b.age(now), len(b))
+	}
+	b.update(now, 6*24*3600, 7*24*3600, time.Minute)
+	if age := b.age(now); age > 24*time.Hour || age < 12*time.Hour || !slices.IsSortedFunc(b, func(x, y sample) int { return x.at.Compare(y.at) }) {
+		t.Errorf("with a day left to upload the age is %v", age)
+	}
+}

@@ -1,0 +1,41 @@
+package engine
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+)
+
+func TestRetentionWaitsForTheUpload(t *testing.T) {
+	e, w := mustOpen(t, smallOptions(disk.NewMem(), "/d")), newWatcher()
+	l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 1000, RetentionBytes: 1, Tiered: true})
+	for range 10 { // one batch a segment
+		appendAll(t, l, w, makeBatch(strings.Repeat("x", 900), 1, 0))
+	}
+	r := ReplicaOf(l)
+	e.housekeeper.check(e.vol.SteadyTime(), e.vol.Elapsed())
+	size := l.SizeBytes() / 10
+	if l.StartOffset() != 0 || r.Expired(3*size, 0) != 7 || r.BytesFrom(6) != 4*size || r.BytesFrom(10) != 0 {
+		t.Errorf("start %d, expired below %d, %d bytes from offset 6", l.StartOffset(), r.Expired(3*size, 0), r.BytesFrom(6))
+	}
+	r.SetUploaded(4)
+	if e.housekeeper.check(e.vol.SteadyTime(), e.vol.Elapsed()); l.StartOffset() != 4 {
+		t.Errorf("with 4 records uploaded the log starts at %d", l.StartOffset())
+	}
+}
+
+func TestCompactionWaitsForTheUpload(t *testing.T) {
+	c := newCleaning(t, disk.NewMem(), LogOptions{Tiered: true})
+	for range 200 {
+		c.put("again and again", strings.Repeat("x", 100))
+	}
+	r := ReplicaOf(c.l)
+	for _, uploaded := range []batch.Offset{0, 100} {
+		r.SetUploaded(uploaded)
+		if c.clean(); r.Cleaned() > uploaded || uploaded > 0 && r.Cleaned() == 0 {
+			t.Errorf("with %d records uploaded, compaction reached %d", uploaded, r.Cleaned())
+		}
+	}
+}
