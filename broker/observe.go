@@ -9,7 +9,9 @@ import (
 	"github.com/streambus/streambus/broker/internal/api"
 	"github.com/streambus/streambus/broker/internal/audit"
 	"github.com/streambus/streambus/broker/internal/observe"
+	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/registry"
+	"github.com/streambus/streambus/wire"
 )
 
 // newConsole returns what the broker records for the console, or nil if no console can show it. A member of a cluster
@@ -39,10 +41,14 @@ func (b *Broker) sampleHistory(handlers *api.Server) {
 	b.tasks.every(observe.Interval, func() { handlers.SampleHistory(ctx) })
 }
 
-// serveObserve handles another broker's query for its console.
-func (o *membership) serveObserve(ctx context.Context, body []byte) ([]byte, error) {
+// serveObserve handles another broker's query for its console, which shows the text of an error.
+func (o *membership) serveObserve(ctx context.Context, body []byte) (report []byte, err error) {
+	err = errors.New("it is starting")
 	if s := o.handlers.Load(); s != nil {
-		return s.Observed(ctx, body)
+		report, err = s.Observed(ctx, body)
 	}
-	return nil, errors.New("it is starting")
+	if err != nil {
+		return nil, peer.Reject(wire.CodeUnknownServerError, err)
+	}
+	return report, nil
 }
