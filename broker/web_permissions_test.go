@@ -1,0 +1,156 @@
+package broker_test
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/web"
+)
+
+// A routeCase says what a route needs. These are the permissions of the Kafka requests that do the same
+// (docs/reference/kafka-api.md).
+type routeCase struct {
+	pattern string
+	url     string
+	needs   []string // each as "read topic orders"
+	shows   string   // for a page: text that only a user with all of needs may see
+	fields  []string // for a form: pairs of names and values
+	logs    string   // for a form: its line in the audit log; empty if the Kafka API writes none
+}
+
+// W1, W2, W11: a user with exactly the needed permissions succeeds, and a user with all but one of them does not.
+func TestConsolePermissions(t *testing.T) {
+	t.Parallel()
+	b := startWeb(t)
+	id, doomed := b.topic("orders", "first-record", "second-record"), b.topic("doomed")
+	b.commit("billing", "orders", 1)
+	b.commit("retired", "orders", 0)
+	b.login("victim", "allow read topic ledger")
+	if _, err := b.root.AlterQuotas(t.Context(), admin.Entity{"client-id": "backfill"}, map[string]float64{"producer_byte_rate": 1e6}, nil, false); err != nil {
+		t.Fatal(err)
+	}
+	const (
+		describeTopic, describeGroup = "describe topic orders", "describe group billing"
+		describe, alter              = "describe cluster kafka-cluster", "alter cluster kafka-cluster"
+		describeConfigs              = "describe-configs cluster kafka-cluster"
+		alterConfigs                 = "alter-configs cluster kafka-cluster"
+	)
+	page := func(pattern, url, shows string, needs ...string) routeCase {
+		return routeCase{pattern: "GET " + pattern, url: "/console" + url, shows: shows, needs: needs}
+	}
+	form := func(name, subjects, fields, logs string, needs ...string) routeCase {
+		return routeCase{pattern: "POST /forms/" + name, url: formURL(name, strings.Fields(subjects)...), needs: needs, logs: logs,
+			fields: strings.FieldsFunc(fields, func(c rune) bool { return c == '|' })}
+	}
+	orders := "topic orders id " + id
+	cases := []routeCase{
+		page("/{$}", "/", "billing", describeGroup),
+		page("/brokers/{broker}", "/brokers/1", "super.users", describeConfigs),
+		page("/brokers/{broker}", "/brokers/1", "Free disk space", describe),
+		page("/topics", "/topics", "orders", describeTopic),
+		page("/topics", "/topics", "billing", describeTopic, describeGroup),
+		page("/topics/{topic}", "/topics/orders", "1 partition", describeTopic),
+		page("/topics/{topic}/partitions", "/topics/orders/partitions", "Broker 1", describeTopic),
+		page("/topics/{topic}/groups", "/topics/orders/groups", "billing", describeTopic, describeGroup),
+		page("/topics/{topic}/settings", "/topics/orders/settings", "retention.ms", describeTopic, "describe-configs topic orders"),
+		page("/topics/{topic}/access", "/topics/orders/access", "User:", describeTopic, describe),
+		page("/groups", "/groups", "billing", describeGroup),
+		page("/access", "/access?q=ledger", "User:victim", describe),
+		page("/access/users", "/access/users", "victim", describe),
+		page("/access/quotas", "/access/quotas", "client-id=backfill producer_byte_rate 1 MB/s", describeConfigs),
+		page("/access/check", "/access/check?user=victim&operation=read&resource=topic&name=ledger", "Yes", describe, describeConfigs),
+
+		form("create-topic", "", "name|fresh", "topic created", "create topic fresh"),
+		form("topic-setting", orders+" key retention.ms", "value|123456789", "settings altered", describeTopic, "alter-configs topic orders"),
+		form("produce", "topic orders", "value|third-record", "", "write topic orders"),
+		form("reset-offsets", "group billing", "to|end|plan|orders "+id+" 0 2", "offsets", "read group billing", "read topic orders"),
+		form("trim-topic", orders, "before|1|confirm|orders", "records deleted", "delete topic orders"),
+		form("add-partitions", orders, "total|2", "partitions created", "alter topic orders"),
+		form("delete-topic", "topic doomed id "+doomed, "confirm|doomed", "topic deleted", "delete topic doomed"),
+		form("delete-group", "group retired", "confirm|retired", "group deleted", "delete group retired"),
+		form("create-user", "", "user|newcomer|password|"+webPassword, "credentials altered", alter),
+		form("password", "user newcomer", "password|another-password", "credentials altered", alter),
+		form("delete-user", "user newcomer", "confirm|newcomer", "credentials altered", alter),
+		form("create-acl", "", "principal|victim|operation|produce|name|ledger", "ACL created", alter),
+		form("delete-acl", "principal User:victim permission allow operation read resource topic name ledger pattern literal host *",
+			"", "ACL deleted", alter),
+		form("set-quota", "", "user|victim|value|5MB", "quotas altered", alterConfigs),
+		form("remove-quota", "entity client-id=backfill key producer_byte_rate", "", "quotas altered", alterConfigs, describeConfigs),
+	}
+	for _, pattern := range web.Patterns() {
+		submitted := strings.Replace(pattern, "GET /forms/", "POST /forms/", 1)
+		if !slices.ContainsFunc(cases, func(c routeCase) bool { return c.pattern == submitted }) {
+			t.Errorf("the route %s has no case", pattern)
+		}
+	}
+
+	lacking := map[string]*visitor{}
+	for i, c := range cases {
+		var exact []string
+		before := ""
+		if c.shows == "" {
+			before = b.state()
+		}
+		for _, need := range c.needs {
+			exact = append(exact, "allow "+need)
+			if lacking[need] == nil {
+				acls := []string{"allow all topic *", "allow all group *", "allow all cluster kafka-cluster", "deny " + need}
+				if strings.HasPrefix(need, "create topic") {
+					acls = append(acls, "deny create cluster kafka-cluster") // which would also do
+				}
+				lacking[need] = b.login(fmt.Sprint("lacking", len(lacking)), acls...)
+				if c.shows == "" {
+					before = b.state()
+				}
+			}
+			if c.shows == "" {
+				lacking[need].post(c.url, c.fields...).want(http.StatusForbidden, "The ACLs do not allow this")
+			} else if p := lacking[need].get(c.url); strings.Contains(p.text(), c.shows) && !strings.Contains(p.text(), "Not allowed") {
+				t.Errorf("without %s, %s shows %q: %s", need, c.url, c.shows, p.text())
+			}
+		}
+		if c.shows != "" {
+			b.login(fmt.Sprint("exact", i), exact...).get(c.url).want(http.StatusOK, c.shows)
+			continue
+		}
+		b.visitor().get(c.url + "&" + webQuery(c.fields...)).want(http.StatusOK, "streambus ")
+		if b.state() != before {
+			t.Errorf("%s: a GET or a refused POST changed the cluster from\n%s\nto\n%s", c.url, before, b.state())
+		}
+		user := b.login(fmt.Sprint("exact", i), exact...)
+		before = b.state()
+		user.post(c.url, c.fields...).want(http.StatusSeeOther)
+		if b.state() == before && c.pattern != "POST /forms/password" {
+			t.Errorf("%s changed nothing", c.url)
+		}
+		if c.logs != "" {
+			b.wantLog(c.logs, fmt.Sprintf("principal=User:exact%d ", i), "listener=web")
+		}
+	}
+}
+
+// state describes all that a form can change, but for passwords.
+func (b webBroker) state() string {
+	b.t.Helper()
+	var out strings.Builder
+	add := func(rows any, err error) {
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		fmt.Fprintln(&out, rows)
+	}
+	ctx := b.t.Context()
+	add(b.root.Topics(ctx, true))
+	add(b.root.Partitions(ctx, "orders"))
+	add(b.root.Settings(ctx, admin.Resource{Topic: "orders"}, false))
+	add(b.root.Groups(ctx))
+	add(b.root.Lags(ctx, "billing"))
+	add(b.root.Users(ctx))
+	add(b.root.ACLs(ctx, admin.ACL{}))
+	add(b.root.Quotas(ctx, nil))
+	return out.String()
+}
