@@ -183,8 +183,15 @@ func TestConsoleForms(t *testing.T) {
 	})
 
 	t.Run("controls name the missing permission", func(t *testing.T) {
-		b.login("viewer", "allow describe topic orders").get("/console/topics/orders/partitions").
+		viewer := b.login("viewer", "allow describe topic orders")
+		viewer.get("/console/topics/orders/partitions").
 			want(200, "Produce (needs write on topic orders)", "Delete topic (needs delete on topic orders)", "Size –")
+		for _, path := range []string{"/", "/brokers/1", "/topics", "/groups"} {
+			viewer.get("/console" + path).want(200)
+		}
+		if denial := regexp.MustCompile(`access denied.*User:viewer.*`).FindString(b.logs.String()); denial != "" {
+			t.Errorf("pages that refresh themselves fill the audit log: %s", denial)
+		}
 	})
 
 	t.Run("oversized body", func(t *testing.T) {

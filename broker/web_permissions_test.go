@@ -50,14 +50,14 @@ func TestConsolePermissions(t *testing.T) {
 	cases := []routeCase{
 		page("/{$}", "/", "billing", describeGroup),
 		page("/brokers/{broker}", "/brokers/1", "super.users", describeConfigs),
-		page("/brokers/{broker}", "/brokers/1", "Free disk space", describe),
+		page("/brokers/{broker}", "/brokers/1", "Quorum voter", describe),
 		page("/topics", "/topics", "orders", describeTopic),
 		page("/topics", "/topics", "billing", describeTopic, describeGroup),
 		page("/topics/{topic}", "/topics/orders", "1 partition", describeTopic),
 		page("/topics/{topic}/partitions", "/topics/orders/partitions", "Broker 1", describeTopic),
 		page("/topics/{topic}/groups", "/topics/orders/groups", "billing", describeTopic, describeGroup),
 		page("/topics/{topic}/settings", "/topics/orders/settings", "retention.ms", describeTopic, "describe-configs topic orders"),
-		page("/topics/{topic}/access", "/topics/orders/access", "User:", describeTopic, describe),
+		page("/topics/{topic}/access", "/topics/orders/access", "any address", describeTopic, describe),
 		page("/groups", "/groups", "billing", describeGroup),
 		page("/access", "/access?q=ledger", "User:victim", describe),
 		page("/access/users", "/access/users", "victim", describe),
@@ -99,8 +99,8 @@ func TestConsolePermissions(t *testing.T) {
 			exact = append(exact, "allow "+need)
 			if lacking[need] == nil {
 				acls := []string{"allow all topic *", "allow all group *", "allow all cluster kafka-cluster", "deny " + need}
-				if strings.HasPrefix(need, "create topic") {
-					acls = append(acls, "deny create cluster kafka-cluster") // which would also do
+				if op, _, _ := strings.Cut(need, " topic "); op == "create" || op == "delete" {
+					acls = append(acls, "deny "+op+" cluster kafka-cluster") // which would also do
 				}
 				lacking[need] = b.login(fmt.Sprint("lacking", len(lacking)), acls...)
 				if c.shows == "" {
@@ -109,7 +109,7 @@ func TestConsolePermissions(t *testing.T) {
 			}
 			if c.shows == "" {
 				lacking[need].post(c.url, c.fields...).want(http.StatusForbidden, "The ACLs do not allow this")
-			} else if p := lacking[need].get(c.url); strings.Contains(p.text(), c.shows) && !strings.Contains(p.text(), "Not allowed") {
+			} else if p := lacking[need].get(c.url); strings.Contains(p.text(), c.shows) {
 				t.Errorf("without %s, %s shows %q: %s", need, c.url, c.shows, p.text())
 			}
 		}
@@ -117,7 +117,7 @@ func TestConsolePermissions(t *testing.T) {
 			b.login(fmt.Sprint("exact", i), exact...).get(c.url).want(http.StatusOK, c.shows)
 			continue
 		}
-		b.visitor().get(c.url + "&" + webQuery(c.fields...)).want(http.StatusOK, "streambus ")
+		b.visitor().get(c.url+"&"+webQuery(c.fields...)).want(http.StatusOK, "streambus ")
 		if b.state() != before {
 			t.Errorf("%s: a GET or a refused POST changed the cluster from\n%s\nto\n%s", c.url, before, b.state())
 		}

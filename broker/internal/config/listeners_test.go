@@ -112,3 +112,40 @@ func TestNoSecuritySettingIsIgnored(t *testing.T) {
 		}
 	}
 }
+
+// The web listener admits no client that all Kafka listeners would refuse.
+func TestWebAuth(t *testing.T) {
+	const tls = " tls.cert.file=c tls.key.file=k tls.ca.file=a"
+	for set, want := range map[string]WebAuth{
+		"listeners=PLAINTEXT://127.0.0.1:1":                                             {Anonymous: true},
+		"listeners=PLAINTEXT://127.0.0.1:1 web.listeners=http://:2":                     {},
+		"listeners=PLAINTEXT://10.0.0.1:1 web.listeners=http://10.0.0.2:2":              {},
+		"listeners=PLAINTEXT://:1 web.listeners=http://10.0.0.2:2":                      {Anonymous: true},
+		"listeners=SASL_PLAINTEXT://:1":                                                 {Password: "SASL_PLAINTEXT"},
+		"listeners=SASL_PLAINTEXT://:1,PLAINTEXT://127.0.0.1:3":                         {Password: "SASL_PLAINTEXT", Anonymous: true},
+		"listeners=SASL_PLAINTEXT://:1,PLAINTEXT://127.0.0.1:3 web.listeners=http://:2": {Password: "SASL_PLAINTEXT"},
+		"listeners=SSL://:1 ssl.client.auth=required" + tls:                             {},
+		"listeners=SSL://:1 ssl.client.auth=required web.listeners=https://:2" + tls:    {Certificate: "SSL"},
+		"listeners=SSL://:1 ssl.client.auth=requested web.listeners=https://:2" + tls:   {Certificate: "SSL", Anonymous: true},
+		"listeners=SASL_SSL://:1 listener.name.sasl_ssl.ssl.client.auth=required" + tls: {},
+		"listeners=SASL_PLAINTEXT://:1,PLAINTEXT://127.0.0.1:3 inter.broker.listener.name=PLAINTEXT controller.quorum.bootstrap.servers=127.0.0.1:3": {
+			Password: "SASL_PLAINTEXT"},
+	} {
+		c, err := Load(Sources{Set: strings.Fields(set)})
+		if err != nil {
+			t.Errorf("%s: %v", set, err)
+		} else if got := c.WebAuth(); got != want {
+			t.Errorf("%s: got %+v, want %+v", set, got, want)
+		}
+	}
+	for set, want := range map[string]string{
+		"web.listeners=http://127.0.0.1:9644": "same port", "web.listeners=http://:9092": "same port", "web.listeners=https://:1": "no certificate",
+	} {
+		if _, err := Load(Sources{Set: []string{set}}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", set, err, want)
+		}
+	}
+	if _, err := Load(Sources{Set: []string{"http.listeners=http://127.0.0.1:9645"}}); err != nil {
+		t.Errorf("a configuration from before web.listeners: %v", err)
+	}
+}

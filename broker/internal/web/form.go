@@ -96,10 +96,10 @@ func always(path string) func(values) string { return func(values) string { retu
 
 // may reports whether the user has a permission. Without a name, any resource of the type will do.
 func (r *request) may(p permission) bool {
-	if p.name == "" {
-		return r.permissions.AllowsAny(p.on, p.op) || r.permissions.Allows(p.op, acl.Cluster, acl.ClusterName)
+	if p.on == acl.Topic && (p.op == acl.Create || p.op == acl.Delete) && r.permissions.Allows(p.op, acl.Cluster, acl.ClusterName) {
+		return true // as in Kafka
 	}
-	return r.permissions.Allows(p.op, p.on, p.name)
+	return p.name == "" && r.permissions.AllowsAny(p.on, p.op) || r.permissions.Allows(p.op, p.on, p.name)
 }
 
 // An action is a button that opens a form, for the block "action".

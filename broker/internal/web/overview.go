@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/observe"
 )
@@ -28,16 +29,18 @@ type brokerRow struct {
 	Connections int
 }
 
-// brokers describes the cluster. The data directories are missing for a user who may not describe it.
+// brokers describes the cluster.
 func (r *request) brokers() (o cluster, err error) {
 	var dirs []admin.LogDir
-	concurrently(func() { o.Overview, err = r.admin.Overview(r.ctx) }, func() {
-		if r.mayDescribeCluster() {
+	if r.mayDescribeCluster() {
+		concurrently(func() { o.Overview, err = r.admin.Overview(r.ctx) }, func() {
 			var err error
 			dirs, err = r.admin.LogDirs(r.ctx)
 			r.warn(err)
-		}
-	})
+		})
+	} else {
+		o.Overview, err = r.ownOverview()
+	}
 	for _, n := range o.Brokers {
 		row := brokerRow{Node: n, Used: -1, Connections: -1}
 		if i := slices.IndexFunc(dirs, func(d admin.LogDir) bool { return d.Broker == n.ID }); i >= 0 {
@@ -48,6 +51,33 @@ func (r *request) brokers() (o cluster, err error) {
 		if o.Nodes = append(o.Nodes, row); n.State == "here" {
 			o.Online++
 		}
+	}
+	return o, err
+}
+
+// ownOverview is for a user who may not describe the cluster, for whom admin.Overview would audit denials at each
+// refresh. It has the live brokers, and the health of the user's topics.
+func (r *request) ownOverview() (o admin.Overview, err error) {
+	brokers, err := r.admin.Brokers(r.ctx)
+	if err != nil {
+		return o, err
+	}
+	for _, b := range brokers {
+		o.Cluster = b.Cluster
+		o.Brokers = append(o.Brokers, admin.Node{ID: b.ID, Host: b.Host, Port: b.Port, Rack: b.Rack, State: "here",
+			Controller: b.Controller, Leads: -1, Copies: -1, Behind: -1})
+	}
+	topics, err := r.admin.TopicsHealth(r.ctx)
+	offline, underReplicated := 0, 0
+	for _, t := range topics {
+		o.Topics, o.Partitions = o.Topics+1, o.Partitions+t.Partitions
+		offline, underReplicated = offline+t.Offline, underReplicated+t.UnderReplicated
+	}
+	if offline > 0 {
+		o.Remarks = append(o.Remarks, "Offline: "+plural(offline, "partition")+" of your topics.")
+	}
+	if underReplicated > 0 {
+		o.Remarks = append(o.Remarks, "Under-replicated: "+plural(underReplicated, "partition")+" of your topics.")
 	}
 	return o, err
 }
@@ -137,7 +167,9 @@ func brokerPage(r *request) (any, error) {
 		brokerRow
 		Settings table[settingRow]
 	}{brokerRow: o.Nodes[i]}
-	if page.State == "here" {
+	if needs := onCluster(acl.DescribeConfigs)(nil); !r.may(needs) {
+		r.warn(statusError{text: fmt.Sprintf("The settings are not shown, because they need the permission %v.", needs)})
+	} else if page.State == "here" {
 		page.Settings, err = r.settingsTable(admin.Resource{Broker: id}, config.Defs)
 		r.warn(err)
 	}
