@@ -143,14 +143,15 @@ func (b webBroker) state() string {
 		}
 		fmt.Fprintln(&out, rows)
 	}
-	ctx := b.t.Context()
-	add(b.root.Topics(ctx, true))
-	add(b.root.Partitions(ctx, "orders"))
-	add(b.root.Settings(ctx, admin.Resource{Topic: "orders"}, false))
-	add(b.root.Groups(ctx))
-	add(b.root.Lags(ctx, "billing"))
-	add(b.root.Users(ctx))
-	add(b.root.ACLs(ctx, admin.ACL{}))
-	add(b.root.Quotas(ctx, nil))
+	ctx, c := b.t.Context(), connect(b.t, b.addr) // a new client has no cached metadata
+	defer c.Close()
+	add(c.Topics(ctx, true))
+	add(c.Partitions(ctx, "orders"))
+	add(c.Settings(ctx, admin.Resource{Topic: "orders"}, false))
+	add(c.Groups(ctx))
+	add(c.Lags(ctx, "billing"))
+	add(c.Users(ctx))
+	add(c.ACLs(ctx, admin.ACL{}))
+	add(c.Quotas(ctx, nil))
 	return out.String()
 }

@@ -1,11 +1,13 @@
 # A minimal image with the programs and CA certificates. From the repository's root:
 #
 #   docker build -f deploy/Dockerfile -t streambus .        # releases are at ghcr.io/streambus/streambus
-#   docker run -d --name streambus -p 127.0.0.1:9092:9092 -p 127.0.0.1:9644:9644 -v streambus:/var/lib/streambus --read-only --cap-drop ALL \
+#   docker run -d --name streambus -p 127.0.0.1:9092:9092 -p 127.0.0.1:9644:9644 -p 127.0.0.1:9645:9645 \
+#     -v streambus:/var/lib/streambus --read-only --cap-drop ALL \
 #     --security-opt no-new-privileges --security-opt seccomp=deploy/seccomp.json --ulimit nofile=1048576 --ulimit core=0 --stop-timeout 30 streambus broker \
 #     --insecure --set listeners=PLAINTEXT://0.0.0.0:9092 --set advertised.listeners=PLAINTEXT://127.0.0.1:9092 \
-#     --set http.listeners=http://0.0.0.0:9644
+#     --set http.listeners=http://0.0.0.0:9644 --set web.listeners=http://0.0.0.0:9645
 #
+# The console is at http://127.0.0.1:9645/console/.
 # Health and metrics are on port 9644: /healthz, /readyz, /metrics. The image has no HEALTHCHECK, because a long recovery
 # is not a failure.
 #
@@ -38,7 +40,7 @@ COPY --from=build /out/ /
 USER 10001:10001
 ENV STREAMBUS_LOG_DIRS=/var/lib/streambus
 VOLUME /var/lib/streambus
-EXPOSE 9092 9644
+EXPOSE 9092 9644 9645
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["/usr/bin/streambus"]
 CMD ["broker"]

@@ -1,5 +1,6 @@
 # A three-broker cluster on one machine, for trying out failover. Connect to 127.0.0.1:9092, :9192 or :9292 from the
-# host, and to streambus-1:19092 and so on from other containers of the project.
+# host, and to streambus-1:19092 and so on from other containers of the project. The console is at
+# http://127.0.0.1:9645/console/, and also on :9745 and :9845.
 #
 #   docker compose -f deploy/compose-cluster.yaml up --detach --wait
 #   docker compose -f deploy/compose-cluster.yaml kill streambus-2
@@ -24,6 +25,7 @@ x-environment: &environment
   STREAMBUS_DEFAULT_REPLICATION_FACTOR: 3
   STREAMBUS_MIN_INSYNC_REPLICAS: 2
   STREAMBUS_HTTP_LISTENERS: http://:9644
+  STREAMBUS_WEB_LISTENERS: http://:9645
 services:
   streambus-1:
     <<: *broker
@@ -31,7 +33,7 @@ services:
       <<: *environment
       STREAMBUS_NODE_ID: 1
       STREAMBUS_ADVERTISED_LISTENERS: HOST://127.0.0.1:9092,CONTAINERS://streambus-1:19092,BROKERS://streambus-1:9093
-    ports: ["127.0.0.1:9092:9092"]
+    ports: ["127.0.0.1:9092:9092", "127.0.0.1:9645:9645"]
     volumes: ["data-1:/var/lib/streambus"]
   streambus-2:
     <<: *broker
@@ -39,7 +41,7 @@ services:
       <<: *environment
       STREAMBUS_NODE_ID: 2
       STREAMBUS_ADVERTISED_LISTENERS: HOST://127.0.0.1:9192,CONTAINERS://streambus-2:19092,BROKERS://streambus-2:9093
-    ports: ["127.0.0.1:9192:9092"]
+    ports: ["127.0.0.1:9192:9092", "127.0.0.1:9745:9645"]
     volumes: ["data-2:/var/lib/streambus"]
   streambus-3:
     <<: *broker
@@ -47,7 +49,7 @@ services:
       <<: *environment
       STREAMBUS_NODE_ID: 3
       STREAMBUS_ADVERTISED_LISTENERS: HOST://127.0.0.1:9292,CONTAINERS://streambus-3:19092,BROKERS://streambus-3:9093
-    ports: ["127.0.0.1:9292:9092"]
+    ports: ["127.0.0.1:9292:9092", "127.0.0.1:9845:9645"]
     volumes: ["data-3:/var/lib/streambus"]
 volumes:
   data-1:

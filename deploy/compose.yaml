@@ -1,4 +1,5 @@
 # One broker for development. Connect to 127.0.0.1:9092 from the host, or streambus:19092 from other containers.
+# The console is at http://127.0.0.1:9645/console/.
 #
 #   docker compose -f deploy/compose.yaml up --detach --wait
 name: streambus
@@ -12,7 +13,8 @@ services:
       STREAMBUS_ADVERTISED_LISTENERS: HOST://127.0.0.1:9092,CONTAINERS://streambus:19092
       STREAMBUS_LISTENER_SECURITY_PROTOCOL_MAP: HOST:PLAINTEXT,CONTAINERS:PLAINTEXT
       STREAMBUS_HTTP_LISTENERS: http://:9644
-    ports: ["127.0.0.1:9092:9092", "127.0.0.1:9644:9644"]
+      STREAMBUS_WEB_LISTENERS: http://:9645
+    ports: ["127.0.0.1:9092:9092", "127.0.0.1:9644:9644", "127.0.0.1:9645:9645"]
     volumes: ["data:/var/lib/streambus"]
     healthcheck:
       test: [CMD, /usr/bin/streambus, cluster, info, --data-dir, /var/lib/streambus]

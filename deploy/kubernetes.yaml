@@ -13,6 +13,7 @@ spec: # the bootstrap address; each broker advertises its own
   selector: {app.kubernetes.io/name: streambus}
   ports:
     - {name: kafka, port: 9092}
+    - {name: web, port: 9645} # the console and the schema registry
 ---
 apiVersion: v1
 kind: Service
@@ -43,6 +44,7 @@ spec:
       ports:
         - {port: kafka}
         - {port: http}
+        - {port: web}
     - from: # brokers only
         - podSelector:
             matchLabels: {app.kubernetes.io/name: streambus}
@@ -118,10 +120,15 @@ spec:
               value: "2"
             - name: STREAMBUS_HTTP_LISTENERS
               value: http://:9644
+            - name: STREAMBUS_WEB_LISTENERS
+              value: http://:9645
+            - name: STREAMBUS_HTTP_HOSTS # the names of the service
+              value: streambus,streambus.$(POD_NAMESPACE),streambus.$(POD_NAMESPACE).svc,streambus.$(POD_NAMESPACE).svc.cluster.local
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: brokers, containerPort: 9093}
             - {name: http, containerPort: 9644}
+            - {name: web, containerPort: 9645}
           readinessProbe: # gates each step of a rolling update
             httpGet: {path: /readyz, port: http}
             periodSeconds: 2

@@ -2,6 +2,7 @@
 # settings, and `streambus config check FILE` validates a file.
 listeners: PLAINTEXT://127.0.0.1:9092
 http.listeners: http://127.0.0.1:9644
+web.listeners: http://127.0.0.1:9645 # the console and the schema registry
 num.partitions: 3
 log:
   dirs: /var/lib/streambus # the systemd unit overrides this: to move the data, change both (systemctl edit streambus)

@@ -83,7 +83,7 @@ func TestCommandsSurviveTheShell(t *testing.T) {
 
 // Each form's command uses a subcommand and flags that the program has.
 func TestCommandsAreDocumented(t *testing.T) {
-	reference, err := os.ReadFile("../../../docs/reference/streambus.md")
+	reference, err := os.ReadFile("../../../docs/reference/cli.md")
 	if err != nil {
 		t.Fatal(err)
 	}
