@@ -1,0 +1,306 @@
+//go:build e2e
+
+package broker_test
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+var (
+	screenshots = flag.String("screenshots", "", "save each page of the console in this `directory`, in both themes and widths")
+	warmUp      = flag.Duration("warm-up", 5*time.Minute, "with -screenshots: how long traffic runs first, to fill the charts")
+)
+
+// A tab is a browser tab that is logged in to one broker's console.
+type tab struct {
+	*testing.T
+	ctx    context.Context
+	origin string
+}
+
+// openTab starts a browser. A script error or a violation of the content security policy fails the test.
+func openTab(t *testing.T, address, user string) tab {
+	t.Helper()
+	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("chromium"), chromedp.NoSandbox, chromedp.IgnoreCertErrors,
+		chromedp.UserDataDir(testenv.MemDir(t)), chromedp.WSURLReadTimeout(testTimeout),
+		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"))
+	ctx, stopBrowser := chromedp.NewExecAllocator(t.Context(), opts...)
+	ctx, stopTab := chromedp.NewContext(ctx)
+	messages, done := chromedp.Console(ctx), make(chan struct{})
+	go func() {
+		defer close(done)
+		for m, err := range messages {
+			if err != nil {
+				return
+			}
+			expected := strings.HasPrefix(m.Text, "Failed to load resource") || strings.Contains(m.Text, "frame-ancestors")
+			if (m.Type == "error" || m.Type == chromedp.ConsoleException) && !expected {
+				t.Errorf("in the browser, at %s: %s", m.URL, m.Text)
+			}
+		}
+	}()
+	t.Cleanup(func() {
+		stopTab()
+		stopBrowser()
+		<-done
+	})
+	b := tab{t, ctx, "https://" + address}
+	// The browser answers the challenge with the credentials in the URL, and remembers them as if they had been typed.
+	b.do(chromedp.EmulateViewport(1280, 800), chromedp.Navigate(fmt.Sprintf("https://%s:%s@%s/console/assets/icon.svg", user, webPassword, address)))
+	return b
+}
+
+func (b tab) do(actions ...chromedp.Action[chromedp.Void]) {
+	b.Helper()
+	ctx, cancel := context.WithTimeout(b.ctx, testTimeout)
+	defer cancel()
+	if err := chromedp.Do(ctx, actions...); err != nil {
+		b.Fatalf("%v\n%s", err, b.eval("location.href + document.body.innerText"))
+	}
+}
+
+// eval returns the value of an expression as text, or "" while the page is being replaced.
+func (b tab) eval(expression string) string {
+	text, _ := chromedp.Run(b.ctx, chromedp.Evaluate[string]("String("+expression+")"))
+	return text
+}
+
+func (b tab) open(path string) {
+	b.Helper()
+	b.do(chromedp.Navigate(b.origin + "/console" + path))
+}
+
+// until waits for an expression to be true.
+func (b tab) until(expression string) {
+	b.Helper()
+	holds := false
+	defer func() {
+		if !holds {
+			b.Logf("the page: %s", b.eval("location.href + document.body.innerText"))
+		}
+	}()
+	testenv.Eventually(b.T, expression, func() bool {
+		holds = b.eval("document.readyState === 'complete' && !!("+expression+")") == "true"
+		return holds
+	})
+}
+
+// sees waits until the page shows each text.
+func (b tab) sees(texts ...string) {
+	b.Helper()
+	for _, text := range texts {
+		b.until(fmt.Sprintf(`document.body.innerText.replace(/\s+/g, " ").includes(%q)`, text))
+	}
+}
+
+// press activates the first link or button whose text starts with label, by keyboard.
+func (b tab) press(label string) {
+	b.Helper()
+	b.until(fmt.Sprintf(`(e => (e?.focus(), e && e === document.activeElement))([...document.querySelectorAll("main :is(a, button)")].find(
+		e => !e.matches(".crumb") && e.innerText.trim().startsWith(%q)))`, label))
+	b.do(chromedp.KeyEvent(kb.Enter))
+}
+
+func (b tab) fill(name, text string) {
+	b.Helper()
+	b.until(fmt.Sprintf(`(e => (e?.focus(), e))(document.querySelector("[name=%s]"))`, name))
+	b.do(chromedp.KeyEvent(text))
+}
+
+func TestConsoleInBrowser(t *testing.T) {
+	if _, err := exec.LookPath("chromium"); err != nil {
+		t.Skip("no chromium in PATH (apt-get install chromium)")
+	}
+	s := startShop(t)
+	carol := s.as("carol", "refund-tool")
+	refund := func() error {
+		return carol.ProduceSync(within(t, testTimeout), &kgo.Record{Topic: "payments", Value: []byte("refund")}).FirstErr()
+	}
+	if refund() == nil {
+		t.Fatal("carol may already write")
+	}
+	browser := openTab(t, s.brokers[0].WebAddr().String(), "alice")
+	if *screenshots != "" {
+		s.generateTraffic()
+		time.Sleep(*warmUp)
+	} else {
+		s.advance(time.Minute)
+	}
+	journey := func(name string, f func(tab)) {
+		t.Run(name, func(t *testing.T) { f(tab{t, browser.ctx, browser.origin}) })
+	}
+
+	journey("layout", func(b tab) {
+		topics, err := s.root.TopicsHealth(t.Context(), "orders")
+		s.must(nil, err)
+		for _, path := range []string{"/", "/brokers/2", "/topics", "/topics/orders", "/topics/orders?q=.status%3DFAILED",
+			"/topics/orders/records/0/5", "/topics/orders/partitions", "/topics/orders/groups", "/topics/orders/settings",
+			"/topics/orders/access", "/topics/warehouse.inventory.stock-levels.compacted.v2", "/topics/missing", "/groups",
+			"/group?name=billing", "/clients", "/clients/refused", "/access", "/access/users", "/access/quotas",
+			"/access/check?user=*&operation=read&resource=topic&name=orders", "/forms/create-topic", "/forms/create-acl",
+			"/forms/produce?topic=orders", "/forms/delete-topic?topic=orders&id=" + topics[0].ID} {
+			b.open(path)
+			b.inspect(path)
+		}
+	})
+
+	journey("find a record", func(b tab) {
+		b.open("/topics")
+		b.do(chromedp.KeyEvent("/ord"))
+		b.until(`document.querySelectorAll("tbody tr").length === 1 && location.search === "?q=ord" && document.activeElement.name === "q"`)
+		b.press("orders")
+		b.sees("newest first")
+		b.fill("q", "key:o-4711 .status=FAILED"+kb.Enter)
+		b.sees("1 match.", "Searched the whole range")
+		b.do(chromedp.Click("#rows a"))
+		b.until(`location.pathname.includes("/records/")`)
+		b.sees("o-4711", "9223372036854775807", "source")
+	})
+
+	journey("diagnose and reset a stuck group", func(b tab) {
+		b.open("/")
+		b.press("billing")
+		b.sees("Partition invoices-0 is stuck at offset 3: billing-2", "Recent rebalances")
+		b.until(`document.querySelector("[data-chart] canvas")`)
+		b.press("Show that record")
+		b.sees(poisonRecord)
+		b.open("/group?name=billing")
+		b.press("Reset offsets")
+		b.fill("to", "+1")
+		b.sees("streambus group reset-offsets billing --to +1 --execute")
+		b.press("Preview")
+		b.sees("invoices 0 3 4 6")
+		b.inspect("/forms/reset-offsets")
+		b.press("Reset offsets")
+		b.sees("the group has members")
+		s.must(nil, s.billing.LeaveGroupContext(t.Context()))
+		b.press("Preview")
+		b.press("Reset offsets")
+		b.sees("The offsets were reset.", "Lag 6 ")
+	})
+
+	journey("produce and follow", func(b tab) {
+		const markup = `<img src=x onerror=alert(1)>`
+		b.open("/topics/invoices")
+		b.press("Produce")
+		b.fill("key", "o-2000")
+		b.fill("value", markup)
+		b.sees(`printf '%s\n' 'o-2000:` + markup + `' | streambus topic produce invoices`)
+		b.press("Produce record")
+		b.sees("The record was produced.", markup)
+		b.press("Follow")
+		b.sees("Following")
+		s.must(s.root.Produce(t.Context(), admin.ProduceOptions{Topic: "invoices", Layout: `%v\n`}, strings.NewReader("live "+markup+"\n")))
+		b.sees("live " + markup)
+		b.until(`!document.querySelector("main img")`)
+	})
+
+	journey("grant a refused permission", func(b tab) {
+		b.open("/clients/refused?q=carol+payments")
+		b.sees("write on topic payments", "streambus acl create --allow User:carol --operation write --topic payments")
+		b.do(chromedp.Click(".fix a"))
+		b.sees("On the command line")
+		b.press("Create ACL")
+		b.sees("The ACL was created.", "User:carol allow write topic payments")
+		testenv.Eventually(b.T, "carol may write", func() bool { return refund() == nil })
+	})
+
+	journey("another site cannot use the login", func(b tab) {
+		other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `<form method=post action="%s/console/forms/create-topic"><input name=name value=forged></form>
+				<script>document.forms[0].submit()</script>`, b.origin)
+		}))
+		defer other.Close()
+		b.eval(fmt.Sprintf("location = %q", other.URL))
+		b.sees("requests from other web origins are refused")
+		b.open("/topics/forged")
+		b.sees("Not found")
+	})
+
+	journey("lose a broker while watching", func(b tab) {
+		b.open("/")
+		b.sees("Broker 3 Online")
+		b.until(`document.querySelectorAll("[data-chart] canvas").length === 4`)
+		b.eval(`document.querySelector("td a").focus()`)
+		s.brokers[2].stop()
+		b.sees("Broker 3 is down", "Broker 3 Offline", "lacks the data of broker 3")
+		b.until(`document.activeElement.innerText === "Broker 1"`) // the refresh kept the focus
+		b.inspect("/degraded")
+		s.brokers[0].stop()
+		b.eval("page.refresh()")
+		b.sees("Not updated since")
+	})
+}
+
+// layoutProblems lists content that sticks out of the window or is cut off, controls without a name, and text whose
+// contrast is below WCAG AA.
+const layoutProblems = `(() => {
+	const problems = [], visible = (selector) => [...document.querySelectorAll(selector)].filter((e) => e.checkVisibility());
+	for (const e of [document.documentElement, ...visible(".scroll, .tabs, .side nav")]) {
+		if (e.scrollWidth > e.clientWidth) problems.push("overflow of " + e.tagName + "." + e.className);
+	}
+	for (const e of visible("a, button, input, select, textarea")) {
+		if (!(e.labels?.length || e.ariaLabel || e.matches("a, button") && e.innerText.trim())) problems.push("no name: " + e.outerHTML);
+	}
+	const luminance = (colour) => colour.match(/[\d.]+/g).slice(0, 3).map((v) => v / 255)
+		.reduce((sum, v, i) => sum + [0.2126, 0.7152, 0.0722][i] * (v <= 0.04045 ? v / 12.92 : ((v + 0.055) / 1.055) ** 2.4), 0.05);
+	const background = (e) => (c => c.startsWith("rgba") ? background(e.parentElement) : c)(getComputedStyle(e).backgroundColor);
+	for (const e of visible("main *").filter((e) => [...e.childNodes].some((n) => n.nodeType === Node.TEXT_NODE && n.data.trim()))) {
+		const ratio = luminance(getComputedStyle(e).color) / luminance(background(e));
+		if (Math.max(ratio, 1 / ratio) < 4.5) problems.push("low contrast: " + e.tagName + "." + e.className);
+	}
+	return "[" + [...new Set(problems)] + "]";
+})()`
+
+// inspect checks the page on a phone and on a laptop, and in both themes.
+func (b tab) inspect(path string) {
+	b.Helper()
+	type view struct {
+		width int64
+		theme string
+	}
+	views := []view{{360, "dark"}, {1280, "light"}}
+	if *screenshots != "" {
+		views = append([]view{{360, "light"}, {1280, "dark"}}, views...)
+	}
+	for _, v := range views {
+		b.do(chromedp.EmulateViewport(v.width, 800))
+		if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
+			Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: v.theme}}}); err != nil {
+			b.Fatal(err)
+		}
+		if problems := b.eval(layoutProblems); problems != "[]" {
+			b.Errorf("%s at %d px, %s: %s", path, v.width, v.theme, problems)
+		}
+		if *screenshots == "" {
+			continue
+		}
+		b.until(`[...document.querySelectorAll("[data-chart]")].every((e) => e.firstChild?.clientWidth === e.clientWidth)`)
+		png, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(100))
+		if err == nil {
+			name := strings.Trim(regexp.MustCompile(`&id=.*|\W+`).ReplaceAllString("console"+path, "-"), "-")
+			err = os.WriteFile(filepath.Join(*screenshots, fmt.Sprintf("%s.%d.%s.png", name, v.width, v.theme)), png, 0o644)
+		}
+		if err != nil {
+			b.Fatal(err)
+		}
+	}
+}
