@@ -35,6 +35,7 @@ func TestConsolePermissions(t *testing.T) {
 	}
 	const (
 		describeTopic, describeGroup = "describe topic orders", "describe group billing"
+		readTopic                    = "read topic orders"
 		describe, alter              = "describe cluster kafka-cluster", "alter cluster kafka-cluster"
 		describeConfigs              = "describe-configs cluster kafka-cluster"
 		alterConfigs                 = "alter-configs cluster kafka-cluster"
@@ -53,12 +54,17 @@ func TestConsolePermissions(t *testing.T) {
 		page("/brokers/{broker}", "/brokers/1", "Quorum voter", describe),
 		page("/topics", "/topics", "orders", describeTopic),
 		page("/topics", "/topics", "billing", describeTopic, describeGroup),
-		page("/topics/{topic}", "/topics/orders", "1 partition", describeTopic),
+		page("/topics/{topic}", "/topics/orders", "second-record", describeTopic, readTopic),
+		page("/topics/{topic}/records/{partition}/{offset}", "/topics/orders/records/0/0", "first-record", describeTopic, readTopic),
+		page("/topics/{topic}/records/{partition}/{offset}/{field}", "/topics/orders/records/0/0/value", "first-record", readTopic),
 		page("/topics/{topic}/partitions", "/topics/orders/partitions", "Broker 1", describeTopic),
 		page("/topics/{topic}/groups", "/topics/orders/groups", "billing", describeTopic, describeGroup),
 		page("/topics/{topic}/settings", "/topics/orders/settings", "retention.ms", describeTopic, "describe-configs topic orders"),
 		page("/topics/{topic}/access", "/topics/orders/access", "any address", describeTopic, describe),
 		page("/groups", "/groups", "billing", describeGroup),
+		page("/group", "/group?name=billing", "orders-0", describeGroup, describeTopic),
+		page("/clients", "/clients", "streambus-cli", describe),
+		page("/clients/refused", "/clients/refused", "User:lacking", describe),
 		page("/access", "/access?q=ledger", "User:victim", describe),
 		page("/access/users", "/access/users", "victim", describe),
 		page("/access/quotas", "/access/quotas", "client-id=backfill producer_byte_rate 1 MB/s", describeConfigs),
