@@ -39,7 +39,7 @@ type tab struct {
 // openTab starts a browser. A script error or a violation of the content security policy fails the test.
 func openTab(t *testing.T, address, user string) tab {
 	t.Helper()
-	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("chromium"), chromedp.NoSandbox, chromedp.IgnoreCertErrors,
+	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("chromium"), chromedp.NoSandbox, chromedp.IgnoreCertErrors, chromedp.DisableGPU,
 		chromedp.UserDataDir(testenv.MemDir(t)), chromedp.WSURLReadTimeout(testTimeout),
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"))
 	ctx, stopBrowser := chromedp.NewExecAllocator(t.Context(), opts...)
@@ -91,16 +91,12 @@ func (b tab) open(path string) {
 // until waits for an expression to be true.
 func (b tab) until(expression string) {
 	b.Helper()
-	holds := false
-	defer func() {
-		if !holds {
-			b.Logf("the page: %s", b.eval("location.href + document.body.innerText"))
+	for end := time.Now().Add(testTimeout / 2); b.eval("document.readyState === 'complete' && !!("+expression+")") != "true"; {
+		if time.Now().After(end) {
+			b.Fatalf("never true: %s\non the page %s", expression, b.eval("location.href + document.body.innerText"))
 		}
-	}()
-	testenv.Eventually(b.T, expression, func() bool {
-		holds = b.eval("document.readyState === 'complete' && !!("+expression+")") == "true"
-		return holds
-	})
+		time.Sleep(20 * time.Millisecond)
+	}
 }
 
 // sees waits until the page shows each text.
@@ -130,8 +126,9 @@ func TestConsoleInBrowser(t *testing.T) {
 		t.Skip("no chromium in PATH (apt-get install chromium)")
 	}
 	s := startShop(t)
-	carol := s.as("carol", "refund-tool")
 	refund := func() error {
+		carol := s.as("carol", "refund-tool")
+		defer carol.Close()
 		return carol.ProduceSync(within(t, testTimeout), &kgo.Record{Topic: "payments", Value: []byte("refund")}).FirstErr()
 	}
 	if refund() == nil {
@@ -145,7 +142,9 @@ func TestConsoleInBrowser(t *testing.T) {
 		s.advance(time.Minute)
 	}
 	journey := func(name string, f func(tab)) {
-		t.Run(name, func(t *testing.T) { f(tab{t, browser.ctx, browser.origin}) })
+		if !t.Run(name, func(t *testing.T) { f(tab{t, browser.ctx, browser.origin}) }) {
+			t.FailNow() // each builds on the state before it
+		}
 	}
 
 	journey("layout", func(b tab) {
@@ -164,15 +163,17 @@ func TestConsoleInBrowser(t *testing.T) {
 
 	journey("find a record", func(b tab) {
 		b.open("/topics")
-		b.do(chromedp.KeyEvent("/ord"))
+		b.eval(`document.body.dispatchEvent(new KeyboardEvent("keydown", {key: "/", bubbles: true}))`)
+		b.do(chromedp.KeyEvent("ord"))
 		b.until(`document.querySelectorAll("tbody tr").length === 1 && location.search === "?q=ord" && document.activeElement.name === "q"`)
 		b.press("orders")
 		b.sees("newest first")
 		b.fill("q", "key:o-4711 .status=FAILED"+kb.Enter)
 		b.sees("1 match.", "Searched the whole range")
 		b.do(chromedp.Click("#rows a"))
-		b.until(`location.pathname.includes("/records/")`)
-		b.sees("o-4711", "9223372036854775807", "source")
+		b.sees(`"id": 9223372036854775807`, "Headers source web")
+		b.press("Link")
+		b.sees("Browse from here", `"id": "o-4711"`)
 	})
 
 	journey("diagnose and reset a stuck group", func(b tab) {
@@ -181,7 +182,7 @@ func TestConsoleInBrowser(t *testing.T) {
 		b.sees("Partition invoices-0 is stuck at offset 3: billing-2", "Recent rebalances")
 		b.until(`document.querySelector("[data-chart] canvas")`)
 		b.press("Show that record")
-		b.sees(poisonRecord)
+		b.sees("Offset 3", poisonRecord)
 		b.open("/group?name=billing")
 		b.press("Reset offsets")
 		b.fill("to", "+1")
@@ -214,10 +215,11 @@ func TestConsoleInBrowser(t *testing.T) {
 	})
 
 	journey("grant a refused permission", func(b tab) {
-		b.open("/clients/refused?q=carol+payments")
-		b.sees("write on topic payments", "streambus acl create --allow User:carol --operation write --topic payments")
-		b.do(chromedp.Click(".fix a"))
-		b.sees("On the command line")
+		b.open("/clients/refused?q=carol")
+		b.sees("refund-tool", "streambus acl create --allow User:carol")
+		b.press("Review")
+		b.fill("name", "payments")
+		b.sees("streambus acl create --allow User:carol --produce --topic payments")
 		b.press("Create ACL")
 		b.sees("The ACL was created.", "User:carol allow write topic payments")
 		testenv.Eventually(b.T, "carol may write", func() bool { return refund() == nil })

@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"html"
+	"net"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -191,6 +192,33 @@ func TestConsoleForms(t *testing.T) {
 		}
 		if denial := regexp.MustCompile(`access denied.*User:viewer.*`).FindString(b.logs.String()); denial != "" {
 			t.Errorf("pages that refresh themselves fill the audit log: %s", denial)
+		}
+	})
+
+	t.Run("an address in the input is only text", func(t *testing.T) { // W7
+		mock, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer mock.Close()
+		address := "http://" + mock.Addr().String() + "/"
+		v.post(formURL("produce", "topic", "orders"), "key", address, "value", `{"$ref":"`+address+`"}`, "headers", "url="+address).want(303)
+		v.post(formURL("create-acl"), "principal", "x", "name", address, "host", mock.Addr().String())
+		v.post(formURL("create-topic"), "name", address).want(400)
+		v.get("/console/brokers/" + mock.Addr().String()).want(404)
+		v.get("/console/topics/orders?"+webQuery("q", `"`+address+`"`)).want(200, "1 match")
+		own, err := net.Dial("tcp", mock.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer own.Close()
+		first, err := mock.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer first.Close()
+		if first.RemoteAddr().String() != own.LocalAddr().String() {
+			t.Error("the broker connected to the address")
 		}
 	})
 

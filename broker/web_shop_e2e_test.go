@@ -42,7 +42,7 @@ func startShop(t *testing.T) *shop {
 	if err := os.WriteFile(filepath.Join(dir, "users"), []byte(users.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s := &shop{trusting: trusting, testCluster: newCluster(t, memDir, "web.listeners=https://127.0.0.1:0", "super.users=User:alice",
+	s := &shop{trusting: trusting, testCluster: newCluster(t, func(t *testing.T) string { return testenv.MemDir(t) }, "web.listeners=https://127.0.0.1:0", "super.users=User:alice",
 		"listener.security.protocol.map=CLIENTS:SASL_SSL,BROKERS:PLAINTEXT", "bootstrap.user.file="+filepath.Join(dir, "users"),
 		"tls.cert.file="+filepath.Join(dir, certs.ServerFile), "tls.key.file="+filepath.Join(dir, certs.ServerKeyFile),
 		"offsets.topic.num.partitions=3")}

@@ -64,6 +64,8 @@ type Server struct {
 	http *http.Server
 	ln   net.Listener
 	wg   sync.WaitGroup
+
+	stopHandlers func() // cancels requests and waits for their handlers, which may be reading logs; may be nil
 }
 
 // Serve takes ownership of ln and serves on it. The caller must call Close.
@@ -102,6 +104,9 @@ func (s *Server) Close(ctx context.Context) error {
 	err := s.http.Shutdown(ctx)
 	if err != nil {
 		err = s.http.Close()
+	}
+	if s.stopHandlers != nil {
+		s.stopHandlers()
 	}
 	s.wg.Wait()
 	return err

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"runtime/debug"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -66,9 +67,26 @@ const (
 
 // ServeWeb takes ownership of ln and serves the console and the API on it. The caller must call Close.
 func ServeWeb(ln net.Listener, o WebOptions) *Server {
-	return start(ln, maxWebConns, o.TLS, o.Logger, "web listener failed; the console and the schema registry are unavailable",
-		&http.Server{Handler: WebHandler(o), ReadTimeout: 30 * time.Second, WriteTimeout: time.Minute,
-			MaxHeaderBytes: 128 << 10}) // the URL of a search holds a position for each partition
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.RWMutex // handlers hold the read lock
+	handler := WebHandler(o)
+	s := start(ln, maxWebConns, o.TLS, o.Logger, "web listener failed; the console and the schema registry are unavailable", &http.Server{
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			running.RLock()
+			defer running.RUnlock()
+			if ctx.Err() == nil {
+				handler.ServeHTTP(w, r)
+			}
+		}),
+		BaseContext: func(net.Listener) context.Context { return ctx }, ReadTimeout: 30 * time.Second, WriteTimeout: time.Minute,
+		MaxHeaderBytes: 128 << 10, // the URL of a search holds a position for each partition
+	})
+	s.stopHandlers = sync.OnceFunc(func() {
+		cancel()
+		running.Lock() // waits for them
+		defer running.Unlock()
+	})
+	return s
 }
 
 // WebHandler checks the host, the origin and the credentials of each request, in that order, and then routes it.

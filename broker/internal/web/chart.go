@@ -65,6 +65,9 @@ func (c chart) JSON() (string, error) {
 
 // Sparkline returns an SVG path in a box of 100 by 20, for the block "sparkline".
 func (s samples) Sparkline() string {
+	for len(s) > 0 && !(s[0] >= 0) { // from before the broker or the topic existed
+		s = s[1:]
+	}
 	var top float32
 	for _, v := range s {
 		if v > top {

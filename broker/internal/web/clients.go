@@ -74,7 +74,7 @@ func (x *refusalRow) Command() bool {
 
 // Grant returns the button that opens the ACL form with what a denied client lacks, or nil.
 func (r *request) Grant(x *refusalRow) *action {
-	if !x.Command() || x.Operation == acl.IdempotentWrite.String() {
+	if !x.Command() {
 		return nil
 	}
 	name := x.Name
@@ -82,6 +82,9 @@ func (r *request) Grant(x *refusalRow) *action {
 		name = ""
 	}
 	a := r.Action("create-acl", "principal", x.Principal, "operation", words(x.Operation), "resource", words(x.Resource), "name", name)
+	if x.Operation == acl.IdempotentWrite.String() { // a producer is refused before it names its topic
+		a = r.Action("create-acl", "principal", x.Principal, "operation", "produce")
+	}
 	if a != nil {
 		a.Label = "Review"
 	}

@@ -101,8 +101,12 @@ func (r *request) run(handle func(*request) (any, error)) (data any, err error) 
 		return nil, statusError{r.status, fmt.Sprintf("This broker is already serving %d console requests. Try again in a moment.", maxRequests)}
 	}
 	r.admin, err = admin.Connect(admin.Options{
-		Dial: func(context.Context) (net.Conn, error) { return r.console.Dial(r.ctx), nil },
-		Via:  "this broker", ClientID: "streambus-console", Timeout: callTimeout,
+		Dial: func(context.Context) (net.Conn, error) {
+			c := r.console.Dial(r.ctx)
+			context.AfterFunc(r.ctx, func() { _ = c.Close() }) // franz-go ignores contexts while it sets up a connection
+			return c, nil
+		},
+		Via: "this broker", ClientID: "streambus-console", Timeout: callTimeout,
 	})
 	if err != nil {
 		return nil, err
