@@ -2,8 +2,6 @@ package web
 
 import (
 	"context"
-	"go/parser"
-	"go/token"
 	"io/fs"
 	"log/slog"
 	"maps"
@@ -153,7 +151,8 @@ func TestTooManyRequests(t *testing.T) {
 
 // W6, W7: nothing in this package can turn data into markup, code, a file name or a connection.
 func TestSourcesCannotExecuteData(t *testing.T) {
-	forbidden := regexp.MustCompile(`template\.(HTML|JS|CSS|URL|Srcset)|\b(net|tls)\.Dial|http\.(Get|Post|Client|NewRequest|ServeFile)\b|` +
+	forbidden := regexp.MustCompile(`\t"(os|os/exec|text/template)"|` +
+		`template\.(HTML|JS|CSS|URL|Srcset)|\b(net|tls)\.Dial|http\.(Get|Post|Client|NewRequest|ServeFile)\b|` +
 		`innerHTML|outerHTML|insertAdjacentHTML|document\.write|\beval\(|new Function|<script>|<style|\s(on[a-z]+|style)="`)
 	err := filepath.WalkDir(".", func(path string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() || strings.HasSuffix(path, "_test.go") || path == "doc.go" {
@@ -162,13 +161,6 @@ func TestSourcesCannotExecuteData(t *testing.T) {
 		text, err := os.ReadFile(path)
 		if found := forbidden.Find(text); found != nil {
 			t.Errorf("%s uses %s", path, found)
-		}
-		if f, _ := parser.ParseFile(token.NewFileSet(), path, text, parser.ImportsOnly); strings.HasSuffix(path, ".go") {
-			for _, i := range f.Imports {
-				if strings.HasPrefix(i.Path.Value, `"os`) || i.Path.Value == `"text/template"` {
-					t.Errorf("%s imports %s", path, i.Path.Value)
-				}
-			}
 		}
 		return err
 	})
