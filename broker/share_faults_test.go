@@ -143,8 +143,12 @@ func (q *workQueue) start(ctx context.Context, workers int, addrs ...string) (st
 // work handles one poll, and checks S3.
 func (q *workQueue) work(ctx context.Context, c *kgo.Client, failed *atomic.Bool) {
 	began := q.tick()
+	var records []*kgo.Record
+	for len(records) == 0 && ctx.Err() == nil { // a poll that returns only errors may leave its fetch in flight
+		records = c.PollFetches(ctx).Records()
+	}
 	var verdicts []int
-	for _, r := range c.PollFetches(ctx).Records() {
+	for _, r := range records {
 		job, _ := strconv.Atoi(string(r.Value))
 		q.mu.Lock()
 		if at, ok := q.confirmed[job]; ok && at < began {

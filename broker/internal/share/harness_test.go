@@ -91,9 +91,7 @@ func (s *testSink) fail(broken bool) {
 	s.broken = broken
 }
 
-func (s *testSink) Prepare(context.Context, string) (int, error) { return s.maxBytes, nil }
-
-func (s *testSink) Write(_ context.Context, _ string, _ int32, b batch.Batch) error {
+func (s *testSink) write(b batch.Batch) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.broken || len(b) > s.maxBytes {
@@ -153,10 +151,50 @@ func newNode(t *testing.T) *node {
 }
 
 func (n *node) newManager(store state.Store) *Manager {
-	m := New(Options{Store: store, Settings: func(string) *config.Share { return n.settings.Load() }, DeadLetters: n.sink,
-		MaxSessions: 20, Logger: slog.New(slog.DiscardHandler)})
-	n.t.Cleanup(m.Close)
-	return m
+	c := &callbacks{node: n, to: store}
+	c.m = New(Options{Store: c, Settings: c.settingsOf, DeadLetters: c, MaxSessions: 20, Logger: slog.New(slog.DiscardHandler)})
+	n.t.Cleanup(c.m.Close)
+	return c.m
+}
+
+// callbacks take all of a Manager's mutexes before they pass a call on, so a violation of S12 deadlocks the test.
+type callbacks struct {
+	node *node
+	to   state.Store
+	m    *Manager
+}
+
+func (c *callbacks) lockAll() {
+	for i := range int32(len(c.node.logs)) {
+		if p := c.m.find(state.Key{Group: "g", Topic: topicID, Partition: i}); p != nil {
+			p.unpark(nil)
+		}
+	}
+}
+
+func (c *callbacks) settingsOf(string) *config.Share {
+	c.lockAll()
+	return c.node.settings.Load()
+}
+
+func (c *callbacks) Open(ctx context.Context, o state.Open) (state.Opened, error) {
+	c.lockAll()
+	return c.to.Open(ctx, o)
+}
+
+func (c *callbacks) Save(ctx context.Context, s state.Save) error {
+	c.lockAll()
+	return c.to.Save(ctx, s)
+}
+
+func (c *callbacks) Prepare(context.Context, string) (int, error) {
+	c.lockAll()
+	return c.node.sink.maxBytes, nil
+}
+
+func (c *callbacks) Write(_ context.Context, _ string, _ int32, b batch.Batch) error {
+	c.lockAll()
+	return c.node.sink.write(b)
 }
 
 func (n *node) configure(f func(*config.Share)) {

@@ -149,7 +149,8 @@ func TestFetch(t *testing.T) {
 			p.is(waits)
 			time.Sleep(41 * time.Millisecond)
 			p.is("0-0#3")
-			n.equal("events", n.Stats().Events, window.Events{Acknowledged: [5]int64{release: 2, renew: 1}, Delivered: 5, Redelivered: 3, Expired: 1})
+			n.equal("events", n.Stats().Events,
+				window.Events{Acknowledged: [5]int64{release: 2, renew: 1}, Delivered: 5, Redelivered: 3, Expired: 1})
 		},
 		"KAFKA-19227 an acknowledgement or a new setting makes room": func(n *node) {
 			n.configure(func(s *config.Share) { s.MaxLocks = 10 })
