@@ -25,6 +25,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/quota"
 	"github.com/streambus/streambus/broker/internal/registry"
 	"github.com/streambus/streambus/broker/internal/registry/rest"
+	"github.com/streambus/streambus/broker/internal/tier/restore"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
@@ -74,6 +75,7 @@ type Broker struct {
 	membership   *membership // nil on a standalone broker
 	topics       *topics.Registry
 	tiering      tiering
+	backups      *backups // nil without tiered storage
 	coordinators coordination
 	schemas      *registry.Registry
 
@@ -148,6 +150,9 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	if reserve == 0 {
 		reserve = -1 // the engine's value for no reserve
 	}
+	if err := restore.CheckComplete(cmp.Or[disk.FS](b.o.FS, disk.OS{}), c.DataDir()); err != nil {
+		return err
+	}
 	b.health.enter(metrics.Recovering)
 	b.engine, err = engine.Open(ctx, engine.Options{
 		Replayed: func(n int) { b.health.replayed.Store(int64(n)) },
@@ -181,6 +186,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	if err := b.openTiering(); err != nil {
 		return err
 	}
+	b.openBackups()
 	b.quotas = quota.New(quota.Windows{
 		Num: c.Int("quota.window.num"), Size: time.Duration(c.Int("quota.window.size.seconds")) * time.Second,
 		ControllerNum:  c.Int("controller.quota.window.num"),
@@ -261,7 +267,7 @@ func (b *Broker) serve(ctx context.Context) error {
 			ForwardBytes:   forwardBytes(b.memory),
 		},
 		Store: b.topics.Store(), Topics: b.topics, Groups: b.coordinators.groups, Shares: b.coordinators.shares, Schemas: b.schemas,
-		Tier: b.tiering.reader(),
+		Tier: b.tiering.reader(), Bucket: b.backups.api(),
 		Txns: api.Txns{Local: b.coordinators.txns, Remote: b.coordinators.remoteCoordinators(),
 			Markers: b.coordinators.markers, OffsetsOf: b.coordinators.offsetsOf},
 		Security: api.Security{SASL: logins, Authorizer: b.authorizer,
@@ -296,7 +302,7 @@ func (b *Broker) serve(ctx context.Context) error {
 		NodeID: int32(c.Int("node.id")), Address: endpoints[b.listeners.configured[0].Name].String(),
 		Engine: b.engine, Topics: b.topics.Catalog, Groups: b.coordinators.groups, Listen: b.server, Requests: requests,
 		Certificates: b.listeners.certificateMetrics, Audit: b.audit, Schemas: b.schemaMetrics, Shares: b.coordinators.shares,
-		Cluster: b.membership.metricsSource(), Responses: responses, Tier: b.tiering.manager,
+		Cluster: b.membership.metricsSource(), Responses: responses, Tier: b.tiering.manager, Backups: b.backups.metrics,
 	})
 	if b.membership != nil {
 		b.membership.handlers.Store(handlers)
@@ -430,6 +436,7 @@ func (b *Broker) close() (err error) {
 	}
 	b.authn.close()
 	b.audit.Close()
+	b.backups.close()
 	b.tiering.close()
 	if b.topics != nil {
 		b.topics.Close()

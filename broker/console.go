@@ -17,6 +17,7 @@ import (
 // console returns the handler of the web console. Everything that it can reach acts as the client of the request.
 func (b *Broker) console(handlers *api.Server) http.Handler {
 	return web.New(web.Options{
+		Tiered: b.backups != nil,
 		Dial: func(ctx context.Context) net.Conn {
 			return b.server.Pipe(api.WebListener, handlers.SessionAs(identityOf(ctx)))
 		},

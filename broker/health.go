@@ -27,6 +27,7 @@ type health struct {
 	replayed   atomic.Int64                    // group commits
 	waits      atomic.Pointer[func() string]   // describes the brokers that this one waits for; nil if standalone
 	authorizer atomic.Pointer[api.Authorizer]  // for HTTP client certificates; nil before recovery or without ACLs
+	backups    atomic.Pointer[backups]         // nil without tiered storage
 	outOfSync  atomic.Pointer[func() int]      // counts replicas still catching up after startup; nil once there are none
 }
 
@@ -165,7 +166,7 @@ func (h *health) degradations() (all []httpd.Reason) {
 		all = append(all, httpd.Reason{Code: "records_damaged",
 			Message: fmt.Sprintf("%d offset ranges are corrupt and not served; the broker's log names them and the fix", n)})
 	}
-	return all
+	return append(all, h.backups.Load().degradations()...)
 }
 
 // usage returns the total and usable bytes of the data directory's file system, or -1 if unknown. While appends are

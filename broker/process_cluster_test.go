@@ -4,12 +4,15 @@ package broker_test
 
 import (
 	"fmt"
+	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -20,17 +23,24 @@ type processCluster struct {
 	dirs      []string
 	listeners []string // each broker's listeners setting
 	sets      []string
+	env       []string
 	procs     []*process
 }
 
 func spawnCluster(t *testing.T, set ...string) *processCluster {
+	t.Helper()
+	return spawnClusterWith(t, nil, set...)
+}
+
+// spawnClusterWith adds variables to the brokers' environment.
+func spawnClusterWith(t *testing.T, env []string, set ...string) *processCluster {
 	t.Helper()
 	ports := freeport.Find(t, 6)
 	var servers []string
 	for _, p := range ports[3:] {
 		servers = append(servers, fmt.Sprintf("127.0.0.1:%d", p))
 	}
-	c := &processCluster{t: t, procs: make([]*process, 3), sets: append([]string{
+	c := &processCluster{t: t, env: env, procs: make([]*process, 3), sets: append([]string{
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
 		"controller.quorum.bootstrap.servers=" + strings.Join(servers, ","),
 		"default.replication.factor=3", "min.insync.replicas=2",
@@ -48,7 +58,10 @@ func spawnCluster(t *testing.T, set ...string) *processCluster {
 
 // start starts a broker without waiting for it.
 func (c *processCluster) start(i int) {
-	c.procs[i] = spawnBroker(c.t, c.dirs[i], c.listeners[i], append(slices.Clone(c.sets), fmt.Sprint("node.id=", i+1))...)
+	args := brokerArgs(c.dirs[i], c.listeners[i], append(slices.Clone(c.sets), fmt.Sprint("node.id=", i+1))...)
+	cmd := exec.Command(testenv.Program(c.t, "streambus"), args...)
+	cmd.Env = append(os.Environ(), c.env...)
+	c.procs[i] = spawnCommand(c.t, cmd)
 }
 
 func (c *processCluster) seeds() (out []string) {

@@ -36,8 +36,13 @@ func spawn(t *testing.T, args ...string) *process {
 
 func spawnProgram(t *testing.T, program string, args ...string) *process {
 	t.Helper()
+	return spawnCommand(t, exec.Command(program, args...))
+}
+
+func spawnCommand(t *testing.T, cmd *exec.Cmd) *process {
+	t.Helper()
 	overdue.Watch(t)
-	p := &process{t: t, cmd: exec.Command(program, args...), stderr: &safeBuffer{}, exited: make(chan struct{}), ready: make(chan struct{})}
+	p := &process{t: t, cmd: cmd, stderr: &safeBuffer{}, exited: make(chan struct{}), ready: make(chan struct{})}
 	out, err := p.cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -73,11 +78,15 @@ func (p *process) read(lines *bufio.Scanner) {
 
 func spawnBroker(t *testing.T, dir, listener string, set ...string) *process {
 	t.Helper()
+	return spawn(t, brokerArgs(dir, listener, set...)...)
+}
+
+func brokerArgs(dir, listener string, set ...string) []string {
 	args := []string{"broker", "--data-dir", dir}
 	for _, s := range append(append([]string{"listeners=" + listener}, small...), set...) {
 		args = append(args, "--set", s)
 	}
-	return spawn(t, args...)
+	return args
 }
 
 func (p *process) waitReady() {

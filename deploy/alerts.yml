@@ -33,6 +33,36 @@ groups:
           summary: "uploads from {{ $labels.instance }} to tiered storage are late; backups lack the newest records, and the local disk fills"
           do: "Run streambus bucket. The broker's log gives the store's error; also check remote.log.manager.copy.max.bytes.per.second."
 
+      - alert: StreamBusBackupOld
+        expr: streambus_backup_age_seconds > 900 and streambus_bucket_detached == 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the last backup that {{ $labels.instance }} knows of is {{ $value | humanizeDuration }} old"
+          do: "Run streambus bucket, which shows the controller's error. This rule assumes a remote.backup.interval.ms of at most 5 minutes."
+
+      - alert: StreamBusBucketDetached
+        expr: streambus_bucket_detached == 1
+        labels: {severity: page}
+        annotations:
+          summary: "the cluster of {{ $labels.instance }} is detached from its bucket: nothing is backed up, and the local disk fills"
+          do: "The controller's log says why. Find out which cluster should own the bucket; see docs/operations/tiered-storage.md."
+
+      - alert: StreamBusBucketObjectsMissing
+        expr: streambus_bucket_missing_objects > 0
+        labels: {severity: page}
+        annotations:
+          summary: "the bucket of {{ $labels.instance }} lacks {{ $value }} objects; their records cannot be read or restored"
+          do: "streambus bucket verify lists them. Look for a lifecycle rule that deletes objects, and recover them from the store's versions."
+
+      - alert: StreamBusBucketJobsFail
+        expr: streambus_bucket_failing_jobs > 0
+        for: 3h
+        labels: {severity: ticket}
+        annotations:
+          summary: "backups or garbage collection keep failing on {{ $labels.instance }}"
+          do: "Run streambus bucket, which shows the error. Garbage collection needs the permission to delete objects."
+
       - alert: StreamBusRemoteReadsFail
         expr: sum by (instance, topic) (rate(streambus_remote_errors_total{direction="download"}[5m])) > 0.1
         for: 10m

@@ -47,7 +47,7 @@ type block struct {
 	save       string // write the text to this file instead of running it
 }
 
-// program is an optional tool that a guide uses; `make test-clients` installs it in bin/clients.
+// program is an optional tool that a guide uses; .ci/install puts it in bin.
 type program struct {
 	path  string // exists if the program is installed
 	setup string // shell commands that make it available to a block
@@ -59,6 +59,7 @@ var programs = map[string]program{
 	"go":     {"go.mod", `cp bin/../go.mod bin/../go.sum .`},
 	"module": {"go.mod", `cp bin/../go.mod bin/../go.sum . && go mod edit -module example.com/orders ` +
 		`-require github.com/streambus/streambus@v0.0.0 -replace "github.com/streambus/streambus=$(realpath bin/..)"`},
+	"weed":  {"bin/seaweedfs/bin/weed", `PATH=$PWD/bin/seaweedfs/bin:$PATH`},
 	"junit": {"bin/clients/junit/kafka-clients-4.4.0.jar", `ln -sfn bin/clients/junit libs`},
 	"java":  {"bin/clients/kafka-4/kafka-clients-4.4.0.jar", `ln -sfn bin/clients/kafka-4 libs`},
 }
@@ -118,13 +119,7 @@ func (b *block) applyDirective(text string) error {
 		b.skip = why
 		return nil
 	}
-	if background, ok := strings.CutPrefix(text, "stop background"); ok {
-		b.stop, text = true, "background"+background
-	}
-	if until, ok := strings.CutPrefix(text, "background until "); ok {
-		b.until = until
-		return nil
-	}
+	text, b.until, _ = strings.Cut(text, "background until ")
 	words := strings.Fields(text)
 	for i := 0; i < len(words); i++ {
 		switch words[i] {

@@ -209,12 +209,15 @@ func TestGuides(t *testing.T) {
 		for i, b := range all {
 			if p := programs[b.needs]; p.path != "" {
 				if _, err := os.Stat(filepath.Join(testenv.Bin(t), "..", p.path)); err != nil {
-					all[i].skip = p.path + " is missing (make test-clients installs it)"
+					all[i].skip = p.path + " is missing (.ci/install installs it)"
 					t.Run(fmt.Sprintf("%s:%d", filepath.Base(g), b.line), func(t *testing.T) { t.Skip(all[i].skip) })
 				}
 			}
 		}
 		t.Run(filepath.Base(g), func(t *testing.T) {
+			if i := slices.IndexFunc(all, func(b block) bool { return b.needs != "" && b.until != "" && b.skip != "" }); i >= 0 {
+				t.Skip(all[i].skip) // the other blocks need that server
+			}
 			if isolated && !slow {
 				t.Parallel() // each has its own ports
 			}

@@ -40,6 +40,7 @@ jobs:
         with:
           go-version: 1.26.x
           check-latest: true
+      - uses: mamba-org/setup-micromamba@v2
       - run: sudo -E env "PATH=$PATH" .ci/install e2e
       - run: sudo -E env "PATH=$PATH" make test-nightly
 
@@ -64,6 +65,7 @@ jobs:
         with:
           go-version: 1.26.x
           check-latest: true
+      - uses: mamba-org/setup-micromamba@v2
       - run: sudo -E env "PATH=$PATH" .ci/install e2e
       - run: >-
           sudo -E env "PATH=$PATH" make crash CRASH_STATES=200000 LACKS=20000 KILLS=1000 POWERCUTS=20 FILLS=20
@@ -83,6 +85,7 @@ jobs:
         with:
           go-version: 1.26.x
           check-latest: true
+      - uses: mamba-org/setup-micromamba@v2
       - run: sudo -E env "PATH=$PATH" .ci/install e2e clients
       - run: sudo -E env "PATH=$PATH" make test-clients PEER=${{ matrix.peer }}
 
@@ -95,6 +98,7 @@ jobs:
         with:
           go-version: 1.26.x
           check-latest: true
+      - uses: mamba-org/setup-micromamba@v2
       - run: sudo -E env "PATH=$PATH" .ci/install e2e clients
       - run: sudo -E env "PATH=$PATH" make test-docs
 

@@ -40,6 +40,7 @@ jobs:
           go-version: 1.26.x
           check-latest: true
       - run: make test
+      - uses: mamba-org/setup-micromamba@v2
       - run: sudo -E env "PATH=$PATH" .ci/install e2e
       - run: sudo -E env "PATH=$PATH" make test-e2e
 

@@ -75,7 +75,8 @@ func (bug bug) plant(t *testing.T, root, tests string, seeds []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pkg := cmp.Or(map[string]string{shareTests: "../internal/share", tierTests: "../internal/tier"}[tests], ".")
+	pkg := cmp.Or(map[string]string{shareTests: "../internal/share", tierTests: "../internal/tier",
+		backupTests: "../internal/tier/restore"}[tests], ".")
 	if out, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-c", "-overlay", list, "-o", program,
 		pkg).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

@@ -204,6 +204,32 @@ var plantedTier = []bug{
 	{"the cache never evicts", []edit{{"broker/internal/tier/cache.go", "for c.bytes > c.budget &&", "for false &&"}}},
 }
 
+const (
+	backupLineage = "broker/internal/tier/backup/lineage.go"
+	backupGarbage = "broker/internal/tier/backup/garbage.go"
+	backupCollect = "broker/internal/tier/backup/collect.go"
+	backupClaim   = "broker/internal/tier/backup/claim.go"
+	restorePlan   = "broker/internal/tier/restore/plan.go"
+	backupTests   = "^TestModel$" // in package restore
+)
+
+// plantedBackup are bugs of backups, garbage collection and restore.
+var plantedBackup = []bug{
+	{"an upload in progress is collected", []edit{{backupGarbage, "format.Stamp(p.Manifest)) <= 0", "format.Stamp(p.Manifest)) <= 1"}}},
+	{"a deposed leader's orphans stay", []edit{{backupGarbage, "n.Stamp.Epoch < control", "n.Stamp.Epoch+1<<20 < control"}}},
+	{"a deleted topic is collected while a backup has it", []edit{{backupGarbage, "return !deleted && horizon", "return deleted || horizon"}}},
+	{"expired backups outlive their objects", []edit{{backupLineage, "if n < at || own[at]", "if n < at-1 || own[at]"}}},
+	{"a copy counts as the same cluster", []edit{{backupLineage, " && (id.Nonce == nonce || uint32(id.Nonce) == uint32(nonce>>32))", " && nonce == nonce+0"}}},
+	{"a failed backup breaks the lineage", []edit{{backupLineage, " && listed[len(listed)-1].Number == b.Number {", " {"}}},
+	{"a former owner's backup serves as the horizon", []edit{{backupLineage, "listed[at], own[at]", "listed[at], true"}}},
+	{"a deposed controller collects strays", []edit{{backupCollect, "current, err := s.Backup(ctx)", "current, err := s.Metadata.Image(), error(nil)"}}},
+	{"a collection does not check for claims", []edit{{backupCollect, "err != nil || now.First != state.First {", "false && now.First != state.First {"}}},
+	{"a detached cluster keeps deleting", []edit{{backupCollect, "if c.Metadata.Image().Tiers.Backup.Detached {", "if c.Metadata.Image() == nil {"}}},
+	{"a claim continues an expired backup", []edit{{backupClaim, "case !slices.ContainsFunc(listed, continues):", "case false:"}}},
+	{"a second restore reuses leader epochs", []edit{{backupClaim, "\t\tu.Add(b.Image)\n", ""}}},
+	{"a read-only restore is not detached", []edit{{restorePlan, "Time: id.Time, Detached: true}", "Time: id.Time}"}}},
+}
+
 // plantedShare are bugs of share partitions.
 var plantedShare = []bug{
 	{"an acknowledgement is answered with a Save that began before it",
@@ -224,7 +250,7 @@ var plans = []struct {
 	{"^(TestLosses|TestSeeds)$", planted}, {"^TestTransactions$", plantedTxn}, {"^TestCorruption$", plantedCorruption},
 	{"^TestAdminOperations$", plantedAdmin}, {"^TestForceQuorum$", plantedForceQuorum},
 	{"^TestPipelining$", plantedPipelining}, {"^TestBursts$", plantedBursts}, {"^TestFullDisks$", plantedFull},
-	{shareTests, plantedShare}, {tierTests, plantedTier},
+	{shareTests, plantedShare}, {tierTests, plantedTier}, {backupTests, plantedBackup},
 }
 
 // TestPlantedBugsApply checks that each bug still matches the source. TestPlanted, which rebuilds the simulator for each

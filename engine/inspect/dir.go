@@ -168,7 +168,7 @@ func (r dirs) dataDir(dir string, entries []disk.Entry) error {
 		switch {
 		case d == commitName:
 			err = r.commitDir(name, r.replayOf(dir))
-		case d == "lost+found":
+		case d == "lost+found", d == bucketName:
 		default:
 			err = r.logDir(name, nil)
 		}

@@ -17,6 +17,7 @@ const (
 	lockName       = ".lock"
 	scrubName      = ".scrub"
 	socketName     = "broker.sock" // created by a running broker
+	bucketName     = "remote"      // tiered storage without a URL
 	checkpointName = "checkpoint"
 	watermarkName  = "checkpoint.hwm"
 	commitName     = "commit"

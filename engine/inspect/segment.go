@@ -2,10 +2,12 @@ package inspect
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"hash/crc32"
 	"math"
 	"path"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -62,6 +64,9 @@ func baseOf(name, suffix string) (batch.Offset, bool) {
 	return batch.Offset(n), ok && err == nil && n >= 0 && fmt.Sprintf("%020d", n) == digits
 }
 
+// objectName matches a segment from the bucket of tiered storage: BASE.EPOCH-SEQUENCE-NONCE.log.
+var objectName = regexp.MustCompile(`^\d{20}\.\d+-\d+-[0-9a-f]{16}\.log$`)
+
 // segment shows and checks one .log. next is the offset after its last batch, its base when there is none.
 func (r *run) segment(name string, ext extent, check *indexCheck, comp *compaction) (next batch.Offset, err error) {
 	base, named := baseOf(strings.TrimSuffix(name, swapSuffix), logSuffix)
@@ -70,7 +75,13 @@ func (r *run) segment(name string, ext extent, check *indexCheck, comp *compacti
 		return base, err
 	}
 	defer w.close()
-	if !named {
+	if objectName.MatchString(path.Base(name)) {
+		// It starts wherever its first batch does, and may be compacted. The bucket's manifest has its offset range.
+		if h, err := w.bytes(0, int(min(w.size, 8))); err == nil && len(h) == 8 {
+			base = max(batch.Offset(binary.BigEndian.Uint64(h)), 0)
+		}
+		comp = &compaction{seen: true}
+	} else if !named {
 		if err := r.corrupt(at(name, 0, w.size),
 			"invalid segment name: want 20 digits and %s; move the file out of the directory", logSuffix); err != nil {
 			return base, err

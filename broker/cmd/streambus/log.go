@@ -42,10 +42,10 @@ func logDump() *cobra.Command {
 	var from int64
 	c := &cobra.Command{
 		Use: "dump PATH...", Short: "Print the contents of log files", Args: cobra.MinimumNArgs(1),
-		Long: `Print the contents of log files. PATH is a data directory, a partition directory (orders-0), a file in either, or an Apache
-Kafka segment. Each line begins with its kind of row; a line that begins with # names the columns. Times are UTC, and "at"
-is a byte position. Keys and values are quoted as in Go, with \x20 for a space. The records of __cluster_metadata-0 contain
-SCRAM credentials: do not share them.
+		Long: `Print the contents of log files. PATH is a data directory, a partition directory (orders-0), a file in either, a .log object
+from a bucket, or an Apache Kafka segment. Each line begins with its kind of row; a line that begins with # names the
+columns. Times are UTC, and "at" is a byte position. Keys and values are quoted as in Go, with \x20 for a space. The records
+of __cluster_metadata-0 contain SCRAM credentials: do not share them.
 ` + findingsHelp,
 		Example: `  streambus log dump /var/lib/streambus/orders-0/00000000000000000000.log
   streambus log dump --values --from 4711 --max 3 /var/lib/streambus/orders-0

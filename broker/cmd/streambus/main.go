@@ -95,7 +95,7 @@ Exit codes: 0 success, 1 failure, 2 usage error, 75 the data directory is in use
 		return c.Help()
 	}
 	root.AddCommand(brokerCommand(), topicCommand(), groupCommand(), schemaCommand(), configCommand(), userCommand(), clientCommand(),
-		aclCommand(), mirrorCommand(), tlsCommand(), clusterCommand(), logCommand(), versionCommand())
+		aclCommand(), mirrorCommand(), tlsCommand(), clusterCommand(), bucketCommand(), restoreCommand(), logCommand(), versionCommand())
 	root.SetGlobalNormalizationFunc(normalizeFlagName)
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		if c.HasAvailableSubCommands() && c != root { // the flag usually belongs to a misspelled subcommand

@@ -52,6 +52,9 @@ func planNodes(s *settings, count int, flags []string) ([]*node, error) {
 		}
 		servers[i] = addrs[i].peers
 	}
+	if at, _, on := base.Bucket(); on && base.Value("remote.storage.url").Raw == "" { // the brokers must share the directory
+		s = &settings{dev: s.dev, file: s.file, dataDir: s.dataDir, set: append(slices.Clip(s.set), "remote.storage.url="+at.Dir)}
+	}
 	protocols := base.Value("listener.security.protocol.map").Raw + "," + peersName + ":PLAINTEXT"
 	nodes := make([]*node, count)
 	for i, p := range addrs {

@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/listen"
+	"github.com/streambus/streambus/broker/internal/tier/status"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/wire"
 )
@@ -34,6 +35,9 @@ func describeConfigs(r *request) (listen.Pending, error) {
 		described := 0
 		if id, other := otherBroker(r.s, of); err == nil && other {
 			others[len(resp.Results)], described = id, len(config.Defs)
+		} else if err == nil && in.ResourceType == status.ResourceType {
+			entries = describeBucket(r.s.Bucket)
+			described = len(entries)
 		} else if err == nil {
 			entries, err = r.s.Topics.Configs.Describe(of, in.ConfigurationKeys)
 			described = len(entries)

@@ -8,6 +8,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/listen"
+	"github.com/streambus/streambus/broker/internal/tier/status"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/wire"
 )
@@ -31,6 +32,8 @@ func incrementalAlterConfigs(r *request) (listen.Pending, error) {
 		err := errResourceTwice
 		if denied := r.authorizeConfig(acl.AlterConfigs, to); times[to] == 1 && denied != nil {
 			err = denied
+		} else if times[to] == 1 && in.ResourceType == status.ResourceType {
+			err = claimBucket(r, in.Configs, req.ValidateOnly)
 		} else if times[to] == 1 {
 			changes := make([]config.Change, len(in.Configs))
 			for i, c := range in.Configs {

@@ -35,6 +35,8 @@ var codes = []struct {
 }{
 	{errNoPreferred, wire.CodePreferredLeaderNotAvailable}, // before the errors that it wraps
 	{errNoEligible, wire.CodeEligibleLeadersNotAvailable},
+	{ErrClaim, wire.CodePolicyViolation},
+	{ErrClaiming, wire.CodeOperationNotAttempted},
 	{engine.ErrFailed, wire.CodeKafkaStorageError},
 	{engine.ErrFull, wire.CodeKafkaStorageError},
 	{engine.ErrResourceExhausted, wire.CodeKafkaStorageError},

@@ -20,6 +20,7 @@
 //	fetch_*.go         fetch sessions, long polling, and fetching from followers
 //	dead_letters.go    producing the dead letters of share groups
 //	replicate.go       the leader's side of replication
+//	bucket.go          the state of the bucket, and claiming it
 //	peers.go           inter-broker requests
 //	forward*.go        forwarding to the controller, and retries after a controller change
 //	observe*.go        the console's queries, and what is recorded for them

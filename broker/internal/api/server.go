@@ -35,6 +35,7 @@ type Options struct {
 	Store             *meta.Store
 	Topics            *topics.Registry
 	Tier              *tier.Reader // nil without tiered storage
+	Bucket            Bucket       // nil without tiered storage
 	Groups            *coordinators.Directory[*group.Coordinator]
 	Txns              Txns
 	Shares            *share.Manager

@@ -52,6 +52,7 @@ type Sources struct {
 	Tier      *tier.Manager // nil without tiered storage
 	Cluster   *Cluster      // nil on a standalone broker
 
+	Backups      func() *Backups      // nil, or returns nil, without tiered storage
 	Schemas      func() Schemas       // may be nil
 	Certificates func() []Certificate // of TLS listeners; may be nil
 }

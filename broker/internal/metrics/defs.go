@@ -194,6 +194,13 @@ var Native = []*Def{
 	def("streambus_remote_bytes_total", Counter, "Bytes of those requests that succeeded.", "topic", "direction"),
 	def("streambus_remote_cache_bytes", Gauge, "Memory held by downloads: chunks, chunk tables and manifests."),
 	def("streambus_remote_cache_limit_bytes", Gauge, "The limit of that memory: 256 MiB, or an eighth of the available memory."),
+	def("streambus_backup_age_seconds", Gauge,
+		"Age of the cluster's last complete backup or, without one, this broker's uptime. This and the streambus_bucket metrics exist only with tiered storage."),
+	def("streambus_bucket_detached", Gauge, "1 when the cluster does not own its bucket: it reads, but uploads and backs up nothing."),
+	def("streambus_bucket_missing_objects", Gauge,
+		"Objects that the cluster needs, and that the last garbage collection found missing, truncated or unreadable. Reported by the active controller; other brokers report 0."),
+	def("streambus_bucket_failing_jobs", Gauge,
+		"How many of the two jobs, backup and garbage collection, failed at their last attempt. Reported by the active controller; other brokers report 0."),
 }
 
 // Kafka lists the metrics that use the names of jmx_exporter's Kafka rules and of kafka_exporter, served at

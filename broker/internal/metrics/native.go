@@ -40,6 +40,7 @@ func (g *Gatherer) native(e *emitter) {
 	e.shares(r)
 	e.schemas(r)
 	e.tier(r.Tier)
+	e.backups(r)
 }
 
 func (e *emitter) requests(r *Requests) {

@@ -90,8 +90,9 @@ type overview struct {
 	Worst      *groupRow // the group that is furthest behind
 	Rates      observe.Rates
 	ProduceP99 time.Duration
-	Fullest    *brokerRow    // the broker with the least free disk space, in percent
-	FullIn     time.Duration // until the first disk is full; 0 if none is filling up
+	Fullest    *brokerRow     // the broker with the least free disk space, in percent
+	FullIn     time.Duration  // until the first disk is full; 0 if none is filling up
+	Bucket     *bucketSummary // nil without tiered storage, or without the permission
 	Charts     []chart
 }
 
@@ -104,6 +105,7 @@ func overviewPage(r *request) (any, error) {
 		err     error
 	)
 	concurrently(func() { o.cluster, err = r.brokers() }, func() { groups = r.groups(observe.GroupsQuery{}) },
+		func() { o.Bucket = r.bucket() },
 		func() { traffic = r.observer().Traffic(r.ctx, observe.TrafficQuery{Window: r.window()}) })
 	if err != nil {
 		return nil, err

@@ -28,6 +28,7 @@ type Options struct {
 	Permissions func(context.Context) *acl.View
 	ReadOnly    bool // serve no forms
 	Passwords   bool // an anonymous user can log in
+	Tiered      bool // the broker has a bucket
 	Logger      *slog.Logger
 }
 

@@ -25,5 +25,6 @@
 //	K3  Within a lineage, a backup with a higher number has a later image.
 //	K4  A claim stands only if the backup that it continues still exists after the claim is written. The previous owner
 //	    checks for claims between deleting backups and deleting objects, so one of the two notices the other.
+//	    This assumes that no write of a backup is delayed by the whole retention time.
 //	K5  Collection is safe on a deposed controller. What depends on the current image follows a commit by the quorum.
 package backup

@@ -26,8 +26,10 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var modelSeed = flag.Uint64("seed", 0, "the first seed of TestModel")
-var modelSeeds = flag.Int("sim.seeds", testenv.Rounds(200, 10_000), "the number of seeds of TestModel")
+var (
+	modelSeed  = flag.Uint64("sim.seed", 0, "the first seed of TestModel")
+	modelSeeds = flag.Int("sim.seeds", testenv.Rounds(200, 10_000), "the number of seeds of TestModel")
+)
 
 // TestModel runs the real backup rounds, collections, claims and restore plans of several clusters against one bucket.
 // Jobs are interleaved at every request, and pause for long. Requests fail, succeed while reporting failure, or arrive late.
@@ -44,11 +46,11 @@ func TestModel(t *testing.T) {
 		w := &world{rng: rand.New(rand.NewPCG(first+n, 0)), settings: config.NewLive(c).View(), now: time.Unix(1e9, 0), seen: seen,
 			kept: map[string]*keptBackup{}, forked: map[string]*cluster{}}
 		if w.run(); w.violation != "" {
-			t.Fatalf("-seed %d: Violation: %s\n%s", first+n, w.violation, strings.Join(w.trace[max(len(w.trace)-150, 0):], "\n"))
+			t.Fatalf("-sim.seed %d: violation of an invariant: %s\n%s", first+n, w.violation, strings.Join(w.trace, "\n"))
 		}
 	}
 	for _, event := range []string{"restored", "claimed", "detached", "deleted object", "deleted backup", "late write"} {
-		if seen[event] == 0 && !testenv.Race {
+		if seen[event] == 0 && *modelSeeds >= 100 {
 			t.Errorf("no run had the event %q: %v", event, seen)
 		}
 	}
@@ -64,6 +66,7 @@ type world struct {
 	jobs     []*job
 	late     []func() // writes that were reported as failed, and will take effect
 	faulty   bool
+	overdue  bool // a backup has arrived out of order and already expired, against the assumption of K4
 	rivals   bool // another cluster has ever tried to use the bucket
 
 	kept      map[string]*keptBackup // the backups in the bucket that were restorable on arrival
@@ -217,7 +220,7 @@ func (w *world) converge() {
 	}
 	r, _ := backup.Verifier{Store: &w.bucket}.Verify(context.Background(), c.image)
 	listed, _ := backup.List(context.Background(), &w.bucket)
-	if len(r.Defects) > 0 && len(w.forked) == 0 {
+	if len(r.Defects) > 0 && len(w.forked) == 0 && !w.overdue {
 		w.failf("the owner, cluster %d, lacks %v", c.id, r.Defects[0])
 	} else if len(r.Defects) == 0 && (r.OtherObjects > 0 || len(listed) > 2 || c.image.Tiers.Tombstones.Len() > 0) {
 		w.failf("%d orphans, %d backups and %d tombstones remain", r.OtherObjects, len(listed), c.image.Tiers.Tombstones.Len())
@@ -321,6 +324,7 @@ func (j *job) Put(ctx context.Context, name string, body bucket.Body) error {
 		if id, ok := format.ParseBackupName(name); ok {
 			b, _ := backup.Read(ctx, &j.bucket, id)
 			listed, _ := backup.List(ctx, &j.bucket)
+			j.overdue = j.overdue || listed[len(listed)-1] != id && j.now.Sub(id.At()) >= j.settings.Remote().BackupRetention
 			if delete(j.kept, name); listed[len(listed)-1] == id || j.claims() {
 				j.kept[name], j.wrote = &keptBackup{b.Image, j.needs(b.Image), j.c, j.step, false}, name
 			}
@@ -357,7 +361,7 @@ func (j *job) Delete(ctx context.Context, name string) error {
 		}
 		j.seen["deleted object"]++
 		for id, b := range j.kept {
-			if writer := j.forked[name]; b.objects[name] && (writer == nil || writer == j.c) &&
+			if writer := j.forked[name]; b.objects[name] && !(j.overdue && j.rivals) && (writer == nil || writer == j.c) &&
 				(b.claim || b.writer == j.c || b.arrived < j.began) {
 				j.failf("%s deletes %s, which %s needs", j.name, name, id)
 			}
@@ -415,7 +419,7 @@ func (j *job) claim() error {
 func (j *job) claimed() {
 	if b := j.kept[j.wrote]; b != nil {
 		b.claim = true
-		if r, _ := (backup.Verifier{Store: &j.bucket}).Verify(context.Background(), b.image); len(r.Defects) > 0 && len(j.forked) == 0 {
+		if r, _ := (backup.Verifier{Store: &j.bucket}).Verify(context.Background(), b.image); len(r.Defects) > 0 && len(j.forked) == 0 && !j.overdue {
 			j.failf("%s succeeds without %v", j.name, r.Defects[0])
 		}
 	}

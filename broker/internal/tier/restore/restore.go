@@ -60,6 +60,11 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 	if err := checkTarget(o.FS, o.Dir); err != nil { // again, because planning can take long
 		return nil, err
 	}
+	if f, err := o.FS.Create(marker); err == nil {
+		f.Close()
+	} else if !errors.Is(err, fs.ErrExist) {
+		return nil, err
+	}
 	lock, err := o.FS.Lock(marker)
 	if errors.Is(err, disk.ErrLocked) {
 		return nil, fmt.Errorf("%w: another restore is writing %s", engine.ErrLocked, o.Dir)
@@ -67,7 +72,14 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 		return nil, err
 	}
 	defer lock.Close()
-	if err := errors.Join(syncPath(o.FS, o.Dir), clearDir(o.FS, o.Dir, MarkerName, lostAndFound)); err != nil {
+	// Locking has replaced the marker's content. If the marker is gone, another restore has just finished.
+	if err := overwrite(o.FS, marker, string(resumed)); err != nil {
+		return nil, err
+	}
+	if err := syncPath(o.FS, o.Dir); err != nil {
+		return nil, err
+	}
+	if err := clearDir(o.FS, o.Dir, MarkerName, lostAndFound); err != nil {
 		return nil, err
 	}
 

@@ -1,0 +1,240 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/tier/status"
+	"github.com/streambus/streambus/internal/text"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Bucket is the state of a cluster's tiered storage and backups.
+type Bucket struct {
+	URL string `json:"url"`
+	// "off", "enabling" (not all brokers have reached the bucket yet), "owner", or "detached" (the cluster only reads it)
+	State            string        `json:"state"`
+	LastBackup       time.Time     `json:"last_backup,omitzero"`
+	BackupAgeSeconds float64       `json:"backup_age_seconds"` // -1 without a backup
+	LagBytes         int64         `json:"lag_bytes"`          // of all topics
+	LagSeconds       float64       `json:"lag_seconds"`        // of the topic that lags most
+	MissingObjects   int64         `json:"missing_objects"`    // or corrupt, as of the last garbage collection
+	Topics           []BucketTopic `json:"topics"`
+	Warnings         []string      `json:"warnings"` // with advice
+}
+
+// BucketTopic is a tiered topic.
+type BucketTopic struct {
+	Topic       string  `json:"topic"`
+	RemoteBytes int64   `json:"remote_bytes"`
+	LagBytes    int64   `json:"lag_bytes"`   // of the committed records that are not uploaded yet
+	LagSeconds  float64 `json:"lag_seconds"` // how long the oldest of them has waited
+}
+
+// bucketReport is one broker's response.
+type bucketReport struct {
+	Node
+	status.Broker
+	topics map[string]status.Topic
+	err    error
+}
+
+// Bucket asks all live brokers about tiered storage. A broker that does not respond becomes a warning. Only StreamBus
+// supports it.
+func (c *Client) Bucket(ctx context.Context) (Bucket, error) {
+	ctx, done := c.withTimeout(ctx)
+	defer done()
+	nodes, _, err := c.nodes(ctx)
+	if err != nil {
+		return Bucket{}, err
+	}
+	nodes = slices.DeleteFunc(nodes, func(n Node) bool { return n.State != "here" })
+	reports := make([]bucketReport, len(nodes))
+	var wg sync.WaitGroup
+	for i, n := range nodes {
+		reports[i].Node = n
+		wg.Go(func() { reports[i].err = c.askBucket(ctx, &reports[i]) })
+	}
+	wg.Wait()
+	return mergeBucket(reports)
+}
+
+func (c *Client) askBucket(ctx context.Context, r *bucketReport) error {
+	what := fmt.Sprintf("describe the bucket on broker %d", r.ID)
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceType(status.ResourceType)}}
+	resp, err := req.RequestWith(ctx, retrying{c.kgo.Broker(int(r.ID))})
+	if err != nil {
+		return c.explain(what, err)
+	}
+	r.topics = map[string]status.Topic{}
+	for _, resource := range resp.Resources {
+		if resource.ErrorCode == kerr.InvalidRequest.Code {
+			return fmt.Errorf("%s: %w: it is not StreamBus, or an older release", what, ErrUnsupported)
+		}
+		err = c.responseError(what, resource.ErrorCode, resource.ErrorMessage)
+		for _, entry := range resource.Configs {
+			value := []byte(deref(entry.Value, ""))
+			if name, ok := strings.CutPrefix(entry.Name, status.TopicPrefix); ok {
+				var t status.Topic
+				err = errors.Join(err, json.Unmarshal(value, &t))
+				r.topics[name] = t
+			} else if entry.Name == status.BrokerEntry {
+				err = errors.Join(err, json.Unmarshal(value, &r.Broker))
+			}
+		}
+	}
+	return err
+}
+
+// mergeBucket fails only if no broker has reported.
+func mergeBucket(reports []bucketReport) (Bucket, error) {
+	b := Bucket{BackupAgeSeconds: -1, Topics: []BucketTopic{}, Warnings: []string{}}
+	var chosen *bucketReport // the controller, if it has reported
+	var failure error
+	topics := map[string]status.Topic{}
+	for i, r := range reports {
+		if r.err != nil {
+			failure = cmp.Or(failure, r.err)
+			b.Warnings = append(b.Warnings, fmt.Sprintf("The figures lack the partitions that broker %d leads: %v.", r.ID, r.err))
+			continue
+		}
+		if chosen == nil || r.URL != "" && (r.Controller || chosen.URL == "") {
+			chosen = &reports[i]
+		}
+		for name, t := range r.topics {
+			sum := topics[name]
+			topics[name] = status.Topic{RemoteBytes: sum.RemoteBytes + t.RemoteBytes, LagBytes: sum.LagBytes + t.LagBytes,
+				LagMs: max(sum.LagMs, t.LagMs)}
+		}
+	}
+	if chosen == nil {
+		return Bucket{}, cmp.Or(failure, fmt.Errorf("describe the bucket: %w", ErrUnreachable))
+	}
+	b.URL, b.State, b.MissingObjects = chosen.URL, chosen.Broker.State, chosen.MissingObjects
+	if chosen.BackupMs != 0 {
+		b.LastBackup, b.BackupAgeSeconds = time.UnixMilli(chosen.BackupMs).UTC(), float64(chosen.BackupAgeMs)/1000
+	}
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		t := BucketTopic{name, topics[name].RemoteBytes, topics[name].LagBytes, float64(topics[name].LagMs) / 1000}
+		b.Topics, b.LagBytes, b.LagSeconds = append(b.Topics, t), b.LagBytes+t.LagBytes, max(b.LagSeconds, t.LagSeconds)
+	}
+	for _, r := range reports {
+		if r.err == nil && r.URL != b.URL {
+			b.Warnings = append(b.Warnings, fmt.Sprintf("Broker %d has another remote.storage.url than broker %d: %s.",
+				r.ID, chosen.ID, cmp.Or(r.URL, "none")))
+		}
+	}
+	b.Warnings = append(b.diagnose(chosen.Broker), b.Warnings...)
+	return b, nil
+}
+
+func (b *Bucket) diagnose(s status.Broker) []string {
+	warnings := []string{}
+	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
+	// A job is late after two more intervals, and a minute for a slow store.
+	late := func(seconds float64, intervalMs int64) bool { return seconds > float64(3*intervalMs)/1000+60 }
+	age := func(seconds float64) time.Duration { return time.Duration(seconds) * time.Second }
+	switch s.State {
+	case status.Enabling:
+		warn("Nothing is uploaded or backed up until every broker has reached the bucket; the controller's log says what is missing.")
+	case status.Detached:
+		warn("The cluster is detached from the bucket: it reads, but uploads and backs up nothing, and its disks keep all new " +
+			"records. See `streambus bucket claim --help`.")
+	case status.Owner:
+		if late(b.BackupAgeSeconds, s.BackupIntervalMs) {
+			warn("The last backup is %v old, so a restore would lose everything since.", age(b.BackupAgeSeconds))
+		}
+		if late(b.LagSeconds, s.UploadIntervalMs) {
+			warn("Uploads are %v behind, and local disks fill meanwhile; the brokers' logs give the reason.", age(b.LagSeconds))
+		}
+	}
+	if s.MissingObjects > 0 {
+		warn("The bucket lacks %s; `streambus bucket verify` lists them.", text.Plural(int(s.MissingObjects), "intact object"))
+	}
+	for _, f := range s.Failures {
+		warn("The last %s.", f)
+	}
+	return warnings
+}
+
+// AwaitBackup returns when a backup holds all committed records of the tiered topics. Clients must have stopped, or there
+// may never be such a moment. waiting, which may be nil, gets each intermediate state.
+func (c *Client) AwaitBackup(ctx context.Context, waiting func(Bucket)) error {
+	const settle = time.Second // leaders notice new records sooner than this
+	var since time.Time        // everything has been uploaded since then
+	for {
+		asked := time.Now()
+		b, err := c.Bucket(ctx)
+		if err != nil {
+			return err
+		}
+		if b.State == status.Off || b.State == status.Detached {
+			return fmt.Errorf("wait for a backup: the cluster writes none, because its bucket is %s", b.State)
+		}
+		topics, err := c.allTopics(ctx)
+		if err != nil {
+			return err
+		}
+		leaderless := slices.ContainsFunc(topics, func(t kmsg.MetadataResponseTopic) bool {
+			return slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 })
+		})
+		switch age := time.Duration(b.BackupAgeSeconds * float64(time.Second)); {
+		case b.LagBytes > 0 || b.State != status.Owner || len(b.Warnings) > 0 || leaderless:
+			since = time.Time{}
+		case since.IsZero():
+			since = time.Now()
+		case age >= 0 && asked.Sub(since) > age+settle:
+			return nil
+		}
+		if waiting != nil {
+			waiting(b)
+		}
+		if wait(ctx, settle/4); ctx.Err() != nil {
+			return c.explain("wait for a backup", ctx.Err())
+		}
+	}
+}
+
+// ClaimBucket makes a detached cluster the owner of its bucket, which detaches any other. It first checks that the previous
+// owner has stopped and has deleted nothing that this cluster needs, unless force is set. That can take longer than the
+// client's timeout; waiting, which may be nil, is called every few seconds meanwhile.
+func (c *Client) ClaimBucket(ctx context.Context, force bool, waiting func()) error {
+	const what = "claim the bucket"
+	value := status.ClaimChecked
+	if force {
+		value = status.ClaimForced
+	}
+	for {
+		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+		req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceType(status.ResourceType),
+			Configs:      []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: status.ClaimKey, Value: &value}},
+		}}
+		limited, done := c.withTimeout(ctx)
+		resp, err := call[*kmsg.IncrementalAlterConfigsResponse](limited, c, what, req)
+		if done(); err != nil {
+			return err
+		}
+		if len(resp.Resources) != 1 {
+			return fmt.Errorf("%s: %w", what, ErrUnsupported)
+		}
+		switch r := resp.Resources[0]; {
+		case r.ErrorCode == kerr.PolicyViolation.Code:
+			return errors.New(deref(r.ErrorMessage, what))
+		case r.ErrorCode != kerr.OperationNotAttempted.Code:
+			return c.responseError(what, r.ErrorCode, r.ErrorMessage)
+		case waiting != nil:
+			waiting()
+		}
+	}
+}

@@ -1,0 +1,120 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/streambus/streambus/broker/internal/bucket"
+	"github.com/streambus/streambus/broker/internal/tier/restore"
+	"github.com/streambus/streambus/broker/internal/topics"
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/text"
+)
+
+func restoreCommand() *cobra.Command {
+	o := restore.Options{Now: time.Now, FS: disk.OS{}, Parallel: bucketParallelism}
+	var flags backupFlags
+	var f format
+	c := &cobra.Command{
+		Use: "restore URL --data-dir DIR", Short: "Restore a cluster from its bucket", Args: cobra.ExactArgs(1),
+		Long: `Restore a cluster from its bucket alone: records, committed offsets, topic and dynamic settings, users, ACLs, quotas and
+schemas. The result is the data directory of one broker, which others can join. Only compacted topics are downloaded, and
+they must fit on this disk; the broker reads all other records from the bucket.
+
+Each partition returns as of its last upload before the backup. Open transactions are gone, and committed offsets beyond a
+partition's end are lowered to it. The brokers' configuration files and certificates are not in the bucket.
+
+The restored broker takes over the bucket, and the old cluster, if it still runs, becomes detached. So the command refuses
+while the last backup is less than three backup intervals old. With --read-only it changes nothing in the bucket, and neither
+will the restored broker: use that for drills, and to recover a deleted topic while the cluster runs.
+
+DIR must be new or empty. The command verifies it before it exits; if it is interrupted, run it again.
+
+` + bucketHelp,
+		Example: `  streambus restore s3://backups/prod --data-dir /var/lib/streambus
+  streambus restore s3://backups/prod --data-dir ./drill --read-only --at 2h`,
+	}
+	run := flags.run(func(ctx context.Context, c *cobra.Command, s bucket.Store, where bucket.Location, at time.Time) error {
+		report, done := progressTo(c)
+		o.Store, o.At, o.Progress = s, at, report
+		o.Logger = slog.New(slog.NewTextHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn}))
+		r, err := restore.Run(ctx, o)
+		if done(); err != nil {
+			return err
+		}
+		if err := printRows(c, f, r.Topics()); err != nil {
+			return err
+		}
+		printNextSteps(c.ErrOrStderr(), r, o, where, flags.credentials)
+		return nil
+	})
+	c.RunE = func(c *cobra.Command, args []string) error {
+		switch {
+		case o.Dir == "":
+			return fmt.Errorf("%w: --data-dir must name a new or empty directory", errUsage)
+		case o.ReadOnly && o.Force:
+			return fmt.Errorf("%w: --force takes over the bucket, and --read-only leaves it alone; pass only one", errUsage)
+		}
+		return run(c, args)
+	}
+	flags.add(c)
+	c.Flags().StringVar(&o.Dir, "data-dir", "", "the data directory `DIR` to create")
+	c.Flags().BoolVar(&o.ReadOnly, "read-only", false, "leave the bucket to its owner; the restored broker is detached")
+	c.Flags().BoolVar(&o.Force, "force", false, "take over the bucket even if its owner seems to be running")
+	c.Flags().Var(&f, "format", "output format: text or json")
+	return c
+}
+
+func printNextSteps(w io.Writer, r *restore.Result, o restore.Options, where bucket.Location, credentials string) {
+	fmt.Fprintf(w, "\nRestored cluster %s as of %s, and verified %s.\n", r.Image.ClusterID, r.Backup.ID.At().Format(timeLayout), o.Dir)
+	if r.Lowered > 0 {
+		fmt.Fprintf(w, "Lowered %s to the end of a partition.\n", text.Plural(r.Lowered, "committed offset"))
+	}
+	for _, key := range slices.Sorted(maps.Keys(r.Pinned)) {
+		fmt.Fprintf(w, "%s=%s was in the old brokers' configuration, and is now a dynamic setting.\n", key, r.Pinned[key])
+	}
+	if o.ReadOnly {
+		fmt.Fprintln(w, "The broker will be detached: it reads the bucket, and changes nothing in it.")
+	}
+	start := fmt.Sprintf("streambus broker --data-dir %s --set %s", quoteShell(o.Dir), quoteShell("remote.storage.url="+where.String()))
+	if credentials != string(bucket.EnvCredentials) {
+		start += " --set remote.storage.credentials=" + credentials
+	}
+	fmt.Fprintf(w, "\nStart the broker, with your old listener, TLS and authorization settings, and then restart its clients:\n  %s\n", start)
+	if !o.ReadOnly {
+		printReplicationSteps(w, r.Topics())
+	}
+}
+
+func printReplicationSteps(w io.Writer, all []restore.Topic) {
+	all = slices.DeleteFunc(all, func(t restore.Topic) bool { return topics.Internal(t.Topic) }) // they grow by themselves
+	if !slices.ContainsFunc(all, func(t restore.Topic) bool { return t.FormerReplicas > 1 }) {
+		return
+	}
+	fmt.Fprintln(w, "\nEvery partition has one replica. Give the broker an inter-broker listener, let the others join it with empty data\n"+
+		"directories (docs/operations/cluster.md), and then restore the replication factors:")
+	if !slices.ContainsFunc(all, func(t restore.Topic) bool { return t.FormerReplicas != all[0].FormerReplicas }) {
+		all = []restore.Topic{{Topic: "--all", FormerReplicas: all[0].FormerReplicas}}
+	}
+	for _, t := range all {
+		if t.FormerReplicas > 1 {
+			fmt.Fprintf(w, "  streambus topic alter %s --replication-factor %d\n", t.Topic, t.FormerReplicas)
+		}
+	}
+	fmt.Fprintln(w, "  streambus cluster balance")
+}
+
+// quoteShell returns s as one word of a POSIX shell.
+func quoteShell(s string) string {
+	if !strings.ContainsAny(s, " \t\n\"'`\\$&|;<>()[]{}*?!#~") {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
