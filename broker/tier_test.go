@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -152,7 +153,15 @@ func startTiered(t *testing.T, dir string, store *buckettest.Faulty, set ...stri
 	return &tieredBroker{b, store, dial(t, b.addr), b.admin(), b.client(manualPartitions)}
 }
 
-func faultyDir(t *testing.T) *buckettest.Faulty { return buckettest.Wrap(bucket.Dir(t.TempDir())) }
+// faultyDir does not use t.TempDir, whose cleanup fails if an upload that the broker abandoned is still writing.
+func faultyDir(t *testing.T) *buckettest.Faulty {
+	dir, err := os.MkdirTemp("", "bucket-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return buckettest.Wrap(bucket.Dir(dir))
+}
 
 // remoteTopic creates a topic whose records [0, n) are only in the bucket.
 func (b *tieredBroker) remoteTopic(topic string, n int) {
