@@ -44,11 +44,12 @@ func alterShareGroupOffsets(r *request) (listen.Pending, error) {
 			case p.StartOffset < share.Unresolved:
 				err = errStartOffset
 			default:
-				all = append(all, share.Offset{TopicPartition: consumer.TopicPartition{Topic: id, Partition: p.PartitionIndex}, Start: p.StartOffset})
+				at := consumer.TopicPartition{Topic: id, Partition: p.PartitionIndex}
+				all = append(all, share.Offset{TopicPartition: at, Start: p.StartOffset})
 				changed = append(changed, fmt.Sprintf("%s-%d=%d", t.Name, p.PartitionIndex, p.StartOffset))
 			}
-			out.Partitions = append(out.Partitions,
-				wire.AlterShareGroupOffsetsResponsePartition{PartitionIndex: p.PartitionIndex, ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)})
+			out.Partitions = append(out.Partitions, wire.AlterShareGroupOffsetsResponsePartition{PartitionIndex: p.PartitionIndex,
+				ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)})
 		}
 		resp.Topics = append(resp.Topics, out)
 	}

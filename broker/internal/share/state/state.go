@@ -29,9 +29,6 @@ type Key struct {
 // to a subscribed topic. Such an offset may lie outside the log.
 const NoEpoch int32 = -1
 
-// MaxRuns limits State.Runs, in bytes.
-const MaxRuns = 512 << 10
-
 // State is the delivery state of a share partition.
 type State struct {
 	LogEpoch int32  // the leader epoch in which Start was resolved or the state last saved, or NoEpoch
