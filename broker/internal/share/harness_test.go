@@ -40,6 +40,7 @@ type testStore struct {
 	mu     sync.Mutex
 	state  coordinator.Partitions
 	paused chan struct{}
+	delay  time.Duration // of each call
 	tokens state.Token
 	saves  int
 	bytes  int
@@ -55,6 +56,7 @@ func (s *testStore) pause()  { s.with(func() { s.paused = make(chan struct{}) })
 func (s *testStore) resume() { s.with(func() { close(s.paused); s.paused = nil }) }
 
 func (s *testStore) call(ctx context.Context, f func()) error {
+	time.Sleep(s.delay)
 	var paused chan struct{}
 	if s.with(func() { paused = s.paused }); paused != nil {
 		select {

@@ -1,10 +1,13 @@
 package share
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -478,5 +481,41 @@ func TestDeadLetters(t *testing.T) {
 			time.Sleep(time.Minute)
 			n.equal("partitions", n.Stats().Partitions, "[]")
 		},
+	})
+}
+
+// In virtual time only the waits for Saves cost anything. They must leave 200 workers on one partition 90 % of their
+// time for jobs of 50 ms.
+func TestWorkersShareSaves(t *testing.T) {
+	const workers, jobs, job = 200, 5, 50 * time.Millisecond
+	inBubble(t, func(n *node) {
+		n.o.MaxSessions, n.store.delay = workers, 2*time.Millisecond
+		n.produce(0, workers*jobs/10, 10)
+		var members []*member
+		for i := range workers {
+			members = append(members, n.join(fmt.Sprint(i), 1))
+		}
+		var running sync.WaitGroup
+		var spent atomic.Int64
+		for i, c := range members {
+			running.Go(func() {
+				time.Sleep(job * time.Duration(i) / workers)
+				began := time.Now()
+				for range jobs {
+					var o batch.Offset
+					_, err := fmt.Sscanf(c.fetchWith(c.options(1, time.Hour)), "%d", &o)
+					time.Sleep(job)
+					if err = cmp.Or(err, c.tryAck(o, o, accept)); err != nil {
+						t.Error(err)
+					}
+				}
+				spent.Add(int64(time.Since(began)))
+			})
+		}
+		running.Wait()
+		busy := 100 * workers * jobs * float64(job) / float64(spent.Load())
+		if t.Logf("%.1f %% busy, %d Saves", busy, n.store.saves); busy < 90 {
+			t.Error("the workers wait too long")
+		}
 	})
 }
