@@ -227,7 +227,7 @@ func TestConsoleInBrowser(t *testing.T) {
 
 	journey("another site cannot use the login", func(b tab) {
 		other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			fmt.Fprintf(w, `<form method=post action="%s/console/forms/create-topic"><input name=name value=forged></form>
+			fmt.Fprintf(w, `<!doctype html><form method=post action="%s/console/forms/create-topic"><input name=name value=forged></form>
 				<script>document.forms[0].submit()</script>`, b.origin)
 		}))
 		defer other.Close()
