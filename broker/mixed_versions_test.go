@@ -79,6 +79,33 @@ func TestMixedVersions(t *testing.T) {
 	c.verifyTransactions()
 }
 
+// The schema registry refuses writes until every broker can protect its topic. A broker of the previous release still
+// starts and replicates once the registry and validation are in use.
+func TestMixedVersionsSchemas(t *testing.T) {
+	old, current := previousProgram(t), testenv.Program(t, "streambus")
+	c := startMixed(t, old)
+	stop := func(p *process) { p.signal(os.Interrupt); p.wait() }
+	registry, sets := registryClient{t: t, url: fmt.Sprint("http://127.0.0.1:", freeport.Find(t, 1)[0])}, c.sets
+	c.sets = append(slices.Clone(sets), "web.listeners="+registry.url)
+	c.restart(0, current, stop)
+	c.sets = sets
+	c.electController(current)
+	registry.want("GET /subjects", "", 0, "=[]")
+	registry.want("POST /subjects/t-value/versions", avroBody("R"), 42205, "brokers [2 3]")
+	validate := map[string]*string{"confluent.value.schema.validation": new("true")}
+	if made, _ := c.admin.CreateTopic(c.ctx, 1, 3, validate, "t"); !strings.Contains(made.ErrMessage, "brokers [2 3]") {
+		t.Errorf("validation in a mixed cluster: %+v", made)
+	}
+	c.restart(1, current, stop)
+	c.restart(2, current, stop)
+	registry.want("POST /subjects/t-value/versions", avroBody("R"), 0)
+	if _, err := c.admin.CreateTopic(c.ctx, 1, 3, validate, "t"); err != nil {
+		t.Fatal(err)
+	}
+	c.restart(2, old, stop)
+	registry.want("GET /schemas/ids/1", "", 0)
+}
+
 // mixedCluster is three broker processes, each of its own program.
 type mixedCluster struct {
 	processCluster

@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 // framed returns a key or value that names a schema ID.
@@ -48,7 +47,7 @@ func (b *inProcess) createTopicWith(topic string, partitions int32, settings ...
 func TestSchemasValidation(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t), withRegistry)
-	c, cl := b.registry(), b.client(kgo.MaxVersions(kversion.V3_7_0()))
+	c, cl := b.registry(), b.client(kgo.MaxVersions(maxProduce(9)))
 	const validate, strategy = "confluent.value.schema.validation=true", "confluent.value.subject.name.strategy="
 	b.createTopicWith("plain", 1)
 	b.createTopicWith("orders", 1, validate, "compressed.records.check=false")

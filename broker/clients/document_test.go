@@ -59,7 +59,7 @@ Written by ` + "`make test-clients RECORD=1`" + `, which runs these clients agai
 	b.Write(bytes.TrimSuffix(writtenChart(), []byte("\n"))) // filled by other tests
 	b.WriteString(failoverSection)
 	writeReasons(&b, results)
-	writeVersions(&b, results)
+	writeVersions(&b, slices.DeleteFunc(slices.Clone(results), result.usesRegistry)) // their Kafka clients have rows too
 	return b.Bytes()
 }
 

@@ -46,11 +46,14 @@ var rows = []row{
 	{name: "Java 4.4", from: "Maven", cells: features, run: runJava("kafka-4")},
 	{name: "librdkafka", from: "PyPI: confluent-kafka", cells: features, run: runPython("confluent.py")},
 	{name: "kafka-python", from: "PyPI", cells: features, run: runPython("kafka_python.py")},
-	{name: "kafkajs", from: "npm", cells: features, run: runNode},
+	{name: "kafkajs", from: "npm", cells: features, run: runNode("clients.js")},
 	{name: "Sarama", from: "Go module", cells: features, run: runSarama("default")},
 	{name: "Sarama max", from: "Go module", cells: features, run: runSarama("max")},
 	{name: "Kafka's tools", from: "Maven", cells: tools, run: runTools},
 	{name: "Kafka Streams", from: "Maven", cells: streams, run: runStreams},
+	{name: "confluent-kafka serializers", from: "PyPI", cells: serializers, run: withRegistry(runPython("serializers.py"))},
+	{name: "franz-go pkg/sr", from: "go.mod", cells: serializers, run: withRegistry(runFranzSerde)},
+	{name: "@kafkajs/confluent-schema-registry", from: "npm", cells: serializers, run: withRegistry(runNode("serializers.js"))},
 	{name: "Share groups", from: "the clients above", cells: shareCells, run: runShares},
 }
 
@@ -62,7 +65,8 @@ type run struct {
 	t        *testing.T
 	ctx      context.Context
 	peer     *peer
-	prefix   string // of topics, groups and transactional IDs
+	prefix   string   // of topics, groups and transactional IDs
+	args     []string // for the program, after the address and the prefix
 	version  string
 	outcomes map[string]outcome
 }
@@ -108,7 +112,7 @@ func TestClients(t *testing.T) {
 		}
 	})
 	for i, row := range rows {
-		if !only.MatchString(row.name) {
+		if !only.MatchString(row.name) || row.usesRegistry() && *peerKind != "streambus" {
 			continue
 		}
 		t.Run(row.name, func(t *testing.T) {

@@ -23,13 +23,14 @@ import (
 
 // peer is a broker process behind a proxy.
 type peer struct {
-	name    string // "StreamBus" or "Kafka 4.4.0"
-	addr    string // of the proxy
-	dataDir string
-	proxy   *proxy
-	kill    func()
-	exited  chan struct{}
-	logs    *tail
+	name     string // "StreamBus" or "Kafka 4.4.0"
+	addr     string // of the proxy
+	registry string // the URL of the schema registry; only for a single StreamBus broker
+	dataDir  string
+	proxy    *proxy
+	kill     func()
+	exited   chan struct{}
+	logs     *tail
 
 	configure func(properties string) string // edits Kafka's server.properties; may be nil
 }
@@ -68,7 +69,9 @@ func (p *peer) crash(t *testing.T, kind string) {
 
 func (p *peer) startStreamBus(t *testing.T) {
 	p.name = "StreamBus"
-	p.proxy.serve(p.serve(t, 1, "listeners=PLAINTEXT://127.0.0.1:0", "advertised.listeners=PLAINTEXT://"+p.addr))
+	p.registry = fmt.Sprint("http://127.0.0.1:", freeport.Find(t, 1)[0])
+	p.proxy.serve(p.serve(t, 1, "listeners=PLAINTEXT://127.0.0.1:0", "advertised.listeners=PLAINTEXT://"+p.addr,
+		"web.listeners="+p.registry))
 }
 
 // startCluster runs three brokers. Clients bypass the proxy, which supports only one backend.

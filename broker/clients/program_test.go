@@ -52,7 +52,7 @@ func jvm(jars string, args ...string) []string {
 func (r *run) program(cmd *exec.Cmd) error {
 	r.t.Helper()
 	var errs tail
-	cmd.Stderr = &errs
+	cmd.Args, cmd.Stderr = append(cmd.Args, r.args...), &errs
 	out, w := io.Pipe()
 	cmd.Stdout = w
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
@@ -138,14 +138,17 @@ func runPython(name string) func(*run) error {
 	}
 }
 
-func runNode(r *run) error {
-	dir, err := require("node")
-	if err != nil {
-		return err
+// runNode runs a program in the node directory.
+func runNode(name string) func(*run) error {
+	return func(r *run) error {
+		dir, err := require("node")
+		if err != nil {
+			return err
+		}
+		cmd := exec.CommandContext(r.ctx, "node", filepath.Join("node", name), r.peer.addr, r.prefix)
+		cmd.Env = append(os.Environ(), "NODE_PATH="+filepath.Join(dir, "node_modules"), "KAFKAJS_NO_PARTITIONER_WARNING=1", "PEER="+*peerKind)
+		return r.program(cmd)
 	}
-	cmd := exec.CommandContext(r.ctx, "node", filepath.Join("node", "clients.js"), r.peer.addr, r.prefix)
-	cmd.Env = append(os.Environ(), "NODE_PATH="+filepath.Join(dir, "node_modules"), "KAFKAJS_NO_PARTITIONER_WARNING=1", "PEER="+*peerKind)
-	return r.program(cmd)
 }
 
 // runSarama runs Sarama configured with its default or its newest protocol version.
