@@ -35,6 +35,7 @@
 //	topics/admit           validates and converts produced batches for a topic
 //	partition              one replica: high watermark, ISR proposals, waiting requests
 //	coordinators           loads and unloads coordinators as partition leadership moves
+//	registry               the schema registry; registry/rest is its HTTP API
 //	group                  the group coordinator and committed offsets
 //	group/consumer         the KIP-848 consumer group state machine
 //	group/assign           server-side assignors

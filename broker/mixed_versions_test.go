@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -20,6 +21,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/freeport"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -84,16 +86,18 @@ func TestMixedVersions(t *testing.T) {
 func TestMixedVersionsSchemas(t *testing.T) {
 	old, current := previousProgram(t), testenv.Program(t, "streambus")
 	c := startMixed(t, old)
+	if _, err := c.admin.CreateTopic(c.ctx, 1, 3, nil, "load"); err != nil { // restart waits for its ISR
+		t.Fatal(err)
+	}
 	stop := func(p *process) { p.signal(os.Interrupt); p.wait() }
 	registry, sets := registryClient{t: t, url: fmt.Sprint("http://127.0.0.1:", freeport.Find(t, 1)[0])}, c.sets
 	c.sets = append(slices.Clone(sets), "web.listeners="+registry.url)
 	c.restart(0, current, stop)
 	c.sets = sets
-	c.electController(current)
 	registry.want("GET /subjects", "", 0, "=[]")
 	registry.want("POST /subjects/t-value/versions", avroBody("R"), 42205, "brokers [2 3]")
 	validate := map[string]*string{"confluent.value.schema.validation": new("true")}
-	if made, _ := c.admin.CreateTopic(c.ctx, 1, 3, validate, "t"); !strings.Contains(made.ErrMessage, "brokers [2 3]") {
+	if made, _ := c.admin.CreateTopic(c.ctx, 1, 3, validate, "t"); !errors.Is(made.Err, kerr.InvalidConfig) { // by either release
 		t.Errorf("validation in a mixed cluster: %+v", made)
 	}
 	c.restart(1, current, stop)

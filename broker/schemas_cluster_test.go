@@ -108,7 +108,66 @@ func idOf(t testing.TB, response string) int {
 	return v.ID
 }
 
-// A broker whose copy of the registry lags still serves and validates what another broker has just acknowledged (R6).
+// createOn creates a topic with one partition on the broker with an index.
+func createOn(t *testing.T, cl *kgo.Client, index int, topic string, validate bool) {
+	t.Helper()
+	create := kmsg.NewPtrCreateTopicsRequest()
+	create.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: topic, NumPartitions: -1, ReplicationFactor: -1,
+		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{int32(index + 1)}}},
+		Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "confluent.value.schema.validation", Value: new(fmt.Sprint(validate))}}}}
+	if made, err := create.RequestWith(t.Context(), cl); err != nil || made.Topics[0].ErrorCode != 0 {
+		t.Fatal(made, err)
+	}
+}
+
+// While _schemas has no leader, brokers serve and validate the schemas that they know, ask producers of others to retry
+// (R6), and accept records for topics without validation (R14). No unclean election ends that (R11).
+func TestSchemasWithoutLeader(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, withRegistry, "offsets.topic.replication.factor=1", "min.insync.replicas=1")
+	ctx, cl := within(t, testTimeout), c.client()
+	c.brokers[0].registry().want("POST /subjects/orders-value/versions", avroBody("R"), 0, `"id":1,`)
+	leaderID := func() int32 {
+		topics, err := kadm.NewClient(cl).ListTopics(ctx, "_schemas")
+		if p, ok := topics["_schemas"].Partitions[0]; ok && err == nil {
+			return p.Leader
+		}
+		return 0
+	}
+	testenv.Eventually(t, "_schemas has a leader", func() bool { return leaderID() > 0 })
+	leader := int(leaderID()) - 1
+	other := (leader + 1) % 3
+	createOn(t, cl, other, "orders", true)
+	createOn(t, cl, other, "plain", false)
+	r := c.brokers[other].registry()
+	r.want("GET /schemas/ids/1", "", 0)
+	c.brokers[leader].stop()
+	testenv.Eventually(t, "_schemas has no leader", func() bool { return leaderID() < 0 })
+
+	r.want("GET /subjects/orders-value/versions/latest", "", 0, `"id":1,`)
+	direct := c.brokers[other].client(kgo.MaxVersions(maxProduce(9))).SeedBrokers()[0]
+	for _, test := range []struct {
+		topic string
+		id    int
+		want  error
+	}{{"orders", 1, nil}, {"orders", 2, kerr.NotEnoughReplicas}, {"plain", 2, nil}} {
+		req := kmsg.ProduceRequest{Acks: 1, Topics: []kmsg.ProduceRequestTopic{{Topic: test.topic,
+			Partitions: []kmsg.ProduceRequestTopicPartition{{Records: built(-1, -1, -1, string(framed(test.id)))}}}}}
+		if resp, err := req.RequestWith(ctx, direct); err != nil || !errors.Is(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode), test.want) {
+			t.Errorf("%+v: %+v, %v", test, resp, err)
+		}
+	}
+	elect := kmsg.ElectLeadersRequest{ElectionType: 1, TimeoutMillis: 60_000, Topics: []kmsg.ElectLeadersRequestTopic{
+		{Topic: "_schemas", Partitions: []int32{0}}, {Topic: "plain", Partitions: []int32{0}}}}
+	if resp, err := elect.RequestWith(ctx, direct); err != nil || resp.Topics[0].Partitions[0].ErrorCode != kerr.PolicyViolation.Code ||
+		resp.Topics[1].Partitions[0].ErrorCode != kerr.ElectionNotNeeded.Code {
+		t.Errorf("unclean elections: %+v, %v", resp, err)
+	}
+	c.start(leader)
+	r.want("POST /subjects/orders-value/versions", avroBody("R", "a?"), 0, `"id":2,`)
+}
+
+// A broker whose state of the registry lags still serves and validates what another broker has just acknowledged (R6).
 func TestSchemasOnStaleBroker(t *testing.T) {
 	t.Parallel()
 	c := newRegistryCluster(t)
@@ -128,13 +187,7 @@ func TestSchemasOnStaleBroker(t *testing.T) {
 	leader := c.schemasLeader()
 	stale := (leader + 1) % 3
 	cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(), kgo.ProducerLinger(0))
-	create := kmsg.NewPtrCreateTopicsRequest()
-	create.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "orders", NumPartitions: -1, ReplicationFactor: -1,
-		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{int32(stale + 1)}}},
-		Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "confluent.value.schema.validation", Value: new("true")}}}}
-	if made, err := create.RequestWith(t.Context(), cl); err != nil || made.Topics[0].ErrorCode != 0 {
-		t.Fatal(made, err)
-	}
+	createOn(t, cl, stale, "orders", true)
 	c.delayed.Store(int32(stale + 1))
 	fields := []string{}
 	for i := range 6 {

@@ -81,7 +81,7 @@ func TestSchemasValidation(t *testing.T) {
 		{"orders", []record{{value: framed(1)}, {value: []byte("text")}}, "1 no schema ID"},
 		{"orders", []record{{value: []byte{}}}, "0 no schema ID"},
 		{"orders", []record{{value: framed(1)}, {}, {value: framed(2)}}, `2 not registered under the subject "orders-value"`},
-		{"orders", []record{{value: framed(1), header: framed(2)}}, "0 schema ID 2"},
+		{"orders", []record{{value: framed(1)}, {value: framed(1), header: framed(2)}}, "1 schema ID 2"},
 		{"keyed", []record{{key: framed(2), value: []byte("text")}}, ""},
 		{"keyed", []record{{key: guid}}, "0 the key has schema GUID"},
 		{"named", []record{{value: framed(2)}, {value: framed(3, 2, 2)}}, ""},

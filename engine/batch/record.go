@@ -23,6 +23,9 @@ type Header struct {
 
 // Headers decodes the record's headers. It allocates the slice only.
 func (r Record) Headers() []Header {
+	if r.nHeaders == 0 {
+		return []Header{}
+	}
 	out := make([]Header, 0, r.nHeaders)
 	p := r.headers
 	for range r.nHeaders {

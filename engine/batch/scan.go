@@ -29,6 +29,8 @@ type Scanner struct {
 	Timestamp int64 // ms, as the producer wrote it, even for LogAppendTime
 	HasKey    bool
 	Delta     int32 // offset relative to the batch's
+	// Content, if set, receives each record's key, value and headers. It requires a Scanner without Pieces.
+	Content *Record
 
 	pieces    Pieces // nil if all records are in p
 	p         []byte // the buffered part of the record or, between records, of the piece
@@ -64,7 +66,7 @@ func (s *Scanner) Next() bool {
 	}
 	s.Index++
 	before := s.Delta
-	if !s.wholeRecord() && !s.record() {
+	if !s.wholeRecord() && (s.Content != nil || !s.record()) {
 		s.fail("%w: record %d of %d does not parse", ErrCorrupt, s.Index, s.count)
 		return false
 	}
@@ -111,6 +113,9 @@ func (s *Scanner) wholeRecord() bool {
 	if ok {
 		s.size, _, _ = varint(s.p)
 		s.Timestamp, s.Delta, s.HasKey, s.p = s.base+r.Timestamp, delta, r.Key != nil, rest
+		if s.Content != nil {
+			*s.Content = r
+		}
 	}
 	return ok
 }

@@ -102,8 +102,8 @@ def protobuf():
 
 def header_id():
     serializer = AvroSerializer(registry(), '"string"', conf={"schema.id.serializer": header_schema_id_serializer})
-    record = round_trip("header-id", "text", serializer, AvroDeserializer(registry()))
-    check(record.value() == b"\x08text", f"the value has a prefix: {record.value()}")
+    record = round_trip("header-id", "longer text", serializer, AvroDeserializer(registry()))
+    check(record.value() == b"\x16longer text", f"the value has a prefix: {record.value()}")
 
 
 def incompatible():

@@ -30,7 +30,7 @@ func schemaCommand() *cobra.Command {
 		`Register, check, read and delete schemas. A subject is the history of one schema. Serializers use the subject TOPIC-value for
 the values of a topic, and TOPIC-key for its keys.
 `+registryHelp, schemaRegister(r), schemaCheck(r), schemaList(r), schemaGet(r), schemaDelete(r), schemaCompatibility(r),
-		schemaMode(r), schemaImport(r))
+		schemaMode(r), schemaImport(r), schemaAdopt(r))
 	c.Example = `  streambus schema register orders-value order.avsc
   streambus schema check orders-value order-v2.avsc
   streambus topic produce orders --encode < orders.ndjson

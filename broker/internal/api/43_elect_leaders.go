@@ -98,8 +98,8 @@ func holdElections(r *request, requested []wire.ElectLeadersRequestTopic, unclea
 
 // electUnlessManaged asks the controller for the elections, except for an unclean one that could lose schemas.
 func electUnlessManaged(r *request, all []controller.Election, unclean bool) ([]error, error) {
-	t := r.s.Topics.Topic(topics.SchemasTopic)
-	if !unclean || t == nil || !t.Managed || t.Replicas[0].Leader != meta.NoBroker {
+	t := r.s.Store.Image().Topics.Get(topics.SchemasTopic)
+	if !unclean || t == nil || !topics.Managed(r.s.Topics.Live().View(), t) || t.Replicas[0].Leader != meta.NoBroker {
 		return r.s.Cluster.Controller.Elect(r.ctx, all, unclean)
 	}
 	refused := func(e controller.Election) bool { return e.Topic == t.Name }

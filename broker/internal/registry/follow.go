@@ -3,6 +3,7 @@ package registry
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/meta"
@@ -25,7 +26,7 @@ const (
 	// maxSilence is how long a follower may be out of contact. Compaction may have removed tombstones since.
 	maxSilence = time.Hour
 	// maxDecompressed limits a batch of another registry.
-	maxDecompressed = 64 << 20
+	maxDecompressed = 16 << 20
 	// maxLogged is how many skipped records of one load are logged.
 	maxLogged = 20
 )
@@ -90,12 +91,12 @@ func (f *follower) step(at *routed) error {
 		f.reload(at)
 		return nil
 	}
-	events := decodeBatches(got.Batches, p.next)
+	events, next := decodeBatches(got, p.next)
 	f.mu.Lock()
 	for _, e := range events {
 		p.apply(e)
 	}
-	p.next = max(p.next, got.Next)
+	p.next = max(p.next, next)
 	loaded := !p.loaded && p.next >= got.End
 	p.loaded = p.loaded || loaded
 	f.mu.Unlock()
@@ -137,38 +138,63 @@ func (r *Registry) fetch(ctx context.Context, at *routed, request rpc.SchemaFetc
 }
 
 // decodeBatches decodes the records from an offset on. An unreadable batch becomes one unreadable record (R8).
-func decodeBatches(data []byte, from int64) (events []event) {
-	for len(data) > 0 {
+// Compressed batches can be far larger than a fetch, so it may stop early, and then returns the offset to fetch next.
+func decodeBatches(got rpc.SchemaRecords, from int64) (_ []event, next int64) {
+	var records []batch.Record
+	var unreadable []event
+	data, decompressed := got.Batches, 0
+	for next = got.Next; len(data) > 0; {
 		b, err := batch.First(data)
 		if err != nil {
-			return append(events, unreadableBatch(from, err))
+			unreadable = append(unreadable, unreadableBatch(from, err))
+			break
+		}
+		if decompressed > 4*fetchBytes {
+			next = int64(b.BaseOffset())
+			break
 		}
 		if data = data[len(b):]; b.Control() || b.Count() == 0 {
 			continue
 		}
 		if b.Codec() != batch.None {
 			var plain []byte
-			if plain, err = codec.Decode(nil, b.Codec(), b.Records(), maxDecompressed); err == nil {
-				b = b.Plain(nil, plain)
+			if plain, err = codec.Decode(b.Plain(nil, nil), b.Codec(), b.Records(), maxDecompressed); err == nil {
+				b = plain
 			}
+			decompressed += len(plain)
 		}
 		if err == nil {
 			err = b.Each(func(r batch.Record) bool {
 				if int64(r.Offset) >= from {
-					events = append(events, decodeRecord(int64(r.Offset), r.Key, r.Value))
+					records = append(records, r)
 				}
 				return true
 			})
 		}
 		if err != nil {
-			events = append(events, unreadableBatch(int64(b.BaseOffset()), err))
+			unreadable = append(unreadable, unreadableBatch(int64(b.BaseOffset()), err))
 		}
 	}
-	return events
+	return append(decodeRecords(records), unreadable...), next
 }
 
 func unreadableBatch(offset int64, err error) event {
 	return event{offset: offset, spelling: fmt.Sprintf("(the batch at offset %d)", offset), err: err}
+}
+
+// decodeRecords decodes records in parallel, because JSON decoding takes most of the time of a load.
+func decodeRecords(records []batch.Record) []event {
+	events := make([]event, len(records))
+	var wg sync.WaitGroup
+	for first, share := 0, max(len(records)/4, 64); first < len(records); first += share {
+		wg.Go(func() {
+			for i, r := range records[first:min(first+share, len(records))] {
+				events[first+i] = decodeRecord(int64(r.Offset), r.Key, r.Value)
+			}
+		})
+	}
+	wg.Wait()
+	return events
 }
 
 // position is a point in the history of _schemas. The zero position is before the topic exists.

@@ -405,11 +405,23 @@ func TestDecodeBatches(t *testing.T) {
 		data = append(data, b...)
 	}
 	var got []string
-	for _, e := range decodeBatches(append(data, batch.EndTxnMarker(batch.Commit, 1, 0, 0, time.Time{})...), 1) {
+	data = append(data, batch.EndTxnMarker(batch.Commit, 1, 0, 0, time.Time{})...)
+	events, next := decodeBatches(rpc.SchemaRecords{Batches: data, Next: 7}, 1)
+	for _, e := range events {
 		got = append(got, fmt.Sprint(e.offset, e.key.version, e.err != nil))
 	}
-	if want := []string{"1 2 false", "2 0 true", "4 5 false", "5 6 false"}; !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+	if want := []string{"1 2 false", "4 5 false", "5 6 false", "2 0 true"}; !slices.Equal(got, want) || next != 7 {
+		t.Errorf("got %q up to %d, want %q", got, next, want)
+	}
+
+	var builder batch.Builder
+	builder.Add(time.Time{}, nil, make([]byte, 5*fetchBytes))
+	large := builder.Batch()
+	packed, _ := codec.Encode(make([]byte, batch.HeaderSize), batch.LZ4, large.Records())
+	data = slices.Repeat(large.Recoded(packed, batch.LZ4), 2)
+	batch.Batch(data[len(data)/2:]).Stamp(1, 0)
+	if events, next := decodeBatches(rpc.SchemaRecords{Batches: data, Next: 2}, 0); len(events) != 1 || next != 1 {
+		t.Errorf("one step decompresses %d large batches, up to offset %d", len(events), next)
 	}
 }
 

@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -16,9 +15,10 @@ import (
 // schema that is registered under the expected subject. It does not parse payloads, and reads only the local state. It
 // sets missed if it rejects a record that a newer state might accept.
 func (r *Registry) Validator(t *topics.Topic, missed *bool) admit.Check {
-	key := validator{r: r, topic: t.Name, side: "key", strategy: t.Schemas.Key, missed: missed}
-	value := validator{r: r, topic: t.Name, side: "value", strategy: t.Schemas.Value, missed: missed}
-	return func(record batch.Record) string {
+	keys := validator{r: r, topic: t.Name, side: "key", strategy: t.Schemas.Key, missed: missed}
+	values := validator{r: r, topic: t.Name, side: "value", strategy: t.Schemas.Value, missed: missed}
+	return func(record *batch.Record) (reason string) {
+		key, value := record.Key, record.Value
 		var keyHeader, valueHeader []byte
 		for _, h := range record.Headers() {
 			switch string(h.Key) {
@@ -28,7 +28,13 @@ func (r *Registry) Validator(t *topics.Topic, missed *bool) admit.Check {
 				valueHeader = h.Value
 			}
 		}
-		return cmp.Or(key.check(record.Key, keyHeader), value.check(record.Value, valueHeader))
+		if !keys.passes(key, keyHeader) {
+			reason = keys.check(key, keyHeader)
+		}
+		if reason == "" && !values.passes(value, valueHeader) {
+			reason = values.check(value, valueHeader)
+		}
+		return reason
 	}
 }
 
@@ -41,6 +47,8 @@ type validator struct {
 	topic, side, strategy string
 	missed                *bool
 	accepted              []acceptance // the records of a batch rarely have many schemas
+	prefix                [5]byte      // of the last data that passed by its ID alone
+	hasPrefix             bool
 }
 
 // acceptance is a schema that has passed. With a record name strategy, it has passed for records of one name.
@@ -67,10 +75,12 @@ func (n schemaName) String() string {
 // maxAccepted bounds the search for each record.
 const maxAccepted = 32
 
+// passes is the fast path. If it reports false, check decides.
+func (v *validator) passes(data, header []byte) bool {
+	return v.strategy == "" || data == nil || v.hasPrefix && header == nil && len(data) >= len(v.prefix) && [5]byte(data) == v.prefix
+}
+
 func (v *validator) check(data, header []byte) (reason string) {
-	if v.strategy == "" || data == nil {
-		return ""
-	}
 	f, err := schema.ReadFrame(data, header)
 	if err != nil {
 		return fmt.Sprintf("the topic validates schemas, but the %s has no schema ID; use a schema registry serializer", v.side)
@@ -88,6 +98,9 @@ func (v *validator) check(data, header []byte) (reason string) {
 	}
 	if reason = v.lookUp(&a, f); reason == "" && len(v.accepted) < maxAccepted {
 		v.accepted = append(v.accepted, a)
+	}
+	if reason == "" && a.parsed == nil && header == nil && !f.ByGUID {
+		v.prefix, v.hasPrefix = [5]byte(data), true
 	}
 	return reason
 }

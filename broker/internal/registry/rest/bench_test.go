@@ -11,6 +11,7 @@ import (
 	"github.com/streambus/streambus/broker/brokertest"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire/schema"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -77,8 +78,16 @@ func filled(b *testing.B) *brokertest.Cluster {
 	if err := c.Admin().AdoptSchemas(b.Context()); err != nil {
 		b.Fatal(err)
 	}
-	must(b, "GET", fmt.Sprint(c.WebURL(), "/schemas/ids/", storedVersions), "")
+	awaitLoaded(b, c)
 	return c
+}
+
+// awaitLoaded repeats a request that times out while a busy machine loads the registry.
+func awaitLoaded(b *testing.B, c *brokertest.Cluster) {
+	testenv.Eventually(b, "the registry is loaded", func() bool {
+		status, _ := send(b, "GET", fmt.Sprint(c.WebURL(), "/schemas/ids/", storedVersions), "")
+		return status == 200
+	})
 }
 
 // The baseline is a request that the registry answers with a constant.
@@ -116,7 +125,7 @@ func BenchmarkSchemas_Load(b *testing.B) {
 		began := time.Now()
 		c.Broker(1).Restart()
 		ready += time.Since(began)
-		must(b, "GET", fmt.Sprint(c.WebURL(), "/schemas/ids/", storedVersions), "")
+		awaitLoaded(b, c)
 		loaded += time.Since(began)
 	}
 	b.ReportMetric(ready.Seconds()/float64(b.N), "ready-s")

@@ -48,8 +48,9 @@ func (r *Rules) Admit(b batch.Batch, nowMs int64) (batch.Batch, error) {
 	return r.AdmitChecked(b, nowMs, nil)
 }
 
-// Check returns why a record is invalid, or "". It must not wait for I/O, because it holds decompression memory.
-type Check func(batch.Record) (reason string)
+// Check returns why the key, the value or the headers of a record are invalid, or "". It must not retain the record, or
+// wait for I/O, because it holds decompression memory.
+type Check func(*batch.Record) (reason string)
 
 // AdmitChecked is Admit with a check of each record's content, unless that is nil. It decompresses the whole batch.
 func (r *Rules) AdmitChecked(b batch.Batch, nowMs int64, check Check) (batch.Batch, error) {

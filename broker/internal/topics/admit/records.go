@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"runtime"
 	"sync"
@@ -18,7 +17,7 @@ import (
 // decompressor holds reusable decompression buffers.
 type decompressor struct {
 	reader codec.Reader
-	plain  []byte // the header and all records of a batch that is recompressed or checked
+	plain  []byte // a batch that is recompressed or checked, decompressed
 }
 
 var decompressors = sync.Pool{New: func() any { return new(decompressor) }}
@@ -68,9 +67,7 @@ func (o *decompressor) free() {
 func (r *Rules) process(b batch.Batch, now int64, check Check) (out batch.Batch, newest int64, err error) {
 	recode := r.Recode && b.Codec() != r.Codec
 	if b.Codec() == batch.None && !recode {
-		if newest, err = r.validate(b.Scan(nil), 0, now); err == nil && check != nil {
-			err = check.all(b)
-		}
+		newest, err = r.validate(b.Scan(nil), 0, now, check)
 		return b, newest, err
 	}
 	o := decompressors.Get().(*decompressor)
@@ -86,7 +83,7 @@ func (r *Rules) process(b batch.Batch, now int64, check Check) (out batch.Batch,
 		}
 		size := o.reader.BufferSize()
 		defer reserve(size).Release(int64(size) + decoderOverhead)
-		newest, err = r.validate(b.Scan(&o.reader), maxRecord, now)
+		newest, err = r.validate(b.Scan(&o.reader), maxRecord, now, nil)
 		return b, newest, err
 	}
 	defer reserve(limit).Release(int64(limit) + decoderOverhead)
@@ -96,34 +93,23 @@ func (r *Rules) process(b batch.Batch, now int64, check Check) (out batch.Batch,
 	if o.plain, err = codec.Decode(b.Plain(o.plain[:0], nil), b.Codec(), b.Records(), limit); err != nil {
 		return nil, 0, classify(err)
 	}
-	records := batch.Batch(o.plain).Records()
-	if newest, err = r.validate(b.Scan(&singlePiece{records}), maxRecord, now); err == nil && check != nil {
-		err = check.all(o.plain)
-	}
-	if err != nil || !recode {
+	plain := batch.Batch(o.plain) // its length field is wrong, but unused
+	if newest, err = r.validate(plain.Scan(nil), maxRecord, now, check); err != nil || !recode {
 		return b, newest, err
 	}
-	packed, err := r.Levels.Encode(make([]byte, batch.HeaderSize, batch.HeaderSize+len(records)/2), r.Codec, records)
+	packed, err := r.Levels.Encode(make([]byte, batch.HeaderSize, batch.HeaderSize+len(plain)/2), r.Codec, plain.Records())
 	if err != nil || len(packed) > math.MaxInt32 {
-		return nil, 0, fmt.Errorf("%w: cannot recompress %d bytes of records into one batch", ErrDecompressedSize, len(records))
+		return nil, 0, fmt.Errorf("%w: cannot recompress %d bytes of records into one batch", ErrDecompressedSize, len(o.plain))
 	}
 	return b.Recoded(packed, r.Codec), newest, nil
 }
 
-// singlePiece implements batch.Pieces for one buffer.
-type singlePiece struct{ p []byte }
-
-func (w *singlePiece) Next() ([]byte, error) {
-	p := w.p
-	if w.p = nil; p == nil {
-		return nil, io.EOF
-	}
-	return p, nil
-}
-
-// validate checks each record against the rules, and against maxRecord bytes unless that is 0.
+// validate checks each record against the rules, against maxRecord bytes unless that is 0, and with any check.
 // Errors: *Rejection, ErrRecord for malformed records, ErrDecompressedSize.
-func (r *Rules) validate(s batch.Scanner, maxRecord, now int64) (newest int64, err error) {
+func (r *Rules) validate(s batch.Scanner, maxRecord, now int64, check Check) (newest int64, err error) {
+	if check != nil {
+		s.Content = new(batch.Record)
+	}
 	var bad *Rejection
 	newest = noTimestamp
 	for s.Next() {
@@ -134,6 +120,13 @@ func (r *Rules) validate(s batch.Scanner, maxRecord, now int64) (newest int64, e
 		newest = max(newest, s.Timestamp)
 		wrongTime := !r.AppendTime && (r.tooOld(s.Timestamp, now) || r.tooNew(s.Timestamp, now))
 		if !wrongTime && (!r.RequiresKey || s.HasKey) {
+			if check != nil && (bad == nil || bad.Total < maxRecordErrors) { // a reason costs far more than a record
+				if reason := check(s.Content); reason != "" {
+					var f *RecordError
+					bad, f = bad.add(ErrRecord)
+					*f = RecordError{s.Index, reason}
+				}
+			}
 			continue
 		}
 		class := ErrRecord
@@ -154,29 +147,6 @@ func (r *Rules) validate(s batch.Scanner, maxRecord, now int64) (newest int64, e
 		return 0, bad
 	}
 	return newest, nil
-}
-
-// all checks the records of an uncompressed batch. Errors: *Rejection, ErrRecord for malformed records.
-func (c Check) all(b batch.Batch) error {
-	var bad *Rejection
-	var index int32
-	err := b.Each(func(r batch.Record) bool {
-		if reason := c(r); reason != "" {
-			var f *RecordError
-			if bad, f = bad.add(ErrRecord); f != nil {
-				*f = RecordError{index, reason}
-			}
-		}
-		index++
-		return bad == nil || bad.Total < maxRecordErrors // a reason costs far more than a record
-	})
-	switch {
-	case err != nil:
-		return classify(err)
-	case bad != nil:
-		return bad
-	}
-	return nil
 }
 
 func classify(err error) error {
