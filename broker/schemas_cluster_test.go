@@ -151,7 +151,7 @@ func TestSchemasWithoutLeader(t *testing.T) {
 		id    int
 		want  error
 	}{{"orders", 1, nil}, {"orders", 2, kerr.NotEnoughReplicas}, {"plain", 2, nil}} {
-		req := kmsg.ProduceRequest{Acks: 1, Topics: []kmsg.ProduceRequestTopic{{Topic: test.topic,
+		req := kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{{Topic: test.topic,
 			Partitions: []kmsg.ProduceRequestTopicPartition{{Records: built(-1, -1, -1, string(framed(test.id)))}}}}}
 		if resp, err := req.RequestWith(ctx, direct); err != nil || !errors.Is(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode), test.want) {
 			t.Errorf("%+v: %+v, %v", test, resp, err)

@@ -51,10 +51,10 @@ var rows = []row{
 	{name: "Sarama max", from: "Go module", cells: features, run: runSarama("max")},
 	{name: "Kafka's tools", from: "Maven", cells: tools, run: runTools},
 	{name: "Kafka Streams", from: "Maven", cells: streams, run: runStreams},
+	{name: "Share groups", from: "the clients above", cells: shareCells, run: runShares},
 	{name: "confluent-kafka serializers", from: "PyPI", cells: serializers, run: withRegistry(runPython("serializers.py"))},
 	{name: "franz-go pkg/sr", from: "go.mod", cells: serializers, run: withRegistry(runFranzSerde)},
 	{name: "@kafkajs/confluent-schema-registry", from: "npm", cells: serializers, run: withRegistry(runNode("serializers.js"))},
-	{name: "Share groups", from: "the clients above", cells: shareCells, run: runShares},
 }
 
 // outcome is a cell's status ("pass", "fail" or "n.a.") and its reason.
