@@ -422,7 +422,8 @@ func TestTieredStoreFailures(t *testing.T) {
 func TestTieredCluster(t *testing.T) {
 	t.Parallel()
 	store := faultyDir(t)
-	c := newCluster(t, memDir, append(slices.Clone(eagerTiering), "min.insync.replicas=1")...)
+	c := newCluster(t, memDir, append(slices.Clone(eagerTiering), "min.insync.replicas=1",
+		"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")...)
 	c.bucket = store
 	c.startAll()
 	ctx, cl := within(t, testTimeout), c.client(manualPartitions, kgo.DisableIdempotentWrite())
@@ -443,6 +444,14 @@ func TestTieredCluster(t *testing.T) {
 	first := int(at.Leader - 1)
 	second := int(at.Replicas[0] + at.Replicas[1] - at.Leader - 1)
 	produceNumbered(t, cl, "t", 0, 0, 60)
+	dial(t, c.brokers[first].addr).awaitOffset("t", 0, earliestLocal, 60)
+	follower, fromRack := dial(t, c.brokers[second].addr), fetchRequest("t", 0, 0)
+	fromRack.RackID = fmt.Append(nil, "rack-", second+1)
+	testenv.Eventually(t, "the follower redirects a remote read to the leader", func() bool {
+		var resp wire.FetchResponse
+		follower.call(12, fromRack, &resp)
+		return resp.Topics[0].Partitions[0].PreferredReadReplica == at.Leader
+	})
 	c.brokers[second].stop()
 	produceNumbered(t, cl, "t", 0, 60, 100)
 	dial(t, c.brokers[first].addr).awaitOffset("t", 0, earliestLocal, 100)

@@ -53,6 +53,42 @@ func (m *Manager) enable(ctx context.Context) {
 	}
 }
 
+// awaitOwnership allows uploads once the bucket names this cluster, which the first backup causes. So a broker uploads
+// nothing to another cluster's bucket, or to a directory that the other brokers do not see.
+func (m *Manager) awaitOwnership(ctx context.Context) {
+	if m.o.Topics.Store().Until(ctx, (*meta.Image).Tiered) != nil {
+		return
+	}
+	for since, failures, logged := time.Now(), 0, false; ; failures++ {
+		err := m.checkOwner(ctx)
+		if err == nil {
+			m.owner.Store(true)
+			return
+		}
+		if !logged && time.Since(since) > enableWarning && ctx.Err() == nil {
+			logged = true
+			m.logger.Warn("this broker uploads nothing until it finds the cluster's ID in the bucket; check remote.storage.url", "err", err)
+		}
+		if sleep(ctx, m.backoff(min(failures, 6))) != nil {
+			return
+		}
+	}
+}
+
+func (m *Manager) checkOwner(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout(0))
+	defer cancel()
+	b, err := bucket.ReadAll(ctx, m.store, format.ClusterName, 1<<10)
+	if err != nil {
+		return err
+	}
+	found, err := format.DecodeCluster(b)
+	if err == nil && found.ID != m.image().ClusterID.String() {
+		return fmt.Errorf("%s names cluster %s", format.ClusterName, found.ID)
+	}
+	return err
+}
+
 // brokerObject is what a broker's store check leaves. It names the incarnation, so one from an earlier run proves
 // nothing.
 func brokerObject(i *meta.Image, node int32) []byte {

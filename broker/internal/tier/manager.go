@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/bucket"
@@ -38,6 +39,7 @@ type Manager struct {
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
 	finished chan *task
+	owner    atomic.Bool // this broker has seen the cluster's ID in the bucket
 
 	// Only run uses these.
 	tiered  bool // whether the topics reflect an image with tiered storage enabled
@@ -45,6 +47,7 @@ type Manager struct {
 	active  int
 	checked time.Time // the last retention check
 	failing int       // leaders whose last round failed
+	warned  time.Time // about them; zero while there are none
 
 	mu    sync.Mutex // for Stats; only run changes tasks
 	tasks map[*partition.Partition]*task
@@ -74,6 +77,7 @@ func Open(o Options) *Manager {
 	o.Topics.SetAdvanceStart(m.commits.advanceStart)
 	m.running.Go(func() { m.commits.run(ctx) })
 	m.running.Go(func() { m.enable(ctx) })
+	m.running.Go(func() { m.awaitOwnership(ctx) })
 	m.running.Go(func() { m.run(ctx) })
 	return m
 }
@@ -172,7 +176,7 @@ func (m *Manager) visit(t *task, tier topics.Tier, now time.Time, settings confi
 		}
 	}
 	switch {
-	case t.busy || now.Before(t.retryAt):
+	case t.busy || now.Before(t.retryAt) || !m.owner.Load():
 	case t.plan(now, settings).due():
 		t.busy, m.queue = true, append(m.queue, t)
 	default:
@@ -210,11 +214,11 @@ func (m *Manager) settle(t *task, now time.Time) {
 	case err == nil:
 		m.setFailures(t, 0)
 		m.visit(t, t.tier, now, m.settings(), false)
-	// the partition or its pointer has changed, which the next poll sees
-	case errors.Is(err, control.ErrPointer), errors.Is(err, engine.ErrClosed), errors.Is(err, engine.ErrOffsetOutOfRange):
-		t.retryAt = now.Add(m.backoff(1))
 	default:
-		if m.failing == 0 {
+		// these only mean that the partition or its pointer has changed, unless they persist
+		changed := errors.Is(err, control.ErrPointer) || errors.Is(err, engine.ErrClosed) || errors.Is(err, engine.ErrOffsetOutOfRange)
+		if (!changed || t.failures > 3) && now.Sub(m.warned) > time.Minute {
+			m.warned = now
 			t.logger.Warn("cannot upload to tiered storage; retrying. Records stay on the local disk until they are uploaded", "err", err)
 		}
 		m.setFailures(t, t.failures+1)
@@ -226,7 +230,8 @@ func (m *Manager) setFailures(t *task, n int) {
 	if t.failures == 0 && n > 0 {
 		m.failing++
 	} else if t.failures > 0 && n == 0 {
-		if m.failing--; m.failing == 0 {
+		if m.failing--; m.failing == 0 && !m.warned.IsZero() {
+			m.warned = time.Time{}
 			m.logger.Info("no upload to tiered storage is failing any more")
 		}
 	}

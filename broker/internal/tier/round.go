@@ -243,7 +243,7 @@ func (r *round) finish(ctx context.Context, op control.PointerOp) error {
 		r.next.Bytes, r.next.MaxTimestamp = r.next.Bytes+o.Size, max(r.next.MaxTimestamp, o.MaxTimestamp)
 	}
 	r.cache.insert(key{name: r.name.Manifest(m.Stamp)}, new(*m), int64(len(encoded))) // before readers see the pointer
-	if err := r.commit(ctx, control.PointerCommit{TierKey: r.key(), Op: op, Epoch: r.epoch, Base: r.base, Pointer: r.next}); err != nil {
+	if err := r.commitManifest(ctx, op); err != nil {
 		return fmt.Errorf("commit the pointer: %w", err)
 	}
 	r.cache.drop(key{name: r.name.Manifest(format.Stamp(r.base))})
@@ -253,6 +253,23 @@ func (r *round) finish(ctx context.Context, op control.PointerOp) error {
 		r.diverged, r.drained = false, 0
 	}
 	return nil
+}
+
+// commitManifest repeats the commit until the controller decides, so that its outage causes no second upload. Errors:
+// control.ErrPointer, the context's.
+func (r *round) commitManifest(ctx context.Context, op control.PointerOp) error {
+	for failures := 1; ; failures++ {
+		err := r.commit(ctx, control.PointerCommit{TierKey: r.key(), Op: op, Epoch: r.epoch, Base: r.base, Pointer: r.next})
+		switch {
+		case err == nil || r.pointer().Manifest == r.next.Manifest: // an earlier attempt may have taken effect
+			return nil
+		case errors.Is(err, control.ErrPointer):
+			return err
+		}
+		if err := r.sleep(ctx, r.backoff(failures)); err != nil {
+			return err
+		}
+	}
 }
 
 // noteOldest remembers the manifest's first object for retention.

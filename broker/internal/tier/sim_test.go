@@ -79,8 +79,9 @@ type world struct {
 
 type simLeader struct {
 	*leader
-	log  *modelLog
-	busy bool
+	log      *modelLog
+	busy     bool
+	rewrites bool // its current or last round
 }
 
 func newWorld(t *testing.T, seed uint64, seen map[string]int) *world {
@@ -169,6 +170,10 @@ func (w *world) step() {
 
 // interleave lets other things happen in the middle of a round.
 func (w *world) interleave() {
+	if l := w.current(); l.busy && l.rewrites && w.chance(0.3) { // two compactions remove a record and then its tombstone
+		w.cleanLocally(l.log)
+		w.cleanLocally(l.log)
+	}
 	for w.depth++; !w.calm && w.depth < 3 && w.chance(0.45); {
 		w.step()
 	}
@@ -179,7 +184,7 @@ func (w *world) produce() {
 	l := w.current()
 	log, size := l.log, 50
 	if w.tier.Compact {
-		size = 700
+		size = 2000
 	}
 	r := newRecord(log.end, l.epoch, time.Now().UnixMilli()-w.rand.Int64N(5000), size)
 	switch {
@@ -252,6 +257,7 @@ func (w *world) round(l *simLeader) {
 		_ = w.propose(w.t.Context(), advanceStart(l.key(), l.epoch, start))
 	}
 	if p := l.plan(time.Now(), w.settings); p.due() {
+		l.rewrites = p.rewrite
 		if err := l.run(w.t.Context(), p, time.Now(), 1+w.rand.IntN(4)); err == nil && p.rewrite && p.op == control.Extend {
 			w.seen["rewrite"]++
 		}
