@@ -22,6 +22,7 @@ func (b *Broker) console(handlers *api.Server) http.Handler {
 			return b.server.Pipe(api.WebListener, handlers.SessionAs(identityOf(ctx)))
 		},
 		Observer: func(ctx context.Context) observe.Client { return handlers.Observer(identityOf(ctx)) },
+		Schemas:  b.schemasFor,
 		Permissions: func(ctx context.Context) *acl.View {
 			if b.authorizer == nil {
 				return acl.AllowAll

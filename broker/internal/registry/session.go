@@ -34,12 +34,12 @@ func (r *Registry) As(u User) *Session {
 
 // visible reports whether the user may read a subject. It does not audit.
 func (s *Session) visible(subject string) bool {
-	return s.acls.Allows(acl.Describe, acl.Topic, topicOf(subject))
+	return s.acls.Allows(acl.Describe, acl.Topic, TopicOf(subject))
 }
 
 // authorize checks and audits an operation on a subject.
 func (s *Session) authorize(op acl.Op, subject string) error {
-	if topic := topicOf(subject); !s.decide(audit.Action{Op: op, Type: acl.Topic, Name: topic}) {
+	if topic := TopicOf(subject); !s.decide(audit.Action{Op: op, Type: acl.Topic, Name: topic}) {
 		return Errorf(Denied, "%s may not access the subject '%.200s': that requires the %v permission on the topic %.200q.",
 			s.user.Principal, subject, op, topic)
 	}

@@ -64,8 +64,8 @@ func hasPrefix(subject, prefix string) bool {
 	return context == wanted && strings.HasPrefix(name, rest)
 }
 
-// topicOf returns the topic whose ACLs apply to a subject.
-func topicOf(subject string) string {
+// TopicOf returns the topic whose ACLs apply to a subject.
+func TopicOf(subject string) string {
 	_, name := split(subject)
 	if topic, ok := strings.CutSuffix(name, "-value"); ok {
 		return topic

@@ -14,7 +14,7 @@ import (
 // forms lists every change that the console can make.
 var forms = []*form{
 	createTopicForm, topicSettingForm, addPartitionsForm, trimTopicForm, deleteTopicForm, produceForm,
-	resetOffsetsForm, deleteGroupForm,
+	resetOffsetsForm, deleteGroupForm, registerSchemaForm,
 	createUserForm, passwordForm, deleteUserForm, createACLForm, deleteACLForm, setQuotaForm, removeQuotaForm,
 }
 
@@ -34,6 +34,7 @@ type form struct {
 	needs   func(values) permission // disables the button that opens it
 	command func(values) string     // the equivalent command line
 	back    func(values) string     // the path for Cancel
+	prefill func(*request, values)  // optional; supplies first values that are too large for a URL
 	// preview, if set, comes before apply, which then gets the preview's Token as the value "plan"
 	preview func(*request, values) (*preview, error)
 	apply   func(*request, values) (next string, err error) // returns the URL to show next
@@ -145,14 +146,14 @@ func (r *request) Done() string {
 
 // formPage is the data of templates/form.html.
 type formPage struct {
-	Title, About, Target, Back string
-	Subjects                   [][2]string
-	Fields                     []field
-	Values                     values
-	Confirm                    string // the text to type
-	Danger, NeedsPreview       bool
-	Preview                    *preview
-	Command, Error, Missing    string
+	Title, About, Target, Back       string
+	Subjects                         [][2]string
+	Fields                           []field
+	Values                           values
+	Confirm                          string // the text to type
+	Danger, NeedsPreview             bool
+	Preview                          *preview
+	Command, Error, Success, Missing string
 }
 
 // read collects the values of a request. Subjects come only from the URL, which preserves all their bytes.
@@ -173,6 +174,9 @@ func (f *form) read(r *request) (values, error) {
 			return nil, invalid("%s must be one of: %s.", x.Label, strings.Join(x.Options, ", "))
 		}
 		v[x.Name] = value
+	}
+	if f.prefill != nil && r.Method != http.MethodPost {
+		f.prefill(r, v)
 	}
 	for _, name := range f.subject {
 		if v[name] = r.Param(name); v[name] == "" {

@@ -97,7 +97,7 @@ var templates = sync.OnceValue(func() map[string]*template.Template {
 
 // functions are available in all templates.
 var functions = template.FuncMap{
-	"path": pathTo, "topicURL": topicURL, "groupURL": groupURL, "recordURL": recordURL, "asset": assetURL,
+	"path": pathTo, "topicURL": topicURL, "groupURL": groupURL, "subjectURL": subjectURL, "recordURL": recordURL, "asset": assetURL,
 	"count": formatCount, "bytes": formatBytes, "rate": formatRate, "duration": formatDuration, "time": formatTime,
 	"plural": plural, "prose": prose, "words": words, "join": strings.Join,
 	"list":     func(items ...any) []any { return items },

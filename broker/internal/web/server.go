@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/httpd"
 	"github.com/streambus/streambus/broker/internal/observe"
+	"github.com/streambus/streambus/broker/internal/registry"
 )
 
 // Options connect the console to its broker. Each function gets the context of an HTTP request, and acts as that
@@ -24,6 +25,7 @@ import (
 type Options struct {
 	Dial     func(context.Context) net.Conn // opens an in-process Kafka connection
 	Observer func(context.Context) observe.Client
+	Schemas  func(*http.Request) *registry.Session
 	// Permissions only decides which controls are disabled. The Kafka API does the enforcing.
 	Permissions func(context.Context) *acl.View
 	ReadOnly    bool // serve no forms
