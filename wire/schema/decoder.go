@@ -43,7 +43,7 @@ func (d *Decoder) Decode(dst, data, header []byte) (out []byte, label string, er
 			d.size = 0
 		}
 		if r.schema, r.err = d.resolve(f); r.err == nil {
-			r.label, d.size = fmt.Sprintf("%s #%v", r.schema.kind.Title(), f), d.size+len(r.schema.text)
+			r.label, d.size = fmt.Sprintf("%s #%v", r.schema.kind.Title(), f), d.size+r.schema.size
 		} else {
 			r.err = fmt.Errorf("schema %v: %w", f, r.err)
 		}

@@ -64,6 +64,11 @@ func TestParseLimits(t *testing.T) {
 		{Protobuf, "message " + long + " {}", "longer than 512"},
 		{Protobuf, nested(6, "message "+long[:100]+" {", "", "}"), "longer than 512"},
 		{Protobuf, "option " + strings.Repeat("(a).", 1000) + "b = 1;", "levels deep"},
+		{Protobuf, message(each(4200, "optional int32 f%[1]d = %[2]d;", "")), "too many oneofs"},
+		{Protobuf, "message M { extensions " + each(101, "%[2]d", ",") + "; }", "extension ranges"},
+		{Protobuf, "message M { extensions " + each(99, "%[2]d", ",") + " [(a) = 1]; }", "separate statement"},
+		{Protobuf, each(201, "option (a) = %[1]d;", ""), "more than 200 options"},
+		{Protobuf, "enum E {" + each(4200, `V%[1]d = %[1]d; reserved "r%[1]d";`, "") + "}", "too many options and reserved names"},
 		{Protobuf, base64.StdEncoding.EncodeToString([]byte(field(4, descriptor))), "too large or complex"},
 		{Protobuf, base64.StdEncoding.EncodeToString([]byte(field(4, field(1, long)))), "longer than 512"},
 	} {
@@ -83,6 +88,14 @@ func TestParseLimits(t *testing.T) {
 	}
 	if _, err := Parse(JSON, `{}`, Reference{"all", mustParse(t, JSON, `{}`, references...)}); err == nil {
 		t.Error("too many indirect references were accepted")
+	}
+	// Each schema of a chain is linked with all before it, so the work grows with the square of its length.
+	text, err := strings.Repeat(" ", 100_000)+`{}`, error(nil)
+	for i := 0; err == nil && i < 30; i++ {
+		leaf, err = Parse(JSON, text, Reference{fmt.Sprint(i), leaf})
+	}
+	if err == nil {
+		t.Error("a long chain of large references was accepted")
 	}
 }
 

@@ -25,7 +25,7 @@ const (
 	MaxDepth      = limit.Depth // nesting of types and values
 	MaxBytes      = limit.Value // size of an encoded or decoded value
 	MaxReferences = 1000        // schemas that one schema references, directly or not
-	MaxTotalText  = 16 << 20    // their total size
+	MaxTotalText  = 32 << 20    // the sum of their Sizes, which is the work to parse them all
 )
 
 // Type is a schema format, spelled as in the REST API.
@@ -78,6 +78,7 @@ type Fingerprint [sha256.Size]byte
 type Schema struct {
 	kind        Type
 	text        string
+	size        int
 	references  []Reference
 	fingerprint Fingerprint
 	format      format
@@ -131,6 +132,10 @@ func parse(t Type, text string, references []Reference, strict bool) (*Schema, e
 	if err != nil {
 		return nil, err
 	}
+	s.size = len(s.text)
+	for _, r := range all {
+		s.size += len(r.Schema.text)
+	}
 	s.fingerprint = sha256.Sum256(append(s.format.canonical(), t...))
 	return s, nil
 }
@@ -147,7 +152,7 @@ func closure(t Type, direct []Reference) ([]Reference, error) {
 			if r.Schema.kind != t {
 				return nil, fmt.Errorf("the reference %.100q is %s, but the schema is %s", r.Name, r.Schema.kind, t)
 			}
-			seen[r.Name], size, all = true, size+len(r.Schema.text), append(all, r)
+			seen[r.Name], size, all = true, size+r.Schema.size, append(all, r)
 			if len(all) > MaxReferences || size > MaxTotalText {
 				return nil, fmt.Errorf("the schema references more than %d schemas or %d MiB, directly or indirectly",
 					MaxReferences, MaxTotalText>>20)
@@ -172,6 +177,9 @@ func (s *Schema) Serialized() string {
 	}
 	return s.text
 }
+
+// Size returns the length of the schema's text and of all that it references. The schema's memory is in proportion.
+func (s *Schema) Size() int { return s.size }
 
 // Fingerprint returns the value that defines the equality of schemas.
 func (s *Schema) Fingerprint() Fingerprint { return s.fingerprint }

@@ -123,4 +123,7 @@ func (p *parser) put(s *Schema, c parsed) {
 		p.old, p.young, p.youngBytes = p.young, map[*Schema]parsed{}, 0
 	}
 	p.young[s], p.youngBytes = c, p.youngBytes+s.size()
+	if c.schema != nil { // it holds its own copy of what it references
+		p.youngBytes += int64(c.schema.Size() - len(c.schema.Text()))
+	}
 }

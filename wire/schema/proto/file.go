@@ -25,6 +25,7 @@ type File struct {
 	text       string
 	descriptor protoreflect.FileDescriptor
 	types      *dynamicpb.Types // of the file and its imports
+	widest     int              // see checkTree
 }
 
 // ownName is the name in a File's descriptor. A registered schema has none until a reference gives it one.
@@ -53,7 +54,13 @@ func recoverAs(err *error) {
 }
 
 func parseText(text string, imports map[string]*File) (*File, error) {
-	parsed, err := parseSyntax(text)
+	widest := 0
+	for _, f := range imports {
+		if f != nil {
+			widest = max(widest, f.widest)
+		}
+	}
+	parsed, widest, err := parseSyntax(text, widest)
 	if err != nil {
 		return nil, err
 	}
@@ -73,17 +80,24 @@ func parseText(text string, imports map[string]*File) (*File, error) {
 	if err != nil {
 		return nil, located(err)
 	}
-	return l.file(text, linked.FileDescriptorProto())
+	f, err := l.file(text, linked.FileDescriptorProto())
+	if err == nil {
+		f.widest = widest
+	}
+	return f, err
 }
 
-// parseSyntax parses text without resolving names.
-func parseSyntax(text string) (parser.Result, error) {
+// parseSyntax parses text without resolving names. widest is as for checkTree.
+func parseSyntax(text string, widest int) (parser.Result, int, error) {
 	if err := checkText(text); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	tree, err := parser.Parse(ownName, strings.NewReader(text), reporter.NewHandler(nil))
+	if err == nil {
+		widest, err = checkTree(tree, widest)
+	}
 	if err != nil {
-		return nil, located(err)
+		return nil, 0, located(err)
 	}
 	// Unlike protoc, registries accept a map that is written as a repeated message with the option map_entry.
 	handler := reporter.NewHandler(reporter.NewReporter(func(err reporter.ErrorWithPos) error {
@@ -94,9 +108,9 @@ func parseSyntax(text string) (parser.Result, error) {
 	}, nil))
 	parsed, _ := parser.ResultFromAST(tree, true, handler)
 	if err := handler.ReporterError(); err != nil {
-		return nil, located(err)
+		return nil, 0, located(err)
 	}
-	return parsed, checkNames(parsed.FileDescriptorProto())
+	return parsed, widest, checkShape(parsed.FileDescriptorProto())
 }
 
 // located replaces the file name in a compiler error, which means nothing to the user.
@@ -116,7 +130,7 @@ func parseDescriptor(raw []byte, imports map[string]*File) (*File, error) {
 	if err := newBudget(len(raw)).unmarshal(raw, d, nil); err != nil {
 		return nil, fmt.Errorf("the schema is neither a .proto file nor a base64 FileDescriptorProto: %w", err)
 	}
-	if err := checkNames(d); err != nil {
+	if err := checkShape(d); err != nil {
 		return nil, err
 	}
 	l := newLinker(imports)
@@ -150,7 +164,7 @@ func parseDescriptor(raw []byte, imports map[string]*File) (*File, error) {
 
 // Imports returns the paths that the text of a .proto file imports.
 func Imports(text string) ([]string, error) {
-	parsed, err := parseSyntax(text)
+	parsed, _, err := parseSyntax(text, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -1,9 +1,11 @@
 package proto
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
+	"github.com/bufbuild/protocompile/ast"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -16,6 +18,12 @@ import (
 const (
 	maxName   = 512     // bytes of a full name; the compiler repeats it for everything inside
 	maxTokens = 250_000 // the compiler needs several hundred bytes for each
+
+	// The compiler's work grows with the product of these and the number of fields or options.
+	maxOneofPairs      = 16 << 20 // oneofs times fields, summed over the messages; an optional field has a oneof
+	maxLookupPairs     = 16 << 20 // see checkTree
+	maxExtensionRanges = 100      // of a message
+	maxOptions         = 200      // of one declaration
 )
 
 var errLongName = fmt.Errorf("a name is longer than %d bytes, including its package and enclosing messages", maxName)
@@ -72,26 +80,77 @@ func isNameByte(c byte) bool {
 	return c == '_' || c == '.' || c >= '0' && c <= '9' || c|0x20 >= 'a' && c|0x20 <= 'z'
 }
 
-// checkNames bounds the full names of the scopes in d, and the depth of its option names, each part of which stands for
-// a nested message.
-func checkNames(d *descriptorpb.FileDescriptorProto) (err error) {
+// checkTree bounds the work that the compiler repeats. For each option, each part of its value and each reserved name, it
+// can search all members of a message or enum. widest is the most members in an import; the result includes the file's.
+func checkTree(tree *ast.FileNode, widest int) (int, error) {
+	lookups := 0
+	err := ast.Walk(tree, &ast.SimpleVisitor{DoVisitNode: func(node ast.Node) error {
+		switch n := node.(type) {
+		case *ast.MessageNode, *ast.GroupNode, *ast.EnumNode:
+			widest = max(widest, members(n.(ast.CompositeNode)))
+		case *ast.FieldReferenceNode, *ast.MessageLiteralNode:
+			lookups++
+		case *ast.ArrayLiteralNode:
+			lookups += len(n.Elements)
+		case *ast.ReservedNode:
+			lookups += len(n.Names) + len(n.Identifiers)
+		case *ast.ExtensionRangeNode: // the options are copied for each range
+			if n.Options != nil && (len(n.Ranges)-1)*len(tree.NodeInfo(n.Options).RawText()) > 100 {
+				return errors.New("write a separate statement for each extension range that has these options")
+			}
+		}
+		return nil
+	}})
+	if err == nil && lookups*widest > maxLookupPairs {
+		err = errors.New("the schema has too many options and reserved names for the size of its largest message or enum")
+	}
+	return widest, err
+}
+
+// members counts the declarations in a message or enum, including those in its oneofs.
+func members(n ast.CompositeNode) (count int) {
+	for _, child := range n.Children() {
+		if oneof, ok := child.(*ast.OneofNode); ok {
+			count += len(oneof.Decls)
+		}
+	}
+	return count + len(n.Children())
+}
+
+// checkShape bounds what linking d will need.
+func checkShape(d *descriptorpb.FileDescriptorProto) (err error) {
+	pairs := 0
 	var visit func(m protoreflect.Message, scope int)
 	visit = func(m protoreflect.Message, scope int) {
+		if named, ok := m.Interface().(interface{ GetName() string }); ok && m.Interface() != proto.Message(d) {
+			scope += 1 + len(named.GetName())
+		}
 		switch v := m.Interface().(type) {
 		case *descriptorpb.UninterpretedOption:
-			if len(v.Name) > limit.Depth {
+			if len(v.Name) > limit.Depth { // each part stands for a nested message
 				err = limit.ErrDepth
 			}
 			return
-		case interface{ GetName() string }:
-			if m.Interface() != proto.Message(d) {
-				scope += 1 + len(v.GetName())
+		case interface {
+			GetUninterpretedOption() []*descriptorpb.UninterpretedOption
+		}:
+			if len(v.GetUninterpretedOption()) > maxOptions {
+				err = fmt.Errorf("a declaration has more than %d options", maxOptions)
+			}
+		case *descriptorpb.DescriptorProto:
+			if pairs += len(v.OneofDecl) * len(v.Field); pairs > maxOneofPairs {
+				err = errors.New("the messages have too many oneofs and optional fields: split them")
+			}
+			if len(v.ExtensionRange) > maxExtensionRanges {
+				err = fmt.Errorf("a message has more than %d extension ranges", maxExtensionRanges)
 			}
 		}
 		if scope > maxName {
 			err = errLongName
 		}
-		eachChild(m, func(child protoreflect.Message) bool { visit(child, scope); return err == nil })
+		if err == nil {
+			eachChild(m, func(child protoreflect.Message) bool { visit(child, scope); return err == nil })
+		}
 	}
 	visit(d.ProtoReflect(), len(d.GetPackage()))
 	return err
