@@ -159,7 +159,8 @@ func TestConsoleDisabledAndReadOnly(t *testing.T) {
 	v := b.visitor()
 	v.post(formURL("create-topic"), "name", "other").want(403, "read-only")
 	v.crawl(func(p webPage) {
-		if strings.Contains(p.html, "/console/forms/") || strings.Contains(p.html, `method="post"`) {
+		isCheck := p.Request.URL.Path == "/console/schema/check" // its form changes nothing
+		if strings.Contains(p.html, "/console/forms/") || strings.Contains(p.html, `method="post"`) && !isCheck {
 			t.Errorf("%s has a form", p.Request.URL)
 		}
 	})

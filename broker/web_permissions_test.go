@@ -22,6 +22,14 @@ type routeCase struct {
 	logs    string   // for a form: its line in the audit log; empty if the Kafka API writes none
 }
 
+// open requests a route that changes nothing.
+func (c routeCase) open(v *visitor) webPage {
+	if c.fields != nil {
+		return v.post(c.url, c.fields...)
+	}
+	return v.get(c.url)
+}
+
 // W1, W2, W11: a user with exactly the needed permissions succeeds, and a user with all but one of them does not.
 func TestConsolePermissions(t *testing.T) {
 	t.Parallel()
@@ -29,6 +37,9 @@ func TestConsolePermissions(t *testing.T) {
 	id, doomed := b.topic("orders", "first-record", "second-record"), b.topic("doomed")
 	b.commit("billing", "orders", 1)
 	b.commit("retired", "orders", 0)
+	const orderSchema = `{"type": "fixed", "name": "OrderID", "size": 1}`
+	b.login("author", "allow write topic orders").post(formURL("register-schema"), "subject", "orders-value", "schema", orderSchema).
+		want(http.StatusSeeOther)
 	b.login("victim", "allow read topic ledger")
 	if _, err := b.root.AlterQuotas(t.Context(), admin.Entity{"client-id": "backfill"}, map[string]float64{"producer_byte_rate": 1e6}, nil, false); err != nil {
 		t.Fatal(err)
@@ -63,6 +74,12 @@ func TestConsolePermissions(t *testing.T) {
 		page("/topics/{topic}/access", "/topics/orders/access", "any address", describeTopic, describe),
 		page("/groups", "/groups", "billing", describeGroup),
 		page("/group", "/group?name=billing", "orders-0", describeGroup, describeTopic),
+		page("/topics/{topic}/schema", "/topics/orders/schema", "OrderID", describeTopic),
+		page("/schemas", "/schemas", "orders-value Avro", describeTopic),
+		page("/schema", "/schema?subject=orders-value", "OrderID", describeTopic),
+		page("/schema/check", "/schema/check?subject=orders-value", "OrderID", describeTopic),
+		{pattern: "POST /schema/check", url: "/console/schema/check", fields: []string{"subject", "orders-value", "schema", `"int"`},
+			shows: "OrderID", needs: []string{describeTopic}},
 		page("/clients", "/clients", "streambus-cli", describe),
 		page("/clients/refused", "/clients/refused", "User:lacking", describe),
 		page("/access", "/access?q=ledger", "User:victim", describe),
@@ -78,6 +95,7 @@ func TestConsolePermissions(t *testing.T) {
 		form("add-partitions", orders, "total|2", "partitions created", "alter topic orders"),
 		form("delete-topic", "topic doomed id "+doomed, "confirm|doomed", "topic deleted", "delete topic doomed"),
 		form("delete-group", "group retired", "confirm|retired", "group deleted", "delete group retired"),
+		form("register-schema", "", `subject|orders-key|schema|"int"`, "schema registered", "write topic orders"),
 		form("create-user", "", "user|newcomer|password|"+webPassword, "credentials altered", alter),
 		form("password", "user newcomer", "password|another-password", "credentials altered", alter),
 		form("delete-user", "user newcomer", "confirm|newcomer", "credentials altered", alter),
@@ -115,12 +133,12 @@ func TestConsolePermissions(t *testing.T) {
 			}
 			if c.shows == "" {
 				lacking[need].post(c.url, c.fields...).want(http.StatusForbidden, "The ACLs do not allow this")
-			} else if p := lacking[need].get(c.url); strings.Contains(p.text(), c.shows) {
+			} else if p := c.open(lacking[need]); strings.Contains(p.text(), c.shows) {
 				t.Errorf("without %s, %s shows %q: %s", need, c.url, c.shows, p.text())
 			}
 		}
 		if c.shows != "" {
-			b.login(fmt.Sprint("exact", i), exact...).get(c.url).want(http.StatusOK, c.shows)
+			c.open(b.login(fmt.Sprint("exact", i), exact...)).want(http.StatusOK, c.shows)
 			continue
 		}
 		b.visitor().get(c.url+"&"+webQuery(c.fields...)).want(http.StatusOK, "streambus ")
@@ -157,6 +175,8 @@ func (b webBroker) state() string {
 	add(c.Groups(ctx))
 	add(c.Lags(ctx, "billing"))
 	add(c.Users(ctx))
+	schemas, _ := c.Partitions(ctx, "_schemas") // the first change of the registry creates it, and each moves its end offset
+	add(schemas, nil)
 	add(c.ACLs(ctx, admin.ACL{}))
 	add(c.Quotas(ctx, nil))
 	return out.String()

@@ -13,7 +13,8 @@
 //
 // # Invariants
 //
-//	W1   The console has no privileges of its own: it cannot import the broker's state (tools/layers/policy.txt).
+//	W1   The console has no privileges of its own: it cannot import the broker's state (tools/layers/policy.txt),
+//	     and it gets the schema registry only as a session of the user.
 //	W2   Rates, lags, connections and searches are authorized on the broker that holds the data.
 //	W3   A request without credentials is User:ANONYMOUS only if a Kafka listener without authentication is at least
 //	     as reachable. Beyond loopback the listener needs TLS and authentication, or --insecure.
