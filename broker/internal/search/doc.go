@@ -7,6 +7,7 @@
 //
 //	query.go     the query language
 //	match.go     matching one record
+//	literal.go   skipping most records without running a pattern
 //	json.go      finding a field in JSON without decoding it
 //	messages.go  a step's request and result
 //	scan.go      one step on one broker

@@ -68,7 +68,7 @@ func (t *term) occursIn(data []byte, d Decoder) bool {
 	if data == nil {
 		return false
 	}
-	if t.kind == textTerm && bytes.Contains(data, t.text) || t.kind == patternTerm && t.pattern.Match(data) {
+	if t.kind == textTerm && bytes.Contains(data, t.text) || t.kind == patternTerm && t.literal.mayOccurIn(data) && t.pattern.Match(data) {
 		return true
 	}
 	json, _ := d.decode(data)

@@ -46,6 +46,7 @@ type term struct {
 	name     string // of a header
 	anyValue bool   // the header only has to exist
 	pattern  *regexp.Regexp
+	literal  literal // that the pattern requires
 	path     []string
 	op       string
 	number   *decimal // text as a number, if it is one and was not quoted
@@ -165,7 +166,7 @@ func (p *parser) pattern() (term, error) {
 		return term{}, errors.New("the pattern is too complex; use smaller repetition counts")
 	}
 	re, err := regexp.Compile(source)
-	return term{kind: patternTerm, pattern: re}, err
+	return term{kind: patternTerm, pattern: re, literal: requiredLiteral(parsed)}, err
 }
 
 // instructions estimates the size of a compiled pattern. The parser has limited nested repetitions to 1,000 in total.

@@ -96,6 +96,20 @@ func FuzzQuery(f *testing.F) {
 	})
 }
 
+// FuzzLiteral checks that the shortcut for patterns loses no match.
+func FuzzLiteral(f *testing.F) {
+	for _, c := range [][2]string{{`(?i)refund`, "a REFUND"}, {`(?i)kiosk`, "\u212aIO\u017fk"}, {`\d+(ab)+c?|x`, "x"}, {`a(bc)*d`, "ad"},
+		{`(?i:é-a)B\xff`, "É-AB\u00ff"}, {`\x{fffd}a`, "\xffa"}} {
+		f.Add(c[0], []byte(c[1]))
+	}
+	f.Fuzz(func(t *testing.T, pattern string, data []byte) {
+		q, err := Parse("/" + pattern + "/")
+		if err == nil && q.terms[0].pattern.Match(data) && !q.terms[0].literal.mayOccurIn(data) {
+			t.Errorf("%q matches %q without %q", pattern, data, q.terms[0].literal.text)
+		}
+	})
+}
+
 // FuzzLookup compares lookup with encoding/json.
 func FuzzLookup(f *testing.F) {
 	for _, name := range []string{"id", "note", "items", "café", "at", "none"} {

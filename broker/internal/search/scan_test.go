@@ -412,7 +412,8 @@ func BenchmarkSearch_Core(b *testing.B) {
 				}
 			}
 		})
-		for _, q := range [][2]string{{"key", "key:o-x"}, {"text", "FAILED"}, {"pattern", `/FAILED-\d+/`}, {"field", ".status=FAILED"}, {"order", ".status>T"}} {
+		for _, q := range [][2]string{{"key", "key:o-x"}, {"text", "FAILED"}, {"pattern", `/FAILED-\d+/`}, {"any-case", "/(?i)failed/"},
+			{"field", ".status=FAILED"}, {"order", ".status>T"}} {
 			b.Run(codecName+"/"+q[0], func(b *testing.B) {
 				b.SetBytes(int64(size))
 				for b.Loop() {
