@@ -10,7 +10,8 @@ import (
 // authFailures counts the authentication failures of the current minute. Repeated failures from an address get growing
 // delays, and each kind is logged at its 1st, 10th, 100th … occurrence.
 type authFailures struct {
-	logger *slog.Logger
+	logger  *slog.Logger
+	console *Console // may be nil
 
 	mu     sync.Mutex
 	minute int64
@@ -53,7 +54,7 @@ func delayOf(first time.Duration, n int) time.Duration {
 
 // log logs the reason for a failure, which the client is not told.
 func (f *authFailures) log(r *request, user, reason string) {
-	r.s.Console.authFailed(r, user, reason)
+	f.console.authFailed(r, user, reason)
 	k := authFailure{r.clientHost(), clip(r.client), r.id.Listener, clip(user), reason}
 	now := time.Now().Unix() / 60
 	f.mu.Lock()

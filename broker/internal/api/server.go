@@ -123,8 +123,9 @@ func New(o Options) *Server {
 		Options: o, ranges: Served(),
 		metadata: metadataView{node: o.NodeID, endpoints: o.Endpoints, store: o.Store, topics: o.Topics, cluster: o.Cluster},
 		sessions: sessions, started: time.Now(), listings: newListings(),
-		failures: &authFailures{logger: o.Logger}, userConns: &userConns{store: o.Store, byUser: map[string]map[*session]struct{}{}},
-		forwards: memory.NewBudget(o.Limits.ForwardBytes),
+		failures:  &authFailures{logger: o.Logger, console: o.Console},
+		userConns: &userConns{store: o.Store, byUser: map[string]map[*session]struct{}{}},
+		forwards:  memory.NewBudget(o.Limits.ForwardBytes),
 	}
 }
 
