@@ -40,7 +40,8 @@ func TestConsoleDiagnosesGroups(t *testing.T) {
 	if err := b.openTransaction("writer", "done", "only").EndTransaction(t.Context(), kgo.TryCommit); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := root.AlterQuotas(t.Context(), admin.Entity{"client-id": "throttled-1"}, map[string]float64{"consumer_byte_rate": 10}, nil, false); err != nil {
+	if _, err := root.AlterQuotas(t.Context(), admin.Entity{"client-id": "throttled-1"},
+		map[string]float64{"consumer_byte_rate": 10}, nil, false); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := root.Consume(t.Context(), admin.ConsumeOptions{Topic: "queue", ShareGroup: "queue", From: admin.Position{Kind: admin.AtStart}, Max: 1},
@@ -53,7 +54,8 @@ func TestConsoleDiagnosesGroups(t *testing.T) {
 	consume("throttled")
 	clock.skew(time.Hour)
 
-	p := v.shows("/console/group?name=stuck", "Partition stuck-0 is stuck at offset 1: stuck-1 (127.0.0.1) has not committed for 1h", "Behind 1h", "joined")
+	p := v.shows("/console/group?name=stuck",
+		"Partition stuck-0 is stuck at offset 1: stuck-1 (127.0.0.1) has not committed for 1h", "Behind 1h", "joined")
 	v.get(p.link(regexp.MustCompile(`href="([^"]*)">Show that record`))).want(http.StatusOK, "Offset 1", "poison")
 	v.shows("/console/group?name=blocked", "blocked at offset 1 by a transaction that has been open for 1h")
 	v.shows("/console/group?name=done", "has consumed every record", "Lag 1 ", "Behind 0s") // only the marker is left

@@ -50,7 +50,8 @@ func TestHistoryIsBounded(t *testing.T) {
 	}
 	last := TrafficQuery{Topics: []string{fmt.Sprint(maxSeries)}}
 	h.Add(Sample{Time: tick(1), Topics: topics})
-	if r := h.Traffic(last, nil); h.pool.used != maxSeries || r.Topics[last.Topics[0]].BytesIn.Last() != Unknown || r.Total.BytesIn.Last() != maxSeries+1 {
+	if r := h.Traffic(last, nil); h.pool.used != maxSeries ||
+		r.Topics[last.Topics[0]].BytesIn.Last() != Unknown || r.Total.BytesIn.Last() != maxSeries+1 {
 		t.Errorf("%d series, %+v", h.pool.used, r)
 	}
 	h.Add(Sample{Time: tick(2 + maxSamples), Topics: topics}) // idle for an hour

@@ -57,7 +57,7 @@ type Part struct {
 	Rest    Range    `json:"Rest"`    // what remains of it
 	Time    int64    `json:"Time"`    // the timestamp that the scan has reached, in Unix milliseconds; 0: none
 	Records []Record `json:"Records"` // in the order of the scan
-	Skipped []Range  `json:"Skipped"` // batches that were too large to decompress
+	Skipped []Range  `json:"Skipped"` // too large to decompress, or to match with a pattern
 	Err     string   `json:"Err"`     // why the scan cannot continue now
 
 	rewound bool // merge has dropped some of its matches, and would drop further ones

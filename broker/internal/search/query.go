@@ -13,7 +13,7 @@ import (
 const (
 	MaxQueryBytes   = 1024
 	maxTerms        = 16
-	maxInstructions = 500 // of a compiled pattern
+	maxInstructions = 500 // of all compiled patterns
 )
 
 // Syntax describes the query language for users.
@@ -27,7 +27,8 @@ Use double quotes for text with spaces or escapes: "not found", key:"a b", "\x00
 
 // Query is a parsed query. The zero Query matches every record. It is safe for concurrent use.
 type Query struct {
-	terms []term
+	terms        []term
+	instructions int // of all its patterns: the worst-case work for each byte
 }
 
 type termKind uint8
@@ -73,7 +74,7 @@ func Parse(text string) (*Query, error) {
 		if err != nil {
 			return nil, fmt.Errorf("invalid query at %.40q: %w. To search for it as text, put it in double quotes", begin, err)
 		}
-		q.terms = append(q.terms, t)
+		q.terms, q.instructions = append(q.terms, t), p.instructions
 	}
 }
 
@@ -92,7 +93,10 @@ func (q *Query) Key() ([]byte, bool) {
 
 const spaces = " \t\r\n"
 
-type parser struct{ rest string }
+type parser struct {
+	rest         string
+	instructions int // of the patterns so far
+}
 
 func (p *parser) skip(prefix string) (found bool) {
 	p.rest, found = strings.CutPrefix(p.rest, prefix)
@@ -162,7 +166,7 @@ func (p *parser) pattern() (term, error) {
 	if err != nil {
 		return term{}, err
 	}
-	if instructions(parsed) > maxInstructions { // before compiling, which expands repetitions
+	if p.instructions += instructions(parsed); p.instructions > maxInstructions { // before compiling, which expands repetitions
 		return term{}, errors.New("the pattern is too complex; use smaller repetition counts")
 	}
 	re, err := regexp.Compile(source)

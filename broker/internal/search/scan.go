@@ -42,6 +42,7 @@ const (
 	minPlainBytes = 1 << 20   // the first limit for a decompressed batch
 	maxPlainBytes = 64 << 20  // the last
 	maxViews      = 8192      // records of a batch that are examined in one pass
+	maxRecordWork = 256 << 20 // a record's bytes times the query's instructions; a match cannot be interrupted
 	clockBytes    = 64 << 10  // searched between two looks at the clock
 )
 
@@ -398,7 +399,9 @@ func (s *Scanner) matchViews(p *partScan, aborted bool) bool {
 	const recordOverhead = 8
 	for i := range s.views {
 		r := &s.views[i]
-		if s.query.Match(r.Key, r.Value, func() []batch.Header { return r.Headers() }, s.Decoder) {
+		if (len(r.Key)+len(r.Value))*s.query.instructions > maxRecordWork {
+			p.Skipped = append(p.Skipped, Range{p.Rest.Partition, int64(r.Offset), int64(r.Offset) + 1})
+		} else if s.query.Match(r.Key, r.Value, func() []batch.Header { return r.Headers() }, s.Decoder) {
 			p.Records = append(p.Records, s.copyRecord(p.Rest.Partition, r, aborted))
 		}
 		p.Time = r.Timestamp

@@ -355,6 +355,13 @@ func TestMemoryLimit(t *testing.T) {
 		}
 	}
 	s, c := scannerOf(logs), NewCursor([]int32{0}, 0, End, false)
+	for len(c.Pending()) > 0 {
+		step(t, s, Request{Query: `/\d{200}\D{9}/`}, c, false)
+	}
+	if c.Skipped != 1 {
+		t.Errorf("a pattern that would take seconds for one record skips %d", c.Skipped)
+	}
+	c = NewCursor([]int32{0}, 0, End, false)
 	s.Reserve = func(int) bool { return false }
 	if step(t, s, Request{}, c, false); len(c.Pending()) != 1 {
 		t.Error("a step without any memory has covered the log")
