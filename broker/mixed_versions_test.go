@@ -101,7 +101,9 @@ func TestMixedVersionsSchemas(t *testing.T) {
 		t.Errorf("validation in a mixed cluster: %+v", made)
 	}
 	c.restart(1, current, stop)
+	c.sets = append(slices.Clone(sets), "write.once.min.bytes=-1") // keeps the data directory readable for the old release
 	c.restart(2, current, stop)
+	c.sets = sets
 	registry.want("POST /subjects/t-value/versions", avroBody("R"), 0)
 	if _, err := c.admin.CreateTopic(c.ctx, 1, 3, validate, "t"); err != nil {
 		t.Fatal(err)

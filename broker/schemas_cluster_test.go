@@ -33,7 +33,8 @@ type registryCluster struct {
 }
 
 func newRegistryCluster(t *testing.T, set ...string) *registryCluster {
-	c := &registryCluster{testCluster: newCluster(t, memDir, set...)}
+	// a relay hides that a broker has exited, so the last one to stop would wait for it
+	c := &registryCluster{testCluster: newCluster(t, memDir, slices.Concat(set, []string{"controlled.shutdown.enable=false"})...)}
 	_, servers, _ := strings.Cut(c.sets[0][slices.IndexFunc(c.sets[0], func(s string) bool { return strings.Contains(s, "bootstrap.servers") })], "=")
 	for from, port := range freeport.Find(t, 3) {
 		var overrides []string

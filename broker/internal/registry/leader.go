@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -165,13 +166,18 @@ func (r *Registry) execute(ctx context.Context, w rpc.SchemaWrite) (rpc.SchemaRe
 		if err := r.await(ctx, position{at.topic, int64(l.HighWatermark())}); err != nil {
 			return rpc.SchemaResult{}, err
 		}
+		var c change
 		decide, err := r.prepare(ctx, w)
-		if err != nil {
-			return rpc.SchemaResult{}, err
+		if err == nil {
+			c, err = r.commit(ctx, at, l, w, decide)
 		}
-		if result, err := r.commit(ctx, at, l, w, decide); !errors.Is(err, errOutdated) {
-			return result, err
+		if errors.Is(err, errOutdated) {
+			continue
 		}
+		if dependsOnAbsence(err) || err == nil && len(c.records) == 0 { // no commit has shown that this broker leads
+			err = cmp.Or(r.confirm(ctx, at, l), err)
+		}
+		return c.result, err
 	}
 }
 
@@ -234,18 +240,18 @@ func (r *Registry) basis(v Version) basis {
 
 // commit decides on the entire log (R3), appends the records as one batch, and waits until that is committed (R2).
 func (r *Registry) commit(ctx context.Context, at *routed, l partition.Leadership, w rpc.SchemaWrite,
-	decide func(*state) (change, error)) (rpc.SchemaResult, error) {
+	decide func(*state) (change, error)) (change, error) {
 	if err := acquire(ctx, r.writer); err != nil {
-		return rpc.SchemaResult{}, err
+		return change{}, err
 	}
 	defer func() { <-r.writer }()
 	end := position{at.topic, int64(l.Log().EndOffset())}
 	if err := r.await(ctx, end); err != nil {
-		return rpc.SchemaResult{}, err
+		return change{}, err
 	}
 	c, err := r.decideAt(end, decide)
 	if c.result.End = end.end; err != nil || len(c.records) == 0 {
-		return c.result, err
+		return c, err
 	}
 	var builder batch.Builder
 	for _, record := range c.records {
@@ -254,9 +260,9 @@ func (r *Registry) commit(ctx context.Context, at *routed, l partition.Leadershi
 	committed := partition.NewFuture()
 	appended, err := l.Append(builder.Batch(), nil, committed)
 	if errors.Is(err, engine.ErrTooLarge) {
-		return rpc.SchemaResult{}, Errorf(TooLarge, "The change is too large for one batch. Delete the versions one by one.")
+		return change{}, Errorf(TooLarge, "The change is too large for one batch. Delete the versions one by one.")
 	} else if err != nil {
-		return rpc.SchemaResult{}, err
+		return change{}, err
 	}
 	details := append([]any{"subject", w.Subject}, c.details...)
 	if err = committed.Wait(ctx); err == nil && int64(appended.Base) != end.end {
@@ -269,7 +275,7 @@ func (r *Registry) commit(ctx context.Context, at *routed, l partition.Leadershi
 	r.o.Audit.Changed(audit.Actor{Principal: who.Principal, Mechanism: who.Mechanism, Address: who.Host,
 		Listener: who.Listener, Client: who.Client, Via: who.Broker}, c.audit, details...)
 	c.result.End = int64(appended.Last) + 1
-	return c.result, err
+	return c, err
 }
 
 // decideAt runs decide if the state is exactly at the end of the log.
