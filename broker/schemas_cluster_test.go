@@ -35,7 +35,8 @@ type registryCluster struct {
 func newRegistryCluster(t *testing.T, set ...string) *registryCluster {
 	// a relay hides that a broker has exited, so the last one to stop would wait for it
 	c := &registryCluster{testCluster: newCluster(t, memDir, slices.Concat(set, []string{"controlled.shutdown.enable=false"})...)}
-	_, servers, _ := strings.Cut(c.sets[0][slices.IndexFunc(c.sets[0], func(s string) bool { return strings.Contains(s, "bootstrap.servers") })], "=")
+	at := slices.IndexFunc(c.sets[0], func(s string) bool { return strings.Contains(s, "bootstrap.servers") })
+	_, servers, _ := strings.Cut(c.sets[0][at], "=")
 	for from, port := range freeport.Find(t, 3) {
 		var overrides []string
 		for to, address := range strings.Split(servers, ",") {
@@ -154,7 +155,8 @@ func TestSchemasWithoutLeader(t *testing.T) {
 	}{{"orders", 1, nil}, {"orders", 2, kerr.NotEnoughReplicas}, {"plain", 2, nil}} {
 		req := kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{{Topic: test.topic,
 			Partitions: []kmsg.ProduceRequestTopicPartition{{Records: built(-1, -1, -1, string(framed(test.id)))}}}}}
-		if resp, err := req.RequestWith(ctx, direct); err != nil || !errors.Is(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode), test.want) {
+		resp, err := req.RequestWith(ctx, direct)
+		if err != nil || !errors.Is(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode), test.want) {
 			t.Errorf("%+v: %+v, %v", test, resp, err)
 		}
 	}

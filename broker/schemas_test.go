@@ -314,7 +314,9 @@ func schemaContracts(c registryClient) {
 }
 
 func schemaBadRequests(c registryClient) {
-	for _, path := range []string{"/associations/resources/-/orders?resourceType=topic", "/associations/resources//orders", "/subjects//versions"} {
+	for _, path := range []string{
+		"/associations/resources/-/orders?resourceType=topic", "/associations/resources//orders", "/subjects//versions",
+	} {
 		c.want("GET "+path, "", 404)
 	}
 	c.want("PUT /subjects", "", 405)

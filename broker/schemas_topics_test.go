@@ -151,7 +151,7 @@ func TestSchemasAdoptionAndMirror(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.want("GET /schemas/ids/41", "", 0, "Old")
-	b.wantLog("skipping an unreadable record", "key=junk")
+	b.wantLog("skipping a record of _schemas", "key=junk")
 	c.want("POST /subjects/Old/versions", avroBody("Old"), 0, `"id":41,`)
 	c.want("POST /subjects/New/versions", avroBody("New"), 42205, "streambus schema adopt")
 	c.want("GET /mode", "", 0, "READONLY")

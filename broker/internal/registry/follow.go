@@ -91,7 +91,8 @@ func (f *follower) step(at *routed) error {
 		f.reload(at)
 		return nil
 	}
-	events, next := decodeBatches(got, p.next)
+	from := p.next
+	events, next := decodeBatches(got, from)
 	f.mu.Lock()
 	for _, e := range events {
 		p.apply(e)
@@ -100,7 +101,7 @@ func (f *follower) step(at *routed) error {
 	loaded := !p.loaded && p.next >= got.End
 	p.loaded = p.loaded || loaded
 	f.mu.Unlock()
-	f.logSkipped(events)
+	f.logSkipped(from)
 	if p.bytes > f.o.Memory/4 {
 		err := fmt.Errorf("the schemas in _schemas need more than %d MiB, a quarter of this broker's heap", f.o.Memory>>22)
 		f.o.Logger.Error("cannot load the schema registry; give the broker more memory", "err", err)
@@ -118,12 +119,15 @@ func (f *follower) step(at *routed) error {
 	return nil
 }
 
-func (f *follower) logSkipped(events []event) {
-	for _, e := range events {
-		if e.err != nil && f.logged < maxLogged {
+// logSkipped logs the skipped records from an offset on.
+func (f *follower) logSkipped(from int64) {
+	if f.logged >= maxLogged {
+		return
+	}
+	for _, s := range f.own.skipped() { // only this goroutine changes the state
+		if s.Offset >= from && f.logged < maxLogged {
 			f.logged++
-			f.o.Logger.Warn("skipping an unreadable record of _schemas", "offset", e.offset,
-				"key", fmt.Sprintf("%.200s", e.spelling), "err", e.err)
+			f.o.Logger.Warn("skipping a record of _schemas", "offset", s.Offset, "key", s.Key, "reason", s.Reason)
 		}
 	}
 }

@@ -311,7 +311,8 @@ func TestRecordsOfOtherRegistries(t *testing.T) {
 
 	h.raw(`{"keytype":"CLEAR_SUBJECT","subject":null,"magic":0}`, `{"subject":null}`)
 	h.mustRegister("h", `"null"`)
-	if h.has("g", WithDeleted) || !h.has("a", Live) || !slices.ContainsFunc(h.log, func(e event) bool { return e.tombstone && e.key.subject == "g" }) {
+	erased := slices.ContainsFunc(h.log, func(e event) bool { return e.tombstone && e.key.subject == "g" })
+	if h.has("g", WithDeleted) || !h.has("a", Live) || !erased {
 		t.Errorf("CLEAR_SUBJECT did not remove just the soft-deleted version for good:\n%s", dump(h.state))
 	}
 }
@@ -381,7 +382,8 @@ func TestGUIDsAreUnique(t *testing.T) {
 	h.mustRegister("b", `{"type":"string"}`)
 	h.mustRegister("c", `{"type":"string"}`)
 	s := replay(h.log)
-	if a, b, c := s.subjects["a"][0], s.subjects["b"][0], s.subjects["c"][0]; a.GUID == b.GUID || a.ID == b.ID || b.GUID != c.GUID || b.ID != c.ID {
+	a, b, c := s.subjects["a"][0], s.subjects["b"][0], s.subjects["c"][0]
+	if a.GUID == b.GUID || a.ID == b.ID || b.GUID != c.GUID || b.ID != c.ID {
 		t.Error(dump(s))
 	}
 }

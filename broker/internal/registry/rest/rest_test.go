@@ -60,7 +60,8 @@ func TestReferencesStayInside(t *testing.T) {
 	for _, body := range []string{
 		schemaBody("JSON", `{"$ref":"`+mock.URL+`/a.json"}`), schemaBody("JSON", `{"$ref":"file://`+dir+`/a.json"}`),
 		schemaBody("JSON", `{"$ref":"a.json"}`), schemaBody("JSON", `{"$id":"`+mock.URL+`/b.json","$ref":"a.json"}`),
-		schemaBody("PROTOBUF", `syntax = "proto3"; import "a.proto";`), schemaBody("PROTOBUF", `syntax = "proto3"; import "`+dir+`/a.proto";`),
+		schemaBody("PROTOBUF", `syntax = "proto3"; import "a.proto";`),
+		schemaBody("PROTOBUF", `syntax = "proto3"; import "`+dir+`/a.proto";`),
 	} {
 		if status, response := send(t, "POST", url, body); status != http.StatusUnprocessableEntity {
 			t.Errorf("%s: %d %s", body, status, response)
@@ -76,7 +77,8 @@ func TestReferencesStayInside(t *testing.T) {
 func FuzzRequests(f *testing.F) {
 	methods := []string{"GET", "POST", "PUT", "DELETE"}
 	f.Add(byte(1), "subjects/a/versions", schemaBody("AVRO", `{"type":"record","name":"A","fields":[]}`))
-	f.Add(byte(1), "subjects/b/versions", `{"schema":"\"A\"","references":[{"name":"A","subject":"a","version":-1}],"metadata":{"properties":{"k":"v"}}}`)
+	f.Add(byte(1), "subjects/b/versions",
+		`{"schema":"\"A\"","references":[{"name":"A","subject":"a","version":-1}],"metadata":{"properties":{"k":"v"}}}`)
 	f.Add(byte(1), "contexts/.c/subjects/p/versions?format=serialized", schemaBody("PROTOBUF", `message M { optional int32 n = 1; }`))
 	f.Add(byte(1), "compatibility/subjects/a/versions/latest?verbose=true", schemaBody("JSON", `{"type":"object"}`))
 	f.Add(byte(2), "config/c", `{"compatibility":"FULL","alias":"a","compatibilityGroup":"k","normalize":true}`)
@@ -88,7 +90,7 @@ func FuzzRequests(f *testing.F) {
 	f.Add(byte(3), "subjects/b/versions/1?permanent=false", "")
 	url := brokertest.Start(f).WebURL()
 	f.Fuzz(func(t *testing.T, method byte, path, body string) {
-		if strings.ContainsFunc(path, func(r rune) bool { return r <= ' ' }) || strings.Contains(path, "%") || strings.HasPrefix(path, "console") {
+		if strings.ContainsFunc(path, func(r rune) bool { return r <= ' ' || r == '%' }) || strings.HasPrefix(path, "console") {
 			path = "subjects/" + neturl.PathEscape(path) + "/versions"
 		}
 		status, response := send(t, methods[int(method)%len(methods)], url+"/"+path, body)

@@ -13,7 +13,8 @@ import (
 func FuzzCheck(f *testing.F) {
 	var builder batch.Builder
 	builder.Add(time.UnixMilli(1), nil, []byte{})
-	builder.Add(time.UnixMilli(1<<40), []byte("key"), make([]byte, 200), batch.Header{Key: []byte("h")}, batch.Header{Key: []byte{}, Value: []byte("v")})
+	builder.Add(time.UnixMilli(1<<40), []byte("key"), make([]byte, 200),
+		batch.Header{Key: []byte("h")}, batch.Header{Key: []byte{}, Value: []byte("v")})
 	valid := builder.Batch()
 	f.Add(valid.Records())
 	f.Add(valid.Records()[:len(valid.Records())-1])
