@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/bucket"
 	"github.com/streambus/streambus/broker/internal/bucket/buckettest"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/broker/internal/tier/restore"
@@ -329,5 +330,54 @@ func TestBackupOfCompactedTopic(t *testing.T) {
 	}
 	if crashes == 0 {
 		t.Error("no power cut left an incomplete directory")
+	}
+}
+
+func TestBackupWithMissingObjects(t *testing.T) {
+	t.Parallel()
+	store, ctx := new(buckettest.Memory), within(t, testTimeout)
+	old := startTiered(t, memDir(t), buckettest.Wrap(store), eagerBackups...)
+	old.remoteTopic("holed", 1)
+	old.remoteTopic("headless", 5)
+	createWith(t, old.adm, "table", 1, "cleanup.policy=compact")
+	for n, key := range []string{"lost", "kept"} {
+		produceNumbered(t, old.cl, "holed", 0, n+1, n+2)
+		must(t, old.cl.ProduceSync(ctx, &kgo.Record{Topic: "table", Key: []byte(key), Value: []byte(key)}).FirstErr())
+		awaitBackup(t, store, map[string]int64{"table": int64(n + 1), "holed": int64(n + 2), "headless": 5})
+	}
+	old.stop()
+	damage := func(topic, suffix string, f func(name string) error) {
+		must(t, store.List(ctx, format.TopicsDir+topic, func(o bucket.Object) error {
+			if n, _ := format.ParseName(o.Name); n.Base > 0 || !strings.HasSuffix(o.Name, suffix) {
+				return nil
+			}
+			return f(o.Name)
+		}))
+	}
+	damage("table", ".log", func(name string) error {
+		b, _ := bucket.ReadAll(ctx, store, name, 1<<20)
+		b[len(b)-2] ^= 1
+		return store.Put(ctx, name, bucket.Bytes(b))
+	})
+	dir := memDir(t)
+	if _, err := restore.Run(ctx, restoreOptions(store, dir)); !errors.Is(err, format.ErrCorrupt) || restore.CheckComplete(diskOf(dir), dir) == nil {
+		t.Errorf("a restore with a flipped bit: %v", err)
+	}
+	damage("holed", ".log", func(name string) error { return store.Delete(ctx, name) })
+	damage("headless", ".manifest", func(name string) error { return store.Delete(ctx, name) })
+
+	b, r := restored(t, store, func(o *restore.Options) { o.AllowMissing = true })
+	if got := b.readCommitted("table", "kept"); len(r.Missing) != 3 || !slices.Equal(got, []string{"kept=kept"}) {
+		t.Errorf("the table has %q, without %v", got, r.Missing)
+	}
+	wantNumbered(t, b.client(kgo.ConsumeTopics("holed"), kgo.ConsumeResetOffset(kgo.NewOffset().At(1))), 1, 2)
+	produceNumbered(t, b.cl, "headless", 0, 5, 10)
+	wantNumbered(t, b.client(kgo.ConsumeTopics("headless")), 5, 5)
+	deleteBelow(t, b.adm, "holed", 1)
+	produceNumbered(t, b.cl, "holed", 0, 3, 4)
+	repaired := awaitBackup(t, store, map[string]int64{"table": 2, "headless": 10, "holed": 4})
+	report, err := backup.Verifier{Store: store, Deep: func(meta.TierKey) bool { return true }}.Verify(ctx, repaired.Image)
+	if err != nil || len(report.Defects) > 0 {
+		t.Errorf("the next backup: %+v, %v", report, err)
 	}
 }

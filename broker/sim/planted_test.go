@@ -222,7 +222,7 @@ var plantedBackup = []bug{
 	{"a copy counts as the same cluster", []edit{{backupLineage, " && (id.Nonce == nonce || uint32(id.Nonce) == uint32(nonce>>32))", " && nonce == nonce+0"}}},
 	{"a failed backup breaks the lineage", []edit{{backupLineage, " && listed[len(listed)-1].Number == b.Number {", " {"}}},
 	{"a former owner's backup serves as the horizon", []edit{{backupLineage, "listed[at], own[at]", "listed[at], true"}}},
-	{"a deposed controller collects strays", []edit{{backupCollect, "current, err := s.Backup(ctx)", "current, err := s.Metadata.Image(), error(nil)"}}},
+	{"a former owner collects its successor's objects as strays", []edit{{backupCollect, "current, err := s.Backup(ctx)", "current, err := s.Metadata.Image(), error(nil)"}}},
 	{"a collection does not check for claims", []edit{{backupCollect, "err != nil || now.First != state.First {", "false && now.First != state.First {"}}},
 	{"a detached cluster keeps deleting", []edit{{backupCollect, "if c.Metadata.Image().Tiers.Backup.Detached {", "if c.Metadata.Image() == nil {"}}},
 	{"a claim continues an expired backup", []edit{{backupClaim, "case !slices.ContainsFunc(listed, continues):", "case false:"}}},

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/bucket"
+	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/broker/internal/tier/status"
 	"github.com/streambus/streambus/internal/text"
@@ -208,7 +209,7 @@ Exit codes: 0 the backup is complete, 1 it is not, or the bucket cannot be read.
 	}
 	c.RunE = flags.run(func(ctx context.Context, c *cobra.Command, s bucket.Store, _ bucket.Location, at time.Time) error {
 		report, done := progressTo(c)
-		v, err := verifyBucket(ctx, at, backup.Verifier{Store: s, Deep: deep, Parallel: bucketParallelism,
+		v, err := verifyBucket(ctx, at, backup.Verifier{Store: s, Deep: func(meta.TierKey) bool { return deep }, Parallel: bucketParallelism,
 			Progress: func(done, total int64) { report("verifying", done, total) }})
 		if done(); err != nil {
 			return err

@@ -35,6 +35,10 @@ The restored broker takes over the bucket, and the old cluster, if it still runs
 while the last backup is less than three backup intervals old. With --read-only it changes nothing in the bucket, and neither
 will the restored broker: use that for drills, and to recover a deleted topic while the cluster runs.
 
+A backup with missing or corrupt objects is refused, unless you pass --allow-missing. Consumers then get a storage error at
+the offsets of such an object, and must seek past it. A compacted topic lacks its updates, so older values can return. A
+partition without its manifest starts empty, and its other objects are deleted after remote.backup.retention.ms.
+
 DIR must be new or empty. The command verifies it before it exits; if it is interrupted, run it again.
 
 ` + bucketHelp,
@@ -68,12 +72,16 @@ DIR must be new or empty. The command verifies it before it exits; if it is inte
 	c.Flags().StringVar(&o.Dir, "data-dir", "", "the data directory `DIR` to create")
 	c.Flags().BoolVar(&o.ReadOnly, "read-only", false, "leave the bucket to its owner; the restored broker is detached")
 	c.Flags().BoolVar(&o.Force, "force", false, "take over the bucket even if its owner seems to be running")
+	c.Flags().BoolVar(&o.AllowMissing, "allow-missing", false, "accept the loss of the records in missing or corrupt objects")
 	c.Flags().Var(&f, "format", "output format: text or json")
 	return c
 }
 
 func printNextSteps(w io.Writer, r *restore.Result, o restore.Options, where bucket.Location, credentials string) {
 	fmt.Fprintf(w, "\nRestored cluster %s as of %s, and verified %s.\n", r.Image.ClusterID, r.Backup.ID.At().Format(timeLayout), o.Dir)
+	for _, d := range r.Missing {
+		fmt.Fprintf(w, "Lost %v\n", d)
+	}
 	if r.Lowered > 0 {
 		fmt.Fprintf(w, "Lowered %s to the end of a partition.\n", text.Plural(r.Lowered, "committed offset"))
 	}

@@ -28,7 +28,7 @@ const maxUnknown = 1000
 // Verifier checks the objects that an image references.
 type Verifier struct {
 	Store    bucket.Store
-	Deep     bool                    // read every byte, instead of comparing sizes with a listing
+	Deep     func(meta.TierKey) bool // selects the partitions whose every byte is read; may be nil
 	Parallel int                     // partitions at a time; 0 means one, on the caller's goroutine
 	Progress func(done, total int64) // in bytes of records; may be nil
 }
@@ -94,7 +94,7 @@ func (v *verification) partition(ctx context.Context, at meta.TierKey, entries [
 	}
 	bad := v.compare(c, entries)
 	for _, o := range c.Objects {
-		if v.Deep && !bad[c.Partition.Log(o)] && !bad[c.Partition.Chunks(o)] {
+		if v.Deep != nil && v.Deep(at) && !bad[c.Partition.Log(o)] && !bad[c.Partition.Chunks(o)] {
 			if err := v.note(c.Scan(ctx, v.Store, o, func(batch.Batch, []format.Aborted) error { return nil })); err != nil {
 				return err
 			}

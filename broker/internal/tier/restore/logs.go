@@ -29,7 +29,7 @@ type log struct {
 
 // logs returns the partitions that have had records. The broker creates the others.
 func (p *Plan) logs() (all []*log) {
-	for at, pointer := range p.Image.Tiers.Pointers.All() {
+	for at, pointer := range p.Backup.Image.Tiers.Pointers.All() {
 		if t := p.Image.ByID.Get(at.Topic); pointer.End > 0 {
 			all = append(all, &log{topic: t, index: at.Partition, pointer: pointer, compacted: p.compacted(t)})
 		}
@@ -51,7 +51,7 @@ func (l *log) write(ctx context.Context, o *Options, p *Plan, e *engine.Engine, 
 		return err
 	}
 	l.replica = engine.ReplicaOf(opened)
-	open, groups := openTxns{}, positions{p.Image, o.Now(), map[string][]byte{}}
+	open, groups := openTxns{}, positions{p.Backup.Image, o.Now(), map[string][]byte{}}
 	if l.compacted {
 		err := l.download(ctx, o, p, func(b batch.Batch, aborted []format.Aborted) error {
 			if downloaded(len(b)); b.NextOffset() <= l.pointer.Start {
@@ -83,12 +83,12 @@ func (l *log) write(ctx context.Context, o *Options, p *Plan, e *engine.Engine, 
 }
 
 func (l *log) download(ctx context.Context, o *Options, p *Plan, f func(batch.Batch, []format.Aborted) error) error {
-	contents, err := backup.ReadContents(ctx, o.Store, p.Image, meta.TierKey{Topic: l.topic.ID, Partition: l.index})
+	contents, err := backup.ReadContents(ctx, o.Store, p.Backup.Image, meta.TierKey{Topic: l.topic.ID, Partition: l.index})
 	if err != nil {
-		return err
+		return p.tolerate(err)
 	}
 	for _, object := range contents.Objects {
-		if err := contents.Scan(ctx, o.Store, object, f); err != nil {
+		if err := p.tolerate(contents.Scan(ctx, o.Store, object, f)); err != nil {
 			return err
 		}
 	}
@@ -113,7 +113,7 @@ func (l *log) reachEnd() error {
 	case l.end == 0 && (!l.compacted || l.pointer.Start == end):
 		l.end = end
 		return l.replica.Restart(end)
-	default: // compaction has removed the last batches
+	default: // the last batches were compacted, or are missing
 		b := batch.Placeholder(end - 1)
 		b.Stamp(end-1, max(l.pointer.LastEpoch, 0))
 		return l.append(b)

@@ -85,10 +85,11 @@ type keptBackup struct {
 }
 
 type cluster struct {
-	id     int
-	image  *meta.Image
-	term   int
-	forked bool
+	id       int
+	image    *meta.Image
+	term     int
+	forked   bool
+	restored bool // by a restore that claimed the bucket
 }
 
 func (w *world) logf(format string, args ...any) {
@@ -300,6 +301,11 @@ func (j *job) Get(ctx context.Context, name string, offset, length int64) (r io.
 
 func (j *job) List(ctx context.Context, dir string, visit func(bucket.Object) error) error {
 	var all []bucket.Object
+	if dir == "" && j.faulty && j.rng.IntN(4) == 0 { // long enough for another cluster to take over and upload
+		for until := j.step + 150; j.faulty && j.step < until; {
+			j.yield(struct{}{})
+		}
+	}
 	err := j.request("list "+dir, false, func() (err error) {
 		all, err = bucket.Objects(ctx, &j.bucket, dir)
 		return err
@@ -362,7 +368,7 @@ func (j *job) Delete(ctx context.Context, name string) error {
 		j.seen["deleted object"]++
 		for id, b := range j.kept {
 			if writer := j.forked[name]; b.objects[name] && !(j.overdue && j.rivals) && (writer == nil || writer == j.c) &&
-				(b.claim || b.writer == j.c || b.arrived < j.began) {
+				(b.claim || b.writer == j.c || b.arrived < j.began || b.writer != nil && b.writer.restored && !b.writer.forked) {
 				j.failf("%s deletes %s, which %s needs", j.name, name, id)
 			}
 		}
@@ -452,7 +458,9 @@ func (j *job) restore() error {
 	}
 	j.seen["restored"]++
 	j.claimed()
-	j.logf("%s is cluster %d, from %s", j.name, j.add(p.Image).id, p.Backup.ID.Name())
+	c := j.add(p.Image)
+	c.restored = !o.ReadOnly
+	j.logf("%s is cluster %d, from %s", j.name, c.id, p.Backup.ID.Name())
 	return nil
 }
 

@@ -1,6 +1,7 @@
 // Package restore builds the data directory of a standalone broker from a backup.
 //
 //	plan.go     Plan: choosing and checking a backup, and the metadata that results
+//	damage.go   backups with missing or corrupt objects
 //	restore.go  writing the directory, and claiming the bucket
 //	logs.go     one partition's log
 //	offsets.go  pure: the corrections to transactions and consumer positions
@@ -35,11 +36,12 @@ import (
 
 // Options configure a restore.
 type Options struct {
-	Store    bucket.Store // must set deadlines: see backup.Retrying
-	Dir      string
-	At       time.Time // zero means the last backup
-	ReadOnly bool      // do not claim the bucket
-	Force    bool      // claim it even if its owner seems to be running
+	Store        bucket.Store // must set deadlines: see backup.Retrying
+	Dir          string
+	At           time.Time // zero means the last backup
+	ReadOnly     bool      // do not claim the bucket
+	Force        bool      // claim it even if its owner seems to be running
+	AllowMissing bool      // restore without the objects that are missing or corrupt
 
 	Now      func() time.Time
 	FS       disk.FS
@@ -57,12 +59,13 @@ func (o *Options) progress(step string) func(done, total int64) {
 	}
 }
 
-// A Plan is a backup whose objects exist, and the metadata of the broker that it becomes.
+// A Plan is a checked backup, and the metadata of the broker that it becomes.
 type Plan struct {
 	Backup *backup.Backup
 	Image  *meta.Image
 	// Pinned are settings from the lost brokers' configuration files, which become cluster-wide dynamic settings.
-	Pinned map[string]string
+	Pinned  map[string]string
+	Missing []*backup.Defect // only with AllowMissing
 
 	claim    *backup.Claim // nil if read-only
 	settings *config.View
@@ -87,28 +90,23 @@ func NewPlan(ctx context.Context, o Options, resumed string) (*Plan, error) {
 		return nil, fmt.Errorf("%w; --at TIME selects an earlier backup", err)
 	}
 	used.Add(p.Backup.Image)
-	report, err := backup.Verifier{Store: o.Store, Parallel: o.Parallel, Progress: o.progress("checking the backup")}.Verify(ctx, p.Backup.Image)
+	cluster, err := p.pinSettings()
 	if err != nil {
 		return nil, err
 	}
-	if n := len(report.Defects); n > 0 {
-		return nil, fmt.Errorf("%w: %d objects of the backup from %s are missing or corrupt, such as %v; `streambus bucket verify` "+
-			"lists them, and --at TIME selects an earlier backup", backup.ErrRefused, n, id.At().Format(time.RFC3339), report.Defects[0])
+	changes, err := p.check(ctx, &o)
+	if err != nil {
+		return nil, err
 	}
 	state := meta.Backup{Number: id.Number, Nonce: id.Nonce, First: id.Number, Time: id.Time, Detached: true}
 	if !o.ReadOnly {
 		p.claim = new(backup.NewClaim(state, listed, o.Now()))
 		state = p.claim.State
 	}
-	cluster, err := p.pinSettings()
-	if err != nil {
-		return nil, err
-	}
 	p.Image, err = p.Backup.Image.AsStandalone(meta.Restored{
 		Epoch: int64(used.Epoch) + backup.LostEpochs, Without: topics.TransactionsTopic,
-		Changes: []meta.Change{
-			meta.AllocateProducerIDs(used.ProducerID + backup.LostProducerIDs), meta.SetBackup(state), meta.SetClusterSettings(cluster),
-		},
+		Changes: append(changes,
+			meta.AllocateProducerIDs(used.ProducerID+backup.LostProducerIDs), meta.SetBackup(state), meta.SetClusterSettings(cluster)),
 	})
 	return p, err
 }
@@ -170,6 +168,9 @@ func (p *Plan) Topics() (all []Topic) {
 		}
 		for n := range int32(t.Partitions) {
 			at, _ := p.Image.Tiers.Pointer(t.ID, n)
+			if row.Location == "local" {
+				at, _ = p.Backup.Image.Tiers.Pointer(t.ID, n)
+			}
 			row.Offsets, row.Bytes = row.Offsets+int64(at.End-at.Start), row.Bytes+at.Bytes
 		}
 		all = append(all, row)
