@@ -84,8 +84,10 @@ Only one cluster writes to a bucket: the one that wrote the last backup. A clust
 serving, but its disks keep all new records.
 
 A claim detaches the previous owner. What only that cluster has uploaded is deleted after remote.backup.retention.ms.
-The claim is refused while that cluster still writes backups, or if an object that this one needs is missing; --force
-overrides both. The bucket of a cluster with another cluster ID is always refused: restore it, or choose another prefix.`,
+The claim is refused while that cluster still writes backups, if this one's last backup has expired, or if an object that
+this one needs is missing. --force overrides all three; stop the other cluster first, or its garbage collection may delete
+this one's objects until it notices the claim. The bucket of another cluster ID is always refused: restore it instead, or
+choose another prefix.`,
 		Example: "  streambus bucket claim",
 	}
 	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, _ []string) error {

@@ -46,7 +46,8 @@ func (u *Used) Add(i *meta.Image) {
 func Survey(ctx context.Context, s bucket.Store, listed []format.BackupID, now time.Time, force bool, resumed string) (u Used, err error) {
 	owner, interval := uint64(1<<64-1), time.Duration(0)
 	for n, id := range slices.Backward(listed) {
-		if first := n == 0 || listed[n-1].Number/ClaimStep != owner; id.Number/ClaimStep == owner && !first {
+		first := n == 0 || listed[n-1].Number/ClaimStep != owner || id.Number%ClaimStep == 0 // claims may share a number
+		if id.Number/ClaimStep == owner && !first {
 			continue
 		}
 		b, err := Read(ctx, s, id)
@@ -142,7 +143,7 @@ func (c *Controller) Claim(ctx context.Context, force bool) error {
 		return err
 	}
 	continues := func(format.BackupID) bool { return true }
-	if !force && image.Tiers.InUse() {
+	if !force {
 		if continues, err = c.checkClaim(ctx, image, listed); err != nil {
 			return err
 		}
@@ -167,7 +168,7 @@ func (c *Controller) Claim(ctx context.Context, force bool) error {
 
 // checkClaim verifies that the owner has deleted nothing that the image needs, and returns the argument for Claim.Write.
 func (c *Controller) checkClaim(ctx context.Context, image *meta.Image, listed []format.BackupID) (func(format.BackupID) bool, error) {
-	const advice = "Restore the bucket's own backup instead, or pass --force to accept that records may be unreadable"
+	const advice = "Restore the bucket's own backup instead, or stop its owner and pass --force to accept any loss"
 	r, err := Verifier{Store: c.Store, Parallel: c.Parallel}.Verify(ctx, image)
 	if err != nil {
 		return nil, err
@@ -176,9 +177,13 @@ func (c *Controller) checkClaim(ctx context.Context, image *meta.Image, listed [
 		return nil, fmt.Errorf("%w: %d objects that this cluster needs are missing or corrupt, such as %v. %s", ErrRefused,
 			len(r.Defects), r.Defects[0], advice)
 	}
+	if len(listed) == 0 { // so no other cluster collects garbage
+		return func(format.BackupID) bool { return true }, nil
+	}
 	at := slices.Index(lineage(image.Tiers.Backup, listed), true)
 	if at < 0 {
-		return nil, fmt.Errorf("%w: this cluster's backups have expired, so its objects may be deleted at any time. %s", ErrRefused, advice)
+		return nil, fmt.Errorf("%w: the bucket has no backup of this cluster any more, so its owner may delete this cluster's "+
+			"objects at any time. %s", ErrRefused, advice)
 	}
 	return func(id format.BackupID) bool { return id == listed[at] }, nil
 }

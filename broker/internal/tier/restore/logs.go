@@ -23,7 +23,7 @@ type log struct {
 
 	replica engine.Replica
 	end     batch.Offset
-	crc     uint32 // of all batches
+	crc     uint32 // of all batch headers, which include the batches' own CRCs
 	lowered int    // consumer positions
 }
 
@@ -101,7 +101,7 @@ func (l *log) append(b batch.Batch) error {
 			return err
 		}
 	}
-	l.end, l.crc = b.NextOffset(), crc32.Update(l.crc, crc32.IEEETable, b)
+	l.end, l.crc = b.NextOffset(), crc32.Update(l.crc, crc32.IEEETable, b[:batch.HeaderSize])
 	return l.replica.Receive(b, nil)
 }
 
@@ -129,7 +129,7 @@ func (l *log) verify(p *Plan, e *engine.Engine) error {
 	defer opened.Close()
 	var crc uint32
 	if err := opened.Replay(func(b batch.Batch) error {
-		crc = crc32.Update(crc, crc32.IEEETable, b)
+		crc = crc32.Update(crc, crc32.IEEETable, b[:batch.HeaderSize])
 		return nil
 	}); err != nil {
 		return err
