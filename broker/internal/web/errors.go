@@ -63,6 +63,8 @@ func (r *request) explain(err error) string {
 			httpd.CallerOf(r.ctx).Principal, what)
 	case isAny(err, admin.ErrUnreachable, context.DeadlineExceeded):
 		return fmt.Sprintf("A broker did not respond (%s). The overview shows which brokers are down.", what)
+	case len(lines) == 1 && errors.Is(err, kerr.UnknownTopicOrPartition) && strings.HasPrefix(what, "topic "):
+		return fmt.Sprintf("There is no %s.", what)
 	case errors.Is(err, kerr.TopicAlreadyExists):
 		return "A topic with this name already exists."
 	case len(lines) > maxLines:

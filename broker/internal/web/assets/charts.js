@@ -33,7 +33,7 @@
       };
     });
     return new uPlot({
-      width: element.clientWidth, height, padding: [10, 14, 0, 0],
+      width: element.clientWidth, height, padding: [18, 14, 0, 0],
       tzDate: (seconds) => uPlot.tzDate(new Date(seconds * 1000), "UTC"),
       cursor: { y: false, drag: { x: false, y: false } },
       legend: { markers: { width: 0, fill: (u, i) => series[i - 1]?.stroke } },
