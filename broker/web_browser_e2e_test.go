@@ -153,6 +153,7 @@ func TestConsoleInBrowser(t *testing.T) {
 		for _, path := range []string{"/", "/brokers/2", "/topics", "/topics/orders", "/topics/orders?q=.status%3DFAILED",
 			"/topics/orders/records/0/5", "/topics/orders/partitions", "/topics/orders/groups", "/topics/orders/settings",
 			"/topics/orders/access", "/topics/warehouse.inventory.stock-levels.compacted.v2", "/topics/missing", "/groups",
+			"/schemas", "/topics/shipments/schema", "/schema?subject=shipments-value",
 			"/group?name=billing", "/clients", "/clients/refused", "/access", "/access/users", "/access/quotas",
 			"/access/check?user=*&operation=read&resource=topic&name=orders", "/forms/create-topic", "/forms/create-acl",
 			"/forms/produce?topic=orders", "/forms/delete-topic?topic=orders&id=" + topics[0].ID} {

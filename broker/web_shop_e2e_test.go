@@ -97,6 +97,14 @@ func (s *shop) populate() {
 	s.must(s.root.CreateACLs(ctx, acls))
 	s.must(s.root.AlterQuotas(ctx, admin.Entity{"user": "analytics"}, map[string]float64{"consumer_byte_rate": 50e6, "request_percentage": 200}, nil, false))
 
+	registry := visit(s.t, s.brokers[0].WebAddr().String(), s.trusting).as("alice", webPassword).with("Content-Type", "application/json")
+	for _, added := range []string{"", `,{"name":"carrier","type":"string","default":""}`} {
+		schema := `{"type":"record","name":"Shipment","fields":[{"name":"order","type":"string"}` + added + `]}`
+		testenv.Eventually(s.t, "the schema is registered", func() bool {
+			return registry.send("POST", "/subjects/shipments-value/versions", fmt.Sprintf(`{"schema":%q}`, schema)).StatusCode == 200
+		})
+	}
+
 	var records []*kgo.Record
 	for n := 4000; n < 5000; n++ {
 		records = append(records, order(n))
