@@ -175,7 +175,8 @@ func (r *Registry) call(ctx context.Context, method, path string, in, out any) e
 		}
 		err = errors.New("the response is not that of a schema registry")
 	case status == http.StatusUnauthorized:
-		refusal.Code, refusal.Message = status, "authentication failed: use --sasl-user or --sasl-token-file, or USER:PASSWORD@ in the URL"
+		refusal.Code = status
+		refusal.Message = "authentication failed: use --sasl-user or --sasl-token-file, or USER:PASSWORD@ in the URL"
 		if r.withheld {
 			refusal.Message = "credentials are not sent to another host in plaintext: use https, or USER:PASSWORD@ in the URL"
 		}

@@ -63,7 +63,8 @@ func (r *Registry) Import(ctx context.Context, from *Registry, o ImportOptions) 
 		return Imported{}, err
 	}
 	if pending, err = m.differences(ctx); err == nil && len(pending) > 0 {
-		err = fmt.Errorf("%d versions differ, such as version %d of %s; if the source has changed, set its mode to READONLY and import again",
+		err = fmt.Errorf("%d versions differ, such as version %d of %s; "+
+			"if the source has changed, set its mode to READONLY and import again",
 			len(pending), pending[0].Version, pending[0].Subject)
 	}
 	if err != nil {
@@ -92,7 +93,8 @@ func (r *Registry) snapshot(ctx context.Context) (s snapshot, err error) {
 	}
 	// Some registries list other contexts only on request, and some do not know this parameter.
 	var qualified []string
-	if err := r.call(ctx, http.MethodGet, "/subjects?deleted=true&subjectPrefix=:*:", nil, &qualified); errors.Is(err, ErrRegistryUnavailable) {
+	err = r.call(ctx, http.MethodGet, "/subjects?deleted=true&subjectPrefix=:*:", nil, &qualified)
+	if errors.Is(err, ErrRegistryUnavailable) {
 		return s, err
 	}
 	s.subjects = slices.Compact(slices.Sorted(slices.Values(append(s.subjects, qualified...))))
@@ -130,10 +132,12 @@ func (m *importer) differences(ctx context.Context) (pending []SchemaVersion, er
 	for _, v := range m.source.ordered() {
 		existing, exists := m.target.versions[v.key()]
 		if exists && existing.ID != v.ID {
-			return nil, fmt.Errorf("version %d of %s has the ID %d in the source and %d in the target", v.Version, v.Subject, v.ID, existing.ID)
+			return nil, fmt.Errorf("version %d of %s has the ID %d in the source and %d in the target",
+				v.Version, v.Subject, v.ID, existing.ID)
 		}
 		if exists && existing.Deleted && !v.Deleted {
-			return nil, fmt.Errorf("version %d of %s is soft-deleted in the target only; delete it permanently there", v.Version, v.Subject)
+			return nil, fmt.Errorf("version %d of %s is soft-deleted in the target only; delete it permanently there",
+				v.Version, v.Subject)
 		}
 		if owner, taken := owners[idKey{contextOf(v.Subject), v.ID}]; taken {
 			if same, err := m.equal(ctx, v, owner); err != nil {

@@ -52,8 +52,11 @@ func (r *remote) openRegistry(ctx context.Context, a *admin.Client) (*admin.Regi
 	return a.Registry(ctx)
 }
 
+// registryCommand is the body of a command that uses the schema registry.
+type registryCommand func(ctx context.Context, c *cobra.Command, registry *admin.Registry, args []string) error
+
 // withRegistry is withClient for a command that uses the schema registry.
-func (r *remote) withRegistry(f func(context.Context, *cobra.Command, *admin.Registry, []string) error) func(*cobra.Command, []string) error {
+func (r *remote) withRegistry(f registryCommand) func(*cobra.Command, []string) error {
 	return r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
 		if len(args) > 0 && args[0] == "" { // as from an unset shell variable; it would select the whole registry
 			return fmt.Errorf("%w: the subject is empty", errUsage)
@@ -159,7 +162,8 @@ with the place in the schema and a remedy, and exits with code 1. Run it in a bu
 			case err != nil:
 				return err
 			case r.format.json:
-				err = printJSON(c.OutOrStdout(), map[string]any{"compatible": reasons == nil, "reasons": append([]string{}, reasons...)})
+				err = printJSON(c.OutOrStdout(), map[string]any{"compatible": reasons == nil,
+					"reasons": append([]string{}, reasons...)})
 			default:
 				_, err = fmt.Fprintln(c.OutOrStdout(), cmp.Or(strings.Join(reasons, "\n"), "compatible"))
 			}
@@ -177,7 +181,8 @@ with the place in the schema and a remedy, and exits with code 1. Run it in a bu
 func schemaList(r *remote) *cobra.Command {
 	var deleted bool
 	c := &cobra.Command{
-		Use: "list [SUBJECT]", Short: "List the subjects with their latest version, or the versions of one", Args: cobra.MaximumNArgs(1),
+		Use: "list [SUBJECT]", Short: "List the subjects with their latest version, or the versions of one",
+		Args: cobra.MaximumNArgs(1),
 		Example: `  streambus schema list
   streambus schema list orders-value --deleted`,
 		RunE: r.withRegistry(func(ctx context.Context, c *cobra.Command, registry *admin.Registry, args []string) (err error) {

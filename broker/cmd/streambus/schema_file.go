@@ -34,7 +34,8 @@ func (f *schemaFile) flags(c *cobra.Command) {
 }
 
 // read returns the schema in a file, with its references resolved to version numbers.
-func (f *schemaFile) read(ctx context.Context, c *cobra.Command, registry *admin.Registry, subject, path string) (v admin.SchemaVersion, err error) {
+func (f *schemaFile) read(ctx context.Context, c *cobra.Command, registry *admin.Registry,
+	subject, path string) (v admin.SchemaVersion, err error) {
 	v.Subject = subject
 	if v.Schema, err = readSchema(c, path); err != nil {
 		return v, err

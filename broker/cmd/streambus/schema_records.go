@@ -29,7 +29,8 @@ type recordDecoder struct {
 const maxDecodeWarnings = 10
 
 func newRecordDecoder(ctx context.Context, registry *admin.Registry, topic string, log io.Writer) *recordDecoder {
-	return &recordDecoder{keys: registry.Decoder(ctx, topic+"-key"), values: registry.Decoder(ctx, topic+"-value"), log: terminalSafe(log)}
+	return &recordDecoder{keys: registry.Decoder(ctx, topic+"-key"), values: registry.Decoder(ctx, topic+"-value"),
+		log: terminalSafe(log)}
 }
 
 // decoded is the outcome for a key or value. If it has neither a schema nor an error, it needed no decoding.

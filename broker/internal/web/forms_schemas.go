@@ -82,7 +82,8 @@ func prefillSchema(r *request, v values) {
 		return
 	}
 	if latest, err := r.schemas().Version(r.ctx, canonicalSubject(v["subject"]), registry.Latest, registry.Live); err == nil {
-		v["type"], v["schema"], v["references"] = string(latest.Type), latest.Text, strings.Join(referenceLines(latest.References), "\n")
+		v["type"], v["schema"] = string(latest.Type), latest.Text
+		v["references"] = strings.Join(referenceLines(latest.References), "\n")
 		if indented := indentJSON(latest.Text); indented != "" && !strings.Contains(strings.TrimSpace(latest.Text), "\n") {
 			v["schema"] = indented
 		}

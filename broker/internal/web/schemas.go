@@ -48,7 +48,8 @@ func subjectsPage(r *request) (any, error) {
 		Subjects table[registry.Version]
 		Skipped  []registry.Skipped
 	}
-	page.Subjects = tableOf(r, latest, func(v registry.Version) string { return v.Subject + " " + v.Type.Title() }, orders[registry.Version]{
+	text := func(v registry.Version) string { return v.Subject + " " + v.Type.Title() }
+	page.Subjects = tableOf(r, latest, text, orders[registry.Version]{
 		"name":    func(a, b registry.Version) int { return cmp.Compare(a.Subject, b.Subject) },
 		"version": func(a, b registry.Version) int { return cmp.Compare(a.Number, b.Number) },
 		"id":      func(a, b registry.Version) int { return cmp.Compare(a.ID, b.ID) },
@@ -77,7 +78,8 @@ type schemaImport struct {
 const maxSchemaText = 256 << 10
 
 func showSchema(v registry.Version) *shownSchema {
-	s := &shownSchema{Version: v, Content: content{Text: v.Text[:min(len(v.Text), maxSchemaText)], Truncated: len(v.Text) > maxSchemaText}}
+	s := &shownSchema{Version: v,
+		Content: content{Text: v.Text[:min(len(v.Text), maxSchemaText)], Truncated: len(v.Text) > maxSchemaText}}
 	context := registry.DefaultContext
 	if rest, qualified := strings.CutPrefix(v.Subject, ":."); qualified {
 		name, _, _ := strings.Cut(rest, ":")

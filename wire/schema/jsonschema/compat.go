@@ -231,7 +231,8 @@ func (k *checker) constraints(r *node, w writer) (reasons []compat.Reason) {
 	values := sorted(k, w.values())
 	if r.values != nil && len(values) == 1 {
 		if _, ok := r.values[values[0]]; !ok {
-			return k.Fail("ENUM_ARRAY_NARROWED", fmt.Sprintf(k.Pick("the value %.60s was removed", "the value %.60s is new"), values[0]),
+			return k.Fail("ENUM_ARRAY_NARROWED",
+				fmt.Sprintf(k.Pick("the value %.60s was removed", "the value %.60s is new"), values[0]),
 				k.Pick("keep it in the enum", "use a new property for it, or a BACKWARD level"))
 		}
 	}

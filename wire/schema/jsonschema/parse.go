@@ -279,7 +279,8 @@ func (k *keywords) read() {
 	} else {
 		n.prefix, n.items = k.schemas("prefixItems"), k.schema("items")
 	}
-	n.properties, n.patterns, n.additional = k.schemaMap("properties"), k.schemaMap("patternProperties"), k.schema("additionalProperties")
+	n.properties, n.patterns = k.schemaMap("properties"), k.schemaMap("patternProperties")
+	n.additional = k.schema("additionalProperties")
 	required, _ := get[[]any](k, "required", "a list of strings")
 	n.required = k.names("required", required)
 	_, n.hasDefault = k.o["default"]
