@@ -32,6 +32,7 @@
 //
 //	meta                   cluster metadata: its log, records and immutable images
 //	topics                 reconciles the open partitions and their settings with the metadata
+//	tier                   uploads to tiered storage, applies its retention, and reads from it
 //	topics/admit           validates and converts produced batches for a topic
 //	partition              one replica: high watermark, ISR proposals, waiting requests
 //	coordinators           loads and unloads coordinators as partition leadership moves
@@ -86,7 +87,7 @@
 //	2 stop accepting connections and requests    listen.Server.Drain
 //	3 complete long polls and parked joins       api.Options.Draining, coordination.close
 //	4 send the responses in flight               listen.Server.Shutdown, bounded by DrainTimeout
-//	5 fail requests that wait on a partition     closing the topics
+//	5 fail requests that wait on a partition     closing tiered storage and the topics
 //	6 stop replication and Raft                  membership.close
 //	7 flush, checkpoint and close the logs       engine.Engine.Close
 //	8 stop failpoints, then health and metrics   failpoint.Points.Close, httpd.Server.Close

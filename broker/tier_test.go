@@ -413,7 +413,7 @@ func TestTieredStoreFailures(t *testing.T) {
 	if code := b.raw.fetchCode("corrupt", 0); code != wire.CodeKafkaStorageError {
 		t.Errorf("a fetch of a corrupt object: %v", code)
 	}
-	b.wantLog("cannot read from tiered storage", "checksum")
+	b.wantLog("cannot read from tiered storage", "corrupt object")
 	repair()
 	testenv.Eventually(t, "the object is readable again", func() bool { return b.raw.fetchCode("corrupt", 0) == wire.CodeNone })
 }

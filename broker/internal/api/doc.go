@@ -18,6 +18,7 @@
 //	leaders.go         leader lookup, and brief waits for leader changes
 //	produce_*.go       transaction verification, mirroring and pipelined retries
 //	fetch_*.go         fetch sessions, long polling, and fetching from followers
+//	*_remote.go        fetches and offset lookups that need tiered storage
 //	dead_letters.go    producing the dead letters of share groups
 //	replicate.go       the leader's side of replication
 //	bucket.go          the state of the bucket, and claiming it

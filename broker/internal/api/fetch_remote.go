@@ -32,7 +32,8 @@ func (f *pendingFetch) readRemote(t *topics.Topic, p *partition.Partition, from,
 	if x.held >= maxRemoteBytes {
 		return engine.Span{}, nil, nil
 	}
-	got, err := f.s.Tier.Log(t.Name, t.ID, out.PartitionIndex, p).TryRead(from, upper, min(fits, maxRemoteBytes/4), f.session.waiter.waker())
+	log := f.s.Tier.Log(t.Name, t.ID, out.PartitionIndex, p)
+	got, err := log.TryRead(from, upper, min(fits, maxRemoteBytes/4), f.session.waiter.waker())
 	if errors.Is(err, tier.ErrPending) {
 		x.pending = true
 		return engine.Span{}, nil, nil

@@ -190,7 +190,8 @@ func loadAhead[T any](r *Reader, s source) (typed T, err error) {
 }
 
 // objectsOf iterates over the objects that end above an offset. It ends after an error of page.
-func objectsOf(m *format.Manifest, from batch.Offset, page func(format.PageRef) (*format.Page, error)) iter.Seq2[format.Object, error] {
+func objectsOf(m *format.Manifest, from batch.Offset,
+	page func(format.PageRef) (*format.Page, error)) iter.Seq2[format.Object, error] {
 	return func(yield func(format.Object, error) bool) {
 		each := func(objects []format.Object) bool {
 			for _, o := range objects[sort.Search(len(objects), func(n int) bool { return objects[n].End > from }):] {

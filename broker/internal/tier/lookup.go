@@ -52,7 +52,8 @@ func (l Log) findRemote(ctx context.Context, at meta.Pointer, localStart batch.O
 	return engine.Timestamped{}, false, nil
 }
 
-func (l Log) findInObject(ctx context.Context, o format.Object, start batch.Offset, ms int64) (found engine.Timestamped, ok bool, err error) {
+func (l Log) findInObject(ctx context.Context, o format.Object, start batch.Offset,
+	ms int64) (found engine.Timestamped, ok bool, err error) {
 	t, err := await(ctx, func(w Waker) (*format.Table, error) { return l.table(o, w) })
 	if err != nil {
 		return found, false, err

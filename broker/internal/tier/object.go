@@ -62,7 +62,8 @@ type uploaded struct {
 
 // uploadRange uploads [from, limit) as concurrent objects, and returns them in order up to the first failure. It omits a
 // last object that is not full, unless all is set. drained reports that no batch is left.
-func (r *round) uploadRange(ctx context.Context, from, limit batch.Offset, all bool, maxObjects int) (done []uploaded, drained bool, err error) {
+func (r *round) uploadRange(ctx context.Context, from, limit batch.Offset, all bool,
+	maxObjects int) (done []uploaded, drained bool, err error) {
 	type result struct {
 		uploaded
 		err error

@@ -114,7 +114,8 @@ func (l Log) readLocal(from, end batch.Offset, maxBytes int) (out Records, err e
 }
 
 // readRemote reads from the first object that has a batch at or after from. found is false if there is none.
-func (l Log) readRemote(at meta.Pointer, from, end, localStart batch.Offset, maxBytes int, w Waker) (out Records, found bool, err error) {
+func (l Log) readRemote(at meta.Pointer, from, end, localStart batch.Offset, maxBytes int,
+	w Waker) (out Records, found bool, err error) {
 	m, err := l.manifest(at, w)
 	if err != nil {
 		return out, false, err

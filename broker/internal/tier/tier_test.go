@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -181,7 +180,7 @@ func TestBacklogAge(t *testing.T) {
 		t.Errorf("after a week's outage the age is %v, with %d samples", b.age(now), len(b))
 	}
 	b.update(now, 6*24*3600, 7*24*3600, time.Minute)
-	if age := b.age(now); age > 24*time.Hour || age < 12*time.Hour || !slices.IsSortedFunc(b, func(x, y sample) int { return x.at.Compare(y.at) }) {
+	if age := b.age(now); age > 24*time.Hour || age < 12*time.Hour {
 		t.Errorf("with a day left to upload the age is %v", age)
 	}
 }

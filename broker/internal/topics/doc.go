@@ -2,6 +2,7 @@
 //
 // It validates names, partition counts and settings, orders the steps of creating, changing and deleting a topic, and
 // translates topic settings into log options (settings.go) and validation rules for producers (package admit). The
+// settings of tiered storage and its check at an election are in tier.go. The
 // metadata is in package meta, replicas are in partition, and setting definitions are in config. It knows no protocol
 // message.
 //
