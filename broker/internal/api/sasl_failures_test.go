@@ -22,6 +22,7 @@ func TestAuthFailures(t *testing.T) {
 	var log strings.Builder
 	f := &authFailures{logger: slog.New(slog.NewTextHandler(&log, nil))}
 	r := &request{caller: caller{id: &Identity{Listener: "L"}, client: strings.Repeat("c", 30_000)}}
+	r.s = new(Server)
 	for i := range 10 * maxKinds {
 		f.log(r, fmt.Sprint(i, strings.Repeat("u", 60_000)), "wrong password")
 	}
