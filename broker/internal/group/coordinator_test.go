@@ -338,6 +338,7 @@ func FuzzLoad(f *testing.F) {
 		{record.Key{Kind: record.Classic, Group: "g"},
 			&record.ClassicValue{Generation: 1, Members: []record.ClassicMember{{ID: "m"}, {ID: "m"}}}},
 		{record.Key{Kind: record.Share, Group: "g"}, &record.ShareValue{Epoch: 1}},
+		{record.Key{Kind: record.ShareState, Group: "g"}, &record.ShareStateValue{Start: 1}},
 	} {
 		key, _ := p.key.Append(nil)
 		value, _ := record.Append(nil, p.value)
@@ -349,7 +350,7 @@ func FuzzLoad(f *testing.F) {
 		var b batch.Builder
 		b.Add(time.UnixMilli(1), key, value)
 		o := newOffsets(nil, nil)
-		if err := o.loader(&writer{}).load(b.Batch()); err != nil {
+		if err := o.loader(&writer{log: &memLog{batches: []batch.Batch{b.Batch()}}}).replay(); err != nil {
 			if !errors.Is(err, record.ErrRecord) {
 				t.Errorf("%v is not ErrRecord", err)
 			}

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -31,7 +32,7 @@ func OpenOffsets(ctx context.Context, logs Logs, now func() time.Time) (*Offsets
 	}
 	for i, l := range all {
 		o.mu.Lock()
-		err := l.log.Replay(o.loader(l).load)
+		err := o.loader(l).replay()
 		o.mu.Unlock()
 		if err != nil {
 			return nil, fmt.Errorf("committed offsets, partition %d: %w", i, err)
@@ -50,9 +51,28 @@ type loader struct {
 	writer *writer
 	cache  *offsetCache
 	loaded map[string]*loadedGroup
+	// The latest value of each share partition, by its encoded key; nil for a tombstone. A busy queue fills the log
+	// with these records, so only the latest are decoded.
+	shareStates map[string]*[]byte
 }
 
-func (o *Offsets) loader(l *writer) *loader { return &loader{l, &o.cache, o.loaded} }
+func (o *Offsets) loader(l *writer) *loader {
+	return &loader{l, &o.cache, o.loaded, map[string]*[]byte{}}
+}
+
+// replay applies the partition's log. Errors: the log's, record.ErrRecord.
+func (l *loader) replay() error {
+	if err := l.writer.log.Replay(l.load); err != nil {
+		return err
+	}
+	for key, value := range l.shareStates {
+		k, _, _ := record.DecodeKey([]byte(key)) // record has validated it
+		if err := l.group(k, *value, time.Time{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // load applies a batch. Errors: record.ErrRecord.
 func (l *loader) load(b batch.Batch) error {
@@ -73,10 +93,19 @@ func (l *loader) load(b batch.Batch) error {
 }
 
 func (l *loader) record(b batch.Batch, r batch.Record) error {
+	if latest := l.shareStates[string(r.Key)]; latest != nil {
+		if *latest = append((*latest)[:0], r.Value...); r.Value == nil {
+			*latest = nil
+		}
+		return nil
+	}
 	k, known, err := record.DecodeKey(r.Key)
 	switch {
 	case err != nil || !known:
 		return err
+	case k.Kind == record.ShareState:
+		l.shareStates[string(r.Key)] = new(bytes.Clone(r.Value))
+		return nil
 	case k.Kind != record.Offset:
 		return l.group(k, r.Value, time.UnixMilli(b.MaxTimestamp()))
 	}
