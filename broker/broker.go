@@ -292,6 +292,7 @@ func (b *Broker) serve(ctx context.Context) error {
 		conns.limit()
 	})
 	b.tasks.every(filesInterval, conns.limit)
+	b.tasks.everyWithContext(deadLettersInterval, b.coordinators.resumeDeadLetters)
 	b.sampleHistory(handlers)
 	dir := directoryMonitor{log: b.o.Logger}
 	b.tasks.every(directoryInterval, func() { dir.observe(b.health.writable()) })

@@ -33,12 +33,7 @@ func (b *Broker) sampleHistory(handlers *api.Server) {
 	if handlers.Console == nil {
 		return
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	b.tasks.running.Go(func() { // shutdown must not wait for an unreachable leader
-		<-b.tasks.draining
-		cancel()
-	})
-	b.tasks.every(observe.Interval, func() { handlers.SampleHistory(ctx) })
+	b.tasks.everyWithContext(observe.Interval, handlers.SampleHistory)
 }
 
 // serveObserve handles another broker's query for its console, which shows the text of an error.

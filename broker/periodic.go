@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"sync"
 	"time"
 )
@@ -25,6 +26,16 @@ func (r *periodicTasks) every(interval time.Duration, f func()) {
 			}
 		}
 	})
+}
+
+// everyWithContext is every for a task that calls other brokers, for which shutdown must not wait.
+func (r *periodicTasks) everyWithContext(interval time.Duration, f func(context.Context)) {
+	ctx, cancel := context.WithCancel(context.Background())
+	r.running.Go(func() {
+		<-r.draining
+		cancel()
+	})
+	r.every(interval, func() { f(ctx) })
 }
 
 // stop signals that the broker is draining and waits for the tasks to exit.

@@ -4,13 +4,16 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/brokertest"
+	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -20,7 +23,19 @@ var sharePeer = flag.String("broker.peer", "", "address of a running Kafka broke
 
 // eachShareSide runs f against a broker on a real disk, and against -broker.peer.
 func eachShareSide(b *testing.B, f func(b *testing.B, addr string)) {
-	b.Run("broker=streambus", func(b *testing.B) { f(b, brokertest.Start(b, brokertest.OnDisk()).Addr()) })
+	b.Run("broker=streambus", func(b *testing.B) {
+		// Not brokertest: its fault injection hides sendfile and the page cache from the engine.
+		c, err := config.Load(config.Sources{DataDir: b.TempDir(), Set: []string{"listeners=PLAINTEXT://127.0.0.1:0"}})
+		if err != nil {
+			b.Fatal(err)
+		}
+		running, err := broker.New(b.Context(), broker.Options{Config: c, Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			b.Fatal(err)
+		}
+		b.Cleanup(func() { _ = running.Close() })
+		f(b, running.Addr().String())
+	})
 	if *sharePeer != "" {
 		b.Run("broker=peer", func(b *testing.B) { f(b, *sharePeer) })
 	}

@@ -258,6 +258,23 @@ func TestShareFailover(t *testing.T) {
 	checkNoBugsLogged(t, c.Logs())
 }
 
+// Dead letters that were pending when their leader failed are written although no consumer returns.
+func TestShareDeadLettersResume(t *testing.T) {
+	t.Parallel()
+	c := brokertest.Start(t, brokertest.Brokers(3), spreadCoordinators)
+	cl := quickClient(t.Context(), t, c.Addrs())
+	defer cl.Close()
+	q := newWorkQueue(t, cl, "workers")
+	configureShareGroup(t, cl, q.group, "errors.deadletterqueue.topic.name=dlq.missing")
+	q.produce(cl, 8)
+	stop := q.start(t.Context(), 1, c.Addrs()...)
+	testenv.Eventually(t, "only the dead letters are left", func() bool { return shareLag(t.Context(), cl, q.group) == 2 })
+	stop()
+	c.KillLeader("jobs", 0)
+	q.configure(cl)
+	q.check(c.Addrs()...)
+}
+
 // wantShareLeaderHint checks that a follower sends a share consumer to the leader.
 func wantShareLeaderHint(t *testing.T, c *brokertest.Cluster, cl *kgo.Client) {
 	topics, err := kadm.NewClient(cl).ListTopics(t.Context(), "jobs")

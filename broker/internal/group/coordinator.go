@@ -215,7 +215,7 @@ func (c *Coordinator) restore() {
 			g.classic = Restore(c.limits, now, f.classic)
 		case f.share != nil:
 			g.share = f.share
-			g.share.StartSessions(now.Add(withDefaults(c.limits.ShareSettings, id).Session))
+			g.share.StartSessions(now, c.limits.shareTimeouts(id))
 		default:
 			continue
 		}

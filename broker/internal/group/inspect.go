@@ -29,8 +29,9 @@ type InspectedMember struct {
 // share group it is the start offset, without times.
 type TimedOffset struct {
 	Committed
-	Finished    int64 // of a share group: the offsets above the start offset that need no delivery
-	At, Changed time.Time
+	Finished       int64 // of a share group: the offsets above the start offset that need no delivery
+	Retrying, Dead int64 // of a share group: see share.Offset
+	At, Changed    time.Time
 }
 
 // RebalanceStart is the start of a rebalance.
@@ -102,7 +103,7 @@ func shareOffsets(g *share.Group, image *consumer.Image) (all []TimedOffset) {
 	for _, o := range g.Partitions.Offsets() {
 		if name, exists := image.Name(o.Topic); exists && o.Start != share.Unresolved {
 			at := Committed{TopicPartition: TopicPartition{name, o.Partition}, Offset: batch.Offset(o.Start)}
-			all = append(all, TimedOffset{Committed: at, Finished: o.Finished})
+			all = append(all, TimedOffset{Committed: at, Finished: o.Finished, Retrying: o.Retrying, Dead: o.Dead})
 		}
 	}
 	return all
@@ -138,7 +139,7 @@ func (o *Offsets) timed(group string) (all []TimedOffset) {
 	g := o.cache.get(group)
 	for _, tp := range g.partitions(false) {
 		if s := g.offsets[tp]; !s.recreated(now) {
-			all = append(all, TimedOffset{s.Committed, 0, time.UnixMilli(s.committedMs), time.UnixMilli(s.changedMs)})
+			all = append(all, TimedOffset{Committed: s.Committed, At: time.UnixMilli(s.committedMs), Changed: time.UnixMilli(s.changedMs)})
 		}
 	}
 	return all

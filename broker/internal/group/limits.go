@@ -117,6 +117,11 @@ func (l *Limits) image() *consumer.Image {
 	return l.Topics()
 }
 
+func (l *Limits) shareTimeouts(id string) share.Timeouts {
+	s := withDefaults(l.ShareSettings, id)
+	return share.Timeouts{Session: s.Session, Interval: s.Heartbeat}
+}
+
 func (l *Limits) shareTopics() share.Topics {
 	return share.Topics{Image: l.image(), Brokers: l.Brokers}
 }

@@ -85,7 +85,7 @@ func failed[T any](err error) *Reply[Result[T]] {
 	return r
 }
 
-// Heartbeat handles a ShareGroupHeartbeat, and fills in h.Session and h.MaxSize. A joining member creates the group.
+// Heartbeat handles a ShareGroupHeartbeat, and fills in h.Timeouts and h.MaxSize. A joining member creates the group.
 // Errors: ErrInvalidRequest, ErrInvalidGroup, ErrNotFound, ErrUnknownMember, ErrFencedEpoch, ErrMaxSize.
 func (s Shares) Heartbeat(id string, h share.Heartbeat) *Reply[Result[HeartbeatResult]] {
 	l := &s.c.limits
@@ -96,14 +96,13 @@ func (s Shares) Heartbeat(id string, h share.Heartbeat) *Reply[Result[HeartbeatR
 	if err := cmp.Or(checkNames(names...), h.Check()); err != nil {
 		return failed[HeartbeatResult](err)
 	}
-	settings := withDefaults(l.ShareSettings, id)
-	h.Session, h.MaxSize = settings.Session, l.ShareMaxSize
+	h.Timeouts, h.MaxSize = l.shareTimeouts(id), l.ShareMaxSize
 	if h.Epoch == consumer.LeaveEpoch {
-		settings.Heartbeat = 0
+		h.Interval = 0
 	}
 	return changeShare(s.c, id, h.Epoch == consumer.JoinEpoch, func(g *share.Group) (HeartbeatResult, []consumer.Record, error) {
 		result, records, err := g.Heartbeat(time.Now(), l.shareTopics(), h)
-		return HeartbeatResult{Result: result, Interval: settings.Heartbeat}, records, err
+		return HeartbeatResult{Result: result, Interval: h.Interval}, records, err
 	})
 }
 

@@ -14,6 +14,7 @@ type Cause string
 // The causes, in the order in which Diagnose checks them.
 const (
 	NoMembers       Cause = "no members"
+	DeadLetters     Cause = "dead letters"
 	Rebalancing     Cause = "rebalancing"
 	Unassigned      Cause = "unassigned"
 	RecordsDeleted  Cause = "records deleted"
@@ -47,7 +48,9 @@ const (
 
 // Diagnose returns the first cause that applies to a group, whose Partitions and totals are set.
 func Diagnose(g *Group) Diagnosis {
-	for _, rule := range []func(*Group) *Diagnosis{noMembers, rebalancing, unassigned, recordsDeleted, openTransaction, throttled, stuck} {
+	for _, rule := range []func(*Group) *Diagnosis{
+		noMembers, deadLetters, rebalancing, unassigned, recordsDeleted, openTransaction, throttled, stuck,
+	} {
 		if d := rule(g); d != nil {
 			return *d
 		}
@@ -102,6 +105,18 @@ func noMembers(g *Group) *Diagnosis {
 	return &Diagnosis{Cause: NoMembers, Problem: true, Record: p.record(),
 		Text:   fmt.Sprintf("The group has no members, and its lag is %s.", records(g.Lag)),
 		Advice: "Start its consumers. If they are running, look for them among the refused clients."}
+}
+
+// deadLetters finds a queue that makes no progress while dead letters are pending. A working one has some briefly.
+func deadLetters(g *Group) *Diagnosis {
+	p, n := g.worst(func(p PartitionLag) bool { return p.Dead > 0 && p.Behind >= stuckAfter })
+	if p == nil || g.Out > 0 || g.Period < 3*Interval {
+		return nil
+	}
+	return &Diagnosis{Cause: DeadLetters, Problem: true, Record: p.record(),
+		Text: fmt.Sprintf("Partition %s%s cannot write the dead letters of %s.", p.name(), others(n), records(p.Dead)),
+		Advice: "Check that the group's errors.deadletterqueue.topic.name exists and has errors.deadletterqueue.group.enable=true. " +
+			"The partition's leader logs the reason."}
 }
 
 func rebalancing(g *Group) *Diagnosis {

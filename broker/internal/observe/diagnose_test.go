@@ -53,6 +53,10 @@ func TestDiagnose(t *testing.T) {
 			Stuck, true, "Partition orders-4 is stuck at offset 100: billing-2 (10.0.0.7) has not committed for 3m 10s."},
 		{func(g *Group, p *PartitionLag) { halted(p); p.Age = 0; g.Partitions = append(g.Partitions, *p) },
 			Stuck, true, "Partition orders-4 (and 1 more) is stuck at offset 100: billing-2 (10.0.0.7) has committed the same offset for 3m 10s."},
+		{func(g *Group, p *PartitionLag) { behind(p); g.Share, g.Out, p.Dead = true, 0, 2000 },
+			DeadLetters, true, "Partition orders-4 cannot write the dead letters of 2,000 records."},
+		{func(g *Group, p *PartitionLag) { behind(p); g.Share, g.In, p.Dead = true, 900, 2 }, // they are being written
+			CatchingUp, false, "The group is 3m 10s behind and will catch up in about 6m 20s."},
 		{func(_ *Group, p *PartitionLag) { p.Position = Position{} },
 			LagUnknown, true, "The lag of partition orders-4 is unknown, because its leader did not report it."},
 		{func(_ *Group, p *PartitionLag) { p.Offset = -1 },

@@ -108,6 +108,8 @@ type Commit struct {
 	Partition  int32         `json:"Partition"`
 	Offset     int64         `json:"Offset"`     // -1: none
 	Finished   int64         `json:"Finished"`   // of a share group: offsets above Offset that need no delivery
+	Retrying   int64         `json:"Retrying"`   // of a share group: offsets that wait for another attempt
+	Dead       int64         `json:"Dead"`       // of a share group: offsets that wait for their dead letters
 	Age        time.Duration `json:"Age"`        // since the last commit
 	Unchanged  time.Duration `json:"Unchanged"`  // since a commit last changed the offset
 	Owner      int           `json:"Owner"`      // index into Members, or -1; in a share group, one of several

@@ -65,17 +65,9 @@ func (p *sharePartition) candidate(f *fetch, gate *Commit, from, upper batch.Off
 // may continue there. The caller holds the turn.
 func (p *sharePartition) acquireRange(ctx context.Context, f *fetch, want window.Range, upper batch.Offset,
 	out *Result) (next batch.Offset, more bool, err error) {
-	wanted := min(want.Len(), f.claim.Records)
-	if wanted < p.batchLen { // a read that ends within the first batch would find nothing
-		wanted = 1
-	}
-	want.Next = want.First + batch.Offset(wanted)
-	c, err := p.log.read(ctx, f.waker(), want, upper, f.bytes, f.settings.ReadCommitted, p.batches)
+	c, cached, err := p.read(ctx, f, want, upper)
 	if err != nil {
 		return 0, false, err
-	}
-	if p.batches = c.batches; len(c.batches) > 0 {
-		p.batchLen = c.batches[len(c.batches)-1].Len()
 	}
 	before := f.claim.Records
 	if c.Size() <= f.bytes || !f.acquired { // the first batch is sent whatever its size (KIP-74)
@@ -90,7 +82,37 @@ func (p *sharePartition) acquireRange(ctx context.Context, f *fetch, want window
 		c.Release()
 		return c.Range.Next, more, nil
 	}
+	if cached != nil {
+		c.Span = cached.excerpt(window.Range{First: want.First, Next: out.Acquired[len(out.Acquired)-1].Next})
+	}
 	out.Spans, f.bytes, f.acquired = append(out.Spans, c.Span), f.bytes-c.Size(), true
 	p.log.Traffic.Sent(c.Size())
 	return c.Range.Next, more && f.bytes > 0, nil
+}
+
+// read reads the beginning of want. If it returns a cached batch, the chunk covers that batch and has no span yet. The
+// caller holds the turn.
+func (p *sharePartition) read(ctx context.Context, f *fetch, want window.Range, upper batch.Offset) (chunk, *cachedBatch, error) {
+	cached := p.cachedFor(f, want.First)
+	if cached == nil {
+		wanted := min(want.Len(), f.claim.Records)
+		if wanted < p.batchLen { // a read that ends within the first batch would find nothing
+			wanted = 1
+		}
+		want.Next = want.First + batch.Offset(wanted)
+		c, err := p.log.read(ctx, f.waker(), want, upper, f.bytes, f.settings.ReadCommitted, p.batches)
+		if err != nil {
+			return chunk{}, nil, err
+		}
+		if p.batches = c.batches; len(c.batches) > 0 {
+			p.batchLen = c.batches[len(c.batches)-1].Len()
+		}
+		p.cache(f, &c)
+		if cached = p.cachedFor(f, want.First); cached == nil {
+			return c, nil, nil
+		}
+		c.Release()
+	}
+	p.batches = append(p.batches[:0], cached.Batch)
+	return chunk{Range: window.Range{First: want.First, Next: cached.Next}, batches: p.batches}, cached, nil
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/share/state"
 	"github.com/streambus/streambus/broker/internal/share/window"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
@@ -29,6 +30,20 @@ const (
 var causes = map[window.State]string{
 	window.Rejected:  "Offset rejected by client.",
 	window.Exhausted: "Offset delivery count exceeded the threshold.",
+}
+
+// ResumeDeadLetters opens a share partition whose saved state has dead letters, unless it is open. They would otherwise
+// wait for a consumer after a restart or a leader change. It does not block. Errors: ErrPartitionLimit,
+// partition.ErrNotLeader, partition.ErrClosed.
+func (m *Manager) ResumeDeadLetters(key state.Key, from Source) error {
+	if m.find(key) != nil {
+		return nil
+	}
+	p, _, err := m.attach(key, from)
+	if err == nil {
+		time.AfterFunc(SaveTimeout, func() { p.detach() }) // once it is open, its dead letters keep it open
+	}
+	return err
 }
 
 // writeDeadLetters runs until no offset is Dead. It never gives up (S10): Dead offsets count as unfinished, so a broken

@@ -7,6 +7,7 @@
 //	fetch.go        a fetch over a session's partitions, and its long poll
 //	partition.go    one share partition: its window, timer and waiting fetches
 //	acquire.go      reading batches and locking their offsets
+//	excerpt.go      sending a few records of a large batch
 //	persist.go      Open and Save
 //	deadletter.go   writing dead letters (KIP-1191)
 //	log.go          everything that a share partition reads from its log

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/config"
@@ -58,6 +59,8 @@ type Manager struct {
 	o        Options
 	running  sync.WaitGroup
 	counters counters
+
+	cachedBytes atomic.Int64 // of the share partitions' cached batches
 
 	mu         sync.Mutex
 	sessions   map[SessionID]*Session

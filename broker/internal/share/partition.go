@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/config"
@@ -29,6 +30,8 @@ type sharePartition struct {
 	turn     chan struct{}  // held by the one fetch that reads, so that no two read the same range; guards these two:
 	batches  []window.Batch // scratch space
 	batchLen int64          // offsets in the last batch read
+
+	cached atomic.Pointer[cachedBatch] // for excerpts; may be nil
 
 	mu       sync.Mutex
 	w        *window.Window // nil until it is open
@@ -247,6 +250,7 @@ func (p *sharePartition) watch() {
 		timer.Stop()
 		p.log.CancelAwait(role)
 		p.log.CancelAwait(p.records)
+		p.setCached(nil)
 		p.m.remove(p)
 	}()
 	for role.Wake(); ; {
@@ -274,6 +278,7 @@ func (p *sharePartition) watch() {
 func (p *sharePartition) tick() time.Duration {
 	s, logStart, now := p.m.settings(p.key.Group), p.log.start(), time.Now()
 	next := now.Add(tickInterval)
+	p.expireCached(now)
 	_ = p.update(&s, func(w *window.Window) error { // it may not be open yet
 		w.Expire(now, &s.policy)
 		w.Trim(logStart)

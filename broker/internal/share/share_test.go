@@ -3,6 +3,7 @@ package share
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/share/state"
 	"github.com/streambus/streambus/broker/internal/share/window"
+	"github.com/streambus/streambus/broker/internal/topics/admit"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
 )
@@ -404,6 +406,50 @@ func TestPersistence(t *testing.T) {
 	})
 }
 
+func TestExcerpts(t *testing.T) {
+	for _, c := range []batch.Codec{batch.None, batch.Snappy} {
+		inBubble(t, func(n *node) {
+			var b batch.Builder
+			values := make([]string, 100)
+			for i := range values {
+				values[i] = rand.Text() + rand.Text() + rand.Text() + strings.Repeat("x", i)
+				b.Add(time.Now(), nil, []byte(values[i]))
+			}
+			stored := b.Batch()
+			if c != batch.None {
+				packed, _ := codec.Encode(make([]byte, batch.HeaderSize), c, stored.Records())
+				stored = stored.Recoded(packed, c)
+			}
+			n.produce(0, 1, 5)
+			n.write(0, stored)
+			a := n.join("a", 1)
+			a.fetch(5, "0-4#1")
+			fetch := func(records int, want string) { // the acquired ranges, and the offsets that were sent
+				n.t.Helper()
+				out := a.Fetch(n.t.Context(), a.options(records, time.Second))[0]
+				data, _ := out.Spans[0].AppendTo(nil)
+				out.Spans[0].Release()
+				n.fails("check", batch.Batch(data).Check(), nil)
+				var sent []batch.Offset
+				n.fails("decode", admit.Any.EachRecord(data, func(r batch.Record) bool {
+					sent = append(sent, r.Offset)
+					return string(r.Value) == values[r.Offset-5]
+				}), nil)
+				n.equal("fetch", fmt.Sprint(out.Acquired, sent[0], sent[len(sent)-1], len(sent)), want)
+			}
+			fetch(1, "[{{5 6} 1}] 5 5 1")
+			fetch(3, "[{{6 9} 1}] 6 8 3")
+			a.ack(7, 7, release)
+			fetch(2, "[{{7 8} 2} {{9 10} 1}] 7 9 3")
+			fetch(93, "[{{10 103} 1}] 5 104 100")
+			fetch(5, "[{{103 105} 1}] 103 104 2")
+			n.equal("cached", n.cachedBytes.Load() > 0, true)
+			time.Sleep(3 * tickInterval)
+			n.equal("cached bytes", n.cachedBytes.Load(), 0)
+		})
+	}
+}
+
 func TestDeadLetters(t *testing.T) {
 	enable := func(n *node, copies bool) *member {
 		n.configure(func(s *config.Share) { s.DeadLetterTopic, s.CopyRecord, s.DeliveryLimit = "dlq.jobs", copies, 2 })
@@ -429,8 +475,8 @@ func TestDeadLetters(t *testing.T) {
 			b.Add(time.Now(), []byte("c"), []byte("accepted"))
 			b.Add(time.Now(), []byte("d"), []byte(strings.Repeat("x", 600)))
 			plain := b.Batch()
-			packed, _ := codec.Encode(make([]byte, batch.HeaderSize), batch.Zstd, plain.Records())
-			n.write(0, plain.Recoded(packed, batch.Zstd))
+			packed, _ := codec.Encode(make([]byte, batch.HeaderSize), batch.Snappy, plain.Records())
+			n.write(0, plain.Recoded(packed, batch.Snappy))
 			a := enable(n, true)
 			a.fetch(6, "0-5#1")
 			n.fails("trim", n.logs[0].Trim(1), nil)
@@ -454,6 +500,28 @@ func TestDeadLetters(t *testing.T) {
 			time.Sleep(maxRetry)
 			n.equal("letters", n.sink.all(), "[0 #1 rejected k=v0[] 1 #1 rejected k=v1[]]")
 			n.join("b", 1).fetch(3, "2-2#1")
+		},
+		"a new leader writes pending letters without a consumer": func(n *node) {
+			n.sink.fail(true)
+			n.produce(0, 1, 2)
+			a := enable(n, false)
+			a.fetch(2, "0-1#1")
+			a.ack(0, 1, reject, release)
+			a.disconnect()
+			n.failOver()
+			n.sink.fail(false)
+			n.store.with(func() {
+				o := n.store.state.Offsets()[0]
+				n.equal("retrying and dead", []int64{o.Retrying, o.Dead}, "[1 1]")
+			})
+			n.store.delay = 2 * tickInterval
+			for range 2 {
+				n.fails("resume", n.ResumeDeadLetters(a.key(TopicPartition{Topic: topicID}), Source{"jobs", &admit.Any, n.logs[0]}), nil)
+			}
+			time.Sleep(time.Minute)
+			n.equal("letters", n.sink.all(), "[0 #1 rejected =[]]")
+			n.equal("start", n.stored(), 1)
+			n.equal("partitions", n.Stats().Partitions, "[]")
 		},
 		"a letter is written only after its cause is saved": func(n *node) {
 			n.produce(0, 1, 1)

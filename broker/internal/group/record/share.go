@@ -3,7 +3,7 @@ package record
 // ShareValue is the epoch of a share group.
 type ShareValue struct {
 	Epoch        int32
-	MetadataHash int64 // of the subscribed topics
+	MetadataHash int64 // of the subscribed topics and the silent members
 }
 
 func (*ShareValue) versions() (highest, written, flexible int16) { return 0, 0, 0 }

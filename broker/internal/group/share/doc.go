@@ -8,13 +8,13 @@
 //	restore.go     rebuilds a Group from its records
 //
 // Record locks belong to sessions on the partition leaders, not to members, and any number of members may consume a
-// partition. So assignments need no reconciliation and are not stored. They are a function of the members and the
-// topics, and the group epoch rises whenever either changes.
+// partition. So assignments need no reconciliation and are not stored. They are a function of the members, of which
+// of them are silent, and of the topics. The group epoch rises whenever any of these changes.
 //
 // # Invariants
 //
-//	H1  Every partition of a subscribed topic is assigned to at least one subscriber, and every subscriber gets at
-//	    least one of its partitions.
+//	H1  Every partition of a subscribed topic is assigned to at least one subscriber, and to one that is not
+//	    silent if there is any. Every subscriber gets at least one of the topic's partitions.
 //	H2  A member's assignment is the same throughout a group epoch, also after a coordinator failover.
 //	H3  A partition has a state before it is first assigned.
 //	H4  After an Open, a reset or a deletion, no Save with an earlier token succeeds.

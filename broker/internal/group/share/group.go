@@ -39,7 +39,7 @@ type Group struct {
 	Partitions Partitions
 
 	epoch       int32
-	hash        int64 // of the subscribed topics, as of epoch
+	hash        int64 // hashOf, as of epoch
 	members     map[string]*member
 	subscribers map[string]int // the number of members, by topic name
 	reasons     consumer.Reasons
@@ -49,6 +49,20 @@ type member struct {
 	record.ShareMemberValue       // Topics is sorted and immutable
 	epoch                   int32 // of the latest response
 	deadline                time.Time
+	silentAt                time.Time // not after deadline
+	silent                  bool      // it has missed heartbeats, so the others cover its partitions
+}
+
+// Timeouts are a group's session timeout and heartbeat interval.
+type Timeouts struct{ Session, Interval time.Duration }
+
+// silentAfter is the number of heartbeat intervals after which a member is silent. Sharing its partitions is harmless if
+// it is alive after all, so this need not be as cautious as the session timeout.
+const silentAfter = 2
+
+// renew starts a member's timeouts again.
+func (m *member) renew(now time.Time, t Timeouts) {
+	m.deadline, m.silentAt = now.Add(t.Session), now.Add(min(silentAfter*t.Interval, t.Session))
 }
 
 func (m *member) label(id string) string { return consumer.Label(id, "", m.ClientID, m.ClientHost) }
@@ -92,8 +106,8 @@ type Heartbeat struct {
 	Rack                 *string
 	Topics               []string
 	ClientID, ClientHost string
-	Session              time.Duration // the session timeout
-	MaxSize              int           // of the group
+	MaxSize              int // of the group
+	Timeouts
 }
 
 // Check validates a heartbeat independently of the group's state. Errors: consumer.ErrInvalidRequest.
@@ -127,7 +141,11 @@ func (g *Group) Heartbeat(now time.Time, topics Topics, h Heartbeat) (consumer.R
 		return consumer.Result{Member: h.Member, Epoch: h.Epoch}, append(records, g.bump(g.hashOf(topics))), nil
 	}
 	m, changed, resubscribed := g.update(h)
-	if resubscribed {
+	wasSilent := m.silent
+	if m.silent = false; wasSilent {
+		g.reasons.Add(m.label(h.Member) + " sends heartbeats again")
+	}
+	if resubscribed || wasSilent {
 		hash = g.hashOf(topics)
 	}
 	records = append(records, g.Partitions.create(topics.Image, m.Topics, Unresolved)...)
@@ -138,7 +156,8 @@ func (g *Group) Heartbeat(now time.Time, topics Topics, h Heartbeat) (consumer.R
 	if resubscribed || hash != g.hash {
 		records = append(records, g.bump(hash))
 	}
-	m.epoch, m.deadline = g.epoch, now.Add(h.Session)
+	m.epoch = g.epoch
+	m.renew(now, h.Timeouts)
 	result := consumer.Result{Member: h.Member, Epoch: g.epoch}
 	if h.Epoch != g.epoch || h.Topics != nil { // a client repeats its subscription after it lost a response
 		result.Assigned, result.HasAssignment = g.assignment(topics, h.Member), true
@@ -208,9 +227,21 @@ func (g *Group) bump(hash int64) consumer.Record {
 	return g.record()
 }
 
-// hashOf summarizes the subscribed topics that exist. It is 0 if there are none.
+// hashOf summarizes what assignments depend on, other than the stored members: the subscribed topics that exist, and
+// which members are silent. A new coordinator knows no silent member, so it starts a new epoch if there was one (H2).
 func (g *Group) hashOf(topics Topics) (sum int64) {
 	var b []byte
+	add := func() {
+		h := fnv.New64a()
+		h.Write(b)
+		sum += int64(h.Sum64()) // in any order
+	}
+	for id, m := range g.members {
+		if m.silent {
+			b = append(b[:0], id...)
+			add()
+		}
+	}
 	for name := range g.subscribers {
 		t, ok := topics.Topic(name)
 		if !ok {
@@ -220,9 +251,7 @@ func (g *Group) hashOf(topics Topics) (sum int64) {
 		for _, broker := range topics.brokers(t) {
 			b = binary.BigEndian.AppendUint32(b, uint32(broker))
 		}
-		h := fnv.New64a()
-		h.Write(b)
-		sum += int64(h.Sum64()) // in any order
+		add()
 	}
 	return sum
 }
@@ -235,43 +264,55 @@ func (g *Group) assignment(topics Topics, id string) (all []consumer.TopicPartit
 			continue
 		}
 		brokers := topics.brokers(t)
-		for _, p := range slice(byBroker(brokers), brokers, g.rank(id, name), g.subscribers[name]) {
+		rank, n := g.rank(id, name)
+		for _, p := range slice(byBroker(brokers), brokers, rank, n) {
 			all = append(all, consumer.TopicPartition{Topic: t.ID, Partition: p})
 		}
 	}
 	return all
 }
 
-// rank returns a member's position among the subscribers of a topic, ordered by ID.
-func (g *Group) rank(id, topic string) (n int) {
+// rank returns a member's position among the n subscribers that divide a topic, ordered by ID. Those that are not silent
+// divide all of it among themselves.
+func (g *Group) rank(id, topic string) (rank, n int) {
+	silent := g.members[id].silent
 	for other, m := range g.members {
-		if _, subscribed := slices.BinarySearch(m.Topics, topic); subscribed && other < id {
-			n++
+		if _, subscribed := slices.BinarySearch(m.Topics, topic); subscribed && (silent || !m.silent) {
+			if n++; other < id {
+				rank++
+			}
 		}
 	}
-	return n
+	return rank, n
 }
 
-// Deadline returns when the next session expires.
+// Deadline returns when the next member becomes silent, or its session expires.
 func (g *Group) Deadline() (at time.Time, ok bool) {
 	for _, m := range g.members {
-		if !ok || m.deadline.Before(at) {
-			at, ok = m.deadline, true
+		next := m.silentAt
+		if m.silent {
+			next = m.deadline
+		}
+		if !ok || next.Before(at) {
+			at, ok = next, true
 		}
 	}
 	return at, ok
 }
 
-// Tick removes the members whose sessions have expired, and the state of deleted topics.
+// Tick notes the silent members, and removes those whose sessions have expired and the state of deleted topics.
 func (g *Group) Tick(now time.Time, topics Topics) []consumer.Record {
 	hash, records := g.refresh(topics)
-	before := len(g.members)
+	changed := hash != g.hash
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
-		if !now.Before(g.members[id].deadline) {
-			records = append(records, g.remove(id, "sent no heartbeat within the session timeout"))
+		if m := g.members[id]; !now.Before(m.deadline) {
+			records, changed = append(records, g.remove(id, "sent no heartbeat within the session timeout")), true
+		} else if !m.silent && !now.Before(m.silentAt) {
+			m.silent, changed = true, true
+			g.reasons.Add(m.label(id) + " missed its heartbeats")
 		}
 	}
-	if len(g.members) < before || hash != g.hash {
+	if changed {
 		records = append(records, g.bump(g.hashOf(topics)))
 	}
 	return append(records, g.Partitions.dropDeleted(topics.Image)...)

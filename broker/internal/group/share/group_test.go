@@ -18,6 +18,8 @@ import (
 
 const session = 10 * time.Second
 
+var timeouts = Timeouts{Session: session, Interval: session / 6}
+
 // harness runs a Group and replays its records, as a coordinator and its successor do.
 type harness struct {
 	t      rapid.TB
@@ -51,7 +53,7 @@ func (h *harness) failover() {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	g.StartSessions(h.now.Add(session))
+	g.StartSessions(h.now, timeouts)
 	if !reflect.DeepEqual(g.Partitions.Offsets(), h.g.Partitions.Offsets()) || g.epoch != h.g.epoch || g.Len() != h.g.Len() {
 		h.t.Fatalf("restored %+v from %+v", g, h.g)
 	}
@@ -71,7 +73,7 @@ func (h *harness) grow(name string, more int32) consumer.ID {
 }
 
 func (h *harness) heartbeat(member string, epoch int32, topics ...string) (consumer.Result, error) {
-	r, records, err := h.g.Heartbeat(h.now, h.topics, Heartbeat{Member: member, Epoch: epoch, Topics: topics, Session: session, MaxSize: 4})
+	r, records, err := h.g.Heartbeat(h.now, h.topics, Heartbeat{Member: member, Epoch: epoch, Topics: topics, Timeouts: timeouts, MaxSize: 4})
 	h.write(records...)
 	return r, err
 }
@@ -149,8 +151,10 @@ func TestMembersConverge(t *testing.T) {
 			"delete":   func(t *rapid.T) { h.topics.Image = h.topics.Without(1, names.Draw(t, "topic")) },
 			"failover": func(*rapid.T) { h.failover() },
 		})
-		for _, id := range slices.Sorted(maps.Keys(clients)) {
-			beat(id, clients[id], nil, false)
+		for range 2 { // a silent member's heartbeat changes the others' assignments
+			for _, id := range slices.Sorted(maps.Keys(clients)) {
+				beat(id, clients[id], nil, false)
+			}
 		}
 		want, got := map[consumer.TopicPartition]bool{}, map[consumer.TopicPartition]bool{}
 		for id, c := range clients {
@@ -171,6 +175,41 @@ func TestMembersConverge(t *testing.T) {
 			t.Fatalf("H1: assigned %v, want %v", got, want)
 		}
 	})
+}
+
+// The others take over the broker of a crashed member long before its session expires, and give it back if it returns.
+func TestSilentMember(t *testing.T) {
+	h, epochs := newHarness(t), map[string]int32{}
+	h.topics.Brokers = func(consumer.ID) []int32 { return []int32{1, 2, 3} }
+	h.grow("jobs", 3)
+	beat := func(want string, members ...string) {
+		t.Helper()
+		var got [][]int32
+		for _, id := range members {
+			r, err := h.heartbeat(id, epochs[id], "jobs")
+			if epochs[id], got = r.Epoch, append(got, nil); err != nil {
+				t.Fatal(err)
+			}
+			for _, tp := range r.Assigned {
+				got[len(got)-1] = append(got[len(got)-1], tp.Partition)
+			}
+		}
+		if fmt.Sprint(got) != want {
+			t.Fatalf("%v have %v, want %s", members, got, want)
+		}
+	}
+	beat("[[0 1 2] [1 2] [2]]", "a", "b", "c")
+	began := h.now
+	h.now = h.now.Add(timeouts.Interval)
+	beat("[[0] [1]]", "a", "b")
+	if h.now, _ = h.g.Deadline(); h.now.Sub(began) != 2*timeouts.Interval {
+		t.Fatalf("the deadline is after %v", h.now.Sub(began))
+	}
+	h.write(h.g.Tick(h.now, h.topics)...)
+	if beat("[[0] [1 2]]", "a", "b"); h.g.Len() != 3 {
+		t.Fatal("a member was removed before its session timeout")
+	}
+	beat("[[2] [1]]", "c", "b")
 }
 
 func TestSlices(t *testing.T) {

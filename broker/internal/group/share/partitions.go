@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/consumer"
 	"github.com/streambus/streambus/broker/internal/group/record"
 	"github.com/streambus/streambus/broker/internal/share/state"
+	"github.com/streambus/streambus/broker/internal/share/window"
 )
 
 // Unresolved is the start offset of a share partition until its leader applies share.auto.offset.reset.
@@ -99,6 +100,8 @@ type Offset struct {
 	Start       int64 // or Unresolved
 	Finished    int64 // the number of finished offsets above Start
 	LeaderEpoch int32 // the latest in which the share partition was opened, or -1
+
+	Retrying, Dead int64 // the numbers of offsets that wait for another attempt, and for their dead letters
 }
 
 // Offsets returns the position in every partition, sorted by topic ID and partition.
@@ -106,7 +109,10 @@ func (p *Partitions) Offsets() (all []Offset) {
 	for _, topic := range p.topics() {
 		for _, i := range slices.Sorted(maps.Keys(p.byTopic[topic])) {
 			v := p.byTopic[topic][i]
-			all = append(all, Offset{consumer.TopicPartition{Topic: topic, Partition: i}, v.Start, v.Finished, v.LeaderEpoch})
+			o := Offset{TopicPartition: consumer.TopicPartition{Topic: topic, Partition: i},
+				Start: v.Start, Finished: v.Finished, LeaderEpoch: v.LeaderEpoch}
+			o.Retrying, o.Dead = window.Failed(v.Runs)
+			all = append(all, o)
 		}
 	}
 	return all

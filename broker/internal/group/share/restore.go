@@ -10,7 +10,7 @@ import (
 )
 
 // Stored accumulates a group's records during a load. The latest record of a key wins, and keys may come in any order.
-// It decodes only the latest, because every acknowledgement writes one. The zero value is ready to use.
+// The zero value is ready to use.
 type Stored struct {
 	values map[record.Key][]byte // the keys have no group
 }
@@ -29,7 +29,7 @@ func (s *Stored) Apply(k record.Key, value []byte) {
 	case s.values == nil:
 		s.values = map[record.Key][]byte{k: bytes.Clone(value)}
 	default:
-		s.values[k] = append(s.values[k][:0], value...)
+		s.values[k] = bytes.Clone(value)
 	}
 }
 
@@ -60,9 +60,10 @@ func (s *Stored) Restore() (*Group, error) {
 	return g, nil
 }
 
-// StartSessions gives every member of a restored group a new session that lasts until deadline.
-func (g *Group) StartSessions(deadline time.Time) {
+// StartSessions gives every member of a restored group a new session.
+func (g *Group) StartSessions(now time.Time, t Timeouts) {
 	for _, m := range g.members {
-		m.epoch, m.deadline = g.epoch, deadline
+		m.epoch = g.epoch
+		m.renew(now, t)
 	}
 }

@@ -50,6 +50,8 @@ const (
 
 	CallSchemaFetch int8 = 20 // SchemaFetch -> SchemaRecords; the leader of _schemas
 	CallSchemaWrite int8 = 21 // SchemaWrite -> SchemaResult; the leader of _schemas
+
+	CallSharePending int8 = 24 // ShareGroup -> ShareKeys, those with dead letters to write; the group's coordinator
 )
 
 // Encode returns the JSON body of a message.

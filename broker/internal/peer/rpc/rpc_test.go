@@ -81,6 +81,8 @@ var samples = map[int8][2]any{
 	CallShareOpen:   {ShareOpen{shareKey, 4, 10}, ShareOpened{ShareDone, 1<<63 + 1, shareState}},
 	CallShareSave:   {ShareSaves{{shareKey, 1<<63 + 1, 5, shareState}}, ShareResults{ShareDone, ShareFenced, ShareNotFound, ShareUnavailable}},
 
+	CallSharePending: {ShareGroup{shareKey.Group}, ShareKeys{shareKey}},
+
 	CallSchemaFetch: {SchemaFetch{Topic: meta.UUID{7}, From: 5, Wait: true, Barrier: true},
 		SchemaRecords{Batches: []byte("batches"), Next: 8, End: 9, Settled: true}},
 	CallSchemaWrite: {SchemaWrite{Caller: caller, Op: "register", Subject: "orders-value", Version: 2, Value: `{"id":1}`,

@@ -8,6 +8,16 @@ func (ShareOpen) message()    {}
 func (ShareOpened) message()  {}
 func (ShareSaves) message()   {}
 func (ShareResults) message() {}
+func (ShareGroup) message()   {}
+func (ShareKeys) message()    {}
+
+// ShareGroup identifies a share group.
+type ShareGroup struct {
+	Group []byte `json:"Group"`
+}
+
+// ShareKeys lists share partitions.
+type ShareKeys []ShareKey
 
 // ShareKey identifies a share partition.
 type ShareKey struct {

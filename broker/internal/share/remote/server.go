@@ -19,9 +19,16 @@ type Server struct {
 	Groups *coordinators.Directory[*group.Coordinator]
 }
 
-// Handle handles rpc.CallShareOpen and rpc.CallShareSave. Errors: peer.RemoteError.
+// Handle handles rpc.CallShareOpen, rpc.CallShareSave and rpc.CallSharePending. Errors: peer.RemoteError.
 func (s Server) Handle(ctx context.Context, call int8, body []byte) ([]byte, error) {
-	if call == rpc.CallShareOpen {
+	switch call {
+	case rpc.CallSharePending:
+		var g rpc.ShareGroup
+		if err := rpc.Decode(body, &g); err != nil {
+			return nil, peer.Reject(wire.CodeInvalidRequest, err)
+		}
+		return rpc.Encode(s.pendingDeadLetters(string(g.Group))), nil
+	case rpc.CallShareOpen:
 		var o rpc.ShareOpen
 		if err := rpc.Decode(body, &o); err != nil {
 			return nil, peer.Reject(wire.CodeInvalidRequest, err)

@@ -102,5 +102,20 @@ func Decode(start batch.Offset, runs []byte, now time.Time, p *Policy) (*Window,
 	return w, nil
 }
 
+// Failed counts the offsets of stored runs that have failed: those that will be delivered again, and those that wait
+// for their dead letters. Corrupt runs have none.
+func Failed(runs []byte) (retrying, dead int64) {
+	w, err := Decode(0, runs, time.Time{}, new(Policy))
+	if err != nil {
+		return 0, 0
+	}
+	for _, r := range w.runs {
+		if r.State == Available && r.Count > 0 {
+			retrying += r.Len()
+		}
+	}
+	return retrying, w.counts.Dead
+}
+
 // maxOffset leaves room to add to an offset.
 const maxOffset batch.Offset = 1 << 62

@@ -158,7 +158,12 @@ func classify(err error) error {
 
 // EachRecord calls f for the records of a stored batch, until f returns false. It decompresses them within the same
 // budget as Admit, so f must not block. Errors: ErrRecord, ErrDecompressedSize.
-func (r *Rules) EachRecord(b batch.Batch, f func(batch.Record) bool) (err error) {
+func (r *Rules) EachRecord(b batch.Batch, f func(batch.Record) bool) error {
+	return r.WithPlain(b, func(plain batch.Batch) error { return plain.Each(f) })
+}
+
+// WithPlain is EachRecord for a caller that needs the whole decompressed batch, which is valid only during the call.
+func (r *Rules) WithPlain(b batch.Batch, f func(plain batch.Batch) error) (err error) {
 	if b.Codec() != batch.None {
 		o := decompressors.Get().(*decompressor)
 		defer o.free()
@@ -169,7 +174,7 @@ func (r *Rules) EachRecord(b batch.Batch, f func(batch.Record) bool) (err error)
 		}
 		b = o.plain
 	}
-	if err := b.Each(f); err != nil {
+	if err := f(b); err != nil {
 		return classify(err)
 	}
 	return nil
