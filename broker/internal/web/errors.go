@@ -64,7 +64,7 @@ func (r *request) explain(err error) string {
 	case isAny(err, admin.ErrUnreachable, context.DeadlineExceeded):
 		return fmt.Sprintf("A broker did not respond (%s). The overview shows which brokers are down.", what)
 	case len(lines) == 1 && errors.Is(err, kerr.UnknownTopicOrPartition) && strings.HasPrefix(what, "topic "):
-		return fmt.Sprintf("There is no %s.", what)
+		return fmt.Sprintf("The topic `%s` does not exist.", strings.TrimPrefix(what, "topic "))
 	case errors.Is(err, kerr.TopicAlreadyExists):
 		return "A topic with this name already exists."
 	case len(lines) > maxLines:
