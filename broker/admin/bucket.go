@@ -42,7 +42,8 @@ type BucketTopic struct {
 
 // bucketReport is one broker's response.
 type bucketReport struct {
-	Node
+	id         int32
+	controller bool
 	status.Broker
 	topics map[string]status.Topic
 	err    error
@@ -61,7 +62,7 @@ func (c *Client) Bucket(ctx context.Context) (Bucket, error) {
 	reports := make([]bucketReport, len(nodes))
 	var wg sync.WaitGroup
 	for i, n := range nodes {
-		reports[i].Node = n
+		reports[i].id, reports[i].controller = n.ID, n.Controller
 		wg.Go(func() { reports[i].err = c.askBucket(ctx, &reports[i]) })
 	}
 	wg.Wait()
@@ -69,10 +70,10 @@ func (c *Client) Bucket(ctx context.Context) (Bucket, error) {
 }
 
 func (c *Client) askBucket(ctx context.Context, r *bucketReport) error {
-	what := fmt.Sprintf("describe the bucket on broker %d", r.ID)
+	what := fmt.Sprintf("describe the bucket on broker %d", r.id)
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceType(status.ResourceType)}}
-	resp, err := req.RequestWith(ctx, retrying{c.kgo.Broker(int(r.ID))})
+	resp, err := req.RequestWith(ctx, retrying{c.kgo.Broker(int(r.id))})
 	if err != nil {
 		return c.explain(what, err)
 	}
@@ -105,10 +106,10 @@ func mergeBucket(reports []bucketReport) (Bucket, error) {
 	for i, r := range reports {
 		if r.err != nil {
 			failure = cmp.Or(failure, r.err)
-			b.Warnings = append(b.Warnings, fmt.Sprintf("The figures lack the partitions that broker %d leads: %v.", r.ID, r.err))
+			b.Warnings = append(b.Warnings, fmt.Sprintf("The figures lack the partitions that broker %d leads: %v.", r.id, r.err))
 			continue
 		}
-		if chosen == nil || r.URL != "" && (r.Controller || chosen.URL == "") {
+		if chosen == nil || r.URL != "" && (r.controller || chosen.URL == "") {
 			chosen = &reports[i]
 		}
 		for name, t := range r.topics {
@@ -120,7 +121,7 @@ func mergeBucket(reports []bucketReport) (Bucket, error) {
 	if chosen == nil {
 		return Bucket{}, cmp.Or(failure, fmt.Errorf("describe the bucket: %w", ErrUnreachable))
 	}
-	b.URL, b.State, b.MissingObjects = chosen.URL, chosen.Broker.State, chosen.MissingObjects
+	b.URL, b.State, b.MissingObjects = chosen.URL, chosen.State, chosen.MissingObjects
 	if chosen.BackupMs != 0 {
 		b.LastBackup, b.BackupAgeSeconds = time.UnixMilli(chosen.BackupMs).UTC(), float64(chosen.BackupAgeMs)/1000
 	}
@@ -131,7 +132,7 @@ func mergeBucket(reports []bucketReport) (Bucket, error) {
 	for _, r := range reports {
 		if r.err == nil && r.URL != b.URL {
 			b.Warnings = append(b.Warnings, fmt.Sprintf("Broker %d has another remote.storage.url than broker %d: %s.",
-				r.ID, chosen.ID, cmp.Or(r.URL, "none")))
+				r.id, chosen.id, cmp.Or(r.URL, "none")))
 		}
 	}
 	b.Warnings = append(b.diagnose(chosen.Broker), b.Warnings...)

@@ -13,11 +13,11 @@ func TestMergeBucket(t *testing.T) {
 	view := status.Broker{URL: "/b", State: status.Owner, BackupMs: 1, BackupAgeMs: 300_000, BackupIntervalMs: 60_000, UploadIntervalMs: 1000}
 	controller := view
 	controller.MissingObjects, controller.Failures = 2, []string{"backup failed: 503"}
-	down := bucketReport{Node: Node{ID: 4}, err: errors.New("timeout")}
+	down := bucketReport{id: 4, err: errors.New("timeout")}
 	b, err := mergeBucket([]bucketReport{
-		{Node: Node{ID: 1}, Broker: status.Broker{State: status.Off}},
-		{Node: Node{ID: 2}, Broker: view, topics: map[string]status.Topic{"t": {RemoteBytes: 1, LagBytes: 10, LagMs: 90_000}}},
-		{Node: Node{ID: 3, Controller: true}, Broker: controller, topics: map[string]status.Topic{"t": {RemoteBytes: 2, LagBytes: 20, LagMs: 500}}},
+		{id: 1, Broker: status.Broker{State: status.Off}},
+		{id: 2, Broker: view, topics: map[string]status.Topic{"t": {RemoteBytes: 1, LagBytes: 10, LagMs: 90_000}}},
+		{id: 3, controller: true, Broker: controller, topics: map[string]status.Topic{"t": {RemoteBytes: 2, LagBytes: 20, LagMs: 500}}},
 		down,
 	})
 	if err != nil || !slices.Equal(b.Topics, []BucketTopic{{"t", 3, 30, 90}}) || b.BackupAgeSeconds != 300 {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/bucket"
 	"github.com/streambus/streambus/broker/internal/meta"
@@ -222,6 +223,14 @@ Exit codes: 0 the backup is complete, 1 it is not, or the bucket cannot be read.
 		return fmt.Errorf("%s missing or corrupt; recover them from the store's own versions, or try an earlier backup with --at",
 			text.Plural(len(v.Defects), "object"))
 	})
+	c.PreRunE = func(c *cobra.Command, _ []string) (err error) {
+		c.InheritedFlags().VisitAll(func(f *pflag.Flag) {
+			if f.Changed && f.Name != "format" {
+				err = fmt.Errorf("%w: --%s: verify reads the bucket directly, and connects to no broker", errUsage, f.Name)
+			}
+		})
+		return err
+	}
 	flags.add(c)
 	c.Flags().BoolVar(&deep, "deep", false, "download every object and verify its checksums")
 	return c

@@ -57,17 +57,18 @@ func TestModel(t *testing.T) {
 }
 
 type world struct {
-	rng      *rand.Rand
-	settings *config.View
-	now      time.Time
-	step     int
-	bucket   buckettest.Memory
-	clusters []*cluster
-	jobs     []*job
-	late     []func() // writes that were reported as failed, and will take effect
-	faulty   bool
-	overdue  bool // a backup has arrived out of order and already expired, against the assumption of K4
-	rivals   bool // another cluster has ever tried to use the bucket
+	rng       *rand.Rand
+	settings  *config.View
+	now       time.Time
+	step      int
+	bucket    buckettest.Memory
+	clusters  []*cluster
+	jobs      []*job
+	late      []func() // writes that were reported as failed, and will take effect
+	faulty    bool
+	contested bool // other clusters may appear
+	overdue   bool // a backup has arrived out of order and already expired, against the assumption of K4
+	rivals    bool // another cluster has ever tried to use the bucket
 
 	kept      map[string]*keptBackup // the backups in the bucket that were restorable on arrival
 	forked    map[string]*cluster    // objects by a cluster that has a copy, and their writers
@@ -125,7 +126,7 @@ func (w *world) run() {
 	enable, _ := meta.EnableRemoteStorage(new(meta.Image))
 	w.apply(w.add(new(meta.Image)), enable...)
 	w.faulty = true
-	contested := w.rng.IntN(4) > 0
+	w.contested = w.rng.IntN(4) > 0
 	for ; w.step < 500 && w.violation == ""; w.step++ {
 		switch n := w.rng.IntN(100); {
 		case n < 2 && len(w.late) > 0:
@@ -135,7 +136,7 @@ func (w *world) run() {
 		case n < 70 && len(w.jobs) > 0:
 			w.resume(w.jobs[w.rng.IntN(len(w.jobs))])
 		default:
-			w.event(w.clusters[w.rng.IntN(len(w.clusters))], contested)
+			w.event(w.clusters[w.rng.IntN(len(w.clusters))])
 		}
 	}
 	w.faulty = false
@@ -154,7 +155,7 @@ func (w *world) drain() {
 	}
 }
 
-func (w *world) event(c *cluster, contested bool) {
+func (w *world) event(c *cluster) {
 	topic := c.image.Topics.Get(string(rune('a' + w.rng.IntN(2))))
 	switch n := w.rng.IntN(100); {
 	case topic == nil && n < 50:
@@ -175,7 +176,7 @@ func (w *world) event(c *cluster, contested bool) {
 		c.term++
 	case n < 76:
 		w.apply(c, meta.AllocateProducerIDs(c.image.NextProducerID+1000))
-	case n < 91 || !contested:
+	case n < 91 || !w.contested:
 		w.now = w.now.Add(time.Duration(w.rng.IntN(8)) * time.Minute)
 	case n < 95 && len(w.clusters) < 4:
 		w.rivals = true
@@ -191,6 +192,25 @@ func (w *world) event(c *cluster, contested bool) {
 func (w *world) elect(c *cluster, t *meta.Topic) {
 	r := meta.Replicas{Brokers: []int32{1}, Epoch: control.LeaderEpoch(c.image, t, 0) + 1}
 	w.apply(c, meta.Place(t.ID, meta.Placement{Replicas: r})...)
+}
+
+// takeOver lets a new cluster restore, upload and back up at once, which random interleaving rarely achieves.
+func (w *world) takeOver() {
+	complete := func(c *cluster, name string, f func(*job) error) {
+		w.start(c, name, f)
+		for j := w.jobs[len(w.jobs)-1]; slices.Contains(w.jobs, j); j.sleep = 0 {
+			w.resume(j)
+		}
+	}
+	w.rivals = true
+	complete(nil, "restore", (*job).restore)
+	c := w.clusters[len(w.clusters)-1]
+	for _, name := range []string{"a", "b"} {
+		if t := c.image.Topics.Get(name); t != nil {
+			complete(c, "upload", func(j *job) error { return j.upload(t) })
+		}
+	}
+	complete(c, "backup", (*job).backup)
 }
 
 // converge checks that at most one cluster stays attached, and that its collections leave only what it needs.
@@ -301,10 +321,8 @@ func (j *job) Get(ctx context.Context, name string, offset, length int64) (r io.
 
 func (j *job) List(ctx context.Context, dir string, visit func(bucket.Object) error) error {
 	var all []bucket.Object
-	if dir == "" && j.faulty && j.rng.IntN(4) == 0 { // long enough for another cluster to take over and upload
-		for until := j.step + 150; j.faulty && j.step < until; {
-			j.yield(struct{}{})
-		}
+	if dir == "" && j.faulty && j.contested && strings.Contains(j.name, "collect") && len(j.clusters) < 4 && j.rng.IntN(8) == 0 {
+		j.takeOver()
 	}
 	err := j.request("list "+dir, false, func() (err error) {
 		all, err = bucket.Objects(ctx, &j.bucket, dir)
@@ -441,13 +459,15 @@ func (j *job) restore() error {
 	if err != nil {
 		return err
 	}
-	var restored backup.Used
-	restored.Add(p.Image)
 	for id, b := range j.kept {
-		var used backup.Used
-		if used.Add(b.image); b.arrived < j.began && (b.writer == nil || !b.writer.forked) &&
-			(restored.ProducerID <= used.ProducerID || p.Image.Topics.Len() > 0 && restored.Epoch <= used.Epoch) {
-			j.failf("%s continues at %+v, and %s has %+v", j.name, restored, id, used)
+		reuses := p.Image.NextProducerID <= b.image.NextProducerID
+		for t := range b.image.Topics.Values() {
+			if now := p.Image.ByID.Get(t.ID); now != nil && p.Image.Epoch(now) <= control.LeaderEpoch(b.image, t, 0) {
+				reuses = true
+			}
+		}
+		if reuses && b.arrived < j.began && (b.writer == nil || !b.writer.forked) {
+			j.failf("%s reuses leader epochs or producer IDs of %s", j.name, id)
 		}
 	}
 	if err := p.Claim(ctx, j); err != nil {
