@@ -40,7 +40,7 @@ func TestBackupDisaster(t *testing.T) {
 	t.Parallel()
 	server := buckettest.StartSeaweedFS(t)
 	t.Run("the store meets the contract", func(t *testing.T) {
-		buckettest.Contract(t, server.Open(t, "some/prefix", 0), testenv.Size(10, 1001))
+		buckettest.Contract(t, server.Open(t, "some/prefix"), testenv.Size(10, 1001))
 		at, _ := bucket.Parse(server.URL(""))
 		env := map[string]string{"AWS_ACCESS_KEY_ID": buckettest.AccessKey, "AWS_SECRET_ACCESS_KEY": "hunter2"}
 		s, err := bucket.Open(at, bucket.Options{Getenv: func(key string) string { return env[key] }})

@@ -35,7 +35,7 @@ func eachLatency(b *testing.B, f func(b *testing.B, store bucket.Store)) {
 	open := func(b *testing.B) bucket.Store { return bucket.Dir(b.TempDir()) }
 	if *tierS3 {
 		server := buckettest.StartSeaweedFS(b)
-		open = func(b *testing.B) bucket.Store { return server.Open(b, fmt.Sprint(time.Now().UnixNano()), 0) }
+		open = func(b *testing.B) bucket.Store { return server.Open(b, fmt.Sprint(time.Now().UnixNano())) }
 	}
 	for _, delay := range []time.Duration{0, 30 * time.Millisecond} {
 		b.Run(fmt.Sprint("latency=", delay), func(b *testing.B) {

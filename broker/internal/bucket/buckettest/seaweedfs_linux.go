@@ -71,7 +71,12 @@ func StartSeaweedFS(t testing.TB) *SeaweedFS {
 		}
 	})
 	s := &SeaweedFS{cmd.Process, fmt.Sprint("127.0.0.1:", ports[0])}
-	client, store := s.Client(t, 0), s.Open(t, "", 0)
+	client, err := minio.New(s.addr, &minio.Options{Creds: credentials.NewStaticV4(AccessKey, SecretKey, ""), Region: "us-east-1",
+		MaxRetries: 1, Transport: s.transport(t)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	store := s.Open(t, "")
 	testenv.Eventually(t, "SeaweedFS stores objects", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
@@ -91,32 +96,22 @@ func (s *SeaweedFS) Env() []string {
 	return []string{"AWS_ACCESS_KEY_ID=" + AccessKey, "AWS_SECRET_ACCESS_KEY=" + SecretKey, "AWS_SESSION_TOKEN="}
 }
 
-// Open returns the Store of a prefix, with a delay before each request.
-func (s *SeaweedFS) Open(t testing.TB, prefix string, delay time.Duration) bucket.Store {
+// Open returns the Store of a prefix.
+func (s *SeaweedFS) Open(t testing.TB, prefix string) bucket.Store {
 	at, err := bucket.Parse(s.URL(prefix))
 	if err != nil {
 		t.Fatal(err)
 	}
 	env := map[string]string{"AWS_ACCESS_KEY_ID": AccessKey, "AWS_SECRET_ACCESS_KEY": SecretKey}
-	store, err := bucket.Open(at, bucket.Options{Getenv: func(key string) string { return env[key] }, Transport: s.transport(t, delay)})
+	store, err := bucket.Open(at, bucket.Options{Getenv: func(key string) string { return env[key] }, Transport: s.transport(t)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return store
 }
 
-// Client returns a bare client, with a delay before each request. It is the baseline of benchmarks.
-func (s *SeaweedFS) Client(t testing.TB, delay time.Duration) *minio.Core {
-	client, err := minio.NewCore(s.addr, &minio.Options{Creds: credentials.NewStaticV4(AccessKey, SecretKey, ""), Region: "us-east-1",
-		MaxRetries: 1, Transport: s.transport(t, delay)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return client
-}
-
 // transport connects to this server only.
-func (s *SeaweedFS) transport(t testing.TB, delay time.Duration) http.RoundTripper {
+func (s *SeaweedFS) transport(t testing.TB) http.RoundTripper {
 	transport := &http.Transport{MaxIdleConnsPerHost: 128, WriteBufferSize: 64 << 10,
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if addr != s.addr {
@@ -125,15 +120,5 @@ func (s *SeaweedFS) transport(t testing.TB, delay time.Duration) http.RoundTripp
 			return new(net.Dialer).DialContext(ctx, network, addr)
 		}}
 	t.Cleanup(transport.CloseIdleConnections)
-	return delayed{transport, delay}
-}
-
-type delayed struct {
-	http.RoundTripper
-	delay time.Duration
-}
-
-func (d delayed) RoundTrip(r *http.Request) (*http.Response, error) {
-	time.Sleep(d.delay)
-	return d.RoundTripper.RoundTrip(r)
+	return transport
 }

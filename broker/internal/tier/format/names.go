@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/hex"
 	"fmt"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 
@@ -18,11 +17,6 @@ type Stamp struct {
 	Epoch    batch.Epoch // the uploader's leader epoch
 	Sequence uint64
 	Nonce    uint64 // never 0
-}
-
-// NewStamp returns a stamp with a random nonce.
-func NewStamp(epoch batch.Epoch, sequence uint64) Stamp {
-	return Stamp{epoch, sequence, rand.Uint64() | 1}
 }
 
 // Compare orders stamps by epoch and sequence. It ignores the nonce.
