@@ -6,7 +6,6 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -153,15 +152,7 @@ func startTiered(t *testing.T, dir string, store *buckettest.Faulty, set ...stri
 	return &tieredBroker{b, store, dial(t, b.addr), b.admin(), b.client(manualPartitions)}
 }
 
-// faultyDir does not use t.TempDir, whose cleanup fails if an upload that the broker abandoned is still writing.
-func faultyDir(t *testing.T) *buckettest.Faulty {
-	dir, err := os.MkdirTemp("", "bucket-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return buckettest.Wrap(bucket.Dir(dir))
-}
+func faultyDir(t *testing.T) *buckettest.Faulty { return buckettest.Wrap(bucket.Dir(testenv.MemDir(t))) }
 
 // remoteTopic creates a topic whose records [0, n) are only in the bucket.
 func (b *tieredBroker) remoteTopic(topic string, n int) {

@@ -50,7 +50,9 @@ func TestDirectoryHidesAnUnfinishedPut(t *testing.T) {
 		}}
 		err := bucket.Dir(root).Put(ctx, "a/b", bucket.Body{Reader: body, Size: 1})
 		body.returned = true
-		synctest.Wait()
+		if left, err := os.ReadDir(filepath.Join(root, "a")); len(left) > 0 || err != nil {
+			t.Errorf("the cancelled Put returned before it had removed %v, %v", left, err)
+		}
 		if object, ok := bucket.Partial(during[0].Name()); !errors.Is(err, context.Canceled) || !ok || object != "b" {
 			t.Errorf("%v, with the file %s", err, during[0].Name())
 		}

@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 )
 
 // dir is a Store in a directory, typically on a network file system.
@@ -38,6 +39,10 @@ func Partial(name string) (object string, ok bool) {
 	}
 	return name, false
 }
+
+// cancelGrace is how long a cancelled call waits for its system calls. So only on a hung file system does any outlive
+// the call, and with it the broker's Close.
+const cancelGrace = 2 * time.Second
 
 // await runs system calls, which cannot be interrupted, on another goroutine (O2).
 func await[T any](ctx context.Context, d *dir, f func() (T, error)) (none T, err error) {
@@ -61,8 +66,12 @@ func await[T any](ctx context.Context, d *dir, f func() (T, error)) (none T, err
 	case err := <-done:
 		return result, err
 	case <-ctx.Done():
-		return none, ctx.Err()
 	}
+	select {
+	case <-done:
+	case <-time.After(cancelGrace):
+	}
+	return none, ctx.Err()
 }
 
 func (d *dir) path(name string) string { return filepath.Join(d.root, filepath.FromSlash(name)) }
@@ -73,14 +82,15 @@ func (d *dir) Put(ctx context.Context, name string, body Body) error {
 	}
 	lent := &loan{r: body.Reader}
 	defer lent.revoke()
+	defer context.AfterFunc(ctx, lent.revoke)()
 	body.Reader = lent
-	if _, err := await(ctx, d, func() (any, error) { return nil, d.write(d.path(name), body) }); err != nil {
+	if _, err := await(ctx, d, func() (any, error) { return nil, d.write(ctx, d.path(name), body) }); err != nil {
 		return fmt.Errorf("put %s: %w", name, err)
 	}
 	return nil
 }
 
-func (d *dir) write(file string, body Body) error {
+func (d *dir) write(ctx context.Context, file string, body Body) error {
 	f, err := create(file + "." + rand.Text()[:8] + ".partial")
 	if err != nil {
 		return err
@@ -93,7 +103,7 @@ func (d *dir) write(file string, body Body) error {
 	if err == nil {
 		err = f.Sync()
 	}
-	if err = errors.Join(err, f.Close()); err == nil {
+	if err = errors.Join(err, f.Close(), ctx.Err()); err == nil {
 		err = os.Rename(f.Name(), file)
 	}
 	if err != nil {
