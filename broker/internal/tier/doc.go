@@ -10,6 +10,7 @@
 //	commits.go    pointer commits, batched per broker
 //	leader.go     what one leader has to do next; no I/O
 //	round.go      one round: retention, uploads, a new manifest, its commit
+//	rebuild.go    replacing a missing or corrupt manifest
 //	object.go     cutting the log into objects, and uploading one
 //	extent.go     streaming a range of the local log
 //	retention.go  the total retention

@@ -55,6 +55,7 @@ type leader struct {
 	tier      topics.Tier
 	diverged  bool         // the compacted log does not continue the bucket's history
 	rewriting bool         // compaction must wait
+	unlisted  bool         // the manifest is missing or corrupt, so the local records may be the only readable copy
 	backlog   backlog      // of the records that await their upload
 	inherited batch.Offset // the records below it may have waited long at the previous leader
 	drained   batch.Offset // there is nothing to upload below it, even if the last batch ends earlier
@@ -95,7 +96,7 @@ func (l *leader) observe(now time.Time, tier topics.Tier, settings config.Remote
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.tier = tier; l.diverged || l.rewriting {
+	if l.tier = tier; l.diverged || l.rewriting || l.unlisted {
 		l.log.SetUploaded(0)
 	} else {
 		l.log.SetUploaded(at.End)
@@ -130,7 +131,7 @@ func (l *leader) plan(now time.Time, settings config.Remote) (p plan) {
 	_, stable := l.log.Ends()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	p.op, p.tidy = control.Extend, l.orphans || l.oldestDue(at)
+	p.op, p.tidy = control.Extend, l.orphans || l.unlisted || l.oldestDue(at)
 	switch {
 	case l.diverged:
 		return plan{op: control.Replace, rewrite: l.log.Settled() && !l.tier.CopyDisabled}

@@ -28,9 +28,12 @@ type round struct {
 // commits the objects before them and returns the error.
 func (l *leader) run(ctx context.Context, p plan, now time.Time, maxObjects int) error {
 	r, err := l.begin(ctx)
-	if err != nil {
+	if defective(err) {
+		return l.rebuild(ctx, err)
+	} else if err != nil {
 		return err
 	}
+	l.setUnlisted(false)
 	var incomplete error
 	switch {
 	case p.rewrite:
@@ -53,7 +56,10 @@ func (l *leader) run(ctx context.Context, p plan, now time.Time, maxObjects int)
 func (l *leader) begin(ctx context.Context) (*round, error) {
 	at := l.pointer()
 	r := &round{leader: l, base: at.Manifest, next: at}
-	if !at.HasManifest() {
+	l.mu.Lock()
+	tier, diverged := l.tier, l.diverged
+	l.mu.Unlock()
+	if !at.HasManifest() || diverged {
 		return r, nil
 	}
 	m, err := loadDirect[*format.Manifest](ctx, l.Reader, l.manifestSource(l.name, format.Stamp(at.Manifest)))
@@ -61,12 +67,6 @@ func (l *leader) begin(ctx context.Context) (*round, error) {
 		return nil, err
 	}
 	r.m = *m
-	l.mu.Lock()
-	tier, diverged := l.tier, l.diverged
-	l.mu.Unlock()
-	if diverged {
-		return r, nil
-	}
 	start, err := l.remoteRetention(ctx, at, m, tier)
 	if err == nil && start > at.Start {
 		r.next.Start = start

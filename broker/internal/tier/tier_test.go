@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/bucket"
 	"github.com/streambus/streambus/broker/internal/bucket/buckettest"
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/tier/format"
@@ -182,5 +183,58 @@ func TestBacklogAge(t *testing.T) {
 	b.update(now, 6*24*3600, 7*24*3600, time.Minute)
 	if age := b.age(now); age > 24*time.Hour || age < 12*time.Hour {
 		t.Errorf("with a day left to upload the age is %v", age)
+	}
+}
+
+// A leader replaces a defective manifest only once no record depends on it, and deletes nothing locally until then.
+func TestDefectiveManifest(t *testing.T) {
+	for name, damage := range map[string]func(w *world, object string) error{
+		"missing": func(w *world, object string) error { return w.objects.Delete(w.t.Context(), object) },
+		"corrupt": func(w *world, object string) error { return w.objects.Put(w.t.Context(), object, bucket.Bytes([]byte("{}"))) },
+	} {
+		for _, suffix := range []string{".manifest", ".page"} {
+			t.Run(name+suffix, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					const remote, uploaded = format.MaxManifestObjects + 1, format.MaxManifestObjects + 11
+					w := calmWorld(t, remote, 1, 1)
+					log := w.current().log
+					produce := func(end batch.Offset) {
+						for log.end < end {
+							w.history = append(w.history, newRecord(log.end, 0, time.Now().UnixMilli(), 1))
+							log.append(w.history[len(w.history)-1])
+						}
+						log.high = end
+					}
+					rounds := func(n int) {
+						for range n {
+							w.round(w.current())
+						}
+					}
+					for produce(uploaded); w.pointer().End < uploaded; {
+						rounds(1)
+					}
+					names, _ := w.referenced()
+					for object := range names {
+						if strings.HasSuffix(object, suffix) {
+							if err := damage(w, object); err != nil {
+								t.Fatal(err)
+							}
+						}
+					}
+					produce(uploaded + 5)
+					before := w.pointer()
+					w.lead(log) // with an empty cache
+					if rounds(5); w.pointer() != before || log.uploaded != 0 {
+						t.Fatalf("the pointer is %+v, and the engine may delete up to %d", w.pointer(), log.uploaded)
+					}
+					_ = w.commit(advanceStart(w.current().key(), w.current().epoch, remote))
+					if rounds(10); w.pointer().Start != remote || w.pointer().End != log.end || log.uploaded != log.end {
+						t.Fatalf("after DeleteRecords the pointer is %+v, and the engine may delete up to %d", w.pointer(), log.uploaded)
+					}
+					_ = log.Trim(log.end)
+					w.checkReads()
+				})
+			})
+		}
 	}
 }
