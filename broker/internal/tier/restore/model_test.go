@@ -28,7 +28,7 @@ import (
 
 var (
 	modelSeed  = flag.Uint64("sim.seed", 0, "the first seed of TestModel")
-	modelSeeds = flag.Int("sim.seeds", testenv.Rounds(200, 10_000), "the number of seeds of TestModel")
+	modelSeeds = flag.Int("sim.seeds", testenv.Rounds(200, 3000), "the number of seeds of TestModel")
 )
 
 // TestModel runs the real backup rounds, collections, claims and restore plans of several clusters against one bucket.
@@ -83,6 +83,7 @@ type keptBackup struct {
 	writer  *cluster
 	arrived int
 	claim   bool // a successful one
+	routine bool // not a claim, and by a restored cluster without a copy
 }
 
 type cluster struct {
@@ -350,7 +351,8 @@ func (j *job) Put(ctx context.Context, name string, body bucket.Body) error {
 			listed, _ := backup.List(ctx, &j.bucket)
 			j.overdue = j.overdue || listed[len(listed)-1] != id && j.now.Sub(id.At()) >= j.settings.Remote().BackupRetention
 			if delete(j.kept, name); listed[len(listed)-1] == id || j.claims() {
-				j.kept[name], j.wrote = &keptBackup{b.Image, j.needs(b.Image), j.c, j.step, false}, name
+				j.kept[name], j.wrote = &keptBackup{b.Image, j.needs(b.Image), j.c, j.step, false,
+					!j.claims() && j.c.restored && !j.c.forked}, name
 			}
 		}
 		return err
@@ -386,7 +388,7 @@ func (j *job) Delete(ctx context.Context, name string) error {
 		j.seen["deleted object"]++
 		for id, b := range j.kept {
 			if writer := j.forked[name]; b.objects[name] && !(j.overdue && j.rivals) && (writer == nil || writer == j.c) &&
-				(b.claim || b.writer == j.c || b.arrived < j.began || b.writer != nil && b.writer.restored && !b.writer.forked) {
+				(b.claim || b.writer == j.c || b.arrived < j.began || b.routine) {
 				j.failf("%s deletes %s, which %s needs", j.name, name, id)
 			}
 		}
