@@ -24,7 +24,7 @@ var sharePeer = flag.String("broker.peer", "", "address of a running Kafka broke
 // eachShareSide runs f against a broker on a real disk, and against -broker.peer.
 func eachShareSide(b *testing.B, f func(b *testing.B, addr string)) {
 	b.Run("broker=streambus", func(b *testing.B) {
-		// Not brokertest: its fault injection hides sendfile and the page cache from the engine.
+		// Not brokertest: its fault injection hides the page cache, so the engine would verify every read again.
 		c, err := config.Load(config.Sources{DataDir: b.TempDir(), Set: []string{"listeners=PLAINTEXT://127.0.0.1:0"}})
 		if err != nil {
 			b.Fatal(err)
