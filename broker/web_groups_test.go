@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"html"
 	"net/http"
 	"regexp"
 	"strings"
@@ -60,7 +61,11 @@ func TestConsoleDiagnosesGroups(t *testing.T) {
 	v.shows("/console/group?name=blocked", "blocked at offset 1 by a transaction that has been open for 1h")
 	v.shows("/console/group?name=done", "has consumed every record", "Lag 1 ", "Behind 0s") // only the marker is left
 	v.shows("/console/group?name=throttled", "A fetch quota throttles throttled-1")
-	v.shows("/console/group?name=queue", "Share group", "no members, and its lag is 1 record")
+	v.shows("/console/group?name=queue", "Share group", "no members, and its lag is 1 record", "Dead letters pending")
+	reset := formURL("reset-offsets", "group", "queue")
+	plan := regexp.MustCompile(`name="plan" value="([^"]*)"`).FindStringSubmatch(v.post(reset, "to", "start").want(http.StatusOK).html)
+	v.post(reset, "to", "start", "plan", html.UnescapeString(plan[1])).want(http.StatusSeeOther)
+	v.shows("/console/group?name=queue", "Share group", "its lag is 2 records")
 	stuck.Close()
 	v.shows("/console/group?name=stuck", "no members, and its lag is 1 record", "left; client reason:")
 	v.get("/console/group?name=missing").want(http.StatusNotFound)

@@ -13,8 +13,8 @@ type Cause string
 
 // The causes, in the order in which Diagnose checks them.
 const (
-	NoMembers       Cause = "no members"
 	DeadLetters     Cause = "dead letters"
+	NoMembers       Cause = "no members"
 	Rebalancing     Cause = "rebalancing"
 	Unassigned      Cause = "unassigned"
 	RecordsDeleted  Cause = "records deleted"
@@ -49,7 +49,7 @@ const (
 // Diagnose returns the first cause that applies to a group, whose Partitions and totals are set.
 func Diagnose(g *Group) Diagnosis {
 	for _, rule := range []func(*Group) *Diagnosis{
-		noMembers, deadLetters, rebalancing, unassigned, recordsDeleted, openTransaction, throttled, stuck,
+		deadLetters, noMembers, rebalancing, unassigned, recordsDeleted, openTransaction, throttled, stuck,
 	} {
 		if d := rule(g); d != nil {
 			return *d
