@@ -168,6 +168,14 @@ benchmark-peers: build ## short and sustained loads against Apache Kafka, NATS J
 	sh bench/peers/install.sh
 	$(KEPT) -name peers -exec -- bin/peers -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(LOADS),-loads $(LOADS)) $(if $(OTHER),-baseline $(OTHER)) $(PEERS)
 
+.PHONY: benchmark-share
+benchmark-share: COUNT ?= 5
+benchmark-share: build ## share group throughput against Apache Kafka, under two minutes; COUNT=5 KAFKA_JARS=dir RECORD=1
+	@echo '== share groups: one broker each, median of $(COUNT) interleaved rounds'
+	sh bench/peers/install.sh
+	PATH="$(CURDIR)/bin:$$PATH" KAFKA_HOME="$(or $(KAFKA_JARS),$(CURDIR)/bin/peers-kafka)" $(GO) run ./bench/record -name share $(if $(RECORD),-record) -- \
+		-run '^$$' -bench '^BenchmarkShare_Kafka$$' -benchtime 1x -timeout 10m ./loadscript/internal/cluster -share.rounds=$(COUNT)
+
 .PHONY: benchmark-codecs
 benchmark-codecs: COUNT ?= 5
 benchmark-codecs: build ## CPU cost of validating compressed batches, against Apache Kafka, about 3 minutes; COUNT=5 RECORD=1

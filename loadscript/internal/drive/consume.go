@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -40,7 +41,9 @@ type consumeFlow struct {
 	bytes     atomic.Int64 // value bytes delivered
 	started   atomic.Bool  // preparation has finished
 	catchUp   catchUp
-	process   *pipeline // nil if the flow only consumes
+	process   *pipeline                             // nil if the flow only consumes
+	share     *ledger.ShareGroup                    // nil unless the flow is a share group
+	leaders   atomic.Pointer[kadm.PartitionDetails] // a share group's partitions, as last polled
 
 	membership sync.Mutex
 	members    []*member // guarded by membership
@@ -90,7 +93,12 @@ func (s *scenario) openConsumers(ctx *setup.IdleContext) error {
 		if !s.opts.Segment.Owns(i) {
 			members = 0 // a direct reader runs in one segment only
 		}
-		if flow.Group != "" {
+		if flow.Share != nil {
+			members = flow.Members
+			if err := s.openShareGroup(ctx, f); err != nil {
+				return err
+			}
+		} else if flow.Group != "" {
 			members = s.opts.Segment.Count(max(flow.Members, 1))
 			f.group = s.fixtures.Groups.Prepare(ctx, flow.Group, flow.Topic.Name, state.partitions, state.created)
 		}
@@ -284,7 +292,7 @@ func (f *consumeFlow) stop() {
 	defer f.membership.Unlock()
 	leaveAll(f.members)
 	f.members = nil
-	if ran {
+	if ran && f.share == nil {
 		f.checkCommits(context.Background())
 	}
 }
@@ -294,6 +302,9 @@ func (f *consumeFlow) stop() {
 func (f *consumeFlow) behind() int64 {
 	if f.limiter != nil {
 		return 0
+	}
+	if f.share != nil {
+		return f.share.Behind()
 	}
 	if f.run.schedule.ConsumeOnly() {
 		return f.backlog()

@@ -38,11 +38,17 @@ func (fs consumers) probed() (seen, all int) {
 	return seen, all
 }
 
-// pollEndOffsets polls the end offsets of the consumed topics once a second until ctx ends.
+// pollEndOffsets polls the end offsets of the consumed topics, and the share groups' offsets, once a second until
+// ctx ends.
 func (fs consumers) pollEndOffsets(ctx context.Context, admin *kadm.Client) {
 	for ctx.Err() == nil {
 		done := map[*topicState]map[bool]bool{}
 		for _, f := range fs {
+			if f.share != nil {
+				f.pollLeaders(ctx)
+				f.pollShareOffsets(ctx)
+				continue
+			}
 			committed := f.plan.Isolation == "read_committed"
 			if done[f.topic][committed] {
 				continue
@@ -169,6 +175,12 @@ func (fs consumers) awaitAssignment(ctx *setup.IdleContext) error {
 		all += int(f.topic.partitions)
 	}
 	for _, f := range fs {
+		if f.share != nil {
+			if err := f.awaitShareMembers(ctx); err != nil {
+				return err
+			}
+			continue
+		}
 		interval, joined, state := 10*time.Millisecond, 0, ""
 		for {
 			if f.run.opts.Segment.Distributed() {

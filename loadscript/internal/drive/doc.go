@@ -33,4 +33,5 @@
 //	D7  A member commits only records that it has consumed, and never gives up a partition with records half processed.
 //	D8  The run does not wait for a rate-limited consumer, which also does not count in e2e.latency.
 //	D9  No member joins a group that has members or commits from another application (setup).
+//	D10 A share group's acknowledgement has succeeded only if a response says so. Otherwise its outcome is unknown.
 package drive

@@ -2,6 +2,7 @@ package drive
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 
@@ -25,11 +26,17 @@ func (s *scenario) injectFaults(ctx context.Context) (heal func(), err error) {
 	if !known {
 		end = plan.MaxDuration // the faults end when the load has sent all its records
 	}
+	groups := maps.Clone(s.fixtures.Groups.Names())
+	for _, f := range s.consumers {
+		if f.share != nil {
+			groups[f.plan.Group] = f.group
+		}
+	}
 	engine := fault.Engine{
 		Clock: s.clocks.Load.Restart(), Seed: s.plan.Seed, Event: s.timeline.Start, Control: s.opts.Control,
 		Members: s.consumers.changeMembers, Seeds: s.opts.Brokers,
 		Inspect: func(ctx context.Context, f *plan.Fault) (*fault.View, error) {
-			return faultView(ctx, client, s.fixtures.Groups.Names(), f)
+			return faultView(ctx, client, groups, f)
 		},
 	}
 	for _, n := range []*proxy.Net{s.links.net, s.opts.Peers} {

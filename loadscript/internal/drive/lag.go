@@ -31,7 +31,7 @@ func (f *consumeFlow) startOffsets(ctx context.Context, fresh bool) ([]int64, er
 		list = kclient.EndOffsets
 	}
 	from, err := list(ctx, f.run.admin, f.topic.plan.Name, f.topic.partitions)
-	if err != nil || f.plan.Group == "" {
+	if err != nil || f.plan.Group == "" || f.share != nil {
 		return from, err
 	}
 	committed, err := f.run.admin.FetchOffsets(ctx, f.group)
@@ -47,9 +47,9 @@ func (f *consumeFlow) startOffsets(ctx context.Context, fresh bool) ([]int64, er
 }
 
 // atEnd reports whether the flow has read every partition to its current end. It is always false for processing,
-// consume-only and distributed flows, which have other completion conditions.
+// share, consume-only and distributed flows, which have other completion conditions.
 func (f *consumeFlow) atEnd(ctx context.Context) bool {
-	if f.process != nil || f.run.schedule.ConsumeOnly() || f.run.opts.Segment.Distributed() {
+	if f.process != nil || f.share != nil || f.run.schedule.ConsumeOnly() || f.run.opts.Segment.Distributed() {
 		return false
 	}
 	list := f.run.admin.ListEndOffsets
@@ -69,8 +69,12 @@ func (f *consumeFlow) atEnd(ctx context.Context) bool {
 	return true
 }
 
-// lag returns how many records the flow is behind the log end.
+// lag returns how many records the flow is behind the log end, or how many of the run's records a share group has yet
+// to finish.
 func (f *consumeFlow) lag() (n int64) {
+	if f.share != nil {
+		return f.share.Behind()
+	}
 	if f.run.schedule.ConsumeOnly() && !f.catchUp.reported.Swap(true) { // the flow may read much of it before the first sample
 		return f.catchUp.size.Load()
 	}

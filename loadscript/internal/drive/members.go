@@ -32,7 +32,8 @@ type member struct {
 	ended  chan struct{} // closed when the goroutine exits
 	base   int64         // offset base of the topic's incarnation: see recreate.go
 
-	processor *processor // nil if the member only consumes
+	processor *processor   // nil if the member only consumes
+	share     *shareClient // nil outside a share group
 
 	mu         sync.Mutex
 	done       map[int32]kgo.EpochOffset // guarded by mu; consumed but uncommitted offsets by partition
@@ -105,9 +106,13 @@ func (f *consumeFlow) join() error {
 	m := &member{flow: f, number: f.joined, ended: make(chan struct{}), done: map[int32]kgo.EpochOffset{},
 		e2e: f.recorders[f.joined%len(f.recorders)]}
 	var err error
-	if f.process != nil {
-		err = m.openProcessor()
-	} else {
+	run := m.poll
+	switch {
+	case f.process != nil:
+		err, run = m.openProcessor(), func(ctx context.Context) { m.processor.run(ctx) }
+	case f.share != nil:
+		err, run = m.openShareClient(), m.pollShare
+	default:
 		m.client, err = kgo.NewClient(m.clientOpts()...)
 	}
 	if err != nil {
@@ -119,11 +124,7 @@ func (f *consumeFlow) join() error {
 	f.members = append(f.members, m)
 	go func() {
 		defer close(m.ended)
-		if m.processor != nil {
-			m.processor.run(ctx)
-		} else {
-			m.poll(ctx)
-		}
+		run(ctx)
 		m.client.AllowRebalance() // leaving the group needs a rebalance
 	}()
 	return nil

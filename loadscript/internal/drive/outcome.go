@@ -43,9 +43,12 @@ func (f *consumeFlow) outcome() evaluate.Consumer {
 // collect copies the clients' current state into the outcome and returns an evaluator of it. The meter must be stopped.
 func (s *scenario) collect(ctx context.Context) *evaluate.Evaluator {
 	o := s.outcome
-	o.Topics, o.Watched, o.Consumers = s.topicOutcomes(), s.lagWatcher.results(), nil
+	o.Topics, o.Watched, o.Consumers, o.ShareGroups = s.topicOutcomes(), s.lagWatcher.results(), nil, nil
 	for _, f := range s.consumers {
 		o.Consumers = append(o.Consumers, f.outcome())
+		if f.share != nil {
+			o.ShareGroups = append(o.ShareGroups, f.shareVerdict())
+		}
 	}
 	if s.replies != nil {
 		o.Replies = s.replies.matcher.Result()

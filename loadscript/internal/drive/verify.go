@@ -73,6 +73,9 @@ const verifyTimePerTopic = 200 * time.Millisecond
 const maxConcurrentVerify = 8
 
 func (a *verifier) topic(ctx context.Context, f *topicState) (ledger.Verdict, error) {
+	if a.plan.IsDeadLetterTopic(f.plan.Name) {
+		return f.ledger.Verify(nil), a.readDeadLetters(ctx, f)
+	}
 	expires := f.settings.Expires(a.clocks.Load.Now() + maxClockSkew(a.plan.Faults))
 	err := a.ensureRead(ctx, f, expires)
 	var starts []int64
@@ -126,7 +129,7 @@ func (a *verifier) ensureRead(ctx context.Context, f *topicState, expires bool) 
 		mustReadBack = mustReadBack || f.base.Load()+end < f.ledger.End(int32(p))
 	}
 	for _, flow := range a.consumers {
-		if flow.topic != f || mustReadBack {
+		if flow.topic != f || mustReadBack || flow.share != nil {
 			continue
 		}
 		all := flow.reader.Behind() == 0

@@ -40,6 +40,10 @@ func Describe(c *workload.Schedule, topics []Topic) report.Scenario {
 			r.Flows = append(r.Flows, processText(&f))
 			continue
 		}
+		if f.Share != nil {
+			r.Flows = append(r.Flows, "consume "+f.DescribeShare())
+			continue
+		}
 		reader := "direct reader"
 		if f.Group != "" {
 			reader = fmt.Sprintf("group %s, %s", f.Group, text.Plural(max(f.Members, 1), "member"))

@@ -53,6 +53,7 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 		r.Notes = append(r.Notes, fmt.Sprintf("this is segment %d of %d: `loadscript merge` evaluates thresholds and invariants over all segments", g.Index, g.Of))
 	} else {
 		ev.invariants(r, ev.outcome.VerifyErr)
+		ev.shareInvariants(r)
 		for _, t := range ev.monitor.trends {
 			r.Trends = append(r.Trends, t.result())
 		}

@@ -29,6 +29,8 @@ type Outcome struct {
 	Watched   map[string]GroupLag // only groups that could be measured
 	Replies   reply.Result        // for a scenario with replies(…)
 
+	ShareGroups []ledger.ShareVerdict // in script order
+
 	End         time.Duration // on the load clock
 	Interrupted bool
 	BrokerDied  bool

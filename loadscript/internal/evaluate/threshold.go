@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/hist"
@@ -70,6 +71,8 @@ func (ev *Evaluator) Threshold(r *report.Scenario, t plan.Threshold) report.Thre
 		} else {
 			why = "the backlog was not fully read when the run ended"
 		}
+	case strings.HasPrefix(t.Metric, "share."):
+		out.Value = ev.shareStat(t)
 	case t.Metric == "rebalance.duration":
 		longest(&out, t.Stat, ev.outcome.Consumers.rebalanceTimes(t.Group, w.w))
 	case t.OutsideFaults || !bySlot(t.Metric):

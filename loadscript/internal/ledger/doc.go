@@ -25,6 +25,9 @@
 //	L8  aborted-read  a read_committed reader received a record of an aborted transaction
 //	L9  torn          a read_committed reader received only part of a transaction whose outcome is unknown
 //	L10 committed-offsets  a group committed beyond what it received, or went back before a commit
+//	L11 unfinished    a share group moved past an acked record that was neither accepted, rejected nor at the delivery
+//	                  limit, or whose dead letter is missing
+//	L12 redelivered-after-ack  a share group acquired a record after an acknowledgement that finished it succeeded
 //
 // L6 needs to know which record is at an offset, which an interval set cannot tell. The ledger keeps a four-byte
 // fingerprint for the newest offsets of each partition (Options.Window), and counts older offsets as unchecked.

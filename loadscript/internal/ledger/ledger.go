@@ -51,6 +51,8 @@ type Topic struct {
 	acked   atomic.Int64
 	keyed   []keys // by partition; nil unless the topic is compacted
 
+	shareGroups []*ShareGroup
+
 	mu           sync.Mutex
 	inconsistent int64 // found in acknowledgements; mu guards this and the fields below
 	undecided    [][]Part
@@ -156,6 +158,9 @@ func (l *Stream) Acked(seq, offset int64) {
 		panic(fmt.Sprintf("ledger: sequence %d of producer %d in partition %d acknowledged twice", seq, l.producer, l.partition))
 	}
 	l.topic.acked.Add(1)
+	for _, g := range l.topic.shareGroups {
+		g.produced(l.partition, offset)
+	}
 	if offset >= 0 && !l.topic.windows[l.partition].check(offset, fingerprint(l.producer, seq)) {
 		t := l.topic
 		t.mu.Lock()
@@ -181,6 +186,7 @@ type Reader struct {
 	name      string
 	committed bool // uses read_committed
 	log       bool // reads the log back after the load, rather than consuming during it
+	share     bool // belongs to a ShareGroup
 	seen      atomic.Int64
 	parts     []*readerPart
 }
@@ -398,12 +404,7 @@ func (r *Reader) Position(partition int32) int64 {
 }
 
 // end returns the offset after the highest one read. The caller holds p.mu.
-func (p *readerPart) end() int64 {
-	if n := len(p.offsets.runs); n > 0 {
-		return p.offsets.runs[n-1].hi
-	}
-	return 0
-}
+func (p *readerPart) end() int64 { return p.offsets.end() }
 
 // Complete records that the reader reached the end of the partition after the last write, so anything it has not seen
 // is missing.

@@ -69,6 +69,20 @@ func (s *spans) find(seq int64) (span, bool) {
 	return s.runs[i], true
 }
 
+// has reports whether seq is in the set.
+func (s *spans) has(seq int64) bool {
+	_, ok := s.find(seq)
+	return ok
+}
+
+// end returns the sequence after the highest one, or 0.
+func (s *spans) end() int64 {
+	if n := len(s.runs); n > 0 {
+		return s.runs[n-1].hi
+	}
+	return 0
+}
+
 // around returns the runs next to seq, which is not in the set; a missing one has lo == hi.
 func (s *spans) around(seq int64) (below, above span) {
 	i := sort.Search(len(s.runs), func(i int) bool { return s.runs[i].hi > seq })

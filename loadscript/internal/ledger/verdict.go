@@ -20,6 +20,8 @@ const (
 	AbortedRead  Kind = "aborted-read"
 	Torn         Kind = "torn"
 	Offsets      Kind = "committed-offsets"
+	Unfinished   Kind = "unfinished"
+	Redelivered  Kind = "redelivered-after-ack"
 )
 
 // Example is one violation and its location.
@@ -144,6 +146,10 @@ func (t *Topic) Verify(logStart []int64) Verdict {
 	found := examples{limit: t.opts.Examples}
 	least := int64(-1)
 	for _, r := range t.readers {
+		if r.share {
+			r.verifyContent(&v, &found)
+			continue
+		}
 		view, c, expired, compacted := r.verify(logStart, &found)
 		if r.log {
 			v.Gone = max(v.Gone, view.Lost)

@@ -274,6 +274,10 @@ func (s *Scenario) chartTotals(out *strings.Builder) {
 		row("produce", "%s", f.describe())
 	}
 	for _, f := range s.Consume {
+		if f.Share != nil {
+			row("consume", "%s", f.DescribeShare())
+			continue
+		}
 		name := "consume"
 		if f.Process != nil {
 			name = "process"
@@ -323,6 +327,9 @@ func (s *Scenario) Topics() []Topic {
 		add(f.Topic)
 		if f.Process != nil {
 			add(f.Process.To)
+		}
+		if f.Share != nil && f.Share.DeadLetter != nil {
+			add(deadLetterTopic(*f.Share.DeadLetter))
 		}
 	}
 	return topics

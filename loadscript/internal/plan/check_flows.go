@@ -194,7 +194,9 @@ func (c *flowChecker) consume(f *Consume, s *Scenario) {
 	if k := f.Commit.Kind; k != "" && k != "auto" && k != "none" && k != "poll" && !(k == "every" && f.Commit.Every > 0) {
 		c.add(f.Pos, "commit", fmt.Sprintf("invalid commit policy %q with interval %s", k, FormatDuration(f.Commit.Every)), `commit = "1s"`)
 	}
-	if !c.produced[f.Topic.Name] && len(s.Produce) > 0 {
+	if f.Share != nil {
+		c.share(f, s)
+	} else if !c.produced[f.Topic.Name] && len(s.Produce) > 0 {
 		names := make([]string, 0, len(s.Produce))
 		for _, p := range s.Produce {
 			names = append(names, p.Topic.Name)

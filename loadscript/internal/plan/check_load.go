@@ -167,6 +167,11 @@ func (c *loadChecker) settings() {
 	if slices.Contains(c.s.Verify, ExactlyOnce) && len(c.s.Processes()) == 0 {
 		c.add(c.s.Pos, "verify", "exactly_once() needs a process(…) flow", `process("orders", to = "invoices", group = "billing")`)
 	}
+	for _, v := range []Invariant{AllFinished, NoRedeliveryAfterAck} {
+		if slices.Contains(c.s.Verify, v) && len(c.s.ShareConsumers()) == 0 {
+			c.add(c.s.Pos, "verify", string(v)+"() needs a share_consume(…) flow", shareExample)
+		}
+	}
 	commits := slices.ContainsFunc(c.s.Consume, func(f Consume) bool { return f.Group != "" && f.Commit.Kind != "none" })
 	if slices.Contains(c.s.Verify, CommittedOffsets) && !commits {
 		c.add(c.s.Pos, "verify", "committed_offsets() needs a group that commits offsets",

@@ -79,6 +79,7 @@ func (c *thresholdChecker) threshold(t *Threshold) {
 		c.topicLabel(t, m)
 	}
 	c.replyMetric(t.Pos, m, t.Window > 0 || t.OutsideFaults || t.Abort)
+	c.shareMetric(t, m)
 	c.windows(t)
 	peak := c.s.PeakRate()
 	if m.Unit == UnitRate && (t.Op == ">" && t.Value >= peak || t.Op == ">=" && t.Value > peak) && m.Name == "produce.rate" && peak > 0 {

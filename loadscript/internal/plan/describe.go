@@ -287,6 +287,9 @@ func (p *Plan) needs() []string {
 	if transactions {
 		needs = append(needs, "transactions")
 	}
+	if slices.ContainsFunc(p.Scenarios, func(s Scenario) bool { return len(s.ShareConsumers()) > 0 }) {
+		needs = append(needs, "share groups (KIP-932)")
+	}
 	if groups {
 		needs = append(needs, "the consumer group protocol of KIP-848")
 	}

@@ -27,6 +27,7 @@ type Metric struct {
 	Faults       bool     // needs a fault in the scenario
 	Writes       bool     // needs a process(…) flow
 	Replies      bool     // needs a replies(…) flow
+	Shares       bool     // needs a share_consume(…) flow
 	PerSecond    bool     // has a per-second series, as trend() and steady() require
 	Doc          string
 }
@@ -76,6 +77,12 @@ var metrics = []Metric{
 		Doc: "replies(…): reply.missing as a fraction of the requests"},
 	{Name: "reply.repeated", Unit: UnitCount, Bare: true, Replies: true,
 		Doc: "replies(…): further replies to a request within the timeout; the default threshold is \"reply.repeated <= 0\""},
+	{Name: "share.redeliveries", Unit: UnitCount, Bare: true, Shares: true, Groups: true,
+		Doc: "share_consume(…): deliveries after a record's first, warm-up included"},
+	{Name: "share.redelivery_rate", Unit: UnitPercent, Bare: true, Shares: true, Groups: true,
+		Doc: "share_consume(…): share.redeliveries as a fraction of all deliveries"},
+	{Name: "share.exhausted", Unit: UnitCount, Bare: true, Shares: true, Groups: true,
+		Doc: "share_consume(…): records that reached the delivery limit, warm-up included"},
 	{Name: "errors.rate", Unit: UnitPercent, Bare: true, Topics: true,
 		Doc: "fraction of sent records that were rejected or never acknowledged; the default threshold is \"errors.rate <= 0.1%\""},
 	{Name: "late", Unit: UnitCount, Bare: true,

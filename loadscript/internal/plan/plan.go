@@ -131,6 +131,7 @@ type Consume struct {
 	Commit    Commit        `json:"commit,omitzero"`     // how a group's offsets are committed
 	Protocol  string        `json:"protocol,omitempty"`  // "classic", or "consumer" for KIP-848
 	Process   *Process      `json:"process,omitempty"`   // nil: consume only
+	Share     *Share        `json:"share,omitempty"`     // nil: not a share group
 	ClientID  string        `json:"client_id,omitempty"` // empty: loadscript's own
 	Fetch     Fetch         `json:"fetch,omitzero"`
 }
@@ -258,10 +259,15 @@ const (
 	ReadCommitted Invariant = "read_committed" // read_committed consumers see every committed record and no aborted one
 	// a group never commits beyond the delivered offset and never resumes before a committed one
 	CommittedOffsets Invariant = "committed_offsets"
+	// a share group accepts or rejects every acknowledged record, or exhausts its attempts, and loses no dead letter
+	AllFinished Invariant = "all_finished"
+	// a share group never delivers a record after an acknowledgement that finished it succeeded
+	NoRedeliveryAfterAck Invariant = "no_redelivery_after_ack"
 )
 
 // Invariants lists them all.
-var Invariants = []Invariant{NoLoss, NoDuplicates, InOrder, NoCorruption, ExactlyOnce, ReadCommitted, CommittedOffsets}
+var Invariants = []Invariant{NoLoss, NoDuplicates, InOrder, NoCorruption, ExactlyOnce, ReadCommitted, CommittedOffsets,
+	AllFinished, NoRedeliveryAfterAck}
 
 // Threshold is `metric.stat op value`, evaluated over the whole run or one stage.
 type Threshold struct {

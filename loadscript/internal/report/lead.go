@@ -21,6 +21,7 @@ func leadCards(s *Scenario) (list []card) {
 	if s.Replies != nil {
 		list = append(list, replyCards(s)...)
 	}
+	list = append(list, shareCards(s)...)
 	if c, ok := catchUpCard(s); ok {
 		list = append(list, c)
 	}

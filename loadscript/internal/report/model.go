@@ -85,38 +85,39 @@ func (v *Verdict) Fail(code plan.ExitCode, reason string) {
 
 // Scenario is one scenario's outcome.
 type Scenario struct {
-	Name       string             `json:"name"`
-	Seed       uint64             `json:"seed"`
-	Started    time.Time          `json:"started"`
-	Flows      []string           `json:"flows"` // "produce orders: 2 producers, 1KiB values, acks=all, …"
-	Stages     []Stage            `json:"stages"`
-	WarmupNs   int64              `json:"warmup_ns"`
-	Ran        bool               `json:"ran"` // false: it failed before the first record; see Error
-	Error      string             `json:"error,omitempty"`
-	Totals     Totals             `json:"totals"`
-	Replies    *Replies           `json:"replies,omitempty"`   // with replies(…)
-	CatchUps   []CatchUp          `json:"catch_ups,omitempty"` // consumer-only scenarios
-	Metrics    []Metric           `json:"metrics"`
-	Drain      Drain              `json:"drain"`
-	Ledger     []ledger.Verdict   `json:"ledger"`
-	Invariants []Invariant        `json:"invariants"`
-	Thresholds []Threshold        `json:"thresholds"`
-	Validity   Validity           `json:"validity"`
-	Series     []Second           `json:"series"`
-	ExitCode   int                `json:"exit_code"`
-	Reasons    []string           `json:"reasons,omitempty"`
-	Notes      []string           `json:"notes,omitempty"`
-	Curves     []Curve            `json:"curves"`
-	Config     plan.Scenario      `json:"plan"`
-	Parts      []Part             `json:"parts,omitempty"`      // by topic, then by group; empty if there is only one of each
-	Peaks      map[string]float64 `json:"peaks,omitempty"`      // "in_flight", "lag", "unavailable_ns"
-	Events     []Event            `json:"events,omitempty"`     // in time order: faults, rebalances, leader changes
-	Recoveries []Recovery         `json:"recoveries,omitempty"` // one for each fault that was applied
-	Silences   []Silence          `json:"silences,omitempty"`   // intervals without acknowledgements, by partition
-	Heat       *Heat              `json:"heat,omitempty"`       // produce.latency over time
-	Trends     []Trend            `json:"trends,omitempty"`
-	Probes     []Probe            `json:"probes,omitempty"`   // find_max_rate: the probed rates
-	MaxRate    float64            `json:"max_rate,omitempty"` // find_max_rate: the highest passing rate
+	Name        string                `json:"name"`
+	Seed        uint64                `json:"seed"`
+	Started     time.Time             `json:"started"`
+	Flows       []string              `json:"flows"` // "produce orders: 2 producers, 1KiB values, acks=all, …"
+	Stages      []Stage               `json:"stages"`
+	WarmupNs    int64                 `json:"warmup_ns"`
+	Ran         bool                  `json:"ran"` // false: it failed before the first record; see Error
+	Error       string                `json:"error,omitempty"`
+	Totals      Totals                `json:"totals"`
+	Replies     *Replies              `json:"replies,omitempty"`   // with replies(…)
+	CatchUps    []CatchUp             `json:"catch_ups,omitempty"` // consumer-only scenarios
+	Metrics     []Metric              `json:"metrics"`
+	Drain       Drain                 `json:"drain"`
+	Ledger      []ledger.Verdict      `json:"ledger"`
+	ShareGroups []ledger.ShareVerdict `json:"share_groups,omitempty"` // with share_consume(…)
+	Invariants  []Invariant           `json:"invariants"`
+	Thresholds  []Threshold           `json:"thresholds"`
+	Validity    Validity              `json:"validity"`
+	Series      []Second              `json:"series"`
+	ExitCode    int                   `json:"exit_code"`
+	Reasons     []string              `json:"reasons,omitempty"`
+	Notes       []string              `json:"notes,omitempty"`
+	Curves      []Curve               `json:"curves"`
+	Config      plan.Scenario         `json:"plan"`
+	Parts       []Part                `json:"parts,omitempty"`      // by topic, then by group; empty if there is only one of each
+	Peaks       map[string]float64    `json:"peaks,omitempty"`      // "in_flight", "lag", "unavailable_ns"
+	Events      []Event               `json:"events,omitempty"`     // in time order: faults, rebalances, leader changes
+	Recoveries  []Recovery            `json:"recoveries,omitempty"` // one for each fault that was applied
+	Silences    []Silence             `json:"silences,omitempty"`   // intervals without acknowledgements, by partition
+	Heat        *Heat                 `json:"heat,omitempty"`       // produce.latency over time
+	Trends      []Trend               `json:"trends,omitempty"`
+	Probes      []Probe               `json:"probes,omitempty"`   // find_max_rate: the probed rates
+	MaxRate     float64               `json:"max_rate,omitempty"` // find_max_rate: the highest passing rate
 }
 
 // Stage holds the results of one stage. All numbers exclude the warm-up.

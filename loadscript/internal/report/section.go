@@ -413,6 +413,9 @@ func planRows(s *Scenario) [][2]string {
 		if p := c.Consume[i].Process; p != nil {
 			topic(p.To)
 		}
+		if sh := c.Consume[i].Share; sh != nil && sh.DeadLetter != nil {
+			topic(*sh.DeadLetter)
+		}
 	}
 	var verify []string
 	for _, v := range c.Verify {

@@ -203,6 +203,7 @@ func (t *textWriter) totals(s *Scenario) {
 	if s.processes() {
 		rows = append(rows, []string{"processed", FormatRate(n.ProcessRate), formatCount(n.Processed) + " committed"})
 	}
+	rows = append(rows, shareRows(s)...)
 	if n.ProbeRecords > 0 {
 		rows = append(rows, []string{"probes", formatCount(n.ProbeRecords), probeRecordsNote})
 	}
@@ -328,12 +329,16 @@ func (t *textWriter) mark(pass bool) string {
 }
 
 func (t *textWriter) checks(s *Scenario) {
+	width := 18
+	for _, v := range s.Invariants {
+		width = max(width, len(v.Name))
+	}
 	for _, v := range dedupeUnverified(s.Invariants) {
 		switch {
 		case v.Judged:
-			t.line("  %s  invariant  %-18s  %s", t.mark(v.Pass), v.Name, v.Detail)
+			t.line("  %s  invariant  %-*s  %s", t.mark(v.Pass), width, v.Name, v.Detail)
 		case v.Count > 0:
-			t.line("  %s  invariant  %-18s  %s (not requested)", t.paint.dim("info"), v.Name, v.Detail)
+			t.line("  %s  invariant  %-*s  %s (not requested)", t.paint.dim("info"), width, v.Name, v.Detail)
 		}
 		for _, e := range v.Examples {
 			t.line("                      %s", e)

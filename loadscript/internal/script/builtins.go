@@ -30,7 +30,7 @@ var scenarioTables = []*Builtin{
 		Doc: "Declares a load test: its flows and their rate over time. Scenarios run sequentially in declaration order, " +
 			"unless beside is set. Define the load with stages, with rate and duration, or with an executor.",
 		Rest: &Param{Name: "flows", Type: typeFlow,
-			Doc: "produce(…), consume(…), process(…), watch(…) and replies(…); produce flows without their own rate share the scenario's rate evenly"},
+			Doc: "produce(…), consume(…), share_consume(…), process(…), watch(…) and replies(…); produce flows without their own rate share the scenario's rate evenly"},
 		Params: []Param{
 			{Name: "name", Type: typeName, Doc: "unique name, shown in the report", Example: `"spike"`},
 			{Name: "stages", Type: optional(typeStages), Default: starlark.None,
@@ -55,7 +55,7 @@ var scenarioTables = []*Builtin{
 			{Name: "cluster", Type: optional(typeCluster), Default: starlark.None,
 				Doc: "a cluster that the run starts: local(…); None: --brokers, or one embedded broker"},
 			{Name: "verify", Type: typeVerify, Default: starlark.String("auto"),
-				Doc: `invariants to verify; "auto": no_loss() with acks = "all", no_duplicates() and in_order() with idempotent producers, exactly_once() with process(…), read_committed() with transactions and a read_committed consumer, and always no_corruption(); []: none`},
+				Doc: `invariants to verify; "auto": no_loss() with acks = "all", no_duplicates() and in_order() with idempotent producers, exactly_once() with process(…), all_finished() and no_redelivery_after_ack() with share_consume(…), read_committed() with transactions and a read_committed consumer, and always no_corruption(); []: none`},
 			{Name: "thresholds", Type: typeLimits, SkipBadItems: true, Default: starlark.NewList(nil),
 				Doc: "pass/fail criteria: strings, threshold(…), trend(…); see `loadscript doc thresholds`"},
 			{Name: "seed", Type: typeCount, Default: starlark.MakeInt(1),
@@ -184,6 +184,7 @@ var scenarioTables = []*Builtin{
 				Doc: "measure lag only on this topic; None: on every topic with committed offsets", Example: `"orders"`},
 		},
 	},
+	shareConsumeTable,
 	repliesTable,
 	{
 		Name: "txn", Since: since, Max: 1,
@@ -204,6 +205,11 @@ var checkTables = []*Builtin{
 	invariantTable(plan.NoDuplicates, "No record appears in the log twice."),
 	invariantTable(plan.InOrder, "Each producer's records are delivered in send order within a partition."),
 	invariantTable(plan.NoCorruption, "Every delivered record matches its checksum."),
+	invariantTable(plan.AllFinished,
+		"The share group finishes every acknowledged record: a member accepts or rejects it, or it reaches the delivery limit. "+
+			"With a dead-letter topic, every record that was not accepted is there. Needs share_consume(…)."),
+	invariantTable(plan.NoRedeliveryAfterAck,
+		"The share group never delivers a record again after the broker confirmed the acknowledgement that finished it. Needs share_consume(…)."),
 	invariantTable(plan.ExactlyOnce,
 		"Every input record of a process(…) yields exactly one output record, as seen by a read_committed consumer."),
 	invariantTable(plan.ReadCommitted,

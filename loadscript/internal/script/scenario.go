@@ -223,6 +223,9 @@ func addInvariants(c *call, s *plan.Scenario) {
 	if len(s.Processes()) > 0 {
 		s.Verify = append(s.Verify, plan.ExactlyOnce)
 	}
+	if len(s.ShareConsumers()) > 0 {
+		s.Verify = append(s.Verify, plan.AllFinished, plan.NoRedeliveryAfterAck)
+	}
 	if s.ReadsTransactions() {
 		s.Verify = append(s.Verify, plan.ReadCommitted)
 	}
@@ -278,6 +281,9 @@ func describeTopics(scenarios []plan.Scenario, topics []plan.Topic) {
 			describe(&scenarios[i].Consume[j].Topic)
 			if p := scenarios[i].Consume[j].Process; p != nil {
 				describe(&p.To)
+			}
+			if sh := scenarios[i].Consume[j].Share; sh != nil && sh.DeadLetter != nil {
+				describe(sh.DeadLetter)
 			}
 		}
 	}

@@ -21,7 +21,7 @@ const (
 	wantTopic    = `a topic("…") or its name`
 	wantValue    = `a generator such as gen.bytes("1KiB")`
 	wantKey      = "a key distribution such as keys.zipf(100000)"
-	wantFlow     = "a flow: produce(…), consume(…), process(…), watch(…) or replies(…)"
+	wantFlow     = "a flow: produce(…), consume(…), share_consume(…), process(…), watch(…) or replies(…)"
 	wantStages   = "a list of stages: hold(…), ramp(…), wave(…), steps(…)"
 	wantSizes    = `a size such as "1KiB", or sizes such as sizes.lognormal(p50 = "600B", p99 = "8KiB")`
 	wantTargets  = "a target such as target.leader(…), or a list of them"
@@ -306,7 +306,7 @@ func unpackKey(c *conv, v starlark.Value) any {
 }
 
 func unpackFlow(c *conv, v starlark.Value) any {
-	if b := result(c, v, wantFlow, "produce", "consume", "process", "watch", "replies"); b != nil {
+	if b := result(c, v, wantFlow, "produce", "consume", "share_consume", "process", "watch", "replies"); b != nil {
 		return b
 	}
 	return nil

@@ -66,7 +66,7 @@ func newFixtures(admin *kadm.Client, opts Options, brokers int) *Fixtures {
 	}
 	fx.Groups = &Groups{
 		admin: admin, opts: opts, notices: fx.notices, otherRuns: fx.otherRuns, topics: fx.topics,
-		names: map[string]string{}, created: map[string]bool{},
+		names: map[string]string{}, created: map[string]bool{}, configured: map[string][]plan.Config{},
 	}
 	return fx
 }

@@ -45,7 +45,7 @@ func MarkCommits(ctx context.Context) context.Context {
 func groupsOf(scenarios ...plan.Scenario) (list []string) {
 	for i := range scenarios {
 		for _, f := range scenarios[i].Consume {
-			if f.Group != "" && !slices.Contains(list, f.Group) {
+			if f.Group != "" && f.Share == nil && !slices.Contains(list, f.Group) {
 				list = append(list, f.Group)
 			}
 		}
@@ -64,6 +64,8 @@ type Groups struct {
 	names     map[string]string // name in the script -> name on the cluster
 	created   map[string]bool   // groups to delete at cleanup
 	described map[string]kadm.DescribedGroup
+
+	configured map[string][]plan.Config // settings to delete at cleanup, by share group
 }
 
 // substitute returns the name of the group that the run uses when the script's group belongs to another client.
@@ -114,7 +116,7 @@ func (g *Groups) substituteNote(group, why string) string {
 func (g *Groups) claim(ctx context.Context, sc *plan.Scenario) {
 	g.otherRuns.update(ctx, func(mine map[string]registry.Entry) {
 		for _, f := range sc.Consume {
-			if e, name := mine[f.Topic.Name], g.names[f.Group]; f.Group != "" && !slices.Contains(e.Groups, name) {
+			if e, name := mine[f.Topic.Name], g.names[f.Group]; f.Group != "" && f.Share == nil && !slices.Contains(e.Groups, name) {
 				e.Groups = append(slices.Clone(e.Groups), name)
 				mine[f.Topic.Name] = e
 			}
@@ -269,6 +271,7 @@ func (g *Groups) copyOffsets(ctx context.Context, group, name, topic string) {
 
 // delete deletes the groups that the run created.
 func (g *Groups) delete(ctx context.Context) {
+	defer g.deleteSettings(ctx)
 	for _, group := range slices.Sorted(maps.Keys(g.created)) {
 		delete(g.created, group)
 		r, err := g.admin.DeleteGroup(ctx, group)

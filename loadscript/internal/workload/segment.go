@@ -48,6 +48,8 @@ func (g Segment) Validate(p *plan.Plan) error {
 			return refuse(s, "only network faults can be injected in all segments at once: latency, packet_loss, bandwidth and partition")
 		case s.Replies != nil:
 			return refuse(s, "replies(…) matches each reply in the process that sent its request; run without --segment")
+		case len(s.ShareConsumers()) > 0:
+			return refuse(s, "share_consume(…) verifies each record in the process that sent it; run without --segment")
 		case len(s.Produce) == 0:
 			return refuse(s, "it sends nothing")
 		}

@@ -6,6 +6,9 @@ import (
 
 // ConsumerName returns the name of a consume flow in the ledger and in reports.
 func ConsumerName(f *plan.Consume) string {
+	if f.Share != nil {
+		return "share group " + f.Group
+	}
 	if f.Group != "" {
 		return "group " + f.Group
 	}

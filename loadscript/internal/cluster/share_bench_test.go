@@ -1,0 +1,152 @@
+package cluster
+
+import (
+	"context"
+	"flag"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+var shareRounds = flag.Int("share.rounds", 5, "measured rounds of BenchmarkShare_Kafka")
+
+// The load of BenchmarkShare_Kafka.
+const (
+	sharePartitions = 4
+	shareMembers    = 4
+	shareBacklog    = 100_000 // records of 1 KiB at the start of a round
+	shareRoundLimit = 3 * time.Second
+	shareWarmups    = 3 // rounds for the JIT compiler
+)
+
+// BenchmarkShare_Kafka compares the throughput of a share group on one StreamBus broker and one Apache Kafka broker
+// from KAFKA_HOME, both with default durability: only StreamBus flushes acknowledgements. In alternating rounds, the
+// members drain a backlog and wait for the acknowledgement of each poll. The results are medians.
+func BenchmarkShare_Kafka(b *testing.B) {
+	if os.Getenv("KAFKA_HOME") == "" {
+		b.Skip("needs KAFKA_HOME: run make benchmark-share")
+	}
+	sides := []*shareSide{startShareSide(b, StreamBus), startShareSide(b, Kafka)}
+	for _, s := range sides {
+		s.join(b)
+	}
+	rates := make([][]float64, len(sides))
+	for round := range shareWarmups + *shareRounds {
+		for n := range sides {
+			i := (round + n) % len(sides)
+			if rate := sides[i].round(b); round >= shareWarmups {
+				rates[i] = append(rates[i], rate)
+			}
+		}
+	}
+	b.Logf("records/s by round: StreamBus %.0f, Kafka %.0f", rates[0], rates[1])
+	median := func(list []float64) float64 { return slices.Sorted(slices.Values(list))[len(list)/2] }
+	if median(rates[0]) == 0 || median(rates[1]) == 0 {
+		b.Fatal("a broker delivered nothing")
+	}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(median(rates[0]), "records/s")
+	b.ReportMetric(median(rates[1]), "kafka-records/s")
+	b.ReportMetric(median(rates[0])/median(rates[1]), "x-kafka")
+}
+
+// shareSide is a broker with a queue and its clients.
+type shareSide struct {
+	addrs    []string
+	producer *kgo.Client
+	members  []*kgo.Client
+	backlog  atomic.Int64
+	refused  sync.Map // members whose last acknowledgement failed
+}
+
+func startShareSide(b *testing.B, kind string) *shareSide {
+	c, err := Start(b.Context(), Options{Kind: kind, Log: filepath.Join(b.TempDir(), kind+".log"), KafkaHome: os.Getenv("KAFKA_HOME"),
+		JVM: []string{"-Xmx1G", "-Xms1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"}})
+	if err != nil {
+		b.Fatalf("no %s broker to measure: %v", kind, err)
+	}
+	b.Cleanup(func() { c.Stop() })
+	s := &shareSide{addrs: c.Addrs()}
+	s.producer = s.client(b, kgo.DefaultProduceTopic("jobs"), kgo.ProducerBatchMaxBytes(16<<10), // as in the Java producer
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.UnknownTopicRetries(-1))
+	if _, err := kadm.NewClient(s.producer).CreateTopic(b.Context(), sharePartitions, 1, nil, "jobs"); err != nil {
+		b.Fatal(err)
+	}
+	for range shareMembers {
+		s.members = append(s.members, s.client(b, kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(10*time.Millisecond),
+			kgo.ShareAckCallback(func(member *kgo.Client, results kgo.ShareAckResults) {
+				if !results.Ok() {
+					s.refused.Store(member, true)
+				}
+			})))
+	}
+	return s
+}
+
+func (s *shareSide) client(b *testing.B, opts ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(s.addrs...), kgo.MetadataMinAge(100*time.Millisecond))...)
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(client.Close)
+	return client
+}
+
+// join produces records until every member and every partition has delivered one, because a new group starts at the
+// log end.
+func (s *shareSide) join(b *testing.B) {
+	members, partitions := map[*kgo.Client]bool{}, map[int32]bool{}
+	for deadline := time.Now().Add(time.Minute); len(members) < shareMembers || len(partitions) < sharePartitions; {
+		if time.Now().After(deadline) {
+			b.Fatalf("only %d members and %d partitions have delivered records", len(members), len(partitions))
+		}
+		s.produce(b, sharePartitions)
+		for _, m := range s.members {
+			ctx, cancel := context.WithTimeout(b.Context(), 20*time.Millisecond)
+			m.PollFetches(ctx).EachRecord(func(r *kgo.Record) { members[m], partitions[r.Partition] = true, true })
+			cancel()
+			m.MarkAcks(kgo.AckAccept)
+		}
+	}
+}
+
+func (s *shareSide) produce(b *testing.B, n int64) {
+	records, value := make([]*kgo.Record, n), make([]byte, 1<<10)
+	for i := range records {
+		records[i] = &kgo.Record{Value: value}
+	}
+	if err := s.producer.ProduceSync(b.Context(), records...).FirstErr(); err != nil {
+		b.Fatal(err)
+	}
+}
+
+// round refills the backlog, and returns the rate at which the members accept it.
+func (s *shareSide) round(b *testing.B) float64 {
+	s.produce(b, shareBacklog-s.backlog.Swap(shareBacklog))
+	ctx, done := context.WithTimeout(b.Context(), shareRoundLimit)
+	defer done()
+	var wg sync.WaitGroup
+	began := time.Now()
+	for _, m := range s.members {
+		wg.Go(func() {
+			for ctx.Err() == nil {
+				n := m.PollFetches(ctx).NumRecords()
+				m.MarkAcks(kgo.AckAccept)
+				err := m.FlushAcks(b.Context())
+				// A prefetched record's lock may have expired since the last round. It is then delivered again.
+				if _, refused := s.refused.LoadAndDelete(m); err == nil && !refused && s.backlog.Add(-int64(n)) <= 0 {
+					done()
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return float64(shareBacklog-s.backlog.Load()) / time.Since(began).Seconds()
+}
