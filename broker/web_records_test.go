@@ -205,13 +205,19 @@ func TestConsoleDecodesRecords(t *testing.T) {
 	produceRecords(t, b.client(),
 		&kgo.Record{Topic: "copies", Key: []byte("\x00\x00\x00\x00\x09\x00\x00\x07"), // a long, not a schema ID
 			Value: []byte("\x00\x00\x00\x00\x01\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01")},
-		&kgo.Record{Topic: "copies", Value: []byte("\x00\x00\x00\x00\x01\x02")})
+		&kgo.Record{Topic: "copies", Value: []byte("\x00\x00\x00\x00\x01\x02")},
+		&kgo.Record{Topic: "copies", Key: []byte{9}, Value: []byte{5}, Headers: []kgo.RecordHeader{
+			{Key: "__key_schema_id", Value: framed(1)}, {Key: "__value_schema_id", Value: framed(1)}}})
 	const url = "/console/topics/copies?q=.cents%3E1"
 	reader := b.login("reader", "allow read topic copies", "allow describe topic billing")
 	testenv.Eventually(t, "a search that decodes everything", func() bool { // on a busy machine, the registry may time out
 		return !strings.Contains(reader.get(url).text(), "could not be decoded")
 	})
 	reader.wantFound(url, "0/0").want(200, `avro #1 {"cents":9223372036854775807}`)
+	for _, query := range []string{".cents%3D-3", "/cents.:-3/", "/cents.:-5/"} { // the IDs are in headers
+		reader.wantFound("/console/topics/copies?q="+query, "0/2").want(200, `avro #1 {"cents":-3}`)
+	}
+	reader.get("/console/topics/copies/records/0/2").want(200, "cents", "-3", "-5")
 	outsider := b.login("outsider", "allow read topic copies")
 	outsider.wantFound(url).want(200, "could not be decoded")
 	if p := outsider.get("/console/topics/copies/records/0/0").want(200, "00 00 00 00 01 fe"); strings.Contains(p.html, "cents") {

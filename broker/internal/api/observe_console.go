@@ -29,8 +29,8 @@ type Console struct {
 
 // Decoder decodes records by their schemas.
 type Decoder interface {
-	Decode(data []byte) (json []byte, schema string) // see search.Decoder
-	Incomplete() bool                                // data that may have a schema could not be decoded
+	Decode(data, header []byte) (json []byte, schema string) // see search.Decoder
+	Incomplete() bool                                        // data that may have a schema could not be decoded
 }
 
 // NewConsole returns an empty Console, whose Decoder the caller must set. Searches get at most a quarter of the processors.

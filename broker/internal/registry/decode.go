@@ -31,9 +31,9 @@ func (s *Session) Decoder(ctx context.Context) *Decoder {
 }
 
 // Decode returns the JSON form of data, valid until the next call, and a label such as "avro #12". It returns nil for
-// data that does not start with the ID or GUID of a schema.
-func (d *Decoder) Decode(data []byte) (json []byte, label string) {
-	f, err := schema.ReadFrame(data, nil)
+// data that names no schema. header is as for schema.ReadFrame.
+func (d *Decoder) Decode(data, header []byte) (json []byte, label string) {
+	f, err := schema.ReadFrame(data, header)
 	if err != nil || !f.ByGUID && f.ID == 0 {
 		return nil, ""
 	}
@@ -41,6 +41,7 @@ func (d *Decoder) Decode(data []byte) (json []byte, label string) {
 	found, ok := d.schemas[name]
 	if !ok {
 		if !d.exists(name) {
+			d.incomplete = d.incomplete || header != nil // a header does not look like an ID by chance
 			return nil, ""
 		}
 		if v, parsed, err := d.s.Resolve(d.ctx, f); err == nil {

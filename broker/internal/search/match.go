@@ -4,22 +4,32 @@ import (
 	"bytes"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/wire/schema"
 )
 
-// Decoder converts a key or value that starts with a schema ID to JSON, and names its schema, as in "avro #12". It
-// returns nil if it cannot. The JSON is valid until the next call.
-type Decoder func(data []byte) (json []byte, schema string)
+// Decoder converts a key or value to JSON, and names its schema, as in "avro #12". The schema ID is in header, or if that
+// is nil at the start of data. It returns nil if it cannot. The JSON is valid until the next call.
+type Decoder func(data, header []byte) (json []byte, schema string)
 
-// decode calls d only for data in the schema registry's format: a zero byte and an ID, or a one and a GUID.
-func (d Decoder) decode(data []byte) (json []byte, schema string) {
-	if d == nil || len(data) < 5 || data[0] > 1 {
+// decode calls d only for data that may have a schema ID. name is the record header that would carry the ID.
+func (d Decoder) decode(data []byte, name string, headers func() []batch.Header) (json []byte, label string) {
+	if d == nil || data == nil {
 		return nil, ""
 	}
-	return d(data)
+	var header []byte
+	for _, h := range headers() {
+		if string(h.Key) == name {
+			header = h.Value
+		}
+	}
+	if header == nil && (len(data) < 5 || data[0] > 1) { // neither a zero byte and an ID, nor a one and a GUID
+		return nil, ""
+	}
+	return d(data, header)
 }
 
 // Match reports whether a record matches every term. A nil key or value is null. headers is called only if a term
-// needs them. With a Decoder, which may be nil, terms also apply to the JSON form of the key and the value.
+// or the Decoder needs them. With a Decoder, which may be nil, terms also apply to the JSON form of the key and the value.
 func (q *Query) Match(key, value []byte, headers func() []batch.Header, d Decoder) bool {
 	for i := range q.terms {
 		if !q.terms[i].match(key, value, headers, d) {
@@ -35,7 +45,7 @@ func (t *term) match(key, value []byte, headers func() []batch.Header, d Decoder
 		if key != nil && bytes.Equal(key, t.text) {
 			return true
 		}
-		json, _ := d.decode(key)
+		json, _ := d.decode(key, schema.KeyHeader, headers)
 		return json != nil && bytes.Equal(unquote(json), t.text)
 	case headerTerm:
 		for _, h := range headers() {
@@ -45,12 +55,18 @@ func (t *term) match(key, value []byte, headers func() []batch.Header, d Decoder
 		}
 		return false
 	case fieldTerm:
-		if json, _ := d.decode(value); json != nil {
+		if json, _ := d.decode(value, schema.ValueHeader, headers); json != nil {
 			value = json
 		}
 		return t.matchField(value)
 	}
-	if t.occursIn(value, d) || t.occursIn(key, d) {
+	if t.occursIn(value) || t.occursIn(key) {
+		return true
+	}
+	if json, _ := d.decode(value, schema.ValueHeader, headers); t.occursIn(json) {
+		return true
+	}
+	if json, _ := d.decode(key, schema.KeyHeader, headers); t.occursIn(json) {
 		return true
 	}
 	if t.kind == textTerm {
@@ -63,16 +79,12 @@ func (t *term) match(key, value []byte, headers func() []batch.Header, d Decoder
 	return false
 }
 
-// occursIn looks for the term's text or pattern in data, and in its decoded form.
-func (t *term) occursIn(data []byte, d Decoder) bool {
-	if data == nil {
-		return false
+// occursIn looks for the term's text or pattern in data.
+func (t *term) occursIn(data []byte) bool {
+	if t.kind == textTerm {
+		return data != nil && bytes.Contains(data, t.text)
 	}
-	if t.kind == textTerm && bytes.Contains(data, t.text) || t.kind == patternTerm && t.literal.mayOccurIn(data) && t.pattern.Match(data) {
-		return true
-	}
-	json, _ := d.decode(data)
-	return json != nil && t.occursIn(json, nil)
+	return data != nil && t.literal.mayOccurIn(data) && t.pattern.Match(data)
 }
 
 // matchField compares a field with the operand: as numbers if both are numbers, and otherwise as text. A record

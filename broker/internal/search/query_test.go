@@ -56,7 +56,7 @@ func TestNullMatchesNothing(t *testing.T) {
 }
 
 func TestMatchDecoded(t *testing.T) {
-	decoder := func(data []byte) ([]byte, string) {
+	decoder := func(data, _ []byte) ([]byte, string) {
 		return map[byte][]byte{1: []byte(`"o-1"`), 2: []byte(`{"status":"FAILED"}`)}[data[4]], "test"
 	}
 	q, _ := Parse(`key:o-1 .status=FAILED FAIL /"status"/ raw`)

@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
+	"github.com/streambus/streambus/wire/schema"
 )
 
 // Log is a partition on its leader.
@@ -399,9 +400,16 @@ func (s *Scanner) matchViews(p *partScan, aborted bool) bool {
 	const recordOverhead = 8
 	for i := range s.views {
 		r := &s.views[i]
+		var decoded []batch.Header
+		headers := func() []batch.Header {
+			if decoded == nil {
+				decoded = r.Headers()
+			}
+			return decoded
+		}
 		if (len(r.Key)+len(r.Value))*s.query.instructions > maxRecordWork {
 			p.Skipped = append(p.Skipped, Range{p.Rest.Partition, int64(r.Offset), int64(r.Offset) + 1})
-		} else if s.query.Match(r.Key, r.Value, func() []batch.Header { return r.Headers() }, s.Decoder) {
+		} else if s.query.Match(r.Key, r.Value, headers, s.Decoder) {
 			p.Records = append(p.Records, s.copyRecord(p.Rest.Partition, r, aborted))
 		}
 		p.Time = r.Timestamp
@@ -421,25 +429,29 @@ func (s *Scanner) copyRecord(partition int32, r *batch.Record, aborted bool) Rec
 	limit, headers := s.req.FieldBytes, r.Headers()
 	out := Record{
 		Partition: partition, Offset: int64(r.Offset), Time: r.Timestamp, Aborted: aborted, HeaderCount: len(headers),
-		Key: copyField(r.Key, limit, s.Decoder), Value: copyField(r.Value, limit, s.Decoder),
+		Key: s.copyDecoded(r.Key, schema.KeyHeader, headers), Value: s.copyDecoded(r.Value, schema.ValueHeader, headers),
 	}
 	for _, h := range headers[:min(len(headers), maxHeaders)] {
 		if limit -= len(h.Key); limit < 0 {
 			break
 		}
-		value := copyField(h.Value, limit, nil)
+		value := copyField(h.Value, limit)
 		out.Headers, limit = append(out.Headers, Header{Name: bytes.Clone(h.Key), Value: value}), limit-len(value.Data)
 	}
 	return out
 }
 
-func copyField(data []byte, limit int, d Decoder) Field {
+// copyDecoded copies a key or value with its JSON form. name is the record header that would carry its schema ID.
+func (s *Scanner) copyDecoded(data []byte, name string, headers []batch.Header) Field {
+	f := copyField(data, s.req.FieldBytes)
+	json, label := s.Decoder.decode(data, name, func() []batch.Header { return headers })
+	f.Schema, f.JSON, f.JSONSize = label, bytes.Clone(json[:min(len(json), s.req.FieldBytes)]), len(json)
+	return f
+}
+
+func copyField(data []byte, limit int) Field {
 	if data == nil {
 		return Field{Size: -1}
 	}
-	json, schema := d.decode(data)
-	return Field{
-		Data: bytes.Clone(data[:min(len(data), limit)]), Size: len(data),
-		Schema: schema, JSON: bytes.Clone(json[:min(len(json), limit)]), JSONSize: len(json),
-	}
+	return Field{Data: bytes.Clone(data[:min(len(data), limit)]), Size: len(data)}
 }
