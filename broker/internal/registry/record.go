@@ -107,8 +107,8 @@ func encodeVersion(v Version) []byte {
 
 // decodeVersion reverses encodeVersion. The GUID is zero unless the value has one.
 func decodeVersion(subject string, value []byte) (Version, error) {
-	var in storedSchema
-	if err := json.Unmarshal(value, &in); err != nil {
+	in, err := unmarshalSchema(value)
+	if err != nil {
 		return Version{}, err
 	}
 	if in.ID == nil || *in.ID < 0 || in.Text == nil {
