@@ -156,8 +156,8 @@ func (x *examination) inherit() {
 	}
 }
 
-// maxComparedBytes limits the text of the versions that one transitive check holds in parsed form (R13).
-const maxComparedBytes = 32 << 20
+// maxHeldBytes limits the text of the schemas that one transitive check or one validation holds in parsed form (R13).
+const maxHeldBytes = 32 << 20
 
 // conflicts returns why the parsed request cannot follow the earlier versions under the subject's configuration.
 func (x *examination) conflicts(earlier []Version) (reasons []string) {
@@ -174,7 +174,7 @@ func (x *examination) conflicts(earlier []Version) (reasons []string) {
 	}
 	versions, size := make([]schema.Version, len(earlier)), 0
 	for i, v := range earlier {
-		if size += len(v.Text); size > maxComparedBytes {
+		if size += len(v.Text); size > maxHeldBytes {
 			return []string{"the subject's versions are too large to compare with all; use a level that is not transitive"}
 		}
 		s, err := x.stored(v.Schema, walk{})

@@ -1,6 +1,8 @@
 package registry
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -11,44 +13,111 @@ import (
 	"github.com/streambus/streambus/wire/schema"
 )
 
-// Validator returns the check for one batch of a topic with schema validation: each key or value is null, or names a
-// schema that is registered under the expected subject. It does not parse payloads, and reads only the local state. It
-// sets missed if it rejects a record that a newer state might accept.
-func (r *Registry) Validator(t *topics.Topic, missed *bool) admit.Check {
-	keys := validator{r: r, topic: t.Name, side: "key", strategy: t.Schemas.Key, missed: missed}
-	values := validator{r: r, topic: t.Name, side: "value", strategy: t.Schemas.Value, missed: missed}
-	return func(record *batch.Record) (reason string) {
-		key, value := record.Key, record.Value
-		var keyHeader, valueHeader []byte
-		for _, h := range record.Headers() {
-			switch string(h.Key) {
-			case schema.KeyHeader:
-				keyHeader = h.Value
-			case schema.ValueHeader:
-				valueHeader = h.Value
+// Validate admits one batch of a topic with schema validation: each key or value is null, or names a schema that is
+// registered under the expected subject. It does not parse payloads.
+//
+// attempt applies a check to the records. The check never waits, because it holds decompression memory that other topics
+// need (R14). It rejects a record that needs a newer state or a parser. Validate then gets those within wait, and calls
+// attempt again. It returns an error only if that fails; otherwise the result of the last attempt stands.
+func (r *Registry) Validate(t *topics.Topic, attempt func(admit.Check) error, wait func(func(context.Context))) (err error) {
+	v := &validation{r: r, topic: t.Name}
+	v.keys, v.values = validator{validation: v, side: "key", strategy: t.Schemas.Key},
+		validator{validation: v, side: "value", strategy: t.Schemas.Value}
+	for {
+		rejection := attempt(v.record)
+		if len(v.unparsed) == 0 && (!v.missed || v.fresh) {
+			if errors.Is(rejection, admit.ErrRecord) {
+				r.rejected.Add(1)
 			}
+			return nil
 		}
-		if !keys.passes(key, keyHeader) {
-			reason = keys.check(key, keyHeader)
+		if wait(func(ctx context.Context) { err = v.catchUp(ctx) }); err != nil {
+			return err
 		}
-		if reason == "" && !values.passes(value, valueHeader) {
-			reason = values.check(value, valueHeader)
-		}
-		return reason
 	}
 }
 
-// Rejected counts a batch that failed validation.
-func (r *Registry) Rejected() { r.rejected.Add(1) }
+// validation is the state of one call of Validate.
+type validation struct {
+	r            *Registry
+	topic        string
+	keys, values validator
+
+	missed      bool // a newer state might accept a rejected record
+	fresh       bool // a barrier has passed
+	unparsed    []*Schema
+	parsed      map[*Schema]parsed // the parser's cache may drop them between two attempts
+	parsedBytes int
+}
+
+// record is an admit.Check.
+func (v *validation) record(record *batch.Record) (reason string) {
+	var keyHeader, valueHeader []byte
+	for _, h := range record.Headers() {
+		switch string(h.Key) {
+		case schema.KeyHeader:
+			keyHeader = h.Value
+		case schema.ValueHeader:
+			valueHeader = h.Value
+		}
+	}
+	if !v.keys.passes(record.Key, keyHeader) {
+		reason = v.keys.check(record.Key, keyHeader)
+	}
+	if reason == "" && !v.values.passes(record.Value, valueHeader) {
+		reason = v.values.check(record.Value, valueHeader)
+	}
+	return reason
+}
+
+// parsedForm returns a schema if that needs no parser, and otherwise leaves it to catchUp.
+func (v *validation) parsedForm(s *Schema) (*schema.Schema, error) {
+	c, ok := v.parsed[s]
+	if !ok {
+		c, ok = v.r.parser.cached(s)
+	}
+	if !ok {
+		v.unparsed, c.err = append(v.unparsed, s), errors.New("it is not parsed yet")
+	}
+	return c.schema, c.err
+}
+
+// catchUp gets what the last attempt lacked. The producer may have just registered a schema through another broker.
+func (v *validation) catchUp(ctx context.Context) error {
+	if v.missed && !v.fresh {
+		if err := v.r.Barrier(ctx); err != nil {
+			return err
+		}
+		v.fresh = true
+	}
+	if v.parsed == nil {
+		v.parsed = map[*Schema]parsed{}
+	}
+	for _, s := range v.unparsed {
+		if _, done := v.parsed[s]; done {
+			continue
+		}
+		c := parsed{err: fmt.Errorf("the schemas of the batch exceed %d MiB", maxHeldBytes>>20)}
+		if v.parsedBytes <= maxHeldBytes {
+			if c.schema, c.err = v.r.parser.get(ctx, s); c.err == nil {
+				v.parsedBytes += c.schema.Size()
+			}
+		}
+		if v.parsed[s] = c; ctx.Err() != nil {
+			return fmt.Errorf("parsing the schemas of the batch: %w", context.Cause(ctx))
+		}
+	}
+	v.unparsed = nil
+	return nil
+}
 
 // validator checks the keys or the values of one batch.
 type validator struct {
-	r                     *Registry
-	topic, side, strategy string
-	missed                *bool
-	accepted              []acceptance // the records of a batch rarely have many schemas
-	prefix                [5]byte      // of the last data that passed by its ID alone
-	hasPrefix             bool
+	*validation
+	side, strategy string
+	accepted       []acceptance // the records of a batch rarely have many schemas
+	prefix         [5]byte      // of the last data that passed by its ID alone
+	hasPrefix      bool
 }
 
 // acceptance is a schema that has passed. With a record name strategy, it has passed for records of one name.
@@ -117,11 +186,11 @@ func (v *validator) lookUp(a *acceptance, f schema.Frame) (reason string) {
 			return nil
 		})
 		if stored == nil {
-			*v.missed = true
+			v.missed = true
 			return fmt.Sprintf("the %s has %v, which the schema registry does not have", v.side, a.id)
 		}
 		var err error
-		if a.parsed, err = v.r.parser.get(v.r.ctx, stored); err == nil {
+		if a.parsed, err = v.parsedForm(stored); err == nil {
 			a.record, err = a.parsed.RecordName(f)
 		}
 		if err != nil {
@@ -137,7 +206,7 @@ func (v *validator) lookUp(a *acceptance, f schema.Frame) (reason string) {
 		return nil
 	})
 	if !registered {
-		*v.missed = true
+		v.missed = true
 		return fmt.Sprintf("the %s has %v, which is not registered under the subject %.200q", v.side, a.id, subject)
 	}
 	return ""
