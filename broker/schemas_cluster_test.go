@@ -276,9 +276,17 @@ func (r *registrars) round(fault func()) {
 	wg.Wait()
 }
 
-// No ID is assigned twice and no acknowledged write is lost (R1 to R3), when the leader of _schemas loses power, when
-// all brokers do, and when the leader is cut off. The isolated broker never denies that a schema exists (R6).
-func TestSchemasSurviveFaults(t *testing.T) {
+// startRegistrars starts the cluster.
+func startRegistrars(c *registryCluster) *registrars {
+	c.startAll()
+	r := &registrars{c: c, names: map[int]string{}, gone: map[int]bool{}}
+	r.insist(0, "PUT /config", `{"compatibility":"NONE"}`)
+	return r
+}
+
+// No ID is assigned twice and no acknowledged write is lost (R1 to R3), when the leader of _schemas loses power, and when
+// all brokers do.
+func TestSchemasSurvivePowerCuts(t *testing.T) {
 	t.Parallel()
 	c := newRegistryCluster(t, defaultTimeouts...)
 	rng, disks := rand.New(rand.NewPCG(testenv.Seed(0), 0)), make([]*cutDisk, 3)
@@ -304,15 +312,22 @@ func TestSchemasSurviveFaults(t *testing.T) {
 	for i := range disks {
 		mount(i, disk.NewMem())
 	}
-	c.startAll()
-	r := &registrars{c: c, names: map[int]string{}, gone: map[int]bool{}}
-	r.insist(0, "PUT /config", `{"compatibility":"NONE"}`)
-
+	r := startRegistrars(c)
 	for range testenv.Size(1, 10) {
 		leader := c.schemasLeader()
 		r.round(func() { powerCut(leader) })
 		r.round(func() { powerCut(0, 1, 2) })
-		leader = c.schemasLeader()
+	}
+	r.verify()
+}
+
+// R1 to R3 also hold when the leader is cut off, and the isolated broker never denies that a schema exists (R6).
+func TestSchemasSurviveIsolation(t *testing.T) {
+	t.Parallel()
+	c := newRegistryCluster(t, defaultTimeouts...)
+	r := startRegistrars(c)
+	for range testenv.Size(1, 10) {
+		leader := c.schemasLeader()
 		known := idOf(t, c.registries[leader].want("POST /subjects/known/versions", schemaBody(`"int"`), 0))
 		r.round(func() {
 			c.isolated.Store(int32(leader + 1))
@@ -325,7 +340,12 @@ func TestSchemasSurviveFaults(t *testing.T) {
 			}
 		})
 	}
+	r.verify()
+}
 
+// verify checks that every broker has exactly what was acknowledged.
+func (r *registrars) verify() {
+	c, t := r.c, r.c.t
 	c.schemasLeader()
 	for i, registry := range c.registries {
 		registry.want("GET /schemas/ids/999999", "", 40403) // it has caught up
