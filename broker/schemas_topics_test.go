@@ -223,6 +223,41 @@ func TestSchemasAdoptionAndMirror(t *testing.T) {
 	c.want("POST /subjects/New/versions", avroBody("New"), 0, `"id":1,`)
 }
 
+// A mirror of all topics succeeds although the source reserves _schemas for its registry.
+func TestSchemasMirrorWithoutPermission(t *testing.T) {
+	t.Parallel()
+	b, ctx := startSASL(t, memDir(t), withRegistry, "allow.everyone.if.no.acl.found=true"), within(t, testTimeout)
+	b.registry().want("POST /subjects/s/versions", avroBody("R"), 0)
+	b.createTopicWith("orders", 1)
+	to := connect(t, start(t, memDir(t)).addr)
+	for i, op := range []kmsg.ACLOperation{kmsg.ACLOperationRead, kmsg.ACLOperationDescribeConfigs} {
+		user := fmt.Sprint("mirror", i)
+		b.user(user, "secret", kadm.ScramSha512)
+		for _, rule := range []*kadm.ACLBuilder{
+			kadm.NewACLs().Topics("*").Operations(kmsg.ACLOperationAll).Allow("User:" + user).AllowHosts(),
+			kadm.NewACLs().Topics("_schemas").Operations(op).Deny("User:" + user).DenyHosts(),
+		} {
+			if made, err := b.admin().CreateACLs(ctx, rule.ResourcePatternType(kadm.ACLPatternLiteral)); err != nil || made[0].Err != nil {
+				t.Fatal(err, made)
+			}
+		}
+		from, err := admin.Connect(admin.Options{Brokers: []string{b.Address("SASL_PLAINTEXT").String()}, User: user,
+			Password: "secret", Timeout: testTimeout / 4})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer from.Close()
+		if i == 0 {
+			if err := to.Mirror(ctx, from, admin.MirrorOptions{Until: true}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if checks, err := to.VerifyMirror(ctx, from, admin.MirrorOptions{}); err != nil || !strings.Contains(fmt.Sprint(checks), "lacks READ") {
+			t.Errorf("without %v: %v, %v", op, checks, err)
+		}
+	}
+}
+
 func TestSchemasPermissions(t *testing.T) {
 	t.Parallel()
 	b := startSASL(t, memDir(t), withRegistry)

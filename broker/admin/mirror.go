@@ -12,7 +12,7 @@ import (
 // MirrorOptions select what is mirrored from another cluster. Records keep their offsets, timestamps, headers and
 // batches, so committed offsets are valid on both clusters.
 type MirrorOptions struct {
-	Topics   []string // names, or patterns like orders-*; none: all whose names do not begin with _
+	Topics   []string // names, or patterns like orders-*; none: all whose names do not begin with _, and _schemas except in Cutover
 	Replicas int      // replication factor of new topics; 0: the cluster's default
 	ACLs     bool     // mirror ACLs too
 	Until    bool     // end when the target has caught up with an idle source, and verify

@@ -57,6 +57,8 @@ type mirror struct {
 	transient     bool                  // the current round has met an error that may pass
 	seesAllGroups bool
 	notedUsers    bool
+
+	registryDenied bool // the source does not let the principal mirror schemasTopic
 }
 
 func newMirror(source, target *Cluster, o Options) *mirror {

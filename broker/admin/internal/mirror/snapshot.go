@@ -60,7 +60,7 @@ func (m *mirror) observe(ctx context.Context) (*snapshot, error) {
 		m.target.describeSettings(ctx, targets)
 	}
 	if len(m.selection) == 0 {
-		s.leaveOwnRegistry()
+		m.selectRegistry(ctx, s)
 	}
 	for _, t := range s.topics {
 		if m.failback {
@@ -75,7 +75,8 @@ func (m *mirror) observe(ctx context.Context) (*snapshot, error) {
 // includes reports whether a topic is selected. By default a schema registry is mirrored, but not cut over with the
 // other topics: its clients keep using the old registry for a while, and the target needs the schemas that they add.
 func (m *mirror) includes(topic string) bool {
-	return m.selection.includes(topic) || len(m.selection) == 0 && topic == schemasTopic && !m.failback && !m.cutover
+	return m.selection.includes(topic) ||
+		len(m.selection) == 0 && topic == schemasTopic && !m.failback && !m.cutover && !m.registryDenied
 }
 
 // whyUnselected explains why the default selection leaves a topic out.
@@ -85,16 +86,29 @@ func (m *mirror) whyUnselected(topic string) string {
 		return "its name begins with _"
 	case m.cutover:
 		return "it goes last: make the old schema registry read-only, then cut over with --topic " + schemasTopic
+	case m.registryDenied:
+		return "the principal lacks READ or DESCRIBE_CONFIGS on it in the source"
 	}
 	return "the target has a schema registry of its own (see `streambus schema import`)"
 }
 
-// leaveOwnRegistry deselects the source's schema registry if the target has one of its own.
-func (s *snapshot) leaveOwnRegistry() {
-	at := slices.IndexFunc(s.topics, func(t *topic) bool {
-		return t.name == schemasTopic && t.target != nil && t.target.err == nil && !t.target.settings[mirrorEnable].override
-	})
-	if at >= 0 {
+// selectRegistry removes the source's schema registry from the default selection if the target has one of its own, or if
+// the principal may not begin to mirror it. Clusters often reserve the topic for their registry.
+func (m *mirror) selectRegistry(ctx context.Context, s *snapshot) {
+	at := slices.IndexFunc(s.topics, func(t *topic) bool { return t.name == schemasTopic })
+	if at < 0 {
+		return
+	}
+	t := s.topics[at]
+	if t.target == nil && t.source != nil {
+		err := t.source.err
+		if err == nil && len(t.source.logs) > 0 && t.source.logs[0].err == nil {
+			log := t.source.logs[0]
+			err = m.source.fetch(ctx, log.leader, []cursor{{log.route, log.end}}, 1, 0)[log.partitionID].err
+		}
+		m.registryDenied = denied(err)
+	}
+	if m.registryDenied || t.target != nil && t.target.err == nil && !t.target.settings[mirrorEnable].override {
 		s.topics, s.unselected = slices.Delete(s.topics, at, at+1), append(s.unselected, schemasTopic)
 	}
 }
