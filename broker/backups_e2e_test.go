@@ -58,8 +58,12 @@ func TestBackupDisaster(t *testing.T) {
 	ctx, adm := t.Context(), kadm.NewClient(c.client())
 	createWith(t, adm, "orders", 3)
 	ends := func() (sum int64) {
-		listed, _ := adm.ListEndOffsets(ctx, "orders")
-		listed.Each(func(o kadm.ListedOffset) { sum += max(o.Offset, 0) })
+		var listed kadm.ListedOffsets
+		testenv.Eventually(t, "all partitions have leaders", func() bool {
+			listed, _ = adm.ListEndOffsets(ctx, "orders")
+			return len(listed["orders"]) == 3 && listed.Error() == nil
+		})
+		listed.Each(func(o kadm.ListedOffset) { sum += o.Offset })
 		return sum
 	}
 
@@ -112,7 +116,7 @@ func TestBackupDisaster(t *testing.T) {
 	c.awaitFullISR(adm, "orders")
 	var at kadm.Offsets
 	at.AddOffset("orders", 1, 17, -1)
-	must(t, adm.CommitAllOffsets(ctx, "audit", at))
+	testenv.Eventually(t, "an offset is committed", func() bool { return adm.CommitAllOffsets(ctx, "audit", at) == nil })
 	streambus("bucket", "--wait", "--timeout", "1m", "--brokers", c.seeds()[0])
 	total := ends()
 	before := checksums(t, c.client(kgo.ConsumeTopics("orders")), total)
@@ -144,9 +148,10 @@ func TestBackupDisaster(t *testing.T) {
 	if after := checksums(t, c.client(kgo.ConsumeTopics("orders")), total); !slices.Equal(before, after) {
 		t.Errorf("the %d restored records differ", total)
 	}
-	if got, err := adm.FetchOffsets(ctx, "audit"); err != nil || got["orders"][1].At != 17 {
-		t.Errorf("the committed offset: %+v, %v", got, err)
-	}
+	testenv.Eventually(t, "the committed offset is restored", func() bool { // its coordinator may be failing over
+		got, _ := adm.FetchOffsets(ctx, "audit")
+		return got["orders"][1].At == 17
+	})
 	t.Logf("compared %d records", total)
 }
 
