@@ -48,7 +48,7 @@ func Run(ctx context.Context, p *plan.Plan, opts Options) *report.Results {
 	return res
 }
 
-// errMismatch means that the cluster is reachable but lacks a topic or partition that the script requires.
+// errMismatch means that the cluster is reachable but lacks a topic, partition or feature that the script requires.
 var errMismatch = errors.New("the script does not fit the cluster")
 
 // exitCode classifies an error that stopped a run.

@@ -167,6 +167,11 @@ func (s *scenario) prepare(parent context.Context) error {
 }
 
 func (s *scenario) open(ctx *setup.IdleContext) error {
+	for _, f := range s.plan.ShareConsumers() {
+		if err := s.fixtures.Groups.CheckShare(ctx, f.Share); err != nil {
+			return fmt.Errorf("%w: %w", errMismatch, err)
+		}
+	}
 	if err := s.openTopics(ctx); err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/pace"
+	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/setup"
 )
 
@@ -24,6 +25,9 @@ func (s *scenario) openShareGroup(ctx context.Context, f *consumeFlow) (err erro
 	if f.topic.settings.Compacts() {
 		return fmt.Errorf("%w: topic %s is compacted, so %s would never receive some records; use cleanup.policy=delete",
 			errMismatch, f.topic.plan.Name, f.name())
+	}
+	if t := f.plan.Share.DeadLetter; t != nil && s.topics[t.Name].settings[plan.DeadLetterEnable] == "false" {
+		return fmt.Errorf("%w: share groups may not write to topic %s; set %s=true on it", errMismatch, t.Name, plan.DeadLetterEnable)
 	}
 	empty := !slices.ContainsFunc(f.topic.begin, func(end int64) bool { return end > 0 })
 	if f.group, err = s.fixtures.Groups.PrepareShare(ctx, f.plan, s.runID, empty); err != nil {

@@ -136,7 +136,7 @@ func TestShareGroupThatReceivesNothing(t *testing.T) {
 func TestClusterWithoutShareGroups(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
-		res := run(t, fake(t, kfake.MaxVersions(kversion.V3_9_0())), queue(plan.Share{}))
+		res := run(t, fake(t, kfake.MaxVersions(kversion.V3_9_0())), queue(plan.Share{DeadLetter: &plan.Topic{Name: "dlq.orders"}}))
 		expect(t, res, plan.ExitConfig)
 		if got := res.Scenarios[0].Error; !strings.Contains(got, "does not support share groups") {
 			t.Error(got)

@@ -32,7 +32,7 @@ const (
 	deliveryLimitSetting = "share.delivery.count.limit"
 	isolationSetting     = "share.isolation.level"
 	deadLetterSetting    = "errors.deadletterqueue.topic.name"
-	deadLetterEnable     = "errors.deadletterqueue.group.enable"
+	DeadLetterEnable     = "errors.deadletterqueue.group.enable"
 )
 
 // ShareConsumers returns the share_consume(…) flows in script order.
@@ -54,8 +54,8 @@ func (s *Scenario) IsDeadLetterTopic(topic string) bool {
 
 // deadLetterTopic returns the topic with the setting that lets groups write to it.
 func deadLetterTopic(t Topic) Topic {
-	if !slices.ContainsFunc(t.Config, func(c Config) bool { return c.Name == deadLetterEnable }) {
-		t.Config = append(slices.Clip(t.Config), Config{deadLetterEnable, "true"})
+	if !slices.ContainsFunc(t.Config, func(c Config) bool { return c.Name == DeadLetterEnable }) {
+		t.Config = append(slices.Clip(t.Config), Config{DeadLetterEnable, "true"})
 	}
 	return t
 }

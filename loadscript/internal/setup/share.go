@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -25,9 +26,6 @@ func (g *Groups) PrepareShare(ctx context.Context, f *plan.Consume, id uint64, e
 	}
 	settings := append(f.GroupSettings(), reset)
 	err := g.request(func(client *kgo.Client) error {
-		if err := checkShareGroups(ctx, client, f.Share); err != nil {
-			return err
-		}
 		if err := alterGroup(ctx, client, name, kmsg.IncrementalAlterConfigOpSet, settings); err != nil {
 			return fmt.Errorf("cannot configure share group %s: %w", f.Group, err)
 		}
@@ -37,6 +35,28 @@ func (g *Groups) PrepareShare(ctx context.Context, f *plan.Consume, id uint64, e
 		g.created[name], g.configured[name] = true, settings
 	}
 	return name, err
+}
+
+// CheckShare returns an error if the cluster cannot run a share_consume(…) flow. Call it before creating the topics,
+// because such a cluster also refuses the settings of a dead-letter topic.
+func (g *Groups) CheckShare(ctx context.Context, share *plan.Share) error {
+	if err := g.request(func(client *kgo.Client) error { return checkShareGroups(ctx, client, share) }); err != nil || share.DeadLetter == nil {
+		return err
+	}
+	brokers, err := g.admin.ListBrokers(ctx)
+	if err != nil || len(brokers) == 0 {
+		return err
+	}
+	configs, _ := g.admin.DescribeBrokerConfigs(ctx, brokers[0].NodeID) // without permission, the prefix is not checked
+	for _, broker := range configs {
+		for _, c := range broker.Configs {
+			if name := share.DeadLetter.Name; c.Key == "errors.deadletterqueue.topic.name.prefix" && !strings.HasPrefix(name, c.MaybeValue()) {
+				return fmt.Errorf("the brokers write dead letters only to topics that start with %q (%s): use dead_letter = %q",
+					c.MaybeValue(), c.Key, c.MaybeValue()+name)
+			}
+		}
+	}
+	return nil
 }
 
 // request lends f a client for the requests that kadm lacks.
