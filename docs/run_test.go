@@ -23,9 +23,10 @@ import (
 // script joins the blocks into one shell script.
 func script(name, repo string, all []block, slow bool) string {
 	var s strings.Builder
-	s.WriteString("set -eu -o pipefail\nbackground=\n" +
+	s.WriteString("set -eu -o pipefail\nbackground= others=\n" +
 		"runs() { jobs -pr | grep -qx $1; }\n" + // the PID of an exited process may have been reused
-		"trap 'for p in $background; do if runs $p; then kill -TERM $p; wait $p || true; fi; done' EXIT\n")
+		"trap 'for p in $background; do if runs $p; then kill -TERM $p; wait $p || true; fi; done\n" +
+		"for p in $others; do if runs $p; then kill -KILL $p; wait $p || true; fi; done' EXIT\n")
 	for _, b := range all {
 		if b.skip != "" || b.slow && !slow {
 			continue
@@ -43,8 +44,12 @@ func script(name, repo string, all []block, slow bool) string {
 		}
 		if b.until != "" {
 			// The loop ends when the text appears or the program exits. The guide's timeout bounds it.
-			fmt.Fprintf(&s, "exec %s >block-%d.log 2>&1 &\np=$!\nbackground=\"$p $background\"\n",
-				strings.TrimPrefix(strings.TrimSpace(b.text), "exec "), b.line)
+			list := "background"
+			if b.needs != "" { // another project's server, which may take long to shut down
+				list = "others"
+			}
+			fmt.Fprintf(&s, "exec %s >block-%d.log 2>&1 &\np=$!\n%s=\"$p $%[3]s\"\n",
+				strings.TrimPrefix(strings.TrimSpace(b.text), "exec "), b.line, list)
 			fmt.Fprintf(&s, "until grep -qF -- %s block-%d.log; do runs $p || { cat block-%d.log; exit 1; }; sleep 0.1; done\n",
 				quote(b.until), b.line, b.line)
 			continue
