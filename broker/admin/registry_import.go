@@ -31,6 +31,9 @@ type Imported struct {
 // configurations and the modes of subjects. It writes nothing if the target uses an ID or version differently. It
 // succeeds only after it has compared the result with the source, and it can be repeated.
 func (r *Registry) Import(ctx context.Context, from *Registry, o ImportOptions) (Imported, error) {
+	if r.base == from.base { // it would succeed without copying anything
+		return Imported{}, fmt.Errorf("%w: %s is both the source and the target; select the target with --schema-registry", ErrOptions, r)
+	}
 	m := &importer{from: from, to: r, progress: o.Progress}
 	if m.progress == nil {
 		m.progress = func(string) {}

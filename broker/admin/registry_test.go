@@ -80,6 +80,9 @@ func TestRegistryImport(t *testing.T) {
 	if got, err := to.Import(ctx, from, admin.ImportOptions{DryRun: true}); err != nil || got.Copied != 7 || len(contents(to)) > 0 {
 		t.Fatalf("dry run: %+v, %v", got, err)
 	}
+	if _, err := from.Import(ctx, from, admin.ImportOptions{}); !errors.Is(err, admin.ErrOptions) {
+		t.Errorf("an import into the source: %v", err)
+	}
 	for _, copied := range []int{7, 0} {
 		got, err := to.Import(ctx, from, admin.ImportOptions{})
 		if want := (admin.Imported{Subjects: 5, Versions: 7, Deleted: 3, Copied: copied}); err != nil || got != want {
