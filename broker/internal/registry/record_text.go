@@ -4,13 +4,12 @@ import (
 	"bytes"
 	"encoding/json"
 	"slices"
-	"strings"
 	"unicode/utf8"
 )
 
 // unmarshalSchema is json.Unmarshal for the value of a SCHEMA record. Most of a value is the schema's text, which
-// encoding/json would scan three times, and that would take half of the time to load the registry. So the usual
-// spelling, with the text last, takes a shortcut.
+// encoding/json would scan three times. To load the registry faster, the usual spelling, with the text last, takes a
+// shortcut.
 func unmarshalSchema(value []byte) (in storedSchema, err error) {
 	const field = `,"schema":"`
 	if head, quoted, found := bytes.Cut(value, []byte(field)); found {
@@ -28,13 +27,12 @@ func unmarshalSchema(value []byte) (in storedSchema, err error) {
 // cutText unescapes the content of a JSON string, and returns what follows from the closing quote on. For anything
 // unusual, tail is nil.
 func cutText(quoted []byte) (text string, tail []byte) {
-	var out strings.Builder
-	out.Grow(len(quoted))
+	out := make([]byte, 0, 4<<10) // on the stack; the result is a copy of the exact size
 	for i := 0; i < len(quoted); i++ {
 		c := quoted[i]
 		switch {
-		case c == '"' && utf8.ValidString(out.String()):
-			return out.String(), quoted[i:]
+		case c == '"' && utf8.Valid(out):
+			return string(out), quoted[i:]
 		case c == '"' || c < ' ':
 			return "", nil
 		case c == '\\' && i+1 < len(quoted):
@@ -45,7 +43,7 @@ func cutText(quoted []byte) (text string, tail []byte) {
 				return "", nil
 			}
 		}
-		out.WriteByte(c)
+		out = append(out, c)
 	}
 	return "", nil
 }
