@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/acl"
@@ -45,6 +46,7 @@ func (c *caller) search(ctx context.Context, req search.Request) (*search.Result
 	scanner := search.Scanner{
 		Open:      func(index int32) (search.Log, error) { return s.leaderLog(reads, req.Topic, index) },
 		ReadBytes: int64(s.Quotas.MaxFetchBytes(c.id.User(), c.client)),
+		Yield:     search.NewPacer(func() uint64 { return s.Requests.Of(wire.KeyProduce).Total }, runtime.GOMAXPROCS(0)).Yield,
 	}
 	decoder := s.Console.Decoder(ctx, c.actor(), c.id.Host, c.acls())
 	scanner.Decoder = decoder.Decode

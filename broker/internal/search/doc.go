@@ -11,6 +11,7 @@
 //	json.go      finding a field in JSON without decoding it
 //	messages.go  a step's request and result
 //	scan.go      one step on one broker
+//	pace.go      leaving the processors to requests during a step
 //	merge.go     ordering the matches of several partitions
 //	cursor.go    the position of a search across the cluster
 //	first.go     the first record that a consumer has yet to read

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"time"
 
@@ -53,6 +52,7 @@ type Scanner struct {
 	Decoder   Decoder        // optional
 	Reserve   func(int) bool // reports whether the step may hold this much memory in total; nil: always
 	ReadBytes int64          // the most stored bytes to read, if that is less than StepBytes; 0: no such limit
+	Yield     func()         // optional; called often, and never while a Span is held
 
 	ctx        context.Context
 	req        Request
@@ -107,7 +107,7 @@ func (s *Scanner) Scan(ctx context.Context, req Request) (_ *Result, err error) 
 		if s.checkLimits(); s.expired {
 			break
 		}
-		runtime.Gosched() // produce requests should not wait for a whole time slice
+		s.yield()
 	}
 	result := s.result
 	return &result, nil
@@ -158,6 +158,12 @@ func (s *Scanner) next(scans []partScan) (best *partScan) {
 		}
 	}
 	return best
+}
+
+func (s *Scanner) yield() {
+	if s.Yield != nil {
+		s.Yield()
+	}
 }
 
 func (s *Scanner) checkLimits() {
@@ -416,6 +422,7 @@ func (s *Scanner) matchViews(p *partScan, aborted bool) bool {
 		p.pass(int64(r.Offset), int64(r.Offset)+1, s.req.Backward)
 		s.result.Bytes += int64(len(r.Key) + len(r.Value) + recordOverhead)
 		if s.result.Bytes-s.clockAt >= clockBytes {
+			s.yield()
 			s.clockAt, s.expired = s.result.Bytes, s.result.Bytes >= StepBytes || !time.Now().Before(s.deadline)
 		}
 		if s.expired || len(p.Records) >= s.req.Matches {
