@@ -84,6 +84,15 @@ func TestConsoleHidesLagOfHiddenTopics(t *testing.T) {
 	if p := v.get("/console/group?name=g").want(http.StatusOK, "its lag is 1 record"); strings.Contains(p.html, "secret") {
 		t.Error(p.text())
 	}
+	member := b.client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("secret"), kgo.DisableAutoCommit())
+	if err := member.PollFetches(within(t, testTimeout)).Err(); err != nil {
+		t.Fatal(err)
+	}
+	member.Close()
+	b.visitor().shows("/console/group?name=g", "client reason:")
+	if p := v.get("/console/group?name=g").want(http.StatusOK, "needs Describe on all topics"); strings.Contains(p.html, "client reason") {
+		t.Error("a client's reason may name hidden topics:", p.text())
+	}
 	v.get("/console/group?name=missing").want(http.StatusForbidden) // not 404, which would reveal which groups exist
 }
 
