@@ -99,7 +99,11 @@ func (g *Group) owner(p *PartitionLag) string {
 func noMembers(g *Group) *Diagnosis {
 	_, committing := g.worst(func(p PartitionLag) bool { return p.Offset >= 0 && p.Age < stuckAfter })
 	p, _ := g.worst(PartitionLag.Waiting)
-	if len(g.Members) > 0 || p == nil || !g.Share && committing > 0 && g.Out > 0 { // consumers that use assign() never join
+	if len(g.Members) > 0 || p == nil {
+		return nil
+	}
+	// Consumers that use assign() commit without joining. So does a reset that skips a record, but the group stays behind.
+	if !g.Share && committing > 0 && (g.Out >= 1 || g.Out > 0 && p.Behind < stuckAfter) {
 		return nil
 	}
 	return &Diagnosis{Cause: NoMembers, Problem: true, Record: p.record(),

@@ -27,6 +27,8 @@ func TestDiagnose(t *testing.T) {
 			UpToDate, false, "The group is keeping up: its oldest uncommitted record is 2s old."},
 		{func(_ *Group, p *PartitionLag) { halted(p); p.Owner, p.Subscribed = -1, false }, // a former subscription
 			UpToDate, false, "The group has consumed every record."},
+		{func(g *Group, p *PartitionLag) { behind(p); g.Members, p.Owner, g.In, g.Out = nil, -1, 0, 1.0/60 }, // after a reset to +1
+			NoMembers, true, "The group has no members, and its lag is 38,000 records."},
 		{func(g *Group, p *PartitionLag) { halted(p); g.Members, p.Owner, p.Subscribed = nil, -1, false },
 			NoMembers, true, "The group has no members, and its lag is 38,000 records."},
 		{func(g *Group, p *PartitionLag) { g.Members, p.Owner, p.Subscribed = nil, -1, false }, // it uses assign()
