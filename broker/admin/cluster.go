@@ -182,15 +182,15 @@ type LogDir struct {
 	Usable     int64  `json:"usable"` // bytes of the file system
 }
 
-// LogDirs lists the data directories.
+// LogDirs lists the data directories. It omits those of brokers that do not respond, and reports them in the error.
 func (c *Client) LogDirs(ctx context.Context) ([]LogDir, error) {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
 	all, err := c.kadm.DescribeAllLogDirs(ctx, nil)
-	if err != nil {
-		return nil, c.explain("describe data directories", err)
+	if err = c.explain("describe data directories", err); err != nil && len(all) == 0 {
+		return nil, err
 	}
-	rows, errs := []LogDir{}, []error{}
+	rows, errs := []LogDir{}, []error{err}
 	for _, d := range all.Sorted() {
 		if d.Err != nil {
 			errs = append(errs, c.explain(fmt.Sprintf("directory %s of broker %d", d.Dir, d.Broker), d.Err))

@@ -26,6 +26,8 @@ var (
 	ErrDenied = errors.New("permission denied")
 	// ErrNoTopic means that a topic does not exist.
 	ErrNoTopic = errors.New("the topic does not exist")
+	// ErrNoResponse means that a query timed out.
+	ErrNoResponse = errors.New("it did not respond in time")
 )
 
 // Client shows the whole cluster to one user. It is safe for concurrent use.
@@ -50,7 +52,7 @@ func (c Client) ask(ctx context.Context, queries map[int32]*Query, timeout time.
 	for i, id := range ids {
 		wg.Go(func() {
 			if got[i], errs[i] = c.Cluster.Ask(ctx, id, queries[id]); errs[i] != nil && ctx.Err() != nil {
-				errs[i] = fmt.Errorf("no response within %v", timeout)
+				errs[i] = ErrNoResponse
 			}
 		})
 	}

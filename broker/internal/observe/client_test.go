@@ -41,7 +41,7 @@ func TestSilentBrokerIsMissing(t *testing.T) {
 			}
 			return &Report{Positions: []Position{{Known: true, Stable: 10, End: 10, Next: 3, Behind: time.Second}}}
 		})}
-		want := []Missing{{2, "no response within 2s"}}
+		want := []Missing{{2, ErrNoResponse.Error()}}
 		if got := c.Traffic(t.Context(), TrafficQuery{}); !slices.Equal(got.Missing, want) || !slices.Equal(got.Total.BytesIn, Series{Unknown, 10}) {
 			t.Errorf("%+v", got)
 		}

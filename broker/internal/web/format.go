@@ -120,3 +120,16 @@ func prose(message string) (spans []span) {
 	}
 	return spans
 }
+
+// flagSpans splits a command line at spaces and marks its flags, which a browser would otherwise break after "--".
+func flagSpans(command string) (spans []span) {
+	const maxFlag = 24 // a longer word may not fit on a phone's line
+	for word := range strings.SplitAfterSeq(command, " ") {
+		if flag := strings.TrimSuffix(word, " "); strings.HasPrefix(flag, "--") && len(flag) <= maxFlag {
+			spans = append(spans, span{flag, true}, span{word[len(flag):], false})
+		} else {
+			spans = append(spans, span{word, false})
+		}
+	}
+	return spans
+}

@@ -35,8 +35,8 @@ func (r *request) brokers() (o cluster, err error) {
 	if r.mayDescribeCluster() {
 		concurrently(func() { o.Overview, err = r.admin.Overview(r.ctx) }, func() {
 			var err error
-			dirs, err = r.admin.LogDirs(r.ctx)
-			r.warn(err)
+			dirs, err = r.admin.LogDirs(r.optional)
+			r.warnOptional(err)
 		})
 	} else {
 		o.Overview, err = r.ownOverview()
@@ -156,7 +156,10 @@ func (o *overview) addTraffic(t observe.Traffic) {
 }
 
 func brokerPage(r *request) (any, error) {
-	o, err := r.brokers()
+	var o cluster
+	var err error
+	concurrently(func() { o, err = r.brokers() },
+		func() { r.warnMissing(r.observer().Traffic(r.ctx, observe.TrafficQuery{}).Missing) }) // finds hung brokers
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +174,7 @@ func brokerPage(r *request) (any, error) {
 	}{brokerRow: o.Nodes[i]}
 	if needs := onCluster(acl.DescribeConfigs)(nil); !r.may(needs) {
 		r.warn(statusError{text: fmt.Sprintf("The settings are not shown, because they need the permission %v.", needs)})
-	} else if page.State == "here" {
+	} else if page.State == "here" && !r.cluster.hangs(page.ID) {
 		page.Settings, err = r.settingsTable(admin.Resource{Broker: id}, config.Defs)
 		r.warn(err)
 	}

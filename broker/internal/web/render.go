@@ -99,7 +99,7 @@ var templates = sync.OnceValue(func() map[string]*template.Template {
 var functions = template.FuncMap{
 	"path": pathTo, "topicURL": topicURL, "groupURL": groupURL, "subjectURL": subjectURL, "recordURL": recordURL, "asset": assetURL,
 	"count": formatCount, "bytes": formatBytes, "rate": formatRate, "duration": formatDuration, "time": formatTime,
-	"plural": plural, "prose": prose, "words": words, "join": strings.Join,
+	"plural": plural, "prose": prose, "flags": flagSpans, "words": words, "join": strings.Join,
 	"list":     func(items ...any) []any { return items },
 	"sections": func() []link { return sections }, "topicTabs": func() []link { return topicTabs },
 	"accessTabs": func() []link { return accessTabs }, "ranges": func() []string { return ranges },

@@ -78,6 +78,9 @@ func (c *console) handler(rt route) http.Handler {
 		defer cancel()
 		r := &request{Request: hr.WithContext(ctx), console: c, ctx: ctx, query: hr.URL.Query(), status: http.StatusOK,
 			Section: rt.section, permissions: c.Permissions(ctx)}
+		optional, giveUp := context.WithCancel(ctx)
+		defer giveUp()
+		r.optional, r.cluster = optional, &watchedCluster{Cluster: c.Observer(ctx).Cluster, onTimeout: giveUp}
 		r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
 		data, err := r.run(rt.handle)
 		if r.status == http.StatusServiceUnavailable {
@@ -123,6 +126,8 @@ type request struct {
 	*http.Request
 	console     *console
 	ctx         context.Context
+	optional    context.Context // for calls that a page can do without; ends when the observer finds a hung broker
+	cluster     *watchedCluster
 	query       url.Values
 	admin       *admin.Client // acts as the user; valid while the handler runs
 	permissions *acl.View
@@ -145,16 +150,6 @@ func (r *request) warn(err error) {
 	defer r.mu.Unlock()
 	if text := r.explain(err); !slices.Contains(r.Warnings, text) {
 		r.Warnings = append(r.Warnings, text)
-	}
-}
-
-// observer returns what the Kafka protocol cannot, as far as the user may see it.
-func (r *request) observer() observe.Client { return r.console.Observer(r.ctx) }
-
-// warnMissing says which brokers' data the page lacks (W9).
-func (r *request) warnMissing(missing []observe.Missing) {
-	for _, m := range missing {
-		r.warn(statusError{text: fmt.Sprintf("This page lacks the data of broker %d: %s.", m.Broker, m.Reason)})
 	}
 }
 

@@ -95,8 +95,8 @@ func (r *request) partitionSizes() map[string]map[int32]int64 {
 	if !r.mayDescribeCluster() {
 		return nil
 	}
-	sizes, err := r.admin.PartitionSizes(r.ctx)
-	r.warn(err)
+	sizes, err := r.admin.PartitionSizes(r.optional)
+	r.warnOptional(err)
 	return sizes
 }
 
@@ -155,8 +155,8 @@ func partitionsPage(r *request) (any, error) {
 		r.warnMissing(traffic.Missing)
 	}, func() {
 		var err error
-		partitions, err = r.admin.Partitions(r.ctx, r.TopicName())
-		r.warn(err)
+		partitions, err = r.admin.Partitions(r.optional, r.TopicName())
+		r.warnOptional(err)
 	})
 	page := struct {
 		table[partitionRow]

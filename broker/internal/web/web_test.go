@@ -21,6 +21,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/acl"
+	"github.com/streambus/streambus/broker/internal/observe"
 )
 
 func TestFormats(t *testing.T) {
@@ -121,7 +122,8 @@ func TestParseEntity(t *testing.T) {
 
 // W12: a request over the limit is refused at once, and the slots are free again afterwards.
 func TestTooManyRequests(t *testing.T) {
-	c := &console{Options: Options{Permissions: func(context.Context) *acl.View { return acl.AllowAll }, Logger: slog.New(slog.DiscardHandler)},
+	c := &console{Options: Options{Permissions: func(context.Context) *acl.View { return acl.AllowAll }, Logger: slog.New(slog.DiscardHandler),
+		Observer: func(context.Context) observe.Client { return observe.Client{} }},
 		slots: make(chan struct{}, maxRequests)}
 	entered, release := make(chan struct{}, maxRequests+1), make(chan struct{})
 	h := c.handler(route{handle: func(*request) (any, error) {

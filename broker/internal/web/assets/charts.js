@@ -2,6 +2,7 @@
 (() => {
   "use strict";
   const height = 176;
+  const wholeSteps = Array.from({ length: 19 }, (_, i) => [1, 2, 5].map((n) => n * 10 ** i)).flat(); // of an axis of counts
   const plots = new Map(); // by element
   const colour = (name) => getComputedStyle(document.documentElement).getPropertyValue(name).trim();
   const digits = (v) => String(Number(v.toPrecision(3)));
@@ -41,7 +42,8 @@
       series: [{ label: "UTC", value: (u, v) => clock(v ?? u.data[0].at(-1) ?? chart.end, 8) }, ...series],
       axes: [
         { ...axis, size: 28, space: 70, incrs: [60, 120, 300, 600, 900, 1800], grid: { show: false }, values: (u, ticks) => ticks.map((t) => clock(t, 5)) },
-        { ...axis, size: 68, space: 34, grid: { stroke: colour("--line"), width: 1 }, values: (u, ticks) => ticks.map((v) => format(v, chart.unit)) },
+        { ...axis, size: 68, space: 34, ...(chart.unit ? {} : { incrs: wholeSteps }),
+          grid: { stroke: colour("--line"), width: 1 }, values: (u, ticks) => ticks.map((v) => format(v, chart.unit)) },
       ],
     }, columns(chart), element);
   }
