@@ -121,6 +121,23 @@ func (b tab) fill(name, text string) {
 	b.do(chromedp.KeyEvent(text))
 }
 
+// consolePaths lists every page and form for the shop.
+func consolePaths(ordersID string) []string {
+	orders := "?topic=orders&id=" + ordersID
+	return []string{"/", "/brokers/2", "/topics", "/topics/orders", "/topics/orders?q=.status%3DFAILED",
+		"/topics/orders/records/0/5", "/topics/orders/partitions", "/topics/orders/groups", "/topics/orders/settings",
+		"/topics/orders/access", "/topics/warehouse.inventory.stock-levels.compacted.v2", "/topics/missing", "/groups",
+		"/schemas", "/topics/shipments/schema", "/schema?subject=shipments-value", "/schema/check?subject=shipments-value",
+		"/group?name=billing", "/clients", "/clients/refused", "/access", "/access/users", "/access/quotas",
+		"/access/check?user=*&operation=read&resource=topic&name=orders",
+		"/forms/create-topic", "/forms/topic-setting" + orders + "&key=retention.ms", "/forms/add-partitions" + orders,
+		"/forms/trim-topic" + orders, "/forms/delete-topic" + orders, "/forms/produce?topic=orders",
+		"/forms/delete-group?group=billing", "/forms/register-schema", "/forms/create-user", "/forms/password?user=carol",
+		"/forms/delete-user?user=carol", "/forms/create-acl",
+		"/forms/delete-acl?principal=User:carol&permission=allow&operation=describe&resource=topic&name=payments&pattern=literal&host=*",
+		"/forms/set-quota", "/forms/remove-quota?entity=user%3Danalytics&key=consumer_byte_rate"}
+}
+
 func TestConsoleInBrowser(t *testing.T) {
 	if _, err := exec.LookPath("chromium"); err != nil {
 		t.Skip("no chromium in PATH (apt-get install chromium)")
@@ -147,20 +164,16 @@ func TestConsoleInBrowser(t *testing.T) {
 		}
 	}
 
-	journey("layout", func(b tab) {
-		topics, err := s.root.TopicsHealth(t.Context(), "orders")
-		s.must(nil, err)
-		for _, path := range []string{"/", "/brokers/2", "/topics", "/topics/orders", "/topics/orders?q=.status%3DFAILED",
-			"/topics/orders/records/0/5", "/topics/orders/partitions", "/topics/orders/groups", "/topics/orders/settings",
-			"/topics/orders/access", "/topics/warehouse.inventory.stock-levels.compacted.v2", "/topics/missing", "/groups",
-			"/schemas", "/topics/shipments/schema", "/schema?subject=shipments-value",
-			"/group?name=billing", "/clients", "/clients/refused", "/access", "/access/users", "/access/quotas",
-			"/access/check?user=*&operation=read&resource=topic&name=orders", "/forms/create-topic", "/forms/create-acl",
-			"/forms/produce?topic=orders", "/forms/delete-topic?topic=orders&id=" + topics[0].ID} {
-			b.open(path)
-			b.inspect(path)
-		}
-	})
+	if *screenshots != "" || testenv.Nightly() { // otherwise only the pages of the journeys are inspected
+		journey("layout", func(b tab) {
+			topics, err := s.root.TopicsHealth(t.Context(), "orders")
+			s.must(nil, err)
+			for _, path := range consolePaths(topics[0].ID) {
+				b.open(path)
+				b.inspect(path)
+			}
+		})
+	}
 
 	journey("find a record", func(b tab) {
 		b.open("/topics")
@@ -173,6 +186,7 @@ func TestConsoleInBrowser(t *testing.T) {
 		b.sees("1 match.", "Searched the whole range")
 		b.do(chromedp.Click("#rows a"))
 		b.sees(`"id": 9223372036854775807`, "Headers source web")
+		b.inspect("/found")
 		b.press("Link")
 		b.sees("Browse from here", `"id": "o-4711"`)
 	})
@@ -182,6 +196,7 @@ func TestConsoleInBrowser(t *testing.T) {
 		b.press("billing")
 		b.sees("Partition invoices-0 is stuck at offset 3: billing-2", "Recent rebalances")
 		b.until(`document.querySelector("[data-chart] canvas")`)
+		b.inspect("/stuck")
 		b.press("Show that record")
 		b.sees("Offset 3", poisonRecord)
 		b.open("/group?name=billing")
@@ -218,6 +233,7 @@ func TestConsoleInBrowser(t *testing.T) {
 	journey("grant a refused permission", func(b tab) {
 		b.open("/clients/refused?q=carol")
 		b.sees("refund-tool", "streambus acl create --allow User:carol")
+		b.inspect("/refused")
 		b.press("Review")
 		b.fill("name", "payments")
 		b.sees("streambus acl create --allow User:carol --produce --topic payments")
