@@ -1,10 +1,12 @@
 package broker_test
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -162,7 +164,8 @@ func BenchmarkTier_Upload(b *testing.B) {
 }
 
 // BenchmarkTier_Read consumes remote records with a cold cache. The baseline GETs the same objects and discards them, one
-// at a time for each partition, and at most 32. local-MiB/s is the same consumer before the upload.
+// at a time for each partition, and at most 32. local-MiB/s is the same consumer before the upload. x-relay compares with
+// a baseline that also sends the bytes over loopback, as any broker must: that matters if the store shares the CPUs.
 func BenchmarkTier_Read(b *testing.B) {
 	for _, partitions := range []int{1, 50} {
 		b.Run(fmt.Sprint("partitions=", partitions), func(b *testing.B) {
@@ -187,31 +190,63 @@ func benchRead(b *testing.B, store bucket.Store, partitions int) {
 	c.must(alterWith(b, c.adm, "t", "remote.log.copy.disable=false", "local.retention.ms=1"))
 	c.await("t", partitions, earliestLocal, each)
 	took := timed(consume)
-	var downloaded int64
-	for _, call := range store.(*buckettest.Faulty).Calls(buckettest.Get, ".log") {
+	gets, downloaded := store.(*buckettest.Faulty).Calls(buckettest.Get, ".log"), int64(0)
+	for _, call := range gets {
 		downloaded += call.Length
 	}
 	b.ReportMetric(float64(downloaded)/float64(int(each)*partitions*benchRecord), "downloaded/consumed")
+	b.ReportMetric(float64(downloaded>>20)/float64(len(gets)), "MiB/GET")
 	objects, err := bucket.Objects(b.Context(), store, format.TopicsDir)
 	c.must(err)
-	reportRates(b, took, timed(func() {
-		var g errgroup.Group
-		g.SetLimit(min(partitions, 32))
-		for _, o := range slices.DeleteFunc(objects, func(o bucket.Object) bool {
-			return !strings.HasSuffix(o.Name, ".log") || !strings.HasPrefix(o.Name, format.TopicsDir+"t-")
-		}) {
-			g.Go(func() error {
-				body, err := store.Get(b.Context(), o.Name, 0, bucket.ToEnd)
-				if err != nil {
-					return err
-				}
-				defer body.Close()
-				_, err = io.CopyBuffer(struct{ io.Writer }{io.Discard}, struct{ io.Reader }{body}, make([]byte, 1<<20))
-				return err
-			})
-		}
-		c.must(g.Wait())
-	}))
+	objects = slices.DeleteFunc(objects, func(o bucket.Object) bool {
+		return !strings.HasSuffix(o.Name, ".log") || !strings.HasPrefix(o.Name, format.TopicsDir+"t-")
+	})
+	getAll := func(use func(io.Reader) error) time.Duration {
+		return timed(func() {
+			var g errgroup.Group
+			g.SetLimit(min(partitions, 32))
+			for _, o := range objects {
+				g.Go(func() error {
+					body, err := store.Get(b.Context(), o.Name, 0, bucket.ToEnd)
+					if err != nil {
+						return err
+					}
+					defer body.Close()
+					return use(body)
+				})
+			}
+			c.must(g.Wait())
+		})
+	}
+	reportRates(b, took, getAll(func(body io.Reader) error { return copyPlainly(io.Discard, body) }))
+	b.ReportMetric(getAll(relayOverLoopback).Seconds()/took.Seconds(), "x-relay")
+}
+
+// copyPlainly is io.Copy through a buffer of a chunk's size.
+func copyPlainly(to io.Writer, from io.Reader) error {
+	_, err := io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, make([]byte, format.ChunkBytes))
+	return err
+}
+
+// relayOverLoopback sends a body to a client that discards it.
+func relayOverLoopback(body io.Reader) error {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	client, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	server, err := l.Accept()
+	if err != nil {
+		return err
+	}
+	var receiver errgroup.Group
+	receiver.Go(func() error { return copyPlainly(io.Discard, client) })
+	return errors.Join(copyPlainly(server, body), server.Close(), receiver.Wait())
 }
 
 // BenchmarkTier_ProduceWithHungStore compares the p99 latency of 1 KiB records with that of a broker without tiered

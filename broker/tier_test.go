@@ -152,7 +152,9 @@ func startTiered(t *testing.T, dir string, store *buckettest.Faulty, set ...stri
 	return &tieredBroker{b, store, dial(t, b.addr), b.admin(), b.client(manualPartitions)}
 }
 
-func faultyDir(t *testing.T) *buckettest.Faulty { return buckettest.Wrap(bucket.Dir(testenv.MemDir(t))) }
+func faultyDir(t *testing.T) *buckettest.Faulty {
+	return buckettest.Wrap(bucket.Dir(testenv.MemDir(t)))
+}
 
 // remoteTopic creates a topic whose records [0, n) are only in the bucket.
 func (b *tieredBroker) remoteTopic(topic string, n int) {

@@ -38,6 +38,8 @@ type source struct {
 	sizes []int64 // may be estimates
 	// load delivers the values in order, starting with that of keys[from].
 	load func(ctx context.Context, from int, deliver func(value any, size int64)) error
+	// wider may be nil. It begins with the same key, and replaces this source if its other values fit the cache.
+	wider *source
 }
 
 type entry struct {
@@ -78,9 +80,9 @@ type cache struct {
 }
 
 // get returns a cached value. Otherwise it queues the download and returns ErrPending.
-func (c *cache) get(k key, from func() source, w Waker) (any, error) {
+func (c *cache) get(s source, w Waker) (any, error) {
 	c.mu.Lock()
-	e := c.find(k)
+	e := c.find(s.keys[0])
 	if e != nil && e.in != nil {
 		value, err, unblocks := e.value, e.err, e.in == &c.fresh && len(c.queue) > 0
 		c.touch(e)
@@ -91,7 +93,7 @@ func (c *cache) get(k key, from func() source, w Waker) (any, error) {
 		return value, err
 	}
 	if e == nil && len(c.queue) < maxQueued {
-		d := c.add(from())
+		d := download{s, c.add(s.keys, s.sizes)}
 		c.queue, e = append(c.queue, d), d.entries[0]
 	}
 	if e != nil {
@@ -129,13 +131,26 @@ func (c *cache) find(k key) *entry {
 // once it has evicted its own manifest and table.
 func (c *cache) cost(size int64) int64 { return min(size+entryBytes, c.budget/4) }
 
-func (c *cache) add(s source) download {
-	d := download{source: s}
-	for n, k := range s.keys {
-		e := &entry{key: k, size: c.cost(s.sizes[n])}
-		c.entries[k], d.entries = e, append(d.entries, e)
+func (c *cache) add(keys []key, sizes []int64) (added []*entry) {
+	for n, k := range keys {
+		e := &entry{key: k, size: c.cost(sizes[n])}
+		c.entries[k], added = e, append(added, e)
 	}
-	return d
+	return added
+}
+
+// addAhead adds values that no reader waits for, if none of them is known and the unread bytes stay within limit.
+func (c *cache) addAhead(keys []key, sizes []int64, limit int64) []*entry {
+	var size int64
+	for n, k := range keys {
+		if size += c.cost(sizes[n]); c.find(k) != nil {
+			return nil
+		}
+	}
+	if !c.reserve(size, limit) {
+		return nil
+	}
+	return c.add(keys, sizes)
 }
 
 // touch makes a downloaded entry the most recently used.
@@ -192,6 +207,11 @@ func (c *cache) dispatch() {
 			c.mu.Unlock()
 			return
 		}
+		if s := d.wider; s != nil { // it needs no further slot, so it may use more memory than a prefetch
+			if more := c.addAhead(s.keys[1:], s.sizes[1:], c.budget/8*5); more != nil {
+				d = download{*s, append(d.entries, more...)}
+			}
+		}
 		c.queue[0] = download{}
 		c.queue, c.running = c.queue[1:], c.running+1
 		c.mu.Unlock()
@@ -211,20 +231,15 @@ func (c *cache) retryLater() {
 
 // prefetch starts a download that no reader waits for, if that delays none. It reports whether it did.
 func (c *cache) prefetch(s source) bool {
-	var size int64
-	for _, n := range s.sizes {
-		size += c.cost(n)
-	}
+	d := download{source: s}
 	c.mu.Lock()
-	ok := len(c.queue) == 0 && c.running < (c.slots()*3+3)/4
-	for _, k := range s.keys {
-		ok = ok && c.find(k) == nil
+	if len(c.queue) == 0 && c.running < (c.slots()*3+3)/4 {
+		d.entries = c.addAhead(s.keys, s.sizes, c.budget/2)
 	}
-	if !ok || !c.reserve(size, c.budget/2) {
+	if d.entries == nil {
 		c.mu.Unlock()
 		return false
 	}
-	d := c.add(s)
 	c.running++
 	c.mu.Unlock()
 	c.start(d)

@@ -90,7 +90,7 @@ func (r *Reader) request(ctx context.Context, p format.Partition, size int64, ge
 
 // whole returns the source of an object that is decoded as a whole. size is an estimate.
 func whole[T any](r *Reader, p format.Partition, name string, size, limit int64, decode func([]byte) (T, error)) source {
-	return source{[]key{{name: name}}, []int64{size}, func(ctx context.Context, _ int, deliver func(any, int64)) error {
+	load := func(ctx context.Context, _ int, deliver func(any, int64)) error {
 		return r.request(ctx, p, size, func(ctx context.Context) error {
 			b, err := bucket.ReadAll(ctx, r.store, name, limit)
 			if err != nil {
@@ -103,7 +103,8 @@ func whole[T any](r *Reader, p format.Partition, name string, size, limit int64,
 			deliver(value, int64(len(b))*2) // decoded tables are larger than encoded ones
 			return nil
 		})
-	}}
+	}
+	return source{keys: []key{{name: name}}, sizes: []int64{size}, load: load}
 }
 
 // listBytes is the usual size of a manifest or a page.
@@ -158,7 +159,7 @@ func (r *Reader) chunkSource(p format.Partition, name string, t *format.Table, f
 
 // load returns a cached value. Errors: ErrPending, ErrStore.
 func load[T any](r *Reader, s source, w Waker) (T, error) {
-	value, err := r.cache.get(s.keys[0], func() source { return s }, w)
+	value, err := r.cache.get(s, w)
 	typed, _ := value.(T)
 	return typed, err
 }
@@ -215,12 +216,12 @@ func objectsOf(m *format.Manifest, from batch.Offset,
 	}
 }
 
-const (
-	// requestBytes is the size of a read-ahead request.
-	requestBytes = 4 << 20
-	// maxObjectsAhead bounds the read-ahead over small objects, each of which takes a request.
-	maxObjectsAhead = 8
-)
+// maxObjectsAhead bounds the read-ahead over small objects, each of which takes a request.
+const maxObjectsAhead = 8
+
+// requestBytes returns the size of a read-ahead request. Large ones cost the store less and delay no reader, because each
+// chunk is delivered as it arrives. Half a window keeps two of them in flight.
+func requestBytes(window int64) int64 { return max(window/2, min(window, minWindow)) }
 
 // readAhead prefetches a window of bytes from an offset on, across objects, but nothing from the local log's start on.
 // It prefetches tables twice as far, because the chunks must wait for them.
@@ -238,16 +239,11 @@ func (r *Reader) readAhead(p format.Partition, m *format.Manifest, from, localSt
 			continue
 		}
 		name, n := p.Log(o), t.Find(from)
-		needed := func(n int) bool { return n < len(t.Chunks) && t.Chunks[n].Base < localStart }
-		for ; needed(n) && left > 0; n++ {
+		for ; n < len(t.Chunks) && t.Chunks[n].Base < localStart && left > 0; n++ {
 			if left -= t.Chunks[n].Size; r.cache.expect(key{name, n}, window) {
 				continue
 			}
-			end := n + 1
-			for needed(end) && t.Chunks[end].Position+t.Chunks[end].Size-t.Chunks[n].Position <= min(requestBytes, window) &&
-				!r.cache.expect(key{name, end}, window) {
-				end++
-			}
+			end := runEnd(t, n, requestBytes(window), localStart, func(n int) bool { return r.cache.expect(key{name, n}, window) })
 			if !r.cache.prefetch(r.chunkSource(p, name, t, n, end)) {
 				return
 			}
@@ -257,6 +253,18 @@ func (r *Reader) readAhead(p format.Partition, m *format.Manifest, from, localSt
 			left -= o.Size - t.Chunks[n].Position
 		}
 	}
+}
+
+// runEnd returns where a request that begins with chunk first should end: within size bytes, below an offset, and before
+// the next chunk that the cache knows.
+func runEnd(t *format.Table, first int, size int64, below batch.Offset, known func(int) bool) int {
+	end := first + 1
+	for ; end < len(t.Chunks); end++ {
+		if c := t.Chunks[end]; c.Base >= below || c.Position+c.Size-t.Chunks[first].Position > size || known(end) {
+			break
+		}
+	}
+	return end
 }
 
 // tableOf returns an object's table. It calls stored only if the object has one in the bucket.

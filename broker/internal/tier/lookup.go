@@ -62,7 +62,8 @@ func (l Log) findInObject(ctx context.Context, o format.Object, start batch.Offs
 		if t.Chunks[n].MaxTimestamp < ms {
 			continue
 		}
-		rest, err := await(ctx, func(w Waker) ([]byte, error) { return l.chunk(l.name.Log(o), t, n, w) })
+		chunk := l.r.chunkSource(l.name, l.name.Log(o), t, n, n+1)
+		rest, err := await(ctx, func(w Waker) ([]byte, error) { return load[[]byte](l.r, chunk, w) })
 		if err != nil {
 			return found, false, err
 		}

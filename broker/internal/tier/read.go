@@ -131,10 +131,15 @@ func (l Log) readRemote(at meta.Pointer, from, end, localStart batch.Offset, max
 		s := slicer{next: from, end: end, room: maxBytes}
 		name, finished := l.name.Log(o), -1
 		for n := t.Find(from); n < len(t.Chunks) && (s.room > 0 || len(s.parts) == 0); n++ {
-			if cached, _ := l.r.cache.peek(key{name, n}); cached == nil && len(s.parts) > 0 {
+			cached, known := l.r.cache.peek(key{name, n})
+			if cached == nil && len(s.parts) > 0 {
 				break
 			}
-			chunk, err := l.chunk(name, t, n, w)
+			src := l.r.chunkSource(l.name, name, t, n, n+1)
+			if !known && int64(maxBytes) >= t.Chunks[n].Size {
+				src.wider = l.run(name, t, n, min(end, localStart))
+			}
+			chunk, err := load[[]byte](l.r, src, w)
 			if err == nil {
 				err = s.take(chunk)
 			}
@@ -158,6 +163,16 @@ func (l Log) readRemote(at meta.Pointer, from, end, localStart batch.Offset, max
 		return out, true, nil
 	}
 	return out, false, nil
+}
+
+// run returns the source of a chunk and those after it. With more sequential readers than download slots there is no
+// read-ahead, and without this each chunk would take a request.
+func (l Log) run(name string, t *format.Table, first int, below batch.Offset) *source {
+	end := runEnd(t, first, minWindow, below, func(n int) bool {
+		_, known := l.r.cache.peek(key{name, n})
+		return known
+	})
+	return new(l.r.chunkSource(l.name, name, t, first, end))
 }
 
 // slicer collects the batches of a read from consecutive chunks.
@@ -208,10 +223,6 @@ func (l Log) pages(w Waker) func(format.PageRef) (*format.Page, error) {
 
 func (l Log) table(o format.Object, w Waker) (*format.Table, error) {
 	return tableOf(o, func() (*format.Table, error) { return load[*format.Table](l.r, l.r.tableSource(l.name, o), w) })
-}
-
-func (l Log) chunk(name string, t *format.Table, n int, w Waker) ([]byte, error) {
-	return load[[]byte](l.r, l.r.chunkSource(l.name, name, t, n, n+1), w)
 }
 
 // RetryInterval is how soon a caller that got ErrPending should try again without having been woken.

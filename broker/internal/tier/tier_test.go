@@ -98,6 +98,28 @@ func TestSequentialReadsAreReadAhead(t *testing.T) {
 		if downloaded != w.pointer().Bytes || len(gets) > 18 || len(store.Calls(buckettest.Get, ".chunks")) != 3 {
 			t.Errorf("downloaded %d of %d bytes in %d requests", downloaded, w.pointer().Bytes, len(gets))
 		}
+
+		// With more readers than download slots, a request still gets several chunks.
+		log, store = w.slowLog(t.Context(), 256<<20)
+		w.settings.Downloads = 1
+		var readers sync.WaitGroup
+		for first := batch.Offset(0); first < records; first += records / 3 {
+			readers.Go(func() {
+				for next, end := first, first+records/3; next < end; {
+					got, err := log.Read(t.Context(), next, end, 1<<20)
+					if err != nil {
+						t.Error(err)
+						return
+					}
+					next = got.Next()
+				}
+			})
+		}
+		readers.Wait()
+		time.Sleep(time.Hour)
+		if gets := store.Calls(buckettest.Get, ".log"); len(gets) > 18 {
+			t.Errorf("three readers made %d requests", len(gets))
+		}
 	})
 }
 
@@ -190,7 +212,9 @@ func TestBacklogAge(t *testing.T) {
 func TestDefectiveManifest(t *testing.T) {
 	for name, damage := range map[string]func(w *world, object string) error{
 		"missing": func(w *world, object string) error { return w.objects.Delete(w.t.Context(), object) },
-		"corrupt": func(w *world, object string) error { return w.objects.Put(w.t.Context(), object, bucket.Bytes([]byte("{}"))) },
+		"corrupt": func(w *world, object string) error {
+			return w.objects.Put(w.t.Context(), object, bucket.Bytes([]byte("{}")))
+		},
 	} {
 		for _, suffix := range []string{".manifest", ".page"} {
 			t.Run(name+suffix, func(t *testing.T) {
