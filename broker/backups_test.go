@@ -271,7 +271,7 @@ func TestBackupOfCompactedTopic(t *testing.T) {
 	}
 	put("deleted", []byte("1"))
 	awaitBackup(t, store, map[string]int64{"table": 1})
-	recovered := b.store.Inject(buckettest.Fault{Ops: buckettest.Any, Fail: true})
+	recovered := b.store.Inject(buckettest.Fault{Ops: buckettest.Put, Fail: true})
 	put("deleted", nil)
 	for len(b.store.Calls(buckettest.Put, ".log")) < 4 {
 		put("other", []byte("1"))

@@ -56,9 +56,9 @@ func (b *Broker) openTiering() (err error) {
 	}
 	b.o.Logger.Info("tiered storage is configured", "bucket", at.String())
 	b.tiering.manager = tier.Open(tier.Options{
-		Node: int32(c.Int("node.id")), Bucket: b.tiering.bucket, Topics: b.topics, Commit: b.commitPointers,
-		CacheBytes: b.memory.RemoteCache, Retention: max(millis(c, "log.retention.check.interval.ms"), 10*time.Millisecond),
-		Now: b.engine.SteadyTime, Logger: b.o.Logger,
+		Node: int32(c.Int("node.id")), Bucket: b.tiering.bucket, Directory: at.Bucket == "", Topics: b.topics,
+		Commit: b.commitPointers, CacheBytes: b.memory.RemoteCache, Now: b.engine.SteadyTime,
+		Retention: max(millis(c, "log.retention.check.interval.ms"), 10*time.Millisecond), Logger: b.o.Logger,
 	})
 	return nil
 }

@@ -261,7 +261,7 @@ func BenchmarkTier_ProduceWithHungStore(b *testing.B) {
 	sides[0].await("t", partitions, earliestUpload, 0)
 	sides[0].await("t", partitions, earliestUpload, sides[0].fill("t", partitions, 8)) // uploads have begun
 	sides[1].fill("t", partitions, 8)
-	defer store.Inject(buckettest.Fault{Ops: buckettest.Any, Hang: true})()
+	defer store.Inject(buckettest.Fault{Ops: buckettest.Put, Hang: true})()
 	value := make([]byte, 1<<10)
 	for n, began := 0, time.Now(); time.Since(began) < 10*time.Second; n++ {
 		side := n / partitions % 2

@@ -6,6 +6,8 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -409,6 +411,32 @@ func TestTieredStoreFailures(t *testing.T) {
 	b.wantLog("cannot read from tiered storage", "corrupt object")
 	repair()
 	testenv.Eventually(t, "the object is readable again", func() bool { return b.raw.fetchCode("corrupt", 0) == wire.CodeNone })
+}
+
+// Uploads to a directory that is unmounted meanwhile are not committed, and none begin until it is back.
+func TestTieredDirectoryIsUnmounted(t *testing.T) {
+	t.Parallel()
+	parent := testenv.MemDir(t)
+	root, unmounted := filepath.Join(parent, "bucket"), filepath.Join(parent, "unmounted")
+	b := startTiered(t, memDir(t), buckettest.Wrap(bucket.Dir(root)), "remote.backup.interval.ms=3600000")
+	b.remoteTopic("t", 10)
+	before := len(b.store.Calls(buckettest.Put, ".log"))
+	resume := b.store.Inject(buckettest.Fault{Ops: buckettest.Put, Contains: ".log", Hang: true})
+	produceNumbered(t, b.cl, "t", 0, 10, 20)
+	testenv.Eventually(t, "an upload begins", func() bool { return len(b.store.Calls(buckettest.Put, ".log")) > before })
+	if err := os.Rename(root, unmounted); err != nil {
+		t.Fatal(err)
+	}
+	resume()
+	b.wantLog("cannot upload to tiered storage", "directory is mounted")
+	if got := b.raw.offsetAt("t", 0, earliestUpload); got != 10 {
+		t.Errorf("uploads are committed up to offset %d", got)
+	}
+	if err := errors.Join(os.RemoveAll(root), os.Rename(unmounted, root)); err != nil {
+		t.Fatal(err)
+	}
+	b.raw.awaitOffset("t", 0, earliestLocal, 20)
+	wantNumbered(t, b.client(kgo.ConsumeTopics("t")), 0, 20)
 }
 
 // An unclean election loses only what was not uploaded, and a replica that returns copies only the local tail.

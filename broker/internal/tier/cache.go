@@ -267,7 +267,22 @@ func (c *cache) deliver(e *entry, value any, size int64, err error) {
 	}
 }
 
-// finish ends a download whose entries are all delivered.
+// abandon forgets the entries of a download that follow a failed one. They may be intact, so their readers ask again.
+func (c *cache) abandon(all []*entry) {
+	c.mu.Lock()
+	for _, e := range all {
+		c.bytes, c.unread = c.bytes-e.size, c.unread-e.size
+		delete(c.entries, e.key)
+	}
+	c.mu.Unlock()
+	for _, e := range all {
+		for w := range e.waiters {
+			w.Wake()
+		}
+	}
+}
+
+// finish ends a download whose entries are all delivered or abandoned.
 func (c *cache) finish() {
 	c.mu.Lock()
 	c.running--

@@ -6,7 +6,7 @@
 //	  │◀─── only in the bucket ──▶│◀─── in both ──▶│◀─── only local ──▶│
 //
 //	manager.go    Manager: polls the local replicas, and schedules the leaders' rounds
-//	enable.go     the store check, raising remote.storage.version, and the bucket's owner
+//	enable.go     the store check, raising remote.storage.version, the bucket's owner and its mount
 //	commits.go    pointer commits, batched per broker
 //	leader.go     what one leader has to do next; no I/O
 //	round.go      one round: retention, uploads, a new manifest, its commit

@@ -69,9 +69,9 @@ func (r *Reader) download(d download) {
 		r.logger.Error("cannot read from tiered storage; consumers retry. If objects are corrupt or missing, run `streambus bucket verify`",
 			"object", d.keys[0].name, "err", err)
 	}
-	for _, e := range d.entries[done:] {
-		r.cache.deliver(e, nil, 0, fmt.Errorf("%w: %s: %v", ErrStore, e.key.name, err)) // no cause may decide the error code (R7)
-	}
+	failed := d.entries[done]
+	r.cache.abandon(d.entries[done+1:])
+	r.cache.deliver(failed, nil, 0, fmt.Errorf("%w: %s: %v", ErrStore, failed.key.name, err)) // no cause may decide the error code (R7)
 }
 
 // request makes one request for about size bytes.

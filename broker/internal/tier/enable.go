@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/bucket"
+	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 )
@@ -87,6 +88,28 @@ func (m *Manager) checkOwner(ctx context.Context) error {
 		return fmt.Errorf("%s names cluster %s", format.ClusterName, found.ID)
 	}
 	return err
+}
+
+// checkMount precedes and follows the uploads to a directory. Without its file system they would succeed on the local disk,
+// where no other broker sees them and the next mount hides them.
+func (m *Manager) checkMount(ctx context.Context) error {
+	if !m.o.Directory {
+		return nil
+	}
+	if err := m.checkOwner(ctx); err != nil {
+		return fmt.Errorf("check that the bucket's directory is mounted: %w", err)
+	}
+	return nil
+}
+
+// commitIfMounted rejects a manifest whose objects may have gone astray, so that they are uploaded again.
+func (m *Manager) commitIfMounted(ctx context.Context, c control.PointerCommit) error {
+	if c.Op != control.AdvanceStart {
+		if err := m.checkMount(ctx); err != nil {
+			return fmt.Errorf("%w: %v", control.ErrPointer, err)
+		}
+	}
+	return m.commits.commit(ctx, c)
 }
 
 // brokerObject is what a broker's store check leaves. It names the incarnation, so one from an earlier run proves

@@ -22,6 +22,7 @@ import (
 type Options struct {
 	Node       int32
 	Bucket     bucket.Store
+	Directory  bool // the bucket is one, so it can be unmounted
 	Topics     *topics.Registry
 	Commit     CommitFunc
 	CacheBytes int64
@@ -71,7 +72,7 @@ func Open(o Options) *Manager {
 	m := &Manager{o: o, cancel: cancel, finished: make(chan *task), tasks: map[*partition.Partition]*task{},
 		commits: commitQueue{send: o.Commit, wake: make(chan struct{}, 1)}}
 	m.Reader = newReader(ctx, o.Bucket, o.Topics.Store().Image, settings, o.CacheBytes, o.Logger)
-	m.uploader = uploader{Reader: m.Reader, commit: m.commits.commit, wallClock: o.Now, objectBytes: format.MaxObjectBytes,
+	m.uploader = uploader{Reader: m.Reader, commit: m.commitIfMounted, wallClock: o.Now, objectBytes: format.MaxObjectBytes,
 		puts:     &semaphore{limit: func() int { return settings().Uploads }},
 		throttle: &throttle{rate: func() int64 { return settings().UploadBytesPerSecond }}}
 	o.Topics.SetAdvanceStart(m.commits.advanceStart)
@@ -195,7 +196,9 @@ func (m *Manager) startRounds(ctx context.Context) {
 		m.running.Go(func() {
 			now := time.Now()
 			if p := t.plan(now, settings); p.due() && t.ctx.Err() == nil {
-				t.err = t.run(t.ctx, p, now, maxObjects)
+				if t.err = m.checkMount(t.ctx); t.err == nil {
+					t.err = t.run(t.ctx, p, now, maxObjects)
+				}
 			}
 			select {
 			case m.finished <- t:

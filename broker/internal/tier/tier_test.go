@@ -123,6 +123,27 @@ func TestSequentialReadsAreReadAhead(t *testing.T) {
 	})
 }
 
+func TestCorruptChunkSparesTheNext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := calmWorld(t, 3, format.ChunkBytes/2, 16<<20) // a chunk each
+		_, objects := w.referenced()
+		name := simPartition.Log(objects[0])
+		b := w.stored(name)
+		b[1000] ^= 1
+		if err := w.objects.Put(t.Context(), name, bucket.Bytes(b)); err != nil {
+			t.Fatal(err)
+		}
+		log, _ := w.slowLog(t.Context(), 256<<20)
+		if _, err := log.Read(t.Context(), 0, 3, 1<<20); !errors.Is(err, ErrStore) {
+			t.Errorf("the corrupt chunk: %v", err)
+		}
+		if got, err := log.Read(t.Context(), 1, 3, 1<<20); err != nil || got.Next() != 2 {
+			t.Errorf("the next chunk: up to %d, %v", got.Next(), err)
+		}
+		time.Sleep(time.Hour)
+	})
+}
+
 // A thousand random readers share a cache of a few chunks. Some give up before their download ends (KAFKA-19763).
 func TestRandomReadersStayWithinTheBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
