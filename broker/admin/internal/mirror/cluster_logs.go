@@ -11,6 +11,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -118,6 +119,9 @@ func (c *Cluster) fetch(ctx context.Context, leader int32, cursors []cursor, par
 		req.Topics = append(req.Topics, t)
 	}
 	resp, err := send[*kmsg.FetchResponse](ctx, c, c.broker(leader), req)
+	if err != nil && kgo.IsRetryableBrokerErr(err) { // canceling another fetch closes the connection that they share
+		resp, err = send[*kmsg.FetchResponse](ctx, c, c.broker(leader), req)
+	}
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}

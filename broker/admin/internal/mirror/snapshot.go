@@ -101,16 +101,22 @@ func (m *mirror) selectRegistry(ctx context.Context, s *snapshot) {
 	}
 	t := s.topics[at]
 	if t.target == nil && t.source != nil {
-		err := t.source.err
-		if err == nil && len(t.source.logs) > 0 && t.source.logs[0].err == nil {
-			log := t.source.logs[0]
-			err = m.source.fetch(ctx, log.leader, []cursor{{log.route, log.end}}, 1, 0)[log.partitionID].err
+		if t.source.err == nil && len(t.source.logs) > 0 { // after any other error, a later round decides
+			t.source.err = m.source.probeRead(ctx, t.source.logs[0])
 		}
-		m.registryDenied = denied(err)
+		m.registryDenied = denied(t.source.err)
 	}
 	if m.registryDenied || t.target != nil && t.target.err == nil && !t.target.settings[mirrorEnable].override {
 		s.topics, s.unselected = slices.Delete(s.topics, at, at+1), append(s.unselected, schemasTopic)
 	}
+}
+
+// probeRead returns nil if the principal can fetch from a partition.
+func (c *Cluster) probeRead(ctx context.Context, log partitionLog) error {
+	if log.err != nil {
+		return log.err
+	}
+	return c.firstBatches(ctx, []cursor{{log.route, log.start}})[log.partitionID].err
 }
 
 // selectTopics pairs the selected topics of the source, and those that were mirrored from it earlier, with the target's.
