@@ -169,7 +169,10 @@ func TestRandomReadersStayWithinTheBudget(t *testing.T) {
 		}
 		readers.Wait()
 		time.Sleep(time.Hour)
-		if c := log.r.cache; c.running+len(c.queue) > 0 || c.fresh.Len()+c.used.Len() != len(c.entries) {
+		c := log.r.cache
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.running+len(c.queue) > 0 || c.fresh.Len()+c.used.Len() != len(c.entries) {
 			t.Errorf("%d downloads run, and %d are queued", c.running, len(c.queue))
 		}
 	})
