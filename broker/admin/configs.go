@@ -77,7 +77,13 @@ func (c *Client) Settings(ctx context.Context, of Resource, all bool, keys ...st
 	}
 	req.Resources = append(req.Resources, one)
 	what := "settings of " + of.String()
-	resp, err := call[*kmsg.DescribeConfigsResponse](ctx, c, what, req)
+	var resp *kmsg.DescribeConfigsResponse
+	var err error
+	if of.Topic != "" && c.o.Dial != nil { // the dialled broker knows them; franz-go may pick another one that hangs
+		resp, _, err = firstSeedResponse[*kmsg.DescribeConfigsResponse](ctx, c, what, func() kmsg.Request { return req })
+	} else {
+		resp, err = call[*kmsg.DescribeConfigsResponse](ctx, c, what, req)
+	}
 	if err != nil {
 		return nil, err
 	}
