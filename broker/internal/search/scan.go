@@ -2,6 +2,7 @@ package search
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,6 +55,7 @@ type Scanner struct {
 	ReadBytes int64          // the most stored bytes to read, if that is less than StepBytes; 0: no such limit
 	Yield     func()         // optional; called often, and never while a Span is held
 
+	stepTime   time.Duration // replaces StepTime in tests
 	ctx        context.Context
 	req        Request
 	query      *Query
@@ -85,7 +87,7 @@ func (s *Scanner) Scan(ctx context.Context, req Request) (_ *Result, err error) 
 	}
 	req.Matches = min(max(req.Matches, 1), MaxMatches)
 	req.FieldBytes = min(max(req.FieldBytes, 0), MaxFieldBytes/(req.Matches*req.Matches))
-	s.ctx, s.req, s.deadline, s.plainLimit, s.expired = ctx, req, time.Now().Add(StepTime), minPlainBytes, false
+	s.ctx, s.req, s.deadline, s.plainLimit, s.expired = ctx, req, time.Now().Add(cmp.Or(s.stepTime, StepTime)), minPlainBytes, false
 	s.result, s.clockAt = Result{Parts: make([]Part, len(req.Ranges))}, 0
 	scans, parts := make([]partScan, len(req.Ranges)), make([]*Part, len(req.Ranges))
 	for i, r := range req.Ranges {

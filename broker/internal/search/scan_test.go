@@ -123,8 +123,9 @@ func step(t testing.TB, s Scanner, req Request, c *Cursor, split bool) []Record 
 	return records
 }
 
+// scannerOf returns a scanner whose steps do not depend on the machine's speed.
 func scannerOf(logs []*testLog) Scanner {
-	return Scanner{Open: func(p int32) (Log, error) { return logs[p], nil }}
+	return Scanner{stepTime: time.Hour, Open: func(p int32) (Log, error) { return logs[p], nil }}
 }
 
 // written is a record of a random log.
@@ -311,6 +312,22 @@ func TestCompactionGaps(t *testing.T) {
 		}
 		if n != 50 || logs[0].reads > 200 {
 			t.Errorf("backward %t: %d records in %d reads", backward, n, logs[0].reads)
+		}
+	}
+}
+
+// S3: a step that is out of time stops, but not before it has made progress.
+func TestStepOutOfTime(t *testing.T) {
+	logs := openLogs(t, engine.Options{}, 2, 0)
+	for _, l := range logs {
+		l.put(1, batch.None, "v")
+		l.flush()
+	}
+	s, c := scannerOf(logs), NewCursor([]int32{0, 1}, 0, End, false)
+	s.stepTime = -1
+	for _, want := range []string{"0@0", "1@0"} {
+		if got := offsetsOf(step(t, s, Request{Matches: 10}, c, false)); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
