@@ -2,7 +2,7 @@
 (() => {
   "use strict";
   const height = 176;
-  const wholeSteps = Array.from({ length: 19 }, (_, i) => [1, 2, 5].map((n) => n * 10 ** i)).flat(); // of an axis of counts
+  const wholeSteps = Array.from({ length: 19 }, (_, i) => [1, 2, 2.5, 5].map((n) => n * 10 ** i)).flat().filter(Number.isInteger); // of an axis of counts
   const plots = new Map(); // by element
   const colour = (name) => getComputedStyle(document.documentElement).getPropertyValue(name).trim();
   const digits = (v) => String(Number(v.toPrecision(3)));
