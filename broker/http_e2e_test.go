@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/metrics"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,7 +24,7 @@ func TestMetricsReflectTraffic(t *testing.T) {
 	t.Parallel()
 	dir, _ := newCerts(t)
 	b := start(t, t.TempDir(), append(overTLS(dir), anyHTTP, "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0",
-		enforceACLs, "allow.everyone.if.no.acl.found=true")...)
+		enforceACLs, "allow.everyone.if.no.acl.found=true", "remote.storage.url="+t.TempDir())...)
 	b.createACL(false, kmsg.ACLOperationDescribe, "secrets")
 	c := b.client(kgo.DefaultProduceTopic("a"), kgo.AllowAutoTopicCreation())
 	for range 3 {
@@ -105,7 +106,11 @@ func TestMetricsReflectTraffic(t *testing.T) {
 	}
 	configureShareGroup(t, c, "queue", "share.auto.offset.reset=earliest")
 	b.client(kgo.ShareGroup("queue"), kgo.ConsumeTopics("a")).PollFetches(within(t, testTimeout))
-	_, own = get(t, b.HTTPAddr(), "/metrics")
+	testenv.Eventually(t, "the first backup is written", func() bool {
+		_, own = get(t, b.HTTPAddr(), "/metrics")
+		return strings.Contains(own, "\nstreambus_backup_age_seconds ")
+	})
+	_, kafka = get(t, b.HTTPAddr(), "/metrics/kafka")
 	everyNameIsDocumented(t, own+kafka)
 }
 
