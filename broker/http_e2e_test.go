@@ -106,9 +106,9 @@ func TestMetricsReflectTraffic(t *testing.T) {
 	}
 	configureShareGroup(t, c, "queue", "share.auto.offset.reset=earliest")
 	b.client(kgo.ShareGroup("queue"), kgo.ConsumeTopics("a")).PollFetches(within(t, testTimeout))
-	testenv.Eventually(t, "the first backup is written", func() bool {
+	testenv.Eventually(t, "the topic is tiered and backed up", func() bool {
 		_, own = get(t, b.HTTPAddr(), "/metrics")
-		return strings.Contains(own, "\nstreambus_backup_age_seconds ")
+		return strings.Contains(own, "\nstreambus_backup_age_seconds ") && strings.Contains(own, "\nstreambus_remote_size_bytes{")
 	})
 	_, kafka = get(t, b.HTTPAddr(), "/metrics/kafka")
 	everyNameIsDocumented(t, own+kafka)
