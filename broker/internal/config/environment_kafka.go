@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -28,6 +29,13 @@ const (
 
 // bitnamiUsers are the variables from which Bitnami's image creates users. Ignoring them silently would lock clients out.
 var bitnamiUsers = []string{"KAFKA_CLIENT_USERS", "KAFKA_CLIENT_PASSWORDS"}
+
+// isBrokerEnvironment reports whether the environment has a variable that only a Kafka broker's would have.
+func isBrokerEnvironment(env []string) bool {
+	return slices.ContainsFunc(env, brokerVariable.MatchString)
+}
+
+var brokerVariable = regexp.MustCompile(`^KAFKA_(CFG_\w+|(ADVERTISED_)?LISTENERS|(NODE|BROKER)_ID|PROCESS_ROLES|LOG_DIRS)=.`)
 
 // kafkaEnviron reads KAFKA_*, and then KAFKA_CFG_*, which takes precedence.
 func (l *loader) kafkaEnviron(env []string) {

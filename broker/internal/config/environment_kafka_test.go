@@ -99,15 +99,17 @@ func TestPrecedenceOfKafkaVariables(t *testing.T) {
 // A variable that is meant for something else never stops the broker, and its value is never printed.
 func TestForeignKafkaVariables(t *testing.T) {
 	for variable, report := range map[string]string{
-		"KAFKA_PORT=tcp://10.0.0.1:9092":          "",
-		"KAFKA_SERVICE_HOST=10.0.0.1":             "",
-		"KAFKA_UI_PORT_8080_TCP_ADDR=10.0.0.1":    "",
-		"KAFKA_NUM_PARTITIONS=":                   "",
-		"KAFKA_=secret":                           "are ignored: KAFKA_",
-		"KAFKA_BOOTSTRAP_SERVERS=secret:9092":     "are ignored: KAFKA_BOOTSTRAP_SERVERS",
-		"KAFKA_SASL_PASSWORD=secret":              "are ignored: KAFKA_SASL_PASSWORD",
-		"KAFKA_NUM_PARTITION=secret":              `did you mean "num.partitions"?`,
-		"KAFKA_ADVERTISED_LISTENER=secret":        `did you mean "advertised.listeners"?`,
+		"KAFKA_PORT=tcp://10.0.0.1:9092":       "",
+		"KAFKA_SERVICE_HOST=10.0.0.1":          "",
+		"KAFKA_UI_PORT_8080_TCP_ADDR=10.0.0.1": "",
+		"KAFKA_NUM_PARTITIONS=":                "",
+		"KAFKA_=secret":                        "are ignored: KAFKA_",
+		"KAFKA_BOOTSTRAP_SERVERS=secret:9092":  "are ignored: KAFKA_BOOTSTRAP_SERVERS",
+		"KAFKA_SASL_PASSWORD=secret":           "are ignored: KAFKA_SASL_PASSWORD",
+		"KAFKA_NUM_PARTITION=secret":           `did you mean "num.partitions"?`,
+		"KAFKA_ADVERTISED_LISTENER=secret":     `did you mean "advertised.listeners"?`,
+		"KAFKA_COMPRESSION_TYPE=none":          "meant for a client",
+		"KAFKA_SASL_JAAS_CONFIG=x.PlainLoginModule required password=\"secret\";": "meant for a client",
 		"KAFKA_CFG_COLOUR=secret":                 `unknown key "colour"`,
 		"KAFKA_CLIENT_PASSWORDS=secret":           "bootstrap.user.file",
 		"KAFKA_OPTS=-Djava.security.login=secret": "there is no JVM",
@@ -122,7 +124,7 @@ func TestForeignKafkaVariables(t *testing.T) {
 			t.Errorf("%s: %s; want %q", variable, got, report)
 		}
 	}
-	if _, err := Load(Sources{Environ: []string{"KAFKA_NUM_PARTITIONS=many"}}); err == nil || !strings.Contains(err.Error(), "KAFKA_NUM_PARTITIONS") {
+	if _, err := Load(Sources{Environ: []string{"KAFKA_NODE_ID=1", "KAFKA_NUM_PARTITIONS=many"}}); err == nil || !strings.Contains(err.Error(), "KAFKA_NUM_PARTITIONS") {
 		t.Errorf("an invalid value of a setting: %v", err)
 	}
 }

@@ -49,6 +49,22 @@ type entry struct {
 // Load reads and validates all sources. Its error wraps ErrInvalid and lists every problem (C3), including an
 // unreadable file.
 func Load(s Sources) (*Config, error) {
+	c, err := load(s)
+	if err == nil || isBrokerEnvironment(s.Environ) {
+		return c, err
+	}
+	// The KAFKA_ variables may be meant for a client, whose settings have some of the same names.
+	s.Environ = slices.DeleteFunc(slices.Clone(s.Environ), func(kv string) bool { return strings.HasPrefix(kv, kafkaPrefix) })
+	c, without := load(s)
+	if without != nil {
+		return nil, without
+	}
+	c.Warnings = append(c.Warnings, "all KAFKA_ variables are ignored, because they seem to be meant for a client: "+
+		strings.Join(strings.Fields(err.Error()), " "))
+	return c, nil
+}
+
+func load(s Sources) (*Config, error) {
 	l := loader{cfg: &Config{values: make(map[string]Value, len(Defs))}}
 	for i := range Defs {
 		v, problem := Defs[i].parse(Defs[i].Default, Default)

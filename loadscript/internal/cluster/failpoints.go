@@ -223,7 +223,7 @@ func (n *node) spawnWithFailpoints(onCrash func(*process)) error {
 	defer child.Close()
 	cmd := n.command()
 	cmd.ExtraFiles = []*os.File{child}
-	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", failpointsVariable, childFD))
+	cmd.Env = append(cmd.Environ(), fmt.Sprintf("%s=%d", failpointsVariable, childFD))
 	p := &process{failpoints: line, diskFull: n.fault().full, onCrash: onCrash}
 	if err = line.send(n.fault()); err == nil {
 		err = p.spawn(cmd, n.log)

@@ -68,7 +68,7 @@ func streamBusNodes(_ context.Context, o *Options, root string, free []int) (lis
 			streamBusConfig(id, ports, links != nil), o.Config) {
 			args = append(args, "--set", s)
 		}
-		n.command = func() *exec.Cmd { return exec.Command(binary, args...) }
+		n.command = func() *exec.Cmd { return brokerCommand(binary, args) }
 		list = append(list, n)
 	}
 	return list, links, nil
@@ -95,4 +95,11 @@ func streamBusConfig(id int, ports []streamBusNode, linked bool) []string {
 		"inter.broker.address.overrides=" + strings.Join(overrides, ","),
 		fmt.Sprint("default.replication.factor=", replicas), fmt.Sprint("min.insync.replicas=", max(1, replicas-1)),
 	}
+}
+
+// brokerCommand returns the command of a broker. It withholds KAFKA_ variables, which describe some other broker.
+func brokerCommand(binary string, args []string) *exec.Cmd {
+	cmd := exec.Command(binary, args...)
+	cmd.Env = slices.DeleteFunc(cmd.Environ(), func(kv string) bool { return strings.HasPrefix(kv, "KAFKA_") })
+	return cmd
 }
