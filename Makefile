@@ -159,6 +159,25 @@ benchmark-failover: build ## write unavailability when one broker of three is ki
 	PATH="$(CURDIR)/bin:$$PATH" KAFKA_HOME="$(CURDIR)/bin/clients/kafka-4" $(GO) run ./bench/record -name failover $(if $(RECORD),-record) -- \
 		-run '^$$' -bench '^BenchmarkFailover$$' -benchtime 1x -timeout 6h ./loadscript/internal/cluster -failover.faults=$(FAULTS) -failover.peer=$(PEER_FAULTS) -failover.partitions=$(PARTITIONS)
 
+# FEATURE runs one group of benchmarks as a suite of its own: $(call FEATURE,name,regexp,benchtime,packages and flags).
+FEATURE = $(KEPT) -name $(1) -- -tags $(TAGS) -ldflags=$(LDFLAGS) -p 1 -run '^$$' -bench '$(2)' -benchtime $(3) -count $(COUNT) -timeout 60m $(4)
+
+.PHONY: benchmark-features
+benchmark-features: benchmark-brokertest benchmark-console benchmark-queues benchmark-schemas benchmark-tier ## the five suites below; COUNT=3 RECORD=1
+benchmark-brokertest benchmark-console benchmark-queues benchmark-schemas benchmark-tier: COUNT ?= 3
+
+.PHONY: benchmark-brokertest benchmark-console benchmark-queues benchmark-schemas benchmark-tier
+benchmark-brokertest: ## an embedded broker's time to the first record against kfake, and its memory
+	$(call FEATURE,brokertest,^BenchmarkBrokertest_,9x,./broker/brokertest)
+benchmark-console: ## the console's pages, its search, and what both cost producers
+	$(call FEATURE,console,^Benchmark(Console|Search)_,200ms,./broker ./broker/internal/search)
+benchmark-queues: ## share groups: throughput against a consumer group, 200 workers, and the pause of a failover
+	$(call FEATURE,queues,^BenchmarkShare_,1x,./broker ./broker/internal/group)
+benchmark-schemas: ## the schema registry: lookup, registration, loading and validation
+	$(call FEATURE,schemas,^BenchmarkSchemas_,2s,./broker/internal/registry/rest)
+benchmark-tier: ## tiered storage against a bare client, on SeaweedFS (.ci/install e2e); MIB=640
+	$(call FEATURE,tier,^Benchmark(Tier|Backup)_,1x,./broker -args -tier.s3 $(if $(MIB),-tier.mib=$(MIB)))
+
 .PHONY: benchmark-peers
 benchmark-peers: BENCHTIME ?= 1s
 benchmark-peers: COUNT ?= 3

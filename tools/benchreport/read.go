@@ -242,4 +242,6 @@ func (s set) units() (out []string) {
 // leading lists the units that come first in tables.
 var leading = []string{"MB/s", "records/s", "consumed/s", "p50-us", "p95-us", "p99-us", "p99.9-us", "e2e-p50-us",
 	"e2e-p99-us", "e2e-p99.9-us", "p50-ms", "p99-ms", "kafka-p50-ms", "p50-records/s", "kafka-p50-records/s", "times",
-	"kafka-times", "CPU-s/GB", "CPU-s/Mrecord", "cores", "peak-RSS-MiB", "cpu-ns/op", "ns/op", "B/op", "allocs/op"}
+	"kafka-times", "CPU-s/GB", "CPU-s/Mrecord", "cores", "peak-RSS-MiB",
+	"ms", "kfake-ms", "baseline-ms", "median-ms", "max-ms", "baseline-p99-ms", "searching-p99-ms", "%p99-increase", "%core",
+	"jobs/s", "%-of-ideal", "ready-s", "loaded-s", "cost-%", "MiB/s", "baseline-MiB/s", "peak-MiB", "cpu-ns/op", "ns/op", "B/op", "allocs/op"}
