@@ -49,11 +49,15 @@ func TestGroupSettings(t *testing.T) {
 	if got.Now == nil || got.Steady == nil {
 		t.Error("no clocks")
 	}
+	if got.ShareSettings == nil || got.Brokers == nil {
+		t.Error("no settings of share groups, or no brokers")
+	}
+	got.ShareSettings, got.Brokers = nil, nil
 	got.Settings, got.Topics, got.Now, got.Steady, got.Log = nil, nil, nil, nil, nil
 	if want := (group.Limits{
 		MinSession: time.Second, MaxSession: 2 * time.Second, MaxSize: 3, InitialDelay: 4 * time.Millisecond,
 		ConsumerMaxSize: 5, Assignors: []string{"range"}, Migration: group.OnlyDowngrade, Retention: 8 * time.Minute,
-		CheckInterval: 9 * time.Millisecond,
+		CheckInterval: 9 * time.Millisecond, ShareMaxSize: 200,
 	}); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v\nwant %+v", got, want)
 	}

@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -187,7 +188,9 @@ func TestDecompressionBombs(t *testing.T) {
 	if testenv.Race {
 		t.Skip("the race detector adds memory overhead")
 	}
-	b := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
+	cmd := exec.Command(testenv.Program(t, "streambus"), brokerArgs(t.TempDir(), "PLAINTEXT://127.0.0.1:0")...)
+	cmd.Env = append(cmd.Environ(), "GOGC=10") // or garbage would pile up in proportion to the rest of the heap
+	b := spawnCommand(t, cmd)
 	b.waitReady()
 	c := dial(t, b.addr)
 	var resp wire.CreateTopicsResponse

@@ -2,6 +2,7 @@ package fault
 
 import (
 	"context"
+	"crypto/rand"
 	"slices"
 	"strings"
 	"sync"
@@ -22,6 +23,7 @@ type bench struct {
 	engine Engine
 	client *kgo.Client // behind the front
 	net    *proxy.Net
+	value  []byte // of each record
 
 	mu     sync.Mutex
 	events []report.Event // guarded by mu; finished events
@@ -35,7 +37,7 @@ func newBench(t *testing.T) *bench {
 		t.Fatal(err)
 	}
 	t.Cleanup(cluster.Close)
-	b := &bench{net: proxy.NewNet(nil), began: make(chan string, 10)}
+	b := &bench{net: proxy.NewNet(nil), value: make([]byte, 5000), began: make(chan string, 10)}
 	t.Cleanup(b.net.Close)
 	front, err := b.net.Front("produce:orders", cluster.ListenAddrs())
 	if err != nil {
@@ -74,7 +76,7 @@ func (b *bench) produce(t *testing.T) {
 	t.Helper()
 	for p := range int32(3) {
 		if err := b.client.ProduceSync(t.Context(),
-			&kgo.Record{Topic: "orders", Partition: p, Value: make([]byte, 5000)}).FirstErr(); err != nil {
+			&kgo.Record{Topic: "orders", Partition: p, Value: b.value}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -84,6 +86,10 @@ func (b *bench) produce(t *testing.T) {
 // records are acknowledged.
 func (b *bench) run(t *testing.T, f plan.Fault, want int) []report.Event {
 	t.Helper()
+	if f.Loss > 0 { // enough segments that some are lost; a high loss rate would sometimes back off for minutes
+		b.value = make([]byte, 200_000)
+		rand.Read(b.value) // incompressible
+	}
 	b.produce(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -118,7 +124,7 @@ func TestLinkFaultsAreConfirmed(t *testing.T) {
 		{plan.Fault{Kind: "partition", Targets: []plan.Target{{Kind: "client", Flow: "produce:orders"}},
 			Duration: 500 * time.Millisecond}, "client produce:orders", []string{"no ping came through", "3 links"}},
 		{plan.Fault{Kind: "bandwidth", Targets: []plan.Target{{Kind: "brokers"}}, Bandwidth: 1e5}, "broker 0", []string{"frames, "}},
-		{plan.Fault{Kind: "packet_loss", Targets: []plan.Target{{Kind: "brokers"}}, Loss: 0.5}, "broker 1", []string{" stalls"}},
+		{plan.Fault{Kind: "packet_loss", Targets: []plan.Target{{Kind: "brokers"}}, Loss: 0.05}, "broker 1", []string{" stalls"}},
 	} {
 		t.Run(c.fault.Kind+" "+c.fault.Targets[0].Kind, func(t *testing.T) {
 			t.Parallel()
