@@ -79,6 +79,7 @@ test-often: ## make test with fresh property seeds, then each test of at most 0.
 
 .PHONY: test-portable
 test-portable: ## make test for the engine and the broker with the system calls that macOS uses; PACKAGES=
+	GOOS=darwin $(GO) vet ./engine/... ./broker/... ./loadscript/...
 	$(TESTED) -tags portable $(TEST) $(or $(PACKAGES),./engine/... ./broker/...)
 
 .PHONY: test-uring
@@ -338,12 +339,12 @@ clean: ## remove build output and demo results
 	rm -rf bin demo-results
 
 .PHONY: lint
-lint: ## gofmt, go vet (for macOS, too) and staticcheck, tagged tests included; rejects committed files over 1 MiB
+lint: ## gofmt, go vet and staticcheck, tagged tests included; compiles for macOS; rejects committed files over 1 MiB
 	@big="$$(git ls-tree -rl HEAD 2>/dev/null | awk '$$4 > 1048576 { print $$5 }')"; test -z "$$big" || { echo "$$big"; echo 'these files exceed 1 MiB: remove build output and downloads with git rm --cached'; exit 1; }
 	@files="$$(gofmt -l $(filter-out bin/,$(wildcard */)))"; test -z "$$files" || { echo "$$files"; echo 'run gofmt -w on the files above'; exit 1; }
 	$(GO) vet -tags $(TAGS),e2e,clients ./...
 	$(GO) vet -tags= ./engine/internal/uring
-	GOOS=darwin GOARCH=arm64 $(GO) vet ./engine/... ./broker/... ./loadscript/...
+	GOOS=darwin GOARCH=arm64 $(GO) build ./broker/cmd/streambus ./broker/brokertest ./loadscript/cmd/loadscript
 	$(GO) tool staticcheck -tags $(TAGS),e2e,clients ./...
 
 # actionlint is not in go.mod, so that it adds nothing to the product's dependencies.

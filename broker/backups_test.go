@@ -262,6 +262,7 @@ func TestBackupCollection(t *testing.T) {
 // TestBackupOfCompactedTopic: a key stays deleted although the bucket was down for longer than its tombstone's lifetime. The
 // restore is interrupted by a power cut at each disk operation in turn.
 func TestBackupOfCompactedTopic(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	t.Parallel()
 	store, ctx := new(buckettest.Memory), within(t, testTimeout)
 	b := startTiered(t, memDir(t), buckettest.Wrap(store), append(eagerBackups, "log.cleanup.policy=compact")...)

@@ -103,6 +103,7 @@ func TestQuietLogAgesOverRestarts(t *testing.T) {
 
 // Wrong file times must not get a recent record with a correct timestamp deleted.
 func TestFileTimesYieldToRecordTimes(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		mem := disk.NewMem()
 		o := smallOptions(mem, "/d")
@@ -137,6 +138,7 @@ func TestFileTimesYieldToRecordTimes(t *testing.T) {
 
 // An idle producer expires after a day, across restarts. An active producer, or one with an open transaction, does not.
 func TestProducersExpire(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		const quiet, busy, open = 1, 2, 3
 		o := smallOptions(disk.NewMem(), "/d")
@@ -186,6 +188,7 @@ func TestProducersOfOldRecordsAreRemembered(t *testing.T) {
 
 // Many producers that write once each expire early, oldest first, which bounds memory.
 func TestProducersAreBounded(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	const most, logs, minutes = 1000, 10, 24 * 60
 	o := smallOptions(disk.NewMem(), "/d")
 	o.TidyInterval, o.maxProducers = time.Hour, most

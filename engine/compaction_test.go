@@ -209,6 +209,7 @@ const young = 1_900_000_000_000
 
 // A power cut at any operation of a compaction leaves the last value of every key, and a usable log.
 func TestCompactionCutAnywhere(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	seed := testenv.Seed(*crashSeed)
 	t.Logf("repeat: go test ./engine -run '^%s$' -crash.seed=%d", t.Name(), seed)
 	step := int64(1)

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestWhatAStartServesIsOnTheDisk kills a process during a flush, so that the next run finds records that are only in
 // the page cache. It may serve them, so they must survive a power cut from then on (KAFKA-10101).
 func TestWhatAStartServesIsOnTheDisk(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	found := 0
 	for seed := range uint64(60) {
 		rng := rand.New(rand.NewPCG(seed, 1))

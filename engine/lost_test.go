@@ -16,6 +16,7 @@ import (
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // lostDir returns a data directory with three records in each of a-0 and b-0, either closed or copied from a running
@@ -50,6 +51,7 @@ func lostDir(t *testing.T, how string) string {
 // TestOneLostLogIsOffline damages a log's directory in every way. That log stays offline across restarts and is not
 // recreated, and the others are served. The remedy in its error restores it, and it can be dropped.
 func TestOneLostLogIsOffline(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	move := func(t *testing.T, dir, from, to string) {
 		must(t, os.Rename(filepath.Join(dir, from), filepath.Join(dir, to)))
 	}
@@ -217,6 +219,7 @@ func givenUp(e *Engine) error {
 
 // The power is cut at each operation of ResetLostLog. Afterwards the log is reset, or ResetLostLog can be repeated.
 func TestResetLostLogCutAnywhere(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for n := int64(0); ; n++ {
 		cut := &cutter{}
 		cut.left.Store(1 << 40)

@@ -10,11 +10,13 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestCheckpointIsRebuilt deletes or corrupts the checkpoint, after a clean stop or a crash that left records only in
 // the commit log. The start fails and names the remedy, and after RenewCheckpoint all records are present.
 func TestCheckpointIsRebuilt(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for _, how := range []string{"closed", "crashed", "crashed, known"} {
 		for _, harm := range []string{"gone", "damaged"} {
 			t.Run(how+", "+harm, func(t *testing.T) {

@@ -282,6 +282,7 @@ func TestNothingIrreversibleAboveTheHighWatermark(t *testing.T) {
 
 // However much of a log is uncommitted, a truncation reads only what follows the last snapshot.
 func TestTruncateUncommittedReadsLittle(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	var read atomic.Int64
 	o := smallOptions(countReads{disk.NewMem(), &read}, "/d")
 	e := mustOpen(t, o)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // sentBatch is a batch that was acknowledged, or would have been.
@@ -30,6 +31,7 @@ type retryingLog struct {
 // TestRetriesAreRecognized runs random histories of one log. A retried batch must be recognized, whatever has happened
 // to the log and its records.
 func TestRetriesAreRecognized(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	histories(t, func(rng *rand.Rand, told *strings.Builder) error {
 		s := &retryingLog{txnHistory: txnHistory{rng: rng, told: told, mem: disk.NewMem(), compact: rng.IntN(2) == 0}}
 		err := s.open()

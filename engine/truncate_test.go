@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/hang"
 	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // scarceCheckpoints returns a disk on which checkpoints fail while shortage is set.
@@ -250,6 +251,7 @@ func TestCloseInterruptsCompaction(t *testing.T) {
 
 // Truncating the last batches reads little of a log, whatever its length and producers. So does the next start.
 func TestTruncateReadsLittle(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for name, producer := range map[string]func(i int) batch.Batch{
 		"plain":      func(int) batch.Batch { return makeBatch(strings.Repeat("x", 1000), 1, 0) },
 		"idempotent": func(i int) batch.Batch { return idempotent(5, 0, batch.Sequence(i), 1) },

@@ -44,6 +44,14 @@ func Stride() int64 {
 	return 1
 }
 
+// SkipSlowRace skips a test in the per-commit race run, if it is expensive there and other tests have its concurrency.
+func SkipSlowRace(t testing.TB) {
+	t.Helper()
+	if Race && !Nightly() {
+		t.Skip("too slow under the race detector; the nightly race run has it")
+	}
+}
+
 // fixedSeed is the seed of every random test in the per-commit tiers.
 const fixedSeed = 1
 

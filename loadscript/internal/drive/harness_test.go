@@ -14,7 +14,6 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/mock"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
-	"github.com/streambus/streambus/tools/testenv"
 )
 
 // bubble runs a test in virtual time, which advances only when all goroutines are blocked. The test takes no longer
@@ -127,12 +126,5 @@ func runVirtual(t *testing.T, p *plan.Plan) *report.Results {
 func newProtocol(sc *plan.Scenario) {
 	for i := range sc.Consume {
 		sc.Consume[i].Protocol = "consumer"
-	}
-}
-
-// nightlyRaceOnly skips a test that is expensive under the race detector, except in a nightly run.
-func nightlyRaceOnly(t *testing.T) {
-	if testenv.Race && !testenv.Nightly() {
-		t.Skip("too slow under the race detector; the nightly race run has it")
 	}
 }
