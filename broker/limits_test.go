@@ -189,7 +189,7 @@ func TestDecompressionBombs(t *testing.T) {
 		t.Skip("the race detector adds memory overhead")
 	}
 	cmd := exec.Command(testenv.Program(t, "streambus"), brokerArgs(t.TempDir(), "PLAINTEXT://127.0.0.1:0")...)
-	cmd.Env = append(cmd.Environ(), "GOGC=10") // or garbage would pile up in proportion to the rest of the heap
+	cmd.Env = append(cmd.Environ(), "GOMAXPROCS=1") // each processor pools a buffer of its own
 	b := spawnCommand(t, cmd)
 	b.waitReady()
 	c := dial(t, b.addr)
@@ -226,7 +226,7 @@ func TestDecompressionBombs(t *testing.T) {
 		slices.Sort(took)
 		grown := b.resident() - before
 		t.Logf("codec %v: %d KiB are refused in %v (median of 20); the broker grew by %d KiB", kind, len(bomb)>>10, took[10], grown>>10)
-		if grown > 48<<20 { // just over 16 MiB on each of two processors, plus uncollected garbage
+		if grown > 48<<20 { // just over 16 MiB, plus uncollected garbage
 			t.Errorf("codec %v: the broker grew by %d MiB", kind, grown>>20)
 		}
 	}

@@ -134,8 +134,9 @@ func TestThrottleIsRestored(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newThrottleFixture(t)
-			f.set(admin.Resource{}, followerRate, "77000000")
-			f.set(broker2, followerRate, "66000000")
+			// The operator's rates are low too: one applies for a moment between the two commands, and must not finish the copy.
+			f.set(admin.Resource{}, followerRate, "77")
+			f.set(broker2, followerRate, "66")
 			f.set(admin.Resource{Topic: "t"}, throttledReplicas, "0:3")
 			before := f.throttles()
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 	"unsafe"
 )
 
@@ -96,7 +97,12 @@ func (v *volume) unmount() error {
 	if !v.mounted {
 		return nil
 	}
+	// The kernel closes the files of a killed process's io_uring in the background, after the process has been reaped.
 	err := syscall.Unmount(v.dir, 0)
+	for deadline := time.Now().Add(time.Minute); err == syscall.EBUSY && time.Now().Before(deadline); {
+		time.Sleep(10 * time.Millisecond)
+		err = syscall.Unmount(v.dir, 0)
+	}
 	if err != nil {
 		return &os.PathError{Op: "umount", Path: v.dir, Err: errors.Join(err, syscall.Unmount(v.dir, syscall.MNT_DETACH))}
 	}
