@@ -29,6 +29,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
+	"github.com/streambus/streambus/internal/stats"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -125,21 +126,16 @@ func warm(sides []side, mb, size int) error {
 // report completes a result line with each side's median and the first side's ratios to the others.
 func report(sides []side, all [][]float64) {
 	for i, s := range sides {
-		fmt.Printf("\t%.3f %s-CPU-s/GB", median(all[i]), s.name)
+		fmt.Printf("\t%.3f %s-CPU-s/GB", stats.Median(all[i]), s.name)
 	}
 	for i, s := range sides[1:] {
 		var x []float64
 		for round, v := range all[i+1] {
 			x = append(x, all[0][round]/v)
 		}
-		fmt.Printf("\t%.2f x-%[2]s\t%.2[3]f x-%[2]s:min\t%.2[4]f x-%[2]s:max", median(x), s.name, slices.Min(x), slices.Max(x))
+		fmt.Printf("\t%.2f x-%[2]s\t%.2[3]f x-%[2]s:min\t%.2[4]f x-%[2]s:max", stats.Median(x), s.name, slices.Min(x), slices.Max(x))
 	}
 	fmt.Println()
-}
-
-func median(v []float64) float64 {
-	s := slices.Sorted(slices.Values(v))
-	return (s[(len(s)-1)/2] + s[len(s)/2]) / 2
 }
 
 // build returns a batch of JSON shop events of about 200 bytes each, and its uncompressed size.

@@ -1,4 +1,4 @@
-// Package stats has the significance test that loadscript compare and benchreport compare share.
+// Package stats has the statistics that loadscript compare and the benchmark tools share.
 package stats
 
 import (
@@ -7,6 +7,12 @@ import (
 
 	"golang.org/x/perf/benchmath"
 )
+
+// Median returns the median of v, which must not be empty. It does not modify v.
+func Median(v []float64) float64 {
+	s := slices.Sorted(slices.Values(v))
+	return (s[(len(s)-1)/2] + s[len(s)/2]) / 2
+}
 
 // UTest returns the two-sided p-value of the Mann-Whitney U test. It is exact for small samples, also with ties.
 func UTest(a, b []float64) float64 {

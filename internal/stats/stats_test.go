@@ -5,6 +5,13 @@ import (
 	"testing"
 )
 
+func TestMedian(t *testing.T) {
+	odd, even := []float64{9, 1, 4}, []float64{9, 1, 4, 2}
+	if a, b := Median(odd), Median(even); a != 4 || b != 3 || odd[0] != 9 {
+		t.Errorf("medians %v and %v, want 4 and 3; the first input is now %v", a, b, odd)
+	}
+}
+
 func TestHolm(t *testing.T) {
 	got := Holm([]float64{.01, .04, .03, .005})
 	for i, want := range []float64{.03, .06, .06, .02} {

@@ -112,7 +112,7 @@ func (s set) samples() map[sampleKey][]float64 {
 
 func newChange(key sampleKey, old, new []float64) change {
 	c := change{name: key.name, unit: key.unit, n1: len(old), n2: len(new), p: stats.UTest(old, new)}
-	c.old, c.new = median(slices.Sorted(slices.Values(old))), median(slices.Sorted(slices.Values(new)))
+	c.old, c.new = stats.Median(old), stats.Median(new)
 	if c.old != 0 {
 		c.worse = c.new/c.old - 1
 		if key.unit == "MB/s" {
@@ -120,11 +120,6 @@ func newChange(key sampleKey, old, new []float64) change {
 		}
 	}
 	return c
-}
-
-func median(sorted []float64) float64 {
-	n := len(sorted)
-	return (sorted[(n-1)/2] + sorted[n/2]) / 2
 }
 
 // detectable estimates the smallest change that the U test detects with 80 % power. It uses the t test's formula with
@@ -155,7 +150,7 @@ func square(x float64) float64 { return x * x }
 // the median.
 func spread(values []float64) float64 {
 	v := slices.Sorted(slices.Values(values))
-	m := median(v)
+	m := stats.Median(v)
 	if m == 0 {
 		return 0
 	}
@@ -219,7 +214,7 @@ func verdict(changes []change, missing []string, margin, alpha float64, out io.W
 	slices.Sort(seen)
 	if noise > 0 {
 		fmt.Fprintf(out, "smallest detectable change (80 %% power): min %s, median %s, max %s\n", percent(seen[0]),
-			percent(median(seen)), percent(seen[len(seen)-1]))
+			percent(stats.Median(seen)), percent(seen[len(seen)-1]))
 	}
 	switch {
 	case worse > 0:
@@ -229,9 +224,9 @@ func verdict(changes []change, missing []string, margin, alpha float64, out io.W
 		fmt.Fprintln(out, "verdict: changed for the better")
 	case blind == len(changes):
 		fmt.Fprintln(out, "verdict: none, there are too few values")
-	case len(seen) > 0 && median(seen) > margin:
+	case len(seen) > 0 && stats.Median(seen) > margin:
 		fmt.Fprintf(out, "verdict: not changed beyond noise and margin, but half of the comparisons would have missed a change of less than %s\n",
-			percent(median(seen)))
+			percent(stats.Median(seen)))
 	default:
 		fmt.Fprintln(out, "verdict: not changed beyond noise and margin")
 	}

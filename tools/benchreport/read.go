@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"golang.org/x/perf/benchfmt"
+
+	"github.com/streambus/streambus/internal/stats"
 )
 
 // set is a list of results in file order.
@@ -164,8 +166,7 @@ func (s set) medians() result {
 	one := s[0]
 	one.values = map[string]float64{}
 	for unit, v := range all {
-		slices.Sort(v)
-		one.values[unit] = median(v)
+		one.values[unit] = stats.Median(v)
 	}
 	return one
 }

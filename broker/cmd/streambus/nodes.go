@@ -17,6 +17,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/streambus/streambus/internal/child"
 )
 
 // restartDelay is the delay before a node that exited is restarted.
@@ -143,7 +145,7 @@ func (l *supervisor) start(n *node) error {
 	cmd := exec.Command(self, n.args...)
 	lines := &prefixWriter{to: os.Stderr, prefix: fmt.Sprintf("node=%d ", n.id)}
 	cmd.Env, cmd.Stderr = append(slices.Clip(n.env), "NOTIFY_SOCKET="+socket), lines
-	cmd.SysProcAttr = childAttr()
+	cmd.SysProcAttr = child.Attr()
 	if err := cmd.Start(); err != nil {
 		return errors.Join(fmt.Errorf("start node %d: %w", n.id, err), notify.Close())
 	}

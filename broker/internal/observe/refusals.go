@@ -27,7 +27,7 @@ type Refusals struct {
 	order list.List // of *refusalEntry, the latest first
 }
 
-// refusalKey omits the client ID, which some clients generate anew for each attempt.
+// refusalKey omits the client ID, which some clients regenerate for each attempt.
 type refusalKey struct {
 	kind                                                        RefusalKind
 	principal, host, listener, operation, resource, name, class string

@@ -9,7 +9,7 @@ import (
 )
 
 // Cursor is the position of a search in all of its partitions. Its text form travels in URLs, so no broker keeps state
-// for a search. It grants nothing: every step is authorized anew.
+// for a search. It grants nothing: every step is authorized again.
 type Cursor struct {
 	TopicID   string // empty before the first step
 	Backward  bool

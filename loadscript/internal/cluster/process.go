@@ -15,6 +15,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 )
 
@@ -41,7 +42,7 @@ func (p *process) spawn(cmd *exec.Cmd, log string) error {
 	defer out.Close()
 	cmd.Stdout, cmd.Stderr = out, out
 	// A separate process group keeps Ctrl-C from reaching the broker, which must live until the report is done.
-	cmd.SysProcAttr = childAttr()
+	cmd.SysProcAttr = child.Attr()
 	p.cmd, p.log, p.ended = cmd, log, make(chan struct{})
 	started := make(chan error, 1)
 	go func() {

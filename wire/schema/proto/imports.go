@@ -48,7 +48,7 @@ func builtin(path string) protoreflect.FileDescriptor {
 // IsBuiltin reports whether a schema can import path without a reference.
 func IsBuiltin(path string) bool { return builtin(path) != nil }
 
-// fileLinker links one file with its imports. Each import is linked anew under the path that names it, so the whole
+// fileLinker links one file with its imports. Each import is linked again under the path that names it, so the whole
 // tree sees one version of every path.
 type fileLinker struct {
 	given    map[string]*File

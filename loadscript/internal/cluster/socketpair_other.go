@@ -4,9 +4,6 @@ package cluster
 
 import "syscall"
 
-// childAttr starts a broker in its own process group. If loadscript is killed, the broker keeps running.
-func childAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
-
 // socketpair returns a close-on-exec socket pair. A child started concurrently may still inherit it.
 func socketpair() ([2]int, error) {
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
