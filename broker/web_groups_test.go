@@ -84,16 +84,26 @@ func TestConsoleHidesLagOfHiddenTopics(t *testing.T) {
 	if p := v.get("/console/group?name=g").want(http.StatusOK, "its lag is 1 record"); strings.Contains(p.html, "secret") {
 		t.Error(p.text())
 	}
+	v.get("/console/group?name=missing").want(http.StatusForbidden) // not 404, which would reveal which groups exist
+}
+
+// W2: a client's rebalance reason may name a hidden topic, even one of which the group has kept no trace.
+func TestConsoleHidesClientReasons(t *testing.T) {
+	t.Parallel()
+	b := startWeb(t)
+	b.topic("open", "a")
+	b.topic("secret", "a")
+	b.commit("g", "open", 0)
 	member := b.client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("secret"), kgo.DisableAutoCommit())
 	if err := member.PollFetches(within(t, testTimeout)).Err(); err != nil {
 		t.Fatal(err)
 	}
 	member.Close()
-	b.visitor().shows("/console/group?name=g", "client reason:")
-	if p := v.get("/console/group?name=g").want(http.StatusOK, "needs Describe on all topics"); strings.Contains(p.html, "client reason") {
-		t.Error("a client's reason may name hidden topics:", p.text())
+	b.visitor().shows("/console/group?name=g", "left; client reason:")
+	v := b.login("partial", "allow describe group g", "allow describe topic open")
+	if p := v.get("/console/group?name=g").want(http.StatusOK, ") left"); strings.Contains(p.html, "client reason") {
+		t.Error(p.text())
 	}
-	v.get("/console/group?name=missing").want(http.StatusForbidden) // not 404, which would reveal which groups exist
 }
 
 func TestConsoleClients(t *testing.T) {

@@ -45,11 +45,8 @@ func (c *caller) groupReport(id string, g group.Inspection, q observe.GroupsQuer
 	s := c.session.s
 	out, now := observe.GroupReport{ID: id, State: g.State, Share: g.Share}, s.Now()
 	commits := map[group.TopicPartition]observe.Commit{}
-	hidden := false // the group has a topic that the caller may not describe
 	wanted := func(tp group.TopicPartition) bool {
-		visible := c.mayDescribe(tp.Topic)
-		hidden = hidden || !visible
-		return visible && (q.Topic == "" || tp.Topic == q.Topic) && s.metadata.exists(tp.Topic, tp.Partition) == nil
+		return c.mayDescribe(tp.Topic) && (q.Topic == "" || tp.Topic == q.Topic) && s.metadata.exists(tp.Topic, tp.Partition) == nil
 	}
 	for _, o := range g.Offsets {
 		if wanted(o.TopicPartition) {
@@ -81,8 +78,8 @@ func (c *caller) groupReport(id string, g group.Inspection, q observe.GroupsQuer
 	for i, r := range g.Rebalances {
 		if q.Window == (observe.Window{}) && i < len(g.Rebalances)-1 {
 			r.Reason = "" // the diagnosis needs only the last one
-		} else if hidden { // reasons may name topics and partitions
-			r.Reason = "something changed (the reason needs Describe on all topics of the group)"
+		} else if !c.unrestricted() {
+			r.Reason = r.BrokerReason()
 		}
 		out.Rebalances = append(out.Rebalances, observe.Rebalance{Age: time.Since(r.At), Reason: r.Reason})
 	}

@@ -40,6 +40,9 @@ type RebalanceStart struct {
 	Reason string
 }
 
+// BrokerReason returns Reason without the client's text, which may name any topic.
+func (r RebalanceStart) BrokerReason() string { return consumer.WithoutClientReason(r.Reason) }
+
 // keptRebalances is the length of a group's rebalance history.
 const keptRebalances = 10
 

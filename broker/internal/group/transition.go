@@ -1,7 +1,6 @@
 package group
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/group/consumer"
@@ -91,8 +90,5 @@ func (m *member) label() string {
 
 // describeCause describes what a member did, with the reason that its client gave, if any (KIP-800).
 func describeCause(m *member, cause, clientReason string) string {
-	if clientReason == "" {
-		return m.label() + " " + cause
-	}
-	return fmt.Sprintf("%s %s; client reason: %.255s", m.label(), cause, clientReason)
+	return consumer.WithClientReason(m.label()+" "+cause, clientReason)
 }

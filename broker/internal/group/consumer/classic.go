@@ -118,11 +118,7 @@ func (g *Group) Leave(now time.Time, id, instance, clientReason string) ([]Recor
 		return nil, err
 	}
 	*g.step = step{now: now}
-	cause := "left"
-	if clientReason != "" {
-		cause = fmt.Sprintf("left; client reason: %.255s", clientReason)
-	}
-	g.remove(m, cause)
+	g.remove(m, WithClientReason("left", clientReason))
 	return g.records, nil
 }
 

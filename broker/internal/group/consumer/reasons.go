@@ -1,6 +1,9 @@
 package consumer
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // Reasons summarizes events for the log in bounded space: the first one, and how many there were.
 type Reasons struct {
@@ -20,6 +23,22 @@ func (r Reasons) String() string {
 		return fmt.Sprintf("%s (and %d more)", r.First, r.Count-1)
 	}
 	return r.First
+}
+
+const clientReasonPrefix = "; client reason: "
+
+// WithClientReason appends the reason that a member's client gave, if any (KIP-800), to what the member did.
+func WithClientReason(cause, clientReason string) string {
+	if clientReason == "" {
+		return cause
+	}
+	return fmt.Sprintf("%s%s%.255s", cause, clientReasonPrefix, clientReason)
+}
+
+// WithoutClientReason removes the client's reason and all that follows it. The rest names no topic.
+func WithoutClientReason(reason string) string {
+	reason, _, _ = strings.Cut(reason, clientReasonPrefix)
+	return reason
 }
 
 // Label names a member in a reason. Clients choose these strings, so they are truncated.
