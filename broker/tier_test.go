@@ -247,6 +247,12 @@ func TestTieredReads(t *testing.T) {
 				t.Errorf("%s: %v", refused, err)
 			}
 		}
+		for policy, want := range map[string]error{"compact": kerr.InvalidRequest, "delete": nil} {
+			r, err := b.adm.ValidateAlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "log.cleanup.policy", Value: &policy}})
+			if err != nil || !errors.Is(r[0].Err, want) || want != nil && !strings.Contains(r[0].ErrMessage, "inherits") {
+				t.Errorf("log.cleanup.policy=%s: %+v, %v", policy, r, err)
+			}
+		}
 		if err := alterWith(t, b.adm, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true"); err != nil {
 			t.Fatal(err)
 		}

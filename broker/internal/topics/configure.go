@@ -129,10 +129,11 @@ func (c *Configs) findBroker(name string) (*target, error) {
 	t := &target{
 		table: config.Defs, overrides: i.BrokerSettings[node], current: v.Value, class: ErrChange,
 		check: func(next map[string]string) string {
+			own, cluster := next, i.BrokerSettings[meta.EveryBroker]
 			if node == meta.EveryBroker {
-				return v.CheckBroker(i.BrokerSettings[int32(self)], next)
+				own, cluster = i.BrokerSettings[int32(self)], next
 			}
-			return v.CheckBroker(next, i.BrokerSettings[meta.EveryBroker])
+			return cmp.Or(v.CheckBroker(own, cluster), checkDefaultPolicy(v, i, c.catalog.All(), next["log.cleanup.policy"]))
 		},
 		set:      func(ctx context.Context, next map[string]string) error { return c.changeBroker(ctx, node, next) },
 		describe: v.Describe,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
@@ -63,6 +64,24 @@ func checkTierChange(v *config.View, i *meta.Image, t *Topic, next map[string]st
 		case t.Tier.Enabled && enabled && compact && !t.Tier.Compact && at.Start < at.End && (p == nil || p.Start() > at.Start):
 			return fmt.Sprintf("a compacted topic must be complete on local disk, and partition %d may have records only in the "+
 				"bucket; delete its old records first, or copy it to a new topic", n)
+		}
+	}
+	return ""
+}
+
+// checkDefaultPolicy applies checkTierChange to the topics that would inherit a new log.cleanup.policy.
+func checkDefaultPolicy(v *config.View, i *meta.Image, all []*Topic, policy string) (fault string) {
+	if policy == "" {
+		return ""
+	}
+	for _, t := range all {
+		if !t.Tier.Enabled {
+			continue
+		}
+		next := map[string]string{"cleanup.policy": policy}
+		maps.Copy(next, t.Settings)
+		if fault := checkTierChange(v, i, t, next); fault != "" {
+			return fmt.Sprintf("topic %q inherits log.cleanup.policy: %s", t.Name, fault)
 		}
 	}
 	return ""
