@@ -183,16 +183,18 @@ func TestProcessDrainsWithHTTP(t *testing.T) {
 	}
 }
 
-// A busy default HTTP port does not prevent startup.
+// A busy default HTTP port does not prevent startup. Other processes take and release that port at any time, but two
+// running brokers cannot both have it.
 func TestDefaultPortTaken(t *testing.T) {
 	t.Parallel()
-	if ln, err := net.Listen("tcp", "127.0.0.1:9644"); err == nil {
-		defer ln.Close()
-	} // on error the port is already taken
-	p := spawn(t, "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set",
-		"commit.log.file.bytes=2097152", "--set", "commit.log.files=2")
-	p.waitReady()
-	if !strings.Contains(p.stderr.String(), "health probes and metrics are disabled") {
-		t.Errorf("no warning is logged:\n%s", p.stderr)
+	var logs string
+	for range 2 {
+		p := spawn(t, "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set",
+			"commit.log.file.bytes=2097152", "--set", "commit.log.files=2")
+		p.waitReady()
+		logs += p.stderr.String()
+	}
+	if !strings.Contains(logs, "health probes and metrics are disabled") {
+		t.Errorf("no warning is logged:\n%s", logs)
 	}
 }
