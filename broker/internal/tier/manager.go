@@ -133,6 +133,7 @@ func (m *Manager) poll(ctx context.Context, now time.Time) {
 				tasks[p] = m.lead(ctx, t, int32(n), p, role)
 				m.visit(tasks[p], t.Tier, now, settings, retention)
 			case role.Leads() && live && m.disabled(image, t):
+				engine.ReplicaOf(p.Log()).SetUploaded(0) // tiering may be on again before the next poll (R1)
 				m.commits.enqueue(control.PointerCommit{TierKey: meta.TierKey{Topic: t.ID, Partition: int32(n)}, Op: control.Disable,
 					Epoch: role.Epoch})
 			default:

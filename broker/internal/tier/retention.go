@@ -66,5 +66,6 @@ func (l *leader) localRetention() (start batch.Offset, ok bool) {
 		age = 0
 	}
 	start = l.log.Expired(bytes, age)
-	return start, start > max(at.Start, local)
+	// If local retention has run meanwhile, start may be the new local start, and the records below it have not expired (R5).
+	return start, start > max(at.Start, local) && l.log.Start() == local
 }

@@ -138,7 +138,33 @@ func (w *world) lead(log *modelLog) {
 	if w.seed%2 == 0 {
 		u.objectBytes = 2 << 10
 	}
-	w.leaders = append(w.leaders, &simLeader{leader: u.newLeader(simPartition, epoch, log, w.tier), log: log})
+	w.leaders = append(w.leaders, &simLeader{leader: u.newLeader(simPartition, epoch, racingLog{log, w}, w.tier), log: log})
+}
+
+// racingLog is a leader's view of its log. The engine's retention runs concurrently, so it may precede any call.
+type racingLog struct {
+	*modelLog
+	w *world
+}
+
+func (l racingLog) race() *modelLog {
+	if w := l.w; !w.calm && !w.tier.Compact && len(w.leaders) > 0 && w.current().log == l.modelLog && w.chance(0.05) {
+		w.cleanLocally(l.modelLog)
+	}
+	return l.modelLog
+}
+
+func (l racingLog) Start() batch.Offset                 { return l.race().Start() }
+func (l racingLog) Ends() (high, stable batch.Offset)   { return l.race().Ends() }
+func (l racingLog) BytesFrom(offset batch.Offset) int64 { return l.race().BytesFrom(offset) }
+func (l racingLog) Expired(bytes int64, age time.Duration) batch.Offset {
+	return l.race().Expired(bytes, age)
+}
+func (l racingLog) Read(offset, end batch.Offset, maxBytes int) (engine.Span, error) {
+	return l.race().Read(offset, end, maxBytes)
+}
+func (l racingLog) Aborted(dst []engine.AbortedTxn, offset, end batch.Offset) ([]engine.AbortedTxn, error) {
+	return l.race().Aborted(dst, offset, end)
 }
 
 func (w *world) step() {
