@@ -397,6 +397,20 @@ func TestClockIsWrongForAWhile(t *testing.T) {
 	})
 }
 
+// A retention check reads the clock once for all logs. If the clock is set back meanwhile, new records must not look old.
+func TestClockIsSetBackDuringRetention(t *testing.T) {
+	before := time.Now()
+	after := before.AddDate(-1, 0, 0)
+	o := smallOptions(disk.NewMem(), "/d")
+	o.Now = func() time.Time { return after }
+	e, w := mustOpen(t, o), newWatcher()
+	l := mustLog(t, e, "t-0", LogOptions{Observer: w, RetentionTime: 4 * time.Hour})
+	appendAll(t, l, w, makeBatch("x", 1, after.UnixMilli()))
+	if e.housekeeper.check(before, e.vol.Elapsed()); l.StartOffset() != 0 {
+		t.Errorf("the log starts at %d", l.StartOffset())
+	}
+}
+
 // A dropped log's pending deletions must not affect a new log of the same name.
 func TestDropAndCreateBesideDeletions(t *testing.T) {
 	mem := disk.NewMem()
