@@ -525,14 +525,14 @@ func (p *process) stayUnfenced() {
 	p.reporting = true
 	leave := p.shuttingDown
 	p.call(5*time.Second, func(to *process) func(*meta.Image) ([]meta.Change, error) {
-		alive := to.alive.Is(p.n.id, p.w.time())
+		responds := to.alive.Responds(p.n.id, p.w.time())
 		return func(i *meta.Image) ([]meta.Change, error) {
 			if leave {
 				changes, _, err := p.w.rules().Leave(i, p.n.id, b.Epoch)
 				return changes, err
 			}
 			changes, err := p.w.rules().Ready(i, p.n.id, b.Epoch)
-			if !alive { // as in controller.Controller.updateState
+			if !responds { // as in controller.Controller.updateState
 				changes = nil
 			}
 			return changes, err

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -103,14 +104,29 @@ func TestOneWayLinkFences(t *testing.T) {
 	nodes, deaf := startThree(t, leadsNothing{deposed: deposed})
 	deaf.hangs.Store(true)
 	activeController(nodes).until("it is fenced", fenced(deaf.id, true))
-	for range 10 {
-		if fenced, err := deaf.c.Lifecycle.Report(t.Context()); !fenced || err != nil {
-			t.Fatalf("it was unfenced: fenced %t, %v", fenced, err)
-		}
-	}
 	testenv.Eventually(t, "it names the controller that cannot reach it", func() bool {
 		return strings.Contains(deaf.c.Lifecycle.Waiting(), "cannot reach this broker at "+deaf.at)
 	})
+	staysFenced := func(when string) {
+		for range 10 {
+			if fenced, err := deaf.c.Lifecycle.Report(t.Context()); !fenced || err != nil {
+				t.Fatalf("%s it was unfenced: fenced %t, %v", when, fenced, err)
+			}
+		}
+	}
+	staysFenced("at its own request")
+	old := activeController(nodes)
+	next := nodes[slices.IndexFunc(nodes, func(n *node) bool { return n != old && n != deaf })]
+	testenv.Eventually(t, "the controller changes", func() bool {
+		if !next.store.IsController() {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			_ = old.c.Peers.Quorum().Hand(ctx, next.c.Peers.Member) // repeated until it succeeds
+		}
+		return next.store.IsController()
+	})
+	next.c.Controller.ExpireSessions(t.Context(), next.c.Peers.Quorum().State().Term) // starts the sessions of its term
+	staysFenced("by a new controller")
 	<-deposed // so that its clients look for other brokers
 	deaf.hangs.Store(false)
 	activeController(nodes).until("it is back", fenced(deaf.id, false))

@@ -12,8 +12,9 @@ import (
 type Alive struct {
 	Session    time.Duration // broker.session.timeout.ms
 	lastHeard  map[int32]time.Time
-	last       time.Time // the last call, to detect a pause of this process
-	controller contact   // the last message from the controller that this broker followed
+	responded  map[int32]bool // in this term
+	last       time.Time      // the last call, to detect a pause of this process
+	controller contact        // the last message from the controller that this broker followed
 }
 
 // ReconnectGrace is added to the session timeout. After an outage, a heartbeat and its response each need a new
@@ -61,8 +62,16 @@ func (a *Alive) discountPause(now time.Time) {
 	a.last = now
 }
 
-// Heard renews a broker's session.
+// Heard renews the session of a broker that has responded.
 func (a *Alive) Heard(id int32, now time.Time) {
+	a.renew(id, now)
+	if a.responded == nil {
+		a.responded = map[int32]bool{}
+	}
+	a.responded[id] = true
+}
+
+func (a *Alive) renew(id int32, now time.Time) {
 	a.discountPause(now)
 	if a.lastHeard == nil {
 		a.lastHeard = map[int32]time.Time{}
@@ -82,6 +91,10 @@ func (a *Alive) Is(id int32, now time.Time) bool {
 	return a.Silence(id, now) < a.Session+ReconnectGrace
 }
 
+// Responds reports whether a broker's session is valid and it has responded to this controller. Only then may it be
+// unfenced: the session that a new controller grants says nothing about the link.
+func (a *Alive) Responds(id int32, now time.Time) bool { return a.responded[id] && a.Is(id, now) }
+
 // Silence returns how long a broker has not responded. It is Exited for one that never has.
 func (a *Alive) Silence(id int32, now time.Time) time.Duration {
 	if at := a.lastHeard[id]; !at.IsZero() {
@@ -95,7 +108,7 @@ func (a *Alive) Silent(i *meta.Image, now time.Time) (out []int32) {
 	a.discountPause(now)
 	for id, b := range i.Registered {
 		if _, known := a.lastHeard[id]; !known {
-			a.Heard(id, now)
+			a.renew(id, now)
 		}
 		if !b.Fenced && !a.Is(id, now) {
 			out = append(out, id)

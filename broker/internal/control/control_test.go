@@ -521,6 +521,24 @@ func TestAliveAfterElection(t *testing.T) {
 	}
 }
 
+// TestResponds: an election gives every broker a session, but is no reason to unfence one.
+func TestResponds(t *testing.T) {
+	c, now := newCluster(t, 3), time.Unix(1e9, 0)
+	a := Alive{Session: 9 * time.Second}
+	a.Heard(3, now)
+	a.Observe(2, true, now)
+	a.Begin()
+	a.Silent(c.image, now)
+	for _, id := range []int32{2, 3} {
+		if !a.Is(id, now) || a.Responds(id, now) {
+			t.Errorf("broker %d after the election: session %t, responds %t", id, a.Is(id, now), a.Responds(id, now))
+		}
+		if a.Heard(id, now); !a.Responds(id, now) || a.Responds(id, now.Add(time.Minute)) {
+			t.Errorf("broker %d must count as responding until its session expires", id)
+		}
+	}
+}
+
 // TestInvariants lets brokers start, fail, lose their disks and propose ISRs in any order (C1 to C5). A model tracks
 // which disks have all committed records.
 func TestInvariants(t *testing.T) {

@@ -158,7 +158,7 @@ func (c *Controller) updateState(ctx context.Context, s rpc.BrokerState) (rpc.Br
 			return changes, err
 		case !s.Ready:
 			return r.Stall(i, s.Node, s.Epoch)
-		case b != nil && b.Epoch == s.Epoch && (!c.sessions.isAlive(s.Node) || c.sessions.hold(b) > 0 && !r.Needs(i, s.Node)):
+		case b != nil && b.Epoch == s.Epoch && (!c.sessions.responds(s.Node) || c.sessions.hold(b) > 0 && !r.Needs(i, s.Node)):
 			return nil, nil
 		}
 		return r.Ready(i, s.Node, s.Epoch)

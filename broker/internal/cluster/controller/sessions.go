@@ -51,6 +51,12 @@ func (s *sessions) isAlive(id int32) bool {
 	return s.alive.Is(id, time.Now())
 }
 
+func (s *sessions) responds(id int32) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.alive.Responds(id, time.Now())
+}
+
 // silence returns how long a broker has not responded.
 func (s *sessions) silence(id int32) time.Duration {
 	s.mu.Lock()
