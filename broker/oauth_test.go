@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 )
@@ -137,12 +138,13 @@ func TestJWKSWithPrivateCA(t *testing.T) {
 	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: provider.Certificate().Raw}), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	settings = append(settings, "sasl.oauthbearer.jwks.endpoint.url="+provider.URL)
+	// A fetch may time out on a busy machine, so the test waits for one that does not.
+	settings = append(settings, "sasl.oauthbearer.jwks.endpoint.url="+provider.URL, "sasl.oauthbearer.jwks.endpoint.refresh.ms=1000")
 	startSASL(t, memDir(t), settings...).wantLog("set sasl.oauthbearer.jwks.ca.file")
 	b := startSASL(t, memDir(t), append(settings, "sasl.oauthbearer.jwks.ca.file="+ca)...)
-	if err := b.authenticate(oauth.Auth{Token: token("streambus", time.Hour)}.AsMechanism()); err != nil {
-		t.Error(err)
-	}
+	testenv.Eventually(t, "the token is accepted", func() bool {
+		return b.authenticate(oauth.Auth{Token: token("streambus", time.Hour)}.AsMechanism()) == nil
+	})
 }
 
 func TestReauthenticationPerMechanism(t *testing.T) {

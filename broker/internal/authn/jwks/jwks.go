@@ -46,7 +46,7 @@ type Cache struct {
 	keys      atomic.Pointer[[]jose.JSONWebKey]
 	fetching  chan struct{} // held during a fetch; guards the next three fields
 	lastFetch time.Time
-	failing   bool      // the last fetch failed, and the failure was logged
+	failure   error     // the last one that was logged; nil after a success
 	skipped   []Skipped // by the last fetch
 
 	ctx  context.Context // of all fetches, which other callers may be waiting for
@@ -145,15 +145,18 @@ func (c *Cache) refresh(ctx context.Context, minAge time.Duration) {
 	switch {
 	case err == nil:
 		c.keys.Store(&keys)
-		if c.failing {
+		if c.failure != nil {
 			c.o.Logger.Info("JWKS refresh succeeded again", "url", c.o.URL, "keys", len(keys))
 		}
-	case !c.failing:
+		c.failure = nil
+	case c.failure == nil || timedOut(c.failure) && !timedOut(err): // a timeout must not hide a lasting cause
+		c.failure = err
 		c.o.Logger.Warn("JWKS refresh failed; tokens signed with unknown keys are rejected", "url", c.o.URL, "keys",
 			len(*c.keys.Load()), "err", err)
 	}
-	c.failing = err != nil
 }
+
+func timedOut(err error) bool { return errors.Is(err, context.DeadlineExceeded) }
 
 // logSkipped logs each key that the previous fetch did not skip for the same reason.
 func (c *Cache) logSkipped(skipped []Skipped) {

@@ -1,10 +1,13 @@
 package jwks
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/x509"
 	"encoding/json"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -105,6 +108,22 @@ func TestUnknownKeysAreFetched(t *testing.T) {
 		}
 	}
 	if strings.Count(log.String(), "JWKS refresh failed") != 1 || !strings.Contains(log.String(), "502") {
+		t.Errorf("log:\n%s", log)
+	}
+}
+
+type failingTransport struct{ err error }
+
+func (f *failingTransport) RoundTrip(*http.Request) (*http.Response, error) { return nil, f.err }
+
+// An outage is logged once, and once more if the first failure was only a timeout.
+func TestTimeoutHidesNoCause(t *testing.T) {
+	provider := &failingTransport{context.DeadlineExceeded}
+	k, log := open(t, Options{URL: "https://127.0.0.1", Transport: provider})
+	for _, provider.err = range []error{context.DeadlineExceeded, x509.UnknownAuthorityError{}, context.DeadlineExceeded, io.EOF} {
+		k.refresh(t.Context(), 0)
+	}
+	if strings.Count(log.String(), "JWKS refresh failed") != 2 || !strings.Contains(log.String(), "jwks.ca.file") {
 		t.Errorf("log:\n%s", log)
 	}
 }
