@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -51,17 +52,20 @@ func populated(t testing.TB, n int) (*visitor, *admin.Client) {
 	return visit(t, b.WebAddr().String(), nil), root
 }
 
-// W12: a table has at most 100 rows, so a first load stays under 150 KB whatever the size of the cluster.
+// W12: a table has at most 100 rows, so a first load transfers under 150 KB whatever the size of the cluster.
 func TestConsoleFirstLoad(t *testing.T) {
 	t.Parallel()
 	n := testenv.Size(105, 1000)
 	v, _ := populated(t, n)
+	// Sparklines grow with the broker's uptime, so each row of the topic list counts with the largest.
+	sparklines := regexp.MustCompile(`<svg class="sparkline".*?</svg>`)
+	const maxSparkline = 110 + 30*len("L100 19")
 	for _, path := range []string{"/console/?range=1h", "/console/topics", "/console/groups", "/console/brokers/1"} {
 		p := v.get(path).want(http.StatusOK)
-		size := len(p.html)
+		size := len(sparklines.ReplaceAllString(p.html, "")) + strings.Count(p.html, `<span class="rate">`)*maxSparkline
 		for _, link := range slices.Compact(slices.Sorted(slices.Values(p.links()))) {
 			if strings.Contains(link, "/assets/") {
-				size += len(v.get(link).want(http.StatusOK).html)
+				size += len(v.with("Accept-Encoding", "gzip").get(link).want(http.StatusOK).html)
 			}
 		}
 		if rows := strings.Count(p.html, "<tr>"); size > 150_000 || rows > 101 {

@@ -3,7 +3,6 @@ package web
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
 	"embed"
 	"fmt"
 	"html/template"
@@ -14,8 +13,6 @@ import (
 	"sync"
 	"unicode"
 	"unicode/utf8"
-
-	"github.com/streambus/streambus/internal/uplot"
 )
 
 //go:embed templates/*.html assets
@@ -103,43 +100,4 @@ var functions = template.FuncMap{
 	"list":     func(items ...any) []any { return items },
 	"sections": func() []link { return sections }, "topicTabs": func() []link { return topicTabs },
 	"accessTabs": func() []link { return accessTabs }, "ranges": func() []string { return ranges },
-}
-
-// An asset is a static file.
-type asset struct {
-	contentType string
-	body        []byte
-	version     string // changes with the body, so that browsers can cache it forever
-}
-
-var assets = sync.OnceValue(func() map[string]asset {
-	bundle := func(contentType, library, pattern string) asset {
-		body := []byte(library)
-		names, _ := fs.Glob(files, "assets/"+pattern) // the patterns are valid
-		for _, name := range names {
-			b, _ := files.ReadFile(name) // embedded, so it cannot fail
-			body = append(body, b...)
-		}
-		return asset{contentType, body, fmt.Sprintf("%.6x", sha256.Sum256(body))}
-	}
-	return map[string]asset{
-		"console.css": bundle("text/css; charset=utf-8", uplot.CSS+"\n", "*.css"),
-		"console.js":  bundle("text/javascript; charset=utf-8", "/* uPlot: "+uplot.License+"*/\n"+uplot.JS+"\n", "*.js"),
-		"icon.svg":    bundle("image/svg+xml", "", "icon.svg"),
-	}
-})
-
-func assetURL(name string) string { return pathTo("/assets/"+name, "v", assets()[name].version) }
-
-func serveAsset(w http.ResponseWriter, r *http.Request) {
-	a, ok := assets()[r.PathValue("name")]
-	if !ok {
-		http.NotFound(w, r)
-		return
-	}
-	w.Header().Set("Content-Type", a.contentType)
-	if r.URL.Query().Get("v") == a.version { // during an upgrade, the page may come from another broker
-		w.Header().Set("Cache-Control", "private, max-age=31536000, immutable")
-	}
-	_, _ = w.Write(a.body) // fails only if the client is gone
 }
