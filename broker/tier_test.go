@@ -247,10 +247,24 @@ func TestTieredReads(t *testing.T) {
 				t.Errorf("%s: %v", refused, err)
 			}
 		}
-		for policy, want := range map[string]error{"compact": kerr.InvalidRequest, "delete": nil} {
-			r, err := b.adm.ValidateAlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "log.cleanup.policy", Value: &policy}})
-			if err != nil || !errors.Is(r[0].Err, want) || want != nil && !strings.Contains(r[0].ErrMessage, "inherits") {
-				t.Errorf("log.cleanup.policy=%s: %+v, %v", policy, r, err)
+		for n, step := range []struct {
+			op      kadm.IncrementalOp
+			policy  string
+			brokers []int32 // none: the cluster-wide default
+			want    error
+		}{
+			{kadm.SetConfig, "compact", nil, kerr.InvalidRequest},
+			{kadm.SetConfig, "compact", []int32{1}, kerr.InvalidRequest},
+			{kadm.SetConfig, "delete", []int32{1}, nil},
+			{kadm.SetConfig, "compact", nil, nil}, // the broker's own value overrides it
+			{kadm.DeleteConfig, "", []int32{1}, kerr.InvalidRequest},
+			{kadm.DeleteConfig, "", nil, nil},
+			{kadm.DeleteConfig, "", []int32{1}, nil},
+		} {
+			change := []kadm.AlterConfig{{Op: step.op, Name: "log.cleanup.policy", Value: &step.policy}}
+			r, err := b.adm.AlterBrokerConfigs(t.Context(), change, step.brokers...)
+			if err != nil || !errors.Is(r[0].Err, step.want) || step.want != nil && !strings.Contains(r[0].ErrMessage, "inherits") {
+				t.Fatalf("log.cleanup.policy, step %d: %+v, %v", n, r, err)
 			}
 		}
 		if err := alterWith(t, b.adm, "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true"); err != nil {

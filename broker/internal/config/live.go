@@ -42,6 +42,14 @@ func (v *View) Long(name string) int64 { return v.Value(name).Num }
 // Bool returns a boolean setting.
 func (v *View) Bool(name string) bool { return v.Value(name).On }
 
+// With returns the View that other dynamic settings would give. It skips invalid ones.
+func (v *View) With(broker, cluster map[string]string) *View {
+	next := &View{static: v.static}
+	next.broker, _ = parseAll(broker, dynamicBroker, nil)
+	next.cluster, _ = parseAll(cluster, dynamicCluster, nil)
+	return next
+}
+
 // Live holds the broker's current settings. It is safe for concurrent use.
 type Live struct {
 	view atomic.Pointer[View]

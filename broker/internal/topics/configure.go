@@ -133,7 +133,17 @@ func (c *Configs) findBroker(name string) (*target, error) {
 			if node == meta.EveryBroker {
 				own, cluster = i.BrokerSettings[int32(self)], next
 			}
-			return cmp.Or(v.CheckBroker(own, cluster), checkDefaultPolicy(v, i, c.catalog.All(), next["log.cleanup.policy"]))
+			fault := v.CheckBroker(own, cluster)
+			for _, id := range c.brokerIDs() { // of another broker, only the dynamic settings are known
+				before := v.With(i.BrokerSettings[id], i.BrokerSettings[meta.EveryBroker])
+				switch node {
+				case id:
+					fault = cmp.Or(fault, c.checkDefaultPolicy(before, v.With(next, cluster), i))
+				case meta.EveryBroker:
+					fault = cmp.Or(fault, c.checkDefaultPolicy(before, v.With(i.BrokerSettings[id], next), i))
+				}
+			}
+			return fault
 		},
 		set:      func(ctx context.Context, next map[string]string) error { return c.changeBroker(ctx, node, next) },
 		describe: v.Describe,

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"time"
 
@@ -69,19 +68,19 @@ func checkTierChange(v *config.View, i *meta.Image, t *Topic, next map[string]st
 	return ""
 }
 
-// checkDefaultPolicy applies checkTierChange to the topics that would inherit a new log.cleanup.policy.
-func checkDefaultPolicy(v *config.View, i *meta.Image, all []*Topic, policy string) (fault string) {
-	if policy == "" {
+// checkDefaultPolicy applies checkTierChange to the topics that inherit log.cleanup.policy, if a broker's effective
+// value differs between two views.
+func (c *Configs) checkDefaultPolicy(before, after *config.View, i *meta.Image) (fault string) {
+	const key = "log.cleanup.policy"
+	if slices.Equal(before.Value(key).Items, after.Value(key).Items) {
 		return ""
 	}
-	for _, t := range all {
+	for _, t := range c.catalog.All() {
 		if !t.Tier.Enabled {
 			continue
 		}
-		next := map[string]string{"cleanup.policy": policy}
-		maps.Copy(next, t.Settings)
-		if fault := checkTierChange(v, i, t, next); fault != "" {
-			return fmt.Sprintf("topic %q inherits log.cleanup.policy: %s", t.Name, fault)
+		if fault := checkTierChange(after, i, t, t.Settings); fault != "" {
+			return fmt.Sprintf("topic %q inherits %s: %s", t.Name, key, fault)
 		}
 	}
 	return ""
