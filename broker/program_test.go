@@ -74,6 +74,7 @@ func TestExitCodes(t *testing.T) {
 		{"busy port", []string{"broker", "--data-dir", dir, "--set", fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", port)}, nil, 1,
 			[]string{fmt.Sprint("port ", port), "in use", "--set listeners="}},
 		{"busy port of a second broker", []string{"broker", "--nodes", "2", "--data-dir", filepath.Join(dir, "two"),
+			"--set", "http.listeners=", // another test's broker may have the default port
 			"--set", fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", port-101)}, nil, 1,
 			[]string{"in use", "--set listeners=PLAINTEXT://127.0.0.1:PORT"}},
 		{"no such address", []string{"broker", "--data-dir", dir, "--set", "listeners=PLAINTEXT://192.0.2.1:1",
