@@ -34,6 +34,7 @@ type Log struct {
 	state     logstate.State // covers all batches below core.Next; transactions.go explains why
 	recent    tail.Recent    // locations of the newest batches
 	unwritten []pending      // the write-behind queue
+	behind    int64          // bytes in the queue or being written from it
 	flushing  flushing       // what followers may read before it is flushed
 	segments  segmentList
 	replica   replicaState
@@ -270,7 +271,7 @@ func (l *Log) Name() string { return l.name }
 func (l *Log) SizeBytes() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	n := l.e.writeBehind.of(l)
+	n := l.behind
 	for _, p := range l.segments.list {
 		n += p.seg.Size()
 	}

@@ -124,6 +124,7 @@ func (t *publisher) enlist(s *share, group []commit.Entry, at commit.LSN) {
 		l.recent.Add(recentEntry(entry, ref))
 		l.state.Epochs.Add(b.LeaderEpoch(), base)
 		l.unwritten = append(l.unwritten, pending{b: b, segment: entry.Ref.(*logSegment), own: own, at: at})
+		l.behind += int64(len(b))
 	}
 }
 

@@ -95,3 +95,33 @@ func TestFullDiskIsCounted(t *testing.T) {
 		t.Errorf("%d refusals are counted", n)
 	}
 }
+
+// sizeProbe records a log's size when a batch is reported as flushed and when its buffer is released.
+type sizeProbe struct {
+	*watcher
+	l     *Log
+	sizes chan int64
+}
+
+func (p *sizeProbe) Flushed(end batch.Offset) {
+	p.sizes <- p.l.SizeBytes()
+	p.watcher.Flushed(end)
+}
+
+func (p *sizeProbe) Release() { p.sizes <- p.l.SizeBytes() }
+
+// The size counts a batch exactly once while it moves through the write-behind queue to its segment.
+func TestSizeCountsABatchOnce(t *testing.T) {
+	o := smallOptions(disk.NewMem(), "/d")
+	o.CacheBytes = -1 // the queue keeps the caller's buffer
+	p := &sizeProbe{watcher: newWatcher(), sizes: make(chan int64, 2)}
+	p.l = mustLog(t, mustOpen(t, o), "t-0", LogOptions{Observer: p})
+	b := makeBatch("v", 1, 0)
+	_, err := p.l.Append(b, 3, p)
+	must(t, err)
+	for _, when := range []string{"flushed", "written"} {
+		if got := <-p.sizes; got != int64(len(b)) {
+			t.Errorf("size %d with one %s batch of %d bytes", got, when, len(b))
+		}
+	}
+}

@@ -133,13 +133,6 @@ func (q *writeBehind) release(l *Log, n int64) {
 	}
 }
 
-// of returns a log's backlog in bytes.
-func (q *writeBehind) of(l *Log) int64 {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return l.backlog.bytes
-}
-
 // throttle waits while the queue exceeds its hard limit.
 func (q *writeBehind) throttle() {
 	q.mu.Lock()
@@ -310,6 +303,7 @@ func (w writeBackLock) writeRun(p *logSegment, run []pending) error {
 	p.draft(run)
 	l.mu.Lock()
 	w.wrote(p, run, p.seg.Append)
+	l.behind -= size
 	p.dirty = true
 	l.mu.Unlock()
 	for i := range run {
@@ -362,6 +356,6 @@ func (w writeBackLock) discard() {
 			own.Release()
 		}
 	}
-	l.unwritten, l.spare = nil, nil
+	l.unwritten, l.spare, l.behind = nil, nil, 0
 	l.e.writeBehind.release(l, bytes)
 }
