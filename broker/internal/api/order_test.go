@@ -80,21 +80,27 @@ func (f *fixture) pipeline(t *testing.T, b *flushGate, all ...sent) (responses [
 			responses = append(responses, nil)
 			continue
 		}
-		var o listen.Out
-		if err := p.Finish(ctx, &o); err != nil {
-			t.Fatal(err)
-		}
-		resp := wire.NewResponse(s.m.Key())
-		_, body, err := wire.DecodeResponseHeader(o.Bytes()[wire.SizePrefixBytes:], s.m.Key(), s.version)
-		if err == nil {
-			err = wire.Decode(resp, s.version, body)
-		}
-		if err != nil {
-			t.Fatalf("%v %d: %v", s.m.Key(), s.version, err)
-		}
-		responses = append(responses, resp)
+		responses = append(responses, finish(t, s, p))
 	}
 	return responses, started
+}
+
+// finish waits for the response to s and decodes it.
+func finish(t *testing.T, s sent, p listen.Pending) wire.Message {
+	t.Helper()
+	var o listen.Out
+	if err := p.Finish(t.Context(), &o); err != nil {
+		t.Fatal(err)
+	}
+	resp := wire.NewResponse(s.m.Key())
+	_, body, err := wire.DecodeResponseHeader(o.Bytes()[wire.SizePrefixBytes:], s.m.Key(), s.version)
+	if err == nil {
+		err = wire.Decode(resp, s.version, body)
+	}
+	if err != nil {
+		t.Fatalf("%v %d: %v", s.m.Key(), s.version, err)
+	}
+	return resp
 }
 
 func (f *fixture) create(t *testing.T, name string) {
@@ -360,16 +366,20 @@ func TestProduceDoesNotWaitForAFetch(t *testing.T) {
 	poll := serve(fetchOf("quiet", 0, time.Hour))
 	responded := make(chan error, 1)
 	go func() { responded <- poll.Finish(ctx, new(listen.Out)) }()
-	produced, listed := serve(produceOf(-1, batch.Builder{})), serve(listOf(latestTimestamp)) // which waits for the flush
-	if !produced.Ready() || !listed.Ready() || len(responded) > 0 {
-		t.Errorf("behind a long poll: produced %v, listed %v, poll completed %v", produced.Ready(), listed.Ready(), len(responded) > 0)
+	produce, list := produceOf(-1, batch.Builder{}), listOf(latestTimestamp)
+	produced, listed := serve(produce), serve(list) // which waits for the flush
+	if !listed.Ready() {
+		t.Error("ListOffsets waits behind a long poll")
+	}
+	if code := finish(t, produce, produced).(*wire.ProduceResponse).Topics[0].Partitions[0].ErrorCode; code != wire.CodeNone {
+		t.Errorf("produce behind a long poll: %v", code)
+	}
+	if end := finish(t, list, listed).(*wire.ListOffsetsResponse).Topics[0].Partitions[0].Offset; end != 1 || len(responded) > 0 {
+		t.Errorf("behind a long poll: end offset %d, poll completed %v", end, len(responded) > 0)
 	}
 	cancel()
 	if err := <-responded; err == nil {
 		t.Error("the long poll completed without records")
-	}
-	for _, p := range []listen.Pending{produced, listed} {
-		_ = p.Finish(ctx, new(listen.Out)) // releases its resources
 	}
 }
 
