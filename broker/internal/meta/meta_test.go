@@ -136,6 +136,19 @@ func TestFailedWriteChangesNothing(t *testing.T) {
 	}
 }
 
+// A select between the free write lock and a canceled context picks either, so one attempt would prove nothing.
+func TestCanceledChangeIsNotDecided(t *testing.T) {
+	s := open(t, &memJournal{})
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	for range 64 {
+		err := s.Decide(ctx, func(*Image) ([]Change, error) { return nil, errors.New("decided") })
+		if !errors.Is(err, context.Canceled) {
+			t.Fatalf("got %v, want %v", err, context.Canceled)
+		}
+	}
+}
+
 func TestProducerIDsAreUnique(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		j := &memJournal{}

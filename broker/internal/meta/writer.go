@@ -27,8 +27,12 @@ type writer struct {
 	pending chan struct{}
 }
 
-// lock takes the write lock, and waits for the outcome of an abandoned proposal.
+// lock takes the write lock, and waits for the outcome of an abandoned proposal. It fails if ctx has ended, even if
+// the lock is free.
 func (w *writer) lock(ctx context.Context) error {
+	if err := context.Cause(ctx); err != nil {
+		return fmt.Errorf("metadata: %w", err)
+	}
 	select {
 	case <-w.token:
 	case <-ctx.Done():
