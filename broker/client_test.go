@@ -198,6 +198,7 @@ func TestCompactedTopic(t *testing.T) {
 // Retention deletes the oldest segments in every durability mode, and they stay deleted after a restart.
 func TestRetentionDeletes(t *testing.T) {
 	t.Parallel()
+	const produced, deleted = 22, 12 // a segment holds 4 records, and 10 exceed retention.bytes
 	dir := memDir(t)
 	b := start(t, dir, "log.retention.check.interval.ms=10")
 	ctx := within(t, testTimeout)
@@ -209,8 +210,8 @@ func TestRetentionDeletes(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := b.client(kgo.DefaultProduceTopic(topic), kgo.ProducerBatchMaxBytes(20_000))
-		for range 200 {
-			if err := c.ProduceSync(ctx, kgo.StringRecord(strings.Repeat("x", 4000))).FirstErr(); err != nil {
+		for range produced {
+			if err := c.ProduceSync(ctx, kgo.StringRecord(strings.Repeat("x", 16_000))).FirstErr(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -222,18 +223,16 @@ func TestRetentionDeletes(t *testing.T) {
 			o, _ := listed.Lookup(topic, 0)
 			return o.Offset
 		}
-		// A segment has 16 records, and retention leaves 40.
-		testenv.Eventually(t, "retention has trimmed "+topic, func() bool { return begins() >= 150 })
-		from := begins()
-		got := values(t, b.client(kgo.ConsumeTopics(topic)), int(200-from))
-		if len(got) < 30 || begins() > from {
-			t.Errorf("%s: %d records are left from %d on, then from %d", topic, len(got), from, begins())
+		testenv.Eventually(t, "retention has trimmed "+topic, func() bool { return begins() >= deleted })
+		got := values(t, b.client(kgo.ConsumeTopics(topic)), produced-deleted)
+		if len(got) != produced-deleted || begins() != deleted {
+			t.Errorf("%s: %d records are left, from offset %d", topic, len(got), begins())
 		}
 	}
 	b.stop()
 	again := start(t, dir)
 	listed, err := again.admin().ListStartOffsets(ctx, "t-1")
-	if o, _ := listed.Lookup("t-1", 0); err != nil || o.Offset < 100 {
+	if o, _ := listed.Lookup("t-1", 0); err != nil || o.Offset != deleted {
 		t.Errorf("after a restart the log begins at %d, %v", o.Offset, err)
 	}
 }

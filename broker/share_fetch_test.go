@@ -107,7 +107,6 @@ func TestShareFetch(t *testing.T) {
 
 	t.Log("a dead letter waits until its topic accepts it")
 	m = joinShareGroup(b, "poison", "x", "y", "z")
-	m.fetch(2, "- - - [{0 1 1}]")
 	dial(t, b.addr).create("dlq.closed", 1)
 	for topic, reason := range map[string]string{"other": "must start with", "dlq.missing": "does not exist", "dlq.closed": "does not accept"} {
 		x := joinShareGroup(b, "to-"+topic, "x")
@@ -117,6 +116,7 @@ func TestShareFetch(t *testing.T) {
 		defer b.wantLog("cannot write dead letters", "dead_letter_topic="+topic, reason)
 	}
 	configureShareGroup(t, b.client(), "poison", "errors.deadletterqueue.topic.name=dlq.poison")
+	m.fetch(1, "- - - [{0 0 1}]") // acquisition locks expire, so none is held across the steps of this test
 	m.fetch(0, "- - - []", verdict(0, wire.AcknowledgeReject))
 	const labels = `{group="poison",partition="0",state="dead_letter_pending",topic="poison"}`
 	metric("streambus_share_unfinished_records"+labels, "1")
@@ -142,7 +142,7 @@ func TestShareFetch(t *testing.T) {
 		map[string]float64{"consumer_byte_rate": 1}, nil, false); err != nil {
 		t.Fatal(err)
 	}
-	if resp := m.fetch(1, "- - - [{2 2 1}]"); resp.ThrottleTimeMs == 0 {
+	if resp := m.fetch(1, "- - - [{1 1 1}]"); resp.ThrottleTimeMs == 0 {
 		t.Error("the fetch was not throttled")
 	}
 	m.rawConn = dial(t, b.addr)
