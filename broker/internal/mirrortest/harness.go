@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/overdue"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -35,6 +36,7 @@ const scenarioTimeout = 4 * time.Minute
 
 // Run runs the named scenarios, or all, in parallel. They share the source, and each has its own target.
 func Run(t *testing.T, source Source, start StartTarget, names ...string) {
+	overdue.Unwatch(t) // each scenario has its own timeout
 	for _, s := range scenarios {
 		if len(names) > 0 && !slices.Contains(names, s.name) {
 			continue

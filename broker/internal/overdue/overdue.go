@@ -32,13 +32,17 @@ func Watch(t testing.TB) {
 	watched.Lock()
 	defer watched.Unlock()
 	if _, again := watched.seconds[t]; !again {
-		t.Cleanup(func() {
-			watched.Lock()
-			defer watched.Unlock()
-			delete(watched.seconds, t)
-		})
+		t.Cleanup(func() { Unwatch(t) })
 	}
 	watched.seconds[t] = 0
+}
+
+// Unwatch undoes Watch. A test with parallel subtests needs it: they queue behind all other parallel tests, so its
+// duration is that of the package.
+func Unwatch(t testing.TB) {
+	watched.Lock()
+	defer watched.Unlock()
+	delete(watched.seconds, t)
 }
 
 func tick() {
