@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/streambus/streambus/internal/child"
 )
 
 func TestReportPairsRoundsAndGivesMedians(t *testing.T) {
@@ -87,7 +89,7 @@ func TestToolOutputIsParsed(t *testing.T) {
 
 // TestNATSDriver runs all driver operations against an in-process NATS server.
 func TestNATSDriver(t *testing.T) {
-	addr, err := freeAddr()
+	addr, err := child.FreeAddr("127.0.0.1")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/streambus/streambus/internal/child"
 )
 
 // side is a broker with one durability setting.
@@ -76,7 +77,7 @@ func (p *paths) sides() []side {
 // kafka returns a function that formats a log directory and returns the command of a combined broker and controller.
 func (p *paths) kafka(set ...string) func(dir, addr string) ([]string, error) {
 	return func(dir, addr string) ([]string, error) {
-		controller, err := freeAddr()
+		controller, err := child.FreeAddr("127.0.0.1")
 		if err != nil {
 			return nil, err
 		}
@@ -116,15 +117,6 @@ func (p *paths) nats(sync ...string) func(dir, addr string) ([]string, error) {
 	}
 }
 
-func freeAddr() (string, error) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
-	}
-	defer func() { _ = ln.Close() }() // only needed to find a port
-	return ln.Addr().String(), nil
-}
-
 // process is a running side.
 type process struct {
 	cmd    *exec.Cmd
@@ -141,7 +133,7 @@ func (s *side) start(root string) (*process, error) {
 		return nil, err
 	}
 	p := &process{dir: dir, exited: make(chan struct{})}
-	if p.addr, err = freeAddr(); err != nil {
+	if p.addr, err = child.FreeAddr("127.0.0.1"); err != nil {
 		return nil, err
 	}
 	command, err := s.command(filepath.Join(dir, "data"), p.addr)

@@ -1,2 +1,3 @@
-// Package child has the attributes of the broker processes that `streambus broker --nodes` and loadscript start.
+// Package child has the process attributes and ports for brokers that another program starts, such as
+// `streambus broker --nodes` or loadscript.
 package child

@@ -15,6 +15,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/memory"
+	"github.com/streambus/streambus/internal/child"
 )
 
 const (
@@ -203,12 +204,7 @@ func (p nodeAddrs) checkFree() error {
 // advance.
 func portOf(e config.Endpoint, i int) (string, error) {
 	if e.Port == 0 {
-		l, err := net.Listen("tcp", net.JoinHostPort(e.Host, "0"))
-		if err != nil {
-			return "", fmt.Errorf("find a free port: %w", err)
-		}
-		e.Port = l.Addr().(*net.TCPAddr).Port
-		return e.Addr(), l.Close()
+		return child.FreeAddr(e.Host)
 	}
 	if e.Port += i * portsStep; e.Port > math.MaxUint16 {
 		return "", fmt.Errorf("%w: the ports of --nodes are %d apart, and port %d is out of range: choose a lower base port",
