@@ -430,6 +430,24 @@ func TestPlaceSpreads(t *testing.T) {
 	}
 }
 
+// TestPlaceDuringShutdown: a broker in controlled shutdown gets a replica only if the factor needs it, and is not in sync.
+func TestPlaceDuringShutdown(t *testing.T) {
+	c := newCluster(t, 3)
+	changes, _, err := c.rules.Leave(c.image, 2, c.image.Registered[2].Epoch)
+	c.do(changes, err)
+	for factor := 2; factor <= 3; factor++ {
+		placed, err := Place(c.image, nil, 6, factor, 7)
+		if err != nil {
+			t.Fatalf("factor %d: %v", factor, err)
+		}
+		for _, p := range placed {
+			if slices.Contains(p.Brokers, 2) != (factor == 3) || len(p.ISR) != 2 || slices.Contains(p.ISR, 2) {
+				t.Errorf("factor %d: %+v", factor, p)
+			}
+		}
+	}
+}
+
 // TestPlaceSpreadsEachTopic: a new broker gets its share of a new or growing topic, not all of it.
 func TestPlaceSpreadsEachTopic(t *testing.T) {
 	c := newCluster(t, 3)

@@ -3,6 +3,7 @@ package control
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 
@@ -21,8 +22,9 @@ func Place(i *meta.Image, of *meta.Topic, partitions, factor int, seed uint64) (
 		p.brokers, p.load[b.ID] = append(p.brokers, b), &load{}
 	}
 	slices.SortFunc(p.brokers, func(a, b *meta.Broker) int { return int(a.ID) - int(b.ID) })
-	if up := slices.DeleteFunc(slices.Clone(p.brokers), func(b *meta.Broker) bool { return b.Fenced }); len(up) >= factor {
-		p.brokers = up // fenced brokers are a last resort
+	down := func(b *meta.Broker) bool { return b.Fenced || b.ShuttingDown }
+	if up := slices.DeleteFunc(slices.Clone(p.brokers), down); len(up) >= factor {
+		p.brokers = up // brokers that are down or stopping are a last resort
 	}
 	if factor < 1 || factor > len(p.brokers) || factor > meta.MaxReplicas {
 		return nil, fmt.Errorf("%w: %d replicas requested, but the cluster has %d brokers", ErrFactor, factor, len(p.brokers))
@@ -42,16 +44,9 @@ func Place(i *meta.Image, of *meta.Topic, partitions, factor int, seed uint64) (
 	return out, nil
 }
 
-// Usable returns the brokers that may get new replicas: all except those in controlled shutdown. A stopped broker
-// usually comes back.
-func Usable(i *meta.Image) (all []*meta.Broker) {
-	for _, b := range i.Registered {
-		if !b.ShuttingDown || b.Fenced {
-			all = append(all, b)
-		}
-	}
-	return all
-}
+// Usable returns the brokers that may get new replicas: all registered ones. A broker that is stopping or has
+// stopped usually comes back, and topics must be created during a rolling restart too.
+func Usable(i *meta.Image) []*meta.Broker { return slices.Collect(maps.Values(i.Registered)) }
 
 // Assigned returns a new partition on these brokers. It is empty, so all live replicas are in sync.
 func Assigned(i *meta.Image, partition int32, brokers []int32) meta.Placement {
