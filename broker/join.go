@@ -119,7 +119,15 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 func (o *membership) followerOptions(store *meta.Store, live *config.Live, bufferBytes int64) replication.Options {
 	c, node := o.config, o.node()
 	return replication.Options{
-		Node: node, Dialer: o.calls.Dialer, Logger: o.logger,
+		Settings: replication.Settings{
+			Node: node, Logger: o.logger,
+			MaxWait: millis(c, "replica.fetch.wait.max.ms"), Backoff: millis(c, "replica.fetch.backoff.ms"),
+			MaxBytes: c.Int("replica.fetch.response.max.bytes"), PartitionBytes: c.Int("replica.fetch.max.bytes"),
+			Rate: func(at control.Partition) int64 {
+				return throttleRate(live.View(), store.Image().ByID.Get(at.Topic), node, at.Index)
+			},
+		},
+		Dialer: o.calls.Dialer,
 		Target: func(id int32) peer.Target { return peer.TargetOf(store.Image().Registered[id]) },
 		BrokerEpoch: func() int64 {
 			if x := store.Image().Registered[node]; x != nil {
@@ -128,11 +136,6 @@ func (o *membership) followerOptions(store *meta.Store, live *config.Live, buffe
 			return -1
 		},
 		Disconnected: o.cluster.Detector.Failed, Connected: o.cluster.Detector.Reached,
-		MaxWait: millis(c, "replica.fetch.wait.max.ms"), Backoff: millis(c, "replica.fetch.backoff.ms"),
-		Rate: func(at control.Partition) int64 {
-			return throttleRate(live.View(), store.Image().ByID.Get(at.Topic), node, at.Index)
-		},
-		MaxBytes: c.Int("replica.fetch.response.max.bytes"), PartitionBytes: c.Int("replica.fetch.max.bytes"),
 		BufferBytes: bufferBytes,
 	}
 }

@@ -1,6 +1,8 @@
 package control
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,6 +18,11 @@ var ErrStale = errors.New("stale ISR proposal")
 type Partition struct {
 	Topic meta.UUID
 	Index int32
+}
+
+// Compare orders partitions by topic ID, and then by index.
+func (p Partition) Compare(o Partition) int {
+	return cmp.Or(bytes.Compare(p.Topic[:], o.Topic[:]), cmp.Compare(p.Index, o.Index))
 }
 
 // Proposal is a leader's request for a new ISR (Kafka: AlterPartition).

@@ -7,6 +7,7 @@
 //	core.go          Core: a pure state machine, Step(event) -> effects, without clock, lock or goroutine
 //	role.go          Role: the partition's state in the metadata, from this broker's point of view
 //	position.go      divergence checks between a follower's log and the leader's
+//	receive.go       which of a leader's batches a follower appends; pure
 //	partition.go     Partition: the shell, which owns the log, calls Step under its lock and notifies waiters
 //	waiters.go       appends that wait for acknowledgement
 //	reader.go        fetches that wait for records

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/streambus/streambus/engine/batch"
@@ -40,6 +41,14 @@ func (r *Role) NotLeaderError() error {
 
 // Follows reports whether another broker is the leader.
 func (r *Role) Follows() bool { return r.Leader >= 0 && r.Leader != r.Self }
+
+// CheckFollows returns ErrNotLeader unless this broker is a follower in the given leader epoch.
+func (r *Role) CheckFollows(epoch batch.Epoch) error {
+	if r.Epoch != epoch || r.Leads() {
+		return fmt.Errorf("%w: the response is from leader epoch %d, the current epoch is %d", ErrNotLeader, epoch, r.Epoch)
+	}
+	return nil
+}
 
 // LeaderChanged reports whether the leader or its epoch differs from old's. If so, fetch responses for old must not be
 // applied once r is set.

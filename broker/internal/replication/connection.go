@@ -12,7 +12,6 @@ import (
 type connection struct {
 	conn     *peer.Conn
 	opened   time.Time
-	inFlight int // fetches without a response
 	response wire.FetchResponse
 	buffer   *buffer       // holds the records of response
 	received chan error    // a response has arrived, or the connection failed
@@ -52,7 +51,6 @@ func (c *connection) readLoop(timeout time.Duration, budget *memory.Budget) {
 func (c *connection) done() {
 	c.buffer.Release()
 	c.buffer = nil
-	c.inFlight--
 	c.next <- struct{}{}
 }
 

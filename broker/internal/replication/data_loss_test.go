@@ -34,8 +34,8 @@ func newFollower(t *testing.T, fs disk.FS) *follower {
 	}
 	t.Cleanup(func() { _ = e.Close() })
 	f := &follower{t: t, role: partition.Role{Self: 1, Leader: 2, Epoch: 5, Replicas: []int32{1, 2}, ISR: []int32{1, 2}, MinISR: 1}}
-	o := Options{Backoff: time.Hour, Logger: slog.New(slog.DiscardHandler), Rate: func(control.Partition) int64 { return -1 }}
-	f.manager = New(o)
+	o := Settings{Backoff: time.Hour, Logger: slog.New(slog.DiscardHandler), Rate: func(control.Partition) int64 { return -1 }}
+	f.manager = New(Options{Settings: o})
 	f.fetcher = newFetcher(f.manager, 2)
 	for n, name := range []string{"t-0", "t-1"} {
 		p, err := partition.OpenAs(e, name, f.role, engine.LogOptions{},
@@ -76,6 +76,14 @@ func (f *follower) deliver(all ...wire.FetchResponsePartition) {
 		Partitions: all}}}, nil); err != nil {
 		f.t.Fatal(err)
 	}
+}
+
+// releaseDelayed resumes the partitions whose delay has ended, as the fetch loop does.
+func (f *follower) releaseDelayed() {
+	f.fetcher.mu.Lock()
+	defer f.fetcher.mu.Unlock()
+	f.fetcher.core.releaseDelayed(time.Now())
+	f.fetcher.startRealignments()
 }
 
 // apply delivers a response and waits for its flushes and truncations.

@@ -11,12 +11,19 @@
 // Package topics decides from the metadata which leader to follow, and packages partition and engine decide what a log
 // may append. The leader's side is in package api.
 //
-//	manager.go       Manager: which partition is fetched from which leader
-//	fetcher.go       one leader: the fetch loop, and the state of each partition
-//	connection.go    the connection, and its reader
-//	buffer.go        pooled response buffers, from which the engine borrows batches
+// Core makes every decision, and has no clock, socket or goroutine, so the simulator (broker/sim) runs it too:
+//
+//	core.go          Core: the state of each partition, and what the next fetch names
+//	response.go      what a response appends, and the backoff after an error
 //	realign.go       truncation and reset of a diverged log
 //	throttle.go      replication quotas, and the sizes of responses and windows
+//
+// The shell around it:
+//
+//	manager.go       Manager: which partition is fetched from which leader
+//	fetcher.go       one leader: the fetch loop, and the goroutines of realignments
+//	connection.go    the connection, and its reader
+//	buffer.go        pooled response buffers, from which the engine borrows batches
 //	reachability.go  logging of an unreachable leader
 //
 // # Pipelining

@@ -21,7 +21,7 @@ func TestFullDiskIsReportedToLeader(t *testing.T) {
 		}
 		return nil
 	}))
-	f.manager.o.PartitionBytes, f.manager.o.Node = 1000, 1
+	f.manager.shared.PartitionBytes, f.manager.shared.Node = 1000, 1
 	if err := f.partitions[0].Log().SetOptions(engine.LogOptions{SegmentBytes: 1}); err != nil { // each batch needs a new file
 		t.Fatal(err)
 	}
@@ -48,22 +48,22 @@ func TestFullDiskIsReportedToLeader(t *testing.T) {
 	gets(1)
 	wantFetch(2, 1000) // without waiting for the backoff
 	full.Store(true)
-	f.manager.o.Backoff = 0
+	f.manager.shared.Backoff = 0
 	f.apply(response(0, 5, 2, batchAt(2, 5)))
 	wantFetch(2, -1)
 	f.apply(response(0, 5, 2, batchAt(2, 5))) // the retry
-	f.fetcher.releaseDelayed()
+	f.releaseDelayed()
 	wantFetch(2, -1)
 	f.role.PartitionEpoch, f.role.ISR = 1, []int32{2}
 	f.partitions[0].SetRole(f.role)
 	f.apply(response(0, 5, 2, batchAt(2, 5)))
-	f.fetcher.releaseDelayed()
+	f.releaseDelayed()
 	if r := f.fetcher.request(); len(r.Topics) > 0 {
 		t.Errorf("a full replica outside the ISR fetched again without a backoff: %+v", r.Topics)
 	}
 	full.Store(false)
 	gets(2)
-	f.manager.o.PartitionBytes = 0 // a valid setting, which must not signal a full disk
+	f.manager.shared.PartitionBytes = 0 // a valid setting, which must not signal a full disk
 	wantFetch(3, 0)
 }
 

@@ -2,10 +2,7 @@ package replication
 
 import (
 	"context"
-	"log/slog"
 	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/memory"
@@ -16,24 +13,15 @@ import (
 
 // Options configure a Manager. All are required.
 type Options struct {
-	Node           int32
-	Dialer         *peer.Dialer
-	Target         func(broker int32) peer.Target // zero if the address is unknown
-	BrokerEpoch    func() int64                   // this broker's current broker epoch
-	Disconnected   func(broker int32, err error)  // a connection to a leader broke or could not be established
-	Connected      func(broker int32)             // a connection to a leader was established
-	MaxWait        time.Duration                  // how long the leader may hold a fetch
-	Backoff        time.Duration                  // of a partition after an error
-	MaxBytes       int                            // of one response
-	PartitionBytes int                            // of one partition in a response
-	Logger         *slog.Logger
+	Settings
+	Dialer       *peer.Dialer
+	Target       func(broker int32) peer.Target // zero if the address is unknown
+	BrokerEpoch  func() int64                   // this broker's current broker epoch
+	Disconnected func(broker int32, err error)  // a connection to a leader broke or could not be established
+	Connected    func(broker int32)             // a connection to a leader was established
 
 	// BufferBytes bounds the pooled buffers for responses. Responses that do not fit go to the heap.
 	BufferBytes int64
-
-	// Rate returns the replication throttle in bytes per second that applies to a partition outside the ISR. A negative
-	// rate means unlimited.
-	Rate func(control.Partition) int64
 }
 
 // Manager replicates partitions, with one fetcher for each leader. It is safe for concurrent use.
@@ -43,10 +31,9 @@ type Manager struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	budget   *memory.Budget // of buffers
-	states   *statelog.Logger
-	throttle throttle
-	received atomic.Uint64
+	budget *memory.Budget // of buffers
+	states *statelog.Logger
+	shared Shared
 
 	mu          sync.Mutex
 	fetchers    map[int32]*fetcher
@@ -59,6 +46,7 @@ func New(o Options) *Manager {
 	m := &Manager{o: o, budget: memory.NewBudget(o.BufferBytes), fetchers: map[int32]*fetcher{},
 		byPartition: map[*partition.Partition]*fetcher{}}
 	m.states = statelog.New(o.Logger)
+	m.shared.Settings, m.shared.LogChange = o.Settings, m.states.Change
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }
@@ -97,7 +85,7 @@ func (m *Manager) Stop(p *partition.Partition, free func()) (stopped bool) {
 }
 
 // Received returns the bytes of record batches replicated so far.
-func (m *Manager) Received() uint64 { return m.received.Load() }
+func (m *Manager) Received() uint64 { return m.shared.received.Load() }
 
 // Close stops all replication.
 func (m *Manager) Close() {

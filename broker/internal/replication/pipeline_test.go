@@ -2,6 +2,7 @@ package replication
 
 import (
 	"bytes"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -53,7 +54,7 @@ func TestPipelinedAcknowledgements(t *testing.T) {
 			return nil
 		}))
 		defer close(gate)
-		f.manager.o.PartitionBytes = 1000
+		f.manager.shared.PartitionBytes = 1000
 		f.wantFetch(0, 0)
 		f.apply(covering(0, 1, batchAt(0, 5)))
 		time.Sleep(time.Second) // for the engine's own flushes
@@ -73,13 +74,43 @@ func TestPipelinedAcknowledgements(t *testing.T) {
 	})
 }
 
+// TestProbeWaitsForFlush checks F5. A probe from the flushed end would hide the unflushed tail from the leader's
+// divergence check.
+func TestProbeWaitsForFlush(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var gated atomic.Bool
+		gate := make(chan struct{})
+		f := newFollower(t, disk.Inject(disk.NewMem(), func(op disk.Op, _ string) error {
+			if op == "sync" && gated.Load() {
+				<-gate
+			}
+			return nil
+		}))
+		flush := sync.OnceFunc(func() { close(gate) })
+		defer flush()
+		f.manager.shared.PartitionBytes = 1000
+		f.wantFetch(0, 0)
+		f.apply(covering(0, 1, batchAt(0, 5)))
+		time.Sleep(time.Second) // for the engine's own flushes
+		f.wantFetch(1, 4000)
+
+		gated.Store(true)
+		f.deliver(covering(1, 2, batchAt(1, 5)))
+		f.fetcher.disconnect()
+		f.wantFetch(-1, 0)
+		flush()
+		f.wantFetch(2, 0)
+	})
+}
+
 // TestResponseAfterADroppedOne checks F4. The engine accepts gaps between batches, so the follower itself must
 // distinguish a dropped response from a compacted range.
 func TestResponseAfterADroppedOne(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFollower(t, disk.NewMem())
-		f.manager.o.PartitionBytes = 1000
+		f.manager.shared.PartitionBytes = 1000
 		f.apply(covering(0, 5, batchAt(0, 5))) // offsets 1 to 4 are compacted away
 		f.apply(covering(5, 6, batchAt(5, 5)))
 		f.wantFetch(6, 4000)
@@ -90,15 +121,15 @@ func TestResponseAfterADroppedOne(t *testing.T) {
 		f.apply(covering(7, 8, batchAt(7, 5)))
 		f.wantOffsets(0, 6, 0)
 		f.wantFetch(-1, 0)
-		time.Sleep(f.manager.o.Backoff)
-		f.fetcher.releaseDelayed()
+		time.Sleep(f.manager.shared.Backoff)
+		f.releaseDelayed()
 		f.wantFetch(6, 0)
 
 		f.apply(covering(8, 9, batchAt(8, 5))) // the leader sent it before it rewound
 		f.wantFetch(6, 0)
 		f.apply(covering(6, 8, batchAt(6, 5), batchAt(7, 5)))
 		f.wantFetch(8, 4000)
-		f.fetcher.refetchAll() // a new connection
+		f.fetcher.disconnect() // a new connection
 		f.wantFetch(8, 0)
 	})
 }

@@ -18,7 +18,7 @@ func TestUnreachableLeader(t *testing.T) {
 		f := New(Options{
 			Disconnected: func(int32, error) {},
 			Target:       func(int32) peer.Target { return peer.Target{Address: "kafka-3:9093"} }, BrokerEpoch: func() int64 { return 0 },
-			Logger: slog.New(slog.NewTextHandler(&log, nil)),
+			Settings: Settings{Logger: slog.New(slog.NewTextHandler(&log, nil))},
 		})
 		defer f.Close()
 		s := newFetcher(f, 3)

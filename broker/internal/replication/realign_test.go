@@ -76,10 +76,8 @@ func TestRebuildIsRetried(t *testing.T) {
 		f.apply(response(0, 5, 2, batchAt(0, 4), batchAt(1, 4)))
 		f.manager.Stop(f.partitions[0], nil)
 		fetched := func() (offsets []int64) {
-			f.fetcher.mu.Lock()
-			f.fetcher.releaseDelayed()
-			f.fetcher.refetchAll() // as on a new connection
-			f.fetcher.mu.Unlock()
+			f.releaseDelayed()
+			f.fetcher.disconnect() // as on a new connection
 			f.manager.wg.Wait()
 			for _, topic := range f.fetcher.request().Topics {
 				for _, p := range topic.Partitions {
@@ -112,7 +110,7 @@ func TestInitialSyncWaitsForCheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var full atomic.Bool
 		f := newFollower(t, fullForCheckpoints(&full))
-		f.manager.o.PartitionBytes = 1000
+		f.manager.shared.PartitionBytes = 1000
 		f.role.PartitionEpoch, f.role.ISR = 1, []int32{2}
 		f.partitions[0].SetRole(f.role)
 		if err := f.partitions[0].Log().SetOptions(engine.LogOptions{Compact: true}); err != nil {
@@ -148,7 +146,7 @@ func TestTruncationIsLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		f := newFollower(t, disk.NewMem())
-		f.manager.states = statelog.New(slog.New(slog.NewTextHandler(&out, nil)))
+		f.manager.shared.LogChange = statelog.New(slog.New(slog.NewTextHandler(&out, nil))).Change
 		f.apply(response(0, 5, 1, batchAt(0, 4), batchAt(1, 4), batchAt(2, 4)))
 		f.wantOffsets(0, 3, 1)
 		diverged := response(0, 5, -1)

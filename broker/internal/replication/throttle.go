@@ -38,28 +38,28 @@ const throttledBytes = 64 << 10
 
 // rate returns a replica's throttle in bytes per second, or a negative value for none. An ISR member is never
 // throttled, because producers wait for it.
-func (f *fetcher) rate(r *replica) int64 {
-	if f.inSync(r) {
+func (c *Core) rate(r *replica) int64 {
+	if c.inSync(r) {
 		return -1
 	}
-	return f.manager.o.Rate(r.id)
+	return c.Rate(r.id)
 }
 
-func (f *fetcher) inSync(r *replica) bool { return slices.Contains(r.Role().ISR, f.manager.o.Node) }
+func (c *Core) inSync(r *replica) bool { return slices.Contains(r.Role().ISR, c.Node) }
 
 // maxBytes returns a replica's PartitionMaxBytes. A negative value reports a full disk; the leader then sends one
 // batch, with which the follower retries. 0 cannot have that meaning, because it is a valid setting, in older releases
 // too.
-func (f *fetcher) maxBytes(r *replica) int {
+func (c *Core) maxBytes(r *replica) int {
 	switch {
 	case r.full:
 		return -1
 	case r.Blank():
 		return 1 // one batch shows that there are records, and is fetched again
-	case f.rate(r) >= 0:
-		return min(f.manager.o.PartitionBytes, throttledBytes)
+	case c.rate(r) >= 0:
+		return min(c.PartitionBytes, throttledBytes)
 	}
-	return f.manager.o.PartitionBytes
+	return c.PartitionBytes
 }
 
 // windowResponses is the size of the window, in responses of replica.fetch.max.bytes: one that the follower flushes, one
@@ -68,21 +68,20 @@ const windowResponses = 4
 
 // window is how many bytes of a partition the leader may have in flight. With 0, the leader rewinds to the fetch offset
 // and responds once.
-func (f *fetcher) window(r *replica) int {
-	if !r.pipelined || f.rate(r) >= 0 {
+func (c *Core) window(r *replica) int {
+	if !r.pipelined || c.rate(r) >= 0 {
 		return 0
 	}
-	return int(min(windowResponses*int64(f.manager.o.PartitionBytes), math.MaxInt32))
+	return int(min(windowResponses*int64(c.PartitionBytes), math.MaxInt32))
 }
 
 // applyThrottle delays a replica that has exceeded its rate.
-func (f *fetcher) applyThrottle(r *replica, bytes int) {
-	rate := f.rate(r)
+func (c *Core) applyThrottle(now time.Time, r *replica, bytes int) {
+	rate := c.rate(r)
 	if rate < 0 {
 		return
 	}
-	now := time.Now()
-	if wait := f.manager.throttle.charge(now, bytes, rate); wait > 0 {
+	if wait := c.throttle.charge(now, bytes, rate); wait > 0 {
 		r.delayedUntil, r.rate = now.Add(wait), rate
 	}
 }

@@ -38,14 +38,14 @@ func TestNewRateAppliesImmediately(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFollower(t, disk.NewMem())
 				rate := int64(1)
-				f.manager.o.Node, f.manager.o.Rate = 1, func(control.Partition) int64 { return rate }
+				f.manager.shared.Node, f.manager.shared.Rate = 1, func(control.Partition) int64 { return rate }
 				role := f.role
 				role.PartitionEpoch, role.ISR = 1, []int32{2}
 				f.partitions[1].SetRole(role)
 				fetched := func() (all []int32) {
 					synctest.Wait() // the notification follows shortly after the flush
 					f.fetcher.acknowledgeFlushed()
-					f.fetcher.releaseDelayed()
+					f.releaseDelayed()
 					for _, topic := range f.fetcher.request().Topics {
 						for _, p := range topic.Partitions {
 							all = append(all, p.PartitionIndex)
@@ -76,8 +76,8 @@ func TestNewRateAppliesImmediately(t *testing.T) {
 // full response.
 func TestThrottledFetchesAreSmall(t *testing.T) {
 	f := newFollower(t, disk.NewMem())
-	f.manager.o.PartitionBytes, f.manager.o.Node = 1<<20, 1
-	f.manager.o.Rate = func(control.Partition) int64 { return 1000 }
+	f.manager.shared.PartitionBytes, f.manager.shared.Node = 1<<20, 1
+	f.manager.shared.Rate = func(control.Partition) int64 { return 1000 }
 	next := f.role
 	next.PartitionEpoch, next.ISR = 1, []int32{2}
 	f.partitions[1].SetRole(next)

@@ -28,13 +28,13 @@ func TestLogStartIsReportedToLeader(t *testing.T) {
 	response.LogStartOffset = 2
 	f.apply(response)
 	time.Sleep(trimDelay)
-	f.fetcher.releaseDelayed()
+	f.releaseDelayed()
 	if r := f.fetcher.request(); len(r.Topics) != 1 || r.Topics[0].Partitions[0].LogStartOffset != 2 {
 		t.Errorf("the new log start offset is not reported: %+v", r)
 	}
 	f.apply(response)
 	time.Sleep(trimDelay)
-	f.fetcher.releaseDelayed()
+	f.releaseDelayed()
 	if r := f.fetcher.request(); len(r.Topics) != 0 {
 		t.Errorf("the log start offset is reported twice: %+v", r)
 	}
