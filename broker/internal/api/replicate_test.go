@@ -83,7 +83,7 @@ func TestClosedFollowersAreUnregistered(t *testing.T) {
 		disconnect()
 		for gone := false; !gone; time.Sleep(time.Millisecond) {
 			one.mu.Lock()
-			gone = one.closed
+			gone = one.session.Closed()
 			one.mu.Unlock()
 		}
 		all = append(all, one)

@@ -8,9 +8,6 @@ import (
 // Follower has the operations of a follower replica. Only one goroutine at a time may use it.
 type Follower struct{ *Partition }
 
-// History returns the log.
-func (f Follower) History() History { return f.log }
-
 // InitialSync reports whether this replica started empty and has not joined the ISR since, and whether it started under
 // the current leader.
 func (f Follower) InitialSync() (syncing, sameLeader bool) {
@@ -38,11 +35,6 @@ func (f Follower) BeginInitialSync(epoch batch.Epoch) error {
 func (f Follower) Receive(epoch batch.Epoch, batches []byte, buf Buffer) error {
 	defer f.reportEnd()
 	return Receive(f, epoch, batches, buf)
-}
-
-// ProducerSnapshot calls engine.Replica.ProducerSnapshot.
-func (p *Partition) ProducerSnapshot(below batch.Offset) []byte {
-	return engine.ReplicaOf(p.log).ProducerSnapshot(below)
 }
 
 // AppendVerified implements Receiver. It does not copy the batch.

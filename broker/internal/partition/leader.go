@@ -24,11 +24,10 @@ func (l Leader) ProposalFailed() { l.step(ProposalFailed{}, nil) }
 
 // RecordFetch records a follower's position, which may advance the high watermark. Errors: those of Role.ValidateFetch.
 func (l Leader) RecordFetch(f Position, eligible EligibleFunc) (*Diverged, error) {
-	r := l.Role()
-	diverged, err := r.ValidateFetch(sendableLog{l.log}, f)
+	r, log := l.Role(), sendableLog{l.log}
+	diverged, err := r.ValidateFetch(log, f)
 	if diverged == nil && err == nil {
-		l.step(Fetched{Epoch: r.Epoch, Broker: f.Broker, BrokerEpoch: f.BrokerEpoch, End: f.End, Start: f.Start,
-			HasDeleted: f.Start < l.Start(), Full: f.Full, Eligible: eligible, Now: time.Now()}, nil)
+		l.step(f.Fetched(r, log, eligible, time.Now()), nil)
 	}
 	return diverged, err
 }

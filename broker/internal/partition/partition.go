@@ -245,6 +245,14 @@ func (p *Partition) Epoch() batch.Epoch { return p.role.Load().Epoch }
 // Log returns the underlying log, for timestamp lookups.
 func (p *Partition) Log() *engine.Log { return p.log }
 
+// History returns the log, as the pure cores see it.
+func (p *Partition) History() History { return p.log }
+
+// ProducerSnapshot calls engine.Replica.ProducerSnapshot.
+func (p *Partition) ProducerSnapshot(below batch.Offset) []byte {
+	return engine.ReplicaOf(p.log).ProducerSnapshot(below)
+}
+
 // Close fails all waiters with ErrClosed and wakes all readers. Closing or deleting the log is left to the engine.
 func (p *Partition) Close() {
 	p.mu.Lock()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
@@ -75,6 +76,12 @@ func (r *Role) ValidateFetch(log History, f Position) (*Diverged, error) {
 		return nil, fmt.Errorf("%w: fetch offset %d, leader's log [%d, %d)", engine.ErrOffsetOutOfRange, f.End, start, end)
 	}
 	return nil, nil
+}
+
+// Fetched returns the event for a position that the leader's role and log have validated.
+func (f Position) Fetched(r *Role, log History, eligible EligibleFunc, now time.Time) Fetched {
+	return Fetched{Epoch: r.Epoch, Broker: f.Broker, BrokerEpoch: f.BrokerEpoch, End: f.End, Start: f.Start,
+		HasDeleted: f.Start < log.StartOffset(), Full: f.Full, Eligible: eligible, Now: now}
 }
 
 // MustRestart reports whether a follower that got an out-of-range error must restart its log at the leader's log start

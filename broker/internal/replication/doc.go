@@ -1,6 +1,6 @@
-// Package replication is the follower's side of replication: it fetches partitions from their leaders.
+// Package replication is the protocol by which followers fetch partitions from their leaders.
 //
-//	leader                                       this broker
+//	leader                                       follower
 //	 appended ─┬─▶ response to a waiting fetch ──▶ verified, appended ──▶ flushed
 //	           └─▶ flushed                                                   │
 //	 high watermark moves when both have flushed ◀── the next fetch ◀────────┘
@@ -9,16 +9,17 @@
 // have flushed a response since the last one, so an idle partition costs nothing. One group commit flushes all of them.
 //
 // Package topics decides from the metadata which leader to follow, and packages partition and engine decide what a log
-// may append. The leader's side is in package api.
+// may append. Package api has the shell around the leader's Session.
 //
-// Core makes every decision, and has no clock, socket or goroutine, so the simulator (broker/sim) runs it too:
+// Session and Core make every decision. They have no clock, socket or goroutine, so the simulator (broker/sim) runs them:
 //
-//	core.go          Core: the state of each partition, and what the next fetch names
+//	session.go       Session: the leader's side of one connection
+//	core.go          Core: the follower's state of each partition, and what the next fetch names
 //	response.go      what a response appends, and the backoff after an error
 //	realign.go       truncation and reset of a diverged log
 //	throttle.go      replication quotas, and the sizes of responses and windows
 //
-// The shell around it:
+// The shell around Core:
 //
 //	manager.go       Manager: which partition is fetched from which leader
 //	fetcher.go       one leader: the fetch loop, and the goroutines of realignments
