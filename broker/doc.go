@@ -34,6 +34,7 @@
 //	topics                 reconciles the open partitions and their settings with the metadata
 //	tier                   uploads to tiered storage, applies its retention, and reads from it
 //	topics/admit           validates and converts produced batches for a topic
+//	topics/reconcile       decides which replicas a broker opens, updates and deletes
 //	partition              one replica: high watermark, ISR proposals, waiting requests
 //	coordinators           loads and unloads coordinators as partition leadership moves
 //	registry               the schema registry; registry/rest is its HTTP API

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/overdue"
@@ -181,7 +182,9 @@ func TestResignWithoutUpdate(t *testing.T) {
 }
 
 // TestLoadBelowMinISR gives two coordinators a partition that is below min ISR and ends with an uncommitted batch.
-func TestLoadBelowMinISR(t *testing.T) {
+func TestLoadBelowMinISR(t *testing.T) { synctest.Test(t, testLoadBelowMinISR) }
+
+func testLoadBelowMinISR(t *testing.T) {
 	p := openLeader(t)
 	role := partition.Role{Epoch: 2, Replicas: []int32{0, 1}, ISR: []int32{0}, MinISR: 2}
 	p.SetRole(role)
@@ -209,10 +212,10 @@ func TestLoadBelowMinISR(t *testing.T) {
 	if batches := <-loaded[true]; batches != 1 {
 		t.Errorf("the coordinator read %d batches, want 1", batches)
 	}
+	if synctest.Wait(); len(loaded[false]) > 0 {
+		t.Error("violation of O2: a coordinator that must not see uncommitted records has loaded")
+	}
 	for _, d := range all {
 		d.Close()
-	}
-	if len(loaded[false]) > 0 {
-		t.Error("a coordinator that must not see uncommitted records has loaded")
 	}
 }

@@ -29,7 +29,7 @@
 //	Registry           validates changes to topics and passes them to its backend
 //	standaloneBackend  on a single broker, records a change and applies it immediately
 //	clusterBackend     in a cluster, writes a change to the metadata log and waits for the reconciler
-//	reconciler         applies each new metadata image to this broker's topics
+//	reconciler         applies each new metadata image to this broker's topics, as package reconcile decides
 //	replicaManager     opens and deletes this broker's replicas, and sets their roles
 //	Configs            describes, validates and applies dynamic settings
 //	Catalog            the visible topics, for lookups and watchers

@@ -3,7 +3,6 @@ package topics
 import (
 	"context"
 	"errors"
-	"iter"
 	"log/slog"
 	"maps"
 	"slices"
@@ -11,9 +10,9 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/immutable"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/topics/reconcile"
 	"github.com/streambus/streambus/engine"
 )
 
@@ -122,7 +121,7 @@ func (r *reconciler) tick(now time.Time) {
 	stalls.report(r.log)
 }
 
-// apply brings the local topics in line with an image. Deletions come first, because a new topic may reuse a name.
+// apply brings the local topics in line with an image.
 func (r *reconciler) apply(ctx context.Context, i *meta.Image) error {
 	before := r.applied
 	r.applied = nil
@@ -132,31 +131,8 @@ func (r *reconciler) apply(ctx context.Context, i *meta.Image) error {
 	if r.staleRoles {
 		before = nil
 	}
-	if err := r.deleteTopics(ctx, before, i); err != nil {
-		return err
-	}
-	var changed []*meta.Topic
-	hosted, err := r.store.Member().Hosted(ctx)
+	changed, err := reconcile.Image(ctx, r, r.store.Member(), r.replicas.Node, before, i)
 	if err != nil {
-		return err
-	}
-	newlyHosted := map[meta.UUID]string{}
-	for id := range changedOr(i.ByID.Keys(), before, i) {
-		t := i.ByID.Get(id)
-		if t == nil {
-			continue
-		}
-		if old := r.catalog.ByID(t.ID); old != nil && old.Topic == t && !old.needsRetry() &&
-			!(r.staleRoles && old.staleMinISR(r.live.View())) {
-			continue
-		}
-		changed = append(changed, t)
-		if _, ok := hosted.Lookup(t.ID); !ok && r.replicas.hosts(t) {
-			newlyHosted[t.ID] = t.Name
-		}
-	}
-	// before any log is created, because a log's name does not identify its topic ID
-	if err := r.store.Member().AddHosted(ctx, newlyHosted); err != nil {
 		return err
 	}
 	if err := forEach(len(changed), maxParallel, func(n int) error { return r.applyTopic(i, changed[n]) }); err != nil {
@@ -168,14 +144,6 @@ func (r *reconciler) apply(ctx context.Context, i *meta.Image) error {
 	}
 	r.catalog.progress.advance(i.Index())
 	return nil
-}
-
-// changedOr iterates over the topics that differ between two images, or over all if there is no earlier image.
-func changedOr(all iter.Seq[meta.UUID], before, after *meta.Image) iter.Seq[meta.UUID] {
-	if before == nil {
-		return all
-	}
-	return immutable.Changed(before.ByID, after.ByID)
 }
 
 // applySettings applies changed broker settings.
@@ -194,48 +162,31 @@ func (r *reconciler) applySettings(ctx context.Context) error {
 	return r.configs.refresh(r.catalog.All())
 }
 
-// deleteTopics removes deleted topics and their logs, including topics deleted while this broker was down.
-func (r *reconciler) deleteTopics(ctx context.Context, before, i *meta.Image) error {
-	if err := r.unpublishDeleted(ctx, before, i); err != nil {
-		return err
-	}
-	hosted, err := r.store.Member().Hosted(ctx)
-	if err != nil {
-		return err
-	}
-	var deleted []meta.UUID
-	names := map[string]bool{}
-	for id := range changedOr(hosted.Keys(), before, i) {
-		if name, ok := hosted.Lookup(id); ok && i.ByID.Get(id) == nil {
-			deleted, names[name] = append(deleted, id), true
-		}
-	}
-	if len(deleted) == 0 {
-		return nil
-	}
-	if before == nil { // their partition counts are unknown
-		err = dropMatching(r.engine, func(topic string, _ int) bool { return names[topic] })
-	} else {
-		err = forEach(len(deleted), maxParallel, func(n int) error {
-			t := before.ByID.Get(deleted[n])
-			return dropLogs(r.engine, t.Name, 0, t.Partitions)
-		})
-	}
-	if err != nil {
-		return err
-	}
-	return r.store.Member().RemoveHosted(ctx, deleted...)
+// Applied implements reconcile.Broker.
+func (r *reconciler) Applied(t *meta.Topic) bool {
+	old := r.catalog.ByID(t.ID)
+	return old != nil && old.Topic == t && !old.needsRetry() && !(r.staleRoles && old.staleMinISR(r.live.View()))
 }
 
-// unpublishDeleted removes deleted topics from the view and closes their partitions.
-func (r *reconciler) unpublishDeleted(ctx context.Context, before, i *meta.Image) error {
+// DropTopics implements reconcile.Broker.
+func (r *reconciler) DropTopics(all []*meta.Topic) error {
+	return forEach(len(all), maxParallel, func(n int) error { return dropLogs(r.engine, all[n].Name, 0, all[n].Partitions) })
+}
+
+// DropLogs implements reconcile.Broker.
+func (r *reconciler) DropLogs(match func(topic string, partition int) bool) error {
+	return dropMatching(r.engine, match)
+}
+
+// CloseDeleted removes deleted topics from the view and closes their partitions.
+func (r *reconciler) CloseDeleted(ctx context.Context, before, i *meta.Image) error {
 	if err := r.catalog.lock(ctx); err != nil {
 		return err
 	}
 	defer r.catalog.unlock()
 	view := *r.catalog.view.Load()
 	var deleted []*Topic
-	for id := range changedOr(view.byID.Keys(), before, i) {
+	for id := range reconcile.ChangedOr(view.byID.Keys(), before, i) {
 		if t := view.byID.Get(id); t != nil && i.ByID.Get(id) == nil {
 			view = view.without(t)
 			deleted = append(deleted, t)

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/topics/reconcile"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -80,7 +80,7 @@ func (r *reconciler) unhealthy() (corrupt, offline []control.Term, stuck map[con
 				corrupt = append(corrupt, control.Term{Partition: at, Epoch: s.p.Epoch()})
 			case errors.Is(s.err, engine.ErrCorrupt) && t.Replicas[n].Leader == r.replicas.Node:
 				offline = append(offline, control.Term{Partition: at, Epoch: t.Replicas[n].Epoch})
-			case errors.Is(s.err, engine.ErrCorrupt) && r.replicas.electable(t.Replicas[n]): // kept while it is electable
+			case errors.Is(s.err, engine.ErrCorrupt) && reconcile.Electable(t.Replicas[n], r.replicas.Node): // kept while it is electable
 				corrupt = append(corrupt, control.Term{Partition: at, Epoch: t.Replicas[n].Epoch})
 			// producers wait for it even if another broker leads
 			case s.err != nil && slices.Contains(t.Replicas[n].ISR, r.replicas.Node):
@@ -94,9 +94,4 @@ func (r *reconciler) unhealthy() (corrupt, offline []control.Term, stuck map[con
 // hasCorruptRecords ignores corrupt index files, which the engine rebuilds locally.
 func hasCorruptRecords(p *partition.Partition) bool {
 	return slices.ContainsFunc(p.Log().Corruptions(), func(d engine.Corruption) bool { return d.First != batch.NoOffset })
-}
-
-// electable reports whether this broker is in the ISR or among the eligible leader replicas.
-func (r *replicaManager) electable(at meta.Replicas) bool {
-	return slices.Contains(at.ISR, r.Node) || slices.Contains(at.Eligible, r.Node)
 }

@@ -51,6 +51,39 @@ func TestReassignedWhileDown(t *testing.T) {
 	}
 }
 
+// TestDeletedWhileDown checks T3 for a broker that misses the deletion of a topic, and the creation of another with the
+// same name (KAFKA-14616).
+func TestDeletedWhileDown(t *testing.T) {
+	fs := disk.NewMem()
+	first := openClustered(t, fs, nil)
+	for _, name := range []string{"deleted", "recreated", "stays"} {
+		topic, err := first.Create(t.Context(), Spec{Name: name, Partitions: 2, Settings: map[string]string{}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		writeKey(t, topic)
+	}
+	if err := first.Store().Member().Machine().Renew([][]byte{{0}}); err != nil {
+		t.Fatal(err)
+	}
+	first.close()
+	r := startClustered(t, fs, Cluster{}, func(i *meta.Image) []meta.Change {
+		here := meta.Placement{Replicas: meta.Replicas{Brokers: []int32{1}, ISR: []int32{1}, Leader: 1, Epoch: 9}}
+		return append([]meta.Change{meta.RemoveTopic(i.Topics.Get("deleted").ID), meta.RemoveTopic(i.Topics.Get("recreated").ID)},
+			meta.NewTopic(meta.NewUUID(), "recreated", nil, here)...)
+	})
+	r.wantLogs("recreated-0", "stays-0", "stays-1")
+	for name, want := range map[string]batch.Offset{"recreated": 0, "stays": 1} {
+		p, err := r.Topic(name).Partition(0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if end := p.Log().EndOffset(); end != want {
+			t.Errorf("%s ends at offset %d, want %d", name, end, want)
+		}
+	}
+}
+
 func writeKey(t *testing.T, topic *Topic) {
 	t.Helper()
 	p, err := topic.Partition(0)
