@@ -6,7 +6,6 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/partition"
 )
 
 // A corrupt replica leaves the ISR and is rebuilt from the leader, as packages topics and replication do it. In the
@@ -99,19 +98,4 @@ func (w *world) manualRepair() {
 // electable reports whether a broker is in the ISR or the ELR.
 func electable(at meta.Replicas, broker int32) bool {
 	return slices.Contains(at.ISR, broker) || slices.Contains(at.Eligible, broker)
-}
-
-// mustRebuild reports whether the replica must be emptied before it fetches, as topics.replicaManager.mustRebuild does.
-func (r *replica) mustRebuild(to meta.Replicas) bool {
-	return r.log.corrupt && !electable(to, r.p.n.id)
-}
-
-// rebuild empties a replica (partition.Follower.Restart), which must not be electable.
-func (r *replica) rebuild() {
-	w := r.p.w
-	w.tracef("broker %d rebuilds partition %d", r.p.n.id, r.at.Index)
-	r.log.restart(0)
-	r.exposed = 0
-	r.step(partition.Restarted{})
-	w.oracles[r.at].checkDurable(w.newest, 0)
 }

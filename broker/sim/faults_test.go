@@ -139,7 +139,7 @@ func (r *replica) trim(to batch.Offset) {
 	r.log.trim(to)
 	t := r.p.w.oracles[r.at]
 	t.start = max(t.start, r.log.start)
-	r.wakeFollowers()
+	r.announceLogStart()
 }
 
 // kill crashes a broker and restarts it later.

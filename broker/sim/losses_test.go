@@ -230,15 +230,15 @@ var replicationLosses = []loss{
 		s.wait(10 * time.Millisecond)
 		s.reconnect()
 	}},
-	{"a delayed fetch arrives after the leader trimmed past its offset", 2, 0, func(s *scenario) {
+	{"a delayed fetch arrives after the leader trimmed past its offset", 2, 2, func(s *scenario) {
 		s.write(5)
 		s.wait(time.Second)
 		a, b := s.replica(s.a), s.replica(s.b)
 		a.trim(2)
 		s.until("the follower has trimmed", func() bool { return b.log.start == 2 })
-		s.wait(4 * time.Millisecond) // its next fetch is parked by now
+		s.wait(4 * time.Millisecond) // its next fetch is parked by now, for the other partition
 		s.cut[[2]int32{s.b.id, s.a.id}] = true
-		s.until("the follower sends its log start offset", func() bool { return s.b.p.fetchers[s.a.id].partitions[b.at].start == 2 })
+		s.until("the follower sends its log start offset", func() bool { return b.reportedStart == 2 })
 		s.trimLeader(a.log.end)
 		acked := false
 		a.produce(1, true, func(e entry, ok bool) {

@@ -14,6 +14,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/quorum"
+	"github.com/streambus/streambus/broker/internal/replication"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -98,11 +99,9 @@ type process struct {
 	raftConns   map[int32]*conn
 
 	lastContact  time.Duration // when the last Raft message arrived
-	opened       bool          // its replicas have their roles
 	reporting    bool
 	shuttingDown bool
 	stalled      bool // its disk is stalled
-	reconciling  bool // a reconciliation with the metadata is scheduled
 
 	decisions   []decision
 	deciding    func(error) // the callback of the decision in progress, or nil
@@ -113,6 +112,8 @@ type process struct {
 	transferred time.Duration // when it last started leadership transfers
 	widened     *meta.Image   // the newest image that was checked for missing replicas
 
+	reconciler
+	fetching         *replication.Shared
 	replicas         map[control.Partition]*replica
 	fetchers         map[int32]*fetcher
 	proposals        map[control.Partition]proposal
@@ -137,6 +138,7 @@ func (n *node) start() {
 		replicas: map[control.Partition]*replica{}, fetchers: map[int32]*fetcher{},
 		proposals: map[control.Partition]proposal{}, alive: control.Alive{Session: w.limits.session}, lastContact: w.now,
 	}
+	p.topics, p.offline, p.fetching = map[meta.UUID]*meta.Topic{}, map[control.Partition]error{}, p.fetchSettings()
 	n.p, n.journal.p, n.journal.fail, n.diskFailed = p, p, 0, false
 	store, err := meta.OpenMember(context.Background(), n.journal,
 		func(err error) { w.failf("V19: broker %d cannot apply metadata: %v", n.id, err) })
@@ -180,6 +182,9 @@ func (p *process) era() (newest uint64) {
 	}
 	return newest
 }
+
+// monotonic reads the clock by which a process measures intervals.
+func (p *process) monotonic() time.Time { return p.w.time() }
 
 // every runs f periodically.
 func (p *process) every(d time.Duration, f func()) {

@@ -22,6 +22,7 @@ const (
 	oldLeader      schedule = "a pipelining follower fetches from a leader without pipelining"
 	oldFollower    schedule = "a follower without pipelining receives unflushed records"
 
+	roleWaits       schedule = "a replica keeps its old role until its truncation is done"
 	loadBelowMinISR schedule = "a group coordinator loads an uncommitted tail while its partition is below min ISR"
 	allFull         schedule = "the disks of all in-sync replicas are full"
 	fullPreferred   schedule = "a healthy replica leads in place of a preferred leader whose disk is full"
@@ -31,6 +32,7 @@ const (
 // them.
 var schedules = map[mode][]schedule{
 	pipelining:   {ackAhead, leaderLoses, leaderReturns, flushFails, severalFetches, responseGap, oldLeader, oldFollower},
+	plain:        {roleWaits},
 	transactions: {loadBelowMinISR},
 	fullDisks:    {allFull, fullPreferred},
 }

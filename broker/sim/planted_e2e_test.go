@@ -75,8 +75,11 @@ func (bug bug) plant(t *testing.T, root, tests string, seeds []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if tests == coordinatorTests {
+		seeds = nil // that package has no such flag
+	}
 	pkg := cmp.Or(map[string]string{shareTests: "../internal/share", tierTests: "../internal/tier",
-		backupTests: "../internal/tier/restore"}[tests], ".")
+		backupTests: "../internal/tier/restore", coordinatorTests: "../internal/coordinators"}[tests], ".")
 	if out, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-c", "-overlay", list, "-o", program,
 		pkg).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

@@ -20,9 +20,12 @@ const (
 	replicas         = "broker/internal/control/partitions.go"
 	exhausted        = "broker/internal/control/exhausted.go"
 	reassign         = "broker/internal/control/reassign.go"
-	replicationModel = "broker/sim/replication_test.go"
-	replicaModel     = "broker/sim/replica_test.go"
-	coordinatorModel = "broker/sim/txn_coordinator_test.go"
+	receive          = "broker/internal/partition/receive.go"
+	fetcherCore      = "broker/internal/replication/core.go"
+	responses        = "broker/internal/replication/response.go"
+	sessionCore      = "broker/internal/replication/session.go"
+	reconcileImage   = "broker/internal/topics/reconcile/image.go"
+	reconcileReplica = "broker/internal/topics/reconcile/replica.go"
 )
 
 // bug is a source change that the simulator must detect.
@@ -40,13 +43,13 @@ var restartKeepsEpoch = []edit{{brokers,
 var planted = []bug{
 	{"followers report unflushed records", []edit{
 		{position, "end := log.FlushedEnd()", "end := log.EndOffset()"},
-		{replicationModel, "if c.removed || s.window(c) > 0 || c.r.log.flushed == c.r.log.end {", "if true {"},
-		{replicationModel, " && c.unflushed[n] <= c.r.log.flushed {", " {"},
+		{fetcherCore, "if !r.AwaitFlush(end) {", "if true {"},
+		{fetcherCore, " && !r.AwaitFlush(r.unflushed[n]) {", " {"},
 	}},
 	{"a follower below the leader's epoch start joins the ISR (KAFKA-7128)", []edit{{core, "|| f.end < c.start ||", "||"}}},
 	{"a quickly restarted leader keeps its epoch", restartKeepsEpoch},
-	{"followers truncate to the high watermark (KIP-101)", []edit{{replicaModel, "Flushed: r.log.flushed, Now: r.p.w.time()})\n",
-		"Flushed: r.log.flushed, Now: r.p.w.time()})\n	if role.Follows() && r.log.flushed == r.log.end {\n		r.log.truncate(r.core.HighWatermark())\n		r.step(partition.Truncated{End: r.log.end})\n	}\n",
+	{"followers truncate to the high watermark (KIP-101)", []edit{{fetcherCore, "	c.pending = append(c.pending, r)\n}\n\n// Remove",
+		"	c.scheduleRealignment(r, func() error {\n		return p.Truncate(p.Role().Epoch, partition.Diverged{Epoch: -1, End: p.HighWatermark()})\n	})\n}\n\n// Remove",
 	}}},
 	{"the leader does not wait for a pending ISR member",
 		[]edit{{core, "case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):", "case !c.role.inSync(b):"}}},
@@ -67,8 +70,13 @@ var planted = []bug{
 	{"an append is acknowledged in a later epoch (KAFKA-20634)",
 		[]edit{{core, "	case epoch != c.role.Epoch || !c.role.Leads():\n		return false, true\n", ""}}},
 	{"a follower rewinds its fetch while it has unflushed records",
-		[]edit{{replicationModel, "	s.deferUnflushed()\n	due", "	due"}}},
-	{"responses of an older epoch are accepted (KAFKA-13266)", []edit{{replicationModel, " || in.epoch != r.role.Epoch", ""}}},
+		[]edit{{fetcherCore, "if !r.AwaitFlush(end) {", "if true {"}}},
+	{"responses of an older epoch are accepted (KAFKA-13266)",
+		[]edit{{responses, " || batch.Epoch(in.Tags.CurrentLeader.LeaderEpoch) != epoch {", " {"}}},
+	{"a deposed leader sends the high watermark of a later epoch",
+		[]edit{{sessionCore, "if r := p.Role(); !r.Leads() || r.Epoch != epoch {", "if false {"}}},
+	{"a follower does not stop fetching when its leader changes",
+		[]edit{{reconcileReplica, "now.Changed && !r.StopFetching() {", "false {"}}},
 	{"the high watermark ignores the leader's own flush", []edit{{core, "	end := c.flushed\n", "	end := c.end\n"}}},
 	{"a leader acknowledges locally while its transfer may still commit (KAFKA-20554)",
 		[]edit{{core, "return c.role.PartitionEpoch >= c.transferUntil", "return true"}}},
@@ -81,8 +89,8 @@ var planted = []bug{
 	{"two disks share a Raft member ID",
 		[]edit{{"broker/internal/peer/target.go", "binary.BigEndian.Uint64(directory[:])>>1 | 1",
 			"binary.BigEndian.Uint64(directory[:])>>60 | 1"}}},
-	{"a follower skips a batch", []edit{{replicationModel, "		if e.next <= r.log.end {",
-		"		if e.next <= r.log.end || e.base == r.log.end && len(in.entries) == 5 && e == in.entries[0] {"}}},
+	{"a follower skips a batch", []edit{{receive, "if b.NextOffset() <= log.EndOffset() {",
+		"if b.NextOffset() <= log.EndOffset() || len(batches) > 3*len(b) {"}}},
 	{"a restart resets the high watermark", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = 0"}}},
 	{"a restarted replica treats its whole log as committed", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = e.Flushed"}}},
 	{"Raft votes are not persisted", []edit{{"broker/internal/quorum/core.go",
@@ -92,8 +100,6 @@ var planted = []bug{
 
 // plantedTxn are bugs that only transactions and offset commits reveal.
 var plantedTxn = []bug{
-	{"a transaction coordinator loads before the high watermark has settled",
-		[]edit{{coordinatorModel, "p.coordinator == nil && !r.core.Settled()", "false"}}},
 	{"a group coordinator below min ISR loads only up to the high watermark",
 		[]edit{{core, "return max(c.high, c.start)", "return c.high"}}},
 	{"offsets of aborted transactions are committed",
@@ -103,9 +109,22 @@ var plantedTxn = []bug{
 			"		if t.meta.State.prepared() {\n			t.startMarkers()\n		}\n	case Tick", "	case Tick"}}},
 	{"fencing a producer does not bump its epoch",
 		[]edit{{"broker/internal/txn/init.go", "	m.Epoch = min(m.Epoch, lastEpoch) + 1", "	_ = 0"}}},
+}
+
+// plantedProducers are bugs in the engine's producer state. The simulator has a model of that, which must notice them.
+var plantedProducers = []bug{
 	{"markers of a fenced coordinator are accepted (KAFKA-9144)",
-		[]edit{{"broker/sim/producers_test.go", "x.coordinatorEpoch < k.coordinatorEpoch", "false"}}},
-	{"a delayed marker ends the next transaction", []edit{{"broker/sim/producers_test.go", "x.number <= k.number", "false"}}},
+		[]edit{{"engine/internal/producer/producer.go", "ended && by < t.Coordinator(id) {", "ended && by < 0 {"}}},
+	{"a delayed marker ends the next transaction",
+		[]edit{{"engine/internal/logstate/state.go", "open && m.Producers.Ended(b) {", "open && false {"}}},
+}
+
+const coordinatorTests = "^TestLoadBelowMinISR$" // in package coordinators
+
+// plantedLoad are bugs in the goroutine that loads a coordinator, which the simulator does not run.
+var plantedLoad = []bug{
+	{"a transaction coordinator loads before the high watermark has settled", []edit{{"broker/internal/coordinators/instance.go",
+		"await := t.log.Settle", "await := func(context.Context) error { return nil }"}}},
 }
 
 // plantedCorruption are bugs that only corrupt replicas and full disks reveal.
@@ -116,7 +135,7 @@ var plantedCorruption = []bug{
 		"case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
 		"case f != nil && f.full || !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
 	}}},
-	{"an offline replica is never rebuilt", []edit{{"broker/sim/corruption_test.go", "!p.w.rules().CanSpare(i, p.n.id, all[0])", "true"}}},
+	{"an offline replica is never rebuilt", []edit{{reconcileReplica, " && role.Follows() && !Electable(to, role.Self) {", " && false {"}}},
 	{"a replica leaves the ISR without a leader epoch bump", []edit{{"broker/internal/control/replicas.go", "		at.Epoch++\n", ""}}},
 }
 
@@ -125,7 +144,7 @@ var plantedAdmin = []bug{
 	{"a deletion is acknowledged while an ELR member still has the records",
 		[]edit{{core, "if !c.role.Leads() || !c.role.HasMinISR() {", "if !c.role.Leads() {"}}},
 	{"a re-created topic keeps the old log (KAFKA-14616)",
-		[]edit{{replicaModel, "		if i.ByID.Get(id) == nil {", "		if false {"}}},
+		[]edit{{reconcileImage, "{ return names[topic] }", "{ return false }"}}},
 	{"a broker is unregistered although other replicas lack its records", []edit{{brokers, " || len(minus(others, at.ISR)) > 0 {", " {"}}},
 	{"a new controller decides before it has applied the previous term", []edit{{"broker/internal/quorum/core.go",
 		"c.state.Leads = c.eras.newest == c.state.Term && c.state.Leader == c.self", "c.state.Leads = c.state.Leader == c.self",
@@ -145,7 +164,7 @@ var plantedPipelining = []bug{
 	{"the high watermark counts only the followers' flushes",
 		[]edit{{core, "	end := c.flushed\n", "	end := max(c.flushed, c.end)\n"}}},
 	{"a follower ahead of the leader's flush counts as diverged", []edit{
-		{replicationModel, "ValidateFetch(sendableLog{r.log},", "ValidateFetch(r.log,"},
+		{position, "log.EpochEnd(f.LastEpoch)\n", "log.EpochEnd(f.LastEpoch)\n		end = min(end, log.FlushedEnd())\n"},
 		{position, "own := f.LastEpoch == r.Epoch &&", "own := false &&"},
 	}},
 	{"a follower keeps records that its leader lost", []edit{{position, " || end < f.End)", ")"}}},
@@ -250,18 +269,22 @@ var plans = []struct {
 	{"^(TestLosses|TestSeeds)$", planted}, {"^TestTransactions$", plantedTxn}, {"^TestCorruption$", plantedCorruption},
 	{"^TestAdminOperations$", plantedAdmin}, {"^TestForceQuorum$", plantedForceQuorum},
 	{"^TestPipelining$", plantedPipelining}, {"^TestBursts$", plantedBursts}, {"^TestFullDisks$", plantedFull},
+	{"^TestProducers$", plantedProducers}, {coordinatorTests, plantedLoad},
 	{shareTests, plantedShare}, {tierTests, plantedTier}, {backupTests, plantedBackup},
 }
 
-// TestPlantedBugsApply checks that each bug still matches the source. TestPlanted, which rebuilds the simulator for each
-// bug, plants most of them only in a nightly run.
+// TestPlantedBugsApply checks that each bug still matches the source, and edits only code that ships.
+// TestPlanted, which rebuilds the simulator for each bug, plants most of them only in a nightly run.
 func TestPlantedBugsApply(t *testing.T) {
 	for _, plan := range plans {
 		for _, bug := range plan.bugs {
 			for _, e := range bug.edits {
 				src, err := os.ReadFile(filepath.Join(testenv.Root(), e.file))
-				if err != nil || !strings.Contains(string(src), e.old) {
-					t.Errorf("%s: %s no longer contains %q: %v", bug.name, e.file, e.old, err)
+				if n := strings.Count(string(src), e.old); err != nil || n != 1 {
+					t.Errorf("%s: %s contains %q %d times, want once: %v", bug.name, e.file, e.old, n, err)
+				}
+				if strings.HasSuffix(e.file, "_test.go") {
+					t.Errorf("%s: %s does not ship", bug.name, e.file)
 				}
 			}
 		}

@@ -61,7 +61,7 @@ func TestProducers(t *testing.T) {
 			at, err := l.Append(b, 1, nil)
 			if !errors.Is(err, want) || err != nil && want == nil ||
 				err == nil && (at.Duplicate != duplicate || duplicate && at.Base != original.base) {
-				t.Fatalf("seed %d, step %d: %+v after %+v: the log says %+v, %v; the model %+v, %t, %v", seed, step,
+				t.Fatalf("violation of the model: seed %d, step %d: %+v after %+v: the log says %+v, %v; the model %+v, %t, %v", seed, step,
 					meaning, k, at, err, original, duplicate, want)
 			}
 			switch {

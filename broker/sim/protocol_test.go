@@ -5,6 +5,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/wire"
 )
 
 // These checks cover how a broker behaves, whereas the oracle covers the outcome. They find a bug earlier: losing a
@@ -69,9 +70,9 @@ func (r *replica) checkAck(epoch batch.Epoch, e entry) {
 	}
 }
 
-// checkFetchOffset checks V15: a follower reports only flushed records.
-func (r *replica) checkFetchOffset(end batch.Offset) {
-	if end > r.log.flushed {
+// checkFetch checks V15: a follower reports only flushed records.
+func (r *replica) checkFetch(in wire.FetchRequestPartition) {
+	if end := batch.Offset(in.FetchOffset); end > r.log.flushed {
 		r.p.w.failf("V15: broker %d fetches partition %d at offset %d, but has flushed only up to %d", r.p.n.id,
 			r.at.Index, end, r.log.flushed)
 	}
@@ -81,7 +82,7 @@ func (r *replica) checkFetchOffset(end batch.Offset) {
 func (r *replica) checkFetchers() {
 	for _, n := range r.p.w.nodes {
 		s := r.p.fetchers[n.id]
-		if from := s != nil && s.partitions[r.at] != nil; from != (r.role.Follows() && r.role.Leader == n.id) {
+		if from := s != nil && s.following[r]; from != (r.role.Follows() && r.role.Leader == n.id) {
 			r.p.w.failf("V18: broker %d, partition %d, role %+v: fetches from broker %d: %t", r.p.n.id, r.at.Index, r.role, n.id, from)
 		}
 	}

@@ -1,13 +1,8 @@
 package sim
 
 import (
-	"bytes"
-	"cmp"
-	"context"
-	"maps"
+	"math"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/control"
@@ -21,10 +16,16 @@ import (
 type replica struct {
 	p       *process
 	at      control.Partition
+	name    string
 	log     *log
 	role    partition.Role
 	core    partition.Core
 	removed bool
+
+	fetcher        *fetcher // nil unless it is fetched
+	readers        []awaited
+	announcedStart batch.Offset // the log start offset last announced to followers
+	reportedStart  batch.Offset // the log start offset last reported to the leader
 
 	flushing  bool
 	failed    bool     // a flush has failed
@@ -41,134 +42,72 @@ type waiter struct {
 	done  func(ok bool)
 }
 
-// reconcile applies the metadata to the replicas after a random delay.
-func (p *process) reconcile() {
-	if p.reconciling {
-		return
-	}
-	if !p.opened && p.registered(p.store.Image()) == nil {
-		return // it is not registered yet, so its old roles are stale
-	}
-	p.reconciling = true
-	late := p.w.between(0, 10*time.Millisecond) + p.w.stallTime(2*time.Second)
-	p.w.after(late, p, func() {
-		p.reconciling = false
-		i := p.store.Image()
-		p.applyImage(i)
-		p.opened = true
-		for _, at := range p.partitions() {
-			r := p.replicas[at]
-			if r.role.Leads() {
-				r.step(partition.Tick{Now: p.w.time(), Eligible: p.store.Image().EligibleForISR})
-			}
-			r.log.high = r.core.HighWatermark() // the engine's periodic checkpoint
+// reader models partition.Reader.
+type reader struct {
+	ready []*replica
+	wake  func()
+}
+
+func (x *reader) markReady(r *replica) {
+	x.ready = append(x.ready, r)
+	x.wake()
+}
+
+func (x *reader) take(n int) []*replica {
+	n = min(n, len(x.ready))
+	out := x.ready[:n:n]
+	x.ready = x.ready[n:]
+	return out
+}
+
+// awaited is a reader that waits for records beyond an offset: sendable ones on a leader, flushed ones on a follower.
+type awaited struct {
+	reader *reader
+	from   batch.Offset
+}
+
+func (r *replica) register(x *reader, from batch.Offset) {
+	r.cancelAwait(x)
+	r.readers = append(r.readers, awaited{x, from})
+}
+
+func (r *replica) cancelAwait(x *reader) {
+	r.readers = slices.DeleteFunc(r.readers, func(a awaited) bool { return a.reader == x })
+}
+
+// wakeReaders wakes the readers that wait for an offset below end.
+func (r *replica) wakeReaders(end batch.Offset) {
+	r.readers = slices.DeleteFunc(r.readers, func(a awaited) bool {
+		if a.from < end {
+			a.reader.markReady(r)
 		}
-		if i != p.store.Image() {
-			p.reconcile()
-		}
+		return a.from < end
 	})
 }
 
-// partitions returns the hosted partitions, sorted.
-func (p *process) partitions() []control.Partition { return sortedKeys(p.replicas) }
-
-// sortedKeys returns the keys of a map in a deterministic order.
-func sortedKeys[V any](m map[control.Partition]V) []control.Partition {
-	if len(m) == 0 {
-		return nil
-	}
-	all := make([]control.Partition, 0, len(m))
-	for at := range m {
-		all = append(all, at)
-	}
-	slices.SortFunc(all, byPartition)
-	return all
-}
-
-func byPartition(a, b control.Partition) int {
-	if a.Topic != b.Topic {
-		return bytes.Compare(a.Topic[:], b.Topic[:])
-	}
-	return cmp.Compare(a.Index, b.Index)
-}
-
-// applyImage creates, updates and deletes replicas to match an image, as package topics does.
-func (p *process) applyImage(i *meta.Image) {
-	ctx := context.Background()
-	for _, at := range p.partitions() {
-		if i.ByID.Get(at.Topic) == nil {
-			p.replicas[at].remove()
-		}
-	}
-	held, err := p.store.Member().Hosted(ctx)
-	if err != nil {
-		return
-	}
-	hold := map[meta.UUID]string{}
-	for id, name := range held.All() {
-		if i.ByID.Get(id) == nil {
-			maps.DeleteFunc(p.n.logs, func(at string, _ *log) bool { return strings.HasPrefix(at, name+"-") })
-			if p.store.Member().RemoveHosted(ctx, id) != nil {
-				return
-			}
-		}
-	}
-	for t := range i.Topics.Values() {
-		if _, there := held.Lookup(t.ID); !there {
-			hold[t.ID] = t.Name
-		}
-	}
-	if p.store.Member().AddHosted(ctx, hold) != nil {
-		return
-	}
-	for _, name := range slices.Sorted(i.Topics.Keys()) {
-		t := i.Topics.Get(name)
-		for n, r := range t.Replicas {
-			p.applyPartition(t, control.Partition{Topic: t.ID, Index: int32(n)}, r)
-		}
+// announceLogStart wakes the followers if the log start offset has changed.
+func (r *replica) announceLogStart() {
+	if r.announcedStart != r.log.start {
+		r.announcedStart = r.log.start
+		r.wakeReaders(math.MaxInt64)
 	}
 }
 
-// applyPartition applies one partition's assignment.
-func (p *process) applyPartition(t *meta.Topic, at control.Partition, r meta.Replicas) {
-	was, name := p.replicas[at], logName(t.Name, at.Index)
-	if !slices.Contains(r.Brokers, p.n.id) {
-		if was != nil {
-			was.remove()
-			delete(p.n.logs, name)
-		}
-		return
+// The following methods implement replication.Source.
+
+func (r *replica) Role() *partition.Role                { return &r.role }
+func (r *replica) History() partition.History           { return r.log }
+func (r *replica) HighWatermark() batch.Offset          { return r.core.HighWatermark() }
+func (r *replica) ProducerSnapshot(batch.Offset) []byte { return nil }
+
+func (r *replica) Err() error {
+	switch {
+	case r.removed:
+		return partition.ErrClosed
+	case r.failed:
+		return engine.ErrFailed
 	}
-	role := partition.Role{
-		Self: p.n.id, Leader: r.Leader, Epoch: r.Epoch, PartitionEpoch: r.PartitionEpoch, Replicas: r.Brokers,
-		ISR: r.ISR, MinISR: control.EffectiveMinISR(r, p.w.limits.minISR),
-	}
-	moved := was == nil || role.LeaderChanged(&was.role)
-	if was == nil {
-		l := p.n.logs[name]
-		if l != nil && l.offline {
-			if !role.Follows() || electable(r, p.n.id) {
-				return // it is offline
-			}
-			l = nil
-		}
-		if l == nil {
-			l = &log{topic: t.ID}
-			p.n.logs[name] = l
-		}
-		was = &replica{p: p, at: at, log: l, core: partition.Core{Lag: p.w.limits.lag}}
-		p.replicas[at] = was
-		if !electable(r, p.n.id) { // it serves no consumer before it has truncated to the leader's log and joined the ISR
-			was.exposed = l.high
-		}
-	} else if moved {
-		p.unfollow(was)
-	}
-	was.setRole(role)
-	if moved && role.Follows() {
-		p.follow(was, role.Leader, was.mustRebuild(r))
-	}
-	was.checkFetchers()
+	return nil
 }
 
 // setRole models partition.Partition.SetRole.
@@ -182,15 +121,15 @@ func (r *replica) setRole(role partition.Role) {
 			r.p.n.id, r.at.Index, role.Leader, role.Epoch, role.ISR, r.log.start, r.log.flushed, r.log.end)
 	}
 	r.log.fence = max(r.log.fence, role.Epoch)
-	r.step(partition.RoleChanged{Role: role, High: max(r.log.high, r.log.start), End: r.log.end, Flushed: r.log.flushed, Now: r.p.w.time()})
+	r.step(partition.RoleChanged{Role: role, High: max(r.log.high, r.log.start), End: r.log.end, Flushed: r.log.flushed, Now: r.p.monotonic()})
 	if high := r.core.HighWatermark(); high < r.log.high {
 		r.p.w.failf("V38: broker %d, partition %d: high watermark %d is below the checkpointed %d", r.p.n.id, r.at.Index, high, r.log.high)
 	}
 }
 
-// remove closes a replica that is no longer assigned to this broker.
-func (r *replica) remove() {
-	r.p.unfollow(r)
+// close closes a replica that is no longer assigned to this broker.
+func (r *replica) close() {
+	r.unfollow(nil)
 	r.removed = true
 	r.failWaiters()
 	delete(r.p.replicas, r.at)
@@ -199,6 +138,7 @@ func (r *replica) remove() {
 func (r *replica) failWaiters() {
 	all := append(r.committed, r.local...)
 	r.committed, r.local = nil, nil
+	r.wakeReaders(math.MaxInt64)
 	for _, w := range all {
 		w.done(false)
 	}
@@ -215,7 +155,6 @@ func (r *replica) step(e partition.Event) {
 	r.check()
 	if fx.Resign || fx.Fail {
 		r.failWaiters()
-		r.wakeFollowers()
 	}
 	if fx.Committed != batch.NoOffset {
 		r.committed = notify(r.committed, fx.Committed)
@@ -224,10 +163,7 @@ func (r *replica) step(e partition.Event) {
 		r.local = notify(r.local, fx.LocalAck)
 	}
 	if fx.Flushed != batch.NoOffset {
-		r.wakeFollowers()
-		if s := r.p.fetchers[r.role.Leader]; s != nil {
-			s.ackFlushed()
-		}
+		r.wakeReaders(fx.Flushed)
 	}
 	if fx.ProposeISR != nil {
 		w.tracef("broker %d proposes ISR %v for partition %d in partition epoch %d", r.p.n.id, fx.ProposeISR, r.at.Index,
@@ -378,7 +314,7 @@ func (r *replica) flush() {
 	})
 	if r.role.Leads() && !r.failed && !r.p.n.legacy && !r.p.w.chance(10) { // the engine's cache may be full
 		r.log.sending = end
-		r.wakeFollowers()
+		r.wakeReaders(end)
 	}
 }
 
@@ -431,5 +367,3 @@ func (p *process) proposeAll() {
 		p.proposeAll()
 	})
 }
-
-func logName(topic string, index int32) string { return topic + "-" + strconv.Itoa(int(index)) }

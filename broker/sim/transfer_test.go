@@ -38,7 +38,7 @@ func (p *process) prepareTransfer(term control.Term, respond func(error)) {
 
 // electPreferred runs a preferred leader election for each partition.
 func (p *process) electPreferred(i *meta.Image, all []control.Partition) {
-	slices.SortFunc(all, byPartition)
+	slices.SortFunc(all, control.Partition.Compare)
 	for _, at := range all {
 		p.elect(i, at)
 	}

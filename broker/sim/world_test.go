@@ -8,6 +8,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/quorum"
+	"github.com/streambus/streambus/engine/batch"
 )
 
 // world is the simulated cluster: brokers, network and time.
@@ -33,6 +34,7 @@ type world struct {
 	values   uint64         // batches produced; numbers their values
 	payloads map[uint64]any // the content of transactional and coordinator batches, by value
 
+	encoded map[entry]batch.Batch
 	covered map[schedule]int
 	lostBy  map[uint64]int32 // the leader that lost a batch which a follower had, by the batch's value
 
@@ -56,7 +58,7 @@ type limits struct {
 func newWorld(rng *rand.Rand, l limits) *world {
 	w := &world{
 		rng: rng, limits: l, cut: map[[2]int32]bool{}, sums: map[uint64]uint64{}, terms: map[uint64]quorum.Member{},
-		members: map[quorum.Member]*journal{},
+		members: map[quorum.Member]*journal{}, encoded: map[entry]batch.Batch{},
 		oracles: map[control.Partition]*oracle{}, payloads: map[uint64]any{}, covered: map[schedule]int{}, lostBy: map[uint64]int32{},
 	}
 	for id := range int32(l.brokers) {

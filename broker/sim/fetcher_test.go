@@ -1,0 +1,254 @@
+package sim
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/replication"
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/wire"
+)
+
+// fetcher is the shell around a replication.Core: its clock and its connection to one leader.
+type fetcher struct {
+	p         *process
+	leader    int32
+	core      *replication.Core
+	reader    reader // woken by the flushes that the core awaits
+	following map[*replica]bool
+	session   *fetchSession // the leader's end of the connection; nil if disconnected
+	out       *conn
+	busy      bool          // an iteration of the loop is scheduled
+	timer     time.Duration // when the earliest timer fires
+}
+
+// fetchSettings draws a broker's replication settings. A batch has about 70 bytes.
+func (p *process) fetchSettings() *replication.Shared {
+	w := p.w
+	s := &replication.Shared{
+		Settings: replication.Settings{
+			Node: p.n.id, MaxWait: 500 * time.Millisecond, Backoff: 200 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
+			MaxBytes: []int{200, 1 << 20}[w.rng.IntN(2)], PartitionBytes: []int{20, 150, 400}[w.rng.IntN(3)],
+			Rate: func(control.Partition) int64 { return -1 },
+		},
+		LogChange: func(message, partition, reason string, args ...any) {
+			w.tracef("broker %d: %s %s: %s %v", p.n.id, message, partition, reason, args)
+		},
+	}
+	if p.n.legacy {
+		s.PartitionBytes = 0 // one batch for each fetch, and no window
+	}
+	return s
+}
+
+// follow starts replicating from a leader. If rebuild is set, it empties the replica first.
+func (p *process) follow(r *replica, leader int32, rebuild bool) {
+	s := p.fetchers[leader]
+	if s == nil {
+		s = &fetcher{p: p, leader: leader, core: replication.NewCore(p.fetching, leader), following: map[*replica]bool{}}
+		s.reader.wake = s.wake
+		p.fetchers[leader] = s
+	}
+	r.fetcher, s.following[r] = s, true
+	s.core.Add(r, r.at, rebuild)
+	s.changed()
+}
+
+// unfollow models replication.Manager.Stop.
+func (r *replica) unfollow(free func()) (stopped bool) {
+	s := r.fetcher
+	if s == nil {
+		return true
+	}
+	delete(s.following, r)
+	r.cancelAwait(&s.reader)
+	s.wake()
+	if stopped = s.core.Remove(r, free); stopped {
+		r.fetcher = nil
+	}
+	r.p.w.cover(roleWaits, !stopped && free != nil)
+	return stopped
+}
+
+// changed follows each call of the core.
+func (s *fetcher) changed() {
+	s.startRealignments()
+	s.wake()
+}
+
+func (s *fetcher) startRealignments() {
+	w := s.p.w
+	for _, x := range s.core.StartRealignments() {
+		w.after(w.between(0, 20*time.Millisecond)+w.stallTime(3*time.Second), s.p, func() {
+			s.core.Realigned(s.p.monotonic(), x, x.Run())
+			s.changed()
+		})
+	}
+}
+
+// wake schedules an iteration of the fetcher's loop.
+func (s *fetcher) wake() { s.runAfter(s.p.w.between(0, 500*time.Microsecond)) }
+
+func (s *fetcher) runAfter(d time.Duration) {
+	if !s.busy {
+		s.busy = true
+		s.p.w.after(d, s.p, s.run)
+	}
+}
+
+// run is one iteration of the loop.
+func (s *fetcher) run() {
+	w, brokerEpoch := s.p.w, int64(-1)
+	s.busy = false
+	if b := s.p.store.Image().Registered[s.p.n.id]; b != nil {
+		brokerEpoch = b.Epoch
+	}
+	if len(s.reader.take(1<<30)) > 0 {
+		s.core.AcknowledgeFlushed(s.p.monotonic())
+	}
+	due, wait := s.core.Poll(s.p.monotonic(), brokerEpoch)
+	s.startRealignments()
+	if wait < time.Hour && (s.timer <= w.now || w.now+wait < s.timer) {
+		s.timer = w.now + wait
+		w.after(wait, s.p, s.wake)
+	}
+	if !due {
+		return
+	}
+	if s.session == nil && !s.connect() {
+		s.core.Disconnected()
+		s.runAfter(50 * time.Millisecond)
+		return
+	}
+	req, f := s.core.Request(), s.session
+	for _, t := range req.Topics {
+		for _, in := range t.Partitions {
+			r := s.p.replicas[control.Partition{Topic: meta.UUID(t.TopicID), Index: in.PartitionIndex}]
+			r.checkFetch(in)
+			r.reportedStart = batch.Offset(in.LogStartOffset)
+		}
+	}
+	s.out.send(func() { f.fetch(req) })
+}
+
+func (s *fetcher) connect() bool {
+	w := s.p.w
+	to := w.nodes[s.leader-1].p
+	if to == nil || w.cut[[2]int32{s.p.n.id, s.leader}] || w.cut[[2]int32{s.leader, s.p.n.id}] {
+		return false
+	}
+	s.out, s.session = w.dial(s.p, to), newFetchSession(to, s)
+	return true
+}
+
+// disconnect closes the fetch connections to a process.
+func (p *process) disconnect(with *process) {
+	s := p.fetchers[with.n.id]
+	if s == nil || s.session == nil || s.session.p != with {
+		return
+	}
+	s.out.close()
+	s.session.out.close()
+	s.session = nil
+	s.core.Disconnected()
+	s.changed()
+}
+
+// handleResponse handles a fetch response that arrived on the connection of session f.
+func (s *fetcher) handleResponse(f *fetchSession, response *wire.FetchResponse) {
+	if s.session != f {
+		return
+	}
+	for _, t := range response.Topics {
+		for _, in := range t.Partitions {
+			r := s.p.replicas[control.Partition{Topic: meta.UUID(t.TopicID), Index: in.PartitionIndex}]
+			s.p.w.cover(responseGap, r != nil && batch.Offset(in.Tags.Covers.From) > r.log.end)
+		}
+	}
+	if err := s.core.HandleResponse(s.p.monotonic(), response, nil); err != nil {
+		s.p.w.failf("broker %d rejects a response: %v", s.p.n.id, err)
+	}
+	s.changed()
+}
+
+// The following methods implement replication.Replica and partition.Receiver, as partition.Follower does. The model has
+// no compaction, and derives producer state from the records.
+
+func (r *replica) Name() string                       { return r.name }
+func (r *replica) Cleaned() batch.Offset              { return 0 }
+func (r *replica) Blank() bool                        { return false }
+func (r *replica) BeginInitialSync(batch.Epoch) error { return nil }
+
+func (r *replica) Receive(epoch batch.Epoch, batches []byte, buf partition.Buffer) error {
+	defer r.flush()
+	return partition.Receive(r, epoch, batches, buf)
+}
+
+func (r *replica) AppendVerified(b batch.Batch, _ partition.Buffer) error {
+	if r.p.n.full {
+		return engine.ErrFull
+	}
+	e := decodeEntry(b)
+	if err := r.log.receive(e); err != nil {
+		return err
+	}
+	r.p.w.oracles[r.at].received(r, e)
+	r.core.Step(partition.Appended{End: e.next})
+	return nil
+}
+
+func (r *replica) UpdateHighWatermark(_ batch.Epoch, high batch.Offset) {
+	r.step(partition.LeaderCommitted{High: high})
+}
+
+func (r *replica) UpdateLogStart(_ batch.Epoch, at batch.Offset) {
+	if at <= r.log.flushed {
+		r.log.trim(at)
+	}
+}
+
+func (r *replica) AwaitFlush(end batch.Offset) bool {
+	if r.Err() != nil || r.log.flushed >= end {
+		return false
+	}
+	r.register(&r.fetcher.reader, end-1)
+	return true
+}
+
+func (r *replica) Restart(_ batch.Epoch, at batch.Offset, _ []byte) error {
+	if err := r.Err(); err != nil {
+		return err
+	}
+	t := r.p.w.oracles[r.at]
+	if !r.log.corrupt {
+		t.checkTruncation(r, at)
+	}
+	r.log.restart(at)
+	r.exposed = min(r.exposed, at)
+	r.step(partition.Restarted{At: at})
+	t.checkDurable(r.p.w.newest, 0)
+	return nil
+}
+
+func (r *replica) Truncate(_ batch.Epoch, d partition.Diverged) error {
+	if err := r.Err(); err != nil {
+		return err
+	}
+	to := d.TruncationOffset(r.log)
+	if to < r.log.end && r.log.flushed < r.log.end {
+		r.log.truncations++
+		r.wrote(r.log.end) // a truncation waits for appends in progress
+	}
+	r.p.w.oracles[r.at].checkTruncation(r, to)
+	for _, e := range r.log.read(to, r.log.end, 1<<30) {
+		r.p.w.cover(leaderReturns, r.p.w.lostBy[e.value] == r.role.Leader)
+	}
+	r.log.truncate(to)
+	r.exposed = min(r.exposed, r.log.end)
+	r.step(partition.Truncated{End: r.log.end})
+	return nil
+}

@@ -1,0 +1,199 @@
+package sim
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/topics/reconcile"
+	"github.com/streambus/streambus/engine"
+)
+
+// reconciler is the shell around package reconcile, and a part of a process.
+type reconciler struct {
+	reconciling bool                        // a reconciliation is scheduled
+	opened      bool                        // the replicas have their roles
+	applied     *meta.Image                 // the last fully applied image, or nil
+	minISR      int                         // the setting in effect
+	topics      map[meta.UUID]*meta.Topic   // the versions that are fully in effect
+	offline     map[control.Partition]error // see reconcile.Result
+}
+
+// reconcile applies the metadata to the replicas after a random delay, and ticks the leaders.
+func (p *process) reconcile() {
+	if p.reconciling {
+		return
+	}
+	if !p.opened && p.registered(p.store.Image()) == nil {
+		return // it is not registered yet, so its old roles are stale
+	}
+	p.reconciling = true
+	late := p.w.between(0, 10*time.Millisecond) + p.w.stallTime(2*time.Second)
+	p.w.after(late, p, func() {
+		p.reconciling = false
+		i := p.store.Image()
+		if p.applyImage(i) != nil {
+			return // the power has failed
+		}
+		p.opened = true
+		for _, at := range p.partitions() {
+			r := p.replicas[at]
+			if r.role.Leads() {
+				r.step(partition.Tick{Now: p.monotonic(), Eligible: p.store.Image().EligibleForISR})
+				r.announceLogStart()
+			}
+			r.log.high = r.core.HighWatermark() // the engine's periodic checkpoint
+		}
+		if i != p.store.Image() {
+			p.reconcile()
+		}
+	})
+}
+
+// applyImage creates, updates and deletes replicas to match an image.
+func (p *process) applyImage(i *meta.Image) error {
+	ctx, before := context.Background(), p.applied
+	if !p.opened {
+		hosted, err := p.store.Member().Hosted(ctx)
+		if err != nil {
+			return err
+		}
+		_ = p.DropLogs(func(topic string, n int) bool { return reconcile.Reassigned(i, hosted, p.n.id, topic, n) })
+	}
+	if p.minISR != p.w.limits.minISR {
+		p.minISR, before = p.w.limits.minISR, nil
+		clear(p.topics)
+	}
+	changed, err := reconcile.Image(ctx, p, p.store.Member(), p.n.id, before, i)
+	if err != nil {
+		return err
+	}
+	p.applied = i
+	slices.SortFunc(changed, func(a, b *meta.Topic) int { return cmp.Compare(a.Name, b.Name) })
+	for _, t := range changed {
+		p.topics[t.ID] = t
+		for n, to := range t.Replicas {
+			at := control.Partition{Topic: t.ID, Index: int32(n)}
+			result, err := reconcile.Partition(localReplica{p, at, logName(t.Name, at.Index), to}, p.n.id, to, p.minISR, p.offline[at])
+			if err != nil {
+				return err
+			}
+			switch p.offline[at] = result.Offline; {
+			case result.Offline != nil && !errors.Is(result.Offline, engine.ErrCorrupt): // retry
+				p.applied, p.topics[t.ID] = nil, nil
+			case p.replicas[at] != nil:
+				p.replicas[at].checkFetchers()
+			}
+		}
+	}
+	return nil
+}
+
+// The following methods implement reconcile.Broker.
+
+func (p *process) Applied(t *meta.Topic) bool { return p.topics[t.ID] == t }
+
+func (p *process) CloseDeleted(_ context.Context, _, i *meta.Image) error {
+	for _, at := range p.partitions() {
+		if i.ByID.Get(at.Topic) == nil {
+			p.replicas[at].close()
+		}
+	}
+	return nil
+}
+
+func (p *process) DropTopics(all []*meta.Topic) error {
+	for _, t := range all {
+		for n := range int32(t.Partitions) {
+			delete(p.n.logs, logName(t.Name, n))
+		}
+	}
+	return nil
+}
+
+func (p *process) DropLogs(match func(topic string, partition int) bool) error {
+	maps.DeleteFunc(p.n.logs, func(name string, _ *log) bool {
+		topic, index, _ := strings.Cut(name, "-")
+		n, _ := strconv.Atoi(index)
+		return match(topic, n)
+	})
+	return nil
+}
+
+func logName(topic string, index int32) string { return topic + "-" + strconv.Itoa(int(index)) }
+
+// localReplica implements reconcile.Replica.
+type localReplica struct {
+	p    *process
+	at   control.Partition
+	name string
+	to   meta.Replicas
+}
+
+func (x localReplica) replica() *replica { return x.p.replicas[x.at] }
+
+func (x localReplica) Role() *partition.Role {
+	if r := x.replica(); r != nil {
+		role := r.role
+		return &role
+	}
+	return nil
+}
+
+func (x localReplica) Open(role partition.Role) error {
+	p := x.p
+	l := p.n.logs[x.name]
+	if l == nil {
+		l = &log{topic: x.at.Topic}
+		p.n.logs[x.name] = l
+	}
+	if l.offline {
+		return engine.ErrCorrupt
+	}
+	r := &replica{p: p, at: x.at, name: x.name, log: l, core: partition.Core{Lag: p.w.limits.lag}}
+	p.replicas[x.at] = r
+	if !electable(x.to, p.n.id) { // it serves no consumer before it has truncated to the leader's log and joined the ISR
+		r.exposed = l.high
+	}
+	r.setRole(role)
+	return nil
+}
+
+func (x localReplica) Discard(partition.Role, error) error {
+	delete(x.p.n.logs, x.name)
+	return nil
+}
+
+func (x localReplica) Log() reconcile.LogState {
+	return reconcile.LogState{Corrupt: x.replica().log.corrupt}
+}
+
+func (x localReplica) PrepareToLead() error        { return nil }
+func (x localReplica) SetRole(role partition.Role) { x.replica().setRole(role) }
+func (x localReplica) StopFetching() bool          { return x.replica().unfollow(x.p.reconcile) }
+
+func (x localReplica) StartFetching(leader int32, rebuild bool) {
+	x.p.follow(x.replica(), leader, rebuild)
+}
+
+func (x localReplica) Delete() error {
+	x.replica().close()
+	delete(x.p.n.logs, x.name)
+	return nil
+}
+
+// partitions returns the open partitions, sorted.
+func (p *process) partitions() []control.Partition { return sortedKeys(p.replicas) }
+
+// sortedKeys returns the keys of a map in a deterministic order.
+func sortedKeys[V any](m map[control.Partition]V) []control.Partition {
+	return slices.SortedFunc(maps.Keys(m), control.Partition.Compare)
+}
