@@ -365,7 +365,7 @@ func (b *Broker) HTTPAddr() net.Addr {
 	return b.http.Addr()
 }
 
-// Run blocks until ctx ends, the disk fails, or another broker registers with this broker's ID. It returns nil in the
+// Run blocks until ctx ends, the disk fails, or this broker loses its ID or its address to another. It returns nil in the
 // first case. The caller must still call Close, which drains the requests in flight.
 func (b *Broker) Run(ctx context.Context) error {
 	select {

@@ -52,6 +52,11 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	membership.Exhausted = func() bool { return len(b.engine.Shortages()) > 0 }
 	membership.OnIsolated = func() { b.server.Disconnect() } // only after Ready; fails the requests that wait for the ISR
 	o.cluster = cluster.New(membership)
+	if peers != nil {
+		peers.OnUnknown = func() {
+			o.cluster.Lifecycle.Suspect("a server with a trusted certificate for an unknown host has called")
+		}
+	}
 	early := api.New(api.Options{NodeID: o.node(), Store: store, Cluster: o.cluster, PeerListener: l.Name,
 		Logger: b.o.Logger, Draining: b.tasks.draining})
 	o.server = listen.Serve([]listen.Listener{b.listeners.forBrokers(o.calls.Dialer.AllowPlaintext, peers,

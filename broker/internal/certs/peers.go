@@ -17,6 +17,7 @@ type Peers struct {
 	Hosts      func() []string          // current inter-broker hosts; "*.domain" is any host directly in that domain
 	SuperUsers []string                 // principals
 	Mapping    Rules                    // from a subject to a principal's name
+	OnUnknown  func()                   // called when Admit refuses a server's certificate, which may be a broker's; may be nil
 
 	dialed sync.Map // public keys that Dialed has recorded
 }
@@ -38,6 +39,9 @@ func (p *Peers) Admit(leaf *x509.Certificate) error {
 	}
 	if _, dialed := p.dialed.Load(string(leaf.RawSubjectPublicKeyInfo)); dialed || sameOwner(leaf, p.Own()) || p.Listed(leaf) {
 		return nil
+	}
+	if p.OnUnknown != nil {
+		p.OnUnknown()
 	}
 	return fmt.Errorf("%w, and the certificate of %q (for %s) names no known broker host; if this is a new broker, run "+
 		"`streambus config set --all-brokers inter.broker.allowed.hosts=HOST`; clients connect to another port",

@@ -24,7 +24,7 @@ type Options struct {
 	Endpoints  []meta.Endpoint
 	Listener   string      // the inter-broker listener, one of Endpoints
 	Store      *meta.Store // from meta.OpenMember
-	Servers    []string    // controller.quorum.bootstrap.servers; if empty, this broker bootstraps the cluster alone
+	Servers    []string    // controller.quorum.bootstrap.servers; if empty, it bootstraps alone unless a cluster calls
 	Dialer     *peer.Dialer
 	Election   time.Duration // controller.quorum.election.timeout.ms
 	Session    time.Duration // broker.session.timeout.ms
@@ -121,7 +121,10 @@ func (c *Cluster) Open(ctx context.Context) error {
 	if cause := context.Cause(ctx); err != nil && errors.Is(cause, quorum.ErrForgotten) {
 		return cause // its advice needs no context
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return c.Lifecycle.AwaitClaims(ctx)
 }
 
 func (c *Cluster) openQuorum(ctx context.Context) (*quorum.Quorum, error) {

@@ -31,6 +31,7 @@ func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 	case rpc.CallGreet:
 		return controller.Decoded(r.Body, func(g rpc.Greeting) (rpc.Message, error) {
 			c.Peers.Learn(g)
+			c.Lifecycle.Heard(g)
 			return c.Peers.Greeting(), nil
 		})
 	case rpc.CallServe:

@@ -17,7 +17,7 @@ var clusterDefs = []Def{
 	{Name: "controller.listener.names", Kind: List, Importance: High, ClusterOnly: true, Nullable: true,
 		Doc: "The inter-broker listener, in configurations written for Kafka. Otherwise use inter.broker.listener.name."},
 	{Name: "controller.quorum.bootstrap.servers", Kind: List, Importance: High, ClusterOnly: true,
-		Doc: "The bootstrap brokers of the cluster, as HOST:PORT of their inter-broker listeners. A broker with an empty data directory contacts them to join. For a new cluster, every broker must list all of them; the one with the lowest node.id bootstraps it."},
+		Doc: "The bootstrap brokers of the cluster, as HOST:PORT of their inter-broker listeners. A broker with an empty data directory contacts them to join. For a new cluster, every broker must list all of them; the one with the lowest node.id bootstraps it. A broker that lists no other listens for 3 s, and bootstraps a cluster alone only if no existing one has a member at its address."},
 	{Name: "controller.quorum.election.timeout.ms", Kind: Int, Default: "1000", Lo: 50, Hi: maxInt32, Importance: High, ClusterOnly: true,
 		Doc: "The voters elect a new controller after hearing nothing from the active one for between this time and twice as long. If its process has exited, they do so immediately."},
 	{Name: "controller.quorum.voters", Kind: List, Importance: High, ClusterOnly: true,

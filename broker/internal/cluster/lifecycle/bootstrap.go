@@ -24,15 +24,20 @@ const bootstrapBackoff = 4 * peers.RetryBackoff
 // ShouldBootstrap reports whether this broker is to bootstrap the cluster rather than join it. If all brokers start with
 // empty disks, the one with the lowest ID does, once all bootstrap servers have responded and have met the same brokers.
 // That happens once in a cluster's life, so nothing is stored for it, and two replaced disks cannot bootstrap a new
-// cluster while the third broker, which has the data, is down.
+// cluster while the third broker, which has the data, is down. A broker that has nobody to ask listens first.
 func (l *Lifecycle) ShouldBootstrap(ctx context.Context) (bool, error) {
-	if l.o.Store.Image().ClusterID != (meta.UUID{}) || len(l.o.Servers) == 0 {
+	if l.o.Store.Image().ClusterID != (meta.UUID{}) {
 		return true, nil
 	}
 	since := time.Now()
 	defer l.setWaiting(since, "")
 	for backoff := 2 * time.Millisecond; ; backoff = min(2*backoff, bootstrapBackoff) { // brokers often start together
 		bootstrap, join, reason := l.meet(ctx)
+		if g, _, _ := l.heard(); g != nil && !join {
+			l.o.Logger.Warn("the data directory is empty, but a cluster has a member at this address; joining it",
+				"cluster", g.Cluster, "through", g.Address)
+			return false, nil
+		}
 		if bootstrap || join {
 			return bootstrap, nil
 		}
@@ -73,6 +78,11 @@ func (l *Lifecycle) meet(ctx context.Context) (bootstrap, join bool, reason stri
 	slices.SortFunc(met, func(a, b meta.UUID) int { return slices.Compare(a[:], b[:]) })
 	met = slices.Compact(met)
 	l.peers.SetMet(met)
+	if !slices.ContainsFunc(met, func(d meta.UUID) bool { return d != own }) {
+		_, suspect, _ := l.heard()
+		reason = reasonToListen(suspect, time.Since(l.started))
+		return reason == "", false, reason
+	}
 	if !slices.Contains(met, own) {
 		return false, false, fmt.Sprintf("this broker (%s) is missing from its own controller.quorum.bootstrap.servers", l.peers.Address)
 	}
@@ -88,13 +98,26 @@ func (l *Lifecycle) meet(ctx context.Context) (bootstrap, join bool, reason stri
 	return true, false, ""
 }
 
+// reasonToListen says why a broker that knows no other must not bootstrap a cluster yet, or returns "".
+func reasonToListen(suspect string, listened time.Duration) string {
+	switch {
+	case suspect != "":
+		return suspect + ", so this broker may be replacing one: to join that cluster, list its brokers in " +
+			"controller.quorum.bootstrap.servers; to bootstrap a new one, stop the caller and restart this broker"
+	case listened < listenPeriod:
+		return "controller.quorum.bootstrap.servers names no other broker, so this one listens for calls from an existing cluster first"
+	}
+	return ""
+}
+
 // chooseOneAdvice ends the errors about two clusters that should be one.
 const chooseOneAdvice = "Choose one side, and restart the other side's brokers with empty data directories so that they join it. " +
 	"To keep their topics, copy them with `streambus mirror` first"
 
 // greetCluster returns this broker's greeting, followed by those of the reachable brokers of its cluster; nil if it has
 // no cluster yet. It fails if a bootstrap server is in another cluster, since clients would alternate between the two,
-// or if a broker runs on a copy of this data directory. Errors: ErrOtherCluster, peers.ErrCopied.
+// unless that server has yet to yield a member's address; and if a broker runs on a copy of this data directory.
+// Errors: ErrOtherCluster, peers.ErrCopied.
 func (l *Lifecycle) greetCluster(ctx context.Context) (same []rpc.Greeting, err error) {
 	own := l.peers.Greeting()
 	if own.Cluster == (meta.UUID{}) {
@@ -113,6 +136,8 @@ func (l *Lifecycle) greetCluster(ctx context.Context) (same []rpc.Greeting, err 
 		case g.Directory == own.Directory:
 		case g.Cluster == own.Cluster:
 			same = append(same, g)
+		case l.peers.IsMemberAddress(g.Address) && isNewcomer(g, own): // it is about to be evicted
+			l.compareClusters(own, g)
 		case g.Cluster != (meta.UUID{}) && i < len(l.o.Servers): // any broker may have an address from the metadata by now
 			return nil, fmt.Errorf("%w: this broker's data belongs to cluster %v, but broker %d at %s is in cluster %v: "+
 				"each has bootstrapped its own. %s", ErrOtherCluster, own.Cluster, g.Node, l.o.Servers[i], g.Cluster, chooseOneAdvice)

@@ -41,3 +41,31 @@ func TestChooseEra(t *testing.T) {
 		}
 	}
 }
+
+func TestIsNewcomer(t *testing.T) {
+	of := func(brokers int, index uint64) rpc.Greeting { return rpc.Greeting{Brokers: brokers, Index: index} }
+	for _, c := range []struct {
+		a, b rpc.Greeting
+		want bool
+	}{
+		{of(1, 900), of(3, 20), true},
+		{of(3, 20), of(1, 900), false},
+		{of(2, 20), of(2, 900), true},
+		{of(2, 20), of(2, 20), false},
+		{of(0, 20), of(3, 900), false}, // an older release
+		{of(3, 20), of(0, 900), false},
+	} {
+		if got := isNewcomer(c.a, c.b); got != c.want {
+			t.Errorf("%d brokers at index %d against %d at %d: %v", c.a.Brokers, c.a.Index, c.b.Brokers, c.b.Index, got)
+		}
+	}
+}
+
+func TestReasonToListen(t *testing.T) {
+	if reasonToListen("", listenPeriod-1) == "" || reasonToListen("a call", 100*listenPeriod) == "" {
+		t.Error("it bootstraps too early, or despite a call")
+	}
+	if reason := reasonToListen("", listenPeriod); reason != "" {
+		t.Error(reason)
+	}
+}

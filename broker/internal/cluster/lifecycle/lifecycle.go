@@ -1,14 +1,15 @@
 // Package lifecycle is what every broker does as a member of a cluster: it bootstraps or joins the cluster, registers,
 // reports its state and ISR changes to the controller, and shuts down in a controlled way.
 //
-//	bootstrap.go     whether to bootstrap a new cluster or join one, and which quorum generation
-//	registration.go  registering, unfencing, and noticing a replacement with the same ID
-//	isr.go           ISR changes of the partitions that this broker leads
-//	shutdown.go      controlled shutdown, and giving up single partitions
-//	disk.go          stepping down while the disk is stalled or full
-//	monitor.go       the links to the other brokers: what this broker waits for, and cut links
-//	isolation.go     Isolation: other brokers may have taken over while this one is cut off
-//	clocks.go        clock skew and split-brain warnings
+//	bootstrap.go      whether to bootstrap a new cluster or join one, and which quorum generation
+//	other_cluster.go  keeping a second cluster away from the address of a member
+//	registration.go   registering, unfencing, and noticing a replacement with the same ID
+//	isr.go            ISR changes of the partitions that this broker leads
+//	shutdown.go       controlled shutdown, and giving up single partitions
+//	disk.go           stepping down while the disk is stalled or full
+//	monitor.go        the links to the other brokers: what this broker waits for, and cut links
+//	isolation.go      Isolation: other brokers may have taken over while this one is cut off
+//	clocks.go         clock skew and split-brain warnings
 //
 // # Startup
 //
@@ -66,6 +67,9 @@ type Lifecycle struct {
 	peers *peers.Peers
 	isr   isrQueue
 
+	started time.Time // since when it has been taking calls
+	callers callers
+
 	registered  atomic.Bool
 	ready       atomic.Bool // it asks to be unfenced
 	leaving     atomic.Bool // it is in controlled shutdown
@@ -79,7 +83,7 @@ type Lifecycle struct {
 // New returns a Lifecycle, which does nothing until Run.
 func New(o Options) *Lifecycle {
 	return &Lifecycle{
-		o: o, peers: o.Peers, evicted: make(chan error, 1),
+		o: o, peers: o.Peers, started: time.Now(), evicted: make(chan error, 1),
 		isr: isrQueue{wake: make(chan struct{}, 1), pending: map[control.Partition]isrChange{}},
 	}
 }
@@ -88,7 +92,7 @@ func New(o Options) *Lifecycle {
 func (l *Lifecycle) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	for _, loop := range []func(context.Context){l.sendISRChanges, l.monitorLinks, l.auditPeers, l.stayUnfenced,
-		l.watchDisk, l.reportExhaustion} {
+		l.watchDisk, l.reportExhaustion, l.greetFenced, l.warnIfUnlisted} {
 		wg.Go(func() { loop(ctx) })
 	}
 	wg.Wait()

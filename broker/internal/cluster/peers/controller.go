@@ -123,7 +123,7 @@ func (p *Peers) tryController(ctx context.Context, call int8, body []byte) ([]by
 }
 
 // discoverLeader asks all known addresses for the leader, concurrently because any of them may hang. It returns the
-// first leader that responds itself, or the zero Target.
+// first leader of this cluster that responds itself, or the zero Target.
 func (p *Peers) discoverLeader(ctx context.Context) peer.Target {
 	addresses := slices.DeleteFunc(p.Addresses(), func(a string) bool { return a == p.Address })
 	ctx, cancel := context.WithCancel(ctx)
@@ -137,7 +137,8 @@ func (p *Peers) discoverLeader(ctx context.Context) peer.Target {
 			if err == nil && g.Leader != "" && g.Leader != g.Address {
 				g, err = p.Greet(ctx, peer.Target{Address: g.Leader})
 			}
-			if err != nil || g.Leader != g.Address {
+			own := p.o.Store.Image().ClusterID
+			if err != nil || g.Leader != g.Address || own != (meta.UUID{}) && g.Cluster != own {
 				found <- peer.Target{}
 				return
 			}

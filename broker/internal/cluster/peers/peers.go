@@ -63,6 +63,7 @@ type Peers struct {
 	quorum      atomic.Pointer[quorum.Quorum]
 	lastContact atomic.Int64                // with the quorum's leader, or with a follower while leading; Unix nanoseconds
 	met         atomic.Pointer[[]meta.UUID] // see SetMet
+	inviter     atomic.Pointer[string]      // see SetInviter
 }
 
 // New returns Peers, which the caller must close.
@@ -93,6 +94,19 @@ func (p *Peers) SetQuorum(q *quorum.Quorum) { p.quorum.Store(q) }
 // SetMet adds the directories of all bootstrap servers to this broker's greetings.
 func (p *Peers) SetMet(directories []meta.UUID) { p.met.Store(&directories) }
 
+// SetInviter adds the address of a broker through which this one is to join a cluster to Addresses.
+func (p *Peers) SetInviter(address string) { p.inviter.Store(&address) }
+
+// IsMemberAddress reports whether a registered broker has this address.
+func (p *Peers) IsMemberAddress(address string) bool {
+	for _, b := range p.o.Store.Image().Registered {
+		if peer.TargetOf(b).Address == address {
+			return true
+		}
+	}
+	return false
+}
+
 // Others returns the other registered brokers, by ID.
 func (p *Peers) Others() (brokers []*meta.Broker) {
 	for id, b := range p.o.Store.Image().Registered {
@@ -104,9 +118,12 @@ func (p *Peers) Others() (brokers []*meta.Broker) {
 	return brokers
 }
 
-// Addresses returns the bootstrap servers, followed by the other addresses in the metadata except this broker's.
+// Addresses returns the bootstrap servers, followed by the other known addresses except this broker's.
 func (p *Peers) Addresses() []string {
 	addresses := slices.Clone(p.o.Servers)
+	if a := p.inviter.Load(); a != nil && !slices.Contains(addresses, *a) {
+		addresses = append(addresses, *a)
+	}
 	for _, b := range p.o.Store.Image().Registered { // this broker's previous address too
 		if a := peer.TargetOf(b).Address; a != "" && a != p.Address && !slices.Contains(addresses, a) {
 			addresses = append(addresses, a)
@@ -159,6 +176,7 @@ func (p *Peers) Greeting() rpc.Greeting {
 	g := rpc.Greeting{
 		Node: p.Node, Directory: p.o.Store.Member().Directory(), Incarnation: p.Incarnation, Address: p.Address,
 		Cluster: i.ClusterID, Index: i.Index(), Leader: p.leader().Address, Now: p.o.Now(), Era: p.StartEra,
+		Brokers: len(i.Registered),
 	}
 	if q := p.Quorum(); q != nil {
 		s := q.State()
@@ -175,6 +193,9 @@ func (p *Peers) Greet(ctx context.Context, to peer.Target) (g rpc.Greeting, err 
 	ctx, cancel := context.WithTimeout(ctx, greetTimeout)
 	defer cancel()
 	own := p.Greeting()
+	if p.IsMemberAddress(to.Address) {
+		own.Member = to.Address
+	}
 	body, err := p.pool.Call(ctx, to, &wire.PeerRequest{Call: rpc.CallGreet, Body: rpc.Encode(own)})
 	if errors.Is(err, io.EOF) {
 		return g, fmt.Errorf("the connection was closed, as a client listener would; "+

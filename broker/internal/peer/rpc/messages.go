@@ -44,6 +44,8 @@ type Greeting struct {
 	Led       bool        `json:"Led"`     // that generation has a leader, or had one recently
 
 	Incarnation meta.UUID `json:"Incarnation,omitzero"` // Broker.Life of the running process; older brokers omit it
+	Brokers     int       `json:"Brokers,omitzero"`     // how many are registered in its cluster; older brokers omit it
+	Member      string    `json:"Member,omitzero"`      // the address that it calls, if a broker of its cluster is registered there
 
 	ClockSkew time.Duration `json:"-"` // how far Now is ahead of the receiver's clock; the receiver computes it
 }
