@@ -88,6 +88,8 @@
 //	E8  Whenever the power fails, data that Trim, Truncate or compaction removed stays removed, and the rest is intact.
 //	E9  Log.Stable and Log.Aborted together show a read_committed consumer exactly the committed records
 //	    (transactions.go), even after a start from the segments alone.
+//	E10 The bytes of a Span of committed records never change, even after its Release, because a socket refers to the
+//	    pages that sendfile has queued. Deletion leaves them intact, and a truncation works on a copy of the file.
 //
 // # Lock order
 //

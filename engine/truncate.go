@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/logstate"
 	"github.com/streambus/streambus/engine/internal/segment"
 )
@@ -60,7 +61,8 @@ type truncation struct {
 
 	emptied bool // no batch remains, so the checkpoint of the cut must save the producer state in recap.first
 
-	reopened *logSegment        // the same file, reopened to end at pos
+	reopened *logSegment        // the same file or its copy, reopened to end at pos
+	copied   bool               // reopened is a copy, which replaces the file once the truncation is durable
 	rebuilt  *logstate.State    // state rebuilt from the remaining batches; nil if the log's state was rolled back
 	removed  []*segment.Segment // removed from the log; unless all is set, the first is the truncated file
 }
@@ -120,7 +122,7 @@ func (c *truncation) reopen() error {
 	if err := c.unseal(); err != nil {
 		return l.e.vol.Classify(err)
 	}
-	seg, err := l.dir.Open(old.Base, l.opts().IndexIntervalBytes)
+	seg, err := c.openRemainder()
 	if err != nil {
 		return l.e.vol.Classify(err)
 	}
@@ -152,6 +154,25 @@ func (c *truncation) reopen() error {
 		c.reopened.initAge()
 	}
 	return nil
+}
+
+// openRemainder opens the file in which the log continues. Consumers may have been sent the removed records if they
+// were committed, and a socket still refers to their pages (E10). The log then continues in a copy of the bytes before
+// them. If no copy can be made, the file is truncated in place, because the replica could not recover otherwise.
+func (c *truncation) openRemainder() (*segment.Segment, error) {
+	l, old := c.l, c.segment.seg
+	if batch.Offset(l.replica.high.Load()) > c.end {
+		if err := old.Sync(); err != nil { // until the copy replaces it, the checkpoint refers to this file
+			return nil, err
+		}
+		seg, err := l.dir.CopyPrefix(old, c.pos, l.opts().IndexIntervalBytes)
+		if c.copied = err == nil; c.copied || disk.SyncFailed(err) {
+			return seg, err
+		}
+		l.e.o.Logger.Warn("cannot copy a segment before its truncation; a fetch response in flight may fail its checksum",
+			"path", old.Path, "err", err)
+	}
+	return l.dir.Open(old.Base, l.opts().IndexIntervalBytes)
 }
 
 // unseal removes the segment's seal. It checks first, because there is usually none and a directory sync takes half as
@@ -288,6 +309,11 @@ func (c *truncation) persist() error {
 
 // remove deletes the truncated bytes and files. It may be retried after an error.
 func (c *truncation) remove() error {
+	if c.copied {
+		if err := c.l.dir.InstallCopy(c.reopened.seg.Base); err != nil {
+			return err
+		}
+	}
 	if err := c.reopened.seg.Truncate(c.pos); err != nil {
 		return err
 	}

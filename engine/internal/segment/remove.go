@@ -103,10 +103,12 @@ func removeInSteps(d disk.FS, name string) error {
 	return d.Remove(name)
 }
 
+// truncateInSteps shortens a file to at most removeStep bytes. Each new size is a multiple of removeStep, and so of any
+// folio size: the kernel zeroes the rest of a folio that a truncation splits, even if a socket still refers to it (S9).
 func truncateInSteps(f disk.File) error {
 	size, err := f.Size()
 	for err == nil && size > removeStep {
-		size -= removeStep
+		size = (size - 1) / removeStep * removeStep
 		err = f.Truncate(size)
 	}
 	return err

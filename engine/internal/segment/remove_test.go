@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -137,5 +138,34 @@ func TestRemoveInSteps(t *testing.T) {
 	}
 	if err := remove(disk.OS{}, dir, 7); err != nil {
 		t.Error("nothing to remove:", err)
+	}
+}
+
+// shrinking is a file that records its truncations.
+type shrinking struct {
+	disk.File
+	size  int64
+	sizes []int64
+}
+
+func (f *shrinking) Size() (int64, error) { return f.size, nil }
+
+func (f *shrinking) Truncate(size int64) error {
+	f.sizes = append(f.sizes, size)
+	return nil
+}
+
+// A truncation inside a folio would zero bytes that a socket may still refer to (S9).
+func TestDeletionSplitsNoFolio(t *testing.T) {
+	for size, want := range map[int64][]int64{
+		removeStep:           nil,
+		removeStep + 1:       {removeStep},
+		3 * removeStep:       {2 * removeStep, removeStep},
+		3*removeStep + 12345: {3 * removeStep, 2 * removeStep, removeStep},
+	} {
+		f := &shrinking{size: size}
+		if err := truncateInSteps(f); err != nil || !slices.Equal(f.sizes, want) {
+			t.Errorf("a file of %d bytes was truncated to %v, want %v: %v", size, f.sizes, want, err)
+		}
 	}
 }

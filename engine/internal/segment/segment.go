@@ -37,6 +37,8 @@
 //	    checksum of the bytes that they omit (batch.PrefixSum), kept since the append; a sealed one by block
 //	    checksums. Seal verifies the prefix sum first. The snapshot and the checkpoint carry it across restarts.
 //	S8  OpenSealed returns the Aborted entries that Seal saw, or ErrUnsealed.
+//	S9  Deletion changes no byte in the page cache. A socket refers to the pages that sendfile has queued until the peer
+//	    has read them, long after the reader's Release.
 package segment
 
 import (
