@@ -1,0 +1,173 @@
+package placement
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+)
+
+// DefaultMaxUsage is the percentage of a disk that a plan may fill. The rest is for records that arrive meanwhile.
+const DefaultMaxUsage = 85
+
+// Broker is what the planner knows about a broker.
+type Broker struct {
+	ID          int32
+	Rack        string
+	Down        bool  // fenced or shutting down
+	Cordoned    bool  // it keeps its replicas, but gets no more
+	Exhausted   bool  // out of disk space or file descriptors
+	Total, Used int64 // bytes of its file system; a Total of 0 or less means unknown, and sets no limit
+}
+
+// Partition is a partition under a plan. The planner replaces the slice Replicas, and never modifies one.
+type Partition struct {
+	Topic    string
+	Index    int32
+	Bytes    int64   // of one replica
+	Before   []int32 // the brokers whose Used includes it
+	Replicas []int32 // the first is the preferred leader
+}
+
+// Load counts a broker's replicas, and those of them that are preferred leaders.
+type Load struct{ Replicas, Leaders int }
+
+// Options configure a Planner.
+type Options struct {
+	MaxUsage int    // percent; 0: DefaultMaxUsage
+	Seed     uint64 // breaks ties between brokers for new partitions
+}
+
+// Planner accumulates one plan. Each decision takes the earlier ones into account.
+type Planner struct {
+	brokers []*broker // by ID
+	byID    map[int32]*broker
+	rng     *rand.Rand
+}
+
+// broker is a Broker under the plan so far.
+type broker struct {
+	Broker
+	all      Load
+	topics   map[string]Load
+	limit    int64 // bytes
+	incoming int64 // bytes to be copied to it
+	receives int   // replicas to be copied to it
+	after    int64 // bytes in use when the plan is complete
+}
+
+// New returns a Planner for brokers without replicas. Add tells it about the existing ones.
+func New(brokers []Broker, o Options) *Planner {
+	p := &Planner{byID: map[int32]*broker{}, rng: rand.New(rand.NewPCG(o.Seed, 0))}
+	for _, b := range brokers {
+		p.byID[b.ID] = &broker{Broker: b, topics: map[string]Load{}, after: b.Used, limit: Limit(b.Total, o.MaxUsage)}
+		p.brokers = append(p.brokers, p.byID[b.ID])
+	}
+	slices.SortFunc(p.brokers, func(a, b *broker) int { return cmp.Compare(a.ID, b.ID) })
+	return p
+}
+
+// Limit returns how many bytes of a file system a plan may fill. maxUsage is as in Options.
+func Limit(total int64, maxUsage int) int64 {
+	return total / 100 * int64(cmp.Or(maxUsage, DefaultMaxUsage))
+}
+
+// Add records an existing partition. If its Replicas differ from Before, it is being reassigned.
+func (p *Planner) Add(part Partition) {
+	for _, id := range part.Before {
+		p.broker(id).after -= part.Bytes
+	}
+	p.count(&part, 1)
+}
+
+// SetLoad replaces a broker's totals, so that a caller that knows them need Add only the topics that it changes.
+func (p *Planner) SetLoad(id int32, l Load) { p.broker(id).all = l }
+
+// broker returns a broker by its ID. An unknown one counts as down and cordoned.
+func (p *Planner) broker(id int32) *broker {
+	if p.byID[id] == nil {
+		p.byID[id] = &broker{Broker: Broker{ID: id, Down: true, Cordoned: true}, topics: map[string]Load{}}
+	}
+	return p.byID[id]
+}
+
+// count adds a partition's replicas to their brokers, or subtracts them if sign is -1.
+func (p *Planner) count(part *Partition, sign int) {
+	for n, id := range part.Replicas {
+		b := p.broker(id)
+		topic := b.topics[part.Topic]
+		topic.Replicas += sign
+		b.all.Replicas += sign
+		if n == 0 {
+			topic.Leaders += sign
+			b.all.Leaders += sign
+		}
+		b.topics[part.Topic] = topic
+		b.after += int64(sign) * part.Bytes
+		if !slices.Contains(part.Before, id) {
+			b.incoming += int64(sign) * part.Bytes
+			b.receives += sign
+		}
+	}
+}
+
+// assign gives a partition, which has been counted, other replicas.
+func (p *Planner) assign(part *Partition, replicas []int32) {
+	p.count(part, -1)
+	part.Replicas = replicas
+	p.count(part, 1)
+}
+
+// fits reports whether the broker has room for a replica that the plan does not give it yet (P3).
+func (b *broker) fits(part *Partition) bool {
+	switch {
+	case b.Total <= 0:
+		return true
+	case slices.Contains(part.Before, b.ID):
+		return b.after+part.Bytes <= b.limit
+	}
+	return b.Used+b.incoming+part.Bytes <= b.limit
+}
+
+// inRack counts the replicas in a rack.
+func (p *Planner) inRack(replicas []int32, rack string) (n int) {
+	for _, id := range replicas {
+		if p.broker(id).Rack == rack {
+			n++
+		}
+	}
+	return n
+}
+
+// Usage is the effect of a plan on a broker's disk, in bytes.
+type Usage struct {
+	Broker               int32
+	Total, Before, After int64
+	Incoming             int64 // to be copied to it
+	Lacks                int64 // by how much that would exceed the limit
+}
+
+// Usage returns the effect of the plan on each broker, in the order of their IDs.
+func (p *Planner) Usage() (all []Usage) {
+	for _, b := range p.brokers {
+		u := Usage{Broker: b.ID, Total: b.Total, Before: b.Used, After: b.after, Incoming: b.incoming}
+		if b.Total > 0 && b.receives > 0 {
+			u.Lacks = max(b.Used+b.incoming-b.limit, 0)
+		}
+		all = append(all, u)
+	}
+	return all
+}
+
+// Shortfalls returns the brokers that lack room for the replicas that the plan gives them (P3).
+func (p *Planner) Shortfalls() []Usage {
+	return slices.DeleteFunc(p.Usage(), func(u Usage) bool { return u.Lacks == 0 })
+}
+
+// WithLeader returns the replicas with one of them as the preferred leader.
+func WithLeader(replicas []int32, leader int32) []int32 {
+	return append([]int32{leader}, without(replicas, leader)...)
+}
+
+func without(replicas []int32, id int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(replicas), func(b int32) bool { return b == id })
+}
