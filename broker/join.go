@@ -108,6 +108,7 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 		Node: o.node(), Rack: c.Value("broker.rack").Raw, Listener: o.listener.Name, Store: store, Servers: c.Servers(),
 		Dialer:   o.calls.Dialer,
 		Shares:   o.serveShares,
+		Cordoned: len(c.Value(meta.CordonSetting).Items) > 0,
 		Election: millis(c, "controller.quorum.election.timeout.ms"), Session: millis(c, "broker.session.timeout.ms"),
 		Rebalance: rebalanceInterval(c), Logger: o.logger,
 		Rules: control.Rules{
@@ -170,11 +171,13 @@ func rebalanceInterval(c *config.Config) time.Duration {
 	return time.Duration(c.Long("leader.imbalance.check.interval.seconds")) * time.Second
 }
 
-// outOfSyncReplicas counts a broker's replicas that have a leader and are not in the ISR.
+// outOfSyncReplicas counts a broker's replicas that have a leader and are not in the ISR. One that a reassignment is
+// adding does not count: the partition is as redundant without it as it was, and copying it may take hours.
 func outOfSyncReplicas(i *meta.Image, node int32) (n int) {
 	for t := range i.Topics.Values() {
 		for _, at := range t.Replicas {
-			if at.Leader != meta.NoBroker && slices.Contains(at.Brokers, node) && !slices.Contains(at.ISR, node) {
+			if at.Leader != meta.NoBroker && slices.Contains(at.Brokers, node) && !slices.Contains(at.ISR, node) &&
+				!slices.Contains(at.Adding, node) {
 				n++
 			}
 		}

@@ -86,7 +86,7 @@ func (o *membership) authorizer(store *meta.Store) *api.Authorizer {
 func (o *membership) member() topics.Cluster {
 	return topics.Cluster{
 		Node: o.node(), Lag: millis(o.config, "replica.lag.time.max.ms"),
-		ProposeISR: o.cluster.Lifecycle.ProposeISR,
+		ProposeISR: o.cluster.Lifecycle.ProposeISR, Exhausted: o.cluster.Controller.Exhausted,
 		StartFetching: func(p *partition.Partition, of topics.FetchTarget) {
 			o.followers.Start(p, of.Partition, of.Leader, of.Rebuild)
 		},

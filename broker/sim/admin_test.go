@@ -80,7 +80,7 @@ func (w *world) ensureTopic() {
 
 // newTopic returns the metadata changes that create the topic with a new ID.
 func (w *world) newTopic(i *meta.Image) ([]meta.Change, error) {
-	placed, err := control.Place(i, nil, w.limits.partitions, 3, w.rng.Uint64())
+	placed, err := w.rules().Place(i, &meta.Topic{}, w.limits.partitions, 3, w.rng.Uint64())
 	return meta.NewTopic(meta.NewUUID(), "t", nil, placed...), err
 }
 

@@ -308,12 +308,12 @@ func (w *world) bootstrap(on ...int32) {
 			}
 			return meta.NewTopic(w.topic, "t", nil, placed...), nil
 		}
-		placed, err := control.Place(i, nil, w.limits.partitions, w.limits.replicas, w.rng.Uint64())
+		placed, err := w.rules().Place(i, &meta.Topic{}, w.limits.partitions, w.limits.replicas, w.rng.Uint64())
 		return meta.NewTopic(w.topic, "t", nil, placed...), err
 	})
 	if w.txns != nil {
 		p.command(func(i *meta.Image) ([]meta.Change, error) {
-			placed, err := control.Place(i, nil, 2, 3, w.rng.Uint64())
+			placed, err := w.rules().Place(i, &meta.Topic{}, 2, 3, w.rng.Uint64())
 			return meta.NewTopic(w.txns.topic, "state", nil, placed...), err
 		})
 	}

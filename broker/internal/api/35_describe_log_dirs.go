@@ -24,6 +24,7 @@ func describeLogDirs(r *request) (listen.Pending, error) {
 	}
 	out := wire.DescribeLogDirsResponseResult{LogDir: r.s.Disk.Dir}
 	out.TotalBytes, out.UsableBytes = r.s.Disk.Usage()
+	out.IsCordoned = r.s.Cluster != nil && r.s.Store.Image().Cordoned(r.s.NodeID)
 	out.ErrorCode = r.s.codeOf(r.s.Disk.Err())
 	if req.Topics == nil {
 		for _, t := range r.s.Topics.All() {

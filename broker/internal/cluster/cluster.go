@@ -21,6 +21,7 @@ import (
 type Options struct {
 	Node       int32
 	Rack       string
+	Cordoned   bool // by the static configuration
 	Endpoints  []meta.Endpoint
 	Listener   string      // the inter-broker listener, one of Endpoints
 	Store      *meta.Store // from meta.OpenMember
@@ -89,6 +90,7 @@ func New(o Options) *Cluster {
 	c.Detector = peers.NewDetector(c.Peers, func(id int32) { c.Controller.Exited(id) })
 	c.Lifecycle = lifecycle.New(lifecycle.Options{
 		Peers: c.Peers, Store: o.Store, Rules: o.Rules, Partitions: o.Partitions, Rack: o.Rack, Endpoints: o.Endpoints,
+		Cordoned: o.Cordoned,
 		Listener: o.Listener, Servers: o.Servers, Election: o.Election, Session: o.Session, Flushing: o.Flushing,
 		Exhausted: o.Exhausted, OnIsolated: o.OnIsolated, Logger: o.Logger,
 	})

@@ -136,8 +136,8 @@ func (r Rules) setState(i *meta.Image, id int32, fenced, leaving bool) []meta.Ch
 }
 
 // Unregister removes a broker that is gone for good. Topics for which want returns a factor gain replicas automatically
-// (Widen), so a drained broker may have some again; it loses those if all other replicas are in sync. Errors:
-// ErrNotRegistered, ErrAlive, ErrHasReplicas.
+// (Widen), so the broker may have some again; it loses those if all other replicas are in sync. Its cordon ends, since a
+// new broker may take its ID. Errors: ErrNotRegistered, ErrAlive, ErrHasReplicas.
 func (r Rules) Unregister(i *meta.Image, id int32, want func(*meta.Topic) int) ([]meta.Change, error) {
 	b := i.Registered[id]
 	if b == nil {
@@ -162,5 +162,5 @@ func (r Rules) Unregister(i *meta.Image, id int32, want func(*meta.Topic) int) (
 			c.set(t, int32(p), at)
 		}
 	}
-	return append(c.changes(), meta.RemoveBroker(id)), nil
+	return slices.Concat(c.changes(), i.Uncordon(id), []meta.Change{meta.RemoveBroker(id)}), nil
 }

@@ -399,7 +399,7 @@ func TestForgetAfterWiden(t *testing.T) {
 
 func TestPlaceSpreads(t *testing.T) {
 	c := newCluster(t, 4)
-	placed, err := Place(c.image, nil, 400, 2, 7)
+	placed, err := c.rules.Place(c.image, &meta.Topic{}, 400, 2, 7)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -421,11 +421,11 @@ func TestPlaceSpreads(t *testing.T) {
 			t.Errorf("broker %d has %d of 800 replicas", id+1, n)
 		}
 	}
-	if _, err := Place(c.image, nil, 1, 5, 7); !errors.Is(err, ErrFactor) {
+	if _, err := c.rules.Place(c.image, &meta.Topic{}, 1, 5, 7); !errors.Is(err, ErrFactor) {
 		t.Error(err)
 	}
 	c.fence(4)
-	if placed, _ := Place(c.image, nil, 1, 4, 7); placed[0].Leader == 4 || len(placed[0].ISR) != 3 {
+	if placed, _ := c.rules.Place(c.image, &meta.Topic{}, 1, 4, 7); placed[0].Leader == 4 || len(placed[0].ISR) != 3 {
 		t.Errorf("%+v", placed[0])
 	}
 }
@@ -436,7 +436,7 @@ func TestPlaceDuringShutdown(t *testing.T) {
 	changes, _, err := c.rules.Leave(c.image, 2, c.image.Registered[2].Epoch)
 	c.do(changes, err)
 	for factor := 2; factor <= 3; factor++ {
-		placed, err := Place(c.image, nil, 6, factor, 7)
+		placed, err := c.rules.Place(c.image, &meta.Topic{}, 6, factor, 7)
 		if err != nil {
 			t.Fatalf("factor %d: %v", factor, err)
 		}
@@ -451,7 +451,7 @@ func TestPlaceDuringShutdown(t *testing.T) {
 // TestPlaceSpreadsEachTopic: a new broker gets its share of a new or growing topic, not all of it.
 func TestPlaceSpreadsEachTopic(t *testing.T) {
 	c := newCluster(t, 3)
-	placed, err := Place(c.image, nil, 90, 3, 7)
+	placed, err := c.rules.Place(c.image, &meta.Topic{}, 90, 3, 7)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -476,12 +476,12 @@ func TestPlaceSpreadsEachTopic(t *testing.T) {
 			}
 		}
 	}
-	if placed, err = Place(c.image, nil, 8, 3, 7); err != nil {
+	if placed, err = c.rules.Place(c.image, &meta.Topic{}, 8, 3, 7); err != nil {
 		t.Fatal(err)
 	}
 	spread("a new topic", placed, 0)
 	c.do(meta.NewTopic(meta.UUID{3}, "new", nil, placed...), nil)
-	if placed, err = Place(c.image, c.image.ByID.Get(meta.UUID{3}), 8, 3, 7); err != nil {
+	if placed, err = c.rules.Place(c.image, c.image.ByID.Get(meta.UUID{3}), 8, 3, 7); err != nil {
 		t.Fatal(err)
 	}
 	spread("one that grows", placed, 8)

@@ -14,7 +14,7 @@
 //	links.go       routing around a cut link between two brokers
 //	force.go       a forced new quorum
 //	tiers.go       commits of the pointers of tiered partitions
-//	place.go       replica placement
+//	place.go       replica placement, by the rules of package placement
 //	alive.go       Alive: broker sessions
 //	damper.go      Damper: a flapping broker stays fenced
 //	voters.go      Electorate: the quorum's voters

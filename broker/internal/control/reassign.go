@@ -25,8 +25,9 @@ var (
 // MaxTransfers bounds the partitions whose leadership moves in one step, since their producers pause meanwhile.
 const MaxTransfers = 250
 
-// CheckReplicas validates a replica assignment. Errors: ErrAssignment.
-func CheckReplicas(i *meta.Image, brokers []int32) error {
+// CheckReplicas validates the replica assignment of a partition that is now on the brokers current, if it exists.
+// Errors: ErrAssignment.
+func CheckReplicas(i *meta.Image, brokers []int32, current ...int32) error {
 	if len(brokers) == 0 || len(brokers) > meta.MaxReplicas {
 		return fmt.Errorf("%w: %d replicas; there must be from 1 to %d", ErrAssignment, len(brokers), meta.MaxReplicas)
 	}
@@ -36,6 +37,8 @@ func CheckReplicas(i *meta.Image, brokers []int32) error {
 			return fmt.Errorf("%w: broker %d is named twice", ErrAssignment, b)
 		case i.Registered[b] == nil:
 			return fmt.Errorf("%w: there is no broker %d", ErrAssignment, b)
+		case i.Cordoned(b) && !slices.Contains(current, b):
+			return fmt.Errorf("%w: broker %d is cordoned; `streambus cluster uncordon %[2]d` lets it take replicas", ErrAssignment, b)
 		}
 	}
 	return nil
@@ -55,7 +58,7 @@ func (r Rules) Reassign(i *meta.Image, t *meta.Topic, partition int32, brokers [
 			return nil, fmt.Errorf("%w: none of the original replicas of %s-%d is in sync any more", ErrAssignment, t.Name, partition)
 		}
 		brokers = original
-	} else if err := CheckReplicas(i, brokers); err != nil {
+	} else if err := CheckReplicas(i, brokers, at.Brokers...); err != nil {
 		return nil, err
 	}
 	abandoned := minus(at.Adding, brokers)

@@ -32,6 +32,8 @@ type Candidate struct {
 	Rack   string
 	Down   bool // fenced or shutting down
 	Dead   bool // down for longer than a restart takes
+
+	Cordoned bool // it is about to leave, so it votes only if no other broker can
 }
 
 // Electorate is what the choice of voters depends on.
@@ -42,8 +44,8 @@ type Electorate struct {
 }
 
 // Voters returns the next set of voters, sorted. It grows the quorum from one voter to three, replaces voters that are
-// dead, unregistered or have a new disk, and spreads the votes over as many racks as possible. A voter keeps its vote
-// until a caught-up learner can take it.
+// dead, cordoned, unregistered or have a new disk, and spreads the votes over as many racks as possible. A voter keeps
+// its vote until a caught-up learner can take it.
 func (e Electorate) Voters() []quorum.Member {
 	current := e.current()
 	want := slices.DeleteFunc(slices.Clone(current), func(m quorum.Member) bool { return e.broker(m) == nil })
@@ -71,7 +73,7 @@ func (e Electorate) Voters() []quorum.Member {
 	return want
 }
 
-// improve makes at most one swap: of a dead voter, or else of one whose rack has another voter.
+// improve makes at most one swap: of a dead voter, or else of a cordoned one, or else of one whose rack has another voter.
 func (e Electorate) improve(voters []quorum.Member) []quorum.Member {
 	if at := slices.IndexFunc(voters, func(m quorum.Member) bool { return e.broker(m).Dead && m != e.Leader }); at >= 0 {
 		rest := withoutMember(voters, voters[at])
@@ -80,7 +82,14 @@ func (e Electorate) improve(voters []quorum.Member) []quorum.Member {
 		}
 		return voters
 	}
-	if m := e.bestLearner(voters, 0, true); m != 0 {
+	if at := slices.IndexFunc(voters, func(m quorum.Member) bool { return e.broker(m).Cordoned }); at >= 0 {
+		rest := withoutMember(voters, voters[at])
+		if m := e.bestLearner(rest, 0, true); m != 0 && !e.broker(m).Cordoned {
+			return append(rest, m)
+		}
+		return voters
+	}
+	if m := e.bestLearner(voters, 0, true); m != 0 && !e.broker(m).Cordoned {
 		grown := append(slices.Clone(voters), m)
 		if swapped := withoutMember(grown, e.leastNeeded(grown, m)); e.racks(swapped) > e.racks(voters) {
 			return swapped
@@ -112,6 +121,8 @@ func (e Electorate) Promote(id int32, m quorum.Member) (voters []quorum.Member, 
 	case len(current) < quorumSize:
 		return nil, 0, fmt.Errorf("%w: the quorum has one voter until three brokers run, and then grows by itself; "+
 			"to move the vote, remove the current voter", ErrVoterChange)
+	case b.Cordoned:
+		return nil, 0, fmt.Errorf("%w: broker %d is cordoned; run `streambus cluster uncordon %[2]d` first", ErrVoterChange, id)
 	case b.Down || !e.caughtUp(m):
 		return nil, 0, fmt.Errorf("%w: broker %d is down or has not caught up with the metadata log", ErrVoterChange, id)
 	}
@@ -133,7 +144,7 @@ func (e Electorate) Demote(id int32, m, preferred quorum.Member) (voters []quoru
 	others := e
 	others.Brokers = slices.DeleteFunc(slices.Clone(e.Brokers), func(b Candidate) bool { return b.Member == m })
 	successor := others.bestLearner(voters, preferred, true)
-	if successor == 0 {
+	if successor == 0 || e.broker(successor).Cordoned {
 		return nil, fmt.Errorf("%w: no other running broker can take the vote of broker %d; start another broker first", ErrVoterChange, id)
 	}
 	voters = append(voters, successor)
@@ -190,15 +201,19 @@ func (e Electorate) racks(members []quorum.Member) int {
 	return len(racks)
 }
 
-// bestLearner returns the caught-up broker that adds most racks to the voters, or 0. With upOnly it skips fenced brokers;
-// without, a new cluster gets its three voters while they are still starting.
+// bestLearner returns the caught-up broker that adds most racks to the voters, a cordoned one last, or 0. With upOnly it
+// skips fenced brokers; without, a new cluster gets its three voters while they are still starting.
 func (e Electorate) bestLearner(voters []quorum.Member, preferred quorum.Member, upOnly bool) (best quorum.Member) {
 	most := 0
 	for _, b := range e.Brokers {
 		if slices.Contains(voters, b.Member) || !e.caughtUp(b.Member) || upOnly && b.Down {
 			continue
 		}
-		if n := e.racks(append(slices.Clone(voters), b.Member)); n > most || n == most && b.Member == preferred {
+		n := 1
+		if !b.Cordoned {
+			n += e.racks(append(slices.Clone(voters), b.Member))
+		}
+		if n > most || n == most && b.Member == preferred {
 			best, most = b.Member, n
 		}
 	}
@@ -206,7 +221,8 @@ func (e Electorate) bestLearner(voters []quorum.Member, preferred quorum.Member,
 }
 
 // leastNeeded returns the voter, other than keep, whose removal costs least: one that is unregistered, then one that does
-// not respond, then one whose rack has another voter, then a follower, then the last in order of preference.
+// not respond, then a cordoned one, then one whose rack has another voter, then a follower, then the last in order of
+// preference.
 func (e Electorate) leastNeeded(voters []quorum.Member, keep quorum.Member) quorum.Member {
 	count := func(b bool) int {
 		if b {
@@ -216,7 +232,8 @@ func (e Electorate) leastNeeded(voters []quorum.Member, keep quorum.Member) quor
 	}
 	cost := func(m quorum.Member) []int {
 		return []int{
-			count(m == keep), count(e.broker(m) != nil), count(e.caughtUp(m)), -e.racks(withoutMember(voters, m)), count(m == e.Leader),
+			count(m == keep), count(e.broker(m) != nil), count(e.caughtUp(m)), count(e.broker(m) != nil && !e.broker(m).Cordoned),
+			-e.racks(withoutMember(voters, m)), count(m == e.Leader),
 			-slices.IndexFunc(e.Brokers, func(b Candidate) bool { return b.Member == m }),
 		}
 	}

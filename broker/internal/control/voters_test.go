@@ -11,11 +11,13 @@ import (
 )
 
 // electorate parses brokers such as "1a* 2b 3c-". The number is the ID and the Raft member, and a letter the rack. Flags:
-// * votes, - is down, x is dead, ~ lags, ? is not registered, + is not in the quorum yet. The first one leads.
+// * votes, - is down, x is dead, ~ lags, ? is not registered, + is not in the quorum yet, # is cordoned. The first
+// one leads.
 func electorate(text string) (e Electorate) {
 	for _, word := range strings.Fields(text) {
 		has := func(flags string) bool { return strings.ContainsAny(word, flags) }
-		b := Candidate{ID: int32(word[0] - '0'), Rack: strings.Trim(word[1:], "*-x~?+"), Down: has("-x"), Dead: has("x")}
+		b := Candidate{ID: int32(word[0] - '0'), Rack: strings.Trim(word[1:], "*-x~?+#"), Down: has("-x"), Dead: has("x"),
+			Cordoned: has("#")}
 		b.Member = quorum.Member(b.ID)
 		p := quorum.Progress{Member: b.Member, Learner: !has("*"), Match: 500, Active: !has("-x?")}
 		if has("~") {
@@ -55,6 +57,11 @@ func TestVoters(t *testing.T) {
 		{"and not away from the leader", "2a* 1a* 3b* 5c", "[2 3 5] [1]"},
 		{"one at a time", "1a* 2a* 3a* 4b 5c", "[1 2 4] [3 5]"},
 		{"not to a broker that is down", "1a* 2a* 3b* 5c-", "[1 2 3] [5]"},
+		{"a cordoned voter is replaced", "1*# 2* 3* 4# 5", "[2 3 5] [1 4]"},
+		{"even at the cost of a rack", "1a* 2b* 3c*# 4a", "[1 2 4] [3]"},
+		{"and does not get the vote back", "1a* 2b* 3c# 4a*", "[1 2 4] [3]"},
+		{"unless a voter is dead", "1* 2* 3# 4*x", "[1 2 3] [4]"},
+		{"or no other broker is left", "1* 2* 3*# 4#", "[1 2 3] [4]"},
 		{"two racks cannot do better", "1a* 2a* 3b* 4b", "[1 2 3] [4]"},
 	} {
 		e := electorate(c.brokers)

@@ -17,6 +17,8 @@ type clusterBackend struct {
 	store   *meta.Store
 	live    *config.Live
 	notices *notices
+
+	exhausted func(broker int32) bool // as in control.Rules
 }
 
 // create assigns replicas and records the topic. It fails unless this broker is the active controller.
@@ -25,7 +27,7 @@ func (b *clusterBackend) create(ctx context.Context, s Spec) (*Topic, error) {
 		if s.Assigned != nil {
 			return assigned(i, 0, s.Assigned), nil
 		}
-		return control.Place(i, nil, s.Partitions, b.factor(i, s), rand.Uint64())
+		return b.place(i, &meta.Topic{Name: s.Name, Settings: s.Settings}, s.Partitions, b.factor(i, s))
 	})
 	if err != nil {
 		return nil, err
@@ -38,6 +40,12 @@ func (b *clusterBackend) create(ctx context.Context, s Spec) (*Topic, error) {
 		return topic, nil
 	}
 	return nil, fmt.Errorf("%w: %q was deleted immediately after its creation", ErrNoTopic, s.Name)
+}
+
+// place assigns replicas to new partitions of a topic.
+func (b *clusterBackend) place(i *meta.Image, of *meta.Topic, partitions, factor int) ([]meta.Placement, error) {
+	rules := control.Rules{MinISR: func(t *meta.Topic) int { return MinISR(b.live.View(), t) }, Exhausted: b.exhausted}
+	return rules.Place(i, of, partitions, factor, rand.Uint64())
 }
 
 // factor returns a new topic's replication factor. For internal topics it is capped at the number of usable brokers.
@@ -68,7 +76,7 @@ func (b *clusterBackend) grow(ctx context.Context, old *Topic, total int, assign
 			return assigned(i, old.Partitions, assignments), nil
 		}
 		factor := len(now.Replicas[0].Brokers) - len(now.Replicas[0].Removing) // the target, during a reassignment
-		return control.Place(i, now, total-old.Partitions, factor, rand.Uint64())
+		return b.place(i, now, total-old.Partitions, factor)
 	})
 	if err != nil {
 		return nil, err
@@ -106,6 +114,6 @@ func (b *clusterBackend) replicas(s Spec) (int, error) {
 	}
 	i := b.store.Image()
 	n := b.factor(i, s)
-	_, err := control.Place(i, nil, 1, n, 0)
+	_, err := b.place(i, &meta.Topic{Name: s.Name, Settings: s.Settings}, 1, n)
 	return n, err
 }

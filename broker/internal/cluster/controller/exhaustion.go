@@ -12,6 +12,9 @@ type exhaustion struct {
 	reported map[int32]time.Time
 }
 
+// Exhausted reports whether a broker has told this controller that it is out of disk space or file descriptors.
+func (c *Controller) Exhausted(broker int32) bool { return c.exhaustion.has(broker) }
+
 // report records that a broker is exhausted now, and returns whether that is news.
 func (e *exhaustion) report(broker int32) (first bool) {
 	first = !e.has(broker)

@@ -90,9 +90,10 @@ func (c *Controller) electorate(ctx context.Context) (e control.Electorate, err 
 		return e, err
 	}
 	e.Leader = c.peers.Member
-	for _, b := range c.o.Store.Image().Registered {
+	i := c.o.Store.Image()
+	for _, b := range i.Registered {
 		e.Brokers = append(e.Brokers, control.Candidate{
-			ID: b.ID, Member: peer.MemberOf(b.Directory), Rack: b.Rack,
+			ID: b.ID, Member: peer.MemberOf(b.Directory), Rack: b.Rack, Cordoned: i.Cordoned(b.ID),
 			Down: b.Fenced || b.ShuttingDown, Dead: c.sessions.fencedFor(b.ID) > deadAfterSessions*c.o.Session,
 		})
 	}

@@ -38,6 +38,7 @@ type Options struct {
 	Rules      control.Rules
 	Partitions Partitions
 	Rack       string
+	Cordoned   bool // by the static configuration
 	Endpoints  []meta.Endpoint
 	Listener   string   // the inter-broker listener, one of Endpoints
 	Servers    []string // controller.quorum.bootstrap.servers

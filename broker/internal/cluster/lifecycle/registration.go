@@ -31,6 +31,9 @@ func (l *Lifecycle) Register(ctx context.Context) error {
 		b.Features[f.Name] = meta.Range{Min: f.Min, Max: f.Max}
 	}
 	b.Features[meta.SchemaRegistry] = meta.Range{Max: 1}
+	if l.o.Cordoned {
+		b.Features[meta.CordonedByConfig] = meta.Range{Max: 1}
+	}
 	var duplicate duplicateID
 	for {
 		var r rpc.MetadataIndex
