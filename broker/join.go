@@ -111,13 +111,18 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 		Cordoned: len(c.Value(meta.CordonSetting).Items) > 0,
 		Election: millis(c, "controller.quorum.election.timeout.ms"), Session: millis(c, "broker.session.timeout.ms"),
 		Rebalance: rebalanceInterval(c), Logger: o.logger,
-		Rules: control.Rules{
-			MinISR:  func(t *meta.Topic) int { return topics.MinISR(live.View(), t) },
-			Unclean: func(t *meta.Topic) bool { return topics.AllowsUncleanElection(live.View(), t) },
-		},
+		Rules: electionRules(live), Logs: o.logs,
 		Factor:     func(t *meta.Topic) int { return topics.InternalReplicationFactor(live.View(), t) },
 		Observe:    o.serveObserve,
 		Partitions: o, Serve: o.serveForwarded, CreateTopic: o.createTopic, Await: o.await, Schemas: o.serveSchemas,
+	}
+}
+
+// electionRules returns the controller's rules under some broker settings.
+func electionRules(live *config.Live) control.Rules {
+	return control.Rules{
+		MinISR:  func(t *meta.Topic) int { return topics.MinISR(live.View(), t) },
+		Unclean: func(t *meta.Topic) bool { return topics.AllowsUncleanElection(live.View(), t) },
 	}
 }
 
@@ -132,6 +137,8 @@ func (o *membership) followerOptions(store *meta.Store, live *config.Live, buffe
 			Rate: func(at control.Partition) int64 {
 				return throttleRate(live.View(), store.Image().ByID.Get(at.Topic), node, at.Index)
 			},
+			Protects: func(at control.Partition) bool { return electionRules(live).ProtectsCommitted(store.Image(), at) },
+			Object:   o.cluster.Lifecycle.Object,
 		},
 		Dialer: o.calls.Dialer,
 		Target: func(id int32) peer.Target { return peer.TargetOf(store.Image().Registered[id]) },

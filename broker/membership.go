@@ -135,6 +135,14 @@ func (o *membership) PrepareTransfer(ctx context.Context, all []control.Term) []
 	return o.topics.PrepareTransfer(ctx, all)
 }
 
+// logs describes the local replicas for an election, if the topics are open.
+func (o *membership) logs(all []control.Term) map[control.Term]control.Log {
+	if o.handlers.Load() == nil {
+		return nil
+	}
+	return o.topics.Logs(all)
+}
+
 // Writable implements lifecycle.Partitions.
 func (o *membership) Writable(p control.Partition) bool {
 	return o.handlers.Load() != nil && o.topics.Writable(p)

@@ -60,6 +60,7 @@
 //	                  RestartWith also adopts the leader's ProducerSnapshot
 //	SetHighWatermark  bounds retention, compaction and snapshots. The high watermark is checkpointed, and
 //	                  HighWatermark is a lower bound after a restart (watermarks.go)
+//	                  Suspect says that recovery may have discarded acknowledged records (suspect.go)
 //	SetLeader         enables retention, which only a leader applies; a follower copies the leader's start (Trim)
 //	SetUploaded       bounds retention and compaction of a tiered log (tiered.go)
 //	BeginInitialSync  starts the initial sync of an empty replica, which could miss tombstones permanently if

@@ -118,6 +118,7 @@ func (e *Engine) start(ctx context.Context) error {
 	}
 	e.catalog = newCatalog(r)
 	e.watermarks.load()
+	e.watermarks.findSuspects(r)
 	e.summary = Summary{Logs: len(r.Logs), Frames: r.Frames, Clean: r.Clean, Torn: r.Torn}
 	e.writeBehind = newWriteBehind(e.o.CacheBytes)
 	if err := e.openCaches(); err != nil {

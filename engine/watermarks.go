@@ -25,6 +25,8 @@ type watermarks struct {
 	e       *Engine
 	loaded  map[uint64]watermark.Entry // by log id; read-only after load
 	written []watermark.Entry          // the file's content; owned by run, and then by Close
+
+	suspects suspects
 }
 
 func (w *watermarks) file() string { return path.Join(w.e.o.Dir, logdir.WatermarkFile) }
@@ -41,7 +43,11 @@ func (w *watermarks) load() {
 	}
 	w.loaded = make(map[uint64]watermark.Entry, len(w.written))
 	for _, entry := range w.written {
-		w.loaded[entry.Log] = entry
+		if entry.Log&watermark.Suspect != 0 {
+			w.suspects.add(entry.Log &^ watermark.Suspect)
+		} else {
+			w.loaded[entry.Log] = entry
+		}
 	}
 }
 
@@ -49,6 +55,7 @@ func (w *watermarks) load() {
 // before they were deleted.
 func (w *watermarks) restore(l *Log) {
 	if !l.replica.replicated {
+		w.suspects.clear(l.id) // no other replica could confirm it
 		return
 	}
 	high := l.core.Start
@@ -93,16 +100,23 @@ func (w *watermarks) collect() []watermark.Entry {
 	c.mu.Lock()
 	maps.DeleteFunc(entries, func(id uint64, _ watermark.Entry) bool { _, exists := c.known[id]; return !exists })
 	c.mu.Unlock()
+	replicated := len(w.written) > 0
 	for _, l := range c.open() {
 		delete(entries, l.id)
 		if !l.replica.replicated {
 			continue
 		}
+		replicated = true
 		l.mu.Lock()
 		if entry, ok := watermark.Of(l.id, l.replica.ceiling(&l.core), &l.state.Epochs); ok {
 			entries[l.id] = entry
 		}
 		l.mu.Unlock()
 	}
-	return slices.SortedFunc(maps.Values(entries), func(a, b watermark.Entry) int { return cmp.Compare(a.Log, b.Log) })
+	all := slices.Collect(maps.Values(entries))
+	if replicated {
+		all = append(all, w.suspectEntries()...)
+	}
+	slices.SortFunc(all, func(a, b watermark.Entry) int { return cmp.Compare(a.Log, b.Log) })
+	return all
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"math/rand/v2"
 	"testing"
 	"testing/synctest"
@@ -44,6 +45,33 @@ func TestHighWatermarkSurvivesARestart(t *testing.T) {
 	must(t, disk.ReplaceFile(mem, "/d/checkpoint.hwm", []byte("garbage")))
 	if high := restoredHigh(t, mem); high != 0 {
 		t.Errorf("high watermark %d from a corrupt checkpoint, want 0", high)
+	}
+}
+
+// A log that comes back shorter than its high watermark is suspect in every run, until a role clears that.
+func TestShortLogIsSuspect(t *testing.T) {
+	mem := disk.NewMem()
+	e := mustOpen(t, smallOptions(mem, "/d"))
+	l := committedLog(t, e)
+	old := mem.Crash(rand.New(rand.NewPCG(1, 1)), 0)
+	must(t, received(6)(e, l))
+	ReplicaOf(l).SetHighWatermark(8)
+	must(t, e.Close())
+	checkpoint, err := disk.ReadFile(mem, "/d/checkpoint.hwm", 1<<20)
+	must(t, errors.Join(err, disk.ReplaceFile(old, "/d/checkpoint.hwm", checkpoint)))
+	for run, x := range []struct {
+		fs             disk.FS
+		suspect, clear bool
+	}{{mem, false, false}, {old, true, false}, {old, true, true}, {old, false, false}} {
+		e := mustOpen(t, smallOptions(x.fs, "/d"))
+		r := ReplicaOf(mustLog(t, e, "t-0", replicated()))
+		if r.Suspect() != x.suspect {
+			t.Errorf("run %d: suspect is %t", run, !x.suspect)
+		}
+		if x.clear {
+			r.ClearSuspect()
+		}
+		must(t, e.Close())
 	}
 }
 

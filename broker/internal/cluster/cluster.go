@@ -51,6 +51,8 @@ type Options struct {
 	OnIsolated func()                                                 // see lifecycle.Options
 	Await      func(ctx context.Context, index uint64) error          // returns when the local topics reflect a metadata entry
 	Now        func() time.Time                                       // the wall clock, which other brokers compare with theirs
+	// Logs describes the local replicas that can take part in an election.
+	Logs func(all []control.Term) map[control.Term]control.Log
 }
 
 // Cluster is this broker's part in a cluster. It is safe for concurrent use.
@@ -96,7 +98,7 @@ func New(o Options) *Cluster {
 	})
 	c.Controller = controller.New(controller.Options{
 		Peers: c.Peers, Detector: c.Detector, Store: o.Store, Rules: o.Rules, Partitions: o.Partitions, Session: o.Session,
-		Rebalance: o.Rebalance, Factor: o.Factor, Serve: o.Serve, CreateTopic: o.CreateTopic, Logger: o.Logger,
+		Rebalance: o.Rebalance, Factor: o.Factor, Serve: o.Serve, CreateTopic: o.CreateTopic, Logs: c.logs, Logger: o.Logger,
 	})
 	return c
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/controller"
 	"github.com/streambus/streambus/broker/internal/meta"
@@ -46,6 +47,8 @@ func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 		return controller.Decoded(r.Body, func(terms rpc.Terms) (rpc.Message, error) {
 			return rpc.YieldResult{Ready: c.o.Partitions.PrepareTransfer(ctx, terms.Control())}, nil
 		})
+	case rpc.CallSurvey:
+		return controller.Decoded(r.Body, func(s rpc.Survey) (rpc.Message, error) { return c.logs(ctx, s), nil })
 	case rpc.CallResume:
 		return controller.Decoded(r.Body, func(terms rpc.Terms) (rpc.Message, error) {
 			c.o.Partitions.AbortTransfer(terms.Control())
@@ -62,6 +65,21 @@ func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 		return nil, peer.Reject(wire.CodeNotController, meta.ErrNotController)
 	}
 	return c.Controller.Handle(ctx, r.Call, r.Body)
+}
+
+// surveyPatience is how long a broker waits for its replicas to take their roles, before it describes the others.
+const surveyPatience = 200 * time.Millisecond
+
+// logs describes this broker's replicas for an election.
+func (c *Cluster) logs(ctx context.Context, s rpc.Survey) rpc.Logs {
+	if c.o.Logs == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, surveyPatience)
+	defer cancel()
+	_ = c.awaitIndex(ctx, s.Index) // the controller asks again
+	all := s.All.Control()
+	return rpc.FromLogs(all, c.o.Logs(all))
 }
 
 // awaitIndex returns when this broker acts on a metadata entry. Errors: the context's.

@@ -85,12 +85,23 @@ func (r Rules) Ready(i *meta.Image, id int32, epoch int64) ([]meta.Change, error
 	return r.setState(i, id, false, b.ShuttingDown), nil
 }
 
-// Fence fences a broker, removes it from all ISRs and elects new leaders for its partitions.
-func (r Rules) Fence(i *meta.Image, id int32) []meta.Change {
-	if b := i.Registered[id]; b != nil && !b.Fenced {
-		return r.setState(i, id, true, b.ShuttingDown)
+// Fence fences brokers, removes them from all ISRs and elects new leaders for their partitions. If that takes a
+// partition below min ISR, all of them stay eligible for it.
+func (r Rules) Fence(i *meta.Image, ids ...int32) []meta.Change {
+	ids = slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { b := i.Registered[id]; return b == nil || b.Fenced })
+	c := r.on(i)
+	others := c.alive
+	c.alive = func(b int32) bool { return !slices.Contains(ids, b) && others(b) }
+	var fenced []meta.Change
+	for n, id := range ids {
+		c.each(id, func(t *meta.Topic, p int32, at meta.Replicas) {
+			if !slices.ContainsFunc(ids[:n], func(done int32) bool { return slices.Contains(at.Brokers, done) }) {
+				c.set(t, p, at)
+			}
+		})
+		fenced = append(fenced, meta.ChangeBroker(id, true, i.Registered[id].ShuttingDown))
 	}
-	return nil
+	return append(c.changes(), fenced...) // last, as in setState
 }
 
 // Stall fences a broker whose disk is stalled, but only if all other brokers are up: several slow disks mean load, not

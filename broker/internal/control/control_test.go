@@ -112,7 +112,7 @@ func TestPartitionsFollowTheirBrokers(t *testing.T) {
 			c.fence(3, 2, 1)
 			c.rules.Unclean = func(*meta.Topic) bool { return true }
 			c.ready(3)
-		}, "leader 3, epoch 2, ISR [3], eligible [1 2]"},
+		}, "leader 3, epoch 100000, ISR [3], eligible [1 2]"},
 		{"a leader that restarts within its session gets a new epoch", func(c *cluster) { c.register(1, 9); c.ready(1) },
 			"leader 2, epoch 1, ISR [2 3], eligible []"},
 		{"a broker with an empty disk is not eligible", func(c *cluster) {
@@ -137,7 +137,7 @@ func TestPartitionsFollowTheirBrokers(t *testing.T) {
 			c.reportOffline(1)
 			c.ready(3)
 			c.do(c.rules.Elect(c.image, c.image.Topics.Get("a"), 0, true))
-		}, "leader 3, epoch 2, ISR [3], eligible [1 2]"},
+		}, "leader 3, epoch 100000, ISR [3], eligible [1 2]"},
 		{"controlled shutdown", func(c *cluster) {
 			changes, done, err := c.rules.Leave(c.image, 1, c.image.Registered[1].Epoch)
 			if done {

@@ -6,6 +6,8 @@
 // stored (meta).
 //
 //	partitions.go  leader election and ISR of one partition
+//	election.go    Survey: electing by the replicas' logs when there is no live ISR
+//	unclean.go     the record of an unclean election, and deposing a leader that lacks committed records
 //	brokers.go     registering, fencing, controlled shutdown, unregistering
 //	alter.go       ISR proposals of leaders
 //	reassign.go    reassignments and preferred or unclean elections
@@ -22,11 +24,15 @@
 // # Invariants
 //
 //	C1  Only a replica with all committed records may lead: one in the ISR or, if none of those is alive, an eligible
-//	    one. The only exception is an unclean election.
+//	    one, or one whose log is known to hold more. The only exception is an unclean election.
 //	C2  A broker that is fenced or shutting down leads nothing and is in no ISR.
 //	C3  The leader is in the ISR. The ISR and the eligible replicas are disjoint subsets of the replicas.
 //	C4  Every new leader gets a higher epoch, even the same broker: a new incarnation may lack unacknowledged records.
 //	    Removing a replica bumps the epoch too.
 //	C5  Every change of a partition bumps its version. A proposal based on an older version changes nothing.
 //	C6  A pointer changes only in the current leader epoch, and its manifest only on top of its predecessor.
+//	C7  Without a live ISR, the most up-to-date log leads. An election waits for a stopped eligible replica only if the
+//	    others are known to lack committed records, or there is just one and it may have lost its tail.
+//	C8  An unclean election shows in the leader epoch. Without one, a follower keeps its committed records, and a leader
+//	    that lacks them is deposed.
 package control

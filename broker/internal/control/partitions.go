@@ -15,7 +15,12 @@ type Rules struct {
 	// replica can. nil: no broker is.
 	Exhausted func(broker int32) bool
 
+	// Survey has the logs of the partitions without a live ISR. One that it lacks stays without a leader.
+	Survey Survey
+
 	Trace func(Transition) // optional; called for each partition that a decision changes
+	// Blocked is optional. It is called for each surveyed partition that needs a stopped broker or an unclean election.
+	Blocked func(topic string, partition int32, obstacle string)
 }
 
 // Transition is the change of one partition.
@@ -32,10 +37,12 @@ type change struct {
 	alive func(broker int32) bool // whether a broker may lead and be in an ISR
 	moved map[*meta.Topic][]meta.Placement
 	order []*meta.Topic
+
+	compares bool // ComparesLogs
 }
 
 func (r Rules) on(i *meta.Image) *change {
-	return &change{image: i, rules: r, moved: map[*meta.Topic][]meta.Placement{}, alive: func(id int32) bool {
+	return &change{image: i, rules: r, compares: ComparesLogs(i), moved: map[*meta.Topic][]meta.Placement{}, alive: func(id int32) bool {
 		b := i.Registered[id]
 		return b != nil && !b.Fenced && !b.ShuttingDown
 	}}
@@ -45,7 +52,7 @@ func (r Rules) on(i *meta.Image) *change {
 // decision can forget to.
 func (c *change) set(t *meta.Topic, partition int32, r meta.Replicas) {
 	old := t.Replicas[partition]
-	r = c.settle(t, old, r)
+	r = c.settle(t, partition, r)
 	if r.Equal(old) {
 		return
 	}
@@ -57,7 +64,8 @@ func (c *change) set(t *meta.Topic, partition int32, r meta.Replicas) {
 }
 
 // settle elects a leader if needed (C1 to C4), and updates the eligible leader replicas.
-func (c *change) settle(t *meta.Topic, old, r meta.Replicas) meta.Replicas {
+func (c *change) settle(t *meta.Topic, partition int32, r meta.Replicas) meta.Replicas {
+	old := t.Replicas[partition]
 	complete := append(slices.Clone(r.ISR), r.Eligible...) // these have all committed records
 	r.ISR = slices.DeleteFunc(slices.Clone(r.ISR), func(b int32) bool { return !c.alive(b) || !slices.Contains(r.Brokers, b) })
 	leader := r.Leader
@@ -65,12 +73,13 @@ func (c *change) settle(t *meta.Topic, old, r meta.Replicas) meta.Replicas {
 		leader = c.first(r.Brokers, r.ISR)
 	}
 	if leader == meta.NoBroker {
-		offline := c.offlineReplicas(old)
-		if leader = c.first(r.Brokers, minus(complete, offline)); leader == meta.NoBroker && c.rules.Unclean(t) {
-			leader = c.first(r.Brokers, minus(r.Brokers, offline))
-		}
+		var unclean bool
+		leader, complete, unclean = c.elect(t, partition, r, complete)
 		if r.ISR = nil; leader != meta.NoBroker {
 			r.ISR = []int32{leader}
+		}
+		if leader != meta.NoBroker && unclean {
+			r.Epoch = uncleanEpoch(r.Epoch)
 		}
 	}
 	r.Leader = leader
@@ -90,8 +99,8 @@ func (c *change) settle(t *meta.Topic, old, r meta.Replicas) meta.Replicas {
 	return r
 }
 
-// offlineReplicas returns the live eligible replicas of a leaderless partition. They have reported that they cannot
-// open it (ReportOffline), and may lead again after their next unfencing.
+// offlineReplicas returns the live eligible replicas of a leaderless partition that is elected without a Survey. They
+// have reported that they cannot open it (ReportOffline), and may lead again after their next unfencing.
 func (c *change) offlineReplicas(at meta.Replicas) []int32 {
 	if at.Leader != meta.NoBroker {
 		return nil

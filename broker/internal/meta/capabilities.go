@@ -9,6 +9,10 @@ import (
 // capability like a feature, but the cluster has no level for it.
 const SchemaRegistry = "streambus.schema.registry"
 
+// LogElections is the capability of a broker to describe its logs for an election, and to keep committed records that
+// its leader lacks.
+const LogElections = "streambus.log.elections"
+
 // Lacking returns the registered brokers, running or not, whose release lacks a capability.
 func (i *Image) Lacking(capability string) []int32 {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(i.Registered)), func(id int32) bool {

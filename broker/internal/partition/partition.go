@@ -93,6 +93,7 @@ func (p *Partition) SetRole(r Role) {
 	engine.ReplicaOf(p.log).SetFullISR(now.fullISR())
 	if now.inSync(now.Self) {
 		engine.ReplicaOf(p.log).CompleteInitialSync()
+		engine.ReplicaOf(p.log).ClearSuspect()
 	}
 	if now.LeaderChanged(old) {
 		p.gate.resume(pause)

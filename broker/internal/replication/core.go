@@ -13,7 +13,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// Settings configure the fetches of a broker. All are required.
+// Settings configure the fetches of a broker. All are required unless noted.
 type Settings struct {
 	Node           int32
 	MaxWait        time.Duration // how long the leader may hold a fetch
@@ -25,6 +25,10 @@ type Settings struct {
 	// Rate returns the replication throttle in bytes per second that applies to a partition outside the ISR. A negative
 	// rate means unlimited.
 	Rate func(control.Partition) int64
+	// Protects is control.Rules.ProtectsCommitted; nil: never. If so, Object tells the controller about a leader that
+	// lacks committed records. It must not block, and is called again after each backoff.
+	Protects func(control.Partition) bool
+	Object   func(control.Objection)
 }
 
 // Shared is what the Cores of one broker have in common. They may use it concurrently.

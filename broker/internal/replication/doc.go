@@ -16,7 +16,7 @@
 //	session.go       Session: the leader's side of one connection
 //	core.go          Core: the follower's state of each partition, and what the next fetch names
 //	response.go      what a response appends, and the backoff after an error
-//	realign.go       truncation and reset of a diverged log
+//	realign.go       truncation and reset of a diverged log, and the refusal to truncate committed records
 //	throttle.go      replication quotas, and the sizes of responses and windows
 //
 // The shell around Core:

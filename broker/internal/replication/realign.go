@@ -1,9 +1,11 @@
 package replication
 
 import (
+	"errors"
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
@@ -28,6 +30,9 @@ func (c *Core) realignmentFor(r *replica, epoch batch.Epoch, in *wire.FetchRespo
 	switch {
 	case in.Tags.DivergingEpoch != nil:
 		d := partition.Diverged{Epoch: batch.Epoch(in.Tags.DivergingEpoch.Epoch), End: batch.Offset(in.Tags.DivergingEpoch.EndOffset)}
+		if c.refuses(r, epoch, d, start) {
+			return func() error { return errCommitted }
+		}
 		if d.CanTruncate(r.log, start, r.Cleaned()) {
 			return func() error { return c.truncate(r, epoch, d) }
 		}
@@ -51,6 +56,23 @@ func (c *Core) realignmentFor(r *replica, epoch batch.Epoch, in *wire.FetchRespo
 	}
 	producers := []byte(in.Tags.Producers) // empty from a leader of an older release
 	return func() error { return c.reset(r, epoch, start, producers, reason) }
+}
+
+// errCommitted makes a replica that refuses to truncate back off.
+var errCommitted = errors.New("the leader lacks committed records")
+
+// refuses reports whether a replica must keep its log although it diverges from the leader's, and if so objects.
+func (c *Core) refuses(r *replica, epoch batch.Epoch, d partition.Diverged, start batch.Offset) bool {
+	committed := partition.Committed(r.log, r.HighWatermark(), control.LastUnclean(epoch))
+	if !d.Loses(r.log, committed, start) || c.Protects == nil || !c.Protects(r.id) {
+		return false
+	}
+	if r.lastErr != errCommitted {
+		c.Logger.Warn("refusing to truncate committed records that the leader lacks; asking the controller for another leader",
+			"partition", r.Name(), "epoch", epoch, "leader", c.leader, "high_watermark", committed, "diverging_offset", d.End)
+	}
+	c.Object(control.Objection{Term: control.Term{Partition: r.id, Epoch: epoch}, Diverges: d.End})
+	return true
 }
 
 // truncate removes the records that the leader does not have, and logs that.

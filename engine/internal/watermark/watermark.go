@@ -7,6 +7,9 @@
 //	 8  4  crc     CRC-32C of bytes [12, end)
 //	12  …  an entry, 20 bytes:  0 8 log id · 8 8 high watermark · 16 4 leader epoch of the last record below it
 //
+// An entry whose log id has the top bit set marks that log as suspect, and its other fields are 0. Older releases drop it
+// as the entry of a deleted log.
+//
 // It is only a lower bound. If it is missing, corrupt or stale, records are hidden until the ISR confirms them again.
 package watermark
 
@@ -27,6 +30,9 @@ const (
 
 	// MaxBytes bounds the file, at three million logs.
 	MaxBytes = 64 << 20
+
+	// Suspect is the bit of Entry.Log that marks a log which may have lost its tail.
+	Suspect = 1 << 63
 )
 
 // ErrCorrupt means that the bytes are not a high watermark checkpoint.

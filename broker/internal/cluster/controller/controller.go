@@ -4,6 +4,8 @@
 //
 //	controller.go  the loop, and committing a decision
 //	sessions.go    broker sessions: heartbeats, fencing, flap damping
+//	outage.go      fencing the brokers that stopped together
+//	elections.go   surveying the replicas' logs for elections without a live ISR
 //	requests.go    calls of other brokers
 //	links.go       routing around a cut link between two brokers
 //	exhaustion.go  brokers that are out of disk space or file descriptors
@@ -41,6 +43,8 @@ type Options struct {
 	Factor     func(*meta.Topic) int // the replication factor that a topic grows to as brokers join; 0: it does not grow
 	Logger     *slog.Logger
 
+	// Logs describes this broker's replicas, as rpc.CallSurvey does.
+	Logs func(ctx context.Context, request rpc.Survey) rpc.Logs
 	// Serve handles a client's request that another broker has forwarded.
 	Serve func(ctx context.Context, caller rpc.Caller, request []byte) ([]byte, error)
 	// CreateTopic creates a topic that another broker needs.
@@ -57,6 +61,8 @@ type Controller struct {
 	exhaustion  exhaustion
 	events      *statelog.Logger
 	propagation propagation
+	startups    startups
+	outage      sync.Mutex // held by fenceOutage
 
 	transferring atomic.Bool   // a background leadership transfer runs
 	demoted      atomic.Uint64 // the quorum.Member that the last AddVoter demoted
@@ -87,6 +93,7 @@ func (c *Controller) Run(ctx context.Context) {
 	defer c.events.Flush()
 	var transfers sync.WaitGroup
 	defer transfers.Wait()
+	transfers.Go(func() { c.runElections(ctx) })
 	var seen, scanned *meta.Image // scanned is nil when a scan of the partitions is due
 	rebalanced := time.Now()
 	for {
@@ -100,6 +107,9 @@ func (c *Controller) Run(ctx context.Context) {
 		state := c.peers.Quorum().State()
 		if !state.Leads {
 			rebalanced, scanned = time.Now(), nil
+			continue
+		}
+		if c.fenceOutage(ctx) != nil {
 			continue
 		}
 		c.ExpireSessions(ctx, state.Term)

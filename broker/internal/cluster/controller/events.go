@@ -42,7 +42,7 @@ func leaderEvent(old, now meta.Replicas) string {
 		return ""
 	case now.Leader == meta.NoBroker:
 		return "partition is offline: no eligible replica is alive"
-	case slices.Contains(old.ISR, now.Leader) || slices.Contains(old.Eligible, now.Leader):
+	case slices.Contains(old.ISR, now.Leader) || control.LastUnclean(now.Epoch) <= old.Epoch:
 		return "elected partition leader"
 	}
 	return "unclean leader election; committed records may be lost"

@@ -32,6 +32,8 @@ func (c *Controller) Handle(ctx context.Context, call int8, body []byte) ([]byte
 			}
 			return c.resign(ctx, r, "broker %d left the ISR", control.Rules.LeaveISR)
 		})
+	case rpc.CallObject:
+		return Decoded(body, func(all rpc.Objections) (rpc.Message, error) { return c.depose(ctx, all) })
 	case rpc.CallAlterISR:
 		return Decoded(body, func(a rpc.AlterISR) (rpc.Message, error) { return c.alterISR(ctx, a) })
 	case rpc.CallCommitPointers:
@@ -124,6 +126,9 @@ func (c *Controller) register(ctx context.Context, b meta.Broker) error {
 			}
 		}
 	}
+	if err := c.fenceOutage(ctx); err != nil {
+		return err
+	}
 	changed, err := c.decide(ctx, fmt.Sprintf("broker %d restarted", b.ID), func(r control.Rules, i *meta.Image) ([]meta.Change, error) {
 		return r.Register(i, b, c.sessions.isAlive(b.ID))
 	})
@@ -151,7 +156,12 @@ func (c *Controller) updateState(ctx context.Context, s rpc.BrokerState) (rpc.Br
 	case !s.Ready:
 		event, reason = "fenced broker: its disk is stalled", "disk of broker %d is stalled"
 	}
+	var survey control.Survey
+	if b := c.o.Store.Image().Registered[s.Node]; b != nil && b.Fenced && s.Ready && !s.Leave {
+		survey = c.surveyLeaderless(ctx, s.Node) // so that the broker has its partitions when it is ready
+	}
 	changed, err := c.decide(ctx, fmt.Sprintf(reason, s.Node), func(r control.Rules, i *meta.Image) ([]meta.Change, error) {
+		r.Survey = survey
 		switch b := i.Registered[s.Node]; {
 		case s.Leave:
 			changes, _, err := r.Leave(i, s.Node, s.Epoch)

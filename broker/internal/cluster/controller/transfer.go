@@ -60,7 +60,11 @@ func (c *Controller) elect(ctx context.Context, all []Election, unclean bool, re
 		var drained map[control.Term]bool
 		elected := map[control.Term]bool{}
 		before := c.o.Store.Image()
-		if !unclean {
+		var survey control.Survey
+		if unclean {
+			survey = c.surveyLeaderless(ctx, meta.NoBroker)
+			survey.Awaited = nil // the administrator has chosen not to wait
+		} else {
 			drained = c.drain(ctx, before, c.wouldMove(before, chunk))
 		}
 		more, err := c.decideEach(ctx, reason, len(chunk), func(r control.Rules, i *meta.Image, n int) ([]meta.Change, error) {
@@ -76,6 +80,7 @@ func (c *Controller) elect(ctx context.Context, all []Election, unclean bool, re
 				return nil, fmt.Errorf("%w: broker %d cannot transfer %s-%d now, because its replicas lag or have just changed",
 					control.ErrNoPreferred, leader, t.Name, term.Index)
 			}
+			r.Survey = survey
 			changes, err := r.Elect(i, t, term.Index, unclean)
 			elected[term] = err == nil
 			return changes, err

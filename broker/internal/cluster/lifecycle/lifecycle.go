@@ -5,6 +5,7 @@
 //	other_cluster.go  keeping a second cluster away from the address of a member
 //	registration.go   registering, unfencing, and noticing a replacement with the same ID
 //	isr.go            ISR changes of the partitions that this broker leads
+//	objections.go     telling the controller that a leader lacks committed records
 //	shutdown.go       controlled shutdown, and giving up single partitions
 //	disk.go           stepping down while the disk is stalled or full
 //	monitor.go        the links to the other brokers: what this broker waits for, and cut links
@@ -68,6 +69,8 @@ type Lifecycle struct {
 	peers *peers.Peers
 	isr   isrQueue
 
+	objections chan control.Objection
+
 	started time.Time // since when it has been taking calls
 	callers callers
 
@@ -85,7 +88,8 @@ type Lifecycle struct {
 func New(o Options) *Lifecycle {
 	return &Lifecycle{
 		o: o, peers: o.Peers, started: time.Now(), evicted: make(chan error, 1),
-		isr: isrQueue{wake: make(chan struct{}, 1), pending: map[control.Partition]isrChange{}},
+		objections: make(chan control.Objection, maxObjections),
+		isr:        isrQueue{wake: make(chan struct{}, 1), pending: map[control.Partition]isrChange{}},
 	}
 }
 
@@ -93,7 +97,7 @@ func New(o Options) *Lifecycle {
 func (l *Lifecycle) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	for _, loop := range []func(context.Context){l.sendISRChanges, l.monitorLinks, l.auditPeers, l.stayUnfenced,
-		l.watchDisk, l.reportExhaustion, l.greetFenced, l.warnIfUnlisted} {
+		l.watchDisk, l.sendObjections, l.reportExhaustion, l.greetFenced, l.warnIfUnlisted} {
 		wg.Go(func() { loop(ctx) })
 	}
 	wg.Wait()

@@ -5,6 +5,7 @@
 //	messages.go  the JSON messages
 //	shares.go    the JSON messages of share groups
 //	tiers.go     the call and messages of tiered storage
+//	elections.go the calls and messages of elections that compare logs
 //	convert.go   conversions to and from the types of meta and control
 //
 // # Compatibility

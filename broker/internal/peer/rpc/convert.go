@@ -39,17 +39,17 @@ func (a AlterISR) Proposals() []control.Proposal {
 }
 
 // FromTerms converts partitions to their message.
-func FromTerms(all []control.Term) Terms {
-	return mapSlice(all, func(t control.Term) Term {
-		return Term{Topic: t.Topic, Index: t.Index, Epoch: t.Epoch, Until: t.Until}
-	})
+func FromTerms(all []control.Term) Terms { return mapSlice(all, fromTerm) }
+
+func fromTerm(t control.Term) Term {
+	return Term{Topic: t.Topic, Index: t.Index, Epoch: t.Epoch, Until: t.Until}
 }
 
 // Control reverses FromTerms.
-func (all Terms) Control() []control.Term {
-	return mapSlice(all, func(t Term) control.Term {
-		return control.Term{Partition: control.Partition{Topic: t.Topic, Index: t.Index}, Epoch: t.Epoch, Until: t.Until}
-	})
+func (all Terms) Control() []control.Term { return mapSlice(all, Term.control) }
+
+func (t Term) control() control.Term {
+	return control.Term{Partition: control.Partition{Topic: t.Topic, Index: t.Index}, Epoch: t.Epoch, Until: t.Until}
 }
 
 // FromCredentials converts SCRAM credentials to their message.

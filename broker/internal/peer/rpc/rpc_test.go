@@ -53,6 +53,7 @@ var (
 	}
 	index       = MetadataIndex{42}
 	resignation = Resignation{Node: 2, Epoch: 17, All: FromTerms(terms), Shut: true}
+	objections  = FromObjections([]control.Objection{{Term: terms[0], Diverges: 12}})
 	shareKey    = ShareKey{Group: []byte("workers"), Topic: meta.UUID{7}, Partition: 3}
 	shareState  = ShareState{LogEpoch: 4, Start: 10, Finished: 2, Runs: []byte("runs")}
 )
@@ -83,6 +84,9 @@ var samples = map[int8][2]any{
 
 	CallSharePending: {ShareGroup{shareKey.Group}, ShareKeys{shareKey}},
 
+	CallSurvey: {Survey{42, FromTerms(terms)}, FromLogs(terms, map[control.Term]control.Log{
+		terms[0]: {Offline: true, LastEpoch: 3, Start: 10, End: 20, Committed: 15, Suspect: true, Partial: true}})},
+	CallObject: {Objections{2, 17, objections}, Conflicts(objections)},
 	CallSchemaFetch: {SchemaFetch{Topic: meta.UUID{7}, From: 5, Wait: true, Barrier: true},
 		SchemaRecords{Batches: []byte("batches"), Next: 8, End: 9, Settled: true}},
 	CallSchemaWrite: {SchemaWrite{Caller: caller, Op: "register", Subject: "orders-value", Version: 2, Value: `{"id":1}`,

@@ -1,0 +1,177 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
+)
+
+const (
+	surveyTimeout = 2 * time.Second
+	maxSurveyed   = 2000 // partitions in one call
+	// maxStartup is how long elections wait for a running broker to open its logs and be unfenced.
+	maxStartup = 30 * time.Second
+	// An election is retried at the first interval while it waits for such a broker, and otherwise at the second.
+	startupInterval, offlineInterval = 50 * time.Millisecond, time.Second
+)
+
+// startups holds since when elections have waited for each broker.
+type startups struct {
+	mu    sync.Mutex
+	since map[int32]time.Time
+}
+
+// awaited takes whether a broker is running but not ready, and reports whether elections still wait for it.
+func (s *startups) awaited(id int32, starting bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !starting {
+		delete(s.since, id)
+		return false
+	}
+	if s.since == nil {
+		s.since = map[int32]time.Time{}
+	}
+	s.since[id] = cmp.Or(s.since[id], time.Now())
+	return time.Since(s.since[id]) < maxStartup
+}
+
+func (s *startups) forget() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	clear(s.since)
+}
+
+// survey asks the running brokers about their replicas of some partitions of an image.
+func (c *Controller) survey(ctx context.Context, i *meta.Image, partitions map[int32][]control.Term) control.Survey {
+	s := control.Survey{Awaited: map[int32]bool{}}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for id, terms := range partitions {
+		b := i.Registered[id]
+		if b == nil || id != c.peers.Node && !c.sessions.responds(id) {
+			c.startups.awaited(id, false)
+			continue
+		}
+		wg.Go(func() {
+			logs := c.logsOf(ctx, i, b, terms)
+			awaited := c.startups.awaited(id, b.Fenced || b.ShuttingDown || len(logs) < len(terms))
+			mu.Lock()
+			defer mu.Unlock()
+			for p, l := range logs {
+				s.Add(p, id, l)
+			}
+			if awaited {
+				s.Awaited[id] = true
+			}
+		})
+	}
+	wg.Wait()
+	return s
+}
+
+// logsOf returns the reports that a broker gives in time.
+func (c *Controller) logsOf(ctx context.Context, i *meta.Image, b *meta.Broker, terms []control.Term) map[control.Term]control.Log {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	logs := map[control.Term]control.Log{}
+	for some := range slices.Chunk(terms, maxSurveyed) {
+		request, response := rpc.Survey{Index: i.Index(), All: rpc.FromTerms(some)}, rpc.Logs(nil)
+		if b.ID == c.peers.Node {
+			response = c.o.Logs(ctx, request)
+		} else if body, err := c.peers.Call(ctx, b, rpc.CallSurvey, request); err != nil || rpc.Decode(body, &response) != nil {
+			break
+		}
+		maps.Copy(logs, response.Control())
+	}
+	return logs
+}
+
+// surveyLeaderless surveys the partitions that await an election; unfencing is as for control.Rules.Leaderless.
+func (c *Controller) surveyLeaderless(ctx context.Context, unfencing int32) control.Survey {
+	i := c.o.Store.Image()
+	return c.survey(ctx, i, c.o.Rules.Leaderless(i, unfencing))
+}
+
+// runElections elects leaders for the partitions without a live ISR, until ctx ends. It has its own goroutine, because
+// fencing must not wait for a survey.
+func (c *Controller) runElections(ctx context.Context) {
+	changed := make(chan struct{}, 1)
+	defer c.o.Store.Watch(func(*meta.Image) {
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	})()
+	var scanned *meta.Image
+	var blocked map[string]string
+	retry := time.NewTimer(offlineInterval)
+	defer retry.Stop()
+	for {
+		select {
+		case <-changed:
+			if c.o.Store.Image().RolesUnchanged(scanned) {
+				continue
+			}
+		case <-retry.C:
+		case <-ctx.Done():
+			return
+		}
+		retry.Reset(offlineInterval)
+		if !c.o.Store.IsController() {
+			continue
+		}
+		scanned = c.o.Store.Image()
+		partitions := c.o.Rules.Leaderless(scanned, meta.NoBroker)
+		if len(partitions) == 0 {
+			blocked = nil
+			c.startups.forget()
+			continue
+		}
+		s := c.survey(ctx, scanned, partitions)
+		if blocked = c.electSurveyed(ctx, s, blocked); len(s.Awaited) > 0 {
+			retry.Reset(startupInterval)
+		}
+	}
+}
+
+// electSurveyed elects the leaders that a survey allows. It returns what blocks each of the other elections, and logs
+// that unless it is in logged.
+func (c *Controller) electSurveyed(ctx context.Context, s control.Survey, logged map[string]string) map[string]string {
+	blocked := map[string]string{}
+	c.maintain(ctx, "the replicas' logs were compared", func(r control.Rules, i *meta.Image) []meta.Change {
+		r.Survey, r.Blocked = s, func(topic string, partition int32, obstacle string) {
+			blocked[fmt.Sprintf("%s-%d", topic, partition)] = obstacle
+		}
+		return r.Reconcile(i)
+	})
+	for name, obstacle := range blocked {
+		if logged[name] != obstacle {
+			c.events.Change("partition stays offline; start its other brokers, or accept data loss with an unclean election",
+				name, "", "cause", obstacle)
+		}
+	}
+	return blocked
+}
+
+// depose handles a follower's objections.
+func (c *Controller) depose(ctx context.Context, request rpc.Objections) (rpc.Message, error) {
+	i, all := c.o.Store.Image(), request.Control()
+	s := c.survey(ctx, i, control.Disputed(i, all))
+	var conflicts []control.Objection
+	_, err := c.decide(ctx, fmt.Sprintf("the leader lacks committed records that broker %d has", request.Node),
+		func(r control.Rules, i *meta.Image) (changes []meta.Change, err error) {
+			r.Survey = s
+			changes, conflicts, err = r.Depose(i, request.Node, request.Epoch, all)
+			return changes, err
+		})
+	return rpc.Conflicts(rpc.FromObjections(conflicts)), err
+}

@@ -1,0 +1,67 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer"
+)
+
+// fenceOutage fences in one decision all brokers that stopped together with this one. It does nothing unless the
+// metadata still has this broker's previous incarnation unfenced, as after a power cut of the whole cluster.
+//
+// Fenced one by one, each would hand its partitions to the next, and the first would lose their eligibility although
+// nothing was committed without them. The partitions would then depend on the disks of the last. Errors: those of
+// meta.Store.Decide.
+func (c *Controller) fenceOutage(ctx context.Context) error {
+	c.outage.Lock()
+	defer c.outage.Unlock()
+	i := c.o.Store.Image()
+	if own := i.Registered[c.peers.Node]; own == nil || own.Fenced || own.ShuttingDown || own.Incarnation == c.peers.Incarnation {
+		return nil
+	}
+	stopped := []int32{c.peers.Node}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for id, b := range i.Registered {
+		if id == c.peers.Node || b.Fenced {
+			continue
+		}
+		wg.Go(func() {
+			if !c.stillRuns(ctx, b) {
+				mu.Lock()
+				defer mu.Unlock()
+				stopped = append(stopped, id)
+			}
+		})
+	}
+	wg.Wait()
+	slices.Sort(stopped)
+	changed, err := c.decide(ctx, "brokers stopped together", func(r control.Rules, now *meta.Image) ([]meta.Change, error) {
+		return r.Fence(now, slices.DeleteFunc(stopped, func(id int32) bool { return now.Registered[id] != i.Registered[id] })...), nil
+	})
+	if changed {
+		c.o.Logger.Info("fenced the brokers that stopped together with this one", "brokers", stopped)
+	}
+	return err
+}
+
+// stillRuns reports whether the registered incarnation of a broker responds within a session timeout.
+func (c *Controller) stillRuns(ctx context.Context, b *meta.Broker) bool {
+	ctx, cancel := context.WithTimeout(ctx, c.o.Session+control.ReconnectGrace)
+	defer cancel()
+	for {
+		g, err := c.peers.Greet(ctx, c.peers.Target(peer.MemberOf(b.Directory)))
+		if err == nil {
+			return g.Incarnation == b.Incarnation || g.Incarnation == meta.UUID{} // older brokers omit it
+		}
+		if errors.Is(err, peer.ErrRefused) || errors.Is(err, peer.ErrWrongBroker) || !peers.Sleep(ctx, peers.RetryBackoff) {
+			return false
+		}
+	}
+}

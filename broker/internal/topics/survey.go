@@ -1,0 +1,35 @@
+package topics
+
+import (
+	"errors"
+
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/engine"
+)
+
+// Logs describes local replicas for an election. It omits those that have not taken their role in the term's leader
+// epoch, since their logs may still change.
+func (c *Catalog) Logs(all []control.Term) map[control.Term]control.Log {
+	logs := make(map[control.Term]control.Log, len(all))
+	for _, at := range all {
+		switch t, p := c.find(at.Partition); {
+		case p != nil && p.Epoch() == at.Epoch:
+			logs[at] = describeLog(p)
+		case t != nil && at.Index >= 0 && int(at.Index) < len(t.slots) && errors.Is(t.slots[at.Index].err, engine.ErrCorrupt):
+			logs[at] = control.Log{Offline: true}
+		}
+	}
+	return logs
+}
+
+func describeLog(p *partition.Partition) control.Log {
+	log, replica := p.Log(), engine.ReplicaOf(p.Log())
+	at := p.Role().Position(log)
+	syncing, _ := replica.InitialSync(at.Epoch)
+	return control.Log{
+		LastEpoch: at.LastEpoch, Start: log.StartOffset(), End: at.End,
+		Committed: partition.Committed(log, p.HighWatermark(), control.LastUnclean(at.Epoch)),
+		Suspect:   replica.Suspect(), Partial: syncing || hasCorruptRecords(p),
+	}
+}
