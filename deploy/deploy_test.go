@@ -208,6 +208,10 @@ func TestScrapePorts(t *testing.T) {
 		if s.Path != "" && !strings.Contains(metrics, "`"+s.Path+"`") {
 			t.Errorf("%s: nothing is served at %s", s.Job, s.Path)
 		}
+		if target := s.Static[0].Targets[0]; s.Job == "loadscript" && (strings.Contains(text(t, "../docs/reference/settings.md"), target) ||
+			!strings.Contains(text(t, "../docs/loadscript/results-and-ci.md"), "--prometheus "+target)) {
+			t.Errorf("loadscript: %s is a default of the broker, or not the address in the guide", target)
+		}
 		if s.Job != "loadscript" && !strings.Contains(metrics, s.Static[0].Targets[0]) {
 			t.Errorf("%s: %s is not the default of http.listeners", s.Job, s.Static[0].Targets[0])
 		}

@@ -18,8 +18,8 @@ scrape_configs:
     static_configs:
       - targets: ["127.0.0.1:9644"]
 
-  # loadscript run --prometheus 127.0.0.1:9645
+  # loadscript run --prometheus 127.0.0.1:9646
   - job_name: loadscript
     scrape_interval: 1s
     static_configs:
-      - targets: ["127.0.0.1:9645"]
+      - targets: ["127.0.0.1:9646"]

@@ -19,7 +19,7 @@ type registryFlags struct {
 
 func (f *registryFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.url, "schema-registry", "",
-		"`URL` of a schema registry; gen.avro and gen.protobuf keys and values are prefixed with their schema ID")
+		"`URL` of a schema registry; keys and values that have a schema are prefixed with its ID")
 	flags.StringVar(&f.user, "schema-registry-user", "", "user `name` or API key for the schema registry")
 	flags.StringVar(&f.passwordFile, "schema-registry-password-file", "",
 		"`file` whose first line is the schema registry's password or API secret")

@@ -41,6 +41,9 @@ func Run(ctx context.Context, p *plan.Plan, opts Options) *report.Results {
 	res.Interrupted = ctx.Err() != nil
 	res.ElapsedNs = int64(time.Since(begun))
 	evaluate.Finish(res, code)
+	if errors.Is(err, kclient.ErrRejected) && res.Verdict.ExitCode == int(plan.ExitUnreachable) {
+		res.Verdict.Meaning = kclient.ErrRejected.Error()
+	}
 	if opts.Segment.Distributed() && res.Verdict.Pass {
 		res.Verdict.Meaning = fmt.Sprintf("segment %d of %d is complete; `loadscript merge` evaluates the run",
 			opts.Segment.Index, opts.Segment.Of)

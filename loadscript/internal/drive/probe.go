@@ -1,6 +1,7 @@
 package drive
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"sync"
@@ -94,7 +95,7 @@ func (p *prober) notReady() (late, silent []string) {
 func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 	done := map[*topicState]bool{}
 	var wg sync.WaitGroup
-	errs := make(chan error, 1)
+	errs := make(chan failedProbe, 1)
 	var sent, completed, acked atomic.Int64
 	for i, sh := range p.shards {
 		if len(sh.clients) == 0 {
@@ -123,7 +124,7 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 				}
 				wg.Add(1)
 				sent.Add(1)
-				p.client.Produce(ctx, sh.replies.probe(probes.record(sh, part)), func(_ *kgo.Record, err error) {
+				p.client.Produce(ctx, sh.replies.probe(probes.record(sh, part)), func(r *kgo.Record, err error) {
 					defer wg.Done()
 					if n := completed.Add(1); !again {
 						ctx.Progress(int(n), int(sent.Load()), "probe records are acknowledged")
@@ -132,8 +133,7 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 						acked.Add(1)
 					} else {
 						select {
-						case errs <- fmt.Errorf("%w: a probe record to %s/%d failed: %w", kclient.ErrUnreachable,
-							sh.topic.plan.Name, part, err):
+						case errs <- failedProbe{p.client, r, err}:
 						default: // keep the first error
 						}
 					}
@@ -143,6 +143,11 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 	}
 	wg.Wait()
 	p.outcome.ProbeRecords += acked.Load()
+	select {
+	case failed := <-errs:
+		return failed.explain(ctx)
+	default:
+	}
 	for _, sh := range p.shards {
 		for _, p := range sh.clients {
 			if p.txn == nil {
@@ -153,12 +158,21 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 			}
 		}
 	}
-	select {
-	case err := <-errs:
-		return err
-	default:
-		return nil
+	return nil
+}
+
+type failedProbe struct {
+	client *kgo.Client
+	record *kgo.Record
+	err    error
+}
+
+func (f failedProbe) explain(ctx context.Context) error {
+	kind, err := kclient.ErrUnreachable, f.err
+	if kclient.IsRejection(err) {
+		kind, err = kclient.ErrRejected, kclient.Rejection(ctx, f.client, f.record, err)
 	}
+	return fmt.Errorf("%w: a probe record to %s/%d failed: %w", kind, f.record.Topic, f.record.Partition, err)
 }
 
 // builder returns the probe builder of a shard.

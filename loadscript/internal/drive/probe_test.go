@@ -4,7 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -53,4 +55,31 @@ func TestProbesAreCountedAndUnique(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A rejected probe is not an unreachable cluster, and the report has the broker's reason.
+func TestRejectedProbe(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		c := fake(t)
+		c.ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
+			c.KeepControl()
+			response := r.ResponseKind().(*kmsg.ProduceResponse)
+			for _, topic := range r.(*kmsg.ProduceRequest).Topics {
+				rejected := kmsg.ProduceResponseTopic{Topic: topic.Topic, TopicID: topic.TopicID}
+				for _, p := range topic.Partitions {
+					rejected.Partitions = append(rejected.Partitions, kmsg.ProduceResponseTopicPartition{Partition: p.Partition,
+						ErrorCode: kerr.InvalidRecord.Code, ErrorMessage: new("the value has no schema ID")})
+				}
+				response.Topics = append(response.Topics, rejected)
+			}
+			return response, nil, true
+		})
+		res := run(t, c, load(func(*plan.Scenario) {}))
+		expect(t, res, plan.ExitUnreachable)
+		if said := res.Verdict.Meaning + strings.Join(res.Verdict.Reasons, "\n"); strings.Contains(said, "reached") ||
+			!strings.Contains(said, "the value has no schema ID") {
+			t.Error(said)
+		}
+	})
 }

@@ -8,7 +8,7 @@
 //	    exceed it, because truncation would break them.
 //	G2  Decode(Encode(x)) = x, and any change to a stamped record's key, value or stamp is detected (CRC-32C).
 //	G3  Partition(key, n) matches the default partitioner of Kafka's Java client.
-//	G4  Generating a value or key does not allocate once the buffer fits the longest one. Protobuf that is
+//	G4  Generating a value or key does not allocate once the buffer fits the longest one. Protobuf or JSON Schema that is
 //	    encoded per record is the exception, as are Avro documents with escapes in their strings.
 //	G5  A stamp never alters a structured value: it overwrites the start of gen.bytes, and otherwise goes in a header.
 package gen

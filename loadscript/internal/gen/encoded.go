@@ -9,10 +9,11 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/wire/schema"
 	"github.com/streambus/streambus/wire/schema/avro"
+	"github.com/streambus/streambus/wire/schema/jsonschema"
 	"github.com/streambus/streambus/wire/schema/proto"
 )
 
-// encoded converts each document of a JSON generator to Avro or Protobuf.
+// encoded converts each document of a JSON generator to Avro or Protobuf, or validates it with a JSON Schema.
 //
 // A script checks only samples, so a later document can still violate the schema, for example when gen.seq() outgrows
 // a decimal. The last valid value is then repeated, so that consumers can decode every record, and Mismatches reports
@@ -65,6 +66,13 @@ const (
 func newEncoder(s *plan.Schema) (schema.Encoder, error) {
 	if s.Kind == "protobuf" {
 		return proto.Parse(bytes.Join(s.Descriptors, nil), s.Message)
+	}
+	if s.Kind == "json" {
+		parsed, err := jsonschema.Parse([]byte(s.Text), nil)
+		if err != nil {
+			return nil, err
+		}
+		return parsed.NewEncoder()
 	}
 	var references []*avro.Schema
 	for _, r := range s.References {

@@ -10,7 +10,7 @@ type ExitCode int
 const (
 	ExitPass        ExitCode = 0   // all thresholds and invariants passed
 	ExitInternal    ExitCode = 1   // loadscript itself failed (a bug, a full disk)
-	ExitUnreachable ExitCode = 94  // the cluster could not be reached, or a fault could not be applied
+	ExitUnreachable ExitCode = 94  // the cluster could not be reached or rejected a probe record, or a fault could not be applied
 	ExitInvalid     ExitCode = 95  // the generator was the bottleneck, or a fault did not take effect
 	ExitInvariant   ExitCode = 96  // records were lost, duplicated, reordered or corrupted; the most severe
 	ExitThreshold   ExitCode = 99  // a threshold failed

@@ -175,9 +175,9 @@ type Value struct {
 
 // Schema is the schema of a key or value.
 type Schema struct {
-	Kind        string      `json:"kind"`                 // "avro", "protobuf"
+	Kind        string      `json:"kind"`                 // "avro", "protobuf", "json"
 	Subject     string      `json:"subject,omitempty"`    // empty: the topic's key or value subject
-	Text        string      `json:"text,omitempty"`       // avro
+	Text        string      `json:"text,omitempty"`       // avro, json
 	AvroJSON    bool        `json:"avro_json,omitempty"`  // avro: documents are in Avro's JSON encoding
 	References  []Reference `json:"references,omitempty"` // avro: each follows those that it uses
 	Uses        []string    `json:"uses,omitempty"`       // avro: the names of the references that Text uses directly

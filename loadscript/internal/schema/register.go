@@ -1,4 +1,4 @@
-// Package schema resolves the schemas of a plan in a schema registry before a run, and gives its Avro and Protobuf keys
+// Package schema resolves the schemas of a plan in a schema registry before a run, and gives its encoded keys
 // and values the header that consumers with a registry expect. The encoding itself is in wire/schema.
 package schema
 
@@ -16,8 +16,8 @@ import (
 	"github.com/streambus/streambus/wire/schema/proto"
 )
 
-// Register adds headers to the plan's encoded keys and values; calling it again changes nothing. An Avro schema is
-// looked up, and registered only if it is missing. A Protobuf schema must be the latest version of its subject.
+// Register adds headers to the plan's encoded keys and values; calling it again changes nothing. An Avro or JSON
+// schema is looked up, and registered only if it is missing. A Protobuf schema must be the latest version of its subject.
 func (r *Registry) Register(ctx context.Context, p *plan.Plan) error {
 	defer r.client.CloseIdleConnections()
 	var err error
@@ -41,7 +41,7 @@ func (r *Registry) Register(ctx context.Context, p *plan.Plan) error {
 }
 
 func (r *Registry) addHeader(ctx context.Context, subject string, v *plan.Value) error {
-	header := r.avroHeader
+	header := r.textHeader
 	if v.Schema.Kind == "protobuf" {
 		header = r.protobufHeader
 	}
@@ -86,6 +86,7 @@ func (r *Registry) protobufHeader(ctx context.Context, subject string, s *plan.S
 // request is the body of a lookup or registration.
 type request struct {
 	Schema     string      `json:"schema"`
+	Type       string      `json:"schemaType,omitempty"` // empty: Avro
 	References []reference `json:"references,omitempty"`
 }
 
@@ -95,7 +96,8 @@ type reference struct {
 	Version int    `json:"version"`
 }
 
-func (r *Registry) avroHeader(ctx context.Context, subject string, s *plan.Schema) ([]byte, error) {
+// textHeader returns the header for a schema that the plan has as text.
+func (r *Registry) textHeader(ctx context.Context, subject string, s *plan.Schema) ([]byte, error) {
 	resolved := map[string]reference{}
 	var build func(text string, uses []string) (request, error)
 	build = func(text string, uses []string) (request, error) {
@@ -123,6 +125,9 @@ func (r *Registry) avroHeader(ctx context.Context, subject string, s *plan.Schem
 	req, err := build(s.Text, s.Uses)
 	if err != nil {
 		return nil, err
+	}
+	if s.Kind == "json" {
+		req.Type = string(schema.JSON)
 	}
 	found, err := r.ensure(ctx, subject, req)
 	if err != nil {

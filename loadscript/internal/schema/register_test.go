@@ -92,6 +92,15 @@ func TestAvroWithKeyAndReferences(t *testing.T) {
 	}
 }
 
+func TestJSONSchema(t *testing.T) {
+	registry := &fakeRegistry{bodies: map[string]string{}}
+	flows, err := register(t, registry, Options{}, pooled(plan.Schema{Kind: "json", Text: "{}"}))
+	if value, body := flows[0].Value.Pool[0], registry.bodies["t-value"]; err != nil || string(value) != "\x00\x00\x00\x00\x07body" ||
+		body != `{"schema":"{}","schemaType":"JSON"}` {
+		t.Errorf("registered %s, sends %q, %v", body, value, err)
+	}
+}
+
 func TestProtobufIndexesFollowTheRegistry(t *testing.T) {
 	id := uint32(258)
 	for want, latest := range map[string]response{

@@ -134,6 +134,21 @@ func readReferences(c *call, s *plan.Schema) (parsed []*avro.Schema, ok bool) {
 	return parsed, true
 }
 
+func buildJSONSchema(c *call) (any, error) {
+	path := arg[string](c, "schema")
+	text, err := schemaText(c, path)
+	if err == nil {
+		if _, err = schema.Parse(schema.JSON, text); err != nil {
+			err = fmt.Errorf("is not a valid, self-contained JSON Schema: %w", err)
+		}
+	}
+	if err != nil {
+		rejectFile(c, "schema", path, err)
+		return nil, nil
+	}
+	return encoded(c, &plan.Schema{Kind: "json", Text: text}, path), nil
+}
+
 func buildProtobuf(c *call) (any, error) {
 	path, name := arg[string](c, "descriptors"), arg[string](c, "message")
 	set, err := descriptorSet(c, path)

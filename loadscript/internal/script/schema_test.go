@@ -25,6 +25,8 @@ func loadProduce(t *testing.T, args string, more map[string]string) (*plan.Produ
 		"id.avsc":      "\ufeff" + `{"type": "record", "name": "a.Id", "fields": [{"name": "id", "type": "long"}]}`,
 		"line.avsc":    `{"type": "record", "name": "a.Line", "fields": [{"name": "of", "type": "Id"}]}`,
 		"cart.avsc":    `{"type": "array", "items": "a.Line"}`,
+		"id.json":      `{"properties": {"id": {"type": "integer"}}, "required": ["id"]}`,
+		"ref.json":     `{"$ref": "id.json"}`,
 		"string.avsc":  `"string"`,
 		"time.avsc":    `{"type": "long", "logicalType": "timestamp-millis"}`,
 		"decimal.avsc": `{"type": "bytes", "logicalType": "decimal", "precision": 5, "scale": 2}`,
@@ -159,6 +161,8 @@ func TestSchemaErrors(t *testing.T) {
 		`value = gen.avro("id.avsc", gen.json({"id": 1})), key = keys.field("ID")`:                  `no value has the field "ID"`,
 		`value = gen.json([gen.avro("string.avsc", gen.uuid())])`:                                   "cannot contain gen.avro",
 		`value = gen.avro("string.avsc", gen.pick([gen.uuid(), gen.text("2KiB")])), batch = "2KiB"`: "does not fit into a batch",
+		`value = gen.json_schema("id.json", gen.json({"ID": 1}))`:                                   "missing property",
+		`value = gen.json_schema("ref.json", gen.json({"id": 1}))`:                                  "self-contained",
 		`key = gen.bytes("1MiB")`: "does not fit into a batch",
 		`key = gen.filler()`:      "a value of its own",
 	} {

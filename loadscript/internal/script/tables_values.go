@@ -104,6 +104,16 @@ var valueTables = []*Builtin{
 			{Name: "message", Type: typeName, Doc: "message type", Example: `"shop.Order"`},
 		}, encodedParams...),
 	},
+	{
+		Name: "gen.json_schema", Since: since, Max: 2, Returns: forValue, build: buildJSONSchema,
+		Doc: "JSON values that are validated with a JSON Schema, generated as for gen.avro. The schema cannot refer to other files. " +
+			"With `run --schema-registry URL`, it is looked up, registered if it is missing, and each value is prefixed with its ID.",
+		Example: `gen.json_schema("lib/order.schema.json", gen.json({"id": gen.seq()}))`,
+		Params: append([]Param{
+			{Name: "schema", Type: typeString, Doc: "schema file, under the script's directory", Example: `"lib/order.schema.json"`},
+			{Name: "value", Type: typeValue, Doc: "generator of the values, as JSON", Example: `gen.json({"id": gen.seq()})`},
+		}, encodedParams...),
+	},
 	leafTable("gen.seq", "0, 1, 2, … over all producers of the flow.", "gen.seq()"),
 	leafTable("gen.uuid", "A random version 4 UUID, determined by the seed.", "gen.uuid()"),
 	leafTable("gen.now", "The time at which the record is sent.", "gen.now()"),
