@@ -4,10 +4,13 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/api"
+	"github.com/streambus/streambus/broker/internal/authn"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/httpd"
 	"github.com/streambus/streambus/broker/internal/observe"
@@ -17,7 +20,7 @@ import (
 // console returns the handler of the web console. Everything that it can reach acts as the client of the request.
 func (b *Broker) console(handlers *api.Server) http.Handler {
 	return web.New(web.Options{
-		Tiered: b.backups != nil,
+		Tiered: b.backups != nil, Connection: b.connections(), PathPrefix: b.o.Config.ConsolePathPrefix(),
 		Dial: func(ctx context.Context) net.Conn {
 			return b.server.Pipe(api.WebListener, handlers.SessionAs(identityOf(ctx)))
 		},
@@ -34,10 +37,41 @@ func (b *Broker) console(handlers *api.Server) http.Handler {
 	})
 }
 
-// consoleURL returns the address to open in a browser. advertised replaces a wildcard address.
-func consoleURL(e config.Endpoint, port int, advertised string) string {
-	if e.Port = port; e.Wildcard() {
-		e.Host = advertised
+// connections returns the function that tells how a user of the console reaches the cluster with a command: through a
+// listener that accepts the same credentials, and if possible under the host name that the user's browser has used.
+func (b *Broker) connections() func(*http.Request) web.Connection {
+	c, endpoints := b.o.Config, b.listeners.endpoints()
+	auth := c.WebAuth()
+	return func(r *http.Request) (to web.Connection) {
+		mechanism, host := httpd.CallerOf(r.Context()).Mechanism, (&url.URL{Host: r.Host}).Hostname()
+		named := map[string]string{authn.Plain: auth.Password, authn.OAuthBearer: auth.Token, "SSL": auth.Certificate}[mechanism]
+		for _, l := range c.Listeners() {
+			anonymous := !l.InterBroker && !l.Protocol.SASL() && (!l.Protocol.TLS() || c.ClientAuth(l) != "required")
+			e := endpoints[l.Name]
+			if (l.Name == named || named == "" && anonymous) && (to.Address == "" || e.Host == host || isLocal(e.Host) && isLocal(host)) {
+				to = web.Connection{Address: e.String(), TLS: l.Protocol.TLS(), Mechanism: mechanism,
+					OwnCA: len(c.Alternatives(l.Name, config.TrustKeys...)) > 0}
+				if mechanism == authn.Plain {
+					to.Mechanism = c.PasswordMechanism(l)
+				}
+				if e.Host == host {
+					break
+				}
+			}
+		}
+		return to
 	}
-	return strings.ToLower(e.Name) + "://" + e.Addr() + httpd.ConsolePath
+}
+
+func isLocal(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
+
+// consoleURL returns the address to open in a browser. For a wildcard address it prefers an advertised loopback host:
+// the other names in a compose file resolve only in its containers.
+func consoleURL(c *config.Config, port int) string {
+	e, _, _ := c.Web()
+	if e.Port = port; e.Wildcard() {
+		i := slices.IndexFunc(c.Listeners(), func(l config.Listener) bool { return isLocal(l.Advertised.Host) })
+		e.Host = advertisedHost(c.Listeners()[max(i, 0)])
+	}
+	return strings.ToLower(e.Name) + "://" + e.Addr() + c.ConsolePathPrefix() + httpd.ConsolePath
 }

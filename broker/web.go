@@ -64,7 +64,7 @@ func (b *Broker) openWeb(handlers *api.Server, rest http.Handler) {
 		hosts = append(hosts, advertisedHost(l))
 	}
 	x := b.listeners.certificate(api.WebListener)
-	o := httpd.WebOptions{API: rest, Credentials: webCredentials(c.WebAuth(), handlers, x), Logger: log,
+	o := httpd.WebOptions{API: rest, PathPrefix: c.ConsolePathPrefix(), Credentials: webCredentials(c.WebAuth(), handlers, x), Logger: log,
 		Hosts: func(name string) bool {
 			return slices.ContainsFunc(hosts, func(h string) bool { return strings.EqualFold(h, name) }) ||
 				x != nil && x.reloader.Identity().Certificate.Leaf.VerifyHostname(name) == nil
@@ -77,7 +77,7 @@ func (b *Broker) openWeb(handlers *api.Server, rest http.Handler) {
 	}
 	b.web = httpd.ServeWeb(ln, o)
 	if o.Console != nil {
-		log.Info("console is served", "url", consoleURL(e, ln.Addr().(*net.TCPAddr).Port, advertisedHost(c.Listeners()[0])))
+		log.Info("console is served", "url", consoleURL(c, ln.Addr().(*net.TCPAddr).Port))
 	}
 }
 

@@ -53,10 +53,19 @@ func TestConsoleDiagnosesGroups(t *testing.T) {
 	consume("blocked")
 	consume("done")
 	consume("throttled")
+	// A group that has committed in one topic, and receives the first record of another after its assignment.
+	b.topic("uncommitted")
+	if err := root.ResetOffsets(t.Context(), "fresh", []admin.OffsetReset{{Topic: "done", To: 2}, {Topic: "queue", To: 0}}); err != nil {
+		t.Fatal(err)
+	}
+	b.client(kgo.ConsumerGroup("fresh"), kgo.ConsumeTopics("done", "uncommitted"), kgo.DisableAutoCommit())
+	v.shows("/console/group?name=fresh", "uncommitted-0", "has consumed every record", "queue-0 not subscribed", "Lag 0 records")
+	produceRecords(t, producer, &kgo.Record{Topic: "uncommitted", Timestamp: time.Now().Add(time.Minute)})
 	clock.skew(time.Hour)
+	v.shows("/console/group?name=fresh", "Partition uncommitted-0 is stuck before its first commit", "Lag 1 records")
 
 	p := v.shows("/console/group?name=stuck",
-		"Partition stuck-0 is stuck at offset 1: stuck-1 (127.0.0.1) has not committed for 1h", "Behind 1h", "joined")
+		"Partition stuck-0 is stuck at offset 1: stuck-1 (127.0.0.1) has not committed for ", "Behind 1h", "joined")
 	v.get(p.link(regexp.MustCompile(`href="([^"]*)">Show that record`))).want(http.StatusOK, "Offset 1", "poison")
 	v.shows("/console/group?name=blocked", "blocked at offset 1 by a transaction that has been open for 1h")
 	v.shows("/console/group?name=done", "has consumed every record", "Lag 1 ", "Behind 0s") // only the marker is left

@@ -138,7 +138,7 @@ func TestConsoleForms(t *testing.T) {
 		b.topic("exact")
 		for _, fields := range [][]string{
 			{"value", "plain"}, {"key", "k", "value", "a:b", "headers", "h=1\r\nh=2"}, {"key", "a:b", "value", "two\r\nlines"},
-			{"key", "gone", "tombstone", "on"}, {"key", "00", "value", "ff 0a", "encoding", "hex"}, {},
+			{"key", "gone", "tombstone", "on"}, {"key", "00", "key-encoding", "hex", "value", "ff 0a", "encoding", "hex"}, {},
 		} {
 			v.post(formURL("produce", "topic", "exact"), fields...).want(303)
 		}

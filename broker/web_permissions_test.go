@@ -39,6 +39,7 @@ func TestConsolePermissions(t *testing.T) {
 	id, doomed := b.topic("orders", "first-record", "second-record"), b.topic("doomed")
 	b.commit("billing", "orders", 1)
 	b.commit("retired", "orders", 0)
+	b.commit("moved", "orders", 0)
 	const orderSchema = `{"type": "fixed", "name": "OrderID", "size": 1}`
 	b.login("author", "allow write topic orders").post(formURL("register-schema"), "subject", "orders-value", "schema", orderSchema).
 		want(http.StatusSeeOther)
@@ -70,6 +71,7 @@ func TestConsolePermissions(t *testing.T) {
 		page("/topics/{topic}", "/topics/orders", "second-record", describeTopic, readTopic),
 		page("/topics/{topic}/records/{partition}/{offset}", "/topics/orders/records/0/0", "first-record", describeTopic, readTopic),
 		page("/topics/{topic}/records/{partition}/{offset}/{field}", "/topics/orders/records/0/0/value", "first-record", readTopic),
+		page("/topics/{topic}/export", "/topics/orders/export?format=csv", "first-record", readTopic),
 		page("/topics/{topic}/partitions", "/topics/orders/partitions", "Broker 1", describeTopic),
 		page("/topics/{topic}/groups", "/topics/orders/groups", "billing", describeTopic, describeGroup),
 		page("/topics/{topic}/settings", "/topics/orders/settings", "retention.ms", describeTopic, "describe-configs topic orders"),
@@ -91,13 +93,15 @@ func TestConsolePermissions(t *testing.T) {
 
 		form("create-topic", "", "name|fresh", "topic created", "create topic fresh"),
 		form("topic-setting", orders+" key retention.ms", "value|123456789", "settings altered", describeTopic, "alter-configs topic orders"),
-		form("produce", "topic orders", "value|third-record", "", "write topic orders"),
+		form("produce", "topic orders", "value|third-record|encoding|text", "", "write topic orders"),
 		form("reset-offsets", "group billing", "to|end|plan|orders "+id+" 0 2", "offsets", "read group billing", "read topic orders"),
 		form("trim-topic", orders, "before|1|confirm|orders", "records deleted", "delete topic orders"),
 		form("add-partitions", orders, "total|2", "partitions created", "alter topic orders"),
 		form("delete-topic", "topic doomed id "+doomed, "confirm|doomed", "topic deleted", "delete topic doomed"),
+		form("delete-offsets", "group moved", "topics|orders|confirm|moved", "offsets deleted", "delete group moved", "read topic orders"),
 		form("delete-group", "group retired", "confirm|retired", "group deleted", "delete group retired"),
 		form("register-schema", "", `subject|orders-key|schema|"int"`, "schema registered", "write topic orders"),
+		form("delete-schema", "subject orders-key", "permanent|on|confirm|orders-key", "deleted", "delete topic orders"),
 		form("create-user", "", "user|newcomer|password|"+webPassword, "credentials altered", alter),
 		form("password", "user newcomer", "password|another-password", "credentials altered", alter),
 		form("delete-user", "user newcomer", "confirm|newcomer", "credentials altered", alter),

@@ -36,13 +36,18 @@ func TestParsePosition(t *testing.T) {
 		"@1700000000000":        {Kind: AtTime, Time: time.UnixMilli(1700000000000)},
 		"@2026-11-24T10:00:00Z": {Kind: AtTime, Time: time.Date(2026, 11, 24, 10, 0, 0, 0, time.UTC)},
 		"@-2h":                  {Kind: AtTime, Time: now.Add(-2 * time.Hour)},
+		"38,000":                {Offset: 38000}, "1700000000000": {Offset: 1700000000000, Time: time.UnixMilli(1700000000000)},
+		"2026-11-24 10:00:00.198": {Kind: AtTime, Time: now.Add(198*time.Millisecond - 2*time.Hour)},
+		"2026-11-24 12:00:00 UTC": {Kind: AtTime, Time: now}, "2026-11-24T13:00+01:00": {Kind: AtTime, Time: now},
+		"2026-11-24": {Kind: AtTime, Time: now.Add(-12 * time.Hour)}, "-7d": {Kind: AtTime, Time: now.AddDate(0, 0, -7)},
+		"@-1w": {Kind: AtTime, Time: now.AddDate(0, 0, -7)}, "1d 2h ago": {Kind: AtTime, Time: now.Add(-26 * time.Hour)},
 	} {
 		if got, err := ParsePosition(s, now); err != nil || !got.Time.Equal(want.Time) || got.Kind != want.Kind ||
 			got.Offset != want.Offset || got.Shift != want.Shift {
 			t.Errorf("%q: %+v, %v; want %+v", s, got, err, want)
 		}
 	}
-	for _, s := range []string{"", "x", "@", "@x", "@-", "@-x", "@--2h", "1.5", "99999999999999999999", " 1", "+-1"} {
+	for _, s := range []string{"", "x", "@", "@x", "@-", "@-x", "@--2h", "1.5", "99999999999999999999", " 1", "+-1", "@-5", "1,2", "7d", "-1d-1h", "2026-13-01"} {
 		if got, err := ParsePosition(s, now); err == nil || !strings.Contains(err.Error(), "use start, end, an offset") {
 			t.Errorf("%q: %+v, %v", s, got, err)
 		}

@@ -22,6 +22,7 @@ type ConsumeOptions struct {
 	Group      string       // consumer group to join; delivered records are committed
 	Max        int64        // maximum number of records; 0 means no limit
 	ToEnd      bool         // stop at the end offsets that the partitions had at the start
+	Until      *Position    // with ToEnd, stop before this offset or time instead, if it comes earlier
 	Committed  bool         // use read_committed isolation
 	Idle       func() error // optional; called before waiting for more records; its error ends Consume
 
@@ -48,6 +49,9 @@ func (c *Client) Consume(ctx context.Context, o ConsumeOptions, show func(*Recor
 	}
 	if o.Group != "" && len(o.Partitions) > 0 {
 		return 0, fmt.Errorf("%w: a group assigns the partitions itself; name the topic without partitions", ErrOptions)
+	}
+	if o.Until != nil && (o.Until.Shift || !o.ToEnd || o.Group+o.ShareGroup != "") {
+		return 0, fmt.Errorf("%w: the position to stop at cannot be relative, and a member of a group cannot have one", ErrOptions)
 	}
 	if err := o.checkShare(); err != nil {
 		return 0, err
@@ -213,6 +217,15 @@ func (c *Client) offsetRange(ctx context.Context, o ConsumeOptions) (begin, end 
 	}
 	if end, err = c.resolve(ctx, o.Topic, o.Partitions, last); err != nil {
 		return nil, nil, err
+	}
+	if o.Until != nil {
+		until, err := c.resolve(ctx, o.Topic, o.Partitions, *o.Until)
+		if err != nil {
+			return nil, nil, err
+		}
+		for p := range end {
+			end[p] = min(end[p], until[p])
+		}
 	}
 	if begin, err = c.resolve(ctx, o.Topic, o.Partitions, o.From); err != nil {
 		return nil, nil, err

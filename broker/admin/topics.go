@@ -284,6 +284,9 @@ func (c *Client) resolve(ctx context.Context, topic string, partitions []int32, 
 	if len(partitions) == 0 {
 		partitions = have
 	}
+	if to, err = c.Interpret(ctx, topic, to); err != nil {
+		return nil, err
+	}
 	var listed kadm.ListedOffsets
 	switch to.Kind {
 	case AtStart:

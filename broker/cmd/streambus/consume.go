@@ -3,8 +3,6 @@ package main
 import (
 	"bufio"
 	"context"
-	"encoding/base64"
-	"encoding/json"
 	"fmt"
 	"io"
 	"time"
@@ -13,35 +11,14 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/content"
 	"github.com/streambus/streambus/broker/internal/search"
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// jsonRecord is a record as --format json prints it. Bytes that are not UTF-8 become {"base64": "..."}.
-type jsonRecord struct {
-	Topic     string   `json:"topic"`
-	Partition int32    `json:"partition"`
-	Offset    int64    `json:"offset"`
-	Time      string   `json:"time"`
-	Key       any      `json:"key"`
-	Value     any      `json:"value"`
-	Headers   []header `json:"headers"`
-
-	// With --decode: the schema of the key and the value, or why they could not be decoded.
-	KeySchema   string `json:"key_schema,omitempty"`
-	KeyError    string `json:"key_error,omitempty"`
-	ValueSchema string `json:"value_schema,omitempty"`
-	ValueError  string `json:"value_error,omitempty"`
-}
-
-type header struct {
-	Key   string `json:"key"`
-	Value any    `json:"value"`
-}
-
 func topicConsume(r *remote) *cobra.Command {
 	o := admin.ConsumeOptions{}
-	var from, layout, null, where string
+	var from, until, layout, null, where string
 	var decode bool
 	c := &cobra.Command{
 		Use: "consume TOPIC[:PARTITION,...]", Short: "Consume records and print them to stdout", Args: cobra.ExactArgs(1),
@@ -76,6 +53,12 @@ With --decode, the query applies to their JSON. With --group, it also commits th
 			if o.From, err = admin.ParsePosition(from, time.Now()); err != nil {
 				return fmt.Errorf("%w: --from: %w", errUsage, err)
 			}
+			if until != "" {
+				o.Until, o.ToEnd = new(admin.Position), true
+				if *o.Until, err = admin.ParsePosition(until, time.Now()); err != nil {
+					return fmt.Errorf("%w: --until: %w", errUsage, err)
+				}
+			}
 			if o.Filter, err = recordFilter(where); err != nil {
 				return fmt.Errorf("%w: --where: %w", errUsage, err)
 			}
@@ -108,12 +91,13 @@ With --decode, the query applies to their JSON. With --group, it also commits th
 			}
 			var buf []byte
 			n, err := a.Consume(ctx, o, func(rec *admin.Record) (err error) {
-				var key, value decoded
+				key, value := content.Field{Data: rec.Key}, content.Field{Data: rec.Value}
 				if decode {
 					if key, value, err = decoder.decode(rec); err != nil {
 						return err
 					}
 					decoder.warn(rec, key, value)
+					rec.Key, rec.Value = key.Data, value.Data
 				}
 				if r.format.json {
 					buf = asJSON(buf[:0], rec, key, value)
@@ -136,6 +120,7 @@ With --decode, the query applies to their JSON. With --group, it also commits th
 		}),
 	}
 	c.Flags().StringVar(&from, "from", "end", "`POSITION` to start from")
+	c.Flags().StringVar(&until, "until", "", "exit before this offset or time (a `POSITION`), or else at the current end offsets")
 	c.Flags().StringVar(&o.Group, "group", "",
 		"join this consumer `GROUP`: resume at its committed offsets, and commit the printed records")
 	c.Flags().StringVar(&o.ShareGroup, "share-group", "", "join this share `GROUP`, and accept the printed records")
@@ -166,28 +151,13 @@ func recordFilter(text string) (func(*admin.Record) bool, error) {
 	}, nil
 }
 
-func asJSON(dst []byte, r *admin.Record, key, value decoded) []byte {
-	c := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset,
-		Time: r.Timestamp.UTC().Format(time.RFC3339Nano), Key: key.content(r.Key), Value: value.content(r.Value), Headers: []header{},
-		KeySchema: key.schema, KeyError: key.err, ValueSchema: value.schema, ValueError: value.err}
+// asJSON appends a record as --format json prints it, with the outcome of decoding its key and value.
+func asJSON(dst []byte, r *admin.Record, key, value content.Field) []byte {
+	out := content.Record{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp, Key: key, Value: value}
 	for _, h := range r.Headers {
-		c.Headers = append(c.Headers, header{h.Key, content(h.Value)})
+		out.Headers = append(out.Headers, content.Header(h))
 	}
-	b, err := json.Marshal(c)
-	if err != nil {
-		panic("marshal record: " + err.Error()) // strings, numbers and decoded records always marshal
-	}
-	return append(append(dst, b...), '\n')
-}
-
-func content(b []byte) any {
-	switch {
-	case b == nil:
-		return nil
-	case utf8.Valid(b):
-		return string(b)
-	}
-	return map[string]string{"base64": base64.StdEncoding.EncodeToString(b)}
+	return out.AppendJSON(dst)
 }
 
 // terminalSafe escapes control characters if w is a terminal. Files and pipes get the raw bytes.

@@ -13,6 +13,7 @@ import (
 	"github.com/creack/pty"
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/content"
 )
 
 type sample struct {
@@ -105,7 +106,7 @@ func TestRecordsAreEscapedOnATerminal(t *testing.T) {
 }
 
 func TestRecordsInJSON(t *testing.T) {
-	b := asJSON(nil, &admin.Record{Topic: "t", Offset: 7, Key: nil, Value: []byte{0xff}, Headers: nil}, decoded{}, decoded{})
+	b := asJSON(nil, &admin.Record{Topic: "t", Offset: 7}, content.Field{}, content.Field{Data: []byte{0xff}})
 	var got map[string]any
 	if err := json.Unmarshal(b, &got); err != nil {
 		t.Fatal(err)

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,12 +10,14 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/content"
 	"github.com/streambus/streambus/wire/schema"
 )
 
 const decodeHelp = `
---decode prints Avro, Protobuf and JSON Schema records as JSON, with the schema that each record names. Data that cannot be
-decoded is printed as it is, and the reason goes to stderr; with --format json it is in key_error or value_error.`
+--decode prints Avro, Protobuf and JSON Schema records as JSON, with the schema that each record names, and binary keys of
+4, 8 or 16 bytes as integers and UUIDs. Data that cannot be decoded is printed as it is, and the reason goes to stderr;
+with --format json it is in key_error or value_error.`
 
 // recordDecoder implements --decode.
 type recordDecoder struct {
@@ -33,34 +34,33 @@ func newRecordDecoder(ctx context.Context, registry *admin.Registry, topic strin
 		log: terminalSafe(log)}
 }
 
-// decoded is the outcome for a key or value. If it has neither a schema nor an error, it needed no decoding.
-type decoded struct{ schema, err string }
-
-// decode replaces the record's key and value with JSON where it can. It fails only if the registry does.
-func (d *recordDecoder) decode(r *admin.Record) (key, value decoded, err error) {
-	field := func(decoder *schema.Decoder, data *[]byte, headerName string) decoded {
+// decode converts the record's key and value to JSON where it can. It fails only if the registry does.
+func (d *recordDecoder) decode(r *admin.Record) (key, value content.Field, err error) {
+	field := func(decoder *schema.Decoder, data []byte, headerName string) content.Field {
 		var header []byte
 		for _, h := range r.Headers {
 			if h.Key == headerName {
 				header = h.Value
 			}
 		}
-		if *data == nil {
-			return decoded{}
+		if data == nil {
+			return content.Field{}
 		}
-		document, label, failure := decoder.Decode(nil, *data, header)
-		switch {
-		case failure == nil:
-			*data = document
-			return decoded{schema: label}
-		case errors.Is(failure, admin.ErrRegistryUnavailable):
+		// Most keys are plain, and a small 64-bit integer starts like the ID 0, which no schema has.
+		if f, err := schema.ReadFrame(data, header); headerName == schema.KeyHeader && (err != nil || !f.ByGUID && f.ID == 0) {
+			return content.KeyField(data)
+		}
+		document, label, failure := decoder.Decode(nil, data, header)
+		if failure == nil {
+			return content.Field{Data: content.Readable(nil, document), Schema: label}
+		} else if errors.Is(failure, admin.ErrRegistryUnavailable) {
 			err = failure
-		case errors.Is(failure, schema.ErrNoFrame) && headerName == schema.KeyHeader: // most keys are plain
-			return decoded{}
+		} else if number := content.KeyField(data); headerName == schema.KeyHeader && header == nil && number.Schema != "" {
+			return number
 		}
-		return decoded{err: failure.Error()}
+		return content.Field{Data: data, Err: failure.Error()}
 	}
-	key, value = field(d.keys, &r.Key, schema.KeyHeader), field(d.values, &r.Value, schema.ValueHeader)
+	key, value = field(d.keys, r.Key, schema.KeyHeader), field(d.values, r.Value, schema.ValueHeader)
 	return key, value, err
 }
 
@@ -70,20 +70,16 @@ func (d *recordDecoder) filter(match func(*admin.Record) bool) func(*admin.Recor
 		return nil
 	}
 	return func(r *admin.Record) bool {
-		plain := *r
-		key, _, err := d.decode(&plain)
-		if text := ""; key.schema != "" && plain.Key[0] == '"' && json.Unmarshal(plain.Key, &text) == nil {
-			plain.Key = []byte(text)
-		}
-		return err != nil || match(&plain) // printing the record then reports the error
+		key, value, err := d.decode(r)
+		return err != nil || match(&admin.Record{Key: key.Data, Value: value.Data, Headers: r.Headers}) // printing it reports the error
 	}
 }
 
 // warn logs why a record was not decoded completely.
-func (d *recordDecoder) warn(r *admin.Record, key, value decoded) {
-	part, why := "value", value.err
+func (d *recordDecoder) warn(r *admin.Record, key, value content.Field) {
+	part, why := "value", value.Err
 	if why == "" {
-		part, why = "key", key.err
+		part, why = "key", key.Err
 	}
 	if why == "" {
 		return
@@ -100,22 +96,16 @@ func (d *recordDecoder) summarize() {
 	}
 }
 
-// content returns a key or value for --format json.
-func (d decoded) content(data []byte) any {
-	if d.schema != "" {
-		return json.RawMessage(data)
-	}
-	return content(data)
-}
-
 const encodeHelp = `
 --encode reads each value as JSON and encodes it with the latest schema of the subject TOPIC-value, as a serializer would.
---encode-key does the same for keys, with TOPIC-key. The command stops at the first record that does not match its schema.`
+--encode-key does the same for keys, with TOPIC-key. The command stops at the first record that does not match its schema.
+--key-encoding int32, int64 or uuid writes keys as Java applications do.`
 
 // encodeFlags implements --encode and --encode-key.
 type encodeFlags struct {
 	value, key       bool
 	subject, message string
+	keyEncoding      string
 	version          versionFlag
 }
 
@@ -123,6 +113,7 @@ func (e *encodeFlags) add(c *cobra.Command) {
 	e.version = admin.LatestVersion
 	c.Flags().BoolVar(&e.value, "encode", false, "encode JSON values with a schema from the schema registry")
 	c.Flags().BoolVar(&e.key, "encode-key", false, "encode JSON keys with the latest schema of TOPIC-key")
+	c.Flags().StringVar(&e.keyEncoding, "key-encoding", string(content.Text), "`ENCODING` of the keys: text, hex, int32, int64 or uuid")
 	c.Flags().StringVar(&e.subject, "subject", "", "with --encode, the `SUBJECT` of the values' schema (default: TOPIC-value)")
 	c.Flags().Var(&e.version, "schema-version", "with --encode, the version of that subject")
 	c.Flags().StringVar(&e.message, "message", "", "with --encode, the `NAME` of the Protobuf message (default: the schema's first)")
@@ -133,27 +124,59 @@ func (e *encodeFlags) converter(ctx context.Context, r *remote, a *admin.Client,
 	if !e.value && (e.subject != "" || e.message != "" || e.version != admin.LatestVersion || !e.key && r.registry != "") {
 		return nil, fmt.Errorf("%w: --subject, --schema-version, --message and --schema-registry need --encode", errUsage)
 	}
+	keys, err := e.keyEncoder()
+	if err != nil || keys == nil && !e.value && !e.key {
+		return nil, err
+	}
 	if !e.value && !e.key {
-		return nil, nil
+		return recordConverter(keys, nil), nil
 	}
 	registry, err := r.openRegistry(ctx, a)
 	if err != nil {
 		return nil, err
 	}
 	defer registry.Close()
-	var keys, values schema.Encoder
+	var values schema.Encoder
 	if e.key {
 		keys, err = registry.Encoder(ctx, topic+"-key", admin.LatestVersion, "")
 	}
 	if e.value && err == nil {
 		values, err = registry.Encoder(ctx, cmp.Or(e.subject, topic+"-value"), int(e.version), e.message)
 	}
+	return recordConverter(keys, values), err
+}
+
+// keyEncoder returns the encoder for --key-encoding, or nil for text.
+func (e *encodeFlags) keyEncoder() (schema.Encoder, error) {
+	switch encoding := content.Encoding(e.keyEncoding); {
+	case encoding == content.Text:
+		return nil, nil
+	case e.key || !slices.Contains([]content.Encoding{content.Hex, content.Int32, content.Int64, content.UUID}, encoding):
+		return nil, fmt.Errorf("%w: --key-encoding must be text, hex, int32, int64 or uuid, and cannot be combined with --encode-key", errUsage)
+	default:
+		return plainEncoder(encoding), nil
+	}
+}
+
+// plainEncoder is a schema.Encoder for data without a schema.
+type plainEncoder content.Encoding
+
+func (e plainEncoder) Append(dst, text []byte) ([]byte, error) {
+	data, err := content.Encoding(e).Parse(string(text))
+	return append(dst, data...), err
+}
+
+// recordConverter returns the function that encodes a record. A nil encoder leaves its part unchanged.
+func recordConverter(keys, values schema.Encoder) func(*admin.Record) error {
 	return func(rec *admin.Record) error {
 		encode := func(with schema.Encoder, data *[]byte, part, header string) (err error) {
 			if with == nil || *data == nil {
 				return nil
 			}
-			if *data, err = with.Append(nil, *data); err != nil {
+			if *data, err = with.Append([]byte{}, *data); err != nil {
+				if encoding, plain := with.(plainEncoder); plain {
+					return fmt.Errorf("the %s is not valid as %s: %w", part, encoding, err)
+				}
 				return fmt.Errorf("the %s does not match the schema: %w", part, err)
 			}
 			// A header from a copied record would take precedence over the new prefix.
@@ -161,5 +184,5 @@ func (e *encodeFlags) converter(ctx context.Context, r *remote, a *admin.Client,
 			return nil
 		}
 		return cmp.Or(encode(keys, &rec.Key, "key", schema.KeyHeader), encode(values, &rec.Value, "value", schema.ValueHeader))
-	}, err
+	}
 }

@@ -203,8 +203,11 @@ A POSITION is one of:
   start, end
   4711                    an offset
   +100, -100              a number of records forward or back
-  @2026-11-24T10:00:00Z   the first record at or after a time; also @ followed by Unix milliseconds
-  @-2h                    the same, relative to now`
+  2026-11-24T10:00:00Z    the first record at or after a time; also '2026-11-24 10:00' and 2026-11-24, in UTC
+  -2h, -7d                the same, relative to now
+  @1795514400000          the same, in Unix milliseconds
+
+Any time may follow an @. Without it, 13 digits are a time unless the topic's offsets are that large.`
 
 func topicTrim(r *remote) *cobra.Command {
 	var before string

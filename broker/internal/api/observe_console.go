@@ -188,6 +188,11 @@ func (s *Server) SampleHistory(ctx context.Context) {
 	sample := observe.Sample{Time: time.Now(), Produce: s.Requests.Times(wire.KeyProduce)}
 	sample.DiskTotal, sample.DiskFree = s.Disk.Usage()
 	for _, t := range s.Topics.All() {
+		for i := range int32(t.Partitions) {
+			if p, err := t.Partition(i); err == nil {
+				sample.LogBytes += p.Log().SizeBytes()
+			}
+		}
 		if n := t.Traffic(); !t.Internal && n.BytesIn+n.BytesOut > 0 {
 			sample.Topics = append(sample.Topics,
 				observe.TopicSample{Name: t.Name, ID: t.ID, BytesIn: n.BytesIn, RecordsIn: n.Records, BytesOut: n.BytesOut})

@@ -81,7 +81,7 @@ func (c *caller) groupReport(id string, g group.Inspection, q observe.GroupsQuer
 		} else if !c.unrestricted() {
 			r.Reason = r.BrokerReason()
 		}
-		out.Rebalances = append(out.Rebalances, observe.Rebalance{Age: time.Since(r.At), Reason: r.Reason})
+		out.Rebalances = append(out.Rebalances, observe.Rebalance{Age: max(now.Sub(r.At), 0), Reason: r.Reason})
 	}
 	s.Console.History.FillGroup(&out, q.Window)
 	return out
@@ -108,6 +108,11 @@ func (c *caller) positions(ctx context.Context, offsets []observe.Offset) []obse
 		start, stable, high := log.Bounds()
 		p := &out[i]
 		*p = observe.Position{Known: true, Start: int64(start), Stable: int64(stable), End: int64(high), Next: int64(high)}
+		if o.Offset < -1 && ctx.Err() == nil {
+			if first, err := log.OffsetForTime(-o.Offset); err == nil {
+				o.Offset = int64(first)
+			}
+		}
 		if o.Offset < 0 || o.Offset >= p.End {
 			continue
 		}

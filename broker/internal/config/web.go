@@ -1,6 +1,10 @@
 package config
 
-import "slices"
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
 
 // webDefs are the settings of the web listener and the console.
 var webDefs = []Def{
@@ -10,6 +14,22 @@ var webDefs = []Def{
 		Doc: "Serve the web console at /console/ on web.listeners, and sample the rates and lags for its charts."},
 	{Name: "console.read.only", Kind: Bool, Default: "false", Own: true,
 		Doc: "Remove the console's forms, so that it changes nothing whatever the user's permissions are."},
+	{Name: "console.path.prefix", Kind: String, Check: checkPathPrefix, Own: true, Importance: Low,
+		Doc: "The path under which a reverse proxy publishes web.listeners. With /kafka, the console is at /kafka/console/. The proxy may forward the prefix or remove it."},
+}
+
+var pathPrefix = regexp.MustCompile(`^(/[\w~-][\w.~-]*)*/?$`)
+
+func checkPathPrefix(v Value) string {
+	if !pathPrefix.MatchString(v.Raw) || strings.HasPrefix(v.Raw+"/", "/console/") {
+		return "it must be a path such as /kafka, of letters, digits and -._~, without the /console that follows it"
+	}
+	return ""
+}
+
+// ConsolePathPrefix returns console.path.prefix without a final slash.
+func (c *Config) ConsolePathPrefix() string {
+	return strings.TrimSuffix(c.Value("console.path.prefix").Raw, "/")
 }
 
 // Web returns the endpoint of the web listener, whether it is enabled, and whether it was set explicitly. An operator
@@ -40,7 +60,7 @@ func (c *Config) WebAuth() (a WebAuth) {
 		if l.InterBroker || l.Protocol.SASL() && needsCertificate { // one factor must not replace two
 			continue
 		}
-		if slices.ContainsFunc(Mechanisms, func(m string) bool { return m != oauthBearer && c.accepts(l, m) }) {
+		if c.PasswordMechanism(l) != "" {
 			a.Password = l.Name
 		}
 		if c.UsesOAuth(l) {
@@ -54,6 +74,16 @@ func (c *Config) WebAuth() (a WebAuth) {
 		}
 	}
 	return a
+}
+
+// PasswordMechanism returns the strongest SASL mechanism with which a listener accepts a password, or "".
+func (c *Config) PasswordMechanism(l Listener) string {
+	for _, m := range []string{"SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"} {
+		if c.accepts(l, m) {
+			return m
+		}
+	}
+	return ""
 }
 
 // checkWeb validates an explicit web.listeners. The default cannot fail, because it yields to other listeners.

@@ -48,6 +48,7 @@ type Credentials struct {
 // WebOptions configure the web listener.
 type WebOptions struct {
 	Console     http.Handler // serves ConsolePath; nil if disabled
+	PathPrefix  string       // that a proxy puts before ConsolePath, and may or may not remove; empty, or as in /kafka
 	API         http.Handler // serves all other paths; may be nil
 	Credentials Credentials
 	Hosts       func(name string) bool // allowed host names other than IP addresses and localhost; required
@@ -102,6 +103,7 @@ func WebHandler(o WebOptions) http.Handler {
 				refuse(w, r, http.StatusInternalServerError, "internal error; see the broker's log")
 			}
 		}()
+		r = o.withoutPathPrefix(r)
 		h := w.Header()
 		h.Set("Cache-Control", "no-store")
 		h.Set("X-Content-Type-Options", "nosniff")
@@ -128,12 +130,22 @@ func WebHandler(o WebOptions) http.Handler {
 	})
 }
 
+// withoutPathPrefix returns a request for the console as if the proxy had removed the prefix.
+func (o *WebOptions) withoutPathPrefix(r *http.Request) *http.Request {
+	if o.PathPrefix == "" || !strings.HasPrefix(r.URL.Path+"/", o.PathPrefix+ConsolePath) {
+		return r
+	}
+	r = r.Clone(r.Context())
+	r.URL.Path, r.URL.RawPath = r.URL.Path[len(o.PathPrefix):], strings.TrimPrefix(r.URL.RawPath, o.PathPrefix)
+	return r
+}
+
 func (o *WebOptions) route(w http.ResponseWriter, r *http.Request) {
 	path := r.URL.Path
-	browserRoot := path == "/" && strings.Contains(r.Header.Get("Accept"), "application/xhtml+xml")
+	browserRoot := (path == "/" || strings.TrimSuffix(path, "/") == o.PathPrefix) && strings.Contains(r.Header.Get("Accept"), "application/xhtml+xml")
 	switch {
 	case o.Console != nil && (path == LoginPath || path+"/" == ConsolePath || browserRoot):
-		http.Redirect(w, r, ConsolePath, http.StatusSeeOther)
+		http.Redirect(w, r, o.PathPrefix+ConsolePath, http.StatusSeeOther)
 	case o.Console != nil && strings.HasPrefix(path, ConsolePath):
 		o.Console.ServeHTTP(w, r)
 	case strings.HasPrefix(path+"/", ConsolePath):

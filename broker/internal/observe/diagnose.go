@@ -3,6 +3,7 @@ package observe
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ type Cause string
 // The causes, in the order in which Diagnose checks them.
 const (
 	DeadLetters     Cause = "dead letters"
+	Abandoned       Cause = "abandoned"
 	NoMembers       Cause = "no members"
 	Rebalancing     Cause = "rebalancing"
 	Unassigned      Cause = "unassigned"
@@ -21,6 +23,7 @@ const (
 	OpenTransaction Cause = "open transaction"
 	Throttled       Cause = "throttled"
 	Stuck           Cause = "stuck"
+	NoProgress      Cause = "no progress"
 	LagUnknown      Cause = "unknown"
 	TooSlow         Cause = "too slow"
 	CatchingUp      Cause = "catching up"
@@ -49,7 +52,7 @@ const (
 // Diagnose returns the first cause that applies to a group, whose Partitions and totals are set.
 func Diagnose(g *Group) Diagnosis {
 	for _, rule := range []func(*Group) *Diagnosis{
-		deadLetters, noMembers, rebalancing, unassigned, recordsDeleted, openTransaction, throttled, stuck,
+		deadLetters, noMembers, rebalancing, unassigned, recordsDeleted, openTransaction, throttled, stuck, noProgress,
 	} {
 		if d := rule(g); d != nil {
 			return *d
@@ -71,12 +74,9 @@ func (g *Group) worst(is func(PartitionLag) bool) (worst *PartitionLag, n int) {
 	return worst, n
 }
 
-// active reports whether the group consumes a partition. Offsets of topics that it has unsubscribed from remain for days.
-func (g *Group) active(p PartitionLag) bool { return p.Subscribed || len(g.Members) == 0 }
-
 // overdue reports whether a record has waited, and the committed offset has not moved, for longer than is normal.
 func overdue(p PartitionLag) bool {
-	return p.Waiting() && p.Unchanged >= stuckAfter && p.Behind >= stuckAfter
+	return p.Waiting() && (p.Offset < 0 || p.Unchanged >= stuckAfter) && p.Behind >= stuckAfter
 }
 
 func (p *PartitionLag) name() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
@@ -96,6 +96,10 @@ func (g *Group) owner(p *PartitionLag) string {
 	return fmt.Sprintf("%s (%s)", cmp.Or(m.Instance, m.Consumer.ClientID, m.ID), m.Consumer.Host)
 }
 
+// throwaway matches the IDs that tools and frameworks generate for a group that they use once.
+var throwaway = regexp.MustCompile(`^(console|console-share|perf|perf-share)-consumer-\d+$|^_confluent-ksql-.*transient_|` +
+	`(?i:[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})`)
+
 func noMembers(g *Group) *Diagnosis {
 	_, committing := g.worst(func(p PartitionLag) bool { return p.Offset >= 0 && p.Age < stuckAfter })
 	p, _ := g.worst(PartitionLag.Waiting)
@@ -106,9 +110,14 @@ func noMembers(g *Group) *Diagnosis {
 	if !g.Share && committing > 0 && (g.Out >= 1 || g.Out > 0 && p.Behind < stuckAfter) {
 		return nil
 	}
+	if throwaway.MatchString(g.ID) {
+		return &Diagnosis{Cause: Abandoned, Text: "The group has no members, and its name looks generated for a single use.",
+			Advice: "Its offsets expire after offsets.retention.minutes. You can delete it now."}
+	}
 	return &Diagnosis{Cause: NoMembers, Problem: true, Record: p.record(),
-		Text:   fmt.Sprintf("The group has no members, and its lag is %s.", records(g.Lag)),
-		Advice: "Start its consumers. If they are running, look for them among the refused clients."}
+		Text: fmt.Sprintf("The group has no members, and its lag is %s.", records(g.Lag)),
+		Advice: "Start its consumers. If they are running, look for them among the refused clients. " +
+			"If the group is no longer needed, delete it."}
 }
 
 // deadLetters finds a queue that makes no progress while dead letters are pending. A working one has some briefly.
@@ -164,12 +173,12 @@ func unassigned(g *Group) *Diagnosis {
 		return nil
 	}
 	return &Diagnosis{Cause: Unassigned, Problem: true, Record: p.record(),
-		Text:   fmt.Sprintf("Partition %s%s has a lag of %s and is assigned to no member.", p.name(), others(n), records(p.Lag())),
+		Text:   fmt.Sprintf("Partition %s%s has a lag of %s and is assigned to no member.", p.name(), others(n), records(p.MinLag())),
 		Advice: "Check the members' subscriptions and their assignor. They see a new partition only after metadata.max.age.ms."}
 }
 
 func recordsDeleted(g *Group) *Diagnosis {
-	p, n := g.worst(func(p PartitionLag) bool { return g.active(p) && p.Lag() > 0 && p.Offset < p.Start })
+	p, n := g.worst(func(p PartitionLag) bool { return g.Active(p) && p.Lag() > 0 && p.Offset >= 0 && p.Offset < p.Start })
 	if p == nil {
 		return nil
 	}
@@ -181,7 +190,7 @@ func recordsDeleted(g *Group) *Diagnosis {
 
 func openTransaction(g *Group) *Diagnosis {
 	p, n := g.worst(func(p PartitionLag) bool {
-		return g.active(p) && overdue(p) && p.Stable < p.End && p.Offset <= p.Stable && p.Next >= p.Stable
+		return g.Active(p) && overdue(p) && p.Stable < p.End && p.Offset <= p.Stable && p.Next >= p.Stable
 	})
 	if p == nil {
 		return nil
@@ -202,36 +211,29 @@ func throttled(g *Group) *Diagnosis {
 		Advice: "Raise consumer_byte_rate for its user or client ID."}
 }
 
-func stuck(g *Group) *Diagnosis {
-	p, n := g.worst(func(p PartitionLag) bool { return g.active(p) && overdue(p) })
-	if p == nil {
-		return nil
-	}
-	what := fmt.Sprintf("has not committed for %s", duration(p.Age))
-	if p.Age < stuckAfter {
-		what = fmt.Sprintf("has committed the same offset for %s", duration(p.Unchanged))
-	}
-	return &Diagnosis{Cause: Stuck, Problem: true, Record: p.record(),
-		Text:   fmt.Sprintf("Partition %s%s is stuck at offset %d: %s %s.", p.name(), others(n), p.Offset, g.owner(p), what),
-		Advice: "The consumer may be failing on this record or one soon after it. Check its log."}
-}
-
 // trend compares the rates of a group that is making progress.
 func trend(g *Group) Diagnosis {
-	if p, n := g.worst(func(p PartitionLag) bool { return g.active(p) && (!p.Known || p.Behind < 0) }); p != nil {
+	if p, n := g.worst(func(p PartitionLag) bool { return g.Active(p) && (!p.Known || p.Behind < 0) }); p != nil {
 		return Diagnosis{Cause: LagUnknown, Problem: !p.Known,
 			Text: fmt.Sprintf("The lag of partition %s%s is unknown, because its leader did not report it.", p.name(), others(n))}
 	}
-	if _, n := g.worst(func(p PartitionLag) bool { return p.Offset >= 0 }); n == 0 {
-		return Diagnosis{Cause: LagUnknown, Text: "The group has not committed any offsets, so its lag is unknown."}
+	if !g.commits() {
+		return Diagnosis{Cause: LagUnknown, Text: "The group has committed no offsets in the topics that it consumes, so its lag is unknown.",
+			Advice: "Its consumers may have just started, may keep their offsets elsewhere, or may be failing on their first records."}
 	}
-	p, _ := g.worst(func(p PartitionLag) bool { return g.active(p) && p.Waiting() })
+	p, _ := g.worst(func(p PartitionLag) bool { return g.Active(p) && p.Waiting() })
+	uncommitted, n := g.worst(func(p PartitionLag) bool { return g.Active(p) && p.Lag() < 0 })
 	switch {
+	case uncommitted != nil && (p == nil || p.Behind < stuckAfter):
+		return Diagnosis{Cause: LagUnknown,
+			Text: fmt.Sprintf("Partition %s%s has records but no committed offset, so its lag is unknown.", uncommitted.name(), others(n)),
+			Advice: "This is normal for a consumer that started at the end (auto.offset.reset=latest). " +
+				"Otherwise it has yet to reach the partition, or is failing on one of its first records."}
 	case p == nil:
 		return Diagnosis{Cause: UpToDate, Text: "The group has consumed every record."}
 	case p.Behind < stuckAfter:
 		return Diagnosis{Cause: UpToDate, Text: fmt.Sprintf("The group is keeping up: its oldest uncommitted record is %s old.", duration(p.Behind))}
-	case g.Period < 3*Interval:
+	case g.Period < 3*Interval || !g.Share && g.sinceRebalance() < g.Period: // the rates include time without these members
 		return Diagnosis{Cause: Lagging, Record: p.record(),
 			Text: fmt.Sprintf("The group is %s behind; its rate is still being measured.", duration(p.Behind))}
 	case g.Out > g.In:
@@ -240,7 +242,7 @@ func trend(g *Group) Diagnosis {
 			Text: fmt.Sprintf("The group is %s behind and will catch up in about %s.", duration(p.Behind), duration(left))}
 	}
 	advice := "Add members, or make them process faster."
-	if _, n := g.worst(g.active); len(g.Members) >= n && !g.Share {
+	if _, n := g.worst(g.Active); len(g.Members) >= n && !g.Share {
 		advice = "More members would have no partition to consume. Make them process faster, or add partitions."
 	}
 	return Diagnosis{Cause: TooSlow, Problem: true, Advice: advice,

@@ -10,6 +10,7 @@
 //	client.go       Client: asking several brokers at once; traffic and clients
 //	lag.go          Client.Groups: committed offsets joined with the leaders' positions
 //	diagnose.go     why a group lags, as a pure function
+//	stall.go        its rules that tell a stuck member from a busy one
 //	records.go      Client.Search: one step of a search across the leaders
 //	series.go       Series, and the bounded store of their samples
 //	history.go      History: what is sampled
@@ -21,4 +22,5 @@
 //	V1  A Report holds only what its caller may see, and totals are sums of only that.
 //	V2  A broker that is unreachable, slow or too old is Missing. Its values are Unknown, never zero.
 //	V3  Memory is bounded: maxSeries series of an hour, maxRefusals refusals, and one entry for each connection.
+//	V4  A diagnosis states only what the commits and positions show. If they allow several causes, it names none.
 package observe

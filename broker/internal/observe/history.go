@@ -13,7 +13,8 @@ type Sample struct {
 	Topics              []TopicSample
 	Groups              []GroupSample // of the groups that it coordinates
 	Produce             timing.Snapshot
-	DiskTotal, DiskFree int64 // bytes; -1: unknown
+	DiskTotal, DiskFree int64 // bytes, of the file system; -1: unknown
+	LogBytes            int64 // of the partitions on it
 }
 
 // TopicSample is a topic's traffic on this broker since it started.
@@ -46,9 +47,10 @@ type History struct {
 	pool       trackPool
 	total      rateTracks
 	p99, disk  track
+	logs       track // Sample.LogBytes
 	topics     map[string]*topicHistory
 	groups     map[groupTopic]*groupHistory
-	brokerPool trackPool // for the five tracks above, which must always fit
+	brokerPool trackPool // for the six tracks above, which must always fit
 }
 
 type rateTracks struct{ bytesIn, recordsIn, bytesOut track }
@@ -99,6 +101,7 @@ func (h *History) Add(s Sample) {
 	}
 	h.p99.set(&h.brokerPool, h.n, p99)
 	h.disk.set(&h.brokerPool, h.n, used)
+	h.logs.set(&h.brokerPool, h.n, float32(s.LogBytes))
 	h.last, h.last.Topics, h.last.Groups = s, nil, nil
 }
 
@@ -212,13 +215,25 @@ func (h *History) Resources(w Window) *Resources {
 		DiskFullIn: h.diskFullIn()}
 }
 
-// diskFullIn extrapolates the disk's growth by least squares, which evens out the sawtooth of retention.
+// diskFullIn extrapolates the growth of the broker's own logs, as far as the file system shows it too. Other programs
+// that share the file system reduce the free space, but their short bursts say nothing about the future.
 func (h *History) diskFullIn() time.Duration {
-	const minSamples, horizon = float64(5 * time.Minute / Interval), 365 * 24 * time.Hour
+	const horizon = 365 * 24 * time.Hour
+	growth := min(h.growth(&h.logs), h.growth(&h.disk))
+	if left := float64(h.last.DiskFree) / growth * float64(Interval); growth > 0 && left < float64(horizon) {
+		return max(time.Duration(left), time.Second)
+	}
+	return 0
+}
+
+// growth returns a track's increase per Interval, or 0 if it is too early to tell. Least squares even out the sawtooth
+// of retention.
+func (h *History) growth(t *track) float64 {
+	const minSamples = float64(5 * time.Minute / Interval)
 	var n, sumX, sumY, sumXX, sumXY float64
-	latest := float64(h.last.DiskTotal - h.last.DiskFree)
+	latest := float64(t.at(h.n - 1))
 	for i := range maxSamples {
-		if v := h.disk.at(h.n - 1 - i); v >= 0 {
+		if v := t.at(h.n - 1 - i); v >= 0 {
 			x, y := float64(-i), float64(v)-latest
 			n, sumX, sumY, sumXX, sumXY = n+1, sumX+x, sumY+y, sumXX+x*x, sumXY+x*y
 		}
@@ -226,20 +241,16 @@ func (h *History) diskFullIn() time.Duration {
 	if n < minSamples {
 		return 0
 	}
-	growth := (n*sumXY - sumX*sumY) / (n*sumXX - sumX*sumX) // bytes per Interval
-	if left := float64(h.last.DiskFree) / growth * float64(Interval); growth > 0 && left < float64(horizon) {
-		return max(time.Duration(left), time.Second)
-	}
-	return 0
+	return (n*sumXY - sumX*sumY) / (n*sumXX - sumX*sumX)
 }
 
-// FillGroup adds the rates of the topics in g.Commits to g and, unless w is zero, their lag history.
+// FillGroup adds the rates of the topics that g consumes to g and, unless w is zero, their lag history.
 func (h *History) FillGroup(g *GroupReport, w Window) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	period, last := 2*ratePeriod, ""
 	for _, c := range g.Commits {
-		if c.Offset < 0 || c.Topic == last {
+		if c.Offset < 0 || c.Topic == last || !g.consumes(c) {
 			continue
 		}
 		last = c.Topic

@@ -66,14 +66,17 @@ func TestHistoryIsBounded(t *testing.T) {
 }
 
 func TestResources(t *testing.T) {
-	for growth, want := range map[int64]time.Duration{0: 0, -1 << 20: 0, 1 << 20: 10_000 * Interval} {
+	for growth, want := range map[struct{ own, others int64 }]time.Duration{
+		{}: 0, {own: -1 << 20}: 0, {own: 1 << 20}: 10_000 * Interval, {others: 1 << 20}: 0, {1 << 20, 1 << 22}: 10_000 * Interval,
+	} {
 		h, latency := NewHistory(epoch), new(timing.Histogram)
 		const samples = maxSamples + 10
 		for n := 1; n <= samples; n++ {
 			if n == samples-1 {
 				latency.Observe(time.Second)
 			}
-			h.Add(Sample{Time: tick(n), Produce: latency.Snapshot(), DiskTotal: 1 << 36, DiskFree: 10_000<<20 + int64(samples-n)*growth})
+			h.Add(Sample{Time: tick(n), Produce: latency.Snapshot(), DiskTotal: 1 << 36, LogBytes: 1<<30 + int64(n)*growth.own,
+				DiskFree: 10_000<<20 + int64(samples-n)*(growth.own+growth.others)})
 			if n == 10 && h.Resources(Window{}).DiskFullIn != 0 {
 				t.Error("a forecast from ten samples")
 			}

@@ -63,7 +63,7 @@ type Resources struct {
 	ProduceP99  Series        `json:"ProduceP99"` // seconds; Unknown in a period without requests
 	DiskUsed    Series        `json:"DiskUsed"`   // bytes, of the file system
 	DiskTotal   int64         `json:"DiskTotal"`  // bytes; -1: unknown
-	DiskFullIn  time.Duration `json:"DiskFullIn"` // at the growth of the last hour; 0: not growing, or too early to tell
+	DiskFullIn  time.Duration `json:"DiskFullIn"` // at the growth of the logs in the last hour; 0: not growing, or too early to tell
 	Connections int           `json:"Connections"`
 }
 
@@ -132,7 +132,9 @@ type PositionsQuery struct {
 type Offset struct {
 	Topic     string `json:"Topic"`
 	Partition int32  `json:"Partition"`
-	Offset    int64  `json:"Offset"` // -1 asks only for the partition's bounds
+	// Offset -1 asks only for the partition's bounds. A lower one is a negated time in Unix milliseconds, and stands for
+	// the first record at or after it. Older releases treat that as -1.
+	Offset int64 `json:"Offset"`
 }
 
 // Position relates an Offset to its partition.

@@ -6,6 +6,8 @@
 //	Cursor.Pending ──▶ Scan, on each leader ──▶ Cursor.Advance ──▶ matches, and the next Cursor
 //
 //	query.go     the query language
+//	informal.go  what it also takes: the syntax of other tools, and text pasted from a page
+//	describe.go  saying how a query was read
 //	match.go     matching one record
 //	literal.go   skipping most records without running a pattern
 //	json.go      finding a field in JSON without decoding it

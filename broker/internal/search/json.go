@@ -27,6 +27,27 @@ func lookup(b []byte, path []string) []byte {
 	return nil
 }
 
+// anyMember reports whether is holds for the scalar value of some member with this name, at any depth.
+func anyMember(b []byte, name string, is func(value []byte) bool) bool {
+	for at := 0; at < len(b); {
+		n := bytes.IndexByte(b[at:], '"')
+		if n < 0 {
+			break
+		}
+		start, end := at+n, skipString(b, at+n)
+		if at = skipSpace(b, end); at >= len(b) || b[at] != ':' || end-start-2 < len(name) || string(unquote(b[start:end])) != name {
+			continue
+		}
+		if at = skipSpace(b, at+1); at < len(b) && b[at] != '{' && b[at] != '[' {
+			value := at
+			if at = skipValue(b, at); at <= len(b) && at > value && is(b[value:at]) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // The functions below take and return positions in b. A position beyond len(b) means failure.
 
 func findMember(b []byte, at int, name string) int {

@@ -1,5 +1,7 @@
 package search
 
+import "slices"
+
 // These types travel between brokers inside the Observe call, so their JSON names never change. Package observe pins
 // them with a golden file.
 
@@ -73,6 +75,13 @@ type Record struct {
 	Headers     []Header `json:"Headers"`     // the first ones, within the limits
 	HeaderCount int      `json:"HeaderCount"` // of all
 	Aborted     bool     `json:"Aborted"`     // its transaction was aborted
+}
+
+// Truncated reports whether the limits of the Request have removed any part of the record.
+func (r *Record) Truncated() bool {
+	cut := func(f Field) bool { return len(f.Data) < f.Size || len(f.JSON) < f.JSONSize }
+	return cut(r.Key) || cut(r.Value) || len(r.Headers) < r.HeaderCount ||
+		slices.ContainsFunc(r.Headers, func(h Header) bool { return cut(h.Value) })
 }
 
 // Field is a key or a value.

@@ -23,7 +23,9 @@ const Syntax = `A record matches a query if it matches every term. Terms are cas
   header:N=V         header N is exactly V; header:N matches any value
   /pattern/          the key or the value matches the RE2 pattern; /(?i)text/ ignores case
   .path.to.field=V   a field of the JSON value is V; also !=, <, <=, >, >=. Array elements are .items.0
-Use double quotes for text with spaces or escapes: "not found", key:"a b", "\x00\x01".`
+Use double quotes for text with spaces or escapes: "not found", key:"a b", "\x00\x01".
+Also understood: status=FAILED (a field at any depth, a header or text), $.status=FAILED, and pasted JSON such as
+"status": "FAILED". Text matches whatever escapes the JSON uses; key:4711 also finds the integers and UUIDs of Java.`
 
 // Query is a parsed query. The zero Query matches every record. It is safe for concurrent use.
 type Query struct {
@@ -39,18 +41,30 @@ const (
 	headerTerm
 	patternTerm
 	fieldTerm
+	memberTerm // a scalar member of an object at any depth
+	jsonTerm   // a piece of JSON in its canonical form
 )
 
 type term struct {
 	kind     termKind
 	text     []byte // the operand
-	name     string // of a header
+	name     string // of a header or a member
 	anyValue bool   // the header only has to exist
 	pattern  *regexp.Regexp
 	literal  literal // that the pattern requires
 	path     []string
 	op       string
 	number   *decimal // text as a number, if it is one and was not quoted
+	keys     [][]byte // the binary keys that text stands for
+	document []byte   // text in its canonical form, if it is a JSON key
+	or       []term   // other readings of the same input
+}
+
+func (t *term) setOperand(text string, quoted bool) {
+	t.text, t.number = []byte(text), nil
+	if n, ok := parseDecimal(t.text); ok && !quoted {
+		t.number = &n
+	}
 }
 
 // Parse parses a query in the language of Syntax.
@@ -68,7 +82,7 @@ func Parse(text string) (*Query, error) {
 		}
 		begin := p.rest
 		t, err := p.term()
-		if err == nil && p.rest != "" && !strings.ContainsRune(spaces, rune(p.rest[0])) {
+		if err == nil && !p.atEnd() {
 			err = errors.New("a space must follow the term")
 		}
 		if err != nil {
@@ -103,17 +117,34 @@ func (p *parser) skip(prefix string) (found bool) {
 	return found
 }
 
+// skipSpaced skips a token and the spaces around it.
+func (p *parser) skipSpaced(token string) bool {
+	rest, found := strings.CutPrefix(strings.TrimLeft(p.rest, spaces), token)
+	if found {
+		p.rest = strings.TrimLeft(rest, spaces)
+	}
+	return found
+}
+
+// atEnd reports whether a term may end here.
+func (p *parser) atEnd() bool { return p.rest == "" || strings.ContainsRune(spaces, rune(p.rest[0])) }
+
 func (p *parser) term() (term, error) {
 	switch {
 	case p.skip("key:"):
-		key, _, err := p.word("")
-		return term{kind: keyTerm, text: []byte(key)}, err
+		return p.key()
 	case p.skip("header:"):
 		return p.header()
-	case p.skip("/"):
-		return p.pattern()
 	case p.rest[0] == '.':
-		return p.field()
+		return p.field("")
+	}
+	try := *p
+	if source, ok := try.slashed(); ok && try.atEnd() { // anything else with slashes is a path
+		*p = try
+		return p.pattern(source)
+	}
+	if t, ok := p.informal(); ok {
+		return t, nil
 	}
 	text, _, err := p.word("")
 	return term{kind: textTerm, text: []byte(text)}, err
@@ -124,6 +155,9 @@ func (p *parser) word(stops string) (s string, quoted bool, err error) {
 	if strings.HasPrefix(p.rest, `"`) {
 		literal, err := strconv.QuotedPrefix(p.rest)
 		if err != nil {
+			if value, ok := p.jsonValue(); ok { // JSON has escapes that Go lacks
+				return string(unquote(value)), true, nil
+			}
 			return "", true, errors.New("the quoted text is not closed or has an invalid escape")
 		}
 		p.rest = p.rest[len(literal):]
@@ -150,18 +184,24 @@ func (p *parser) header() (term, error) {
 	return term{kind: headerTerm, name: name, text: []byte(value)}, err
 }
 
-func (p *parser) pattern() (term, error) {
-	end := 0
-	for ; end < len(p.rest) && p.rest[end] != '/'; end++ {
-		if p.rest[end] == '\\' {
+// slashed reads the text between two slashes.
+func (p *parser) slashed() (text string, ok bool) {
+	if !p.skip("/") {
+		return "", false
+	}
+	for end := 0; end < len(p.rest); end++ {
+		switch p.rest[end] {
+		case '\\':
 			end++
+		case '/':
+			text, p.rest = p.rest[:end], p.rest[end+1:]
+			return text, true
 		}
 	}
-	if end >= len(p.rest) {
-		return term{}, errors.New("the pattern has no closing slash")
-	}
-	source := p.rest[:end]
-	p.rest = p.rest[end+1:]
+	return "", false
+}
+
+func (p *parser) pattern(source string) (term, error) {
 	parsed, err := syntax.Parse(source, syntax.Perl)
 	if err != nil {
 		return term{}, err
@@ -188,25 +228,36 @@ func instructions(re *syntax.Regexp) int {
 	return n
 }
 
-func (p *parser) field() (term, error) {
+// element matches an index in brackets.
+var element = regexp.MustCompile(`^\[(\d+)\]`)
+
+// field reads a path and a comparison. equals is a further spelling of "=", or empty.
+func (p *parser) field(equals string) (term, error) {
 	t := term{kind: fieldTerm}
 	for p.skip(".") {
-		name, _, err := p.word(".=!<>")
-		if err != nil {
-			return t, err
+		if !element.MatchString(p.rest) {
+			name, _, err := p.word(".=!<>[" + equals)
+			if err != nil {
+				return t, err
+			}
+			t.path = append(t.path, name)
 		}
-		t.path = append(t.path, name)
+		for m := element.FindStringSubmatch(p.rest); m != nil; m = element.FindStringSubmatch(p.rest) {
+			t.path, p.rest = append(t.path, m[1]), p.rest[len(m[0]):]
+		}
 	}
-	for _, op := range []string{"!=", "<=", ">=", "==", "=", "<", ">"} {
-		if !p.skip(op) {
+	for _, op := range []string{"!=", "<=", ">=", "==", "=", "<", ">", equals} {
+		// A space after the operator alone is more likely the end of a word such as id=.
+		spaced := p.atEnd()
+		if op == "" || spaced && !p.skipSpaced(op) || !spaced && !p.skip(op) {
 			continue
 		}
-		value, quoted, err := p.word("")
-		t.op, t.text = strings.Replace(op, "==", "=", 1), []byte(value)
-		if n, ok := parseDecimal(t.text); ok && !quoted {
-			t.number = &n
+		if t.op = op; op == "==" || op == equals {
+			t.op = "="
 		}
+		value, quoted, err := p.word("")
+		t.setOperand(value, quoted)
 		return t, err
 	}
-	return t, errors.New("a field needs a comparison without spaces, as in .status=FAILED")
+	return t, errors.New("a field needs a comparison, as in .status=FAILED")
 }

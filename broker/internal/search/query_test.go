@@ -47,6 +47,48 @@ func TestMatch(t *testing.T) {
 	}
 }
 
+// What people type and paste finds its record, and not its neighbour.
+func TestInformalQueries(t *testing.T) {
+	const (
+		python = `{"after": {"id": 12, "name": "Anna M\u00fcller", "city": "\u7530\u4e2d", "status": "FAILED", "tags": ["a", "b"]}, ` +
+			`"url": "\/api\/orders\/4711", "note": "say \"hi\"\n"}`
+		other = `{"after": {"id": 123, "name": "Anna Miller", "status": "FAILED_TWICE", "tags": ["b"]}, "note": "FAILED"}`
+	)
+	for _, c := range []struct {
+		key, value string
+		queries    []string
+	}{
+		{"", python, []string{`Müller`, `田中`, `"Anna Müller"`, `/Mü.ler/`, `/MÜLLER/i`, `M\u00fcller`, `/api/orders/4711`, `"say \"hi\"\n"`,
+			`\"hi\"`, `"\/api"`, `status=FAILED id=12`, `status:FAILED id:12`, `status = 'FAILED'`, `id<100`, `after.status=FAILED`,
+			`$.after.status=FAILED`, `$.after.tags[0]=a`, `.after.tags[1]=b`, `.after.id = 12`, `"status": "FAILED"`, `"id":12,`,
+			`"id": 12, "name": "Anna Müller",`, `"tags": [ "a","b" ]`, `["a","b"]`, `{"after":{"id":12,"name":"Anna Mü…`}},
+		{"", "level=warn [ERROR] http://host/a id= x", []string{`level=warn`, `[ERROR] level`, `http://host/a`, `id= x`}},
+		{`{"id":1001}`, "", []string{`key:{"id": 1001}`, `key: {"id":1001}`, `{"id": 1001}`, `id=1001`}},
+		{"o-4711", "", []string{`key=o-4711`, `key: o-4711`}},
+		{`"o-4711"`, "", []string{`key:"o-4711"`}},
+		{"\x00\x00\x00\x00\x00\x00\x12\x67", "", []string{`key:4711`, `key=4711`, `4711`, `/^47/`, `key:00 00 00 00 00 00 12 67`}},
+		{"\xff\xff\xff\xfe", "", []string{`key:-2`}},
+		{"abcd", "", []string{`key:1633837924`}}, // an integer that looks like text
+		{"\x12\x3e\x45\x67\xe8\x9b\x12\xd3\xa4\x56\x42\x66\x14\x17\x40\x00", "", []string{`key:123e4567-e89b-12d3-a456-426614174000`, `e89b-12d3`}},
+		{"\x09\x00", "\x00\x01binary", []string{`key:09 00`, `00 01 62 69`, `00 01 62 69…`}},
+	} {
+		for _, text := range c.queries {
+			q, err := Parse(text)
+			if err != nil {
+				t.Errorf("%s: %v", text, err)
+			} else if !q.Match([]byte(c.key), []byte(c.value), traceHeaders, nil) || q.Match([]byte(`{"id":10010}`), []byte(other), traceHeaders, nil) {
+				t.Errorf("%s is read as %q", text, q.Describe())
+			}
+		}
+	}
+	q, _ := Parse(`trace=t-1 /api/ .n>=2`)
+	const want = "any field named trace is “t-1”, or the header trace is “t-1”, or it contains “trace=t-1”; " +
+		"the key or value matches the regular expression “api”; the field .n is at least 2"
+	if got := strings.Join(q.Describe(), "; "); got != want {
+		t.Error(got)
+	}
+}
+
 func TestNullMatchesNothing(t *testing.T) {
 	for _, text := range []string{`key:""`, `""`, `//`, `.a!=1`} {
 		if q, _ := Parse(text); q.Match(nil, nil, func() []batch.Header { return nil }, nil) {
@@ -68,9 +110,9 @@ func TestMatchDecoded(t *testing.T) {
 
 func TestParseErrors(t *testing.T) {
 	for text, want := range map[string]string{
-		`"open`: "not closed", `"a"b`: "a space must follow", `key:`: "missing", `header:=1`: "missing", `/api/v1`: "a space must follow",
-		`/open`: "no closing slash", `/a\`: "no closing slash", `/(/`: "missing closing )", `/(a{30}){30}/`: "too complex",
-		`.status`: "needs a comparison", `.status = x`: "needs a comparison", `.a=`: "missing", `..a=1`: "missing",
+		`"open`: "not closed", `"a"b`: "a space must follow", `key:`: "missing", `header:=1`: "missing",
+		`/(/`: "missing closing )", `/(a{30}){30}/`: "too complex",
+		`.status`: "needs a comparison", `.a=`: "missing", `..a=1`: "missing",
 		strings.Repeat("a ", maxTerms+1): "more than 16 terms", strings.Repeat("a", MaxQueryBytes+1): "the limit is 1024",
 	} {
 		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), want) {
@@ -81,7 +123,8 @@ func TestParseErrors(t *testing.T) {
 
 // FuzzQuery checks that no query panics or allocates much (S4).
 func FuzzQuery(f *testing.F) {
-	for _, text := range []string{`key:k header:a=b /x{400}/ .a.0."b">=1e3 "t"`, `/(\pL{20}){20}/`, `new ProcessBuilder("id").start()`} {
+	for _, text := range []string{`key:k header:a=b /x{400}/ .a.0."b">=1e3 "t"`, `/(\pL{20}){20}/`, `new ProcessBuilder("id").start()`,
+		`"a": [1], b=2 $.c[0]<1 key:{"a":1} 00 01 02 03 {"a…`} {
 		f.Add(text, []byte(order))
 	}
 	f.Fuzz(func(t *testing.T, text string, value []byte) {
@@ -89,6 +132,7 @@ func FuzzQuery(f *testing.F) {
 		runtime.ReadMemStats(&before)
 		if q, err := Parse(text); err == nil {
 			q.Match(value, value[:min(len(value), 4096)], traceHeaders, nil)
+			q.Describe()
 		}
 		if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > 64<<20 {
 			t.Errorf("%q allocates %d bytes", text, after.TotalAlloc-before.TotalAlloc)
@@ -104,7 +148,7 @@ func FuzzLiteral(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, pattern string, data []byte) {
 		q, err := Parse("/" + pattern + "/")
-		if err == nil && q.terms[0].pattern.Match(data) && !q.terms[0].literal.mayOccurIn(data) {
+		if err == nil && q.terms[0].pattern != nil && q.terms[0].pattern.Match(data) && !q.terms[0].literal.mayOccurIn(data) {
 			t.Errorf("%q matches %q without %q", pattern, data, q.terms[0].literal.text)
 		}
 	})

@@ -9,6 +9,8 @@
 // assets/*.css and assets/*.js is served with every page. A change is a form in forms (form.go), and needs no template.
 // Each route and form needs a case in the broker's TestConsolePermissions.
 //
+// Pass each command that a page shows through the request's Command, which names the cluster.
+//
 // An element with an id and the attribute data-live is refreshed in place every five seconds.
 //
 // # Invariants
@@ -28,5 +30,5 @@
 //	W10  Browsing joins no group and commits no offset.
 //	W11  Every change is audited with the principal and listener=web. A destructive form needs the name typed and
 //	     carries the topic ID, so that a stale page cannot delete a re-created topic.
-//	W12  Concurrent requests, request bodies, table rows and the time of a request are bounded.
+//	W12  Concurrent requests, request bodies, table rows, exports and the time of a request are bounded.
 package web

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,7 +13,7 @@ import (
 // forms lists every change that the console can make.
 var forms = []*form{
 	createTopicForm, topicSettingForm, addPartitionsForm, trimTopicForm, deleteTopicForm, produceForm,
-	resetOffsetsForm, deleteGroupForm, registerSchemaForm,
+	resetOffsetsForm, deleteOffsetsForm, deleteGroupForm, registerSchemaForm, deleteSchemaForm,
 	createUserForm, passwordForm, deleteUserForm, createACLForm, deleteACLForm, setQuotaForm, removeQuotaForm,
 }
 
@@ -35,6 +34,8 @@ type form struct {
 	command func(values) string     // the equivalent command line
 	back    func(values) string     // the path for Cancel
 	prefill func(*request, values)  // optional; supplies first values that are too large for a URL
+	// describe, if set, replaces command where that depends on the cluster. The note says what the form will do.
+	describe func(*request, values) (command, note string)
 	// preview, if set, comes before apply, which then gets the preview's Token as the value "plan"
 	preview func(*request, values) (*preview, error)
 	apply   func(*request, values) (next string, err error) // returns the URL to show next
@@ -146,14 +147,14 @@ func (r *request) Done() string {
 
 // formPage is the data of templates/form.html.
 type formPage struct {
-	Title, About, Target, Back       string
-	Subjects                         [][2]string
-	Fields                           []field
-	Values                           values
-	Confirm                          string // the text to type
-	Danger, NeedsPreview             bool
-	Preview                          *preview
-	Command, Error, Success, Missing string
+	Title, About, Target, Back             string
+	Subjects                               [][2]string
+	Fields                                 []field
+	Values                                 values
+	Confirm                                string // the text to type
+	Danger, NeedsPreview                   bool
+	Preview                                *preview
+	Command, Note, Error, Success, Missing string
 }
 
 // read collects the values of a request. Subjects come only from the URL, which preserves all their bytes.
@@ -189,6 +190,9 @@ func (f *form) read(r *request) (values, error) {
 func (f *form) page(r *request, v values) *formPage {
 	p := &formPage{Title: f.title, About: f.about, Back: pathTo(f.back(v)), Fields: f.fields, Values: v, Confirm: v[f.confirm],
 		Danger: f.danger || f.confirm != "", NeedsPreview: f.preview != nil, Command: f.command(v)}
+	if f.describe != nil {
+		p.Command, p.Note = f.describe(r, v)
+	}
 	var subjects []any
 	for _, name := range f.subject {
 		subjects = append(subjects, name, v[name])
@@ -242,61 +246,4 @@ func (f *form) submit(r *request) (any, error) {
 		r.status, p.Error = statusOf(err), r.explain(err)
 	}
 	return p, nil
-}
-
-var shellSafe = regexp.MustCompile(`^[A-Za-z0-9_@%+=:,./-]+$`)
-
-// quote returns a shell word. Control characters are escaped, so that the command survives being shown and copied.
-func quote(word string) string {
-	visible := func(s string) bool { return len(escapeInvisible([]byte(s))) == len(s) && !strings.Contains(s, "\x00") }
-	switch {
-	case shellSafe.MatchString(word):
-		return word
-	case visible(word):
-		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	var out strings.Builder
-	for _, b := range []byte(word) {
-		if b < ' ' || b > '~' || b == '\'' || b == '\\' {
-			fmt.Fprintf(&out, `\x%02x`, b)
-		} else {
-			out.WriteByte(b)
-		}
-	}
-	return "$'" + out.String() + "'"
-}
-
-// A commandLine builds a streambus command.
-type commandLine struct{ words, operands []string }
-
-// streambus starts a command line with a subcommand and its operands.
-func streambus(subcommand string, operands ...string) *commandLine {
-	return &commandLine{[]string{"streambus", subcommand}, operands}
-}
-
-// flag adds a flag for each value that is not empty.
-func (c *commandLine) flag(name string, values ...string) *commandLine {
-	for _, value := range values {
-		if value != "" {
-			c.words = append(c.words, name, quote(value))
-		}
-	}
-	return c
-}
-
-// on adds a flag without a value.
-func (c *commandLine) on(name string) *commandLine {
-	c.words = append(c.words, name)
-	return c
-}
-
-func (c *commandLine) String() string {
-	var operands []string
-	for _, o := range c.operands {
-		operands = append(operands, quote(o))
-	}
-	if slices.ContainsFunc(c.operands, func(o string) bool { return strings.HasPrefix(o, "-") }) { // not a flag
-		return strings.Join(slices.Concat(c.words, []string{"--"}, operands), " ")
-	}
-	return strings.Join(slices.Concat(c.words[:2], operands, c.words[2:]), " ")
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/acl"
@@ -12,15 +11,16 @@ import (
 
 func groupPath(v values) string { return strings.TrimPrefix(groupURL(v["group"]), prefix) }
 
+const scopeHelp = "One per line: `orders`, or `orders:0,4` for some partitions."
+
 var resetOffsetsForm = &form{
 	name: "reset-offsets", section: "Groups", title: "Reset offsets", done: "The offsets were reset.",
 	about:   "Sets where the group continues to consume. Stop its members first. You see a preview before anything changes.",
 	subject: []string{"group"},
 	fields: []field{
 		{Name: "to", Label: "Reset to", Required: true, Example: "start",
-			Help: "`start`, `end`, an offset, a shift such as `+1` or `-100`, a time such as `@2026-11-24T10:00:00Z`, or an age such as `@-1h`."},
-		{Name: "topics", Label: "Topics", Kind: "text", Example: "all with a committed offset",
-			Help: "One per line: `orders`, or `orders:0,4` for some partitions."},
+			Help: "`start`, `end`, an offset, a shift such as `+1` or `-100`, " + timeHelp},
+		{Name: "topics", Label: "Topics", Kind: "text", Example: "all with a committed offset", Help: scopeHelp},
 	},
 	needs: onSubject(acl.Read, acl.Group, "group"), back: groupPath,
 	command: func(v values) string {
@@ -30,16 +30,10 @@ var resetOffsetsForm = &form{
 	preview: previewReset, apply: applyReset,
 }
 
-// planLine is one partition in the token of a reset: topic, topic ID, partition and offset.
-const planLine = "%s %s %d %d\n"
-
-func previewReset(r *request, v values) (*preview, error) {
-	to, err := admin.ParsePosition(v["to"], time.Now())
-	if err != nil {
-		return nil, err
-	}
+// scope parses a field with one TOPIC[:PARTITION,...] per line.
+func (v values) scope(name string) (admin.Scope, error) {
 	scope := admin.Scope{}
-	for _, line := range v.lines("topics") {
+	for _, line := range v.lines(name) {
 		topic, partitions, err := admin.ParseTopicPartitions(line)
 		if _, twice := scope[topic]; twice {
 			err = invalid("Topic %s is listed twice. Put all its partitions on one line.", topic)
@@ -48,6 +42,21 @@ func previewReset(r *request, v values) (*preview, error) {
 			return nil, err
 		}
 		scope[topic] = partitions
+	}
+	return scope, nil
+}
+
+// planLine is one partition in the token of a reset: topic, topic ID, partition and offset.
+const planLine = "%s %s %d %d\n"
+
+func previewReset(r *request, v values) (*preview, error) {
+	to, err := v.position("to")
+	if err != nil {
+		return nil, err
+	}
+	scope, err := v.scope("topics")
+	if err != nil {
+		return nil, err
 	}
 	plan, err := r.admin.PlanReset(r.ctx, v["group"], scope, to)
 	if err != nil {
@@ -89,6 +98,28 @@ func applyReset(r *request, v values) (string, error) {
 		plan, checked = append(plan, m), m.Topic+id
 	}
 	return groupURL(v["group"]), r.admin.ResetOffsets(r.ctx, v["group"], plan)
+}
+
+var deleteOffsetsForm = &form{
+	name: "delete-offsets", section: "Groups", title: "Delete offsets", done: "The offsets were deleted.",
+	about: "Deletes the group's committed offsets in topics to which no member subscribes. If the group consumes them again, " +
+		"it starts as `auto.offset.reset` says. This cannot be undone.",
+	subject: []string{"group"}, confirm: "group",
+	fields: []field{{Name: "topics", Label: "Topics", Kind: "text", Required: true, Example: "orders", Help: scopeHelp}},
+	needs:  onSubject(acl.Delete, acl.Group, "group"), back: groupPath,
+	command: func(v values) string {
+		return streambus("group delete-offsets", v["group"]).flag("--topic", v.lines("topics")...).String()
+	},
+	apply: func(r *request, v values) (string, error) {
+		scope, err := v.scope("topics")
+		if err == nil && len(scope) == 0 {
+			err = invalid("Topics is required.")
+		}
+		if err == nil {
+			_, err = r.admin.DeleteOffsets(r.ctx, v["group"], scope)
+		}
+		return pathTo("/groups"), err // a group without members and offsets no longer exists
+	},
 }
 
 var deleteGroupForm = &form{

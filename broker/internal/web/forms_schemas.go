@@ -38,6 +38,47 @@ var registerSchemaForm = &form{
 	},
 }
 
+var deleteSchemaForm = &form{
+	name: "delete-schema", section: "Schemas", title: "Delete schema", done: "The schema was deleted.",
+	about: "A deleted version no longer counts in compatibility checks, but consumers can still get its schema by ID. " +
+		"A version that another schema references cannot be deleted.",
+	subject: []string{"subject"}, confirm: "subject",
+	fields: []field{
+		{Name: "version", Label: "Version", Kind: "number", Example: "all"},
+		{Name: "permanent", Label: "Delete permanently", Kind: "checkbox",
+			Help: "Records that were written with the schema can then no longer be decoded. This cannot be undone."},
+	},
+	needs: func(v values) permission { return permission{acl.Delete, acl.Topic, registry.TopicOf(v["subject"])} },
+	back:  func(v values) string { return strings.TrimPrefix(subjectURL(v["subject"]), prefix) },
+	command: func(v values) string {
+		c := streambus("schema delete", v["subject"]).flag("--version", v["version"])
+		if v["permanent"] != "" {
+			c.on("--permanent")
+		}
+		return c.String()
+	},
+	apply: func(r *request, v values) (string, error) {
+		version, err := v.integer("version", 32)
+		if err != nil {
+			return "", err
+		}
+		remove := func(permanent bool) (err error) {
+			if subject := canonicalSubject(v["subject"]); version < 0 {
+				_, err = r.schemas().DeleteSubject(r.ctx, subject, permanent)
+			} else {
+				_, err = r.schemas().DeleteVersion(r.ctx, subject, int32(version), permanent)
+			}
+			return err
+		}
+		// The registry removes only what is soft-deleted. If that was done earlier, it reports the schema as not found.
+		err = remove(false)
+		if v["permanent"] != "" && (err == nil || isNotFound(err)) {
+			err = remove(true)
+		}
+		return pathTo("/schemas"), registryError(err)
+	},
+}
+
 // checkSchemaForm only provides the fields of checkSchemaPage. It changes nothing, so it is not one of forms.
 var checkSchemaForm = &form{
 	title: "Check compatibility", about: "Checks a schema against the subject's compatibility level, without registering it.",
@@ -97,16 +138,22 @@ func referenceLines(references []registry.Reference) (lines []string) {
 	return lines
 }
 
+// cutVersion parses SUBJECT@VERSION, or a subject alone, which means its latest version.
+func cutVersion(text string) (subject string, version int32) {
+	if at := strings.LastIndexByte(text, '@'); at >= 0 {
+		if n, err := strconv.ParseInt(text[at+1:], 10, 32); err == nil {
+			return text[:at], int32(n)
+		}
+	}
+	return text, registry.Latest
+}
+
 func schemaOf(v values) (registry.Version, error) {
 	s := &registry.Schema{Type: schema.Type(v["type"]), Text: v["schema"]}
 	for _, line := range v.lines("references") {
-		ref := registry.Reference{Version: registry.Latest}
-		ref.Name, ref.Subject, _ = strings.Cut(line, "=")
-		if at := strings.LastIndexByte(ref.Subject, '@'); at >= 0 {
-			if n, err := strconv.ParseInt(ref.Subject[at+1:], 10, 32); err == nil {
-				ref.Subject, ref.Version = ref.Subject[:at], int32(n)
-			}
-		}
+		name, target, _ := strings.Cut(line, "=")
+		ref := registry.Reference{Name: name}
+		ref.Subject, ref.Version = cutVersion(target)
 		if ref.Name == "" || ref.Subject == "" {
 			return registry.Version{}, invalid("Write each reference as `NAME=SUBJECT@VERSION`.")
 		}

@@ -2,7 +2,6 @@ package web
 
 import (
 	"cmp"
-	"encoding/hex"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -40,6 +39,14 @@ func (v values) integer(name string, bits int) (int64, error) {
 		return 0, invalid("The field %s must be a whole number from 0 to %d.", name, 1<<(bits-1)-1)
 	}
 	return int64(n), nil
+}
+
+// timeHelp ends the help of each field that takes a position.
+const timeHelp = "a UTC time such as `2026-11-24 10:00`, a date, Unix milliseconds, or an age such as `-7d`."
+
+// position parses a field with a position.
+func (v values) position(name string) (admin.Position, error) {
+	return admin.ParsePosition(strings.TrimSpace(v[name]), time.Now())
 }
 
 // pairs parses a field with one KEY=VALUE per line.
@@ -144,7 +151,7 @@ var trimTopicForm = &form{
 	subject: ofTopic, confirm: "topic",
 	fields: []field{
 		{Name: "before", Label: "Delete everything before", Required: true, Example: "end",
-			Help: "`end`, an offset, a time such as `@2026-11-24T10:00:00Z`, or an age such as `@-24h`."},
+			Help: "`end`, an offset, " + timeHelp},
 		{Name: "partitions", Label: "Partitions", Example: "all", Help: "Numbers separated by commas."},
 	},
 	needs: onSubject(acl.Delete, acl.Topic, "topic"), back: topicTab("/partitions"),
@@ -152,7 +159,7 @@ var trimTopicForm = &form{
 		return streambus("topic trim", scope(v["topic"], v["partitions"])).flag("--before", cmp.Or(v["before"], "POSITION")).String()
 	},
 	apply: func(r *request, v values) (string, error) {
-		before, err1 := admin.ParsePosition(v["before"], time.Now())
+		before, err1 := v.position("before")
 		_, partitions, err2 := admin.ParseTopicPartitions(scope(v["topic"], v["partitions"]))
 		if err := cmp.Or(err1, err2, r.checkTopicID(v["topic"], v["id"])); err != nil {
 			return "", err
@@ -174,64 +181,4 @@ var deleteTopicForm = &form{
 		}
 		return pathTo("/topics"), r.admin.DeleteTopicByID(r.ctx, v["id"])
 	},
-}
-
-var produceForm = &form{
-	name: "produce", section: "Topics", title: "Produce record", label: "Produce", done: "The record was produced.",
-	subject: []string{"topic"},
-	fields: []field{
-		{Name: "key", Label: "Key", Example: "none"},
-		{Name: "value", Label: "Value", Kind: "text", Example: `{"id": 4711, "status": "PAID"}`},
-		{Name: "tombstone", Label: "Send a tombstone (a null value) instead", Kind: "checkbox"},
-		{Name: "encoding", Label: "Encoding of key and value", Options: []string{"text", "hex"}},
-		{Name: "headers", Label: "Headers", Kind: "text", Example: "source=console", Help: "One KEY=VALUE per line."},
-		{Name: "partition", Label: "Partition", Kind: "number", Example: "by key"},
-	},
-	needs: onSubject(acl.Write, acl.Topic, "topic"), back: topicTab(""),
-	command: func(v values) string {
-		layout, input, _ := recordInput(v) // the form reports an error when it is submitted
-		c := streambus("topic produce", v["topic"]).flag("--layout", layout).flag("--partition", v["partition"]).
-			flag("--header", v.lines("headers")...)
-		return `printf '%s\n' ` + quote(input) + " | " + c.String()
-	},
-	apply: func(r *request, v values) (string, error) {
-		layout, input, err1 := recordInput(v)
-		partition, err2 := v.integer("partition", 32)
-		headers, err3 := v.pairs("headers")
-		_, err4 := r.topicNamed(v["topic"]) // producing would create it
-		if err := cmp.Or(err1, err2, err3, err4); err != nil {
-			return "", err
-		}
-		o := admin.ProduceOptions{Topic: v["topic"], Partition: int32(partition), Layout: cmp.Or(layout, `%v\n`)}
-		for _, h := range headers {
-			o.HeaderList = append(o.HeaderList, admin.Header{Key: h[0], Value: []byte(h[1])})
-		}
-		_, err := r.admin.Produce(r.ctx, o, strings.NewReader(input+"\n"))
-		return topicURL(v["topic"]), err
-	},
-}
-
-// recordInput returns the form's record as a line of input for `streambus topic produce`, in the simplest layout that
-// preserves it. An empty layout is the default.
-func recordInput(v values) (layout, input string, err error) {
-	key, value := v["key"], v["value"]
-	if v["encoding"] == "hex" {
-		k, err1 := hex.DecodeString(strings.Join(strings.Fields(key), ""))
-		b, err2 := hex.DecodeString(strings.Join(strings.Fields(value), ""))
-		if key, value = string(k), string(b); cmp.Or(err1, err2) != nil {
-			err = invalid("With the encoding hex, key and value must be pairs of hexadecimal digits.")
-		}
-	}
-	if plain := v["encoding"] == "text" && v["tombstone"] == "" && !strings.ContainsAny(key+value, "\r\n"); plain && key == "" {
-		return "", value, err
-	} else if plain && !strings.Contains(key, ":") {
-		return `%k:%v\n`, key + ":" + value, err
-	}
-	quoted := func(s string, null bool) string {
-		if null {
-			return "null"
-		}
-		return strconv.Quote(s)
-	}
-	return `%k{quoted} %v{quoted}\n`, quoted(key, key == "") + " " + quoted(value, v["tombstone"] != ""), err
 }

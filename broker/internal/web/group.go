@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/observe"
@@ -28,6 +29,18 @@ type groupMember struct {
 	Lag int64
 }
 
+// FormerTopics returns the topics in which the group has offsets although its members no longer subscribe, one per line.
+func (d *groupDetail) FormerTopics() string {
+	var topics []string
+	for _, p := range d.Partitions {
+		if !d.Active(p) {
+			topics = append(topics, p.Topic)
+		}
+	}
+	topics = slices.Compact(topics)
+	return strings.Join(topics[:min(len(topics), pageRows)], "\n")
+}
+
 func groupPage(r *request) (any, error) {
 	name := r.Param("name")
 	groups, missing, err := r.observer().Groups(r.ctx, observe.GroupsQuery{IDs: []string{name}, Window: r.window()})
@@ -49,7 +62,7 @@ func groupPage(r *request) (any, error) {
 	}
 	rows := make([]groupPartition, len(g.Partitions))
 	for i, p := range g.Partitions {
-		if rows[i].PartitionLag = p; p.Lag() < 0 {
+		if rows[i].PartitionLag = p; p.Lag() < 0 && !p.Waiting() {
 			rows[i].Behind = observe.Unknown
 		}
 		if p.Owner >= 0 {

@@ -32,9 +32,6 @@ func groupRowOf(g observe.Group) groupRow {
 		row.Topics = append(row.Topics, c.Topic)
 	}
 	row.Topics = slices.Compact(row.Topics)
-	if !slices.ContainsFunc(g.Partitions, func(p observe.PartitionLag) bool { return p.Lag() >= 0 }) {
-		row.Lag, row.Behind, row.Partial = observe.Unknown, observe.Unknown, false
-	}
 	return row
 }
 

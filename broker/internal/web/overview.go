@@ -111,6 +111,7 @@ func overviewPage(r *request) (any, error) {
 		return nil, err
 	}
 	r.warnMissing(traffic.Missing)
+	groups = slices.DeleteFunc(groups, func(g groupRow) bool { return g.Diagnosis.Cause == observe.Abandoned })
 	slices.SortStableFunc(groups, func(a, b groupRow) int { return cmp.Compare(b.Behind, a.Behind) })
 	if len(groups) > 0 {
 		o.Worst = &groups[0]
@@ -152,7 +153,7 @@ func (o *overview) addTraffic(t observe.Traffic) {
 	add("throughput", "Throughput", "B/s", line{"Produced", samples(t.Total.BytesIn)}, line{"Consumed", samples(t.Total.BytesOut)})
 	add("latency", "Produce latency, p99", "s", latency...)
 	add("records", "Records per second", "", line{"Produced", samples(t.Total.RecordsIn)})
-	add("disk", "Disk space used", "B", disk...)
+	add("disk", "File system space used", "B", disk...)
 }
 
 func brokerPage(r *request) (any, error) {

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/observe"
 	"github.com/streambus/streambus/broker/internal/search"
 )
@@ -23,7 +22,9 @@ const (
 type recordList struct {
 	Topic, Error, Syntax, Command string
 	Partitions                    []int32
-	Searching                     bool // there is a query
+	Searching                     bool     // there is a query
+	Reading                       []string // how its terms were read
+	Direction                     string   // how the start was read
 	Rows                          []recordRow
 	Found                         int // in all steps so far
 	observe.Step
@@ -60,13 +61,12 @@ func recordsPage(r *request) (any, error) {
 
 // search runs the step that the request names.
 func (l *recordList) search(r *request) (err error) {
-	if l.Partitions, err = r.observer().Partitions(l.Topic); err != nil {
+	s, err := r.newSearch()
+	if l.Partitions = s.partitions; err != nil {
 		return err
 	}
-	req := search.Request{Topic: l.Topic, Query: r.Param("q"), Uncommitted: r.Param("uncommitted") != "", FieldBytes: listFieldBytes}
-	if l.Cursor, req.Time, err = l.startCursor(r); err != nil {
-		return err
-	}
+	req := s.request
+	req.FieldBytes, l.Cursor, l.Reading, l.Direction = listFieldBytes, s.cursor, s.reading, s.direction()
 	if text := r.Param("cursor"); text != "" {
 		if l.Cursor, err = search.ParseCursor(text); err != nil {
 			return err
@@ -84,42 +84,20 @@ func (l *recordList) search(r *request) (err error) {
 		l.Rows = append(l.Rows, rowOf(record))
 	}
 	l.Found += len(l.Rows)
-	l.Command = consumeCommand(r, l.Topic)
+	if r.Param("step") == "" {
+		l.Command = s.command(r, slices.ContainsFunc(l.Records, func(m search.Record) bool { return m.Key.Schema+m.Value.Schema != "" }))
+	}
 	l.summarize()
 	return l.link(r, len(l.Rows) == req.Matches)
 }
 
-// startCursor returns the cursor that the form's fields describe, and the time that it refers to, if any.
-func (l *recordList) startCursor(r *request) (c *search.Cursor, ms int64, err error) {
-	partitions := l.Partitions
-	if text := r.Param("partition"); text != "" {
-		p, err := strconv.ParseInt(text, 10, 32)
-		if partitions = []int32{int32(p)}; err != nil || !slices.Contains(l.Partitions, int32(p)) {
-			return nil, 0, invalid("The topic has no partition %.20q.", text)
-		}
+// ExportURL returns the URL that downloads the search's matches.
+func (r *request) ExportURL(format string) string {
+	pairs := []any{"format", format}
+	for _, name := range []string{"q", "order", "partition", "start", "uncommitted"} {
+		pairs = append(pairs, name, r.Param(name))
 	}
-	from, to, backward := int64(0), int64(search.End), r.Param("order") != "oldest"
-	text := strings.TrimSpace(r.Param("start"))
-	if text == "" {
-		return search.NewCursor(partitions, from, to, backward), 0, nil
-	}
-	at, err := admin.ParsePosition(text, time.Now())
-	if err != nil || at.Shift { // the @ is optional
-		at, err = admin.ParsePosition("@"+text, time.Now())
-	}
-	switch isTime := at.Kind == admin.AtTime; {
-	case err != nil || !isTime && at.Kind != admin.AtOffset || isTime && at.Time.UnixMilli() < 0:
-		return nil, 0, invalid("Start at an offset such as `4711`, a time such as `2026-11-24T10:00:00Z`, or an age such as `-15m`.")
-	case isTime && backward:
-		to, ms = search.AtTime, at.Time.UnixMilli()+1
-	case isTime:
-		from, ms = search.AtTime, at.Time.UnixMilli()
-	case backward:
-		to = max(at.Offset+1, at.Offset) // it may overflow
-	default:
-		from = at.Offset
-	}
-	return search.NewCursor(partitions, from, to, backward), ms, nil
+	return pathTo(topicPath(r.PathValue("topic"))+"/export", pairs...)
 }
 
 // summarize describes the range that the search has covered.
@@ -159,16 +137,4 @@ func (l *recordList) link(r *request, full bool) error {
 		return statusError{http.StatusBadRequest, "The topic has too many partitions to search at once. Choose one."}
 	}
 	return nil
-}
-
-// consumeCommand returns the command that prints the same records, oldest first.
-func consumeCommand(r *request, topic string) string {
-	if p := r.Param("partition"); p != "" {
-		topic += ":" + p
-	}
-	c := streambus("topic consume", topic).flag("--from", "start").on("--exit-at-end").flag("--where", strings.TrimSpace(r.Param("q")))
-	if r.Param("uncommitted") == "" {
-		c.on("--read-committed")
-	}
-	return c.String()
 }

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"net/http"
 	"path"
+	"regexp"
 	"strings"
 	"sync"
 	"unicode"
@@ -36,7 +37,7 @@ func (r *request) respond(w http.ResponseWriter, page string, data any, err erro
 	}
 	switch d := data.(type) {
 	case redirect:
-		http.Redirect(w, r.Request, string(d), http.StatusSeeOther)
+		http.Redirect(w, r.Request, r.console.PathPrefix+string(d), http.StatusSeeOther)
 		return
 	case http.Handler:
 		d.ServeHTTP(w, r.Request)
@@ -53,7 +54,18 @@ func (r *request) respond(w http.ResponseWriter, page string, data any, err erro
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(r.status)
-	_, _ = w.Write(escapeInvisible(out.Bytes())) // fails only if the client is gone
+	_, _ = w.Write(escapeInvisible(withPathPrefix(out.Bytes(), r.console.PathPrefix))) // fails only if the client is gone
+}
+
+// ownURL matches the start of an attribute with a URL of the console. Data cannot match it, because its quotes are escaped.
+var ownURL = regexp.MustCompile(` (href|src|action|data-follow)="` + prefix + "/")
+
+// withPathPrefix makes a page's URLs work behind a proxy. It runs on the whole page, so that no template can forget it.
+func withPathPrefix(page []byte, pathPrefix string) []byte {
+	if pathPrefix == "" {
+		return page
+	}
+	return ownURL.ReplaceAll(page, []byte(` $1="`+pathPrefix+prefix+"/"))
 }
 
 // escapeInvisible makes control characters, bidirectional controls and invalid UTF-8 visible, so that no name or record

@@ -17,6 +17,7 @@ var routes = []route{
 	{"GET /topics/{topic}", "Topics", "records", recordsPage},
 	{"GET /topics/{topic}/records/{partition}/{offset}", "Topics", "record", recordPage},
 	{"GET /topics/{topic}/records/{partition}/{offset}/{field}", "Topics", "record", downloadRecord},
+	{"GET /topics/{topic}/export", "Topics", "records", exportRecords},
 	{"GET /topics/{topic}/partitions", "Topics", "partitions", partitionsPage},
 	{"GET /topics/{topic}/groups", "Topics", "topic_groups", topicGroupsPage},
 	{"GET /topics/{topic}/schema", "Topics", "topic_schema", topicSchemaPage},

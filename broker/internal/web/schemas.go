@@ -32,6 +32,11 @@ func registryError(err error) error {
 	}
 }
 
+// isNotFound reports whether an error of the registry is about a missing subject, version or schema.
+func isNotFound(err error) bool {
+	return err != nil && registry.AsError(err).Code.Status() == http.StatusNotFound
+}
+
 // subjectURL returns the URL of a subject's page. Like group names, subjects travel in the query.
 func subjectURL(subject string, pairs ...any) string {
 	return pathTo("/schema", append([]any{"subject", subject}, pairs...)...)
@@ -65,7 +70,7 @@ func subjectsPage(r *request) (any, error) {
 // shownSchema is a version for the block "schema".
 type shownSchema struct {
 	registry.Version
-	Content content
+	Content display
 	Imports []schemaImport
 }
 
@@ -79,7 +84,7 @@ const maxSchemaText = 256 << 10
 
 func showSchema(v registry.Version) *shownSchema {
 	s := &shownSchema{Version: v,
-		Content: content{Text: v.Text[:min(len(v.Text), maxSchemaText)], Truncated: len(v.Text) > maxSchemaText}}
+		Content: display{Text: v.Text[:min(len(v.Text), maxSchemaText)], Truncated: len(v.Text) > maxSchemaText}}
 	context := registry.DefaultContext
 	if rest, qualified := strings.CutPrefix(v.Subject, ":."); qualified {
 		name, _, _ := strings.Cut(rest, ":")
@@ -180,7 +185,7 @@ func topicSchemaPage(r *request) (any, error) {
 		v, err := r.schemas().Version(r.ctx, p.Subject, registry.Latest, registry.Live)
 		if err == nil {
 			parts[i].Latest = showSchema(v)
-		} else if registry.AsError(err).Code.Status() != http.StatusNotFound {
+		} else if !isNotFound(err) {
 			return nil, registryError(err)
 		}
 	}

@@ -28,9 +28,11 @@ type Options struct {
 	Schemas  func(*http.Request) *registry.Session
 	// Permissions only decides which controls are disabled. The Kafka API does the enforcing.
 	Permissions func(context.Context) *acl.View
-	ReadOnly    bool // serve no forms
-	Passwords   bool // an anonymous user can log in
-	Tiered      bool // the broker has a bucket
+	Connection  func(*http.Request) Connection
+	PathPrefix  string // that a proxy puts before all paths; the listener has removed it from requests
+	ReadOnly    bool   // serve no forms
+	Passwords   bool   // an anonymous user can log in
+	Tiered      bool   // the broker has a bucket
 	Logger      *slog.Logger
 }
 
@@ -50,7 +52,7 @@ const (
 type console struct {
 	Options
 	slots     chan struct{} // one per request in progress
-	downloads chan struct{} // one per record that is being sent
+	downloads chan struct{} // one per file that is being built or sent
 }
 
 // New returns the handler of the console.

@@ -51,7 +51,9 @@ func topicsPage(r *request) (any, error) {
 	for _, g := range groups {
 		lags := map[string]int64{}
 		for _, p := range g.Partitions {
-			lags[p.Topic] = addKnown(lags[p.Topic], p.Lag())
+			if g.Active(p) && g.Diagnosis.Cause != observe.Abandoned {
+				lags[p.Topic] = addKnown(lags[p.Topic], p.Lag())
+			}
 		}
 		for topic, lag := range lags {
 			if row := byName[topic]; row != nil {

@@ -78,6 +78,23 @@ func TestCommandsSurviveTheShell(t *testing.T) {
 	if got := streambus("group delete", "--yes").flag("--timeout", "", "1s").String(); got != "streambus group delete --timeout 1s -- --yes" {
 		t.Error(got)
 	}
+	if line := streambus("group delete", "-g").flag("--a", "it's -- ", "\x01' -- ").String(); line[endOfFlags(line):] != " -- -g" {
+		t.Errorf("%s has flags up to %d", line, endOfFlags(line))
+	}
+}
+
+// W6: a spreadsheet neither runs a cell nor changes an ID.
+func TestCellsStayText(t *testing.T) {
+	for _, cell := range []string{"=1+1", " @SUM(A1)", "+49 30", "-2", "\tx", "'quoted", "007", "9223372036854775807", "12e3"} {
+		if got := asText(cell); got != "'"+cell {
+			t.Errorf("%q became %q", cell, got)
+		}
+	}
+	for _, cell := range []string{"", "0", "4711", "a=b", `{"a":1}`} {
+		if got := asText(cell); got != cell {
+			t.Errorf("%q became %q", cell, got)
+		}
+	}
 }
 
 // Each form's command uses a subcommand and flags that the program has.

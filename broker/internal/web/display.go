@@ -7,22 +7,23 @@ import (
 	"regexp"
 	"unicode/utf8"
 
+	"github.com/streambus/streambus/broker/internal/content"
 	"github.com/streambus/streambus/broker/internal/search"
 )
 
-// content is a key, a value or a header as the console shows it. Nothing parses its numbers, so 64-bit integers keep
+// display is a key, a value or a header as the console shows it. Nothing parses its numbers, so 64-bit integers keep
 // their digits.
-type content struct {
+type display struct {
 	Text      string
 	Null      bool
 	Binary    bool // Text is hexadecimal
 	Truncated bool
 	Size      int    // bytes, as stored
-	Schema    string // that decoded it
+	Schema    string // the schema or the encoding that decoded it
 }
 
-func contentOf(f search.Field) content {
-	c := content{Null: f.Size < 0, Size: f.Size, Schema: f.Schema}
+func displayOf(f search.Field) display {
+	c := display{Null: f.Size < 0, Size: f.Size, Schema: f.Schema}
 	data, size := f.Data, f.Size
 	if f.JSONSize > 0 {
 		data, size = f.JSON, f.JSONSize
@@ -33,22 +34,28 @@ func contentOf(f search.Field) content {
 			text = text[:len(text)-1]
 		}
 	}
-	if c.Binary = !isText(text); c.Binary {
+	if c.Binary = !content.IsText(text); c.Binary {
 		shown := data[:min(len(data), hexBytes)]
 		c.Text, c.Truncated = fmt.Sprintf("% x", shown), len(shown) < size
+	} else if content.Escaped(text) && (c.Truncated || json.Valid(text)) {
+		c.Text = string(content.Readable(nil, text))
 	} else {
 		c.Text = string(text)
 	}
 	return c
 }
 
-// isText reports whether b is UTF-8 without the control characters that only binary data has.
-func isText(b []byte) bool {
-	return utf8.Valid(b) && !bytes.ContainsFunc(b, func(r rune) bool { return r < '\t' || '\r' < r && r < ' ' && r != 0x1b })
+// keyDisplayOf is displayOf for a key, which may also be an integer or a UUID.
+func keyDisplayOf(f search.Field) display {
+	c := displayOf(f)
+	if text, encoding := content.Key(nil, f.Data); c.Binary && !c.Truncated && encoding != "" {
+		c.Text, c.Schema, c.Binary = string(text), string(encoding), false
+	}
+	return c
 }
 
 // Brief returns at most n characters, for a cell of a table.
-func (c content) Brief(n int) string {
+func (c display) Brief(n int) string {
 	brief := fmt.Sprintf("%.*s", n, c.Text)
 	if c.Truncated || len(brief) < len(c.Text) {
 		brief += "…"
@@ -63,7 +70,7 @@ type token struct{ Class, Text string }
 var jsonToken = regexp.MustCompile(`"(?:[^"\\]|\\.)*":?|[-+.\w]+`)
 
 // Tokens returns the text, indented and highlighted if it is JSON of a moderate size.
-func (c content) Tokens() (all []token) {
+func (c display) Tokens() (all []token) {
 	const maxHighlighted = 32 << 10
 	text := indentJSON(c.Text)
 	if text == "" {
