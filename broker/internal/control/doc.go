@@ -17,6 +17,8 @@
 //	force.go       a forced new quorum
 //	tiers.go       commits of the pointers of tiered partitions
 //	place.go       replica placement, by the rules of package placement
+//	schedule.go    Schedule: the periodic work of the controller's loop
+//	sessions.go    Sessions: which brokers to fence, unfence and survey
 //	alive.go       Alive: broker sessions
 //	damper.go      Damper: a flapping broker stays fenced
 //	voters.go      Electorate: the quorum's voters

@@ -5,6 +5,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/topics/reconcile"
 	"github.com/streambus/streambus/engine"
 )
 
@@ -24,12 +25,9 @@ func (c *Catalog) Logs(all []control.Term) map[control.Term]control.Log {
 }
 
 func describeLog(p *partition.Partition) control.Log {
-	log, replica := p.Log(), engine.ReplicaOf(p.Log())
-	at := p.Role().Position(log)
-	syncing, _ := replica.InitialSync(at.Epoch)
-	return control.Log{
-		LastEpoch: at.LastEpoch, Start: log.StartOffset(), End: at.End,
-		Committed: partition.Committed(log, p.HighWatermark(), control.LastUnclean(at.Epoch)),
-		Suspect:   replica.Suspect(), Partial: syncing || hasCorruptRecords(p),
-	}
+	replica := engine.ReplicaOf(p.Log())
+	syncing, _ := replica.InitialSync(p.Epoch())
+	l := reconcile.Describe(p.Role(), p.Log(), p.HighWatermark())
+	l.Suspect, l.Partial = replica.Suspect(), syncing || hasCorruptRecords(p)
+	return l
 }

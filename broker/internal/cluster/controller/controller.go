@@ -61,7 +61,6 @@ type Controller struct {
 	exhaustion  exhaustion
 	events      *statelog.Logger
 	propagation propagation
-	startups    startups
 	outage      sync.Mutex // held by fenceOutage
 
 	transferring atomic.Bool   // a background leadership transfer runs
@@ -72,7 +71,7 @@ type Controller struct {
 func New(o Options) *Controller {
 	c := &Controller{
 		o: o, peers: o.Peers, events: statelog.New(o.Logger), wake: make(chan struct{}, 1),
-		sessions: sessions{alive: control.Alive{Session: o.Session}, damper: control.Damper{Session: o.Session}},
+		sessions: sessions{core: control.NewSessions(o.Peers.Node, o.Session), announced: map[int32]bool{}},
 	}
 	c.o.Rules.Exhausted = c.exhaustion.has
 	return c
@@ -94,19 +93,19 @@ func (c *Controller) Run(ctx context.Context) {
 	var transfers sync.WaitGroup
 	defer transfers.Wait()
 	transfers.Go(func() { c.runElections(ctx) })
-	var seen, scanned *meta.Image // scanned is nil when a scan of the partitions is due
-	rebalanced := time.Now()
+	schedule := control.Schedule{Rebalance: c.o.Rebalance, Factor: c.o.Factor}
+	schedule.Standby(time.Now())
 	for {
 		select {
 		case <-ticker.C:
-			scanned = nil
+			schedule.Tick()
 		case <-c.wake:
 		case <-ctx.Done():
 			return
 		}
 		state := c.peers.Quorum().State()
 		if !state.Leads {
-			rebalanced, scanned = time.Now(), nil
+			schedule.Standby(time.Now())
 			continue
 		}
 		if c.fenceOutage(ctx) != nil {
@@ -114,33 +113,14 @@ func (c *Controller) Run(ctx context.Context) {
 		}
 		c.ExpireSessions(ctx, state.Term)
 		c.updateVoters(ctx)
-		before := scanned
-		if scanned = c.o.Store.Image(); scanned.RolesUnchanged(before) { // or creating topics in bulk takes quadratic time
+		tasks, changed := schedule.Scan(c.o.Rules, c.o.Store.Image())
+		for _, task := range tasks {
+			c.maintain(ctx, task.Reason, task.Decide)
+		}
+		if !changed || c.transferring.Load() {
 			continue
 		}
-		if len(c.o.Rules.Reconcile(c.o.Store.Image())) > 0 {
-			c.maintain(ctx, "topic settings or live brokers changed", control.Rules.Reconcile)
-		}
-		if i := c.o.Store.Image(); i != seen {
-			seen = i
-			c.maintain(ctx, "internal topic grows to its replication factor", func(r control.Rules, i *meta.Image) []meta.Change {
-				return r.Widen(i, c.o.Factor)
-			})
-		}
-		if c.transferring.Load() {
-			continue
-		}
-		due, reason := c.o.Rules.AwaitingTransfer(c.o.Store.Image(), control.MaxTransfers), "reassignment removes the leader"
-		if len(due) == 0 {
-			due, reason = c.o.Rules.Unwritable(c.o.Store.Image(), control.MaxTransfers),
-				"the leader is out of disk space or file descriptors"
-		}
-		if len(due) == 0 && c.o.Rebalance > 0 && time.Since(rebalanced) > c.o.Rebalance && !c.links.any(time.Now()) {
-			due, reason = c.o.Rules.Imbalanced(c.o.Store.Image(), control.MaxTransfers), "automatic leader rebalance"
-			if len(due) < control.MaxTransfers { // else the next batch follows at once
-				rebalanced = time.Now()
-			}
-		}
+		due, reason := schedule.Transfers(c.o.Rules, c.o.Store.Image(), c.links.any(time.Now()), time.Now())
 		if len(due) > 0 {
 			c.transferring.Store(true)
 			transfers.Go(func() {

@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -17,65 +16,27 @@ import (
 const (
 	surveyTimeout = 2 * time.Second
 	maxSurveyed   = 2000 // partitions in one call
-	// maxStartup is how long elections wait for a running broker to open its logs and be unfenced.
-	maxStartup = 30 * time.Second
-	// An election is retried at the first interval while it waits for such a broker, and otherwise at the second.
+	// An election is retried at the first interval while it waits for a starting broker, and otherwise at the second.
 	startupInterval, offlineInterval = 50 * time.Millisecond, time.Second
 )
 
-// startups holds since when elections have waited for each broker.
-type startups struct {
-	mu    sync.Mutex
-	since map[int32]time.Time
-}
-
-// awaited takes whether a broker is running but not ready, and reports whether elections still wait for it.
-func (s *startups) awaited(id int32, starting bool) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !starting {
-		delete(s.since, id)
-		return false
-	}
-	if s.since == nil {
-		s.since = map[int32]time.Time{}
-	}
-	s.since[id] = cmp.Or(s.since[id], time.Now())
-	return time.Since(s.since[id]) < maxStartup
-}
-
-func (s *startups) forget() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	clear(s.since)
-}
-
 // survey asks the running brokers about their replicas of some partitions of an image.
 func (c *Controller) survey(ctx context.Context, i *meta.Image, partitions map[int32][]control.Term) control.Survey {
-	s := control.Survey{Awaited: map[int32]bool{}}
-	var mu sync.Mutex
+	var survey control.Survey // guarded by the sessions' lock
 	var wg sync.WaitGroup
 	for id, terms := range partitions {
-		b := i.Registered[id]
-		if b == nil || id != c.peers.Node && !c.sessions.responds(id) {
-			c.startups.awaited(id, false)
+		var asks bool
+		if c.sessions.with(func(s *control.Sessions, now time.Time) { asks = s.Asks(i, id, now) }); !asks {
 			continue
 		}
 		wg.Go(func() {
+			b := i.Registered[id]
 			logs := c.logsOf(ctx, i, b, terms)
-			awaited := c.startups.awaited(id, b.Fenced || b.ShuttingDown || len(logs) < len(terms))
-			mu.Lock()
-			defer mu.Unlock()
-			for p, l := range logs {
-				s.Add(p, id, l)
-			}
-			if awaited {
-				s.Awaited[id] = true
-			}
+			c.sessions.with(func(s *control.Sessions, now time.Time) { s.Answered(&survey, b, terms, logs, now) })
 		})
 	}
 	wg.Wait()
-	return s
+	return survey
 }
 
 // logsOf returns the reports that a broker gives in time.
@@ -133,7 +94,7 @@ func (c *Controller) runElections(ctx context.Context) {
 		partitions := c.o.Rules.Leaderless(scanned, meta.NoBroker)
 		if len(partitions) == 0 {
 			blocked = nil
-			c.startups.forget()
+			c.sessions.with(func(s *control.Sessions, _ time.Time) { s.AllElected() })
 			continue
 		}
 		s := c.survey(ctx, scanned, partitions)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
 )
@@ -34,7 +35,7 @@ func TestEvents(t *testing.T) {
 		{steady, meta.Replicas{Brokers: ids{1}, ISR: ids{1}, Leader: 1}, "reassignment completed"},
 	} {
 		var log strings.Builder
-		controller := New(Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		controller := New(Options{Peers: &peers.Peers{}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		controller.logTransition(control.Transition{Topic: "t", Partition: 7, Old: c.old, New: c.now}, "why")
 		controller.events.Flush()
 		if got := log.String(); !strings.Contains(got, c.want) || strings.Count(got, "\n") != min(len(c.want), 1) {

@@ -12,17 +12,13 @@ import (
 	"github.com/streambus/streambus/broker/internal/peer"
 )
 
-// fenceOutage fences in one decision all brokers that stopped together with this one. It does nothing unless the
-// metadata still has this broker's previous incarnation unfenced, as after a power cut of the whole cluster.
-//
-// Fenced one by one, each would hand its partitions to the next, and the first would lose their eligibility although
-// nothing was committed without them. The partitions would then depend on the disks of the last. Errors: those of
+// fenceOutage fences all brokers that stopped together with this one: see control.AfterOutage. Errors: those of
 // meta.Store.Decide.
 func (c *Controller) fenceOutage(ctx context.Context) error {
 	c.outage.Lock()
 	defer c.outage.Unlock()
 	i := c.o.Store.Image()
-	if own := i.Registered[c.peers.Node]; own == nil || own.Fenced || own.ShuttingDown || own.Incarnation == c.peers.Incarnation {
+	if !control.AfterOutage(i, c.peers.Node, c.peers.Incarnation) {
 		return nil
 	}
 	stopped := []int32{c.peers.Node}
@@ -43,7 +39,7 @@ func (c *Controller) fenceOutage(ctx context.Context) error {
 	wg.Wait()
 	slices.Sort(stopped)
 	changed, err := c.decide(ctx, "brokers stopped together", func(r control.Rules, now *meta.Image) ([]meta.Change, error) {
-		return r.Fence(now, slices.DeleteFunc(stopped, func(id int32) bool { return now.Registered[id] != i.Registered[id] })...), nil
+		return r.FenceOutage(i, now, stopped), nil
 	})
 	if changed {
 		c.o.Logger.Info("fenced the brokers that stopped together with this one", "brokers", stopped)

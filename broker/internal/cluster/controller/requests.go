@@ -162,13 +162,13 @@ func (c *Controller) updateState(ctx context.Context, s rpc.BrokerState) (rpc.Br
 	}
 	changed, err := c.decide(ctx, fmt.Sprintf(reason, s.Node), func(r control.Rules, i *meta.Image) ([]meta.Change, error) {
 		r.Survey = survey
-		switch b := i.Registered[s.Node]; {
+		switch {
 		case s.Leave:
 			changes, _, err := r.Leave(i, s.Node, s.Epoch)
 			return changes, err
 		case !s.Ready:
 			return r.Stall(i, s.Node, s.Epoch)
-		case b != nil && b.Epoch == s.Epoch && (!c.sessions.responds(s.Node) || c.sessions.hold(b) > 0 && !r.Needs(i, s.Node)):
+		case c.sessions.holds(r, i, s.Node, s.Epoch):
 			return nil, nil
 		}
 		return r.Ready(i, s.Node, s.Epoch)

@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -14,102 +13,53 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// sessions tracks which brokers are alive.
+// sessions adds a lock and a clock to control.Sessions.
 type sessions struct {
-	mu          sync.Mutex
-	term        uint64 // of the quorum, in which this state began
-	alive       control.Alive
-	damper      control.Damper
-	announced   map[int32]bool      // expired sessions that are logged, and whose fencing has not committed yet
-	fencedSince map[int32]time.Time // as this controller has seen it
+	mu        sync.Mutex
+	core      *control.Sessions
+	announced map[int32]bool // expired sessions that are logged, and whose fencing has not committed yet
 }
 
-// Contact records a Raft message. Only a response to the controller renews a session: a broker that sends but does not
-// receive learns no metadata, and its followers cannot reach it.
-func (c *Controller) Contact(from peers.Contact) {
-	s := &c.sessions
+// with calls f under the lock.
+func (s *sessions) with(f func(core *control.Sessions, now time.Time)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.alive.Observe(from.Broker, from.IsLeader, time.Now())
-	if from.IsAck {
-		s.alive.Heard(from.Broker, time.Now())
-	}
+	f(s.core, time.Now())
+}
+
+// Contact records a Raft message.
+func (c *Controller) Contact(from peers.Contact) {
+	c.sessions.with(func(s *control.Sessions, now time.Time) { s.Contact(from.Broker, from.IsLeader, from.IsAck, now) })
 }
 
 // Exited ends a broker's session at once.
 func (c *Controller) Exited(id int32) {
-	s := &c.sessions
-	s.mu.Lock()
-	s.alive.Gone(id)
-	s.mu.Unlock()
+	c.sessions.with(func(s *control.Sessions, _ time.Time) { s.Gone(id) })
 	c.Wake()
 }
 
-func (s *sessions) isAlive(id int32) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.alive.Is(id, time.Now())
-}
-
-func (s *sessions) responds(id int32) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.alive.Responds(id, time.Now())
+func (s *sessions) isAlive(id int32) (alive bool) {
+	s.with(func(s *control.Sessions, now time.Time) { alive = s.Is(id, now) })
+	return alive
 }
 
 // silence returns how long a broker has not responded.
-func (s *sessions) silence(id int32) time.Duration {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.alive.Silence(id, time.Now())
+func (s *sessions) silence(id int32) (d time.Duration) {
+	s.with(func(s *control.Sessions, now time.Time) { d = s.Silence(id, now) })
+	return d
 }
 
-// hold returns how much longer a flapping broker must stay responsive before it is unfenced.
-func (s *sessions) hold(b *meta.Broker) time.Duration {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.damper.Hold(b, time.Now())
+func (s *sessions) holds(r control.Rules, i *meta.Image, id int32, epoch int64) (holds bool) {
+	s.with(func(s *control.Sessions, now time.Time) { holds = s.Holds(r, i, id, epoch, now) })
+	return holds
 }
 
-// fencedFor returns how long a broker has been fenced, or 0.
-func (s *sessions) fencedFor(id int32) time.Duration {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if since, ok := s.fencedSince[id]; ok {
-		return time.Since(since)
-	}
-	return 0
-}
-
-// expired returns the brokers to fence. A new controller does not wait for brokers that are known to have exited: one
-// may have, together with the previous controller.
-func (c *Controller) expired(i *meta.Image, term uint64) []int32 {
-	s, now := &c.sessions, time.Now()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if term != s.term {
-		s.term, s.fencedSince, s.announced = term, map[int32]time.Time{}, map[int32]bool{}
-		s.alive.Begin()
-		s.alive.Silent(i, now) // starts the sessions
-		for id := range i.Registered {
-			if c.o.Detector.Exited(id) {
-				s.alive.Gone(id)
-			}
-		}
-	}
-	s.alive.Heard(c.peers.Node, now)
-	expired := s.alive.Silent(i, now)
-	maps.DeleteFunc(s.announced, func(id int32, _ bool) bool { return !slices.Contains(expired, id) })
-	for id, b := range i.Registered {
-		if !b.Fenced {
-			delete(s.fencedSince, id)
-			continue
-		}
-		s.fencedSince[id] = cmp.Or(s.fencedSince[id], now)
-		if !s.alive.Is(id, now) {
-			s.damper.Silent(b, now)
-		}
-	}
+// expired returns the brokers to fence.
+func (c *Controller) expired(i *meta.Image, term uint64) (expired []int32) {
+	c.sessions.with(func(s *control.Sessions, now time.Time) {
+		expired = s.Expired(i, term, c.o.Detector.Exited, now)
+		maps.DeleteFunc(c.sessions.announced, func(id int32, _ bool) bool { return !slices.Contains(expired, id) })
+	})
 	return expired
 }
 
@@ -127,8 +77,8 @@ func (c *Controller) ExpireSessions(ctx context.Context, term uint64) {
 		}
 		c.announceFencing(b, silence)
 		c.maintain(ctx, reason, func(r control.Rules, i *meta.Image) []meta.Change { return r.Fence(i, id) })
-		if now := c.o.Store.Image().Registered[id]; now != nil && now.Fenced && silence != control.Exited {
-			c.damp(b)
+		if now := c.o.Store.Image().Registered[id]; now != nil && now.Fenced {
+			c.damp(b, silence)
 		}
 	}
 }
@@ -152,10 +102,10 @@ func (c *Controller) announceFencing(b *meta.Broker, silence time.Duration) {
 }
 
 // damp counts an expired session against a broker.
-func (c *Controller) damp(b *meta.Broker) {
+func (c *Controller) damp(b *meta.Broker, silence time.Duration) {
 	s := &c.sessions
 	s.mu.Lock()
-	count, hold := s.damper.Expired(b, time.Now())
+	count, hold := s.core.Fenced(b, silence, time.Now())
 	s.mu.Unlock()
 	if hold > 0 {
 		c.o.Logger.Warn("broker is flapping; it stays fenced until it has been responsive for a while, or a partition needs it",

@@ -14,13 +14,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/quorum"
 )
 
-const (
-	// deadAfterSessions is how many session timeouts a voter may be fenced before it loses its vote. A restart is
-	// shorter.
-	deadAfterSessions = 10
-	// voterChangeTimeout bounds a change of voters. Raft drops one that is proposed while another is in progress.
-	voterChangeTimeout = 5 * time.Second
-)
+// voterChangeTimeout bounds a change of voters. Raft drops one that is proposed while another is in progress.
+const voterChangeTimeout = 5 * time.Second
 
 // Member is a member of the quorum as administrators see it.
 type Member struct {
@@ -56,19 +51,12 @@ func (c *Controller) Members(ctx context.Context) (quorum.State, []Member, error
 	return q.State(), members, nil
 }
 
-// progress returns all members. Raft clears its activity flags every election timeout, so the sessions fill that gap.
+// progress returns all members.
 func (c *Controller) progress(ctx context.Context, q *quorum.Quorum) (all []quorum.Progress, err error) {
 	s := q.State()
 	if s.Leads {
-		if all, err = q.Members(ctx); err == nil && len(all) == 0 {
-			err = meta.ErrNotController
-		}
-		for n, p := range all {
-			if b := peer.BrokerOf(c.o.Store.Image(), p.Member); b != nil && p.Member != c.peers.Member {
-				all[n].Active = p.Match > 0 && c.sessions.silence(b.ID) < c.o.Session/2
-			}
-		}
-		return all, err
+		e, err := c.electorate(ctx)
+		return e.Progress, err
 	}
 	for _, m := range slices.Concat(s.Voters, s.Learners) {
 		p := quorum.Progress{Member: m, Learner: slices.Contains(s.Learners, m)}
@@ -86,18 +74,13 @@ func (c *Controller) electorate(ctx context.Context) (e control.Electorate, err 
 	if q == nil || !q.State().Leads {
 		return e, meta.ErrNotController
 	}
-	if e.Progress, err = c.progress(ctx, q); err != nil {
-		return e, err
+	progress, err := q.Members(ctx)
+	if err != nil || len(progress) == 0 {
+		return e, cmp.Or(err, meta.ErrNotController)
 	}
-	e.Leader = c.peers.Member
-	i := c.o.Store.Image()
-	for _, b := range i.Registered {
-		e.Brokers = append(e.Brokers, control.Candidate{
-			ID: b.ID, Member: peer.MemberOf(b.Directory), Rack: b.Rack, Cordoned: i.Cordoned(b.ID),
-			Down: b.Fenced || b.ShuttingDown, Dead: c.sessions.fencedFor(b.ID) > deadAfterSessions*c.o.Session,
-		})
-	}
-	slices.SortFunc(e.Brokers, func(a, b control.Candidate) int { return cmp.Compare(a.ID, b.ID) })
+	c.sessions.with(func(s *control.Sessions, now time.Time) {
+		e = s.Electorate(c.o.Store.Image(), progress, c.peers.Member, peer.MemberOf, now)
+	})
 	return e, nil
 }
 

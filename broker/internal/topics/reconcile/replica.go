@@ -8,6 +8,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
 )
 
 // Replica is a broker's replica of one partition, which may be open or not.
@@ -125,6 +126,13 @@ func mustRebuild(r Replica, node int32, to meta.Replicas) bool {
 	}
 	log := r.Log()
 	return log.Corrupt || log.Compacted && !log.SameLeader && (log.Syncing || slices.Contains(to.Adding, node))
+}
+
+// Describe returns the offsets of a replica's report for an election. high is its high watermark.
+func Describe(role *partition.Role, log partition.History, high batch.Offset) control.Log {
+	at := role.Position(log)
+	return control.Log{LastEpoch: at.LastEpoch, Start: log.StartOffset(), End: at.End,
+		Committed: partition.Committed(log, high, control.LastUnclean(at.Epoch))}
 }
 
 // Electable reports whether a broker is in the ISR or among the eligible leader replicas.
