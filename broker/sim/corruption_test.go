@@ -16,8 +16,10 @@ func (w *world) corrupt() {
 	n := w.nodes[w.rng.IntN(len(w.nodes))]
 	for at := range int32(w.limits.partitions) {
 		if l := n.logs[logName("t", at)]; l != nil && l.end > l.start && w.chance(2) {
-			if l.corrupt = true; w.chance(3) {
-				l.corrupt, l.offline = false, true
+			if w.chance(3) {
+				l.offline = true
+			} else {
+				l.corrupt = true
 			}
 			w.tracef("broker %d has corrupt records in partition %d; offline: %t", n.id, at, l.offline)
 		}

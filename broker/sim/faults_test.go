@@ -207,7 +207,7 @@ func (w *world) healthy() bool {
 	}
 	for _, n := range w.nodes {
 		for _, l := range n.logs {
-			if l.corrupt || l.offline { // it may be about to be rebuilt
+			if l.corrupt || l.offline || l.short { // it may be about to lose records
 				return false
 			}
 		}

@@ -33,7 +33,9 @@ func (p *process) fetchSettings() *replication.Shared {
 		Settings: replication.Settings{
 			Node: p.n.id, MaxWait: 500 * time.Millisecond, Backoff: 200 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
 			MaxBytes: []int{200, 1 << 20}[w.rng.IntN(2)], PartitionBytes: []int{20, 150, 400}[w.rng.IntN(3)],
-			Rate: func(control.Partition) int64 { return -1 },
+			Rate:     func(control.Partition) int64 { return -1 },
+			Protects: func(at control.Partition) bool { return w.rules().ProtectsCommitted(p.store.Image(), at) },
+			Object:   p.object,
 		},
 		LogChange: func(message, partition, reason string, args ...any) {
 			w.tracef("broker %d: %s %s: %s %v", p.n.id, message, partition, reason, args)
@@ -70,7 +72,6 @@ func (r *replica) unfollow(free func()) (stopped bool) {
 	if stopped = s.core.Remove(r, free); stopped {
 		r.fetcher = nil
 	}
-	r.p.w.cover(roleWaits, !stopped && free != nil)
 	return stopped
 }
 
@@ -138,7 +139,7 @@ func (s *fetcher) run() {
 func (s *fetcher) connect() bool {
 	w := s.p.w
 	to := w.nodes[s.leader-1].p
-	if to == nil || w.cut[[2]int32{s.p.n.id, s.leader}] || w.cut[[2]int32{s.leader, s.p.n.id}] {
+	if to == nil || !w.connected(s.p.n, to.n) {
 		return false
 	}
 	s.out, s.session = w.dial(s.p, to), newFetchSession(to, s)
@@ -189,6 +190,9 @@ func (r *replica) Receive(epoch batch.Epoch, batches []byte, buf partition.Buffe
 }
 
 func (r *replica) AppendVerified(b batch.Batch, _ partition.Buffer) error {
+	if err := r.Err(); err != nil {
+		return err
+	}
 	if r.p.n.full {
 		return engine.ErrFull
 	}

@@ -27,6 +27,8 @@ type log struct {
 	truncations         int          // a truncation voids the flushes that began before it
 	high                batch.Offset // the checkpointed high watermark
 	corrupt             bool
+	short               bool      // the disk has lost flushed records, and the partition has not recovered from that yet
+	suspect             bool      // see engine.Replica.Suspect
 	offline             bool      // the log cannot be opened
 	topic               meta.UUID // the topic ID, which the log's name does not include
 }
@@ -125,7 +127,8 @@ func (l *log) find(at batch.Offset) int {
 
 // restart empties the log and starts it at an offset.
 func (l *log) restart(at batch.Offset) {
-	*l = log{start: at, flushed: at, end: at, fence: l.fence, truncations: l.truncations + 1, topic: l.topic}
+	*l = log{start: at, flushed: at, end: at, fence: l.fence, truncations: l.truncations + 1, topic: l.topic,
+		short: l.short, suspect: l.suspect}
 }
 
 // trim advances the log start offset.

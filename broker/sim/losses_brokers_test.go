@@ -79,7 +79,7 @@ var controllerLosses = []loss{
 	}},
 	{"KAFKA-15019, KAFKA-13173: a controller backlog does not expire broker sessions", 1, 0, func(s *scenario) {
 		p, left := s.controller(), 400
-		p.alive.Session = 300 * time.Millisecond
+		p.sessions.Session = 300 * time.Millisecond
 		for range left {
 			p.decide(decision{func(*meta.Image) ([]meta.Change, error) {
 				return []meta.Change{meta.ChangeBroker(s.a.id, false, false)}, nil
@@ -87,7 +87,7 @@ var controllerLosses = []loss{
 		}
 		began := s.now
 		s.until("the backlog is processed", func() bool { return left == 0 })
-		if s.now-began < 2*p.alive.Session {
+		if s.now-began < 2*p.sessions.Session {
 			s.failf("the backlog took %v, too short for a session to expire", s.now-began)
 		}
 		s.run(time.Second, func() bool {
@@ -98,6 +98,17 @@ var controllerLosses = []loss{
 			}
 			return false
 		})
+	}},
+	{"a flapping broker stays fenced until it has been responsive for a while", 1, 0, func(s *scenario) {
+		s.write(1)
+		for range 2 {
+			s.awaitUnfenced(s.b)
+			s.b.p.paused = s.now + 2*s.limits.session
+			s.wait(2 * s.limits.session)
+		}
+		if s.wait(s.limits.session); !s.newest.Registered[s.b.id].Fenced {
+			s.failf("V42: the broker is unfenced right after its second expired session")
+		}
 	}},
 	{"KAFKA-14616: a topic is re-created while a broker with the old one is down", 1, 0, func(s *scenario) {
 		s.write(5)

@@ -14,7 +14,7 @@ import (
 // cluster must recover at the end. Tests run in file order, so this one runs before TestSeeds and finds most planted
 // bugs quickly.
 func TestLosses(t *testing.T) {
-	for _, x := range slices.Concat(replicationLosses, controllerLosses) {
+	for _, x := range slices.Concat(replicationLosses, controllerLosses, diskLosses) {
 		t.Run(x.name, func(t *testing.T) {
 			s := newScenario(t, x)
 			defer func() {

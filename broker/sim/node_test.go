@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"hash/fnv"
@@ -20,7 +19,7 @@ import (
 
 // node is a machine: the state that survives a restart of the broker.
 type node struct {
-	legacy bool // it runs a release without pipelining, which sends only flushed records
+	legacy bool // it runs a release that has neither pipelining nor surveys
 
 	w            *world
 	id           int32
@@ -103,15 +102,7 @@ type process struct {
 	shuttingDown bool
 	stalled      bool // its disk is stalled
 
-	decisions   []decision
-	deciding    func(error) // the callback of the decision in progress, or nil
-	alive       control.Alive
-	term        uint64
-	commands    int // pending decisions that the controller itself started
-	balanced    time.Duration
-	transferred time.Duration // when it last started leadership transfers
-	widened     *meta.Image   // the newest image that was checked for missing replicas
-
+	controllerShell
 	reconciler
 	fetching         *replication.Shared
 	replicas         map[control.Partition]*replica
@@ -136,7 +127,8 @@ func (n *node) start() {
 	p := &process{
 		n: n, w: w, incarnation: meta.NewUUID(), raftConns: map[int32]*conn{},
 		replicas: map[control.Partition]*replica{}, fetchers: map[int32]*fetcher{},
-		proposals: map[control.Partition]proposal{}, alive: control.Alive{Session: w.limits.session}, lastContact: w.now,
+		proposals: map[control.Partition]proposal{}, lastContact: w.now,
+		controllerShell: newControllerShell(w, n.id),
 	}
 	p.topics, p.offline, p.fetching = map[meta.UUID]*meta.Topic{}, map[control.Partition]error{}, p.fetchSettings()
 	n.p, n.journal.p, n.journal.fail, n.diskFailed = p, p, 0, false
@@ -161,7 +153,8 @@ func (n *node) start() {
 	w.tracef("broker %d starts as %x", n.id, p.self)
 	p.work()
 	p.every(tick, func() { p.core.Tick(); p.work() })
-	p.every(w.limits.session/10, p.runController)
+	p.schedule.Standby(p.monotonic())
+	p.every(w.limits.session/10, func() { p.runController(); p.runElections() })
 	p.every(time.Second, p.reconcile)
 	p.every(200*time.Millisecond, p.stayUnfenced)
 	if w.txns != nil {
@@ -176,7 +169,7 @@ func (n *node) start() {
 // era returns the newest quorum era among the reachable peers, as lifecycle.Lifecycle.ChooseEra does.
 func (p *process) era() (newest uint64) {
 	for _, o := range p.w.nodes {
-		if o.p != nil && o.p != p && !p.w.cut[[2]int32{p.n.id, o.id}] && !p.w.cut[[2]int32{o.id, p.n.id}] {
+		if o.p != nil && o.p != p && p.w.connected(p.n, o) {
 			newest = max(newest, o.p.core.State().Era)
 		}
 	}
@@ -202,11 +195,18 @@ func (p *process) stop(reason string) {
 	w.tracef("broker %d stops: %s", n.id, reason)
 	p.stopped, n.p = true, nil
 	p.close()
+	torn := false // a write was in progress
 	p.powerOff(func() {
 		for _, name := range slices.Sorted(maps.Keys(n.logs)) {
+			torn = torn || n.logs[name].flushed < n.logs[name].end
 			n.logs[name].crash(w.rng.IntN(4))
 		}
 	})
+	if torn && !w.noKills && w.chance(2) {
+		for _, l := range n.logs {
+			l.suspect = true
+		}
+	}
 	for _, o := range w.nodes {
 		if o.p != nil {
 			o.p.disconnect(p)
@@ -215,7 +215,10 @@ func (p *process) stop(reason string) {
 			w.after(w.between(time.Millisecond, 200*time.Millisecond), q, func() {
 				if n.p == nil {
 					q.core.Gone(p.self)
-					q.alive.Gone(n.id)
+					q.sessions.Gone(n.id)
+					if b := q.store.Image().Registered[n.id]; b != nil {
+						q.exited[n.id] = b.Epoch
+					}
 					q.work()
 				}
 			})
@@ -254,10 +257,9 @@ func (p *process) sendRaft(to quorum.Member, message []byte) {
 				return
 			}
 			c.send(func() {
-				q.alive.Observe(p.n.id, q.core.State().Leader == p.self, w.time())
-				if q.core.State().Leads && quorum.Answers(message) {
-					q.alive.Heard(p.n.id, w.time())
-				}
+				s := q.core.State()
+				q.sessions.Contact(p.n.id, s.Leader == p.self, s.Leads && quorum.Answers(message), q.monotonic())
+				delete(q.exited, p.n.id)
 				q.lastContact = w.now
 				q.core.Step(message)
 				q.work()
@@ -301,61 +303,6 @@ func (p *process) decide(more ...decision) {
 	}
 }
 
-// runController is one iteration of the active controller's loop (controller.Controller.Run).
-func (p *process) runController() {
-	w, s := p.w, p.core.State()
-	if !s.Leads || p.commands > 0 || p.store.Image() == nil {
-		return
-	}
-	if p.term != s.Term {
-		p.term, p.balanced = s.Term, w.now
-		p.alive.Begin()
-	}
-	i := p.store.Image()
-	p.alive.Heard(p.n.id, w.time())
-	silent := p.alive.Silent(i, w.time())
-	slices.Sort(silent)
-	for _, id := range silent {
-		w.tracef("controller %d fences broker %d", p.n.id, id)
-		p.command(func(i *meta.Image) ([]meta.Change, error) { return w.rules().Fence(i, id), nil })
-	}
-	var brokers []*meta.Broker
-	for _, b := range i.Registered {
-		brokers = append(brokers, b)
-	}
-	slices.SortFunc(brokers, func(a, b *meta.Broker) int { return cmp.Compare(a.ID, b.ID) })
-	e := control.Electorate{Progress: p.core.Members(), Leader: p.self}
-	for _, b := range brokers {
-		e.Brokers = append(e.Brokers, control.Candidate{
-			ID: b.ID, Member: peer.MemberOf(b.Directory), Rack: b.Rack, Down: b.Fenced || b.ShuttingDown,
-			// without a grace period, so that faults often coincide with voter changes
-			Dead: b.Fenced && !p.alive.Is(b.ID, w.time()),
-		})
-	}
-	if len(e.Progress) > 0 && len(brokers) > 0 {
-		voters := e.Voters()
-		p.core.Change(voters, e.Learners(voters))
-		p.work()
-	}
-	if len(w.rules().Reconcile(i)) > 0 {
-		p.command(func(i *meta.Image) ([]meta.Change, error) { return w.rules().Reconcile(i), nil })
-	}
-	if w.mode == adminOperations && i != p.widened {
-		p.widened = i
-		p.command(func(i *meta.Image) ([]meta.Change, error) { return w.rules().Widen(i, replicationFactor), nil })
-	}
-	if w.now-p.transferred < 500*time.Millisecond {
-		return
-	}
-	p.transferred = w.now
-	p.electPreferred(i, w.rules().AwaitingTransfer(i, 10))
-	p.electPreferred(i, w.rules().Unwritable(i, 10))
-	if w.now-p.balanced > 5*time.Second {
-		p.balanced = w.now
-		p.electPreferred(i, w.rules().Imbalanced(i, 10))
-	}
-}
-
 // command queues a decision that the controller itself starts.
 func (p *process) command(f func(*meta.Image) ([]meta.Change, error)) {
 	p.commands++
@@ -370,11 +317,11 @@ var (
 // submit asks the active controller for a decision, and retries until the timeout. After a timeout the outcome is
 // unknown.
 func (p *process) submit(timeout time.Duration, f func(*meta.Image) ([]meta.Change, error), done func(error)) {
-	p.call(timeout, func(*process) func(*meta.Image) ([]meta.Change, error) { return f }, done)
+	p.call(timeout, func(to *process, respond func(error)) { to.decide(decision{f, respond}) }, done)
 }
 
-// call is submit for a decision that depends on the controller's state, such as broker sessions.
-func (p *process) call(timeout time.Duration, f func(to *process) func(*meta.Image) ([]meta.Change, error), done func(error)) {
+// call is submit for a request that the controller handles with more than a decision.
+func (p *process) call(timeout time.Duration, handle func(to *process, respond func(error)), done func(error)) {
 	w, over := p.w, false
 	end := func(err error) {
 		if !over {
@@ -399,7 +346,7 @@ func (p *process) call(timeout time.Duration, f func(to *process) func(*meta.Ima
 				respond(errNotController)
 				return
 			}
-			to.decide(decision{f(to), respond})
+			handle(to, respond)
 		}, func(err error) {
 			if errors.Is(err, errNotController) || errors.Is(err, meta.ErrNotController) ||
 				errors.Is(err, quorum.ErrNotLeader) || errors.Is(err, quorum.ErrUnknown) {
@@ -424,7 +371,7 @@ func (p *process) controller() *process {
 		leader = 0
 	}
 	for _, o := range p.w.nodes {
-		if o.p != nil && leader == 0 && o.p != p && !p.w.cut[[2]int32{p.n.id, o.id}] && !p.w.cut[[2]int32{o.id, p.n.id}] {
+		if o.p != nil && leader == 0 && o.p != p && p.w.connected(p.n, o) {
 			leader = o.p.core.State().Leader // ask a peer for the leader
 		}
 	}
@@ -473,6 +420,9 @@ func (p *process) registration() meta.Broker {
 		Endpoints: []meta.Endpoint{{Listener: "P", Host: "h", Port: 1}},
 		Features:  map[string]meta.Range{},
 	}
+	if !p.n.legacy {
+		b.Features[meta.LogElections] = meta.Range{Max: 1}
+	}
 	for _, f := range meta.Features {
 		b.Features[f.Name] = meta.Range{Min: f.Min, Max: f.Max}
 	}
@@ -483,15 +433,7 @@ func (p *process) registration() meta.Broker {
 func (p *process) register() {
 	p.reporting = true
 	b := p.registration()
-	p.call(5*time.Second, func(to *process) func(*meta.Image) ([]meta.Change, error) {
-		return func(i *meta.Image) ([]meta.Change, error) {
-			changes, err := p.w.rules().Register(i, b, to.alive.Is(b.ID, p.w.time()))
-			if err == nil {
-				to.alive.Heard(b.ID, p.w.time())
-			}
-			return changes, err
-		}
-	}, func(err error) {
+	p.call(5*time.Second, func(to *process, respond func(error)) { to.handleRegister(b, respond) }, func(err error) {
 		p.reporting = false
 		switch {
 		// the session of an earlier incarnation with another disk has not expired
@@ -529,25 +471,31 @@ func (p *process) stayUnfenced() {
 	}
 	p.reporting = true
 	leave := p.shuttingDown
-	p.call(5*time.Second, func(to *process) func(*meta.Image) ([]meta.Change, error) {
-		responds := to.alive.Responds(p.n.id, p.w.time())
-		return func(i *meta.Image) ([]meta.Change, error) {
-			if leave {
-				changes, _, err := p.w.rules().Leave(i, p.n.id, b.Epoch)
-				return changes, err
-			}
-			changes, err := p.w.rules().Ready(i, p.n.id, b.Epoch)
-			if !responds { // as in controller.Controller.updateState
-				changes = nil
-			}
-			return changes, err
+	p.call(5*time.Second, func(to *process, respond func(error)) {
+		if !leave {
+			to.handleReady(p.n.id, b.Epoch, respond)
+			return
 		}
+		to.decide(decision{func(i *meta.Image) ([]meta.Change, error) {
+			changes, _, err := p.w.rules().Leave(i, p.n.id, b.Epoch)
+			return changes, err
+		}, respond})
 	}, func(err error) {
 		// its own metadata does not show that yet, and may never
 		if p.reporting = false; errors.Is(err, control.ErrNotRegistered) {
 			p.register()
 		}
 	})
+}
+
+// object tells the controller about a leader that lacks committed records, as lifecycle.Lifecycle.Object does.
+func (p *process) object(o control.Objection) {
+	p.w.tracef("broker %d objects to truncating partition %d at %d", p.n.id, o.Index, o.Diverges)
+	if b := p.registered(p.store.Image()); b != nil {
+		p.call(2*time.Second, func(to *process, respond func(error)) {
+			to.handleObjections(p.n.id, b.Epoch, []control.Objection{o}, respond)
+		}, func(error) {})
+	}
 }
 
 // stall gives up all leaderships while this broker's disk is stalled, as lifecycle.Lifecycle.watchDisk does.

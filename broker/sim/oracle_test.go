@@ -13,6 +13,7 @@ import (
 type oracle struct {
 	w             *world
 	at            control.Partition
+	name          string        // of its logs
 	seen          []entry       // the committed batches, as first exposed to consumers
 	seenIn        []batch.Epoch // the epoch in which each of them was committed
 	high          batch.Offset
@@ -23,6 +24,9 @@ type oracle struct {
 	acked         int
 	ackedLocally  []entry        // acknowledged with acks=1 since the last leader change
 	leaderChanges []leaderChange // one per leader change
+
+	unwitnessed []int32 // partition epochs in which a survey could ask no intact electable replica
+	excused     bool    // a short replica was elected in one of them
 }
 
 // leaderChange is a leader's last epoch, and whether it ended in a planned transfer.
@@ -78,7 +82,7 @@ func (t *oracle) expose(r *replica, from, high batch.Offset) {
 			t.seen, t.seenIn = append(t.seen, e), append(t.seenIn, r.role.Epoch)
 			t.high, grown = e.next, true
 		} else if n := t.find(e.base); t.seen[n] != e {
-			t.w.failf("V6: a consumer of partition %d reads %+v on broker %d, but read %+v before", t.at.Index, e, r.p.n.id, t.seen[n])
+			t.failf("V6: a consumer of partition %d reads %+v on broker %d, but read %+v before", t.at.Index, e, r.p.n.id, t.seen[n])
 		}
 	}
 	// next may be inside a batch, as a log start offset can be
@@ -106,7 +110,7 @@ func (t *oracle) checkLogStart(r *replica) {
 func (t *oracle) ack(p *process, e entry) {
 	t.acked++
 	if !t.committed(e) {
-		t.w.failf("V1: broker %d acknowledges %+v of partition %d, which is uncommitted or lost", p.n.id, e, t.at.Index)
+		t.failf("V1: broker %d acknowledges %+v of partition %d, which is uncommitted or lost", p.n.id, e, t.at.Index)
 	}
 }
 
@@ -115,7 +119,7 @@ func (t *oracle) ackLocal(p *process, e entry) {
 	if over := slices.IndexFunc(t.leaderChanges, func(x leaderChange) bool { return x.epoch >= e.epoch }); over < 0 {
 		t.ackedLocally = append(t.ackedLocally, e)
 	} else if t.leaderChanges[over].planned && !t.committed(e) {
-		t.w.failf("V35: broker %d acknowledges uncommitted %+v of partition %d after a planned transfer", p.n.id, e, t.at.Index)
+		t.failf("V35: broker %d acknowledges uncommitted %+v of partition %d after a planned transfer", p.n.id, e, t.at.Index)
 	}
 }
 
@@ -128,7 +132,7 @@ func (t *oracle) committed(e entry) bool {
 func (t *oracle) leaderChanged(was meta.Replicas, planned bool) {
 	for _, e := range t.ackedLocally {
 		if planned && !t.committed(e) {
-			t.w.failf("V35: broker %d transferred partition %d, but its acknowledged %+v is not committed", was.Leader, t.at.Index, e)
+			t.failf("V35: broker %d transferred partition %d, but its acknowledged %+v is not committed", was.Leader, t.at.Index, e)
 		}
 	}
 	t.ackedLocally, t.leaderChanges = nil, append(t.leaderChanges, leaderChange{was.Epoch, planned})
@@ -137,9 +141,10 @@ func (t *oracle) leaderChanged(was meta.Replicas, planned bool) {
 // checkTruncation checks V14. A follower of a deposed leader cannot know what the next leader has committed. It may
 // truncate those records if it is not electable.
 func (t *oracle) checkTruncation(r *replica, to batch.Offset) {
+	t.checkKeeps(r, to)
 	for _, e := range r.log.read(to, r.log.end, 1<<30) {
 		if t.committed(e) && (t.seenIn[t.find(e.base)] <= r.role.Epoch || t.mayLead(r.p.n)) {
-			t.w.failf("V14: broker %d truncates committed %+v of partition %d", r.p.n.id, e, t.at.Index)
+			t.failf("V14: broker %d truncates committed %+v of partition %d", r.p.n.id, e, t.at.Index)
 		}
 	}
 }
@@ -168,13 +173,17 @@ func (t *oracle) checkDurable(i *meta.Image, from batch.Offset) {
 			continue
 		}
 		kept = true
+		// a short replica may stay eligible, and is in the ISR until its broker is fenced or has registered again
+		if t.short(b) && (t.excused && b == at.Leader || !slices.Contains(at.ISR, b) || n.p == nil || n.p.registered(i) == nil) {
+			continue
+		}
 		if !t.has(n, topic.Name, from) {
-			t.w.failf("V3: broker %d is electable for partition %d (ISR %v, ELR %v, partition epoch %d), but is missing committed records below %d",
+			t.failf("V3: broker %d is electable for partition %d (ISR %v, ELR %v, partition epoch %d), but is missing committed records below %d",
 				b, t.at.Index, at.ISR, at.Eligible, at.PartitionEpoch, t.high)
 		}
 	}
 	if !kept {
-		t.w.failf("V2: no electable replica of partition %d (ISR %v, ELR %v, partition epoch %d) has the committed records",
+		t.failf("V2: no electable replica of partition %d (ISR %v, ELR %v, partition epoch %d) has the committed records",
 			t.at.Index, at.ISR, at.Eligible, at.PartitionEpoch)
 	}
 }
@@ -248,12 +257,16 @@ func (w *world) checkPartitionChange(i *meta.Image, t *meta.Topic, n int32, was,
 	}
 	key := control.Partition{Topic: t.ID, Index: n}
 	if w.oracles[key] == nil {
-		w.oracles[key] = &oracle{w: w, at: key, values: map[logPosition]uint64{}, leaders: map[batch.Epoch]*process{}}
+		w.oracles[key] = &oracle{w: w, at: key, name: logName(t.Name, n), values: map[logPosition]uint64{}, leaders: map[batch.Epoch]*process{}}
 	}
 	if at.Leader != was.Leader && was.Brokers != nil {
 		old := i.Registered[was.Leader]
 		forced := quorum.EraOf(i.Index()) != quorum.EraOf(w.before) // a forced quorum also applies uncommitted entries
-		w.oracles[key].leaderChanged(was, old != nil && !old.Fenced && !old.ShuttingDown && !forced)
+		w.oracles[key].leaderChanged(was, old != nil && !old.Fenced && !old.ShuttingDown && !forced && !w.oracles[key].excused)
+		w.oracles[key].checkElection(t.Name, was, at)
 	}
 	w.oracles[key].checkDurable(i, 0)
+	if w.mode == lostTails {
+		w.oracles[key].checkWhole(i, t.Name, at)
+	}
 }

@@ -22,7 +22,10 @@ const (
 	oldLeader      schedule = "a pipelining follower fetches from a leader without pipelining"
 	oldFollower    schedule = "a follower without pipelining receives unflushed records"
 
-	roleWaits       schedule = "a replica keeps its old role until its truncation is done"
+	electionWaits   schedule = "a partition stays offline until another eligible replica runs"
+	shortLoses      schedule = "an election passes over an eligible replica that lacks committed records"
+	deposed         schedule = "a follower refuses to truncate committed records, and the leader is deposed"
+	intolerable     schedule = "a short replica leads without a witness and costs a record, which ends the seed"
 	loadBelowMinISR schedule = "a group coordinator loads an uncommitted tail while its partition is below min ISR"
 	allFull         schedule = "the disks of all in-sync replicas are full"
 	fullPreferred   schedule = "a healthy replica leads in place of a preferred leader whose disk is full"
@@ -32,7 +35,7 @@ const (
 // them.
 var schedules = map[mode][]schedule{
 	pipelining:   {ackAhead, leaderLoses, leaderReturns, flushFails, severalFetches, responseGap, oldLeader, oldFollower},
-	plain:        {roleWaits},
+	lostTails:    {electionWaits, shortLoses, deposed, intolerable},
 	transactions: {loadBelowMinISR},
 	fullDisks:    {allFull, fullPreferred},
 }

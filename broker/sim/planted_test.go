@@ -20,6 +20,8 @@ const (
 	replicas         = "broker/internal/control/partitions.go"
 	exhausted        = "broker/internal/control/exhausted.go"
 	reassign         = "broker/internal/control/reassign.go"
+	elections        = "broker/internal/control/election.go"
+	sessions         = "broker/internal/control/sessions.go"
 	receive          = "broker/internal/partition/receive.go"
 	fetcherCore      = "broker/internal/replication/core.go"
 	responses        = "broker/internal/replication/response.go"
@@ -93,6 +95,10 @@ var planted = []bug{
 		"if b.NextOffset() <= log.EndOffset() || len(batches) > 3*len(b) {"}}},
 	{"a restart resets the high watermark", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = 0"}}},
 	{"a restarted replica treats its whole log as committed", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = e.Flushed"}}},
+	{"a flapping broker is unfenced at once", []edit{{sessions, "s.damper.Hold(b, now) > 0 &&", "false &&"}}},
+	{"a reassignment that removes the leader never completes",
+		[]edit{{"broker/internal/control/schedule.go", "due = r.AwaitingTransfer(i, MaxTransfers); len(due) > 0", "false"},
+			{"broker/internal/control/schedule.go", "if s.Rebalance <= 0 ||", "if true ||"}}},
 	{"Raft votes are not persisted", []edit{{"broker/internal/quorum/core.go",
 		"len(parts) > 0 || old.GetTerm() != vote.GetTerm() || old.GetVote() != vote.GetVote() ||", "len(parts) > 0 ||",
 	}}},
@@ -137,6 +143,17 @@ var plantedCorruption = []bug{
 	}}},
 	{"an offline replica is never rebuilt", []edit{{reconcileReplica, " && role.Follows() && !Electable(to, role.Self) {", " && false {"}}},
 	{"a replica leaves the ISR without a leader epoch bump", []edit{{"broker/internal/control/replicas.go", "		at.Epoch++\n", ""}}},
+}
+
+// plantedLostTails are bugs that show when a disk comes back without records that it had flushed.
+var plantedLostTails = []bug{
+	{"an election does not compare the logs", []edit{{elections, "if leader = e.best(witnesses);", "if leader = e.first(e.at.Brokers, witnesses);"},
+		{elections, "return l.ahead(o) && l.Committed > o.End", "return false"}}},
+	{"a replica that discarded a torn frame leads alone", []edit{{elections, "alone && e.logs[leader].Suspect", "false"}}},
+	{"an election does not wait for a broker that is starting", []edit{{sessions, "to.Awaited[b.ID] = true", "_ = 0"}}},
+	{"a follower truncates committed records", []edit{{"broker/internal/replication/realign.go", "if c.refuses(r, epoch, d, start) {", "if false {"}}},
+	{"a leader that lacks committed records is not deposed",
+		[]edit{{"broker/internal/control/unclean.go", "case !surveyed ||", "case true || !surveyed ||"}}},
 }
 
 // plantedAdmin are bugs that admin operations reveal.
@@ -269,6 +286,7 @@ var plans = []struct {
 	{"^(TestLosses|TestSeeds)$", planted}, {"^TestTransactions$", plantedTxn}, {"^TestCorruption$", plantedCorruption},
 	{"^TestAdminOperations$", plantedAdmin}, {"^TestForceQuorum$", plantedForceQuorum},
 	{"^TestPipelining$", plantedPipelining}, {"^TestBursts$", plantedBursts}, {"^TestFullDisks$", plantedFull},
+	{"^TestLostTails$", plantedLostTails},
 	{"^TestProducers$", plantedProducers}, {coordinatorTests, plantedLoad},
 	{shareTests, plantedShare}, {tierTests, plantedTier}, {backupTests, plantedBackup},
 }

@@ -51,7 +51,7 @@ func (r *replica) checkCommit(high batch.Offset) {
 	name := logName(w.newest.ByID.Get(r.at.Topic).Name, r.at.Index)
 	for _, b := range at.Brokers {
 		n := w.nodes[b-1]
-		if l := n.logs[name]; r.inMaximalISR(b) && n.diskRegistered(w.newest) && (l == nil || l.flushed < high) {
+		if l := n.logs[name]; r.inMaximalISR(b) && n.diskRegistered(w.newest) && (l == nil || l.flushed < high && !l.short) {
 			w.failf("V11: broker %d commits partition %d up to %d with ISR %v and proposed %v, but broker %d has not flushed that",
 				r.p.n.id, r.at.Index, high, r.role.ISR, r.proposed, b)
 		}

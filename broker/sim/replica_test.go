@@ -122,6 +122,9 @@ func (r *replica) setRole(role partition.Role) {
 	}
 	r.log.fence = max(r.log.fence, role.Epoch)
 	r.step(partition.RoleChanged{Role: role, High: max(r.log.high, r.log.start), End: r.log.end, Flushed: r.log.flushed, Now: r.p.monotonic()})
+	if slices.Contains(role.ISR, role.Self) {
+		r.log.suspect = false
+	}
 	if high := r.core.HighWatermark(); high < r.log.high {
 		r.p.w.failf("V38: broker %d, partition %d: high watermark %d is below the checkpointed %d", r.p.n.id, r.at.Index, high, r.log.high)
 	}

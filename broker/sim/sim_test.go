@@ -33,6 +33,7 @@ const (
 	forcedQuorum    mode = "force-quorum" // one broker forces a new quorum, and the others rejoin
 	pipelining      mode = "pipelining"   // leaders fail while followers are ahead of their flush
 	bursts          mode = "bursts"       // no faults; partitions idle between bursts of writes
+	lostTails       mode = "lost-tails"   // disks come back shortened or rolled back
 	fullDisks       mode = "full"         // disks are full for a long time; no other faults
 )
 
@@ -43,7 +44,7 @@ func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failur
 	l := limits{
 		brokers: 3 + rng.IntN(2), partitions: 1 + rng.IntN(3), minISR: 1 + rng.IntN(2),
 		lag: time.Duration(1+rng.IntN(5)) * time.Second, session: time.Duration(1+rng.IntN(3)) * time.Second,
-		faults: 5 + rng.IntN(25), stallOneIn: 1 << (1 + rng.IntN(8)),
+		faults: 5 + rng.IntN(25), stallOneIn: 1 << (1 + rng.IntN(8)), eagerVoters: rng.IntN(4) > 0,
 	}
 	for range faults {
 		l.weights = append(l.weights, max(0, rng.IntN(14)-3))
@@ -56,6 +57,8 @@ func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failur
 	switch m {
 	case adminOperations:
 		l.brokers++
+	case lostTails:
+		l.brokers += rng.IntN(2)
 	case corruption:
 		l.replicas -= rng.IntN(3) / 2
 	}
@@ -69,7 +72,10 @@ func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failur
 				n.p.close()
 			}
 		}
-		if failure = string(asViolation(recover())); failure != "" {
+		x := recover()
+		if x == (beyondTolerance{}) {
+			w.cover(intolerable, true)
+		} else if failure = string(asViolation(x)); failure != "" {
 			w.tracef("%s", failure)
 		}
 	}()
@@ -112,6 +118,9 @@ func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failur
 		}
 		if m == corruption && w.chance(3) {
 			w.fillDisk()
+		}
+		if m == lostTails && w.chance(2) {
+			w.loseTail()
 		}
 		if m == pipelining {
 			w.overtake()
@@ -156,7 +165,7 @@ func (w *world) heal() {
 	if w.mode == corruption {
 		w.after(10*time.Second, nil, w.manualRepair)
 	}
-	w.expect(40*time.Second, "V30, V31, V34", w.unsettled)
+	w.expect(40*time.Second+20*w.limits.session, "V30, V31, V34", w.unsettled) // a flapping broker is held
 	for index := range int32(w.limits.partitions) {
 		var asked *process
 		acked := false
@@ -179,7 +188,7 @@ var defaultSeeds = testenv.Size(350, 7000)
 
 // seedDivisors reduce the number of seeds for modes that are slower or have less to find.
 var seedDivisors = map[mode]int{plain: 1, transactions: 5, corruption: 2, adminOperations: 2, forcedQuorum: 5,
-	pipelining: 2, bursts: 20, fullDisks: 15}
+	pipelining: 2, bursts: 20, fullDisks: 15, lostTails: 2}
 
 // TestSeeds simulates producers under the common faults.
 func TestSeeds(t *testing.T) { seeds(t, plain) }
@@ -269,7 +278,7 @@ func TestDeterminism(t *testing.T) {
 		return h.Sum64()
 	}
 	for seed := range uint64(6) {
-		for _, m := range []mode{plain, transactions, corruption, adminOperations, forcedQuorum, pipelining, bursts, fullDisks} {
+		for _, m := range []mode{plain, transactions, corruption, adminOperations, forcedQuorum, pipelining, bursts, fullDisks, lostTails} {
 			if a, b := sum(seed, m), sum(seed, m); a != b {
 				t.Errorf("two runs of seed %d differ (%s)", seed, m)
 			}

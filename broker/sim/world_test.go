@@ -53,6 +53,7 @@ type limits struct {
 	weights                     []int // the weight of each fault
 	replicas                    int   // the initial replication factor
 	stallOneIn                  int   // one in this many steps is delayed (stallTime)
+	eagerVoters                 bool  // a fenced voter soon loses its vote, so that faults often coincide with voter changes
 }
 
 func newWorld(rng *rand.Rand, l limits) *world {
@@ -192,6 +193,11 @@ func (w *world) stallTime(limit time.Duration) time.Duration {
 func (w *world) between(least, limit time.Duration) time.Duration {
 	x := w.rng.Float64()
 	return least + time.Duration(x*x*x*float64(limit-least))
+}
+
+// connected reports whether the link between two machines works in both directions.
+func (w *world) connected(a, b *node) bool {
+	return !w.cut[[2]int32{a.id, b.id}] && !w.cut[[2]int32{b.id, a.id}]
 }
 
 // conn is one direction of a connection.

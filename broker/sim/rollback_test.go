@@ -1,0 +1,194 @@
+package sim
+
+import (
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// TestLostTails simulates disks that come back without records that they had flushed.
+func TestLostTails(t *testing.T) { seeds(t, lostTails) }
+
+// diskLosses are bugs in which one disk costs the records of all.
+var diskLosses = []loss{
+	{"FAST '18: a corrupt last frame is taken for a torn write, and that replica is ready first", 2, 0, func(s *scenario) {
+		s.write(5)
+		s.stop(s.a, s.b, s.c)
+		s.a.shorten(1)
+		s.wait(3 * time.Second)
+		s.start(s.a)
+		s.awaitUnfenced(s.a)
+		s.wait(3 * time.Second)
+		s.start(s.b, s.c)
+	}},
+	{"NATS 7549: after a power cut of the cluster, the preferred leader returns from a snapshot", 2, 0, func(s *scenario) {
+		s.write(2)
+		old := s.a.snapshot()
+		s.write(5)
+		s.stop(s.nodes...)
+		s.a.rollBack(old)
+		s.start(s.nodes...)
+		s.write(1)
+	}},
+	{"a replica that returns from a snapshot leads alone, and then the intact ones return", 2, 0, func(s *scenario) {
+		s.write(2)
+		old := s.a.snapshot()
+		s.write(5)
+		s.wait(3 * time.Second) // for the checkpoints of the high watermark
+		s.stop(s.b)
+		s.awaitISR(s.a, s.c)
+		s.stop(s.a, s.c)
+		s.a.rollBack(old)
+		s.until("the partition is offline", func() bool { return s.at().Leader == meta.NoBroker })
+		s.start(s.a)
+		s.awaitLeader(s.a)
+		s.start(s.b, s.c)
+		s.until("an intact replica leads", func() bool { return s.at().Leader == s.b.id || s.at().Leader == s.c.id })
+		s.write(1)
+	}},
+}
+
+// loseTail stops some brokers or all, and one of them loses flushed records. Only one disk at a time does.
+func (w *world) loseTail() {
+	n := w.nodes[w.rng.IntN(len(w.nodes))]
+	snapshot := n.snapshot()
+	w.run(w.between(10*time.Millisecond, 6*time.Second), nil)
+	if w.noKills || w.anyLog(func(l *log) bool { return l.short }) || !n.diskRegistered(w.newest) {
+		return
+	}
+	all, slow := w.chance(2), w.chance(2) // slow: the intact brokers take longer to return
+	for _, o := range w.nodes {
+		switch {
+		case o == n:
+			w.kill(o, w.between(0, 3*time.Second))
+		case !all && w.chance(2):
+		case slow && o.logs[logName("t", 0)] != nil:
+			w.kill(o, 2*time.Second+w.between(0, 10*time.Second))
+		default:
+			w.kill(o, w.between(0, 5*time.Second))
+		}
+	}
+	if w.chance(2) {
+		n.rollBack(snapshot)
+	} else {
+		n.shorten(1 + w.rng.IntN(5))
+	}
+}
+
+func (w *world) anyLog(f func(*log) bool) bool {
+	return slices.ContainsFunc(w.nodes, func(n *node) bool { return slices.ContainsFunc(slices.Collect(maps.Values(n.logs)), f) })
+}
+
+// snapshot copies what a broker's partitions have flushed.
+func (n *node) snapshot() map[*log]log {
+	all := map[*log]log{}
+	for _, l := range n.logs {
+		c := *l
+		c.crash(0)
+		all[l] = c
+	}
+	return all
+}
+
+// rollBack restores a stopped broker's partitions from a snapshot, which recovery cannot notice.
+func (n *node) rollBack(snapshot map[*log]log) {
+	n.w.tracef("the partitions of broker %d are rolled back", n.id)
+	for _, l := range n.logs {
+		old, ok := snapshot[l]
+		if !ok {
+			old = log{topic: l.topic}
+		}
+		*l, l.short = old, true
+	}
+}
+
+// shorten corrupts the last frame of a stopped broker's commit log, which has some batches of each partition. Recovery
+// discards it as torn.
+func (n *node) shorten(batches int) {
+	n.w.tracef("broker %d loses the last %d batches of its partitions", n.id, batches)
+	for _, l := range n.logs {
+		if keep := max(len(l.entries)-batches, 0); keep < len(l.entries) {
+			l.truncate(max(l.entries[keep].base, l.start))
+		}
+		l.short, l.suspect = true, true
+	}
+}
+
+// A lost tail is survived if another electable replica is running when the partition needs a leader. If none is, the
+// controller waits for one only if recovery has made the short replica suspect. Otherwise that replica leads, and all that
+// holds is V41. The simulator continues, and ends the seed without a failure at the first record that this costs.
+
+// beyondTolerance is the panic value that ends a seed without a failure.
+type beyondTolerance struct{}
+
+// failf reports a lost or changed record.
+func (t *oracle) failf(format string, args ...any) {
+	if t.excused {
+		t.w.tracef("beyond the fault tolerance: "+format, args...)
+		panic(beyondTolerance{})
+	}
+	t.w.failf(format, args...)
+}
+
+// noteSurvey records the elections for which no intact electable replica could be asked.
+func (w *world) noteSurvey(i *meta.Image, partitions map[int32][]control.Term, asked []int32) {
+	for _, terms := range partitions {
+		for _, term := range terms {
+			t, at := w.oracles[term.Partition], i.ByID.Get(term.Topic).Replicas[term.Index]
+			if !slices.ContainsFunc(asked, func(b int32) bool { return electable(at, b) && !t.short(b) }) {
+				t.unwitnessed = append(t.unwitnessed, at.PartitionEpoch)
+			}
+		}
+	}
+}
+
+// log returns a broker's log of the partition, or nil.
+func (t *oracle) log(broker int32) *log { return t.w.nodes[broker-1].logs[t.name] }
+
+func (t *oracle) short(broker int32) bool { l := t.log(broker); return l != nil && l.short }
+
+// checkElection checks V40 for a partition's new state.
+func (t *oracle) checkElection(topic string, was, at meta.Replicas) {
+	w := t.w
+	switch leader := at.Leader; {
+	case leader == meta.NoBroker:
+	case was.Leader == meta.NoBroker && t.short(leader):
+		others := slices.ContainsFunc(was.Eligible, func(b int32) bool { return b != leader })
+		if slices.Contains(t.unwitnessed, was.PartitionEpoch) && !(others && t.log(leader).suspect) {
+			w.tracef("broker %d leads partition %d without a witness", leader, t.at.Index)
+			t.excused = true
+		} else if !t.has(w.nodes[leader-1], topic, 0) {
+			t.failf("V40: broker %d is elected for partition %d without committed records that another replica has", leader, t.at.Index)
+		}
+	case was.Leader == meta.NoBroker:
+		w.cover(shortLoses, slices.ContainsFunc(was.Eligible, func(b int32) bool { return !t.has(w.nodes[b-1], topic, 0) }))
+	}
+}
+
+// checkWhole ends a lost tail's exemptions when the partition has recovered from it.
+func (t *oracle) checkWhole(i *meta.Image, topic string, at meta.Replicas) {
+	if len(at.ISR) < len(at.Brokers) || slices.ContainsFunc(at.ISR, func(b int32) bool {
+		n := t.w.nodes[b-1]
+		return n.p == nil || n.p.registered(i) == nil || !t.has(n, topic, 0)
+	}) {
+		return
+	}
+	t.excused = false
+	for _, n := range t.w.nodes {
+		if l := t.log(n.id); l != nil && slices.Contains(at.ISR, n.id) {
+			l.short = false
+		}
+	}
+}
+
+// checkKeeps checks V41 for a truncation.
+func (t *oracle) checkKeeps(r *replica, to batch.Offset) {
+	if lost := r.log.read(to, r.HighWatermark(), 1); t.excused && len(lost) > 0 && t.committed(lost[0]) {
+		t.w.failf("V41: broker %d truncates %+v of partition %d, below its high watermark %d", r.p.n.id, lost[0], t.at.Index, r.HighWatermark())
+	}
+}
