@@ -63,6 +63,19 @@ func (s *Survey) Add(p Term, broker int32, l Log) {
 // unfenced leads, and followers truncate whatever their leader lacks.
 func ComparesLogs(i *meta.Image) bool { return len(i.Lacking(meta.LogElections)) == 0 }
 
+// endSurveys elects the partitions that await a Survey without one, because a broker of an older release is registering.
+// Later decisions would take their live eligible replicas for offline ones. The caller sets that broker's own partitions.
+func (c *change) endSurveys(registering int32) {
+	c.compares, c.surveysEnded = false, true
+	for t := range c.image.Topics.Values() {
+		for p, at := range t.Replicas {
+			if at.Leader == meta.NoBroker && !slices.Contains(at.Brokers, registering) {
+				c.set(t, int32(p), at)
+			}
+		}
+	}
+}
+
 // Leaderless returns the partitions that need a Survey for their election, under each broker that has a replica.
 // unfencing is a broker that the decision is about to unfence, or NoBroker.
 func (r Rules) Leaderless(i *meta.Image, unfencing int32) map[int32][]Term {

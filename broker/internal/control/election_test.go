@@ -164,3 +164,16 @@ func TestOlderBrokersDisableProtection(t *testing.T) {
 		t.Error("an older controller would not record an unclean election")
 	}
 }
+
+// TestDowngradeDuringElection registers a broker of an older release while a partition awaits its survey, which then never
+// comes.
+func TestDowngradeDuringElection(t *testing.T) {
+	for _, older := range []int32{2, 4} { // with a replica, and without
+		c := comparingCluster(t)
+		c.do(c.rules.Fence(c.image, 1, 2, 3), nil)
+		c.ready(1)
+		if c.register(older, 2); c.at().Leader != 1 {
+			t.Errorf("after broker %d has registered: %s", older, c.describe())
+		}
+	}
+}

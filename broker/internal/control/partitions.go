@@ -38,7 +38,8 @@ type change struct {
 	moved map[*meta.Topic][]meta.Placement
 	order []*meta.Topic
 
-	compares bool // ComparesLogs
+	compares     bool // ComparesLogs
+	surveysEnded bool // it was until this decision
 }
 
 func (r Rules) on(i *meta.Image) *change {
@@ -102,7 +103,7 @@ func (c *change) settle(t *meta.Topic, partition int32, r meta.Replicas) meta.Re
 // offlineReplicas returns the live eligible replicas of a leaderless partition that is elected without a Survey. They
 // have reported that they cannot open it (ReportOffline), and may lead again after their next unfencing.
 func (c *change) offlineReplicas(at meta.Replicas) []int32 {
-	if at.Leader != meta.NoBroker {
+	if at.Leader != meta.NoBroker || c.surveysEnded {
 		return nil
 	}
 	there := c.rules.on(c.image).alive // before this change
