@@ -1,19 +1,25 @@
-// Package sim is a deterministic cluster simulator. Its tests run the product's pure cores (quorum.Core, meta.Store and
-// Image, control.Rules, partition.Core and Role, txn.Txn, group.Offsets) on one event loop, with models of the log, the
-// network and time. A seed produces the same steps on every run and machine, and each failure prints the command that
-// repeats it.
+// Package sim is a deterministic cluster simulator. Its tests run the product's pure cores on one event loop, with models
+// of the log, the network and time. A seed produces the same steps on every run and machine, and each failure prints the
+// command that repeats it.
 //
-// The model:
+// The simulator replaces the shells, which own the goroutines, locks, clocks and I/O, so it cannot find their bugs:
+//
+//	node_test.go             a machine and its process, around quorum.Core and meta.Store
+//	controller_test.go       the controller, around control.Sessions, Schedule and Rules
+//	reconciler_test.go       following the metadata, around package reconcile
+//	replica_test.go          a replica, around partition.Core
+//	fetcher_test.go          a follower's connection, around replication.Core and partition.Receive
+//	session_test.go          the leader's end of it, around replication.Session
+//	txn_coordinator_test.go  the transaction coordinator, around txn.Txn
+//	offsets_test.go          the group coordinator, around group.Offsets, and consumers that commit offsets
+//
+// Models, which share no code with the product:
 //
 //	world_test.go            time, events and connections, whose messages arrive in order, late or never
-//	node_test.go             a machine and its broker process: Raft member, controller and broker lifecycle
-//	replica_test.go          a replica: what partition.Partition does around its Core
-//	replication_test.go      follower fetchers and the leader's fetch sessions
-//	transfer_test.go         leadership transfers
 //	log_test.go              the log, which TestModel compares with engine.Log
 //	producers_test.go        producer state, which TestProducers compares with engine.Log
-//	txn_coordinator_test.go  the transaction coordinator
-//	offsets_test.go          the group coordinator, and consumers that commit offsets
+//	node_test.go             when a broker registers, and asks to be fenced or unfenced
+//	transfer_test.go         the order of the steps of a leadership transfer
 //
 // Faults and workloads:
 //
@@ -21,6 +27,7 @@
 //	faults_test.go           crashes, pauses, network partitions and disk faults: TestSeeds
 //	txn_clients_test.go      transactional producers: TestTransactions
 //	corruption_test.go       corrupt replicas are rebuilt: TestCorruption
+//	rollback_test.go         disks come back shortened or rolled back: TestLostTails
 //	admin_test.go            record deletion, topic re-creation and unregistration: TestAdminOperations
 //	force_quorum_test.go     one broker forces a new quorum, and the others rejoin: TestForceQuorum
 //	pipelining_test.go       leaders fail while followers are ahead of their flush, in mixed versions: TestPipelining
@@ -31,7 +38,7 @@
 //
 //	oracle_test.go           invariants of the committed records and the metadata
 //	protocol_test.go         invariants of each broker's behaviour, which fail before data is lost
-//	planted_test.go          bugs planted in the source, each of which the simulator must find
+//	planted_test.go          bugs planted in the product, each of which the simulator must find
 //	losses_test.go           with losses_brokers_test.go: known bugs of other systems, scripted with scenario_test.go
 //	known_losses_test.go     checks testdata/losses.txt, which maps those bugs to tests
 //
@@ -68,6 +75,10 @@
 //	V37  A healthy cluster rejects no write and changes no ISR, however long a partition was idle.
 //	V38  After a restart the high watermark is at least the checkpointed one, also below min ISR.
 //	V39  A broker with a full disk leads only what healthy replicas cannot serve, and leadership does not flap.
+//	V40  A replica that lost flushed records is not elected while an intact electable one is running, nor while one is
+//	     down if recovery has made it suspect. So a lost tail violates none of the above; rollback_test.go has the limit.
+//	V41  Even beyond that limit, no replica truncates a committed record below its high watermark.
+//	V42  A flapping broker stays fenced for a while.
 //
 // TestGroupInvariants of group/consumer checks V23: no two members of a group consume the same partition.
 //

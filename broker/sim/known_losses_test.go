@@ -34,7 +34,7 @@ func TestKnownLosses(t *testing.T) {
 		source[dir] = text.String()
 		return source[dir]
 	}
-	const all = 61
+	const all = 63
 	listed, references := 0, 1
 	for line := range strings.Lines(knownLosses) {
 		line = strings.TrimRight(line, "\n")

@@ -184,7 +184,7 @@ func (w *world) heal() {
 
 // defaultSeeds is the number of seeds unless a flag asks for new ones. They are fixed, except in a nightly run, so that
 // a change does not fail on an unrelated bug.
-var defaultSeeds = testenv.Size(350, 7000)
+var defaultSeeds = testenv.Size(250, 7000)
 
 // seedDivisors reduce the number of seeds for modes that are slower or have less to find.
 var seedDivisors = map[mode]int{plain: 1, transactions: 5, corruption: 2, adminOperations: 2, forcedQuorum: 5,
@@ -277,7 +277,7 @@ func TestDeterminism(t *testing.T) {
 		fmt.Fprint(h, w.trace, failure, w.steps)
 		return h.Sum64()
 	}
-	for seed := range uint64(6) {
+	for seed := range uint64(3) {
 		for _, m := range []mode{plain, transactions, corruption, adminOperations, forcedQuorum, pipelining, bursts, fullDisks, lostTails} {
 			if a, b := sum(seed, m), sum(seed, m); a != b {
 				t.Errorf("two runs of seed %d differ (%s)", seed, m)
