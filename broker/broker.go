@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/bucket"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/failpoint"
+	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/httpd"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/memory"
@@ -56,7 +57,8 @@ type Options struct {
 	// takes ownership of it. Nil disables fault injection.
 	Failpoints net.Conn
 
-	bucket bucket.Store // for tests: replaces the configured one
+	bucket   bucket.Store   // for tests: replaces the configured one
+	capacity *meta.Capacity // for tests: replaces the limits of the process
 }
 
 // Broker is a running broker.
@@ -64,6 +66,7 @@ type Broker struct {
 	o          Options
 	now        func() time.Time // the wall clock, for timestamps; durations use time.Now
 	memory     memory.Plan
+	capacity   meta.Capacity
 	health     *health
 	metrics    *metrics.Gatherer
 	http       *httpd.Server     // nil if disabled
@@ -81,6 +84,7 @@ type Broker struct {
 
 	listeners  listeners
 	server     *listen.Server
+	connLimits atomic.Pointer[connections] // nil until server is set
 	quotas     *quota.Manager
 	authn      authentication
 	authorizer *api.Authorizer // nil if authorization is off
@@ -112,6 +116,7 @@ func New(ctx context.Context, o Options) (*Broker, error) {
 	version, goVersion := buildVersion()
 	b.metrics = metrics.New(version, goVersion, b.health.state)
 	b.memory = divideMemory(o.Config, o.OwnsProcess, o.Logger)
+	b.capacity = capacityOf(o, b.memory.Limit)
 	var err error
 	if b.http, err = openHTTP(o, b.health, b.metrics, b.listeners.certificate(httpName), b.audit); err != nil {
 		return nil, err
@@ -182,6 +187,8 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	store.SetCapacity(b.capacity, essentialTopic)
+	b.engine.SetSegmentLimit(b.segmentLimit) // only now if standalone, where a log that does not open fails the startup
 	b.health.topics.Store(b.topics.Catalog)
 	if err := b.openTiering(); err != nil {
 		return err
@@ -199,7 +206,8 @@ func (b *Broker) open(ctx context.Context) (err error) {
 		return err
 	}
 	b.coordinators = coordination{config: c, logger: b.o.Logger, topics: b.topics, membership: b.membership, now: b.now,
-		steady: b.engine.SteadyTime, tier: b.tiering.reader()}
+		steady: b.engine.SteadyTime, tier: b.tiering.reader(),
+		groupBudget: &group.Budget{Limit: groupBytes(b.capacity), Logger: b.o.Logger}}
 	return b.coordinators.open(ctx)
 }
 
@@ -213,6 +221,7 @@ func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) 
 		if err := checkBucket(c, store.Image()); err != nil {
 			return nil, err
 		}
+		b.engine.SetSegmentLimit(b.segmentLimit) // replicas beyond it stay offline
 		b.topics, err = topics.OpenClustered(ctx, b.engine, store, live, b.o.Logger, b.membership.member())
 		b.membership.topics = b.topics
 		return store, err
@@ -285,13 +294,16 @@ func (b *Broker) serve(ctx context.Context) error {
 		InFlight: c.Int("queued.max.requests.per.connection"), BudgetBytes: b.memory.Requests,
 		IdleTimeout: millis(c, "connections.max.idle.ms"), Logger: b.o.Logger, OnRefused: handlers.Console.Refused,
 	})
-	conns := &connections{live: b.topics.Live(), server: b.server, quotas: b.quotas, logger: b.o.Logger, memoryLimit: b.memory.Connections}
+	conns := &connections{live: b.topics.Live(), server: b.server, quotas: b.quotas, logger: b.o.Logger,
+		memoryLimit: b.memory.Connections, segments: b.engine.OpenSegments}
+	b.connLimits.Store(conns)
 	b.topics.Live().Watch(func(v *config.View) {
 		b.engine.SetProducerExpiration(time.Duration(v.Long("producer.id.expiration.ms")) * time.Millisecond)
 		b.quotas.SetConnections(float64(v.Int("max.connection.creation.rate")))
 		conns.limit()
 	})
 	b.tasks.every(filesInterval, conns.limit)
+	b.tasks.every(time.Second, conns.followSegments)
 	b.tasks.everyWithContext(deadLettersInterval, b.coordinators.resumeDeadLetters)
 	b.sampleHistory(handlers)
 	dir := directoryMonitor{log: b.o.Logger}
@@ -301,6 +313,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	}
 	b.metrics.Attach(&metrics.Sources{
 		NodeID: int32(c.Int("node.id")), Address: endpoints[b.listeners.configured[0].Name].String(),
+		Capacity: b.capacity, Image: b.topics.Store().Image, GroupBudget: b.coordinators.groupBudget,
 		Engine: b.engine, Topics: b.topics.Catalog, Groups: b.coordinators.groups, Listen: b.server, Requests: requests,
 		Certificates: b.listeners.certificateMetrics, Audit: b.audit, Schemas: b.schemaMetrics, Shares: b.coordinators.shares,
 		Cluster: b.membership.metricsSource(), Responses: responses, Tier: b.tiering.manager, Backups: b.backups.metrics,

@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/bucket"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
@@ -30,8 +31,9 @@ type testCluster struct {
 	sets    [][]string
 	disks   []disk.FS // nil: the disk that dirs[i] is on
 
-	bucket     bucket.Store // replaces the configured one; may be nil
-	failpoints []net.Conn   // each is given to the next start of its broker; nil: none
+	bucket     bucket.Store          // replaces the configured one; may be nil
+	capacities map[int]meta.Capacity // by index; replace the limits of the process
+	failpoints []net.Conn            // each is given to the next start of its broker; nil: none
 }
 
 // Clusters use longTimeouts by default, so that a busy machine causes no fencing or controller change and a test can
@@ -114,7 +116,11 @@ func (c *testCluster) startAll() *testCluster {
 }
 
 func (c *testCluster) start(i int) {
-	c.brokers[i] = startWith(c.t, broker.Options{FS: c.disks[i], Failpoints: c.failpoints[i]}.WithBucket(c.bucket), c.dirs[i], c.sets[i]...)
+	o := broker.Options{FS: c.disks[i], Failpoints: c.failpoints[i]}.WithBucket(c.bucket)
+	if capacity, ok := c.capacities[i]; ok {
+		o = o.WithCapacity(capacity)
+	}
+	c.brokers[i] = startWith(c.t, o, c.dirs[i], c.sets[i]...)
 	c.failpoints[i] = nil
 }
 

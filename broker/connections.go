@@ -19,9 +19,11 @@ type connections struct {
 	server      *listen.Server
 	quotas      *quota.Manager
 	logger      *slog.Logger
-	memoryLimit int // allowed by the memory limit
+	memoryLimit int        // allowed by the memory limit
+	segments    func() int // counts the open segments
 
 	mu             sync.Mutex // held by limit
+	counted        int        // the open segments at the last call of limit
 	cappedByFiles  bool       // already logged
 	cappedByMemory bool       // already logged
 }
@@ -70,6 +72,7 @@ func (c *connections) capByMemory(setting int) int {
 func (c *connections) limit() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.counted = c.segments()
 	v := c.live.View()
 	perIP, _ := config.PerIP(v.Value("max.connections.per.ip.overrides").Items) // validated when it was set
 	c.server.SetLimits(listen.Limits{
@@ -79,5 +82,15 @@ func (c *connections) limit() {
 	})
 }
 
-// filesInterval is how often the connection limit is recomputed, because logs open more files as they grow.
+// followSegments calls limit if the logs have taken or returned many descriptors since, as when a topic is created.
+func (c *connections) followSegments() {
+	c.mu.Lock()
+	change := c.segments() - c.counted
+	c.mu.Unlock()
+	if max(change, -change) > minFreeFiles/4 {
+		c.limit()
+	}
+}
+
+// filesInterval is how often the connection limit is recomputed in any case.
 const filesInterval = 30 * time.Second

@@ -49,6 +49,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	o.calls.Dialer = dialer(b.o, l, x, peers)
 	membership := o.clusterOptions(store, settings)
 	membership.Endpoints, membership.Flushing, membership.Now = b.listeners.registered(), b.engine.Flushing, b.now
+	membership.Capacity = b.capacity
 	membership.Exhausted = func() bool { return len(b.engine.Shortages()) > 0 }
 	membership.OnIsolated = func() { b.server.Disconnect() } // only after Ready; fails the requests that wait for the ISR
 	o.cluster = cluster.New(membership)

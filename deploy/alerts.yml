@@ -86,6 +86,14 @@ groups:
           summary: "{{ $labels.instance }} is running but not ready"
           do: "curl http://HOST:9644/readyz shows the reason and the recovery progress."
 
+      - alert: StreamBusNearCapacity
+        expr: streambus_capacity_used / streambus_capacity_limit > 0.9
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} holds {{ $value | humanizePercentage }} of the {{ $labels.resource }} that its limits allow"
+          do: "Raise the open-file limit or the memory limit, add brokers, or delete topics, groups or ACLs."
+
       - alert: StreamBusNoController
         expr: streambus_controller_known == 0
         for: 1m

@@ -126,6 +126,9 @@ func (t segmentListLock) create(base batch.Offset, replaces bool) (*segment.Segm
 	if err := l.e.vol.CheckSpace(minStep, l.opts().Reserve || replaces); err != nil {
 		return nil, err
 	}
+	if err := l.e.checkSegmentLimit(l.opts().Reserve || replaces); err != nil {
+		return nil, l.e.vol.Classify(err)
+	}
 	seg, err := l.dir.Create(base, l.opts().IndexIntervalBytes)
 	if err != nil {
 		return nil, l.e.vol.Classify(err)

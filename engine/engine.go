@@ -44,12 +44,13 @@ type Engine struct {
 	housekeeper housekeeper
 	scrubber    scrubber
 
-	checkpoints *checkpoints
-	watermarks  watermarks
-	tasks       *workQueue // short background tasks
-	maintenance *workQueue // logs that may have segments to seal or compact
-	count       counters   // for Stats
-	wg          sync.WaitGroup
+	checkpoints  *checkpoints
+	watermarks   watermarks
+	tasks        *workQueue                 // short background tasks
+	maintenance  *workQueue                 // logs that may have segments to seal or compact
+	segmentLimit atomic.Pointer[func() int] // see SetSegmentLimit
+	count        counters                   // for Stats
+	wg           sync.WaitGroup
 }
 
 // Summary describes what Open found and did.

@@ -26,6 +26,9 @@ type loader struct {
 
 // loadNew opens the segment of a newly created log.
 func (x *loader) loadNew() error {
+	if err := x.l.e.checkSegmentLimit(x.l.opts().Reserve); err != nil {
+		return err
+	}
 	seg, err := x.l.dir.Open(0, x.l.opts().IndexIntervalBytes)
 	if err == nil {
 		x.l.segments.list = []*logSegment{newLogSegment(x.l, seg)}
@@ -273,6 +276,9 @@ func (x *loader) scan(p *logSegment, size int64) (next batch.Offset, err error) 
 
 // open opens a segment by its seal if it has one. The last segment is always opened unsealed.
 func (x *loader) open(base batch.Offset, last bool) (*logSegment, error) {
+	if err := x.l.e.checkSegmentLimit(x.l.opts().Reserve); err != nil {
+		return nil, err
+	}
 	if !last {
 		seg, err := x.l.dir.OpenSealed(base, x.l.id)
 		if err == nil {

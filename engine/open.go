@@ -40,6 +40,9 @@ func (x *opener) loadOrCreate() (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := x.e.checkSegmentLimit(x.o.Reserve); err != nil { // before any I/O, because callers retry
+		return nil, x.e.vol.ClassifyOpen(err)
+	}
 	if !exists {
 		if err = x.e.CheckNameAvailable(x.name); err == nil {
 			err = x.create()

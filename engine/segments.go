@@ -42,6 +42,7 @@ type logSegment struct {
 }
 
 func newLogSegment(l *Log, seg *segment.Segment) *logSegment {
+	seg.CountIn(&l.e.count.openSegments)
 	return &logSegment{log: l, seg: seg, lastPos: -1}
 }
 

@@ -15,6 +15,7 @@ type counters struct {
 	compactions, cleanedIn, cleanedOut atomic.Int64
 	recordsCleaned, scrubs, scrubbed   atomic.Int64
 	buffered, direct                   atomic.Int64 // bytes
+	openSegments                       atomic.Int64
 	full, scarce                       atomic.Int64
 	corrupt                            atomic.Int64 // corrupt ranges at the last retention check, plus those found since
 }

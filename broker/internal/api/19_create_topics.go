@@ -92,7 +92,11 @@ func createOne(r *request, in wire.CreateTopicsRequestTopic, validateOnly bool, 
 	if err != nil {
 		return err
 	}
-	if !validateOnly { // validation is not charged to the quota
+	if validateOnly { // validation is not charged to the quota
+		if err := r.s.Topics.CheckCapacity(spec.Name, spec.Partitions, factor, spec.Assigned); err != nil {
+			return err
+		}
+	} else {
 		if err := r.chargeMutations(spec.Partitions, 6); err != nil {
 			return err
 		}

@@ -37,10 +37,14 @@ func growOne(r *request, in wire.CreatePartitionsRequestTopic, validateOnly bool
 			assignments[i] = a.BrokerIDs
 		}
 	}
-	if err := r.s.Topics.CheckPartitions(in.Name, int(in.Count), assignments); err != nil || validateOnly {
+	if err := r.s.Topics.CheckPartitions(in.Name, int(in.Count), assignments); err != nil {
 		return err
 	}
-	if old := r.s.Topics.Topic(in.Name); old != nil { // nil if it was just deleted
+	old := r.s.Topics.Topic(in.Name) // nil if it was just deleted
+	if validateOnly {
+		return r.s.Topics.CheckGrowth(old, int(in.Count), assignments)
+	}
+	if old != nil {
 		if err := r.chargeMutations(max(int(in.Count)-old.Partitions, 0), 3); err != nil {
 			return err
 		}

@@ -44,6 +44,7 @@ type Options struct {
 	Schemas func(ctx context.Context, call int8, body []byte) ([]byte, error)
 
 	// The rest is optional.
+	Capacity   meta.Capacity                                          // what this broker registers
 	Observe    func(ctx context.Context, body []byte) ([]byte, error) // handles rpc.CallObserve
 	Factor     func(*meta.Topic) int                                  // see controller.Options
 	Flushing   func() time.Duration                                   // see lifecycle.Options
@@ -94,7 +95,7 @@ func New(o Options) *Cluster {
 		Peers: c.Peers, Store: o.Store, Rules: o.Rules, Partitions: o.Partitions, Rack: o.Rack, Endpoints: o.Endpoints,
 		Cordoned: o.Cordoned,
 		Listener: o.Listener, Servers: o.Servers, Election: o.Election, Session: o.Session, Flushing: o.Flushing,
-		Exhausted: o.Exhausted, OnIsolated: o.OnIsolated, Logger: o.Logger,
+		Exhausted: o.Exhausted, Capacity: o.Capacity, OnIsolated: o.OnIsolated, Logger: o.Logger,
 	})
 	c.Controller = controller.New(controller.Options{
 		Peers: c.Peers, Detector: c.Detector, Store: o.Store, Rules: o.Rules, Partitions: o.Partitions, Session: o.Session,

@@ -3,6 +3,7 @@ package control
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/meta"
@@ -72,6 +73,29 @@ func (r Rules) Reassign(i *meta.Image, t *meta.Topic, partition int32, brokers [
 	c := r.on(i)
 	c.set(t, partition, at)
 	return c.changes(), nil
+}
+
+// MoveAdmission checks the reassignments of one decision against the brokers' capacities. The zero value is ready for use.
+type MoveAdmission struct {
+	image *meta.Image
+	added map[int32]int // replicas that image lacks
+}
+
+// Admit counts a move of a partition between two sets of brokers, if the new ones have room for it beside the moves
+// admitted under the same image. A replica that leaves frees its room only once it is deleted. Errors: meta.ErrCapacity.
+func (a *MoveAdmission) Admit(i *meta.Image, from, to []int32) error {
+	if a.image != i {
+		a.image, a.added = i, map[int32]int{}
+	}
+	with := map[int32]int{}
+	for _, id := range minus(to, from) {
+		with[id] = a.added[id] + 1
+	}
+	if err := i.CheckReplicas(with); err != nil {
+		return err
+	}
+	maps.Copy(a.added, with)
+	return nil
 }
 
 // minus returns the elements of a that are not in b.

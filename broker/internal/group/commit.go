@@ -27,7 +27,7 @@ func (c *Coordinator) Commit(ctx context.Context, id string, ident Identity, g G
 // CommitOffsets validates the request against the group and commits its offsets atomically. It notifies w when they are
 // durable, unless it returns an error. Transactional offsets take effect when Offsets.Marker commits the transaction.
 // Errors: ErrUnknownMember, ErrIllegalGeneration, ErrRebalanceInProgress, ErrFencedInstance, ErrStaleEpoch,
-// ErrUnsupportedVersion, ErrNotFound, ErrNotAvailable, and engine errors such as ErrFencedProducer.
+// ErrUnsupportedVersion, ErrNotFound, ErrNotAvailable, ErrOffsetsSize, and engine errors such as ErrFencedProducer.
 func (c *Coordinator) CommitOffsets(ctx context.Context, r CommitRequest, w partition.Waiter) error {
 	for {
 		e, open := c.groups.find(r.Group, false)
@@ -61,6 +61,9 @@ func (c *Coordinator) CommitOffsets(ctx context.Context, r CommitRequest, w part
 }
 
 func (c *Coordinator) append(l *writer, r CommitRequest, w partition.Waiter) error {
+	if err := c.admitOffsets(r.Group, r.Offsets); err != nil {
+		return err
+	}
 	if r.Producer != nil {
 		return c.Offsets.txnCommit(l, r.Group, *r.Producer, r.Offsets, w)
 	}

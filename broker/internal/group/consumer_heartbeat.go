@@ -29,7 +29,11 @@ func (c *Coordinator) ConsumerHeartbeat(id string, h consumer.Heartbeat) *Reply[
 	if h.Rack != nil {
 		names = append(names, *h.Rack)
 	}
-	if err := cmp.Or(checkNames(names...), h.Check()); err != nil { // takes precedence over ErrNotFound
+	err := cmp.Or(checkNames(names...), h.Check()) // takes precedence over ErrNotFound
+	if err == nil && h.Epoch == consumer.JoinEpoch {
+		err = c.admitGroup(id)
+	}
+	if err != nil {
 		r.complete(HeartbeatResult{Err: err})
 		return r
 	}

@@ -37,7 +37,8 @@ func Start(l Limits, o *Offsets) *Coordinator {
 	l.defaults()
 	c := &Coordinator{Offsets: o, limits: l, timers: timerqueue.New[*entry]()}
 	o.topics = c.Image
-	c.groups = &table{limits: &c.limits, byID: map[string]*entry{}}
+	c.groups = &table{limits: &c.limits, byID: map[string]*entry{}, usage: usage{budget: l.Budget}}
+	o.chargeTo(l.Budget)
 	c.Admin, c.Shares, c.expirer = Admin{c.groups, o}, Shares{c}, expirer{c.groups, o, &c.limits}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.wg.Go(func() { c.timers.Run(c.ctx, c.tick) })
@@ -54,6 +55,7 @@ func (c *Coordinator) Close() {
 	for _, e := range all {
 		e.close()
 	}
+	c.Offsets.chargeTo(nil)
 	c.limits.Log.flush()
 }
 
@@ -137,6 +139,9 @@ func (c *Coordinator) Join(id, clientID string, j Join) *Reply[JoinResult] {
 		names = append(names, p.Name)
 	}
 	err := checkNames(names...)
+	if err == nil && missing == nil {
+		err = c.admitGroup(id)
+	}
 	if len(j.Protocols) > maxProtocols {
 		err = fmt.Errorf("%w: %d protocols exceed the limit of %d", ErrInconsistentProtocol, len(j.Protocols), maxProtocols)
 	}

@@ -17,6 +17,7 @@ var (
 	ErrMemberIDRequired     = errors.New("member id required")
 	ErrFencedInstance       = consumer.ErrFencedInstance
 	ErrMaxSize              = consumer.ErrMaxSize
+	ErrOffsetsSize          = errors.New("no memory for more offsets") // INVALID_COMMIT_OFFSET_SIZE
 	ErrNotAvailable         = errors.New("coordinator is not available")
 	ErrUnstable             = errors.New("unstable offset commit")    // UNSTABLE_OFFSET_COMMIT
 	ErrNotFound             = errors.New("group id not found")        // GROUP_ID_NOT_FOUND

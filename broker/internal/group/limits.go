@@ -32,7 +32,8 @@ type Limits struct {
 
 	CommitTimeout time.Duration // how long a response waits for replication; 0 (standalone) waits indefinitely
 
-	Log *RebalanceLog // nil: rebalances are not logged
+	Log    *RebalanceLog // nil: rebalances are not logged
+	Budget *Budget       // nil: memory is not limited
 
 	// Now is the wall clock for state timestamps; nil uses the time of the step. Session and rebalance timeouts ignore
 	// it. Steady is the clock for offset expiration and should not jump; it defaults to Now.

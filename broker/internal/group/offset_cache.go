@@ -17,6 +17,7 @@ type offsetCache struct {
 	byTopic  map[string]map[string]bool // the groups that have offsets for a topic
 	openTxns map[txnKey]map[string]bool // the groups for which each open transaction has pending offsets
 	lastSeq  int64                      // the latest stored.seq
+	usage    usage                      // of the groups and their committed offsets
 }
 
 // txnKey identifies a producer's open transaction in one partition of __consumer_offsets.
@@ -52,16 +53,20 @@ func (a *offsetCache) put(group string, all ...stored) {
 	for _, s := range all {
 		a.lastSeq++
 		s.seq = a.lastSeq
-		g.set(s)
+		a.set(g, s)
 	}
 }
 
 // set makes s the committed offset of its partition.
-func (g *groupOffsets) set(s stored) {
+func (a *offsetCache) set(g *groupOffsets, s stored) {
 	s.changedMs = s.committedMs
-	if old, ok := g.offsets[s.TopicPartition]; ok && old.Offset == s.Offset {
-		s.changedMs = old.changedMs
+	grown := bytesOfOffset(s.Committed)
+	if old, ok := g.offsets[s.TopicPartition]; ok {
+		if grown -= bytesOfOffset(old.Committed); old.Offset == s.Offset {
+			s.changedMs = old.changedMs
+		}
 	}
+	a.usage.add(grown)
 	g.offsets[s.TopicPartition] = s
 }
 
@@ -79,6 +84,7 @@ func (a *offsetCache) getOrCreate(group string) *groupOffsets {
 	if g == nil {
 		g = &groupOffsets{map[TopicPartition]stored{}, map[batch.ProducerID]map[TopicPartition]stored{}, map[TopicPartition][]Committed{}}
 		a.byGroup[group] = g
+		a.usage.add(int64(groupOffsetsBytes + len(group)))
 	}
 	return g
 }
@@ -90,6 +96,9 @@ func (a *offsetCache) remove(group string, all ...TopicPartition) {
 		return
 	}
 	for _, tp := range all {
+		if old, ok := g.offsets[tp]; ok {
+			a.usage.add(-bytesOfOffset(old.Committed))
+		}
 		delete(g.offsets, tp)
 		for producer, pending := range g.pending {
 			if delete(pending, tp); len(pending) == 0 {
@@ -133,6 +142,7 @@ func (a *offsetCache) unindex(group string, g *groupOffsets, removed iter.Seq[To
 func (a *offsetCache) removeIfEmpty(group string, g *groupOffsets) {
 	if len(g.offsets) == 0 && len(g.pending) == 0 && len(g.inFlight) == 0 {
 		delete(a.byGroup, group)
+		a.usage.add(-int64(groupOffsetsBytes + len(group)))
 	}
 }
 
@@ -166,7 +176,7 @@ func (a *offsetCache) completeTxn(l *writer, producer batch.ProducerID, commit b
 		}
 		for tp, s := range g.pending[producer] {
 			if commit && g.offsets[tp].seq < s.seq {
-				g.set(s)
+				a.set(g, s)
 			}
 		}
 		ended := g.pending[producer]

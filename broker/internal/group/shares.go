@@ -60,8 +60,13 @@ func changeShare[T any](c *Coordinator, id string, create bool, f func(*share.Gr
 	return r
 }
 
-// lockGroup returns a group's entry, locked. Errors: ErrNotFound, ErrNotAvailable.
+// lockGroup returns a group's entry, locked. Errors: ErrNotFound, ErrNotAvailable, ErrMaxSize.
 func (c *Coordinator) lockGroup(id string, create bool) (*entry, error) {
+	if create {
+		if err := c.admitGroup(id); err != nil {
+			return nil, err
+		}
+	}
 	for {
 		e, open := c.groups.find(id, create)
 		switch {

@@ -18,7 +18,8 @@ type Sizes struct {
 // Plan is the result of dividing a limit.
 type Plan struct {
 	Sizes
-	Heap int64 // the Go collector's limit in bytes; math.MaxInt64: none
+	Limit int64 // what was divided; math.MaxInt64: none
+	Heap  int64 // the Go collector's limit in bytes; math.MaxInt64: none
 
 	Connections int // the most that may be open
 }
@@ -34,9 +35,9 @@ const bytesPerConnection = 96 << 10
 // collector's overshoot.
 func Divide(limit int64, w Sizes) Plan {
 	if limit == math.MaxInt64 {
-		return Plan{w, math.MaxInt64, math.MaxInt32}
+		return Plan{w, limit, math.MaxInt64, math.MaxInt32}
 	}
-	p := Plan{Sizes: Sizes{
+	p := Plan{Limit: limit, Sizes: Sizes{
 		Requests:      min(w.Requests, limit/2),
 		Responses:     min(w.Responses, limit/4),
 		Decompression: min(w.Decompression, limit/8),

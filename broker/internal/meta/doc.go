@@ -17,6 +17,7 @@
 //	writer.go          serializing and committing changes
 //	log.go             records in the journal, and when to snapshot
 //	cluster.go         brokers, replicas, and the controller's changes
+//	capacity.go        what brokers can hold, and the refusal of changes beyond it
 //	member.go          Member: a cluster broker's local state
 //	machine.go         Machine: the metadata as the quorum's state machine
 //	backup.go          an Image from a backup, for a restore

@@ -48,6 +48,7 @@ func (d *draft) countShares(brokers []int32, delta int) {
 // apply applies a record. After an error the draft must be discarded. Errors: errRecord if r is inconsistent with the
 // state, which no writer in this package causes.
 func (d *draft) apply(r record) error {
+	d.count(&r)
 	switch r.kind {
 	case clusterCreated:
 		if d.ClusterID != (UUID{}) {
@@ -268,6 +269,7 @@ func (d *draft) restore(r record) error {
 		if int(r.starts) > d.starts {
 			return fmt.Errorf("%w: topic %q was created at start %d of %d", errRecord, r.name, r.starts, d.starts)
 		}
+		d.count(&r)
 		return d.add(&Topic{ID: r.id, Name: r.name, Partitions: int(r.partitions), Settings: r.settings,
 			createdAtStart: int(r.starts)}, r.deleted)
 	case clusterFormed:

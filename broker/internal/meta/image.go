@@ -41,6 +41,9 @@ type Image struct {
 	starts    int
 	clustered bool
 	index     uint64
+
+	bytes      int64 // see Bytes; derived
+	partitions int   // of all topics; derived
 }
 
 // Share counts the replicas assigned to a broker, and those for which it is the preferred leader.

@@ -3,6 +3,7 @@ package meta
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/streambus/streambus/broker/internal/quorum"
 )
@@ -24,7 +25,8 @@ type writer struct {
 	token  chan struct{} // the write lock; a channel, because it is held across flushes and waiting must be cancelable
 	quorum Quorum        // nil on a standalone broker
 	// closed when the outcome of a proposal whose caller timed out is known, or nil; guarded by the write lock
-	pending chan struct{}
+	pending   chan struct{}
+	admission atomic.Pointer[admission] // nil before SetCapacity
 }
 
 // lock takes the write lock, and waits for the outcome of an abandoned proposal. It fails if ctx has ended, even if
@@ -78,7 +80,7 @@ func (w *writer) steps(ctx context.Context, decide func(*Image) ([]record, error
 	})
 }
 
-// locked calls decide under the write lock, and then write if there are any records.
+// locked calls decide under the write lock, and then write if there are any records and they fit (ErrCapacity).
 func (w *writer) locked(ctx context.Context, decide func(*Image) ([]record, error), write func(term uint64, recs []record) error) error {
 	if err := w.lock(ctx); err != nil {
 		if _, lost := w.controllerTerm(); lost != nil { // so that the caller retries on the new controller at once
@@ -93,6 +95,9 @@ func (w *writer) locked(ctx context.Context, decide func(*Image) ([]record, erro
 	}
 	recs, err := decide(w.Image())
 	if err != nil || len(recs) == 0 {
+		return err
+	}
+	if err := w.admission.Load().check(w.Image(), recs); err != nil {
 		return err
 	}
 	if err := write(term, recs); err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/memory"
+	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/share"
 	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/broker/internal/topics"
@@ -51,6 +52,10 @@ type Sources struct {
 	Audit     *audit.Log
 	Tier      *tier.Manager // nil without tiered storage
 	Cluster   *Cluster      // nil on a standalone broker
+
+	Capacity    meta.Capacity
+	Image       func() *meta.Image // nil: capacity is not reported
+	GroupBudget *group.Budget
 
 	Backups      func() *Backups      // nil, or returns nil, without tiered storage
 	Schemas      func() Schemas       // may be nil

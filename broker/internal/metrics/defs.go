@@ -110,6 +110,11 @@ var Native = []*Def{
 	def("streambus_partitions_leaderless", Gauge,
 		"Partitions without a leader, which can be neither written nor read. Reported by the active controller; other brokers report 0."),
 
+	def("streambus_capacity_used", Gauge,
+		"What this broker holds, by resource: replicas, segments, metadata_bytes (topics, ACLs, users, quotas and settings) or group_bytes (groups and committed offsets). Bytes are estimates.", "resource"),
+	def("streambus_capacity_limit", Gauge,
+		"What the broker's open-file and memory limits allow of each resource of streambus_capacity_used. It refuses more.", "resource"),
+
 	def("streambus_brokers", Gauge,
 		"Registered brokers, by state: active, or fenced (down or not ready). Reported by the active controller; other brokers report 0.", "state"),
 	def("streambus_controller", Gauge, "1 when this broker is the active controller."),

@@ -33,6 +33,7 @@ func (g *Gatherer) native(e *emitter) {
 	e.listener(r)
 	local := e.topics(r.Topics)
 	e.replicas(r, local)
+	e.capacity(r, local)
 	e.cluster(r.cluster(local))
 	e.engine(r.Engine.Stats())
 	e.num("streambus_disk_unanswered_seconds", r.Engine.Flushing().Seconds())
@@ -130,6 +131,21 @@ func (e *emitter) replicas(r *Sources, local replicaStats) {
 	e.num("streambus_isr_expands_total", float64(r.Topics.Changes.Expands.Load()))
 	e.num("streambus_replication_received_bytes_total", r.received())
 	e.num("streambus_replication_sent_bytes_total", float64(r.Requests.Followers.Sent.Load()))
+}
+
+func (e *emitter) capacity(r *Sources, local replicaStats) {
+	if r.Image == nil {
+		return
+	}
+	report := func(resource string, used, limit int64) {
+		e.num("streambus_capacity_used", float64(used), resource)
+		e.num("streambus_capacity_limit", float64(limit), resource)
+	}
+	replicas, _ := r.Capacity.Replicas()
+	report("replicas", int64(local.total), int64(replicas))
+	report("segments", int64(r.Engine.OpenSegments()), int64(r.Capacity.Segments()))
+	report("metadata_bytes", r.Image().Bytes(), r.Capacity.MetadataBytes())
+	report("group_bytes", r.GroupBudget.Used(), r.GroupBudget.Limit)
 }
 
 func (e *emitter) cluster(c clusterStats) {

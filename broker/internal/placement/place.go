@@ -44,7 +44,7 @@ func (p *Planner) Place(topic string, bytes int64, factor, minISR int) ([]int32,
 		b := cheapest(p.brokers, func(b *broker) (cost, bool) {
 			ofTopic := b.topics[topic]
 			c := cost{
-				penalty(b.Down && needsLive), 2*penalty(b.Exhausted) + penalty(!b.fits(&part)),
+				penalty(b.Down && needsLive), 2*penalty(b.Exhausted || b.full()) + penalty(!b.fits(&part)),
 				p.inRack(part.Replicas, b.Rack), penalty(b.Down), ofTopic.Replicas, b.all.Replicas, p.rng.IntN(1 << 20),
 			}
 			if n == 0 { // the topic's own count ranks first, or a new broker would lead all of the next topic

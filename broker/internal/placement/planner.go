@@ -16,6 +16,7 @@ type Broker struct {
 	Down        bool  // fenced or shutting down
 	Cordoned    bool  // it keeps its replicas, but gets no more
 	Exhausted   bool  // out of disk space or file descriptors
+	MaxReplicas int   // with this many it counts as exhausted for new partitions; 0: unknown
 	Total, Used int64 // bytes of its file system; a Total of 0 or less means unknown, and sets no limit
 }
 
@@ -54,6 +55,9 @@ type broker struct {
 	receives int   // replicas to be copied to it
 	after    int64 // bytes in use when the plan is complete
 }
+
+// full reports whether the broker has as many replicas as it can hold.
+func (b *broker) full() bool { return b.MaxReplicas > 0 && b.all.Replicas >= b.MaxReplicas }
 
 // New returns a Planner for brokers without replicas. Add tells it about the existing ones.
 func New(brokers []Broker, o Options) *Planner {

@@ -75,8 +75,7 @@ func (b *clusterBackend) grow(ctx context.Context, old *Topic, total int, assign
 		if assignments != nil {
 			return assigned(i, old.Partitions, assignments), nil
 		}
-		factor := len(now.Replicas[0].Brokers) - len(now.Replicas[0].Removing) // the target, during a reassignment
-		return b.place(i, now, total-old.Partitions, factor)
+		return b.place(i, now, total-old.Partitions, targetFactor(now))
 	})
 	if err != nil {
 		return nil, err

@@ -87,6 +87,7 @@ type Segment struct {
 
 	checksums     atomic.Pointer[checksums] // sealed only: nil until Sums.load, then never changes
 	refs          atomic.Int32
+	counter       *atomic.Int64   // see CountIn; may be nil
 	onLastRelease func(disk.File) // set by Retire; called by the last Release
 }
 
@@ -165,12 +166,23 @@ func (s *Segment) Acquire() {
 	}
 }
 
+// CountIn adds 1 to a counter until the last Release. The caller must hold the only reference.
+func (s *Segment) CountIn(counter *atomic.Int64) {
+	if s.counter == nil {
+		s.counter = counter
+		counter.Add(1)
+	}
+}
+
 // Release drops a reference. The last one unmaps the index and closes the file.
 func (s *Segment) Release() error {
 	if n := s.refs.Add(-1); n > 0 {
 		return nil
 	} else if n < 0 {
 		panic(fmt.Sprintf("segment %s released %d times too often", s.Path, -n))
+	}
+	if s.counter != nil {
+		s.counter.Add(-1)
 	}
 	var err error
 	if x := s.mapped.Load(); x != nil {

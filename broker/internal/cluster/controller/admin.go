@@ -18,9 +18,10 @@ type Reassignment struct {
 	Brokers   []int32
 }
 
-// Reassign starts reassignments. errs has the result of each: control's errors, or meta.ErrNoTopic. Of two for one
-// partition the last wins. err means that a decision could not be committed.
+// Reassign starts reassignments. errs has the result of each: control's errors, meta.ErrNoTopic or meta.ErrCapacity. Of
+// two for one partition the last wins. err means that a decision could not be committed.
 func (c *Controller) Reassign(ctx context.Context, all []Reassignment, keepFactor bool) (errs []error, err error) {
+	var admission control.MoveAdmission
 	return c.decideEach(ctx, "requested by an administrator", len(all), func(r control.Rules, i *meta.Image, n int) ([]meta.Change, error) {
 		m := all[n]
 		t, err := findTopic(i, m.Topic, m.Partition)
@@ -32,7 +33,14 @@ func (c *Controller) Reassign(ctx context.Context, all []Reassignment, keepFacto
 			return nil, fmt.Errorf("%w: %s-%d has %d replicas, and the request does not allow changing that",
 				control.ErrFactor, m.Topic, m.Partition, factor)
 		}
-		return r.Reassign(i, t, m.Partition, m.Brokers)
+		changes, err := r.Reassign(i, t, m.Partition, m.Brokers)
+		if err == nil {
+			err = admission.Admit(i, at.Brokers, m.Brokers)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return changes, nil
 	})
 }
 

@@ -96,6 +96,7 @@ var errorCodes = []struct {
 	{control.ErrRegistration, wire.CodeInvalidRegistration},
 	{control.ErrFeatures, wire.CodeUnsupportedVersion},
 	{control.ErrNotRegistered, wire.CodeBrokerIDNotRegistered},
+	{meta.ErrCapacity, wire.CodePolicyViolation},
 	{control.ErrFactor, wire.CodeInvalidReplicationFactor},
 }
 

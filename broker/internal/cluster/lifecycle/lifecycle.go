@@ -39,7 +39,8 @@ type Options struct {
 	Rules      control.Rules
 	Partitions Partitions
 	Rack       string
-	Cordoned   bool // by the static configuration
+	Cordoned   bool          // by the static configuration
+	Capacity   meta.Capacity // may be zero
 	Endpoints  []meta.Endpoint
 	Listener   string   // the inter-broker listener, one of Endpoints
 	Servers    []string // controller.quorum.bootstrap.servers

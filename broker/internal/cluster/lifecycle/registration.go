@@ -35,6 +35,7 @@ func (l *Lifecycle) Register(ctx context.Context) error {
 	if l.o.Cordoned {
 		b.Features[meta.CordonedByConfig] = meta.Range{Max: 1}
 	}
+	b.SetCapacity(l.o.Capacity)
 	var duplicate duplicateID
 	for {
 		var r rpc.MetadataIndex

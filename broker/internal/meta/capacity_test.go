@@ -1,0 +1,61 @@
+package meta
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"testing"
+)
+
+func TestCapacityLimits(t *testing.T) {
+	for _, c := range []struct {
+		Capacity
+		segments, replicas int
+		limit              string
+	}{
+		{Capacity{}, math.MaxInt32, math.MaxInt32, "no limit"},
+		{Capacity{Descriptors: 100}, 50, 48, "open-file limit of 100"},
+		{Capacity{400, 1 << 30}, 240, 228, "open-file limit of 400"},
+		{Capacity{20_000, 1 << 30}, 19_000, 18_050, "open-file limit of 20000"},
+		{Capacity{65_536, 1 << 30}, 64_512, 32_768, "memory limit of 1024 MiB"},
+		{Capacity{1<<30 - 1, 4 << 40}, 1<<30 - 1025, 1 << 27, "memory limit"},
+	} {
+		b := Broker{Features: map[string]Range{}}
+		if b.SetCapacity(c.Capacity); b.Capacity() != c.Capacity {
+			t.Errorf("%+v is registered as %+v", c.Capacity, b.Capacity())
+		}
+		if n, limit := c.Replicas(); c.Segments() != c.segments || n != c.replicas || !strings.Contains(limit, c.limit) {
+			t.Errorf("%+v: %d segments, and %d replicas by its %s", c.Capacity, c.Segments(), n, limit)
+		}
+	}
+}
+
+// Each kind of metadata that clients create is refused at some point, and fits again after a deletion.
+func TestMetadataIsBounded(t *testing.T) {
+	ctx, settings := t.Context(), map[string]string{"a": strings.Repeat("x", 1000)}
+	rules := rulesOf(1000)
+	for name, add := range map[string]func(s *Store, n int) error{
+		"topics":  func(s *Store, n int) error { _, err := s.Topics().Create(ctx, fmt.Sprint(n), 1, nil); return err },
+		"ACLs":    func(s *Store, n int) error { return s.CreateACLs(ctx, rules[n:n+1]) },
+		"groups":  func(s *Store, n int) error { return s.SetGroup(ctx, fmt.Sprint(n), settings) },
+		"brokers": func(s *Store, n int) error { return s.SetBroker(ctx, int32(n), settings) },
+	} {
+		s := open(t, &memJournal{})
+		s.SetCapacity(Capacity{MemoryBytes: 2 << 20}, func(topic string) bool { return topic == "essential" })
+		spare, err := s.Topics().Create(ctx, "spare", 8, nil)
+		n := 0
+		for ; err == nil && n < len(rules); n++ {
+			err = add(s, n)
+		}
+		if !errors.Is(err, ErrCapacity) || !strings.Contains(err.Error(), "(2 MiB)") || s.Image().Bytes() > 160<<10 {
+			t.Fatalf("%s: %v after %d, with %d bytes", name, err, n, s.Image().Bytes())
+		}
+		if err := errors.Join(s.Topics().Delete(ctx, spare.ID), add(s, n-1)); err != nil {
+			t.Errorf("%s after a deletion: %v", name, err)
+		}
+		if _, err := s.Topics().Create(ctx, "essential", 100, nil); err != nil {
+			t.Errorf("%s: an essential topic: %v", name, err)
+		}
+	}
+}

@@ -1,0 +1,23 @@
+package engine
+
+import (
+	"fmt"
+	"syscall"
+)
+
+// SetSegmentLimit bounds the open segments, each of which holds a file descriptor, so that the process keeps some for
+// other work. At the limit, opening a log or rolling a segment fails with ErrResourceExhausted, except for logs with
+// LogOptions.Reserve. Calls that run concurrently may each exceed it by one. limit must not block.
+func (e *Engine) SetSegmentLimit(limit func() int) { e.segmentLimit.Store(&limit) }
+
+// OpenSegments returns the number of segments that hold a file descriptor. It takes no lock.
+func (e *Engine) OpenSegments() int { return int(e.count.openSegments.Load()) }
+
+// checkSegmentLimit fails as the kernel would if one more segment exceeds the limit. The caller classifies the error.
+func (e *Engine) checkSegmentLimit(reserved bool) error {
+	limit := e.segmentLimit.Load()
+	if reserved || limit == nil || e.OpenSegments() < (*limit)() {
+		return nil
+	}
+	return fmt.Errorf("%w: the remaining file descriptors are reserved for connections and administration", syscall.EMFILE)
+}
