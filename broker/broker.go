@@ -165,7 +165,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 		CommitFileBytes: c.Long("commit.log.file.bytes") &^ 4095, CommitFiles: c.Int("commit.log.files"),
 		CommitInitialBytes: c.Long("commit.log.initial.file.bytes") &^ 4095,
 		TidyInterval:       max(millis(c, "log.retention.check.interval.ms"), 10*time.Millisecond), Failpoints: b.failpoints.Disk(), Now: b.now,
-		CacheBytes: b.memory.Cache, LargeCacheBytes: cmp.Or(b.memory.LargeCache, -1), CleanerBytes: int(b.memory.Cleaner),
+		CacheBytes: b.memory.Cache, LargeCacheBytes: cmp.Or(b.memory.LargeCache, -1),
 		WriteOnceBytes:     cmp.Or(c.Long("write.once.min.bytes"), 1),
 		WatermarkInterval:  max(millis(c, "replica.high.watermark.checkpoint.interval.ms"), 100*time.Millisecond),
 		ProducerExpiration: millis(c, "producer.id.expiration.ms"),
@@ -214,6 +214,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 // openTopics opens the metadata and the local partitions, standalone or as a member of a cluster.
 func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) {
 	c, live := b.o.Config, config.NewLive(b.o.Config)
+	live.Watch(func(v *config.View) { b.engine.SetCleaner(cleanerOptions(v, b.memory)) })
 	if l, clustered := c.InterBrokerListener(); clustered {
 		if store, err = b.joinCluster(ctx, l, live); err != nil {
 			return nil, err

@@ -10,13 +10,11 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/memory"
 	"github.com/streambus/streambus/broker/internal/topics/admit"
+	"github.com/streambus/streambus/engine"
 )
 
-// The engine's defaults, used if memory allows.
-const (
-	cacheBytes   = 64 << 20
-	cleanerBytes = 128 << 20
-)
+// cacheBytes is the engine's default, used if memory allows.
+const cacheBytes = 64 << 20
 
 // responseBytes allows one request 2 GiB, which is also the largest frame of the protocol.
 const responseBytes = 4 << 30
@@ -49,7 +47,8 @@ func divideMemory(c *config.Config, ownsProcess bool, log *slog.Logger) memory.P
 	}
 	configured := requestBytes(c)
 	wanted := memory.Sizes{
-		Requests: configured, Responses: responseBytes, Decompression: admit.MaxUsefulMemory(), Cache: cacheBytes, Cleaner: cleanerBytes,
+		Requests: configured, Responses: responseBytes, Decompression: admit.MaxUsefulMemory(), Cache: cacheBytes,
+		Cleaner:     math.MaxInt64, // its setting is dynamic: see cleanerOptions
 		Replication: replicationBytes(c), LargeCache: c.Long("large.batch.cache.bytes"), RemoteCache: remoteCacheBytes(c),
 	}
 	plan := memory.Divide(bound.Bytes, wanted)
@@ -65,6 +64,16 @@ func divideMemory(c *config.Config, ownsProcess bool, log *slog.Logger) memory.P
 		log.Info("large.batch.cache.bytes is capped at a sixteenth of the memory limit", "limit", bound, "cache_bytes", plan.LargeCache)
 	}
 	return plan
+}
+
+// cleanerOptions returns the current settings of compaction.
+func cleanerOptions(v *config.View, plan memory.Plan) engine.CleanerOptions {
+	o := engine.CleanerOptions{Threads: v.Int("log.cleaner.threads"), BytesPerSecond: math.MaxInt64,
+		MapBytes: int(min(max(v.Long("log.cleaner.dedupe.buffer.size"), 1<<20), plan.Cleaner))}
+	if rate := v.Value("log.cleaner.io.max.bytes.per.second").Real; rate > 0 && rate < 1<<62 {
+		o.BytesPerSecond = int64(rate)
+	}
+	return o
 }
 
 // largestRequest returns the maximum request size in bytes. A request larger than the whole request budget is admitted

@@ -86,6 +86,14 @@ groups:
           summary: "{{ $labels.instance }} is running but not ready"
           do: "curl http://HOST:9644/readyz shows the reason and the recovery progress."
 
+      - alert: StreamBusCompactionBehind
+        expr: streambus_compaction_backlog_seconds > 3600
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A log on {{ $labels.instance }} has been due for compaction for {{ $value | humanizeDuration }}"
+          do: "Raise log.cleaner.threads or log.cleaner.io.max.bytes.per.second, and check that the disk has room for a compacted segment."
+
       - alert: StreamBusNearCapacity
         expr: streambus_capacity_used / streambus_capacity_limit > 0.9
         for: 5m

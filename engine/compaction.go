@@ -14,36 +14,60 @@ import (
 	"github.com/streambus/streambus/engine/internal/txn"
 )
 
-// compaction is the maintenance goroutine's compaction state. All logs share one cleaner, created on first use. Package
-// logdir describes how compacted files replace the originals.
+// compaction is the memory of one round, which is released with it. Package logdir describes how compacted files replace
+// the originals.
 type compaction struct {
-	cleaner *compact.Cleaner
-	buf     []byte
-	out     []byte
+	mapBytes int // 0: the default
+	cleaner  *compact.Cleaner
+	buf      []byte
+	out      []byte
 }
 
-// compact compacts the log if it is due. An error ends the attempt, and fails the volume unless it is transient.
-func (x maintenanceLock) compact(c *compaction) error {
+// plannedRound is a round of compaction. It holds a reference to each segment of list.
+type plannedRound struct {
+	compact.Plan
+	list  []*logSegment
+	segs  []compact.Segment
+	nowMs int64
+}
+
+// planRound returns the round that is due, or nil, and updates the backlog. The caller must release the round's list.
+func (x maintenanceLock) planRound() (*plannedRound, error) {
 	l, o := x.l, x.l.opts()
 	if !o.Compact || l.locks.closed() {
-		return nil
+		x.setBacklog(0)
+		return nil, nil
 	}
 	steady := l.e.vol.SteadyTime()
 	list, segs := x.cleanable(steady, l.e.vol.Elapsed())
-	defer release(list)
-	now := steady.UnixMilli()
 	policy := compact.Policy{MinDirtyRatio: o.MinDirtyRatio, MinLagMs: o.MinCompactionLag.Milliseconds(),
 		MaxLagMs: o.MaxCompactionLag.Milliseconds()}
 	cleaned, stable := x.bounds()
 	if o.MaxCompactionLag > 0 {
 		if err := readOldestTimes(list, segs, cleaned); err != nil {
-			return err
+			release(list)
+			return nil, err
 		}
 	}
-	plan, due := compact.Choose(segs, cleaned, stable, policy, now)
+	plan, due := compact.Choose(segs, cleaned, stable, policy, steady.UnixMilli())
 	if !due {
-		return nil
+		release(list)
+		x.setBacklog(0)
+		return nil, nil
 	}
+	x.setBacklog(plan.DirtyBytes)
+	return &plannedRound{plan, list, segs, steady.UnixMilli()}, nil
+}
+
+// compact compacts the log if it is due. An error ends the attempt, and fails the volume unless it is transient.
+func (x maintenanceLock) compact(c *compaction) error {
+	l, o := x.l, x.l.opts()
+	r, err := x.planRound()
+	if r == nil {
+		return err
+	}
+	defer release(r.list)
+	plan, list, segs, now := r.Plan, r.list, r.segs, r.nowMs
 	// The checkpoint records that the log may have offset gaps, and makes everything below the active segment durable.
 	l.mu.Lock()
 	l.ckpt.compacted = true
@@ -53,13 +77,10 @@ func (x maintenanceLock) compact(c *compaction) error {
 	if err := l.e.checkpoints.await(); err != nil {
 		return err
 	}
-	if c.cleaner == nil {
-		var err error
-		if c.cleaner, err = compact.New(compact.Options{MapBytes: l.e.o.CleanerBytes}); err != nil {
-			return err
-		}
+	if c.cleaner, err = compact.New(compact.Options{MapBytes: c.mapBytes}); err != nil {
+		return err
 	}
-	err := c.cleaner.Begin(compact.Round{
+	err = c.cleaner.Begin(compact.Round{
 		Start: plan.Start, End: plan.End, NowMs: now, DeleteRetentionMs: o.DeleteRetention.Milliseconds(), KeepEmpty: x.keepsProducer,
 		Aborted: x.aborted(), Levels: o.Levels, KeepDeletes: l.replica.replicated && !l.replica.fullISR.Load(),
 	})
@@ -78,6 +99,12 @@ func (x maintenanceLock) compact(c *compaction) error {
 	l.mu.Lock()
 	l.ckpt.cleaned = c.cleaner.Mapped()
 	l.mu.Unlock()
+	x.setBacklog(0)
+	if keys, limit := c.cleaner.Keys(); keys >= limit && c.cleaner.Mapped() < plan.End {
+		l.e.o.Logger.Info("the cleaner's key map is full, so the log takes several rounds; more memory for it saves CPU and I/O",
+			"log", l.name, "keys", keys, "map_bytes", c.mapBytes)
+		l.tasks.request(taskMaintain)
+	}
 	l.e.count.compactions.Add(1)
 	l.e.checkpoints.due.Store(true)
 	return nil
@@ -178,13 +205,12 @@ func (x maintenanceLock) keepsProducer(id batch.ProducerID, last batch.Offset) b
 
 // mapKeys adds the keys of [plan.Start, plan.End) to the cleaner's offset map.
 func (x maintenanceLock) mapKeys(c *compaction, list []*logSegment, plan compact.Plan) error {
-	l := x.l
 	for i, p := range list {
 		if i+1 < len(list) && list[i+1].seg.Base <= plan.Start {
 			continue
 		}
 		more := true
-		err := c.batches(p, x.limiter(l.e.o.CleanBytesPerSecond), func(b batch.Batch) (bool, error) {
+		err := c.batches(p, x.throttle, func(b batch.Batch) (bool, error) {
 			var err error
 			if more, err = c.cleaner.Map(b); errors.Is(err, compact.ErrUnreadable) {
 				err = nil // the batch is kept unchanged
@@ -316,6 +342,9 @@ func (x maintenanceLock) writeCleaned(c *compaction, group []*logSegment) (w cle
 		if len(c.out) == 0 {
 			return nil
 		}
+		if err := x.throttle(len(c.out)); err != nil {
+			return err
+		}
 		err := disk.WriteVecUncached(f, [][]byte{c.out}, w.size)
 		w.size += int64(len(c.out))
 		w.pieces = append(w.pieces, w.size)
@@ -327,7 +356,7 @@ func (x maintenanceLock) writeCleaned(c *compaction, group []*logSegment) (w cle
 		if err != nil {
 			break
 		}
-		err = x.checkCorrupt(p, c.batches(p, x.limiter(l.e.o.CleanBytesPerSecond), func(b batch.Batch) (bool, error) {
+		err = x.checkCorrupt(p, c.batches(p, x.throttle, func(b batch.Batch) (bool, error) {
 			out, st, err := c.cleaner.Clean(c.out, b)
 			if errors.Is(err, compact.ErrUnreadable) {
 				err = nil // the batch was copied unchanged

@@ -88,7 +88,7 @@ func compactNow(t *testing.T, e *Engine, l *Log) {
 		t.Fatal("the log is gone")
 	}
 	defer c.unlock()
-	if err := c.compact(&compaction{}); err != nil {
+	if err := c.compact(&compaction{mapBytes: c.l.e.o.CleanerBytes}); err != nil {
 		t.Fatal(err)
 	}
 	c.seal()
@@ -98,7 +98,7 @@ func compactNow(t *testing.T, e *Engine, l *Log) {
 func compactOnce(l *Log) error {
 	c, _ := l.locks.lockMaintenance()
 	defer c.unlock()
-	return c.compact(&compaction{})
+	return c.compact(&compaction{mapBytes: c.l.e.o.CleanerBytes})
 }
 
 func TestCompaction(t *testing.T) {
@@ -245,7 +245,7 @@ func TestCompactionCutAnywhere(t *testing.T) {
 		c, _ := l.locks.lockMaintenance() // background compaction might start before the power cut is armed
 		late.Store(true)
 		cut.left.Store(n)
-		err := c.compact(&compaction{})
+		err := c.compact(&compaction{mapBytes: c.l.e.o.CleanerBytes})
 		done := err == nil && !cut.off.Load()
 		c.unlock()
 		after := crashOptions(mem.Crash(rng, []float64{0, 0.3, 0.7, 1}[rng.IntN(4)]))

@@ -43,6 +43,7 @@ type Engine struct {
 	drops       drops
 	housekeeper housekeeper
 	scrubber    scrubber
+	cleaners    cleaners
 
 	checkpoints  *checkpoints
 	watermarks   watermarks
@@ -101,6 +102,7 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 		Filled: e.checkpoints.request, // a checkpoint deletes the segments that retention has expired
 	})
 	e.SetProducerExpiration(o.ProducerExpiration)
+	e.SetCleaner(CleanerOptions{MapBytes: o.CleanerBytes, BytesPerSecond: o.CleanBytesPerSecond})
 	if err := e.start(ctx); err != nil {
 		return nil, errors.Join(err, lock.Close(), ring.Close())
 	}

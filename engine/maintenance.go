@@ -7,18 +7,19 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/compact"
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
-// runMaintenance is the maintenance goroutine. It seals segments and compacts logs, one log at a time.
+// runMaintenance is the maintenance goroutine. It seals segments, and starts the compactions that are due.
 func (x *housekeeper) runMaintenance() {
 	e := x.e
-	var c compaction
 	for {
+		e.cleaners.dispatch(e)
 		if l, _ := e.maintenance.next(); l != nil {
-			l.tasks.maintain(&c)
+			l.tasks.maintain()
 			continue
 		}
 		select {
@@ -31,9 +32,9 @@ func (x *housekeeper) runMaintenance() {
 	}
 }
 
-// maintain seals and compacts the log's rolled segments. If the maintenance lock is held, the task is requeued on
-// release.
-func (x *pendingTasks) maintain(c *compaction) {
+// maintain seals the log's rolled segments, and queues it for compaction if that is due. If the maintenance lock is held,
+// the task is requeued on release.
+func (x *pendingTasks) maintain() {
 	l := x.l
 	if x.take(taskMaintain); !l.locks.tryLock(core.MaintenanceLock, taskMaintain) {
 		return
@@ -41,8 +42,11 @@ func (x *pendingTasks) maintain(c *compaction) {
 	now := maintenanceLock{l}
 	defer now.unlock()
 	now.seal()
-	now.reportCompaction(now.compact(c))
-	now.seal() // the segments that compaction wrote
+	r, err := now.planRound()
+	if now.reportCompaction(err); r != nil {
+		release(r.list)
+		l.e.cleaners.add(l, compact.ClassOf(r.Plan, l.opts().Reserve))
+	}
 }
 
 // lockMaintenance waits for the maintenance lock. It returns false if the log is dropped.

@@ -37,8 +37,8 @@ type Options struct {
 	WatermarkInterval   time.Duration    // between checkpoints of the high watermarks of replicated logs; default 5 s
 	ScrubInterval       time.Duration    // between scrubber passes; default 24 h; -1 = none
 	ScrubBytesPerSecond int64            // the scrubber's read rate; default 16 MiB
-	CleanerBytes        int              // memory for compaction's offset map; default 128 MiB
-	CleanBytesPerSecond int64            // compaction's read rate; default 64 MiB
+	CleanerBytes        int              // the most memory for compaction's offset maps; default 128 MiB
+	CleanBytesPerSecond int64            // compaction's I/O rate; default 64 MiB; see also SetCleaner
 	Replayed            func(frames int) // called periodically by Open with the number of group commits replayed; may be nil
 	// how long an idle idempotent producer's state is kept (RememberProducers); default 24 h
 	ProducerExpiration time.Duration

@@ -75,7 +75,7 @@ func (s *retryingLog) step() error {
 		c, _ := s.l.locks.lockMaintenance()
 		defer c.unlock()
 		c.seal()
-		return c.compact(&compaction{})
+		return c.compact(&compaction{mapBytes: c.l.e.o.CleanerBytes})
 	case n < 89:
 		s.run("checkpoint")
 		return s.e.checkpoints.await()

@@ -443,7 +443,7 @@ func TestVerifyBesideCompaction(t *testing.T) {
 	}
 	verify.Store(&each)
 	c, _ := l.locks.lockMaintenance()
-	if err := c.compact(&compaction{}); err != nil {
+	if err := c.compact(&compaction{mapBytes: c.l.e.o.CleanerBytes}); err != nil {
 		t.Error(err)
 	}
 	c.unlock()

@@ -58,16 +58,18 @@ type Stats struct {
 	Checkpoints    int64
 	LastCheckpoint time.Time // zero if none since Open
 
-	Compactions                int64 // compaction rounds, each of one log
-	CompactedIn, CompactedOut  int64 // bytes read and kept
-	CompactedRecords           int64 // removed
-	Scrubs, ScrubbedBytes      int64 // complete passes, and bytes read
-	Damaged                    int   // known corrupt ranges, which are not served
-	FullRefusals               int64 // appends rejected with ErrFull
-	ScarceRefusals             int64 // appends rejected with ErrResourceExhausted
-	FreeBytes, ReserveBytes    int64 // free space of the file system, or -1 if unknown; Options.ReserveBytes
-	CacheBytes, ScrubPerSecond int64 // limits
-	Failed                     bool  // E4
+	Compactions                int64         // compaction rounds, each of one log
+	CompactedIn, CompactedOut  int64         // bytes read and kept
+	CompactedRecords           int64         // removed
+	CompactionBacklogBytes     int64         // dirty bytes of the logs whose compaction is due or running
+	CompactionBacklogAge       time.Duration // the longest that one of them has been due
+	Scrubs, ScrubbedBytes      int64         // complete passes, and bytes read
+	Damaged                    int           // known corrupt ranges, which are not served
+	FullRefusals               int64         // appends rejected with ErrFull
+	ScarceRefusals             int64         // appends rejected with ErrResourceExhausted
+	FreeBytes, ReserveBytes    int64         // free space of the file system, or -1 if unknown; Options.ReserveBytes
+	CacheBytes, ScrubPerSecond int64         // limits
+	Failed                     bool          // E4
 }
 
 // Flushing returns how long the oldest disk operation that appends wait for has been running, or 0. It does no I/O.
@@ -109,6 +111,10 @@ func (x *segmentList) count(s *Stats) {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if b := l.tasks.backlog; b.bytes > 0 {
+		s.CompactionBacklogBytes += b.bytes
+		s.CompactionBacklogAge = max(s.CompactionBacklogAge, l.e.vol.Elapsed()-b.since)
+	}
 	for _, p := range x.list {
 		s.Segments++
 		s.SegmentBytes += p.seg.Size()

@@ -26,6 +26,7 @@ type pendingTasks struct {
 	requested task
 	missed    task        // tasks that found their operation lock held
 	timer     *time.Timer // the Interval timer; nil if it is not running
+	backlog   cleanerBacklog
 }
 
 // requestLocked requests tasks. The caller holds mu.

@@ -219,7 +219,7 @@ inter.broker.protocol.version=3.9
 zookeeper.connect=localhost:2181
 confluent.license.topic.replication.factor=1
 delete.topic.enable=true
-log.cleaner.threads=2
+log.cleaner.backoff.ms=2
 message.max.bytes=1000000000
 offsets.topic.replication.factor=3
 queued.max.request.bytes=-1
@@ -234,7 +234,7 @@ log.dir=/data
 		withoutEffect = append(withoutEffect, i.Key)
 	}
 	want := []string{"inter.broker.protocol.version", "zookeeper.connect", "confluent.license.topic.replication.factor",
-		"log.cleaner.threads"}
+		"log.cleaner.backoff.ms"}
 	if l := c.Listeners()[0]; !slices.Equal(withoutEffect, want) || c.DataDir() != "/data" || c.Int("node.id") != 0 ||
 		l.Bind.Port != 9092 || l.Advertised.Host != "kafka" || len(c.Warnings) != 2 {
 		t.Errorf("without effect are %q, want %q; %v", withoutEffect, want, c.Warnings)

@@ -146,6 +146,8 @@ var Native = []*Def{
 	def("streambus_segments", Gauge, "Segments of all logs.", "state"),
 	def("streambus_segment_bytes", Gauge, "Bytes in segments of all logs."),
 	def("streambus_compactions_total", Counter, "Compaction runs."),
+	def("streambus_compaction_backlog_bytes", Gauge, "Uncompacted bytes in the logs whose compaction is due or running."),
+	def("streambus_compaction_backlog_seconds", Gauge, "The longest time for which a log's compaction has been due or running."),
 	def("streambus_compaction_read_bytes_total", Counter, "Bytes that compaction read."),
 	def("streambus_compaction_kept_bytes_total", Counter, "Bytes that compaction kept."),
 	def("streambus_compaction_removed_records_total", Counter, "Records that compaction removed."),

@@ -177,6 +177,8 @@ func (e *emitter) engine(s engine.Stats) {
 	e.num("streambus_segments", float64(s.Segments-s.Sealed), "open")
 	e.num("streambus_segment_bytes", float64(s.SegmentBytes))
 	e.num("streambus_compactions_total", float64(s.Compactions))
+	e.num("streambus_compaction_backlog_bytes", float64(s.CompactionBacklogBytes))
+	e.num("streambus_compaction_backlog_seconds", s.CompactionBacklogAge.Seconds())
 	e.num("streambus_compaction_read_bytes_total", float64(s.CompactedIn))
 	e.num("streambus_compaction_kept_bytes_total", float64(s.CompactedOut))
 	e.num("streambus_compaction_removed_records_total", float64(s.CompactedRecords))

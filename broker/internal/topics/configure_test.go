@@ -567,12 +567,12 @@ func TestSettingsWithoutEffectAreKept(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	r.mustSet(Resource{BrokerResource, ""}, "leader.replication.throttled.rate=1000000", "log.cleaner.threads=2")
+	r.mustSet(Resource{BrokerResource, ""}, "leader.replication.throttled.rate=1000000", "log.cleaner.backoff.ms=2")
 	r.mustSet(Resource{BrokerResource, "1"}, "num.io.threads=16", "num.network.threads=16")
 	r.mustSet(Resource{TopicResource, "a"}, "file.delete.delay.ms=2000", "message.downconversion.enable=false",
 		"unclean.leader.election.enable=true")
 	for _, name := range []string{"file.delete.delay.ms", "local.retention.ms", "remote.log.copy.disable",
-		"leader.replication.throttled.rate", "log.cleaner.threads", "num.io.threads", "num.network.threads"} {
+		"leader.replication.throttled.rate", "log.cleaner.backoff.ms", "num.io.threads", "num.network.threads"} {
 		if got := strings.Count(r.logs.String(), "setting="+name+" "); got != 1 {
 			t.Errorf("%s is logged %d times", name, got)
 		}
@@ -592,7 +592,7 @@ func TestSettingsWithoutEffectAreKept(t *testing.T) {
 			t.Errorf("after a restart, %s is %s, want %s", name, got, want)
 		}
 	}
-	for name, want := range map[string]string{"num.io.threads": "16@2", "log.cleaner.threads": "2@3", "background.threads": "10@5"} {
+	for name, want := range map[string]string{"num.io.threads": "16@2", "log.cleaner.backoff.ms": "2@3", "background.threads": "10@5"} {
 		if got := r.value(Resource{BrokerResource, "1"}, name); got != want {
 			t.Errorf("after a restart, %s is %s, want %s", name, got, want)
 		}

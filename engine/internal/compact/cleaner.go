@@ -24,7 +24,7 @@ const keepScratch = 4 << 20
 
 // Options sizes a Cleaner. The zero value gives the defaults.
 type Options struct {
-	MapBytes int // memory for the offset map; default 128 MiB as Kafka's log.cleaner.dedupe.buffer.size
+	MapBytes int // the most memory for the offset map; default 128 MiB as Kafka's log.cleaner.dedupe.buffer.size
 
 	// RecordsLimit is the maximum decompressed size of a batch's records in bytes; default 64 MiB, at most 512 MiB.
 	// After raising it, start each log's next round at the log start: newly readable batches have not superseded
@@ -112,7 +112,7 @@ type Cleaner struct {
 	rebased []byte // the retained records with rebased timestamp deltas
 }
 
-// New returns a Cleaner and allocates its offset map.
+// New returns a Cleaner with a small offset map.
 func New(o Options) (*Cleaner, error) {
 	if o.MapBytes == 0 {
 		o.MapBytes = DefaultMapBytes
@@ -136,6 +136,7 @@ func (c *Cleaner) Begin(r Round) error {
 		return fmt.Errorf("invalid cleaning round: offsets [%d, %d), delete retention %d ms", r.Start, r.End, r.DeleteRetentionMs)
 	}
 	c.offsets.Reset()
+	c.offsets.expected = int64(r.End - r.Start)
 	c.round, c.mapped, c.next, c.full = r, r.Start, 0, false
 	clear(c.live)
 	for _, b := range []*[]byte{&c.plain, &c.kept, &c.rebased} {

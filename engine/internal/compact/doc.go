@@ -5,6 +5,8 @@
 // retries. The package does not merge small batches, and keeps no state between rounds: a round needs only the delete
 // horizons in the batches and the offset at which the last round ended.
 //
+// Queue decides which logs are compacted when.
+//
 // # A round
 //
 //	plan, due := compact.Choose(segments, policy, now)      // which segments, by lag and dirty ratio
@@ -55,8 +57,8 @@
 //	K3  If batch.Check accepts the input of Clean, it accepts the output.
 //	K4  Clean is idempotent within a round (unless DeleteRetentionMs is 0).
 //	K5  A batch is rewritten only if its CRC is valid: corruption is reported, never hidden under a new CRC.
-//	K6  Memory is the map, at most MemoryFactor times RecordsLimit for one batch, and a few bytes per concurrently
-//	    open transaction.
+//	K6  Memory is the map (a quarter more while it grows), at most MemoryFactor times RecordsLimit for one batch,
+//	    and a few bytes per concurrently open transaction.
 //	K7  A round with one free slot in the map makes progress: Mapped may lie inside a batch.
 //	K8  No marker is dropped while a record of its transaction is kept.
 //

@@ -31,17 +31,17 @@ type slot struct {
 	next int64
 }
 
-// OffsetMap maps each key to its last offset, in a fixed amount of memory that is allocated once. It is not safe for
+// OffsetMap maps each key to its last offset, in a table that grows with the keys up to a limit. It is not safe for
 // concurrent use.
 //
 // It uses open addressing with clusters sorted by hash. A key's home slot is its hash scaled to the table, keys are
 // placed after smaller hashes, and the tail takes the overflow. A miss, the common case in the cleaned part of a log,
 // probes about 5 slots at full load, where plain linear probing needs 50.
 type OffsetMap struct {
-	slots []slot
-	home  uint64 // number of home slots
-	limit int    // maximum number of keys
-	n     int
+	table
+	maxSlots int
+	expected int64 // an upper bound on the keys, which keeps the last growth small; 0: unknown
+
 	draw  func([]byte) // fills the salt; tests replace crypto/rand for determinism
 	short [256]byte    // salt and key, for a key that fits
 	long  hash.Hash
@@ -52,21 +52,44 @@ type OffsetMap struct {
 
 const saltSize = 16
 
-// NewOffsetMap allocates a map of sizeBytes, at least SlotSize.
+// table is an OffsetMap's slots at one size.
+type table struct {
+	slots []slot
+	home  uint64 // number of home slots
+	limit int    // maximum number of keys
+	n     int
+}
+
+// A table starts with initialSlots, the size from which its tail is whole, and then grows fourfold. The old table then
+// adds only a quarter to the peak, and all copying together is a third of the final size.
+const (
+	initialSlots = 8 * maxTail
+	growth       = 4
+)
+
+func newTable(slots int) table {
+	home, limit := tableShape(slots)
+	return table{slots: make([]slot, slots), home: uint64(home), limit: limit}
+}
+
+func tableShape(slots int) (home, limit int) {
+	home = slots - min(slots/8, maxTail)
+	return home, max(1, int(float64(home)*LoadFactor))
+}
+
+// NewOffsetMap returns a map whose table grows up to sizeBytes, at least SlotSize.
 func NewOffsetMap(sizeBytes int) (*OffsetMap, error) {
 	total := sizeBytes / SlotSize
 	if total < 1 {
 		return nil, fmt.Errorf("offset map of %d bytes has no slot: give it at least %d", sizeBytes, SlotSize)
 	}
 	// Read cannot fail
-	m := &OffsetMap{slots: make([]slot, total), long: sha256.New(), draw: func(p []byte) { _, _ = rand.Read(p) }}
-	m.home = uint64(total - min(total/8, maxTail))
-	m.limit = max(1, int(float64(m.home)*LoadFactor))
+	m := &OffsetMap{table: newTable(min(total, initialSlots)), maxSlots: total, long: sha256.New(), draw: func(p []byte) { _, _ = rand.Read(p) }}
 	m.draw(m.short[:saltSize])
 	return m, nil
 }
 
-// Reset removes all keys and draws a new salt.
+// Reset removes all keys and draws a new salt. The table keeps its size.
 func (m *OffsetMap) Reset() {
 	if m.n > 0 {
 		clear(m.slots)
@@ -79,7 +102,10 @@ func (m *OffsetMap) Reset() {
 func (m *OffsetMap) Len() int { return m.n }
 
 // Cap is the number of keys that fit. A map of less than 48 KiB may be full a little earlier (see maxTail).
-func (m *OffsetMap) Cap() int { return m.limit }
+func (m *OffsetMap) Cap() int {
+	_, limit := tableShape(m.maxSlots)
+	return limit
+}
 
 // Put records that key occurs at offset; the largest offset wins. It returns false and changes nothing if the key is
 // new and the map is full. An empty map accepts any key. Put does not retain key.
@@ -91,9 +117,42 @@ func (m *OffsetMap) put(d digest, offset batch.Offset) bool {
 	if offset < 0 || offset == maxOffset {
 		panic(fmt.Sprintf("compact: offset %d is out of range for an offset map", offset))
 	}
-	i, found := m.find(d)
+	for !m.insert(slot{digest: d, next: int64(offset) + 1}) {
+		if !m.grow() {
+			return false
+		}
+	}
+	return true
+}
+
+// grow moves the keys to a larger table, or returns false. They are in the order of their hashes, so both tables are
+// accessed sequentially.
+func (m *OffsetMap) grow() bool {
+	if len(m.slots) == m.maxSlots {
+		return false
+	}
+	size := m.maxSlots
+	if m.expected > int64(m.limit) && m.expected < int64(m.Cap()) {
+		size = min(size, int(float64(m.expected)/LoadFactor)+2*maxTail)
+	}
+	for size/growth > len(m.slots) { // so that the last step ends exactly there
+		size /= growth
+	}
+	larger := newTable(size)
+	for _, s := range m.slots {
+		if s.next != 0 && !larger.insert(s) {
+			return false
+		}
+	}
+	m.table = larger
+	return true
+}
+
+// insert adds or updates a key. It returns false and changes nothing if the key is new and the table is full.
+func (m *table) insert(s slot) bool {
+	i, found := m.find(s.digest)
 	if found {
-		m.slots[i].next = max(m.slots[i].next, int64(offset)+1)
+		m.slots[i].next = max(m.slots[i].next, s.next)
 		return true
 	}
 	if m.n >= m.limit {
@@ -107,7 +166,7 @@ func (m *OffsetMap) put(d digest, offset batch.Offset) bool {
 		return false
 	}
 	copy(m.slots[i+1:free+1], m.slots[i:free])
-	m.slots[i] = slot{digest: d, next: int64(offset) + 1}
+	m.slots[i] = s
 	m.n++
 	return true
 }
@@ -136,7 +195,7 @@ func (m *OffsetMap) prefetch(window []entry) {
 }
 
 // find returns the slot that holds the key, or where it would be inserted.
-func (m *OffsetMap) find(d digest) (at int, found bool) {
+func (m *table) find(d digest) (at int, found bool) {
 	home, _ := bits.Mul64(d.hi, m.home)
 	for i := int(home); i < len(m.slots); i++ {
 		s := &m.slots[i]

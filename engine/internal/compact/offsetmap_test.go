@@ -141,3 +141,27 @@ func BenchmarkOffsetMap(b *testing.B) {
 		}
 	}
 }
+
+// The table follows the number of keys, not the limit, and loses none as it grows.
+func TestOffsetMapGrowsByNeed(t *testing.T) {
+	m, err := NewOffsetMap(1 << 30)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const keys = 100_000
+	m.expected = keys
+	key := func(i int) []byte { return binary.BigEndian.AppendUint64(nil, uint64(i)) }
+	for i := range keys {
+		if !m.Put(key(i), batch.Offset(i)) || len(m.slots) > max(initialSlots, 5*m.Len()) {
+			t.Fatalf("%d keys in %d slots", m.Len(), len(m.slots))
+		}
+	}
+	if len(m.slots) > keys*5/4 {
+		t.Errorf("%d slots for the %d keys that it was told to expect", len(m.slots), keys)
+	}
+	for i := range keys {
+		if at := m.Get(key(i)); at != batch.Offset(i) {
+			t.Fatalf("key %d is at %d", i, at)
+		}
+	}
+}
