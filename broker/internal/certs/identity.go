@@ -234,19 +234,41 @@ func (id *Identity) peerWarnings(now time.Time) (warnings []string) {
 		warnings = append(warnings,
 			fmt.Sprintf("the certificate of %s needs the extended key usages serverAuth and clientAuth for inter-broker mTLS: other brokers will reject it", nameOf(leaf)))
 	}
+	if !id.trusts(id, now) {
+		warnings = append(warnings,
+			fmt.Sprintf("the certificate of %s is not signed by a trusted CA (tls.ca.file, ssl.truststore.location): brokers with the same CAs will reject it", nameOf(leaf)))
+	}
+	return warnings
+}
+
+// trusts reports whether the certificate of another identity is signed by one of this one's trusted CAs.
+func (id *Identity) trusts(other *Identity, now time.Time) bool {
 	all := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), CurrentTime: now,
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
 	for _, c := range id.Trusted {
 		all.Roots.AddCert(c)
 	}
-	for _, c := range id.Chain[1:] {
+	for _, c := range other.Chain[1:] {
 		all.Intermediates.AddCert(c)
 	}
-	if _, err := leaf.Verify(all); err != nil {
-		warnings = append(warnings,
-			fmt.Sprintf("the certificate of %s is not signed by a trusted CA (tls.ca.file, ssl.truststore.location): brokers with the same CAs will reject it", nameOf(leaf)))
+	_, err := other.Certificate.Leaf.Verify(all)
+	return err == nil
+}
+
+// successionWarning says why a broker with this identity could not connect with brokers that still have the last one, or
+// returns "". The other brokers' files are unknown, and this broker's previous ones are the best evidence of them.
+func (id *Identity) successionWarning(last *Identity, now time.Time) string {
+	const steps = "; to replace a CA, first add the new one to the CA file of every broker, then replace the " +
+		"certificates, and remove the old CA last"
+	switch {
+	case !last.trusts(last, now): // the old CA has expired, so there is nothing to keep
+	case !last.trusts(id, now):
+		return fmt.Sprintf("the certificate of %s is signed by a CA that was not trusted so far: other brokers will reject it%s",
+			nameOf(id.Certificate.Leaf), steps)
+	case !id.trusts(last, now):
+		return "the CA of the certificate in use is no longer trusted: this broker would reject the others" + steps
 	}
-	return warnings
+	return ""
 }
 
 func checkValidity(c *x509.Certificate, now time.Time) error {

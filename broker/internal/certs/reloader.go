@@ -69,9 +69,12 @@ func (r *Reloader) Reload(force bool) (renewed bool, err error) {
 	again := fingerprint == r.seen
 	r.seen = fingerprint
 	id, err := Load(r.files, r.now())
-	if r.withheld = err == nil && lastValid && len(id.rejections) > 0 && len(last.rejections) == 0; r.withheld {
-		err = fmt.Errorf("%s; it will be used anyway after a restart or when the current certificate expires",
-			strings.Join(id.rejections, "; "))
+	var rejection string
+	if err == nil && lastValid {
+		rejection = r.newRejection(id, last)
+	}
+	if r.withheld = rejection != ""; r.withheld {
+		err = fmt.Errorf("%s; it will be used anyway after a restart or when the current certificate expires", rejection)
 	}
 	if err != nil {
 		if r.unconfirmed = !again && !force; r.unconfirmed {
@@ -84,6 +87,17 @@ func (r *Reloader) Reload(force bool) (renewed bool, err error) {
 	r.failed.Store(false)
 	old := r.current.Swap(&state{id, id.Config(r.settings)})
 	return !old.identity.same(id), nil
+}
+
+// newRejection says why clients or brokers that accept the last identity would reject the next, or returns "".
+func (r *Reloader) newRejection(next, last *Identity) string {
+	switch {
+	case len(next.rejections) > 0 && len(last.rejections) == 0:
+		return strings.Join(next.rejections, "; ")
+	case r.files.Peers:
+		return next.successionWarning(last, r.now())
+	}
+	return ""
 }
 
 // same reports whether two identities have the same chain and trusted CAs.

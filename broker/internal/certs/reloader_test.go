@@ -200,3 +200,53 @@ func TestReloadWithholdsRejectedCertificate(t *testing.T) {
 		t.Errorf("after the old one expired: renewed %t, %v; failed %t", renewed, err, k.Failed())
 	}
 }
+
+// Between brokers, a new CA is refused in one step, whichever files change, and accepted in three.
+func TestReloadReplacesCAInSteps(t *testing.T) {
+	old, _ := issued(t)
+	next, _ := issued(t)
+	dir, files := issued(t)
+	files.Trust, files.Peers = []Source{{Path: filepath.Join(dir, CAFile)}}, true
+	put := func(name string, from ...string) {
+		var all []byte
+		for _, d := range from {
+			b, err := os.ReadFile(filepath.Join(d, name))
+			if err != nil {
+				t.Fatal(err)
+			}
+			all = append(all, b...)
+		}
+		if err := os.WriteFile(filepath.Join(dir, name), all, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	install := func(identity string, trusted ...string) {
+		put(ServerFile, identity)
+		put(ServerKeyFile, identity)
+		put(CAFile, trusted...)
+	}
+	install(old, old)
+	r, err := NewReloader(files, Settings{}, time.Now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for n, step := range []struct {
+		identity string
+		trusted  []string
+		refusal  string
+	}{
+		{next, []string{next}, "other brokers will reject it"},
+		{next, []string{old, next}, "other brokers will reject it"},
+		{old, []string{next}, "not signed by a trusted CA"},
+		{old, []string{old, next}, ""},
+		{next, []string{next}, "this broker would reject the others"},
+		{next, []string{old, next}, ""},
+		{next, []string{next}, ""},
+	} {
+		install(step.identity, step.trusted...)
+		renewed, err := r.Reload(true)
+		if refused := step.refusal != ""; renewed == refused || r.Failed() != refused || refused && !strings.Contains(err.Error(), step.refusal) {
+			t.Errorf("step %d: renewed %t, %v; want %q", n, renewed, err, step.refusal)
+		}
+	}
+}
