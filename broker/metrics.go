@@ -19,6 +19,7 @@ func (o *membership) metricsSource() *metrics.Cluster {
 	s := o.topics.Store()
 	return &metrics.Cluster{
 		Image: s.Image, IsController: s.IsController, Received: o.followers.Received, HighWatermarks: o.highWatermarks,
+		Unreachable:   o.cluster.Lifecycle.Unreachable,
 		HasController: func() bool { return o.cluster.Peers.ControllerID() != meta.NoBroker },
 	}
 }

@@ -14,13 +14,26 @@ import (
 // Cluster is the source of cluster-wide metrics.
 type Cluster struct {
 	Image         func() *meta.Image
-	IsController  func() bool   // this broker is the active controller
-	HasController func() bool   // this broker knows of an active controller
-	Received      func() uint64 // bytes of record batches replicated from leaders
+	IsController  func() bool // this broker is the active controller
+	HasController func() bool // this broker knows of an active controller
+	// Unreachable reports whether a broker does not respond while there is no controller to fence it. It may be nil.
+	Unreachable func(broker int32) bool
+	Received    func() uint64 // bytes of record batches replicated from leaders
 
 	// HighWatermarks asks a leader for the high watermarks of partitions and returns them in the same order. An unknown
 	// one is batch.NoOffset; the result is nil if the request fails. It returns when ctx ends.
 	HighWatermarks func(ctx context.Context, leader int32, of []group.TopicPartition) []batch.Offset
+}
+
+// reachable counts the brokers that are not known to be unreachable. Without a controller nobody removes the others from
+// the ISRs or elects new leaders, so the metadata alone would look healthy.
+func (c *Cluster) reachable(brokers ...int32) (n int) {
+	for _, id := range brokers {
+		if c == nil || c.Unreachable == nil || !c.Unreachable(id) {
+			n++
+		}
+	}
+	return n
 }
 
 // replicaStats counts this broker's replicas.
@@ -28,6 +41,8 @@ type replicaStats struct {
 	total, offline               int // all replicas; the corrupt ones
 	led, outOfSync               int // leaders; followers outside the ISR
 	underReplicated, underMinISR int // of the leaders
+
+	cluster *Cluster // may be nil
 }
 
 // count adds the i-th partition of a topic and returns its local replica, or nil if none is served.
@@ -49,7 +64,7 @@ func (c *replicaStats) count(t *topics.Topic, i int) *partition.Partition {
 		if underReplicated(t, i, r) {
 			c.underReplicated++
 		}
-		if !r.HasMinISR() {
+		if !r.HasMinISR() || c.cluster.reachable(r.ISR...) < r.MinISR {
 			c.underMinISR++
 		}
 	case r.Follows() && !slices.Contains(r.ISR, r.Self):
@@ -81,6 +96,7 @@ func replicaCount(t *topics.Topic, i int, r *partition.Role) (n int) {
 // clusterStats is this broker's view of the whole cluster.
 type clusterStats struct {
 	isController, hasController, fenced bool // of this broker
+	standsIn                            bool // there is no controller, and this is the reachable broker with the lowest ID
 
 	brokers, fencedBrokers         int
 	topics, partitions, leaderless int
@@ -96,7 +112,11 @@ func (r *Sources) cluster(local replicaStats) (c clusterStats) {
 	c.isController, c.hasController = r.Cluster.IsController(), r.Cluster.HasController()
 	self := i.Registered[r.NodeID]
 	c.fenced = self == nil || self.Fenced
+	c.standsIn = !c.hasController && !c.fenced
 	for _, b := range i.Registered {
+		if b.ID < r.NodeID && !b.Fenced && r.Cluster.reachable(b.ID) > 0 {
+			c.standsIn = false
+		}
 		if b.Fenced {
 			c.fencedBrokers++
 		} else {
@@ -107,7 +127,7 @@ func (r *Sources) cluster(local replicaStats) (c clusterStats) {
 	for t := range i.Topics.Values() {
 		c.partitions += t.Partitions
 		for n := range t.Replicas {
-			if t.Replicas[n].Leader == meta.NoBroker {
+			if leader := t.Replicas[n].Leader; leader == meta.NoBroker || c.standsIn && r.Cluster.reachable(leader) == 0 {
 				c.leaderless++
 			}
 		}
@@ -121,6 +141,14 @@ func (c *clusterStats) ifController(n int) float64 {
 		return 0
 	}
 	return float64(n)
+}
+
+// reportedLeaderless is ifController for the partitions without a leader, which matter most when there is no controller.
+func (c *clusterStats) reportedLeaderless() float64 {
+	if c.standsIn {
+		return float64(c.leaderless)
+	}
+	return c.ifController(c.leaderless)
 }
 
 // received returns the bytes of record batches replicated from other brokers.

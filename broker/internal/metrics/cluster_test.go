@@ -49,6 +49,19 @@ func TestOnlyControllerReportsClusterCounts(t *testing.T) {
 			t.Errorf("broker %d: %+v, want %+v; reported as %v", c.node, got, c.want, got.ifController(got.leaderless))
 		}
 	}
+	// Without a controller one broker reports, and counts the partition of a leader that nobody can fence.
+	for _, c := range []struct {
+		node, unreachable int32
+		want              float64
+	}{{2, 1, 2}, {1, 2, 1}, {2, 3, 0}} {
+		r := &Sources{NodeID: c.node, Cluster: &Cluster{
+			Image: func() *meta.Image { return image }, IsController: func() bool { return false },
+			HasController: func() bool { return false }, Unreachable: func(id int32) bool { return id == c.unreachable },
+		}}
+		if got := r.cluster(replicaStats{}); got.reportedLeaderless() != c.want {
+			t.Errorf("broker %d without broker %d: %v partitions are leaderless, want %v", c.node, c.unreachable, got.reportedLeaderless(), c.want)
+		}
+	}
 }
 
 // A replica that has left the ISR counts as missing; one that a reassignment is adding does not.

@@ -106,9 +106,9 @@ var Native = []*Def{
 	def("streambus_partitions_under_replicated", Gauge,
 		"Partitions that this broker leads and that have a replica outside the ISR. A replica that a reassignment is adding does not count."),
 	def("streambus_partitions_under_min_isr", Gauge,
-		"Partitions that this broker leads whose ISR is smaller than min.insync.replicas. They reject produce requests with acks=all."),
+		"Partitions that this broker leads whose ISR is smaller than min.insync.replicas. They reject produce requests with acks=all. Without a controller, unreachable replicas do not count as in sync."),
 	def("streambus_partitions_leaderless", Gauge,
-		"Partitions without a leader, which can be neither written nor read. Reported by the active controller; other brokers report 0."),
+		"Partitions without a leader, which can be neither written nor read. Reported by the active controller; other brokers report 0. Without a controller, the reachable broker with the lowest ID reports it, and includes the partitions of unreachable leaders."),
 
 	def("streambus_capacity_used", Gauge,
 		"What this broker holds, by resource: replicas, segments, metadata_bytes (topics, ACLs, users, quotas and settings) or group_bytes (groups and committed offsets). Bytes are estimates.", "resource"),

@@ -57,7 +57,7 @@ func (e *emitter) kafkaRequests(r *Requests) {
 }
 
 func (e *emitter) kafkaTopics(r *Sources) {
-	var local replicaStats
+	local := replicaStats{cluster: r.Cluster}
 	for _, t := range r.Topics.All() {
 		traffic := t.Traffic()
 		e.num("kafka_server_brokertopicmetrics_messagesin_total", float64(traffic.Records), t.Name)
@@ -110,7 +110,7 @@ func (e *emitter) kafkaCluster(r *Sources, c clusterStats) {
 	e.flag("kafka_controller_kafkacontroller_activecontrollercount", c.isController)
 	e.num("kafka_controller_kafkacontroller_activebrokercount", c.ifController(c.brokers))
 	e.num("kafka_controller_kafkacontroller_fencedbrokercount", c.ifController(c.fencedBrokers))
-	e.num("kafka_controller_kafkacontroller_offlinepartitionscount", c.ifController(c.leaderless))
+	e.num("kafka_controller_kafkacontroller_offlinepartitionscount", c.reportedLeaderless())
 	e.num("kafka_controller_kafkacontroller_globalpartitioncount", c.ifController(c.partitions))
 	e.num("kafka_controller_kafkacontroller_globaltopiccount", c.ifController(c.topics))
 	e.num("kafka_controller_controllerstats_leaderelectionrateandtimems_count", float64(r.Topics.Changes.Leaders.Load()))

@@ -2,7 +2,6 @@ package metrics
 
 import (
 	"github.com/streambus/streambus/broker/internal/group"
-	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/wire"
 )
@@ -31,7 +30,7 @@ func (g *Gatherer) native(e *emitter) {
 		e.num("streambus_logins_total", float64(n), l.Listener, l.Mechanism, result)
 	}
 	e.listener(r)
-	local := e.topics(r.Topics)
+	local := e.topics(r)
 	e.replicas(r, local)
 	e.capacity(r, local)
 	e.cluster(r.cluster(local))
@@ -97,8 +96,8 @@ func (e *emitter) listener(r *Sources) {
 	}
 }
 
-func (e *emitter) topics(c *topics.Catalog) (local replicaStats) {
-	all := c.All()
+func (e *emitter) topics(r *Sources) replicaStats {
+	all, local := r.Topics.All(), replicaStats{cluster: r.Cluster}
 	for _, t := range all {
 		traffic := t.Traffic()
 		e.num("streambus_produced_records_total", float64(traffic.Records), t.Name)
@@ -154,7 +153,7 @@ func (e *emitter) cluster(c clusterStats) {
 	e.flag("streambus_fenced", c.fenced)
 	e.num("streambus_brokers", c.ifController(c.brokers), "active")
 	e.num("streambus_brokers", c.ifController(c.fencedBrokers), "fenced")
-	e.num("streambus_partitions_leaderless", c.ifController(c.leaderless))
+	e.num("streambus_partitions_leaderless", c.reportedLeaderless())
 }
 
 func (e *emitter) engine(s engine.Stats) {
