@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"errors"
 	"log/slog"
 
 	"github.com/streambus/streambus/broker/internal/config"
@@ -29,7 +30,8 @@ type replicaManager struct {
 func (r *replicaManager) apply(i *meta.Image, t *Topic, n int, was slot) (now slot, changed bool, err error) {
 	local := &localReplica{m: r, image: i, topic: t, index: n, slot: was}
 	result, err := reconcile.Partition(local, r.Node, t.Replicas[n], MinISR(r.live.View(), t.Topic), was.err)
-	if local.failed && err == nil {
+	repeated := errors.Is(was.err, engine.ErrResourceExhausted) && errors.Is(result.Offline, engine.ErrResourceExhausted)
+	if local.failed && err == nil && !repeated { // it is retried every second
 		r.log.Error("replica is offline", "partition", local.name(), "err", result.Offline)
 	}
 	local.err = result.Offline
