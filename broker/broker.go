@@ -68,6 +68,7 @@ type Broker struct {
 	memory     memory.Plan
 	capacity   meta.Capacity
 	health     *health
+	logLevel   *logLevel
 	metrics    *metrics.Gatherer
 	http       *httpd.Server     // nil if disabled
 	web        *httpd.Server     // nil if disabled
@@ -104,7 +105,10 @@ func New(ctx context.Context, o Options) (*Broker, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	b := &Broker{o: o, now: time.Now, audit: audit.New(o.Logger, o.Config.Bool("audit.allowed")),
+	level := new(logLevel)
+	o.Logger = level.wrap(o.Logger)
+	level.set(o.Config.Value("log.level"), o.Logger)
+	b := &Broker{o: o, logLevel: level, now: time.Now, audit: audit.New(o.Logger, o.Config.Bool("audit.allowed")),
 		tasks: periodicTasks{draining: make(chan struct{})}, health: newHealth("")}
 	if err := b.listeners.check(o.Config, o.Insecure, time.Now); err != nil {
 		return nil, err
@@ -214,7 +218,10 @@ func (b *Broker) open(ctx context.Context) (err error) {
 // openTopics opens the metadata and the local partitions, standalone or as a member of a cluster.
 func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) {
 	c, live := b.o.Config, config.NewLive(b.o.Config)
-	live.Watch(func(v *config.View) { b.engine.SetCleaner(cleanerOptions(v, b.memory)) })
+	live.Watch(func(v *config.View) {
+		b.logLevel.set(v.Value("log.level"), b.o.Logger)
+		b.engine.SetCleaner(cleanerOptions(v, b.memory))
+	})
 	if l, clustered := c.InterBrokerListener(); clustered {
 		if store, err = b.joinCluster(ctx, l, live); err != nil {
 			return nil, err

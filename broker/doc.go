@@ -72,6 +72,7 @@
 //
 // Broker owns the startup and shutdown order. These types hold the rest of the wiring:
 //
+//	logLevel        the dynamic log level
 //	listeners       the Kafka listeners, their certificates, and the data directory's Unix socket
 //	authentication  each listener's SASL configuration, and the bootstrap users
 //	connections     the connection limits

@@ -79,7 +79,7 @@ ignored, but a misspelled STREAMBUS_ setting fails the startup.`,
 		"disk I/O backend: `auto`, uring or sync (the setting disk.io; auto uses io_uring if the kernel allows it)")
 	f.IntVar(&o.nodes, "nodes", 1,
 		"run a local cluster of `N` brokers, each in a subdirectory of the data directory, with ports 100 apart")
-	f.TextVar(&o.level, "log-level", slog.LevelInfo, "log level: debug, info, warn or error")
+	f.TextVar(&o.level, "log-level", slog.LevelInfo, "log level: debug, info, warn or error (the setting log.level changes it without a restart)")
 	return c
 }
 

@@ -23,7 +23,7 @@ const notServed = `
 |---|---|---|
 | Streams groups (KIP-1071) | "The cluster does not support the STREAMS group protocol" | Kafka Streams works with ` +
 	"`group.protocol=classic`" + `, its default |
-| BROKER_LOGGER settings | INVALID_REQUEST | There are no per-class loggers. Start the broker with ` + "`--log-level`" + ` |
+| BROKER_LOGGER settings | INVALID_REQUEST | There are no per-class loggers. Set ` + "`log.level`" + `, which is dynamic |
 | JMX | No JMX port | StreamBus does not run on a JVM. [Metrics](metrics.md) are served over HTTP; /metrics/kafka uses the JMX exporter's names |
 | Protocol versions older than Kafka 2.1 | The connection is closed | Kafka 4 dropped them too (KIP-896). See [troubleshooting](../operations/troubleshooting.md#clients-cannot-connect) |
 `

@@ -116,6 +116,8 @@ var brokerDefs = []Def{
 		Doc: "Maps listener names to security protocols: NAME:PROTOCOL,… A listener named after its protocol needs no entry."},
 	{Name: "log.dirs", Kind: List, Check: checkLogDirs, Importance: High,
 		Doc: "The data directory (the same as --data-dir). Only one directory is supported."},
+	{Name: "log.level", Kind: String, Nullable: true, Check: oneOf("debug", "info", "warn", "error"), Dynamic: true, Own: true,
+		Doc: "The lowest level of the messages that the broker logs: debug, info, warn or error. It overrides --log-level."},
 	{Name: "log.reserve.bytes", Kind: Long, Default: "67108864", Lo: 0, Hi: maxInt64, Own: true,
 		Doc: "Free disk space that produce requests cannot use, so that offset commits and topic deletion still work on a full disk."},
 	{Name: "replication.factor.cap.enable", Kind: Bool, Default: "false", Own: true, Importance: Low,
