@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/internal/segment"
 )
 
 // Segment ages use the monotonic clock, because the wall clock may be wrong. Only wall times, of records and of files,
@@ -63,7 +62,7 @@ func (t segmentListLock) readFirstTime(now time.Time, elapsed time.Duration) err
 	p := l.segments.list[len(l.segments.list)-1]
 	p.seg.Acquire()
 	l.mu.Unlock()
-	stamp, err := firstTime(p.seg)
+	stamp, err := p.firstTime()
 	_ = p.seg.Release() // read-only
 	if err != nil {
 		return err
@@ -78,10 +77,10 @@ func (t segmentListLock) readFirstTime(now time.Time, elapsed time.Duration) err
 }
 
 // firstTime returns the largest timestamp of a segment's first batch.
-func firstTime(seg *segment.Segment) (time.Time, error) {
+func (p *logSegment) firstTime() (time.Time, error) {
 	var head [batch.HeaderSize]byte
-	if err := seg.ReadAt(head[:], 0); err != nil {
-		return time.Time{}, fmt.Errorf("%s: first batch: %w", seg.Path, err)
+	if err := p.readAt(head[:], 0); err != nil {
+		return time.Time{}, fmt.Errorf("%s: first batch: %w", p.seg.Path, err)
 	}
 	return time.UnixMilli(batch.Batch(head[:]).MaxTimestamp()), nil
 }

@@ -146,7 +146,7 @@ func readOldestTimes(list []*logSegment, segs []compact.Segment, cleaned batch.O
 		if s := &segs[i]; s.Active || s.Next <= cleaned || s.SizeBytes < batch.HeaderSize {
 			continue
 		}
-		if err := p.seg.ReadAt(head[:], 0); err != nil {
+		if err := p.readAt(head[:], 0); err != nil {
 			return err
 		}
 		if first := time.UnixMilli(batch.Batch(head[:]).MaxTimestamp()); !first.Before(minTimestamp) {
@@ -224,15 +224,11 @@ func (x maintenanceLock) mapKeys(c *compaction, list []*logSegment, plan compact
 	return nil
 }
 
-// checkCorrupt quarantines the segment if err reports corruption.
+// checkCorrupt quarantines the segment if err reports an invalid batch that its checksums did not reveal.
 func (x maintenanceLock) checkCorrupt(p *logSegment, err error) error {
-	l := x.l
-	if errors.Is(err, batch.ErrCorrupt) || errors.Is(err, segment.ErrCorrupt) {
-		l.mu.Lock()
-		next := p.seg.Next()
-		l.mu.Unlock()
-		p.quarantine(Corruption{l.name, p.seg.Base, next, fmt.Errorf("%w: %s: %w", ErrCorrupt, p.seg.Path, err), 0})
-		return fmt.Errorf("%w: compaction of %s stopped", ErrCorrupt, l.name)
+	if !errors.Is(err, ErrCorrupt) && (errors.Is(err, batch.ErrCorrupt) || errors.Is(err, segment.ErrCorrupt)) {
+		p.quarantineAll(err)
+		return fmt.Errorf("%w: compaction of %s stopped", ErrCorrupt, x.l.name)
 	}
 	return err
 }
@@ -240,7 +236,7 @@ func (x maintenanceLock) checkCorrupt(p *logSegment, err error) error {
 // readAhead is how many bytes of a segment are read at once.
 const readAhead = 1 << 20
 
-// batches calls f with each batch of a sealed segment, in order, until f returns false. The batch is valid only during
+// batches calls f with each verified batch of a sealed segment, in order, until f returns false. The batch is valid only during
 // the call.
 func (c *compaction) batches(p *logSegment, limit func(n int) error, f func(batch.Batch) (bool, error)) error {
 	size := p.seg.Size() // constant, since the segment is sealed
@@ -253,7 +249,7 @@ func (c *compaction) batches(p *logSegment, limit func(n int) error, f func(batc
 			return err
 		}
 		c.buf = slices.Grow(c.buf[:0], int(n))[:n]
-		if err := p.seg.ReadAt(c.buf, pos); err != nil {
+		if err := p.readAt(c.buf, pos); err != nil {
 			return err
 		}
 		used, more, err := eachBatch(c.buf, f)

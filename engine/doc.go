@@ -63,6 +63,7 @@
 //	                  Suspect says that recovery may have discarded acknowledged records (suspect.go)
 //	SetLeader         enables retention, which only a leader applies; a follower copies the leader's start (Trim)
 //	SetUploaded       bounds retention and compaction of a tiered log (tiered.go)
+//	Repair, Salvage   restore corrupt ranges in place from other copies, and supply those (patch.go)
 //	BeginInitialSync  starts the initial sync of an empty replica, which could miss tombstones permanently if
 //	                  its leader changed (initialsync.go)
 //
@@ -82,10 +83,11 @@
 //	E6  After Open, each Fsync log holds at least every batch for which Flushed was called. (After a process
 //	    crash without power loss, so do the other logs.) No log holds anything that was not appended, or has
 //	    a gap that compaction did not make, here or on its leader.
-//	E7  Corruption below the checkpoint is detected before it is served (segment.Sums lists the exceptions),
-//	    reported (ErrCorrupt), and never truncated. Above the checkpoint the commit log is authoritative. A
-//	    placed batch has no copy there, so its corruption is detected but not repaired. A log whose directory
-//	    is missing is corrupt as a whole (internal/recovery): it keeps its end offset and never appears empty.
+//	E7  Wrong, unreadable and missing bytes of a segment are detected before they are served or compacted
+//	    (segment.Sums.CheckCold has the exception), reported (ErrCorrupt), quarantined, and never truncated. They
+//	    never fail the disk. Above the checkpoint the commit log is authoritative. A placed batch has no copy
+//	    there, so recovery detects its corruption but does not repair it. A log whose directory is missing is
+//	    corrupt as a whole (internal/recovery): it keeps its end offset and never appears empty.
 //	E8  Whenever the power fails, data that Trim, Truncate or compaction removed stays removed, and the rest is intact.
 //	E9  Log.Stable and Log.Aborted together show a read_committed consumer exactly the committed records
 //	    (transactions.go), even after a start from the segments alone.

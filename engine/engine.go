@@ -37,6 +37,8 @@ type Engine struct {
 	writeBehind *writeBehind
 	summary     Summary
 
+	corruptionFound chan struct{} // see CorruptionFound
+
 	catalog     *catalog
 	names       *nameLocks // serializes OpenLog and Drop by name
 	dirSync     *coalescer // coalesces syncs of the data directory
@@ -92,7 +94,7 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 	}
 	e := &Engine{
 		o: o, lock: lock, ring: ring, io: how, tasks: newWorkQueue(), maintenance: newWorkQueue(),
-		names: newNameLocks(), dirSync: newCoalescer(),
+		names: newNameLocks(), dirSync: newCoalescer(), corruptionFound: make(chan struct{}, 1),
 	}
 	e.drops = drops{e, newCoalescer(), newCoalescer()}
 	e.housekeeper.e, e.housekeeper.lastExpiry, e.scrubber.e = e, -expiryInterval, e

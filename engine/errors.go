@@ -22,9 +22,11 @@ var (
 	ErrNoLog = errors.New("no such log")
 	// ErrLocked means that another process uses the data directory.
 	ErrLocked = errors.New("data directory is in use by another process")
-	// ErrCorrupt means that stored bytes differ from what was written. The error names the file and position.
-	// Corruption is never repaired silently.
+	// ErrCorrupt means that stored bytes differ from what was written, are unreadable or are missing. The error names the
+	// file and position. Corruption is never repaired silently.
 	ErrCorrupt = fault.ErrCorrupt
+	// ErrNoIntactCopy means that no source had the batches of a corrupt range as they were written (Replica.Repair).
+	ErrNoIntactCopy = errors.New("no intact copy of the records was found")
 	// ErrOffsetOutOfRange means that the offset is below the log's start or above its flushed end.
 	ErrOffsetOutOfRange = errors.New("offset out of range")
 	// ErrFencedLeader means that the append comes from a replaced leader (Replica.Fence). Nothing was appended.

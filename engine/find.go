@@ -1,12 +1,10 @@
 package engine
 
 import (
-	"fmt"
 	"runtime"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
-	"github.com/streambus/streambus/engine/internal/segment"
 )
 
 // maxPlainBytes bounds the decompressed size of a batch.
@@ -26,12 +24,12 @@ var searchReaders = func() chan *codec.Reader {
 }()
 
 // findInBatch is FindTime for the batch at a position of a segment.
-func findInBatch(seg *segment.Segment, pos, size, ms int64, start batch.Offset) (t Timestamped, ok bool, err error) {
+func (w *window) findInBatch(pos, size, ms int64, start batch.Offset) (t Timestamped, ok bool, err error) {
 	r := <-searchReaders // first, so that it also bounds the batches in memory
 	defer releaseSearchReader(r)
 	b := batch.Batch(make([]byte, size))
-	if err := seg.ReadAt(b, pos); err != nil {
-		return t, false, fmt.Errorf("%s: read %d bytes at %d: %w", seg.Path, size, pos, err)
+	if err := w.sums.ReadAt(b, pos); err != nil {
+		return t, false, err
 	}
 	return findWith(r, b, ms, start)
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/logstate"
 	"github.com/streambus/streambus/engine/internal/segment"
@@ -22,6 +23,7 @@ type loader struct {
 	snapshot       *logstate.Snapshot // batches below it need not be read; nil if there is no valid one
 	missingAborted bool               // a segment with markers has no seal and is not in the snapshot
 	rebuilder      logstate.Rebuilder
+	damaged        []*logSegment // sealed segments whose .log does not match the seal; only in a replicated log
 }
 
 // loadNew opens the segment of a newly created log.
@@ -47,6 +49,11 @@ func (x *loader) loadExisting() error {
 	}
 	l.state = x.rebuilder.State
 	l.state.Epochs.TrimTo(l.core.Start)
+	for _, p := range x.damaged {
+		if err := (verifier{l: l}).batches(p); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -237,7 +244,10 @@ func (x *loader) segment(base batch.Offset, last bool) (next batch.Offset, err e
 	size := p.seg.Size()
 	if p.seg.Sealed() {
 		if next = p.seg.Next(); next > x.rebuilder.From {
-			x.l.ckpt.sinceSnapshot += size // a new snapshot saves reading it again
+			x.l.ckpt.sinceSnapshot += size     // a new snapshot saves reading it again
+			if slices.Contains(x.damaged, p) { // the producers and transactions must not come from corrupt headers
+				return 0, asCorrupt(p.seg.Sums().Explain(segment.ErrCorrupt, 0, size))
+			}
 			err = logstate.Walk(p.seg, size, next, func(h batch.Batch) error { return x.rebuilder.Replay(h, nil) })
 		}
 	} else {
@@ -281,6 +291,12 @@ func (x *loader) open(base batch.Offset, last bool) (*logSegment, error) {
 	}
 	if !last {
 		seg, err := x.l.dir.OpenSealed(base, x.l.id)
+		if x.l.replica.replicated && (errors.Is(err, segment.ErrCorrupt) || disk.IsUnreadable(err)) {
+			if seg, err := x.l.dir.OpenDamaged(base, x.l.id); err == nil { // another replica can repair it
+				x.damaged = append(x.damaged, newLogSegment(x.l, seg))
+				return x.damaged[len(x.damaged)-1], nil
+			}
+		}
 		if err == nil {
 			return newLogSegment(x.l, seg), nil
 		}

@@ -58,7 +58,7 @@ func (x *opLocks) lockMaintenance() (c maintenanceLock, ok bool) {
 func (c maintenanceLock) seal() {
 	l := c.l
 	for {
-		p, next, end := c.nextUnsealed()
+		p, end := c.nextUnsealed()
 		if p == nil {
 			return
 		}
@@ -72,11 +72,9 @@ func (c maintenanceLock) seal() {
 			_ = l.e.vol.ClassifyOpen(l.dir.Unseal(p.seg.Base)) // leftover files are harmless
 		case err == nil:
 		case errors.Is(err, segment.ErrCorrupt):
-			d := Corruption{l.name, p.seg.Base, next, fmt.Errorf("%w: %w", ErrCorrupt, err), 0}
-			if found := (*segment.Corruption)(nil); errors.As(err, &found) {
-				d = p.corruptionOf(found)
+			if !p.quarantineError(err) {
+				p.quarantineAll(err)
 			}
-			p.quarantine(d)
 		case errors.Is(err, fault.ErrStopped), errors.Is(err, errInterrupted):
 			return
 		case l.locks.closed(): // the directory is being removed
@@ -88,9 +86,8 @@ func (c maintenanceLock) seal() {
 	}
 }
 
-// nextUnsealed acquires and returns a segment to seal, with its end offset and its successor's base offset. It returns
-// nil if there is none.
-func (c maintenanceLock) nextUnsealed() (p *logSegment, next, end batch.Offset) {
+// nextUnsealed acquires and returns a segment to seal, with its successor's base offset; nil if there is none.
+func (c maintenanceLock) nextUnsealed() (p *logSegment, end batch.Offset) {
 	l := c.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -98,10 +95,10 @@ func (c maintenanceLock) nextUnsealed() (p *logSegment, next, end batch.Offset) 
 		if i+1 < len(l.segments.list) && !l.core.Closed() && !p.seg.Sealed() && len(p.corrupt) == 0 &&
 			l.core.Written >= l.segments.list[i+1].seg.Base {
 			p.seg.Acquire()
-			return p, p.seg.Next(), l.segments.list[i+1].seg.Base
+			return p, l.segments.list[i+1].seg.Base
 		}
 	}
-	return nil, 0, 0
+	return nil, 0
 }
 
 // removed reports whether the log is open and no longer contains p.
@@ -118,7 +115,7 @@ func (c maintenanceLock) reportCompaction(err error) {
 	case disk.SyncFailed(err):
 		_ = l.e.vol.Fail(fmt.Errorf("compaction of %s: %w", l.name, err))
 	case err == nil, errors.Is(err, fault.ErrStopped), errors.Is(err, errInterrupted), l.locks.closed():
-	case errors.Is(err, ErrCorrupt), errors.Is(err, ErrClosed):
+	case errors.Is(err, ErrCorrupt), errors.Is(err, segment.ErrCorrupt), errors.Is(err, ErrClosed):
 		l.e.o.Logger.Warn("compaction stopped", "log", l.name, "err", err)
 	default:
 		// after a transient error, the next retention check retries

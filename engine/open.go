@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path"
 
+	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/logdir"
 )
@@ -59,6 +60,9 @@ func (x *opener) loadOrCreate() (*Log, error) {
 		err = x.e.names.withDiskSlot(load.loadExisting)
 	} else {
 		err = x.e.names.withDiskSlot(load.loadNew)
+	}
+	if exists && disk.IsUnreadable(err) && !disk.SyncFailed(err) && !errors.Is(err, ErrCorrupt) {
+		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	if err != nil {
 		return nil, errors.Join(x.e.vol.ClassifyOpen(err), l.close())

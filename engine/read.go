@@ -3,11 +3,13 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"sort"
 	"sync"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/segment"
 	"github.com/streambus/streambus/engine/internal/tail"
 )
@@ -94,7 +96,7 @@ func (s Span) AppendTo(dst []byte) ([]byte, error) {
 	at := len(dst)
 	dst = slices.Grow(dst, s.size)[:at+s.size]
 	if err := s.seg.ReadAt(dst[at:], s.pos); err != nil {
-		return dst[:at], fmt.Errorf("%s: read %d bytes at %d: %w", s.seg.Path, s.size, s.pos, err)
+		return dst[:at], asCorrupt(fmt.Errorf("%s: read %d bytes at %d: %w", s.seg.Path, s.size, s.pos, err))
 	}
 	return dst, nil
 }
@@ -103,11 +105,9 @@ func (s Span) AppendTo(dst []byte) ([]byte, error) {
 // is valid only during the call. Errors: ErrCorrupt, I/O errors.
 func (s Span) Headers(f func(h batch.Batch, size int) bool) error {
 	if s.hot == nil && s.seg != nil {
-		err := s.seg.Walk(s.pos, s.pos+int64(s.size), func(_ int64, h batch.Batch, size int64) bool { return f(h, int(size)) })
-		if errors.Is(err, segment.ErrCorrupt) {
-			return fmt.Errorf("%w: %w", ErrCorrupt, err)
-		}
-		return err
+		return asCorrupt(s.seg.Walk(s.pos, s.pos+int64(s.size), func(_ int64, h batch.Batch, size int64) bool {
+			return f(h, int(size))
+		}))
 	}
 	for _, buf := range s.Buffers() { // each holds whole batches
 		for len(buf) > 0 {
@@ -139,16 +139,17 @@ func (s *Span) Release() {
 // Read returns whole stored batches, starting with the one that holds from. It returns at most maxBytes, but at least
 // one batch, and only batches entirely below end. Pass the high watermark as end; it is capped at FlushedEnd. If from
 // is at or above end but within the log, the Span is empty. A Span lies within one segment, so more may be available.
-// The caller must Release it. Errors: ErrOffsetOutOfRange, ErrClosed, ErrCorrupt, I/O errors.
+// Bytes from a segment are verified first (E7), and corrupt ones are quarantined. The caller must Release the Span.
+// Errors: ErrOffsetOutOfRange, ErrClosed, ErrCorrupt, I/O errors.
 func (l *Log) Read(from, end batch.Offset, maxBytes int) (Span, error) {
-	r := readOp{l, from, end, maxBytes}
-	s, ok, behind := r.recent()
+	r := readOp{l: l, from: from, end: end, maxBytes: maxBytes}
+	s, ok, behind := r.verifiedRecent()
 	if behind {
 		if err := l.writeOut(); err != nil && r.isPending() { // check again: another goroutine may have written it
 			return r.copyPending(err)
 		}
 		r.end = s.next
-		s, ok, _ = r.recent()
+		s, ok, _ = r.verifiedRecent()
 		r.end = end
 	}
 	if ok {
@@ -167,6 +168,7 @@ type readOp struct {
 	l         *Log
 	from, end batch.Offset
 	maxBytes  int
+	sums      segment.Sums // of the segment in the Span that recent has returned
 }
 
 // file serves the read from the segments.
@@ -204,6 +206,15 @@ func (r *readOp) hasPending(s *Span) bool {
 	return b.Next <= min(r.end, l.core.Flushed) && b.Segment == s.seg.Base && s.size+int(b.Size) <= r.maxBytes
 }
 
+// verifiedRecent is recent, but ok is false for bytes in a segment that fail their check. file then finds out why.
+func (r *readOp) verifiedRecent() (s Span, ok, behind bool) {
+	if s, ok, behind = r.recent(); ok && s.seg != nil && r.sums.CheckCold(s.pos, s.pos+int64(s.size)) != nil {
+		s.Release()
+		return Span{}, false, false
+	}
+	return s, ok, behind
+}
+
 // recent serves the read from the newest batches, without I/O. ok is false if from is not among them. behind reports
 // that some are still pending and too large to serve from memory; s.next is then their end.
 func (r *readOp) recent() (s Span, ok, behind bool) {
@@ -235,11 +246,11 @@ func (r *readOp) recent() (s Span, ok, behind bool) {
 	for i := len(l.segments.list) - 1; i >= 0 && s.size > 0; i-- {
 		if p := l.segments.list[i]; p.seg.Base == head.Segment && len(p.corrupt) == 0 {
 			l.segments.pin(&s, first, last)
-			if behind {
+			if behind || s.hot != nil {
 				return s, s.hot != nil, s.hot == nil
 			}
 			p.seg.Acquire()
-			s.seg, s.pos = p.seg, head.Position
+			s.seg, s.pos, r.sums = p.seg, head.Position, p.seg.Sums()
 			return s, true, false
 		}
 	}
@@ -357,11 +368,11 @@ func (w *window) span(from batch.Offset, maxBytes int) (s Span, err error) {
 	err = w.sums.CheckCold(w.floor, w.floor+1) // before Find brings unverified pages into the page cache
 	beside := w.beside(err, from, from+1)
 	if err != nil && !beside {
-		return Span{}, w.wrapCorrupt(err)
+		return Span{}, asCorrupt(err)
 	}
 	at, ok, err := w.seg.Find(from, w.floor, w.limit)
 	if err != nil || !ok {
-		return Span{}, w.wrapCorrupt(err)
+		return Span{}, w.nothing(err, from, at.Pos+at.Size+int64(maxBytes))
 	}
 	if beside {
 		return w.single(at)
@@ -375,16 +386,29 @@ func (w *window) span(from batch.Offset, maxBytes int) (s Span, err error) {
 	default: // several, or none
 		stop, next, err := w.boundary(at.Pos, at.Pos+int64(maxBytes))
 		if err != nil || stop == at.Pos {
-			return Span{}, w.wrapCorrupt(err)
+			return Span{}, w.nothing(err, from, at.Pos+at.Size+int64(maxBytes))
 		}
 		s.size, s.next = int(stop-at.Pos), next
 	}
-	if err := w.sums.CheckCold(s.pos, s.pos+int64(s.size)); w.beside(err, from, s.next) {
+	// from the floor on, because a corrupt header before the span could have misled Find
+	if err := w.sums.CheckCold(w.floor, s.pos+int64(s.size)); w.beside(err, from, s.next) {
 		return w.single(at)
 	} else if err != nil {
-		return Span{}, w.wrapCorrupt(err)
+		return Span{}, asCorrupt(err)
 	}
 	return s, nil
+}
+
+// nothing returns the error of a search that failed with err or found no batch, having read no header beyond end. It
+// verifies the headers: a corrupt one may look like an offset gap, which the reader would skip.
+func (w *window) nothing(err error, from batch.Offset, end int64) error {
+	if err != nil {
+		return asCorrupt(w.sums.Explain(err, w.floor, end+segment.WalkAhead))
+	}
+	if err = w.sums.CheckCold(w.floor, min(end, w.limit)); w.beside(err, from, from+1) {
+		return nil
+	}
+	return asCorrupt(err)
 }
 
 // beside reports whether err is corruption of neighboring batches outside [from, next) whose headers are intact, so
@@ -404,11 +428,14 @@ func (w *window) single(at segment.Location) (Span, error) {
 		return Span{}, nil
 	}
 	b := batch.Batch(make([]byte, at.Size))
-	if err := w.seg.ReadAt(b, at.Pos); err != nil {
-		return Span{}, err
+	err := w.seg.ReadAt(b, at.Pos)
+	if err == nil {
+		if err = b.Check(); err != nil {
+			err = fmt.Errorf("%w: %s at byte %d: %w", segment.ErrCorrupt, w.seg.Path, at.Pos, err)
+		}
 	}
-	if err := b.Check(); err != nil {
-		return Span{}, fmt.Errorf("%w: %s at byte %d: %w", ErrCorrupt, w.seg.Path, at.Pos, err)
+	if err != nil {
+		return Span{}, asCorrupt(w.sums.Explain(err, at.Pos, at.Pos+at.Size))
 	}
 	return Span{seg: w.seg, pos: at.Pos, size: len(b), next: at.Next}, nil
 }
@@ -432,14 +459,21 @@ func (w *window) boundary(pos, want int64) (stop int64, next batch.Offset, err e
 		stop, next = p+size, h.NextOffset()
 		return p+size < want && next < w.end // the bytes after the end may not be a batch
 	})
-	if stop == from && from > pos { // the floor batch itself does not fit, so the span ends at its base offset
-		err = w.seg.Walk(from, w.limit, func(_ int64, h batch.Batch, _ int64) bool { next = h.BaseOffset(); return false })
+	if stop == from && from > pos { // the floor batch itself does not fit; its header will not be verified
+		w.log.mu.Lock()
+		from = max(pos, w.seg.FloorPosition(stop-1))
+		w.log.mu.Unlock()
+		err = errors.Join(err, w.seg.Walk(from, stop, func(_ int64, h batch.Batch, _ int64) bool {
+			next = h.NextOffset()
+			return true
+		}))
 	}
 	return stop, next, err
 }
 
-func (w *window) wrapCorrupt(err error) error {
-	if errors.Is(err, segment.ErrCorrupt) {
+// asCorrupt wraps the error of a segment's bytes that are wrong, unreadable or missing in ErrCorrupt.
+func asCorrupt(err error) error {
+	if errors.Is(err, segment.ErrCorrupt) || errors.Is(err, io.ErrUnexpectedEOF) || disk.IsUnreadable(err) {
 		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return err
@@ -507,7 +541,7 @@ func (x *segmentList) timeWindow(want func(*segment.Segment) (int64, bool)) (w w
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, p := range x.list {
-		if from, ok := want(p.seg); ok && len(p.corrupt) == 0 {
+		if from, ok := want(p.seg); ok {
 			p.seg.Acquire()
 			return window{log: l, segment: p, seg: p.seg, sums: p.seg.Sums(), floor: from, limit: p.seg.Size()}
 		}
@@ -542,15 +576,14 @@ func (w *window) findTime(ms int64, start batch.Offset) (t Timestamped, ok bool,
 			if bad != nil || h.MaxTimestamp() < ms || h.LastOffset() < start || h.Count() == 0 {
 				return bad == nil
 			}
-			if bad = w.sums.CheckCold(pos, pos+size); bad == nil {
-				t, ok, bad = findInBatch(w.seg, pos, size, ms, start)
-			}
+			t, ok, bad = w.findInBatch(pos, size, ms, start)
 			return !ok && bad == nil
 		})
+		err = w.sums.Explain(err, w.floor, w.limit)
 	}
 	if err = errors.Join(bad, err); err != nil {
 		w.segment.quarantineError(err)
-		return t, false, w.wrapCorrupt(err)
+		return t, false, asCorrupt(err)
 	}
 	return t, ok, nil
 }

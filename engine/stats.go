@@ -18,6 +18,7 @@ type counters struct {
 	openSegments                       atomic.Int64
 	full, scarce                       atomic.Int64
 	corrupt                            atomic.Int64 // corrupt ranges at the last retention check, plus those found since
+	repaired                           atomic.Int64
 }
 
 // countRefusal counts an append that was rejected because a resource is exhausted.
@@ -65,6 +66,7 @@ type Stats struct {
 	CompactionBacklogAge       time.Duration // the longest that one of them has been due
 	Scrubs, ScrubbedBytes      int64         // complete passes, and bytes read
 	Damaged                    int           // known corrupt ranges, which are not served
+	Repaired                   int64         // corrupt ranges that Replica.Repair has restored
 	FullRefusals               int64         // appends rejected with ErrFull
 	ScarceRefusals             int64         // appends rejected with ErrResourceExhausted
 	FreeBytes, ReserveBytes    int64         // free space of the file system, or -1 if unknown; Options.ReserveBytes
@@ -86,8 +88,8 @@ func (e *Engine) Stats() Stats {
 		Checkpoints: e.count.checkpoints.Load(), Compactions: e.count.compactions.Load(),
 		CompactedIn: e.count.cleanedIn.Load(), CompactedOut: e.count.cleanedOut.Load(), CompactedRecords: e.count.recordsCleaned.Load(),
 		Scrubs: e.count.scrubs.Load(), ScrubbedBytes: e.count.scrubbed.Load(), FullRefusals: e.count.full.Load(),
-		ScarceRefusals: e.count.scarce.Load(),
-		ReserveBytes:   e.o.ReserveBytes, CacheBytes: max(e.o.CacheBytes, 0), ScrubPerSecond: e.o.ScrubBytesPerSecond,
+		ScarceRefusals: e.count.scarce.Load(), Repaired: e.count.repaired.Load(),
+		ReserveBytes: e.o.ReserveBytes, CacheBytes: max(e.o.CacheBytes, 0), ScrubPerSecond: e.o.ScrubBytesPerSecond,
 		Failed: e.Err() != nil,
 	}
 	if at := e.count.lastCheckpoint.Load(); at != 0 {

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"slices"
 
@@ -18,12 +17,20 @@ import (
 func (e *Engine) Verify(limit func(n int) error) ([]Corruption, error) {
 	var all []Corruption
 	for _, l := range e.catalog.open() {
-		if err := (verifier{l, limit}).segments(0, func(batch.Offset) {}); err != nil {
+		found, err := l.Verify(limit)
+		if all = append(all, found...); err != nil {
 			return all, err
 		}
-		all = append(all, l.Corruptions()...)
 	}
 	return all, nil
+}
+
+// Verify is Engine.Verify for one log.
+func (l *Log) Verify(limit func(n int) error) ([]Corruption, error) {
+	if err := (verifier{l, limit}).segments(0, func(batch.Offset) {}); err != nil {
+		return nil, err
+	}
+	return l.Corruptions(), nil
 }
 
 // verifier checks the segments of one log.
@@ -76,22 +83,19 @@ func release(parts []*logSegment) {
 }
 
 func (v verifier) segment(p *logSegment) error {
-	if p.seg.Sealed() {
-		if done, err := v.sealed(p); done || err != nil {
-			return err
-		}
+	if err := v.batches(p); err != nil || !p.seg.Sealed() {
+		return err
 	}
-	return v.batches(p)
+	return v.sideFiles(p)
 }
 
-// sealed checks a sealed segment's files; done is false if there is no seal to check against. If a side file is
-// corrupt, it removes the seal.
+// sideFiles checks a sealed segment's side files. If one is corrupt, it removes the seal.
 //
 // Files are opened by name, and the segment may be compacted, truncated or trimmed concurrently. A finding therefore
 // counts only if it recurs under the maintenance lock.
-func (v verifier) sealed(p *logSegment) (done bool, err error) {
+func (v verifier) sideFiles(p *logSegment) error {
 	l, stopped := v.l, false
-	found, err := v.checkSeal(p, func(n int) (err error) {
+	found, err := v.checkSideFiles(p, func(n int) (err error) {
 		if v.limit != nil {
 			err = v.limit(n)
 		}
@@ -99,49 +103,39 @@ func (v verifier) sealed(p *logSegment) (done bool, err error) {
 		return err
 	})
 	if stopped || err == nil && len(found) == 0 {
-		return true, err
+		return err
 	}
 	c, ok := l.locks.lockMaintenance()
 	if !ok {
-		return true, nil
+		return nil
 	}
 	defer c.unlock()
-	if !l.segments.has(p) {
-		return true, nil
+	if _, err := seal.Read(l.dir.FS, l.dir.Path, p.seg.Base); !l.segments.has(p) || errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
-	if _, err := seal.Read(l.dir.FS, l.dir.Path, p.seg.Base); errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	found, err = v.checkSeal(p, c.limiter(noLimit))
+	found, err = v.checkSideFiles(p, c.limiter(noLimit))
 	if c.removed(p) { // trimmed away during the read, along with its files
-		return true, nil
+		return nil
 	}
-	sideFile := false
 	for _, d := range found {
-		if d.First == batch.NoOffset {
-			sideFile = true
-			l.e.o.Logger.Warn("segment side file is corrupt; it will be rebuilt at the next start", "log", l.name,
-				"path", d.Path, "err", d.Err)
-			continue
-		}
-		p.quarantine(Corruption{l.name, d.First, d.Next,
-			fmt.Errorf("%w: %s, bytes [%d, %d): %w", ErrCorrupt, d.Path, d.Lo, d.Hi, d.Err), d.Lo})
+		l.e.o.Logger.Warn("segment side file is corrupt; it will be rebuilt at the next start", "log", l.name,
+			"path", d.Path, "err", d.Err)
 	}
-	if err == nil && sideFile && l.segments.has(p) {
+	if err == nil && len(found) > 0 && l.segments.has(p) {
 		err = l.e.vol.ClassifyOpen(l.dir.Unseal(p.seg.Base))
 	}
-	return true, err
+	return err
 }
 
-func (v verifier) checkSeal(p *logSegment, limit func(n int) error) (found []seal.Corruption, err error) {
-	err = seal.Verify(v.l.dir.FS, v.l.dir.Path, p.seg.Base, limit, func(d seal.Corruption) { found = append(found, d) })
+func (v verifier) checkSideFiles(p *logSegment, limit func(n int) error) (found []seal.Corruption, err error) {
+	err = seal.VerifySideFiles(v.l.dir.FS, v.l.dir.Path, p.seg.Base, limit, func(d seal.Corruption) { found = append(found, d) })
 	return found, err
 }
 
-// verifyStep is how many bytes of an unsealed segment are checked at once.
+// verifyStep is how many bytes of a segment are checked at once.
 const verifyStep = 1 << 20
 
-// batches checks each batch of an unsealed segment, including its header.
+// batches checks every byte of a segment, and quarantines what is corrupt.
 func (v verifier) batches(p *logSegment) error {
 	v.l.mu.Lock()
 	size, sums := p.seg.Size(), p.seg.Sums()

@@ -17,6 +17,12 @@ func IsResourceExhausted(err error) bool {
 	return isAny(err, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM)
 }
 
+// IsUnreadable reports whether a read failed because of the stored data: the medium is defective (EIO, ENODATA), or the
+// device or the file system has found a wrong checksum (EILSEQ, EBADMSG).
+func IsUnreadable(err error) bool {
+	return isAny(err, syscall.EIO, syscall.ENODATA, syscall.EILSEQ, syscall.EBADMSG)
+}
+
 // SyncFailed reports whether err contains a failed sync, which is final whatever its cause (D3). A directory sync that
 // could not get a descriptor never started, and does not count.
 func SyncFailed(err error) bool {

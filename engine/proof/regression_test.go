@@ -157,9 +157,9 @@ func TestCheckpointOnAFullDisk(t *testing.T) {
 	}
 }
 
-// TestReadErrorIsNotCorruption checks that an I/O error is not reported as corruption, which would quarantine intact
-// data.
-func TestReadErrorIsNotCorruption(t *testing.T) {
+// TestReadErrorIsQuarantinedUntilItPasses checks that unreadable data counts as corrupt, and is served again once the
+// disk returns it.
+func TestReadErrorIsQuarantinedUntilItPasses(t *testing.T) {
 	mem := disk.NewMem()
 	var broken atomic.Bool
 	o := flipOptions(disk.Inject(mem, func(op disk.Op, _ string) error {
@@ -188,8 +188,18 @@ func TestReadErrorIsNotCorruption(t *testing.T) {
 		}
 	}
 	broken.Store(true)
-	if err := victim.Read(log, 0, at.Last+1, 150, nil); !errors.Is(err, syscall.EIO) || errors.Is(err, engine.ErrCorrupt) {
+	if err := victim.Read(log, 0, at.Last+1, 150, nil); !errors.Is(err, syscall.EIO) || !errors.Is(err, engine.ErrCorrupt) {
 		t.Errorf("failed read returned %v", err)
+	}
+	if _, err := engine.ReplicaOf(log).Repair(); !errors.Is(err, engine.ErrNoIntactCopy) || len(log.Corruptions()) == 0 {
+		t.Errorf("repair without a source returned %v", err)
+	}
+	broken.Store(false)
+	if written, err := engine.ReplicaOf(log).Repair(); written != 0 || err != nil {
+		t.Errorf("repair of readable data wrote %d bytes: %v", written, err)
+	}
+	if err := victim.Read(log, 0, at.Last+1, 150, nil); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -79,6 +79,11 @@ func (f Dir) OpenSealed(base batch.Offset, log uint64) (*segment.Segment, error)
 	return segment.OpenSealed(f.FS, f.Path, base, log)
 }
 
+// OpenDamaged is OpenSealed for a segment whose .log may be too short or wrong.
+func (f Dir) OpenDamaged(base batch.Offset, log uint64) (*segment.Segment, error) {
+	return segment.OpenDamaged(f.FS, f.Path, base, log)
+}
+
 // HasSeal reports whether a segment has a seal file, valid or not.
 func (f Dir) HasSeal(base batch.Offset) (bool, error) {
 	file, err := f.FS.Open(seal.Name(f.Path, base))

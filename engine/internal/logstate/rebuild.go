@@ -46,9 +46,10 @@ func (l *Rebuilder) ReplayTransaction(h batch.Batch, into *txn.Index) error {
 }
 
 // Walk calls f for each batch in the first size bytes of a segment that ends at offset next, until f fails. Offsets
-// that do not increase, or that exceed next, are ErrCorrupt.
+// that do not increase, or that exceed next, are ErrCorrupt. So are the headers of a whole sealed segment if they do not
+// match its seal, which is known only after f has seen them.
 func Walk(seg *segment.Segment, size int64, next batch.Offset, f func(h batch.Batch) error) error {
-	least := seg.Base
+	least, sum := seg.Base, uint32(0)
 	var bad error
 	err := seg.Walk(0, size, func(pos int64, h batch.Batch, _ int64) bool {
 		if h.BaseOffset() < least || h.NextOffset() > next {
@@ -56,12 +57,16 @@ func Walk(seg *segment.Segment, size int64, next batch.Offset, f func(h batch.Ba
 				h.BaseOffset(), h.NextOffset(), least, next)
 			return false
 		}
-		least = h.NextOffset()
+		least, sum = h.NextOffset(), h.PrefixSum(sum)
 		bad = f(h)
 		return bad == nil
 	})
 	if err == nil {
 		err = bad
+	}
+	if err == nil && seg.Sealed() && size == seg.Size() && sum != seg.PrefixSum() {
+		err = fmt.Errorf("%w: %s: checksum of the batch headers is %08x, but the seal says %08x", fault.ErrCorrupt, seg.Path,
+			sum, seg.PrefixSum())
 	}
 	return AsCorrupt(err)
 }

@@ -7,7 +7,7 @@
 //	Read       reads the header of a .seal
 //	CheckEnds  checks the first and last 4 KiB of a .log against the seal
 //	ReadTable  reads the block checksums, for verifying reads
-//	Verify     reads a whole .log and reports every corrupt range
+//	Verify     reads a whole .log and its side files, and reports every corrupt range
 //
 // The package never changes a .log and does not track readers; internal/segment does. A seal is derived data: Build
 // recreates a missing, corrupt or mismatched one from the batches alone.

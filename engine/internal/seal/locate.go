@@ -16,8 +16,9 @@ type locator struct {
 }
 
 // Locate returns the offsets [first, next) of the batches that overlap [lo, hi), a maximal run of corrupt blocks. If
-// the relevant headers are corrupt too, the range may be too wide by up to an index interval.
-func Locate(log io.ReaderAt, h Header, t Table, x *index.Files, lo, hi int64) (first, next batch.Offset) {
+// the relevant headers are corrupt too, the range may be too wide by up to an index interval. from is the position
+// of the first batch at or after first.
+func Locate(log io.ReaderAt, h Header, t Table, x *index.Files, lo, hi int64) (first, next batch.Offset, from int64) {
 	pool := buffers.Get().(*[]byte)
 	defer buffers.Put(pool)
 	last, was := int64(-1), false // cache the last block, because headers are close together
@@ -33,8 +34,8 @@ func Locate(log io.ReaderAt, h Header, t Table, x *index.Files, lo, hi int64) (f
 	return l.touched(lo, hi)
 }
 
-// touched returns the offsets of the batches that overlap [lo, hi), a maximal run of corrupt blocks.
-func (l *locator) touched(lo, hi int64) (first, next batch.Offset) {
+// touched is Locate.
+func (l *locator) touched(lo, hi int64) (first, next batch.Offset, from int64) {
 	first, next = l.h.Base, l.h.Next
 	pos, found := l.floor(lo), false
 	for pos < hi {
@@ -45,12 +46,12 @@ func (l *locator) touched(lo, hi int64) (first, next batch.Offset) {
 		size, _ := batch.SizeOf(h) // header has validated it
 		switch {
 		case pos+size <= lo:
-			first = h.NextOffset()
+			first, from = h.NextOffset(), pos+size
 		case !found:
-			first, found = h.BaseOffset(), true
+			first, from, found = h.BaseOffset(), pos, true
 		}
 		if pos += size; pos >= hi {
-			return first, h.NextOffset()
+			return first, h.NextOffset(), from
 		}
 	}
 	for l.x != nil { // the walk stopped early, so use the next indexed batch with an intact header
@@ -59,11 +60,11 @@ func (l *locator) touched(lo, hi int64) (first, next batch.Offset) {
 			break
 		}
 		if h, ok := l.header(at); ok {
-			return first, h.BaseOffset()
+			return first, h.BaseOffset(), from
 		}
 		hi = at + 1
 	}
-	return first, next
+	return first, next, from
 }
 
 // floor returns the last indexed batch at or before pos whose header is intact.

@@ -6,7 +6,6 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"slices"
-	"syscall"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
@@ -27,24 +26,37 @@ type Corruption struct {
 // for each file. It changes nothing and trusts only checksummed bytes. If the seal itself is corrupt, it reports only
 // that; Build can then verify the batches and write a new one. limit throttles the reads.
 //
-// Errors: fs.ErrNotExist if there is no seal, errors from limit, and I/O errors other than EIO, which counts as
+// Errors: fs.ErrNotExist if there is no seal, errors from limit, and I/O errors. Unreadable data counts as
 // corruption.
 func Verify(d disk.FS, dir string, base batch.Offset, limit Limiter, report func(Corruption)) error {
 	v := verifier{d: d, dir: dir, base: base, limit: limit, report: report}
-	f, h, err := open(d, Name(dir, base), base)
+	indexed, err := v.sideFiles()
+	if err != nil || v.table == nil {
+		return err
+	}
+	return v.log(indexed)
+}
+
+// VerifySideFiles is Verify without the .log, for a segment that is open: its reads verify that.
+func VerifySideFiles(d disk.FS, dir string, base batch.Offset, limit Limiter, report func(Corruption)) error {
+	v := verifier{d: d, dir: dir, base: base, limit: limit, report: report}
+	_, err := v.sideFiles()
+	return err
+}
+
+// sideFiles checks the seal and, if that is intact, the indexes. indexed is as for indexes.
+func (v *verifier) sideFiles() (indexed bool, err error) {
+	name := Name(v.dir, v.base)
+	f, h, err := open(v.d, name, v.base)
 	if err == nil {
 		v.h = h
 		v.table, err = readTable(f, h)
 		_ = f.Close() // read-only
 	}
 	if err != nil {
-		return v.file(Name(dir, base), 0, err)
+		return false, v.file(name, 0, err)
 	}
-	intact, err := v.indexes()
-	if err != nil {
-		return err
-	}
-	return v.log(intact)
+	return v.indexes()
 }
 
 type verifier struct {
@@ -60,7 +72,7 @@ type verifier struct {
 
 // isCorruption reports whether err is a finding rather than a reason to stop.
 func isCorruption(err error) bool {
-	return errors.Is(err, ErrCorrupt) || errors.Is(err, index.ErrCorrupt) || errors.Is(err, syscall.EIO)
+	return errors.Is(err, ErrCorrupt) || errors.Is(err, index.ErrCorrupt) || disk.IsUnreadable(err)
 }
 
 // file reports a whole side file as corrupt, or returns err if it is not corruption.
@@ -215,7 +227,7 @@ func (v *verifier) ranges(name string, f disk.File, indexed bool) {
 			i++
 		}
 		lo, hi := int64(from)*BlockSize, min(int64(i+1)*BlockSize, v.h.Size)
-		first, next := l.touched(lo, hi)
+		first, next, _ := l.touched(lo, hi)
 		v.report(Corruption{Path: name, Lo: lo, Hi: hi, First: first, Next: next,
 			Err: fmt.Errorf("%s at byte %d: %w", name, lo, v.bad[from])})
 	}

@@ -16,13 +16,15 @@ const blockSize = seal.BlockSize
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Corruption is an ErrCorrupt that identifies the corrupt bytes of a segment.
+// Corruption is an ErrCorrupt that identifies bytes of a segment that are wrong, unreadable or missing.
 type Corruption struct {
 	Path        string
 	Lo, Hi      int64        // bytes [Lo, Hi): whole batches, or whole blocks of a sealed segment
 	First, Next batch.Offset // offsets [First, Next) include every affected record, and possibly adjacent gaps
 	Resume      int64        // the end of the unit, where a search for more corruption resumes
-	Err         error        // the mismatch
+	Err         error        // the mismatch, or the read error
+
+	from int64 // for whole blocks: the position of the first batch at or after First
 }
 
 // Error implements error.
@@ -33,9 +35,9 @@ func (d *Corruption) Error() string {
 // Unwrap returns ErrCorrupt and the mismatch.
 func (d *Corruption) Unwrap() []error { return []error{ErrCorrupt, d.Err} }
 
-// Check reads and verifies the units that [lo, hi) overlaps; hi may exceed the size. Intact units are trusted from then
-// on. Check allocates only on error, and reads at most 256 KiB at once, or 1 MiB on a disk.BatchReader. Errors:
-// *Corruption for the first corrupt range, I/O errors.
+// Check reads and verifies the units that [lo, hi) overlaps; hi may exceed the size. Intact units are trusted for a
+// moment. Check allocates only on error, and reads at most 256 KiB at once, or 1 MiB on a disk.BatchReader. Errors:
+// *Corruption for the first range that is wrong, unreadable (disk.IsUnreadable) or missing; other I/O errors.
 func (x Sums) Check(lo, hi int64) error {
 	if hi = min(hi, x.size); lo >= hi {
 		return nil
@@ -46,12 +48,9 @@ func (x Sums) Check(lo, hi int64) error {
 	return x.check(x.units(lo, hi))
 }
 
-// CheckCold is like Check, but skips trusted units: those that this process verified or wrote and that are still in the
-// page cache. A reader must call it before any other access to the range, which would load pages and make them look
-// trusted. If all units are trusted it costs one cachestat call.
-//
-// It misses a verified unit that was evicted and then reloaded by something else: another program, a reader that did
-// not call CheckCold, or kernel readahead beyond readAhead.
+// CheckCold is like Check, but skips trusted units: those that this process verified or wrote within trustFor, and that
+// are still in the page cache. A reader must call it before any other access to the range, which would load pages and
+// make them look cached. If all units are trusted it costs one cachestat call.
 func (x Sums) CheckCold(lo, hi int64) error {
 	if hi = min(hi, x.size); lo >= hi {
 		return nil
@@ -59,18 +58,14 @@ func (x Sums) CheckCold(lo, hi int64) error {
 	if err := x.load(); err != nil {
 		return err
 	}
-	u, end := x.units(lo, hi)
-	if x.trust.all(u, end) && x.cached(u, end) {
-		return nil
-	}
-	for u < end {
-		if x.trusted(u) {
+	for u, end := x.units(lo, hi); u < end; {
+		runs := x.trust.current()
+		from, trusted := u, runs.has(u)
+		for u < end && runs.has(u) == trusted {
 			u++
-			continue
 		}
-		from := u
-		for u < end && !x.trusted(u) {
-			u++
+		if trusted && x.cached(from, u) {
+			continue
 		}
 		if err := x.check(from, u); err != nil {
 			return err
@@ -79,7 +74,26 @@ func (x Sums) CheckCold(lo, hi int64) error {
 	return nil
 }
 
-func (x *Sums) trusted(u int) bool { return x.trust.has(u) && x.cached(u, u+1) }
+// ReadAt fills p with the verified bytes at pos. Errors: as for Check.
+func (x Sums) ReadAt(p []byte, pos int64) error {
+	end := pos + int64(len(p))
+	if err := x.CheckCold(pos, end); err != nil {
+		return err
+	}
+	return x.Explain(x.seg.ReadAt(p, pos), pos, end)
+}
+
+// Explain returns the first Corruption in [lo, hi) in place of the error of an unverified read there. If it finds none,
+// or err is nil, it returns err.
+func (x Sums) Explain(err error, lo, hi int64) error {
+	if err == nil {
+		return nil
+	}
+	if d, ok := errors.AsType[*Corruption](x.Check(lo, hi)); ok {
+		return d
+	}
+	return err
+}
 
 // cached reports whether units [u, end) are empty or in the page cache.
 func (x *Sums) cached(u, end int) bool {
@@ -183,30 +197,64 @@ func (c *checker) read(n int) {
 }
 
 // feed verifies the result of one read. Bytes before start are only there because reads are page-aligned.
-func (c *checker) feed(op *disk.ReadOp, start int64, u, end int) error {
-	if op.N < len(op.P) {
-		if op.Err != nil && !errors.Is(op.Err, io.EOF) {
-			return fmt.Errorf("%s: read %d bytes at %d: %w", c.x.seg.Path, len(op.P), op.Off, op.Err)
-		}
-		return c.short(op.Off+int64(op.N), u, end)
+func (c *checker) feed(op *disk.ReadOp, start int64, u, end int) (err error) {
+	got := op.P[:max(op.N, 0)]
+	switch {
+	case c.x.table == nil:
+		err = c.walk.feed(got[min(max(0, start-op.Off), int64(len(got))):])
+	case len(got) < len(op.P):
+		err = c.blocks(got[:len(got)/blockSize*blockSize], op.Off)
+	default:
+		err = c.blocks(got, op.Off)
 	}
-	if c.x.table != nil {
-		return c.blocks(op.P, op.Off)
+	if err != nil || len(got) == len(op.P) {
+		return err
 	}
-	return c.walk.feed(op.P[max(0, start-op.Off):])
+	at := op.Off + int64(len(got))
+	switch {
+	case op.Err == nil, errors.Is(op.Err, io.EOF):
+		err = fmt.Errorf("the file ends at byte %d, want %d bytes", at, c.x.size)
+		return c.missing(max(at, start), c.x.size, u, end, err)
+	case disk.IsUnreadable(op.Err):
+		lo, hi := c.unreadable(at, op.Off+int64(len(op.P)))
+		return c.missing(max(lo, start), hi, u, end, op.Err)
+	}
+	return fmt.Errorf("%s: read %d bytes at %d: %w", c.x.seg.Path, len(op.P), op.Off, op.Err)
 }
 
-// short returns the Corruption of a file that is shorter than its readable size.
-func (c *checker) short(at int64, u, end int) error {
-	for u+1 < end && c.x.at(u+1) <= at {
+// maxUnreadable bounds the blocks that one check probes after a failed read, because a drive may retry each for seconds.
+const maxUnreadable = 64
+
+// unreadable narrows a failed read of [lo, hi) down to its first run of unreadable blocks, which may extend beyond hi.
+// If every block can be read now, it returns the whole range.
+func (c *checker) unreadable(lo, hi int64) (from, to int64) {
+	fails := func(pos int64) bool {
+		return c.x.seg.ReadAt(c.bufs[0][:min(blockSize-pos%blockSize, c.x.size-pos)], pos) != nil
+	}
+	next := func(pos int64) int64 { return min((pos/blockSize+1)*blockSize, c.x.size) }
+	for from = lo; from < hi && !fails(from); from = next(from) {
+	}
+	if from >= hi {
+		return lo, hi
+	}
+	for to = next(from); to < min(c.x.size, from+maxUnreadable*blockSize) && fails(to); to = next(to) {
+	}
+	return from, to
+}
+
+// missing returns the Corruption of bytes [lo, hi) that could not be read. lo is in one of the units [u, end).
+func (c *checker) missing(lo, hi int64, u, end int, err error) error {
+	for u+1 < end && c.x.at(u+1) <= lo {
 		u++
 	}
-	err := fmt.Errorf("the file ends at byte %d, want %d bytes", at, c.x.size)
+	for end = u + 1; c.x.at(end) < hi; end++ {
+	}
 	if c.x.table != nil {
-		return c.corruptBlocks(c.x.at(u), c.x.size, err)
+		return c.corruptBlocks(c.x.at(u), c.x.at(end), err)
 	}
 	_, first := c.x.before(u)
-	return &Corruption{Path: c.x.seg.Path, Lo: c.x.at(u), Hi: c.x.size, First: first, Next: c.x.next, Resume: c.x.size, Err: err}
+	_, next := c.x.before(end)
+	return &Corruption{Path: c.x.seg.Path, Lo: c.x.at(u), Hi: c.x.at(end), First: first, Next: next, Resume: c.x.at(end), Err: err}
 }
 
 // blocks compares blocks with the seal's table.
@@ -230,8 +278,8 @@ func (c *checker) blocks(p []byte, pos int64) error {
 
 func (c *checker) corruptBlocks(lo, hi int64, err error) error {
 	s := c.x.seg
-	first, next := seal.Locate(s.file, s.head, c.x.table, s.mapped.Load(), lo, hi)
-	return &Corruption{Path: s.Path, Lo: lo, Hi: hi, First: first, Next: next, Resume: hi, Err: err}
+	first, next, from := seal.Locate(s.file, s.head, c.x.table, s.mapped.Load(), lo, hi)
+	return &Corruption{Path: s.Path, Lo: lo, Hi: hi, First: first, Next: next, Resume: hi, Err: err, from: from}
 }
 
 // walker verifies the batches of an unsealed segment, fed in chunks of any size. It checks each batch's CRC, and the

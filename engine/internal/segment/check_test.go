@@ -275,7 +275,11 @@ func TestCheckOfAFileThatEndsEarly(t *testing.T) {
 		}
 		x, last := s.Sums(), all[len(all)-1]
 		s.file = failing{s.file, syscall.EIO}
-		if err := x.Check(0, x.size); !errors.Is(err, syscall.EIO) || errors.Is(err, ErrCorrupt) {
+		if err := x.Check(0, x.size); !errors.Is(err, syscall.EIO) || !errors.Is(err, ErrCorrupt) {
+			t.Errorf("sealed %t: %v", sealed, err)
+		}
+		s.file = failing{s.file.(failing).File, syscall.ENOMEM} // says nothing about the data
+		if err := x.Check(0, x.size); !errors.Is(err, syscall.ENOMEM) || errors.Is(err, ErrCorrupt) {
 			t.Errorf("sealed %t: %v", sealed, err)
 		}
 		s.file = s.file.(failing).File

@@ -1,10 +1,13 @@
 package segment
 
 import (
+	"errors"
 	"io"
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
@@ -58,9 +61,35 @@ func (p *pages) InCache(off, n int64) bool {
 }
 
 // TestCheckColdServesNothingUnverified reads through a page cache that evicts and reads ahead, from a disk that flips
-// bits. CheckCold must pass only correct data, and must not verify cached data twice.
+// bits. CheckCold must pass only correct data, and must not verify cached data twice within trustFor.
 func TestCheckColdServesNothingUnverified(t *testing.T) {
 	checkLeaks(t)
+	synctest.Test(t, readThroughEvictions)
+}
+
+// Another program may have reloaded an evicted page, so being cached is no proof for long.
+func TestTrustExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := sized(t, disk.NewMem(), "/d", 300, 20_000, 150_000)
+		file := &pages{File: s.file, disk: make([]byte, s.size), memory: map[int64][]byte{}}
+		if err := s.ReadAt(file.disk, 0); err != nil {
+			t.Fatal(err)
+		}
+		file.disk[100_000] ^= 4
+		for page := range s.size/disk.PageSize + 1 {
+			file.load(page)
+		}
+		s.file = file
+		time.Sleep(trustFor)
+		if err := s.Sums().CheckCold(100_000, 100_001); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("a corrupt page in the cache passed: %v", err)
+		}
+		s.file = file.File
+		release(t, s)
+	})
+}
+
+func readThroughEvictions(t *testing.T) {
 	rng := newRand(t)
 	steps := testenv.Size(40, 400)
 	found, passed := 0, 0
@@ -88,7 +117,7 @@ func TestCheckColdServesNothingUnverified(t *testing.T) {
 		}
 		s.file = file
 		x := s.Sums()
-		if err := x.CheckCold(0, x.size); err != nil || file.reads > 0 != (round >= 4) {
+		if err := x.CheckCold(0, x.size); err != nil || file.reads > 0 != (round >= 4 || s.Sealed()) {
 			t.Fatalf("the first check read %d pages: %v", file.reads, err)
 		}
 		for range steps {

@@ -56,20 +56,16 @@ func (s *Segment) Seal(d disk.FS, mu sync.Locker, log uint64, end batch.Offset, 
 	}
 	h, x, err := s.writeSideFiles(d, sums, source, padded)
 	if err == nil {
-		verified := new(trust)
-		if source.Draft == nil { // Build has just verified every byte
-			verified.set(0, int((h.Size+blockSize-1)/blockSize))
-		}
 		mu.Lock()
-		s.adopt(h, x, verified)
+		s.adopt(h, x)
 		mu.Unlock()
 	}
 	return errors.Join(err, s.Release())
 }
 
 // adopt switches to the mapped index. Under the log's lock.
-func (s *Segment) adopt(h seal.Header, x *index.Files, t *trust) {
-	s.size, s.next, s.head, s.allocated, s.trust = h.Size, h.Next, h, h.Size, t
+func (s *Segment) adopt(h seal.Header, x *index.Files) {
+	s.size, s.next, s.head, s.allocated, s.trust = h.Size, h.Next, h, h.Size, new(trust)
 	if !s.mapped.CompareAndSwap(nil, x) {
 		panic(fmt.Sprintf("segment %s was sealed twice at the same time", s.Path))
 	}
@@ -85,7 +81,10 @@ func (s *Segment) writeSideFiles(d disk.FS, sums Sums, of seal.Source, padded in
 	of.Dir, of.Base, of.Log, of.Size, of.Interval, of.Accept = dir, s.Base, s.file, sums.size, s.interval, sums.accept
 	h, err = seal.Build(d, of)
 	if errors.Is(err, seal.ErrCorrupt) {
-		err = sums.pinpoint(err)
+		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
+	}
+	if errors.Is(err, ErrCorrupt) || disk.IsUnreadable(err) && !disk.SyncFailed(err) {
+		err = sums.Explain(err, 0, sums.size)
 	}
 	if err == nil {
 		err = d.SyncDir(dir)
@@ -112,15 +111,6 @@ func (x *Sums) accept(h seal.Header) error {
 	return nil
 }
 
-// pinpoint locates the corruption in a .log that cannot be sealed.
-func (x *Sums) pinpoint(err error) error {
-	var d *Corruption
-	if errors.As(x.Check(0, x.size), &d) {
-		return d
-	}
-	return fmt.Errorf("%w: %w", ErrCorrupt, err)
-}
-
 // finalizeFile truncates the .log to size and syncs it, before any side file refers to it (seal.L1).
 func (s *Segment) finalizeFile(size, padded int64) error {
 	has, err := s.file.Size()
@@ -140,19 +130,28 @@ func (s *Segment) finalizeFile(size, padded int64) error {
 // .log's length, start or end has changed (restore or quarantine it); fs.ErrNotExist, and not ErrUnsealed, if the .log
 // is missing; I/O errors.
 func OpenSealed(d disk.FS, dir string, base batch.Offset, log uint64) (*Segment, error) {
+	return openSealed(d, dir, base, log, false)
+}
+
+// OpenDamaged is OpenSealed for a .log that may be too short, or wrong at its start or end. Check finds where.
+func OpenDamaged(d disk.FS, dir string, base batch.Offset, log uint64) (*Segment, error) {
+	return openSealed(d, dir, base, log, true)
+}
+
+func openSealed(d disk.FS, dir string, base batch.Offset, log uint64, damaged bool) (*Segment, error) {
 	name := path.Join(dir, Name(base))
 	f, err := d.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	s := open(d, f, name, base, 0)
-	if err := s.openSideFiles(dir, log); err != nil {
+	if err := s.openSideFiles(dir, log, damaged); err != nil {
 		return nil, errors.Join(err, s.Release())
 	}
 	return s, nil
 }
 
-func (s *Segment) openSideFiles(dir string, log uint64) error {
+func (s *Segment) openSideFiles(dir string, log uint64, damaged bool) error {
 	d := s.fs
 	h, err := seal.Read(d, dir, s.Base)
 	if err != nil {
@@ -166,13 +165,10 @@ func (s *Segment) openSideFiles(dir string, log uint64) error {
 	if err != nil {
 		return err
 	}
-	if size != h.Size {
-		return fmt.Errorf("%w: %s has %d bytes, but was sealed with %d", ErrCorrupt, s.Path, size, h.Size)
-	}
-	if err := h.CheckEnds(s.file); errors.Is(err, seal.ErrCorrupt) {
-		return fmt.Errorf("%w: %s was replaced or modified after it was sealed: %w", ErrCorrupt, s.Path, err)
-	} else if err != nil {
-		return fmt.Errorf("%s: %w", s.Path, err)
+	if !damaged || size > h.Size {
+		if err := s.matchesSeal(&h, size); err != nil {
+			return err
+		}
 	}
 	if h.Aborted.Entries > 0 {
 		if s.aborted, err = txn.ReadFile(d, dir, s.Base, txn.Bounds{Size: h.Size, Next: h.Next, Sum: &h.Aborted}); err != nil {
@@ -183,7 +179,20 @@ func (s *Segment) openSideFiles(dir string, log uint64) error {
 	if err != nil {
 		return unsealed(err)
 	}
-	s.adopt(h, x, s.trust)
+	s.adopt(h, x)
+	return nil
+}
+
+// matchesSeal checks the length, the start and the end of the .log.
+func (s *Segment) matchesSeal(h *seal.Header, size int64) error {
+	if size != h.Size {
+		return fmt.Errorf("%w: %s has %d bytes, but was sealed with %d", ErrCorrupt, s.Path, size, h.Size)
+	}
+	if err := h.CheckEnds(s.file); errors.Is(err, seal.ErrCorrupt) {
+		return fmt.Errorf("%w: %s was replaced or modified after it was sealed: %w", ErrCorrupt, s.Path, err)
+	} else if err != nil {
+		return fmt.Errorf("%s: %w", s.Path, err)
+	}
 	return nil
 }
 

@@ -9,7 +9,8 @@
 //	sealed   from Seal or OpenSealed. It is immutable, the index is mapped (internal/index), every block has a
 //	         checksum (internal/seal), and opening reads only the first and last 4 KiB.
 //
-// Reads do not verify the data. To verify it, call Sums and CheckCold first:
+// A Segment's own reads do not verify the data. Whatever serves it, or derives something durable from it, reads through
+// Sums.ReadAt or calls CheckCold first. Wrong, unreadable and missing bytes are all a Corruption, which a Patch repairs:
 //
 //	l.mu.Lock()
 //	x := s.Sums()
@@ -233,6 +234,9 @@ const (
 	walkBuffer = 64 << 10
 	largeBatch = 8 << 10
 )
+
+// WalkAhead is how far Walk may read beyond the header that it needs.
+const WalkAhead = walkBuffer
 
 // MaxControl is the size in bytes up to which Walk yields whole control batches. A marker has 78 or 86.
 const MaxControl = 4 << 10

@@ -4,9 +4,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"path"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/index"
 	"github.com/streambus/streambus/engine/internal/seal"
 )
@@ -161,7 +163,7 @@ func (x *Sums) rebuild() error {
 	})
 	if err == nil && p.sum != x.seg.head.Prefix {
 		err = fmt.Errorf("checksum of the batch headers is %08x, but the seal says %08x", p.sum, x.seg.head.Prefix)
-	} else if err != nil && !errors.Is(err, ErrCorrupt) {
+	} else if err != nil && !errors.Is(err, ErrCorrupt) && !errors.Is(err, io.ErrUnexpectedEOF) && !disk.IsUnreadable(err) {
 		return err
 	}
 	if err != nil {

@@ -1,51 +1,77 @@
 package segment
 
-import "sync/atomic"
-
-// trust is a bitmap of the units that this process has verified or written, which need no verification while they stay
-// in the page cache. It is safe for concurrent use. A missing bit costs a redundant check, while a wrong bit serves
-// unverified data, so bits are cleared when in doubt.
-type trust struct {
-	chunks [trustChunks]atomic.Pointer[[chunkWords]atomic.Uint32] // nil: no bit is set
-}
-
-const (
-	chunkWords  = 64
-	chunkBits   = 32 * chunkWords
-	trustChunks = (MaxBytes/blockSize + chunkBits) / chunkBits
+import (
+	"sync"
+	"time"
 )
 
-func (t *trust) has(u int) bool {
-	c := t.chunks[u/chunkBits].Load()
-	return c != nil && c[u/32%chunkWords].Load()&(1<<(u%32)) != 0
+// trustFor is how long a unit needs no verification after this process has written or verified it, if it is in the page
+// cache. That spares the readers at the end of a log, and consecutive reads that share a unit. Being cached is no proof
+// for longer: the page may have been evicted, and reloaded from the disk by any program.
+const trustFor = 100 * time.Millisecond
+
+// trust remembers the units that were written or verified last. It is safe for concurrent use. A forgotten unit costs a
+// redundant check, while a wrong one serves unverified data, so it forgets when in doubt.
+type trust struct {
+	mu     sync.Mutex
+	runs   trustedRuns
+	newest int // index into runs
 }
 
-// all reports whether every unit in [u, end) is trusted.
-func (t *trust) all(u, end int) bool {
-	for ; u < end; u++ {
-		if !t.has(u) {
-			return false
+// trustedRuns are ranges of units, each with the time when its first unit became trusted.
+type trustedRuns [8]struct {
+	u, end int32
+	since  time.Duration // after trustEpoch
+}
+
+var trustEpoch = time.Now()
+
+// current returns the runs that have not expired.
+func (t *trust) current() trustedRuns {
+	now := time.Since(trustEpoch)
+	t.mu.Lock()
+	runs := t.runs
+	t.mu.Unlock()
+	for i := range runs {
+		if age := now - runs[i].since; age < 0 || age >= trustFor {
+			runs[i].end = runs[i].u
 		}
 	}
-	return true
+	return runs
 }
 
+func (runs *trustedRuns) has(u int) bool {
+	for i := range runs {
+		if int(runs[i].u) <= u && u < int(runs[i].end) {
+			return true
+		}
+	}
+	return false
+}
+
+// set trusts units [u, end) from now on. It extends a young run that they continue.
 func (t *trust) set(u, end int) {
-	for ; u < end; u++ {
-		at := &t.chunks[u/chunkBits]
-		c := at.Load()
-		if c == nil {
-			at.CompareAndSwap(nil, new([chunkWords]atomic.Uint32))
-			c = at.Load()
-		}
-		c[u/32%chunkWords].Or(1 << (u % 32))
+	now := time.Since(trustEpoch)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := &t.runs[t.newest]
+	if int(r.end) != u || r.u == r.end || now-r.since >= trustFor/4 {
+		t.newest = (t.newest + 1) % len(t.runs)
+		r = &t.runs[t.newest]
+		r.u, r.since = int32(u), now
 	}
+	r.end = int32(end)
 }
 
+// unset forgets at least units [u, end).
 func (t *trust) unset(u, end int) {
-	for ; u < min(end, trustChunks*chunkBits); u++ {
-		if c := t.chunks[u/chunkBits].Load(); c != nil {
-			c[u/32%chunkWords].And(^uint32(1 << (u % 32)))
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for i := range t.runs {
+		if r := &t.runs[i]; int(r.u) < u {
+			r.end = min(r.end, int32(u))
+		} else {
+			r.u = min(max(r.u, int32(end)), r.end)
 		}
 	}
 }

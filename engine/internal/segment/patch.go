@@ -1,0 +1,106 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+)
+
+// maxPatch is how many corrupt bytes one Patch replaces, rounded up to whole units.
+const maxPatch = 4 << 20
+
+// Patch restores corrupt bytes of a segment in place, from copies of their batches. It accepts only what matches the
+// segment's own checksums, so it restores the bytes as they were first written, whoever supplied them. Intact bytes
+// are overwritten with themselves, and so neither a reader nor a power cut can find anything worse than before.
+type Patch struct {
+	First, Next batch.Offset // the batches that it needs begin at or after First, and end at or before Next
+	Size        int64        // how many of their bytes it needs
+	Lo, Hi      int64        // it writes [Lo, Hi): whole pages, since the kernel would have to read the rest of one
+
+	x      Sums
+	from   int64 // the position of the first batch
+	u, end int   // the units that cover [Lo, Hi)
+}
+
+// Patch returns the Patch for the start of a Corruption that these Sums have found. Errors: those of Check, if the
+// segment has no checksums left.
+func (x Sums) Patch(d *Corruption) (*Patch, error) {
+	if err := x.load(); err != nil {
+		return nil, err
+	}
+	_, end := x.units(d.Lo, min(d.Hi, d.Lo+maxPatch))
+	p := &Patch{x: x, Lo: d.Lo &^ (disk.PageSize - 1), Hi: min(disk.PageUp(min(d.Hi, x.at(end))), x.size)}
+	p.u, p.end = x.units(p.Lo, p.Hi)
+	if x.table != nil {
+		p.First, p.Next, p.from = d.First, d.Next, d.from
+	} else {
+		_, p.First = x.before(p.u)
+		_, p.Next = x.before(p.end)
+		p.from = x.at(p.u)
+	}
+	p.Size = x.at(p.end) - p.from
+	return p, nil
+}
+
+// Accepts reports whether consecutive batches, from First on, are what the segment held.
+func (p *Patch) Accepts(batches []byte) bool {
+	if int64(len(batches)) < p.Size {
+		return false
+	}
+	x := &p.x
+	if x.table == nil {
+		var w walker
+		w.begin(x, p.u)
+		return w.feed(batches[:p.Size]) == nil && w.finish(p.end) == nil
+	}
+	for u := p.u; u < p.end; u++ {
+		if !x.table.Matches(int64(u), batches[x.at(u)-p.from:x.at(u+1)-p.from]) {
+			return false
+		}
+	}
+	return true
+}
+
+// Apply durably writes batches that the Patch accepts. Nothing else may write to the segment meanwhile. size is the
+// segment's current size, and allocated its preallocated size. The file keeps its modification time, which retention may
+// use. Errors: I/O errors.
+func (p *Patch) Apply(batches []byte, size, allocated int64) error {
+	s := p.x.seg
+	_, modified, undated := s.Times()
+	if last := (size - 1) &^ (disk.PageSize - 1); p.Hi == size && disk.IsUnreadable(s.ReadAt(make([]byte, 1), last)) {
+		if err := s.file.Truncate(last); err != nil { // the last page is partial, so the kernel would read it first
+			return err
+		}
+	}
+	if err := s.file.Allocate(max(allocated, p.Hi)); err != nil { // a file that was cut short has lost its space
+		return err
+	}
+	err := disk.WriteVecUncached(s.file, [][]byte{batches[p.Lo-p.from : p.Hi-p.from]}, p.Lo)
+	if err = errors.Join(err, s.file.Sync()); err != nil {
+		return fmt.Errorf("repair %s: %w", s.Path, err)
+	}
+	if undated == nil {
+		_ = s.SetModified(modified) // on failure its records are only retained longer
+	}
+	return nil
+}
+
+// Salvage appends to dst the batches from an offset on that end at or below end and match their own CRC, until it has
+// maxBytes or meets one that does not. It ignores the segment's checksums, so offsets and epochs are not verified. floor
+// is the position of a batch at or before from, and size the readable size.
+func (s *Segment) Salvage(dst []byte, from, end batch.Offset, floor, size int64, maxBytes int) []byte {
+	_ = s.Walk(floor, size, func(pos int64, h batch.Batch, _ int64) bool { // it ends where the damage is
+		if h.NextOffset() <= from {
+			return true
+		}
+		b, _ := ReadBatch(s.file, pos, size)
+		if b == nil || b.NextOffset() > end {
+			return false
+		}
+		dst = append(dst, b...)
+		return len(dst) < maxBytes
+	})
+	return dst
+}
