@@ -197,6 +197,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	if err := b.openTiering(); err != nil {
 		return err
 	}
+	b.startRepair()
 	b.openBackups()
 	b.quotas = quota.New(quota.Windows{
 		Num: c.Int("quota.window.num"), Size: time.Duration(c.Int("quota.window.size.seconds")) * time.Second,

@@ -2,79 +2,152 @@ package broker_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A corrupt replica is re-replicated from another broker, and consumers notice nothing.
+// segmentedTopic is the topic "orders", with one partition of several segments on three brokers.
+type segmentedTopic struct {
+	t       *testing.T
+	c       *testCluster
+	adm     *kadm.Client
+	records []*kgo.Record
+}
+
+func newSegmentedTopic(t *testing.T) *segmentedTopic {
+	c := startCluster(t, "leader.imbalance.check.interval.seconds=1")
+	cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchMaxBytes(10_000),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
+	o, ctx := &segmentedTopic{t: t, c: c, adm: kadm.NewClient(cl)}, within(t, testTimeout)
+	if _, err := o.adm.CreateTopic(ctx, 1, 3, map[string]*string{"segment.bytes": new("100000")}, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	for n := range 400 {
+		o.records = append(o.records, kgo.StringRecord(fmt.Sprintf("%04d%s", n, strings.Repeat("x", 1000))))
+	}
+	if err := cl.ProduceSync(ctx, o.records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	return o
+}
+
+func (o *segmentedTopic) partition() kadm.PartitionDetail {
+	m, err := o.adm.Metadata(within(o.t, testTimeout), "orders")
+	if err != nil {
+		o.t.Fatal(err)
+	}
+	return m.Topics["orders"].Partitions[0]
+}
+
+// flip flips a bit in one of a broker's segments, or in the last.
+func (o *segmentedTopic) flip(broker, segment, at int) {
+	files := logFiles(o.t, o.c.dirs[broker], "orders-0", ".log")
+	flip(o.t, diskOf(o.c.dirs[broker]), files[min(segment, len(files)-1)], at)
+}
+
+// read consumes all records, which must be unchanged.
+func (o *segmentedTopic) read() {
+	o.t.Helper()
+	reader, ctx := o.c.client(kgo.ConsumeTopics("orders")), within(o.t, testTimeout)
+	defer reader.Close()
+	for n := 0; n < len(o.records); {
+		reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+			if string(r.Value) != string(o.records[n].Value) {
+				o.t.Fatalf("record %d is %.20s…", n, r.Value)
+			}
+			n++
+		})
+		if ctx.Err() != nil {
+			o.t.Fatalf("%d records are read", n)
+		}
+	}
+}
+
+func (o *segmentedTopic) logged(broker int, text string) bool {
+	return strings.Contains(o.c.brokers[broker].logs.String(), text)
+}
+
+const (
+	patchedLine  = "repaired corrupt records"
+	replacedLine = "replica is corrupt; re-replicating"
+)
+
+// A corrupt range is patched, and only a log that does not open is replaced. Consumers notice neither.
 func TestCorruptReplicaIsRepaired(t *testing.T) {
 	t.Parallel()
-	for name, place := range map[string]struct{ segment, at int }{"a sealed segment": {0, 50_000}, "data that startup reads": {100, 9}} {
+	for name, x := range map[string]struct {
+		damage      func(o *segmentedTopic, broker int)
+		want, never string
+	}{
+		"a sealed segment":    {func(o *segmentedTopic, i int) { o.flip(i, 0, 50_000) }, patchedLine, replacedLine},
+		"the active segment":  {func(o *segmentedTopic, i int) { o.flip(i, 100, 500) }, patchedLine, replacedLine},
+		"a missing directory": {func(o *segmentedTopic, i int) { removeLog(o.t, o.c.dirs[i], "orders-0") }, replacedLine, patchedLine},
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startCluster(t, "leader.imbalance.check.interval.seconds=1")
-			ctx := within(t, 2*testTimeout)
-			cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchMaxBytes(10_000),
-				kgo.ProducerBatchCompression(kgo.NoCompression()))
-			adm := kadm.NewClient(cl)
-			segment := "100000"
-			if _, err := adm.CreateTopic(ctx, 1, 3, map[string]*string{"segment.bytes": &segment}, "orders"); err != nil {
-				t.Fatal(err)
-			}
-			var records []*kgo.Record
-			for n := range 300 {
-				records = append(records, kgo.StringRecord(fmt.Sprintf("%04d%s", n, strings.Repeat("x", 1000))))
-			}
-			if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
-				t.Fatal(err)
-			}
-			at := func() kadm.PartitionDetail {
-				m, err := adm.Metadata(ctx, "orders")
-				if err != nil {
-					t.Fatal(err)
-				}
-				return m.Topics["orders"].Partitions[0]
-			}
-			i := int(at().Leader) - 1
-			c.brokers[i].stop()
-			files := logFiles(t, c.dirs[i], "orders-0", ".log")
-			if len(files) < 3 {
-				t.Fatal(files)
-			}
-			flip(t, diskOf(c.dirs[i]), files[min(place.segment, len(files)-1)], place.at)
-			c.start(i)
-			leads := func() bool { p := at(); return int(p.Leader) == i+1 && len(p.ISR) == 3 }
-			read := func() {
-				t.Helper()
-				reader := c.client(kgo.ConsumeTopics("orders"))
-				defer reader.Close()
-				for n := 0; n < len(records); {
-					reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
-						if string(r.Value) != string(records[n].Value) {
-							t.Fatalf("record %d is %.20s…", n, r.Value)
-						}
-						n++
-					})
-					if ctx.Err() != nil {
-						t.Fatalf("%d records are read", n)
-					}
-				}
-			}
+			o := newSegmentedTopic(t)
+			i := int(o.partition().Replicas[0]) - 1
+			o.c.brokers[i].stop()
+			x.damage(o, i)
+			o.c.start(i)
+			leads := func() bool { p := o.partition(); return int(p.Leader) == i+1 && len(p.ISR) == 3 }
 			testenv.Eventually(t, "the broker leads again", leads)
-			reReplicated := func() bool { return strings.Contains(c.brokers[i].logs.String(), "replica is corrupt; re-replicating") }
-			for !reReplicated() && ctx.Err() == nil { // the client may try the previous leader first
-				read()
-			}
+			testenv.Eventually(t, "the replica is repaired", func() bool { // the client may try the previous leader first
+				o.read()
+				return o.logged(i, x.want)
+			})
 			testenv.Eventually(t, "the broker leads again", leads)
-			found := strings.Count(c.brokers[i].logs.String(), "level=ERROR")
-			read()
-			if again := strings.Count(c.brokers[i].logs.String(), "level=ERROR"); again != found {
-				t.Error("records are still corrupt")
+			found := strings.Count(o.c.brokers[i].logs.String(), "level=ERROR")
+			o.read()
+			if again := strings.Count(o.c.brokers[i].logs.String(), "level=ERROR"); again != found || o.logged(i, x.never) {
+				t.Errorf("records are still corrupt, or the broker logged %q", x.never)
 			}
 		})
+	}
+}
+
+// Each replica is corrupt at the start of another segment, which opening the log notices.
+func TestThreeCorruptReplicasBecomeIntact(t *testing.T) {
+	t.Parallel()
+	o := newSegmentedTopic(t)
+	testenv.Eventually(t, "the segments are sealed", func() bool {
+		return !slices.ContainsFunc(o.c.dirs[:], func(dir string) bool { return len(logFiles(t, dir, "orders-0", ".seal")) < 3 })
+	})
+	for i := range 3 {
+		o.c.brokers[i].stop()
+	}
+	for i := range 3 {
+		o.flip(i, i, 1000)
+	}
+	o.c.startAll()
+	o.read()
+	for i := range 3 {
+		testenv.Eventually(t, "the replica is repaired", func() bool { return o.logged(i, patchedLine) })
+		if o.logged(i, replacedLine) {
+			t.Errorf("broker %d has emptied its replica", i+1)
+		}
+	}
+}
+
+func TestStandaloneBrokerRepairsFromTheBucket(t *testing.T) {
+	t.Parallel()
+	const keepLocal = "log.local.retention.ms=-2"
+	b := startTiered(t, memDir(t), faultyDir(t), keepLocal)
+	createWith(t, b.adm, "t", 1)
+	produceNumbered(t, b.cl, "t", 0, 0, 100)
+	b.raw.awaitOffset("t", 0, latestTiered, 99)
+	b.stop()
+	flip(t, diskOf(b.dir), logFiles(t, b.dir, "t-0", ".log")[0], 65)
+	b = startTiered(t, b.dir, b.store, keepLocal)
+	testenv.Eventually(t, "the records are served again", func() bool { return b.raw.fetchCode("t", 0) == wire.CodeNone })
+	wantNumbered(t, b.client(kgo.ConsumeTopics("t")), 0, 100)
+	if !strings.Contains(b.logs.String(), patchedLine) {
+		t.Error("nothing was repaired")
 	}
 }

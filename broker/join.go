@@ -115,6 +115,7 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 		Rules: electionRules(live), Logs: o.logs,
 		Factor:     func(t *meta.Topic) int { return topics.InternalReplicationFactor(live.View(), t) },
 		Observe:    o.serveObserve,
+		Repair:     o.serveRepair,
 		Partitions: o, Serve: o.serveForwarded, CreateTopic: o.createTopic, Await: o.await, Schemas: o.serveSchemas,
 	}
 }

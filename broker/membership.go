@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/registry"
+	"github.com/streambus/streambus/broker/internal/repair"
 	"github.com/streambus/streambus/broker/internal/replication"
 	shareremote "github.com/streambus/streambus/broker/internal/share/remote"
 	"github.com/streambus/streambus/broker/internal/topics"
@@ -45,6 +46,7 @@ type membership struct {
 	calls     peer.Pool // for transactions, share groups and metrics
 	markers   *remote.Markers
 	shares    atomic.Pointer[shareremote.Server] // nil until the group coordinators are open
+	repairs   atomic.Pointer[repair.Server]      // nil until the topics are open
 }
 
 // node returns this broker's ID.
@@ -91,7 +93,7 @@ func (o *membership) member() topics.Cluster {
 			o.followers.Start(p, of.Partition, of.Leader, of.Rebuild)
 		},
 		StopFetching: o.followers.Stop,
-		LeaveISR:     o.cluster.Lifecycle.LeaveISR, ReportOffline: o.cluster.Lifecycle.ReportOffline, Resign: o.cluster.Lifecycle.Resign,
+		Resign:       o.cluster.Lifecycle.Resign,
 		Create: func(ctx context.Context, s topics.Spec) error {
 			return errors.Join(o.cluster.Peers.Change(ctx, rpc.CallCreateTopic, rpc.TopicSpec(s)),
 				o.topics.Await(ctx, o.topics.Store().Image().Index()))

@@ -30,12 +30,24 @@ func (r *periodicTasks) every(interval time.Duration, f func()) {
 
 // everyWithContext is every for a task that calls other brokers, for which shutdown must not wait.
 func (r *periodicTasks) everyWithContext(interval time.Duration, f func(context.Context)) {
+	ctx := r.context()
+	r.every(interval, func() { f(ctx) })
+}
+
+// run calls f once, in its own goroutine. f must return when its context ends.
+func (r *periodicTasks) run(f func(context.Context)) {
+	ctx := r.context()
+	r.running.Go(func() { f(ctx) })
+}
+
+// context returns a context that ends when the broker drains.
+func (r *periodicTasks) context() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	r.running.Go(func() {
 		<-r.draining
 		cancel()
 	})
-	r.every(interval, func() { f(ctx) })
+	return ctx
 }
 
 // stop signals that the broker is draining and waits for the tasks to exit.

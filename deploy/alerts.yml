@@ -76,7 +76,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} has corrupt records, which it does not serve"
-          do: "In a cluster, the broker re-replicates them. If the alert persists or the broker is standalone, list them with streambus log verify --online DATA-DIR and restore them from a backup or their source; see docs/operations/backup-and-recovery.md."
+          do: "The broker repairs them from another replica or the bucket. If the alert persists, list them with streambus log verify --online DATA-DIR and restore them from a backup or their source; see docs/operations/backup-and-recovery.md."
 
       - alert: StreamBusNotReady
         expr: streambus_ready == 0

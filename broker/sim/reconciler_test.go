@@ -167,6 +167,11 @@ func (x localReplica) Open(role partition.Role) error {
 	return nil
 }
 
+// TakeApproval approves every replacement.
+func (x localReplica) TakeApproval() (reconcile.Approval, bool) {
+	return reconcile.Approval{Leader: x.to.Leader, Epoch: x.to.Epoch - 1}, true
+}
+
 func (x localReplica) Discard(partition.Role, error) error {
 	delete(x.p.n.logs, x.name)
 	return nil

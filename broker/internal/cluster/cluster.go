@@ -44,6 +44,10 @@ type Options struct {
 	Schemas func(ctx context.Context, call int8, body []byte) ([]byte, error)
 
 	// The rest is optional.
+
+	// Repair handles the calls of other brokers that repair a replica.
+	Repair func(ctx context.Context, call int8, body []byte) ([]byte, error)
+
 	Capacity   meta.Capacity                                          // what this broker registers
 	Observe    func(ctx context.Context, body []byte) ([]byte, error) // handles rpc.CallObserve
 	Factor     func(*meta.Topic) int                                  // see controller.Options

@@ -56,6 +56,10 @@ func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 		})
 	case rpc.CallSchemaFetch, rpc.CallSchemaWrite:
 		return c.o.Schemas(ctx, r.Call, r.Body)
+	case rpc.CallFetchRange, rpc.CallInspectReplica:
+		if c.o.Repair != nil {
+			return c.o.Repair(ctx, r.Call, r.Body)
+		}
 	case rpc.CallAwaitIndex:
 		return controller.Decoded(r.Body, func(to rpc.MetadataIndex) (rpc.Message, error) {
 			return rpc.Empty{}, c.awaitIndex(ctx, to.Index)

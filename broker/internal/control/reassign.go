@@ -200,6 +200,11 @@ func (p Term) current(i *meta.Image) (t *meta.Topic, ok bool) {
 // Resign moves a broker's leadership to other in-sync replicas; it stays in the ISR. Partitions that it no longer
 // leads, or that no other replica can lead, are left alone. Errors: ErrNotRegistered.
 func (r Rules) Resign(i *meta.Image, id int32, epoch int64, all []Term) ([]meta.Change, error) {
+	return r.ResignTo(i, id, epoch, all, meta.NoBroker)
+}
+
+// ResignTo is Resign in favour of one broker, or of any if that is meta.NoBroker.
+func (r Rules) ResignTo(i *meta.Image, id int32, epoch int64, all []Term, to int32) ([]meta.Change, error) {
 	if _, err := find(i, id, epoch); err != nil {
 		return nil, err
 	}
@@ -210,7 +215,8 @@ func (r Rules) Resign(i *meta.Image, id int32, epoch int64, all []Term) ([]meta.
 			continue
 		}
 		at := t.Replicas[p.Index]
-		if next := c.first(at.Brokers, without(at.ISR, id)); next != meta.NoBroker {
+		successors := slices.DeleteFunc(without(at.ISR, id), func(b int32) bool { return to != meta.NoBroker && b != to })
+		if next := c.first(at.Brokers, successors); next != meta.NoBroker {
 			at.Leader = next
 			c.set(t, p.Index, at)
 		}

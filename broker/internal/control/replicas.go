@@ -7,7 +7,8 @@ import (
 )
 
 // CanSpare reports whether enough other replicas are in sync for a broker to empty and rebuild its own. A corrupt
-// replica still has most records, so it is better than none.
+// replica still has most records, so it is better than none. A replica that may not lead counts for nothing anyway, and
+// needs only a leader to be rebuilt from.
 func (r Rules) CanSpare(i *meta.Image, id int32, p Term) bool {
 	t, ok := p.current(i)
 	if !ok {
@@ -16,6 +17,9 @@ func (r Rules) CanSpare(i *meta.Image, id int32, p Term) bool {
 	at, c := t.Replicas[p.Index], r.on(i)
 	others := slices.DeleteFunc(without(at.ISR, id), func(b int32) bool { return !c.alive(b) })
 	remaining := len(without(minus(at.Brokers, at.Adding), id))
+	if !slices.Contains(at.ISR, id) && !slices.Contains(at.Eligible, id) {
+		remaining = 1
+	}
 	return slices.Contains(at.Brokers, id) && len(others) >= max(min(r.MinISR(t), remaining), 1)
 }
 

@@ -184,6 +184,7 @@ func (e *emitter) engine(s engine.Stats) {
 	e.num("streambus_scrubs_total", float64(s.Scrubs))
 	e.num("streambus_scrubbed_bytes_total", float64(s.ScrubbedBytes))
 	e.num("streambus_damaged_stretches", float64(s.Damaged))
+	e.num("streambus_repaired_ranges_total", float64(s.Repaired))
 	e.num("streambus_disk_full_refusals_total", float64(s.FullRefusals))
 	e.num("streambus_scarce_refusals_total", float64(s.ScarceRefusals))
 	e.num("streambus_disk_free_bytes", float64(s.FreeBytes))

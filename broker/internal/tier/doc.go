@@ -1,6 +1,6 @@
 // Package tier is the data path of tiered storage. A partition's leader uploads committed offset ranges, commits a
 // pointer to their manifest in the metadata, applies the total retention, and reads what is no longer local. The engine
-// and replication see only the local log, and followers never touch the bucket.
+// and replication see only the local log, and a follower reads the bucket only to repair corrupt records.
 //
 //	Start                 local start          End           last stable offset
 //	  │◀─── only in the bucket ──▶│◀─── in both ──▶│◀─── only local ──▶│
@@ -15,6 +15,7 @@
 //	extent.go     streaming a range of the local log
 //	retention.go  the total retention
 //	read.go       Log: reads by offset from either tier
+//	uploaded.go   reads from the bucket of what is also local, for repairs
 //	lookup.go     lookups by timestamp and by leader epoch
 //	download.go   manifests, tables and chunks through the cache; read-ahead
 //	cache.go      the memory budget and the download queue

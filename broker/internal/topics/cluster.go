@@ -24,11 +24,6 @@ type Cluster struct {
 	// StopFetching stops replicating a partition, and returns when no more responses will be applied. It returns false
 	// while the log is still being truncated, and calls free when that is done.
 	StopFetching func(p *partition.Partition, free func()) (left bool)
-	// LeaveISR gives up the leadership and ISR membership of partitions, provided that enough other replicas are in
-	// sync.
-	LeaveISR func(ctx context.Context, all []control.Term) error
-	// ReportOffline gives up the leadership of replicas that cannot be opened, even if no other replica can lead.
-	ReportOffline func(ctx context.Context, all []control.Term) error
 	// Resign lets the other replicas continue without this broker where they can, for partitions that are not open here
 	// yet.
 	Resign func(ctx context.Context, all []control.Term) error

@@ -158,7 +158,7 @@ func TestTruncationDoesNotBlockOtherTopics(t *testing.T) {
 	if _, err := r.Topic("a").Partition(0); !errors.Is(err, ErrOffline) || p.Epoch() == next.Epoch {
 		t.Errorf("during the truncation: epoch %d, %v", p.Epoch(), err)
 	}
-	r.reconciler.reportUnhealthy(r.reconciler.reportUnhealthy(nil))
+	r.reconciler.resignStuck(r.reconciler.resignStuck(nil))
 	if all := <-resigned; len(all) != 1 || all[0].Topic != a.ID || all[0].Epoch != next.Epoch {
 		t.Errorf("resigned from %v, want the truncating partition", all)
 	}

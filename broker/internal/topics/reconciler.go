@@ -48,7 +48,7 @@ const slowApply = 5 * time.Second
 func (r *reconciler) start() {
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.wg.Go(r.run)
-	r.wg.Go(r.runRepair)
+	r.wg.Go(r.runResign)
 }
 
 func (r *reconciler) stop() {

@@ -3,6 +3,7 @@ package topics
 import (
 	"errors"
 	"log/slog"
+	"sync"
 
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/control"
@@ -24,6 +25,8 @@ type replicaManager struct {
 	log     *slog.Logger
 	states  *statelog.Logger
 	free    func() // called when a truncation that blocked StopFetching is done
+
+	approvals sync.Map // of control.Partition to reconcile.Approval
 }
 
 // apply opens, updates or deletes the local replica of one partition. changed is reconcile.Result.Changed.
@@ -93,6 +96,12 @@ func (r *localReplica) Open(role partition.Role) error {
 func (r *localReplica) Discard(role partition.Role, cause error) error {
 	r.m.log.Warn("replica is corrupt; re-replicating from the leader", "partition", r.name(), "leader", role.Leader, "err", cause)
 	return dropLogs(r.m.engine, r.topic.Name, r.index, r.index+1)
+}
+
+func (r *localReplica) TakeApproval() (reconcile.Approval, bool) {
+	v, ok := r.m.approvals.LoadAndDelete(r.id())
+	a, _ := v.(reconcile.Approval)
+	return a, ok
 }
 
 func (r *localReplica) Log() reconcile.LogState {

@@ -25,6 +25,13 @@ func (c *Controller) Handle(ctx context.Context, call int8, body []byte) ([]byte
 		return Decoded(body, func(r rpc.Resignation) (rpc.Message, error) {
 			return c.resign(ctx, r, "broker %d gave up leadership", control.Rules.Resign)
 		})
+	case rpc.CallTransfer:
+		return Decoded(body, func(t rpc.Transfer) (rpc.Message, error) {
+			return c.resign(ctx, t.From, "replica on broker %d is corrupt",
+				func(r control.Rules, i *meta.Image, id int32, epoch int64, all []control.Term) ([]meta.Change, error) {
+					return r.ResignTo(i, id, epoch, all, t.To)
+				})
+		})
 	case rpc.CallLeaveISR:
 		return Decoded(body, func(r rpc.Resignation) (rpc.Message, error) {
 			if r.Shut {

@@ -6,7 +6,8 @@
 //	registration.go   registering, unfencing, and noticing a replacement with the same ID
 //	isr.go            ISR changes of the partitions that this broker leads
 //	objections.go     telling the controller that a leader lacks committed records
-//	shutdown.go       controlled shutdown, and giving up single partitions
+//	shutdown.go       controlled shutdown
+//	replicas.go       giving up single replicas that are corrupt or cannot be opened
 //	disk.go           stepping down while the disk is stalled or full
 //	monitor.go        the links to the other brokers: what this broker waits for, and cut links
 //	isolation.go      Isolation: other brokers may have taken over while this one is cut off

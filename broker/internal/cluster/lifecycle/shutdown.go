@@ -153,46 +153,6 @@ func (l *Lifecycle) transferable(i *meta.Image) (terms []control.Term) {
 	return terms
 }
 
-// LeaveISR takes this broker's corrupt replicas out of leadership and the ISR, where the partitions can spare them. It
-// returns when the local metadata has the change.
-func (l *Lifecycle) LeaveISR(ctx context.Context, partitions []control.Term) error {
-	ctx, cancel := context.WithTimeout(ctx, resignTimeout)
-	defer cancel()
-	i := l.o.Store.Image()
-	var led, leaving []control.Term
-	for _, p := range partitions {
-		if !l.o.Rules.CanSpare(i, l.peers.Node, p) {
-			continue
-		}
-		if r := i.ByID.Get(p.Topic).Replicas[p.Index]; r.Leader == l.peers.Node {
-			led = append(led, control.TermOf(p.Partition, r))
-		} else {
-			leaving = append(leaving, p)
-		}
-	}
-	defer l.o.Partitions.AbortTransfer(led) // affects those that it still leads
-	if leaving = append(leaving, l.drain(ctx, led)...); len(leaving) == 0 {
-		return nil
-	}
-	return l.resign(ctx, rpc.CallLeaveISR, rpc.Resignation{All: rpc.FromTerms(leaving)})
-}
-
-// ReportOffline ends this broker's leadership of partitions whose replicas it cannot open, even if no other broker can
-// lead them. Otherwise the other brokers would keep sending clients here.
-func (l *Lifecycle) ReportOffline(ctx context.Context, partitions []control.Term) error {
-	return l.resign(ctx, rpc.CallLeaveISR, rpc.Resignation{All: rpc.FromTerms(partitions), Shut: true})
-}
-
-// Resign leaves the ISR of partitions that can spare this broker, and gives up the leadership of the rest if another
-// replica can lead. The broker has not begun to lead them, so there is nothing to drain.
-func (l *Lifecycle) Resign(ctx context.Context, partitions []control.Term) error {
-	request := rpc.Resignation{All: rpc.FromTerms(partitions)}
-	if err := l.resign(ctx, rpc.CallLeaveISR, request); err != nil {
-		return err
-	}
-	return l.resign(ctx, rpc.CallResign, request) // the first call ended the terms that it applied to
-}
-
 func (l *Lifecycle) resign(ctx context.Context, call int8, request rpc.Resignation) error {
 	ctx, cancel := context.WithTimeout(ctx, resignTimeout)
 	defer cancel()

@@ -6,6 +6,7 @@
 //	shares.go    the JSON messages of share groups
 //	tiers.go     the call and messages of tiered storage
 //	elections.go the calls and messages of elections that compare logs
+//	repair.go    the calls and messages of replica repair
 //	convert.go   conversions to and from the types of meta and control
 //
 // # Compatibility

@@ -82,6 +82,10 @@ var samples = map[int8][2]any{
 	CallShareOpen:   {ShareOpen{shareKey, 4, 10}, ShareOpened{ShareDone, 1<<63 + 1, shareState}},
 	CallShareSave:   {ShareSaves{{shareKey, 1<<63 + 1, 5, shareState}}, ShareResults{ShareDone, ShareFenced, ShareNotFound, ShareUnavailable}},
 
+	CallFetchRange:     {FetchRange{Topic: meta.UUID{7}, Index: 3, From: 10, End: 20}, []byte("batches")},
+	CallInspectReplica: {InspectReplica{Topic: meta.UUID{7}, Index: 3, Verify: true}, ReplicaReport{Intact: true, Verified: true, End: 20}},
+	CallTransfer:       {Transfer{From: resignation, To: 3}, index},
+
 	CallSharePending: {ShareGroup{shareKey.Group}, ShareKeys{shareKey}},
 
 	CallSurvey: {Survey{42, FromTerms(terms)}, FromLogs(terms, map[control.Term]control.Log{

@@ -19,6 +19,8 @@ type Replica interface {
 	Open(role partition.Role) error
 	// Discard deletes the log, which could not be opened because of cause.
 	Discard(role partition.Role, cause error) error
+	// TakeApproval returns the replica's Approval, if it has one, and forgets it.
+	TakeApproval() (a Approval, ok bool)
 
 	// The other methods need an open replica.
 
@@ -39,6 +41,22 @@ type LogState struct {
 	Corrupt             bool // it has corrupt records
 	Compacted           bool // it has records, and its topic is compacted
 	Syncing, SameLeader bool // see partition.Follower.InitialSync
+}
+
+// Approval permits replacing a corrupt log: in an epoch, its leader has verified that it has every committed record
+// intact. The replica then leaves the ISR, which begins the next epoch.
+type Approval struct {
+	Leader int32
+	Epoch  batch.Epoch
+}
+
+// replaceable reports whether a corrupt log may be emptied (repair.D2 and D3).
+func replaceable(r Replica, node int32, to meta.Replicas) bool {
+	if Electable(to, node) {
+		return false
+	}
+	a, ok := r.TakeApproval()
+	return ok && a.Leader == to.Leader && a.Epoch+1 == to.Epoch
 }
 
 // Result is the outcome of Partition.
@@ -95,10 +113,10 @@ func Partition(r Replica, node int32, to meta.Replicas, minISR int, offline erro
 	return now, nil
 }
 
-// open opens a replica. A corrupt log is replaced by an empty one if a leader can refill it.
+// open opens a replica. A corrupt log is replaced by an empty one if that is approved.
 func open(r Replica, role partition.Role, to meta.Replicas) error {
 	err := r.Open(role)
-	if errors.Is(err, engine.ErrCorrupt) && role.Follows() && !Electable(to, role.Self) {
+	if errors.Is(err, engine.ErrCorrupt) && role.Follows() && replaceable(r, role.Self, to) {
 		if err = r.Discard(role, err); err == nil {
 			err = r.Open(role)
 		}
@@ -115,8 +133,8 @@ func prepareToLead(r Replica, role partition.Role) error {
 
 // mustRebuild reports whether a follower must discard its log before it fetches from a new leader.
 //
-// Besides a corrupt log, that applies to a compacted log that never finished its initial sync, or that predates a
-// reassignment away from this broker and back. Until the other replicas knew that they had to wait for this one, each
+// Besides a corrupt log with an Approval, that applies to a compacted log that never finished its initial sync, or that
+// predates a reassignment away from this broker and back. Until the other replicas knew that they had to wait for this one, each
 // removed tombstones and transaction markers on its own schedule. So this replica may lack a tombstone that the
 // previous leader had yet to send and the next leader has removed. Under the leader that it started with, it continues,
 // even after a restart.
@@ -125,7 +143,8 @@ func mustRebuild(r Replica, node int32, to meta.Replicas) bool {
 		return false
 	}
 	log := r.Log()
-	return log.Corrupt || log.Compacted && !log.SameLeader && (log.Syncing || slices.Contains(to.Adding, node))
+	return log.Corrupt && replaceable(r, node, to) ||
+		log.Compacted && !log.SameLeader && (log.Syncing || slices.Contains(to.Adding, node))
 }
 
 // Describe returns the offsets of a replica's report for an election. high is its high watermark.
