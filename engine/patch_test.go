@@ -12,6 +12,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/logstate"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -248,6 +249,10 @@ func TestPowerCutDuringRepair(t *testing.T) {
 		name := partsOf(a.Log)[0].seg.Path
 		if err := errors.Join(a.e.Close(), cutTo(fs, name, 100_000)); err != nil {
 			t.Fatal(err)
+		}
+		snapshot, err := fs.Open("/d/t-0/" + logstate.SnapshotFile) // the engine leaves its write-back to the kernel
+		if err != nil || errors.Join(snapshot.Sync(), snapshot.Close(), fs.SyncDir("/d/t-0")) != nil {
+			t.Fatal("cannot sync the state snapshot:", err)
 		}
 		l := mustLog(t, mustOpen(t, smallOptions(fs, "/d")), "t-0", repairOptions)
 		if found := l.Corruptions(); len(found) != 1 {
