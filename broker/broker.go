@@ -77,6 +77,7 @@ type Broker struct {
 	engine       *engine.Engine
 	metadataLog  *partition.Partition
 	membership   *membership // nil on a standalone broker
+	memberFile   *memberFile // likewise
 	topics       *topics.Registry
 	tiering      tiering
 	backups      *backups // nil without tiered storage
@@ -181,12 +182,6 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	if b.failpoints != nil {
 		b.failpoints.CountRefusals(func() int64 { return b.engine.Stats().FullRefusals })
 	}
-	b.metadataLog, err = partition.Open(b.engine, metadataLogName, 0, meta.LogOptions())
-	if errors.Is(err, engine.ErrCorrupt) {
-		return lostMetadata(c.DataDir(), err)
-	} else if err != nil {
-		return err
-	}
 	store, err := b.openTopics(ctx)
 	if err != nil {
 		return err
@@ -224,7 +219,7 @@ func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) 
 		b.engine.SetCleaner(cleanerOptions(v, b.memory))
 	})
 	if l, clustered := c.InterBrokerListener(); clustered {
-		if store, err = b.joinCluster(ctx, l, live); err != nil {
+		if store, err = b.openMember(ctx, l, live); err != nil {
 			return nil, err
 		}
 		if err := checkBucket(c, store.Image()); err != nil {
@@ -234,6 +229,12 @@ func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) 
 		b.topics, err = topics.OpenClustered(ctx, b.engine, store, live, b.o.Logger, b.membership.member())
 		b.membership.topics = b.topics
 		return store, err
+	}
+	b.metadataLog, err = partition.Open(b.engine, metadataLogName, 0, meta.LogOptions())
+	if errors.Is(err, engine.ErrCorrupt) {
+		return nil, lostMetadata(c.DataDir(), err)
+	} else if err != nil {
+		return nil, err
 	}
 	if store, err = meta.Open(ctx, b.metadataLog); errors.Is(err, meta.ErrClustered) {
 		return nil, errStandalone(c, err)
@@ -328,6 +329,9 @@ func (b *Broker) serve(ctx context.Context) error {
 		Cluster: b.membership.metricsSource(), Responses: responses, Tier: b.tiering.manager, Backups: b.backups.metrics,
 	})
 	if b.membership != nil {
+		// The next attempt follows a failure, and the engine reports a full or failed disk.
+		_ = b.memberFile.update(ctx)
+		b.tasks.everyWithContext(memberFileInterval, func(ctx context.Context) { _ = b.memberFile.update(ctx) })
 		b.membership.handlers.Store(handlers)
 		if err := b.membership.cluster.Lifecycle.Ready(ctx); err != nil {
 			return err
@@ -465,6 +469,9 @@ func (b *Broker) close() (err error) {
 		b.topics.Close()
 	}
 	err = errors.Join(err, b.membership.close())
+	if b.memberFile != nil && b.engine.Err() == nil {
+		_ = b.memberFile.update(context.Background()) // an older record only makes a rejoin replicate more
+	}
 	if b.engine != nil {
 		err = errors.Join(err, b.engine.Close())
 	}

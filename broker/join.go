@@ -22,17 +22,11 @@ import (
 	"github.com/streambus/streambus/broker/internal/topics"
 )
 
-// joinCluster opens a cluster member's metadata, bootstraps or joins the cluster, and returns once the broker is
-// registered.
-func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *config.Live) (*meta.Store, error) {
-	store, err := meta.OpenMember(ctx, b.metadataLog, func(err error) {
-		b.o.Logger.Error("cannot apply cluster metadata written by a newer release; upgrade this broker", "err", err)
-	})
-	if err != nil {
-		return nil, err
-	}
+// joinCluster bootstraps or joins the cluster, and returns once the broker is registered. If the store replaces a damaged
+// one, rejoin has the addresses of the other brokers.
+func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *config.Live, store *meta.Store, rejoin []string) error {
 	if err := b.listeners.bind(); err != nil {
-		return nil, err
+		return err
 	}
 	o := &membership{config: b.o.Config, logger: b.o.Logger, listener: l}
 	b.membership = o
@@ -52,6 +46,10 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	membership.Capacity = b.capacity
 	membership.Exhausted = func() bool { return len(b.engine.Shortages()) > 0 }
 	membership.OnIsolated = func() { b.server.Disconnect() } // only after Ready; fails the requests that wait for the ISR
+	membership.LimitTime, membership.Rejoin = b.engine.LimitTime, len(rejoin) > 0
+	if len(membership.Servers) <= 1 { // they may name no other broker
+		membership.Servers = slices.Concat(membership.Servers, rejoin)
+	}
 	o.cluster = cluster.New(membership)
 	if peers != nil {
 		peers.OnUnknown = func() {
@@ -72,10 +70,10 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	b.health.waits.Store(&waits)
 	b.health.cluster.Store(o.cluster)
 	if err := o.cluster.Open(ctx); err != nil {
-		return nil, err
+		return err
 	}
 	store.SetProducerIDSource(o.cluster.Peers.ProducerIDs)
-	return store, nil
+	return nil
 }
 
 // dialer returns the dialer for inter-broker connections. x is the certificate of the inter-broker listener l, or nil.

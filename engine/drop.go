@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"maps"
 	"path"
+	"time"
 
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/core"
@@ -25,17 +26,32 @@ type drop struct {
 	at    commit.LSN // replay must start at or below it until the directory is gone
 	idle  bool       // all work in the directory has ended
 	moved bool       // the directory is renamed; owned by drops.move
+	keep  string     // where the directory goes instead of being removed, or ""
 }
 
 // Drop durably deletes a log and its data. Existing Spans stay readable until released, and queued batches are still
 // reported to the Observer. Errors: those of OpenLog, ErrNoLog.
-func (e *Engine) Drop(name string) error {
+func (e *Engine) Drop(name string) error { return e.drop(name, "") }
+
+// SetAside is Drop, but moves the log's files to a directory that the engine ignores, and returns its path. A crash
+// before it returns may delete them. Errors: those of Drop.
+func (e *Engine) SetAside(name string) (kept string, err error) {
+	dir := path.Join(e.o.Dir, logdir.SetAsideDir)
+	if err := e.o.FS.MkdirAll(dir); err != nil {
+		return "", e.vol.Classify(err)
+	}
+	kept = path.Join(dir, fmt.Sprintf("%s.%d", name, time.Now().UnixNano()))
+	defer e.housekeeper.recountCorruption()
+	return kept, e.drop(name, kept)
+}
+
+func (e *Engine) drop(name, keep string) error {
 	e.names.lock(name)
 	defer e.names.unlock(name)
 	if err := e.Err(); err != nil {
 		return err
 	}
-	s, l, err := e.catalog.beginDrop(name, e.committer)
+	s, l, err := e.catalog.beginDrop(name, keep, e.committer)
 	if err != nil {
 		return err
 	}
@@ -70,7 +86,7 @@ func (e *Engine) Drop(name string) error {
 type dropped chan struct{}
 
 // beginDrop stops appends to a log that is about to be dropped. l is nil if the log is not open.
-func (c *catalog) beginDrop(name string, committer *commit.Committer) (s commit.LogState, l *Log, err error) {
+func (c *catalog) beginDrop(name, keep string, committer *commit.Committer) (s commit.LogState, l *Log, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -84,7 +100,7 @@ func (c *catalog) beginDrop(name string, committer *commit.Committer) (s commit.
 		l.stop()
 	}
 	// at or above the LSN of every checkpoint captured before this drop
-	c.drops[s.ID] = &drop{name: name, at: committer.Durable()}
+	c.drops[s.ID] = &drop{name: name, keep: keep, at: committer.Durable()}
 	return s, l, nil
 }
 
@@ -132,9 +148,14 @@ func (x *drops) move() error {
 		return nil
 	}
 	var gone []logdir.Dir
+	var dirs []string // that have gained an entry
 	for id, d := range idle {
 		away := logdir.Deleted(e.o.FS, e.o.Dir, id)
-		gone = append(gone, away)
+		if d.keep == "" {
+			gone = append(gone, away)
+		} else {
+			away.Path, dirs = d.keep, append(dirs, path.Dir(d.keep))
+		}
 		if d.moved {
 			continue
 		}
@@ -144,8 +165,10 @@ func (x *drops) move() error {
 		}
 		d.moved = true
 	}
-	if err := e.o.FS.SyncDir(e.o.Dir); err != nil {
-		return fmt.Errorf("drop logs: %w", err)
+	for _, dir := range append(dirs, e.o.Dir) {
+		if err := e.o.FS.SyncDir(dir); err != nil {
+			return fmt.Errorf("drop logs: %w", err)
+		}
 	}
 	e.catalog.mu.Lock()
 	for id := range idle {

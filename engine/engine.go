@@ -213,6 +213,10 @@ func (e *Engine) Shortages() []Shortage { return e.vol.Shortages() }
 // recent by either is kept.
 func (e *Engine) SteadyTime() time.Time { return e.vol.SteadyTime() }
 
+// LimitTime says that it is no later than limit now, whatever the wall clock says. The limit advances with the monotonic
+// clock, and bounds SteadyTime and the age of producers. The zero time lifts it.
+func (e *Engine) LimitTime(limit time.Time) { e.vol.LimitTime(limit) }
+
 // notifyFailure notifies the observers when the disk fails. It runs in its own goroutine, because an Append may find
 // the failure while its caller holds a lock that the observer takes.
 func (e *Engine) notifyFailure() {

@@ -23,6 +23,16 @@ func (r Replica) Suspect() bool {
 // ClearSuspect records that the log has all committed records, as a member of the ISR does.
 func (r Replica) ClearSuspect() { r.l.e.watermarks.suspects.clear(r.l.id) }
 
+// SuspectAll makes all logs suspect, because the data directory is known to be an old copy.
+func (e *Engine) SuspectAll() {
+	e.catalog.mu.Lock()
+	all := slices.Collect(maps.Keys(e.catalog.known))
+	e.catalog.mu.Unlock()
+	for _, id := range all {
+		e.watermarks.suspects.add(id)
+	}
+}
+
 // suspects is the set of suspect logs. The high watermark checkpoint stores it.
 type suspects struct {
 	mu   lock.Mutex

@@ -151,7 +151,7 @@ func (r dirs) dataDir(dir string, entries []disk.Entry) error {
 			subdirs = append(subdirs, e.Name)
 			continue
 		}
-		if e.Name == socketName {
+		if e.Name == socketName || e.Name == memberName {
 			continue
 		}
 		if err := r.file(name); errors.Is(err, ErrUnknown) {
@@ -168,7 +168,7 @@ func (r dirs) dataDir(dir string, entries []disk.Entry) error {
 		switch {
 		case d == commitName:
 			err = r.commitDir(name, r.replayOf(dir))
-		case d == "lost+found", d == bucketName:
+		case d == "lost+found", d == bucketName, d == setAsideName:
 		default:
 			err = r.logDir(name, nil)
 		}

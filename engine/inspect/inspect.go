@@ -17,6 +17,8 @@ const (
 	lockName       = ".lock"
 	scrubName      = ".scrub"
 	socketName     = "broker.sock" // created by a running broker
+	memberName     = "member"      // a cluster member's identity
+	setAsideName   = "set-aside"   // logs that the broker has replaced
 	bucketName     = "remote"      // tiered storage without a URL
 	checkpointName = "checkpoint"
 	watermarkName  = "checkpoint.hwm"

@@ -72,7 +72,8 @@ func (v *verifier) parts() error {
 		switch {
 		case e.Dir && e.Name == commitName:
 			hasCommit = true
-		case e.Dir && (e.Name == "lost+found" || e.Name == bucketName), e.Name == lockName, e.Name == socketName, e.Name == checkpointName:
+		case e.Dir && (e.Name == "lost+found" || e.Name == bucketName || e.Name == setAsideName):
+		case e.Name == lockName, e.Name == socketName, e.Name == memberName, e.Name == checkpointName:
 		case e.Dir && (strings.HasSuffix(e.Name, newSuffix) || strings.HasSuffix(e.Name, deletedSuffix)):
 			err = v.note(at(name, 0, 0), "a partly created or partly removed log; the next start removes it")
 		case e.Dir:

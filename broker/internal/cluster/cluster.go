@@ -56,6 +56,9 @@ type Options struct {
 	OnIsolated func()                                                 // see lifecycle.Options
 	Await      func(ctx context.Context, index uint64) error          // returns when the local topics reflect a metadata entry
 	Now        func() time.Time                                       // the wall clock, which other brokers compare with theirs
+	// Rejoin says that the empty Store replaces a damaged one, so this broker never bootstraps.
+	Rejoin    bool
+	LimitTime func(time.Time) // see lifecycle.Options
 	// Logs describes the local replicas that can take part in an election.
 	Logs func(all []control.Term) map[control.Term]control.Log
 }
@@ -99,7 +102,7 @@ func New(o Options) *Cluster {
 		Peers: c.Peers, Store: o.Store, Rules: o.Rules, Partitions: o.Partitions, Rack: o.Rack, Endpoints: o.Endpoints,
 		Cordoned: o.Cordoned,
 		Listener: o.Listener, Servers: o.Servers, Election: o.Election, Session: o.Session, Flushing: o.Flushing,
-		Exhausted: o.Exhausted, Capacity: o.Capacity, OnIsolated: o.OnIsolated, Logger: o.Logger,
+		Exhausted: o.Exhausted, Capacity: o.Capacity, OnIsolated: o.OnIsolated, LimitTime: o.LimitTime, Logger: o.Logger,
 	})
 	c.Controller = controller.New(controller.Options{
 		Peers: c.Peers, Detector: c.Detector, Store: o.Store, Rules: o.Rules, Partitions: o.Partitions, Session: o.Session,
@@ -133,6 +136,7 @@ func (c *Cluster) Open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	c.Lifecycle.CheckClock(ctx)
 	return c.Lifecycle.AwaitClaims(ctx)
 }
 
@@ -146,7 +150,7 @@ func (c *Cluster) openQuorum(ctx context.Context) (*quorum.Quorum, error) {
 			"adopting its metadata and discarding the local history")
 	}
 	disk := c.o.Store.Member()
-	if len(disk.QuorumState()) == 0 {
+	if len(disk.QuorumState()) == 0 && !c.o.Rejoin {
 		bootstrap, err := c.Lifecycle.ShouldBootstrap(ctx)
 		if err == nil && bootstrap {
 			err = disk.Bootstrap(ctx, c.o.Node, quorum.Found(c.Peers.Member))

@@ -55,7 +55,7 @@ func (r Rules) Register(i *meta.Image, b meta.Broker, alive bool) ([]meta.Change
 	if c.compares && b.Features[meta.LogElections].Max == 0 {
 		c.endSurveys(b.ID)
 	}
-	lost := old != nil && old.Directory != b.Directory
+	lost := old != nil && old.Directory != b.Directory && !meta.SameDisk(old.Directory, b.Directory)
 	c.each(b.ID, func(t *meta.Topic, p int32, at meta.Replicas) {
 		if lost { // a new disk has no records
 			at.ISR, at.Eligible = without(at.ISR, b.ID), without(at.Eligible, b.ID)

@@ -33,6 +33,12 @@ func (s *Store) Member() *Member { return s.member }
 // and advances with the entries that Machine applies. No change is possible before SetQuorum. fail is called for an
 // entry that cannot be applied, which only a newer release writes. Errors: the journal's.
 func OpenMember(ctx context.Context, j Journal, fail func(error)) (*Store, error) {
+	return OpenSuccessor(ctx, j, UUID{}, fail)
+}
+
+// OpenSuccessor is OpenMember for a journal that may replace the damaged one of the directory ID predecessor. If the
+// journal is empty, the new ID is on the SameDisk.
+func OpenSuccessor(ctx context.Context, j Journal, predecessor UUID, fail func(error)) (*Store, error) {
 	s := newStore(j)
 	p := newReplay()
 	if err := j.Replay(p.batch); err != nil {
@@ -44,12 +50,27 @@ func OpenMember(ctx context.Context, j Journal, fail func(error)) (*Store, error
 	m.token, m.local, m.quorumState, m.fail = make(chan struct{}, 1), p.local, p.quorumState, fail
 	m.unlock()
 	if p.local.directory == (UUID{}) {
-		if err := m.writeLocal(ctx, record{kind: directory, id: NewUUID()}); err != nil {
+		id := NewUUID()
+		if predecessor != (UUID{}) {
+			copy(id[diskIDAt:], predecessor[diskIDAt:])
+		}
+		if err := m.writeLocal(ctx, record{kind: directory, id: id}); err != nil {
 			return nil, err
 		}
 	}
 	s.token <- struct{}{}
 	return s, nil
+}
+
+// diskIDAt divides a directory ID. The first half identifies the metadata log, and makes its Raft member ID. The second
+// identifies the partitions' logs.
+const diskIDAt = 8
+
+// SameDisk reports whether two directory IDs stand for the same partitions' logs, although the metadata log may have been
+// replaced. A controller of an older release takes any new ID for an empty disk, which is safe.
+func SameDisk(a, b UUID) bool {
+	disk := [len(a) - diskIDAt]byte(a[diskIDAt:])
+	return a == b || disk == [len(disk)]byte(b[diskIDAt:]) && disk != [len(disk)]byte{}
 }
 
 // Directory returns the unique ID of this data directory.

@@ -30,7 +30,7 @@ var (
 	// ErrForgotten means that this member has lost entries that it had acknowledged (Q1), and possibly votes. It must
 	// leave the quorum.
 	ErrForgotten = errors.New("this broker's metadata log lacks entries that it had acknowledged: its data directory was restored from a backup, or its disk lost flushed writes. " +
-		"The quorum relies on those entries; restart the broker with an empty data directory, and it replicates everything again")
+		"The quorum relies on those entries; restart the broker, and it rejoins as a new member")
 )
 
 // Machine is the replicated state machine together with the member's stable storage. One goroutine calls its methods.

@@ -17,6 +17,7 @@ const (
 	CheckpointFile = "checkpoint"
 	WatermarkFile  = CheckpointFile + ".hwm"
 	CommitDir      = "commit"
+	SetAsideDir    = "set-aside" // logs that were replaced, which only an operator deletes
 	ScrubFile      = ".scrub"
 	newSuffix      = ".new"     // a log that is being created
 	deletedSuffix  = ".deleted" // a log that is being removed
@@ -28,7 +29,7 @@ var validName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,255}$`)
 func CheckName(name string) error {
 	switch {
 	case !validName.MatchString(name), name == ".", name == "..", name == LockFile, name == CommitDir, name == ScrubFile,
-		name == ScrubFile+disk.TmpSuffix,
+		name == ScrubFile+disk.TmpSuffix, name == SetAsideDir,
 		strings.HasPrefix(name, CheckpointFile), strings.HasSuffix(name, newSuffix), strings.HasSuffix(name, deletedSuffix):
 		return fmt.Errorf("invalid log name %q: use 1 to 255 letters, digits, '.', '_' or '-', and no name that the engine reserves", name)
 	}

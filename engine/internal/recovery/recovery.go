@@ -120,7 +120,7 @@ func (r *recovery) findLogs() (*claims, error) {
 	for _, e := range entries {
 		f := r.logDir(e.Name)
 		switch {
-		case !e.Dir || e.Name == logdir.CommitDir || e.Name == "lost+found":
+		case !e.Dir || e.Name == logdir.CommitDir || e.Name == logdir.SetAsideDir || e.Name == "lost+found":
 		case logdir.IsDeleted(e.Name): // there may be many, so they are removed in the background
 			r.Deleted = append(r.Deleted, f)
 		case logdir.IsNew(e.Name): // its ID may be reused

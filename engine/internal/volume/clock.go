@@ -8,10 +8,13 @@ import (
 
 // times holds a Volume's clocks.
 type times struct {
-	now     func() time.Time
-	begun   time.Time // monotonic start time
+	now   func() time.Time
+	begun time.Time // monotonic start time
+	clock steadyClock
+
+	// Guarded by clock.mu.
 	started time.Time // wall-clock start time
-	clock   steadyClock
+	limit   time.Time // the latest possible start time, by other clocks; zero if unknown
 }
 
 // SteadyTime returns the time used for retention. It follows the wall clock until that jumps by more than an hour.
@@ -20,14 +23,38 @@ type times struct {
 func (t *times) SteadyTime() time.Time {
 	t.clock.mu.Lock()
 	defer t.clock.mu.Unlock()
-	return t.clock.trust(t.now(), t.Elapsed())
+	elapsed := t.Elapsed()
+	now := t.clock.trust(t.now(), elapsed)
+	if limit := t.limit.Add(elapsed); !t.limit.IsZero() && limit.Before(now) {
+		return limit
+	}
+	return now
+}
+
+// LimitTime keeps SteadyTime and WallTime from passing a time that advances with the monotonic clock. The zero time says
+// that the wall clock is right again.
+func (t *times) LimitTime(limit time.Time) {
+	t.clock.mu.Lock()
+	defer t.clock.mu.Unlock()
+	switch elapsed := t.Elapsed(); {
+	case !limit.IsZero():
+		if t.limit = limit.Round(0).Add(-elapsed); t.limit.Before(t.started) {
+			t.started = t.limit
+		}
+	case !t.limit.IsZero():
+		t.limit, t.started = time.Time{}, t.clock.trust(t.now(), elapsed).Add(-elapsed)
+	}
 }
 
 // Elapsed is the time since New by the monotonic clock, never 0.
 func (t *times) Elapsed() time.Duration { return max(time.Since(t.begun), 1) }
 
 // WallTime converts a result of Elapsed to a time, ignoring any jump of the wall clock since New.
-func (t *times) WallTime(elapsed time.Duration) time.Time { return t.started.Add(elapsed) }
+func (t *times) WallTime(elapsed time.Duration) time.Time {
+	t.clock.mu.Lock()
+	defer t.clock.mu.Unlock()
+	return t.started.Add(elapsed)
+}
 
 // steadyClock keeps a jump of the wall clock from deleting all data. It accepts a jump only after it has persisted for
 // a day. It cannot detect a jump between two runs of the program.

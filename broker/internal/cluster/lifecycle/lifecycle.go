@@ -3,6 +3,7 @@
 //
 //	bootstrap.go      whether to bootstrap a new cluster or join one, and which quorum generation
 //	other_cluster.go  keeping a second cluster away from the address of a member
+//	rejoin.go         waiting for a controller before a damaged metadata log is replaced
 //	registration.go   registering, unfencing, and noticing a replacement with the same ID
 //	isr.go            ISR changes of the partitions that this broker leads
 //	objections.go     telling the controller that a leader lacks committed records
@@ -11,7 +12,7 @@
 //	disk.go           stepping down while the disk is stalled or full
 //	monitor.go        the links to the other brokers: what this broker waits for, and cut links
 //	isolation.go      Isolation: other brokers may have taken over while this one is cut off
-//	clocks.go         clock skew and split-brain warnings
+//	clocks.go         expiry by the majority's clock; clock skew and split-brain warnings
 //
 // # Startup
 //
@@ -50,7 +51,10 @@ type Options struct {
 	Flushing   func() time.Duration // age of the oldest outstanding disk write; nil: unknown
 	Exhausted  func() bool          // reports that this broker is out of disk space or file descriptors
 	OnIsolated func()               // called when an Isolation begins; may be nil
-	Logger     *slog.Logger
+	// LimitTime keeps expiry from going by a later time than this one, which advances from now on. The zero time lifts the
+	// limit. It may be nil.
+	LimitTime func(time.Time)
+	Logger    *slog.Logger
 }
 
 // Partitions are the local replicas; topics.Catalog implements it.
@@ -72,6 +76,9 @@ type Lifecycle struct {
 	isr   isrQueue
 
 	objections chan control.Objection
+
+	clock      sync.Mutex // guards clockAhead, and orders the calls of LimitTime
+	clockAhead bool
 
 	started time.Time // since when it has been taking calls
 	callers callers

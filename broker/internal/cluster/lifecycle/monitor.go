@@ -61,6 +61,7 @@ func (l *Lifecycle) monitorLinks(ctx context.Context) {
 			return
 		}
 		l.updateIsolation(links)
+		l.compareClocks(links)
 		if !controlled { // these failures are no evidence of a single cut link
 			clear(outages)
 		}

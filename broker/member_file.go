@@ -1,0 +1,104 @@
+package broker
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/immutable"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/engine/disk"
+)
+
+const (
+	// memberFileName holds a memberRecord as a line of JSON, and then that line's CRC-32 in hexadecimal.
+	memberFileName = "member"
+	// memberFileInterval is how far the file may lag behind the metadata log while the broker runs.
+	memberFileInterval = time.Second
+	maxMemberFileBytes = 1 << 28
+)
+
+// memberRecord is a second copy of what only this broker's metadata log knows. The quorum has all the rest.
+type memberRecord struct {
+	Cluster   meta.UUID            `json:"cluster"`
+	Directory meta.UUID            `json:"directory"`
+	Peers     []string             `json:"peers"`  // inter-broker addresses of the other brokers
+	Topics    map[meta.UUID]string `json:"topics"` // meta.Member.Hosted
+}
+
+// newMemberRecord describes a member whose metadata is readable.
+func newMemberRecord(store *meta.Store, hosted immutable.Map[meta.UUID, string]) *memberRecord {
+	r := &memberRecord{Cluster: store.Image().ClusterID, Directory: store.Member().Directory(), Peers: peerAddresses(store),
+		Topics: map[meta.UUID]string{}}
+	for id := range hosted.Keys() {
+		r.Topics[id] = hosted.Get(id)
+	}
+	return r
+}
+
+func peerAddresses(store *meta.Store) (addresses []string) {
+	brokers := store.Image().Registered
+	for _, id := range slices.Sorted(maps.Keys(brokers)) {
+		if b := brokers[id]; b.Directory != store.Member().Directory() {
+			addresses = append(addresses, peer.TargetOf(b).Address)
+		}
+	}
+	return addresses
+}
+
+func checksumLine(line []byte) []byte { return fmt.Appendf(nil, "%08x\n", crc32.ChecksumIEEE(line)) }
+
+// readMemberFile returns the record of a data directory, or nil if it is missing or corrupt.
+func readMemberFile(fs disk.FS, dir string) *memberRecord {
+	content, err := disk.ReadFile(fs, path.Join(dir, memberFileName), maxMemberFileBytes)
+	line, sum, _ := bytes.Cut(content, []byte("\n"))
+	var r memberRecord
+	if err != nil || !bytes.Equal(sum, checksumLine(line)) || json.Unmarshal(line, &r) != nil {
+		return nil
+	}
+	return &r
+}
+
+// memberFile keeps the file up to date. One goroutine at a time may use it.
+type memberFile struct {
+	fs    disk.FS
+	dir   string
+	store *meta.Store
+
+	written *memberRecord                    // nil until this process has written the file
+	hosted  immutable.Map[meta.UUID, string] // as in written
+}
+
+// update writes the file if its record has changed.
+func (f *memberFile) update(ctx context.Context) error {
+	hosted, err := f.store.Member().Hosted(ctx)
+	if err != nil {
+		return err
+	}
+	current := f.written != nil && slices.Equal(f.written.Peers, peerAddresses(f.store))
+	for range immutable.Changed(f.hosted, hosted) {
+		current = false
+		break
+	}
+	if current {
+		return nil
+	}
+	r := newMemberRecord(f.store, hosted)
+	line, err := json.Marshal(r)
+	if err == nil {
+		err = errors.Join(disk.ReplaceFile(f.fs, path.Join(f.dir, memberFileName), line, []byte("\n"), checksumLine(line)),
+			f.fs.SyncDir(f.dir))
+	}
+	if err == nil {
+		f.written, f.hosted = r, hosted
+	}
+	return err
+}

@@ -1,0 +1,145 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/streambus/streambus/broker/internal/certs"
+	"github.com/streambus/streambus/broker/internal/cluster/lifecycle"
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/quorum"
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/disk"
+)
+
+// A member whose metadata log is corrupt, or older than the quorum knows it, has forgotten its Raft votes. It rejoins
+// as a new Raft member on the same disk, and so keeps its partitions.
+
+// errRejoining means that an earlier start replaced the metadata log, and stopped before it had the quorum's.
+var errRejoining = errors.New("the metadata log is empty, but the data directory belongs to a cluster")
+
+// openMember opens a cluster member's metadata, replacing it if necessary, and joins the cluster.
+func (b *Broker) openMember(ctx context.Context, l config.Listener, live *config.Live) (*meta.Store, error) {
+	fs, dir := cmp.Or[disk.FS](b.o.FS, disk.OS{}), b.o.Config.DataDir()
+	var rejoin *memberRecord
+	store, err := b.openMemberStore(ctx, meta.UUID{})
+	switch record := readMemberFile(fs, dir); {
+	case errors.Is(err, engine.ErrCorrupt) && record == nil:
+		return nil, lostMemberMetadata(dir, err)
+	case errors.Is(err, engine.ErrCorrupt):
+		rejoin = record
+	case err != nil:
+		return nil, err
+	case record != nil && store.Image().ClusterID == (meta.UUID{}):
+		rejoin, err = record, errRejoining
+	default:
+		if err = b.joinCluster(ctx, l, live, store, nil); errors.Is(err, quorum.ErrForgotten) {
+			if rejoin, err = b.abandonJoin(ctx, store); err == nil {
+				err = errors.New("it lacks entries that this broker had acknowledged, as in an old copy of the data directory")
+			}
+		}
+	}
+	if rejoin != nil {
+		if store, err = b.replaceMetadata(ctx, l, rejoin, err); err == nil {
+			err = b.joinCluster(ctx, l, live, store, rejoin.Peers)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	b.memberFile = &memberFile{fs: fs, dir: dir, store: store}
+	return store, nil
+}
+
+// openMemberStore opens the metadata log. A new one gets a directory ID on the disk of predecessor, unless that is zero.
+func (b *Broker) openMemberStore(ctx context.Context, predecessor meta.UUID) (_ *meta.Store, err error) {
+	if b.metadataLog, err = partition.Open(b.engine, metadataLogName, 0, meta.LogOptions()); err != nil {
+		return nil, err
+	}
+	return meta.OpenSuccessor(ctx, b.metadataLog, predecessor, func(err error) {
+		b.o.Logger.Error("cannot apply cluster metadata written by a newer release; upgrade this broker", "err", err)
+	})
+}
+
+// abandonJoin undoes a joinCluster that has revealed a rollback of the disk, and describes the member.
+func (b *Broker) abandonJoin(ctx context.Context, store *meta.Store) (*memberRecord, error) {
+	b.engine.SuspectAll()
+	err := errors.Join(b.membership.close(), b.listeners.close())
+	b.membership = nil
+	hosted, lockErr := store.Member().Hosted(ctx)
+	if err = errors.Join(err, lockErr); err != nil {
+		return nil, err
+	}
+	return newMemberRecord(store, hosted), nil
+}
+
+// replaceMetadata sets the metadata log aside and starts an empty one, once the cluster has shown that it has a
+// controller without this broker. why is what is wrong with the log.
+func (b *Broker) replaceMetadata(ctx context.Context, l config.Listener, r *memberRecord, why error) (*meta.Store, error) {
+	if len(r.Peers) == 0 {
+		return nil, lostMetadata(b.o.Config.DataDir(), why)
+	}
+	b.o.Logger.Error("the metadata log is damaged; this broker replaces it when the other brokers have a controller, and keeps "+
+		"its partitions. If they cannot elect one, run `streambus log repair --new-quorum` on one of them", "err", why)
+	if err := b.awaitController(ctx, l, r); err != nil {
+		return nil, err
+	}
+	// A log's name does not identify its topic, so the logs of a topic that is newer than the record cannot be used.
+	known := map[string]bool{}
+	for name := range maps.Values(r.Topics) {
+		known[name] = true
+	}
+	stale := slices.DeleteFunc(b.engine.Names(), func(name string) bool {
+		return name == metadataLogName || known[name[:max(strings.LastIndexByte(name, '-'), 0)]]
+	})
+	if b.metadataLog != nil {
+		b.metadataLog.Close()
+	}
+	for _, name := range append(stale, metadataLogName) {
+		kept, err := b.engine.SetAside(name)
+		if err != nil {
+			return nil, fmt.Errorf("replace the damaged metadata log: %w", err)
+		}
+		b.o.Logger.Warn("set a log aside, to replicate it again; delete its files when you no longer need them", "log", name, "dir", kept)
+	}
+	store, err := b.openMemberStore(ctx, r.Directory)
+	if err != nil {
+		return nil, err
+	}
+	return store, store.Member().AddHosted(ctx, r.Topics)
+}
+
+// awaitController waits until another broker of a member's cluster is the controller.
+func (b *Broker) awaitController(ctx context.Context, l config.Listener, r *memberRecord) error {
+	addresses := slices.Concat(r.Peers, b.o.Config.Servers())
+	waits := func() string {
+		return "this broker's metadata log is damaged, and it needs a controller among " + strings.Join(r.Peers, ", ") + " to replace it"
+	}
+	b.health.waits.Store(&waits)
+	var admitted *certs.Peers // nil without TLS
+	x := b.listeners.certificate(l.Name)
+	if x != nil {
+		admitted = newPeers(b.o.Config, l, x, func() (hosts []string) {
+			for _, a := range addresses {
+				host, _, _ := net.SplitHostPort(a)
+				hosts = append(hosts, host)
+			}
+			return hosts
+		})
+	}
+	return lifecycle.AwaitController(ctx, dialer(b.o, l, x, admitted), r.Cluster, addresses)
+}
+
+// lostMemberMetadata returns the error for a corrupt metadata log that the broker cannot replace by itself.
+func lostMemberMetadata(dir string, err error) error {
+	return fmt.Errorf("%w. If other brokers have the cluster's metadata, restart this one with an empty data directory: without "+
+		"the file %q, it cannot tell which topics its logs belong to", lostMetadata(dir, err), memberFileName)
+}
