@@ -1,7 +1,7 @@
 """Tests of the plans that the scripts produce for --duration and other parameters."""
 
 def test_duration_is_the_length_of_the_run():
-    for script in ["throughput", "latency", "soak", "spike", "failover", "consumer_group", "queue", "exactly_once", "partition", "rolling_restart", "cross_region", "sizing", "compare"]:
+    for script in ["throughput", "latency", "soak", "spike", "failover", "consumer_group", "queue", "exactly_once", "partition", "rolling_restart", "disk_faults", "cross_region", "sizing", "compare"]:
         for length in ["1m", "10m", "2h"]:
             assert.eq(plan(script + ".star", duration = length).duration, dur(length))
 
@@ -16,7 +16,7 @@ def test_a_spike_that_does_not_fit_is_refused():
     assert.eq(plan("spike.star", duration = "36s").duration, dur("36s"))
 
 def test_faults_begin_within_the_run():
-    for script in ["failover", "consumer_group", "partition", "cross_region"]:
+    for script in ["failover", "consumer_group", "partition", "disk_faults", "cross_region"]:
         for length in ["20s", "5m"]:
             p = plan(script + ".star", duration = length)
             assert.true(len(p.fault_times) > 1, msg = script + " has too few faults")

@@ -82,7 +82,7 @@ func capabilities(brokers []string, o cluster.Options) plan.Capabilities {
 		a.Name = fmt.Sprintf("%d StreamBus brokers", o.Nodes)
 	}
 	if o.Kind == cluster.StreamBus {
-		a.Faults = append(a.Faults, "slow_disk", "disk_full", "clock_skew")
+		a.Faults = append(a.Faults, "slow_disk", "disk_full", "clock_skew", "corrupt_disk", "rollback_disk")
 	}
 	if o.Kind == cluster.Kafka {
 		a.Name, a.Hint = fmt.Sprintf("%d brokers of Apache Kafka", o.Nodes), fmt.Sprintf("loadscript run --cluster kafka:%d …", o.Nodes+1)

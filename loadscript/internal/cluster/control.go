@@ -63,8 +63,10 @@ func (c *Cluster) Launch(ctx context.Context, addr string) error {
 const relaunchDelay = 500 * time.Millisecond
 
 func (c *Cluster) launch(ctx context.Context, n *node) error {
+	n.dataMu.Lock()
 	n.reopenLinks()
-	if err := c.spawn(n); err != nil {
+	err := c.spawn(n)
+	if n.dataMu.Unlock(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.opts.Ready)

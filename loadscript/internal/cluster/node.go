@@ -23,6 +23,9 @@ type node struct {
 	name    string // for messages: "streambus", "Kafka node 2"
 	command func() *exec.Cmd
 
+	data   string     // its data directory; StreamBus only
+	dataMu sync.Mutex // held while that is damaged, and while the process is restarted; acquired before faultMu
+
 	mu     sync.Mutex
 	proc   *process // guarded by mu
 	reopen func()   // guarded by mu: reopens the links to the node; nil if they are open

@@ -59,10 +59,10 @@ func streamBusNodes(_ context.Context, o *Options, root string, free []int) (lis
 		id := i + 1
 		n := &node{
 			id: int32(id), addr: fmt.Sprintf("127.0.0.1:%d", p.client), http: fmt.Sprintf("127.0.0.1:%d", p.web),
-			log: logFile(o.Log, id), name: binary,
+			log: logFile(o.Log, id), name: binary, data: filepath.Join(root, fmt.Sprint("data", id)),
 			faults: map[*injection]bool{},
 		}
-		args := []string{"broker", "--data-dir", filepath.Join(root, fmt.Sprint("data", id))}
+		args := []string{"broker", "--data-dir", n.data}
 		for _, s := range slices.Concat([]string{"http.listeners=http://" + n.http,
 			"group.initial.rebalance.delay.ms=100", "commit.log.file.bytes=67108864"},
 			streamBusConfig(id, ports, links != nil), o.Config) {

@@ -28,6 +28,8 @@ type activeFault struct {
 	before   proxy.Traffic // traffic on the affected links when the fault began
 	members  bool          // group membership was changed
 	evidence string        // how the effect was confirmed
+
+	snapshots map[string]func(context.Context) error // rolls back the disk of the broker at each address
 }
 
 // heal restores a disk or clock and returns how many operations the fault affected.
@@ -45,6 +47,10 @@ func (s *activeFault) begin(ctx context.Context) error {
 		return s.links(ctx)
 	case "slow_disk", "disk_full", "clock_skew":
 		return s.applyFailpoints(ctx)
+	case "corrupt_disk":
+		return s.corruptDisks(ctx)
+	case "rollback_disk":
+		return s.snapshotDisks(ctx)
 	case "rebalance":
 		if s.engine.Members == nil {
 			return errors.New("this run does not control the group's members")
@@ -71,6 +77,9 @@ func (s *activeFault) end(ctx context.Context) (detail string, err error) {
 	}
 	if len(s.heals) > 0 {
 		return s.healFailpoints(ctx)
+	}
+	if len(s.snapshots) > 0 {
+		return s.rollBackDisks(ctx)
 	}
 	if len(s.affected) == 0 {
 		return s.evidence, err
@@ -109,7 +118,8 @@ func (s *activeFault) processes(ctx context.Context) error {
 		return errors.New("this run does not control the broker processes")
 	}
 	do := map[string]func(string) error{
-		"kill": c.Kill, "restart": c.Shutdown, "pause": func(addr string) error { return c.Pause(ctx, addr) },
+		"kill": c.Kill, "restart": c.Shutdown, "corrupt_disk": c.Shutdown,
+		"pause": func(addr string) error { return c.Pause(ctx, addr) },
 	}[s.fault.Kind]
 	var mu sync.Mutex
 	addrs := s.targets.addrs()

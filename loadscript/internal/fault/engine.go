@@ -28,6 +28,10 @@ type Control interface {
 	// counts its reads.
 	Disk(ctx context.Context, addr string, delay time.Duration, full bool) (heal func(context.Context) (affected int64, err error), err error)
 	Clock(ctx context.Context, addr string, skew time.Duration) (heal func(context.Context) (affected int64, err error), err error)
+	// Corrupt flips a bit in each partition of a stopped broker, and with metadata also in its metadata log.
+	Corrupt(addr string, metadata bool) (logs int, err error)
+	// Snapshot copies a running broker's disk. rollBack restores the copy, and restarts the broker if it was running.
+	Snapshot(ctx context.Context, addr string) (rollBack func(context.Context) error, err error)
 }
 
 // Engine injects faults. Clock, Inspect and Event are required.
@@ -138,7 +142,9 @@ func (e *Engine) inject(ctx context.Context, b Injection) (rolled int32) {
 }
 
 // stopsProcesses reports whether a fault terminates broker processes.
-func stopsProcesses(f *plan.Fault) bool { return f.Kind == "kill" || f.Kind == "restart" }
+func stopsProcesses(f *plan.Fault) bool {
+	return f.Kind == "kill" || f.Kind == "restart" || f.Kind == "corrupt_disk"
+}
 
 // claim prevents two injections from stopping the same broker, which the first to end would restart for both.
 func (e *Engine) claim(f *plan.Fault, v Targets) error {

@@ -82,6 +82,17 @@ func (h *recorder) Clock(ctx context.Context, addr string, skew time.Duration) (
 	return heal, err
 }
 
+func (h *recorder) Corrupt(addr string, metadata bool) (int, error) {
+	if h.fails["empty "+addr] != nil {
+		return 0, nil
+	}
+	return 3, h.do(fmt.Sprintf("corrupt (metadata %t)", metadata), addr)
+}
+
+func (h *recorder) Snapshot(_ context.Context, addr string) (func(context.Context) error, error) {
+	return func(context.Context) error { return h.do("roll back", addr) }, h.do("snapshot", addr)
+}
+
 func (h *recorder) members(_ context.Context, group string, join, leave int) error {
 	h.logf("%s: %d join, %d leave", group, join, leave)
 	return nil
@@ -178,6 +189,30 @@ func TestKillIsHealedInTime(t *testing.T) { // F2: the leader at that time
 }
 
 // Disk and clock faults are applied per broker, and healed when they or the run end.
+func TestDamage(t *testing.T) {
+	expectLog(t, play(t, 75*s, map[string]error{"empty 127.0.0.1:2": errors.New("")},
+		plan.Fault{Kind: "corrupt_disk", Targets: leader, At: 10 * s, Metadata: true},
+		plan.Fault{Kind: "rollback_disk", Targets: leader, At: 20 * s, Duration: 5 * s},
+		plan.Fault{Kind: "corrupt_disk", Targets: leader, At: 70 * s},
+	), `
+		10s  corrupt_disk leader(orders/0) of "broker 1 (127.0.0.1:1)"; 
+		10s  shutdown 127.0.0.1:1
+		10s  corrupt (metadata true) 127.0.0.1:1
+		10s  launch 127.0.0.1:1
+		10s  corrupt_disk leader(orders/0) is over: its partitions and its metadata log; a bit was flipped in 3 logs
+		20s  rollback_disk leader(orders/0) of "broker 1 (127.0.0.1:1)"; 
+		20s  snapshot 127.0.0.1:1
+		25s  roll back 127.0.0.1:1
+		25s  rollback_disk leader(orders/0) is over: it loses 5s of writes; its data directory was replaced by the snapshot
+		1m10s  corrupt_disk leader(orders/0) of "broker 2 (127.0.0.1:2)"; 
+		1m10s  shutdown 127.0.0.1:2
+		1m10s  launch 127.0.0.1:2
+		1m10s  corrupt_disk leader(orders/0) is over: its partitions; its process was confirmed dead
+		1m10s  corrupt_disk leader(orders/0) of "broker 2 (127.0.0.1:2)"; it could not be applied: 127.0.0.1:2 has no records yet; begin the fault later
+		1m10s  the end
+	`)
+}
+
 func TestDisksAndClocks(t *testing.T) {
 	brokers := []plan.Target{{Kind: "brokers"}}
 	expectLog(t, play(t, 75*s, nil,

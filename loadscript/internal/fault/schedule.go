@@ -64,6 +64,14 @@ func NeedsFailpoints(faults []plan.Fault) bool {
 	})
 }
 
+// DamagesData reports whether any fault changes what brokers have stored. What consumers received earlier then says
+// nothing about what the cluster still has.
+func DamagesData(faults []plan.Fault) bool {
+	return slices.ContainsFunc(faults, func(f plan.Fault) bool {
+		return f.Kind == "corrupt_disk" || f.Kind == "rollback_disk" || DamagesData(f.Choices)
+	})
+}
+
 // Name returns a short name of a fault in the script's terms: "kill leader(payments/0)".
 func Name(f *plan.Fault) string {
 	if f.Kind == "rebalance" {
@@ -120,6 +128,13 @@ func parameters(f *plan.Fault) string {
 		return "each write and flush takes " + plan.FormatDuration(f.Delay) + " longer"
 	case "disk_full":
 		return "no free space"
+	case "corrupt_disk":
+		if f.Metadata {
+			return "its partitions and its metadata log"
+		}
+		return "its partitions"
+	case "rollback_disk":
+		return "it loses " + plan.FormatDuration(f.Duration) + " of writes"
 	case "clock_skew":
 		if f.Skew < 0 {
 			return "its clock is " + plan.FormatDuration(-f.Skew) + " behind"

@@ -43,7 +43,7 @@ func checkSupported(found *problems, f *Fault, a Capabilities) {
 		if what, ok := faultNeeds[f.Kind]; ok {
 			msg, hint = msg+": it needs "+what, ""
 		}
-		if slices.Contains(brokerFaults, f.Kind) {
+		if slices.Contains(brokerFaults, f.Kind) || slices.Contains(dataFaults, f.Kind) {
 			hint = "loadscript run --cluster local:1 …"
 		}
 		found.add(f.Pos, "", msg, hint)

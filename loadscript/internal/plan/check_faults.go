@@ -12,13 +12,16 @@ var (
 	processFaults = []string{"kill", "pause", "restart"}
 	linkFaults    = []string{"partition", "latency", "packet_loss", "bandwidth"}
 	brokerFaults  = []string{"slow_disk", "disk_full", "clock_skew"} // injected through broker failpoints
+	dataFaults    = []string{"corrupt_disk", "rollback_disk"}        // applied to the data directory
 )
 
 // faultNeeds explains the requirements of faults that most clusters do not support.
 var faultNeeds = map[string]string{
-	"slow_disk":  "a StreamBus broker that the run starts itself, because failpoints inject the delay; other brokers need a delaying block device under the data directory, which requires root",
-	"disk_full":  "a StreamBus broker that the run starts itself, because failpoints inject the disk-full error; other brokers need a small dedicated file system for the data directory, which requires root",
-	"clock_skew": "a StreamBus broker that the run starts itself, because failpoints shift its clock; changing the system clock requires root and affects every process",
+	"slow_disk":     "a StreamBus broker that the run starts itself, because failpoints inject the delay; other brokers need a delaying block device under the data directory, which requires root",
+	"disk_full":     "a StreamBus broker that the run starts itself, because failpoints inject the disk-full error; other brokers need a small dedicated file system for the data directory, which requires root",
+	"clock_skew":    "a StreamBus broker that the run starts itself, because failpoints shift its clock; changing the system clock requires root and affects every process",
+	"corrupt_disk":  "a StreamBus broker that the run starts itself, because it stops the broker and changes its files",
+	"rollback_disk": "a StreamBus broker that the run starts itself, because it replaces the broker's data directory",
 }
 
 // maxDiskDelay is the largest delay per write that StreamBus failpoints accept.
@@ -140,7 +143,8 @@ func (c *faultChecker) overlaps(before []Fault, f *Fault, length time.Duration) 
 }
 
 func sameTarget(a, b *Fault) bool {
-	process := slices.Contains(processFaults, a.Kind) && slices.Contains(processFaults, b.Kind)
+	stops := func(f *Fault) bool { return slices.Contains(processFaults, f.Kind) || f.Kind == "corrupt_disk" }
+	process := stops(a) && stops(b)
 	if !process && a.Kind != b.Kind {
 		return false
 	}
@@ -187,12 +191,12 @@ func (c *faultChecker) fault(f *Fault) {
 	case f.Kind == "rebalance":
 		c.rebalance(f)
 		return
-	case slices.Contains(processFaults, f.Kind), slices.Contains(linkFaults, f.Kind), slices.Contains(brokerFaults, f.Kind):
+	case slices.Contains(slices.Concat(processFaults, linkFaults, brokerFaults, dataFaults), f.Kind):
 	default:
 		c.add(f.Pos, "", fmt.Sprintf("unknown fault %q", f.Kind), "fault.kill(target.random(), at = \"30s\")")
 		return
 	}
-	if f.Kind != "kill" && f.Kind != "restart" && f.Duration == 0 {
+	if f.Kind != "kill" && f.Kind != "restart" && f.Kind != "corrupt_disk" && f.Duration == 0 {
 		c.add(f.Pos, "duration", fmt.Sprintf("fault.%s must last longer than 0s", f.Kind), `duration = "30s"`)
 	}
 	c.faultParams(f)

@@ -53,6 +53,10 @@ func (f *Fault) describe() string {
 		words = append(words, FormatPercent(f.Loss))
 	case "bandwidth":
 		words = append(words, FormatSize(f.Bandwidth)+"/s")
+	case "corrupt_disk":
+		if f.Metadata {
+			words = append(words, "with metadata")
+		}
 	case "clock_skew":
 		words = append(words, FormatDuration(f.Skew))
 	case "partition":
@@ -253,7 +257,7 @@ func (p *Plan) needs() []string {
 	var fault func(f *Fault)
 	fault = func(f *Fault) {
 		switch {
-		case slices.Contains(processFaults, f.Kind):
+		case slices.Contains(processFaults, f.Kind), slices.Contains(dataFaults, f.Kind):
 			add(&process, f.Kind)
 		case slices.Contains(linkFaults, f.Kind):
 			add(&link, f.Kind)

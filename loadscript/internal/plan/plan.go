@@ -335,7 +335,7 @@ type Local struct {
 // Fault is one injected fault, or a recurring one if Every is set. At counts from the start of the stages.
 type Fault struct {
 	// "kill", "pause", "restart", "partition", "latency", "packet_loss", "bandwidth", "slow_disk", "disk_full",
-	// "clock_skew", "rebalance", "random"
+	// "clock_skew", "corrupt_disk", "rollback_disk", "rebalance", "random"
 	Kind    string   `json:"kind"`
 	Pos     Pos      `json:"pos"`
 	Targets []Target `json:"targets,omitempty"` // partition: the side that is isolated from everything else
@@ -343,7 +343,7 @@ type Fault struct {
 	To    []Target      `json:"to,omitempty"`
 	At    time.Duration `json:"at_ns"`              // "peak+5s" is already resolved
 	Every time.Duration `json:"every_ns,omitempty"` // repeat from At (default: Every) until the last stage ends
-	// of pause, partition, latency, packet_loss, bandwidth, slow_disk, disk_full, clock_skew
+	// of pause, partition, latency, packet_loss, bandwidth, slow_disk, disk_full, clock_skew, rollback_disk
 	Duration     time.Duration `json:"duration_ns,omitempty"`
 	RestartAfter time.Duration `json:"restart_after_ns,omitempty"` // kill: 0 = when the stages have ended
 	// partition: both directions; else only what the target sends is lost
@@ -355,6 +355,7 @@ type Fault struct {
 	Loss        float64       `json:"loss,omitempty"`
 	Bandwidth   float64       `json:"bandwidth,omitempty"`       // bandwidth: bytes per second and direction
 	Skew        time.Duration `json:"skew_ns,omitempty"`         // clock_skew
+	Metadata    bool          `json:"metadata,omitempty"`        // corrupt_disk: also the metadata log
 	Group       string        `json:"group,omitempty"`           // rebalance
 	Join        int           `json:"join,omitempty"`            // rebalance: members to add
 	Leave       int           `json:"leave,omitempty"`           // rebalance: members to remove

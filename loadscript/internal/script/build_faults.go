@@ -121,6 +121,8 @@ func buildFault(c *call) (any, error) {
 			f.To = arg[[]plan.Target](c, p.Name)
 		case "symmetric":
 			f.Symmetric = arg[bool](c, p.Name)
+		case "metadata":
+			f.Metadata = arg[bool](c, p.Name)
 		case "delay":
 			f.Delay = c.positive("delay")
 		case "jitter":

@@ -58,6 +58,12 @@ var faultTables = []*Builtin{
 		`fault.clock_skew(target.broker(1), skew = "-5s", at = "60s", duration = "30s")`,
 		Param{Name: "skew", Type: typeSkew, Doc: "clock offset, up to ten years; negative sets the clock back",
 			Example: `"-5s"`}, faultDuration),
+	faultTable("fault.corrupt_disk", "Simulates bit rot. It shuts the broker down, flips one bit in each of its partitions, and restarts it. Requires a StreamBus broker that the run starts.",
+		`fault.corrupt_disk(target.leader("orders", partition = 0), at = "60s")`,
+		Param{Name: "metadata", Type: typeBool, Default: starlark.False, Doc: "also flip a bit in its metadata log", Example: "True"}),
+	faultTable("fault.rollback_disk", "Simulates a restore from an old volume snapshot. It copies the broker's data directory, later kills the broker, and restarts it on the copy. A broker that another fault has stopped by then stays down. Requires a StreamBus broker that the run starts.",
+		`fault.rollback_disk(target.leader("orders", partition = 0), at = "60s", duration = "10s")`,
+		Param{Name: "duration", Type: typeDuration, Doc: "time from the snapshot to the rollback"}),
 	{
 		Name: "fault.rebalance", Since: since, Max: 1, Returns: "a fault, for scenario(faults = …)", build: buildRebalance,
 		Doc:     "Adds or removes consumer group members to trigger a rebalance.",
