@@ -132,6 +132,7 @@ func consolePaths(ordersID string) []string {
 		"/access/check?user=*&operation=read&resource=topic&name=orders",
 		"/forms/create-topic", "/forms/topic-setting" + orders + "&key=retention.ms", "/forms/add-partitions" + orders,
 		"/forms/trim-topic" + orders, "/forms/delete-topic" + orders, "/forms/produce?topic=orders",
+		"/forms/delete-offsets?group=billing", "/forms/delete-schema?subject=shipments-value",
 		"/forms/delete-group?group=billing", "/forms/register-schema", "/forms/create-user", "/forms/password?user=carol",
 		"/forms/delete-user?user=carol", "/forms/create-acl",
 		"/forms/delete-acl?principal=User:carol&permission=allow&operation=describe&resource=topic&name=payments&pattern=literal&host=*",
@@ -158,6 +159,7 @@ func TestConsoleInBrowser(t *testing.T) {
 	} else {
 		s.advance(time.Minute)
 	}
+	s.must(nil, s.billing.CommitRecords(t.Context(), s.parsed)) // as a consumer does that retries the next record
 	journey := func(name string, f func(tab)) {
 		if !t.Run(name, func(t *testing.T) { f(tab{t, browser.ctx, browser.origin}) }) {
 			t.FailNow() // each builds on the state before it

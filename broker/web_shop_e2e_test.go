@@ -29,6 +29,7 @@ type shop struct {
 	root     *admin.Client // as alice, a super user
 	clocks   []*faultInjector
 	billing  *kgo.Client // stuck at a record that it cannot parse
+	parsed   *kgo.Record // the last one before it
 }
 
 const poisonRecord = `{"id":"o-1013","total":"twelve euros"`
@@ -122,7 +123,8 @@ func (s *shop) populate() {
 		s.must(nil, fetches.Err())
 		consumed = append(consumed, fetches.Records()...)
 	}
-	s.must(nil, s.billing.CommitRecords(ctx, consumed[:3]...))
+	s.parsed = consumed[2]
+	s.must(nil, s.billing.CommitRecords(ctx, s.parsed))
 }
 
 // advance moves the brokers' clocks ahead, so that a test need not wait for a group to count as stuck.

@@ -82,7 +82,7 @@ func overdue(p PartitionLag) bool {
 func (p *PartitionLag) name() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
 
 func (p *PartitionLag) record() *Offset {
-	if p == nil || !p.Waiting() {
+	if p == nil || !p.Waiting() || p.Lag() < 0 { // without a commit, the group may wait at an older record
 		return nil
 	}
 	return &Offset{p.Topic, p.Partition, p.Next}
@@ -101,7 +101,11 @@ var throwaway = regexp.MustCompile(`^(console|console-share|perf|perf-share)-con
 	`(?i:[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})`)
 
 func noMembers(g *Group) *Diagnosis {
-	_, committing := g.worst(func(p PartitionLag) bool { return p.Offset >= 0 && p.Age < stuckAfter })
+	recent := stuckAfter
+	if n := len(g.Rebalances); n > 0 { // the last member's own commits do not count
+		recent = min(recent, g.Rebalances[n-1].Age)
+	}
+	_, committing := g.worst(func(p PartitionLag) bool { return p.Offset >= 0 && p.Age < recent })
 	p, _ := g.worst(PartitionLag.Waiting)
 	if len(g.Members) > 0 || p == nil {
 		return nil
@@ -233,7 +237,8 @@ func trend(g *Group) Diagnosis {
 		return Diagnosis{Cause: UpToDate, Text: "The group has consumed every record."}
 	case p.Behind < stuckAfter:
 		return Diagnosis{Cause: UpToDate, Text: fmt.Sprintf("The group is keeping up: its oldest uncommitted record is %s old.", duration(p.Behind))}
-	case g.Period < 3*Interval || !g.Share && g.sinceRebalance() < g.Period: // the rates include time without these members
+	// A short period may fall between two commits, and a longer one may include time without these members.
+	case g.Period < 3*Interval, !g.Share && (g.Out <= g.In && g.Period < stuckAfter || g.sinceRebalance() < g.Period):
 		return Diagnosis{Cause: Lagging, Record: p.record(),
 			Text: fmt.Sprintf("The group is %s behind; its rate is still being measured.", duration(p.Behind))}
 	case g.Out > g.In:

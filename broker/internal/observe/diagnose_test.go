@@ -46,6 +46,14 @@ func TestDiagnose(t *testing.T) {
 			NoMembers, true, "The group has no members, and its lag is 38,000 records."},
 		{func(g *Group, p *PartitionLag) { g.Members, p.Owner, p.Subscribed = nil, -1, false }, // it uses assign()
 			UpToDate, false, "The group is keeping up: its oldest uncommitted record is 2s old."},
+		{func(g *Group, p *PartitionLag) {
+			behind(p)
+			g.Members, p.Owner, p.Age = nil, -1, 3*time.Second
+			rebalances(g, 2)
+		}, // it has just left
+			NoMembers, true, "The group has no members, and its lag is 38,000 records."},
+		{func(g *Group, p *PartitionLag) { behind(p); g.Period, g.Out = 20*time.Second, 0 },
+			Lagging, false, "The group is 3m 10s behind; its rate is still being measured."},
 		{func(g *Group, p *PartitionLag) { halted(p); rebalances(g, 400, 200, 140, 80, 20) },
 			Rebalancing, true, "The group has rebalanced 4 times in 5m, most recently because member m left."},
 		{func(g *Group, _ *PartitionLag) { rebalances(g, 29, 28, 27, 26, 25, 24, 23, 22, 21, 20) }, // a deployment
@@ -111,7 +119,8 @@ func TestDiagnose(t *testing.T) {
 		if d.Cause != c.cause || d.Problem != c.problem || d.Text != c.text {
 			t.Errorf("got  %s, %t: %s\nwant %s, %t: %s", d.Cause, d.Problem, d.Text, c.cause, c.problem, c.text)
 		}
-		if d.Cause == Stuck && (d.Record == nil || *d.Record != Offset{"orders", 4, 100}) {
+		if d.Cause == Stuck && g.Partitions[0].Lag() < 0 && d.Record != nil ||
+			d.Cause == Stuck && g.Partitions[0].Lag() >= 0 && (d.Record == nil || *d.Record != Offset{"orders", 4, 100}) {
 			t.Errorf("%s links to %v", d.Text, d.Record)
 		}
 	}

@@ -218,7 +218,7 @@ func (h *History) Resources(w Window) *Resources {
 // diskFullIn extrapolates the growth of the broker's own logs, as far as the file system shows it too. Other programs
 // that share the file system reduce the free space, but their short bursts say nothing about the future.
 func (h *History) diskFullIn() time.Duration {
-	const horizon = 365 * 24 * time.Hour
+	const horizon = 30 * 24 * time.Hour
 	growth := min(h.growth(&h.logs), h.growth(&h.disk))
 	if left := float64(h.last.DiskFree) / growth * float64(Interval); growth > 0 && left < float64(horizon) {
 		return max(time.Duration(left), time.Second)

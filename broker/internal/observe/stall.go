@@ -59,13 +59,13 @@ func stuck(g *Group) *Diagnosis {
 	if p == nil || !g.commits() {
 		return nil
 	}
-	at := fmt.Sprint("at offset ", p.Offset)
+	at, which := fmt.Sprint("at offset ", p.Offset), "this record or one soon after it"
 	if p.Offset < 0 {
-		at = "before its first commit"
+		at, which = "before its first commit", "the first record that it has fetched"
 	}
 	return &Diagnosis{Cause: Stuck, Problem: true, Record: p.record(),
 		Text:   fmt.Sprintf("Partition %s%s is stuck %s: %s %s.", p.name(), others(n), at, g.owner(p), evidence(*p)),
-		Advice: "The consumer may be failing on this record or one soon after it, or may have paused the partition. Check its log."}
+		Advice: "The consumer may be failing on " + which + ", or may have paused the partition. Check its log."}
 }
 
 // noProgress finds an owner that has been silent for too short a time to tell a failure from a slow batch.

@@ -56,6 +56,9 @@ func groupPage(r *request) (any, error) {
 	g := groups[0]
 	d := &groupDetail{groupRow: groupRowOf(g), Rebalances: g.Rebalances,
 		Chart: chart{"lag", "Lag, in records", "", time.Now(), r.window().Step(), []line{{"Lag", samples(g.History)}}}}
+	if slices.ContainsFunc(g.Commits, func(c observe.Commit) bool { return c.Offset < 0 }) {
+		d.Chart.Title = "Lag where committed"
+	}
 	slices.Reverse(d.Rebalances)
 	for _, m := range g.Members {
 		d.MemberRows = append(d.MemberRows, groupMember{Member: m})
