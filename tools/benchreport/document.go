@@ -105,7 +105,7 @@ func (d *doc) summary(s set) {
 			if v, ok := t.measured(s, z); ok {
 				measured++
 				if !t.met(v) {
-					missed = append(missed, fmt.Sprintf("%s%s with %s records: %s", t.what, t.bound(), z.record, number(v)))
+					missed = append(missed, fmt.Sprintf("%s%s | %s records: %s", t.what, t.bound(), z.record, number(v)))
 				}
 			}
 		}
@@ -118,23 +118,34 @@ func (d *doc) summary(s set) {
 		if peerWins(r) {
 			_, title := measure(r)
 			title, _, _ = strings.Cut(title, ", ") // a ratio has no unit
-			lost = append(lost, fmt.Sprintf("%s (%.3g× %s)", title, r.values["x-peer"], part(r.name, "peer")))
+			lost = append(lost, fmt.Sprintf("%s | %.3g× %s", title, r.values["x-peer"], part(r.name, "peer")))
 		}
 	}
-	d.line("")
-	d.line("* **Targets:** %d of %d are met.%s", measured-len(missed), measured, list(" Missed: ", missed))
+	d.line("\n**Compare ratios, not absolute figures.** Each result has a baseline from the same run. Broker and clients shared the cores of a virtual machine whose speed varies from minute to minute.")
+	d.shortfalls(fmt.Sprintf("**Targets:** %d of %d are met.", measured-len(missed), measured), "missed target | result", missed)
 	d.sustainedSummary(s)
-	d.line("* **Other brokers at equal durability:** StreamBus is better in %d of %d metrics.%s", compared-len(lost),
-		compared, list(" It is worse in: ", lost))
-	d.line("* **Compare ratios, not absolute figures.** Each result has a baseline from the same run. Broker and clients shared the cores of a virtual machine whose speed varies from minute to minute.")
+	d.shortfalls(fmt.Sprintf("**Other brokers at equal durability:** StreamBus is better in %d of %d metrics.", compared-len(lost), compared),
+		"StreamBus is worse in | ratio", lost)
 }
 
-// list returns head followed by the items, or "" if there are none.
-func list(head string, items []string) string {
-	if len(items) == 0 {
-		return ""
+// shortfalls writes a sentence and, if there are rows, a table of two columns. Rows with the same first cell are joined.
+func (d *doc) shortfalls(sentence, heading string, rows []string) {
+	d.line("\n%s", sentence)
+	var names []string
+	details := map[string][]string{}
+	for _, row := range rows {
+		name, detail, _ := strings.Cut(row, " | ")
+		if details[name] == nil {
+			names = append(names, name)
+		}
+		details[name] = append(details[name], detail)
 	}
-	return head + strings.Join(items, "; ") + "."
+	if len(names) > 0 {
+		d.line("\n| %s |\n|---|---|", heading)
+	}
+	for _, name := range names {
+		d.line("| %s | %s |", name, strings.Join(details[name], "; "))
+	}
 }
 
 // runs lists the commit and machine of each results file.

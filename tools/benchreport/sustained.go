@@ -117,24 +117,24 @@ func (d *doc) sustainedSummary(s set) {
 		if text, met := checkSustained(r); text != "" {
 			if checked++; !met {
 				if _, peer := label(sustainedPeers, r, "peer"); strings.HasPrefix(text, "ratio") {
-					missed = append(missed, fmt.Sprintf("%s: %s (%.3g× %s, target %s)", load, what, r.values["x-peer"], peer, text))
+					missed = append(missed, fmt.Sprintf("%s | %s: %.3g× %s, target %s", load, what, r.values["x-peer"], peer, text))
 				} else {
-					missed = append(missed, fmt.Sprintf("%s: %s (%s, target %s)", load, what, number(r.values["streambus"]), text))
+					missed = append(missed, fmt.Sprintf("%s | %s: %s, target %s", load, what, number(r.values["streambus"]), text))
 				}
 			}
 		}
 		if part(r.name, "peer") == "kafka" {
 			if compared++; kafkaWins(r) {
-				lost = append(lost, load+": "+what)
+				lost = append(lost, load+" | "+what)
 			}
 		}
 	}
 	if checked > 0 {
-		d.line("* **Sustained load:** %d of %d targets are met.%s", checked-len(missed), checked, list(" Missed: ", missed))
+		d.shortfalls(fmt.Sprintf("**Sustained load:** %d of %d targets are met.", checked-len(missed), checked), "load | missed target", missed)
 	}
 	if compared > 0 {
-		d.line("* **Kafka with default settings**, which does not flush, wins in %d of %d sustained-load metrics.%s",
-			len(lost), compared, list(" They are: ", lost))
+		d.shortfalls(fmt.Sprintf("**Kafka with default settings**, which does not flush, wins in %d of %d sustained-load metrics.",
+			len(lost), compared), "load | Kafka wins in", lost)
 	}
 }
 

@@ -21,7 +21,7 @@ func TestSustainedTable(t *testing.T) {
 	}
 	text := string(files["benchmarks.md"])
 	for _, want := range []string{
-		"* **Sustained load:** 3 of 5 targets are met. Missed: 1 MB batches: throughput with a final sync, MB/s (0.8× Kafka, target ratio ≥ 1); ",
+		"**Sustained load:** 3 of 5 targets are met.", "| 1 MB batches | throughput with a final sync, MB/s: 0.8× Kafka, target ratio ≥ 1",
 		"wins in 2 of 3 sustained-load metrics",
 		"produces 3200 MiB to", "StreamBus: `older`",
 		"| 400 | **Kafka** | **500** | 0.8 (0.7 to 0.9) | more | **ratio ≥ 1, missed** |\n" +
