@@ -59,12 +59,16 @@ archives:
       - {src: LICENSE}
       - {src: "*.md"}
       - {src: docs/*.md}
+      - {src: docs/*.png}
+      - {src: engine/FORMAT.md}
       - {src: docs/operations/*}
       - {src: docs/loadscript/*}
       - {src: docs/reference/*}
       - {src: docs/internals/*}
       - {src: scripts/*.star}
       - {src: scripts/lib/*.star}
+      - {src: deploy/Dockerfile}
+      - {src: deploy/image/*}
       - {src: deploy/*.yml}
       - {src: deploy/*.yaml}
       - {src: deploy/*.json}

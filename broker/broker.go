@@ -342,6 +342,7 @@ func (b *Broker) serve(ctx context.Context) error {
 		disk := stallMonitor{log: b.o.Logger}
 		b.tasks.every(time.Second, func() { disk.observe(b.engine.Flushing(), time.Now()) })
 	}
+	b.createBootstrapTopics(ctx, handlers)
 	b.openWeb(handlers, rest.New(b.schemasFor))
 	b.health.enter(metrics.Ready)
 	s := b.engine.Summary()

@@ -46,9 +46,8 @@ func (b *Broker) connections() func(*http.Request) web.Connection {
 		mechanism, host := httpd.CallerOf(r.Context()).Mechanism, (&url.URL{Host: r.Host}).Hostname()
 		named := map[string]string{authn.Plain: auth.Password, authn.OAuthBearer: auth.Token, "SSL": auth.Certificate}[mechanism]
 		for _, l := range c.Listeners() {
-			anonymous := !l.InterBroker && !l.Protocol.SASL() && (!l.Protocol.TLS() || c.ClientAuth(l) != "required")
 			e := endpoints[l.Name]
-			if (l.Name == named || named == "" && anonymous) && (to.Address == "" || e.Host == host || isLocal(e.Host) && isLocal(host)) {
+			if (l.Name == named || named == "" && c.AdmitsAnonymous(l)) && (to.Address == "" || e.Host == host || isLocal(e.Host) && isLocal(host)) {
 				to = web.Connection{Address: e.String(), TLS: l.Protocol.TLS(), Mechanism: mechanism,
 					OwnCA: len(c.Alternatives(l.Name, config.TrustKeys...)) > 0}
 				if mechanism == authn.Plain {

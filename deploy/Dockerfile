@@ -1,11 +1,10 @@
-# A minimal image with the programs and CA certificates. From the repository's root:
+# The programs, CA certificates, and a small shell for healthchecks and Testcontainers. From the repository's root:
 #
 #   docker build -f deploy/Dockerfile -t streambus .        # releases are at ghcr.io/streambus/streambus
 #   docker run -d --name streambus -p 127.0.0.1:9092:9092 -p 127.0.0.1:9644:9644 -p 127.0.0.1:9645:9645 \
 #     -v streambus:/var/lib/streambus --read-only --cap-drop ALL \
-#     --security-opt no-new-privileges --security-opt seccomp=deploy/seccomp.json --ulimit nofile=1048576 --ulimit core=0 --stop-timeout 30 streambus broker \
-#     --insecure --set listeners=PLAINTEXT://0.0.0.0:9092 --set advertised.listeners=PLAINTEXT://127.0.0.1:9092 \
-#     --set http.listeners=http://0.0.0.0:9644 --set web.listeners=http://0.0.0.0:9645
+#     --security-opt no-new-privileges --security-opt seccomp=deploy/seccomp.json --ulimit nofile=1048576 --ulimit core=0 --stop-timeout 30 \
+#     streambus broker --insecure
 #
 # The console is at http://127.0.0.1:9645/console/.
 # Health and metrics are on port 9644: /healthz, /readyz, /metrics. The image has no HEALTHCHECK, because a long recovery
@@ -18,22 +17,22 @@
 #     --set tls.cert.file=/certs/server.pem --set tls.key.file=/certs/server.key --set ssl.client.auth=required --set tls.ca.file=/certs/ca.pem \
 #     --set super.users=User:CN=admin
 #
-# /var/lib/kafka/data and /bitnami exist so that the volumes of a compose file written for Kafka get the right owner.
-#
 # Docker's default seccomp profile blocks io_uring; the broker then falls back to buffered system calls.
 FROM --platform=$BUILDPLATFORM golang:1.26-bookworm AS build
 ARG TARGETARCH
+WORKDIR /shell
+RUN dpkg --add-architecture $TARGETARCH && apt-get update \
+ && apt-get download busybox-static:$TARGETARCH bash-static:$TARGETARCH && for p in *.deb; do dpkg -x $p .; done
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 RUN CGO_ENABLED=0 GOARCH=$TARGETARCH go build -trimpath -tags iouring -ldflags "-checklinkname=0 -s -w" -o /out/usr/bin/ ./broker/cmd/streambus ./loadscript/cmd/loadscript \
- && mkdir -p /out/var/lib/streambus /out/var/lib/kafka/data /out/bitnami/kafka /out/etc /out/tmp /out/usr/share/doc/streambus \
+ && sh deploy/image/assemble.sh /out /shell/bin/busybox /shell/bin/bash-static \
+ && mkdir -p /out/usr/share/doc/streambus \
  && cp LICENSE /out/usr/share/doc/streambus/copyright && sh deploy/licences.sh > /out/usr/share/doc/streambus/LICENCES \
- && echo 'streambus:x:10001:10001::/var/lib/streambus:/sbin/nologin' > /out/etc/passwd \
- && echo 'streambus:x:10001:' > /out/etc/group \
- && cp -r --parents /etc/ssl/certs/ca-certificates.crt /out/ \
- && chown -R 10001:10001 /out/var/lib/streambus /out/var/lib/kafka /out/bitnami && chmod 1777 /out/tmp
+ && cp -r /shell/usr/share/doc/* /out/usr/share/doc/ \
+ && cp -r --parents /etc/ssl/certs/ca-certificates.crt /usr/share/common-licenses/GPL-2 /usr/share/common-licenses/GPL-3 /out/
 
 FROM scratch
 COPY --from=build /out/ /
@@ -42,5 +41,5 @@ ENV STREAMBUS_LOG_DIRS=/var/lib/streambus
 VOLUME /var/lib/streambus
 EXPOSE 9092 9644 9645
 STOPSIGNAL SIGTERM
-ENTRYPOINT ["/usr/bin/streambus"]
+ENTRYPOINT ["/usr/bin/entrypoint"]
 CMD ["broker"]

@@ -306,7 +306,7 @@ func TestSeccomp(t *testing.T) {
 
 func TestImage(t *testing.T) {
 	d := text(t, "Dockerfile")
-	for _, want := range []string{"FROM scratch", "USER 10001:10001", `ENTRYPOINT ["/usr/bin/streambus"]`,
+	for _, want := range []string{"FROM scratch", "USER 10001:10001", `ENTRYPOINT ["/usr/bin/entrypoint"]`,
 		`CMD ["broker"]`, "-tags iouring", "-checklinkname=0", "STOPSIGNAL SIGTERM"} {
 		if !strings.Contains(d, want) {
 			t.Errorf("the Dockerfile has no %s", want)

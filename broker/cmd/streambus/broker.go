@@ -29,11 +29,11 @@ var errNoDataDir = errors.New("no data directory specified: pass --data-dir ./da
 // brokerOptions holds the flags of the broker command.
 type brokerOptions struct {
 	settings
-	insecure, waitForConfig bool
-	io                      string
-	port                    uint16
-	nodes                   int
-	level                   slog.Level
+	waitForConfig bool
+	io            string
+	port          uint16
+	nodes         int
+	level         slog.Level
 }
 
 func brokerCommand() *cobra.Command {
@@ -143,7 +143,7 @@ func (o *brokerOptions) complete() (temporaryDir bool, err error) {
 	if invalid != nil {
 		return false, nil // reported later: the settings of --nodes are valid only for its brokers
 	}
-	o.set = append(o.set, imageListeners(cfg, os.Environ())...)
+	o.set = append(o.set, imageListeners(cfg, os.Environ(), o.insecure)...)
 	if cfg.DataDir() == "" && o.dev {
 		o.dataDir, err = os.MkdirTemp("", "streambus-")
 		return err == nil, err
@@ -198,6 +198,7 @@ func runBroker(ctx context.Context, o *brokerOptions, log *slog.Logger) error {
 	if warning := containerLoopbackWarning(os.Getpid(), cfg); warning != "" {
 		log.Warn(warning)
 	}
+	defer linkDataDir(cfg.DataDir(), log)()
 	notifySystemd(log, daemon.SdNotifyReady)
 	o.announce(b.Addr().String())
 	defer reloadOnHangup(b, log, hangups)()

@@ -49,7 +49,7 @@ func (r *remote) resolveConnection(c *cobra.Command) (err error) {
 		return yes
 	}
 	servers := os.Getenv(serversVariable)
-	switch dir := os.Getenv(dataDirVariable); {
+	switch dir := localDataDir(); {
 	case given("data-dir") && given("bootstrap-server", "sasl-user", "sasl-token-file"):
 		return fmt.Errorf("%w: --data-dir connects to the local broker without authentication, and cannot be combined with --bootstrap-server or SASL flags", errUsage)
 	case given("data-dir"):

@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -34,7 +33,7 @@ func containerLoopbackWarning(pid int, cfg *config.Config) string {
 }
 
 // imageDataDir is where the image keeps its data, by setting dataDirVariable.
-const imageDataDir = "/var/lib/streambus"
+const imageDataDir = config.ImageDataDir
 
 // kafkaVolumes are where compose files mount the volumes of Kafka's images, and the data directory in each.
 var kafkaVolumes = []struct{ mount, data string }{
@@ -59,14 +58,9 @@ func composeDataDir(configured string, getenv func(string) string, inUse, mounte
 }
 
 // imageListeners returns the default listener of Kafka's images as settings, if the broker runs in the image, has no
-// listener configured, and the environment allows plaintext.
-func imageListeners(cfg *config.Config, environ []string) []string {
-	insecure := slices.ContainsFunc(environ, func(kv string) bool {
-		value, found := strings.CutPrefix(kv, config.InsecureVariable+"=")
-		on, _ := strconv.ParseBool(value)
-		return found && on
-	})
-	if !insecure || !slices.Contains(environ, dataDirVariable+"="+imageDataDir) || cfg.Value("listeners").Source != config.Default {
+// listener configured, and may use plaintext.
+func imageListeners(cfg *config.Config, environ []string, insecure bool) []string {
+	if !insecure || !config.InImage(environ) || cfg.Value("listeners").Source != config.Default {
 		return nil
 	}
 	bitnami := slices.ContainsFunc(environ, func(kv string) bool { return strings.HasPrefix(kv, "KAFKA_CFG_") })
@@ -74,6 +68,32 @@ func imageListeners(cfg *config.Config, environ []string) []string {
 		return []string{"listeners=PLAINTEXT://:9092"} // Bitnami's image advertises the host name
 	}
 	return []string{"listeners=PLAINTEXT://:9092", "advertised.listeners=PLAINTEXT://localhost:9092"}
+}
+
+// dataDirLink leads to the data directory of the broker in this container, however that was chosen. /dev/shm is private
+// to a container, and writable even if its root is not.
+const dataDirLink = "/dev/shm/streambus-data"
+
+// linkDataDir lets the commands in the image find the broker's admin socket, until the caller calls unlink.
+func linkDataDir(dir string, log *slog.Logger) (unlink func()) {
+	if !config.InImage(os.Environ()) || dir == imageDataDir {
+		return func() {}
+	}
+	unlink = func() { _ = os.Remove(dataDirLink) } // a link without a socket is harmless
+	unlink()
+	dir, err := filepath.Abs(dir)
+	if err = cmp.Or(err, os.Symlink(dir, dataDirLink)); err != nil {
+		log.Warn("cannot link the data directory, so commands in this container need --data-dir", "err", err)
+	}
+	return unlink
+}
+
+// localDataDir returns the data directory of the broker beside this command, or "" if the environment names none.
+func localDataDir() string {
+	if config.InImage(os.Environ()) && hasSocket(dataDirLink) {
+		return dataDirLink
+	}
+	return os.Getenv(dataDirVariable)
 }
 
 // isMountPoint reports whether dir is on another file system than its parent.

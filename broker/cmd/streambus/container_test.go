@@ -71,7 +71,7 @@ func TestImageListeners(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Join(imageListeners(cfg, environ), " "); got != want {
+		if got := strings.Join(imageListeners(cfg, environ, strings.Contains(environment, "INSECURE=true")), " "); got != want {
 			t.Errorf("%s: %q, want %q", environment, got, want)
 		}
 	}

@@ -11,10 +11,11 @@ import (
 
 // settings holds the flags of every command that loads a broker configuration.
 type settings struct {
-	file    string
-	dataDir string
-	set     []string
-	dev     bool
+	file     string
+	dataDir  string
+	set      []string
+	dev      bool
+	insecure bool
 }
 
 func (s *settings) flags(c *cobra.Command) {
@@ -29,5 +30,5 @@ func (s *settings) load() (*config.Config, error) {
 		name, _, _ := strings.Cut(v, "=")
 		return isClientVariable(name)
 	})
-	return config.Load(config.Sources{Dev: s.dev, File: s.file, Environ: environ, Set: s.set, DataDir: s.dataDir})
+	return config.Load(config.Sources{Dev: s.dev, File: s.file, Environ: environ, Set: s.set, DataDir: s.dataDir, Insecure: s.insecure})
 }

@@ -80,6 +80,8 @@ var brokerDefs = []Def{
 		Doc: "The addresses that clients should connect to, if they differ from listeners, as in containers or behind NAT: NAME://host:port,… with the names from listeners. An empty host means the listener's own, or the machine's host name for a wildcard listener. A client receives the address of the listener that it connected to."},
 	{Name: "auto.create.topics.enable", Kind: Bool, Default: "true", Importance: High,
 		Doc: "Create a topic with default settings when a client requests the metadata of one that does not exist."},
+	{Name: "bootstrap.topics", Kind: List, Check: checkBootstrapTopics, Own: true, Importance: Low,
+		Doc: "Topics to create at each start if they do not exist, for containers: NAME[:PARTITIONS[:REPLICAS[:compact]]],… Existing topics are not changed. A failure is logged, and a member of a cluster keeps trying. In the container image, KAFKA_CREATE_TOPICS sets this too."},
 	{Name: "commit.log.file.bytes", Kind: Long, Default: "268435456", Lo: 1 * mib, Hi: 16 * gib, Own: true,
 		Doc: "The largest size of a file of the commit log, the write-ahead log that makes records durable with one write and one flush for all partitions. It also limits the size of a batch."},
 	{Name: "commit.log.initial.file.bytes", Kind: Long, Default: "4194304", Lo: 64 * kib, Hi: 16 * gib, Own: true,

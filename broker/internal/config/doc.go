@@ -12,7 +12,9 @@
 //	--set key=value, --data-dir      the command line
 //	STREAMBUS_KEY=value              the environment, by Kafka's underscore rule: _ is '.', __ is '_', ___ is '-'
 //	streambus.yaml, *.properties     the --config file; keys may be nested or dotted
-//	the default
+//	KAFKA_KEY=value                  the variables of Kafka's images
+//	--dev                            the development profile
+//	the default                      in the container image, that of the HTTP listeners follows the Kafka listener
 //
 // A YAML list is equivalent to Kafka's comma-separated string.
 //

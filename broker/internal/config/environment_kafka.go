@@ -32,13 +32,14 @@ var bitnamiUsers = []string{"KAFKA_CLIENT_USERS", "KAFKA_CLIENT_PASSWORDS"}
 
 // isBrokerEnvironment reports whether the environment has a variable that only a Kafka broker's would have.
 func isBrokerEnvironment(env []string) bool {
-	return slices.ContainsFunc(env, brokerVariable.MatchString)
+	return slices.ContainsFunc(env, brokerVariable.MatchString) || InImage(env) && variable(env, createTopicsVariable) != ""
 }
 
 var brokerVariable = regexp.MustCompile(`^KAFKA_(CFG_\w+|(ADVERTISED_)?LISTENERS|(NODE|BROKER)_ID|PROCESS_ROLES|LOG_DIRS)=.`)
 
 // kafkaEnviron reads KAFKA_*, and then KAFKA_CFG_*, which takes precedence.
 func (l *loader) kafkaEnviron(env []string) {
+	l.createTopics(env)
 	var unknown []string
 	for _, prefix := range []string{kafkaPrefix, bitnamiPrefix} {
 		for _, kv := range env {
@@ -47,7 +48,7 @@ func (l *loader) kafkaEnviron(env []string) {
 			if !ok || prefix == kafkaPrefix && strings.HasPrefix(name, bitnamiPrefix) || serviceLink.MatchString(kv) {
 				continue
 			}
-			if !l.kafkaVariable(name, rest, raw) {
+			if !(InImage(env) && strings.HasPrefix(name, createTopicsVariable)) && !l.kafkaVariable(name, rest, raw) {
 				unknown = append(unknown, name)
 			}
 		}

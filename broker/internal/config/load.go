@@ -36,6 +36,8 @@ type Sources struct {
 	Environ []string // as from os.Environ; STREAMBUS_* overrides File, which overrides KAFKA_*
 	Set     []string // key=value
 	DataDir string   // --data-dir, which sets log.dirs
+	// Insecure is --insecure. In the container image, it lets the default HTTP listeners follow a plaintext Kafka listener.
+	Insecure bool
 }
 
 // ErrInvalid is wrapped by all errors about the user's configuration.
@@ -94,11 +96,13 @@ func load(s Sources) (*Config, error) {
 		l.put(entry{"log.dirs", s.DataDir, "--data-dir"})
 	}
 	l.convert()
+	l.advertiseHostName(s.Environ)
 	l.imageListeners()
 	l.cluster()
 	l.remote()
 	l.checkImageRoles()
 	l.listeners()
+	l.followKafkaListener(s)
 	l.checkAccess()
 	l.checkWeb()
 	l.checkSASL()

@@ -9,7 +9,7 @@ import (
 // webDefs are the settings of the web listener and the console.
 var webDefs = []Def{
 	{Name: "web.listeners", Kind: List, Default: "http://127.0.0.1:9645", Check: checkHTTP, Own: true,
-		Doc: "The address of the web console and the schema registry: http://host:port, or https://host:port with the certificate from tls.cert.file or ssl.keystore.location. Empty disables it. Requests authenticate with the credentials of the Kafka listeners. A non-loopback address needs https, or else --insecure. At its default, the listener is disabled if http.listeners is, and moves to a free port if 9645 is in use. A port in use never stops the broker."},
+		Doc: "The address of the web console and the schema registry: http://host:port, or https://host:port with the certificate from tls.cert.file or ssl.keystore.location. Empty disables it. Requests authenticate with the credentials of the Kafka listeners. A non-loopback address needs https, or else --insecure. At its default, the listener is disabled if http.listeners is, and moves to a free port if 9645 is in use; in the container image it listens where the Kafka listener does, if it is then as well protected. A port in use never stops the broker."},
 	{Name: "console.enable", Kind: Bool, Default: "true", Own: true,
 		Doc: "Serve the web console at /console/ on web.listeners, and sample the rates and lags for its charts."},
 	{Name: "console.read.only", Kind: Bool, Default: "false", Own: true,
@@ -69,11 +69,16 @@ func (c *Config) WebAuth() (a WebAuth) {
 		if l.Protocol == SSL && c.Authenticates(l) && web.Name == "HTTPS" {
 			a.Certificate = l.Name
 		}
-		if !l.Protocol.SASL() && !needsCertificate && (web.Loopback() || l.Bind.Wildcard() || l.Bind.Host == web.Host) {
+		if c.AdmitsAnonymous(l) && (web.Loopback() || l.Bind.Wildcard() || l.Bind.Host == web.Host) {
 			a.Anonymous = true
 		}
 	}
 	return a
+}
+
+// AdmitsAnonymous reports whether a listener serves clients without credentials.
+func (c *Config) AdmitsAnonymous(l Listener) bool {
+	return !l.InterBroker && !l.Protocol.SASL() && (!l.Protocol.TLS() || c.ClientAuth(l) != "required")
 }
 
 // PasswordMechanism returns the strongest SASL mechanism with which a listener accepts a password, or "".
