@@ -159,7 +159,7 @@ func (h *health) degradations() (all []httpd.Reason) {
 	if t := h.topics.Load(); t != nil {
 		if n := t.Offline(); n > 0 {
 			all = append(all, httpd.Reason{Code: "partitions_offline",
-				Message: fmt.Sprintf("%d corrupt partitions are offline; the startup log names them and the fix", n)})
+				Message: fmt.Sprintf("%d partitions are offline on this broker; its log names them, the cause and the fix", n)})
 		}
 	}
 	if n := e.CorruptRanges(); n > 0 {
