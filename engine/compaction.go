@@ -83,6 +83,7 @@ func (x maintenanceLock) compact(c *compaction) error {
 	err = c.cleaner.Begin(compact.Round{
 		Start: plan.Start, End: plan.End, NowMs: now, DeleteRetentionMs: o.DeleteRetention.Milliseconds(), KeepEmpty: x.keepsProducer,
 		Aborted: x.aborted(), Levels: o.Levels, KeepDeletes: l.replica.replicated && !l.replica.fullISR.Load(),
+		KeepDeletesOf: l.notUploaded(),
 	})
 	if err == nil {
 		err = x.mapKeys(c, list, plan)
@@ -162,7 +163,11 @@ func (x maintenanceLock) bounds() (cleaned, stable batch.Offset) {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.ckpt.cleaned, l.capUploaded(l.state.Txns.Stable(min(l.core.Written, l.replica.ceiling(&l.core))))
+	stable = l.state.Txns.Stable(min(l.core.Written, l.replica.ceiling(&l.core)))
+	if !l.replica.compactAhead.Load() {
+		stable = l.capUploaded(stable)
+	}
+	return l.ckpt.cleaned, stable
 }
 
 // aborted returns a function that reports whether a transactional batch was aborted.

@@ -66,6 +66,8 @@ type replicaState struct {
 	fullISR    atomic.Bool  // every replica has all committed records
 	high       atomic.Int64 // the high watermark: records below it are never truncated
 	uploaded   atomic.Int64 // see SetUploaded
+
+	compactAhead atomic.Bool // see SetCompactAhead
 }
 
 // ceiling returns the offset below which irreversible work is allowed: deletion, compaction and snapshots. The caller

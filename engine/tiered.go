@@ -1,15 +1,26 @@
 package engine
 
 import (
+	"math"
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 )
 
 // SetUploaded tells a log with LogOptions.Tiered that the records below end have a copy elsewhere. Retention and
-// compaction touch no record above it; Trim is not restricted. It is 0 after OpenLog, and may decrease, which does not
+// compaction touch no record above it (but see SetCompactAhead); Trim is not restricted. It is 0 after OpenLog, and may decrease, which does not
 // interrupt a compaction in progress. It only stores a number.
 func (r Replica) SetUploaded(end batch.Offset) { r.l.replica.uploaded.Store(int64(end)) }
+
+// SetCompactAhead lets compaction of a log with LogOptions.Tiered continue above the uploaded offset, where it then keeps all
+// tombstones and transaction markers. It is off after OpenLog. Turning it off does not interrupt a compaction in progress.
+func (r Replica) SetCompactAhead(on bool) { r.l.replica.compactAhead.Store(on) }
+
+// notUploaded returns a function that reports whether a batch is above the offset that is uploaded now.
+func (l *Log) notUploaded() func(batch.Batch) bool {
+	end := l.capUploaded(math.MaxInt64)
+	return func(b batch.Batch) bool { return b.NextOffset() > end }
+}
 
 // capUploaded limits an offset below which retention or compaction may work.
 func (l *Log) capUploaded(end batch.Offset) batch.Offset {

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 
@@ -36,6 +37,23 @@ func TestCompactionWaitsForTheUpload(t *testing.T) {
 		r.SetUploaded(uploaded)
 		if c.clean(); r.Cleaned() > uploaded || uploaded > 0 && r.Cleaned() == 0 {
 			t.Errorf("with %d records uploaded, compaction reached %d", uploaded, r.Cleaned())
+		}
+	}
+}
+
+func TestCompactionAheadOfTheUploadKeepsTombstones(t *testing.T) {
+	c := newCleaning(t, disk.NewMem(), LogOptions{Tiered: true})
+	c.put("deleted", "old value")
+	c.put("deleted", "")
+	r := ReplicaOf(c.l)
+	r.SetCompactAhead(true)
+	for _, uploaded := range []batch.Offset{0, 1, 1, 2} {
+		r.SetUploaded(uploaded)
+		c.fill(50)
+		c.clean()
+		all, err := bytesOf(c.l, 0)
+		if err != nil || bytes.Contains(all, []byte("old value")) || bytes.Contains(all, []byte("deleted")) != (uploaded < 2) {
+			t.Errorf("with %d records uploaded, the tombstone stays: %t; %v", uploaded, bytes.Contains(all, []byte("deleted")), err)
 		}
 	}
 }

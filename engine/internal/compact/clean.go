@@ -67,7 +67,7 @@ func (c *Cleaner) cleanControl(dst []byte, b batch.Batch, st Stats) ([]byte, Sta
 	case !marker || c.round.Aborted == nil:
 	case !hasHorizon:
 		return c.write(dst, b, verdict{kept: b.Records(), count: b.Count(), tombstones: true, newest: b.MaxTimestamp()}, st)
-	case c.past(horizon):
+	case c.past(b, horizon):
 		st.Markers = 1
 		return c.writeEmpty(dst, b, st)
 	}
@@ -101,7 +101,7 @@ type filterState struct {
 func (c *Cleaner) filter(b batch.Batch, plain []byte, st *Stats) (verdict, error) {
 	horizon, hasHorizon := deleteHorizon(b)
 	s := filterState{plain: plain, dropAll: c.aborted(b), verdict: verdict{newest: math.MinInt64}}
-	s.expired = hasHorizon && c.past(horizon) && !c.undecided(b)
+	s.expired = hasHorizon && c.past(b, horizon) && !c.undecided(b)
 	n, end := 0, 0
 	err := each(b, plain, func(r record) {
 		end += len(r.raw)
@@ -168,8 +168,10 @@ func deleteHorizon(b batch.Batch) (ms int64, ok bool) {
 	return b.BaseTimestamp(), b.Attributes()&deleteHorizonBit != 0
 }
 
-// past reports whether tombstones and markers with this delete horizon may be removed.
-func (c *Cleaner) past(horizon int64) bool { return horizon <= c.round.NowMs && !c.round.KeepDeletes }
+// past reports whether the tombstones or the marker of a batch with this delete horizon may be removed.
+func (c *Cleaner) past(b batch.Batch, horizon int64) bool {
+	return horizon <= c.round.NowMs && !c.round.KeepDeletes && (c.round.KeepDeletesOf == nil || !c.round.KeepDeletesOf(b))
+}
 
 // write appends what the verdict leaves of b.
 func (c *Cleaner) write(dst []byte, b batch.Batch, v verdict, st Stats) ([]byte, Stats) {

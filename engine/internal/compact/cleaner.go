@@ -62,6 +62,8 @@ type Round struct {
 	// KeepDeletes keeps tombstones and markers past their horizon, for a replica that has the older records but not
 	// these.
 	KeepDeletes bool
+	// KeepDeletesOf, unless nil, does the same for single batches.
+	KeepDeletesOf func(batch.Batch) bool
 
 	Levels codec.Levels // compression levels for rewritten batches
 }
