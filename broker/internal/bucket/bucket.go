@@ -1,6 +1,6 @@
 // Package bucket is the object store behind tiered storage: an S3-compatible service, or a directory.
 //
-// A Store makes one attempt per call. Callers set the deadlines and retry.
+// A Store makes one attempt per call. Callers retry, and add timeouts with CancelStalled.
 //
 // # Invariants
 //
@@ -9,6 +9,7 @@
 //	O2  Every call returns soon after its context ends, and Put never reads its body after it has returned.
 //	O3  No error, log line or Location shows a credential.
 //	O4  Only RoleCredentials contact a cloud's metadata service.
+//	O5  A response counts only if it has the form that S3 gives it. Any other is an error, and never ErrNotFound.
 package bucket
 
 import (
@@ -19,6 +20,8 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
+	"strings"
 	"sync"
 )
 
@@ -29,7 +32,7 @@ type Store interface {
 	// Get reads length bytes at offset, or all from there if length is ToEnd. The reader ends early if the object does,
 	// and is valid until ctx ends. The error wraps ErrNotFound if the object does not exist.
 	Get(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error)
-	// List calls visit for each object below dir, which is empty or ends with a slash, in byte order of the names. It
+	// List calls visit for each object below dir, which is empty or ends with a slash, in any order. It
 	// stops at the first error. visit may delete objects.
 	List(ctx context.Context, dir string, visit func(Object) error) error
 	// Delete removes an object. It is no error if there is none.
@@ -60,6 +63,8 @@ var (
 	ErrNotFound = errors.New("object not found")
 	// ErrSize means that an object is shorter or longer than the caller expects.
 	ErrSize = errors.New("object has the wrong size")
+	// ErrRejected means that the store works, but rejects the request: the bucket is gone, or access is denied.
+	ErrRejected = errors.New("the store rejected the request")
 )
 
 // ReadAll reads a whole object of at most limit bytes.
@@ -92,6 +97,24 @@ func ReadAt(ctx context.Context, s Store, name string, p []byte, offset int64) e
 	return nil
 }
 
+// Confirm checks with one small request that an object exists and has a size, which must be positive. Errors: ErrNotFound,
+// ErrSize, the store's.
+func Confirm(ctx context.Context, s Store, name string, size int64) error {
+	r, err := s.Get(ctx, name, size-1, 2)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	last, err := io.ReadAll(io.LimitReader(r, 2))
+	if err == nil && len(last) != 1 {
+		err = ErrSize
+	}
+	if err != nil {
+		return fmt.Errorf("confirm %s: %w", name, err)
+	}
+	return nil
+}
+
 // ReadFull fills p from the result of Get. Unlike io.ReadFull, it tells a short object (ErrSize) from a broken connection.
 func ReadFull(r io.Reader, p []byte) error {
 	for len(p) > 0 {
@@ -107,12 +130,13 @@ func ReadFull(r io.Reader, p []byte) error {
 	return nil
 }
 
-// Objects lists all objects below dir.
+// Objects lists all objects below dir, in byte order of their names.
 func Objects(ctx context.Context, s Store, dir string) (all []Object, err error) {
 	err = s.List(ctx, dir, func(o Object) error {
 		all = append(all, o)
 		return nil
 	})
+	slices.SortFunc(all, func(a, b Object) int { return strings.Compare(a.Name, b.Name) })
 	return all, err
 }
 

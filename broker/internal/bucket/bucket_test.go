@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/streambus/streambus/broker/internal/bucket"
 	"github.com/streambus/streambus/broker/internal/bucket/buckettest"
@@ -68,6 +70,7 @@ func TestParse(t *testing.T) {
 	for raw, want := range map[string]bucket.Location{
 		"/mnt/b": {Dir: "/mnt/b"}, "file:///mnt/b": {Dir: "/mnt/b"}, "b": {Dir: "b"},
 		"s3://logs": {Bucket: "logs"},
+		"s3://logs?sse=kms&kms-key=arn:aws:kms:eu-west-1:1:key/a-b": {Bucket: "logs", SSE: "kms", KMSKey: "arn:aws:kms:eu-west-1:1:key/a-b"},
 		"s3://logs/a/b/?region=eu-west-1&endpoint=http://h:9000/&style=path": {
 			Bucket: "logs", Prefix: "a/b/", Endpoint: "http://h:9000", Region: "eu-west-1", Style: "path"},
 	} {
@@ -78,6 +81,8 @@ func TestParse(t *testing.T) {
 	for raw, want := range map[string]string{
 		"":                            "must be s3://",
 		"s3:/logs":                    "must be s3://",
+		"s3://logs?sse=yes":           "s3 or kms",
+		"s3://logs?kms-key=k":         "needs sse=kms",
 		"gs://logs":                   "must be s3://",
 		"s3://host:9000/logs":         "?endpoint=",
 		"s3://logs/a/../b":            "prefix",
@@ -156,4 +161,82 @@ func TestS3Requests(t *testing.T) {
 			t.Errorf("%s without keys: %v", source, err)
 		}
 	}
+}
+
+// mockS3 returns a Store whose requests go to a handler.
+func mockS3(t *testing.T, at bucket.Location, handle http.HandlerFunc) bucket.Store {
+	server := httptest.NewServer(handle)
+	t.Cleanup(server.Close)
+	at.Bucket, at.Endpoint = "logs", server.URL
+	env := map[string]string{"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": secret}
+	s, err := bucket.Open(at, bucket.Options{Getenv: func(k string) string { return env[k] }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { bucket.Close(s) })
+	return s
+}
+
+func TestForeignResponsesAreErrors(t *testing.T) {
+	for _, c := range []struct {
+		status int
+		body   string
+	}{
+		{200, "<html><body>Down for maintenance</body></html>"}, {200, "<Error><Code>InternalError</Code></Error>"}, {200, ""},
+		{200, "<ListBucketResult><Contents><Key>a"}, {404, "<html>no such route</html>"}, {404, ""},
+	} {
+		s := mockS3(t, bucket.Location{}, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Last-Modified", "Mon, 02 Jan 2006 15:04:05 GMT")
+			w.WriteHeader(c.status)
+			io.WriteString(w, c.body)
+		})
+		_, listed := bucket.Objects(t.Context(), s, "backups/")
+		for op, err := range map[string]error{"list": listed, "put": s.Put(t.Context(), "a", bucket.Bytes([]byte("x"))),
+			"confirm": bucket.Confirm(t.Context(), s, "a", 10)} {
+			if err == nil || op != "put" && errors.Is(err, bucket.ErrNotFound) || errors.Is(err, bucket.ErrSize) {
+				t.Errorf("%s, answered with %d %q: %v", op, c.status, c.body, err)
+			}
+		}
+	}
+}
+
+func TestServerSideEncryption(t *testing.T) {
+	for at, want := range map[bucket.Location]string{{}: " ", {SSE: "s3"}: "AES256 ", {SSE: "kms"}: "aws:kms ",
+		{SSE: "kms", KMSKey: "alias/logs"}: "aws:kms alias/logs"} {
+		s := mockS3(t, at, func(w http.ResponseWriter, r *http.Request) {
+			const header = "X-Amz-Server-Side-Encryption"
+			if got := r.Header.Get(header) + " " + r.Header.Get(header+"-Aws-Kms-Key-Id"); got != want {
+				t.Errorf("%+v sends %q", at, got)
+			}
+			w.Header().Set("ETag", `"not the MD5"`)
+		})
+		if err := s.Put(t.Context(), "a", bucket.Bytes([]byte("x"))); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// slowLink takes a kilobyte of an upload every second, up to a limit.
+type slowLink struct {
+	bucket.Store
+	limit int64
+}
+
+func (s slowLink) Put(ctx context.Context, _ string, body bucket.Body) error {
+	for sent := int64(0); sent < body.Size && ctx.Err() == nil; time.Sleep(time.Second) {
+		n, _ := io.CopyN(io.Discard, body.Reader, min(1<<10, s.limit-sent))
+		sent += n
+	}
+	return ctx.Err()
+}
+
+func TestOnlyAStalledRequestTimesOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for limit, want := range map[int64]error{1 << 20: nil, 1 << 19: bucket.ErrStalled, 0: bucket.ErrStalled} {
+			err := bucket.CancelStalled(slowLink{limit: limit}).Put(t.Context(), "a", bucket.Bytes(make([]byte, 1<<20)))
+			if !errors.Is(err, want) {
+				t.Errorf("a link that carries %d bytes: %v", limit, err)
+			}
+		}
+	})
 }

@@ -29,6 +29,9 @@ func Check(ctx context.Context, s Store, name string, content []byte) (warning s
 	if !bytes.Equal(got, content[half:]) {
 		return "", fmt.Errorf("a ranged read of %s returned other bytes than were written", scratch)
 	}
+	if err := Confirm(ctx, s, scratch, int64(len(content))); err != nil {
+		return "", err
+	}
 	listed, err := Objects(ctx, s, path.Dir(name)+"/")
 	if err != nil {
 		return "", err

@@ -20,6 +20,8 @@ type Location struct {
 	Endpoint string // http(s)://host[:port]; empty means Amazon S3
 	Region   string // empty means AWS_REGION, or else us-east-1
 	Style    string // path or virtual; empty lets the endpoint decide
+	SSE      string // server-side encryption: s3 or kms; empty means the bucket's default
+	KMSKey   string // ID, alias or ARN; empty means the service's own key
 }
 
 const urlForm = "s3://BUCKET/PREFIX?endpoint=https://HOST&region=REGION, or the path of a directory"
@@ -27,6 +29,7 @@ const urlForm = "s3://BUCKET/PREFIX?endpoint=https://HOST&region=REGION, or the 
 var (
 	bucketName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
 	regionName = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
+	kmsKey     = regexp.MustCompile(`^[A-Za-z0-9:/_.-]+$`)
 
 	errKeysInURL = errors.New("it must not contain credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 )
@@ -88,8 +91,16 @@ func (l *Location) parseQuery(raw string) error {
 			if l.Style = value; value != "path" && value != "virtual" {
 				return errors.New("style must be path or virtual")
 			}
+		case "sse":
+			if l.SSE = value; value != "s3" && value != "kms" {
+				return errors.New("sse must be s3 or kms")
+			}
+		case "kms-key":
+			if l.KMSKey = value; !kmsKey.MatchString(value) || query.Get("sse") != "kms" {
+				return errors.New("kms-key must be the ID, alias or ARN of a key, and needs sse=kms")
+			}
 		default:
-			return errors.New("its only parameters are endpoint, region and style")
+			return errors.New("its only parameters are endpoint, region, style, sse and kms-key")
 		}
 	}
 	return nil
@@ -105,7 +116,8 @@ func (l Location) String() string {
 	}
 	u := url.URL{Scheme: "s3", Host: l.Bucket, Path: strings.TrimSuffix("/"+l.Prefix, "/")}
 	var query []string
-	for _, p := range [][2]string{{"endpoint", l.Endpoint}, {"region", l.Region}, {"style", l.Style}} {
+	for _, p := range [][2]string{{"endpoint", l.Endpoint}, {"region", l.Region}, {"style", l.Style}, {"sse", l.SSE},
+		{"kms-key", l.KMSKey}} {
 		if p[1] != "" {
 			query = append(query, fmt.Sprintf("%s=%s", p[0], p[1]))
 		}

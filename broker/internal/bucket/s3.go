@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 )
 
 // Options configure access to S3. The zero value takes the keys from the process's environment.
@@ -40,17 +41,25 @@ func Open(l Location, o Options) (Store, error) {
 			return nil, err
 		}
 		t.MaxIdleConnsPerHost, t.WriteBufferSize = 128, 64<<10
+		t.ResponseHeaderTimeout = 0 // on a slow link it would expire while the socket's buffer drains
 		o.Transport = t
 	}
 	core, err := minio.NewCore(host, &minio.Options{
-		Creds: keys, Secure: scheme == "https", Transport: o.Transport, MaxRetries: 1,
+		Creds: keys, Secure: scheme == "https", Transport: checkedTransport{o.Transport}, MaxRetries: 1,
 		Region:       cmp.Or(l.Region, o.Getenv("AWS_REGION"), "us-east-1"),
 		BucketLookup: map[string]minio.BucketLookupType{"path": minio.BucketLookupPath, "virtual": minio.BucketLookupDNS}[l.Style],
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", l, err)
 	}
-	return &s3{core, l, o.Transport}, nil
+	s := &s3{core: core, at: l, transport: o.Transport}
+	switch l.SSE {
+	case "s3":
+		s.sse = encrypt.NewSSE()
+	case "kms":
+		s.sse, err = encrypt.NewSSEKMS(l.KMSKey, nil)
+	}
+	return s, err
 }
 
 // Close releases the idle connections of a Store from Open.
@@ -65,6 +74,7 @@ type s3 struct {
 	core      *minio.Core
 	at        Location
 	transport http.RoundTripper
+	sse       encrypt.ServerSide // nil leaves it to the bucket's default
 }
 
 func (s *s3) Put(ctx context.Context, name string, body Body) error {
@@ -75,7 +85,7 @@ func (s *s3) Put(ctx context.Context, name string, body Body) error {
 	defer lent.revoke()
 	// Without DisableContentSha256, plain HTTP would use aws-chunked encoding, which several services reject.
 	_, err := s.core.PutObject(ctx, s.at.Bucket, s.at.Prefix+name, lent, body.Size,
-		base64.StdEncoding.EncodeToString(body.MD5[:]), "", minio.PutObjectOptions{DisableContentSha256: true})
+		base64.StdEncoding.EncodeToString(body.MD5[:]), "", minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: s.sse})
 	return s.explain("put", name, err)
 }
 
@@ -96,7 +106,13 @@ func (s *s3) Get(ctx context.Context, name string, offset, length int64) (io.Rea
 	if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
 		return http.NoBody, nil
 	}
-	return r, s.explain("get", name, err)
+	if err != nil || length == ToEnd {
+		return r, s.explain("get", name, err)
+	}
+	return struct { // a store may answer a range from 0 with the whole object
+		io.Reader
+		io.Closer
+	}{io.LimitReader(r, length), r}, nil
 }
 
 func (s *s3) List(ctx context.Context, dir string, visit func(Object) error) error {
@@ -144,11 +160,16 @@ func (s *s3) explain(op, name string, err error) error {
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken":
 		advice = ": check the credentials"
 	case "AccessDenied":
-		advice = ": the credentials need s3:PutObject, s3:GetObject, s3:DeleteObject and s3:ListBucket"
+		advice = ": the credentials need s3:PutObject, s3:GetObject, s3:DeleteObject and s3:ListBucket, and with " +
+			"SSE-KMS also kms:GenerateDataKey and kms:Decrypt. If the bucket's policy requires encryption, add sse=s3 or " +
+			"sse=kms to the URL"
 	case "AuthorizationHeaderMalformed", "PermanentRedirect", "InvalidRegion":
 		advice = ": add the bucket's region to the URL, as ?region=" + cmp.Or(r.Region, "REGION")
 	case "RequestTimeTooSkewed":
 		advice = ": synchronize this machine's clock"
+	}
+	if r.StatusCode < 500 && r.StatusCode != http.StatusTooManyRequests && r.StatusCode != http.StatusRequestTimeout {
+		return fmt.Errorf("%s %s: %w with %d %s%s", op, name, ErrRejected, r.StatusCode, r.Code, advice)
 	}
 	return fmt.Errorf("%s %s: the store responded with %d %s%s", op, name, r.StatusCode, r.Code, advice)
 }

@@ -57,6 +57,13 @@ func Contract(t *testing.T, s bucket.Store, many int) {
 		}
 	}
 
+	for claimed, want := range map[int64]error{size: nil, size - 1: bucket.ErrSize, size + 1: bucket.ErrSize} {
+		if err := bucket.Confirm(ctx, s, "a/b/large", claimed); !errors.Is(err, want) {
+			t.Errorf("confirming %d of %d bytes: %v", claimed, size, err)
+		}
+	}
+	must(bucket.Confirm(ctx, s, "ab/small", 1))
+
 	wrong, short := bucket.Bytes(data), bucket.Bytes(data)
 	wrong.MD5[3]++
 	short.Reader = bytes.NewReader(data[:100])

@@ -37,6 +37,7 @@ type Fault struct {
 	Hang    bool // block until the fault is removed or the context ends
 	Fail    bool // return ErrInjected without effect
 	Lie     bool // take effect, but return ErrInjected
+	Drop    bool // report success without effect: a Put stores nothing, and a List is empty
 	Corrupt bool // flip a bit in what Get returns
 }
 
@@ -122,6 +123,9 @@ func (f *Faulty) do(ctx context.Context, c Call, call func(corrupt bool) error) 
 	}
 	if in.Fail {
 		return ErrInjected
+	}
+	if in.Drop && c.Op != Get {
+		return nil
 	}
 	if err := call(in.Corrupt); err != nil || !in.Lie {
 		return err
