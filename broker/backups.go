@@ -39,7 +39,7 @@ func (b *Broker) openBackups() {
 	}
 	x := &backups{uploads: b.tiering.manager, url: at.String(), opened: time.Now(), controller: &backup.Controller{
 		Store: backup.Retrying(b.tiering.bucket), Metadata: b.topics.Store(), Settings: b.topics.Live().View,
-		Now: b.engine.SteadyTime, Logger: b.o.Logger, Parallel: 8,
+		Now: b.engine.SteadyTime, Logger: b.o.Logger, Parallel: 8, Repair: b.repairObjects, Grace: backup.ClaimGrace, AbsentIntervals: 10,
 	}}
 	x.ctx, x.cancel = context.WithCancel(context.Background())
 	if b.topics.Store().Image().Tiers.Backup.Detached {
@@ -97,7 +97,7 @@ func (x *backups) state() status.Broker {
 func (x *backups) Status() (status.Broker, map[string]status.Topic) {
 	topics := map[string]status.Topic{}
 	for name, t := range x.uploads.Stats().Topics {
-		topics[name] = status.Topic{RemoteBytes: t.RemoteBytes, LagBytes: t.LagBytes, LagMs: t.Lag.Milliseconds()}
+		topics[name] = status.Topic{RemoteBytes: t.RemoteBytes, LagBytes: t.LagBytes, LagMs: t.Lag.Milliseconds(), Hold: t.Hold}
 	}
 	return x.state(), topics
 }

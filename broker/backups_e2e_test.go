@@ -35,10 +35,18 @@ scenario(
 `
 
 // TestBackupDisaster runs three brokers with almost no local retention against a real S3 server, under loadscript's
-// verification. It kills leaders and hangs the store, then loses all disks, restores, and compares every record.
+// verification. It kills leaders and hangs the store, then loses all disks, restores, and compares every record. The
+// nightly run does so with each kind of server.
 func TestBackupDisaster(t *testing.T) {
 	t.Parallel()
-	server := buckettest.StartSeaweedFS(t)
+	kinds := []buckettest.Kind{buckettest.SeaweedFS, buckettest.MinIO, buckettest.Rclone}
+	for _, kind := range testenv.Size(kinds[:1], kinds) {
+		t.Run(string(kind), func(t *testing.T) { testDisaster(t, kind) })
+	}
+}
+
+func testDisaster(t *testing.T, kind buckettest.Kind) {
+	server := buckettest.Start(t, kind)
 	t.Run("the store meets the contract", func(t *testing.T) {
 		buckettest.Contract(t, server.Open(t, "some/prefix"), testenv.Size(10, 1001))
 		at, _ := bucket.Parse(server.URL(""))
@@ -52,7 +60,11 @@ func TestBackupDisaster(t *testing.T) {
 		}
 	})
 
-	set := slices.Concat(eagerTiering, []string{"remote.storage.url=" + server.URL("prod"), "remote.upload.interval.ms=200",
+	url := server.URL("prod")
+	if kind == buckettest.MinIO {
+		url += "&sse=kms&kms-key=test-key"
+	}
+	set := slices.Concat(eagerTiering, []string{"remote.storage.url=" + url, "remote.upload.interval.ms=200",
 		"remote.backup.interval.ms=200", "log.segment.bytes=65536", "offsets.topic.num.partitions=2"})
 	c := spawnClusterWith(t, server.Env(), set...)
 	ctx, adm := t.Context(), kadm.NewClient(c.client())
@@ -131,9 +143,8 @@ func TestBackupDisaster(t *testing.T) {
 	}
 	must(t, server.Process.Signal(syscall.SIGCONT))
 
-	streambus("bucket", "verify", server.URL("prod"), "--deep")
-	if out := streambus("restore", server.URL("prod"), "--data-dir", c.dirs[0], "--force"); !strings.Contains(out,
-		"topic alter --all --replication-factor 3") {
+	streambus("bucket", "verify", url, "--deep")
+	if out := streambus("restore", url, "--data-dir", c.dirs[0], "--force"); !strings.Contains(out, "had 3 brokers") {
 		t.Errorf("the next steps:\n%s", out)
 	}
 	for i := range c.procs { // the old configuration works
@@ -142,7 +153,6 @@ func TestBackupDisaster(t *testing.T) {
 	for _, p := range c.procs {
 		p.waitReady()
 	}
-	streambus("topic", "alter", "--all", "--replication-factor", "3", "--timeout", "1m", "--brokers", c.seeds()[0])
 	adm = kadm.NewClient(c.client())
 	c.procs[c.awaitFullISR(adm, "orders")-1].kill()
 	if after := checksums(t, c.client(kgo.ConsumeTopics("orders")), total); !slices.Equal(before, after) {

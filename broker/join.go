@@ -111,9 +111,12 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 		Election: millis(c, "controller.quorum.election.timeout.ms"), Session: millis(c, "broker.session.timeout.ms"),
 		Rebalance: rebalanceInterval(c), Logger: o.logger,
 		Rules: electionRules(live), Logs: o.logs,
-		Factor:     func(t *meta.Topic) int { return topics.InternalReplicationFactor(live.View(), t) },
+		Factor: func(t *meta.Topic) int {
+			return max(topics.InternalReplicationFactor(live.View(), t), control.RestoredFactor(t))
+		},
 		Observe:    o.serveObserve,
 		Repair:     o.serveRepair,
+		Tier:       o.serveTier,
 		Partitions: o, Serve: o.serveForwarded, CreateTopic: o.createTopic, Await: o.await, Schemas: o.serveSchemas,
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/repair"
 	"github.com/streambus/streambus/broker/internal/replication"
 	shareremote "github.com/streambus/streambus/broker/internal/share/remote"
+	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/broker/internal/txn/remote"
 	"github.com/streambus/streambus/engine"
@@ -38,6 +39,7 @@ type membership struct {
 	logger    *slog.Logger
 	topics    *topics.Registry   // set before handlers
 	schemas   *registry.Registry // likewise
+	tier      *tier.Manager      // likewise; nil without tiered storage
 	cluster   *cluster.Cluster
 	followers *replication.Manager
 	server    *listen.Server             // of the inter-broker listener
@@ -93,6 +95,7 @@ func (o *membership) member() topics.Cluster {
 			o.followers.Start(p, of.Partition, of.Leader, of.Rebuild)
 		},
 		StopFetching: o.followers.Stop,
+		AskOffsets:   o.askOffsets,
 		Resign:       o.cluster.Lifecycle.Resign,
 		Create: func(ctx context.Context, s topics.Spec) error {
 			return errors.Join(o.cluster.Peers.Change(ctx, rpc.CallCreateTopic, rpc.TopicSpec(s)),

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/bucket"
@@ -11,8 +12,12 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/tier"
+	"github.com/streambus/streambus/broker/internal/tier/backup"
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/wire"
 )
 
 // errNoBucket stops a broker that could neither read the remote records nor tell which local ones it may delete.
@@ -60,6 +65,9 @@ func (b *Broker) openTiering() (err error) {
 		Commit: b.commitPointers, CacheBytes: b.memory.RemoteCache, Now: b.engine.SteadyTime,
 		Retention: max(millis(c, "log.retention.check.interval.ms"), 10*time.Millisecond), Logger: b.o.Logger,
 	})
+	if b.membership != nil {
+		b.membership.tier = b.tiering.manager
+	}
 	return nil
 }
 
@@ -75,6 +83,61 @@ func (b *Broker) commitPointers(ctx context.Context, all []control.PointerCommit
 		return nil, err
 	}
 	return result.Rejected, store.Await(ctx, result.Index)
+}
+
+// suspectsPerCall bounds the size of a request.
+const suspectsPerCall = 2000
+
+// repairObjects tells all brokers of defective objects. Each picks those of the partitions that it leads.
+func (b *Broker) repairObjects(ctx context.Context, defects []*backup.Defect) {
+	names := make([]string, len(defects))
+	for n, d := range defects {
+		names[n] = d.Object
+	}
+	if b.tiering.manager.Suspect(names...); b.membership == nil {
+		return
+	}
+	peers := b.membership.cluster.Peers
+	for _, other := range peers.Others() {
+		for some := range slices.Chunk(names, suspectsPerCall) {
+			ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+			_, err := peers.Call(ctx, other, rpc.CallSuspectObjects, rpc.ObjectNames{Names: some})
+			if cancel(); err != nil { // the next audit repeats it
+				break
+			}
+		}
+	}
+}
+
+// askOffsets implements topics.AskOffsets.
+func (o *membership) askOffsets(ctx context.Context, broker int32, topic meta.UUID, n int32) (start, stable batch.Offset, err error) {
+	leader := o.topics.Store().Image().Registered[broker]
+	if leader == nil {
+		return 0, 0, errors.New("the partition has no leader")
+	}
+	var out rpc.LocalOffsets
+	body, err := o.cluster.Peers.Call(ctx, leader, rpc.CallLocalOffsets, rpc.TierPartition{Topic: topic, Index: n})
+	if err == nil {
+		err = rpc.Decode(body, &out)
+	}
+	return out.Start, out.Stable, err
+}
+
+// serveTier handles the calls of repairObjects and askOffsets.
+func (o *membership) serveTier(call int8, body []byte) ([]byte, error) {
+	if o.handlers.Load() == nil || o.tier == nil {
+		return nil, peer.Reject(wire.CodeBrokerNotAvailable, errors.New("the broker is starting, or has no tiered storage"))
+	}
+	if call == rpc.CallSuspectObjects {
+		return controller.Decoded(body, func(r rpc.ObjectNames) (rpc.Message, error) {
+			o.tier.Suspect(r.Names...)
+			return rpc.Empty{}, nil
+		})
+	}
+	return controller.Decoded(body, func(r rpc.TierPartition) (rpc.Message, error) {
+		start, stable, err := o.topics.LocalOffsets(r.Topic, r.Index)
+		return rpc.LocalOffsets{Start: start, Stable: stable}, err
+	})
 }
 
 // reader returns the reader of remote records, or nil.

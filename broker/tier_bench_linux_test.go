@@ -36,7 +36,7 @@ const benchRecord = 128 << 10
 func eachLatency(b *testing.B, f func(b *testing.B, store bucket.Store)) {
 	open := func(b *testing.B) bucket.Store { return bucket.Dir(b.TempDir()) }
 	if *tierS3 {
-		server := buckettest.StartSeaweedFS(b)
+		server := buckettest.Start(b, buckettest.SeaweedFS)
 		open = func(b *testing.B) bucket.Store { return server.Open(b, fmt.Sprint(time.Now().UnixNano())) }
 	}
 	for _, delay := range []time.Duration{0, 30 * time.Millisecond} {
@@ -120,9 +120,8 @@ func (c benchClient) await(topic string, partitions int, timestamp, want int64) 
 // backlog creates a topic with records that are not uploaded, and returns how many each partition has.
 func (c benchClient) backlog(partitions int) (each int64) {
 	createWith(c.b, c.adm, "t", int32(partitions), "remote.log.copy.disable=true")
-	c.await("t", partitions, earliestUpload, 0) // tiered storage is enabled
 	createWith(c.b, c.adm, "probe", 1)
-	c.await("probe", 1, earliestUpload, c.fill("probe", 1, 1)) // and uploads have begun
+	c.await("probe", 1, earliestUpload, c.fill("probe", 1, 1)) // uploads have begun
 	return c.fill("t", partitions, *tierMiB)
 }
 
@@ -191,6 +190,7 @@ func benchRead(b *testing.B, store bucket.Store, partitions int) {
 	c.await("t", partitions, earliestLocal, each)
 	took := timed(consume)
 	gets, downloaded := store.(*buckettest.Faulty).Calls(buckettest.Get, ".log"), int64(0)
+	gets = slices.DeleteFunc(gets, func(c buckettest.Call) bool { return !readsRecords(c) })
 	for _, call := range gets {
 		downloaded += call.Length
 	}
@@ -258,7 +258,6 @@ func BenchmarkTier_ProduceWithHungStore(b *testing.B) {
 	for _, c := range sides {
 		createWith(b, c.adm, "t", partitions)
 	}
-	sides[0].await("t", partitions, earliestUpload, 0)
 	sides[0].await("t", partitions, earliestUpload, sides[0].fill("t", partitions, 8)) // uploads have begun
 	sides[1].fill("t", partitions, 8)
 	defer store.Inject(buckettest.Fault{Ops: buckettest.Put, Hang: true})()

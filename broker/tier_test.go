@@ -154,6 +154,9 @@ func startTiered(t *testing.T, dir string, store *buckettest.Faulty, set ...stri
 	return &tieredBroker{b, store, dial(t, b.addr), b.admin(), b.client(manualPartitions)}
 }
 
+// readsRecords reports whether a GET reads records, and does not just confirm their object.
+func readsRecords(c buckettest.Call) bool { return strings.HasSuffix(c.Name, ".log") && c.Length > 2 }
+
 func faultyDir(t *testing.T) *buckettest.Faulty {
 	return buckettest.Wrap(bucket.Dir(testenv.MemDir(t)))
 }
@@ -184,6 +187,12 @@ func TestTieredReads(t *testing.T) {
 		maxTimeOffset: 249, 0: 0, ms + 57: 57, ms + 199: 199, ms + 200: 200, ms + 250: -1} {
 		if got := b.raw.offsetAt("t", 0, timestamp); got != want {
 			t.Errorf("ListOffsets(%d) is %d, want %d", timestamp, got, want)
+		}
+	}
+	for timestamp, want := range map[int64]int32{earliestOffset: -1, earliestLocal: 1} { // only the bucket has the first epoch
+		var resp wire.ListOffsetsResponse
+		if b.raw.call(11, listRequest("t", 0, timestamp), &resp); resp.Topics[0].Partitions[0].LeaderEpoch != want {
+			t.Errorf("ListOffsets(%d): %+v", timestamp, resp.Topics[0].Partitions[0])
 		}
 	}
 	var epochs wire.OffsetForLeaderEpochResponse
@@ -419,7 +428,7 @@ func TestTieredStoreFailures(t *testing.T) {
 	finish()
 	wantNumbered(t, b.client(kgo.ConsumeTopics("slow")), 0, 10)
 	gets := b.store.Calls(buckettest.Get, "slow-")
-	if gets = slices.DeleteFunc(gets, func(c buckettest.Call) bool { return !strings.HasSuffix(c.Name, ".log") }); len(gets) == 0 ||
+	if gets = slices.DeleteFunc(gets, func(c buckettest.Call) bool { return !readsRecords(c) }); len(gets) == 0 ||
 		slices.Contains(gets[1:], gets[0]) {
 		t.Errorf("downloads: %v", gets)
 	}

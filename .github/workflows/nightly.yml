@@ -41,7 +41,7 @@ jobs:
           go-version: 1.26.x
           check-latest: true
       - uses: mamba-org/setup-micromamba@v2
-      - run: sudo -E env "PATH=$PATH" .ci/install e2e
+      - run: sudo -E env "PATH=$PATH" .ci/install e2e stores
       - run: sudo -E env "PATH=$PATH" make test-nightly
 
   race:

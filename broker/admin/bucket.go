@@ -30,13 +30,17 @@ type Bucket struct {
 	MissingObjects   int64         `json:"missing_objects"`    // or corrupt, as of the last garbage collection
 	Topics           []BucketTopic `json:"topics"`
 	Warnings         []string      `json:"warnings"` // with advice
+	// Exclusions name the topics whose settings keep records out of the backups. Their lag counts, but is no warning.
+	Exclusions []string `json:"exclusions"`
+
+	holds map[string]status.Hold // by topic
 }
 
-// BucketTopic is a tiered topic.
+// BucketTopic is a topic that is tiered, or that has records.
 type BucketTopic struct {
 	Topic       string  `json:"topic"`
 	RemoteBytes int64   `json:"remote_bytes"`
-	LagBytes    int64   `json:"lag_bytes"`   // of the committed records that are not uploaded yet
+	LagBytes    int64   `json:"lag_bytes"`   // of the acknowledged records that are not uploaded
 	LagSeconds  float64 `json:"lag_seconds"` // how long the oldest of them has waited
 }
 
@@ -99,7 +103,8 @@ func (c *Client) askBucket(ctx context.Context, r *bucketReport) error {
 
 // mergeBucket fails only if no broker has reported.
 func mergeBucket(reports []bucketReport) (Bucket, error) {
-	b := Bucket{BackupAgeSeconds: -1, Topics: []BucketTopic{}, Warnings: []string{}}
+	b := Bucket{BackupAgeSeconds: -1, Topics: []BucketTopic{}, Warnings: []string{}, Exclusions: []string{},
+		holds: map[string]status.Hold{}}
 	var chosen *bucketReport // the controller, if it has reported
 	var failure error
 	topics := map[string]status.Topic{}
@@ -115,7 +120,7 @@ func mergeBucket(reports []bucketReport) (Bucket, error) {
 		for name, t := range r.topics {
 			sum := topics[name]
 			topics[name] = status.Topic{RemoteBytes: sum.RemoteBytes + t.RemoteBytes, LagBytes: sum.LagBytes + t.LagBytes,
-				LagMs: max(sum.LagMs, t.LagMs)}
+				LagMs: max(sum.LagMs, t.LagMs), Hold: cmp.Or(sum.Hold, t.Hold)}
 		}
 	}
 	if chosen == nil {
@@ -128,6 +133,10 @@ func mergeBucket(reports []bucketReport) (Bucket, error) {
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		t := BucketTopic{name, topics[name].RemoteBytes, topics[name].LagBytes, float64(topics[name].LagMs) / 1000}
 		b.Topics, b.LagBytes, b.LagSeconds = append(b.Topics, t), b.LagBytes+t.LagBytes, max(b.LagSeconds, t.LagSeconds)
+		if b.holds[name] = topics[name].Hold; b.holds[name].Setting != "" {
+			b.Exclusions = append(b.Exclusions, fmt.Sprintf("No backup has %d bytes of %s, because of %s.", t.LagBytes, name,
+				b.holds[name].Setting))
+		}
 	}
 	for _, r := range reports {
 		if r.err == nil && r.URL != b.URL {
@@ -155,8 +164,16 @@ func (b *Bucket) diagnose(s status.Broker) []string {
 		if late(b.BackupAgeSeconds, s.BackupIntervalMs) {
 			warn("The last backup is %v old, so a restore would lose everything since.", age(b.BackupAgeSeconds))
 		}
-		if late(b.LagSeconds, s.UploadIntervalMs) {
-			warn("Uploads are %v behind, and local disks fill meanwhile; the brokers' logs give the reason.", age(b.LagSeconds))
+		var behind float64
+		for _, t := range b.Topics {
+			if hold := b.holds[t.Topic]; hold.Reason != "" {
+				warn("No backup has %d bytes of %s, whose upload has waited %v for %s.", t.LagBytes, t.Topic, age(t.LagSeconds), hold.Reason)
+			} else if hold.Setting == "" {
+				behind = max(behind, t.LagSeconds)
+			}
+		}
+		if late(behind, s.UploadIntervalMs) {
+			warn("Uploads are %v behind, and local disks fill meanwhile; the brokers' logs give the reason.", age(behind))
 		}
 	}
 	if s.MissingObjects > 0 {
@@ -168,9 +185,10 @@ func (b *Bucket) diagnose(s status.Broker) []string {
 	return warnings
 }
 
-// AwaitBackup returns when a backup holds all committed records of the tiered topics. Clients must have stopped, or there
-// may never be such a moment. waiting, which may be nil, gets each intermediate state.
-func (c *Client) AwaitBackup(ctx context.Context, waiting func(Bucket)) error {
+// AwaitBackup returns when a backup holds all acknowledged records, apart from those of the topics in except. Clients must
+// have stopped, or there may never be such a moment. It fails if a topic's setting excludes records. waiting, which may be
+// nil, gets each intermediate state.
+func (c *Client) AwaitBackup(ctx context.Context, waiting func(Bucket), except ...string) error {
 	const settle = time.Second // leaders notice new records sooner than this
 	var since time.Time        // everything has been uploaded since then
 	for {
@@ -182,15 +200,20 @@ func (c *Client) AwaitBackup(ctx context.Context, waiting func(Bucket)) error {
 		if b.State == status.Off || b.State == status.Detached {
 			return fmt.Errorf("wait for a backup: the cluster writes none, because its bucket is %s", b.State)
 		}
+		pending, err := b.pending(except)
+		if err != nil {
+			return fmt.Errorf("wait for a backup: %w", err)
+		}
 		topics, err := c.allTopics(ctx)
 		if err != nil {
 			return err
 		}
 		leaderless := slices.ContainsFunc(topics, func(t kmsg.MetadataResponseTopic) bool {
-			return slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 })
+			return !slices.Contains(except, deref(t.Topic, "")) &&
+				slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 })
 		})
 		switch age := time.Duration(b.BackupAgeSeconds * float64(time.Second)); {
-		case b.LagBytes > 0 || b.State != status.Owner || len(b.Warnings) > 0 || leaderless:
+		case pending || b.State != status.Owner || leaderless:
 			since = time.Time{}
 		case since.IsZero():
 			since = time.Now()
@@ -204,6 +227,28 @@ func (c *Client) AwaitBackup(ctx context.Context, waiting func(Bucket)) error {
 			return c.explain("wait for a backup", ctx.Err())
 		}
 	}
+}
+
+// pending reports whether records, other than those of the topics in except, await their upload or may do so. It fails if
+// some never will be uploaded.
+func (b *Bucket) pending(except []string) (pending bool, err error) {
+	var excluded []string
+	warnings := len(b.Warnings)
+	for _, t := range b.Topics {
+		switch hold := b.holds[t.Topic]; {
+		case !slices.Contains(except, t.Topic):
+			if pending = pending || t.LagBytes > 0; hold.Setting != "" {
+				excluded = append(excluded, fmt.Sprintf("%s (%s)", t.Topic, hold.Setting))
+			}
+		case hold.Reason != "":
+			warnings--
+		}
+	}
+	if len(excluded) > 0 {
+		return true, fmt.Errorf("no backup will have the newest records of %s. Change the setting, or accept that with --except TOPIC",
+			strings.Join(excluded, ", "))
+	}
+	return pending || warnings > 0, nil
 }
 
 // ClaimBucket makes a detached cluster the owner of its bucket, which detaches any other. It first checks that the previous

@@ -222,7 +222,7 @@ const (
 
 // plantedTier are bugs of tiered storage.
 var plantedTier = []bug{
-	{"records are deleted before their upload is committed", []edit{{tierLeader, "l.log.SetUploaded(at.End)", "l.log.SetUploaded(stable)"}}},
+	{"records are deleted before their upload is committed", []edit{{tierLeader, "l.log.SetUploaded(min(l.checked, at.End))", "l.log.SetUploaded(l.log.End())"}}},
 	{"records of an open transaction are uploaded", []edit{{tierRound,
 		"_, stable := r.log.Ends()\n\tdone, drained", "stable, _ := r.log.Ends()\n\tdone, drained"}}},
 	{"a retry overwrites an object", []edit{{tierRound, "Nonce: r.random() | 1", "Nonce: 1"}}},
@@ -236,7 +236,7 @@ var plantedTier = []bug{
 	{"aborted transactions are not uploaded (KAFKA-16780)", []edit{{tierObject, "format.Stamp{}, aborted)", "format.Stamp{}, aborted[:0])"}}},
 	{"chunks are served unchecked", []edit{{"broker/internal/tier/download.go", "err := c.Verify(b); err != nil", "err := c.Verify(b); false"}}},
 	{"a diverged compacted log is extended", []edit{{tierLeader, "l.diverged = last != at.LastEpoch || end < at.End", "_, _ = last, end"}}},
-	{"compaction continues during a rewrite", []edit{{tierRound, "\t\tdefer l.holdCompaction(now)()\n", ""}}},
+	{"compaction continues during an upload", []edit{{tierRound, "defer l.holdCompaction(p.rewrite || d.cause != nil)()", ""}}},
 	{"the cache never evicts", []edit{{"broker/internal/tier/cache.go", "for c.bytes > c.budget &&", "for false &&"}}},
 }
 

@@ -22,14 +22,20 @@ import (
 func bucketCommand() *cobra.Command {
 	r := &remote{}
 	var wait bool
+	var except []string
 	c := parent("bucket", "Show upload lag and backup age; verify or claim a bucket", `Show the state of tiered storage: the age of the last backup, each topic's bytes in the bucket, and its upload lag.
 
-The lag is the committed records that are not in the bucket yet, and how long the oldest of them has waited. It normally
-stays below remote.upload.interval.ms. A restore loses about the lag plus the backup's age.
+The lag is the acknowledged records that are not in the bucket, and how long the oldest of them has waited. It normally
+stays below remote.upload.interval.ms. A restore loses about the lag plus the backup's age. The command names an open
+transaction that holds records back, and a topic setting that excludes them. --wait fails at once for such a setting, unless
+--except names the topic.
 
 The connection flags are those of `+"`streambus cluster`"+`. The cluster must be StreamBus.`, claimCommand(r), verifyBucketCommand(r))
 	c.Example = "  streambus bucket\n  streambus bucket --wait\n  streambus bucket --format json | jq -e '.warnings == []'"
 	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, _ []string) error {
+		if len(except) > 0 && !wait {
+			return fmt.Errorf("%w: --except needs --wait", errUsage)
+		}
 		if wait {
 			last := time.Now()
 			if err := a.AwaitBackup(ctx, func(b admin.Bucket) {
@@ -38,13 +44,14 @@ The connection flags are those of `+"`streambus cluster`"+`. The cluster must be
 					fmt.Fprintf(c.ErrOrStderr(), "waiting for a complete backup; %d bytes are not uploaded yet. %s\n", b.LagBytes,
 						strings.Join(b.Warnings, " "))
 				}
-			}); err != nil {
+			}, except...); err != nil {
 				return err
 			}
 		}
 		return printBucket(ctx, c, a, r.format)
 	})
 	c.Flags().BoolVar(&wait, "wait", false, "first wait until a backup holds all records and committed offsets; stop the clients for that")
+	c.Flags().StringSliceVar(&except, "except", nil, "with --wait: `TOPICS` whose records need no backup")
 	r.flags(c)
 	return c
 }
@@ -68,7 +75,7 @@ func printBucket(ctx context.Context, c *cobra.Command, a *admin.Client, f forma
 	if err := printRows(c, f, b.Topics); err != nil {
 		return err
 	}
-	for _, w := range b.Warnings {
+	for _, w := range append(b.Exclusions, b.Warnings...) {
 		fmt.Fprintf(out, "\n%s\n", w)
 	}
 	return nil
@@ -82,7 +89,7 @@ func claimCommand(r *remote) *cobra.Command {
 
 Only one cluster writes to a bucket: the one that wrote the last backup. A cluster is detached if it was restored with
 --read-only, if it finds a later backup by a restore or a copy of itself, or if its backups have disappeared. It keeps
-serving, but its disks keep all new records.
+serving, but its disks keep all records. After a claim, the leaders upload again whatever the bucket lacks and they still have.
 
 A claim detaches the previous owner. What only that cluster has uploaded is deleted after remote.backup.retention.ms.
 The claim is refused while that cluster still writes backups, if this one's last backup has expired, or if an object that

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/internal/bucket"
+	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/broker/internal/tier/restore"
-	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/internal/text"
 )
@@ -25,11 +25,13 @@ func restoreCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "restore URL --data-dir DIR", Short: "Restore a cluster from its bucket", Args: cobra.ExactArgs(1),
 		Long: `Restore a cluster from its bucket alone: records, committed offsets, topic and dynamic settings, users, ACLs, quotas and
-schemas. The result is the data directory of one broker, which others can join. Only compacted topics are downloaded, and
-they must fit on this disk; the broker reads all other records from the bucket.
+schemas. The result is the data directory of one broker. Start the other brokers with empty directories, and the topics get
+their replication factors back. Only compacted topics are downloaded, and they must fit on this disk; the brokers read all
+other records from the bucket.
 
 Each partition returns as of its last upload before the backup. Open transactions are gone, and committed offsets beyond a
-partition's end are lowered to it. The brokers' configuration files and certificates are not in the bucket.
+partition's end are lowered to it. The brokers' configuration files and certificates are not in the bucket, except for
+the settings that decide what is kept. Brokers that still have a data directory of the old cluster cannot join.
 
 The restored broker takes over the bucket, and the old cluster, if it still runs, becomes detached. So the command refuses
 while the last backup is less than three backup intervals old. With --read-only it changes nothing in the bucket, and neither
@@ -78,7 +80,15 @@ DIR must be new or empty. The command verifies it before it exits; if it is inte
 }
 
 func printNextSteps(w io.Writer, r *restore.Result, o restore.Options, where bucket.Location, credentials string) {
-	fmt.Fprintf(w, "\nRestored cluster %s as of %s, and verified %s.\n", r.Image.ClusterID, r.Backup.ID.At().Format(timeLayout), o.Dir)
+	fmt.Fprintf(w, "\nRestored cluster %s as of %s, and verified %s.\n", r.Image.ClusterID, r.AsOf().Format(timeLayout), o.Dir)
+	if e := r.Earlier; e != nil {
+		fmt.Fprintf(w, "That continues an earlier restore, made at %s, of the data as of %s.\n", e.At.Format(timeLayout),
+			e.Data.Format(timeLayout))
+		if n := len(e.Skipped); n > 0 {
+			fmt.Fprintf(w, "It lacks what the cluster before had added in %s. For that data, restore with --at %s.\n",
+				text.Plural(n, "later backup"), e.Skipped[n-1].At().Format(timeLayout))
+		}
+	}
 	for _, d := range r.Missing {
 		fmt.Fprintf(w, "Lost %v\n", d)
 	}
@@ -90,33 +100,21 @@ func printNextSteps(w io.Writer, r *restore.Result, o restore.Options, where buc
 	}
 	if o.ReadOnly {
 		fmt.Fprintln(w, "The broker will be detached: it reads the bucket, and changes nothing in it.")
+	} else {
+		fmt.Fprintf(w, "No backup is deleted for the next %.0f hours, so you can still restore another one.\n", backup.ClaimGrace.Hours())
 	}
 	start := fmt.Sprintf("streambus broker --data-dir %s --set %s", quoteShell(o.Dir), quoteShell("remote.storage.url="+where.String()))
 	if credentials != string(bucket.EnvCredentials) {
 		start += " --set remote.storage.credentials=" + credentials
 	}
+	for _, key := range slices.Sorted(maps.Keys(r.Backup.Static)) {
+		start += " --set " + quoteShell(key+"="+r.Backup.Static[key])
+	}
 	fmt.Fprintf(w, "\nStart the broker, with your old listener, TLS and authorization settings, and then restart its clients:\n  %s\n", start)
-	if !o.ReadOnly {
-		printReplicationSteps(w, r.Topics())
+	if n := r.Brokers(); n > 1 && !o.ReadOnly {
+		fmt.Fprintf(w, "\nThe cluster had %d brokers. Start all of them with their old cluster settings: one on this directory, and the others\n"+
+			"on empty ones. The topics then get their replication factors back, and the replicas are balanced.\n", n)
 	}
-}
-
-func printReplicationSteps(w io.Writer, all []restore.Topic) {
-	all = slices.DeleteFunc(all, func(t restore.Topic) bool { return topics.Internal(t.Topic) }) // they grow by themselves
-	if !slices.ContainsFunc(all, func(t restore.Topic) bool { return t.FormerReplicas > 1 }) {
-		return
-	}
-	fmt.Fprintln(w, "\nEvery partition has one replica. Give the broker an inter-broker listener, let the others join it with empty data\n"+
-		"directories (docs/operations/cluster.md), and then restore the replication factors:")
-	if !slices.ContainsFunc(all, func(t restore.Topic) bool { return t.FormerReplicas != all[0].FormerReplicas }) {
-		all = []restore.Topic{{Topic: "--all", FormerReplicas: all[0].FormerReplicas}}
-	}
-	for _, t := range all {
-		if t.FormerReplicas > 1 {
-			fmt.Fprintf(w, "  streambus topic alter %s --replication-factor %d\n", t.Topic, t.FormerReplicas)
-		}
-	}
-	fmt.Fprintln(w, "  streambus cluster balance")
 }
 
 // quoteShell returns s as one word of a POSIX shell.

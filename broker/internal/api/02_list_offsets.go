@@ -148,8 +148,10 @@ func fillOffset(r *request, t *topics.Topic, p *partition.Partition, ts int64, i
 		at(end())
 	case ts == earliestTimestamp:
 		at(p.LogStart())
+		out.LeaderEpoch = int32(p.EpochAt(batch.Offset(out.Offset)))
 	case ts == earliestLocalTimestamp && r.version >= 8:
 		at(max(start, p.LogStart()))
+		out.LeaderEpoch = int32(p.EpochAt(batch.Offset(out.Offset)))
 	case ts == maxTimestamp && r.version >= 7:
 		// as in Kafka, there is no fallback if that record is uncommitted
 		return fillFound(r, p, p.Log().MaxTimestamp, end, out)
@@ -158,8 +160,9 @@ func fillOffset(r *request, t *topics.Topic, p *partition.Partition, ts int64, i
 			out.Offset, out.LeaderEpoch = int64(remote.End-1), int32(remote.LastEpoch)
 		}
 	case ts == earliestPendingUpload && r.version >= 11:
-		if t.Tier.Enabled {
+		if t.Tier.Enabled && p.Log().EndOffset() > 0 {
 			at(max(remote.End, start))
+			out.LeaderEpoch = int32(p.EpochAt(batch.Offset(out.Offset)))
 		}
 	case ts < 0:
 		return fmt.Errorf("%w %d in version %d", errTimestamp, ts, r.version)

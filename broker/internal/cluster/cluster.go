@@ -50,6 +50,7 @@ type Options struct {
 
 	Capacity   meta.Capacity                                          // what this broker registers
 	Observe    func(ctx context.Context, body []byte) ([]byte, error) // handles rpc.CallObserve
+	Tier       func(call int8, body []byte) ([]byte, error)           // handles the calls of tiered storage
 	Factor     func(*meta.Topic) int                                  // see controller.Options
 	Flushing   func() time.Duration                                   // see lifecycle.Options
 	Exhausted  func() bool                                            // see lifecycle.Options

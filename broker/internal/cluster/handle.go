@@ -43,6 +43,10 @@ func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 		if c.o.Observe != nil {
 			return c.o.Observe(ctx, r.Body)
 		}
+	case rpc.CallSuspectObjects, rpc.CallLocalOffsets:
+		if c.o.Tier != nil {
+			return c.o.Tier(r.Call, r.Body)
+		}
 	case rpc.CallYield:
 		return controller.Decoded(r.Body, func(terms rpc.Terms) (rpc.Message, error) {
 			return rpc.YieldResult{Ready: c.o.Partitions.PrepareTransfer(ctx, terms.Control())}, nil

@@ -75,6 +75,8 @@ var TopicDefs = []Def{
 		Doc: "With tiered storage, stop uploading. What is in the bucket stays readable."},
 	{Name: "remote.log.delete.on.disable", Kind: Bool, Default: "false", Tiered: true,
 		Doc: "With tiered storage, allow remote.storage.enable=false, which deletes the uploaded records."},
+	{Name: "remote.restore.replication.factor", Kind: Int, Default: "0", Lo: 0, Hi: 255, Own: true, Tiered: true,
+		Doc: "Set by `streambus restore`, to the topic's replication factor in the old cluster. The controller adds replicas as brokers join, and deletes the setting when the topic has that many. Delete it to stay with fewer."},
 	{Name: "remote.storage.enable", Kind: Bool, Default: "false", TieredDefault: "true",
 		Doc: "Upload the topic's records to the bucket. With false, a restore brings the topic back empty. true needs remote.storage.url on the brokers."},
 	{Name: "retention.bytes", Kind: Long, Broker: "log.retention.bytes",

@@ -22,7 +22,7 @@ const (
 // remoteDefs are the broker's settings for tiered storage.
 var remoteDefs = []Def{
 	{Name: remoteURL, Nullable: true, Check: checkRemoteURL, Own: true, Importance: High,
-		Doc: "Enables tiered storage and backups, and names their bucket: s3://BUCKET/PREFIX, optionally with ?region=REGION, &endpoint=https://HOST for another service than Amazon S3, and &style=path or virtual; or a directory that all brokers share. It must be the same on all brokers, and no other cluster may use it."},
+		Doc: "Enables tiered storage and backups, and names their bucket: s3://BUCKET/PREFIX, optionally with ?region=REGION, &endpoint=https://HOST for another service than Amazon S3, &style=path or virtual, and &sse=s3 or &sse=kms&kms-key=KEY for server-side encryption; or a directory that all brokers share. It must be the same on all brokers, and no other cluster may use it."},
 	{Name: remoteEnable, Kind: Bool, Default: "false", TieredDefault: "true",
 		Doc: "Enables tiered storage. remote.storage.url implies it. Without a URL, the bucket is the directory remote in the data directory, which suits trials but is no backup."},
 	{Name: "remote.storage.credentials", Default: "env", Check: oneOf("env", "file", "role"), Own: true, Tiered: true,
@@ -34,6 +34,8 @@ var remoteDefs = []Def{
 		Doc:        "How often the controller writes a backup: the cluster's metadata, which references the uploaded records. It collects garbage after every 60 backups."},
 	{Name: "remote.backup.retention.ms", Kind: Long, Default: "86400000", Lo: 1, Hi: maxMillis, Dynamic: true, Own: true, Tiered: true,
 		Doc: "How long backups are kept, and so how far back `streambus restore --at` reaches. Deleted records and topics stay in the bucket for this long. The newest backup is always kept."},
+	{Name: "remote.restore.brokers", Kind: Int, Default: "0", Lo: 0, Hi: maxInt32, Dynamic: true, Own: true, Tiered: true, Importance: Low,
+		Doc: "Set for all brokers by `streambus restore`, to the size of the old cluster. Once that many brokers are up and all topics have their replication factors back, the controller balances the replicas and deletes the setting. Delete it to skip that."},
 	{Name: "log.local.retention.bytes", Kind: Long, Default: "-2", Lo: -2, Hi: maxInt64, Dynamic: true, Tiered: true,
 		Doc: "The size limit of a tiered partition's local log. -2 means retention.bytes, and -1 no limit. Default for local.retention.bytes of topics."},
 	{Name: "log.local.retention.ms", Kind: Long, Default: "-2", TieredDefault: "86400000", Lo: -2, Hi: maxInt64, Dynamic: true, Tiered: true,
@@ -159,4 +161,24 @@ func (v *View) RemoteTopic(set map[string]string) RemoteTopic {
 		LocalRetentionMs:    local("local.retention.ms", "retention.ms"),
 		LocalRetentionBytes: local("local.retention.bytes", "retention.bytes"),
 	}
+}
+
+// CheckLocalRetention validates a change of a topic's overrides as Kafka does, and returns "" if it is valid. Unlike Kafka
+// it lets the total retention fall below the local one, which is how an operator frees a full disk.
+func (v *View) CheckLocalRetention(old, next map[string]string) (problem string) {
+	const copyKey = "remote.log.copy.disable"
+	remote := v.RemoteTopic(next)
+	for _, key := range []string{"retention.ms", "retention.bytes"} {
+		localKey := "local." + key
+		local, total := v.Topic(next, localKey).Num, v.Topic(next, key).Num
+		switch changed := next[localKey] != old[localKey]; {
+		case !remote.Enabled || next[localKey] == "" || local < 0:
+		case changed && total >= 0 && local > total:
+			return fmt.Sprintf("%s = %d is above %s = %d, which limits both tiers together", localKey, local, key, total)
+		case remote.CopyDisabled && (changed || next[copyKey] != old[copyKey]) && (total < 0 || local < total):
+			return fmt.Sprintf("with %s = true new records stay local for the whole %s, so %s = %d cannot apply; set it to -2",
+				copyKey, key, localKey, local)
+		}
+	}
+	return ""
 }

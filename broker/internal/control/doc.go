@@ -15,6 +15,7 @@
 //	exhausted.go   brokers that are out of disk space or file descriptors
 //	links.go       routing around a cut link between two brokers
 //	force.go       a forced new quorum
+//	restored.go    giving a restored cluster its replication factors and its balance back
 //	tiers.go       commits of the pointers of tiered partitions
 //	place.go       replica placement, by the rules of package placement
 //	schedule.go    Schedule: the periodic work of the controller's loop

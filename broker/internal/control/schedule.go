@@ -40,8 +40,11 @@ func (s *Schedule) Scan(r Rules, i *meta.Image) (due []Task, ok bool) {
 	}
 	if i != s.widened {
 		s.widened = i
-		due = append(due, Task{"internal topic grows to its replication factor",
+		due = append(due, Task{"topic grows to its replication factor",
 			func(r Rules, i *meta.Image) []meta.Change { return r.Widen(i, s.Factor) }})
+		if len(r.FinishRestore(i)) > 0 {
+			due = append(due, Task{"the restored cluster has its brokers back", Rules.FinishRestore})
+		}
 	}
 	return due, true
 }

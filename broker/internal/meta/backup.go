@@ -23,6 +23,13 @@ func DecodeState(state []byte) (*Image, error) {
 	return &d.Image, nil
 }
 
+// GenerationEpochs is the least that a restore adds to the leader epochs, and so to the start count.
+const GenerationEpochs = 100_000
+
+// Generation tells a restored cluster from the one that wrote the backup, which has the same ID. It begins at 1, and every
+// restore raises it. It follows from the start count, which does not change in a cluster.
+func (i *Image) Generation() int32 { return int32(i.starts/GenerationEpochs) + 1 }
+
 // Restored describes how a restore changes the Image of a backup.
 type Restored struct {
 	Epoch   int64  // the leader epoch of all partitions, before the first start
@@ -50,6 +57,11 @@ func (i *Image) AsStandalone(r Restored) (*Image, error) {
 // SetClusterSettings replaces the cluster-wide dynamic settings.
 func SetClusterSettings(settings map[string]string) Change {
 	return Change{record{kind: brokerSettings, node: EveryBroker, settings: settings}}
+}
+
+// SetTopicSettings replaces a topic's overrides.
+func SetTopicSettings(topic UUID, settings map[string]string) Change {
+	return Change{record{kind: topicChanged, id: topic, settings: settings}}
 }
 
 // Install writes the Image of a standalone broker to an empty journal. Errors: the journal's.

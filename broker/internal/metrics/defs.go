@@ -194,7 +194,7 @@ var Native = []*Def{
 	def("streambus_remote_upload_lag_seconds", Gauge,
 		"How long the oldest record has waited for its upload at this leader. It normally stays below remote.upload.interval.ms.", "topic"),
 	def("streambus_remote_upload_overdue_seconds", Gauge, "By how much the largest upload lag exceeds remote.upload.interval.ms."),
-	def("streambus_remote_upload_lag_bytes", Gauge, "Bytes that await their upload, in the partitions that this broker leads.", "topic"),
+	def("streambus_remote_upload_lag_bytes", Gauge, "Bytes of records that are not uploaded, in the partitions that this broker leads.", "topic"),
 	def("streambus_remote_size_bytes", Gauge, "Bytes of records in the bucket, in the partitions that this broker leads.", "topic"),
 	def("streambus_remote_requests_total", Counter, "Requests for a topic's objects, by direction: upload or download.", "topic", "direction"),
 	def("streambus_remote_errors_total", Counter,

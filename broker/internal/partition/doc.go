@@ -23,6 +23,7 @@
 //	journal.go       synchronous writes and replay, for internal topics
 //	leadership.go    Leadership: a coordinator's log, fenced to one leader epoch
 //	tiered.go        the log start offset of a tiered partition, and its check at an election
+//	refill.go        Refill: replacing a new leader's compacted log with its copy in tiered storage
 //	traffic.go       client traffic counters
 //
 // # Invariants

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"fmt"
+	"sort"
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
@@ -53,4 +54,16 @@ func (p *Partition) RestartAt(at batch.Offset) error {
 	p.step(Restarted{at}, nil)
 	engine.ReplicaOf(p.log).SetHighWatermark(at)
 	return nil
+}
+
+// EpochAt returns the leader epoch of an offset: the current one at the end of the log, and NoEpoch below the local log,
+// where only the bucket knows it.
+func (p *Partition) EpochAt(offset batch.Offset) batch.Epoch {
+	if offset < p.Start() {
+		return batch.NoEpoch
+	}
+	return batch.Epoch(sort.Search(int(p.Epoch()), func(e int) bool {
+		_, end, ok := p.log.EpochEnd(batch.Epoch(e))
+		return ok && end > offset
+	}))
 }

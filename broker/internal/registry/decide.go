@@ -48,7 +48,7 @@ const maxRepairs = 1000
 func (s *state) withRepairs(records []record) []record {
 	var c change
 	if s.unmarked || slices.ContainsFunc(records, func(r record) bool { return r.value == nil }) {
-		c.records = append(c.records, record{[]byte(marksKey), mustJSON(storedMarks{s.highest})})
+		c.records = append(c.records, record{[]byte(marksKey), mustJSON(storedMarks{s.highest, s.restores})})
 	}
 	for k := range s.orphans {
 		if c.erase(s, k); len(c.records) > maxRepairs {
@@ -315,9 +315,9 @@ func (s *state) identify(v *Version) error {
 			return nil
 		}
 	}
-	if s.highest[v.context] == math.MaxInt32 {
+	if s.lastID(v.context) == math.MaxInt32 {
 		return Errorf(NotPermitted, "The context '%s' has used its last schema ID. Use another context.", v.context)
 	}
-	v.ID = s.highest[v.context] + 1
+	v.ID = s.lastID(v.context) + 1
 	return nil
 }

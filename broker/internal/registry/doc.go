@@ -9,8 +9,8 @@
 //
 // # Invariants
 //
-//	R1   No ID is assigned twice in a context, across failover, hard deletion, compaction and restart. IMPORT may name
-//	     a hard-deleted ID, but never overwrites a live or soft-deleted one.
+//	R1   No ID is assigned twice in a context, across failover, hard deletion, compaction, restart and restore.
+//	     IMPORT may name a hard-deleted ID, but never overwrites a live or soft-deleted one.
 //	R2   A write is one batch, and is acknowledged only when that is committed as with acks=all.
 //	R3   The writer decides only after applying its entire log, including an append whose outcome was unknown.
 //	R4   The log and any compaction of it yield the same state. Replay runs no API checks and parses no schema.

@@ -166,6 +166,9 @@ func (r *Registry) execute(ctx context.Context, w rpc.SchemaWrite) (rpc.SchemaRe
 		if err := r.await(ctx, position{at.topic, int64(l.HighWatermark())}); err != nil {
 			return rpc.SchemaResult{}, err
 		}
+		if err := r.skipLostIDs(ctx, at, l, w); err != nil {
+			return rpc.SchemaResult{}, err
+		}
 		var c change
 		decide, err := r.prepare(ctx, w)
 		if err == nil {

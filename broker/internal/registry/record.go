@@ -72,7 +72,8 @@ type (
 		Version int32  `json:"version"`
 	}
 	storedMarks struct {
-		Highest map[string]int32 `json:"highestIds"`
+		Highest  map[string]int32 `json:"highestIds"`
+		Restores int32            `json:"restores,omitempty"` // whose lost IDs they include
 	}
 )
 
@@ -137,7 +138,7 @@ type event struct {
 	config  Config
 	mode    Mode
 	upTo    int32
-	marks   map[string]int32
+	marks   storedMarks
 }
 
 // decodeRecord accepts any bytes, and does not retain them.
@@ -212,9 +213,7 @@ func (e *event) decodeValue(value []byte) (err error) {
 		e.upTo = in.Version
 	case kindNoop:
 		if e.spelling == marksKey {
-			var in storedMarks
-			err = json.Unmarshal(value, &in)
-			e.marks = in.Highest
+			err = json.Unmarshal(value, &e.marks)
 		}
 	}
 	if err != nil {

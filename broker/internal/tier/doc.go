@@ -10,7 +10,10 @@
 //	commits.go    pointer commits, batched per broker
 //	leader.go     what one leader has to do next; no I/O
 //	round.go      one round: retention, uploads, a new manifest, its commit
-//	rebuild.go    replacing a missing or corrupt manifest
+//	repair.go     checking objects, and uploading the local records of missing or corrupt ones again
+//	refill.go     downloading the compacted log of a new leader that is behind the bucket
+//	txns.go       transactions whose markers lie beyond the upload; pure
+//	schemas.go    uploading _schemas before the records that need it
 //	object.go     cutting the log into objects, and uploading one
 //	extent.go     streaming a range of the local log
 //	retention.go  the total retention
@@ -19,24 +22,28 @@
 //	lookup.go     lookups by timestamp and by leader epoch
 //	download.go   manifests, tables and chunks through the cache; read-ahead
 //	cache.go      the memory budget and the download queue
-//	limits.go     concurrency, throttles, deadlines and backoff
+//	limits.go     concurrency, throttles and backoff
 //	stats.go      counters for metrics
 //
 // Package format defines the objects, and control.CommitPointers decides about commits.
 //
 // # Invariants
 //
-//	R1  A local record is deleted or compacted only below the committed End or Start.
+//	R1  A local record is deleted only below the committed End or Start. Above them, compaction removes no tombstone or marker.
 //	R2  Only records below the last stable offset are uploaded.
-//	R3  No object is overwritten. A pointer is committed only after everything that it references is stored.
+//	R3  No object is overwritten. A pointer is committed only after everything that it references is stored and confirmed.
 //	R4  A pointer changes only in the current leader epoch, on top of its predecessor. A manifest references only its
 //	    predecessor's objects and new ones.
 //	R5  Start never decreases, and without compaction neither does End. Every record from Start to the high watermark is
 //	    in the bucket or on the leader.
 //	R6  An offset has the same batch in the bucket and on the leader, compaction aside.
 //	R7  No remote byte is served unchecked. A store failure never yields an out-of-range error or skips records.
-//	R8  Produce, replication, elections, local reads, start and shutdown never wait for the bucket.
+//	R8  Produce, replication, elections, local reads, start and shutdown never wait for the bucket. Only a leader
+//	    that must download its compacted log does.
 //	R9  The cache stays within its budget, unless one batch takes over a quarter of it. An upload holds one chunk in memory.
+//	R10 Local retention confirms an object again just before it relies on it, unless the store is down. It deletes nothing
+//	    while an object is suspect, or the cluster is detached.
+//	R11 A pointer is committed after that of _schemas has every schema that its records can use.
 //
 // # Locks
 //

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"log/slog"
 	"math/rand/v2"
@@ -33,8 +32,10 @@ type Reader struct {
 	logger    *slog.Logger
 	cache     *cache
 	downloads *throttle
-	counters  sync.Map     // *counters by topic ID
-	warnedAt  atomic.Int64 // Unix seconds
+	counters  sync.Map              // *counters by topic ID
+	warnedAt  atomic.Int64          // Unix seconds
+	outage    atomic.Bool           // the last request has found the store down
+	onDefect  func(names ...string) // told of objects that a download has found missing or corrupt
 
 	// A simulation replaces these.
 	spawn  func(func())
@@ -46,6 +47,7 @@ func newReader(ctx context.Context, s bucket.Store, image func() *meta.Image, se
 	logger *slog.Logger) *Reader {
 	r := &Reader{ctx: ctx, store: s, image: image, settings: settings, logger: logger,
 		downloads: &throttle{rate: func() int64 { return settings().DownloadBytesPerSecond }},
+		onDefect:  func(...string) {},
 		spawn:     func(f func()) { go f() }, sleep: sleep, random: rand.Uint64}
 	r.cache = &cache{budget: budget, entries: map[key]*entry{}, slots: func() int { return settings().Downloads },
 		start: func(d download) { r.spawn(func() { r.download(d) }) }}
@@ -65,13 +67,27 @@ func (r *Reader) download(d download) {
 	if err == nil {
 		return
 	}
-	if now, last := time.Now().Unix(), r.warnedAt.Load(); r.ctx.Err() == nil && now >= last+10 && r.warnedAt.CompareAndSwap(last, now) {
+	if r.mayWarn() {
 		r.logger.Error("cannot read from tiered storage; consumers retry. If objects are corrupt or missing, run `streambus bucket verify`",
 			"object", d.keys[0].name, "err", err)
+		if defective(err) {
+			r.onDefect(d.keys[0].name)
+		}
 	}
 	failed := d.entries[done]
 	r.cache.abandon(d.entries[done+1:])
 	r.cache.deliver(failed, nil, 0, fmt.Errorf("%w: %s: %v", ErrStore, failed.key.name, err)) // no cause may decide the error code (R7)
+}
+
+// mayWarn limits the warnings that readers and rounds would repeat.
+func (r *Reader) mayWarn() bool {
+	now, last := time.Now().Unix(), r.warnedAt.Load()
+	return r.ctx.Err() == nil && now >= last+10 && r.warnedAt.CompareAndSwap(last, now)
+}
+
+// noteOutage takes the result of a request. A store that denies an object or the bucket is not down.
+func (r *Reader) noteOutage(err error) {
+	r.outage.Store(err != nil && !defective(err) && !errors.Is(err, bucket.ErrRejected) && !errors.Is(err, format.ErrVersion))
 }
 
 // request makes one request for about size bytes.
@@ -79,10 +95,9 @@ func (r *Reader) request(ctx context.Context, p format.Partition, size int64, ge
 	if err := r.downloads.wait(ctx, size); err != nil {
 		return err
 	}
-	limited, cancel := context.WithTimeout(ctx, requestTimeout(size))
-	defer cancel()
-	err := get(limited)
+	err := get(ctx)
 	if ctx.Err() == nil {
+		r.noteOutage(err)
 		r.countersOf(p.ID).downloads.count(size, err)
 	}
 	return err
@@ -117,9 +132,22 @@ func (r *Reader) manifestSource(p format.Partition, s format.Stamp) source {
 }
 
 func (r *Reader) pageSource(p format.Partition, ref format.PageRef) source {
-	return whole(r, p, p.Page(ref.Stamp), listBytes, format.MaxManifestBytes, func(b []byte) (*format.Page, error) {
-		return format.DecodePage(ref, b)
-	})
+	load := func(ctx context.Context, _ int, deliver func(any, int64)) error {
+		return r.request(ctx, p, listBytes, func(ctx context.Context) error {
+			size := 0
+			page, err := format.ReadPage(p, ref, func(name string) ([]byte, error) {
+				b, err := bucket.ReadAll(ctx, r.store, name, format.MaxManifestBytes)
+				size += len(b)
+				return b, err
+			})
+			if err == nil {
+				deliver(page, int64(size)*2)
+			}
+			return err
+		})
+	}
+	// A manifest can stand for several lost pages, whose ends differ.
+	return source{keys: []key{{p.Page(ref.Stamp), int(ref.End)}}, sizes: []int64{listBytes}, load: load}
 }
 
 func (r *Reader) tableSource(p format.Partition, o format.Object) source {
@@ -143,7 +171,7 @@ func (r *Reader) chunkSource(p format.Partition, name string, t *format.Table, f
 			defer body.Close()
 			for _, c := range chunks {
 				b := make([]byte, c.Size)
-				if _, err := io.ReadFull(body, b); err != nil {
+				if err := bucket.ReadFull(body, b); err != nil {
 					return fmt.Errorf("read %d bytes at %d: %w", c.Size, c.Position, err)
 				}
 				if err := c.Verify(b); err != nil {
@@ -175,6 +203,12 @@ func loadDirect[T any](ctx context.Context, r *Reader, s source) (typed T, err e
 			r.cache.insert(s.keys[0], value, size)
 		})
 	})
+	return typed, err
+}
+
+// fetch returns a value from the store, whatever is cached.
+func fetch[T any](ctx context.Context, r *Reader, s source) (typed T, err error) {
+	err = r.retry(ctx, func() error { return s.load(ctx, 0, func(value any, _ int64) { typed = value.(T) }) })
 	return typed, err
 }
 

@@ -77,10 +77,8 @@ func (m *Manager) awaitOwnership(ctx context.Context) {
 }
 
 func (m *Manager) checkOwner(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout(0))
-	defer cancel()
 	b, err := bucket.ReadAll(ctx, m.store, format.ClusterName, 1<<10)
-	if err != nil {
+	if m.noteOutage(err); err != nil {
 		return err
 	}
 	found, err := format.DecodeCluster(b)
@@ -102,9 +100,11 @@ func (m *Manager) checkMount(ctx context.Context) error {
 	return nil
 }
 
-// commitIfMounted rejects a manifest whose objects may have gone astray, so that they are uploaded again.
-func (m *Manager) commitIfMounted(ctx context.Context, c control.PointerCommit) error {
+// commitChecked delays a manifest until its schemas are uploaded. It rejects one whose objects may have gone astray, so that
+// they are uploaded again.
+func (m *Manager) commitChecked(ctx context.Context, c control.PointerCommit) error {
 	if c.Op != control.AdvanceStart {
+		m.awaitSchemas(ctx, c.Topic)
 		if err := m.checkMount(ctx); err != nil {
 			return fmt.Errorf("%w: %v", control.ErrPointer, err)
 		}
@@ -123,8 +123,6 @@ func brokerObject(i *meta.Image, node int32) []byte {
 }
 
 func (m *Manager) checkStore(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout(0))
-	defer cancel()
 	warning, err := bucket.Check(ctx, m.store, format.BrokerName(m.o.Node), brokerObject(m.image(), m.o.Node))
 	if warning != "" && err == nil {
 		m.logger.Warn("the bucket passed its check with a flaw", "flaw", warning)
@@ -135,8 +133,6 @@ func (m *Manager) checkStore(ctx context.Context) error {
 // checkBrokers returns nil if the store check of every registered broker is visible here. That also detects a directory
 // that the brokers do not share.
 func (m *Manager) checkBrokers(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout(0))
-	defer cancel()
 	image := m.image()
 	if _, err := meta.EnableRemoteStorage(image); err != nil {
 		return err

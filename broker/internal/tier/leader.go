@@ -2,6 +2,7 @@ package tier
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/tier/format"
+	"github.com/streambus/streambus/broker/internal/tier/status"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
@@ -20,6 +22,7 @@ import (
 type localLog interface {
 	Start() batch.Offset
 	Ends() (high, stable batch.Offset)
+	End() batch.Offset
 	Settled() bool
 	Read(from, end batch.Offset, maxBytes int) (engine.Span, error)
 	Aborted(dst []engine.AbortedTxn, from, end batch.Offset) ([]engine.AbortedTxn, error)
@@ -29,6 +32,9 @@ type localLog interface {
 	BytesFrom(batch.Offset) int64
 	Expired(bytes int64, age time.Duration) batch.Offset
 	SetUploaded(end batch.Offset)
+	SetCompactAhead(on bool)
+	Producers() []engine.ProducerState
+	EndTxn(t format.OpenTxn, uploaded batch.Offset) error
 	Trim(to batch.Offset) error
 }
 
@@ -38,6 +44,7 @@ type uploader struct {
 	commit      func(context.Context, control.PointerCommit) error // returns when the local image has the result
 	wallClock   func() time.Time                                   // for retention
 	puts        *semaphore
+	congestion  *congestion // gives puts its limit
 	throttle    *throttle
 	objectBytes int64
 }
@@ -53,12 +60,15 @@ type leader struct {
 
 	mu        sync.Mutex
 	tier      topics.Tier
-	diverged  bool         // the compacted log does not continue the bucket's history
-	rewriting bool         // compaction must wait
-	unlisted  bool         // the manifest is missing or corrupt, so the local records may be the only readable copy
-	backlog   backlog      // of the records that await their upload
-	inherited batch.Offset // the records below it may have waited long at the previous leader
-	drained   batch.Offset // there is nothing to upload below it, even if the last batch ends earlier
+	diverged  bool            // the compacted log does not continue the bucket's history
+	uploading bool            // a compacted log is being uploaded, so compaction must stay below the pointer's end
+	rewriting bool            // as a whole, so compaction must wait
+	suspects  map[string]bool // objects that may be missing or corrupt, so that the local records may be the only copy
+	expiring  batch.Offset    // local retention is due below it
+	checked   batch.Offset    // a round has confirmed the objects below it since they became due
+	backlog   backlog         // of the records that await their upload
+	inherited batch.Offset    // the records below it may have waited long at the previous leader
+	drained   batch.Offset    // there is nothing to upload below it, even if the last batch ends earlier
 	oldest    oldestObject
 	orphans   bool // a failed round may have left objects, which only a later manifest makes collectable
 	rewritten time.Time
@@ -89,23 +99,31 @@ func (l *leader) pointer() meta.Pointer {
 
 // observe brings the local log in line with the pointer (R1), and notes new records.
 func (l *leader) observe(now time.Time, tier topics.Tier, settings config.Remote) {
-	at := l.pointer()
-	high, stable := l.log.Ends()
-	if at.Start > l.log.Start() && at.Start <= high {
+	at, detached := l.pointer(), l.image().Tiers.Backup.Detached
+	if high, _ := l.log.Ends(); at.Start > l.log.Start() && at.Start <= high {
 		_ = l.log.Trim(at.Start) // the next call retries
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.tier = tier; l.diverged || l.rewriting || l.unlisted {
-		l.log.SetUploaded(0)
-	} else {
-		l.log.SetUploaded(at.End)
+	l.tier, l.expiring = tier, 0
+	if end := min(l.log.Expired(tier.LocalBytes, tier.LocalTime), at.End); end > l.log.Start() {
+		l.expiring = end
 	}
+	switch {
+	case l.diverged || l.rewriting || len(l.suspects) > 0 || detached:
+		l.checked = 0
+		l.log.SetUploaded(0)
+	case tier.Compact || l.outage.Load(): // in an outage the confirmation at the upload must do (R10)
+		l.log.SetUploaded(at.End)
+	default:
+		l.log.SetUploaded(min(l.checked, at.End))
+	}
+	l.log.SetCompactAhead(!l.uploading)
 	uploaded := max(at.End, l.drained)
 	if l.diverged {
 		uploaded = l.log.Start()
 	}
-	l.backlog.update(now, uploaded, stable, settings.UploadInterval)
+	l.backlog.update(now, uploaded, l.log.End(), settings.UploadInterval)
 }
 
 // plan is the work of one round.
@@ -115,9 +133,10 @@ type plan struct {
 	all     bool // including a last object that is not full
 	rewrite bool // the whole local log, in place of the manifest's objects
 	tidy    bool // the manifest may have expired objects, or must supersede orphans
+	check   bool // objects are suspect, or local retention is about to rely on them
 }
 
-func (p plan) due() bool { return p.upload || p.rewrite || p.tidy }
+func (p plan) due() bool { return p.upload || p.rewrite || p.tidy || p.check }
 
 // minRewriteBytes keeps tiny compacted logs from being uploaded again for no gain.
 const minRewriteBytes = 64 << 10
@@ -131,33 +150,53 @@ func (l *leader) plan(now time.Time, settings config.Remote) (p plan) {
 	_, stable := l.log.Ends()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	p.op, p.tidy = control.Extend, l.orphans || l.unlisted || l.oldestDue(at)
+	p.op, p.tidy = control.Extend, l.orphans || l.oldestDue(at)
+	p.check = len(l.suspects) > 0 || l.expiring > l.checked
 	switch {
 	case l.diverged:
 		return plan{op: control.Replace, rewrite: l.log.Settled() && !l.tier.CopyDisabled}
-	case l.tier.CopyDisabled:
+	case l.tier.CopyDisabled, l.tier.Compact && !l.log.Settled(): // its records may have yielded to ones above the high watermark
 	case l.tier.Compact && start <= at.Start && stable >= at.End && now.Sub(l.rewritten) >= settings.UploadInterval &&
 		at.Bytes > max(2*l.log.BytesFrom(start), minRewriteBytes):
 		p.rewrite = true
 	case stable > max(at.End, l.drained):
-		p.all = at.End < l.inherited || l.backlog.age(now) >= settings.UploadInterval
+		p.all = at.End < l.inherited || l.backlog.age(now) >= settings.UploadInterval || l.name.Topic == topics.SchemasTopic
 		p.upload = p.all || l.log.BytesFrom(at.End)-l.log.BytesFrom(stable) >= l.objectBytes
 	}
 	return p
 }
 
-// lag returns the size and the age of the records that await their upload.
-func (l *leader) lag(now time.Time) (bytes int64, age time.Duration) {
+// lag returns the size and the age of the records that are not uploaded, and what holds them back, if not the interval or the
+// store.
+func (l *leader) lag(now time.Time, interval time.Duration) (bytes int64, age time.Duration, hold status.Hold) {
 	end := l.pointer().End
+	high, stable := l.log.Ends()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.tier.CopyDisabled || len(l.backlog) == 0 {
-		return 0, 0
+	if len(l.backlog) == 0 {
+		return 0, 0, hold
 	}
-	return l.log.BytesFrom(end), l.backlog.age(now)
+	if l.diverged {
+		end = l.log.Start()
+	}
+	switch age = l.backlog.age(now); {
+	case l.tier.CopyDisabled:
+		hold.Setting = "remote.log.copy.disable=true"
+	case age < interval || stable > max(end, l.drained):
+	case stable < high:
+		hold.Reason = fmt.Sprintf("an open transaction at offset %d of partition %d", stable, l.name.Index)
+		for _, p := range l.log.Producers() {
+			if p.TxnStart == stable {
+				hold.Reason += fmt.Sprintf(", by producer %d", p.ID)
+			}
+		}
+	default:
+		hold.Reason = fmt.Sprintf("replication: the high watermark of partition %d stays at %d", l.name.Index, high)
+	}
+	return max(l.log.BytesFrom(end), 1), age, hold // the estimate omits the newest batches
 }
 
-// backlog samples when records became ready for their upload, oldest first. Record timestamps cannot tell, because
+// backlog samples when records arrived, oldest first. Record timestamps cannot tell, because
 // producers choose them.
 type backlog []sample
 
@@ -168,12 +207,12 @@ type sample struct {
 
 // update drops what is uploaded, and adds a sample unless the last is recent. Their spacing grows with the age, so an
 // outage adds few.
-func (b *backlog) update(now time.Time, uploaded, stable batch.Offset, interval time.Duration) {
+func (b *backlog) update(now time.Time, uploaded, end batch.Offset, interval time.Duration) {
 	*b = slices.DeleteFunc(*b, func(s sample) bool { return s.end <= uploaded })
 	switch n := len(*b); {
-	case stable <= uploaded:
-	case n == 0 || stable > (*b)[n-1].end && now.Sub((*b)[n-1].at) >= max(interval, b.age(now))/16:
-		*b = append(*b, sample{stable, now})
+	case end <= uploaded:
+	case n == 0 || end > (*b)[n-1].end && now.Sub((*b)[n-1].at) >= max(interval, b.age(now))/16:
+		*b = append(*b, sample{end, now})
 	}
 }
 

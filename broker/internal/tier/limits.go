@@ -6,16 +6,11 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/bucket"
 )
-
-// requestTimeout is the deadline of a request that transfers size bytes.
-func requestTimeout(size int64) time.Duration {
-	const slowest = 256 << 10 // bytes per second
-	return 30*time.Second + time.Duration(size/slowest)*time.Second
-}
 
 // attempts is how often a request is made before its round or its readers get the error.
 const attempts = 3
@@ -73,6 +68,23 @@ func (t *throttle) wait(ctx context.Context, bytes int64) error {
 		if err := sleep(ctx, time.Duration(min(seconds, 1)*float64(time.Second))+time.Microsecond); err != nil {
 			return err
 		}
+	}
+}
+
+// congestion lowers the number of concurrent uploads after stalls, so that some finish on a slow link. Each stall halves
+// it, and each success adds one back.
+type congestion struct {
+	configured func() int
+	penalty    atomic.Int64
+}
+
+func (c *congestion) limit() int { return max(c.configured()-int(c.penalty.Load()), 1) }
+
+func (c *congestion) note(err error) {
+	if errors.Is(err, bucket.ErrStalled) {
+		c.penalty.Store(int64(c.configured() - max(c.limit()/2, 1)))
+	} else if n := c.penalty.Load(); err == nil && n > 0 {
+		c.penalty.CompareAndSwap(n, n-1)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,15 +41,17 @@ type Manager struct {
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
 	finished chan *task
+	refills  *semaphore
 	owner    atomic.Bool // this broker has seen the cluster's ID in the bucket
 
 	// Only run uses these.
-	tiered  bool // whether the topics reflect an image with tiered storage enabled
-	queue   []*task
-	active  int
-	checked time.Time // the last retention check
-	failing int       // leaders whose last round failed
-	warned  time.Time // about them; zero while there are none
+	tiered    bool // whether the topics reflect an image with tiered storage enabled
+	queue     []*task
+	refilling map[*partition.Refill]bool
+	active    int
+	checked   time.Time // the last retention check
+	failing   int       // leaders whose last round failed
+	warned    time.Time // about them; zero while there are none
 
 	mu    sync.Mutex // for Stats; only run changes tasks
 	tasks map[*partition.Partition]*task
@@ -71,9 +74,11 @@ func Open(o Options) *Manager {
 	settings := func() config.Remote { return o.Topics.Live().View().Remote() }
 	m := &Manager{o: o, cancel: cancel, finished: make(chan *task), tasks: map[*partition.Partition]*task{},
 		commits: commitQueue{send: o.Commit, wake: make(chan struct{}, 1)}}
-	m.Reader = newReader(ctx, o.Bucket, o.Topics.Store().Image, settings, o.CacheBytes, o.Logger)
-	m.uploader = uploader{Reader: m.Reader, commit: m.commitIfMounted, wallClock: o.Now, objectBytes: format.MaxObjectBytes,
-		puts:     &semaphore{limit: func() int { return settings().Uploads }},
+	m.Reader = newReader(ctx, bucket.CancelStalled(o.Bucket), o.Topics.Store().Image, settings, o.CacheBytes, o.Logger)
+	m.onDefect, m.refills = m.Suspect, &semaphore{limit: func() int { return maxRefills }}
+	link := &congestion{configured: func() int { return settings().Uploads }}
+	m.uploader = uploader{Reader: m.Reader, commit: m.commitChecked, wallClock: o.Now, objectBytes: format.MaxObjectBytes,
+		puts: &semaphore{limit: link.limit}, congestion: link,
 		throttle: &throttle{rate: func() int64 { return settings().UploadBytesPerSecond }}}
 	o.Topics.SetAdvanceStart(m.commits.advanceStart)
 	m.running.Go(func() { m.commits.run(ctx) })
@@ -87,6 +92,26 @@ func Open(o Options) *Manager {
 func (m *Manager) Close() {
 	m.cancel()
 	m.running.Wait()
+}
+
+// Suspect makes the leaders on this broker check objects that may be missing or corrupt, and upload their local records
+// again. It ignores the objects of other partitions, and does not block.
+func (m *Manager) Suspect(names ...string) {
+	byPartition := map[meta.TierKey][]string{}
+	for _, name := range names {
+		if n, ok := format.ParseName(name); ok {
+			at := meta.TierKey{Topic: n.Partition.ID, Partition: n.Partition.Index}
+			byPartition[at] = append(byPartition[at], name)
+		}
+	}
+	m.mu.Lock()
+	tasks := m.tasks
+	m.mu.Unlock()
+	for _, t := range tasks {
+		if names := byPartition[t.key()]; names != nil {
+			t.suspect(names...)
+		}
+	}
 }
 
 func (m *Manager) run(ctx context.Context) {
@@ -121,8 +146,14 @@ func (m *Manager) poll(ctx context.Context, now time.Time) {
 		m.dropCounters(image)
 	}
 	tasks := make(map[*partition.Partition]*task, len(m.tasks))
+	refilling := map[*partition.Refill]bool{}
 	for _, t := range m.o.Topics.All() {
 		for n := range t.Partitions {
+			if r := t.Refill(n); r != nil {
+				if refilling[r] = true; !m.refilling[r] {
+					m.running.Go(func() { m.refill(ctx, t, int32(n), r) })
+				}
+			}
 			p, _ := t.Local(n)
 			if p == nil {
 				continue
@@ -136,8 +167,11 @@ func (m *Manager) poll(ctx context.Context, now time.Time) {
 				engine.ReplicaOf(p.Log()).SetUploaded(0) // tiering may be on again before the next poll (R1)
 				m.commits.enqueue(control.PointerCommit{TierKey: meta.TierKey{Topic: t.ID, Partition: int32(n)}, Op: control.Disable,
 					Epoch: role.Epoch})
-			default:
+			case t.Tier.Compact:
 				engine.ReplicaOf(p.Log()).SetUploaded(at.End)
+				engine.ReplicaOf(p.Log()).SetCompactAhead(true)
+			default: // if it becomes the leader, it first checks the objects (R10)
+				engine.ReplicaOf(p.Log()).SetUploaded(0)
 			}
 		}
 	}
@@ -147,6 +181,7 @@ func (m *Manager) poll(ctx context.Context, now time.Time) {
 			m.setFailures(t, 0)
 		}
 	}
+	m.refilling = refilling
 	m.mu.Lock()
 	m.tasks = tasks
 	m.mu.Unlock()
@@ -179,10 +214,12 @@ func (m *Manager) visit(t *task, tier topics.Tier, now time.Time, settings confi
 	}
 	switch {
 	case t.busy || now.Before(t.retryAt) || !m.owner.Load():
-	case t.plan(now, settings).due():
-		t.busy, m.queue = true, append(m.queue, t)
-	default:
+	case !t.plan(now, settings).due():
 		m.setFailures(t, 0)
+	case t.name.Topic == topics.SchemasTopic: // the other rounds wait for it
+		t.busy, m.queue = true, slices.Insert(m.queue, 0, t)
+	default:
+		t.busy, m.queue = true, append(m.queue, t)
 	}
 }
 
@@ -191,13 +228,19 @@ func (m *Manager) visit(t *task, tier topics.Tier, now time.Time, settings confi
 func (m *Manager) startRounds(ctx context.Context) {
 	settings := m.settings()
 	limit := 4 * settings.Uploads
-	for ; len(m.queue) > 0 && m.active < limit; m.queue = m.queue[1:] {
+	for ; len(m.queue) > 0 && (m.active < limit || m.queue[0].name.Topic == topics.SchemasTopic); m.queue = m.queue[1:] {
 		t, maxObjects := m.queue[0], max(limit/(m.active+len(m.queue)), 1)
 		m.active++
+		retrying := t.failures > 0 && t.tier.Compact
 		m.running.Go(func() {
 			now := time.Now()
 			if p := t.plan(now, settings); p.due() && t.ctx.Err() == nil {
-				if t.err = m.checkMount(t.ctx); t.err == nil {
+				if retrying { // compaction pauses during a round, so it must not begin in an outage
+					t.err = m.checkOwner(t.ctx)
+				} else {
+					t.err = m.checkMount(t.ctx)
+				}
+				if t.err == nil {
 					t.err = t.run(t.ctx, p, now, maxObjects)
 				}
 			}
@@ -220,7 +263,8 @@ func (m *Manager) settle(t *task, now time.Time) {
 		m.visit(t, t.tier, now, m.settings(), false)
 	default:
 		// these only mean that the partition or its pointer has changed, unless they persist
-		changed := errors.Is(err, control.ErrPointer) || errors.Is(err, engine.ErrClosed) || errors.Is(err, engine.ErrOffsetOutOfRange)
+		changed := errors.Is(err, control.ErrPointer) || errors.Is(err, engine.ErrClosed) || errors.Is(err, engine.ErrOffsetOutOfRange) ||
+			errors.Is(err, errUnsettled) || errors.Is(err, errChanged)
 		if (!changed || t.failures > 3) && now.Sub(m.warned) > time.Minute {
 			m.warned = now
 			t.logger.Warn("cannot upload to tiered storage; retrying. Records stay on the local disk until they are uploaded", "err", err)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -29,6 +30,7 @@ type modelLog struct {
 	start, end, high batch.Offset
 	uploaded         batch.Offset
 	cleaned          batch.Offset
+	ahead            bool // compaction may pass uploaded
 	open             *modelTxn
 	epochs           []epochStart
 }
@@ -72,10 +74,14 @@ func sizeOf(all []*record) (n int64) {
 	return n
 }
 
-func (l *modelLog) Start() batch.Offset                 { return l.start }
-func (l *modelLog) Settled() bool                       { return true }
-func (l *modelLog) SetUploaded(end batch.Offset)        { l.uploaded = end }
-func (l *modelLog) BytesFrom(offset batch.Offset) int64 { return sizeOf(from(l.records, offset)) }
+func (l *modelLog) Start() batch.Offset                       { return l.start }
+func (l *modelLog) End() batch.Offset                         { return l.end }
+func (l *modelLog) SetCompactAhead(on bool)                   { l.ahead = on }
+func (l *modelLog) Producers() []engine.ProducerState         { return nil }
+func (l *modelLog) EndTxn(format.OpenTxn, batch.Offset) error { return nil }
+func (l *modelLog) Settled() bool                             { return true }
+func (l *modelLog) SetUploaded(end batch.Offset)              { l.uploaded = end }
+func (l *modelLog) BytesFrom(offset batch.Offset) int64       { return sizeOf(from(l.records, offset)) }
 
 func (l *modelLog) Ends() (high, stable batch.Offset) {
 	stable = l.high
@@ -152,11 +158,12 @@ func (l *modelLog) OffsetForTime(ms int64) (engine.Timestamped, bool, error) {
 }
 func (l *modelLog) MaxTimestamp() (engine.Timestamped, bool, error) { return findNewest(l.records) }
 
-// Expired applies only the size limit, with a segment for each batch.
-func (l *modelLog) Expired(bytes int64, _ time.Duration) batch.Offset {
+// Expired applies the limits with a segment for each batch.
+func (l *modelLog) Expired(bytes int64, age time.Duration) batch.Offset {
 	start, total := l.start, sizeOf(l.records)
 	for _, r := range l.records {
-		if total -= int64(len(r.Batch)); bytes == 0 || total < bytes || r.NextOffset() > l.high {
+		old := age > 0 && time.Since(time.UnixMilli(r.MaxTimestamp())) > age
+		if total -= int64(len(r.Batch)); !old && (bytes == 0 || total < bytes) || r.NextOffset() > l.high {
 			break
 		}
 		start = r.NextOffset()
@@ -169,14 +176,15 @@ func (l *modelLog) Trim(to batch.Offset) error {
 	return nil
 }
 
-// compact runs one compaction below end. It removes a tombstone only if an earlier one has seen it.
+// compact runs one compaction below end. It removes a tombstone only if an earlier one has seen it, and
+// it is uploaded.
 func (l *modelLog) compact(end batch.Offset) {
 	last := map[string]*record{}
 	for _, r := range below(l.records, end) {
 		last[r.key] = r
 	}
 	l.records = slices.DeleteFunc(slices.Clone(l.records), func(r *record) bool {
-		return r.BaseOffset() < end && (last[r.key] != r || r.value == "" && r.BaseOffset() < l.cleaned)
+		return r.BaseOffset() < end && (last[r.key] != r || r.value == "" && r.BaseOffset() < min(l.cleaned, l.uploaded))
 	})
 	l.cleaned = max(l.cleaned, end)
 }

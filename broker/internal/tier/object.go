@@ -58,6 +58,7 @@ func (l *leader) cut(from, limit batch.Offset) (x extent, full bool, err error) 
 type uploaded struct {
 	format.Object
 	epochs []format.EpochStart
+	txns   txnEnds
 }
 
 // uploadRange uploads [from, limit) as concurrent objects, and returns them in order up to the first failure. It omits a
@@ -118,6 +119,7 @@ func (r *round) uploadHolding(ctx context.Context, x extent) (u uploaded, err er
 	buf := chunkBuffers.Get().(*[]byte)
 	defer chunkBuffers.Put(buf)
 	builder := format.NewBuilder(x.base)
+	u.txns = txnEnds{}
 	var sum uint32
 	for in := (&extentReader{log: r.log, rest: x, buf: buf}); in.rest.size > 0; sum = in.sum {
 		if err := in.fill(); err != nil {
@@ -138,6 +140,7 @@ func (r *round) uploadHolding(ctx context.Context, x extent) (u uploaded, err er
 				u.epochs = append(u.epochs, format.EpochStart{Epoch: b.LeaderEpoch(), Start: b.BaseOffset()})
 			}
 			builder.Add(b)
+			u.txns.add(b)
 			rest = rest[len(b):]
 		}
 	}
@@ -148,6 +151,7 @@ func (r *round) uploadHolding(ctx context.Context, x extent) (u uploaded, err er
 	aborted := make([]format.Aborted, len(txns))
 	for n, a := range txns {
 		aborted[n] = format.Aborted{ProducerID: a.ProducerID, First: a.First, Last: a.Last}
+		u.txns.abort(a)
 	}
 	object, table, digest := builder.Finish(format.Stamp{}, aborted)
 	u.Object = object

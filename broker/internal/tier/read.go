@@ -36,6 +36,24 @@ func (r replica) Expired(bytes int64, age time.Duration) batch.Offset {
 	return engine.ReplicaOf(r.Log()).Expired(bytes, age)
 }
 
+func (r replica) End() batch.Offset                 { return r.Log().EndOffset() }
+func (r replica) Producers() []engine.ProducerState { return r.Log().Producers() }
+func (r replica) SetCompactAhead(on bool)           { engine.ReplicaOf(r.Log()).SetCompactAhead(on) }
+
+// EndTxn appends a transaction's marker unless the log has it.
+func (r replica) EndTxn(t format.OpenTxn, uploaded batch.Offset) error {
+	if _, lacks := lacksMarker(r.Producers(), t, uploaded); !lacks {
+		return nil
+	}
+	_, err := r.AppendMarker(t.ProducerID, t.Epoch, false, func() (err error) {
+		if coordinator, lacks := lacksMarker(r.Producers(), t, uploaded); lacks { // again, now that the producer cannot append
+			_, err = r.AppendLocal(t.Marker(coordinator, time.Now()), nil, nil)
+		}
+		return err
+	})
+	return err
+}
+
 func replicaOf(p *partition.Partition) replica { return replica{partition.Leader{Partition: p}} }
 
 // Log reads a partition from its log start offset (partition.Partition.LogStart), whichever tier has the records. Only

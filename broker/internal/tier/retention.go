@@ -62,7 +62,8 @@ func (l *leader) localRetention() (start batch.Offset, ok bool) {
 	l.mu.Lock()
 	bytes, age := l.tier.RetentionBytes, l.tier.RetentionTime
 	l.mu.Unlock()
-	if at.Start < local { // the records before the local log may be newer
+	// The records before the local log may be newer than those in it, but none is newer than the pointer's timestamp.
+	if at.Start < local && at.HasManifest() && (at.MaxTimestamp < minTimestamp || l.wallClock().Sub(time.UnixMilli(at.MaxTimestamp)) <= age) {
 		age = 0
 	}
 	start = l.log.Expired(bytes, age)

@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/tier/format"
+	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -22,23 +23,37 @@ type round struct {
 	next    meta.Pointer
 	m       format.Manifest // shares its slices with the predecessor until they change
 	changed bool
+	lost    bool // the committed manifest is missing or corrupt, and m only references it
+	topic   topics.Tier
 }
 
-// run carries out a plan, with at most maxObjects new objects unless it is a rewrite. If only some uploads fail, it
-// commits the objects before them and returns the error.
+// run carries out a plan, with at most maxObjects new objects unless the log is compacted or needs a repair. If only some
+// uploads fail, it commits the objects before them and returns the error.
 func (l *leader) run(ctx context.Context, p plan, now time.Time, maxObjects int) error {
 	r, err := l.begin(ctx)
-	if defective(err) {
-		return l.rebuild(ctx, err)
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
-	l.setUnlisted(false)
+	var d damage
+	if p.check && p.op != control.Replace || r.lost {
+		if d, err = r.check(ctx); err != nil {
+			return err
+		} else if d.cause == nil {
+			l.acquit(r.base, d)
+		}
+	}
+	if r.topic.Compact {
+		defer l.holdCompaction(p.rewrite || d.cause != nil)()
+	}
 	var incomplete error
 	switch {
-	case p.rewrite:
-		defer l.holdCompaction(now)()
-		err = r.rewrite(ctx, p.op)
+	case d.cause != nil && (!r.topic.Compact || l.log.Start() > r.next.Start):
+		err = r.repair(ctx, d)
+	case p.rewrite || d.cause != nil: // a part of a compacted log would not match the objects around it
+		err = r.rewrite(ctx, p.op, now)
+	case p.upload && r.topic.Compact: // a record may have yielded to any later one, so it is all or nothing
+		r.merge(ctx)
+		err = r.extend(ctx, true, math.MaxInt)
 	case p.upload:
 		r.merge(ctx)
 		incomplete = r.extend(ctx, p.all, maxObjects)
@@ -46,28 +61,48 @@ func (l *leader) run(ctx context.Context, p plan, now time.Time, maxObjects int)
 	if err == nil && (r.changed || incomplete == nil && l.hasOrphans()) {
 		err = r.finish(ctx, p.op)
 	}
-	if err == nil {
-		err = r.noteOldest(ctx)
+	if err != nil {
+		return errors.Join(err, incomplete)
 	}
-	return errors.Join(err, incomplete)
+	if d.cause != nil {
+		l.logger.Warn("objects in the bucket were missing or corrupt; uploaded their local records again", "err", d.cause,
+			"log_start_offset", r.next.Start, "local_start_offset", l.log.Start())
+		l.acquit(r.base, d)
+	}
+	return errors.Join(r.noteOldest(ctx), incomplete)
 }
 
 // begin loads the manifest, commits the start that retention calls for, and drops the entries below it.
 func (l *leader) begin(ctx context.Context) (*round, error) {
 	at := l.pointer()
-	r := &round{leader: l, base: at.Manifest, next: at}
 	l.mu.Lock()
-	tier, diverged := l.tier, l.diverged
+	r, diverged := &round{leader: l, topic: l.tier, base: at.Manifest, next: at}, l.diverged
+	suspected := l.suspects[l.name.Manifest(format.Stamp(at.Manifest))]
 	l.mu.Unlock()
 	if !at.HasManifest() || diverged {
 		return r, nil
 	}
-	m, err := loadDirect[*format.Manifest](ctx, l.Reader, l.manifestSource(l.name, format.Stamp(at.Manifest)))
-	if err != nil {
+	stamp := format.Stamp(at.Manifest)
+	m, err := loadDirect[*format.Manifest](ctx, l.Reader, l.manifestSource(l.name, stamp))
+	if defective(err) {
+		if l.suspect(l.name.Manifest(stamp)); !suspected { // the leader epochs are lost with it, so one response is not enough
+			return nil, err
+		}
+		if r.lost, r.changed = true, true; at.Start < at.End {
+			r.m.Pages = []format.PageRef{{Base: at.Start, End: at.End, Stamp: stamp, Size: max(at.Bytes, 1),
+				MaxTimestamp: at.MaxTimestamp, Lost: true}}
+		}
+		return r, nil
+	} else if err != nil {
 		return nil, err
 	}
 	r.m = *m
-	start, err := l.remoteRetention(ctx, at, m, tier)
+	for _, t := range m.Open {
+		if err := l.log.EndTxn(t, at.End); err != nil {
+			return nil, fmt.Errorf("append the marker of an uploaded transaction: %w", err)
+		}
+	}
+	start, err := l.remoteRetention(ctx, at, m, r.topic)
 	if err == nil && start > at.Start {
 		r.next.Start = start
 		err = l.commit(ctx, advanceStart(l.key(), l.epoch, start))
@@ -112,10 +147,14 @@ func (r *round) prune(ctx context.Context) error {
 		return nil
 	}
 	page, err := r.pageLoader(ctx)(m.Pages[0])
-	if err != nil || page.Objects[0].End > start {
+	if err != nil || len(page.Objects) == 0 || page.Objects[0].End > start {
 		return err
 	}
-	kept := page.Objects[slices.IndexFunc(page.Objects, func(o format.Object) bool { return o.End > start }):]
+	kept := slices.DeleteFunc(slices.Clone(page.Objects), func(o format.Object) bool { return o.End <= start })
+	if len(kept) == 0 { // a lost page may end with a gap
+		m.Pages, r.changed = m.Pages[1:], true
+		return nil
+	}
 	ref, encoded := format.NewPage(kept, r.newStamp())
 	m.Pages, r.changed = append([]format.PageRef{ref}, m.Pages[1:]...), true
 	return r.putBytes(ctx, r.name.Page(ref.Stamp), encoded)
@@ -145,6 +184,7 @@ func (r *round) add(done []uploaded) {
 	m.Objects, m.Epochs = slices.Clip(m.Objects), slices.Clip(m.Epochs)
 	for _, u := range done {
 		m.Objects, r.changed = append(m.Objects, u.Object), true
+		m.Open = u.txns.after(m.Open)
 		for _, e := range u.epochs {
 			if n := len(m.Epochs); n == 0 || e.Epoch > m.Epochs[n-1].Epoch && e.Start >= m.Epochs[n-1].Start {
 				m.Epochs = append(m.Epochs, e)
@@ -156,30 +196,39 @@ func (r *round) add(done []uploaded) {
 	}
 }
 
-// holdCompaction keeps compaction from starting until the returned function is called. Otherwise a rewrite could read a
-// record, and then miss its tombstone. A compaction in progress is harmless: it removes no tombstone together with the
-// records that the tombstone deletes.
-func (l *leader) holdCompaction(now time.Time) (release func()) {
+// holdCompaction keeps compaction above the pointer's end, or with all set anywhere, from starting until the returned
+// function is called. Otherwise an upload could read a record and miss its tombstone, or miss both a record and the one
+// that replaces it. A compaction in progress is harmless: it ends below the last stable offset, and removes no tombstone
+// together with the records that the tombstone deletes.
+func (l *leader) holdCompaction(all bool) (release func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.rewriting, l.rewritten = true, now
-	l.log.SetUploaded(0)
+	l.uploading, l.rewriting = true, all
+	if l.log.SetCompactAhead(false); all {
+		l.log.SetUploaded(0)
+	}
 	return func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.rewriting = false
+		l.uploading, l.rewriting = false, false
 	}
 }
 
 // rewrite uploads the whole compacted log in place of the manifest's objects.
-func (r *round) rewrite(ctx context.Context, op control.PointerOp) error {
+func (r *round) rewrite(ctx context.Context, op control.PointerOp, now time.Time) error {
+	r.mu.Lock()
+	r.rewritten = now
+	r.mu.Unlock()
 	from := max(r.next.Start, r.log.Start())
 	_, stable := r.log.Ends()
+	if op == control.Extend && (stable < r.next.End || !r.log.Settled()) {
+		return errUnsettled
+	}
 	done, _, err := r.uploadRange(ctx, from, stable, true, math.MaxInt)
 	if err != nil {
 		return err
 	}
-	if r.m.Pages, r.m.Objects, r.changed = nil, nil, true; op == control.Replace {
+	if r.m.Pages, r.m.Objects, r.m.Open, r.changed = nil, nil, nil, true; op == control.Replace {
 		r.logger.Warn("the compacted log has diverged from the bucket; replacing the remote log", "remote_end_offset", r.next.End)
 		r.m.Epochs, r.next.Start, r.next.End, r.next.LastEpoch = nil, from, from, batch.NoEpoch
 	}
@@ -217,14 +266,22 @@ func (r *round) merge(ctx context.Context) {
 	}
 }
 
+// spill moves the oldest entries to pages until at most keep remain.
+func (r *round) spill(ctx context.Context, keep int) error {
+	for len(r.m.Objects) > keep {
+		stamp := r.newStamp()
+		if err := r.putBytes(ctx, r.name.Page(stamp), r.m.Spill(stamp)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // finish stores the manifest and commits the pointer (R3).
 func (r *round) finish(ctx context.Context, op control.PointerOp) error {
 	m := &r.m
-	for len(m.Objects) > format.MaxManifestObjects {
-		stamp := r.newStamp()
-		if err := r.putBytes(ctx, r.name.Page(stamp), m.Spill(stamp)); err != nil {
-			return err
-		}
+	if err := r.spill(ctx, format.MaxManifestObjects); err != nil {
+		return err
 	}
 	var encoded []byte
 	if err := r.retry(ctx, func() error {
@@ -288,9 +345,17 @@ func (r *round) noteOldest(ctx context.Context) error {
 	return nil
 }
 
+// pageLoader returns a stand-in for a defective page, so that it stops neither retention nor uploads.
 func (l *leader) pageLoader(ctx context.Context) func(format.PageRef) (*format.Page, error) {
 	return func(ref format.PageRef) (*format.Page, error) {
-		return loadDirect[*format.Page](ctx, l.Reader, l.pageSource(l.name, ref))
+		page, err := loadDirect[*format.Page](ctx, l.Reader, l.pageSource(l.name, ref))
+		if !defective(err) {
+			return page, err
+		}
+		if ref.End > l.log.Start() {
+			l.suspect(l.name.Page(ref.Stamp))
+		}
+		return l.standIn(ref), nil
 	}
 }
 
@@ -303,16 +368,20 @@ func (l *leader) putBytes(ctx context.Context, name string, b []byte) error {
 	return l.put(ctx, name, bucket.Bytes(b))
 }
 
-// put makes one request. The caller holds a slot of puts.
+// put stores an object, and confirms it with a second request (R3). The caller holds a slot of puts.
 func (l *leader) put(ctx context.Context, name string, body bucket.Body) error {
 	if err := l.throttle.wait(ctx, body.Size); err != nil {
 		return err
 	}
-	limited, cancel := context.WithTimeout(ctx, requestTimeout(body.Size))
-	defer cancel()
-	err := l.store.Put(limited, name, body)
+	err := l.store.Put(ctx, name, body)
+	if err == nil {
+		err = bucket.Confirm(ctx, l.store, name, body.Size)
+	}
 	if ctx.Err() == nil {
 		l.stats.uploads.count(body.Size, err)
+		if l.congestion.note(err); err == nil || errors.Is(err, bucket.ErrStalled) { // other errors may be the local log's
+			l.noteOutage(err)
+		}
 	}
 	return err
 }

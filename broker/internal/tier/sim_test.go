@@ -69,12 +69,14 @@ type world struct {
 	written  map[string]bool
 	reader   *Reader
 
-	history []*record // all records of the current leader's lineage, including deleted and compacted ones
-	leaders []*simLeader
-	delayed []control.PointerCommit
-	faults  float64 // the probability that a request fails
-	depth   int     // of nested steps
-	calm    bool    // nothing happens between requests
+	history  []*record // all records of the current leader's lineage, including deleted and compacted ones
+	leaders  []*simLeader
+	delayed  []control.PointerCommit
+	faults   float64 // the probability that a request fails
+	depth    int     // of nested steps
+	overlaps bool    // a repair has left records in two objects, and both count for retention
+	rebuilt  bool    // a leader has taken its manifest for lost, and with it the remote leader epochs
+	calm     bool    // nothing happens between requests
 }
 
 type simLeader struct {
@@ -89,6 +91,9 @@ func newWorld(t *testing.T, seed uint64, seen map[string]int) *world {
 		settings: config.Remote{UploadInterval: time.Second, Uploads: 1, Downloads: 4, UploadBytesPerSecond: math.MaxInt64,
 			DownloadBytesPerSecond: math.MaxInt64}}
 	w.tier = topics.Tier{Enabled: true, Compact: seed%3 == 0, RetentionBytes: []int64{0, 0, 6 << 10, 0}[seed%4]}
+	if !w.tier.Compact {
+		w.tier.LocalBytes = 1
+	}
 	w.faults = []float64{0, 0.05, 0.3}[w.rand.IntN(3)]
 	enable, _ := meta.EnableRemoteStorage(w.image)
 	w.apply(append(enable, meta.NewTopic(simPartition.ID, "t", nil, meta.Placement{Replicas: meta.Replicas{Brokers: []int32{1}}})...))
@@ -134,7 +139,8 @@ func (w *world) lead(log *modelLog) {
 	epoch := batch.Epoch(len(w.leaders))
 	w.apply(meta.Place(simPartition.ID, meta.Placement{Replicas: meta.Replicas{Brokers: []int32{1}, Epoch: epoch}}))
 	u := &uploader{Reader: w.newReader(simStore{w, true}), commit: w.propose, wallClock: time.Now, objectBytes: 16 << 10,
-		puts: &semaphore{limit: func() int { return 1 }}, throttle: &throttle{rate: func() int64 { return math.MaxInt64 }}}
+		congestion: &congestion{configured: func() int { return 1 }},
+		puts:       &semaphore{limit: func() int { return 1 }}, throttle: &throttle{rate: func() int64 { return math.MaxInt64 }}}
 	if w.seed%2 == 0 {
 		u.objectBytes = 2 << 10
 	}
@@ -189,6 +195,8 @@ func (w *world) step() {
 		w.checkReads()
 	case n < 76 && len(w.leaders) > 1:
 		w.round(w.leaders[len(w.leaders)-2])
+	case n < 77 && w.faults > 0 && w.depth == 0: // the controller's audit
+		l.suspect(simPartition.Manifest(format.Stamp(w.pointer().Manifest)))
 	default:
 		w.round(l)
 	}
@@ -232,11 +240,14 @@ func (w *world) produce() {
 func (w *world) cleanLocally(log *modelLog) {
 	_, stable := log.Ends()
 	end := min(log.uploaded, stable)
+	if end > max(w.pointer().End, log.start) {
+		w.violation("R1", "the engine may delete up to %d", end)
+	}
+	if w.tier.Compact && log.ahead {
+		end = stable
+	}
 	if end <= log.start {
 		return
-	}
-	if end > w.pointer().End {
-		w.violation("R1", "the engine may delete or compact up to %d", end)
 	}
 	if w.tier.Compact {
 		log.compact(end)
@@ -254,6 +265,9 @@ func (w *world) elect() {
 		for rest := below(w.history, end); len(rest) > 0 && rest[len(rest)-1].open; rest = rest[:len(rest)-1] {
 			end--
 		}
+	}
+	if end >= at.End { // a replica that is not behind the bucket has what replaced its compacted records
+		end = max(end, min(old.cleaned, old.end))
 	}
 	log := old.replica(end)
 	reach := at.End
@@ -293,7 +307,7 @@ func (w *world) round(l *simLeader) {
 // propose is a leader's commit. It may be lost, take effect late, or take effect and report a failure.
 func (w *world) propose(_ context.Context, c control.PointerCommit) error {
 	if l := w.current(); c.Op == control.AdvanceStart && c.Epoch == l.epoch && !w.tier.Compact {
-		if w.seen["retention"]++; w.tier.RetentionBytes == 0 || sizeOf(from(w.history, c.Pointer.Start)) < w.tier.RetentionBytes {
+		if w.seen["retention"]++; w.tier.RetentionBytes == 0 || !w.overlaps && sizeOf(from(w.history, c.Pointer.Start)) < w.tier.RetentionBytes {
 			w.violation("R5", "retention deletes up to %d, which leaves less than its limit", c.Pointer.Start)
 		}
 	}
@@ -348,8 +362,11 @@ func (w *world) referenced() (names map[string]bool, all []format.Object) {
 	}
 	names = map[string]bool{name: true}
 	for o, err := range objectsOf(m, 0, func(ref format.PageRef) (*format.Page, error) {
-		names[simPartition.Page(ref.Stamp)] = true
-		return format.DecodePage(ref, w.stored(simPartition.Page(ref.Stamp)))
+		w.rebuilt = w.rebuilt || ref.Lost
+		return format.ReadPage(simPartition, ref, func(name string) ([]byte, error) {
+			names[name] = true
+			return w.stored(name), nil
+		})
 	}) {
 		if err != nil {
 			w.violation("R3", "%v", err)
@@ -377,7 +394,8 @@ func (w *world) checkBucket() {
 		}
 		for rest := w.stored(simPartition.Log(o)); len(rest) > 0; {
 			b, _ := batch.First(rest)
-			if rest = rest[len(b):]; b.BaseOffset() < at.Start {
+			if rest = rest[len(b):]; b.BaseOffset() < at.Start || b.BaseOffset() >= o.End {
+				w.overlaps = w.overlaps || b.BaseOffset() >= o.End
 				continue
 			}
 			if same := from(w.history, b.BaseOffset()); len(same) > 0 && bytes.Equal(same[0].Batch, b) {
@@ -397,9 +415,13 @@ func (w *world) checkBucket() {
 		return m
 	}
 	end := at.End
-	if local := w.current().log; w.tier.Compact { // a rewrite also reflects the compacted records after its last batch
-		if end = local.end; len(from(local.records, at.End)) > 0 {
-			end = from(local.records, at.End)[0].BaseOffset()
+	if local := w.current().log; w.tier.Compact { // a rewrite may also reflect compacted records after its last batch
+		last := local.end
+		if rest := from(local.records, at.End); len(rest) > 0 {
+			last = rest[0].BaseOffset()
+		}
+		for end < last && !maps.Equal(state(got), state(below(from(w.history, at.Start), end))) {
+			end++
 		}
 	}
 	switch want := below(from(w.history, at.Start), end); {
@@ -481,7 +503,8 @@ func (w *world) checkLookups(log Log, live []*record, failed func(error) bool) {
 	if n := slices.IndexFunc(live, func(x *record) bool { return x.LeaderEpoch() > r.LeaderEpoch() }); n >= 0 {
 		end = live[n].BaseOffset()
 	}
-	if epoch, got, _, err := log.EpochEnd(ctx, r.LeaderEpoch()); !failed(err) && (epoch != r.LeaderEpoch() || got != end) {
+	if epoch, got, _, err := log.EpochEnd(ctx, r.LeaderEpoch()); !failed(err) && !w.rebuilt &&
+		(epoch != r.LeaderEpoch() || got != end) {
 		w.violation("R7", "epoch %d ends at %d in epoch %d, want %d", r.LeaderEpoch(), got, epoch, end)
 	}
 }
@@ -547,6 +570,9 @@ func (s simStore) Put(ctx context.Context, name string, body bucket.Body) error 
 }
 
 func (s simStore) Get(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
+	if length == 2 && !s.chance(0.05) { // there is a confirmation for each object, so most are uneventful
+		return s.objects.Get(ctx, name, offset, length)
+	}
 	s.pause()
 	r, err := s.objects.Get(ctx, name, offset, length)
 	if err != nil || !s.chance(s.faults) {

@@ -1,10 +1,13 @@
 package tier
 
 import (
+	"cmp"
 	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/tier/status"
+	"github.com/streambus/streambus/broker/internal/topics"
 )
 
 // Requests counts requests to the bucket in one direction.
@@ -45,15 +48,16 @@ func (r *Reader) dropCounters(i *meta.Image) {
 type TopicStats struct {
 	Uploads, Downloads Requests
 	RemoteBytes        int64
-	LagBytes           int64         // of the records that await their upload
+	LagBytes           int64         // of the records that are not uploaded
 	LagObjects         int64         // that they will take
 	Lag                time.Duration // how long the oldest of them has waited
+	Hold               status.Hold   // of one of the partitions
 }
 
 // Stats describe tiered storage on this broker.
 type Stats struct {
 	Enabled                bool          // the cluster has raised the feature level
-	Overdue                time.Duration // by how much the largest Lag exceeds the upload interval
+	Overdue                time.Duration // by how much the largest Lag exceeds the upload interval, unless a setting causes it
 	CacheBytes, CacheLimit int64
 	Topics                 map[string]TopicStats
 }
@@ -75,12 +79,34 @@ func (m *Manager) Stats() Stats {
 			continue
 		}
 		topic := s.Topics[t.name.Topic]
-		bytes, age := t.lag(now)
-		s.Overdue = max(s.Overdue, age-m.settings().UploadInterval)
+		bytes, age, hold := t.lag(now, m.settings().UploadInterval)
+		if topic.Hold = cmp.Or(topic.Hold, hold); hold.Setting == "" {
+			s.Overdue = max(s.Overdue, age-m.settings().UploadInterval)
+		}
 		topic.RemoteBytes += t.pointer().Bytes
 		topic.LagBytes, topic.Lag = topic.LagBytes+bytes, max(topic.Lag, age)
 		topic.LagObjects += (bytes + t.objectBytes - 1) / t.objectBytes
 		s.Topics[t.name.Topic] = topic
 	}
+	for _, t := range m.o.Topics.All() {
+		if bytes, hold := untiered(t); bytes > 0 && m.disabled(image, t) {
+			topic := s.Topics[t.Name]
+			topic.LagBytes, topic.Hold = topic.LagBytes+bytes, cmp.Or(topic.Hold, hold)
+			s.Topics[t.Name] = topic
+		}
+	}
 	return s
+}
+
+// untiered returns the size of the partitions that this broker leads, if the topic is not tiered.
+func untiered(t *topics.Topic) (bytes int64, hold status.Hold) {
+	if t.Tier.Enabled || t.Name == topics.TransactionsTopic { // a restore ends all transactions
+		return 0, hold
+	}
+	for n := range t.Partitions {
+		if p, _ := t.Local(n); p != nil && p.Role().Leads() && p.Start() < p.Log().EndOffset() {
+			bytes += max(replicaOf(p).BytesFrom(p.Start()), 1)
+		}
+	}
+	return bytes, status.Hold{Setting: "remote.storage.enable=false"}
 }

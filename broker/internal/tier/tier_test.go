@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -15,6 +16,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/broker/internal/topics"
+	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -232,57 +234,176 @@ func TestBacklogAge(t *testing.T) {
 	}
 }
 
-// A leader replaces a defective manifest only once no record depends on it, and deletes nothing locally until then.
-func TestDefectiveManifest(t *testing.T) {
-	for name, damage := range map[string]func(w *world, object string) error{
-		"missing": func(w *world, object string) error { return w.objects.Delete(w.t.Context(), object) },
-		"corrupt": func(w *world, object string) error {
-			return w.objects.Put(w.t.Context(), object, bucket.Bytes([]byte("{}")))
-		},
-	} {
-		for _, suffix := range []string{".manifest", ".page"} {
-			t.Run(name+suffix, func(t *testing.T) {
+// extend appends records of one byte, up to an offset.
+func (w *world) extend(end batch.Offset) {
+	log := w.current().log
+	for log.end < end {
+		w.history = append(w.history, newRecord(log.end, w.current().epoch, time.Now().UnixMilli(), 1))
+		log.append(w.history[len(w.history)-1])
+	}
+	log.high = end
+}
+
+// settle runs rounds until none is due.
+func (w *world) settle() {
+	for n := 0; n < 3 || w.current().plan(time.Now().Add(time.Hour), w.settings).due(); n++ {
+		if w.round(w.current()); n == 100 {
+			w.t.Fatal("the rounds do not end")
+		}
+	}
+}
+
+// Whatever the bucket loses, the leader uploads its local records again before it deletes them. Readers get an error for
+// the others, until the operator puts the objects back.
+func TestLostObjects(t *testing.T) {
+	const uploaded, local = 3 * (format.MaxManifestObjects + 20), 3*100 + 1 // the local log starts inside an object and a page
+	for _, suffix := range []string{".log", ".manifest", ".page", ""} {
+		for _, how := range []string{"missing", "corrupt", "missing, and cached"} {
+			t.Run(suffix+" "+how, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					const remote, uploaded = format.MaxManifestObjects + 1, format.MaxManifestObjects + 11
-					w := calmWorld(t, remote, 1, 1)
+					w := newWorld(t, 1, map[string]int{})
+					w.calm, w.faults, w.tier.LocalBytes = true, 0, 0
 					log := w.current().log
-					produce := func(end batch.Offset) {
-						for log.end < end {
-							w.history = append(w.history, newRecord(log.end, 0, time.Now().UnixMilli(), 1))
-							log.append(w.history[len(w.history)-1])
-						}
-						log.high = end
+					w.extend(uploaded)
+					w.current().objectBytes = 3 * sizeOf(w.history[:1])
+					if err := w.current().run(t.Context(), plan{op: control.Extend, upload: true, all: true}, time.Now(), uploaded); err != nil {
+						t.Fatal(err)
 					}
-					rounds := func(n int) {
-						for range n {
-							w.round(w.current())
-						}
-					}
-					for produce(uploaded); w.pointer().End < uploaded; {
-						rounds(1)
-					}
+					_ = log.Trim(local)
 					names, _ := w.referenced()
-					for object := range names {
-						if strings.HasSuffix(object, suffix) {
-							if err := damage(w, object); err != nil {
-								t.Fatal(err)
+					saved := map[string][]byte{}
+					for name, exists := range names {
+						if exists && strings.HasSuffix(name, suffix) {
+							saved[name] = w.stored(name)
+							if _ = w.objects.Delete(t.Context(), name); how == "corrupt" {
+								_ = w.objects.Put(t.Context(), name, bucket.Bytes([]byte("{}")))
 							}
 						}
 					}
-					produce(uploaded + 5)
-					before := w.pointer()
-					w.lead(log) // with an empty cache
-					if rounds(5); w.pointer() != before || log.uploaded != 0 {
-						t.Fatalf("the pointer is %+v, and the engine may delete up to %d", w.pointer(), log.uploaded)
+					if how != "missing, and cached" {
+						w.lead(log)
 					}
-					_ = w.commit(advanceStart(w.current().key(), w.current().epoch, remote))
-					if rounds(10); w.pointer().Start != remote || w.pointer().End != log.end || log.uploaded != log.end {
-						t.Fatalf("after DeleteRecords the pointer is %+v, and the engine may delete up to %d", w.pointer(), log.uploaded)
+					l := w.current()
+					l.commit = func(_ context.Context, c control.PointerCommit) error { // without checking the bucket
+						changes, errs := control.CommitPointers(w.image, []control.PointerCommit{c})
+						w.apply(changes)
+						return errs[0]
 					}
-					_ = log.Trim(log.end)
-					w.checkReads()
+					w.tier.LocalBytes = 1
+					if l.observe(time.Now(), w.tier, w.settings); log.uploaded > local {
+						t.Fatalf("before any check, the engine may delete up to %d", log.uploaded)
+					}
+					w.extend(uploaded + 5)
+					if w.settle(); log.uploaded < uploaded || w.pointer().End != log.end {
+						t.Fatalf("the engine may delete up to %d, and the pointer is %+v", log.uploaded, w.pointer())
+					}
+					_ = log.Trim(log.uploaded)
+					read := func(next batch.Offset) error {
+						for reader := (Log{w.newReader(&w.objects), simPartition, log}); next < log.end; {
+							got, err := reader.Read(t.Context(), next, log.end, 1)
+							if err != nil {
+								return err
+							}
+							if !bytes.Equal(got.Buffers()[0], w.history[next].Batch) {
+								t.Fatalf("offset %d has another batch", next)
+							}
+							next = got.Next()
+						}
+						return nil
+					}
+					if err := read(local); err != nil {
+						t.Errorf("the records that were local: %v", err)
+					}
+					if err := read(0); !errors.Is(err, ErrStore) && (suffix != ".manifest" || how != "missing, and cached") {
+						t.Errorf("the records that were not: %v", err)
+					}
+					for name, b := range saved {
+						_ = w.objects.Put(t.Context(), name, bucket.Bytes(b))
+					}
+					if err := read(0); err != nil {
+						t.Errorf("with the objects back: %v", err)
+					}
 				})
 			})
+		}
+	}
+}
+
+// A store that acknowledges an upload and keeps nothing gets no commit.
+func TestUploadsAreConfirmed(t *testing.T) {
+	for _, kind := range []string{".log", ".manifest"} {
+		synctest.Test(t, func(t *testing.T) {
+			w := calmWorld(t, 3, 1, 1<<10)
+			store := buckettest.Wrap(&w.objects)
+			w.current().store = store
+			works := store.Inject(buckettest.Fault{Ops: buckettest.Put, Contains: kind, Drop: true})
+			w.extend(6)
+			for range 10 {
+				w.round(w.current())
+			}
+			if at := w.pointer(); at.End != 3 || len(store.Calls(buckettest.Put, kind)) == 0 {
+				t.Errorf("without its %s, the pointer is %+v", kind, at)
+			}
+			works()
+			w.drain()
+		})
+	}
+}
+
+func TestHousekeepingInAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := calmWorld(t, 3, 1, 1<<10)
+		w.tier.LocalBytes = 0
+		w.extend(6)
+		w.settle()
+		w.lead(w.current().log) // with an empty cache
+		l, store := w.current(), buckettest.Wrap(&w.objects)
+		store.Inject(buckettest.Fault{Ops: buckettest.Any, Fail: true})
+		l.store, w.tier.LocalBytes = store, 1
+		w.extend(9)
+		w.round(l)
+		if l.observe(time.Now(), w.tier, w.settings); l.log.uploaded != 6 || !l.log.ahead {
+			t.Errorf("local retention may delete up to %d; compaction continues: %t", l.log.uploaded, l.log.ahead)
+		}
+		l.suspect("an object")
+		if l.observe(time.Now(), w.tier, w.settings); l.log.uploaded != 0 {
+			t.Errorf("with a suspect, local retention may delete up to %d", l.log.uploaded)
+		}
+
+		time.Sleep(time.Hour)
+		for retention, want := range map[time.Duration]bool{time.Minute: true, 2 * time.Hour: false} {
+			l.tier.RetentionTime = retention
+			if _, got := l.localRetention(); got != want {
+				t.Errorf("with a retention of %v, records expire: %t", retention, got)
+			}
+		}
+	})
+}
+
+func TestCongestion(t *testing.T) {
+	c := congestion{configured: func() int { return 10 }}
+	for n, step := range []struct {
+		err   error
+		limit int
+	}{{bucket.ErrStalled, 5}, {bucket.ErrStalled, 2}, {bucket.ErrRejected, 2}, {bucket.ErrStalled, 1}, {bucket.ErrStalled, 1}, {nil, 2}} {
+		if c.note(step.err); c.limit() != step.limit {
+			t.Errorf("step %d: the limit is %d", n, c.limit())
+		}
+	}
+}
+
+func TestLacksMarker(t *testing.T) {
+	for name, c := range map[string]struct {
+		log  []engine.ProducerState
+		want bool
+	}{
+		"the log was restarted":      {nil, true},
+		"it ends before the marker":  {[]engine.ProducerState{{ID: 1, Last: 9, TxnStart: 8}}, true},
+		"it has the marker":          {[]engine.ProducerState{{ID: 1, Last: 9, TxnStart: batch.NoOffset}}, false},
+		"the producer has continued": {[]engine.ProducerState{{ID: 1, Last: 10, TxnStart: 8}}, false},
+	} {
+		if _, got := lacksMarker(c.log, format.OpenTxn{ProducerID: 1}, 10); got != c.want {
+			t.Errorf("%s: %t", name, got)
 		}
 	}
 }

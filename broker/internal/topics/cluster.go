@@ -11,6 +11,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/statelog"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
 )
 
 // Cluster connects a Registry to the controller and to replication.
@@ -26,8 +27,12 @@ type Cluster struct {
 	StopFetching func(p *partition.Partition, free func()) (left bool)
 	// Resign lets the other replicas continue without this broker where they can, for partitions that are not open here
 	// yet.
-	Resign func(ctx context.Context, all []control.Term) error
+	Resign     func(ctx context.Context, all []control.Term) error
+	AskOffsets AskOffsets
 }
+
+// AskOffsets calls Catalog.LocalOffsets on another broker.
+type AskOffsets func(ctx context.Context, broker int32, topic meta.UUID, n int32) (start, stable batch.Offset, err error)
 
 // FetchTarget identifies a partition to replicate, and its leader.
 type FetchTarget struct {
@@ -42,6 +47,7 @@ func OpenClustered(ctx context.Context, e *engine.Engine, s *meta.Store, live *c
 	c := newCatalog(&progress{changed: make(chan struct{})})
 	k := newRegistry(c, s, live, log)
 	k.backend, k.forward = &clusterBackend{catalog: c, store: s, live: live, notices: k.notices, exhausted: m.Exhausted}, m.Create
+	k.Configs.askOffsets = m.AskOffsets
 	k.reconciler = &reconciler{
 		catalog: c, configs: k.Configs, replicas: &replicaManager{Cluster: m, catalog: c, engine: e, live: live,
 			store: s, log: log, states: statelog.New(log)},

@@ -68,6 +68,8 @@ type Configs struct {
 	notices *notices
 	log     *slog.Logger
 
+	askOffsets AskOffsets // nil on a standalone broker
+
 	optionsPending atomic.Bool // some logs have not received their new options; set under the catalog lock
 }
 
@@ -107,7 +109,7 @@ func (c *Configs) findTopic(name string) (*target, error) {
 				fault = "the cleanup.policy of an internal topic must be compact"
 			}
 			return cmp.Or(fault, checkSchemaSettings(v, c.store.Image(), name, t.Partitions, next),
-				checkTierChange(v, c.store.Image(), t, next))
+				v.CheckLocalRetention(latest.Settings, next), c.checkTierChange(v, c.store.Image(), t, next))
 		},
 		set:      func(ctx context.Context, next map[string]string) error { return c.changeTopic(ctx, t, next) },
 		describe: func(names []string) []config.Entry { return describeSettings(v, t.Topic, names) },

@@ -92,7 +92,7 @@ func (r *Registry) Check(s *Spec) error {
 	}
 	s.Settings = maps.Clone(s.Settings)
 	maps.DeleteFunc(s.Settings, func(name, _ string) bool { return r.notices.removed(name) })
-	if fault := r.live.View().CheckTopic(s.Settings); fault != "" {
+	if fault := cmp.Or(r.live.View().CheckTopic(s.Settings), r.live.View().CheckLocalRetention(nil, s.Settings)); fault != "" {
 		return fmt.Errorf("%w: %s", ErrSetting, fault)
 	}
 	partitions := cmp.Or(len(s.Assigned), s.Partitions)

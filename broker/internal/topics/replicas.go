@@ -31,10 +31,14 @@ type replicaManager struct {
 
 // apply opens, updates or deletes the local replica of one partition. changed is reconcile.Result.Changed.
 func (r *replicaManager) apply(i *meta.Image, t *Topic, n int, was slot) (now slot, changed bool, err error) {
+	if refill, ok := was.err.(*partition.Refill); ok && (refill.Epoch != t.Replicas[n].Epoch || !t.Tier.Compact) {
+		refill.Cancel()
+	}
 	local := &localReplica{m: r, image: i, topic: t, index: n, slot: was}
 	result, err := reconcile.Partition(local, r.Node, t.Replicas[n], MinISR(r.live.View(), t.Topic), was.err)
 	repeated := errors.Is(was.err, engine.ErrResourceExhausted) && errors.Is(result.Offline, engine.ErrResourceExhausted)
-	if local.failed && err == nil && !repeated { // it is retried every second
+	_, refills := result.Offline.(*partition.Refill)
+	if local.failed && err == nil && !repeated && !refills { // it is retried every second
 		r.log.Error("replica is offline", "partition", local.name(), "err", result.Offline)
 	}
 	local.err = result.Offline
@@ -112,7 +116,7 @@ func (r *localReplica) Log() reconcile.LogState {
 }
 
 func (r *localReplica) PrepareToLead() error {
-	err := alignWithTier(r.p, r.image, r.topic, r.index, r.m.log)
+	err := alignWithTier(r.p, r.image, r.topic, r.index, r.err, r.m.log)
 	r.failed = err != nil
 	return err
 }

@@ -80,7 +80,10 @@ func (b *standaloneBackend) openSlot(t *Topic, i int) (slot, error) {
 	p, err := partition.Open(b.engine, name, b.store.Image().Epoch(t.Topic), o)
 	if err == nil {
 		attachTier(p, b.store, t, i)
-		err = alignWithTier(p, b.store.Image(), t, i, b.log)
+		err = alignWithTier(p, b.store.Image(), t, i, nil, b.log)
+	}
+	if refill, ok := err.(*partition.Refill); ok {
+		return slot{p: p, err: refill}, nil
 	}
 	if errors.Is(err, engine.ErrCorrupt) && !o.Earlier {
 		return slot{}, fmt.Errorf("%w: %w", ErrDirConflict, err)

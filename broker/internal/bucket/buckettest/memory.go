@@ -2,9 +2,11 @@ package buckettest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/md5"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"slices"
 	"strings"
@@ -47,7 +49,7 @@ func (m *Memory) Get(ctx context.Context, name string, offset, length int64) (io
 	return io.NopCloser(bytes.NewReader(b)), nil
 }
 
-// List implements bucket.Store.
+// List implements bucket.Store. Its order is fixed but not sorted, so that no test passes by relying on one.
 func (m *Memory) List(ctx context.Context, dir string, visit func(bucket.Object) error) error {
 	var found []bucket.Object
 	for name, b := range m.objects.Range {
@@ -55,7 +57,9 @@ func (m *Memory) List(ctx context.Context, dir string, visit func(bucket.Object)
 			found = append(found, bucket.Object{Name: name, Size: int64(len(b.([]byte)))})
 		}
 	}
-	slices.SortFunc(found, func(a, b bucket.Object) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(found, func(a, b bucket.Object) int {
+		return cmp.Compare(crc32.ChecksumIEEE([]byte(a.Name)), crc32.ChecksumIEEE([]byte(b.Name)))
+	})
 	for _, o := range found {
 		if err := visit(o); err != nil {
 			return err

@@ -126,7 +126,9 @@ func (l *Lifecycle) greetCluster(ctx context.Context) (same []rpc.Greeting, err 
 	same = []rpc.Greeting{own}
 	greetings, errs := l.peers.GreetAll(ctx, l.peers.Addresses())
 	for i, g := range greetings {
-		if errs[i] != nil {
+		if errors.Is(errs[i], peers.ErrSuperseded) {
+			return nil, errs[i]
+		} else if errs[i] != nil {
 			continue
 		}
 		if err := peers.CheckNotCopied(g, own.Directory, own.Address); err != nil {

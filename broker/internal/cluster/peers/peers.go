@@ -176,7 +176,8 @@ func (p *Peers) Greeting() rpc.Greeting {
 	g := rpc.Greeting{
 		Node: p.Node, Directory: p.o.Store.Member().Directory(), Incarnation: p.Incarnation, Address: p.Address,
 		Cluster: i.ClusterID, Index: i.Index(), Leader: p.leader().Address, Now: p.o.Now(), Era: p.StartEra,
-		Brokers: len(i.Registered),
+		Brokers:    len(i.Registered),
+		Generation: i.Generation(),
 	}
 	if q := p.Quorum(); q != nil {
 		s := q.State()
@@ -210,6 +211,9 @@ func (p *Peers) Greet(ctx context.Context, to peer.Target) (g rpc.Greeting, err 
 	if err := rpc.Decode(body, &g); err != nil {
 		return g, fmt.Errorf("greet %s: %w", to.Address, err)
 	}
+	if err := CheckGeneration(own, g); err != nil {
+		return g, err
+	}
 	if !g.Now.IsZero() { // older brokers omit it
 		g.ClockSkew = g.Now.Sub(own.Now) - p.o.Now().Sub(own.Now)/2 // assumes a symmetric round trip
 	}
@@ -233,13 +237,32 @@ func (p *Peers) GreetAll(ctx context.Context, addresses []string) ([]rpc.Greetin
 // Learn records the address and quorum generation of a broker that has greeted this one. After a restart of the whole
 // cluster, all addresses in the metadata may be stale.
 func (p *Peers) Learn(g rpc.Greeting) {
-	if g.Address == "" || g.Cluster != p.o.Store.Image().ClusterID {
+	if g.Address == "" || g.Cluster != p.o.Store.Image().ClusterID || CheckGeneration(p.Greeting(), g) != nil {
 		return
 	}
 	p.transport.setAddress(peer.MemberOf(g.Directory), g.Address)
 	if q := p.Quorum(); q != nil {
 		q.Hear(g.Era)
 	}
+}
+
+var (
+	// ErrSuperseded means that a broker's data belongs to a cluster that has since been restored from its bucket.
+	ErrSuperseded = errors.New("the cluster was restored from a backup, and this data directory is from before the restore. " +
+		"It may have records that the backup lacks: move it aside, and start the broker with an empty one")
+	errPredecessor = errors.New("its data directory is from before this cluster's restore")
+)
+
+// CheckGeneration keeps a restored cluster apart from the one that wrote the backup, although they share an ID. It returns
+// ErrSuperseded if own is the older one.
+func CheckGeneration(own, other rpc.Greeting) error {
+	switch {
+	case own.Cluster != other.Cluster || own.Cluster == meta.UUID{} || other.Generation == 0 || own.Generation == other.Generation:
+		return nil
+	case own.Generation < other.Generation:
+		return fmt.Errorf("%w; broker %d at %s is in the restored cluster", ErrSuperseded, other.Node, other.Address)
+	}
+	return fmt.Errorf("broker %d: %w", other.Node, errPredecessor)
 }
 
 // ErrCopied means that two brokers run on copies of one data directory.

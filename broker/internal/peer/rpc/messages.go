@@ -46,6 +46,7 @@ type Greeting struct {
 	Incarnation meta.UUID `json:"Incarnation,omitzero"` // Broker.Life of the running process; older brokers omit it
 	Brokers     int       `json:"Brokers,omitzero"`     // how many are registered in its cluster; older brokers omit it
 	Member      string    `json:"Member,omitzero"`      // the address that it calls, if a broker of its cluster is registered there
+	Generation  int32     `json:"Generation,omitzero"`  // meta.Image.Generation; older brokers omit it
 
 	ClockSkew time.Duration `json:"-"` // how far Now is ahead of the receiver's clock; the receiver computes it
 }

@@ -41,7 +41,7 @@ var (
 	greeting = Greeting{
 		Node: 2, Directory: meta.UUID{1}, Address: "b2:9093", Cluster: meta.UUID{3}, Leader: "b1:9093", Index: 42,
 		Met: []meta.UUID{{1}, {4}}, Now: time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC), Era: 5, Led: true,
-		Incarnation: meta.UUID{2}, Brokers: 3, Member: "b3:9093",
+		Incarnation: meta.UUID{2}, Brokers: 3, Member: "b3:9093", Generation: 2,
 	}
 	caller = Caller{
 		Principal: "User:alice", Client: "app", Host: "127.0.0.1", Listener: "CLIENTS", Mechanism: "SCRAM-SHA-256",
@@ -62,6 +62,8 @@ var (
 var samples = map[int8][2]any{
 	CallRaft:           {EncodeRaft(1, 2, "b1:9093", []byte("raft")), []byte(nil)},
 	CallCommitPointers: {FromPointerCommits(commits), PointerResults{[]string{"stale"}, 42}},
+	CallSuspectObjects: {ObjectNames{[]string{"topics/a"}}, Empty{}},
+	CallLocalOffsets:   {TierPartition{meta.UUID{7}, 3}, LocalOffsets{10, 20}},
 	CallGreet:          {greeting, greeting},
 	CallRegister:       {FromBroker(broker), index},
 	CallState: {BrokerState{Node: 2, Epoch: 17, Ready: true, Leave: true, Exhausted: true,

@@ -9,6 +9,32 @@ import (
 // CallCommitPointers commits uploads and deletions of tiered partitions.
 const CallCommitPointers int8 = 22 // PointerCommits -> PointerResults
 
+// Any broker handles these calls. One of an older release rejects them, which the caller must tolerate.
+const (
+	CallSuspectObjects int8 = 33 // ObjectNames -> Empty; the leaders of the objects' partitions check them
+	CallLocalOffsets   int8 = 34 // TierPartition -> LocalOffsets; the partition's leader
+)
+
+// ObjectNames are objects in the bucket.
+type ObjectNames struct {
+	Names []string `json:"Names"`
+}
+
+// TierPartition identifies a partition.
+type TierPartition struct {
+	Topic meta.UUID `json:"Topic"`
+	Index int32     `json:"Index"`
+}
+
+// LocalOffsets describes a leader's local log.
+type LocalOffsets struct {
+	Start  batch.Offset `json:"Start"`
+	Stable batch.Offset `json:"Stable"`
+}
+
+func (ObjectNames) message()    {}
+func (TierPartition) message()  {}
+func (LocalOffsets) message()   {}
 func (PointerCommits) message() {}
 func (PointerResults) message() {}
 

@@ -88,7 +88,7 @@ func TestRetrying(t *testing.T) {
 			time.Sleep(time.Hour) // a slow visitor is no stall
 			names = append(names, o.Name)
 			return nil
-		}); err != nil || !slices.Equal(names, []string{"a", "b"}) {
+		}); err != nil || !slices.Equal(slices.Sorted(slices.Values(names)), []string{"a", "b"}) {
 			t.Errorf("listed %v, %v", names, err)
 		}
 		if err := s.Delete(ctx, "a"); err != nil {
@@ -99,7 +99,7 @@ func TestRetrying(t *testing.T) {
 			t.Errorf("a missing object: %v", err)
 		}
 		faulty.Inject(buckettest.Fault{Ops: buckettest.Any, Hang: true})
-		if _, err := bucket.ReadAll(ctx, s, "b", 100); !errors.Is(err, errStalled) {
+		if _, err := bucket.ReadAll(ctx, s, "b", 100); !errors.Is(err, bucket.ErrStalled) {
 			t.Errorf("a hung store: %v", err)
 		}
 	})

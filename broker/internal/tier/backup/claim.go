@@ -18,9 +18,12 @@ import (
 // A former owner may have gone on after its last backup. Its successor skips the leader epochs and producer IDs that it
 // can have assigned.
 const (
-	LostEpochs      = 100_000
+	LostEpochs      = meta.GenerationEpochs
 	LostProducerIDs = 1_000_000_000
 )
+
+// ClaimGrace is the Controller.Grace of a broker.
+const ClaimGrace = 24 * time.Hour
 
 // ErrRefused means that a claim or a restore would endanger data.
 var ErrRefused = errors.New("refused")
@@ -34,6 +37,7 @@ type Used struct {
 // Add includes an image.
 func (u *Used) Add(i *meta.Image) {
 	u.ProducerID = max(u.ProducerID, i.NextProducerID)
+	u.Epoch = max(u.Epoch, batch.Epoch(i.Generation()-1)*meta.GenerationEpochs) // also if it has no topic
 	for t := range i.Topics.Values() {
 		for n := range int32(t.Partitions) {
 			u.Epoch = max(u.Epoch, control.LeaderEpoch(i, t, n))
@@ -73,12 +77,13 @@ func Survey(ctx context.Context, s bucket.Store, listed []format.BackupID, now t
 
 // A Claim is the first backup of a new owner.
 type Claim struct {
-	State meta.Backup // for the new owner's metadata
+	State  meta.Backup    // for the new owner's metadata
+	Origin *format.Origin // nil unless the new owner is a restore
 }
 
 // NewClaim returns the claim that follows the listed backups, for a cluster with the given state.
 func NewClaim(state meta.Backup, listed []format.BackupID, now time.Time) Claim {
-	return Claim{claimed(state, listed, randomLink(), now)}
+	return Claim{State: claimed(state, listed, randomLink(), now)}
 }
 
 // ID returns the ID of the claim's backup.
@@ -89,7 +94,7 @@ func (c Claim) ID() format.BackupID {
 // Write stores the claim with an image. continues finds the backup that has protected the image's objects so far; if it is
 // gone, Write withdraws the claim (K4).
 func (c Claim) Write(ctx context.Context, s bucket.Store, i *meta.Image, v *config.View, continues func(format.BackupID) bool) error {
-	if err := write(ctx, s, c.ID(), i, v); err != nil {
+	if err := write(ctx, s, c.ID(), i, v, c.Origin); err != nil {
 		return err
 	}
 	listed, err := List(ctx, s)

@@ -44,6 +44,9 @@ func (c *Controller) expireBackups(ctx context.Context) (*Backup, error) {
 	if _, err := readCluster(ctx, c.Store); errors.Is(err, format.ErrVersion) {
 		return nil, err
 	}
+	if claimedSince(state, listed, c.Now(), c.Grace) {
+		return nil, nil
+	}
 	doomed, id, ok := expire(state, listed, c.Now(), c.Settings().Remote().BackupRetention)
 	var horizon *Backup
 	if ok {
@@ -131,6 +134,9 @@ func (s *sweep) partition(ctx context.Context, at meta.TierKey, candidates []ent
 		return nil
 	}
 	contents, err := ReadContents(ctx, s.Store, s.horizon.Image, at)
+	if err == nil && len(contents.Defects) > 0 {
+		err = contents.Defects[0]
+	}
 	if d, ok := errors.AsType[*Defect](err); ok { // any of the objects may be needed
 		s.Logger.Error("cannot collect a partition's garbage", "object", d.Object, "err", d.Err)
 		return nil
@@ -180,15 +186,20 @@ func (s *sweep) deleteStrays(ctx context.Context) error {
 	return nil
 }
 
-// audit checks that the objects of the current image exist.
+// audit checks that the objects of the current image exist, and has the leaders replace those that do not.
 func (c *Controller) audit(ctx context.Context) error {
 	r, err := Verifier{Store: c.Store, Parallel: c.Parallel}.Verify(ctx, c.Metadata.Image())
 	if err != nil {
 		return err
 	}
-	if c.defects.Store(int64(len(r.Defects))); len(r.Defects) > 0 {
-		c.Logger.Error("objects in the bucket are missing or corrupt; `streambus bucket verify` lists them",
-			"objects", len(r.Defects), "first", r.Defects[0])
+	count := int64(len(r.Defects))
+	if c.repairing.Store(c.defects.Swap(count) != count && count > 0); count == 0 {
+		return nil
+	}
+	c.Logger.Error("objects in the bucket are missing or corrupt; the leaders upload again what they still have, and "+
+		"`streambus bucket verify` lists the rest", "objects", count, "first", r.Defects[0])
+	if c.Repair != nil {
+		c.Repair(ctx, r.Defects)
 	}
 	return nil
 }

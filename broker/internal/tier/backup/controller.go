@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -32,9 +33,17 @@ type Controller struct {
 	Now      func() time.Time // must not jump ahead, or backups would expire early
 	Logger   *slog.Logger
 	Parallel int // as in Verifier
+	// Repair may be nil. It passes defects on to their partitions' leaders.
+	Repair func(context.Context, []*Defect)
+	// Grace is how long a new owner of the bucket deletes nothing, so that the operator can still choose another backup.
+	Grace time.Duration
+	// AbsentIntervals is for how many backup intervals the cluster's backups must be missing before it detaches.
+	AbsentIntervals int
 
 	round            sync.Mutex // held for a backup round
+	absentSince      time.Time  // of the cluster's backups, or zero; guarded by round
 	defects          atomic.Int64
+	repairing        atomic.Bool // the last audit has found new defects
 	backupErr, gcErr atomic.Pointer[string]
 }
 
@@ -64,14 +73,14 @@ func (c *Controller) Run(ctx context.Context) {
 }
 
 // repeat runs a job when this broker begins to act for the owner, and then every so many backup intervals. After a
-// failure it waits a tenth as long.
+// failure, or to see the result of a repair, it waits a tenth as long.
 func (c *Controller) repeat(ctx context.Context, name string, intervals int, failure *atomic.Pointer[string],
 	job func(context.Context) error) {
 	var last time.Time
 	for {
 		interval := c.Settings().Remote().BackupInterval
 		pause := interval * time.Duration(intervals)
-		if failure.Load() != nil {
+		if failure.Load() != nil || failure == &c.gcErr && c.repairing.Load() {
 			pause /= 10
 		}
 		if !c.active() {
@@ -147,7 +156,7 @@ func (c *Controller) Backup(ctx context.Context) (image *meta.Image, err error) 
 		return nil, err
 	}
 	id := format.BackupID{Number: attempt.Number, Nonce: attempt.Nonce, Time: now.UnixMilli()}
-	if err := write(ctx, c.Store, id, image, c.Settings()); err != nil {
+	if err := write(ctx, c.Store, id, image, c.Settings(), nil); err != nil {
 		return nil, err
 	}
 	done := attempt
@@ -172,10 +181,36 @@ func (c *Controller) checkOwner(ctx context.Context) (state meta.Backup, listed 
 	if listed, err = List(ctx, c.Store); err != nil {
 		return state, nil, err
 	}
-	if reason := disowned(state, listed); reason != "" {
-		return state, nil, c.detach(ctx, state, reason)
+	reason := disowned(state, listed)
+	if reason == "" {
+		c.absentSince = time.Time{}
+		return state, listed, nil
 	}
-	return state, listed, nil
+	if !superseded(state, listed) {
+		if err := c.confirmAbsence(ctx, state); err != nil {
+			return state, nil, err
+		}
+	}
+	c.absentSince = time.Time{}
+	return state, nil, c.detach(ctx, state, reason)
+}
+
+// confirmAbsence returns nil once the cluster's last backup is missing for certain (K6). The caller holds c.round.
+func (c *Controller) confirmAbsence(ctx context.Context, state meta.Backup) error {
+	last := format.BackupID{Number: state.Number, Nonce: state.Nonce, Time: state.Time}.Name()
+	switch err := bucket.ReadAt(ctx, c.Store, last, make([]byte, 1), 0); {
+	case err == nil:
+		c.absentSince = time.Time{}
+		return fmt.Errorf("the store's listing lacks %s, which exists", last)
+	case !errors.Is(err, bucket.ErrNotFound):
+		return err
+	case c.absentSince.IsZero():
+		c.absentSince = c.Now()
+	}
+	if c.Now().Sub(c.absentSince) < time.Duration(c.AbsentIntervals)*c.Settings().Remote().BackupInterval {
+		return errors.New("the bucket lacks this cluster's backups: check that it is mounted, and is the right one")
+	}
+	return nil
 }
 
 // detach returns ErrDetached if it succeeds.
@@ -219,15 +254,13 @@ func (c *Controller) replace(ctx context.Context, old, state meta.Backup, more .
 	return before, err
 }
 
-// deleting are the broker settings that decide which records a topic without overrides loses.
-var deleting = []string{"log.cleanup.policy", "log.retention.bytes", "log.retention.ms"}
-
-func write(ctx context.Context, s bucket.Store, id format.BackupID, i *meta.Image, v *config.View) error {
-	b := format.Backup{IntervalMs: v.Remote().BackupInterval.Milliseconds(), Defaults: map[string]string{}, State: i.State()}
-	for _, key := range deleting {
-		if value := v.Value(key).Raw; value != config.Find(key).Default {
-			b.Defaults[key] = value
-		}
+// write stores a backup, and confirms it. origin is nil unless it is the claim of a restore.
+func write(ctx context.Context, s bucket.Store, id format.BackupID, i *meta.Image, v *config.View, origin *format.Origin) error {
+	b := format.Backup{IntervalMs: v.Remote().BackupInterval.Milliseconds(), Origin: origin, State: i.State()}
+	b.Defaults, b.Static = carriedSettings(v)
+	body := bucket.Bytes(b.Encode(id))
+	if err := s.Put(ctx, id.Name(), body); err != nil {
+		return err
 	}
-	return s.Put(ctx, id.Name(), bucket.Bytes(b.Encode(id)))
+	return bucket.Confirm(ctx, s, id.Name(), body.Size)
 }

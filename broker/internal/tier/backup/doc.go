@@ -8,8 +8,9 @@
 //	collect.go     garbage collection
 //	claim.go       taking over a bucket
 //	read.go        reading backups and manifests
+//	settings.go    the broker settings that a backup carries
 //	verify.go      checking a backup's objects
-//	retry.go       deadlines and retries for long jobs
+//	retry.go       retries for long jobs
 //
 // # Ownership
 //
@@ -27,4 +28,5 @@
 //	    checks for claims between deleting backups and deleting objects, so one of the two notices the other.
 //	    This assumes that no write of a backup is delayed by the whole retention time.
 //	K5  Collection is safe on a deposed controller. What depends on the current image follows a commit by the quorum.
+//	K6  A listing may have any order, and proves only what it shows. That something is missing takes a GET.
 package backup

@@ -39,6 +39,19 @@ func disowned(b meta.Backup, listed []format.BackupID) (reason string) {
 	}
 }
 
+// superseded reports whether a listing that disowns the cluster shows a successor's backup. Otherwise it only lacks the
+// cluster's own, which a faulty listing does too.
+func superseded(b meta.Backup, listed []format.BackupID) bool {
+	return len(listed) > 0 && (b.Time == 0 || listed[len(listed)-1].Number >= b.Number)
+}
+
+// claimedSince reports whether the cluster has taken over the bucket within some time before now.
+func claimedSince(b meta.Backup, listed []format.BackupID, now time.Time, within time.Duration) bool {
+	return slices.ContainsFunc(listed, func(id format.BackupID) bool {
+		return id.Number == b.First && now.Sub(id.At()).Abs() < within
+	})
+}
+
 // next returns the state for the owner's next attempt at a backup. random must not be 0.
 func next(b meta.Backup, listed []format.BackupID, random uint32) meta.Backup {
 	if b.Number == 0 || len(listed) > 0 && listed[len(listed)-1].Number == b.Number {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/bucket"
@@ -28,6 +29,7 @@ func List(ctx context.Context, s bucket.Store) (listed []format.BackupID, err er
 		}
 		return nil
 	})
+	slices.SortFunc(listed, func(a, b format.BackupID) int { return strings.Compare(a.Name(), b.Name()) })
 	return listed, err
 }
 
@@ -99,12 +101,15 @@ func read[T any](ctx context.Context, s bucket.Store, name string, limit int64, 
 type Contents struct {
 	Partition format.Partition
 	Objects   []format.Object  // in offset order
+	Open      []format.OpenTxn // at the end of the objects
+	Defects   []*Defect        // pages that are unreadable; Objects lacks their entries
 	sizes     map[string]int64 // of all objects, by name; anySize for those that were read
 }
 
 const anySize = -1
 
-// ReadContents reads the manifest and the pages of a partition in an image, which may have none.
+// ReadContents reads the manifest and the pages of a partition in an image, which may have none. Errors: a
+// Defect of the manifest, the store's.
 func ReadContents(ctx context.Context, s bucket.Store, i *meta.Image, at meta.TierKey) (*Contents, error) {
 	pointer, t := i.Tiers.Pointers.Get(at), i.ByID.Get(at.Topic)
 	if t == nil || !pointer.HasManifest() {
@@ -116,14 +121,25 @@ func ReadContents(ctx context.Context, s bucket.Store, i *meta.Image, at meta.Ti
 	if err != nil {
 		return nil, err
 	}
-	c := &Contents{Partition: p, sizes: map[string]int64{p.Manifest(stamp): anySize}}
+	c := &Contents{Partition: p, Open: m.Open, sizes: map[string]int64{p.Manifest(stamp): anySize}}
 	for _, ref := range m.Pages {
-		page, err := read(ctx, s, p.Page(ref.Stamp), format.MaxManifestBytes,
-			func(b []byte) (*format.Page, error) { return format.DecodePage(ref, b) })
-		if err != nil {
+		var name string
+		page, err := format.ReadPage(p, ref, func(next string) ([]byte, error) {
+			name = next
+			data, err := bucket.ReadAll(ctx, s, name, format.MaxManifestBytes)
+			if err == nil {
+				c.sizes[name] = anySize
+			}
+			return data, err
+		})
+		err = classify(name, err)
+		if d, ok := errors.AsType[*Defect](err); ok {
+			c.Defects = append(c.Defects, d)
+			continue
+		} else if err != nil {
 			return nil, err
 		}
-		c.Objects, c.sizes[p.Page(ref.Stamp)] = append(c.Objects, page.Objects...), anySize
+		c.Objects = append(c.Objects, page.Objects...)
 	}
 	c.Objects = append(c.Objects, m.Objects...)
 	for _, o := range c.Objects {
@@ -168,6 +184,9 @@ func (c *Contents) Scan(ctx context.Context, s bucket.Store, o format.Object,
 			if err != nil {
 				return &Defect{name, err}
 			}
+			if b.BaseOffset() >= o.End { // a repair has shortened the entry
+				return nil
+			}
 			if err := f(b, table.Aborted); err != nil {
 				return err
 			}
@@ -183,28 +202,37 @@ type entry struct {
 	parsed format.Name
 }
 
-// walk lists the partitions' objects, and calls f with those of each partition that has any. other gets the rest of the
-// bucket.
+// walkEntries bounds the memory of a walk.
+const walkEntries = 100_000
+
+// walk lists the partitions' objects, and calls f with those of each partition that has any: once, or in a large bucket
+// several times. other gets the rest of the bucket.
 func walk(ctx context.Context, s bucket.Store, other func(bucket.Object) error, f func(meta.TierKey, []entry) error) error {
-	var group []entry
+	var order []meta.TierKey
+	groups, held := map[meta.TierKey][]entry{}, 0
 	flush := func() error {
-		if entries := group; len(entries) > 0 {
-			group = nil
-			return f(keyOf(entries[0].parsed.Partition), entries)
+		for _, at := range order {
+			if err := f(at, groups[at]); err != nil {
+				return err
+			}
 		}
+		order, groups, held = nil, map[meta.TierKey][]entry{}, 0
 		return nil
 	}
-	err := s.List(ctx, "", func(o bucket.Object) (err error) {
+	err := s.List(ctx, "", func(o bucket.Object) error {
 		final, _ := bucket.Partial(o.Name)
 		parsed, ok := format.ParseName(final)
 		if !ok {
 			return other(o)
 		}
-		if len(group) > 0 && group[0].parsed.Partition != parsed.Partition {
-			err = flush()
+		at := keyOf(parsed.Partition)
+		if groups[at] == nil {
+			order = append(order, at)
 		}
-		group = append(group, entry{o, parsed})
-		return err
+		if groups[at], held = append(groups[at], entry{o, parsed}), held+1; held == walkEntries {
+			return flush()
+		}
+		return nil
 	})
 	if err != nil {
 		return err

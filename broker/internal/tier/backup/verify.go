@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -33,37 +34,49 @@ type Verifier struct {
 	Progress func(done, total int64) // in bytes of records; may be nil
 }
 
-// Verify returns an error only if the store fails, or has a later format.
+// Verify returns an error only if the store fails, or has a later format. A listing only saves requests: an object that
+// it lacks, or shows with another size, is a defect only if a GET agrees.
 func (v Verifier) Verify(ctx context.Context, i *meta.Image) (*Report, error) {
-	run := &verification{Verifier: v, image: i}
-	unseen := map[meta.TierKey]bool{}
+	run := &verification{Verifier: v, image: i, partitions: map[meta.TierKey]*unconfirmed{}}
 	for at, p := range i.Tiers.Pointers.All() {
-		unseen[at], run.total = true, run.total+p.Bytes
+		run.partitions[at], run.total = new(unconfirmed), run.total+p.Bytes
 	}
 	jobs, jobCtx := newJobs(ctx, v.Parallel)
-	err := walk(jobCtx, v.Store, run.other, func(at meta.TierKey, entries []entry) error {
-		delete(unseen, at)
-		return jobs.run(func() error { return run.partition(jobCtx, at, entries) })
-	})
-	for at := range unseen {
+	if err := jobs.wait(walk(jobCtx, v.Store, run.other, func(at meta.TierKey, entries []entry) error {
+		return jobs.run(func() error { return run.compare(jobCtx, at, entries) })
+	})); err != nil {
+		return nil, err
+	}
+	var err error
+	jobs, jobCtx = newJobs(ctx, v.Parallel)
+	for at := range i.Tiers.Pointers.Keys() {
 		if err == nil {
-			err = jobs.run(func() error { return run.partition(jobCtx, at, nil) })
+			err = jobs.run(func() error { return run.finish(jobCtx, at) })
 		}
 	}
 	if err = jobs.wait(err); err != nil {
 		return nil, err
 	}
 	slices.SortFunc(run.Defects, func(a, b *Defect) int { return strings.Compare(a.Object, b.Object) })
+	slices.Sort(run.Unknown)
 	return &run.Report, nil
 }
 
 type verification struct {
 	Verifier
-	image *meta.Image
+	image      *meta.Image
+	partitions map[meta.TierKey]*unconfirmed
 
 	mu sync.Mutex
 	Report
 	done, total int64
+}
+
+// unconfirmed holds the objects that a partition references, and that the listing has not shown yet.
+type unconfirmed struct {
+	mu     sync.Mutex
+	loaded bool
+	sizes  map[string]int64
 }
 
 func (v *verification) other(o bucket.Object) error {
@@ -87,47 +100,82 @@ func (v *verification) note(err error) error {
 	return nil
 }
 
-func (v *verification) partition(ctx context.Context, at meta.TierKey, entries []entry) error {
-	c, err := ReadContents(ctx, v.Store, v.image, at)
-	if err != nil {
-		return v.note(err)
+// compare takes a part of a partition's listing. The first call reads the manifest.
+func (v *verification) compare(ctx context.Context, at meta.TierKey, entries []entry) error {
+	u := cmp.Or(v.partitions[at], &unconfirmed{loaded: true})
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if !u.loaded {
+		u.loaded = true
+		c, err := ReadContents(ctx, v.Store, v.image, at)
+		if err != nil {
+			return v.note(err)
+		}
+		for _, d := range c.Defects {
+			_ = v.note(d)
+		}
+		u.sizes = c.sizes
 	}
-	bad := v.compare(c, entries)
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, e := range entries {
+		if size, referenced := u.sizes[e.Name]; !referenced {
+			v.OtherObjects, v.OtherBytes = v.OtherObjects+1, v.OtherBytes+e.Size
+		} else if size == anySize || size == e.Size {
+			v.Objects, v.Bytes = v.Objects+1, v.Bytes+e.Size
+			delete(u.sizes, e.Name)
+		}
+	}
+	u.sizes = maps.Collect(maps.All(u.sizes)) // a map does not shrink
+	return nil
+}
+
+// finish requests what the listing has left open about a partition, and reads its objects if Deep selects it.
+func (v *verification) finish(ctx context.Context, at meta.TierKey) error {
+	if err := v.compare(ctx, at, nil); err != nil {
+		return err
+	}
+	bad, sizes := map[string]bool{}, v.partitions[at].sizes
+	for _, name := range slices.Sorted(maps.Keys(sizes)) {
+		var err error
+		if sizes[name] != anySize {
+			err = classify(name, bucket.Confirm(ctx, v.Store, name, sizes[name]))
+		}
+		if bad[name] = err != nil; err == nil {
+			v.mu.Lock()
+			v.Objects, v.Bytes = v.Objects+1, v.Bytes+max(sizes[name], 0)
+			v.mu.Unlock()
+		} else if err := v.note(err); err != nil {
+			return err
+		}
+	}
+	if v.Deep == nil || !v.Deep(at) {
+		v.advance(v.image.Tiers.Pointers.Get(at).Bytes)
+		return nil
+	}
+	c, err := ReadContents(ctx, v.Store, v.image, at)
+	if _, defect := errors.AsType[*Defect](err); defect { // compare has reported it
+		return nil
+	} else if err != nil {
+		return err
+	}
 	for _, o := range c.Objects {
-		if v.Deep != nil && v.Deep(at) && !bad[c.Partition.Log(o)] && !bad[c.Partition.Chunks(o)] {
+		if !bad[c.Partition.Log(o)] && !bad[c.Partition.Chunks(o)] {
 			if err := v.note(c.Scan(ctx, v.Store, o, func(batch.Batch, []format.Aborted) error { return nil })); err != nil {
 				return err
 			}
 		}
-		v.mu.Lock()
-		if v.done += o.Size; v.Progress != nil {
-			v.Progress(v.done, v.total)
-		}
-		v.mu.Unlock()
+		v.advance(o.Size)
 	}
 	return nil
 }
 
-// compare checks a partition's listing against its contents, and returns the names of the defective objects.
-func (v *verification) compare(c *Contents, entries []entry) (bad map[string]bool) {
+func (v *verification) advance(bytes int64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	bad, missing := map[string]bool{}, maps.Clone(c.sizes)
-	for _, e := range entries {
-		size, referenced := missing[e.Name]
-		if !referenced {
-			v.OtherObjects, v.OtherBytes = v.OtherObjects+1, v.OtherBytes+e.Size
-			continue
-		}
-		delete(missing, e.Name)
-		if v.Objects, v.Bytes = v.Objects+1, v.Bytes+e.Size; size != anySize && size != e.Size {
-			bad[e.Name], v.Defects = true, append(v.Defects, &Defect{e.Name, bucket.ErrSize})
-		}
+	if v.done += bytes; v.Progress != nil {
+		v.Progress(v.done, v.total)
 	}
-	for name := range missing {
-		bad[name], v.Defects = true, append(v.Defects, &Defect{name, bucket.ErrNotFound})
-	}
-	return bad
 }
 
 // jobs runs functions concurrently until one fails. Without a limit it runs them in place, for deterministic tests.

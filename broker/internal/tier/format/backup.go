@@ -42,10 +42,18 @@ const MaxBackupBytes = 1 << 30
 // Backup is the content of a backup. It is encoded as one line of JSON, followed by State.
 type Backup struct {
 	IntervalMs int64 `json:"interval_ms"` // until the next backup is due
-	// Defaults are the broker settings that decide which records are deleted, if they are not at their defaults. They may
-	// come from a configuration file, which is lost with the broker.
+	// Defaults and Static are the broker settings that decide what is kept, if they are not at their defaults. They may
+	// come from a configuration file, which is lost with the broker. Those in Static cannot be set dynamically.
 	Defaults map[string]string `json:"defaults,omitempty"`
-	State    []byte            `json:"-"` // the encoded metadata image
+	Static   map[string]string `json:"static,omitempty"`
+	Origin   *Origin           `json:"origin,omitempty"` // only in the claim of a restore
+	State    []byte            `json:"-"`                // the encoded metadata image
+}
+
+// Origin says which data a restore began with.
+type Origin struct {
+	Number uint64 `json:"number"`  // of the backup that it restored
+	DataMs int64  `json:"data_ms"` // when that data was current
 }
 
 type backupHeader struct {

@@ -120,9 +120,6 @@ func TestManifestIsPinned(t *testing.T) {
 }
 
 func TestSpill(t *testing.T) {
-	if manifestOf(MaxManifestObjects).Spill(stamp) != nil {
-		t.Error("spilled at the limit")
-	}
 	m := manifestOf(MaxManifestObjects + 1)
 	all := m.Objects
 	encoded := m.Spill(stamp)
@@ -150,7 +147,7 @@ func decoders() map[string]struct {
 		valid  []byte
 		decode func([]byte) error
 	}{
-		"backup": {Backup{1, map[string]string{"k": "\n"}, []byte("a\nb")}.Encode(BackupID{}),
+		"backup": {Backup{IntervalMs: 1, Defaults: map[string]string{"k": "\n"}, State: []byte("a\nb")}.Encode(BackupID{}),
 			func(b []byte) error { _, err := DecodeBackup(BackupID{}, b); return err }},
 		"cluster":  {Cluster{"id"}.Encode(), func(b []byte) error { _, err := DecodeCluster(b); return err }},
 		"table":    {table, func(b []byte) error { _, err := DecodeTable(o, b); return err }},

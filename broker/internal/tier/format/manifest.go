@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Object is the entry of an object of record batches. It covers the offsets [Base, End).
+// Object is the entry of an object of record batches. It covers the offsets [Base, End). If a repair has lowered End, the
+// object also has batches of the next entry.
 type Object struct {
 	Base         batch.Offset `json:"base"`
 	End          batch.Offset `json:"end"`
@@ -30,12 +32,31 @@ type PageRef struct {
 	Size         int64        `json:"size"`
 	MaxTimestamp int64        `json:"max_timestamp"`
 	CRC          uint32       `json:"crc32c"` // of the encoded page
+	// Lost means that there is no such page. Stamp is that of an earlier manifest, which was unreadable and has the entries.
+	Lost bool `json:"lost,omitempty"`
 }
 
 // EpochStart is the first offset of a leader epoch.
 type EpochStart struct {
 	Epoch batch.Epoch  `json:"epoch"`
 	Start batch.Offset `json:"start"`
+}
+
+// OpenTxn is a transaction with records in a manifest's objects, and its marker beyond them. Only decided transactions are
+// uploaded, so a log that continues at the end of the objects can supply the marker.
+type OpenTxn struct {
+	ProducerID batch.ProducerID    `json:"producer_id"`
+	Epoch      batch.ProducerEpoch `json:"producer_epoch"`
+	Aborted    bool                `json:"aborted,omitempty"`
+}
+
+// Marker returns the batch that ends the transaction.
+func (t OpenTxn) Marker(coordinatorEpoch int32, now time.Time) batch.Batch {
+	outcome := batch.Commit
+	if t.Aborted {
+		outcome = batch.Abort
+	}
+	return batch.EndTxnMarker(outcome, t.ProducerID, t.Epoch, coordinatorEpoch, now)
 }
 
 // Manifest lists a partition's objects in offset order: first those in Pages, then Objects. Entries do not overlap, and
@@ -45,6 +66,7 @@ type Manifest struct {
 	Pages   []PageRef    `json:"pages,omitempty"`
 	Objects []Object     `json:"objects,omitempty"`
 	Epochs  []EpochStart `json:"epochs,omitempty"`
+	Open    []OpenTxn    `json:"open,omitempty"`
 }
 
 // Page holds entries that have moved out of the manifests.
@@ -53,7 +75,7 @@ type Page struct {
 }
 
 const (
-	// MaxManifestObjects is the number of entries beyond which Spill moves PageObjects of them to a page.
+	// MaxManifestObjects is the number of entries beyond which a leader moves some to a page.
 	MaxManifestObjects = 512
 	// PageObjects is the number of entries in a page.
 	PageObjects = 256
@@ -63,14 +85,12 @@ const (
 	maxTableBytes = MaxObjectBytes
 )
 
-// Spill moves the oldest entries to a new page if there are too many, and returns the encoded page, or else nil. It does
-// not write to the slices of m, which an older manifest may share.
+// Spill moves up to PageObjects of the oldest entries, of which there must be one, to a new page, and returns the encoded
+// page. It does not write to the slices of m, which an older manifest may share.
 func (m *Manifest) Spill(stamp Stamp) (page []byte) {
-	if len(m.Objects) <= MaxManifestObjects {
-		return nil
-	}
-	ref, page := NewPage(m.Objects[:PageObjects], stamp)
-	m.Pages, m.Objects = append(slices.Clip(m.Pages), ref), m.Objects[PageObjects:]
+	n := min(len(m.Objects), PageObjects)
+	ref, page := NewPage(m.Objects[:n], stamp)
+	m.Pages, m.Objects = append(slices.Clip(m.Pages), ref), m.Objects[n:]
 	return page
 }
 
@@ -81,7 +101,7 @@ func NewPage(objects []Object, stamp Stamp) (ref PageRef, page []byte) {
 }
 
 func summarize(objects []Object, stamp Stamp, page []byte) PageRef {
-	r := PageRef{objects[0].Base, objects[len(objects)-1].End, stamp, 0, math.MinInt64, checksum(page)}
+	r := PageRef{objects[0].Base, objects[len(objects)-1].End, stamp, 0, math.MinInt64, checksum(page), false}
 	for _, o := range objects {
 		r.Size, r.MaxTimestamp = r.Size+o.Size, max(r.MaxTimestamp, o.MaxTimestamp)
 	}
@@ -116,6 +136,42 @@ func DecodeManifest(stamp Stamp, b []byte) (*Manifest, error) {
 		return nil, err
 	}
 	return m, nil
+}
+
+// ReadPage reads the entries that ref stands for. get returns the bytes of an object. Errors: get's, ErrCorrupt, ErrVersion.
+func ReadPage(p Partition, ref PageRef, get func(name string) ([]byte, error)) (*Page, error) {
+	name := p.Page(ref.Stamp)
+	if ref.Lost {
+		name = p.Manifest(ref.Stamp)
+	}
+	b, err := get(name)
+	if err != nil {
+		return nil, err
+	} else if !ref.Lost {
+		return DecodePage(ref, b)
+	}
+	m, err := DecodeManifest(ref.Stamp, b)
+	if err != nil {
+		return nil, err
+	}
+	var all []Object
+	for _, older := range m.Pages {
+		if older.Lost && older.Stamp.Compare(ref.Stamp) >= 0 {
+			return nil, corrupt("manifest %s references the later %s", ref.Stamp, older.Stamp)
+		}
+		if older.End > ref.Base && older.Base < ref.End {
+			page, err := ReadPage(p, older, get)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, page.Objects...)
+		}
+	}
+	all = slices.DeleteFunc(append(all, m.Objects...), func(o Object) bool { return o.End <= ref.Base || o.Base >= ref.End })
+	if n := len(all); n > 0 {
+		all[n-1].End = min(all[n-1].End, ref.End)
+	}
+	return &Page{all}, nil
 }
 
 // DecodePage decodes the page that ref describes.

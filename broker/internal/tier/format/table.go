@@ -97,7 +97,7 @@ func DecodeTable(o Object, b []byte) (*Table, error) {
 	position, previous := int64(0), o.Base-1
 	for i := range t.Chunks {
 		c := Chunk{batch.Offset(be.Uint64(b)), position, int64(be.Uint32(b[8:])), int64(be.Uint64(b[12:])), be.Uint32(b[20:])}
-		if c.Base <= previous || c.Base >= o.End || i == 0 && c.Base != o.Base || c.Size < batch.HeaderSize {
+		if c.Base <= previous || i == 0 && c.Base != o.Base || c.Size < batch.HeaderSize {
 			return nil, corrupt("chunk %d is out of order", i)
 		}
 		t.Chunks[i], position, previous, b = c, position+c.Size, c.Base, b[chunkEntrySize:]

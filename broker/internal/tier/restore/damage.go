@@ -41,7 +41,7 @@ func (p *Plan) check(ctx context.Context, o *Options) (changes []meta.Change, er
 		switch {
 		case p.compacted(i.ByID.Get(at.Topic)): // the broker uploads what the download has saved
 			next.Start, next.End = old.Start, old.Start
-		case n.Kind == format.KindManifest || n.Kind == format.KindPage: // no record can be found
+		case n.Kind == format.KindManifest && n.Stamp == format.Stamp(old.Manifest): // no record can be found
 			next.Start, next.End = old.End, old.End
 		default: // the other objects stay readable
 			continue

@@ -52,8 +52,18 @@ func (l *log) write(ctx context.Context, o *Options, p *Plan, e *engine.Engine, 
 	}
 	l.replica = engine.ReplicaOf(opened)
 	open, groups := openTxns{}, positions{p.Backup.Image, o.Now(), map[string][]byte{}}
-	if l.compacted {
-		err := l.download(ctx, o, p, func(b batch.Batch, aborted []format.Aborted) error {
+	contents, err := backup.ReadContents(ctx, o.Store, p.Backup.Image, meta.TierKey{Topic: l.topic.ID, Partition: l.index})
+	if err != nil {
+		if contents = new(backup.Contents); p.tolerate(err) != nil {
+			return p.tolerate(err)
+		}
+	}
+	if !l.compacted {
+		for _, t := range contents.Open {
+			open[t.ProducerID] = t
+		}
+	} else {
+		err := download(ctx, o, p, contents, func(b batch.Batch, aborted []format.Aborted) error {
 			if downloaded(len(b)); b.NextOffset() <= l.pointer.Start {
 				return nil
 			}
@@ -82,10 +92,11 @@ func (l *log) write(ctx context.Context, o *Options, p *Plan, e *engine.Engine, 
 	return nil
 }
 
-func (l *log) download(ctx context.Context, o *Options, p *Plan, f func(batch.Batch, []format.Aborted) error) error {
-	contents, err := backup.ReadContents(ctx, o.Store, p.Backup.Image, meta.TierKey{Topic: l.topic.ID, Partition: l.index})
-	if err != nil {
-		return p.tolerate(err)
+func download(ctx context.Context, o *Options, p *Plan, contents *backup.Contents, f func(batch.Batch, []format.Aborted) error) error {
+	for _, d := range contents.Defects {
+		if err := p.tolerate(d); err != nil {
+			return err
+		}
 	}
 	for _, object := range contents.Objects {
 		if err := p.tolerate(contents.Scan(ctx, o.Store, object, f)); err != nil {

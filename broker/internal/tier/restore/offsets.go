@@ -16,12 +16,7 @@ import (
 
 // openTxns holds the transactions whose markers a log lacks. Only decided transactions are uploaded, but a marker can lie
 // beyond the end of the upload.
-type openTxns map[batch.ProducerID]openTxn
-
-type openTxn struct {
-	epoch   batch.ProducerEpoch
-	outcome batch.ControlType
-}
+type openTxns map[batch.ProducerID]format.OpenTxn
 
 // add follows a log's next batch, and reports whether it holds records that count: committed or not transactional.
 func (open openTxns) add(b batch.Batch, aborted []format.Aborted) (counts bool) {
@@ -32,19 +27,17 @@ func (open openTxns) add(b batch.Batch, aborted []format.Aborted) (counts bool) 
 	case !b.Transactional():
 		return true
 	}
-	t := openTxn{b.ProducerEpoch(), batch.Commit}
-	if slices.ContainsFunc(aborted, func(a format.Aborted) bool {
+	t := format.OpenTxn{ProducerID: b.ProducerID(), Epoch: b.ProducerEpoch()}
+	t.Aborted = slices.ContainsFunc(aborted, func(a format.Aborted) bool {
 		return a.ProducerID == b.ProducerID() && a.First <= b.LastOffset() && b.BaseOffset() < a.Last
-	}) {
-		t.outcome = batch.Abort
-	}
+	})
 	open[b.ProducerID()] = t
-	return t.outcome == batch.Commit
+	return !t.Aborted
 }
 
 func (open openTxns) markers(coordinatorEpoch int32, now time.Time) (all []batch.Batch) {
 	for _, id := range slices.Sorted(maps.Keys(open)) {
-		all = append(all, batch.EndTxnMarker(open[id].outcome, id, open[id].epoch, coordinatorEpoch, now))
+		all = append(all, open[id].Marker(coordinatorEpoch, now))
 	}
 	return all
 }

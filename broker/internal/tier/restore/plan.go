@@ -1,16 +1,19 @@
-// Package restore builds the data directory of a standalone broker from a backup.
+// Package restore builds the data directory of a cluster's first broker, or of a standalone one, from a backup.
 //
 //	plan.go     Plan: choosing and checking a backup, and the metadata that results
+//	origin.go   which data a backup of a restored cluster has
 //	damage.go   backups with missing or corrupt objects
 //	restore.go  writing the directory, and claiming the bucket
 //	logs.go     one partition's log
 //	offsets.go  pure: the corrections to transactions and consumer positions
 //
-// Only compacted topics are downloaded. Any other log starts empty at the end of its remote log.
+// Only compacted topics are downloaded. Any other log starts at the end of its remote log, with nothing but the
+// markers that the remote log lacks.
 //
 // # Invariants
 //
-//	V1  A restore reuses no leader epoch or producer ID of any backup in the bucket.
+//	V1  A restore reuses no leader epoch or producer ID of any backup in the bucket, and is a later
+//	    meta.Image.Generation than all of them.
 //	V2  No committed offset or share start offset is above its partition's end, and no transaction is open.
 //	V3  A broker refuses the directory until it is complete and verified. An interrupted restore can be repeated.
 //	V4  The claim is the only change to the bucket. A read-only restore makes none, and its broker is detached.
@@ -22,11 +25,13 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/bucket"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/broker/internal/tier/format"
@@ -66,6 +71,7 @@ type Plan struct {
 	// Pinned are settings from the lost brokers' configuration files, which become cluster-wide dynamic settings.
 	Pinned  map[string]string
 	Missing []*backup.Defect // only with AllowMissing
+	Earlier *Earlier         // nil unless the backup is of a restored cluster
 
 	claim    *backup.Claim // nil if read-only
 	settings *config.View
@@ -94,14 +100,18 @@ func NewPlan(ctx context.Context, o Options, resumed string) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if p.Earlier, err = earlierRestore(ctx, o.Store, listed, p.Backup); err != nil {
+		return nil, err
+	}
 	changes, err := p.check(ctx, &o)
 	if err != nil {
 		return nil, err
 	}
+	changes = append(changes, p.keepShape(cluster)...)
 	state := meta.Backup{Number: id.Number, Nonce: id.Nonce, First: id.Number, Time: id.Time, Detached: true}
 	if !o.ReadOnly {
 		p.claim = new(backup.NewClaim(state, listed, o.Now()))
-		state = p.claim.State
+		state, p.claim.Origin = p.claim.State, new(p.origin())
 	}
 	p.Image, err = p.Backup.Image.AsStandalone(meta.Restored{
 		Epoch: int64(used.Epoch) + backup.LostEpochs, Without: topics.TransactionsTopic,
@@ -109,6 +119,36 @@ func NewPlan(ctx context.Context, o Options, resumed string) (*Plan, error) {
 			meta.AllocateProducerIDs(used.ProducerID+backup.LostProducerIDs), meta.SetBackup(state), meta.SetClusterSettings(cluster)),
 	})
 	return p, err
+}
+
+// Brokers returns the size of the old cluster, or the size that it was growing back to.
+func (p *Plan) Brokers() int {
+	return max(len(p.Backup.Image.Registered), control.RestoredBrokers(p.Backup.Image), 1)
+}
+
+// formerFactor is Brokers for a topic's replication factor.
+func formerFactor(t *meta.Topic) int {
+	factor := max(control.RestoredFactor(t), 1)
+	for _, at := range t.Replicas {
+		factor = max(factor, at.Factor())
+	}
+	return factor
+}
+
+// keepShape records the size of the old cluster and its replication factors, for the controller to return to.
+func (p *Plan) keepShape(cluster map[string]string) (changes []meta.Change) {
+	if n := p.Brokers(); n > 1 {
+		cluster[control.RestoredBrokersKey] = strconv.Itoa(n)
+	}
+	for t := range p.Backup.Image.Topics.Values() {
+		if factor := formerFactor(t); factor > 1 && t.Name != topics.TransactionsTopic {
+			settings := map[string]string{}
+			maps.Copy(settings, t.Settings)
+			settings[control.RestoredFactorKey] = strconv.Itoa(factor)
+			changes = append(changes, meta.SetTopicSettings(t.ID, settings))
+		}
+	}
+	return changes
 }
 
 // pinSettings returns the cluster-wide settings. Without the backup's defaults, a broker that is started without its old
@@ -121,7 +161,13 @@ func (p *Plan) pinSettings() (map[string]string, error) {
 			cluster[key], p.Pinned[key] = value, value
 		}
 	}
-	defaults, err := config.Load(config.Sources{})
+	var static []string // the claim passes them on
+	for key, value := range p.Backup.Static {
+		if config.Find(key) != nil {
+			static = append(static, key+"="+value)
+		}
+	}
+	defaults, err := config.Load(config.Sources{Set: static})
 	if err != nil {
 		return nil, err
 	}
@@ -150,21 +196,18 @@ type Topic struct {
 	Offsets    int64  `json:"offsets"`
 	Bytes      int64  `json:"bytes"`
 	Location   string `json:"location"` // bucket, local (compacted), or none (not tiered)
-	// The replication factor in the old cluster. The restored broker has the only replica.
+	// The replication factor in the old cluster. The topic gets it back as brokers join.
 	FormerReplicas int `json:"former_replicas"`
 }
 
 // Topics lists the restored topics by name.
 func (p *Plan) Topics() (all []Topic) {
 	for t := range p.Image.Topics.Values() {
-		row := Topic{Topic: t.Name, Partitions: t.Partitions, Location: "bucket", FormerReplicas: 1}
+		row := Topic{Topic: t.Name, Partitions: t.Partitions, Location: "bucket", FormerReplicas: formerFactor(p.Backup.Image.ByID.Get(t.ID))}
 		if t.Settings["remote.storage.enable"] != "" && !p.settings.Topic(t.Settings, "remote.storage.enable").On {
 			row.Location = "none"
 		} else if p.compacted(t) {
 			row.Location = "local"
-		}
-		if old := p.Backup.Image.ByID.Get(t.ID).Replicas; len(old) > 0 {
-			row.FormerReplicas = old[0].Factor()
 		}
 		for n := range int32(t.Partitions) {
 			at, _ := p.Image.Tiers.Pointer(t.ID, n)

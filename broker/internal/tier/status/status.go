@@ -44,4 +44,11 @@ type Topic struct {
 	RemoteBytes int64 `json:"remote_bytes"`
 	LagBytes    int64 `json:"lag_bytes"`
 	LagMs       int64 `json:"lag_ms"`
+	Hold
+}
+
+// Hold says why records are not uploaded, if that is up to neither the upload interval nor the store.
+type Hold struct {
+	Setting string `json:"excluded_by,omitempty"` // the topic setting that excludes them, as KEY=VALUE
+	Reason  string `json:"held_by,omitempty"`     // what they wait for
 }

@@ -1,0 +1,202 @@
+package broker_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/bucket"
+	"github.com/streambus/streambus/broker/internal/bucket/buckettest"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/tier/backup"
+	"github.com/streambus/streambus/broker/internal/tier/restore"
+	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// deleteObjects deletes the objects whose names contain a string, and returns how many there were.
+func deleteObjects(t *testing.T, s bucket.Store, contains string) (n int) {
+	t.Helper()
+	must(t, s.List(t.Context(), "", func(o bucket.Object) error {
+		if !strings.Contains(o.Name, contains) {
+			return nil
+		}
+		n++
+		return s.Delete(t.Context(), o.Name)
+	}))
+	return n
+}
+
+// awaitIntactBackup is awaitBackup for one without defects.
+func awaitIntactBackup(t *testing.T, s bucket.Store, ends map[string]int64) {
+	t.Helper()
+	testenv.Eventually(t, "a backup is intact", func() bool {
+		r, err := backup.Verifier{Store: s, Deep: func(meta.TierKey) bool { return true }}.Verify(t.Context(), awaitBackup(t, s, ends).Image)
+		return err == nil && len(r.Defects) == 0
+	})
+}
+
+func produceKeyed(t *testing.T, cl *kgo.Client, topic string, from, to int) {
+	t.Helper()
+	for n := from; n < to; n++ {
+		must(t, cl.ProduceSync(within(t, testTimeout), &kgo.Record{Topic: topic, Key: fmt.Append(nil, n), Value: fmt.Append(nil, n)}).FirstErr())
+	}
+}
+
+func TestBackupOfAnEmptiedBucket(t *testing.T) {
+	t.Parallel()
+	store := new(buckettest.Memory)
+	b := startTiered(t, memDir(t), buckettest.Wrap(store), append(eagerBackups, "log.local.retention.ms=-1")...)
+	createWith(t, b.adm, "t", 1)
+	createWith(t, b.adm, "table", 1, "cleanup.policy=compact")
+	produceNumbered(t, b.cl, "t", 0, 0, 10)
+	produceKeyed(t, b.cl, "table", 0, 3)
+	ends := map[string]int64{"t": 10, "table": 3}
+	awaitBackup(t, store, ends)
+
+	works := b.store.Inject(buckettest.Fault{Ops: buckettest.List, Contains: "backups/", Drop: true})
+	b.wantLog("backup failed", "listing lacks")
+	works()
+	b.wantLog("backup has recovered")
+
+	b.stop()
+	deleteObjects(t, store, "")
+	b = startTiered(t, b.dir, b.store, append(eagerBackups, "log.local.retention.ms=-1")...)
+	b.awaitHTTP("/readyz", "bucket_detached")
+	must(t, alterWith(t, b.adm, "t", "local.retention.ms=1"))
+	must(t, connect(t, b.addr).ClaimBucket(within(t, testTimeout), true, nil))
+	awaitIntactBackup(t, store, ends)
+	b.raw.awaitOffset("t", 0, earliestLocal, 10)
+	b.stop()
+	again, _ := restored(t, store, func(*restore.Options) {})
+	wantNumbered(t, again.client(kgo.ConsumeTopics("t")), 0, 10)
+	wantNumbered(t, again.client(kgo.ConsumeTopics("table")), 0, 3)
+}
+
+func TestRestoreIsANewGeneration(t *testing.T) {
+	t.Parallel()
+	store, ctx := new(buckettest.Memory), within(t, testTimeout)
+	const web = "web.listeners=http://127.0.0.1:0"
+	old := startTiered(t, memDir(t), buckettest.Wrap(store), append(eagerBackups, web, "remote.backup.retention.ms=2592000000",
+		"offsets.retention.minutes=99999", "offsets.topic.num.partitions=1")...)
+	old.registry().want("POST /subjects/a/versions", `{"schema":"\"string\""}`, 0, `"id":1`)
+	old.remoteTopic("t", 10)
+	early := awaitBackup(t, store, map[string]int64{"t": 10})
+
+	// Records wait for the schemas that they may use.
+	resume := old.store.Inject(buckettest.Fault{Ops: buckettest.Put, Contains: "topics/_schemas-", Hang: true})
+	old.registry().want("POST /subjects/b/versions", `{"schema":"\"long\""}`, 0, `"id":2`)
+	manifests := len(old.store.Calls(buckettest.Get, ".manifest"))
+	produceNumbered(t, old.cl, "t", 0, 10, 20)
+	testenv.Eventually(t, "their manifest is stored", func() bool { return len(old.store.Calls(buckettest.Get, ".manifest")) > manifests })
+	for first := awaitBackup(t, store, nil).ID.Number; awaitBackup(t, store, nil).ID.Number < first+2; {
+		time.Sleep(10 * time.Millisecond)
+	}
+	if got := old.raw.offsetAt("t", 0, earliestUpload); got != 10 && !strings.Contains(old.logs.String(), "_schemas is late") {
+		t.Errorf("records are uploaded to offset %d before their schema", got)
+	}
+	resume()
+	awaitBackup(t, store, map[string]int64{"t": 20})
+	old.stop()
+
+	before, err := backup.List(ctx, store)
+	must(t, err)
+	b, r := restored(t, store, func(o *restore.Options) { o.At = early.ID.At() }, web)
+	if r.Pinned["remote.backup.retention.ms"] != "2592000000" || r.Backup.Static["offsets.retention.minutes"] != "99999" {
+		t.Errorf("pinned %v, and to be set: %v", r.Pinned, r.Backup.Static)
+	}
+	b.registry().want("POST /subjects/c/versions", `{"schema":"\"int\""}`, 0, `"id":10002`)
+	b.registry().want("POST /subjects/d/versions", `{"schema":"\"bytes\""}`, 0, `"id":10003`)
+	b.registry().want("POST /subjects/:.other:e/versions", `{"schema":"\"int\""}`, 0, `"id":10001`)
+
+	// Even a retention of 1 ms deletes no backup yet.
+	_, err = connect(t, b.addr).AlterSettings(ctx, admin.Resource{Broker: "1"},
+		map[string]string{"remote.backup.retention.ms": "1", "remote.backup.interval.ms": "10"}, nil, false)
+	must(t, err)
+	audits := func() int {
+		return len(slices.DeleteFunc(b.store.Calls(buckettest.List, ""), func(c buckettest.Call) bool { return c.Name != "" }))
+	}
+	for seen := audits(); audits() < seen+2 && ctx.Err() == nil; {
+		time.Sleep(10 * time.Millisecond)
+	}
+	if calls := b.store.Calls(buckettest.Delete, ".meta"); len(calls) > 0 {
+		t.Errorf("the new owner deleted %v", calls)
+	}
+	b.stop()
+
+	// The next restore has lost _schemas of this generation too, and points to the data that the first one left out.
+	b, r = restored(t, store, func(o *restore.Options) { o.At = time.UnixMilli(r.Image.Tiers.Backup.Time) }, web)
+	if e := r.Earlier; e == nil || !r.AsOf().Equal(e.Data) || e.Data.After(early.ID.At()) || len(e.Skipped) == 0 ||
+		e.Skipped[len(e.Skipped)-1] != before[len(before)-1] {
+		t.Errorf("the second restore is as of %v, after %+v", r.AsOf(), e)
+	}
+	b.registry().want("POST /subjects/f/versions", `{"schema":"\"float\""}`, 0, `"id":20002`)
+}
+
+func TestLagCountsWhatNoBackupHas(t *testing.T) {
+	t.Parallel()
+	store, ctx := new(buckettest.Memory), within(t, testTimeout)
+	b := startTiered(t, memDir(t), buckettest.Wrap(store), append(eagerBackups, "transaction.state.log.num.partitions=1")...)
+	createWith(t, b.adm, "t", 1)
+	createWith(t, b.adm, "scratch", 1, "remote.storage.enable=false")
+	createWith(t, b.adm, "paused", 1, "remote.log.copy.disable=true", "cleanup.policy=compact", "segment.ms=1", "min.cleanable.dirty.ratio=0")
+	var txns []*kgo.Client
+	for _, id := range []string{"committed", "open"} {
+		cl := b.client(kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute))
+		must(t, errors.Join(cl.BeginTransaction(), cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte(id)}).FirstErr()))
+		txns = append(txns, cl)
+	}
+	must(t, txns[0].EndTransaction(ctx, kgo.TryCommit))
+	produceNumbered(t, b.cl, "scratch", 0, 0, 1)
+
+	// Compaction does not wait for an upload either.
+	testenv.Eventually(t, "the paused topic is compacted", func() bool {
+		must(t, b.cl.ProduceSync(ctx, &kgo.Record{Topic: "paused", Key: []byte("k"), Value: []byte("v")}).FirstErr())
+		cl := b.client(kgo.ConsumeTopics("paused"))
+		defer cl.Close()
+		got := cl.PollRecords(ctx, 1).Records()
+		return len(got) == 1 && got[0].Offset > 0
+	})
+
+	a := connect(t, b.addr)
+	testenv.Eventually(t, "the status names the transaction and the settings", func() bool {
+		s, err := a.Bucket(ctx)
+		return err == nil && len(s.Exclusions) == 2 && strings.Contains(strings.Join(s.Warnings, ""), "an open transaction at offset 1") &&
+			!slices.ContainsFunc(s.Topics, func(t admin.BucketTopic) bool { return t.LagBytes == 0 })
+	})
+	if err := a.AwaitBackup(ctx, nil, "paused"); err == nil || !strings.Contains(err.Error(), "scratch (remote.storage.enable=false)") {
+		t.Errorf("waiting with an excluded topic: %v", err)
+	}
+	waiting, stop := context.WithCancel(ctx)
+	polls := 0
+	if err := a.AwaitBackup(waiting, func(admin.Bucket) {
+		if polls++; polls == 8 { // it would have returned by now
+			stop()
+		}
+	}, "paused", "scratch"); err == nil {
+		t.Error("the wait ignores the open transaction")
+	}
+	stop()
+
+	// The upload ends before the first transaction's marker, which a restore supplies.
+	awaitBackup(t, store, map[string]int64{"t": 1})
+	drill, _ := restored(t, store, func(o *restore.Options) { o.ReadOnly, o.Force = true, false })
+	cl := drill.client(kgo.ConsumeTopics("t"), kgo.KeepControlRecords(), kgo.ConsumeResetOffset(kgo.NewOffset().At(1)))
+	if got := cl.PollRecords(ctx, 1).Records(); len(got) != 1 || !got[0].Attrs.IsControl() || got[0].Key[3] != 1 {
+		t.Errorf("instead of a commit marker, the restored log has %+v", got)
+	}
+	must(t, txns[1].EndTransaction(ctx, kgo.TryAbort))
+	must(t, a.AwaitBackup(ctx, nil, "paused", "scratch"))
+
+	for _, refused := range [][]string{{"retention.ms=1000", "local.retention.ms=2000"}, {"remote.log.copy.disable=true", "local.retention.bytes=1"}} {
+		if err := alterWith(t, b.adm, "t", refused...); !errors.Is(err, kerr.InvalidConfig) {
+			t.Errorf("%s: %v", refused, err)
+		}
+	}
+}

@@ -1,0 +1,121 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// A Refill replaces a new leader's log with a longer copy from tiered storage. Until it is done, it is also the error that
+// keeps the replica offline. It is safe for concurrent use.
+type Refill struct {
+	p     *Partition
+	Epoch batch.Epoch  // the leader epoch that waits for it
+	end   batch.Offset // of the log before, which the new one reaches too
+
+	mu              sync.Mutex // held for each change of the log
+	done, cancelled bool
+}
+
+var errRefillCancelled = errors.New("the download is no longer needed")
+
+// NewRefill returns the Refill of a partition that neither fetches nor serves.
+func NewRefill(p *Partition, epoch batch.Epoch) *Refill {
+	r := &Refill{p: p, Epoch: epoch}
+	if r.Empty() {
+		r.end = p.log.EndOffset()
+	}
+	return r
+}
+
+func (r *Refill) Error() string { return "the compacted log is being downloaded from tiered storage" }
+
+// Empty reports whether the log has no records.
+func (r *Refill) Empty() bool { return r.p.Start() == r.p.log.EndOffset() }
+
+// Cancel returns when the Refill no longer changes the log, which is then a prefix of the copy or as it was.
+func (r *Refill) Cancel() { _ = r.change(func() error { r.cancelled = true; return nil }) }
+
+// Cancelled reports whether Cancel was called, or the partition has closed or failed.
+func (r *Refill) Cancelled() bool { return r.change(r.p.Err) != nil }
+
+// KeepLocal ends the Refill with the log as it is.
+func (r *Refill) KeepLocal() { _ = r.change(func() error { r.done = true; return nil }) }
+
+// Done reports whether the replica may lead.
+func (r *Refill) Done() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.done
+}
+
+func (r *Refill) change(f func() error) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.cancelled {
+		return errRefillCancelled
+	}
+	return f()
+}
+
+// RemoteLog is a copy of committed records.
+type RemoteLog struct {
+	Start, End batch.Offset
+	LastEpoch  batch.Epoch
+	Scan       func(func(batch.Batch) error) error // yields the batches in order, checked, and for the callee to keep
+	Markers    []batch.Batch                       // that end its open transactions
+}
+
+// Replace writes the copy in place of the log. The log reaches the copy's end last, so after a crash it is behind again.
+// Errors: Scan's, the engine's, the context's.
+func (r *Refill) Replace(ctx context.Context, from RemoteLog) error {
+	p, log := r.p, engine.ReplicaOf(r.p.log)
+	if err := r.change(func() error { return p.RestartAt(from.Start) }); err != nil {
+		return err
+	}
+	receive := func(b batch.Batch) error {
+		return r.change(func() error {
+			switch {
+			case b.NextOffset() <= from.Start:
+				return nil
+			case b.BaseOffset() < from.Start: // the start is inside this batch
+				if err := p.RestartAt(b.BaseOffset()); err != nil {
+					return err
+				}
+			}
+			return log.Receive(b, nil)
+		})
+	}
+	if err := from.Scan(receive); err != nil {
+		return err
+	}
+	if end := max(from.End, r.end); p.log.EndOffset() < end { // no offset is used twice
+		b := batch.Placeholder(end - 1)
+		b.Stamp(end-1, max(from.LastEpoch, 0))
+		if err := receive(b); err != nil {
+			return err
+		}
+	}
+	for _, b := range from.Markers {
+		b.Stamp(p.log.EndOffset(), r.Epoch)
+		if err := receive(b); err != nil {
+			return err
+		}
+	}
+	for p.log.FlushedEnd() < p.log.EndOffset() {
+		if err := errors.Join(ctx.Err(), r.change(p.Err)); err != nil {
+			return err
+		}
+		time.Sleep(time.Millisecond)
+	}
+	return r.change(func() error {
+		p.step(Restarted{p.log.EndOffset()}, nil) // it was all committed or decided before its upload
+		log.SetHighWatermark(p.log.EndOffset())
+		r.done = true
+		return nil
+	})
+}
