@@ -34,6 +34,9 @@ func (s *scenario) openShareGroup(ctx context.Context, f *consumeFlow) (err erro
 		return fmt.Errorf("%w: %w", errMismatch, err)
 	}
 	f.share = f.topic.ledger.ShareGroup(f.reader, f.plan.Share.DeliveryLimit, f.plan.Share.DeadLetter != nil)
+	if s.plan.VerifiesKeyOrder(f.plan) {
+		f.share.VerifyKeyOrder()
+	}
 	f.pollLeaders(ctx)
 	return nil
 }

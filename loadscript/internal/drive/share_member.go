@@ -225,7 +225,8 @@ func (c *shareClient) OnFetchRecordBuffered(r *kgo.Record) {
 	if stamp, _ := gen.Decode(r.Key, r.Value, kclient.StampHeader(r)); stamp.RunID != f.run.runID || r.Partition >= f.topic.partitions {
 		return
 	}
-	d := ledger.Delivery{Partition: r.Partition, Offset: r.Offset, Count: r.DeliveryCount(), Broker: -1}
+	d := ledger.Delivery{Partition: r.Partition, Offset: r.Offset, Count: r.DeliveryCount(), Broker: -1, Key: r.Key,
+		Received: f.run.clocks.NowNs()}
 	if leaders := f.leaders.Load(); leaders != nil { // the client does not say which broker sent a record
 		leader := (*leaders)[r.Partition].Leader
 		c.mu.Lock()

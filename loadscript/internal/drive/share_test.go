@@ -112,6 +112,17 @@ func TestShareGroupViolations(t *testing.T) {
 	}
 }
 
+// kfake does not order by key, which the run must find.
+func TestShareGroupOutOfKeyOrder(t *testing.T) {
+	t.Parallel()
+	res := runQueue(t, queue(plan.Share{Acquire: "record_limit", Release: .1}, func(sc *plan.Scenario) {
+		sc.Produce[0].Key, sc.Verify = plan.Key{Kind: "round_robin", N: 2}, append(sc.Verify, plan.InKeyOrder)
+	}), nil)
+	if s := &res.Scenarios[0]; s.ExitCode != int(plan.ExitInvariant) || len(s.Reasons) != 1 || !strings.Contains(s.Reasons[0], "in_key_order") {
+		t.Errorf("exit code %d, %q; %+v", s.ExitCode, s.Reasons, s.ShareGroups)
+	}
+}
+
 func TestShareGroupThatReceivesNothing(t *testing.T) {
 	t.Parallel()
 	var res *report.Results

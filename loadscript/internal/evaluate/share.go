@@ -67,6 +67,10 @@ func (ev *Evaluator) shareInvariants(r *report.Scenario) {
 	}
 	r.Invariants = append(r.Invariants, finished, invariant(plan.NoRedeliveryAfterAck, ledger.Redelivered, sum.RedeliveredAcked,
 		fmt.Sprintf("%d delivered again after a successful acknowledgement", sum.RedeliveredAcked)))
+	if slices.ContainsFunc(ev.plan.ShareConsumers(), ev.plan.VerifiesKeyOrder) {
+		r.Invariants = append(r.Invariants, invariant(plan.InKeyOrder, ledger.KeyOrder, sum.OutOfKeyOrder,
+			fmt.Sprintf("%d overtaken by a later record with the same key", sum.OutOfKeyOrder)))
+	}
 	for _, v := range r.ShareGroups {
 		if v.Deliveries > 0 && v.Finished() == v.Unconfirmed && !ev.outcome.Interrupted { // nothing would be verified
 			ev.outcome.Findings = append(ev.outcome.Findings,

@@ -28,6 +28,7 @@
 //	L11 unfinished    a share group moved past an acked record that was neither accepted, rejected nor at the delivery
 //	                  limit, or whose dead letter is missing
 //	L12 redelivered-after-ack  a share group acquired a record after an acknowledgement that finished it succeeded
+//	L13 key-order              a share group acquired a record while an earlier one with its key was unfinished
 //
 // L6 needs to know which record is at an offset, which an interval set cannot tell. The ledger keeps a four-byte
 // fingerprint for the newest offsets of each partition (Options.Window), and counts older offsets as unchecked.

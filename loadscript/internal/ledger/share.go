@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// ShareGroup verifies a share group (L11, L12). It tracks records by offset, because a dead letter names nothing else.
+// ShareGroup verifies a share group (L11 to L13). It tracks records by offset, because a dead letter names nothing else.
 // Times are readings of one monotonic clock. Its methods are safe for concurrent use.
 type ShareGroup struct {
 	// Reader checks the content of the deliveries. A share group receives records in any order, so the reader's gaps
@@ -35,6 +35,9 @@ type sharePart struct {
 	recent  []confirmation // the newest part of finished, oldest first
 	horizon int64          // when the newest confirmation that is no longer in recent arrived
 	lost    []offsetRange  // for each fetch without a response, the offsets that it may have acquired
+
+	newest     map[string]newestOfKey // nil unless the order of keys is verified
+	disordered spans
 }
 
 type offsetRange struct{ lo, hi int64 }
@@ -45,6 +48,10 @@ type attempts struct {
 	acked       acquisition   // the same, when the last acknowledgement was sent
 	lost        int           // length of sharePart.lost at the last delivery
 	sent        [Release]bool // whether a member sent an Accept or a Reject
+
+	key       string
+	keyed     bool
+	overtaken int64 // overtakenBy, when the first of those was sent
 }
 
 // acquisition identifies one delivery of a record.
@@ -81,6 +88,8 @@ type Delivery struct {
 	Count     int32 // the delivery count, from 1
 	Broker    int32 // -1 if unknown
 	Requested int64 // no later than when the fetch was sent
+	Received  int64 // no earlier than when its response arrived
+	Key       []byte
 }
 
 // ShareVerdict is the result of verifying a share group. Each record that was acknowledged to a producer counts in one
@@ -100,10 +109,11 @@ type ShareVerdict struct {
 	Deliveries         int64 `json:"deliveries"`
 	Redeliveries       int64 `json:"redeliveries"`
 	Crashes            int64 `json:"crashes"`
-	DeadLetters        int64 `json:"dead_letters"`          // distinct records in the dead-letter topic
-	MissingDeadLetters int64 `json:"missing_dead_letters"`  // L11
-	PendingDeadLetters int64 `json:"pending_dead_letters"`  // not yet written at the end
-	RedeliveredAcked   int64 `json:"redelivered_after_ack"` // L12
+	DeadLetters        int64 `json:"dead_letters"`               // distinct records in the dead-letter topic
+	MissingDeadLetters int64 `json:"missing_dead_letters"`       // L11
+	PendingDeadLetters int64 `json:"pending_dead_letters"`       // not yet written at the end
+	RedeliveredAcked   int64 `json:"redelivered_after_ack"`      // L12
+	OutOfKeyOrder      int64 `json:"out_of_key_order,omitempty"` // L13
 
 	Examples []Example `json:"examples"`
 }
@@ -127,6 +137,7 @@ func (v *ShareVerdict) Add(o ShareVerdict) {
 	v.MissingDeadLetters += o.MissingDeadLetters
 	v.PendingDeadLetters += o.PendingDeadLetters
 	v.RedeliveredAcked += o.RedeliveredAcked
+	v.OutOfKeyOrder += o.OutOfKeyOrder
 	v.Examples = append(v.Examples, o.Examples...)
 }
 
@@ -154,6 +165,7 @@ func (g *ShareGroup) Delivered(d Delivery) {
 	defer g.mu.Unlock()
 	p := &g.parts[d.Partition]
 	g.counts.Deliveries++
+	g.keyDelivered(d)
 	if p.finished.has(d.Offset) {
 		g.counts.Redeliveries++
 		if p.acquiredAfterAck(d) {
@@ -166,7 +178,9 @@ func (g *ShareGroup) Delivered(d Delivery) {
 		g.counts.Redeliveries++
 	}
 	if a == nil {
-		a = &attempts{}
+		if a = new(attempts); p.newest != nil {
+			a.key, a.keyed = string(d.Key), d.Key != nil
+		}
 		p.open[d.Offset] = a
 	}
 	if a.lost = len(p.lost); d.Count >= a.count {
@@ -201,6 +215,9 @@ func (g *ShareGroup) Acknowledging(partition int32, offset int64, ack AckType) {
 	defer g.mu.Unlock()
 	if a := g.parts[partition].open[offset]; a != nil {
 		if a.acked = a.acquisition; ack != Release {
+			if !a.sent[Accept] && !a.sent[Reject] {
+				a.overtaken = g.parts[partition].overtakenBy(offset, a)
+			}
 			a.sent[ack] = true
 		}
 	}
@@ -218,6 +235,9 @@ func (g *ShareGroup) Confirmed(partition int32, offset int64, ack AckType, count
 	}
 	if locked && a.acked.count == count && a.follows(a.acked) { // the redelivery overtook the confirmation
 		g.redelivered(partition, offset, a.count)
+	}
+	if locked && a.overtaken > 0 && a.count < g.limit { // at the limit, the broker may have finished it by itself
+		g.outOfOrder(partition, offset, fmt.Sprintf("still unfinished when offset %d, which has the same key, was delivered", a.overtaken))
 	}
 	delete(p.open, offset)
 	p.finished.insert(offset, offset)
@@ -267,6 +287,7 @@ func (g *ShareGroup) Advance(partition int32, start int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.parts[partition].start = max(g.parts[partition].start, start)
+	g.parts[partition].forgetKeys()
 }
 
 // DeadLetter records a dead letter for the offset.

@@ -84,3 +84,44 @@ func TestShareGroup(t *testing.T) {
 		}
 	}
 }
+
+// Each case has two records with the same key, at offsets 0 and 1, and a delivery limit of 3.
+func TestKeyOrder(t *testing.T) {
+	type step func(*ShareGroup)
+	deliver := func(offset int64, count int32, requested, received int64) step {
+		return func(g *ShareGroup) {
+			g.Delivered(Delivery{Offset: offset, Count: count, Broker: -1, Requested: requested, Received: received, Key: []byte("k")})
+		}
+	}
+	first, second := deliver(0, 1, 1, 2), deliver(1, 1, 3, 4)
+	send := func(g *ShareGroup) { g.Acknowledging(0, 0, Accept) }
+	confirm := func(locked bool) step { return func(g *ShareGroup) { g.Confirmed(0, 0, Accept, 1, 9, locked) } }
+	keyless := func(offset int64) step {
+		return func(g *ShareGroup) { g.Delivered(Delivery{Offset: offset, Count: 1}) }
+	}
+	for name, c := range map[string]struct {
+		steps []step
+		want  int64
+	}{
+		"in order":                          {[]step{first, send, confirm(true), second}, 0},
+		"before the confirmation":           {[]step{first, send, second, confirm(true)}, 0},
+		"both in flight":                    {[]step{first, second, send, confirm(true)}, 1},
+		"swapped":                           {[]step{second, first, send, confirm(true)}, 1},
+		"retried after its successor":       {[]step{first, second, deliver(0, 2, 5, 6), send, confirm(true)}, 1},
+		"back after a failover":             {[]step{first, send, second, deliver(0, 1, 5, 6)}, 1},
+		"a former leader's slow response":   {[]step{first, send, second, deliver(0, 1, 1, 6), send, confirm(true)}, 0},
+		"out of attempts":                   {[]step{deliver(0, 3, 1, 2), second, send, confirm(true)}, 0},
+		"perhaps finished after the expiry": {[]step{first, second, send, confirm(false)}, 0},
+		"without keys":                      {[]step{keyless(1), keyless(0), send, confirm(true)}, 0},
+	} {
+		topic := NewTopic("jobs", 1, 1, Options{})
+		g := topic.ShareGroup(topic.Reader("workers"), 3, false)
+		g.VerifyKeyOrder()
+		for _, do := range c.steps {
+			do(g)
+		}
+		if got := g.Verify(nil); got.OutOfKeyOrder != c.want || int64(len(got.Examples)) != c.want {
+			t.Errorf("%s: %d out of order, want %d: %v", name, got.OutOfKeyOrder, c.want, got.Examples)
+		}
+	}
+}

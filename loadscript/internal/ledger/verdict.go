@@ -22,6 +22,7 @@ const (
 	Offsets      Kind = "committed-offsets"
 	Unfinished   Kind = "unfinished"
 	Redelivered  Kind = "redelivered-after-ack"
+	KeyOrder     Kind = "key-order"
 )
 
 // Example is one violation and its location.

@@ -167,7 +167,7 @@ func (c *loadChecker) settings() {
 	if slices.Contains(c.s.Verify, ExactlyOnce) && len(c.s.Processes()) == 0 {
 		c.add(c.s.Pos, "verify", "exactly_once() needs a process(…) flow", `process("orders", to = "invoices", group = "billing")`)
 	}
-	for _, v := range []Invariant{AllFinished, NoRedeliveryAfterAck} {
+	for _, v := range []Invariant{AllFinished, NoRedeliveryAfterAck, InKeyOrder} {
 		if slices.Contains(c.s.Verify, v) && len(c.s.ShareConsumers()) == 0 {
 			c.add(c.s.Pos, "verify", string(v)+"() needs a share_consume(…) flow", shareExample)
 		}

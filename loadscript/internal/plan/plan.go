@@ -263,11 +263,13 @@ const (
 	AllFinished Invariant = "all_finished"
 	// a share group never delivers a record after an acknowledgement that finished it succeeded
 	NoRedeliveryAfterAck Invariant = "no_redelivery_after_ack"
+	// a share group delivers a record only after the earlier ones with its key are finished
+	InKeyOrder Invariant = "in_key_order"
 )
 
 // Invariants lists them all.
 var Invariants = []Invariant{NoLoss, NoDuplicates, InOrder, NoCorruption, ExactlyOnce, ReadCommitted, CommittedOffsets,
-	AllFinished, NoRedeliveryAfterAck}
+	AllFinished, NoRedeliveryAfterAck, InKeyOrder}
 
 // Threshold is `metric.stat op value`, evaluated over the whole run or one stage.
 type Threshold struct {

@@ -19,6 +19,7 @@ type Share struct {
 	Acquire       string   `json:"acquire"`           // "batch_optimized", "record_limit"
 	MaxRecords    int      `json:"max_records"`       // per fetch
 	DeliveryLimit int      `json:"delivery_limit"`
+	Ordered       bool     `json:"ordered,omitempty"` // by key
 	DeadLetter    *Topic   `json:"dead_letter,omitempty"`
 	Config        []Config `json:"config,omitempty"` // further group settings, in script order
 }
@@ -31,6 +32,7 @@ const (
 	OffsetResetSetting   = "share.auto.offset.reset"
 	deliveryLimitSetting = "share.delivery.count.limit"
 	isolationSetting     = "share.isolation.level"
+	orderSetting         = "share.delivery.order"
 	deadLetterSetting    = "errors.deadletterqueue.topic.name"
 	DeadLetterEnable     = "errors.deadletterqueue.group.enable"
 )
@@ -43,6 +45,17 @@ func (s *Scenario) ShareConsumers() (list []*Consume) {
 		}
 	}
 	return list
+}
+
+// OrdersByKey reports whether a share group of the scenario is ordered by key.
+func (s *Scenario) OrdersByKey() bool {
+	return slices.ContainsFunc(s.ShareConsumers(), func(f *Consume) bool { return f.Share.Ordered })
+}
+
+// VerifiesKeyOrder reports whether in_key_order() covers a share_consume(…) flow: if the flow is ordered, or if the script
+// names the invariant although none is, as for a broker that orders in another way.
+func (s *Scenario) VerifiesKeyOrder(f *Consume) bool {
+	return f.Share.Ordered || slices.Contains(s.Verify, InKeyOrder) && !s.OrdersByKey()
 }
 
 // IsDeadLetterTopic reports whether a share group of the scenario writes its dead letters to the topic.
@@ -66,6 +79,9 @@ func (c *Consume) GroupSettings() []Config {
 	if t := c.Share.DeadLetter; t != nil {
 		list = append(list, Config{deadLetterSetting, t.Name})
 	}
+	if c.Share.Ordered {
+		list = append(list, Config{orderSetting, "key"})
+	}
 	return append(list, c.Share.Config...)
 }
 
@@ -75,6 +91,9 @@ func (c *Consume) DescribeShare() string {
 	parts := []string{
 		fmt.Sprintf("%s: share group %s", c.Topic.Name, c.Group), text.Plural(c.Members, "member"),
 		fmt.Sprintf("%s fetches of %s", sh.Acquire, text.Plural(sh.MaxRecords, "record")), c.Isolation,
+	}
+	if sh.Ordered {
+		parts = append(parts, "ordered by key")
 	}
 	if c.ThinkTime > 0 {
 		parts = append(parts, "think time "+FormatDuration(c.ThinkTime))
@@ -109,7 +128,7 @@ const shareExample = `produce("jobs"), share_consume("jobs", group = "workers", 
 // share validates a share_consume(…) flow. The verification needs the offset of every record, and offsets that the log
 // never reuses.
 func (c *flowChecker) share(f *Consume, s *Scenario) {
-	produced := false
+	produced, keyed := false, false
 	for _, p := range s.Produce {
 		if p.Topic.Name != f.Topic.Name {
 			continue
@@ -118,6 +137,11 @@ func (c *flowChecker) share(f *Consume, s *Scenario) {
 			c.add(p.Pos, "acks", fmt.Sprintf(`share_consume(…) verifies records by offset, so the producers of %q need acks = "all"`,
 				f.Topic.Name), `acks = "all"`)
 		}
+		keyed = keyed || p.Key.Kind != "none" && p.Key.Kind != ""
+	}
+	if produced && !keyed && s.VerifiesKeyOrder(f) {
+		c.add(f.Pos, "order", fmt.Sprintf("the records of topic %q have no keys, so there is no order to verify", f.Topic.Name),
+			`produce("jobs", key = keys.uniform(1000))`)
 	}
 	if !produced {
 		c.add(f.Pos, "topic", fmt.Sprintf("share_consume(…) verifies the records of a produce(…) in its own scenario, and scenario %q has none for topic %q",
@@ -140,7 +164,7 @@ func (c *flowChecker) share(f *Consume, s *Scenario) {
 	for _, kv := range f.Share.Config {
 		if instead, derived := map[string]string{
 			deliveryLimitSetting: "use delivery_limit", isolationSetting: "use isolation", deadLetterSetting: "use dead_letter",
-			OffsetResetSetting: "the group starts at the run's first record",
+			orderSetting: "use order", OffsetResetSetting: "the group starts at the run's first record",
 		}[kv.Name]; derived {
 			c.add(f.Pos, "config", fmt.Sprintf("the run sets %q: %s", kv.Name, instead), "")
 		}

@@ -226,6 +226,9 @@ func addInvariants(c *call, s *plan.Scenario) {
 	if len(s.ShareConsumers()) > 0 {
 		s.Verify = append(s.Verify, plan.AllFinished, plan.NoRedeliveryAfterAck)
 	}
+	if s.OrdersByKey() {
+		s.Verify = append(s.Verify, plan.InKeyOrder)
+	}
 	if s.ReadsTransactions() {
 		s.Verify = append(s.Verify, plan.ReadCommitted)
 	}

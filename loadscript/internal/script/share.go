@@ -32,6 +32,8 @@ var shareConsumeTable = &Builtin{
 			Doc: "share.delivery.count.limit: attempts per record; brokers allow at most 10 by default"},
 		{Name: "dead_letter", Type: optional(typeTopic), Default: starlark.None, Example: `"dlq.jobs"`,
 			Doc: `topic for records that are rejected or reach the delivery limit; brokers require the prefix "dlq." by default; None: no dead letters`},
+		{Name: "order", Type: choice("order", []string{"none", "key"}), Default: starlark.String("none"), Example: `"key"`,
+			Doc: `share.delivery.order: "key" delivers the records of each key one at a time, and verifies in_key_order(); StreamBus only`},
 		{Name: "isolation", Type: typeIsolation, Default: starlark.String("read_uncommitted"),
 			Doc: "share.isolation.level: whether records of open and aborted transactions are delivered"},
 		{Name: "config", Type: typeConfig, Default: starlark.NewDict(0),
@@ -47,7 +49,7 @@ func buildShareConsume(c *call) (any, error) {
 	share := &plan.Share{
 		Release: fraction("release"), Reject: fraction("reject"), Poison: fraction("poison"), Crash: fraction("crash"),
 		Acquire: arg[string](c, "acquire"), MaxRecords: arg[int](c, "max_records"), DeliveryLimit: arg[int](c, "delivery_limit"),
-		Config: arg[[]plan.Config](c, "config"),
+		Config: arg[[]plan.Config](c, "config"), Ordered: arg[string](c, "order") == "key",
 	}
 	if c.has("dead_letter") {
 		t := c.topicOf("dead_letter").Topic
