@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,28 +22,32 @@ import (
 
 var sharePeer = flag.String("broker.peer", "", "address of a running Kafka broker that the share benchmarks also measure")
 
+// startOnDisk starts a broker on a real disk, and returns its address. It does not use brokertest, whose fault injection
+// hides the page cache, so that the engine would verify every read again.
+func startOnDisk(b *testing.B) string {
+	c, err := config.Load(config.Sources{DataDir: b.TempDir(), Set: []string{"listeners=PLAINTEXT://127.0.0.1:0"}})
+	if err != nil {
+		b.Fatal(err)
+	}
+	running, err := broker.New(b.Context(), broker.Options{Config: c, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { _ = running.Close() })
+	return running.Addr().String()
+}
+
 // eachShareSide runs f against a broker on a real disk, and against -broker.peer.
 func eachShareSide(b *testing.B, f func(b *testing.B, addr string)) {
-	b.Run("broker=streambus", func(b *testing.B) {
-		// Not brokertest: its fault injection hides the page cache, so the engine would verify every read again.
-		c, err := config.Load(config.Sources{DataDir: b.TempDir(), Set: []string{"listeners=PLAINTEXT://127.0.0.1:0"}})
-		if err != nil {
-			b.Fatal(err)
-		}
-		running, err := broker.New(b.Context(), broker.Options{Config: c, Logger: slog.New(slog.DiscardHandler)})
-		if err != nil {
-			b.Fatal(err)
-		}
-		b.Cleanup(func() { _ = running.Close() })
-		f(b, running.Addr().String())
-	})
+	b.Run("broker=streambus", func(b *testing.B) { f(b, startOnDisk(b)) })
 	if *sharePeer != "" {
 		b.Run("broker=peer", func(b *testing.B) { f(b, *sharePeer) })
 	}
 }
 
-// fillQueue creates a topic and fills it, in batches of a Java producer's default size.
-func fillQueue(b *testing.B, addr string, partitions int32, records, size int) (topic string, c *kgo.Client) {
+// fillQueue creates a topic and fills it, in batches of a Java producer's default size. The records have random
+// keys out of the given number, or none.
+func fillQueue(b *testing.B, addr string, partitions int32, records, size, keys int) (topic string, c *kgo.Client) {
 	topic = fmt.Sprint("bench-", time.Now().UnixNano())
 	c = quickClient(context.Background(), b, []string{addr}, kgo.ProducerBatchMaxBytes(16<<10),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
@@ -55,7 +60,9 @@ func fillQueue(b *testing.B, addr string, partitions int32, records, size int) (
 	}
 	all, value := make([]*kgo.Record, records), make([]byte, size)
 	for i := range all {
-		all[i] = &kgo.Record{Topic: topic, Value: value}
+		if all[i] = (&kgo.Record{Topic: topic, Value: value}); keys > 0 {
+			all[i].Key = fmt.Append(nil, rand.IntN(keys))
+		}
 	}
 	if err := c.ProduceSync(b.Context(), all...).FirstErr(); err != nil {
 		b.Fatal(err)
@@ -68,7 +75,7 @@ func fillQueue(b *testing.B, addr string, partitions int32, records, size int) (
 func BenchmarkShare_Throughput(b *testing.B) {
 	const records, size, consumers = 200_000, 1 << 10, 4
 	eachShareSide(b, func(b *testing.B, addr string) {
-		topic, admin := fillQueue(b, addr, 4, records, size)
+		topic, admin := fillQueue(b, addr, 4, records, size, 0)
 		for _, kind := range []string{"share", "consumer"} {
 			b.Run("group="+kind, func(b *testing.B) {
 				var elapsed time.Duration
@@ -122,43 +129,110 @@ func drainQueue(b *testing.B, addr string, consumers int, records int64, opts []
 	return ended().Sub(began())
 }
 
-// BenchmarkShare_Workers has 200 workers take jobs of 50 ms from one partition, one at a time. The ideal is 4,000 a
-// second.
-func BenchmarkShare_Workers(b *testing.B) {
-	const workers, job, window = 200, 50 * time.Millisecond, 3 * time.Second
-	eachShareSide(b, func(b *testing.B, addr string) {
-		topic, admin := fillQueue(b, addr, 1, 400_000, 100)
-		configureShareGroup(b, admin, topic, "share.auto.offset.reset=earliest")
-		ctx, cancel := context.WithCancel(b.Context())
-		var running sync.WaitGroup
-		defer running.Wait()
-		defer cancel()
-		var jobs, started atomic.Int64
-		for range workers {
-			c := quickClient(ctx, b, []string{addr}, kgo.ShareGroup(topic), kgo.ConsumeTopics(topic),
-				kgo.ShareMaxRecords(1), kgo.ShareMaxRecordsStrict())
-			running.Go(func() {
-				defer c.Close()
-				start := sync.OnceFunc(func() { started.Add(1) })
-				for ctx.Err() == nil {
-					for range c.PollFetches(ctx).NumRecords() { // the next poll accepts it
-						start()
-						time.Sleep(job)
-						jobs.Add(1)
-					}
+// jobTime is how long the benchmarks' workers take for a job.
+const jobTime = 50 * time.Millisecond
+
+// workerPool is share consumers that run jobs of jobTime.
+type workerPool struct {
+	jobs, started atomic.Int64 // completed jobs, and workers that have had one
+	size          int
+}
+
+// startWorkers starts workers for a group and a topic of the same name, until the benchmark ends.
+func startWorkers(b *testing.B, addrs []string, name string, size int, opts ...kgo.Opt) *workerPool {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	b.Cleanup(func() { cancel(); running.Wait() })
+	pool := &workerPool{size: size}
+	for range size {
+		c := quickClient(ctx, b, addrs, append(opts, kgo.ShareGroup(name), kgo.ConsumeTopics(name))...)
+		running.Go(func() {
+			defer c.Close()
+			start := sync.OnceFunc(func() { pool.started.Add(1) })
+			for ctx.Err() == nil {
+				for range c.PollFetches(ctx).NumRecords() { // the next poll accepts it
+					start()
+					time.Sleep(jobTime)
+					pool.jobs.Add(1)
 				}
-			})
-		}
-		testenv.Eventually(b, "all workers have started", func() bool { return started.Load() == workers })
-		before := jobs.Load()
-		for b.Loop() {
-			time.Sleep(window)
-		}
-		rate := float64(jobs.Load()-before) / b.Elapsed().Seconds()
-		b.ReportMetric(rate, "jobs/s")
-		b.ReportMetric(100*rate*job.Seconds()/workers, "%-of-ideal")
-		b.ReportMetric(0, "ns/op")
+			}
+		})
+	}
+	return pool
+}
+
+// oneAtATime makes franz-go take one record for each poll.
+var oneAtATime = []kgo.Opt{kgo.ShareMaxRecords(1), kgo.ShareMaxRecordsStrict()}
+
+// measure reports the pool's rate once all workers have started.
+func (p *workerPool) measure(b *testing.B) {
+	const window = 3 * time.Second
+	testenv.Eventually(b, "all workers have started", func() bool { return p.started.Load() == int64(p.size) })
+	before := p.jobs.Load()
+	for b.Loop() {
+		time.Sleep(window)
+	}
+	p.report(b, p.jobs.Load()-before)
+}
+
+func (p *workerPool) report(b *testing.B, jobs int64) {
+	rate := float64(jobs) / b.Elapsed().Seconds()
+	b.ReportMetric(rate, "jobs/s")
+	b.ReportMetric(100*rate*jobTime.Seconds()/float64(p.size), "%-of-ideal")
+	b.ReportMetric(0, "ns/op")
+}
+
+// BenchmarkShare_Workers has 200 workers take jobs from one partition, one at a time. The ideal is 4,000 a second.
+func BenchmarkShare_Workers(b *testing.B) {
+	eachShareSide(b, func(b *testing.B, addr string) {
+		topic, admin := fillQueue(b, addr, 1, 400_000, 100, 0)
+		configureShareGroup(b, admin, topic, "share.auto.offset.reset=earliest")
+		startWorkers(b, []string{addr}, topic, 200, oneAtATime...).measure(b)
 	})
+}
+
+// BenchmarkShare_Ordered has 100 workers take the jobs of 10,000 keys from one partition, in the order of each key. The
+// ideal is 2,000 a second.
+func BenchmarkShare_Ordered(b *testing.B) {
+	addr := startOnDisk(b)
+	topic, admin := fillQueue(b, addr, 1, 200_000, 100, 10_000)
+	configureShareGroup(b, admin, topic, "share.auto.offset.reset=earliest", "share.delivery.order=key", "share.fetch.max.records=1")
+	startWorkers(b, []string{addr}, topic, 100, oneAtATime...).measure(b)
+}
+
+// BenchmarkShare_Burst sends 2,400 jobs at once to one of six partitions on three brokers, for six idle workers. It
+// measures from then until the last job is done. The ideal is 20 s.
+func BenchmarkShare_Burst(b *testing.B) {
+	const workers, burst = 6, 2400
+	c := brokertest.Start(b, brokertest.Brokers(3), spreadCoordinators, brokertest.Topic("jobs", 6))
+	admin := quickClient(b.Context(), b, c.Addrs(), kgo.DefaultProduceTopic("jobs"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	defer admin.Close()
+	configureShareGroup(b, admin, "jobs", "share.auto.offset.reset=earliest", "share.fetch.max.records=1")
+	pool := startWorkers(b, c.Addrs(), "jobs", workers)
+	for b.Loop() {
+		b.StopTimer()
+		testenv.Eventually(b, "each worker has only the partitions of one broker", func() bool {
+			all, _ := kadm.NewClient(admin).DescribeShareGroups(b.Context(), "jobs")
+			g := all["jobs"]
+			return len(g.Members) == workers && !slices.ContainsFunc(g.Members, func(m kadm.ShareGroupMember) bool {
+				return len(m.Assignment["jobs"]) != 2 || m.MemberEpoch != g.GroupEpoch
+			})
+		})
+		jobs, want := make([]*kgo.Record, burst), pool.jobs.Load()+burst
+		for i := range jobs {
+			jobs[i] = kgo.StringRecord("job")
+		}
+		b.StartTimer()
+		if err := admin.ProduceSync(b.Context(), jobs...).FirstErr(); err != nil {
+			b.Fatal(err)
+		}
+		for deadline := time.Now().Add(burst * jobTime); pool.jobs.Load() < want; time.Sleep(jobTime / 5) {
+			if time.Now().After(deadline) {
+				b.Fatal("the workers are slower than a single one")
+			}
+		}
+	}
+	pool.report(b, pool.jobs.Load())
 }
 
 // BenchmarkShare_Resume kills the leader or the coordinator of a busy queue in a cluster of three, and reports the
