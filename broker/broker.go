@@ -315,6 +315,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	b.tasks.every(filesInterval, conns.limit)
 	b.tasks.every(time.Second, conns.followSegments)
 	b.tasks.everyWithContext(deadLettersInterval, b.coordinators.resumeDeadLetters)
+	b.tasks.everyWithContext(probeInterval, (&shareProber{coordination: &b.coordinators}).round)
 	b.sampleHistory(handlers)
 	dir := directoryMonitor{log: b.o.Logger}
 	b.tasks.every(directoryInterval, func() { dir.observe(b.health.writable()) })

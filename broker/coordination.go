@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/config"
@@ -31,8 +32,9 @@ type coordination struct {
 	groups     *coordinators.Directory[*group.Coordinator]
 	txns       *coordinators.Directory[*txn.Coordinator]
 	markers    *markers
-	shareState *remote.Store  // how share partitions reach their groups' coordinators
-	shares     *share.Manager // the share partitions that this broker leads
+	shareState *remote.Store                 // how share partitions reach their groups' coordinators
+	shares     *share.Manager                // the share partitions that this broker leads
+	probed     atomic.Pointer[share.Manager] // shares, for other brokers' calls, which may come before it is set
 }
 
 // open opens the transaction coordinators last, because they immediately write markers to topics and groups.

@@ -75,7 +75,7 @@ func verdict(offset int64, kind int8) wire.AcknowledgementBatch {
 func TestShareFetch(t *testing.T) {
 	t.Parallel()
 	b := start(t, testenv.MemDir(t), anyHTTP, enforceACLs, "allow.everyone.if.no.acl.found=true", "offsets.topic.num.partitions=1",
-		"group.share.max.share.sessions=6")
+		"group.share.max.share.sessions=5")
 	metric := func(sample, want string) {
 		t.Helper()
 		testenv.Eventually(t, sample+" is "+want, func() bool {
@@ -107,10 +107,12 @@ func TestShareFetch(t *testing.T) {
 
 	t.Log("a dead letter waits until its topic accepts it")
 	m = joinShareGroup(b, "poison", "x", "y", "z")
-	dial(t, b.addr).create("dlq.closed", 1)
-	for topic, reason := range map[string]string{"other": "must start with", "dlq.missing": "does not exist", "dlq.closed": "does not accept"} {
+	for topic, reason := range map[string]string{"dlq.missing": "does not exist", "dlq.closed": "does not accept"} {
 		x := joinShareGroup(b, "to-"+topic, "x")
 		configureShareGroup(t, b.client(), x.group, "errors.deadletterqueue.topic.name="+topic)
+		if topic == "dlq.closed" { // the setting would be refused afterwards
+			dial(t, b.addr).create(topic, 1)
+		}
 		x.fetch(1, "- - - [{0 0 1}]")
 		x.fetch(0, "- - - []", verdict(0, wire.AcknowledgeReject))
 		defer b.wantLog("cannot write dead letters", "dead_letter_topic="+topic, reason)
@@ -129,7 +131,7 @@ func TestShareFetch(t *testing.T) {
 	metric("streambus_share_dead_letters_total", "2")
 	metric("streambus_share_unfinished_records"+labels, "0")
 	metric(`streambus_share_group_lag{group="poison",partition="0",topic="poison"}`, "2")
-	metric(`streambus_share_acknowledged_records_total{type="reject"}`, "4")
+	metric(`streambus_share_acknowledged_records_total{type="reject"}`, "3")
 
 	t.Log("sessions are limited")
 	extra := &rawShareMember{rawConn: dial(t, b.addr), group: m.group, id: "b", topic: m.topic}

@@ -15,8 +15,13 @@ import (
 // openShares prepares to serve share consumers from the partitions that this broker leads.
 func (c *coordination) openShares(deadLetters share.DeadLetterSink) {
 	settings := &shareSettingsCache{topics: c.topics}
+	var lease time.Duration
+	if c.membership != nil {
+		lease = share.Lease
+	}
 	c.shares = share.New(share.Options{Store: c.shareState, Settings: settings.of, DeadLetters: deadLetters, Tier: c.tier,
-		MaxSessions: c.config.Int("group.share.max.share.sessions"), Logger: c.logger})
+		MaxSessions: c.config.Int("group.share.max.share.sessions"), Lease: lease, Logger: c.logger})
+	c.probed.Store(c.shares)
 }
 
 // deadLettersInterval is how often a broker looks for dead letters that an earlier leader left unwritten. It polls,
@@ -38,7 +43,7 @@ func (c *coordination) resumeDeadLetters(ctx context.Context) {
 		for _, key := range pending {
 			if t := c.topics.ByID(key.Topic); t != nil {
 				if p, err := t.Partition(key.Partition); err == nil {
-					_ = c.shares.ResumeDeadLetters(key, share.Source{Topic: t.Name, Rules: &t.Rules, Partition: p})
+					_ = c.shares.Resume(key, share.Source{Topic: t.Name, Rules: &t.Rules, Partition: p})
 				}
 			}
 		}

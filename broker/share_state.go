@@ -16,7 +16,7 @@ import (
 // openShareState connects this broker's share partitions with the group coordinators, and lets other brokers' reach
 // those on this broker.
 func (c *coordination) openShareState() {
-	o := remote.Options{Local: remote.Server{Groups: c.groups}}
+	o := remote.Options{Local: remote.Server{Groups: c.groups, Probe: c.answerProbes}}
 	if m := c.membership; m != nil {
 		m.shares.Store(&o.Local)
 		o.Locate = c.leaders().shareCoordinator

@@ -40,6 +40,7 @@ func TestConsolePermissions(t *testing.T) {
 	b.commit("billing", "orders", 1)
 	b.commit("retired", "orders", 0)
 	b.commit("moved", "orders", 0)
+	newFailedQueue(t, b.addr, "jobs", true, &admin.Record{Value: []byte("job")})
 	const orderSchema = `{"type": "fixed", "name": "OrderID", "size": 1}`
 	b.login("author", "allow write topic orders").post(formURL("register-schema"), "subject", "orders-value", "schema", orderSchema).
 		want(http.StatusSeeOther)
@@ -100,6 +101,8 @@ func TestConsolePermissions(t *testing.T) {
 		form("delete-topic", "topic doomed id "+doomed, "confirm|doomed", "topic deleted", "delete topic doomed"),
 		form("delete-offsets", "group moved", "topics|orders|confirm|moved", "offsets deleted", "delete group moved", "read topic orders"),
 		form("delete-group", "group retired", "confirm|retired", "group deleted", "delete group retired"),
+		form("redrive", "group jobs", "plan|0:0", "", "describe-configs group jobs", "describe group jobs", "read topic dlq.jobs",
+			"create topic dlq.jobs.redriven", "write topic dlq.jobs.redriven", "write topic jobs", "read topic dlq.jobs.redriven"),
 		form("register-schema", "", `subject|orders-key|schema|"int"`, "schema registered", "write topic orders"),
 		form("delete-schema", "subject orders-key", "permanent|on|confirm|orders-key", "deleted", "delete topic orders"),
 		form("create-user", "", "user|newcomer|password|"+webPassword, "credentials altered", alter),
@@ -176,7 +179,7 @@ func (b webBroker) state() string {
 	ctx, c := b.t.Context(), connect(b.t, b.addr) // a new client has no cached metadata
 	defer c.Close()
 	add(c.Topics(ctx, true))
-	add(c.Partitions(ctx, "orders"))
+	add(c.Partitions(ctx, "orders", "jobs"))
 	add(c.Settings(ctx, admin.Resource{Topic: "orders"}, false))
 	add(c.Groups(ctx))
 	add(c.Lags(ctx, "billing"))

@@ -242,12 +242,20 @@ groups:
           summary: "share group {{ $labels.group }} cannot write {{ $value }} dead letters for {{ $labels.topic }}; the partition pauses at share.partition.max.record.locks"
           do: "The broker's log has the reason (cannot write dead letters). Usually the dead-letter topic is missing or lacks errors.deadletterqueue.group.enable=true. The records are kept meanwhile, until their topic's retention deletes them."
 
+      - alert: StreamBusShareRecordsExpiring
+        expr: streambus_share_group_retention_used_ratio > 0.5
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "the oldest unfinished record of share group {{ $labels.group }} in {{ $labels.topic }} has used {{ $value | humanizePercentage }} of the topic's retention"
+          do: "Retention deletes records whether or not they are finished. streambus group describe {{ $labels.group }} shows whether the group has members, and what waits. Start or add consumers, or raise the topic's retention."
+
       - alert: StreamBusShareRecordsLost
         expr: increase(streambus_share_lost_records_total[10m]) > 0
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} deleted records before a share group had finished them"
-          do: "streambus_share_group_lag shows which group is behind. Add consumers, or raise the topic's retention."
+          do: "streambus_share_group_lost_records_total shows which group lost them. Add consumers, or raise the topic's retention."
 
       - alert: KafkaConsumerGroupLag
         expr: kafka_consumergroup_lag_sum > 100000 and deriv(kafka_consumergroup_lag_sum[15m]) > 0

@@ -1,5 +1,31 @@
 package wire
 
+import "encoding/binary"
+
+// TagShareDetails is the tag of StreamBus's own fields. A group of a request has it, empty, to ask for ShareDetails in
+// the partitions of the response. It is far above Kafka's tags, and a broker that does not know it skips it.
+const TagShareDetails = 10000
+
+// ShareDetails is what StreamBus knows of a share partition beyond its lag. It is encoded as its fields, in order.
+type ShareDetails struct {
+	OldestAgeMs int64 // of the oldest unfinished record; -1 if unknown
+	Retrying    int64 // offsets that wait for another attempt
+	Dead        int64 // offsets that wait for their dead letters
+	Lost        int64 // offsets that were deleted before they were finished
+}
+
+// Field returns the content of the tagged field.
+func (d ShareDetails) Field() []byte {
+	field, _ := binary.Append(nil, binary.BigEndian, d) // it has a fixed size
+	return field
+}
+
+// ParseShareDetails reverses Field. It ignores what a later release appends.
+func ParseShareDetails(field []byte) (d ShareDetails, ok bool) {
+	_, err := binary.Decode(field, binary.BigEndian, &d)
+	return d, err == nil
+}
+
 // DescribeShareGroupOffsetsRequest asks a coordinator for the start offsets of share groups.
 type DescribeShareGroupOffsetsRequest struct {
 	Groups []DescribeShareGroupOffsetsRequestGroup
@@ -20,12 +46,13 @@ func (r *DescribeShareGroupOffsetsRequest) visit(v *visitor) {
 type DescribeShareGroupOffsetsRequestGroup struct {
 	GroupID string
 	Topics  []DescribeShareGroupOffsetsRequestTopic // nil means all
+	Details []byte                                  // TagShareDetails; nil if absent
 }
 
 func (g *DescribeShareGroupOffsetsRequestGroup) visit(v *visitor) {
 	v.str(&g.GroupID)
 	nullArray(v, &g.Topics, 3, (*DescribeShareGroupOffsetsRequestTopic).visit)
-	v.tags()
+	v.rawTag(TagShareDetails, &g.Details)
 }
 
 // DescribeShareGroupOffsetsRequestTopic lists partitions of one topic.
@@ -96,6 +123,7 @@ type DescribeShareGroupOffsetsResponsePartition struct {
 	Lag            int64 // 1+; -1 if unknown
 	ErrorCode      ErrorCode
 	ErrorMessage   *string
+	Details        []byte // TagShareDetails; nil if absent
 }
 
 // Default sets Kafka's defaults.
@@ -115,5 +143,5 @@ func (p *DescribeShareGroupOffsetsResponsePartition) visit(v *visitor) {
 	}
 	v.code(&p.ErrorCode)
 	v.nullStr(&p.ErrorMessage)
-	v.tags()
+	v.rawTag(TagShareDetails, &p.Details)
 }

@@ -181,6 +181,9 @@ var extensionFields = map[string]bool{
 	"FetchRequestPartition.WindowBytes": true,
 	"FetchResponseTags.Covers":          true,
 	"FetchResponseTags.Producers":       true,
+
+	"DescribeShareGroupOffsetsRequestGroup.Details":      true,
+	"DescribeShareGroupOffsetsResponsePartition.Details": true,
 }
 
 func isBookkeeping(name string) bool { return name == "Version" || name == "UnknownTags" }

@@ -202,6 +202,26 @@ func (v *visitor) tags() {
 	}
 }
 
+// rawTag visits a tag section with one known field, whose content is opaque and nil if it is absent. A decoded one points
+// into the input.
+func (v *visitor) rawTag(tag uint32, field *[]byte) {
+	switch {
+	case !v.flexible:
+	case v.decoding:
+		*field = nil
+		for n := v.r.TagCount(); n > 0; n-- {
+			found, size := v.r.Tag()
+			if content := v.r.Span(size); found == tag {
+				*field = content
+			}
+		}
+	case *field == nil:
+		v.dst = append(v.dst, 0)
+	default:
+		v.dst = append(prim.AppendUvarint(prim.AppendUvarint(append(v.dst, 1), tag), uint32(len(*field))), *field...)
+	}
+}
+
 // tagger is a struct with known tagged fields, all in [0, tagEnd). It is an interface because closures would allocate
 // once per element, outside the budget.
 type tagger interface {

@@ -117,6 +117,11 @@ func (c *Client) AlterSettings(ctx context.Context, of Resource, set map[string]
 	}
 	ctx, done := c.withTimeout(ctx)
 	defer done()
+	if topic := set[deadLetterSetting]; topic != "" && of.Group != "" {
+		if err := c.checkDeadLetterTopic(ctx, of.Group, topic); err != nil {
+			return nil, err
+		}
+	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.ValidateOnly = dryRun
 	one := kmsg.NewIncrementalAlterConfigsRequestResource()

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -72,6 +73,85 @@ func (c *Client) shareLags(ctx context.Context, g kadm.DescribedShareGroup) (row
 		rows[i].Lag = o.Lag // only the coordinator knows the finished records above the start offset
 	}
 	return rows, err
+}
+
+// ShareLag is a Lag with the details of a share group, which only StreamBus reports. They are -1 if unknown.
+type ShareLag struct {
+	Group     string `json:"group"`
+	State     string `json:"state"`
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Committed int64  `json:"committed"`
+	End       int64  `json:"end"`
+	Lag       int64  `json:"lag"`
+	Member    string `json:"member"`
+	Client    string `json:"client"`
+	Host      string `json:"host"`
+
+	OldestSeconds int64 `json:"oldest_seconds"` // the age of the oldest unfinished record
+	Retrying      int64 `json:"retrying"`       // records that wait for another attempt
+	Dead          int64 `json:"dead_pending"`   // records that wait for their dead letters
+	Lost          int64 `json:"lost"`           // offsets that were deleted before they were finished, since the last reset
+}
+
+// ShareLags adds the details of share groups to the rows of Lags. It returns nil if no row has any.
+func (c *Client) ShareLags(ctx context.Context, lags []Lag) (rows []ShareLag) {
+	ctx, done := c.withTimeout(ctx)
+	defer done()
+	byGroup, found := map[string]map[jobID]wire.ShareDetails{}, false
+	for _, l := range lags {
+		if _, asked := byGroup[l.Group]; !asked && l.Member == "" {
+			byGroup[l.Group] = c.shareDetails(ctx, l.Group)
+		}
+		row := ShareLag{l.Group, l.State, l.Topic, l.Partition, l.Committed, l.End, l.Lag, l.Member, l.Client, l.Host, -1, -1, -1, -1}
+		if d, ok := byGroup[l.Group][jobID{topic: l.Topic, partition: l.Partition}]; ok {
+			if found, row.Retrying, row.Dead, row.Lost = true, d.Retrying, d.Dead, d.Lost; d.OldestAgeMs >= 0 {
+				row.OldestSeconds = d.OldestAgeMs / 1000
+			}
+		}
+		rows = append(rows, row)
+	}
+	if !found {
+		return nil
+	}
+	return rows
+}
+
+// shareDetails returns the details of a share group's partitions, or none if the cluster does not report them.
+func (c *Client) shareDetails(ctx context.Context, group string) map[jobID]wire.ShareDetails {
+	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}
+	req.Groups[0].UnknownTags.Set(wire.TagShareDetails, nil)
+	resp, err := call[*kmsg.DescribeShareGroupOffsetsResponse](ctx, c, "offsets of share group "+group, req)
+	if err != nil || len(resp.Groups) != 1 {
+		return nil
+	}
+	all := map[jobID]wire.ShareDetails{}
+	for _, t := range resp.Groups[0].Topics {
+		for _, p := range t.Partitions {
+			p.UnknownTags.Each(func(tag uint32, field []byte) {
+				if d, ok := wire.ParseShareDetails(field); ok && tag == wire.TagShareDetails {
+					all[jobID{topic: t.Topic, partition: p.Partition}] = d
+				}
+			})
+		}
+	}
+	return all
+}
+
+// shareTopics returns the topics in which a share group has offsets.
+func (c *Client) shareTopics(ctx context.Context, group string) (map[string]bool, error) {
+	ctx, done := c.withTimeout(ctx)
+	defer done()
+	offsets, err := c.shareOffsets(ctx, group)
+	if err != nil {
+		return nil, c.explain("offsets of share group "+group, err)
+	}
+	topics := map[string]bool{}
+	for topic := range offsets {
+		topics[topic] = true
+	}
+	return topics, nil
 }
 
 // groupOffsets returns the committed offsets of a group, or the start offsets of a share group.

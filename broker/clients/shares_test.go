@@ -19,10 +19,10 @@ import (
 // shareDeviations are the differences from Apache Kafka that testdata/shares.txt shows, as docs/reference/kafka-api.md
 // lists them.
 var shareDeviations = [][2]string{
-	{"ShareGroupHeartbeat", "A member of a share group gets all partitions on the brokers that it fetches from, so that it can take over from a slow member. An old member epoch gets the current assignment instead of FENCED_MEMBER_EPOCH."},
+	{"ShareGroupHeartbeat", "A member of a share group gets all partitions on the brokers that it fetches from, and those that have a backlog, so that it can take over from a slow member. If members lack some partitions, the heartbeat interval is at most 1 s. An old member epoch gets the current assignment instead of FENCED_MEMBER_EPOCH."},
 	{"ShareFetch", "share.partition.max.record.locks limits the number of unfinished records. Kafka limits their distance from the start offset, so one slow record stalls its partition."},
 	{"ShareFetch", "Transaction markers and records below the log start offset are never acquired. A fetch for an unknown share group returns no records instead of UNKNOWN_SERVER_ERROR."},
-	{"ShareAcknowledge", "A rejected record stays unfinished until its dead letter is written, and a copied record keeps its headers. Kafka drops the record if the dead-letter topic is missing."},
+	{"ShareAcknowledge", "A rejected record stays unfinished until its dead letter is written, and a copied record keeps its headers. Kafka drops the record if the dead-letter topic is missing. A group's dead-letter topic is refused when it is set if it lacks the prefix or does not accept dead letters."},
 	{"DescribeShareGroupOffsets", "The start offset is stored before the first record is delivered, and is current after each acknowledgement. Lag is never negative."},
 	{"AlterShareGroupOffsets", "A reset applies to the next member even while an old share session is open. An offset beyond the end of the log moves to the end."},
 }

@@ -208,6 +208,9 @@ var plantedFull = []bug{
 
 const (
 	sharePersist = "broker/internal/share/persist.go"
+	shareLease   = "broker/internal/share/lease.go"
+	shareOrder   = "broker/internal/share/window/order.go"
+	orderTests   = "^TestOrderAgainstModel$" // in package window
 	shareState   = "broker/internal/group/share/partitions.go"
 	shareTests   = "^TestSimulation$" // in package share
 )
@@ -275,7 +278,26 @@ var plantedShare = []bug{
 	{"a stale leader may save (KAFKA-17796)", []edit{{shareState, "was.Token == 0 || was.Token != int64(s.Token)", "was.Token == 0"}}},
 	{"a new leader loads only the start offset", []edit{{sharePersist, "got.Runs, time.Now()", "nil, time.Now()"}}},
 	{"a failed dead letter is dropped", []edit{{"broker/internal/share/deadletter.go",
-		"l.builder.Batch()); err != nil {", "l.builder.Batch()); false && err != nil {"}}},
+		"		return err\n	case half == 0:", "		l.finish(s, letters)\n	case half == 0:"}}},
+	{"a leader delivers without a lease", []edit{{shareLease, "lease == 0 || time.Since(p.confirmed) < lease", "lease >= 0"}}},
+	{"a Save commits the changes made after it was sent",
+		[]edit{{sharePersist, "		p.w.Committed(p.sent)", "		p.w.Committed(p.w.Version())"}}},
+}
+
+// plantedOrder are bugs of ordering by key. Both the simulation and the window's model must find them.
+var plantedOrder = []bug{
+	{"a successor is unblocked before the commit", []edit{{"broker/internal/share/window/acknowledge.go",
+		"	})\n	return nil", "	})\n	w.Committed(w.version)\n	return nil"}}},
+	{"a response has two records of a key", []edit{{shareOrder,
+		"if len(x.queues[k.Hash]) > 0 {", "if q := x.queues[k.Hash]; len(q) > 0 && q[0] < x.scanned {"}}},
+	{"a key stays blocked after a reject", []edit{{"broker/internal/share/window/window.go",
+		"piece.finished() && !rest.finished()", "piece.State == Done && !rest.finished()"}}},
+}
+
+// plantedRebuild is only for the model, because the simulation's back-offs end before a new leader delivers.
+var plantedRebuild = []bug{
+	{"a new leader's index skips the offsets that back off", []edit{{shareOrder,
+		"!w.runs[w.search(k.Offset)].finished())", "!w.runs[w.search(k.Offset)].finished() && w.runs[w.search(k.Offset)].Due.IsZero())"}}},
 }
 
 // plans assign each bug to the tests that must find it.
@@ -288,7 +310,8 @@ var plans = []struct {
 	{"^TestPipelining$", plantedPipelining}, {"^TestBursts$", plantedBursts}, {"^TestFullDisks$", plantedFull},
 	{"^TestLostTails$", plantedLostTails},
 	{"^TestProducers$", plantedProducers}, {coordinatorTests, plantedLoad},
-	{shareTests, plantedShare}, {tierTests, plantedTier}, {backupTests, plantedBackup},
+	{shareTests, plantedShare}, {shareTests, plantedOrder}, {orderTests, plantedOrder}, {orderTests, plantedRebuild},
+	{tierTests, plantedTier}, {backupTests, plantedBackup},
 }
 
 // TestPlantedBugsApply checks that each bug still matches the source, and edits only code that ships.

@@ -13,9 +13,10 @@ import (
 
 func groupCommand() *cobra.Command {
 	r := &remote{}
-	c := parent("group", "Inspect and delete consumer and share groups; reset and delete their offsets", `Inspect and delete consumer groups and share groups; reset and delete their committed offsets. For a share group, the start
+	c := parent("group", "Inspect and delete consumer and share groups; reset their offsets; redrive dead letters", `Inspect and delete consumer groups and share groups; reset and delete their committed offsets. For a share group, the start
 offset takes the place of the committed offset: all records below it are finished.
-`+connectionHelp, groupList(r), groupDescribe(r), groupDelete(r), groupReset(r), groupDeleteOffsets(r))
+`+connectionHelp, groupList(r), groupDescribe(r), groupDelete(r), groupReset(r), groupDeleteOffsets(r),
+		groupRedrive(r))
 	c.Example = `  streambus group describe billing
   streambus group reset-offsets billing --topic orders --to @-1h --execute`
 	r.flags(c)
@@ -30,9 +31,12 @@ func groupList(r *remote) *cobra.Command {
 }
 
 func groupDescribe(r *remote) *cobra.Command {
-	var members bool
+	var members, details bool
 	c := &cobra.Command{
 		Use: "describe GROUP...", Short: "Show the committed offsets, lag and members of groups", Args: cobra.MinimumNArgs(1),
+		Long: `Show the committed offsets, lag and members of groups. A share group has four more columns, also while it has no members:
+OLDEST_SECONDS is the age of the oldest unfinished record. RETRYING and DEAD_PENDING count the records that wait for another
+attempt and for their dead letters. LOST counts those that were deleted before they were finished, since the last reset.`,
 		Example: `  streambus group describe billing
   streambus group describe billing --members
   streambus group describe billing | awk 'NR>1 && $7>0 {n+=$7} END {print n+0, "behind"}'`,
@@ -45,12 +49,17 @@ func groupDescribe(r *remote) *cobra.Command {
 			}
 		}
 	}
-	lags := listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Lag, error) {
+	lags := r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
 		all, err := a.Lags(ctx, args...)
 		explainEmpty(args, err, func(group string) bool {
 			return slices.ContainsFunc(all, func(l admin.Lag) bool { return l.Group == group })
 		}, "has no committed offsets and no assigned partitions")
-		return all, err
+		if details || !r.format.json {
+			if detailed := a.ShareLags(ctx, all); detailed != nil {
+				return printResult(c, r, detailed, err)
+			}
+		}
+		return printResult(c, r, all, err)
 	})
 	listMembers := listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Member, error) {
 		all, err := a.Members(ctx, args...)
@@ -66,6 +75,7 @@ func groupDescribe(r *remote) *cobra.Command {
 		return lags(c, args)
 	}
 	c.Flags().BoolVar(&members, "members", false, "print one row per member instead of per partition")
+	c.Flags().BoolVar(&details, "details", false, "with --format json, include the four further fields of share groups")
 	return c
 }
 

@@ -444,6 +444,9 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	if err != nil {
 		return err
 	}
+	if topic.DeadLetters && len(b) > topic.Rules.MaxBytes && r.id.Principal != deadLetterPrincipal(r.id.Via) { // the log has headroom
+		return fmt.Errorf("%w: %d bytes; max.message.bytes is %d", engine.ErrTooLarge, len(b), topic.Rules.MaxBytes)
+	}
 	if topic.Rules.AppendTime {
 		a.part.LogAppendTimeMs = b.MaxTimestamp()
 	}

@@ -71,11 +71,22 @@ func describeShareOffsets(r *request, req wire.DescribeShareGroupOffsetsRequestG
 				p.StartOffset, p.LeaderEpoch = o.Start, max(o.LeaderEpoch, 0) // Kafka's default is 0
 				at := group.TopicPartition{Topic: t.Name, Partition: index}
 				lags[at] = append(lags[at], shareLag{o.Start + o.Finished, &p.Lag})
+				if req.Details != nil {
+					p.Details = shareDetails(o).Field()
+				}
 			}
 		}
 		all = append(all, out)
 	}
 	return all, nil
+}
+
+func shareDetails(o share.Offset) wire.ShareDetails {
+	d := wire.ShareDetails{OldestAgeMs: -1, Retrying: o.Retrying, Dead: o.Dead, Lost: o.Lost}
+	if o.Status.Known {
+		d.OldestAgeMs = o.Status.Age.Milliseconds()
+	}
+	return d
 }
 
 // visibleShareTopics lists the partitions of offsets whose topics exist and the client may describe, by topic name.

@@ -5,11 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/share"
+	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 )
@@ -18,42 +19,33 @@ import (
 // as any record. They bypass ACLs: the topic's name and its errors.deadletterqueue.group.enable are the permission.
 type DeadLetters struct{ *Server }
 
-const (
-	deadLetterPrefix = "errors.deadletterqueue.topic.name.prefix"
-	deadLetterEnable = "errors.deadletterqueue.group.enable"
-	deadLetterCreate = "errors.deadletterqueue.auto.create.topics.enable"
+const deadLetterTimeout = 10 * time.Second
 
-	deadLetterTimeout = 10 * time.Second
-)
+// deadLetterPrincipal is the principal with which a broker writes dead letters.
+func deadLetterPrincipal(node string) string { return "Broker:" + node }
 
 // Prepare implements share.DeadLetterSink. It creates a missing topic if the broker's settings allow that.
 func (d DeadLetters) Prepare(ctx context.Context, name string) (maxBytes int, err error) {
 	v := d.Topics.Live().View()
-	if level := d.Store.Image().Level(meta.ShareVersion); level < 2 {
-		return 0, fmt.Errorf("dead-letter topics need share.version 2, and the cluster has %d", level)
+	if fault := topics.CheckDeadLetterTopic(v, d.Store.Image(), name); fault != "" {
+		return 0, errors.New(fault)
 	}
-	if prefix := v.Value(deadLetterPrefix).Raw; !strings.HasPrefix(name, prefix) {
-		return 0, fmt.Errorf("the topic's name must start with %q (%s)", prefix, deadLetterPrefix)
-	}
-	if d.Topics.Topic(name) == nil && v.Bool(deadLetterCreate) {
+	if d.Topics.Topic(name) == nil && v.Bool(topics.DeadLetterCreate) {
 		if err := d.create(ctx, name); err != nil {
 			return 0, fmt.Errorf("create the topic: %w", err)
 		}
 	}
-	switch t := d.Topics.Topic(name); {
-	case t == nil:
-		return 0, fmt.Errorf("the topic does not exist; create it with %s=true", deadLetterEnable)
-	case !v.Topic(t.Settings, deadLetterEnable).On:
-		return 0, fmt.Errorf("the topic does not accept dead letters; set %s=true on it", deadLetterEnable)
-	default:
-		return t.Rules.MaxBytes, nil
+	t := d.Topics.Topic(name)
+	if t == nil || !t.DeadLetters {
+		return 0, fmt.Errorf("the topic does not exist; create it with %s=true", topics.DeadLetterEnable)
 	}
+	return t.Rules.MaxBytes + topics.DeadLetterHeadroom, nil
 }
 
 func (d DeadLetters) create(ctx context.Context, name string) error {
 	on := "true"
 	req := &wire.CreateTopicsRequest{TimeoutMs: int32(deadLetterTimeout.Milliseconds()), Topics: []wire.CreateTopicsRequestTopic{{
-		Name: name, NumPartitions: -1, ReplicationFactor: -1, Configs: []wire.CreateTopicsRequestConfig{{Name: deadLetterEnable, Value: &on}}}}}
+		Name: name, NumPartitions: -1, ReplicationFactor: -1, Configs: []wire.CreateTopicsRequestConfig{{Name: topics.DeadLetterEnable, Value: &on}}}}}
 	var resp wire.CreateTopicsResponse
 	if err := d.send(ctx, d.NodeID, 7, req, &resp); err != nil {
 		return err
@@ -91,10 +83,14 @@ func (d DeadLetters) Write(ctx context.Context, name string, source int32, b bat
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return errDeadLetterResponse
 	}
-	if p := resp.Topics[0].Partitions[0]; p.ErrorCode != wire.CodeNone {
+	switch p := resp.Topics[0].Partitions[0]; p.ErrorCode {
+	case wire.CodeNone:
+		return nil
+	case wire.CodeMessageTooLarge, wire.CodeRecordListTooLarge, wire.CodeInvalidRecord:
+		return fmt.Errorf("%w: %v: %s", share.ErrLetterRefused, p.ErrorCode, deref(p.ErrorMessage))
+	default:
 		return fmt.Errorf("partition %d: %v: %s", index, p.ErrorCode, deref(p.ErrorMessage))
 	}
-	return nil
 }
 
 // send has a broker, possibly this one, handle a request of this broker's own. It may arrive twice.
@@ -102,7 +98,7 @@ func (d DeadLetters) send(ctx context.Context, to int32, version int16, req, res
 	ctx, cancel := context.WithTimeout(ctx, deadLetterTimeout)
 	defer cancel()
 	node := strconv.Itoa(int(d.NodeID))
-	self := rpc.Caller{Principal: "Broker:" + node, Client: "streambus-dead-letters", Broker: node, Super: true}
+	self := rpc.Caller{Principal: deadLetterPrincipal(node), Client: "streambus-dead-letters", Broker: node, Super: true}
 	frame := wire.AppendRequestFrame(nil, wire.RequestHeader{Version: version, ClientID: self.Client, HasClientID: true}, req)
 	if frame = frame[wire.SizePrefixBytes:]; to == d.NodeID {
 		frame, err = d.Forwarded(ctx, self, frame)

@@ -51,7 +51,8 @@ func (c *caller) groupReport(id string, g group.Inspection, q observe.GroupsQuer
 	for _, o := range g.Offsets {
 		if wanted(o.TopicPartition) {
 			commit := observe.Commit{Topic: o.Topic, Partition: o.Partition, Offset: max(int64(o.Offset), -1), Finished: o.Finished,
-				Retrying: o.Retrying, Dead: o.Dead, Owner: -1, Subscribed: g.Subscribed(o.Topic)}
+				Retrying: o.Retrying, Dead: o.Dead, Lost: o.Lost, Retention: o.Status.Retention, Blocker: o.Status.Blocker,
+				Blocked: o.Status.Blocked, Owner: -1, Subscribed: g.Subscribed(o.Topic)}
 			if !g.Share {
 				commit.Age, commit.Unchanged = max(now.Sub(o.At), 0), max(now.Sub(o.Changed), 0)
 			}

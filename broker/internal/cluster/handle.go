@@ -37,7 +37,7 @@ func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 		})
 	case rpc.CallServe:
 		return c.Controller.Serve(ctx, r.Body)
-	case rpc.CallShareOpen, rpc.CallShareSave, rpc.CallSharePending:
+	case rpc.CallShareOpen, rpc.CallShareSave, rpc.CallSharePending, rpc.CallShareProbe:
 		return c.o.Shares(ctx, r.Call, r.Body)
 	case rpc.CallObserve:
 		if c.o.Observe != nil {

@@ -21,6 +21,8 @@ type Share struct {
 	Backoff            time.Duration // share.redelivery.backoff.ms; 0 is none
 	MaxBackoff         time.Duration // share.redelivery.backoff.max.ms; at least Backoff
 	Delay              time.Duration // share.delivery.delay.ms
+	MaxRecords         int           // share.fetch.max.records; 0 is no limit
+	Ordered            bool          // share.delivery.order=key
 	DeadLetterTopic    string        // errors.deadletterqueue.topic.name; "" is none
 	CopyRecord         bool          // errors.deadletterqueue.copy.record.enable
 }
@@ -48,6 +50,8 @@ func (v *View) Share(set map[string]string) Share {
 		Renew:         v.Group(set, "share.renew.acknowledge.enable").On,
 		Backoff:       backoff, MaxBackoff: max(backoff, millis("share.redelivery.backoff.max.ms")),
 		Delay:           millis("share.delivery.delay.ms"),
+		MaxRecords:      int(v.Group(set, "share.fetch.max.records").Num),
+		Ordered:         v.Group(set, "share.delivery.order").Raw == "key",
 		DeadLetterTopic: v.Group(set, "errors.deadletterqueue.topic.name").Raw,
 		CopyRecord:      v.Group(set, "errors.deadletterqueue.copy.record.enable").On,
 	}

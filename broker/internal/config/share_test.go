@@ -18,10 +18,11 @@ func TestShare(t *testing.T) {
 		"share.delivery.count.limit": "3", "share.partition.max.record.locks": "100", "share.auto.offset.reset": "earliest",
 		"share.isolation.level": "read_committed", "share.renew.acknowledge.enable": "false",
 		"share.redelivery.backoff.ms": "1000", "share.redelivery.backoff.max.ms": "8000", "share.delivery.delay.ms": "7",
+		"share.fetch.max.records": "7", "share.delivery.order": "key",
 		"errors.deadletterqueue.topic.name": "dlq.a", "errors.deadletterqueue.copy.record.enable": "true",
 	}
 	want = Share{50 * time.Second, 6 * time.Second, 15 * time.Second, 3, 100, OffsetReset{Earliest: true}, true, false,
-		time.Second, 8 * time.Second, 7 * time.Millisecond, "dlq.a", true}
+		time.Second, 8 * time.Second, 7 * time.Millisecond, 7, true, "dlq.a", true}
 	if got, problem := v.Share(set), v.CheckGroup(set); got != want || problem != "" {
 		t.Errorf("overrides: %+v %s", got, problem)
 	}
@@ -31,7 +32,8 @@ func TestShare(t *testing.T) {
 	for _, bad := range []string{
 		"share.delivery.count.limit=11", "share.record.lock.duration.ms=14999", "share.partition.max.record.locks=4001",
 		"share.session.timeout.ms=1", "share.heartbeat.interval.ms=1", "share.redelivery.backoff.ms=300001",
-		"share.auto.offset.reset=none", "errors.deadletterqueue.topic.name=__x", "errors.deadletterqueue.topic.name=a b",
+		"share.auto.offset.reset=none", "share.delivery.order=fifo", "share.fetch.max.records=-1",
+		"errors.deadletterqueue.topic.name=__x", "errors.deadletterqueue.topic.name=a b",
 	} {
 		name, value, _ := strings.Cut(bad, "=")
 		if problem := v.CheckGroup(map[string]string{name: value}); !strings.Contains(problem, name) {

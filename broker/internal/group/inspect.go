@@ -6,6 +6,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/group/consumer"
 	"github.com/streambus/streambus/broker/internal/group/share"
+	"github.com/streambus/streambus/broker/internal/share/state"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -29,8 +30,10 @@ type InspectedMember struct {
 // share group it is the start offset, without times.
 type TimedOffset struct {
 	Committed
-	Finished       int64 // of a share group: the offsets above the start offset that need no delivery
-	Retrying, Dead int64 // of a share group: see share.Offset
+	Finished       int64        // of a share group: the offsets above the start offset that need no delivery
+	Retrying, Dead int64        // of a share group: see share.Offset
+	Lost           int64        // likewise
+	Status         state.Status // likewise
 	At, Changed    time.Time
 }
 
@@ -103,10 +106,11 @@ func (a *Admin) Inspect(id string) (out Inspection, ok bool) {
 
 // shareOffsets returns a share group's start offsets in the topics that exist.
 func shareOffsets(g *share.Group, image *consumer.Image) (all []TimedOffset) {
-	for _, o := range g.Partitions.Offsets() {
+	for _, o := range g.Offsets() {
 		if name, exists := image.Name(o.Topic); exists && o.Start != share.Unresolved {
 			at := Committed{TopicPartition: TopicPartition{name, o.Partition}, Offset: batch.Offset(o.Start)}
-			all = append(all, TimedOffset{Committed: at, Finished: o.Finished, Retrying: o.Retrying, Dead: o.Dead})
+			all = append(all, TimedOffset{Committed: at, Finished: o.Finished, Retrying: o.Retrying, Dead: o.Dead,
+				Lost: o.Lost, Status: o.Status})
 		}
 	}
 	return all

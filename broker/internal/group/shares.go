@@ -106,8 +106,35 @@ func (s Shares) Heartbeat(id string, h share.Heartbeat) *Reply[Result[HeartbeatR
 		h.Interval = 0
 	}
 	return changeShare(s.c, id, h.Epoch == consumer.JoinEpoch, func(g *share.Group) (HeartbeatResult, []consumer.Record, error) {
-		result, records, err := g.Heartbeat(time.Now(), l.shareTopics(), h)
-		return HeartbeatResult{Result: result, Interval: h.Interval}, records, err
+		topics, interval := l.shareTopics(), h.Interval
+		result, records, err := g.Heartbeat(time.Now(), topics, h)
+		if g.Divided(topics) {
+			interval = min(interval, dividedInterval)
+		}
+		return HeartbeatResult{Result: result, Interval: interval}, records, err
+	})
+}
+
+// dividedInterval is the longest heartbeat interval of a group whose assignments follow the backlog, because a member
+// learns of its assignment only from a heartbeat. Its timeouts stay those of the configured interval.
+const dividedInterval = time.Second
+
+// Probes returns a share group's questions for the leaders of its partitions. Unless always, it returns none if the
+// group's assignments do not depend on the answers.
+func (s Shares) Probes(id string, always bool) (all []state.Probe) {
+	topics := s.c.limits.shareTopics()
+	_ = s.read(id, func(g *share.Group) { // a deleted group has none
+		if always || g.Divided(topics) {
+			all = g.Probes(id)
+		}
+	})
+	return all
+}
+
+// Observe gives a share group the answers to its Probes. It does not wait.
+func (s Shares) Observe(id string, all []share.Observation) {
+	changeShare(s.c, id, false, func(g *share.Group) (none struct{}, _ []consumer.Record, _ error) {
+		return none, g.Observe(time.Now(), s.c.limits.shareTopics(), all), nil
 	})
 }
 
@@ -175,7 +202,7 @@ func (s Shares) Describe(id string) (d ConsumerDescription, err error) {
 // Offsets returns a share group's position in each partition. It may include deleted topics, and saves that are not
 // durable yet. Errors: as for Describe.
 func (s Shares) Offsets(id string) (all []share.Offset, err error) {
-	err = s.read(id, func(g *share.Group) { all = g.Partitions.Offsets() })
+	err = s.read(id, func(g *share.Group) { all = g.Offsets() })
 	return all, err
 }
 

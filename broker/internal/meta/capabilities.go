@@ -13,6 +13,10 @@ const SchemaRegistry = "streambus.schema.registry"
 // its leader lacks.
 const LogElections = "streambus.log.elections"
 
+// ShareDelivery is the capability of a broker to apply share.delivery.order and share.fetch.max.records, and to answer
+// a coordinator's probes.
+const ShareDelivery = "streambus.share.delivery"
+
 // Lacking returns the registered brokers, running or not, whose release lacks a capability.
 func (i *Image) Lacking(capability string) []int32 {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(i.Registered)), func(id int32) bool {

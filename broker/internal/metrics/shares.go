@@ -4,6 +4,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/streambus/streambus/broker/internal/group"
+	groupshare "github.com/streambus/streambus/broker/internal/group/share"
 	"github.com/streambus/streambus/broker/internal/share"
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -28,26 +29,35 @@ func (e *emitter) shares(r *Sources) {
 	e.num("streambus_share_exhausted_records_total", float64(s.Exhausted))
 	e.num("streambus_share_lost_records_total", float64(s.Trimmed))
 	e.num("streambus_share_dead_letters_total", float64(s.DeadLetters))
+	e.num("streambus_share_dead_letters_without_copy_total", float64(s.WithoutCopy))
 	e.num("streambus_share_dead_letter_errors_total", float64(s.DeadLetterErrors))
 	e.seconds("streambus_share_save_seconds", s.Saves)
-	for _, p := range s.Partitions[:min(len(s.Partitions), maxSeries/4)] {
+	for _, p := range s.Partitions[:min(len(s.Partitions), maxSeries/5)] {
 		if !utf8.ValidString(p.Group) {
 			continue
 		}
 		for state, n := range map[string]int64{"acquired": p.Acquired, "available": p.Available, "backing_off": p.BackingOff,
-			"dead_letter_pending": p.Dead} {
+			"blocked": p.Blocked, "dead_letter_pending": p.Dead} {
 			e.num("streambus_share_unfinished_records", float64(n), p.Group, p.Topic, itoa(p.Partition), state)
 		}
 	}
-	for _, l := range withHighWatermarks(r, sharePositions(r)) {
+	lags, offsets := sharePositions(r)
+	for i, l := range withHighWatermarks(r, lags) {
+		o, labels := offsets[i], []string{l.group, l.Topic, itoa(l.Partition)}
 		if l.end != batch.NoOffset {
-			e.num("streambus_share_group_lag", l.behind(), l.group, l.Topic, itoa(l.Partition))
+			e.num("streambus_share_group_lag", l.behind(), labels...)
+		}
+		e.num("streambus_share_group_lost_records_total", float64(o.Lost), labels...)
+		if o.Status.Known {
+			e.num("streambus_share_group_oldest_unfinished_age_seconds", o.Status.Age.Seconds(), labels...)
+			e.num("streambus_share_group_retention_used_ratio", o.Status.Retention, labels...)
 		}
 	}
 }
 
-// sharePositions lists how many offsets each share group has finished in each partition in which it has started.
-func sharePositions(r *Sources) (all []lag) {
+// sharePositions lists how many offsets each share group has finished in each partition in which it has started,
+// and the offset that each comes from.
+func sharePositions(r *Sources) (all []lag, of []groupshare.Offset) {
 	for _, local := range r.Groups.Loaded() {
 		for _, id := range local.Shares.Names() {
 			offsets, _ := local.Shares.Offsets(id) // none if the group has been deleted since
@@ -57,10 +67,10 @@ func sharePositions(r *Sources) (all []lag) {
 			for _, o := range offsets {
 				if t := r.Topics.ByID(o.Topic); t != nil && o.Start >= 0 {
 					at := group.TopicPartition{Topic: t.Name, Partition: o.Partition}
-					all = append(all, lag{id, at, batch.Offset(o.Start + o.Finished), batch.NoOffset})
+					all, of = append(all, lag{id, at, batch.Offset(o.Start + o.Finished), batch.NoOffset}), append(of, o)
 				}
 			}
 		}
 	}
-	return all
+	return all, of
 }

@@ -110,6 +110,10 @@ type Commit struct {
 	Finished   int64         `json:"Finished"`   // of a share group: offsets above Offset that need no delivery
 	Retrying   int64         `json:"Retrying"`   // of a share group: offsets that wait for another attempt
 	Dead       int64         `json:"Dead"`       // of a share group: offsets that wait for their dead letters
+	Lost       int64         `json:"Lost"`       // of a share group: offsets that were deleted before they were finished
+	Retention  float64       `json:"Retention"`  // of a share group: the fraction that its oldest unfinished record has used
+	Blocker    int64         `json:"Blocker"`    // of an ordered share group whose look-ahead is full: the offset that blocks the most
+	Blocked    int64         `json:"Blocked"`    // the number of offsets that Blocker blocks
 	Age        time.Duration `json:"Age"`        // since the last commit
 	Unchanged  time.Duration `json:"Unchanged"`  // since a commit last changed the offset
 	Owner      int           `json:"Owner"`      // index into Members, or -1; in a share group, one of several

@@ -1,6 +1,7 @@
 package share
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -20,7 +21,14 @@ const (
 // acquire locks records for a fetch, and adds them to out. It returns an error only if it acquired nothing.
 func (p *sharePartition) acquire(ctx context.Context, f *fetch, gate *Commit, out *Result) (err error) {
 	_, upper := p.log.ends(f.settings.Share)
-	if p.candidate(f, gate, 0, upper).Len() == 0 { // the common case of a long poll needs no turn
+	work, renewal := p.prepare(f, gate, upper)
+	if !work { // the common case of a long poll needs no turn
+		return nil
+	}
+	if !slices.Contains(f.toNotify, p) {
+		f.toNotify = append(f.toNotify, p)
+	}
+	if !f.awaitLease(ctx, renewal) {
 		return nil
 	}
 	select {
@@ -29,8 +37,9 @@ func (p *sharePartition) acquire(ctx context.Context, f *fetch, gate *Commit, ou
 	case <-ctx.Done():
 		return nil
 	}
-	if !slices.Contains(f.toNotify, p) {
-		f.toNotify = append(f.toNotify, p)
+	var scanErr error // the records that are already scanned can be delivered nevertheless
+	if f.settings.Ordered {
+		scanErr = p.scan(ctx, f, upper)
 	}
 	from, more := batch.Offset(0), true
 	for n := 0; more && n < maxReads && len(out.Spans) < maxSpans && err == nil; n++ {
@@ -46,7 +55,29 @@ func (p *sharePartition) acquire(ctx context.Context, f *fetch, gate *Commit, ou
 	if len(out.Acquired) > 0 {
 		return nil
 	}
-	return err
+	return cmp.Or(err, scanErr)
+}
+
+// prepare applies the group's settings and the log's bounds to the window, and reports whether the fetch has work to do.
+// If so, it may acquire once renewal has succeeded.
+func (p *sharePartition) prepare(f *fetch, gate *Commit, upper batch.Offset) (work bool, renewal *Commit) {
+	logStart := p.log.start()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.usable(gate) {
+		return false, nil
+	}
+	p.w.SetOrdered(f.settings.Ordered)
+	if p.w.Trim(logStart); f.settings.Ordered {
+		p.commit() // scanning may wait for it
+	}
+	if f.settings.Delay > 0 {
+		p.w.Saw(upper, time.Now())
+	}
+	if _, work = p.w.Next(upper, &f.settings.policy); work {
+		renewal = p.renewLease()
+	}
+	return work, renewal
 }
 
 // candidate returns the lowest range in [from, upper) that the fetch could acquire.
@@ -69,7 +100,7 @@ func (p *sharePartition) acquireRange(ctx context.Context, f *fetch, want window
 	if err != nil {
 		return 0, false, err
 	}
-	before := f.claim.Records
+	before, earlier := f.claim.Records, len(out.Acquired)
 	if c.Size() <= f.bytes || !f.acquired { // the first batch is sent whatever its size (KIP-74)
 		_ = p.change(&f.settings, func(w *window.Window) error { // it may have been dropped
 			if !f.session.closed.Load() { // otherwise nothing would release the locks
@@ -83,7 +114,7 @@ func (p *sharePartition) acquireRange(ctx context.Context, f *fetch, want window
 		return c.Range.Next, more, nil
 	}
 	if cached != nil {
-		c.Span = cached.excerpt(window.Range{First: want.First, Next: out.Acquired[len(out.Acquired)-1].Next})
+		c.Span = cached.excerpt(out.Acquired[max(earlier-1, 0):]) // the last of the earlier ones may have grown
 	}
 	out.Spans, f.bytes, f.acquired = append(out.Spans, c.Span), f.bytes-c.Size(), true
 	p.log.Traffic.Sent(c.Size())
@@ -93,8 +124,8 @@ func (p *sharePartition) acquireRange(ctx context.Context, f *fetch, want window
 // read reads the beginning of want. If it returns a cached batch, the chunk covers that batch and has no span yet. The
 // caller holds the turn.
 func (p *sharePartition) read(ctx context.Context, f *fetch, want window.Range, upper batch.Offset) (chunk, *cachedBatch, error) {
-	cached := p.cachedFor(f, want.First)
-	if cached == nil {
+	cached := p.cached.find(want.First, f.settings.ReadCommitted)
+	if !f.takesExcerpt(cached) {
 		wanted := min(want.Len(), f.claim.Records)
 		if wanted < p.batchLen { // a read that ends within the first batch would find nothing
 			wanted = 1
@@ -107,8 +138,7 @@ func (p *sharePartition) read(ctx context.Context, f *fetch, want window.Range, 
 		if p.batches = c.batches; len(c.batches) > 0 {
 			p.batchLen = c.batches[len(c.batches)-1].Len()
 		}
-		p.cache(f, &c)
-		if cached = p.cachedFor(f, want.First); cached == nil {
+		if cached = p.cache(f, &c); !f.takesExcerpt(cached) {
 			return c, nil, nil
 		}
 		c.Release()

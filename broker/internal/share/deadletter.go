@@ -3,210 +3,189 @@ package share
 import (
 	"context"
 	"errors"
-	"strconv"
+	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/share/state"
 	"github.com/streambus/streambus/broker/internal/share/window"
-	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 )
 
 // DeadLetterSink writes to dead-letter topics, on any broker.
 type DeadLetterSink interface {
-	// Prepare checks that a topic may receive dead letters, and returns its max.message.bytes.
+	// Prepare checks that a topic may receive dead letters, and returns the size of the largest batch of them.
 	Prepare(ctx context.Context, topic string) (maxBytes int, err error)
-	// Write produces a batch with acks=all, to the partition that serves a source partition.
+	// Write produces a batch with acks=all, to the partition that serves a source partition. Errors: ErrLetterRefused,
+	// and others that do not depend on the batch.
 	Write(ctx context.Context, topic string, source int32, b batch.Batch) error
 }
 
-// Limits of one batch of dead letters.
-const (
-	maxLetters     = 500
-	maxLetterBytes = 1 << 20 // unless its first letter is larger
-)
+// ErrLetterRefused reports that the dead-letter topic refuses a batch for its size or content. It may accept others.
+var ErrLetterRefused = errors.New("the dead-letter topic refuses the record")
 
-// causes are the texts of Kafka's header __dlq.errors.message.
-var causes = map[window.State]string{
-	window.Rejected:  "Offset rejected by client.",
-	window.Exhausted: "Offset delivery count exceeded the threshold.",
-}
+var errOwnSource = errors.New("the group consumes its own dead-letter topic, so its dead letters would fail again without end")
 
-// ResumeDeadLetters opens a share partition whose saved state has dead letters, unless it is open. They would otherwise
-// wait for a consumer after a restart or a leader change. It does not block. Errors: ErrPartitionLimit,
-// partition.ErrNotLeader, partition.ErrClosed.
-func (m *Manager) ResumeDeadLetters(key state.Key, from Source) error {
-	if m.find(key) != nil {
-		return nil
-	}
-	p, _, err := m.attach(key, from)
-	if err == nil {
-		time.AfterFunc(SaveTimeout, func() { p.detach() }) // once it is open, its dead letters keep it open
-	}
-	return err
+// maxLetters limits one batch of dead letters.
+const maxLetters = 500
+
+// letterWriter writes the dead letters of a share partition.
+type letterWriter struct {
+	p       *sharePartition
+	pause   time.Duration // after the next failure of the topic
+	failing bool          // that was logged
+
+	// A letter that fails for its own sake is set aside until retryAt, so that it holds back no other.
+	aside    map[batch.Offset]bool
+	retryAt  time.Time
+	reported map[batch.Offset]bool
 }
 
 // writeDeadLetters runs until no offset is Dead. It never gives up (S10): Dead offsets count as unfinished, so a broken
 // dead-letter topic eventually pauses the share partition.
 func (p *sharePartition) writeDeadLetters() {
-	pause, failing := minRetry, false
-	for {
-		p.mu.Lock()
-		dead := p.w.DeadLetters(maxLetters)
-		if len(dead) == 0 || p.err != nil {
-			p.writing = false
-			p.mu.Unlock()
-			return
-		}
-		c := p.commit()
-		if pause == maxRetry { // the group may have been deleted
-			c = p.forceCommit()
-		}
-		p.mu.Unlock()
-		if c != nil { // otherwise a failover could deliver a record that has a dead letter
-			if <-c.done; c.err != nil {
-				return
-			}
-		}
-		s := p.m.settings(p.key.Group)
-		written, err := p.writeBatch(&s, dead)
-		if err != nil {
-			p.m.counters.deadLetterErrors.Add(1)
-			if !failing && pause >= time.Second && !p.dropped() {
-				failing = true
-				p.m.o.Logger.Warn("cannot write dead letters; retrying, and keeping the records until it succeeds",
-					p.logArgs("dead_letter_topic", s.DeadLetterTopic, "err", err)...)
-			}
-			p.sleep(pause, nil)
-			pause = min(2*pause, maxRetry)
-			continue
-		}
-		if failing && s.policy.DeadLetters {
-			p.m.o.Logger.Info("writing dead letters again", p.logArgs("dead_letter_topic", s.DeadLetterTopic)...)
-		}
-		pause, failing = minRetry, false
-		_ = p.update(&s, func(w *window.Window) error { // if it was dropped, the next leader writes them again
-			w.FinishDead(written)
-			p.commit()
-			return nil
-		})
+	l := letterWriter{p: p, pause: minRetry, aside: map[batch.Offset]bool{}, reported: map[batch.Offset]bool{}}
+	for l.round() {
 	}
 }
 
-// writeBatch writes the dead letters of the first offsets of dead, and returns those offsets.
-func (p *sharePartition) writeBatch(s *settings, dead []window.Run) (written []window.Range, err error) {
-	if !s.policy.DeadLetters {
-		for _, r := range dead {
-			written = append(written, r.Range)
+// round writes one batch of letters, or waits. It reports whether the writer must continue.
+func (l *letterWriter) round() bool {
+	p := l.p
+	p.mu.Lock()
+	if p.w.Counts().Dead == 0 || p.err != nil {
+		p.writing = false
+		p.mu.Unlock()
+		return false
+	}
+	dead, c := p.w.DeadLetters(maxLetters, l.aside), p.commit()
+	retry := len(dead) == 0 && !time.Now().Before(l.retryAt)
+	if l.pause == maxRetry || retry { // the group may have been deleted
+		c = p.forceCommit()
+	}
+	p.mu.Unlock()
+	if c != nil { // otherwise a failover could deliver a record that has a dead letter
+		if <-c.done; c.err != nil {
+			return false
 		}
+	}
+	switch {
+	case retry:
+		clear(l.aside)
+	case len(dead) == 0:
+		p.sleep(time.Until(l.retryAt), p.died)
+	default:
+		s := p.m.settings(p.key.Group)
+		l.backOff(&s, l.write(&s, dead))
+	}
+	return true
+}
+
+// backOff waits after a failure of the dead-letter topic, and logs when that begins and ends.
+func (l *letterWriter) backOff(s *settings, err error) {
+	p := l.p
+	if err == nil {
+		if l.failing && s.policy.DeadLetters {
+			p.m.o.Logger.Info("writing dead letters again", p.logArgs("dead_letter_topic", s.DeadLetterTopic)...)
+		}
+		l.pause, l.failing = minRetry, false
+		return
+	}
+	p.m.counters.deadLetterErrors.Add(1)
+	if !l.failing && l.pause >= time.Second && !p.dropped() {
+		l.failing = true
+		p.m.o.Logger.Warn("cannot write dead letters; retrying, and keeping the records until it succeeds",
+			p.logArgs("dead_letter_topic", s.DeadLetterTopic, "err", err)...)
+	}
+	p.sleep(l.pause, nil)
+	l.pause = min(2*l.pause, maxRetry)
+}
+
+// write writes the letters of the first offsets of dead, or sets them aside. It fails if the topic does.
+func (l *letterWriter) write(s *settings, dead []window.Run) error {
+	p := l.p
+	switch s.DeadLetterTopic {
+	case "":
 		p.m.o.Logger.Warn("discarding dead letters: the group's errors.deadletterqueue.topic.name was cleared",
-			p.logArgs("first_offset", dead[0].First, "last_offset", dead[len(dead)-1].Next-1)...)
-		return written, nil
+			p.logArgs("first_offset", dead[0].First, "last_offset", dead[len(dead)-1].First)...)
+		l.finish(s, lettersOf(dead))
+		return nil
+	case p.log.topic:
+		return errOwnSource
 	}
 	maxBytes, err := p.m.o.DeadLetters.Prepare(p.ctx, s.DeadLetterTopic)
 	if err != nil {
-		return nil, err
-	}
-	l := letters{p: p, dead: dead, maxBytes: maxBytes, size: batch.HeaderSize, now: time.Now()}
-	for l.more() && s.CopyRecord && err == nil {
-		err = l.copyBatch()
-	}
-	if err != nil {
-		return nil, err
-	}
-	for l.more() {
-		l.add(nil)
-	}
-	if err := p.m.o.DeadLetters.Write(p.ctx, s.DeadLetterTopic, p.key.Partition, l.builder.Batch()); err != nil {
-		return nil, err
-	}
-	p.m.counters.deadLetters.Add(int64(len(l.added)))
-	return l.added, nil
-}
-
-// letters builds one batch of dead letters.
-type letters struct {
-	p        *sharePartition
-	dead     []window.Run // still to add
-	maxBytes int
-	now      time.Time
-	builder  batch.Builder
-	size     int // an upper bound
-	full     bool
-	added    []window.Range
-}
-
-func (l *letters) more() bool { return len(l.dead) > 0 && !l.full }
-
-// copyBatch adds the letters for the log's batch that holds the next Dead offset. A record that retention or compaction
-// has removed, or that cannot be decompressed, gets a letter with headers only.
-func (l *letters) copyBatch() error {
-	log, first := &l.p.log, l.dead[0].First
-	c, err := log.read(l.p.ctx, nil, window.Range{First: first, Next: first + 1}, log.HighWatermark(), 1, false, nil)
-	if errors.Is(err, engine.ErrOffsetOutOfRange) && first < log.start() {
-		l.add(nil)
-		return nil
-	} else if err != nil {
 		return err
 	}
-	b, err := c.AppendTo(nil)
-	if c.Release(); err != nil {
+	letters := lettersOf(dead)
+	if s.CopyRecord {
+		if letters, err = p.copyRecords(letters, min(maxBytes, maxLetterBytes)); err != nil {
+			l.setAside(s, letters, err)
+			return nil
+		}
+	}
+	return l.send(s, letters, maxBytes)
+}
+
+// send writes letters in one batch. If the topic refuses that, it sends each half, until it has found the culprits.
+func (l *letterWriter) send(s *settings, letters []letter, maxBytes int) error {
+	p := l.p
+	b, err := p.encode(letters, maxBytes)
+	if err == nil {
+		err = p.m.o.DeadLetters.Write(p.ctx, s.DeadLetterTopic, p.key.Partition, b)
+	}
+	switch half := len(letters) / 2; {
+	case err == nil:
+		l.count(s, letters)
+		l.finish(s, letters)
+	case !errors.Is(err, ErrLetterRefused):
 		return err
+	case half == 0:
+		l.setAside(s, letters, err)
+	default:
+		if err := l.send(s, letters[:half], maxBytes); err != nil {
+			return err
+		}
+		return l.send(s, letters[half:], maxBytes)
 	}
-	if len(b) > 0 {
-		_ = log.rules.EachRecord(b, func(r batch.Record) bool {
-			l.addUntil(r.Offset)
-			if l.more() && l.dead[0].First == r.Offset {
-				l.add(&r)
-			}
-			return l.more()
-		})
-	}
-	l.addUntil(c.Range.Next)
 	return nil
 }
 
-// addUntil adds letters without a record for the Dead offsets below next.
-func (l *letters) addUntil(next batch.Offset) {
-	for l.more() && l.dead[0].First < next {
-		l.add(nil)
+// count counts letters that are written, and logs those that lack their copy.
+func (l *letterWriter) count(s *settings, letters []letter) {
+	p := l.p
+	p.m.counters.deadLetters.Add(int64(len(letters)))
+	bare := slices.DeleteFunc(slices.Clone(letters), func(x letter) bool { return x.missing == "" })
+	if len(bare) > 0 {
+		p.m.counters.withoutCopy.Add(int64(len(bare)))
+		p.m.o.Logger.Warn("wrote dead letters without a copy of their records", p.logArgs("dead_letter_topic", s.DeadLetterTopic,
+			"letters", len(bare), "first_offset", bare[0].First, "last_offset", bare[len(bare)-1].First, "reason", bare[0].missing)...)
 	}
 }
 
-// add adds the letter of the next Dead offset, or sets full. It copies r, unless that is nil or too large for the topic.
-func (l *letters) add(r *batch.Record) {
-	run := &l.dead[0]
-	header := func(name, value string) batch.Header {
-		return batch.Header{Key: []byte("__dlq.errors." + name), Value: []byte(value)}
+func (l *letterWriter) finish(s *settings, letters []letter) {
+	ranges := make([]window.Range, len(letters))
+	for i, x := range letters {
+		ranges[i] = x.Range
+		delete(l.reported, x.First)
 	}
-	headers := []batch.Header{
-		header("topic", l.p.log.topic), header("partition", strconv.Itoa(int(l.p.key.Partition))),
-		header("offset", strconv.FormatInt(int64(run.First), 10)), header("group", l.p.key.Group),
-		header("delivery.count", strconv.Itoa(int(run.Count))), header("message", causes[run.State]),
-	}
-	var key, value []byte
-	if r != nil {
-		if all := append(r.Headers(), headers...); batch.HeaderSize+recordBytes(r.Key, r.Value, all) <= l.maxBytes {
-			key, value, headers = r.Key, r.Value, all
-		}
-	}
-	if l.size += recordBytes(key, value, headers); len(l.added) > 0 && l.size > min(l.maxBytes, maxLetterBytes) {
-		l.full = true
-		return
-	}
-	l.builder.Add(l.now, key, value, headers...)
-	l.added = append(l.added, window.Range{First: run.First, Next: run.First + 1})
-	if run.First++; run.Len() == 0 {
-		l.dead = l.dead[1:]
-	}
+	_ = l.p.update(s, func(w *window.Window) error { // if it was dropped, the next leader writes them again
+		w.FinishDead(ranges)
+		l.p.commit()
+		return nil
+	})
 }
 
-// recordBytes is an upper bound of a record's encoded size.
-func recordBytes(key, value []byte, headers []batch.Header) int {
-	const varint = 5
-	n := 6*varint + len(key) + len(value)
-	for _, h := range headers {
-		n += 2*varint + len(h.Key) + len(h.Value)
+func (l *letterWriter) setAside(s *settings, letters []letter, err error) {
+	p := l.p
+	p.m.counters.deadLetterErrors.Add(1)
+	if len(l.aside) == 0 {
+		l.retryAt = time.Now().Add(maxRetry)
 	}
-	return n
+	if first := letters[0].First; !l.reported[first] && !p.dropped() {
+		l.reported[first] = true
+		p.m.o.Logger.Warn("cannot write the dead letter of a record; retrying, and keeping the record until it succeeds",
+			p.logArgs("dead_letter_topic", s.DeadLetterTopic, "offset", first, "err", err)...)
+	}
+	for _, x := range letters {
+		l.aside[x.First] = true
+	}
 }

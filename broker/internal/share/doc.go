@@ -7,20 +7,25 @@
 //	fetch.go        a fetch over a session's partitions, and its long poll
 //	partition.go    one share partition: its window, timer and waiting fetches
 //	acquire.go      reading batches and locking their offsets
+//	scan.go         reading keys, for a group that is ordered by key
+//	lease.go        delivering only while no other broker can be the leader
 //	excerpt.go      sending a few records of a large batch
 //	persist.go      Open and Save
 //	deadletter.go   writing dead letters (KIP-1191)
+//	letter.go       what a dead letter contains
+//	probe.go        the backlog, the age and the losses of a group, also without consumers
 //	log.go          everything that a share partition reads from its log
 //	stats.go        the numbers behind the metrics
 //
 // A share partition exists only while a session uses it, or while it has locks, dead letters or changes to save. It
-// belongs to one leader epoch. Without share consumers the package runs no goroutine.
+// belongs to one uninterrupted leadership. Without share consumers the package runs no goroutine.
 //
 // # Invariants
 //
 //	S1   Within one Open, an offset has at most one owner.
 //	S2   Accept, release and reject succeed only once a state that contains them is committed.
-//	S3   A record whose accept or reject succeeded is never acquired under the same or a later token, except after a reset.
+//	S3   A record whose accept or reject succeeded is never acquired under the same or a later token, nor by any fetch
+//	     that begins afterwards, except after a reset.
 //	S4   An offset becomes Done only by a transition that package window lists. Nothing is skipped.
 //	S5   The start offset decreases only by a reset, or because the log lost its tail.
 //	S6   After Open is answered, no Save with an earlier token succeeds, across coordinator failovers too.
@@ -30,6 +35,13 @@
 //	S10  Dead becomes Done only after its dead letter is committed, or the group's dead-letter topic is cleared.
 //	S11  No fetch keeps waiting while it could acquire something.
 //	S12  No I/O and no callback runs under a share partition's mutex.
+//
+// With share.delivery.order=key:
+//
+//	K1   When an offset is acquired, every lower offset with its key is Done or Dead in a committed state.
+//	K2   A key has at most one Acquired offset, apart from those acquired before the setting.
+//	K3   An offset within the look-ahead that K1 allows is delivered to a waiting fetch, whatever other keys do.
+//	K4   The index equals the one rebuilt from the log and the saved state.
 //
 // # Locks
 //

@@ -43,8 +43,9 @@ type fetch struct {
 	idle     []attachment      // the partitions that had nothing in the last attempt
 	toNotify []*sharePartition // those that woke the fetch, or that it read from
 
-	waiter      *waiter // created on first use
-	downloading bool    // in the last attempt a partition waited for tiered storage
+	waiter      *waiter   // created on first use
+	renewBy     time.Time // until when the last attempt waits for leases; zero if it has not waited
+	downloading bool      // in the last attempt a partition waited for tiered storage
 }
 
 func (f *fetch) waker() *waiter {
@@ -72,6 +73,11 @@ const repeatedErrorDelay = 100 * time.Millisecond
 func (r Request) Fetch(ctx context.Context, o FetchOptions) []Result {
 	f := fetch{FetchOptions: o, session: r.Session, bytes: o.MaxBytes,
 		claim: window.Fetch{Owner: r.owner, Records: int64(o.MaxRecords), Exact: o.Exact, BatchSize: int64(o.BatchSize)}}
+	if s := r.m.o.Settings(r.id.Group); s.MaxRecords > 0 {
+		f.claim.Records, f.claim.Exact = min(f.claim.Records, int64(s.MaxRecords)), true
+	} else if s.Ordered {
+		f.claim.Exact = true
+	}
 	r.mu.Lock()
 	entries, first := r.active, r.first
 	r.first = (first + 1) % max(len(entries), 1) // so that full partitions do not starve the others
@@ -98,7 +104,7 @@ func (r Request) Fetch(ctx context.Context, o FetchOptions) []Result {
 // attempt tries each partition once, starting with entries[first].
 func (f *fetch) attempt(ctx context.Context, entries []*entry, first int) {
 	f.settings, f.results, f.idle = f.session.m.settings(f.session.id.Group), f.results[:0], f.idle[:0]
-	f.downloading = false
+	f.downloading, f.renewBy = false, time.Time{}
 	for i := range entries {
 		if f.acquired && (f.claim.Records <= 0 || f.bytes <= 0) {
 			return

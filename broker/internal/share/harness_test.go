@@ -79,7 +79,10 @@ func (s *testStore) Save(ctx context.Context, x state.Save) (refused error) {
 	return errors.Join(err, refused)
 }
 
-// testSink collects dead letters, as "offset count cause key=value" and the record's own headers.
+// invalidKey is the key of the records that a testSink refuses.
+const invalidKey = "!"
+
+// testSink collects dead letters, as "offset count cause key=value", the record's own headers, and why a copy is missing.
 type testSink struct {
 	mu       sync.Mutex
 	broken   bool
@@ -87,25 +90,38 @@ type testSink struct {
 	letters  []string
 }
 
-func (s *testSink) fail(broken bool) {
+func (s *testSink) with(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.broken = broken
+	f()
 }
+
+func (s *testSink) fail(broken bool) { s.with(func() { s.broken = broken }) }
 
 func (s *testSink) write(b batch.Batch) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.broken || len(b) > s.maxBytes {
-		return errors.New("the dead letters are refused")
+	if s.broken {
+		return errors.New("the dead-letter topic is unavailable")
 	}
-	return b.Each(func(r batch.Record) bool {
-		h := r.Headers()
+	var letters []string
+	refused := len(b) > s.maxBytes
+	err := admit.Any.EachRecord(b, func(r batch.Record) bool {
+		h, missing := r.Headers(), ""
+		if last := h[len(h)-1]; string(last.Key) == "__dlq.errors.copy.missing" {
+			h, missing = h[:len(h)-1], string(last.Value)
+		}
 		own := h[len(h)-6:]
-		s.letters = append(s.letters, fmt.Sprintf("%s #%s %s %s=%.9s%s", own[2].Value, own[4].Value,
-			strings.Fields(string(own[5].Value))[1], r.Key, r.Value, h[:len(h)-6]))
+		letters = append(letters, fmt.Sprintf("%s #%s %s %s=%.9s%s%s", own[2].Value, own[4].Value,
+			strings.Fields(string(own[5].Value))[1], r.Key, r.Value, h[:len(h)-6], missing))
+		refused = refused || string(r.Key) == invalidKey
 		return true
 	})
+	if refused {
+		return ErrLetterRefused
+	}
+	s.letters = append(s.letters, letters...)
+	return err
 }
 
 func (s *testSink) all() []string {
@@ -189,9 +205,10 @@ func (c *callbacks) Save(ctx context.Context, s state.Save) error {
 	return c.to.Save(ctx, s)
 }
 
-func (c *callbacks) Prepare(context.Context, string) (int, error) {
+func (c *callbacks) Prepare(context.Context, string) (maxBytes int, _ error) {
 	c.lockAll()
-	return c.node.sink.maxBytes, nil
+	c.node.sink.with(func() { maxBytes = c.node.sink.maxBytes })
+	return maxBytes, nil
 }
 
 func (c *callbacks) Write(_ context.Context, _ string, _ int32, b batch.Batch) error {
@@ -205,10 +222,12 @@ func (n *node) configure(f func(*config.Share)) {
 	n.settings.Store(&s)
 }
 
-// failOver ends the leader epoch, and with it everything that is not saved.
-func (n *node) failOver() {
+// failOver ends the leadership, as if another broker had led for an epoch, and with it everything that is not saved.
+func (n *node) failOver() { n.newEpoch(2) }
+
+func (n *node) newEpoch(by batch.Epoch) {
 	for _, p := range n.logs {
-		r := partition.Standalone(p.Epoch() + 1)
+		r := partition.Standalone(p.Epoch() + by)
 		r.PartitionEpoch = p.Role().PartitionEpoch + 1
 		p.SetRole(r)
 	}

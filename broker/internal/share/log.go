@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/config"
@@ -22,21 +23,56 @@ type Source struct {
 	Partition *partition.Partition
 }
 
-// sourceLog is a Source in one leader epoch. Only this type reads records and offsets from it.
+// sourceLog is a Source for as long as this broker leads it without interruption. Only this type reads records and
+// offsets from it.
 type sourceLog struct {
-	partition.Leadership
+	*partition.Partition
+	led     *atomic.Int32 // the latest leader epoch of that time
 	topic   string
 	rules   *admit.Rules
 	records tier.Log // set by newPartition
 }
 
 func newLog(from Source) (_ sourceLog, ok bool) {
-	lead, ok := partition.Leader{Partition: from.Partition}.Leadership()
-	return sourceLog{Leadership: lead, topic: from.Topic, rules: from.Rules}, ok && lead.Err() == nil
+	l, role := sourceLog{Partition: from.Partition, led: new(atomic.Int32), topic: from.Topic, rules: from.Rules}, from.Partition.Role()
+	l.led.Store(int32(role.Epoch))
+	return l, role.Leads() && l.Err() == nil
+}
+
+// leads reports whether the leadership continues. A change of followers may start a new leader epoch. If this broker
+// also leads in the very next one, no other can have led in between, so the locks stay valid.
+func (l *sourceLog) leads() bool {
+	role := l.Role()
+	if !role.Leads() {
+		return false
+	}
+	epoch := int32(role.Epoch)
+	return l.led.Load() >= epoch || l.led.CompareAndSwap(epoch-1, epoch) || l.led.Load() >= epoch
+}
+
+// epoch returns the latest leader epoch of the leadership.
+func (l *sourceLog) epoch() batch.Epoch {
+	l.leads()
+	return batch.Epoch(l.led.Load())
+}
+
+// settle is partition.Leadership.Settle.
+func (l *sourceLog) settle(ctx context.Context) error {
+	lead, _ := partition.Leader{Partition: l.Partition}.Leadership()
+	if !l.leads() {
+		return partition.ErrNotLeader
+	}
+	return lead.Settle(ctx)
+}
+
+// settled reports whether settle would succeed at once.
+func (l *sourceLog) settled() bool {
+	lead, ok := partition.Leader{Partition: l.Partition}.Leadership()
+	return ok && lead.Settled()
 }
 
 // serves reports whether l is the current leadership of a source.
-func (l *sourceLog) serves(from Source) bool { return l.Partition == from.Partition && !l.Ended() }
+func (l *sourceLog) serves(from Source) bool { return l.Partition == from.Partition && l.leads() }
 
 // start returns the offset below which records are deleted.
 func (l *sourceLog) start() batch.Offset { return l.LogStart() }

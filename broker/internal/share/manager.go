@@ -37,7 +37,7 @@ const (
 	maxEntries    = 500_000 // partitions of all sessions
 )
 
-// Options configure a Manager. All fields are required.
+// Options configure a Manager. All fields are required, unless they say otherwise.
 type Options struct {
 	Tier  *tier.Reader // nil without tiered storage
 	Store state.Store
@@ -45,6 +45,7 @@ type Options struct {
 	Settings    func(group string) *config.Share
 	DeadLetters DeadLetterSink
 	MaxSessions int
+	Lease       time.Duration // Lease in a cluster; 0 on a standalone broker, which has no successor
 	Logger      *slog.Logger
 }
 
@@ -118,7 +119,7 @@ func (m *Manager) attach(key state.Key, from Source) (p *sharePartition, gate *C
 		return nil, nil, partition.ErrNotLeader
 	}
 	p = newPartition(m, key, log)
-	m.partitions[key] = p // one of an earlier leader epoch drops itself
+	m.partitions[key] = p // one of an earlier leadership drops itself
 	m.running.Go(p.watch)
 	m.running.Go(p.persist)
 	return p, nil, nil

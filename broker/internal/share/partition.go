@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/config"
@@ -26,12 +26,14 @@ type sharePartition struct {
 	records *partition.Reader // woken by a new high watermark while fetches wait
 	rearm   chan struct{}     // asks watch for a tick
 	save    chan struct{}     // asks persist to look at next
+	died    chan struct{}     // tells the writer of dead letters of new ones
 
 	turn     chan struct{}  // held by the one fetch that reads, so that no two read the same range; guards these two:
 	batches  []window.Batch // scratch space
 	batchLen int64          // offsets in the last batch read
 
-	cached atomic.Pointer[cachedBatch] // for excerpts; may be nil
+	cached batchCache   // for excerpts
+	seed   maphash.Seed // of the keys' hashes
 
 	mu       sync.Mutex
 	w        *window.Window // nil until it is open
@@ -40,7 +42,8 @@ type sharePartition struct {
 	waiting  []*waiter      // fetches that wait for records, oldest first
 	blocked  []*waiter      // fetches that wait for Open or a Save
 	nextTick time.Time
-	writing  bool // the writer of dead letters runs
+	writing  bool  // the writer of dead letters runs
+	lost     int64 // state.State.Lost
 	saves
 }
 
@@ -50,7 +53,8 @@ type waiter struct{ c chan struct{} }
 func newPartition(m *Manager, key state.Key, log sourceLog) *sharePartition {
 	log.records = m.o.Tier.Log(log.topic, key.Topic, key.Partition, log.Partition)
 	p := &sharePartition{m: m, key: key, log: log, sessions: 1, records: partition.NewReader(),
-		rearm: make(chan struct{}, 1), save: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+		rearm: make(chan struct{}, 1), save: make(chan struct{}, 1), turn: make(chan struct{}, 1),
+		died: make(chan struct{}, 1), cached: batchCache{total: &m.cachedBytes}, seed: maphash.MakeSeed()}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
@@ -143,6 +147,7 @@ func (p *sharePartition) change(s *settings, f func(w *window.Window) error) err
 		p.mu.Unlock()
 		return errNotOpen
 	}
+	dead := p.w.Counts().Dead
 	err := f(p.w)
 	if due := p.w.Due(&s.policy); !due.IsZero() && due.Before(p.nextTick) {
 		p.nextTick = due
@@ -151,9 +156,11 @@ func (p *sharePartition) change(s *settings, f func(w *window.Window) error) err
 	if p.w.Counts().Dead > 0 && !p.writing {
 		p.writing = true
 		p.m.running.Go(p.writeDeadLetters)
+	} else if p.w.Counts().Dead > dead {
+		signal(p.died)
 	}
 	events := p.w.Events
-	p.w.Events = window.Events{}
+	p.w.Events, p.lost = window.Events{}, p.lost+events.Trimmed
 	p.mu.Unlock()
 	if p.m.counters.add(&events); events.Trimmed > 0 {
 		p.m.o.Logger.Warn("records were deleted before a share group finished them", p.logArgs("offsets", events.Trimmed)...)
@@ -187,7 +194,7 @@ func (p *sharePartition) release(owner window.Owner, s *settings) (c *Commit) {
 }
 
 // usable reports whether a fetch may acquire. It may not while the coordinator is unresponsive, because it could not
-// acknowledge, and another broker may be the leader by now. The caller holds mu.
+// acknowledge. The caller holds mu.
 func (p *sharePartition) usable(gate *Commit) bool {
 	return p.w != nil && p.err == nil && gate.Ready() && (p.inFlight == nil || time.Since(p.sentAt) < SaveTimeout)
 }
@@ -227,9 +234,11 @@ func (p *sharePartition) notify(s *settings) {
 		high, upper := p.log.ends(s.Share)
 		p.mu.Lock()
 		waits := len(p.waiting) > 0
-		if waits && p.w.Candidate(0, upper, &s.policy).Len() > 0 {
-			signal(p.waiting[0].c)
-			p.waiting, waits = slices.Delete(p.waiting, 0, 1), false
+		if waits {
+			if _, work := p.w.Next(upper, &s.policy); work {
+				signal(p.waiting[0].c)
+				p.waiting, waits = slices.Delete(p.waiting, 0, 1), false
+			}
 		}
 		p.mu.Unlock()
 		if !waits || p.log.Await(p.records, high) || p.log.Err() != nil {
@@ -250,7 +259,7 @@ func (p *sharePartition) watch() {
 		timer.Stop()
 		p.log.CancelAwait(role)
 		p.log.CancelAwait(p.records)
-		p.setCached(nil)
+		p.cached.close()
 		p.m.remove(p)
 	}()
 	for role.Wake(); ; {
@@ -260,7 +269,7 @@ func (p *sharePartition) watch() {
 		case <-role.C:
 			if !p.log.Await(role, partition.RoleChangeOnly) {
 				p.drop(p.log.Err())
-			} else if p.log.Ended() {
+			} else if !p.log.leads() {
 				p.drop(partition.ErrNotLeader)
 			}
 		case <-p.records.C:
@@ -278,8 +287,9 @@ func (p *sharePartition) watch() {
 func (p *sharePartition) tick() time.Duration {
 	s, logStart, now := p.m.settings(p.key.Group), p.log.start(), time.Now()
 	next := now.Add(tickInterval)
-	p.expireCached(now)
+	p.cached.expire(now)
 	_ = p.update(&s, func(w *window.Window) error { // it may not be open yet
+		w.SetOrdered(s.Ordered)
 		w.Expire(now, &s.policy)
 		w.Trim(logStart)
 		p.commit()

@@ -71,6 +71,7 @@ type saves struct {
 	inFlight, next *Commit
 	sent           uint64 // the window's version in the latest Save
 	sentAt         time.Time
+	confirmed      time.Time // when the latest Open or Save that succeeded was sent; the lease counts from it
 }
 
 // commit returns the Commit of the window as it is now. The caller holds mu, and p is open.
@@ -126,9 +127,15 @@ func (p *sharePartition) persist() {
 		p.m.counters.saves.Observe(time.Since(began))
 		p.mu.Lock()
 		p.inFlight.finish(nil) // unless p was dropped meanwhile
-		p.inFlight = nil
+		p.inFlight, p.confirmed = nil, began
+		p.w.Committed(p.sent)
+		ordered := p.w.Ordered()
 		p.unblock()
 		p.mu.Unlock()
+		if ordered { // the next record of a key may be ready
+			s := p.m.settings(p.key.Group)
+			p.notify(&s)
+		}
 		if pause := time.Duration(len(last.Runs))*time.Second/savedBytesPerSecond - time.Since(began); pause > time.Millisecond {
 			ok = p.sleep(pause, nil)
 		}
@@ -136,7 +143,8 @@ func (p *sharePartition) persist() {
 }
 
 func (p *sharePartition) snapshot(w *window.Window) state.State {
-	return state.State{LogEpoch: int32(p.log.Epoch()), Start: int64(w.Start()), Finished: w.Counts().Done, Runs: w.Encode()}
+	return state.State{LogEpoch: int32(p.log.epoch()), Start: int64(w.Start()), Finished: w.Counts().Done,
+		Lost: p.lost + w.Events.Trimmed, Runs: w.Encode()}
 }
 
 // refused drops p after a failed Save. Its sessions open it again if this broker is still the leader.
@@ -185,7 +193,12 @@ func (p *sharePartition) openEventually() (last state.Save, ok bool) {
 
 // open fences the earlier leaders and loads the window. It returns the latest Save under the new token.
 func (p *sharePartition) open() (last state.Save, err error) {
-	if err := p.log.Settle(p.ctx); err != nil {
+	slow := time.AfterFunc(maxRetry, func() {
+		p.m.o.Logger.Warn("cannot open a share partition until its in-sync replicas have caught up; its consumers get no records",
+			p.logArgs("isr", p.log.Role().ISR, "min_isr", p.log.Role().MinISR)...)
+	})
+	err = p.log.settle(p.ctx)
+	if slow.Stop(); err != nil {
 		return last, err
 	}
 	s := p.m.settings(p.key.Group)
@@ -193,10 +206,15 @@ func (p *sharePartition) open() (last state.Save, err error) {
 	if err != nil {
 		return last, err
 	}
-	got, err := p.m.o.Store.Open(p.ctx, state.Open{Key: p.key, LeaderEpoch: int32(p.log.Epoch()), Start: int64(proposed)})
+	epoch, sent := int32(p.log.epoch()), time.Now()
+	got, err := p.m.o.Store.Open(p.ctx, state.Open{Key: p.key, LeaderEpoch: epoch, Start: int64(proposed)})
 	if err != nil {
 		return last, err
 	}
+	if got.LogEpoch != epoch && !p.outlastLease() {
+		return last, context.Cause(p.ctx)
+	}
+	p.lost = got.Lost // nothing else uses it before p.w is set
 	w, err := window.Decode(batch.Offset(got.Start), got.Runs, time.Now(), &s.policy)
 	if err != nil {
 		return last, errors.Join(err, errors.New("reset the group's offsets to replace it"))
@@ -215,11 +233,12 @@ func (p *sharePartition) open() (last state.Save, err error) {
 			return last, err
 		}
 		p.sent = w.Version()
+		w.Committed(p.sent)
 	}
-	p.m.o.Logger.Debug("opened a share partition", p.logArgs("start_offset", w.Start(), "epoch", p.log.Epoch())...)
+	p.m.o.Logger.Debug("opened a share partition", p.logArgs("start_offset", w.Start(), "epoch", epoch)...)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.w = w
+	p.w, p.confirmed = w, sent
 	p.unblock()
 	signal(p.rearm) // for stored back-offs and dead letters
 	return last, nil

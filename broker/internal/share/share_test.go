@@ -172,6 +172,42 @@ func TestFetch(t *testing.T) {
 			time.Sleep(tickInterval)
 			p.is("16-17#1")
 		},
+		"share.fetch.max.records limits a client that asks for whole batches, over all partitions": func(n *node) {
+			n.configure(func(s *config.Share) { s.MaxRecords = 3 })
+			n.produce(0, 1, 100)
+			n.produce(1, 1, 100)
+			a := n.join("a", 1)
+			o := a.options(500, time.Second)
+			o.Exact = false
+			n.equal("above the limit", a.fetchWith(o), "0-2#1")
+			o.MaxRecords = 1
+			n.equal("below it", a.fetchWith(o), "3-3#1")
+			_ = a.Update([]TopicPartition{{topicID, 1}}, nil)
+			a.fetch(500, "4-6#1")
+		},
+		"timestamps in the future hold a queue for one delay, and not once that is removed": func(n *node) {
+			future := func() {
+				var b batch.Builder
+				b.Add(time.Now().Add(time.Hour), nil, nil)
+				n.write(0, b.Batch())
+			}
+			n.configure(func(s *config.Share) { s.Delay = time.Minute })
+			future()
+			future()
+			n.produce(0, 1, 1)
+			a := n.join("a", 1)
+			p := a.poll(10)
+			time.Sleep(time.Minute - time.Millisecond)
+			p.is(waits)
+			time.Sleep(time.Millisecond)
+			p.is("0-2#1")
+			a.ack(0, 2, accept)
+			future()
+			p = a.poll(10)
+			n.configure(func(s *config.Share) { s.Delay = 0 })
+			time.Sleep(tickInterval)
+			p.is("3-3#1")
+		},
 		"KAFKA-21344 no partition starves": func(n *node) {
 			a := n.join("a", 3)
 			a.fetch(1, "")
@@ -440,7 +476,7 @@ func TestExcerpts(t *testing.T) {
 			fetch(1, "[{{5 6} 1}] 5 5 1")
 			fetch(3, "[{{6 9} 1}] 6 8 3")
 			a.ack(7, 7, release)
-			fetch(2, "[{{7 8} 2} {{9 10} 1}] 7 9 3")
+			fetch(2, "[{{7 8} 2} {{9 10} 1}] 7 9 2")
 			fetch(93, "[{{10 103} 1}] 5 104 100")
 			fetch(5, "[{{103 105} 1}] 103 104 2")
 			n.equal("cached", n.cachedBytes.Load() > 0, true)
@@ -466,23 +502,54 @@ func TestDeadLetters(t *testing.T) {
 			n.equal("letters", n.sink.all(), "[0 #1 rejected =[] 1 #2 delivery =[]]")
 			n.equal("start", n.stored(), 2)
 		},
-		"copies, unless they are deleted or too large": func(n *node) {
+		"copies, compressed if they must be, and a mark where there is none": func(n *node) {
 			n.sink.maxBytes = 1000
 			n.produce(0, 1, 2)
 			var b batch.Builder
 			b.Add(time.Now(), []byte("a"), []byte("small"), batch.Header{Key: []byte("trace"), Value: []byte("x")})
-			b.Add(time.Now(), []byte("b"), make([]byte, 1000))
+			b.Add(time.Now(), []byte("b"), []byte(strings.Repeat("y", 100_000)))
 			b.Add(time.Now(), []byte("c"), []byte("accepted"))
 			b.Add(time.Now(), []byte("d"), []byte(strings.Repeat("x", 600)))
 			plain := b.Batch()
 			packed, _ := codec.Encode(make([]byte, batch.HeaderSize), batch.Snappy, plain.Records())
 			n.write(0, plain.Recoded(packed, batch.Snappy))
+			n.write(0, keyed("e").Recoded(append(make([]byte, batch.HeaderSize), "not zstd"...), batch.Zstd))
 			a := enable(n, true)
-			a.fetch(6, "0-5#1")
+			a.fetch(7, "0-6#1")
 			n.fails("trim", n.logs[0].Trim(1), nil)
-			a.ack(0, 5, reject, reject, reject, reject, accept, reject)
+			a.ack(0, 6, reject, reject, reject, reject, accept, reject, reject)
 			n.equal("letters", strings.ReplaceAll(strings.Join(n.sink.all(), ", "), " #1 rejected", ""),
-				"0 =[], 1 k=v1[], 2 a=small[{trace x}], 3 =[], 5 d=xxxxxxxxx[]")
+				"0 =[]deleted, 1 k=v1[], 2 a=small[{trace x}], 3 b=yyyyyyyyy[], 5 d=xxxxxxxxx[], 6 =[]unreadable")
+			n.equal("letters, and those without a copy", []int64{n.Stats().DeadLetters, n.Stats().WithoutCopy}, "[6 2]")
+		},
+		"a letter that is too large or invalid stays unfinished, and holds back no other": func(n *node) {
+			n.sink.maxBytes = 2000
+			var b batch.Builder
+			large := make([]byte, 3000)
+			rand.Read(large)
+			b.Add(time.Now(), []byte("L"), append([]byte("too large"), large...))
+			n.write(0, b.Batch())
+			n.write(0, keyed("a"+invalidKey+"bc"))
+			a := enable(n, true)
+			a.fetch(5, "0-4#1")
+			a.ack(0, 3, reject)
+			n.equal("letters", len(n.sink.all()), 2)
+			a.ack(4, 4, reject)
+			n.equal("letters", len(n.sink.all()), 3)
+			time.Sleep(time.Minute)
+			n.equal("counts", n.Stats().Partitions[0].Counts, window.Counts{Dead: 2, Done: 3})
+			n.sink.with(func() { n.sink.maxBytes = 4000 })
+			time.Sleep(maxRetry)
+			n.equal("the last letter", n.sink.all()[3:], "[0 #1 rejected L=too large[]]")
+			n.equal("start", n.stored(), 2)
+		},
+		"a group writes no letters to the topic that they come from": func(n *node) {
+			n.produce(0, 1, 1)
+			a := enable(n, true)
+			n.configure(func(s *config.Share) { s.DeadLetterTopic = "jobs" })
+			a.fetch(1, "0-0#1")
+			a.ack(0, 0, reject)
+			n.equal("letters, start and errors", []any{n.sink.all(), n.stored(), n.Stats().DeadLetterErrors}, "[[] 0 1]")
 		},
 		"KAFKA-20672, S10 a broken topic pauses the queue and loses nothing": func(n *node) {
 			n.sink.fail(true)
@@ -516,7 +583,7 @@ func TestDeadLetters(t *testing.T) {
 			})
 			n.store.delay = 2 * tickInterval
 			for range 2 {
-				n.fails("resume", n.ResumeDeadLetters(a.key(TopicPartition{Topic: topicID}), Source{"jobs", &admit.Any, n.logs[0]}), nil)
+				n.fails("resume", n.Resume(a.key(TopicPartition{Topic: topicID}), Source{"jobs", &admit.Any, n.logs[0]}), nil)
 			}
 			time.Sleep(time.Minute)
 			n.equal("letters", n.sink.all(), "[0 #1 rejected =[]]")

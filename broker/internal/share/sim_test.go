@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -28,7 +29,8 @@ var (
 
 // TestSimulation runs three Managers and the coordinator's state machine in virtual time, one event at a time. The seed
 // decides when a call arrives, commits and is answered, and whether it is lost or duplicated. It also fails over the
-// coordinator and the leader, whose predecessor keeps running for a while. broker/sim plants bugs that it must find.
+// coordinator and the leader, whose predecessor keeps running for a while. Every other seed orders by key. broker/sim
+// plants bugs that it must find.
 func TestSimulation(t *testing.T) {
 	first, seeds, seen := testenv.Seed(*simSeed), *simSeeds, map[string]int{}
 	if testing.Short() {
@@ -38,6 +40,7 @@ func TestSimulation(t *testing.T) {
 		inBubble(t, func(n *node) { newSim(n, seed, seen).run() })
 	}
 	for _, event := range []string{"duplicate", "stale Save", "fenced Save", "lost write", "new leader", "stale leader's fetch",
+		"successor", "renewal",
 		"acknowledged", "refused", "redelivered", "dead letter"} {
 		if seen[event] == 0 && seeds >= 10 && !t.Failed() {
 			t.Errorf("no seed had the event %q", event)
@@ -70,7 +73,8 @@ type simBroker struct {
 	log     *partition.Partition
 	manager *Manager
 	members [2]*member
-	token   state.Token // of its latest Open; tokens count up
+	fetches [2]*pendingFetch // of the members
+	token   state.Token      // of its latest Open; tokens count up
 }
 
 // lock is a delivered record.
@@ -80,6 +84,12 @@ type lock struct {
 	offset batch.Offset
 	count  int16
 	until  time.Time
+}
+
+// pendingFetch is a fetch in progress. It may wait for a lease.
+type pendingFetch struct {
+	done     chan []Result                // capacity 1
+	finished map[batch.Offset]state.Token // when it began
 }
 
 type pendingAck struct {
@@ -95,6 +105,7 @@ type sim struct {
 	seen    map[string]int
 	brokers []*simBroker
 	epoch   batch.Epoch
+	keys    string // of each offset, if the group is ordered
 
 	sentMu    sync.Mutex
 	sent      []*call // since the last step
@@ -122,12 +133,23 @@ func newSim(n *node, seed uint64, seen map[string]int) *sim {
 		c.DeadLetterTopic, c.DeliveryLimit, c.MaxLocks, c.LockDuration = "dlq.jobs", 3, 40, 4*time.Second
 		c.Backoff = time.Duration(s.rng.IntN(2)) * 100 * time.Millisecond
 	})
+	var keys []byte
+	for range simRecords {
+		keys = append(keys, pick(s, []byte("aaabbcdefg-")))
+	}
+	if seed%2 == 0 {
+		s.keys = string(keys)
+		n.ordered("")
+	}
 	resetTo(&s.live, coordinator.Unresolved)
 	resetTo(&s.durable, coordinator.Unresolved)
 	for i, log := range n.logs { // each stands for one broker's replica
-		n.produce(i, simRecords/10, 10)
+		for some := range slices.Chunk(keys, 10) {
+			n.write(i, keyed(string(some)))
+		}
 		b := &simBroker{sim: s, id: i, log: log}
 		b.manager = n.newManager(b)
+		b.manager.o.Lease = Lease
 		s.brokers = append(s.brokers, b)
 		b.setLeader(-1)
 	}
@@ -282,6 +304,14 @@ func (s *sim) settle() {
 		}
 		return true
 	})
+	for _, b := range s.brokers {
+		for i, f := range b.fetches {
+			if f != nil && len(f.done) > 0 {
+				b.fetches[i] = nil
+				s.fetched(b, b.members[i], f)
+			}
+		}
+	}
 }
 
 // apply runs a call on a coordinator's state.
@@ -371,15 +401,52 @@ func (s *sim) fetch() {
 	if b.members[i] == nil {
 		b.members[i] = s.joinAt(b.manager, []*partition.Partition{b.log}, fmt.Sprint(i), 1)
 	}
-	c := b.members[i]
-	for _, out := range c.Fetch(s.t.Context(), c.options(1+s.rng.IntN(4), 0)) {
+	if b.fetches[i] != nil {
+		return
+	}
+	if b.token != 0 && b.token < s.fence {
+		s.seen["stale leader's fetch"]++
+	}
+	c, f := b.members[i], &pendingFetch{make(chan []Result, 1), maps.Clone(s.finished)}
+	o := c.options(1+s.rng.IntN(4), 0)
+	b.fetches[i] = f
+	go func() { f.done <- c.Fetch(s.t.Context(), o) }()
+	if s.settle(); b.fetches[i] != nil {
+		s.seen["renewal"]++
+	}
+}
+
+func (s *sim) fetched(b *simBroker, c *member, f *pendingFetch) {
+	for _, out := range <-f.done {
 		for i := range out.Spans {
 			out.Spans[i].Release()
 		}
 		for _, d := range out.Acquired {
 			for o := d.First; o < d.Next; o++ {
-				s.acquired(lock{c, b.token, o, d.Count, time.Now().Add(s.settings.Load().LockDuration)})
+				l := lock{c, b.token, o, d.Count, time.Now().Add(s.settings.Load().LockDuration)}
+				if token, ok := f.finished[o]; ok {
+					s.violation("S3: offset %d was finished under token %d, and a later fetch acquires it under %d", o, token, l.token)
+				}
+				s.inOrder(l)
+				s.acquired(l)
 			}
+		}
+	}
+}
+
+// inOrder checks a new lock against the other records of its key.
+func (s *sim) inOrder(l lock) {
+	if s.keys == "" || s.keys[l.offset] == '-' {
+		return
+	}
+	for _, x := range s.locks {
+		if x.offset != l.offset && s.keys[x.offset] == s.keys[l.offset] && x.token == l.token && time.Now().Before(x.until) {
+			s.violation("K2: offsets %d and %d have the same key, and are both locked", x.offset, l.offset)
+		}
+	}
+	if before := batch.Offset(strings.LastIndexByte(s.keys[:l.offset], s.keys[l.offset])); before >= 0 {
+		if s.seen["successor"]++; s.committedRun(before).State == window.Available {
+			s.violation("K1: offset %d is acquired before it is committed that %d is finished", l.offset, before)
 		}
 	}
 }
@@ -390,9 +457,6 @@ func (s *sim) acquired(l lock) {
 	}
 	if slices.ContainsFunc(s.locks, func(x lock) bool { return x.offset == l.offset && x.token == l.token && time.Now().Before(x.until) }) {
 		s.violation("S1: offset %d has two owners", l.offset)
-	}
-	if l.token < s.fence {
-		s.seen["stale leader's fetch"]++
 	}
 	s.seen["redelivered"] += min(int(l.count)-1, 1)
 	s.locks = append(slices.DeleteFunc(s.locks, func(x lock) bool { return x.offset == l.offset && x.by == l.by }), l)
@@ -414,9 +478,8 @@ func (s *sim) acknowledge(kind window.AckType) {
 	}
 }
 
-// acknowledged checks an acknowledgement that has succeeded against the committed state.
-func (s *sim) acknowledged(a pendingAck) {
-	s.seen["acknowledged"]++
+// committedRun returns the run of an offset in the committed state.
+func (s *sim) committedRun(o batch.Offset) window.Run {
 	var stored coordinator.Partitions
 	resetTo(&stored, coordinator.Unresolved)
 	for _, x := range s.journal[:s.committed] {
@@ -427,10 +490,19 @@ func (s *sim) acknowledged(a pendingAck) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	if a.offset >= w.Start() && !slices.ContainsFunc(w.Runs(), func(r window.Run) bool {
-		return r.First <= a.offset && a.offset < r.Next && (r.State != window.Available || a.kind == release && r.Count >= a.count)
-	}) {
-		s.violation("S2: type %d for offset %d succeeded, but the committed state is %d, %v", a.kind, a.offset, w.Start(), w.Runs())
+	for _, r := range append(w.Runs(), window.Run{Range: window.Range{Next: w.Start()}, State: window.Done}) {
+		if r.First <= o && o < r.Next {
+			return r
+		}
+	}
+	return window.Run{}
+}
+
+// acknowledged checks an acknowledgement that has succeeded against the committed state.
+func (s *sim) acknowledged(a pendingAck) {
+	s.seen["acknowledged"]++
+	if r := s.committedRun(a.offset); r.State == window.Available && (a.kind != release || r.Count < a.count) {
+		s.violation("S2: type %d for offset %d succeeded, but the committed state is %+v", a.kind, a.offset, r)
 	}
 	if _, known := s.finished[a.offset]; a.kind != release && !known {
 		s.finished[a.offset] = a.token
@@ -442,6 +514,6 @@ func (s *sim) disconnect() {
 	b, i := pick(s, s.brokers), s.rng.IntN(2)
 	if c := b.members[i]; c != nil {
 		c.disconnect()
-		b.members[i], s.locks = nil, slices.DeleteFunc(s.locks, func(l lock) bool { return l.by == c })
+		b.members[i], b.fetches[i], s.locks = nil, nil, slices.DeleteFunc(s.locks, func(l lock) bool { return l.by == c })
 	}
 }

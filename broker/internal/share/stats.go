@@ -14,6 +14,7 @@ import (
 type Stats struct {
 	window.Events
 	DeadLetters      int64 // committed
+	WithoutCopy      int64 // dead letters that lack the copy that their group asked for
 	DeadLetterErrors int64 // failed attempts to write a batch of them
 	Sessions         int
 	Saves            timing.Snapshot // latencies
@@ -28,8 +29,8 @@ type PartitionStats struct {
 }
 
 type counters struct {
-	deadLetters, deadLetterErrors atomic.Int64
-	saves                         timing.Histogram
+	deadLetters, withoutCopy, deadLetterErrors atomic.Int64
+	saves                                      timing.Histogram
 
 	mu     sync.Mutex
 	events window.Events
@@ -54,7 +55,8 @@ func (c *counters) add(e *window.Events) {
 // Stats returns the current numbers. It takes only short locks.
 func (m *Manager) Stats() Stats {
 	c := &m.counters
-	s := Stats{DeadLetters: c.deadLetters.Load(), DeadLetterErrors: c.deadLetterErrors.Load(), Saves: c.saves.Snapshot()}
+	s := Stats{DeadLetters: c.deadLetters.Load(), WithoutCopy: c.withoutCopy.Load(), DeadLetterErrors: c.deadLetterErrors.Load(),
+		Saves: c.saves.Snapshot()}
 	c.mu.Lock()
 	s.Events = c.events
 	c.mu.Unlock()

@@ -183,8 +183,10 @@ func (c *Configs) findGroup(name string) (*target, error) {
 	v, own := c.live.View(), c.store.Image().GroupSettings[name]
 	return &target{
 		table: config.GroupDefs, overrides: own, class: ErrSetting,
-		current:  func(key string) config.Value { return v.Group(own, key) },
-		check:    v.CheckGroup,
+		current: func(key string) config.Value { return v.Group(own, key) },
+		check: func(next map[string]string) string {
+			return cmp.Or(v.CheckGroup(next), checkShareChange(v, c.store.Image(), v.Share(own), v.Share(next)))
+		},
 		set:      func(ctx context.Context, next map[string]string) error { return c.store.SetGroup(ctx, name, next) },
 		describe: func(names []string) []config.Entry { return v.DescribeGroup(own, names) },
 	}, nil

@@ -43,6 +43,9 @@ func logOptions(v *config.View, set map[string]string, internal bool) engine.Log
 		o.MaxBatchBytes = max(o.MaxBatchBytes, minInternalBatch)
 		return o
 	}
+	if v.Topic(set, DeadLetterEnable).On { // package api holds producers to max.message.bytes
+		o.MaxBatchBytes += DeadLetterHeadroom
+	}
 	o.Durability, o.FlushInterval = durability(num("flush.messages"), num("flush.ms"))
 	// A mirror topic follows the log start offset of its source. Its segments end elsewhere, so the same retention could
 	// delete records that the source still serves.

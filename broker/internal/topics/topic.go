@@ -16,15 +16,16 @@ import (
 // Topic is an immutable snapshot of an open topic. A change replaces it with a new Topic that shares its partitions.
 type Topic struct {
 	*meta.Topic
-	Internal  bool
-	Rules     admit.Rules // validation of produced batches
-	Schemas   SchemaRules // validation of their schema IDs
-	Managed   bool        // only the built-in schema registry writes it
-	Mirror    bool        // it mirrors another cluster's topic and rejects producers
-	Tier      Tier
-	deletable bool // DeleteRecords is allowed
-	options   engine.LogOptions
-	slots     []slot
+	Internal    bool
+	Rules       admit.Rules // validation of produced batches
+	Schemas     SchemaRules // validation of their schema IDs
+	Managed     bool        // only the built-in schema registry writes it
+	Mirror      bool        // it mirrors another cluster's topic and rejects producers
+	DeadLetters bool        // share groups may write dead letters to it
+	Tier        Tier
+	deletable   bool // DeleteRecords is allowed
+	options     engine.LogOptions
+	slots       []slot
 }
 
 // slot holds the local replica of a partition, or why it is offline. It has neither if this broker is not a replica.
@@ -93,7 +94,8 @@ func newTopic(v *config.View, i *meta.Image, t *meta.Topic, slots []slot) *Topic
 	tier := tierOf(v, i, t, &options)
 	return &Topic{
 		Topic: t, Internal: internal, Rules: rulesOf(v, t.Settings), slots: slots,
-		Schemas: schemaRulesOf(v, t.Settings), Managed: managed, options: options, Tier: tier,
+		Schemas: schemaRulesOf(v, t.Settings), Managed: managed, DeadLetters: v.Topic(t.Settings, DeadLetterEnable).On,
+		options: options, Tier: tier,
 		deletable: deletable(v.Topic(t.Settings, "cleanup.policy").Items), Mirror: v.Topic(t.Settings, "mirror.enable").On,
 	}
 }

@@ -13,7 +13,7 @@ import (
 // forms lists every change that the console can make.
 var forms = []*form{
 	createTopicForm, topicSettingForm, addPartitionsForm, trimTopicForm, deleteTopicForm, produceForm,
-	resetOffsetsForm, deleteOffsetsForm, deleteGroupForm, registerSchemaForm, deleteSchemaForm,
+	resetOffsetsForm, deleteOffsetsForm, deleteGroupForm, redriveForm, registerSchemaForm, deleteSchemaForm,
 	createUserForm, passwordForm, deleteUserForm, createACLForm, deleteACLForm, setQuotaForm, removeQuotaForm,
 }
 

@@ -17,6 +17,7 @@ type groupDetail struct {
 	MemberRows []groupMember // at most pageRows
 	Rebalances []observe.Rebalance
 	Chart      chart
+	Queue      *queueNotices // nil unless it is a share group
 }
 
 type groupPartition struct {
@@ -80,5 +81,8 @@ func groupPage(r *request) (any, error) {
 		"lag":    func(a, b groupPartition) int { return cmp.Compare(a.Lag(), b.Lag()) },
 		"behind": func(a, b groupPartition) int { return cmp.Compare(a.Behind, b.Behind) },
 	})
+	if g.Share {
+		d.Queue = queueNoticesOf(g.Partitions)
+	}
 	return d, nil
 }

@@ -36,6 +36,7 @@ func (l *Lifecycle) Register(ctx context.Context) error {
 		b.Features[meta.CordonedByConfig] = meta.Range{Max: 1}
 	}
 	b.SetCapacity(l.o.Capacity)
+	b.Features[meta.ShareDelivery] = meta.Range{Max: 1}
 	var duplicate duplicateID
 	for {
 		var r rpc.MetadataIndex

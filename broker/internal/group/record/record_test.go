@@ -30,7 +30,7 @@ var (
 		Regex:       &RegexValue{[]string{"t1", "t2"}, 6, 7},
 		Share:       &ShareValue{3, 4},
 		ShareMember: &ShareMemberValue{"r", "client", "/::1", []string{"t"}},
-		ShareState:  &ShareStateValue{1, 2, 3, 4, 5, 6, []byte("runs")},
+		ShareState:  &ShareStateValue{1, 2, 3, 4, 5, 6, []byte("runs"), 0},
 	}
 )
 
@@ -203,4 +203,15 @@ func FuzzRecord(f *testing.F) {
 			t.Errorf("R1: %v %s", err, cmp.Diff(v, back))
 		}
 	})
+}
+
+// The number of lost offsets is a tagged field at the end, which a release that does not know it skips.
+func TestShareStateLost(t *testing.T) {
+	without, _ := Append(nil, &ShareStateValue{Start: 5})
+	with, _ := Append(nil, &ShareStateValue{Start: 5, Lost: 7})
+	var got ShareStateValue
+	want := string(without[:len(without)-1]) + "\x01\x00\x08" + "\x00\x00\x00\x00\x00\x00\x00\x07"
+	if err := Decode(with, &got); err != nil || got.Lost != 7 || string(with) != want {
+		t.Errorf("%x decodes to %+v, %v", with, got, err)
+	}
 }

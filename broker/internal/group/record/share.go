@@ -40,6 +40,7 @@ type ShareStateValue struct {
 	Start       int64 // -1 until a leader resolves it
 	Finished    int64
 	Runs        []byte
+	Lost        int64 // a tagged field, which earlier releases skip
 }
 
 func (*ShareStateValue) versions() (highest, written, flexible int16) { return 0, 0, 0 }
@@ -52,5 +53,5 @@ func (v *ShareStateValue) visit(c *codec, _ int16) {
 	c.i64(&v.Start)
 	c.i64(&v.Finished)
 	c.bytes(&v.Runs)
-	c.tags()
+	c.tags(tag{0, v.Lost != 0, func(c *codec) { c.i64(&v.Lost) }})
 }

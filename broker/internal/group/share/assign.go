@@ -36,3 +36,13 @@ func slice(order, brokers []int32, subscriber, n int) []int32 {
 	}
 	return slices.Sorted(slices.Values(order[lo:hi]))
 }
+
+// withBacklog adds the partitions that have a backlog to the slice of a subscriber out of n, so that any free member takes
+// their next record. Of more than maxWidened, each subscriber gets other ones.
+func withBacklog(own, backlog []int32, subscriber, n int) []int32 {
+	for i := range min(len(backlog), maxWidened) {
+		own = append(own, backlog[(subscriber*len(backlog)/n+i)%len(backlog)])
+	}
+	slices.Sort(own)
+	return slices.Compact(own)
+}

@@ -4,12 +4,14 @@
 //
 //	group.go       Group: membership and the group epoch
 //	assign.go      the assignor
+//	backlog.go     what the partitions' leaders report, and which partitions have a backlog
 //	partitions.go  Partitions: the state of the share partitions, with Open, Save and the operator's changes
 //	restore.go     rebuilds a Group from its records
 //
 // Record locks belong to sessions on the partition leaders, not to members, and any number of members may consume a
 // partition. So assignments need no reconciliation and are not stored. They are a function of the members, of which
-// of them are silent, and of the topics. The group epoch rises whenever any of these changes.
+// of them are silent, of the topics, and of which partitions have a backlog. The group epoch rises whenever any of
+// these changes.
 //
 // # Invariants
 //
@@ -19,4 +21,5 @@
 //	H3  A partition has a state before it is first assigned.
 //	H4  After an Open, a reset or a deletion, no Save with an earlier token succeeds.
 //	H5  Under one token, a Save never replaces the state of a later one.
+//	H6  A partition with a backlog is assigned to every subscriber, unless its topic has more than 64 of them.
 package share

@@ -43,6 +43,9 @@ type Group struct {
 	members     map[string]*member
 	subscribers map[string]int // the number of members, by topic name
 	reasons     consumer.Reasons
+
+	observed map[consumer.TopicPartition]Observation // the latest
+	backlog  map[consumer.TopicPartition]time.Time   // when a partition last had one
 }
 
 type member struct {
@@ -69,7 +72,8 @@ func (m *member) label(id string) string { return consumer.Label(id, "", m.Clien
 
 // New returns an empty group and its record.
 func New() (*Group, []consumer.Record) {
-	g := &Group{epoch: 1, members: map[string]*member{}, subscribers: map[string]int{}}
+	g := &Group{epoch: 1, members: map[string]*member{}, subscribers: map[string]int{},
+		backlog: map[consumer.TopicPartition]time.Time{}}
 	return g, []consumer.Record{g.record()}
 }
 
@@ -227,8 +231,9 @@ func (g *Group) bump(hash int64) consumer.Record {
 	return g.record()
 }
 
-// hashOf summarizes what assignments depend on, other than the stored members: the subscribed topics that exist, and
-// which members are silent. A new coordinator knows no silent member, so it starts a new epoch if there was one (H2).
+// hashOf summarizes what assignments depend on, other than the stored members: the subscribed topics that exist, which
+// members are silent, and which partitions have a backlog. A new coordinator knows of neither, so it starts a new epoch
+// if there was one (H2).
 func (g *Group) hashOf(topics Topics) (sum int64) {
 	var b []byte
 	add := func() {
@@ -241,6 +246,10 @@ func (g *Group) hashOf(topics Topics) (sum int64) {
 			b = append(b[:0], id...)
 			add()
 		}
+	}
+	for at := range g.backlog {
+		b = binary.BigEndian.AppendUint32(append(append(b[:0], 0), at.Topic[:]...), uint32(at.Partition))
+		add()
 	}
 	for name := range g.subscribers {
 		t, ok := topics.Topic(name)
@@ -265,7 +274,7 @@ func (g *Group) assignment(topics Topics, id string) (all []consumer.TopicPartit
 		}
 		brokers := topics.brokers(t)
 		rank, n := g.rank(id, name)
-		for _, p := range slice(byBroker(brokers), brokers, rank, n) {
+		for _, p := range withBacklog(slice(byBroker(brokers), brokers, rank, n), g.backlogOf(t), rank, n) {
 			all = append(all, consumer.TopicPartition{Topic: t.ID, Partition: p})
 		}
 	}

@@ -73,7 +73,8 @@ func (p *Partitions) Open(o state.Open, token state.Token) (state.Opened, consum
 	if v.Start == Unresolved {
 		v.Start, v.LogEpoch = max(o.Start, 0), o.LeaderEpoch
 	}
-	opened := state.Opened{Token: token, State: state.State{LogEpoch: v.LogEpoch, Start: v.Start, Finished: v.Finished, Runs: v.Runs}}
+	opened := state.Opened{Token: token, State: state.State{LogEpoch: v.LogEpoch, Start: v.Start, Finished: v.Finished,
+		Lost: v.Lost, Runs: v.Runs}}
 	return opened, p.put(o.Topic, o.Partition, v), nil
 }
 
@@ -89,7 +90,7 @@ func (p *Partitions) Save(s state.Save) (consumer.Record, error) {
 	}
 	v := *was
 	if s.Sequence > v.Sequence {
-		v.Sequence, v.LogEpoch, v.Start, v.Finished, v.Runs = s.Sequence, s.LogEpoch, s.Start, s.Finished, s.Runs
+		v.Sequence, v.LogEpoch, v.Start, v.Finished, v.Lost, v.Runs = s.Sequence, s.LogEpoch, s.Start, s.Finished, s.Lost, s.Runs
 	}
 	return p.put(s.Topic, s.Partition, v), nil
 }
@@ -101,7 +102,9 @@ type Offset struct {
 	Finished    int64 // the number of finished offsets above Start
 	LeaderEpoch int32 // the latest in which the share partition was opened, or -1
 
-	Retrying, Dead int64 // the numbers of offsets that wait for another attempt, and for their dead letters
+	Retrying, Dead int64        // the numbers of offsets that wait for another attempt, and for their dead letters
+	Lost           int64        // see state.State
+	Status         state.Status // the leader's latest, if Group.Offsets knows one
 }
 
 // Offsets returns the position in every partition, sorted by topic ID and partition.
@@ -110,7 +113,7 @@ func (p *Partitions) Offsets() (all []Offset) {
 		for _, i := range slices.Sorted(maps.Keys(p.byTopic[topic])) {
 			v := p.byTopic[topic][i]
 			o := Offset{TopicPartition: consumer.TopicPartition{Topic: topic, Partition: i},
-				Start: v.Start, Finished: v.Finished, LeaderEpoch: v.LeaderEpoch}
+				Start: v.Start, Finished: v.Finished, LeaderEpoch: v.LeaderEpoch, Lost: v.Lost}
 			o.Retrying, o.Dead = window.Failed(v.Runs)
 			all = append(all, o)
 		}

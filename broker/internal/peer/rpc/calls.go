@@ -54,6 +54,7 @@ const (
 	CallSchemaWrite int8 = 21 // SchemaWrite -> SchemaResult; the leader of _schemas
 
 	CallSharePending int8 = 24 // ShareGroup -> ShareKeys, those with dead letters to write; the group's coordinator
+	CallShareProbe   int8 = 36 // ShareProbes -> ShareStatuses; the partitions' leader
 )
 
 // Encode returns the JSON body of a message.

@@ -55,7 +55,7 @@ var (
 	resignation = Resignation{Node: 2, Epoch: 17, All: FromTerms(terms), Shut: true}
 	objections  = FromObjections([]control.Objection{{Term: terms[0], Diverges: 12}})
 	shareKey    = ShareKey{Group: []byte("workers"), Topic: meta.UUID{7}, Partition: 3}
-	shareState  = ShareState{LogEpoch: 4, Start: 10, Finished: 2, Runs: []byte("runs")}
+	shareState  = ShareState{LogEpoch: 4, Start: 10, Finished: 2, Lost: 6, Runs: []byte("runs")}
 )
 
 // samples holds a request and a response of every call: each is a Message, or the bytes of a framed body.
@@ -89,6 +89,8 @@ var samples = map[int8][2]any{
 	CallTransfer:       {Transfer{From: resignation, To: 3}, index},
 
 	CallSharePending: {ShareGroup{shareKey.Group}, ShareKeys{shareKey}},
+	CallShareProbe: {ShareProbes{{shareKey, 7, 2, 1_700_000_000_000}},
+		ShareStatuses{{true, 20, 9, 1_700_000_000_000, time.Minute, 0.25, 7, 3}}},
 
 	CallSurvey: {Survey{42, FromTerms(terms)}, FromLogs(terms, map[control.Term]control.Log{
 		terms[0]: {Offline: true, LastEpoch: 3, Start: 10, End: 20, Committed: 15, Suspect: true, Partial: true}})},

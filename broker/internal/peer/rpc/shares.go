@@ -1,15 +1,21 @@
 package rpc
 
-import "github.com/streambus/streambus/broker/internal/meta"
+import (
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/meta"
+)
 
 // The messages of share groups. Package share/state explains the fields.
 
-func (ShareOpen) message()    {}
-func (ShareOpened) message()  {}
-func (ShareSaves) message()   {}
-func (ShareResults) message() {}
-func (ShareGroup) message()   {}
-func (ShareKeys) message()    {}
+func (ShareOpen) message()     {}
+func (ShareOpened) message()   {}
+func (ShareSaves) message()    {}
+func (ShareResults) message()  {}
+func (ShareGroup) message()    {}
+func (ShareKeys) message()     {}
+func (ShareProbes) message()   {}
+func (ShareStatuses) message() {}
 
 // ShareGroup identifies a share group.
 type ShareGroup struct {
@@ -31,6 +37,7 @@ type ShareState struct {
 	LogEpoch int32  `json:"LogEpoch"`
 	Start    int64  `json:"Start"`
 	Finished int64  `json:"Finished,omitempty"`
+	Lost     int64  `json:"Lost,omitempty"`
 	Runs     []byte `json:"Runs,omitempty"`
 }
 
@@ -61,6 +68,32 @@ type ShareSaves []ShareSave
 
 // ShareResults has the result of each save. The caller retries after a result that it does not know.
 type ShareResults []string
+
+// ShareProbe is a coordinator's question about a share partition.
+type ShareProbe struct {
+	Key      ShareKey `json:"Key"`
+	Start    int64    `json:"Start"`
+	LogEpoch int32    `json:"LogEpoch"`
+	Oldest   int64    `json:"Oldest,omitempty"`
+}
+
+// ShareProbes is a batch of probes for partitions with the same leader.
+type ShareProbes []ShareProbe
+
+// ShareStatus is the answer to a ShareProbe.
+type ShareStatus struct {
+	Known     bool          `json:"Known"`
+	End       int64         `json:"End"`
+	Next      int64         `json:"Next"`
+	Oldest    int64         `json:"Oldest,omitempty"`
+	Age       time.Duration `json:"Age,omitempty"`
+	Retention float64       `json:"Retention,omitempty"`
+	Blocker   int64         `json:"Blocker,omitempty"`
+	Blocked   int64         `json:"Blocked,omitempty"`
+}
+
+// ShareStatuses has the status for each probe.
+type ShareStatuses []ShareStatus
 
 // The results of opening or saving a share partition.
 const (

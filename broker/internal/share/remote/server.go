@@ -17,11 +17,16 @@ import (
 // Server passes Opens and Saves to this broker's coordinators. It makes one attempt.
 type Server struct {
 	Groups *coordinators.Directory[*group.Coordinator]
+	// Probe answers the coordinators for the partitions that this broker leads, with a Status for each Probe.
+	Probe func(context.Context, []state.Probe) []state.Status
 }
 
-// Handle handles rpc.CallShareOpen, rpc.CallShareSave and rpc.CallSharePending. Errors: peer.RemoteError.
+// Handle handles rpc.CallShareOpen, rpc.CallShareSave, rpc.CallSharePending and rpc.CallShareProbe. Errors:
+// peer.RemoteError.
 func (s Server) Handle(ctx context.Context, call int8, body []byte) ([]byte, error) {
 	switch call {
+	case rpc.CallShareProbe:
+		return s.probe(ctx, body)
 	case rpc.CallSharePending:
 		var g rpc.ShareGroup
 		if err := rpc.Decode(body, &g); err != nil {

@@ -1,5 +1,5 @@
 // Package remote connects the leader of a share partition with the group's coordinator. Store is the leader's side,
-// and Server the coordinator's. On one broker they meet by a function call.
+// and Server the coordinator's. On one broker they meet by a function call. Only a probe goes the other way.
 package remote
 
 import (

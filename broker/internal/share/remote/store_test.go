@@ -84,7 +84,7 @@ func (n *network) elect(address string) *group.Coordinator {
 	n.t.Cleanup(c.Close)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.server, n.at = Server{coordinators.Standalone(c)}, Coordinator{Broker: peer.Target{Address: address}}
+	n.server, n.at = Server{Groups: coordinators.Standalone(c)}, Coordinator{Broker: peer.Target{Address: address}}
 	return c
 }
 

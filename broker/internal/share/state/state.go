@@ -34,6 +34,7 @@ type State struct {
 	LogEpoch int32  // the leader epoch in which Start was resolved or the state last saved, or NoEpoch
 	Start    int64  // all offsets below it are finished
 	Finished int64  // the number of finished offsets above Start, which do not count as lag
+	Lost     int64  // the number of offsets that were deleted before they were finished, since the last reset
 	Runs     []byte // the offsets from Start on, as package window encodes them; immutable; empty if there are none
 }
 

@@ -35,7 +35,8 @@ type Delivery struct {
 	Count int16 // including this one
 }
 
-// Candidate returns the lowest range in [from, upper) that a fetch could acquire. It is empty if there is none.
+// Candidate returns the lowest range in [from, upper) that a fetch could acquire. It is empty if there is none. In
+// an ordered window, Scan may find more.
 func (w *Window) Candidate(from, upper batch.Offset, p *Policy) Range {
 	found := Range{from, from}
 	if w.counts.Available > 0 {
@@ -49,16 +50,33 @@ func (w *Window) Candidate(from, upper batch.Offset, p *Policy) Range {
 			}
 		}
 	}
-	if end, room := w.End(), p.MaxUnfinished-w.counts.Unfinished(); room > 0 && w.young.IsZero() && from <= end {
+	if fresh := w.undelivered(p); fresh.Len() > 0 && from <= fresh.First && !w.Ordered() {
 		if found.Len() == 0 {
-			found = Range{end, end}
-		}
-		if found.Next == end {
-			found.Next += batch.Offset(room)
+			found = fresh
+		} else if found.Next == fresh.First {
+			found.Next = fresh.Next
 		}
 	}
 	found.Next = max(min(found.Next, upper), found.First)
 	return found
+}
+
+// Next returns the lowest offset below upper at which a fetch has work to do: a Candidate, or else one that is Unscanned.
+func (w *Window) Next(upper batch.Offset, p *Policy) (at batch.Offset, ok bool) {
+	r := w.Candidate(0, upper, p)
+	if r.Len() == 0 {
+		r = w.Unscanned(upper, p)
+	}
+	return r.First, r.Len() > 0
+}
+
+// undelivered returns the offsets from End on that the window has room for. It is empty during a delivery delay.
+func (w *Window) undelivered(p *Policy) Range {
+	r := Range{w.End(), w.End()}
+	if w.young.IsZero() {
+		r.Next += batch.Offset(max(p.MaxUnfinished-w.counts.Unfinished(), 0))
+	}
+	return r
 }
 
 // search returns the index of the run that holds at, or of the first after it.
@@ -154,11 +172,10 @@ func (a *acquisition) take(b Batch, from batch.Offset) bool {
 		}
 	}
 	if fresh := (Range{max(a.end, from), b.Next}); fresh.Len() > 0 {
-		if a.room <= 0 {
+		if a.room <= 0 || a.w.Ordered() {
 			return false
 		}
-		if age := a.now.Sub(time.UnixMilli(b.Timestamp)); a.p.Delay > 0 && age < a.p.Delay {
-			a.young = a.now.Add(-max(age, -maxFuture))
+		if a.young = a.w.heldSince(b, a.now, a.p); !a.young.IsZero() {
 			return false
 		}
 		if !a.lock(fresh, 0, f.allowance(min(f.Records, a.room))) {
@@ -172,9 +189,6 @@ func (a *acquisition) take(b Batch, from batch.Offset) bool {
 	}
 	return true
 }
-
-// maxFuture keeps the arithmetic on a producer's timestamp from overflowing.
-const maxFuture = 100 * 365 * 24 * time.Hour
 
 // allowance is how many offsets of the current batch the fetch may take, if it wants n.
 func (f *Fetch) allowance(n int64) int64 {

@@ -53,6 +53,7 @@ func (w *Window) Encode() []byte {
 		if r.State == Acquired {
 			r = Run{Range: r.Range, Count: r.Count - 1}
 		}
+		r.Blocked = false
 		if pending.Len() > 0 && pending.State == r.State && pending.Count == r.Count && pending.Due.Equal(r.Due) {
 			pending.Next = r.Next
 			continue

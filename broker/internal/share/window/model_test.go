@@ -262,9 +262,9 @@ func (m *model) close(t *rapid.T) {
 }
 
 func (m *model) deadLetters(t *rapid.T) {
-	n := rapid.Int64Range(1, 5).Draw(t, "letters")
+	n := rapid.IntRange(1, 5).Draw(t, "letters")
 	var written []Range
-	for _, r := range m.w.DeadLetters(n) {
+	for _, r := range m.w.DeadLetters(n, nil) {
 		written = append(written, r.Range)
 	}
 	m.w.FinishDead(written)

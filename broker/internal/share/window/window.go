@@ -12,7 +12,8 @@
 //	    └──release, expiry──┘  └──renew                                    (at once without a dead-letter topic)
 //
 // An Available offset also becomes Done if it has no record to deliver: it is a transaction marker, aborted, compacted
-// away or below the log start offset. The doc.go of package share lists the invariants.
+// away or below the log start offset. With ordering by key (order.go) the window also looks ahead of what it has
+// delivered, and a run is Blocked while an earlier record has its key. The doc.go of package share lists the invariants.
 package window
 
 import (
@@ -49,21 +50,25 @@ func (r Range) Len() int64 { return int64(r.Next - r.First) }
 // Run is a range of offsets in the same state.
 type Run struct {
 	Range
-	State State
-	Count int16     // deliveries so far; 0 if Done
-	Owner Owner     // only if Acquired
-	Due   time.Time // Acquired: the lock expires; Available: the back-off ends, zero if it has
+	State   State
+	Blocked bool      // it waits for an earlier record with its key, or its key is not known yet; never stored
+	Count   int16     // deliveries so far; 0 if Done
+	Owner   Owner     // only if Acquired
+	Due     time.Time // Acquired: the lock expires; Available: the back-off ends, zero if it has
 }
 
 func (r *Run) finish() { *r = Run{Range: r.Range, State: Done} }
 
-func (r *Run) acquirable() bool { return r.State == Available && r.Due.IsZero() }
+func (r *Run) acquirable() bool { return r.State == Available && r.Due.IsZero() && !r.Blocked }
+
+// finished reports whether the run will never be delivered again.
+func (r *Run) finished() bool { return r.State == Done || r.State.Dead() }
 
 // Policy holds the group's settings. They may change between calls.
 type Policy struct {
 	LockDuration  time.Duration
 	DeliveryLimit int16
-	MaxUnfinished int64 // delivered offsets that are not Done; at this number only redelivery continues
+	MaxUnfinished int64 // offsets below the end that are not Done; at this number only redelivery continues
 	Renewal       bool  // locks may be renewed
 	DeadLetters   bool  // the group has a dead-letter topic
 	Backoff       time.Duration
@@ -72,10 +77,12 @@ type Policy struct {
 }
 
 // Counts are the numbers of offsets between start and end, by state.
-type Counts struct{ Available, BackingOff, Acquired, Dead, Done int64 }
+type Counts struct{ Available, BackingOff, Blocked, Acquired, Dead, Done int64 }
 
 // Unfinished is the number of offsets that count against Policy.MaxUnfinished.
-func (c Counts) Unfinished() int64 { return c.Available + c.BackingOff + c.Acquired + c.Dead }
+func (c Counts) Unfinished() int64 {
+	return c.Available + c.BackingOff + c.Blocked + c.Acquired + c.Dead
+}
 
 // Events counts offsets by what happened to them.
 type Events struct {
@@ -92,13 +99,16 @@ type Window struct {
 	// Events accumulates until the caller resets it.
 	Events Events
 
-	start   batch.Offset
-	runs    []Run
-	spare   []Run // the previous runs, reused by rewrite
-	counts  Counts
-	due     time.Time // the earliest of the runs; zero if none has one
-	young   time.Time // the timestamp of the batch at end, if Policy.Delay has held it back
-	version uint64
+	start  batch.Offset
+	runs   []Run
+	spare  []Run // the previous runs, reused by rewrite
+	counts Counts
+	due    time.Time // the earliest of the runs; zero if none has one
+	young  time.Time // the timestamp of the batch at end, if Policy.Delay has held it back
+	seen   sighting
+	index  *index // nil unless it is ordered
+
+	version, committed uint64
 }
 
 // New returns a window in which everything from start on is available.
@@ -107,7 +117,7 @@ func New(start batch.Offset) *Window { return &Window{start: start} }
 // Start returns the lowest offset that is not Done.
 func (w *Window) Start() batch.Offset { return w.start }
 
-// End returns the offset from which no record was ever delivered.
+// End returns the offset from which no record was ever delivered or scanned.
 func (w *Window) End() batch.Offset {
 	if n := len(w.runs); n > 0 {
 		return w.runs[n-1].Next
@@ -184,7 +194,7 @@ func (w *Window) release(r *Run, p *Policy, due, now time.Time) {
 }
 
 func (w *Window) reject(r *Run, p *Policy, cause State) {
-	r.State, r.Owner, r.Due = cause, 0, time.Time{}
+	r.State, r.Owner, r.Due, r.Blocked = cause, 0, time.Time{}, false
 	if !p.DeadLetters {
 		r.finish()
 	}
@@ -218,6 +228,7 @@ func (w *Window) Trim(logStart batch.Offset) {
 }
 
 // Truncate forgets the offsets from end on, because the log has lost them and will reuse them for other records.
+// The window must not be ordered yet.
 func (w *Window) Truncate(end batch.Offset) {
 	if end >= w.End() {
 		return
@@ -226,17 +237,18 @@ func (w *Window) Truncate(end batch.Offset) {
 	for ; n < len(w.runs) && w.runs[n].First < end; n++ {
 		w.runs[n].Next = min(w.runs[n].Next, end)
 	}
-	w.start, w.runs, w.young = min(w.start, end), w.runs[:n], time.Time{}
+	w.start, w.runs, w.young, w.seen = min(w.start, end), w.runs[:n], time.Time{}, sighting{}
 	w.rewrite(nil, nil)
 	w.version++
 }
 
-// DeadLetters returns the lowest Dead runs, with at most limit offsets in all.
-func (w *Window) DeadLetters(limit int64) (dead []Run) {
+// DeadLetters returns a run for each of the lowest Dead offsets that skip does not hold, and at most limit.
+func (w *Window) DeadLetters(limit int, skip map[batch.Offset]bool) (dead []Run) {
 	for _, r := range w.runs {
-		if r.State.Dead() && limit > 0 {
-			r.Next = r.First + batch.Offset(min(r.Len(), limit))
-			dead, limit = append(dead, r), limit-r.Len()
+		for o, next := r.First, r.Next; r.State.Dead() && o < next && len(dead) < limit; o++ {
+			if r.Range = (Range{o, o + 1}); !skip[o] {
+				dead = append(dead, r)
+			}
 		}
 	}
 	return dead
@@ -284,6 +296,9 @@ func (w *Window) rewrite(ranges []Range, f func(r *Run, i int)) {
 				w.runs = append(w.runs, piece) // so that the argument of f does not escape
 				f(&w.runs[len(w.runs)-1], i)
 				piece, w.runs = w.runs[len(w.runs)-1], w.runs[:len(w.runs)-1]
+				if w.index != nil && piece.finished() && !rest.finished() {
+					w.index.noteFinished(piece.Range, w.version)
+				}
 			}
 			w.push(piece)
 			rest.First = piece.Next
@@ -305,6 +320,8 @@ func (w *Window) push(r Run) {
 		w.counts.Acquired += r.Len()
 	case r.State.Dead():
 		w.counts.Dead += r.Len()
+	case r.Blocked:
+		w.counts.Blocked += r.Len()
 	case r.acquirable():
 		w.counts.Available += r.Len()
 	default:
@@ -312,7 +329,8 @@ func (w *Window) push(r Run) {
 	}
 	w.due = earlier(w.due, r.Due)
 	if n > 0 {
-		if last := &w.runs[n-1]; last.State == r.State && last.Count == r.Count && last.Owner == r.Owner && last.Due.Equal(r.Due) {
+		if last := &w.runs[n-1]; last.State == r.State && last.Count == r.Count && last.Owner == r.Owner &&
+			last.Blocked == r.Blocked && last.Due.Equal(r.Due) {
 			last.Next = r.Next
 			return
 		}

@@ -288,7 +288,7 @@ func TestKafkaBugs(t *testing.T) {
 					q.ack(a, d.First, d.Next-1, Accept)
 				}
 			}
-			if dead := q.DeadLetters(100); !slices.Equal(dead, []Run{{Range: Range{37, 38}, State: Exhausted, Count: limit + 2}}) {
+			if dead := q.DeadLetters(100, nil); !slices.Equal(dead, []Run{{Range: Range{37, 38}, State: Exhausted, Count: limit + 2}}) {
 				t.Errorf("limit %d: %v are dead", limit+2, dead)
 			}
 		}

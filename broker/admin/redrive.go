@@ -1,0 +1,370 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// RedriveOptions configure [Client.Redrive]. A letter is selected if it meets all the conditions.
+type RedriveOptions struct {
+	Group           string
+	DeadLetterTopic string // default: the group's errors.deadletterqueue.topic.name
+
+	Topic   string             // only the jobs of this topic; default: of those in which the group has offsets
+	From    Position           // in the dead-letter topic; the zero value is offset 0
+	Letters Letters            // only these; empty means all
+	Filter  func(*Record) bool // gets the job's key and value, and the letter's headers and timestamp
+	Max     int                // 0 means no limit
+	Again   bool               // include the letters that were redriven before
+
+	DryRun   bool
+	Progress func(redriven int) // optional; called with the number so far
+}
+
+// Redriven is a dead letter, and what became of it.
+type Redriven struct {
+	Letter    string `json:"letter"` // PARTITION:OFFSET in the dead-letter topic
+	Time      string `json:"time"`   // of the letter
+	Topic     string `json:"topic"`  // this and the next two name the job that failed
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+	Attempts  int    `json:"attempts"`
+	Cause     string `json:"cause"` // rejected or exhausted
+	Key       string `json:"key"`
+	Status    string `json:"status"` // one of the constants, or "failed: " and the reason
+}
+
+// The values of Redriven.Status, other than failures.
+const (
+	StatusRedriven  = "redriven"
+	StatusPending   = "pending"   // in a dry run
+	StatusDuplicate = "duplicate" // of an earlier letter, as a broker's crash can leave; the job is produced once
+)
+
+// Limits of the letters that are redriven together. An interruption can repeat that many jobs.
+const (
+	redriveLetters = 1000
+	redriveBytes   = 16 << 20
+)
+
+// Redrive produces the jobs of a share group's dead letters again, to their original partitions, with their keys, values
+// and headers. It reads the original record if a letter has no copy. All groups of the topic see these new records.
+//
+// It handles the letters that exist when it starts. Once their jobs are acknowledged, it notes them in the topic
+// ReceiptTopic, which it creates, so that later calls skip them. A letter that fails stays pending and holds back no
+// other. The rows are in the order of each partition of the dead-letter topic, and are valid even with an error.
+func (c *Client) Redrive(ctx context.Context, o RedriveOptions) ([]Redriven, error) {
+	r := &redriver{c: c, o: o, first: map[jobID]*deadLetter{}, senders: map[[2]string]*sender{}}
+	defer func() {
+		for _, s := range r.senders {
+			s.client.Close()
+		}
+	}()
+	if err := r.prepare(ctx); err != nil {
+		return nil, err
+	}
+	_, err := c.Consume(ctx, ConsumeOptions{Topic: r.o.DeadLetterTopic, From: o.From, ToEnd: true}, func(rec *Record) error {
+		if r.add(rec); len(r.chunk) < redriveLetters && r.bytes < redriveBytes {
+			return nil
+		}
+		return r.flush(ctx)
+	})
+	if err == nil && ctx.Err() == nil {
+		err = r.flush(ctx)
+	}
+	if errors.Is(err, errDone) {
+		err = nil
+	}
+	if err = cmp.Or(err, ctx.Err()); r.failed > 0 {
+		err = errors.Join(err, fmt.Errorf("%d of the dead letters cannot be redriven, and stay pending; the first, %s, %s",
+			r.failed, r.firstFailure.Letter, r.firstFailure.Status))
+	}
+	return r.rows, err
+}
+
+// redriver is the state of a Redrive call.
+type redriver struct {
+	c        *Client
+	o        RedriveOptions
+	topics   map[string]bool // whose jobs it may read and produce: a letter alone does not vouch for its topic
+	receipts *receipts
+	senders  map[[2]string]*sender // by topic and compression
+
+	chunk []*deadLetter
+	bytes int // of chunk
+	first map[jobID]*deadLetter
+
+	rows             []Redriven
+	redriven, failed int
+	firstFailure     Redriven
+}
+
+func (r *redriver) prepare(ctx context.Context) (err error) {
+	if r.o.Max < 0 {
+		return fmt.Errorf("%w: the maximum number of letters is negative", ErrOptions)
+	}
+	if r.o.DeadLetterTopic == "" {
+		all, err := r.c.Settings(ctx, Resource{Group: r.o.Group}, true, deadLetterSetting)
+		if err != nil {
+			return err
+		}
+		if len(all) == 0 || all[0].Value == "" {
+			return fmt.Errorf("%w: group %s has no dead-letter topic (%s); check its name, or name the topic that it had",
+				ErrOptions, r.o.Group, deadLetterSetting)
+		}
+		r.o.DeadLetterTopic = all[0].Value
+	}
+	if r.topics = map[string]bool{r.o.Topic: true}; r.o.Topic == "" {
+		if r.topics, err = r.c.shareTopics(ctx, r.o.Group); err != nil {
+			return err
+		}
+	}
+	r.receipts, err = r.c.readReceipts(ctx, r.o.DeadLetterTopic)
+	return err
+}
+
+// add adds a record of the dead-letter topic to the chunk, if it is a selected letter of the group.
+func (r *redriver) add(rec *Record) {
+	l, group, ok := parseDeadLetter(rec)
+	if ok && group == r.o.Group && (r.o.Topic == "" || r.o.Topic == l.Topic) && (r.o.Again || !r.receipts.has(rec)) &&
+		(len(r.o.Letters) == 0 || r.o.Letters.contains(rec.Partition, rec.Offset)) {
+		if !r.topics[l.Topic] {
+			l.fail("the group has no offsets in this topic; select the topic by name to redrive its jobs anyway")
+		}
+		r.chunk, r.bytes = append(r.chunk, l), r.bytes+sizeOf(rec)
+	}
+}
+
+// flush redrives the chunk. It returns errDone at Max letters.
+func (r *redriver) flush(ctx context.Context) error {
+	for r.bytes = 0; len(r.chunk) > 0; {
+		n, err := r.readJobs(ctx, r.chunk)
+		if err != nil {
+			return err
+		}
+		letters := r.filter(r.chunk[:n])
+		err = r.redrive(ctx, letters)
+		r.report(letters)
+		if r.chunk = slices.Delete(r.chunk, 0, n); err != nil {
+			return err
+		}
+		if r.o.Max > 0 && len(r.rows)-r.failed >= r.o.Max {
+			return errDone
+		}
+	}
+	return nil
+}
+
+// filter applies the conditions that need the jobs, and finds the duplicates. Letters that have failed do not count
+// towards Max, or they would hold back the others in every call.
+func (r *redriver) filter(letters []*deadLetter) (selected []*deadLetter) {
+	left := r.o.Max - (len(r.rows) - r.failed)
+	for _, l := range letters {
+		if r.o.Max > 0 && left == 0 {
+			break
+		}
+		if l.job != nil {
+			l.letter.Key, l.letter.Value, l.Key = l.job.Key, l.job.Value, string(l.job.Key)
+		}
+		if r.o.Filter != nil && !r.o.Filter(l.letter) {
+			continue
+		}
+		if selected = append(selected, l); l.Status == "" {
+			left--
+			if l.duplicates = r.first[l.id()]; l.duplicates == nil {
+				r.first[l.id()] = l
+			}
+		}
+	}
+	return selected
+}
+
+// redrive produces the jobs of letters, and then writes the receipt for those that were acknowledged.
+func (r *redriver) redrive(ctx context.Context, letters []*deadLetter) (err error) {
+	byPartition := map[jobID][]*deadLetter{}
+	for _, l := range letters {
+		switch at := (jobID{topic: l.Topic, partition: l.Partition}); {
+		case l.Status != "" || l.duplicates != nil:
+		case r.o.DryRun:
+			l.Status = StatusPending
+		default:
+			byPartition[at] = append(byPartition[at], l)
+		}
+	}
+	if len(byPartition) > 0 {
+		err = r.receipts.open(ctx, r.o.Group)
+	}
+	for _, at := range slices.SortedFunc(maps.Keys(byPartition), jobID.compare) {
+		if err == nil {
+			err = r.produce(ctx, byPartition[at])
+		}
+	}
+	var done []*Record
+	for _, l := range letters {
+		if l.duplicates != nil {
+			if l.Status = l.duplicates.Status; l.Status == StatusRedriven || l.Status == StatusPending {
+				l.Status = StatusDuplicate
+			}
+		}
+		if !r.o.DryRun && (l.Status == StatusRedriven || l.Status == StatusDuplicate) {
+			done = append(done, l.letter)
+		}
+	}
+	if len(done) > 0 { // even after an interrupt
+		if noted := r.receipts.write(context.WithoutCancel(ctx), r.o.Group, done); noted != nil {
+			err = errors.Join(err, fmt.Errorf("%d jobs are produced, but the next redrive will repeat them: %w", len(done), noted))
+		}
+	}
+	return err
+}
+
+// report adds the rows of the letters that have an outcome, and frees their records.
+func (r *redriver) report(letters []*deadLetter) {
+	for _, l := range letters {
+		switch l.letter, l.job = nil, nil; l.Status {
+		case "":
+			continue
+		case StatusRedriven:
+			r.redriven++
+		case StatusPending, StatusDuplicate:
+		default:
+			if r.failed++; r.failed == 1 {
+				r.firstFailure = l.Redriven
+			}
+		}
+		r.rows = append(r.rows, l.Redriven)
+	}
+	if r.o.Progress != nil {
+		r.o.Progress(r.redriven)
+	}
+}
+
+// produce produces the jobs of one partition in order. A job that the topic refuses fails alone.
+func (r *redriver) produce(ctx context.Context, letters []*deadLetter) error {
+	tooLarge := func(err error) bool {
+		return errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge)
+	}
+	refused := func(err error) bool { return tooLarge(err) || errors.Is(err, kerr.InvalidRecord) }
+	for len(letters) > 0 {
+		n, err := r.send(ctx, letters, "none")
+		if letters = letters[n:]; !refused(err) {
+			return err
+		}
+		for _, compression := range []string{"none", "gzip", "zstd"} { // its producer may have compressed it
+			if _, err = r.send(ctx, letters[:1], compression); !tooLarge(err) {
+				break
+			}
+		}
+		if refused(err) {
+			letters[0].fail(err.Error())
+		} else if err != nil {
+			return err
+		}
+		letters = letters[1:]
+	}
+	return nil
+}
+
+// send produces jobs of one partition, and returns how many were acknowledged.
+func (r *redriver) send(ctx context.Context, letters []*deadLetter, compression string) (n int, err error) {
+	topic, partition := letters[0].Topic, letters[0].Partition
+	key, what := [2]string{topic, compression}, "produce to "+topic
+	s := r.senders[key]
+	if s == nil {
+		call, done := r.c.withTimeout(ctx)
+		defer done()
+		if _, err := r.c.lookupTopics(call, []string{topic}); err != nil { // a sender would create it
+			return 0, err
+		}
+		if s, err = r.c.sender(ProduceOptions{Topic: topic, Compression: compression}); err != nil {
+			return 0, err
+		}
+		r.senders[key], err = s, s.begin(ctx)
+	}
+	jobs := make(chan *Record, len(letters))
+	for _, l := range letters {
+		jobs <- &Record{Partition: partition, Key: l.job.Key, Value: l.job.Value, Headers: l.job.Headers}
+	}
+	close(jobs)
+	if clear(s.by); err == nil {
+		err = s.run(ctx, jobs)
+	}
+	if acknowledged := s.by[partition]; acknowledged != nil {
+		n = int(acknowledged.Records)
+	}
+	for _, l := range letters[:n] {
+		l.Status = StatusRedriven
+	}
+	if err != nil { // it still holds the refused records
+		s.client.Close()
+		delete(r.senders, key)
+		return n, r.c.explain(what, err)
+	}
+	return n, nil
+}
+
+// readJobs reads the original records of the first letters that have no copy, up to about redriveBytes. It returns how
+// many letters are complete, which is at least one.
+func (r *redriver) readJobs(ctx context.Context, letters []*deadLetter) (complete int, err error) {
+	missing := func(l *deadLetter) bool { return l.job == nil && l.Status == "" }
+	room := redriveBytes
+	for i, l := range letters {
+		if missing(l) && room <= 0 {
+			return i, nil
+		}
+		if !missing(l) {
+			continue
+		}
+		wanted := slices.DeleteFunc(slices.Clone(letters[i:]), func(x *deadLetter) bool {
+			return !missing(x) || x.Topic != l.Topic || x.Partition != l.Partition || x.Offset < l.Offset
+		})
+		slices.SortStableFunc(wanted, func(a, b *deadLetter) int { return cmp.Compare(a.Offset, b.Offset) })
+		if err := r.readFrom(ctx, wanted, &room); err != nil {
+			return 0, err
+		}
+	}
+	return len(letters), nil
+}
+
+// readFrom reads the first of the ascending jobs of one partition, and those that follow closely while there is room.
+func (r *redriver) readFrom(ctx context.Context, wanted []*deadLetter, room *int) error {
+	const (
+		near      = 10_000      // offsets that are cheaper to read than to skip
+		clockSkew = time.Minute // by which a producer's clock may be ahead
+		gone      = "the letter has no copy of its job, and the original record was deleted"
+	)
+	first := wanted[0]
+	_, err := r.c.Consume(ctx, ConsumeOptions{Topic: first.Topic, Partitions: []int32{first.Partition},
+		From: Position{Kind: AtOffset, Offset: first.Offset}, ToEnd: true}, func(rec *Record) error {
+		for ; len(wanted) > 0 && wanted[0].Offset <= rec.Offset; wanted = wanted[1:] {
+			if l := wanted[0]; l.Offset < rec.Offset {
+				l.fail(gone)
+			} else if rec.Timestamp.After(l.letter.Timestamp.Add(clockSkew)) {
+				l.fail("the letter has no copy of its job, and the record at that offset is newer than the letter; was the topic recreated?")
+			} else {
+				l.job = cloneContent(rec) // rec keeps its whole batch in memory
+				*room -= sizeOf(rec)
+			}
+		}
+		if len(wanted) == 0 || wanted[0].Offset-rec.Offset > near || *room <= 0 {
+			return errDone
+		}
+		return nil
+	})
+	if errors.Is(err, errDone) {
+		return nil
+	}
+	if err = cmp.Or(err, ctx.Err()); err == nil {
+		for _, l := range wanted {
+			l.fail(gone)
+		}
+	}
+	return err
+}

@@ -1,0 +1,104 @@
+package admin
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// ReceiptTopic returns the topic in which Redrive notes the letters of a dead-letter topic that it has redriven.
+//
+// A group's offsets could not hold that: a selection leaves gaps, a consumer group's offsets expire, and a share group
+// would use up the delivery attempts of the letters that are not selected.
+func ReceiptTopic(deadLetterTopic string) string { return deadLetterTopic + ".redriven" }
+
+// receipt is a record of a ReceiptTopic, as JSON.
+type receipt struct {
+	Group   string `json:"group"`
+	Letters string `json:"letters"` // see ParseLetters
+	// Newest is the largest timestamp of the letters, in ms. It tells them from those that get the same offsets in a
+	// recreated topic. The topic ID would too, but a mirror does not preserve that.
+	Newest int64 `json:"newest"`
+}
+
+// receipts are the receipts of a dead-letter topic.
+type receipts struct {
+	c      *Client
+	topic  string
+	newest map[[2]int64]int64 // by partition and offset, of the letters that still exist
+	exists bool               // the topic
+	opened bool
+}
+
+func (c *Client) readReceipts(ctx context.Context, deadLetterTopic string) (*receipts, error) {
+	start, end, err := c.offsetRange(ctx, ConsumeOptions{Topic: deadLetterTopic, From: Position{Kind: AtStart}})
+	if err != nil {
+		return nil, err
+	}
+	r := &receipts{c: c, topic: ReceiptTopic(deadLetterTopic), newest: map[[2]int64]int64{}}
+	call, done := c.withTimeout(ctx)
+	defer done()
+	if _, err := c.lookupTopics(call, []string{r.topic}); errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return r, nil
+	}
+	r.exists = true
+	_, err = c.Consume(ctx, ConsumeOptions{Topic: r.topic, From: Position{Kind: AtStart}, ToEnd: true}, func(rec *Record) error {
+		var x receipt
+		err := json.Unmarshal(rec.Value, &x)
+		letters, lettersErr := ParseLetters(x.Letters)
+		if err = cmp.Or(err, lettersErr); err != nil {
+			return fmt.Errorf("offset %d of %s is not a receipt, and only redrive may write to that topic: %v", rec.Offset, r.topic, err)
+		}
+		for _, l := range letters {
+			for o := max(l.First, start[l.Partition]); o <= l.Last && o < end[l.Partition]; o++ {
+				at := [2]int64{int64(l.Partition), o}
+				r.newest[at] = max(r.newest[at], x.Newest)
+			}
+		}
+		return nil
+	})
+	return r, cmp.Or(err, ctx.Err())
+}
+
+// has reports whether a letter was redriven.
+func (r *receipts) has(letter *Record) bool {
+	newest, ok := r.newest[[2]int64{int64(letter.Partition), letter.Offset}]
+	return ok && letter.Timestamp.UnixMilli() <= newest
+}
+
+// open creates the topic if necessary, and writes an empty receipt, so that a missing permission shows before any job is
+// produced.
+func (r *receipts) open(ctx context.Context, group string) error {
+	if r.opened {
+		return nil
+	}
+	if !r.exists {
+		forever := map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
+		if _, err := r.c.CreateTopics(ctx, NewTopic{Partitions: 1, Replication: -1, Settings: forever, IfNotExists: true}, r.topic); err != nil {
+			return fmt.Errorf("redrive needs a topic in which it notes the redriven letters: %w", err)
+		}
+	}
+	r.opened = true
+	return r.write(ctx, group, nil)
+}
+
+// write notes that letters are redriven.
+func (r *receipts) write(ctx context.Context, group string, letters []*Record) error {
+	x := receipt{Group: group}
+	var ranges Letters
+	for _, l := range letters {
+		ranges, x.Newest = ranges.add(LetterRange{l.Partition, l.Offset, l.Offset}), max(x.Newest, l.Timestamp.UnixMilli())
+	}
+	x.Letters = ranges.String()
+	var line bytes.Buffer
+	if err := json.NewEncoder(&line).Encode(x); err != nil {
+		return err
+	}
+	_, err := r.c.Produce(ctx, ProduceOptions{Topic: r.topic, Layout: "%v\n"}, &line)
+	return err
+}
