@@ -302,7 +302,7 @@ test-clients: PEER ?= streambus
 test-clients: build ## run real clients (Java, librdkafka, franz-go, Sarama, kafkajs, kafka-python, kcat, Kafka tools and Streams), edge-case requests against Apache Kafka, and loadscript's faults on a three-node Kafka cluster; installs the clients; needs root for apt-get
 	sh broker/clients/install.sh
 	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 30m -parallel 8 ./broker/clients -args -peer=$(PEER) -rows='$(ROWS)' $(if $(RECORD),-record)
-	$(GO) test -count=1 -v -tags $(TAGS),clients -run '^TestAgreesWithApacheAvro$$' ./wire/schema/avro
+	$(GO) test -count=1 -v -tags $(TAGS),clients -run 'ApacheAvro$$' ./wire/schema/avro
 	GUIDE=integrations.md $(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 10m -run '^TestGuides$$' ./docs
 	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 20m -run 'Kafka|Java' ./broker ./broker/internal/api ./loadscript/internal/cluster ./loadscript/internal/drive
 

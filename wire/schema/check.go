@@ -39,9 +39,12 @@ func (l Level) Transitive() bool { return strings.HasSuffix(string(l), "_TRANSIT
 // Policy is a compatibility policy, spelled as in the REST API. It affects only JSON Schema. The empty policy is Strict.
 type Policy string
 
-// Under Lenient, producers are assumed to write only the properties that their schema declares, so optional properties
-// can be added and removed.
+// Sound accepts a change only if the reader provably accepts every document of the writer. Strict makes the assumptions
+// of Confluent's registry: it ignores "format", takes the branches of a oneOf not to overlap, and lets a default stand in
+// for a required property. Under Lenient, producers are also assumed to write only the properties that their schema
+// declares, so optional properties can be added and removed.
 const (
+	Sound   Policy = "SOUND"
 	Strict  Policy = "STRICT"
 	Lenient Policy = "LENIENT"
 )
@@ -65,7 +68,7 @@ func (s *Schema) Check(level Level, policy Policy, earlier []Version) []Reason {
 		earlier = earlier[max(len(earlier)-1, 0):]
 	}
 	base := Level(strings.TrimSuffix(string(level), "_TRANSITIVE"))
-	c := &compat.Check{Lenient: policy == Lenient}
+	c := &compat.Check{Relaxed: policy != Sound, Lenient: policy == Lenient}
 	for _, v := range slices.Backward(earlier) {
 		c.Spend(-stepsPerVersion)
 		var reasons []Reason

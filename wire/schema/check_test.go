@@ -56,7 +56,11 @@ func TestCheckProtobuf(t *testing.T) {
 		both(m(`int32 a = 1; string b = 2;`), m(`bool renamed = 1; repeated bytes b = 2; M c = 3;`), ""),
 		both(m(`int32 a = 1;`), m(`E a = 1; enum E { X = 0; }`), ""),
 		both(m(`int32 a = 1;`), m(`optional int32 a = 1;`), ""),
-		both(m(`int32 a = 1;`), m(`oneof o { int32 a = 1; int32 b = 2; }`), ""),
+		{m(`int32 a = 1;`), m(`oneof o { int32 a = 1; int32 b = 2; }`), "", "/M/b ONEOF_FIELD_REMOVED"},
+		both(m(`oneof o { int32 a = 1; int32 b = 2; }`), m(`string c = 3;`), ""),
+		{m(`oneof o { int32 a = 1; int32 b = 2; }`), m(`oneof renamed { int32 a = 1; }`), "/M/b ONEOF_FIELD_REMOVED", ""},
+		{m(`oneof o { int32 a = 1; int32 b = 2; }`), m(`oneof o { int32 a = 1; } oneof p { int32 b = 2; }`), "",
+			"/M/o FIELD_MOVED_TO_EXISTING_ONEOF"},
 		both(m(`map<int32, M> a = 1;`), m(`map<int64, M> b = 1;`), ""),
 		both(m(`oneof o { int32 a = 1; int32 b = 2; }`), m(`oneof renamed { int32 a = 1; int32 b = 2; }`), ""),
 		both(`message A {} message B {}`, `message B {} message A {}`, ""),
@@ -65,15 +69,27 @@ func TestCheckProtobuf(t *testing.T) {
 		both(m(`map<int32, float> a = 1;`), m(`map<int32, double> a = 1;`), "/M/a FIELD_SCALAR_KIND_CHANGED"),
 		both(m(`bytes a = 1;`), m(`M a = 1;`), "/M/a FIELD_KIND_CHANGED"),
 		both(m(`N a = 1; message N {}`), m(`M a = 1; message N {}`), "/M/a FIELD_NAMED_TYPE_CHANGED"),
-		both(m(`message N { int32 a = 1; }`), m(`message N { repeated int32 a = 1; }`), "/M.N/a FIELD_NUMERIC_LABEL_CHANGED"),
+		{m(`message N { int32 a = 1; }`), m(`message N { repeated int32 a = 1; }`), "", "/M.N/a FIELD_NUMERIC_LABEL_CHANGED"},
+		both(m(`optional int32 a = 1;`), m(`repeated int32 a = 1;`), "/M/a FIELD_NUMERIC_LABEL_CHANGED"),
 		{m(`message N {}`), m(``), "/M.N MESSAGE_REMOVED", ""},
 		{proto2(``), proto2(`required int32 a = 1;`), "/M/a REQUIRED_FIELD_ADDED", "/M/a REQUIRED_FIELD_REMOVED"},
 		{proto2(`optional int32 a = 1;`), proto2(`required int32 a = 1;`), "/M/a REQUIRED_FIELD_ADDED", ""},
 		{m(`oneof o { int32 a = 1; int32 b = 2; }`), m(`oneof o { int32 a = 1; }`), "/M/b ONEOF_FIELD_REMOVED", ""},
 		{m(`int32 a = 1; int32 b = 2;`), m(`oneof o { int32 a = 1; int32 b = 2; }`), "/M/o MULTIPLE_FIELDS_MOVED_TO_ONEOF", ""},
 		{m(`oneof o { int32 a = 1; } int32 b = 2;`), m(`oneof o { int32 a = 1; int32 b = 2; }`),
-			"/M/o FIELD_MOVED_TO_EXISTING_ONEOF", "/M/b ONEOF_FIELD_REMOVED"},
+			"/M/o FIELD_MOVED_TO_EXISTING_ONEOF", ""},
 	})
+
+	// A message that moves to another package is compared by its fields.
+	using := func(pkg, field string) *Schema {
+		imported := mustParse(t, Protobuf, `syntax = "proto3"; package `+pkg+`; message N { `+field+` }`)
+		return mustParse(t, Protobuf, `syntax = "proto3"; import "n.proto"; message M { `+pkg+`.N n = 1; }`, Reference{"n.proto", imported})
+	}
+	for field, want := range map[string]int{"int64 a = 1;": 0, "string a = 1;": 1} {
+		if reasons := using("y", field).Check(Backward, "", []Version{{1, using("x", "int32 a = 1;")}}); len(reasons) != want {
+			t.Errorf("%s in another package: %v", field, reasons)
+		}
+	}
 }
 
 func TestCheckJSON(t *testing.T) {
@@ -84,7 +100,23 @@ func TestCheckJSON(t *testing.T) {
 	}
 	const a, b = `"a": {"type": "string"}`, `"b": {"type": "string"}`
 	const modern = `{"$schema": "https://json-schema.org/draft/2020-12/schema", `
-	checkChanges(t, JSON, Strict, []change{
+	sealed := func(properties, more string) string {
+		return modern + `"unevaluatedProperties": false, ` + more + open(properties)[1:]
+	}
+	const base = `"allOf": [{"properties": {"c": {}}}], `
+	contains := func(of, counts string) string { return modern + `"contains": {"type": "` + of + `"}` + counts + `}` }
+	proved := []change{
+		{sealed(a, ""), sealed(a+","+b, ""), "", "/b PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL"},
+		{sealed(a, base), sealed(a+","+b, base), "", "/b PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL"},
+		{sealed(a, base), closed(a + `, "c": {}`), "", ""},
+		{modern + `"unevaluatedItems": false}`, modern + `"prefixItems": [true], "unevaluatedItems": false}`, "", "/0 TYPE_CHANGED"},
+		{contains("null", `, "minContains": 3`), contains("null", ""), "", "KEYWORD_CHANGED"},
+		{contains("integer", ""), contains("number", ""), "", "KEYWORD_CHANGED"},
+		{contains("integer", `, "maxContains": 1`), contains("number", `, "maxContains": 1`), "KEYWORD_CHANGED", "KEYWORD_CHANGED"},
+		{`{"not": {"type": "number"}}`, `{"not": {"type": "integer"}}`, "", "NOT_TYPE_EXTENDED"},
+		{`{"propertyNames": {"maxLength": 1}}`, `{"propertyNames": {"maxLength": 2}}`, "", "KEYWORD_CHANGED"},
+		{`{"if": {"minimum": 1}, "then": {"maximum": 2}}`, `{"if": {"minimum": 1}, "then": {"maximum": 3}}`, "", "KEYWORD_CHANGED"},
+		{`{"anyOf": [` + open(a) + "," + open(b) + `]}`, `{"oneOf": [` + open(a) + "," + open(b) + `]}`, "ONE_OF_OVERLAPS", ""},
 		{open(a), open(a + "," + b), "/b PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL", ""},
 		{open(a), open(a + `, "b": {"title": "anything"}`), "", ""},
 		{closed(a), closed(a + "," + b), "", "/b PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL"},
@@ -104,15 +136,31 @@ func TestCheckJSON(t *testing.T) {
 		{`{"items": [{"type": "null"}], "additionalItems": false}`, modern + `"prefixItems": [{"type": "null"}], "items": false}`, "", ""},
 		{`{"items": [{"type": "null"}]}`, `{"items": {"type": "null"}}`, "/items TYPE_CHANGED", ""},
 		{`{"oneOf": [` + event("a") + `]}`, `{"oneOf": [` + event("a") + "," + event("b") + `]}`, "", "SUM_TYPE_NARROWED"},
-		{`{"oneOf": [` + open(a) + `]}`, `{"oneOf": [` + open(a) + "," + open(b) + `]}`, "ONE_OF_OVERLAPS", "SUM_TYPE_NARROWED"},
 		{`{"allOf": [` + open(a) + "," + open(b) + `]}`, open(a + "," + b), "", ""},
 		{`{"dependencies": {"a": ["b", "c"]}}`, `{"dependencies": {"a": ["b"]}}`, "", "/a DEPENDENCY_ADDED"},
 		{`{"if": {"minimum": 1}, "then": false, "maxLength": 1}`, `{"if": {"minimum": 1}, "then": false}`, "", "MAXIMUM_DECREASED"},
-		{`{"format": "date"}`, `{}`, "", "KEYWORD_CHANGED"},
 		{closed(`"next": {"$ref": "#"}`), closed(a + `, "next": {"$ref": "#"}`), "", "/a PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL"},
 		{`{"$ref": "#x", "type": "null", "definitions": {"x": {"$id": "#x", "type": "string"}}}`, `{"type": "string"}`, "", ""},
 		{modern + `"$ref": "#x", "maxLength": 1, "$defs": {"x": {"$anchor": "x"}}}`, `{"maxLength": 1}`, "", ""},
-	})
+	}
+	checkChanges(t, JSON, Strict, proved)
+	checkChanges(t, JSON, Sound, proved)
+
+	// Strict assumes what Confluent's registry does.
+	const branches = `"anyOf": [{"properties": {"c": {}}}, {}], `
+	for _, c := range []change{
+		{`{"oneOf": [` + open(a) + `]}`, `{"oneOf": [` + open(a) + "," + open(b) + `]}`, "ONE_OF_OVERLAPS", "SUM_TYPE_NARROWED"},
+		{`{}`, `{"format": "date"}`, "KEYWORD_CHANGED", ""},
+		{closed(""), `{"required": ["a"], ` + closed(`"a": {"default": 1}`)[1:], "/a REQUIRED_ATTRIBUTE_ADDED",
+			"/a PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL"},
+		{sealed(a, branches), sealed(a+","+b, branches), "KEYWORD_CHANGED", "/b PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL"},
+	} {
+		checkChanges(t, JSON, Sound, []change{c})
+		c.backward = ""
+		checkChanges(t, JSON, "", []change{c})
+	}
+	connect := func(of string) string { return `{"type": "` + of + `", "connect.type": "bytes"}` }
+	checkChanges(t, JSON, Strict, []change{{connect("string"), connect("number"), "", ""}})
 	checkChanges(t, JSON, Lenient, []change{
 		{open(a), open(b), "", ""},
 		{open(a), open(`"a": {"type": "null"}`), "/a TYPE_CHANGED", "/a TYPE_CHANGED"},

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"io"
 	"slices"
 
 	"github.com/streambus/streambus/wire/schema/avro"
@@ -22,21 +23,33 @@ func Imports(t Type, text string) ([]string, error) {
 	return nil, nil
 }
 
+// Cost returns an upper estimate of the memory that parsing a text takes and that the result keeps, in bytes. A schema
+// with references also takes the cost of each direct and indirect one, which it links anew. Cost allocates nothing.
+func Cost(t Type, text string) int64 {
+	const fixed = 2048
+	switch {
+	case len(text) > MaxText: // it is refused unread
+		return fixed
+	case t == Protobuf:
+		return fixed + proto.Cost(text)
+	case t == JSON:
+		return fixed + jsonschema.Cost(text)
+	}
+	return fixed + avro.Cost(text)
+}
+
 type avroFormat struct{ *avro.Schema }
 
-func parseAvro(text string, references []Reference, strict bool) (format, error) {
+func parseAvro(text string, references []Reference) (format, error) {
 	parsed := make([]*avro.Schema, len(references))
 	for i, r := range references {
 		parsed[i] = r.Schema.format.(avroFormat).Schema
 	}
 	s, err := avro.Parse([]byte(text), parsed...)
-	if err == nil && strict {
-		err = s.Validate()
-	}
 	return avroFormat{s}, err
 }
 
-func (f avroFormat) canonical() []byte          { return f.Canonical() }
+func (f avroFormat) normal(w io.Writer)         { f.WriteNormal(w) }
 func (f avroFormat) name([]int) (string, error) { return f.TypeName(), nil }
 
 func (f avroFormat) reads(c *compat.Check, writer format) []Reason {
@@ -56,11 +69,11 @@ func parseProto(text string, references []Reference) (protoFormat, error) {
 	for _, r := range references {
 		imports[r.Name] = r.Schema.format.(protoFormat).File
 	}
-	f, err := proto.ParseFile(text, imports)
+	f, err := proto.ParseStoredFile(text, imports)
 	return protoFormat{f}, err
 }
 
-func (f protoFormat) canonical() []byte { return f.Canonical() }
+func (f protoFormat) normal(w io.Writer) { _, _ = w.Write(f.Canonical()) } // w is a hash
 
 func (f protoFormat) reads(c *compat.Check, writer format) []Reason {
 	return f.Reads(c, writer.(protoFormat).File)
@@ -86,19 +99,16 @@ func (f protoFormat) decode(dst, body []byte, indexes []int) ([]byte, error) {
 
 type jsonFormat struct{ *jsonschema.Schema }
 
-func parseJSON(text string, references []Reference, strict bool) (format, error) {
+func parseJSON(text string, references []Reference) (format, error) {
 	parsed := make(map[string]*jsonschema.Schema, len(references))
 	for _, r := range references {
 		parsed[r.Name] = r.Schema.format.(jsonFormat).Schema
 	}
 	s, err := jsonschema.Parse([]byte(text), parsed)
-	if err == nil && strict {
-		err = s.Validate()
-	}
 	return jsonFormat{s}, err
 }
 
-func (f jsonFormat) canonical() []byte          { return f.Canonical() }
+func (f jsonFormat) normal(w io.Writer)         { _, _ = w.Write(f.Normal()) } // w is a hash
 func (f jsonFormat) name([]int) (string, error) { return f.Title(), nil }
 
 func (f jsonFormat) reads(c *compat.Check, writer format) []Reason {

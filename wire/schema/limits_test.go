@@ -53,6 +53,7 @@ func TestParseLimits(t *testing.T) {
 		{Avro, strings.Repeat("[", MaxText), "levels deep"},
 		{Avro, nested(65, `{"type": "array", "items": `, `"int"`, `}`), "levels deep"},
 		{Avro, `{"type": "record", "name": "` + long + `.R", "fields": [` + each(5000, `{"name": "f%[1]d", "type": "R"}`, ",") + `]}`, "too long"},
+		{Avro, `[` + each(100, `{"type": "record", "name": "R%[1]d", "fields": [{"name": "f", "type": "R%[2]d"}]}`, ",") + `]`, "levels deep"},
 		{JSON, strings.Repeat(`{"a":`, MaxText/5), "levels deep"},
 		{JSON, nested(65, `{"not": `, `{}`, `}`), "levels deep"},
 		{JSON, `{"$id": "` + long + `"}`, "at most 1000 bytes"},
@@ -96,6 +97,43 @@ func TestParseLimits(t *testing.T) {
 	}
 	if err == nil {
 		t.Error("a long chain of large references was accepted")
+	}
+}
+
+// R13: Cost covers the memory that a parsed schema keeps, with a margin for what only the parser needs.
+func TestCost(t *testing.T) {
+	live := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	const n = 2000
+	long := strings.Repeat("n", 400)
+	for kind, texts := range map[Type][]string{
+		Avro: {
+			record(each(n, `{"name":"f%[1]d","type":"int"}`, ",")), `[` + each(n, `"int"`, ",") + `]`,
+			`[` + each(n, `{"type":"enum","name":"E%[1]d","symbols":["A"],"aliases":["B"]}`, ",") + `]`,
+			`{"type":"fixed","size":1,"name":"` + long + `.F","aliases":[` + each(n, `"a%[1]d"`, ",") + `]}`,
+			`{"type":"int","x":[` + each(n, `{"":{"":0}}`, ",") + `]}`,
+		},
+		JSON: {
+			`{"anyOf":[` + each(n, `{"not":{}}`, ",") + `]}`, `{"anyOf":[` + each(n, `{"enum":[0],"required":[""]}`, ",") + `]}`,
+			`{"enum":[` + each(n, `%[2]de390`, ",") + `]}`, `{"dependencies":{` + each(n, `"%[1]d":[""]`, ",") + `}}`,
+			`{"$id":"http://a/` + long + `/","anyOf":[` + each(n, `{"$id":"%[1]d"}`, ",") + `]}`,
+			`{"anyOf":[` + each(n, `{"if":true,"contains":true,"format":"","minimum":1,"maximum":1}`, ",") + `]}`,
+		},
+		Protobuf: {message(each(n, `int32 f%[1]d=%[2]d;`, "")), `package ` + long + `;` + each(n, `message M%[1]d{}`, ""),
+			message(each(n, `map<int32,M> f%[1]d=%[2]d;`, ""))},
+	} {
+		for _, text := range texts {
+			before := live()
+			s, err := ParseStored(kind, text)
+			if kept, cost := live()-before, Cost(kind, text); err != nil || 4*kept > 3*cost || cost > 20*kept {
+				t.Errorf("%.60s: keeps %d bytes at a cost of %d: %v", text, kept, cost, err)
+			}
+			runtime.KeepAlive(s)
+		}
 	}
 }
 
@@ -188,6 +226,9 @@ func fuzzFormat(f *testing.F, kind Type, seeds ...[3]string) {
 				return
 			}
 			for _, form := range []string{s.Text(), s.Serialized()} {
+				if form != text && s.Validate() != nil { // the descriptor of a repaired file lacks what was dropped
+					continue
+				}
 				again, err := ParseStored(kind, form)
 				if err != nil || again.Fingerprint() != s.Fingerprint() {
 					t.Fatalf("%s is another schema: %v", form, err)

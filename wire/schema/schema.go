@@ -11,8 +11,11 @@
 package schema
 
 import (
+	"bytes"
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/streambus/streambus/wire/schema/compat"
@@ -70,8 +73,9 @@ type Reference struct {
 }
 
 // Fingerprint is equal for two schemas that differ only in spelling: whitespace, comments, the order of JSON keys, the
-// qualification of names, or Protobuf text versus descriptor. It covers defaults, docs, options and the order of
-// fields and messages, but not the content of references. It can change between releases: never store it.
+// notation of numbers, the qualification of names, attributes that Apache Avro drops, or Protobuf text versus descriptor.
+// It covers defaults, docs, options and the order of fields and messages. Of references, it covers only the Avro types
+// that the schema uses, as if they were inlined. It can change between releases: never store it.
 type Fingerprint [sha256.Size]byte
 
 // Schema is a parsed schema. It is immutable and safe for concurrent use.
@@ -81,12 +85,15 @@ type Schema struct {
 	size        int
 	references  []Reference
 	fingerprint Fingerprint
+	literal     Fingerprint
 	format      format
 }
 
 // format is a parsed schema of one Type. Only Protobuf uses message names and indexes.
 type format interface {
-	canonical() []byte
+	Validate() error
+	Canonical() []byte // keeps more of the spelling than normal
+	normal(w io.Writer)
 	reads(c *compat.Check, writer format) []Reason
 	name(indexes []int) (string, error)
 	encoder(message string) (e Encoder, indexes []int, err error)
@@ -96,16 +103,19 @@ type format interface {
 // Parse parses a schema that is to be registered. A Protobuf schema is the text of a .proto file or a base64
 // FileDescriptorProto. An empty type means Avro.
 func Parse(t Type, text string, references ...Reference) (*Schema, error) {
-	return parse(t, text, references, true)
+	s, err := ParseStored(t, text, references...)
+	if err == nil {
+		err = s.Validate()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
 }
 
 // ParseStored is like Parse for a schema that some registry has already accepted. It tolerates violations of the
-// format's specification that do not affect the encoding, such as invalid Avro names.
+// format's specification that do not affect the encoding, such as invalid Avro names or unknown Protobuf options.
 func ParseStored(t Type, text string, references ...Reference) (*Schema, error) {
-	return parse(t, text, references, false)
-}
-
-func parse(t Type, text string, references []Reference, strict bool) (*Schema, error) {
 	t, err := ParseType(string(t))
 	if err != nil {
 		return nil, err
@@ -120,14 +130,14 @@ func parse(t Type, text string, references []Reference, strict bool) (*Schema, e
 	s := &Schema{kind: t, text: text, references: append([]Reference(nil), references...)}
 	switch t {
 	case Avro:
-		s.format, err = parseAvro(text, all, strict)
+		s.format, err = parseAvro(text, all)
 	case Protobuf:
 		var f protoFormat
 		if f, err = parseProto(text, all); err == nil {
 			s.format, s.text = f, f.Text()
 		}
 	case JSON:
-		s.format, err = parseJSON(text, all, strict)
+		s.format, err = parseJSON(text, all)
 	}
 	if err != nil {
 		return nil, err
@@ -136,7 +146,13 @@ func parse(t Type, text string, references []Reference, strict bool) (*Schema, e
 	for _, r := range all {
 		s.size += len(r.Schema.text)
 	}
-	s.fingerprint = sha256.Sum256(append(s.format.canonical(), t...))
+	h := sha256.New()
+	s.format.normal(h)
+	h.Write([]byte(t))
+	h.Sum(s.fingerprint[:0])
+	if s.literal = s.fingerprint; t != Protobuf {
+		s.literal = sha256.Sum256(append(s.format.Canonical(), t...))
+	}
 	return s, nil
 }
 
@@ -178,11 +194,32 @@ func (s *Schema) Serialized() string {
 	return s.text
 }
 
-// Size returns the length of the schema's text and of all that it references. The schema's memory is in proportion.
+// Size returns the length of the schema's text and of all that it references. Cost estimates its memory.
 func (s *Schema) Size() int { return s.size }
 
 // Fingerprint returns the value that defines the equality of schemas.
 func (s *Schema) Fingerprint() Fingerprint { return s.fingerprint }
+
+// LiteralFingerprint is a finer Fingerprint, to choose among equal schemas. It also covers the notation of numbers and
+// the attributes that Apache Avro drops, and it covers no references.
+func (s *Schema) LiteralFingerprint() Fingerprint { return s.literal }
+
+// Validate returns why Parse refuses a schema that ParseStored has returned, or nil.
+func (s *Schema) Validate() error { return s.format.Validate() }
+
+// Portable returns the text to store for a new schema. JSON loses its whitespace, so that subjects share an ID however
+// their clients format the schema. Avro loses the extensions that only Java's parser has.
+func (s *Schema) Portable() string {
+	text := []byte(s.text)
+	if f, ok := s.format.(avroFormat); ok {
+		text = f.Portable(s.text)
+	}
+	var compact bytes.Buffer
+	if s.kind == Protobuf || json.Compact(&compact, text) != nil || compact.Len() > MaxText {
+		return s.text
+	}
+	return compact.String()
+}
 
 // RecordName returns the name that the record name strategies use for a record of this schema: the full name of the
 // Avro type or of the Protobuf message that the frame selects, or the title of a JSON Schema.

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -34,7 +35,17 @@ func message(body string) string { return `syntax = "proto3"; package p; message
 func TestFingerprint(t *testing.T) {
 	groups := map[Type][][]string{
 		Avro: {
-			{`"string"`, ` {"type": "string"} `, `{"type": {"type": "string"}}`},
+			{`"string"`, ` {"type": "string"} `, `{"type": "string", "doc": "x", "name": "n", "aliases": 1}`, "/* a */ // b\n\"string\""},
+			{`{"type": "array", "items": "int"}`, `{"type": "array", "items": "int", "name": "list", "size": 1}`},
+			{record(`{"name": "f", "type": "double", "default": 0.0001, "order": "ignore"}`),
+				record(`{"name": "f", "type": "double", "default": 1.0E-4, "doc": null, "order": "IGNORE"}`),
+				record(`{"name": "f", "type": "double", "default": "1e-4d", "order": "ignore"}`)},
+			{record(`{"name": "f", "type": "long", "default": 9007199254740992}`)},
+			{record(`{"name": "f", "type": "long", "default": 9007199254740993}`)},
+			{`{"type": "record", "name": "a.R", "fields": [{"name": "f", "type": {"type": "fixed", "name": ".F", "size": 1}},
+				{"name": "g", "type": ".F"}]}`,
+				`{"type": "record", "name": "a.R", "fields": [{"name": "f", "type": ".F"},
+				{"name": "g", "type": {"type": "fixed", "name": "F", "namespace": "", "size": 1}}]}`},
 			{`{"type": "string", "avro.java.string": "String"}`},
 			{`{"type": "record", "name": "a.R", "aliases": ["Q", "b.P"], "fields": [{"name": "f", "type": ["null", "R"]}]}`,
 				`{"fields": [{"type": ["null", "a.R"], "name": "f", "order": "ascending"}], "namespace": "a", "name": "R",
@@ -52,11 +63,12 @@ func TestFingerprint(t *testing.T) {
 			{message(`optional int32 a_b = 1; M m = 2;`)},
 			{message(`oneof o { int32 a_b = 1; } M m = 2;`)},
 			{message(`map<string, M> m = 1;`),
-				message(`repeated MEntry m = 1; message MEntry { option map_entry = true; string key = 1; M value = 2; }`)},
+				message(`repeated MEntry m = 1; message MEntry { option map_entry = true; string key = 1; M value = 2; }`),
+				message(`repeated .p.M.mEntry m = 1; message mEntry { option map_entry = true; string key = 1; M value = 2; }`)},
 			{`message A {} message B {}`, `syntax = "proto2"; message A {} message B {}`}, {`message B {} message A {}`},
 		},
 		JSON: {
-			{`{"type": "object", "maximum": 1.50}`, `{ "maximum":1.5,"type":"\u006fbject" }`},
+			{`{"type": "object", "maximum": 1.50}`, `{ "maximum":1.5,"type":"\u006fbject" }`, `{"type": "object", "maximum": 15E-1}`},
 			{`{"type": "object", "maximum": 1.5, "title": "T"}`}, {`{"type": "string"}`},
 		},
 	}
@@ -69,8 +81,12 @@ func TestFingerprint(t *testing.T) {
 			}
 			seen[first.Fingerprint()] = group[0]
 			for _, text := range append(group, first.Serialized()) {
-				if mustParse(t, kind, text).Fingerprint() != first.Fingerprint() {
-					t.Errorf("%s differs from %s", text, group[0])
+				s := mustParse(t, kind, text)
+				if s.Fingerprint() != first.Fingerprint() || mustParse(t, kind, s.Portable()).LiteralFingerprint() != s.LiteralFingerprint() {
+					t.Errorf("%s or %s differs from %s", text, s.Portable(), group[0])
+				}
+				if p := s.Portable(); kind == Avro && (!json.Valid([]byte(p)) || strings.Contains(p, `"f","type":".F"`)) {
+					t.Errorf("only Java parses %s", p)
 				}
 			}
 		}
@@ -95,6 +111,12 @@ func TestInvalidSchemas(t *testing.T) {
 		{Avro, `{"type": "record", "fields": []}`, "record name is missing", true},
 		{Avro, `{"type": "enum", "name": "E", "symbols": ["A", "A"]}`, "twice", true},
 		{Avro, `{"type": "enum", "name": "E", "symbols": ["A"], "default": "B"}`, "not one of its symbols", true},
+		{Avro, `{"type": ["null", "int"]}`, "remove the wrapper", true},
+		{Avro, `{"type": {"type": "array", "items": "int"}}`, "remove the wrapper", true},
+		{Avro, record(`{"name": "a", "type": "int", "aliases": "b"}`), "list of names", true},
+		{Avro, record(`{"name": "a", "type": "int", "order": "up"}`), `"order" of field a`, true},
+		{Avro, record(`{"name": "a", "type": "double", "default": "abc"}`), "not a number", true},
+		{Avro, `"int" /* open`, "more than one", false},
 		{Protobuf, ``, "empty", false},
 		{Protobuf, `invalid`, "line 1", false},
 		{Protobuf, `/////w==`, "", true}, // a comment
@@ -107,7 +129,7 @@ func TestInvalidSchemas(t *testing.T) {
 		{JSON, `{"properties": {"a": {"required": true}}}`, `"required" must be a list`, true},
 		{JSON, `{"properties": {"a": 1}}`, `made of schemas`, true},
 		{JSON, `{"maximum": 1e999999999}`, "400 digits", false},
-		{JSON, `{"$ref": "#/definitions/a"}`, "does not lead to", false},
+		{JSON, `{"$ref": "#/definitions/a"}`, "does not lead to", true},
 		{JSON, `{"anyOf": [{"$ref": "#"}]}`, "leads back to itself", false},
 	} {
 		if _, err := Parse(c.kind, c.text); (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
@@ -116,6 +138,46 @@ func TestInvalidSchemas(t *testing.T) {
 		if _, err := ParseStored(c.kind, c.text); (err == nil) != c.stored {
 			t.Errorf("%s, stored: got %v", c.text, err)
 		}
+	}
+}
+
+// What other registries accept and protoc refuses can be compared and decoded.
+func TestRepairedProtobuf(t *testing.T) {
+	const head = `syntax = "proto3"; package p; `
+	other := Reference{"subject-name", mustParse(t, Protobuf, head+`message Other { int32 n = 1; }`)}
+	for text, document := range map[string]string{
+		message(`string a = 1 [(company.pii) = true]; option (company.owner) = {team: "x"}; map<string, int32> m = 2;`): `{"a":"x","m":{"k":1}}`,
+		message(`string a = 1; E e = 2; enum E { UNKNOWN = 0; } enum F { UNKNOWN = 0; }`):                               `{"a":"x","e":"UNKNOWN"}`,
+		message(`string a = 1; E e = 2; enum E { ONE = 1; UNO = 1; }`):                                                  `{"a":"x","e":"ONE"}`,
+		message(`string a = 1; google.protobuf.Duration d = 2;`):                                                        `{"a":"x","d":"1s"}`,
+		message(`string a = 1; int32 b_c = 2; int32 bC = 3;`):                                                           "",
+		message(`oneof o { optional string a = 1; }`):                                                                   `{"a":"x"}`,
+		message(`required string a = 1 [default = "y"]; reserved 1;`):                                                   `{"a":"x"}`,
+		head + `import "unused.proto"; message M { string a = 1; }`:                                                     `{"a":"x"}`,
+		head + `import "other.proto"; message M { string a = 1; Other o = 2; }`:                                         `{"a":"x","o":{"n":1}}`,
+		`edition = "2024"; package p; import option "o.proto"; export message M { string a = 1; }`:                      `{"a":"x"}`,
+	} {
+		s, err := ParseStored(Protobuf, text, other)
+		if err != nil || s.Validate() == nil {
+			t.Errorf("%s: %v, or it is valid", text, err)
+			continue
+		}
+		if document != "" && roundTrip(t, s, "", document) != document {
+			t.Errorf("%s decodes %s as %s", text, document, roundTrip(t, s, "", document))
+		}
+		for change, want := range map[string]int{"bytes a = 1": 0, "int32 a = 1": 1} {
+			next, err := ParseStored(Protobuf, strings.Replace(text, "string a = 1", change, 1), other)
+			if err != nil || len(next.Check(Backward, "", []Version{{1, s}})) != want {
+				t.Errorf("%s with %s: %v", text, change, err)
+			}
+		}
+	}
+	fingerprint := func(body string) Fingerprint {
+		s, _ := ParseStored(Protobuf, message(body))
+		return s.Fingerprint()
+	}
+	if a := fingerprint(`int32 a = 1 [(x) = 1];`); a != fingerprint(`int32 a=1 [(x)=1]; /**/`) || a == fingerprint(`int32 a = 1 [(x) = 2];`) {
+		t.Error("the fingerprint does not cover just the meaning of an unknown option")
 	}
 }
 
@@ -181,6 +243,12 @@ func TestReferences(t *testing.T) {
 		}
 		if reasons := build(c.changed).Check(Backward, Strict, []Version{{1, s}}); len(reasons) != 1 {
 			t.Errorf("%s, with a changed reference: %v", c.kind, reasons)
+		}
+		if c.kind == Avro {
+			inlined := strings.Replace(c.outer, `"a.Line"`, strings.Replace(c.middle, `"Id"`, c.inner, 1), 1)
+			if got := mustParse(t, Avro, inlined).Fingerprint(); got != s.Fingerprint() || got == build(c.changed).Fingerprint() {
+				t.Errorf("%s does not equal just the schema with references", inlined)
+			}
 		}
 		if _, err := Parse(c.kind, c.outer); err == nil {
 			t.Errorf("%s parsed without its reference", c.kind)

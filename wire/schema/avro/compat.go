@@ -58,7 +58,7 @@ func (r resolver) resolve(reader, writer *node) (reasons []compat.Reason) {
 		return r.enum(reader, writer)
 	case "record":
 		pair := [2]*node{reader, writer}
-		if _, known := r.results[pair]; !known {
+		if _, known := r.results[pair]; !known && r.Spend(compat.MemoSteps) {
 			r.results[pair] = nil
 			r.results[pair] = r.record(reader, writer)
 		}

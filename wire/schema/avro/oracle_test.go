@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	seedFlag  = flag.Uint64("seed", 0, "seed of TestAgreesWithApacheAvro")
+	seedFlag  = flag.Uint64("seed", 0, "seed of the tests against Apache Avro")
 	pairsFlag = flag.Int("pairs", 23_000, "pairs of valid schemas in TestAgreesWithApacheAvro")
 )
 
@@ -125,6 +125,19 @@ func verdict(reader, writer []byte) string {
 	return "compatible"
 }
 
+// askJava runs a program with Apache Avro, which answers each line with one line.
+func askJava(t *testing.T, program string, lines []string) []string {
+	t.Helper()
+	java := exec.CommandContext(t.Context(), "java", "-cp", filepath.Join(testenv.Root(), "bin/clients/avro/*"), program)
+	java.Stdin, java.Stderr = strings.NewReader(strings.Join(lines, "\n")), os.Stderr
+	out, err := java.Output()
+	answers := strings.Split(strings.TrimSpace(string(out)), "\n")
+	if err != nil || len(answers) != len(lines) {
+		t.Fatalf("%d answers to %d lines: %v", len(answers), len(lines), err)
+	}
+	return answers
+}
+
 // `make test-clients` installs Apache Avro and runs this test.
 func TestAgreesWithApacheAvro(t *testing.T) {
 	seed := testenv.Seed(*seedFlag)
@@ -143,13 +156,7 @@ func TestAgreesWithApacheAvro(t *testing.T) {
 			valid++
 		}
 	}
-	java := exec.CommandContext(t.Context(), "java", "-cp", filepath.Join(testenv.Root(), "bin/clients/avro/*"), "testdata/Compatibility.java")
-	java.Stdin, java.Stderr = strings.NewReader(strings.Join(lines, "\n")), os.Stderr
-	out, err := java.Output()
-	theirs := strings.Fields(string(out))
-	if err != nil || len(theirs) != len(ours) {
-		t.Fatalf("%d verdicts on %d pairs: %v", len(theirs), len(ours), err)
-	}
+	theirs := askJava(t, "testdata/Compatibility.java", lines)
 	counts := map[string]int{}
 	for i, want := range theirs {
 		// Apache Avro throws an exception at an ambiguous alias, even in a branch of a union that plays no part.

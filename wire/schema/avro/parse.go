@@ -8,12 +8,14 @@ package avro
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"unicode"
 
 	"github.com/streambus/streambus/wire/schema/internal/jsontext"
@@ -25,6 +27,7 @@ type Schema struct {
 	root    *node
 	named   map[string]*node // the types that this schema's own text defines, by full name
 	uses    []*Schema
+	forward bool  // the text uses a type before its definition
 	invalid error // the first violation of the specification that Parse tolerated
 }
 
@@ -44,6 +47,8 @@ type node struct {
 	ambiguous        jsonKinds      // union: the kinds of JSON value that several branches accept
 	size             int            // fixed
 	attributes       map[string]any // as written, without those that the fields above represent exactly
+	original         *node          // the first definition, if this one repeats it
+	outlined         atomic.Pointer[[sha256.Size]byte]
 }
 
 type field struct {
@@ -61,9 +66,11 @@ var primitives = []string{"null", "boolean", "int", "long", "float", "double", "
 // ErrUnknownType reports a type name that neither a schema nor its references define.
 var ErrUnknownType = errors.New("unknown type")
 
-// Parse parses the text of an .avsc file. It can use the named types of references, and of the schemas that they use.
+// Parse parses the text of an .avsc file. It can use the named types of references, and of the schemas that they use. As
+// in Apache Avro, it can have comments, and use a type before its definition.
 func Parse(text []byte, references ...*Schema) (*Schema, error) {
-	v, err := jsontext.Parse(text)
+	plain := jsontext.BlankComments(string(text))
+	v, err := jsontext.Parse(plain)
 	if err != nil {
 		return nil, err
 	}
@@ -77,19 +84,34 @@ func Parse(text []byte, references ...*Schema) (*Schema, error) {
 			}
 		}
 	}
+	if len(bytes.TrimRight(plain, " \t\r\n")) < len(bytes.TrimRight(text, " \t\r\n")) {
+		p.tolerate("a comment follows the schema, where Apache Avro allows none")
+	}
+	p.later = map[string]definition{}
+	p.collect(v, "")
+	p.names = 0
 	if p.root, err = p.parse(v, "", 0); err != nil {
 		return nil, err
 	}
 	for _, pair := range p.redefined {
-		if !pair[1].repeats(pair[0]) {
+		if pair[1].repeats(pair[0]) {
+			pair[1].original = cmp.Or(pair[0].original, pair[0])
+		} else {
 			p.tolerate("the type %.100s is defined twice: refer to it by its name", pair[0].name)
 		}
 	}
 	return p.Schema, nil
 }
 
-// Validate returns the first violation of the specification that Parse tolerated, such as an invalid name or a union
-// with two branches of one type. Like other registries, it accepts any namespace and any default.
+// Cost returns an upper estimate of the memory for parsing a text, in bytes.
+func Cost(text string) int64 {
+	c := jsontext.Count(text, "name", "namespace")
+	return 8*int64(len(text)) + 640*c.Objects + 64*c.Arrays + 320*c.Values + min(c.Values*c.LongestMarked, 2*maxNames)
+}
+
+// Validate returns the first reason for which Apache Avro would refuse a text that Parse tolerated, such as an invalid
+// name or a union with two branches of one type. Like other registries, it accepts any namespace, and a default of
+// another type than its field.
 func (s *Schema) Validate() error { return s.invalid }
 
 // TypeName returns the full name of the schema's type, or its kind if it has no name.
@@ -113,9 +135,10 @@ type parser struct {
 	*Schema
 	owners    map[string]*Schema // the reference that defines each type
 	used      map[*Schema]bool
-	enclosing []*node    // the records whose fields are being parsed
-	redefined [][2]*node // the earlier and the later definition of a name
-	names     int        // total length of the full names
+	later     map[string]definition // the first definition of each name in the text
+	enclosing []*node               // the records whose fields are being parsed
+	redefined [][2]*node            // the earlier and the later definition of a name
+	names     int                   // total length of the full names
 }
 
 // maxNames bounds the full names of a schema, each of which can repeat a long namespace.
@@ -148,7 +171,7 @@ func (p *parser) parse(v any, namespace string, depth int) (*node, error) {
 	}
 	switch v := v.(type) {
 	case string:
-		return p.resolve(v, namespace)
+		return p.resolve(v, namespace, depth)
 	case []any:
 		return p.union(v, namespace, depth)
 	case map[string]any:
@@ -180,11 +203,12 @@ func (p *parser) union(branches []any, namespace string, depth int) (*node, erro
 	return t, nil
 }
 
-func (p *parser) resolve(name, namespace string) (*node, error) {
+func (p *parser) resolve(name, namespace string, depth int) (*node, error) {
 	if slices.Contains(primitives, name) {
 		return &node{kind: name}, nil
 	}
-	for _, full := range []string{p.fullName(name, namespace), name} {
+	qualified := p.fullName(name, namespace)
+	for _, full := range []string{qualified, name} {
 		if t := p.named[full]; t != nil {
 			return t, nil
 		}
@@ -194,6 +218,9 @@ func (p *parser) resolve(name, namespace string) (*node, error) {
 			}
 			return s.named[full], nil
 		}
+	}
+	if d, ok := p.later[qualified]; ok {
+		return p.hoist(qualified, d, depth)
 	}
 	return nil, fmt.Errorf("%w %.100q", ErrUnknownType, name)
 }
@@ -215,14 +242,25 @@ func take[T any](attributes map[string]any, key string) T {
 
 // aliases takes the aliases of a type or field.
 func (p *parser) aliases(attributes map[string]any, namespace string) (names map[string]bool) {
+	if v, present := attributes["aliases"]; present && !isList(v) {
+		p.tolerate(`"aliases" must be a list of names`)
+	}
 	for _, v := range take[[]any](attributes, "aliases") {
 		if names == nil {
 			names = map[string]bool{}
 		}
-		name, _ := v.(string)
+		name, ok := v.(string)
+		if !ok {
+			p.tolerate(`"aliases" must be a list of names`)
+		}
 		names[p.fullName(name, namespace)] = true
 	}
 	return names
+}
+
+func isList(v any) bool {
+	_, ok := v.([]any)
+	return ok
 }
 
 // define takes the name of a record, enum or fixed, and returns the namespace of the types inside it.
@@ -243,30 +281,28 @@ func (p *parser) define(t *node, namespace string) string {
 		p.tolerate("the type %.100s is defined twice: refer to it by its name", t.name)
 	} else if earlier != nil {
 		p.redefined = append(p.redefined, [2]*node{earlier, t})
+	} else if s := p.owners[t.name]; s != nil {
+		p.redefined = append(p.redefined, [2]*node{s.named[t.name], t})
 	}
 	p.named[t.name] = t // before its fields, which can refer to it
-	namespace = t.name[:max(strings.LastIndexByte(t.name, '.'), 0)]
+	namespace = namespaceOf(t.name)
 	t.aliases = p.aliases(t.attributes, namespace)
-	return namespace
-}
-
-// repeats reports whether t defines the same type as an earlier definition, which Apache Avro allows. Named types inside
-// it are compared by name; their own definitions are checked separately.
-func (t *node) repeats(earlier *node) bool {
-	same := func(a, b *node) bool { return a == b || a.name == b.name && (a.name != "" || a.repeats(b)) }
-	sameField := func(a, b field) bool {
-		return a.name == b.name && bytes.Equal(a.fallback, b.fallback) && same(a.of, b.of)
+	for _, alias := range slices.Sorted(maps.Keys(t.aliases)) {
+		p.checkName("alias", shortName(alias))
 	}
-	return t.kind == earlier.kind && t.size == earlier.size && t.String() == earlier.String() && same(t.items, earlier.items) &&
-		slices.Equal(t.symbols, earlier.symbols) && slices.EqualFunc(t.branches, earlier.branches, same) &&
-		slices.EqualFunc(t.fields, earlier.fields, sameField)
+	return namespace
 }
 
 func shortName(full string) string { return full[strings.LastIndexByte(full, '.')+1:] }
 
+func namespaceOf(full string) string { return full[:max(strings.LastIndexByte(full, '.'), 0)] }
+
 // object parses a type that is written as a JSON object.
 func (p *parser) object(v map[string]any, namespace string, depth int) (*node, error) {
 	declared := take[any](v, "type")
+	if name, ok := declared.(hoisted); ok {
+		return p.named[string(name)], nil
+	}
 	kind, _ := declared.(string)
 	t := &node{kind: kind, attributes: v}
 	var err error
@@ -288,8 +324,12 @@ func (p *parser) object(v map[string]any, namespace string, depth int) (*node, e
 		}
 	default:
 		if !slices.Contains(primitives, kind) { // {"type": {"type": …}} or {"type": "Name"}
+			p.tolerate(`a name, union or object is wrapped in {"type": …}: remove the wrapper`)
 			return p.parse(declared, namespace, depth+1)
 		}
+	}
+	if t.kind == "record" || t.items != nil {
+		p.checkProperties(v)
 	}
 	t.annotate(v)
 	return t, err
@@ -347,6 +387,7 @@ func (p *parser) fields(t *node, list any, namespace string, depth int) error {
 		if v, ok := attributes["default"]; ok {
 			fallback, _ = json.Marshal(v) // cannot fail: v was decoded from JSON
 		}
+		p.checkField(name, of, attributes)
 		if attributes["order"] == "ascending" { // the default
 			delete(attributes, "order")
 		}
@@ -354,6 +395,44 @@ func (p *parser) fields(t *node, list any, namespace string, depth int) error {
 	}
 	return nil
 }
+
+// checkProperties checks the custom properties of a record, array or map, which Apache Avro converts to Java values.
+func (p *parser) checkProperties(attributes map[string]any) {
+	for key, v := range attributes {
+		if key != "doc" && key != "aliases" && !slices.Contains(reserved, key) && hasHugeInteger(v) {
+			p.tolerate("a property has an integer of more than 64 bits")
+		}
+	}
+}
+
+func hasHugeInteger(v any) bool {
+	switch v := v.(type) {
+	case json.Number:
+		_, err := v.Int64()
+		return err != nil && !strings.ContainsAny(string(v), ".eE")
+	case []any:
+		return slices.ContainsFunc(v, hasHugeInteger)
+	case map[string]any:
+		return slices.ContainsFunc(slices.Collect(maps.Values(v)), hasHugeInteger)
+	}
+	return false
+}
+
+// checkField checks the attributes of a field that Apache Avro converts while it parses.
+func (p *parser) checkField(name string, of *node, attributes map[string]any) {
+	if v, present := attributes["order"]; present {
+		if order, _ := v.(string); !slices.Contains([]string{"ascending", "descending", "ignore"}, strings.ToLower(order)) {
+			p.tolerate(`the "order" of field %.100s must be ascending, descending or ignore`, name)
+		}
+	}
+	if text, ok := attributes["default"].(string); ok && of.isFloat() {
+		if _, ok := javaDouble(text); !ok {
+			p.tolerate("the default of field %.100s is not a number", name)
+		}
+	}
+}
+
+func (t *node) isFloat() bool { return t.kind == "float" || t.kind == "double" }
 
 // natural returns v if it is an integer from 0 to limit, and otherwise -1.
 func natural(v any, limit int64) int {

@@ -30,6 +30,9 @@ func (r Reason) String() string {
 // MaxReasons is the most reasons that a check reports.
 const MaxReasons = 20
 
+// MemoSteps is the charge for remembering a result. It makes the budget bound the memory of a check too.
+const MemoSteps = 16
+
 const (
 	maxSteps = 4 << 20
 	maxDepth = 1000 // named types can form a chain that is much longer than a schema's nesting
@@ -39,7 +42,10 @@ const (
 // Check is the state of one compatibility check, which can cover many pairs of a reader's and a writer's schema.
 type Check struct {
 	Forward bool // the reader is the earlier version
-	Lenient bool // JSON Schema: a writer is assumed to write only the properties that it declares
+
+	// Without these, a check of JSON Schemas accepts only what it can prove.
+	Relaxed bool // it makes the assumptions of Confluent's registry, which jsonschema.Schema.Reads lists
+	Lenient bool // it also assumes that a writer writes only the properties that it declares
 
 	steps, depth int
 }

@@ -14,13 +14,17 @@ import (
 // Reads returns why s may reject a document that writer accepts. The check is structural and errs on the side of
 // refusing: a change that it cannot decide is a reason.
 //
-// A lenient check assumes that a writer writes only the properties that it declares, that a missing property with a
-// default is no error, and that the branches of a oneOf do not overlap.
+// A relaxed check assumes that "format" is an annotation, that a missing property with a default is no error, that the
+// branches of a oneOf do not overlap, that a property which any branch declares counts as evaluated, and that Kafka
+// Connect reads all its spellings of bytes. A lenient check also assumes that a writer writes only the properties that
+// it declares.
 func (s *Schema) Reads(c *compat.Check, writer *Schema) []compat.Reason {
 	k := &checker{Check: c, ids: map[*node]int{}, patterns: map[string]*pattern{}, regions: map[region]*node{},
 		literals: map[string]*node{}}
 	return k.accepts(s.root, k.writer(writer.root))
 }
+
+func (k *checker) relaxed() bool { return k.Relaxed || k.Lenient }
 
 type checker struct {
 	*compat.Check
@@ -168,6 +172,7 @@ func (k *checker) accepts(r *node, w writer) []compat.Reason {
 	}
 	defer k.Leave()
 	return k.accepted.prove(claim{r, k.key(w)}, func() (reasons []compat.Reason) {
+		k.Spend(compat.MemoSteps)
 		if w.some(func(n *node) bool { return k.same(r, n) }) {
 			return nil
 		}
@@ -237,6 +242,9 @@ func (k *checker) constraints(r *node, w writer) (reasons []compat.Reason) {
 		}
 	}
 	if w.types&^r.types != 0 {
+		if k.relaxed() && r.connectBytes && w.some(func(n *node) bool { return n.connectBytes }) {
+			return nil
+		}
 		return k.Fail("TYPE_CHANGED", k.Changed("the type", r.types, w.types), "keep the type, and put the new type in a new property")
 	}
 	if r.values != nil && values == nil && !coversFinite(r, w.types) {
@@ -268,17 +276,44 @@ func (k *checker) constraints(r *node, w writer) (reasons []compat.Reason) {
 		add(k.object(r, w))
 	}
 	for _, o := range r.opaque {
-		has := func(n *node) bool {
-			return slices.ContainsFunc(n.opaque, func(other opaque) bool { return k.sameOpaque(o, other) })
-		}
-		// The meaning of an unevaluated keyword depends on all the others.
-		contextual := o.keyword == "unevaluatedProperties" || o.keyword == "unevaluatedItems"
-		if w.types&o.applies != 0 && (contextual && o.children[0] != anything || !contextual && !w.some(has)) {
+		if w.types&o.applies != 0 && !k.follows(o, w) {
 			add(k.undecided("KEYWORD_CHANGED", o.keyword))
 		}
 	}
 	add(k.combinators(r, w))
 	return reasons
+}
+
+// includes reports whether outer accepts every value of inner.
+func (k *checker) includes(outer, inner *node) bool {
+	return len(k.accepts(outer, k.writer(inner))) == 0
+}
+
+// follows reports whether the writer has a keyword that implies the reader's keyword o.
+func (k *checker) follows(o opaque, w writer) bool {
+	if o.keyword == "format" && k.relaxed() || o.keyword == "propertyNames" && o.children[0] == anything ||
+		o.keyword == "contains" && o.counts == unbounded[0] {
+		return true
+	}
+	implies := func(own opaque) bool {
+		if !k.Spend(1) || own.keyword != o.keyword {
+			return false
+		}
+		switch o.keyword {
+		case "unevaluatedProperties", "unevaluatedItems": // what they apply to depends on all other keywords
+			return k.relaxed() && k.includes(o.children[0], own.children[0])
+		case "propertyNames":
+			return k.includes(o.children[0], own.children[0])
+		case "if":
+			return k.same(o.children[0], own.children[0]) &&
+				k.includes(o.children[1], own.children[1]) && k.includes(o.children[2], own.children[2])
+		case "contains": // a wider schema matches more items, which only an upper bound forbids
+			return own.counts[0] >= o.counts[0] && own.counts[1] <= o.counts[1] &&
+				(k.same(o.children[0], own.children[0]) || o.counts[1] == math.MaxInt64 && k.includes(o.children[0], own.children[0]))
+		}
+		return k.sameOpaque(o, own)
+	}
+	return w.some(func(n *node) bool { return slices.ContainsFunc(n.opaque, implies) })
 }
 
 // coversFinite reports whether the types have so few values that r's enum lists them all.
@@ -362,12 +397,15 @@ func (k *checker) combinators(r *node, w writer) (reasons []compat.Reason) {
 	for _, part := range r.all {
 		reasons = k.Add(reasons, "", k.accepts(part, w))
 	}
+	// The branches of the writer's anyOf may overlap, so the assumption does not cover turning it into a oneOf.
+	exclusive := !k.relaxed() || !k.Lenient && slices.ContainsFunc(w.taken, func(b branch) bool { return !b.oneOf && len(b.of.any) > 1 })
 	for t := nullType; t <= objectType; t <<= 1 { // each type can go to another branch
 		if part := (writer{w.nodes, w.types & t, w.taken}); part.types != 0 && len(reasons) == 0 {
-			reasons = append(k.someBranch(r.any, part, false), k.someBranch(r.one, part, !k.Lenient)...)
+			reasons = append(k.someBranch(r.any, part, false), k.someBranch(r.one, part, exclusive)...)
 		}
 	}
-	if len(r.not) > 0 && !k.disjoint(r.not[0], w, 0) {
+	excludesMore := func(n *node) bool { return len(n.not) > 0 && k.includes(n.not[0], r.not[0]) }
+	if len(r.not) > 0 && !k.disjoint(r.not[0], w, 0) && !w.some(excludesMore) {
 		reasons = k.Add(reasons, "", k.undecided("NOT_TYPE_EXTENDED", "not"))
 	}
 	return reasons
@@ -389,7 +427,7 @@ func (k *checker) someBranch(branches []*node, w writer, exclusive bool) (closes
 		switch reasons := k.accepts(b, w); {
 		case len(reasons) == 0 && exclusive && len(candidates) > 1:
 			return k.Fail("ONE_OF_OVERLAPS", `a value may match two branches of "oneOf"`,
-				`use "anyOf", give each branch a required property with a "const", or set the compatibility policy LENIENT`)
+				`use "anyOf", or give each branch a required property with a "const"`)
 		case len(reasons) == 0:
 			return nil
 		case closest == nil || len(reasons) < len(closest):

@@ -12,7 +12,7 @@ const openRemedy = `set the compatibility policy LENIENT, or start from a schema
 
 func (k *checker) object(r *node, w writer) (reasons []compat.Reason) {
 	for _, name := range sorted(k, r.required) {
-		if k.Spend(len(w.nodes)); !w.requires(name) && !(k.Lenient && r.properties[name] != nil && r.properties[name].hasDefault) {
+		if k.Spend(len(w.nodes)); !w.requires(name) && !(k.relaxed() && r.properties[name] != nil && r.properties[name].hasDefault) {
 			reasons = k.Add(reasons, name, k.Fail("REQUIRED_ATTRIBUTE_ADDED",
 				k.Pick("the property is now required", "the property is no longer required"),
 				k.Pick(`remove it from "required"`, `keep it in "required"`)))
@@ -201,6 +201,7 @@ func (k *checker) same(a, b *node) bool {
 	}
 	defer k.Leave()
 	return nil == k.equal.prove([2]*node{a, b}, func() []compat.Reason {
+		k.Spend(compat.MemoSteps)
 		sameLists := func(a, b []*node) bool { return k.Spend(len(a)) && slices.EqualFunc(a, b, k.same) }
 		sameBound := func(a, b bound) bool { return a.implies(b, 1) && b.implies(a, 1) }
 		sameDependency := func(a, b dependency) bool {
@@ -229,5 +230,6 @@ func (k *checker) sameMaps(a, b map[string]*node) bool {
 }
 
 func (k *checker) sameOpaque(a, b opaque) bool {
-	return k.Spend(1+len(a.text)/256) && a.keyword == b.keyword && a.text == b.text && slices.EqualFunc(a.children, b.children, k.same)
+	return k.Spend(1+len(a.text)/256) && a.keyword == b.keyword && a.text == b.text && a.counts == b.counts &&
+		slices.EqualFunc(a.children, b.children, k.same)
 }

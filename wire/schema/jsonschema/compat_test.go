@@ -72,7 +72,7 @@ func (g generator) addKeyword(o object, depth int) {
 	case 4:
 		o[pick(g, "minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum")] = pick[any](g, -1, 0, 0.5, 1, 2)
 	case 5:
-		o[pick(g, "min", "max")+pick(g, "Length", "Items", "Properties")] = g.IntN(3)
+		o[pick(g, "min", "max")+pick(g, "Length", "Items", "Properties", "Contains")] = g.IntN(3)
 	case 6:
 		o["multipleOf"], o["uniqueItems"] = pick[any](g, 0.5, 1, 2), g.IntN(2) == 0
 	case 7:
@@ -92,7 +92,7 @@ func (g generator) addKeyword(o object, depth int) {
 	case 16, 17:
 		o[pick(g, "allOf", "anyOf", "oneOf", "oneOf")] = []any{sub(), sub()}
 	case 18:
-		o[pick(g, "not", "not", "contains", "propertyNames", "unevaluatedProperties")] = sub()
+		o[pick(g, "not", "not", "contains", "propertyNames", "unevaluatedProperties", "unevaluatedItems")] = sub()
 	case 19:
 		o["if"], o[pick(g, "then", "else")] = sub(), sub()
 	case 20:
@@ -120,7 +120,8 @@ func (g generator) mutate(v any) any {
 	case key == "allOf" || key == "anyOf" || key == "oneOf":
 		branches := slices.Clone(child.([]any))
 		branches[0], o[key] = g.mutate(branches[0]), branches
-	case key == "items" || key == "not" || key == "additionalProperties":
+	case key == "items" || key == "not" || key == "additionalProperties" || key == "contains" || key == "then" ||
+		key == "propertyNames" || key == "unevaluatedProperties":
 		o[key] = g.mutate(child)
 	default:
 		g.addKeyword(o, 1)

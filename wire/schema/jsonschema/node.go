@@ -33,6 +33,8 @@ type node struct {
 	conditional        []*node // the other schemas that can apply to the same value
 	opaque             []opaque
 	hasDefault         bool
+	connectBytes       bool    // Kafka Connect's bytes or decimal, which its converter writes as a string or as a number
+	evaluatesRest      [2]bool // by side: a keyword applies to all properties, or all items, that the node does not list
 }
 
 // anything and nothing are the schemas true and false.
@@ -62,12 +64,13 @@ type dependency struct {
 	schema   *node
 }
 
-// opaque is a keyword whose changes cannot be decided.
+// opaque is a keyword that is compared only with the same keyword of the writer.
 type opaque struct {
 	keyword  string
 	applies  types
 	text     string
 	children []*node
+	counts   [2]int64 // minContains and maxContains
 }
 
 // bound is a lower or upper bound of a number; a nil value is none.

@@ -22,7 +22,7 @@ type Schema struct {
 	document   *document
 	references map[string]*Schema
 	root       *node
-	invalid    error // the first malformed keyword, which Parse ignored
+	invalid    error // see Validate
 }
 
 // ErrUnknownReference reports a $ref to a document that is not among a schema's references.
@@ -49,14 +49,28 @@ func Parse(text []byte, references map[string]*Schema) (*Schema, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
+	p.lowerUnevaluated()
 	return p.Schema, nil
 }
 
-// Validate returns the first malformed keyword. Parse ignores those.
+// Cost returns an upper estimate of the memory for parsing a text, in bytes.
+func Cost(text string) int64 {
+	c := jsontext.Count(text, "$id", "id", "$anchor", "$dynamicAnchor")
+	return 8*int64(len(text)) + 900*c.Objects + 640*c.Arrays + 200*c.Values + 1024*c.Exponents +
+		3*c.Marked*min(c.Marked*c.LongestMarked, maxURL)
+}
+
+// Validate returns the first malformed keyword, or $ref without a target. Parse ignores the former, and compares the
+// latter by its text.
 func (s *Schema) Validate() error { return s.invalid }
 
 // Canonical returns the schema without whitespace and with sorted keys.
 func (s *Schema) Canonical() []byte { return jsontext.AppendCanonical(nil, s.document.value) }
+
+// Normal is Canonical with one spelling for all numbers of one value, because client libraries respell them.
+func (s *Schema) Normal() []byte {
+	return jsontext.AppendSorted(nil, s.document.value, jsontext.ByValue)
+}
 
 // Title returns the schema's title, or "".
 func (s *Schema) Title() string {
@@ -76,6 +90,7 @@ type parser struct {
 	nodes map[unsafe.Pointer]*node
 	byID  map[string]source
 	queue []*keywords
+	rests []rest
 	err   error
 }
 
@@ -262,25 +277,20 @@ func (k *keywords) read() {
 		k.malformed("multipleOf", "positive")
 	}
 	for i, size := range sizes {
-		for end, key := range [2]string{"min" + size.name, "max" + size.name} {
-			if r := k.number(key); r != nil && (!r.IsInt() || r.Sign() < 0) {
-				k.malformed(key, "a whole number")
-			} else if r != nil {
-				if n.sizes[i][end] = math.MaxInt64; r.Num().IsInt64() {
-					n.sizes[i][end] = r.Num().Int64()
-				}
-			}
-		}
+		n.sizes[i] = k.counts(size.name, 0)
 	}
 	n.pattern, _ = get[string](k, "pattern", "a string")
 	n.unique, _ = get[bool](k, "uniqueItems", "true or false")
 	if _, tuple := k.o["items"].([]any); tuple && k.from.draft < 2020 {
 		n.prefix, n.items = k.schemas("items"), k.schema("additionalItems")
+		n.evaluatesRest[itemSide] = k.has("additionalItems")
 	} else {
 		n.prefix, n.items = k.schemas("prefixItems"), k.schema("items")
+		n.evaluatesRest[itemSide] = k.has("items")
 	}
 	n.properties, n.patterns = k.schemaMap("properties"), k.schemaMap("patternProperties")
-	n.additional = k.schema("additionalProperties")
+	n.additional, n.evaluatesRest[propertySide] = k.schema("additionalProperties"), k.has("additionalProperties")
+	n.connectBytes = k.o["connect.type"] == "bytes"
 	required, _ := get[[]any](k, "required", "a list of strings")
 	n.required = k.names("required", required)
 	_, n.hasDefault = k.o["default"]
@@ -290,6 +300,22 @@ func (k *keywords) read() {
 	}
 	k.readDependencies()
 	k.readOpaque()
+	k.readUnevaluated()
+}
+
+// counts reads a pair such as minItems and maxItems. least is the default of the first.
+func (k *keywords) counts(name string, least int64) [2]int64 {
+	counts := [2]int64{least, math.MaxInt64}
+	for end, key := range [2]string{"min" + name, "max" + name} {
+		if r := k.number(key); r != nil && (!r.IsInt() || r.Sign() < 0) {
+			k.malformed(key, "a whole number")
+		} else if r != nil {
+			if counts[end] = math.MaxInt64; r.Num().IsInt64() {
+				counts[end] = r.Num().Int64()
+			}
+		}
+	}
+	return counts
 }
 
 func (k *keywords) readTypes() {
@@ -345,22 +371,19 @@ func (k *keywords) readDependencies() {
 	}
 }
 
-// readOpaque reads the keywords that can only be compared for equality.
 func (k *keywords) readOpaque() {
 	add := func(key string, applies types, text any, children ...*node) {
 		if k.has(key) {
-			k.n.opaque = append(k.n.opaque, opaque{key, applies, string(jsontext.AppendCanonical(nil, text)), children})
+			k.n.opaque = append(k.n.opaque, opaque{keyword: key, applies: applies,
+				text: string(jsontext.AppendCanonical(nil, text)), children: children})
 		}
 	}
 	add("format", stringType, k.o["format"])
 	add("propertyNames", objectType, nil, k.schema("propertyNames"))
-	add("unevaluatedProperties", objectType, nil, k.schema("unevaluatedProperties"))
-	add("unevaluatedItems", arrayType, nil, k.schema("unevaluatedItems"))
-	var counts []any
-	if k.from.draft >= since["minContains"] {
-		counts = []any{k.o["minContains"], k.o["maxContains"]}
+	if k.has("contains") {
+		k.n.opaque = append(k.n.opaque, opaque{keyword: "contains", applies: arrayType, children: []*node{k.schema("contains")},
+			counts: k.counts("Contains", 1)})
 	}
-	add("contains", arrayType, counts, k.schema("contains"))
 	if k.has("if") {
 		branches := []*node{k.schema("if"), k.schema("then"), k.schema("else")}
 		add("if", allTypes, nil, branches...)
@@ -378,7 +401,7 @@ func (k *keywords) reference(ref string) {
 	in, resource := k.from, address.String()
 	if _, local := in.targets[resource]; !local {
 		if isMetaschema(resource) {
-			k.n.opaque = append(k.n.opaque, opaque{keyword: "$ref", applies: allTypes, text: ref})
+			k.dangling(ref, nil)
 			return
 		}
 		written, _, _ := strings.Cut(ref, "#")
@@ -389,15 +412,21 @@ func (k *keywords) reference(ref string) {
 			}
 		}
 		if in.document == nil {
-			k.p.err = fmt.Errorf("the $ref %.200q %w", ref, ErrUnknownReference)
+			k.dangling(ref, fmt.Errorf("the $ref %.200q %w", ref, ErrUnknownReference))
 			return
 		}
 		resource = cmp.Or(in.id, noBase.String())
 	}
 	target, ok := in.find(resource, fragment)
 	if _, isObject := target.(object); !ok || !isObject && target != true && target != false {
-		k.p.err = fmt.Errorf("the $ref %.200q does not lead to exactly one schema", ref)
+		k.dangling(ref, fmt.Errorf("the $ref %.200q does not lead to exactly one schema", ref))
 		return
 	}
 	k.n.all = append(k.n.all, k.p.node(in, target))
+}
+
+// dangling adds a $ref whose target is unknown. Other registries fetch a URL, or never follow a $ref.
+func (k *keywords) dangling(ref string, invalid error) {
+	k.n.opaque = append(k.n.opaque, opaque{keyword: "$ref", applies: allTypes, text: ref})
+	k.p.invalid = cmp.Or(k.p.invalid, invalid)
 }

@@ -19,7 +19,15 @@ func (f *File) Canonical() []byte {
 	slices.Sort(d.Dependency)
 	d.PublicDependency, d.WeakDependency = nil, nil
 	normalize(d.ProtoReflect())
-	return marshal(d)
+	out := marshal(d)
+	if f.invalid != nil { // the descriptor lacks what the repair has dropped
+		for _, token := range lex(f.text) {
+			if token[0] != '/' {
+				out = append(append(out, ' '), token...)
+			}
+		}
+	}
+	return out
 }
 
 func normalize(m protoreflect.Message) {
@@ -65,11 +73,16 @@ func hasOwnJSONName(f *descriptorpb.FieldDescriptorProto) bool {
 	if f.JsonName == nil || f.Extendee != nil {
 		return false
 	}
-	words := strings.Split(f.GetName(), "_")
+	return *f.JsonName != camelCase(f.GetName())
+}
+
+// camelCase removes the underscores of a name, and capitalizes what follows them.
+func camelCase(name string) string {
+	words := strings.Split(name, "_")
 	for i, w := range words {
 		if i > 0 && w != "" {
 			words[i] = strings.ToUpper(w[:1]) + w[1:]
 		}
 	}
-	return *f.JsonName != strings.Join(words, "")
+	return strings.Join(words, "")
 }

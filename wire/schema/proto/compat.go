@@ -9,13 +9,13 @@ import (
 	"github.com/streambus/streambus/wire/schema/compat"
 )
 
-// Reads returns why f cannot read all data written with writer. Messages correspond by name and fields by number.
-// Imported messages are compared where a field uses them.
+// Reads returns why f cannot read all data written with writer. Messages correspond by their name within the package,
+// and fields by number. Imported messages are compared where a field uses them.
 func (f *File) Reads(c *compat.Check, writer *File) []compat.Reason {
 	if r, w := f.descriptor.Package(), writer.descriptor.Package(); r != w {
 		return c.Fail("PACKAGE_CHANGED", c.Changed("the package", `"`+r+`"`, `"`+w+`"`), "keep the package, or use a new subject")
 	}
-	m := &comparison{Check: c, seen: map[protoreflect.FullName]bool{}}
+	m := &comparison{Check: c, seen: map[[2]protoreflect.MessageDescriptor]bool{}}
 	m.declarations(f.descriptor.Messages(), writer.descriptor.Messages())
 	for i := 0; i < len(m.pending) && !c.Exhausted(); i++ {
 		r, w := m.pending[i][0], m.pending[i][1]
@@ -28,17 +28,20 @@ func localName(m protoreflect.MessageDescriptor, f *File) string {
 	return strings.TrimPrefix(string(m.FullName()), string(f.descriptor.Package())+".")
 }
 
+func ownLocalName(m protoreflect.MessageDescriptor) string {
+	return strings.TrimPrefix(string(m.FullName()), string(m.ParentFile().Package())+".")
+}
+
 type comparison struct {
 	*compat.Check
-	seen    map[protoreflect.FullName]bool
+	seen    map[[2]protoreflect.MessageDescriptor]bool
 	pending [][2]protoreflect.MessageDescriptor // the reader's and the writer's
 	reasons []compat.Reason
 }
 
 func (c *comparison) enqueue(reader, writer protoreflect.MessageDescriptor) {
-	if !c.seen[writer.FullName()] {
-		c.seen[writer.FullName()] = true
-		c.pending = append(c.pending, [2]protoreflect.MessageDescriptor{reader, writer})
+	if pair := [2]protoreflect.MessageDescriptor{reader, writer}; !c.seen[pair] && c.Spend(compat.MemoSteps) {
+		c.seen[pair], c.pending = true, append(c.pending, pair)
 	}
 }
 
@@ -48,8 +51,7 @@ func (c *comparison) declarations(readers, writers protoreflect.MessageDescripto
 		switch w, r := writers.Get(i), readers.ByName(writers.Get(i).Name()); {
 		case w.IsMapEntry():
 		case r == nil:
-			name := strings.TrimPrefix(string(w.FullName()), string(w.ParentFile().Package())+".")
-			c.reasons = c.Add(c.reasons, name, c.Fail("MESSAGE_REMOVED", c.Pick("the message was removed", "the message is new"),
+			c.reasons = c.Add(c.reasons, ownLocalName(w), c.Fail("MESSAGE_REMOVED", c.Pick("the message was removed", "the message is new"),
 				c.Pick("keep the message", "declare it in an imported file, or use a BACKWARD level")))
 		default:
 			c.enqueue(r, w)
@@ -60,10 +62,11 @@ func (c *comparison) declarations(readers, writers protoreflect.MessageDescripto
 
 func (c *comparison) message(reader, writer protoreflect.MessageDescriptor) (reasons []compat.Reason) {
 	c.Spend(1 + reader.Fields().Len() + writer.Fields().Len())
+	surviving := survivingOneofs(reader, writer)
 	for i := range writer.Fields().Len() {
 		w := writer.Fields().Get(i)
 		r, name := reader.Fields().ByNumber(w.Number()), string(w.Name())
-		if o := oneof(w); o != nil && reader.Oneofs().ByName(o.Name()) != nil && (r == nil || oneofName(r) != o.Name()) {
+		if o := oneof(w); r == nil && surviving[o] {
 			reasons = c.Add(reasons, name, c.Fail("ONEOF_FIELD_REMOVED",
 				fmt.Sprintf(c.Pick("field %d was removed from the oneof %s", "field %d is new in the oneof %s"), w.Number(), o.Name()),
 				c.Pick("keep the field, and mark it deprecated", "add it outside the oneof, or use a BACKWARD level")))
@@ -87,6 +90,18 @@ func (c *comparison) message(reader, writer protoreflect.MessageDescriptor) (rea
 	return reasons
 }
 
+// survivingOneofs returns the writer's oneofs of which the reader has the name or a member.
+func survivingOneofs(reader, writer protoreflect.MessageDescriptor) map[protoreflect.OneofDescriptor]bool {
+	surviving := map[protoreflect.OneofDescriptor]bool{}
+	for i := range writer.Fields().Len() {
+		w := writer.Fields().Get(i)
+		if o := oneof(w); o != nil && (reader.Oneofs().ByName(o.Name()) != nil || reader.Fields().ByNumber(w.Number()) != nil) {
+			surviving[o] = true
+		}
+	}
+	return surviving
+}
+
 func (c *comparison) required(code string, added bool) []compat.Reason {
 	if added {
 		return c.Fail(code, "the field is new and required", "make it optional")
@@ -102,24 +117,17 @@ func oneof(f protoreflect.FieldDescriptor) protoreflect.OneofDescriptor {
 	return nil
 }
 
-func oneofName(f protoreflect.FieldDescriptor) protoreflect.Name {
-	if o := oneof(f); o != nil {
-		return o.Name()
-	}
-	return ""
-}
-
 // exclusive checks that the writer cannot set two fields of the reader's oneof, of which the reader would keep one.
 func (c *comparison) exclusive(o protoreflect.OneofDescriptor, writer protoreflect.MessageDescriptor) []compat.Reason {
-	code, existing := "MULTIPLE_FIELDS_MOVED_TO_ONEOF", writer.Oneofs().ByName(o.Name()) != nil
-	if existing {
+	code := "MULTIPLE_FIELDS_MOVED_TO_ONEOF"
+	if writer.Oneofs().ByName(o.Name()) != nil {
 		code = "FIELD_MOVED_TO_EXISTING_ONEOF"
 	}
 	var first protoreflect.FieldDescriptor
 	for i := range o.Fields().Len() {
 		switch w := writer.Fields().ByNumber(o.Fields().Get(i).Number()); {
 		case w == nil:
-		case existing && oneofName(w) != o.Name(), first != nil && (oneof(w) == nil || oneof(w) != oneof(first)):
+		case first != nil && (oneof(w) == nil || oneof(w) != oneof(first)):
 			return c.Fail(code, fmt.Sprintf(c.Pick("%s was moved into a oneof with other fields", "%s was moved out of the oneof"),
 				w.Name()), "leave the field where it was, and add a new one")
 		default:
@@ -155,9 +163,9 @@ func (c *comparison) field(r, w protoreflect.FieldDescriptor) []compat.Reason {
 		}
 	case group != wireGroups[w.Kind()]:
 		return changed("FIELD_SCALAR_KIND_CHANGED")
-	case r.Message() != nil && r.Message().FullName() != w.Message().FullName():
+	case r.Message() != nil && ownLocalName(r.Message()) != ownLocalName(w.Message()):
 		return changed("FIELD_NAMED_TYPE_CHANGED")
-	case r.IsList() != w.IsList() && group != "bytes" && group != "":
+	case r.IsList() != w.IsList() && group != "bytes" && group != "" && (w.IsList() || hasLabel(w)):
 		return changed("FIELD_NUMERIC_LABEL_CHANGED")
 	case r.Cardinality() == protoreflect.Required && w.Cardinality() != protoreflect.Required:
 		return c.Fail("REQUIRED_FIELD_ADDED", c.Pick("the field became required", "the field is no longer required"), "keep its label")
@@ -165,6 +173,12 @@ func (c *comparison) field(r, w protoreflect.FieldDescriptor) []compat.Reason {
 		c.enqueue(r.Message(), w.Message())
 	}
 	return nil
+}
+
+// hasLabel reports whether a field is declared optional or required. A list can read any single number, but Confluent's
+// registry allows that change only for a field without a label.
+func hasLabel(f protoreflect.FieldDescriptor) bool {
+	return f.HasOptionalKeyword() || f.Cardinality() == protoreflect.Required
 }
 
 func describe(f protoreflect.FieldDescriptor) string {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/bufbuild/protocompile/ast"
 	"github.com/bufbuild/protocompile/linker"
 	"github.com/bufbuild/protocompile/options"
 	"github.com/bufbuild/protocompile/parser"
@@ -26,6 +27,7 @@ type File struct {
 	descriptor protoreflect.FileDescriptor
 	types      *dynamicpb.Types // of the file and its imports
 	widest     int              // see checkTree
+	invalid    error            // why protoc would refuse the text, if ParseStoredFile has repaired it
 }
 
 // ownName is the name in a File's descriptor. A registered schema has none until a reference gives it one.
@@ -33,6 +35,8 @@ const ownName = "default"
 
 // ErrUnknownImport reports an import that is neither given nor built in.
 var ErrUnknownImport = errors.New("is neither a reference nor built in")
+
+var errEmpty = errors.New("the schema is empty")
 
 // ParseFile compiles the text of a .proto file, or a base64 FileDescriptorProto. imports holds the direct and indirect
 // imports by path; those under google/protobuf, google/type and confluent are built in.
@@ -53,14 +57,17 @@ func recoverAs(err *error) {
 	}
 }
 
-func parseText(text string, imports map[string]*File) (*File, error) {
-	widest := 0
+func widestOf(imports map[string]*File) (widest int) {
 	for _, f := range imports {
 		if f != nil {
 			widest = max(widest, f.widest)
 		}
 	}
-	parsed, widest, err := parseSyntax(text, widest)
+	return widest
+}
+
+func parseText(text string, imports map[string]*File) (*File, error) {
+	parsed, widest, err := parseSyntax(text, widestOf(imports))
 	if err != nil {
 		return nil, err
 	}
@@ -87,8 +94,8 @@ func parseText(text string, imports map[string]*File) (*File, error) {
 	return f, err
 }
 
-// parseSyntax parses text without resolving names. widest is as for checkTree.
-func parseSyntax(text string, widest int) (parser.Result, int, error) {
+// parseTree parses text within the limits. widest is as for checkTree.
+func parseTree(text string, widest int) (*ast.FileNode, int, error) {
 	if err := checkText(text); err != nil {
 		return nil, 0, err
 	}
@@ -98,6 +105,15 @@ func parseSyntax(text string, widest int) (parser.Result, int, error) {
 	}
 	if err != nil {
 		return nil, 0, located(err)
+	}
+	return tree, widest, nil
+}
+
+// parseSyntax is parseTree with the checks that need no names resolved.
+func parseSyntax(text string, widest int) (parser.Result, int, error) {
+	tree, widest, err := parseTree(text, widest)
+	if err != nil {
+		return nil, 0, err
 	}
 	// Unlike protoc, registries accept a map that is written as a repeated message with the option map_entry.
 	handler := reporter.NewHandler(reporter.NewReporter(func(err reporter.ErrorWithPos) error {
@@ -124,7 +140,7 @@ func located(err error) error {
 // parseDescriptor converts a descriptor to text, and accepts the text only if it compiles to the same descriptor.
 func parseDescriptor(raw []byte, imports map[string]*File) (*File, error) {
 	if len(raw) == 0 {
-		return nil, errors.New("the schema is empty")
+		return nil, errEmpty
 	}
 	d := &descriptorpb.FileDescriptorProto{}
 	if err := newBudget(len(raw)).unmarshal(raw, d, nil); err != nil {

@@ -3,6 +3,7 @@ package proto
 import (
 	"embed"
 	"fmt"
+	"io/fs"
 	"strings"
 	"sync"
 
@@ -44,6 +45,27 @@ func builtin(path string) protoreflect.FileDescriptor {
 	builtinFiles.Store(path, f)
 	return f.descriptor
 }
+
+// wellKnownTypes maps the full names of the built-in messages and enums to the paths that declare them.
+var wellKnownTypes = sync.OnceValue(func() map[string]string {
+	var paths []string
+	for name := range strings.FieldsSeq("any api descriptor duration empty field_mask source_context struct timestamp type wrappers") {
+		paths = append(paths, "google/protobuf/"+name+".proto")
+	}
+	embedded, _ := fs.Glob(builtinText, "builtin/*/type/*.proto") // the pattern is valid
+	types := map[string]string{}
+	for _, path := range append(paths, embedded...) {
+		path = strings.TrimPrefix(path, "builtin/")
+		d := builtin(path)
+		for i := range d.Messages().Len() {
+			types[string(d.Messages().Get(i).FullName())] = path
+		}
+		for i := range d.Enums().Len() {
+			types[string(d.Enums().Get(i).FullName())] = path
+		}
+	}
+	return types
+})
 
 // IsBuiltin reports whether a schema can import path without a reference.
 func IsBuiltin(path string) bool { return builtin(path) != nil }
@@ -116,6 +138,7 @@ func (l *fileLinker) link(path string) (linker.File, error) {
 // file validates d, whose imports have been linked.
 func (l *fileLinker) file(text string, d *descriptorpb.FileDescriptorProto) (*File, error) {
 	d.Name, d.SourceCodeInfo = new(ownName), nil
+	nameMapEntries(d.MessageType)
 	descriptor, err := protodesc.NewFile(d, l.registry)
 	if err == nil {
 		err = l.registry.RegisterFile(descriptor)
@@ -126,4 +149,26 @@ func (l *fileLinker) file(text string, d *descriptorpb.FileDescriptorProto) (*Fi
 	f := &File{text: text, descriptor: descriptor, types: dynamicpb.NewTypes(l.registry)}
 	_, err = f.resolved()
 	return f, err
+}
+
+// nameMapEntries gives the entry of each map the name that protoc derives from the field. Confluent's Java client spells
+// the entries out under other names, such as tagsEntry, when it prints a descriptor that it has built itself.
+func nameMapEntries(messages []*descriptorpb.DescriptorProto) {
+	for _, m := range messages {
+		entries := map[string]*descriptorpb.DescriptorProto{}
+		for _, nested := range m.NestedType {
+			if nested.GetOptions().GetMapEntry() {
+				entries[nested.GetName()] = nested
+			}
+		}
+		for _, f := range m.Field {
+			at := strings.LastIndexByte(f.GetTypeName(), '.') + 1
+			scope, name := f.GetTypeName()[:at], f.GetTypeName()[at:]
+			if entry := entries[name]; entry != nil && (scope == "" || strings.HasSuffix("."+scope, "."+m.GetName()+".")) {
+				entry.Name = new(camelCase("_"+f.GetName()) + "Entry")
+				f.TypeName = new(scope + entry.GetName())
+			}
+		}
+		nameMapEntries(m.NestedType)
+	}
 }

@@ -3,6 +3,7 @@ package proto
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"strings"
 
 	"github.com/bufbuild/protocompile/ast"
@@ -16,8 +17,9 @@ import (
 )
 
 const (
-	maxName   = 512     // bytes of a full name; the compiler repeats it for everything inside
-	maxTokens = 250_000 // the compiler needs several hundred bytes for each
+	maxName   = 512 // bytes of a full name; the compiler repeats it for everything inside
+	maxTokens = 250_000
+	tokenCost = 512 // bytes that the compiler needs for each
 
 	// The compiler's work grows with the product of these and the number of fields or options.
 	maxOneofPairs      = 16 << 20 // oneofs times fields, summed over the messages; an optional field has a oneof
@@ -28,32 +30,66 @@ const (
 
 var errLongName = fmt.Errorf("a name is longer than %d bytes, including its package and enclosing messages", maxName)
 
-// checkText bounds what the compiler will need for text, which need not be valid.
-func checkText(text string) error {
-	depth, count := 0, 0
-	for len(text) > 0 {
-		n := 1
-		switch c := text[0]; {
-		case c <= ' ':
-			count--
-		case strings.HasPrefix(text, "//"):
-			n = through(text, 2, "\n")
-		case strings.HasPrefix(text, "/*"):
-			n = through(text, 2, "*/")
-		case c == '"' || c == '\'':
-			for ; n < len(text) && text[n] != c && text[n] != '\n'; n++ {
-				if text[n] == '\\' {
+// lex yields the offset and text of each token, including comments. A qualified name is one token. The text need not be
+// valid.
+func lex(text string) iter.Seq2[int, string] {
+	return func(yield func(int, string) bool) {
+		for at, n := 0, 0; at < len(text); at += n {
+			rest := text[at:]
+			n = 1
+			switch c := rest[0]; {
+			case c <= ' ':
+				continue
+			case strings.HasPrefix(rest, "//"):
+				n = through(rest, 2, "\n")
+			case strings.HasPrefix(rest, "/*"):
+				n = through(rest, 2, "*/")
+			case c == '"' || c == '\'':
+				for ; n < len(rest) && rest[n] != c && rest[n] != '\n'; n++ {
+					if rest[n] == '\\' {
+						n++
+					}
+				}
+				n = min(n+1, len(rest))
+			case isNameByte(c):
+				for n < len(rest) && isNameByte(rest[n]) {
 					n++
 				}
 			}
-			n++
-		case isNameByte(c):
-			for n < len(text) && isNameByte(text[n]) {
-				n++
+			if !yield(at, rest[:n]) {
+				return
 			}
-			if count += strings.Count(text[:n], "."); n > maxName {
-				return errLongName
-			}
+		}
+	}
+}
+
+// weight returns how many tokens the compiler makes of one from lex.
+func weight(token string) int {
+	if isNameByte(token[0]) {
+		return 1 + strings.Count(token, ".")
+	}
+	return 1
+}
+
+// Cost returns an upper estimate of the memory for parsing a text or a base64 descriptor, in bytes.
+func Cost(text string) int64 {
+	if !strings.ContainsAny(text, ";{") { // a descriptor, which is printed and parsed as text
+		return 32<<10 + min(256*int64(len(text)), 16*limit.Text+tokenCost*maxTokens)
+	}
+	tokens := 0
+	for _, token := range lex(text) {
+		tokens += weight(token)
+	}
+	return 32<<10 + 16*int64(len(text)) + tokenCost*int64(min(tokens, maxTokens))
+}
+
+// checkText bounds what the compiler will need for text, which need not be valid.
+func checkText(text string) error {
+	depth, count := 0, 0
+	for _, token := range lex(text) {
+		switch c := token[0]; {
+		case isNameByte(c) && len(token) > maxName:
+			return errLongName
 		case strings.IndexByte("{[(<", c) >= 0:
 			if depth++; depth > limit.Depth {
 				return limit.ErrDepth
@@ -61,7 +97,7 @@ func checkText(text string) error {
 		case strings.IndexByte("}])>", c) >= 0:
 			depth = max(depth-1, 0)
 		}
-		if text, count = text[min(n, len(text)):], count+1; count > maxTokens {
+		if count += weight(token); count > maxTokens {
 			return fmt.Errorf("the schema has more than %d tokens: split it with references", maxTokens)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -59,31 +60,55 @@ func Depth(text []byte) (deepest int) {
 }
 
 // AppendCanonical appends a value from Parse without whitespace, with sorted keys, and with 1.50 written as 1.5.
-func AppendCanonical(dst []byte, v any) []byte {
+func AppendCanonical(dst []byte, v any) []byte { return AppendSorted(dst, v, trimZeros) }
+
+// AppendSorted appends a value from Parse without whitespace, with sorted keys, and with each number as spell returns it.
+func AppendSorted(dst []byte, v any, spell func(number string) string) []byte {
 	switch v := v.(type) {
 	case map[string]any:
 		dst = append(dst, '{')
 		for _, key := range slices.Sorted(maps.Keys(v)) {
-			dst = append(AppendCanonical(append(AppendString(dst, key), ':'), v[key]), ',')
+			dst = append(AppendSorted(append(AppendString(dst, key), ':'), v[key], spell), ',')
 		}
 		return Close(dst, '}')
 	case []any:
 		dst = append(dst, '[')
 		for _, item := range v {
-			dst = append(AppendCanonical(dst, item), ',')
+			dst = append(AppendSorted(dst, item, spell), ',')
 		}
 		return Close(dst, ']')
 	case string:
 		return AppendString(dst, v)
 	case json.Number:
-		if s := string(v); strings.Contains(s, ".") && !strings.ContainsAny(s, "eE") {
-			return append(dst, strings.TrimSuffix(strings.TrimRight(s, "0"), ".")...)
-		}
-		return append(dst, v...)
+		return append(dst, spell(string(v))...)
 	case bool:
 		return fmt.Append(dst, v)
 	}
 	return append(dst, "null"...)
+}
+
+func trimZeros(number string) string {
+	if strings.Contains(number, ".") && !strings.ContainsAny(number, "eE") {
+		return strings.TrimSuffix(strings.TrimRight(number, "0"), ".")
+	}
+	return number
+}
+
+// ByValue returns one spelling for all numbers of one value: 0.0001 and 1.0E-4 are both 1e-4.
+func ByValue(number string) string {
+	mantissa, power, hasPower := strings.Cut(strings.ToLower(number), "e")
+	exponent, err := strconv.ParseInt(power, 10, 32)
+	if hasPower && err != nil {
+		return number
+	}
+	unsigned := strings.TrimPrefix(mantissa, "-")
+	whole, fraction, _ := strings.Cut(unsigned, ".")
+	digits := strings.TrimRight(whole+fraction, "0")
+	exponent += int64(len(whole) - len(digits))
+	if digits = strings.TrimLeft(digits, "0"); digits == "" {
+		return "0"
+	}
+	return mantissa[:len(mantissa)-len(unsigned)] + digits + "e" + strconv.FormatInt(exponent, 10)
 }
 
 // Close ends an array or object whose members were each followed by a comma.
