@@ -311,6 +311,13 @@ func schemaContracts(c registryClient) {
 	c.want("POST /subjects/s/versions", schemaBody(`"bytes"`, major(1)), 409, "version 3")
 	c.want("GET /subjects/s/metadata?key=major&value=1", "", 0, `"version":3`)
 	c.want("GET /subjects/s/metadata?key=major&value=3", "", 40403)
+
+	c.want("POST /subjects/s/versions", `{"metadata":{"properties":{"major":"2","owner":"x"}}}`, 0, `"version":5,`, `"schema":"\"int\""`)
+	c.want("POST /subjects/s", `{"metadata":{}}`, 42201)
+	c.want("POST /subjects/s/versions", schemaBody(avroRecord("R", "a"), major(1), `"version":-1`), 0, `"confluent:version":"6"`)
+	c.want("PUT /config/t", `{"defaultMetadata":{"properties":{"owner":"x"}}}`, 0)
+	c.want("POST /subjects/t/versions", schemaBody(`"int"`, major(1)), 0, `{"major":"1","owner":"x"}`)
+	c.want("POST /subjects/t", schemaBody(`"int"`, major(1)), 0, `"version":1,`)
 }
 
 func schemaBadRequests(c registryClient) {
@@ -334,7 +341,7 @@ func schemaBadRequests(c registryClient) {
 	c.want("POST /subjects/a%00b/versions", schemaBody(`"int"`), 42208)
 	c.want("POST /subjects/:.empty:/versions", schemaBody(`"int"`), 42208)
 	c.want("PUT /config", `{"compatibility":"SIDEWAYS"}`, 42203)
-	c.want("PUT /config", `{"defaultRuleSet":{}}`, 42203, "not supported")
+	c.want("PUT /config", `{"validateFields":true}`, 42203, "not supported")
 	c.want("PUT /config", `{"alias":"s"}`, 42203)
 	c.want("PUT /config", `null`, 42203)
 	c.want("GET /subjects?deleted=true", "", 0, "=[]")

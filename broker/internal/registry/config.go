@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/streambus/streambus/wire/schema"
 )
@@ -20,8 +21,13 @@ const (
 	aliasField  = "alias"
 )
 
-// contractFields would add metadata or rules to each new version. They are not supported.
+// contractFields add metadata or rules to each new version.
 var contractFields = []string{"defaultMetadata", "overrideMetadata", "defaultRuleSet", "overrideRuleSet"}
+
+// complete returns a new version's "Metadata" or "RuleSet" between the configured default and override.
+func (c Config) complete(part string, own json.RawMessage) json.RawMessage {
+	return mergeContracts(canonicalJSON(c["default"+part]), own, canonicalJSON(c["override"+part]))
+}
 
 // text returns a string field, or "".
 func (c Config) text(field string) (s string) {
@@ -63,19 +69,22 @@ func (c Config) checked(scope string) (Config, error) {
 			}
 			value = mustJSON(level)
 		case field == policyField && isText:
-			if p := schema.Policy(text); p != schema.Strict && p != schema.Lenient && p != "" {
-				return nil, Errorf(InvalidConfig, "Invalid compatibility policy %.40q: use STRICT or LENIENT.", text)
+			if p := schema.Policy(text); p != schema.Strict && p != schema.Lenient && p != schema.Sound && p != "" {
+				return nil, Errorf(InvalidConfig, "Invalid compatibility policy %.40q: use STRICT, LENIENT or SOUND.", text)
 			}
 		case field == aliasField && isText && !isScope(scope):
 			if err := checkSubject(text); err != nil && text != "" {
 				return nil, err
 			}
 		case field == groupField && isText && len(text) <= maxSubject:
+		case slices.Contains(contractFields, field) && (string(value) == `""` || value[0] == '{' && len(value) <= maxContractBytes/4):
+			value = canonicalJSON(value)
 		case field == "normalize" && string(value) == "true": // equality always ignores spelling
-		case slices.Contains([]string{"normalize", "validateFields", "validateRules"}, field) && string(value) == "false":
+		case slices.Contains([]string{"normalize", "validateFields", "validateRules", "validateNewSchemas"}, field) && string(value) == "false":
 		default:
 			return nil, Errorf(InvalidConfig, "The configuration %.40s=%.40s is not supported here. The supported fields are "+
-				"compatibility, compatibilityPolicy, compatibilityGroup, normalize and, for a subject, alias.", field, value)
+				"compatibility, compatibilityPolicy, compatibilityGroup, normalize, %s and, for a subject, alias.",
+				field, value, strings.Join(contractFields, ", "))
 		}
 		out[field] = value
 	}

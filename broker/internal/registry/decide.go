@@ -154,8 +154,12 @@ func (s *state) decideDeleteSubject(subject string, permanent bool) (change, err
 }
 
 // checkUnreferenced returns an error if a version outside the subject except still needs v (R10). A soft-deleted
-// version is readable by ID, so it needs its references until it is deleted permanently.
+// version is readable by ID, so it needs its references until it is deleted permanently. An import may copy
+// the soft deletion of a referenced version, which other registries allow.
 func (s *state) checkUnreferenced(v Version, permanent bool, except string) error {
+	if !permanent && s.mode(v.Subject) == Import {
+		return nil
+	}
 	for _, r := range s.referrers[versionKey{v.Subject, v.Number}] {
 		if r.Subject == except || r.Deleted && !permanent {
 			continue
@@ -229,10 +233,15 @@ type basis struct {
 	versions   []Version // of the subject, also the soft-deleted ones
 	references []Version // the zero Version for one that does not exist
 	owner      *Schema   // of the requested ID, if any
+	next       int64     // the number of the subject's next version
 }
 
 func (s *state) basis(v Version) basis {
-	b := basis{mode: s.mode(v.Subject), config: s.config(v.Subject), versions: WithDeleted.copies(s.subjects[v.Subject])}
+	b := basis{mode: s.mode(v.Subject), config: s.config(v.Subject), versions: WithDeleted.copies(s.subjects[v.Subject]),
+		next: s.next(v.Subject)}
+	if latest := b.template(v.Schema); latest != nil {
+		v.Schema = latest
+	}
 	for _, r := range v.References {
 		filter := WithDeleted
 		if r.Version == Latest {
@@ -247,9 +256,26 @@ func (s *state) basis(v Version) basis {
 	return b
 }
 
+// template returns the schema whose text and references a request without a text takes, or nil.
+func (b basis) template(request *Schema) *Schema {
+	for _, v := range slices.Backward(b.versions) {
+		if !v.Deleted && b.mode != Import && request.blank() {
+			return v.Schema
+		}
+	}
+	return nil
+}
+
+func (s *state) next(subject string) int64 {
+	if versions := s.subjects[subject]; len(versions) > 0 {
+		return int64(versions[len(versions)-1].Number) + 1
+	}
+	return 1
+}
+
 func (b basis) equal(o basis) bool {
 	return b.mode == o.mode && sameConfig(b.config, o.config) && slices.Equal(b.versions, o.versions) &&
-		slices.Equal(b.references, o.references) && b.owner == o.owner
+		slices.Equal(b.references, o.references) && b.owner == o.owner && b.next == o.next
 }
 
 // decideRegister returns the change that adds an examined version. It assigns the number, the ID and the GUID, unless
@@ -258,12 +284,8 @@ func (s *state) decideRegister(v Version, maxBytes int64) (change, error) {
 	if s.bytes+v.size() > maxBytes {
 		return change{}, errFull(maxBytes)
 	}
-	versions := s.subjects[v.Subject]
-	next := int64(1)
-	if len(versions) > 0 {
-		next += int64(versions[len(versions)-1].Number)
-	}
-	switch _, taken := find(versions, v.Number); {
+	next := s.next(v.Subject)
+	switch _, taken := find(s.subjects[v.Subject], v.Number); {
 	case v.Number == 0 && next > math.MaxInt32:
 		return change{}, Errorf(NotPermitted, "Subject '%s' has used its last version number.", v.Subject)
 	case v.Number == 0:

@@ -14,6 +14,7 @@ type Decoder struct {
 	s          *Session
 	ctx        context.Context
 	schemas    map[schemaName]labeled // only names that the registry has
+	held       int64                  // the footprint of schemas
 	barrier    error                  // the outcome of the only barrier, if waited is set
 	waited     bool
 	buffer     []byte
@@ -45,6 +46,10 @@ func (d *Decoder) Decode(data, header []byte) (json []byte, label string) {
 			return nil, ""
 		}
 		if v, parsed, err := d.s.Resolve(d.ctx, f); err == nil {
+			if d.held += d.s.r.parser.footprint(v.Schema); d.held > d.s.r.parser.cache.limit {
+				clear(d.schemas)
+				d.held = d.s.r.parser.footprint(v.Schema)
+			}
 			found = labeled{parsed, fmt.Sprintf("%s #%d", strings.ToLower(string(parsed.Type())), v.ID)}
 		}
 		d.schemas[name] = found

@@ -214,11 +214,16 @@ func (r *Registry) prepare(ctx context.Context, w rpc.SchemaWrite) (decide func(
 	if err != nil {
 		return nil, Errorf(InvalidSchema, "Invalid schema: %v", err)
 	}
+	if w.Version == Latest {
+		want.Number = Latest
+	}
 	var v Version
 	var exists bool
+	var unchecked []int32
 	b := r.basis(want)
 	err = r.parser.examine(ctx, b, want.Schema, func(x *examination) (err error) {
 		v, exists, err = x.register(want, w.Import)
+		unchecked = x.unchecked
 		return err
 	})
 	if ctx.Err() != nil { // perhaps because another broker leads now
@@ -231,7 +236,12 @@ func (r *Registry) prepare(ctx context.Context, w rpc.SchemaWrite) (decide func(
 		case exists:
 			return change{result: rpc.SchemaResult{Value: string(encodeVersion(v))}}, nil
 		}
-		return s.decideRegister(v, r.maxBytes())
+		c, err := s.decideRegister(v, r.maxBytes())
+		if err == nil && len(unchecked) > 0 {
+			r.o.Logger.Warn("a new schema was not checked against versions that cannot be parsed", "subject", w.Subject,
+				"versions", unchecked)
+		}
+		return c, err
 	}, err
 }
 

@@ -4,64 +4,140 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"slices"
+	"weak"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/streambus/streambus/wire/schema"
 )
 
-const (
-	maxParses  = 2       // goroutines that parse or compare schemas at once (R13)
-	cacheBytes = 4 << 20 // of schema text in each of the cache's two generations; a parsed schema is many times larger
-)
+// maxParses is the number of slots. Each lets one goroutine parse and compare, and holds schemas up to parser.slotBytes.
+const maxParses = 2
 
-// parser parses stored schemas on demand, and caches the recently used ones.
+// parser parses schemas on demand within a part of the heap (R13), and caches the recently used ones.
 type parser struct {
-	slots   chan struct{}
-	resolve func(versionKey) *Schema // nil if there is no such version
-
-	mu         sync.Mutex
-	young, old map[*Schema]parsed
-	youngBytes int64
+	slots     *semaphore.Weighted
+	slotBytes int64                    // also the most that one schema may take with its references
+	resolve   func(versionKey) *Schema // nil if there is no such version
+	cache     cache
 }
 
+// parsed is the outcome of parsing.
 type parsed struct {
 	schema *schema.Schema
 	err    error
+	bytes  int64     // the footprint
+	basis  []Version // of a request: the versions that it references
 }
 
-func newParser(resolve func(versionKey) *Schema) *parser {
-	return &parser{slots: make(chan struct{}, maxParses), resolve: resolve, young: map[*Schema]parsed{}}
+// summary is what a stored schema keeps of its parsed form.
+type summary struct {
+	fingerprint, literal schema.Fingerprint
+	shared               weak.Pointer[schema.Schema] // spares a second copy while anyone holds the first
 }
 
-// with runs f, which may parse and compare, in one of the slots.
-func (p *parser) with(ctx context.Context, f func() error) error {
-	select {
-	case p.slots <- struct{}{}:
-		defer func() { <-p.slots }()
-		return f()
-	case <-ctx.Done():
-		return Errorf(TimedOut, "The registry is busy parsing other schemas. Try again.")
+// newParser returns a parser that takes at most half of the heap for its slots, and an eighth for its cache.
+func newParser(heap int64, resolve func(versionKey) *Schema) *parser {
+	return &parser{slots: semaphore.NewWeighted(maxParses), slotBytes: heap / 2 / maxParses, resolve: resolve,
+		cache: cache{limit: min(heap/8, maxCacheBytes)}}
+}
+
+// reserve waits for the slots that hold a number of bytes, or for all.
+func (p *parser) reserve(ctx context.Context, bytes int64) (release func(), err error) {
+	n := min(1+bytes/max(p.slotBytes, 1), maxParses)
+	if p.slots.Acquire(ctx, n) != nil {
+		return nil, Errorf(TimedOut, "The registry is busy parsing other schemas. Try again.")
 	}
+	return func() { p.slots.Release(n) }, nil
+}
+
+// footprint estimates the memory for parsing a schema with all its references, each of which links its own.
+func (p *parser) footprint(s *Schema) (bytes int64) {
+	all, _ := p.closure(s)
+	for _, one := range all {
+		bytes += p.linkedCost(one)
+	}
+	return bytes
+}
+
+// linkedCost is the memory of one schema with its own links to all that it references.
+func (p *parser) linkedCost(s *Schema) int64 {
+	if n := s.linkedCost.Load(); n > 0 {
+		return n
+	}
+	all, complete := p.closure(s)
+	n := s.cost()
+	for _, inner := range all[1:] {
+		if s.Type == schema.Avro { // it shares their types, and only indexes their names
+			n += inner.cost() / 16
+		} else {
+			n += inner.cost()
+		}
+	}
+	if complete {
+		s.linkedCost.Store(n)
+	}
+	return n
+}
+
+// closure returns a schema and those that it references, directly or not, up to the limit. complete is false if one is
+// missing.
+func (p *parser) closure(s *Schema) (all []*Schema, complete bool) {
+	all, seen := []*Schema{s}, map[*Schema]bool{s: true}
+	for i := 0; i < len(all) && len(all) <= schema.MaxReferences; i++ {
+		for _, r := range all[i].References {
+			to := p.resolve(all[i].target(r))
+			if to != nil && !seen[to] {
+				all = append(all, to)
+			}
+			seen[to] = true
+		}
+	}
+	return all, !seen[nil]
+}
+
+// admit returns a schema's footprint, or TooLarge.
+func (p *parser) admit(s *Schema) (bytes int64, err error) {
+	if bytes = p.footprint(s); bytes > p.slotBytes {
+		return 0, Errorf(TooLarge, "The schema would take about %d MiB in parsed form, and this broker allows %d MiB, a quarter "+
+			"of its heap. Simplify the schema, or give the brokers more memory.", bytes>>20+1, p.slotBytes>>20)
+	}
+	return bytes, nil
 }
 
 // get is stored for a caller that has no slot.
-func (p *parser) get(ctx context.Context, s *Schema) (out *schema.Schema, err error) {
-	if c, ok := p.cached(s); ok {
-		return c.schema, c.err
+func (p *parser) get(ctx context.Context, s *Schema) parsed {
+	if c, ok := p.cache.get(s); ok {
+		return c
 	}
-	err = p.with(ctx, func() error {
-		out, err = p.stored(s, walk{})
-		return err
-	})
-	return out, err
+	release, err := p.reserve(ctx, 0)
+	if err != nil {
+		return parsed{err: err}
+	}
+	defer release()
+	return p.stored(s)
+}
+
+// stored parses a stored schema and its references. The caller holds a slot.
+func (p *parser) stored(s *Schema) parsed {
+	if c, ok := p.cache.get(s); ok {
+		return c
+	}
+	bytes, err := p.admit(s)
+	if err != nil {
+		return parsed{err: err}
+	}
+	out, err := p.link(s, walk{})
+	return parsed{schema: out, err: err, bytes: bytes}
 }
 
 // walk holds the schemas that one parse has visited. A nil value marks one that is being parsed.
 type walk map[*Schema]*schema.Schema
 
-// stored parses a stored schema and its references. The caller holds a slot.
-func (p *parser) stored(s *Schema, w walk) (*schema.Schema, error) {
-	if c, ok := p.cached(s); ok {
+// link parses a stored schema that has been admitted, or is a reference of one.
+func (p *parser) link(s *Schema, w walk) (out *schema.Schema, err error) {
+	if c, ok := p.cache.get(s); ok {
 		return c.schema, c.err
 	}
 	switch done, seen := w[s]; {
@@ -72,58 +148,70 @@ func (p *parser) stored(s *Schema, w walk) (*schema.Schema, error) {
 	case len(w) > schema.MaxReferences:
 		return nil, fmt.Errorf("it references more than %d schemas, directly or indirectly", schema.MaxReferences)
 	}
-	w[s] = nil
+	if known := s.summary.Load(); known != nil {
+		out = known.shared.Value()
+	}
+	if w[s] = nil; out == nil {
+		references, unresolved := p.linkAll(s, w)
+		if unresolved != nil { // not cached, because an import may yet add the reference
+			return nil, unresolved
+		}
+		if out, err = schema.ParseStored(s.Type, s.Text, references...); err != nil {
+			p.cache.put(s, parsed{err: err, bytes: s.size()})
+			return nil, err
+		}
+		s.summary.Store(&summary{out.Fingerprint(), out.LiteralFingerprint(), weak.Make(out)})
+	}
+	w[s] = out
+	p.cache.put(s, parsed{schema: out, bytes: p.footprint(s)})
+	return out, nil
+}
+
+// linkAll parses what a schema references.
+func (p *parser) linkAll(s *Schema, w walk) ([]schema.Reference, error) {
 	references := make([]schema.Reference, len(s.References))
 	for i, r := range s.References {
 		to := p.resolve(s.target(r))
 		if to == nil {
 			return nil, fmt.Errorf("it references version %d of %.100q, which does not exist", r.Version, r.Subject)
 		}
-		got, err := p.stored(to, w)
+		got, err := p.link(to, w)
 		if err != nil {
 			return nil, err
 		}
 		references[i] = schema.Reference{Name: r.Name, Schema: got}
 	}
+	return references, nil
+}
+
+// requestKey identifies a requested schema in the cache, together with parsed.basis.
+type requestKey struct {
+	kind        schema.Type
+	text, names string
+}
+
+// requested parses the schema of a request, which references the given versions. A registration is examined by the broker
+// that receives it, by the leader, and again after a concurrent write, so the result is cached. The caller holds a slot.
+func (p *parser) requested(s *Schema, basis []Version, bytes int64) (*schema.Schema, error) {
+	k := requestKey{s.Type, s.Text, fmt.Sprintf("%#v", s.References)}
+	if c, ok := p.cache.get(k); ok && slices.Equal(c.basis, basis) {
+		return c.schema, nil
+	}
+	references, err := p.linkAll(s, walk{})
+	if err != nil {
+		return nil, fmt.Errorf("a reference is invalid: %w", err)
+	}
 	out, err := schema.ParseStored(s.Type, s.Text, references...)
 	if err == nil {
-		fingerprint := out.Fingerprint()
-		s.fingerprint.Store(&fingerprint)
+		p.cache.put(k, parsed{schema: out, bytes: bytes, basis: basis})
 	}
-	w[s] = out
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.put(s, parsed{out, err})
 	return out, err
 }
 
-// matches reports whether a stored schema has a fingerprint. The caller holds a slot.
-func (p *parser) matches(s *Schema, want schema.Fingerprint) bool {
-	if s.fingerprint.Load() == nil {
-		_, _ = p.stored(s, walk{}) // a schema that does not parse equals only its own text
+// summarize returns the summary of a stored schema, or nil if it cannot be parsed. The caller holds a slot.
+func (p *parser) summarize(s *Schema) *summary {
+	if s.summary.Load() == nil {
+		p.stored(s)
 	}
-	got := s.fingerprint.Load()
-	return got != nil && *got == want
-}
-
-func (p *parser) cached(s *Schema) (parsed, bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	c, ok := p.young[s]
-	if !ok {
-		if c, ok = p.old[s]; ok {
-			p.put(s, c)
-		}
-	}
-	return c, ok
-}
-
-func (p *parser) put(s *Schema, c parsed) {
-	if p.youngBytes > cacheBytes {
-		p.old, p.young, p.youngBytes = p.young, map[*Schema]parsed{}, 0
-	}
-	p.young[s], p.youngBytes = c, p.youngBytes+s.size()
-	if c.schema != nil { // it holds its own copy of what it references
-		p.youngBytes += int64(c.schema.Size() - len(c.schema.Text()))
-	}
+	return s.summary.Load()
 }

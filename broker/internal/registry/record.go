@@ -12,7 +12,8 @@ import (
 	"github.com/streambus/streambus/wire/schema"
 )
 
-// The kinds of records in _schemas. Keys and values are JSON, and a null value is a tombstone.
+// The kinds of records in _schemas. Keys and values are JSON. A null value is a tombstone, and so is an empty one, which
+// Karapace writes. Compaction keeps an empty value, but only as the last record of its spelling, where it does no harm.
 const (
 	kindSchema        = "SCHEMA"         // a version of a subject
 	kindConfig        = "CONFIG"         // a Config
@@ -143,7 +144,7 @@ type event struct {
 
 // decodeRecord accepts any bytes, and does not retain them.
 func decodeRecord(offset int64, k, value []byte) event {
-	e := event{offset: offset, spelling: string(k), tombstone: value == nil}
+	e := event{offset: offset, spelling: string(k), tombstone: len(value) == 0}
 	if e.err = e.decodeKey(k); e.err == nil && !e.tombstone {
 		e.err = e.decodeValue(value)
 	}

@@ -86,7 +86,7 @@ func Open(ctx context.Context, o Options) (*Registry, error) {
 func newRegistry(o Options) *Registry {
 	r := &Registry{o: o, replica: &replica{state: newState()}, advanced: make(chan struct{}), writer: make(chan struct{}, 1)}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
-	r.parser = newParser(func(k versionKey) *Schema {
+	r.parser = newParser(o.Memory, func(k versionKey) *Schema {
 		r.mu.RLock()
 		defer r.mu.RUnlock()
 		v, _ := r.replica.version(k.subject, k.number, WithDeleted)

@@ -32,11 +32,12 @@ type Schema struct {
 	RuleSet    json.RawMessage // likewise
 	GUID       schema.GUID
 
-	context     string
-	fingerprint atomic.Pointer[schema.Fingerprint] // nil until the schema has been parsed
+	context             string
+	summary             atomic.Pointer[summary] // nil until the schema has been parsed
+	ownCost, linkedCost atomic.Int64            // 0 until they are known
 }
 
-// Version is a schema under a subject. In a request, ID and Number are optional.
+// Version is a schema under a subject. In a request, ID and Number are optional, and Number can be Latest.
 type Version struct {
 	Subject string
 	Number  int32
@@ -73,6 +74,17 @@ func (s *Schema) size() int64 {
 	}
 	return int64(n)
 }
+
+// cost estimates the memory for parsing the text.
+func (s *Schema) cost() int64 {
+	if s.ownCost.Load() == 0 {
+		s.ownCost.Store(schema.Cost(s.Type, s.Text))
+	}
+	return s.ownCost.Load()
+}
+
+// blank reports whether a request has no text, and so takes that of the latest version.
+func (s *Schema) blank() bool { return strings.TrimSpace(s.Text) == "" }
 
 // target returns the version that one of the schema's references names.
 func (s *Schema) target(r Reference) versionKey {
@@ -117,13 +129,6 @@ func (s *Schema) accepts(stored *Schema) bool {
 	return s.Type == stored.Type && s.sameReferences(stored) &&
 		(s.Metadata == nil || bytes.Equal(s.Metadata, stored.Metadata)) &&
 		(s.RuleSet == nil || bytes.Equal(s.RuleSet, stored.RuleSet))
-}
-
-// Properties returns the properties in the schema's metadata.
-func (s *Schema) Properties() map[string]string {
-	var m struct{ Properties map[string]string }
-	_ = json.Unmarshal(s.Metadata, &m) // other metadata has none
-	return m.Properties
 }
 
 // canonicalJSON returns a JSON value with sorted keys and without whitespace. It returns nil for null, and invalid JSON

@@ -24,6 +24,36 @@ func (s *Session) Subjects(ctx context.Context, prefix string, f Filter) ([]stri
 	return subjects, err
 }
 
+// Configured returns the contexts and visible subjects with a prefix that have a configuration or a mode, sorted.
+func (s *Session) Configured(ctx context.Context, prefix string) ([]string, error) {
+	scopes, err := read(ctx, s.r, func(st *state) ([]string, error) {
+		return slices.AppendSeq(slices.Collect(maps.Keys(st.configs)), maps.Keys(st.modes)), nil
+	})
+	scopes = slices.DeleteFunc(scopes, func(scope string) bool {
+		return scope == "" || !hasPrefix(scope, prefix) || !isScope(scope) && !s.visible(scope)
+	})
+	slices.Sort(scopes)
+	return slices.Compact(scopes), err
+}
+
+// Aliases returns the visible aliases of each subject that has any, sorted.
+func (s *Session) Aliases(ctx context.Context) (map[string][]string, error) {
+	return read(ctx, s.r, func(st *state) (map[string][]string, error) {
+		aliases := map[string][]string{}
+		for _, name := range slices.Sorted(maps.Keys(st.configs)) {
+			if to := st.alias(name); to != name && s.visible(name) {
+				aliases[to] = append(aliases[to], name)
+			}
+		}
+		return aliases, nil
+	})
+}
+
+// HighestID returns the highest ID that the context of a version ever had.
+func (s *Session) HighestID(ctx context.Context, v Version) (int32, error) {
+	return read(ctx, s.r, func(st *state) (int32, error) { return st.highest[v.context], nil })
+}
+
 // Schemas returns the versions of the visible subjects with a prefix, sorted.
 func (s *Session) Schemas(ctx context.Context, prefix string, f Filter, latestOnly bool) ([]Version, error) {
 	all, err := read(ctx, s.r, func(st *state) (out []Version, _ error) {
@@ -147,11 +177,11 @@ func (s *Session) Uses(ctx context.Context, id int32, hint string, f Filter) ([]
 
 // Parse returns the parsed form of a version that a Session has returned.
 func (s *Session) Parse(ctx context.Context, v Version) (*schema.Schema, error) {
-	parsed, err := s.r.parser.get(ctx, v.Schema)
-	if err != nil && !hasCode(err, TimedOut) {
-		return nil, Errorf(InvalidSchema, "The schema with ID %d cannot be parsed: %v", v.ID, err)
+	c := s.r.parser.get(ctx, v.Schema)
+	if c.err != nil && !hasCode(c.err, TimedOut) && !hasCode(c.err, TooLarge) {
+		return nil, Errorf(InvalidSchema, "The schema with ID %d cannot be parsed: %v", v.ID, c.err)
 	}
-	return parsed, err
+	return c.schema, c.err
 }
 
 // Resolve returns the parsed schema that a key or value names.

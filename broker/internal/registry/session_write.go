@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -23,6 +24,9 @@ func (s *Session) examine(ctx context.Context, op acl.Op, in Version, f func(Ver
 		}
 		if want.Schema, err = checkRequest(want.Subject, in.Schema); err != nil {
 			return err
+		}
+		if want.blank() && op != acl.Write { // only a registration takes the latest version's text
+			return errEmpty
 		}
 		var b basis
 		_, err = s.r.view(func(st *state) error {
@@ -58,10 +62,14 @@ func (s *Session) Lookup(ctx context.Context, in Version, f Filter) (v Version, 
 			return subjectNotFound(want.Subject)
 		}
 		var found bool
-		if v, found, err = x.find(x.versions); err == nil && !found {
-			return Errorf(SchemaNotFound, "Schema not found")
+		if v, found, err = x.find(x.versions); found || err != nil {
+			return err
 		}
-		return err
+		x.inherit() // as a registration would
+		if v, found, err = x.find(x.versions); found || err != nil {
+			return err
+		}
+		return cmp.Or(x.parse(), Errorf(SchemaNotFound, "Schema not found"))
 	})
 	return v, err
 }
@@ -85,17 +93,18 @@ func (s *Session) Check(ctx context.Context, in Version) (reasons []string, err 
 				return err
 			}
 		}
-		if err := x.parseStrictly(); err != nil {
+		if err := x.parseNew(); err != nil {
 			return err
 		}
 		x.inherit()
-		reasons = x.conflicts(earlier)
-		return nil
+		reasons, err = x.conflicts(earlier)
+		return err
 	})
 	return reasons, err
 }
 
 // Register adds a schema to a subject, unless that has an equal one, and returns the version. in.ID is for IMPORT mode.
+// If in.Number is Latest, only the latest version counts. A schema without a text takes that of the latest version.
 func (s *Session) Register(ctx context.Context, in Version) (v Version, err error) {
 	var w rpc.SchemaWrite
 	err = s.examine(ctx, acl.Write, in, func(want Version, x *examination) (err error) {
@@ -107,7 +116,10 @@ func (s *Session) Register(ctx context.Context, in Version) (v Version, err erro
 				return err
 			}
 		}
-		w = rpc.SchemaWrite{Op: opRegister, Subject: want.Subject, Value: string(encodeVersion(want))}
+		// Latest travels beside the value, where a leader of an earlier release ignores it.
+		w = rpc.SchemaWrite{Op: opRegister, Subject: want.Subject, Version: min(want.Number, 0)}
+		want.Number = max(want.Number, 0)
+		w.Value = string(encodeVersion(want))
 		return nil
 	})
 	if err != nil || v.Schema != nil {

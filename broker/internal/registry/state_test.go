@@ -3,6 +3,7 @@ package registry
 import (
 	"bytes"
 	"fmt"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -27,7 +28,7 @@ type history struct {
 
 func newHistory(t testing.TB) *history {
 	h := &history{t: t, state: newState()}
-	h.r = newRegistry(Options{Memory: 1 << 40})
+	h.r = newRegistry(Options{Memory: 1 << 40, Logger: slog.New(slog.DiscardHandler)})
 	h.r.replica.state = h.state
 	return h
 }
@@ -302,10 +303,10 @@ func TestRecordsOfOtherRegistries(t *testing.T) {
 	if v := h.mustRegister("d", `not a schema`); v.ID != 2 { // R7
 		t.Errorf("a schema that does not parse has ID %d", v.ID)
 	}
-	if _, err := h.register(Version{Subject: "d", Schema: &Schema{Text: `"int"`}}); !hasCode(err, Incompatible) {
+	if _, err := h.register(Version{Subject: "d", Schema: &Schema{Text: `"int"`}}); err != nil {
 		t.Errorf("after a version that does not parse: %v", err)
 	}
-	if _, err := h.register(Version{Subject: "f", Schema: &Schema{Text: `"int"`}}); !hasCode(err, NotPermitted) {
+	if _, err := h.register(Version{Subject: "f", Schema: &Schema{Text: `"int"`}}); err != nil {
 		t.Errorf("with default rules: %v", err)
 	}
 
@@ -341,7 +342,7 @@ func TestReferenceGraphsAreBounded(t *testing.T) {
 		chain = store(fmt.Sprint("c", i), fmt.Sprint("c", i-1))
 	}
 	for s, want := range map[*Schema]string{cycle: "cycle", diamond: "<nil>", chain: "more than 1000", store("d", "none"): "does not exist"} {
-		if _, err := h.r.parser.get(t.Context(), s); !strings.Contains(fmt.Sprint(err), want) {
+		if err := h.r.parser.get(t.Context(), s).err; !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v, want %s", s.Text, err, want)
 		}
 	}

@@ -47,7 +47,7 @@ type validation struct {
 	fresh       bool // a barrier has passed
 	unparsed    []*Schema
 	parsed      map[*Schema]parsed // the parser's cache may drop them between two attempts
-	parsedBytes int
+	parsedBytes int64
 }
 
 // record is an admit.Check.
@@ -74,7 +74,7 @@ func (v *validation) record(record *batch.Record) (reason string) {
 func (v *validation) parsedForm(s *Schema) (*schema.Schema, error) {
 	c, ok := v.parsed[s]
 	if !ok {
-		c, ok = v.r.parser.cached(s)
+		c, ok = v.r.parser.cache.get(s)
 	}
 	if !ok {
 		v.unparsed, c.err = append(v.unparsed, s), errors.New("it is not parsed yet")
@@ -97,11 +97,10 @@ func (v *validation) catchUp(ctx context.Context) error {
 		if _, done := v.parsed[s]; done {
 			continue
 		}
-		c := parsed{err: fmt.Errorf("the schemas of the batch exceed %d MiB", maxHeldBytes>>20)}
-		if v.parsedBytes <= maxHeldBytes {
-			if c.schema, c.err = v.r.parser.get(ctx, s); c.err == nil {
-				v.parsedBytes += c.schema.Size()
-			}
+		c := parsed{err: fmt.Errorf("the schemas of the batch exceed %d MiB in parsed form", v.r.parser.slotBytes>>20)}
+		if v.parsedBytes <= v.r.parser.slotBytes {
+			c = v.r.parser.get(ctx, s)
+			v.parsedBytes += c.bytes
 		}
 		if v.parsed[s] = c; ctx.Err() != nil {
 			return fmt.Errorf("parsing the schemas of the batch: %w", context.Cause(ctx))

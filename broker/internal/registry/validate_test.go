@@ -15,7 +15,7 @@ import (
 
 // The check of a record holds memory that the producers of all topics share, so it must not wait for a parser (R14).
 func TestValidationParsesBetweenAttempts(t *testing.T) {
-	r := newRegistry(Options{})
+	r := newRegistry(Options{Memory: 1 << 30})
 	defer r.cancel()
 	r.replica.apply(decodeRecord(0, key{kindSchema, "Color", 1}.encode(), encodeVersion(Version{Subject: "Color", Number: 1, ID: 7,
 		Schema: &Schema{Type: schema.Avro, Text: `{"type":"record","name":"Color","fields":[]}`}})))
@@ -25,9 +25,7 @@ func TestValidationParsesBetweenAttempts(t *testing.T) {
 		reasons = append(reasons, check(&batch.Record{Value: schema.AppendHeader(nil, 7)}))
 		return nil
 	}
-	for range maxParses {
-		r.parser.slots <- struct{}{}
-	}
+	r.parser.slots.TryAcquire(maxParses)
 	expired, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := r.Validate(topic, attempt, func(f func(context.Context)) { f(expired) }); err == nil {
@@ -38,7 +36,7 @@ func TestValidationParsesBetweenAttempts(t *testing.T) {
 		reasons = nil
 		err := r.Validate(topic, attempt, func(f func(context.Context)) {
 			waits++
-			<-r.parser.slots
+			r.parser.slots.Release(1)
 			f(t.Context())
 		})
 		if got := fmt.Sprint(len(reasons), " attempts, ", waits, " waits"); err != nil || got != want || reasons[len(reasons)-1] != "" {

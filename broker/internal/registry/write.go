@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/meta"
@@ -22,7 +23,8 @@ func (r *Registry) write(ctx context.Context, w rpc.SchemaWrite) (rpc.SchemaResu
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	// Repeating a deletion would report that there is nothing to delete, or delete the next latest version.
-	idempotent := w.Op == opRegister || w.Op == opSetConfig || w.Op == opSetMode
+	// A registration that asks for another versionProperty than it gets adds a version each time.
+	idempotent := w.Op == opRegister && !strings.Contains(w.Value, `"`+versionProperty+`":`) || w.Op == opSetConfig || w.Op == opSetMode
 	var unknown error
 	for {
 		at := r.route()

@@ -70,10 +70,13 @@ type versionJSON struct {
 	RuleSet    json.RawMessage      `json:"ruleSet,omitempty"`
 	Schema     string               `json:"schema"`
 	Deleted    bool                 `json:"deleted,omitempty"`
+	MaxID      int32                `json:"maxId,omitempty"`   // with fetchMaxId
+	Aliases    []string             `json:"aliases,omitempty"` // with aliases
 }
 
 func toJSON(v registry.Version) versionJSON {
-	return versionJSON{v.Subject, v.Number, &v.ID, v.GUID.String(), v.Type, v.References, v.Metadata, v.RuleSet, v.Text, v.Deleted}
+	return versionJSON{Subject: v.Subject, Version: v.Number, ID: &v.ID, GUID: v.GUID.String(), Type: v.Type,
+		References: v.References, Metadata: v.Metadata, RuleSet: v.RuleSet, Schema: v.Text, Deleted: v.Deleted}
 }
 
 // formatted returns a version in the requested format.
@@ -116,6 +119,9 @@ func (c *call) request() (registry.Version, error) {
 	}
 	v := registry.Version{Subject: c.subject(), Number: max(in.Version, 0), Schema: &registry.Schema{Type: in.Type,
 		Text: in.Schema, References: in.References, Metadata: in.Metadata, RuleSet: in.RuleSet}}
+	if in.Version == registry.Latest {
+		v.Number = registry.Latest
+	}
 	if in.ID != nil {
 		v.ID = max(*in.ID, 0)
 	}
@@ -143,7 +149,12 @@ func schemaByID(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.anonymous(c.ByID(c.Context(), id, c.hint()))
+	v, err := c.ByID(c.Context(), id, c.hint())
+	out, err := c.anonymous(v, err)
+	if err == nil && c.flag("fetchMaxId") {
+		out.MaxID, err = c.HighestID(c.Context(), v)
+	}
+	return out, err
 }
 
 func schemaByGUID(c *call) (any, error) {
@@ -183,15 +194,28 @@ func versionsOfID(c *call) (any, error) {
 
 func listSchemas(c *call) (any, error) {
 	all, err := c.Schemas(c.Context(), c.prefix(), c.filter(), c.flag("latestOnly"))
+	var aliases map[string][]string
+	if err == nil && c.flag("aliases") {
+		aliases, err = c.Aliases(c.Context())
+	}
 	if err != nil {
 		return nil, err
 	}
-	out, err := page(c, all, toJSON)
+	out, err := page(c, all, func(v registry.Version) versionJSON {
+		out := toJSON(v)
+		out.Aliases = aliases[v.Subject]
+		return out
+	})
 	return versions(out), err
 }
 
 func listSubjects(c *call) (any, error) {
 	subjects, err := c.Subjects(c.Context(), c.prefix(), c.filter())
+	if err == nil && c.flag("configured") {
+		var more []string
+		more, err = c.Configured(c.Context(), c.prefix())
+		subjects = slices.Compact(slices.Sorted(slices.Values(append(subjects, more...))))
+	}
 	if err != nil {
 		return nil, err
 	}
