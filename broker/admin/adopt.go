@@ -12,8 +12,36 @@ import (
 // registry that uses the topic can then no longer write. The broker checks that the topic is compacted and has one
 // partition. Adopting it again changes nothing.
 func (c *Client) AdoptSchemas(ctx context.Context) error {
-	topic := Resource{Topic: "_schemas"}
-	mirrored, err := c.Settings(ctx, topic, false, "mirror.enable")
+	if err := c.checkAdoptable(ctx); err != nil {
+		return err
+	}
+	return c.setSchemasManaged(ctx, false)
+}
+
+// AdoptSchemasFrom is AdoptSchemas for a topic that the registry from has written. Some of a registry's state is not in its
+// topic, such as a default level from its configuration file, so it then imports what differs. It adopts nothing if that
+// would fail, and succeeds only if the two registries end up equal.
+func (c *Client) AdoptSchemasFrom(ctx context.Context, from *Registry, o ImportOptions) (Imported, error) {
+	err := c.checkAdoptable(ctx)
+	if err == nil {
+		err = c.setSchemasManaged(ctx, true)
+	}
+	if err != nil {
+		return Imported{}, err
+	}
+	own, err := c.Registry(ctx)
+	if err != nil {
+		return Imported{}, err
+	}
+	defer own.Close()
+	o.adopting = true
+	return own.importAfter(ctx, from, o, func() error { return c.setSchemasManaged(ctx, false) })
+}
+
+var schemasTopic = Resource{Topic: "_schemas"}
+
+func (c *Client) checkAdoptable(ctx context.Context) error {
+	mirrored, err := c.Settings(ctx, schemasTopic, false, "mirror.enable")
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return errors.New("there is no topic _schemas, and so nothing to adopt: the registry creates it with the first schema")
@@ -23,7 +51,11 @@ func (c *Client) AdoptSchemas(ctx context.Context) error {
 		return errors.New("_schemas still mirrors another cluster: make the old registry read-only, " +
 			"and run `streambus mirror cutover --from HOST:PORT --topic _schemas` first")
 	}
-	if _, err := c.AlterSettings(ctx, topic, map[string]string{"schema.registry.managed": "true"}, nil, false); err != nil {
+	return nil
+}
+
+func (c *Client) setSchemasManaged(ctx context.Context, dryRun bool) error {
+	if _, err := c.AlterSettings(ctx, schemasTopic, map[string]string{"schema.registry.managed": "true"}, nil, dryRun); err != nil {
 		return fmt.Errorf("cannot adopt _schemas: %w", err)
 	}
 	return nil

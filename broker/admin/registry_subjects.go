@@ -246,7 +246,9 @@ func (r *Registry) SetSetting(ctx context.Context, s SchemaSetting, subject stri
 
 // Parse fetches the references of a version and parses it.
 func (r *Registry) Parse(ctx context.Context, v SchemaVersion) (*schema.Schema, error) {
-	return r.parse(ctx, v, map[versionKey]*schema.Schema{})
+	return parseVersion(v, map[versionKey]*schema.Schema{}, func(k versionKey) (SchemaVersion, error) {
+		return r.Version(ctx, k.subject, k.version)
+	})
 }
 
 type versionKey struct {
@@ -254,8 +256,8 @@ type versionKey struct {
 	version int
 }
 
-// parse keeps the references that it has parsed in seen, and nil for those that it is parsing.
-func (r *Registry) parse(ctx context.Context, v SchemaVersion, seen map[versionKey]*schema.Schema) (*schema.Schema, error) {
+// parseVersion keeps the references that it has parsed in seen, and nil for those that it is parsing.
+func parseVersion(v SchemaVersion, seen map[versionKey]*schema.Schema, fetch func(versionKey) (SchemaVersion, error)) (*schema.Schema, error) {
 	var references []schema.Reference
 	for _, ref := range v.References {
 		key := versionKey{ref.Qualified(v.Subject), ref.Version}
@@ -265,9 +267,9 @@ func (r *Registry) parse(ctx context.Context, v SchemaVersion, seen map[versionK
 		}
 		if !visited {
 			seen[key] = nil
-			inner, err := r.Version(ctx, key.subject, key.version)
+			inner, err := fetch(key)
 			if inner.Subject = key.subject; err == nil {
-				parsed, err = r.parse(ctx, inner, seen)
+				parsed, err = parseVersion(inner, seen, fetch)
 			}
 			if err != nil {
 				return nil, fmt.Errorf("reference %.100q: %w", ref.Name, err)

@@ -32,7 +32,8 @@ func schemaCompatibility(r *remote) *cobra.Command {
 BACKWARD_TRANSITIVE, FORWARD_TRANSITIVE and FULL_TRANSITIVE compare with every version, not only the latest.
 
 The policy matters only for JSON Schema. STRICT assumes that producers may write any property that their schema does not forbid,
-so it refuses a new property in an open object. LENIENT assumes that they write only the declared ones.`,
+so it refuses a new property in an open object. LENIENT assumes that they write only the declared ones. Both follow Confluent's
+registry. SOUND accepts only a change after which every document provably stays valid.`,
 		Example: `  streambus schema compatibility orders-value
   streambus schema compatibility orders-value --set FULL_TRANSITIVE
   streambus schema compatibility --policy LENIENT`,
@@ -61,7 +62,7 @@ so it refuses a new property in an open object. LENIENT assumes that they write 
 		}),
 	}
 	c.Flags().StringVar(&level, "set", "", "set the compatibility `LEVEL`")
-	c.Flags().StringVar(&policy, "policy", "", "set the `POLICY` for JSON Schema: STRICT or LENIENT")
+	c.Flags().StringVar(&policy, "policy", "", "set the `POLICY` for JSON Schema: STRICT, LENIENT or SOUND")
 	c.Flags().BoolVar(&change.reset, "reset", false, "remove the subject's own configuration, so that the default applies")
 	c.MarkFlagsMutuallyExclusive("reset", "set")
 	c.MarkFlagsMutuallyExclusive("reset", "policy")
