@@ -122,7 +122,8 @@ func (m *importer) checkWritable(ctx context.Context) error {
 func (m *importer) announce() Imported {
 	warnings := slices.Concat(m.warnings, m.unparsable())
 	if len(m.own) > 0 {
-		warnings = append(warnings, fmt.Sprintf("the target keeps %d versions that the source lacks, such as %s", len(m.own), m.own[0].name()))
+		warnings = append(warnings, fmt.Sprintf("the target keeps %d versions that the source lacks, such as %s",
+			len(m.own), m.own[0].name()))
 	}
 	for _, line := range warnings {
 		m.o.Progress("warning: " + line)
@@ -224,7 +225,8 @@ func (m *importer) copyVersions(ctx context.Context) error {
 
 // reserveID repeats what the source did: it registers a schema with the ID, and deletes it permanently.
 func (m *importer) reserveID(ctx context.Context, context string, id int) error {
-	v := SchemaVersion{Subject: context + placeholder, Version: 1, ID: id, Schema: fmt.Sprintf(`{"type":"fixed","name":"Id%d","size":0}`, id)}
+	v := SchemaVersion{Subject: context + placeholder, Version: 1, ID: id,
+		Schema: fmt.Sprintf(`{"type":"fixed","name":"Id%d","size":0}`, id)}
 	err := m.open(ctx, v.Subject)
 	if err == nil {
 		_, err = m.to.Register(ctx, v)

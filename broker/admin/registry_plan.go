@@ -150,7 +150,8 @@ func equalSchemas(inA *snapshot, a SchemaVersion, inB *snapshot, b SchemaVersion
 		return x.Name == y.Name && x.Version == y.Version && x.Qualified(a.Subject) == y.Qualified(b.Subject)
 	}
 	byName := func(v SchemaVersion) []SchemaReference {
-		return slices.SortedStableFunc(slices.Values(v.References), func(x, y SchemaReference) int { return strings.Compare(x.Name, y.Name) })
+		return slices.SortedStableFunc(slices.Values(v.References),
+			func(x, y SchemaReference) int { return strings.Compare(x.Name, y.Name) })
 	}
 	if a.Type != b.Type || !slices.EqualFunc(byName(a), byName(b), sameReference) ||
 		!sameJSON(a.Metadata, b.Metadata) || !sameJSON(a.RuleSet, b.RuleSet) {
@@ -207,7 +208,8 @@ func (p *importPlan) planSettings() (doubtful []string) {
 		want.config = maps.Clone(want.config)
 		for _, field := range slices.Sorted(maps.Keys(want.config)) {
 			if !supportedSetting(scope, field, want.config[field]) {
-				p.warnings = append(p.warnings, fmt.Sprintf("%s of %s is not supported, and has no effect here", printable(field), scopeName(scope)))
+				p.warnings = append(p.warnings, fmt.Sprintf("%s of %s is not supported, and has no effect here",
+					printable(field), scopeName(scope)))
 				delete(want.config, field)
 			}
 		}
@@ -260,7 +262,8 @@ func (p *importPlan) unparsable() (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("%s cannot be parsed. It is served, but its records are not decoded, and "+
 				"new versions are not checked against it: %s", v.name(), printable(err.Error())))
 		} else if err := parsed.Validate(); err != nil {
-			warnings = append(warnings, fmt.Sprintf("%s would be refused in a new subject, but works: %s", v.name(), printable(err.Error())))
+			warnings = append(warnings, fmt.Sprintf("%s would be refused in a new subject, but works: %s",
+				v.name(), printable(err.Error())))
 		}
 	}
 	return warnings
@@ -272,13 +275,15 @@ func (p *importPlan) steps() (lines []string) {
 		lines = append(lines, "delete "+v.name()+" permanently")
 	}
 	if len(p.pending) > 0 {
-		lines = append(lines, fmt.Sprintf("copy %d of %d versions, starting with %s", len(p.pending), len(p.source.all), p.pending[0].name()))
+		lines = append(lines, fmt.Sprintf("copy %d of %d versions, starting with %s",
+			len(p.pending), len(p.source.all), p.pending[0].name()))
 	}
 	for _, context := range slices.Sorted(maps.Keys(p.reserve)) {
 		lines = append(lines, fmt.Sprintf("reserve the IDs of %s up to %d", scopeName(context), p.reserve[context]))
 	}
 	for _, scope := range p.changed {
-		lines = append(lines, fmt.Sprintf("change the settings of %s from %v to %v", scopeName(scope), p.target.scopes[scope], p.wanted[scope]))
+		lines = append(lines, fmt.Sprintf("change the settings of %s from %v to %v",
+			scopeName(scope), p.target.scopes[scope], p.wanted[scope]))
 	}
 	return lines
 }

@@ -190,7 +190,8 @@ func (r *Registry) listSchemas(ctx context.Context, query string) (all []listedS
 	const pageSize = 200
 	for {
 		var page []listedSchema
-		if err := r.call(ctx, http.MethodGet, fmt.Sprintf("/schemas?%s&offset=%d&limit=%d", query, len(all), pageSize), nil, &page); err != nil {
+		path := fmt.Sprintf("/schemas?%s&offset=%d&limit=%d", query, len(all), pageSize)
+		if err := r.call(ctx, http.MethodGet, path, nil, &page); err != nil {
 			return nil, err
 		}
 		if len(page) == 0 || len(all) > 0 && page[0].key() == all[0].key() {

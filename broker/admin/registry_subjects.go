@@ -257,7 +257,8 @@ type versionKey struct {
 }
 
 // parseVersion keeps the references that it has parsed in seen, and nil for those that it is parsing.
-func parseVersion(v SchemaVersion, seen map[versionKey]*schema.Schema, fetch func(versionKey) (SchemaVersion, error)) (*schema.Schema, error) {
+func parseVersion(v SchemaVersion, seen map[versionKey]*schema.Schema,
+	fetch func(versionKey) (SchemaVersion, error)) (*schema.Schema, error) {
 	var references []schema.Reference
 	for _, ref := range v.References {
 		key := versionKey{ref.Qualified(v.Subject), ref.Version}

@@ -150,6 +150,8 @@ func TestCheckJSON(t *testing.T) {
 	const branches = `"anyOf": [{"properties": {"c": {}}}, {}], `
 	for _, c := range []change{
 		{`{"oneOf": [` + open(a) + `]}`, `{"oneOf": [` + open(a) + "," + open(b) + `]}`, "ONE_OF_OVERLAPS", "SUM_TYPE_NARROWED"},
+		{`{"anyOf": [{"type": "null"}, {"oneOf": [` + open(a) + `]}]}`,
+			`{"anyOf": [{"type": "null"}, {"oneOf": [` + open(a) + "," + open(b) + `]}]}`, "ONE_OF_OVERLAPS", "SUM_TYPE_NARROWED"},
 		{`{}`, `{"format": "date"}`, "KEYWORD_CHANGED", ""},
 		{closed(""), `{"required": ["a"], ` + closed(`"a": {"default": 1}`)[1:], "/a REQUIRED_ATTRIBUTE_ADDED",
 			"/a PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL"},

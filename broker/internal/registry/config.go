@@ -80,7 +80,8 @@ func (c Config) checked(scope string) (Config, error) {
 		case slices.Contains(contractFields, field) && (string(value) == `""` || value[0] == '{' && len(value) <= maxContractBytes/4):
 			value = canonicalJSON(value)
 		case field == "normalize" && string(value) == "true": // equality always ignores spelling
-		case slices.Contains([]string{"normalize", "validateFields", "validateRules", "validateNewSchemas"}, field) && string(value) == "false":
+		case slices.Contains([]string{"normalize", "validateFields", "validateRules", "validateNewSchemas"}, field) &&
+			string(value) == "false":
 		default:
 			return nil, Errorf(InvalidConfig, "The configuration %.40s=%.40s is not supported here. The supported fields are "+
 				"compatibility, compatibilityPolicy, compatibilityGroup, normalize, %s and, for a subject, alias.",

@@ -15,7 +15,8 @@ const maxContractBytes = 256 << 10
 
 var (
 	errEmpty         = Errorf(InvalidSchema, `Empty schema. Send it as a JSON string in the field "schema".`)
-	errLargeContract = Errorf(TooLarge, "The schema has more than %d references, or more than %d KiB of references, metadata and rules.",
+	errLargeContract = Errorf(TooLarge,
+		"The schema has more than %d references, or more than %d KiB of references, metadata and rules.",
 		schema.MaxReferences, maxContractBytes>>10)
 )
 

@@ -398,7 +398,10 @@ func (k *checker) combinators(r *node, w writer) (reasons []compat.Reason) {
 		reasons = k.Add(reasons, "", k.accepts(part, w))
 	}
 	// The branches of the writer's anyOf may overlap, so the assumption does not cover turning it into a oneOf.
-	exclusive := !k.relaxed() || !k.Lenient && slices.ContainsFunc(w.taken, func(b branch) bool { return !b.oneOf && len(b.of.any) > 1 })
+	exclusive := !k.relaxed()
+	if last := len(w.taken) - 1; last >= 0 && !k.Lenient && !w.taken[last].oneOf && len(w.taken[last].of.any) > 1 {
+		exclusive = true
+	}
 	for t := nullType; t <= objectType; t <<= 1 { // each type can go to another branch
 		if part := (writer{w.nodes, w.types & t, w.taken}); part.types != 0 && len(reasons) == 0 {
 			reasons = append(k.someBranch(r.any, part, false), k.someBranch(r.one, part, exclusive)...)

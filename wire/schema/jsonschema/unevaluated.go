@@ -64,6 +64,7 @@ func (p *parser) lowerUnevaluated() {
 }
 
 func (r rest) evaluation(budget *int) (e evaluation) {
+	mayEvaluate := func(o opaque) bool { return o.keyword == "$ref" || o.keyword == "contains" && r.side == itemSide }
 	seen := map[*node]bool{}
 	certain, possible := []*node{r.of}, []*node(nil)
 	for len(certain)+len(possible) > 0 {
@@ -87,7 +88,7 @@ func (r rest) evaluation(budget *int) (e evaluation) {
 		if n != r.of && e.add(n, r.side) && !isCertain {
 			e.uncertain = true
 		}
-		if slices.ContainsFunc(n.opaque, func(o opaque) bool { return o.keyword == "$ref" || o.keyword == "contains" && r.side == itemSide }) {
+		if slices.ContainsFunc(n.opaque, mayEvaluate) {
 			e.all, e.uncertain = true, true
 		}
 		e.outline = fmt.Append(e.outline, n.evaluatesRest[r.side])

@@ -134,7 +134,8 @@ func (r repair) scope(messages []*pb.DescriptorProto, enums []*pb.EnumDescriptor
 func (r repair) field(f *pb.FieldDescriptorProto) {
 	kept := &pb.FieldOptions{Features: f.GetOptions().GetFeatures()}
 	repeated := f.GetLabel() == pb.FieldDescriptorProto_LABEL_REPEATED
-	if repeated && f.Options != nil && f.GetType() != pb.FieldDescriptorProto_TYPE_STRING && f.GetType() != pb.FieldDescriptorProto_TYPE_BYTES {
+	if repeated && f.Options != nil &&
+		f.GetType() != pb.FieldDescriptorProto_TYPE_STRING && f.GetType() != pb.FieldDescriptorProto_TYPE_BYTES {
 		kept.Packed = f.Options.Packed
 	}
 	if f.Label == nil || r.proto3 && !repeated {
