@@ -63,10 +63,10 @@ func (c *Cluster) Launch(ctx context.Context, addr string) error {
 const relaunchDelay = 500 * time.Millisecond
 
 func (c *Cluster) launch(ctx context.Context, n *node) error {
-	n.dataMu.Lock()
+	n.dataMu.Lock() // until it is ready, so that a late rollback does not fail this restart
+	defer n.dataMu.Unlock()
 	n.reopenLinks()
-	err := c.spawn(n)
-	if n.dataMu.Unlock(); err != nil {
+	if err := c.spawn(n); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.opts.Ready)
