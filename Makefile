@@ -54,7 +54,7 @@ test-e2e: test-programs ## end-to-end tests: real processes, disks, a browser, t
 # race-tested unless it is listed here. A nightly run tests all packages.
 SEQUENTIAL := bench deploy docs internal scripts tools wire \
 	broker/admin/internal broker/clients broker/cmd broker/sim \
-	$(addprefix broker/internal/,acl aclclient config control freeport search tier/format tier/restore topics/admit group/assign group/consumer group/record group/share share/window) \
+	$(addprefix broker/internal/,acl aclclient config control freeport placement search tier/format tier/restore topics/admit group/assign group/consumer group/record group/share share/window) \
 	$(addprefix engine/,batch codec inspect proof repair) \
 	$(addprefix engine/internal/,compact core epochs index logdir logstate producer recovery seal txn) \
 	loadscript/cmd $(addprefix loadscript/internal/,compare distributed evaluate gen omb plan report saved schema script workload)

@@ -327,7 +327,8 @@ func (b *Broker) serve(ctx context.Context) error {
 		Capacity: b.capacity, Image: b.topics.Store().Image, GroupBudget: b.coordinators.groupBudget,
 		Engine: b.engine, Topics: b.topics.Catalog, Groups: b.coordinators.groups, Listen: b.server, Requests: requests,
 		Certificates: b.listeners.certificateMetrics, Audit: b.audit, Schemas: b.schemaMetrics, Shares: b.coordinators.shares,
-		Cluster: b.membership.metricsSource(), Responses: responses, Tier: b.tiering.manager, Backups: b.backups.metrics,
+		Cluster: b.membership.metricsSource(b.topics.Live()), Responses: responses, Tier: b.tiering.manager, Backups: b.backups.metrics,
+		DiskUsage: b.health.usage,
 	})
 	if b.membership != nil {
 		// The next attempt follows a failure, and the engine reports a full or failed disk.

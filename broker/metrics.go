@@ -3,16 +3,19 @@ package broker
 import (
 	"context"
 
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/metrics"
 	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 )
 
 // metricsSource returns the source of cluster metrics, or nil on a standalone broker.
-func (o *membership) metricsSource() *metrics.Cluster {
+func (o *membership) metricsSource(live *config.Live) *metrics.Cluster {
 	if o == nil {
 		return nil
 	}
@@ -21,7 +24,19 @@ func (o *membership) metricsSource() *metrics.Cluster {
 		Image: s.Image, IsController: s.IsController, Received: o.followers.Received, HighWatermarks: o.highWatermarks,
 		Unreachable:   o.cluster.Lifecycle.Unreachable,
 		HasController: func() bool { return o.cluster.Peers.ControllerID() != meta.NoBroker },
+		Redundancy:    func(i *meta.Image) control.Redundancy { return redundancy(live.View(), i) },
 	}
+}
+
+// redundancy examines the partitions under the broker's current settings.
+func redundancy(v *config.View, i *meta.Image) control.Redundancy {
+	rules := control.Rules{MinISR: func(t *meta.Topic) int { return topics.MinISR(v, t) }}
+	return rules.Redundancy(i, func(t *meta.Topic) int {
+		if topics.InternalReplicationFactor(v, t) > 0 { // it grows by itself
+			return 0
+		}
+		return v.Int("default.replication.factor")
+	})
 }
 
 // listOffsetsVersion is the version of ListOffsets that brokers send to each other.

@@ -78,7 +78,8 @@ func (f throttleFixture) await(rate, replicas string) {
 	})
 }
 
-// start runs a throttled reassignment of one partition to broker 2. end interrupts it or waits for it.
+// start runs a throttled reassignment of one partition to broker 2. end interrupts it, or waits until it notices that
+// another has replaced it.
 func (f throttleFixture) start(partition int32, rate int64) (end func(interrupt bool)) {
 	ctx, cancel := context.WithCancel(within(f.T, testTimeout))
 	started, result := make(chan struct{}, 1), make(chan error, 1)
@@ -102,7 +103,7 @@ func (f throttleFixture) start(partition int32, rate int64) (end func(interrupt 
 		if interrupt {
 			cancel()
 		}
-		if err := <-result; (err != nil) != interrupt || interrupt && !strings.HasPrefix(err.Error(), "interrupted") {
+		if err := <-result; err == nil || !strings.Contains(err.Error(), map[bool]string{true: "interrupted", false: "replaced"}[interrupt]) {
 			f.Fatal(err)
 		}
 	}
@@ -142,8 +143,8 @@ func TestThrottleIsRestored(t *testing.T) {
 
 			first := f.start(0, 20)
 			f.await("20", "0:3,0:2")
-			if o, err := f.a.Overview(f.Context()); err != nil || len(o.Remarks) > 0 && !strings.Contains(o.Remarks[0],
-				"balance") || o.Brokers[1].Behind > 0 || o.Moving != 1 {
+			if o, err := f.a.Overview(f.Context()); err != nil || strings.Contains(strings.Join(o.Remarks, ""), "ISR") ||
+				o.Brokers[1].Behind > 0 || o.Moving != 1 {
 				t.Errorf("a replica being added counts as missing: %+v, %v", o, err)
 			}
 			second := f.start(1, 10)

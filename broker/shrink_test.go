@@ -30,19 +30,16 @@ func TestShrinkToOne(t *testing.T) {
 	if _, err := c.CreateTopics(ctx, admin.NewTopic{Partitions: 3, Replication: 1}, "before"); err != nil {
 		t.Fatal(err)
 	}
-	// The cluster raises the replication factor of internal topics when it can, so the first broker regains a replica
-	// as soon as it is drained.
 	group := kadm.NewClient(client(t, second.addr))
 	testenv.Eventually(t, "a group has an offset", func() bool {
 		return group.CommitAllOffsets(ctx, "readers", kadm.OffsetsFromRecords(kgo.Record{Topic: "before"})) == nil
 	})
-	if _, err := c.Drain(ctx, 1, admin.ReassignOptions{}); err != nil {
+	if _, err := c.Drain(ctx, 1, admin.ReassignOptions{MinReplicationFactor: 1}); err != nil {
 		t.Fatal(err)
 	}
-	testenv.Eventually(t, "the internal topic is on both brokers", func() bool {
-		topics, err := group.ListTopicsWithInternal(ctx, "__consumer_offsets")
-		return err == nil && topics["__consumer_offsets"].Partitions.NumReplicas() == 2
-	})
+	if err := c.CanStop(ctx, 1, admin.StopOptions{Leaving: true}); err != nil {
+		t.Fatal(err)
+	}
 	first.stop()
 	testenv.Eventually(t, "the broker is unregistered", func() bool {
 		_, err := c.Unregister(ctx, 1)

@@ -156,6 +156,38 @@ groups:
           summary: "{{ $value }} partitions led by {{ $labels.instance }} are under-replicated; another broker failure may make them unavailable"
           do: "If all brokers are up, a follower is lagging: streambus_partitions_catching_up shows which. Check its disk and network."
 
+      - alert: StreamBusLowReplicationFactor
+        expr: streambus_partitions_low_replication_factor > 0
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} partitions have no replica to spare, or fewer than default.replication.factor"
+          do: "streambus cluster names the topics. Add brokers if necessary, then run streambus topic alter TOPIC --replication-factor N."
+
+      - alert: StreamBusTooFewRacks
+        expr: streambus_partitions_in_too_few_racks > 0
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} partitions have several replicas in one rack and none in another; the loss of a rack may make them unavailable"
+          do: "Run streambus cluster balance."
+
+      - alert: StreamBusReassignmentStuck
+        expr: streambus_partitions_reassigning > 0 and changes(streambus_partitions_reassigning[6h]) == 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} partitions have been in reassignment for hours"
+          do: "Check streambus cluster for a broker that is down or full, and the throttle. streambus cluster reassign --cancel undoes them."
+
+      - alert: StreamBusDiskAlmostFull
+        expr: streambus_disk_free_bytes < 0.15 * streambus_disk_size_bytes and streambus_disk_size_bytes > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the disk of {{ $labels.instance }} is more than 85% full"
+          do: "Add disk space, shorten retention, or move replicas to emptier brokers with streambus cluster balance."
+
       - alert: StreamBusCertificateEnds
         expr: streambus_tls_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
         labels: {severity: ticket}

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// blockedReason explains which down brokers block the reassignments, with advice. It returns "" if there are none.
+// blockedReason explains which down or full brokers block the reassignments, with advice. It returns "" if there are none.
 func blockedReason(ctx context.Context, c *Client, running map[partitionKey]reassignment) string {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
@@ -21,10 +21,25 @@ func blockedReason(ctx context.Context, c *Client, running map[partitionKey]reas
 	if err != nil {
 		return ""
 	}
-	return describeBlocked(nodes, topics, running)
+	out := []string{describeBlocked(nodes, topics, running)}
+	receives := map[int32]bool{}
+	for _, r := range running {
+		for _, id := range r.adding {
+			receives[id] = true
+		}
+	}
+	for _, n := range nodes {
+		if !receives[n.ID] || n.State != "here" {
+			continue
+		}
+		if d, _ := describeDisk(ctx, c.kgo.Broker(int(n.ID)), noReplicas); d.full {
+			out = append(out, fmt.Sprintf("The reassignment waits for broker %d, whose disk is full. Free or add disk space, or run `streambus cluster reassign --cancel`.", n.ID))
+		}
+	}
+	return strings.TrimSpace(strings.Join(out, "\n"))
 }
 
-// describeBlocked computes blockedReason from the cluster's metadata; under are the reassignments in progress.
+// describeBlocked computes blockedReason from the cluster's metadata; running are the reassignments in progress.
 func describeBlocked(nodes []Node, topics []kmsg.MetadataResponseTopic, running map[partitionKey]reassignment) string {
 	var leaderless nameList // partitions without a leader
 	var of, away []string

@@ -69,23 +69,12 @@ func (c *Client) logSizes(ctx context.Context, broker int32, of []*laggard) map[
 	for _, l := range of {
 		partitions[l.topic] = append(partitions[l.topic], l.partition)
 	}
-	req := kmsg.NewPtrDescribeLogDirsRequest()
+	var topics []kmsg.DescribeLogDirsRequestTopic
 	for topic, some := range partitions {
-		req.Topics = append(req.Topics, kmsg.DescribeLogDirsRequestTopic{Topic: topic, Partitions: some})
+		topics = append(topics, kmsg.DescribeLogDirsRequestTopic{Topic: topic, Partitions: some})
 	}
-	resp, err := req.RequestWith(ctx, retrying{c.kgo.Broker(int(broker))})
-	if err != nil {
-		return nil
-	}
-	sizes := map[partitionKey]int64{}
-	for _, d := range resp.Dirs {
-		for _, t := range d.Topics {
-			for _, p := range t.Partitions {
-				sizes[partitionKey{t.Topic, p.Partition}] = p.Size
-			}
-		}
-	}
-	return sizes
+	d, _ := describeDisk(ctx, retrying{c.kgo.Broker(int(broker))}, topics)
+	return d.sizes
 }
 
 // lagWarnings says for each broker what is known about why its replicas are out of sync. Brokers that are down are

@@ -21,9 +21,11 @@ type Node struct {
 	State      string `json:"state"` // "here" (live) or "away" (fenced)
 	Votes      bool   `json:"votes"`
 	Controller bool   `json:"controller"`
-	Leads      int    `json:"leads"`  // partitions that it leads
-	Copies     int    `json:"copies"` // replicas assigned to it
-	Behind     int    `json:"behind"` // replicas outside the ISR, except those that a reassignment is adding
+	Leads      int    `json:"leads"`    // partitions that it leads
+	Copies     int    `json:"copies"`   // replicas assigned to it
+	Behind     int    `json:"behind"`   // replicas outside the ISR, except those that a reassignment is adding
+	Disk       int    `json:"disk"`     // percentage of its file system that is in use
+	Cordoned   bool   `json:"cordoned"` // it gets no new replicas; known only while it is live
 }
 
 // Overview summarizes a cluster's health.
@@ -57,7 +59,13 @@ func (c *Client) Overview(ctx context.Context) (o Overview, err error) {
 	if err != nil {
 		return o, err
 	}
-	settings, err := c.topicValues(ctx, informant, underReplicated(all), minISR, throttledReplicas)
+	factor, topics := 0, underReplicated(all)
+	if i := slices.IndexFunc(nodes, func(n Node) bool { return n.Controller }); i >= 0 && len(nodes) > 1 && !reported.isSilent(nodes[i].ID) {
+		if factor = defaultFactor(ctx, informant, nodes[i].ID); factor > 0 { // the caller is an operator
+			topics = topicNames(all)
+		}
+	}
+	settings, err := c.topicValues(ctx, informant, topics, minISR, throttledReplicas)
 	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) { // the rest is worth showing without that permission
 		return o, err
 	}
@@ -65,12 +73,24 @@ func (c *Client) Overview(ctx context.Context) (o Overview, err error) {
 	running := o.queryController(ctx, c, informant)
 	o.count(all, running)
 	found := diagnose(&o, all, running, settings)
-	found.probeResult = reported
+	found.probeResult, found.weaknesses = reported, findWeaknesses(nodes, all, running, settings, factor)
 	c.measureProgress(ctx, found.laggards, func(id int32) bool {
 		return !slices.Contains(found.fenced, fmt.Sprint(id)) && !slices.Contains(reported.full, fmt.Sprint(id)) && !reported.isSilent(id)
 	})
 	o.Remarks = found.warnings(&o)
 	return o, nil
+}
+
+func topicNames(all []kmsg.MetadataResponseTopic) (names []string) {
+	for _, t := range all {
+		names = append(names, deref(t.Topic, ""))
+	}
+	return names
+}
+
+// isInternal reports whether the cluster chooses a topic's replication factor, and raises it as brokers join.
+func isInternal(topic string) bool {
+	return slices.Contains([]string{"__consumer_offsets", "__transaction_state", "__share_group_state", "_schemas"}, topic)
 }
 
 // underReplicated names the topics that have a replica outside the ISR.
@@ -151,7 +171,7 @@ func describeNodes(ctx context.Context, c *Client) (all []Node, cluster string, 
 		return nil, "", nil, err
 	}
 	for _, b := range resp.Brokers {
-		m := Node{ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: deref(b.Rack, ""), State: "here",
+		m := Node{ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: deref(b.Rack, ""), State: "here", Disk: -1,
 			Controller: b.NodeID == resp.ControllerID}
 		if b.IsFenced {
 			m.State = "away"

@@ -2,168 +2,223 @@ package admin
 
 import (
 	"cmp"
+	"context"
+	"errors"
+	"fmt"
 	"slices"
+
+	"github.com/streambus/streambus/broker/internal/placement"
+	"github.com/streambus/streambus/internal/text"
 )
 
-// plan assigns replicas to brokers. It keeps existing replicas where it can, since they need no replication. It
-// balances each topic first, and the total load second.
+// DiskPlan is the effect of a reassignment on one broker's disk, in bytes. Total is 0 if the broker reports no usage.
+type DiskPlan struct {
+	Broker        int32
+	Total         int64 // of its file system
+	Before, After int64 // in use
+	Incoming      int64 // to be copied to it
+}
+
+// plan is a snapshot of the cluster, in which one command changes partitions by the rules of package placement.
 type plan struct {
-	racks map[int32]string // by broker; only these brokers may receive replicas
-	all   loads
-	of    map[string]loads // by topic
+	*placement.Planner
+	how     ReassignOptions
+	nodes   []Node
+	reports map[int32]brokerReport
+	brokers []placement.Broker
+	parts   []placement.Partition
+	targets map[partitionKey][]int32 // each partition's replicas after the reassignments in progress
+	running map[partitionKey]reassignment
 }
 
-type loads map[int32]*load
-
-// load is a broker's number of replicas and of preferred leaderships.
-type load struct{ replicas, leads int }
-
-func newPlan(racks map[int32]string, all []Assignment) *plan {
-	p := &plan{racks: racks, all: loads{}, of: map[string]loads{}}
-	for _, at := range all {
-		p.count(at.Topic, at.Replicas, 1)
+// newPlan takes the snapshot. The leaving brokers must exist, and count as cordoned.
+func (c *Client) newPlan(ctx context.Context, how ReassignOptions, leaving ...int32) (*plan, error) {
+	if how.MaxDiskUsage < 0 || how.MaxDiskUsage > 100 {
+		return nil, fmt.Errorf("%w: the maximum disk usage must be a percentage from 1 to 100", ErrOptions)
 	}
-	return p
-}
-
-func (s loads) on(broker int32) *load {
-	if s[broker] == nil {
-		s[broker] = new(load)
+	p := &plan{how: how, targets: map[partitionKey][]int32{}}
+	if err := c.readAssignments(ctx, p); err != nil {
+		return nil, err
 	}
-	return s[broker]
-}
-
-func (p *plan) count(topic string, at []int32, by int) {
-	if p.of[topic] == nil {
-		p.of[topic] = loads{}
+	if err := checkKnown(p.nodes, leaving...); err != nil {
+		return nil, err
 	}
-	for i, b := range at {
-		for _, s := range []loads{p.of[topic], p.all} {
-			if s.on(b).replicas += by; i == 0 {
-				s.on(b).leads += by
+	p.reports = c.describeBrokers(ctx, p.nodes)
+	for _, n := range p.nodes {
+		r, responds := p.reports[n.ID]
+		b := r.forPlanner(n)
+		if !b.Down && !responds {
+			b.Down = true
+			how.notify("Broker %d did not report its disk usage, so it counts as down.", n.ID)
+		}
+		b.Cordoned = b.Cordoned || slices.Contains(leaving, n.ID)
+		for key, moving := range p.running {
+			if slices.Contains(moving.adding, n.ID) { // the planner counts the whole replica as incoming
+				b.Used -= r.sizes[key]
 			}
 		}
+		p.brokers = append(p.brokers, b)
 	}
-}
-
-// compare orders two brokers by one measure of their load.
-func (p *plan) compare(topic string, a, b int32, what func(*load) int) int {
-	of := p.of[topic]
-	return cmp.Or(cmp.Compare(what(of.on(a)), what(of.on(b))), cmp.Compare(what(p.all.on(a)), what(p.all.on(b))))
-}
-
-// improves reports whether moving one partition from a to b narrows the gap between their loads.
-func (p *plan) improves(topic string, a, b int32, what func(*load) int) bool {
-	of := p.of[topic]
-	more := what(of.on(a)) - what(of.on(b))
-	return more > 1 || more == 1 && what(p.all.on(a))-what(p.all.on(b)) > 1
-}
-
-func replicaCount(s *load) int { return s.replicas }
-func leaderCount(s *load) int  { return s.leads }
-
-// place returns factor replicas for a partition that is now on the brokers old. There must be at least factor brokers.
-func (p *plan) place(topic string, old []int32, factor int) []int32 {
-	p.count(topic, old, -1)
-	at := slices.DeleteFunc(slices.Clone(old), func(b int32) bool { _, may := p.racks[b]; return !may })
-	for len(at) > factor {
-		at = slices.Delete(at, p.dropIndex(topic, at), p.dropIndex(topic, at)+1)
+	p.Planner = placement.New(p.brokers, placement.Options{MaxUsage: how.MaxDiskUsage})
+	for i := range p.parts {
+		part := &p.parts[i]
+		for _, id := range part.Before {
+			part.Bytes = max(part.Bytes, p.reports[id].sizes[keyOf(*part)])
+		}
+		p.Add(*part)
 	}
-	for len(at) < factor {
-		b, _ := p.next(topic, at, at)
-		at = append(at, b)
-	}
-	if !slices.Equal(at, old) { // the partition changes anyway, so prefer the broker with the fewest leaderships
-		first := slices.MinFunc(at, func(a, b int32) int { return p.compare(topic, a, b, leaderCount) })
-		at = withLeader(at, first)
-	}
-	p.count(topic, at, 1)
-	return at
+	return p, ctx.Err()
 }
 
-// withLeader returns the replicas with first at the front.
-func withLeader(at []int32, first int32) []int32 {
-	return append([]int32{first}, slices.DeleteFunc(slices.Clone(at), func(b int32) bool { return b == first })...)
-}
-
-func (p *plan) inRack(at []int32, rack string) (n int) {
-	for _, b := range at {
-		if p.racks[b] == rack {
-			n++
+// readAssignments fills in the brokers, the partitions and the reassignments in progress.
+func (c *Client) readAssignments(ctx context.Context, p *plan) error {
+	ctx, done := c.withTimeout(ctx)
+	defer done()
+	nodes, _, informant, err := describeNodes(ctx, c)
+	if err != nil {
+		return err
+	}
+	// List the reassignments before the topics, so that one that completes in between still yields its target replicas.
+	// The broker that forwarded this request is then also as current as the controller, which another broker may not
+	// be.
+	if p.running, err = c.reassignments(ctx, informant); err != nil {
+		return err
+	}
+	topics, err := allTopicsFrom(ctx, c, informant)
+	for _, t := range topics {
+		for _, in := range t.Partitions {
+			key := partitionKey{deref(t.Topic, ""), in.Partition}
+			p.targets[key] = except(in.Replicas, p.running[key].removing)
+			p.parts = append(p.parts, placement.Partition{Topic: key.topic, Index: key.partition,
+				Before: except(in.Replicas, p.running[key].adding), Replicas: p.targets[key]})
 		}
 	}
-	return n
+	p.nodes = nodes
+	return err
 }
 
-// dropIndex returns the index of the best replica to remove: the one in the most used rack, on the most loaded broker.
-func (p *plan) dropIndex(topic string, at []int32) int {
-	best := 0
-	for i, b := range at {
-		if cmp.Or(cmp.Compare(p.inRack(at, p.racks[b]), p.inRack(at, p.racks[at[best]])), p.compare(topic, b, at[best], replicaCount)) >= 0 {
-			best = i
+func keyOf(part placement.Partition) partitionKey { return partitionKey{part.Topic, part.Index} }
+
+// checkKnown requires the brokers to be registered.
+func checkKnown(nodes []Node, ids ...int32) error {
+	for _, id := range ids {
+		if !slices.ContainsFunc(nodes, func(n Node) bool { return n.ID == id }) {
+			return fmt.Errorf("unknown broker %d; `streambus cluster` lists the brokers", id)
 		}
 	}
-	return best
+	return nil
 }
 
-// next chooses a broker outside others for a replica that joins beside: the least loaded one in the least used rack.
-func (p *plan) next(topic string, beside, others []int32) (next int32, found bool) {
-	for b := range p.racks {
-		if !slices.Contains(others, b) && (!found || cmp.Or(
-			cmp.Compare(p.inRack(beside, p.racks[b]), p.inRack(beside, p.racks[next])),
-			p.compare(topic, b, next, replicaCount), cmp.Compare(b, next)) < 0) {
-			next, found = b, true
-		}
+// broker returns a registered broker. Any other counts as down.
+func (p *plan) broker(id int32) placement.Broker {
+	if i := slices.IndexFunc(p.brokers, func(b placement.Broker) bool { return b.ID == id }); i >= 0 {
+		return p.brokers[i]
 	}
-	return next, found
+	return placement.Broker{ID: id, Down: true}
 }
 
-// balance evens out the load of the given partitions with few moves. Replicas on brokers outside p.racks stay in place.
-func (p *plan) balance(all []Assignment) {
-	for moved := true; moved; { // terminates, because every move reduces the imbalance
-		moved = false
-		for i := range all {
-			for p.relieve(&all[i]) {
-				moved = true
-			}
-		}
-	}
-	for moved := true; moved; {
-		moved = false
-		for i := range all {
-			m := &all[i]
-			for _, b := range m.Replicas[1:] {
-				if _, may := p.racks[b]; may && p.improves(m.Topic, m.Replicas[0], b, leaderCount) {
-					p.put(m, withLeader(m.Replicas, b))
-					moved = true
-					break
-				}
-			}
-		}
-	}
+// open counts the brokers that can take replicas.
+func (p *plan) open() int {
+	return len(slices.DeleteFunc(slices.Clone(p.brokers), func(b placement.Broker) bool { return b.Down || b.Cordoned }))
 }
 
-// relieve moves one replica of a partition to a less used rack or a less loaded broker, and reports whether it did.
-func (p *plan) relieve(m *Assignment) bool {
-	for i, from := range m.Replicas {
-		rest := slices.Delete(slices.Clone(m.Replicas), i, i+1)
-		to, found := p.next(m.Topic, rest, m.Replicas)
-		if _, may := p.racks[from]; !may || !found {
-			continue
-		}
-		here, there := p.inRack(rest, p.racks[from]), p.inRack(rest, p.racks[to])
-		if there < here || there == here && p.improves(m.Topic, from, to, replicaCount) {
-			at := slices.Clone(m.Replicas)
-			at[i] = to
-			p.put(m, at)
-			return true
-		}
-	}
-	return false
+// keep drops the partitions that the command is not about.
+func (p *plan) keep(wanted func(placement.Partition) bool) {
+	p.parts = slices.DeleteFunc(p.parts, func(part placement.Partition) bool { return !wanted(part) })
 }
 
-func (p *plan) put(m *Assignment, at []int32) {
-	p.count(m.Topic, m.Replicas, -1)
-	m.Replicas = at
-	p.count(m.Topic, at, 1)
+// keepTopics keeps the named topics, which must exist, or all if none is named.
+func (p *plan) keepTopics(topics []string) error {
+	named, err := topicFilter(topics, func(name string) bool { return p.targets[partitionKey{name, 0}] != nil })
+	if err == nil {
+		p.keep(func(part placement.Partition) bool { return named(part.Topic) })
+	}
+	return err
+}
+
+// topicFilter returns a predicate that matches the named topics, which must exist, or all topics if none is named.
+func topicFilter(topics []string, exists func(topic string) bool) (func(topic string) bool, error) {
+	for _, name := range topics {
+		if !exists(name) {
+			return nil, fmt.Errorf("unknown topic %s; `streambus topic list` lists the topics", name)
+		}
+	}
+	return func(topic string) bool { return len(topics) == 0 || slices.Contains(topics, topic) }, nil
+}
+
+// largestFirst returns the partitions in the order in which they are most likely to fit.
+func (p *plan) largestFirst() (all []*placement.Partition) {
+	for i := range p.parts {
+		all = append(all, &p.parts[i])
+	}
+	slices.SortStableFunc(all, func(a, b *placement.Partition) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	return all
+}
+
+// move is a reassignment that a command starts or waits for.
+type move struct {
+	Assignment
+	bytes     int64   // of one replica
+	receivers []int32 // the brokers that must copy it
+}
+
+func (m move) key() partitionKey { return partitionKey{m.Topic, m.Partition} }
+
+// moves returns the reassignments to start, and those of the plan's partitions that are in progress already: an earlier
+// command may have been interrupted.
+func (p *plan) moves() (planned, resumed []move) {
+	for _, part := range p.parts {
+		m := move{Assignment{part.Topic, part.Index, p.targets[keyOf(part)], part.Replicas}, part.Bytes, except(part.Replicas, part.Before)}
+		if _, running := p.running[m.key()]; !slices.Equal(m.Before, m.Replicas) {
+			planned = append(planned, m)
+		} else if running {
+			resumed = append(resumed, m)
+		}
+	}
+	return planned, resumed
+}
+
+// checkSpace fails if the plan would fill a disk beyond the limit.
+func (p *plan) checkSpace() error {
+	planned, _ := p.moves()
+	var errs []error
+	for _, u := range p.Shortfalls() {
+		if slices.ContainsFunc(planned, func(m move) bool { return slices.Contains(m.receivers, u.Broker) }) {
+			errs = append(errs, p.errSpace(u.Broker, u.Lacks, u.Incoming))
+		}
+	}
+	if len(errs) > 0 {
+		errs = append(errs, errors.New("nothing was moved. "+spaceAdvice))
+	}
+	return errors.Join(errs...)
+}
+
+const spaceAdvice = "Free or add disk space, add a broker, or raise --max-disk-usage"
+
+func (p *plan) maxUsage() int { return cmp.Or(p.how.MaxDiskUsage, placement.DefaultMaxUsage) }
+
+func (p *plan) errSpace(broker int32, lacks, incoming int64) error {
+	return fmt.Errorf("broker %d lacks %s to take %s of replicas and keep its disk at most %d%% full",
+		broker, text.Bytes(lacks), text.Bytes(incoming), p.maxUsage())
+}
+
+// report tells the operator what the moves do to the disks, and to the partitions' spread over racks.
+func (p *plan) report(planned []move) {
+	if len(planned) > 0 && p.how.Planned != nil {
+		var disks []DiskPlan
+		for _, u := range p.Usage() {
+			disks = append(disks, DiskPlan{u.Broker, u.Total, u.Before, u.After, u.Incoming})
+		}
+		p.how.Planned(disks)
+	}
+	var narrowed nameList
+	racks := placement.RacksOf(p.brokers)
+	for _, m := range planned {
+		if racks.Used(m.Replicas) < min(racks.Used(m.Before), len(m.Replicas)) {
+			narrowed = append(narrowed, fmt.Sprintf("%s-%d", m.Topic, m.Partition))
+		}
+	}
+	if len(narrowed) > 0 {
+		p.how.notify("%s will be in fewer racks than before.", narrowed.of("partition"))
+	}
 }

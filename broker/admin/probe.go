@@ -111,9 +111,9 @@ type probeResult struct {
 	full   nameList // brokers with a full disk
 }
 
-// probeBrokers asks each live broker for its metadata and disk usage. Only a leader itself knows that it cannot open
-// its replica; in older releases the other brokers still report it as leader. probeBrokers therefore updates such
-// partitions in all to have no leader and an offline replica.
+// probeBrokers asks each live broker for its metadata, and fills in its disk usage and cordon in nodes. Only a leader
+// itself knows that it cannot open its replica; in older releases the other brokers still report it as leader.
+// probeBrokers therefore updates such partitions in all to have no leader and an offline replica.
 func probeBrokers(ctx context.Context, c *Client, nodes []Node, all []kmsg.MetadataResponseTopic) (h probeResult, err error) {
 	live := slices.DeleteFunc(slices.Clone(nodes), func(b Node) bool { return b.State != "here" })
 	if len(live) == 0 {
@@ -130,12 +130,13 @@ func probeBrokers(ctx context.Context, c *Client, nodes []Node, all []kmsg.Metad
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	reported, full := make([]kmsg.Response, len(live)), make([]bool, len(live))
+	reported, disks := make([]kmsg.Response, len(live)), make([]diskReport, len(live))
 	var wg sync.WaitGroup
 	for i, b := range client.SeedBrokers() {
 		wg.Go(func() {
-			reported[i], _ = b.Request(ctx, kmsg.NewPtrMetadataRequest()) // nil if it does not respond
-			full[i] = reported[i] != nil && isFull(ctx, b)
+			if reported[i], _ = b.Request(ctx, kmsg.NewPtrMetadataRequest()); reported[i] != nil { // else it does not respond
+				disks[i], _ = describeDisk(ctx, b, noReplicas)
+			}
 		})
 	}
 	wg.Wait()
@@ -146,7 +147,8 @@ func probeBrokers(ctx context.Context, c *Client, nodes []Node, all []kmsg.Metad
 			h.silent = append(h.silent, b)
 			continue
 		}
-		if full[i] {
+		n := &nodes[slices.Index(nodes, b)]
+		if n.Disk, n.Cordoned = disks[i].percent(), disks[i].cordoned; disks[i].full {
 			h.full = append(h.full, fmt.Sprint(b.ID))
 		}
 		for _, t := range m.Topics {
@@ -170,12 +172,4 @@ func probeBrokers(ctx context.Context, c *Client, nodes []Node, all []kmsg.Metad
 		}
 	}
 	return h, nil
-}
-
-// isFull reports whether a broker says that its disk is full.
-func isFull(ctx context.Context, b *kgo.Broker) bool {
-	req := kmsg.NewPtrDescribeLogDirsRequest()
-	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // no topics: disk usage only
-	resp, err := req.RequestWith(ctx, b)
-	return err == nil && slices.ContainsFunc(resp.Dirs, func(d kmsg.DescribeLogDirsResponseDir) bool { return d.UsableBytes == 0 })
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/streambus/streambus/broker/internal/placement"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -13,10 +14,21 @@ import (
 // ReassignOptions configure the calls that reassign partitions.
 type ReassignOptions struct {
 	Throttle int64 // bytes per second at which each broker replicates the replicas being added; 0: unlimited
-	NoWait   bool  // return once the reassignments have started
+	NoWait   bool  // start all reassignments at once, instead of in batches, and return
 	DryRun   bool  // only return the plan
 	Progress func(left, all int)
-	Held     func(why string) // called when a reassignment waits for a broker that is down, or meets another throttle
+	Held     func(why string) // called with warnings, such as that a reassignment waits for a broker that is down
+
+	MaxDiskUsage int // the percentage of a disk that new replicas may fill; 0: 85
+	// MinReplicationFactor lets a drain lower replication factors this far, where too few brokers remain; 0: never.
+	MinReplicationFactor int
+	Planned              func([]DiskPlan) // called before the first reassignment starts, and in a dry run
+}
+
+func (how ReassignOptions) notify(format string, args ...any) {
+	if how.Held != nil {
+		how.Held(fmt.Sprintf(format, args...))
+	}
 }
 
 // Assignment is a partition's replicas before and after a reassignment.
@@ -30,41 +42,40 @@ type Assignment struct {
 // SetReplicationFactor changes the replication factor of topics. No topics means all, including internal ones.
 // Partitions that already have that factor are not moved.
 func (c *Client) SetReplicationFactor(ctx context.Context, factor int, how ReassignOptions, topics ...string) ([]Assignment, error) {
-	racks, all, err := c.currentAssignments(ctx, -1)
+	p, err := c.newPlan(ctx, how)
 	if err != nil {
 		return nil, err
 	}
-	if factor < 1 || factor > len(racks) {
-		return nil, fmt.Errorf("replication factor %d is out of range: there are %d live brokers, and each holds at most one replica of a partition",
-			factor, len(racks))
-	}
-	some, err := topicFilter(all, topics)
-	if err != nil {
+	if err := p.keepTopics(topics); err != nil {
 		return nil, err
 	}
-	return c.execute(ctx, how, replan(racks, all, func(m Assignment) int {
-		if !some(m.Topic) || len(m.Before) == factor {
-			return 0
+	outOfRange := fmt.Errorf("replication factor %d is out of range: there are %d live brokers that are not cordoned, and each holds at most one replica of a partition",
+		factor, p.open())
+	if factor < 1 {
+		return nil, outOfRange
+	}
+	for _, part := range p.largestFirst() {
+		if len(part.Replicas) != factor && p.Resize(part, factor) != nil {
+			return nil, outOfRange
 		}
-		return factor
-	}))
+	}
+	return c.execute(ctx, p)
 }
 
-// Balance spreads the replicas and leaders of topics evenly over the brokers. No topics means all, including internal
-// ones.
+// Balance spreads the replicas and leaders of topics evenly over the brokers, as far as their disks allow. No topics
+// means all, including internal ones.
 func (c *Client) Balance(ctx context.Context, how ReassignOptions, topics ...string) ([]Assignment, error) {
-	racks, all, err := c.currentAssignments(ctx, -1)
+	p, err := c.newPlan(ctx, how)
 	if err != nil {
 		return nil, err
 	}
-	some, err := topicFilter(all, topics)
-	if err != nil {
+	if err := p.keepTopics(topics); err != nil {
 		return nil, err
 	}
-	p := newPlan(racks, all)
-	all = slices.DeleteFunc(all, func(m Assignment) bool { return !some(m.Topic) })
-	p.balance(all)
-	moved, err := c.execute(ctx, how, slices.DeleteFunc(all, func(m Assignment) bool { return slices.Equal(m.Before, m.Replicas) }))
+	for _, id := range p.Balance(p.parts) {
+		how.notify("Broker %d gets less than its share, to keep its disk at most %d%% full.", id, p.maxUsage())
+	}
+	moved, err := c.execute(ctx, p)
 	if err != nil || how.NoWait || how.DryRun {
 		return moved, err
 	}
@@ -75,91 +86,80 @@ func (c *Client) Balance(ctx context.Context, how ReassignOptions, topics ...str
 // Reassign places the replicas of a topic's partitions on these brokers; no partitions means all. The brokers take turns
 // as preferred leader.
 func (c *Client) Reassign(ctx context.Context, how ReassignOptions, topic string, partitions, to []int32) ([]Assignment, error) {
-	racks, all, err := c.currentAssignments(ctx, -1)
+	p, err := c.newPlan(ctx, how)
 	if err != nil {
 		return nil, err
 	}
-	some, err := topicFilter(all, []string{topic})
-	if err != nil {
+	if err := p.keepTopics([]string{topic}); err != nil {
 		return nil, err
 	}
-	for i, b := range to {
-		if _, here := racks[b]; !here {
-			return nil, fmt.Errorf("broker %d is unknown or down; `streambus cluster` lists the brokers", b)
-		}
-		if slices.Contains(to[:i], b) {
-			return nil, fmt.Errorf("broker %d is named twice, but holds at most one replica of a partition", b)
-		}
-	}
-	all = slices.DeleteFunc(all, func(m Assignment) bool {
-		return !some(m.Topic) || len(partitions) > 0 && !slices.Contains(partitions, m.Partition)
+	p.keep(func(part placement.Partition) bool {
+		return len(partitions) == 0 || slices.Contains(partitions, part.Index)
 	})
-	for _, p := range partitions {
-		if !slices.ContainsFunc(all, func(m Assignment) bool { return m.Partition == p }) {
-			return nil, fmt.Errorf("%s has no partition %d; `streambus topic describe %[1]s` lists its partitions", topic, p)
+	for _, index := range partitions {
+		if p.targets[partitionKey{topic, index}] == nil {
+			return nil, fmt.Errorf("%s has no partition %d; `streambus topic describe %[1]s` lists its partitions", topic, index)
 		}
 	}
-	for i := range all {
-		all[i].Replicas = withLeader(to, to[i%len(to)])
-	}
-	return c.execute(ctx, how, slices.DeleteFunc(all, func(m Assignment) bool { return slices.Equal(m.Before, m.Replicas) }))
-}
-
-// topicFilter returns a predicate that matches the named topics, which must exist, or all topics if none is named.
-func topicFilter(all []Assignment, topics []string) (func(topic string) bool, error) {
-	for _, name := range topics {
-		if !slices.ContainsFunc(all, func(m Assignment) bool { return m.Topic == name }) {
-			return nil, fmt.Errorf("unknown topic %s; `streambus topic list` lists the topics", name)
+	for i, id := range to {
+		isNew := func(part placement.Partition) bool { return !slices.Contains(part.Replicas, id) }
+		switch b := p.broker(id); {
+		case b.Down:
+			return nil, fmt.Errorf("broker %d is unknown or down; `streambus cluster` lists the brokers", id)
+		case slices.Contains(to[:i], id):
+			return nil, fmt.Errorf("broker %d is named twice, but holds at most one replica of a partition", id)
+		case b.Cordoned && slices.ContainsFunc(p.parts, isNew):
+			return nil, fmt.Errorf("broker %d is cordoned; `streambus cluster uncordon %[1]d` lets it take replicas", id)
 		}
 	}
-	return func(topic string) bool { return len(topics) == 0 || slices.Contains(topics, topic) }, nil
+	if len(to) == 0 {
+		return nil, fmt.Errorf("%w: a partition needs at least one broker", ErrOptions)
+	}
+	for i := range p.parts {
+		p.Assign(&p.parts[i], placement.WithLeader(to, to[i%len(to)]))
+	}
+	return c.execute(ctx, p)
 }
 
-// Drain reassigns all of a broker's replicas to the other brokers. If it is the only quorum voter, its vote moves too.
-func (c *Client) Drain(ctx context.Context, id int32, how ReassignOptions) ([]Assignment, error) {
-	racks, all, err := c.currentAssignments(ctx, id)
-	if err != nil {
+// CancelReassignments returns partitions that are being reassigned to their former replicas. An empty topic means all
+// topics, and no partitions means all of the topic. A command that waits for one of them fails, and starts no more.
+func (c *Client) CancelReassignments(ctx context.Context, topic string, partitions []int32) ([]Assignment, error) {
+	p := &plan{targets: map[partitionKey][]int32{}}
+	if err := c.readAssignments(ctx, p); err != nil {
 		return nil, err
 	}
-	if len(racks) == 0 {
-		return nil, fmt.Errorf("broker %d is the only live broker, so its replicas cannot move; start another broker first", id)
+	if err := p.keepTopics(except([]string{topic}, []string{""})); err != nil {
+		return nil, err
 	}
-	moved, err := c.execute(ctx, how, planDrain(racks, all, id))
-	if err != nil || how.DryRun {
-		return moved, err
-	}
-	return moved, transferSoleVote(ctx, c, id)
-}
-
-// transferSoleVote moves the vote of a sole voter to another broker: once it has stopped, nothing could unregister it.
-// With several voters the controller replaces it when it is unregistered.
-func transferSoleVote(ctx context.Context, c *Client, id int32) error {
-	v, err := c.viewQuorum(ctx)
-	if err != nil || !v.votes(id) || len(v.CurrentVoters) > 1 {
-		return nil // not every cluster describes its quorum
-	}
-	return c.setVote(ctx, id, false)
-}
-
-// planDrain plans the removal of a broker from its partitions. If too few other brokers are live, replicas stay on
-// those that are down and the reassignment waits for them: a brief outage must not lower the replication factor
-// permanently.
-func planDrain(racks map[int32]string, all []Assignment, id int32) []Assignment {
-	out := replan(racks, all, func(m Assignment) int {
-		if !slices.Contains(m.Before, id) {
-			return 0
-		}
-		return min(len(m.Before), len(racks))
-	})
-	for i := range out {
-		m := &out[i]
-		for _, b := range m.Before {
-			if b != id && !slices.Contains(m.Replicas, b) && len(m.Replicas) < len(m.Before) {
-				m.Replicas = append(m.Replicas, b)
-			}
+	var undone []move
+	var requests []Assignment
+	for _, part := range p.parts {
+		if _, running := p.running[keyOf(part)]; running && (len(partitions) == 0 || slices.Contains(partitions, part.Index)) {
+			undone = append(undone, move{Assignment: Assignment{part.Topic, part.Index, part.Replicas, part.Before}})
+			requests = append(requests, Assignment{Topic: part.Topic, Partition: part.Index})
 		}
 	}
-	return out
+	if err := c.alterReassignments(ctx, requests); err != nil {
+		return nil, err
+	}
+	if err := c.runMoves(ctx, p, &schedule{active: slices.Clone(undone)}, nil); err != nil {
+		return nil, err
+	}
+	return assignmentsOf(undone), nil
+}
+
+// AwaitBrokers waits until the brokers' states satisfy done.
+func (c *Client) AwaitBrokers(ctx context.Context, done func([]Node) bool) error {
+	for {
+		attempt, cancel := c.withTimeout(ctx)
+		nodes, _, err := c.nodes(attempt)
+		if cancel(); err == nil && done(nodes) {
+			return nil
+		}
+		if wait(ctx, pollInterval); ctx.Err() != nil {
+			return errors.Join(context.Cause(ctx), err)
+		}
+	}
 }
 
 // Unregister removes a broker from the cluster. The broker must be stopped and hold no replicas.
@@ -188,11 +188,8 @@ func (c *Client) ElectLeaders(ctx context.Context, unclean bool, topics ...strin
 	if err != nil {
 		return nil, err
 	}
-	var there []Assignment
-	for _, t := range all {
-		there = append(there, Assignment{Topic: deref(t.Topic, "")})
-	}
-	some, err := topicFilter(there, topics)
+	names := topicNames(all)
+	some, err := topicFilter(topics, func(name string) bool { return slices.Contains(names, name) })
 	if err != nil {
 		return nil, err
 	}
@@ -235,54 +232,4 @@ func (c *Client) ElectLeaders(ctx context.Context, unclean bool, topics ...strin
 		}
 	}
 	return rows, errors.Join(errs...)
-}
-
-// currentAssignments returns the racks of the live brokers other than without, and each partition's replicas as they
-// will be after the reassignments in progress. Broker without must exist, unless it is negative.
-func (c *Client) currentAssignments(ctx context.Context, without int32) (racks map[int32]string, all []Assignment, err error) {
-	ctx, done := c.withTimeout(ctx)
-	defer done()
-	nodes, _, informant, err := describeNodes(ctx, c)
-	if err != nil {
-		return nil, nil, err
-	}
-	racks, found := map[int32]string{}, without < 0
-	for _, m := range nodes {
-		if m.ID == without {
-			found = true
-		} else if m.State == "here" {
-			racks[m.ID] = m.Rack
-		}
-	}
-	if !found {
-		return nil, nil, fmt.Errorf("unknown broker %d; `streambus cluster` lists the brokers", without)
-	}
-	// List the reassignments before the topics, so that one that completes in between still yields its target replicas.
-	// The broker that forwarded this request is then also as current as the controller, which another broker may not
-	// be.
-	running, err := c.reassignments(ctx, informant)
-	if err != nil {
-		return nil, nil, err
-	}
-	topics, err := allTopicsFrom(ctx, c, informant)
-	for _, t := range topics {
-		for _, p := range t.Partitions {
-			leaving := running[partitionKey{deref(t.Topic, ""), p.Partition}].removing
-			at := slices.DeleteFunc(p.Replicas, func(b int32) bool { return slices.Contains(leaving, b) })
-			all = append(all, Assignment{deref(t.Topic, ""), p.Partition, at, at})
-		}
-	}
-	return racks, all, err
-}
-
-// replan assigns replicas to partitions. factor returns a partition's new replication factor, or 0 to leave it alone.
-func replan(racks map[int32]string, all []Assignment, factor func(Assignment) int) (out []Assignment) {
-	p := newPlan(racks, all)
-	for _, m := range all {
-		if n := factor(m); n > 0 {
-			m.Replicas = p.place(m.Topic, m.Before, n)
-			out = append(out, m)
-		}
-	}
-	return out
 }

@@ -17,27 +17,27 @@ func TestElectKnowsTopics(t *testing.T) {
 	}
 }
 
-// TestDrainKeepsReplicas checks that a broker that is down keeps its replicas if no live broker can take them.
-func TestDrainKeepsReplicas(t *testing.T) {
+func TestScheduleStartsBatches(t *testing.T) {
 	t.Parallel()
-	all := placed("t", []int32{1, 2, 3}, []int32{3, 2}, []int32{3}, []int32{1, 2})
-	for _, c := range []struct {
-		here map[int32]string
-		want [][]int32
+	moves := func(n int, receivers ...int32) []move {
+		return slices.Repeat([]move{{bytes: 10, receivers: receivers}}, n)
+	}
+	s := schedule{waiting: slices.Concat(moves(50, 4), moves(5, 5), moves(30))}
+	for _, step := range []struct {
+		name      string
+		completed int
+		room      map[int32]int64
+		want      int
 	}{
-		{map[int32]string{1: ""}, [][]int32{{1, 2}, {1, 2}, {1}}},               // 2 is down
-		{map[int32]string{1: "", 2: ""}, [][]int32{{1, 2}, {1, 2}, {1}}},        // all are up
-		{map[int32]string{1: "", 4: ""}, [][]int32{{1, 2, 4}, {1, 4}, {4}}},     // 2 is down, 4 is new
-		{map[int32]string{1: "", 2: "", 4: ""}, [][]int32{{1, 2, 4}, nil, nil}}, // enough brokers for all replicas
+		{"each broker gets a batch, and moves that copy nothing do not wait", 0, nil, movesPerBroker + 5 + 30},
+		{"nothing has completed", 0, nil, 0},
+		{"some have", 3, nil, 3},
+		{"the replicas being copied need the room", 10, map[int32]int64{4: 105}, 0},
+		{"there is room for two more", 0, map[int32]int64{4: 125}, 2},
 	} {
-		got := planDrain(c.here, all, 3)
-		if len(got) != len(c.want) {
-			t.Fatalf("live brokers %v: %+v", c.here, got)
-		}
-		for i, want := range c.want {
-			if now := slices.Sorted(slices.Values(got[i].Replicas)); want != nil && !slices.Equal(now, want) {
-				t.Errorf("live brokers %v: %v becomes %v, want %v", c.here, got[i].Before, now, want)
-			}
+		s.active = s.active[step.completed:]
+		if got := len(s.next(step.room)); got != step.want {
+			t.Errorf("%s: %d moves start, want %d", step.name, got, step.want)
 		}
 	}
 }

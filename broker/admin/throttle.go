@@ -61,51 +61,35 @@ type throttle struct {
 	noticed  map[string]bool
 }
 
-// newThrottle prepares to throttle the replicas that a plan adds. An empty plan resumes an earlier command, and throttles
-// the reassignments in progress.
-func (c *Client) newThrottle(ctx context.Context, how ReassignOptions, plan []Assignment) (*throttle, error) {
+// newThrottle prepares to throttle the replicas that moves add. The resumed ones are those of an earlier command.
+func (c *Client) newThrottle(ctx context.Context, p *plan, planned, resumed []move) (*throttle, error) {
 	t := &throttle{
-		c: c, rate: how.Throttle, notify: how.Held, entries: map[string][]string{},
+		c: c, rate: p.how.Throttle, notify: p.how.Held, entries: map[string][]string{},
 		added: map[string][]string{}, replaced: map[string][]string{}, saved: map[int32]rates{}, noticed: map[string]bool{},
 	}
-	running, err := c.reassignments(ctx, c.kgo)
-	if err != nil {
-		return nil, err
-	}
-	live, err := c.Brokers(ctx)
-	if err != nil {
-		return nil, err
-	}
-	add := func(p partitionKey, broker int32) {
-		t.entries[p.topic] = append(t.entries[p.topic], fmt.Sprintf("%d:%d", p.partition, broker))
-		if !slices.Contains(t.brokers, broker) && slices.ContainsFunc(live, func(b Broker) bool { return b.ID == broker }) {
-			t.brokers = append(t.brokers, broker)
-		}
-	}
-	for _, m := range plan {
-		p := partitionKey{m.Topic, m.Partition}
-		for _, b := range m.Replicas {
-			if !slices.Contains(m.Before, b) || slices.Contains(running[p].adding, b) {
-				add(p, b)
+	add := func(moves []move) {
+		for _, m := range moves {
+			for _, b := range m.receivers {
+				t.entries[m.Topic] = append(t.entries[m.Topic], fmt.Sprintf("%d:%d", m.Partition, b))
+				if !slices.Contains(t.brokers, b) && !p.broker(b).Down {
+					t.brokers = append(t.brokers, b)
+				}
 			}
 		}
 	}
-	if len(plan) > 0 {
-		return t, nil
-	}
-	for p, r := range running {
-		for _, b := range r.adding {
-			add(p, b)
-		}
-	}
+	add(resumed)
+	inherited := false
 	for _, b := range t.brokers { // a command that was killed has left its entries and its rate behind
 		now, _, err := t.ratesOf(ctx, b)
 		if err != nil {
 			return nil, err
 		}
 		if _, left := now.temporary(); left {
-			t.added = maps.Clone(t.entries)
+			inherited = true
 		}
+	}
+	if add(planned); inherited {
+		t.added = maps.Clone(t.entries)
 	}
 	return t, nil
 }
@@ -168,14 +152,14 @@ func (t *throttle) applyRate(ctx context.Context, broker int32) error {
 	return err
 }
 
-// release undoes apply, as far as it can. idle says that no reassignment is in progress any more.
-func (t *throttle) release(ctx context.Context, idle bool) error {
+// release undoes apply, as far as it can.
+func (t *throttle) release(ctx context.Context) error {
 	var errs []error
 	for broker, saved := range t.saved {
 		errs = append(errs, t.restoreRate(ctx, broker, saved))
 	}
 	errs = append(errs, t.restoreLists(ctx))
-	if idle {
+	if running, err := t.c.reassignments(ctx, t.c.kgo); err == nil && len(running) == 0 {
 		deadline := time.Now().Add(restoreGrace)
 		for _, broker := range t.brokers {
 			if _, holds := t.saved[broker]; !holds {
@@ -294,10 +278,10 @@ func listItems(list string) []string {
 }
 
 // except returns the items of all that are not in some.
-func except(all, some []string) []string {
-	skip := make(map[string]bool, len(some))
+func except[T comparable](all, some []T) []T {
+	skip := make(map[T]bool, len(some))
 	for _, s := range some {
 		skip[s] = true
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return skip[s] })
+	return slices.DeleteFunc(slices.Clone(all), func(s T) bool { return skip[s] })
 }

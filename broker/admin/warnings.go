@@ -18,12 +18,13 @@ type findings struct {
 	disksLost    nameList // no leader, because all in-sync replicas have lost their disks
 	leaderFenced nameList // the leader is fenced, and no controller elects another
 	belowMinISR  nameList // the ISR is smaller than min.insync.replicas
-	unreplicated nameList // topics with replication factor 1
 
 	internal map[string]nameList // like belowMinISR, by internal topic
 	laggards []laggard
 
 	probeResult
+	weaknesses weaknesses
+
 	fenced []string // IDs of fenced brokers
 	empty  nameList // brokers without replicas
 }
@@ -36,7 +37,7 @@ var internalOutages = map[string]string{
 	"__transaction_state": "the transactional producers stored there cannot begin or commit transactions",
 }
 
-// diagnose examines a cluster's partitions and brokers. settings are those of the under-replicated topics.
+// diagnose examines a cluster's partitions and brokers. settings cover at least the under-replicated topics.
 func diagnose(o *Overview, all []kmsg.MetadataResponseTopic, running map[partitionKey]reassignment,
 	settings map[string]map[string]string) findings {
 	f := findings{internal: map[string]nameList{}}
@@ -49,12 +50,12 @@ func diagnose(o *Overview, all []kmsg.MetadataResponseTopic, running map[partiti
 		switch id := fmt.Sprint(b.ID); {
 		case b.State == "away":
 			f.fenced = append(f.fenced, id)
-		case b.Copies == 0 && replicas >= len(o.Brokers):
+		case b.Copies == 0 && !b.Cordoned && replicas >= len(o.Brokers):
 			f.empty = append(f.empty, id)
 		}
 	}
 	for _, t := range all {
-		topic, unreplicated := deref(t.Topic, ""), false
+		topic := deref(t.Topic, "")
 		least, _ := strconv.Atoi(settings[topic][minISR]) // 0 if unknown
 		throttled := listItems(settings[topic][throttledReplicas])
 		for _, p := range t.Partitions {
@@ -89,10 +90,6 @@ func diagnose(o *Overview, all []kmsg.MetadataResponseTopic, running map[partiti
 			} else if below {
 				f.belowMinISR = append(f.belowMinISR, name)
 			}
-			unreplicated = unreplicated || len(p.Replicas) == 1
-		}
-		if unreplicated && len(o.Brokers) > 1 {
-			f.unreplicated = append(f.unreplicated, topic)
 		}
 	}
 	return f
@@ -132,14 +129,13 @@ func (f findings) warnings(o *Overview) []string {
 		warn(true, "%s below min ISR: %s. Bring the missing replicas back, or accept less durability with `streambus config set --topic %s %s=1`.",
 			upperFirst(f.internal[topic].are("internal partition")), internalOutages[topic], topic, minISR)
 	}
-	warn(len(f.fenced) == 1, "Broker %s is down. Restart it, or check its log if it is running. If it is permanently lost, run `streambus cluster drain %[1]s` and then `streambus cluster unregister %[1]s`.",
+	warn(len(f.fenced) == 1, "Broker %s is down. Restart it, or check its log if it is running. If it is permanently lost, start a replacement with its configuration and an empty data directory; or add another broker, and run `streambus cluster drain %[1]s` and then `streambus cluster unregister %[1]s`.",
 		strings.Join(f.fenced, ""))
-	warn(len(f.fenced) > 1, "Brokers %s are down. Restart them, or check their logs if they are running. For each that is permanently lost, run `streambus cluster drain ID` and then `streambus cluster unregister ID`.",
+	warn(len(f.fenced) > 1, "Brokers %s are down. Restart them, or check their logs if they are running. For each that is permanently lost, start a replacement with its configuration and an empty data directory; or add other brokers, and run `streambus cluster drain ID...` and then `streambus cluster unregister ID...`.",
 		strings.Join(f.fenced, ", "))
 	out = append(append(out, quorumWarnings(o.Brokers)...), lagging...)
 	warn(len(f.empty) > 0, "%s no partitions. `streambus cluster balance` gives each broker its share.", f.empty.have("broker"))
-	warn(len(f.unreplicated) > 0, "%s only one replica, which is lost with its broker. `streambus topic alter TOPIC --replication-factor %d` adds more.",
-		f.unreplicated.have("topic"), min(3, len(o.Brokers)))
+	out = append(out, f.weaknesses.warnings(o.Brokers, f.full)...)
 	votes := 0
 	for _, b := range o.Brokers {
 		if b.Votes {
@@ -164,6 +160,8 @@ func (n nameList) list(kind string) (text string, many bool) {
 	}
 	return fmt.Sprintf("%d %ss (%s, …)", len(n), kind, strings.Join(n[:shown], ", ")), true
 }
+
+func (n nameList) distinct() nameList { return slices.Compact(slices.Sorted(slices.Values(n))) }
 
 func (n nameList) of(kind string) string {
 	text, _ := n.list(kind)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prometheus/procfs"
+	"github.com/streambus/streambus/internal/text"
 	"golang.org/x/sys/unix"
 )
 
@@ -207,14 +208,7 @@ var units = []struct {
 }{{"TiB", 1 << 40}, {"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}, {"TB", 1e12}, {"GB", 1e9}, {"MB", 1e6}, {"kB", 1e3}, {"B", 1}}
 
 // Bytes formats a size in binary units.
-func Bytes(n int64) string {
-	for _, u := range units[:4] {
-		if n >= u.size {
-			return strconv.FormatFloat(float64(n)/float64(u.size), 'f', 1, 64) + " " + u.name
-		}
-	}
-	return fmt.Sprintf("%d B", n)
-}
+func Bytes(n int64) string { return text.Bytes(n) }
 
 // ParseBytes parses a size or rate such as 10GiB, 50MB/s or 4096.
 func ParseBytes(text string) (int64, error) {

@@ -16,14 +16,16 @@ func clusterCommand() *cobra.Command {
 	show := func(use, short string, run func(*cobra.Command, []string) error) *cobra.Command {
 		return &cobra.Command{Use: use, Short: short, Args: cobra.NoArgs, Example: "  streambus cluster " + use, RunE: run}
 	}
-	c := parent("cluster", "Show cluster health; reassign partitions; manage brokers, voters and quotas", `Show cluster health: the brokers with their racks and roles, the leaders and replicas on each, and warnings.
+	c := parent("cluster", "Show cluster health; reassign partitions; manage brokers, voters and quotas", `Show cluster health: the brokers with their racks and roles, the leaders and replicas on each, the percentage of
+each disk that is in use, and warnings.
 
 The active controller elects partition leaders; any broker forwards admin requests to it. Three brokers are voters in the
 Raft metadata quorum (one, if the cluster has fewer than three), and a majority of them must be up. A partition accepts
 writes with acks=all while its ISR has at least min.insync.replicas members.
 
 A broker joins when it starts with the cluster's controller.quorum.bootstrap.servers. It gets replicas of new topics
-automatically, and its share of existing ones with balance. To decommission a broker: drain it, stop it, unregister it.
+automatically, and its share of existing ones with balance. Before you restart one, ask can-stop. To decommission one:
+drain it, stop it, unregister it.
 `+connectionHelp,
 		show("info", "List the brokers",
 			listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.Broker, error) { return a.Brokers(ctx) })),
@@ -32,7 +34,8 @@ automatically, and its share of existing ones with balance. To decommission a br
 			listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.LogDir, error) { return a.LogDirs(ctx) })),
 		show("api-versions", "List the Kafka API keys and versions that each broker serves",
 			listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.API, error) { return a.APIs(ctx) })),
-		balanceCommand(r), reassignCommand(r), drainCommand(r), unregisterCommand(r), electCommand(r), votersCommand(r), quotasCommand(r),
+		balanceCommand(r), reassignCommand(r), drainCommand(r), cordonCommand(r), uncordonCommand(r), canStopCommand(r),
+		unregisterCommand(r), electCommand(r), votersCommand(r), quotasCommand(r),
 	)
 	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, _ []string) error {
 		o, err := a.Overview(ctx)
@@ -74,25 +77,6 @@ func printOverview(c *cobra.Command, f format, o admin.Overview) error {
 	return nil
 }
 
-func unregisterCommand(r *remote) *cobra.Command {
-	return &cobra.Command{
-		Use: "unregister ID", Aliases: []string{"forget"}, Short: "Remove a decommissioned broker from the cluster",
-		Args: cobra.ExactArgs(1),
-		Long: `Remove a decommissioned broker from the cluster. It must be stopped and hold no replicas: ` + "`streambus cluster drain ID`" + `
-reassigns them, whether the broker is running or not. If it is a quorum voter, another broker takes its vote.
-
-The former name of this command, forget, still works.`,
-		Example: "  streambus cluster unregister 3",
-		RunE: listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Result, error) {
-			id, err := brokerID(args[0])
-			if err != nil {
-				return nil, err
-			}
-			return a.Unregister(ctx, id)
-		}),
-	}
-}
-
 func electCommand(r *remote) *cobra.Command {
 	var unclean bool
 	c := &cobra.Command{
@@ -126,4 +110,26 @@ func brokerID(arg string) (int32, error) {
 		return 0, fmt.Errorf("%w: a broker ID must be a non-negative number; `streambus cluster` lists the brokers", errUsage)
 	}
 	return int32(n), nil
+}
+
+// brokerIDs parses broker IDs.
+func brokerIDs(args []string) (ids []int32, err error) {
+	for _, arg := range args {
+		id, err := brokerID(strings.TrimSpace(arg))
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, id)
+	}
+	return ids, nil
+}
+
+// liveBrokers returns the IDs of the brokers that are not fenced.
+func liveBrokers(all []admin.Node) (ids []int32) {
+	for _, n := range all {
+		if n.State == "here" {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
 }

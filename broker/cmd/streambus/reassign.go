@@ -3,19 +3,23 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/internal/text"
 )
 
 func balanceCommand(r *remote) *cobra.Command {
 	var how admin.ReassignOptions
+	var brokers int
 	c := &cobra.Command{
 		Use: "balance [TOPIC...]", Short: "Spread replicas and leaders evenly over the brokers",
 		Long: `Spread the replicas and leaders of the named topics, or of all topics, evenly over the brokers. Rack awareness comes first:
-a partition's replicas go to different racks where possible. The plan moves as few replicas as it can, and clients keep
-working meanwhile.
+a partition's replicas go to different racks where possible. No disk is filled beyond --max-disk-usage, and replicas move
+off one that is. If the disks' usage differs by more than 10 percentage points, large replicas are swapped for small ones.
+The plan moves as few replicas as it can, and clients keep working meanwhile. Cordoned brokers are left alone.
 
 Run it after adding a broker. The controller restores preferred leaders automatically, but never moves replicas.`,
 		Example: "  streambus cluster balance --dry-run\n  streambus cluster balance orders payments --throttle 50MB",
@@ -25,72 +29,70 @@ Run it after adding a broker. The controller restores preferred leaders automati
 		if err := throttle(); err != nil {
 			return nil, err
 		}
+		if brokers > 0 {
+			fmt.Fprintf(c.ErrOrStderr(), "Waiting until %s are live.\n", text.Plural(brokers, "broker"))
+			if err := a.AwaitBrokers(ctx, func(all []admin.Node) bool { return len(liveBrokers(all)) >= brokers }); err != nil {
+				return nil, err
+			}
+		}
 		return a.Balance(ctx, how, args...)
 	})
+	c.Flags().IntVar(&brokers, "wait-for-brokers", 0, "first wait until at least `N` brokers are live")
 	return c
 }
 
 func reassignCommand(r *remote) *cobra.Command {
 	var how admin.ReassignOptions
 	var to string
+	var cancel bool
 	c := &cobra.Command{
 		Use: "reassign TOPIC[:PARTITION,...] --to ID,...", Aliases: []string{"move"},
-		Short: "Reassign partitions to the given brokers", Args: cobra.ExactArgs(1),
+		Short: "Reassign partitions to the given brokers, or cancel reassignments",
+		Args: func(c *cobra.Command, args []string) error {
+			if cancel {
+				return cobra.MaximumNArgs(1)(c, args)
+			}
+			return cobra.ExactArgs(1)(c, args)
+		},
 		Long: `Reassign partitions: each gets a replica on every broker that --to names, and on no other. The first broker is the preferred
 leader; with several partitions the brokers take turns. Clients keep working meanwhile.
 
+With --cancel, return the named partitions, or all, to the replicas that they had before the reassignment in progress,
+whichever command started it. That command fails, and starts no further batch. Completed reassignments stay.
+
 The former name of this command, move, still works.`,
-		Example: "  streambus cluster reassign orders:0 --to 2,3,1\n  streambus cluster reassign orders --to 1,2,4 --throttle 50MB",
+		Example: "  streambus cluster reassign orders:0 --to 2,3,1\n  streambus cluster reassign orders --to 1,2,4 --throttle 50MB\n" +
+			"  streambus cluster reassign --cancel",
 	}
 	throttle := reassignFlags(c, &how)
 	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Assignment, error) {
 		if err := throttle(); err != nil {
 			return nil, err
+		}
+		if len(args) == 0 {
+			return a.CancelReassignments(ctx, "", nil)
 		}
 		topic, partitions, err := admin.ParseTopicPartitions(args[0])
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", errUsage, err)
 		}
+		if cancel {
+			return a.CancelReassignments(ctx, topic, partitions)
+		}
 		if to == "" {
 			return nil, fmt.Errorf("%w: specify the target brokers, as in --to 1,2,3", errUsage)
 		}
-		var brokers []int32
-		for one := range strings.SplitSeq(to, ",") {
-			id, err := brokerID(strings.TrimSpace(one))
-			if err != nil {
-				return nil, err
-			}
-			brokers = append(brokers, id)
+		brokers, err := brokerIDs(strings.Split(to, ","))
+		if err != nil {
+			return nil, err
 		}
 		return a.Reassign(ctx, how, topic, partitions, brokers)
 	})
 	c.Flags().StringVar(&to, "to", "", "`ID,...` of the target brokers, as in 2,3,1")
-	return c
-}
-
-func drainCommand(r *remote) *cobra.Command {
-	var how admin.ReassignOptions
-	c := &cobra.Command{
-		Use: "drain ID", Short: "Reassign all of a broker's replicas to the other brokers", Args: cobra.ExactArgs(1),
-		Long: `Reassign all of a broker's replicas to the other brokers, and wait until the new replicas are in sync. Clients keep working
-meanwhile. The broker may be down; the new replicas then fetch from the remaining ones. If a broker that keeps a replica is
-down, the command waits for it.
-
-Then stop the broker and remove it with ` + "`streambus cluster unregister ID`" + `. Until it stops, it may still get
-replicas of new topics. If it is the only quorum voter, as in a cluster of two, another broker takes its vote.`,
-		Example: "  streambus cluster drain 3 --throttle 50MB\n  streambus cluster drain 3 --dry-run",
+	c.Flags().BoolVar(&cancel, "cancel", false, "cancel the reassignments in progress")
+	for _, other := range []string{"to", "dry-run", "no-wait", "throttle", "max-disk-usage"} {
+		c.MarkFlagsMutuallyExclusive("cancel", other)
 	}
-	throttle := reassignFlags(c, &how)
-	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Assignment, error) {
-		id, err := brokerID(args[0])
-		if err != nil {
-			return nil, err
-		}
-		if err := throttle(); err != nil {
-			return nil, err
-		}
-		return a.Drain(ctx, id, how)
-	})
 	return c
 }
 
@@ -100,13 +102,18 @@ func reassignFlags(c *cobra.Command, how *admin.ReassignOptions) (throttle func(
 	var rate string
 	c.Flags().StringVar(&rate, "throttle", "",
 		"limit replication to `BYTES` per second per broker, as in 50MB; applies only to the replicas being added")
-	c.Flags().BoolVar(&how.NoWait, "no-wait", false, "do not wait for the new replicas to join the ISR")
+	c.Flags().BoolVar(&how.NoWait, "no-wait", false, "start all reassignments at once instead of in batches, and do not wait for them")
+	c.Flags().IntVar(&how.MaxDiskUsage, "max-disk-usage", 85, "do not fill a broker's disk beyond this `PERCENT`")
 	c.Flags().BoolVar(&how.DryRun, "dry-run", false, "print the plan without applying it")
 	how.Progress = func(left, all int) {
 		fmt.Fprintf(c.ErrOrStderr(), "%d of %d partitions are in sync\n", max(all-left, 0), all)
 	}
 	how.Held = func(why string) { fmt.Fprintln(c.ErrOrStderr(), why) }
+	how.Planned = func(disks []admin.DiskPlan) { printDiskPlan(c.ErrOrStderr(), disks) }
 	return func() error {
+		if how.MaxDiskUsage < 1 || how.MaxDiskUsage > 100 {
+			return fmt.Errorf("%w: --max-disk-usage must be a percentage from 1 to 100", errUsage)
+		}
 		if rate == "" {
 			return nil
 		}
@@ -119,5 +126,15 @@ func reassignFlags(c *cobra.Command, how *admin.ReassignOptions) (throttle func(
 		}
 		how.Throttle = int64(n)
 		return nil
+	}
+}
+
+// printDiskPlan prints how much each broker copies, and its disk usage before and after.
+func printDiskPlan(w io.Writer, disks []admin.DiskPlan) {
+	for _, d := range disks {
+		if d.Total > 0 && (d.Incoming > 0 || d.Before != d.After) {
+			fmt.Fprintf(w, "Broker %d copies %s; its disk goes from %.0f%% to %.0f%% of %s.\n", d.Broker, text.Bytes(d.Incoming),
+				100*float64(d.Before)/float64(d.Total), 100*float64(d.After)/float64(d.Total), text.Bytes(d.Total))
+		}
 	}
 }

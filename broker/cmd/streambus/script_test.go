@@ -41,9 +41,16 @@ func TestMain(m *testing.M) {
 //	kfake [secure]   starts franz-go's fake cluster and sets $BROKERS; secure enables SASL and ACLs, with the
 //	                 superuser root and the password secret
 //	flip FILE AT     flips a bit in a file
+//
+// $MEMDIR is a data directory for scripts whose results would depend on how full the machine's disk is.
 func TestScripts(t *testing.T) {
+	mem := testenv.MemDir(t)
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata", UpdateScripts: *rewrite, RequireExplicitExec: true, RequireUniqueNames: true,
+		Setup: func(env *testscript.Env) error {
+			env.Setenv("MEMDIR", filepath.Join(mem, filepath.Base(env.WorkDir)))
+			return nil
+		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"broker": startBroker, "halt": stopBroker, "crash": crash, "kfake": startKfake, "flip": flip,
 		},

@@ -23,7 +23,7 @@ var clusterDefs = []Def{
 	{Name: "controller.quorum.voters", Kind: List, Importance: High, ClusterOnly: true,
 		Doc: "The same as controller.quorum.bootstrap.servers, as ID@HOST:PORT. The cluster chooses its three voters itself, across racks."},
 	{Name: "cordoned.log.dirs", Kind: List, Dynamic: true, PerBroker: true, ClusterOnly: true,
-		Doc: "Set it to * or to the data directory to cordon the broker: it keeps its replicas, but gets no new ones, and gives up its quorum vote if another broker can take it."},
+		Doc: "Set it to * or to the data directory to cordon the broker: it keeps its replicas, but gets no new ones, and gives up its quorum vote if another broker can take it. `streambus cluster drain` sets it."},
 	{Name: "default.replication.factor", Kind: Int, Default: "1", Lo: -1, Hi: math.MaxInt16, Dynamic: true,
 		Doc: "The default replication factor of a new topic. On a standalone broker it must be 1."},
 	{Name: "follower.replication.throttled.rate", Kind: Long, Default: "9223372036854775807", Lo: 0, Hi: maxInt64,

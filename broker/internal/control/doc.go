@@ -20,6 +20,7 @@
 //	place.go       replica placement, by the rules of package placement
 //	schedule.go    Schedule: the periodic work of the controller's loop
 //	sessions.go    Sessions: which brokers to fence, unfence and survey
+//	redundancy.go  partitions that are less redundant than they should be
 //	alive.go       Alive: broker sessions
 //	damper.go      Damper: a flapping broker stays fenced
 //	voters.go      Electorate: the quorum's voters

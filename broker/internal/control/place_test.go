@@ -79,3 +79,18 @@ func TestPlaceDuringARackOutage(t *testing.T) {
 		}
 	}
 }
+
+func TestRedundancy(t *testing.T) {
+	c := newCluster(t, 5) // the odd brokers are in one rack, and the even ones in another
+	c.do(meta.NewTopic(meta.UUID{2}, "b", nil, Assigned(c.image, 0, []int32{1, 2}), Assigned(c.image, 1, []int32{1, 3, 5})), nil)
+	check := func(least int, want Redundancy) {
+		t.Helper()
+		if got := c.rules.Redundancy(c.image, func(*meta.Topic) int { return least }); got != want {
+			t.Errorf("%+v, want %+v", got, want)
+		}
+	}
+	check(1, Redundancy{LowFactor: 1, FewRacks: 1})
+	check(4, Redundancy{LowFactor: 3, FewRacks: 1})
+	c.do(c.rules.Reassign(c.image, c.image.Topics.Get("b"), 1, []int32{1, 2, 3}))
+	check(1, Redundancy{LowFactor: 1, Reassigning: 1})
+}

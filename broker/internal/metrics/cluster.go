@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
@@ -18,7 +19,8 @@ type Cluster struct {
 	HasController func() bool // this broker knows of an active controller
 	// Unreachable reports whether a broker does not respond while there is no controller to fence it. It may be nil.
 	Unreachable func(broker int32) bool
-	Received    func() uint64 // bytes of record batches replicated from leaders
+	Received    func() uint64                        // bytes of record batches replicated from leaders
+	Redundancy  func(*meta.Image) control.Redundancy // may be nil
 
 	// HighWatermarks asks a leader for the high watermarks of partitions and returns them in the same order. An unknown
 	// one is batch.NoOffset; the result is nil if the request fails. It returns when ctx ends.
@@ -100,6 +102,7 @@ type clusterStats struct {
 
 	brokers, fencedBrokers         int
 	topics, partitions, leaderless int
+	redundancy                     control.Redundancy // only on the controller
 }
 
 // cluster reads the metadata. A standalone broker is a cluster of one, in which corrupt partitions have no leader.
@@ -122,6 +125,9 @@ func (r *Sources) cluster(local replicaStats) (c clusterStats) {
 		} else {
 			c.brokers++
 		}
+	}
+	if c.isController && r.Cluster.Redundancy != nil {
+		c.redundancy = r.Cluster.Redundancy(i)
 	}
 	c.topics = i.Topics.Len()
 	for t := range i.Topics.Values() {

@@ -56,6 +56,7 @@ type Sources struct {
 	Capacity    meta.Capacity
 	Image       func() *meta.Image // nil: capacity is not reported
 	GroupBudget *group.Budget
+	DiskUsage   func() (total, usable int64) // of the data directory's file system; may be nil
 
 	Backups      func() *Backups      // nil, or returns nil, without tiered storage
 	Schemas      func() Schemas       // may be nil

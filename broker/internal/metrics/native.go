@@ -35,6 +35,11 @@ func (g *Gatherer) native(e *emitter) {
 	e.capacity(r, local)
 	e.cluster(r.cluster(local))
 	e.engine(r.Engine.Stats())
+	size := int64(-1)
+	if r.DiskUsage != nil {
+		size, _ = r.DiskUsage()
+	}
+	e.num("streambus_disk_size_bytes", float64(size))
 	e.num("streambus_disk_unanswered_seconds", r.Engine.Flushing().Seconds())
 	e.groups(r)
 	e.shares(r)
@@ -154,6 +159,9 @@ func (e *emitter) cluster(c clusterStats) {
 	e.num("streambus_brokers", c.ifController(c.brokers), "active")
 	e.num("streambus_brokers", c.ifController(c.fencedBrokers), "fenced")
 	e.num("streambus_partitions_leaderless", c.reportedLeaderless())
+	e.num("streambus_partitions_low_replication_factor", c.ifController(c.redundancy.LowFactor))
+	e.num("streambus_partitions_in_too_few_racks", c.ifController(c.redundancy.FewRacks))
+	e.num("streambus_partitions_reassigning", c.ifController(c.redundancy.Reassigning))
 }
 
 func (e *emitter) engine(s engine.Stats) {

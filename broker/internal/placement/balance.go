@@ -82,7 +82,7 @@ func (p *Planner) moveReplica(part *Partition, lacking map[int32]bool) bool {
 func (p *Planner) replace(part *Partition, from, to *broker) {
 	replicas := slices.Clone(part.Replicas)
 	replicas[slices.Index(replicas, from.ID)] = to.ID
-	p.assign(part, replicas)
+	p.Assign(part, replicas)
 }
 
 // gap returns how much larger the used share of one disk will be than that of another.
@@ -169,7 +169,7 @@ func (p *Planner) moveLeader(part *Partition) bool {
 	from := p.broker(part.Replicas[0])
 	for _, to := range p.resolve(part.Replicas[1:]) {
 		if to.open() && narrows(from.topics[part.Topic].Leaders-to.topics[part.Topic].Leaders, from.all.Leaders-to.all.Leaders) {
-			p.assign(part, WithLeader(part.Replicas, to.ID))
+			p.Assign(part, WithLeader(part.Replicas, to.ID))
 			return true
 		}
 	}

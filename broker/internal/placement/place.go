@@ -107,9 +107,6 @@ func (p *Planner) Resize(part *Partition, factor int, leaving ...int32) error {
 	return nil
 }
 
-// Assign gives a partition the replicas that an operator has chosen, so that Shortfalls covers them.
-func (p *Planner) Assign(part *Partition, replicas []int32) { p.assign(part, replicas) }
-
 // fill returns the replicas with as many more as factor asks for and the brokers allow.
 func (p *Planner) fill(part *Partition, replicas []int32, factor int) []int32 {
 	for len(replicas) < factor {

@@ -18,6 +18,7 @@ type Broker struct {
 	Exhausted   bool  // out of disk space or file descriptors
 	MaxReplicas int   // with this many it counts as exhausted for new partitions; 0: unknown
 	Total, Used int64 // bytes of its file system; a Total of 0 or less means unknown, and sets no limit
+	Reserve     int64 // free bytes that replicas cannot use
 }
 
 // Partition is a partition under a plan. The planner replaces the slice Replicas, and never modifies one.
@@ -63,16 +64,16 @@ func (b *broker) full() bool { return b.MaxReplicas > 0 && b.all.Replicas >= b.M
 func New(brokers []Broker, o Options) *Planner {
 	p := &Planner{byID: map[int32]*broker{}, rng: rand.New(rand.NewPCG(o.Seed, 0))}
 	for _, b := range brokers {
-		p.byID[b.ID] = &broker{Broker: b, topics: map[string]Load{}, after: b.Used, limit: Limit(b.Total, o.MaxUsage)}
+		p.byID[b.ID] = &broker{Broker: b, topics: map[string]Load{}, after: b.Used, limit: b.Limit(o.MaxUsage)}
 		p.brokers = append(p.brokers, p.byID[b.ID])
 	}
 	slices.SortFunc(p.brokers, func(a, b *broker) int { return cmp.Compare(a.ID, b.ID) })
 	return p
 }
 
-// Limit returns how many bytes of a file system a plan may fill. maxUsage is as in Options.
-func Limit(total int64, maxUsage int) int64 {
-	return total / 100 * int64(cmp.Or(maxUsage, DefaultMaxUsage))
+// Limit returns how many bytes of the broker's file system may be in use after a move. maxUsage is as in Options.
+func (b Broker) Limit(maxUsage int) int64 {
+	return (b.Total - b.Reserve) / 100 * int64(cmp.Or(maxUsage, DefaultMaxUsage))
 }
 
 // Add records an existing partition. If its Replicas differ from Before, it is being reassigned.
@@ -114,8 +115,8 @@ func (p *Planner) count(part *Partition, sign int) {
 	}
 }
 
-// assign gives a partition, which has been counted, other replicas.
-func (p *Planner) assign(part *Partition, replicas []int32) {
+// Assign gives a partition, which has been added, these replicas. It applies no rule, but Shortfalls covers them.
+func (p *Planner) Assign(part *Partition, replicas []int32) {
 	p.count(part, -1)
 	part.Replicas = replicas
 	p.count(part, 1)

@@ -1,0 +1,164 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// ErrUnsafeToStop is wrapped by the error of CanStop if stopping the broker would make something unavailable.
+var ErrUnsafeToStop = errors.New("not safe to stop")
+
+// StopOptions configure CanStop.
+type StopOptions struct {
+	Wait    time.Duration // how long to wait until it is safe
+	Leaving bool          // the broker will not come back, so it must also have no replica and no vote
+	// PreStop says that the broker is stopped as soon as the call returns, and that others may be asking too.
+	PreStop bool
+	Notify  func(text string) // optional; called with what the call waits for, and with what waiting cannot prevent
+}
+
+// preStopDelay is about how long a stopped broker takes to leave the ISRs, and how far apart the hooks of pods start
+// that were deleted together.
+const preStopDelay = 2 * time.Second
+
+// CanStop returns nil once a broker can be stopped without taking a partition below its min ISR, or the metadata
+// quorum below a majority. It sees only the topics that the caller may describe. Errors: ErrUnsafeToStop, or the reason
+// why the cluster could not be checked for Options.Timeout, such as that it has no controller.
+func (c *Client) CanStop(ctx context.Context, id int32, o StopOptions) error {
+	began, reported, waited := time.Now(), "", false
+	checked := began
+	notify := func(text string) {
+		if text != reported && o.Notify != nil {
+			o.Notify(text)
+		}
+		reported = text
+	}
+	for confirmed := false; ctx.Err() == nil; {
+		s, err := c.viewForStop(ctx)
+		if err != nil {
+			if time.Since(began) >= o.Wait || time.Since(checked) >= c.o.Timeout {
+				return err
+			}
+			wait(ctx, pollInterval)
+			continue
+		}
+		if err := checkKnown(s.brokers, id); err != nil {
+			return err
+		}
+		checked = time.Now()
+		risks, unavoidable := s.risks(id, o.Leaving)
+		switch {
+		case len(risks) > 0 && time.Since(began) >= o.Wait:
+			return fmt.Errorf("broker %d is %w:\n%s", id, ErrUnsafeToStop, strings.Join(risks, "\n"))
+		case len(risks) > 0:
+			notify(fmt.Sprintf("Waiting until broker %d can be stopped. %s", id, strings.Join(risks, " ")))
+			waited, confirmed = true, false
+			wait(ctx, time.Second)
+		case o.PreStop && waited && !confirmed:
+			// Others may have waited for the same event. They check again in turn, and so see the first one stop.
+			wait(ctx, preStopDelay*time.Duration(slices.IndexFunc(s.brokers, func(n Node) bool { return n.ID == id })))
+			confirmed = true
+		default:
+			if unavoidable != "" {
+				notify(unavoidable)
+			}
+			if o.PreStop && !waited { // when a whole cluster is deleted, all must get their answer before the first stops
+				wait(ctx, preStopDelay)
+			}
+			return nil
+		}
+	}
+	return advised{context.Cause(ctx), "interrupted"}
+}
+
+// stopView is the state that decides whether a broker can be stopped.
+type stopView struct {
+	brokers  []Node
+	voters   []int32
+	topics   []kmsg.MetadataResponseTopic
+	running  map[partitionKey]reassignment
+	settings map[string]map[string]string // min ISR by topic
+}
+
+func (c *Client) viewForStop(ctx context.Context) (s stopView, err error) {
+	ctx, done := c.withTimeout(ctx)
+	defer done()
+	nodes, _, informant, err := describeNodes(ctx, c)
+	if s.brokers = nodes; err != nil {
+		return s, err
+	}
+	if !slices.ContainsFunc(nodes, func(n Node) bool { return n.Controller }) {
+		return s, errors.New("the cluster has no active controller, so the ISRs are unknown; `streambus cluster` says what to do")
+	}
+	// This request goes to the controller, so the metadata that follows it is current.
+	if s.running, err = c.reassignments(ctx, informant); err != nil {
+		return s, err
+	}
+	if s.topics, err = allTopicsFrom(ctx, c, informant); err != nil {
+		return s, err
+	}
+	if s.settings, err = c.topicValues(ctx, informant, topicNames(s.topics), minISR); err != nil || len(nodes) == 1 {
+		return s, err
+	}
+	q, err := c.describeQuorum(ctx, informant)
+	for _, v := range q.CurrentVoters {
+		s.voters = append(s.voters, v.ReplicaID)
+	}
+	return s, err
+}
+
+// risks describes what would become unavailable if a broker stopped now, although it need not: the other replicas or
+// voters could make up for it if they were up and in sync. unavoidable describes what no waiting can prevent.
+func (s stopView) risks(id int32, leaving bool) (risks []string, unavoidable string) {
+	var short, fragile, held nameList
+	var missing []int32
+	for _, t := range s.topics {
+		topic := deref(t.Topic, "")
+		least, _ := strconv.Atoi(s.settings[topic][minISR]) // 0 if the topic has just been deleted
+		for _, p := range t.Partitions {
+			name := fmt.Sprintf("%s-%d", topic, p.Partition)
+			if slices.Contains(p.Replicas, id) {
+				held = append(held, name)
+			}
+			if !slices.Contains(p.ISR, id) {
+				continue
+			}
+			settled := except(p.Replicas, s.running[partitionKey{topic, p.Partition}].adding)
+			switch others := len(p.ISR) - 1; {
+			case others < min(least, len(except(settled, []int32{id}))):
+				short, missing = append(short, name), append(missing, except(settled, p.ISR)...)
+			case others < min(least, len(settled)):
+				fragile = append(fragile, topic)
+			}
+		}
+	}
+	if slices.Sort(missing); len(short) > 0 {
+		risks = append(risks, fmt.Sprintf("%s would have fewer in-sync replicas than min.insync.replicas, because the replicas on %s are out of sync.",
+			short.of("partition"), brokerList(slices.Compact(missing))))
+	}
+	down := slices.DeleteFunc(slices.Clone(s.brokers), func(n Node) bool {
+		return n.State == "here" || n.ID == id || !slices.Contains(s.voters, n.ID)
+	})
+	votes := slices.Contains(s.voters, id)
+	if votes && len(down) > 0 && 2*(len(s.voters)-len(down)-1) <= len(s.voters) {
+		risks = append(risks, fmt.Sprintf("The metadata quorum would lose its majority, because %s down.", idsOf(down).are("voter")))
+	}
+	if leaving && len(held) > 0 {
+		risks = append(risks, fmt.Sprintf("%s a replica on it; run `streambus cluster drain %d`.", held.have("partition"), id))
+	}
+	if leaving && votes {
+		risks = append(risks, "It is a quorum voter; a drain moves its vote if another broker can take it.")
+	}
+	if len(fragile) > 0 {
+		unavoidable = fmt.Sprintf("%s no replica to spare, so writes with acks=all fail while broker %d is down.",
+			fragile.distinct().have("topic"), id)
+	}
+	return risks, unavoidable
+}

@@ -1,0 +1,48 @@
+//go:build e2e
+
+package broker_test
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/broker/admin"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// A broker with a small disk joins. Balancing gives it what fits, and a drain that needs more changes nothing.
+func TestMovesRespectFreeSpace(t *testing.T) {
+	t.Parallel()
+	small := filepath.Join(tmpfs(t, 24<<20), "data")
+	c := startCluster(t)
+	ctx, a := within(t, 2*testTimeout), connect(t, c.brokers[0].addr)
+	if _, err := a.CreateTopics(ctx, admin.NewTopic{Partitions: 8, Replication: 3}, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	cl := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for n := range int32(32) {
+		if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "orders", Partition: n % 8, Value: make([]byte, 900_000)}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.add(small, "log.reserve.bytes=4194304", "commit.log.file.bytes=2097152", "commit.log.initial.file.bytes=2097152")
+	replicasOn(t, a, 4)
+	if _, err := a.Drain(ctx, 1, admin.ReassignOptions{}); err == nil || !strings.Contains(err.Error(), "broker 4 lacks") {
+		t.Errorf("a drain of 27 MiB onto it: %v", err)
+	}
+	var said []string
+	if _, err := a.Balance(ctx, admin.ReassignOptions{Held: func(why string) { said = append(said, why) }}); err != nil {
+		t.Fatal(err)
+	}
+	o, err := a.Overview(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if b := o.Brokers[3]; b.Copies < 1 || b.Copies >= 6 || b.Behind > 0 || b.Disk < 1 || b.Disk > 85 || o.Brokers[0].Cordoned {
+		t.Errorf("%+v", o)
+	}
+	if !strings.Contains(strings.Join(said, "\n"), "Broker 4 gets less than its share") {
+		t.Errorf("the command said %q", said)
+	}
+}
