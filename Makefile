@@ -330,6 +330,11 @@ docs: ## regenerate docs/reference from the programs and bench/results
 	$(GO) test -count=1 ./loadscript/internal/script/docgen ./loadscript/cmd/loadscript -run '^Test(Page|Docs)$$' -update
 	$(GO) run ./tools/benchreport docs
 
+.PHONY: manifest
+manifest: ## render deploy/kubernetes.yaml from the Helm chart; installs Helm
+	.ci/install helm
+	$(GO) test -tags $(TAGS),e2e -count=1 ./deploy -run '^TestManifestIsTheChartsDefault$$' -rewrite
+
 .PHONY: layers
 layers: ## check the import policy (tools/layers/policy.txt)
 	$(GO) test -count=1 ./tools/layers

@@ -1,34 +1,12 @@
-# A StreamBus cluster of three brokers on Kubernetes 1.28 or later. docs/install.md explains how to use it.
+# A StreamBus cluster of three brokers on Kubernetes 1.28 or later: the Helm chart with its default values.
+# docs/operations/kubernetes.md explains how to use it. Do not edit it here; change the chart, and run make manifest.
 #
 #   kubectl apply -f deploy/kubernetes.yaml
 #   kubectl rollout status statefulset/streambus
 #
 # Applications in the cluster connect to streambus:9092. TLS is off; the NetworkPolicy restricts access.
-apiVersion: v1
-kind: Service
-metadata:
-  name: streambus
-  labels: {app.kubernetes.io/name: streambus}
-spec: # the bootstrap address; each broker advertises its own
-  selector: {app.kubernetes.io/name: streambus}
-  ports:
-    - {name: kafka, port: 9092}
-    - {name: web, port: 9645} # the console and the schema registry
 ---
-apiVersion: v1
-kind: Service
-metadata:
-  name: streambus-brokers
-  labels: {app.kubernetes.io/name: streambus}
-spec: # a DNS name per broker, published before it is ready, because brokers need a quorum to become ready
-  clusterIP: None
-  publishNotReadyAddresses: true
-  selector: {app.kubernetes.io/name: streambus}
-  ports:
-    - {name: kafka, port: 9092}
-    - {name: brokers, port: 9093}
-    - {name: http, port: 9644}
----
+# Source: streambus/templates/networkpolicy.yaml
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -50,7 +28,9 @@ spec:
             matchLabels: {app.kubernetes.io/name: streambus}
       ports:
         - {port: brokers}
+
 ---
+# Source: streambus/templates/poddisruptionbudget.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -60,7 +40,37 @@ spec:
   maxUnavailable: 1
   selector:
     matchLabels: {app.kubernetes.io/name: streambus}
+
 ---
+# Source: streambus/templates/services.yaml
+apiVersion: v1
+kind: Service
+metadata:
+  name: streambus
+  labels: {app.kubernetes.io/name: streambus}
+spec: # the bootstrap address; each broker advertises its own
+  selector: {app.kubernetes.io/name: streambus}
+  ports:
+    - {name: kafka, port: 9092}
+    - {name: web, port: 9645} # the console and the schema registry
+---
+# Source: streambus/templates/services.yaml
+apiVersion: v1
+kind: Service
+metadata:
+  name: streambus-brokers
+  labels: {app.kubernetes.io/name: streambus}
+spec: # a DNS name per broker, published before it is ready, because brokers need a quorum to become ready
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: streambus}
+  ports:
+    - {name: kafka, port: 9092}
+    - {name: brokers, port: 9093}
+    - {name: http, port: 9644}
+
+---
+# Source: streambus/templates/statefulset.yaml
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -69,17 +79,20 @@ metadata:
 spec:
   replicas: 3
   serviceName: streambus-brokers
-  podManagementPolicy: Parallel # the three brokers bootstrap the quorum together
+  podManagementPolicy: Parallel # the first three brokers bootstrap the quorum together
   selector:
     matchLabels: {app.kubernetes.io/name: streambus}
   template:
     metadata:
       labels: {app.kubernetes.io/name: streambus}
-      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9644"}
+      annotations:
+        prometheus.io/port: "9644"
+        prometheus.io/scrape: "true"
     spec:
-      enableServiceLinks: false # the broker does not use them
+      # the wait of the preStop hook, and 90 s to transfer leadership, drain requests and flush
+      terminationGracePeriodSeconds: 990
+      enableServiceLinks: false
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 90 # time to transfer leadership, drain requests and flush
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -87,7 +100,7 @@ spec:
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      topologySpreadConstraints: # so that a node failure affects one broker only
+      topologySpreadConstraints: # so that a failure affects as few brokers as possible
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
@@ -95,8 +108,10 @@ spec:
             matchLabels: {app.kubernetes.io/name: streambus}
       containers:
         - name: broker
-          image: ghcr.io/streambus/streambus:latest # pin a version to control upgrades
-          args: [broker, --insecure]
+          image: ghcr.io/streambus/streambus:latest
+          args:
+            - broker
+            - --insecure # allows listeners without TLS or authentication, such as the one for probes and metrics
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -112,7 +127,7 @@ spec:
               value: PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT
             - name: STREAMBUS_INTER_BROKER_LISTENER_NAME
               value: BROKERS
-            - name: STREAMBUS_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS
+            - name: STREAMBUS_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS # the same for any number of brokers
               value: streambus-0.streambus-brokers.$(POD_NAMESPACE).svc:9093,streambus-1.streambus-brokers.$(POD_NAMESPACE).svc:9093,streambus-2.streambus-brokers.$(POD_NAMESPACE).svc:9093
             - name: STREAMBUS_DEFAULT_REPLICATION_FACTOR
               value: "3"
@@ -129,6 +144,10 @@ spec:
             - {name: brokers, containerPort: 9093}
             - {name: http, containerPort: 9644}
             - {name: web, containerPort: 9645}
+          lifecycle:
+            preStop: # the broker keeps serving until the cluster can spare it
+              exec:
+                command: [/usr/bin/streambus, cluster, can-stop, --pre-stop, --wait=900s, --data-dir=/var/lib/streambus]
           readinessProbe: # gates each step of a rolling update
             httpGet: {path: /readyz, port: http}
             periodSeconds: 2
@@ -137,8 +156,11 @@ spec:
             periodSeconds: 10
             failureThreshold: 6
           resources:
-            requests: {cpu: 500m, memory: 1Gi}
-            limits: {memory: 2Gi}
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 500m
+              memory: 1Gi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -97,51 +95,16 @@ func TestRollingRestart(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	p := startAll(ctx, t, program, pods(t))
-	client, err := kgo.NewClient(kgo.SeedBrokers(p.addresses("9092")...), kgo.DefaultProduceTopic("orders"),
-		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
-		kgo.MetadataMinAge(50*time.Millisecond))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
+	client := newClient(t, kgo.SeedBrokers(p.addresses("9092")...))
 	if _, err := kadm.NewClient(client).CreateTopic(ctx, 6, -1, nil, "orders"); err != nil {
 		t.Fatal(err)
 	}
-	var sent atomic.Int64
-	rolling, rolled := context.WithCancel(ctx)
-	var producing sync.WaitGroup
-	producing.Go(func() {
-		for ; rolling.Err() == nil; sent.Add(1) {
-			if err := client.ProduceSync(ctx, kgo.StringRecord(fmt.Sprint(sent.Load()))).FirstErr(); err != nil {
-				t.Errorf("record %d: %v", sent.Load(), err)
-				return
-			}
-		}
-	})
-	defer producing.Wait()
-	defer rolled()
-	more := func(n int64) {
-		end := sent.Load() + n
-		testenv.Eventually(t, "more records are acknowledged", func() bool { return sent.Load() >= end || t.Failed() })
-	}
+	load := startLoad(t, client)
 	for i := len(p.running) - 1; i >= 0; i-- { // the order of a StatefulSet
-		more(100)
+		load.more()
 		p.stop(i)
 		p.start(i)
 		p.ready(ctx, i)
 	}
-	more(100)
-	rolled()
-	producing.Wait()
-	client.AddConsumeTopics("orders")
-	seen := map[string]int{}
-	for int64(len(seen)) < sent.Load() && ctx.Err() == nil {
-		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) { seen[string(r.Value)]++ })
-	}
-	for i := range sent.Load() {
-		if n := seen[fmt.Sprint(i)]; n != 1 {
-			t.Errorf("record %d is there %d times", i, n)
-		}
-	}
-	t.Logf("%d records while three brokers were replaced", sent.Load())
+	load.verify()
 }

@@ -28,7 +28,7 @@ jobs:
         run: for n in $(seq 2 9); do sudo ifconfig lo0 alias "127.0.0.$n"; done
       - run: make test-portable
 
-  # Both tiers with fresh seeds and large sizes, and a cluster of mixed versions.
+  # Both tiers with fresh seeds and large sizes, a cluster of mixed versions, and the Helm chart on Kubernetes.
   tests:
     runs-on: ubuntu-24.04
     timeout-minutes: 240
@@ -41,7 +41,7 @@ jobs:
           go-version: 1.26.x
           check-latest: true
       - uses: mamba-org/setup-micromamba@v2
-      - run: sudo -E env "PATH=$PATH" .ci/install e2e stores
+      - run: sudo -E env "PATH=$PATH" .ci/install e2e stores kubernetes
       - run: sudo -E env "PATH=$PATH" make test-nightly
 
   race:

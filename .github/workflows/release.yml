@@ -1,4 +1,5 @@
-# A tag v1.2.3 makes a release: archives, packages and checksums by .goreleaser.yaml, and an image by deploy/Dockerfile.
+# A tag v1.2.3 makes a release: archives, packages and checksums by .goreleaser.yaml, an image by deploy/Dockerfile, and
+# the Helm chart.
 #
 #   git tag v1.2.3 && git push origin v1.2.3
 name: release
@@ -60,3 +61,20 @@ jobs:
           push: true
           tags: ${{ steps.names.outputs.tags }}
           labels: ${{ steps.names.outputs.labels }}
+
+  chart:
+    needs: image
+    runs-on: ubuntu-24.04 # it has Helm
+    timeout-minutes: 10
+    permissions:
+      contents: read
+      packages: write
+    steps:
+      - uses: actions/checkout@v4
+      - env:
+          TOKEN: ${{ github.token }}
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          helm package deploy/helm/streambus --version "$version" --app-version "$version"
+          echo "$TOKEN" | helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
+          helm push "streambus-$version.tgz" "oci://ghcr.io/$GITHUB_REPOSITORY_OWNER/charts"

@@ -1,0 +1,126 @@
+//go:build e2e
+
+package deploy
+
+import (
+	"bytes"
+	"errors"
+	"flag"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+)
+
+var rewrite = flag.Bool("rewrite", false, "render kubernetes.yaml from the chart")
+
+const chart = "helm/streambus"
+
+const manifestHeader = `# A StreamBus cluster of three brokers on Kubernetes 1.28 or later: the Helm chart with its default values.
+# docs/operations/kubernetes.md explains how to use it. Do not edit it here; change the chart, and run make manifest.
+#
+#   kubectl apply -f deploy/kubernetes.yaml
+#   kubectl rollout status statefulset/streambus
+#
+# Applications in the cluster connect to streambus:9092. TLS is off; the NetworkPolicy restricts access.
+`
+
+// installed returns a program that `.ci/install GROUP` has installed, or else one on the PATH, or skips the test.
+func installed(t *testing.T, group, name string) string {
+	t.Helper()
+	own, _ := filepath.Abs(filepath.Join("..", "bin", group, "bin", name)) // LookPath fails too if Abs does
+	for _, candidate := range []string{own, name} {
+		if path, err := exec.LookPath(candidate); err == nil {
+			return path
+		}
+	}
+	t.Skipf("%s is not installed (.ci/install %s)", name, group)
+	return ""
+}
+
+// output runs a program and returns its standard output. The error includes the rest.
+func output(cmd *exec.Cmd) (string, error) {
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		err = errors.Join(err, errors.New(string(out)+stderr.String()))
+	}
+	return string(out), err
+}
+
+func render(t *testing.T, args ...string) (string, error) {
+	t.Helper()
+	return output(exec.Command(installed(t, "helm", "helm"), append([]string{"template", "streambus", chart}, args...)...))
+}
+
+func TestManifestIsTheChartsDefault(t *testing.T) {
+	t.Parallel()
+	want, err := render(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want = manifestHeader + want; *rewrite {
+		if err := os.WriteFile("kubernetes.yaml", []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if text(t, "kubernetes.yaml") != want {
+		t.Error("kubernetes.yaml differs from the chart; run make manifest")
+	}
+}
+
+func TestChartWithAllValues(t *testing.T) {
+	t.Parallel()
+	values := []string{"--kube-version=1.35.0", "--values=testdata/all-values.yaml"}
+	if _, err := output(exec.Command(installed(t, "helm", "helm"), append([]string{"lint", "--strict", chart}, values...)...)); err != nil {
+		t.Error(err)
+	}
+	out, err := render(t, values...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	kinds := map[string]int{}
+	for files := yaml.NewDecoder(strings.NewReader(out)); ; {
+		var object struct{ Kind string }
+		if err := files.Decode(&object); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		kinds[object.Kind]++
+	}
+	if kinds["Service"] != 2+4 || kinds["PodMonitor"] != 1 || kinds["PrometheusRule"] != 1 || kinds["Job"] != 0 {
+		t.Errorf("the objects are %v", kinds)
+	}
+	for _, want := range []string{
+		`"--set=log.retention.bytes=100000000000"`, `"--set=sasl.enabled.mechanisms=SCRAM-SHA-512,PLAIN"`,
+		"SASL_SSL:SASL_SSL,BROKERS:SSL,EXTERNAL:SASL_SSL", "EXTERNAL://$(POD_NAME).kafka.example.com:9094",
+		"metadata.labels['topology.kubernetes.io/zone']", "alert: StreamBusDown", "{{ $labels.instance }}",
+		"terminationGracePeriodSeconds: 150", "--wait=60s", "streambus:1.2.3",
+	} {
+		if !strings.Contains(out, want) {
+			t.Errorf("the manifests lack %s", want)
+		}
+	}
+}
+
+func TestChartRefusesMistakes(t *testing.T) {
+	t.Parallel()
+	for set, want := range map[string]string{
+		"replicas=2":                                        "replicas",
+		"tls.secret=typo":                                   "secret",
+		"config.log.retention.hours=1":                      "config",
+		"zones.enabled=true":                                "needs Kubernetes 1.35",
+		"external.enabled=true,external.insecure=true":      "external.domain is required",
+		"external.enabled=true,external.domain=example.com": "needs tls.secretName and users.secretName",
+	} {
+		if _, err := render(t, "--kube-version=1.34.0", "--set", set); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v; want an error with %q", set, err, want)
+		}
+	}
+}
