@@ -48,6 +48,7 @@ func startLoad(t *testing.T, client *kgo.Client) *load {
 				return
 			}
 			l.longest.Store(max(l.longest.Load(), int64(time.Since(began))))
+			time.Sleep(time.Millisecond) // leaves CPU time for the cluster
 		}
 	})
 	t.Cleanup(func() { client.Close(); l.stop() }) // Close fails a write that is stuck

@@ -16,7 +16,7 @@ type DiskPlan struct {
 	Broker        int32
 	Total         int64 // of its file system
 	Before, After int64 // in use
-	Incoming      int64 // to be copied to it
+	Incoming      int64 // for the replicas to be copied to it, with their preallocated space
 }
 
 // plan is a snapshot of the cluster, in which one command changes partitions by the rules of package placement.
@@ -63,11 +63,19 @@ func (c *Client) newPlan(ctx context.Context, how ReassignOptions, leaving ...in
 	for i := range p.parts {
 		part := &p.parts[i]
 		for _, id := range part.Before {
-			part.Bytes = max(part.Bytes, p.reports[id].sizes[keyOf(*part)])
+			part.Bytes = max(part.Bytes, footprint(p.reports[id].sizes[keyOf(*part)]))
 		}
 		p.Add(*part)
 	}
 	return p, ctx.Err()
+}
+
+// footprint returns the disk space that a log of that size may take, with what is preallocated for its active segment.
+func footprint(size int64) int64 {
+	if size == 0 {
+		return 0
+	}
+	return size + min(max(size/3, 256<<10), 16<<20)
 }
 
 // readAssignments fills in the brokers, the partitions and the reassignments in progress.

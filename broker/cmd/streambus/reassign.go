@@ -129,12 +129,15 @@ func reassignFlags(c *cobra.Command, how *admin.ReassignOptions) (throttle func(
 	}
 }
 
-// printDiskPlan prints how much each broker copies, and its disk usage before and after.
+// printDiskPlan prints the space that each broker needs for new replicas, and its disk usage before and after.
 func printDiskPlan(w io.Writer, disks []admin.DiskPlan) {
 	for _, d := range disks {
-		if d.Total > 0 && (d.Incoming > 0 || d.Before != d.After) {
-			fmt.Fprintf(w, "Broker %d copies %s; its disk goes from %.0f%% to %.0f%% of %s.\n", d.Broker, text.Bytes(d.Incoming),
-				100*float64(d.Before)/float64(d.Total), 100*float64(d.After)/float64(d.Total), text.Bytes(d.Total))
+		if d.Total <= 0 {
+			continue
+		}
+		if before, after := 100*d.Before/d.Total, 100*max(d.After, 0)/d.Total; d.Incoming > 0 || before != after {
+			fmt.Fprintf(w, "Broker %d needs %s for new replicas; its disk of %s goes from %d%% to about %d%% full.\n",
+				d.Broker, text.Bytes(d.Incoming), text.Bytes(d.Total), before, after)
 		}
 	}
 }
