@@ -51,7 +51,7 @@ func startControlPlane(t *testing.T) *controlPlane {
 		"--service-cluster-ip-range=10.0.0.0/24", "--service-account-issuer="+apiServer,
 		"--service-account-key-file="+keyFile, "--service-account-signing-key-file="+keyFile,
 		"--token-auth-file="+c.write("tokens.csv", apiToken+",test,test,system:masters\n"),
-		"--disable-admission-plugins=ServiceAccount", "--feature-gates=PodTopologyLabelsAdmission=true")
+		"--watch-cache=false", "--disable-admission-plugins=ServiceAccount", "--feature-gates=PodTopologyLabelsAdmission=true")
 	ca, roots := filepath.Join(c.dir, "apiserver.crt"), x509.NewCertPool()
 	testenv.Eventually(t, "the API server has a certificate", func() bool {
 		_, keyErr := os.Stat(filepath.Join(c.dir, "apiserver.key")) // it is written last

@@ -240,7 +240,7 @@ func (r *release) updateWhilePending(l *load) {
 // A broker that lags is ready, so the disruption budget allows the eviction of another.
 func (r *release) evictWhileLagging(l *load) {
 	const rate = "follower.replication.throttled.rate"
-	r.exec("topic", "create", "bulk", "--partitions", "1", "--set", "follower.replication.throttled.replicas=*")
+	r.exec("topic", "create", "bulk", "--partitions", "1", "--config", "follower.replication.throttled.replicas=*")
 	r.exec("config", "set", "--broker", "0", rate+"=1")
 	paused := r.process("streambus-0")
 	_ = paused.Signal(syscall.SIGSTOP) // if it fails, the next step does
