@@ -130,6 +130,9 @@ config: {commit.log.file.bytes: 16777216}
 		t.Fatal(err)
 	}
 	r.awaitRollout(3)
+	if brokers := r.overview().Brokers; brokers[1].Rack != "zone-1" {
+		t.Fatalf("the brokers do not know their zones: %+v", brokers)
+	}
 	r.exec("topic", "create", "orders", "--partitions", "10")
 	return r
 }
@@ -268,7 +271,7 @@ func (r *release) scale(l *load) {
 		r.awaitRollout(replicas)
 		l.more()
 		o := r.overview()
-		if len(o.Brokers) != replicas || o.Brokers[1].Rack != "zone-1" || slices.ContainsFunc(o.Brokers, func(b broker) bool { return b.Copies == 0 }) {
+		if len(o.Brokers) != replicas || slices.ContainsFunc(o.Brokers, func(b broker) bool { return b.Copies == 0 }) {
 			r.t.Errorf("with %d replicas: %+v", replicas, o)
 		}
 	}

@@ -142,7 +142,7 @@ func (k *kubelet) run(ctx context.Context, p pod) error {
 	}
 	name, path := p.Metadata.Name, podsPath+"/"+p.Metadata.Name
 	index, _ := strconv.Atoi(p.Metadata.Labels["apps.kubernetes.io/pod-index"]) // 0 for a job
-	binding := fmt.Sprintf(`{"metadata": {"name": %q}, "target": {"name": "node-%d"}}`, name, index%nodes)
+	binding := fmt.Sprintf(`{"metadata": {"name": %q}, "target": {"kind": "Node", "name": "node-%d"}}`, name, index%nodes)
 	if err := k.call("POST", path+"/binding", binding, nil); err != nil {
 		return nil // it has been deleted
 	}
