@@ -4,18 +4,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/bucket"
 	"github.com/streambus/streambus/broker/internal/bucket/buckettest"
+	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/broker/internal/tier/restore"
 	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -199,4 +205,64 @@ func TestLagCountsWhatNoBackupHas(t *testing.T) {
 			t.Errorf("%s: %v", refused, err)
 		}
 	}
+}
+
+// TestBackupOfACluster loses objects, then one disk, then all disks. In the end a broker of the old cluster comes back.
+func TestBackupOfACluster(t *testing.T) {
+	t.Parallel()
+	store, ctx := new(buckettest.Memory), within(t, 2*testTimeout)
+	c := newCluster(t, memDir, append(slices.Clone(eagerTiering), "remote.storage.url=/bucket", "remote.backup.interval.ms=20",
+		"log.local.retention.ms=-1")...)
+	c.bucket = store
+	c.startAll()
+	cl := c.client(manualPartitions)
+	adm := kadm.NewClient(cl)
+	createWith(t, adm, "t", 3)
+	_, err := adm.CreateTopic(ctx, 3, 1,
+		map[string]*string{"unclean.leader.election.enable": new("true"), "min.insync.replicas": new("1")}, "table")
+	must(t, err)
+	for n := range int32(3) {
+		produceNumbered(t, cl, "t", n, 0, 10)
+		must(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "table", Partition: n, Key: []byte("k"), Value: []byte("0")}).FirstErr())
+	}
+	a := connect(t, c.brokers[0].addr)
+	must(t, a.AwaitBackup(ctx, nil))
+	must(t, alterWith(t, adm, "table", "cleanup.policy=compact")) // no broker has all partitions
+
+	if deleteObjects(t, store, ".log") < 6 {
+		t.Fatal("not all partitions were uploaded")
+	}
+	awaitIntactBackup(t, store, nil)
+
+	lost := (int(awaitController(t, cl)) + 1) % 3
+	c.brokers[lost].stop()
+	c.dirs[lost] = memDir(t)
+	c.start(lost)
+	c.brokers[lost].wantLog("downloaded the compacted log")
+	wantNumbered(t, c.client(kgo.ConsumeTopics("table")), 0, 3)
+
+	for _, b := range c.brokers {
+		b.stop()
+	}
+	survivor := c.dirs[2]
+	c.dirs = []string{memDir(t), memDir(t), memDir(t)}
+	_, err = restore.Run(ctx, restoreOptions(store, c.dirs[0]))
+	must(t, err)
+	c.start(0)
+	old, err := config.Load(config.Sources{DataDir: survivor, Set: slices.Concat(small, c.sets[2])})
+	must(t, err)
+	o := broker.Options{Config: old, FS: diskOf(survivor), Logger: slog.New(slog.DiscardHandler)}
+	if _, err := broker.New(ctx, o.WithBucket(store)); !errors.Is(err, peers.ErrSuperseded) {
+		t.Fatalf("a broker of the old cluster: %v", err)
+	}
+	c.start(1)
+	c.start(2)
+	testenv.Eventually(t, "the cluster has its shape back", func() bool {
+		i := awaitBackup(t, store, nil).Image
+		return control.RestoredBrokers(i) == 0 && i.Generation() > 1 && control.RestoredFactor(i.Topics.Get("t")) == 0 &&
+			!slices.ContainsFunc(i.Topics.Get("t").Replicas, func(at meta.Replicas) bool { return len(at.ISR) != 3 }) &&
+			i.Shares[1].Replicas == 4 && i.Shares[2].Replicas == 4 && i.Shares[3].Replicas == 4
+	})
+	wantNumbered(t, c.client(kgo.ConsumeTopics("t")), 0, 30)
+	wantNumbered(t, c.client(kgo.ConsumeTopics("table")), 0, 3)
 }

@@ -189,7 +189,7 @@ func FuzzDecode(f *testing.F) {
 		sealed := envelope{Version, checksum(b), b}.encode()
 		DecodeCluster(sealed)
 		DecodeBackup(BackupID{}, sealed)
-		DecodePage(PageRef{0, 20, stamp, 200, 1, checksum(sealed)}, sealed)
+		DecodePage(PageRef{0, 20, stamp, 200, 1, checksum(sealed), false}, sealed)
 		if m, err := DecodeManifest(stamp, sealed); err == nil {
 			if _, err := DecodeManifest(stamp, m.Encode()); err != nil {
 				t.Error(err)
