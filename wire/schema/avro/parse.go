@@ -47,7 +47,7 @@ type node struct {
 	ambiguous        jsonKinds      // union: the kinds of JSON value that several branches accept
 	size             int            // fixed
 	attributes       map[string]any // as written, without those that the fields above represent exactly
-	original         *node          // the first definition, if this one repeats it
+	original         *node          // of a root that repeats a referenced type: that type
 	outlined         atomic.Pointer[[sha256.Size]byte]
 }
 
@@ -94,10 +94,10 @@ func Parse(text []byte, references ...*Schema) (*Schema, error) {
 		return nil, err
 	}
 	for _, pair := range p.redefined {
-		if pair[1].repeats(pair[0]) {
-			pair[1].original = cmp.Or(pair[0].original, pair[0])
-		} else {
+		if !pair[1].repeats(pair[0]) {
 			p.tolerate("the type %.100s is defined twice: refer to it by its name", pair[0].name)
+		} else if pair[1] == p.root { // only there does Apache Avro return the earlier definition
+			p.root.original = cmp.Or(pair[0].original, pair[0])
 		}
 	}
 	return p.Schema, nil
