@@ -23,6 +23,7 @@
 //	redundancy.go  partitions that are less redundant than they should be
 //	alive.go       Alive: broker sessions
 //	damper.go      Damper: a flapping broker stays fenced
+//	clock.go       Clock: the time by which a broker expires data; each broker decides this for itself
 //	voters.go      Electorate: the quorum's voters
 //
 // # Invariants

@@ -6,14 +6,12 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/peer/rpc"
 )
 
-const (
-	auditInterval = 30 * time.Second
-	maxClockSkew  = 5 * time.Second
-)
+const auditInterval = 30 * time.Second
 
 // auditPeers compares the controller's clock and history with those of the other brokers.
 func (l *Lifecycle) auditPeers(ctx context.Context) {
@@ -42,20 +40,13 @@ type skewedClocks map[int32]bool
 // update returns the greetings of the brokers that have newly entered the set.
 func (s skewedClocks) update(greetings []rpc.Greeting) (added []rpc.Greeting) {
 	for _, g := range greetings {
-		skewed := g.ClockSkew.Abs() > maxClockSkew
+		skewed := g.ClockSkew.Abs() > control.MaxClockSkew
 		if skewed && !s[g.Node] {
 			added = append(added, g)
 		}
 		s[g.Node] = skewed
 	}
 	return added
-}
-
-// majorityTime returns the latest time that the clocks of a majority of the brokers have reached. If too few have
-// responded, it is the earliest of theirs.
-func majorityTime(clocks []time.Time, brokers int) time.Time {
-	slices.SortFunc(clocks, func(a, b time.Time) int { return b.Compare(a) })
-	return clocks[min(brokers/2, len(clocks)-1)]
 }
 
 // CheckClock compares this broker's clock with those of the others. The broker must have registered, and must call it
@@ -76,31 +67,26 @@ func (l *Lifecycle) CheckClock(ctx context.Context) {
 // compareClocks limits the time by which this broker expires data, for as long as its clock is ahead of the majority's.
 // It reports whether a majority has responded.
 func (l *Lifecycle) compareClocks(links []link) (conclusive bool) {
-	own, brokers := l.peers.Greeting().Now, len(l.o.Store.Image().Registered)
-	clocks := []time.Time{own}
+	own := l.peers.Greeting().Now
+	var others []control.PeerClock
 	for _, k := range links {
 		if g := k.greeting; k.err == nil && k.broker != meta.NoBroker && !g.Now.IsZero() {
-			clocks = append(clocks, g.Now)
+			others = append(others, control.PeerClock{Now: g.Now, Skew: g.ClockSkew})
 		}
 	}
-	if conclusive = len(clocks) > brokers/2; len(clocks) == 1 || l.o.LimitTime == nil {
+	l.clockMu.Lock()
+	defer l.clockMu.Unlock()
+	wasAhead := l.clock.Ahead
+	limit, set, conclusive := l.clock.Compare(own, others, len(l.o.Store.Image().Registered))
+	if !set || l.o.LimitTime == nil {
 		return conclusive
 	}
-	limit := majorityTime(clocks, brokers)
-	behind := func(k link) bool { return k.greeting.ClockSkew < -maxClockSkew } // else this process has paused since
-	l.clock.Lock()
-	defer l.clock.Unlock()
-	switch ahead := own.Sub(limit); {
-	case ahead > maxClockSkew && slices.ContainsFunc(links, behind):
-		if l.o.LimitTime(limit); !l.clockAhead {
-			l.o.Logger.Warn("this broker's clock is ahead of the other brokers', so it expires data by theirs; synchronize them with NTP",
-				"ahead", ahead.Round(time.Second))
-		}
-		l.clockAhead = true
-	case ahead <= maxClockSkew && l.clockAhead && conclusive:
-		l.clockAhead = false
-		l.o.LimitTime(time.Time{})
+	switch l.o.LimitTime(limit); {
+	case !l.clock.Ahead:
 		l.o.Logger.Info("this broker's clock is no longer ahead of the majority's")
+	case !wasAhead:
+		l.o.Logger.Warn("this broker's clock is ahead of the other brokers', so it expires data by theirs; synchronize them with NTP",
+			"ahead", own.Sub(limit).Round(time.Second))
 	}
 	return conclusive
 }

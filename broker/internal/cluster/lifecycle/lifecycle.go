@@ -77,8 +77,8 @@ type Lifecycle struct {
 
 	objections chan control.Objection
 
-	clock      sync.Mutex // guards clockAhead, and orders the calls of LimitTime
-	clockAhead bool
+	clockMu sync.Mutex // guards clock, and orders the calls of LimitTime
+	clock   control.Clock
 
 	started time.Time // since when it has been taking calls
 	callers callers

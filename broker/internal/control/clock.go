@@ -1,0 +1,48 @@
+package control
+
+import (
+	"slices"
+	"time"
+)
+
+// MaxClockSkew is how far the brokers' clocks may differ.
+const MaxClockSkew = 5 * time.Second
+
+// PeerClock is another broker's clock, as its greeting gave it.
+type PeerClock struct {
+	Now  time.Time
+	Skew time.Duration // by how much it was ahead of this broker's at that moment
+}
+
+// Clock decides by which time a broker expires data: its own, unless that is ahead of the majority's.
+type Clock struct {
+	Ahead bool // a limit is in effect
+}
+
+// Compare takes this broker's time, and the clocks of those other brokers that have responded. If set is true, limit
+// replaces the limit on the time of expiry; the zero time lifts it. conclusive reports that a majority has responded.
+func (c *Clock) Compare(own time.Time, others []PeerClock, brokers int) (limit time.Time, set, conclusive bool) {
+	clocks := []time.Time{own}
+	for _, o := range others {
+		clocks = append(clocks, o.Now)
+	}
+	limit, conclusive = majorityTime(clocks, brokers), len(clocks) > brokers/2
+	behind := func(o PeerClock) bool { return o.Skew < -MaxClockSkew } // else this process has paused since
+	switch ahead := own.Sub(limit); {
+	case len(others) == 0:
+	case ahead > MaxClockSkew && slices.ContainsFunc(others, behind):
+		c.Ahead = true
+		return limit, true, conclusive
+	case ahead <= MaxClockSkew && c.Ahead && conclusive:
+		c.Ahead = false
+		return time.Time{}, true, conclusive
+	}
+	return time.Time{}, false, conclusive
+}
+
+// majorityTime returns the latest time that the clocks of a majority of the brokers have reached. If too few have
+// responded, it is the earliest of theirs.
+func majorityTime(clocks []time.Time, brokers int) time.Time {
+	slices.SortFunc(clocks, func(a, b time.Time) int { return b.Compare(a) })
+	return clocks[min(brokers/2, len(clocks)-1)]
+}
