@@ -233,7 +233,7 @@ func (p *process) describeLogs(index uint64, all []control.Term, deadline time.D
 		switch r := p.replicas[at.Partition]; {
 		case r != nil && r.role.Epoch == at.Epoch:
 			l := reconcile.Describe(&r.role, r.log, r.HighWatermark())
-			l.Suspect, l.Partial = r.log.suspect, r.log.corrupt
+			l.Suspect, l.Partial = r.log.suspect, r.log.corrupt()
 			logs[at] = l
 		case errors.Is(p.offline[at.Partition], engine.ErrCorrupt):
 			logs[at] = control.Log{Offline: true}

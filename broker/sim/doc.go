@@ -10,6 +10,8 @@
 //	replica_test.go          a replica, around partition.Core
 //	fetcher_test.go          a follower's connection, around replication.Core and partition.Receive
 //	session_test.go          the leader's end of it, around replication.Session
+//	repair_test.go           the repair of damaged replicas, around repair.Core
+//	clocks_test.go           wrong clocks, and the time of expiry, around control.Clock
 //	txn_coordinator_test.go  the transaction coordinator, around txn.Txn
 //	offsets_test.go          the group coordinator, around group.Offsets, and consumers that commit offsets
 //
@@ -17,6 +19,7 @@
 //
 //	world_test.go            time, events and connections, whose messages arrive in order, late or never
 //	log_test.go              the log, which TestModel compares with engine.Log
+//	corruption_test.go       its damage, which TestDamageModel compares with engine.Log
 //	producers_test.go        producer state, which TestProducers compares with engine.Log
 //	node_test.go             when a broker registers, and asks to be fenced or unfenced
 //	transfer_test.go         the order of the steps of a leadership transfer
@@ -26,8 +29,9 @@
 //	sim_test.go              the driver
 //	faults_test.go           crashes, pauses, network partitions and disk faults: TestSeeds
 //	txn_clients_test.go      transactional producers: TestTransactions
-//	corruption_test.go       corrupt replicas are rebuilt: TestCorruption
-//	rollback_test.go         disks come back shortened or rolled back: TestLostTails
+//	corruption_test.go       batches are damaged, and logs do not open: TestCorruption
+//	rollback_test.go         disks come back shortened, rolled back or without metadata: TestLostTails
+//	layout_test.go           brokers in racks are cordoned, drained and replaced, by package placement: TestLayoutChanges
 //	admin_test.go            record deletion, topic re-creation and unregistration: TestAdminOperations
 //	force_quorum_test.go     one broker forces a new quorum, and the others rejoin: TestForceQuorum
 //	pipelining_test.go       leaders fail while followers are ahead of their flush, in mixed versions: TestPipelining
@@ -79,16 +83,24 @@
 //	     down if recovery has made it suspect. So a lost tail violates none of the above; rollback_test.go has the limit.
 //	V41  Even beyond that limit, no replica truncates a committed record below its high watermark.
 //	V42  A flapping broker stays fenced for a while.
+//	V43  No broker empties a log that has the last intact copy of a committed record.
+//	V44  A leader that has met a peer expires nothing by a clock that is ahead of the majority's.
+//	V45  No plan or reassignment lowers the replication factor, and only a drain may use fewer racks.
+//	V46  A cordoned broker gets no new replica.
+//
+// V1 to V6, V14, V31, V40, V41 and V43 together say that while one intact copy of a record exists, it is neither lost nor
+// served changed.
 //
 // TestGroupInvariants of group/consumer checks V23: no two members of a group consume the same partition.
 //
 // # Liveness after the last fault
 //
 //	V30  Every broker is unfenced, and every partition has a leader.
-//	V31  Every replica is in the ISR and has the same log.
+//	V31  Every replica is in the ISR and has the same log, without damage.
 //	V32  Every transaction has ended.
 //	V33  New records are acknowledged.
 //	V34  No partition has an open transaction.
+//	V47  A drained broker has no replica and no vote, and a rebalance spreads each partition over the most racks.
 //
 // # Final comparison of the logs with the clients' responses
 //

@@ -207,7 +207,7 @@ func (w *world) healthy() bool {
 	}
 	for _, n := range w.nodes {
 		for _, l := range n.logs {
-			if l.corrupt || l.offline || l.short { // it may be about to lose records
+			if l.damaged() || l.short { // it may be about to lose records
 				return false
 			}
 		}
@@ -397,7 +397,7 @@ func (w *world) divergence(t *meta.Topic) string {
 			if lead == nil || r == nil || r.role.PartitionEpoch != at.PartitionEpoch {
 				return fmt.Sprintf("broker %d has not applied its role in partition %d", b, index)
 			}
-			if r.log.corrupt {
+			if r.log.damaged() {
 				return fmt.Sprintf("broker %d has corrupt records in partition %d", b, index)
 			}
 			if r.log.flushed != lead.log.end || r.core.HighWatermark() != lead.log.end {

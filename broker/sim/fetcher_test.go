@@ -55,7 +55,7 @@ func (p *process) follow(r *replica, leader int32, rebuild bool) {
 		s.reader.wake = s.wake
 		p.fetchers[leader] = s
 	}
-	r.fetcher, s.following[r] = s, true
+	r.fetcher, r.rebuilding, s.following[r] = s, rebuild, true
 	s.core.Add(r, r.at, rebuild)
 	s.changed()
 }
@@ -70,7 +70,7 @@ func (r *replica) unfollow(free func()) (stopped bool) {
 	r.cancelAwait(&s.reader)
 	s.wake()
 	if stopped = s.core.Remove(r, free); stopped {
-		r.fetcher = nil
+		r.fetcher, r.rebuilding = nil, false
 	}
 	return stopped
 }
@@ -228,9 +228,13 @@ func (r *replica) Restart(_ batch.Epoch, at batch.Offset, _ []byte) error {
 		return err
 	}
 	t := r.p.w.oracles[r.at]
-	if !r.log.corrupt {
+	if r.rebuilding {
+		r.p.w.cover(rebuilt, true)
+		t.checkEmptied(r.p.n, r.log)
+	} else {
 		t.checkTruncation(r, at)
 	}
+	r.rebuilding = false
 	r.log.restart(at)
 	r.exposed = min(r.exposed, at)
 	r.step(partition.Restarted{At: at})

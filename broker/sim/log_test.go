@@ -26,11 +26,10 @@ type log struct {
 	epochs              []epochStart
 	truncations         int          // a truncation voids the flushes that began before it
 	high                batch.Offset // the checkpointed high watermark
-	corrupt             bool
-	short               bool      // the disk has lost flushed records, and the partition has not recovered from that yet
-	suspect             bool      // see engine.Replica.Suspect
-	offline             bool      // the log cannot be opened
-	topic               meta.UUID // the topic ID, which the log's name does not include
+	short               bool         // the disk has lost flushed records, and the partition has not recovered from that yet
+	suspect             bool         // see engine.Replica.Suspect
+	damage
+	topic meta.UUID // the topic ID, which the log's name does not include
 }
 
 type epochStart struct {
@@ -117,6 +116,7 @@ func (l *log) truncate(to batch.Offset) {
 	l.high = min(l.high, to)
 	l.start = min(l.start, to) // the start may be inside the removed batch
 	l.epochs = slices.DeleteFunc(slices.Clone(l.epochs), func(s epochStart) bool { return s.at >= to })
+	l.dropDamage()
 }
 
 // find returns the index of the first batch that ends above an offset.
@@ -128,7 +128,7 @@ func (l *log) find(at batch.Offset) int {
 // restart empties the log and starts it at an offset.
 func (l *log) restart(at batch.Offset) {
 	*l = log{start: at, flushed: at, end: at, fence: l.fence, truncations: l.truncations + 1, topic: l.topic,
-		short: l.short, suspect: l.suspect}
+		short: l.short, suspect: l.suspect, damage: damage{vouchesFor: l.vouchesFor}}
 }
 
 // trim advances the log start offset.
@@ -138,6 +138,7 @@ func (l *log) trim(to batch.Offset) {
 	}
 	l.start = to
 	l.entries = l.entries[l.find(to):]
+	l.dropDamage()
 	n := 0
 	for n < len(l.epochs) && l.epochs[n].at <= to {
 		n++

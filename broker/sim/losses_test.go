@@ -144,6 +144,15 @@ var replicationLosses = []loss{
 		s.start(s.b)
 		s.wait(3 * time.Second)
 	}},
+	{"KIP-966: an eligible replica loses its disk", 2, 0, func(s *scenario) {
+		s.write(2)
+		s.stop(s.c)
+		s.awaitISR(s.a, s.b)
+		s.stop(s.b)
+		s.awaitISR(s.a)
+		s.b.replaceDisk()
+		s.start(s.b)
+	}},
 	{"one follower loses power and becomes leader", 2, 0, func(s *scenario) {
 		s.b.slow = 300 * time.Millisecond
 		s.write(5)

@@ -13,7 +13,9 @@ import (
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/quorum"
+	"github.com/streambus/streambus/broker/internal/repair"
 	"github.com/streambus/streambus/broker/internal/replication"
+	"github.com/streambus/streambus/broker/internal/topics/reconcile"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -23,6 +25,8 @@ type node struct {
 
 	w            *world
 	id           int32
+	rack         string
+	skew         time.Duration // by how much its wall clock is ahead
 	journal      *journal
 	logs         map[string]*log
 	disk         meta.UUID     // the data directory's ID; zero if the disk is empty
@@ -38,7 +42,7 @@ type node struct {
 // ELR memberships before it can act.
 func (n *node) diskRegistered(i *meta.Image) bool {
 	b := i.Registered[n.id]
-	return b != nil && b.Directory == n.disk
+	return b != nil && meta.SameDisk(b.Directory, n.disk)
 }
 
 // journal is a node's metadata log. Each write is flushed before it returns.
@@ -102,8 +106,13 @@ type process struct {
 	shuttingDown bool
 	stalled      bool // its disk is stalled
 
+	clock          control.Clock
+	comparedClocks bool          // with at least one peer
+	expirySkew     time.Duration // by how much the time of expiry is ahead
+
 	controllerShell
 	reconciler
+	repair           *repair.Core
 	fetching         *replication.Shared
 	replicas         map[control.Partition]*replica
 	fetchers         map[int32]*fetcher
@@ -131,6 +140,7 @@ func (n *node) start() {
 		controllerShell: newControllerShell(w, n.id),
 	}
 	p.topics, p.offline, p.fetching = map[meta.UUID]*meta.Topic{}, map[control.Partition]error{}, p.fetchSettings()
+	p.approvals, p.repair, p.expirySkew = map[control.Partition]reconcile.Approval{}, repair.NewCore(n.id, false), n.skew
 	n.p, n.journal.p, n.journal.fail, n.diskFailed = p, p, 0, false
 	store, err := meta.OpenMember(context.Background(), n.journal,
 		func(err error) { w.failf("V19: broker %d cannot apply metadata: %v", n.id, err) })
@@ -161,7 +171,11 @@ func (n *node) start() {
 		p.every(10*time.Millisecond, p.runCoordinators)
 	}
 	if w.mode == corruption {
-		p.every(time.Second, p.repairReplicas)
+		p.every(200*time.Millisecond, p.runRepair)
+		p.every(time.Second, p.scrub)
+	}
+	if w.mode == lostTails {
+		p.every(time.Second, p.compareClocks)
 	}
 	p.register()
 }
@@ -416,7 +430,7 @@ func (w *world) call(from, to *process, f func(respond func(error)), done func(e
 // registration returns the broker's registration record.
 func (p *process) registration() meta.Broker {
 	b := meta.Broker{
-		ID: p.n.id, Directory: p.store.Member().Directory(), Incarnation: p.incarnation, PeerListener: "P",
+		ID: p.n.id, Rack: p.n.rack, Directory: p.store.Member().Directory(), Incarnation: p.incarnation, PeerListener: "P",
 		Endpoints: []meta.Endpoint{{Listener: "P", Host: "h", Port: 1}},
 		Features:  map[string]meta.Range{},
 	}

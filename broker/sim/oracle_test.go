@@ -25,8 +25,9 @@ type oracle struct {
 	ackedLocally  []entry        // acknowledged with acks=1 since the last leader change
 	leaderChanges []leaderChange // one per leader change
 
-	unwitnessed []int32 // partition epochs in which a survey could ask no intact electable replica
-	excused     bool    // a short replica was elected in one of them
+	undrained   []batch.Epoch // in which a corrupt leader gave up without waiting for its followers
+	unwitnessed []int32       // partition epochs in which a survey could ask no intact electable replica
+	excused     bool          // a short replica was elected in one of them
 }
 
 // leaderChange is a leader's last epoch, and whether it ended in a planned transfer.
@@ -233,6 +234,9 @@ func (w *world) applied(p *process, i *meta.Image) {
 			}
 			if at.PartitionEpoch != was.PartitionEpoch || was.Brokers == nil {
 				w.checkPartitionChange(i, t, int32(n), was, at)
+				if w.mode == layoutChanges {
+					w.checkAssignment(old, was, at)
+				}
 			}
 		}
 	}
@@ -262,10 +266,12 @@ func (w *world) checkPartitionChange(i *meta.Image, t *meta.Topic, n int32, was,
 	if at.Leader != was.Leader && was.Brokers != nil {
 		old := i.Registered[was.Leader]
 		forced := quorum.EraOf(i.Index()) != quorum.EraOf(w.before) // a forced quorum also applies uncommitted entries
-		w.oracles[key].leaderChanged(was, old != nil && !old.Fenced && !old.ShuttingDown && !forced && !w.oracles[key].excused)
+		w.oracles[key].leaderChanged(was, old != nil && !old.Fenced && !old.ShuttingDown && !forced && !w.oracles[key].excused &&
+			!slices.Contains(w.oracles[key].undrained, was.Epoch))
 		w.oracles[key].checkElection(t.Name, was, at)
 	}
 	w.oracles[key].checkDurable(i, 0)
+	w.oracles[key].checkReassigned(was, at)
 	if w.mode == lostTails {
 		w.oracles[key].checkWhole(i, t.Name, at)
 	}

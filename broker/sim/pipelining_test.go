@@ -25,7 +25,16 @@ const (
 	electionWaits   schedule = "a partition stays offline until another eligible replica runs"
 	shortLoses      schedule = "an election passes over an eligible replica that lacks committed records"
 	deposed         schedule = "a follower refuses to truncate committed records, and the leader is deposed"
-	intolerable     schedule = "a short replica leads without a witness and costs a record, which ends the seed"
+	wrongClockLeads schedule = "a broker leads with a clock that is a year ahead"
+	rejoined        schedule = "a broker replaces its metadata log and keeps its partitions"
+	patched         schedule = "a damaged batch is patched from another replica"
+	corruptLeader   schedule = "a corrupt leader transfers its leadership"
+	leaderUnfit     schedule = "a leader finds damage when a follower asks it to verify its log"
+	rebuilt         schedule = "a log that cannot be patched is emptied and replicated again"
+	discarded       schedule = "a log that does not open is deleted and replicated again"
+	operatorRepairs schedule = "only an operator can repair a log"
+	brokerReplaced  schedule = "a drained broker is unregistered, and returns with a new disk"
+	intolerable     schedule = "the faults exceed what the product tolerates, which ends the seed"
 	loadBelowMinISR schedule = "a group coordinator loads an uncommitted tail while its partition is below min ISR"
 	allFull         schedule = "the disks of all in-sync replicas are full"
 	fullPreferred   schedule = "a healthy replica leads in place of a preferred leader whose disk is full"
@@ -34,10 +43,12 @@ const (
 // schedules lists the required coverage of each mode. Without it, a change of the model could silently stop testing
 // them.
 var schedules = map[mode][]schedule{
-	pipelining:   {ackAhead, leaderLoses, leaderReturns, flushFails, severalFetches, responseGap, oldLeader, oldFollower},
-	lostTails:    {electionWaits, shortLoses, deposed, intolerable},
-	transactions: {loadBelowMinISR},
-	fullDisks:    {allFull, fullPreferred},
+	pipelining:    {ackAhead, leaderLoses, leaderReturns, flushFails, severalFetches, responseGap, oldLeader, oldFollower},
+	lostTails:     {electionWaits, shortLoses, deposed, wrongClockLeads, rejoined},
+	corruption:    {patched, corruptLeader, leaderUnfit, rebuilt, discarded, operatorRepairs},
+	layoutChanges: {brokerReplaced},
+	transactions:  {loadBelowMinISR},
+	fullDisks:     {allFull, fullPreferred},
 }
 
 // TestPipelining simulates leaders that fail while followers are ahead of their flush.

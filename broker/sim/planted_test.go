@@ -22,6 +22,7 @@ const (
 	reassign         = "broker/internal/control/reassign.go"
 	elections        = "broker/internal/control/election.go"
 	sessions         = "broker/internal/control/sessions.go"
+	repairCore       = "broker/internal/repair/core.go"
 	receive          = "broker/internal/partition/receive.go"
 	fetcherCore      = "broker/internal/replication/core.go"
 	responses        = "broker/internal/replication/response.go"
@@ -66,7 +67,8 @@ var planted = []bug{
 	{"a replica that is reassigned away and back keeps its fetch state",
 		[]edit{{replicas, " || len(minus(old.Brokers, r.Brokers)) > 0", ""}}},
 	{"a broker that lost its disk stays electable",
-		[]edit{{brokers, "lost := old != nil && old.Directory != b.Directory", "lost := false"}}},
+		[]edit{{brokers, "lost := old != nil &&", "lost := false &&"}}},
+	{"a broker that replaced its metadata log counts as empty", []edit{{brokers, " && !meta.SameDisk(old.Directory, b.Directory)", ""}}},
 	{"a lost disk does not invalidate pending ISR changes (KIP-903)",
 		[]edit{{brokers, "		at.PartitionEpoch++ // invalidates", "		// invalidates"}}},
 	{"an append is acknowledged in a later epoch (KAFKA-20634)",
@@ -75,8 +77,6 @@ var planted = []bug{
 		[]edit{{fetcherCore, "if !r.AwaitFlush(end) {", "if true {"}}},
 	{"responses of an older epoch are accepted (KAFKA-13266)",
 		[]edit{{responses, " || batch.Epoch(in.Tags.CurrentLeader.LeaderEpoch) != epoch {", " {"}}},
-	{"a deposed leader sends the high watermark of a later epoch",
-		[]edit{{sessionCore, "if r := p.Role(); !r.Leads() || r.Epoch != epoch {", "if false {"}}},
 	{"a follower does not stop fetching when its leader changes",
 		[]edit{{reconcileReplica, "now.Changed && !r.StopFetching() {", "false {"}}},
 	{"the high watermark ignores the leader's own flush", []edit{{core, "	end := c.flushed\n", "	end := c.end\n"}}},
@@ -135,13 +135,19 @@ var plantedLoad = []bug{
 
 // plantedCorruption are bugs that only corrupt replicas and full disks reveal.
 var plantedCorruption = []bug{
-	{"a corrupt replica is discarded although the partition needs it",
-		[]edit{{"broker/internal/control/replicas.go", "len(others) >= max(min(r.MinISR(t), remaining), 1)", "len(others) >= 0*remaining"}}},
+	{"a corrupt replica is emptied before the leader has verified its log", []edit{{repairCore,
+		"case !leader.Verified || !leader.Intact || leader.End < d.HighWatermark:", "case leader.End < 0:"},
+		{repairCore, "s.lastChance && !s.patch.running:", "!s.patch.running:"}}},
+	{"a log that does not open is deleted without an approval",
+		[]edit{{reconcileReplica, "return ok && a.Leader == to.Leader && a.Epoch+1 == to.Epoch", "return ok || a.Epoch == 0"}}},
+	{"a corrupt leader keeps its leadership", []edit{{repairCore, "if s.failures == 0 && now.Sub(s.found) < patchGrace {", "if true {"}}},
+	{"a corrupt range is never patched", []edit{{repairCore, "if !d.Offline && s.patch.start(now) {", "if false {"}}},
+	{"a follower appends batches without verifying them", []edit{{receive, "err = b.Check()", "_ = b.Check()"}}},
 	{"the leader stops waiting for a full follower that is still in the ISR", []edit{{core,
 		"case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
 		"case f != nil && f.full || !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
 	}}},
-	{"an offline replica is never rebuilt", []edit{{reconcileReplica, " && role.Follows() && !Electable(to, role.Self) {", " && false {"}}},
+	{"an offline replica is never rebuilt", []edit{{reconcileReplica, " && role.Follows() && replaceable(r, role.Self, to) {", " && false {"}}},
 	{"a replica leaves the ISR without a leader epoch bump", []edit{{"broker/internal/control/replicas.go", "		at.Epoch++\n", ""}}},
 }
 
@@ -152,8 +158,22 @@ var plantedLostTails = []bug{
 	{"a replica that discarded a torn frame leads alone", []edit{{elections, "alone && e.logs[leader].Suspect", "false"}}},
 	{"an election does not wait for a broker that is starting", []edit{{sessions, "to.Awaited[b.ID] = true", "_ = 0"}}},
 	{"a follower truncates committed records", []edit{{"broker/internal/replication/realign.go", "if c.refuses(r, epoch, d, start) {", "if false {"}}},
+	{"a broker expires data by the latest clock",
+		[]edit{{"broker/internal/control/clock.go", "clocks[min(brokers/2, len(clocks)-1)]", "clocks[0]"}}},
 	{"a leader that lacks committed records is not deposed",
 		[]edit{{"broker/internal/control/unclean.go", "case !surveyed ||", "case true || !surveyed ||"}}},
+}
+
+// plantedReads are bugs in the engine's verification. The simulator has a model of that, which must notice them.
+var plantedReads = []bug{
+	{"reads trust what they have not verified",
+		[]edit{{"engine/internal/segment/check.go", "if trusted && x.cached(from, u) {", "if true {"}}},
+}
+
+// plantedLayout are bugs that show when brokers are cordoned and drained.
+var plantedLayout = []bug{
+	{"a cordoned broker gets new replicas", []edit{{reassign, "case i.Cordoned(b) &&", "case false &&"}}},
+	{"a drained broker keeps its vote", []edit{{sessions, " Cordoned: i.Cordoned(b.ID),", ""}}},
 }
 
 // plantedAdmin are bugs that admin operations reveal.
@@ -308,7 +328,7 @@ var plans = []struct {
 	{"^(TestLosses|TestSeeds)$", planted}, {"^TestTransactions$", plantedTxn}, {"^TestCorruption$", plantedCorruption},
 	{"^TestAdminOperations$", plantedAdmin}, {"^TestForceQuorum$", plantedForceQuorum},
 	{"^TestPipelining$", plantedPipelining}, {"^TestBursts$", plantedBursts}, {"^TestFullDisks$", plantedFull},
-	{"^TestLostTails$", plantedLostTails},
+	{"^TestLostTails$", plantedLostTails}, {"^TestDamageModel$", plantedReads}, {"^TestLayoutChanges$", plantedLayout},
 	{"^TestProducers$", plantedProducers}, {coordinatorTests, plantedLoad},
 	{shareTests, plantedShare}, {shareTests, plantedOrder}, {orderTests, plantedOrder}, {orderTests, plantedRebuild},
 	{tierTests, plantedTier}, {backupTests, plantedBackup},

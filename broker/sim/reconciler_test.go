@@ -25,6 +25,7 @@ type reconciler struct {
 	minISR      int                         // the setting in effect
 	topics      map[meta.UUID]*meta.Topic   // the versions that are fully in effect
 	offline     map[control.Partition]error // see reconcile.Result
+	approvals   map[control.Partition]reconcile.Approval
 }
 
 // reconcile applies the metadata to the replicas after a random delay, and ticks the leaders.
@@ -49,6 +50,7 @@ func (p *process) reconcile() {
 			if r.role.Leads() {
 				r.step(partition.Tick{Now: p.monotonic(), Eligible: p.store.Image().EligibleForISR})
 				r.announceLogStart()
+				p.checkExpiry()
 			}
 			r.log.high = r.core.HighWatermark() // the engine's periodic checkpoint
 		}
@@ -62,6 +64,7 @@ func (p *process) reconcile() {
 func (p *process) applyImage(i *meta.Image) error {
 	ctx, before := context.Background(), p.applied
 	if !p.opened {
+		p.compareClocks()
 		hosted, err := p.store.Member().Hosted(ctx)
 		if err != nil {
 			return err
@@ -158,6 +161,7 @@ func (x localReplica) Open(role partition.Role) error {
 	if l.offline {
 		return engine.ErrCorrupt
 	}
+	l.latent, l.quarantined = append(l.latent, l.quarantined...), nil // the quarantine is in memory
 	r := &replica{p: p, at: x.at, name: x.name, log: l, core: partition.Core{Lag: p.w.limits.lag}}
 	p.replicas[x.at] = r
 	if !electable(x.to, p.n.id) { // it serves no consumer before it has truncated to the leader's log and joined the ISR
@@ -167,18 +171,21 @@ func (x localReplica) Open(role partition.Role) error {
 	return nil
 }
 
-// TakeApproval approves every replacement.
 func (x localReplica) TakeApproval() (reconcile.Approval, bool) {
-	return reconcile.Approval{Leader: x.to.Leader, Epoch: x.to.Epoch - 1}, true
+	a, ok := x.p.approvals[x.at]
+	delete(x.p.approvals, x.at)
+	return a, ok
 }
 
 func (x localReplica) Discard(partition.Role, error) error {
+	x.p.w.cover(discarded, true)
+	x.p.w.oracles[x.at].checkEmptied(x.p.n, x.p.n.logs[x.name])
 	delete(x.p.n.logs, x.name)
 	return nil
 }
 
 func (x localReplica) Log() reconcile.LogState {
-	return reconcile.LogState{Corrupt: x.replica().log.corrupt}
+	return reconcile.LogState{Corrupt: x.replica().log.corrupt()}
 }
 
 func (x localReplica) PrepareToLead() error        { return nil }

@@ -23,6 +23,7 @@ type replica struct {
 	removed bool
 
 	fetcher        *fetcher // nil unless it is fetched
+	rebuilding     bool     // its fetcher is about to empty it
 	readers        []awaited
 	announcedStart batch.Offset // the log start offset last announced to followers
 	reportedStart  batch.Offset // the log start offset last reported to the leader

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"context"
+	"errors"
 	"maps"
 	"slices"
 	"testing"
@@ -11,7 +13,8 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// TestLostTails simulates disks that come back without records that they had flushed.
+// TestLostTails simulates machines that come back without records that they had flushed, without their metadata, or with
+// a wrong clock.
 func TestLostTails(t *testing.T) { seeds(t, lostTails) }
 
 // diskLosses are bugs in which one disk costs the records of all.
@@ -50,6 +53,17 @@ var diskLosses = []loss{
 		s.start(s.b, s.c)
 		s.until("an intact replica leads", func() bool { return s.at().Leader == s.b.id || s.at().Leader == s.c.id })
 		s.write(1)
+	}},
+	{"the only eligible replica loses its metadata log", 1, 0, func(s *scenario) {
+		s.write(2)
+		s.stop(s.b, s.c)
+		s.awaitISR(s.a)
+		s.write(2)
+		s.start(s.c) // a voter
+		s.disconnect(s.c, s.a)
+		s.loseMetadata(s.a)
+		s.reconnect()
+		s.awaitLeader(s.a)
 	}},
 }
 
@@ -119,6 +133,25 @@ func (n *node) shorten(batches int) {
 	}
 }
 
+// loseMetadata damages a broker's metadata log. The broker replaces it, and joins as a new Raft member on the same disk.
+func (w *world) loseMetadata(n *node) {
+	ctx := context.Background()
+	hosted, err := n.p.store.Member().Hosted(ctx)
+	n.p.stop("metadata log damaged")
+	n.journal = &journal{p: new(process)}
+	store, openErr := meta.OpenSuccessor(ctx, n.journal, n.disk, func(error) {})
+	if err := errors.Join(err, openErr); err != nil {
+		w.failf("broker %d cannot replace its metadata log: %v", n.id, err)
+	}
+	_ = store.Member().AddHosted(ctx, maps.Collect(hosted.All())) // the journal does not fail
+	w.cover(rejoined, true)
+	w.restartAfter(n, w.between(100*time.Millisecond, 5*time.Second))
+	suppressed := w.noKills
+	w.noKills = true // the quorum is one member short
+	w.run(20*time.Second, func() bool { return w.newest.Registered[n.id].Directory == store.Member().Directory() })
+	w.noKills = suppressed
+}
+
 // A lost tail is survived if another electable replica is running when the partition needs a leader. If none is, the
 // controller waits for one only if recovery has made the short replica suspect. Otherwise that replica leads, and all that
 // holds is V41. The simulator continues, and ends the seed without a failure at the first record that this costs.
@@ -154,19 +187,21 @@ func (t *oracle) short(broker int32) bool { l := t.log(broker); return l != nil 
 
 // checkElection checks V40 for a partition's new state.
 func (t *oracle) checkElection(topic string, was, at meta.Replicas) {
-	w := t.w
-	switch leader := at.Leader; {
-	case leader == meta.NoBroker:
-	case was.Leader == meta.NoBroker && t.short(leader):
-		others := slices.ContainsFunc(was.Eligible, func(b int32) bool { return b != leader })
-		if slices.Contains(t.unwitnessed, was.PartitionEpoch) && !(others && t.log(leader).suspect) {
-			w.tracef("broker %d leads partition %d without a witness", leader, t.at.Index)
-			t.excused = true
-		} else if !t.has(w.nodes[leader-1], topic, 0) {
-			t.failf("V40: broker %d is elected for partition %d without committed records that another replica has", leader, t.at.Index)
-		}
-	case was.Leader == meta.NoBroker:
-		w.cover(shortLoses, slices.ContainsFunc(was.Eligible, func(b int32) bool { return !t.has(w.nodes[b-1], topic, 0) }))
+	w, n := t.w, slices.IndexFunc(was.Eligible, t.short)
+	if n < 0 || was.Leader != meta.NoBroker || at.Leader == meta.NoBroker {
+		return
+	}
+	short := was.Eligible[n]
+	mustWait := t.log(short).suspect && len(was.Eligible) > 1
+	switch {
+	// an ineligible replica leads if it extends the short log, and may still be short itself
+	case slices.Contains(t.unwitnessed, was.PartitionEpoch) && !mustWait && (at.Leader == short || !electable(was, at.Leader)):
+		w.tracef("broker %d leads partition %d without a witness", at.Leader, t.at.Index)
+		t.excused = true
+	case !t.has(w.nodes[at.Leader-1], topic, 0):
+		t.failf("V40: broker %d is elected for partition %d without committed records that another replica has", at.Leader, t.at.Index)
+	default:
+		w.cover(shortLoses, !t.has(w.nodes[short-1], topic, 0))
 	}
 }
 

@@ -118,6 +118,12 @@ func (f *fetchSession) Read(r *replica, epoch batch.Epoch, from batch.Offset, ma
 		if len(out) > 0 && len(out)+len(b) > maxBytes {
 			break
 		}
+		if !r.log.verify(e) {
+			if len(out) > 0 {
+				break
+			}
+			return 0, 0, engine.ErrCorrupt
+		}
 		out, next = append(out, b...), e.next
 	}
 	if len(out) == 0 {
@@ -125,6 +131,9 @@ func (f *fetchSession) Read(r *replica, epoch batch.Epoch, from batch.Offset, ma
 	}
 	w.cover(severalFetches, from > f.acked[r])
 	w.cover(oldFollower, f.to.p.n.legacy && next > r.log.flushed)
+	if w.mode == corruption && !w.faultsOff && w.chance(200) { // a bit flips after the verification, in memory or on the wire
+		out[valueByte] ^= 1
+	}
 	f.records = append(f.records, out)
 	return len(out), next, nil
 }
@@ -173,6 +182,9 @@ func (f *fetchSession) Code(err error) wire.ErrorCode {
 	}
 	return wire.CodeKafkaStorageError
 }
+
+// valueByte is the position in a batch of the last byte of its first timestamp.
+const valueByte = 34
 
 // encode returns an entry as a real batch, with its value as the timestamp. Callers must not modify it.
 func (w *world) encode(e entry) batch.Batch {

@@ -33,7 +33,8 @@ const (
 	forcedQuorum    mode = "force-quorum" // one broker forces a new quorum, and the others rejoin
 	pipelining      mode = "pipelining"   // leaders fail while followers are ahead of their flush
 	bursts          mode = "bursts"       // no faults; partitions idle between bursts of writes
-	lostTails       mode = "lost-tails"   // disks come back shortened or rolled back
+	lostTails       mode = "lost-tails"   // disks come back shortened, rolled back or without metadata, and clocks wrong
+	layoutChanges   mode = "layout"       // racks; brokers are cordoned, drained and replaced
 	fullDisks       mode = "full"         // disks are full for a long time; no other faults
 )
 
@@ -57,6 +58,8 @@ func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failur
 	switch m {
 	case adminOperations:
 		l.brokers++
+	case layoutChanges:
+		l.brokers, l.partitions, l.racks = l.brokers+2, l.partitions+2, 2+rng.IntN(3)
 	case lostTails:
 		l.brokers += rng.IntN(2)
 	case corruption:
@@ -107,7 +110,7 @@ func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failur
 			(&committer{w: w, group: fmt.Sprint("group ", n)}).work()
 		}
 	}
-	if m == adminOperations {
+	if m == adminOperations || m == layoutChanges {
 		w.ensureTopic()
 	}
 	for range w.limits.faults {
@@ -122,6 +125,15 @@ func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failur
 		if m == lostTails && w.chance(2) {
 			w.loseTail()
 		}
+		if m == lostTails && w.chance(6) {
+			w.skewClock()
+		}
+		if n := w.nodes[w.rng.IntN(len(w.nodes))]; m == lostTails && w.chance(4) && !w.noKills && len(w.cut) == 0 && w.healthy() {
+			w.loseMetadata(n)
+		}
+		if m == layoutChanges {
+			w.changeLayout()
+		}
 		if m == pipelining {
 			w.overtake()
 		}
@@ -133,6 +145,9 @@ func simulate(t *testing.T, seed uint64, m mode, tracing bool) (w *world, failur
 		}
 	}
 	w.heal()
+	if m == layoutChanges {
+		w.finishLayout()
+	}
 	if m == transactions {
 		w.expect(40*time.Second, "V32, V34", w.unfinishedTxns)
 		w.checkTxns()
@@ -153,6 +168,7 @@ func (w *world) heal() {
 	w.tracef("all faults end")
 	w.faultsOff = true
 	clear(w.cut)
+	w.reopenDamaged()
 	for _, n := range w.nodes {
 		n.slow, n.journal.fail, n.full, n.reportedFull = 0, 0, false, false
 		if n.p != nil && (n.p.shuttingDown || n.diskFailed) {
@@ -163,9 +179,9 @@ func (w *world) heal() {
 		}
 	}
 	if w.mode == corruption {
-		w.after(10*time.Second, nil, w.manualRepair)
+		w.after(20*time.Second, nil, w.manualRepair)
 	}
-	w.expect(40*time.Second+20*w.limits.session, "V30, V31, V34", w.unsettled) // a flapping broker is held
+	w.expect(3*time.Minute, "V30, V31, V34", w.unsettled) // a flapping broker is held, and repairs back off
 	for index := range int32(w.limits.partitions) {
 		var asked *process
 		acked := false
@@ -188,7 +204,7 @@ var defaultSeeds = testenv.Size(250, 7000)
 
 // seedDivisors reduce the number of seeds for modes that are slower or have less to find.
 var seedDivisors = map[mode]int{plain: 1, transactions: 5, corruption: 2, adminOperations: 2, forcedQuorum: 5,
-	pipelining: 2, bursts: 20, fullDisks: 15, lostTails: 2}
+	pipelining: 2, bursts: 20, fullDisks: 15, lostTails: 2, layoutChanges: 6}
 
 // TestSeeds simulates producers under the common faults.
 func TestSeeds(t *testing.T) { seeds(t, plain) }
@@ -244,6 +260,9 @@ func seeds(t *testing.T, m mode) {
 			t.Errorf("no seed reached this schedule: %s", s)
 		}
 	}
+	if t.Logf("%d times: %s", covered[intolerable], intolerable); covered[intolerable] > 2+n/5 {
+		t.Errorf("too many of %d seeds end early to prove much", n)
+	}
 	t.Logf("%d seeds from %d on, %d steps, %d acknowledged batches, %d transactions, %d offset commits, %v", n, first,
 		steps, acked, ended, commits, time.Since(began))
 }
@@ -278,7 +297,7 @@ func TestDeterminism(t *testing.T) {
 		return h.Sum64()
 	}
 	for seed := range uint64(3) {
-		for _, m := range []mode{plain, transactions, corruption, adminOperations, forcedQuorum, pipelining, bursts, fullDisks, lostTails} {
+		for _, m := range []mode{plain, transactions, corruption, adminOperations, forcedQuorum, pipelining, bursts, fullDisks, lostTails, layoutChanges} {
 			if a, b := sum(seed, m), sum(seed, m); a != b {
 				t.Errorf("two runs of seed %d differ (%s)", seed, m)
 			}

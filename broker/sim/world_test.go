@@ -38,8 +38,9 @@ type world struct {
 	covered map[schedule]int
 	lostBy  map[uint64]int32 // the leader that lost a batch which a follower had, by the batch's value
 
-	mode mode
-	txns *txnWorkload // nil in modes without transactions
+	mode    mode
+	leaving *node        // the broker that the operator has cordoned, or nil
+	txns    *txnWorkload // nil in modes without transactions
 
 	trace   []string // the trace, if tracing is set
 	tracing bool
@@ -53,6 +54,7 @@ type limits struct {
 	weights                     []int // the weight of each fault
 	replicas                    int   // the initial replication factor
 	stallOneIn                  int   // one in this many steps is delayed (stallTime)
+	racks                       int   // 0: the brokers have none
 	eagerVoters                 bool  // a fenced voter soon loses its vote, so that faults often coincide with voter changes
 }
 
@@ -64,6 +66,9 @@ func newWorld(rng *rand.Rand, l limits) *world {
 	}
 	for id := range int32(l.brokers) {
 		w.nodes = append(w.nodes, &node{w: w, id: id + 1, journal: &journal{}, logs: map[string]*log{}})
+		if l.racks > 0 {
+			w.nodes[id].rack = w.drawRack()
+		}
 	}
 	return w
 }
