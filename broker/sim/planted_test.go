@@ -180,6 +180,7 @@ var plantedLayout = []bug{
 var plantedAdmin = []bug{
 	{"a deletion is acknowledged while an ELR member still has the records",
 		[]edit{{core, "if !c.role.Leads() || !c.role.HasMinISR() {", "if !c.role.Leads() {"}}},
+	{"a reset runs a second time when a delay ends", []edit{{fetcherCore, "case r.scheduled:", "case false:"}}},
 	{"a re-created topic keeps the old log (KAFKA-14616)",
 		[]edit{{reconcileImage, "{ return names[topic] }", "{ return false }"}}},
 	{"a broker is unregistered although other replicas lack its records", []edit{{brokers, " || len(minus(others, at.ISR)) > 0 {", " {"}}},

@@ -98,6 +98,7 @@ type replica struct {
 	removed         bool
 	start           batch.Offset // the log start offset last reported to the leader
 	realign         func() error // a pending realignment, which suspends its fetches, or nil
+	scheduled       bool         // realign is queued or running
 	// retry realign until it succeeds: no fetch response would reveal that the log must be discarded
 	rebuild bool
 	free    func() // if not nil, called when the realignment of a removed replica ends
@@ -242,9 +243,11 @@ func (c *Core) releaseDelayed(now time.Time) (next time.Duration) {
 			return false
 		}
 		r.delayedUntil, r.rate = time.Time{}, -1
-		if r.realign != nil {
+		switch {
+		case r.scheduled: // the delay began before the realignment, which must not run twice (F6)
+		case r.realign != nil:
 			c.scheduleRealignment(r, r.realign)
-		} else {
+		default:
 			c.pending = append(c.pending, r)
 		}
 		return true

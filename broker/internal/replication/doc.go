@@ -48,4 +48,6 @@
 //	F4  A response is appended only if it continues the log (partition.Continuity). The engine cannot check that,
 //	    because compaction leaves gaps between batches.
 //	F5  A probe is sent only when the whole log is flushed, so the leader's divergence check covers all of it.
+//	F6  A replica has at most one realignment, and appends nothing until that has ended. A late one would delete records
+//	    that the replica has acknowledged since.
 package replication

@@ -104,7 +104,7 @@ func (c *Core) reset(r *replica, epoch batch.Epoch, at batch.Offset, producers [
 // scheduleRealignment suspends a replica's fetches until realign has run.
 func (c *Core) scheduleRealignment(r *replica, realign func() error) {
 	r.realign, r.pipelined, r.continuity, r.unflushed = realign, false, partition.Continuity{}, nil
-	c.realigning.queued = append(c.realigning.queued, r)
+	r.scheduled, c.realigning.queued = true, append(c.realigning.queued, r)
 }
 
 // Realignment is the truncation, reset or initialization of one replica's log.
@@ -130,6 +130,7 @@ func (c *Core) StartRealignments() (started []Realignment) {
 // Realigned takes the result of a realignment.
 func (c *Core) Realigned(now time.Time, x Realignment, err error) {
 	r := x.r
+	r.scheduled = false
 	delete(c.realigning.running, r.Replica)
 	if r.rebuild = r.rebuild && err != nil; !r.rebuild {
 		r.realign = nil

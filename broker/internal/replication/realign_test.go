@@ -2,6 +2,7 @@ package replication
 
 import (
 	"log/slog"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -140,6 +141,31 @@ func TestInitialSyncWaitsForCheckpoint(t *testing.T) {
 		f.apply(response(0, 5, 1, batchAt(0, 5)))
 		f.wantOffsets(0, 1, 1)
 	})
+}
+
+// TestRealignmentRunsOnce checks F6 for a replica whose backoff ends during a reset.
+func TestRealignmentRunsOnce(t *testing.T) {
+	f := newFollower(t, disk.NewMem())
+	core, now := f.fetcher.core, time.Now()
+	for _, code := range []wire.ErrorCode{wire.CodeKafkaStorageError, wire.CodeOffsetOutOfRange} {
+		in := response(0, 5, -1)
+		in.ErrorCode, in.LogStartOffset = code, 10
+		topics := []wire.FetchResponseTopic{{TopicID: wire.UUID(topic), Partitions: []wire.FetchResponsePartition{in}}}
+		if err := core.HandleResponse(now, &wire.FetchResponse{Topics: topics}, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	started := core.StartRealignments()
+	core.Poll(now.Add(f.manager.shared.Backoff), 0)
+	if started = append(started, core.StartRealignments()...); len(started) != 1 {
+		t.Fatalf("%d resets have started, want 1", len(started))
+	}
+	core.Realigned(now, started[0], started[0].Run())
+	if fetch := core.Request().Topics[0].Partitions; !slices.ContainsFunc(fetch, func(p wire.FetchRequestPartition) bool {
+		return p.PartitionIndex == 0 && p.FetchOffset == 10
+	}) {
+		t.Errorf("after the reset, the fetch has %+v", fetch)
+	}
 }
 
 func TestTruncationIsLogged(t *testing.T) {
