@@ -9,11 +9,13 @@ install -D "$2" "$1/bin/busybox"
 install -D "$3" "$1/bin/bash"
 cd "$1"
 
-for applet in [ cat cut date df du echo env false grep head hostname ls mkdir ps rm sed sleep tail tee test timeout tr true wc wget; do
+for applet in [ awk cat chmod cp cut date df du echo env false grep head hostname id ls mkdir mv netstat ps rm sed seq \
+  sleep sort tail tee test touch tr true wc wget which xargs; do
   ln -s busybox "bin/$applet"
 done
 ln -s bash bin/sh # BusyBox's shell would prefer its own nc
 install "$here/nc.sh" bin/nc
+install "$here/timeout.sh" bin/timeout
 install -D "$here/entrypoint.sh" usr/bin/entrypoint
 ln -s /bin/busybox usr/bin/env
 

@@ -1,9 +1,13 @@
 #!/bin/bash
 # Adds -z, with which healthchecks test a port, to Debian's build of BusyBox.
-for argument; do
-  if [[ $argument == -*z* ]]; then
-    : <>"/dev/tcp/${*: -2:1}/${*: -1}"
-    exit
-  fi
+[[ " $*" =~ \ -[a-z]*z ]] || exec busybox nc "$@"
+operands=()
+while [ $# -gt 0 ]; do
+  case $1 in
+    -*w) shift ;; # and its number of seconds
+    -*) ;;
+    *) operands+=("$1") ;;
+  esac
+  shift
 done
-exec busybox nc "$@"
+: <>"/dev/tcp/${operands[0]}/${operands[1]}"
