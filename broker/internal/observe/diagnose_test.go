@@ -76,6 +76,12 @@ func TestDiagnose(t *testing.T) {
 			Stuck, true, "Partition orders-4 is stuck at offset 100: billing-2 (10.0.0.7) has not committed for 1h."},
 		{func(_ *Group, p *PartitionLag) { halted(p) }, // a Java consumer in the middle of a slow batch
 			NoProgress, false, "Records wait in partition orders-4, and billing-2 (10.0.0.7) has committed none for 3m 10s."},
+		{func(_ *Group, p *PartitionLag) { halted(p); p.Unchanged = time.Hour }, // it was idle before, and kept committing
+			NoProgress, false, "Records wait in partition orders-4, and billing-2 (10.0.0.7) has committed none for 3m 10s."},
+		{func(_ *Group, p *PartitionLag) { silent(p); p.Behind = late }, // librdkafka does not commit while it is idle
+			NoProgress, false, "Records wait in partition orders-4, and billing-2 (10.0.0.7) has committed none for 3m 10s."},
+		{func(_ *Group, p *PartitionLag) { silent(p); p.Age, p.Behind = 6*time.Minute, 6*time.Minute },
+			Stuck, true, "Partition orders-4 is stuck at offset 100: billing-2 (10.0.0.7) has not committed for 6m."},
 		{func(g *Group, p *PartitionLag) { silent(p); rebalances(g, 3) }, // the consumer has just been started again
 			Lagging, false, "The group is 1h behind; its rate is still being measured."},
 		{func(g *Group, p *PartitionLag) { halted(p); sibling(g, time.Second) },

@@ -44,14 +44,16 @@ func (g *Group) activities() map[int]activity {
 func stuck(g *Group) *Diagnosis {
 	owners, settled := g.activities(), g.sinceRebalance() >= stuckAfter
 	evidence := func(p PartitionLag) string {
-		switch a := owners[p.Owner]; {
+		a := owners[p.Owner]
+		halted := min(a.moved, g.stalled(p)) // before the record arrived, the owner was only idle
+		switch {
 		case !settled || !g.Active(p) || !overdue(p) || a.backlog:
 		case a.moved < stuckAfter:
 			return "keeps up with its other partitions, but has left this one for " + duration(g.stalled(p))
-		case a.moved-a.committed >= stuckAfter && p.Offset >= 0:
+		case halted-a.committed >= stuckAfter && p.Offset >= 0:
 			return "has committed the same offset for " + duration(g.stalled(p))
-		case a.moved >= maxPollInterval:
-			return "has not committed for " + duration(a.moved)
+		case halted >= maxPollInterval:
+			return "has not committed for " + duration(min(a.moved, a.committed))
 		}
 		return ""
 	}
@@ -77,7 +79,7 @@ func noProgress(g *Group) *Diagnosis {
 	}
 	return &Diagnosis{Cause: NoProgress, Record: p.record(),
 		Text: fmt.Sprintf("Records wait in partition %s%s, and %s has committed none for %s.",
-			p.name(), others(n), g.owner(p), duration(owners[p.Owner].moved)),
+			p.name(), others(n), g.owner(p), duration(min(owners[p.Owner].moved, g.stalled(*p)))),
 		Advice: "It may be processing a large batch, committing rarely, or failing on a record. Its log tells which."}
 }
 
