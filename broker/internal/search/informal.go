@@ -79,8 +79,9 @@ func (p *parser) pastedHex() (term, bool) {
 	return term{kind: textTerm, text: data}, shown != ""
 }
 
-// bareName matches the start of status=FAILED, order.total>100, items[0].sku:x and $.status=FAILED.
-var bareName = regexp.MustCompile(`^(\$\.|[\pL_@][\pL\d_@.\[\]-]*(:[^/ ]| *[=!<>]))`)
+// bareName matches the start of status=FAILED, order.total>100, items[0].sku:x and $.status=FAILED. A word before an
+// XML tag is a term of its own.
+var bareName = regexp.MustCompile(`^(\$\.|[\pL_@][\pL\d_@.\[\]-]*(:[^/ ]| *[=!>]|<| +<[-= \d]))`)
 
 func (p *parser) comparison() (term, bool) {
 	if !bareName.MatchString(p.rest) {

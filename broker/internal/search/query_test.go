@@ -59,10 +59,12 @@ func TestInformalQueries(t *testing.T) {
 		queries    []string
 	}{
 		{"", python, []string{`Müller`, `田中`, `"Anna Müller"`, `/Mü.ler/`, `/MÜLLER/i`, `M\u00fcller`, `/api/orders/4711`, `"say \"hi\"\n"`,
-			`\"hi\"`, `"\/api"`, `status=FAILED id=12`, `status:FAILED id:12`, `status = 'FAILED'`, `id<100`, `after.status=FAILED`,
+			`\"hi\"`, `"\/api"`, `status=FAILED id=12`, `status:FAILED id:12`, `status = 'FAILED'`, `id<100`, `id <100`, `id < 100`,
+			`after.status=FAILED`,
 			`$.after.status=FAILED`, `$.after.tags[0]=a`, `.after.tags[1]=b`, `.after.id = 12`, `"status": "FAILED"`, `"id":12,`,
 			`"id": 12, "name": "Anna Müller",`, `"tags": [ "a","b" ]`, `["a","b"]`, `{"after":{"id":12,"name":"Anna Mü…`}},
 		{"", "level=warn [ERROR] http://host/a id= x", []string{`level=warn`, `[ERROR] level`, `http://host/a`, `id= x`}},
+		{"", "<order><id>7</id> timeout</order>", []string{`timeout <id>7</id>`, `timeout </order>`}},
 		{`{"id":1001}`, "", []string{`key:{"id": 1001}`, `key: {"id":1001}`, `{"id": 1001}`, `id=1001`}},
 		{"o-4711", "", []string{`key=o-4711`, `key: o-4711`}},
 		{`"o-4711"`, "", []string{`key:"o-4711"`}},
