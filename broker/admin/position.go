@@ -113,10 +113,14 @@ func before(now time.Time, age string) (time.Time, bool) {
 }
 
 // Interpret decides what a number of 13 digits means in a topic: a time in Unix milliseconds, unless the topic's offsets
-// are that large. It returns other positions unchanged. The methods that take a Position call it themselves.
+// are that large. One that would be in the future also stays an offset, so that a mistyped number cannot delete all
+// records. It returns other positions unchanged. The methods that take a Position call it themselves.
 func (c *Client) Interpret(ctx context.Context, topic string, at Position) (Position, error) {
 	if at.Kind != AtOffset || at.Time.IsZero() {
 		return at, nil
+	}
+	if at.Time.After(time.Now()) {
+		return Position{Kind: AtOffset, Offset: at.Offset}, nil
 	}
 	ends, err := c.resolve(ctx, topic, nil, Position{Kind: AtEnd})
 	for _, end := range ends {

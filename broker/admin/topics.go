@@ -295,8 +295,8 @@ func (c *Client) resolve(ctx context.Context, topic string, partitions []int32, 
 		listed, err = c.kadm.ListEndOffsets(ctx, topic)
 	case atStable:
 		listed, err = c.kadm.ListCommittedOffsets(ctx, topic)
-	case AtTime:
-		listed, err = c.kadm.ListOffsetsAfterMilli(ctx, to.Time.UnixMilli(), topic)
+	case AtTime: // negative timestamps have other meanings in ListOffsets
+		listed, err = c.kadm.ListOffsetsAfterMilli(ctx, max(to.Time.UnixMilli(), 0), topic)
 	}
 	if err != nil {
 		return nil, c.explain("list offsets of "+topic, err)

@@ -207,7 +207,7 @@ A POSITION is one of:
   -2h, -7d                the same, relative to now
   @1795514400000          the same, in Unix milliseconds
 
-Any time may follow an @. Without it, 13 digits are a time unless the topic's offsets are that large.`
+Any time may follow an @. Without it, 13 digits are a past time unless the topic's offsets are that large.`
 
 func topicTrim(r *remote) *cobra.Command {
 	var before string
