@@ -140,13 +140,18 @@ func cellText(f content.Field) (text string) {
 	return string(f.Data)
 }
 
-// reinterpreted matches what a spreadsheet would run as a formula, or turn into another number. It also matches the
-// apostrophe that prevents this, so that a program can remove it again.
-var reinterpreted = regexp.MustCompile(`^(\s*[-=+@]|['\t\r]|0\d+$|\d{12,}$|[\d.]+[eE][-+]?\d+$)`)
+var (
+	// reinterpreted matches what a spreadsheet would run as a formula, or read as a number, date, time or truth value. It
+	// also matches the apostrophe that prevents this, so that a program can remove it again.
+	reinterpreted = regexp.MustCompile(`(?i)^(\s*[-=+@]|['\t\r]|(true|false|[$€£(. ]*\d[-\d.,:/%) ]*|[\d.]+e[-+]?\d+|` +
+		`(\d+[-/ ]?)?(jan|feb|mar|march|apr|may|jun|jul|aug|sep|sept|oct|nov|dec)[-/ ]?\d+)$)`)
+	// plainNumber matches the numbers that a spreadsheet shows unchanged.
+	plainNumber = regexp.MustCompile(`^(0|[1-9]\d{0,10})$`)
+)
 
 // asText marks a cell as text if a spreadsheet would take it for something else (W6).
 func asText(cell string) string {
-	if reinterpreted.MatchString(cell) {
+	if reinterpreted.MatchString(cell) && !plainNumber.MatchString(cell) {
 		return "'" + cell
 	}
 	return cell

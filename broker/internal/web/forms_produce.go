@@ -86,14 +86,27 @@ func (d *draft) resolve(r *request) error {
 		case err != nil:
 			return registryError(err)
 		default:
-			p.encoding = withSchema
-			if p.text != "" && !content.MayBeJSON([]byte(p.text)) && (p.schema.Text == `"string"` || !json.Valid([]byte(p.text))) {
-				quoted, _ := json.Marshal(p.text) // a string always marshals
-				p.text = string(quoted)
-			}
+			p.encoding, p.text = withSchema, asDocument(p.text, p.schema.Schema)
 		}
 	}
 	return nil
+}
+
+// asDocument adds the quotes that people omit around a string. Nothing validates a JSON Schema record later (W12), so
+// there it must not turn a mistyped object into a string.
+func asDocument(text string, s *registry.Schema) string {
+	var root struct{ Type any }
+	_ = json.Unmarshal([]byte(s.Text), &root) // a schema that is no JSON object has no type
+	valid := json.Valid([]byte(text))
+	if root.Type == "string" || s.Text == `"string"` {
+		if valid && strings.HasPrefix(strings.TrimSpace(text), `"`) {
+			return text
+		}
+	} else if valid || text == "" || s.Type == schema.JSON || content.MayBeJSON([]byte(text)) {
+		return text
+	}
+	quoted, _ := json.Marshal(text) // a string always marshals
+	return string(quoted)
 }
 
 // bytes returns a resolved part as it is stored.

@@ -22,6 +22,8 @@ import (
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/observe"
+	"github.com/streambus/streambus/broker/internal/registry"
+	"github.com/streambus/streambus/wire/schema"
 )
 
 func TestFormats(t *testing.T) {
@@ -85,14 +87,35 @@ func TestCommandsSurviveTheShell(t *testing.T) {
 
 // W6: a spreadsheet neither runs a cell nor changes an ID.
 func TestCellsStayText(t *testing.T) {
-	for _, cell := range []string{"=1+1", " @SUM(A1)", "+49 30", "-2", "\tx", "'quoted", "007", "9223372036854775807", "12e3"} {
+	for _, cell := range []string{"=1+1", " @SUM(A1)", "+49 30", "-2", "\tx", "'quoted", "007", "9223372036854775807", "12e3",
+		"1.10", "1-2", "12/24", "10:30", "1,000", "50%", "(5)", "true", "SEPT2"} {
 		if got := asText(cell); got != "'"+cell {
 			t.Errorf("%q became %q", cell, got)
 		}
 	}
-	for _, cell := range []string{"", "0", "4711", "a=b", `{"a":1}`} {
+	for _, cell := range []string{"", "0", "4711", "a=b", `{"a":1}`, "o-4711", "4 orders", "may"} {
 		if got := asText(cell); got != cell {
 			t.Errorf("%q became %q", cell, got)
+		}
+	}
+}
+
+func TestOnlyStringsGetQuotes(t *testing.T) {
+	for _, c := range []struct {
+		kind                   schema.Type
+		definition, text, want string
+	}{
+		{schema.Avro, `"string"`, `4711`, `"4711"`},
+		{schema.Avro, `"string"`, `"a"`, `"a"`},
+		{schema.Avro, `{"type":"string","avro.java.string":"String"}`, `4711`, `"4711"`},
+		{schema.Avro, `"string"`, `[eu] a`, `"[eu] a"`},
+		{schema.Avro, `["null","string"]`, `a`, `"a"`},
+		{schema.Avro, `"long"`, `4711`, `4711`},
+		{schema.JSON, `{"type":"string"}`, `a`, `"a"`},
+		{schema.JSON, `{"type":"object"}`, `id: 1`, `id: 1`},
+	} {
+		if got := asDocument(c.text, &registry.Schema{Type: c.kind, Text: c.definition}); got != c.want {
+			t.Errorf("%+v: got %s", c, got)
 		}
 	}
 }
