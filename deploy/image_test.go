@@ -85,8 +85,8 @@ func (c *container) awaitLog(pattern string) {
 // exec runs a shell command in the container, as a healthcheck does, and checks that it succeeds and prints want.
 func (c *container) exec(command, want string) {
 	c.t.Helper()
-	cmd := exec.Command("nsenter", "--target", strconv.Itoa(c.pid), "--mount", "--net", "--root", "--wd", "--setuid", "10001", "--setgid", "10001",
-		"/bin/sh", "-c", command)
+	cmd := exec.Command("nsenter", "--target", strconv.Itoa(c.pid), "--mount", "--net", "--pid", "--root", "--wd",
+		"--setuid", "10001", "--setgid", "10001", "/bin/sh", "-c", command)
 	cmd.Env = c.env
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), want) {
 		c.t.Errorf("%s: %v, want %q in: %s", command, err, want, out)
