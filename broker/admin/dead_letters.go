@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,6 +21,9 @@ const (
 	deadLetterCreate  = "errors.deadletterqueue.auto.create.topics.enable"
 	deadLetterHeader  = "__dlq.errors."
 )
+
+// deadLetterFields are the headers that every letter has, after deadLetterHeader.
+var deadLetterFields = []string{"topic", "partition", "offset", "group", "delivery.count", "message"}
 
 // deadLetter is a record of a dead-letter topic.
 type deadLetter struct {
@@ -40,7 +44,28 @@ func (a jobID) compare(b jobID) int {
 	return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition), cmp.Compare(a.offset, b.offset))
 }
 
-func (l *deadLetter) id() jobID { return jobID{l.Topic, l.Partition, l.Offset} }
+// jobIdentity is equal for the letters of the same job. The offset is not enough, because a recreated topic or a
+// truncated log reuses it for another job.
+type jobIdentity struct {
+	jobID
+	content [sha256.Size]byte
+}
+
+// identity needs the job.
+func (l *deadLetter) identity() jobIdentity {
+	h := sha256.New()
+	add := func(field []byte) {
+		fmt.Fprintln(h, field == nil, len(field))
+		h.Write(field)
+	}
+	add(l.job.Key)
+	add(l.job.Value)
+	for _, header := range l.job.Headers {
+		add([]byte(header.Key))
+		add(header.Value)
+	}
+	return jobIdentity{jobID{l.Topic, l.Partition, l.Offset}, [sha256.Size]byte(h.Sum(nil))}
+}
 
 func (l *deadLetter) fail(reason string) { l.Status = "failed: " + reason }
 
@@ -48,9 +73,10 @@ func (l *deadLetter) fail(reason string) { l.Status = "failed: " + reason }
 // each once. Any before them belong to the job, which may itself be a letter.
 func parseDeadLetter(rec *Record) (l *deadLetter, group string, ok bool) {
 	own, n := map[string]string{}, len(rec.Headers)
-	for ; n > 0; n-- {
+	missing := func(name string) bool { _, found := own[name]; return !found }
+	for ; n > 0 && slices.ContainsFunc(deadLetterFields, missing); n-- {
 		name, ours := strings.CutPrefix(rec.Headers[n-1].Key, deadLetterHeader)
-		if _, repeated := own[name]; !ours || repeated || name == "copy.missing" && len(own) > 0 {
+		if !ours || !missing(name) || name == "copy.missing" && len(own) > 0 {
 			break
 		}
 		own[name] = string(rec.Headers[n-1].Value)

@@ -61,7 +61,7 @@ const (
 // ReceiptTopic, which it creates, so that later calls skip them. A letter that fails stays pending and holds back no
 // other. The rows are in the order of each partition of the dead-letter topic, and are valid even with an error.
 func (c *Client) Redrive(ctx context.Context, o RedriveOptions) ([]Redriven, error) {
-	r := &redriver{c: c, o: o, first: map[jobID]*deadLetter{}, senders: map[[2]string]*sender{}}
+	r := &redriver{c: c, o: o, first: map[jobIdentity]*deadLetter{}, senders: map[[2]string]*sender{}}
 	defer func() {
 		for _, s := range r.senders {
 			s.client.Close()
@@ -91,15 +91,16 @@ func (c *Client) Redrive(ctx context.Context, o RedriveOptions) ([]Redriven, err
 
 // redriver is the state of a Redrive call.
 type redriver struct {
-	c        *Client
-	o        RedriveOptions
-	topics   map[string]bool // whose jobs it may read and produce: a letter alone does not vouch for its topic
-	receipts *receipts
-	senders  map[[2]string]*sender // by topic and compression
+	c          *Client
+	o          RedriveOptions
+	topics     map[string]bool  // whose jobs it may read and produce: a letter alone does not vouch for its topic
+	partitions map[string]int32 // their number, for those of topics that exist
+	receipts   *receipts
+	senders    map[[2]string]*sender // by topic and compression
 
 	chunk []*deadLetter
 	bytes int // of chunk
-	first map[jobID]*deadLetter
+	first map[jobIdentity]*deadLetter
 
 	rows             []Redriven
 	redriven, failed int
@@ -126,8 +127,28 @@ func (r *redriver) prepare(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if err := r.countPartitions(ctx); err != nil {
+		return err
+	}
 	r.receipts, err = r.c.readReceipts(ctx, r.o.DeadLetterTopic)
 	return err
+}
+
+func (r *redriver) countPartitions(ctx context.Context) error {
+	if len(r.topics) == 0 { // a lookup would return all topics
+		return nil
+	}
+	ctx, done := r.c.withTimeout(ctx)
+	defer done()
+	found, err := r.c.lookupTopics(ctx, slices.Collect(maps.Keys(r.topics)))
+	if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return err
+	}
+	r.partitions = map[string]int32{}
+	for _, t := range found {
+		r.partitions[t.Topic] = int32(len(t.Partitions))
+	}
+	return nil
 }
 
 // add adds a record of the dead-letter topic to the chunk, if it is a selected letter of the group.
@@ -135,8 +156,13 @@ func (r *redriver) add(rec *Record) {
 	l, group, ok := parseDeadLetter(rec)
 	if ok && group == r.o.Group && (r.o.Topic == "" || r.o.Topic == l.Topic) && (r.o.Again || !r.receipts.has(rec)) &&
 		(len(r.o.Letters) == 0 || r.o.Letters.contains(rec.Partition, rec.Offset)) {
-		if !r.topics[l.Topic] {
+		switch n := r.partitions[l.Topic]; {
+		case !r.topics[l.Topic]:
 			l.fail("the group has no offsets in this topic; select the topic by name to redrive its jobs anyway")
+		case n == 0:
+			l.fail("the job's topic does not exist; create it again")
+		case l.Partition >= n:
+			l.fail(fmt.Sprintf("the job's partition does not exist; give the topic at least %d partitions", int64(l.Partition)+1))
 		}
 		r.chunk, r.bytes = append(r.chunk, l), r.bytes+sizeOf(rec)
 	}
@@ -178,8 +204,9 @@ func (r *redriver) filter(letters []*deadLetter) (selected []*deadLetter) {
 		}
 		if selected = append(selected, l); l.Status == "" {
 			left--
-			if l.duplicates = r.first[l.id()]; l.duplicates == nil {
-				r.first[l.id()] = l
+			id := l.identity()
+			if l.duplicates = r.first[id]; l.duplicates == nil {
+				r.first[id] = l
 			}
 		}
 	}
