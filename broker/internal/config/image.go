@@ -35,8 +35,9 @@ const createTopicsVariable = "KAFKA_CREATE_TOPICS"
 // createTopics applies createTopicsVariable in the image. Elsewhere it may be an application's own.
 func (l *loader) createTopics(environ []string) {
 	if list := variable(environ, createTopicsVariable); list != "" && InImage(environ) {
-		separator := cmp.Or(variable(environ, createTopicsVariable+"_SEPARATOR"), ",")
-		l.put(entry{"bootstrap.topics", strings.Trim(strings.ReplaceAll(list, separator, ","), ","), "environment " + createTopicsVariable})
+		separators := ", \t\r\n" + variable(environ, createTopicsVariable+"_SEPARATOR") // a set of characters, like a shell's IFS
+		topics := strings.FieldsFunc(list, func(c rune) bool { return strings.ContainsRune(separators, c) })
+		l.put(entry{"bootstrap.topics", strings.Join(topics, ","), "environment " + createTopicsVariable})
 	}
 }
 
@@ -74,6 +75,10 @@ func (l *loader) followKafkaListener(s Sources) {
 		return
 	}
 	open := slices.ContainsFunc(c.listeners, func(x Listener) bool { return c.AdmitsAnonymous(x) && !x.Bind.Loopback() })
+	everywhere := func(x Listener) bool { return !x.InterBroker && x.Bind.Wildcard() && c.AdmitsAnonymous(x) == open }
+	if j := slices.IndexFunc(c.listeners, everywhere); j >= 0 {
+		i = j // healthchecks use localhost
+	}
 	plaintext := slices.ContainsFunc(c.listeners, func(x Listener) bool { return !x.InterBroker && !x.Bind.Loopback() && !x.Protocol.TLS() })
 	https := !plaintext && len(c.Alternatives("", IdentityKeys...)) > 0
 	follow := func(key, what string, authenticates bool) {

@@ -28,6 +28,7 @@ func TestHTTPListenersInImage(t *testing.T) {
 		{true, "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka:9092", "http://:9644 http://:9645"},
 		{true, "KAFKA_LISTENERS=PLAINTEXT://kafka:9092", "http://kafka:9644 http://kafka:9645"},
 		{true, "KAFKA_LISTENERS=PLAINTEXT://:9092 STREAMBUS_WEB_LISTENERS=http://127.0.0.1:1", "http://:9644 http://127.0.0.1:1"},
+		{true, "KAFKA_LISTENERS=A://kafka:9092,B://:9093 KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=A:PLAINTEXT,B:PLAINTEXT", "http://:9644 http://:9645"},
 		{true, "KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:9092", loopback},
 		{false, "KAFKA_LISTENERS=PLAINTEXT://:9092", loopback},
 		{true, "KAFKA_LISTENERS=SASL_PLAINTEXT://:9092", "http://127.0.0.1:9644 http://:9645"},
@@ -61,6 +62,10 @@ func TestVariablesOfOlderImages(t *testing.T) {
 		if got := fmt.Sprint(loadImage(t, true, environment).BootstrapTopics()); got != "[{a 3 1 } {b.c 1 2 compact} {d -1 -1 }]" {
 			t.Errorf("%s: %s", environment, got)
 		}
+	}
+	lines := []string{"KAFKA_CREATE_TOPICS=a:3:1\nb:1:1\n", "KAFKA_CREATE_TOPICS_SEPARATOR=$'\n'", "STREAMBUS_LOG_DIRS=" + ImageDataDir}
+	if c, err := Load(Sources{Environ: lines}); err != nil || len(c.BootstrapTopics()) != 2 {
+		t.Errorf("one topic per line: %v", err)
 	}
 	if c, err := Load(Sources{Environ: []string{"KAFKA_CREATE_TOPICS=true"}}); err != nil || c.BootstrapTopics() != nil {
 		t.Errorf("outside the image: %v", err)
