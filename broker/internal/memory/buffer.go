@@ -1,9 +1,12 @@
 package memory
 
 import (
+	"math"
 	"math/bits"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -12,12 +15,15 @@ import (
 // Sizes are powers of two from SmallestBuffer. The zero value is ready, and safe for concurrent use.
 //
 // A new buffer is only address space, and becomes resident as it is written. Put returns its pages to the kernel,
-// unless the buffer is kept for the next request of its size.
+// unless the buffer is kept for the next request of its size. The buffers that are kept follow the load: a size in use
+// displaces those that have been idle for longer, and a buffer that stays idle for idleFor returns its pages too.
 type Buffers struct {
 	mu       sync.Mutex
-	resident [classes][]*Buffer // idle, with their pages
+	resident [classes][]*Buffer // idle, with their pages; the longest idle first
 	empty    [classes][]*Buffer // idle, address space only
 	idle     atomic.Int64       // bytes in resident; written with mu held
+	puts     uint64             // counts the buffers that became idle
+	expiring bool               // the timer that calls expire is running
 }
 
 const (
@@ -29,14 +35,16 @@ const (
 	minBits  = 16
 	maxBits  = 31 // a request's size is an int32
 	classes  = maxBits - minBits + 1
-	maxEmpty = 64 // per size; the rest are unmapped
+	maxEmpty = 64              // per size; the rest are unmapped
+	idleFor  = 5 * time.Second // a buffer expires after one or two of these periods
 )
 
 // Buffer is one buffer from Buffers.
 type Buffer struct {
 	B     []byte
 	class int
-	heap  bool // mmap failed
+	heap  bool   // mmap failed
+	put   uint64 // Buffers.puts when it became idle
 }
 
 func classOf(n int) int { return max(bits.Len(uint(max(n, 1)-1)), minBits) - minBits }
@@ -81,23 +89,44 @@ func pop(list *[]*Buffer) *Buffer {
 	return b
 }
 
-// Put returns a buffer, which the caller must not use again. It stays resident if the idle resident buffers then total
-// at most limit bytes (M2).
+// Put returns a buffer, which the caller must not use again. Afterwards the idle resident buffers total at most limit
+// bytes (M2).
 func (s *Buffers) Put(b *Buffer, limit int64) {
 	if b.heap {
 		return
 	}
-	if size := int64(len(b.B)); size <= LargestResident {
-		s.mu.Lock()
-		if s.idle.Load()+size <= limit {
-			s.resident[b.class] = append(s.resident[b.class], b)
-			s.idle.Add(size)
-			s.mu.Unlock()
-			return
-		}
-		s.mu.Unlock()
+	size := int64(len(b.B))
+	if size > min(LargestResident, limit) {
+		s.dropPages(b)
+		return
 	}
-	s.dropPages(b)
+	s.mu.Lock()
+	s.puts++
+	b.put, s.resident[b.class] = s.puts, append(s.resident[b.class], b)
+	s.idle.Add(size)
+	s.scheduleExpiry()
+	s.mu.Unlock()
+	s.Shrink(limit)
+}
+
+// scheduleExpiry starts the timer if any buffer is resident. The caller holds mu.
+func (s *Buffers) scheduleExpiry() {
+	if !s.expiring && s.idle.Load() > 0 {
+		s.expiring = true
+		idle := s.puts
+		time.AfterFunc(idleFor, func() { s.expire(idle) })
+	}
+}
+
+// expire returns the pages of the buffers that have been idle since the given Put.
+func (s *Buffers) expire(put uint64) {
+	for b := s.longestIdle(put); b != nil; b = s.longestIdle(put) {
+		s.dropPages(b)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.expiring = false
+	s.scheduleExpiry()
 }
 
 // dropPages returns a buffer's pages to the kernel. It keeps the mapping, up to maxEmpty per size.
@@ -114,10 +143,10 @@ func (s *Buffers) dropPages(b *Buffer) {
 	}
 }
 
-// Shrink reduces the idle resident buffers to at most limit bytes, largest first (M2).
+// Shrink reduces the idle resident buffers to at most limit bytes, the longest idle first (M2).
 func (s *Buffers) Shrink(limit int64) {
 	for s.idle.Load() > limit {
-		b := s.largest()
+		b := s.longestIdle(math.MaxUint64)
 		if b == nil {
 			return
 		}
@@ -125,14 +154,18 @@ func (s *Buffers) Shrink(limit int64) {
 	}
 }
 
-func (s *Buffers) largest() *Buffer {
+// longestIdle takes the resident buffer that has been idle for longest, if it became idle with the given Put or earlier.
+func (s *Buffers) longestIdle(put uint64) (b *Buffer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for class := classes - 1; class >= 0; class-- {
-		if b := pop(&s.resident[class]); b != nil {
-			s.idle.Add(-int64(len(b.B)))
-			return b
+	for _, list := range s.resident {
+		if len(list) > 0 && list[0].put <= put {
+			b, put = list[0], list[0].put
 		}
 	}
-	return nil
+	if b != nil {
+		s.resident[b.class] = slices.Delete(s.resident[b.class], 0, 1)
+		s.idle.Add(-int64(len(b.B)))
+	}
+	return b
 }

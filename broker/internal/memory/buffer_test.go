@@ -2,6 +2,8 @@ package memory
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"pgregory.net/rapid"
 )
@@ -40,17 +42,50 @@ func TestBuffersGiveMemoryBack(t *testing.T) {
 	}
 }
 
-func TestShrinkTakesTheLargestFirst(t *testing.T) {
+func TestShrinkTakesTheLongestIdleFirst(t *testing.T) {
 	var s Buffers
 	small, large := s.Get(SmallestBuffer, true), s.Get(1<<20, true)
-	s.Put(small, 1<<30)
 	s.Put(large, 1<<30)
+	s.Put(small, 1<<30)
 	if s.Shrink(1 << 20); s.idle.Load() != SmallestBuffer {
 		t.Errorf("%d bytes are kept", s.idle.Load())
 	}
 	if s.Shrink(-1); s.idle.Load() != 0 {
 		t.Errorf("%d bytes stay resident with a negative limit", s.idle.Load())
 	}
+}
+
+// Whatever sizes filled the pool before, the size in use is kept.
+func TestEarlierLoadDoesNotStarveASize(t *testing.T) {
+	const limit = 4 << 20
+	var s Buffers
+	for range 4 {
+		s.Put(s.Get(1<<20, false), limit)
+	}
+	b := s.Get(SmallestBuffer, true)
+	fill(b)
+	if s.Put(b, limit); !isResident(s.Get(SmallestBuffer, true)) {
+		t.Error("the buffer lost its pages to idle ones of another size")
+	}
+}
+
+func TestIdleBuffersExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s Buffers
+		s.Put(s.Get(1<<20, true), 1<<30)
+		for range 5 * idleFor / time.Second {
+			s.Put(s.Get(SmallestBuffer, true), 1<<30)
+			time.Sleep(time.Second)
+		}
+		if idle := s.idle.Load(); idle != SmallestBuffer {
+			t.Errorf("%d bytes are resident, want the one buffer in use", idle)
+		}
+		time.Sleep(2 * idleFor)
+		synctest.Wait()
+		if idle := s.idle.Load(); idle != 0 {
+			t.Errorf("%d bytes stay resident", idle)
+		}
+	})
 }
 
 // A buffer has one user at a time, and idle resident buffers stay within the limit (M2).
