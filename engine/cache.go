@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/tail"
@@ -14,6 +15,9 @@ const (
 	maxLargeChunk = 8 << 20
 )
 
+// minLargeCache is how much of the large-batch cache is used while no reader lags: a few groups.
+const minLargeCache = 96 << 20
+
 // openCaches maps the tail caches outside the Go heap. A page takes memory only when it is first used.
 func (e *Engine) openCaches() (err error) {
 	if e.cache, err = newCache(e.o.CacheBytes, min(e.o.CacheBytes/16, maxSmallChunk), false); err != nil {
@@ -22,7 +26,34 @@ func (e *Engine) openCaches() (err error) {
 	if e.large, err = newCache(e.o.LargeCacheBytes, min(e.o.LargeCacheBytes/8, maxLargeChunk)&^(disk.PageSize-1), true); err != nil {
 		e.io.noDirect = cmp.Or(e.io.noDirect, err) // the engine works without this one
 	}
+	e.large.SetMinimum(minLargeCache)
 	return nil
+}
+
+// trimCaches returns the memory that the caches do not need to the kernel, once a second while they hold any.
+func (e *Engine) trimCaches() {
+	for {
+		select {
+		case <-e.cachesUsed:
+		case <-e.vol.Stopped():
+			return
+		}
+		for inUse := true; inUse; {
+			if !e.vol.Pause(time.Second) {
+				return
+			}
+			small, large := e.cache.Trim(disk.ReleasePages), e.large.Trim(disk.ReleasePages)
+			inUse = small || large
+		}
+	}
+}
+
+// noteCachesUsed wakes trimCaches.
+func (e *Engine) noteCachesUsed() {
+	select {
+	case e.cachesUsed <- struct{}{}:
+	default:
+	}
 }
 
 func (e *Engine) closeCaches() {

@@ -34,6 +34,7 @@ type Engine struct {
 	unlogged    *commit.Committer // for the other logs
 	cache       *tail.Cache       // the newest small batches
 	large       *tail.Cache       // the newest large batches
+	cachesUsed  chan struct{}     // wakes trimCaches
 	writeBehind *writeBehind
 	summary     Summary
 
@@ -95,6 +96,7 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 	e := &Engine{
 		o: o, lock: lock, ring: ring, io: how, tasks: newWorkQueue(), maintenance: newWorkQueue(),
 		names: newNameLocks(), dirSync: newCoalescer(), corruptionFound: make(chan struct{}, 1),
+		cachesUsed: make(chan struct{}, 1),
 	}
 	e.drops = drops{e, newCoalescer(), newCoalescer()}
 	e.housekeeper.e, e.housekeeper.lastExpiry, e.scrubber.e = e, -expiryInterval, e
@@ -156,6 +158,7 @@ func (e *Engine) start(ctx context.Context) error {
 	e.wg.Go(e.housekeeper.run)
 	e.wg.Go(e.housekeeper.runMaintenance)
 	e.wg.Go(e.scrubber.run)
+	e.wg.Go(e.trimCaches)
 	e.wg.Go(e.notifyFailure)
 	e.wg.Go(e.vol.WatchShortages)
 	e.drops.sweep(r.Deleted)

@@ -64,6 +64,7 @@ func (t *publisher) Flushed(at commit.LSN, group []commit.Entry) error {
 		return err
 	}
 	t.e.checkpoints.due.Store(true)
+	t.e.noteCachesUsed()
 	if !t.unlogged {
 		for i := range t.shares {
 			if s := &t.shares[i]; s.placed {

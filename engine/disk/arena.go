@@ -2,9 +2,11 @@ package disk
 
 import (
 	"fmt"
+	"os"
 	"sync/atomic"
 
 	"github.com/edsrzf/mmap-go"
+	"golang.org/x/sys/unix"
 )
 
 // Arena is memory outside the Go heap. It is page-aligned, zeroed, fixed in size and never moved, so it suits io_uring,
@@ -38,6 +40,10 @@ func NewArena(size int) (*Arena, error) {
 // UseHugePages asks the kernel to back the arena with transparent huge pages. A direct write then pins few pages, and
 // reaches the device in few segments. The kernel may ignore it.
 func (a *Arena) UseHugePages() { adviseHugePages(a.m) }
+
+// ReleasePages returns the pages of a part of an Arena to the kernel. Their contents are undefined afterwards. It does
+// nothing unless b begins at a page boundary.
+func ReleasePages(b []byte) { _ = unix.Madvise(b[:len(b)-len(b)%os.Getpagesize()], unix.MADV_DONTNEED) }
 
 // Bytes is the whole arena, valid until Free.
 func (a *Arena) Bytes() []byte { return a.m }

@@ -9,6 +9,8 @@
 //
 //	        | a2 b7 a3 .... | c1 a4 b8 ... | free → |
 //
+//	        The ring has as many chunks as its readers need (size.go). The others take no memory.
+//
 //	Recent  a ring of one log's entries: {base, next, segment, position, size, location in the Cache}
 //	Extents runs of one log's batches that are not in the page cache: written directly, or not flushed yet
 //
@@ -21,6 +23,7 @@
 package tail
 
 import (
+	"slices"
 	"sync/atomic"
 	"unsafe"
 
@@ -31,8 +34,11 @@ import (
 type Cache struct {
 	mu     lock.Mutex // guards allocation
 	chunks []Chunk
-	cur    int // the chunk being filled, or -1
-	used   int // bytes used in that chunk
+	ring   []*Chunk // those that take memory, in the order in which they were filled
+	spare  []*Chunk // the others
+	cur    *Chunk   // being filled, or nil
+	used   int      // bytes used in that chunk
+	size   sizing
 
 	free   func() // frees the memory; nil once called
 	closed atomic.Bool
@@ -44,6 +50,7 @@ type Chunk struct {
 	mem        []byte
 	index      uint32
 	generation atomic.Uint64 // incremented on each reuse; a Ref records it
+	fill       atomic.Int64  // sizing.fills when it was last filled
 	pins       atomic.Int64  // holders and readers; a pinned chunk is not reused
 }
 
@@ -58,9 +65,10 @@ type Ref struct {
 func (r Ref) Bytes() int { return int(r.size) }
 
 // New returns a Cache that divides mem into chunks of chunkBytes, and owns it until it calls free (T3), which may be
-// nil. With fewer than two chunks the cache holds nothing. The caller must call Close.
+// nil. With fewer than two chunks the cache holds nothing. It uses all of them unless SetMinimum is called. The caller
+// must call Close.
 func New(mem []byte, chunkBytes int, free func()) *Cache {
-	c := &Cache{cur: -1, free: free}
+	c := &Cache{free: free}
 	if chunkBytes <= 0 || len(mem) < 2*chunkBytes {
 		return c
 	}
@@ -69,7 +77,10 @@ func New(mem []byte, chunkBytes int, free func()) *Cache {
 		ch := &c.chunks[i]
 		ch.cache, ch.index = c, uint32(i)
 		ch.mem = mem[i*chunkBytes : (i+1)*chunkBytes : (i+1)*chunkBytes]
+		c.spare = append(c.spare, ch)
 	}
+	slices.Reverse(c.spare)
+	c.ring, c.size.least = make([]*Chunk, 0, len(c.chunks)), len(c.chunks)
 	return c
 }
 
@@ -93,10 +104,10 @@ func (c *Cache) Reserve(n, align int) (held []byte, by *Chunk) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.used = (c.used + align - 1) &^ (align - 1)
-	if c.closed.Load() || (c.cur < 0 || c.used+n > len(c.chunks[c.cur].mem)) && !c.nextChunk() {
+	if c.closed.Load() || (c.cur == nil || c.used+n > len(c.cur.mem)) && !c.nextChunk() {
 		return nil, nil
 	}
-	ch := &c.chunks[c.cur]
+	ch := c.cur
 	ch.pins.Add(1)
 	b := ch.mem[c.used:][:n:n]
 	c.used += n
@@ -111,23 +122,38 @@ func (c *Cache) ChunkBytes() int {
 	return len(c.chunks[0].mem)
 }
 
-// nextChunk starts filling the next unpinned chunk. It increments the generation, which keeps new readers out, and then
-// checks for pins. A reader does the same in the opposite order.
+// nextChunk starts filling the oldest unpinned chunk of the ring, or a spare one if the ring is too small or all pinned.
 func (c *Cache) nextChunk() bool {
-	for i := range len(c.chunks) {
-		n := (c.cur + 1 + i) % len(c.chunks)
-		ch := &c.chunks[n]
+	c.cur, c.used = nil, 0
+	if len(c.ring) >= c.size.wanted() || len(c.spare) == 0 {
+		c.cur = c.evict()
+	}
+	if n := len(c.spare); c.cur == nil && n > 0 {
+		c.cur, c.spare = c.spare[n-1], c.spare[:n-1]
+		c.cur.generation.Add(1) // the zero Ref has generation 0
+	}
+	if c.cur == nil {
+		return false
+	}
+	c.cur.fill.Store(c.size.fills.Add(1))
+	c.ring = append(c.ring, c.cur)
+	return true
+}
+
+// evict takes the oldest unpinned chunk out of the ring; nil if there is none. It increments the generation, which keeps
+// new readers out, and then checks for pins. A reader does the same in the opposite order. The caller holds mu.
+func (c *Cache) evict() *Chunk {
+	for i, ch := range c.ring {
 		if ch.pins.Load() != 0 {
 			continue // its contents stay readable
 		}
 		ch.generation.Add(1)
 		if ch.pins.Load() == 0 {
-			c.cur, c.used = n, 0
-			return true
+			c.ring = slices.Delete(c.ring, i, i+1)
+			return ch
 		}
 	}
-	c.cur = -1
-	return false
+	return nil
 }
 
 // Ref returns a reference for readers to bytes that the caller still holds.
@@ -150,6 +176,7 @@ func (c *Cache) Pin(r Ref) (b []byte, ok bool) {
 		ch.pins.Add(-1)
 		return nil, false
 	}
+	c.size.read(ch.fill.Load())
 	return ch.mem[r.off:][:r.size:r.size], true
 }
 

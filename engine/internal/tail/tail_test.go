@@ -221,3 +221,52 @@ func TestRecentAgainstASlice(t *testing.T) {
 		}
 	}
 }
+
+func TestMemoryFollowsTheReaders(t *testing.T) {
+	const least, most = 4, 100
+	c := New(make([]byte, most*10), 10, nil)
+	c.SetMinimum(least * 10)
+	var refs []Ref
+	write := func() {
+		r, _ := put(c, make([]byte, 10))
+		refs = append(refs, r)
+	}
+	released := 0
+	trim := func(periods int) (inUse bool) {
+		for range periods {
+			inUse = c.Trim(func([]byte) { released++ })
+		}
+		return inUse
+	}
+	for range 2 * most {
+		write()
+	}
+	if len(c.ring) != least {
+		t.Fatalf("%d chunks are used without a reader", len(c.ring))
+	}
+	for next := len(refs) - 1; len(refs)-next < most-2; next++ { // a reader at half the speed of the writer
+		if _, ok := c.Pin(refs[next]); !ok {
+			t.Fatalf("the reader misses at a lag of %d chunks, with %d in the ring", len(refs)-next, len(c.ring))
+		}
+		c.Unpin(refs[next])
+		write()
+		write()
+	}
+	if trim(lagPeriods); released > 0 {
+		t.Errorf("%d chunks were released while the reader's lag counts", released)
+	}
+	if trim(1); len(c.ring) != least || released != most-least {
+		t.Errorf("%d chunks remain after the reader has gone, and %d were released", len(c.ring), released)
+	}
+	held, by, _ := c.Hold([]byte("pinned"))
+	if !trim(idlePeriods+1) || len(c.ring) != 1 || string(held) != "pinned" {
+		t.Errorf("T1: an idle cache keeps %d chunks, want the pinned one", len(c.ring))
+	}
+	if by.Release(); trim(1) {
+		t.Error("an idle cache still holds memory")
+	}
+	write()
+	if _, ok := c.Pin(refs[len(refs)-1]); !ok {
+		t.Error("an emptied cache holds nothing new")
+	}
+}

@@ -1,0 +1,80 @@
+package tail
+
+import (
+	"slices"
+	"sync/atomic"
+)
+
+// A Cache's memory follows its readers. The ring reaches twice as far back as the reader that has lagged most in the last
+// few periods, so it grows ahead of a reader that falls behind, and shrinks when that has caught up or gone. A reader
+// that is beyond the ring already reads from the disk, and does not count.
+const (
+	lagPeriods  = 5  // for which a reader's lag counts
+	idlePeriods = 15 // without a read or a new chunk, after which the cache is emptied
+)
+
+// sizing decides how many chunks a Cache uses. The Cache's lock guards what is not atomic.
+type sizing struct {
+	least int          // chunks that the ring may use without any reader
+	fills atomic.Int64 // chunks filled so far
+	lag   atomic.Int64 // the most chunks that a read in this period was behind, plus 1; 0: there was no read
+
+	lags     [lagPeriods]int64 // of the earlier periods
+	lastFill int64             // fills at the end of the last period
+	idle     int               // periods
+}
+
+// read notes a read of the chunk with the given fill number. A lost update only delays the growth until the next read.
+func (s *sizing) read(fill int64) {
+	if lag := s.fills.Load() - fill + 1; lag > s.lag.Load() {
+		s.lag.Store(lag)
+	}
+}
+
+// wanted returns the number of chunks that the ring should have.
+func (s *sizing) wanted() int { return max(s.least, 2*int(max(s.lag.Load(), slices.Max(s.lags[:])))) }
+
+// endPeriod returns the number of chunks to keep.
+func (s *sizing) endPeriod() int {
+	lag, fills := s.lag.Swap(0), s.fills.Load()
+	copy(s.lags[1:], s.lags[:])
+	s.lags[0] = lag
+	if s.idle++; lag > 0 || fills != s.lastFill {
+		s.idle, s.lastFill = 0, fills
+	}
+	if s.idle >= idlePeriods {
+		return 0
+	}
+	return s.wanted()
+}
+
+// SetMinimum limits the memory that the cache uses while no reader lags. Call it before anything else.
+func (c *Cache) SetMinimum(bytes int) {
+	if n := c.ChunkBytes(); n > 0 {
+		c.size.least = min(bytes/n, len(c.chunks))
+	}
+}
+
+// Trim ends a period, which should be about a second. It evicts the chunks that no reader needs, and passes their memory
+// to release. It reports whether the cache still holds any. It must not run concurrently with Close.
+func (c *Cache) Trim(release func(mem []byte)) (inUse bool) {
+	if c.ChunkBytes() == 0 {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for keep := c.size.endPeriod(); len(c.ring) > keep; {
+		ch := c.evict()
+		if ch == nil {
+			break
+		}
+		if ch == c.cur {
+			c.cur = nil
+		}
+		c.mu.Unlock() // no one else can reach the chunk
+		release(ch.mem)
+		c.mu.Lock()
+		c.spare = append(c.spare, ch)
+	}
+	return len(c.ring) > 0
+}
