@@ -129,15 +129,13 @@ func (c *checkpoints) take(clean bool) error {
 // from opening a directory.
 func (c *checkpoints) sync(work []checkpointWork) error {
 	var all []*segment.Segment
-	var err error
+	var ranges []dirtyRange
 	for _, d := range work {
 		for _, x := range d.dirty {
-			all = append(all, x.segment.seg)
-			if err == nil {
-				err = x.writeBack()
-			}
+			all, ranges = append(all, x.segment.seg), append(ranges, x)
 		}
 	}
+	err := writeBack(ranges, c.writeBackWindow())
 	if err == nil {
 		err = segment.SyncAll(c.e.o.FS, all)
 	} else {
@@ -164,12 +162,40 @@ func (c *checkpoints) sync(work []checkpointWork) error {
 // of MiB that delays a commit-log flush by 60 to 110 ms; one piece delays it by 0.25 ms.
 const writeBackPiece = 256 << 10
 
-// writeBack writes the range to disk one piece at a time, so that little is left for the sync.
-func (x dirtyRange) writeBack() error {
-	for lo := x.lo &^ (disk.PageSize - 1); lo < x.hi; lo += writeBackPiece {
-		if err := disk.WriteBack(x.segment.seg.File(), lo, min(writeBackPiece, x.hi-lo)); err != nil {
+// maxWriteBackWindow is the most bytes that a checkpoint has in flight.
+const maxWriteBackWindow = 16 << 20
+
+// writeBackWindow returns a function that says how many bytes the checkpoint should have in flight. It must keep up with
+// the commit log, so the window widens with what has been logged since the checkpoint began.
+func (c *checkpoints) writeBackWindow() func() int64 {
+	began := c.e.committer.Durable()
+	return func() int64 { return min(int64(c.e.committer.Durable()-began)/2, maxWriteBackWindow) }
+}
+
+// writeBack writes the ranges to disk one piece at a time, so that little is left for their sync. While it waits for one
+// piece, up to window bytes of the following ones are in flight.
+func writeBack(ranges []dirtyRange, window func() int64) error {
+	type piece struct {
+		file   disk.File
+		off, n int64
+	}
+	var pieces []piece
+	for _, x := range ranges {
+		for lo := x.lo &^ (disk.PageSize - 1); lo < x.hi; lo += writeBackPiece {
+			pieces = append(pieces, piece{x.segment.seg.File(), lo, min(writeBackPiece, x.hi-lo)})
+		}
+	}
+	started, inFlight := 0, int64(0)
+	for _, p := range pieces {
+		for limit := max(window(), p.n); started < len(pieces) && inFlight < limit; started++ {
+			next := pieces[started]
+			disk.StartWriteBack(next.file, next.off, next.n)
+			inFlight += next.n
+		}
+		if err := disk.WriteBack(p.file, p.off, p.n); err != nil {
 			return err
 		}
+		inFlight -= p.n
 	}
 	return nil
 }

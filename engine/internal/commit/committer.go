@@ -25,8 +25,8 @@ type Target interface {
 	// owns its batches. It may block while the write-back queue is full, which delays the next group. It returns an
 	// error if the disk has failed in the meantime; it has then taken no batch and acknowledged nothing.
 	Flushed(at LSN, group []Entry) error
-	// Full reports that half of the commit log has been written since the last checkpoint. Another checkpoint would let
-	// files be recycled.
+	// Full reports that a file's worth of the commit log has been written since the last checkpoint. Another checkpoint
+	// would let files be recycled.
 	Full()
 	// Failed returns entries that will never be flushed, with the first error (C4). Their batches are no longer
 	// borrowed.
@@ -45,7 +45,7 @@ type Options struct {
 	QueueBytes   int64  // maximum queued bytes
 	Placing      bool   // Target may place batches. Releases before file version 3 cannot read such a log
 
-	// Direct lets small frames bypass the page cache. DirectRefused, which may be nil, is called if the file system
+	// Direct lets frames bypass the page cache. DirectRefused, which may be nil, is called if the file system
 	// then refuses one.
 	Direct        bool
 	DirectRefused func(error)
@@ -80,6 +80,7 @@ type Committer struct {
 	// Owned by the commit goroutine.
 	cur       *file
 	curSince  time.Time // when cur was taken
+	enlarged  time.Time // when a larger file was last requested for the sake of larger groups
 	at        LSN       // of the next frame
 	frame     LSN       // of the last frame
 	spare     []Entry
@@ -373,13 +374,15 @@ func (c *Committer) commit(group []Entry) error {
 	}
 	c.frame, c.at = c.at, LSN(disk.PageUp(int64(c.at)+size))
 	c.files.reached.Store(c.cur.position(c.at))
+	c.fitGroups()
 	c.askForCheckpoint(group, size)
 	c.markLater()
 	return nil
 }
 
-// askForCheckpoint calls Full when half of the log's capacity has been committed since the last checkpoint. Placed
-// batches count: they take no space in the log, but a start after a crash reads their headers from the segments.
+// askForCheckpoint calls Full when the frames since the last checkpoint fill a file, so that files are recycled one at a
+// time and long before they are needed. Placed batches count half: they take no space in the log, but a start after a
+// crash reads their headers from the segments.
 func (c *Committer) askForCheckpoint(group []Entry, frameBytes int64) {
 	var placed int64
 	for i := range group {
@@ -387,13 +390,13 @@ func (c *Committer) askForCheckpoint(group []Entry, frameBytes int64) {
 			placed += int64(len(group[i].Batch))
 		}
 	}
-	c.sinceFull += disk.PageUp(frameBytes) + placed
-	logged := int64(c.at - LSN(c.covered.Load()))
-	half := c.o.FileBytes * int64(c.o.Files) / 2
-	if now := c.smallest.Load() * int64(c.o.Files) / 2; logged > now { // the files have not grown to their full size
-		half = now
+	c.sinceFull += disk.PageUp(frameBytes) + placed/2
+	logged := int64(c.at) - int64(c.covered.Load())
+	limit := c.o.FileBytes
+	if now := c.smallest.Load(); logged > now { // the files have not grown to their full size
+		limit = now
 	}
-	if logged+c.placed.Add(placed) > half && c.sinceFull > half/4 {
+	if logged+c.placed.Add(placed)/2 > limit && c.sinceFull > limit/4 {
 		c.sinceFull = 0
 		c.o.Target.Full()
 	}
@@ -437,7 +440,6 @@ func (c *Committer) rotate(frameBytes int64) error {
 		return errors.Join(err, next.Close())
 	}
 	c.cur, c.at, c.curSince = next, next.start, time.Now()
-	c.fitGroups()
 	c.newest.Store(uint32(next.sequence + 1))
 	return nil
 }

@@ -24,12 +24,38 @@ func TestSmallBatchOvertakesTheBacklog(t *testing.T) {
 	}
 }
 
+// Batches of the Java client's default size are as small as the latecomer's, but their logs have more in the queue.
+func TestLightLogOvertakesStockLoad(t *testing.T) {
+	var queue []Entry
+	for i := range uint64(3000) {
+		queue = append(queue, Entry{Log: i % 200, Batch: someBytes[:lightBytes]})
+	}
+	g := newGrouper(16 << 20)
+	group, _ := g.take(nil, append(queue, Entry{Log: 200, Batch: someBytes[:lightBytes]}))
+	if !slices.ContainsFunc(group, func(e Entry) bool { return e.Log == 200 }) || g.bulk != 0 {
+		t.Error("the light log waits behind the others, or groups may grow although it is there")
+	}
+}
+
+func TestGroupsShrinkAsTheLogFills(t *testing.T) {
+	queue := func() []Entry { return slices.Repeat([]Entry{{Log: 1, Batch: someBytes[:lightBytes]}}, 1000) }
+	g, last := newGrouper(16<<20), int64(minBudget)
+	for used := int64(0); used <= 100; used += 10 {
+		g.setPressure(used, 100)
+		g.take(nil, queue())
+		if full := used <= 50; g.taken > last || g.taken < minBudget/10 || full != (g.taken > minBudget*9/10) {
+			t.Errorf("a group has %d bytes at %d %%, after %d", g.taken, used, last)
+		}
+		last = g.taken
+	}
+}
+
 func TestGroupsKeepEachLogInOrderAndFitAFrame(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var queue []Entry
 		want, got := map[uint64][]int64{}, map[uint64][]int64{}
 		for i := range int64(rapid.IntRange(1, 60).Draw(t, "entries")) {
-			size := rapid.SampledFrom([]int{0, 100, smallBatch, smallBatch + 1, 100_000, 300_000}).Draw(t, "size")
+			size := rapid.SampledFrom([]int{0, 100, lightBytes, lightBytes + 1, 100_000, 300_000}).Draw(t, "size")
 			e := Entry{Log: rapid.Uint64Range(0, 3).Draw(t, "log"), Position: i, Batch: someBytes[:size]}
 			queue, want[e.Log] = append(queue, e), append(want[e.Log], i)
 		}
@@ -62,7 +88,7 @@ func TestGroupSizeFollowsTheDisk(t *testing.T) {
 		bytesPerSecond, want float64
 	}{
 		{0, 5e9, maxBytes},
-		{mixedGroups, 4e8, 4e8 * groupTime.Seconds()},
+		{mixedGroups, 2e9, 2e9 * groupTime.Seconds()},
 		{mixedGroups + 1, 2e8, 2e8 * bulkGroupTime.Seconds()},
 		{0, 1e7, minBudget},
 		{0, 5e9, maxBytes},

@@ -10,6 +10,9 @@ import (
 
 // Files start at Options.InitialBytes, so that an idle disk holds little. The next file is growthFactor times as large,
 // up to Options.FileBytes, if one was filled within growthWindow or is too small for a batch. Files never shrink.
+//
+// Placed batches fill no file, but any of them may fall back into the frame, so a group must fit a file that exists. If
+// the disk could flush larger groups, the file that is prepared is therefore replaced by one that holds the largest.
 const (
 	growthFactor = 4
 	growthWindow = 10 * time.Second
@@ -45,10 +48,13 @@ func (s *supply) requestGrowth() {
 // nextSize returns the size for the file being prepared. required says that a frame is waiting for such a file.
 func (s *supply) nextSize() (size int64, required bool) {
 	s.mu.Lock()
-	due, need := s.growthDue, s.required
-	s.growthDue = false
+	larger, need := s.wanted, s.required
+	if s.growthDue {
+		larger = max(larger, s.o.sizeFor(s.size+1))
+	}
+	s.hurried, s.growthDue, s.wanted = s.wanted > 0, false, 0
 	s.mu.Unlock()
-	if larger := s.o.sizeFor(s.size + 1); due && larger > s.size {
+	if larger > s.size {
 		if free, err := s.o.FS.Free(s.o.Dir); err == nil && free >= growthHeadroom*larger {
 			s.size = larger
 		}
@@ -90,11 +96,42 @@ func (s *supply) smallest() int64 {
 	return size
 }
 
-// fitGroups limits the next groups to what every file holds.
+// room returns the size of the prepared file, or 0.
+func (s *supply) room() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ready == nil {
+		return 0
+	}
+	return s.ready.size
+}
+
+// enlargeReady replaces the prepared file in the background by one of at least the given size, if the disk has room. It
+// returns false if no file is prepared.
+func (s *supply) enlargeReady(size int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ready == nil {
+		return false
+	}
+	if size = s.o.sizeFor(size); s.ready.size < size {
+		s.wanted = size
+		s.withdrawReady()
+	}
+	return true
+}
+
+// fitGroups limits the next group to what the commit log takes without waiting for disk space: a frame fits any file in
+// rotation, the rest of the current one, or the one that is prepared.
 func (c *Committer) fitGroups() {
-	size := c.files.smallest()
-	c.smallest.Store(size)
-	c.groups.resize(min(int64(c.o.GroupBytes), size-fileFor(0)))
+	if c.groups.cramped && time.Since(c.enlarged) > growthWindow && c.files.enlargeReady(fileFor(int64(c.o.GroupBytes))) {
+		c.enlarged = time.Now()
+	}
+	smallest := c.files.smallest()
+	c.smallest.Store(smallest)
+	frame := max(max(smallest, c.files.room())-fileFor(0), int64(c.cur.end()-c.at)-disk.PageSize)
+	c.groups.maxBytes = min(int64(c.o.GroupBytes), frame)
+	c.groups.setPressure(int64(c.at)-int64(c.covered.Load()), c.o.FileBytes*int64(c.o.Files))
 }
 
 // checkRoom refuses a batch of n bytes that needs a larger file than the disk has room for. Its frame would block the

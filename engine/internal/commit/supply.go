@@ -27,6 +27,8 @@ type supply struct {
 	size       int64       // of new files; owned by the caller of prepare
 	preparing  int64       // the size of the spare that prepare holds, or 0
 	growthDue  bool        // see requestGrowth
+	wanted     int64       // see enlargeReady
+	hurried    bool        // groups are waiting for the file being prepared; owned by the caller of prepare
 	required   int64       // the file size that a waiting frame needs, or 0
 	reserved   *emptyFile  // the next spare, reserved but not filled; owned by the caller of prepare
 	seq        uint64      // of the next file
@@ -224,7 +226,7 @@ func (s *supply) newSpare(size int64, background bool) (spareFile, error) {
 // outpaced reports whether the log advances faster than the next file is filled. The log would then have to wait for
 // the remaining zeros, which also compete with it for the disk. A burst of a sixteenth of a file is ignored.
 func (s *supply) outpaced(filled int64) bool {
-	return s.awaited.Load() || s.reached.Load() > filled+s.size/16
+	return s.hurried || s.awaited.Load() || s.reached.Load() > filled+s.size/16
 }
 
 // isShortage reports whether an operation failed for lack of disk space, descriptors or memory, and may be retried.
@@ -300,11 +302,9 @@ func (s *supply) next(minBytes int64) (*file, error) {
 	s.awaited.Store(true)
 	defer s.awaited.Store(false)
 	for s.err == nil && !s.done && (s.ready == nil || s.ready.size < minBytes) {
-		if f := s.ready; f != nil { // too small: it becomes a spare again, which prepare enlarges
-			_ = f.Close() // its header is synced, and nothing else was written
-			s.ready, s.used, s.spare = nil, s.used[:len(s.used)-1], append(s.spare, spareFile{f.name, f.size})
-			s.seq, s.base, s.required = f.sequence, f.start, minBytes
-			s.cond.Broadcast()
+		if s.ready != nil {
+			s.required = minBytes
+			s.withdrawReady()
 		}
 		s.cond.Wait()
 	}
@@ -320,6 +320,15 @@ func (s *supply) next(minBytes int64) (*file, error) {
 	s.reached.Store(0)
 	s.cond.Broadcast()
 	return f, nil
+}
+
+// withdrawReady turns the prepared file into a spare again, which prepare enlarges. The caller holds mu.
+func (s *supply) withdrawReady() {
+	f := s.ready
+	_ = f.Close() // its header is synced, and nothing else was written
+	s.ready, s.used, s.spare = nil, s.used[:len(s.used)-1], append(s.spare, spareFile{f.name, f.size})
+	s.seq, s.base = f.sequence, f.start
+	s.cond.Broadcast()
 }
 
 // recycle turns the files that end at or below at into spares, up to the one that the checkpoint names.

@@ -4,25 +4,26 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// maxDirectFrame is the size up to which a frame bypasses the page cache. Direct I/O saves the most CPU on small
-// frames. Large ones are most of what a start after a crash of the process replays, which is faster from the page
-// cache.
-const maxDirectFrame = 256 << 10
+// A direct frame is copied to aligned memory and written a piece at a time, so the disk starts while the rest is copied.
+const (
+	pieceBytes   = 1 << 20
+	stagedPieces = 4
+)
 
 // writer writes frames and marks. It belongs to the commit goroutine.
 type writer struct {
 	q       disk.Queue
 	staged  *disk.Arena // aligned memory for a direct write; nil: direct I/O is off
 	refused func(error)
-	op      disk.WriteOp
-	one     [1][]byte
+	ops     [stagedPieces]disk.WriteOp
+	pieces  [stagedPieces][1][]byte
 	syncs   []disk.SyncOp
 }
 
 func newWriter(o Options) *writer {
 	w := &writer{q: disk.NewQueue(o.FS), refused: o.DirectRefused}
 	if o.Direct {
-		w.staged, _ = disk.NewArena(maxDirectFrame) // without it the writes are buffered
+		w.staged, _ = disk.NewArena(stagedPieces * pieceBytes) // without it the writes are buffered
 	}
 	return w
 }
@@ -41,14 +42,14 @@ func (w *writer) stopDirect() {
 
 // flush writes a frame at pos, and makes it durable together with the batches that it places.
 func (w *writer) flush(f *file, frame [][]byte, pos int64, placed []disk.SyncOp) error {
-	frameOnly := len(placed) == 0
-	done, err := w.direct(f, frame, pos, frameOnly)
+	frameOnly, size := len(placed) == 0, (&disk.WriteOp{Bufs: frame}).Len()
+	durable := frameOnly && size <= pieceBytes // one write is all that it takes
+	done, err := w.direct(f, frame, pos, durable)
 	switch {
-	case done && (frameOnly || err != nil):
+	case done && (durable || err != nil):
 		return err
 	case !done:
 		if f.direct != nil { // the page cache may lack the last page, and would read it for a partial write
-			size := (&disk.WriteOp{Bufs: frame}).Len()
 			frame = append(frame, zeros[:disk.PageUp(size)-size])
 		}
 		if err := f.WriteVec(frame, pos); err != nil {
@@ -73,25 +74,49 @@ func (w *writer) write(f *file, mark [][]byte, pos int64) error {
 
 // direct writes bufs by direct I/O, padded with zeros. done is false if they must go through the page cache instead.
 func (w *writer) direct(f *file, bufs [][]byte, pos int64, durable bool) (done bool, err error) {
-	w.op = disk.WriteOp{File: f.direct, Off: pos, Bufs: bufs, Durable: durable}
-	size := w.op.Len()
-	if w.staged == nil || f.direct == nil || size > maxDirectFrame {
-		w.op.Bufs = nil
+	if w.staged == nil || f.direct == nil {
 		return false, nil
 	}
-	b, n := w.staged.Bytes()[:disk.PageUp(size)], 0
-	for _, buf := range bufs {
-		n += copy(b[n:], buf)
+	for from := (gather{bufs: bufs}); len(from.bufs) > 0 && err == nil; {
+		n := 0
+		for ; n < stagedPieces && len(from.bufs) > 0; n++ {
+			w.pieces[n][0] = from.next(w.staged.Bytes()[n*pieceBytes:][:pieceBytes])
+			w.ops[n] = disk.WriteOp{File: f.direct, Off: pos, Bufs: w.pieces[n][:], Durable: durable}
+			pos += int64(len(w.pieces[n][0]))
+			w.q.Write(&w.ops[n])
+		}
+		w.q.Wait()
+		for i := range n {
+			if failed := w.ops[i].Err; failed != nil && (err == nil || disk.DirectRefused(err)) {
+				err = failed
+			}
+		}
 	}
-	clear(b[n:])
-	w.one[0], w.op.Bufs = b, w.one[:]
-	w.q.Write(&w.op)
-	w.q.Wait()
-	if disk.DirectRefused(w.op.Err) && !disk.SyncFailed(w.op.Err) {
+	if disk.DirectRefused(err) && !disk.SyncFailed(err) {
 		if w.stopDirect(); w.refused != nil {
-			w.refused(w.op.Err)
+			w.refused(err)
 		}
 		return false, nil
 	}
-	return true, w.op.Err
+	return true, err
+}
+
+// gather copies a list of buffers into consecutive pieces.
+type gather struct {
+	bufs [][]byte // not copied completely yet
+	skip int      // bytes of the first one that are copied
+}
+
+// next fills as much of dst as it can, and returns that, padded with zeros to whole pages.
+func (g *gather) next(dst []byte) []byte {
+	n := 0
+	for len(g.bufs) > 0 && n < len(dst) {
+		copied := copy(dst[n:], g.bufs[0][g.skip:])
+		if n, g.skip = n+copied, g.skip+copied; g.skip == len(g.bufs[0]) {
+			g.bufs, g.skip = g.bufs[1:], 0
+		}
+	}
+	dst = dst[:disk.PageUp(int64(n))]
+	clear(dst[n:])
+	return dst
 }
