@@ -49,10 +49,10 @@ func TestGroupSettings(t *testing.T) {
 	if got.Now == nil || got.Steady == nil {
 		t.Error("no clocks")
 	}
-	if got.ShareSettings == nil || got.Brokers == nil {
-		t.Error("no settings of share groups, or no brokers")
+	if got.ShareSettings == nil || got.Brokers == nil || got.Budget == nil {
+		t.Error("no settings of share groups, no brokers, or no memory budget")
 	}
-	got.ShareSettings, got.Brokers = nil, nil
+	got.ShareSettings, got.Brokers, got.Budget = nil, nil, nil
 	got.Settings, got.Topics, got.Now, got.Steady, got.Log = nil, nil, nil, nil, nil
 	if want := (group.Limits{
 		MinSession: time.Second, MaxSession: 2 * time.Second, MaxSize: 3, InitialDelay: 4 * time.Millisecond,

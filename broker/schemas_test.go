@@ -357,7 +357,7 @@ func schemaContexts(c registryClient) {
 	c.want("GET /schemas/ids/1/schema", "", 0, `="boolean"`)
 	c.want("GET /schemas/ids/1/schema?subject=:.modes:s", "", 0, `="int"`)
 	c.want("GET /subjects?subjectPrefix=", "", 0, `=["plain"]`)
-	c.want("GET /subjects?subjectPrefix=:*:t", "", 0, `=[":.modes:t"]`)
+	c.want("GET /subjects?subjectPrefix=:*:t", "", 0, `=[":.contracts:t",":.modes:t"]`)
 	c.want("GET /config", "", 0, "BACKWARD")
 	c.want("GET /config/:.evolution:", "", 0, "FULL")
 	c.want("GET /schemas/types", "", 0, "AVRO", "JSON", "PROTOBUF")

@@ -179,7 +179,9 @@ func (b webBroker) state() string {
 	ctx, c := b.t.Context(), connect(b.t, b.addr) // a new client has no cached metadata
 	defer c.Close()
 	add(c.Topics(ctx, true))
-	add(c.Partitions(ctx, "orders", "jobs"))
+	add(c.Partitions(ctx, "orders"))
+	jobs, _ := c.Partitions(ctx, "jobs") // only some tests have a queue
+	add(jobs, nil)
 	add(c.Settings(ctx, admin.Resource{Topic: "orders"}, false))
 	add(c.Groups(ctx))
 	add(c.Lags(ctx, "billing"))
