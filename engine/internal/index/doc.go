@@ -2,7 +2,7 @@
 // should start. It has two equivalent forms:
 //
 //	Heap    for the active segment; 8.2 bytes per entry on the Go heap
-//	Files   the mapped .index and .timeindex of a sealed segment; no heap per entry, and no parsing on open
+//	Files   the mapped .index and .timeindex of a sealed segment; 4 bytes of heap per 64 entries, and no parsing
 //
 // The index is derived data. On ErrCorrupt or disk.ErrFault the caller rebuilds it from the batch headers, and searches
 // from byte 0 meanwhile. The package reads no .log and takes no locks.
@@ -34,4 +34,5 @@
 //	    may be up to 126 entries lower.
 //	I3  A file under its final name is complete (written, synced, renamed) and immutable (disk.Mapper, M1).
 //	I4  A lookup does not allocate, and every load of mapped memory runs under disk.Guard.
+//	I5  A lookup uses no entry that has changed since Open. It returns a lower floor instead.
 package index

@@ -33,6 +33,30 @@ type content struct {
 	b    []byte
 	n    int // entries
 	name string
+
+	entry int      // bytes of one
+	sums  []uint32 // of every sumEntries entries, as Open found them
+}
+
+// sumEntries is how many entries share a checksum. The kernel may evict a mapped page and load it again from a disk
+// that has changed it since Open, and a floor beyond its target would make a reader skip records.
+const sumEntries = 64
+
+// sum computes the checksum that covers entry i. Call it only under disk.Guard.
+func (c *content) sum(i int) uint32 {
+	first := i - i%sumEntries
+	return crc32.Checksum(c.bytes()[first*c.entry:min(first+sumEntries, c.n)*c.entry], castagnoli)
+}
+
+// intact reports whether entry i is unchanged since Open, or does not exist. Call it only under disk.Guard.
+func (c *content) intact(i int) bool { return i < 0 || i >= c.n || c.sum(i) == c.sums[i/sumEntries] }
+
+// takeSums records all checksums. Call it only under disk.Guard.
+func (c *content) takeSums() {
+	c.sums = make([]uint32, (c.n+sumEntries-1)/sumEntries)
+	for i := range c.sums {
+		c.sums[i] = c.sum(i * sumEntries)
+	}
 }
 
 func (c *content) bytes() []byte {
@@ -84,7 +108,7 @@ func (c *content) load(d disk.FS, name string, entry, limit int64) error {
 	if size%entry != 0 || size/entry > limit {
 		return fmt.Errorf("%w: %s has %d bytes: want a multiple of %d, at most %d", ErrCorrupt, name, size, entry, entry*limit)
 	}
-	c.n = int(size / entry)
+	c.n, c.entry = int(size/entry), int(entry)
 	return nil
 }
 
@@ -101,6 +125,8 @@ func readAll(d disk.FS, name string, limit int64) ([]byte, error) {
 func (x *Files) check(b Bounds) (err error) {
 	var bad error
 	err = disk.Guard(func() { // the closure's result is valid only if nothing faulted
+		x.offsets.takeSums()
+		x.times.takeSums()
 		if bad = x.checkShape(b); bad == nil && b.Sums != nil {
 			bad = x.checkSums(*b.Sums)
 		}
@@ -189,7 +215,7 @@ func (x *Files) FloorOffset(offset batch.Offset) (pos int64, err error) {
 
 // FloorPosition implements Index. Errors: disk.ErrFault, ErrCorrupt.
 func (x *Files) FloorPosition(pos int64) (floor int64, err error) {
-	err = disk.Guard(func() { floor = x.floor(sort.Search(x.offsets.n, func(i int) bool { return x.pos(i) > pos })) })
+	err = disk.Guard(func() { floor = x.floor(func(i int) bool { return x.pos(i) > pos }) })
 	return x.checked(floor, err)
 }
 
@@ -200,10 +226,13 @@ func (x *Files) FloorTime(ms int64) (pos int64, err error) {
 }
 
 // NextPosition is the position of the first indexed batch that begins at or after pos; ok is false when there is none.
-// Errors: disk.ErrFault, ErrCorrupt.
+// It skips corrupt entries. Errors: disk.ErrFault, ErrCorrupt.
 func (x *Files) NextPosition(pos int64) (next int64, ok bool, err error) {
 	err = disk.Guard(func() {
 		i := sort.Search(x.offsets.n, func(i int) bool { return x.pos(i) >= pos })
+		for !x.offsets.intact(i) {
+			i += sumEntries - i%sumEntries
+		}
 		if ok = i < x.offsets.n; ok {
 			next = x.pos(i)
 		}
@@ -213,7 +242,7 @@ func (x *Files) NextPosition(pos int64) (next int64, ok bool, err error) {
 }
 
 func (x *Files) floorOffset(offset batch.Offset) int64 {
-	return x.floor(sort.Search(x.offsets.n, func(i int) bool { return x.last(i) > offset }))
+	return x.floor(func(i int) bool { return x.last(i) > offset })
 }
 
 // floorTime finds the first time entry at or after ms. It was written with the first index entry at or after the batch
@@ -223,18 +252,27 @@ func (x *Files) floorTime(ms int64) int64 {
 		return 0
 	}
 	i := sort.Search(x.times.n, func(i int) bool { return x.newest(i) >= ms })
+	if !x.times.intact(i-1) || !x.times.intact(i) {
+		return 0
+	}
 	if i == x.times.n { // all batches are older
-		return x.floor(x.offsets.n)
+		return x.floor(func(int) bool { return false })
 	}
 	return x.floorOffset(x.newestLast(i) - 1)
 }
 
-// floor is the position of the entry before the i-th.
-func (x *Files) floor(i int) int64 {
-	if i == 0 {
-		return 0
+// floor is the position of an intact entry that is not beyond the target: the last one, unless entries are corrupt.
+func (x *Files) floor(beyond func(i int) bool) int64 {
+	for n := x.offsets.n; ; {
+		i := sort.Search(n, beyond) - 1
+		if i < 0 {
+			return 0
+		}
+		if x.offsets.intact(i) {
+			return x.pos(i)
+		}
+		n = i - i%sumEntries
 	}
-	return x.pos(i - 1)
 }
 
 // checked rejects a position outside the segment. Open without Sums does not validate the inner entries.

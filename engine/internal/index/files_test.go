@@ -4,10 +4,12 @@ import (
 	"errors"
 	"io/fs"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
@@ -219,4 +221,48 @@ func FuzzOpen(f *testing.F) {
 			t.Fatal(err)
 		}
 	})
+}
+
+// The disk changes a mapped page after Open has verified it (I1, I5).
+func TestLookupsAvoidEntriesThatChanged(t *testing.T) {
+	checkLeaks(t)
+	rng, dir := newRand(t), t.TempDir()
+	all, size := log(rng, 300)
+	starts := map[int64]bool{}
+	for i, p := range all {
+		var b batch.Builder
+		b.Add(time.UnixMilli(int64(10*i+1)), nil, nil) // every batch gets a time entry
+		all[i].Batch, starts[p.pos] = b.Batch(), true
+		all[i].Stamp(p.BaseOffset(), 1)
+	}
+	_, x, _ := both(t, disk.OS{}, dir, all, size, 1)
+	for range 100 {
+		name := fileName(dir, base, []string{OffsetSuffix, TimeSuffix}[rng.IntN(2)])
+		f, err := os.OpenFile(name, os.O_RDWR, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		whole, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		at := rng.Int64N(int64(len(whole)))
+		if _, err := f.WriteAt([]byte{whole[at] ^ 1<<rng.IntN(8)}, at); err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range all {
+			byOffset, err1 := x.FloorOffset(p.BaseOffset())
+			byTime, err2 := x.FloorTime(p.MaxTimestamp())
+			byPosition, err3 := x.FloorPosition(p.pos)
+			next, ok, err4 := x.NextPosition(p.pos)
+			if err := errors.Join(err1, err2, err3, err4); err != nil || max(byOffset, byTime, byPosition) > p.pos ||
+				!starts[byOffset] || !starts[byTime] || !starts[byPosition] || ok && (next < p.pos || !starts[next]) {
+				t.Fatalf("byte %d of %s changed: the batch at %d has floors %d, %d and %d, and next position %d: %v",
+					at, name, p.pos, byOffset, byTime, byPosition, next, err)
+			}
+		}
+		if _, err := f.WriteAt(whole[at:at+1], at); errors.Join(err, f.Close()) != nil {
+			t.Fatal("cannot restore the index:", err)
+		}
+	}
 }
