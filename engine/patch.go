@@ -20,7 +20,8 @@ type Source func(from, end batch.Offset) []byte
 
 // Repair restores the log's corrupt ranges from the sources, and serves each again once it verifies. A range that was
 // unreadable only for a while needs no source. Repair blocks appends while it writes, but not while it asks a source.
-// It returns the number of bytes that it rewrote. Errors: ErrNoIntactCopy, ErrFull, ErrFailed, ErrClosed, I/O errors.
+// It returns the number of bytes that it rewrote. Errors: ErrNoIntactCopy, ErrCorrupt, ErrFull, ErrFailed, ErrClosed,
+// I/O errors.
 func (r Replica) Repair(sources ...Source) (written int64, err error) {
 	l := r.l
 	own := func(from, end batch.Offset) []byte { return r.Salvage(from, end, salvageBytes) }
@@ -29,10 +30,10 @@ func (r Replica) Repair(sources ...Source) (written int64, err error) {
 	defer release(all)
 	for _, p := range all {
 		l.mu.Lock()
-		corrupt := slices.Clone(p.corrupt)
+		corrupt := p.outstanding()
 		l.mu.Unlock()
 		for _, d := range corrupt {
-			if failed := op.repair(p, d); failed != nil && l.segments.has(p) {
+			if failed := op.repair(p, d); failed != nil && l.segments.has(p) && !p.noteFailure(d, failed) {
 				err = errors.Join(err, fmt.Errorf("offsets [%d, %d): %w", d.First, d.Next, failed))
 			}
 		}
@@ -52,6 +53,9 @@ type repairOp struct {
 
 // repair patches a quarantined range until it verifies, and then releases it.
 func (op *repairOp) repair(p *logSegment, d Corruption) error {
+	if d.recurred { // as when the file is too long: it would verify, and the next attempt to seal it would fail again
+		return d.Err
+	}
 	for pos, patched := d.lo, int64(-1); ; {
 		sums := p.sums()
 		err := sums.Check(pos, d.hi)
@@ -156,13 +160,25 @@ func (op *repairOp) apply(p *logSegment, patch *segment.Patch, batches []byte) e
 	return nil
 }
 
+// noteFailure records the error of a range's repair, and reports whether the range is abandoned now.
+func (p *logSegment) noteFailure(d Corruption, err error) (abandoned bool) {
+	p.log.mu.Lock()
+	defer p.log.mu.Unlock()
+	i := slices.IndexFunc(p.corrupt, d.sameRange)
+	if i < 0 || !errors.Is(err, ErrNoIntactCopy) {
+		return false
+	}
+	p.corrupt[i].failed = true
+	return p.log.abandoned(p.corrupt[i])
+}
+
 // releaseQuarantine serves a range again.
 func (p *logSegment) releaseQuarantine(d Corruption) {
 	l := p.log
 	l.mu.Lock()
-	had := len(p.corrupt)
-	p.corrupt = slices.DeleteFunc(p.corrupt, func(c Corruption) bool { return c.First == d.First && c.Next == d.Next })
-	released := len(p.corrupt) < had && slices.Contains(l.segments.list, p)
+	had := len(p.outstanding()) // a recount may have subtracted an abandoned range already
+	p.corrupt = slices.DeleteFunc(p.corrupt, d.sameRange)
+	released := len(p.outstanding()) < had && slices.Contains(l.segments.list, p)
 	l.tasks.requestLocked(taskMaintain) // it may have to be sealed or compacted
 	l.mu.Unlock()
 	if released {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -295,4 +296,118 @@ func TestCompactionStopsAtDamage(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Trimming is the remedy for records without an intact copy. Their segment remains, but no longer counts as corrupt.
+func TestTrimEndsCorruption(t *testing.T) {
+	a := newCopy(t, disk.NewMem(), 1)
+	if err := poke(a.disk, partsOf(a.Log)[0].seg.Path, 100); err != nil {
+		t.Fatal(err)
+	}
+	found, _ := a.Verify(nil)
+	if _, err := ReplicaOf(a.Log).Repair(); len(found) != 1 || !errors.Is(err, ErrNoIntactCopy) {
+		t.Fatal(found, err)
+	}
+	for _, step := range []struct {
+		to     batch.Offset
+		ranges int
+	}{{found[0].Next - 1, 1}, {found[0].Next, 0}} {
+		if err := a.Trim(step.to); err != nil {
+			t.Fatal(err)
+		}
+		left, _ := a.Verify(nil)
+		_, err := ReplicaOf(a.Log).Repair()
+		a.e.housekeeper.recountCorruption()
+		if len(left) != step.ranges || a.e.CorruptRanges() != step.ranges || (err != nil) != (step.ranges > 0) {
+			t.Errorf("trimmed to %d: %d ranges, %v; Repair: %v", step.to, a.e.CorruptRanges(), left, err)
+		}
+	}
+	if rest, err := bytesOf(a.Log, found[0].Next); err != nil || len(rest) == 0 || !bytes.HasSuffix(a.want, rest) {
+		t.Errorf("the remaining %d bytes differ: %v", len(rest), err)
+	}
+	if at, _, err := a.OffsetForTime(0); err != nil || at.Offset != found[0].Next {
+		t.Errorf("the oldest record is %+v: %v", at, err)
+	}
+}
+
+// A segment that is too long verifies, but cannot be sealed. Repair must not release it again and again.
+func TestRepairGivesUpOnOverlongSegment(t *testing.T) {
+	w, o, fs := newWatcher(), repairOptions, disk.NewMem()
+	o.Observer, o.SegmentBytes = w, 20_000
+	l := mustLog(t, mustOpen(t, smallOptions(fs, "/d")), "t-0", o)
+	if err := cutTo(fs, partsOf(l)[0].seg.Path, 100_000); err != nil {
+		t.Fatal(err)
+	}
+	for range 3 {
+		appendAll(t, l, w, makeBatch(strings.Repeat("x", 8000), 1, 0))
+	}
+	if err := l.writeOut(); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []error{nil, ErrCorrupt} {
+		<-l.e.CorruptionFound()
+		if _, err := ReplicaOf(l).Repair(); !errors.Is(err, want) {
+			t.Fatalf("Repair returned %v, want %v", err, want)
+		}
+	}
+}
+
+// A follower that finds corruption only when it truncates is repaired too.
+func TestTruncationQuarantinesDamage(t *testing.T) {
+	for name, damage := range damages {
+		t.Run(name, func(t *testing.T) {
+			a, b := newCopy(t, disk.NewMem(), 1), newCopy(t, disk.NewMem(), 1)
+			p := partsOf(a.Log)[0].seg
+			if err := damage(a, p.Path, 100); err != nil {
+				t.Fatal(err)
+			}
+			if err := a.Truncate(p.Next() - 1); !errors.Is(err, ErrCorrupt) || len(a.Corruptions()) == 0 {
+				t.Fatalf("corrupt ranges %v after: %v", a.Corruptions(), err)
+			}
+			for len(a.Corruptions()) > 0 { // each attempt finds only one range
+				if _, err := ReplicaOf(a.Log).Repair(b.source); err != nil {
+					t.Fatal(err)
+				}
+				if err := a.Truncate(p.Next() - 1); err != nil && len(a.Corruptions()) == 0 {
+					t.Fatal(err)
+				}
+			}
+			if a.EndOffset() >= p.Next() {
+				t.Errorf("the log still ends at %d", a.EndOffset())
+			}
+		})
+	}
+}
+
+// A reader that starts next to a corrupt header gets the batch that it asked for, although the index points before that
+// header.
+func TestReadsBesideCorruptHeader(t *testing.T) {
+	a, b := newCopy(t, disk.NewMem(), 1), newCopy(t, disk.NewMem(), 1)
+	for _, p := range partsOf(a.Log) {
+		err := p.seg.Walk(0, p.seg.Size(), func(pos int64, h batch.Batch, _ int64) bool {
+			from := h.NextOffset()
+			if from == a.EndOffset() {
+				return false
+			}
+			if err := poke(a.disk, p.seg.Path, pos+7); err != nil { // in the base offset, which the CRC omits
+				t.Fatal(err)
+			}
+			span, err := a.Read(from, a.EndOffset(), 1)
+			got, _ := span.AppendTo(nil)
+			span.Release()
+			quarantined := slices.ContainsFunc(a.Corruptions(), func(d Corruption) bool { return d.First <= from && from < d.Next })
+			if !quarantined && !bytes.Equal(got, stored(t, b.Log, from)) {
+				t.Errorf("the read at offset %d returned %d wrong bytes: %v", from, len(got), err)
+			}
+			if err := poke(a.disk, p.seg.Path, pos+7); err != nil {
+				t.Fatal(err)
+			}
+			_, err = ReplicaOf(a.Log).Repair()
+			return err == nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	a.mustBeIntact(t)
 }

@@ -348,8 +348,8 @@ func (x *segmentList) window(from, end batch.Offset) (w window, err error) {
 	if err != nil {
 		return w, err
 	}
-	w = window{log: l, segment: p, seg: seg, sums: seg.Sums(), floor: seg.FloorOffset(from), limit: limit,
-		next: l.core.Written, whole: true, end: end}
+	w = window{log: l, segment: p, seg: seg, sums: seg.Sums(), floor: p.pastCorruption(seg.FloorOffset(from), from),
+		limit: limit, next: l.core.Written, whole: true, end: end}
 	if i+1 < len(x.list) {
 		w.next = min(w.next, x.list[i+1].seg.Base)
 	}
@@ -418,7 +418,7 @@ func (w *window) beside(err error, from, next batch.Offset) bool {
 		return false
 	}
 	var d *segment.Corruption
-	return errors.As(err, &d) && (d.First >= next || d.Next <= from && !w.seg.Sealed())
+	return errors.As(err, &d) && (d.First >= next || d.Next <= from && d.HeadersIntact && !w.seg.Sealed())
 }
 
 // single returns the span of one batch next to a corrupt one. It checks the batch by itself, because a block check
@@ -543,6 +543,7 @@ func (x *segmentList) timeWindow(want func(*segment.Segment) (int64, bool)) (w w
 	for _, p := range x.list {
 		if from, ok := want(p.seg); ok {
 			p.seg.Acquire()
+			from = p.pastCorruption(from, l.core.Start)
 			return window{log: l, segment: p, seg: p.seg, sums: p.seg.Sums(), floor: from, limit: p.seg.Size()}
 		}
 	}

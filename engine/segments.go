@@ -32,6 +32,7 @@ type logSegment struct {
 	lastPos      int64         // position of the last batch, or -1
 	lastCRC      uint32        // CRC of the last batch
 	corrupt      []Corruption  // quarantined ranges, by offset
+	unlocated    bool          // it has been quarantined as a whole
 	final        int64         // its size when all batches are written; set when it is rolled
 
 	// Owned by the committing goroutine.

@@ -120,7 +120,7 @@ func (x *segmentList) count(s *Stats) {
 	for _, p := range x.list {
 		s.Segments++
 		s.SegmentBytes += p.seg.Size()
-		s.Damaged += len(p.corrupt)
+		s.Damaged += len(p.outstanding())
 		if p.seg.Sealed() {
 			s.Sealed++
 		}

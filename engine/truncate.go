@@ -83,6 +83,7 @@ func (c *truncation) find(to batch.Offset) (err error) {
 	l.mu.Unlock()
 	defer func() {
 		if err != nil {
+			c.segment.quarantineError(err) // nothing else reads a follower's log, so nothing else would start its repair
 			err = errors.Join(fmt.Errorf("%w: %w", ErrCorrupt, err), seg.Release())
 		}
 	}()
@@ -103,7 +104,7 @@ func (c *truncation) find(to batch.Offset) (err error) {
 		return c.last
 	})
 	if err != nil {
-		return err
+		return sums.Explain(err, floor, size)
 	}
 	c.end = min(c.end, to)
 	from := int64(0) // verify the bytes that reopen rescans, because they are trusted afterwards
@@ -144,6 +145,9 @@ func (c *truncation) reopen() error {
 	}
 	for _, d := range c.segment.corrupt {
 		if d.First < c.end {
+			if d.Next > c.end { // other batches will take those offsets
+				d.after = 0
+			}
 			c.reopened.corrupt = append(c.reopened.corrupt, d)
 		}
 	}

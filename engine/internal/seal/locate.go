@@ -16,9 +16,9 @@ type locator struct {
 }
 
 // Locate returns the offsets [first, next) of the batches that overlap [lo, hi), a maximal run of corrupt blocks. If
-// the relevant headers are corrupt too, the range may be too wide by up to an index interval. from is the position
-// of the first batch at or after first.
-func Locate(log io.ReaderAt, h Header, t Table, x *index.Files, lo, hi int64) (first, next batch.Offset, from int64) {
+// the relevant headers are corrupt too, the range may be too wide by up to an index interval. from and to are the
+// positions of the first batches at or after first and next.
+func Locate(log io.ReaderAt, h Header, t Table, x *index.Files, lo, hi int64) (first, next batch.Offset, from, to int64) {
 	pool := buffers.Get().(*[]byte)
 	defer buffers.Put(pool)
 	last, was := int64(-1), false // cache the last block, because headers are close together
@@ -35,7 +35,7 @@ func Locate(log io.ReaderAt, h Header, t Table, x *index.Files, lo, hi int64) (f
 }
 
 // touched is Locate.
-func (l *locator) touched(lo, hi int64) (first, next batch.Offset, from int64) {
+func (l *locator) touched(lo, hi int64) (first, next batch.Offset, from, to int64) {
 	first, next = l.h.Base, l.h.Next
 	pos, found := l.floor(lo), false
 	for pos < hi {
@@ -51,7 +51,7 @@ func (l *locator) touched(lo, hi int64) (first, next batch.Offset, from int64) {
 			first, from, found = h.BaseOffset(), pos, true
 		}
 		if pos += size; pos >= hi {
-			return first, h.NextOffset(), from
+			return first, h.NextOffset(), from, pos
 		}
 	}
 	for l.x != nil { // the walk stopped early, so use the next indexed batch with an intact header
@@ -60,11 +60,11 @@ func (l *locator) touched(lo, hi int64) (first, next batch.Offset, from int64) {
 			break
 		}
 		if h, ok := l.header(at); ok {
-			return first, h.BaseOffset(), from
+			return first, h.BaseOffset(), from, at
 		}
 		hi = at + 1
 	}
-	return first, next, from
+	return first, next, from, l.h.Size
 }
 
 // floor returns the last indexed batch at or before pos whose header is intact.

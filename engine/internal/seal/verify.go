@@ -227,7 +227,7 @@ func (v *verifier) ranges(name string, f disk.File, indexed bool) {
 			i++
 		}
 		lo, hi := int64(from)*BlockSize, min(int64(i+1)*BlockSize, v.h.Size)
-		first, next, _ := l.touched(lo, hi)
+		first, next, _, _ := l.touched(lo, hi)
 		v.report(Corruption{Path: name, Lo: lo, Hi: hi, First: first, Next: next,
 			Err: fmt.Errorf("%s at byte %d: %w", name, lo, v.bad[from])})
 	}

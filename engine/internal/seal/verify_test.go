@@ -91,7 +91,7 @@ func TestCorruptionIsLocated(t *testing.T) {
 			t.Fatal(err)
 		}
 		located := func(lo, hi int64) [2]batch.Offset {
-			first, next, _ := Locate(f, h, table, x, lo, hi)
+			first, next, _, _ := Locate(f, h, table, x, lo, hi)
 			return [2]batch.Offset{first, next}
 		}
 		for _, x := range verify(t, d) {

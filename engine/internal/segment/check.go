@@ -24,8 +24,14 @@ type Corruption struct {
 	Resume      int64        // the end of the unit, where a search for more corruption resumes
 	Err         error        // the mismatch, or the read error
 
-	from int64 // for whole blocks: the position of the first batch at or after First
+	// HeadersIntact means that only records are wrong, so a search may pass through the range.
+	HeadersIntact bool
+
+	from, to int64 // for whole blocks: the positions of the first batches at or after First and Next
 }
+
+// After returns the position of the first batch at or after Next, or the size of the segment.
+func (d *Corruption) After() int64 { return max(d.Hi, d.to) }
 
 // Error implements error.
 func (d *Corruption) Error() string {
@@ -278,8 +284,8 @@ func (c *checker) blocks(p []byte, pos int64) error {
 
 func (c *checker) corruptBlocks(lo, hi int64, err error) error {
 	s := c.x.seg
-	first, next, from := seal.Locate(s.file, s.head, c.x.table, s.mapped.Load(), lo, hi)
-	return &Corruption{Path: s.Path, Lo: lo, Hi: hi, First: first, Next: next, Resume: hi, Err: err, from: from}
+	first, next, from, to := seal.Locate(s.file, s.head, c.x.table, s.mapped.Load(), lo, hi)
+	return &Corruption{Path: s.Path, Lo: lo, Hi: hi, First: first, Next: next, Resume: hi, Err: err, from: from, to: to}
 }
 
 // walker verifies the batches of an unsealed segment, fed in chunks of any size. It checks each batch's CRC, and the
@@ -376,7 +382,7 @@ func (w *walker) batch() {
 	}
 	if w.bad.Err == nil {
 		w.bad = Corruption{
-			Path: w.x.seg.Path, Lo: w.from, First: h.BaseOffset(),
+			Path: w.x.seg.Path, Lo: w.from, First: h.BaseOffset(), HeadersIntact: true,
 			Err: fmt.Errorf("CRC of the batch at byte %d is %08x, but its header says %08x", w.from, w.crc, h.CRC()),
 		}
 	}
