@@ -21,17 +21,25 @@ type Sessions struct {
 	Alive
 	DeadAfter time.Duration // how long a voter may be fenced before it loses its vote
 
-	self          int32
-	term          uint64 // of the quorum, in which this state began
-	damper        Damper
-	fencedSince   map[int32]time.Time // as this controller has seen it
-	startingSince map[int32]time.Time // since when elections have waited for each broker
+	self        int32
+	term        uint64 // of the quorum, in which this state began
+	damper      Damper
+	fencedSince map[int32]time.Time // as this controller has seen it
+	starting    map[int32]startup
+}
+
+// startup is the elections' wait for one broker. Surveys ask a broker only about leaderless partitions, so they may miss
+// that it became ready. The wait therefore starts over when its registration changes, or when no survey has asked it for
+// maxStartup.
+type startup struct {
+	registration *meta.Broker
+	since, asked time.Time
 }
 
 // NewSessions returns the Sessions of a broker that may become the controller. timeout is broker.session.timeout.ms.
 func NewSessions(self int32, timeout time.Duration) *Sessions {
 	return &Sessions{Alive: Alive{Session: timeout}, DeadAfter: deadAfterSessions * timeout, self: self,
-		damper: Damper{Session: timeout}, startingSince: map[int32]time.Time{}}
+		damper: Damper{Session: timeout}, starting: map[int32]startup{}}
 }
 
 // Contact records a Raft message. Only a response to the controller renews a session: a broker that sends but does not
@@ -91,7 +99,7 @@ func (s *Sessions) Holds(r Rules, i *meta.Image, id int32, epoch int64, now time
 // Asks reports whether a survey asks a broker, which must be running.
 func (s *Sessions) Asks(i *meta.Image, id int32, now time.Time) bool {
 	if i.Registered[id] == nil || id != s.self && !s.Responds(id, now) {
-		delete(s.startingSince, id)
+		delete(s.starting, id)
 		return false
 	}
 	return true
@@ -104,11 +112,16 @@ func (s *Sessions) Answered(to *Survey, b *meta.Broker, asked []Term, logs map[T
 		to.Add(p, b.ID, l)
 	}
 	if !b.Fenced && !b.ShuttingDown && len(logs) >= len(asked) {
-		delete(s.startingSince, b.ID)
+		delete(s.starting, b.ID)
 		return
 	}
-	s.startingSince[b.ID] = cmp.Or(s.startingSince[b.ID], now)
-	if now.Sub(s.startingSince[b.ID]) < maxStartup {
+	wait := s.starting[b.ID]
+	if wait.registration != b || now.Sub(wait.asked) >= maxStartup {
+		wait = startup{registration: b, since: now}
+	}
+	wait.asked = now
+	s.starting[b.ID] = wait
+	if now.Sub(wait.since) < maxStartup {
 		if to.Awaited == nil {
 			to.Awaited = map[int32]bool{}
 		}
@@ -117,7 +130,7 @@ func (s *Sessions) Answered(to *Survey, b *meta.Broker, asked []Term, logs map[T
 }
 
 // AllElected records that no election waits for any broker.
-func (s *Sessions) AllElected() { clear(s.startingSince) }
+func (s *Sessions) AllElected() { clear(s.starting) }
 
 // Electorate describes the registered brokers and the quorum, whose leader is this broker. It takes ownership of
 // progress. Raft clears its activity flags every election timeout, so the sessions fill that gap.
