@@ -130,9 +130,10 @@ func TestImportEndsEqual(t *testing.T) {
 	source.write("CONFIG", "lax", 0, "")
 	source.schema("renamed", 2, 51, `"float"`, "")
 	source.schema(":.c:s", 2, 2, `"float"`, "")
-	run(admin.ImportOptions{DryRun: true}, "2 versions or settings that the source lacks")
+	run(admin.ImportOptions{DryRun: true}, "3 versions or settings that the source lacks")
 	run(admin.ImportOptions{Merge: true}, "")
-	wantResponses(t, target, map[string]string{"/schemas/ids/2": "not a schema", "/config/nickname": "user", "/schemas/ids/51": "float"})
+	wantResponses(t, target, map[string]string{"/schemas/ids/2": "not a schema", "/config/nickname": "user", "/schemas/ids/51": "float",
+		"/config/lax": "defaultMetadata"})
 	run(admin.ImportOptions{Prune: true}, "")
 	wantResponses(t, target, map[string]string{"/schemas/ids/2?subject=junk": "40403", "/config/nickname": "40408", "/config/lax": "40408",
 		"/config/renamed": "user", "/mode/lax": "READONLY", "/mode/:.c:": "OVERRIDE", "/subjects/:.c:s/versions": "[1,2]"})

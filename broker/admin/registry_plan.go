@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -31,6 +33,13 @@ const placeholder = "streambus-import-highest-id"
 
 // planImport compares two registries. It fails if the import would.
 func planImport(source, target *snapshot, o ImportOptions) (*importPlan, error) {
+	if o.Prune && len(source.all) == 0 && len(target.all) > 0 {
+		return nil, errors.New("the source lists no schemas, so --prune would delete all of the target's; " +
+			"check --from, and that its user may read the subjects")
+	}
+	if len(target.all) == 0 && !o.Prune && !o.adopting { // no earlier import has brought its settings
+		o.Merge = true
+	}
 	p := &importPlan{source: source, target: target, o: o, reserve: map[string]int{}, wanted: map[string]scopeSettings{},
 		warnings: slices.Clone(source.warnings)}
 	doubtful := p.planExtras()
@@ -193,7 +202,7 @@ func supportedSetting(scope, field string, value any) bool {
 	return field == "alias" && !isScope(scope)
 }
 
-// planSettings chooses the settings of each scope. Those of a scope that the source does not know are doubtful, as in
+// planSettings chooses the settings of each scope. A field or a mode that only the target has is doubtful, as in
 // planExtras. The mode of the registry stays, because the source is read-only during a migration.
 func (p *importPlan) planSettings() (doubtful []string) {
 	inSource, inOwn := map[string]bool{"": true}, map[string]bool{}
@@ -219,15 +228,21 @@ func (p *importPlan) planSettings() (doubtful []string) {
 		if own.mode == importMode && scope != "" { // left by an import that was killed
 			own.mode = ""
 		}
-		switch unknown := !inSource[scope] && want.isEmpty(); {
-		case unknown && inOwn[scope], p.o.Merge && want.isEmpty():
-			want = own
-		case unknown && !own.isEmpty() && !p.o.Prune && !p.o.adopting:
-			doubtful = append(doubtful, "the settings of "+scopeName(scope))
-		case scope == "" || p.source.noModes:
+		ownScope := inOwn[scope] && !inSource[scope] && want.isEmpty()
+		if scope == "" || p.source.noModes {
 			want.mode = own.mode
 		}
-		if p.wanted[scope] = want; want.mode != have.mode || !sameFields(want.config, have.config) {
+		switch merged := want.over(own); {
+		case merged.equal(want):
+		case ownScope:
+			want = merged
+		case p.o.Merge:
+			want = merged
+			p.warnings = append(p.warnings, fmt.Sprintf("the target keeps settings of %s that the source lacks", scopeName(scope)))
+		case !p.o.Prune && !p.o.adopting:
+			doubtful = append(doubtful, "settings of "+scopeName(scope))
+		}
+		if p.wanted[scope] = want; !want.equal(have) {
 			p.changed = append(p.changed, scope)
 		}
 	}
@@ -235,6 +250,18 @@ func (p *importPlan) planSettings() (doubtful []string) {
 }
 
 func (s scopeSettings) isEmpty() bool { return len(s.config) == 0 && s.mode == "" }
+
+func (s scopeSettings) equal(o scopeSettings) bool {
+	return s.mode == o.mode && sameFields(s.config, o.config)
+}
+
+// over returns the settings with the fields and the mode that only base has.
+func (s scopeSettings) over(base scopeSettings) scopeSettings {
+	config := map[string]any{}
+	maps.Copy(config, base.config)
+	maps.Copy(config, s.config)
+	return scopeSettings{config, cmp.Or(s.mode, base.mode)}
+}
 
 func sameFields(a, b map[string]any) bool { return maps.EqualFunc(a, b, reflect.DeepEqual) }
 
