@@ -22,7 +22,8 @@ const (
 
 	maxBody   = 4 * schema.MaxText // JSON escapes enlarge a schema
 	largeBody = 64 << 10
-	maxLarge  = 8 // large requests in progress
+	maxLarge  = 8        // large requests in progress
+	maxValues = 64 << 10 // in a body; a decoded one takes many times the bytes of its text
 )
 
 // Handler serves the API.
@@ -138,6 +139,9 @@ func (c *call) body(into any) error {
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
 		return registry.Errorf(registry.TooLarge, "The request is too large: a schema may have at most %d bytes.", schema.MaxText)
 	}
+	if countValues(data) > maxValues {
+		return registry.Errorf(registry.TooLarge, "The request has more than %d JSON values outside its schema.", maxValues)
+	}
 	if err == nil {
 		err = json.Unmarshal(data, into)
 	}
@@ -145,6 +149,22 @@ func (c *call) body(into any) error {
 		return registry.Errorf(registry.BadRequest, `The request body is invalid: %.200s. Send a JSON object, with any schema as a string.`, err)
 	}
 	return nil
+}
+
+// countValues counts the values in a JSON text by the commas between them. The text need not be valid.
+func countValues(text []byte) int {
+	n, quoted := 1, false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+		case c == ',' && !quoted:
+			n++
+		}
+	}
+	return n
 }
 
 // subject returns the subject in the path. Without one, that is the context or the whole registry.
