@@ -24,7 +24,7 @@ func Imports(t Type, text string) ([]string, error) {
 }
 
 // Cost returns an upper estimate of the memory that parsing a text takes and that the result keeps, in bytes. A schema
-// with references also takes the cost of each direct and indirect one, which it links anew. Cost allocates nothing.
+// with references also takes the [ReferenceCost] of each direct and indirect one. Cost allocates nothing.
 func Cost(t Type, text string) int64 {
 	const fixed = 2048
 	switch {
@@ -36,6 +36,17 @@ func Cost(t Type, text string) int64 {
 		return fixed + jsonschema.Cost(text)
 	}
 	return fixed + avro.Cost(text)
+}
+
+// ReferenceCost returns an upper estimate of the memory that a text adds to each schema that references it, in bytes.
+func ReferenceCost(t Type, text string) int64 {
+	switch {
+	case t == JSON || len(text) > MaxText:
+		return Cost(t, text)
+	case t == Protobuf:
+		return proto.ImportCost(text)
+	}
+	return Cost(t, text) / 16 // an Avro schema shares the types of its references, and only indexes their names
 }
 
 type avroFormat struct{ *avro.Schema }

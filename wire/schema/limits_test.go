@@ -100,14 +100,37 @@ func TestParseLimits(t *testing.T) {
 	}
 }
 
+// live returns the size of the reachable heap.
+func live() int64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
+}
+
+// R13: ReferenceCost covers what a Protobuf schema keeps of an import, and stays near it.
+func TestReferenceCost(t *testing.T) {
+	const n = 1000
+	long := strings.Repeat("n", 400)
+	for _, text := range []string{
+		message(each(n, `int32 f%[1]d=%[2]d;`, "")), message(each(n, `optional int32 f%[1]d=%[2]d;`, "")),
+		message(each(n, `map<int32,M> f%[1]d=%[2]d;`, "")), message(each(n, `int32 f%[1]d=%[2]d[deprecated=true];`, "")),
+		`package ` + long + `;` + each(n, `message M%[1]d{}`, ""), each(n, `enum E%[1]d{V%[1]d=0;}`, ""),
+		`message ` + long + `{` + each(n, `optional int32 f%[1]d=%[2]d;`, "") + `}`,
+	} {
+		imported := mustParse(t, Protobuf, text)
+		before := live()
+		s, err := ParseStored(Protobuf, `import "i";`, Reference{Name: "i", Schema: imported})
+		kept, cost := live()-before, ReferenceCost(Protobuf, text)
+		if err != nil || kept > cost || cost > 5*kept {
+			t.Errorf("%.60s: keeps %d bytes at a cost of %d: %v", text, kept, cost, err)
+		}
+		runtime.KeepAlive(s)
+	}
+}
+
 // R13: Cost covers the memory that a parsed schema keeps, with a margin for what only the parser needs.
 func TestCost(t *testing.T) {
-	live := func() int64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return int64(m.HeapAlloc)
-	}
 	const n = 2000
 	long := strings.Repeat("n", 400)
 	for kind, texts := range map[Type][]string{

@@ -256,10 +256,14 @@ func (s *state) basis(v Version) basis {
 	return b
 }
 
-// template returns the schema whose text and references a request without a text takes, or nil.
+// template returns the schema whose text and references a request with only metadata or rules takes, or nil. A request
+// with none of the three is a mistake, such as an empty file, and must not succeed as the latest version.
 func (b basis) template(request *Schema) *Schema {
+	if b.mode == Import || !request.blank() || request.Metadata == nil && request.RuleSet == nil {
+		return nil
+	}
 	for _, v := range slices.Backward(b.versions) {
-		if !v.Deleted && b.mode != Import && request.blank() {
+		if !v.Deleted {
 			return v.Schema
 		}
 	}

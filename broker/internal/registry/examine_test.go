@@ -117,6 +117,8 @@ func TestContractRegistration(t *testing.T) {
 	one, two := oneField(`"type":"int"`), oneField(`"type":"int","doc":"two"`)
 	h.expect("42201", "a", 0, properties("", `"owner":"x"`))
 	h.expect("1/1", "a", 0, avroText(one))
+	h.expect("42201", "a", 0, avroText(""))
+	h.expect("42201", "a", Latest, avroText("\n"))
 	for range 2 {
 		h.expect("2/2", "a", 0, properties("", `"owner":"x"`))
 	}
@@ -174,6 +176,24 @@ func TestParsedSchemasFitTheHeap(t *testing.T) {
 	h.expect("42209", "large", 0, sized("small", 1))
 	if err := p.get(t.Context(), h.subjects["large"][0].Schema).err; !hasCode(err, TooLarge) || !p.slots.TryAcquire(maxParses) {
 		t.Errorf("got %v, or a slot is still taken", err)
+	}
+}
+
+// The files of a Protobuf project import one another, so the last ones reach nearly all.
+func TestProtobufProjectFitsTheHeap(t *testing.T) {
+	h := newHistory(t)
+	h.r.parser = newParser(256<<20, h.r.parser.resolve)
+	var fields strings.Builder
+	for i := range 100 {
+		fmt.Fprintf(&fields, "string field_%d = %[1]d;\n", i+1)
+	}
+	var references []Reference
+	imported := ""
+	for i := range 35 {
+		name := fmt.Sprintf("f%d.proto", i)
+		h.expect(fmt.Sprintf("1/%d", i+1), name, 0, &Schema{Type: schema.Protobuf, References: references,
+			Text: fmt.Sprintf(`syntax = "proto3"; package p%d; %s message M { %s }`, i, imported, &fields)})
+		references, imported = []Reference{{name, name, 1}}, fmt.Sprintf("import %q;", name)
 	}
 }
 

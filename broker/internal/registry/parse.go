@@ -69,11 +69,7 @@ func (p *parser) linkedCost(s *Schema) int64 {
 	all, complete := p.closure(s)
 	n := s.cost()
 	for _, inner := range all[1:] {
-		if s.Type == schema.Avro { // it shares their types, and only indexes their names
-			n += inner.cost() / 16
-		} else {
-			n += inner.cost()
-		}
+		n += inner.referenceCost()
 	}
 	if complete {
 		s.linkedCost.Store(n)

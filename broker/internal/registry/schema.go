@@ -35,6 +35,7 @@ type Schema struct {
 	context             string
 	summary             atomic.Pointer[summary] // nil until the schema has been parsed
 	ownCost, linkedCost atomic.Int64            // 0 until they are known
+	costAsReference     atomic.Int64            // likewise
 }
 
 // Version is a schema under a subject. In a request, ID and Number are optional, and Number can be Latest.
@@ -83,7 +84,15 @@ func (s *Schema) cost() int64 {
 	return s.ownCost.Load()
 }
 
-// blank reports whether a request has no text, and so takes that of the latest version.
+// referenceCost estimates the memory that the text adds to each schema that references it.
+func (s *Schema) referenceCost() int64 {
+	if s.costAsReference.Load() == 0 {
+		s.costAsReference.Store(schema.ReferenceCost(s.Type, s.Text))
+	}
+	return s.costAsReference.Load()
+}
+
+// blank reports whether a request has no text.
 func (s *Schema) blank() bool { return strings.TrimSpace(s.Text) == "" }
 
 // target returns the version that one of the schema's references names.

@@ -104,7 +104,7 @@ func (s *Session) Check(ctx context.Context, in Version) (reasons []string, err 
 }
 
 // Register adds a schema to a subject, unless that has an equal one, and returns the version. in.ID is for IMPORT mode.
-// If in.Number is Latest, only the latest version counts. A schema without a text takes that of the latest version.
+// If in.Number is Latest, only the latest version counts. Metadata or rules without a text take the latest version's.
 func (s *Session) Register(ctx context.Context, in Version) (v Version, err error) {
 	var w rpc.SchemaWrite
 	err = s.examine(ctx, acl.Write, in, func(want Version, x *examination) (err error) {

@@ -20,6 +20,7 @@ const (
 	maxName   = 512 // bytes of a full name; the compiler repeats it for everything inside
 	maxTokens = 250_000
 	tokenCost = 512 // bytes that the compiler needs for each
+	partCost  = 512 // bytes of a linked declaration or option value, without its name
 
 	// The compiler's work grows with the product of these and the number of fields or options.
 	maxOneofPairs      = 16 << 20 // oneofs times fields, summed over the messages; an optional field has a oneof
@@ -81,6 +82,41 @@ func Cost(text string) int64 {
 		tokens += weight(token)
 	}
 	return 32<<10 + 16*int64(len(text)) + tokenCost*int64(min(tokens, maxTokens))
+}
+
+// ImportCost returns an upper estimate of the memory that a text adds to each file that imports it, in bytes. That file
+// links a copy of the descriptor, which takes a fraction of what the compiler does.
+func ImportCost(text string) int64 {
+	if !strings.ContainsAny(text, ";{") {
+		return Cost(text)
+	}
+	var parts, depth, deepest, longest, packageBytes int
+	inPackage := false
+	for _, token := range lex(text) {
+		switch token {
+		case "package":
+			inPackage = true
+		case ";":
+			inPackage = false
+		case "=", ",", ":", "[", "(", "optional", "option", "import", "reserved", "extensions":
+			parts++
+		case "{", "<": // a message, or a map's entry with its two fields
+			if parts, depth = parts+2, depth+1; token == "<" {
+				parts += 3
+			}
+			deepest = max(deepest, depth)
+		case "}", ">":
+			depth = max(depth-1, 0)
+		default:
+			if inPackage {
+				packageBytes += len(token)
+			} else if isNameByte(token[0]) {
+				longest = max(longest, len(token))
+			}
+		}
+	}
+	scope := min(int64(packageBytes)+int64(deepest)*int64(longest+1), maxName) // each full name repeats it
+	return 4<<10 + 2*int64(len(text)) + int64(parts)*(partCost+2*scope)
 }
 
 // checkText bounds what the compiler will need for text, which need not be valid.
