@@ -411,3 +411,20 @@ func TestReadsBesideCorruptHeader(t *testing.T) {
 	}
 	a.mustBeIntact(t)
 }
+
+// The read passes corrupt records in one block, and must still notice a corrupt offset in the next.
+func TestCorruptOffsetBehindCorruptRecordsIsNotServed(t *testing.T) {
+	mem, w := disk.NewMem(), newWatcher()
+	l := mustLog(t, mustOpen(t, smallOptions(mem, "/d")), "t-0", LogOptions{Observer: w, IndexIntervalBytes: 1 << 20})
+	for range 12 {
+		appendAll(t, l, w, makeBatch(strings.Repeat("x", 40_000), 1, 0))
+	}
+	size, name := int64(len(stored(t, l, 0))), partsOf(l)[0].seg.Path
+	if err := errors.Join(poke(mem, name, 500), poke(mem, name, 2*size+13)); err != nil { // the third batch's leader epoch
+		t.Fatal(err)
+	}
+	span, err := l.Read(2, 12, 1)
+	if span.Release(); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("a batch with a changed header was served: %v", err)
+	}
+}

@@ -375,7 +375,7 @@ func (w *window) span(from batch.Offset, maxBytes int) (s Span, err error) {
 		return Span{}, w.nothing(err, from, at.Pos+at.Size+int64(maxBytes))
 	}
 	if beside {
-		return w.single(at)
+		return w.single(at, from)
 	}
 	s = Span{seg: w.seg, pos: at.Pos}
 	switch {
@@ -392,7 +392,7 @@ func (w *window) span(from batch.Offset, maxBytes int) (s Span, err error) {
 	}
 	// from the floor on, because a corrupt header before the span could have misled Find
 	if err := w.sums.CheckCold(w.floor, s.pos+int64(s.size)); w.beside(err, from, s.next) {
-		return w.single(at)
+		return w.single(at, from)
 	} else if err != nil {
 		return Span{}, asCorrupt(err)
 	}
@@ -405,10 +405,20 @@ func (w *window) nothing(err error, from batch.Offset, end int64) error {
 	if err != nil {
 		return asCorrupt(w.sums.Explain(err, w.floor, end+segment.WalkAhead))
 	}
-	if err = w.sums.CheckCold(w.floor, min(end, w.limit)); w.beside(err, from, from+1) {
-		return nil
+	return w.checkHeaders(from, min(end, w.limit))
+}
+
+// checkHeaders verifies the bytes from the floor up to end, and passes every corruption that is beside an offset. A
+// check stops at the first one, and a corrupt header may follow it.
+func (w *window) checkHeaders(from batch.Offset, end int64) error {
+	for pos := w.floor; ; {
+		err := w.sums.CheckCold(pos, end)
+		if !w.beside(err, from, from+1) {
+			return asCorrupt(err)
+		}
+		d, _ := errors.AsType[*segment.Corruption](err)
+		pos = d.Resume
 	}
-	return asCorrupt(err)
 }
 
 // beside reports whether err is corruption of neighboring batches outside [from, next) whose headers are intact, so
@@ -423,7 +433,10 @@ func (w *window) beside(err error, from, next batch.Offset) bool {
 
 // single returns the span of one batch next to a corrupt one. It checks the batch by itself, because a block check
 // would only find the neighbor again.
-func (w *window) single(at segment.Location) (Span, error) {
+func (w *window) single(at segment.Location, from batch.Offset) (Span, error) {
+	if err := w.checkHeaders(from, at.Pos+at.Size); err != nil {
+		return Span{}, err
+	}
 	if at.Next > w.end {
 		return Span{}, nil
 	}
