@@ -106,9 +106,10 @@ func TestMetricsReflectTraffic(t *testing.T) {
 	}
 	configureShareGroup(t, c, "queue", "share.auto.offset.reset=earliest")
 	b.client(kgo.ShareGroup("queue"), kgo.ConsumeTopics("a")).PollFetches(within(t, testTimeout))
-	testenv.Eventually(t, "the topic is tiered and backed up", func() bool {
+	testenv.Eventually(t, "the topic is tiered and backed up, and the queue's leader has been probed", func() bool {
 		_, own = get(t, b.HTTPAddr(), "/metrics")
-		return strings.Contains(own, "\nstreambus_backup_age_seconds ") && strings.Contains(own, "\nstreambus_remote_size_bytes{")
+		return strings.Contains(own, "\nstreambus_backup_age_seconds ") && strings.Contains(own, "\nstreambus_remote_size_bytes{") &&
+			strings.Contains(own, "\nstreambus_share_group_retention_used_ratio{")
 	})
 	_, kafka = get(t, b.HTTPAddr(), "/metrics/kafka")
 	everyNameIsDocumented(t, own+kafka)
