@@ -3,6 +3,7 @@ package tier
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 
 	"github.com/streambus/streambus/broker/internal/meta"
@@ -40,6 +41,17 @@ func (m *Manager) refill(ctx context.Context, t *topics.Topic, n int32, r *parti
 	}
 }
 
+// confirmDefect returns err, but no *backup.Defect unless the bucket names this cluster. An unmounted directory or a wrong
+// URL lacks every object, and a log that settled for that would replace its own backup.
+func (m *Manager) confirmDefect(ctx context.Context, err error) error {
+	if _, ok := errors.AsType[*backup.Defect](err); ok {
+		if err := m.checkOwner(ctx); err != nil {
+			return fmt.Errorf("check that the bucket is mounted, and is the right one: %w", err)
+		}
+	}
+	return err
+}
+
 // downloadLog replaces a log with the bucket's. It reads the objects twice, so that it gives up no local record for a copy
 // that turns out to be corrupt. With settle it accepts defects: a log with records wins, and an empty one gets the rest.
 func (m *Manager) downloadLog(ctx context.Context, key meta.TierKey, r *partition.Refill, settle bool, logger *slog.Logger) error {
@@ -50,6 +62,7 @@ func (m *Manager) downloadLog(ctx context.Context, key meta.TierKey, r *partitio
 	store, image := backup.Retrying(m.o.Bucket), m.image()
 	var defect error
 	tolerate := func(err error) error {
+		err = m.confirmDefect(ctx, err)
 		if _, ok := errors.AsType[*backup.Defect](err); ok && settle {
 			defect = err
 			return nil
