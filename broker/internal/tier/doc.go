@@ -22,7 +22,7 @@
 //	lookup.go     lookups by timestamp and by leader epoch
 //	download.go   manifests, tables and chunks through the cache; read-ahead
 //	cache.go      the memory budget and the download queue
-//	limits.go     concurrency, throttles and backoff
+//	limits.go     concurrency, throttles, backoff, and what counts as an outage
 //	stats.go      counters for metrics
 //
 // Package format defines the objects, and control.CommitPointers decides about commits.
@@ -41,8 +41,8 @@
 //	R8  Produce, replication, elections, local reads, start and shutdown never wait for the bucket. Only a leader
 //	    that must download its compacted log does.
 //	R9  The cache stays within its budget, unless one batch takes over a quarter of it. An upload holds one chunk in memory.
-//	R10 Local retention confirms an object again just before it relies on it, unless the store is down. It deletes nothing
-//	    while an object is suspect, or the cluster is detached.
+//	R10 Local retention confirms an object again just before it relies on it, unless the store has been down for a whole
+//	    retention interval. It deletes nothing while an object is suspect, or the cluster is detached.
 //	R11 A pointer is committed after that of _schemas has every schema that its records can use.
 //
 // # Locks

@@ -32,9 +32,9 @@ type Reader struct {
 	logger    *slog.Logger
 	cache     *cache
 	downloads *throttle
-	counters  sync.Map              // *counters by topic ID
-	warnedAt  atomic.Int64          // Unix seconds
-	outage    atomic.Bool           // the last request has found the store down
+	counters  sync.Map     // *counters by topic ID
+	warnedAt  atomic.Int64 // Unix seconds
+	outage    outage
 	onDefect  func(names ...string) // told of objects that a download has found missing or corrupt
 
 	// A simulation replaces these.
@@ -85,11 +85,6 @@ func (r *Reader) mayWarn() bool {
 	return r.ctx.Err() == nil && now >= last+10 && r.warnedAt.CompareAndSwap(last, now)
 }
 
-// noteOutage takes the result of a request. A store that denies an object or the bucket is not down.
-func (r *Reader) noteOutage(err error) {
-	r.outage.Store(err != nil && !defective(err) && !errors.Is(err, bucket.ErrRejected) && !errors.Is(err, format.ErrVersion))
-}
-
 // request makes one request for about size bytes.
 func (r *Reader) request(ctx context.Context, p format.Partition, size int64, get func(context.Context) error) error {
 	if err := r.downloads.wait(ctx, size); err != nil {
@@ -97,7 +92,7 @@ func (r *Reader) request(ctx context.Context, p format.Partition, size int64, ge
 	}
 	err := get(ctx)
 	if ctx.Err() == nil {
-		r.noteOutage(err)
+		r.outage.note(err, time.Now())
 		r.countersOf(p.ID).downloads.count(size, err)
 	}
 	return err

@@ -113,7 +113,7 @@ func (l *leader) observe(now time.Time, tier topics.Tier, settings config.Remote
 	case l.diverged || l.rewriting || len(l.suspects) > 0 || detached:
 		l.checked = 0
 		l.log.SetUploaded(0)
-	case tier.Compact || l.outage.Load(): // in an outage the confirmation at the upload must do (R10)
+	case tier.Compact || l.outage.confirmed.Load(): // in an outage the confirmation at the upload must do (R10)
 		l.log.SetUploaded(at.End)
 	default:
 		l.log.SetUploaded(min(l.checked, at.End))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/bucket"
+	"github.com/streambus/streambus/broker/internal/tier/format"
 )
 
 // attempts is how often a request is made before its round or its readers get the error.
@@ -86,6 +87,29 @@ func (c *congestion) note(err error) {
 	} else if n := c.penalty.Load(); err == nil && n > 0 {
 		c.penalty.CompareAndSwap(n, n-1)
 	}
+}
+
+// outage tells a store that is down from one that has failed a few requests. Only in the former case does local retention
+// rely on objects that it cannot confirm again (R10).
+type outage struct {
+	after     time.Duration // for how long all requests must fail
+	confirmed atomic.Bool
+
+	mu    sync.Mutex
+	since time.Time // of the first of the consecutive failures, or zero
+}
+
+// note takes the result of a request. A store that denies an object or the bucket is not down.
+func (o *outage) note(err error, now time.Time) {
+	down := err != nil && !defective(err) && !errors.Is(err, bucket.ErrRejected) && !errors.Is(err, format.ErrVersion)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !down {
+		o.since = time.Time{}
+	} else if o.since.IsZero() {
+		o.since = now
+	}
+	o.confirmed.Store(down && now.Sub(o.since) >= o.after)
 }
 
 // semaphore admits callers in arrival order, up to a limit that may change.

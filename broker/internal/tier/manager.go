@@ -76,6 +76,7 @@ func Open(o Options) *Manager {
 		commits: commitQueue{send: o.Commit, wake: make(chan struct{}, 1)}}
 	m.Reader = newReader(ctx, bucket.CancelStalled(o.Bucket), o.Topics.Store().Image, settings, o.CacheBytes, o.Logger)
 	m.onDefect, m.refills = m.Suspect, &semaphore{limit: func() int { return maxRefills }}
+	m.outage.after = o.Retention
 	link := &congestion{configured: func() int { return settings().Uploads }}
 	m.uploader = uploader{Reader: m.Reader, commit: m.commitChecked, wallClock: o.Now, objectBytes: format.MaxObjectBytes,
 		puts: &semaphore{limit: link.limit}, congestion: link,

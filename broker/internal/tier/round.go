@@ -380,7 +380,7 @@ func (l *leader) put(ctx context.Context, name string, body bucket.Body) error {
 	if ctx.Err() == nil {
 		l.stats.uploads.count(body.Size, err)
 		if l.congestion.note(err); err == nil || errors.Is(err, bucket.ErrStalled) { // other errors may be the local log's
-			l.noteOutage(err)
+			l.outage.note(err, time.Now())
 		}
 	}
 	return err

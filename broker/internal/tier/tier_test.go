@@ -407,3 +407,17 @@ func TestLacksMarker(t *testing.T) {
 		}
 	}
 }
+
+func TestAFewFailuresAreNoOutage(t *testing.T) {
+	o, start, busy := outage{after: 5 * time.Minute}, time.Unix(1e9, 0), errors.New("503 SlowDown")
+	for _, step := range []struct {
+		minute time.Duration
+		err    error
+		want   bool
+	}{{0, busy, false}, {4, busy, false}, {5, nil, false}, {6, busy, false}, {11, busy, true}, {12, bucket.ErrNotFound, false},
+		{13, busy, false}} {
+		if o.note(step.err, start.Add(step.minute*time.Minute)); o.confirmed.Load() != step.want {
+			t.Errorf("after %v in minute %d, the outage is confirmed: %t", step.err, step.minute, !step.want)
+		}
+	}
+}
