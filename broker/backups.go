@@ -97,7 +97,8 @@ func (x *backups) state() status.Broker {
 func (x *backups) Status() (status.Broker, map[string]status.Topic) {
 	topics := map[string]status.Topic{}
 	for name, t := range x.uploads.Stats().Topics {
-		topics[name] = status.Topic{RemoteBytes: t.RemoteBytes, LagBytes: t.LagBytes, LagMs: t.Lag.Milliseconds(), Hold: t.Hold}
+		topics[name] = status.Topic{RemoteBytes: t.RemoteBytes, LagBytes: t.LagBytes, LagMs: t.Lag.Milliseconds(), Hold: t.Hold,
+			UntieredBytes: t.UntieredBytes}
 	}
 	return x.state(), topics
 }

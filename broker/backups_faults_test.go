@@ -176,16 +176,16 @@ func TestLagCountsWhatNoBackupHas(t *testing.T) {
 		return err == nil && len(s.Exclusions) == 2 && strings.Contains(strings.Join(s.Warnings, ""), "an open transaction at offset 1") &&
 			!slices.ContainsFunc(s.Topics, func(t admin.BucketTopic) bool { return t.LagBytes == 0 })
 	})
-	if err := a.AwaitBackup(ctx, nil, "paused"); err == nil || !strings.Contains(err.Error(), "scratch (remote.storage.enable=false)") {
+	if err := a.AwaitBackup(ctx, nil); err == nil || !strings.Contains(err.Error(), "paused (remote.log.copy.disable=true)") {
 		t.Errorf("waiting with an excluded topic: %v", err)
 	}
 	waiting, stop := context.WithCancel(ctx)
 	polls := 0
-	if err := a.AwaitBackup(waiting, func(admin.Bucket) {
+	if err := a.AwaitBackupExcept(waiting, func(admin.Bucket) {
 		if polls++; polls == 8 { // it would have returned by now
 			stop()
 		}
-	}, "paused", "scratch"); err == nil {
+	}, "paused"); err == nil {
 		t.Error("the wait ignores the open transaction")
 	}
 	stop()
@@ -198,7 +198,7 @@ func TestLagCountsWhatNoBackupHas(t *testing.T) {
 		t.Errorf("instead of a commit marker, the restored log has %+v", got)
 	}
 	must(t, txns[1].EndTransaction(ctx, kgo.TryAbort))
-	must(t, a.AwaitBackup(ctx, nil, "paused", "scratch"))
+	must(t, a.AwaitBackupExcept(ctx, nil, "paused"))
 
 	for _, refused := range [][]string{{"retention.ms=1000", "local.retention.ms=2000"}, {"remote.log.copy.disable=true", "local.retention.bytes=1"}} {
 		if err := alterWith(t, b.adm, "t", refused...); !errors.Is(err, kerr.InvalidConfig) {

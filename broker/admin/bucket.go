@@ -25,7 +25,7 @@ type Bucket struct {
 	State            string        `json:"state"`
 	LastBackup       time.Time     `json:"last_backup,omitzero"`
 	BackupAgeSeconds float64       `json:"backup_age_seconds"` // -1 without a backup
-	LagBytes         int64         `json:"lag_bytes"`          // of all topics
+	LagBytes         int64         `json:"lag_bytes"`          // of all tiered topics
 	LagSeconds       float64       `json:"lag_seconds"`        // of the topic that lags most
 	MissingObjects   int64         `json:"missing_objects"`    // or corrupt, as of the last garbage collection
 	Topics           []BucketTopic `json:"topics"`
@@ -33,7 +33,7 @@ type Bucket struct {
 	// Exclusions name the topics whose settings keep records out of the backups. Their lag counts, but is no warning.
 	Exclusions []string `json:"exclusions"`
 
-	holds map[string]status.Hold // by topic
+	reported map[string]status.Topic // the brokers' sums, by topic
 }
 
 // BucketTopic is a topic that is tiered, or that has records.
@@ -103,11 +103,11 @@ func (c *Client) askBucket(ctx context.Context, r *bucketReport) error {
 
 // mergeBucket fails only if no broker has reported.
 func mergeBucket(reports []bucketReport) (Bucket, error) {
+	topics := map[string]status.Topic{}
 	b := Bucket{BackupAgeSeconds: -1, Topics: []BucketTopic{}, Warnings: []string{}, Exclusions: []string{},
-		holds: map[string]status.Hold{}}
+		reported: topics}
 	var chosen *bucketReport // the controller, if it has reported
 	var failure error
-	topics := map[string]status.Topic{}
 	for i, r := range reports {
 		if r.err != nil {
 			failure = cmp.Or(failure, r.err)
@@ -120,7 +120,7 @@ func mergeBucket(reports []bucketReport) (Bucket, error) {
 		for name, t := range r.topics {
 			sum := topics[name]
 			topics[name] = status.Topic{RemoteBytes: sum.RemoteBytes + t.RemoteBytes, LagBytes: sum.LagBytes + t.LagBytes,
-				LagMs: max(sum.LagMs, t.LagMs), Hold: cmp.Or(sum.Hold, t.Hold)}
+				LagMs: max(sum.LagMs, t.LagMs), UntieredBytes: sum.UntieredBytes + t.UntieredBytes, Hold: cmp.Or(sum.Hold, t.Hold)}
 		}
 	}
 	if chosen == nil {
@@ -131,11 +131,15 @@ func mergeBucket(reports []bucketReport) (Bucket, error) {
 		b.LastBackup, b.BackupAgeSeconds = time.UnixMilli(chosen.BackupMs).UTC(), float64(chosen.BackupAgeMs)/1000
 	}
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
-		t := BucketTopic{name, topics[name].RemoteBytes, topics[name].LagBytes, float64(topics[name].LagMs) / 1000}
-		b.Topics, b.LagBytes, b.LagSeconds = append(b.Topics, t), b.LagBytes+t.LagBytes, max(b.LagSeconds, t.LagSeconds)
-		if b.holds[name] = topics[name].Hold; b.holds[name].Setting != "" {
-			b.Exclusions = append(b.Exclusions, fmt.Sprintf("No backup has %d bytes of %s, because of %s.", t.LagBytes, name,
-				b.holds[name].Setting))
+		sum := topics[name]
+		t := BucketTopic{name, sum.RemoteBytes, sum.LagBytes + sum.UntieredBytes, float64(sum.LagMs) / 1000}
+		b.Topics, b.LagBytes, b.LagSeconds = append(b.Topics, t), b.LagBytes+sum.LagBytes, max(b.LagSeconds, t.LagSeconds)
+		setting := sum.Setting
+		if sum.UntieredBytes > 0 {
+			setting = "remote.storage.enable=false"
+		}
+		if setting != "" {
+			b.Exclusions = append(b.Exclusions, fmt.Sprintf("No backup has %d bytes of %s, because of %s.", t.LagBytes, name, setting))
 		}
 	}
 	for _, r := range reports {
@@ -166,7 +170,7 @@ func (b *Bucket) diagnose(s status.Broker) []string {
 		}
 		var behind float64
 		for _, t := range b.Topics {
-			if hold := b.holds[t.Topic]; hold.Reason != "" {
+			if hold := b.reported[t.Topic].Hold; hold.Reason != "" {
 				warn("No backup has %d bytes of %s, whose upload has waited %v for %s.", t.LagBytes, t.Topic, age(t.LagSeconds), hold.Reason)
 			} else if hold.Setting == "" {
 				behind = max(behind, t.LagSeconds)
@@ -185,10 +189,15 @@ func (b *Bucket) diagnose(s status.Broker) []string {
 	return warnings
 }
 
-// AwaitBackup returns when a backup holds all acknowledged records, apart from those of the topics in except. Clients must
-// have stopped, or there may never be such a moment. It fails if a topic's setting excludes records. waiting, which may be
-// nil, gets each intermediate state.
-func (c *Client) AwaitBackup(ctx context.Context, waiting func(Bucket), except ...string) error {
+// AwaitBackup returns when a backup holds all acknowledged records of the tiered topics. Clients must have stopped, or there
+// may never be such a moment. It fails if remote.log.copy.disable holds records back. waiting, which may be nil, gets each
+// intermediate state.
+func (c *Client) AwaitBackup(ctx context.Context, waiting func(Bucket)) error {
+	return c.AwaitBackupExcept(ctx, waiting)
+}
+
+// AwaitBackupExcept is AwaitBackup without the topics in except.
+func (c *Client) AwaitBackupExcept(ctx context.Context, waiting func(Bucket), except ...string) error {
 	const settle = time.Second // leaders notice new records sooner than this
 	var since time.Time        // everything has been uploaded since then
 	for {
@@ -208,12 +217,13 @@ func (c *Client) AwaitBackup(ctx context.Context, waiting func(Bucket), except .
 		if err != nil {
 			return err
 		}
-		leaderless := slices.ContainsFunc(topics, func(t kmsg.MetadataResponseTopic) bool {
-			return !slices.Contains(except, deref(t.Topic, "")) &&
-				slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 })
-		})
+		if names := leaderlessTopics(topics, except); len(names) > 0 {
+			pending = true
+			b.Warnings = append(b.Warnings, fmt.Sprintf("The lag of %s is unknown, because a partition has no leader.",
+				strings.Join(names, ", ")))
+		}
 		switch age := time.Duration(b.BackupAgeSeconds * float64(time.Second)); {
-		case pending || b.State != status.Owner || leaderless:
+		case pending || b.State != status.Owner:
 			since = time.Time{}
 		case since.IsZero():
 			since = time.Now()
@@ -229,18 +239,29 @@ func (c *Client) AwaitBackup(ctx context.Context, waiting func(Bucket), except .
 	}
 }
 
+// leaderlessTopics names the topics, other than those in except, that have a partition without a leader.
+func leaderlessTopics(topics []kmsg.MetadataResponseTopic, except []string) (names []string) {
+	for _, t := range topics {
+		if name := deref(t.Topic, ""); !slices.Contains(except, name) &&
+			slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 }) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // pending reports whether records, other than those of the topics in except, await their upload or may do so. It fails if
 // some never will be uploaded.
 func (b *Bucket) pending(except []string) (pending bool, err error) {
 	var excluded []string
 	warnings := len(b.Warnings)
 	for _, t := range b.Topics {
-		switch hold := b.holds[t.Topic]; {
+		switch sum := b.reported[t.Topic]; {
 		case !slices.Contains(except, t.Topic):
-			if pending = pending || t.LagBytes > 0; hold.Setting != "" {
-				excluded = append(excluded, fmt.Sprintf("%s (%s)", t.Topic, hold.Setting))
+			if pending = pending || sum.LagBytes > 0; sum.Setting != "" {
+				excluded = append(excluded, fmt.Sprintf("%s (%s)", t.Topic, sum.Setting))
 			}
-		case hold.Reason != "":
+		case sum.Reason != "":
 			warnings--
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/tier/status"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func TestMergeBucket(t *testing.T) {
@@ -29,5 +30,43 @@ func TestMergeBucket(t *testing.T) {
 	}
 	if _, err := mergeBucket([]bucketReport{down}); err != down.err {
 		t.Errorf("without any report: %v", err)
+	}
+}
+
+func TestWhatABackupWaitsFor(t *testing.T) {
+	paused := status.Topic{LagBytes: 7, Hold: status.Hold{Setting: "remote.log.copy.disable=true"}}
+	open := status.Topic{LagBytes: 7, Hold: status.Hold{Reason: "an open transaction"}}
+	for _, c := range []struct {
+		name           string
+		topic          status.Topic
+		except         []string
+		lag            int64
+		exclusions     int
+		pending, fails bool
+	}{
+		{name: "not tiered", topic: status.Topic{UntieredBytes: 7}, exclusions: 1},
+		{name: "behind", topic: status.Topic{LagBytes: 7}, lag: 7, pending: true},
+		{name: "paused", topic: paused, lag: 7, exclusions: 1, pending: true, fails: true},
+		{name: "paused and excepted", topic: paused, except: []string{"t"}, lag: 7, exclusions: 1},
+		{name: "open transaction", topic: open, lag: 7, pending: true},
+		{name: "open transaction and excepted", topic: open, except: []string{"t"}, lag: 7},
+	} {
+		b, err := mergeBucket([]bucketReport{{Broker: status.Broker{State: status.Owner}, topics: map[string]status.Topic{"t": c.topic}}})
+		if err != nil || b.LagBytes != c.lag || len(b.Exclusions) != c.exclusions || b.Topics[0].LagBytes != 7 {
+			t.Errorf("%s: %+v, %v", c.name, b, err)
+		}
+		if pending, err := b.pending(c.except); pending != c.pending || (err != nil) != c.fails {
+			t.Errorf("%s: pending is %t, %v", c.name, pending, err)
+		}
+	}
+}
+
+func TestLeaderlessTopics(t *testing.T) {
+	topic := func(name string, leader int32) kmsg.MetadataResponseTopic {
+		return kmsg.MetadataResponseTopic{Topic: &name, Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: 1}, {Leader: leader}}}
+	}
+	got := leaderlessTopics([]kmsg.MetadataResponseTopic{topic("a", 0), topic("b", -1), topic("c", -1)}, []string{"c"})
+	if !slices.Equal(got, []string{"b"}) {
+		t.Errorf("got %q", got)
 	}
 }

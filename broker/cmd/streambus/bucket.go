@@ -27,8 +27,8 @@ func bucketCommand() *cobra.Command {
 
 The lag is the acknowledged records that are not in the bucket, and how long the oldest of them has waited. It normally
 stays below remote.upload.interval.ms. A restore loses about the lag plus the backup's age. The command names an open
-transaction that holds records back, and a topic setting that excludes them. --wait fails at once for such a setting, unless
---except names the topic.
+transaction that holds records back, and a topic setting that excludes them. --wait skips the topics with
+remote.storage.enable=false. It fails at once if remote.log.copy.disable holds records back, unless --except names the topic.
 
 The connection flags are those of `+"`streambus cluster`"+`. The cluster must be StreamBus.`, claimCommand(r), verifyBucketCommand(r))
 	c.Example = "  streambus bucket\n  streambus bucket --wait\n  streambus bucket --format json | jq -e '.warnings == []'"
@@ -38,7 +38,7 @@ The connection flags are those of `+"`streambus cluster`"+`. The cluster must be
 		}
 		if wait {
 			last := time.Now()
-			if err := a.AwaitBackup(ctx, func(b admin.Bucket) {
+			if err := a.AwaitBackupExcept(ctx, func(b admin.Bucket) {
 				if time.Since(last) >= 10*time.Second {
 					last = time.Now()
 					fmt.Fprintf(c.ErrOrStderr(), "waiting for a complete backup; %d bytes are not uploaded yet. %s\n", b.LagBytes,

@@ -52,6 +52,7 @@ type TopicStats struct {
 	LagObjects         int64         // that they will take
 	Lag                time.Duration // how long the oldest of them has waited
 	Hold               status.Hold   // of one of the partitions
+	UntieredBytes      int64         // of a topic with remote.storage.enable=false, which has no lag
 }
 
 // Stats describe tiered storage on this broker.
@@ -89,9 +90,9 @@ func (m *Manager) Stats() Stats {
 		s.Topics[t.name.Topic] = topic
 	}
 	for _, t := range m.o.Topics.All() {
-		if bytes, hold := untiered(t); bytes > 0 && m.disabled(image, t) {
+		if bytes := untiered(t); bytes > 0 && m.disabled(image, t) {
 			topic := s.Topics[t.Name]
-			topic.LagBytes, topic.Hold = topic.LagBytes+bytes, cmp.Or(topic.Hold, hold)
+			topic.UntieredBytes = bytes
 			s.Topics[t.Name] = topic
 		}
 	}
@@ -99,14 +100,14 @@ func (m *Manager) Stats() Stats {
 }
 
 // untiered returns the size of the partitions that this broker leads, if the topic is not tiered.
-func untiered(t *topics.Topic) (bytes int64, hold status.Hold) {
+func untiered(t *topics.Topic) (bytes int64) {
 	if t.Tier.Enabled || t.Name == topics.TransactionsTopic { // a restore ends all transactions
-		return 0, hold
+		return 0
 	}
 	for n := range t.Partitions {
 		if p, _ := t.Local(n); p != nil && p.Role().Leads() && p.Start() < p.Log().EndOffset() {
 			bytes += max(replicaOf(p).BytesFrom(p.Start()), 1)
 		}
 	}
-	return bytes, status.Hold{Setting: "remote.storage.enable=false"}
+	return bytes
 }

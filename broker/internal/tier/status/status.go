@@ -44,6 +44,9 @@ type Topic struct {
 	RemoteBytes int64 `json:"remote_bytes"`
 	LagBytes    int64 `json:"lag_bytes"`
 	LagMs       int64 `json:"lag_ms"`
+	// UntieredBytes are local only, because of remote.storage.enable=false. They are not in LagBytes, which clients wait for
+	// to reach 0.
+	UntieredBytes int64 `json:"untiered_bytes,omitempty"`
 	Hold
 }
 
