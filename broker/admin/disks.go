@@ -58,6 +58,15 @@ func (d diskReport) percent() int {
 	return int(100 - (d.total-d.used)*100/d.total)
 }
 
+// other returns the used bytes that the replicas in the report do not account for.
+func (d diskReport) other() int64 {
+	rest := d.used
+	for _, size := range d.sizes {
+		rest -= footprint(size)
+	}
+	return max(rest, 0)
+}
+
 // brokerReport is what a plan needs to know from a broker itself.
 type brokerReport struct {
 	diskReport
@@ -129,6 +138,6 @@ func brokerValues(ctx context.Context, from kmsg.Requestor, id int32,
 func (r brokerReport) forPlanner(n Node) placement.Broker {
 	return placement.Broker{
 		ID: n.ID, Rack: n.Rack, Down: n.State != "here", Cordoned: r.cordoned, Exhausted: r.full,
-		Total: r.total, Used: r.used, Reserve: r.reserve,
+		Total: r.total, Used: r.used, Reserve: r.reserve, Other: r.other(),
 	}
 }

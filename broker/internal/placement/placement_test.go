@@ -306,6 +306,28 @@ func TestBalanceByBytes(t *testing.T) {
 	}
 }
 
+func TestDiskThatOtherFilesFill(t *testing.T) {
+	for _, c := range []struct {
+		name         string
+		other, bytes int64
+		maxUsage     int
+		fits         bool
+	}{
+		{"an empty replica", 950, 0, 0, true},
+		{"half of the free space", 900, 50, 0, true},
+		{"more than half", 900, 51, 0, false},
+		{"a raised limit is no stricter", 900, 50, 90, true},
+		{"a lowered limit is strict", 900, 0, 80, false},
+		{"a dedicated disk", 50, 801, 0, false},
+	} {
+		p := New([]Broker{{ID: 1}, {ID: 2, Total: 1000, Used: c.other, Other: c.other}}, Options{MaxUsage: c.maxUsage})
+		p.Add(Partition{Topic: "t", Bytes: c.bytes, Before: []int32{1}, Replicas: []int32{1, 2}})
+		if short := p.Shortfalls(); (len(short) == 0) != c.fits {
+			t.Errorf("%s: shortfalls %+v", c.name, short)
+		}
+	}
+}
+
 // BenchmarkBalance grows a cluster from 9 to 12 brokers. The time should grow like the number of partitions.
 func BenchmarkBalance(b *testing.B) {
 	for _, partitions := range []int{1800, 18000} {

@@ -19,6 +19,7 @@ type Broker struct {
 	MaxReplicas int   // with this many it counts as exhausted for new partitions; 0: unknown
 	Total, Used int64 // bytes of its file system; a Total of 0 or less means unknown, and sets no limit
 	Reserve     int64 // free bytes that replicas cannot use
+	Other       int64 // the part of Used that is not its replicas
 }
 
 // Partition is a partition under a plan. The planner replaces the slice Replicas, and never modifies one.
@@ -72,8 +73,16 @@ func New(brokers []Broker, o Options) *Planner {
 }
 
 // Limit returns how many bytes of the broker's file system may be in use after a move. maxUsage is as in Options.
+//
+// Other files may take most of a shared disk, such as a laptop's, and no plan can move those. So replicas may always
+// use half of the space that they leave, unless the caller asks for a limit below the default.
 func (b Broker) Limit(maxUsage int) int64 {
-	return (b.Total - b.Reserve) / 100 * int64(cmp.Or(maxUsage, DefaultMaxUsage))
+	size, percent := b.Total-b.Reserve, int64(cmp.Or(maxUsage, DefaultMaxUsage))
+	limit := size / 100 * percent
+	if percent < DefaultMaxUsage {
+		return limit
+	}
+	return max(limit, b.Other+(size-b.Other)/2)
 }
 
 // Add records an existing partition. If its Replicas differ from Before, it is being reassigned.
