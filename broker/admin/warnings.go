@@ -117,7 +117,7 @@ func (f findings) warnings(o *Overview) []string {
 			b.ID, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), probeTimeout)
 	}
 	warn(len(f.full) > 0, "%s full, so writes there are rejected or delayed. Free or add disk space, or shorten the topics' retention.", f.full.disks())
-	warn(len(f.unopenable) > 0, "%s cannot be read or written: the in-sync replica on that broker has missing or corrupt files. The broker's log names them and says what to do.",
+	warn(len(f.unopenable) > 0, "%s cannot be read or written: the in-sync replica on that broker has missing or corrupt files, or the broker is out of file descriptors. Its log says which, and what to do.",
 		f.unopenable.of("partition"))
 	warn(len(f.brokersDown) > 0, "%s cannot be read or written: no in-sync replica is online. Restart their brokers.",
 		f.brokersDown.of("partition"))
