@@ -124,3 +124,25 @@ func TestChartRefusesMistakes(t *testing.T) {
 		}
 	}
 }
+
+// Helm reads the numbers of a values file as floats, and a key without a value as the removal of its default.
+func TestChartWithValuesFiles(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]string{
+		"config: {log.retention.ms: 9223372036854775807}":         "put it in quotes",
+		"config: {log.retention.ms: '9223372036854775807'}":       "--set=log.retention.ms=9223372036854775807",
+		"podAnnotations:\nmonitoring: {enabled: true, labels: ~}": "kind: PodMonitor",
+	} {
+		file := filepath.Join(t.TempDir(), "values.yaml")
+		if err := os.WriteFile(file, []byte(values), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		out, err := render(t, "--values", file)
+		if err != nil {
+			out = err.Error()
+		}
+		if !strings.Contains(out, want) {
+			t.Errorf("%s: no %q in %s", values, want, out)
+		}
+	}
+}

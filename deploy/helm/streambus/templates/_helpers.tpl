@@ -26,7 +26,12 @@
 
 {{/* A value of `config` as a setting's text. toJson keeps a large number out of exponent notation. */}}
 {{- define "streambus.setting" -}}
-{{ if kindIs "slice" . }}{{ join "," . }}{{ else if kindIs "string" . }}{{ . }}{{ else }}{{ toJson . }}{{ end }}
+{{- if kindIs "slice" . }}{{ range $i, $item := . }}{{ if $i }},{{ end }}{{ include "streambus.setting" $item }}{{ end }}
+{{- else if kindIs "string" . }}{{ . }}
+{{- else if and (kindIs "float64" .) (ge (float64 .) 9007199254740992.0) }}
+{{- fail (printf "config: Helm rounds large numbers, and has read one as %s; put it in quotes" (toJson .)) }}
+{{- else }}{{ toJson . }}
+{{- end }}
 {{- end }}
 
 {{/* What the pods of the brokers and of the jobs share. It meets the restricted Pod Security Standard. */}}

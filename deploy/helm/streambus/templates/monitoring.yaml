@@ -1,5 +1,5 @@
 {{- if .Values.monitoring.enabled }}
-{{- $labels := merge (include "streambus.labels" . | fromYaml) .Values.monitoring.labels -}}
+{{- $labels := merge (include "streambus.labels" . | fromYaml) (default dict .Values.monitoring.labels) -}}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:

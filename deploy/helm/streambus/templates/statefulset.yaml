@@ -20,7 +20,7 @@ spec:
     metadata:
       labels: {{ include "streambus.labels" . }}
       annotations:
-        {{- merge (deepCopy $v.podAnnotations) (dict "prometheus.io/scrape" "true" "prometheus.io/port" "9644") | toYaml | nindent 8 }}
+        {{- merge (deepCopy (default dict $v.podAnnotations)) (dict "prometheus.io/scrape" "true" "prometheus.io/port" "9644") | toYaml | nindent 8 }}
     spec:
       # the wait of the preStop hook, and 90 s to transfer leadership, drain requests and flush
       terminationGracePeriodSeconds: {{ add $v.stopWaitSeconds 90 }}
