@@ -121,7 +121,7 @@ func TestRestartAndCancelDuringAMove(t *testing.T) {
 		return code == 200
 	})
 
-	undone, err := a.CancelReassignments(ctx, "", nil)
+	undone, err := a.CancelReassignments(ctx, admin.ReassignOptions{}, "", nil)
 	if err != nil || len(undone) != 1 || !slices.Equal(undone[0].Replicas, []int32{1}) {
 		t.Fatalf("cancelled %+v, %v", undone, err)
 	}

@@ -135,6 +135,23 @@ func (p *plan) keep(wanted func(placement.Partition) bool) {
 	p.parts = slices.DeleteFunc(p.parts, func(part placement.Partition) bool { return !wanted(part) })
 }
 
+// keepAvailable drops the partitions with a replica on a broker that is down, and says so. A reassignment completes only
+// when all its target replicas are in sync, so theirs would wait for that broker.
+func (p *plan) keepAvailable() {
+	var skipped nameList
+	p.keep(func(part placement.Partition) bool {
+		down := slices.ContainsFunc(part.Replicas, func(id int32) bool { return p.broker(id).Down })
+		if down {
+			skipped = append(skipped, fmt.Sprintf("%s-%d", part.Topic, part.Index))
+		}
+		return !down
+	})
+	if len(skipped) > 0 {
+		p.how.notify("%s a replica on a broker that is down, and will not be moved. Restart or drain that broker, and run the command again.",
+			skipped.have("partition"))
+	}
+}
+
 // keepTopics keeps the named topics, which must exist, or all if none is named.
 func (p *plan) keepTopics(topics []string) error {
 	named, err := topicFilter(topics, func(name string) bool { return p.targets[partitionKey{name, 0}] != nil })

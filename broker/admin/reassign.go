@@ -63,7 +63,7 @@ func (c *Client) SetReplicationFactor(ctx context.Context, factor int, how Reass
 }
 
 // Balance spreads the replicas and leaders of topics evenly over the brokers, as far as their disks allow. No topics
-// means all, including internal ones.
+// means all, including internal ones. Partitions with a replica on a broker that is down stay as they are.
 func (c *Client) Balance(ctx context.Context, how ReassignOptions, topics ...string) ([]Assignment, error) {
 	p, err := c.newPlan(ctx, how)
 	if err != nil {
@@ -72,6 +72,7 @@ func (c *Client) Balance(ctx context.Context, how ReassignOptions, topics ...str
 	if err := p.keepTopics(topics); err != nil {
 		return nil, err
 	}
+	p.keepAvailable()
 	for _, id := range p.Balance(p.parts) {
 		how.notify("Broker %d gets less than its share, to keep its disk at most %d%% full.", id, p.maxUsage())
 	}
@@ -79,7 +80,9 @@ func (c *Client) Balance(ctx context.Context, how ReassignOptions, topics ...str
 	if err != nil || how.NoWait || how.DryRun {
 		return moved, err
 	}
-	_, err = c.ElectLeaders(ctx, false, topics...)
+	_, err = c.electLeaders(ctx, false, topics, func(in kmsg.MetadataResponseTopicPartition) bool {
+		return !p.broker(in.Replicas[0]).Down
+	})
 	return moved, err
 }
 
@@ -123,8 +126,11 @@ func (c *Client) Reassign(ctx context.Context, how ReassignOptions, topic string
 
 // CancelReassignments returns partitions that are being reassigned to their former replicas. An empty topic means all
 // topics, and no partitions means all of the topic. A command that waits for one of them fails, and starts no more.
-func (c *Client) CancelReassignments(ctx context.Context, topic string, partitions []int32) ([]Assignment, error) {
-	p := &plan{targets: map[partitionKey][]int32{}}
+//
+// An added replica that leads is removed only when all former replicas are in sync. Meanwhile the call waits, and says
+// why through how.Held, the only option that applies.
+func (c *Client) CancelReassignments(ctx context.Context, how ReassignOptions, topic string, partitions []int32) ([]Assignment, error) {
+	p := &plan{how: ReassignOptions{Held: how.Held}, targets: map[partitionKey][]int32{}}
 	if err := c.readAssignments(ctx, p); err != nil {
 		return nil, err
 	}
@@ -143,6 +149,9 @@ func (c *Client) CancelReassignments(ctx context.Context, topic string, partitio
 		return nil, err
 	}
 	if err := c.runMoves(ctx, p, &schedule{active: slices.Clone(undone)}, nil); err != nil {
+		if ctx.Err() != nil {
+			err = advised{context.Cause(ctx), "interrupted; the reassignments are cancelled, and end when the former replicas are in sync"}
+		}
 		return nil, err
 	}
 	return assignmentsOf(undone), nil
@@ -182,6 +191,12 @@ func (c *Client) Unregister(ctx context.Context, id int32) ([]Result, error) {
 // ElectLeaders runs a preferred leader election for topics, or for all if none is named. With unclean it instead elects
 // an out-of-sync replica for each leaderless partition, which loses the records that this replica lacks.
 func (c *Client) ElectLeaders(ctx context.Context, unclean bool, topics ...string) ([]Result, error) {
+	return c.electLeaders(ctx, unclean, topics, func(kmsg.MetadataResponseTopicPartition) bool { return true })
+}
+
+// electLeaders is ElectLeaders for the wanted partitions. It asks only about those that need an election.
+func (c *Client) electLeaders(ctx context.Context, unclean bool, topics []string,
+	wanted func(kmsg.MetadataResponseTopicPartition) bool) ([]Result, error) {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
 	all, err := c.allTopics(ctx)
@@ -202,7 +217,8 @@ func (c *Client) ElectLeaders(ctx context.Context, unclean bool, topics ...strin
 		one := kmsg.NewElectLeadersRequestTopic()
 		one.Topic = deref(t.Topic, "")
 		for _, p := range t.Partitions {
-			if wrong := len(p.Replicas) > 0 && p.Leader != p.Replicas[0]; unclean && p.Leader < 0 || !unclean && wrong && p.Leader >= 0 {
+			wrong := len(p.Replicas) > 0 && p.Leader != p.Replicas[0]
+			if (unclean && p.Leader < 0 || !unclean && wrong && p.Leader >= 0) && wanted(p) {
 				one.Partitions = append(one.Partitions, p.Partition)
 			}
 		}

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/streambus/streambus/broker/internal/placement"
 )
 
 // TestElectKnowsTopics checks that an unknown topic is an error rather than a no-op.
@@ -39,5 +41,29 @@ func TestScheduleStartsBatches(t *testing.T) {
 		if got := len(s.next(step.room)); got != step.want {
 			t.Errorf("%s: %d moves start, want %d", step.name, got, step.want)
 		}
+	}
+}
+
+func TestKeepAvailable(t *testing.T) {
+	t.Parallel()
+	var said string
+	p := &plan{
+		how:     ReassignOptions{Held: func(why string) { said = why }},
+		brokers: []placement.Broker{{ID: 1}, {ID: 2}, {ID: 3, Down: true}},
+		parts: []placement.Partition{
+			{Topic: "stays", Before: []int32{1, 3}, Replicas: []int32{1, 3}},
+			{Topic: "leaves", Before: []int32{1, 3}, Replicas: []int32{1, 2}},
+		},
+	}
+	if p.keepAvailable(); len(p.parts) != 1 || p.parts[0].Topic != "leaves" || !strings.Contains(said, "stays-0") {
+		t.Errorf("kept %+v, and said %q", p.parts, said)
+	}
+}
+
+func TestOtherFilesOnADisk(t *testing.T) {
+	t.Parallel()
+	r := brokerReport{diskReport: diskReport{used: 10 << 20, sizes: map[partitionKey]int64{{"t", 0}: 3 << 20}}}
+	if got := r.forPlanner(Node{}).Other; got != 6<<20 { // the replica has 1 MiB preallocated
+		t.Errorf("other files take %d bytes", got)
 	}
 }

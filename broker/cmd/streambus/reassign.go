@@ -20,6 +20,8 @@ func balanceCommand(r *remote) *cobra.Command {
 a partition's replicas go to different racks where possible. No disk is filled beyond --max-disk-usage, and replicas move
 off one that is. If the disks' usage differs by more than 10 percentage points, large replicas are swapped for small ones.
 The plan moves as few replicas as it can, and clients keep working meanwhile. Cordoned brokers are left alone.
+So are partitions with a replica on a broker that is down. If other files take most of a disk, replicas may use half of
+the rest in any case, unless you lower --max-disk-usage.
 
 Run it after adding a broker. The controller restores preferred leaders automatically, but never moves replicas.`,
 		Example: "  streambus cluster balance --dry-run\n  streambus cluster balance orders payments --throttle 50MB",
@@ -70,14 +72,14 @@ The former name of this command, move, still works.`,
 			return nil, err
 		}
 		if len(args) == 0 {
-			return a.CancelReassignments(ctx, "", nil)
+			return a.CancelReassignments(ctx, how, "", nil)
 		}
 		topic, partitions, err := admin.ParseTopicPartitions(args[0])
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", errUsage, err)
 		}
 		if cancel {
-			return a.CancelReassignments(ctx, topic, partitions)
+			return a.CancelReassignments(ctx, how, topic, partitions)
 		}
 		if to == "" {
 			return nil, fmt.Errorf("%w: specify the target brokers, as in --to 1,2,3", errUsage)
