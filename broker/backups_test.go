@@ -96,6 +96,7 @@ func (b *tieredBroker) readCommitted(topic, last string) (all []string) {
 }
 
 func TestBackupRestore(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	t.Parallel()
 	store, ctx := bucket.Dir(testenv.MemDir(t)), within(t, testTimeout)
 	set := []string{"offsets.topic.num.partitions=1", "web.listeners=http://127.0.0.1:0",

@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // A broker with a small disk joins. Balancing gives it what fits, and a drain that needs more changes nothing.
 func TestMovesRespectFreeSpace(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	t.Parallel()
 	small := filepath.Join(tmpfs(t, 24<<20), "data")
 	c := startCluster(t)
