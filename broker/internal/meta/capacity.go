@@ -201,7 +201,7 @@ func (a *admission) check(i *Image, recs []record) error {
 	broker, smallest := a.smallest(i)
 	most := smallest.MetadataBytes()
 	if first == topicChanged || first == brokerSettings || first == clientQuotas || first == scramSet {
-		most += most / 4 // an operator needs these to stop whoever has filled the rest
+		most += most / 4 // an operator needs these to stop the client that has filled the rest
 	}
 	if i.bytes+bytes <= most {
 		return nil

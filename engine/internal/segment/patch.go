@@ -12,7 +12,7 @@ import (
 const maxPatch = 4 << 20
 
 // Patch restores corrupt bytes of a segment in place, from copies of their batches. It accepts only what matches the
-// segment's own checksums, so it restores the bytes as they were first written, whoever supplied them. Intact bytes
+// segment's own checksums, so it restores the bytes as they were first written, from any source. Intact bytes
 // are overwritten with themselves, and so neither a reader nor a power cut can find anything worse than before.
 type Patch struct {
 	First, Next batch.Offset // the batches that it needs begin at or after First, and end at or before Next
