@@ -202,8 +202,10 @@ func (r *Repairer) inspect(ctx context.Context, a Action) (outcome func()) {
 		defer cancel()
 	}
 	var got rpc.ReplicaReport
-	err := r.call(ctx, a.Broker, rpc.CallInspectReplica, rpc.InspectReplica{Topic: a.Topic, Index: a.Index, Verify: a.Verify},
-		func(body []byte) error { return rpc.Decode(body, &got) })
+	body, err := r.call(ctx, a.Broker, rpc.CallInspectReplica, rpc.InspectReplica{Topic: a.Topic, Index: a.Index, Verify: a.Verify})
+	if err == nil {
+		err = rpc.Decode(body, &got)
+	}
 	report := Report{Intact: got.Intact, Verified: got.Verified, End: got.End}
 	if _, refused := errors.AsType[*peer.RemoteError](err); refused { // its release cannot tell
 		report = Report{Intact: true}
@@ -214,15 +216,11 @@ func (r *Repairer) inspect(ctx context.Context, a Action) (outcome func()) {
 // errUnavailable means that the metadata has no such broker, or has fenced it.
 var errUnavailable = errors.New("the broker is unavailable")
 
-// call makes a call to a broker, and passes its response to use.
-func (r *Repairer) call(ctx context.Context, broker int32, call int8, request rpc.Message, use func([]byte) error) error {
+// call makes a call to a broker, and returns its response.
+func (r *Repairer) call(ctx context.Context, broker int32, call int8, request rpc.Message) ([]byte, error) {
 	b := r.o.Topics.Store().Image().Registered[broker]
 	if b == nil || b.Fenced {
-		return errUnavailable
+		return nil, errUnavailable
 	}
-	body, err := r.o.Call(ctx, b, call, request)
-	if err != nil {
-		return err
-	}
-	return use(body)
+	return r.o.Call(ctx, b, call, request)
 }

@@ -24,10 +24,9 @@ func (r *Repairer) sources(ctx context.Context, t *topics.Topic, at control.Part
 			if b == r.o.Node {
 				continue
 			}
-			all = append(all, untilFailure(ctx, func(ctx context.Context, from, end batch.Offset) (batches []byte, err error) {
+			all = append(all, untilFailure(ctx, func(ctx context.Context, from, end batch.Offset) ([]byte, error) {
 				request := rpc.FetchRange{Topic: at.Topic, Index: at.Index, From: from, End: end}
-				err = r.call(ctx, b, rpc.CallFetchRange, request, func(body []byte) error { batches = body; return nil })
-				return batches, err
+				return r.call(ctx, b, rpc.CallFetchRange, request)
 			}))
 		}
 	}
