@@ -11,6 +11,7 @@
 //	tools.go       Kafka's perf tools, and loadscript
 //	short.go       short loads for every side: one client at full speed and at a fixed rate, tools, memory, idle CPU
 //	sustained.go   sustained loads for StreamBus and Kafka with their defaults, and for the baseline
+//	bulk.go        one run of a bulk load
 //	raw.go         producers and consumers without a client library, which leave the cores to the broker
 //	disk.go        the raw device baseline and the disk's counters
 //	report.go      output
