@@ -8,13 +8,32 @@ import (
 	"time"
 )
 
-// bulkLoad is one run of a bulk load: prebuilt Produce requests with acks=all, plus optional consumers and a small
-// producer.
+// Parameters of all bulk loads.
+const (
+	inFlight    = 5 // requests per connection
+	valueBytes  = 1000
+	smallPeriod = 5 * time.Millisecond // between the requests of the small producer
+)
+
+// shape describes the requests of a bulk load.
+type shape struct {
+	producers, partitions int
+	records               int // per batch
+
+	// batches is the number of batches per request of an idempotent producer, which writes to all partitions in turn.
+	// It must divide partitions. If it is 0, each producer has its own partition and no producer ID.
+	batches int
+}
+
+// requestRecords returns the number of records in one request.
+func (s shape) requestRecords() int64 { return int64(s.records * max(s.batches, 1)) }
+
+// bulkLoad is one run of a bulk load: Produce requests with acks=all, plus optional consumers and a small producer.
 type bulkLoad struct {
-	records   int   // per batch
-	batches   int64 // in total
-	producers []*producer
-	small     *producer // optional
+	shape
+	requests  int64 // in total
+	bulk      []*producer
+	small     []*producer // the connections of the small producer
 	consumers []*consumer
 	conns     []*conn
 
@@ -26,36 +45,43 @@ type bulkLoad struct {
 
 // newBulkLoad creates the topics and connects.
 func newBulkLoad(ctx context.Context, b *broker, l load, bytes int64) (_ *bulkLoad, err error) {
-	f := &bulkLoad{records: l.records, batches: max(bytes/int64(l.records*valueBytes), 1)}
+	f := &bulkLoad{shape: l.shape, requests: max(bytes/(l.requestRecords()*valueBytes), 1)}
 	defer func() {
 		if err != nil {
 			f.close()
 		}
 	}()
-	topic, err := b.topic(ctx, connections)
+	topic, err := b.topic(ctx, l.partitions)
 	if err != nil {
 		return nil, err
 	}
-	for partition := range int32(connections) {
-		p, err := f.producer(b.addr, topic, partition, l.records, valueBytes)
+	for i := range l.producers {
+		p, err := f.producer(ctx, b, topic, i)
 		if err != nil {
 			return nil, err
 		}
-		f.producers = append(f.producers, p)
+		f.bulk = append(f.bulk, p)
 	}
 	for range l.consumers {
 		c, err := f.dial(b.addr)
 		if err != nil {
 			return nil, err
 		}
-		f.consumers = append(f.consumers, &consumer{conn: c, topic: topic})
+		f.consumers = append(f.consumers, &consumer{conn: c, topic: topic, partitions: l.partitions})
 	}
-	if l.small {
-		if topic, err = b.topic(ctx, 1); err == nil {
-			f.small, err = f.producer(b.addr, topic, 0, 1, recordBytes)
+	if l.small > 0 {
+		if topic, err = b.topic(ctx, 1); err != nil {
+			return nil, err
 		}
 	}
-	return f, err
+	for range l.small {
+		c, err := f.dial(b.addr)
+		if err != nil {
+			return nil, err
+		}
+		f.small = append(f.small, &producer{conn: c, request: repeated(topic, 0, randomBatch(1, recordBytes))})
+	}
+	return f, nil
 }
 
 func (f *bulkLoad) dial(addr string) (*conn, error) {
@@ -67,12 +93,22 @@ func (f *bulkLoad) dial(addr string) (*conn, error) {
 	return f.conns[len(f.conns)-1], nil
 }
 
-func (f *bulkLoad) producer(addr, topic string, partition int32, records, bytes int) (*producer, error) {
-	c, err := f.dial(addr)
+// producer connects the i-th bulk producer.
+func (f *bulkLoad) producer(ctx context.Context, b *broker, topic string, i int) (*producer, error) {
+	c, err := f.dial(b.addr)
 	if err != nil {
 		return nil, err
 	}
-	return &producer{conn: c, request: produceRequest(topic, partition, records, bytes)}, nil
+	values, first := randomBatch(f.records, valueBytes), i*f.partitions/f.producers
+	if f.batches == 0 {
+		return &producer{conn: c, request: repeated(topic, first, values)}, nil
+	}
+	var id producerID
+	err = b.await(ctx, func() (err error) { // Kafka refuses until it has fetched its first block of IDs
+		id, err = c.initProducerID()
+		return err
+	})
+	return &producer{conn: c, request: idempotent(id, topic, f.partitions, first, f.batches, values)}, err
 }
 
 func (f *bulkLoad) close() {
@@ -82,7 +118,7 @@ func (f *bulkLoad) close() {
 }
 
 // bytes returns the value bytes that the bulk producers send.
-func (f *bulkLoad) bytes() int64 { return f.batches * int64(f.records) * valueBytes }
+func (f *bulkLoad) bytes() int64 { return f.requests * f.requestRecords() * valueBytes }
 
 // run returns when every batch is acknowledged and consumed. The first error closes all connections.
 func (f *bulkLoad) run(ctx context.Context) error {
@@ -99,17 +135,21 @@ func (f *bulkLoad) run(ctx context.Context) error {
 	}
 	var left atomic.Int64
 	var over atomic.Bool
-	left.Store(f.batches)
-	records := f.batches * int64(f.records)
+	left.Store(f.requests)
+	records := f.requests * f.requestRecords()
 	begin := time.Now()
-	for _, p := range f.producers {
+	for _, p := range f.bulk {
 		start(&bulk, func() error { return p.closedLoop(&left) })
 	}
 	for _, c := range f.consumers {
 		start(&extra, func() error { return c.run(records) })
 	}
-	if f.small != nil {
-		start(&extra, func() error { return f.small.openLoop(&over) })
+	if len(f.small) > 0 {
+		due := make(chan time.Time)
+		start(&extra, func() error { return scheduleSmall(ctx, due, &over) })
+		for _, p := range f.small {
+			start(&extra, func() error { return p.openLoop(due) })
+		}
 	}
 	bulk.Wait()
 	f.elapsed = time.Since(begin)
@@ -118,11 +158,32 @@ func (f *bulkLoad) run(ctx context.Context) error {
 		f.lag = max(f.lag, (records-c.records.Load())*valueBytes)
 	}
 	extra.Wait()
-	for _, p := range f.producers {
+	for _, p := range f.bulk {
 		f.acks = append(f.acks, p.acks...)
 	}
-	if f.small != nil {
-		f.smallAcks = f.small.acks
+	for _, p := range f.small {
+		f.smallAcks = append(f.smallAcks, p.acks...)
 	}
 	return context.Cause(ctx)
+}
+
+// scheduleSmall sends a scheduled time every smallPeriod until over is set, and at least one. Then it closes due.
+func scheduleSmall(ctx context.Context, due chan<- time.Time, over *atomic.Bool) error {
+	defer close(due)
+	s, err := newSchedule(smallPeriod)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	for {
+		at, err := s.next()
+		if err != nil || s.taken > 1 && over.Load() {
+			return err
+		}
+		select {
+		case due <- at:
+		case <-ctx.Done():
+			return nil
+		}
+	}
 }

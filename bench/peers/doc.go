@@ -1,6 +1,6 @@
 // Peers compares StreamBus with other brokers: in one run, on one disk, with the same payloads, in interleaved rounds.
 //
-//	bin/peers [-round 1s] [-count 3] [-mib 3200] [-loads short,1MB,…] [-baseline PROGRAM] [kafka nats | none]
+//	bin/peers [-round 1s] [-count 3] [-mib 3200] [-idle 1m] [-loads short,1MB,…] [-baseline PROGRAM] [kafka nats | none]
 //
 // "make benchmark-peers" installs it and Kafka. It is a separate module, so that building StreamBus downloads no other
 // broker. It does not test correctness. Each output line has the results of StreamBus and of the peer, and their ratio
@@ -11,6 +11,8 @@
 //	tools.go       Kafka's perf tools, and loadscript
 //	short.go       short loads for every side: one client at full speed and at a fixed rate, tools, memory, idle CPU
 //	sustained.go   sustained loads for StreamBus and Kafka with their defaults, and for the baseline
+//	memory.go      resident memory after a bulk load and when idle
+//	history.go     changing loads on one broker, against a new broker for each
 //	bulk.go        one run of a bulk load
 //	raw.go         producers and consumers without a client library, which leave the cores to the broker
 //	disk.go        the raw device baseline and the disk's counters

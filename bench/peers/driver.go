@@ -26,9 +26,10 @@ const (
 // settings is printed above the results.
 const settings = "short loads: records of 1 KiB, half random; one topic with one partition, or one stream; " +
 	"kgo: acks=all, no compression, at full speed linger 5 ms and 4,000 unacknowledged records, at a fixed rate linger 0; " +
-	"nats.go: PublishAsync with 4,000 unacknowledged; Kafka's tools: 10 partitions, acks=all, otherwise defaults; " +
+	"nats.go: PublishAsync with 4,000 unacknowledged; Kafka's tools: 10 partitions, defaults; " +
 	"loadscript: bench/peers/peer.star; bulk loads: 16 connections and partitions, 5 prebuilt requests in flight each, " +
-	"acks=all, random records of 1,000 bytes; rate loads: kgo, 4 partitions"
+	"acks=all, random records of 1,000 bytes; stock load: 64 idempotent producers, 200 partitions, 8 batches of 16 records " +
+	"per request; rate loads: kgo, 4 partitions"
 
 // payloads returns half-random values to cycle through.
 func payloads(bytes int) [][]byte {

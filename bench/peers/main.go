@@ -43,6 +43,7 @@ type plan struct {
 	paths
 	peers         []string
 	round         time.Duration
+	idleTime      time.Duration // of the memory load
 	count         int
 	bytes         int64 // per sustained load
 	loads         []string
@@ -58,6 +59,7 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	f := flag.NewFlagSet("peers", flag.ContinueOnError)
 	f.SetOutput(errs)
 	f.DurationVar(&p.round, "round", time.Second, "duration of each short load; a sustained load at a fixed rate takes three times as long")
+	f.DurationVar(&p.idleTime, "idle", time.Minute, "how long the memory load leaves the brokers idle")
 	f.IntVar(&p.count, "count", 3, "rounds")
 	f.StringVar(&p.baseline, "baseline", "", "another streambus program to compare with")
 	f.BoolVar(&p.fill, "fill", true, "turn free memory into page cache before each load")
@@ -77,6 +79,9 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 			return nil, fmt.Errorf("%s: no such load; want one of %s", name, strings.Join(all, ", "))
 		}
 	}
+	if slices.Contains(p.baselineLoads, historyLoad) {
+		return nil, errors.New("the history load has no baseline: select the other build with -bin")
+	}
 	for _, name := range p.peers {
 		if name != "kafka" && name != "nats" && name != "none" {
 			return nil, fmt.Errorf("%s: no such peer; want kafka, nats or none", name)
@@ -84,9 +89,15 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	}
 	p.streambus, p.loadscript = filepath.Join(*bin, "streambus"), filepath.Join(*bin, "loadscript")
 	p.jars = cmp.Or(os.Getenv("KAFKA_JARS"), filepath.Join(*bin, "peers-kafka"))
-	if err := p.kafkaMissing(); err != nil && len(p.peers) == 0 {
-		fmt.Fprintf(errs, "skipping Kafka: %v\n", err)
-		p.peers = []string{"nats"}
+	if err := p.kafkaMissing(); err != nil {
+		if len(p.peers) == 0 {
+			fmt.Fprintf(errs, "skipping Kafka: %v\n", err)
+			p.peers = []string{"nats"}
+		}
+		if slices.Equal(p.loads, all) {
+			fmt.Fprintln(errs, "skipping Kafka's perf tools and the load", javaLoad)
+			p.loads = slices.DeleteFunc(p.loads, func(name string) bool { return name == javaLoad })
+		}
 	}
 	var err error
 	p.self, err = os.Executable()
@@ -146,13 +157,13 @@ func (p *plan) chosen() []side {
 }
 
 // check reports missing programs before anything is measured.
-func (p *paths) check(sides []side) error {
+func (p *plan) check(sides []side) error {
 	for _, name := range []string{p.streambus, p.loadscript, cmp.Or(p.baseline, p.streambus)} {
 		if _, err := os.Stat(name); err != nil {
 			return fmt.Errorf("%w (make build)", err)
 		}
 	}
-	if slices.ContainsFunc(sides, func(s side) bool { return s.name == "kafka" }) {
+	if slices.Contains(p.loads, javaLoad) || slices.ContainsFunc(sides, func(s side) bool { return s.name == "kafka" }) {
 		return p.kafkaMissing()
 	}
 	return nil
@@ -176,7 +187,7 @@ func (p *plan) describe(out io.Writer, sides []side) {
 		fmt.Fprintf(out, "memory-before: all but %d MiB of free memory is turned into page cache before each load\n", bare.LeaveFree>>20)
 	}
 	fmt.Fprintf(out, "warm-up: %d MiB are written to each side before it is measured\n", p.warmBytes()>>20)
-	fmt.Fprintf(out, "sustained: %d MiB\n", p.bytes>>20)
+	fmt.Fprintf(out, "sustained: %d MiB\nidle: %g s\n", p.bytes>>20, p.idleTime.Seconds())
 	for _, s := range sides {
 		fmt.Fprintf(out, "settings-%s: %s\n", s.name, s.settings)
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -70,9 +71,13 @@ func TestEachSideIsWarmedUp(t *testing.T) {
 }
 
 func TestToolOutputIsParsed(t *testing.T) {
-	all := produced.FindAllStringSubmatch("5 records sent, 1.0 records/sec (9.00 MB/sec), 7.83 ms avg latency\n200000 records sent, 50890.585242 records/sec (49.70 MB/sec), 7.83 ms avg latency, 268.00 ms max latency.\n", -1)
-	if len(all) != 2 || all[1][1] != "200000" || all[1][3] != "49.70" {
-		t.Errorf("producer: %q", all)
+	const output = "5 records sent, 1.0 records/sec (9.00 MB/sec), 7.83 ms avg latency\n200000 records sent, 50890.5 records/sec " +
+		"(49.70 MB/sec), 7.83 ms avg latency, 268.00 ms max latency, 3 ms 50th, 22 ms 95th, 61 ms 99th, 90 ms 99.9th.\n"
+	if r, err := parseProduced(output, 200_000); err != nil || r != (perfResult{50890.5, 61}) {
+		t.Errorf("producer: %v, %v", r, err)
+	}
+	if _, err := parseProduced(output, 200_001); err == nil {
+		t.Error("no error for a record that was not sent")
 	}
 	m := consumed.FindStringSubmatch("start.time, end.time, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms\n2026-11-25 23:00:00:123, 2026-11-25 23:00:04:456, 195.3125, 45.0768, 200000, 46158.5506, 3461, 872, 223.9822, 229357.7982\n")
 	if m == nil || m[2] != "45.0768" || m[3] != "200000" {
@@ -141,7 +146,7 @@ func TestNATSDriver(t *testing.T) {
 }
 
 func TestSetupErrors(t *testing.T) {
-	p := &paths{streambus: "/nowhere/streambus"}
+	p := &plan{paths: paths{streambus: "/nowhere/streambus"}}
 	if err := p.check(p.sides()); err == nil || !strings.Contains(err.Error(), "make build") {
 		t.Errorf("got %v", err)
 	}
@@ -200,6 +205,18 @@ func TestSustainedRatiosAreTakenWithinARound(t *testing.T) {
 		if !strings.Contains(out.String(), "BenchmarkSustained/"+want) {
 			t.Errorf("no %q in\n%s", want, out.String())
 		}
+	}
+}
+
+func TestEachHistoryLoadFollowsEachOther(t *testing.T) {
+	order, follows := slices.Concat(historyOrders...), map[[2]int]bool{}
+	for i, l := range order {
+		if next := order[(i+1)%len(order)]; next != l {
+			follows[[2]int{l, next}] = true
+		}
+	}
+	if n := len(historyLoads); len(follows) != n*(n-1) {
+		t.Errorf("the rounds have only these changes of load: %v", follows)
 	}
 }
 

@@ -15,13 +15,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// Parameters of a bulk load.
 const (
-	connections = 16 // one partition each
-	inFlight    = 5  // requests per connection
-	valueBytes  = 1000
-	smallPeriod = 5 * time.Millisecond // between the requests of the small producer
-
 	produceVersion = 7
 	fetchVersion   = 11
 )
@@ -51,22 +45,74 @@ func requestFrame(dst []byte, m wire.Message, version int16) []byte {
 	return wire.AppendRequestFrame(dst, wire.RequestHeader{Key: m.Key(), Version: version, ClientID: "peers", HasClientID: true}, m)
 }
 
-// produceRequest builds a request with one uncompressed batch of random values.
-func produceRequest(topic string, partition int32, records, bytes int) []byte {
+// producerID identifies an idempotent producer.
+type producerID struct {
+	id    batch.ProducerID
+	epoch batch.ProducerEpoch
+}
+
+func (c *conn) initProducerID() (producerID, error) {
+	const version = 1
+	if _, err := c.Write(requestFrame(nil, &wire.InitProducerIDRequest{TransactionTimeoutMs: 60_000}, version)); err != nil {
+		return producerID{}, err
+	}
+	var resp wire.InitProducerIDResponse
+	body, err := c.response(wire.KeyInitProducerID, version)
+	if err == nil {
+		err = wire.Decode(&resp, version, body)
+	}
+	if err == nil && resp.ErrorCode != wire.CodeNone {
+		err = fmt.Errorf("get a producer ID: %v", resp.ErrorCode)
+	}
+	return producerID{batch.ProducerID(resp.ProducerID), batch.ProducerEpoch(resp.ProducerEpoch)}, err
+}
+
+// randomBatch builds an uncompressed batch of random values.
+func randomBatch(records, bytes int) batch.Batch {
 	var b batch.Builder
 	now := time.Now()
 	for value := range slices.Chunk(bare.Payload(records*bytes), bytes) {
 		b.Add(now, nil, value)
 	}
-	return requestFrame(nil, &wire.ProduceRequest{Acks: -1, TimeoutMs: 30_000, Topics: []wire.ProduceRequestTopic{
-		{Name: []byte(topic), Partitions: []wire.ProduceRequestPartition{{PartitionIndex: partition,
-			Records: b.Batch()}}}}}, produceVersion)
+	return b.Batch()
 }
 
-// producer sends the same request repeatedly.
+func produceRequest(topic string, partitions ...wire.ProduceRequestPartition) *wire.ProduceRequest {
+	return &wire.ProduceRequest{Acks: -1, TimeoutMs: 30_000,
+		Topics: []wire.ProduceRequestTopic{{Name: []byte(topic), Partitions: partitions}}}
+}
+
+// repeated yields the same request with one batch each time.
+func repeated(topic string, partition int, b batch.Batch) func() []byte {
+	req := produceRequest(topic, wire.ProduceRequestPartition{PartitionIndex: int32(partition), Records: b})
+	frame := requestFrame(nil, req, produceVersion)
+	return func() []byte { return frame }
+}
+
+// idempotent yields the requests of an idempotent producer that writes b to all partitions in turn, starting at first.
+// batches is the number of partitions in a request and must divide partitions: all batches of a request then have the
+// same sequence number, so the CRC changes only once per pass over the topic.
+func idempotent(p producerID, topic string, partitions, first, batches int, b batch.Batch) func() []byte {
+	parts := make([]wire.ProduceRequestPartition, batches)
+	req, sent := produceRequest(topic, parts...), 0
+	var frame []byte
+	return func() []byte {
+		if sent%partitions == 0 {
+			b.Renumber(p.id, p.epoch, batch.Sequence(sent/partitions)*batch.Sequence(b.Count()))
+		}
+		for i := range parts {
+			parts[i] = wire.ProduceRequestPartition{PartitionIndex: int32((first + sent) % partitions), Records: b}
+			sent++
+		}
+		frame = requestFrame(frame[:0], req, produceVersion)
+		return frame
+	}
+}
+
+// producer pipelines Produce requests over one connection.
 type producer struct {
 	*conn
-	request []byte
+	request func() []byte // yields the next frame, which is valid until the next call
 	resp    wire.ProduceResponse
 	acks    []time.Duration
 }
@@ -80,8 +126,10 @@ func (p *producer) acknowledged() error {
 	if err != nil {
 		return fmt.Errorf("produce: %w", err)
 	}
-	if code := p.resp.Topics[0].Partitions[0].ErrorCode; code != wire.CodeNone {
-		return fmt.Errorf("produce: %v", code)
+	for _, part := range p.resp.Topics[0].Partitions {
+		if part.ErrorCode != wire.CodeNone {
+			return fmt.Errorf("produce to partition %d: %v", part.PartitionIndex, part.ErrorCode)
+		}
 	}
 	return nil
 }
@@ -111,7 +159,7 @@ func (p *producer) pipeline(window int, next func() (from time.Time, ok bool)) e
 			break
 		}
 		sent <- from
-		_, err = p.Write(p.request)
+		_, err = p.Write(p.request())
 	}
 	close(sent)
 	return errors.Join(<-done, err)
@@ -122,35 +170,28 @@ func (p *producer) closedLoop(left *atomic.Int64) error {
 	return p.pipeline(inFlight, func() (time.Time, bool) { return time.Now(), left.Add(-1) >= 0 })
 }
 
-// openLoop sends a request every smallPeriod until over is set, and at least one. Latency counts from the scheduled
-// time.
-func (p *producer) openLoop(over *atomic.Bool) error {
-	s, err := newSchedule(smallPeriod)
-	if err != nil {
-		return err
-	}
-	defer s.close()
-	var failed error
-	err = p.pipeline(1024, func() (due time.Time, ok bool) {
-		due, failed = s.next()
-		return due, failed == nil && (s.taken == 1 || !over.Load())
+// openLoop sends a request for each scheduled time that it receives. Latency counts from that time.
+func (p *producer) openLoop(due <-chan time.Time) error {
+	return p.pipeline(1024, func() (time.Time, bool) {
+		at, ok := <-due
+		return at, ok
 	})
-	return errors.Join(err, failed)
 }
 
 // consumer fetches all partitions of a bulk load, with the size limits of Kafka's clients. It reads only the batch
 // headers.
 type consumer struct {
 	*conn
-	topic   string
-	records atomic.Int64 // read so far
+	topic      string
+	partitions int
+	records    atomic.Int64 // read so far
 }
 
 func (c *consumer) run(want int64) error {
 	var req wire.FetchRequest
 	req.Default()
 	req.ReplicaID, req.MaxWaitMs, req.MinBytes, req.MaxBytes = -1, 500, 1, 50<<20
-	partitions := make([]wire.FetchRequestPartition, connections)
+	partitions := make([]wire.FetchRequestPartition, c.partitions)
 	for i := range partitions {
 		partitions[i] = wire.FetchRequestPartition{PartitionIndex: int32(i), CurrentLeaderEpoch: -1,
 			LastFetchedEpoch: -1, LogStartOffset: -1,

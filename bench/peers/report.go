@@ -56,6 +56,7 @@ var sustainedMeasures = []measure{
 	{"retained", "ratio", "more"}, {"disk-read", "MB", "less"}, {"lag", "MB", "less"},
 	{"small-p50", "us", "less"}, {"small-p99", "us", "less"},
 	{"cores", "cores", "less"}, {"e2e-p50", "us", "less"}, {"e2e-p95", "us", "less"}, {"e2e-p99", "us", "less"},
+	{"RSS-loaded", "MB", "less"}, {"RSS-idle", "MB", "less"},
 }
 
 // reportShort prints a line for each measure of each pair.
@@ -87,11 +88,11 @@ func reportSustained(out io.Writer, all results) error {
 		}
 	}
 	var text strings.Builder
-	for _, l := range loads {
+	for _, l := range slices.Concat(loads, historyLoads) {
 		for _, m := range sustainedMeasures {
 			key, before := m.name+"/"+l.name, text.Len()
 			name := fmt.Sprintf("BenchmarkSustained/load=%s/measure=%s-%s/better=%s", l.name, m.name, m.unit, m.better)
-			for _, peer := range []string{"kafka", device, baseline} {
+			for _, peer := range []string{"kafka", device, baseline, newBroker} {
 				if line, ok := compare(all[streambus], all[peer], key); ok {
 					fmt.Fprintf(&text, "%s/peer=%s\t%s\n", name, peer, line)
 				}

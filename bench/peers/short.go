@@ -47,10 +47,8 @@ func (s *suite) idle(ctx context.Context, round int, brokers []*broker) (err err
 			return err
 		}
 	}
-	select {
-	case <-time.After(s.round):
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := sleep(ctx, s.round); err != nil {
+		return err
 	}
 	for i, b := range brokers {
 		after, err := b.cpu()
@@ -159,18 +157,20 @@ func (m *meter) latency(ctx context.Context) error {
 	return nil
 }
 
-// programs measures the broker with Kafka's perf tools and with loadscript.
+// programs measures the broker with Kafka's perf tools, if they are installed, and with loadscript.
 func (m *meter) programs(ctx context.Context) error {
-	topic, err := m.b.topic(ctx, 10)
-	if err != nil {
-		return err
+	if m.kafkaMissing() == nil {
+		topic, err := m.b.topic(ctx, 10)
+		if err != nil {
+			return err
+		}
+		records := int(min(100_000, m.bytes/recordBytes))
+		produced, consumed, err := m.perfTools(ctx, m.b.addr, topic, records)
+		if err != nil {
+			return err
+		}
+		m.got["produce/kafka-producer-perf-test"], m.got["consume/kafka-consumer-perf-test"] = produced, consumed
 	}
-	records := int(min(100_000, m.bytes/recordBytes))
-	produced, consumed, err := m.perfTools(ctx, m.b.addr, topic, records)
-	if err != nil {
-		return err
-	}
-	m.got["produce/kafka-producer-perf-test"], m.got["consume/kafka-consumer-perf-test"] = produced, consumed
 	line, err := m.script(ctx, m.b.addr, m.b.dir, max(m.round, 2*time.Second)) // enough samples for a p99
 	if err != nil {
 		return err

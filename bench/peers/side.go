@@ -29,11 +29,12 @@ type side struct {
 	sustained bool // takes part in the sustained loads
 }
 
-// Names of special sides. The device has results but no process.
+// Names of special sides. The device has results but no process, and newBroker has a process for each load.
 const (
 	streambus = "streambus-fsync"
 	baseline  = "baseline"
 	device    = "device"
+	newBroker = "new"
 )
 
 // paths holds the locations of the programs, relative to the project root.

@@ -33,47 +33,71 @@ type broker struct {
 	warm   bool
 }
 
-// start starts a side and records the time until it acknowledges its first record.
+// start starts a side for the whole run, and records its startup time.
 func (s *suite) start(ctx context.Context, x *side) error {
-	proc, err := x.start(s.root)
+	b, startup, err := s.launch(ctx, x)
 	if err != nil {
 		return err
 	}
-	begin := time.Now() // excludes formatting Kafka's directory
-	b := &broker{side: x, process: proc, d: x.open(proc.addr)}
 	s.brokers = append(s.brokers, b)
-	if err := proc.await(ctx, func() error { return b.d.create(ctx, "first", 1) }); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	if _, _, err := b.d.offer(ctx, "first", offered{rate, recordBytes, 1}); err != nil {
-		return err
-	}
-	s.note(0, x.name, figures{"start/all": time.Since(begin).Seconds()})
+	s.note(0, x.name, figures{"start/all": startup.Seconds()})
 	return nil
 }
 
-// stop kills the matching brokers and removes their data.
+// launch starts a side, and returns it with the time until it has acknowledged its first record.
+func (s *suite) launch(ctx context.Context, x *side) (*broker, time.Duration, error) {
+	proc, err := x.start(s.root)
+	if err != nil {
+		return nil, 0, err
+	}
+	begin := time.Now() // excludes formatting Kafka's directory
+	b := &broker{side: x, process: proc, d: x.open(proc.addr)}
+	if err = proc.await(ctx, func() error { return b.d.create(ctx, "first", 1) }); err == nil {
+		ctx, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		_, _, err = b.d.offer(ctx, "first", offered{rate, recordBytes, 1})
+	}
+	if err != nil {
+		return nil, 0, errors.Join(err, b.close())
+	}
+	return b, time.Since(begin), nil
+}
+
+// close kills the broker and removes its data.
+func (b *broker) close() error {
+	b.d.close()
+	return b.stop()
+}
+
+// stop closes the matching brokers.
 func (s *suite) stop(match func(*side) bool) (err error) {
 	s.brokers = slices.DeleteFunc(s.brokers, func(b *broker) bool {
 		if match(b.side) {
-			b.d.close()
-			err = errors.Join(err, b.stop())
+			err = errors.Join(err, b.close())
 		}
 		return match(b.side)
 	})
 	return err
 }
 
-// interleaved returns the brokers in the order of a round. Each round starts with a different one.
-func interleaved(brokers []*broker, round int) []*broker {
-	first := round % len(brokers)
-	return slices.Concat(brokers[first:], brokers[:first])
+// interleaved returns the sides in the order of a round. Each round starts with a different one.
+func interleaved[T any](sides []T, round int) []T {
+	first := round % len(sides)
+	return slices.Concat(sides[first:], sides[:first])
 }
 
-// isolated runs work on a quiet disk and a full page cache, and then deletes the topics that it has created.
+// isolated runs work as prepared does, and then deletes the topics that it has created.
 func (s *suite) isolated(ctx context.Context, b *broker, work func(context.Context) error) error {
+	return s.prepared(ctx, b, func(ctx context.Context) error {
+		if err := work(ctx); err != nil {
+			return err
+		}
+		return b.deleteTopics(ctx)
+	})
+}
+
+// prepared runs work on a quiet disk and a full page cache.
+func (s *suite) prepared(ctx context.Context, b *broker, work func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute+20*s.round+time.Duration(s.bytes>>30)*time.Minute)
 	defer cancel()
 	err := bare.Flush(s.root)
@@ -83,13 +107,19 @@ func (s *suite) isolated(ctx context.Context, b *broker, work func(context.Conte
 	if err == nil {
 		err = work(ctx)
 	}
-	if err == nil {
-		err = b.deleteTopics(ctx)
-	}
 	if err != nil {
 		return fmt.Errorf("%s: %w\n%s", b.name, err, b.log.String())
 	}
 	return nil
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // note records a round's figures and prints them as progress.

@@ -4,18 +4,20 @@ package main
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// TestSustainedLoads runs every sustained load at a tiny size, with StreamBus as its own baseline.
+// TestSustainedLoads runs every sustained load that needs no Java at a tiny size, with StreamBus as its own baseline.
 func TestSustainedLoads(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	var out, errs bytes.Buffer
-	args := []string{"-bin", testenv.Bin(t), "-baseline", testenv.Program(t, "streambus"), "-loads", strings.Join(loadNames(), ","),
-		"-mib", "16", "-round", "10ms", "-count", "1", "-fill=false", "none"}
+	names := slices.DeleteFunc(loadNames(), func(name string) bool { return name == javaLoad })
+	args := []string{"-bin", testenv.Bin(t), "-baseline", testenv.Program(t, "streambus"), "-loads", strings.Join(names, ","),
+		"-mib", "16", "-round", "10ms", "-idle", "10ms", "-count", "1", "-fill=false", "none"}
 	if err := run(t.Context(), args, &out, &errs); err != nil {
 		t.Fatalf("%v\n%s", err, errs.String())
 	}
@@ -23,7 +25,9 @@ func TestSustainedLoads(t *testing.T) {
 		"load=1MB/measure=synced-MB_s/", "load=64KB/measure=CPU-s_GB/", "load=tail/measure=retained-ratio/",
 		"load=tail/measure=disk-read-MB/",
 		"load=mixed/measure=small-p99-us/better=less/peer=baseline", "load=rate-1KiB/measure=cores-cores/",
-		"load=rate-10KiB/measure=e2e-p95-us/",
+		"load=rate-10KiB/measure=e2e-p95-us/", "load=stock/measure=ack-p99-us/", "load=stock/measure=small-p50-us/",
+		"load=memory/measure=RSS-loaded-MB/", "load=memory/measure=RSS-idle-MB/",
+		"load=history-1KB/measure=produce-MB_s/better=more/peer=new",
 	} {
 		if !strings.Contains(out.String(), "\nBenchmarkSustained/"+want) {
 			t.Errorf("no %q in\n%s", want, out.String())

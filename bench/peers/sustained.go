@@ -10,13 +10,16 @@ import (
 	"github.com/streambus/streambus/bench/bare"
 )
 
-// load is a sustained load: either bulk production, as fast as the broker acknowledges, or records at a fixed rate.
+// load is a sustained load: bulk production, as fast as the broker acknowledges, or records at a fixed rate.
 type load struct {
 	name string
 
-	records   int  // per batch of a bulk load; 0 for a fixed-rate load
-	consumers int  // each reads all partitions at the tail
-	small     bool // add a producer of single records, and halve the load's size
+	shape           // of a bulk load
+	divisor   int64 // a bulk load produces -mib / divisor; 0 means 1
+	consumers int   // each reads all partitions at the tail
+	// small is the number of connections of an additional producer of single records. Kafka serves one request of a
+	// connection at a time, so only with many connections is its latency free of that queue.
+	small int
 
 	bytes int // record size of a fixed-rate load
 }
@@ -24,28 +27,52 @@ type load struct {
 const (
 	sustainedRate  = 10_000 // records/s
 	ratePartitions = 4
-	tailReference  = "1MB" // the load that "tail" is compared with
+)
+
+// Names of loads that are run or reported in a way of their own.
+const (
+	tailReference = "1MB" // the load that "tail" is compared with
+	mixedLoad     = "mixed"
+	javaLoad      = "stock-java"
+	memoryLoad    = "memory"
+	historyLoad   = "history" // stands for historyLoads
+)
+
+var (
+	largeBatches  = shape{producers: 16, partitions: 16, records: 1000}
+	mediumBatches = shape{producers: 16, partitions: 16, records: 64}
+	// stockBatches is what Java producers send by default: idempotent batches of batch.size, several in a request.
+	stockBatches = shape{producers: 64, partitions: 200, records: 16, batches: 8}
 )
 
 var loads = []load{
-	{name: "1MB", records: 1000},
-	{name: "tail", records: 1000, consumers: 2},
-	{name: "64KB", records: 64},
-	{name: "mixed", records: 1000, small: true},
+	{name: "1MB", shape: largeBatches},
+	{name: "tail", shape: largeBatches, consumers: 2},
+	{name: "64KB", shape: mediumBatches},
+	{name: mixedLoad, shape: largeBatches, divisor: 2, small: 1},
+	{name: "stock", shape: stockBatches, small: 64},
+	{name: javaLoad, divisor: 2},
 	{name: "rate-1KiB", bytes: 1 << 10},
 	{name: "rate-10KiB", bytes: 10 << 10},
+	{name: memoryLoad, shape: largeBatches},
 }
 
+// loadNames returns the names of the sustained loads in -loads.
 func loadNames() (names []string) {
 	for _, l := range loads {
 		names = append(names, l.name)
 	}
-	return names
+	return append(names, historyLoad)
 }
 
 // runs reports whether a side takes part in a load.
 func (p *plan) runs(side string, l load) bool {
 	return slices.Contains(p.loads, l.name) && (side != baseline || slices.Contains(p.baselineLoads, l.name))
+}
+
+// running returns the brokers that take part in a load, in the order of a round.
+func (s *suite) running(l load, round int) []*broker {
+	return slices.DeleteFunc(interleaved(s.brokers, round), func(b *broker) bool { return !s.runs(b.name, l) })
 }
 
 // sustained runs the sustained loads. In a round the device comes first, and then each load on all sides.
@@ -58,22 +85,34 @@ func (s *suite) sustained(ctx context.Context) error {
 			return err
 		}
 		for _, l := range loads {
-			for _, b := range interleaved(s.brokers, round) {
-				if !s.runs(b.name, l) {
-					continue
-				}
-				got, err := s.measure(ctx, b, l, s.bytes)
-				if err != nil {
-					return err
-				}
-				s.note(round, b.name, got)
+			if err := s.loadAll(ctx, round, l); err != nil {
+				return err
 			}
 		}
+	}
+	if slices.Contains(s.loads, historyLoad) {
+		return s.history(ctx)
 	}
 	return nil
 }
 
-// warmSustained runs each load once without measuring it, the bulk loads at a tenth of their size.
+// loadAll runs a load on all sides that take part in it.
+func (s *suite) loadAll(ctx context.Context, round int, l load) error {
+	if l.name == memoryLoad {
+		return s.memory(ctx, round, l)
+	}
+	for _, b := range s.running(l, round) {
+		got, err := s.measure(ctx, b, l, s.bytes)
+		if err != nil {
+			return err
+		}
+		s.note(round, b.name, got)
+	}
+	return nil
+}
+
+// warmSustained runs each load once without measuring it, the bulk loads at a tenth of their size. The stock loads
+// run at half their size, because the JVM needs that long to compile Kafka's code for idempotent producers.
 func (s *suite) warmSustained(ctx context.Context) error {
 	for _, b := range s.brokers {
 		for _, l := range loads {
@@ -83,7 +122,11 @@ func (s *suite) warmSustained(ctx context.Context) error {
 			if err := s.warmUp(ctx, b); err != nil {
 				return err
 			}
-			if _, err := s.measure(ctx, b, l, s.bytes/10); err != nil {
+			bytes := s.bytes / 10
+			if l.batches > 0 || l.name == javaLoad {
+				bytes = s.bytes / 2
+			}
+			if _, err := s.measure(ctx, b, l, bytes); err != nil {
 				return err
 			}
 		}
@@ -94,7 +137,7 @@ func (s *suite) warmSustained(ctx context.Context) error {
 // device measures the raw device if a load is compared with it. On a file system without O_DIRECT it skips that
 // comparison.
 func (s *suite) device(round int) error {
-	if !slices.ContainsFunc(loads, func(l load) bool { return l.plain() && s.runs(device, l) }) {
+	if !slices.ContainsFunc(loads, func(l load) bool { return l.synced() && s.runs(device, l) }) {
 		return nil
 	}
 	if err := bare.Flush(s.root); err != nil {
@@ -109,7 +152,7 @@ func (s *suite) device(round int) error {
 	}
 	got := figures{}
 	for _, l := range loads {
-		if l.plain() {
+		if l.synced() {
 			got["synced/"+l.name] = throughput
 		}
 	}
@@ -117,16 +160,21 @@ func (s *suite) device(round int) error {
 	return nil
 }
 
-// plain reports whether the load is only bulk production.
-func (l load) plain() bool { return l.records > 0 && l.consumers == 0 && !l.small }
+// synced reports whether the load is about the cost of writing: it ends with a sync and is compared with the device.
+func (l load) synced() bool {
+	return l.records > 0 && l.consumers == 0 && l.name != mixedLoad && l.name != memoryLoad
+}
 
 // measure runs a load on one side. The figures' keys end in the load's name.
 func (s *suite) measure(ctx context.Context, b *broker, l load, bytes int64) (figures, error) {
 	var got figures
 	err := s.isolated(ctx, b, func(ctx context.Context) (err error) {
-		if l.records > 0 {
+		switch bytes /= max(l.divisor, 1); {
+		case l.name == javaLoad:
+			got, err = s.java(ctx, b, bytes)
+		case l.records > 0:
 			got, err = s.bulk(ctx, b, l, bytes)
-		} else {
+		default:
 			got, err = s.fixedRate(ctx, b, l)
 		}
 		return err
@@ -151,41 +199,81 @@ func (s *suite) fixedRate(ctx context.Context, b *broker, l load) (figures, erro
 }
 
 func (s *suite) bulk(ctx context.Context, b *broker, l load, bytes int64) (figures, error) {
-	if l.small {
-		bytes /= 2
-	}
 	f, err := newBulkLoad(ctx, b, l, bytes)
 	if err != nil {
 		return nil, err
 	}
 	defer f.close()
-	written, counted := diskWritten(s.root)
 	read, err := b.diskRead()
 	if err != nil {
 		return nil, err
 	}
-	begin := time.Now()
+	cost := s.startWriting()
 	_, cpu, err := b.timed(func() error { return f.run(ctx) })
 	if err != nil {
 		return nil, err
 	}
 	mb := float64(f.bytes()) / 1e6
 	got := figures{"produce": mb / f.elapsed.Seconds()}
-	switch {
-	case l.small:
+	if l.small > 0 {
 		got["small-p50"], got["small-p99"] = percentile(f.smallAcks, 50), percentile(f.smallAcks, 99)
-	case l.consumers > 0:
-		after, err := b.diskRead()
-		got["disk-read"], got["lag"] = float64(after-read)/1e6, float64(f.lag)/1e6
-		return got, err
-	default:
-		if err := bare.Flush(s.root); err != nil {
-			return nil, err
-		}
-		got["synced"], got["CPU"], got["ack-p99"] = mb/time.Since(begin).Seconds(), cpu.Seconds()/mb*1e3, percentile(f.acks, 99)
-		if after, ok := diskWritten(s.root); ok && counted {
-			got["disk-written"] = float64(after-written) / 1e6 / mb
-		}
 	}
-	return got, nil
+	switch {
+	case l.consumers > 0:
+		var after int64
+		after, err = b.diskRead()
+		got["disk-read"], got["lag"] = float64(after-read)/1e6, float64(f.lag)/1e6
+	case l.synced():
+		err = cost.finish(got, mb, cpu)
+		got["synced"], got["ack-p99"] = mb/time.Since(cost.begin).Seconds(), percentile(f.acks, 99)
+	}
+	return got, err
+}
+
+// java runs Kafka's own producer with its default settings, over the partitions of the stock load.
+func (s *suite) java(ctx context.Context, b *broker, bytes int64) (figures, error) {
+	topic, err := b.topic(ctx, stockBatches.partitions)
+	if err != nil {
+		return nil, err
+	}
+	payloads, err := writePayloads(b.dir)
+	if err != nil {
+		return nil, err
+	}
+	var result perfResult
+	records, cost := int(bytes/valueBytes), s.startWriting()
+	_, cpu, err := b.timed(func() (err error) {
+		result, err = s.producerPerf(ctx, b.addr, topic, records, "--payload-file", payloads)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	got := figures{"produce": result.recordsPerSecond * valueBytes / 1e6, "ack-p99": result.p99Ms * 1e3}
+	return got, cost.finish(got, float64(records)*valueBytes/1e6, cpu)
+}
+
+// writeCost is the state of the disk at the start of a load.
+type writeCost struct {
+	dir     string
+	begin   time.Time
+	written int64
+	counted bool // the block device has counters
+}
+
+func (s *suite) startWriting() writeCost {
+	written, counted := diskWritten(s.root)
+	return writeCost{s.root, time.Now(), written, counted}
+}
+
+// finish syncs the file system, and adds the CPU time and disk writes per byte of a load of mb MB to got.
+func (w writeCost) finish(got figures, mb float64, cpu time.Duration) error {
+	if err := bare.Flush(w.dir); err != nil {
+		return err
+	}
+	got["CPU"] = cpu.Seconds() / mb * 1e3
+	if after, ok := diskWritten(w.dir); ok && w.counted {
+		got["disk-written"] = float64(after-w.written) / 1e6 / mb
+	}
+	return nil
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 )
@@ -14,8 +15,11 @@ type labelled struct{ name, title string }
 var (
 	sustainedLoads = []labelled{
 		{"1MB", "1 MB batches"}, {"64KB", "64 KB batches"}, {"tail", "1 MB batches, two consumers at the tail"},
-		{"mixed", "1 MB batches and a 1 KiB producer"}, {"rate-1KiB", "10,000 records/s of 1 KiB"},
-		{"rate-10KiB", "10,000 records/s of 10 KiB"},
+		{"mixed", "1 MB batches and a 1 KiB producer"}, {"stock", "stock load and a 1 KiB producer"},
+		{"stock-java", "Kafka's Java producer"}, {"rate-1KiB", "10,000 records/s of 1 KiB"},
+		{"rate-10KiB", "10,000 records/s of 10 KiB"}, {"memory", "1 MB batches, then idle"},
+		{"history-1MB", "1 MB batches after other loads"}, {"history-64KB", "64 KB batches after other loads"},
+		{"history-stock", "stock load after other loads"}, {"history-1KB", "1 KB batches after other loads"},
 	}
 	sustainedMeasures = []labelled{
 		{"produce-MB_s", "throughput, MB/s"}, {"synced-MB_s", "throughput with a final sync, MB/s"},
@@ -25,8 +29,10 @@ var (
 		{"small-p50-us", "1 KiB producer's ack p50, µs"}, {"small-p99-us", "1 KiB producer's ack p99, µs"},
 		{"cores-cores", "broker CPU, cores"},
 		{"e2e-p50-us", "end-to-end p50, µs"}, {"e2e-p95-us", "end-to-end p95, µs"}, {"e2e-p99-us", "end-to-end p99, µs"},
+		{"RSS-loaded-MB", "resident memory after the load, MB"}, {"RSS-idle-MB", "resident memory when idle, MB"},
 	}
-	sustainedPeers = []labelled{{"kafka", "Kafka"}, {"device", "raw device"}, {"baseline", "baseline"}, {"none", ""}}
+	sustainedPeers = []labelled{{"kafka", "Kafka"}, {"device", "raw device"}, {"baseline", "baseline"},
+		{"new", "new broker"}, {"none", ""}}
 )
 
 // label returns the sort position and title of a name component. Unknown ones sort last and keep their name.
@@ -46,23 +52,37 @@ type sustainedTarget struct {
 }
 
 var sustainedTargets = []sustainedTarget{
-	{"1MB", "synced-MB_s", "device", 0.8},
-	{"1MB", "synced-MB_s", "kafka", 1},
+	{"1MB", "synced-MB_s", "device", 0.85},
+	{"1MB", "synced-MB_s", "kafka", 1.2},
 	{"1MB", "disk-written-B_B", "", 1.1},
-	{"1MB", "CPU-s_GB", "kafka", 0.7},
+	{"1MB", "CPU-s_GB", "kafka", 0.45},
 	{"64KB", "produce-MB_s", "kafka", 0.7},
+	{"64KB", "synced-MB_s", "device", 0.65},
 	{"64KB", "ack-p99-us", "kafka", 1},
 	{"tail", "retained-ratio", "", 0.9},
 	{"tail", "disk-read-MB", "", 1}, // no record reads; the file system may read some metadata
 	{"mixed", "small-p99-us", "baseline", 1},
+	{"stock", "produce-MB_s", "kafka", 0.85},
+	{"stock", "disk-written-B_B", "", 1.15},
+	{"stock", "ack-p99-us", "kafka", 1.5},
+	{"stock", "small-p50-us", "kafka", 1.7},
 	{"rate-1KiB", "cores-cores", "kafka", 0.5},
 	{"rate-10KiB", "e2e-p95-us", "", 20_000},
 	{"rate-10KiB", "e2e-p99-us", "", 50_000},
+	{"memory", "RSS-loaded-MB", "", 350},
+	{"memory", "RSS-idle-MB", "", 150},
 }
+
+// historyMargin is how far throughput after other loads may be from a new broker's. It applies in both directions,
+// because a new broker must not be slow either.
+const historyMargin = 0.15
 
 // checkSustained formats a result's target and reports whether it is met. text is empty if there is no target.
 func checkSustained(r result) (text string, met bool) {
 	peer := part(r.name, "peer")
+	if x, ok := r.values["x-peer"]; ok && peer == "new" && part(r.name, "measure") == "produce-MB_s" {
+		return fmt.Sprintf("ratio 1 ± %g", historyMargin), math.Abs(x-1) <= historyMargin
+	}
 	for _, t := range sustainedTargets {
 		if t.load != part(r.name, "load") || t.measure != part(r.name, "measure") {
 			continue
@@ -138,6 +158,26 @@ func (d *doc) sustainedSummary(s set) {
 	}
 }
 
+// sustainedNotes describes the measured loads that differ from a plain bulk load.
+func (d *doc) sustainedNotes(rows set) {
+	for i, r := range rows {
+		load := part(r.name, "load")
+		if i > 0 && load == part(rows[i-1].name, "load") {
+			continue
+		}
+		switch load {
+		case "stock":
+			d.line("\nThe stock load is what Java producers send with their default settings: 64 idempotent producers "+
+				"write %s to 200 partitions, in batches of 16 KB, 8 per request.", r.config["sustained"])
+		case "memory":
+			d.line("\nResident memory is read at the end of a bulk load and after %s without clients. It excludes the "+
+				"page cache.", r.config["idle"])
+		case "history-1MB":
+			d.line("\nThe loads \"after other loads\" run in changing order on one broker, and each is compared with a new broker.")
+		}
+	}
+}
+
 // sustained writes the table of sustained loads.
 func (d *doc) sustained(s set) {
 	rows := sustainedRows(s)
@@ -152,6 +192,7 @@ func (d *doc) sustained(s set) {
 		"flight each. The raw device baseline is 4 MiB `O_DIRECT` writes to new blocks, each followed by `fdatasync`. Ratios "+
 		"are computed within each round: the median, with minimum and maximum. **Bold: Kafka wins, or a target is missed.** "+
 		"[Benchmarking](../internals/benchmarking.md#sustained-load) describes the loads.", rows[0].config["sustained"])
+	d.sustainedNotes(rows)
 	if v := rows[0].config["version-baseline"]; v != "" {
 		d.line("")
 		d.line("The baseline is another build of StreamBus: `%s`.", v)

@@ -21,11 +21,11 @@ func TestSustainedTable(t *testing.T) {
 	}
 	text := string(files["benchmarks.md"])
 	for _, want := range []string{
-		"**Sustained load:** 3 of 5 targets are met.", "| 1 MB batches | throughput with a final sync, MB/s: 0.8× Kafka, target ratio ≥ 1",
+		"**Sustained load:** 3 of 5 targets are met.", "| 1 MB batches | throughput with a final sync, MB/s: 0.8× Kafka, target ratio ≥ 1.2",
 		"wins in 2 of 3 sustained-load metrics",
 		"produces 3200 MiB to", "StreamBus: `older`",
-		"| 400 | **Kafka** | **500** | 0.8 (0.7 to 0.9) | more | **ratio ≥ 1, missed** |\n" +
-			"| 1 MB batches | throughput with a final sync, MB/s | 400 | raw device | 450 | 0.89 (0.8 to 0.9) | more | ratio ≥ 0.8, met |\n",
+		"| 400 | **Kafka** | **500** | 0.8 (0.7 to 0.9) | more | **ratio ≥ 1.2, missed** |\n" +
+			"| 1 MB batches | throughput with a final sync, MB/s | 400 | raw device | 450 | 0.89 (0.8 to 0.9) | more | ratio ≥ 0.85, met |\n",
 		"| 1.05 (1 to 1.1) | less | ≤ 1.1, met |",
 		"| baseline | 2.10 | 0.5 (0.5 to 0.5) | less |  |",
 		"| disk reads, MB | 0 | Kafka | 0 |  | less | ≤ 1, met |",
@@ -37,5 +37,34 @@ func TestSustainedTable(t *testing.T) {
 	}
 	if strings.Contains(text, "### Sustained") {
 		t.Error("the results are shown twice")
+	}
+}
+
+func TestStockMemoryAndHistoryTargets(t *testing.T) {
+	dir := t.TempDir()
+	const bench, history = "BenchmarkSustained/load=", "/measure=produce-MB_s/better=more/peer=new 3 "
+	record(t, dir, "p.txt", "2026-01-01T00:00:00Z", "sustained: 3200 MiB", "idle: 60 s",
+		bench+"stock/measure=ack-p99-us/better=less/peer=kafka 3 200 streambus 100 peer 2 x-peer 2 x-peer:min 2 x-peer:max",
+		bench+"memory/measure=RSS-loaded-MB/better=less/peer=none 3 300 streambus",
+		bench+"memory/measure=RSS-idle-MB/better=less/peer=none 3 300 streambus",
+		bench+"history-1MB"+history+"130 streambus 100 peer 1.3 x-peer 1.3 x-peer:min 1.3 x-peer:max",
+		bench+"history-64KB"+history+"80 streambus 100 peer 0.8 x-peer 0.8 x-peer:min 0.8 x-peer:max",
+		bench+"history-1KB"+history+"90 streambus 100 peer 0.9 x-peer 0.9 x-peer:min 0.9 x-peer:max")
+	files, err := documents(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := string(files["benchmarks.md"])
+	for _, want := range []string{
+		"**Sustained load:** 2 of 6 targets are met.", "write 3200 MiB to 200 partitions", "after 60 s without clients",
+		"| stock load and a 1 KiB producer | ack p99, µs: 2× Kafka, target ratio ≤ 1.5 |",
+		"| 1 MB batches, then idle | resident memory when idle, MB: 300, target ≤ 150 |",
+		"| 1 MB batches after other loads | throughput, MB/s: 1.3× new broker, target ratio 1 ± 0.15 |",
+		"| 64 KB batches after other loads | throughput, MB/s: 0.8× new broker",
+		"| 0.9 (0.9 to 0.9) | more | ratio 1 ± 0.15, met |",
+	} {
+		if !strings.Contains(text, want) {
+			t.Errorf("missing %q:\n%s", want, text)
+		}
 	}
 }
