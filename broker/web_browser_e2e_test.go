@@ -3,23 +3,19 @@
 package broker_test
 
 import (
-	"context"
 	"flag"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/chromedp/cdproto/emulation"
-	"github.com/chromedp/chromedp"
-	"github.com/chromedp/chromedp/kb"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/internal/browser"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -32,60 +28,43 @@ var (
 // A tab is a browser tab that is logged in to one broker's console.
 type tab struct {
 	*testing.T
-	ctx    context.Context
+	page   *browser.Page
 	origin string
 }
 
-// openTab starts a browser. A script error or a violation of the content security policy fails the test.
-func openTab(t *testing.T, address, user string) tab {
+// openTab logs a browser in. A script error or a violation of the content security policy fails the test.
+func openTab(t *testing.T, page *browser.Page, address, user string) tab {
 	t.Helper()
-	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("chromium"), chromedp.NoSandbox, chromedp.IgnoreCertErrors, chromedp.DisableGPU,
-		chromedp.UserDataDir(testenv.MemDir(t)), chromedp.WSURLReadTimeout(testTimeout),
-		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"))
-	ctx, stopBrowser := chromedp.NewExecAllocator(t.Context(), opts...)
-	ctx, stopTab := chromedp.NewContext(ctx)
-	messages, done := chromedp.Console(ctx), make(chan struct{})
-	go func() {
-		defer close(done)
-		for m, err := range messages {
-			if err != nil {
-				return
-			}
-			expected := strings.HasPrefix(m.Text, "Failed to load resource") || strings.Contains(m.Text, "frame-ancestors")
-			if (m.Type == "error" || m.Type == chromedp.ConsoleException) && !expected {
-				t.Errorf("in the browser, at %s: %s", m.URL, m.Text)
+	t.Cleanup(func() {
+		for _, text := range page.Errors() {
+			if !strings.HasPrefix(text, "Failed to load resource") && !strings.Contains(text, "frame-ancestors") {
+				t.Errorf("in the browser: %s", text)
 			}
 		}
-	}()
-	t.Cleanup(func() {
-		stopTab()
-		stopBrowser()
-		<-done
 	})
-	b := tab{t, ctx, "https://" + address}
+	b := tab{t, page, "https://" + address}
+	b.must(page.Resize(1280, 800))
 	// The browser answers the challenge with the credentials in the URL, and remembers them as if they had been typed.
-	b.do(chromedp.EmulateViewport(1280, 800), chromedp.Navigate(fmt.Sprintf("https://%s:%s@%s/console/assets/icon.svg", user, webPassword, address)))
+	b.must(page.Navigate(fmt.Sprintf("https://%s:%s@%s/console/assets/icon.svg", user, webPassword, address)))
 	return b
 }
 
-func (b tab) do(actions ...chromedp.Action[chromedp.Void]) {
+func (b tab) must(err error) {
 	b.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, testTimeout)
-	defer cancel()
-	if err := chromedp.Do(ctx, actions...); err != nil {
+	if err != nil {
 		b.Fatalf("%v\n%s", err, b.eval("location.href + document.body.innerText"))
 	}
 }
 
 // eval returns the value of an expression as text, or "" while the page is being replaced.
-func (b tab) eval(expression string) string {
-	text, _ := chromedp.Run(b.ctx, chromedp.Evaluate[string]("String("+expression+")"))
+func (b tab) eval(expression string) (text string) {
+	_ = b.page.Eval("String("+expression+")", &text)
 	return text
 }
 
 func (b tab) open(path string) {
 	b.Helper()
-	b.do(chromedp.Navigate(b.origin + "/console" + path))
+	b.must(b.page.Navigate(b.origin + "/console" + path))
 }
 
 // until waits for an expression to be true.
@@ -112,13 +91,13 @@ func (b tab) press(label string) {
 	b.Helper()
 	b.until(fmt.Sprintf(`(e => (e?.focus(), e && e === document.activeElement))([...document.querySelectorAll("main :is(a, button)")].find(
 		e => !e.matches(".crumb") && e.innerText.trim().startsWith(%q)))`, label))
-	b.do(chromedp.KeyEvent(kb.Enter))
+	b.must(b.page.Type(browser.Enter))
 }
 
 func (b tab) fill(name, text string) {
 	b.Helper()
 	b.until(fmt.Sprintf(`(e => (e?.focus(), e))(document.querySelector("[name=%s]"))`, name))
-	b.do(chromedp.KeyEvent(text))
+	b.must(b.page.Type(text))
 }
 
 // consolePaths lists every page and form for the shop.
@@ -140,9 +119,7 @@ func consolePaths(ordersID string) []string {
 }
 
 func TestConsoleInBrowser(t *testing.T) {
-	if _, err := exec.LookPath("chromium"); err != nil {
-		t.Skip("no chromium in PATH (apt-get install chromium)")
-	}
+	page := browser.Open(t)
 	s := startShop(t)
 	refund := func() error {
 		carol := s.as("carol", "refund-tool")
@@ -152,7 +129,7 @@ func TestConsoleInBrowser(t *testing.T) {
 	if refund() == nil {
 		t.Fatal("carol may already write")
 	}
-	browser := openTab(t, s.brokers[0].WebAddr().String(), "alice")
+	console := openTab(t, page, s.brokers[0].WebAddr().String(), "alice")
 	if *screenshots != "" {
 		s.generateTraffic()
 		time.Sleep(*warmUp)
@@ -161,7 +138,7 @@ func TestConsoleInBrowser(t *testing.T) {
 	}
 	s.must(nil, s.billing.CommitRecords(t.Context(), s.parsed)) // as a consumer does that retries the next record
 	journey := func(name string, f func(tab)) {
-		if !t.Run(name, func(t *testing.T) { f(tab{t, browser.ctx, browser.origin}) }) {
+		if !t.Run(name, func(t *testing.T) { f(tab{t, page, console.origin}) }) {
 			t.FailNow() // each builds on the state before it
 		}
 	}
@@ -180,13 +157,14 @@ func TestConsoleInBrowser(t *testing.T) {
 	journey("find a record", func(b tab) {
 		b.open("/topics")
 		b.eval(`document.body.dispatchEvent(new KeyboardEvent("keydown", {key: "/", bubbles: true}))`)
-		b.do(chromedp.KeyEvent("ord"))
+		b.must(b.page.Type("ord"))
 		b.until(`document.querySelectorAll("tbody tr").length === 1 && location.search === "?q=ord" && document.activeElement.name === "q"`)
 		b.press("orders")
 		b.sees("newest first")
-		b.fill("q", "key:o-4711 .status=FAILED"+kb.Enter)
+		b.fill("q", "key:o-4711 .status=FAILED"+browser.Enter)
 		b.sees("1 match.", "Searched the whole range")
-		b.do(chromedp.Click("#rows a"))
+		b.until(`document.querySelector("#rows a")`)
+		b.must(b.page.Click("#rows a"))
 		b.sees(`"id": 9223372036854775807`, "Headers source web")
 		b.inspect("/found")
 		b.press("Link")
@@ -295,7 +273,7 @@ const layoutProblems = `(() => {
 func (b tab) inspect(path string) {
 	b.Helper()
 	type view struct {
-		width int64
+		width int
 		theme string
 	}
 	views := []view{{360, "dark"}, {1280, "light"}}
@@ -303,11 +281,8 @@ func (b tab) inspect(path string) {
 		views = append([]view{{360, "light"}, {1280, "dark"}}, views...)
 	}
 	for _, v := range views {
-		b.do(chromedp.EmulateViewport(v.width, 800))
-		if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
-			Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: v.theme}}}); err != nil {
-			b.Fatal(err)
-		}
+		b.must(b.page.Resize(v.width, 800))
+		b.must(b.page.SetColorScheme(v.theme))
 		if problems := b.eval(layoutProblems); problems != "[]" {
 			b.Errorf("%s at %d px, %s: %s", path, v.width, v.theme, problems)
 		}
@@ -315,7 +290,7 @@ func (b tab) inspect(path string) {
 			continue
 		}
 		b.until(`[...document.querySelectorAll("[data-chart]")].every((e) => e.firstChild?.clientWidth === e.clientWidth)`)
-		png, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(100))
+		png, err := b.page.Screenshot()
 		if err == nil {
 			name := strings.Trim(regexp.MustCompile(`&id=.*|\W+`).ReplaceAllString("console"+path, "-"), "-")
 			err = os.WriteFile(filepath.Join(*screenshots, fmt.Sprintf("%s.%d.%s.png", name, v.width, v.theme)), png, 0o644)

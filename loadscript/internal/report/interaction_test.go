@@ -3,22 +3,16 @@
 package report
 
 import (
-	"context"
+	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/chromedp/cdproto/cdp"
-	"github.com/chromedp/cdproto/emulation"
-	"github.com/chromedp/cdproto/input"
-	"github.com/chromedp/chromedp"
-	"github.com/chromedp/chromedp/kb"
-
+	"github.com/streambus/streambus/internal/browser"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -26,35 +20,25 @@ import (
 const timeout = time.Minute
 
 // open loads the page of a realistic run in an interactive browser.
-func open(t *testing.T) context.Context {
+func open(t *testing.T) *browser.Page {
 	t.Helper()
-	if _, err := exec.LookPath("chromium"); err != nil {
-		t.Skip("no chromium in PATH: the page is not used (apt-get install chromium)")
-	}
-	dir := testenv.MemDir(t)
-	path := filepath.Join(dir, "report.html")
+	page := browser.Open(t)
+	path := filepath.Join(testenv.MemDir(t), "report.html")
 	if err := os.WriteFile(path, []byte(render(t, realisticRun(180, 1))), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("chromium"), chromedp.NoSandbox,
-		chromedp.UserDataDir(filepath.Join(dir, "profile")), chromedp.WindowSize(1200, 900),
-		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND"), chromedp.WSURLReadTimeout(timeout))
-	ctx, stop := chromedp.NewExecAllocator(t.Context(), opts...)
-	t.Cleanup(stop)
-	ctx, stop = chromedp.NewContext(ctx)
-	t.Cleanup(stop)
-	ctx, stop = context.WithTimeout(ctx, 3*timeout)
-	t.Cleanup(stop)
-	if err := chromedp.Do(ctx, chromedp.Navigate("file://"+path), chromedp.WaitReady(`html[data-ready="yes"]`)); err != nil {
+	if err := errors.Join(page.Resize(1200, 900), page.Navigate("file://"+path)); err != nil {
 		t.Fatal(err)
 	}
-	return ctx
+	if !eventually(func() bool { return js[bool](t, page, `document.documentElement.dataset.ready === "yes"`) }) {
+		t.Fatalf("the page never becomes ready: %q", page.Errors())
+	}
+	return page
 }
 
-func js[T any](t *testing.T, ctx context.Context, expression string) T {
+func js[T any](t *testing.T, page *browser.Page, expression string) (v T) {
 	t.Helper()
-	v, err := chromedp.Run(ctx, chromedp.Evaluate[T](expression))
-	if err != nil {
+	if err := page.Eval(expression, &v); err != nil {
 		t.Fatalf("%s: %v", expression, err)
 	}
 	return v
@@ -71,25 +55,24 @@ func eventually(cond func() bool) bool {
 }
 
 // legendTime is what a plot's legend shows as the time under the cursor.
-func legendTime(t *testing.T, ctx context.Context, plot string) string {
+func legendTime(t *testing.T, page *browser.Page, plot string) string {
 	t.Helper()
-	return js[string](t, ctx, fmt.Sprintf(`document.querySelector('[data-plot="%s"] .u-series .u-value').textContent`, plot))
+	return js[string](t, page, fmt.Sprintf(`document.querySelector('[data-plot="%s"] .u-series .u-value').textContent`, plot))
 }
 
 func TestPageInteraction(t *testing.T) {
-	ctx := open(t)
-	do := func(actions ...chromedp.Action[chromedp.Void]) {
+	page := open(t)
+	do := func(errs ...error) {
 		t.Helper()
-		if err := chromedp.Do(ctx, actions...); err != nil {
+		if err := errors.Join(errs...); err != nil {
 			t.Fatal(err)
 		}
 	}
 
 	// The keyboard moves one cursor across all plots, and the live region announces the values.
-	do(chromedp.Focus(`[data-plot="rate"]`), chromedp.KeyEvent(kb.ArrowRight), chromedp.KeyEvent(kb.ArrowRight),
-		chromedp.KeyEvent(kb.ArrowRight))
-	at := func(plot string) string { return legendTime(t, ctx, plot) }
-	announced := func() string { return js[string](t, ctx, `document.querySelector(".live").textContent`) }
+	do(page.Focus(`[data-plot="rate"]`), page.Type(strings.Repeat(browser.ArrowRight, 3)))
+	at := func(plot string) string { return legendTime(t, page, plot) }
+	announced := func() string { return js[string](t, page, `document.querySelector(".live").textContent`) }
 	if !eventually(func() bool {
 		return regexp.MustCompile(`^3 s \(\d\d:\d\d:\d\d\)$`).MatchString(at("rate")) && at("cpu") == at("rate") &&
 			strings.Contains(announced(), "offered")
@@ -98,62 +81,48 @@ func TestPageInteraction(t *testing.T) {
 	}
 
 	// A drag zooms all plots, Escape zooms out.
-	type box struct{ X, Y, W float64 }
-	over := js[box](t, ctx, `(() => { const e = document.querySelector('[data-plot="rate"] .u-over'); e.scrollIntoView({block: "center"}); const r = e.getBoundingClientRect(); return {X: r.left, Y: r.top + r.height / 2, W: r.width}; })()`)
-	left := func(f float64) float64 { return over.X + over.W*f }
-	move := func(x float64) chromedp.Action[chromedp.Void] {
-		return chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, x, over.Y)
-	}
-	drag := func(x float64) chromedp.Action[chromedp.Void] {
-		return chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, x, over.Y, chromedp.ButtonLeft)
-	}
-	do(move(left(.5)), chromedp.MouseEvent(input.DispatchMouseEventTypeMousePressed, left(.5), over.Y,
-		chromedp.ButtonLeft), drag(left(.6)), drag(left(.75)),
-		chromedp.MouseEvent(input.DispatchMouseEventTypeMouseReleased, left(.75), over.Y, chromedp.ButtonLeft), move(left(.01)))
+	over, err := page.Reveal(`[data-plot="rate"] .u-over`)
+	do(err, page.Drag(over.At(.5, .5), over.At(.6, .5), over.At(.75, .5)), page.Hover(over.At(.01, .5)))
 	for _, plot := range []string{"rate", "produce", "memory"} {
 		if !eventually(func() bool { return strings.HasPrefix(at(plot), "1m3") }) {
 			t.Errorf("zoomed into [1m30s, 2m15s), the left edge of %s is at %s", plot, at(plot))
 		}
 	}
-	do(chromedp.Focus(`[data-plot="rate"]`), chromedp.KeyEvent(kb.Escape), move(left(.02)))
+	do(page.Focus(`[data-plot="rate"]`), page.Type(browser.Escape), page.Hover(over.At(.02, .5)))
 	if !eventually(func() bool { return !strings.HasPrefix(at("memory"), "1m") }) {
 		t.Errorf("zoomed out, the left edge is at %s", at("memory"))
 	}
 
 	// The heat map shows the cell under the pointer.
-	heat := js[box](t, ctx, `(() => { const e = document.querySelector('[data-plot="heat"] .u-over'); e.scrollIntoView({block: "center"}); const r = e.getBoundingClientRect(); return {X: r.left, Y: r.bottom - r.height * .2, W: r.width}; })()`)
-	do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, heat.X+heat.W*.4, heat.Y))
+	heat, err := page.Reveal(`[data-plot="heat"] .u-over`)
+	do(err, page.Hover(heat.At(.4, .8)))
 	readout := func() string {
-		return js[string](t, ctx, `document.querySelector('[data-plot="heat"]').parentElement.querySelector(".readout").textContent`)
+		return js[string](t, page, `document.querySelector('[data-plot="heat"]').parentElement.querySelector(".readout").textContent`)
 	}
 	if !eventually(func() bool { return strings.HasSuffix(readout(), "records") && strings.Contains(readout(), "ms") }) {
 		t.Errorf("the heat map says %q", readout())
 	}
 
 	// A line can be switched off from the keyboard.
-	do(chromedp.Focus(`[data-plot="rate"] .u-series:nth-child(2)`), chromedp.KeyEvent(kb.Enter))
-	if !js[bool](t, ctx, `document.querySelector('[data-plot="rate"] .u-series:nth-child(2)').classList.contains("u-off")`) {
+	do(page.Focus(`[data-plot="rate"] .u-series:nth-child(2)`), page.Type(browser.Enter))
+	if !js[bool](t, page, `document.querySelector('[data-plot="rate"] .u-series:nth-child(2)').classList.contains("u-off")`) {
 		t.Error("Enter on a legend's entry does not switch its line off")
 	}
 
 	// The page needs no horizontal scrolling, even at phone width, and redraws in dark mode.
-	wide := func() int { return js[int](t, ctx, `document.documentElement.scrollWidth`) }
+	wide := func() int { return js[int](t, page, `document.documentElement.scrollWidth`) }
 	for _, width := range []int{1200, 800, 390} {
-		do(chromedp.EmulateViewport(int64(width), 800))
+		do(page.Resize(width, 800))
 		if !eventually(func() bool { return wide() <= width }) {
 			t.Errorf("on a screen of %d points the page is %d wide", width, wide())
 		}
 	}
-	dark := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: "dark"}}}
-	do(chromedp.Func(func(ctx context.Context, target *chromedp.Target) error {
-		_, err := cdp.Call(ctx, target, emulation.SetEmulatedMedia, dark)
-		return err
-	}))
-	color := func() string { return js[string](t, ctx, `getComputedStyle(document.body).backgroundColor`) }
+	do(page.SetColorScheme("dark"))
+	color := func() string { return js[string](t, page, `getComputedStyle(document.body).backgroundColor`) }
 	if !eventually(func() bool { return color() == "rgb(15, 20, 26)" }) {
 		t.Errorf("the dark page is %s", color())
 	}
-	if e := js[string](t, ctx, `document.documentElement.dataset.error || ""`); e != "" {
+	if e := js[string](t, page, `document.documentElement.dataset.error || ""`); e != "" {
 		t.Errorf("the page reports %q", e)
 	}
 }
