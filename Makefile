@@ -3,6 +3,7 @@ GO        ?= go
 TAGS      := iouring
 LDFLAGS   := -checklinkname=0
 PROGRAMS  := ./broker/cmd/streambus ./loadscript/cmd/loadscript ./tools/logdump ./tools/wiredump ./tools/governor ./tools/preflight
+TOOL       = $(GO) tool -modfile=tools/dev/go.mod
 .DEFAULT_GOAL := help
 
 .PHONY: help
@@ -234,7 +235,7 @@ benchmark-compare: MARGIN ?= 0.05
 benchmark-compare: ## interleaved runs of this tree and the baseline, with a significance test, about 8 minutes; COUNT=8 MARGIN=0.05 BASELINE=bin/baseline; fails on a regression
 	@echo '== the baseline in $(BASELINE) against this tree, in interleaved passes'
 	$(GO) run ./bench/versus -tags '$(TAGS)' -base $(BASELINE) -out bin/compare -count $(COUNT) -round $(BENCHTIME)
-	$(GO) tool benchstat -filter '.unit:(ns/op OR MB/s OR CPU-s/GB OR p50-us OR p99-us)' bin/compare/base.txt bin/compare/new.txt
+	$(TOOL) benchstat -filter '.unit:(ns/op OR MB/s OR CPU-s/GB OR p50-us OR p99-us)' bin/compare/base.txt bin/compare/new.txt
 	$(GO) run ./tools/benchreport compare -margin $(MARGIN) bin/compare/base.txt bin/compare/new.txt
 
 # The profile targets profile the broker process under the load of BENCH.
@@ -350,7 +351,7 @@ lint: ## gofmt, go vet and staticcheck, tagged tests included; compiles for macO
 	$(GO) vet -tags $(TAGS),e2e,clients ./...
 	$(GO) vet -tags= ./engine/internal/uring
 	GOOS=darwin GOARCH=arm64 $(GO) build ./broker/cmd/streambus ./broker/brokertest ./loadscript/cmd/loadscript
-	$(GO) tool staticcheck -tags $(TAGS),e2e,clients ./...
+	$(TOOL) staticcheck -tags $(TAGS),e2e,clients ./...
 
 # actionlint is not in go.mod, so that it adds nothing to the product's dependencies.
 .PHONY: lint-workflows

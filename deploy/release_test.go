@@ -195,3 +195,10 @@ func TestWorkflowsGo(t *testing.T) {
 		t.Errorf("%d workflows, %v", seen, err)
 	}
 }
+
+// A module that imports brokertest inherits every requirement of go.mod.
+func TestGoModHasNoTools(t *testing.T) {
+	if regexp.MustCompile(`(?m)^tool\b`).MatchString(text(t, "../go.mod")) {
+		t.Error("go.mod names a tool: move it to tools/dev/go.mod")
+	}
+}

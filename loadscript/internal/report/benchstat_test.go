@@ -11,7 +11,15 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/tools/testenv"
 )
+
+// benchstat returns a command that prints CSV.
+func benchstat(t *testing.T, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(t.Context(), "go", append([]string{"tool", "benchstat", "-format", "csv"}, args...)...)
+	cmd.Dir = filepath.Join(testenv.Root(), "tools", "dev")
+	return cmd
+}
 
 func TestBenchFileIsReadByBenchstat(t *testing.T) {
 	r := sample("scripts/spike one.star", 2, 30)
@@ -30,7 +38,7 @@ func TestBenchFileIsReadByBenchstat(t *testing.T) {
 		}
 	}
 	var stderr strings.Builder
-	cmd := exec.CommandContext(t.Context(), "go", append([]string{"tool", "benchstat", "-format", "csv"}, paths...)...)
+	cmd := benchstat(t, paths...)
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -61,7 +69,7 @@ func TestBenchstatTellsStagesApart(t *testing.T) {
 	if err := os.WriteFile(path, b.Bytes(), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.CommandContext(t.Context(), "go", "tool", "benchstat", "-row", "/stage", "-format", "csv", path).Output()
+	out, err := benchstat(t, "-row", "/stage", path).Output()
 	if err != nil {
 		t.Fatal(err)
 	}
