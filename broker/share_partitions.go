@@ -8,6 +8,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/share"
 	"github.com/streambus/streambus/broker/internal/topics"
 )
@@ -20,8 +21,21 @@ func (c *coordination) openShares(deadLetters share.DeadLetterSink) {
 		lease = share.Lease
 	}
 	c.shares = share.New(share.Options{Store: c.shareState, Settings: settings.of, DeadLetters: deadLetters, Tier: c.tier,
-		MaxSessions: c.config.Int("group.share.max.share.sessions"), Lease: lease, Logger: c.logger})
+		MaxSessions: c.config.Int("group.share.max.share.sessions"), Lease: lease, Succeeded: c.succeeded, Logger: c.logger})
 	c.probed.Store(c.shares)
+}
+
+// succeeded implements share.Options.Succeeded. It asks all brokers, because a reassignment may have removed an earlier
+// leader from the replicas, and a fenced broker may not know that it is.
+func (c *coordination) succeeded() <-chan struct{} {
+	image, self := c.topics.Store().Image(), c.leaders().node
+	var others []peer.Target
+	for id, b := range image.Registered {
+		if id != self {
+			others = append(others, peer.TargetOf(b))
+		}
+	}
+	return c.shareState.Applied(image.Index(), others, share.Lease)
 }
 
 // deadLettersInterval is how often a broker looks for dead letters that an earlier leader left unwritten. It polls,

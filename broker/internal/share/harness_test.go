@@ -170,7 +170,8 @@ func newNode(t *testing.T) *node {
 
 func (n *node) newManager(store state.Store) *Manager {
 	c := &callbacks{node: n, to: store}
-	c.m = New(Options{Store: c, Settings: c.settingsOf, DeadLetters: c, MaxSessions: 20, Logger: slog.New(slog.DiscardHandler)})
+	c.m = New(Options{Store: c, Settings: c.settingsOf, DeadLetters: c, MaxSessions: 20, Logger: slog.New(slog.DiscardHandler),
+		Succeeded: func() <-chan struct{} { return nil }})
 	n.t.Cleanup(c.m.Close)
 	return c.m
 }

@@ -7,10 +7,11 @@ import (
 
 // Lease is how long a leader may deliver after it sent an Open or a Save that succeeded. A paused or cut-off leader does
 // not know that it has a successor, but its Saves fail from the successor's Open on, and the successor waits for one
-// lease after that. So their deliveries never overlap (S3).
+// lease after that, unless it learns sooner that the old leader has stepped down or exited. So their deliveries never
+// overlap (S3).
 //
 // Acknowledgements renew the lease, so a busy queue never waits for it. On a quiet one, a fetch waits for one Save. A
-// longer lease would make that rarer, and every change of leader slower.
+// longer lease would make that rarer, and the failover from a silent leader slower.
 const Lease = 250 * time.Millisecond
 
 // renewLease returns nil while p has a lease, and otherwise a Save that is yet to be sent. The caller holds mu.
@@ -37,9 +38,9 @@ func (f *fetch) awaitLease(ctx context.Context, renewal *Commit) bool {
 	return renewal.Wait(ctx, f.renewBy) == nil
 }
 
-// outlastLease waits until an earlier leader's lease has ended, even if its clock is a tenth slower. It reports whether
-// p still exists.
+// outlastLease waits until no earlier leader delivers: none is left, or its lease has ended, even if its clock is a
+// tenth slower. It reports whether p still exists.
 func (p *sharePartition) outlastLease() bool {
 	lease := p.m.o.Lease
-	return lease == 0 || p.sleep(lease+lease/10, nil)
+	return lease == 0 || p.sleep(lease+lease/10, p.m.o.Succeeded())
 }

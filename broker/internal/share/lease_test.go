@@ -24,6 +24,19 @@ func TestLease(t *testing.T) {
 			b.ack(1, 3, accept)
 			n.equal("the old leader", old.fetchWith(old.options(10, time.Minute)), "")
 		},
+		"a successor waits for the lease only until it knows that no other leader is left": func(n *node) {
+			succeeded := make(chan struct{})
+			n.o.Lease, n.o.Succeeded = Lease, func() <-chan struct{} { return succeeded }
+			n.produce(0, 1, 1)
+			a := n.join("a", 1)
+			a.fetch(1, "0-0#1")
+			n.failOver()
+			waiting := a.poll(1)
+			time.Sleep(Lease / 2)
+			waiting.is(waits)
+			close(succeeded)
+			waiting.is("0-0#1")
+		},
 		"a busy queue needs no Save for it, and a quiet one needs one": func(n *node) {
 			n.o.Lease, n.store.delay = Lease, time.Millisecond
 			n.produce(0, 1, 4)

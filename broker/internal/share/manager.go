@@ -46,7 +46,10 @@ type Options struct {
 	DeadLetters DeadLetterSink
 	MaxSessions int
 	Lease       time.Duration // Lease in a cluster; 0 on a standalone broker, which has no successor
-	Logger      *slog.Logger
+	// Succeeded returns a channel that is closed once no other broker acts as the leader of a partition that this one
+	// leads now. That may never be known. It is needed only with a Lease, and must not block.
+	Succeeded func() <-chan struct{}
+	Logger    *slog.Logger
 }
 
 // TopicPartition identifies a partition.

@@ -1,5 +1,6 @@
 // Package remote connects the leader of a share partition with the group's coordinator. Store is the leader's side,
-// and Server the coordinator's. On one broker they meet by a function call. Only a probe goes the other way.
+// and Server the coordinator's. On one broker they meet by a function call. Only a probe goes the other way, and
+// only a new leader's barrier goes to all brokers.
 package remote
 
 import (
@@ -53,8 +54,9 @@ type Store struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu     sync.Mutex
-	queues map[Coordinator]*queue // those with a call in flight
+	mu      sync.Mutex
+	queues  map[Coordinator]*queue // those with a call in flight
+	barrier *barrier               // the latest that has passed or may still pass
 }
 
 // queue holds the Saves that wait for the next call to one coordinator.
