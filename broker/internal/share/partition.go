@@ -42,8 +42,9 @@ type sharePartition struct {
 	waiting  []*waiter      // fetches that wait for records, oldest first
 	blocked  []*waiter      // fetches that wait for Open or a Save
 	nextTick time.Time
-	writing  bool  // the writer of dead letters runs
-	lost     int64 // state.State.Lost
+	writing  bool         // the writer of dead letters runs
+	lost     int64        // state.State.Lost
+	empty    window.Range // a probe has found nothing to deliver there; the next tick finishes it
 	saves
 }
 
@@ -291,6 +292,8 @@ func (p *sharePartition) tick() time.Duration {
 	_ = p.update(&s, func(w *window.Window) error { // it may not be open yet
 		w.SetOrdered(s.Ordered)
 		w.Expire(now, &s.policy)
+		w.Skip(p.empty) // first, so that it is not counted as lost
+		p.empty = window.Range{}
 		w.Trim(logStart)
 		p.commit()
 		if due := w.Due(&s.policy); !due.IsZero() && due.Before(next) {

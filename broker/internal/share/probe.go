@@ -19,7 +19,7 @@ type Retention struct {
 }
 
 // Resume opens a share partition that has work to do without consumers, unless it is open: dead letters to write, or
-// deleted records to count and skip. It does not block. Errors: ErrPartitionLimit, partition.ErrNotLeader,
+// offsets without a record to skip. It does not block. Errors: ErrPartitionLimit, partition.ErrNotLeader,
 // partition.ErrClosed.
 func (m *Manager) Resume(key state.Key, from Source) error {
 	if m.find(key) != nil {
@@ -32,8 +32,8 @@ func (m *Manager) Resume(key state.Key, from Source) error {
 	return err
 }
 
-// Probe answers a coordinator. If records that the group has not finished are deleted, it also resumes the share
-// partition, whose next Save then corrects the lag and reports the loss.
+// Probe answers a coordinator. If the group's next offsets are deleted or have nothing to deliver, it also resumes the
+// share partition, whose next Save then corrects the lag and reports any loss.
 func (m *Manager) Probe(ctx context.Context, q state.Probe, from Source, keep Retention) state.Status {
 	log, ok := newLog(from)
 	if !ok || !log.settled() {
@@ -53,11 +53,17 @@ func (m *Manager) Probe(ctx context.Context, q state.Probe, from Source, keep Re
 	}
 	start = min(max(start, logStart), upper)
 	out := state.Status{Known: true, End: int64(upper), Next: int64(start), Oldest: q.Oldest}
-	if p := m.find(q.Key); p != nil {
-		p.describe(&out, &s)
-	}
+	var empty window.Range
 	if out.Oldest == 0 || start != batch.Offset(q.Start) {
-		out.Oldest = log.firstTimestamp(ctx, window.Range{First: start, Next: upper}, s.ReadCommitted)
+		empty, out.Oldest = log.firstRecord(ctx, window.Range{First: start, Next: upper}, s.ReadCommitted)
+	}
+	if p := m.find(q.Key); p != nil {
+		if available := p.describe(&out, &s); available > start { // behind locks or dead letters
+			empty, _ = log.firstRecord(ctx, window.Range{First: available, Next: upper}, s.ReadCommitted)
+		}
+	}
+	if empty.Len() > 0 && !keep.Mirrored {
+		m.skip(q.Key, from, empty)
 	}
 	if out.Oldest > 0 {
 		out.Age = max(time.Since(time.UnixMilli(out.Oldest)), 0)
@@ -66,12 +72,24 @@ func (m *Manager) Probe(ctx context.Context, q state.Probe, from Source, keep Re
 	return out
 }
 
-// describe adds what only an open share partition knows.
-func (p *sharePartition) describe(out *state.Status, s *settings) {
+// skip has a share partition finish offsets that have nothing to deliver, such as the marker after the last transaction.
+// Without a fetch they would stay in the lag, and count as lost once retention deletes them.
+func (m *Manager) skip(key state.Key, from Source, empty window.Range) {
+	_ = m.Resume(key, from) // the next Probe tries again
+	if p := m.find(key); p != nil && p.log.serves(from) {
+		p.mu.Lock()
+		p.empty = empty
+		p.mu.Unlock()
+		signal(p.rearm)
+	}
+}
+
+// describe adds what only an open share partition knows. It returns the window's FirstAvailable, or 0 without one.
+func (p *sharePartition) describe(out *state.Status, s *settings) (available batch.Offset) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.w == nil || p.err != nil {
-		return
+		return 0
 	}
 	out.Next = out.End
 	if next, ok := p.w.Next(batch.Offset(out.End), &s.policy); ok {
@@ -79,6 +97,7 @@ func (p *sharePartition) describe(out *state.Status, s *settings) {
 	}
 	blocker, blocked := p.w.Blocker(&s.policy)
 	out.Blocker, out.Blocked = int64(blocker), blocked
+	return p.w.FirstAvailable()
 }
 
 // used returns the fraction of the retention that a record has used, given its age and the bytes from it on.
@@ -92,20 +111,23 @@ func (r Retention) used(age time.Duration, bytes float64) (fraction float64) {
 	return fraction
 }
 
-// firstTimestamp returns the timestamp of the first batch in a range that has records to deliver. It returns 0 if it
-// finds none.
-func (l *sourceLog) firstTimestamp(ctx context.Context, r window.Range, committed bool) int64 {
-	for n := 0; n < maxReads && r.Len() > 0 && ctx.Err() == nil; n++ {
-		c, err := l.read(ctx, nil, window.Range{First: r.First, Next: r.First + 1}, r.Next, 1, committed, nil)
+// firstRecord looks for the first record to deliver in a range. It returns the offsets before it, as far as it has read
+// them, and the timestamp of its batch, or 0 if it finds none.
+func (l *sourceLog) firstRecord(ctx context.Context, r window.Range, committed bool) (empty window.Range, timestamp int64) {
+	empty = window.Range{First: r.First, Next: r.First}
+	maxBytes := 1 // the first batch usually has one
+	for n := 0; n < maxReads && empty.Next < r.Next && ctx.Err() == nil; n++ {
+		c, err := l.read(ctx, nil, window.Range{First: empty.Next, Next: r.Next}, r.Next, maxBytes, committed, nil)
 		if c.Release(); err != nil {
 			break
 		}
 		if i := slices.IndexFunc(c.batches, func(b window.Batch) bool { return !b.Skip }); i >= 0 {
-			return max(c.batches[i].Timestamp, 0)
+			empty.Next = max(empty.Next, c.batches[i].First)
+			return empty, max(c.batches[i].Timestamp, 0)
 		}
-		r.First = c.Range.Next
+		empty.Next, maxBytes = min(c.Range.Next, r.Next), min(max(2*maxBytes, 4<<10), scanBytes)
 	}
-	return 0
+	return empty, 0
 }
 
 // bytesFrom estimates the size of the log from an offset on, from the average size of the local records.

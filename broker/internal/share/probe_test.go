@@ -58,6 +58,45 @@ func TestProbe(t *testing.T) {
 			n.equal("latest", n.probe(-1, Retention{}), state.Status{Known: true, End: 10, Next: 10})
 			n.equal("share partitions", len(n.partitions), 0)
 		},
+		"a marker that no consumer has fetched is neither lag nor loss": func(n *node) {
+			for _, ordered := range []bool{false, true} {
+				n.configure(func(s *config.Share) { s.Ordered = ordered })
+				job := n.logs[0].HighWatermark()
+				n.produce(0, 1, 1)
+				a := n.join("a", 1)
+				a.fetch(1, fmt.Sprintf("%d-%[1]d#1", job))
+				a.ack(job, job, accept)
+				a.disconnect()
+				for range 2 * maxReads {
+					n.write(0, batch.EndTxnMarker(batch.Commit, 1, 0, 0, time.Now()))
+				}
+				end := n.logs[0].HighWatermark()
+				start, _ := stored(n)
+				n.probe(start, Retention{Mirrored: true})
+				n.equal("share partitions of a mirrored topic", len(n.partitions), 0)
+				n.probe(start, Retention{})
+				start, _ = stored(n)
+				n.equal("start", start, end)
+				n.fails("trim", n.logs[0].Trim(end), nil)
+				n.probe(start, Retention{})
+				_, lost := stored(n)
+				n.equal("lost, counter and open partitions", []int64{lost, n.Stats().Trimmed, int64(len(n.Stats().Partitions))}, []int64{0, 0, 0})
+			}
+		},
+		"nor is one behind a locked record, and the record after it stays": func(n *node) {
+			n.produce(0, 1, 1)
+			a := n.join("a", 1)
+			a.fetch(1, "0-0#1")
+			n.write(0, batch.EndTxnMarker(batch.Commit, 1, 0, 0, time.Now()))
+			n.produce(0, 1, 1)
+			n.probe(0, Retention{})
+			n.stored()
+			n.fails("trim", n.logs[0].Trim(2), nil)
+			a.ack(0, 0, accept)
+			start, lost := stored(n)
+			n.equal("start and lost", []int64{start, lost}, []int64{2, 0})
+			a.fetch(10, "2-2#1")
+		},
 		"the age and the retention are those of the first record that is no marker": func(n *node) {
 			n.write(0, batch.EndTxnMarker(batch.Commit, 1, 0, 0, time.Now()))
 			time.Sleep(time.Hour)

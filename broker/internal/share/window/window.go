@@ -214,17 +214,34 @@ func (p *Policy) backoff(r *Run, now time.Time) time.Duration {
 // Trim finishes the Available offsets below the log start offset. A lock stays until it ends, and a Dead offset until
 // its dead letter is committed.
 func (w *Window) Trim(logStart batch.Offset) {
-	if logStart <= w.start {
-		return
+	w.Events.Trimmed += w.Skip(Range{w.start, logStart})
+}
+
+// Skip finishes the Available offsets of a range that has nothing to deliver, and returns their number. It ignores a
+// range that starts after End.
+func (w *Window) Skip(empty Range) (finished int64) {
+	if empty.Len() <= 0 || empty.Next <= w.start || empty.First > w.End() {
+		return 0
 	}
-	w.extend(logStart)
-	w.rewrite([]Range{{w.start, logStart}}, func(r *Run, _ int) {
+	w.extend(empty.Next)
+	w.rewrite([]Range{empty}, func(r *Run, _ int) {
 		if r.State == Available {
-			w.Events.Trimmed += r.Len()
+			finished += r.Len()
 			r.finish()
 			w.version++
 		}
 	})
+	return finished
+}
+
+// FirstAvailable returns the lowest offset that waits for a delivery, now or later.
+func (w *Window) FirstAvailable() batch.Offset {
+	for _, r := range w.runs {
+		if r.State == Available {
+			return r.First
+		}
+	}
+	return w.End()
 }
 
 // Truncate forgets the offsets from end on, because the log has lost them and will reuse them for other records.
