@@ -63,9 +63,12 @@ type Timeouts struct{ Session, Interval time.Duration }
 // it is alive after all, so this need not be as cautious as the session timeout.
 const silentAfter = 2
 
+// minClientInterval is the shortest heartbeat interval that all clients honor. franz-go rounds a shorter one up to it.
+const minClientInterval = time.Second
+
 // renew starts a member's timeouts again.
 func (m *member) renew(now time.Time, t Timeouts) {
-	m.deadline, m.silentAt = now.Add(t.Session), now.Add(min(silentAfter*t.Interval, t.Session))
+	m.deadline, m.silentAt = now.Add(t.Session), now.Add(min(silentAfter*max(t.Interval, minClientInterval), t.Session))
 }
 
 func (m *member) label(id string) string { return consumer.Label(id, "", m.ClientID, m.ClientHost) }

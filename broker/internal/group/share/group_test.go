@@ -212,6 +212,18 @@ func TestSilentMember(t *testing.T) {
 	beat("[[2] [1]]", "c", "b")
 }
 
+// A member that rounds a short interval up to a second must not start two epochs with each heartbeat.
+func TestShortIntervalSilencesNoMember(t *testing.T) {
+	h, began := newHarness(t), time.Now()
+	join := Heartbeat{Member: "a", Topics: []string{"jobs"}, MaxSize: 1, Timeouts: Timeouts{session, 100 * time.Millisecond}}
+	if _, _, err := h.g.Heartbeat(began, h.topics, join); err != nil {
+		t.Fatal(err)
+	}
+	if at, _ := h.g.Deadline(); at.Sub(began) != 2*time.Second {
+		t.Errorf("the member is silent after %v", at.Sub(began))
+	}
+}
+
 func TestSlices(t *testing.T) {
 	for _, c := range []struct {
 		brokers []int32
