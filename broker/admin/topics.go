@@ -109,6 +109,10 @@ func ignoreLeaderless(err error) error {
 // lookupTopics returns the metadata of the topics that exist, and an error for each of the others.
 func (c *Client) lookupTopics(ctx context.Context, topics []string) ([]kadm.TopicDetail, error) {
 	all, err := c.kadm.ListTopicsWithInternal(ctx, topics...)
+	if slices.ContainsFunc(all.Sorted(), func(t kadm.TopicDetail) bool { return errors.Is(t.Err, kerr.UnknownTopicOrPartition) }) {
+		// kadm's cache may predate the topic. A request for the authorized operations bypasses and refreshes it.
+		all, err = c.kadm.ListTopicsWithInternal(kadm.WithAuthorizedOps(ctx), topics...)
+	}
 	if err != nil {
 		return nil, c.explain("describe topics", err)
 	}
