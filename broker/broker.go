@@ -314,7 +314,8 @@ func (b *Broker) serve(ctx context.Context) error {
 	})
 	b.tasks.every(filesInterval, conns.limit)
 	b.tasks.every(time.Second, conns.followSegments)
-	b.tasks.everyWithContext(deadLettersInterval, b.coordinators.resumeDeadLetters)
+	deadLetterTopics := &deadLetterMonitor{coordination: &b.coordinators}
+	b.tasks.everyWithContext(deadLettersInterval, deadLetterTopics.round)
 	b.tasks.everyWithContext(probeInterval, (&shareProber{coordination: &b.coordinators}).round)
 	b.sampleHistory(handlers)
 	dir := directoryMonitor{log: b.o.Logger}
@@ -328,7 +329,7 @@ func (b *Broker) serve(ctx context.Context) error {
 		Engine: b.engine, Topics: b.topics.Catalog, Groups: b.coordinators.groups, Listen: b.server, Requests: requests,
 		Certificates: b.listeners.certificateMetrics, Audit: b.audit, Schemas: b.schemaMetrics, Shares: b.coordinators.shares,
 		Cluster: b.membership.metricsSource(b.topics.Live()), Responses: responses, Tier: b.tiering.manager, Backups: b.backups.metrics,
-		DiskUsage: b.health.usage,
+		DiskUsage: b.health.usage, DeadLetterFaults: deadLetterTopics.faults,
 	})
 	if b.membership != nil {
 		// The next attempt follows a failure, and the engine reports a full or failed disk.

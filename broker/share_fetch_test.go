@@ -124,6 +124,7 @@ func TestShareFetch(t *testing.T) {
 	metric("streambus_share_unfinished_records"+labels, "1")
 	metric(`streambus_share_group_lag{group="poison",partition="0",topic="poison"}`, "3")
 	b.wantLog("cannot write dead letters", "dead_letter_topic=dlq.missing")
+	metric(`streambus_share_group_dead_letter_topic_misconfigured{group="poison",reason="missing"}`, "1")
 	create := []kadm.AlterConfig{{Name: "errors.deadletterqueue.auto.create.topics.enable", Value: new("true")}}
 	if done, err := b.admin().AlterBrokerConfigs(t.Context(), create); err != nil || done[0].Err != nil {
 		t.Fatal(done, err)
@@ -132,6 +133,7 @@ func TestShareFetch(t *testing.T) {
 	metric("streambus_share_unfinished_records"+labels, "0")
 	metric(`streambus_share_group_lag{group="poison",partition="0",topic="poison"}`, "2")
 	metric(`streambus_share_acknowledged_records_total{type="reject"}`, "3")
+	defer b.wantLog("dead-letter topic is no longer misconfigured", "group=poison")
 
 	t.Log("sessions are limited")
 	extra := &rawShareMember{rawConn: dial(t, b.addr), group: m.group, id: "b", topic: m.topic}

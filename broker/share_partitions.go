@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,32 +35,6 @@ func (c *coordination) succeeded() <-chan struct{} {
 		}
 	}
 	return c.shareState.Applied(image.Index(), others, share.Lease)
-}
-
-// deadLettersInterval is how often a broker looks for dead letters that an earlier leader left unwritten. It polls,
-// because that leader's last Save may arrive after the leader change.
-const deadLettersInterval = 2 * time.Second
-
-// resumeDeadLetters opens the share partitions that this broker leads and that have dead letters to write. It sends
-// nothing unless a group has a dead-letter topic. The next call repeats whatever fails.
-func (c *coordination) resumeDeadLetters(ctx context.Context) {
-	image := c.topics.Store().Image()
-	if image.Level(meta.ShareVersion) < 2 {
-		return
-	}
-	for id, settings := range image.GroupSettings {
-		if settings["errors.deadletterqueue.topic.name"] == "" {
-			continue
-		}
-		pending, _ := c.shareState.PendingDeadLetters(ctx, id)
-		for _, key := range pending {
-			if t := c.topics.ByID(key.Topic); t != nil {
-				if p, err := t.Partition(key.Partition); err == nil {
-					_ = c.shares.Resume(key, share.Source{Topic: t.Name, Rules: &t.Rules, Partition: p})
-				}
-			}
-		}
-	}
 }
 
 // shareSettingsCache parses a share group's settings once for each version of the metadata.

@@ -274,6 +274,14 @@ groups:
           summary: "share group {{ $labels.group }} cannot write {{ $value }} dead letters for {{ $labels.topic }}; the partition pauses at share.partition.max.record.locks"
           do: "The broker's log has the reason (cannot write dead letters). Usually the dead-letter topic is missing or lacks errors.deadletterqueue.group.enable=true. The records are kept meanwhile, until their topic's retention deletes them."
 
+      - alert: StreamBusDeadLetterTopicMisconfigured
+        expr: streambus_share_group_dead_letter_topic_misconfigured > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the dead-letter topic of share group {{ $labels.group }} would refuse or lose letters: {{ $labels.reason }}"
+          do: "The log of {{ $labels.instance }} has advice (dead-letter topic is misconfigured). Fix the topic or the group before a job fails."
+
       - alert: StreamBusShareRecordsExpiring
         expr: streambus_share_group_retention_used_ratio > 0.5
         for: 5m

@@ -159,8 +159,8 @@ func (all Letters) contains(partition int32, offset int64) bool {
 	return slices.ContainsFunc(all, func(r LetterRange) bool { return r.Partition == partition && r.First <= offset && offset <= r.Last })
 }
 
-// checkDeadLetterTopic refuses the two mistakes in a group's dead-letter topic that brokers accept: a topic that does
-// not exist, which a tool may create afterwards, and one that the group consumes. What it cannot look up passes.
+// checkDeadLetterTopic refuses two mistakes that brokers only report: a dead-letter topic that does not exist, which a
+// tool may create afterwards, and one among the topics that the group consumes. What it cannot look up passes.
 func (c *Client) checkDeadLetterTopic(ctx context.Context, group, topic string) error {
 	if _, isShare := c.shareGroup(ctx, group); isShare {
 		if consumed, _ := c.shareTopics(ctx, group); consumed[topic] {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -72,4 +73,16 @@ and CREATE, READ and WRITE on the .redriven topic.
 	f.BoolVar(&o.Again, "again", false, "include the letters that were redriven before")
 	f.StringVar(&o.DeadLetterTopic, "dead-letter-topic", "", "read the letters from this `TOPIC` (default: the group's setting)")
 	return c
+}
+
+// warnCompactedDeadLetters warns of a dead-letter topic that works, but loses letters that a redrive would need. The
+// setting has succeeded, so an error here is not the command's.
+func warnCompactedDeadLetters(ctx context.Context, c *cobra.Command, a *admin.Client, topic string) {
+	if topic == "" {
+		return
+	}
+	if s, _ := a.Settings(ctx, admin.Resource{Topic: topic}, true, "cleanup.policy"); len(s) == 1 && strings.Contains(s[0].Value, "compact") {
+		fmt.Fprintf(c.ErrOrStderr(), "warning: %s is compacted, so it refuses dead letters without a key, and keeps only the latest "+
+			"of each key; set cleanup.policy=delete on it\n", topic)
+	}
 }

@@ -141,6 +141,7 @@ func alterSettings(ctx context.Context, c *cobra.Command, a *admin.Client, of ad
 	done, err := a.AlterSettings(ctx, of, values, unset, dry)
 	if err == nil {
 		warnNoEffect(ctx, c, a, of, values)
+		warnCompactedDeadLetters(ctx, c, a, values["errors.deadletterqueue.topic.name"])
 	}
 	return done, err
 }

@@ -46,6 +46,9 @@ func alterOne(r *request, to topics.Resource, configs []wire.AlterConfigsRequest
 		}
 		next[c.Name] = c.Value
 	}
+	if err := checkOwnDeadLetterTopic(r, to, deref(next[topics.DeadLetterTopic])); err != nil {
+		return err
+	}
 	return alterAndAudit(r, to, validateOnly, func() error { return r.s.Topics.Configs.Alter(r.ctx, to, next, validateOnly) })
 }
 

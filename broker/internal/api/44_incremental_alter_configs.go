@@ -35,22 +35,33 @@ func incrementalAlterConfigs(r *request) (listen.Pending, error) {
 		} else if times[to] == 1 && in.ResourceType == status.ResourceType {
 			err = claimBucket(r, in.Configs, req.ValidateOnly)
 		} else if times[to] == 1 {
-			changes := make([]config.Change, len(in.Configs))
-			for i, c := range in.Configs {
-				changes[i] = config.Change{Name: c.Name, Op: config.Op(c.ConfigOperation), Value: c.Value}
-			}
-			var lists map[string]string
-			if lists, err = remoteLists(r, to, changes); err == nil {
-				err = alterAndAudit(r, to, req.ValidateOnly, func() error {
-					return r.s.Topics.Configs.IncrementalAlter(r.ctx, to, lists, changes, req.ValidateOnly)
-				})
-			}
+			err = incrementalAlterOne(r, to, in.Configs, req.ValidateOnly)
 		}
 		resp.Responses = append(resp.Responses, wire.IncrementalAlterConfigsResponseResource{
 			ErrorCode: r.s.codeOf(err), ErrorMessage: message(err), ResourceType: in.ResourceType, ResourceName: in.ResourceName,
 		})
 	}
 	return r.respond(resp), nil
+}
+
+func incrementalAlterOne(r *request, to topics.Resource, configs []wire.IncrementalAlterConfigsRequestConfig, validateOnly bool) error {
+	changes, deadLetterTopic := make([]config.Change, len(configs)), ""
+	for i, c := range configs {
+		changes[i] = config.Change{Name: c.Name, Op: config.Op(c.ConfigOperation), Value: c.Value}
+		if c.Name == topics.DeadLetterTopic && changes[i].Op == config.OpSet {
+			deadLetterTopic = deref(c.Value)
+		}
+	}
+	if err := checkOwnDeadLetterTopic(r, to, deadLetterTopic); err != nil {
+		return err
+	}
+	lists, err := remoteLists(r, to, changes)
+	if err != nil {
+		return err
+	}
+	return alterAndAudit(r, to, validateOnly, func() error {
+		return r.s.Topics.Configs.IncrementalAlter(r.ctx, to, lists, changes, validateOnly)
+	})
 }
 
 // remoteLists fetches from another broker the static values of the list settings to append to or subtract from. Dynamic

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/share"
 	"github.com/streambus/streambus/broker/internal/topics"
@@ -93,6 +94,46 @@ func (d DeadLetters) Write(ctx context.Context, name string, source int32, b bat
 	}
 }
 
+// checkOwnDeadLetterTopic refuses to make a share group's only topic its dead-letter topic, because no letter could ever
+// be written. Only the group's coordinator knows its topics. If that does not respond, the setting passes, and the
+// coordinator reports it later.
+func checkOwnDeadLetterTopic(r *request, of topics.Resource, name string) error {
+	const key = topics.DeadLetterTopic
+	if of.Kind != topics.GroupResource || r.s.Topics.Topic(name) == nil || name == r.s.Store.Image().GroupSettings[of.Name][key] {
+		return nil
+	}
+	if consumed := (DeadLetters{r.s}).topicsOf(r.ctx, of.Name); len(consumed) != 1 || consumed[0].Name != name {
+		return nil
+	}
+	return fmt.Errorf("%w: %s=%s cannot work: the group consumes only that topic, so its dead letters would fail again without end",
+		topics.ErrSetting, key, name)
+}
+
+// topicsOf returns all topics in which a share group has a position, whatever the client may describe, or none if they
+// are unknown.
+func (d DeadLetters) topicsOf(ctx context.Context, group string) []wire.DescribeShareGroupOffsetsResponseTopic {
+	offsets, coordinator := d.Topics.Topic(topics.OffsetsTopic), d.NodeID
+	if offsets == nil {
+		return nil
+	}
+	if d.Cluster != nil {
+		coordinator = d.metadata.placement(offsets, int32(partition.ForKey(group, offsets.Partitions))).Leader
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	req := &wire.DescribeShareGroupOffsetsRequest{Groups: []wire.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}}
+	var resp wire.DescribeShareGroupOffsetsResponse
+	if d.send(ctx, coordinator, 0, req, &resp) != nil || len(resp.Groups) != 1 {
+		return nil
+	}
+	return resp.Groups[0].Topics
+}
+
+// forwarder lets a handler send a request to its own Server. A direct call would put table in an initialization cycle.
+type forwarder interface {
+	Forwarded(ctx context.Context, client rpc.Caller, frame []byte) ([]byte, error)
+}
+
 // send has a broker, possibly this one, handle a request of this broker's own. It may arrive twice.
 func (d DeadLetters) send(ctx context.Context, to int32, version int16, req, resp wire.Message) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, deadLetterTimeout)
@@ -101,7 +142,7 @@ func (d DeadLetters) send(ctx context.Context, to int32, version int16, req, res
 	self := rpc.Caller{Principal: deadLetterPrincipal(node), Client: "streambus-dead-letters", Broker: node, Super: true}
 	frame := wire.AppendRequestFrame(nil, wire.RequestHeader{Version: version, ClientID: self.Client, HasClientID: true}, req)
 	if frame = frame[wire.SizePrefixBytes:]; to == d.NodeID {
-		frame, err = d.Forwarded(ctx, self, frame)
+		frame, err = forwarder(d).Forwarded(ctx, self, frame)
 	} else {
 		frame, err = d.Cluster.Peers.ProxyIdempotent(ctx, to, self, frame)
 	}

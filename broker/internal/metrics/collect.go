@@ -61,6 +61,8 @@ type Sources struct {
 	Backups      func() *Backups      // nil, or returns nil, without tiered storage
 	Schemas      func() Schemas       // may be nil
 	Certificates func() []Certificate // of TLS listeners; may be nil
+
+	DeadLetterFaults func() map[string]string // the reason for each share group that has one; may be nil
 }
 
 // Certificate describes a listener's certificates.

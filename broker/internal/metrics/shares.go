@@ -41,6 +41,13 @@ func (e *emitter) shares(r *Sources) {
 			e.num("streambus_share_unfinished_records", float64(n), p.Group, p.Topic, itoa(p.Partition), state)
 		}
 	}
+	if r.DeadLetterFaults != nil {
+		for id, reason := range r.DeadLetterFaults() {
+			if utf8.ValidString(id) {
+				e.num("streambus_share_group_dead_letter_topic_misconfigured", 1, id, reason)
+			}
+		}
+	}
 	lags, offsets := sharePositions(r)
 	for i, l := range withHighWatermarks(r, lags) {
 		o, labels := offsets[i], []string{l.group, l.Topic, itoa(l.Partition)}

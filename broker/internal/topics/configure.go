@@ -185,7 +185,8 @@ func (c *Configs) findGroup(name string) (*target, error) {
 		table: config.GroupDefs, overrides: own, class: ErrSetting,
 		current: func(key string) config.Value { return v.Group(own, key) },
 		check: func(next map[string]string) string {
-			return cmp.Or(v.CheckGroup(next), checkShareChange(v, c.store.Image(), v.Share(own), v.Share(next)))
+			return cmp.Or(v.CheckGroup(next), checkShareChange(v, c.store.Image(), v.Share(own), v.Share(next)),
+				c.catalog.checkDeadLetterName(own[DeadLetterTopic], next[DeadLetterTopic]))
 		},
 		set:      func(ctx context.Context, next map[string]string) error { return c.store.SetGroup(ctx, name, next) },
 		describe: func(names []string) []config.Entry { return v.DescribeGroup(own, names) },
