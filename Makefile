@@ -173,7 +173,7 @@ benchmark-brokertest: ## an embedded broker's time to the first record against k
 	$(call FEATURE,brokertest,^BenchmarkBrokertest_,9x,./broker/brokertest)
 benchmark-console: ## the console's pages, its search, and what both cost producers
 	$(call FEATURE,console,^Benchmark(Console|Search)_,200ms,./broker ./broker/internal/search)
-benchmark-queues: ## share groups: throughput against a consumer group, 200 workers, and the pause of a failover
+benchmark-queues: ## share groups: throughput against a consumer group, pools of workers, and the pause of a failover
 	$(call FEATURE,queues,^BenchmarkShare_,1x,./broker ./broker/internal/group)
 benchmark-schemas: ## the schema registry: lookup, registration, loading and validation
 	$(call FEATURE,schemas,^BenchmarkSchemas_,2s,./broker/internal/registry/rest)

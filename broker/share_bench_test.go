@@ -164,9 +164,8 @@ func startWorkers(b *testing.B, addrs []string, name string, size int, opts ...k
 // oneAtATime makes franz-go take one record for each poll.
 var oneAtATime = []kgo.Opt{kgo.ShareMaxRecords(1), kgo.ShareMaxRecordsStrict()}
 
-// measure reports the pool's rate once all workers have started.
-func (p *workerPool) measure(b *testing.B) {
-	const window = 3 * time.Second
+// measure reports the pool's rate over a window that begins once all workers have started.
+func (p *workerPool) measure(b *testing.B, window time.Duration) {
 	testenv.Eventually(b, "all workers have started", func() bool { return p.started.Load() == int64(p.size) })
 	before := p.jobs.Load()
 	for b.Loop() {
@@ -187,17 +186,18 @@ func BenchmarkShare_Workers(b *testing.B) {
 	eachShareSide(b, func(b *testing.B, addr string) {
 		topic, admin := fillQueue(b, addr, 1, 400_000, 100, 0)
 		configureShareGroup(b, admin, topic, "share.auto.offset.reset=earliest")
-		startWorkers(b, []string{addr}, topic, 200, oneAtATime...).measure(b)
+		startWorkers(b, []string{addr}, topic, 200, oneAtATime...).measure(b, 3*time.Second)
 	})
 }
 
 // BenchmarkShare_Ordered has 100 workers take the jobs of 10,000 keys from one partition, in the order of each key. The
-// ideal is 2,000 a second.
+// ideal is 2,000 a second. The 10 s include a second or two of slower flushes, because filling the queue makes the new
+// broker enlarge its commit log.
 func BenchmarkShare_Ordered(b *testing.B) {
 	addr := startOnDisk(b)
 	topic, admin := fillQueue(b, addr, 1, 200_000, 100, 10_000)
 	configureShareGroup(b, admin, topic, "share.auto.offset.reset=earliest", "share.delivery.order=key", "share.fetch.max.records=1")
-	startWorkers(b, []string{addr}, topic, 100, oneAtATime...).measure(b)
+	startWorkers(b, []string{addr}, topic, 100, oneAtATime...).measure(b, 10*time.Second)
 }
 
 // BenchmarkShare_Burst sends 2,400 jobs at once to one of six partitions on three brokers, for six idle workers. It
