@@ -87,8 +87,8 @@ func (x *pendingTasks) clean(c *compaction) {
 	now.seal() // the segments that compaction wrote
 }
 
-// share returns the rate of one running round.
-func (c *cleaners) share() (bytesPerSecond int64) {
+// roundRate returns the rate of one running round.
+func (c *cleaners) roundRate() (bytesPerSecond int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return max(c.options.Load().BytesPerSecond/int64(max(c.queue.Running(), 1)), 1)
@@ -97,7 +97,7 @@ func (c *cleaners) share() (bytesPerSecond int64) {
 // throttle is limiter for compaction. It waits a second at a time, so that it follows changes of the rate.
 func (x maintenanceLock) throttle(n int) error {
 	for left := int64(n); left > 0; {
-		rate := x.l.e.cleaners.share()
+		rate := x.l.e.cleaners.roundRate()
 		if err := x.limiter(rate)(int(min(left, rate))); err != nil {
 			return err
 		}

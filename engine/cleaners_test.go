@@ -67,7 +67,7 @@ func TestCleanerThreadsAndFullMap(t *testing.T) {
 		for i := range 3 {
 			logs = append(logs, dirtyLog(t, e, fmt.Sprint("t-", i), 200, 200))
 		}
-		if rate := e.cleaners.share(); rate != 100_000/3 {
+		if rate := e.cleaners.roundRate(); rate != 100_000/3 {
 			t.Errorf("each round gets %d bytes per second", rate)
 		}
 		time.Sleep(time.Minute)

@@ -20,7 +20,7 @@
 //	  batch to the cache;
 //	  check sequence and space,
 //	  stamp offsets, queue  ───▶   take a group, write large
-//	                                shares to their segments,
+//	                                portions to their segments,
 //	                                write one frame, sync all
 //	                               make readable in memory,
 //	                                Observer.Flushed       ───▶   when one log or all logs have enough
@@ -31,7 +31,7 @@
 // checkpoint and recycles commit-log files. Other goroutines seal rolled segments and compact logs, apply retention,
 // and scrub.
 //
-// A log's batches in a group are its share. A large share is placed (place.go): written once, straight to its segment,
+// A log's batches in a group are its portion. A large portion is placed (place.go): written once, straight to its segment,
 // by direct I/O if available. The frame holds only its batch headers. Every other batch is in the frame.
 //
 // Between the flush and the write to its segment, a batch in the frame is pending in the write-behind queue
@@ -71,7 +71,7 @@
 //
 //	E1  Observer.Flushed(end) is called only after the frame of every batch below end, and every batch that
 //	    those frames place, is flushed; in an unlogged log, after the batches are written to their segment.
-//	    A segment of an Fsync log holds nothing unflushed, except one group's share after the commit log
+//	    A segment of an Fsync log holds nothing unflushed, except one group's portion after the commit log
 //	    has announced that the log places batches.
 //	E2  Offsets are assigned without gaps, in commit-log order. (A follower keeps the leader's offsets.)
 //	E3  Log.Read never returns anything at or above the flushed end. Only Replica.Read does.

@@ -44,7 +44,7 @@ type Log struct {
 
 	spare   []pending // the second buffer of unwritten; owned by the write-back lock's holder
 	backlog backlog   // guarded by writeBehind.mu
-	share   int       // owned by the committing goroutine while it splits a group: the index of the log's share, plus 1
+	portion int       // owned by the committing goroutine while it splits a group: the index of the log's portion, plus 1
 }
 
 func newLog(e *Engine, s commit.LogState, o LogOptions) *Log {

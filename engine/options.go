@@ -26,7 +26,7 @@ type Options struct {
 	GroupBytes      int              // maximum size of one group commit; default 32 MiB
 	// size of the first commit-log files, with the same constraints; they grow with the load; default CommitFileBytes
 	CommitInitialBytes int64
-	// a log's share of a group goes straight to its segment from this size on; default 256 KiB; -1 = never
+	// a log's portion of a group goes straight to its segment from this size on; default 256 KiB; -1 = never
 	WriteOnceBytes int64
 	QueueBytes     int64 // maximum queued for the committer, beyond which Append blocks; default 64 MiB
 	CacheBytes     int64 // memory for the newest small batches of all logs; default 64 MiB; -1 = none

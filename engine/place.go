@@ -9,15 +9,15 @@ import (
 	"github.com/streambus/streambus/engine/internal/tail"
 )
 
-// A large share of a group is placed: the committer writes it straight to its segment, and the frame refers to it, so
-// its bytes reach the disk only once. That costs a sync of the segment, which is why small shares go into the frame.
+// A large portion of a group is placed: the committer writes it straight to its segment, and the frame refers to it, so
+// its bytes reach the disk only once. That costs a sync of the segment, which is why small portions go into the frame.
 //
 // Placing is only an optimization. If anything prevents it (no file descriptor, no space on a copy-on-write file
-// system), the share goes into the frame instead.
+// system), the portion goes into the frame instead.
 
-// worthPlacing reports whether a share is large, consists of large batches, and lies in one segment. Switching between
-// the two ways costs extra I/O on the segment's last page, so after a placed share a smaller one will do.
-func (t *publisher) worthPlacing(s *share, group []commit.Entry) bool {
+// worthPlacing reports whether a portion is large, consists of large batches, and lies in one segment. Switching between
+// the two ways costs extra I/O on the segment's last page, so after a placed portion a smaller one will do.
+func (t *publisher) worthPlacing(s *portion, group []commit.Entry) bool {
 	least, n := t.e.o.WriteOnceBytes, len(s.entries)
 	if least < 0 || s.bytes > commit.MaxPlaced || s.bytes/int64(n) < min(least/4, leastPlacedBatch) {
 		return false
@@ -33,9 +33,9 @@ func (t *publisher) worthPlacing(s *share, group []commit.Entry) bool {
 // the seal's draft.
 const leastPlacedBatch = 8 << 10
 
-// place starts to write a share to its segment, if that is worthwhile. A log's first such share goes into the frame and
+// place starts to write a portion to its segment, if that is worthwhile. A log's first such portion goes into the frame and
 // announces the later ones, so recovery knows in which logs to expect bytes that no frame refers to.
-func (t *publisher) place(s *share, group []commit.Entry, q disk.Queue) error {
+func (t *publisher) place(s *portion, group []commit.Entry, q disk.Queue) error {
 	if !t.worthPlacing(s, group) {
 		return nil
 	}
@@ -75,7 +75,7 @@ func (t *publisher) place(s *share, group []commit.Entry, q disk.Queue) error {
 	return nil
 }
 
-// readyToPlace writes the log's write-behind queue, so that the segment ends where the share begins, and makes the
+// readyToPlace writes the log's write-behind queue, so that the segment ends where the portion begins, and makes the
 // segment's name durable. It returns false and no error if a resource is exhausted.
 func (p *logSegment) readyToPlace() (bool, error) {
 	l := p.log
@@ -95,7 +95,7 @@ func (p *logSegment) readyToPlace() (bool, error) {
 // maxPiece is how many bytes of batches one extent holds, unless a single batch is larger.
 const maxPiece = 1 << 20
 
-// stage copies a share into the cache of large batches, laid out for a direct write, and fills in s.write and
+// stage copies a portion into the cache of large batches, laid out for a direct write, and fills in s.write and
 // s.extents. Readers at the end of the log use the same copy. It returns false if the cache has no room.
 //
 // A direct write covers whole pages, so it begins with the bytes that the segment has in its last page, and ends in
@@ -103,7 +103,7 @@ const maxPiece = 1 << 20
 //
 //	piece 1   | head  batch  batch  ba|tch |
 //	piece 2                           |tch  batch  batch  000|
-func (t *publisher) stage(s *share, group []commit.Entry) bool {
+func (t *publisher) stage(s *portion, group []commit.Entry) bool {
 	first := &group[s.entries[0]]
 	p := first.Ref.(*logSegment)
 	head, ok := p.lastPage(first.Position)
@@ -152,11 +152,11 @@ func (p *logSegment) lastPage(end int64) (b []byte, ok bool) {
 	return b, p.seg.ReadAt(b, end-int64(len(b))) == nil
 }
 
-// awaitPlaced waits for the writes of the placed shares, marks their entries, and returns the syncs that make them
+// awaitPlaced waits for the writes of the placed portions, marks their entries, and returns the syncs that make them
 // durable.
 func (t *publisher) awaitPlaced(group []commit.Entry, q disk.Queue) ([]disk.SyncOp, error) {
-	for i := range t.shares { // while the disk works
-		if s := &t.shares[i]; s.placed && t.e.direct.Load() {
+	for i := range t.portions { // while the disk works
+		if s := &t.portions[i]; s.placed && t.e.direct.Load() {
 			for _, i := range s.entries {
 				group[i].Ref.(*logSegment).seg.Draft(group[i].Batch, group[i].Position)
 			}
@@ -164,8 +164,8 @@ func (t *publisher) awaitPlaced(group []commit.Entry, q disk.Queue) ([]disk.Sync
 	}
 	q.Wait()
 	t.syncs = t.syncs[:0]
-	for i := range t.shares {
-		s := &t.shares[i]
+	for i := range t.portions {
+		s := &t.portions[i]
 		switch err := s.write.Err; {
 		case !s.placed:
 		case err == nil:
@@ -205,8 +205,8 @@ func (p *logSegment) draft(run []pending) {
 	}
 }
 
-// publishPlaced makes a flushed share readable in its segment, and releases its batches.
-func (t *publisher) publishPlaced(s *share, group []commit.Entry, at commit.LSN) {
+// publishPlaced makes a flushed portion readable in its segment, and releases its batches.
+func (t *publisher) publishPlaced(s *portion, group []commit.Entry, at commit.LSN) {
 	l, p := s.log, group[s.entries[0]].Ref.(*logSegment)
 	l.mu.Lock()
 	w := l.locks.lockWriteBack()

@@ -178,7 +178,7 @@ func TestDirectWritesAreNotReadBack(t *testing.T) {
 	})
 }
 
-// TestSlowReadersDoNotStopWrites pins the whole cache, so that shares are written through the page cache.
+// TestSlowReadersDoNotStopWrites pins the whole cache, so that portions are written through the page cache.
 func TestSlowReadersDoNotStopWrites(t *testing.T) {
 	o := smallOptions(disk.NewMem(), "/d")
 	o.WriteOnceBytes, o.LargeCacheBytes = 40_000, 1<<20
@@ -211,7 +211,7 @@ func TestSlowReadersDoNotStopWrites(t *testing.T) {
 	}
 }
 
-// TestRefusedPlacement fails the first placed write or its open. The share then goes through the frame, unless the disk
+// TestRefusedPlacement fails the first placed write or its open. The portion then goes through the frame, unless the disk
 // has failed.
 func TestRefusedPlacement(t *testing.T) {
 	for _, c := range []struct {
@@ -256,7 +256,7 @@ func TestRefusedPlacement(t *testing.T) {
 	}
 }
 
-// TestFileSystemWithoutDirectIO: shares are still written once, and the start-up line says why they are buffered.
+// TestFileSystemWithoutDirectIO: portions are still written once, and the start-up line says why they are buffered.
 func TestFileSystemWithoutDirectIO(t *testing.T) {
 	o := smallOptions(struct{ disk.FS }{disk.NewMem()}, "/d") // it hides OpenDirect
 	o.WriteOnceBytes = 40_000
@@ -382,9 +382,9 @@ func TestRecoveredPlacedBatchIsDurable(t *testing.T) {
 	})
 }
 
-// TestRecoveryOfATornShareCutAnywhere tears the first share of a new segment, and cuts the power at each operation of
+// TestRecoveryOfATornPortionCutAnywhere tears the first portion of a new segment, and cuts the power at each operation of
 // the recovery.
-func TestRecoveryOfATornShareCutAnywhere(t *testing.T) {
+func TestRecoveryOfATornPortionCutAnywhere(t *testing.T) {
 	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
 		var doomed atomic.Bool
 		mem := disk.NewMem()

@@ -12,8 +12,8 @@ import (
 type publisher struct {
 	e        *Engine
 	unlogged bool          // groups are written to their segments instead of being flushed
-	shares   []share       // of the current group
-	syncs    []disk.SyncOp // of the placed shares
+	portions []portion     // of the current group
+	syncs    []disk.SyncOp // of the placed portions
 	run      []pending     // scratch
 	held     []*tail.Chunk // pinned until the current group is flushed
 }
@@ -21,7 +21,7 @@ type publisher struct {
 var _ commit.Target = (*publisher)(nil)
 
 // Write prepares a group for its flush. It writes an unlogged group to its segments. For a logged group it places the
-// large shares, and makes all shares sendable.
+// large portions, and makes all portions sendable.
 func (t *publisher) Write(group []commit.Entry, q disk.Queue) ([]disk.SyncOp, error) {
 	if err := t.e.Err(); err != nil { // a failure elsewhere on the same disk
 		return nil, err
@@ -34,9 +34,9 @@ func (t *publisher) Write(group []commit.Entry, q disk.Queue) ([]disk.SyncOp, er
 		return nil, t.writeUnlogged(group)
 	}
 	var err error
-	for i := 0; i < len(t.shares) && err == nil; i++ {
-		if err = t.place(&t.shares[i], group, q); err == nil {
-			t.offer(&t.shares[i], group)
+	for i := 0; i < len(t.portions) && err == nil; i++ {
+		if err = t.place(&t.portions[i], group, q); err == nil {
+			t.offer(&t.portions[i], group)
 		}
 	}
 	syncs, werr := t.awaitPlaced(group, q)
@@ -45,12 +45,12 @@ func (t *publisher) Write(group []commit.Entry, q disk.Queue) ([]disk.SyncOp, er
 
 // writeUnlogged does one write for each run of adjacent batches.
 func (t *publisher) writeUnlogged(group []commit.Entry) error {
-	for i := range t.shares {
-		t.enlist(&t.shares[i], group, 0)
+	for i := range t.portions {
+		t.enlist(&t.portions[i], group, 0)
 	}
-	t.e.writeBehind.add(t.shares)
-	for i := range t.shares {
-		if err := t.e.vol.Retry(never, t.shares[i].log.writeOut); err != nil {
+	t.e.writeBehind.add(t.portions)
+	for i := range t.portions {
+		if err := t.e.vol.Retry(never, t.portions[i].log.writeOut); err != nil {
 			return err
 		}
 	}
@@ -66,8 +66,8 @@ func (t *publisher) Flushed(at commit.LSN, group []commit.Entry) error {
 	t.e.checkpoints.due.Store(true)
 	t.e.noteCachesUsed()
 	if !t.unlogged {
-		for i := range t.shares {
-			if s := &t.shares[i]; s.placed {
+		for i := range t.portions {
+			if s := &t.portions[i]; s.placed {
 				t.publishPlaced(s, group, at)
 			} else {
 				t.enlist(s, group, at)
@@ -82,10 +82,10 @@ func (t *publisher) Flushed(at commit.LSN, group []commit.Entry) error {
 			ref.apply(at)
 		}
 	}
-	for i := range t.shares {
-		t.notify(t.shares[i].log)
+	for i := range t.portions {
+		t.notify(t.portions[i].log)
 	}
-	if !t.unlogged && t.e.writeBehind.add(t.shares) {
+	if !t.unlogged && t.e.writeBehind.add(t.portions) {
 		t.e.writeBehind.signal()
 	}
 	t.finish()
@@ -93,9 +93,9 @@ func (t *publisher) Flushed(at commit.LSN, group []commit.Entry) error {
 	return nil
 }
 
-// enlist moves the batches of a share to its log's write-behind queue, where readers find them as soon as they are
+// enlist moves the batches of a portion to its log's write-behind queue, where readers find them as soon as they are
 // flushed. The queue owns them from then on.
-func (t *publisher) enlist(s *share, group []commit.Entry, at commit.LSN) {
+func (t *publisher) enlist(s *portion, group []commit.Entry, at commit.LSN) {
 	l := s.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -155,8 +155,8 @@ func (t *publisher) Full() { t.e.checkpoints.request() }
 // Failed releases batches that will never be flushed (E4).
 func (t *publisher) Failed(err error, entries []commit.Entry) {
 	t.e.vol.MarkFailed(err)
-	for i := range t.shares {
-		l := t.shares[i].log
+	for i := range t.portions {
+		l := t.portions[i].log
 		l.mu.Lock()
 		l.flushing.reset()
 		l.mu.Unlock()

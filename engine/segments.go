@@ -36,7 +36,7 @@ type logSegment struct {
 	final        int64         // its size when all batches are written; set when it is rolled
 
 	// Owned by the committing goroutine.
-	placedEnd  int64  // where the last placed share ends
+	placedEnd  int64  // where the last placed portion ends
 	linked     bool   // its directory entry is known to be durable
 	partial    []byte // the bytes of its last page, up to partialEnd, after a direct write
 	partialEnd int64

@@ -66,15 +66,15 @@ func (r Replica) EpochEnd(e batch.Epoch) (epoch batch.Epoch, end batch.Offset, o
 	return l.state.Epochs.With(l.flushing.epochs).EndOf(e, l.sendableEnd())
 }
 
-// offer makes a share sendable, if its log is a leader's.
-func (t *publisher) offer(s *share, group []commit.Entry) {
+// offer makes a portion sendable, if its log is a leader's.
+func (t *publisher) offer(s *portion, group []commit.Entry) {
 	l := s.log
 	observer, ok := l.opts().Observer.(SendableObserver)
 	if !ok || !l.replica.replicated || l.replica.follows.Load() {
 		return
 	}
 	if len(s.extents) == 0 {
-		t.cacheShare(s, group)
+		t.cachePortion(s, group)
 	}
 	if len(s.extents) == 0 {
 		return
@@ -93,10 +93,10 @@ func (t *publisher) offer(s *share, group []commit.Entry) {
 	observer.Sendable(end)
 }
 
-// cacheShare records where the caches hold a share's batches. It copies borrowed ones there, because a slow follower
+// cachePortion records where the caches hold a portion's batches. It copies borrowed ones there, because a slow follower
 // must not hold the producer's memory. It stops at the first batch that does not fit or does not follow the previous
 // one.
-func (t *publisher) cacheShare(s *share, group []commit.Entry) {
+func (t *publisher) cachePortion(s *portion, group []commit.Entry) {
 	for _, i := range s.entries {
 		b := group[i].Batch
 		if n := len(s.extents); n > 0 && s.extents[n-1].Next != b.BaseOffset() {

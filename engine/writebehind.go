@@ -88,11 +88,11 @@ func (q *logQueue) pop() *Log {
 	return l
 }
 
-// add records a group's shares, and reports whether the segment goroutine must wake to write or to start its timer.
-func (q *writeBehind) add(shares []share) (due bool) {
+// add records a group's portions, and reports whether the segment goroutine must wake to write or to start its timer.
+func (q *writeBehind) add(portions []portion) (due bool) {
 	q.mu.Lock()
-	for i := range shares {
-		g := &shares[i]
+	for i := range portions {
+		g := &portions[i]
 		if g.placed {
 			continue
 		}

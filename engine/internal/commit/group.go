@@ -38,7 +38,7 @@ type grouper struct {
 	maxBytes int64 // maximum size of a frame that holds all of a group's batches
 	budget   int64 // estimated bytes that the disk flushes in the target time
 	ceiling  int64 // of the budget
-	share    int64 // of the budget that a group may use, in 256ths; see setPressure
+	allowed  int64 // of the budget that a group may use, in 256ths; see setPressure
 	taken    int64 // bytes of the last group
 	bulk     int   // groups since the last light log
 	cramped  bool  // the last group was limited by maxBytes, and left a backlog
@@ -56,13 +56,13 @@ type backlog struct {
 }
 
 func newGrouper(maxBytes int64) grouper {
-	return grouper{maxBytes: maxBytes, ceiling: maxBytes, budget: min(maxBytes, minBudget), share: 256, index: map[uint64]int{}}
+	return grouper{maxBytes: maxBytes, ceiling: maxBytes, budget: min(maxBytes, minBudget), allowed: 256, index: map[uint64]int{}}
 }
 
 // setPressure shrinks the groups as the commit log fills beyond half, to an eighth when it is full. The disk then gives
 // more of its time to the checkpoint that frees the log, so producers slow down gradually instead of stopping.
 func (g *grouper) setPressure(used, capacity int64) {
-	g.share = min(max(512*(capacity-used)/capacity, 32), 256)
+	g.allowed = min(max(512*(capacity-used)/capacity, 32), 256)
 }
 
 func sizeInFrame(e *Entry) int64 { return entrySize + int64(len(e.Batch)) }
@@ -70,7 +70,7 @@ func sizeInFrame(e *Entry) int64 { return entrySize + int64(len(e.Batch)) }
 // take moves a group from the queue to dst: at least one entry, and those at the front that fit the budget. The logs
 // with the least in the queue then overtake the others, each with all its entries, so the order within a log is kept.
 func (g *grouper) take(dst, queue []Entry) (group, rest []Entry) {
-	budget := min(g.budget*g.share/256, g.maxBytes)
+	budget := min(g.budget*g.allowed/256, g.maxBytes)
 	front := 0
 	for g.taken = frameHeader; front < min(len(queue), maxEntries); front++ {
 		size := g.taken + sizeInFrame(&queue[front])
@@ -135,7 +135,7 @@ func (g *grouper) chooseOvertakers(behind []Entry, room int64, entries int) {
 // observe adjusts the budget to the duration of the last group. It ignores groups that are much smaller than they could
 // have been.
 func (g *grouper) observe(took time.Duration) {
-	if g.taken < min(g.budget*g.share/256, g.maxBytes)/2 {
+	if g.taken < min(g.budget*g.allowed/256, g.maxBytes)/2 {
 		return
 	}
 	target := groupTime

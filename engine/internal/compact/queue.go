@@ -97,7 +97,7 @@ func (q *Queue[L]) Running() int {
 	return q.ordinary
 }
 
-// MapBytes returns one lane's share of the memory for offset maps. The express lane has an eighth.
+// MapBytes returns one lane's part of the memory for offset maps. The express lane has an eighth.
 func MapBytes(total, lanes int, express bool) int {
 	if express {
 		return max(total/8, SlotSize)

@@ -8,8 +8,8 @@ import (
 	"github.com/streambus/streambus/engine/internal/tail"
 )
 
-// share is one log's batches in the group that the committer is working on.
-type share struct {
+// portion is one log's batches in the group that the committer is working on.
+type portion struct {
 	log     *Log
 	entries []int // indexes into the group, in order
 	bytes   int64
@@ -18,10 +18,10 @@ type share struct {
 
 	placed bool         // the batches go straight to their segment, and not into the frame
 	direct bool         // and bypass the page cache
-	write  disk.WriteOp // of a placed share. Its File is open until the group is finished
+	write  disk.WriteOp // of a placed portion. Its File is open until the group is finished
 }
 
-// split divides a group into shares.
+// split divides a group into portions.
 func (t *publisher) split(group []commit.Entry) {
 	for i := range group {
 		p, ok := group[i].Ref.(*logSegment)
@@ -29,26 +29,26 @@ func (t *publisher) split(group []commit.Entry) {
 			continue
 		}
 		l := p.log
-		if l.share == 0 {
-			n := len(t.shares)
-			t.shares = slices.Grow(t.shares, 1)[:n+1]
-			old := &t.shares[n]
-			*old = share{log: l, entries: old.entries[:0], extents: old.extents[:0], write: disk.WriteOp{Bufs: old.write.Bufs[:0]}}
-			l.share = n + 1
+		if l.portion == 0 {
+			n := len(t.portions)
+			t.portions = slices.Grow(t.portions, 1)[:n+1]
+			old := &t.portions[n]
+			*old = portion{log: l, entries: old.entries[:0], extents: old.extents[:0], write: disk.WriteOp{Bufs: old.write.Bufs[:0]}}
+			l.portion = n + 1
 		}
-		s := &t.shares[l.share-1]
+		s := &t.portions[l.portion-1]
 		_, cached := group[i].Owner.(*tail.Chunk)
 		s.entries, s.bytes, s.borrows = append(s.entries, i), s.bytes+int64(len(group[i].Batch)), s.borrows || !cached
 	}
-	for i := range t.shares {
-		t.shares[i].log.share = 0
+	for i := range t.portions {
+		t.portions[i].log.portion = 0
 	}
 }
 
 // finish resets the publisher after a group, and releases the cache chunks that it pinned.
 func (t *publisher) finish() {
-	for i := range t.shares {
-		s := &t.shares[i]
+	for i := range t.portions {
+		s := &t.portions[i]
 		if s.write.File != nil {
 			_ = s.write.File.Close() // the sync has reported any error
 		}
@@ -58,5 +58,5 @@ func (t *publisher) finish() {
 	for _, chunk := range t.held {
 		chunk.Release()
 	}
-	t.shares, t.held = t.shares[:0], t.held[:0]
+	t.portions, t.held = t.portions[:0], t.held[:0]
 }
