@@ -16,11 +16,16 @@ const (
 	// minBudget is the floor of a group's size under load. Smaller groups would not make a disk with slow syncs any
 	// faster.
 	minBudget = 4 << 20
-	// lightBytes is how much a log may have queued to count as light: one batch of the Java client's default size.
+	// smallGroup is the size below which a queue becomes a group as it is.
+	smallGroup = minBudget / 16
+	// lightBytes is how much a log may have in each group to count as light: one batch of the Java client's default size.
 	lightBytes = 16 << 10
 	// tinyBatch is the size up to which a batch may use the whole queue.
 	tinyBatch = 4 << 10
 )
+
+// HeavyGroup is the size from which a group indicates that the disk is the bottleneck.
+const HeavyGroup = minBudget / 2
 
 // queueLimit returns the queue size limit for a new batch of n bytes. Parts of the queue are reserved for smaller batches.
 func queueLimit(queueBytes int64, n int) int64 {
@@ -43,20 +48,29 @@ type grouper struct {
 	bulk     int   // groups since the last light log
 	cramped  bool  // the last group was limited by maxBytes, and left a backlog
 
-	backlogs []backlog      // scratch
-	index    map[uint64]int // of each log's backlog
+	last     map[uint64]int64 // each log's bytes in its latest group, while the load is heavy
+	index    map[uint64]int   // scratch: of each log's backlog
+	backlogs []backlog        // scratch: in the order of their oldest entries
+	owners   []int            // scratch: the backlog of each queued entry
+	light    []*backlog       // scratch
 }
 
-// backlog is what one log has in the queue behind the front of a group.
+// backlog is what one log has in the queue.
 type backlog struct {
-	log       uint64
-	bytes     int64
-	entries   int
-	overtakes bool
+	log     uint64
+	bytes   int64
+	entries int
+	load    int64 // bytes, plus those in its latest group: a busy log has little queued just after its turn
+	quota   int64 // bytes that the next group takes at most
+	taken   int64
 }
+
+// tiny reports whether the log has only tiny batches, which pile up behind a long group.
+func (b *backlog) tiny() bool { return b.bytes <= int64(b.entries)*(entrySize+tinyBatch) }
 
 func newGrouper(maxBytes int64) grouper {
-	return grouper{maxBytes: maxBytes, ceiling: maxBytes, budget: min(maxBytes, minBudget), allowed: 256, index: map[uint64]int{}}
+	return grouper{maxBytes: maxBytes, ceiling: maxBytes, budget: min(maxBytes, minBudget), allowed: 256,
+		last: map[uint64]int64{}, index: map[uint64]int{}}
 }
 
 // setPressure shrinks the groups as the commit log fills beyond half, to an eighth when it is full. The disk then gives
@@ -67,75 +81,114 @@ func (g *grouper) setPressure(used, capacity int64) {
 
 func sizeInFrame(e *Entry) int64 { return entrySize + int64(len(e.Batch)) }
 
-// take moves a group from the queue to dst: at least one entry, and those at the front that fit the budget. The logs
-// with the least in the queue then overtake the others, each with all its entries, so the order within a log is kept.
+// limit returns the size of a full group.
+func (g *grouper) limit() int64 { return min(g.budget*g.allowed/256, g.maxBytes) }
+
+// take moves a group from the queue to dst: at least the oldest entry, and each log's entries in order.
+//
+// If the queue does not fit, the logs take turns, oldest first, each with all that it has queued. A small group then
+// still has large portions, which are cheaper to write. The lightest logs need not wait for their turn.
 func (g *grouper) take(dst, queue []Entry) (group, rest []Entry) {
-	budget := min(g.budget*g.allowed/256, g.maxBytes)
-	front := 0
-	for g.taken = frameHeader; front < min(len(queue), maxEntries); front++ {
-		size := g.taken + sizeInFrame(&queue[front])
-		if front > 0 && size > budget-budget/16 {
-			break
-		}
-		g.taken = size
+	g.taken, g.cramped = frameHeader, false
+	for i := 0; i < len(queue) && g.taken < smallGroup; i++ {
+		g.taken += sizeInFrame(&queue[i])
 	}
-	dst, rest = append(dst, queue[:front]...), queue[:0]
-	if g.bulk++; g.taken < minBudget/16 || g.hasLightLog(queue) { // a small group is not worth the search
+	if g.taken < min(smallGroup, g.limit()) { // not worth a search
 		g.bulk = 0
+		clear(g.last)
+		dst = append(dst, queue...)
+		clear(queue)
+		return dst, queue[:0]
 	}
-	g.cramped = front < len(queue) && g.budget > g.maxBytes
-	if front < len(queue) {
-		g.chooseOvertakers(queue[front:], min(max(budget-g.taken, budget/16), g.maxBytes-g.taken), maxEntries-front)
+	g.count(queue)
+	first := sizeInFrame(&queue[0])
+	room := g.limit() - frameHeader
+	overtaken := g.overtake(min(room/16, g.maxBytes-frameHeader-first))
+	g.takeTurns(max(room-overtaken, first))
+
+	g.taken, rest = frameHeader, queue[:0]
+	for i := range queue {
+		b, size := &g.backlogs[g.owners[i]], sizeInFrame(&queue[i])
+		if b.taken+size > b.quota || len(dst) == maxEntries {
+			b.quota, rest = 0, append(rest, queue[i])
+			continue
+		}
+		dst, b.taken, g.taken = append(dst, queue[i]), b.taken+size, g.taken+size
 	}
-	for _, e := range queue[front:] {
-		if g.backlogs[g.index[e.Log]].overtakes {
-			dst, g.taken = append(dst, e), g.taken+sizeInFrame(&e)
-		} else {
-			rest = append(rest, e)
+	for _, b := range g.backlogs {
+		if b.taken > 0 {
+			g.last[b.log] = b.taken
 		}
 	}
+	g.cramped = len(rest) > 0 && g.budget > g.maxBytes
 	clear(queue[len(rest):])
 	return dst, rest
 }
 
-// hasLightLog reports whether some log has little in the queue, or only tiny batches, which pile up behind a long group.
-func (g *grouper) hasLightLog(queue []Entry) bool {
-	g.count(queue)
-	return slices.ContainsFunc(g.backlogs, func(b backlog) bool {
-		return b.bytes <= max(entrySize+lightBytes, int64(b.entries)*(entrySize+tinyBatch))
-	})
-}
-
-// count fills backlogs and index.
-func (g *grouper) count(entries []Entry) {
+// count divides the queue into backlogs, and notes whether a light log has one.
+func (g *grouper) count(queue []Entry) {
 	clear(g.index)
-	g.backlogs = g.backlogs[:0]
-	for i := range entries {
-		n, known := g.index[entries[i].Log]
+	g.backlogs, g.owners = g.backlogs[:0], g.owners[:0]
+	for i := range queue {
+		n, known := g.index[queue[i].Log]
 		if !known {
 			n = len(g.backlogs)
-			g.index[entries[i].Log], g.backlogs = n, append(g.backlogs, backlog{log: entries[i].Log})
+			g.index[queue[i].Log], g.backlogs = n, append(g.backlogs, backlog{log: queue[i].Log})
 		}
-		g.backlogs[n].bytes += sizeInFrame(&entries[i])
+		g.owners = append(g.owners, n)
+		g.backlogs[n].bytes += sizeInFrame(&queue[i])
 		g.backlogs[n].entries++
+	}
+	g.bulk++
+	for i := range g.backlogs {
+		b := &g.backlogs[i]
+		if b.load = b.bytes; !b.tiny() {
+			b.load += g.last[b.log]
+		}
+		if b.tiny() || b.load <= 2*(entrySize+lightBytes) {
+			g.bulk = 0
+		}
 	}
 }
 
-// chooseOvertakers marks the smallest backlogs that together fit into the room.
-func (g *grouper) chooseOvertakers(behind []Entry, room int64, entries int) {
-	g.count(behind)
-	slices.SortStableFunc(g.backlogs, func(a, b backlog) int { return cmp.Compare(a.bytes, b.bytes) })
+// overtake grants the room to the lightest logs, and returns how much they use. Logs of similar load do not overtake
+// each other.
+func (g *grouper) overtake(room int64) (used int64) {
+	heaviest := slices.MaxFunc(g.backlogs, func(a, b backlog) int { return cmp.Compare(a.load, b.load) }).load
+	g.light = g.light[:0]
 	for i := range g.backlogs {
+		if b := &g.backlogs[i]; b.tiny() || b.load <= heaviest/8 {
+			g.light = append(g.light, b)
+		}
+	}
+	slices.SortStableFunc(g.light, func(a, b *backlog) int { return cmp.Compare(a.load, b.load) })
+	for _, b := range g.light {
+		if used+b.bytes <= room {
+			b.quota, used = b.bytes, used+b.bytes
+		}
+	}
+	return used
+}
+
+// takeTurns grants the room to the other logs, oldest first. It does not split a backlog to fill a small remainder.
+func (g *grouper) takeTurns(room int64) {
+	for i, least := 0, room/4; i < len(g.backlogs); i++ {
 		b := &g.backlogs[i]
-		room, entries = room-b.bytes, entries-b.entries
-		g.index[b.log], b.overtakes = i, room >= 0 && entries >= 0
+		if b.quota > 0 {
+			continue
+		}
+		if b.bytes > room && room < least {
+			return
+		}
+		b.quota = min(b.bytes, room)
+		room -= b.quota
 	}
 }
 
 // observe adjusts the budget to the duration of the last group. It ignores groups that are much smaller than they could
 // have been.
 func (g *grouper) observe(took time.Duration) {
-	if g.taken < min(g.budget*g.allowed/256, g.maxBytes)/2 {
+	if g.taken < g.limit()/2 {
 		return
 	}
 	target := groupTime

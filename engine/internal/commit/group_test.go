@@ -37,6 +37,27 @@ func TestLightLogOvertakesStockLoad(t *testing.T) {
 	}
 }
 
+// A log that has just had its turn has little queued, but it is not light: overtaking would split its portions.
+func TestLogsTakeTurnsWithTheirWholeBacklog(t *testing.T) {
+	var queue []Entry
+	next := uint64(0)
+	g := newGrouper(16 << 20)
+	for round := range 100 {
+		for ; len(queue) < 2600; next++ { // a closed loop
+			queue = append(queue, Entry{Log: next % 200, Batch: someBytes[:lightBytes]})
+		}
+		var group []Entry
+		group, queue = g.take(nil, queue)
+		entries := map[uint64]int{}
+		for _, e := range group {
+			entries[e.Log]++
+		}
+		if slices.ContainsFunc(queue, func(e Entry) bool { return entries[e.Log] > 0 }) || len(group) < 12*len(entries) {
+			t.Fatalf("group %d splits a backlog, or has only %d batches of %d logs", round, len(group), len(entries))
+		}
+	}
+}
+
 func TestGroupsShrinkAsTheLogFills(t *testing.T) {
 	queue := func() []Entry { return slices.Repeat([]Entry{{Log: 1, Batch: someBytes[:lightBytes]}}, 1000) }
 	g, last := newGrouper(16<<20), int64(minBudget)
