@@ -374,6 +374,7 @@ func (c *Committer) commit(group []Entry) error {
 	}
 	c.frame, c.at = c.at, LSN(disk.PageUp(int64(c.at)+size))
 	c.files.reached.Store(c.cur.position(c.at))
+	c.files.loaded.Store(c.groups.taken >= HeavyGroup)
 	c.fitGroups()
 	c.askForCheckpoint(group, size)
 	c.markLater()

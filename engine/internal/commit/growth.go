@@ -52,7 +52,7 @@ func (s *supply) nextSize() (size int64, required bool) {
 	if s.growthDue {
 		larger = max(larger, s.o.sizeFor(s.size+1))
 	}
-	s.hurried, s.growthDue, s.wanted = s.wanted > 0, false, 0
+	s.growthDue, s.wanted = false, 0
 	s.mu.Unlock()
 	if larger > s.size {
 		if free, err := s.o.FS.Free(s.o.Dir); err == nil && free >= growthHeadroom*larger {
@@ -79,31 +79,25 @@ func (s *supply) enlarge(old spareFile, size int64, required bool) (spareFile, e
 	return old, err
 }
 
-// smallest returns the size of the smallest file in rotation. A frame that fits it never waits for disk space.
-func (s *supply) smallest() int64 {
+// sizes returns the size of the smallest file in rotation, and that of the prepared one or 0. A frame that fits either
+// never waits for disk space.
+func (s *supply) sizes() (smallest, ready int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	size := s.o.FileBytes
+	smallest = s.o.FileBytes
 	for _, f := range s.used {
-		size = min(size, f.size)
+		smallest = min(smallest, f.size)
 	}
 	for _, f := range s.spare {
-		size = min(size, f.size)
+		smallest = min(smallest, f.size)
 	}
 	if s.preparing > 0 {
-		size = min(size, s.preparing)
+		smallest = min(smallest, s.preparing)
 	}
-	return size
-}
-
-// room returns the size of the prepared file, or 0.
-func (s *supply) room() int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ready == nil {
-		return 0
+	if s.ready != nil {
+		ready = s.ready.size
 	}
-	return s.ready.size
+	return smallest, ready
 }
 
 // enlargeReady replaces the prepared file in the background by one of at least the given size, if the disk has room. It
@@ -127,9 +121,9 @@ func (c *Committer) fitGroups() {
 	if c.groups.cramped && time.Since(c.enlarged) > growthWindow && c.files.enlargeReady(fileFor(int64(c.o.GroupBytes))) {
 		c.enlarged = time.Now()
 	}
-	smallest := c.files.smallest()
+	smallest, ready := c.files.sizes()
 	c.smallest.Store(smallest)
-	frame := max(max(smallest, c.files.room())-fileFor(0), int64(c.cur.end()-c.at)-disk.PageSize)
+	frame := max(max(smallest, ready)-fileFor(0), int64(c.cur.end()-c.at)-disk.PageSize)
 	c.groups.maxBytes = min(int64(c.o.GroupBytes), frame)
 	c.groups.setPressure(int64(c.at)-int64(c.covered.Load()), c.o.FileBytes*int64(c.o.Files))
 }

@@ -81,6 +81,28 @@ func TestFilesGrowWithTheLoad(t *testing.T) {
 	})
 }
 
+// Placed batches fill no file, so it is their backlog that asks for a larger one.
+func TestPreparedFileIsEnlarged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := startGrowing(t, newDisk(t), 0)
+		g.wantSizes(initialBytes, initialBytes)
+		if !g.r.c.files.enlargeReady(fullBytes) {
+			t.Fatal("no file is prepared")
+		}
+		g.wantSizes(initialBytes, fullBytes)
+		from := g.r.c.Durable()
+		for i := range 3 { // the second frame rotates
+			put(t, g.r.c, appendEntry(1, batch.Offset(i), initialBytes/2))
+		}
+		if err := g.r.waitFor(3); err != nil {
+			t.Fatal(err)
+		}
+		if got, _, err := replay(g.fs, from, false); err != nil || len(got) != 3 {
+			t.Errorf("replayed %v, %v", got, err)
+		}
+	})
+}
+
 func TestLargeBatchGetsALargerFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := startGrowing(t, newDisk(t), 0)

@@ -28,7 +28,6 @@ type supply struct {
 	preparing  int64       // the size of the spare that prepare holds, or 0
 	growthDue  bool        // see requestGrowth
 	wanted     int64       // see enlargeReady
-	hurried    bool        // groups are waiting for the file being prepared; owned by the caller of prepare
 	required   int64       // the file size that a waiting frame needs, or 0
 	reserved   *emptyFile  // the next spare, reserved but not filled; owned by the caller of prepare
 	seq        uint64      // of the next file
@@ -40,6 +39,7 @@ type supply struct {
 	err        error
 
 	reached atomic.Int64 // the committer's position in its current file; written by the commit goroutine
+	loaded  atomic.Bool  // its latest group was heavy
 	awaited atomic.Bool  // the committer waits for the next file
 }
 
@@ -223,10 +223,10 @@ func (s *supply) newSpare(size int64, background bool) (spareFile, error) {
 	return spareFile{b.name, b.size}, nil
 }
 
-// outpaced reports whether the log advances faster than the next file is filled. The log would then have to wait for
-// the remaining zeros, which also compete with it for the disk. A burst of a sixteenth of a file is ignored.
+// outpaced reports whether the disk is too busy to fill the next file, or the log advances faster than it is filled. The
+// log would then have to wait for the remaining zeros. A burst of a sixteenth of a file is ignored.
 func (s *supply) outpaced(filled int64) bool {
-	return s.hurried || s.awaited.Load() || s.reached.Load() > filled+s.size/16
+	return s.loaded.Load() || s.awaited.Load() || s.reached.Load() > filled+s.size/16
 }
 
 // isShortage reports whether an operation failed for lack of disk space, descriptors or memory, and may be retried.
