@@ -45,6 +45,8 @@ type Log struct {
 	spare   []pending // the second buffer of unwritten; owned by the write-back lock's holder
 	backlog backlog   // guarded by writeBehind.mu
 	portion int       // owned by the committing goroutine while it splits a group: the index of the log's portion, plus 1
+
+	placedLast atomic.Bool // its latest portion was placed
 }
 
 func newLog(e *Engine, s commit.LogState, o LogOptions) *Log {
@@ -123,7 +125,7 @@ func (a appendOp) run(b batch.Batch, own Owner) (at Appended, err error) {
 		return Appended{}, l.e.commitError(err)
 	}
 	var queued, borrowed bool
-	if held, by, ok := l.e.hold(b); ok {
+	if held, by, ok := l.hold(b); ok {
 		if at, queued, err = a.queue(held, by); !queued {
 			by.Release()
 		}
@@ -145,12 +147,12 @@ func (a appendOp) run(b batch.Batch, own Owner) (at Appended, err error) {
 // fenced returns an error if another leader has taken over. It needs no lock.
 func (a appendOp) fenced() error { return a.l.replica.checkFence(a.epoch) }
 
-// hold copies a batch to the tail cache if it is small enough.
-func (e *Engine) hold(b batch.Batch) (held batch.Batch, by *tail.Chunk, ok bool) {
-	if len(b) > hotBytes {
+// hold copies a batch to the tail cache if it is small enough, and unlikely to be placed, which copies it too.
+func (l *Log) hold(b batch.Batch) (held batch.Batch, by *tail.Chunk, ok bool) {
+	if len(b) > hotBytes || len(b) >= leastPlacedBatch && l.placedLast.Load() {
 		return nil, nil, false
 	}
-	return e.cache.Hold(b)
+	return l.e.cache.Hold(b)
 }
 
 // queue assigns offsets to b and queues it, unless it is a duplicate.

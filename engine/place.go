@@ -1,6 +1,9 @@
 package engine
 
 import (
+	"cmp"
+	"time"
+
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
@@ -12,33 +15,67 @@ import (
 // A large portion of a group is placed: the committer writes it straight to its segment, and the frame refers to it, so
 // its bytes reach the disk only once. That costs a sync of the segment, which is why small portions go into the frame.
 //
+// Under heavy load the second write competes with the commit log for the disk. Smaller portions are then placed too, if
+// their syncs are measured to cost less than that write (breakeven.go).
+//
 // Placing is only an optimization. If anything prevents it (no file descriptor, no space on a copy-on-write file
 // system), the portion goes into the frame instead.
 
-// worthPlacing reports whether a portion is large, consists of large batches, and lies in one segment. Switching between
-// the two ways costs extra I/O on the segment's last page, so after a placed portion a smaller one will do.
-func (t *publisher) worthPlacing(s *portion, group []commit.Entry) bool {
-	least, n := t.e.o.WriteOnceBytes, len(s.entries)
-	if least < 0 || s.bytes > commit.MaxPlaced || s.bytes/int64(n) < min(least/4, leastPlacedBatch) {
+// maxPlacedPortions bounds the file descriptors that a group opens.
+const maxPlacedPortions = 512
+
+// thresholds are the smallest portions that are placed. Switching between the two ways costs extra I/O on the segment's
+// last page, so after a placed portion a smaller one will do.
+type thresholds struct{ begin, continued int64 }
+
+func (t *publisher) thresholds() thresholds {
+	configured := t.e.o.WriteOnceBytes
+	measured, ok := t.breakEven.estimate(t.began)
+	if t.bytes < commit.HeavyGroup || !ok {
+		return thresholds{configured, configured / 5}
+	}
+	measured = min(max(measured, configured/8), configured)
+	return thresholds{measured, measured / 2}
+}
+
+// worthPlacing reports whether a portion is large, consists of large batches, and lies in one segment.
+func (t *publisher) worthPlacing(s *portion, group []commit.Entry, least thresholds) bool {
+	configured, n := t.e.o.WriteOnceBytes, len(s.entries)
+	if configured < 0 || s.bytes > commit.MaxPlaced || s.bytes/int64(n) < min(configured/4, leastPlacedBatch) {
 		return false
 	}
 	first := &group[s.entries[0]]
-	if first.Position > 0 && first.Ref.(*logSegment).placedEnd == first.Position {
-		least /= 5
-	}
-	return s.bytes >= least && first.Ref == group[s.entries[n-1]].Ref
+	continues := first.Position > 0 && first.Ref.(*logSegment).placedEnd == first.Position
+	return (s.bytes >= least.begin || continues && s.bytes >= least.continued) && first.Ref == group[s.entries[n-1]].Ref
 }
 
 // leastPlacedBatch is the smallest mean size of placed batches. Each takes 109 bytes in the frame and an index entry in
 // the seal's draft.
 const leastPlacedBatch = 8 << 10
 
-// place starts to write a portion to its segment, if that is worthwhile. A log's first such portion goes into the frame and
+// writePortions places the portions that are worth it, and makes all of them sendable. It returns the syncs that make
+// the placed ones durable.
+func (t *publisher) writePortions(group []commit.Entry, q disk.Queue) (syncs []disk.SyncOp, err error) {
+	t.began, t.placed = time.Now(), 0
+	least := t.thresholds()
+	for i := 0; i < len(t.portions) && err == nil; i++ {
+		s := &t.portions[i]
+		if t.placed < maxPlacedPortions && t.worthPlacing(s, group, least) {
+			if err = t.place(s, group, q); s.placed {
+				t.placed++
+			}
+		}
+		if err == nil {
+			t.offer(s, group)
+		}
+	}
+	syncs, werr := t.awaitPlaced(group, q)
+	return syncs, cmp.Or(err, werr)
+}
+
+// place starts to write a portion to its segment. A log's first such portion goes into the frame and
 // announces the later ones, so recovery knows in which logs to expect bytes that no frame refers to.
 func (t *publisher) place(s *portion, group []commit.Entry, q disk.Queue) error {
-	if !t.worthPlacing(s, group) {
-		return nil
-	}
 	l, first := s.log, &group[s.entries[0]]
 	if !l.ckpt.placing.Load() {
 		first.Announce = true
@@ -211,6 +248,7 @@ func (t *publisher) publishPlaced(s *portion, group []commit.Entry, at commit.LS
 	l.mu.Lock()
 	w := l.locks.lockWriteBack()
 	l.flushing.reset()
+	l.placedLast.Store(true)
 	for _, i := range s.entries {
 		e := &group[i]
 		t.run = append(t.run, pending{b: e.Batch, own: e.Owner, at: at})

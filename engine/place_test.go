@@ -100,7 +100,7 @@ func (x *findings) Finding(f inspect.Finding) error {
 	return nil
 }
 
-func TestLargeSharesAreWrittenOnce(t *testing.T) {
+func TestLargePortionsAreWrittenOnce(t *testing.T) {
 	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
 		mem := disk.NewMem()
 		e := mustOpen(t, options(mem))

@@ -23,12 +23,14 @@ type portion struct {
 
 // split divides a group into portions.
 func (t *publisher) split(group []commit.Entry) {
+	t.bytes = 0
 	for i := range group {
 		p, ok := group[i].Ref.(*logSegment)
 		if !ok {
 			continue
 		}
 		l := p.log
+		t.bytes += int64(len(group[i].Batch))
 		if l.portion == 0 {
 			n := len(t.portions)
 			t.portions = slices.Grow(t.portions, 1)[:n+1]

@@ -1,7 +1,7 @@
 package engine
 
 import (
-	"cmp"
+	"time"
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
@@ -16,6 +16,11 @@ type publisher struct {
 	syncs    []disk.SyncOp // of the placed portions
 	run      []pending     // scratch
 	held     []*tail.Chunk // pinned until the current group is flushed
+
+	bytes     int64     // of the current group's batches
+	placed    int       // its placed portions
+	began     time.Time // when its writes began
+	breakEven breakEven
 }
 
 var _ commit.Target = (*publisher)(nil)
@@ -33,14 +38,7 @@ func (t *publisher) Write(group []commit.Entry, q disk.Queue) ([]disk.SyncOp, er
 	if t.unlogged {
 		return nil, t.writeUnlogged(group)
 	}
-	var err error
-	for i := 0; i < len(t.portions) && err == nil; i++ {
-		if err = t.place(&t.portions[i], group, q); err == nil {
-			t.offer(&t.portions[i], group)
-		}
-	}
-	syncs, werr := t.awaitPlaced(group, q)
-	return syncs, cmp.Or(err, werr)
+	return t.writePortions(group, q)
 }
 
 // writeUnlogged does one write for each run of adjacent batches.
@@ -62,6 +60,10 @@ func (t *publisher) writeUnlogged(group []commit.Entry) error {
 func (t *publisher) Flushed(at commit.LSN, group []commit.Entry) error {
 	if err := t.e.Err(); err != nil { // a failure elsewhere on the same disk
 		return err
+	}
+	if !t.unlogged && t.bytes >= commit.HeavyGroup {
+		now := time.Now()
+		t.breakEven.observe(t.bytes, t.placed, now.Sub(t.began), now)
 	}
 	t.e.checkpoints.due.Store(true)
 	t.e.noteCachesUsed()
@@ -100,6 +102,7 @@ func (t *publisher) enlist(s *portion, group []commit.Entry, at commit.LSN) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.flushing.reset()
+	l.placedLast.Store(false)
 	closed := len(l.segments.list) == 0 // dropped meanwhile
 	for _, i := range s.entries {
 		entry := &group[i]

@@ -95,7 +95,7 @@ var brokerDefs = []Def{
 	{Name: "large.batch.cache.bytes", Kind: Long, Default: "1073741824", Lo: 0, Hi: 1024 * gib, Own: true,
 		Doc: "Memory for the newest large batches, which direct I/O keeps out of the page cache. The cache uses 96 MiB, and grows up to this size while a consumer or follower falls behind, so that it reads nothing from disk. An idle broker releases it. It is capped at a sixteenth of the memory limit. 0 sends all writes through the page cache."},
 	{Name: "write.once.min.bytes", Kind: Long, Default: "262144", Lo: -1, Hi: 32 * mib, Own: true, Importance: Low,
-		Doc: "A partition's portion of a group commit is written once, straight to its segment, if it has this many bytes. After such a portion a fifth of it is enough. Smaller portions, and portions of batches below 8 KiB, go to the commit log first. -1: everything goes to the commit log, in the format that older releases read."},
+		Doc: "A partition's portion of a group commit is written once, straight to its segment, if it has this many bytes. After such a portion a fifth of it is enough. Under heavy load the broker measures whether that pays for smaller portions too, down to an eighth. Smaller portions, and portions of batches below 8 KiB, go to the commit log first. -1: everything goes to the commit log, in the format that older releases read."},
 	{Name: "fetch.max.bytes", Kind: Int, Default: "57671680", Lo: 1024, Hi: maxInt32,
 		Doc: "The maximum number of record bytes in one fetch response, whatever the client requests."},
 	{Name: "http.listeners", Kind: List, Default: "http://127.0.0.1:9644", Check: checkHTTP, Own: true,
