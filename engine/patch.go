@@ -210,5 +210,5 @@ func (r Replica) Salvage(from, end batch.Offset, maxBytes int) []byte {
 	floor, size := seg.FloorOffset(from), seg.Size()
 	l.mu.Unlock()
 	defer func() { _ = seg.Release() }() // read-only
-	return seg.Salvage(nil, from, end, floor, size, maxBytes)
+	return seg.Salvage(from, end, floor, size, maxBytes)
 }

@@ -87,10 +87,10 @@ func (p *Patch) Apply(batches []byte, size, allocated int64) error {
 	return nil
 }
 
-// Salvage appends to dst the batches from an offset on that end at or below end and match their own CRC, until it has
+// Salvage returns the batches from an offset on that end at or below end and match their own CRC, until it has
 // maxBytes or meets one that does not. It ignores the segment's checksums, so offsets and epochs are not verified. floor
 // is the position of a batch at or before from, and size the readable size.
-func (s *Segment) Salvage(dst []byte, from, end batch.Offset, floor, size int64, maxBytes int) []byte {
+func (s *Segment) Salvage(from, end batch.Offset, floor, size int64, maxBytes int) (dst []byte) {
 	_ = s.Walk(floor, size, func(pos int64, h batch.Batch, _ int64) bool { // it ends where the damage is
 		if h.NextOffset() <= from {
 			return true
