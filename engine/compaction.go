@@ -238,8 +238,8 @@ func (x maintenanceLock) checkCorrupt(p *logSegment, err error) error {
 	return err
 }
 
-// readAhead is how many bytes of a segment are read at once.
-const readAhead = 1 << 20
+// scanAhead is how many bytes of a segment are read at once.
+const scanAhead = 1 << 20
 
 // batches calls f with each verified batch of a sealed segment, in order, until f returns false. The batch is valid only during
 // the call.
@@ -249,7 +249,7 @@ func (c *compaction) batches(p *logSegment, limit func(n int) error, f func(batc
 		if need > size-pos {
 			return fmt.Errorf("%w: %s ends in the middle of the batch at byte %d", segment.ErrCorrupt, p.seg.Path, pos)
 		}
-		n := min(max(readAhead, need), size-pos)
+		n := min(max(scanAhead, need), size-pos)
 		if err := limit(int(n)); err != nil {
 			return err
 		}
@@ -367,7 +367,7 @@ func (x maintenanceLock) writeCleaned(c *compaction, group []*logSegment) (w cle
 			if st.Markers > 0 {
 				w.markers = append(w.markers, b.BaseOffset())
 			}
-			if err == nil && len(c.out) >= readAhead {
+			if err == nil && len(c.out) >= scanAhead {
 				err = flush()
 			}
 			return true, err

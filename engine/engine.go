@@ -36,6 +36,7 @@ type Engine struct {
 	large       *tail.Cache       // the newest large batches
 	cachesUsed  chan struct{}     // wakes trimCaches
 	writeBehind *writeBehind
+	readAhead   readAhead
 	summary     Summary
 
 	corruptionFound chan struct{} // see CorruptionFound
@@ -98,6 +99,7 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 		names: newNameLocks(), dirSync: newCoalescer(), corruptionFound: make(chan struct{}, 1),
 		cachesUsed: make(chan struct{}, 1),
 	}
+	e.readAhead.wake = make(chan struct{}, 1)
 	e.drops = drops{e, newCoalescer(), newCoalescer()}
 	e.housekeeper.e, e.housekeeper.lastExpiry, e.scrubber.e = e, -expiryInterval, e
 	e.checkpoints, e.watermarks.e = newCheckpoints(e), e
@@ -152,6 +154,7 @@ func (e *Engine) start(ctx context.Context) error {
 		return err
 	}
 	e.wg.Go(func() { e.writeBehind.run(e.vol) })
+	e.wg.Go(func() { e.readAhead.run(e.vol.Stopped()) })
 	e.wg.Go(e.checkpoints.run)
 	e.wg.Go(e.watermarks.run)
 	e.wg.Go(func() { e.tasks.run(e.vol.Stopped()) })

@@ -155,10 +155,14 @@ func (l *Log) Read(from, end batch.Offset, maxBytes int) (Span, error) {
 	if ok {
 		return s, nil
 	}
+	l.e.readAhead.claim(l, from)
 	s, err := r.file()
 	if err == nil && r.hasPending(&s) && l.writeOut() == nil {
 		s.Release()
 		return r.file()
+	}
+	if s.next < end {
+		l.e.readAhead.expect(l, &s, maxBytes)
 	}
 	return s, err
 }

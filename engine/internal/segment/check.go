@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"io"
 	"sync"
+	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
@@ -51,13 +52,20 @@ func (x Sums) Check(lo, hi int64) error {
 	if err := x.load(); err != nil {
 		return err
 	}
-	return x.check(x.units(lo, hi))
+	u, end := x.units(lo, hi)
+	return x.check(u, end, trustFor)
 }
 
-// CheckCold is like Check, but skips trusted units: those that this process verified or wrote within trustFor, and that
-// are still in the page cache. A reader must call it before any other access to the range, which would load pages and
+// CheckCold is like Check, but skips trusted units: those that this process has just verified or written (trust.go), and
+// that are still in the page cache. A reader must call it before any other access to the range, which would load pages and
 // make them look cached. If all units are trusted it costs one cachestat call.
-func (x Sums) CheckCold(lo, hi int64) error {
+func (x Sums) CheckCold(lo, hi int64) error { return x.checkUntrusted(lo, hi, 0, trustFor) }
+
+// CheckAhead is CheckCold for a read that is expected within trustAheadFor. That read reports any error.
+func (x Sums) CheckAhead(lo, hi int64) { _ = x.checkUntrusted(lo, hi, trustFor, trustAheadFor) }
+
+// checkUntrusted verifies the units whose trust does not outlast margin, and trusts them for ttl.
+func (x *Sums) checkUntrusted(lo, hi int64, margin, ttl time.Duration) error {
 	if hi = min(hi, x.size); lo >= hi {
 		return nil
 	}
@@ -65,7 +73,7 @@ func (x Sums) CheckCold(lo, hi int64) error {
 		return err
 	}
 	for u, end := x.units(lo, hi); u < end; {
-		runs := x.trust.current()
+		runs := x.trust.lasting(margin)
 		from, trusted := u, runs.has(u)
 		for u < end && runs.has(u) == trusted {
 			u++
@@ -73,7 +81,7 @@ func (x Sums) CheckCold(lo, hi int64) error {
 		if trusted && x.cached(from, u) {
 			continue
 		}
-		if err := x.check(from, u); err != nil {
+		if err := x.check(from, u, ttl); err != nil {
 			return err
 		}
 	}
@@ -110,15 +118,15 @@ func (x *Sums) cached(u, end int) bool {
 // readAhead is the number of unverified units that kernel readahead may load after a read: 2 MiB.
 const readAhead = 32
 
-// check verifies units [u, end).
-func (x *Sums) check(u, end int) error {
+// check verifies units [u, end), and trusts them for ttl.
+func (x *Sums) check(u, end int, ttl time.Duration) error {
 	c := checkers.Get().(*checker)
 	defer checkers.Put(c)
 	x.trust.unset(u, end+readAhead)
 	if err := c.run(x, u, end); err != nil {
 		return err
 	}
-	x.trust.set(u, end)
+	x.trust.set(u, end, ttl)
 	return nil
 }
 

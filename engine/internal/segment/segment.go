@@ -201,7 +201,7 @@ func (s *Segment) Release() error {
 func (s *Segment) Append(h batch.Batch, size int64) {
 	s.mustBeActive(s.Path, "append to")
 	if at := len(s.prefixes.groups); s.add(h, size) {
-		s.trust.set(at, len(s.prefixes.groups)) // the whole group comes from memory
+		s.trust.set(at, len(s.prefixes.groups), trustFor) // the whole group comes from memory
 	}
 }
 

@@ -10,6 +10,9 @@ import (
 // for longer: the page may have been evicted, and reloaded from the disk by any program.
 const trustFor = 100 * time.Millisecond
 
+// trustAheadFor is trustFor for units that were verified ahead of a reader, which must have time to come for them.
+const trustAheadFor = time.Second
+
 // trust remembers the units that were written or verified last. It is safe for concurrent use. A forgotten unit costs a
 // redundant check, while a wrong one serves unverified data, so it forgets when in doubt.
 type trust struct {
@@ -18,22 +21,22 @@ type trust struct {
 	newest int // index into runs
 }
 
-// trustedRuns are ranges of units, each with the time when its first unit became trusted.
+// trustedRuns are ranges of units, each with the time when its first unit expires.
 type trustedRuns [8]struct {
 	u, end int32
-	since  time.Duration // after trustEpoch
+	until  time.Duration // after trustEpoch
 }
 
 var trustEpoch = time.Now()
 
-// current returns the runs that have not expired.
-func (t *trust) current() trustedRuns {
+// lasting returns the runs that have more than margin left.
+func (t *trust) lasting(margin time.Duration) trustedRuns {
 	now := time.Since(trustEpoch)
 	t.mu.Lock()
 	runs := t.runs
 	t.mu.Unlock()
 	for i := range runs {
-		if age := now - runs[i].since; age < 0 || age >= trustFor {
+		if left := runs[i].until - now; left <= margin || left > trustAheadFor {
 			runs[i].end = runs[i].u
 		}
 	}
@@ -49,16 +52,16 @@ func (runs *trustedRuns) has(u int) bool {
 	return false
 }
 
-// set trusts units [u, end) from now on. It extends a young run that they continue.
-func (t *trust) set(u, end int) {
-	now := time.Since(trustEpoch)
+// set trusts units [u, end) for a time. It extends a run that they continue, if that expires only a little earlier.
+func (t *trust) set(u, end int, ttl time.Duration) {
+	until := time.Since(trustEpoch) + ttl
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := &t.runs[t.newest]
-	if int(r.end) != u || r.u == r.end || now-r.since >= trustFor/4 {
+	if lost := until - r.until; int(r.end) != u || r.u == r.end || lost < 0 || lost >= ttl/4 {
 		t.newest = (t.newest + 1) % len(t.runs)
 		r = &t.runs[t.newest]
-		r.u, r.since = int32(u), now
+		r.u, r.until = int32(u), until
 	}
 	r.end = int32(end)
 }
