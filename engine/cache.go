@@ -61,7 +61,7 @@ func (e *Engine) closeCaches() {
 	e.large.Close()
 }
 
-func newCache(bytes, chunkBytes int64, hugePages bool) (*tail.Cache, error) {
+func newCache(bytes, chunkBytes int64, large bool) (*tail.Cache, error) {
 	if bytes <= 0 {
 		return nil, nil
 	}
@@ -69,8 +69,12 @@ func newCache(bytes, chunkBytes int64, hugePages bool) (*tail.Cache, error) {
 	if err != nil {
 		return nil, fmt.Errorf("allocate %d MiB for the tail cache: %w", bytes>>20, err)
 	}
-	if hugePages {
+	c := tail.New(arena.Bytes(), int(chunkBytes), func() { _ = arena.Free() })
+	if large {
 		arena.UseHugePages()
+		if disk.ReplacePages(arena.Bytes()[:chunkBytes]) == nil {
+			c.AllowLending(disk.ReplacePages)
+		}
 	}
-	return tail.New(arena.Bytes(), int(chunkBytes), func() { _ = arena.Free() }), nil
+	return c, nil
 }

@@ -29,10 +29,10 @@
 //
 // The checkpoint goroutine writes pending batches, syncs the segments written since the last checkpoint, writes the
 // checkpoint and recycles commit-log files. Other goroutines seal rolled segments and compact logs, apply retention,
-// and scrub.
+// scrub, and read ahead.
 //
-// A log's batches in a group are its portion. A large portion is placed (place.go): written once, straight to its segment,
-// by direct I/O if available. The frame holds only its batch headers. Every other batch is in the frame.
+// A log's batches in a group are its portion. A large portion is placed (place.go): written once, straight to its
+// segment, by direct I/O if available. The frame holds only its batch headers. Every other batch is in the frame.
 //
 // Between the flush and the write to its segment, a batch in the frame is pending in the write-behind queue
 // (writebehind.go). Operations that need it in the file (a large read, a checkpoint, Trim, Truncate) write it first.
@@ -93,6 +93,7 @@
 //	    (transactions.go), even after a start from the segments alone.
 //	E10 The bytes of a Span of committed records never change, even after its Release, because a socket refers to the
 //	    pages that sendfile has queued. Deletion leaves them intact, and a truncation works on a copy of the file.
+//	    The same holds for cached bytes that Span.Lend has approved.
 //
 // # Lock order
 //

@@ -82,6 +82,10 @@ func (s Span) Buffers() [][]byte {
 	return s.hot.Bufs
 }
 
+// Lend reports whether the pages of Buffers may be handed to the kernel, which can refer to them after Release (E10).
+// Otherwise the caller must copy them. Call it once for each Span that is about to be sent.
+func (s Span) Lend() bool { return s.hot != nil && s.hot.Lend() }
+
 // AppendTo appends the span's bytes to dst. Small, recent spans come from memory, without a system call.
 func (s Span) AppendTo(dst []byte) ([]byte, error) {
 	if s.hot != nil {

@@ -1,8 +1,10 @@
 package disk
 
 import (
+	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"sync/atomic"
 
 	"github.com/edsrzf/mmap-go"
@@ -44,6 +46,15 @@ func (a *Arena) UseHugePages() { adviseHugePages(a.m) }
 // ReleasePages returns the pages of a part of an Arena to the kernel. Their contents are undefined afterwards. It does
 // nothing unless b begins at a page boundary.
 func ReleasePages(b []byte) { _ = unix.Madvise(b[:len(b)-len(b)%os.Getpagesize()], unix.MADV_DONTNEED) }
+
+// ReplacePages is ReleasePages with a guarantee: whatever else refers to the old pages, such as a socket, keeps their
+// contents, and later writes go to new ones. It fails unless b consists of whole pages, and on systems other than Linux.
+func ReplacePages(b []byte) error {
+	if runtime.GOOS != "linux" || len(b)%os.Getpagesize() != 0 {
+		return errors.ErrUnsupported
+	}
+	return unix.Madvise(b, unix.MADV_DONTNEED)
+}
 
 // Bytes is the whole arena, valid until Free.
 func (a *Arena) Bytes() []byte { return a.m }

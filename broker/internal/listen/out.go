@@ -17,6 +17,12 @@ type Span interface {
 	Release()
 }
 
+// Lender is a Span whose Buffers may be sent without a copy.
+type Lender interface {
+	// Lend reports whether the bytes stay unchanged for as long as the kernel refers to them, even after Release.
+	Lend() bool
+}
+
 // Out collects response frames, with their size prefixes, as bytes with file spans spliced in. It is not safe for
 // concurrent use.
 type Out struct {

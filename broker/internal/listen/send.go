@@ -182,16 +182,31 @@ func (s *sender) span(sp Span) error {
 func (s *sender) buffers(sp Span) error {
 	s.count.CopiedBytes.Add(int64(sp.Size()))
 	bufs := slices.Clone(sp.Buffers())
+	if l, ok := sp.(Lender); ok && sp.Size() >= spliceFrom && l.Lend() {
+		var err error
+		if bufs, err = s.splice(bufs); err != nil || len(bufs) == 0 {
+			return err
+		}
+	}
 	return s.retry(func(fd int) (bool, error) {
 		n, err := unix.SendmsgBuffers(fd, bufs[:min(len(bufs), maxBuffers)], nil, nil, unix.MSG_NOSIGNAL)
-		for len(bufs) > 0 && n >= len(bufs[0]) {
-			n, bufs = n-len(bufs[0]), bufs[1:]
-		}
-		if n > 0 {
-			bufs[0] = bufs[0][n:]
-		}
+		bufs = skip(bufs, n)
 		return len(bufs) == 0, err
 	})
+}
+
+// spliceFrom is the size from which handing pages to the socket is cheaper than copying them.
+const spliceFrom = 96 << 10
+
+// skip returns what follows the first n bytes of bufs, which it modifies.
+func skip(bufs [][]byte, n int) [][]byte {
+	for len(bufs) > 0 && n >= len(bufs[0]) {
+		n, bufs = n-len(bufs[0]), bufs[1:]
+	}
+	if n > 0 {
+		bufs[0] = bufs[0][n:]
+	}
+	return bufs
 }
 
 // maxBuffers is the kernel's limit for one sendmsg (IOV_MAX).

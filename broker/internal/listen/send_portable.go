@@ -19,3 +19,6 @@ func sendfile(socket, file int, pos *int64, n int) (int, error) {
 	*pos += int64(n)
 	return n, err
 }
+
+// splice sends nothing, so the caller copies all of bufs.
+func (*sender) splice(bufs [][]byte) (rest [][]byte, err error) { return bufs, nil }

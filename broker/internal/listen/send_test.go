@@ -136,3 +136,45 @@ func TestSendWithAndWithoutScratch(t *testing.T) {
 		}
 	}
 }
+
+// lentSpan is a span in memory that may be sent without a copy.
+type lentSpan [][]byte
+
+func (s lentSpan) Size() int                  { return len(bytes.Join(s, nil)) }
+func (lentSpan) File() (uintptr, int64, bool) { return 0, 0, false }
+func (s lentSpan) Buffers() [][]byte          { return s }
+func (s lentSpan) AppendTo(dst []byte) ([]byte, error) {
+	return append(dst, bytes.Join(s, nil)...), nil
+}
+func (lentSpan) Release()   {}
+func (lentSpan) Lend() bool { return true }
+
+// More readers stall than there are pipes, and some disconnect. No reader may get another's bytes.
+func TestLentSpansReachTheirReaders(t *testing.T) {
+	for round := range byte(2) {
+		var finish []func()
+		for i := range byte(10) {
+			s, here, there := senderPair(t, time.Hour)
+			want := make([]byte, 2<<20)
+			_, _ = rand.NewChaCha8([32]byte{round, i}).Read(want)
+			sent := make(chan error, 1)
+			go func() { sent <- s.span(lentSpan{want[:1], want[1:300_001], want[300_001:]}) }()
+			testenv.Eventually(t, "the write blocks", func() bool { return here.writes.Load() > 0 })
+			finish = append(finish, func() {
+				if i%3 == 0 {
+					if _ = there.Close(); <-sent == nil {
+						t.Error("a span was sent to a closed connection")
+					}
+					return
+				}
+				got := make([]byte, len(want))
+				if _, err := io.ReadFull(there, got); errors.Join(err, <-sent) != nil || !bytes.Equal(got, want) {
+					t.Errorf("the response of reader %d differs: %v", i, err)
+				}
+			})
+		}
+		for _, f := range finish {
+			f()
+		}
+	}
+}

@@ -20,6 +20,7 @@
 //	T2  Pin rejects a Ref whose chunk has been reused, so it never returns another batch's bytes.
 //	T3  After Close, the memory is freed when the last reader unpins, and not before.
 //	T4  The entries of a Recent are contiguous and flushed.
+//	T5  Lent bytes never change: their chunk gets new pages before it is reused (lend.go).
 package tail
 
 import (
@@ -40,6 +41,8 @@ type Cache struct {
 	used   int      // bytes used in that chunk
 	size   sizing
 
+	replacePages func(mem []byte) error // nil: nothing is lent
+
 	free   func() // frees the memory; nil once called
 	closed atomic.Bool
 }
@@ -52,6 +55,7 @@ type Chunk struct {
 	generation atomic.Uint64 // incremented on each reuse; a Ref records it
 	fill       atomic.Int64  // sizing.fills when it was last filled
 	pins       atomic.Int64  // holders and readers; a pinned chunk is not reused
+	loan       loan
 }
 
 // Ref refers to bytes in a Cache. The zero Ref refers to nothing.
@@ -111,6 +115,7 @@ func (c *Cache) Reserve(n, align int) (held []byte, by *Chunk) {
 	ch.pins.Add(1)
 	b := ch.mem[c.used:][:n:n]
 	c.used += n
+	ch.loan.filled.Store(int64(c.used))
 	return b, ch
 }
 
@@ -148,7 +153,7 @@ func (c *Cache) evict() *Chunk {
 			continue // its contents stay readable
 		}
 		ch.generation.Add(1)
-		if ch.pins.Load() == 0 {
+		if ch.pins.Load() == 0 && ch.reclaim() {
 			c.ring = slices.Delete(c.ring, i, i+1)
 			return ch
 		}
