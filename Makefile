@@ -34,13 +34,14 @@ endif
 CORES   := $(shell getconf _NPROCESSORS_ONLN)
 WIDE     = -p $(shell expr $(CORES) + 1)
 TIMEOUT ?= $(if $(TEST_NIGHTLY),3h,15m)
-TESTED   = $(GO) run ./tools/tested
+# STRICT=1 fails a run in which a test was skipped, unless that test belongs to the nightly tier.
+TESTED   = $(GO) run ./tools/tested$(if $(STRICT), -may-skip TEST_NIGHTLY)
 # -vet=off: `make lint` runs go vet.
 TEST     = -count=1 -vet=off -timeout $(TIMEOUT) $(WIDE)
 E2E      = -only e2e -tags $(TAGS),e2e $(TEST)
 
 .PHONY: test
-test: ## in-process tests with fixed seeds; they need nothing but Go; PACKAGES=./...
+test: ## in-process tests with fixed seeds; they need nothing but Go; PACKAGES=./... STRICT=1
 	$(TESTED) $(TEST) $(or $(PACKAGES),./...)
 
 .PHONY: test-programs
@@ -48,7 +49,7 @@ test-programs: build
 	$(GO) build -tags $(TAGS) -ldflags=$(LDFLAGS) -o bin/ $(STANDINS)
 
 .PHONY: test-e2e
-test-e2e: test-programs ## end-to-end tests: real processes, disks, a browser, the guides; PACKAGES=./...
+test-e2e: test-programs ## end-to-end tests: real processes, disks, a browser, the guides; PACKAGES=./... STRICT=1
 	$(TESTED) $(E2E) $(or $(PACKAGES),./...)
 
 # The race detector has nothing to find in packages that start no goroutines and share no state. A new package is

@@ -8,12 +8,29 @@ on:
     tags: ["v*"]
 
 permissions:
-  contents: write
+  contents: read
 
 jobs:
-  release:
+  # A test whose tool is missing is skipped, and STRICT=1 makes that a failure.
+  test:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: 1.26.x
+          check-latest: true
+      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo -E env "PATH=$PATH" .ci/install e2e clients
+      - run: sudo -E env "PATH=$PATH" make lint test test-e2e STRICT=1
+
+  release:
+    needs: test
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    permissions:
+      contents: write
     steps:
       - uses: actions/checkout@v4
         with:
@@ -22,7 +39,6 @@ jobs:
         with:
           go-version: 1.26.x
           check-latest: true
-      - run: make lint test test-e2e
       - uses: goreleaser/goreleaser-action@v6
         with:
           version: v2.17.0

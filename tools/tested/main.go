@@ -4,8 +4,9 @@
 //	tested ./...                      arguments are those of go test, except -json and -v
 //	tested -often 100 ./...           if all pass, repeat the quick tests 100 times; only GOFLAGS says how those are built
 //	tested -only e2e -tags e2e ./...  run only the tests in files whose build constraint names e2e
+//	tested -may-skip NIGHTLY ./...    fail if a test is skipped, unless its reason contains NIGHTLY; must come first
 //
-// It exits as go test does.
+// Otherwise it exits as go test does.
 package main
 
 import (
@@ -18,6 +19,7 @@ import (
 	"os/signal"
 	"runtime/debug"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -30,7 +32,10 @@ func main() {
 }
 
 func run(args []string, out, errs io.Writer) (code int, err error) {
-	often := 0
+	maySkip, often := "", 0 // every reason contains the empty string
+	if len(args) > 1 && args[0] == "-may-skip" {
+		maySkip, args = args[1], args[2:]
+	}
 	if len(args) > 1 && args[0] == "-often" {
 		if often, err = strconv.Atoi(args[1]); err != nil || often < 1 {
 			return 2, fmt.Errorf("-often: want a positive count such as 100, got %q", args[1])
@@ -67,6 +72,9 @@ func run(args []string, out, errs io.Writer) (code int, err error) {
 		module = info.Main.Path
 	}
 	r.close(module, time.Since(began))
+	if reasons := r.skipReasonsWithout(maySkip); len(reasons) > 0 {
+		return max(code, 1), fmt.Errorf("this run may not skip tests for these reasons:\n  %s", strings.Join(reasons, "\n  "))
+	}
 	return code, nil
 }
 

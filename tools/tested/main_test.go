@@ -98,6 +98,18 @@ func TestReport(t *testing.T) {
 	}
 }
 
+func TestMaySkip(t *testing.T) {
+	enter(t, module)
+	var out strings.Builder
+	if code, err := run([]string{"-may-skip", "promtool", "-skip", "TestMute", "./a"}, &out, &out); code != 0 || err != nil {
+		t.Errorf("only allowed skips: code %d, %v\n%s", code, err, out.String())
+	}
+	code, err := run([]string{"-may-skip", "promtool", "./a"}, &out, &out)
+	if code != 1 || err == nil || !strings.HasSuffix(err.Error(), ":\n  no reason given") {
+		t.Errorf("another skip: code %d, %v", code, err)
+	}
+}
+
 func TestOften(t *testing.T) {
 	// Use several tests, because a busy machine can make any one of them too slow to be repeated.
 	text := "package a\n\nimport \"testing\"\n\nvar runs = map[string]int{}\n\n" +

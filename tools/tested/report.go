@@ -138,6 +138,11 @@ func reason(output []string) string {
 	return cmp.Or(why, "no reason given")
 }
 
+// skipReasonsWithout returns the reasons for skipped tests that do not contain text, sorted.
+func (r *report) skipReasonsWithout(text string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.skipped)), func(why string) bool { return strings.Contains(why, text) })
+}
+
 // close prints the summary: the slowest, skipped and failed tests, the counts and the duration.
 func (r *report) close(module string, took time.Duration) {
 	r.printSlowest(module)

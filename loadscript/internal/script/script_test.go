@@ -409,6 +409,9 @@ func TestDeterministic(t *testing.T) {
 }
 
 func FuzzScript(f *testing.F) {
+	mayExhaustMemory := func(text string) bool {
+		return strings.Contains(text, "<<") || strings.Contains(text, "*") && len(text) > 200
+	}
 	for _, glob := range []string{"../../../scripts/*.star", "testdata/errors/*.txtar"} {
 		files, _ := filepath.Glob(glob)
 		for _, file := range files {
@@ -420,7 +423,9 @@ func FuzzScript(f *testing.F) {
 			if _, after, ok := strings.Cut(s, "-- x.star --\n"); ok {
 				s, _, _ = strings.Cut(after, "-- want --\n")
 			}
-			f.Add(s)
+			if !mayExhaustMemory(s) {
+				f.Add(s)
+			}
 		}
 	}
 	f.Add("\xff\xfe")
@@ -429,7 +434,7 @@ func FuzzScript(f *testing.F) {
 	f.Add("hold(name = hold, *(1, 2))(3)(4)")
 	f.Add("load(\"//\", \"a\")")
 	f.Fuzz(func(t *testing.T, text string) {
-		if strings.Contains(text, "<<") || strings.Contains(text, "*") && len(text) > 200 {
+		if mayExhaustMemory(text) {
 			t.Skip("steps do not bound memory")
 		}
 		s, err := Load(context.Background(), Options{Path: "fuzz-no-such-folder/x.star", Source: []byte(text),
