@@ -53,19 +53,19 @@ test-e2e: test-programs ## end-to-end tests: real processes, disks, a browser, t
 	$(TESTED) $(E2E) $(or $(PACKAGES),./...)
 
 # The race detector has nothing to find in packages that start no goroutines and share no state. A new package is
-# race-tested unless it is listed here. A nightly run tests all packages.
+# race-tested unless it is listed here, and a large one runs a selection (testenv.LimitRace). A nightly run tests everything.
 SEQUENTIAL := bench deploy docs internal scripts tools wire \
 	broker/admin/internal broker/clients broker/cmd broker/sim \
-	$(addprefix broker/internal/,acl aclclient config control freeport placement search tier/format tier/restore topics/admit group/assign group/consumer group/record group/share share/window) \
+	$(addprefix broker/internal/,acl aclclient certs config content control freeport immutable peer/rpc placement search tier/format tier/restore topics/admit group/assign group/consumer group/record group/share share/window) \
 	$(addprefix engine/,batch codec inspect proof repair) \
-	$(addprefix engine/internal/,compact core epochs index logdir logstate producer recovery seal txn) \
-	loadscript/cmd $(addprefix loadscript/internal/,compare distributed evaluate gen omb plan report saved schema script workload)
+	$(addprefix engine/internal/,compact core epochs index logdir logstate producer recovery seal txn volume watermark) \
+	loadscript/cmd $(addprefix loadscript/internal/,compare distributed evaluate gen ledger omb plan reply report saved schema script workload)
 CONCURRENT = $(filter-out $(foreach p,$(SEQUENTIAL),./$(p) ./$(p)/%),$(patsubst $(shell $(GO) list -m)/%,./%,$(shell $(GO) list -find ./...)))
 
 # atexit_sleep_ms: a binary built with -race would sleep for a second when it exits.
 .PHONY: test-race
 test-race: export GORACE := $(GORACE) atexit_sleep_ms=0
-test-race: ## the in-process tests of the concurrent packages under the race detector; PACKAGES=./... for all
+test-race: ## the in-process tests of the concurrent packages under the race detector; TEST_NIGHTLY=1 for all; PACKAGES=
 	$(TESTED) -race -short $(TEST) $(or $(PACKAGES),$(if $(TEST_NIGHTLY),./...,$(CONCURRENT)))
 
 .PHONY: test-nightly
@@ -80,8 +80,9 @@ test-often: ## make test with fresh property seeds, then each test of at most 0.
 	$(TESTED) -often $(TIMES) $(TEST) $(or $(PACKAGES),./...)
 
 .PHONY: test-portable
-test-portable: ## make test for the engine and the broker with the system calls that macOS uses; PACKAGES=
-	GOOS=darwin $(GO) vet ./engine/... ./broker/... ./loadscript/...
+test-portable: ## compile for macOS, and make test for the engine and the broker with the system calls that macOS uses; PACKAGES=
+	GOOS=darwin GOARCH=arm64 $(GO) build ./broker/cmd/streambus ./broker/brokertest ./loadscript/cmd/loadscript
+	GOOS=darwin GOARCH=arm64 $(GO) vet ./engine/... ./broker/... ./loadscript/...
 	$(TESTED) -tags portable $(TEST) $(or $(PACKAGES),./engine/... ./broker/...)
 
 .PHONY: test-uring
@@ -346,13 +347,12 @@ clean: ## remove build output and demo results
 	rm -rf bin demo-results
 
 .PHONY: lint
-lint: ## gofmt, go vet and staticcheck, tagged tests included; compiles for macOS; rejects committed files over 1 MiB
+lint: ## gofmt, go vet and staticcheck, tagged tests included; rejects committed files over 1 MiB
 	@big="$$(git ls-tree -rl HEAD 2>/dev/null | awk '$$4 > 1048576 { print $$5 }')"; test -z "$$big" || { echo "$$big"; echo 'these files exceed 1 MiB: remove build output and downloads with git rm --cached'; exit 1; }
 	@files="$$(gofmt -l $(filter-out bin/,$(wildcard */)))"; test -z "$$files" || { echo "$$files"; echo 'run gofmt -w on the files above'; exit 1; }
 	$(GO) vet -tags $(TAGS),e2e,clients ./...
 	$(GO) vet -tags= ./engine/internal/uring
-	GOOS=darwin GOARCH=arm64 $(GO) build ./broker/cmd/streambus ./broker/brokertest ./loadscript/cmd/loadscript
-	$(TOOL) staticcheck -tags $(TAGS),e2e,clients ./...
+	GOGC=400 GOMEMLIMIT=4GiB $(TOOL) staticcheck -tags $(TAGS),e2e,clients ./...
 
 # actionlint is not in go.mod, so that it adds nothing to the product's dependencies.
 .PHONY: lint-workflows

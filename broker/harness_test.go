@@ -29,6 +29,7 @@ func TestMain(m *testing.M) {
 	} else {
 		testenv.SetParallel(16)
 	}
+	testenv.LimitRace(raceTests...)
 	goleak.VerifyTestMain(m)
 }
 

@@ -9,7 +9,18 @@ permissions:
   contents: read
 
 jobs:
-  # The portable system calls, on Linux and on macOS.
+  workflows:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: 1.26.x
+          check-latest: true
+      - run: make lint-workflows
+
+  # The macOS build, and the portable system calls on Linux and on macOS.
   portable:
     strategy:
       fail-fast: false
@@ -44,6 +55,7 @@ jobs:
       - run: sudo -E env "PATH=$PATH" .ci/install e2e stores kubernetes
       - run: sudo -E env "PATH=$PATH" make test-nightly
 
+  # Every in-process test of every package; a change runs a selection.
   race:
     runs-on: ubuntu-24.04
     timeout-minutes: 240

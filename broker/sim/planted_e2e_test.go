@@ -18,13 +18,16 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var plantedFlag = flag.Int("sim.planted", testenv.Size(1, -1), "number of bugs to plant; -1 for all")
+var plantedFlag = flag.Int("sim.planted", testenv.Size(0, -1), "number of bugs to plant; -1 for all")
 
 // seedsAMinute is about how many seeds an idle CPU runs in a minute.
 const seedsAMinute = 3000
 
 // TestPlanted plants bugs in the source. A minute of seeds must find each one, or passing seeds would prove little.
 func TestPlanted(t *testing.T) {
+	if *plantedFlag == 0 { // TestPlantedBugsApply checks on every change that the bugs still fit the source
+		t.Skip("each bug recompiles the simulator; runs with TEST_NIGHTLY=1 or -sim.planted")
+	}
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)

@@ -10,5 +10,10 @@ import (
 
 func TestMain(m *testing.M) {
 	testenv.SetParallel(8)
+	// Each kind of flow, and each way in which a run ends.
+	testenv.LimitRace(TestEveryKindOfFlow, TestRunWithGroup, TestRunReadsBackWithoutConsumer, TestConcurrentScenarios,
+		TestFullSpeedKeepsItsWindow, TestFindMaxRate, TestTransactionsAreCommitted, TestProcessing, TestRepliesAreCounted,
+		TestShareGroupFinishesEveryRecord, TestWatchedGroup, TestRebalanceFault, TestLatencyFault,
+		TestSegmentsShareClosedModels, TestBrokerDiesUnderLoad, TestInterruptStillVerifies, TestAbortStopsTheLoad)
 	goleak.VerifyTestMain(m)
 }
