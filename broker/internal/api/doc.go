@@ -23,7 +23,7 @@
 //	replicate.go       the leader's side of replication
 //	bucket.go          the state of the bucket, and claiming it
 //	peers.go           inter-broker requests
-//	forward*.go        forwarding to the controller, and retries after a controller change
+//	forward.go         forwarding to the controller, and retries after a controller change
 //	observe*.go        the console's queries, and what is recorded for them
 //	proxy.go           Unix socket connections that are proxied to another broker
 //
