@@ -179,3 +179,16 @@ func checkAssignments(s *Server, in wire.CreateTopicsRequestTopic) error {
 	}
 	return nil
 }
+
+func retryCreateTopics(req, partial wire.Message) mergeFunc {
+	return retryItems(&req.(*wire.CreateTopicsRequest).Topics, partial.(*wire.CreateTopicsResponse),
+		func(m *wire.CreateTopicsResponse) []wire.CreateTopicsResponseTopic { return m.Topics },
+		func(p wire.CreateTopicsResponseTopic) wire.ErrorCode { return p.ErrorCode })
+}
+
+func markCreateTopics(resp wire.Message) {
+	m := resp.(*wire.CreateTopicsResponse)
+	for i := range m.Topics {
+		replaceAmbiguous(&m.Topics[i].ErrorCode, &m.Topics[i].ErrorMessage, wire.CodeTopicAlreadyExists)
+	}
+}

@@ -108,3 +108,20 @@ func findToDelete(s *Server, in wire.DeleteTopicsRequestTopic) (*topics.Topic, e
 	}
 	return t, nil
 }
+
+func retryDeleteTopics(request, response wire.Message) mergeFunc {
+	req, partial := request.(*wire.DeleteTopicsRequest), response.(*wire.DeleteTopicsResponse)
+	topics := func(m *wire.DeleteTopicsResponse) []wire.DeleteTopicsResponseTopic { return m.Topics }
+	code := func(p wire.DeleteTopicsResponseTopic) wire.ErrorCode { return p.ErrorCode }
+	if len(req.TopicNames) > 0 {
+		return retryItems(&req.TopicNames, partial, topics, code)
+	}
+	return retryItems(&req.Topics, partial, topics, code)
+}
+
+func markDeleteTopics(resp wire.Message) {
+	m := resp.(*wire.DeleteTopicsResponse)
+	for i := range m.Topics {
+		replaceAmbiguous(&m.Topics[i].ErrorCode, &m.Topics[i].ErrorMessage, wire.CodeUnknownTopicOrPartition, wire.CodeUnknownTopicID)
+	}
+}

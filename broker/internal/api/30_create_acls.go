@@ -56,3 +56,9 @@ func auditACLs(r *request, what string, rules []acl.Rule) {
 		r.auditChange(what, "rule", rule.String())
 	}
 }
+
+func retryCreateACLs(req, partial wire.Message) mergeFunc {
+	return retryItems(&req.(*wire.CreateACLsRequest).Creations, partial.(*wire.CreateACLsResponse),
+		func(m *wire.CreateACLsResponse) []wire.CreateACLsResponseResult { return m.Results },
+		func(p wire.CreateACLsResponseResult) wire.ErrorCode { return p.ErrorCode })
+}

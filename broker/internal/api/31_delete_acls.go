@@ -58,3 +58,18 @@ func deleteACLs(r *request) (listen.Pending, error) {
 	}
 	return r.respond(resp), nil
 }
+
+func retryDeleteACLs(req, partial wire.Message) mergeFunc {
+	return retryItems(&req.(*wire.DeleteACLsRequest).Filters, partial.(*wire.DeleteACLsResponse),
+		func(m *wire.DeleteACLsResponse) []wire.DeleteACLsResponseResult { return m.Results },
+		func(p wire.DeleteACLsResponseResult) wire.ErrorCode { return p.ErrorCode })
+}
+
+func markDeleteACLs(resp wire.Message) {
+	m := resp.(*wire.DeleteACLsResponse)
+	for i := range m.Results {
+		if len(m.Results[i].MatchingACLs) == 0 {
+			replaceAmbiguous(&m.Results[i].ErrorCode, &m.Results[i].ErrorMessage, wire.CodeNone)
+		}
+	}
+}

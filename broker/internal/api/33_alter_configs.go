@@ -95,3 +95,9 @@ func settingText(e config.Entry) string {
 	}
 	return *e.Value
 }
+
+func retryAlterConfigs(req, partial wire.Message) mergeFunc {
+	return retryItems(&req.(*wire.AlterConfigsRequest).Resources, partial.(*wire.AlterConfigsResponse),
+		func(m *wire.AlterConfigsResponse) []wire.AlterConfigsResponseResource { return m.Responses },
+		func(p wire.AlterConfigsResponseResource) wire.ErrorCode { return p.ErrorCode })
+}

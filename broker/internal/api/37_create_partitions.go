@@ -55,3 +55,16 @@ func growOne(r *request, in wire.CreatePartitionsRequestTopic, validateOnly bool
 	}
 	return err
 }
+
+func retryCreatePartitions(req, partial wire.Message) mergeFunc {
+	return retryItems(&req.(*wire.CreatePartitionsRequest).Topics, partial.(*wire.CreatePartitionsResponse),
+		func(m *wire.CreatePartitionsResponse) []wire.CreatePartitionsResponseResult { return m.Results },
+		func(p wire.CreatePartitionsResponseResult) wire.ErrorCode { return p.ErrorCode })
+}
+
+func markCreatePartitions(resp wire.Message) {
+	m := resp.(*wire.CreatePartitionsResponse)
+	for i := range m.Results {
+		replaceAmbiguous(&m.Results[i].ErrorCode, &m.Results[i].ErrorMessage, wire.CodeInvalidPartitions)
+	}
+}

@@ -104,3 +104,11 @@ func remoteLists(r *request, of topics.Resource, changes []config.Change) (map[s
 	}
 	return lists, nil
 }
+
+func retryIncrementalAlterConfigs(req, partial wire.Message) mergeFunc {
+	return retryItems(&req.(*wire.IncrementalAlterConfigsRequest).Resources, partial.(*wire.IncrementalAlterConfigsResponse),
+		func(m *wire.IncrementalAlterConfigsResponse) []wire.IncrementalAlterConfigsResponseResource {
+			return m.Responses
+		},
+		func(p wire.IncrementalAlterConfigsResponseResource) wire.ErrorCode { return p.ErrorCode })
+}

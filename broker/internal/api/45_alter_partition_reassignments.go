@@ -85,3 +85,12 @@ func checkStandaloneReassignment(s *Server, topic string, partition int32, repli
 	}
 	return nil
 }
+
+func markAlterPartitionReassignments(resp wire.Message) {
+	m := resp.(*wire.AlterPartitionReassignmentsResponse)
+	for _, t := range m.Topics {
+		for i := range t.Partitions {
+			replaceAmbiguous(&t.Partitions[i].ErrorCode, &t.Partitions[i].ErrorMessage, wire.CodeNoReassignmentInProgress)
+		}
+	}
+}

@@ -48,3 +48,8 @@ func listPartitionReassignments(r *request) (listen.Pending, error) {
 	}
 	return r.respond(resp), nil
 }
+
+// The controller responds, because a lagging broker would report a new reassignment as complete. Only an empty list,
+// from which a client concludes that, waits for propagation.
+var reassignmentsForwarding = forwarding{route: controllerIfAny, retry: neverRetried, ambiguity: unambiguous,
+	propagates: func(m wire.Message) bool { return len(m.(*wire.ListPartitionReassignmentsResponse).Topics) == 0 }}

@@ -61,3 +61,9 @@ func quotaText(c meta.QuotaChange) string {
 	}
 	return strings.TrimSpace(out.String())
 }
+
+func retryAlterClientQuotas(req, partial wire.Message) mergeFunc {
+	return retryItems(&req.(*wire.AlterClientQuotasRequest).Entries, partial.(*wire.AlterClientQuotasResponse),
+		func(m *wire.AlterClientQuotasResponse) []wire.AlterClientQuotasResponseEntry { return m.Entries },
+		func(p wire.AlterClientQuotasResponseEntry) wire.ErrorCode { return p.ErrorCode })
+}

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/listen"
@@ -51,4 +52,19 @@ func alterUserScramCredentials(r *request) (listen.Pending, error) {
 		})
 	}
 	return r.respond(resp), nil
+}
+
+func retryAlterUserScramCredentials(_, partial wire.Message) mergeFunc {
+	// all valid changes are applied together
+	results := partial.(*wire.AlterUserSCRAMCredentialsResponse).Results
+	return retryWhole(slices.ContainsFunc(results, func(r wire.AlterUserSCRAMCredentialsResponseResult) bool {
+		return r.ErrorCode == wire.CodeNotController
+	}))
+}
+
+func markAlterUserScramCredentials(resp wire.Message) {
+	m := resp.(*wire.AlterUserSCRAMCredentialsResponse)
+	for i := range m.Results {
+		replaceAmbiguous(&m.Results[i].ErrorCode, &m.Results[i].ErrorMessage, wire.CodeResourceNotFound)
+	}
 }

@@ -92,3 +92,8 @@ func fillQuorum(r *request, q *wire.DescribeQuorumResponsePartition) error {
 	}
 	return nil
 }
+
+// A progress report exists to show lag, so it does not wait for propagation. A broker that has lost the leadership
+// serves the client's next request itself once it knows that there is no leader.
+var quorumForwarding = forwarding{route: controllerIfAny, retry: neverRetried, ambiguity: unambiguous,
+	propagates: func(wire.Message) bool { return false }, deposedCloses: true, pooled: true}

@@ -49,3 +49,7 @@ func updateFeatures(r *request) (listen.Pending, error) {
 	}
 	return r.respond(resp), nil
 }
+
+func retryUpdateFeatures(_, partial wire.Message) mergeFunc {
+	return retryWhole(partial.(*wire.UpdateFeaturesResponse).ErrorCode == wire.CodeNotController)
+}

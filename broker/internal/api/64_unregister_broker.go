@@ -30,3 +30,12 @@ func unregisterBroker(r *request) (listen.Pending, error) {
 	}
 	return r.respond(&wire.UnregisterBrokerResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}), nil
 }
+
+func retryUnregisterBroker(_, partial wire.Message) mergeFunc {
+	return retryWhole(partial.(*wire.UnregisterBrokerResponse).ErrorCode == wire.CodeNotController)
+}
+
+func markUnregisterBroker(resp wire.Message) {
+	m := resp.(*wire.UnregisterBrokerResponse)
+	replaceAmbiguous(&m.ErrorCode, &m.ErrorMessage, wire.CodeBrokerIDNotRegistered)
+}

@@ -37,3 +37,12 @@ func checkVoterChange(r *request, cluster *string) error {
 	}
 	return nil
 }
+
+func retryAddRaftVoter(_, partial wire.Message) mergeFunc {
+	return retryWhole(partial.(*wire.AddRaftVoterResponse).ErrorCode == wire.CodeNotController)
+}
+
+func markAddRaftVoter(resp wire.Message) {
+	m := resp.(*wire.AddRaftVoterResponse)
+	replaceAmbiguous(&m.ErrorCode, &m.ErrorMessage, wire.CodeDuplicateVoter)
+}

@@ -24,3 +24,12 @@ func removeRaftVoter(r *request) (listen.Pending, error) {
 	}
 	return r.respond(&wire.RemoveRaftVoterResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}), nil
 }
+
+func retryRemoveRaftVoter(_, partial wire.Message) mergeFunc {
+	return retryWhole(partial.(*wire.RemoveRaftVoterResponse).ErrorCode == wire.CodeNotController)
+}
+
+func markRemoveRaftVoter(resp wire.Message) {
+	m := resp.(*wire.RemoveRaftVoterResponse)
+	replaceAmbiguous(&m.ErrorCode, &m.ErrorMessage, wire.CodeVoterNotFound)
+}

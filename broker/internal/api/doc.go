@@ -2,10 +2,10 @@
 // packages that own the state: topics, partition, group, txn and meta. It validates only what is specific to the
 // protocol, and maps errors to Kafka's error codes.
 //
-//	NN_name.go         the handler of API key NN, and its helpers
+//	NN_name.go         the handler of API key NN, its rules of retry and ambiguity, and its helpers
 //	server.go          Server: options, and the state shared by all connections
 //	session.go         one connection: header decoding, version checks, dispatch
-//	table.go           the served keys and versions, their handlers and required permissions
+//	table.go           one row per served key: handler, versions, ordering, throttling, forwarding and permissions
 //	codes.go           error codes
 //	order.go           ordering of the requests on one connection
 //	pending.go         ready and delayed responses
@@ -27,6 +27,7 @@
 //	observe*.go        the console's queries, and what is recorded for them
 //	proxy.go           Unix socket connections that are proxied to another broker
 //
+// A new API is one row of the table and one handler file.
 // A handler receives a request, through which it decodes, waits and responds. The embedded caller authorizes.
 //
 // # Invariants

@@ -12,40 +12,59 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// controllerKeys are the requests that only the controller handles, whichever broker receives them.
-// ListPartitionReassignments is one, because a lagging broker would report a new reassignment as complete.
-var controllerKeys = map[wire.Key]bool{
-	wire.KeyCreateTopics: true, wire.KeyDeleteTopics: true, wire.KeyCreatePartitions: true, wire.KeyAlterConfigs: true,
-	wire.KeyIncrementalAlterConfigs: true,
-	wire.KeyCreateACLs:              true, wire.KeyDeleteACLs: true, wire.KeyAlterClientQuotas: true,
-	wire.KeyAlterUserSCRAMCredentials: true,
-	wire.KeyUpdateFeatures:            true, wire.KeyElectLeaders: true, wire.KeyAlterPartitionReassignments: true,
-	wire.KeyListPartitionReassignments: true, wire.KeyUnregisterBroker: true, wire.KeyDescribeQuorum: true,
-	wire.KeyAddRaftVoter: true, wire.KeyRemoveRaftVoter: true,
+// forwarding is the table's column that says which broker handles a request, and what happens if the controller changes
+// meanwhile.
+type forwarding struct {
+	route  route
+	pooled bool // it is often proxied and may arrive twice, so it can use pooled connections (proxy.go)
+
+	// The rest is for the controller's routes.
+	retry         retryRule
+	ambiguity     ambiguityRule
+	propagates    func(resp wire.Message) bool // a client may conclude from resp that a change is complete
+	deposedCloses bool                         // the handler's meta.ErrNotController closes the connection
 }
 
-// mustForward reports whether the request is for the controller and that is another broker. Without a controller, this
-// broker serves the read-only requests from its own metadata.
-func mustForward(r *request) bool {
-	if r.s.Cluster == nil || !controllerKeys[r.key] || r.s.Store.IsController() {
+// route is the broker that handles a request.
+type route uint8
+
+const (
+	receiver        route = iota + 1 // the one that the client chose
+	controllerOnly                   // the controller, whichever broker receives it
+	controllerIfAny                  // likewise, but without a controller the receiver reads its own metadata
+)
+
+// The forwarding of the requests that any broker handles.
+var (
+	direct       = forwarding{route: receiver}
+	directPooled = forwarding{route: receiver, pooled: true}
+)
+
+// toController is the forwarding of a request that changes the metadata.
+func toController(retry retryRule, ambiguity ambiguityRule) forwarding {
+	return forwarding{route: controllerOnly, retry: retry, ambiguity: ambiguity,
+		propagates: func(wire.Message) bool { return true }}
+}
+
+// mustForward reports whether the request is for the controller and that is another broker.
+func mustForward(r *request, to route) bool {
+	if r.s.Cluster == nil || to == receiver || r.s.Store.IsController() {
 		return false
 	}
-	readOnly := r.key == wire.KeyDescribeQuorum || r.key == wire.KeyListPartitionReassignments
-	return !readOnly || r.s.Cluster.Lifecycle.Waiting() == ""
+	return to == controllerOnly || r.s.Cluster.Lifecycle.Waiting() == ""
 }
 
 // handleLocally runs a handler on this broker. If the broker stops being the controller meanwhile, it forwards the
 // unfinished items, unless the request was itself forwarded: then the forwarding broker retries.
-func handleLocally(r *request, handle func(*request) (listen.Pending, error)) (listen.Pending, error) {
-	if r.s.Cluster == nil || !controllerKeys[r.key] {
-		return handle(r)
+func handleLocally(r *request, row row) (listen.Pending, error) {
+	if r.s.Cluster == nil || row.forwarding.route == receiver {
+		return row.handle(r)
 	}
-	p, err := withControllerTimeout(r, func(r *request) (listen.Pending, error) { return handleAndPropagate(r, handle) })
+	p, err := withControllerTimeout(r, func(r *request) (listen.Pending, error) { return handleAndPropagate(r, row) })
 	if r.id.Via != "" {
 		return p, err
 	}
-	// DescribeQuorum is served locally once this broker knows that there is no leader
-	if errors.Is(err, meta.ErrNotController) && r.key != wire.KeyDescribeQuorum {
+	if errors.Is(err, meta.ErrNotController) && !row.forwarding.deposedCloses {
 		return forward(r, nil)
 	}
 	if a, ok := p.(*readyResponse); ok && int64(len(r.frame.Body)) <= r.s.forwards.Size() {
@@ -57,9 +76,9 @@ func handleLocally(r *request, handle func(*request) (listen.Pending, error)) (l
 }
 
 // handleAndPropagate runs a handler on the controller, and waits until the other brokers have the resulting metadata.
-func handleAndPropagate(r *request, handle func(*request) (listen.Pending, error)) (listen.Pending, error) {
-	p, err := handle(r)
-	if a, ok := p.(*readyResponse); ok && needsPropagation(a.m) && r.s.Store.IsController() {
+func handleAndPropagate(r *request, row row) (listen.Pending, error) {
+	p, err := row.handle(r)
+	if a, ok := p.(*readyResponse); ok && row.forwarding.propagates(a.m) && r.s.Store.IsController() {
 		begin := time.Now()
 		r.s.Cluster.Controller.Propagate(r.ctx)
 		r.waited += time.Since(begin)
@@ -67,20 +86,8 @@ func handleAndPropagate(r *request, handle func(*request) (listen.Pending, error
 	return p, err
 }
 
-// needsPropagation reports whether a client may conclude from the response that a change is complete. A progress report
-// exists to show lag, and must not wait for it.
-func needsPropagation(resp wire.Message) bool {
-	switch m := resp.(type) {
-	case *wire.DescribeQuorumResponse:
-		return false
-	case *wire.ListPartitionReassignmentsResponse:
-		return len(m.Topics) == 0
-	}
-	return true
-}
-
 // withControllerTimeout runs a handler under controllerTimeout.
-func withControllerTimeout(r *request, handle func(*request) (listen.Pending, error)) (listen.Pending, error) {
+func withControllerTimeout(r *request, handle handler) (listen.Pending, error) {
 	parent := r.ctx
 	ctx, cancel := context.WithTimeout(parent, controllerTimeout)
 	defer func() {
@@ -180,7 +187,7 @@ func forwardWithRetry(ctx context.Context, r *request, partial wire.Message,
 			return nil, err
 		}
 		if ambiguous = ambiguous || resent; ambiguous {
-			markAmbiguous(m)
+			table[r.key].forwarding.ambiguity(m)
 		}
 		partial = fill(m)
 	}
@@ -193,7 +200,7 @@ func remainder(r *request, partial wire.Message) ([]byte, mergeFunc) {
 	if _, err := wire.DecodeBounded(req, r.version, r.body, maxElements); err != nil {
 		return nil, nil // the controller could not have decoded it either
 	}
-	fill := trimToUnfinished(req, partial)
+	fill := table[r.key].forwarding.retry(req, partial)
 	if fill == nil {
 		return nil, nil
 	}
@@ -204,64 +211,13 @@ func remainder(r *request, partial wire.Message) ([]byte, mergeFunc) {
 // mergeFunc merges a retry's response into the response so far.
 type mergeFunc func(next wire.Message) wire.Message
 
-// trimToUnfinished reduces req to the items that got NOT_CONTROLLER in partial. It returns nil if there are none.
-func trimToUnfinished(req, partial wire.Message) mergeFunc {
-	switch partial := partial.(type) {
-	case *wire.CreateTopicsResponse:
-		return retryItems(&req.(*wire.CreateTopicsRequest).Topics, partial,
-			func(m *wire.CreateTopicsResponse) []wire.CreateTopicsResponseTopic { return m.Topics },
-			func(p wire.CreateTopicsResponseTopic) wire.ErrorCode { return p.ErrorCode })
-	case *wire.DeleteTopicsResponse:
-		req := req.(*wire.DeleteTopicsRequest)
-		topics := func(m *wire.DeleteTopicsResponse) []wire.DeleteTopicsResponseTopic { return m.Topics }
-		code := func(p wire.DeleteTopicsResponseTopic) wire.ErrorCode { return p.ErrorCode }
-		if len(req.TopicNames) > 0 {
-			return retryItems(&req.TopicNames, partial, topics, code)
-		}
-		return retryItems(&req.Topics, partial, topics, code)
-	case *wire.CreatePartitionsResponse:
-		return retryItems(&req.(*wire.CreatePartitionsRequest).Topics, partial,
-			func(m *wire.CreatePartitionsResponse) []wire.CreatePartitionsResponseResult { return m.Results },
-			func(p wire.CreatePartitionsResponseResult) wire.ErrorCode { return p.ErrorCode })
-	case *wire.AlterConfigsResponse:
-		return retryItems(&req.(*wire.AlterConfigsRequest).Resources, partial,
-			func(m *wire.AlterConfigsResponse) []wire.AlterConfigsResponseResource { return m.Responses },
-			func(p wire.AlterConfigsResponseResource) wire.ErrorCode { return p.ErrorCode })
-	case *wire.IncrementalAlterConfigsResponse:
-		return retryItems(&req.(*wire.IncrementalAlterConfigsRequest).Resources, partial,
-			func(m *wire.IncrementalAlterConfigsResponse) []wire.IncrementalAlterConfigsResponseResource {
-				return m.Responses
-			},
-			func(p wire.IncrementalAlterConfigsResponseResource) wire.ErrorCode { return p.ErrorCode })
-	case *wire.AlterClientQuotasResponse:
-		return retryItems(&req.(*wire.AlterClientQuotasRequest).Entries, partial,
-			func(m *wire.AlterClientQuotasResponse) []wire.AlterClientQuotasResponseEntry { return m.Entries },
-			func(p wire.AlterClientQuotasResponseEntry) wire.ErrorCode { return p.ErrorCode })
-	case *wire.CreateACLsResponse:
-		return retryItems(&req.(*wire.CreateACLsRequest).Creations, partial,
-			func(m *wire.CreateACLsResponse) []wire.CreateACLsResponseResult { return m.Results },
-			func(p wire.CreateACLsResponseResult) wire.ErrorCode { return p.ErrorCode })
-	case *wire.DeleteACLsResponse:
-		return retryItems(&req.(*wire.DeleteACLsRequest).Filters, partial,
-			func(m *wire.DeleteACLsResponse) []wire.DeleteACLsResponseResult { return m.Results },
-			func(p wire.DeleteACLsResponseResult) wire.ErrorCode { return p.ErrorCode })
-	case *wire.AlterUserSCRAMCredentialsResponse: // all valid changes are applied together
-		return retryWhole(slices.ContainsFunc(partial.Results, func(r wire.AlterUserSCRAMCredentialsResponseResult) bool {
-			return r.ErrorCode == wire.CodeNotController
-		}))
-	case *wire.UpdateFeaturesResponse:
-		return retryWhole(partial.ErrorCode == wire.CodeNotController)
-	case *wire.UnregisterBrokerResponse:
-		return retryWhole(partial.ErrorCode == wire.CodeNotController)
-	case *wire.AddRaftVoterResponse:
-		return retryWhole(partial.ErrorCode == wire.CodeNotController)
-	case *wire.RemoveRaftVoterResponse:
-		return retryWhole(partial.ErrorCode == wire.CodeNotController)
-	}
-	return nil
-}
+// retryRule reduces req to the items that got NOT_CONTROLLER in partial. It returns nil if there are none.
+type retryRule func(req, partial wire.Message) mergeFunc
 
-// retryWhole is trimToUnfinished for an atomic request.
+// neverRetried is the retryRule of a handler that never puts NOT_CONTROLLER into its response.
+func neverRetried(_, _ wire.Message) mergeFunc { return nil }
+
+// retryWhole implements a retryRule for an atomic request.
 func retryWhole(unfinished bool) mergeFunc {
 	if !unfinished {
 		return nil
@@ -269,8 +225,8 @@ func retryWhole(unfinished bool) mergeFunc {
 	return func(next wire.Message) wire.Message { return next }
 }
 
-// retryItems is trimToUnfinished for a request with one result per item, in order. A request with duplicate items has
-// fewer results, and is not retried.
+// retryItems implements a retryRule for a request with one result per item, in order. A request with duplicate
+// items has fewer results, and is not retried.
 func retryItems[M wire.Message, Q, A any](items *[]Q, partial M, results func(M) []A, code func(A) wire.ErrorCode) mergeFunc {
 	got := results(partial)
 	if len(got) != len(*items) {
@@ -297,47 +253,13 @@ func retryItems[M wire.Message, Q, A any](items *[]Q, partial M, results func(M)
 	}
 }
 
-// markAmbiguous corrects the response to a request that was resent because the first controller failed before
+// ambiguityRule corrects the response to a request that was resent because the first controller failed before
 // responding. An "already exists" or "not found" error may be the effect of the first attempt, so the outcome is
 // unknown, which REQUEST_TIMED_OUT expresses.
-func markAmbiguous(m wire.Message) {
-	switch m := m.(type) {
-	case *wire.CreateTopicsResponse:
-		for i := range m.Topics {
-			replaceAmbiguous(&m.Topics[i].ErrorCode, &m.Topics[i].ErrorMessage, wire.CodeTopicAlreadyExists)
-		}
-	case *wire.DeleteTopicsResponse:
-		for i := range m.Topics {
-			replaceAmbiguous(&m.Topics[i].ErrorCode, &m.Topics[i].ErrorMessage, wire.CodeUnknownTopicOrPartition, wire.CodeUnknownTopicID)
-		}
-	case *wire.CreatePartitionsResponse:
-		for i := range m.Results {
-			replaceAmbiguous(&m.Results[i].ErrorCode, &m.Results[i].ErrorMessage, wire.CodeInvalidPartitions)
-		}
-	case *wire.DeleteACLsResponse:
-		for i := range m.Results {
-			if len(m.Results[i].MatchingACLs) == 0 {
-				replaceAmbiguous(&m.Results[i].ErrorCode, &m.Results[i].ErrorMessage, wire.CodeNone)
-			}
-		}
-	case *wire.AlterUserSCRAMCredentialsResponse:
-		for i := range m.Results {
-			replaceAmbiguous(&m.Results[i].ErrorCode, &m.Results[i].ErrorMessage, wire.CodeResourceNotFound)
-		}
-	case *wire.AlterPartitionReassignmentsResponse:
-		for _, t := range m.Topics {
-			for i := range t.Partitions {
-				replaceAmbiguous(&t.Partitions[i].ErrorCode, &t.Partitions[i].ErrorMessage, wire.CodeNoReassignmentInProgress)
-			}
-		}
-	case *wire.UnregisterBrokerResponse:
-		replaceAmbiguous(&m.ErrorCode, &m.ErrorMessage, wire.CodeBrokerIDNotRegistered)
-	case *wire.AddRaftVoterResponse:
-		replaceAmbiguous(&m.ErrorCode, &m.ErrorMessage, wire.CodeDuplicateVoter)
-	case *wire.RemoveRaftVoterResponse:
-		replaceAmbiguous(&m.ErrorCode, &m.ErrorMessage, wire.CodeVoterNotFound)
-	}
-}
+type ambiguityRule func(resp wire.Message)
+
+// unambiguous is the ambiguityRule of a request whose response needs no correction.
+func unambiguous(wire.Message) {}
 
 // replaceAmbiguous turns any of the given codes into REQUEST_TIMED_OUT.
 func replaceAmbiguous(code *wire.ErrorCode, text **string, already ...wire.ErrorCode) {

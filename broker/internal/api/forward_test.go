@@ -114,8 +114,8 @@ func each[S, T any](all []S, f func(S) T) (out []T) {
 	return out
 }
 
-// TestTrimToUnfinished leaves each kind of request half applied, or not applied if it is atomic.
-func TestTrimToUnfinished(t *testing.T) {
+// TestRetryRules leaves each kind of request half applied, or not applied if it is atomic.
+func TestRetryRules(t *testing.T) {
 	type codes = []wire.ErrorCode
 	const done, open, later = wire.CodeNone, wire.CodeNotController, wire.CodePolicyViolation
 	tried := map[wire.Key]bool{}
@@ -215,7 +215,8 @@ func TestTrimToUnfinished(t *testing.T) {
 			partial, want = c.response(codes{done, open}), c.response(codes{done, later})
 			ask = c.ask([]string{"a", "b"})
 		}
-		fill := trimToUnfinished(ask, partial)
+		retry := table[key].forwarding.retry
+		fill := retry(ask, partial)
 		if fill == nil {
 			t.Errorf("%v: no unfinished items", key)
 			continue
@@ -226,18 +227,18 @@ func TestTrimToUnfinished(t *testing.T) {
 		if got := fill(next); !reflect.DeepEqual(got, want) {
 			t.Errorf("%v: %+v, want %+v", key, got, want)
 		}
-		if trimToUnfinished(ask, c.response(codes{later})) != nil {
+		if retry(ask, c.response(codes{later})) != nil {
 			t.Errorf("%v: a refused item is retried", key)
 		}
 	}
-	for key := range controllerKeys {
+	for key, row := range table {
 		switch key {
 		case wire.KeyListPartitionReassignments, wire.KeyDescribeQuorum: // read-only
 		// return an error instead of a response without a controller
 		case wire.KeyElectLeaders, wire.KeyAlterPartitionReassignments:
 		default:
-			if !tried[key] {
-				t.Errorf("%v: trimToUnfinished is not tested", key)
+			if row.forwarding.route != receiver && !tried[key] {
+				t.Errorf("%v: its retry rule is not tested", key)
 			}
 		}
 	}
@@ -246,6 +247,7 @@ func TestTrimToUnfinished(t *testing.T) {
 // If a failed controller may have created a topic, the next one's TOPIC_ALREADY_EXISTS becomes a timeout. Other errors
 // are unchanged.
 func TestMarkAmbiguous(t *testing.T) {
+	markAmbiguous := func(m wire.Message) { table[m.Key()].forwarding.ambiguity(m) }
 	exists := "topic already exists: \"a\""
 	m := &wire.CreateTopicsResponse{Topics: []wire.CreateTopicsResponseTopic{
 		{Name: "a", ErrorCode: wire.CodeTopicAlreadyExists, ErrorMessage: &exists}, {Name: "b"},

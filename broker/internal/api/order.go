@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"github.com/streambus/streambus/broker/internal/listen"
-	"github.com/streambus/streambus/wire"
 )
 
 // requestOrder tracks a connection's unfinished requests, so that later ones can wait for them (A4). Kafka handles one
@@ -21,53 +20,46 @@ type requestOrder struct {
 	ready    func()             // listen.Peer.Ready; nil without a connection
 }
 
-// ordering is how a request is ordered on its connection.
+// ordering is the table's column that says how a request is ordered on its connection.
 type ordering uint8
 
 const (
-	serial    ordering = iota // starts after all earlier requests; later serial ones wait for it
-	pipelined                 // starts at once, since logs keep the order; later serial ones wait for it
-	immediate                 // starts and takes effect at once; no request waits for it
+	// serial starts after all earlier requests, and later serial ones wait for it. It is always correct and only slower.
+	serial ordering = iota + 1
+
+	// pipelined starts at once, since logs keep the order. Later serial requests wait for it.
+	pipelined
+
+	// immediate starts and takes effect at once, and no request waits for it. It suits three kinds of request:
+	//   - Fetches read after the earlier responses are sent, and share fetches acknowledge before they return.
+	//   - A member's requests change its group before they return, though the response may wait for other members. A slow
+	//     disk must not cost a member its session.
+	//   - Requests in flight do not affect the response.
+	immediate
+
+	// immediateLarge is immediate with a response that may name very many partitions or groups.
+	immediateLarge
 )
 
-// orderingOf returns a request's ordering. The default, serial, is always correct and only slower.
-func orderingOf(k wire.Key) ordering {
-	switch k {
-	case wire.KeyProduce, wire.KeyOffsetCommit:
-		return pipelined
-	case wire.KeyFetch: // reads after the earlier responses are sent
-		return immediate
-	case wire.KeyShareFetch, wire.KeyShareAcknowledge: // they acknowledge before they return, and fetch as Fetch does
-		return immediate
-	case wire.KeyJoinGroup, wire.KeySyncGroup, wire.KeyHeartbeat, wire.KeyLeaveGroup, wire.KeyConsumerGroupHeartbeat,
-		wire.KeyShareGroupHeartbeat:
-		// These change the group before they return, though the response may wait for other members. A slow disk must
-		// not cost a member its session.
-		return immediate
-	case wire.KeyMetadata, wire.KeyFindCoordinator, wire.KeyAPIVersions: // unaffected by in-flight requests
-		return immediate
-	}
-	return serial
-}
+// delaysSerial reports whether later serial requests wait for the request.
+func (o ordering) delaysSerial() bool { return o == serial || o == pipelined }
 
 // maxUnsent limits a connection's unsent responses that may be large. One may describe all partitions, so a client that
 // pipelines such requests without reading must not hold one for every in-flight slot.
 const maxUnsent = 4
 
 // mayBeLarge reports whether a request's response may be large and is held in memory from the request's start.
-func mayBeLarge(k wire.Key) bool {
-	return orderingOf(k) == serial || k == wire.KeyMetadata || k == wire.KeyFindCoordinator // which may name very many groups
-}
+func (o ordering) mayBeLarge() bool { return o == serial || o == immediateLarge }
 
 // await waits until a request may start, and reports whether it had to wait.
-func (o *requestOrder) await(ctx context.Context, k wire.Key) (waited bool, err error) {
-	if mayBeLarge(k) && o.unsent.Load() >= maxUnsent {
+func (o *requestOrder) await(ctx context.Context, at ordering) (waited bool, err error) {
+	if at.mayBeLarge() && o.unsent.Load() >= maxUnsent {
 		if err := o.awaitZero(ctx, &o.unsent); err != nil {
 			return true, err
 		}
 		waited = true
 	}
-	if orderingOf(k) == serial {
+	if at == serial {
 		settled, err := o.awaitAll(ctx)
 		return waited || settled, err
 	}

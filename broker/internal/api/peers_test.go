@@ -87,7 +87,7 @@ func TestNeedsPropagation(t *testing.T) {
 		moving: false, &wire.DescribeQuorumResponse{}: false, &wire.ListPartitionReassignmentsResponse{}: true,
 		&wire.DeleteACLsResponse{}: true,
 	} {
-		if needsPropagation(response) != want {
+		if table[response.Key()].forwarding.propagates(response) != want {
 			t.Errorf("%T%+[1]v waits for all brokers: %v", response, !want)
 		}
 	}

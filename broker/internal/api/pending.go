@@ -35,8 +35,10 @@ func (a *readyResponse) Ready() bool { return true }
 func (a *readyResponse) throttle(d time.Duration) { a.throttleTime = d }
 
 func (a *readyResponse) Finish(_ context.Context, o *listen.Out) error {
-	if at := throttleOf(a.m); at != nil && a.throttleTime > 0 {
-		*at = max(*at, throttleMs(a.throttleTime))
+	if a.throttleTime > 0 {
+		if at := throttleOf(a.m); at != nil {
+			*at = max(*at, throttleMs(a.throttleTime))
+		}
 	}
 	o.SetBytes(wire.AppendResponseFrame(slices.Grow(o.Bytes(), a.size), a.corr, a.m, a.version))
 	a.s.Requests.Response(a.m.Key(), a.m)

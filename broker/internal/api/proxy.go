@@ -33,11 +33,6 @@ func (c *session) selectProxyTarget(r *request) {
 	}
 }
 
-// readOnly lists the frequently proxied requests that may arrive twice, and so can use pooled connections.
-var readOnly = []wire.Key{wire.KeyAPIVersions, wire.KeyListOffsets, wire.KeyOffsetFetch, wire.KeyFindCoordinator,
-	wire.KeyDescribeGroups, wire.KeyListGroups, wire.KeyConsumerGroupDescribe, wire.KeyDescribeConfigs, wire.KeyDescribeLogDirs,
-	wire.KeyDescribeProducers, wire.KeyDescribeCluster, wire.KeyDescribeQuorum, wire.KeyMetadata}
-
 // proxiedRequest is a request that another broker handles.
 type proxiedRequest struct {
 	caller caller
@@ -67,7 +62,7 @@ func (p *proxiedRequest) Finish(ctx context.Context, o *listen.Out) error {
 	defer p.frame.Release()
 	peers := p.caller.session.s.Cluster.Peers
 	send := peers.Proxy
-	if slices.Contains(readOnly, p.caller.key) {
+	if table[p.caller.key].forwarding.pooled {
 		send = peers.ProxyIdempotent
 	}
 	resp, err := send(ctx, p.to, p.caller.asForwarded(), p.frame.Body)

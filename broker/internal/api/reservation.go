@@ -43,7 +43,7 @@ type reservation struct {
 
 // reservation starts a request's reservation. Brokers never wait: replication and the quorum must not depend on
 // clients.
-func (c *session) reservation(k wire.Key) reservation {
+func (c *session) reservation(k wire.Key, at ordering) reservation {
 	if c.caller.id.Broker {
 		return reservation{}
 	}
@@ -55,7 +55,7 @@ func (c *session) reservation(k wire.Key) reservation {
 		m.class, m.prepaid = memory.Poll, prepaidBytes
 	case k == wire.KeyShareFetch:
 		m.class = memory.Poll
-	case !mayBeLarge(k):
+	case !at.mayBeLarge():
 		m.class = memory.Urgent
 	}
 	return m

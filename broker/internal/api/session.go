@@ -87,7 +87,7 @@ func (c *session) Serve(ctx context.Context, f *listen.Frame) (listen.Pending, e
 	p, err = c.s.measure(c.header.Key, begin, p, err)
 	if m, ok := p.(*measured); ok {
 		m.lease, c.lease = c.lease, nil
-		if mayBeLarge(c.header.Key) {
+		if row, _ := rowOf(c.header.Key); row.ordering.mayBeLarge() {
 			c.order.unsent.Add(1)
 			m.order = &c.order
 		}
@@ -136,13 +136,12 @@ func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (
 		c.sasl.closing = true
 		return nil, nil
 	}
-	at := orderingOf(r.key)
-	if waited, err := c.order.await(ctx, r.key); err != nil {
+	if waited, err := c.order.await(ctx, row.ordering); err != nil {
 		return nil, err
 	} else if waited {
 		begin = time.Now() // the quota charges work, not waiting
 	}
-	r.memory = c.reservation(r.key)
+	r.memory = c.reservation(r.key, row.ordering)
 	defer func() {
 		r.endListing()
 		c.lease = r.memory.lease
@@ -150,10 +149,10 @@ func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (
 	var p listen.Pending
 	if c.selectProxyTarget(r); c.proxyTo != nil {
 		p, err = proxy(r, *c.proxyTo)
-	} else if mustForward(r) {
+	} else if mustForward(r, row.forwarding.route) {
 		p, err = forward(r, nil)
 	} else {
-		p, err = handleLocally(r, row.handle)
+		p, err = handleLocally(r, row)
 	}
 	if err == nil {
 		err = r.settleMemory(p)
@@ -161,7 +160,7 @@ func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (
 	if err != nil {
 		return nil, fmt.Errorf("%v %d: %w", r.key, r.version, err)
 	}
-	if at != immediate {
+	if row.ordering.delaysSerial() {
 		c.order.add(p)
 	}
 	r.applyThrottle(p, begin.Add(r.waited))

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -68,12 +69,46 @@ func TestServed(t *testing.T) {
 	}
 }
 
-// Every advertised key has a handler, and every advertised version except Produce 0 to 2 has a codec.
+// missingColumns returns the names of a row's columns that have no value.
+func missingColumns(r row) (missing []string) {
+	require := func(v reflect.Value, names ...string) {
+		for _, name := range names {
+			if v.FieldByName(name).IsZero() {
+				missing = append(missing, name)
+			}
+		}
+	}
+	for column := range reflect.TypeFor[row]().Fields() {
+		if column.Name != "min" && column.Name != "max" { // 0 is a version
+			require(reflect.ValueOf(r), column.Name)
+		}
+	}
+	if r.forwarding.route != receiver {
+		require(reflect.ValueOf(r.forwarding), "route", "retry", "ambiguity", "propagates")
+	}
+	return missing
+}
+
+// No column has a default, so whoever adds a key must decide each.
+func TestRowsAreComplete(t *testing.T) {
+	for key, r := range table {
+		if missing := missingColumns(r); missing != nil {
+			t.Errorf("%v lacks %v", key, missing)
+		} else if f := r.forwarding; f.route != receiver { // the rules of another key panic
+			f.retry(wire.NewRequest(key), wire.NewResponse(key))
+			f.ambiguity(wire.NewResponse(key))
+			f.propagates(wire.NewResponse(key))
+		}
+	}
+	incomplete := row{handle: fetch, forwarding: toController(nil, nil)}
+	if got := fmt.Sprint(missingColumns(incomplete)); got != "[ordering throttling permissions retry ambiguity]" {
+		t.Errorf("an incomplete row lacks %s", got)
+	}
+}
+
+// Every advertised version except Produce 0 to 2 has a codec.
 func TestTableLiesWithinTheCodecs(t *testing.T) {
 	for _, r := range Served() {
-		if table[r.Key].handle == nil {
-			t.Errorf("%v is advertised and has no handler", r.Key)
-		}
 		for v := r.Min; v <= r.Max; v++ {
 			err := wire.Supported(r.Key, v)
 			if refused := r.Key == wire.KeyProduce && v < 3; (err != nil) != refused {

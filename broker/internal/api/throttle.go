@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"reflect"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/quota"
+	"github.com/streambus/streambus/wire"
 )
 
 // Quota enforcement (KIP-13, KIP-124, KIP-219, KIP-599). When a client exceeds a quota, its response is sent at once
@@ -17,6 +19,22 @@ import (
 //	request time   every request: the time that the connection's reader spent on it
 //	bytes          produce and fetch, by caller.charge
 //	mutations      partitions created and deleted, by request.chargeMutations
+
+// throttling is the table's column that says how a client learns that it is throttled.
+type throttling uint8
+
+const (
+	throttleField throttling = iota + 1 // from the response's ThrottleTimeMs
+	muteOnly                            // it does not: the response has no such field
+)
+
+// throttleOf returns a response's ThrottleTimeMs field, or nil if it has none.
+func throttleOf(m wire.Message) *int32 {
+	if table[m.Key()].throttling != throttleField {
+		return nil
+	}
+	return reflect.ValueOf(m).Elem().FieldByName("ThrottleTimeMs").Addr().Interface().(*int32)
+}
 
 // errQuota refuses a mutation over the quota, in versions that have THROTTLING_QUOTA_EXCEEDED.
 var errQuota = errors.New("the controller mutation quota is exceeded")

@@ -2,6 +2,7 @@ package api
 
 import (
 	"math"
+	"reflect"
 	"testing"
 	"time"
 
@@ -12,13 +13,11 @@ import (
 
 // throttleOf covers every served response that has a throttle time in the protocol.
 func TestResponsesCarryThrottleTime(t *testing.T) {
-	without := map[wire.Key]bool{wire.KeySASLHandshake: true, wire.KeySASLAuthenticate: true,
-		wire.KeyWriteTxnMarkers: true, wire.KeyDescribeQuorum: true}
 	for _, r := range Served() {
 		m := wire.NewResponse(r.Key)
 		at := throttleOf(m)
-		if (at == nil) != without[r.Key] {
-			t.Errorf("%v: has a throttle time field: %v", r.Key, at != nil)
+		if (at != nil) != reflect.ValueOf(m).Elem().FieldByName("ThrottleTimeMs").IsValid() {
+			t.Errorf("%v: the throttling column disagrees with the response's fields", r.Key)
 		}
 		if at == nil {
 			continue
