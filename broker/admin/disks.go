@@ -71,6 +71,7 @@ func (d diskReport) other() int64 {
 type brokerReport struct {
 	diskReport
 	reserve       int64 // free bytes that replicas cannot use
+	maxReplicas   int   // 0 if unknown
 	streamBus     bool
 	ignoresCordon bool // its release stores the setting, but does not place replicas by it
 }
@@ -102,7 +103,10 @@ func describeBroker(ctx context.Context, broker kmsg.Requestor, id int32) (r bro
 	if r.diskReport, err = describeDisk(ctx, broker, nil); err != nil {
 		return r, err
 	}
-	settings, err := brokerValues(ctx, broker, id, cordonKey, reserveKey)
+	settings, err := brokerValues(ctx, broker, id, cordonKey, reserveKey, placement.MaxReplicasKey)
+	if n, err := strconv.Atoi(deref(settings[placement.MaxReplicasKey].Value, "")); err == nil {
+		r.maxReplicas = max(n, 1) // a broker that allows none has replicas already
+	}
 	if s, ok := settings[reserveKey]; ok {
 		r.streamBus = true
 		r.reserve, _ = strconv.ParseInt(deref(s.Value, ""), 10, 64) // the broker has validated it
@@ -138,6 +142,6 @@ func brokerValues(ctx context.Context, from kmsg.Requestor, id int32,
 func (r brokerReport) forPlanner(n Node) placement.Broker {
 	return placement.Broker{
 		ID: n.ID, Rack: n.Rack, Down: n.State != "here", Cordoned: r.cordoned, Exhausted: r.full,
-		Total: r.total, Used: r.used, Reserve: r.reserve, Other: r.other(),
+		Total: r.total, Used: r.used, Reserve: r.reserve, Other: r.other(), MaxReplicas: r.maxReplicas,
 	}
 }

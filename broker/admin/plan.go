@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/streambus/streambus/broker/internal/placement"
 	"github.com/streambus/streambus/internal/text"
@@ -203,22 +204,34 @@ func (p *plan) moves() (planned, resumed []move) {
 	return planned, resumed
 }
 
-// checkSpace fails if the plan would fill a disk beyond the limit.
+// checkSpace fails if the plan would fill a disk beyond the limit, or give a broker more replicas than it can hold.
 func (p *plan) checkSpace() error {
 	planned, _ := p.moves()
 	var errs []error
+	var advice nameList
 	for _, u := range p.Shortfalls() {
-		if slices.ContainsFunc(planned, func(m move) bool { return slices.Contains(m.receivers, u.Broker) }) {
-			errs = append(errs, p.errSpace(u.Broker, u.Lacks, u.Incoming))
+		if !slices.ContainsFunc(planned, func(m move) bool { return slices.Contains(m.receivers, u.Broker) }) {
+			continue
+		}
+		if u.Lacks > 0 {
+			errs, advice = append(errs, p.errSpace(u.Broker, u.Lacks, u.Incoming)), append(advice, spaceAdvice)
+		}
+		if most := p.broker(u.Broker).MaxReplicas; u.Excess > 0 {
+			errs = append(errs, fmt.Errorf("broker %d would have %d replicas, but its open-file and memory limits allow %d",
+				u.Broker, most+u.Excess, most))
+			advice = append(advice, capacityAdvice)
 		}
 	}
 	if len(errs) > 0 {
-		errs = append(errs, errors.New("nothing was moved. "+spaceAdvice))
+		errs = append(errs, errors.New("nothing was moved. "+strings.Join(advice.distinct(), ". ")))
 	}
 	return errors.Join(errs...)
 }
 
-const spaceAdvice = "Free or add disk space, add a broker, or raise --max-disk-usage"
+const (
+	spaceAdvice    = "Free or add disk space, add a broker, or raise --max-disk-usage"
+	capacityAdvice = "Raise those limits, add a broker, or delete topics"
+)
 
 func (p *plan) maxUsage() int { return cmp.Or(p.how.MaxDiskUsage, placement.DefaultMaxUsage) }
 

@@ -62,7 +62,7 @@ func (c *Client) SetReplicationFactor(ctx context.Context, factor int, how Reass
 	return c.execute(ctx, p)
 }
 
-// Balance spreads the replicas and leaders of topics evenly over the brokers, as far as their disks allow. No topics
+// Balance spreads the replicas and leaders of topics evenly over the brokers, as far as they have room. No topics
 // means all, including internal ones. Partitions with a replica on a broker that is down stay as they are.
 func (c *Client) Balance(ctx context.Context, how ReassignOptions, topics ...string) ([]Assignment, error) {
 	p, err := c.newPlan(ctx, how)
@@ -74,7 +74,12 @@ func (c *Client) Balance(ctx context.Context, how ReassignOptions, topics ...str
 	}
 	p.keepAvailable()
 	for _, id := range p.Balance(p.parts) {
-		how.notify("Broker %d gets less than its share, to keep its disk at most %d%% full.", id, p.maxUsage())
+		if p.Full(id) {
+			how.notify("Broker %d gets less than its share, because its open-file and memory limits allow %d replicas.",
+				id, p.broker(id).MaxReplicas)
+		} else {
+			how.notify("Broker %d gets less than its share, to keep its disk at most %d%% full.", id, p.maxUsage())
+		}
 	}
 	moved, err := c.execute(ctx, p)
 	if err != nil || how.NoWait || how.DryRun {

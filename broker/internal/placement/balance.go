@@ -11,7 +11,7 @@ import (
 const usageTolerance = 0.10
 
 // Balance evens out the given partitions, which have been added, with few moves. Replicas on brokers that are down or
-// cordoned stay in place. It returns the brokers that get less than their share because their disks lack room.
+// cordoned stay in place. It returns the brokers that get less than their share because they lack room.
 func (p *Planner) Balance(parts []Partition) (full []int32) {
 	bySize := make([]*Partition, len(parts))
 	for n := range parts {

@@ -13,8 +13,9 @@
 //	P1  A partition gets the replication factor that the caller asks for, or an error. Balancing keeps it.
 //	P2  A cordoned broker gets no new replica, and an exhausted one only if no other is left. A broker that is down
 //	    gets replicas of new partitions only, and only while the live replicas reach min ISR or no live broker is left.
-//	P3  No disk is filled beyond the limit. What is copied to a disk counts at once, and what leaves it does not,
-//	    because that is deleted last. If a replica fits nowhere, Shortfalls says so, and the plan must not be executed.
+//	P3  No disk is filled beyond the limit, and no broker gets more replicas than it can hold. What is copied to a
+//	    broker counts at once, and what leaves it does not, because that is deleted last. If a replica fits nowhere,
+//	    Shortfalls says so, and the plan must not be executed.
 //	P4  A partition uses as many racks as possible. Balancing never reduces their number.
 //	P5  Each topic's replicas are spread evenly, and then all replicas; the same goes for preferred leaders.
 //	P6  Balancing swaps large replicas for small ones until the disks' usage is within 10 percentage points.

@@ -42,7 +42,7 @@ func topic(name string, bytes int64, all ...[]int32) (parts []Partition) {
 }
 
 // drawCluster draws brokers numbered from 0, and partitions on the first few. With faults, brokers may be down,
-// cordoned, exhausted or short of space.
+// cordoned, exhausted, or short of space or capacity.
 func drawCluster(t *rapid.T, racks int, faults bool) (c cluster) {
 	sometimes := func(what string) bool { return faults && rapid.IntRange(0, 7).Draw(t, what) == 7 }
 	var ids []int32
@@ -51,6 +51,7 @@ func drawCluster(t *rapid.T, racks int, faults bool) (c cluster) {
 			Down: sometimes("down"), Cordoned: sometimes("cordoned"), Exhausted: sometimes("exhausted")}
 		if faults {
 			b.Total = rapid.SampledFrom([]int64{0, 1000, 4000, 20000}).Draw(t, "disk")
+			b.MaxReplicas = rapid.SampledFrom([]int{0, 0, 3, 12}).Draw(t, "capacity")
 		}
 		c.brokers, ids = append(c.brokers, b), append(ids, id)
 	}
@@ -67,25 +68,28 @@ func drawCluster(t *rapid.T, racks int, faults bool) (c cluster) {
 
 // checkPlan checks P1 to P3 for existing partitions, without the planner's own accounting.
 func (c cluster) checkPlan(t *rapid.T, p *Planner, parts []Partition, factor func(Partition) int) {
-	used, incoming := map[int32]int64{}, map[int32]int64{}
+	used, incoming, replicas := map[int32]int64{}, map[int32]int64{}, map[int32]int{}
 	for _, part := range parts {
 		if n := len(slices.Compact(slices.Sorted(slices.Values(part.Replicas)))); n != len(part.Replicas) || n != factor(part) {
 			t.Fatalf("P1: %+v", part)
 		}
 		for _, id := range part.Before {
 			used[id] += part.Bytes
+			replicas[id]++
 		}
 		for _, id := range part.Replicas {
 			if slices.Contains(part.Before, id) {
 				continue
 			}
+			replicas[id]++
 			if incoming[id] += part.Bytes; c.brokers[id].Cordoned || c.brokers[id].Down {
 				t.Fatalf("P2: %+v moves to %+v", part, c.brokers[id])
 			}
 		}
 	}
 	for id, bytes := range incoming {
-		over := c.brokers[id].Total > 0 && 100*(used[id]+bytes) > DefaultMaxUsage*c.brokers[id].Total
+		over := c.brokers[id].Total > 0 && 100*(used[id]+bytes) > DefaultMaxUsage*c.brokers[id].Total ||
+			c.brokers[id].MaxReplicas > 0 && replicas[id] > c.brokers[id].MaxReplicas
 		if reported := slices.ContainsFunc(p.Shortfalls(), func(u Usage) bool { return u.Broker == id }); over != reported {
 			t.Fatalf("P3: %+v holds %d bytes and gets %d; shortfalls: %+v", c.brokers[id], used[id], bytes, p.Shortfalls())
 		}
@@ -203,7 +207,8 @@ func TestPlaceKeepsTheRules(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := drawCluster(t, 4, true)
 		for n := range c.brokers {
-			c.brokers[n].Total = 0 // as in the controller
+			c.brokers[n].Total = 0       // as in the controller
+			c.brokers[n].MaxReplicas = 0 // a full broker is like an exhausted one
 		}
 		count := func(is func(Broker) bool) int {
 			return len(slices.DeleteFunc(slices.Clone(c.brokers), func(b Broker) bool { return b.Cordoned || !is(b) }))
@@ -261,6 +266,21 @@ func TestResizeAroundBrokersThatAreDown(t *testing.T) {
 		err := p.Resize(&parts[0], 3, 3)
 		if got := slices.Sorted(slices.Values(parts[0].Replicas)); (err != nil) != (c.want == nil) || err == nil && !slices.Equal(got, c.want) {
 			t.Errorf("%+v: %v, %v; want %v", c.brokers, got, err, c.want)
+		}
+	}
+}
+
+func TestDrainKeepsToCapacities(t *testing.T) {
+	for capacity, excess := range map[int]int{5: 0, 4: 1} {
+		brokers := []Broker{{ID: 1, Cordoned: true}, {ID: 2, MaxReplicas: 1}, {ID: 3, MaxReplicas: capacity}}
+		p, parts := cluster{brokers, topic("t", 0, slices.Repeat([][]int32{{1}}, 6)...)}.plan()
+		for n := range parts {
+			if err := p.Resize(&parts[n], 1, 1); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if short := p.Shortfalls(); len(short) != excess || excess > 0 && short[0].Excess != excess {
+			t.Errorf("six replicas for capacities of 1 and %d: shortfalls %+v", capacity, short)
 		}
 	}
 }

@@ -9,6 +9,10 @@ import (
 // DefaultMaxUsage is the percentage of a disk that a plan may fill. The rest is for records that arrive meanwhile.
 const DefaultMaxUsage = 85
 
+// MaxReplicasKey names the read-only entry in which a broker describes its Broker.MaxReplicas. DescribeConfigs returns it
+// only if the request names it.
+const MaxReplicasKey = "streambus.max.replicas"
+
 // Broker is what the planner knows about a broker.
 type Broker struct {
 	ID          int32
@@ -16,7 +20,7 @@ type Broker struct {
 	Down        bool  // fenced or shutting down
 	Cordoned    bool  // it keeps its replicas, but gets no more
 	Exhausted   bool  // out of disk space or file descriptors
-	MaxReplicas int   // with this many it counts as exhausted for new partitions; 0: unknown
+	MaxReplicas int   // how many replicas it can hold; 0: unknown
 	Total, Used int64 // bytes of its file system; a Total of 0 or less means unknown, and sets no limit
 	Reserve     int64 // free bytes that replicas cannot use
 	Other       int64 // the part of Used that is not its replicas
@@ -55,11 +59,18 @@ type broker struct {
 	limit    int64 // bytes
 	incoming int64 // bytes to be copied to it
 	receives int   // replicas to be copied to it
+	loses    int   // replicas that it has, and the plan takes away
 	after    int64 // bytes in use when the plan is complete
 }
 
+// peak returns how many replicas the broker has before it deletes any.
+func (b *broker) peak() int { return b.all.Replicas + b.loses }
+
 // full reports whether the broker has as many replicas as it can hold.
-func (b *broker) full() bool { return b.MaxReplicas > 0 && b.all.Replicas >= b.MaxReplicas }
+func (b *broker) full() bool { return b.MaxReplicas > 0 && b.peak() >= b.MaxReplicas }
+
+// Full reports whether the plan leaves a broker no room for another replica, whatever its size.
+func (p *Planner) Full(id int32) bool { return p.broker(id).full() }
 
 // New returns a Planner for brokers without replicas. Add tells it about the existing ones.
 func New(brokers []Broker, o Options) *Planner {
@@ -89,6 +100,7 @@ func (b Broker) Limit(maxUsage int) int64 {
 func (p *Planner) Add(part Partition) {
 	for _, id := range part.Before {
 		p.broker(id).after -= part.Bytes
+		p.broker(id).loses++
 	}
 	p.count(&part, 1)
 }
@@ -117,7 +129,9 @@ func (p *Planner) count(part *Partition, sign int) {
 		}
 		b.topics[part.Topic] = topic
 		b.after += int64(sign) * part.Bytes
-		if !slices.Contains(part.Before, id) {
+		if slices.Contains(part.Before, id) {
+			b.loses -= sign
+		} else {
 			b.incoming += int64(sign) * part.Bytes
 			b.receives += sign
 		}
@@ -134,6 +148,8 @@ func (p *Planner) Assign(part *Partition, replicas []int32) {
 // fits reports whether the broker has room for a replica that the plan does not give it yet (P3).
 func (b *broker) fits(part *Partition) bool {
 	switch {
+	case b.full() && !slices.Contains(part.Before, b.ID):
+		return false
 	case b.Total <= 0:
 		return true
 	case slices.Contains(part.Before, b.ID):
@@ -152,12 +168,13 @@ func (p *Planner) inRack(replicas []int32, rack string) (n int) {
 	return n
 }
 
-// Usage is the effect of a plan on a broker's disk, in bytes.
+// Usage is the effect of a plan on a broker. Sizes are in bytes.
 type Usage struct {
 	Broker               int32
 	Total, Before, After int64
 	Incoming             int64 // to be copied to it
 	Lacks                int64 // by how much that would exceed the limit
+	Excess               int   // by how many replicas it would exceed MaxReplicas
 }
 
 // Usage returns the effect of the plan on each broker, in the order of their IDs.
@@ -167,6 +184,9 @@ func (p *Planner) Usage() (all []Usage) {
 		if b.Total > 0 && b.receives > 0 {
 			u.Lacks = max(b.Used+b.incoming-b.limit, 0)
 		}
+		if b.MaxReplicas > 0 && b.receives > 0 {
+			u.Excess = max(b.peak()-b.MaxReplicas, 0)
+		}
 		all = append(all, u)
 	}
 	return all
@@ -174,7 +194,7 @@ func (p *Planner) Usage() (all []Usage) {
 
 // Shortfalls returns the brokers that lack room for the replicas that the plan gives them (P3).
 func (p *Planner) Shortfalls() []Usage {
-	return slices.DeleteFunc(p.Usage(), func(u Usage) bool { return u.Lacks == 0 })
+	return slices.DeleteFunc(p.Usage(), func(u Usage) bool { return u.Lacks == 0 && u.Excess == 0 })
 }
 
 // WithLeader returns the replicas with one of them as the preferred leader.
