@@ -26,6 +26,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/quota"
 	"github.com/streambus/streambus/broker/internal/registry"
 	"github.com/streambus/streambus/broker/internal/registry/rest"
+	"github.com/streambus/streambus/broker/internal/repair"
 	"github.com/streambus/streambus/broker/internal/tier/restore"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine"
@@ -84,13 +85,14 @@ type Broker struct {
 	coordinators coordination
 	schemas      *registry.Registry
 
-	listeners  listeners
-	server     *listen.Server
-	connLimits atomic.Pointer[connections] // nil until server is set
-	quotas     *quota.Manager
-	authn      authentication
-	authorizer *api.Authorizer // nil if authorization is off
-	audit      *audit.Log
+	listeners   listeners
+	server      *listen.Server
+	descriptors *descriptors
+	repairer    atomic.Pointer[repair.Repairer] // nil until the topics are open
+	quotas      *quota.Manager
+	authn       authentication
+	authorizer  *api.Authorizer // nil if authorization is off
+	audit       *audit.Log
 
 	tasks        periodicTasks
 	closeOnce    func() error
@@ -182,12 +184,13 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	if b.failpoints != nil {
 		b.failpoints.CountRefusals(func() int64 { return b.engine.Stats().FullRefusals })
 	}
+	b.descriptors = &descriptors{capacity: b.capacity, segments: b.engine.OpenSegments, free: freeDescriptors, logger: b.o.Logger}
 	store, err := b.openTopics(ctx)
 	if err != nil {
 		return err
 	}
-	store.SetCapacity(b.capacity, essentialTopic)
-	b.engine.SetSegmentLimit(b.segmentLimit) // only now if standalone, where a log that does not open fails the startup
+	store.SetCapacity(b.capacity, b.overflowOf, essentialTopic)
+	b.limitSegments() // only now if standalone, where a log that does not open fails the startup
 	b.health.topics.Store(b.topics.Catalog)
 	if err := b.openTiering(); err != nil {
 		return err
@@ -225,7 +228,7 @@ func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) 
 		if err := checkBucket(c, store.Image()); err != nil {
 			return nil, err
 		}
-		b.engine.SetSegmentLimit(b.segmentLimit) // replicas beyond it stay offline
+		b.limitSegments() // replicas beyond the limits stay offline
 		b.topics, err = topics.OpenClustered(ctx, b.engine, store, live, b.o.Logger, b.membership.member())
 		b.membership.topics = b.topics
 		return store, err
@@ -291,7 +294,7 @@ func (b *Broker) serve(ctx context.Context) error {
 			Markers: b.coordinators.markers, OffsetsOf: b.coordinators.offsetsOf},
 		Security: api.Security{SASL: logins, Authorizer: b.authorizer,
 			ForwardedAuthorizer: b.membership.authorizer(b.topics.Store()), Audit: b.audit},
-		Disk:   api.Disk{Dir: c.DataDir(), Usage: b.health.usage, Err: b.engine.Err},
+		Disk:   api.Disk{Dir: c.DataDir(), Usage: b.health.usage, Err: b.engine.Err, MaxReplicas: b.maxReplicas},
 		Quotas: b.quotas, Quorum: b.quorum, Levels: b.coordinators.levels(),
 		Requests: requests, Now: b.now, Logger: b.o.Logger, Draining: b.tasks.draining,
 		Cluster: b.membership.clusterOrNil(), PeerListener: b.membership.listenerName(), FetchFromFollower: c.NearestReplicas(),
@@ -306,7 +309,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	})
 	conns := &connections{live: b.topics.Live(), server: b.server, quotas: b.quotas, logger: b.o.Logger,
 		memoryLimit: b.memory.Connections, segments: b.engine.OpenSegments}
-	b.connLimits.Store(conns)
+	b.descriptors.server.Store(b.server)
 	b.topics.Live().Watch(func(v *config.View) {
 		b.engine.SetProducerExpiration(time.Duration(v.Long("producer.id.expiration.ms")) * time.Millisecond)
 		b.quotas.SetConnections(float64(v.Int("max.connection.creation.rate")))
@@ -314,6 +317,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	})
 	b.tasks.every(filesInterval, conns.limit)
 	b.tasks.every(time.Second, conns.followSegments)
+	b.tasks.every(time.Second, b.descriptors.warn)
 	deadLetterTopics := &deadLetterMonitor{coordination: &b.coordinators}
 	b.tasks.everyWithContext(deadLettersInterval, deadLetterTopics.round)
 	b.tasks.everyWithContext(probeInterval, (&shareProber{coordination: &b.coordinators}).round)
@@ -325,7 +329,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	}
 	b.metrics.Attach(&metrics.Sources{
 		NodeID: int32(c.Int("node.id")), Address: endpoints[b.listeners.configured[0].Name].String(),
-		Capacity: b.capacity, Image: b.topics.Store().Image, GroupBudget: b.coordinators.groupBudget,
+		Capacity: b.capacity, MaxReplicas: b.maxReplicas, Image: b.topics.Store().Image, GroupBudget: b.coordinators.groupBudget,
 		Engine: b.engine, Topics: b.topics.Catalog, Groups: b.coordinators.groups, Listen: b.server, Requests: requests,
 		Certificates: b.listeners.certificateMetrics, Audit: b.audit, Schemas: b.schemaMetrics, Shares: b.coordinators.shares,
 		Cluster: b.membership.metricsSource(b.topics.Live()), Responses: responses, Tier: b.tiering.manager, Backups: b.backups.metrics,

@@ -26,16 +26,23 @@ func capacityOf(o Options, memoryLimit int64) (c meta.Capacity) {
 // essentialTopic reports whether the broker depends on a topic, and so creates it even beyond its capacity.
 func essentialTopic(name string) bool { return topics.Internal(name) || name == topics.SchemasTopic }
 
-// reservedConns is how many client connections the reserve of descriptors covers.
-const reservedConns = 32
-
-// segmentLimit returns how many segments may be open now. Segments and client connections share the descriptors outside
-// the reserve; see also connections.
-func (b *Broker) segmentLimit() int {
-	if c := b.connLimits.Load(); c != nil {
-		return b.capacity.Segments() - max(c.server.Conns()-reservedConns, 0)
+// overflowOf is meta.Overflow for admission, which in a cluster is the controller's job.
+func (b *Broker) overflowOf(broker int32) int {
+	if b.membership != nil {
+		return b.membership.cluster.Controller.Overflow(broker)
 	}
-	return b.capacity.Segments()
+	return b.ownOverflow(b.topics.Store())
+}
+
+// ownOverflow returns this broker's meta.Overflow.
+func (b *Broker) ownOverflow(s *meta.Store) int {
+	return b.descriptors.overflow(s.Image().ReplicasOn(int32(b.o.Config.Int("node.id"))))
+}
+
+// maxReplicas returns how many replicas this broker can hold now.
+func (b *Broker) maxReplicas() int {
+	n, _ := b.capacity.Replicas(b.ownOverflow(b.topics.Store()))
+	return n
 }
 
 // groupBytes returns the memory for groups and their committed offsets: an eighth of the limit.
@@ -44,4 +51,10 @@ func groupBytes(c meta.Capacity) int64 {
 		return math.MaxInt64
 	}
 	return c.MemoryBytes / 8
+}
+
+// limitSegments makes the engine keep to the division of the descriptors.
+func (b *Broker) limitSegments() {
+	b.engine.SetNewLogLimit(b.descriptors.newLogLimit)
+	b.engine.SetSegmentLimit(b.descriptors.segmentLimit)
 }

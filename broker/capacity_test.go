@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // tiny allows 19 replicas.
@@ -51,6 +53,39 @@ func TestStandaloneAdmitsByCapacity(t *testing.T) {
 	}
 }
 
+// One partition rolls its segments into the reserve. That stops new topics, and not its own writes.
+func TestSegmentsInTheReserve(t *testing.T) {
+	t.Parallel()
+	for name, start := range map[string]func(*testing.T) *inProcess{
+		"standalone": func(t *testing.T) *inProcess { return startWith(t, broker.Options{}.WithCapacity(tiny), memDir(t)) },
+		"cluster": func(t *testing.T) *inProcess {
+			testenv.SkipSlowRace(t)
+			c := newCluster(t, memDir)
+			c.capacities = map[int]meta.Capacity{0: tiny, 1: tiny, 2: tiny}
+			return c.startAll().brokers[0]
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b, ctx := start(t), within(t, testTimeout)
+			cl := b.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+			adm := kadm.NewClient(cl)
+			if _, err := adm.CreateTopic(ctx, 1, -1, map[string]*string{"segment.bytes": new("100000")}, "rolls"); err != nil {
+				t.Fatal(err)
+			}
+			for range 45 {
+				if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "rolls", Value: make([]byte, 60_000)}).FirstErr(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			testenv.Eventually(t, "a new topic is refused", func() bool {
+				validated, _ := adm.ValidateCreateTopics(ctx, 1, -1, nil, "new")
+				return strings.Contains(validated["new"].ErrMessage, "beside its other segments")
+			})
+		})
+	}
+}
+
 // Only broker 3 is small. The controller refuses what it cannot hold, and places the rest elsewhere.
 func TestClusterAdmitsByCapacity(t *testing.T) {
 	testenv.SkipSlowRace(t)
@@ -88,5 +123,10 @@ func TestClusterAdmitsByCapacity(t *testing.T) {
 	})
 	if err != nil || refused != 1 {
 		t.Errorf("three moves to a broker with room for two: %v, %+v", err, moves)
+	}
+	_, err = connect(t, c.brokers[0].addr).SetReplicationFactor(ctx, 3, admin.ReassignOptions{}, "moved")
+	if want := "broker 3 would have 20 replicas, but its open-file and memory limits allow 19\nnothing was moved"; err == nil ||
+		!strings.Contains(err.Error(), want) {
+		t.Errorf("a command's plan: %v", err)
 	}
 }

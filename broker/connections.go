@@ -2,14 +2,12 @@ package broker
 
 import (
 	"log/slog"
-	"os"
 	"sync"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/quota"
-	"golang.org/x/sys/unix"
 )
 
 // connections applies the current connection limits to the server. It leaves file descriptors for the logs, which
@@ -40,19 +38,18 @@ func allowedConnections(limit uint64, open, conns int) int {
 
 // capByFiles lowers max.connections to what the open-file limit allows, and logs that. The caller holds mu.
 func (c *connections) capByFiles(setting, conns int) int {
-	var limit unix.Rlimit
-	list, err := os.ReadDir("/proc/self/fd")
-	if err != nil || unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
-		return setting // the limit is unknown
+	limit, open, ok := countDescriptors()
+	if !ok {
+		return setting
 	}
-	allowed := allowedConnections(limit.Cur, len(list)-1, conns) // ReadDir used one
+	allowed := allowedConnections(uint64(limit), open, conns)
 	if allowed >= setting {
 		c.cappedByFiles = false
 		return setting
 	}
 	if !c.cappedByFiles {
 		c.logger.Warn("the open-file limit allows fewer connections than max.connections; raise it (ulimit -n, LimitNOFILE=)",
-			"open_files", limit.Cur, "max.connections", setting, "taken", allowed)
+			"open_files", limit, "max.connections", setting, "taken", allowed)
 	}
 	c.cappedByFiles = true
 	return allowed

@@ -135,6 +135,39 @@ func TestThreeCorruptReplicasBecomeIntact(t *testing.T) {
 	}
 }
 
+// All replicas are corrupt in the same batch, so no repair helps. None is removed until those records are deleted.
+func TestReassignmentWaitsForAnIntactReplica(t *testing.T) {
+	testenv.SkipSlowRace(t)
+	t.Parallel()
+	o, ctx := newSegmentedTopic(t), within(t, testTimeout)
+	testenv.Eventually(t, "the segments are sealed", func() bool {
+		return !slices.ContainsFunc(o.c.dirs[:], func(dir string) bool { return len(logFiles(t, dir, "orders-0", ".seal")) < 3 })
+	})
+	for i := range 3 {
+		o.c.brokers[i].stop()
+		o.flip(i, 0, 1000)
+	}
+	o.c.startAll()
+	testenv.Eventually(t, "the controller knows that broker 1 is corrupt", func() bool {
+		const line = `until a new one is intact" broker=1`
+		return len(o.partition().ISR) == 3 && (o.logged(0, line) || o.logged(1, line) || o.logged(2, line))
+	})
+	var shrink kadm.AlterPartitionAssignmentsReq
+	shrink.Assign("orders", 0, []int32{1})
+	if moves, err := o.adm.AlterPartitionAssignments(ctx, shrink); err != nil || moves.Error() != nil {
+		t.Fatal(moves, err)
+	}
+	var all kadm.Offsets
+	all.AddOffset("orders", 0, int64(len(o.records)), -1)
+	if running, err := o.adm.ListPartitionReassignments(ctx, all.TopicsSet()); err != nil || len(running.Sorted()) != 1 {
+		t.Fatalf("the reassignment does not wait: %v, %v", running, err)
+	}
+	testenv.Eventually(t, "the reassignment completes", func() bool {
+		_, _ = o.adm.DeleteRecords(ctx, all) // the next round repeats it
+		return len(o.partition().Replicas) == 1
+	})
+}
+
 func TestStandaloneBrokerRepairsFromTheBucket(t *testing.T) {
 	t.Parallel()
 	const keepLocal = "log.local.retention.ms=-2"

@@ -44,7 +44,13 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	membership := o.clusterOptions(store, settings)
 	membership.Endpoints, membership.Flushing, membership.Now = b.listeners.registered(), b.engine.Flushing, b.now
 	membership.Capacity = b.capacity
-	membership.Exhausted = func() bool { return len(b.engine.Shortages()) > 0 }
+	membership.Health = func() cluster.Health {
+		h := cluster.Health{Exhausted: len(b.engine.Shortages()) > 0, Overflow: b.ownOverflow(store)}
+		if r := b.repairer.Load(); r != nil {
+			h.Corrupt = r.Corrupt()
+		}
+		return h
+	}
 	membership.OnIsolated = func() { b.server.Disconnect() } // only after Ready; fails the requests that wait for the ISR
 	membership.LimitTime, membership.Rejoin = b.engine.LimitTime, len(rejoin) > 0
 	if len(membership.Servers) <= 1 { // they may name no other broker

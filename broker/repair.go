@@ -14,7 +14,9 @@ func (b *Broker) startRepair() {
 		o.Cluster, o.Call = m.cluster.Lifecycle, m.cluster.Peers.Call
 		m.repairs.Store(repair.NewServer(b.topics))
 	}
-	b.tasks.run(repair.New(o).Run)
+	r := repair.New(o)
+	b.repairer.Store(r)
+	b.tasks.run(r.Run)
 }
 
 // serveRepair handles a call of another broker's repair.

@@ -10,12 +10,23 @@ import (
 // LogOptions.Reserve. Calls that run concurrently may each exceed it by one. limit must not block.
 func (e *Engine) SetSegmentLimit(limit func() int) { e.segmentLimit.Store(&limit) }
 
+// SetNewLogLimit is SetSegmentLimit for creating logs only. A lower limit here leaves descriptors to the existing logs.
+func (e *Engine) SetNewLogLimit(limit func() int) { e.newLogLimit.Store(&limit) }
+
 // OpenSegments returns the number of segments that hold a file descriptor. It takes no lock.
 func (e *Engine) OpenSegments() int { return int(e.count.openSegments.Load()) }
 
 // checkSegmentLimit fails as the kernel would if one more segment exceeds the limit. The caller classifies the error.
 func (e *Engine) checkSegmentLimit(reserved bool) error {
-	limit := e.segmentLimit.Load()
+	return e.checkLimit(e.segmentLimit.Load(), reserved)
+}
+
+// checkNewLogLimit is checkSegmentLimit for the first segment of a new log.
+func (e *Engine) checkNewLogLimit(reserved bool) error {
+	return e.checkLimit(e.newLogLimit.Load(), reserved)
+}
+
+func (e *Engine) checkLimit(limit *func() int, reserved bool) error {
 	if reserved || limit == nil || e.OpenSegments() < (*limit)() {
 		return nil
 	}

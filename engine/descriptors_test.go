@@ -29,3 +29,21 @@ func TestSegmentLimit(t *testing.T) {
 		t.Errorf("%d open segments, want 2", n)
 	}
 }
+
+// Beyond the limit for new logs, an existing log still rolls and opens.
+func TestNewLogLimit(t *testing.T) {
+	o := smallOptions(disk.NewMem(), "/d")
+	e := mustOpen(t, o)
+	mustLog(t, e, "a-0", LogOptions{})
+	must(t, e.Close())
+	e = mustOpen(t, o)
+	defer func() { must(t, e.Close()) }()
+	e.SetNewLogLimit(func() int { return 0 })
+	w := newWatcher()
+	l := mustLog(t, e, "a-0", LogOptions{SegmentBytes: 1, Observer: w})
+	appendAll(t, l, w, makeBatch("x", 1, 1))
+	appendAll(t, l, w, makeBatch("y", 1, 1))
+	if _, err := e.OpenLog("b-0", LogOptions{}); !errors.Is(err, ErrResourceExhausted) || e.OpenSegments() != 2 {
+		t.Errorf("a new log: %v; %d open segments", err, e.OpenSegments())
+	}
+}

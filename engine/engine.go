@@ -54,6 +54,7 @@ type Engine struct {
 	tasks        *workQueue                 // short background tasks
 	maintenance  *workQueue                 // logs that may have segments to seal or compact
 	segmentLimit atomic.Pointer[func() int] // see SetSegmentLimit
+	newLogLimit  atomic.Pointer[func() int] // see SetNewLogLimit
 	count        counters                   // for Stats
 	wg           sync.WaitGroup
 }

@@ -45,6 +45,9 @@ func (x *opener) loadOrCreate() (*Log, error) {
 		return nil, x.e.vol.ClassifyOpen(err)
 	}
 	if !exists {
+		if err := x.e.checkNewLogLimit(x.o.Reserve); err != nil {
+			return nil, x.e.vol.ClassifyOpen(err)
+		}
 		if err = x.e.CheckNameAvailable(x.name); err == nil {
 			err = x.create()
 		} else {

@@ -5,12 +5,17 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// blockedReason explains which down or full brokers block the reassignments, with advice. It returns "" if there are none.
-func blockedReason(ctx context.Context, c *Client, running map[partitionKey]reassignment) string {
+// completionTime is more than the controller needs to complete a reassignment that is in sync.
+const completionTime = 15 * time.Second
+
+// blockedReason explains what blocks the reassignments, of which none has ended for some time, with advice. It returns ""
+// if it finds no cause.
+func blockedReason(ctx context.Context, c *Client, running map[partitionKey]reassignment, stalled time.Duration) string {
 	ctx, done := c.withTimeout(ctx)
 	defer done()
 	nodes, _, err := c.nodes(ctx)
@@ -22,6 +27,10 @@ func blockedReason(ctx context.Context, c *Client, running map[partitionKey]reas
 		return ""
 	}
 	out := []string{describeBlocked(nodes, topics, running)}
+	if kept := inSyncButRunning(topics, running); len(kept) > 0 && stalled >= completionTime {
+		out = append(out, fmt.Sprintf("%s all new replicas in sync, but the old ones stay while all new ones are corrupt. "+
+			"The brokers' logs report the repair; `streambus cluster reassign --cancel` ends the wait.", kept.have("partition")))
+	}
 	receives := map[int32]bool{}
 	for _, r := range running {
 		for _, id := range r.adding {
@@ -37,6 +46,19 @@ func blockedReason(ctx context.Context, c *Client, running map[partitionKey]reas
 		}
 	}
 	return strings.TrimSpace(strings.Join(out, "\n"))
+}
+
+// inSyncButRunning returns the partitions whose reassignment has only its old replicas left to remove.
+func inSyncButRunning(topics []kmsg.MetadataResponseTopic, running map[partitionKey]reassignment) (all nameList) {
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			r := running[partitionKey{deref(t.Topic, ""), p.Partition}]
+			if len(r.removing) > 0 && len(except(except(p.Replicas, r.removing), p.ISR)) == 0 {
+				all = append(all, fmt.Sprintf("%s-%d", deref(t.Topic, ""), p.Partition))
+			}
+		}
+	}
+	return all
 }
 
 // describeBlocked computes blockedReason from the cluster's metadata; running are the reassignments in progress.

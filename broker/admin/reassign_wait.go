@@ -100,7 +100,7 @@ func (s *schedule) next(room map[int32]int64) (batch []move) {
 // runMoves carries out a schedule, and keeps t in effect meanwhile. t may be nil.
 func (c *Client) runMoves(ctx context.Context, p *plan, s *schedule, t *throttle) error {
 	all, last, due := len(s.waiting)+len(s.active), 0, true
-	reported, applied, progressed := "", time.Now(), time.Now()
+	reported, applied, progressed, asked := "", time.Now(), time.Now(), time.Now()
 	for {
 		var err error
 		if due {
@@ -118,15 +118,15 @@ func (c *Client) runMoves(ctx context.Context, p *plan, s *schedule, t *throttle
 		case err != nil:
 			return err
 		case left != last:
-			if last, progressed = left, time.Now(); p.how.Progress != nil {
+			if last, progressed, asked = left, time.Now(), time.Now(); p.how.Progress != nil {
 				p.how.Progress(left, all)
 			}
-		case time.Since(progressed) >= 2*time.Second && p.how.Held != nil:
-			if why := blockedReason(ctx, c, running); why != "" && why != reported {
+		case time.Since(asked) >= 2*time.Second && p.how.Held != nil:
+			if why := blockedReason(ctx, c, running, time.Since(progressed)); why != "" && why != reported {
 				p.how.Held(why)
 				reported = why
 			}
-			progressed = time.Now()
+			asked = time.Now()
 		}
 		if left == 0 {
 			return nil

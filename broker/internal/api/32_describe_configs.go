@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/listen"
+	planner "github.com/streambus/streambus/broker/internal/placement"
 	"github.com/streambus/streambus/broker/internal/tier/status"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/wire"
@@ -40,6 +41,9 @@ func describeConfigs(r *request) (listen.Pending, error) {
 			described = len(entries)
 		} else if err == nil {
 			entries, err = r.s.Topics.Configs.Describe(of, in.ConfigurationKeys)
+			if err == nil && of.Kind == topics.BrokerResource && of.Name != "" {
+				entries = append(entries, describeCapacity(r.s.Disk, in.ConfigurationKeys)...)
+			}
 			described = len(entries)
 		}
 		out.ErrorCode, out.ErrorMessage = r.s.codeOf(err), message(err)
@@ -72,6 +76,15 @@ func describeConfigs(r *request) (listen.Pending, error) {
 		}
 		return resp, nil
 	}), nil
+}
+
+// describeCapacity returns the entry that the commands' planner needs, if it is among the keys.
+func describeCapacity(d Disk, keys []string) []config.Entry {
+	if d.MaxReplicas == nil || !slices.Contains(keys, planner.MaxReplicasKey) {
+		return nil
+	}
+	return []config.Entry{{Def: &config.Def{Name: planner.MaxReplicasKey, Kind: config.Int},
+		Value: new(strconv.Itoa(d.MaxReplicas())), Origin: config.FromDefault, ReadOnly: true}}
 }
 
 // settingsKey identifies a requested resource and its keys.

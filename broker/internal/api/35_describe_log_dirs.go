@@ -12,6 +12,8 @@ type Disk struct {
 	Dir   string
 	Usage func() (total, usable int64) // of its file system, in bytes; -1: unknown
 	Err   func() error                 // why it has failed, or nil
+
+	MaxReplicas func() int // how many replicas the broker can hold now; may be nil
 }
 
 func describeLogDirs(r *request) (listen.Pending, error) {

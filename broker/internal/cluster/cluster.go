@@ -53,7 +53,7 @@ type Options struct {
 	Tier       func(call int8, body []byte) ([]byte, error)           // handles the calls of tiered storage
 	Factor     func(*meta.Topic) int                                  // see controller.Options
 	Flushing   func() time.Duration                                   // see lifecycle.Options
-	Exhausted  func() bool                                            // see lifecycle.Options
+	Health     func() Health                                          // see lifecycle.Options
 	OnIsolated func()                                                 // see lifecycle.Options
 	Await      func(ctx context.Context, index uint64) error          // returns when the local topics reflect a metadata entry
 	Now        func() time.Time                                       // the wall clock, which other brokers compare with theirs
@@ -63,6 +63,9 @@ type Options struct {
 	// Logs describes the local replicas that can take part in an election.
 	Logs func(all []control.Term) map[control.Term]control.Log
 }
+
+// Health is lifecycle.Health.
+type Health = lifecycle.Health
 
 // Cluster is this broker's part in a cluster. It is safe for concurrent use.
 type Cluster struct {
@@ -86,8 +89,8 @@ func New(o Options) *Cluster {
 	if o.Factor == nil {
 		o.Factor = func(*meta.Topic) int { return 0 }
 	}
-	if o.Exhausted == nil {
-		o.Exhausted = func() bool { return false }
+	if o.Health == nil {
+		o.Health = func() Health { return Health{} }
 	}
 	c := &Cluster{o: o}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -103,7 +106,7 @@ func New(o Options) *Cluster {
 		Peers: c.Peers, Store: o.Store, Rules: o.Rules, Partitions: o.Partitions, Rack: o.Rack, Endpoints: o.Endpoints,
 		Cordoned: o.Cordoned,
 		Listener: o.Listener, Servers: o.Servers, Election: o.Election, Session: o.Session, Flushing: o.Flushing,
-		Exhausted: o.Exhausted, Capacity: o.Capacity, OnIsolated: o.OnIsolated, LimitTime: o.LimitTime, Logger: o.Logger,
+		Health: o.Health, Capacity: o.Capacity, OnIsolated: o.OnIsolated, LimitTime: o.LimitTime, Logger: o.Logger,
 	})
 	c.Controller = controller.New(controller.Options{
 		Peers: c.Peers, Detector: c.Detector, Store: o.Store, Rules: o.Rules, Partitions: o.Partitions, Session: o.Session,

@@ -15,6 +15,12 @@ type Rules struct {
 	// replica can. nil: no broker is.
 	Exhausted func(broker int32) bool
 
+	// Overflow lowers the number of replicas that a broker can hold. It may be nil.
+	Overflow meta.Overflow
+
+	// Integrity is what a broker has reported about one of its replicas. nil: none is corrupt.
+	Integrity func(broker int32, p Partition) Integrity
+
 	// Survey has the logs of the partitions without a live ISR. One that it lacks stays without a leader.
 	Survey Survey
 
@@ -84,7 +90,9 @@ func (c *change) settle(t *meta.Topic, partition int32, r meta.Replicas) meta.Re
 		}
 	}
 	r.Leader = leader
-	r = finish(r)
+	if !c.keepsRemoved(t, partition, r) {
+		r = finish(r)
+	}
 	if r.Eligible = nil; len(r.ISR) < min(c.rules.MinISR(t), r.Factor()) {
 		for _, b := range complete {
 			if !slices.Contains(r.ISR, b) && slices.Contains(r.Brokers, b) && !slices.Contains(r.Eligible, b) {
@@ -123,12 +131,14 @@ func EffectiveMinISR(at meta.Replicas, minISR int) int {
 
 // Reconcile applies settings that changed since the partitions were last decided. A lower min ISR clears the eligible
 // replicas, so that the high watermark can advance again, and enabling unclean elections gives offline partitions a
-// leader. It also replaces dead leaders that a failed controller left behind.
+// leader. It also replaces dead leaders that a failed controller left behind, and completes the reassignments that have
+// waited for an intact replica.
 func (r Rules) Reconcile(i *meta.Image) []meta.Change {
 	c := r.on(i)
 	for t := range i.Topics.Values() {
 		for p, at := range t.Replicas {
-			if !c.alive(at.Leader) || len(at.Eligible) > 0 && len(at.ISR) > 0 && len(at.ISR) >= min(r.MinISR(t), at.Factor()) {
+			if !c.alive(at.Leader) || canFinish(at) ||
+				len(at.Eligible) > 0 && len(at.ISR) > 0 && len(at.ISR) >= min(r.MinISR(t), at.Factor()) {
 				c.set(t, int32(p), at)
 			}
 		}

@@ -33,7 +33,7 @@ func (r Rules) Place(i *meta.Image, of *meta.Topic, partitions, factor int, seed
 // needs none: new partitions are empty.
 func (r Rules) Brokers(i *meta.Image) (all []placement.Broker) {
 	for id, b := range i.Registered {
-		most, _ := b.Capacity().Replicas()
+		most, _ := b.Capacity().Replicas(r.Overflow.Of(id))
 		all = append(all, placement.Broker{
 			ID: id, Rack: b.Rack, Down: b.Fenced || b.ShuttingDown, Cordoned: i.Cordoned(id),
 			Exhausted: r.Exhausted != nil && r.Exhausted(id), MaxReplicas: most,

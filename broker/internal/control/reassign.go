@@ -62,15 +62,15 @@ func (r Rules) Reassign(i *meta.Image, t *meta.Topic, partition int32, brokers [
 	} else if err := CheckReplicas(i, brokers, at.Brokers...); err != nil {
 		return nil, err
 	}
-	abandoned := minus(at.Adding, brokers)
+	c, abandoned := r.on(i), minus(at.Adding, brokers)
+	needed := !cancel || c.noneIntact(t, partition, brokers, false)
 	at.Adding, at.Removing = minus(brokers, original), minus(original, brokers)
 	for _, b := range abandoned { // it may be the only complete replica so far, so it is removed only at the end
-		if b == at.Leader || !cancel && (slices.Contains(at.ISR, b) || slices.Contains(at.Eligible, b)) {
+		if b == at.Leader || needed && (slices.Contains(at.ISR, b) || slices.Contains(at.Eligible, b)) {
 			at.Adding, at.Removing = append(at.Adding, b), append(at.Removing, b)
 		}
 	}
 	at.Brokers = append(slices.Clone(brokers), at.Removing...)
-	c := r.on(i)
 	c.set(t, partition, at)
 	return c.changes(), nil
 }
@@ -83,7 +83,7 @@ type MoveAdmission struct {
 
 // Admit counts a move of a partition between two sets of brokers, if the new ones have room for it beside the moves
 // admitted under the same image. A replica that leaves frees its room only once it is deleted. Errors: meta.ErrCapacity.
-func (a *MoveAdmission) Admit(i *meta.Image, from, to []int32) error {
+func (a *MoveAdmission) Admit(r Rules, i *meta.Image, from, to []int32) error {
 	if a.image != i {
 		a.image, a.added = i, map[int32]int{}
 	}
@@ -91,7 +91,7 @@ func (a *MoveAdmission) Admit(i *meta.Image, from, to []int32) error {
 	for _, id := range minus(to, from) {
 		with[id] = a.added[id] + 1
 	}
-	if err := i.CheckReplicas(with); err != nil {
+	if err := i.CheckReplicas(with, r.Overflow); err != nil {
 		return err
 	}
 	maps.Copy(a.added, with)
@@ -108,9 +108,14 @@ func targetInSync(at meta.Replicas) bool {
 	return len(at.Adding)+len(at.Removing) > 0 && len(minus(minus(at.Brokers, at.Removing), at.ISR)) == 0
 }
 
-// finish completes a reassignment whose target replicas are in sync and include the leader.
+// canFinish reports whether the target replicas of a reassignment are in sync and include the leader.
+func canFinish(at meta.Replicas) bool {
+	return targetInSync(at) && !slices.Contains(at.Removing, at.Leader)
+}
+
+// finish completes a reassignment if it can.
 func finish(at meta.Replicas) meta.Replicas {
-	if targetInSync(at) && !slices.Contains(at.Removing, at.Leader) {
+	if canFinish(at) {
 		at.Brokers, at.ISR, at.Adding, at.Removing = minus(at.Brokers, at.Removing), minus(at.ISR, at.Removing), nil, nil
 	}
 	return at
@@ -118,9 +123,10 @@ func finish(at meta.Replicas) meta.Replicas {
 
 // AwaitingTransfer returns up to most partitions whose reassignment needs only a leadership transfer to complete.
 func (r Rules) AwaitingTransfer(i *meta.Image, most int) (out []Partition) {
+	c := r.on(i)
 	for t := range i.Topics.Values() {
 		for p, at := range t.Replicas {
-			if len(out) < most && targetInSync(at) && slices.Contains(at.Removing, at.Leader) {
+			if len(out) < most && targetInSync(at) && !canFinish(at) && !c.keepsRemoved(t, int32(p), at) {
 				out = append(out, Partition{t.ID, int32(p)})
 			}
 		}

@@ -59,3 +59,29 @@ func (r Rules) ReportOffline(i *meta.Image, id int32, epoch int64, all []Term) (
 	}
 	return c.changes(), nil
 }
+
+// Integrity is what the controller knows about the records of a replica. A corrupt one can be in the ISR.
+type Integrity int
+
+// The kinds of Integrity.
+const (
+	Intact     Integrity = iota // its broker knows of no corruption
+	Corrupt                     // it has corrupt records, or its log does not open
+	Unreported                  // this controller is new, and has yet to hear from the broker
+)
+
+// keepsRemoved reports whether a reassignment must not complete yet, because a replica that it removes may have the only
+// intact copy of a record (C9). One that was in sync before this decision may be waiting for that reason since an earlier
+// controller, so it also waits for the brokers' reports.
+func (c *change) keepsRemoved(t *meta.Topic, partition int32, at meta.Replicas) bool {
+	return len(at.Removing) > 0 &&
+		c.noneIntact(t, partition, minus(at.Brokers, at.Removing), targetInSync(t.Replicas[partition]))
+}
+
+// noneIntact reports whether all these replicas are corrupt. With doubt, an unreported one counts as corrupt.
+func (c *change) noneIntact(t *meta.Topic, partition int32, brokers []int32, doubt bool) bool {
+	return c.rules.Integrity != nil && !slices.ContainsFunc(brokers, func(b int32) bool {
+		is := c.rules.Integrity(b, Partition{t.ID, partition})
+		return is == Intact || is == Unreported && !doubt
+	})
+}

@@ -20,8 +20,8 @@ type Capacity struct {
 // memoryPerReplica is how much of the memory limit allows one replica. An idle one takes a quarter of it.
 const memoryPerReplica = 32 << 10
 
-// Segments returns how many segments may be open. The other descriptors are a reserve for the commit log, checkpoints,
-// peers, health checks and administration.
+// Segments returns how many segments may be open before new replicas are refused. The other descriptors are a reserve
+// for the commit log, checkpoints, peers, health checks and administration.
 func (c Capacity) Segments() int {
 	if c.Descriptors == 0 {
 		return math.MaxInt32
@@ -29,11 +29,29 @@ func (c Capacity) Segments() int {
 	return c.Descriptors - min(max(c.Descriptors/20, 160), 1024, c.Descriptors/2)
 }
 
-// Replicas returns how many replicas the broker can hold, and the limit that decides it.
-func (c Capacity) Replicas() (n int, limit string) {
+// Margin returns how many of Segments are kept for further segments of the replicas, and for connections.
+func (c Capacity) Margin() int { return c.Segments() / 20 }
+
+// Overflow returns by how many descriptors a broker exceeds its Capacity.Margin now. A nil Overflow means by none.
+type Overflow func(broker int32) int
+
+// Of returns the overflow of a broker.
+func (o Overflow) Of(broker int32) int {
+	if o == nil {
+		return 0
+	}
+	return o(broker)
+}
+
+// Replicas returns how many replicas the broker can hold, given its Overflow, and the limit that decides it.
+func (c Capacity) Replicas(overflow int) (n int, limit string) {
 	n, limit = math.MaxInt32, "no limit"
-	if c.Descriptors > 0 { // each replica has a segment, and some must be able to roll
-		n, limit = c.Segments()-c.Segments()/20, fmt.Sprintf("open-file limit of %d (ulimit -n, LimitNOFILE=)", c.Descriptors)
+	if c.Descriptors > 0 {
+		n = max(c.Segments()-c.Margin()-overflow, 0)
+		limit = fmt.Sprintf("open-file limit of %d (ulimit -n, LimitNOFILE=)", c.Descriptors)
+		if overflow > 0 {
+			limit += ", beside its other segments and its connections,"
+		}
 	}
 	if byMemory := c.MemoryBytes / memoryPerReplica; c.MemoryBytes > 0 && byMemory < int64(n) {
 		n, limit = int(byMemory), fmt.Sprintf("memory limit of %d MiB", c.MemoryBytes>>20)
@@ -72,10 +90,11 @@ func (b *Broker) Capacity() Capacity {
 }
 
 // CheckReplicas checks that each registered broker has room for its number of added replicas. Errors: ErrCapacity.
-func (i *Image) CheckReplicas(added map[int32]int) error {
+func (i *Image) CheckReplicas(added map[int32]int, overflow Overflow) error {
 	for _, id := range slices.Sorted(maps.Keys(added)) {
 		if b := i.Registered[id]; b != nil {
-			if err := b.Capacity().checkReplicas(fmt.Sprint("broker ", id), i.Shares[id].Replicas, added[id]); err != nil {
+			err := b.Capacity().checkReplicas(fmt.Sprint("broker ", id), i.ReplicasOn(id), added[id], overflow.Of(id))
+			if err != nil {
 				return err
 			}
 		}
@@ -83,8 +102,16 @@ func (i *Image) CheckReplicas(added map[int32]int) error {
 	return nil
 }
 
-func (c Capacity) checkReplicas(broker string, has, added int) error {
-	most, limit := c.Replicas()
+// ReplicasOn returns how many replicas are assigned to a broker. A standalone broker has all.
+func (i *Image) ReplicasOn(broker int32) int {
+	if !i.clustered {
+		return i.partitions
+	}
+	return i.Shares[broker].Replicas
+}
+
+func (c Capacity) checkReplicas(broker string, has, added, overflow int) error {
+	most, limit := c.Replicas(overflow)
 	if added <= 0 || has+added <= most {
 		return nil
 	}
@@ -164,13 +191,14 @@ func (d *draft) count(r *record) {
 // over its capacity keeps working and can shrink.
 type admission struct {
 	own       Capacity                // of a standalone broker; the members of a cluster register theirs
+	overflow  Overflow                // a standalone broker is NoBroker to it
 	essential func(topic string) bool // topics that are created in any case
 }
 
 // SetCapacity sets the capacity of a standalone broker, and names the topics that are exempt from any capacity because
 // the broker depends on them.
-func (s *Store) SetCapacity(own Capacity, essential func(topic string) bool) {
-	s.admission.Store(&admission{own, essential})
+func (s *Store) SetCapacity(own Capacity, overflow Overflow, essential func(topic string) bool) {
+	s.admission.Store(&admission{own, overflow, essential})
 }
 
 // CheckPartitions checks that new partitions fit, without creating them. placed is nil on a standalone broker. Errors:
@@ -214,7 +242,7 @@ func (a *admission) check(i *Image, recs []record) error {
 // checkPartitions checks the replicas of new partitions, which are all that the records place.
 func (a *admission) checkPartitions(i *Image, partitions int, recs []record) error {
 	if !i.clustered {
-		return a.own.checkReplicas("the broker", i.partitions, partitions)
+		return a.own.checkReplicas("the broker", i.partitions, partitions, a.overflow.Of(NoBroker))
 	}
 	added := map[int32]int{}
 	for n := range recs {
@@ -224,7 +252,7 @@ func (a *admission) checkPartitions(i *Image, partitions int, recs []record) err
 			}
 		}
 	}
-	return i.CheckReplicas(added)
+	return i.CheckReplicas(added, a.overflow)
 }
 
 // smallest returns the broker with the least memory, since every broker holds all metadata.

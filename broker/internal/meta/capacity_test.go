@@ -25,7 +25,7 @@ func TestCapacityLimits(t *testing.T) {
 		if b.SetCapacity(c.Capacity); b.Capacity() != c.Capacity {
 			t.Errorf("%+v is registered as %+v", c.Capacity, b.Capacity())
 		}
-		if n, limit := c.Replicas(); c.Segments() != c.segments || n != c.replicas || !strings.Contains(limit, c.limit) {
+		if n, limit := c.Replicas(0); c.Segments() != c.segments || n != c.replicas || !strings.Contains(limit, c.limit) {
 			t.Errorf("%+v: %d segments, and %d replicas by its %s", c.Capacity, c.Segments(), n, limit)
 		}
 	}
@@ -42,7 +42,7 @@ func TestMetadataIsBounded(t *testing.T) {
 		"brokers": func(s *Store, n int) error { return s.SetBroker(ctx, int32(n), settings) },
 	} {
 		s := open(t, &memJournal{})
-		s.SetCapacity(Capacity{MemoryBytes: 2 << 20}, func(topic string) bool { return topic == "essential" })
+		s.SetCapacity(Capacity{MemoryBytes: 2 << 20}, nil, func(topic string) bool { return topic == "essential" })
 		spare, err := s.Topics().Create(ctx, "spare", 8, nil)
 		n := 0
 		for ; err == nil && n < len(rules); n++ {

@@ -55,6 +55,7 @@ type Sources struct {
 
 	Capacity    meta.Capacity
 	Image       func() *meta.Image // nil: capacity is not reported
+	MaxReplicas func() int         // what Capacity allows now
 	GroupBudget *group.Budget
 	DiskUsage   func() (total, usable int64) // of the data directory's file system; may be nil
 

@@ -145,8 +145,7 @@ func (e *emitter) capacity(r *Sources, local replicaStats) {
 		e.num("streambus_capacity_used", float64(used), resource)
 		e.num("streambus_capacity_limit", float64(limit), resource)
 	}
-	replicas, _ := r.Capacity.Replicas()
-	report("replicas", int64(local.total), int64(replicas))
+	report("replicas", int64(local.total), int64(r.MaxReplicas()))
 	report("segments", int64(r.Engine.OpenSegments()), int64(r.Capacity.Segments()))
 	report("metadata_bytes", r.Image().Bytes(), r.Capacity.MetadataBytes())
 	report("group_bytes", r.GroupBudget.Used(), r.GroupBudget.Limit)

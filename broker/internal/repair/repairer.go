@@ -85,6 +85,14 @@ func (r *Repairer) Run(ctx context.Context) {
 	}
 }
 
+// Corrupt returns the local replicas that need a repair. It may be called from any goroutine.
+func (r *Repairer) Corrupt() (all []control.Partition) {
+	for _, d := range r.damaged() {
+		all = append(all, d.Partition)
+	}
+	return all
+}
+
 // damaged returns the local replicas that need a repair.
 func (r *Repairer) damaged() (all []Damaged) {
 	if r.o.Engine.CorruptRanges() == 0 && (r.o.Cluster == nil || r.o.Topics.Offline() == 0) {

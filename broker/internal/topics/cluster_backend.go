@@ -19,6 +19,7 @@ type clusterBackend struct {
 	notices *notices
 
 	exhausted func(broker int32) bool // as in control.Rules
+	overflow  meta.Overflow           // likewise
 }
 
 // create assigns replicas and records the topic. It fails unless this broker is the active controller.
@@ -44,7 +45,8 @@ func (b *clusterBackend) create(ctx context.Context, s Spec) (*Topic, error) {
 
 // place assigns replicas to new partitions of a topic.
 func (b *clusterBackend) place(i *meta.Image, of *meta.Topic, partitions, factor int) ([]meta.Placement, error) {
-	rules := control.Rules{MinISR: func(t *meta.Topic) int { return MinISR(b.live.View(), t) }, Exhausted: b.exhausted}
+	rules := control.Rules{MinISR: func(t *meta.Topic) int { return MinISR(b.live.View(), t) },
+		Exhausted: b.exhausted, Overflow: b.overflow}
 	return rules.Place(i, of, partitions, factor, rand.Uint64())
 }
 

@@ -35,7 +35,7 @@ func (c *Controller) Reassign(ctx context.Context, all []Reassignment, keepFacto
 		}
 		changes, err := r.Reassign(i, t, m.Partition, m.Brokers)
 		if err == nil {
-			err = admission.Admit(i, at.Brokers, m.Brokers)
+			err = admission.Admit(r, i, at.Brokers, m.Brokers)
 		}
 		if err != nil {
 			return nil, err

@@ -9,6 +9,7 @@
 //	requests.go    calls of other brokers
 //	links.go       routing around a cut link between two brokers
 //	exhaustion.go  brokers that are out of disk space or file descriptors
+//	reports.go     brokers' reports of corrupt replicas and of descriptors in use
 //	admin.go       reassignments, elections and unregistering
 //	voters.go      the quorum's voters
 //	transfer.go    planned leadership transfers
@@ -59,6 +60,7 @@ type Controller struct {
 	sessions    sessions
 	links       cutLinks
 	exhaustion  exhaustion
+	reports     reports
 	events      *statelog.Logger
 	propagation propagation
 	outage      sync.Mutex // held by fenceOutage
@@ -72,8 +74,9 @@ func New(o Options) *Controller {
 	c := &Controller{
 		o: o, peers: o.Peers, events: statelog.New(o.Logger), wake: make(chan struct{}, 1),
 		sessions: sessions{core: control.NewSessions(o.Peers.Node, o.Session), announced: map[int32]bool{}},
+		reports:  reports{now: time.Now, latest: map[int32]report{}, standby: time.Now()},
 	}
-	c.o.Rules.Exhausted = c.exhaustion.has
+	c.o.Rules.Exhausted, c.o.Rules.Overflow, c.o.Rules.Integrity = c.exhaustion.has, c.reports.overflow, c.reports.integrity
 	return c
 }
 
@@ -106,6 +109,7 @@ func (c *Controller) Run(ctx context.Context) {
 		state := c.peers.Quorum().State()
 		if !state.Leads {
 			schedule.Standby(time.Now())
+			c.reports.standBy()
 			continue
 		}
 		if c.fenceOutage(ctx) != nil {

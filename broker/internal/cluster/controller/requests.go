@@ -171,6 +171,10 @@ func (c *Controller) updateState(ctx context.Context, s rpc.BrokerState) (rpc.Br
 	if s.Exhausted && c.exhaustion.report(s.Node) {
 		c.o.Logger.Warn("broker is out of disk space or file descriptors; moving its leadership to healthy replicas", "broker", s.Node)
 	}
+	if c.reports.add(s) {
+		c.o.Logger.Warn("broker has corrupt replicas; a reassignment keeps its old replicas until a new one is intact",
+			"broker", s.Node, "partitions", len(s.Corrupt))
+	}
 	event, reason := "unfenced broker", "broker %d was unfenced"
 	switch {
 	case s.Leave:

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 )
 
 // diskHoldTime is how long a disk must respond before its broker leads again. It keeps an intermittent disk from moving
@@ -81,17 +83,35 @@ func (l *Lifecycle) reportDisk(ctx context.Context, recovered bool) {
 	}
 }
 
-// exhaustionInterval is the time between two reports of exhaustion.
-const exhaustionInterval = 500 * time.Millisecond
+// Health is what the controller must know about a broker beyond the metadata.
+type Health struct {
+	Exhausted bool                // it is out of disk space or file descriptors
+	Overflow  int                 // see meta.Overflow
+	Corrupt   []control.Partition // its corrupt replicas
+}
 
-// reportExhaustion reports to the controller while this broker is out of disk space or file descriptors. A controller of
-// an older release ignores that.
-func (l *Lifecycle) reportExhaustion(ctx context.Context) {
-	for peers.Sleep(ctx, exhaustionInterval) {
-		if l.o.Exhausted() && l.ready.Load() && !l.leaving.Load() {
-			ctx, cancel := context.WithTimeout(ctx, 5*exhaustionInterval)
-			_, _ = l.Report(ctx) // the next round retries
+func (h Health) good() bool { return !h.Exhausted && h.Overflow == 0 && len(h.Corrupt) == 0 }
+
+func (h Health) addTo(s *rpc.BrokerState) {
+	s.Exhausted, s.Overflow = h.Exhausted, h.Overflow
+	for _, p := range h.Corrupt[:min(len(h.Corrupt), rpc.MaxCorrupt)] {
+		s.Corrupt = append(s.Corrupt, rpc.Partition(p))
+	}
+}
+
+// healthInterval is the time between two reports of bad Health.
+const healthInterval = 500 * time.Millisecond
+
+// reportHealth reports to the controller while this broker's Health is bad, once afterwards, and once to each new
+// controller, which waits for that. A controller of an older release ignores what it does not know.
+func (l *Lifecycle) reportHealth(ctx context.Context) {
+	for wasGood, lastTerm := true, l.peers.Quorum().State().Term; peers.Sleep(ctx, healthInterval); {
+		good, term := l.o.Health().good(), l.peers.Quorum().State().Term
+		if (!good || !wasGood || term != lastTerm) && l.ready.Load() && !l.leaving.Load() {
+			ctx, cancel := context.WithTimeout(ctx, 5*healthInterval)
+			_, _ = l.Report(ctx) // the next round retries, or the previous report expires
 			cancel()
 		}
+		wasGood, lastTerm = good, term
 	}
 }

@@ -9,7 +9,7 @@
 //	objections.go     telling the controller that a leader lacks committed records
 //	shutdown.go       controlled shutdown
 //	replicas.go       giving up single replicas that are corrupt or cannot be opened
-//	disk.go           stepping down while the disk is stalled or full
+//	disk.go           stepping down while the disk is stalled, and reporting Health
 //	monitor.go        the links to the other brokers: what this broker waits for, and cut links
 //	isolation.go      Isolation: other brokers may have taken over while this one is cut off
 //	clocks.go         expiry by the majority's clock; clock skew and split-brain warnings
@@ -49,8 +49,8 @@ type Options struct {
 	Election   time.Duration
 	Session    time.Duration
 	Flushing   func() time.Duration // age of the oldest outstanding disk write; nil: unknown
-	Exhausted  func() bool          // reports that this broker is out of disk space or file descriptors
-	OnIsolated func()               // called when an Isolation begins; may be nil
+	Health     func() Health
+	OnIsolated func() // called when an Isolation begins; may be nil
 	// LimitTime keeps expiry from going by a later time than this one, which advances from now on. The zero time lifts the
 	// limit. It may be nil.
 	LimitTime func(time.Time)
@@ -106,7 +106,7 @@ func New(o Options) *Lifecycle {
 func (l *Lifecycle) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	for _, loop := range []func(context.Context){l.sendISRChanges, l.monitorLinks, l.auditPeers, l.stayUnfenced,
-		l.watchDisk, l.sendObjections, l.reportExhaustion, l.greetFenced, l.warnIfUnlisted} {
+		l.watchDisk, l.sendObjections, l.reportHealth, l.greetFenced, l.warnIfUnlisted} {
 		wg.Go(func() { loop(ctx) })
 	}
 	wg.Wait()

@@ -89,7 +89,7 @@ func (l *Lifecycle) Report(ctx context.Context) (fenced bool, err error) {
 		return false, fmt.Errorf("%w: broker %d", control.ErrNotRegistered, l.peers.Node)
 	}
 	state := rpc.BrokerState{Node: b.ID, Epoch: b.Epoch, Ready: l.ready.Load() && !l.diskStalled.Load(), Leave: l.leaving.Load()}
-	state.Exhausted = l.o.Exhausted()
+	l.o.Health().addTo(&state)
 	if ids := l.unreachable.Load(); ids != nil {
 		state.Unreachable = *ids
 	}

@@ -94,6 +94,19 @@ type BrokerState struct {
 	Exhausted bool `json:"Exhausted,omitzero"` // it is out of disk space or file descriptors; older brokers omit it
 	// Unreachable lists the unfenced brokers that the sender has failed to reach for a session timeout.
 	Unreachable []int32 `json:"Unreachable,omitzero"`
+
+	// Older brokers omit these.
+	Overflow int         `json:"Overflow,omitzero"` // see meta.Overflow
+	Corrupt  []Partition `json:"Corrupt,omitzero"`  // its corrupt replicas; MaxCorrupt of them mean that there may be more
+}
+
+// MaxCorrupt bounds BrokerState.Corrupt.
+const MaxCorrupt = 1000
+
+// Partition identifies a partition: see control.Partition.
+type Partition struct {
+	Topic meta.UUID `json:"Topic"`
+	Index int32     `json:"Index"`
 }
 
 // BrokerStatus is the controller's view of the broker after a BrokerState.

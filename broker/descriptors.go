@@ -1,0 +1,105 @@
+package broker
+
+import (
+	"errors"
+	"log/slog"
+	"math"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/listen"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// The reserve of descriptors covers this many client connections, and this many segments: those of the metadata log,
+	// and those that are being deleted.
+	reservedConns, reservedSegments = 32, 16
+	// lastDescriptors stay free even of existing logs, for checkpoints, peers, health checks and administration.
+	lastDescriptors = 24
+	// recountInterval is how long a count of the process's descriptors is used. It takes time in proportion to them.
+	recountInterval = time.Second
+)
+
+// descriptors divides the open-file limit. Segments and client connections share what is outside the reserve (see
+// meta.Capacity.Segments, and connections). Once they reach into it, new replicas are refused, while existing ones keep
+// opening and rolling. It is safe for concurrent use.
+type descriptors struct {
+	capacity meta.Capacity
+	segments func() int // counts the open segments
+	free     func() int // counts the descriptors that the process could still open
+	logger   *slog.Logger
+	server   atomic.Pointer[listen.Server] // nil until clients are served
+	warned   atomic.Bool
+
+	mu       sync.Mutex
+	counted  time.Time
+	possible int // the open segments and the free descriptors at that time
+}
+
+// newLogLimit returns how many segments may be open when a log is created. Admission usually refuses the replica before
+// that, but not under a controller of an older release.
+func (d *descriptors) newLogLimit() int {
+	limit := d.capacity.Segments() + reservedSegments
+	if s := d.server.Load(); s != nil {
+		limit -= max(s.Conns()-reservedConns, 0)
+	}
+	return limit
+}
+
+// segmentLimit returns how many segments may be open when an existing log opens or rolls.
+func (d *descriptors) segmentLimit() int {
+	if limit := d.newLogLimit(); d.segments() < limit {
+		return limit
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if time.Since(d.counted) >= recountInterval {
+		d.counted, d.possible = time.Now(), d.segments()+d.free()
+	}
+	return d.possible - lastDescriptors
+}
+
+// overflow returns this broker's meta.Overflow, given the number of replicas that are assigned to it.
+func (d *descriptors) overflow(replicas int) int {
+	further := d.segments() - replicas + d.capacity.Segments() - d.newLogLimit()
+	return max(further-d.capacity.Margin(), 0)
+}
+
+// warn logs when the segments begin to reach into the reserve, and when that has ended.
+func (d *descriptors) warn() {
+	open, limit := d.segments(), d.newLogLimit()
+	switch {
+	case open >= limit && !d.warned.Swap(true):
+		d.logger.Warn("file descriptors are running out: new partitions are refused, and writes fail once none is left; "+
+			"raise the open-file limit (ulimit -n, LimitNOFILE=), or delete topics",
+			"open_files", d.capacity.Descriptors, "segments", open)
+	case open < limit-d.capacity.Margin() && d.warned.Swap(false):
+		d.logger.Info("there are enough file descriptors again", "segments", open)
+	}
+}
+
+// countDescriptors returns the open-file limit, and how many descriptors are open. ok is false if that is unknown.
+func countDescriptors() (limit, open int, ok bool) {
+	var r unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &r) != nil {
+		return 0, 0, false
+	}
+	limit = int(min(r.Cur, 1<<30))
+	list, err := os.ReadDir("/proc/self/fd")
+	if errors.Is(err, unix.EMFILE) {
+		return limit, limit, true
+	}
+	return limit, len(list) - 1, err == nil // ReadDir used one
+}
+
+// freeDescriptors returns how many descriptors the process could still open. If that is unknown, the kernel decides.
+func freeDescriptors() int {
+	if limit, open, ok := countDescriptors(); ok {
+		return limit - open
+	}
+	return math.MaxInt32
+}

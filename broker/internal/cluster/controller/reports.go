@@ -1,0 +1,75 @@
+package controller
+
+import (
+	"sync"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
+)
+
+// reports holds each broker's latest word on its corrupt replicas and its descriptors. Like exhaustion it is in memory
+// only, and a broker repeats it for as long as there is anything to report.
+type reports struct {
+	now func() time.Time
+
+	mu      sync.Mutex
+	latest  map[int32]report
+	standby time.Time // when this broker last was not the controller
+}
+
+type report struct {
+	at       time.Time
+	overflow int
+	corrupt  map[control.Partition]bool
+}
+
+// Overflow is meta.Overflow, by the reports to this controller.
+func (c *Controller) Overflow(broker int32) int { return c.reports.overflow(broker) }
+
+// standBy records that this broker is not the controller, and so misses reports.
+func (r *reports) standBy() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.standby = r.now()
+}
+
+// add replaces a broker's report, and returns whether corrupt replicas are news.
+func (r *reports) add(s rpc.BrokerState) (newlyCorrupt bool) {
+	corrupt := map[control.Partition]bool{}
+	for _, p := range s.Corrupt {
+		corrupt[control.Partition(p)] = true
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	newlyCorrupt = len(corrupt) > 0 && len(r.current(s.Node).corrupt) == 0
+	r.latest[s.Node] = report{r.now(), s.Overflow, corrupt}
+	return newlyCorrupt
+}
+
+// current returns a broker's report, or the zero value if it has none or that has expired. The caller holds mu.
+func (r *reports) current(broker int32) report {
+	if latest := r.latest[broker]; r.now().Sub(latest.at) < reportLifetime {
+		return latest
+	}
+	return report{}
+}
+
+func (r *reports) overflow(broker int32) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.current(broker).overflow
+}
+
+// integrity is control.Rules.Integrity.
+func (r *reports) integrity(broker int32, p control.Partition) control.Integrity {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch current := r.current(broker); {
+	case current.corrupt[p], len(current.corrupt) >= rpc.MaxCorrupt:
+		return control.Corrupt
+	case current.at.Before(r.standby) && r.now().Sub(r.standby) < reportLifetime:
+		return control.Unreported
+	}
+	return control.Intact
+}

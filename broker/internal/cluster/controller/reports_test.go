@@ -1,0 +1,40 @@
+package controller
+
+import (
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
+)
+
+func TestReports(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	r := reports{now: func() time.Time { return now }, latest: map[int32]report{}}
+	want := func(what string, broker, partition int32, is control.Integrity, overflow int) {
+		t.Helper()
+		if got := r.integrity(broker, control.Partition{Index: partition}); got != is || r.overflow(broker) != overflow {
+			t.Errorf("%s: integrity %d and overflow %d, want %d and %d", what, got, r.overflow(broker), is, overflow)
+		}
+	}
+	r.standBy()
+	now = now.Add(time.Second)
+	damaged := rpc.BrokerState{Node: 1, Overflow: 7, Corrupt: []rpc.Partition{{Index: 3}}}
+	if !r.add(damaged) || r.add(damaged) {
+		t.Error("only the first report is news")
+	}
+	want("a reported replica", 1, 3, control.Corrupt, 7)
+	want("another of that broker", 1, 4, control.Intact, 7)
+	want("a broker that the new controller has not heard", 2, 3, control.Unreported, 0)
+	r.add(rpc.BrokerState{Node: 1})
+	want("after a repair", 1, 3, control.Intact, 0)
+
+	for n := range int32(rpc.MaxCorrupt - 1) {
+		damaged.Corrupt = append(damaged.Corrupt, rpc.Partition{Index: 10 + n})
+	}
+	r.add(damaged)
+	want("beyond a full list", 1, 4, control.Corrupt, 7)
+	now = now.Add(reportLifetime)
+	want("an expired report", 1, 3, control.Intact, 0)
+	want("a broker with nothing to report", 2, 3, control.Intact, 0)
+}
