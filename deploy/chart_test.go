@@ -112,10 +112,11 @@ func TestChartWithAllValues(t *testing.T) {
 func TestChartRefusesMistakes(t *testing.T) {
 	t.Parallel()
 	for set, want := range map[string]string{
-		"replicas=2":                                        "replicas",
-		"tls.secret=typo":                                   "secret",
-		"config.log.retention.hours=1":                      "config",
-		"zones.enabled=true":                                "needs Kubernetes 1.35",
+		"userID=0":                     "userID",
+		"replicas=2":                   "replicas",
+		"tls.secret=typo":              "secret",
+		"config.log.retention.hours=1": "config",
+		"zones.enabled=true":           "needs Kubernetes 1.35",
 		"external.enabled=true,external.insecure=true":      "external.domain is required",
 		"external.enabled=true,external.domain=example.com": "needs tls.secretName and users.secretName",
 	} {
@@ -131,6 +132,9 @@ func TestChartWithValuesFiles(t *testing.T) {
 	for values, want := range map[string]string{
 		"config: {log.retention.ms: 9223372036854775807}":         "put it in quotes",
 		"config: {log.retention.ms: '9223372036854775807'}":       "--set=log.retention.ms=9223372036854775807",
+		"userID: 1000650000":                                      "runAsUser: 1000650000\n        runAsGroup: 1000650000\n        fsGroup: 1000650000\n",
+		"{userID: ~, groupID: 2000}":                              "runAsUser: 10001\n        runAsGroup: 2000\n        fsGroup: 2000\n",
+		"userID: auto":                                            "runAsNonRoot: true\n        fsGroupChangePolicy",
 		"podAnnotations:\nmonitoring: {enabled: true, labels: ~}": "kind: PodMonitor",
 	} {
 		file := filepath.Join(t.TempDir(), "values.yaml")

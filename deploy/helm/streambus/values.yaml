@@ -61,6 +61,11 @@ scaling:
 # How long a pod that is told to stop waits until the cluster can spare it.
 stopWaitSeconds: 900
 
+# The user that the pods run as. `auto` leaves the user and the volumes' group to a platform that assigns them, as
+# OpenShift does.
+userID: 10001
+groupID: 0 # which also owns the volumes; 0: the same number as userID
+
 # For the brokers' pods. The jobs get the node selector and the tolerations too.
 nodeSelector: {}
 tolerations: []

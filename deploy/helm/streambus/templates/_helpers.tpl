@@ -40,9 +40,13 @@ enableServiceLinks: false
 automountServiceAccountToken: false
 securityContext:
   runAsNonRoot: true
-  runAsUser: 10001
-  runAsGroup: 10001
-  fsGroup: 10001
+  {{- if ne (toString .Values.userID) "auto" }}
+  {{- $user := .Values.userID | default 10001 | int64 }}{{/* --reuse-values from an older chart has none */}}
+  {{- $group := .Values.groupID | default $user | int64 }}
+  runAsUser: {{ $user }}
+  runAsGroup: {{ $group }}
+  fsGroup: {{ $group }}
+  {{- end }}
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
 {{- with .Values.image.pullSecrets }}
