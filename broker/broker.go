@@ -16,7 +16,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/bucket"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/failpoint"
-	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/httpd"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/memory"
@@ -210,7 +209,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	}
 	b.coordinators = coordination{config: c, logger: b.o.Logger, topics: b.topics, membership: b.membership, now: b.now,
 		steady: b.engine.SteadyTime, tier: b.tiering.reader(),
-		groupBudget: &group.Budget{Limit: groupBytes(b.capacity), Logger: b.o.Logger}}
+		budgets: memory.NewStates(b.capacity.MemoryBytes, b.o.Logger)}
 	return b.coordinators.open(ctx)
 }
 
@@ -329,7 +328,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	}
 	b.metrics.Attach(&metrics.Sources{
 		NodeID: int32(c.Int("node.id")), Address: endpoints[b.listeners.configured[0].Name].String(),
-		Capacity: b.capacity, MaxReplicas: b.maxReplicas, Image: b.topics.Store().Image, GroupBudget: b.coordinators.groupBudget,
+		Capacity: b.capacity, MaxReplicas: b.maxReplicas, Image: b.topics.Store().Image, Budgets: b.coordinators.budgets,
 		Engine: b.engine, Topics: b.topics.Catalog, Groups: b.coordinators.groups, Listen: b.server, Requests: requests,
 		Certificates: b.listeners.certificateMetrics, Audit: b.audit, Schemas: b.schemaMetrics, Shares: b.coordinators.shares,
 		Cluster: b.membership.metricsSource(b.topics.Live()), Responses: responses, Tier: b.tiering.manager, Backups: b.backups.metrics,

@@ -45,14 +45,6 @@ func (b *Broker) maxReplicas() int {
 	return n
 }
 
-// groupBytes returns the memory for groups and their committed offsets: an eighth of the limit.
-func groupBytes(c meta.Capacity) int64 {
-	if c.MemoryBytes == 0 {
-		return math.MaxInt64
-	}
-	return c.MemoryBytes / 8
-}
-
 // limitSegments makes the engine keep to the division of the descriptors.
 func (b *Broker) limitSegments() {
 	b.engine.SetNewLogLimit(b.descriptors.newLogLimit)

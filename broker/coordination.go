@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/coordinators"
 	"github.com/streambus/streambus/broker/internal/group"
+	"github.com/streambus/streambus/broker/internal/memory"
 	"github.com/streambus/streambus/broker/internal/share"
 	"github.com/streambus/streambus/broker/internal/share/remote"
 	"github.com/streambus/streambus/broker/internal/tier"
@@ -20,14 +21,14 @@ import (
 // coordination holds the group and transaction coordinators. A standalone broker has one of each; a cluster member has
 // one for each partition of the internal topics that it leads.
 type coordination struct {
-	tier        *tier.Reader // nil without tiered storage
-	config      *config.Config
-	logger      *slog.Logger
-	topics      *topics.Registry
-	membership  *membership      // nil on a standalone broker
-	now         func() time.Time // the wall clock
-	steady      func() time.Time // engine.Engine.SteadyTime
-	groupBudget *group.Budget
+	tier       *tier.Reader // nil without tiered storage
+	config     *config.Config
+	logger     *slog.Logger
+	topics     *topics.Registry
+	membership *membership      // nil on a standalone broker
+	now        func() time.Time // the wall clock
+	steady     func() time.Time // engine.Engine.SteadyTime
+	budgets    memory.States
 
 	groups     *coordinators.Directory[*group.Coordinator]
 	txns       *coordinators.Directory[*txn.Coordinator]

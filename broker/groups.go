@@ -71,7 +71,7 @@ func (c *coordination) groupLimits(seen func() *consumer.Image) group.Limits {
 		Retention:     time.Duration(s.Long("offsets.retention.minutes")) * time.Minute,
 		CheckInterval: millis(s, "offsets.retention.check.interval.ms"),
 		Now:           c.now, Steady: c.steady,
-		Log: group.NewRebalanceLog(c.logger), Budget: c.groupBudget,
+		Log: group.NewRebalanceLog(c.logger), Budget: c.budgets.Groups, MemberBudget: c.budgets.Members,
 	}
 }
 

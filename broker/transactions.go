@@ -49,9 +49,10 @@ func (c *coordination) txnOptions(logs txn.Logs, sink txn.Sink) txn.Options {
 			MaxTimeout: millis(s, "transaction.max.timeout.ms"), Expiration: millis(s, "transactional.id.expiration.ms"),
 			AbortInterval:  millis(s, "transaction.abort.timed.out.transaction.cleanup.interval.ms"),
 			ExpireInterval: millis(s, "transaction.remove.expired.transaction.cleanup.interval.ms"),
-			Version:        c.txnVersion(), Now: c.now, Steady: c.steady,
+			Version:        c.txnVersion(), Now: c.now, Steady: c.steady, Budget: c.budgets.Transactions,
 		},
 		Logs: logs, Sink: sink, IDs: c.topics.Store(), OffsetsPartition: c.offsetsOf, Logger: c.logger,
+		IDBudget: c.budgets.TransactionalIDs,
 	}
 }
 

@@ -75,7 +75,14 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, respond func(any))
 	if ticket != 0 {
 		e.parked[ticket] = respond
 	}
-	fx, kvs := e.group.step(time.Now(), ev)
+	var kvs []keyValue
+	fx := e.group.refuse(ev)
+	if fx == nil {
+		fx, kvs = e.group.step(time.Now(), ev)
+	}
+	if _, heartbeat := ev.(Heartbeat); e.group.classic != nil && !heartbeat { // its members change without a record
+		e.chargeMembers(e.group.memberBytes())
+	}
 	e.execute(c.ctx, c.Offsets, fx, kvs)
 	c.finishStep(e)
 	return true
@@ -229,6 +236,7 @@ func (c *Coordinator) restore() {
 			c.groups.shares.Store(e, nil)
 		}
 		e.mu.Lock()
+		e.chargeMembers(e.group.memberBytes())
 		c.arm(e)
 		e.mu.Unlock()
 	}

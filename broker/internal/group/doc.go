@@ -25,7 +25,7 @@
 //	coordinator.go        Coordinator: member requests (also consumer_heartbeat.go, commit.go) and timers.
 //	shares.go             Shares: all requests for share groups.
 //	admin.go              Admin: administrative requests and metrics (stats.go); inspect.go: a group for the console.
-//	budget.go             Budget: the memory of all groups and offsets of a broker.
+//	budget.go             the memory of groups and offsets; member_budget.go: that of members.
 //	rebalance_log.go      RebalanceLog: logs transitions at a bounded rate.
 //	expire.go             expirer: deletes expired offsets and groups.
 //	table.go              table: the groups by ID; entry.go: one group, its lock and its delayed responses

@@ -22,7 +22,8 @@ type entry struct {
 	unsaved   []keyValue                  // records that the log rejected, to be written with the next ones (G7)
 	responses queue                       // responses that wait for earlier records to become durable
 
-	rebalances []RebalanceStart // the latest, oldest first
+	memberBytes int64            // charged to Limits.MemberBudget
+	rebalances  []RebalanceStart // the latest, oldest first
 }
 
 func newEntry(g core) *entry {
@@ -45,6 +46,7 @@ func (e *entry) close() {
 	e.mu.Lock()
 	parked := e.parked
 	e.parked, e.closed = nil, true
+	e.chargeMembers(0)
 	e.mu.Unlock()
 	e.responses.failAll(ErrNotAvailable)
 	for _, f := range parked {
@@ -80,6 +82,9 @@ func (e *entry) execute(ctx context.Context, o *Offsets, fx []Effect, kvs []keyV
 // save appends a group's records and calls respond when they and all earlier ones are durable (G7). If the log rejects
 // them (a full disk), respond gets the error and the records are retried before the next response. The caller holds mu.
 func (e *entry) save(ctx context.Context, o *Offsets, kvs []keyValue, respond func(err error)) {
+	if changesMembers(kvs) {
+		e.chargeMembers(e.group.memberBytes())
+	}
 	a := &delayedResponse{respond: respond}
 	t := e.responses.add(a.deliver)
 	a.onTimeout = func() { e.responses.remove(t) }
@@ -147,6 +152,7 @@ func (e *entry) delete(o *Offsets, l *writer, w partition.Waiter) error {
 	err := o.drop(l, id, o.partitionsOf(id), last, w)
 	if err == nil {
 		e.deleted = true
+		e.chargeMembers(0) // pending member IDs
 	}
 	return err
 }

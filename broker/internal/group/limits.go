@@ -6,6 +6,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/group/consumer"
 	"github.com/streambus/streambus/broker/internal/group/share"
+	"github.com/streambus/streambus/broker/internal/memory"
 )
 
 // Limits configure a Coordinator. A zero value selects the default shown.
@@ -32,8 +33,10 @@ type Limits struct {
 
 	CommitTimeout time.Duration // how long a response waits for replication; 0 (standalone) waits indefinitely
 
-	Log    *RebalanceLog // nil: rebalances are not logged
-	Budget *Budget       // nil: memory is not limited
+	Log *RebalanceLog // nil: rebalances are not logged
+
+	// Budget limits the memory of groups and committed offsets, and MemberBudget that of members. nil: no limit.
+	Budget, MemberBudget *memory.State
 
 	// Now is the wall clock for state timestamps; nil uses the time of the step. Session and rebalance timeouts ignore
 	// it. Steady is the clock for offset expiration and should not jump; it defaults to Now.

@@ -12,6 +12,10 @@ func (c *core) heartbeat(now time.Time, h consumer.Heartbeat) (consumer.Result, 
 	if c.share != nil {
 		return consumer.Result{}, nil, fmt.Errorf("%w: %q is a share group", ErrNotFound, c.id)
 	}
+	current := func() int64 { return c.bytesOf(Identity{h.Member, h.Instance}) }
+	if err := c.limits.admitHeartbeat(c.id, h.Epoch, h.Bytes(), current); err != nil {
+		return consumer.Result{}, nil, err
+	}
 	if c.consumer != nil {
 		a, records, err := c.consumer.Heartbeat(now, c.limits.image(), h)
 		kvs := c.keyValues(records)

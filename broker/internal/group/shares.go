@@ -106,6 +106,9 @@ func (s Shares) Heartbeat(id string, h share.Heartbeat) *Reply[Result[HeartbeatR
 		h.Interval = 0
 	}
 	return changeShare(s.c, id, h.Epoch == consumer.JoinEpoch, func(g *share.Group) (HeartbeatResult, []consumer.Record, error) {
+		if err := l.admitHeartbeat(id, h.Epoch, h.Bytes(), func() int64 { return g.BytesOf(h.Member) }); err != nil {
+			return HeartbeatResult{}, nil, err
+		}
 		topics, interval := l.shareTopics(), h.Interval
 		result, records, err := g.Heartbeat(time.Now(), topics, h)
 		if g.Divided(topics) {

@@ -10,6 +10,8 @@
 //	      ──▶ replication             at most a sixteenth, in a cluster; off-heap (Buffers)
 //	      ──▶ Go heap                 the rest, as the collector's limit (GOMEMLIMIT)
 //
+// Within the heap, a State limits what clients create at the coordinators: groups, members and transactions.
+//
 // # Invariants
 //
 //	M1  A Budget never grants more than its size, except to a single oversized claim that holds it alone.

@@ -117,7 +117,7 @@ var Native = []*Def{
 		"Partitions that are being reassigned. Reported by the active controller; other brokers report 0."),
 
 	def("streambus_capacity_used", Gauge,
-		"What this broker holds, by resource: replicas, segments, metadata_bytes (topics, ACLs, users, quotas and settings) or group_bytes (groups and committed offsets). Bytes are estimates.", "resource"),
+		"What this broker holds, by resource: replicas, segments, metadata_bytes (topics, ACLs, users, quotas and settings), group_bytes (groups and committed offsets), member_bytes (members of groups), transactional_id_bytes or transaction_bytes (open transactions). Bytes are estimates.", "resource"),
 	def("streambus_capacity_limit", Gauge,
 		"What the broker's open-file and memory limits allow of each resource of streambus_capacity_used. It refuses more.", "resource"),
 

@@ -148,7 +148,11 @@ func (e *emitter) capacity(r *Sources, local replicaStats) {
 	report("replicas", int64(local.total), int64(r.MaxReplicas()))
 	report("segments", int64(r.Engine.OpenSegments()), int64(r.Capacity.Segments()))
 	report("metadata_bytes", r.Image().Bytes(), r.Capacity.MetadataBytes())
-	report("group_bytes", r.GroupBudget.Used(), r.GroupBudget.Limit)
+	b := r.Budgets
+	report("group_bytes", b.Groups.Used(), b.Groups.Limit)
+	report("member_bytes", b.Members.Used(), b.Members.Limit)
+	report("transactional_id_bytes", b.TransactionalIDs.Used(), b.TransactionalIDs.Limit)
+	report("transaction_bytes", b.Transactions.Used(), b.Transactions.Limit)
 }
 
 func (e *emitter) cluster(c clusterStats) {

@@ -47,6 +47,10 @@ func (t *Txn) add(parts []TopicPartition, version int16, done func(error)) {
 		done(ErrTooManyPartitions)
 		return
 	}
+	if err := t.admitPartitions(len(m.Partitions)); err != nil {
+		done(err)
+		return
+	}
 	t.write(m, done)
 }
 

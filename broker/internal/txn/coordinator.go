@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/memory"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/timerqueue"
 	"github.com/streambus/streambus/engine"
@@ -65,6 +66,8 @@ type Options struct {
 	OffsetsPartition func(ctx context.Context, group string) (TopicPartition, error)
 	// limit on unexpired transactional IDs; default 1,000,000
 	MaxIDs int
+	// limit on their memory; may be nil
+	IDBudget *memory.State
 	// the current transaction.version, if it can be raised at run time; may be nil
 	FeatureLevel func() int16
 	Logger       *slog.Logger // nil discards
@@ -97,6 +100,8 @@ type entry struct {
 	t       *Txn
 	waiting map[Ticket]func(result any) // called without mu and must not block; a nil result means shutdown
 	closed  bool                        // no further steps run
+
+	partitions int // charged to Limits.Budget
 }
 
 // Open loads the transaction state and resumes it: it writes the markers of prepared transactions and aborts those that
@@ -123,6 +128,7 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	all := slices.Collect(maps.Values(c.txns))
 	for _, e := range all {
+		o.IDBudget.Add(bytesOfID(e.id))
 		c.step(e, Resume{}, 0, nil)
 	}
 	c.wg.Go(c.run)
@@ -144,7 +150,9 @@ func (c *Coordinator) Close() {
 		e.mu.Lock()
 		waiting := e.waiting
 		e.waiting, e.closed = nil, true
+		e.charge(0)
 		e.mu.Unlock()
+		c.opts.IDBudget.Add(-bytesOfID(e.id))
 		for _, f := range waiting {
 			f(nil)
 		}
@@ -160,14 +168,15 @@ func (c *Coordinator) featureLevel() int16 {
 	return max(c.opts.Version, min(c.opts.FeatureLevel(), 2))
 }
 
-// find returns the entry of an ID, or nil. If log is not nil, it creates a missing entry unless MaxIDs is reached.
+// find returns the entry of an ID, or nil. If log is not nil, it creates a missing entry if the limits allow that.
 func (c *Coordinator) find(id string, log Log) (e *entry, open bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e = c.txns[id]
-	if e == nil && log != nil && !c.closed && len(c.txns) < c.opts.MaxIDs {
+	if e == nil && log != nil && !c.closed && len(c.txns) < c.opts.MaxIDs && c.opts.IDBudget.Fits(bytesOfID(id)) {
 		e = &entry{id: id, log: log, t: New(c.opts.Limits), waiting: map[Ticket]func(any){}}
 		c.txns[id] = e
+		c.opts.IDBudget.Add(bytesOfID(id))
 	}
 	return e, !c.closed
 }
@@ -178,6 +187,7 @@ func (c *Coordinator) remove(e *entry) {
 	defer c.mu.Unlock()
 	if c.txns[e.id] == e {
 		delete(c.txns, e.id)
+		c.opts.IDBudget.Add(-bytesOfID(e.id))
 	}
 }
 
@@ -226,6 +236,7 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, respond func(any))
 	} else {
 		c.timers.Cancel(e)
 	}
+	e.charge(len(e.t.meta.Partitions))
 	dead := e.t.Dead()
 	e.mu.Unlock()
 	if dead {

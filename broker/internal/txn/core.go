@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/memory"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -18,6 +19,9 @@ type Limits struct {
 	MaxRecordBytes int           // record size limit, chosen so that the batch fits a log's default limit: 900 KiB
 	RetryBackoff   time.Duration // initial backoff for a failed marker or record, doubled up to maxDoublings times: 100 ms
 	Version        int16         // the finalized transaction.version, 0 to 2; no default
+
+	// Budget limits the memory for the partitions of all open transactions. nil: no limit.
+	Budget *memory.State
 
 	// Now is the wall clock, used for stored and reported timestamps; nil uses the time of the step. Timeouts depend on
 	// it only across a restart.

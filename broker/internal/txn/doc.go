@@ -11,6 +11,7 @@
 //	coordinator.go inbox.go         Coordinator: the IDs, a lock and a timer for each, and the queue of completions.
 //	requests.go describe.go         the request methods that package api calls.
 //	record.go load.go               __transaction_state, in Kafka's record format.
+//	budget.go                       the memory of IDs and open transactions.
 //	versions.go                     the errors that each request version understands.
 //
 // States and transitions:

@@ -52,6 +52,9 @@ func (c *Coordinator) submit(id string, log Log, event func(Ticket) Event, faile
 		case id == "":
 			failed(fmt.Errorf("%w: empty transactional ID", ErrInvalidRequest))
 			return nil
+		case e == nil && log != nil && !c.opts.IDBudget.Fits(bytesOfID(id)):
+			failed(c.opts.IDBudget.Refuse(ErrNotAvailable))
+			return nil
 		case e == nil && log != nil:
 			failed(fmt.Errorf("%w: limit of %d transactional IDs reached; retry after unused IDs expire", ErrNotAvailable, c.opts.MaxIDs))
 			return nil

@@ -13,6 +13,7 @@
 //	classic.go        classic members, and conversion from and to a classic group
 //	restore.go        records -> Group
 //	describe.go       ConsumerGroupDescribe
+//	bytes.go          estimates of the members' memory
 //	image.go          topic metadata
 //	partitions.go     sorted partition lists
 //

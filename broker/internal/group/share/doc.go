@@ -6,6 +6,7 @@
 //	assign.go      the assignor
 //	backlog.go     what the partitions' leaders report, and which partitions have a backlog
 //	partitions.go  Partitions: the state of the share partitions, with Open, Save and the operator's changes
+//	bytes.go       estimates of the members' memory
 //	restore.go     rebuilds a Group from its records
 //
 // Record locks belong to sessions on the partition leaders, not to members, and any number of members may consume a

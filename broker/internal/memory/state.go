@@ -1,0 +1,74 @@
+package memory
+
+import (
+	"fmt"
+	"log/slog"
+	"math"
+	"sync/atomic"
+	"time"
+)
+
+// refusalLogInterval is the shortest time between two warnings of a State.
+const refusalLogInterval = time.Minute
+
+// State limits the estimated memory of one kind of state that clients create. Unlike a Budget it makes no caller wait,
+// and counts beyond its limit: whatever exists keeps working, and is always loaded. A nil State is unlimited. It is safe
+// for concurrent use.
+type State struct {
+	Holds  string // what it limits, for messages
+	Advice string // what an operator can do besides raising the memory limit
+	Limit  int64  // in bytes
+	Logger *slog.Logger
+
+	used   atomic.Int64
+	warned atomic.Int64 // Unix nanoseconds
+}
+
+// States are a broker's limits on the state of its coordinators.
+type States struct {
+	Groups, Members, TransactionalIDs, Transactions *State
+}
+
+// NewStates divides a memory limit; 0 means none. Each kind has its own part, so that lasting state, such as committed
+// offsets, cannot keep a consumer from joining again or a producer from beginning its next transaction.
+func NewStates(limit int64, logger *slog.Logger) States {
+	part := func(divisor int64, holds, advice string) *State {
+		s := &State{Holds: holds, Advice: advice, Limit: limit / divisor, Logger: logger}
+		if limit == 0 {
+			s.Limit = math.MaxInt64
+		}
+		return s
+	}
+	return States{
+		Groups:           part(8, "groups and committed offsets", "delete groups"),
+		Members:          part(16, "the subscriptions and assignments of group members", "stop consumers"),
+		TransactionalIDs: part(8, "transactional IDs", "lower transactional.id.expiration.ms"),
+		Transactions:     part(32, "open transactions", "let producers end them"),
+	}
+}
+
+// Used returns the estimated bytes.
+func (s *State) Used() int64 { return s.used.Load() }
+
+// Add counts bytes, or returns them if they are negative.
+func (s *State) Add(bytes int64) {
+	if s != nil && bytes != 0 { // most requests change nothing, and then touch nothing shared
+		s.used.Add(bytes)
+	}
+}
+
+// Fits reports whether that many more bytes stay within the limit. No growth always fits.
+func (s *State) Fits(bytes int64) bool {
+	return s == nil || bytes <= 0 || s.used.Load() <= s.Limit-bytes
+}
+
+// Refuse returns kind with the reason. It logs that with the attributes, because few of the responses carry a message.
+func (s *State) Refuse(kind error, attrs ...any) error {
+	err := fmt.Errorf("%w: %s have used up their %d KiB of the broker's memory limit; raise that limit, or %s",
+		kind, s.Holds, s.Limit>>10, s.Advice)
+	last, now := s.warned.Load(), time.Now().UnixNano()
+	if now-last >= int64(refusalLogInterval) && s.warned.CompareAndSwap(last, now) {
+		s.Logger.Warn("refusing requests for lack of memory", append(attrs, "err", err)...)
+	}
+	return err
+}

@@ -1,0 +1,28 @@
+package txn
+
+// Estimates of the memory for one of each, without the ID itself.
+const (
+	idBytes        = 512
+	partitionBytes = 128 // in a transaction
+)
+
+// smallTransaction is how many partitions a transaction may have even if Limits.Budget is used up, so that a few large
+// transactions cannot stop all others.
+const smallTransaction = 8
+
+func bytesOfID(id string) int64 { return int64(idBytes + len(id)) }
+
+// admitPartitions checks that the transaction may grow to that many partitions. Errors: ErrConcurrent, which clients
+// retry until other transactions have ended.
+func (t *Txn) admitPartitions(n int) error {
+	if n <= smallTransaction || t.limits.Budget.Fits(int64(n-len(t.meta.Partitions))*partitionBytes) {
+		return nil
+	}
+	return t.limits.Budget.Refuse(ErrConcurrent, "partitions", n)
+}
+
+// charge replaces what the ID's transaction takes of Limits.Budget. The caller holds mu.
+func (e *entry) charge(partitions int) {
+	e.t.limits.Budget.Add(int64(partitions-e.partitions) * partitionBytes)
+	e.partitions = partitions
+}
