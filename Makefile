@@ -354,6 +354,14 @@ lint: ## gofmt, go vet and staticcheck, tagged tests included; rejects committed
 	$(GO) vet -tags= ./engine/internal/uring
 	GOGC=400 GOMEMLIMIT=4GiB $(TOOL) staticcheck -tags $(TAGS),e2e,clients ./...
 
+# Each directory is checked by itself, because their files share names.
+.PHONY: lint-python
+lint-python: ## type-check the Python programs with mypy; needs .ci/install clients mypy
+	for dir in $(sort $(dir $(shell git ls-files '*.py'))); do \
+		bin/mypy/bin/mypy --python-executable bin/clients/python/bin/python --cache-dir bin/mypy/cache \
+			--disallow-untyped-defs --ignore-missing-imports $$dir || exit; \
+	done
+
 # actionlint is not in go.mod, so that it adds nothing to the product's dependencies.
 .PHONY: lint-workflows
 lint-workflows: ## check .github/workflows with actionlint

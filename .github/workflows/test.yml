@@ -64,8 +64,8 @@ jobs:
         with:
           go-version: 1.26.x
           check-latest: true
-      - run: sudo -E env "PATH=$PATH" .ci/install clients
-      - run: sudo -E env "PATH=$PATH" make test-clients-once
+      - run: sudo -E env "PATH=$PATH" .ci/install clients mypy
+      - run: sudo -E env "PATH=$PATH" make lint-python test-clients-once
 
   image:
     runs-on: ubuntu-24.04

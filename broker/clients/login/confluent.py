@@ -6,11 +6,11 @@ from confluent_kafka import KafkaError, Producer
 
 path, topic, ms = sys.argv[1:]
 config = dict(line.rstrip("\n").split("=", 1) for line in open(path, encoding="utf-8") if "=" in line)
-errors = []
+errors: list[KafkaError] = []
 p = Producer({**config, "message.timeout.ms": 10000, "error_cb": errors.append})
 n = 0
 while True:
-    done = []
+    done: list[KafkaError | None] = []
     p.produce(topic, "python", on_delivery=lambda err, _: done.append(err))
     while not done and not any(e.code() == KafkaError._AUTHENTICATION for e in errors):
         p.poll(0.05)

@@ -1,11 +1,12 @@
 """kafka_python.py CONFIG TOPIC MILLISECONDS: connects with kafka-python's configuration and produces for that long, at least one record."""
 import sys
 import time
+from typing import Any
 
 from kafka import KafkaProducer
 
 path, topic, ms = sys.argv[1:]
-given = {}
+given: dict[str, Any] = {}
 exec(open(path, encoding="utf-8").read(), given)
 n = 0
 try:

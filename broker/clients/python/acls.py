@@ -1,5 +1,6 @@
 """Manages ACLs with the admin clients of confluent-kafka and kafka-python: acls.py ADDRESS."""
 import sys
+from typing import Any
 
 from confluent_kafka.admin import (AclBinding, AclBindingFilter, AclOperation, AclPermissionType, AdminClient, ResourcePatternType,
                                    ResourceType)
@@ -11,12 +12,14 @@ from cells import cell, check
 ADDR = sys.argv[1]
 
 
-def confluent():
+def confluent() -> None:
     admin = AdminClient({"bootstrap.servers": ADDR})
     rule = AclBinding(ResourceType.TOPIC, "confluent-", ResourcePatternType.PREFIXED, "User:alice", "*", AclOperation.READ, AclPermissionType.ALLOW)
     for f in admin.create_acls([rule]).values():
         f.result(20)
-    meant = AclBindingFilter(ResourceType.TOPIC, "confluent-1", ResourcePatternType.MATCH, None, None, AclOperation.ANY, AclPermissionType.ANY)
+    wildcard: Any = None  # the library documents None, but declares str
+    meant = AclBindingFilter(ResourceType.TOPIC, "confluent-1", ResourcePatternType.MATCH, wildcard, wildcard, AclOperation.ANY,
+                             AclPermissionType.ANY)
     found = admin.describe_acls(meant).result(20)
     check(found == [rule], f"listed are {found}")
     gone = [f.result(20) for f in admin.delete_acls([meant]).values()]
@@ -24,7 +27,7 @@ def confluent():
     check(admin.describe_acls(meant).result(20) == [], "it is still there")
 
 
-def kafka_python():
+def kafka_python() -> None:
     admin = KafkaAdminClient(bootstrap_servers=ADDR)
     rule = ACL(principal="User:bob", host="10.0.0.1", operation=ACLOperation.WRITE, permission_type=ACLPermissionType.DENY,
                resource_pattern=ResourcePattern(KafkaResourceType.GROUP, "python", ACLResourcePatternType.LITERAL))

@@ -2,31 +2,38 @@
 import sys
 import threading
 import time
+from collections.abc import Callable, Mapping
+from concurrent.futures import Future
+from typing import Any
 
 import confluent_kafka
-from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, KafkaException, Message, Producer, TopicPartition
 from confluent_kafka.admin import (AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic, OffsetSpec,
                                    ResourceType)
 
-from cells import cell, check, large, numbered, same
+from cells import cell, check, large, numbered, same, text
 
 ADDR, PREFIX = sys.argv[1:3]
 admin = AdminClient({"bootstrap.servers": ADDR})
 
+Headers = list[tuple[str, str | bytes | None]]
+Positions = set[tuple[int | None, int | None]]  # partition and offset
 
-def result(futures):
+
+def result(futures: Mapping[Any, Future[Any]]) -> list[Any]:
     return [f.result(20) for f in futures.values()]
 
 
-def create(topic, partitions, **config):
+def create(topic: str, partitions: int, **config: Any) -> None:
     result(admin.create_topics([NewTopic(PREFIX + topic, partitions, 1, config=config)]))
 
 
-def deliver(p, topic, partitions, values, headers=None):
+def deliver(p: Producer, topic: str, partitions: int, values: list[str], headers: Headers | None = None) -> Positions:
     """Produces values round robin; returns the position of each."""
-    at, errors = set(), []
+    at: Positions = set()
+    errors: list[KafkaError] = []
 
-    def done(err, msg):
+    def done(err: KafkaError | None, msg: Message) -> None:
         errors.append(err) if err else at.add((msg.partition(), msg.offset()))
 
     for i, v in enumerate(values):
@@ -37,30 +44,33 @@ def deliver(p, topic, partitions, values, headers=None):
     return at
 
 
-def send(topic, partitions, values, headers=None, **config):
+def send(topic: str, partitions: int, values: list[str], headers: Headers | None = None, **config: Any) -> Positions:
     config = {k.replace("_", "."): v for k, v in config.items()}
     return deliver(Producer({"bootstrap.servers": ADDR, **config}), topic, partitions, values, headers)
 
 
-def consumer(**config):
+def consumer(**config: Any) -> Consumer:
     return Consumer({"bootstrap.servers": ADDR, "group.id": PREFIX + "reader", "enable.auto.commit": False, "auto.offset.reset": "earliest",
                      "enable.partition.eof": True, "fetch.wait.max.ms": 200, **config})
 
 
-def read(topic, n, **config):
+def read(topic: str, n: int, **config: Any) -> list[Message]:
     """Reads a topic from its start to its end, and expects n records."""
     c = consumer(**config)
     parts = c.list_topics(PREFIX + topic, 10).topics[PREFIX + topic].partitions
     c.assign([TopicPartition(PREFIX + topic, p, confluent_kafka.OFFSET_BEGINNING) for p in parts])
-    got, ended, until = [], set(), time.time() + 60
+    got: list[Message] = []
+    ended: set[int | None] = set()
+    until = time.time() + 60
     while len(ended) < len(parts) and time.time() < until:
         m = c.poll(0.1)
         if m is None:
             continue
-        if m.error() and m.error().code() == KafkaError._PARTITION_EOF:
+        error = m.error()
+        if error and error.code() == KafkaError._PARTITION_EOF:
             ended.add(m.partition())
-        elif m.error():
-            raise KafkaException(m.error())
+        elif error:
+            raise KafkaException(error)
         else:
             got.append(m)
     c.close()
@@ -68,31 +78,31 @@ def read(topic, n, **config):
     return got
 
 
-def matches(got, partitions, values):
-    same([(m.partition(), m.value().decode()) for m in got], partitions, values)
+def matches(got: list[Message], partitions: int, values: list[str]) -> None:
+    same([(m.partition(), text(m.value())) for m in got], partitions, values)
 
 
-def produce():
+def produce() -> None:
     create("data", 3)
     offsets = len(send("data", 3, numbered(0, 1000)))
     check(offsets == 1000, f"{offsets} offsets for 1000 records")
 
 
-def headers():
+def headers() -> None:
     create("headers", 1)
-    want = [("h", b""), ("h", b"\0\xff\n")]
+    want: Headers = [("h", b""), ("h", b"\0\xff\n")]
     send("headers", 1, ["v"], headers=want)
     got = read("headers", 1)[0].headers()
     check(got == want, f"headers {got}")
 
 
-def codec(name):
+def codec(name: str) -> None:
     create(name, 1)
     send(name, 1, large(), compression_type=name, linger_ms=100)
     matches(read(name, 100), 1, large())
 
 
-def idempotent():
+def idempotent() -> None:
     create("idempotent", 1)
     send("idempotent", 1, numbered(0, 500), enable_idempotence=True)
     matches(read("idempotent", 500), 1, numbered(0, 500))
@@ -101,14 +111,15 @@ def idempotent():
 class Member(threading.Thread):
     """A group member. A record counts as consumed when its commit has succeeded."""
 
-    def __init__(self, group, config, times):
+    def __init__(self, group: str, config: dict[str, Any], times: list[str]) -> None:
         super().__init__(daemon=True)
-        self.times, self.consumed, self.stop, self.failed = times, 0, False, None
+        self.times, self.consumed, self.stop = times, 0, False
+        self.failed: Exception | None = None
         self.c = consumer(**{"group.id": PREFIX + group, "enable.partition.eof": False, **config})
         self.c.subscribe([PREFIX + group])
         self.start()
 
-    def run(self):
+    def run(self) -> None:
         try:
             while not self.stop:
                 self.step()
@@ -117,14 +128,14 @@ class Member(threading.Thread):
         finally:
             self.c.close()
 
-    def step(self):
+    def step(self) -> None:
         m = self.c.poll(0.1)
         if m is None:
             return
         if m.error():
             raise KafkaException(m.error())
         try:
-            for p in self.c.commit(m, asynchronous=False):
+            for p in self.c.commit(message=m, asynchronous=False):
                 if p.error:
                     raise KafkaException(p.error)
         except KafkaException as e:
@@ -133,16 +144,16 @@ class Member(threading.Thread):
                 return  # the partition was reassigned, or is read again from its committed offset
             raise
         self.consumed += 1
-        self.times.append(m.value().decode())
+        self.times.append(text(m.value()))
 
-    def leave(self):
+    def leave(self) -> None:
         self.stop = True
         self.join()
         if self.failed:
             raise self.failed
 
 
-def wait(what, done, *members):
+def wait(what: str, done: Callable[[], bool], *members: Member) -> None:
     until = time.time() + 60
     while not done():
         for m in members:
@@ -152,10 +163,10 @@ def wait(what, done, *members):
         time.sleep(0.02)
 
 
-def group(name, **config):
+def group(name: str, **config: Any) -> None:
     create(name, 4)
     send(name, 4, numbered(0, 200))
-    times = []
+    times: list[str] = []
     a = Member(name, config, times)
     b = None
     try:
@@ -178,7 +189,7 @@ def group(name, **config):
     check(len(times) == n, f"{len(times)} consumed and committed, want {n}")
 
 
-def transactional(name):
+def transactional(name: str) -> Producer:
     p = Producer({"bootstrap.servers": ADDR, "transactional.id": PREFIX + name, "transaction.timeout.ms": 20000})
     p.init_transactions(15)
     return p
@@ -187,7 +198,7 @@ def transactional(name):
 READ_COMMITTED = {"isolation.level": "read_committed"}
 
 
-def txn_commit():
+def txn_commit() -> None:
     create("txn", 1)
     p = transactional("txn")
     p.begin_transaction()
@@ -196,7 +207,7 @@ def txn_commit():
     matches(read("txn", 10, **READ_COMMITTED), 1, numbered(0, 10))
 
 
-def txn_abort():
+def txn_abort() -> None:
     create("txn-abort", 1)
     p = transactional("txn-abort")
     p.begin_transaction()
@@ -209,7 +220,7 @@ def txn_abort():
     read("txn-abort", 15, **{"isolation.level": "read_uncommitted"})
 
 
-def txn_offsets():
+def txn_offsets() -> None:
     create("txn-in", 1)
     create("txn-out", 1)
     send("txn-in", 1, numbered(0, 10))
@@ -218,11 +229,12 @@ def txn_offsets():
     c = consumer(**{"group.id": PREFIX + "txn-group", "enable.partition.eof": False, **READ_COMMITTED})
     c.subscribe([tp.topic])
     for commit in (False, True):
-        values, until = [], time.time() + 60
+        values: list[str] = []
+        until = time.time() + 60
         while len(values) < 10:
             m = c.poll(0.1)
             if m is not None and not m.error():
-                values.append(m.value())
+                values.append(text(m.value()))
             check(time.time() < until, "no input")
         p.begin_transaction()
         deliver(p, "txn-out", 1, values)
@@ -243,7 +255,7 @@ def txn_offsets():
 TOPIC, GROUP = PREFIX + "admin", PREFIX + "admin-group"
 
 
-def create_topic():
+def create_topic() -> None:
     create("admin", 3, **{"retention.ms": "3600000"})
     try:
         create("admin", 3)
@@ -252,24 +264,24 @@ def create_topic():
         check(e.args[0].code() == KafkaError.TOPIC_ALREADY_EXISTS, f"a second time: {e}")
 
 
-def describe_topic():
+def describe_topic() -> None:
     d = result(admin.describe_topics(confluent_kafka.TopicCollection([TOPIC])))[0]
     check(len(d.partitions) == 3 and d.partitions[2].leader is not None, f"described as {d}")
 
 
-def add_partitions():
+def add_partitions() -> None:
     result(admin.create_partitions([NewPartitions(TOPIC, 5)]))
     send("admin", 5, numbered(0, 50))
 
 
-def configs():
+def configs() -> None:
     change = ConfigEntry("retention.ms", "7200000", incremental_operation=AlterConfigOpType.SET)
     result(admin.incremental_alter_configs([ConfigResource(ResourceType.TOPIC, TOPIC, incremental_configs=[change])]))
     got = result(admin.describe_configs([ConfigResource(ResourceType.TOPIC, TOPIC)]))[0]["retention.ms"].value
     check(got == "7200000", f"described as {got}")
 
 
-def delete_records():
+def delete_records() -> None:
     create("delete-records", 1)
     send("delete-records", 1, numbered(0, 10))
     tp = TopicPartition(PREFIX + "delete-records", 0, 5)
@@ -279,29 +291,29 @@ def delete_records():
     matches(read("delete-records", 5), 1, numbered(5, 10))
 
 
-def offsets():
+def offsets() -> None:
     for at in (7, 3):
         result(admin.alter_consumer_group_offsets([ConsumerGroupTopicPartitions(GROUP, [TopicPartition(TOPIC, 0, at)])]))
         got = result(admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(GROUP)]))[0].topic_partitions
         check([(t.partition, t.offset) for t in got] == [(0, at)], f"offsets {got}")
 
 
-def listed():
+def listed() -> bool:
     return GROUP in [g.group_id for g in admin.list_consumer_groups().result(20).valid]
 
 
-def groups():
+def groups() -> None:
     check(listed(), "not listed")
     d = result(admin.describe_consumer_groups([GROUP]))[0]
     check(not d.members, f"described as {d}")
 
 
-def delete_group():
+def delete_group() -> None:
     result(admin.delete_consumer_groups([GROUP]))
     check(not listed(), "still listed")
 
 
-def delete_topic():
+def delete_topic() -> None:
     result(admin.delete_topics([TOPIC]))
     check(TOPIC not in admin.list_topics(timeout=40).topics, "still listed")
 

@@ -3,13 +3,15 @@ import json
 import os
 import sys
 import time
+from typing import Any
 
 PATIENCE = int(os.environ.get("PATIENCE_MS", 60000))
 
 
-def confluent(settings, topic):
+def confluent(settings: dict[str, Any], topic: str) -> None:
     from confluent_kafka import Consumer, Producer, TopicPartition
-    heard, errors = [], []
+    heard: list[str] = []
+    errors: list[object] = []
     settings["error_cb"] = lambda e: heard.append(str(e))
     p = Producer({**settings, "message.timeout.ms": PATIENCE})
     p.produce(topic, b"hello", on_delivery=lambda err, _: errors.append(err) if err else None)
@@ -26,7 +28,7 @@ def confluent(settings, topic):
     raise RuntimeError(f"nothing came back; {heard}")
 
 
-def kafka_python(settings, topic):
+def kafka_python(settings: dict[str, Any], topic: str) -> None:
     from kafka import KafkaConsumer, KafkaProducer
     p = KafkaProducer(max_block_ms=PATIENCE, request_timeout_ms=5000, bootstrap_timeout_ms=PATIENCE, **settings)
     p.send(topic, b"hello").get(PATIENCE / 1000 + 2)

@@ -2,10 +2,13 @@
 import sys
 import threading
 import time
+from collections.abc import Callable
+from typing import Any
 
 import kafka
 from kafka import KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import ConfigResource, ConfigResourceType, KafkaAdminClient, NewPartitions, NewTopic, OffsetSpec
+from kafka.consumer.fetcher import ConsumerRecord
 from kafka.errors import (CommitFailedError, IllegalGenerationError, NoError, RebalanceInProgressError, TopicAlreadyExistsError,
                           UnknownMemberIdError)
 from kafka.structs import OffsetAndMetadata
@@ -16,21 +19,21 @@ ADDR, PREFIX = sys.argv[1:3]
 admin = KafkaAdminClient(bootstrap_servers=ADDR)
 
 
-def create(topic, partitions, **config):
+def create(topic: str, partitions: int, **config: Any) -> None:
     admin.create_topics([NewTopic(PREFIX + topic, partitions, 1, topic_configs=config)], wait_for_metadata=True)
 
 
-def deliver(p, topic, partitions, values, headers=None):
+def deliver(p: KafkaProducer, topic: str, partitions: int, values: list[str], headers: list[tuple[str, bytes]] | None = None) -> set[tuple[int, int]]:
     """Produces values round robin; returns the position of each."""
     sent = [p.send(PREFIX + topic, v.encode(), partition=i % partitions, headers=headers) for i, v in enumerate(values)]
     return {(m.partition, m.offset) for m in [f.get(timeout=45) for f in sent]}
 
 
-def producer(**config):
+def producer(**config: Any) -> KafkaProducer:
     return KafkaProducer(bootstrap_servers=ADDR, max_block_ms=40000, delivery_timeout_ms=40000, request_timeout_ms=30000, **config)
 
 
-def send(topic, partitions, values, headers=None, **config):
+def send(topic: str, partitions: int, values: list[str], headers: list[tuple[str, bytes]] | None = None, **config: Any) -> set[tuple[int, int]]:
     p = producer(**config)
     try:
         return deliver(p, topic, partitions, values, headers)
@@ -38,17 +41,18 @@ def send(topic, partitions, values, headers=None, **config):
         p.close(timeout=5)
 
 
-def consumer(**config):
+def consumer(**config: Any) -> KafkaConsumer:
     return KafkaConsumer(bootstrap_servers=ADDR, enable_auto_commit=False, auto_offset_reset="earliest", fetch_max_wait_ms=200, **config)
 
 
-def read(topic, n, **config):
+def read(topic: str, n: int, **config: Any) -> list[ConsumerRecord]:
     """Reads a topic from its start to its end, and expects n records."""
     c = consumer(**config)
     tps = [TopicPartition(PREFIX + topic, p) for p in sorted(c.partitions_for_topic(PREFIX + topic))]
     c.assign(tps)
     c.seek_to_beginning(*tps)
-    ends, got, until = c.end_offsets(tps), [], time.time() + 60
+    got: list[ConsumerRecord] = []
+    ends, until = c.end_offsets(tps), time.time() + 60
     while (len(got) < n or any(c.position(tp) < ends[tp] for tp in tps)) and time.time() < until:
         for records in c.poll(100).values():
             got += records
@@ -57,17 +61,17 @@ def read(topic, n, **config):
     return got
 
 
-def matches(got, partitions, values):
+def matches(got: list[ConsumerRecord], partitions: int, values: list[str]) -> None:
     same([(r.partition, r.value.decode()) for r in got], partitions, values)
 
 
-def produce():
+def produce() -> None:
     create("data", 3)
     offsets = len(send("data", 3, numbered(0, 1000)))
     check(offsets == 1000, f"{offsets} offsets for 1000 records")
 
 
-def headers():
+def headers() -> None:
     create("headers", 1)
     want = [("h", b""), ("h", b"\0\xff\n")]
     send("headers", 1, ["v"], headers=want)
@@ -75,13 +79,13 @@ def headers():
     check(got == want, f"headers {got}")
 
 
-def codec(name):
+def codec(name: str) -> None:
     create(name, 1)
     send(name, 1, large(), compression_type=name, linger_ms=100)
     matches(read(name, 100), 1, large())
 
 
-def idempotent():
+def idempotent() -> None:
     create("idempotent", 1)
     send("idempotent", 1, numbered(0, 500), enable_idempotence=True)
     matches(read("idempotent", 500), 1, numbered(0, 500))
@@ -90,14 +94,15 @@ def idempotent():
 class Member(threading.Thread):
     """A group member. A record counts as consumed when its commit has succeeded."""
 
-    def __init__(self, group, times):
+    def __init__(self, group: str, times: list[str]) -> None:
         super().__init__(daemon=True)
-        self.times, self.consumed, self.stop, self.failed = times, 0, False, None
+        self.times, self.consumed, self.stop = times, 0, False
+        self.failed: Exception | None = None
         self.c = consumer(group_id=PREFIX + group, heartbeat_interval_ms=200, session_timeout_ms=45000, max_poll_records=20)
         self.c.subscribe([PREFIX + group])
         self.start()
 
-    def run(self):
+    def run(self) -> None:
         try:
             while not self.stop:
                 self.step()
@@ -106,7 +111,7 @@ class Member(threading.Thread):
         finally:
             self.c.close()
 
-    def step(self):
+    def step(self) -> None:
         polled = self.c.poll(100)
         if not polled:
             return
@@ -121,14 +126,14 @@ class Member(threading.Thread):
             self.consumed += len(rs)
             self.times.extend(r.value.decode() for r in rs)
 
-    def leave(self):
+    def leave(self) -> None:
         self.stop = True
         self.join()
         if self.failed:
             raise self.failed
 
 
-def wait(what, done, *members):
+def wait(what: str, done: Callable[[], bool], *members: Member) -> None:
     until = time.time() + 60
     while not done():
         for m in members:
@@ -138,10 +143,10 @@ def wait(what, done, *members):
         time.sleep(0.02)
 
 
-def group():
+def group() -> None:
     create("group", 4)
     send("group", 4, numbered(0, 200))
-    times = []
+    times: list[str] = []
     a = Member("group", times)
     b = None
     try:
@@ -164,13 +169,13 @@ def group():
     check(len(times) == n, f"{len(times)} consumed and committed, want {n}")
 
 
-def transactional(name):
+def transactional(name: str) -> KafkaProducer:
     p = producer(transactional_id=PREFIX + name)
     p.init_transactions()
     return p
 
 
-def txn_commit():
+def txn_commit() -> None:
     create("txn", 1)
     p = transactional("txn")
     p.begin_transaction()
@@ -180,7 +185,7 @@ def txn_commit():
     matches(read("txn", 10, isolation_level="read_committed"), 1, numbered(0, 10))
 
 
-def txn_abort():
+def txn_abort() -> None:
     create("txn-abort", 1)
     p = transactional("txn-abort")
     p.begin_transaction()
@@ -194,7 +199,7 @@ def txn_abort():
     read("txn-abort", 15)
 
 
-def txn_offsets():
+def txn_offsets() -> None:
     create("txn-in", 1)
     create("txn-out", 1)
     send("txn-in", 1, numbered(0, 10))
@@ -203,7 +208,8 @@ def txn_offsets():
     c = consumer(group_id=PREFIX + "txn-group", isolation_level="read_committed")
     c.subscribe([tp.topic])
     for commit in (False, True):
-        values, until = [], time.time() + 60
+        values: list[str] = []
+        until = time.time() + 60
         while len(values) < 10:
             for rs in c.poll(100).values():
                 values += [r.value.decode() for r in rs]
@@ -228,7 +234,7 @@ def txn_offsets():
 TOPIC, GROUP = PREFIX + "admin", PREFIX + "admin-group"
 
 
-def create_topic():
+def create_topic() -> None:
     create("admin", 3, **{"retention.ms": "3600000"})
     try:
         create("admin", 3)
@@ -237,23 +243,23 @@ def create_topic():
         pass
 
 
-def describe_topic():
+def describe_topic() -> None:
     parts = admin.describe_topics([TOPIC])[0]["partitions"]
     check(len(parts) == 3 and all(p["leader_id"] >= 0 for p in parts), f"described as {parts}")
 
 
-def add_partitions():
+def add_partitions() -> None:
     admin.create_partitions({TOPIC: NewPartitions(5)})
     send("admin", 5, numbered(0, 50))
 
 
-def configs():
+def configs() -> None:
     admin.alter_configs([ConfigResource(ConfigResourceType.TOPIC, TOPIC, configs={"retention.ms": "7200000"})])
     got = admin.describe_configs([ConfigResource(ConfigResourceType.TOPIC, TOPIC)])
     check("7200000" in str(got), f"described as {got}")
 
 
-def delete_records():
+def delete_records() -> None:
     create("delete-records", 1)
     send("delete-records", 1, numbered(0, 10))
     tp = TopicPartition(PREFIX + "delete-records", 0)
@@ -263,7 +269,7 @@ def delete_records():
     matches(read("delete-records", 5), 1, numbered(5, 10))
 
 
-def offsets():
+def offsets() -> None:
     tp = TopicPartition(TOPIC, 0)
     for at in (7, 3):
         errors = admin.alter_group_offsets(GROUP, {tp: OffsetAndMetadata(at, "", -1)})
@@ -272,23 +278,23 @@ def offsets():
         check({t: o.offset for t, o in got.items()} == {tp: at}, f"offsets {got}")
 
 
-def listed():
+def listed() -> bool:
     return GROUP in [g["group_id"] for g in admin.list_groups()]
 
 
-def groups():
+def groups() -> None:
     check(listed(), "not listed")
     d = admin.describe_groups([GROUP])[GROUP]
     check(not d["members"], f"described as {d}")
 
 
-def delete_group():
+def delete_group() -> None:
     deleted = dict(admin.delete_groups([GROUP]))
     check("NoError" in str(deleted[GROUP]) or deleted[GROUP] == "OK", f"{deleted}")
     check(not listed(), "still listed")
 
 
-def delete_topic():
+def delete_topic() -> None:
     admin.delete_topics([TOPIC])
     check(TOPIC not in admin.list_topics(), "still listed")
 

@@ -1,9 +1,11 @@
 """The schema registry serializers of confluent-kafka. Arguments: bootstrap address, topic prefix, registry URL."""
 import json
 import sys
+from collections.abc import Callable
+from typing import Any
 
 import confluent_kafka
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, Message, Producer, TopicPartition
 from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient, header_schema_id_serializer
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.schema_registry.error import SchemaRegistryError
@@ -20,40 +22,43 @@ producer = Producer({"bootstrap.servers": address})
 consumer = Consumer({"bootstrap.servers": address, "group.id": prefix + "g", "enable.auto.commit": False})
 
 
-def registry():
+def registry() -> SchemaRegistryClient:
     """Each serializer and deserializer has its own client, so that none is served from another's cache."""
     return SchemaRegistryClient({"url": url})
 
 
-def round_trip(name, value, serializer, deserializer):
-    topic, headers, errors = prefix + name, [], []
+def round_trip(name: str, value: object, serializer: Callable[..., Any], deserializer: Callable[..., Any]) -> Message:
+    topic = prefix + name
+    headers: list[tuple[str, str | bytes | None]] = []
+    errors: list[object] = []
     data = serializer(value, SerializationContext(topic, MessageField.VALUE, headers))
     producer.produce(topic, data, headers=headers, on_delivery=lambda err, _: errors.append(err))
     producer.flush()
     check(errors == [None], f"produce: {errors}")
     consumer.assign([TopicPartition(topic, 0, 0)])
     record = consumer.poll()
+    assert record is not None  # there is no timeout
     got = deserializer(record.value(), SerializationContext(topic, MessageField.VALUE, record.headers()))
     check(got == value, f"sent {value}, got {got}")
     return record
 
 
-def referring(kind, name, item, order):
+def referring(kind: str, name: str, item: object, order: object) -> Schema:
     subject = f"{prefix}{kind}-item"
     registry().register_schema(subject, Schema(json.dumps(item), kind))
     return Schema(json.dumps(order), kind, [SchemaReference(name, subject, 1)])
 
 
-def avro_record(name, **fields):
+def avro_record(name: str, **fields: str) -> dict[str, object]:
     return {"type": "record", "name": name, "fields": [{"name": n, "type": t} for n, t in fields.items()]}
 
 
-def avro():
+def avro() -> None:
     schema = referring("AVRO", "Item", avro_record("Item", sku="string"), avro_record("Order", item="Item"))
     round_trip("avro", {"item": {"sku": "a"}}, AvroSerializer(registry(), schema), AvroDeserializer(registry()))
 
 
-def json_schema():
+def json_schema() -> None:
     item = {"type": "object", "properties": {"sku": {"type": "string"}}}
     order = {"title": "Order", "type": "object", "properties": {"item": {"$ref": "item.json"}}}
     schema = referring("JSON", "item.json", item, order)
@@ -83,7 +88,7 @@ message_type {
 }"""
 
 
-def protobuf():
+def protobuf() -> None:
     pool = descriptor_pool.Default()
     for text in ITEM, ORDER:
         pool.Add(text_format.Parse(text, descriptor_pb2.FileDescriptorProto()))
@@ -96,17 +101,17 @@ def protobuf():
     ProtobufSerializer(line, registry(), {"auto.register.schemas": False})(value, SerializationContext(prefix + "protobuf", MessageField.VALUE))
     for form in None, "serialized":
         returned = registry().get_latest_version(subject, fmt=form)
-        check(("message Line" in returned.schema.schema_str) == (form is None), f"format {form}: {returned.schema.schema_str}")
+        check(("message Line" in str(returned.schema.schema_str)) == (form is None), f"format {form}: {returned.schema.schema_str}")
         check(registry().register_schema(subject, returned.schema) == returned.schema_id, f"format {form} has another ID")
 
 
-def header_id():
+def header_id() -> None:
     serializer = AvroSerializer(registry(), '"string"', conf={"schema.id.serializer": header_schema_id_serializer})
     record = round_trip("header-id", "longer text", serializer, AvroDeserializer(registry()))
-    check(record.value() == b"\x16longer text", f"the value has a prefix: {record.value()}")
+    check(record.value() == b"\x16longer text", f"the value has a prefix: {record.value()!r}")
 
 
-def incompatible():
+def incompatible() -> None:
     subject = prefix + "incompatible-value"
     registry().register_schema(subject, Schema('"long"'))
     try:

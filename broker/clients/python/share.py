@@ -3,6 +3,8 @@ import sys
 
 from confluent_kafka import AcknowledgeType, ShareConsumer
 
+from cells import text
+
 address, queue, left = sys.argv[1], sys.argv[2], int(sys.argv[3])
 consumer = ShareConsumer({"bootstrap.servers": address, "group.id": queue, "share.acknowledgement.mode": "explicit"})
 consumer.subscribe([queue])
@@ -10,7 +12,7 @@ while left > 0:
     for record in consumer.poll(0.2):
         if record.error():
             sys.exit(str(record.error()))
-        value, count = record.value().decode(), record.delivery_count()
+        value, count = text(record.value()), record.delivery_count()
         print(f"{value}#{count}")
         if value == "retry" and count == 1:
             consumer.acknowledge(record, AcknowledgeType.RELEASE)
