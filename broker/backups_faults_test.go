@@ -86,7 +86,6 @@ func TestBackupOfAnEmptiedBucket(t *testing.T) {
 }
 
 func TestRestoreIsANewGeneration(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	store, ctx := new(buckettest.Memory), within(t, testTimeout)
 	const web = "web.listeners=http://127.0.0.1:0"

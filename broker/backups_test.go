@@ -96,7 +96,6 @@ func (b *tieredBroker) readCommitted(topic, last string) (all []string) {
 }
 
 func TestBackupRestore(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	store, ctx := bucket.Dir(testenv.MemDir(t)), within(t, testTimeout)
 	set := []string{"offsets.topic.num.partitions=1", "web.listeners=http://127.0.0.1:0",
@@ -263,7 +262,6 @@ func TestBackupCollection(t *testing.T) {
 // TestBackupOfCompactedTopic: a key stays deleted although the bucket was down for longer than its tombstone's lifetime. The
 // restore is interrupted by a power cut at each disk operation in turn.
 func TestBackupOfCompactedTopic(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	store, ctx := new(buckettest.Memory), within(t, testTimeout)
 	b := startTiered(t, memDir(t), buckettest.Wrap(store), append(eagerBackups, "log.cleanup.policy=compact")...)

@@ -88,7 +88,6 @@ func TestSegmentsInTheReserve(t *testing.T) {
 
 // Only broker 3 is small. The controller refuses what it cannot hold, and places the rest elsewhere.
 func TestClusterAdmitsByCapacity(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	c := newCluster(t, memDir)
 	c.capacities = map[int]meta.Capacity{2: tiny}

@@ -146,7 +146,6 @@ func TestTopicsByAdmin(t *testing.T) {
 
 // A compacted topic keeps the last value of each key, and a consumer from its start sees them all.
 func TestCompactedTopic(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	b := start(t, memDir(t), "log.retention.check.interval.ms=10")
 	ctx := within(t, testTimeout)

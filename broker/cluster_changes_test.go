@@ -44,7 +44,6 @@ func replicasOn(t *testing.T, a *admin.Client, brokers int) []int {
 // Five brokers shrink to three, one drain at a time. The drained ones get no replica back and keep no vote, and a third
 // drain is refused.
 func TestDrainedBrokersStayEmpty(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	c := startCluster(t)
 	c.add(memDir(t))

@@ -15,7 +15,6 @@ import (
 
 // A change made through one broker is immediately visible on every other.
 func TestChangesAreSeenEverywhere(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	c := startCluster(t)
 	if _, err := kadm.NewClient(c.client()).CreateTopic(t.Context(), 1, 3, nil, "t"); err != nil {

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -38,7 +37,6 @@ func equal(t *testing.T, what string, want, got []recordFields) {
 
 // Records that text formats tend to mangle survive a round trip between topics in the commands' recommended format.
 func TestCopy(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	addr := start(t, memDir(t), largeBatches).addr
 	c := connect(t, addr)

@@ -137,7 +137,6 @@ func TestThreeCorruptReplicasBecomeIntact(t *testing.T) {
 
 // All replicas are corrupt in the same batch, so no repair helps. None is removed until those records are deleted.
 func TestReassignmentWaitsForAnIntactReplica(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	o, ctx := newSegmentedTopic(t), within(t, testTimeout)
 	testenv.Eventually(t, "the segments are sealed", func() bool {

@@ -56,7 +56,6 @@ func (c *sessionConsumer) request(byID bool, ids map[string]wire.UUID) *wire.Fet
 // Under random appends, additions and removals, a consumer with a fetch session knows as much as one that sends full
 // fetches.
 func TestFetchSessions(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	seed := testenv.Seed(0)
 	t.Logf("seed %d", seed)

@@ -107,7 +107,6 @@ func sumsOf(t *testing.T, addr string, but ...string) map[string]string {
 // A standalone broker with a released data directory grows into a cluster of three under load. It is then removed, and
 // the other two have all the data.
 func TestGrowth(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	dir := released(t, "0054844")
 	ports := freeport.Find(t, 6)

@@ -56,7 +56,6 @@ func TestCorruptMetadataIsReplaced(t *testing.T) {
 
 // Without a controller, nothing shows that the other brokers have the metadata.
 func TestCorruptMetadataStaysWithoutAQuorum(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	c := startOrders(t, []int32{1})
 	c.replaceDisks(nil, nil, nil)
@@ -86,7 +85,6 @@ func TestCorruptMetadataStaysWithoutAQuorum(t *testing.T) {
 
 // The controller notices a member that returns from an old snapshot. That member rejoins, and catches up.
 func TestRolledBackMemberRejoins(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	c := startOrders(t, []int32{1, 2, 3}, slices.Concat(defaults("broker.session.timeout.ms"), longTimeouts[1:])...)
 	c.write()
@@ -105,7 +103,6 @@ func TestRolledBackMemberRejoins(t *testing.T) {
 
 // A broker that starts a year ahead leads a partition, and expires only what the others would.
 func TestWrongClockExpiresNothingEarly(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	c := startOrders(t, []int32{1}, "log.retention.check.interval.ms=10", "offsets.retention.check.interval.ms=10")
 	c.write()

@@ -110,7 +110,6 @@ func TestRolledBackReplicaIsNotElected(t *testing.T) {
 
 // Recovery takes a corrupt last frame for a torn one. That replica must not lead alone, even after another restart.
 func TestTornReplicaWaitsForTheOther(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	c := startOrders(t, []int32{1, 2}, "replica.high.watermark.checkpoint.interval.ms=100")
 	c.write()
@@ -185,7 +184,6 @@ func highWatermarkOn(c *orders, i int) int64 {
 
 // An unclean election is the operator's decision to lose records, so the replica that has them truncates.
 func TestUncleanElectionTruncates(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	c := startOrders(t, []int32{1, 2}, "min.insync.replicas=1")
 	c.write()

@@ -287,7 +287,6 @@ func startRegistrars(c *registryCluster) *registrars {
 // No ID is assigned twice and no acknowledged write is lost (R1 to R3), when the leader of _schemas loses power, and when
 // all brokers do.
 func TestSchemasSurvivePowerCuts(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	c := newRegistryCluster(t, defaultTimeouts...)
 	rng, disks := rand.New(rand.NewPCG(testenv.Seed(0), 0)), make([]*cutDisk, 3)

@@ -133,7 +133,6 @@ func TestShareRedrive(t *testing.T) {
 
 // A letter that cannot be redriven stays pending, and holds back no other.
 func TestShareRedriveFailures(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	b := start(t, testenv.MemDir(t), "offsets.topic.num.partitions=1")
 	large := make([]byte, 5000)

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -29,7 +28,6 @@ func (p webPage) command() string {
 
 // What a page shows can be searched, and produced again with the same bytes.
 func TestConsoleRoundTrips(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	b := startWeb(t)
 	v := b.visitor()

@@ -9,7 +9,6 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/web"
-	"github.com/streambus/streambus/tools/testenv"
 )
 
 // A routeCase says what a route needs. These are the permissions of the Kafka requests that do the same
@@ -33,7 +32,6 @@ func (c routeCase) open(v *visitor) webPage {
 
 // W1, W2, W11: a user with exactly the needed permissions succeeds, and a user with all but one of them does not.
 func TestConsolePermissions(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	b := startWeb(t)
 	id, doomed := b.topic("orders", "first-record", "second-record"), b.topic("doomed")

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -14,7 +13,6 @@ import (
 // With more topics than recorders, workers share recorders and every record is still counted.
 func TestManyTopics(t *testing.T) {
 	t.Parallel()
-	testenv.SkipSlowRace(t)
 	const topics = 150
 	res := runVirtual(t, load(func(sc *plan.Scenario) {
 		first := sc.Produce[0]
@@ -41,7 +39,6 @@ func TestManyTopics(t *testing.T) {
 // Many topics and one very wide topic are created with a few bounded requests.
 func TestManyTopicsArePrepared(t *testing.T) {
 	t.Parallel()
-	testenv.SkipSlowRace(t)
 	bubble(t, func(t *testing.T) {
 		c := fake(t)
 		const partitionsPerRequest = 200

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -143,7 +142,6 @@ func TestRefusedCommits(t *testing.T) {
 // run does not wait for it.
 func TestRateOfAGroup(t *testing.T) {
 	t.Parallel()
-	testenv.SkipSlowRace(t)
 	virtual(t, mock.Options{}, func(t *testing.T, _ *mock.Broker, opts Options) {
 		const limit = 200
 		var s *scenario
@@ -174,7 +172,6 @@ func TestRateOfAGroup(t *testing.T) {
 // The classic protocol runs in real time, because its client waits on a mutex during a rebalance, which stops a virtual
 // clock.
 func TestMembersComeAndGo(t *testing.T) {
-	testenv.SkipSlowRace(t)
 	t.Parallel()
 	t.Run("classic", func(t *testing.T) {
 		t.Parallel()
@@ -245,7 +242,6 @@ func TestDeliveredAgain(t *testing.T) {
 // it.
 func TestAFaultIsMeasured(t *testing.T) {
 	t.Parallel()
-	testenv.SkipSlowRace(t)
 	const pause = 3 * time.Second
 	virtual(t, mock.Options{Bug: mock.Freeze, At: 2000, Pause: pause}, func(t *testing.T, b *mock.Broker, opts Options) {
 		sc := runWithHook(t, opts, load(withGroup(1), func(sc *plan.Scenario) {
