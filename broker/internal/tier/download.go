@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"log/slog"
 	"math/rand/v2"
@@ -51,6 +52,7 @@ func newReader(ctx context.Context, s bucket.Store, image func() *meta.Image, se
 		spawn:     func(f func()) { go f() }, sleep: sleep, random: rand.Uint64}
 	r.cache = &cache{budget: budget, entries: map[key]*entry{}, slots: func() int { return settings().Downloads },
 		start: func(d download) { r.spawn(func() { r.download(d) }) }}
+	r.cache.pool.spare.Store(budget)
 	return r
 }
 
@@ -149,10 +151,12 @@ func (r *Reader) tableSource(p format.Partition, o format.Object) source {
 	return whole(r, p, p.Chunks(o), o.TableSize, o.TableSize, func(b []byte) (*format.Table, error) { return format.DecodeTable(o, b) })
 }
 
-// chunkSource returns the source of the chunks [first, end) of an object: one ranged request.
+// chunkSource returns the source of the chunks [first, end) of an object: one ranged request. It delivers each as a
+// *chunk, with its only reference.
 func (r *Reader) chunkSource(p format.Partition, name string, t *format.Table, first, end int) (s source) {
 	for n := first; n < end; n++ {
-		s.keys, s.sizes = append(s.keys, key{name, n}), append(s.sizes, t.Chunks[n].Size)
+		bytes, _ := footprint(t.Chunks[n].Size)
+		s.keys, s.sizes = append(s.keys, key{name, n}), append(s.sizes, bytes)
 	}
 	s.load = func(ctx context.Context, from int, deliver func(any, int64)) error {
 		chunks := t.Chunks[first+from : end]
@@ -165,14 +169,12 @@ func (r *Reader) chunkSource(p format.Partition, name string, t *format.Table, f
 			}
 			defer body.Close()
 			for _, c := range chunks {
-				b := make([]byte, c.Size)
-				if err := bucket.ReadFull(body, b); err != nil {
-					return fmt.Errorf("read %d bytes at %d: %w", c.Size, c.Position, err)
-				}
-				if err := c.Verify(b); err != nil {
+				got := r.cache.pool.get(c.Size)
+				if err := readChunk(body, c, got.bytes); err != nil {
+					got.release()
 					return err
 				}
-				deliver(b, c.Size)
+				deliver(got, got.held())
 			}
 			return nil
 		})
@@ -180,7 +182,15 @@ func (r *Reader) chunkSource(p format.Partition, name string, t *format.Table, f
 	return s
 }
 
-// load returns a cached value. Errors: ErrPending, ErrStore.
+// readChunk fills b with a chunk, and verifies it.
+func readChunk(body io.Reader, c format.Chunk, b []byte) error {
+	if err := bucket.ReadFull(body, b); err != nil {
+		return fmt.Errorf("read %d bytes at %d: %w", c.Size, c.Position, err)
+	}
+	return c.Verify(b)
+}
+
+// load returns a cached value. The caller must release a *chunk. Errors: ErrPending, ErrStore.
 func load[T any](r *Reader, s source, w Waker) (T, error) {
 	value, err := r.cache.get(s, w)
 	typed, _ := value.(T)

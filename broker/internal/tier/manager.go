@@ -93,6 +93,7 @@ func Open(o Options) *Manager {
 func (m *Manager) Close() {
 	m.cancel()
 	m.running.Wait()
+	m.cache.close()
 }
 
 // Suspect makes the leaders on this broker check objects that may be missing or corrupt, and upload their local records

@@ -80,7 +80,7 @@ func (l Log) pointer() (meta.Pointer, bool) {
 type Records struct {
 	engine.Span
 	Aborted []engine.AbortedTxn // those with records in the Span; complete only below the last stable offset
-	Held    int                 // bytes of heap that the Span keeps alive, and that no budget of this package covers
+	Held    int                 // bytes of memory that the Span keeps alive, and that no budget of this package covers
 }
 
 // Compact returns the Span, or a copy if it would keep much more memory alive than it has bytes.
@@ -157,9 +157,9 @@ func (l Log) readRemote(at meta.Pointer, from, end, localStart batch.Offset, max
 			if !known && int64(maxBytes) >= t.Chunks[n].Size {
 				src.wider = l.run(name, t, n, min(end, localStart))
 			}
-			chunk, err := load[[]byte](l.r, src, w)
+			c, err := load[*chunk](l.r, src, w)
 			if err == nil {
-				err = s.take(chunk)
+				err = s.take(c)
 			}
 			if err != nil && len(s.parts) == 0 {
 				return out, false, err
@@ -172,7 +172,7 @@ func (l Log) readRemote(at meta.Pointer, from, end, localStart batch.Offset, max
 		if finished >= 0 {
 			l.r.readAhead(l.name, m, s.next, localStart, l.r.cache.window(key{name, finished}))
 		}
-		out = Records{Span: engine.MemorySpan(s.next, s.parts...), Held: s.held}
+		out = Records{Span: engine.BorrowedSpan(s.chunks, s.next, s.parts...), Held: s.held}
 		for _, a := range t.Aborted {
 			if a.First < s.next && a.Last >= from {
 				out.Aborted = append(out.Aborted, engine.AbortedTxn{ProducerID: a.ProducerID, First: a.First, Last: a.Last})
@@ -198,16 +198,18 @@ type slicer struct {
 	next, end batch.Offset
 	room      int // the first batch is taken whatever its size
 	parts     [][]byte
+	chunks    chunks // that hold the parts
 	held      int
 	stopped   bool // a batch did not fit, or reaches above end
 }
 
-// take adds a chunk's batches. Errors: ErrStore.
-func (s *slicer) take(chunk []byte) error {
+// take adds a chunk's batches, and takes over the reference. Errors: ErrStore.
+func (s *slicer) take(c *chunk) error {
 	begin, pos, next := 0, 0, s.next
-	for pos < len(chunk) {
-		b, err := batch.First(chunk[pos:])
+	for pos < len(c.bytes) {
+		b, err := batch.First(c.bytes[pos:])
 		if err != nil {
+			c.release()
 			return fmt.Errorf("%w: %v", ErrStore, err)
 		}
 		if b.NextOffset() <= next {
@@ -220,9 +222,12 @@ func (s *slicer) take(chunk []byte) error {
 		}
 		pos, next, s.room = pos+len(b), b.NextOffset(), s.room-len(b)
 	}
-	if pos > begin {
-		s.parts, s.held, s.next = append(s.parts, chunk[begin:pos]), s.held+len(chunk), next
+	if pos == begin {
+		c.release()
+		return nil
 	}
+	s.parts, s.chunks = append(s.parts, c.bytes[begin:pos]), append(s.chunks, c)
+	s.held, s.next = s.held+int(c.held()), next
 	return nil
 }
 
