@@ -85,12 +85,33 @@ func TestBackupOfAnEmptiedBucket(t *testing.T) {
 	wantNumbered(t, again.client(kgo.ConsumeTopics("table")), 0, 3)
 }
 
+// A partition that has lost all its records before its first upload still continues at its end.
+func TestBackupOfAnEmptyPartition(t *testing.T) {
+	t.Parallel()
+	store := new(buckettest.Memory)
+	b := startTiered(t, memDir(t), buckettest.Wrap(store), eagerBackups...)
+	for topic, setting := range map[string]string{"local": "remote.storage.enable=false", "tiered": "remote.log.copy.disable=true"} {
+		createWith(t, b.adm, topic, 1, setting, "local.retention.ms=-2")
+		produceNumbered(t, b.cl, topic, 0, 0, 2)
+		deleteBelow(t, b.adm, topic, 2)
+	}
+	must(t, alterWith(t, b.adm, "local", "remote.storage.enable=true"))
+	awaitBackup(t, store, map[string]int64{"local": 2, "tiered": 2})
+	b.stop()
+	b, _ = restored(t, store, func(*restore.Options) {})
+	for _, topic := range []string{"local", "tiered"} {
+		if start := b.raw.offsetAt(topic, 0, earliestOffset); start != 2 || b.end(topic) != 2 {
+			t.Errorf("%s has the offsets [%d, %d)", topic, start, b.end(topic))
+		}
+	}
+}
+
 func TestRestoreIsANewGeneration(t *testing.T) {
 	t.Parallel()
 	store, ctx := new(buckettest.Memory), within(t, testTimeout)
 	const web = "web.listeners=http://127.0.0.1:0"
 	old := startTiered(t, memDir(t), buckettest.Wrap(store), append(eagerBackups, web, "remote.backup.retention.ms=2592000000",
-		"offsets.retention.minutes=99999", "offsets.topic.num.partitions=1")...)
+		"offsets.retention.minutes=99999", "transactional.id.expiration.ms=88888", "offsets.topic.num.partitions=1")...)
 	old.registry().want("POST /subjects/a/versions", `{"schema":"\"string\""}`, 0, `"id":1`)
 	old.remoteTopic("t", 10)
 	early := awaitBackup(t, store, map[string]int64{"t": 10})
@@ -104,7 +125,7 @@ func TestRestoreIsANewGeneration(t *testing.T) {
 	for first := awaitBackup(t, store, nil).ID.Number; awaitBackup(t, store, nil).ID.Number < first+2; {
 		time.Sleep(10 * time.Millisecond)
 	}
-	if got := old.raw.offsetAt("t", 0, earliestUpload); got != 10 && !strings.Contains(old.logs.String(), "_schemas is late") {
+	if got := old.raw.offsetAt("t", 0, earliestUpload); got != 10 {
 		t.Errorf("records are uploaded to offset %d before their schema", got)
 	}
 	resume()
@@ -114,8 +135,9 @@ func TestRestoreIsANewGeneration(t *testing.T) {
 	before, err := backup.List(ctx, store)
 	must(t, err)
 	b, r := restored(t, store, func(o *restore.Options) { o.At = early.ID.At() }, web)
-	if r.Pinned["remote.backup.retention.ms"] != "2592000000" || r.Backup.Static["offsets.retention.minutes"] != "99999" {
-		t.Errorf("pinned %v, and to be set: %v", r.Pinned, r.Backup.Static)
+	if r.Pinned["remote.backup.retention.ms"] != "2592000000" || r.Pinned["offsets.retention.minutes"] != "99999" ||
+		!slices.Equal(r.Static, []string{"transactional.id.expiration.ms=88888"}) {
+		t.Errorf("pinned %v, and to be set: %v", r.Pinned, r.Static)
 	}
 	b.registry().want("POST /subjects/c/versions", `{"schema":"\"int\""}`, 0, `"id":10002`)
 	b.registry().want("POST /subjects/d/versions", `{"schema":"\"bytes\""}`, 0, `"id":10003`)

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/config"
@@ -57,8 +58,8 @@ func (c *coordination) openClusterGroups(ctx context.Context) error {
 	return err
 }
 
-// groupLimits returns the group settings. Per-group settings are looked up on each use; the others are fixed at
-// startup.
+// groupLimits returns the group settings. Dynamic and per-group settings are looked up on each use; the others are
+// fixed at startup.
 func (c *coordination) groupLimits(seen func() *consumer.Image) group.Limits {
 	s := c.config
 	return group.Limits{
@@ -68,7 +69,7 @@ func (c *coordination) groupLimits(seen func() *consumer.Image) group.Limits {
 		Migration: migrations[s.Value("group.consumer.migration.policy").Raw],
 		Settings:  c.groupSettings, Topics: seen,
 		ShareMaxSize: s.Int("group.share.max.size"), ShareSettings: c.shareSettings, Brokers: c.preferredLeaders,
-		Retention:     time.Duration(s.Long("offsets.retention.minutes")) * time.Minute,
+		Retention:     c.offsetsRetention,
 		CheckInterval: millis(s, "offsets.retention.check.interval.ms"),
 		Now:           c.now, Steady: c.steady,
 		Log: group.NewRebalanceLog(c.logger), Budget: c.budgets.Groups, MemberBudget: c.budgets.Members,
@@ -78,6 +79,13 @@ func (c *coordination) groupLimits(seen func() *consumer.Image) group.Limits {
 var migrations = map[string]group.Migration{
 	"bidirectional": group.Bidirectional, "upgrade": group.OnlyUpgrade, "downgrade": group.OnlyDowngrade, "disabled": group.Disabled,
 }
+
+func (c *coordination) offsetsRetention() time.Duration {
+	return time.Duration(min(c.topics.Live().View().Long("offsets.retention.minutes"), maxMinutes)) * time.Minute
+}
+
+// maxMinutes is the most that a time.Duration holds.
+const maxMinutes = int64(math.MaxInt64 / time.Minute)
 
 func (c *coordination) groupSettings(id string) group.Settings {
 	v, own := c.topics.Live().View(), c.topics.Store().Image().GroupSettings[id]

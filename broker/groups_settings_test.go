@@ -52,11 +52,19 @@ func TestGroupSettings(t *testing.T) {
 	if got.ShareSettings == nil || got.Brokers == nil || got.Budget == nil {
 		t.Error("no settings of share groups, no brokers, or no memory budget")
 	}
-	got.ShareSettings, got.Brokers, got.Budget = nil, nil, nil
+	if d := got.Retention(); d != 8*time.Minute {
+		t.Errorf("offsets are kept for %v", d)
+	}
+	change = []config.Change{{Name: "offsets.retention.minutes", Value: ptrTo("2147483647")}}
+	err = b.topics.Configs.IncrementalAlter(t.Context(), topics.Resource{Kind: topics.BrokerResource}, nil, change, false)
+	if d := got.Retention(); err != nil || d < 200*365*24*time.Hour {
+		t.Errorf("with the largest dynamic setting, offsets are kept for %v: %v", d, err)
+	}
+	got.ShareSettings, got.Brokers, got.Budget, got.Retention = nil, nil, nil, nil
 	got.Settings, got.Topics, got.Now, got.Steady, got.Log = nil, nil, nil, nil, nil
 	if want := (group.Limits{
 		MinSession: time.Second, MaxSession: 2 * time.Second, MaxSize: 3, InitialDelay: 4 * time.Millisecond,
-		ConsumerMaxSize: 5, Assignors: []string{"range"}, Migration: group.OnlyDowngrade, Retention: 8 * time.Minute,
+		ConsumerMaxSize: 5, Assignors: []string{"range"}, Migration: group.OnlyDowngrade,
 		CheckInterval: 9 * time.Millisecond, ShareMaxSize: 200,
 	}); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v\nwant %+v", got, want)

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -62,6 +64,7 @@ func (b *Broker) openTiering() (err error) {
 	b.o.Logger.Info("tiered storage is configured", "bucket", at.String())
 	b.tiering.manager = tier.Open(tier.Options{
 		Node: int32(c.Int("node.id")), Bucket: b.tiering.bucket, Directory: at.Bucket == "", Topics: b.topics,
+		FS: cmp.Or[disk.FS](b.o.FS, disk.OS{}), Dir: c.DataDir(),
 		Commit: b.commitPointers, CacheBytes: b.memory.RemoteCache, Now: b.engine.SteadyTime,
 		Retention: max(millis(c, "log.retention.check.interval.ms"), 10*time.Millisecond), Logger: b.o.Logger,
 	})
@@ -119,6 +122,8 @@ func (o *membership) askOffsets(ctx context.Context, broker int32, topic meta.UU
 	body, err := o.cluster.Peers.Call(ctx, leader, rpc.CallLocalOffsets, rpc.TierPartition{Topic: topic, Index: n})
 	if err == nil {
 		err = rpc.Decode(body, &out)
+	} else if peer.HasCode(err, wire.CodeUnsupportedVersion) || peer.HasCode(err, wire.CodeNotController) { // unknown call
+		err = fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
 	}
 	return out.Start, out.Stable, err
 }

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -442,6 +443,27 @@ func TestTieredStoreFailures(t *testing.T) {
 	testenv.Eventually(t, "the object is readable again", func() bool { return b.raw.fetchCode("corrupt", 0) == wire.CodeNone })
 }
 
+// A lookup by time needs the bucket only if its answer may be there, also after a restart.
+func TestTieredLookupsInAnOutage(t *testing.T) {
+	t.Parallel()
+	b := startTiered(t, memDir(t), faultyDir(t))
+	b.remoteTopic("t", 10)
+	must(t, alterWith(t, b.adm, "t", "local.retention.ms=-1"))
+	produceNumbered(t, b.cl, "t", 0, 10, 20)
+	b.raw.awaitOffset("t", 0, earliestUpload, 20)
+	b.store.Inject(buckettest.Fault{Ops: buckettest.Any, Fail: true})
+	for range 2 {
+		b.stop()
+		b = startTiered(t, b.dir, b.store)
+		first := tierEpoch.UnixMilli()
+		for timestamp, want := range map[int64]int64{first + 9: -1, first + 10: 10, first + 15: 15, maxTimeOffset: 19} {
+			if got := b.raw.offsetAt("t", 0, timestamp); got != want {
+				t.Errorf("ListOffsets(%d) is %d, want %d", timestamp, got, want)
+			}
+		}
+	}
+}
+
 // Uploads to a directory that is unmounted meanwhile are not committed, and none begin until it is back.
 func TestTieredDirectoryIsUnmounted(t *testing.T) {
 	t.Parallel()
@@ -526,4 +548,64 @@ func TestTieredCluster(t *testing.T) {
 	c.brokers[second].stop()
 	produceNumbered(t, cl, "t", 0, 130, 140)
 	wantNumbered(t, c.client(kgo.ConsumeTopics("t")), 7, 133)
+}
+
+// produceResponses counts a client's responses to Produce.
+type produceResponses struct{ atomic.Int32 }
+
+func (n *produceResponses) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
+	if key == int16(wire.KeyProduce) && err == nil {
+		n.Add(1)
+	}
+}
+
+// An unclean election loses the marker of an aborted transaction whose records are uploaded. The new leader appends it
+// before the producer's next transaction, which consumers would otherwise skip too.
+func TestTieredMarkerPrecedesTheNextTransaction(t *testing.T) {
+	t.Parallel()
+	store := faultyDir(t)
+	c := newCluster(t, memDir, append(slices.Clone(eagerTiering), "min.insync.replicas=1", "transaction.state.log.min.isr=1",
+		"transaction.state.log.num.partitions=1")...)
+	c.bucket = store
+	c.startAll()
+	ctx, cl := within(t, testTimeout), c.client()
+	adm := kadm.NewClient(cl)
+	_, err := adm.CreateTopic(ctx, 1, 2, map[string]*string{"unclean.leader.election.enable": new("true")}, "t")
+	must(t, err)
+	var at kadm.PartitionDetail
+	testenv.Eventually(t, "both replicas are in sync", func() bool {
+		m, _ := adm.Metadata(ctx, "t")
+		at = m.Topics["t"].Partitions[0]
+		return len(at.ISR) == 2
+	})
+	first, second := int(at.Leader-1), int(at.Replicas[0]+at.Replicas[1]-at.Leader-1)
+	var responses produceResponses
+	quick := kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond })
+	producer, other := c.client(kgo.TransactionalID("p"), kgo.WithHooks(&responses), quick), c.client(kgo.TransactionalID("q"), quick)
+	begin := func(cl *kgo.Client, value string) error {
+		return errors.Join(cl.BeginTransaction(), cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte(value)}).FirstErr())
+	}
+	_, _, err = producer.ProducerID(ctx) // creates the coordinator's topic while all brokers are up
+	must(t, err)
+	awaitController(t, cl)
+	c.brokers[second].stop()
+	must(t, errors.Join(begin(producer, "aborted"), begin(other, "open"), producer.EndTransaction(ctx, kgo.TryAbort)))
+	dial(t, c.brokers[first].addr).awaitOffset("t", 0, earliestUpload, 1)
+
+	recovered := store.Inject(buckettest.Fault{Ops: buckettest.Get, Contains: ".manifest", Hang: true})
+	c.brokers[first].stop()
+	c.start(second)
+	dial(t, c.brokers[second].addr).awaitOffset("t", 0, -1, 1)
+	responses.Store(0)
+	committed := make(chan error, 1)
+	go func() {
+		committed <- errors.Join(begin(producer, "committed"), producer.EndTransaction(ctx, kgo.TryCommit))
+	}()
+	testenv.Eventually(t, "the producer has tried", func() bool { return responses.Load() > 0 })
+	recovered()
+	must(t, <-committed)
+	fetches := c.client(kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted())).PollFetches(ctx)
+	if got := fetches.Records(); len(got) != 1 || string(got[0].Value) != "committed" || got[0].Offset != 2 {
+		t.Errorf("consumed %v: %v", got, fetches.Err())
+	}
 }

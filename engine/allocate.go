@@ -215,12 +215,13 @@ func (x *segmentList) removeTrimmed() {
 	if l.core.Held(core.SegmentListLock) || x.frozen {
 		return
 	}
-	n := 0
+	n, deleted := 0, x.deletedSoFar()
 	for n+1 < len(x.list) && x.list[n+1].seg.Base <= l.core.Start {
 		l.ckpt.obsolete = append(l.ckpt.obsolete, x.list[n].seg)
+		deleted.To, deleted.MaxTimestamp = x.list[n+1].seg.Base, max(deleted.MaxTimestamp, x.list[n].seg.Newest().Time)
 		n++
 	}
-	x.list = x.list[n:]
+	x.list, x.deleted = x.list[n:], deleted
 	if n > 0 {
 		l.ckpt.startStale = l.ckpt.startStale || l.state.Producers.Len() > 0
 		l.e.checkpoints.due.Store(true)

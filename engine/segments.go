@@ -15,7 +15,8 @@ type segmentList struct {
 	tail   int64 // position of the next batch in the active segment
 	frozen bool  // a compaction swap stopped halfway, so no segment may be removed until the next start
 
-	growth *growth // the allocation in progress, or nil
+	growth  *growth // the allocation in progress, or nil
+	deleted Deleted // see deletedSoFar
 }
 
 // logSegment is one segment of a log, with the engine's bookkeeping for it.

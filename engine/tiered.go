@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/internal/segment"
 )
 
 // BorrowedSpan is MemorySpan for batches that stay valid until the Span releases their owner.
@@ -64,4 +65,44 @@ func (r Replica) BytesFrom(from batch.Offset) (n int64) {
 		n += seg.Size()
 	}
 	return n
+}
+
+// Deleted describes the segments that trims and retention have deleted since a log was opened or restarted.
+type Deleted struct {
+	From, To     batch.Offset // To is the base offset of the log's first segment
+	MaxTimestamp int64        // in ms; at least -1
+}
+
+// Deleted does no I/O.
+func (r Replica) Deleted() Deleted {
+	l := r.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.segments.deletedSoFar()
+}
+
+// deletedSoFar returns an empty range if the first segment has changed in another way. The caller holds mu.
+func (x *segmentList) deletedSoFar() Deleted {
+	first := x.l.core.Start
+	if len(x.list) > 0 {
+		first = x.list[0].seg.Base
+	}
+	if d := x.deleted; d.From < d.To && d.To == first {
+		return d
+	}
+	return Deleted{first, first, -1}
+}
+
+// TrimmedSince reports whether a record that is trimmed, but still in a segment, may have a timestamp of at least ms.
+func (r Replica) TrimmedSince(ms int64) bool {
+	l, corrupt := r.l, false
+	w := l.segments.timeWindow(func(s *segment.Segment) (int64, bool) {
+		corrupt = len(l.segments.list[0].corrupt) > 0 // the window would skip it
+		return s.FloorTime(ms), s.Base < l.core.Start && s.Newest().Time >= ms
+	})
+	if w.seg == nil {
+		return false
+	}
+	found, ok, err := w.findTime(ms, 0)
+	return corrupt || !ok || err != nil || found.Offset < l.StartOffset()
 }

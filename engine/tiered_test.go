@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
@@ -24,6 +25,23 @@ func TestRetentionWaitsForTheUpload(t *testing.T) {
 	r.SetUploaded(4)
 	if e.housekeeper.check(e.vol.SteadyTime(), e.vol.Elapsed()); l.StartOffset() != 4 {
 		t.Errorf("with 4 records uploaded the log starts at %d", l.StartOffset())
+	}
+}
+
+func TestTimestampsOfTrimmedRecords(t *testing.T) {
+	e, w := mustOpen(t, smallOptions(disk.NewMem(), "/d")), newWatcher()
+	l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 2000})
+	for _, ms := range []int64{30, 10, 20, 25, 40, 50} { // two batches a segment
+		var b batch.Builder
+		b.Add(time.UnixMilli(ms), nil, make([]byte, 900))
+		appendAll(t, l, w, b.Batch())
+	}
+	r := ReplicaOf(l)
+	if err := l.Trim(5); err != nil || r.Deleted() != (Deleted{0, 4, 30}) || !r.TrimmedSince(40) || r.TrimmedSince(41) {
+		t.Errorf("deleted %+v; trimmed since 40 and 41 ms: %t, %t; %v", r.Deleted(), r.TrimmedSince(40), r.TrimmedSince(41), err)
+	}
+	if err := r.Restart(9); err != nil || r.Deleted() != (Deleted{9, 9, -1}) || r.TrimmedSince(0) {
+		t.Errorf("after a restart, deleted %+v: %v", r.Deleted(), err)
 	}
 }
 

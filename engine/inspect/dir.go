@@ -151,7 +151,7 @@ func (r dirs) dataDir(dir string, entries []disk.Entry) error {
 			subdirs = append(subdirs, e.Name)
 			continue
 		}
-		if e.Name == socketName || e.Name == memberName {
+		if e.Name == socketName || e.Name == memberName || e.Name == remoteName {
 			continue
 		}
 		if err := r.file(name); errors.Is(err, ErrUnknown) {

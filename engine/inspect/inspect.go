@@ -22,6 +22,7 @@ const (
 	bucketName     = "remote"      // tiered storage without a URL
 	checkpointName = "checkpoint"
 	watermarkName  = "checkpoint.hwm"
+	remoteName     = "checkpoint.remote" // what the broker knows about tiered records
 	commitName     = "commit"
 	metaName       = "log.meta"
 	newSuffix      = ".new"

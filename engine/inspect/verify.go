@@ -73,7 +73,7 @@ func (v *verifier) parts() error {
 		case e.Dir && e.Name == commitName:
 			hasCommit = true
 		case e.Dir && (e.Name == "lost+found" || e.Name == bucketName || e.Name == setAsideName):
-		case e.Name == lockName, e.Name == socketName, e.Name == memberName, e.Name == checkpointName:
+		case e.Name == lockName, e.Name == socketName, e.Name == memberName, e.Name == remoteName, e.Name == checkpointName:
 		case e.Dir && (strings.HasSuffix(e.Name, newSuffix) || strings.HasSuffix(e.Name, deletedSuffix)):
 			err = v.note(at(name, 0, 0), "a partly created or partly removed log; the next start removes it")
 		case e.Dir:

@@ -107,8 +107,8 @@ func printNextSteps(w io.Writer, r *restore.Result, o restore.Options, where buc
 	if credentials != string(bucket.EnvCredentials) {
 		start += " --set remote.storage.credentials=" + credentials
 	}
-	for _, key := range slices.Sorted(maps.Keys(r.Backup.Static)) {
-		start += " --set " + quoteShell(key+"="+r.Backup.Static[key])
+	for _, setting := range r.Static {
+		start += " --set " + quoteShell(setting)
 	}
 	fmt.Fprintf(w, "\nStart the broker, with your old listener, TLS and authorization settings, and then restart its clients:\n  %s\n", start)
 	if n := r.Brokers(); n > 1 && !o.ReadOnly {

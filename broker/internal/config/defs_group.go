@@ -39,7 +39,7 @@ var coordinatorDefs = []Def{
 		Doc: "The maximum size of the metadata stored with a committed offset. Values above 32767 act as 32767."},
 	{Name: "offsets.retention.check.interval.ms", Kind: Long, Default: "600000", Lo: 1, Hi: maxInt64, Importance: High,
 		Doc: "How often the coordinator checks for expired offsets."},
-	{Name: "offsets.retention.minutes", Kind: Int, Default: "10080", Lo: 1, Hi: maxInt32, Importance: High,
+	{Name: "offsets.retention.minutes", Kind: Int, Default: "10080", Lo: 1, Hi: maxInt32, Dynamic: true, Importance: High,
 		Doc: "Committed offsets expire this long after their group becomes empty or unsubscribes from the topic."},
 	{Name: "offsets.topic.segment.bytes", Kind: Int, Default: "104857600", Lo: 14, Hi: maxInt32, Importance: High,
 		Doc: "segment.bytes of __consumer_offsets, applied when that topic is created. Small segments are compacted sooner, which speeds up loading."},

@@ -13,7 +13,7 @@ func TestDefsMatchKafka(t *testing.T) {
 	differs := map[string][]string{
 		"type": {"max.connections.per.ip.overrides"}, // Kafka declares a string that holds a list
 		"update mode": { // these need a restart here; key files are reloaded, but their paths cannot be set remotely
-			"default.replication.factor", // dynamic here, but not in Kafka
+			"default.replication.factor", "offsets.retention.minutes", // dynamic here, but not in Kafka
 			"listeners", "listener.security.protocol.map", "sasl.enabled.mechanisms", "sasl.jaas.config",
 			"ssl.cipher.suites", "ssl.client.auth", "ssl.enabled.protocols", "ssl.key.password",
 			"ssl.keystore.certificate.chain", "ssl.keystore.key", "ssl.keystore.location",

@@ -304,7 +304,7 @@ func TestOffsetDelete(t *testing.T) {
 func TestOffsetsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &memLog{}
-		c := startOn(t, Limits{Retention: time.Hour, CheckInterval: time.Minute, MaxSession: 10 * time.Hour}, s)
+		c := startOn(t, Limits{Retention: constant(time.Hour), CheckInterval: time.Minute, MaxSession: 10 * time.Hour}, s)
 		defer c.Close()
 		j := anyJoin("")
 		j.RequireKnownID, j.SessionTimeout, j.Protocols = false, 10*time.Hour, []Protocol{{"range", subscriptionBytes("read")}}
@@ -363,7 +363,7 @@ func TestWallClockJumps(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := Start(Limits{Now: now, Steady: time.Now, Retention: time.Hour, CheckInterval: time.Minute}, o)
+		c := Start(Limits{Now: now, Steady: time.Now, Retention: constant(time.Hour), CheckInterval: time.Minute}, o)
 		defer c.Close()
 		j := anyJoin("")
 		j.RequireKnownID = false
@@ -404,7 +404,7 @@ func TestWallClockJumps(t *testing.T) {
 func TestPerCommitRetention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &memLog{}
-		c := startOn(t, Limits{Retention: -1, CheckInterval: time.Minute}, s)
+		c := startOn(t, Limits{Retention: constant(-1), CheckInterval: time.Minute}, s)
 		for topic, retention := range map[string]time.Duration{"short": time.Hour, "long": 3 * time.Hour, "kept": 0} {
 			w := partition.NewFuture()
 			r := CommitRequest{Group: "g", Generation: NoGeneration, Retention: retention,
@@ -429,7 +429,7 @@ func TestPerCommitRetention(t *testing.T) {
 			t.Error(got)
 		}
 		c.Close()
-		c = startOn(t, Limits{Retention: -1, CheckInterval: time.Minute}, s)
+		c = startOn(t, Limits{Retention: constant(-1), CheckInterval: time.Minute}, s)
 		defer c.Close()
 		if got := left(); !slices.Equal(got, []string{"kept", "long"}) {
 			t.Errorf("after a restart: %v", got)
@@ -520,3 +520,6 @@ func TestSessionsStartAfterLoad(t *testing.T) {
 		}
 	})
 }
+
+// constant returns a Limits.Retention that does not change.
+func constant(d time.Duration) func() time.Duration { return func() time.Duration { return d } }

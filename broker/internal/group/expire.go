@@ -62,7 +62,7 @@ func (x *expirer) expireGroup(ctx context.Context, id string, now time.Time) {
 	if e == nil {
 		l.mu.Lock() // no commit may come between the check and the tombstones
 		defer l.mu.Unlock()
-		due, _ := x.offsets.expired(id, now, x.limits.Retention, time.Time{}, nil)
+		due, _ := x.offsets.expired(id, now, x.limits.Retention(), time.Time{}, nil)
 		_ = x.offsets.dropLocked(l, id, due, nil, none) // retried by the next pass
 		return
 	}
@@ -73,7 +73,7 @@ func (x *expirer) expireGroup(ctx context.Context, id string, now time.Time) {
 	var due []TopicPartition
 	remaining := true
 	if canExpire {
-		due, remaining = x.offsets.expired(id, now, x.limits.Retention, since, subscribed)
+		due, remaining = x.offsets.expired(id, now, x.limits.Retention(), since, subscribed)
 	}
 	if !remaining && e.group.empty() && e.group.noPendingMembers() {
 		_ = e.delete(x.offsets, l, none) // retried by the next pass

@@ -34,7 +34,7 @@ func TestDeleteWithCommitInFlight(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := &memLog{}
-				c := startOn(t, Limits{Retention: retention, CheckInterval: 1000 * time.Hour}, s)
+				c := startOn(t, Limits{Retention: constant(retention), CheckInterval: 1000 * time.Hour}, s)
 				x.group(t, c)
 				commitOffset(t, c, "g", "t", 1)
 				time.Sleep(2 * retention)

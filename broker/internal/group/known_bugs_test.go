@@ -9,7 +9,7 @@ import (
 // TestKnownBugs replays bugs that lost committed offsets in other brokers and made consumers reset their position.
 func TestKnownBugs(t *testing.T) {
 	const retention = time.Hour
-	limits := Limits{Retention: retention, CheckInterval: time.Minute, MaxSession: 100 * time.Hour}
+	limits := Limits{Retention: constant(retention), CheckInterval: time.Minute, MaxSession: 100 * time.Hour}
 	// member returns a JoinGroup whose session outlasts the test.
 	member := func(id string) Join {
 		j := anyJoin(id)

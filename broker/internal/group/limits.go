@@ -28,8 +28,8 @@ type Limits struct {
 	ShareSettings func(group string) Settings     // like Settings
 	Brokers       func(topic consumer.ID) []int32 // see share.Topics; must not block
 
-	Retention     time.Duration // offsets.retention.minutes; default 7 days, negative never expires
-	CheckInterval time.Duration // offsets.retention.check.interval.ms; default 10 min
+	Retention     func() time.Duration // offsets.retention.minutes; default 7 days, negative never expires; must not block
+	CheckInterval time.Duration        // offsets.retention.check.interval.ms; default 10 min
 
 	CommitTimeout time.Duration // how long a response waits for replication; 0 (standalone) waits indefinitely
 
@@ -56,8 +56,8 @@ func (l *Limits) defaults() {
 	if l.ShareMaxSize == 0 {
 		l.ShareMaxSize = 200
 	}
-	if l.Retention == 0 {
-		l.Retention = 7 * 24 * time.Hour
+	if l.Retention == nil {
+		l.Retention = func() time.Duration { return 7 * 24 * time.Hour }
 	}
 	if l.CheckInterval == 0 {
 		l.CheckInterval = 10 * time.Minute

@@ -123,7 +123,7 @@ func TestShareGroupExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, image := withJobs(2)
 		var lines strings.Builder
-		l.Log, l.Retention = NewRebalanceLog(slog.New(slog.NewTextHandler(&lines, nil))), time.Minute
+		l.Log, l.Retention = NewRebalanceLog(slog.New(slog.NewTextHandler(&lines, nil))), constant(time.Minute)
 		log := new(memLog)
 		c := startOn(t, l, log)
 		succeeds(t, c.Shares.Heartbeat("q", joinJobs))

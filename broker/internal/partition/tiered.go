@@ -56,6 +56,34 @@ func (p *Partition) RestartAt(at batch.Offset) error {
 	return nil
 }
 
+// HoldTxns says whether the log of the next leader epoch may lack the markers of transactions in tiered storage. If so,
+// the leader rejects transactional batches and markers until ResumeTxns: consumers would take a producer's next
+// transaction for the rest of its last.
+func (p *Partition) HoldTxns(hold bool, epoch batch.Epoch) {
+	if hold {
+		p.verifications.held.Store(&epoch)
+	} else {
+		p.verifications.held.Store(nil)
+	}
+}
+
+// TxnsHeld reports whether HoldTxns is in effect.
+func (l Leader) TxnsHeld() bool { return l.verifications.held.Load() != nil }
+
+// ResumeTxns ends the HoldTxns of a leader epoch, or of an earlier one.
+func (l Leader) ResumeTxns(epoch batch.Epoch) {
+	if held := l.verifications.held.Load(); held != nil && *held <= epoch {
+		l.verifications.held.CompareAndSwap(held, nil)
+	}
+}
+
+// AppendLostMarker calls append with transactional batches and other markers locked out, also during HoldTxns.
+func (l Leader) AppendLostMarker(append func() error) error {
+	l.verifications.mu.Lock()
+	defer l.verifications.mu.Unlock()
+	return append()
+}
+
 // EpochAt returns the leader epoch of an offset: the current one at the end of the log, and NoEpoch below the local log,
 // where only the bucket knows it.
 func (p *Partition) EpochAt(offset batch.Offset) batch.Epoch {

@@ -3,6 +3,7 @@ package partition
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
@@ -18,6 +19,7 @@ var ErrTxnEnded = errors.New("the transaction ended before the records were appe
 type verifications struct {
 	mu     sync.Mutex // held while a transactional batch or a marker is appended
 	guards map[batch.ProducerID][]*VerificationGuard
+	held   atomic.Pointer[batch.Epoch] // the leader epoch of HoldTxns, or nil
 }
 
 // VerificationGuard permits appending one producer's transactional records. The caller must Release it.
@@ -51,13 +53,15 @@ func (l Leader) StartVerification(id batch.ProducerID, epoch batch.ProducerEpoch
 func (g *VerificationGuard) Ongoing() bool { return g.ongoing }
 
 // Do calls append with markers locked out. append must write to a Leadership obtained before the guard. Errors: those
-// of append, or ErrTxnEnded without calling it.
+// of append, or ErrTxnEnded or ErrTxnsHeld without calling it.
 func (g *VerificationGuard) Do(append func() error) error {
 	x := &g.p.verifications
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if g.ended {
 		return ErrTxnEnded
+	} else if x.held.Load() != nil {
+		return ErrTxnsHeld
 	}
 	return append()
 }
@@ -94,10 +98,14 @@ func (g *VerificationGuard) Release() {
 // AppendMarker invalidates the producer's guards and calls append, which appends the producer's end marker. bumped
 // means that the marker has a higher producer epoch than its transaction's records. If the producer has already written
 // in that epoch, the marker is a duplicate from an earlier transaction, and append is not called.
+// Errors: those of append, or ErrTxnsHeld without calling it.
 func (l Leader) AppendMarker(id batch.ProducerID, epoch batch.ProducerEpoch, bumped bool, append func() error) (duplicate bool, err error) {
 	x := &l.verifications
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	if x.held.Load() != nil {
+		return false, ErrTxnsHeld
+	}
 	if at, open := l.log.OpenTxn(id); bumped && open && at >= epoch {
 		return true, nil
 	}

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/streambus/streambus/engine/batch"
 )
 
 // ErrPending means that a download is in progress, and that the Waker will be woken when it ends.
@@ -35,7 +37,8 @@ type key struct {
 // source describes how to get one value, or consecutive chunks with one request.
 type source struct {
 	keys  []key
-	sizes []int64 // may be estimates
+	sizes []int64      // may be estimates
+	end   batch.Offset // of the records that depend on the object
 	// load delivers the values in order, starting with that of keys[from].
 	load func(ctx context.Context, from int, deliver func(value any, size int64)) error
 	// wider may be nil. It begins with the same key, and replaces this source if its other values fit the cache.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"sort"
 	"sync"
@@ -36,7 +37,8 @@ type Reader struct {
 	counters  sync.Map     // *counters by topic ID
 	warnedAt  atomic.Int64 // Unix seconds
 	outage    outage
-	onDefect  func(names ...string) // told of objects that a download has found missing or corrupt
+	known     *checkpoint
+	onDefect  func(end batch.Offset, names ...string) // told of each object that a download finds missing or corrupt
 
 	// A simulation replaces these.
 	spawn  func(func())
@@ -48,8 +50,8 @@ func newReader(ctx context.Context, s bucket.Store, image func() *meta.Image, se
 	logger *slog.Logger) *Reader {
 	r := &Reader{ctx: ctx, store: s, image: image, settings: settings, logger: logger,
 		downloads: &throttle{rate: func() int64 { return settings().DownloadBytesPerSecond }},
-		onDefect:  func(...string) {},
-		spawn:     func(f func()) { go f() }, sleep: sleep, random: rand.Uint64}
+		known:     newCheckpoint(), onDefect: func(batch.Offset, ...string) {},
+		spawn: func(f func()) { go f() }, sleep: sleep, random: rand.Uint64}
 	r.cache = &cache{budget: budget, entries: map[key]*entry{}, slots: func() int { return settings().Downloads },
 		start: func(d download) { r.spawn(func() { r.download(d) }) }}
 	r.cache.pool.spare.Store(budget)
@@ -72,9 +74,9 @@ func (r *Reader) download(d download) {
 	if r.mayWarn() {
 		r.logger.Error("cannot read from tiered storage; consumers retry. If objects are corrupt or missing, run `streambus bucket verify`",
 			"object", d.keys[0].name, "err", err)
-		if defective(err) {
-			r.onDefect(d.keys[0].name)
-		}
+	}
+	if defective(err) {
+		r.onDefect(d.end, d.keys[0].name)
 	}
 	failed := d.entries[done]
 	r.cache.abandon(d.entries[done+1:])
@@ -101,7 +103,8 @@ func (r *Reader) request(ctx context.Context, p format.Partition, size int64, ge
 }
 
 // whole returns the source of an object that is decoded as a whole. size is an estimate.
-func whole[T any](r *Reader, p format.Partition, name string, size, limit int64, decode func([]byte) (T, error)) source {
+func whole[T any](r *Reader, p format.Partition, name string, end batch.Offset, size, limit int64,
+	decode func([]byte) (T, error)) source {
 	load := func(ctx context.Context, _ int, deliver func(any, int64)) error {
 		return r.request(ctx, p, size, func(ctx context.Context) error {
 			b, err := bucket.ReadAll(ctx, r.store, name, limit)
@@ -116,14 +119,14 @@ func whole[T any](r *Reader, p format.Partition, name string, size, limit int64,
 			return nil
 		})
 	}
-	return source{keys: []key{{name: name}}, sizes: []int64{size}, load: load}
+	return source{keys: []key{{name: name}}, sizes: []int64{size}, end: end, load: load}
 }
 
 // listBytes is the usual size of a manifest or a page.
 const listBytes = 16 << 10
 
 func (r *Reader) manifestSource(p format.Partition, s format.Stamp) source {
-	return whole(r, p, p.Manifest(s), listBytes, format.MaxManifestBytes, func(b []byte) (*format.Manifest, error) {
+	return whole(r, p, p.Manifest(s), math.MaxInt64, listBytes, format.MaxManifestBytes, func(b []byte) (*format.Manifest, error) {
 		return format.DecodeManifest(s, b)
 	})
 }
@@ -144,16 +147,19 @@ func (r *Reader) pageSource(p format.Partition, ref format.PageRef) source {
 		})
 	}
 	// A manifest can stand for several lost pages, whose ends differ.
-	return source{keys: []key{{p.Page(ref.Stamp), int(ref.End)}}, sizes: []int64{listBytes}, load: load}
+	return source{keys: []key{{p.Page(ref.Stamp), int(ref.End)}}, sizes: []int64{listBytes}, end: ref.End, load: load}
 }
 
 func (r *Reader) tableSource(p format.Partition, o format.Object) source {
-	return whole(r, p, p.Chunks(o), o.TableSize, o.TableSize, func(b []byte) (*format.Table, error) { return format.DecodeTable(o, b) })
+	return whole(r, p, p.Chunks(o), o.End, o.TableSize, o.TableSize, func(b []byte) (*format.Table, error) {
+		return format.DecodeTable(o, b)
+	})
 }
 
 // chunkSource returns the source of the chunks [first, end) of an object: one ranged request. It delivers each as a
 // *chunk, with its only reference.
-func (r *Reader) chunkSource(p format.Partition, name string, t *format.Table, first, end int) (s source) {
+func (r *Reader) chunkSource(p format.Partition, o format.Object, t *format.Table, first, end int) source {
+	name, s := p.Log(o), source{end: o.End}
 	for n := first; n < end; n++ {
 		bytes, _ := footprint(t.Chunks[n].Size)
 		s.keys, s.sizes = append(s.keys, key{name, n}), append(s.sizes, bytes)
@@ -283,7 +289,7 @@ func (r *Reader) readAhead(p format.Partition, m *format.Manifest, from, localSt
 				continue
 			}
 			end := runEnd(t, n, requestBytes(window), localStart, func(n int) bool { return r.cache.expect(key{name, n}, window) })
-			if !r.cache.prefetch(r.chunkSource(p, name, t, n, end)) {
+			if !r.cache.prefetch(r.chunkSource(p, o, t, n, end)) {
 				return
 			}
 			r.cache.expect(key{name, n}, window)

@@ -100,11 +100,15 @@ func (m *Manager) checkMount(ctx context.Context) error {
 	return nil
 }
 
-// commitChecked delays a manifest until its schemas are uploaded. It rejects one whose objects may have gone astray, so that
-// they are uploaded again.
+// commitChecked delays a manifest with new records until their schemas are uploaded. It rejects one whose objects may have
+// gone astray, so that they are uploaded again.
 func (m *Manager) commitChecked(ctx context.Context, c control.PointerCommit) error {
 	if c.Op != control.AdvanceStart {
-		m.awaitSchemas(ctx, c.Topic)
+		if at, _ := m.image().Tiers.Pointer(c.Topic, c.Partition); c.Pointer.End > at.End || c.Op == control.Replace {
+			if err := m.awaitSchemas(ctx, c.Topic); err != nil {
+				return err
+			}
+		}
 		if err := m.checkMount(ctx); err != nil {
 			return fmt.Errorf("%w: %v", control.ErrPointer, err)
 		}

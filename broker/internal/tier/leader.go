@@ -29,12 +29,16 @@ type localLog interface {
 	EpochEnd(batch.Epoch) (epoch batch.Epoch, end batch.Offset, ok bool)
 	OffsetForTime(ms int64) (engine.Timestamped, bool, error)
 	MaxTimestamp() (engine.Timestamped, bool, error)
+	Deleted() engine.Deleted
+	TrimmedSince(ms int64) bool
 	BytesFrom(batch.Offset) int64
 	Expired(bytes int64, age time.Duration) batch.Offset
 	SetUploaded(end batch.Offset)
 	SetCompactAhead(on bool)
 	Producers() []engine.ProducerState
 	EndTxn(t format.OpenTxn, uploaded batch.Offset) error
+	TxnsHeld() bool
+	ResumeTxns(batch.Epoch)
 	Trim(to batch.Offset) error
 }
 
@@ -78,6 +82,9 @@ func (u *uploader) newLeader(name format.Partition, epoch batch.Epoch, log local
 	l := &leader{uploader: u, name: name, epoch: epoch, log: log, tier: tier, stats: u.countersOf(name.ID),
 		logger: u.logger.With("topic", name.Topic, "partition", name.Index)}
 	_, l.inherited = log.Ends()
+	if names := u.known.get(l.key()).Suspects; len(names) > 0 {
+		l.suspect(names...)
+	}
 	if at := l.pointer(); tier.Compact && at.End > log.Start() && at.LastEpoch != batch.NoEpoch {
 		last, end, _ := log.EpochEnd(at.LastEpoch)
 		l.diverged = last != at.LastEpoch || end < at.End
@@ -105,6 +112,9 @@ func (l *leader) observe(now time.Time, tier topics.Tier, settings config.Remote
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if detached || l.diverged { // no round will read the manifest
+		l.log.ResumeTxns(l.epoch)
+	}
 	l.tier, l.expiring = tier, 0
 	if end := min(l.log.Expired(tier.LocalBytes, tier.LocalTime), at.End); end > l.log.Start() {
 		l.expiring = end
@@ -132,7 +142,7 @@ type plan struct {
 	upload  bool // the records from the pointer's end
 	all     bool // including a last object that is not full
 	rewrite bool // the whole local log, in place of the manifest's objects
-	tidy    bool // the manifest may have expired objects, or must supersede orphans
+	tidy    bool // the manifest may have expired objects or missing markers, or must supersede orphans
 	check   bool // objects are suspect, or local retention is about to rely on them
 }
 
@@ -150,7 +160,7 @@ func (l *leader) plan(now time.Time, settings config.Remote) (p plan) {
 	_, stable := l.log.Ends()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	p.op, p.tidy = control.Extend, l.orphans || l.oldestDue(at)
+	p.op, p.tidy = control.Extend, l.orphans || l.oldestDue(at) || l.log.TxnsHeld()
 	p.check = len(l.suspects) > 0 || l.expiring > l.checked
 	switch {
 	case l.diverged:

@@ -16,7 +16,7 @@ func (l Log) OffsetForTime(ctx context.Context, ms int64) (found engine.Timestam
 	for {
 		start := l.local.Start()
 		at, tiered := l.pointer()
-		if tiered && at.Start < start && at.MaxTimestamp >= ms {
+		if tiered && at.Start < start && at.MaxTimestamp >= ms && l.mayBeRemote(ms) {
 			if found, ok, err = l.findRemote(ctx, at, start, ms); ok || err != nil {
 				return found, ok, err
 			}
@@ -62,7 +62,7 @@ func (l Log) findInObject(ctx context.Context, o format.Object, start batch.Offs
 		if t.Chunks[n].MaxTimestamp < ms {
 			continue
 		}
-		src := l.r.chunkSource(l.name, l.name.Log(o), t, n, n+1)
+		src := l.r.chunkSource(l.name, o, t, n, n+1)
 		c, err := await(ctx, func(w Waker) (*chunk, error) { return load[*chunk](l.r, src, w) })
 		if err != nil {
 			return found, false, err
@@ -93,7 +93,7 @@ func (l Log) MaxTimestamp(ctx context.Context) (found engine.Timestamped, ok boo
 	found, ok, err = l.local.MaxTimestamp()
 	start := l.local.Start()
 	at, tiered := l.pointer()
-	if err != nil || !tiered || at.Start >= start {
+	if err != nil || !tiered || at.Start >= start || !l.mayBeRemote(max(found.Timestamp, 0)) {
 		return found, ok, err
 	}
 	// one iteration, unless the newest remote record was deleted

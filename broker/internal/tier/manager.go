@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
 )
 
 // Options configure a Manager. All are required.
@@ -26,6 +29,8 @@ type Options struct {
 	Directory  bool // the bucket is one, so it can be unmounted
 	Topics     *topics.Registry
 	Commit     CommitFunc
+	FS         disk.FS
+	Dir        string // the data directory
 	CacheBytes int64
 	Retention  time.Duration    // between retention checks
 	Now        func() time.Time // the wall clock for retention: engine.Engine.SteadyTime
@@ -43,6 +48,8 @@ type Manager struct {
 	finished chan *task
 	refills  *semaphore
 	owner    atomic.Bool // this broker has seen the cluster's ID in the bucket
+
+	awaitingSchemas atomic.Int32 // commits that the upload of _schemas has delayed for long
 
 	// Only run uses these.
 	tiered    bool // whether the topics reflect an image with tiered storage enabled
@@ -63,6 +70,7 @@ type task struct {
 	ctx      context.Context // ends with the leadership
 	cancel   context.CancelFunc
 	busy     bool // it is queued or in a round
+	urgent   bool // other rounds or producers wait for that round, so it waits for none
 	err      error
 	failures int
 	retryAt  time.Time
@@ -75,13 +83,17 @@ func Open(o Options) *Manager {
 	m := &Manager{o: o, cancel: cancel, finished: make(chan *task), tasks: map[*partition.Partition]*task{},
 		commits: commitQueue{send: o.Commit, wake: make(chan struct{}, 1)}}
 	m.Reader = newReader(ctx, bucket.CancelStalled(o.Bucket), o.Topics.Store().Image, settings, o.CacheBytes, o.Logger)
-	m.onDefect, m.refills = m.Suspect, &semaphore{limit: func() int { return maxRefills }}
+	m.onDefect, m.refills = m.suspectBelow, &semaphore{limit: func() int { return maxRefills }}
 	m.outage.after = o.Retention
 	link := &congestion{configured: func() int { return settings().Uploads }}
 	m.uploader = uploader{Reader: m.Reader, commit: m.commitChecked, wallClock: o.Now, objectBytes: format.MaxObjectBytes,
 		puts: &semaphore{limit: link.limit}, congestion: link,
 		throttle: &throttle{rate: func() int64 { return settings().UploadBytesPerSecond }}}
 	o.Topics.SetAdvanceStart(m.commits.advanceStart)
+	if err := m.known.load(o.FS, o.Dir); err != nil {
+		o.Logger.Warn("cannot read the checkpoint of tiered storage; continuing without it", "file", checkpointName, "err", err)
+	}
+	m.running.Go(func() { m.known.run(ctx, o.FS, o.Dir, o.Logger) })
 	m.running.Go(func() { m.commits.run(ctx) })
 	m.running.Go(func() { m.enable(ctx) })
 	m.running.Go(func() { m.awaitOwnership(ctx) })
@@ -94,11 +106,25 @@ func (m *Manager) Close() {
 	m.cancel()
 	m.running.Wait()
 	m.cache.close()
+	for _, t := range m.o.Topics.All() {
+		for n := range t.Partitions {
+			if p, _ := t.Local(n); p != nil && t.Tier.Enabled {
+				m.Log(t.Name, t.ID, int32(n), p).noteDeletions()
+			}
+		}
+	}
+	if err := m.known.flush(m.o.FS, m.o.Dir); err != nil {
+		m.logger.Warn("cannot write the checkpoint of tiered storage", "err", err)
+	}
 }
 
 // Suspect makes the leaders on this broker check objects that may be missing or corrupt, and upload their local records
 // again. It ignores the objects of other partitions, and does not block.
-func (m *Manager) Suspect(names ...string) {
+func (m *Manager) Suspect(names ...string) { m.suspectBelow(math.MaxInt64, names...) }
+
+// suspectBelow is Suspect for objects whose records end at an offset. If those are no longer local, there is nothing to
+// upload, and a consumer that retries must not keep stopping local retention.
+func (m *Manager) suspectBelow(end batch.Offset, names ...string) {
 	byPartition := map[meta.TierKey][]string{}
 	for _, name := range names {
 		if n, ok := format.ParseName(name); ok {
@@ -110,7 +136,7 @@ func (m *Manager) Suspect(names ...string) {
 	tasks := m.tasks
 	m.mu.Unlock()
 	for _, t := range tasks {
-		if names := byPartition[t.key()]; names != nil {
+		if names := byPartition[t.key()]; names != nil && end > t.log.Start() {
 			t.suspect(names...)
 		}
 	}
@@ -146,6 +172,7 @@ func (m *Manager) poll(ctx context.Context, now time.Time) {
 	if retention {
 		m.checked = now
 		m.dropCounters(image)
+		m.known.dropDeleted(image)
 	}
 	tasks := make(map[*partition.Partition]*task, len(m.tasks))
 	refilling := map[*partition.Refill]bool{}
@@ -161,10 +188,19 @@ func (m *Manager) poll(ctx context.Context, now time.Time) {
 				continue
 			}
 			at, live := image.Tiers.Pointer(t.ID, int32(n))
-			switch role := p.Role(); {
+			role := p.Role()
+			if t.Tier.Enabled {
+				m.Log(t.Name, t.ID, int32(n), p).noteDeletions()
+			} else if role.Leads() {
+				replicaOf(p).ResumeTxns(role.Epoch)
+			}
+			switch {
 			case role.Leads() && t.Tier.Enabled:
 				tasks[p] = m.lead(ctx, t, int32(n), p, role)
 				m.visit(tasks[p], t.Tier, now, settings, retention)
+				if start := p.Start(); !live && start > 0 && m.owner.Load() { // the log may be empty, and then nothing is uploaded
+					m.commits.enqueue(advanceStart(tasks[p].key(), role.Epoch, start))
+				}
 			case role.Leads() && live && m.disabled(image, t):
 				engine.ReplicaOf(p.Log()).SetUploaded(0) // tiering may be on again before the next poll (R1)
 				m.commits.enqueue(control.PointerCommit{TierKey: meta.TierKey{Topic: t.ID, Partition: int32(n)}, Op: control.Disable,
@@ -218,10 +254,10 @@ func (m *Manager) visit(t *task, tier topics.Tier, now time.Time, settings confi
 	case t.busy || now.Before(t.retryAt) || !m.owner.Load():
 	case !t.plan(now, settings).due():
 		m.setFailures(t, 0)
-	case t.name.Topic == topics.SchemasTopic: // the other rounds wait for it
-		t.busy, m.queue = true, slices.Insert(m.queue, 0, t)
+	case t.name.Topic == topics.SchemasTopic || t.log.TxnsHeld():
+		t.busy, t.urgent, m.queue = true, true, slices.Insert(m.queue, 0, t)
 	default:
-		t.busy, m.queue = true, append(m.queue, t)
+		t.busy, t.urgent, m.queue = true, false, append(m.queue, t)
 	}
 }
 
@@ -230,7 +266,7 @@ func (m *Manager) visit(t *task, tier topics.Tier, now time.Time, settings confi
 func (m *Manager) startRounds(ctx context.Context) {
 	settings := m.settings()
 	limit := 4 * settings.Uploads
-	for ; len(m.queue) > 0 && (m.active < limit || m.queue[0].name.Topic == topics.SchemasTopic); m.queue = m.queue[1:] {
+	for ; len(m.queue) > 0 && (m.active < limit || m.queue[0].urgent); m.queue = m.queue[1:] {
 		t, maxObjects := m.queue[0], max(limit/(m.active+len(m.queue)), 1)
 		m.active++
 		retrying := t.failures > 0 && t.tier.Compact

@@ -30,6 +30,7 @@ type modelLog struct {
 	start, end, high batch.Offset
 	uploaded         batch.Offset
 	cleaned          batch.Offset
+	deleted          engine.Deleted
 	ahead            bool // compaction may pass uploaded
 	open             *modelTxn
 	epochs           []epochStart
@@ -79,6 +80,9 @@ func (l *modelLog) End() batch.Offset                         { return l.end }
 func (l *modelLog) SetCompactAhead(on bool)                   { l.ahead = on }
 func (l *modelLog) Producers() []engine.ProducerState         { return nil }
 func (l *modelLog) EndTxn(format.OpenTxn, batch.Offset) error { return nil }
+func (l *modelLog) TxnsHeld() bool                            { return false }
+func (l *modelLog) ResumeTxns(batch.Epoch)                    {}
+func (l *modelLog) TrimmedSince(int64) bool                   { return false }
 func (l *modelLog) Settled() bool                             { return true }
 func (l *modelLog) SetUploaded(end batch.Offset)              { l.uploaded = end }
 func (l *modelLog) BytesFrom(offset batch.Offset) int64       { return sizeOf(from(l.records, offset)) }
@@ -171,7 +175,19 @@ func (l *modelLog) Expired(bytes int64, age time.Duration) batch.Offset {
 	return start
 }
 
+func (l *modelLog) Deleted() engine.Deleted {
+	if l.deleted.From == l.deleted.To {
+		return engine.Deleted{From: l.start, To: l.start, MaxTimestamp: -1}
+	}
+	return l.deleted
+}
+
 func (l *modelLog) Trim(to batch.Offset) error {
+	l.deleted = l.Deleted()
+	l.deleted.To = max(l.start, to)
+	for _, r := range below(l.records, to) {
+		l.deleted.MaxTimestamp = max(l.deleted.MaxTimestamp, r.MaxTimestamp())
+	}
 	l.start, l.records = max(l.start, to), from(l.records, to)
 	return nil
 }

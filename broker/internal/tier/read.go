@@ -36,6 +36,8 @@ func (r replica) Expired(bytes int64, age time.Duration) batch.Offset {
 	return engine.ReplicaOf(r.Log()).Expired(bytes, age)
 }
 
+func (r replica) Deleted() engine.Deleted           { return engine.ReplicaOf(r.Log()).Deleted() }
+func (r replica) TrimmedSince(ms int64) bool        { return engine.ReplicaOf(r.Log()).TrimmedSince(ms) }
 func (r replica) End() batch.Offset                 { return r.Log().EndOffset() }
 func (r replica) Producers() []engine.ProducerState { return r.Log().Producers() }
 func (r replica) SetCompactAhead(on bool)           { engine.ReplicaOf(r.Log()).SetCompactAhead(on) }
@@ -45,13 +47,12 @@ func (r replica) EndTxn(t format.OpenTxn, uploaded batch.Offset) error {
 	if _, lacks := lacksMarker(r.Producers(), t, uploaded); !lacks {
 		return nil
 	}
-	_, err := r.AppendMarker(t.ProducerID, t.Epoch, false, func() (err error) {
+	return r.AppendLostMarker(func() (err error) {
 		if coordinator, lacks := lacksMarker(r.Producers(), t, uploaded); lacks { // again, now that the producer cannot append
 			_, err = r.AppendLocal(t.Marker(coordinator, time.Now()), nil, nil)
 		}
 		return err
 	})
-	return err
 }
 
 func replicaOf(p *partition.Partition) replica { return replica{partition.Leader{Partition: p}} }
@@ -68,6 +69,8 @@ type Log struct {
 func (r *Reader) Log(topic string, id meta.UUID, index int32, p *partition.Partition) Log {
 	return Log{r, format.Partition{Topic: topic, ID: id, Index: index}, replicaOf(p)}
 }
+
+func (l Log) key() meta.TierKey { return meta.TierKey{Topic: l.name.ID, Partition: l.name.Index} }
 
 func (l Log) pointer() (meta.Pointer, bool) {
 	if l.r == nil {
@@ -153,9 +156,9 @@ func (l Log) readRemote(at meta.Pointer, from, end, localStart batch.Offset, max
 			if cached == nil && len(s.parts) > 0 {
 				break
 			}
-			src := l.r.chunkSource(l.name, name, t, n, n+1)
+			src := l.r.chunkSource(l.name, o, t, n, n+1)
 			if !known && int64(maxBytes) >= t.Chunks[n].Size {
-				src.wider = l.run(name, t, n, min(end, localStart))
+				src.wider = l.run(o, t, n, min(end, localStart))
 			}
 			c, err := load[*chunk](l.r, src, w)
 			if err == nil {
@@ -185,12 +188,13 @@ func (l Log) readRemote(at meta.Pointer, from, end, localStart batch.Offset, max
 
 // run returns the source of a chunk and those after it. With more sequential readers than download slots there is no
 // read-ahead, and without this each chunk would take a request.
-func (l Log) run(name string, t *format.Table, first int, below batch.Offset) *source {
+func (l Log) run(o format.Object, t *format.Table, first int, below batch.Offset) *source {
+	name := l.name.Log(o)
 	end := runEnd(t, first, minWindow, below, func(n int) bool {
 		_, known := l.r.cache.peek(key{name, n})
 		return known
 	})
-	return new(l.r.chunkSource(l.name, name, t, first, end))
+	return new(l.r.chunkSource(l.name, o, t, first, end))
 }
 
 // slicer collects the batches of a read from consecutive chunks.

@@ -33,6 +33,13 @@ func (l *leader) suspect(names ...string) {
 	}
 	l.checked = 0
 	l.log.SetUploaded(0)
+	l.saveSuspects()
+}
+
+// saveSuspects keeps a restart from lifting the suspicion. The caller holds mu.
+func (l *leader) saveSuspects() {
+	names := slices.Sorted(maps.Keys(l.suspects))
+	l.known.update(l.key(), func(k *format.Known) { k.Suspects = names })
 }
 
 // acquit ends the check of a manifest, once its damage is repaired.
@@ -44,6 +51,7 @@ func (l *leader) acquit(base meta.Stamp, d damage) {
 	}
 	delete(l.suspects, l.name.Manifest(format.Stamp(base)))
 	l.checked = max(l.checked, d.to)
+	l.saveSuspects()
 }
 
 // damage is the scope of a check, and what it has found.
@@ -130,7 +138,7 @@ func (r *round) confirmObject(ctx context.Context, o format.Object, deep bool) e
 	case err != nil:
 		return err
 	case deep:
-		return r.chunkSource(r.name, r.name.Log(o), t, 0, len(t.Chunks)).load(ctx, 0, func(c any, _ int64) { c.(*chunk).release() })
+		return r.chunkSource(r.name, o, t, 0, len(t.Chunks)).load(ctx, 0, func(c any, _ int64) { c.(*chunk).release() })
 	}
 	return r.request(ctx, r.name, 1, func(ctx context.Context) error { return bucket.Confirm(ctx, r.store, r.name.Log(o), o.Size) })
 }

@@ -69,7 +69,7 @@ func (l *leader) run(ctx context.Context, p plan, now time.Time, maxObjects int)
 			"log_start_offset", r.next.Start, "local_start_offset", l.log.Start())
 		l.acquit(r.base, d)
 	}
-	return errors.Join(r.noteOldest(ctx), incomplete)
+	return errors.Join(r.noteOldest(ctx), r.tightenBound(ctx), incomplete)
 }
 
 // begin loads the manifest, commits the start that retention calls for, and drops the entries below it.
@@ -80,6 +80,7 @@ func (l *leader) begin(ctx context.Context) (*round, error) {
 	suspected := l.suspects[l.name.Manifest(format.Stamp(at.Manifest))]
 	l.mu.Unlock()
 	if !at.HasManifest() || diverged {
+		l.log.ResumeTxns(l.epoch)
 		return r, nil
 	}
 	stamp := format.Stamp(at.Manifest)
@@ -92,6 +93,7 @@ func (l *leader) begin(ctx context.Context) (*round, error) {
 			r.m.Pages = []format.PageRef{{Base: at.Start, End: at.End, Stamp: stamp, Size: max(at.Bytes, 1),
 				MaxTimestamp: at.MaxTimestamp, Lost: true}}
 		}
+		l.log.ResumeTxns(l.epoch)
 		return r, nil
 	} else if err != nil {
 		return nil, err
@@ -102,6 +104,7 @@ func (l *leader) begin(ctx context.Context) (*round, error) {
 			return nil, fmt.Errorf("append the marker of an uploaded transaction: %w", err)
 		}
 	}
+	l.log.ResumeTxns(l.epoch)
 	start, err := l.remoteRetention(ctx, at, m, r.topic)
 	if err == nil && start > at.Start {
 		r.next.Start = start

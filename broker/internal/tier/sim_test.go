@@ -48,7 +48,8 @@ func TestTiering(t *testing.T) {
 		})
 	}
 	t.Log(seen)
-	for _, event := range []string{"merge", "rewrite", "replace", "rejected commit", "retention", "restart", "remote read", "failed read"} {
+	for _, event := range []string{"merge", "rewrite", "replace", "rejected commit", "retention", "restart", "remote read", "failed read",
+		"local lookup"} {
 		if seen[event] == 0 && seeds >= 40 {
 			t.Errorf("no seed had a %s", event)
 		}
@@ -141,7 +142,8 @@ func (w *world) lead(log *modelLog) {
 	u := &uploader{Reader: w.newReader(simStore{w, true}), commit: w.propose, wallClock: time.Now, objectBytes: 16 << 10,
 		congestion: &congestion{configured: func() int { return 1 }},
 		puts:       &semaphore{limit: func() int { return 1 }}, throttle: &throttle{rate: func() int64 { return math.MaxInt64 }}}
-	if w.seed%2 == 0 {
+	u.known.all = maps.Clone(w.reader.known.all) // as after a restart
+	if w.reader.known = u.known; w.seed%2 == 0 {
 		u.objectBytes = 2 << 10
 	}
 	w.leaders = append(w.leaders, &simLeader{leader: u.newLeader(simPartition, epoch, racingLog{log, w}, w.tier), log: log})
@@ -292,6 +294,7 @@ func (w *world) round(l *simLeader) {
 	}
 	l.busy = true
 	defer func() { l.busy = false }()
+	Log{l.Reader, simPartition, l.log}.noteDeletions()
 	l.observe(time.Now(), w.tier, w.settings)
 	if start, ok := l.localRetention(); ok {
 		_ = w.propose(w.t.Context(), advanceStart(l.key(), l.epoch, start))
@@ -480,6 +483,7 @@ func (w *world) checkReads() {
 			w.violation("R7", "a read at %d gave %d bytes up to %d, want %d", next, got.Size(), got.Next(), len(want))
 		}
 		next = got.Next()
+		got.Release()
 	}
 	if c := w.reader.cache; c.size() > c.budget {
 		w.violation("R9", "the cache has %d bytes", c.size())
@@ -492,6 +496,9 @@ func (w *world) checkReads() {
 func (w *world) checkLookups(log Log, live []*record, failed func(error) bool) {
 	ctx, r := w.t.Context(), live[w.rand.IntN(len(live))]
 	want, _, _ := findTime(live, r.MaxTimestamp())
+	if !log.mayBeRemote(r.MaxTimestamp()) && w.pointer().MaxTimestamp >= r.MaxTimestamp() {
+		w.seen["local lookup"]++
+	}
 	if got, _, err := log.OffsetForTime(ctx, r.MaxTimestamp()); !failed(err) && got != want {
 		w.violation("R7", "found %+v by time, want %+v", got, want)
 	}

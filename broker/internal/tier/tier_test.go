@@ -18,6 +18,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
 )
 
 // calmWorld is a world without faults, whose leader has uploaded records of about size bytes and deleted them locally.
@@ -143,6 +144,99 @@ func TestCorruptChunkSparesTheNext(t *testing.T) {
 			t.Errorf("the next chunk: up to %d, %v", got.Next(), err)
 		}
 		time.Sleep(time.Hour)
+	})
+}
+
+// A response keeps its bytes while the cache reuses the buffers around it, and every buffer comes back.
+func TestEvictedChunksOutliveTheirReaders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const records, budget = 40, 512 << 10
+		w := calmWorld(t, records, 40<<10, 1)
+		log, _ := w.slowLog(t.Context(), budget)
+		var unsent []Records
+		for offset := range batch.Offset(records) {
+			got, err := log.Read(t.Context(), offset, records, 1)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if offset%10 == 0 {
+				unsent = append(unsent, got)
+			} else {
+				got.Release()
+			}
+		}
+		if _, _, err := log.OffsetForTime(t.Context(), w.history[5].MaxTimestamp()); err != nil {
+			t.Fatal(err)
+		}
+		log.r.cache.close()
+		for n, got := range unsent {
+			if !bytes.Equal(got.Buffers()[0], w.history[10*n].Batch) {
+				t.Errorf("the response at offset %d has changed", 10*n)
+			}
+			got.Release()
+		}
+		time.Sleep(time.Hour)
+		if pool := &log.r.cache.pool; pool.spare.Load() != 0 {
+			t.Errorf("%d bytes of buffers are still in use", -pool.spare.Load())
+		}
+	})
+}
+
+// The limit on warnings does not apply to the reports.
+func TestReadersReportEveryDefect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := calmWorld(t, 3, 1, 1)
+		log, reported := Log{w.reader, simPartition, w.current().log}, map[string]batch.Offset{}
+		log.r.onDefect = func(end batch.Offset, names ...string) { reported[names[0]] = end }
+		_, objects := w.referenced()
+		for _, o := range objects {
+			name := simPartition.Log(o)
+			_ = w.objects.Delete(t.Context(), name)
+			if _, err := log.Read(t.Context(), o.Base, o.End, 1); !errors.Is(err, ErrStore) || reported[name] != o.End {
+				t.Errorf("a read of %s: %v; reported %v", name, err, reported)
+			}
+		}
+	})
+}
+
+func TestSuspectsSurviveARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, fsys := calmWorld(t, 3, 1, 1<<10), disk.NewMem()
+		l := w.current()
+		l.suspect("an object")
+		w.reader.known = newCheckpoint()
+		if err := errors.Join(fsys.MkdirAll("/d"), l.known.flush(fsys, "/d"), w.reader.known.load(fsys, "/d")); err != nil {
+			t.Fatal(err)
+		}
+		w.lead(l.log)
+		l = w.current()
+		l.outage.confirmed.Store(true)
+		if l.observe(time.Now(), w.tier, w.settings); l.log.uploaded != 0 {
+			t.Errorf("in an outage, local retention may delete up to %d", l.log.uploaded)
+		}
+		if w.settle(); len(l.known.get(l.key()).Suspects) > 0 {
+			t.Errorf("after a check, the checkpoint has %+v", l.known.get(l.key()))
+		}
+	})
+}
+
+// A new replica has not seen the timestamps of the remote records. It learns them from the manifest once it leads.
+func TestNewReplicaLearnsTheTimeBound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := calmWorld(t, 3, 1, 1<<10)
+		time.Sleep(time.Hour)
+		w.tier.LocalBytes = 0
+		w.extend(6)
+		w.settle()
+		w.reader.known = newCheckpoint()
+		w.lead(w.current().log.replica(6))
+		log, newest := Log{w.reader, simPartition, w.current().log}, w.history[2].MaxTimestamp()
+		if !log.mayBeRemote(newest + 1) {
+			t.Error("the replica trusts a bound that it cannot have")
+		}
+		if w.settle(); !log.mayBeRemote(newest) || log.mayBeRemote(newest+1) {
+			t.Errorf("the bound is %+v, want %d", log.r.known.get(log.key()).Times, newest)
+		}
 	})
 }
 
@@ -400,7 +494,8 @@ func TestLacksMarker(t *testing.T) {
 		"the log was restarted":      {nil, true},
 		"it ends before the marker":  {[]engine.ProducerState{{ID: 1, Last: 9, TxnStart: 8}}, true},
 		"it has the marker":          {[]engine.ProducerState{{ID: 1, Last: 9, TxnStart: batch.NoOffset}}, false},
-		"the producer has continued": {[]engine.ProducerState{{ID: 1, Last: 10, TxnStart: 8}}, false},
+		"it has more of its records": {[]engine.ProducerState{{ID: 1, Last: 10, TxnStart: 8}}, true},
+		"the producer has continued": {[]engine.ProducerState{{ID: 1, Last: 11, TxnStart: 11}}, false},
 	} {
 		if _, got := lacksMarker(c.log, format.OpenTxn{ProducerID: 1}, 10); got != c.want {
 			t.Errorf("%s: %t", name, got)

@@ -47,13 +47,14 @@ func (ends txnEnds) after(before []format.OpenTxn) []format.OpenTxn {
 	return open
 }
 
-// lacksMarker reports whether a log has neither the marker of a transaction that was open at the end of the upload, nor a
-// later batch of its producer. That is the state after an unclean election, and the coordinator sends no marker again.
+// lacksMarker reports whether a log lacks the marker of a transaction that was open at the end of the upload. That is the
+// state after an unclean election, and the coordinator sends no marker again. The partition holds back the producer's next
+// transaction until then (R13).
 func lacksMarker(producers []engine.ProducerState, t format.OpenTxn, uploaded batch.Offset) (coordinatorEpoch int32, lacks bool) {
 	n := slices.IndexFunc(producers, func(p engine.ProducerState) bool { return p.ID == t.ProducerID })
 	if n < 0 {
 		return 0, true
 	}
 	p := producers[n]
-	return max(p.Coordinator, 0), p.TxnStart != batch.NoOffset && p.Last < uploaded
+	return max(p.Coordinator, 0), p.TxnStart != batch.NoOffset && p.TxnStart < uploaded
 }

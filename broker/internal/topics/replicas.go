@@ -117,7 +117,9 @@ func (r *localReplica) Log() reconcile.LogState {
 
 func (r *localReplica) PrepareToLead() error {
 	err := alignWithTier(r.p, r.image, r.topic, r.index, r.err, r.m.log)
-	r.failed = err != nil
+	if r.failed = err != nil; !r.failed {
+		holdTxns(r.p, r.image, r.topic, r.index, r.m.log)
+	}
 	return err
 }
 

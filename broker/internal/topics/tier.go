@@ -172,6 +172,23 @@ func alignWithTier(p *partition.Partition, i *meta.Image, t *Topic, n int, was e
 	return p.RestartAt(at.End)
 }
 
+// holdTxns makes a new leader hold back transactions if its log may lack the markers of uploaded ones, until package tier
+// has appended them. Only decided transactions are uploaded, so one that is open below the end of the upload has lost its
+// marker. A log that an unclean election has restarted there cannot tell.
+func holdTxns(p *partition.Partition, i *meta.Image, t *Topic, n int, log *slog.Logger) {
+	at, _ := i.Tiers.Pointer(t.ID, int32(n))
+	epoch := control.LeaderEpoch(i, t.Topic, int32(n))
+	hold := t.Tier.Enabled && at.HasManifest() && !i.Tiers.Backup.Detached &&
+		(p.Start() >= at.End && control.LastUnclean(epoch) > at.Manifest.Epoch ||
+			slices.ContainsFunc(p.Log().Producers(), func(s engine.ProducerState) bool {
+				return s.TxnStart != batch.NoOffset && s.TxnStart < at.End
+			}))
+	if p.HoldTxns(hold, epoch); hold {
+		log.Info("the new leader may lack transaction markers; transactions wait until it has read its manifest from the bucket",
+			"partition", p.Log().Name())
+	}
+}
+
 // behindTier reports whether the bucket has more of a compacted log than a replica. One with a later leader epoch has
 // been chosen over the bucket before, and has records of its own.
 func behindTier(p *partition.Partition, at meta.Pointer) (bool, error) {

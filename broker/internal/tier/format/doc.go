@@ -10,6 +10,8 @@
 //	    <stamp>.manifest                Manifest: the partition's objects and leader epochs
 //	    <stamp>.page                    Page: older entries of manifests
 //
+// Known, a broker's checkpoint in its data directory, has the same envelope as a manifest.
+//
 // Checksums form a chain. A manifest has its own, and holds those of its pages. An entry of either holds the checksum of
 // the object's table, which holds those of the chunks. They are all CRC-32C.
 //

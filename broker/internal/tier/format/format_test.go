@@ -149,7 +149,9 @@ func decoders() map[string]struct {
 	}{
 		"backup": {Backup{IntervalMs: 1, Defaults: map[string]string{"k": "\n"}, State: []byte("a\nb")}.Encode(BackupID{}),
 			func(b []byte) error { _, err := DecodeBackup(BackupID{}, b); return err }},
-		"cluster":  {Cluster{"id"}.Encode(), func(b []byte) error { _, err := DecodeCluster(b); return err }},
+		"cluster": {Cluster{"id"}.Encode(), func(b []byte) error { _, err := DecodeCluster(b); return err }},
+		"known": {EncodeKnown([]Known{{Times: TimeBound{1, 2}, Suspects: []string{"a"}}}),
+			func(b []byte) error { _, err := DecodeKnown(b); return err }},
 		"table":    {table, func(b []byte) error { _, err := DecodeTable(o, b); return err }},
 		"manifest": {manifestOf(2).Encode(), func(b []byte) error { _, err := DecodeManifest(stamp, b); return err }},
 		"page":     {page, func(b []byte) error { _, err := DecodePage(summarize(objects, stamp, page), b); return err }},
@@ -188,6 +190,7 @@ func FuzzDecode(f *testing.F) {
 		}
 		sealed := envelope{Version, checksum(b), b}.encode()
 		DecodeCluster(sealed)
+		DecodeKnown(sealed)
 		DecodeBackup(BackupID{}, sealed)
 		DecodePage(PageRef{0, 20, stamp, 200, 1, checksum(sealed), false}, sealed)
 		if m, err := DecodeManifest(stamp, sealed); err == nil {

@@ -70,6 +70,7 @@ type Plan struct {
 	Image  *meta.Image
 	// Pinned are settings from the lost brokers' configuration files, which become cluster-wide dynamic settings.
 	Pinned  map[string]string
+	Static  []string         // those that cannot, as key=value; none of them expires anything that is restored
 	Missing []*backup.Defect // only with AllowMissing
 	Earlier *Earlier         // nil unless the backup is of a restored cluster
 
@@ -156,18 +157,19 @@ func (p *Plan) keepShape(cluster map[string]string) (changes []meta.Change) {
 func (p *Plan) pinSettings() (map[string]string, error) {
 	cluster := map[string]string{}
 	maps.Copy(cluster, p.Backup.Image.BrokerSettings[meta.EveryBroker])
-	for key, value := range p.Backup.Defaults {
-		if _, ok := cluster[key]; !ok {
-			cluster[key], p.Pinned[key] = value, value
+	for _, carried := range []map[string]string{p.Backup.Defaults, p.Backup.Static} {
+		for key, value := range carried {
+			_, set := cluster[key]
+			switch d := config.Find(key); {
+			case d != nil && !d.Dynamic: // in this release, which may not have written the backup
+				p.Static = append(p.Static, key+"="+value)
+			case !set:
+				cluster[key], p.Pinned[key] = value, value
+			}
 		}
 	}
-	var static []string // the claim passes them on
-	for key, value := range p.Backup.Static {
-		if config.Find(key) != nil {
-			static = append(static, key+"="+value)
-		}
-	}
-	defaults, err := config.Load(config.Sources{Set: static})
+	slices.Sort(p.Static)
+	defaults, err := config.Load(config.Sources{Set: p.Static}) // the claim passes them on
 	if err != nil {
 		return nil, err
 	}
