@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/streambus/streambus/bench/internal/harness"
 )
 
 // Parameters of all bulk loads.
@@ -32,10 +34,10 @@ func (s shape) requestRecords() int64 { return int64(s.records * max(s.batches, 
 type bulkLoad struct {
 	shape
 	requests  int64 // in total
-	bulk      []*producer
-	small     []*producer // the connections of the small producer
-	consumers []*consumer
-	conns     []*conn
+	bulk      []*harness.Producer
+	small     []*harness.Producer // the connections of the small producer
+	consumers []*harness.Consumer
+	conns     []*harness.Conn
 
 	// Results of run.
 	elapsed         time.Duration // until the last acknowledgement
@@ -63,11 +65,11 @@ func newBulkLoad(ctx context.Context, b *broker, l load, bytes int64) (_ *bulkLo
 		f.bulk = append(f.bulk, p)
 	}
 	for range l.consumers {
-		c, err := f.dial(b.addr)
+		c, err := f.dial(b.Addr)
 		if err != nil {
 			return nil, err
 		}
-		f.consumers = append(f.consumers, &consumer{conn: c, topic: topic, partitions: l.partitions})
+		f.consumers = append(f.consumers, &harness.Consumer{Conn: c, Topic: topic, Partitions: l.partitions})
 	}
 	if l.small > 0 {
 		if topic, err = b.topic(ctx, 1); err != nil {
@@ -75,40 +77,40 @@ func newBulkLoad(ctx context.Context, b *broker, l load, bytes int64) (_ *bulkLo
 		}
 	}
 	for range l.small {
-		c, err := f.dial(b.addr)
+		c, err := f.dial(b.Addr)
 		if err != nil {
 			return nil, err
 		}
-		f.small = append(f.small, &producer{conn: c, request: repeated(topic, 0, randomBatch(1, recordBytes))})
+		f.small = append(f.small, &harness.Producer{Conn: c, Request: harness.Repeated(topic, 0, harness.RandomBatch(1, recordBytes))})
 	}
 	return f, nil
 }
 
-func (f *bulkLoad) dial(addr string) (*conn, error) {
+func (f *bulkLoad) dial(addr string) (*harness.Conn, error) {
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
 		return nil, err
 	}
-	f.conns = append(f.conns, &conn{Conn: c})
+	f.conns = append(f.conns, &harness.Conn{Conn: c})
 	return f.conns[len(f.conns)-1], nil
 }
 
 // producer connects the i-th bulk producer.
-func (f *bulkLoad) producer(ctx context.Context, b *broker, topic string, i int) (*producer, error) {
-	c, err := f.dial(b.addr)
+func (f *bulkLoad) producer(ctx context.Context, b *broker, topic string, i int) (*harness.Producer, error) {
+	c, err := f.dial(b.Addr)
 	if err != nil {
 		return nil, err
 	}
-	values, first := randomBatch(f.records, valueBytes), i*f.partitions/f.producers
+	values, first := harness.RandomBatch(f.records, valueBytes), i*f.partitions/f.producers
 	if f.batches == 0 {
-		return &producer{conn: c, request: repeated(topic, first, values)}, nil
+		return &harness.Producer{Conn: c, Request: harness.Repeated(topic, first, values)}, nil
 	}
-	var id producerID
-	err = b.await(ctx, func() (err error) { // Kafka refuses until it has fetched its first block of IDs
-		id, err = c.initProducerID()
+	var id harness.ProducerID
+	err = b.Await(ctx, func() (err error) { // Kafka refuses until it has fetched its first block of IDs
+		id, err = c.InitProducerID()
 		return err
 	})
-	return &producer{conn: c, request: idempotent(id, topic, f.partitions, first, f.batches, values)}, err
+	return &harness.Producer{Conn: c, Request: harness.Idempotent(id, topic, f.partitions, first, f.batches, values)}, err
 }
 
 func (f *bulkLoad) close() {
@@ -139,30 +141,30 @@ func (f *bulkLoad) run(ctx context.Context) error {
 	records := f.requests * f.requestRecords()
 	begin := time.Now()
 	for _, p := range f.bulk {
-		start(&bulk, func() error { return p.closedLoop(&left) })
+		start(&bulk, func() error { return p.ClosedLoop(inFlight, &left) })
 	}
 	for _, c := range f.consumers {
-		start(&extra, func() error { return c.run(records) })
+		start(&extra, func() error { return c.Run(records) })
 	}
 	if len(f.small) > 0 {
 		due := make(chan time.Time)
 		start(&extra, func() error { return scheduleSmall(ctx, due, &over) })
 		for _, p := range f.small {
-			start(&extra, func() error { return p.openLoop(due) })
+			start(&extra, func() error { return p.OpenLoop(due) })
 		}
 	}
 	bulk.Wait()
 	f.elapsed = time.Since(begin)
 	over.Store(true)
 	for _, c := range f.consumers {
-		f.lag = max(f.lag, (records-c.records.Load())*valueBytes)
+		f.lag = max(f.lag, (records-c.Records.Load())*valueBytes)
 	}
 	extra.Wait()
 	for _, p := range f.bulk {
-		f.acks = append(f.acks, p.acks...)
+		f.acks = append(f.acks, p.Acks...)
 	}
 	for _, p := range f.small {
-		f.smallAcks = append(f.smallAcks, p.acks...)
+		f.smallAcks = append(f.smallAcks, p.Acks...)
 	}
 	return context.Cause(ctx)
 }

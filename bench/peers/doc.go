@@ -6,15 +6,14 @@
 // broker. It does not test correctness. Each output line has the results of StreamBus and of the peer, and their ratio
 // within a round: the median, minimum and maximum.
 //
-//	side.go        a broker with one durability setting, and its process
-//	driver.go      full clients in this process: franz-go and nats.go
+//	side.go        a broker with one durability setting
+//	driver.go      full clients in this Process: franz-go and nats.go
 //	tools.go       Kafka's perf tools, and loadscript
 //	short.go       short loads for every side: one client at full speed and at a fixed rate, tools, memory, idle CPU
 //	sustained.go   sustained loads for StreamBus and Kafka with their defaults, and for the baseline
 //	memory.go      resident memory after a bulk load and when idle
 //	history.go     changing loads on one broker, against a new broker for each
 //	bulk.go        one run of a bulk load
-//	raw.go         producers and consumers without a client library, which leave the cores to the broker
 //	disk.go        the raw device baseline and the disk's counters
 //	report.go      output
 //

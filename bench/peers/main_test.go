@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/bench/internal/harness"
 	"github.com/streambus/streambus/internal/child"
 )
 
@@ -60,8 +61,8 @@ func TestEachSideIsWarmedUp(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		self := &process{cmd: &exec.Cmd{Process: &os.Process{Pid: os.Getpid()}}}
-		if err := (&meter{plan: p, b: &broker{process: self, d: c}}).warm(t.Context()); err != nil {
+		self := &harness.Process{Cmd: &exec.Cmd{Process: &os.Process{Pid: os.Getpid()}}}
+		if err := (&meter{plan: p, b: &broker{Process: self, d: c}}).warm(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if c.bytes <= 1<<30 {

@@ -46,7 +46,7 @@ func (s *suite) memory(ctx context.Context, round int, l load) error {
 
 // noteRSS records a broker's RSS in MB.
 func (s *suite) noteRSS(round int, b *broker, key string) error {
-	mib, err := b.memoryMiB()
+	mib, err := b.MemoryMiB()
 	if err != nil {
 		return fmt.Errorf("%s: %w", b.name, err)
 	}

@@ -43,7 +43,7 @@ func (s *suite) warmUp(ctx context.Context, b *broker) error {
 func (s *suite) idle(ctx context.Context, round int, brokers []*broker) (err error) {
 	before, begin := make([]time.Duration, len(brokers)), time.Now()
 	for i, b := range brokers {
-		if before[i], err = b.cpu(); err != nil {
+		if before[i], err = b.CPU(); err != nil {
 			return err
 		}
 	}
@@ -51,7 +51,7 @@ func (s *suite) idle(ctx context.Context, round int, brokers []*broker) (err err
 		return err
 	}
 	for i, b := range brokers {
-		after, err := b.cpu()
+		after, err := b.CPU()
 		if err != nil {
 			return err
 		}
@@ -74,7 +74,7 @@ func (m *meter) all(ctx context.Context) (err error) {
 	if err := m.latency(ctx); err != nil {
 		return err
 	}
-	if m.got["RSS/all"], err = m.b.memoryMiB(); err != nil || !m.b.kafka {
+	if m.got["RSS/all"], err = m.b.MemoryMiB(); err != nil || !m.b.kafka {
 		return err
 	}
 	return m.programs(ctx)
@@ -165,13 +165,13 @@ func (m *meter) programs(ctx context.Context) error {
 			return err
 		}
 		records := int(min(100_000, m.bytes/recordBytes))
-		produced, consumed, err := m.perfTools(ctx, m.b.addr, topic, records)
+		produced, consumed, err := m.perfTools(ctx, m.b.Addr, topic, records)
 		if err != nil {
 			return err
 		}
 		m.got["produce/kafka-producer-perf-test"], m.got["consume/kafka-consumer-perf-test"] = produced, consumed
 	}
-	line, err := m.script(ctx, m.b.addr, m.b.dir, max(m.round, 2*time.Second)) // enough samples for a p99
+	line, err := m.script(ctx, m.b.Addr, m.b.Dir, max(m.round, 2*time.Second)) // enough samples for a p99
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/bench/bare"
+	"github.com/streambus/streambus/bench/internal/harness"
 )
 
 // suite is one run: its brokers and their results so far.
@@ -26,7 +27,7 @@ type suite struct {
 // broker is a running side with its client.
 type broker struct {
 	*side
-	*process
+	*harness.Process
 	d      driver
 	topics []string // created and not yet deleted
 	serial int      // of the last topic
@@ -46,13 +47,13 @@ func (s *suite) start(ctx context.Context, x *side) error {
 
 // launch starts a side, and returns it with the time until it has acknowledged its first record.
 func (s *suite) launch(ctx context.Context, x *side) (*broker, time.Duration, error) {
-	proc, err := x.start(s.root)
+	proc, err := harness.Start(s.root, x.name, x.command)
 	if err != nil {
 		return nil, 0, err
 	}
 	begin := time.Now() // excludes formatting Kafka's directory
-	b := &broker{side: x, process: proc, d: x.open(proc.addr)}
-	if err = proc.await(ctx, func() error { return b.d.create(ctx, "first", 1) }); err == nil {
+	b := &broker{side: x, Process: proc, d: x.open(proc.Addr)}
+	if err = proc.Await(ctx, func() error { return b.d.create(ctx, "first", 1) }); err == nil {
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
 		_, _, err = b.d.offer(ctx, "first", offered{rate, recordBytes, 1})
@@ -66,7 +67,7 @@ func (s *suite) launch(ctx context.Context, x *side) (*broker, time.Duration, er
 // close kills the broker and removes its data.
 func (b *broker) close() error {
 	b.d.close()
-	return b.stop()
+	return b.Stop()
 }
 
 // stop closes the matching brokers.
@@ -108,7 +109,7 @@ func (s *suite) prepared(ctx context.Context, b *broker, work func(context.Conte
 		err = work(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w\n%s", b.name, err, b.log.String())
+		return fmt.Errorf("%s: %w\n%s", b.name, err, b.Log.String())
 	}
 	return nil
 }
@@ -149,9 +150,9 @@ func (b *broker) deleteTopics(ctx context.Context) error {
 		}
 	}
 	b.topics = nil
-	return b.await(ctx, func() error {
+	return b.Await(ctx, func() error {
 		const internalTopics = 32 << 20
-		if left := segmentBytes(b.dir); left > internalTopics {
+		if left := segmentBytes(b.Dir); left > internalTopics {
 			return fmt.Errorf("%d MiB of segments are left after their topics were deleted", left>>20)
 		}
 		return nil
@@ -160,7 +161,7 @@ func (b *broker) deleteTopics(ctx context.Context) error {
 
 // timed runs work and returns its duration and the broker's CPU time.
 func (b *broker) timed(work func() error) (elapsed, cpu time.Duration, err error) {
-	before, err := b.cpu()
+	before, err := b.CPU()
 	if err != nil {
 		return 0, 0, err
 	}
@@ -169,7 +170,7 @@ func (b *broker) timed(work func() error) (elapsed, cpu time.Duration, err error
 		return 0, 0, err
 	}
 	elapsed = time.Since(begin)
-	after, err := b.cpu()
+	after, err := b.CPU()
 	return elapsed, after - before, err
 }
 

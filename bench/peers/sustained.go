@@ -204,7 +204,7 @@ func (s *suite) bulk(ctx context.Context, b *broker, l load, bytes int64) (figur
 		return nil, err
 	}
 	defer f.close()
-	read, err := b.diskRead()
+	read, err := b.DiskRead()
 	if err != nil {
 		return nil, err
 	}
@@ -221,7 +221,7 @@ func (s *suite) bulk(ctx context.Context, b *broker, l load, bytes int64) (figur
 	switch {
 	case l.consumers > 0:
 		var after int64
-		after, err = b.diskRead()
+		after, err = b.DiskRead()
 		got["disk-read"], got["lag"] = float64(after-read)/1e6, float64(f.lag)/1e6
 	case l.synced():
 		err = cost.finish(got, mb, cpu)
@@ -236,14 +236,14 @@ func (s *suite) java(ctx context.Context, b *broker, bytes int64) (figures, erro
 	if err != nil {
 		return nil, err
 	}
-	payloads, err := writePayloads(b.dir)
+	payloads, err := writePayloads(b.Dir)
 	if err != nil {
 		return nil, err
 	}
 	var result perfResult
 	records, cost := int(bytes/valueBytes), s.startWriting()
 	_, cpu, err := b.timed(func() (err error) {
-		result, err = s.producerPerf(ctx, b.addr, topic, records, "--payload-file", payloads)
+		result, err = s.producerPerf(ctx, b.Addr, topic, records, "--payload-file", payloads)
 		return err
 	})
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/bench/bare"
+	"github.com/streambus/streambus/bench/internal/harness"
 )
 
 //go:embed peer.star
@@ -23,7 +24,7 @@ var peerStar []byte
 // kafkaTool runs one of Kafka's tools and returns its output.
 func (p *paths) kafkaTool(ctx context.Context, main string, args ...string) (string, error) {
 	// Heap and collector as in bin/kafka-producer-perf-test.sh and bin/kafka-run-class.sh.
-	java := append([]string{"-cp", filepath.Join(p.jars, "*"), "-Xmx512M"}, kafkaJVM[2:]...)
+	java := append([]string{"-cp", filepath.Join(p.jars, "*"), "-Xmx512M"}, harness.KafkaJVM[2:]...)
 	cmd := exec.CommandContext(ctx, "java", append(append(java, "org.apache.kafka.tools."+main), args...)...)
 	out, err := cmd.CombinedOutput()
 	if err != nil {

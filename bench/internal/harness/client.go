@@ -1,4 +1,4 @@
-package main
+package harness
 
 import (
 	"encoding/binary"
@@ -20,14 +20,14 @@ const (
 	fetchVersion   = 11
 )
 
-// conn is a broker connection with a reusable read buffer.
-type conn struct {
+// Conn is a broker connection with a reusable read buffer.
+type Conn struct {
 	net.Conn
 	buf []byte
 }
 
 // response reads the next response and returns its body, which is valid until the next call.
-func (c *conn) response(key wire.Key, version int16) ([]byte, error) {
+func (c *Conn) response(key wire.Key, version int16) ([]byte, error) {
 	var prefix [4]byte
 	if _, err := io.ReadFull(c, prefix[:]); err != nil {
 		return nil, err
@@ -45,16 +45,17 @@ func requestFrame(dst []byte, m wire.Message, version int16) []byte {
 	return wire.AppendRequestFrame(dst, wire.RequestHeader{Key: m.Key(), Version: version, ClientID: "peers", HasClientID: true}, m)
 }
 
-// producerID identifies an idempotent producer.
-type producerID struct {
+// ProducerID identifies an idempotent producer.
+type ProducerID struct {
 	id    batch.ProducerID
 	epoch batch.ProducerEpoch
 }
 
-func (c *conn) initProducerID() (producerID, error) {
+// InitProducerID asks the broker for a new ID.
+func (c *Conn) InitProducerID() (ProducerID, error) {
 	const version = 1
 	if _, err := c.Write(requestFrame(nil, &wire.InitProducerIDRequest{TransactionTimeoutMs: 60_000}, version)); err != nil {
-		return producerID{}, err
+		return ProducerID{}, err
 	}
 	var resp wire.InitProducerIDResponse
 	body, err := c.response(wire.KeyInitProducerID, version)
@@ -64,11 +65,11 @@ func (c *conn) initProducerID() (producerID, error) {
 	if err == nil && resp.ErrorCode != wire.CodeNone {
 		err = fmt.Errorf("get a producer ID: %v", resp.ErrorCode)
 	}
-	return producerID{batch.ProducerID(resp.ProducerID), batch.ProducerEpoch(resp.ProducerEpoch)}, err
+	return ProducerID{batch.ProducerID(resp.ProducerID), batch.ProducerEpoch(resp.ProducerEpoch)}, err
 }
 
-// randomBatch builds an uncompressed batch of random values.
-func randomBatch(records, bytes int) batch.Batch {
+// RandomBatch builds an uncompressed batch of random values.
+func RandomBatch(records, bytes int) batch.Batch {
 	var b batch.Builder
 	now := time.Now()
 	for value := range slices.Chunk(bare.Payload(records*bytes), bytes) {
@@ -82,17 +83,17 @@ func produceRequest(topic string, partitions ...wire.ProduceRequestPartition) *w
 		Topics: []wire.ProduceRequestTopic{{Name: []byte(topic), Partitions: partitions}}}
 }
 
-// repeated yields the same request with one batch each time.
-func repeated(topic string, partition int, b batch.Batch) func() []byte {
+// Repeated yields the same request with one batch each time.
+func Repeated(topic string, partition int, b batch.Batch) func() []byte {
 	req := produceRequest(topic, wire.ProduceRequestPartition{PartitionIndex: int32(partition), Records: b})
 	frame := requestFrame(nil, req, produceVersion)
 	return func() []byte { return frame }
 }
 
-// idempotent yields the requests of an idempotent producer that writes b to all partitions in turn, starting at first.
+// Idempotent yields the requests of an idempotent producer that writes b to all partitions in turn, starting at first.
 // batches is the number of partitions in a request and must divide partitions: all batches of a request then have the
 // same sequence number, so the CRC changes only once per pass over the topic.
-func idempotent(p producerID, topic string, partitions, first, batches int, b batch.Batch) func() []byte {
+func Idempotent(p ProducerID, topic string, partitions, first, batches int, b batch.Batch) func() []byte {
 	parts := make([]wire.ProduceRequestPartition, batches)
 	req, sent := produceRequest(topic, parts...), 0
 	var frame []byte
@@ -109,16 +110,16 @@ func idempotent(p producerID, topic string, partitions, first, batches int, b ba
 	}
 }
 
-// producer pipelines Produce requests over one connection.
-type producer struct {
-	*conn
-	request func() []byte // yields the next frame, which is valid until the next call
+// Producer pipelines Produce requests over one connection.
+type Producer struct {
+	*Conn
+	Request func() []byte // yields the next frame, which is valid until the next call
 	resp    wire.ProduceResponse
-	acks    []time.Duration
+	Acks    []time.Duration
 }
 
 // acknowledged reads a response and checks it.
-func (p *producer) acknowledged() error {
+func (p *Producer) acknowledged() error {
 	body, err := p.response(wire.KeyProduce, produceVersion)
 	if err == nil {
 		err = wire.Decode(&p.resp, produceVersion, body)
@@ -136,7 +137,7 @@ func (p *producer) acknowledged() error {
 
 // pipeline sends a request each time next returns, with at most window in flight. Latency counts from the time that
 // next returns.
-func (p *producer) pipeline(window int, next func() (from time.Time, ok bool)) error {
+func (p *Producer) pipeline(window int, next func() (from time.Time, ok bool)) error {
 	slots, sent, done := make(chan struct{}, window), make(chan time.Time, window), make(chan error, 1)
 	go func() {
 		var err error
@@ -145,7 +146,7 @@ func (p *producer) pipeline(window int, next func() (from time.Time, ok bool)) e
 				if err = p.acknowledged(); err != nil {
 					_ = p.Close() // stops the sender
 				}
-				p.acks = append(p.acks, time.Since(from))
+				p.Acks = append(p.Acks, time.Since(from))
 			}
 			<-slots
 		}
@@ -159,48 +160,49 @@ func (p *producer) pipeline(window int, next func() (from time.Time, ok bool)) e
 			break
 		}
 		sent <- from
-		_, err = p.Write(p.request())
+		_, err = p.Write(p.Request())
 	}
 	close(sent)
 	return errors.Join(<-done, err)
 }
 
-// closedLoop keeps inFlight requests in flight until no batch is left.
-func (p *producer) closedLoop(left *atomic.Int64) error {
+// ClosedLoop keeps inFlight requests in flight until no batch is left.
+func (p *Producer) ClosedLoop(inFlight int, left *atomic.Int64) error {
 	return p.pipeline(inFlight, func() (time.Time, bool) { return time.Now(), left.Add(-1) >= 0 })
 }
 
-// openLoop sends a request for each scheduled time that it receives. Latency counts from that time.
-func (p *producer) openLoop(due <-chan time.Time) error {
+// OpenLoop sends a request for each scheduled time that it receives. Latency counts from that time.
+func (p *Producer) OpenLoop(due <-chan time.Time) error {
 	return p.pipeline(1024, func() (time.Time, bool) {
 		at, ok := <-due
 		return at, ok
 	})
 }
 
-// consumer fetches all partitions of a bulk load, with the size limits of Kafka's clients. It reads only the batch
+// Consumer fetches all partitions of a bulk load, with the size limits of Kafka's clients. It reads only the batch
 // headers.
-type consumer struct {
-	*conn
-	topic      string
-	partitions int
-	records    atomic.Int64 // read so far
+type Consumer struct {
+	*Conn
+	Topic      string
+	Partitions int
+	Records    atomic.Int64 // read so far
 }
 
-func (c *consumer) run(want int64) error {
+// Run returns when want records are read.
+func (c *Consumer) Run(want int64) error {
 	var req wire.FetchRequest
 	req.Default()
 	req.ReplicaID, req.MaxWaitMs, req.MinBytes, req.MaxBytes = -1, 500, 1, 50<<20
-	partitions := make([]wire.FetchRequestPartition, c.partitions)
+	partitions := make([]wire.FetchRequestPartition, c.Partitions)
 	for i := range partitions {
 		partitions[i] = wire.FetchRequestPartition{PartitionIndex: int32(i), CurrentLeaderEpoch: -1,
 			LastFetchedEpoch: -1, LogStartOffset: -1,
 			PartitionMaxBytes: 1 << 20}
 	}
-	req.Topics = []wire.FetchRequestTopic{{Name: []byte(c.topic), Partitions: partitions}}
+	req.Topics = []wire.FetchRequestTopic{{Name: []byte(c.Topic), Partitions: partitions}}
 	var frame []byte
 	var resp wire.FetchResponse
-	for c.records.Load() < want {
+	for c.Records.Load() < want {
 		frame = requestFrame(frame[:0], &req, fetchVersion)
 		if _, err := c.Write(frame); err != nil {
 			return err
@@ -221,7 +223,7 @@ func (c *consumer) run(want int64) error {
 
 // advance moves the fetch offsets past the whole batches of a response. Kafka ends a partition's records with a partial
 // batch.
-func (c *consumer) advance(partitions []wire.FetchRequestPartition, resp *wire.FetchResponse) error {
+func (c *Consumer) advance(partitions []wire.FetchRequestPartition, resp *wire.FetchResponse) error {
 	if resp.ErrorCode != wire.CodeNone {
 		return fmt.Errorf("%v", resp.ErrorCode)
 	}
@@ -232,7 +234,7 @@ func (c *consumer) advance(partitions []wire.FetchRequestPartition, resp *wire.F
 			}
 			rest := p.Records
 			for b, err := batch.First(rest); err == nil; b, err = batch.First(rest) {
-				c.records.Add(int64(b.Count()))
+				c.Records.Add(int64(b.Count()))
 				partitions[p.PartitionIndex].FetchOffset, rest = int64(b.NextOffset()), rest[len(b):]
 			}
 		}
