@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
-	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
+	"github.com/streambus/streambus/engine/batch"
 )
 
 // Parameters of all bulk loads.
@@ -34,15 +36,44 @@ func (s shape) requestRecords() int64 { return int64(s.records * max(s.batches, 
 type bulkLoad struct {
 	shape
 	requests  int64 // in total
-	bulk      []*harness.Producer
-	small     []*harness.Producer // the connections of the small producer
-	consumers []*harness.Consumer
+	bulk      []*producer
+	small     []*producer // the connections of the small producer
+	consumers []*consumer
 	conns     []*harness.Conn
 
 	// Results of run.
 	elapsed         time.Duration // until the last acknowledgement
 	acks, smallAcks []time.Duration
 	lag             int64 // bytes that the slowest consumer had not yet read at that time
+}
+
+// producer is one connection of a bulk load, with its latencies.
+type producer struct {
+	harness.Producer
+	conn *harness.Conn
+	acks []time.Duration
+}
+
+func (p *producer) run(next func() (time.Time, bool)) error {
+	return p.Run(p.conn, next, func(latency time.Duration) { p.acks = append(p.acks, latency) })
+}
+
+// consumer reads all partitions of a bulk load.
+type consumer struct {
+	*harness.Consumer
+	conn    *harness.Conn
+	records atomic.Int64 // read so far
+}
+
+func (c *consumer) run(want int64) error {
+	for c.records.Load() < want {
+		got, err := c.Fetch(c.conn)
+		if err != nil {
+			return err
+		}
+		c.records.Add(got.Records)
+	}
+	return nil
 }
 
 // newBulkLoad creates the topics and connects.
@@ -58,7 +89,11 @@ func newBulkLoad(ctx context.Context, b *broker, l load, bytes int64) (_ *bulkLo
 		return nil, err
 	}
 	for i := range l.producers {
-		p, err := f.producer(ctx, b, topic, i)
+		requests, err := l.requests(ctx, b, topic, i)
+		if err != nil {
+			return nil, err
+		}
+		p, err := f.producer(b.Addr, requests, inFlight)
 		if err != nil {
 			return nil, err
 		}
@@ -69,7 +104,7 @@ func newBulkLoad(ctx context.Context, b *broker, l load, bytes int64) (_ *bulkLo
 		if err != nil {
 			return nil, err
 		}
-		f.consumers = append(f.consumers, &harness.Consumer{Conn: c, Topic: topic, Partitions: l.partitions})
+		f.consumers = append(f.consumers, &consumer{Consumer: harness.NewConsumer(topic, 0, l.partitions, 1<<20), conn: c})
 	}
 	if l.small > 0 {
 		if topic, err = b.topic(ctx, 1); err != nil {
@@ -77,40 +112,50 @@ func newBulkLoad(ctx context.Context, b *broker, l load, bytes int64) (_ *bulkLo
 		}
 	}
 	for range l.small {
-		c, err := f.dial(b.Addr)
+		p, err := f.producer(b.Addr, harness.Prebuilt(topic, 0, randomBatch(1, recordBytes)), 1024)
 		if err != nil {
 			return nil, err
 		}
-		f.small = append(f.small, &harness.Producer{Conn: c, Request: harness.Repeated(topic, 0, harness.RandomBatch(1, recordBytes))})
+		f.small = append(f.small, p)
 	}
 	return f, nil
 }
 
-func (f *bulkLoad) dial(addr string) (*harness.Conn, error) {
-	c, err := net.Dial("tcp", addr)
-	if err != nil {
-		return nil, err
-	}
-	f.conns = append(f.conns, &harness.Conn{Conn: c})
-	return f.conns[len(f.conns)-1], nil
-}
-
-// producer connects the i-th bulk producer.
-func (f *bulkLoad) producer(ctx context.Context, b *broker, topic string, i int) (*harness.Producer, error) {
-	c, err := f.dial(b.Addr)
-	if err != nil {
-		return nil, err
-	}
-	values, first := harness.RandomBatch(f.records, valueBytes), i*f.partitions/f.producers
-	if f.batches == 0 {
-		return &harness.Producer{Conn: c, Request: harness.Repeated(topic, first, values)}, nil
+// requests returns the requests of the i-th producer.
+func (s shape) requests(ctx context.Context, b *broker, topic string, i int) (harness.Requests, error) {
+	values, first := randomBatch(s.records, valueBytes), i*s.partitions/s.producers
+	if s.batches == 0 {
+		return harness.Prebuilt(topic, first, values), nil
 	}
 	var id harness.ProducerID
-	err = b.Await(ctx, func() (err error) { // Kafka refuses until it has fetched its first block of IDs
-		id, err = c.InitProducerID()
+	err := b.Await(ctx, func() (err error) {
+		id, err = harness.InitProducerID(b.Addr)
 		return err
 	})
-	return &harness.Producer{Conn: c, Request: harness.Idempotent(id, topic, f.partitions, first, f.batches, values)}, err
+	return harness.Idempotent(id, topic, s.partitions, first, s.batches, values), err
+}
+
+// randomBatch builds an uncompressed batch of random values.
+func randomBatch(records, bytes int) batch.Batch {
+	var b batch.Builder
+	now := time.Now()
+	for value := range slices.Chunk(bare.Payload(records*bytes), bytes) {
+		b.Add(now, nil, value)
+	}
+	return b.Batch()
+}
+
+func (f *bulkLoad) dial(addr string) (*harness.Conn, error) {
+	c, err := harness.Dial(addr)
+	if err == nil {
+		f.conns = append(f.conns, c)
+	}
+	return c, err
+}
+
+func (f *bulkLoad) producer(addr string, requests harness.Requests, inFlight int) (*producer, error) {
+	c, err := f.dial(addr)
+	return &producer{Producer: harness.Producer{Requests: requests, InFlight: inFlight}, conn: c}, err
 }
 
 func (f *bulkLoad) close() {
@@ -140,31 +185,36 @@ func (f *bulkLoad) run(ctx context.Context) error {
 	left.Store(f.requests)
 	records := f.requests * f.requestRecords()
 	begin := time.Now()
+	closedLoop := func() (time.Time, bool) { return time.Now(), left.Add(-1) >= 0 }
 	for _, p := range f.bulk {
-		start(&bulk, func() error { return p.ClosedLoop(inFlight, &left) })
+		start(&bulk, func() error { return p.run(closedLoop) })
 	}
 	for _, c := range f.consumers {
-		start(&extra, func() error { return c.Run(records) })
+		start(&extra, func() error { return c.run(records) })
 	}
 	if len(f.small) > 0 {
 		due := make(chan time.Time)
 		start(&extra, func() error { return scheduleSmall(ctx, due, &over) })
+		openLoop := func() (time.Time, bool) {
+			at, ok := <-due
+			return at, ok
+		}
 		for _, p := range f.small {
-			start(&extra, func() error { return p.OpenLoop(due) })
+			start(&extra, func() error { return p.run(openLoop) })
 		}
 	}
 	bulk.Wait()
 	f.elapsed = time.Since(begin)
 	over.Store(true)
 	for _, c := range f.consumers {
-		f.lag = max(f.lag, (records-c.Records.Load())*valueBytes)
+		f.lag = max(f.lag, (records-c.records.Load())*valueBytes)
 	}
 	extra.Wait()
 	for _, p := range f.bulk {
-		f.acks = append(f.acks, p.Acks...)
+		f.acks = append(f.acks, p.acks...)
 	}
 	for _, p := range f.small {
-		f.smallAcks = append(f.smallAcks, p.Acks...)
+		f.smallAcks = append(f.smallAcks, p.acks...)
 	}
 	return context.Cause(ctx)
 }

@@ -17,6 +17,8 @@
 //	disk.go        the raw device baseline and the disk's counters
 //	report.go      output
 //
+// Package bench/internal/harness has the processes and the raw client.
+//
 // Each broker starts and warms up once and runs through all rounds, so that a JVM's code stays compiled. One side is
 // loaded at a time while the others idle, and each round starts with a different side. Every load gets new topics,
 // which are deleted afterwards. Before each load, free memory is turned into page cache (see bare.FillCache).

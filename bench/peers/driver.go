@@ -12,8 +12,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/bench/internal/harness"
 )
 
 // Load parameters; keep settings in step.
@@ -104,38 +105,26 @@ func (d *kafkaDriver) client(opts ...kgo.Opt) (*kgo.Client, error) {
 }
 
 func (d *kafkaDriver) create(ctx context.Context, topic string, partitions int) error {
-	client, err := d.client()
-	if err != nil {
+	return createTopic(ctx, d.addr, harness.Topic{Name: topic, Partitions: partitions})
+}
+
+// createTopic returns when the partitions have leaders, because a client that sees none backs off.
+func createTopic(ctx context.Context, addr string, t harness.Topic) error {
+	if err := harness.CreateTopic(addr, t); err != nil {
 		return err
 	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	admin := kadm.NewClient(client)
-	if resp, err := admin.CreateTopic(ctx, int32(partitions), 1, nil, topic); err != nil || resp.Err != nil {
-		return errors.Join(err, resp.Err)
-	}
-	for { // Kafka responds before the partitions have leaders, and a client that sees none backs off
-		ends, err := admin.ListEndOffsets(ctx, topic)
-		if err == nil && ends.Error() == nil && len(ends[topic]) == partitions {
-			return nil
+	for {
+		err := harness.CheckLeader(addr, t)
+		if err == nil || sleep(ctx, 10*time.Millisecond) != nil {
+			return err
 		}
-		if ctx.Err() != nil {
-			return fmt.Errorf("topic %s has no leaders: %w", topic, errors.Join(ctx.Err(), err, ends.Error()))
-		}
-		time.Sleep(10 * time.Millisecond)
-		client.PurgeTopicsFromClient(topic) // drops its cached metadata
 	}
 }
 
-func (d *kafkaDriver) remove(ctx context.Context, topic string) error {
-	client, err := d.client()
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	resp, err := kadm.NewClient(client).DeleteTopic(ctx, topic)
-	return errors.Join(err, resp.Err)
+func (d *kafkaDriver) remove(_ context.Context, topic string) error {
+	return harness.DeleteTopic(d.addr, topic)
 }
 
 func (d *kafkaDriver) produce(ctx context.Context, topic string, values [][]byte) (int, error) {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"io"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/bench/internal/harness"
-	"github.com/streambus/streambus/internal/child"
 )
 
 func TestReportPairsRoundsAndGivesMedians(t *testing.T) {
@@ -55,14 +53,18 @@ func (c *counter) offer(context.Context, string, offered) (_, _ []time.Duration,
 
 // Warm-up must write over 1 GiB at any speed, because StreamBus writes its first GiB to new commit log files.
 func TestEachSideIsWarmedUp(t *testing.T) {
+	idle, err := harness.Start(t.TempDir(), func(_, _ string) (*exec.Cmd, error) { return exec.Command("sleep", "600"), nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = idle.Stop() }()
 	for _, atOnce := range []int{10_000, 30_000, 3_000_000} {
 		c := &counter{atOnce: atOnce}
 		p, err := parse([]string{"none"}, io.Discard)
 		if err != nil {
 			t.Fatal(err)
 		}
-		self := &harness.Process{Cmd: &exec.Cmd{Process: &os.Process{Pid: os.Getpid()}}}
-		if err := (&meter{plan: p, b: &broker{Process: self, d: c}}).warm(t.Context()); err != nil {
+		if err := (&meter{plan: p, b: &broker{Process: idle, d: c}}).warm(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if c.bytes <= 1<<30 {
@@ -95,7 +97,7 @@ func TestToolOutputIsParsed(t *testing.T) {
 
 // TestNATSDriver runs all driver operations against an in-process NATS server.
 func TestNATSDriver(t *testing.T) {
-	addr, err := child.FreeAddr("127.0.0.1")
+	addr, err := harness.FreeAddr()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -47,7 +47,7 @@ func (s *suite) start(ctx context.Context, x *side) error {
 
 // launch starts a side, and returns it with the time until it has acknowledged its first record.
 func (s *suite) launch(ctx context.Context, x *side) (*broker, time.Duration, error) {
-	proc, err := harness.Start(s.root, x.name, x.command)
+	proc, err := harness.Start(s.root, x.command)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -109,7 +109,7 @@ func (s *suite) prepared(ctx context.Context, b *broker, work func(context.Conte
 		err = work(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w\n%s", b.name, err, b.Log.String())
+		return fmt.Errorf("%s: %w\n%s", b.name, err, b.Log())
 	}
 	return nil
 }
@@ -146,7 +146,7 @@ func (b *broker) topic(ctx context.Context, partitions int) (string, error) {
 func (b *broker) deleteTopics(ctx context.Context) error {
 	for _, name := range b.topics {
 		if err := b.d.remove(ctx, name); err != nil {
-			return fmt.Errorf("delete topic %s: %w", name, err)
+			return err
 		}
 	}
 	b.topics = nil
@@ -159,21 +159,6 @@ func (b *broker) deleteTopics(ctx context.Context) error {
 	})
 }
 
-// timed runs work and returns its duration and the broker's CPU time.
-func (b *broker) timed(work func() error) (elapsed, cpu time.Duration, err error) {
-	before, err := b.CPU()
-	if err != nil {
-		return 0, 0, err
-	}
-	begin := time.Now()
-	if err := work(); err != nil {
-		return 0, 0, err
-	}
-	elapsed = time.Since(begin)
-	after, err := b.CPU()
-	return elapsed, after - before, err
-}
-
 // atRate produces at a fixed rate to a new topic while a consumer reads it. It returns the cores that the broker used
 // and the latencies, without the first tenth, during which the clients connect.
 func (b *broker) atRate(ctx context.Context, partitions int, o offered) (acks, received []time.Duration, cores float64, err error) {
@@ -181,7 +166,7 @@ func (b *broker) atRate(ctx context.Context, partitions int, o offered) (acks, r
 	if err != nil {
 		return nil, nil, 0, err
 	}
-	elapsed, cpu, err := b.timed(func() (err error) {
+	elapsed, cpu, err := b.Timed(func() (err error) {
 		acks, received, err = b.d.offer(ctx, topic, o)
 		return err
 	})

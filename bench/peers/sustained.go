@@ -209,7 +209,7 @@ func (s *suite) bulk(ctx context.Context, b *broker, l load, bytes int64) (figur
 		return nil, err
 	}
 	cost := s.startWriting()
-	_, cpu, err := b.timed(func() error { return f.run(ctx) })
+	_, cpu, err := b.Timed(func() error { return f.run(ctx) })
 	if err != nil {
 		return nil, err
 	}
@@ -242,7 +242,7 @@ func (s *suite) java(ctx context.Context, b *broker, bytes int64) (figures, erro
 	}
 	var result perfResult
 	records, cost := int(bytes/valueBytes), s.startWriting()
-	_, cpu, err := b.timed(func() (err error) {
+	_, cpu, err := b.Timed(func() (err error) {
 		result, err = s.producerPerf(ctx, b.Addr, topic, records, "--payload-file", payloads)
 		return err
 	})

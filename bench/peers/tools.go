@@ -23,9 +23,8 @@ var peerStar []byte
 
 // kafkaTool runs one of Kafka's tools and returns its output.
 func (p *paths) kafkaTool(ctx context.Context, main string, args ...string) (string, error) {
-	// Heap and collector as in bin/kafka-producer-perf-test.sh and bin/kafka-run-class.sh.
-	java := append([]string{"-cp", filepath.Join(p.jars, "*"), "-Xmx512M"}, harness.KafkaJVM[2:]...)
-	cmd := exec.CommandContext(ctx, "java", append(append(java, "org.apache.kafka.tools."+main), args...)...)
+	const heap = "-Xmx512M" // as in bin/kafka-producer-perf-test.sh
+	cmd := exec.CommandContext(ctx, "java", harness.Java(p.jars, heap, "org.apache.kafka.tools."+main, args...)...)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w: %.600s", main, err, out)

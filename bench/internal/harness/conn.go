@@ -1,0 +1,162 @@
+package harness
+
+import (
+	"bufio"
+	"crypto/tls"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/streambus/streambus/wire"
+)
+
+// OverTLS is the prefix of the address of a TLS listener.
+const OverTLS = "tls://"
+
+// Conn is a connection to a server. One goroutine may read while another writes.
+type Conn struct {
+	net.Conn
+	in   *bufio.Reader
+	body []byte // of the last response
+}
+
+// Dial connects to addr, with TLS if it starts with OverTLS. It does not verify the certificate.
+func Dial(addr string) (_ *Conn, err error) {
+	var c net.Conn
+	if secure, ok := strings.CutPrefix(addr, OverTLS); ok {
+		c, err = tls.Dial("tcp", secure, &tls.Config{InsecureSkipVerify: true})
+	} else {
+		c, err = net.Dial("tcp", addr)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &Conn{Conn: c, in: bufio.NewReaderSize(c, 64<<10)}, nil
+}
+
+// ReadFrame reads one frame, reusing buf if it is large enough, and returns its body. Unlike wire.ReadFrame, it trusts
+// the size prefix and so never copies a frame.
+func ReadFrame(r io.Reader, buf []byte) ([]byte, error) {
+	var size [4]byte
+	if _, err := io.ReadFull(r, size[:]); err != nil {
+		return buf, err
+	}
+	n := int(binary.BigEndian.Uint32(size[:]))
+	buf = slices.Grow(buf[:0], n)[:n]
+	_, err := io.ReadFull(r, buf)
+	return buf, err
+}
+
+// Frame reads the next frame and returns its body, which is valid until the next read.
+func (c *Conn) Frame() (_ []byte, err error) {
+	c.body, err = ReadFrame(c.in, c.body)
+	return c.body, err
+}
+
+// receive decodes the next response. resp refers to the read buffer until the next read.
+func (c *Conn) receive(resp wire.Message, version int16) error {
+	body, err := c.Frame()
+	if err == nil {
+		_, body, err = wire.DecodeResponseHeader(body, resp.Key(), version)
+	}
+	if err != nil {
+		return err
+	}
+	return wire.Decode(resp, version, body)
+}
+
+// call sends a request and waits for its response.
+func (c *Conn) call(req, resp wire.Message, version int16) error {
+	if _, err := c.Write(appendRequest(nil, req, version)); err != nil {
+		return err
+	}
+	return c.receive(resp, version)
+}
+
+func appendRequest(dst []byte, m wire.Message, version int16) []byte {
+	return wire.AppendRequestFrame(dst, wire.RequestHeader{Version: version, ClientID: "bench", HasClientID: true}, m)
+}
+
+// call sends a request on a connection of its own.
+func call(addr string, req, resp wire.Message, version int16) error {
+	c, err := Dial(addr)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = c.Close() }() // the response was read, or the call has failed
+	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+		return err
+	}
+	return c.call(req, resp, version)
+}
+
+// codeError returns nil if a response's error code reports success.
+func codeError(code wire.ErrorCode) error {
+	if code == wire.CodeNone {
+		return nil
+	}
+	return fmt.Errorf("%v", code)
+}
+
+// Topic describes a topic to create.
+type Topic struct {
+	Name       string
+	Partitions int
+	Settings   []string // as name=value
+	Replicas   []int32  // the brokers of each partition, leader first; if nil, there is one replica
+}
+
+// CreateTopic creates a topic. Kafka responds before the partitions have leaders: see CheckLeader.
+func CreateTopic(addr string, t Topic) error {
+	topic := wire.CreateTopicsRequestTopic{Name: t.Name, NumPartitions: int32(t.Partitions), ReplicationFactor: 1}
+	if t.Replicas != nil {
+		topic.NumPartitions, topic.ReplicationFactor = -1, -1
+		for p := range int32(t.Partitions) {
+			topic.Assignments = append(topic.Assignments, wire.CreateTopicsRequestAssignment{PartitionIndex: p, BrokerIDs: t.Replicas})
+		}
+	}
+	for _, s := range t.Settings {
+		name, value, _ := strings.Cut(s, "=")
+		topic.Configs = append(topic.Configs, wire.CreateTopicsRequestConfig{Name: name, Value: &value})
+	}
+	var resp wire.CreateTopicsResponse
+	err := call(addr, &wire.CreateTopicsRequest{TimeoutMs: 30_000, Topics: []wire.CreateTopicsRequestTopic{topic}}, &resp, 5)
+	if err == nil {
+		err = codeError(resp.Topics[0].ErrorCode)
+	}
+	if err != nil {
+		return fmt.Errorf("create topic %s: %w", t.Name, err)
+	}
+	return nil
+}
+
+// CheckLeader returns an error unless the broker leads all partitions of a new topic.
+func CheckLeader(addr string, t Topic) error {
+	c := NewConsumer(t.Name, 0, t.Partitions, 1)
+	c.req.MaxWaitMs = 0
+	err := call(addr, &c.req, &c.resp, fetchVersion)
+	if err == nil {
+		_, err = c.advance()
+	}
+	if err != nil {
+		return fmt.Errorf("topic %s: %w", t.Name, err)
+	}
+	return nil
+}
+
+// DeleteTopic deletes a topic.
+func DeleteTopic(addr, name string) error {
+	var resp wire.DeleteTopicsResponse
+	err := call(addr, &wire.DeleteTopicsRequest{TimeoutMs: 30_000, TopicNames: []string{name}}, &resp, 4)
+	if err == nil {
+		err = codeError(resp.Topics[0].ErrorCode)
+	}
+	if err != nil {
+		return fmt.Errorf("delete topic %s: %w", name, err)
+	}
+	return nil
+}
