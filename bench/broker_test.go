@@ -3,10 +3,6 @@ package bench
 import (
 	"flag"
 	"fmt"
-	"os"
-	"os/exec"
-	"slices"
-	"syscall"
 	"testing"
 	"time"
 
@@ -20,13 +16,16 @@ func BenchmarkBroker_Idle(b *testing.B) {
 	for _, partitions := range []int{1, 1000, 5000} {
 		b.Run(fmt.Sprintf("partitions=%d", partitions), func(b *testing.B) {
 			server := setup{}.dedicated(b)
-			createTopic(b, server.addr, topic, partitions)
+			createTopic(b, server.Addr, topic, partitions)
 			server.quiesce(b)
 			s := bare.Samples{}
 			for b.Loop() {
-				cpu, begin := server.cpu(b), time.Now()
-				time.Sleep(2 * *round)
-				s.Add("cores", (server.cpu(b)-cpu).Seconds()/time.Since(begin).Seconds())
+				elapsed, cpu, err := server.Timed(func() error {
+					time.Sleep(2 * *round)
+					return nil
+				})
+				check(b, err)
+				s.Add("cores", cpu.Seconds()/elapsed.Seconds())
 				s.Add("peak-RSS-MiB", server.peakMiB(b))
 			}
 			s.Report(b.ReportMetric)
@@ -40,8 +39,8 @@ func BenchmarkBroker_Start(b *testing.B) {
 	const partitions = 1000
 	b.Run(fmt.Sprintf("partitions=%d/GiB=%d", partitions, *gib), func(b *testing.B) {
 		empty, full := setup{}.dedicated(b), setup{}.dedicated(b)
-		createTopic(b, full.addr, topic, partitions)
-		fill(b, full.addr, topic, partitions, 64, *gib<<30)
+		createTopic(b, full.Addr, topic, partitions)
+		fill(b, full.Addr, topic, partitions, 64, *gib<<30)
 		s := bare.Samples{}
 		for b.Loop() {
 			x, y := full.restart(b), empty.restart(b)
@@ -84,14 +83,8 @@ func (s setup) burst(b *testing.B) roundResult {
 	b.Helper()
 	const connections, partitions = 16, 16
 	server := s.run(b)
-	defer func() {
-		_ = server.cmd.Process.Kill()
-		_ = server.cmd.Wait()
-		if err := os.RemoveAll(server.cmd.Args[slices.Index(server.cmd.Args, "--data-dir")+1]); err != nil {
-			b.Error(err)
-		}
-	}()
-	createTopic(b, server.addr, topic, partitions)
+	defer func() { check(b, server.Stop()) }()
+	createTopic(b, server.Addr, topic, partitions)
 	if _, err := bare.FillCache(scratch, bare.LeaveFree); err != nil {
 		b.Fatal(err)
 	}
@@ -100,32 +93,24 @@ func (s setup) burst(b *testing.B) roundResult {
 	for _, p := range pumps {
 		p.maxBytes = int64(*gib) << 30 / connections
 	}
-	return side{server, concurrently(b, server.addr, pumps)}.round(b)
+	return side{server, concurrently(b, server.Addr, pumps)}.round(b)
 }
 
 // dedicated starts a broker that is not shared and stops with the benchmark.
 func (s setup) dedicated(b *testing.B) *server {
 	b.Helper()
 	server := s.run(b)
-	b.Cleanup(func() {
-		_ = server.cmd.Process.Kill()
-		_ = server.cmd.Wait()
-	})
+	b.Cleanup(func() { check(b, server.Stop()) })
 	return server
 }
 
 // restart stops the broker cleanly, starts it with the same arguments and returns the time until it is ready.
 func (s *server) restart(b *testing.B) time.Duration {
 	b.Helper()
-	_ = s.cmd.Process.Signal(syscall.SIGTERM)
-	if err := s.cmd.Wait(); err != nil {
-		b.Fatal(err)
-	}
-	if err := bare.Flush(scratch); err != nil {
-		b.Fatal(err)
-	}
+	check(b, s.Shutdown())
+	check(b, bare.Flush(scratch))
 	begin := time.Now()
-	next := serve(b, exec.Command(s.cmd.Path, s.cmd.Args[1:]...), "broker is ready")
-	s.cmd, s.addr, s.http = next.cmd, next.addr, next.http
+	check(b, s.Restart())
+	check(b, s.AwaitReady(b.Context()))
 	return time.Since(begin)
 }

@@ -1,10 +1,9 @@
 package bench
 
 import (
-	"bufio"
 	"context"
+	"errors"
 	"fmt"
-	"net"
 	"sync"
 	"testing"
 	"time"
@@ -12,153 +11,84 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/bench/bare"
-	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/wire"
+	"github.com/streambus/streambus/bench/internal/harness"
 )
 
-const fetchVersion = 12
-
-// fill produces at least the given bytes, evenly over the topic's partitions. records is the batch size, in records of
-// 1,000 bytes.
+// fill produces the given bytes, evenly over the topic's partitions. records is the batch size, in records of 1,000
+// bytes.
 func fill(b *testing.B, addr, topic string, partitions, records, bytes int) {
 	b.Helper()
-	p := &pump{frames: requests(topic, 0, partitions, records, 1000), records: records, inFlight: 64, check: produceError}
-	var t bare.Tally
-	for t.Bytes < int64(bytes) {
-		p.run(b, addr, &t)
-	}
-	if b.Failed() {
-		b.FailNow()
-	}
+	p := newPump(topic, 0, partitions, records, 1000, 64)
+	p.maxBytes = int64(bytes)
+	concurrently(b, addr, []*pump{p})()
 }
 
-// reader fetches partitions over one connection, one request at a time. At the end of a partition it starts over.
-type reader struct {
-	req  wire.FetchRequest
-	next map[int32]int64
-	body []byte
-}
+// reader fetches partitions, one request at a time. At the end of a partition it starts over.
+type reader struct{ *harness.Consumer }
 
 // newReader returns a reader of the partitions in [from, to), with a per-partition fetch limit of bytes.
 func newReader(from, to, bytes int) *reader {
-	r := &reader{next: map[int32]int64{}}
-	r.req.Default()
-	r.req.ReplicaID, r.req.MaxWaitMs, r.req.MinBytes, r.req.MaxBytes = -1, 100, 1, 50<<20
-	t := wire.FetchRequestTopic{Name: []byte(topic)}
-	for p := from; p < to; p++ {
-		t.Partitions = append(t.Partitions, wire.FetchRequestPartition{PartitionIndex: int32(p), CurrentLeaderEpoch: -1,
-			LastFetchedEpoch: -1, LogStartOffset: -1, PartitionMaxBytes: int32(bytes)})
-	}
-	r.req.Topics = []wire.FetchRequestTopic{t}
+	r := &reader{harness.NewConsumer(topic, from, to, bytes)}
+	r.Wrap = true
 	return r
 }
 
-func (r *reader) run(b *testing.B, addr string, t *bare.Tally) {
-	c, err := dial(addr)
-	if err != nil {
-		b.Error(err)
-		return
-	}
-	defer func() { _ = c.Close() }()
-	in := bufio.NewReaderSize(c, 64<<10)
-	var frame []byte
-	var resp wire.FetchResponse
-	for end := time.Now().Add(*round); time.Now().Before(end); {
-		for i := range r.req.Topics[0].Partitions {
-			p := &r.req.Topics[0].Partitions[i]
-			p.FetchOffset = r.next[p.PartitionIndex]
-		}
-		begin := time.Now()
-		frame = wire.AppendRequestFrame(frame[:0], wire.RequestHeader{Key: wire.KeyFetch, Version: fetchVersion,
-			ClientID: "bench", HasClientID: true}, &r.req)
-		if _, err = c.Write(frame); err == nil {
-			r.body, err = readFrame(in, r.body)
-		}
-		t.Latency.Add(time.Since(begin))
-		var rest []byte
-		if err == nil {
-			_, rest, err = wire.DecodeResponseHeader(r.body, wire.KeyFetch, fetchVersion)
-		}
-		if err == nil {
-			err = resp.Decode(fetchVersion, rest)
-		}
-		if err == nil {
-			err = r.advance(&resp, t)
-		}
-		if err != nil {
-			b.Error(err)
-			return
-		}
-	}
-}
-
-// advance counts the fetched records and moves the fetch offsets, wrapping around at the end.
-func (r *reader) advance(resp *wire.FetchResponse, t *bare.Tally) error {
-	for _, p := range resp.Topics[0].Partitions {
-		if p.ErrorCode != wire.CodeNone {
-			return fmt.Errorf("fetch: %v", p.ErrorCode)
-		}
-		t.Bytes += int64(len(p.Records))
-		next := r.next[p.PartitionIndex]
-		for rest := p.Records; ; {
-			one, err := batch.First(rest)
-			if err != nil {
-				break // the last batch is partial
-			}
-			t.Ops += int64(one.Count())
-			next, rest = int64(one.NextOffset()), rest[len(one):]
-		}
-		if next >= p.HighWatermark {
-			next = 0
-		}
-		r.next[p.PartitionIndex] = next
-	}
-	return nil
+func (r *reader) run(c *harness.Conn, t *bare.Tally) error {
+	return repeat(t, func() (harness.Fetched, error) { return r.Fetch(c) })
 }
 
 // sinkReader requests bytes from the sink, one request at a time.
 type sinkReader struct{ bytes int }
 
-func (a sinkReader) run(b *testing.B, addr string, t *bare.Tally) {
-	c, err := net.Dial("tcp", addr)
-	if err != nil {
-		b.Error(err)
-		return
-	}
-	defer func() { _ = c.Close() }()
-	in, body, frame := bufio.NewReaderSize(c, 64<<10), []byte{}, readRequest(a.bytes)
+func (a sinkReader) run(c *harness.Conn, t *bare.Tally) error {
+	frame := readRequest(a.bytes)
+	return repeat(t, func() (harness.Fetched, error) {
+		if _, err := c.Write(frame); err != nil {
+			return harness.Fetched{}, err
+		}
+		body, err := c.Frame()
+		return harness.Fetched{Records: 1, Bytes: int64(len(body))}, err
+	})
+}
+
+// repeat calls fetch for a round, and tallies each call.
+func repeat(t *bare.Tally, fetch func() (harness.Fetched, error)) error {
 	for end := time.Now().Add(*round); time.Now().Before(end); {
 		begin := time.Now()
-		if _, err = c.Write(frame); err == nil {
-			body, err = readFrame(in, body)
-		}
+		got, err := fetch()
 		if err != nil {
-			b.Error(err)
-			return
+			return err
 		}
 		t.Latency.Add(time.Since(begin))
-		t.Ops++
-		t.Bytes += int64(len(body))
+		t.Ops += got.Records
+		t.Bytes += got.Bytes
 	}
+	return nil
 }
 
 // client generates load for one round.
 type client interface {
-	run(b *testing.B, addr string, t *bare.Tally)
+	run(c *harness.Conn, t *bare.Tally) error
 }
 
-// concurrently returns a function that runs all clients for a round and merges their tallies.
+// concurrently returns a function that runs all clients for a round, each on a new connection, and merges their
+// tallies.
 func concurrently[C client](b *testing.B, addr string, clients []C) func() bare.Tally {
 	return func() (t bare.Tally) {
-		tallies := make([]bare.Tally, len(clients))
+		tallies, errs := make([]bare.Tally, len(clients)), make([]error, len(clients))
 		var wg sync.WaitGroup
 		for i, c := range clients {
-			wg.Go(func() { c.run(b, addr, &tallies[i]) })
+			wg.Go(func() {
+				conn, err := harness.Dial(addr)
+				if err == nil {
+					err = c.run(conn, &tallies[i])
+					_ = conn.Close() // every response was read, or the round has failed
+				}
+				errs[i] = err
+			})
 		}
 		wg.Wait()
-		if b.Failed() {
-			b.FailNow()
-		}
+		check(b, errors.Join(errs...))
 		for i := range tallies {
 			t.Merge(&tallies[i])
 		}
@@ -169,12 +99,12 @@ func concurrently[C client](b *testing.B, addr string, clients []C) func() bare.
 // versusSendfile measures readers of a topic in the page cache against a sink that sends responses of the given size.
 func versusSendfile(b *testing.B, s setup, partitions, records, total int, readers []*reader, bytes int) {
 	server, sink := withTopic(b, s, partitions), startSink(b)
-	fill(b, server.addr, topic, partitions, records, total)
+	fill(b, server.Addr, topic, partitions, records, total)
 	sinkReaders := make([]sinkReader, len(readers))
 	for i := range sinkReaders {
 		sinkReaders[i] = sinkReader{bytes}
 	}
-	measure(b, side{server, concurrently(b, server.addr, readers)}, "sendfile", side{sink, concurrently(b, sink.addr, sinkReaders)}, nil)
+	measure(b, side{server, concurrently(b, server.Addr, readers)}, "sendfile", side{sink, concurrently(b, sink.Addr, sinkReaders)}, nil)
 }
 
 // BenchmarkConsumer_Throughput repeatedly reads a 256 MB topic from the page cache. It uses raw Fetch requests, with
@@ -204,7 +134,7 @@ func BenchmarkConsumer_Throughput(b *testing.B) {
 func consumeAll(b *testing.B, record int, codec string, total int) {
 	const partitions = 10
 	server, sink := withTopic(b, setup{}, partitions), startSink(b)
-	producer := newClient(b, server.addr, kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(codecs[codec]),
+	producer := newClient(b, server.Addr, kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(codecs[codec]),
 		kgo.ProducerLinger(5*time.Millisecond), kgo.MaxBufferedRecords(max(1000, 32<<20/record)))
 	values := values(record)
 	for i := range total / record {
@@ -217,12 +147,12 @@ func consumeAll(b *testing.B, record int, codec string, total int) {
 	consume := func() (t bare.Tally) {
 		var wires wireBytes
 		for first, end := true, time.Now().Add(*round); first || time.Now().Before(end); first = false {
-			readOnce(b, server.addr, &wires, total/record, &t)
+			readOnce(b, server.Addr, &wires, total/record, &t)
 		}
 		last.wire, last.bytes = wires.n.Load(), t.Bytes
 		return t
 	}
-	measure(b, side{server, consume}, "sendfile", side{sink, concurrently(b, sink.addr, []sinkReader{{10 << 20}})}, func(s bare.Samples) {
+	measure(b, side{server, consume}, "sendfile", side{sink, concurrently(b, sink.Addr, []sinkReader{{10 << 20}})}, func(s bare.Samples) {
 		s.Add("overhead-%", 100*(float64(last.wire)/float64(last.bytes)-1))
 	})
 }

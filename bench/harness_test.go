@@ -1,30 +1,19 @@
 package bench
 
 import (
-	"bufio"
-	"encoding/binary"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
-	"math"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"regexp"
-	"slices"
-	"strconv"
-	"strings"
-	"syscall"
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/streambus/streambus/bench/bare"
+	"github.com/streambus/streambus/bench/internal/harness"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/wire"
 )
 
 var (
@@ -67,122 +56,106 @@ var (
 )
 
 // stop kills the shared processes and removes their data.
-func stop() error {
+func stop() (err error) {
 	for _, s := range running {
-		_ = s.cmd.Process.Kill()
-		_ = s.cmd.Wait()
+		err = errors.Join(err, s.Stop())
 	}
 	if scratch == "" {
-		return nil
+		return err
 	}
-	return os.RemoveAll(scratch)
+	return errors.Join(err, os.RemoveAll(scratch))
 }
 
-// processDir creates a directory for one process.
-func processDir(b *testing.B) string {
+// check ends the benchmark if err is not nil.
+func check(b *testing.B, err error) {
 	b.Helper()
-	var err error
-	if scratch == "" {
-		scratch, err = os.MkdirTemp("", "streambus-bench-")
-	}
-	dir := ""
-	if err == nil {
-		dir, err = os.MkdirTemp(scratch, "process-")
-	}
 	if err != nil {
-		b.Fatal(err)
-	}
-	return dir
-}
-
-func (s setup) run(b *testing.B) *server {
-	b.Helper()
-	args := []string{"broker", "--data-dir", filepath.Join(processDir(b), "data"), "--set",
-		"listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners="}
-	if *profile != "" {
-		args = append(args, "--set", "http.listeners=http://127.0.0.1:0", "--set", "http.pprof.enable=true")
-	}
-	if s.durability == "page-cache" {
-		args = append(args, "--set", "log.flush.interval.messages="+strconv.Itoa(math.MaxInt64))
-	}
-	if s.io != "" {
-		args = append(args, "--io", s.io)
-	}
-	if s.tls {
-		args = append(args, tlsArgs(b)...)
-	}
-	if s.files > 0 {
-		args = append(args, "--set", "commit.log.files="+strconv.Itoa(s.files))
-	}
-	return serve(b, exec.Command(*program, args...), "broker is ready")
-}
-
-// settle produces until all commit log files exist. From then on the broker recycles them.
-func (s *server) settle(b *testing.B) {
-	b.Helper()
-	const files, bytes = 4, 256 << 20 // commit.log.file.bytes
-	createTopic(b, s.addr, "settle", 1)
-	fill(b, s.addr, "settle", 1, 64, files*bytes)
-	deleteTopic(b, s.addr, "settle")
-}
-
-// quiesce flushes the page cache's dirty data and resets the process's peak RSS.
-func (s *server) quiesce(b *testing.B) {
-	b.Helper()
-	if err := bare.Flush(scratch); err != nil {
-		b.Fatal(err)
-	}
-	const peak = "5" // clear_refs, proc(5)
-	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", s.cmd.Process.Pid), []byte(peak), 0); err != nil {
 		b.Fatal(err)
 	}
 }
 
 // server is a process under measurement.
 type server struct {
-	cmd  *exec.Cmd
-	addr string
-
-	secure string // address of the TLS listener, in dial's format, if any
+	*harness.Process
+	secure string // address of the TLS listener, in the format of harness.Dial, if any
 	http   string // address of the HTTP listener, if any
 }
 
-var (
-	ready          = regexp.MustCompile(`(?:listen=)?(127\.0\.0\.1:\d+)`)
-	secondListener = regexp.MustCompile(`listen=[^ ,]+,(\S+)`)
-	httpListener   = regexp.MustCompile(`http=(\S+)`)
-)
-
-// serve starts a process and waits for the output line that contains marker and its address.
-func serve(b *testing.B, cmd *exec.Cmd, marker string) *server {
+// launch starts a process in the scratch directory.
+func launch(b *testing.B, command harness.Command) *harness.Process {
 	b.Helper()
-	out, in, err := os.Pipe()
-	if err != nil {
-		b.Fatal(err)
+	if scratch == "" {
+		var err error
+		scratch, err = os.MkdirTemp("", "streambus-bench-")
+		check(b, err)
 	}
-	cmd.Stdout, cmd.Stderr = in, in
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
+	p, err := harness.Start(scratch, command)
+	if errors.Is(err, os.ErrNotExist) {
 		b.Fatalf("%v (make build)", err)
 	}
-	_ = in.Close()
-	var output []string
-	for lines := bufio.NewScanner(out); lines.Scan(); output = append(output, lines.Text()) {
-		if m := ready.FindStringSubmatch(lines.Text()); m != nil && strings.Contains(lines.Text(), marker) {
-			go func() { _, _ = io.Copy(io.Discard, out) }()
-			s := &server{cmd: cmd, addr: m[1]}
-			if second := secondListener.FindStringSubmatch(lines.Text()); second != nil {
-				s.secure = overTLS + second[1]
-			}
-			if h := httpListener.FindStringSubmatch(strings.Join(output, " ")); h != nil {
-				s.http = h[1]
-			}
-			return s
+	check(b, err)
+	return p
+}
+
+// launchDedicated starts a process that stops with the benchmark.
+func launchDedicated(b *testing.B, command harness.Command) *server {
+	b.Helper()
+	s := &server{Process: launch(b, command)}
+	b.Cleanup(func() { check(b, s.Stop()) })
+	return s
+}
+
+func freeAddr(b *testing.B) string {
+	b.Helper()
+	addr, err := harness.FreeAddr()
+	check(b, err)
+	return addr
+}
+
+// run starts a new broker with this setup and waits until it is ready.
+func (s setup) run(b *testing.B) *server {
+	b.Helper()
+	broker := &server{}
+	broker.Process = launch(b, func(dir, addr string) (*exec.Cmd, error) {
+		var settings []string
+		if *profile != "" {
+			broker.http = freeAddr(b)
+			settings = append(settings, "http.listeners=http://"+broker.http, "http.pprof.enable=true")
 		}
-	}
-	_ = cmd.Wait()
-	b.Fatalf("%s ended before it was ready: %s", cmd.Path, strings.Join(output, "; "))
-	return nil
+		if s.durability == "page-cache" {
+			settings = append(settings, harness.PageCache)
+		}
+		if s.tls {
+			secure := freeAddr(b)
+			broker.secure, settings = harness.OverTLS+secure, append(settings, tlsSettings(b, dir, addr, secure)...)
+		}
+		if s.files > 0 {
+			settings = append(settings, fmt.Sprint("commit.log.files=", s.files))
+		}
+		cmd, err := harness.StreamBus(*program, settings...)(dir, addr)
+		if err == nil && s.io != "" {
+			cmd.Args = append(cmd.Args, "--io", s.io)
+		}
+		return cmd, err
+	})
+	check(b, broker.AwaitReady(b.Context()))
+	return broker
+}
+
+// settle produces until all commit log files exist. From then on the broker recycles them.
+func (s *server) settle(b *testing.B) {
+	b.Helper()
+	const files, bytes = 4, 256 << 20 // commit.log.file.bytes
+	createTopic(b, s.Addr, "settle", 1)
+	fill(b, s.Addr, "settle", 1, 64, files*bytes)
+	check(b, harness.DeleteTopic(s.Addr, "settle"))
+}
+
+// quiesce flushes the page cache's dirty data and resets the process's peak RSS.
+func (s *server) quiesce(b *testing.B) {
+	b.Helper()
+	check(b, bare.Flush(scratch))
+	check(b, s.ResetPeak())
 }
 
 // startSink returns the baseline server of sink_test.go.
@@ -196,37 +169,29 @@ func startKeeper(b *testing.B) *server {
 func startSinkAs(b *testing.B, none setup, env ...string) *server {
 	b.Helper()
 	if running[none] == nil {
-		cmd := exec.Command(os.Args[0])
-		cmd.Env = append(append(os.Environ(), sinkEnv+"="+processDir(b)), env...)
-		running[none] = serve(b, cmd, "")
+		p := launch(b, func(dir, addr string) (*exec.Cmd, error) {
+			cmd := exec.Command(os.Args[0])
+			cmd.Env = append(append(os.Environ(), sinkEnv+"="+dir, addrEnv+"="+addr), env...)
+			return cmd, nil
+		})
+		running[none] = &server{Process: p}
+		check(b, p.Await(b.Context(), func() error {
+			c, err := harness.Dial(p.Addr)
+			if err != nil {
+				return err
+			}
+			return c.Close()
+		}))
 	}
 	return running[none]
-}
-
-// cpu returns the process's user and system CPU time (clock_getcpuclockid(3)).
-func (s *server) cpu(b *testing.B) time.Duration {
-	b.Helper()
-	const scheduled = 2 // CPUCLOCK_SCHED
-	var t unix.Timespec
-	if err := unix.ClockGettime(^int32(s.cmd.Process.Pid)<<3|scheduled, &t); err != nil {
-		b.Fatal(err)
-	}
-	return time.Duration(t.Nano())
 }
 
 // peakMiB returns the process's peak RSS since quiesce.
 func (s *server) peakMiB(b *testing.B) float64 {
 	b.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.cmd.Process.Pid))
-	if err != nil {
-		b.Fatal(err)
-	}
-	_, after, _ := strings.Cut(string(status), "VmHWM:")
-	kib, err := strconv.ParseFloat(strings.Fields(after)[0], 64)
-	if err != nil {
-		b.Fatal(err)
-	}
-	return kib / 1024
+	mib, err := s.PeakMiB()
+	check(b, err)
+	return mib
 }
 
 // side is the broker or the baseline in a comparison.
@@ -242,9 +207,12 @@ type roundResult struct {
 }
 
 func (s side) round(b *testing.B) (d roundResult) {
-	cpu, begin := s.server.cpu(b), time.Now()
-	d.Tally = s.work()
-	d.elapsed, d.cpu = time.Since(begin), s.server.cpu(b)-cpu
+	var err error
+	d.elapsed, d.cpu, err = s.server.Timed(func() error {
+		d.Tally = s.work()
+		return nil
+	})
+	check(b, err)
 	if d.Ops == 0 {
 		b.Fatal("no operation completed in a round: increase BENCHTIME")
 	}
@@ -327,68 +295,18 @@ func writeProfile(b *testing.B, broker side) {
 	}
 }
 
-// call sends a request on a new connection and reads the response.
-func call(b *testing.B, addr string, version int16, req, resp wire.Message) {
-	b.Helper()
-	c, err := net.Dial("tcp", addr)
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer func() { _ = c.Close() }()
-	if _, err := c.Write(wire.AppendRequestFrame(nil,
-		wire.RequestHeader{Key: req.Key(), Version: version, ClientID: "bench", HasClientID: true}, req)); err != nil {
-		b.Fatal(err)
-	}
-	body, err := readFrame(c, nil)
-	if err == nil {
-		_, body, err = wire.DecodeResponseHeader(body, req.Key(), version)
-	}
-	if err == nil {
-		err = wire.Decode(resp, version, body)
-	}
-	if err != nil {
-		b.Fatal(err)
-	}
-}
-
-// readFrame reads one frame, reusing buf if it is large enough, and returns its body.
-func readFrame(r io.Reader, buf []byte) ([]byte, error) {
-	var size [4]byte
-	if _, err := io.ReadFull(r, size[:]); err != nil {
-		return buf, err
-	}
-	n := int(binary.BigEndian.Uint32(size[:]))
-	buf = slices.Grow(buf[:0], n)[:n]
-	_, err := io.ReadFull(r, buf)
-	return buf, err
-}
-
 // createTopic creates a topic with one replica.
 func createTopic(b *testing.B, addr, topic string, partitions int) {
 	b.Helper()
-	var resp wire.CreateTopicsResponse
-	call(b, addr, 5, &wire.CreateTopicsRequest{TimeoutMs: 30_000, Topics: []wire.CreateTopicsRequestTopic{
-		{Name: topic, NumPartitions: int32(partitions), ReplicationFactor: 1}}}, &resp)
-	if resp.Topics[0].ErrorCode != wire.CodeNone {
-		b.Fatal(resp)
-	}
-}
-
-func deleteTopic(b *testing.B, addr, topic string) {
-	b.Helper()
-	var resp wire.DeleteTopicsResponse
-	call(b, addr, 4, &wire.DeleteTopicsRequest{TimeoutMs: 30_000, TopicNames: []string{topic}}, &resp)
-	if resp.Topics[0].ErrorCode != wire.CodeNone {
-		b.Fatal(resp)
-	}
+	check(b, harness.CreateTopic(addr, harness.Topic{Name: topic, Partitions: partitions}))
 }
 
 // withTopic returns the broker for a setup, with a topic that is deleted after the benchmark.
 func withTopic(b *testing.B, s setup, partitions int) *server {
 	b.Helper()
 	server := s.start(b)
-	createTopic(b, server.addr, topic, partitions)
-	b.Cleanup(func() { deleteTopic(b, server.addr, topic) })
+	createTopic(b, server.Addr, topic, partitions)
+	b.Cleanup(func() { check(b, harness.DeleteTopic(server.Addr, topic)) })
 	return server
 }
 

@@ -34,8 +34,8 @@ func BenchmarkE2E_Latency(b *testing.B) {
 func endToEnd(b *testing.B, s setup, record, rate int) {
 	const partitions = 4
 	server, bareSink := withTopic(b, s, partitions), startSink(b)
-	producer := newClient(b, server.addr, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
-	consumer := newClient(b, server.addr, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	producer := newClient(b, server.Addr, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	consumer := newClient(b, server.Addr, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	var ack, late bare.Histogram
 	work := func() (t bare.Tally) {
 		want := int(float64(rate) * round.Seconds())
@@ -52,7 +52,7 @@ func endToEnd(b *testing.B, s setup, record, rate int) {
 	}
 	_, sink := pumps(1, partitions, 1, record, 4096)
 	sink[0].rate = float64(rate)
-	measure(b, side{server, work}, "sink", side{bareSink, concurrently(b, bareSink.addr, sink)}, nil)
+	measure(b, side{server, work}, "sink", side{bareSink, concurrently(b, bareSink.Addr, sink)}, nil)
 	of := bare.Samples{}
 	of.Quantiles("ack-", &ack)
 	of.Quantiles("late-", &late)

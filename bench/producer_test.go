@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"net"
@@ -12,124 +11,60 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/bench/bare"
-	"github.com/streambus/streambus/wire"
+	"github.com/streambus/streambus/bench/internal/harness"
+	"github.com/streambus/streambus/engine/batch"
 )
 
-const (
-	produceVersion = 9
-	topic          = "t"
-)
+const topic = "t"
 
-// requests returns a Produce request with one batch for each partition in [from, to).
-func requests(topic string, from, to, records, bytes int) (frames [][]byte) {
-	for p := from; p < to; p++ {
-		frames = append(frames, wire.AppendRequestFrame(nil,
-			wire.RequestHeader{Key: wire.KeyProduce, Version: produceVersion, CorrelationID: int32(p), ClientID: "bench", HasClientID: true},
-			&wire.ProduceRequest{Acks: -1, TimeoutMs: 30_000, Topics: []wire.ProduceRequestTopic{
-				{Name: []byte(topic),
-					Partitions: []wire.ProduceRequestPartition{{PartitionIndex: int32(p), Records: batchOf(records, bytes)}}}}}))
-	}
-	return frames
-}
-
-// produceError returns the error in a Produce response, if any.
-func produceError(body []byte) error {
-	var resp wire.ProduceResponse
-	_, rest, err := wire.DecodeResponseHeader(body, wire.KeyProduce, produceVersion)
-	if err == nil {
-		err = wire.Decode(&resp, produceVersion, rest)
-	}
-	if err != nil {
-		return err
-	}
-	if p := resp.Topics[0].Partitions[0]; p.ErrorCode != wire.CodeNone {
-		return fmt.Errorf("produce: %v", p.ErrorCode)
-	}
-	return nil
-}
-
-// pump pipelines frames over one connection and waits for all responses.
+// pump is a producer of prebuilt requests. It connects anew for each round.
 type pump struct {
-	frames   [][]byte
-	records  int // per frame
-	inFlight int
-	check    func(response []byte) error
-	// rate is the frames per second of an open loop, with latency measured from the scheduled time. 0 means full speed.
+	harness.Producer
+	records, bytes int64 // per request
+	// rate is the requests per second of an open loop, with latency measured from the scheduled time. 0 means full speed.
 	rate float64
 	// maxBytes is the amount to send, regardless of time. 0 means to send for -round.
 	maxBytes int64
 }
 
-func (p *pump) run(b *testing.B, addr string, t *bare.Tally) {
-	c, err := dial(addr)
-	if err != nil {
-		b.Error(err)
-		return
+// newPump returns a pump that sends one batch to each partition in [from, to) in turn.
+func newPump(topic string, from, to, records, bytes, inFlight int) *pump {
+	batches := make([]batch.Batch, to-from)
+	for i := range batches {
+		batches[i] = batchOf(records, bytes)
 	}
-	defer func() { _ = c.Close() }()
-	sent, ended := make(chan time.Time, p.inFlight), make(chan error, 1)
-	go func() { ended <- p.readResponses(c, sent, t) }()
-	err = p.send(c, sent, ended, t)
-	close(sent)
-	if err == nil {
-		err = <-ended
-	}
-	if err != nil {
-		b.Error(err)
-	}
+	requests := harness.Prebuilt(topic, from, batches...)
+	return &pump{Producer: harness.Producer{Requests: requests, InFlight: inFlight}, records: int64(records),
+		bytes: int64(len(requests()))}
 }
 
-func (p *pump) send(c net.Conn, sent chan<- time.Time, ended <-chan error, t *bare.Tally) error {
-	begin := time.Now()
-	for i := 0; ; i++ {
+func (p *pump) run(c *harness.Conn, t *bare.Tally) error {
+	begin, sent := time.Now(), 0
+	return p.Run(c, func() (time.Time, bool) {
 		at := time.Now()
 		if p.rate > 0 {
-			due := begin.Add(time.Duration(float64(i) / p.rate * float64(time.Second)))
+			due := begin.Add(time.Duration(float64(sent) / p.rate * float64(time.Second)))
 			time.Sleep(due.Sub(at))
 			at = due
 		}
 		if p.maxBytes > 0 && t.Bytes >= p.maxBytes || p.maxBytes == 0 && at.Sub(begin) >= *round {
-			return nil
+			return at, false
 		}
-		select {
-		case sent <- at:
-		case err := <-ended:
-			return err
-		}
-		frame := p.frames[i%len(p.frames)]
-		if _, err := c.Write(frame); err != nil {
-			return err
-		}
-		t.Ops += int64(p.records)
-		t.Bytes += int64(len(frame))
-	}
+		sent++
+		t.Ops += p.records
+		t.Bytes += p.bytes
+		return at, true
+	}, t.Latency.Add)
 }
 
-func (p *pump) readResponses(c net.Conn, sent <-chan time.Time, t *bare.Tally) (err error) {
-	r, body := bufio.NewReaderSize(c, 64<<10), []byte{}
-	for at := range sent {
-		if body, err = readFrame(r, body); err != nil {
-			return err
-		}
-		t.Latency.Add(time.Since(at))
-		if p.check != nil {
-			if err := p.check(body); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// pumps returns n pumps that divide the partitions among them, and equivalent ones for the sink, whose responses are
-// not checked.
+// pumps returns n pumps that divide the partitions among them, and equivalent ones for the sink. The two share their
+// requests, so they must not run at the same time.
 func pumps(n, partitions, records, bytes, inFlight int) (broker, sink []*pump) {
 	for i := range n {
-		p := pump{frames: requests(topic, i*partitions/n, (i+1)*partitions/n, records, bytes), records: records,
-			inFlight: inFlight, check: produceError}
-		q := p
-		q.check = nil
-		broker, sink = append(broker, &p), append(sink, &q)
+		p := newPump(topic, i*partitions/n, (i+1)*partitions/n, records, bytes, inFlight)
+		q := *p
+		q.AnyFrame = true
+		broker, sink = append(broker, p), append(sink, &q)
 	}
 	return broker, sink
 }
@@ -137,7 +72,7 @@ func pumps(n, partitions, records, bytes, inFlight int) (broker, sink []*pump) {
 // versusSink measures pumps against the sink.
 func versusSink(b *testing.B, s setup, partitions int, broker, sink []*pump) {
 	server, bare := withTopic(b, s, partitions), startSink(b)
-	measure(b, side{server, concurrently(b, server.addr, broker)}, "sink", side{bare, concurrently(b, bare.addr, sink)}, nil)
+	measure(b, side{server, concurrently(b, server.Addr, broker)}, "sink", side{bare, concurrently(b, bare.Addr, sink)}, nil)
 }
 
 // BenchmarkProducer_Throughput uses one connection with 128 requests in flight, each with a single-record batch, and as
@@ -163,7 +98,7 @@ func BenchmarkProducer_Throughput(b *testing.B) {
 		b.Run(setup{}.name(fmt.Sprintf("batch=%dKiB/partitions=10/beside=keeper", kib)), func(b *testing.B) {
 			broker, keeper := pumps(1, 10, 1, kib<<10-overhead, 128)
 			server, bare := withTopic(b, setup{}, 10), startKeeper(b)
-			measure(b, side{server, concurrently(b, server.addr, broker)}, "keeper", side{bare, concurrently(b, bare.addr, keeper)}, nil)
+			measure(b, side{server, concurrently(b, server.Addr, broker)}, "keeper", side{bare, concurrently(b, bare.Addr, keeper)}, nil)
 		})
 	}
 	for _, c := range []struct {
@@ -204,7 +139,7 @@ func produceAll(b *testing.B, s setup, record int, codec string) {
 	const partitions = 10
 	server, bareSink := withTopic(b, s, partitions), startSink(b)
 	var wires wireBytes
-	client := newClient(b, server.addr, kgo.Dialer(wires.dial), kgo.ProducerBatchCompression(codecs[codec]), kgo.DefaultProduceTopic(topic),
+	client := newClient(b, server.Addr, kgo.Dialer(wires.dial), kgo.ProducerBatchCompression(codecs[codec]), kgo.DefaultProduceTopic(topic),
 		kgo.MaxBufferedRecords(max(1000, 32<<20/record)), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
 		kgo.ProducerLinger(time.Millisecond))
 	values := values(record)
@@ -233,7 +168,7 @@ func produceAll(b *testing.B, s setup, record int, codec string) {
 		return t
 	}
 	_, sink := pumps(1, partitions, 1, 64<<10, 128)
-	measure(b, side{server, produce}, "sink", side{bareSink, concurrently(b, bareSink.addr, sink)}, func(s bare.Samples) {
+	measure(b, side{server, produce}, "sink", side{bareSink, concurrently(b, bareSink.Addr, sink)}, func(s bare.Samples) {
 		s.Add("overhead-%", 100*(float64(last.wire)/float64(last.bytes)-1))
 	})
 }
@@ -298,7 +233,7 @@ func BenchmarkProducer_SendBatch(b *testing.B) {
 
 func sendSync(b *testing.B, s setup, records, record int) {
 	server, bareSink := withTopic(b, s, 1), startSink(b)
-	client := newClient(b, server.addr, kgo.DefaultProduceTopic(topic), kgo.ProducerBatchMaxBytes(2<<20))
+	client := newClient(b, server.Addr, kgo.DefaultProduceTopic(topic), kgo.ProducerBatchMaxBytes(2<<20))
 	values := values(record)
 	send := func() (t bare.Tally) {
 		rs := make([]*kgo.Record, records)
@@ -317,7 +252,7 @@ func sendSync(b *testing.B, s setup, records, record int) {
 		return t
 	}
 	_, sink := pumps(1, 1, records, record, 1)
-	measure(b, side{server, send}, "sink", side{bareSink, concurrently(b, bareSink.addr, sink)}, nil)
+	measure(b, side{server, send}, "sink", side{bareSink, concurrently(b, bareSink.Addr, sink)}, nil)
 }
 
 // BenchmarkConcurrent_Producers uses many connections with 16 KiB batches and, like Kafka's producer, 5 requests in

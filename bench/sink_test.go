@@ -13,18 +13,21 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/streambus/streambus/bench/internal/harness"
 )
 
-// sinkEnv makes the test binary act as the sink; its value is the data directory. keepEnv makes the sink retain its
-// data.
+// sinkEnv makes the test binary act as the sink; its value is the data directory. addrEnv is the address to listen at.
+// keepEnv makes the sink retain its data.
 const (
 	sinkEnv = "BENCH_SINK_DIR"
+	addrEnv = "BENCH_SINK_ADDR"
 	keepEnv = "BENCH_SINK_KEEPS"
 )
 
 func TestMain(m *testing.M) {
 	if dir := os.Getenv(sinkEnv); dir != "" {
-		if err := sink(dir, os.Getenv(keepEnv) != ""); err != nil {
+		if err := sink(dir, os.Getenv(addrEnv), os.Getenv(keepEnv) != ""); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
@@ -48,18 +51,17 @@ const (
 
 // sink is the baseline server: it does only the unavoidable work of a durable broker. It reads frames from all
 // connections, writes them to a file with one flush per group, and acknowledges each with 8 bytes. It serves read
-// requests from a cached file with sendfile. It prints its address and runs until killed. With keeps, it continues in a
-// new file instead of wrapping around.
-func sink(dir string, keeps bool) error {
+// requests from a cached file with sendfile. It runs until killed. With keeps, it continues in a new file
+// instead of wrapping around.
+func sink(dir, addr string, keeps bool) error {
 	f, err := newSinkFile(filepath.Join(dir, "sink"))
 	if err != nil {
 		return err
 	}
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := net.Listen("tcp", addr)
 	if err != nil {
 		return err
 	}
-	fmt.Println(ln.Addr())
 	if keeps {
 		return serveSink(ln, f, dir)
 	}
@@ -131,7 +133,7 @@ func readSink(conn net.Conn, f *os.File, frames chan<- sinkFrame) {
 		case b = <-c.free:
 		default:
 		}
-		b, err := readFrame(r, b)
+		b, err := harness.ReadFrame(r, b)
 		if err == nil && len(b) == readRequestSize {
 			err = c.sendFile(f, b)
 		}
@@ -268,7 +270,7 @@ func TestSinkStoresAndServes(t *testing.T) {
 		if _, err := c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)); err != nil {
 			t.Fatal(err)
 		}
-		response, err := readFrame(c, nil)
+		response, err := harness.ReadFrame(c, nil)
 		if err != nil || !bytes.Equal(response, body[4:8]) {
 			t.Fatalf("connection %d got response %q: %v", i, response, err)
 		}
@@ -278,7 +280,7 @@ func TestSinkStoresAndServes(t *testing.T) {
 	if _, err := conns[1].Write(readRequest(size)); err != nil {
 		t.Fatal(err)
 	}
-	got, err := readFrame(conns[1], nil)
+	got, err := harness.ReadFrame(conns[1], nil)
 	if err != nil || len(got) != 4+size || !bytes.Equal(got[4:4+len(want)], want) {
 		t.Errorf("requested %d bytes, got %d starting with %.8q: %v", size, len(got), got, err)
 	}
