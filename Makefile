@@ -196,8 +196,8 @@ benchmark-share: COUNT ?= 5
 benchmark-share: build ## share group throughput against Apache Kafka, under two minutes; COUNT=5 KAFKA_JARS=dir RECORD=1
 	@echo '== share groups: one broker each, median of $(COUNT) interleaved rounds'
 	sh bench/peers/install.sh
-	PATH="$(CURDIR)/bin:$$PATH" KAFKA_HOME="$(or $(KAFKA_JARS),$(CURDIR)/bin/peers-kafka)" $(GO) run ./bench/record -name share $(if $(RECORD),-record) -- \
-		-run '^$$' -bench '^BenchmarkShare_Kafka$$' -benchtime 1x -timeout 10m ./loadscript/internal/cluster -share.rounds=$(COUNT)
+	$(KEPT) -name share -- -run '^$$' -bench '^BenchmarkShare_Kafka$$' -benchtime 1x -timeout 10m ./bench \
+		-args -kafka=$(abspath $(or $(KAFKA_JARS),bin/peers-kafka)) -share.rounds=$(COUNT)
 
 .PHONY: benchmark-codecs
 benchmark-codecs: COUNT ?= 5

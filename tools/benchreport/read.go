@@ -100,16 +100,16 @@ func gomaxprocs(n benchfmt.Name) string {
 	return ""
 }
 
-// newest keeps the latest run of each benchmark, reducing repeated lines to the median of each unit.
+// newest keeps the latest run of each benchmark, reducing repeated lines to the median of each unit. The name alone
+// identifies a benchmark, as it does in the tables, so one that moves to another package replaces its older results.
 func (s set) newest() set {
 	latest := map[string]set{}
 	for _, r := range s {
-		key := r.pkg + "." + r.name
-		switch old := latest[key]; {
+		switch old := latest[r.name]; {
 		case old == nil || r.file != old[0].file && r.config["date"] >= old[0].config["date"]:
-			latest[key] = set{r}
+			latest[r.name] = set{r}
 		case r.file == old[0].file:
-			latest[key] = append(old, r)
+			latest[r.name] = append(old, r)
 		}
 	}
 	out := make(set, 0, len(latest))

@@ -1,21 +1,23 @@
-package cluster
+package bench
 
 import (
 	"context"
 	"flag"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/bench/internal/harness"
 )
 
-var shareRounds = flag.Int("share.rounds", 5, "measured rounds of BenchmarkShare_Kafka")
+var (
+	kafkaJars   = flag.String("kafka", "", "directory of Apache Kafka's jars, for BenchmarkShare_Kafka")
+	shareRounds = flag.Int("share.rounds", 5, "measured rounds of BenchmarkShare_Kafka")
+)
 
 // The load of BenchmarkShare_Kafka.
 const (
@@ -27,13 +29,13 @@ const (
 )
 
 // BenchmarkShare_Kafka compares the throughput of a share group on one StreamBus broker and one Apache Kafka broker
-// from KAFKA_HOME, both with default durability: only StreamBus flushes acknowledgements. In alternating rounds, the
+// from -kafka, both with default durability: only StreamBus flushes acknowledgements. In alternating rounds, the
 // members drain a backlog and wait for the acknowledgement of each poll. The results are medians.
 func BenchmarkShare_Kafka(b *testing.B) {
-	if os.Getenv("KAFKA_HOME") == "" {
-		b.Skip("needs KAFKA_HOME: run make benchmark-share")
+	if *kafkaJars == "" {
+		b.Skip("needs -kafka: run make benchmark-share")
 	}
-	sides := []*shareSide{startShareSide(b, StreamBus), startShareSide(b, Kafka)}
+	sides := []*shareSide{startShareSide(b, harness.StreamBus(*program)), startShareSide(b, harness.Kafka(*kafkaJars))}
 	for _, s := range sides {
 		s.join(b)
 	}
@@ -59,26 +61,19 @@ func BenchmarkShare_Kafka(b *testing.B) {
 
 // shareSide is a broker with a queue and its clients.
 type shareSide struct {
-	addrs    []string
+	addr     string
 	producer *kgo.Client
 	members  []*kgo.Client
 	backlog  atomic.Int64
 	refused  sync.Map // members whose last acknowledgement failed
 }
 
-func startShareSide(b *testing.B, kind string) *shareSide {
-	c, err := Start(b.Context(), Options{Kind: kind, Log: filepath.Join(b.TempDir(), kind+".log"), KafkaHome: os.Getenv("KAFKA_HOME"),
-		JVM: []string{"-Xmx1G", "-Xms1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"}})
-	if err != nil {
-		b.Fatalf("no %s broker to measure: %v", kind, err)
-	}
-	b.Cleanup(func() { c.Stop() })
-	s := &shareSide{addrs: c.Addrs()}
+func startShareSide(b *testing.B, command harness.Command) *shareSide {
+	broker, jobs := launchDedicated(b, command), harness.Topic{Name: "jobs", Partitions: sharePartitions}
+	check(b, broker.Await(b.Context(), func() error { return harness.CreateTopic(broker.Addr, jobs) }))
+	s := &shareSide{addr: broker.Addr}
 	s.producer = s.client(b, kgo.DefaultProduceTopic("jobs"), kgo.ProducerBatchMaxBytes(16<<10), // as in the Java producer
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.UnknownTopicRetries(-1))
-	if _, err := kadm.NewClient(s.producer).CreateTopic(b.Context(), sharePartitions, 1, nil, "jobs"); err != nil {
-		b.Fatal(err)
-	}
 	for range shareMembers {
 		s.members = append(s.members, s.client(b, kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(10*time.Millisecond),
 			kgo.ShareAckCallback(func(member *kgo.Client, results kgo.ShareAckResults) {
@@ -91,7 +86,7 @@ func startShareSide(b *testing.B, kind string) *shareSide {
 }
 
 func (s *shareSide) client(b *testing.B, opts ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(s.addrs...), kgo.MetadataMinAge(100*time.Millisecond))...)
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(s.addr), kgo.MetadataMinAge(100*time.Millisecond))...)
 	if err != nil {
 		b.Fatal(err)
 	}
