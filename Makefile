@@ -204,7 +204,7 @@ benchmark-codecs: COUNT ?= 5
 benchmark-codecs: build ## CPU cost of validating compressed batches, against Apache Kafka, about 3 minutes; COUNT=5 RECORD=1
 	@echo '== codecs: the same batches to StreamBus with and without compressed.records.check, and to Kafka'
 	sh bench/peers/install.sh
-	$(KEPT) -name codecs -exec -- $(GO) run ./bench/codecs -count $(COUNT)
+	$(KEPT) -name codecs -exec -- bin/peers -loads codecs -count $(COUNT) $(if $(MIB),-mib $(MIB)) kafka
 
 .PHONY: benchmark-rules
 benchmark-rules: BENCHTIME ?= 300ms

@@ -13,6 +13,7 @@
 //	sustained.go   sustained loads for StreamBus and Kafka with their defaults, and for the baseline
 //	memory.go      resident memory after a bulk load and when idle
 //	history.go     changing loads on one broker, against a new broker for each
+//	codecs.go      the CPU cost of compressed batches; it runs only if -loads names it
 //	bulk.go        one run of a bulk load
 //	disk.go        the raw device baseline and the disk's counters
 //	report.go      output

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"slices"
 )
 
 // historyLoads are the loads that -loads history alternates between. They differ in what a broker sizes by its load:
@@ -22,7 +21,7 @@ var historyOrders = [][]int{{0, 1, 2, 3}, {1, 3, 0, 2}, {0, 3, 2, 1}}
 // history checks that speed does not depend on what a broker did earlier. A round runs changing loads in succession
 // on the broker that has served the whole suite, and each of them on a new broker.
 func (s *suite) history(ctx context.Context) error {
-	used := s.brokers[slices.IndexFunc(s.brokers, func(b *broker) bool { return b.name == streambus })]
+	used := s.broker(streambus)
 	for _, i := range historyOrders[len(historyOrders)-1] { // gives the first round a history too
 		if _, err := s.measure(ctx, used, historyLoads[i], s.bytes); err != nil {
 			return err

@@ -64,7 +64,7 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	f.StringVar(&p.baseline, "baseline", "", "another streambus program to compare with")
 	f.BoolVar(&p.fill, "fill", true, "turn free memory into page cache before each load")
 	mib := f.Int64("mib", 3200, "MiB that a sustained load produces; the warm-up is scaled by it too")
-	loads := f.String("loads", strings.Join(all, ","), "loads to run")
+	loads := f.String("loads", strings.Join(all, ","), "loads to run; there is also "+codecsLoad)
 	baselineLoads := f.String("baseline-loads", "mixed", "sustained loads that -baseline runs")
 	bin := f.String("bin", "bin", "directory with streambus, loadscript and peers-kafka (or set KAFKA_JARS)")
 	if err := f.Parse(args); err != nil {
@@ -75,12 +75,12 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	}
 	p.bytes, p.loads, p.baselineLoads, p.peers = *mib<<20, strings.Split(*loads, ","), strings.Split(*baselineLoads, ","), f.Args()
 	for _, name := range slices.Concat(p.loads, p.baselineLoads) {
-		if !slices.Contains(all, name) {
-			return nil, fmt.Errorf("%s: no such load; want one of %s", name, strings.Join(all, ", "))
+		if !slices.Contains(all, name) && name != codecsLoad {
+			return nil, fmt.Errorf("%s: no such load; want one of %s, %s", name, strings.Join(all, ", "), codecsLoad)
 		}
 	}
-	if slices.Contains(p.baselineLoads, historyLoad) {
-		return nil, errors.New("the history load has no baseline: select the other build with -bin")
+	if slices.Contains(p.baselineLoads, historyLoad) || slices.Contains(p.baselineLoads, codecsLoad) {
+		return nil, errors.New("the loads history and codecs have no baseline: select the other build with -bin")
 	}
 	for _, name := range p.peers {
 		if name != "kafka" && name != "nats" && name != "none" {
@@ -133,6 +133,11 @@ func run(ctx context.Context, args []string, out, errs io.Writer) (err error) {
 			return err
 		}
 	}
+	if slices.Contains(p.loads, codecsLoad) {
+		if err := s.codecs(ctx, out); err != nil {
+			return fmt.Errorf("load %s: %w", codecsLoad, err)
+		}
+	}
 	if err := s.stop(func(x *side) bool { return !x.sustained }); err != nil {
 		return err
 	}
@@ -149,6 +154,8 @@ func (p *plan) chosen() []side {
 		switch {
 		case s.name == baseline:
 			return p.baseline == ""
+		case s.name == pageCache && slices.Contains(p.loads, codecsLoad):
+			return false
 		case !s.sustained && !slices.Contains(p.loads, shortLoads):
 			return true
 		}

@@ -169,6 +169,7 @@ func TestOnlyTheSidesInUseAreStarted(t *testing.T) {
 	for args, want := range map[string]string{
 		"nats":                              "streambus-fsync streambus-page-cache nats nats-sync",
 		"-loads 1MB kafka nats":             "streambus-fsync kafka",
+		"-loads codecs none":                "streambus-fsync streambus-page-cache",
 		"-loads mixed -baseline older none": "streambus-fsync baseline",
 	} {
 		p, err := parse(strings.Fields(args), io.Discard)
@@ -220,6 +221,14 @@ func TestEachHistoryLoadFollowsEachOther(t *testing.T) {
 	}
 	if n := len(historyLoads); len(follows) != n*(n-1) {
 		t.Errorf("the rounds have only these changes of load: %v", follows)
+	}
+}
+
+func TestCodecResultNames(t *testing.T) {
+	all := results{"streambus": {{"lz4": 1}, {"lz4": 3}}, "kafka": {{"lz4": 4}, {"lz4": 4}}}
+	const want = "\t2.000 streambus-CPU-s/GB\t4.000 kafka-CPU-s/GB\t0.50 x-kafka\t0.25 x-kafka:min\t0.75 x-kafka:max"
+	if got := compareCodec([]codecSide{{name: "streambus"}, {name: "kafka"}}, all, "lz4"); got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

@@ -28,8 +28,8 @@ type measure struct{ name, unit, better string }
 // pairs are the sides that short loads compare: each peer with StreamBus's default, and with the setting of equal
 // durability.
 var pairs = []struct{ streambus, peer string }{
-	{streambus, "kafka"}, {"streambus-page-cache", "kafka"}, {streambus, "kafka-flush"},
-	{streambus, "nats"}, {"streambus-page-cache", "nats"}, {streambus, "nats-sync"},
+	{streambus, "kafka"}, {pageCache, "kafka"}, {streambus, "kafka-flush"},
+	{streambus, "nats"}, {pageCache, "nats"}, {streambus, "nats-sync"},
 }
 
 var latencies = []measure{{"ack-p50", "us", "less"}, {"ack-p99", "us", "less"}, {"e2e-p50", "us", "less"}, {"e2e-p99", "us", "less"}}
@@ -117,10 +117,7 @@ func compare(ours, peer []figures, key string) (line string, ok bool) {
 	if slices.Contains(b, 0) {
 		return line, true
 	}
-	x := make([]float64, len(a))
-	for i := range x {
-		x[i] = a[i] / b[i]
-	}
+	x := divided(a, b)
 	return line + fmt.Sprintf("\t%.4g x-peer\t%.4g x-peer:min\t%.4g x-peer:max", median(x), slices.Min(x), slices.Max(x)), true
 }
 
@@ -133,6 +130,15 @@ func paired(ours, peer []figures, key string) (a, b []float64) {
 		}
 	}
 	return a, b
+}
+
+// divided returns the ratio of each round.
+func divided(a, b []float64) []float64 {
+	x := make([]float64, len(a))
+	for i := range x {
+		x[i] = a[i] / b[i]
+	}
+	return x
 }
 
 func median(v []float64) float64 {

@@ -19,6 +19,7 @@ type side struct {
 // Names of special sides. The device has results but no process, and newBroker has a process for each load.
 const (
 	streambus = "streambus-fsync"
+	pageCache = "streambus-page-cache"
 	baseline  = "baseline"
 	device    = "device"
 	newBroker = "new"
@@ -30,7 +31,7 @@ type paths struct{ streambus, baseline, loadscript, jars, self string }
 func (p *paths) sides() []side {
 	return []side{
 		{streambus, "defaults", harness.StreamBus(p.streambus), openKafka, true, true},
-		{"streambus-page-cache", harness.PageCache, harness.StreamBus(p.streambus, harness.PageCache), openKafka, true, false},
+		{pageCache, harness.PageCache, harness.StreamBus(p.streambus, harness.PageCache), openKafka, true, false},
 		{"kafka", "defaults, one node (KRaft), " + harness.KafkaNoDelays + "; JVM " + harness.KafkaHeap + " " + harness.KafkaJVM,
 			harness.Kafka(p.jars), openKafka, true, true},
 		{"kafka-flush", "log.flush.interval.messages=1, which is flush.messages=1 for all topics; otherwise as kafka",

@@ -81,6 +81,14 @@ func (s *suite) stop(match func(*side) bool) (err error) {
 	return err
 }
 
+// broker returns the running side with the given name, or nil.
+func (s *suite) broker(name string) *broker {
+	if i := slices.IndexFunc(s.brokers, func(b *broker) bool { return b.name == name }); i >= 0 {
+		return s.brokers[i]
+	}
+	return nil
+}
+
 // interleaved returns the sides in the order of a round. Each round starts with a different one.
 func interleaved[T any](sides []T, round int) []T {
 	first := round % len(sides)
@@ -133,11 +141,17 @@ func (s *suite) note(round int, side string, got figures) {
 	fmt.Fprintf(s.errs, "%4.0f s, round %d of %d, %s:%s\n", time.Since(s.began).Seconds(), round+1, s.count, side, line.String())
 }
 
-// topic creates a topic with a name that was not used before.
-func (b *broker) topic(ctx context.Context, partitions int) (string, error) {
+// topicName returns a name that was not used before, for a topic that deleteTopics will delete.
+func (b *broker) topicName() string {
 	b.serial++
 	name := fmt.Sprint("load", b.serial)
 	b.topics = append(b.topics, name)
+	return name
+}
+
+// topic creates a new topic.
+func (b *broker) topic(ctx context.Context, partitions int) (string, error) {
+	name := b.topicName()
 	return name, b.d.create(ctx, name, partitions)
 }
 
