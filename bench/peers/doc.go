@@ -7,7 +7,7 @@
 // within a round: the median, minimum and maximum.
 //
 //	side.go        a broker with one durability setting
-//	driver.go      full clients in this Process: franz-go and nats.go
+//	driver.go      full clients in this process: franz-go and nats.go
 //	tools.go       Kafka's perf tools, and loadscript
 //	short.go       short loads for every side: one client at full speed and at a fixed rate, tools, memory, idle CPU
 //	sustained.go   sustained loads for StreamBus and Kafka with their defaults, and for the baseline
