@@ -2,6 +2,7 @@ package schema
 
 import (
 	"io"
+	"iter"
 	"slices"
 
 	"github.com/streambus/streambus/wire/schema/avro"
@@ -38,15 +39,22 @@ func Cost(t Type, text string) int64 {
 	return fixed + avro.Cost(text)
 }
 
-// ReferenceCost returns an upper estimate of the memory that a text adds to each schema that references it, in bytes.
+// ReferenceCost returns an upper estimate of the memory that a text takes as a direct or indirect reference of a schema,
+// in bytes. That includes the result of [Schema.AsReference], and does not depend on the text's own references.
 func ReferenceCost(t Type, text string) int64 {
-	switch {
-	case t == JSON || len(text) > MaxText:
-		return Cost(t, text)
-	case t == Protobuf:
+	if t == Protobuf && len(text) <= MaxText {
 		return proto.ImportCost(text)
 	}
-	return Cost(t, text) / 16 // an Avro schema shares the types of its references, and only indexes their names
+	return Cost(t, text)
+}
+
+// Shared yields the parts of the schema's references that other schemas may hold too: a comparable identity of each, and
+// its share of the [ReferenceCost]. The holder of many schemas can count each part once.
+func (s *Schema) Shared() iter.Seq2[any, int64] {
+	if f, ok := s.format.(protoFormat); ok {
+		return f.Shared()
+	}
+	return func(func(any, int64) bool) {}
 }
 
 type avroFormat struct{ *avro.Schema }
@@ -60,6 +68,7 @@ func parseAvro(text string, references []Reference) (format, error) {
 	return avroFormat{s}, err
 }
 
+func (f avroFormat) asReference() format        { return f } // a schema points into the types of its references
 func (f avroFormat) normal(w io.Writer)         { f.WriteNormal(w) }
 func (f avroFormat) name([]int) (string, error) { return f.TypeName(), nil }
 
@@ -84,7 +93,8 @@ func parseProto(text string, references []Reference) (protoFormat, error) {
 	return protoFormat{f}, err
 }
 
-func (f protoFormat) normal(w io.Writer) { _, _ = w.Write(f.Canonical()) } // w is a hash
+func (f protoFormat) asReference() format { return protoFormat{f.AsImport()} }
+func (f protoFormat) normal(w io.Writer)  { _, _ = w.Write(f.Canonical()) } // w is a hash
 
 func (f protoFormat) reads(c *compat.Check, writer format) []Reason {
 	return f.Reads(c, writer.(protoFormat).File)
@@ -119,6 +129,7 @@ func parseJSON(text string, references []Reference) (format, error) {
 	return jsonFormat{s}, err
 }
 
+func (f jsonFormat) asReference() format        { return jsonFormat{f.AsReference()} }
 func (f jsonFormat) normal(w io.Writer)         { _, _ = w.Write(f.Normal()) } // w is a hash
 func (f jsonFormat) name([]int) (string, error) { return f.Title(), nil }
 

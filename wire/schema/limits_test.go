@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"runtime"
 	"strings"
 	"testing"
@@ -108,7 +109,7 @@ func live() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// R13: ReferenceCost covers what a Protobuf schema keeps of an import, and stays near it.
+// R13: ReferenceCost covers what a Protobuf schema keeps of an import, and stays near it. A second importer shares it.
 func TestReferenceCost(t *testing.T) {
 	const n = 1000
 	long := strings.Repeat("n", 400)
@@ -118,14 +119,62 @@ func TestReferenceCost(t *testing.T) {
 		`package ` + long + `;` + each(n, `message M%[1]d{}`, ""), each(n, `enum E%[1]d{V%[1]d=0;}`, ""),
 		`message ` + long + `{` + each(n, `optional int32 f%[1]d=%[2]d;`, "") + `}`,
 	} {
-		imported := mustParse(t, Protobuf, text)
-		before := live()
-		s, err := ParseStored(Protobuf, `import "i";`, Reference{Name: "i", Schema: imported})
-		kept, cost := live()-before, ReferenceCost(Protobuf, text)
-		if err != nil || kept > cost || cost > 5*kept {
-			t.Errorf("%.60s: keeps %d bytes at a cost of %d: %v", text, kept, cost, err)
+		importer := func(of *Schema) *Schema {
+			s, err := ParseStored(Protobuf, `import "i";`, Reference{Name: "i", Schema: of})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return s
 		}
-		runtime.KeepAlive(s)
+		before := live()
+		imported := mustParse(t, Protobuf, text).AsReference()
+		first := importer(imported)
+		kept, cost := live()-before, ReferenceCost(Protobuf, text)
+		if kept > cost || cost > 5*kept {
+			t.Errorf("%.60s: keeps %d bytes at a cost of %d", text, kept, cost)
+		}
+		second, parts := importer(imported), maps.Collect(first.Shared())
+		for part := range second.Shared() {
+			cost -= parts[part]
+		}
+		if more := live() - before - kept; more > cost+Cost(Protobuf, "import;") || more > kept/3 {
+			t.Errorf("%.60s: a second importer keeps %d bytes at a cost of %d", text, more, cost)
+		}
+		runtime.KeepAlive([]*Schema{first, second})
+	}
+}
+
+// Importers share a linked file only if they agree on its path and on the version of all that it imports.
+func TestImportersKeepTheirVersions(t *testing.T) {
+	parse := func(text string, references ...Reference) *Schema {
+		s, err := Parse(Protobuf, `syntax = "proto3"; `+text, references...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	leaf1, leaf2 := parse(`message Leaf { int32 one = 1; }`), parse(`message Leaf { int32 two = 1; }`)
+	middle := parse(`import "leaf"; message Middle { Leaf l = 1; }`, Reference{"leaf", leaf1})
+	const top = `message Top { Middle m = 1; }`
+	first := parse(`import "middle"; `+top, Reference{"middle", middle})
+	for _, c := range []struct {
+		s      *Schema
+		field  string
+		shared int // with first
+	}{
+		{parse(`import "middle"; `+top, Reference{"middle", middle}, Reference{"leaf", leaf2}), "two", 0},
+		{parse(`import "renamed"; `+top, Reference{"renamed", middle}), "one", 1},
+		{parse(`import "middle"; `+top, Reference{"middle", middle}), "one", 2},
+	} {
+		frame, _ := ReadFrame(append(AppendIndexes(AppendHeader(nil, 1), []int{0}), 10, 4, 10, 2, 8, 7), nil)
+		if got, err := c.s.Decode(nil, frame); string(got) != `{"m":{"l":{"`+c.field+`":7}}}` {
+			t.Errorf("got %s, %v, want the field %s", got, err, c.field)
+		}
+		parts := maps.Collect(first.Shared())
+		maps.Insert(parts, c.s.Shared())
+		if shared := 4 - len(parts); shared != c.shared {
+			t.Errorf("%s shares %d imports, want %d", c.s.Text(), shared, c.shared)
+		}
 	}
 }
 

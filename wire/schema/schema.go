@@ -87,6 +87,7 @@ type Schema struct {
 	fingerprint Fingerprint
 	literal     Fingerprint
 	format      format
+	reduced     bool // by AsReference
 }
 
 // format is a parsed schema of one Type. Only Protobuf uses message names and indexes.
@@ -94,6 +95,7 @@ type format interface {
 	Validate() error
 	Canonical() []byte // keeps more of the spelling than normal
 	normal(w io.Writer)
+	asReference() format
 	reads(c *compat.Check, writer format) []Reason
 	name(indexes []int) (string, error)
 	encoder(message string) (e Encoder, indexes []int, err error)
@@ -127,7 +129,10 @@ func ParseStored(t Type, text string, references ...Reference) (*Schema, error) 
 	if err != nil {
 		return nil, err
 	}
-	s := &Schema{kind: t, text: text, references: append([]Reference(nil), references...)}
+	s := &Schema{kind: t, text: text}
+	for _, r := range references {
+		s.references = append(s.references, Reference{r.Name, r.Schema.AsReference()})
+	}
 	switch t {
 	case Avro:
 		s.format, err = parseAvro(text, all)
@@ -178,6 +183,17 @@ func closure(t Type, direct []Reference) ([]Reference, error) {
 			return all, nil
 		}
 	}
+}
+
+// AsReference returns a form of the schema that is good only in a [Reference]. It lacks what the schema has built from
+// its own references, so the memory of a chain grows with its length. A parsed schema keeps its references in this form.
+func (s *Schema) AsReference() *Schema {
+	if s.reduced {
+		return s
+	}
+	reduced := *s
+	reduced.format, reduced.reduced = s.format.asReference(), true
+	return &reduced
 }
 
 // Type returns the schema's format.

@@ -7,21 +7,25 @@ const maxCacheBytes = 512 << 20
 
 // cache holds the recently used parsed schemas, by their stored *Schema or their requestKey. It is safe for concurrent use.
 type cache struct {
-	limit int64 // of the footprints in both generations
+	limit int64 // of the bytes in both generations
 
-	mu                   sync.Mutex
-	young, old           map[any]parsed
-	youngBytes, oldBytes int64
+	mu         sync.Mutex
+	young, old generation
+}
+
+// generation is a part of the cache that only grows, and is dropped as a whole.
+type generation struct {
+	entries map[any]parsed
+	shared  map[any]bool // see schema.Schema.Shared
+	bytes   int64        // the footprints of the entries, with each shared part counted once
 }
 
 func (c *cache) get(key any) (parsed, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	p, ok := c.young[key]
+	p, ok := c.young.entries[key]
 	if !ok {
-		if p, ok = c.old[key]; ok {
-			delete(c.old, key)
-			c.oldBytes -= p.bytes
+		if p, ok = c.old.entries[key]; ok {
 			c.add(key, p)
 		}
 	}
@@ -38,11 +42,35 @@ func (c *cache) put(key any, p parsed) {
 }
 
 func (c *cache) add(key any, p parsed) {
-	if c.young == nil || c.youngBytes+p.bytes > c.limit/2 {
-		c.old, c.oldBytes, c.young, c.youngBytes = c.young, c.youngBytes, map[any]parsed{}, 0
+	if c.young.bytes+c.young.cost(p) > c.limit/2 {
+		c.old, c.young = c.young, generation{}
 	}
-	c.youngBytes += p.bytes - c.young[key].bytes
-	if c.young[key] = p; c.youngBytes+c.oldBytes > c.limit {
-		c.old, c.oldBytes = nil, 0
+	if c.young.add(key, p); c.young.bytes+c.old.bytes > c.limit {
+		c.old = generation{}
+	}
+}
+
+// cost returns the memory that a schema adds to the generation.
+func (g *generation) cost(p parsed) int64 {
+	bytes := p.bytes
+	if p.schema != nil {
+		for part, n := range p.schema.Shared() {
+			if g.shared[part] {
+				bytes -= n
+			}
+		}
+	}
+	return bytes
+}
+
+func (g *generation) add(key any, p parsed) {
+	if g.entries == nil {
+		g.entries, g.shared = map[any]parsed{}, map[any]bool{}
+	}
+	g.entries[key], g.bytes = p, g.bytes+g.cost(p)
+	if p.schema != nil {
+		for part := range p.schema.Shared() {
+			g.shared[part] = true
+		}
 	}
 }

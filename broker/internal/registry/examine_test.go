@@ -161,13 +161,13 @@ func TestParsedSchemasFitTheHeap(t *testing.T) {
 	h.expect("42209", "large", 0, sized("large", 2000))
 	for i := range 20 {
 		h.expect(fmt.Sprintf("%d/%[1]d", i+1), "s", 0, sized(i, 100))
-		if held := p.cache.youngBytes + p.cache.oldBytes; held == 0 || held > p.cache.limit {
+		if held := p.cache.young.bytes + p.cache.old.bytes; held == 0 || held > p.cache.limit {
 			t.Fatalf("the cache holds %d bytes", held)
 		}
 	}
 	// References count, although each schema fits.
 	h.expect("1/21", "part", 0, sized("part", 500))
-	h.expect("42209", "whole", 0, &Schema{Type: schema.JSON, Text: `{}`, References: []Reference{{"p", "part", 1}}})
+	h.expect("42209", "whole", 0, &Schema{Type: schema.JSON, Text: sized("whole", 500).Text, References: []Reference{{"p", "part", 1}}})
 
 	// A schema from a broker with more memory is found by its text, and no change to it passes unchecked.
 	large := sized("large", 2000)
@@ -179,21 +179,38 @@ func TestParsedSchemasFitTheHeap(t *testing.T) {
 	}
 }
 
-// The files of a Protobuf project import one another, so the last ones reach nearly all.
-func TestProtobufProjectFitsTheHeap(t *testing.T) {
-	h := newHistory(t)
-	h.r.parser = newParser(256<<20, h.r.parser.resolve)
-	var fields strings.Builder
-	for i := range 100 {
-		fmt.Fprintf(&fields, "string field_%d = %[1]d;\n", i+1)
-	}
-	var references []Reference
-	imported := ""
-	for i := range 35 {
-		name := fmt.Sprintf("f%d.proto", i)
-		h.expect(fmt.Sprintf("1/%d", i+1), name, 0, &Schema{Type: schema.Protobuf, References: references,
-			Text: fmt.Sprintf(`syntax = "proto3"; package p%d; %s message M { %s }`, i, imported, &fields)})
-		references, imported = []Reference{{name, name, 1}}, fmt.Sprintf("import %q;", name)
+// The files of a project import one another, so the last ones reach nearly all. Each counts once in a footprint, and in
+// the cache too if it is Protobuf.
+func TestProjectFitsTheHeap(t *testing.T) {
+	const files = 30
+	for kind, text := range map[schema.Type]func(n int) string{
+		schema.Protobuf: func(n int) string {
+			text := fmt.Sprintf(`package p%d; message M {}`, n)
+			if n > 0 {
+				text += fmt.Sprintf(`import "f%d";`, n-1)
+			}
+			for i := range 50 {
+				text = strings.Replace(text, "{", fmt.Sprintf("{ optional string field_%d = %[1]d;", i+1), 1)
+			}
+			return text
+		},
+		schema.JSON: func(n int) string {
+			return fmt.Sprintf(`{"title":"%d","anyOf":[%s{}]}`, n, strings.Repeat(`{"not":{}},`, 50))
+		},
+	} {
+		h := newHistory(t)
+		h.r.parser = newParser(4*files*schema.Cost(kind, text(files)), h.r.parser.resolve)
+		h.r.parser.cache.limit = maxCacheBytes
+		var references []Reference
+		for i := range files {
+			name := fmt.Sprint("f", i)
+			h.expect(fmt.Sprintf("1/%d", i+1), name, 0, &Schema{Type: kind, References: references, Text: text(i)})
+			references = []Reference{{name, name, 1}}
+		}
+		// The cache has each file as a request, as a stored schema and as an import.
+		if held := h.r.parser.cache.young.bytes; kind == schema.Protobuf && held > 3*files*schema.Cost(kind, text(files)) {
+			t.Errorf("the cache counts %d bytes", held)
+		}
 	}
 }
 

@@ -52,45 +52,27 @@ func (p *parser) reserve(ctx context.Context, bytes int64) (release func(), err 
 	return func() { p.slots.Release(n) }, nil
 }
 
-// footprint estimates the memory for parsing a schema with all its references, each of which links its own.
-func (p *parser) footprint(s *Schema) (bytes int64) {
-	all, _ := p.closure(s)
-	for _, one := range all {
-		bytes += p.linkedCost(one)
+// footprint estimates the memory for parsing a schema. Each reference counts once, and the texts are parsed one at a time.
+func (p *parser) footprint(s *Schema) int64 {
+	kept, parsing := int64(0), s.cost()
+	for _, to := range p.closure(s)[1:] {
+		kept += to.referenceCost()
+		parsing = max(parsing, to.cost()-to.referenceCost())
 	}
-	return bytes
+	return kept + parsing
 }
 
-// linkedCost is the memory of one schema with its own links to all that it references.
-func (p *parser) linkedCost(s *Schema) int64 {
-	if n := s.linkedCost.Load(); n > 0 {
-		return n
-	}
-	all, complete := p.closure(s)
-	n := s.cost()
-	for _, inner := range all[1:] {
-		n += inner.referenceCost()
-	}
-	if complete {
-		s.linkedCost.Store(n)
-	}
-	return n
-}
-
-// closure returns a schema and those that it references, directly or not, up to the limit. complete is false if one is
-// missing.
-func (p *parser) closure(s *Schema) (all []*Schema, complete bool) {
+// closure returns a schema and those that it references, directly or not, up to the limit.
+func (p *parser) closure(s *Schema) []*Schema {
 	all, seen := []*Schema{s}, map[*Schema]bool{s: true}
 	for i := 0; i < len(all) && len(all) <= schema.MaxReferences; i++ {
 		for _, r := range all[i].References {
-			to := p.resolve(all[i].target(r))
-			if to != nil && !seen[to] {
-				all = append(all, to)
+			if to := p.resolve(all[i].target(r)); to != nil && !seen[to] {
+				all, seen[to] = append(all, to), true
 			}
-			seen[to] = true
 		}
 	}
-	return all, !seen[nil]
+	return all
 }
 
 // admit returns a schema's footprint, or TooLarge.
@@ -124,30 +106,22 @@ func (p *parser) stored(s *Schema) parsed {
 	if err != nil {
 		return parsed{err: err}
 	}
-	out, err := p.link(s, walk{})
+	out, err := p.link(s, walk{s: true})
 	return parsed{schema: out, err: err, bytes: bytes}
 }
 
-// walk holds the schemas that one parse has visited. A nil value marks one that is being parsed.
-type walk map[*Schema]*schema.Schema
+// walk holds the schemas that one parse has visited: true for those that are still being parsed.
+type walk map[*Schema]bool
 
 // link parses a stored schema that has been admitted, or is a reference of one.
 func (p *parser) link(s *Schema, w walk) (out *schema.Schema, err error) {
 	if c, ok := p.cache.get(s); ok {
 		return c.schema, c.err
 	}
-	switch done, seen := w[s]; {
-	case done != nil:
-		return done, nil
-	case seen:
-		return nil, errors.New("its references form a cycle")
-	case len(w) > schema.MaxReferences:
-		return nil, fmt.Errorf("it references more than %d schemas, directly or indirectly", schema.MaxReferences)
-	}
 	if known := s.summary.Load(); known != nil {
 		out = known.shared.Value()
 	}
-	if w[s] = nil; out == nil {
+	if out == nil {
 		references, unresolved := p.linkAll(s, w)
 		if unresolved != nil { // not cached, because an import may yet add the reference
 			return nil, unresolved
@@ -158,8 +132,30 @@ func (p *parser) link(s *Schema, w walk) (out *schema.Schema, err error) {
 		}
 		s.summary.Store(&summary{out.Fingerprint(), out.LiteralFingerprint(), weak.Make(out)})
 	}
-	w[s] = out
 	p.cache.put(s, parsed{schema: out, bytes: p.footprint(s)})
+	return out, nil
+}
+
+// reference returns a stored schema in the form that its referrers share. It parses the schema only if none is in memory.
+func (p *parser) reference(s *Schema, w walk) (*schema.Schema, error) {
+	if known := s.asReference.Load(); known != nil {
+		if out := known.Value(); out != nil {
+			return out, nil
+		}
+	}
+	switch {
+	case w[s]:
+		return nil, errors.New("its references form a cycle")
+	case len(w) > schema.MaxReferences:
+		return nil, fmt.Errorf("it references more than %d schemas, directly or indirectly", schema.MaxReferences)
+	}
+	w[s] = true
+	whole, err := p.link(s, w)
+	if w[s] = false; err != nil {
+		return nil, err
+	}
+	out := whole.AsReference()
+	s.asReference.Store(new(weak.Make(out)))
 	return out, nil
 }
 
@@ -171,7 +167,7 @@ func (p *parser) linkAll(s *Schema, w walk) ([]schema.Reference, error) {
 		if to == nil {
 			return nil, fmt.Errorf("it references version %d of %.100q, which does not exist", r.Version, r.Subject)
 		}
-		got, err := p.link(to, w)
+		got, err := p.reference(to, w)
 		if err != nil {
 			return nil, err
 		}

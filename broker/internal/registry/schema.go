@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"weak"
 
 	"github.com/streambus/streambus/wire/schema"
 )
@@ -32,10 +33,10 @@ type Schema struct {
 	RuleSet    json.RawMessage // likewise
 	GUID       schema.GUID
 
-	context             string
-	summary             atomic.Pointer[summary] // nil until the schema has been parsed
-	ownCost, linkedCost atomic.Int64            // 0 until they are known
-	costAsReference     atomic.Int64            // likewise
+	context                  string
+	summary                  atomic.Pointer[summary]                     // nil until the schema has been parsed
+	asReference              atomic.Pointer[weak.Pointer[schema.Schema]] // the one that all its parsed referrers hold
+	ownCost, costAsReference atomic.Int64                                // 0 until they are known
 }
 
 // Version is a schema under a subject. In a request, ID and Number are optional, and Number can be Latest.

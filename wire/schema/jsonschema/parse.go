@@ -53,6 +53,9 @@ func Parse(text []byte, references map[string]*Schema) (*Schema, error) {
 	return p.Schema, nil
 }
 
+// AsReference returns a Schema that is good only as a reference of other schemas. It holds the document alone.
+func (s *Schema) AsReference() *Schema { return &Schema{document: s.document} }
+
 // Cost returns an upper estimate of the memory for parsing a text, in bytes.
 func Cost(text string) int64 {
 	c := jsontext.Count(text, "$id", "id", "$anchor", "$dynamicAnchor")

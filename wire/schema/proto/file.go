@@ -26,8 +26,10 @@ type File struct {
 	text       string
 	descriptor protoreflect.FileDescriptor
 	types      *dynamicpb.Types // of the file and its imports
-	widest     int              // see checkTree
-	invalid    error            // why protoc would refuse the text, if ParseStoredFile has repaired it
+	imports    []*linkedImport  // direct and indirect; a source shares them only while a File holds them
+	source     *source
+	widest     int   // see checkTree
+	invalid    error // why protoc would refuse the text, if ParseStoredFile has repaired it
 }
 
 // ownName is the name in a File's descriptor. A registered schema has none until a reference gives it one.
@@ -72,7 +74,7 @@ func parseText(text string, imports map[string]*File) (*File, error) {
 		return nil, err
 	}
 	l := newLinker(imports)
-	dependencies, err := l.importAll(parsed.FileDescriptorProto())
+	dependencies, err := l.importAll(parsed.FileDescriptorProto().Dependency)
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +152,7 @@ func parseDescriptor(raw []byte, imports map[string]*File) (*File, error) {
 		return nil, err
 	}
 	l := newLinker(imports)
-	if _, err := l.importAll(d); err != nil {
+	if _, err := l.importAll(d.Dependency); err != nil {
 		return nil, err
 	}
 	given, err := l.file("", d)

@@ -26,13 +26,13 @@ var builtinFiles sync.Map
 
 var standardImports = protocompile.WithStandardImports(protocompile.CompositeResolver{})
 
-// builtin returns the descriptor of a built-in import, or nil.
-func builtin(path string) protoreflect.FileDescriptor {
+// builtin returns a built-in import, or nil. One of the compiler's own has only a descriptor.
+func builtin(path string) *File {
 	if found, err := standardImports.FindFileByPath(path); err == nil {
-		return found.Desc
+		return &File{descriptor: found.Desc}
 	}
 	if f, ok := builtinFiles.Load(path); ok {
-		return f.(*File).descriptor
+		return f.(*File)
 	}
 	text, err := builtinText.ReadFile("builtin/" + path)
 	if err != nil {
@@ -42,8 +42,8 @@ func builtin(path string) protoreflect.FileDescriptor {
 	if err != nil {
 		panic(fmt.Sprintf("proto: built-in import %s: %v", path, err))
 	}
-	builtinFiles.Store(path, f)
-	return f.descriptor
+	first, _ := builtinFiles.LoadOrStore(path, f)
+	return first.(*File)
 }
 
 // wellKnownTypes maps the full names of the built-in messages and enums to the paths that declare them.
@@ -56,7 +56,7 @@ var wellKnownTypes = sync.OnceValue(func() map[string]string {
 	types := map[string]string{}
 	for _, path := range append(paths, embedded...) {
 		path = strings.TrimPrefix(path, "builtin/")
-		d := builtin(path)
+		d := builtin(path).descriptor
 		for i := range d.Messages().Len() {
 			types[string(d.Messages().Get(i).FullName())] = path
 		}
@@ -70,20 +70,21 @@ var wellKnownTypes = sync.OnceValue(func() map[string]string {
 // IsBuiltin reports whether a schema can import path without a reference.
 func IsBuiltin(path string) bool { return builtin(path) != nil }
 
-// fileLinker links one file with its imports. Each import is linked again under the path that names it, so the whole
-// tree sees one version of every path.
+// fileLinker links one file with its imports. Each import is linked under the path that names it, so the whole tree sees
+// one version of every path.
 type fileLinker struct {
 	given    map[string]*File
 	linked   map[string]linker.File // nil while a file's own imports are being linked
 	registry *protoregistry.Files
+	imports  []*linkedImport
 }
 
 func newLinker(given map[string]*File) *fileLinker {
-	return &fileLinker{given, map[string]linker.File{}, &protoregistry.Files{}}
+	return &fileLinker{given: given, linked: map[string]linker.File{}, registry: &protoregistry.Files{}}
 }
 
-func (l *fileLinker) importAll(d *descriptorpb.FileDescriptorProto) (files linker.Files, err error) {
-	for _, path := range d.Dependency {
+func (l *fileLinker) importAll(paths []string) (files linker.Files, err error) {
+	for _, path := range paths {
 		f, known := l.linked[path]
 		if known && f == nil {
 			return nil, fmt.Errorf("the import %.200q imports itself", path)
@@ -101,38 +102,52 @@ func (l *fileLinker) importAll(d *descriptorpb.FileDescriptorProto) (files linke
 }
 
 func (l *fileLinker) link(path string) (linker.File, error) {
-	source := builtin(path)
+	f := builtin(path)
 	// The compiler and the JSON mapping rely on the definitions under google/protobuf, so no reference replaces them.
-	standard := source != nil && strings.HasPrefix(path, "google/protobuf/")
-	if f := l.given[path]; f != nil && !standard {
-		source = f.descriptor
+	standard := f != nil && f.source == nil
+	if given := l.given[path]; given != nil && !standard {
+		f = given
 	}
-	if source == nil {
+	if f == nil {
 		return nil, fmt.Errorf("the import %.200q %w", path, ErrUnknownImport)
 	}
-	d := &descriptorpb.FileDescriptorProto{}
+	descriptor := f.descriptor
+	var paths []string
 	if standard {
-		for i := range source.Imports().Len() {
-			d.Dependency = append(d.Dependency, source.Imports().Get(i).Path())
+		for _, imported := range importsOf(descriptor) {
+			paths = append(paths, imported.Path())
 		}
 	} else {
-		d = protodesc.ToFileDescriptorProto(source)
-		d.Name = &path
+		paths = f.source.dependencies
 	}
-	dependencies, err := l.importAll(d)
+	dependencies, err := l.importAll(paths)
 	if err != nil {
 		return nil, err
 	}
 	if !standard {
-		source, err = protodesc.NewFile(d, l.registry)
+		descriptor, err = l.linkSource(f.source, path)
 	}
 	if err == nil {
-		err = l.registry.RegisterFile(source)
+		err = l.registry.RegisterFile(descriptor)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the import %.200q: %w", path, located(err))
 	}
-	return linker.NewFile(source, dependencies)
+	return linker.NewFile(descriptor, dependencies)
+}
+
+// linkSource links an import whose own imports have been linked.
+func (l *fileLinker) linkSource(s *source, path string) (protoreflect.FileDescriptor, error) {
+	imports := make([]protoreflect.FileDescriptor, len(s.dependencies))
+	for i, dependency := range s.dependencies {
+		imports[i], _ = l.registry.FindFileByPath(dependency) // link has registered it
+	}
+	linked, err := s.link(path, imports, l.registry)
+	if err != nil {
+		return nil, err
+	}
+	l.imports = append(l.imports, linked)
+	return linked.FileDescriptor, nil
 }
 
 // file validates d, whose imports have been linked.
@@ -146,7 +161,8 @@ func (l *fileLinker) file(text string, d *descriptorpb.FileDescriptorProto) (*Fi
 	if err != nil {
 		return nil, located(err)
 	}
-	f := &File{text: text, descriptor: descriptor, types: dynamicpb.NewTypes(l.registry)}
+	f := &File{text: text, descriptor: descriptor, types: dynamicpb.NewTypes(l.registry), imports: l.imports,
+		source: newSource(text, protodesc.ToFileDescriptorProto(descriptor))}
 	_, err = f.resolved()
 	return f, err
 }

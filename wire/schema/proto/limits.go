@@ -21,6 +21,7 @@ const (
 	maxTokens = 250_000
 	tokenCost = 512 // bytes that the compiler needs for each
 	partCost  = 512 // bytes of a linked declaration or option value, without its name
+	indexCost = 128 // bytes of an imported top-level name or extension in the importer's index
 
 	// The compiler's work grows with the product of these and the number of fields or options.
 	maxOneofPairs      = 16 << 20 // oneofs times fields, summed over the messages; an optional field has a oneof
@@ -85,7 +86,7 @@ func Cost(text string) int64 {
 }
 
 // ImportCost returns an upper estimate of the memory that a text adds to each file that imports it, in bytes. That file
-// links a copy of the descriptor, which takes a fraction of what the compiler does.
+// holds the linked descriptor, which takes a fraction of what the compiler does.
 func ImportCost(text string) int64 {
 	if !strings.ContainsAny(text, ";{") {
 		return Cost(text)
@@ -116,7 +117,7 @@ func ImportCost(text string) int64 {
 		}
 	}
 	scope := min(int64(packageBytes)+int64(deepest)*int64(longest+1), maxName) // each full name repeats it
-	return 4<<10 + 2*int64(len(text)) + int64(parts)*(partCost+2*scope)
+	return 4<<10 + 3*int64(len(text)) + int64(parts)*(partCost+3*scope)
 }
 
 // checkText bounds what the compiler will need for text, which need not be valid.

@@ -53,7 +53,7 @@ func parseRepaired(text string, imports map[string]*File) (f *File, err error) {
 	r := repair{proto3: d.GetSyntax() == "proto3", open: d.GetSyntax() == "proto3" || d.Edition != nil, paths: map[string]bool{}}
 	r.file(d, imports)
 	l := newLinker(imports)
-	if _, err := l.importAll(d); err != nil {
+	if _, err := l.importAll(d.Dependency); err != nil {
 		return nil, err
 	}
 	if f, err = l.file(text, d); err == nil {
