@@ -15,10 +15,12 @@ type ImportOptions struct {
 	DryRun   bool         // only report what would change, and fail if the import would
 	Progress func(string) // optional; receives one line per step, and warnings
 
-	// The target may have versions or settings that the source lacks. Without one of these, the import fails if the source
-	// may have deleted them, and otherwise keeps them.
+	// The target may have versions or settings that the source lacks, and only the operator knows whether they are its own
+	// or the source has deleted them. At most one of these may be set. Without any, an import keeps and reports them, and
+	// an adoption fails on a version that the source may have deleted.
 	Prune bool // delete them permanently
 	Merge bool // keep them
+	Exact bool // fail, and change nothing
 
 	adopting bool // the target holds a copy of the source's topic
 }
@@ -31,9 +33,10 @@ type Imported struct {
 	Copied   int `json:"copied"`       // how many of them the target lacked, or had in another state
 }
 
-// Import makes the registry equal to another one: in its versions with their IDs, numbers and deletions, in its
-// configurations, aliases and modes except the global mode, and in its highest IDs. It writes nothing if the target uses
-// an ID or version differently. It succeeds only after it has compared the result with the source, and it can be repeated.
+// Import copies another registry: its versions with their IDs, numbers and soft deletions, its configurations, aliases and
+// modes except the global mode and IMPORT, and its highest IDs. With Prune or Exact, the two registries end equal. It
+// writes nothing if the target uses an ID or version differently. It succeeds only after it has compared the result with
+// the source, and it can be repeated.
 func (r *Registry) Import(ctx context.Context, from *Registry, o ImportOptions) (Imported, error) {
 	return r.importAfter(ctx, from, o, nil)
 }
@@ -43,8 +46,8 @@ func (r *Registry) importAfter(ctx context.Context, from *Registry, o ImportOpti
 	if r.base == from.base { // it would succeed without copying anything
 		return Imported{}, fmt.Errorf("%w: %s is both the source and the target; select the target with --schema-registry", ErrOptions, r)
 	}
-	if o.Prune && o.Merge {
-		return Imported{}, fmt.Errorf("%w: --prune and --merge exclude each other", ErrOptions)
+	if o.Prune && o.Merge || o.Exact && (o.Prune || o.Merge) {
+		return Imported{}, fmt.Errorf("%w: --prune, --merge and --exact exclude each other", ErrOptions)
 	}
 	if o.Progress == nil {
 		o.Progress = func(string) {}
@@ -76,6 +79,12 @@ func (r *Registry) importAfter(ctx context.Context, from *Registry, o ImportOpti
 	if err := m.verify(ctx); err != nil {
 		return Imported{}, fmt.Errorf("verification failed: %w; if the source has changed, stop its writes and repeat the command", err)
 	}
+	verified := "verified: the target has the source's versions, deletions, settings and IDs"
+	if n := len(m.kept); n > 0 {
+		verified = fmt.Sprintf("verified: the target has the source's versions, soft deletions, settings and IDs, "+
+			"and %s that the source lacks", countExtras(n))
+	}
+	o.Progress(verified)
 	return result, nil
 }
 
@@ -120,12 +129,7 @@ func (m *importer) checkWritable(ctx context.Context) error {
 
 // announce reports the plan.
 func (m *importer) announce() Imported {
-	warnings := slices.Concat(m.warnings, m.unparsable())
-	if len(m.own) > 0 {
-		warnings = append(warnings, fmt.Sprintf("the target keeps %d versions that the source lacks, such as %s",
-			len(m.own), m.own[0].name()))
-	}
-	for _, line := range warnings {
+	for _, line := range slices.Concat(m.warnings, m.unparsable(), m.keptWarnings()) {
 		m.o.Progress("warning: " + line)
 	}
 	for _, line := range m.steps() {

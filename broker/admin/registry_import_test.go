@@ -130,14 +130,21 @@ func TestImportEndsEqual(t *testing.T) {
 	source.write("CONFIG", "lax", 0, "")
 	source.schema("renamed", 2, 51, `"float"`, "")
 	source.schema(":.c:s", 2, 2, `"float"`, "")
-	run(admin.ImportOptions{DryRun: true}, "3 versions or settings that the source lacks")
-	run(admin.ImportOptions{Merge: true}, "")
+	source.schema("lax", 1, 1, `syntax = "proto3"; message M { string a = 1 [(company.pii) = true]; }`, `"schemaType":"PROTOBUF","deleted":true,`)
+	run(admin.ImportOptions{Exact: true}, "3 versions or settings that the source lacks")
+	wantResponses(t, target, map[string]string{"/schemas/ids/51": "40403", "/subjects/lax/versions": "[1]"})
+	report := run(admin.ImportOptions{}, "")
+	for _, part := range []string{"only the target has version 1 of junk", "[alias=user] of nickname", "--prune", "IDs, and 3 versions"} {
+		if !strings.Contains(report, part) {
+			t.Errorf("the import does not report %q:\n%s", part, report)
+		}
+	}
 	wantResponses(t, target, map[string]string{"/schemas/ids/2": "not a schema", "/config/nickname": "user", "/schemas/ids/51": "float",
-		"/config/lax": "defaultMetadata"})
+		"/config/lax": "defaultMetadata", "/subjects/lax/versions": "40401"})
 	run(admin.ImportOptions{Prune: true}, "")
 	wantResponses(t, target, map[string]string{"/schemas/ids/2?subject=junk": "40403", "/config/nickname": "40408", "/config/lax": "40408",
 		"/config/renamed": "user", "/mode/lax": "READONLY", "/mode/:.c:": "OVERRIDE", "/subjects/:.c:s/versions": "[1,2]"})
-	if again := run(admin.ImportOptions{}, ""); strings.Contains(again, "plan:") {
+	if again := run(admin.ImportOptions{Exact: true}, ""); strings.Contains(again, "plan:") {
 		t.Errorf("a repetition changes something:\n%s", again)
 	}
 

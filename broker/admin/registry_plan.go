@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/wire/schema"
 )
 
-// importPlan is what makes a target equal to its source. It is empty if they are equal.
+// importPlan is what gives a target the state of its source. It has no steps if the target has that.
 type importPlan struct {
 	source, target *snapshot
 	o              ImportOptions
@@ -25,6 +25,7 @@ type importPlan struct {
 	wanted   map[string]scopeSettings // of every scope
 	changed  []string                 // the scopes whose settings differ
 	own      []SchemaVersion          // that only the target has, and keeps
+	kept     []string                 // describes own, and the settings that only the target has, and keeps
 	warnings []string
 }
 
@@ -37,21 +38,25 @@ func planImport(source, target *snapshot, o ImportOptions) (*importPlan, error) 
 		return nil, errors.New("the source lists no schemas, so --prune would delete all of the target's; " +
 			"check --from, and that its user may read the subjects")
 	}
-	if len(target.all) == 0 && !o.Prune && !o.adopting { // no earlier import has brought its settings
-		o.Merge = true
-	}
 	p := &importPlan{source: source, target: target, o: o, reserve: map[string]int{}, wanted: map[string]scopeSettings{},
 		warnings: slices.Clone(source.warnings)}
-	doubtful := p.planExtras()
+	refused := p.planExtras()
 	if err := p.planVersions(); err != nil {
 		return nil, err
 	}
-	if doubtful = append(doubtful, p.planSettings()...); len(doubtful) > 0 {
-		return nil, fmt.Errorf("the target has %d versions or settings that the source lacks, such as %s. If the source has "+
-			"deleted them, use --prune; if they are the target's own, use --merge", len(doubtful), doubtful[0])
+	if refused = append(refused, p.planSettings()...); len(refused) > 0 {
+		return nil, fmt.Errorf("the target has %s that the source lacks, such as %s. If the source has "+
+			"deleted them, use --prune; if they are the target's own, use --merge", countExtras(len(refused)), refused[0])
 	}
 	p.planIDs()
 	return p, nil
+}
+
+func countExtras(n int) string {
+	if n == 1 {
+		return "1 version or setting"
+	}
+	return fmt.Sprintf("%d versions or settings", n)
 }
 
 func (v SchemaVersion) name() string {
@@ -59,8 +64,8 @@ func (v SchemaVersion) name() string {
 }
 
 // planExtras sorts the versions that the source lacks. One with a subject or an ID that the source has used may be a copy
-// of a version that it has since deleted. Only the operator knows, so those are doubtful.
-func (p *importPlan) planExtras() (doubtful []string) {
+// of a version that it has since deleted permanently, which an adoption must not bring back unasked.
+func (p *importPlan) planExtras() (refused []string) {
 	subjects, last := map[string]bool{}, p.source.lastID()
 	for _, v := range p.source.all {
 		subjects[v.Subject] = true
@@ -72,13 +77,14 @@ func (p *importPlan) planExtras() (doubtful []string) {
 		case v.Subject == context+placeholder, p.o.Prune && (!exists || replaced):
 			p.prune = append(p.prune, v)
 		case exists:
-		case !p.o.Merge && (subjects[v.Subject] || v.ID <= last[context]):
-			doubtful = append(doubtful, v.name())
+		case p.o.Exact, p.o.adopting && !p.o.Merge && (subjects[v.Subject] || v.ID <= last[context]):
+			refused = append(refused, v.name())
 		default:
-			p.own = append(p.own, v)
+			p.own, p.kept = append(p.own, v), append(p.kept, v.name())
 		}
 	}
-	return doubtful
+	slices.Reverse(p.kept)
+	return refused
 }
 
 func (p *importPlan) planVersions() error {
@@ -202,9 +208,9 @@ func supportedSetting(scope, field string, value any) bool {
 	return field == "alias" && !isScope(scope)
 }
 
-// planSettings chooses the settings of each scope. A field or a mode that only the target has is doubtful, as in
-// planExtras. The mode of the registry stays, because the source is read-only during a migration.
-func (p *importPlan) planSettings() (doubtful []string) {
+// planSettings chooses the settings of each scope. The mode of the registry stays, because the source is read-only
+// during a migration.
+func (p *importPlan) planSettings() (refused []string) {
 	inSource, inOwn := map[string]bool{"": true}, map[string]bool{}
 	for _, v := range p.source.all {
 		inSource[v.Subject], inSource[contextOf(v.Subject)] = true, true
@@ -213,40 +219,53 @@ func (p *importPlan) planSettings() (doubtful []string) {
 		inOwn[v.Subject], inOwn[contextOf(v.Subject)] = true, true
 	}
 	for _, scope := range slices.Sorted(maps.Keys(p.target.scopes)) {
-		want, have := p.source.scopes[scope], p.target.scopes[scope]
-		want.config = maps.Clone(want.config)
-		for _, field := range slices.Sorted(maps.Keys(want.config)) {
-			if !supportedSetting(scope, field, want.config[field]) {
-				p.warnings = append(p.warnings, fmt.Sprintf("%s of %s is not supported, and has no effect here",
-					printable(field), scopeName(scope)))
-				delete(want.config, field)
-			}
-		}
+		want, have := p.copiedSettings(scope), p.target.scopes[scope]
 		have.config = maps.Clone(have.config)
 		maps.DeleteFunc(have.config, func(field string, value any) bool { return !supportedSetting(scope, field, value) })
 		own := have
-		if own.mode == importMode && scope != "" { // left by an import that was killed
+		opened := inSource[scope] || !want.isEmpty() || scope == contextOf(scope)+placeholder
+		if own.mode == importMode && opened && !isScope(scope) { // left by an import that was killed
 			own.mode = ""
 		}
 		ownScope := inOwn[scope] && !inSource[scope] && want.isEmpty()
 		if scope == "" || p.source.noModes {
 			want.mode = own.mode
 		}
+		// An alias that only the target has would answer for the subject in place of the imported versions.
+		hides := inSource[scope] && own.config["alias"] != nil && want.config["alias"] == nil
+		name := fmt.Sprintf("the settings %v of %s", own.without(want), scopeName(scope))
 		switch merged := want.over(own); {
-		case merged.equal(want):
-		case ownScope:
-			want = merged
-		case p.o.Merge:
-			want = merged
-			p.warnings = append(p.warnings, fmt.Sprintf("the target keeps settings of %s that the source lacks", scopeName(scope)))
-		case !p.o.Prune && !p.o.adopting:
-			doubtful = append(doubtful, "settings of "+scopeName(scope))
+		case merged.equal(want), p.o.Prune:
+		case p.o.adopting && !p.o.Merge && !ownScope: // the topic has what the source has removed without a record
+		case p.o.Exact, hides && !p.o.Merge:
+			refused = append(refused, name)
+		default:
+			want, p.kept = merged, append(p.kept, name)
 		}
 		if p.wanted[scope] = want; !want.equal(have) {
 			p.changed = append(p.changed, scope)
 		}
 	}
-	return doubtful
+	return refused
+}
+
+// copiedSettings returns the source's settings of a scope, without those that an import leaves out.
+func (p *importPlan) copiedSettings(scope string) scopeSettings {
+	s := p.source.scopes[scope]
+	s.config = maps.Clone(s.config)
+	for _, field := range slices.Sorted(maps.Keys(s.config)) {
+		if !supportedSetting(scope, field, s.config[field]) {
+			p.warnings = append(p.warnings, fmt.Sprintf("%s of %s is not supported, and has no effect here",
+				printable(field), scopeName(scope)))
+			delete(s.config, field)
+		}
+	}
+	if s.mode == importMode && scope != "" { // it belongs to a copy into the source
+		p.warnings = append(p.warnings, fmt.Sprintf("the IMPORT mode of %s is not copied, because producers could not "+
+			"register in it; make sure that nothing still imports into the source", scopeName(scope)))
+		s.mode = ""
+	}
+	return s
 }
 
 func (s scopeSettings) isEmpty() bool { return len(s.config) == 0 && s.mode == "" }
@@ -261,6 +280,16 @@ func (s scopeSettings) over(base scopeSettings) scopeSettings {
 	maps.Copy(config, base.config)
 	maps.Copy(config, s.config)
 	return scopeSettings{config, cmp.Or(s.mode, base.mode)}
+}
+
+// without returns the fields and the mode that o does not set.
+func (s scopeSettings) without(o scopeSettings) scopeSettings {
+	s.config = maps.Clone(s.config)
+	maps.DeleteFunc(s.config, func(field string, _ any) bool { return o.config[field] != nil })
+	if o.mode != "" {
+		s.mode = ""
+	}
+	return s
 }
 
 func sameFields(a, b map[string]any) bool { return maps.EqualFunc(a, b, reflect.DeepEqual) }
@@ -280,6 +309,22 @@ func (p *importPlan) planIDs() {
 			p.reserve[context] = highest
 		}
 	}
+}
+
+// keptWarnings names what the target has beyond the source.
+func (p *importPlan) keptWarnings() (warnings []string) {
+	const maxNamed = 20
+	for _, name := range p.kept[:min(len(p.kept), maxNamed)] {
+		warnings = append(warnings, "only the target has "+name)
+	}
+	if len(p.kept) > 0 {
+		summary := fmt.Sprintf("the target keeps %s that the source lacks", countExtras(len(p.kept)))
+		if !p.o.Merge {
+			summary += "; if the source has deleted them, repeat the command with --prune"
+		}
+		warnings = append(warnings, summary)
+	}
+	return warnings
 }
 
 // unparsable describes the source's versions that the target serves, but cannot fully use.

@@ -52,8 +52,6 @@ func (m *migration) run(ctx context.Context, c *cobra.Command, r *remote,
 	}
 	if m.o.DryRun {
 		m.o.Progress("dry run: there are no conflicts, and nothing was copied")
-	} else {
-		m.o.Progress("verified: the target has the source's versions, deletions, settings and IDs")
 	}
 	return printRows(c, r.format, []admin.Imported{result})
 }
@@ -63,21 +61,25 @@ func schemaImport(r *remote) *cobra.Command {
 	c := &cobra.Command{
 		Use: "import --from URL", Short: "Copy another registry, keeping its IDs and version numbers", Args: cobra.NoArgs,
 		Long: `Copy all subjects of another registry over its REST API, with their IDs, version numbers, references and soft-deleted
-versions. Configurations, aliases, modes other than the global one, and the highest ID are copied too. A schema that this
-registry would refuse is copied as it is, with a warning. Use this for a registry that keeps no _schemas topic for mirror to
-copy, such as Confluent Cloud's.
+versions. Configurations, aliases, modes other than the global one and IMPORT, and the highest ID are copied too. A schema that
+this registry would refuse is copied as it is, with a warning. Use this for a registry that keeps no _schemas topic for mirror
+to copy, such as Confluent Cloud's.
 
-The command copies nothing if the target already uses one of the IDs or versions differently, or has something that the source
-may have deleted: --prune or --merge decides that. It exits with code 0 only after it has compared the result with the source,
-and it can be repeated. Before the last run, stop the source's writes; afterwards, point the clients at the new registry.
-Importing requires AlterConfigs on the cluster.`,
+The command copies nothing if the target already uses one of the IDs or versions differently. It keeps the versions and settings
+that only the target has, and names them. To end with equal registries, add --exact, which fails if there are any, or --prune,
+which deletes them. The command exits with code 0 only after it has compared the result with the source, and it can be repeated.
+Before the last run, stop the source's writes; afterwards, point the clients at the new registry. Importing requires AlterConfigs
+on the cluster.`,
 		Example: `  streambus schema import --from http://old-registry:8081 --dry-run
+  streambus schema import --from http://old-registry:8081 --exact
   streambus schema import --from https://registry.example.com --from-user KEY --from-password-file secret.txt`,
 		RunE: r.withRegistry(func(ctx context.Context, c *cobra.Command, registry *admin.Registry, _ []string) error {
 			return m.run(ctx, c, r, registry.Import)
 		}),
 	}
 	m.flags(c, r)
+	c.Flags().BoolVar(&m.o.Exact, "exact", false, "fail if the target has versions or settings that the source lacks")
+	c.MarkFlagsMutuallyExclusive("exact", "prune", "merge")
 	_ = c.MarkFlagRequired("from") // the flag exists
 	return c
 }
