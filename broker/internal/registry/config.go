@@ -24,6 +24,11 @@ const (
 // contractFields add metadata or rules to each new version.
 var contractFields = []string{"defaultMetadata", "overrideMetadata", "defaultRuleSet", "overrideRuleSet"}
 
+// isRemovable reports whether a null in a request removes a field. Other fields have no effect to remove.
+func isRemovable(field string) bool {
+	return slices.Contains([]string{LevelField, policyField, groupField, aliasField}, field) || slices.Contains(contractFields, field)
+}
+
 // complete returns a new version's "Metadata" or "RuleSet" between the configured default and override.
 func (c Config) complete(part string, own json.RawMessage) json.RawMessage {
 	return mergeContracts(canonicalJSON(c["default"+part]), own, canonicalJSON(c["override"+part]))
@@ -60,6 +65,8 @@ func (c Config) checked(scope string) (Config, error) {
 	for _, field := range slices.Sorted(maps.Keys(c)) {
 		value, text := c[field], c.text(field)
 		switch isText := len(value) > 0 && value[0] == '"'; {
+		case string(value) == "null" && isRemovable(field):
+			value = json.RawMessage(`""`)
 		case string(value) == "null":
 			continue
 		case field == LevelField:
@@ -89,7 +96,7 @@ func (c Config) checked(scope string) (Config, error) {
 		}
 		out[field] = value
 	}
-	if len(out) == 0 {
+	if c == nil {
 		return nil, Errorf(InvalidConfig, `The request sets nothing. Example: {"compatibility":"FULL"}`)
 	}
 	return out, nil

@@ -22,6 +22,14 @@ func (s *Schema) Properties() map[string]string {
 	return m.Properties
 }
 
+// HasRule reports whether the schema has a rule of a type, such as CEL.
+func (s *Schema) HasRule(kind string) bool {
+	type rule struct{ Type string }
+	var set struct{ DomainRules, MigrationRules, EncodingRules []rule }
+	_ = json.Unmarshal(s.RuleSet, &set) // another rule set has none
+	return slices.Contains(slices.Concat(set.DomainRules, set.MigrationRules, set.EncodingRules), rule{kind})
+}
+
 type members = map[string]json.RawMessage
 
 // membersOf returns the members of a JSON object that are not empty. Clients differ in whether they send those.

@@ -21,6 +21,7 @@ const (
 	opDeleteConfig  = "delete-config"
 	opSetMode       = "set-mode"
 	opDeleteMode    = "delete-mode"
+	opDeleteContext = "delete-context"
 )
 
 // change is the decision on a write. Without records, the state already is as requested.
@@ -77,6 +78,8 @@ func (s *state) decide(w rpc.SchemaWrite, maxBytes int64) (change, error) {
 		return s.decideDeleteSubject(w.Subject, w.Permanent)
 	case opSetConfig, opDeleteConfig:
 		return s.decideConfig(w)
+	case opDeleteContext:
+		return s.decideDeleteContext(w.Subject)
 	}
 	return change{}, fmt.Errorf("the leader of _schemas does not know the operation %.40q; upgrade it", w.Op)
 }
@@ -93,12 +96,13 @@ func (s *state) decideDeleteVersion(subject string, number int32, permanent bool
 	case v.Deleted && !permanent:
 		return change{}, Errorf(VersionSoftDeleted,
 			"Subject '%s' Version %d was soft deleted. Set permanent=true to delete it permanently.", subject, v.Number)
-	case !v.Deleted && permanent:
-		return change{}, Errorf(VersionNotSoftDeleted,
-			"Subject '%s' Version %d was not deleted first before being permanently deleted.", subject, v.Number)
 	}
 	if err := s.checkUnreferenced(v, permanent, ""); err != nil {
 		return change{}, err
+	}
+	if !v.Deleted && permanent {
+		return change{}, Errorf(VersionNotSoftDeleted,
+			"Subject '%s' Version %d was not deleted first before being permanently deleted.", subject, v.Number)
 	}
 	c := change{result: rpc.SchemaResult{Versions: []int32{v.Number}}, audit: "schema version deleted",
 		details: []any{"version", v.Number, "id", v.ID, "permanent", permanent}}
@@ -124,17 +128,18 @@ func (s *state) decideDeleteSubject(subject string, permanent bool) (change, err
 	case !live && !permanent:
 		return change{}, Errorf(SubjectSoftDeleted,
 			"Subject '%s' was soft deleted. Set permanent=true to delete it permanently.", subject)
-	case live && permanent:
-		return change{}, Errorf(SubjectNotSoftDeleted,
-			"Subject '%s' was not deleted first before being permanently deleted.", subject)
 	}
 	var c change
 	for _, v := range all {
-		if v.Deleted != permanent {
+		if v.Deleted && !permanent {
 			continue
 		}
 		if err := s.checkUnreferenced(v.Version, permanent, subject); err != nil {
 			return change{}, err
+		}
+		if !v.Deleted && permanent {
+			return change{}, Errorf(SubjectNotSoftDeleted,
+				"Subject '%s' was not deleted first before being permanently deleted.", subject)
 		}
 		if c.result.Versions = append(c.result.Versions, v.Number); permanent {
 			c.erase(s, key{kindSchema, subject, v.Number})
@@ -174,6 +179,17 @@ func (s *state) checkUnreferenced(v Version, permanent bool, except string) erro
 	return nil
 }
 
+// decideDeleteContext removes an empty context from the listing. Its IDs stay reserved (R1).
+func (s *state) decideDeleteContext(scope string) (change, error) {
+	if slices.ContainsFunc(s.within(scope), func(subject string) bool { return contextOf(subject) == contextOf(scope) }) {
+		return change{}, Errorf(ContextNotEmpty, "The specified context '%s' is not empty. Delete its subjects permanently first.",
+			contextOf(scope))
+	}
+	c := change{audit: "schema context deleted"}
+	c.erase(s, key{kind: kindContext, subject: contextOf(scope)})
+	return c, nil
+}
+
 func (s *state) decideConfig(w rpc.SchemaWrite) (change, error) {
 	k, old := key{kind: kindConfig, subject: w.Subject}, s.configs[w.Subject]
 	if w.Op == opDeleteConfig {
@@ -188,8 +204,10 @@ func (s *state) decideConfig(w rpc.SchemaWrite) (change, error) {
 	if err := json.Unmarshal([]byte(w.Value), &update); err != nil {
 		return change{}, Errorf(InvalidConfig, "The configuration is invalid: %v", err)
 	}
-	c := change{audit: "schema configuration changed", details: []any{"config", w.Value}}
-	if next := old.with(update); !sameConfig(old, next) {
+	next := old.with(update)
+	c := change{result: rpc.SchemaResult{Value: string(mustJSON(next))}, audit: "schema configuration changed",
+		details: []any{"config", w.Value}}
+	if !sameConfig(old, next) {
 		c.set(k, mustJSON(next))
 	}
 	return c, nil

@@ -31,6 +31,7 @@ const (
 	Referenced            Code = 42206
 	InvalidSubject        Code = 42208
 	TooLarge              Code = 42209
+	ContextNotEmpty       Code = 42211
 	StoreFailed           Code = 50001
 	TimedOut              Code = 50002
 )

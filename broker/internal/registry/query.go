@@ -103,20 +103,22 @@ func (s *state) mode(subject string) (m Mode) {
 	return cmp.Or(m, ReadWrite)
 }
 
-// users returns the versions with an ID. hint is a subject or a context, and may be empty. An unqualified hint that has
-// no such ID in the default context also matches in the other contexts.
-func (s *state) users(id int32, hint string, otherContexts bool) []*entry {
+// users returns the versions with an ID. hint is a subject or a context, and may be empty. Contexts repeat IDs, so an
+// unqualified subject selects the context in which it has the ID, with the default context first. Only a fresh state can
+// tell that the default context lacks an ID altogether.
+func (s *state) users(id int32, hint string, fresh bool) []*entry {
 	context, name := split(hint)
-	if users := s.ids[idKey{context, id}]; len(users) > 0 || context != DefaultContext || !otherContexts {
-		return users
+	own := s.ids[idKey{context, id}]
+	matches := func(v *entry) bool { _, has := split(v.Subject); return name == "" || has == name }
+	if context != DefaultContext || len(own) == 0 && !fresh || slices.ContainsFunc(own, matches) {
+		return own
 	}
 	for _, context := range slices.Sorted(maps.Keys(s.highest)) {
-		users := s.ids[idKey{context, id}]
-		if slices.ContainsFunc(users, func(v *entry) bool { return name == "" || v.Subject == Qualify(context, name) }) {
+		if users := s.ids[idKey{context, id}]; slices.ContainsFunc(users, matches) {
 			return users
 		}
 	}
-	return nil
+	return own
 }
 
 // reachable reports whether one of the versions, or a version that references one directly or indirectly, belongs to a

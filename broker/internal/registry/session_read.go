@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -72,14 +73,24 @@ func (s *Session) Schemas(ctx context.Context, prefix string, f Filter, latestOn
 	return all, err
 }
 
-// Contexts returns the default context and those with a visible subject, sorted.
+// Contexts returns the default context and those with a visible subject, sorted. A user who may describe the cluster also
+// sees the empty ones that have not been deleted.
 func (s *Session) Contexts(ctx context.Context) ([]string, error) {
-	subjects, err := s.Subjects(ctx, AllContexts, WithDeleted)
-	contexts := map[string]bool{DefaultContext: true}
-	for _, subject := range subjects {
-		contexts[contextOf(subject)] = true
-	}
-	return slices.Sorted(maps.Keys(contexts)), err
+	return read(ctx, s.r, func(st *state) ([]string, error) {
+		listed := map[string]bool{}
+		for subject := range st.subjects {
+			context := contextOf(subject)
+			listed[context] = listed[context] || st.has(subject, WithDeleted) && s.visible(subject)
+		}
+		for context := range st.highest {
+			if _, used := listed[context]; !used && st.spellings[key{kind: kindContext, subject: context}] != nil {
+				listed[context] = s.acls.Allows(acl.Describe, acl.Cluster, acl.ClusterName)
+			}
+		}
+		listed[DefaultContext] = true
+		maps.DeleteFunc(listed, func(_ string, visible bool) bool { return !visible })
+		return slices.Sorted(maps.Keys(listed)), nil
+	})
 }
 
 // Versions returns the versions of a subject, oldest first.
@@ -110,15 +121,15 @@ func (s *Session) Version(ctx context.Context, subject string, number int32, f F
 	})
 }
 
-// ReferencedBy returns the IDs of the live, visible schemas that reference a version.
-func (s *Session) ReferencedBy(ctx context.Context, subject string, number int32) ([]int32, error) {
+// ReferencedBy returns the IDs of the visible schemas that reference a version and pass the filter.
+func (s *Session) ReferencedBy(ctx context.Context, subject string, number int32, f Filter) ([]int32, error) {
 	return read(ctx, s.r, func(st *state) (ids []int32, err error) {
 		subject, err := s.resolve(st, acl.Describe, subject)
 		if err != nil {
 			return nil, err
 		}
 		v, err := st.version(subject, number, WithDeleted)
-		for _, r := range Live.copies(st.referrers[versionKey{subject, v.Number}]) {
+		for _, r := range f.copies(st.referrers[versionKey{subject, v.Number}]) {
 			if s.visible(r.Subject) {
 				ids = append(ids, r.ID)
 			}
@@ -132,6 +143,40 @@ func (s *Session) ReferencedBy(ctx context.Context, subject string, number int32
 // is a subject or context that the ID belongs to, and may be empty.
 func (s *Session) ByID(ctx context.Context, id int32, hint string) (Version, error) {
 	return s.identified(ctx, id, func(st *state, fresh bool) []*entry { return st.users(id, hint, fresh) })
+}
+
+// Holder returns the visible subject and version that have a schema from ByID, preferably the hint's. It returns "" if there
+// is none. Like ByID, it needs no barrier.
+func (s *Session) Holder(v Version, hint string) (subject string, number int32) {
+	_, name := split(hint)
+	_, _ = s.r.view(func(st *state) error {
+		for _, u := range st.ids[idKey{v.context, v.ID}] {
+			if !u.conflict && (subject == "" || u.Subject == Qualify(v.context, name)) && s.visible(u.Subject) {
+				subject, number = u.Subject, u.Number
+			}
+		}
+		return nil
+	})
+	return subject, number
+}
+
+// ContextID is the ID that a schema has in one context.
+type ContextID struct {
+	Context string `json:"context"`
+	ID      int32  `json:"id"`
+}
+
+// IDs returns the IDs of the readable schemas with a GUID, sorted.
+func (s *Session) IDs(ctx context.Context, guid schema.GUID) ([]ContextID, error) {
+	return read(ctx, s.r, func(st *state) (ids []ContextID, _ error) {
+		for _, v := range st.guids[guid] {
+			if st.reachable([]*entry{v}, s.visible) {
+				ids = append(ids, ContextID{v.context, v.ID})
+			}
+		}
+		slices.SortFunc(ids, func(a, b ContextID) int { return cmp.Or(cmp.Compare(a.Context, b.Context), cmp.Compare(a.ID, b.ID)) })
+		return slices.Compact(ids), nil
+	})
 }
 
 // ByGUID is ByID for a GUID.

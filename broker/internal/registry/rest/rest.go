@@ -43,6 +43,7 @@ type call struct {
 	*http.Request
 	query   url.Values
 	context string   // from a base URL that ends in /contexts/NAME
+	scoped  bool     // the base URL names a context, which may be the default one
 	args    []string // the path segments that matched wildcards
 }
 
@@ -68,6 +69,9 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		e := registry.AsError(err)
 		w.WriteHeader(e.Code.Status())
 		response = e
+	} else if response == (noContent{}) {
+		w.WriteHeader(http.StatusNoContent)
+		return
 	}
 	_ = respond(w, response) // fails only if the client is gone
 }
@@ -80,7 +84,11 @@ func (c *call) route(w http.ResponseWriter) (func(*call) (any, error), error) {
 		path[i], _ = url.PathUnescape(segment) // EscapedPath is valid
 	}
 	if len(path) > 2 && path[0] == "contexts" {
-		c.context, path = "."+strings.TrimPrefix(strings.Trim(path[1], ":"), "."), path[2:]
+		var err error
+		if c.context, err = contextName(path[1]); err != nil {
+			return nil, err
+		}
+		c.scoped, path = true, path[2:]
 	}
 	var allowed []string
 	for _, r := range routes {
@@ -103,10 +111,20 @@ func (c *call) route(w http.ResponseWriter) (func(*call) (any, error), error) {
 	return nil, registry.Errorf(http.StatusMethodNotAllowed, "HTTP 405 Method Not Allowed")
 }
 
+// contextName returns the context that a path segment names, with or without its leading dot and its colons.
+func contextName(segment string) (string, error) {
+	name := strings.Trim(segment, ":")
+	if strings.Contains(name, ":") {
+		return "", registry.Errorf(registry.BadRequest, "Context name '%.100s' cannot contain a colon", name)
+	}
+	return "." + strings.TrimPrefix(name, "."), nil
+}
+
 // Responses that are not one JSON value in memory.
 type (
-	text     string
-	versions []versionJSON
+	noContent struct{}
+	text      string
+	versions  []versionJSON
 )
 
 func respond(w io.Writer, response any) error {
@@ -181,7 +199,7 @@ func (c *call) hint() string { return registry.Qualify(c.context, c.query.Get("s
 // prefix returns the subjectPrefix of a listing. By default, that covers all contexts unless the URL names one.
 func (c *call) prefix() string {
 	prefix := c.query.Get("subjectPrefix")
-	if !c.query.Has("subjectPrefix") && c.context == registry.DefaultContext {
+	if !c.query.Has("subjectPrefix") && !c.scoped {
 		return registry.AllContexts
 	}
 	if c.context != registry.DefaultContext {
@@ -224,7 +242,7 @@ func (c *call) filter() registry.Filter {
 	return registry.Live
 }
 
-// page applies offset and limit to a listing, and converts the rest. A negative limit means none.
+// page applies offset and limit to a listing, and converts the rest. A limit below 1 means none.
 func page[T, U any](c *call, all []T, convert func(T) U) ([]U, error) {
 	bounds := map[string]int{"offset": 0, "limit": -1}
 	for name := range bounds {
@@ -236,7 +254,7 @@ func page[T, U any](c *call, all []T, convert func(T) U) ([]U, error) {
 		}
 	}
 	all = all[min(max(bounds["offset"], 0), len(all)):]
-	if limit := bounds["limit"]; limit >= 0 {
+	if limit := bounds["limit"]; limit > 0 {
 		all = all[:min(limit, len(all))]
 	}
 	out := make([]U, len(all))

@@ -73,6 +73,60 @@ func TestReferencesStayInside(t *testing.T) {
 	}
 }
 
+// The expected responses follow the source of Confluent's registry.
+func TestContextsAndRemovals(t *testing.T) {
+	t.Parallel()
+	const guid = "095d71cf-1255-6b9d-5e33-0ad575b3df5d" // of "string"
+	url, str := brokertest.Start(t).WebURL(), schemaBody("AVRO", `"string"`)
+	for _, c := range []struct{ request, body, want string }{
+		{"POST /subjects/a/versions", schemaBody("AVRO", `{"type":"fixed","name":"F","size":1}`), `"id":1,`},
+		{"POST /subjects/b/versions", str, `"id":2,`},
+		{"POST /subjects/:.x:c/versions", str, `"id":1,`},
+		{"POST /subjects/r/versions", `{"schema":"[\"F\"]","references":[{"name":"F","subject":"a","version":1}],
+			"ruleSet":{"domainRules":[{"name":"n","type":"CEL"}]}}`, `"id":3,`},
+
+		{"GET /schemas/ids/1?subject=c", "", `200 {"subject":":.x:c","version":1,"id":1,"guid":"` + guid},
+		{"GET /schemas/ids/1?subject=unknown", "", `200 {"subject":"a","version":1,`},
+		{"GET /schemas/ids/1", "", `200 {"id":1,`},
+		{"GET /schemas/guids/" + guid + "/ids", "", `[{"context":".","id":2},{"context":".x","id":1}]`},
+		{"GET /schemas/guids/1" + guid[1:] + "/ids", "", `200 []`},
+		{"GET /schemas?ruleType=CEL", "", `200 [{"subject":"r"`},
+		{"GET /schemas?ruleType=JSONATA", "", `200 []`},
+		{"GET /contexts/:.:/subjects?limit=0", "", `["a","b","r"]`},
+		{"GET /contexts/a:b/subjects", "", `400 {`},
+
+		{"DELETE /subjects/a/versions/1?permanent=true", "", "42206"},
+		{"DELETE /subjects/a?permanent=true", "", "42206"},
+		{"DELETE /subjects/r", "", "200"},
+		{"GET /subjects/a/versions/1/referencedby", "", "[]"},
+		{"GET /subjects/a/versions/1/referencedby?deleted=true", "", "[3]"},
+
+		{"DELETE /subjects/:.x:c", "", "200"},
+		{"DELETE /contexts/x", "", "42211"},
+		{"DELETE /contexts/:.:", "", "42211"},
+		{"DELETE /subjects/:.x:c?permanent=true", "", "200"},
+		{"GET /contexts?contextPrefix=.x", "", `200 [".x"]`},
+		{"DELETE /contexts/.x", "", "204"},
+		{"GET /contexts", "", `["."]`},
+		{"POST /subjects/:.x:c/versions", str, `"id":2,`}, // R1
+
+		{"PUT /config/b", `{"compatibility":"FULL","compatibilityGroup":"g"}`, "200"},
+		{"PUT /config/b", `{}`, `{"compatibility":"FULL","compatibilityGroup":"g"}`},
+		{"PUT /config/b", `{"compatibility":null,"validateFields":null}`, `{"compatibilityGroup":"g"}`},
+		{"GET /config/b?defaultToGlobal=true", "", "BACKWARD"},
+		{"PUT /mode/b", `{"mode":"READONLY"}`, "200"},
+		{"PUT /mode/b", `{"mod":"READONLY"}`, "42204"},
+		{"PUT /mode/b", `{"mode":null}`, `200 {"mode":null}`},
+		{"PUT /mode/b", `{"mode":null}`, `200 {"mode":null}`},
+		{"GET /mode/b", "", "40409"},
+	} {
+		method, path, _ := strings.Cut(c.request, " ")
+		if status, response := send(t, method, url+path, c.body); !strings.Contains(fmt.Sprint(status, " ", response), c.want) {
+			t.Errorf("%s %s: got %d %s, want %s", c.request, c.body, status, response, c.want)
+		}
+	}
+}
+
 // No request causes a server error, and every refusal is JSON whose code matches its status.
 func FuzzRequests(f *testing.F) {
 	methods := []string{"GET", "POST", "PUT", "DELETE"}
@@ -95,7 +149,7 @@ func FuzzRequests(f *testing.F) {
 		}
 		status, response := send(t, methods[int(method)%len(methods)], url+"/"+path, body)
 		var refusal registry.Error
-		if status >= 500 || status != 200 && (json.Unmarshal([]byte(response), &refusal) != nil || refusal.Code.Status() != status) {
+		if status >= 500 || status/100 != 2 && (json.Unmarshal([]byte(response), &refusal) != nil || refusal.Code.Status() != status) {
 			t.Errorf("%d %s", status, response)
 		}
 	})

@@ -26,6 +26,7 @@ var routes = []route{
 	on(http.MethodGet, "/schemas/ids/*/subjects", subjectsOfID),
 	on(http.MethodGet, "/schemas/ids/*/versions", versionsOfID),
 	on(http.MethodGet, "/schemas/guids/*", schemaByGUID),
+	on(http.MethodGet, "/schemas/guids/*/ids", idsOfGUID),
 	on(http.MethodGet, "/schemas/types", constant([]schema.Type{schema.JSON, schema.Protobuf, schema.Avro})),
 	on(http.MethodGet, "/schemas", listSchemas),
 
@@ -49,7 +50,7 @@ var routes = []route{
 	on(http.MethodPut, "/mode", setMode), on(http.MethodPut, "/mode/*", setMode),
 	on(http.MethodDelete, "/mode", deleteMode), on(http.MethodDelete, "/mode/*", deleteMode),
 
-	on(http.MethodGet, "/contexts", listContexts),
+	on(http.MethodGet, "/contexts", listContexts), on(http.MethodDelete, "/contexts/*", deleteContext),
 	on(http.MethodGet, "/v1/metadata/id", clusterID),
 	on(http.MethodGet, "/", constant(struct{}{})), on(http.MethodPost, "/", constant(struct{}{})),
 }
@@ -151,6 +152,9 @@ func schemaByID(c *call) (any, error) {
 	}
 	v, err := c.ByID(c.Context(), id, c.hint())
 	out, err := c.anonymous(v, err)
+	if err == nil && (c.query.Has("subject") || c.scoped) { // a client resolves the references in that subject's context
+		out.Subject, out.Version = c.Holder(v, c.hint())
+	}
 	if err == nil && c.flag("fetchMaxId") {
 		out.MaxID, err = c.HighestID(c.Context(), v)
 	}
@@ -163,6 +167,18 @@ func schemaByGUID(c *call) (any, error) {
 		return nil, registry.Errorf(registry.SchemaNotFound, "Schema not found: %v", err)
 	}
 	return c.anonymous(c.ByGUID(c.Context(), guid))
+}
+
+func idsOfGUID(c *call) (any, error) {
+	guid, err := schema.ParseGUID(c.args[0])
+	if err != nil { // no schema has it
+		return []registry.ContextID{}, nil
+	}
+	ids, err := c.IDs(c.Context(), guid)
+	if err != nil {
+		return nil, err
+	}
+	return page(c, ids, same)
 }
 
 func (c *call) uses() ([]registry.Version, error) {
@@ -201,6 +217,9 @@ func listSchemas(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if kind := c.query.Get("ruleType"); kind != "" {
+		all = slices.DeleteFunc(all, func(v registry.Version) bool { return !v.HasRule(kind) })
+	}
 	out, err := page(c, all, func(v registry.Version) versionJSON {
 		out := toJSON(v)
 		out.Aliases = aliases[v.Subject]
@@ -227,7 +246,16 @@ func listContexts(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return page(c, contexts, same)
+	prefix := c.query.Get("contextPrefix")
+	return page(c, slices.DeleteFunc(contexts, func(name string) bool { return !strings.HasPrefix(name, prefix) }), same)
+}
+
+func deleteContext(c *call) (any, error) {
+	name, err := contextName(c.args[0])
+	if err != nil {
+		return nil, err
+	}
+	return noContent{}, c.DeleteContext(c.Context(), name)
 }
 
 func listVersions(c *call) (any, error) {
@@ -269,7 +297,11 @@ func referencedBy(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	ids, err := c.ReferencedBy(c.Context(), c.subject(), number)
+	filter := registry.Live
+	if c.flag("deleted") {
+		filter = registry.WithDeleted
+	}
+	ids, err := c.ReferencedBy(c.Context(), c.subject(), number, filter)
 	if err != nil {
 		return nil, err
 	}
@@ -343,7 +375,7 @@ func setConfig(c *call) (any, error) {
 }
 
 func rename(c registry.Config, from, to string) {
-	if value, ok := c[from]; ok && string(value) != "null" {
+	if value, ok := c[from]; ok && (string(value) != "null" || c[to] == nil) {
 		c[to] = value
 	}
 	delete(c, from)
@@ -361,12 +393,22 @@ func getMode(c *call) (any, error) {
 	return modeResponse(c.Mode(c.Context(), c.subject(), c.flag("defaultToGlobal") || len(c.args) == 0))
 }
 
+// setMode takes a null mode for a deletion. Confluent's registry does so for an absent one too, which hides a misspelling.
 func setMode(c *call) (any, error) {
-	var in modeJSON
+	var in struct{ Mode json.RawMessage }
 	if err := c.body(&in); err != nil {
 		return nil, err
 	}
-	return modeResponse(c.SetMode(c.Context(), c.subject(), in.Mode, c.flag("force")))
+	if string(in.Mode) == "null" {
+		_, err := c.DeleteMode(c.Context(), c.subject())
+		if err != nil && registry.AsError(err).Code != registry.SubjectNotFound {
+			return nil, err
+		}
+		return map[string]any{"mode": nil}, nil
+	}
+	var mode registry.Mode
+	_ = json.Unmarshal(in.Mode, &mode) // SetMode refuses the empty mode
+	return modeResponse(c.SetMode(c.Context(), c.subject(), mode, c.flag("force")))
 }
 
 func deleteMode(c *call) (any, error) { return modeResponse(c.DeleteMode(c.Context(), c.subject())) }
