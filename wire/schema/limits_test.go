@@ -178,6 +178,29 @@ func TestImportersKeepTheirVersions(t *testing.T) {
 	}
 }
 
+// A file sees what its imports export, and must not clash with anything below them.
+func TestIndirectImports(t *testing.T) {
+	leaf := mustParse(t, Protobuf, `import "google/protobuf/descriptor.proto"; message Leaf {}
+		extend google.protobuf.MessageOptions { optional Leaf tag = 5000; }`)
+	for _, c := range []struct{ how, text, want string }{
+		{"public", `import "leaf"; message Top { option (tag) = {}; optional Leaf l = 1; }`, "<nil>"},
+		{"public", `message Top { option (tag) = {}; optional Leaf l = 1; }`, "<nil>"},
+		{"", `message Top { option (m) = { l {} }; }`, "<nil>"},
+		{"", `message Top { optional Leaf l = 1; }`, "unknown type Leaf"},
+		{"", `message Leaf {}`, "Leaf"},
+	} {
+		middle, err := Parse(Protobuf, `import `+c.how+` "leaf"; import "google/protobuf/descriptor.proto";
+			message Middle { optional Leaf l = 1; } extend google.protobuf.MessageOptions { optional Middle m = 5001; }`,
+			Reference{"leaf", leaf})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Parse(Protobuf, `import "middle"; `+c.text, Reference{"middle", middle}); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}
+
 // R13: Cost covers the memory that a parsed schema keeps, with a margin for what only the parser needs.
 func TestCost(t *testing.T) {
 	const n = 2000

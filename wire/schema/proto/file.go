@@ -74,7 +74,11 @@ func parseText(text string, imports map[string]*File) (*File, error) {
 		return nil, err
 	}
 	l := newLinker(imports)
-	dependencies, err := l.importAll(parsed.FileDescriptorProto().Dependency)
+	linkedImports, err := l.importAll(parsed.FileDescriptorProto().Dependency)
+	if err != nil {
+		return nil, err
+	}
+	dependencies, err := visibleFiles{}.of(linkedImports)
 	if err != nil {
 		return nil, err
 	}

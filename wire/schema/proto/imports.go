@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/bufbuild/protocompile"
-	"github.com/bufbuild/protocompile/linker"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
@@ -74,16 +73,16 @@ func IsBuiltin(path string) bool { return builtin(path) != nil }
 // one version of every path.
 type fileLinker struct {
 	given    map[string]*File
-	linked   map[string]linker.File // nil while a file's own imports are being linked
+	linked   map[string]protoreflect.FileDescriptor // nil while a file's own imports are being linked
 	registry *protoregistry.Files
 	imports  []*linkedImport
 }
 
 func newLinker(given map[string]*File) *fileLinker {
-	return &fileLinker{given: given, linked: map[string]linker.File{}, registry: &protoregistry.Files{}}
+	return &fileLinker{given: given, linked: map[string]protoreflect.FileDescriptor{}, registry: &protoregistry.Files{}}
 }
 
-func (l *fileLinker) importAll(paths []string) (files linker.Files, err error) {
+func (l *fileLinker) importAll(paths []string) (files []protoreflect.FileDescriptor, err error) {
 	for _, path := range paths {
 		f, known := l.linked[path]
 		if known && f == nil {
@@ -101,7 +100,7 @@ func (l *fileLinker) importAll(paths []string) (files linker.Files, err error) {
 	return files, nil
 }
 
-func (l *fileLinker) link(path string) (linker.File, error) {
+func (l *fileLinker) link(path string) (protoreflect.FileDescriptor, error) {
 	f := builtin(path)
 	// The compiler and the JSON mapping rely on the definitions under google/protobuf, so no reference replaces them.
 	standard := f != nil && f.source == nil
@@ -125,7 +124,10 @@ func (l *fileLinker) link(path string) (linker.File, error) {
 		return nil, err
 	}
 	if !standard {
-		descriptor, err = l.linkSource(f.source, path)
+		var linked *linkedImport
+		if linked, err = f.source.link(path, dependencies, l.registry); err == nil {
+			descriptor, l.imports = linked.FileDescriptor, append(l.imports, linked)
+		}
 	}
 	if err == nil {
 		err = l.registry.RegisterFile(descriptor)
@@ -133,21 +135,7 @@ func (l *fileLinker) link(path string) (linker.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the import %.200q: %w", path, located(err))
 	}
-	return linker.NewFile(descriptor, dependencies)
-}
-
-// linkSource links an import whose own imports have been linked.
-func (l *fileLinker) linkSource(s *source, path string) (protoreflect.FileDescriptor, error) {
-	imports := make([]protoreflect.FileDescriptor, len(s.dependencies))
-	for i, dependency := range s.dependencies {
-		imports[i], _ = l.registry.FindFileByPath(dependency) // link has registered it
-	}
-	linked, err := s.link(path, imports, l.registry)
-	if err != nil {
-		return nil, err
-	}
-	l.imports = append(l.imports, linked)
-	return linked.FileDescriptor, nil
+	return descriptor, nil
 }
 
 // file validates d, whose imports have been linked.
@@ -162,7 +150,7 @@ func (l *fileLinker) file(text string, d *descriptorpb.FileDescriptorProto) (*Fi
 		return nil, located(err)
 	}
 	f := &File{text: text, descriptor: descriptor, types: dynamicpb.NewTypes(l.registry), imports: l.imports,
-		source: newSource(text, protodesc.ToFileDescriptorProto(descriptor))}
+		source: newSource(text, descriptor)}
 	_, err = f.resolved()
 	return f, err
 }

@@ -30,18 +30,23 @@ type linkedImport struct {
 	bytes int64
 }
 
-func newSource(text string, d *descriptorpb.FileDescriptorProto) *source {
-	names := len(d.MessageType) + len(d.Service) + len(d.Extension) + countExtensions(d.Extension, d.MessageType)
+func newSource(text string, file protoreflect.FileDescriptor) *source {
+	d := protodesc.ToFileDescriptorProto(file)
+	names := len(d.MessageType) + len(d.Service) + len(d.Extension) + countExtensions(file)
 	for _, e := range d.EnumType {
 		names += 1 + len(e.Value)
 	}
 	return &source{descriptor: marshal(d), dependencies: d.Dependency, sharedBytes: max(ImportCost(text)-indexCost*int64(names), 0)}
 }
 
-func countExtensions(own []*descriptorpb.FieldDescriptorProto, messages []*descriptorpb.DescriptorProto) int {
-	n := len(own)
-	for _, m := range messages {
-		n += countExtensions(m.Extension, m.NestedType)
+// countExtensions counts the extensions that a file or a message declares, at any depth.
+func countExtensions(scope interface {
+	Extensions() protoreflect.ExtensionDescriptors
+	Messages() protoreflect.MessageDescriptors
+}) int {
+	n := scope.Extensions().Len()
+	for i := range scope.Messages().Len() {
+		n += countExtensions(scope.Messages().Get(i))
 	}
 	return n
 }
