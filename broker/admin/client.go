@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -12,13 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/internal/textfile"
-	"github.com/streambus/streambus/wire/bearer"
-	"github.com/streambus/streambus/wire/scram"
+	"github.com/streambus/streambus/internal/client"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
 )
 
 // Options select the cluster and the credentials. Zero values mean the defaults.
@@ -116,107 +112,38 @@ func checkBroker(addr string) error {
 // Close closes the connections.
 func (c *Client) Close() { c.kgo.Close() }
 
+// usesTLS reports whether an option asks for TLS.
+func (o *Options) usesTLS() bool {
+	return o.TLS || o.CAFile != "" || o.CertFile != "" || o.KeyFile != "" || o.ServerName != "" || o.AllowCommonName
+}
+
 // tlsConfig returns nil if no option asks for TLS.
 func (o *Options) tlsConfig() (*tls.Config, error) {
-	if (o.CertFile == "") != (o.KeyFile == "") {
-		return nil, fmt.Errorf("%w: a client certificate needs its key, and a key its certificate", ErrOptions)
-	}
-	if !o.TLS && o.CAFile == "" && o.CertFile == "" && o.ServerName == "" && !o.AllowCommonName {
+	if !o.usesTLS() {
 		return nil, nil
 	}
-	conf := &tls.Config{ServerName: o.ServerName}
-	if o.CAFile != "" {
-		pem, err := textfile.Read(o.CAFile)
-		if err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrOptions, err)
-		}
-		conf.RootCAs = x509.NewCertPool()
-		if !conf.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("%w: %s contains no PEM certificate", ErrOptions, o.CAFile)
-		}
-	}
-	if o.CertFile != "" {
-		pair, err := loadKeyPair(o.CertFile, o.KeyFile)
-		if err != nil {
-			return nil, fmt.Errorf("%w: client certificate: %w", ErrOptions, err)
-		}
-		conf.Certificates = []tls.Certificate{pair}
+	conf, err := client.TLSFiles{CA: o.CAFile, Cert: o.CertFile, Key: o.KeyFile, ServerName: o.ServerName}.Load()
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
 	return conf, nil
 }
 
-func (o *Options) security() (opts []kgo.Opt, err error) {
+func (o *Options) security() ([]kgo.Opt, error) {
 	conf, err := o.tlsConfig()
 	if err != nil {
 		return nil, err
 	}
-	if conf != nil {
-		if o.AllowCommonName && o.Dial == nil {
-			opts = append(opts, kgo.Dialer(commonNameDialer(conf, min(o.Timeout, 5*time.Second))))
-		} else {
-			opts = append(opts, kgo.DialTLSConfig(conf))
-		}
-	}
-	if o.SASL == "" && o.User == "" && o.PasswordFile == "" && o.TokenFile == "" {
-		return opts, nil
-	}
-	if mechanism := strings.ToUpper(o.SASL); mechanism == oauthBearer || mechanism == "" && o.TokenFile != "" {
-		return o.oauthOptions(opts)
-	}
-	pass, err := o.password()
+	s, err := client.Credentials{Mechanism: o.SASL, User: o.User, Password: o.Password, PasswordFile: o.PasswordFile,
+		TokenFile: o.TokenFile}.Load()
 	if err != nil {
-		return nil, err
-	}
-	switch cmp.Or(strings.ToUpper(o.SASL), "SCRAM-SHA-512") {
-	case "PLAIN":
-		return append(opts, kgo.SASL(plain.Auth{User: o.User, Pass: pass}.AsMechanism())), nil
-	case "SCRAM-SHA-256":
-		return append(opts, kgo.SASL(scram.SHA256(o.User, pass))), nil
-	case "SCRAM-SHA-512":
-		return append(opts, kgo.SASL(scram.SHA512(o.User, pass))), nil
-	}
-	return nil, fmt.Errorf("%w: the SASL mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, not %q", ErrOptions, o.SASL)
-}
-
-const oauthBearer = "OAUTHBEARER"
-
-func (o *Options) oauthOptions(opts []kgo.Opt) ([]kgo.Opt, error) {
-	if o.TokenFile == "" || o.User != "" || o.PasswordFile != "" {
-		return nil, fmt.Errorf("%w: %s needs a token file, and no user or password: the token identifies the user", ErrOptions, oauthBearer)
-	}
-	if _, err := bearer.Read(o.TokenFile); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
-	return append(opts, kgo.SASL(bearer.File(o.TokenFile))), nil
-}
-
-func (o *Options) password() (string, error) {
-	if o.User != "" && o.Password != "" {
-		return o.Password, nil
+	if o.AllowCommonName && o.Dial == nil {
+		return append(s.Opts(), kgo.Dialer(commonNameDialer(conf, min(o.Timeout, 5*time.Second)))), nil
 	}
-	if o.User == "" || o.PasswordFile == "" {
-		return "", fmt.Errorf("%w: SASL needs a user and a password file", ErrOptions)
-	}
-	password, err := textfile.FirstLine(o.PasswordFile)
-	if err != nil {
-		return "", fmt.Errorf("%w: %w", ErrOptions, err)
-	}
-	if password == "" {
-		return "", fmt.Errorf("%w: %s: the first line is empty; it must be the password", ErrOptions, o.PasswordFile)
-	}
-	return password, nil
-}
-
-func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
-	cert, err := textfile.Read(certFile)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	key, err := textfile.Read(keyFile)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	return tls.X509KeyPair(cert, key)
+	s.TLS = conf
+	return s.Opts(), nil
 }
 
 // withTimeout applies Options.Timeout to one call.

@@ -1,13 +1,10 @@
 package admin
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -15,63 +12,57 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/wire/bearer"
+	"github.com/streambus/streambus/internal/client"
 )
 
 // Registry is a client of a schema registry with Confluent's REST API. The caller must call Close.
 type Registry struct {
-	base      string // without credentials
-	http      *http.Client
-	authorize func(*http.Request) error
-	withheld  bool // there are credentials, but the connection is not safe for them
+	http     *client.Registry
+	withheld bool // there are credentials, but the connection is not safe for them
 }
-
-const maxRegistryResponse = 64 << 20
 
 // OpenRegistry returns a client of the registry at an http or https URL, without contacting it. It uses the TLS options
 // of o, and the credentials in the URL or else those of o. The latter are never sent to another host in plaintext.
 func OpenRegistry(address string, o Options) (*Registry, error) {
-	u, err := url.Parse(address)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" {
-		return nil, fmt.Errorf("%w: the address of a schema registry must be a URL such as http://127.0.0.1:%s", ErrOptions, webPort)
-	}
-	o.Timeout = cmp.Or(o.Timeout, 10*time.Second)
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.MaxIdleConnsPerHost = registryRequests
-	if transport.TLSClientConfig, err = o.tlsConfig(); err != nil {
+	options, withheld, err := o.registryOptions(address)
+	if err != nil {
 		return nil, err
 	}
-	if o.AllowCommonName {
-		transport.DialTLSContext = commonNameDialer(transport.TLSClientConfig.Clone(), o.Timeout)
+	return &Registry{client.NewRegistry(options), withheld}, nil
+}
+
+func (o Options) registryOptions(address string) (r client.RegistryOptions, withheld bool, err error) {
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" {
+		return r, false, fmt.Errorf("%w: the address of a schema registry must be a URL such as http://127.0.0.1:%s", ErrOptions, webPort)
 	}
-	r := &Registry{authorize: func(*http.Request) error { return nil }, http: &http.Client{Transport: transport, Timeout: o.Timeout,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
-	basic := func(user, password string) {
-		r.authorize = func(req *http.Request) error { req.SetBasicAuth(user, password); return nil }
+	r = client.RegistryOptions{URL: u, Timeout: cmp.Or(o.Timeout, 10*time.Second), UserAgent: "streambus-cli"}
+	if r.TLS, err = o.tlsConfig(); err != nil {
+		return r, false, err
+	}
+	if o.AllowCommonName {
+		r.DialTLS = commonNameDialer(r.TLS.Clone(), r.Timeout)
 	}
 	switch {
 	case u.User != nil:
-		password, _ := u.User.Password()
-		basic(u.User.Username(), password)
+		r.User = u.User.Username()
+		r.Password, _ = u.User.Password()
 	case o.User == "" && o.PasswordFile == "" && o.TokenFile == "":
 	case u.Scheme == "http" && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback():
-		r.withheld = true
+		withheld = true
 	case o.TokenFile != "":
-		r.authorize = func(req *http.Request) error {
-			token, err := bearer.Read(o.TokenFile)
-			req.Header.Set("Authorization", "Bearer "+token)
-			return err
-		}
+		r.TokenFile = o.TokenFile
+	case o.User == "" || o.Password == "" && o.PasswordFile == "":
+		return r, false, fmt.Errorf("%w: authentication needs a user and a password file", ErrOptions)
+	case o.Password != "":
+		r.User, r.Password = o.User, o.Password
 	default:
-		password, err := o.password()
-		if err != nil {
-			return nil, err
+		r.User = o.User
+		if r.Password, err = client.ReadPassword("", o.PasswordFile); err != nil {
+			return r, false, fmt.Errorf("%w: %w", ErrOptions, err)
 		}
-		basic(o.User, password)
 	}
-	u.User = nil
-	r.base = strings.TrimSuffix(u.String(), "/")
-	return r, nil
+	return r, withheld, nil
 }
 
 // webPort is the default port of a broker's web.listeners.
@@ -116,7 +107,7 @@ func (c *Client) Registry(ctx context.Context) (*Registry, error) {
 // user may not read the setting.
 func (c *Client) webAddress(ctx context.Context, broker int32, host string) string {
 	u := &url.URL{Scheme: "http", Host: ":" + webPort}
-	if conf, _ := c.o.tlsConfig(); conf != nil && !net.ParseIP(host).IsLoopback() && host != "localhost" {
+	if c.o.usesTLS() && !net.ParseIP(host).IsLoopback() && host != "localhost" {
 		u.Scheme = "https"
 	}
 	settings, err := c.Settings(ctx, Resource{Broker: strconv.Itoa(int(broker))}, true, "web.listeners")
@@ -135,10 +126,10 @@ func (c *Client) webAddress(ctx context.Context, broker int32, host string) stri
 }
 
 // String returns the registry's URL.
-func (r *Registry) String() string { return r.base }
+func (r *Registry) String() string { return r.http.String() }
 
 // Close closes the connections.
-func (r *Registry) Close() { r.http.CloseIdleConnections() }
+func (r *Registry) Close() { r.http.Close() }
 
 // RegistryError is a registry's refusal of a request.
 type RegistryError struct {
@@ -162,34 +153,25 @@ func isNotFound(err error) bool { return hasStatus(err, http.StatusNotFound) }
 
 // call sends in, unless it is nil, and decodes the response into out, unless that is nil.
 func (r *Registry) call(ctx context.Context, method, path string, in, out any) error {
-	status, body, err := r.roundTrip(ctx, method, path, in)
-	if e, ok := errors.AsType[*url.Error](err); ok {
-		err = e.Err
-	}
-	refusal := &RegistryError{Status: status}
-	switch {
-	case err != nil:
-	case status/100 == 2:
-		if out == nil || json.Unmarshal(body, out) == nil {
-			return nil
-		}
-		err = errors.New("the response is not that of a schema registry")
-	case status == http.StatusUnauthorized:
-		refusal.Code = status
-		refusal.Message = "authentication failed: use --sasl-user or --sasl-token-file, or USER:PASSWORD@ in the URL"
+	err := r.http.Call(ctx, method, path, in, out)
+	switch e, responded := errors.AsType[*client.StatusError](err); {
+	case err == nil:
+		return nil
+	case !responded:
+	case e.Status == http.StatusUnauthorized:
+		message := "authentication failed: use --sasl-user or --sasl-token-file, or USER:PASSWORD@ in the URL"
 		if r.withheld {
-			refusal.Message = "credentials are not sent to another host in plaintext: use https, or USER:PASSWORD@ in the URL"
+			message = "credentials are not sent to another host in plaintext: use https, or USER:PASSWORD@ in the URL"
 		}
-		err = refusal
-	case json.Unmarshal(body, refusal) != nil || refusal.Code == 0:
-		err = fmt.Errorf("HTTP status %d, without a schema registry's error code", status)
+		err = &RegistryError{e.Status, e.Status, message}
+	case e.Code == 0:
+		err = fmt.Errorf("HTTP status %d, without a schema registry's error code", e.Status)
 	default:
-		if refusal.Message = printable(refusal.Message); status < 500 {
-			return refusal
+		if err = (&RegistryError{e.Status, e.Code, printable(e.Message)}); e.Status < 500 {
+			return err
 		}
-		err = refusal
 	}
-	return fmt.Errorf("%w at %s: %w", ErrRegistryUnavailable, r.base, err)
+	return fmt.Errorf("%w at %s: %w", ErrRegistryUnavailable, r, err)
 }
 
 // printable replaces the control characters in a server's text, and bounds its length.
@@ -200,30 +182,4 @@ func printable(s string) string {
 		}
 		return r
 	}, fmt.Sprintf("%.8000s", s))
-}
-
-func (r *Registry) roundTrip(ctx context.Context, method, path string, in any) (status int, body []byte, err error) {
-	if in != nil {
-		if body, err = json.Marshal(in); err != nil {
-			return 0, nil, err
-		}
-	}
-	req, err := http.NewRequestWithContext(ctx, method, r.base+path, bytes.NewReader(body))
-	if err != nil {
-		return 0, nil, err
-	}
-	req.Header.Set("Content-Type", "application/vnd.schemaregistry.v1+json")
-	req.Header.Set("User-Agent", "streambus-cli")
-	if err := r.authorize(req); err != nil {
-		return 0, nil, err
-	}
-	resp, err := r.http.Do(req)
-	if err != nil {
-		return 0, nil, err
-	}
-	defer resp.Body.Close()
-	if body, err = io.ReadAll(io.LimitReader(resp.Body, maxRegistryResponse+1)); len(body) > maxRegistryResponse {
-		err = fmt.Errorf("the response is larger than %d MiB", maxRegistryResponse>>20)
-	}
-	return resp.StatusCode, body, err
 }

@@ -43,7 +43,7 @@ func (r *Registry) Import(ctx context.Context, from *Registry, o ImportOptions) 
 
 // importAfter is Import. It calls prepare, unless that is nil, before the first write.
 func (r *Registry) importAfter(ctx context.Context, from *Registry, o ImportOptions, prepare func() error) (Imported, error) {
-	if r.base == from.base { // it would succeed without copying anything
+	if r.String() == from.String() { // it would succeed without copying anything
 		return Imported{}, fmt.Errorf("%w: %s is both the source and the target; select the target with --schema-registry", ErrOptions, r)
 	}
 	if o.Prune && o.Merge || o.Exact && (o.Prune || o.Merge) {

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/wire/schema"
 )
 
@@ -41,7 +42,7 @@ type SchemaReference struct {
 const LatestVersion = -1
 
 // registryRequests is the number of concurrent requests of a listing.
-const registryRequests = 8
+const registryRequests = client.RegistryRequests
 
 func subjectPath(subject string) string { return "/subjects/" + url.PathEscape(subject) }
 

@@ -4,8 +4,6 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"flag"
 	"fmt"
@@ -17,6 +15,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/internal/client"
 )
 
 const help = `preflight checks the machine, the disk and the network before a benchmark or load test.
@@ -115,26 +114,9 @@ func parse(args []string) (o checks.Options, asJSON bool, err error) {
 		return o, asJSON, errors.New("--bandwidth needs --brokers")
 	}
 	if *secure || *ca != "" {
-		o.TLS, err = tlsConfig(*ca)
+		o.TLS, err = client.TLSFiles{CA: *ca, Flag: "--tls"}.Load()
 	}
 	return o, asJSON, err
-}
-
-// tlsConfig returns a configuration that trusts the certificates in file, or the system's if file is empty.
-func tlsConfig(file string) (*tls.Config, error) {
-	c := &tls.Config{MinVersion: tls.VersionTLS12}
-	if file == "" {
-		return c, nil
-	}
-	pem, err := os.ReadFile(file)
-	if err != nil {
-		return nil, err
-	}
-	c.RootCAs = x509.NewCertPool()
-	if !c.RootCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("--tls-ca %s: no certificate found; want PEM", file)
-	}
-	return c, nil
 }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {

@@ -67,7 +67,9 @@ func TestTLS(t *testing.T) {
 	}
 	defer cluster.Close()
 	ca := filepath.Join(t.TempDir(), "ca.pem")
-	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: web.Certificate().Raw}), 0o644); err != nil {
+	const byteOrderMark = "\ufeff"
+	text := byteOrderMark + string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: web.Certificate().Raw}))
+	if err := os.WriteFile(ca, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	trip := func(args ...string) checks.Result {

@@ -6,10 +6,11 @@ import (
 	"crypto/x509"
 	"errors"
 	"os"
-	"strings"
 
 	"github.com/spf13/pflag"
 	"software.sslmate.com/src/go-pkcs12"
+
+	"github.com/streambus/streambus/internal/textfile"
 )
 
 // storeFlags name a PKCS#12 key store or trust store, as Java clients use them, and the file with its password.
@@ -34,12 +35,10 @@ func (f *storeFlags) read(flag string) (store []byte, password string, err error
 	if f.passwordFile == "" {
 		return store, "", nil
 	}
-	text, err := os.ReadFile(f.passwordFile)
-	if err != nil {
+	if password, err = textfile.FirstLine(f.passwordFile); err != nil { // a store's password can be empty
 		return nil, "", usagef("%s-password-file: %v", flag, err)
 	}
-	password, _, _ = strings.Cut(string(text), "\n")
-	return store, strings.TrimSuffix(password, "\r"), nil
+	return store, password, nil
 }
 
 // explain turns a decoding error into a usage error. want says what the store must hold.

@@ -3,11 +3,10 @@ package main
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"os"
 
 	"github.com/spf13/pflag"
 
-	"github.com/streambus/streambus/internal/textfile"
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/schema"
 )
 
@@ -39,15 +38,12 @@ func (f *registryFlags) registry(brokerCA string) (r *schema.Registry, err error
 	}
 	opts := schema.Options{URL: f.url, User: f.user}
 	if f.passwordFile != "" {
-		if opts.Password, err = textfile.FirstLine(f.passwordFile); err != nil {
-			return nil, usagef("--schema-registry-password-file: %v", err)
-		}
-		if opts.Password == "" {
-			return nil, usagef("--schema-registry-password-file %s: the first line is empty; it must be the password", f.passwordFile)
+		if opts.Password, err = client.ReadPassword(registryFlag, f.passwordFile); err != nil {
+			return nil, usagef("%v", err)
 		}
 	}
 	if opts.TLS, err = f.tlsConfig(brokerCA); err != nil {
-		return nil, err
+		return nil, usagef("%v", err)
 	}
 	if r, err = schema.NewRegistry(opts); err != nil {
 		return nil, usagef("--schema-registry: %v", err)
@@ -58,33 +54,15 @@ func (f *registryFlags) registry(brokerCA string) (r *schema.Registry, err error
 	return r, nil
 }
 
+const registryFlag = "--schema-registry"
+
 func (f *registryFlags) tlsConfig(brokerCA string) (*tls.Config, error) {
-	c, flag, ca := &tls.Config{}, "--schema-registry-ca", f.ca
-	if ca == "" && brokerCA != "" {
-		flag, ca = "--tls-ca", brokerCA
-		c.RootCAs, _ = x509.SystemCertPool() // nil if the system has none
+	c, err := client.TLSFiles{CA: f.ca, Cert: f.cert, Key: f.key, Flag: registryFlag}.Load()
+	if err != nil || f.ca != "" || brokerCA == "" {
+		return c, err
 	}
-	if ca != "" {
-		pem, err := os.ReadFile(ca)
-		if err != nil {
-			return nil, usagef("%s: %v", flag, err)
-		}
-		if c.RootCAs == nil {
-			c.RootCAs = x509.NewCertPool()
-		}
-		if !c.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, usagef("%s %s: no PEM certificate found", flag, ca)
-		}
+	if c.RootCAs, err = x509.SystemCertPool(); err != nil { // the system has none
+		c.RootCAs = x509.NewCertPool()
 	}
-	if (f.cert == "") != (f.key == "") {
-		return nil, usagef("--schema-registry-cert and --schema-registry-key must be used together")
-	}
-	if f.cert != "" {
-		pair, err := tls.LoadX509KeyPair(f.cert, f.key)
-		if err != nil {
-			return nil, usagef("--schema-registry-cert %s, --schema-registry-key %s: %v", f.cert, f.key, err)
-		}
-		c.Certificates = []tls.Certificate{pair}
-	}
-	return c, nil
+	return c, client.TLSFiles{CA: brokerCA, Flag: "--tls"}.AddRoots(c.RootCAs)
 }

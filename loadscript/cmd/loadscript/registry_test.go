@@ -60,6 +60,9 @@ scenario("s", produce(topic("in", partitions = 4), value = event, key = keys.fie
     rate = "200/s", duration = "300ms", thresholds = ["produce.latency.max < 1m"])
 `),
 	} {
+		if strings.HasSuffix(name, ".pem") || name == "password" { // as some editors save them
+			content = append([]byte("\ufeff"), content...)
+		}
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -96,6 +99,20 @@ func TestRegistryFlags(t *testing.T) {
 		if got := fmt.Sprint(err); !strings.Contains(got, c.want) || strings.Contains(got, "secret") {
 			t.Errorf("%+v: %s", c, got)
 		}
+	}
+}
+
+func TestSecurityFilesWithByteOrderMarks(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	securedRegistry(t, dir)
+	cert, password := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "password")
+	f := securityFlags{ca: cert, cert: cert, key: filepath.Join(dir, "key.pem"), user: "u", passwordFile: password}
+	if s, err := f.security([]string{"unused"}); err != nil || s.Password != registryPassword || len(s.TLS.Certificates) != 1 {
+		t.Errorf("got %+v, %v", s, err)
+	}
+	if _, got, err := (&storeFlags{cert, password}).read("--tls-keystore"); got != registryPassword {
+		t.Errorf("a store's password is %q: %v", got, err)
 	}
 }
 

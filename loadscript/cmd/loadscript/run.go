@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/drive"
-	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/schema"
@@ -34,7 +34,7 @@ type runOptions struct {
 	Brief     bool     // print a brief summary, for repeated runs
 	Live      liveOptions
 	Sources   []report.Source // of the plan
-	Security  kclient.Security
+	Security  client.Security
 	NewTopics bool             // --only-new-topics
 	Prepare   time.Duration    // --prepare-limit
 	Segment   workload.Segment // --segment

@@ -1,20 +1,15 @@
 package main
 
 import (
-	"cmp"
-	"crypto/tls"
-	"crypto/x509"
-	"fmt"
+	"errors"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
 
-	"github.com/streambus/streambus/loadscript/internal/kclient"
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
-	"github.com/streambus/streambus/wire/bearer"
 )
 
 // securityFlags configure TLS and SASL authentication. Except for the PKCS#12 stores, they have the
@@ -68,7 +63,7 @@ func (f *securityFlags) fromEnv(environment func(string) string) error {
 
 // security loads the files that the flags name. brokers is the value of --brokers; if it is empty, the environment is
 // ignored, because the embedded broker needs no authentication.
-func (f *securityFlags) security(brokers []string) (s kclient.Security, err error) {
+func (f *securityFlags) security(brokers []string) (s client.Security, err error) {
 	if len(brokers) > 0 {
 		if err := f.fromEnv(os.Getenv); err != nil {
 			return s, err
@@ -80,72 +75,20 @@ func (f *securityFlags) security(brokers []string) (s kclient.Security, err erro
 	if len(brokers) == 0 {
 		return s, usagef("--tls and --sasl flags require --brokers: the embedded broker uses neither")
 	}
-	if f.tls || f.ca != "" || f.cert != "" || f.key != "" || f.serverName != "" || f.keystore != (storeFlags{}) ||
-		f.truststore != (storeFlags{}) {
-		if s.TLS, err = f.config(); err != nil {
-			return s, err
-		}
+	s, err = client.Credentials{Mechanism: f.mechanism, User: f.user, PasswordFile: f.passwordFile, TokenFile: f.tokenFile,
+		Flag: "--sasl"}.Load()
+	if n := diag.Nearest(strings.ToUpper(f.mechanism), client.Mechanisms); errors.Is(err, client.ErrMechanism) && n != "" {
+		return s, usagef("%v; did you mean %s?", err, n)
+	} else if err != nil {
+		return s, usagef("%v", err)
 	}
-	if f.mechanism == "" && f.user == "" && f.passwordFile == "" && f.tokenFile == "" {
+	files := client.TLSFiles{CA: f.ca, Cert: f.cert, Key: f.key, ServerName: f.serverName}
+	if !f.tls && files == (client.TLSFiles{}) && f.keystore == (storeFlags{}) && f.truststore == (storeFlags{}) {
 		return s, nil
 	}
-	usual := "SCRAM-SHA-512"
-	if f.tokenFile != "" {
-		usual = kclient.OAuthBearer
+	files.Flag = "--tls"
+	if s.TLS, err = files.Load(); err != nil {
+		return s, usagef("%v", err)
 	}
-	s.Mechanism, s.User = strings.ToUpper(cmp.Or(f.mechanism, usual)), f.user
-	if !slices.Contains(kclient.Mechanisms, s.Mechanism) {
-		msg := fmt.Sprintf("--sasl-mechanism %s: must be one of %s", f.mechanism, strings.Join(kclient.Mechanisms, ", "))
-		if n := diag.Nearest(s.Mechanism, kclient.Mechanisms); n != "" {
-			msg += fmt.Sprintf("; did you mean %s?", n)
-		}
-		return s, usagef("%s", msg)
-	}
-	if s.Mechanism == kclient.OAuthBearer {
-		if f.tokenFile == "" || f.user != "" || f.passwordFile != "" {
-			return s, usagef("--sasl-mechanism %s needs --sasl-token-file and takes no user or password: the token identifies the principal", s.Mechanism)
-		}
-		if _, err := bearer.Read(f.tokenFile); err != nil {
-			return s, usagef("--sasl-token-file: %v", err)
-		}
-		s.TokenFile = f.tokenFile
-		return s, nil
-	}
-	if f.user == "" || f.passwordFile == "" {
-		return s, usagef("--sasl-mechanism %s needs --sasl-user and --sasl-password-file", s.Mechanism)
-	}
-	text, err := os.ReadFile(f.passwordFile)
-	if err != nil {
-		return s, usagef("--sasl-password-file: %v", err)
-	}
-	s.Password, _, _ = strings.Cut(string(text), "\n")
-	if s.Password = strings.TrimSuffix(s.Password, "\r"); s.Password == "" {
-		return s, usagef("--sasl-password-file %s: the first line is empty; it must be the password", f.passwordFile)
-	}
-	return s, nil
-}
-
-func (f *securityFlags) config() (*tls.Config, error) {
-	c := &tls.Config{ServerName: f.serverName}
-	if f.ca != "" {
-		pem, err := os.ReadFile(f.ca)
-		if err != nil {
-			return nil, usagef("--tls-ca: %v", err)
-		}
-		c.RootCAs = x509.NewCertPool()
-		if !c.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, usagef("--tls-ca %s: no PEM certificate found", f.ca)
-		}
-	}
-	if (f.cert == "") != (f.key == "") {
-		return nil, usagef("--tls-cert and --tls-key must be used together")
-	}
-	if f.cert != "" {
-		pair, err := tls.LoadX509KeyPair(f.cert, f.key)
-		if err != nil {
-			return nil, usagef("--tls-cert %s, --tls-key %s: %v", f.cert, f.key, err)
-		}
-		c.Certificates = []tls.Certificate{pair}
-	}
-	return c, f.addStores(c)
+	return s, f.addStores(s.TLS)
 }

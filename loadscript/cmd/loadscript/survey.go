@@ -7,15 +7,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/drive"
-	"github.com/streambus/streambus/loadscript/internal/kclient"
 )
 
 // surveyTimeout limits how long plan waits for the cluster; the plan is printed regardless.
 const surveyTimeout = 5 * time.Second
 
 // survey prints which of the plan's topics and groups are already in use on the cluster.
-func survey(ctx context.Context, w io.Writer, l *loaded, security kclient.Security) error {
+func survey(ctx context.Context, w io.Writer, l *loaded, security client.Security) error {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	notes, err := drive.Survey(ctx, l.plan, drive.Options{Brokers: l.brokers, Security: security, Prepare: surveyTimeout})

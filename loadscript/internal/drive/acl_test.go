@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/streambus/streambus/loadscript/internal/kclient"
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -54,7 +54,7 @@ func TestMissingACLs(t *testing.T) {
 				sc.Stages = []plan.Stage{{Kind: "hold", Name: "steady", Duration: 200 * time.Millisecond, From: 1000, To: 1000}}
 			})
 			res := Run(t.Context(), p,
-				options(c, Options{Security: kclient.Security{Mechanism: "PLAIN", User: run.user, Password: "secret"}, Note: t.Logf}))
+				options(c, Options{Security: client.Security{Mechanism: "PLAIN", User: run.user, Password: "secret"}, Note: t.Logf}))
 			expect(t, res, run.code)
 			reasons := strings.Join(res.Verdict.Reasons, "\n")
 			if run.code != plan.ExitPass && (!strings.Contains(reasons, run.why) ||

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/hist"
-	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -164,7 +164,7 @@ func TestLatencyFaultWithTLSAndSASL(t *testing.T) {
 		plan.Fault{Kind: "latency", Targets: everyBroker, At: 200 * time.Millisecond, Duration: 500 * time.Millisecond,
 			Delay: 30 * time.Millisecond}))
 	res := runUntilRecovered(t, p, options(c,
-		Options{Note: t.Logf, Security: kclient.Security{TLS: &tls.Config{RootCAs: roots}, Mechanism: "SCRAM-SHA-256",
+		Options{Note: t.Logf, Security: client.Security{TLS: &tls.Config{RootCAs: roots}, Mechanism: "SCRAM-SHA-256",
 			User: "alice", Password: "secret", TokenFile: ""}}))
 	expect(t, res, plan.ExitSignal)
 	if e := faultEvents(res.Scenarios[0]); len(e) != 1 || !strings.Contains(e[0].Detail, "pings took at least") {

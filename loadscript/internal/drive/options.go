@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/fault"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
@@ -35,7 +36,7 @@ type Options struct {
 	Virtual   bool               // the run is in a testing/synctest bubble and cannot use kernel timers
 	LagFloor  time.Duration      // generator lag below this never invalidates a run
 	CPUShare  float64            // fraction of all cores above which the generator is overloaded
-	Security  kclient.Security   // TLS and SASL
+	Security  client.Security    // TLS and SASL
 	Dial      kclient.Dial       // nil dials TCP, with TLS if Security has it
 	Control   fault.Control      // controls the broker processes; nil if the run did not start them
 	Peers     *proxy.Net         // controls the links between brokers; nil if the run does not own them

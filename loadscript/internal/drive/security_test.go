@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/streambus/streambus/loadscript/internal/kclient"
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/tools/standins"
@@ -29,7 +29,7 @@ func certified(t *testing.T) (server *tls.Config, roots *x509.CertPool) {
 }
 
 // secured runs a small load with the given Security. It uses its own topic, because tests share the broker.
-func secured(t *testing.T, addrs []string, s kclient.Security, prepare time.Duration) *report.Results {
+func secured(t *testing.T, addrs []string, s client.Security, prepare time.Duration) *report.Results {
 	topic := "orders" + strings.Map(func(r rune) rune {
 		if (r < '0' || r > '9') && (r < 'A' || r > 'z') { // keep digits: SCRAM-SHA-256 and -512 run concurrently
 			return '-'
@@ -51,8 +51,8 @@ func TestAuthentication(t *testing.T) {
 	if err := os.WriteFile(token, []byte("a.b.c"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range kclient.Mechanisms {
-		if m == kclient.OAuthBearer { // kfake supports only passwords
+	for _, m := range client.Mechanisms {
+		if m == client.OAuthBearer { // kfake supports only passwords
 			continue
 		}
 		opts = append(opts, kfake.Superuser(m, "alice", "secret"))
@@ -61,32 +61,32 @@ func TestAuthentication(t *testing.T) {
 	encrypted := &tls.Config{RootCAs: roots}
 	for name, c := range map[string]struct {
 		broker   fakeBroker
-		security kclient.Security
+		security client.Security
 		refused  string // expected in the reason; empty if the run passes
 	}{
-		"PLAIN": {closed, kclient.Security{TLS: encrypted, Mechanism: "PLAIN", User: "alice",
+		"PLAIN": {closed, client.Security{TLS: encrypted, Mechanism: "PLAIN", User: "alice",
 			Password: "secret", TokenFile: ""}, ""},
-		"SCRAM-SHA-256": {closed, kclient.Security{TLS: encrypted, Mechanism: "SCRAM-SHA-256",
+		"SCRAM-SHA-256": {closed, client.Security{TLS: encrypted, Mechanism: "SCRAM-SHA-256",
 			User: "alice", Password: "secret", TokenFile: ""}, ""},
-		"SCRAM-SHA-512": {closed, kclient.Security{TLS: encrypted, Mechanism: "SCRAM-SHA-512",
+		"SCRAM-SHA-512": {closed, client.Security{TLS: encrypted, Mechanism: "SCRAM-SHA-512",
 			User: "alice", Password: "secret", TokenFile: ""}, ""},
-		"wrong password": {closed, kclient.Security{TLS: encrypted, Mechanism: "PLAIN", User: "alice",
+		"wrong password": {closed, client.Security{TLS: encrypted, Mechanism: "PLAIN", User: "alice",
 			Password: "guess", TokenFile: ""}, `authentication of "alice"`},
-		"wrong SCRAM": {closed, kclient.Security{TLS: encrypted, Mechanism: "SCRAM-SHA-256",
+		"wrong SCRAM": {closed, client.Security{TLS: encrypted, Mechanism: "SCRAM-SHA-256",
 			User: "alice", Password: "guess", TokenFile: ""}, `authentication of "alice"`},
-		"unknown user": {closed, kclient.Security{TLS: encrypted, Mechanism: "SCRAM-SHA-512", User: "bob",
+		"unknown user": {closed, client.Security{TLS: encrypted, Mechanism: "SCRAM-SHA-512", User: "bob",
 			Password: "secret", TokenFile: ""}, `authentication of "bob"`},
-		"a token": {closed, kclient.Security{TLS: encrypted, Mechanism: kclient.OAuthBearer,
+		"a token": {closed, client.Security{TLS: encrypted, Mechanism: client.OAuthBearer,
 			TokenFile: token}, "do not support OAUTHBEARER"},
-		"no SASL": {closed, kclient.Security{TLS: encrypted}, "--sasl-mechanism"},
-		"no TLS": {closed, kclient.Security{TLS: nil, Mechanism: "PLAIN", User: "alice",
+		"no SASL": {closed, client.Security{TLS: encrypted}, "--sasl-mechanism"},
+		"no TLS": {closed, client.Security{TLS: nil, Mechanism: "PLAIN", User: "alice",
 			Password: "secret", TokenFile: ""}, "--tls"},
-		"unknown authority": {closed, kclient.Security{TLS: &tls.Config{RootCAs: x509.NewCertPool()},
+		"unknown authority": {closed, client.Security{TLS: &tls.Config{RootCAs: x509.NewCertPool()},
 			Mechanism: "PLAIN", User: "alice", Password: "secret", TokenFile: ""}, "--tls-ca"},
 		"another name": {closed,
-			kclient.Security{TLS: &tls.Config{RootCAs: roots, ServerName: "kafka.invalid"}, Mechanism: "PLAIN",
+			client.Security{TLS: &tls.Config{RootCAs: roots, ServerName: "kafka.invalid"}, Mechanism: "PLAIN",
 				User: "alice", Password: "secret", TokenFile: ""}, "--tls-server-name"},
-		"TLS to a plaintext listener": {open, kclient.Security{TLS: encrypted}, "--tls"},
+		"TLS to a plaintext listener": {open, client.Security{TLS: encrypted}, "--tls"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/gen"
 )
 
@@ -21,7 +22,7 @@ type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 // Config says how to reach a cluster.
 type Config struct {
 	Brokers  []string // bootstrap addresses
-	Security Security
+	Security client.Security
 	Dial     Dial // nil dials TCP, with TLS if Security has it
 }
 
@@ -41,7 +42,7 @@ func (c Config) Opts(name string) []kgo.Opt {
 			return min(50*time.Millisecond<<min(tries, 5), time.Second)
 		}),
 	}
-	list = append(list, c.Security.opts()...)
+	list = append(list, c.Security.Opts()...)
 	if c.Dial != nil {
 		return append(list, kgo.Dialer(c.Dial)) // replaces DialTimeout
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -29,7 +30,7 @@ func (c Config) Explain(limit time.Duration, err error) error {
 	var dns *net.DNSError
 	var early *kgo.ErrFirstReadEOF
 	switch {
-	case errors.Is(err, kerr.SaslAuthenticationFailed) && s.Mechanism == OAuthBearer:
+	case errors.Is(err, kerr.SaslAuthenticationFailed) && s.Mechanism == client.OAuthBearer:
 		hint = "authentication failed: the token in --sasl-token-file must be valid for this cluster and not expired; the broker's log has the reason"
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		hint = fmt.Sprintf("authentication of %q failed: --sasl-user and --sasl-password-file must match a %s user of the cluster",

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/wire/schema"
 	"github.com/streambus/streambus/wire/schema/proto"
@@ -19,7 +20,7 @@ import (
 // Register adds headers to the plan's encoded keys and values; calling it again changes nothing. An Avro or JSON
 // schema is looked up, and registered only if it is missing. A Protobuf schema must be the latest version of its subject.
 func (r *Registry) Register(ctx context.Context, p *plan.Plan) error {
-	defer r.client.CloseIdleConnections()
+	defer r.client.Close()
 	var err error
 	add := func(subject string, v *plan.Value) {
 		if err == nil && v != nil && v.Schema != nil && v.Header == nil {
@@ -140,7 +141,7 @@ func (r *Registry) textHeader(ctx context.Context, subject string, s *plan.Schem
 // schema.
 func (r *Registry) ensure(ctx context.Context, subject string, req request) (*response, error) {
 	found, lookupErr := r.call(ctx, http.MethodPost, subject, "", req)
-	if _, refused := errors.AsType[*statusError](lookupErr); !refused {
+	if _, refused := errors.AsType[*client.StatusError](lookupErr); !refused {
 		return found, lookupErr
 	}
 	found, err := r.call(ctx, http.MethodPost, subject, "/versions", req)
