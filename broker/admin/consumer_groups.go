@@ -77,7 +77,7 @@ func (c *Client) consumerLags(ctx context.Context, g kadm.DescribedConsumerGroup
 	return out, c.fillLag(ctx, out)
 }
 
-// fillLag sets the end offset and lag of each row. Without a committed offset, the lag is the whole partition.
+// fillLag sets the end offset and lag of each row.
 func (c *Client) fillLag(ctx context.Context, rows []Lag) error {
 	var topics []string
 	for _, r := range rows {
@@ -101,11 +101,7 @@ func (c *Client) fillLag(ctx context.Context, rows []Lag) error {
 		if !ok || !ok2 || start.Err != nil || end.Err != nil {
 			continue // deleted meanwhile
 		}
-		from := r.Committed
-		if from < 0 {
-			from = start.Offset
-		}
-		r.End, r.Lag = end.Offset, max(end.Offset-from, 0)
+		r.measure(start.Offset, end.Offset)
 	}
 	return nil
 }

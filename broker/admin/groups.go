@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/streambus/streambus/broker/internal/lag"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -48,6 +49,11 @@ type Lag struct {
 	Host      string `json:"host"`
 }
 
+// measure sets the end offset and the lag. Without a committed offset, the lag is the whole partition.
+func (l *Lag) measure(start, end int64) {
+	l.End, l.Lag = end, lag.Position{Committed: l.Committed, Reset: start, End: end}.Offsets()
+}
+
 // Lags returns a row for each partition that a group has a committed offset for or is assigned.
 func (c *Client) Lags(ctx context.Context, groups ...string) ([]Lag, error) {
 	ctx, done := c.withTimeout(ctx)
@@ -86,7 +92,10 @@ func (c *Client) Lags(ctx context.Context, groups ...string) ([]Lag, error) {
 		}
 		for _, l := range g.Lag.Sorted() {
 			row := Lag{Group: g.Group, State: g.State, Topic: l.Topic, Partition: l.Partition, Committed: l.Commit.At,
-				End: l.End.Offset, Lag: l.Lag}
+				End: l.End.Offset, Lag: -1}
+			if l.Err == nil {
+				row.measure(max(l.Start.Offset, 0), l.End.Offset)
+			}
 			if l.Member != nil {
 				row.Member, row.Client, row.Host = l.Member.MemberID, l.Member.ClientID, l.Member.ClientHost
 			}
@@ -249,7 +258,7 @@ func (c *Client) planTopic(ctx context.Context, group, topic string, partitions 
 			m.To = to.Offset + committedOrEnd(m.From, ends[p])
 		}
 		m.To = min(max(m.To, starts[p]), ends[p])
-		m.Lag = ends[p] - m.To
+		m.Lag = lag.Position{Committed: m.To, End: ends[p]}.Offsets()
 		rows = append(rows, m)
 	}
 	return rows, nil

@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/group/consumer"
 	"github.com/streambus/streambus/broker/internal/group/share"
+	"github.com/streambus/streambus/broker/internal/lag"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/wire"
@@ -160,6 +161,6 @@ func (l shareLags) askLeader(r *request, leader int32, req *wire.ListOffsetsRequ
 
 func (l shareLags) set(at group.TopicPartition, highWatermark int64) {
 	for _, x := range l[at] {
-		*x.lag = max(highWatermark-x.finished, 0) // a reset may put the start offset beyond the log's end
+		*x.lag = lag.Position{Committed: x.finished, End: highWatermark}.Offsets()
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/group"
+	"github.com/streambus/streambus/broker/internal/lag"
 	"github.com/streambus/streambus/broker/internal/observe"
 	"github.com/streambus/streambus/broker/internal/search"
 	"github.com/streambus/streambus/engine/batch"
@@ -162,7 +163,7 @@ func (s *Server) sampleGroups(ctx context.Context) (samples []observe.GroupSampl
 			sum.Partitions, sum.Known = sum.Partitions+1, sum.Known && at.Known
 			sum.Committed += min(int64(c.Offset)+c.Finished, at.End)
 			sum.End += at.End
-			sum.Lag += max(at.End-int64(c.Offset)-c.Finished, 0)
+			sum.Lag += lag.Position{Committed: int64(c.Offset), Finished: c.Finished, End: at.End}.Offsets()
 		}
 	}
 	return samples

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/streambus/streambus/broker/internal/group"
+	"github.com/streambus/streambus/broker/internal/lag"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/engine/batch"
@@ -20,19 +21,21 @@ const maxSeries = 50_000
 // leaderTimeout is how long a scrape waits for partition leaders. Prometheus's default scrape timeout is 10 s.
 const leaderTimeout = time.Second
 
-// lag is a group's committed offset for a partition, with the partition's high watermark.
-type lag struct {
+// groupLag is a group's committed offset for a partition, with the partition's high watermark.
+type groupLag struct {
 	group string
 	group.TopicPartition
 	committed batch.Offset
 	end       batch.Offset // batch.NoOffset if unknown
 }
 
-// behind returns the lag in records. The high watermark may be older than the commit.
-func (l *lag) behind() float64 { return float64(max(l.end-l.committed, 0)) }
+// behind returns the lag, if the high watermark is known.
+func (l *groupLag) behind() float64 {
+	return float64(lag.Position{Committed: int64(l.committed), End: int64(l.end)}.Offsets())
+}
 
 // commits lists the committed offsets by group and topic, and counts those omitted. It skips deleted topics.
-func commits(r *Sources) (all []lag, omitted int) {
+func commits(r *Sources) (all []groupLag, omitted int) {
 	for _, local := range r.Groups.Loaded() {
 		for _, g := range local.Offsets.Names() {
 			committed := local.Offsets.All(g)
@@ -46,7 +49,7 @@ func commits(r *Sources) (all []lag, omitted int) {
 				} else if _, offline := t.Local(int(c.Partition)); offline && r.Cluster == nil {
 					continue
 				}
-				all = append(all, lag{g, c.TopicPartition, c.Offset, batch.NoOffset})
+				all = append(all, groupLag{g, c.TopicPartition, c.Offset, batch.NoOffset})
 			}
 		}
 	}
@@ -55,13 +58,13 @@ func commits(r *Sources) (all []lag, omitted int) {
 
 // lags returns the committed offsets with the high watermarks, which it requests from the leaders. It reads the commits
 // first, so that a high watermark can only be too new.
-func lags(r *Sources) []lag {
+func lags(r *Sources) []groupLag {
 	all, _ := commits(r)
 	return withHighWatermarks(r, all)
 }
 
-func withHighWatermarks(r *Sources, all []lag) []lag {
-	remote := map[int32][]*lag{} // by leader
+func withHighWatermarks(r *Sources, all []groupLag) []groupLag {
+	remote := map[int32][]*groupLag{} // by leader
 	for i := range all {
 		end, leader := localHighWatermark(r, all[i].TopicPartition)
 		if all[i].end = end; leader != meta.NoBroker {
@@ -92,7 +95,7 @@ func localHighWatermark(r *Sources, at group.TopicPartition) (end batch.Offset, 
 }
 
 // askLeaders sends one request to each leader concurrently and waits at most leaderTimeout.
-func askLeaders(c *Cluster, remote map[int32][]*lag) {
+func askLeaders(c *Cluster, remote map[int32][]*groupLag) {
 	if len(remote) == 0 {
 		return
 	}
@@ -106,8 +109,8 @@ func askLeaders(c *Cluster, remote map[int32][]*lag) {
 }
 
 // askLeader requests each partition once, however many groups consume it.
-func askLeader(ctx context.Context, c *Cluster, leader int32, all []*lag) {
-	slices.SortFunc(all, func(a, b *lag) int {
+func askLeader(ctx context.Context, c *Cluster, leader int32, all []*groupLag) {
+	slices.SortFunc(all, func(a, b *groupLag) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	var of []group.TopicPartition
@@ -131,7 +134,7 @@ func askLeader(ctx context.Context, c *Cluster, leader int32, all []*lag) {
 
 // lag emits the groups' offsets and lag. If a high watermark is unknown, it omits that lag and the topic's sum, which
 // would be wrong.
-func (e *emitter) lag(all []lag) {
+func (e *emitter) lag(all []groupLag) {
 	for i := 0; i < len(all); {
 		first, known := all[i], true
 		var committed, behind float64

@@ -12,12 +12,12 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-func lagIn(g, topic string, p int32, committed, end batch.Offset) lag {
-	return lag{g, group.TopicPartition{Topic: topic, Partition: p}, committed, end}
+func lagIn(g, topic string, p int32, committed, end batch.Offset) groupLag {
+	return groupLag{g, group.TopicPartition{Topic: topic, Partition: p}, committed, end}
 }
 
 func TestUnknownLagIsOmitted(t *testing.T) {
-	all := []lag{
+	all := []groupLag{
 		lagIn("g", "a", 0, 3, 10), lagIn("g", "a", 1, 3, 2), // the high watermark is older than the commit
 		lagIn("g", "b", 0, 3, 10), lagIn("g", "b", 1, 3, batch.NoOffset),
 	}
@@ -44,7 +44,7 @@ func TestUnknownLagIsOmitted(t *testing.T) {
 // Two groups consume the same partitions, and one leader does not respond.
 func TestLeadersAreAskedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all := []lag{
+		all := []groupLag{
 			lagIn("g", "a", 0, 1, batch.NoOffset), lagIn("g", "a", 1, 1, batch.NoOffset), lagIn("g", "b", 0, 1, batch.NoOffset),
 			lagIn("h", "a", 0, 1, batch.NoOffset), lagIn("h", "a", 1, 1, batch.NoOffset),
 		}
@@ -58,7 +58,7 @@ func TestLeadersAreAskedOnce(t *testing.T) {
 			}
 			return []batch.Offset{10, 11}
 		}}
-		askLeaders(c, map[int32][]*lag{2: {&all[0], &all[1], &all[3], &all[4]}, 3: {&all[2]}})
+		askLeaders(c, map[int32][]*groupLag{2: {&all[0], &all[1], &all[3], &all[4]}, 3: {&all[2]}})
 		var ends []batch.Offset
 		for _, l := range all {
 			ends = append(ends, l.end)

@@ -64,7 +64,7 @@ func (e *emitter) shares(r *Sources) {
 
 // sharePositions lists how many offsets each share group has finished in each partition in which it has started,
 // and the offset that each comes from.
-func sharePositions(r *Sources) (all []lag, of []groupshare.Offset) {
+func sharePositions(r *Sources) (all []groupLag, of []groupshare.Offset) {
 	for _, local := range r.Groups.Loaded() {
 		for _, id := range local.Shares.Names() {
 			offsets, _ := local.Shares.Offsets(id) // none if the group has been deleted since
@@ -74,7 +74,7 @@ func sharePositions(r *Sources) (all []lag, of []groupshare.Offset) {
 			for _, o := range offsets {
 				if t := r.Topics.ByID(o.Topic); t != nil && o.Start >= 0 {
 					at := group.TopicPartition{Topic: t.Name, Partition: o.Partition}
-					all, of = append(all, lag{id, at, batch.Offset(o.Start + o.Finished), batch.NoOffset}), append(of, o)
+					all, of = append(all, groupLag{id, at, batch.Offset(o.Start + o.Finished), batch.NoOffset}), append(of, o)
 				}
 			}
 		}

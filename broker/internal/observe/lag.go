@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/streambus/streambus/broker/internal/lag"
 )
 
 // Group is a group with its lag.
@@ -40,10 +42,7 @@ func (p PartitionLag) Lag() int64 {
 
 // MinLag returns a lower bound of the lag.
 func (p PartitionLag) MinLag() int64 {
-	if p.Offset < 0 {
-		return p.End - p.Next
-	}
-	return max(p.End-p.Offset-p.Finished, 0)
+	return lag.Position{Committed: p.Offset, Finished: p.Finished, Reset: p.Next, End: p.End}.Offsets()
 }
 
 // Waiting reports whether a data record is waiting to be consumed. Transaction markers are lag, but are not records.
