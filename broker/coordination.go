@@ -9,6 +9,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/coordinators"
+	"github.com/streambus/streambus/broker/internal/dispatch"
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/memory"
 	"github.com/streambus/streambus/broker/internal/share"
@@ -69,8 +70,8 @@ func (c *coordination) close() {
 	}
 }
 
-func (c *coordination) leaders() leaders {
-	return leaders{c.topics.Store(), int32(c.config.Int("node.id"))}
+func (c *coordination) leaders() dispatch.Locator {
+	return dispatch.Locator{Store: c.topics.Store(), Node: int32(c.config.Int("node.id"))}
 }
 
 // assign updates a coordinator directory after an event on its internal topic.

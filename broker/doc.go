@@ -37,6 +37,7 @@
 //	topics/reconcile       decides which replicas a broker opens, updates and deletes
 //	partition              one replica: high watermark, ISR proposals, waiting requests
 //	coordinators           loads and unloads coordinators as partition leadership moves
+//	dispatch               locates a remote leader or coordinator, and batches and retries the calls to it
 //	registry               the schema registry; registry/rest is its HTTP API
 //	group                  the group coordinator and committed offsets
 //	group/consumer         the KIP-848 consumer group state machine
@@ -76,7 +77,7 @@
 //	listeners       the Kafka listeners, their certificates, and the data directory's Unix socket
 //	authentication  each listener's SASL configuration, and the bootstrap users
 //	connections     the connection limits
-//	coordination    the group and transaction coordinators; leaders locates remote ones, markers writes markers
+//	coordination    the group and transaction coordinators; markers writes markers
 //	membership      the link to the other brokers of a cluster
 //	health          the state that the HTTP listener reports; it exists before everything else
 //	periodicTasks   background checks that run until the broker drains

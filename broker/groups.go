@@ -40,7 +40,7 @@ func (c *coordination) openClusterGroups(ctx context.Context) error {
 	limits := c.groupLimits(clusterTopics(c.topics.Store()))
 	limits.CommitTimeout = group.DefaultCommitTimeout
 	c.groups = coordinators.New(coordinators.Options[*group.Coordinator]{Logger: c.logger, BelowMinISR: true,
-		IsCoordinator: c.leaders().due(topics.OffsetsTopic), LedPartitions: c.leaders().led(topics.OffsetsTopic),
+		IsCoordinator: c.leaders().IsCoordinator(topics.OffsetsTopic), LedPartitions: c.leaders().LedPartitions(topics.OffsetsTopic),
 		Open: func(ctx context.Context, log partition.Leadership) (*group.Coordinator, error) {
 			offsets, err := group.OpenOffsets(ctx, func(context.Context, bool) ([]group.Log, error) { return []group.Log{log}, nil }, c.now)
 			if err != nil {

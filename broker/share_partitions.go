@@ -27,7 +27,7 @@ func (c *coordination) openShares(deadLetters share.DeadLetterSink) {
 // succeeded implements share.Options.Succeeded. It asks all brokers, because a reassignment may have removed an earlier
 // leader from the replicas, and a fenced broker may not know that it is.
 func (c *coordination) succeeded() <-chan struct{} {
-	image, self := c.topics.Store().Image(), c.leaders().node
+	image, self := c.topics.Store().Image(), c.leaders().Node
 	var others []peer.Target
 	for id, b := range image.Registered {
 		if id != self {

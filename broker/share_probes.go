@@ -84,7 +84,7 @@ func (p *shareProber) round(ctx context.Context) {
 // leaderOf returns the broker that leads a partition, or meta.NoBroker.
 func (p *shareProber) leaderOf(k state.Key) int32 {
 	if p.membership == nil {
-		return p.leaders().node
+		return p.leaders().Node
 	}
 	if t := p.topics.Store().Image().ByID.Get(k.Topic); t != nil && int(k.Partition) < len(t.Replicas) {
 		return t.Replicas[k.Partition].Leader
@@ -95,7 +95,7 @@ func (p *shareProber) leaderOf(k state.Key) int32 {
 // ask returns the statuses of the first probes. The others stay unknown: the leader has failed, or is of an earlier
 // release.
 func (p *shareProber) ask(ctx context.Context, leader int32, all []state.Probe) (out []state.Status) {
-	if leader == p.leaders().node {
+	if leader == p.leaders().Node {
 		return p.answerProbes(ctx, all)
 	}
 	broker := p.topics.Store().Image().Registered[leader]

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/streambus/streambus/broker/internal/coordinators"
+	"github.com/streambus/streambus/broker/internal/dispatch"
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/group/consumer"
-	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/share/remote"
 	"github.com/streambus/streambus/broker/internal/topics"
@@ -19,7 +19,8 @@ func (c *coordination) openShareState() {
 	o := remote.Options{Local: remote.Server{Groups: c.groups, Probe: c.answerProbes}}
 	if m := c.membership; m != nil {
 		m.shares.Store(&o.Local)
-		o.Locate = c.leaders().shareCoordinator
+		leaders := c.leaders()
+		o.Locate = func(id string) dispatch.Location { return leaders.Coordinator(topics.OffsetsTopic, id) }
 		o.Call = func(ctx context.Context, to peer.Target, call int8, body []byte) ([]byte, error) {
 			return m.calls.Call(ctx, to, &wire.PeerRequest{ClusterID: wire.UUID(c.topics.Store().Image().ClusterID), Call: call, Body: body})
 		}
@@ -33,18 +34,6 @@ func (o *membership) serveShares(ctx context.Context, call int8, body []byte) ([
 		return s.Handle(ctx, call, body)
 	}
 	return nil, coordinators.ErrLoading
-}
-
-// shareCoordinator locates a share group's coordinator.
-func (l leaders) shareCoordinator(id string) remote.Coordinator {
-	i := l.store.Image()
-	t := i.Topics.Get(topics.OffsetsTopic)
-	if t == nil {
-		return remote.Coordinator{}
-	}
-	index := partition.ForKey(id, t.Partitions)
-	leader := t.Replicas[index].Leader
-	return remote.Coordinator{Partition: int32(index), Local: leader == l.node, Broker: peer.TargetOf(i.Registered[leader])}
 }
 
 // preferredLeaders implements group.Limits.Brokers.

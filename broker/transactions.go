@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/coordinators"
+	"github.com/streambus/streambus/broker/internal/dispatch"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/broker/internal/txn"
@@ -29,9 +30,11 @@ const markerWait = 3 * time.Second
 // openClusterTransactions runs a coordinator for each partition of __transaction_state that this broker leads.
 func (c *coordination) openClusterTransactions(ctx context.Context) error {
 	o, leaders := c.membership, c.leaders()
-	o.markers = remote.NewMarkers(&o.calls, leaders.of, c.markers)
+	o.markers = remote.NewMarkers(&o.calls, func(p txn.TopicPartition) dispatch.Location {
+		return leaders.Leader(p.Topic, p.Partition)
+	}, c.markers)
 	c.txns = coordinators.New(coordinators.Options[*txn.Coordinator]{Logger: c.logger,
-		IsCoordinator: leaders.due(topics.TransactionsTopic), LedPartitions: leaders.led(topics.TransactionsTopic),
+		IsCoordinator: leaders.IsCoordinator(topics.TransactionsTopic), LedPartitions: leaders.LedPartitions(topics.TransactionsTopic),
 		Open: func(ctx context.Context, log partition.Leadership) (*txn.Coordinator, error) {
 			t := c.txnOptions(func(context.Context, bool) ([]txn.Log, error) { return []txn.Log{log}, nil }, o.markers)
 			t.AdmitWait = markerWait
@@ -76,7 +79,7 @@ func (c *coordination) remoteCoordinators() *remote.Coordinators {
 	}
 	leaders := c.leaders()
 	return &remote.Coordinators{Pool: &c.membership.calls, Local: c.txns,
-		Locate: func(id string) remote.Location { return leaders.coordinator(topics.TransactionsTopic, id) }}
+		Locate: func(id string) dispatch.Location { return leaders.Coordinator(topics.TransactionsTopic, id) }}
 }
 
 // offsetsOf returns a group's partition of __consumer_offsets, creating the topic if necessary.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/meta"
@@ -23,18 +22,10 @@ var (
 	errNoController = errors.New("the cluster has no controller")
 )
 
-// barriers lets concurrent callers share a question to the leader. A caller joins the next round, because the answer to
-// one in flight may predate a write that the caller knows of.
-type barriers struct {
-	mu      sync.Mutex
-	running bool
-	next    *round
-}
-
-type round struct {
-	done chan struct{}
-	end  position
-	err  error
+// logEndResult is the leader's answer to a barrier.
+type logEndResult struct {
+	end position
+	err error
 }
 
 // Barrier returns when the local state has every write that was acknowledged before the call.
@@ -42,18 +33,21 @@ func (r *Registry) Barrier(ctx context.Context) error {
 	r.start()
 	err := errNoLeader
 	for {
-		at, round := r.route(), r.joinRound()
+		at, answer := r.route(), make(chan logEndResult, 1)
+		if !r.barriers.Add(struct{}{}, answer) {
+			return errClosed
+		}
 		select {
-		case <-round.done:
+		case got := <-answer:
+			if err = got.err; err == nil {
+				if err = r.await(ctx, got.end); !errors.Is(err, errNoLeader) {
+					return err
+				}
+			}
 		case <-ctx.Done():
 			return err
 		case <-r.ctx.Done():
 			return errClosed
-		}
-		if err = round.err; err == nil {
-			if err = r.await(ctx, round.end); !errors.Is(err, errNoLeader) {
-				return err
-			}
 		}
 		if !r.pause(ctx, at) {
 			return err
@@ -61,31 +55,12 @@ func (r *Registry) Barrier(ctx context.Context) error {
 	}
 }
 
-func (r *Registry) joinRound() *round {
-	b := &r.barriers
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.next == nil {
-		b.next = &round{done: make(chan struct{})}
-	}
-	if !b.running {
-		b.running = true
-		r.spawn(r.runRounds)
-	}
-	return b.next
-}
-
-func (r *Registry) runRounds() {
-	for b := &r.barriers; ; {
-		b.mu.Lock()
-		round := b.next
-		b.next, b.running = nil, round != nil
-		b.mu.Unlock()
-		if round == nil {
-			return
-		}
-		round.end, round.err = r.logEnd()
-		close(round.done)
+// answerBarriers asks the leader once for all callers that were waiting. A later one needs the next question, because the
+// answer to this one may predate a write that it knows of.
+func (r *Registry) answerBarriers(_ struct{}, callers []chan<- logEndResult) {
+	end, err := r.logEnd()
+	for _, answer := range callers {
+		answer <- logEndResult{end, err}
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/audit"
+	"github.com/streambus/streambus/broker/internal/dispatch"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/peer/rpc"
@@ -59,7 +60,7 @@ type Registry struct {
 	replica  *replica
 	advanced chan struct{} // closed when replica changes
 
-	barriers barriers
+	barriers dispatch.Batcher[struct{}, chan<- logEndResult]
 	writer   chan struct{}     // held from catching up with the log until the append is committed
 	subjects [64]chan struct{} // by hash; queue the registrations of a subject, so that they do not outdate each other
 
@@ -86,6 +87,7 @@ func Open(ctx context.Context, o Options) (*Registry, error) {
 func newRegistry(o Options) *Registry {
 	r := &Registry{o: o, replica: &replica{state: newState()}, advanced: make(chan struct{}), writer: make(chan struct{}, 1)}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
+	r.barriers.Send, r.barriers.MaxCalls = r.answerBarriers, 1
 	r.parser = newParser(o.Memory, func(k versionKey) *Schema {
 		r.mu.RLock()
 		defer r.mu.RUnlock()
@@ -107,6 +109,7 @@ func (r *Registry) Close() {
 	r.routing.Lock()
 	r.cancel()
 	r.routing.Unlock()
+	r.barriers.Close()
 	r.running.Wait()
 }
 
@@ -199,14 +202,8 @@ const retryInterval = 50 * time.Millisecond
 
 // pause waits before the next attempt, and reports whether there should be one.
 func (r *Registry) pause(ctx context.Context, at *routed) bool {
-	timer := time.NewTimer(retryInterval)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-at.ctx.Done():
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil && r.ctx.Err() == nil
+	backoff := dispatch.Backoff{Min: retryInterval}
+	return backoff.Wait(ctx, at.ctx.Done()) && r.ctx.Err() == nil
 }
 
 // Stats describes the local state, which is empty until it has loaded.

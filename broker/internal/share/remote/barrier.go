@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/dispatch"
 	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/peer/rpc"
 )
@@ -65,14 +66,13 @@ func (s *Store) allApplied(index uint64, others []peer.Target, timeout time.Dura
 
 // hasApplied retries until ctx ends, because a process that is exiting may accept one more connection.
 func (s *Store) hasApplied(ctx context.Context, to peer.Target, index uint64) bool {
-	for backoff := minBackoff; ; backoff *= 2 {
-		err := s.call(ctx, Coordinator{Broker: to}, rpc.CallAwaitIndex, rpc.MetadataIndex{Index: index}, new(rpc.Empty))
+	backoff := dispatch.Backoff{Min: minBackoff, Max: callTimeout}
+	for {
+		err := s.call(ctx, to, rpc.CallAwaitIndex, rpc.MetadataIndex{Index: index}, new(rpc.Empty))
 		if err == nil || errors.Is(err, peer.ErrRefused) {
 			return true
 		}
-		select {
-		case <-time.After(backoff):
-		case <-ctx.Done():
+		if !backoff.Wait(ctx, nil) {
 			return false
 		}
 	}

@@ -14,7 +14,7 @@ func (s *Store) PendingDeadLetters(ctx context.Context, id string) (all []state.
 	if at := s.o.Locate(id); at.Local {
 		keys = s.o.Local.pendingDeadLetters(id)
 	} else {
-		err = s.call(ctx, at, rpc.CallSharePending, rpc.ShareGroup{Group: []byte(id)}, &keys)
+		err = s.call(ctx, at.Leader, rpc.CallSharePending, rpc.ShareGroup{Group: []byte(id)}, &keys)
 	}
 	for _, k := range keys {
 		all = append(all, keyOf(k))

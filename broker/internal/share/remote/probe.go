@@ -17,7 +17,7 @@ func (s *Store) Probe(ctx context.Context, leader peer.Target, all []state.Probe
 		request[i] = rpc.ShareProbe{Key: fromKey(q.Key), Start: q.Start, LogEpoch: q.LogEpoch, Oldest: q.Oldest}
 	}
 	var response rpc.ShareStatuses
-	if err := s.call(ctx, Coordinator{Broker: leader}, rpc.CallShareProbe, request, &response); err != nil {
+	if err := s.call(ctx, leader, rpc.CallShareProbe, request, &response); err != nil {
 		return nil, err
 	}
 	if len(response) != len(all) {

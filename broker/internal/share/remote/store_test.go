@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/coordinators"
+	"github.com/streambus/streambus/broker/internal/dispatch"
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/group/consumer"
 	"github.com/streambus/streambus/broker/internal/group/share"
@@ -53,14 +54,14 @@ type network struct {
 
 	mu     sync.Mutex
 	server Server
-	at     Coordinator
+	at     dispatch.Location
 	calls  int
 	lose   int // the number of responses to lose
 }
 
 func newNetwork(t *testing.T) *network {
 	n := &network{t: t}
-	n.Store = New(Options{Call: n.call, Locate: func(string) Coordinator {
+	n.Store = New(Options{Call: n.call, Locate: func(string) dispatch.Location {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		return n.at
@@ -84,7 +85,7 @@ func (n *network) elect(address string) *group.Coordinator {
 	n.t.Cleanup(c.Close)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.server, n.at = Server{Groups: coordinators.Standalone(c)}, Coordinator{Broker: peer.Target{Address: address}}
+	n.server, n.at = Server{Groups: coordinators.Standalone(c)}, dispatch.Location{Leader: peer.Target{Address: address}}
 	return c
 }
 
@@ -92,7 +93,7 @@ func (n *network) call(ctx context.Context, to peer.Target, call int8, body []by
 	time.Sleep(roundTrip)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.calls++; to != n.at.Broker {
+	if n.calls++; to != n.at.Leader {
 		return nil, peer.ErrRefused
 	}
 	response, err := n.server.Handle(ctx, call, body)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/coordinators"
+	"github.com/streambus/streambus/broker/internal/dispatch"
 	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/txn"
 	"github.com/streambus/streambus/wire"
@@ -16,7 +17,7 @@ import (
 // Coordinators routes admission requests to the coordinator of each transactional ID.
 type Coordinators struct {
 	Pool   *peer.Pool
-	Locate func(id string) Location // locates the ID's partition of __transaction_state
+	Locate func(id string) dispatch.Location // locates the ID's partition of __transaction_state
 	Local  *coordinators.Directory[*txn.Coordinator]
 }
 
@@ -30,7 +31,7 @@ const (
 // withholds no marker, so the partition must reject an append that follows one. It fails only if ctx ends.
 func (c *Coordinators) Admit(ctx context.Context, id string, producer txn.Producer, parts []txn.TopicPartition,
 	implicit bool) ([]error, error) {
-	deadline := time.Now().Add(retryTimeout)
+	deadline, backoff := time.Now().Add(retryTimeout), dispatch.Backoff{Min: retryBackoff}
 	for {
 		errs, err := c.admit(ctx, id, producer, parts, implicit)
 		switch {
@@ -41,10 +42,7 @@ func (c *Coordinators) Admit(ctx context.Context, id string, producer txn.Produc
 		case time.Now().After(deadline):
 			return slices.Repeat([]error{fmt.Errorf("%w: %w", txn.ErrNotAvailable, err)}, len(parts)), nil
 		}
-		select {
-		case <-time.After(retryBackoff):
-		case <-ctx.Done():
-		}
+		backoff.Wait(ctx, nil)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/coordinators"
+	"github.com/streambus/streambus/broker/internal/dispatch"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/txn"
 	"github.com/streambus/streambus/engine"
@@ -47,7 +48,7 @@ func TestLocalCoordinatorTimeout(t *testing.T) {
 		}
 		log.stalled.Store(true)
 		c := &Coordinators{Local: coordinators.Standalone(here),
-			Locate: func(string) Location { return Location{Exists: true, Local: true} }}
+			Locate: func(string) dispatch.Location { return dispatch.Location{Exists: true, Local: true} }}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		errs, err := c.Admit(ctx, "id", producer.Producer, []txn.TopicPartition{at("t", 0)}, true)

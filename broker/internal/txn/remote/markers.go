@@ -5,21 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/dispatch"
 	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/txn"
 	"github.com/streambus/streambus/wire"
 )
-
-// Location tells where a partition's leader is.
-type Location struct {
-	Exists bool        // the partition exists
-	Local  bool        // this broker is the leader
-	Leader peer.Target // zero if there is no leader
-}
 
 // errNoLeader makes the coordinator retry the marker.
 var errNoLeader = errors.New("partition has no leader")
@@ -35,23 +28,14 @@ const (
 // Markers is the txn.Sink of a broker in a cluster.
 type Markers struct {
 	pool   *peer.Pool
-	locate func(txn.TopicPartition) Location
+	locate func(txn.TopicPartition) dispatch.Location
 	local  txn.Sink
 
 	ctx    context.Context
 	cancel context.CancelFunc
-	wg     sync.WaitGroup
+	queues dispatch.Batcher[peer.Target, queuedMarker]
 
 	number atomic.Int64 // the number of the latest marker or request
-
-	mu     sync.Mutex
-	queues map[peer.Target]*sendQueue
-}
-
-// sendQueue holds the markers for one broker.
-type sendQueue struct {
-	waiting  []queuedMarker
-	inFlight int
 }
 
 type queuedMarker struct {
@@ -61,8 +45,9 @@ type queuedMarker struct {
 
 // NewMarkers returns a Markers that passes markers for partitions led by this broker to local. The caller must call
 // Close.
-func NewMarkers(pool *peer.Pool, locate func(txn.TopicPartition) Location, local txn.Sink) *Markers {
-	m := &Markers{pool: pool, locate: locate, local: local, queues: map[peer.Target]*sendQueue{}}
+func NewMarkers(pool *peer.Pool, locate func(txn.TopicPartition) dispatch.Location, local txn.Sink) *Markers {
+	m := &Markers{pool: pool, locate: locate, local: local}
+	m.queues = dispatch.Batcher[peer.Target, queuedMarker]{Send: m.send, MaxCalls: maxInFlight, MaxSize: maxMarkersPerRequest}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.number.Store(time.Now().UnixNano()) // above the previous process's numbers, in case a coordinator epoch repeats
 	return m
@@ -71,7 +56,7 @@ func NewMarkers(pool *peer.Pool, locate func(txn.TopicPartition) Location, local
 // Close cancels the requests in flight.
 func (m *Markers) Close() {
 	m.cancel()
-	m.wg.Wait()
+	m.queues.Close()
 }
 
 // WriteMarker implements txn.Sink. The coordinator retries a marker that got no response, yet the original may still
@@ -86,48 +71,22 @@ func (m *Markers) WriteMarker(x txn.Marker, done func(error)) {
 		m.local.WriteMarker(x, done)
 	case at.Leader.Address == "":
 		done(errNoLeader)
-	default:
-		m.send(at.Leader, queuedMarker{x, done})
+	case !m.queues.Add(at.Leader, queuedMarker{x, done}):
+		done(context.Canceled)
 	}
 }
 
-func (m *Markers) send(leader peer.Target, s queuedMarker) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	l := m.queues[leader]
-	if l == nil {
-		l = new(sendQueue)
-		m.queues[leader] = l
-	}
-	if l.waiting = append(l.waiting, s); l.inFlight < maxInFlight {
-		l.inFlight++
-		m.wg.Go(func() { m.run(leader, l) })
-	}
-}
-
-// run sends queued markers until the queue is empty.
-func (m *Markers) run(leader peer.Target, l *sendQueue) {
-	for {
-		m.mu.Lock()
-		n := min(len(l.waiting), maxMarkersPerRequest)
-		markers := l.waiting[:n:n]
-		if l.waiting = l.waiting[n:]; n == 0 {
-			l.waiting = nil
-			l.inFlight--
-			m.mu.Unlock()
-			return
+// send sends a batch, without the markers whose leader has changed while they were queued.
+func (m *Markers) send(leader peer.Target, markers []queuedMarker) {
+	markers = slices.DeleteFunc(markers, func(s queuedMarker) bool {
+		moved := m.locate(s.TopicPartition).Leader != leader
+		if moved {
+			m.WriteMarker(s.Marker, s.done)
 		}
-		m.mu.Unlock()
-		markers = slices.DeleteFunc(markers, func(s queuedMarker) bool {
-			moved := m.locate(s.TopicPartition).Leader != leader // the leader changed while the marker was queued
-			if moved {
-				m.WriteMarker(s.Marker, s.done)
-			}
-			return moved
-		})
-		if len(markers) > 0 {
-			m.call(leader, markers)
-		}
+		return moved
+	})
+	if len(markers) > 0 {
+		m.call(leader, markers)
 	}
 }
 

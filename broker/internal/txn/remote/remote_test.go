@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/dispatch"
 	"github.com/streambus/streambus/broker/internal/overdue"
 	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/txn"
@@ -109,8 +110,8 @@ func TestMarkersAreBatched(t *testing.T) {
 		}
 		return resp
 	})
-	m := NewMarkers(newPool(t), func(p txn.TopicPartition) Location {
-		return Location{Exists: p.Topic != "gone", Leader: peer.Target{Address: map[string]string{"t": address}[p.Topic]}}
+	m := NewMarkers(newPool(t), func(p txn.TopicPartition) dispatch.Location {
+		return dispatch.Location{Exists: p.Topic != "gone", Leader: peer.Target{Address: map[string]string{"t": address}[p.Topic]}}
 	}, nil)
 	defer m.Close()
 	var left sync.WaitGroup
@@ -165,8 +166,8 @@ func TestMarkersFollowLeaderChanges(t *testing.T) {
 	})
 	var address atomic.Value
 	address.Store(hangs)
-	m := NewMarkers(newPool(t), func(txn.TopicPartition) Location {
-		return Location{Exists: true, Leader: peer.Target{Address: address.Load().(string)}}
+	m := NewMarkers(newPool(t), func(txn.TopicPartition) dispatch.Location {
+		return dispatch.Location{Exists: true, Leader: peer.Target{Address: address.Load().(string)}}
 	}, nil)
 	defer m.Close()
 	var left sync.WaitGroup
@@ -213,19 +214,19 @@ func TestAdmitRetriesDuringFailover(t *testing.T) {
 			}}}}
 	})
 	nowhere := true
-	c := &Coordinators{Pool: newPool(t), Locate: func(string) Location {
+	c := &Coordinators{Pool: newPool(t), Locate: func(string) dispatch.Location {
 		if nowhere {
 			nowhere = false
-			return Location{}
+			return dispatch.Location{}
 		}
-		return Location{Exists: true, Leader: peer.Target{Address: address}}
+		return dispatch.Location{Exists: true, Leader: peer.Target{Address: address}}
 	}}
 	asked = 1
 	errs, err := c.Admit(t.Context(), "id", txn.Producer{ID: 1}, []txn.TopicPartition{at("t", 0), at("t", 3)}, true)
 	if err != nil || len(errs) != 2 || errs[0] != nil || !errors.Is(errs[1], txn.ErrAbortable) {
 		t.Errorf("%v, %v", errs, err)
 	}
-	c.Locate = func(string) Location { return Location{} }
+	c.Locate = func(string) dispatch.Location { return dispatch.Location{} }
 	if errs, err := c.Admit(t.Context(), "id", txn.Producer{ID: 1}, []txn.TopicPartition{at("t", 0)},
 		true); err != nil || !slices.ContainsFunc(errs, func(err error) bool { return errors.Is(err, txn.ErrNotAvailable) }) {
 		t.Errorf("without a coordinator: %v, %v", errs, err)
@@ -258,10 +259,10 @@ func TestMarkersAreNumbered(t *testing.T) {
 		return nil
 	})
 	var place atomic.Value
-	m := NewMarkers(newPool(t), func(txn.TopicPartition) Location { return place.Load().(Location) }, numbers)
+	m := NewMarkers(newPool(t), func(txn.TopicPartition) dispatch.Location { return place.Load().(dispatch.Location) }, numbers)
 	defer m.Close()
 	last := int64(0)
-	for _, at := range []Location{{Exists: true, Leader: peer.Target{Address: address}},
+	for _, at := range []dispatch.Location{{Exists: true, Leader: peer.Target{Address: address}},
 		{Exists: true, Leader: peer.Target{Address: address}}, {Exists: true, Local: true}} {
 		place.Store(at)
 		done := make(chan error, 1)
