@@ -117,7 +117,7 @@ func TestUsage(t *testing.T) {
 		{"--window 1ns", "10ms to 1h"},
 		{"--brokers a:9092,,b:9092", "is empty"},
 		{"--metrics=", "is empty"},
-		{"--tls-ca main.go", "no certificate"},
+		{"--tls-ca main.go", "no PEM certificate"},
 		{"--warp", "--help"},
 	} {
 		if code, _, errs := preflight(strings.Fields(c.args)...); code != exitUsage || !strings.Contains(errs, c.want) {

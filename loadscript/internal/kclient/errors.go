@@ -83,7 +83,7 @@ func IsDenied(err error) bool {
 }
 
 // ACLAdvice explains which ACLs a run needs.
-func ACLAdvice(s Security) string {
+func ACLAdvice(s client.Security) string {
 	return fmt.Sprintf("a run creates, writes, reads and deletes its topics, and reads as its groups. This ACL allows that for all names that begin with loadscript-: "+
 		"streambus acl create --allow %s --topic loadscript- --group loadscript- --transactional-id loadscript- --prefixed --operation all",
 		cmp.Or(s.User, "USER"))
