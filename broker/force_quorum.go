@@ -44,7 +44,7 @@ func ForceNewQuorum(ctx context.Context, dir string) (stale []StalePartition, er
 		return nil, err
 	}
 	self, m := peer.MemberOf(store.Member().Directory()), store.Member().Machine()
-	index, parts, err := quorum.Alone(self, store.Member().QuorumState(), m.Apply)
+	index, parts, err := quorum.ForceNewQuorum(self, store.Member().QuorumState(), m.Apply)
 	if err = errors.Join(err, applyErr); err != nil {
 		return nil, err
 	}

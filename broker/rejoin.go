@@ -41,7 +41,7 @@ func (b *Broker) openMember(ctx context.Context, l config.Listener, live *config
 	case record != nil && store.Image().ClusterID == (meta.UUID{}):
 		rejoin, err = record, errRejoining
 	default:
-		if err = b.joinCluster(ctx, l, live, store, nil); errors.Is(err, quorum.ErrForgotten) {
+		if err = b.joinCluster(ctx, l, live, store, nil); errors.Is(err, quorum.ErrLostEntries) {
 			if rejoin, err = b.abandonJoin(ctx, store); err == nil {
 				err = errors.New("it lacks entries that this broker had acknowledged, as in an old copy of the data directory")
 			}

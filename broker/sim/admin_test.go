@@ -119,7 +119,7 @@ func (w *world) transferQuorum() {
 		if m.Member != p.self && !m.Learner && w.chance(2) {
 			w.tracef("controller %d transfers quorum leadership to %x", p.n.id, m.Member)
 			w.after(0, p, func() {
-				p.core.Hand(m.Member)
+				p.core.TransferLeader(m.Member)
 				p.work()
 			})
 			return

@@ -56,7 +56,7 @@ func (w *world) loseQuorum() {
 	}
 	start(last)
 	w.expect(10*time.Second, "V30: the forced quorum elects its leader", func() string {
-		if s := last.p.core.State(); !s.Leads || s.Era == 0 {
+		if s := last.p.core.State(); !s.Leads || s.Generation == 0 {
 			return "the broker is not the quorum leader"
 		}
 		return ""
@@ -84,7 +84,7 @@ func (n *node) forceQuorum() *meta.Image {
 		fail(err)
 	}
 	m := store.Member().Machine()
-	index, parts, err := quorum.Alone(peer.MemberOf(n.disk), store.Member().QuorumState(), m.Apply)
+	index, parts, err := quorum.ForceNewQuorum(peer.MemberOf(n.disk), store.Member().QuorumState(), m.Apply)
 	if err != nil {
 		fail(err)
 	}
@@ -130,5 +130,5 @@ func canLoseDisk(i *meta.Image, n, last *node) bool {
 	return true
 }
 
-// inEra returns an index relative to its era, for the trace. The jump between eras does not depend on the seed.
-func inEra(index uint64) uint64 { return index % 1_000_000_000 }
+// inGeneration returns an index relative to its generation, for the trace. The jump between generations does not depend on the seed.
+func inGeneration(index uint64) uint64 { return index % 1_000_000_000 }

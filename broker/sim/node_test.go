@@ -150,12 +150,12 @@ func (n *node) start() {
 	p.store, p.self, n.disk = store, peer.MemberOf(store.Member().Directory()), store.Member().Directory()
 	p.checkMemberDisk()
 	if w.newest == nil && n.id == 1 && len(store.Member().QuorumState()) == 0 {
-		if err := store.Member().Bootstrap(context.Background(), n.id, quorum.Found(p.self)); err != nil {
+		if err := store.Member().Bootstrap(context.Background(), n.id, quorum.Bootstrap(p.self)); err != nil {
 			w.failf("bootstrap: %v", err)
 		}
 	}
 	p.core, err = quorum.NewCore(quorum.Options{Self: p.self, Machine: store.Member().Machine(),
-		Kept: store.Member().QuorumState(), Send: p.sendRaft, Era: p.era()})
+		Stored: store.Member().QuorumState(), Send: p.sendRaft, Generation: p.generation()})
 	if err != nil {
 		w.failf("broker %d cannot open its quorum: %v", n.id, err)
 	}
@@ -180,11 +180,11 @@ func (n *node) start() {
 	p.register()
 }
 
-// era returns the newest quorum era among the reachable peers, as lifecycle.Lifecycle.ChooseEra does.
-func (p *process) era() (newest uint64) {
+// generation returns the newest quorum generation among the reachable peers, as lifecycle.Lifecycle.ChooseGeneration does.
+func (p *process) generation() (newest uint64) {
 	for _, o := range p.w.nodes {
 		if o.p != nil && o.p != p && p.w.connected(p.n, o) {
-			newest = max(newest, o.p.core.State().Era)
+			newest = max(newest, o.p.core.State().Generation)
 		}
 	}
 	return newest
@@ -228,7 +228,7 @@ func (p *process) stop(reason string) {
 		if q := o.p; q != nil && !w.cut[[2]int32{n.id, o.id}] { // the peer's connections break, and a new dial is refused
 			w.after(w.between(time.Millisecond, 200*time.Millisecond), q, func() {
 				if n.p == nil {
-					q.core.Gone(p.self)
+					q.core.ReportExited(p.self)
 					q.sessions.Gone(n.id)
 					if b := q.store.Image().Registered[n.id]; b != nil {
 						q.exited[n.id] = b.Epoch
@@ -272,7 +272,7 @@ func (p *process) sendRaft(to quorum.Member, message []byte) {
 			}
 			c.send(func() {
 				s := q.core.State()
-				q.sessions.Contact(p.n.id, s.Leader == p.self, s.Leads && quorum.Answers(message), q.monotonic())
+				q.sessions.Contact(p.n.id, s.Leader == p.self, s.Leads && quorum.IsResponse(message), q.monotonic())
 				delete(q.exited, p.n.id)
 				q.lastContact = w.now
 				q.core.Step(message)

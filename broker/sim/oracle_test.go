@@ -221,8 +221,8 @@ func (w *world) applied(p *process, i *meta.Image) {
 	}
 	for _, n := range w.nodes {
 		if b := i.Registered[n.id]; b != nil && (old == nil || old.Registered[n.id] != b) {
-			w.tracef("entry %d: broker %d is registered with epoch %d, fenced %t, shutting down %t", inEra(i.Index()),
-				n.id, inEra(uint64(b.Epoch)), b.Fenced, b.ShuttingDown)
+			w.tracef("entry %d: broker %d is registered with epoch %d, fenced %t, shutting down %t", inGeneration(i.Index()),
+				n.id, inGeneration(uint64(b.Epoch)), b.Fenced, b.ShuttingDown)
 		}
 	}
 	for _, name := range slices.Sorted(i.Topics.Keys()) {
@@ -245,7 +245,7 @@ func (w *world) applied(p *process, i *meta.Image) {
 // checkPartitionChange checks a partition's new metadata.
 func (w *world) checkPartitionChange(i *meta.Image, t *meta.Topic, n int32, was, at meta.Replicas) {
 	w.tracef("entry %d: partition %d has leader %d, epoch %d, partition epoch %d, ISR %v, ELR %v, replicas %v",
-		inEra(i.Index()), n, at.Leader, at.Epoch, at.PartitionEpoch, at.ISR, at.Eligible, at.Brokers)
+		inGeneration(i.Index()), n, at.Leader, at.Epoch, at.PartitionEpoch, at.ISR, at.Eligible, at.Brokers)
 	if at.Epoch < was.Epoch || at.PartitionEpoch < was.PartitionEpoch ||
 		at.Leader != was.Leader && at.Epoch == was.Epoch && was.Brokers != nil {
 		w.failf("V17: %+v follows %+v", at, was)
@@ -265,7 +265,7 @@ func (w *world) checkPartitionChange(i *meta.Image, t *meta.Topic, n int32, was,
 	}
 	if at.Leader != was.Leader && was.Brokers != nil {
 		old := i.Registered[was.Leader]
-		forced := quorum.EraOf(i.Index()) != quorum.EraOf(w.before) // a forced quorum also applies uncommitted entries
+		forced := quorum.GenerationOf(i.Index()) != quorum.GenerationOf(w.before) // a forced quorum also applies uncommitted entries
 		w.oracles[key].leaderChanged(was, old != nil && !old.Fenced && !old.ShuttingDown && !forced && !w.oracles[key].excused &&
 			!slices.Contains(w.oracles[key].undrained, was.Epoch))
 		w.oracles[key].checkElection(t.Name, was, at)

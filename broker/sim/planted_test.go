@@ -100,7 +100,7 @@ var planted = []bug{
 		[]edit{{"broker/internal/control/schedule.go", "due = r.AwaitingTransfer(i, MaxTransfers); len(due) > 0", "false"},
 			{"broker/internal/control/schedule.go", "if s.Rebalance <= 0 ||", "if true ||"}}},
 	{"Raft votes are not persisted", []edit{{"broker/internal/quorum/core.go",
-		"len(parts) > 0 || old.GetTerm() != vote.GetTerm() || old.GetVote() != vote.GetVote() ||", "len(parts) > 0 ||",
+		"len(records) > 0 || old.GetTerm() != vote.GetTerm() || old.GetVote() != vote.GetVote() ||", "len(records) > 0 ||",
 	}}},
 }
 
@@ -185,7 +185,7 @@ var plantedAdmin = []bug{
 		[]edit{{reconcileImage, "{ return names[topic] }", "{ return false }"}}},
 	{"a broker is unregistered although other replicas lack its records", []edit{{brokers, " || len(minus(others, at.ISR)) > 0 {", " {"}}},
 	{"a new controller decides before it has applied the previous term", []edit{{"broker/internal/quorum/core.go",
-		"c.state.Leads = c.eras.newest == c.state.Term && c.state.Leader == c.self", "c.state.Leads = c.state.Leader == c.self",
+		"c.state.Leads = c.generations.newest == c.state.Term && c.state.Leader == c.self", "c.state.Leads = c.state.Leader == c.self",
 	}}},
 }
 
@@ -194,7 +194,7 @@ var plantedForceQuorum = []bug{
 	{"a forced quorum reuses leader epochs of the old quorum",
 		[]edit{{"broker/internal/control/force.go", "lostEpochs      = 1_000_000\n", "lostEpochs      = 1\n"}}},
 	{"the voters of the old quorum elect a leader",
-		[]edit{{"broker/internal/quorum/era.go", "return e.heard > EraOf(e.newest)", "return false"}}},
+		[]edit{{"broker/internal/quorum/generation.go", "return e.heard > GenerationOf(e.newest)", "return false"}}},
 }
 
 // plantedPipelining are bugs that show when a leader sends ahead of its flush, and ahead of acknowledgements.

@@ -117,7 +117,7 @@ func New(o Options) *Cluster {
 
 // Open bootstraps, joins or rejoins the cluster, and registers this broker. It waits for the other brokers as long as it
 // must, and returns when the local metadata holds the registration. Errors: the context's, lifecycle.ErrOtherCluster,
-// peers.ErrCopied, quorum.ErrForgotten, a rejected registration, the disk's.
+// peers.ErrCopied, quorum.ErrLostEntries, a rejected registration, the disk's.
 func (c *Cluster) Open(ctx context.Context) error {
 	q, err := c.openQuorum(ctx)
 	if err != nil {
@@ -134,7 +134,7 @@ func (c *Cluster) Open(ctx context.Context) error {
 	c.wg.Go(func() { c.Controller.Run(c.ctx) })
 	c.wg.Go(func() { c.Lifecycle.Run(c.ctx) })
 	err = c.Lifecycle.Register(ctx)
-	if cause := context.Cause(ctx); err != nil && errors.Is(cause, quorum.ErrForgotten) {
+	if cause := context.Cause(ctx); err != nil && errors.Is(cause, quorum.ErrLostEntries) {
 		return cause // its advice needs no context
 	}
 	if err != nil {
@@ -145,11 +145,11 @@ func (c *Cluster) Open(ctx context.Context) error {
 }
 
 func (c *Cluster) openQuorum(ctx context.Context) (*quorum.Quorum, error) {
-	era, led, err := c.Lifecycle.ChooseEra(ctx)
+	generation, hadLeader, err := c.Lifecycle.ChooseGeneration(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if era > c.Peers.StartEra {
+	if generation > c.Peers.StartGeneration {
 		c.o.Logger.Warn("a new quorum was forced with `streambus log repair --new-quorum` since this broker last ran; " +
 			"adopting its metadata and discarding the local history")
 	}
@@ -157,14 +157,14 @@ func (c *Cluster) openQuorum(ctx context.Context) (*quorum.Quorum, error) {
 	if len(disk.QuorumState()) == 0 && !c.o.Rejoin {
 		bootstrap, err := c.Lifecycle.ShouldBootstrap(ctx)
 		if err == nil && bootstrap {
-			err = disk.Bootstrap(ctx, c.o.Node, quorum.Found(c.Peers.Member))
+			err = disk.Bootstrap(ctx, c.o.Node, quorum.Bootstrap(c.Peers.Member))
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
 	q, err := quorum.Open(quorum.Options{
-		Self: c.Peers.Member, Machine: disk.Machine(), Kept: disk.QuorumState(), Send: c.Peers.SendRaft, Era: era, Led: led,
+		Self: c.Peers.Member, Machine: disk.Machine(), Stored: disk.QuorumState(), Send: c.Peers.SendRaft, Generation: generation, HadLeader: hadLeader,
 		Logger: c.o.Logger,
 	}, c.o.Election)
 	if err != nil {
@@ -201,7 +201,7 @@ func (c *Cluster) Isolation() *lifecycle.Isolation {
 
 func (c *Cluster) memberExited(m quorum.Member) {
 	if q := c.Peers.Quorum(); q != nil {
-		q.Gone(m)
+		q.ReportExited(m)
 	}
 	if b := peer.BrokerOf(c.o.Store.Image(), m); b != nil {
 		c.Detector.Failed(b.ID, peer.ErrRefused)

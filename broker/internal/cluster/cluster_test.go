@@ -102,8 +102,8 @@ func TestRestoredDirectory(t *testing.T) {
 	n.begin()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := n.c.Open(ctx); err != quorum.ErrForgotten { // unwrapped, so that the advice stands alone
-		t.Errorf("want exactly ErrForgotten: %v", err)
+	if err := n.c.Open(ctx); err != quorum.ErrLostEntries { // unwrapped, so that the advice stands alone
+		t.Errorf("want exactly ErrLostEntries: %v", err)
 	}
 	stopAll(nodes...)
 }

@@ -47,7 +47,7 @@ func TestCallsEndWhenPeerIsFenced(t *testing.T) {
 		}
 	})
 	testenv.Eventually(t, "it has all three", func() bool { return old.ignored.Load() >= 3 })
-	if err := old.c.Peers.Quorum().Hand(ctx, others[1].c.Peers.Member); err != nil {
+	if err := old.c.Peers.Quorum().TransferLeader(ctx, others[1].c.Peers.Member); err != nil {
 		t.Error(err)
 	}
 	old.hangs.Store(true)

@@ -121,7 +121,7 @@ func TestOneWayLinkFences(t *testing.T) {
 		if !next.store.IsController() {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			_ = old.c.Peers.Quorum().Hand(ctx, next.c.Peers.Member) // repeated until it succeeds
+			_ = old.c.Peers.Quorum().TransferLeader(ctx, next.c.Peers.Member) // repeated until it succeeds
 		}
 		return next.store.IsController()
 	})

@@ -8,12 +8,12 @@ type Machine struct{ member *Member }
 // Machine returns the state machine for the quorum.
 func (m *Member) Machine() *Machine { return &Machine{m} }
 
-// Keep implements quorum.Machine.
-func (m *Machine) Keep(parts [][]byte) error {
+// Append implements quorum.Machine.
+func (m *Machine) Append(records [][]byte) error {
 	<-m.member.token
 	defer m.member.unlock()
-	recs := make([]record, len(parts))
-	for i, p := range parts {
+	recs := make([]record, len(records))
+	for i, p := range records {
 		recs[i] = record{kind: quorumPart, part: p}
 	}
 	return m.member.log.add(recs)
@@ -37,8 +37,8 @@ func (m *Machine) Apply(index uint64, data []byte) {
 // State implements quorum.Machine.
 func (m *Machine) State() []byte { return m.member.publisher.Image().State() }
 
-// Due implements quorum.Machine.
-func (m *Machine) Due() bool {
+// NeedsSnapshot implements quorum.Machine.
+func (m *Machine) NeedsSnapshot() bool {
 	select {
 	case <-m.member.token:
 		defer m.member.unlock()
@@ -48,15 +48,15 @@ func (m *Machine) Due() bool {
 	return m.member.log.since >= snapshotEvery && m.member.log.since >= 2*m.member.publisher.Image().size()
 }
 
-// Renew implements quorum.Machine.
-func (m *Machine) Renew(parts [][]byte) error {
+// SaveSnapshot implements quorum.Machine.
+func (m *Machine) SaveSnapshot(records [][]byte) error {
 	<-m.member.token
 	defer m.member.unlock()
-	return m.member.rewrite(m.member.publisher.Image(), m.member.local.hosted, parts)
+	return m.member.rewrite(m.member.publisher.Image(), m.member.local.hosted, records)
 }
 
 // Restore implements quorum.Machine.
-func (m *Machine) Restore(index uint64, state []byte, parts [][]byte) error {
+func (m *Machine) Restore(index uint64, state []byte, records [][]byte) error {
 	next, err := DecodeState(state)
 	if err != nil {
 		m.member.fail(fmt.Errorf("metadata: snapshot at entry %d: %w", index, err))
@@ -65,7 +65,7 @@ func (m *Machine) Restore(index uint64, state []byte, parts [][]byte) error {
 	next.index = index
 	<-m.member.token
 	defer m.member.unlock()
-	if err := m.member.rewrite(next, m.member.local.hosted, parts); err != nil {
+	if err := m.member.rewrite(next, m.member.local.hosted, records); err != nil {
 		return err
 	}
 	m.member.publisher.publish(next)

@@ -22,11 +22,11 @@ func start(t testing.TB, j *memJournal, id quorum.Member, bootstrap bool, send f
 		t.Fatal(err)
 	}
 	if len(s.Member().QuorumState()) == 0 && bootstrap {
-		if err := s.Member().Bootstrap(t.Context(), 1, quorum.Found(id)); err != nil {
+		if err := s.Member().Bootstrap(t.Context(), 1, quorum.Bootstrap(id)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	q, err := quorum.Open(quorum.Options{Self: id, Machine: s.Member().Machine(), Kept: s.Member().QuorumState(),
+	q, err := quorum.Open(quorum.Options{Self: id, Machine: s.Member().Machine(), Stored: s.Member().QuorumState(),
 		Send: send}, 100*time.Millisecond)
 	if err != nil {
 		t.Fatal(err)

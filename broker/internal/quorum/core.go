@@ -27,36 +27,36 @@ var (
 	ErrUnknown = errors.New("the outcome of the change is unknown")
 	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("the quorum is closed")
-	// ErrForgotten means that this member has lost entries that it had acknowledged (Q1), and possibly votes. It must
+	// ErrLostEntries means that this member has lost entries that it had acknowledged (Q1), and possibly votes. It must
 	// leave the quorum.
-	ErrForgotten = errors.New("this broker's metadata log lacks entries that it had acknowledged: its data directory was restored from a backup, or its disk lost flushed writes. " +
+	ErrLostEntries = errors.New("this broker's metadata log lacks entries that it had acknowledged: its data directory was restored from a backup, or its disk lost flushed writes. " +
 		"The quorum relies on those entries; restart the broker, and it rejoins as a new member")
 )
 
 // Machine is the replicated state machine together with the member's stable storage. One goroutine calls its methods.
 type Machine interface {
-	// Keep appends parts atomically, and returns when they are durable. After an error it is called again.
-	Keep(parts [][]byte) error
+	// Append appends records atomically, and returns when they are durable. After an error it is called again.
+	Append(records [][]byte) error
 	// Apply applies the next committed entry. It must be quick.
 	Apply(index uint64, data []byte)
 	// State returns a snapshot of everything applied.
 	State() []byte
-	// Due reports whether the Machine wants a Renew.
-	Due() bool
-	// Renew replaces everything stored by a snapshot of the current state and these parts. After an error it is retried
+	// NeedsSnapshot reports whether the Machine wants a SaveSnapshot.
+	NeedsSnapshot() bool
+	// SaveSnapshot replaces everything stored by a snapshot of the current state and these records. After an error it is retried
 	// later.
-	Renew(parts [][]byte) error
-	// Restore replaces the state by the leader's snapshot, and stores it as Renew does. After an error it is called
+	SaveSnapshot(records [][]byte) error
+	// Restore replaces the state by the leader's snapshot, and stores it as SaveSnapshot does. After an error it is called
 	// again.
-	Restore(index uint64, state []byte, parts [][]byte) error
+	Restore(index uint64, state []byte, records [][]byte) error
 }
 
 // State is a member's view of the quorum.
 type State struct {
 	Leader           Member // 0 if none is known
 	Term             uint64
-	Era              uint64 // the generation of the applied entries
-	Led              bool   // that generation has a leader, or had one recently
+	Generation       uint64 // the generation of the applied entries
+	HadLeader        bool   // that generation has a leader, or had one recently
 	Leads            bool   // this member leads and may decide (Q3)
 	Applied          uint64
 	Voters, Learners []Member // learners replicate the log and do not vote
@@ -64,7 +64,7 @@ type State struct {
 }
 
 // Epoch returns the term within the generation. Clients see this, because their epochs have 31 bits.
-func (s State) Epoch() int32 { return int32(s.Term % eraTerms) }
+func (s State) Epoch() int32 { return int32(s.Term % generationTerms) }
 
 // Progress is a member's replication state as the leader sees it.
 type Progress struct {
@@ -84,13 +84,13 @@ type Core struct {
 	store        *storage
 	pending      *raft.Ready // a Ready that could not be stored yet
 	state        State
-	eras         eras
+	generations  generations
 	storedCommit uint64 // the stored commit index
 	// of the last proposal; starts at random, so that it cannot match one from before a restart
 	seq           uint64
 	waiting       map[uint64]proposal // by seq
 	onStateChange func()              // called when the State may have changed and Work is about to block on the disk
-	forgot        bool                // see ErrForgotten
+	lostEntries   bool                // see ErrLostEntries
 	campaignIn    int                 // ticks until it campaigns after losing the leader; 0: not scheduled
 	leaderless    int                 // ticks without a leader
 }
@@ -102,13 +102,13 @@ const proposalHeader = 16
 
 // Options configure a Core or a Quorum.
 type Options struct {
-	Self    Member               // required
-	Machine Machine              // required
-	Kept    [][]byte             // the parts that the Machine has stored, in order; empty for a member that has yet to join
-	Send    func(Member, []byte) // required; must not block, and may drop messages; a Quorum calls it concurrently
-	Era     uint64               // the generation that this member joins
-	Led     bool                 // that generation had a leader recently
-	Logger  *slog.Logger         // default: discard
+	Self       Member               // required
+	Machine    Machine              // required
+	Stored     [][]byte             // the records that the Machine has stored, in order; empty for a member that has yet to join
+	Send       func(Member, []byte) // required; must not block, and may drop messages; a Quorum calls it concurrently
+	Generation uint64               // the generation that this member joins
+	HadLeader  bool                 // that generation had a leader recently
+	Logger     *slog.Logger         // default: discard
 }
 
 // electionTicks is the election timeout in ticks.
@@ -118,24 +118,24 @@ const electionTicks = 10
 // usually one much sooner, but this member may be cut off from it.
 const missedTicks = 5 * electionTicks
 
-// maxKeepBytes is roughly the most that one call of Machine.Keep gets.
-const maxKeepBytes = 1 << 20
+// maxAppendBytes is roughly the most that one call of Machine.Append gets.
+const maxAppendBytes = 1 << 20
 
 // retainedEntries is how many applied entries stay in memory for lagging members. Those further behind get a snapshot.
 const retainedEntries = 1000
 
-// NewCore restores a member from its stored parts. Errors: errPart.
+// NewCore restores a member from its stored records. Errors: errRecord.
 func NewCore(o Options) (*Core, error) {
 	c := &Core{self: o.Self, machine: o.Machine, send: o.Send, seq: rand.Uint64(), waiting: map[uint64]proposal{}, onStateChange: func() {}}
 	c.store = &storage{MemoryStorage: raft.NewMemoryStorage(), c: c}
-	if err := c.store.load(o.Kept); err != nil {
+	if err := c.store.load(o.Stored); err != nil {
 		return nil, err
 	}
 	first, _ := c.store.FirstIndex()
 	c.state.Applied = first - 1
-	c.eras.newest, _ = c.store.Term(c.state.Applied)
-	if c.eras.heard = o.Era; !o.Led || c.eras.over() {
-		c.eras.quiet = ledTicks
+	c.generations.newest, _ = c.store.Term(c.state.Applied)
+	if c.generations.heard = o.Generation; !o.HadLeader || c.generations.over() {
+		c.generations.quiet = leaderlessTicks
 	}
 	vote, members, _ := c.store.InitialState()
 	c.storedCommit = vote.GetCommit()
@@ -148,14 +148,14 @@ func NewCore(o Options) (*Core, error) {
 		Logger: logger{o.Logger},
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errPart, err)
+		return nil, fmt.Errorf("%w: %w", errRecord, err)
 	}
 	return c, nil
 }
 
 // isSoleCandidate reports whether this member is the only voter and does not lead yet.
 func (c *Core) isSoleCandidate() bool {
-	return !c.eras.over() && slices.Equal(c.state.Voters, []Member{c.self}) &&
+	return !c.generations.over() && slices.Equal(c.state.Voters, []Member{c.self}) &&
 		len(c.store.members.GetVotersOutgoing()) == 0 && c.node.BasicStatus().Lead == 0
 }
 
@@ -178,11 +178,11 @@ func (c *Core) State() State { return c.state }
 
 // Tick advances time by a tenth of the election timeout.
 func (c *Core) Tick() {
-	if c.eras.over() {
+	if c.generations.over() {
 		c.failProposals(ErrUnknown)
 		return
 	}
-	c.eras.quiet++
+	c.generations.quiet++
 	c.node.Tick()
 	if c.leaderless++; c.state.Leader != 0 {
 		c.leaderless = 0
@@ -204,14 +204,14 @@ func (c *Core) Step(message []byte) {
 	if proto.Unmarshal(message, m) != nil || m.GetTo() != uint64(c.self) || raft.IsLocalMsg(m.GetType()) {
 		return
 	}
-	reply, ok := c.eras.filter(m)
+	reply, ok := c.generations.filter(m)
 	switch last, _ := c.store.LastIndex(); {
 	case !ok && reply == nil:
 	// pending configuration changes would be applied on top of it; the leader resends it
 	case m.GetType() == raftpb.MsgSnap && c.pending != nil:
 	// a heartbeat commits only what this member has acknowledged
 	case m.GetType() == raftpb.MsgHeartbeat && m.GetCommit() > last:
-		c.forgot = true
+		c.lostEntries = true
 	case ok:
 		_ = c.node.Step(m) // an unknown peer or a missing leader; raft recovers by itself
 	default:
@@ -219,9 +219,9 @@ func (c *Core) Step(message []byte) {
 	}
 }
 
-// Answers reports whether a message is a follower's response to its leader. Other messages, such as vote requests, also
+// IsResponse reports whether a message is a follower's response to its leader. Other messages, such as vote requests, also
 // come from members that receive nothing.
-func Answers(message []byte) bool {
+func IsResponse(message []byte) bool {
 	return hasType(message, raftpb.MsgAppResp, raftpb.MsgHeartbeatResp)
 }
 
@@ -246,8 +246,8 @@ const typeField = 1
 // paddingField is a protobuf field number that raft does not use, so receivers skip it.
 const paddingField = 1000
 
-// Fill pads a message by that many bytes without changing its meaning.
-func Fill(message []byte, by int) []byte {
+// Pad pads a message by that many bytes without changing its meaning.
+func Pad(message []byte, by int) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(slices.Clip(message), paddingField, protowire.BytesType), make([]byte, by))
 }
 
@@ -293,13 +293,13 @@ func (c *Core) Change(voters, learners []Member) {
 	}
 }
 
-// Hand transfers leadership to another voter.
-func (c *Core) Hand(to Member) { c.node.TransferLeader(uint64(to)) }
+// TransferLeader transfers leadership to another voter.
+func (c *Core) TransferLeader(to Member) { c.node.TransferLeader(uint64(to)) }
 
-// Gone reports that a member's process has certainly exited. If that was the leader, the first of the other voters
+// ReportExited reports that a member's process has certainly exited. If that was the leader, the first of the other voters
 // campaigns at once instead of waiting for the election timeout: terms and votes make elections safe, not the wait. The
 // others follow one by one, in case the first is down too.
-func (c *Core) Gone(m Member) {
+func (c *Core) ReportExited(m Member) {
 	if c.state.Leader != m || m == c.self || c.campaignIn > 0 {
 		return
 	}
@@ -316,7 +316,7 @@ func (c *Core) Gone(m Member) {
 // campaign starts an election as if the known leader had transferred leadership to this member. Without a known leader
 // it starts with a pre-vote, as raft would after the timeout.
 func (c *Core) campaign() {
-	if c.eras.over() {
+	if c.generations.over() {
 		return
 	}
 	status := c.node.BasicStatus()
@@ -348,10 +348,10 @@ func (c *Core) Members() (all []Progress) {
 }
 
 // Work stores, sends and applies what is pending. After a Machine's error it must be called again, and the member is
-// silent until it succeeds. ErrForgotten is final.
+// silent until it succeeds. ErrLostEntries is final.
 func (c *Core) Work() error {
-	if c.forgot {
-		return ErrForgotten
+	if c.lostEntries {
+		return ErrLostEntries
 	}
 	for {
 		if c.pending == nil {
@@ -386,7 +386,7 @@ func (c *Core) Work() error {
 		c.refreshState()
 	}
 	c.refreshState()
-	if c.machine.Due() {
+	if c.machine.NeedsSnapshot() {
 		c.compact()
 	}
 	return nil
@@ -411,29 +411,29 @@ func (c *Core) refreshState() {
 		}
 	}
 	if c.state.Leader, c.state.Term = Member(s.Lead), s.GetTerm(); c.state.Leader == c.self {
-		c.eras.quiet, c.eras.met = 0, true
+		c.generations.quiet, c.generations.met = 0, true
 	}
-	c.state.Era, c.state.Led = EraOf(c.eras.newest), c.eras.met && c.eras.quiet < ledTicks
-	c.state.Leads = c.eras.newest == c.state.Term && c.state.Leader == c.self
+	c.state.Generation, c.state.HadLeader = GenerationOf(c.generations.newest), c.generations.met && c.generations.quiet < leaderlessTicks
+	c.state.Leads = c.generations.newest == c.state.Term && c.state.Leader == c.self
 }
 
 // persist makes a Ready's snapshot, entries and hard state durable (Q1).
 func (c *Core) persist(r *raft.Ready) error {
-	var parts [][]byte
+	var records [][]byte
 	if s := r.Snapshot; !raft.IsEmptySnap(s) {
 		at := s.GetMetadata()
-		begin := [][]byte{part(partBegin, snapshotAt(at.GetIndex(), at.GetTerm(), at.GetConfState(), nil))}
+		begin := [][]byte{record(recordSnapshot, snapshotAt(at.GetIndex(), at.GetTerm(), at.GetConfState(), nil))}
 		if r.HardState != nil { // its commit index may cover entries that only the next write stores
-			begin = append(begin, part(partVote, capCommit(r.HardState, at.GetIndex())))
+			begin = append(begin, record(recordHardState, capCommit(r.HardState, at.GetIndex())))
 		} else if v, _, _ := c.store.InitialState(); v != nil {
-			begin = append(begin, part(partVote, v))
+			begin = append(begin, record(recordHardState, v))
 		}
 		if err := c.machine.Restore(at.GetIndex(), s.GetData(), begin); err != nil {
 			return err
 		}
 		_ = c.store.ApplySnapshot(snapshotAt(at.GetIndex(), at.GetTerm(), at.GetConfState(), nil)) // raft ignores an older one
 		c.setMembers(at.GetConfState())
-		c.state.Applied, c.eras.newest = at.GetIndex(), at.GetTerm()
+		c.state.Applied, c.generations.newest = at.GetIndex(), at.GetTerm()
 		r.Snapshot = nil            // not to be repeated if a later step fails
 		c.failProposals(ErrUnknown) // the snapshot may include local proposals
 	}
@@ -444,17 +444,17 @@ func (c *Core) persist(r *raft.Ready) error {
 	}
 	size := 0
 	for _, e := range r.Entries {
-		p := part(partEntry, e)
-		if size += len(p); size > maxKeepBytes && len(parts) > 0 {
-			if err := c.machine.Keep(append(parts, part(partVote, capCommit(vote, e.GetIndex()-1)))); err != nil {
+		p := record(recordEntry, e)
+		if size += len(p); size > maxAppendBytes && len(records) > 0 {
+			if err := c.machine.Append(append(records, record(recordHardState, capCommit(vote, e.GetIndex()-1)))); err != nil {
 				return err
 			}
-			parts, size = nil, len(p)
+			records, size = nil, len(p)
 		}
-		parts = append(parts, p)
+		records = append(records, p)
 	}
-	if len(parts) > 0 || old.GetTerm() != vote.GetTerm() || old.GetVote() != vote.GetVote() || c.changesMembers(r) {
-		if err := c.machine.Keep(append(parts, part(partVote, vote))); err != nil {
+	if len(records) > 0 || old.GetTerm() != vote.GetTerm() || old.GetVote() != vote.GetVote() || c.changesMembers(r) {
+		if err := c.machine.Append(append(records, record(recordHardState, vote))); err != nil {
 			return err
 		}
 		c.storedCommit = vote.GetCommit()
@@ -498,10 +498,10 @@ func encode(m *raftpb.Message) []byte {
 
 // apply applies a committed entry.
 func (c *Core) apply(e *raftpb.Entry) {
-	if e.GetTerm() > c.eras.newest { // an older term's proposal precedes this entry or is lost
+	if e.GetTerm() > c.generations.newest { // an older term's proposal precedes this entry or is lost
 		c.failProposals(ErrNotLeader)
 	}
-	c.state.Applied, c.eras.newest = e.GetIndex(), e.GetTerm()
+	c.state.Applied, c.generations.newest = e.GetIndex(), e.GetTerm()
 	switch e.GetType() {
 	case raftpb.EntryConfChange:
 		var change raftpb.ConfChange
@@ -547,20 +547,20 @@ func (c *Core) compact() {
 	if err != nil {
 		return
 	}
-	parts := [][]byte{part(partBegin, snapshotAt(c.state.Applied, term, c.store.members, nil))}
+	records := [][]byte{record(recordSnapshot, snapshotAt(c.state.Applied, term, c.store.members, nil))}
 	if last, _ := c.store.LastIndex(); last > c.state.Applied {
 		rest, err := c.store.Entries(c.state.Applied+1, last+1, math.MaxUint64)
 		if err != nil {
 			return
 		}
 		for _, e := range rest {
-			parts = append(parts, part(partEntry, e))
+			records = append(records, record(recordEntry, e))
 		}
 	}
 	if v, _, _ := c.store.InitialState(); v != nil {
-		parts = append(parts, part(partVote, v))
+		records = append(records, record(recordHardState, v))
 	}
-	if c.machine.Renew(parts) == nil && c.state.Applied > retainedEntries {
+	if c.machine.SaveSnapshot(records) == nil && c.state.Applied > retainedEntries {
 		_ = c.store.Compact(c.state.Applied - retainedEntries) // already compacted is fine
 	}
 }

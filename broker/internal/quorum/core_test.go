@@ -29,22 +29,22 @@ func newRand(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
-// disk is a Machine whose stored parts survive a restart.
+// disk is a Machine whose stored records survive a restart.
 type disk struct {
-	kept    [][]byte
+	stored  [][]byte
 	state   []string // in the stored snapshot
 	applied []string
 	refuse  error
 	since   int
-	hangs   atomic.Pointer[chan struct{}] // Keep blocks until it is closed
+	hangs   atomic.Pointer[chan struct{}] // Append blocks until it is closed
 }
 
-func (d *disk) Keep(parts [][]byte) error {
+func (d *disk) Append(records [][]byte) error {
 	if c := d.hangs.Load(); c != nil {
 		<-*c
 	}
 	if d.refuse == nil {
-		d.kept = append(d.kept, parts...)
+		d.stored = append(d.stored, records...)
 	}
 	return d.refuse
 }
@@ -59,16 +59,16 @@ func (d *disk) State() []byte {
 	return b
 }
 
-func (d *disk) Due() bool { return d.since >= 20 }
+func (d *disk) NeedsSnapshot() bool { return d.since >= 20 }
 
-func (d *disk) Renew(parts [][]byte) error {
+func (d *disk) SaveSnapshot(records [][]byte) error {
 	if d.refuse == nil {
-		d.kept, d.state, d.since = slices.Clone(parts), slices.Clone(d.applied), 0
+		d.stored, d.state, d.since = slices.Clone(records), slices.Clone(d.applied), 0
 	}
 	return d.refuse
 }
 
-func (d *disk) Restore(_ uint64, state []byte, parts [][]byte) error {
+func (d *disk) Restore(_ uint64, state []byte, records [][]byte) error {
 	if d.refuse != nil {
 		return d.refuse
 	}
@@ -76,22 +76,22 @@ func (d *disk) Restore(_ uint64, state []byte, parts [][]byte) error {
 	if err := json.Unmarshal(state, &d.applied); err != nil {
 		panic(err)
 	}
-	return d.Renew(parts)
+	return d.SaveSnapshot(records)
 }
 
 // world is a set of members and the messages in flight.
 type world struct {
-	t     *testing.T
-	rng   *rand.Rand
-	disks map[Member]*disk
-	cores map[Member]*Core // the running members
-	wire  []envelope
-	cut   map[[2]Member]bool
-	truth []string // the committed proposals
-	era   uint64   // the generation that members start in
-	led   bool     // that generation had a leader recently
-	torn  bool     // there are two histories
-	never []string // proposals that failed with ErrNotLeader
+	t          *testing.T
+	rng        *rand.Rand
+	disks      map[Member]*disk
+	cores      map[Member]*Core // the running members
+	wire       []envelope
+	cut        map[[2]Member]bool
+	truth      []string // the committed proposals
+	generation uint64   // the generation that members start in
+	led        bool     // that generation had a leader recently
+	torn       bool     // there are two histories
+	never      []string // proposals that failed with ErrNotLeader
 }
 
 type envelope struct {
@@ -100,7 +100,7 @@ type envelope struct {
 }
 
 func newWorld(t *testing.T, founder Member, others ...Member) *world {
-	w := &world{t: t, rng: newRand(t), disks: map[Member]*disk{founder: {kept: Found(founder)}},
+	w := &world{t: t, rng: newRand(t), disks: map[Member]*disk{founder: {stored: Bootstrap(founder)}},
 		cores: map[Member]*Core{}, cut: map[[2]Member]bool{}}
 	for _, m := range others {
 		w.disks[m] = &disk{}
@@ -114,7 +114,7 @@ func newWorld(t *testing.T, founder Member, others ...Member) *world {
 func (w *world) start(m Member) {
 	d := w.disks[m]
 	d.applied, d.refuse = slices.Clone(d.state), nil
-	c, err := NewCore(Options{Self: m, Machine: d, Kept: d.kept, Era: w.era, Led: w.led, Send: func(to Member, b []byte) {
+	c, err := NewCore(Options{Self: m, Machine: d, Stored: d.stored, Generation: w.generation, HadLeader: w.led, Send: func(to Member, b []byte) {
 		w.wire = append(w.wire, envelope{m, to, b})
 	}})
 	if err != nil {
@@ -273,8 +273,8 @@ func TestOneVoterLeadsAtOnce(t *testing.T) {
 	if len(w.truth) != 50 || !slices.Equal(w.truth, w.disks[7].applied) {
 		t.Errorf("%q of which %q were applied", w.truth, w.disks[7].applied)
 	}
-	if n := len(w.disks[7].kept); n > 60 {
-		t.Errorf("%d parts are kept", n)
+	if n := len(w.disks[7].stored); n > 60 {
+		t.Errorf("%d records are stored", n)
 	}
 	w.start(7)
 	if s := w.cores[7].State(); !s.Leads || !slices.Equal(w.disks[7].applied, w.truth) {
@@ -292,7 +292,7 @@ func TestGoneLeader(t *testing.T) {
 	old := w.leader().self
 	delete(w.cores, old)
 	for m, c := range w.cores {
-		c.Gone(old)
+		c.ReportExited(old)
 		w.work(m)
 	}
 	for len(w.wire) > 0 {
@@ -329,7 +329,7 @@ func TestGoneLeaderAndALateVoter(t *testing.T) {
 			}
 			delete(w.cores, old.self)
 			for _, m := range others[:told] {
-				w.cores[m].Gone(old.self)
+				w.cores[m].ReportExited(old.self)
 				w.work(m)
 			}
 			for ticks := 0; w.leader() == nil; ticks++ {
@@ -380,13 +380,13 @@ func TestLeaderWithoutADisk(t *testing.T) {
 	w.settle("another one leads", func() bool { return w.leader() != nil })
 }
 
-// TestForgotten restarts a member from a backup. It must stop with ErrForgotten.
+// TestForgotten restarts a member from a backup. It must stop with ErrLostEntries.
 func TestForgotten(t *testing.T) {
 	w := newWorld(t, 1, 2, 3)
 	w.grow(1, 2, 3)
 	c := w.leader()
 	m := 1 + c.self%3
-	backup := &disk{kept: slices.Clone(w.disks[m].kept), state: slices.Clone(w.disks[m].state)}
+	backup := &disk{stored: slices.Clone(w.disks[m].stored), state: slices.Clone(w.disks[m].state)}
 	w.propose(c, "a")
 	w.work(c.self)
 	w.settle("the leader has its acknowledgement", func() bool {
@@ -404,7 +404,7 @@ func TestForgotten(t *testing.T) {
 			}
 		}
 		w.wire = nil
-		if err := w.cores[m].Work(); errors.Is(err, ErrForgotten) {
+		if err := w.cores[m].Work(); errors.Is(err, ErrLostEntries) {
 			return
 		} else if err != nil {
 			t.Fatal(err)
@@ -479,7 +479,7 @@ func TestLostLeader(t *testing.T) {
 			}
 			clear(w.cut)
 			for _, m := range others {
-				w.cores[m].Gone(old.self)
+				w.cores[m].ReportExited(old.self)
 				w.work(m)
 			}
 			w.settle("the proposal completes", func() bool { return answers > 0 })
@@ -559,7 +559,7 @@ func TestAnyFaults(t *testing.T) {
 				w.wire = w.wire[:len(w.wire)-1]
 			}
 		case x < 94:
-			delete(w.cores, m) // its stored parts survive
+			delete(w.cores, m) // its stored records survive
 		case x < 97:
 			if w.cores[m] == nil {
 				w.start(m)
@@ -597,16 +597,16 @@ func TestAnyFaults(t *testing.T) {
 	}
 }
 
-// TestAnswers checks the shortcut of reading a message's first bytes against the encoding of every type.
-func TestAnswers(t *testing.T) {
+// TestIsResponse checks the shortcut of reading a message's first bytes against the encoding of every type.
+func TestIsResponse(t *testing.T) {
 	for number := range raftpb.MessageType_name {
 		kind := raftpb.MessageType(number)
 		m := encode(&raftpb.Message{Type: &kind, To: new(uint64(4)), From: new(uint64(9)), Term: new(uint64(4)),
 			Entries: []*raftpb.Entry{{}}})
-		if want := kind == raftpb.MsgAppResp || kind == raftpb.MsgHeartbeatResp; Answers(m) != want || Answers(Fill(m, 100)) != want {
+		if want := kind == raftpb.MsgAppResp || kind == raftpb.MsgHeartbeatResp; IsResponse(m) != want || IsResponse(Pad(m, 100)) != want {
 			t.Errorf("%v: want %t", kind, want)
 		}
-		if Answers(m[:1]) || Answers(m[2:]) {
+		if IsResponse(m[:1]) || IsResponse(m[2:]) {
 			t.Errorf("%v answers without its type", kind)
 		}
 	}
@@ -615,8 +615,8 @@ func TestAnswers(t *testing.T) {
 // crashAfterRestore stops a disk right after it has stored a snapshot.
 type crashAfterRestore struct{ *disk }
 
-func (d crashAfterRestore) Restore(index uint64, state []byte, parts [][]byte) error {
-	err := d.disk.Restore(index, state, parts)
+func (d crashAfterRestore) Restore(index uint64, state []byte, records [][]byte) error {
+	err := d.disk.Restore(index, state, records)
 	d.refuse = errRefused
 	return err
 }
@@ -648,8 +648,8 @@ func TestCrashDuringSnapshotInstall(t *testing.T) {
 		t.Fatalf("no entries followed the snapshot: %v", err)
 	}
 	stored := &storage{MemoryStorage: raft.NewMemoryStorage()}
-	for _, p := range w.disks[2].kept {
-		if err := stored.loadPart(p); err != nil {
+	for _, p := range w.disks[2].stored {
+		if err := stored.loadRecord(p); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -658,7 +658,7 @@ func TestCrashDuringSnapshotInstall(t *testing.T) {
 		t.Errorf("the stored commit index is %d, beyond the last entry %d", state.GetCommit(), last)
 	}
 	state.Commit = new(state.GetCommit() + 1) // as older releases stored it
-	w.disks[2].kept = append(w.disks[2].kept, part(partVote, state))
+	w.disks[2].stored = append(w.disks[2].stored, record(recordHardState, state))
 	w.start(2)
 	w.settle("the member catches up", func() bool { return w.cores[2].State().Applied == leader.State().Applied })
 }

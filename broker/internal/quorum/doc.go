@@ -3,15 +3,15 @@
 //
 // It does not know what an entry means (meta), how messages travel (peer), or who should vote (control).
 //
-//	core.go     Core: a member without a clock, lock or goroutine
-//	quorum.go   Quorum: a Core with a clock and a goroutine
-//	storage.go  the parts that a member stores through its Machine
-//	force.go    a forced new quorum, after a majority of voters is lost
-//	era.go      quorum generations, which keep the old quorum apart from a forced one
+//	core.go        Core: a member without a clock, lock or goroutine
+//	quorum.go      Quorum: a Core with a clock and a goroutine
+//	storage.go     the records that a member stores through its Machine
+//	force.go       a forced new quorum, after a majority of voters is lost
+//	generation.go  quorum generations, which keep the old quorum apart from a forced one
 //
 // # Invariants
 //
-//	Q1  A message is sent only after the state that it reports is durable. A member that forgot a vote or an entry could
+//	Q1  A message is sent only after the state that it reports is durable. A member that lost a vote or an entry could
 //	    cause two histories.
 //	Q2  Entries are applied in order, once per process, and after a restart from the stored snapshot on.
 //	Q3  Leads is true only once all entries of earlier terms are applied, so the leader decides on the newest state.

@@ -57,7 +57,7 @@ func (q *Quorum) Close() {
 	q.wg.Wait()
 }
 
-// Wait returns when the member has stopped, with the reason: ErrClosed or ErrForgotten.
+// Wait returns when the member has stopped, with the reason: ErrClosed or ErrLostEntries.
 func (q *Quorum) Wait() error {
 	<-q.ended.Done()
 	return context.Cause(q.ended)
@@ -86,7 +86,7 @@ func (q *Quorum) run(timeout time.Duration) {
 		stalled.Reset(timeout)
 		err := q.core.Work()
 		stalled.Stop()
-		if errors.Is(err, ErrForgotten) {
+		if errors.Is(err, ErrLostEntries) {
 			q.end(err)
 			return
 		}
@@ -124,7 +124,7 @@ func (q *Quorum) publish(now State) {
 	defer q.publishing.Unlock()
 	old := q.state.Load()
 	if old != nil && old.Leader == now.Leader && old.Term == now.Term && old.Leads == now.Leads &&
-		old.Applied == now.Applied && old.Era == now.Era && old.Led == now.Led &&
+		old.Applied == now.Applied && old.Generation == now.Generation && old.HadLeader == now.HadLeader &&
 		slices.Equal(old.Voters, now.Voters) && slices.Equal(old.Learners, now.Learners) {
 		return
 	}
@@ -197,21 +197,21 @@ func (q *Quorum) post(f func(*Core)) {
 // Step queues a message from another member. It does not block, and drops the message if the queue is full.
 func (q *Quorum) Step(message []byte) { q.post(func(c *Core) { c.Step(message) }) }
 
-// Hear records the generation of other members (Q6).
-func (q *Quorum) Hear(era uint64) {
-	q.post(func(c *Core) { c.eras.observe(era) })
+// ObserveGeneration records the generation of other members (Q6).
+func (q *Quorum) ObserveGeneration(generation uint64) {
+	q.post(func(c *Core) { c.generations.observe(generation) })
 }
 
-// Gone reports that a member's process has exited; see Core.Gone.
-func (q *Quorum) Gone(m Member) { q.post(func(c *Core) { c.Gone(m) }) }
+// ReportExited reports that a member's process has exited; see Core.ReportExited.
+func (q *Quorum) ReportExited(m Member) { q.post(func(c *Core) { c.ReportExited(m) }) }
 
 // Change proposes voters and learners; see Core.Change.
 func (q *Quorum) Change(voters, learners []Member) {
 	q.post(func(c *Core) { c.Change(voters, learners) })
 }
 
-// Hand transfers leadership to another voter, and returns when this member no longer leads or ctx ends.
-func (q *Quorum) Hand(ctx context.Context, to Member) error {
+// TransferLeader transfers leadership to another voter, and returns when this member no longer leads or ctx ends.
+func (q *Quorum) TransferLeader(ctx context.Context, to Member) error {
 	moved := make(chan struct{}, 1)
 	q.Watch(func(s State) {
 		if s.Leader != q.core.self {
@@ -221,7 +221,7 @@ func (q *Quorum) Hand(ctx context.Context, to Member) error {
 			}
 		}
 	})
-	if err := q.do(ctx, func(c *Core) { c.Hand(to) }); err != nil {
+	if err := q.do(ctx, func(c *Core) { c.TransferLeader(to) }); err != nil {
 		return err
 	}
 	select {

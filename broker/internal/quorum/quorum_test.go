@@ -14,7 +14,7 @@ import (
 func three(t *testing.T) (map[Member]*Quorum, map[Member]*disk) {
 	var mu sync.Mutex
 	all := map[Member]*Quorum{}
-	disks := map[Member]*disk{1: {kept: Found(1)}, 2: {}, 3: {}}
+	disks := map[Member]*disk{1: {stored: Bootstrap(1)}, 2: {}, 3: {}}
 	send := func(to Member, b []byte) {
 		mu.Lock()
 		q := all[to]
@@ -24,7 +24,7 @@ func three(t *testing.T) (map[Member]*Quorum, map[Member]*disk) {
 		}
 	}
 	for m, d := range disks {
-		q, err := Open(Options{Self: m, Machine: d, Kept: d.kept, Send: send}, time.Second)
+		q, err := Open(Options{Self: m, Machine: d, Stored: d.stored, Send: send}, time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,7 +57,7 @@ func TestDiskHangs(t *testing.T) {
 				defer cancel()
 				begin := time.Now()
 				if hand {
-					if err := all[1].Hand(ctx, 2); err != nil || time.Since(begin) > 200*time.Millisecond {
+					if err := all[1].TransferLeader(ctx, 2); err != nil || time.Since(begin) > 200*time.Millisecond {
 						t.Errorf("%v after %v", err, time.Since(begin))
 					}
 				} else {
@@ -141,7 +141,7 @@ func TestThreeWithClocks(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if err := all[1].Hand(ctx, 3); err != nil {
+		if err := all[1].TransferLeader(ctx, 3); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)

@@ -8,21 +8,21 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A stored part is a kind byte followed by a protobuf message of raft:
+// A stored record is a kind byte followed by a protobuf message of raft:
 //
-//	1 begin  raftpb.Snapshot without data: the index and configuration of the state stored beside it
-//	2 entry  raftpb.Entry: replaces the entry at its index and all later ones
-//	3 vote   raftpb.HardState
+//	1 snapshot    raftpb.Snapshot without data: the index and configuration of the state stored beside it
+//	2 entry       raftpb.Entry: replaces the entry at its index and all later ones
+//	3 hard state  raftpb.HardState
 const (
-	partBegin = 1 + iota
-	partEntry
-	partVote
+	recordSnapshot = 1 + iota
+	recordEntry
+	recordHardState
 )
 
-// errPart marks corrupt stored parts.
-var errPart = errors.New("the quorum's stored state is corrupt")
+// errRecord marks corrupt stored records.
+var errRecord = errors.New("the quorum's stored state is corrupt")
 
-func part(kind byte, m proto.Message) []byte {
+func record(kind byte, m proto.Message) []byte {
 	b, err := proto.MarshalOptions{}.MarshalAppend([]byte{kind}, m)
 	if err != nil {
 		panic(fmt.Sprintf("quorum: cannot encode %v: %v", m, err)) // this package and raft set all fields
@@ -30,11 +30,11 @@ func part(kind byte, m proto.Message) []byte {
 	return b
 }
 
-// Found returns the parts that a broker stores to bootstrap a cluster, with itself as the only voter.
-func Found(self Member) [][]byte {
+// Bootstrap returns the records that a broker stores to bootstrap a cluster, with itself as the only voter.
+func Bootstrap(self Member) [][]byte {
 	return [][]byte{
-		part(partBegin, snapshotAt(1, 1, &raftpb.ConfState{Voters: []uint64{uint64(self)}}, nil)),
-		part(partVote, &raftpb.HardState{Term: new(uint64(1)), Vote: new(uint64(0)), Commit: new(uint64(1))}),
+		record(recordSnapshot, snapshotAt(1, 1, &raftpb.ConfState{Voters: []uint64{uint64(self)}}, nil)),
+		record(recordHardState, &raftpb.HardState{Term: new(uint64(1)), Vote: new(uint64(0)), Commit: new(uint64(1))}),
 	}
 }
 
@@ -42,11 +42,11 @@ func snapshotAt(index, term uint64, members *raftpb.ConfState, state []byte) *ra
 	return &raftpb.Snapshot{Data: state, Metadata: &raftpb.SnapshotMetadata{ConfState: members, Index: &index, Term: &term}}
 }
 
-// load restores the storage from stored parts. Errors: errPart.
-func (s *storage) load(kept [][]byte) error {
-	for i, p := range kept {
-		if err := s.loadPart(p); err != nil {
-			return fmt.Errorf("%w: part %d of %d: %w", errPart, i, len(kept), err)
+// load restores the storage from stored records. Errors: errRecord.
+func (s *storage) load(stored [][]byte) error {
+	for i, p := range stored {
+		if err := s.loadRecord(p); err != nil {
+			return fmt.Errorf("%w: record %d of %d: %w", errRecord, i, len(stored), err)
 		}
 	}
 	// Older releases could store a commit index beyond the log when they crashed during a snapshot install, and raft
@@ -58,18 +58,18 @@ func (s *storage) load(kept [][]byte) error {
 	return nil
 }
 
-func (s *storage) loadPart(p []byte) error {
+func (s *storage) loadRecord(p []byte) error {
 	if len(p) == 0 {
-		return errors.New("empty part")
+		return errors.New("empty record")
 	}
 	switch p[0] {
-	case partBegin:
+	case recordSnapshot:
 		var at raftpb.Snapshot
 		if err := proto.Unmarshal(p[1:], &at); err != nil {
 			return err
 		}
 		return s.ApplySnapshot(&at)
-	case partEntry:
+	case recordEntry:
 		var e raftpb.Entry
 		if err := proto.Unmarshal(p[1:], &e); err != nil {
 			return err
@@ -78,7 +78,7 @@ func (s *storage) loadPart(p []byte) error {
 			return fmt.Errorf("entry %d follows %d", e.GetIndex(), last)
 		}
 		return s.Append([]*raftpb.Entry{&e})
-	case partVote:
+	case recordHardState:
 		v := new(raftpb.HardState)
 		if err := proto.Unmarshal(p[1:], v); err != nil {
 			return err

@@ -77,7 +77,7 @@ func (l *Lifecycle) meet(ctx context.Context) (bootstrap, join bool, reason stri
 	}
 	slices.SortFunc(met, func(a, b meta.UUID) int { return slices.Compare(a[:], b[:]) })
 	met = slices.Compact(met)
-	l.peers.SetMet(met)
+	l.peers.SetServerDirectories(met)
 	if !slices.ContainsFunc(met, func(d meta.UUID) bool { return d != own }) {
 		_, suspect, _ := l.heard()
 		reason = reasonToListen(suspect, time.Since(l.started))
@@ -90,7 +90,7 @@ func (l *Lifecycle) meet(ctx context.Context) (bootstrap, join bool, reason stri
 		return false, false, fmt.Sprintf("broker %d will bootstrap the cluster", lowest)
 	}
 	for _, g := range greetings {
-		if g.Directory != own && !slices.Equal(g.Met, met) {
+		if g.Directory != own && !slices.Equal(g.ServerDirectories, met) {
 			return false, false, fmt.Sprintf("broker %d has not met the same brokers yet; "+
 				"controller.quorum.bootstrap.servers must be the same on all", g.Node)
 		}
@@ -148,10 +148,10 @@ func (l *Lifecycle) greetCluster(ctx context.Context) (same []rpc.Greeting, err 
 	return same, nil
 }
 
-// ChooseEra returns the quorum generation that this broker joins, and whether that had a leader recently. It waits while
+// ChooseGeneration returns the quorum generation that this broker joins, and whether that had a leader recently. It waits while
 // an older generation has just lost its leader and may elect another. Errors: ErrOtherCluster, peers.ErrCopied, the
 // context's.
-func (l *Lifecycle) ChooseEra(ctx context.Context) (era uint64, led bool, err error) {
+func (l *Lifecycle) ChooseGeneration(ctx context.Context) (generation uint64, hadLeader bool, err error) {
 	since := time.Now()
 	defer l.setWaiting(since, "")
 	for {
@@ -159,9 +159,9 @@ func (l *Lifecycle) ChooseEra(ctx context.Context) (era uint64, led bool, err er
 		if err != nil || same == nil {
 			return 0, false, err
 		}
-		era, led, retry, err := chooseEra(same[0], same[1:])
+		generation, hadLeader, retry, err := chooseGeneration(same[0], same[1:])
 		if !retry {
-			return era, led, err
+			return generation, hadLeader, err
 		}
 		l.setWaiting(since, "brokers that `streambus log repair --new-quorum` abandoned had a controller a moment ago; "+
 			"this broker must not start if they elect another")
@@ -171,32 +171,34 @@ func (l *Lifecycle) ChooseEra(ctx context.Context) (era uint64, led bool, err er
 	}
 }
 
-// chooseEra keeps a starting broker in its own generation if that has a leader: with one voter less the generation might
+// chooseGeneration keeps a starting broker in its own generation if that has a leader: with one voter less the generation might
 // end, and lose what it acknowledged. Otherwise the newest generation wins. retry means that the error may be transient.
 // Errors: ErrOtherCluster.
-func chooseEra(own rpc.Greeting, others []rpc.Greeting) (era uint64, led, retry bool, err error) {
-	if slices.ContainsFunc(others, func(g rpc.Greeting) bool { return g.Led && g.Era == own.Era }) {
-		return own.Era, true, false, nil
+func chooseGeneration(own rpc.Greeting, others []rpc.Greeting) (generation uint64, hadLeader, retry bool, err error) {
+	if slices.ContainsFunc(others, func(g rpc.Greeting) bool { return g.HadLeader && g.QuorumGeneration == own.QuorumGeneration }) {
+		return own.QuorumGeneration, true, false, nil
 	}
 	all := append([]rpc.Greeting{own}, others...)
-	newest := newestEra(all)
+	newest := newestGeneration(all)
 	if err := checkSplitBrain(all); err != nil {
-		leadsOlder := func(g rpc.Greeting) bool { return g.Era < newest.Era && g.Leader == g.Address }
+		leadsOlder := func(g rpc.Greeting) bool {
+			return g.QuorumGeneration < newest.QuorumGeneration && g.Leader == g.Address
+		}
 		return 0, false, !slices.ContainsFunc(others, leadsOlder), err
 	}
-	return newest.Era, newest.Led, false, nil
+	return newest.QuorumGeneration, newest.HadLeader, false, nil
 }
 
-func newestEra(all []rpc.Greeting) rpc.Greeting {
-	return slices.MaxFunc(all, func(a, b rpc.Greeting) int { return cmp.Compare(a.Era, b.Era) })
+func newestGeneration(all []rpc.Greeting) rpc.Greeting {
+	return slices.MaxFunc(all, func(a, b rpc.Greeting) int { return cmp.Compare(a.QuorumGeneration, b.QuorumGeneration) })
 }
 
-// checkSplitBrain fails if a cluster has two histories: an operator forced a new quorum (quorum.Alone), and enough of
+// checkSplitBrain fails if a cluster has two histories: an operator forced a new quorum (quorum.ForceNewQuorum), and enough of
 // the abandoned voters came back to continue the old one. Errors: ErrOtherCluster.
 func checkSplitBrain(all []rpc.Greeting) error {
-	newest := newestEra(all)
+	newest := newestGeneration(all)
 	for _, g := range all {
-		if g.Led && g.Era < newest.Era {
+		if g.HadLeader && g.QuorumGeneration < newest.QuorumGeneration {
 			return fmt.Errorf("%w: broker %d at %s is in a quorum forced by `streambus log repair --new-quorum`, and broker %d "+
 				"at %s is in the old quorum, which has continued. Each side has records that the other lacks. %s",
 				ErrOtherCluster, newest.Node, newest.Address, g.Node, g.Address, chooseOneAdvice)

@@ -10,19 +10,19 @@ import (
 // TestChooseEra: an operator forced a quorum, which began generation 7, and the abandoned brokers are running too.
 func TestChooseEra(t *testing.T) {
 	t.Parallel()
-	survivor := rpc.Greeting{Node: 1, Address: "a", Era: 7}
-	decides := rpc.Greeting{Node: 1, Address: "a", Era: 7, Led: true, Leader: "a"}
+	survivor := rpc.Greeting{Node: 1, Address: "a", QuorumGeneration: 7}
+	decides := rpc.Greeting{Node: 1, Address: "a", QuorumGeneration: 7, HadLeader: true, Leader: "a"}
 	two, three := rpc.Greeting{Node: 2, Address: "b"}, rpc.Greeting{Node: 3, Address: "c"}
-	follows, leads := rpc.Greeting{Node: 2, Address: "b", Led: true, Leader: "c"}, rpc.Greeting{Node: 3, Address: "c",
-		Led: true, Leader: "c"}
-	lost := rpc.Greeting{Node: 3, Address: "c", Led: true} // it had a leader a moment ago
+	follows, leads := rpc.Greeting{Node: 2, Address: "b", HadLeader: true, Leader: "c"}, rpc.Greeting{Node: 3, Address: "c",
+		HadLeader: true, Leader: "c"}
+	lost := rpc.Greeting{Node: 3, Address: "c", HadLeader: true} // it had a leader a moment ago
 	for name, c := range map[string]struct {
-		mine   rpc.Greeting
-		others []rpc.Greeting
-		era    uint64
-		led    bool
-		wait   bool
-		refuse bool
+		mine       rpc.Greeting
+		others     []rpc.Greeting
+		generation uint64
+		hadLeader  bool
+		wait       bool
+		refuse     bool
 	}{
 		"the survivor is alone":                              {survivor, nil, 7, false, false, false},
 		"all start at once":                                  {two, []rpc.Greeting{survivor, three}, 7, false, false, false},
@@ -33,11 +33,11 @@ func TestChooseEra(t *testing.T) {
 		"that member returns while the survivor waits":       {two, []rpc.Greeting{survivor, lost}, 0, true, false, false},
 		"that member returns while the survivor runs":        {two, []rpc.Greeting{decides, leads}, 0, true, false, false},
 		"the survivor rejoins its own generation": {survivor,
-			[]rpc.Greeting{{Era: 7, Led: true, Leader: "d", Address: "d"}, two}, 7, true, false, false},
+			[]rpc.Greeting{{QuorumGeneration: 7, HadLeader: true, Leader: "d", Address: "d"}, two}, 7, true, false, false},
 	} {
-		era, led, wait, err := chooseEra(c.mine, c.others)
-		if era != c.era || led != c.led || wait != c.wait || errors.Is(err, ErrOtherCluster) != c.refuse {
-			t.Errorf("%s: era %d, led: %t, wait: %t, %v", name, era, led, wait, err)
+		generation, hadLeader, wait, err := chooseGeneration(c.mine, c.others)
+		if generation != c.generation || hadLeader != c.hadLeader || wait != c.wait || errors.Is(err, ErrOtherCluster) != c.refuse {
+			t.Errorf("%s: generation %d, hadLeader: %t, wait: %t, %v", name, generation, hadLeader, wait, err)
 		}
 	}
 }

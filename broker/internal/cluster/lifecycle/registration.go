@@ -99,7 +99,7 @@ func (l *Lifecycle) Report(ctx context.Context) (fenced bool, err error) {
 }
 
 // Evicted delivers why this broker is no longer a member and must stop: ErrReplaced, ErrOtherCluster or
-// quorum.ErrForgotten.
+// quorum.ErrLostEntries.
 func (l *Lifecycle) Evicted() <-chan error { return l.evicted }
 
 // Evict reports that this broker must stop. Only the first reason is delivered.

@@ -94,7 +94,7 @@ func (l *Lifecycle) transferQuorum(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, l.o.Election)
 	defer cancel()
-	return q.Hand(ctx, best.Member)
+	return q.TransferLeader(ctx, best.Member)
 }
 
 // TransferLeadership drains the partitions that this broker leads, including those that it gains meanwhile, and moves

@@ -51,18 +51,18 @@ type Options struct {
 // Peers talks to the other brokers. It is safe for concurrent use.
 type Peers struct {
 	// These identify this broker, and never change.
-	Node        int32
-	Address     string
-	Member      quorum.Member
-	Incarnation meta.UUID // of this process
-	StartEra    uint64    // the quorum generation of the data directory at startup
+	Node            int32
+	Address         string
+	Member          quorum.Member
+	Incarnation     meta.UUID // of this process
+	StartGeneration uint64    // the quorum generation of the data directory at startup
 
 	o           Options
 	pool        peer.Pool
 	transport   transport
 	quorum      atomic.Pointer[quorum.Quorum]
 	lastContact atomic.Int64                // with the quorum's leader, or with a follower while leading; Unix nanoseconds
-	met         atomic.Pointer[[]meta.UUID] // see SetMet
+	serverDirs  atomic.Pointer[[]meta.UUID] // see SetServerDirectories
 	inviter     atomic.Pointer[string]      // see SetInviter
 }
 
@@ -71,7 +71,7 @@ func New(o Options) *Peers {
 	disk := o.Store.Member()
 	p := &Peers{
 		Node: o.Node, Address: o.Address, Member: peer.MemberOf(disk.Directory()), Incarnation: meta.NewUUID(),
-		StartEra: quorum.KeptEra(disk.QuorumState()), o: o, pool: peer.Pool{Dialer: o.Dialer},
+		StartGeneration: quorum.StoredGeneration(disk.QuorumState()), o: o, pool: peer.Pool{Dialer: o.Dialer},
 	}
 	p.transport.init(o, p.Member)
 	p.lastContact.Store(time.Now().UnixNano())
@@ -91,8 +91,8 @@ func (p *Peers) Quorum() *quorum.Quorum { return p.quorum.Load() }
 // SetQuorum starts delivering Raft messages to q.
 func (p *Peers) SetQuorum(q *quorum.Quorum) { p.quorum.Store(q) }
 
-// SetMet adds the directories of all bootstrap servers to this broker's greetings.
-func (p *Peers) SetMet(directories []meta.UUID) { p.met.Store(&directories) }
+// SetServerDirectories adds the directories of all bootstrap servers to this broker's greetings.
+func (p *Peers) SetServerDirectories(directories []meta.UUID) { p.serverDirs.Store(&directories) }
 
 // SetInviter adds the address of a broker through which this one is to join a cluster to Addresses.
 func (p *Peers) SetInviter(address string) { p.inviter.Store(&address) }
@@ -175,16 +175,16 @@ func (p *Peers) Greeting() rpc.Greeting {
 	i := p.o.Store.Image()
 	g := rpc.Greeting{
 		Node: p.Node, Directory: p.o.Store.Member().Directory(), Incarnation: p.Incarnation, Address: p.Address,
-		Cluster: i.ClusterID, Index: i.Index(), Leader: p.leader().Address, Now: p.o.Now(), Era: p.StartEra,
+		Cluster: i.ClusterID, Index: i.Index(), Leader: p.leader().Address, Now: p.o.Now(), QuorumGeneration: p.StartGeneration,
 		Brokers:    len(i.Registered),
 		Generation: i.Generation(),
 	}
 	if q := p.Quorum(); q != nil {
 		s := q.State()
-		g.Era, g.Led = s.Era, s.Led
+		g.QuorumGeneration, g.HadLeader = s.Generation, s.HadLeader
 	}
-	if met := p.met.Load(); met != nil {
-		g.Met = *met
+	if serverDirs := p.serverDirs.Load(); serverDirs != nil {
+		g.ServerDirectories = *serverDirs
 	}
 	return g
 }
@@ -242,7 +242,7 @@ func (p *Peers) Learn(g rpc.Greeting) {
 	}
 	p.transport.setAddress(peer.MemberOf(g.Directory), g.Address)
 	if q := p.Quorum(); q != nil {
-		q.Hear(g.Era)
+		q.ObserveGeneration(g.QuorumGeneration)
 	}
 }
 

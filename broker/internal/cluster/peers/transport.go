@@ -40,7 +40,7 @@ func (p *Peers) SendRaft(to quorum.Member, message []byte) {
 		return
 	}
 	if now := time.Now(); now.Sub(t.padded[to]) >= time.Second {
-		message, t.padded[to] = quorum.Fill(message, peer.JumboBytes), now
+		message, t.padded[to] = quorum.Pad(message, peer.JumboBytes), now
 	}
 	s := t.streams[to]
 	if s == nil {
@@ -67,7 +67,7 @@ func (p *Peers) ReceiveRaft(body []byte) (c Contact, ok bool) {
 	}
 	p.transport.setAddress(from, address)
 	s := q.State()
-	c = Contact{IsLeader: s.Leader == from, IsAck: s.Leads && quorum.Answers(message)}
+	c = Contact{IsLeader: s.Leader == from, IsAck: s.Leads && quorum.IsResponse(message)}
 	if c.IsAck || quorum.FromLeader(message) { // not s.Leader, which a member with a stalled disk forgets
 		p.lastContact.Store(time.Now().UnixNano())
 	}

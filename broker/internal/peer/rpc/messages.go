@@ -32,16 +32,16 @@ type Empty struct{}
 
 // Greeting identifies a broker to a peer that may not know it yet.
 type Greeting struct {
-	Node      int32       `json:"Node"`
-	Directory meta.UUID   `json:"Directory"`
-	Address   string      `json:"Address"` // of its inter-broker listener
-	Cluster   meta.UUID   `json:"Cluster"` // zero: it belongs to no cluster yet
-	Leader    string      `json:"Leader"`  // the controller's address, as far as the sender knows
-	Index     uint64      `json:"Index"`   // of its metadata
-	Met       []meta.UUID `json:"Met"`     // the directories of all its bootstrap servers, once all have responded
-	Now       time.Time   `json:"Now"`     // its wall clock
-	Era       uint64      `json:"Era"`     // its quorum generation; older brokers omit it
-	Led       bool        `json:"Led"`     // that generation has a leader, or had one recently
+	Node              int32       `json:"Node"`
+	Directory         meta.UUID   `json:"Directory"`
+	Address           string      `json:"Address"` // of its inter-broker listener
+	Cluster           meta.UUID   `json:"Cluster"` // zero: it belongs to no cluster yet
+	Leader            string      `json:"Leader"`  // the controller's address, as far as the sender knows
+	Index             uint64      `json:"Index"`   // of its metadata
+	ServerDirectories []meta.UUID `json:"Met"`     // the directories of all its bootstrap servers, once all have responded
+	Now               time.Time   `json:"Now"`     // its wall clock
+	QuorumGeneration  uint64      `json:"Era"`     // its quorum generation; older brokers omit it
+	HadLeader         bool        `json:"Led"`     // that generation has a leader, or had one recently
 
 	Incarnation meta.UUID `json:"Incarnation,omitzero"` // Broker.Life of the running process; older brokers omit it
 	Brokers     int       `json:"Brokers,omitzero"`     // how many are registered in its cluster; older brokers omit it

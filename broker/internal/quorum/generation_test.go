@@ -9,9 +9,9 @@ import (
 func (w *world) alone(m Member) {
 	d := w.disks[m]
 	d.applied = slices.Clone(d.state)
-	_, parts, err := Alone(m, d.kept, d.Apply)
+	_, records, err := ForceNewQuorum(m, d.stored, d.Apply)
 	if err == nil {
-		err = d.Renew(parts)
+		err = d.SaveSnapshot(records)
 	}
 	if err != nil {
 		w.t.Fatal(err)
@@ -56,12 +56,12 @@ func TestGivenUpVotersComeBack(t *testing.T) {
 	w.alone(1)
 	w.start(1)
 	one := w.cores[1]
-	if s := one.State(); !s.Leads || s.Era == 0 || s.Epoch() < 0 {
+	if s := one.State(); !s.Leads || s.Generation == 0 || s.Epoch() < 0 {
 		t.Fatalf("the survivor does not lead: %+v", s)
 	}
 	w.propose(one, "b")
 	w.work(1)
-	w.era = one.State().Era // they have greeted it
+	w.generation = one.State().Generation // they have greeted it
 	w.start(2)
 	w.start(3)
 	w.pass(10 * electionTicks)
@@ -128,16 +128,16 @@ func TestBackToAnEraThatIsLed(t *testing.T) {
 	delete(w.cores, 2)
 	w.pass(5 * electionTicks)
 	three := w.cores[3]
-	if s := three.State(); s.Leader != 0 || !s.Led {
+	if s := three.State(); s.Leader != 0 || !s.HadLeader {
 		t.Fatalf("want a recently lost leader: %+v", s)
 	}
 	w.led = true
 	w.start(2)
-	if w.cores[2].State().Led {
+	if w.cores[2].State().HadLeader {
 		t.Error("a member passes on a leader that it has not seen itself")
 	}
 	for _, c := range w.cores {
-		c.eras.observe(7) // of the third
+		c.generations.observe(7) // of the third
 	}
 	w.settle("they continue", func() bool { return w.leader() != nil })
 	w.propose(w.leader(), "c")
