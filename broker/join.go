@@ -116,7 +116,7 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 		Cordoned: len(c.Value(meta.CordonSetting).Items) > 0,
 		Election: millis(c, "controller.quorum.election.timeout.ms"), Session: millis(c, "broker.session.timeout.ms"),
 		Rebalance: rebalanceInterval(c), Logger: o.logger,
-		Rules: electionRules(live), Logs: o.logs,
+		Policy: electionPolicy(live), Logs: o.logs,
 		Factor: func(t *meta.Topic) int {
 			return max(topics.InternalReplicationFactor(live.View(), t), control.RestoredFactor(t))
 		},
@@ -127,9 +127,9 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 	}
 }
 
-// electionRules returns the controller's rules under some broker settings.
-func electionRules(live *config.Live) control.Rules {
-	return control.Rules{
+// electionPolicy returns the controller's rules under some broker settings.
+func electionPolicy(live *config.Live) control.Policy {
+	return control.Policy{
 		MinISR:  func(t *meta.Topic) int { return topics.MinISR(live.View(), t) },
 		Unclean: func(t *meta.Topic) bool { return topics.AllowsUncleanElection(live.View(), t) },
 	}
@@ -146,7 +146,7 @@ func (o *membership) followerOptions(store *meta.Store, live *config.Live, buffe
 			Rate: func(at control.Partition) int64 {
 				return throttleRate(live.View(), store.Image().ByID.Get(at.Topic), node, at.Index)
 			},
-			Protects: func(at control.Partition) bool { return electionRules(live).ProtectsCommitted(store.Image(), at) },
+			Protects: func(at control.Partition) bool { return electionPolicy(live).ProtectsCommitted(store.Image(), at) },
 			Object:   o.cluster.Lifecycle.Object,
 		},
 		Dialer: o.calls.Dialer,

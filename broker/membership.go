@@ -134,7 +134,7 @@ func (o *membership) await(ctx context.Context, index uint64) error {
 
 // PrepareTransfer implements lifecycle.Partitions. It prepares partitions for a leadership transfer, if the topics are
 // open.
-func (o *membership) PrepareTransfer(ctx context.Context, all []control.Term) []bool {
+func (o *membership) PrepareTransfer(ctx context.Context, all []control.Leadership) []bool {
 	if o.handlers.Load() == nil {
 		return make([]bool, len(all))
 	}
@@ -142,7 +142,7 @@ func (o *membership) PrepareTransfer(ctx context.Context, all []control.Term) []
 }
 
 // logs describes the local replicas for an election, if the topics are open.
-func (o *membership) logs(all []control.Term) map[control.Term]control.Log {
+func (o *membership) logs(all []control.Leadership) map[control.Leadership]control.Log {
 	if o.handlers.Load() == nil {
 		return nil
 	}
@@ -155,7 +155,7 @@ func (o *membership) Writable(p control.Partition) bool {
 }
 
 // AbortTransfer implements lifecycle.Partitions.
-func (o *membership) AbortTransfer(all []control.Term) {
+func (o *membership) AbortTransfer(all []control.Leadership) {
 	if o.handlers.Load() != nil {
 		o.topics.AbortTransfer(all)
 	}

@@ -30,7 +30,7 @@ func (o *membership) metricsSource(live *config.Live) *metrics.Cluster {
 
 // redundancy examines the partitions under the broker's current settings.
 func redundancy(v *config.View, i *meta.Image) control.Redundancy {
-	rules := control.Rules{MinISR: func(t *meta.Topic) int { return topics.MinISR(v, t) }}
+	rules := control.Policy{MinISR: func(t *meta.Topic) int { return topics.MinISR(v, t) }}
 	return rules.Redundancy(i, func(t *meta.Topic) int {
 		if topics.InternalReplicationFactor(v, t) > 0 { // it grows by itself
 			return 0

@@ -80,7 +80,7 @@ func (w *world) ensureTopic() {
 
 // newTopic returns the metadata changes that create the topic with a new ID.
 func (w *world) newTopic(i *meta.Image) ([]meta.Change, error) {
-	placed, err := w.rules().Place(i, &meta.Topic{}, w.limits.partitions, 3, w.rng.Uint64())
+	placed, err := w.policy().Place(i, &meta.Topic{}, w.limits.partitions, 3, w.rng.Uint64())
 	return meta.NewTopic(meta.NewUUID(), "t", nil, placed...), err
 }
 
@@ -98,7 +98,7 @@ func (w *world) unregister() {
 	w.after(w.limits.session+time.Second, nil, func() {
 		if p := w.controller(); p != nil {
 			p.command(func(i *meta.Image) ([]meta.Change, error) {
-				gone, err := w.rules().Unregister(i, n.id, want)
+				gone, err := w.policy().Unregister(i, n.id, want)
 				w.tracef("admin unregisters broker %d: %v", n.id, err)
 				return gone, err
 			})

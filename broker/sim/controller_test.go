@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/engine"
 )
 
-// controllerShell is the shell around control.Sessions, Schedule and Rules, and a part of a process.
+// controllerShell is the shell around control.Sessions, Schedule and Policy, and a part of a process.
 type controllerShell struct {
 	sessions *control.Sessions
 	schedule control.Schedule
@@ -57,9 +57,9 @@ func (p *process) runController() {
 		}
 		p.expireSessions()
 		p.updateVoters()
-		tasks, _ := p.schedule.Scan(p.w.rules(), p.store.Image())
+		tasks, _ := p.schedule.Scan(p.w.policy(), p.store.Image())
 		for _, task := range tasks {
-			p.command(func(i *meta.Image) ([]meta.Change, error) { return task.Decide(p.w.rules(), i), nil })
+			p.command(func(i *meta.Image) ([]meta.Change, error) { return task.Decide(p.w.policy(), i), nil })
 		}
 		p.startTransfers()
 	})
@@ -72,7 +72,7 @@ func (p *process) expireSessions() {
 		silence := p.sessions.Silence(id, p.monotonic())
 		p.w.tracef("controller %d fences broker %d", p.n.id, id)
 		p.commands++
-		p.decide(decision{func(i *meta.Image) ([]meta.Change, error) { return p.w.rules().Fence(i, id), nil }, func(err error) {
+		p.decide(decision{func(i *meta.Image) ([]meta.Change, error) { return p.w.policy().Fence(i, id), nil }, func(err error) {
 			if p.commands--; err == nil {
 				p.sessions.Fenced(i.Registered[id], silence, p.monotonic())
 			}
@@ -81,7 +81,7 @@ func (p *process) expireSessions() {
 }
 
 func (p *process) updateVoters() {
-	e := p.sessions.Electorate(p.store.Image(), p.core.Members(), p.self, peer.MemberOf, p.monotonic())
+	e := p.sessions.VoterSet(p.store.Image(), p.core.Members(), p.self, peer.MemberOf, p.monotonic())
 	if len(e.Progress) > 0 && len(e.Brokers) > 0 {
 		voters := e.Voters()
 		p.core.Change(voters, e.Learners(voters))
@@ -94,7 +94,7 @@ func (p *process) startTransfers() {
 		return
 	}
 	i := p.store.Image()
-	if due, _ := p.schedule.Transfers(p.w.rules(), i, false, p.monotonic()); len(due) > 0 {
+	if due, _ := p.schedule.Transfers(p.w.policy(), i, false, p.monotonic()); len(due) > 0 {
 		p.transferring = true
 		p.w.after(500*time.Millisecond, p, func() { p.transferring = false })
 		p.electPreferred(i, due)
@@ -122,7 +122,7 @@ func (p *process) fenceOutage(done func(error)) {
 	}
 	w.after(delay, p, func() {
 		w.tracef("controller %d finds that brokers %v stopped together", p.n.id, stopped)
-		p.decide(decision{func(i *meta.Image) ([]meta.Change, error) { return w.rules().FenceOutage(before, i, stopped), nil }, done})
+		p.decide(decision{func(i *meta.Image) ([]meta.Change, error) { return w.policy().FenceOutage(before, i, stopped), nil }, done})
 	})
 }
 
@@ -134,7 +134,7 @@ func (p *process) handleRegister(b meta.Broker, respond func(error)) {
 			return
 		}
 		p.decide(decision{func(i *meta.Image) ([]meta.Change, error) {
-			return p.w.rules().Register(i, b, p.sessions.Is(b.ID, p.monotonic()))
+			return p.w.policy().Register(i, b, p.sessions.Is(b.ID, p.monotonic()))
 		}, func(err error) {
 			if err == nil {
 				p.sessions.Contact(b.ID, false, true, p.monotonic())
@@ -147,11 +147,11 @@ func (p *process) handleRegister(b meta.Broker, respond func(error)) {
 // handleReady handles a broker's request to be unfenced.
 func (p *process) handleReady(id int32, epoch int64, respond func(error)) {
 	i := p.store.Image()
-	var leaderless map[int32][]control.Term
+	var leaderless map[int32][]control.Leadership
 	if b := i.Registered[id]; b != nil && b.Fenced {
-		leaderless = p.w.rules().Leaderless(i, id)
+		leaderless = p.w.policy().Leaderless(i, id)
 	}
-	p.survey(i, leaderless, func(r control.Rules) {
+	p.survey(i, leaderless, func(r control.Policy) {
 		p.decide(decision{func(i *meta.Image) ([]meta.Change, error) {
 			if p.sessions.Holds(r, i, id, epoch, p.monotonic()) {
 				return nil, nil
@@ -164,7 +164,7 @@ func (p *process) handleReady(id int32, epoch int64, respond func(error)) {
 // handleObjections handles a follower's refusals to truncate committed records.
 func (p *process) handleObjections(id int32, epoch int64, all []control.Objection, respond func(error)) {
 	i := p.store.Image()
-	p.survey(i, control.Disputed(i, all), func(r control.Rules) {
+	p.survey(i, control.Disputed(i, all), func(r control.Policy) {
 		p.decide(decision{func(i *meta.Image) ([]meta.Change, error) {
 			changes, _, err := r.Depose(i, id, epoch, all)
 			p.w.cover(deposed, len(changes) > 0)
@@ -180,13 +180,13 @@ func (p *process) runElections() {
 		return
 	}
 	p.electedAt, p.retryAt = i, w.now+time.Second
-	leaderless := w.rules().Leaderless(i, meta.NoBroker)
+	leaderless := w.policy().Leaderless(i, meta.NoBroker)
 	if len(leaderless) == 0 {
 		p.sessions.AllElected()
 		return
 	}
 	p.electing = true
-	p.survey(i, leaderless, func(r control.Rules) {
+	p.survey(i, leaderless, func(r control.Policy) {
 		if len(r.Survey.Awaited) > 0 {
 			p.retryAt = w.now
 		}
@@ -199,11 +199,11 @@ func (p *process) runElections() {
 }
 
 // survey asks the running brokers about their replicas, and calls done with rules that have the answers.
-func (p *process) survey(i *meta.Image, partitions map[int32][]control.Term, done func(control.Rules)) {
-	w, rules, open := p.w, p.w.rules(), 1
+func (p *process) survey(i *meta.Image, partitions map[int32][]control.Leadership, done func(control.Policy)) {
+	w, policy, open := p.w, p.w.policy(), 1
 	finish := func() {
 		if open--; open == 0 {
-			done(rules)
+			done(policy)
 		}
 	}
 	asked := slices.DeleteFunc(slices.Sorted(maps.Keys(partitions)), func(id int32) bool { return !p.sessions.Asks(i, id, p.monotonic()) })
@@ -213,9 +213,9 @@ func (p *process) survey(i *meta.Image, partitions map[int32][]control.Term, don
 		w.request(p, w.nodes[id-1].p, func(respond func(any)) {
 			w.nodes[id-1].p.describeLogs(i.Index(), partitions[id], w.now+200*time.Millisecond, respond)
 		}, func(result any) {
-			logs, _ := result.(map[control.Term]control.Log)
+			logs, _ := result.(map[control.Leadership]control.Log)
 			w.tracef("controller %d surveys broker %d: %s", p.n.id, id, formatLogs(w, logs))
-			p.sessions.Answered(&rules.Survey, i.Registered[id], partitions[id], logs, p.monotonic())
+			p.sessions.Answered(&policy.Survey, i.Registered[id], partitions[id], logs, p.monotonic())
 			finish()
 		})
 	}
@@ -223,12 +223,12 @@ func (p *process) survey(i *meta.Image, partitions map[int32][]control.Term, don
 }
 
 // describeLogs answers a survey once the replicas have their roles of a metadata index, or at the deadline.
-func (p *process) describeLogs(index uint64, all []control.Term, deadline time.Duration, respond func(any)) {
+func (p *process) describeLogs(index uint64, all []control.Leadership, deadline time.Duration, respond func(any)) {
 	if (p.applied == nil || p.applied.Index() < index) && p.w.now < deadline {
 		p.w.after(20*time.Millisecond, p, func() { p.describeLogs(index, all, deadline, respond) })
 		return
 	}
-	logs := map[control.Term]control.Log{}
+	logs := map[control.Leadership]control.Log{}
 	for _, at := range all {
 		switch r := p.replicas[at.Partition]; {
 		case r != nil && r.role.Epoch == at.Epoch:
@@ -243,11 +243,11 @@ func (p *process) describeLogs(index uint64, all []control.Term, deadline time.D
 }
 
 // formatLogs formats the answer to a survey for the trace.
-func formatLogs(w *world, logs map[control.Term]control.Log) (s string) {
+func formatLogs(w *world, logs map[control.Leadership]control.Log) (s string) {
 	if !w.tracing {
 		return ""
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(logs), func(a, b control.Term) int { return a.Compare(b.Partition) }) {
+	for _, at := range slices.SortedFunc(maps.Keys(logs), func(a, b control.Leadership) int { return a.Compare(b.Partition) }) {
 		s += fmt.Sprintf("partition %d %+v ", at.Index, logs[at])
 	}
 	return s

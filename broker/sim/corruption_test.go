@@ -148,7 +148,7 @@ func (w *world) manualRepair() {
 		intact := slices.ContainsFunc(at.ISR, func(b int32) bool { return t.log(b) != nil && !t.log(b).damaged() })
 		for _, b := range at.Brokers {
 			n, l := w.nodes[b-1], t.log(b)
-			spare := w.rules().CanSpare(w.newest, b, control.Term{Partition: t.at, Epoch: at.Epoch})
+			spare := w.policy().CanLeaveISR(w.newest, b, control.Leadership{Partition: t.at, Epoch: at.Epoch})
 			if n.p == nil || l == nil || !l.offline && !(l.corrupt() && l.unpatchable) || intact && (spare || b == at.Leader) {
 				continue
 			}

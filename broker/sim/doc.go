@@ -5,7 +5,7 @@
 // The simulator replaces the shells, which own the goroutines, locks, clocks and I/O, so it cannot find their bugs:
 //
 //	node_test.go             a machine and its process, around quorum.Core and meta.Store
-//	controller_test.go       the controller, around control.Sessions, Schedule and Rules
+//	controller_test.go       the controller, around control.Sessions, Schedule and Policy
 //	reconciler_test.go       following the metadata, around package reconcile
 //	replica_test.go          a replica, around partition.Core
 //	fetcher_test.go          a follower's connection, around replication.Core and partition.Receive

@@ -272,7 +272,7 @@ func (w *world) reassign() {
 			return nil, nil
 		}
 		w.tracef("admin reassigns partition %d to %v", n, to)
-		return w.rules().Reassign(i, t, n, to)
+		return w.policy().Reassign(i, t, n, to)
 	})
 }
 
@@ -308,12 +308,12 @@ func (w *world) bootstrap(on ...int32) {
 			}
 			return meta.NewTopic(w.topic, "t", nil, placed...), nil
 		}
-		placed, err := w.rules().Place(i, &meta.Topic{}, w.limits.partitions, w.limits.replicas, w.rng.Uint64())
+		placed, err := w.policy().Place(i, &meta.Topic{}, w.limits.partitions, w.limits.replicas, w.rng.Uint64())
 		return meta.NewTopic(w.topic, "t", nil, placed...), err
 	})
 	if w.txns != nil {
 		p.command(func(i *meta.Image) ([]meta.Change, error) {
-			placed, err := w.rules().Place(i, &meta.Topic{}, 2, 3, w.rng.Uint64())
+			placed, err := w.policy().Place(i, &meta.Topic{}, 2, 3, w.rng.Uint64())
 			return meta.NewTopic(w.txns.topic, "state", nil, placed...), err
 		})
 	}

@@ -34,7 +34,7 @@ func (p *process) fetchSettings() *replication.Shared {
 			Node: p.n.id, MaxWait: 500 * time.Millisecond, Backoff: 200 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
 			MaxBytes: []int{200, 1 << 20}[w.rng.IntN(2)], PartitionBytes: []int{20, 150, 400}[w.rng.IntN(3)],
 			Rate:     func(control.Partition) int64 { return -1 },
-			Protects: func(at control.Partition) bool { return w.rules().ProtectsCommitted(p.store.Image(), at) },
+			Protects: func(at control.Partition) bool { return w.policy().ProtectsCommitted(p.store.Image(), at) },
 			Object:   p.object,
 		},
 		LogChange: func(message, partition, reason string, args ...any) {

@@ -88,8 +88,8 @@ func (n *node) forceQuorum() *meta.Image {
 	if err != nil {
 		fail(err)
 	}
-	rules := control.Rules{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }}
-	i, err := store.Image().With(index, rules.ForceQuorum(store.Image(), n.id)...)
+	policy := control.Policy{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }}
+	i, err := store.Image().With(index, policy.ForceQuorum(store.Image(), n.id)...)
 	if err == nil {
 		err = m.Restore(index, i.State(), parts)
 	}

@@ -77,7 +77,7 @@ func (w *world) replace(n *node) {
 	w.run(20*time.Second, func() bool { b := w.newest.Registered[n.id]; return b == nil || b.Fenced })
 	if p := w.controller(); p != nil && !w.hosts(n) {
 		p.command(func(i *meta.Image) ([]meta.Change, error) {
-			return w.rules().Unregister(i, n.id, func(*meta.Topic) int { return 0 })
+			return w.policy().Unregister(i, n.id, func(*meta.Topic) int { return 0 })
 		})
 		w.sleep(time.Second)
 	}
@@ -101,7 +101,7 @@ func (w *world) plan(change func(*placement.Planner, []placement.Partition)) {
 	if t == nil {
 		return
 	}
-	brokers := w.rules().Brokers(i)
+	brokers := w.policy().Brokers(i)
 	planner, racks := placement.New(brokers, placement.Options{}), placement.RacksOf(brokers)
 	var parts []placement.Partition
 	for n, at := range t.Replicas {
@@ -123,7 +123,7 @@ func (w *world) plan(change func(*placement.Planner, []placement.Partition)) {
 			if p := w.controller(); p != nil {
 				p.command(func(i *meta.Image) ([]meta.Change, error) {
 					if now := i.ByID.Get(t.ID); now != nil {
-						return w.rules().Reassign(i, now, part.Index, part.Replicas)
+						return w.policy().Reassign(i, now, part.Index, part.Replicas)
 					}
 					return nil, nil
 				})
@@ -169,7 +169,7 @@ func (w *world) finishLayout() {
 	})
 	w.plan(func(p *placement.Planner, parts []placement.Partition) { p.Balance(parts) })
 	settle("the partitions are balanced", func() string {
-		racks := placement.RacksOf(w.rules().Brokers(w.newest))
+		racks := placement.RacksOf(w.policy().Brokers(w.newest))
 		for index, at := range w.newest.ByID.Get(w.topic).Replicas {
 			if racks.Narrow(at.Brokers) {
 				return fmt.Sprintf("partition %d on %v could use more racks", index, at.Brokers)

@@ -101,7 +101,7 @@ var replicationLosses = []loss{
 		s.start(s.b)
 		s.until("b has caught up", func() bool { r := s.replica(s.b); return r != nil && r.log.flushed == s.oracles[r.at].high })
 		r := s.replica(s.a)
-		at := control.Proposal{Partition: r.at, Epoch: r.role.Epoch, Version: r.role.PartitionEpoch,
+		at := control.Proposal{Partition: r.at, Epoch: r.role.Epoch, PartitionEpoch: r.role.PartitionEpoch,
 			ISR: append(slices.Clone(r.role.ISR), s.b.id)}
 		if slices.Contains(r.role.ISR, s.b.id) {
 			s.failf("b joined the ISR too early for this scenario")
@@ -226,12 +226,12 @@ var replicationLosses = []loss{
 		s.writeLocal(s.a) // in flight to both followers
 		s.wait(10 * time.Millisecond)
 		s.c.p.reconciling = true // c does not apply metadata
-		s.command(func(i *meta.Image) ([]meta.Change, error) { return s.rules().Fence(i, s.a.id), nil })
+		s.command(func(i *meta.Image) ([]meta.Change, error) { return s.policy().Fence(i, s.a.id), nil })
 		s.awaitLeader(s.b)
 		delete(s.cut, [2]int32{s.a.id, s.b.id})
 		s.until("the old leader is in the ISR", func() bool { return slices.Contains(s.at().ISR, s.a.id) })
 		s.write(4)
-		s.command(func(i *meta.Image) ([]meta.Change, error) { return s.rules().Elect(i, i.ByID.Get(s.topic), 0, false) })
+		s.command(func(i *meta.Image) ([]meta.Change, error) { return s.policy().Elect(i, i.ByID.Get(s.topic), 0, false) })
 		s.awaitLeader(s.a)
 		s.c.p.reconciling = false
 		s.c.p.reconcile()
@@ -361,14 +361,14 @@ var replicationLosses = []loss{
 	}},
 	{"KAFKA-20554: a leader resumes appends after its leadership transfer times out", 1, 0, func(s *scenario) {
 		s.write(2)
-		term, epoch, ready := control.TermOf(s.replica(s.a).at, s.at()), s.newest.Registered[s.a.id].Epoch, false
+		term, epoch, ready := control.LeadershipOf(s.replica(s.a).at, s.at()), s.newest.Registered[s.a.id].Epoch, false
 		s.a.p.prepareTransfer(term, func(err error) { ready = err == nil })
 		s.until("the followers have caught up", func() bool { return ready })
 		s.wait(2 * time.Second)
 		s.b.p.paused, s.c.p.paused = s.now+500*time.Millisecond, s.now+500*time.Millisecond
 		s.writeLocal(s.a)
 		s.command(func(i *meta.Image) ([]meta.Change, error) {
-			return s.rules().Resign(i, s.a.id, epoch, []control.Term{term})
+			return s.policy().Resign(i, s.a.id, epoch, []control.Leadership{term})
 		})
 	}},
 	{"NATS 7567: one broker loses power while the others pause in turn", 2, 0, func(s *scenario) {

@@ -491,7 +491,7 @@ func (p *process) stayUnfenced() {
 			return
 		}
 		to.decide(decision{func(i *meta.Image) ([]meta.Change, error) {
-			changes, _, err := p.w.rules().Leave(i, p.n.id, b.Epoch)
+			changes, _, err := p.w.policy().Leave(i, p.n.id, b.Epoch)
 			return changes, err
 		}, respond})
 	}, func(err error) {
@@ -522,7 +522,7 @@ func (p *process) stall(limit time.Duration) {
 	p.w.after(limit, p, func() { p.stalled = false })
 	fenced := false
 	p.submit(time.Second, func(i *meta.Image) ([]meta.Change, error) {
-		changes, err := p.w.rules().Stall(i, p.n.id, b.Epoch)
+		changes, err := p.w.policy().Stall(i, p.n.id, b.Epoch)
 		fenced = len(changes) > 0
 		return changes, err
 	}, func(err error) {
@@ -538,8 +538,8 @@ func (p *process) stall(limit time.Duration) {
 	})
 }
 
-func (w *world) rules() control.Rules {
-	return control.Rules{
+func (w *world) policy() control.Policy {
+	return control.Policy{
 		MinISR: func(*meta.Topic) int { return w.limits.minISR }, Unclean: func(*meta.Topic) bool { return false },
 		Exhausted: func(id int32) bool { return w.nodes[id-1].reportedFull },
 	}

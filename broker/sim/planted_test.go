@@ -63,7 +63,7 @@ var planted = []bug{
 		[]edit{{core, "case len(c.role.ISR) < c.role.effectiveMinISR():", "case false:"}}},
 	{"a lower min ISR applies while the ELR is not empty", []edit{{replicas, "return max(minISR, len(at.ISR)+1)", "return minISR"}}},
 	{"the controller accepts ISR changes with a stale partition epoch",
-		[]edit{{"broker/internal/control/alter.go", " || at.PartitionEpoch != p.Version:", ":"}}},
+		[]edit{{"broker/internal/control/alter.go", " || at.PartitionEpoch != p.PartitionEpoch:", ":"}}},
 	{"a replica that is reassigned away and back keeps its fetch state",
 		[]edit{{replicas, " || len(minus(old.Brokers, r.Brokers)) > 0", ""}}},
 	{"a broker that lost its disk stays electable",

@@ -25,7 +25,7 @@ func (p *process) runRepair() {
 		} else if !d.Offline {
 			continue
 		}
-		d.Spare = p.w.rules().CanSpare(p.store.Image(), p.n.id, control.Term{Partition: d.Partition, Epoch: d.At.Epoch})
+		d.CanLeaveISR = p.w.policy().CanLeaveISR(p.store.Image(), p.n.id, control.Leadership{Partition: d.Partition, Epoch: d.At.Epoch})
 		damaged = append(damaged, d)
 	}
 	for _, a := range p.repair.Step(p.monotonic(), damaged) {
@@ -39,10 +39,10 @@ var actionNames = map[repair.Kind]string{repair.Patch: "patch", repair.Inspect: 
 
 func (p *process) carryOut(a repair.Action, at meta.Replicas) {
 	w := p.w
-	ask := func(rule func(control.Rules, *meta.Image, int32, int64, []control.Term) ([]meta.Change, error)) {
+	ask := func(rule func(control.Policy, *meta.Image, int32, int64, []control.Leadership) ([]meta.Change, error)) {
 		if b := p.registered(p.store.Image()); b != nil && !w.noKills { // noKills: a disk was just lost
 			p.submit(5*time.Second, func(i *meta.Image) ([]meta.Change, error) {
-				return rule(w.rules(), i, p.n.id, b.Epoch, []control.Term{a.Term})
+				return rule(w.policy(), i, p.n.id, b.Epoch, []control.Leadership{a.Leadership})
 			}, func(error) {})
 		}
 	}
@@ -52,16 +52,16 @@ func (p *process) carryOut(a repair.Action, at meta.Replicas) {
 	case repair.Inspect:
 		p.inspect(a)
 	case repair.ReportOffline:
-		ask(control.Rules.ReportOffline)
+		ask(control.Policy.ReportOffline)
 	case repair.Replace:
 		p.approvals[a.Partition] = reconcile.Approval{Leader: a.Broker, Epoch: a.Epoch}
 		fallthrough
 	case repair.LeaveISR:
-		ask(control.Rules.LeaveISR)
+		ask(control.Policy.LeaveISR)
 	case repair.Transfer:
 		transfer := func(err error) {
 			if err == nil {
-				ask(func(r control.Rules, i *meta.Image, id int32, epoch int64, all []control.Term) ([]meta.Change, error) {
+				ask(func(r control.Policy, i *meta.Image, id int32, epoch int64, all []control.Leadership) ([]meta.Change, error) {
 					changes, err := r.ResignTo(i, id, epoch, all, a.Broker)
 					w.cover(corruptLeader, len(changes) > 0)
 					return changes, err
@@ -69,7 +69,7 @@ func (p *process) carryOut(a repair.Action, at meta.Replicas) {
 			}
 		}
 		if a.Drain {
-			p.prepareTransfer(a.Term, transfer)
+			p.prepareTransfer(a.Leadership, transfer)
 			return
 		}
 		w.oracles[a.Partition].undrained = append(w.oracles[a.Partition].undrained, a.Epoch)

@@ -334,7 +334,7 @@ type proposal struct {
 
 // propose queues an ISR change. As in lifecycle.Lifecycle.ProposeISR, changes are batched, with one request in flight.
 func (p *process) propose(r *replica, isr []int32) {
-	p.proposals[r.at] = proposal{control.Proposal{Partition: r.at, Epoch: r.role.Epoch, Version: r.role.PartitionEpoch,
+	p.proposals[r.at] = proposal{control.Proposal{Partition: r.at, Epoch: r.role.Epoch, PartitionEpoch: r.role.PartitionEpoch,
 		ISR: isr}, func() { r.step(partition.ProposalFailed{}) }}
 	p.w.after(0, p, p.proposeAll)
 }
@@ -356,7 +356,7 @@ func (p *process) proposeAll() {
 	p.proposing = true
 	refused := make([]bool, len(all))
 	p.submit(2*time.Second, func(i *meta.Image) ([]meta.Change, error) {
-		changes, errs, err := p.w.rules().Alter(i, p.n.id, epoch, ask)
+		changes, errs, err := p.w.policy().Alter(i, p.n.id, epoch, ask)
 		for n, e := range errs {
 			refused[n] = e != nil
 		}

@@ -169,7 +169,7 @@ func (t *oracle) failf(format string, args ...any) {
 }
 
 // noteSurvey records the elections for which no intact electable replica could be asked.
-func (w *world) noteSurvey(i *meta.Image, partitions map[int32][]control.Term, asked []int32) {
+func (w *world) noteSurvey(i *meta.Image, partitions map[int32][]control.Leadership, asked []int32) {
 	for _, terms := range partitions {
 		for _, term := range terms {
 			t, at := w.oracles[term.Partition], i.ByID.Get(term.Topic).Replicas[term.Index]

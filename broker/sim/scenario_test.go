@@ -162,7 +162,7 @@ func (s *scenario) command(f func(i *meta.Image) ([]meta.Change, error)) { s.con
 func (s *scenario) deliverProposal(from *node, p control.Proposal) {
 	epoch := s.newest.Registered[from.id].Epoch
 	s.command(func(i *meta.Image) ([]meta.Change, error) {
-		changes, _, err := s.rules().Alter(i, from.id, epoch, []control.Proposal{p})
+		changes, _, err := s.policy().Alter(i, from.id, epoch, []control.Proposal{p})
 		return changes, err
 	})
 	s.wait(100 * time.Millisecond)
@@ -174,5 +174,5 @@ func (s *scenario) reassign(to ...*node) {
 	for _, n := range to {
 		ids = append(ids, n.id)
 	}
-	s.command(func(i *meta.Image) ([]meta.Change, error) { return s.rules().Reassign(i, i.ByID.Get(s.topic), 0, ids) })
+	s.command(func(i *meta.Image) ([]meta.Change, error) { return s.policy().Reassign(i, i.ByID.Get(s.topic), 0, ids) })
 }

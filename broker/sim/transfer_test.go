@@ -15,7 +15,7 @@ var errTransfer = errors.New("leadership transfer failed")
 
 // prepareTransfer models partition.Leader.PrepareTransfer. It does not block appends: the broker does that only to
 // spare producers an error, and safety must not depend on it.
-func (p *process) prepareTransfer(term control.Term, respond func(error)) {
+func (p *process) prepareTransfer(term control.Leadership, respond func(error)) {
 	r := p.replicas[term.Partition]
 	if r == nil || !r.role.Leads() || r.role.Epoch != term.Epoch || len(r.role.ISR) < 2 {
 		respond(errTransfer)
@@ -47,7 +47,7 @@ func (p *process) electPreferred(i *meta.Image, all []control.Partition) {
 // elect drains the leader and elects the preferred replica, as controller.Controller.Elect does.
 func (p *process) elect(i *meta.Image, at control.Partition) {
 	w, now := p.w, i.ByID.Get(at.Topic).Replicas[at.Index]
-	leader, term := w.nodes[now.Leader-1].p, control.TermOf(at, now)
+	leader, term := w.nodes[now.Leader-1].p, control.LeadershipOf(at, now)
 	if leader == nil {
 		return
 	}
@@ -57,10 +57,10 @@ func (p *process) elect(i *meta.Image, at control.Partition) {
 		}
 		p.command(func(i *meta.Image) ([]meta.Change, error) {
 			t := i.ByID.Get(at.Topic)
-			if t == nil || control.TermOf(at, t.Replicas[at.Index]) != term {
+			if t == nil || control.LeadershipOf(at, t.Replicas[at.Index]) != term {
 				return nil, nil
 			}
-			return w.rules().Elect(i, t, at.Index, false)
+			return w.policy().Elect(i, t, at.Index, false)
 		})
 	})
 }
@@ -74,7 +74,7 @@ func (p *process) resign() {
 		if b == nil || t == nil || t.Replicas[at.Index].Leader != p.n.id {
 			continue
 		}
-		term := control.TermOf(at, t.Replicas[at.Index])
+		term := control.LeadershipOf(at, t.Replicas[at.Index])
 		if p.shuttingDown {
 			term.Until = math.MaxInt32
 		}
@@ -83,7 +83,7 @@ func (p *process) resign() {
 				return
 			}
 			p.submit(5*time.Second, func(i *meta.Image) ([]meta.Change, error) {
-				return p.w.rules().Resign(i, p.n.id, b.Epoch, []control.Term{term})
+				return p.w.policy().Resign(i, p.n.id, b.Epoch, []control.Leadership{term})
 			}, func(error) {})
 		})
 	}

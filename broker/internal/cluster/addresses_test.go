@@ -51,7 +51,7 @@ func TestConnectionsFollowIdentity(t *testing.T) {
 	if err := nodes[0].store.Decide(t.Context(), func(i *meta.Image) ([]meta.Change, error) {
 		b := *i.Registered[other.id]
 		b.Incarnation = meta.NewUUID()
-		return c.o.Rules.Register(i, b, false)
+		return c.o.Policy.Register(i, b, false)
 	}); err != nil {
 		t.Fatal(err)
 	}

@@ -30,7 +30,7 @@ type Options struct {
 	Election   time.Duration // controller.quorum.election.timeout.ms
 	Session    time.Duration // broker.session.timeout.ms
 	Rebalance  time.Duration // between checks for preferred leader elections; 0: never
-	Rules      control.Rules
+	Policy     control.Policy
 	Partitions lifecycle.Partitions
 	Logger     *slog.Logger
 
@@ -61,7 +61,7 @@ type Options struct {
 	Rejoin    bool
 	LimitTime func(time.Time) // see lifecycle.Options
 	// Logs describes the local replicas that can take part in an election.
-	Logs func(all []control.Term) map[control.Term]control.Log
+	Logs func(all []control.Leadership) map[control.Leadership]control.Log
 }
 
 // Health is lifecycle.Health.
@@ -103,13 +103,13 @@ func New(o Options) *Cluster {
 	})
 	c.Detector = peers.NewDetector(c.Peers, func(id int32) { c.Controller.Exited(id) })
 	c.Lifecycle = lifecycle.New(lifecycle.Options{
-		Peers: c.Peers, Store: o.Store, Rules: o.Rules, Partitions: o.Partitions, Rack: o.Rack, Endpoints: o.Endpoints,
+		Peers: c.Peers, Store: o.Store, Policy: o.Policy, Partitions: o.Partitions, Rack: o.Rack, Endpoints: o.Endpoints,
 		Cordoned: o.Cordoned,
 		Listener: o.Listener, Servers: o.Servers, Election: o.Election, Session: o.Session, Flushing: o.Flushing,
 		Health: o.Health, Capacity: o.Capacity, OnIsolated: o.OnIsolated, LimitTime: o.LimitTime, Logger: o.Logger,
 	})
 	c.Controller = controller.New(controller.Options{
-		Peers: c.Peers, Detector: c.Detector, Store: o.Store, Rules: o.Rules, Partitions: o.Partitions, Session: o.Session,
+		Peers: c.Peers, Detector: c.Detector, Store: o.Store, Policy: o.Policy, Partitions: o.Partitions, Session: o.Session,
 		Rebalance: o.Rebalance, Factor: o.Factor, Serve: o.Serve, CreateTopic: o.CreateTopic, Logs: c.logs, Logger: o.Logger,
 	})
 	return c

@@ -48,13 +48,13 @@ func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 			return c.o.Tier(r.Call, r.Body)
 		}
 	case rpc.CallYield:
-		return controller.Decoded(r.Body, func(terms rpc.Terms) (rpc.Message, error) {
+		return controller.Decoded(r.Body, func(terms rpc.Leaderships) (rpc.Message, error) {
 			return rpc.YieldResult{Ready: c.o.Partitions.PrepareTransfer(ctx, terms.Control())}, nil
 		})
 	case rpc.CallSurvey:
 		return controller.Decoded(r.Body, func(s rpc.Survey) (rpc.Message, error) { return c.logs(ctx, s), nil })
 	case rpc.CallResume:
-		return controller.Decoded(r.Body, func(terms rpc.Terms) (rpc.Message, error) {
+		return controller.Decoded(r.Body, func(terms rpc.Leaderships) (rpc.Message, error) {
 			c.o.Partitions.AbortTransfer(terms.Control())
 			return rpc.Empty{}, nil
 		})
@@ -75,15 +75,15 @@ func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 	return c.Controller.Handle(ctx, r.Call, r.Body)
 }
 
-// surveyPatience is how long a broker waits for its replicas to take their roles, before it describes the others.
-const surveyPatience = 200 * time.Millisecond
+// surveyTimeout is how long a broker waits for its replicas to take their roles, before it describes the others.
+const surveyTimeout = 200 * time.Millisecond
 
 // logs describes this broker's replicas for an election.
 func (c *Cluster) logs(ctx context.Context, s rpc.Survey) rpc.Logs {
 	if c.o.Logs == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, surveyPatience)
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	_ = c.awaitIndex(ctx, s.Index) // the controller asks again
 	all := s.All.Control()

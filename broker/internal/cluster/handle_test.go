@@ -16,17 +16,17 @@ import (
 // idle is a Partitions that leads nothing.
 type idle struct{}
 
-func (idle) PrepareTransfer(_ context.Context, all []control.Term) []bool {
+func (idle) PrepareTransfer(_ context.Context, all []control.Leadership) []bool {
 	return make([]bool, len(all))
 }
-func (idle) Writable(control.Partition) bool { return false }
-func (idle) AbortTransfer([]control.Term)    {}
-func (idle) Depose()                         {}
+func (idle) Writable(control.Partition) bool    { return false }
+func (idle) AbortTransfer([]control.Leadership) {}
+func (idle) Depose()                            {}
 
 // FuzzAnswer sends a controller arbitrary calls, as a newer or broken broker might. Each is rejected with a RemoteError
 // or does no harm.
 func FuzzAnswer(f *testing.F) {
-	at := rpc.Terms{{Topic: meta.UUID{1}, Epoch: 1}}
+	at := rpc.Leaderships{{Topic: meta.UUID{1}, Epoch: 1}}
 	for call, body := range map[int8][]byte{
 		rpc.CallRaft:  rpc.EncodeRaft(1, 2, "h:1", []byte("x")),
 		rpc.CallGreet: rpc.Encode(rpc.Greeting{Node: 2, Address: "h:1"}),
@@ -78,7 +78,7 @@ func FuzzAnswer(f *testing.F) {
 		}
 		for range 2 { // the controller must cope with the result
 			c.Controller.ExpireSessions(t.Context(), 1)
-			_ = c.o.Rules.Reconcile(c.o.Store.Image())
+			_ = c.o.Policy.Reconcile(c.o.Store.Image())
 		}
 	})
 }

@@ -114,7 +114,7 @@ func (n *node) begin() {
 	o := Options{
 		Node: n.id, Listener: "P", Endpoints: []meta.Endpoint{{Listener: "P", Host: host, Port: uint16(n.ln.Addr().(*net.TCPAddr).Port)}},
 		Store: n.store, Servers: n.all, Dialer: &peer.Dialer{Timeout: longTimeout}, Election: longTimeout, Session: longTimeout,
-		Rules: control.Rules{MinISR: func(*meta.Topic) int { return 2 }, Unclean: func(*meta.Topic) bool { return false }},
+		Policy: control.Policy{MinISR: func(*meta.Topic) int { return 2 }, Unclean: func(*meta.Topic) bool { return false }},
 		Serve: func(_ context.Context, who rpc.Caller, request []byte) ([]byte, error) {
 			return append([]byte(who.Principal+": "), request...), nil
 		},

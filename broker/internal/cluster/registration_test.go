@@ -47,7 +47,7 @@ func TestReplaced(t *testing.T) {
 			_ = n.store.Decide(t.Context(), func(i *meta.Image) ([]meta.Change, error) {
 				b := *i.Registered[learner.id]
 				b.Directory, b.Incarnation = other, life
-				return n.c.o.Rules.Register(i, b, false)
+				return n.c.o.Policy.Register(i, b, false)
 			})
 			s, _, err := n.quorum(t.Context())
 			there = err != nil || slices.Contains(s.Learners, learner.c.Peers.Member)

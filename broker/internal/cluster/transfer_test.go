@@ -39,10 +39,10 @@ type leader struct {
 	asked   int
 	then    func() // called after each Yield
 	until   int32  // the version up to which it has yielded
-	resumed []control.Term
+	resumed []control.Leadership
 }
 
-func (l *leader) PrepareTransfer(_ context.Context, all []control.Term) []bool {
+func (l *leader) PrepareTransfer(_ context.Context, all []control.Leadership) []bool {
 	l.asked, l.until = l.asked+1, all[0].Until
 	l.then()
 	ready := make([]bool, len(all))
@@ -52,9 +52,9 @@ func (l *leader) PrepareTransfer(_ context.Context, all []control.Term) []bool {
 	return ready
 }
 
-func (l *leader) Writable(control.Partition) bool  { return !l.offline }
-func (l *leader) AbortTransfer(all []control.Term) { l.resumed = all }
-func (l *leader) Depose()                          {}
+func (l *leader) Writable(control.Partition) bool        { return !l.offline }
+func (l *leader) AbortTransfer(all []control.Leadership) { l.resumed = all }
+func (l *leader) Depose()                                {}
 
 // newController returns the controller of two brokers. It leads the only partition, whose preferred leader is the other
 // broker.
@@ -80,7 +80,7 @@ func newController(t testing.TB, l lifecycle.Partitions, tune ...func(*Options))
 	s.SetQuorum(&soleVoter{s.Member().Machine(), 1})
 	o := Options{
 		Node: 1, Store: s, Partitions: l, Dialer: &peer.Dialer{}, Session: time.Minute, Logger: slog.New(slog.DiscardHandler),
-		Rules: control.Rules{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }},
+		Policy: control.Policy{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }},
 	}
 	for _, f := range tune {
 		f(&o)
@@ -107,7 +107,7 @@ func TestElectLate(t *testing.T) {
 	l.then = func() {
 		i := c.o.Store.Image()
 		p := control.Proposal{Partition: control.Partition{Topic: i.Topics.Get("t").ID}, Epoch: at().Epoch,
-			Version: at().PartitionEpoch, ISR: at().ISR}
+			PartitionEpoch: at().PartitionEpoch, ISR: at().ISR}
 		var got rpc.AlterISRResult
 		request := rpc.AlterISR{Node: 1, Epoch: i.Registered[1].Epoch, All: []rpc.Proposal{rpc.FromProposal(p)}}
 		if err := c.Peers.CallController(t.Context(), rpc.CallAlterISR, request, &got); err != nil || got.Refused[0] {

@@ -28,14 +28,14 @@ func (p Partition) Compare(o Partition) int {
 // Proposal is a leader's request for a new ISR (Kafka: AlterPartition).
 type Proposal struct {
 	Partition
-	Epoch   batch.Epoch // the leader epoch in which it was made
-	Version int32
-	ISR     []int32
+	Epoch          batch.Epoch // the leader epoch in which it was made
+	PartitionEpoch int32
+	ISR            []int32
 }
 
 // Alter applies the proposals of a leader that match the metadata. errs has ErrStale for the others. err is
 // ErrNotRegistered.
-func (r Rules) Alter(i *meta.Image, leader int32, epoch int64, all []Proposal) (changes []meta.Change, errs []error, err error) {
+func (r Policy) Alter(i *meta.Image, leader int32, epoch int64, all []Proposal) (changes []meta.Change, errs []error, err error) {
 	if _, err := find(i, leader, epoch); err != nil {
 		return nil, nil, err
 	}
@@ -59,7 +59,7 @@ func (c *change) alter(leader int32, p Proposal) error {
 	}
 	at := t.Replicas[p.Index]
 	switch {
-	case at.Leader != leader || at.Epoch != p.Epoch || at.PartitionEpoch != p.Version:
+	case at.Leader != leader || at.Epoch != p.Epoch || at.PartitionEpoch != p.PartitionEpoch:
 		return fmt.Errorf("%w: the leader of %s-%d is broker %d in epoch %d, version %d", ErrStale, t.Name, p.Index,
 			at.Leader, at.Epoch, at.PartitionEpoch)
 	case !slices.Contains(p.ISR, leader):

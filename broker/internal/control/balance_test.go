@@ -15,19 +15,19 @@ func TestLeadersWaitForAllPartitions(t *testing.T) {
 	c.ready(1)
 	catchUp := func(topic meta.UUID, partition int32) {
 		at := c.image.ByID.Get(topic).Replicas[partition]
-		changes, errs, err := c.rules.Alter(c.image, at.Leader, c.image.Registered[at.Leader].Epoch,
+		changes, errs, err := c.policy.Alter(c.image, at.Leader, c.image.Registered[at.Leader].Epoch,
 			[]Proposal{{Partition{topic, partition}, at.Epoch, at.PartitionEpoch, []int32{2, 3, 1}}})
 		if c.do(changes, err); errs[0] != nil {
 			t.Fatal(errs[0])
 		}
 	}
 	for n, p := range []Partition{{meta.UUID{1}, 0}, {meta.UUID{2}, 0}, {meta.UUID{2}, 1}} {
-		if back := c.rules.Imbalanced(c.image, 10); len(back) > 0 {
+		if back := c.policy.Imbalanced(c.image, 10); len(back) > 0 {
 			t.Errorf("in sync with %d of its 3 partitions, it would lead %v", n, back)
 		}
 		catchUp(p.Topic, p.Index)
 	}
-	if back := c.rules.Imbalanced(c.image, 10); len(back) != 2 {
+	if back := c.policy.Imbalanced(c.image, 10); len(back) != 2 {
 		t.Errorf("in sync with all, it would lead %v", back)
 	}
 }

@@ -26,7 +26,7 @@ var (
 
 // Register registers a broker or a new incarnation of one, which stays fenced until Ready. alive says that the previous
 // holder of the ID has a valid session. Errors: ErrDuplicateBroker, ErrRegistration, ErrFeatures.
-func (r Rules) Register(i *meta.Image, b meta.Broker, alive bool) ([]meta.Change, error) {
+func (r Policy) Register(i *meta.Image, b meta.Broker, alive bool) ([]meta.Change, error) {
 	old := i.Registered[b.ID]
 	switch {
 	case old != nil && old.Incarnation == b.Incarnation:
@@ -80,7 +80,7 @@ func find(i *meta.Image, id int32, epoch int64) (*meta.Broker, error) {
 }
 
 // Ready unfences a broker. Errors: ErrNotRegistered.
-func (r Rules) Ready(i *meta.Image, id int32, epoch int64) ([]meta.Change, error) {
+func (r Policy) Ready(i *meta.Image, id int32, epoch int64) ([]meta.Change, error) {
 	b, err := find(i, id, epoch)
 	if err != nil || !b.Fenced {
 		return nil, err
@@ -90,7 +90,7 @@ func (r Rules) Ready(i *meta.Image, id int32, epoch int64) ([]meta.Change, error
 
 // Fence fences brokers, removes them from all ISRs and elects new leaders for their partitions. If that takes a
 // partition below min ISR, all of them stay eligible for it.
-func (r Rules) Fence(i *meta.Image, ids ...int32) []meta.Change {
+func (r Policy) Fence(i *meta.Image, ids ...int32) []meta.Change {
 	ids = slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { b := i.Registered[id]; return b == nil || b.Fenced })
 	c := r.on(i)
 	others := c.alive
@@ -109,7 +109,7 @@ func (r Rules) Fence(i *meta.Image, ids ...int32) []meta.Change {
 
 // Stall fences a broker whose disk is stalled, but only if all other brokers are up: several slow disks mean load, not
 // a fault. Errors: ErrNotRegistered.
-func (r Rules) Stall(i *meta.Image, id int32, epoch int64) ([]meta.Change, error) {
+func (r Policy) Stall(i *meta.Image, id int32, epoch int64) ([]meta.Change, error) {
 	if _, err := find(i, id, epoch); err != nil || len(i.Registered) == 1 {
 		return nil, err
 	}
@@ -123,7 +123,7 @@ func (r Rules) Stall(i *meta.Image, id int32, epoch int64) ([]meta.Change, error
 
 // Leave starts a controlled shutdown, and moves the broker's leadership where possible. done reports that it had
 // started before. Errors: ErrNotRegistered.
-func (r Rules) Leave(i *meta.Image, id int32, epoch int64) (changes []meta.Change, done bool, err error) {
+func (r Policy) Leave(i *meta.Image, id int32, epoch int64) (changes []meta.Change, done bool, err error) {
 	b, err := find(i, id, epoch)
 	if err != nil {
 		return nil, false, err
@@ -135,7 +135,7 @@ func (r Rules) Leave(i *meta.Image, id int32, epoch int64) (changes []meta.Chang
 }
 
 // setState changes a broker's state and updates its partitions accordingly.
-func (r Rules) setState(i *meta.Image, id int32, fenced, leaving bool) []meta.Change {
+func (r Policy) setState(i *meta.Image, id int32, fenced, leaving bool) []meta.Change {
 	c := r.on(i)
 	others := c.alive
 	c.alive = func(b int32) bool {
@@ -150,9 +150,9 @@ func (r Rules) setState(i *meta.Image, id int32, fenced, leaving bool) []meta.Ch
 }
 
 // Unregister removes a broker that is gone for good. Topics for which want returns a factor gain replicas automatically
-// (Widen), so the broker may have some again; it loses those if all other replicas are in sync. Its cordon ends, since a
+// (IncreaseReplicationFactors), so the broker may have some again; it loses those if all other replicas are in sync. Its cordon ends, since a
 // new broker may take its ID. Errors: ErrNotRegistered, ErrAlive, ErrHasReplicas.
-func (r Rules) Unregister(i *meta.Image, id int32, want func(*meta.Topic) int) ([]meta.Change, error) {
+func (r Policy) Unregister(i *meta.Image, id int32, want func(*meta.Topic) int) ([]meta.Change, error) {
 	b := i.Registered[id]
 	if b == nil {
 		return nil, fmt.Errorf("%w: broker %d", ErrNotRegistered, id)

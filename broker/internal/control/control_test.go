@@ -11,16 +11,16 @@ import (
 	"pgregory.net/rapid"
 )
 
-// cluster is metadata that the tests change through Rules.
+// cluster is metadata that the tests change through Policy.
 type cluster struct {
-	t     interface{ Fatal(...any) }
-	image *meta.Image
-	rules Rules
+	t      interface{ Fatal(...any) }
+	image  *meta.Image
+	policy Policy
 }
 
 // newCluster has that many brokers, numbered from 1, and a topic with one partition on the first three.
 func newCluster(t interface{ Fatal(...any) }, brokers int) *cluster {
-	c := &cluster{t: t, image: &meta.Image{}, rules: Rules{
+	c := &cluster{t: t, image: &meta.Image{}, policy: Policy{
 		MinISR: func(*meta.Topic) int { return 2 }, Unclean: func(*meta.Topic) bool { return false },
 	}}
 	for id := range int32(brokers) {
@@ -59,27 +59,27 @@ func features() map[string]meta.Range {
 }
 
 func (c *cluster) register(id int32, life byte) {
-	c.do(c.rules.Register(c.image, registration(id, life, 0), false))
+	c.do(c.policy.Register(c.image, registration(id, life, 0), false))
 }
 
 func (c *cluster) ready(id int32) {
-	c.do(c.rules.Ready(c.image, id, c.image.Registered[id].Epoch))
+	c.do(c.policy.Ready(c.image, id, c.image.Registered[id].Epoch))
 }
 
 func (c *cluster) fence(ids ...int32) {
 	for _, id := range ids {
-		c.do(c.rules.Fence(c.image, id), nil)
+		c.do(c.policy.Fence(c.image, id), nil)
 	}
 }
 
 // reportOffline reports a broker's replica as offline.
 func (c *cluster) reportOffline(id int32) {
-	c.do(c.rules.ReportOffline(c.image, id, c.image.Registered[id].Epoch, []Term{TermOf(Partition{Topic: meta.UUID{1}}, c.at())}))
+	c.do(c.policy.ReportOffline(c.image, id, c.image.Registered[id].Epoch, []Leadership{LeadershipOf(Partition{Topic: meta.UUID{1}}, c.at())}))
 }
 
 func (c *cluster) propose(isr ...int32) error {
 	at := c.at()
-	changes, errs, err := c.rules.Alter(c.image, at.Leader, c.image.Registered[at.Leader].Epoch,
+	changes, errs, err := c.policy.Alter(c.image, at.Leader, c.image.Registered[at.Leader].Epoch,
 		[]Proposal{{Partition{meta.UUID{1}, 0}, at.Epoch, at.PartitionEpoch, isr}})
 	c.do(changes, err)
 	return errs[0]
@@ -110,14 +110,14 @@ func TestPartitionsFollowTheirBrokers(t *testing.T) {
 			"leader 2, epoch 2, ISR [2], eligible [1]"},
 		{"an unclean election takes any replica", func(c *cluster) {
 			c.fence(3, 2, 1)
-			c.rules.Unclean = func(*meta.Topic) bool { return true }
+			c.policy.Unclean = func(*meta.Topic) bool { return true }
 			c.ready(3)
 		}, "leader 3, epoch 100000, ISR [3], eligible [1 2]"},
 		{"a leader that restarts within its session gets a new epoch", func(c *cluster) { c.register(1, 9); c.ready(1) },
 			"leader 2, epoch 1, ISR [2 3], eligible []"},
 		{"a broker with an empty disk is not eligible", func(c *cluster) {
 			c.fence(3, 2, 1)
-			c.do(c.rules.Register(c.image, registration(1, 9, 9), false))
+			c.do(c.policy.Register(c.image, registration(1, 9, 9), false))
 			c.ready(1)
 		}, "leader -1, epoch 1, ISR [], eligible [2]"},
 		{"the ISR shrinks", func(c *cluster) { _ = c.propose(1, 2) }, "leader 1, epoch 0, ISR [1 2], eligible []"},
@@ -125,7 +125,12 @@ func TestPartitionsFollowTheirBrokers(t *testing.T) {
 		{"the leader's replica is offline", func(c *cluster) { c.reportOffline(1) }, "leader 2, epoch 1, ISR [2 3], eligible []"},
 		{"no other replica can lead", func(c *cluster) { c.fence(3, 2); c.reportOffline(1) }, "leader -1, epoch 1, ISR [], eligible [1 2]"},
 		{"an ineligible broker changes nothing",
-			func(c *cluster) { c.fence(3, 2); c.reportOffline(1); c.ready(3); c.do(c.rules.Reconcile(c.image), nil) },
+			func(c *cluster) {
+				c.fence(3, 2)
+				c.reportOffline(1)
+				c.ready(3)
+				c.do(c.policy.Reconcile(c.image), nil)
+			},
 			"leader -1, epoch 1, ISR [], eligible [1 2]"},
 		{"an eligible one does", func(c *cluster) { c.fence(3, 2); c.reportOffline(1); c.ready(2) },
 			"leader 2, epoch 2, ISR [2], eligible [1]"},
@@ -136,10 +141,10 @@ func TestPartitionsFollowTheirBrokers(t *testing.T) {
 			c.fence(3, 2)
 			c.reportOffline(1)
 			c.ready(3)
-			c.do(c.rules.Elect(c.image, c.image.Topics.Get("a"), 0, true))
+			c.do(c.policy.Elect(c.image, c.image.Topics.Get("a"), 0, true))
 		}, "leader 3, epoch 100000, ISR [3], eligible [1 2]"},
 		{"controlled shutdown", func(c *cluster) {
-			changes, done, err := c.rules.Leave(c.image, 1, c.image.Registered[1].Epoch)
+			changes, done, err := c.policy.Leave(c.image, 1, c.image.Registered[1].Epoch)
 			if done {
 				c.t.Fatal("the shutdown is done before leadership has moved")
 			}
@@ -163,11 +168,11 @@ func TestFewerInSync(t *testing.T) {
 	if n := EffectiveMinISR(c.at(), 1); n != 2 {
 		t.Errorf("an ISR of %d suffices while %v are eligible", n, c.at().Eligible)
 	}
-	if len(c.rules.Reconcile(c.image)) > 0 {
+	if len(c.policy.Reconcile(c.image)) > 0 {
 		t.Error("nothing has changed")
 	}
-	c.rules.MinISR = func(*meta.Topic) int { return 1 }
-	if c.do(c.rules.Reconcile(c.image), nil); c.describe() != "leader 1, epoch 0, ISR [1], eligible []" || EffectiveMinISR(c.at(), 1) != 1 {
+	c.policy.MinISR = func(*meta.Topic) int { return 1 }
+	if c.do(c.policy.Reconcile(c.image), nil); c.describe() != "leader 1, epoch 0, ISR [1], eligible []" || EffectiveMinISR(c.at(), 1) != 1 {
 		t.Error(c.describe())
 	}
 }
@@ -178,11 +183,11 @@ func TestUncleanIsAllowedLater(t *testing.T) {
 	c.fence(2, 3)
 	c.ready(2)
 	c.fence(1)
-	if c.do(c.rules.Reconcile(c.image), nil); c.at().Leader != meta.NoBroker {
+	if c.do(c.policy.Reconcile(c.image), nil); c.at().Leader != meta.NoBroker {
 		t.Fatal(c.describe())
 	}
-	c.rules.Unclean = func(*meta.Topic) bool { return true }
-	if c.do(c.rules.Reconcile(c.image), nil); c.at().Leader != 2 || len(c.rules.Reconcile(c.image)) > 0 {
+	c.policy.Unclean = func(*meta.Topic) bool { return true }
+	if c.do(c.policy.Reconcile(c.image), nil); c.at().Leader != 2 || len(c.policy.Reconcile(c.image)) > 0 {
 		t.Error(c.describe())
 	}
 }
@@ -199,12 +204,12 @@ func TestStaleProposalsChangeNothing(t *testing.T) {
 		"a deleted topic":            {Partition{meta.UUID{9}, 0}, 0, 0, []int32{1}},
 		"an unknown partition":       {Partition{meta.UUID{1}, 1}, 0, 0, []int32{1}},
 	} {
-		changes, errs, err := c.rules.Alter(c.image, 1, c.image.Registered[1].Epoch, []Proposal{p})
+		changes, errs, err := c.policy.Alter(c.image, 1, c.image.Registered[1].Epoch, []Proposal{p})
 		if err != nil || len(changes) > 0 || !errors.Is(errs[0], ErrStale) {
 			t.Errorf("%s: %v, %v, %d changes", name, err, errs, len(changes))
 		}
 	}
-	if _, _, err := c.rules.Alter(c.image, 1, 0, nil); !errors.Is(err, ErrNotRegistered) {
+	if _, _, err := c.policy.Alter(c.image, 1, 0, nil); !errors.Is(err, ErrNotRegistered) {
 		t.Errorf("an older incarnation: %v", err)
 	}
 }
@@ -212,7 +217,7 @@ func TestStaleProposalsChangeNothing(t *testing.T) {
 func TestMoves(t *testing.T) {
 	c := newCluster(t, 5)
 	topic := func() *meta.Topic { return c.image.Topics.Get("a") }
-	c.do(c.rules.Reassign(c.image, topic(), 0, []int32{4, 5}))
+	c.do(c.policy.Reassign(c.image, topic(), 0, []int32{4, 5}))
 	if at := c.at(); !slices.Equal(at.Brokers, []int32{4, 5, 1, 2, 3}) || !slices.Equal(at.Adding, []int32{4, 5}) || at.Leader != 1 {
 		t.Fatalf("%+v", at)
 	}
@@ -221,39 +226,39 @@ func TestMoves(t *testing.T) {
 		t.Fatalf("the reassignment completed before all replicas were in sync: %+v", c.at())
 	}
 	_ = c.propose(1, 2, 3, 4, 5)
-	if at := c.at(); at.Leader != 1 || len(at.Removing) == 0 || len(c.rules.AwaitingTransfer(c.image, 10)) != 1 {
+	if at := c.at(); at.Leader != 1 || len(at.Removing) == 0 || len(c.policy.AwaitingTransfer(c.image, 10)) != 1 {
 		t.Fatalf("the leader was removed before its leadership transfer: %+v", at)
 	}
-	c.do(c.rules.Elect(c.image, topic(), 0, false))
+	c.do(c.policy.Elect(c.image, topic(), 0, false))
 	if at := c.at(); !slices.Equal(at.Brokers, []int32{4, 5}) || at.Leader != 4 || len(at.Adding)+len(at.Removing) > 0 || at.Epoch != 1 {
 		t.Fatalf("%+v", at)
 	}
-	if _, err := c.rules.Reassign(c.image, topic(), 0, nil); !errors.Is(err, ErrNoReassignment) {
+	if _, err := c.policy.Reassign(c.image, topic(), 0, nil); !errors.Is(err, ErrNoReassignment) {
 		t.Error(err)
 	}
-	c.do(c.rules.Reassign(c.image, topic(), 0, []int32{1}))
-	c.do(c.rules.Reassign(c.image, topic(), 0, nil))
+	c.do(c.policy.Reassign(c.image, topic(), 0, []int32{1}))
+	c.do(c.policy.Reassign(c.image, topic(), 0, nil))
 	if at := c.at(); !slices.Equal(at.Brokers, []int32{4, 5}) || len(at.Adding)+len(at.Removing) > 0 {
 		t.Fatalf("canceled: %+v", at)
 	}
 	for name, brokers := range map[string][]int32{"empty": {}, "twice": {1, 1}, "unknown": {9}} {
-		if _, err := c.rules.Reassign(c.image, topic(), 0, brokers); !errors.Is(err, ErrAssignment) {
+		if _, err := c.policy.Reassign(c.image, topic(), 0, brokers); !errors.Is(err, ErrAssignment) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 	c.fence(4)
-	if _, err := c.rules.Elect(c.image, topic(), 0, false); !errors.Is(err, ErrNoPreferred) {
+	if _, err := c.policy.Elect(c.image, topic(), 0, false); !errors.Is(err, ErrNoPreferred) {
 		t.Error(err)
 	}
 	c.ready(4)
-	if all := c.rules.Imbalanced(c.image, 10); len(all) != 0 {
+	if all := c.policy.Imbalanced(c.image, 10); len(all) != 0 {
 		t.Errorf("%v would move to a broker that is not in sync", all)
 	}
 	_ = c.propose(5, 4)
-	if all := c.rules.Imbalanced(c.image, 10); len(all) != 1 {
+	if all := c.policy.Imbalanced(c.image, 10); len(all) != 1 {
 		t.Errorf("imbalanced partitions: %v", all)
 	}
-	if c.do(c.rules.Elect(c.image, topic(), 0, false)); c.at().Leader != 4 {
+	if c.do(c.policy.Elect(c.image, topic(), 0, false)); c.at().Leader != 4 {
 		t.Errorf("%+v", c.at())
 	}
 }
@@ -267,16 +272,16 @@ func TestMovesElsewhere(t *testing.T) {
 	}{{"it leads", false}, {"it is fenced", true}} {
 		t.Run(x.name, func(t *testing.T) {
 			c := newCluster(t, 5)
-			c.do(c.rules.Reassign(c.image, c.image.Topics.Get("a"), 0, []int32{4, 2, 3}))
+			c.do(c.policy.Reassign(c.image, c.image.Topics.Get("a"), 0, []int32{4, 2, 3}))
 			_ = c.propose(1, 4)
 			c.fence(1)
 			_ = c.propose(4)
-			c.rules.MinISR = func(*meta.Topic) int { return 1 }
-			c.do(c.rules.Reconcile(c.image), nil)
+			c.policy.MinISR = func(*meta.Topic) int { return 1 }
+			c.do(c.policy.Reconcile(c.image), nil)
 			if x.away {
 				c.fence(4)
 			}
-			c.do(c.rules.Reassign(c.image, c.image.Topics.Get("a"), 0, []int32{5, 2, 3}))
+			c.do(c.policy.Reassign(c.image, c.image.Topics.Get("a"), 0, []int32{5, 2, 3}))
 			if x.away {
 				c.ready(4)
 			}
@@ -295,13 +300,13 @@ func TestMovesElsewhere(t *testing.T) {
 func TestMovesEndWithoutTheirLeader(t *testing.T) {
 	c := newCluster(t, 5)
 	topic := func() *meta.Topic { return c.image.Topics.Get("a") }
-	c.do(c.rules.Reassign(c.image, topic(), 0, []int32{2, 3, 4}))
+	c.do(c.policy.Reassign(c.image, topic(), 0, []int32{2, 3, 4}))
 	_ = c.propose(1, 2, 3, 4)
 	c.fence(1)
 	if at := c.at(); at.Leader != 2 || !slices.Equal(at.Brokers, []int32{2, 3, 4}) || len(at.Adding)+len(at.Removing) > 0 {
 		t.Fatalf("after the leader failed: %+v", at)
 	}
-	c.do(c.rules.Reassign(c.image, topic(), 0, []int32{5, 2}))
+	c.do(c.policy.Reassign(c.image, topic(), 0, []int32{5, 2}))
 	_ = c.propose(2, 5, 3)
 	c.fence(2)
 	c.fence(3)
@@ -314,17 +319,17 @@ func TestMovesEndWithoutTheirLeader(t *testing.T) {
 		t.Fatalf("%+v", at)
 	}
 	c.ready(3)
-	c.do(c.rules.Reassign(c.image, topic(), 0, []int32{3, 4}))
+	c.do(c.policy.Reassign(c.image, topic(), 0, []int32{3, 4}))
 	_ = c.propose(5, 3)
-	c.do(c.rules.Elect(c.image, topic(), 0, false))
+	c.do(c.policy.Elect(c.image, topic(), 0, false))
 	for range 2 { // a repeat changes nothing
-		c.do(c.rules.Reassign(c.image, topic(), 0, nil))
+		c.do(c.policy.Reassign(c.image, topic(), 0, nil))
 		if at := c.at(); at.Leader != 3 || !slices.Equal(at.Brokers, []int32{5, 2, 3}) || !slices.Equal(at.Removing, []int32{3}) {
 			t.Fatalf("canceled, and the added leader has yet to transfer: %+v", at)
 		}
 	}
 	_ = c.propose(3, 5, 2)
-	c.do(c.rules.Elect(c.image, topic(), 0, false))
+	c.do(c.policy.Elect(c.image, topic(), 0, false))
 	if at := c.at(); at.Leader != 5 || !slices.Equal(at.Brokers, []int32{5, 2}) || len(at.Adding)+len(at.Removing) > 0 {
 		t.Fatalf("%+v", at)
 	}
@@ -343,19 +348,19 @@ func TestRegistrationsThatAreRefused(t *testing.T) {
 		b    meta.Broker
 		want error
 	}{{old, ErrDuplicateBroker}, {stolen, ErrRegistration}, {weak, ErrFeatures}, {mute, ErrRegistration}} {
-		if _, err := c.rules.Register(c.image, x.b, true); !errors.Is(err, x.want) {
+		if _, err := c.policy.Register(c.image, x.b, true); !errors.Is(err, x.want) {
 			t.Errorf("%v, want %v", err, x.want)
 		}
 	}
-	if changes, err := c.rules.Register(c.image, registration(1, 0, 0), true); err != nil || len(changes) > 0 {
+	if changes, err := c.policy.Register(c.image, registration(1, 0, 0), true); err != nil || len(changes) > 0 {
 		t.Errorf("the same incarnation again: %v, %d changes", err, len(changes))
 	}
 	none := func(*meta.Topic) int { return 0 }
-	if _, err := c.rules.Unregister(c.image, 1, none); !errors.Is(err, ErrAlive) {
+	if _, err := c.policy.Unregister(c.image, 1, none); !errors.Is(err, ErrAlive) {
 		t.Error(err)
 	}
 	c.fence(1)
-	if _, err := c.rules.Unregister(c.image, 1, none); !errors.Is(err, ErrHasReplicas) {
+	if _, err := c.policy.Unregister(c.image, 1, none); !errors.Is(err, ErrHasReplicas) {
 		t.Error(err)
 	}
 }
@@ -373,17 +378,17 @@ func TestForgetAfterWiden(t *testing.T) {
 		{"another replica lags", func(c *cluster) { c.fence(2) }, ErrHasReplicas},
 	} {
 		c := newCluster(t, 3)
-		c.do(c.rules.Reassign(c.image, c.image.Topics.Get("a"), 0, []int32{1, 2}))
+		c.do(c.policy.Reassign(c.image, c.image.Topics.Get("a"), 0, []int32{1, 2}))
 		if at := c.at(); !slices.Equal(at.Brokers, []int32{1, 2}) {
 			t.Fatalf("%s: drained, and on %v", x.name, at.Brokers)
 		}
-		c.do(c.rules.Widen(c.image, own), nil)
+		c.do(c.policy.IncreaseReplicationFactors(c.image, own), nil)
 		if at := c.at(); !slices.Contains(at.Brokers, 3) {
 			t.Fatalf("%s: not widened, but on %v", x.name, at.Brokers)
 		}
 		x.do(c)
 		c.fence(3)
-		changes, err := c.rules.Unregister(c.image, 3, own)
+		changes, err := c.policy.Unregister(c.image, 3, own)
 		if !errors.Is(err, x.want) {
 			t.Errorf("%s: %v, want %v", x.name, err, x.want)
 		}
@@ -399,7 +404,7 @@ func TestForgetAfterWiden(t *testing.T) {
 
 func TestPlaceSpreads(t *testing.T) {
 	c := newCluster(t, 4)
-	placed, err := c.rules.Place(c.image, &meta.Topic{}, 400, 2, 7)
+	placed, err := c.policy.Place(c.image, &meta.Topic{}, 400, 2, 7)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -421,11 +426,11 @@ func TestPlaceSpreads(t *testing.T) {
 			t.Errorf("broker %d has %d of 800 replicas", id+1, n)
 		}
 	}
-	if _, err := c.rules.Place(c.image, &meta.Topic{}, 1, 5, 7); !errors.Is(err, ErrFactor) {
+	if _, err := c.policy.Place(c.image, &meta.Topic{}, 1, 5, 7); !errors.Is(err, ErrFactor) {
 		t.Error(err)
 	}
 	c.fence(4)
-	if placed, _ := c.rules.Place(c.image, &meta.Topic{}, 1, 4, 7); placed[0].Leader == 4 || len(placed[0].ISR) != 3 {
+	if placed, _ := c.policy.Place(c.image, &meta.Topic{}, 1, 4, 7); placed[0].Leader == 4 || len(placed[0].ISR) != 3 {
 		t.Errorf("%+v", placed[0])
 	}
 }
@@ -433,10 +438,10 @@ func TestPlaceSpreads(t *testing.T) {
 // TestPlaceDuringShutdown: a broker in controlled shutdown gets a replica only if the factor needs it, and is not in sync.
 func TestPlaceDuringShutdown(t *testing.T) {
 	c := newCluster(t, 3)
-	changes, _, err := c.rules.Leave(c.image, 2, c.image.Registered[2].Epoch)
+	changes, _, err := c.policy.Leave(c.image, 2, c.image.Registered[2].Epoch)
 	c.do(changes, err)
 	for factor := 2; factor <= 3; factor++ {
-		placed, err := c.rules.Place(c.image, &meta.Topic{}, 6, factor, 7)
+		placed, err := c.policy.Place(c.image, &meta.Topic{}, 6, factor, 7)
 		if err != nil {
 			t.Fatalf("factor %d: %v", factor, err)
 		}
@@ -451,7 +456,7 @@ func TestPlaceDuringShutdown(t *testing.T) {
 // TestPlaceSpreadsEachTopic: a new broker gets its share of a new or growing topic, not all of it.
 func TestPlaceSpreadsEachTopic(t *testing.T) {
 	c := newCluster(t, 3)
-	placed, err := c.rules.Place(c.image, &meta.Topic{}, 90, 3, 7)
+	placed, err := c.policy.Place(c.image, &meta.Topic{}, 90, 3, 7)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -476,12 +481,12 @@ func TestPlaceSpreadsEachTopic(t *testing.T) {
 			}
 		}
 	}
-	if placed, err = c.rules.Place(c.image, &meta.Topic{}, 8, 3, 7); err != nil {
+	if placed, err = c.policy.Place(c.image, &meta.Topic{}, 8, 3, 7); err != nil {
 		t.Fatal(err)
 	}
 	spread("a new topic", placed, 0)
 	c.do(meta.NewTopic(meta.UUID{3}, "new", nil, placed...), nil)
-	if placed, err = c.rules.Place(c.image, c.image.ByID.Get(meta.UUID{3}), 8, 3, 7); err != nil {
+	if placed, err = c.policy.Place(c.image, c.image.ByID.Get(meta.UUID{3}), 8, 3, 7); err != nil {
 		t.Fatal(err)
 	}
 	spread("one that grows", placed, 8)
@@ -608,15 +613,15 @@ func TestInvariants(t *testing.T) {
 					life++
 					b := registration(id, life, 0)
 					b.Directory = c.image.Registered[id].Directory
-					c.do(c.rules.Register(c.image, b, false))
+					c.do(c.policy.Register(c.image, b, false))
 				case 2, 3:
 					c.ready(id)
 				case 4:
 					life++
 					whole[id], lost = false, true
-					c.do(c.rules.Register(c.image, registration(id, life, life), false))
+					c.do(c.policy.Register(c.image, registration(id, life, life), false))
 				case 5:
-					changes, _, err := c.rules.Leave(c.image, id, c.image.Registered[id].Epoch)
+					changes, _, err := c.policy.Leave(c.image, id, c.image.Registered[id].Epoch)
 					c.do(changes, err)
 				}
 				check(before)
@@ -628,7 +633,7 @@ func TestInvariants(t *testing.T) {
 				if len(to) == 0 {
 					to = nil
 				}
-				changes, err := c.rules.Reassign(c.image, c.image.Topics.Get("a"), 0, to)
+				changes, err := c.policy.Reassign(c.image, c.image.Topics.Get("a"), 0, to)
 				if to == nil && err != nil {
 					return
 				}
@@ -666,9 +671,9 @@ func TestInvariants(t *testing.T) {
 func TestSurrender(t *testing.T) {
 	c := newCluster(t, 3)
 	at := func() meta.Replicas { return c.image.ByID.Get(meta.UUID{1}).Replicas[0] }
-	term := func() []Term { return []Term{TermOf(Partition{Topic: meta.UUID{1}}, at())} }
+	term := func() []Leadership { return []Leadership{LeadershipOf(Partition{Topic: meta.UUID{1}}, at())} }
 	surrender := func(id int32) {
-		c.do(c.rules.LeaveISR(c.image, id, c.image.Registered[id].Epoch, term()))
+		c.do(c.policy.LeaveISR(c.image, id, c.image.Registered[id].Epoch, term()))
 	}
 	was, leader := at(), at().Leader
 	surrender(leader)
@@ -687,18 +692,18 @@ func TestSurrender(t *testing.T) {
 func TestResignLate(t *testing.T) {
 	c := newCluster(t, 3)
 	leader, epoch := c.at().Leader, c.image.Registered[c.at().Leader].Epoch
-	term := TermOf(Partition{Topic: meta.UUID{1}}, c.at())
+	term := LeadershipOf(Partition{Topic: meta.UUID{1}}, c.at())
 	if err := c.propose(c.at().ISR...); err != nil { // the leader got no response, and resumes
 		t.Fatal(err)
 	}
-	if c.do(c.rules.Resign(c.image, leader, epoch, []Term{term})); c.at().Leader != leader {
+	if c.do(c.policy.Resign(c.image, leader, epoch, []Leadership{term})); c.at().Leader != leader {
 		t.Errorf("%+v: want the same leader", c.at())
 	}
-	if c.do(c.rules.LeaveISR(c.image, leader, epoch, []Term{term})); c.at().Leader != leader {
+	if c.do(c.policy.LeaveISR(c.image, leader, epoch, []Leadership{term})); c.at().Leader != leader {
 		t.Errorf("%+v: want the same leader", c.at())
 	}
 	term.Until = 0 // older brokers omit it
-	if c.do(c.rules.Resign(c.image, leader, epoch, []Term{term})); c.at().Leader == leader {
+	if c.do(c.policy.Resign(c.image, leader, epoch, []Leadership{term})); c.at().Leader == leader {
 		t.Errorf("%+v: want another leader", c.at())
 	}
 }
@@ -716,7 +721,7 @@ func TestLeadersComeBackBesideALostPartition(t *testing.T) {
 	if err := c.propose(2, 3, 1); err != nil {
 		t.Fatal(err)
 	}
-	if astray := c.rules.Imbalanced(c.image, 10); len(astray) != 1 {
+	if astray := c.policy.Imbalanced(c.image, 10); len(astray) != 1 {
 		t.Errorf("imbalanced: %v; %s", astray, c.describe())
 	}
 }
@@ -732,19 +737,19 @@ func TestHalfADecision(t *testing.T) {
 		}
 		c.do(all[:1], nil)
 	}
-	half(c.rules.Fence(c.image, 1))
+	half(c.policy.Fence(c.image, 1))
 	c.fence(1)
 	if at := c.at(); at.Leader != 2 || !c.image.Registered[1].Fenced {
 		t.Errorf("broker 1 is fenced and still leads: %+v", at)
 	}
 	c.fence(3, 2)
-	back, err := c.rules.Ready(c.image, 2, c.image.Registered[2].Epoch)
+	back, err := c.policy.Ready(c.image, 2, c.image.Registered[2].Epoch)
 	if err != nil {
 		t.Fatal(err)
 	}
 	half(back)
 	c.fence(2)
-	c.do(c.rules.Reconcile(c.image), nil)
+	c.do(c.policy.Reconcile(c.image), nil)
 	if at := c.at(); at.Leader != meta.NoBroker {
 		t.Errorf("broker 2 was elected and is fenced: %+v", at)
 	}

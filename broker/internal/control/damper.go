@@ -61,7 +61,7 @@ func (d *Damper) Hold(b *meta.Broker, now time.Time) time.Duration {
 
 // Needs reports whether a partition is offline or below its min ISR without a fenced broker. Then even a flapping broker
 // is better than none.
-func (r Rules) Needs(i *meta.Image, id int32) (needed bool) {
+func (r Policy) Needs(i *meta.Image, id int32) (needed bool) {
 	r.on(i).each(id, func(t *meta.Topic, _ int32, at meta.Replicas) {
 		needed = needed || len(at.ISR) < max(min(r.MinISR(t), at.Factor()), 1)
 	})

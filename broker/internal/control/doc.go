@@ -24,7 +24,7 @@
 //	alive.go       Alive: broker sessions
 //	damper.go      Damper: a flapping broker stays fenced
 //	clock.go       Clock: the time by which a broker expires data; each broker decides this for itself
-//	voters.go      Electorate: the quorum's voters
+//	voters.go      VoterSet: the quorum's voters
 //
 // # Invariants
 //
@@ -34,7 +34,7 @@
 //	C3  The leader is in the ISR. The ISR and the eligible replicas are disjoint subsets of the replicas.
 //	C4  Every new leader gets a higher epoch, even the same broker: a new incarnation may lack unacknowledged records.
 //	    Removing a replica bumps the epoch too.
-//	C5  Every change of a partition bumps its version. A proposal based on an older version changes nothing.
+//	C5  Every change of a partition bumps its partition epoch. A proposal based on an older one changes nothing.
 //	C6  A pointer changes only in the current leader epoch, and its manifest only on top of its predecessor.
 //	C7  Without a live ISR, the most up-to-date log leads. An election waits for a stopped eligible replica only if the
 //	    others are known to lack committed records, or there is just one and it may have lost its tail.

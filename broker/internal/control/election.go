@@ -45,13 +45,13 @@ type Survey struct {
 	// Awaited has the brokers that are running, and should soon report or be unfenced. An election may wait for them.
 	Awaited map[int32]bool
 
-	logs map[Term]map[int32]Log
+	logs map[Leadership]map[int32]Log
 }
 
-// Add records a report. p is from TermOf, so the report expires with the partition's next change.
-func (s *Survey) Add(p Term, broker int32, l Log) {
+// Add records a report. p is from LeadershipOf, so the report expires with the partition's next change.
+func (s *Survey) Add(p Leadership, broker int32, l Log) {
 	if s.logs == nil {
-		s.logs = map[Term]map[int32]Log{}
+		s.logs = map[Leadership]map[int32]Log{}
 	}
 	if s.logs[p] == nil {
 		s.logs[p] = map[int32]Log{}
@@ -78,8 +78,8 @@ func (c *change) endSurveys(registering int32) {
 
 // Leaderless returns the partitions that need a Survey for their election, under each broker that has a replica.
 // unfencing is a broker that the decision is about to unfence, or NoBroker.
-func (r Rules) Leaderless(i *meta.Image, unfencing int32) map[int32][]Term {
-	c, out := r.on(i), map[int32][]Term{}
+func (r Policy) Leaderless(i *meta.Image, unfencing int32) map[int32][]Leadership {
+	c, out := r.on(i), map[int32][]Leadership{}
 	if !c.compares {
 		return nil
 	}
@@ -90,7 +90,7 @@ func (r Rules) Leaderless(i *meta.Image, unfencing int32) map[int32][]Term {
 				continue
 			}
 			for _, b := range at.Brokers {
-				out[b] = append(out[b], TermOf(Partition{t.ID, int32(p)}, at))
+				out[b] = append(out[b], LeadershipOf(Partition{t.ID, int32(p)}, at))
 			}
 		}
 	}
@@ -103,24 +103,24 @@ func (c *change) elect(t *meta.Topic, partition int32, r meta.Replicas, complete
 	old := t.Replicas[partition]
 	if !c.compares || len(r.Brokers) == 1 {
 		offline := c.offlineReplicas(old)
-		if leader = c.first(r.Brokers, minus(complete, offline)); leader != meta.NoBroker || !c.rules.Unclean(t) {
+		if leader = c.first(r.Brokers, minus(complete, offline)); leader != meta.NoBroker || !c.policy.Unclean(t) {
 			return leader, complete, false
 		}
 		return c.first(r.Brokers, minus(r.Brokers, offline)), complete, true
 	}
-	e := election{c, r, complete, c.rules.Survey.logs[TermOf(Partition{t.ID, partition}, old)]}
+	e := election{c, r, complete, c.policy.Survey.logs[LeadershipOf(Partition{t.ID, partition}, old)]}
 	if old.Leader != meta.NoBroker || e.logs == nil {
 		return meta.NoBroker, complete, false
 	}
 	leader, obstacle := e.clean()
-	if unclean = obstacle != "" && c.rules.Unclean(t); unclean && !slices.ContainsFunc(r.Brokers, e.starting) {
+	if unclean = obstacle != "" && c.policy.Unclean(t); unclean && !slices.ContainsFunc(r.Brokers, e.starting) {
 		leader = e.best(slices.DeleteFunc(e.reported(r.Brokers), func(b int32) bool { return !c.alive(b) }))
 	}
 	if leader != meta.NoBroker {
 		return leader, slices.DeleteFunc(complete, e.refuted), unclean
 	}
-	if obstacle != "" && c.rules.Blocked != nil {
-		c.rules.Blocked(t.Name, partition, obstacle)
+	if obstacle != "" && c.policy.Blocked != nil {
+		c.policy.Blocked(t.Name, partition, obstacle)
 	}
 	return meta.NoBroker, complete, false
 }
@@ -170,14 +170,14 @@ func (e election) clean() (leader int32, obstacle string) {
 func (e election) reported(some []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(e.at.Brokers), func(b int32) bool {
 		l, ok := e.logs[b]
-		return !ok || l.Offline || !slices.Contains(some, b) || !e.alive(b) && !e.rules.Survey.Awaited[b]
+		return !ok || l.Offline || !slices.Contains(some, b) || !e.alive(b) && !e.policy.Survey.Awaited[b]
 	})
 }
 
 // starting reports whether a broker should soon become a candidate.
 func (e election) starting(b int32) bool {
 	_, ok := e.logs[b]
-	return e.rules.Survey.Awaited[b] && (!ok || !e.alive(b))
+	return e.policy.Survey.Awaited[b] && (!ok || !e.alive(b))
 }
 
 // refuted reports whether a replica is known to lack committed records.

@@ -20,14 +20,14 @@ func comparingCluster(t *testing.T) *cluster {
 }
 
 // surveyed returns the rules with a survey of the partition.
-func (c *cluster) surveyed(logs map[int32]Log, awaited ...int32) Rules {
-	r := c.rules
+func (c *cluster) surveyed(logs map[int32]Log, awaited ...int32) Policy {
+	r := c.policy
 	r.Survey.Awaited = map[int32]bool{}
 	for _, id := range awaited {
 		r.Survey.Awaited[id] = true
 	}
 	for id, l := range logs {
-		r.Survey.Add(TermOf(first, c.at()), id, l)
+		r.Survey.Add(LeadershipOf(first, c.at()), id, l)
 	}
 	return r
 }
@@ -78,13 +78,13 @@ func TestElectionsCompareLogs(t *testing.T) {
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			c := comparingCluster(t)
-			c.rules.Unclean = func(*meta.Topic) bool { return x.unclean }
+			c.policy.Unclean = func(*meta.Topic) bool { return x.unclean }
 			c.fence(x.before...)
-			c.do(c.rules.Fence(c.image, 1, 2, 3), nil)
+			c.do(c.policy.Fence(c.image, 1, 2, 3), nil)
 			for _, id := range x.up {
 				c.ready(id)
 			}
-			if c.at().Leader != meta.NoBroker || len(c.rules.Leaderless(c.image, meta.NoBroker)) != 3 {
+			if c.at().Leader != meta.NoBroker || len(c.policy.Leaderless(c.image, meta.NoBroker)) != 3 {
 				t.Fatalf("without a survey: %s", c.describe())
 			}
 			r, blocked := c.surveyed(x.logs, x.awaited...), ""
@@ -106,11 +106,11 @@ func TestLiveISRNeedsNoSurvey(t *testing.T) {
 
 func TestSurveyExpires(t *testing.T) {
 	c := comparingCluster(t)
-	c.do(c.rules.Fence(c.image, 1, 2, 3), nil)
+	c.do(c.policy.Fence(c.image, 1, 2, 3), nil)
 	r := c.surveyed(map[int32]Log{1: {End: 100}})
 	again := registration(1, 9, 0)
 	again.Features[meta.LogElections] = meta.Range{Max: 1}
-	c.do(c.rules.Register(c.image, again, false))
+	c.do(c.policy.Register(c.image, again, false))
 	if c.do(r.Ready(c.image, 1, c.image.Registered[1].Epoch)); c.at().Leader != meta.NoBroker {
 		t.Errorf("the report of an earlier incarnation counts: %s", c.describe())
 	}
@@ -131,12 +131,12 @@ func TestDepose(t *testing.T) {
 		{"a leader that has committed other records stays", 1, []int32{1}, 51, "leader 1, epoch 0, ISR [1], eligible []"},
 	} {
 		c := comparingCluster(t)
-		c.rules.MinISR = func(*meta.Topic) int { return x.minISR }
+		c.policy.MinISR = func(*meta.Topic) int { return x.minISR }
 		if err := c.propose(x.isr...); err != nil {
 			t.Fatal(err)
 		}
-		all := []Objection{{Term{Partition: first}, 50}}
-		if changes, _, _ := c.rules.Depose(c.image, 3, c.image.Registered[3].Epoch, all); len(changes) > 0 || len(Disputed(c.image, all)[1]) != 1 {
+		all := []Objection{{Leadership{Partition: first}, 50}}
+		if changes, _, _ := c.policy.Depose(c.image, 3, c.image.Registered[3].Epoch, all); len(changes) > 0 || len(Disputed(c.image, all)[1]) != 1 {
 			t.Errorf("%s: the leader is not surveyed first", x.name)
 		}
 		changes, conflicts, err := c.surveyed(map[int32]Log{1: {End: 60, Committed: x.committed}}).Depose(c.image, 3, c.image.Registered[3].Epoch, all)
@@ -157,10 +157,10 @@ func TestUncleanEpochs(t *testing.T) {
 
 func TestOlderBrokersDisableProtection(t *testing.T) {
 	c := comparingCluster(t)
-	if !c.rules.ProtectsCommitted(c.image, first) {
+	if !c.policy.ProtectsCommitted(c.image, first) {
 		t.Error("committed records are not protected")
 	}
-	if c.register(2, 9); c.rules.ProtectsCommitted(c.image, first) {
+	if c.register(2, 9); c.policy.ProtectsCommitted(c.image, first) {
 		t.Error("an older controller would not record an unclean election")
 	}
 }
@@ -170,7 +170,7 @@ func TestOlderBrokersDisableProtection(t *testing.T) {
 func TestDowngradeDuringElection(t *testing.T) {
 	for _, older := range []int32{2, 4} { // with a replica, and without
 		c := comparingCluster(t)
-		c.do(c.rules.Fence(c.image, 1, 2, 3), nil)
+		c.do(c.policy.Fence(c.image, 1, 2, 3), nil)
 		c.ready(1)
 		if c.register(older, 2); c.at().Leader != 1 {
 			t.Errorf("after broker %d has registered: %s", older, c.describe())

@@ -10,7 +10,7 @@ import (
 // one and never the other way, so nothing flaps when all replicas are exhausted.
 
 func (c *change) exhausted(broker int32) bool {
-	return c.rules.Exhausted != nil && c.rules.Exhausted(broker)
+	return c.policy.Exhausted != nil && c.policy.Exhausted(broker)
 }
 
 // replacement is the healthy in-sync replica that should take over from an exhausted leader; meta.NoBroker: the leader
@@ -40,7 +40,7 @@ func (c *change) preferred(at meta.Replicas) int32 {
 
 // Unwritable returns up to most partitions whose leader is exhausted while a healthy replica is in sync. Elect moves
 // them.
-func (r Rules) Unwritable(i *meta.Image, most int) (out []Partition) {
+func (r Policy) Unwritable(i *meta.Image, most int) (out []Partition) {
 	c := r.on(i)
 	for id := range i.Registered {
 		if !c.exhausted(id) {

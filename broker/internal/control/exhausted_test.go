@@ -10,16 +10,16 @@ import (
 func TestExhaustedBrokers(t *testing.T) {
 	c := newCluster(t, 4)
 	var full []int32
-	c.rules.Exhausted = func(id int32) bool { return slices.Contains(full, id) }
+	c.policy.Exhausted = func(id int32) bool { return slices.Contains(full, id) }
 	step := func(what string, leader int32, exhausted ...int32) {
 		t.Helper()
 		full = exhausted
 		due := func() bool {
-			return len(slices.Concat(c.rules.AwaitingTransfer(c.image, 1), c.rules.Unwritable(c.image, 1),
-				c.rules.Imbalanced(c.image, 1))) > 0
+			return len(slices.Concat(c.policy.AwaitingTransfer(c.image, 1), c.policy.Unwritable(c.image, 1),
+				c.policy.Imbalanced(c.image, 1))) > 0
 		}
 		if due() {
-			c.do(c.rules.Elect(c.image, c.image.Topics.Get("a"), 0, false))
+			c.do(c.policy.Elect(c.image, c.image.Topics.Get("a"), 0, false))
 		}
 		if c.at().Leader != leader || due() {
 			t.Fatalf("%s: %+v, another election is due: %t; want leader %d", what, c.at(), due(), leader)
@@ -28,7 +28,7 @@ func TestExhaustedBrokers(t *testing.T) {
 	step("all are full", 1, 1, 2, 3)
 	step("the next replica is full, too", 3, 1, 2)
 	step("a healthy leader stays", 3, 1)
-	if _, err := c.rules.Elect(c.image, c.image.Topics.Get("a"), 0, false); !errors.Is(err, ErrNoPreferred) {
+	if _, err := c.policy.Elect(c.image, c.image.Topics.Get("a"), 0, false); !errors.Is(err, ErrNoPreferred) {
 		t.Errorf("preferred election of a full broker: %v", err)
 	}
 	step("all are full again", 3, 1, 2, 3)
@@ -42,7 +42,7 @@ func TestExhaustedBrokers(t *testing.T) {
 
 	c.ready(1)
 	c.ready(3)
-	c.do(c.rules.Reassign(c.image, c.image.Topics.Get("a"), 0, []int32{4, 3}))
+	c.do(c.policy.Reassign(c.image, c.image.Topics.Get("a"), 0, []int32{4, 3}))
 	if err := c.propose(1, 2, 3, 4); err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ const (
 
 // ForceQuorum fences all brokers but one, and makes that one the leader wherever it has all committed records. Brokers
 // that return with their disks replicate those partitions, and lead the ones that only they have.
-func (r Rules) ForceQuorum(i *meta.Image, id int32) []meta.Change {
+func (r Policy) ForceQuorum(i *meta.Image, id int32) []meta.Change {
 	c := r.on(i)
 	c.alive = func(b int32) bool { return b == id }
 	first := []meta.Change{meta.AllocateProducerIDs(i.NextProducerID + lostProducerIDs)}

@@ -11,10 +11,10 @@ import (
 func TestSurviveAfterItLeft(t *testing.T) {
 	c := newCluster(t, 3)
 	for _, id := range []int32{3, 2, 1} {
-		changes, _, err := c.rules.Leave(c.image, id, c.image.Registered[id].Epoch)
+		changes, _, err := c.policy.Leave(c.image, id, c.image.Registered[id].Epoch)
 		c.do(changes, err)
 	}
-	c.do(c.rules.ForceQuorum(c.image, 1), nil)
+	c.do(c.policy.ForceQuorum(c.image, 1), nil)
 	if b, at := c.image.Registered[1], c.at(); at.Leader != 1 || b.Fenced || b.ShuttingDown {
 		t.Errorf("%+v leads %+v", b, at)
 	}
@@ -35,7 +35,7 @@ func TestSurvive(t *testing.T) {
 	}
 	others.do([]meta.Change{meta.AllocateProducerIDs(others.image.NextProducerID + 1000)}, nil)
 
-	c.do(c.rules.ForceQuorum(c.image, 1), nil)
+	c.do(c.policy.ForceQuorum(c.image, 1), nil)
 	if at := c.at(); at.Leader != 1 || len(at.ISR) != 1 || !c.image.Registered[2].Fenced || !c.image.Registered[3].Fenced {
 		t.Errorf("%+v", at)
 	}

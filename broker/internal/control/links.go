@@ -14,7 +14,7 @@ type Link struct{ From, To int32 }
 // Bypass routes around cut links. It picks one end of each link, and moves that broker's leadership to other in-sync
 // replicas, so that all leaders and coordinators reach each other. A follower that cannot reach its leader leaves the
 // ISR. A partition whose ISR has no other member keeps its leader.
-func (r Rules) Bypass(i *meta.Image, links []Link) []meta.Change {
+func (r Policy) Bypass(i *meta.Image, links []Link) []meta.Change {
 	c := r.on(i)
 	links = slices.DeleteFunc(slices.Clone(links), func(l Link) bool { return l.From == l.To || !c.alive(l.From) || !c.alive(l.To) })
 	demoted := coverLinks(links)

@@ -28,12 +28,12 @@ func TestBypass(t *testing.T) {
 		cl := newCluster(t, 4)
 		cl.do(meta.NewTopic(meta.UUID{2}, "b", nil, Assigned(cl.image, 0, c.replicas)), nil)
 		cl.fence(c.fenced...)
-		cl.do(cl.rules.Bypass(cl.image, c.links), nil)
+		cl.do(cl.policy.Bypass(cl.image, c.links), nil)
 		at := cl.image.Topics.Get("b").Replicas[0]
 		if got := fmt.Sprintf("leader %d, ISR %v", at.Leader, at.ISR); got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
 		}
-		if again := cl.rules.Bypass(cl.image, c.links); len(again) > 0 {
+		if again := cl.policy.Bypass(cl.image, c.links); len(again) > 0 {
 			t.Errorf("%s: a repeated report changes the metadata again", c.name)
 		}
 	}

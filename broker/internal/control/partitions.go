@@ -6,8 +6,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// Rules hold what decisions depend on besides the metadata.
-type Rules struct {
+// Policy hold what decisions depend on besides the metadata.
+type Policy struct {
 	MinISR  func(*meta.Topic) int  // min.insync.replicas
 	Unclean func(*meta.Topic) bool // unclean.leader.election.enable
 
@@ -38,24 +38,24 @@ type Transition struct {
 
 // change accumulates the partition changes of one decision on top of an Image.
 type change struct {
-	image *meta.Image
-	rules Rules
-	alive func(broker int32) bool // whether a broker may lead and be in an ISR
-	moved map[*meta.Topic][]meta.Placement
-	order []*meta.Topic
+	image  *meta.Image
+	policy Policy
+	alive  func(broker int32) bool // whether a broker may lead and be in an ISR
+	moved  map[*meta.Topic][]meta.Placement
+	order  []*meta.Topic
 
 	compares     bool // ComparesLogs
 	surveysEnded bool // it was until this decision
 }
 
-func (r Rules) on(i *meta.Image) *change {
-	return &change{image: i, rules: r, compares: ComparesLogs(i), moved: map[*meta.Topic][]meta.Placement{}, alive: func(id int32) bool {
+func (r Policy) on(i *meta.Image) *change {
+	return &change{image: i, policy: r, compares: ComparesLogs(i), moved: map[*meta.Topic][]meta.Placement{}, alive: func(id int32) bool {
 		b := i.Registered[id]
 		return b != nil && !b.Fenced && !b.ShuttingDown
 	}}
 }
 
-// set records a partition's new state. It elects the leader, normalizes the lists and bumps the version, so that no
+// set records a partition's new state. It elects the leader, normalizes the lists and bumps the partition epoch, so that no
 // decision can forget to.
 func (c *change) set(t *meta.Topic, partition int32, r meta.Replicas) {
 	old := t.Replicas[partition]
@@ -93,7 +93,7 @@ func (c *change) settle(t *meta.Topic, partition int32, r meta.Replicas) meta.Re
 	if !c.keepsRemoved(t, partition, r) {
 		r = finish(r)
 	}
-	if r.Eligible = nil; len(r.ISR) < min(c.rules.MinISR(t), r.Factor()) {
+	if r.Eligible = nil; len(r.ISR) < min(c.policy.MinISR(t), r.Factor()) {
 		for _, b := range complete {
 			if !slices.Contains(r.ISR, b) && slices.Contains(r.Brokers, b) && !slices.Contains(r.Eligible, b) {
 				r.Eligible = append(r.Eligible, b)
@@ -114,7 +114,7 @@ func (c *change) offlineReplicas(at meta.Replicas) []int32 {
 	if at.Leader != meta.NoBroker || c.surveysEnded {
 		return nil
 	}
-	there := c.rules.on(c.image).alive // before this change
+	there := c.policy.on(c.image).alive // before this change
 	return slices.DeleteFunc(slices.Clone(at.Eligible), func(b int32) bool { return !there(b) })
 }
 
@@ -133,7 +133,7 @@ func EffectiveMinISR(at meta.Replicas, minISR int) int {
 // replicas, so that the high watermark can advance again, and enabling unclean elections gives offline partitions a
 // leader. It also replaces dead leaders that a failed controller left behind, and completes the reassignments that have
 // waited for an intact replica.
-func (r Rules) Reconcile(i *meta.Image) []meta.Change {
+func (r Policy) Reconcile(i *meta.Image) []meta.Change {
 	c := r.on(i)
 	for t := range i.Topics.Values() {
 		for p, at := range t.Replicas {
@@ -178,8 +178,8 @@ func (c *change) changes() (out []meta.Change) {
 	for _, t := range c.order {
 		out = append(out, meta.Place(t.ID, c.moved[t]...)...)
 		for _, p := range c.moved[t] {
-			if c.rules.Trace != nil {
-				c.rules.Trace(Transition{t.Name, p.Partition, t.Replicas[p.Partition], p.Replicas})
+			if c.policy.Trace != nil {
+				c.policy.Trace(Transition{t.Name, p.Partition, t.Replicas[p.Partition], p.Replicas})
 			}
 		}
 	}

@@ -13,7 +13,7 @@ var ErrFactor = placement.ErrFactor
 
 // Place assigns replicas to new partitions of a topic, by the rules of package placement. A topic that is new needs only
 // its name and settings. seed breaks ties. Errors: ErrFactor.
-func (r Rules) Place(i *meta.Image, of *meta.Topic, partitions, factor int, seed uint64) ([]meta.Placement, error) {
+func (r Policy) Place(i *meta.Image, of *meta.Topic, partitions, factor int, seed uint64) ([]meta.Placement, error) {
 	if factor > meta.MaxReplicas {
 		return nil, fmt.Errorf("%w: %d replicas requested, but the limit is %d and the cluster has %d brokers",
 			ErrFactor, factor, meta.MaxReplicas, len(i.Registered))
@@ -31,7 +31,7 @@ func (r Rules) Place(i *meta.Image, of *meta.Topic, partitions, factor int, seed
 
 // Brokers describes the registered brokers for package placement, in no order. The controller knows no disk sizes, and
 // needs none: new partitions are empty.
-func (r Rules) Brokers(i *meta.Image) (all []placement.Broker) {
+func (r Policy) Brokers(i *meta.Image) (all []placement.Broker) {
 	for id, b := range i.Registered {
 		most, _ := b.Capacity().Replicas(r.Overflow.Of(id))
 		all = append(all, placement.Broker{
@@ -43,7 +43,7 @@ func (r Rules) Brokers(i *meta.Image) (all []placement.Broker) {
 }
 
 // planner returns a planner that can change these topics.
-func (r Rules) planner(i *meta.Image, seed uint64, topics ...*meta.Topic) *placement.Planner {
+func (r Policy) planner(i *meta.Image, seed uint64, topics ...*meta.Topic) *placement.Planner {
 	p := placement.New(r.Brokers(i), placement.Options{Seed: seed})
 	for _, t := range topics {
 		for _, at := range t.Replicas {
@@ -83,9 +83,9 @@ func Assigned(i *meta.Image, partition int32, brokers []int32) meta.Placement {
 	return meta.Placement{Partition: partition, Replicas: at}
 }
 
-// Widen adds replicas to topics that are below their replication factor, now that there are more brokers. want returns
+// IncreaseReplicationFactors adds replicas to topics that are below their replication factor, now that there are more brokers. want returns
 // the factor, or 0 for a topic that does not grow.
-func (r Rules) Widen(i *meta.Image, want func(*meta.Topic) int) []meta.Change {
+func (r Policy) IncreaseReplicationFactors(i *meta.Image, want func(*meta.Topic) int) []meta.Change {
 	var growing []*meta.Topic
 	for t := range i.Topics.Values() {
 		if want(t) > 0 {

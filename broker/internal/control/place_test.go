@@ -17,41 +17,41 @@ func TestCordon(t *testing.T) {
 	c := newCluster(t, 4)
 	c.cordon(3)
 	c.cordon(4)
-	placed, err := c.rules.Place(c.image, &meta.Topic{}, 8, 2, 7)
+	placed, err := c.policy.Place(c.image, &meta.Topic{}, 8, 2, 7)
 	if err != nil || slices.ContainsFunc(placed, func(p meta.Placement) bool { return slices.Max(p.Brokers) > 2 }) {
 		t.Errorf("a new topic: %+v, %v", placed, err)
 	}
-	if _, err := c.rules.Place(c.image, &meta.Topic{}, 1, 3, 7); !errors.Is(err, ErrFactor) {
+	if _, err := c.policy.Place(c.image, &meta.Topic{}, 1, 3, 7); !errors.Is(err, ErrFactor) {
 		t.Errorf("three replicas on two open brokers: %v", err)
 	}
-	if changes := c.rules.Widen(c.image, func(*meta.Topic) int { return 4 }); len(changes) > 0 {
+	if changes := c.policy.IncreaseReplicationFactors(c.image, func(*meta.Topic) int { return 4 }); len(changes) > 0 {
 		t.Error("an internal topic grows onto it")
 	}
 	if err := CheckReplicas(c.image, []int32{1, 3}); !errors.Is(err, ErrAssignment) {
 		t.Errorf("a manual assignment: %v", err)
 	}
-	if _, err := c.rules.Reassign(c.image, c.image.Topics.Get("a"), 0, []int32{1, 2, 4}); !errors.Is(err, ErrAssignment) {
+	if _, err := c.policy.Reassign(c.image, c.image.Topics.Get("a"), 0, []int32{1, 2, 4}); !errors.Is(err, ErrAssignment) {
 		t.Errorf("a reassignment that adds it: %v", err)
 	}
-	c.do(c.rules.Reassign(c.image, c.image.Topics.Get("a"), 0, []int32{3, 1}))
+	c.do(c.policy.Reassign(c.image, c.image.Topics.Get("a"), 0, []int32{3, 1}))
 
 	c.fence(4)
-	c.do(c.rules.Unregister(c.image, 4, func(*meta.Topic) int { return 0 }))
+	c.do(c.policy.Unregister(c.image, 4, func(*meta.Topic) int { return 0 }))
 	if c.register(4, 1); c.image.Cordoned(4) || c.image.BrokerSettings[4]["other"] != "kept" {
 		t.Errorf("a new broker with the ID of an unregistered one has the settings %v", c.image.BrokerSettings[4])
 	}
 	configured := registration(4, 2, 0)
 	configured.Features[meta.CordonedByConfig] = meta.Range{Max: 1}
-	if c.do(c.rules.Register(c.image, configured, false)); !c.image.Cordoned(4) {
+	if c.do(c.policy.Register(c.image, configured, false)); !c.image.Cordoned(4) {
 		t.Error("the static setting has no effect")
 	}
 }
 
 func TestPlaceAvoidsAFullDisk(t *testing.T) {
 	c := newCluster(t, 4)
-	c.rules.Exhausted = func(id int32) bool { return id == 4 }
+	c.policy.Exhausted = func(id int32) bool { return id == 4 }
 	for factor := 3; factor <= 4; factor++ {
-		placed, err := c.rules.Place(c.image, &meta.Topic{}, 8, factor, 7)
+		placed, err := c.policy.Place(c.image, &meta.Topic{}, 8, factor, 7)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -68,8 +68,8 @@ func TestPlaceDuringARackOutage(t *testing.T) {
 	c := newCluster(t, 3)
 	alone := registration(4, 0, 0)
 	alone.Rack = "its own"
-	c.do(c.rules.Register(c.image, alone, false))
-	placed, err := c.rules.Place(c.image, &meta.Topic{}, 6, 3, 7)
+	c.do(c.policy.Register(c.image, alone, false))
+	placed, err := c.policy.Place(c.image, &meta.Topic{}, 6, 3, 7)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,12 +85,12 @@ func TestRedundancy(t *testing.T) {
 	c.do(meta.NewTopic(meta.UUID{2}, "b", nil, Assigned(c.image, 0, []int32{1, 2}), Assigned(c.image, 1, []int32{1, 3, 5})), nil)
 	check := func(least int, want Redundancy) {
 		t.Helper()
-		if got := c.rules.Redundancy(c.image, func(*meta.Topic) int { return least }); got != want {
+		if got := c.policy.Redundancy(c.image, func(*meta.Topic) int { return least }); got != want {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 	}
 	check(1, Redundancy{LowFactor: 1, FewRacks: 1})
 	check(4, Redundancy{LowFactor: 3, FewRacks: 1})
-	c.do(c.rules.Reassign(c.image, c.image.Topics.Get("b"), 1, []int32{1, 2, 3}))
+	c.do(c.policy.Reassign(c.image, c.image.Topics.Get("b"), 1, []int32{1, 2, 3}))
 	check(1, Redundancy{LowFactor: 1, Reassigning: 1})
 }

@@ -48,7 +48,7 @@ func CheckReplicas(i *meta.Image, brokers []int32, current ...int32) error {
 // Reassign starts a reassignment to these brokers; nil cancels the one in progress. A leader that is being removed
 // keeps leading until all target replicas are in sync and it has transferred its leadership (AwaitingTransfer). Errors:
 // ErrAssignment, ErrNoReassignment.
-func (r Rules) Reassign(i *meta.Image, t *meta.Topic, partition int32, brokers []int32) ([]meta.Change, error) {
+func (r Policy) Reassign(i *meta.Image, t *meta.Topic, partition int32, brokers []int32) ([]meta.Change, error) {
 	at := t.Replicas[partition]
 	original, cancel := minus(at.Brokers, at.Adding), brokers == nil
 	if cancel {
@@ -83,7 +83,7 @@ type MoveAdmission struct {
 
 // Admit counts a move of a partition between two sets of brokers, if the new ones have room for it beside the moves
 // admitted under the same image. A replica that leaves frees its room only once it is deleted. Errors: meta.ErrCapacity.
-func (a *MoveAdmission) Admit(r Rules, i *meta.Image, from, to []int32) error {
+func (a *MoveAdmission) Admit(r Policy, i *meta.Image, from, to []int32) error {
 	if a.image != i {
 		a.image, a.added = i, map[int32]int{}
 	}
@@ -122,7 +122,7 @@ func finish(at meta.Replicas) meta.Replicas {
 }
 
 // AwaitingTransfer returns up to most partitions whose reassignment needs only a leadership transfer to complete.
-func (r Rules) AwaitingTransfer(i *meta.Image, most int) (out []Partition) {
+func (r Policy) AwaitingTransfer(i *meta.Image, most int) (out []Partition) {
 	c := r.on(i)
 	for t := range i.Topics.Values() {
 		for p, at := range t.Replicas {
@@ -136,13 +136,13 @@ func (r Rules) AwaitingTransfer(i *meta.Image, most int) (out []Partition) {
 
 // Elect makes the preferred replica the leader. With unclean it gives an offline partition any live replica, which
 // loses the records that only others have. Errors: ErrNoElection, ErrNoPreferred, ErrNoLeader.
-func (r Rules) Elect(i *meta.Image, t *meta.Topic, partition int32, unclean bool) ([]meta.Change, error) {
+func (r Policy) Elect(i *meta.Image, t *meta.Topic, partition int32, unclean bool) ([]meta.Change, error) {
 	at, c := t.Replicas[partition], r.on(i)
 	switch preferred := c.preferred(at); {
 	case unclean && at.Leader != meta.NoBroker, !unclean && at.Leader == preferred:
 		return nil, fmt.Errorf("%w: broker %d leads %s-%d", ErrNoElection, at.Leader, t.Name, partition)
 	case unclean:
-		c.rules.Unclean = func(*meta.Topic) bool { return true }
+		c.policy.Unclean = func(*meta.Topic) bool { return true }
 	case !c.alive(preferred) || !slices.Contains(at.ISR, preferred):
 		return nil, fmt.Errorf("%w: broker %d is not in the ISR of %s-%d", ErrNoPreferred, preferred, t.Name, partition)
 	case c.exhausted(preferred) && !slices.Contains(at.Removing, at.Leader):
@@ -159,7 +159,7 @@ func (r Rules) Elect(i *meta.Image, t *meta.Topic, partition int32, unclean bool
 
 // Imbalanced returns up to most partitions that their preferred replica could lead and does not. A broker regains
 // leadership only when it is in all its ISRs, so that it does not serve clients while it catches up.
-func (r Rules) Imbalanced(i *meta.Image, most int) (out []Partition) {
+func (r Policy) Imbalanced(i *meta.Image, most int) (out []Partition) {
 	c := r.on(i)
 	behind := map[int32]bool{}
 	for t := range i.Topics.Values() {
@@ -184,18 +184,20 @@ func (r Rules) Imbalanced(i *meta.Image, most int) (out []Partition) {
 	return out
 }
 
-// Term is a partition in one leader epoch.
-type Term struct {
+// Leadership is a partition in one leader epoch.
+type Leadership struct {
 	Partition
 	Epoch batch.Epoch
-	Until int32 // the partition version at which it expires; 0: it lasts for the whole epoch
+	Until int32 // the partition epoch at which it expires; 0: it lasts for the whole leader epoch
 }
 
-// TermOf returns a term that expires with the partition's next change.
-func TermOf(p Partition, at meta.Replicas) Term { return Term{p, at.Epoch, at.PartitionEpoch + 1} }
+// LeadershipOf returns a Leadership that expires with the partition's next change.
+func LeadershipOf(p Partition, at meta.Replicas) Leadership {
+	return Leadership{p, at.Epoch, at.PartitionEpoch + 1}
+}
 
-// current returns the term's topic, and whether the term is still valid.
-func (p Term) current(i *meta.Image) (t *meta.Topic, ok bool) {
+// current returns the partition's topic, and whether the Leadership is still valid.
+func (p Leadership) current(i *meta.Image) (t *meta.Topic, ok bool) {
 	if t = i.ByID.Get(p.Topic); t == nil || p.Index < 0 || int(p.Index) >= len(t.Replicas) {
 		return nil, false
 	}
@@ -205,12 +207,12 @@ func (p Term) current(i *meta.Image) (t *meta.Topic, ok bool) {
 
 // Resign moves a broker's leadership to other in-sync replicas; it stays in the ISR. Partitions that it no longer
 // leads, or that no other replica can lead, are left alone. Errors: ErrNotRegistered.
-func (r Rules) Resign(i *meta.Image, id int32, epoch int64, all []Term) ([]meta.Change, error) {
+func (r Policy) Resign(i *meta.Image, id int32, epoch int64, all []Leadership) ([]meta.Change, error) {
 	return r.ResignTo(i, id, epoch, all, meta.NoBroker)
 }
 
 // ResignTo is Resign in favour of one broker, or of any if that is meta.NoBroker.
-func (r Rules) ResignTo(i *meta.Image, id int32, epoch int64, all []Term, to int32) ([]meta.Change, error) {
+func (r Policy) ResignTo(i *meta.Image, id int32, epoch int64, all []Leadership, to int32) ([]meta.Change, error) {
 	if _, err := find(i, id, epoch); err != nil {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ type Redundancy struct {
 
 // Redundancy examines all partitions. least returns the replication factor that a topic should have at least. A cluster
 // of one broker cannot do better, so it has no findings.
-func (r Rules) Redundancy(i *meta.Image, least func(*meta.Topic) int) (n Redundancy) {
+func (r Policy) Redundancy(i *meta.Image, least func(*meta.Topic) int) (n Redundancy) {
 	if len(i.Registered) < 2 {
 		return n
 	}

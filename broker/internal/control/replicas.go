@@ -6,10 +6,10 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// CanSpare reports whether enough other replicas are in sync for a broker to empty and rebuild its own. A corrupt
+// CanLeaveISR reports whether enough other replicas are in sync for a broker to empty and rebuild its own. A corrupt
 // replica still has most records, so it is better than none. A replica that may not lead counts for nothing anyway, and
 // needs only a leader to be rebuilt from.
-func (r Rules) CanSpare(i *meta.Image, id int32, p Term) bool {
+func (r Policy) CanLeaveISR(i *meta.Image, id int32, p Leadership) bool {
 	t, ok := p.current(i)
 	if !ok {
 		return false
@@ -25,13 +25,13 @@ func (r Rules) CanSpare(i *meta.Image, id int32, p Term) bool {
 
 // LeaveISR removes a broker from the ISR and the eligible replicas, so that it can empty its logs. The new epoch resets
 // what the leaders know about it. Partitions that cannot spare it are left alone. Errors: ErrNotRegistered.
-func (r Rules) LeaveISR(i *meta.Image, id int32, epoch int64, all []Term) ([]meta.Change, error) {
+func (r Policy) LeaveISR(i *meta.Image, id int32, epoch int64, all []Leadership) ([]meta.Change, error) {
 	if _, err := find(i, id, epoch); err != nil {
 		return nil, err
 	}
 	c := r.on(i)
 	for _, p := range all {
-		if !r.CanSpare(i, id, p) {
+		if !r.CanLeaveISR(i, id, p) {
 			continue
 		}
 		t := i.ByID.Get(p.Topic)
@@ -45,7 +45,7 @@ func (r Rules) LeaveISR(i *meta.Image, id int32, epoch int64, all []Term) ([]met
 
 // ReportOffline takes leadership from a broker that cannot open its replicas. If no other replica is in sync, the
 // partition stays offline until the broker is unfenced again or there is an unclean election. Errors: ErrNotRegistered.
-func (r Rules) ReportOffline(i *meta.Image, id int32, epoch int64, all []Term) ([]meta.Change, error) {
+func (r Policy) ReportOffline(i *meta.Image, id int32, epoch int64, all []Leadership) ([]meta.Change, error) {
 	if _, err := find(i, id, epoch); err != nil {
 		return nil, err
 	}
@@ -80,8 +80,8 @@ func (c *change) keepsRemoved(t *meta.Topic, partition int32, at meta.Replicas) 
 
 // noneIntact reports whether all these replicas are corrupt. With doubt, an unreported one counts as corrupt.
 func (c *change) noneIntact(t *meta.Topic, partition int32, brokers []int32, doubt bool) bool {
-	return c.rules.Integrity != nil && !slices.ContainsFunc(brokers, func(b int32) bool {
-		is := c.rules.Integrity(b, Partition{t.ID, partition})
+	return c.policy.Integrity != nil && !slices.ContainsFunc(brokers, func(b int32) bool {
+		is := c.policy.Integrity(b, Partition{t.ID, partition})
 		return is == Intact || is == Unreported && !doubt
 	})
 }

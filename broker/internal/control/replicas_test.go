@@ -10,20 +10,20 @@ import (
 // withIntegrity returns a cluster of four brokers, and their reports about the partition.
 func withIntegrity(t *testing.T) (*cluster, map[int32]Integrity) {
 	c, reports := newCluster(t, 4), map[int32]Integrity{}
-	c.rules.Integrity = func(broker int32, _ Partition) Integrity { return reports[broker] }
+	c.policy.Integrity = func(broker int32, _ Partition) Integrity { return reports[broker] }
 	return c, reports
 }
 
 func (c *cluster) reassign(to ...int32) {
-	c.do(c.rules.Reassign(c.image, c.image.Topics.Get("a"), 0, to))
+	c.do(c.policy.Reassign(c.image, c.image.Topics.Get("a"), 0, to))
 }
 
 // wantReplicas runs the controller's periodic work, and checks which brokers then have the partition.
 func (c *cluster) wantReplicas(t *testing.T, when string, want ...int32) {
 	t.Helper()
-	c.do(c.rules.Reconcile(c.image), nil)
-	if len(c.rules.AwaitingTransfer(c.image, 1)) > 0 {
-		c.do(c.rules.Elect(c.image, c.image.ByID.Get(meta.UUID{1}), 0, false))
+	c.do(c.policy.Reconcile(c.image), nil)
+	if len(c.policy.AwaitingTransfer(c.image, 1)) > 0 {
+		c.do(c.policy.Elect(c.image, c.image.ByID.Get(meta.UUID{1}), 0, false))
 	}
 	if got := slices.Sorted(slices.Values(c.at().Brokers)); !slices.Equal(got, want) {
 		t.Fatalf("%s: the replicas are %v, want %v", when, got, want)

@@ -16,7 +16,7 @@ const (
 	RestoredBrokersKey = "remote.restore.brokers"            // cluster-wide
 )
 
-// RestoredFactor returns the replication factor that a restored topic has yet to regain, or 0. It is for Widen.
+// RestoredFactor returns the replication factor that a restored topic has yet to regain, or 0. It is for IncreaseReplicationFactors.
 func RestoredFactor(t *meta.Topic) int {
 	n, _ := strconv.Atoi(t.Settings[RestoredFactorKey])
 	return n
@@ -28,9 +28,9 @@ func RestoredBrokers(i *meta.Image) int {
 	return n
 }
 
-// FinishRestore forgets the replication factors that Widen has reached. Once all brokers are back and no partition is being
-// reassigned, it balances the cluster, because Widen has favoured the brokers that came first.
-func (r Rules) FinishRestore(i *meta.Image) (changes []meta.Change) {
+// FinishRestore forgets the replication factors that IncreaseReplicationFactors has reached. Once all brokers are back and no partition is being
+// reassigned, it balances the cluster, because IncreaseReplicationFactors has favoured the brokers that came first.
+func (r Policy) FinishRestore(i *meta.Image) (changes []meta.Change) {
 	brokers, live := RestoredBrokers(i), 0
 	for _, b := range r.Brokers(i) {
 		if !b.Down {
@@ -52,7 +52,7 @@ func (r Rules) FinishRestore(i *meta.Image) (changes []meta.Change) {
 	return append(r.balance(i), meta.SetClusterSettings(withoutKey(i.BrokerSettings[meta.EveryBroker], RestoredBrokersKey)))
 }
 
-func (r Rules) balance(i *meta.Image) (changes []meta.Change) {
+func (r Policy) balance(i *meta.Image) (changes []meta.Change) {
 	var parts []placement.Partition
 	p := placement.New(r.Brokers(i), placement.Options{})
 	for _, name := range slices.Sorted(i.Topics.Keys()) {

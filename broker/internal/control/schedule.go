@@ -12,14 +12,14 @@ type Schedule struct {
 	Factor    func(*meta.Topic) int // the replication factor that a topic grows to as brokers join; 0: it does not grow
 
 	scanned    *meta.Image // nil when a scan of the partitions is due
-	widened    *meta.Image
+	grown      *meta.Image
 	rebalanced time.Time
 }
 
 // Task is a decision that the controller starts itself.
 type Task struct {
 	Reason string
-	Decide func(Rules, *meta.Image) []meta.Change
+	Decide func(Policy, *meta.Image) []meta.Change
 }
 
 // Standby records that this broker is not the controller.
@@ -30,20 +30,20 @@ func (s *Schedule) Tick() { s.scanned = nil }
 
 // Scan returns the decisions that are due, in order. ok is false if nothing has changed for Scan or for Transfers.
 // Without that check, creating topics in bulk would take quadratic time.
-func (s *Schedule) Scan(r Rules, i *meta.Image) (due []Task, ok bool) {
+func (s *Schedule) Scan(r Policy, i *meta.Image) (due []Task, ok bool) {
 	before := s.scanned
 	if s.scanned = i; i.RolesUnchanged(before) {
 		return nil, false
 	}
 	if len(r.Reconcile(i)) > 0 {
-		due = append(due, Task{"topic settings or live brokers changed", Rules.Reconcile})
+		due = append(due, Task{"topic settings or live brokers changed", Policy.Reconcile})
 	}
-	if i != s.widened {
-		s.widened = i
+	if i != s.grown {
+		s.grown = i
 		due = append(due, Task{"topic grows to its replication factor",
-			func(r Rules, i *meta.Image) []meta.Change { return r.Widen(i, s.Factor) }})
+			func(r Policy, i *meta.Image) []meta.Change { return r.IncreaseReplicationFactors(i, s.Factor) }})
 		if len(r.FinishRestore(i)) > 0 {
-			due = append(due, Task{"the restored cluster has its brokers back", Rules.FinishRestore})
+			due = append(due, Task{"the restored cluster has its brokers back", Policy.FinishRestore})
 		}
 	}
 	return due, true
@@ -51,7 +51,7 @@ func (s *Schedule) Scan(r Rules, i *meta.Image) (due []Task, ok bool) {
 
 // Transfers returns the next partitions to transfer to their preferred leaders. The loop calls it after a Scan, unless
 // earlier transfers are in progress. While a link between brokers is cut, leadership is not rebalanced.
-func (s *Schedule) Transfers(r Rules, i *meta.Image, linkCut bool, now time.Time) (due []Partition, reason string) {
+func (s *Schedule) Transfers(r Policy, i *meta.Image, linkCut bool, now time.Time) (due []Partition, reason string) {
 	if due = r.AwaitingTransfer(i, MaxTransfers); len(due) > 0 {
 		return due, "reassignment removes the leader"
 	}

@@ -91,7 +91,7 @@ func (s *Sessions) Fenced(b *meta.Broker, silence time.Duration, now time.Time) 
 
 // Holds reports whether a broker that asks to be unfenced must stay fenced and ask again: it does not answer heartbeats,
 // or it is flapping and no partition needs it.
-func (s *Sessions) Holds(r Rules, i *meta.Image, id int32, epoch int64, now time.Time) bool {
+func (s *Sessions) Holds(r Policy, i *meta.Image, id int32, epoch int64, now time.Time) bool {
 	b := i.Registered[id]
 	return b != nil && b.Epoch == epoch && (!s.Responds(id, now) || s.damper.Hold(b, now) > 0 && !r.Needs(i, id))
 }
@@ -107,7 +107,7 @@ func (s *Sessions) Asks(i *meta.Image, id int32, now time.Time) bool {
 
 // Answered adds a broker's reports to a survey, which asked it about some partitions. For a while, elections wait for a
 // broker that is not ready or has omitted any.
-func (s *Sessions) Answered(to *Survey, b *meta.Broker, asked []Term, logs map[Term]Log, now time.Time) {
+func (s *Sessions) Answered(to *Survey, b *meta.Broker, asked []Leadership, logs map[Leadership]Log, now time.Time) {
 	for p, l := range logs {
 		to.Add(p, b.ID, l)
 	}
@@ -132,11 +132,11 @@ func (s *Sessions) Answered(to *Survey, b *meta.Broker, asked []Term, logs map[T
 // AllElected records that no election waits for any broker.
 func (s *Sessions) AllElected() { clear(s.starting) }
 
-// Electorate describes the registered brokers and the quorum, whose leader is this broker. It takes ownership of
+// VoterSet describes the registered brokers and the quorum, whose leader is this broker. It takes ownership of
 // progress. Raft clears its activity flags every election timeout, so the sessions fill that gap.
-func (s *Sessions) Electorate(i *meta.Image, progress []quorum.Progress, leader quorum.Member,
-	memberOf func(directory meta.UUID) quorum.Member, now time.Time) Electorate {
-	e := Electorate{Progress: progress, Leader: leader}
+func (s *Sessions) VoterSet(i *meta.Image, progress []quorum.Progress, leader quorum.Member,
+	memberOf func(directory meta.UUID) quorum.Member, now time.Time) VoterSet {
+	e := VoterSet{Progress: progress, Leader: leader}
 	for _, b := range i.Registered {
 		member := memberOf(b.Directory)
 		since, fenced := s.fencedSince[b.ID]
@@ -166,7 +166,7 @@ func AfterOutage(i *meta.Image, controller int32, incarnation meta.UUID) bool {
 //
 // Fenced one by one, each would hand its partitions to the next, and the first would lose their eligibility although
 // nothing was committed without them. The partitions would then depend on the disks of the last.
-func (r Rules) FenceOutage(before, i *meta.Image, stopped []int32) []meta.Change {
+func (r Policy) FenceOutage(before, i *meta.Image, stopped []int32) []meta.Change {
 	changed := func(id int32) bool { return i.Registered[id] != before.Registered[id] }
 	return r.Fence(i, slices.DeleteFunc(slices.Clone(stopped), changed)...)
 }

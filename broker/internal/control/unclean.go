@@ -35,25 +35,25 @@ func uncleanEpoch(current batch.Epoch) batch.Epoch {
 }
 
 // ProtectsCommitted reports whether a follower must keep committed records that its leader lacks (C8).
-func (r Rules) ProtectsCommitted(i *meta.Image, p Partition) bool {
+func (r Policy) ProtectsCommitted(i *meta.Image, p Partition) bool {
 	t := i.ByID.Get(p.Topic)
 	return t != nil && !r.Unclean(t) && ComparesLogs(i)
 }
 
 // Objection is a follower's refusal to truncate committed records.
 type Objection struct {
-	Term                  // the leader's epoch
-	Diverges batch.Offset // where the leader's log stops matching
+	Leadership              // the leader's epoch
+	Diverges   batch.Offset // where the leader's log stops matching
 }
 
 // Disputed returns the partitions of objections that are still current, under their leaders. Depose needs a Survey of
 // them.
-func Disputed(i *meta.Image, all []Objection) map[int32][]Term {
-	out := map[int32][]Term{}
+func Disputed(i *meta.Image, all []Objection) map[int32][]Leadership {
+	out := map[int32][]Leadership{}
 	for _, o := range all {
 		if t, ok := o.current(i); ok && t.Replicas[o.Index].Leader != meta.NoBroker {
 			at := t.Replicas[o.Index]
-			out[at.Leader] = append(out[at.Leader], TermOf(o.Partition, at))
+			out[at.Leader] = append(out[at.Leader], LeadershipOf(o.Partition, at))
 		}
 	}
 	return out
@@ -62,7 +62,7 @@ func Disputed(i *meta.Image, all []Objection) map[int32][]Term {
 // Depose takes leadership and eligibility from leaders that lack committed records of a follower. If no other replica
 // is eligible, that follower becomes so. conflicts are the objections that it rejects, because the leader has committed
 // other records at those offsets: either choice would lose some, so it is the operator's. Errors: ErrNotRegistered.
-func (r Rules) Depose(i *meta.Image, id int32, epoch int64, all []Objection) (changes []meta.Change, conflicts []Objection, err error) {
+func (r Policy) Depose(i *meta.Image, id int32, epoch int64, all []Objection) (changes []meta.Change, conflicts []Objection, err error) {
 	if _, err := find(i, id, epoch); err != nil {
 		return nil, nil, err
 	}
@@ -73,7 +73,7 @@ func (r Rules) Depose(i *meta.Image, id int32, epoch int64, all []Objection) (ch
 			continue
 		}
 		at := t.Replicas[o.Index]
-		switch leader, surveyed := r.Survey.logs[TermOf(o.Partition, at)][at.Leader]; {
+		switch leader, surveyed := r.Survey.logs[LeadershipOf(o.Partition, at)][at.Leader]; {
 		case !surveyed || at.Leader == id || !slices.Contains(at.Brokers, id):
 		case leader.Committed > o.Diverges:
 			conflicts = append(conflicts, o)

@@ -36,8 +36,8 @@ type Candidate struct {
 	Cordoned bool // it is about to leave, so it votes only if no other broker can
 }
 
-// Electorate is what the choice of voters depends on.
-type Electorate struct {
+// VoterSet is what the choice of voters depends on.
+type VoterSet struct {
 	Brokers  []Candidate       // in order of preference
 	Progress []quorum.Progress // of all members, registered or not
 	Leader   quorum.Member
@@ -46,7 +46,7 @@ type Electorate struct {
 // Voters returns the next set of voters, sorted. It grows the quorum from one voter to three, replaces voters that are
 // dead, cordoned, unregistered or have a new disk, and spreads the votes over as many racks as possible. A voter keeps
 // its vote until a caught-up learner can take it.
-func (e Electorate) Voters() []quorum.Member {
+func (e VoterSet) Voters() []quorum.Member {
 	current := e.current()
 	want := slices.DeleteFunc(slices.Clone(current), func(m quorum.Member) bool { return e.broker(m) == nil })
 	unregistered := len(want) < len(current)
@@ -74,7 +74,7 @@ func (e Electorate) Voters() []quorum.Member {
 }
 
 // improve makes at most one swap: of a dead voter, or else of a cordoned one, or else of one whose rack has another voter.
-func (e Electorate) improve(voters []quorum.Member) []quorum.Member {
+func (e VoterSet) improve(voters []quorum.Member) []quorum.Member {
 	if at := slices.IndexFunc(voters, func(m quorum.Member) bool { return e.broker(m).Dead && m != e.Leader }); at >= 0 {
 		rest := withoutMember(voters, voters[at])
 		if m := e.bestLearner(rest, 0, true); m != 0 {
@@ -99,7 +99,7 @@ func (e Electorate) improve(voters []quorum.Member) []quorum.Member {
 }
 
 // Learners returns the registered brokers that are not among the voters, sorted.
-func (e Electorate) Learners(voters []quorum.Member) (learners []quorum.Member) {
+func (e VoterSet) Learners(voters []quorum.Member) (learners []quorum.Member) {
 	for _, b := range e.Brokers {
 		if !slices.Contains(voters, b.Member) {
 			learners = append(learners, b.Member)
@@ -111,7 +111,7 @@ func (e Electorate) Learners(voters []quorum.Member) (learners []quorum.Member) 
 
 // Promote returns the voters with a broker in the place of the voter that is least needed. Errors: ErrVoterNotFound,
 // ErrDuplicateVoter, ErrVoterChange.
-func (e Electorate) Promote(id int32, m quorum.Member) (voters []quorum.Member, demoted quorum.Member, err error) {
+func (e VoterSet) Promote(id int32, m quorum.Member) (voters []quorum.Member, demoted quorum.Member, err error) {
 	current := e.current()
 	switch b := e.broker(m); {
 	case b == nil || b.ID != id:
@@ -135,7 +135,7 @@ func (e Electorate) Promote(id int32, m quorum.Member) (voters []quorum.Member, 
 
 // Demote returns the voters with the best learner in the place of a broker. Among equals it takes preferred. Errors:
 // ErrVoterNotFound, ErrVoterChange.
-func (e Electorate) Demote(id int32, m, preferred quorum.Member) (voters []quorum.Member, err error) {
+func (e VoterSet) Demote(id int32, m, preferred quorum.Member) (voters []quorum.Member, err error) {
 	current := e.current()
 	if b := e.broker(m); b == nil || b.ID != id || !slices.Contains(current, m) {
 		return nil, fmt.Errorf("%w: broker %d with that data directory", ErrVoterNotFound, id)
@@ -153,7 +153,7 @@ func (e Electorate) Demote(id int32, m, preferred quorum.Member) (voters []quoru
 }
 
 // checkRacks rejects a change that Voters would undo, because it leaves fewer racks with a vote.
-func (e Electorate) checkRacks(before, after []quorum.Member) error {
+func (e VoterSet) checkRacks(before, after []quorum.Member) error {
 	if e.racks(after) >= e.racks(before) || slices.Equal(e.improve(slices.Clone(after)), after) {
 		return nil
 	}
@@ -162,7 +162,7 @@ func (e Electorate) checkRacks(before, after []quorum.Member) error {
 }
 
 // current returns the voters, sorted.
-func (e Electorate) current() (voters []quorum.Member) {
+func (e VoterSet) current() (voters []quorum.Member) {
 	for _, p := range e.Progress {
 		if !p.Learner {
 			voters = append(voters, p.Member)
@@ -173,14 +173,14 @@ func (e Electorate) current() (voters []quorum.Member) {
 }
 
 // broker returns the registration of a member, or nil.
-func (e Electorate) broker(m quorum.Member) *Candidate {
+func (e VoterSet) broker(m quorum.Member) *Candidate {
 	if at := slices.IndexFunc(e.Brokers, func(b Candidate) bool { return b.Member == m }); at >= 0 {
 		return &e.Brokers[at]
 	}
 	return nil
 }
 
-func (e Electorate) caughtUp(m quorum.Member) bool {
+func (e VoterSet) caughtUp(m quorum.Member) bool {
 	var newest uint64
 	for _, p := range e.Progress {
 		newest = max(newest, p.Match)
@@ -191,7 +191,7 @@ func (e Electorate) caughtUp(m quorum.Member) bool {
 }
 
 // racks counts the racks of the registered members. Brokers without a rack share one.
-func (e Electorate) racks(members []quorum.Member) int {
+func (e VoterSet) racks(members []quorum.Member) int {
 	racks := map[string]bool{}
 	for _, m := range members {
 		if b := e.broker(m); b != nil {
@@ -203,7 +203,7 @@ func (e Electorate) racks(members []quorum.Member) int {
 
 // bestLearner returns the caught-up broker that adds most racks to the voters, a cordoned one last, or 0. With upOnly it
 // skips fenced brokers; without, a new cluster gets its three voters while they are still starting.
-func (e Electorate) bestLearner(voters []quorum.Member, preferred quorum.Member, upOnly bool) (best quorum.Member) {
+func (e VoterSet) bestLearner(voters []quorum.Member, preferred quorum.Member, upOnly bool) (best quorum.Member) {
 	most := 0
 	for _, b := range e.Brokers {
 		if slices.Contains(voters, b.Member) || !e.caughtUp(b.Member) || upOnly && b.Down {
@@ -223,7 +223,7 @@ func (e Electorate) bestLearner(voters []quorum.Member, preferred quorum.Member,
 // leastNeeded returns the voter, other than keep, whose removal costs least: one that is unregistered, then one that does
 // not respond, then a cordoned one, then one whose rack has another voter, then a follower, then the last in order of
 // preference.
-func (e Electorate) leastNeeded(voters []quorum.Member, keep quorum.Member) quorum.Member {
+func (e VoterSet) leastNeeded(voters []quorum.Member, keep quorum.Member) quorum.Member {
 	count := func(b bool) int {
 		if b {
 			return 1

@@ -13,7 +13,7 @@ import (
 // electorate parses brokers such as "1a* 2b 3c-". The number is the ID and the Raft member, and a letter the rack. Flags:
 // * votes, - is down, x is dead, ~ lags, ? is not registered, + is not in the quorum yet, # is cordoned. The first
 // one leads.
-func electorate(text string) (e Electorate) {
+func electorate(text string) (e VoterSet) {
 	for _, word := range strings.Fields(text) {
 		has := func(flags string) bool { return strings.ContainsAny(word, flags) }
 		b := Candidate{ID: int32(word[0] - '0'), Rack: strings.Trim(word[1:], "*-x~?+#"), Down: has("-x"), Dead: has("x"),

@@ -14,9 +14,9 @@ import (
 // Damaged is a local replica that has corrupt records, or whose log does not open because it is corrupt.
 type Damaged struct {
 	control.Partition
-	At      meta.Replicas // the zero value on a standalone broker
-	Spare   bool          // control.Rules.CanSpare
-	Offline bool          // the log is not open
+	At          meta.Replicas // the zero value on a standalone broker
+	CanLeaveISR bool          // control.Policy.CanLeaveISR
+	Offline     bool          // the log is not open
 
 	// Only for an open log.
 	HighWatermark batch.Offset
@@ -39,15 +39,15 @@ const (
 	Patch         Kind = iota + 1 // repair the corrupt ranges in place
 	Inspect                       // ask Broker for a Report, after a full verification if Verify is set
 	Transfer                      // move the leadership to Broker, after the ISR has caught up if Drain is set
-	ReportOffline                 // control.Rules.ReportOffline
-	LeaveISR                      // control.Rules.LeaveISR
+	ReportOffline                 // control.Policy.ReportOffline
+	LeaveISR                      // control.Policy.LeaveISR
 	Replace                       // approve emptying the log under the leader Broker (reconcile.Approval), then LeaveISR
 )
 
 // Action is something for the shell to do about one replica.
 type Action struct {
 	Kind Kind
-	control.Term
+	control.Leadership
 	Broker        int32
 	Verify, Drain bool
 }
@@ -123,7 +123,7 @@ func (c *Core) Step(now time.Time, damaged []Damaged) (actions []Action) {
 		}
 		if !d.Offline && s.patch.start(now) {
 			s.lastChance = s.reports[d.At.Leader].Verified
-			actions = append(actions, Action{Kind: Patch, Term: d.term()})
+			actions = append(actions, Action{Kind: Patch, Leadership: d.leadership()})
 		}
 		switch {
 		case c.standalone, d.At.Leader == meta.NoBroker:
@@ -137,13 +137,15 @@ func (c *Core) Step(now time.Time, damaged []Damaged) (actions []Action) {
 	return actions
 }
 
-func (d *Damaged) term() control.Term { return control.Term{Partition: d.Partition, Epoch: d.At.Epoch} }
+func (d *Damaged) leadership() control.Leadership {
+	return control.Leadership{Partition: d.Partition, Epoch: d.At.Epoch}
+}
 
 // asLeader moves the leadership to a replica that can serve all records. It needs no spare replica, because this one
 // stays in the ISR.
 func (c *Core) asLeader(now time.Time, d Damaged, s *state) []Action {
 	if d.Offline {
-		return s.ask(now, Action{Kind: ReportOffline, Term: d.term()})
+		return s.ask(now, Action{Kind: ReportOffline, Leadership: d.leadership()})
 	}
 	if s.failures == 0 && now.Sub(s.found) < patchGrace {
 		return nil
@@ -155,7 +157,7 @@ func (c *Core) asLeader(now time.Time, d Damaged, s *state) []Action {
 	if i < 0 {
 		return s.inspect(now, d, others, false)
 	}
-	transfer := s.ask(now, Action{Kind: Transfer, Term: control.TermOf(d.Partition, d.At), Broker: others[i], Drain: !d.Uncommitted})
+	transfer := s.ask(now, Action{Kind: Transfer, Leadership: control.LeadershipOf(d.Partition, d.At), Broker: others[i], Drain: !d.Uncommitted})
 	if transfer != nil {
 		clear(s.reports) // another attempt needs a new report
 	}
@@ -166,16 +168,16 @@ func (c *Core) asLeader(now time.Time, d Damaged, s *state) []Action {
 func (c *Core) asFollower(now time.Time, d Damaged, s *state) []Action {
 	leader := s.reports[d.At.Leader]
 	switch {
-	case !d.Spare:
+	case !d.CanLeaveISR:
 		s.reports, s.lastChance = nil, false // the evidence would be stale by the time that it is needed
 	case d.Offline && reconcile.Electable(d.At, c.node): // producers wait for it
-		return s.ask(now, Action{Kind: LeaveISR, Term: d.term()})
+		return s.ask(now, Action{Kind: LeaveISR, Leadership: d.leadership()})
 	case !d.Offline && s.failures == 0:
 	case now.Before(s.request): // the log may be about to be emptied
 	case !leader.Verified || !leader.Intact || leader.End < d.HighWatermark:
 		return s.inspect(now, d, []int32{d.At.Leader}, true)
 	case d.Offline || s.lastChance && !s.patch.running:
-		return s.ask(now, Action{Kind: Replace, Term: d.term(), Broker: d.At.Leader})
+		return s.ask(now, Action{Kind: Replace, Leadership: d.leadership(), Broker: d.At.Leader})
 	}
 	return nil
 }
@@ -196,7 +198,7 @@ func (s *state) inspect(now time.Time, d Damaged, brokers []int32, verify bool) 
 	}
 	s.awaited, s.reports, s.lastChance = len(brokers), nil, false
 	for _, b := range brokers {
-		actions = append(actions, Action{Kind: Inspect, Term: d.term(), Broker: b, Verify: verify})
+		actions = append(actions, Action{Kind: Inspect, Leadership: d.leadership(), Broker: b, Verify: verify})
 	}
 	return actions
 }

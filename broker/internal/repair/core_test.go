@@ -20,7 +20,7 @@ type run struct {
 
 func newRun(t *testing.T, leader int32, isr ...int32) *run {
 	return &run{t: t, core: NewCore(1, false), now: time.Unix(1000, 0), pending: map[int32]Action{},
-		d: Damaged{At: meta.Replicas{Brokers: []int32{1, 2, 3}, Leader: leader, ISR: isr, Epoch: 5}, Spare: true, HighWatermark: 100}}
+		d: Damaged{At: meta.Replicas{Brokers: []int32{1, 2, 3}, Leader: leader, ISR: isr, Epoch: 5}, CanLeaveISR: true, HighWatermark: 100}}
 }
 
 // step lets time pass, and compares the actions.
@@ -52,7 +52,7 @@ var verified = Report{Intact: true, Verified: true, End: 100}
 
 func TestLeaderTransfersToAnIntactReplica(t *testing.T) {
 	r := newRun(t, 1, 1, 2, 3)
-	r.d.Spare = false // as at min ISR
+	r.d.CanLeaveISR = false // as at min ISR
 	r.step(0, "patch")
 	r.step(patchGrace-1, "")
 	r.step(1, "inspect 2, inspect 3") // although the patch is still running
@@ -105,7 +105,7 @@ func TestFollowerIsKeptWithoutEvidence(t *testing.T) {
 		"a corrupt leader": func(r *run) { r.reports(2, Report{Verified: true, End: 100}) },
 		"an older release": func(r *run) { r.reports(2, Report{Intact: true}) },
 		"a shorter leader": func(r *run) { r.reports(2, Report{Intact: true, Verified: true, End: 99}) },
-		"no spare replica": func(r *run) { r.reports(2, verified); r.d.Spare = false },
+		"no spare replica": func(r *run) { r.reports(2, verified); r.d.CanLeaveISR = false },
 		"another epoch":    func(r *run) { r.reports(2, verified); r.d.At.Epoch++ },
 		"an old epoch's report": func(r *run) {
 			old := r.pending[2]

@@ -32,10 +32,10 @@ type Options struct {
 
 // Cluster makes a repair's requests to the controller. Each returns when the local metadata has the change.
 type Cluster interface {
-	CanSpare(control.Term) bool
-	TransferTo(ctx context.Context, broker int32, all []control.Term, drain bool) error
-	ReportOffline(context.Context, []control.Term) error
-	LeaveISR(context.Context, []control.Term) error
+	CanLeaveISR(control.Leadership) bool
+	TransferTo(ctx context.Context, broker int32, all []control.Leadership, drain bool) error
+	ReportOffline(context.Context, []control.Leadership) error
+	LeaveISR(context.Context, []control.Leadership) error
 }
 
 const (
@@ -113,7 +113,7 @@ func (r *Repairer) damaged() (all []Damaged) {
 			}
 			if r.o.Cluster != nil {
 				d.At = t.Replicas[n]
-				d.Spare = r.o.Cluster.CanSpare(d.term())
+				d.CanLeaveISR = r.o.Cluster.CanLeaveISR(d.leadership())
 			}
 			all = append(all, d)
 		}
@@ -123,34 +123,34 @@ func (r *Repairer) damaged() (all []Damaged) {
 
 // carryOut starts the patches and inspections, and makes the requests to the controller in batches.
 func (r *Repairer) carryOut(ctx context.Context, actions []Action) {
-	requests := map[Action][]control.Term{}
+	requests := map[Action][]control.Leadership{}
 	for _, a := range actions {
-		switch term := a.Term; a.Kind {
+		switch leadership := a.Leadership; a.Kind {
 		case Patch:
 			r.spawn(ctx, r.patches, func() func() { return r.patch(ctx, a) })
 		case Inspect:
 			r.spawn(ctx, r.inspects, func() func() { return r.inspect(ctx, a) })
 		case Replace:
 			r.o.Topics.ApproveReplacement(a.Partition, reconcile.Approval{Leader: a.Broker, Epoch: a.Epoch})
-			requests[Action{Kind: LeaveISR}] = append(requests[Action{Kind: LeaveISR}], term)
+			requests[Action{Kind: LeaveISR}] = append(requests[Action{Kind: LeaveISR}], leadership)
 		default:
-			a.Term = control.Term{}
-			requests[a] = append(requests[a], term)
+			a.Leadership = control.Leadership{}
+			requests[a] = append(requests[a], leadership)
 		}
 	}
-	for a, terms := range requests {
+	for a, leaderships := range requests {
 		var err error
 		switch a.Kind {
 		case Transfer:
-			r.o.Logger.Info("transferring the leadership of corrupt replicas", "partitions", len(terms), "to", a.Broker)
-			err = r.o.Cluster.TransferTo(ctx, a.Broker, terms, a.Drain)
+			r.o.Logger.Info("transferring the leadership of corrupt replicas", "partitions", len(leaderships), "to", a.Broker)
+			err = r.o.Cluster.TransferTo(ctx, a.Broker, leaderships, a.Drain)
 		case ReportOffline:
-			err = r.o.Cluster.ReportOffline(ctx, terms)
+			err = r.o.Cluster.ReportOffline(ctx, leaderships)
 		case LeaveISR:
-			err = r.o.Cluster.LeaveISR(ctx, terms)
+			err = r.o.Cluster.LeaveISR(ctx, leaderships)
 		}
 		if err != nil && ctx.Err() == nil {
-			r.o.Logger.Warn("cannot report corrupt replicas to the controller; retrying", "partitions", len(terms), "err", err)
+			r.o.Logger.Warn("cannot report corrupt replicas to the controller; retrying", "partitions", len(leaderships), "err", err)
 		}
 	}
 }

@@ -25,7 +25,7 @@ type Settings struct {
 	// Rate returns the replication throttle in bytes per second that applies to a partition outside the ISR. A negative
 	// rate means unlimited.
 	Rate func(control.Partition) int64
-	// Protects is control.Rules.ProtectsCommitted; nil: never. If so, Object tells the controller about a leader that
+	// Protects is control.Policy.ProtectsCommitted; nil: never. If so, Object tells the controller about a leader that
 	// lacks committed records. It must not block, and is called again after each backoff.
 	Protects func(control.Partition) bool
 	Object   func(control.Objection)

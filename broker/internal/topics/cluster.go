@@ -21,14 +21,14 @@ type Cluster struct {
 	ProposeISR    func(p control.Proposal, failed func())          // sends an ISR proposal to the controller
 	StartFetching func(p *partition.Partition, target FetchTarget) // starts replicating a partition, or switches its leader
 	Create        func(ctx context.Context, s Spec) error          // forwards a topic creation to the controller
-	Exhausted     func(broker int32) bool                          // optional; as in control.Rules, while this broker is the controller
+	Exhausted     func(broker int32) bool                          // optional; as in control.Policy, while this broker is the controller
 	Overflow      meta.Overflow                                    // likewise
 	// StopFetching stops replicating a partition, and returns when no more responses will be applied. It returns false
 	// while the log is still being truncated, and calls free when that is done.
 	StopFetching func(p *partition.Partition, free func()) (left bool)
 	// Resign lets the other replicas continue without this broker where they can, for partitions that are not open here
 	// yet.
-	Resign     func(ctx context.Context, all []control.Term) error
+	Resign     func(ctx context.Context, all []control.Leadership) error
 	AskOffsets AskOffsets
 }
 

@@ -18,7 +18,7 @@ type clusterBackend struct {
 	live    *config.Live
 	notices *notices
 
-	exhausted func(broker int32) bool // as in control.Rules
+	exhausted func(broker int32) bool // as in control.Policy
 	overflow  meta.Overflow           // likewise
 }
 
@@ -45,9 +45,9 @@ func (b *clusterBackend) create(ctx context.Context, s Spec) (*Topic, error) {
 
 // place assigns replicas to new partitions of a topic.
 func (b *clusterBackend) place(i *meta.Image, of *meta.Topic, partitions, factor int) ([]meta.Placement, error) {
-	rules := control.Rules{MinISR: func(t *meta.Topic) int { return MinISR(b.live.View(), t) },
+	policy := control.Policy{MinISR: func(t *meta.Topic) int { return MinISR(b.live.View(), t) },
 		Exhausted: b.exhausted, Overflow: b.overflow}
-	return rules.Place(i, of, partitions, factor, rand.Uint64())
+	return policy.Place(i, of, partitions, factor, rand.Uint64())
 }
 
 // factor returns a new topic's replication factor. For internal topics it is capped at the number of usable brokers.

@@ -129,11 +129,11 @@ func TestDurabilityChangeIsRetried(t *testing.T) {
 func TestTruncationDoesNotBlockOtherTopics(t *testing.T) {
 	var onDone atomic.Pointer[func()]
 	var done atomic.Bool
-	resigned := make(chan []control.Term, 100)
+	resigned := make(chan []control.Leadership, 100)
 	r := startClustered(t, disk.NewMem(), Cluster{StopFetching: func(_ *partition.Partition, free func()) bool {
 		onDone.Store(&free)
 		return done.Load()
-	}, Resign: func(_ context.Context, all []control.Term) error {
+	}, Resign: func(_ context.Context, all []control.Leadership) error {
 		resigned <- all
 		return nil
 	}}, func(*meta.Image) []meta.Change { return nil })

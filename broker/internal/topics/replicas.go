@@ -84,7 +84,7 @@ func (r *localReplica) Open(role partition.Role) error {
 	m, at, o := r.m, r.id(), r.topic.options
 	o.Earlier = m.catalog.view.Load().byName.Len() == 0
 	peers := &partition.Peers{Lag: m.Lag, ProposeISR: func(p *partition.Partition, was partition.Role, isr []int32) {
-		m.ProposeISR(control.Proposal{Partition: at, Epoch: was.Epoch, Version: was.PartitionEpoch, ISR: isr},
+		m.ProposeISR(control.Proposal{Partition: at, Epoch: was.Epoch, PartitionEpoch: was.PartitionEpoch, ISR: isr},
 			partition.Leader{Partition: p}.ProposalFailed)
 	}}
 	p, err := partition.OpenAs(m.engine, r.name(), role, o, peers)

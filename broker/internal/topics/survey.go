@@ -11,8 +11,8 @@ import (
 
 // Logs describes local replicas for an election. It omits those that have not taken their role in the term's leader
 // epoch, since their logs may still change.
-func (c *Catalog) Logs(all []control.Term) map[control.Term]control.Log {
-	logs := make(map[control.Term]control.Log, len(all))
+func (c *Catalog) Logs(all []control.Leadership) map[control.Leadership]control.Log {
+	logs := make(map[control.Leadership]control.Log, len(all))
 	for _, at := range all {
 		switch t, p := c.find(at.Partition); {
 		case p != nil && p.Epoch() == at.Epoch:

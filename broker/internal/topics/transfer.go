@@ -14,7 +14,7 @@ const transferTimeout = 200 * time.Millisecond
 
 // PrepareTransfer pauses producers on partitions that this broker leads, and reports for each whether its ISR has
 // caught up. Those stay paused until the new leader is known, for at most a second.
-func (c *Catalog) PrepareTransfer(ctx context.Context, all []control.Term) []bool {
+func (c *Catalog) PrepareTransfer(ctx context.Context, all []control.Leadership) []bool {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
 	ready := make([]bool, len(all))
@@ -34,7 +34,7 @@ func (c *Catalog) Writable(at control.Partition) bool {
 }
 
 // AbortTransfer undoes PrepareTransfer.
-func (c *Catalog) AbortTransfer(all []control.Term) {
+func (c *Catalog) AbortTransfer(all []control.Leadership) {
 	for _, at := range all {
 		if _, p := c.find(at.Partition); p != nil && p.Epoch() == at.Epoch {
 			partition.Leader{Partition: p}.AbortTransfer()

@@ -26,7 +26,7 @@ func TestTransferDuringCreationAndDeletion(t *testing.T) {
 			r.publish(shown)
 		}
 	})
-	asked := []control.Term{{Partition: control.Partition{Topic: topic.ID}, Epoch: 1}}
+	asked := []control.Leadership{{Partition: control.Partition{Topic: topic.ID}, Epoch: 1}}
 	for range 20_000 {
 		if r.PrepareTransfer(t.Context(), asked)[0] {
 			t.Fatal("a partition with one replica is ready for a transfer")

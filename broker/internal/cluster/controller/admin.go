@@ -22,7 +22,7 @@ type Reassignment struct {
 // two for one partition the last wins. err means that a decision could not be committed.
 func (c *Controller) Reassign(ctx context.Context, all []Reassignment, keepFactor bool) (errs []error, err error) {
 	var admission control.MoveAdmission
-	return c.decideEach(ctx, "requested by an administrator", len(all), func(r control.Rules, i *meta.Image, n int) ([]meta.Change, error) {
+	return c.decideEach(ctx, "requested by an administrator", len(all), func(r control.Policy, i *meta.Image, n int) ([]meta.Change, error) {
 		m := all[n]
 		t, err := findTopic(i, m.Topic, m.Partition)
 		if err != nil {
@@ -55,9 +55,9 @@ func (c *Controller) Elect(ctx context.Context, all []Election, unclean bool) (e
 	return c.elect(ctx, all, unclean, "election requested by an administrator")
 }
 
-// Unregister removes a broker that is gone for good. Errors: those of control.Rules.Unregister.
+// Unregister removes a broker that is gone for good. Errors: those of control.Policy.Unregister.
 func (c *Controller) Unregister(ctx context.Context, id int32) error {
-	_, err := c.decide(ctx, fmt.Sprintf("broker %d was unregistered", id), func(r control.Rules, i *meta.Image) ([]meta.Change, error) {
+	_, err := c.decide(ctx, fmt.Sprintf("broker %d was unregistered", id), func(r control.Policy, i *meta.Image) ([]meta.Change, error) {
 		return r.Unregister(i, id, c.o.Factor)
 	})
 	c.Wake() // it may have been a voter
@@ -74,10 +74,10 @@ func findTopic(i *meta.Image, topic string, partition int32) (*meta.Topic, error
 
 // decideEach commits n independent decisions, many in one entry.
 func (c *Controller) decideEach(ctx context.Context, reason string, n int,
-	f func(control.Rules, *meta.Image, int) ([]meta.Change, error)) ([]error, error) {
+	f func(control.Policy, *meta.Image, int) ([]meta.Change, error)) ([]error, error) {
 	errs := make([]error, n)
 	for begin := 0; begin < n; begin += maxPerEntry {
-		_, err := c.decide(ctx, reason, func(r control.Rules, i *meta.Image) (all []meta.Change, _ error) {
+		_, err := c.decide(ctx, reason, func(r control.Policy, i *meta.Image) (all []meta.Change, _ error) {
 			for at := begin; at < min(begin+maxPerEntry, n); at++ {
 				var changes []meta.Change
 				changes, errs[at] = f(r, i, at)

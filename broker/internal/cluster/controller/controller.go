@@ -37,7 +37,7 @@ type Options struct {
 	Peers      *peers.Peers
 	Detector   *peers.Detector
 	Store      *meta.Store
-	Rules      control.Rules
+	Policy     control.Policy
 	Partitions Partitions
 	Session    time.Duration         // broker.session.timeout.ms
 	Rebalance  time.Duration         // between checks for preferred leader elections; 0: never
@@ -76,7 +76,7 @@ func New(o Options) *Controller {
 		sessions: sessions{core: control.NewSessions(o.Peers.Node, o.Session), announced: map[int32]bool{}},
 		reports:  reports{now: time.Now, latest: map[int32]report{}, standby: time.Now()},
 	}
-	c.o.Rules.Exhausted, c.o.Rules.Overflow, c.o.Rules.Integrity = c.exhaustion.has, c.reports.overflow, c.reports.integrity
+	c.o.Policy.Exhausted, c.o.Policy.Overflow, c.o.Policy.Integrity = c.exhaustion.has, c.reports.overflow, c.reports.integrity
 	return c
 }
 
@@ -117,14 +117,14 @@ func (c *Controller) Run(ctx context.Context) {
 		}
 		c.ExpireSessions(ctx, state.Term)
 		c.updateVoters(ctx)
-		tasks, changed := schedule.Scan(c.o.Rules, c.o.Store.Image())
+		tasks, changed := schedule.Scan(c.o.Policy, c.o.Store.Image())
 		for _, task := range tasks {
 			c.maintain(ctx, task.Reason, task.Decide)
 		}
 		if !changed || c.transferring.Load() {
 			continue
 		}
-		due, reason := schedule.Transfers(c.o.Rules, c.o.Store.Image(), c.links.any(time.Now()), time.Now())
+		due, reason := schedule.Transfers(c.o.Policy, c.o.Store.Image(), c.links.any(time.Now()), time.Now())
 		if len(due) > 0 {
 			c.transferring.Store(true)
 			transfers.Go(func() {
@@ -138,13 +138,13 @@ func (c *Controller) Run(ctx context.Context) {
 // decide commits a decision, and logs the leader changes and reassignments in it with the reason. changed reports whether
 // the decision changed anything.
 func (c *Controller) decide(ctx context.Context, reason string,
-	f func(control.Rules, *meta.Image) ([]meta.Change, error)) (changed bool, err error) {
+	f func(control.Policy, *meta.Image) ([]meta.Change, error)) (changed bool, err error) {
 	var transitions []control.Transition
-	rules := c.o.Rules
-	rules.Trace = func(t control.Transition) { transitions = append(transitions, t) }
+	policy := c.o.Policy
+	policy.Trace = func(t control.Transition) { transitions = append(transitions, t) }
 	err = c.o.Store.Decide(ctx, func(i *meta.Image) ([]meta.Change, error) {
 		transitions = transitions[:0]
-		changes, err := f(rules, i)
+		changes, err := f(policy, i)
 		changed = len(changes) > 0
 		return changes, err
 	})
@@ -158,10 +158,10 @@ func (c *Controller) decide(ctx context.Context, reason string,
 }
 
 // maintain is decide for the loop, which retries by itself.
-func (c *Controller) maintain(ctx context.Context, reason string, f func(control.Rules, *meta.Image) []meta.Change) {
+func (c *Controller) maintain(ctx context.Context, reason string, f func(control.Policy, *meta.Image) []meta.Change) {
 	timeout, cancel := context.WithTimeout(ctx, c.o.Session)
 	defer cancel()
-	_, err := c.decide(timeout, reason, func(r control.Rules, i *meta.Image) ([]meta.Change, error) { return f(r, i), nil })
+	_, err := c.decide(timeout, reason, func(r control.Policy, i *meta.Image) ([]meta.Change, error) { return f(r, i), nil })
 	if err != nil && !errors.Is(err, meta.ErrNotController) && ctx.Err() == nil { // else it is the next controller's job
 		c.o.Logger.Warn("the controller could not commit a metadata change", "reason", reason, "err", err)
 	}

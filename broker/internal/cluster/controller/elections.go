@@ -21,7 +21,7 @@ const (
 )
 
 // survey asks the running brokers about their replicas of some partitions of an image.
-func (c *Controller) survey(ctx context.Context, i *meta.Image, partitions map[int32][]control.Term) control.Survey {
+func (c *Controller) survey(ctx context.Context, i *meta.Image, partitions map[int32][]control.Leadership) control.Survey {
 	var survey control.Survey // guarded by the sessions' lock
 	var wg sync.WaitGroup
 	for id, terms := range partitions {
@@ -40,12 +40,12 @@ func (c *Controller) survey(ctx context.Context, i *meta.Image, partitions map[i
 }
 
 // logsOf returns the reports that a broker gives in time.
-func (c *Controller) logsOf(ctx context.Context, i *meta.Image, b *meta.Broker, terms []control.Term) map[control.Term]control.Log {
+func (c *Controller) logsOf(ctx context.Context, i *meta.Image, b *meta.Broker, terms []control.Leadership) map[control.Leadership]control.Log {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	logs := map[control.Term]control.Log{}
+	logs := map[control.Leadership]control.Log{}
 	for some := range slices.Chunk(terms, maxSurveyed) {
-		request, response := rpc.Survey{Index: i.Index(), All: rpc.FromTerms(some)}, rpc.Logs(nil)
+		request, response := rpc.Survey{Index: i.Index(), All: rpc.FromLeaderships(some)}, rpc.Logs(nil)
 		if b.ID == c.peers.Node {
 			response = c.o.Logs(ctx, request)
 		} else if body, err := c.peers.Call(ctx, b, rpc.CallSurvey, request); err != nil || rpc.Decode(body, &response) != nil {
@@ -56,10 +56,10 @@ func (c *Controller) logsOf(ctx context.Context, i *meta.Image, b *meta.Broker, 
 	return logs
 }
 
-// surveyLeaderless surveys the partitions that await an election; unfencing is as for control.Rules.Leaderless.
+// surveyLeaderless surveys the partitions that await an election; unfencing is as for control.Policy.Leaderless.
 func (c *Controller) surveyLeaderless(ctx context.Context, unfencing int32) control.Survey {
 	i := c.o.Store.Image()
-	return c.survey(ctx, i, c.o.Rules.Leaderless(i, unfencing))
+	return c.survey(ctx, i, c.o.Policy.Leaderless(i, unfencing))
 }
 
 // runElections elects leaders for the partitions without a live ISR, until ctx ends. It has its own goroutine, because
@@ -91,7 +91,7 @@ func (c *Controller) runElections(ctx context.Context) {
 			continue
 		}
 		scanned = c.o.Store.Image()
-		partitions := c.o.Rules.Leaderless(scanned, meta.NoBroker)
+		partitions := c.o.Policy.Leaderless(scanned, meta.NoBroker)
 		if len(partitions) == 0 {
 			blocked = nil
 			c.sessions.with(func(s *control.Sessions, _ time.Time) { s.AllElected() })
@@ -108,7 +108,7 @@ func (c *Controller) runElections(ctx context.Context) {
 // that unless it is in logged.
 func (c *Controller) electSurveyed(ctx context.Context, s control.Survey, logged map[string]string) map[string]string {
 	blocked := map[string]string{}
-	c.maintain(ctx, "the replicas' logs were compared", func(r control.Rules, i *meta.Image) []meta.Change {
+	c.maintain(ctx, "the replicas' logs were compared", func(r control.Policy, i *meta.Image) []meta.Change {
 		r.Survey, r.Blocked = s, func(topic string, partition int32, obstacle string) {
 			blocked[fmt.Sprintf("%s-%d", topic, partition)] = obstacle
 		}
@@ -129,7 +129,7 @@ func (c *Controller) depose(ctx context.Context, request rpc.Objections) (rpc.Me
 	s := c.survey(ctx, i, control.Disputed(i, all))
 	var conflicts []control.Objection
 	_, err := c.decide(ctx, fmt.Sprintf("the leader lacks committed records that broker %d has", request.Node),
-		func(r control.Rules, i *meta.Image) (changes []meta.Change, err error) {
+		func(r control.Policy, i *meta.Image) (changes []meta.Change, err error) {
 			r.Survey = s
 			changes, conflicts, err = r.Depose(i, request.Node, request.Epoch, all)
 			return changes, err

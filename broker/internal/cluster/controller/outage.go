@@ -38,7 +38,7 @@ func (c *Controller) fenceOutage(ctx context.Context) error {
 	}
 	wg.Wait()
 	slices.Sort(stopped)
-	changed, err := c.decide(ctx, "brokers stopped together", func(r control.Rules, now *meta.Image) ([]meta.Change, error) {
+	changed, err := c.decide(ctx, "brokers stopped together", func(r control.Policy, now *meta.Image) ([]meta.Change, error) {
 		return r.FenceOutage(i, now, stopped), nil
 	})
 	if changed {

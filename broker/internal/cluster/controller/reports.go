@@ -61,7 +61,7 @@ func (r *reports) overflow(broker int32) int {
 	return r.current(broker).overflow
 }
 
-// integrity is control.Rules.Integrity.
+// integrity is control.Policy.Integrity.
 func (r *reports) integrity(broker int32, p control.Partition) control.Integrity {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -23,21 +23,21 @@ func (c *Controller) Handle(ctx context.Context, call int8, body []byte) ([]byte
 		return Decoded(body, func(s rpc.BrokerState) (rpc.Message, error) { return c.updateState(ctx, s) })
 	case rpc.CallResign:
 		return Decoded(body, func(r rpc.Resignation) (rpc.Message, error) {
-			return c.resign(ctx, r, "broker %d gave up leadership", control.Rules.Resign)
+			return c.resign(ctx, r, "broker %d gave up leadership", control.Policy.Resign)
 		})
 	case rpc.CallTransfer:
 		return Decoded(body, func(t rpc.Transfer) (rpc.Message, error) {
 			return c.resign(ctx, t.From, "replica on broker %d is corrupt",
-				func(r control.Rules, i *meta.Image, id int32, epoch int64, all []control.Term) ([]meta.Change, error) {
+				func(r control.Policy, i *meta.Image, id int32, epoch int64, all []control.Leadership) ([]meta.Change, error) {
 					return r.ResignTo(i, id, epoch, all, t.To)
 				})
 		})
 	case rpc.CallLeaveISR:
 		return Decoded(body, func(r rpc.Resignation) (rpc.Message, error) {
 			if r.Shut {
-				return c.resign(ctx, r, "replica on broker %d is offline", control.Rules.ReportOffline)
+				return c.resign(ctx, r, "replica on broker %d is offline", control.Policy.ReportOffline)
 			}
-			return c.resign(ctx, r, "broker %d left the ISR", control.Rules.LeaveISR)
+			return c.resign(ctx, r, "broker %d left the ISR", control.Policy.LeaveISR)
 		})
 	case rpc.CallObject:
 		return Decoded(body, func(all rpc.Objections) (rpc.Message, error) { return c.depose(ctx, all) })
@@ -140,7 +140,7 @@ func (c *Controller) register(ctx context.Context, b meta.Broker) error {
 	if err := c.fenceOutage(ctx); err != nil {
 		return err
 	}
-	changed, err := c.decide(ctx, fmt.Sprintf("broker %d restarted", b.ID), func(r control.Rules, i *meta.Image) ([]meta.Change, error) {
+	changed, err := c.decide(ctx, fmt.Sprintf("broker %d restarted", b.ID), func(r control.Policy, i *meta.Image) ([]meta.Change, error) {
 		return r.Register(i, b, c.sessions.isAlive(b.ID))
 	})
 	if err != nil {
@@ -186,7 +186,7 @@ func (c *Controller) updateState(ctx context.Context, s rpc.BrokerState) (rpc.Br
 	if b := c.o.Store.Image().Registered[s.Node]; b != nil && b.Fenced && s.Ready && !s.Leave {
 		survey = c.surveyLeaderless(ctx, s.Node) // so that the broker has its partitions when it is ready
 	}
-	changed, err := c.decide(ctx, fmt.Sprintf(reason, s.Node), func(r control.Rules, i *meta.Image) ([]meta.Change, error) {
+	changed, err := c.decide(ctx, fmt.Sprintf(reason, s.Node), func(r control.Policy, i *meta.Image) ([]meta.Change, error) {
 		r.Survey = survey
 		switch {
 		case s.Leave:
@@ -210,7 +210,7 @@ func (c *Controller) updateState(ctx context.Context, s rpc.BrokerState) (rpc.Br
 }
 
 func (c *Controller) alterISR(ctx context.Context, a rpc.AlterISR) (result rpc.AlterISRResult, err error) {
-	_, err = c.decide(ctx, "the leader changed the ISR", func(r control.Rules, i *meta.Image) ([]meta.Change, error) {
+	_, err = c.decide(ctx, "the leader changed the ISR", func(r control.Policy, i *meta.Image) ([]meta.Change, error) {
 		changes, errs, err := r.Alter(i, a.Node, a.Epoch, a.Proposals())
 		result.Refused = make([]bool, len(errs))
 		for n, e := range errs {
@@ -222,10 +222,10 @@ func (c *Controller) alterISR(ctx context.Context, a rpc.AlterISR) (result rpc.A
 }
 
 // resignRule is one of the ways in which a broker gives up partitions.
-type resignRule func(r control.Rules, i *meta.Image, broker int32, epoch int64, partitions []control.Term) ([]meta.Change, error)
+type resignRule func(r control.Policy, i *meta.Image, broker int32, epoch int64, partitions []control.Leadership) ([]meta.Change, error)
 
 func (c *Controller) resign(ctx context.Context, request rpc.Resignation, reason string, rule resignRule) (rpc.Message, error) {
-	_, err := c.decide(ctx, fmt.Sprintf(reason, request.Node), func(r control.Rules, i *meta.Image) ([]meta.Change, error) {
+	_, err := c.decide(ctx, fmt.Sprintf(reason, request.Node), func(r control.Policy, i *meta.Image) ([]meta.Change, error) {
 		return rule(r, i, request.Node, request.Epoch, request.All.Control())
 	})
 	return c.indexAfter(err)

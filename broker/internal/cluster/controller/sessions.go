@@ -49,7 +49,7 @@ func (s *sessions) silence(id int32) (d time.Duration) {
 	return d
 }
 
-func (s *sessions) holds(r control.Rules, i *meta.Image, id int32, epoch int64) (holds bool) {
+func (s *sessions) holds(r control.Policy, i *meta.Image, id int32, epoch int64) (holds bool) {
 	s.with(func(s *control.Sessions, now time.Time) { holds = s.Holds(r, i, id, epoch, now) })
 	return holds
 }
@@ -76,7 +76,7 @@ func (c *Controller) ExpireSessions(ctx context.Context, term uint64) {
 			reason = fmt.Sprintf("broker %d exited", id)
 		}
 		c.announceFencing(b, silence)
-		c.maintain(ctx, reason, func(r control.Rules, i *meta.Image) []meta.Change { return r.Fence(i, id) })
+		c.maintain(ctx, reason, func(r control.Policy, i *meta.Image) []meta.Change { return r.Fence(i, id) })
 		if now := c.o.Store.Image().Registered[id]; now != nil && now.Fenced {
 			c.damp(b, silence)
 		}

@@ -31,8 +31,8 @@ const (
 
 // Partitions are the controller's own replicas; see lifecycle.Partitions.
 type Partitions interface {
-	PrepareTransfer(ctx context.Context, all []control.Term) []bool
-	AbortTransfer(all []control.Term)
+	PrepareTransfer(ctx context.Context, all []control.Leadership) []bool
+	AbortTransfer(all []control.Leadership)
 }
 
 // transfer moves leadership to the preferred replicas, and backs off if that fails for any of them.
@@ -57,8 +57,8 @@ func (c *Controller) transfer(ctx context.Context, partitions []control.Partitio
 
 func (c *Controller) elect(ctx context.Context, all []Election, unclean bool, reason string) (errs []error, err error) {
 	for chunk := range slices.Chunk(all, control.MaxTransfers) {
-		var drained map[control.Term]bool
-		elected := map[control.Term]bool{}
+		var drained map[control.Leadership]bool
+		elected := map[control.Leadership]bool{}
 		before := c.o.Store.Image()
 		var survey control.Survey
 		if unclean {
@@ -67,14 +67,14 @@ func (c *Controller) elect(ctx context.Context, all []Election, unclean bool, re
 		} else {
 			drained = c.drain(ctx, before, c.wouldMove(before, chunk))
 		}
-		more, err := c.decideEach(ctx, reason, len(chunk), func(r control.Rules, i *meta.Image, n int) ([]meta.Change, error) {
+		more, err := c.decideEach(ctx, reason, len(chunk), func(r control.Policy, i *meta.Image, n int) ([]meta.Change, error) {
 			t, err := findTopic(i, chunk[n].Topic, chunk[n].Partition)
 			if err != nil {
 				return nil, err
 			}
-			term := termOf(t, chunk[n].Partition)
+			term := leadershipOf(t, chunk[n].Partition)
 			if leader := t.Replicas[term.Index].Leader; !unclean && leader != meta.NoBroker && !drained[term] {
-				if _, err := c.o.Rules.Elect(i, t, term.Index, false); err != nil {
+				if _, err := c.o.Policy.Elect(i, t, term.Index, false); err != nil {
 					return nil, err
 				}
 				return nil, fmt.Errorf("%w: broker %d cannot transfer %s-%d now, because its replicas lag or have just changed",
@@ -85,7 +85,7 @@ func (c *Controller) elect(ctx context.Context, all []Election, unclean bool, re
 			elected[term] = err == nil
 			return changes, err
 		})
-		maps.DeleteFunc(drained, func(term control.Term, _ bool) bool { return elected[term] })
+		maps.DeleteFunc(drained, func(term control.Leadership, _ bool) bool { return elected[term] })
 		c.resume(ctx, before, slices.Collect(maps.Keys(drained)))
 		if err != nil {
 			return nil, err
@@ -96,30 +96,30 @@ func (c *Controller) elect(ctx context.Context, all []Election, unclean bool, re
 }
 
 // wouldMove returns the partitions that a preferred election would take from their leader.
-func (c *Controller) wouldMove(i *meta.Image, all []Election) (terms []control.Term) {
+func (c *Controller) wouldMove(i *meta.Image, all []Election) (terms []control.Leadership) {
 	for _, e := range all {
 		t, err := findTopic(i, e.Topic, e.Partition)
 		if err != nil || t.Replicas[e.Partition].Leader == meta.NoBroker {
 			continue
 		}
-		if changes, err := c.o.Rules.Elect(i, t, e.Partition, false); err == nil && len(changes) > 0 {
-			terms = append(terms, termOf(t, e.Partition))
+		if changes, err := c.o.Policy.Elect(i, t, e.Partition, false); err == nil && len(changes) > 0 {
+			terms = append(terms, leadershipOf(t, e.Partition))
 		}
 	}
 	return terms
 }
 
-func termOf(t *meta.Topic, partition int32) control.Term {
-	return control.TermOf(control.Partition{Topic: t.ID, Index: partition}, t.Replicas[partition])
+func leadershipOf(t *meta.Topic, partition int32) control.Leadership {
+	return control.LeadershipOf(control.Partition{Topic: t.ID, Index: partition}, t.Replicas[partition])
 }
 
 // drain asks the leaders to drain the partitions, and returns those that are drained.
-func (c *Controller) drain(ctx context.Context, i *meta.Image, terms []control.Term) map[control.Term]bool {
+func (c *Controller) drain(ctx context.Context, i *meta.Image, terms []control.Leadership) map[control.Leadership]bool {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	drained := map[control.Term]bool{}
+	drained := map[control.Leadership]bool{}
 	var mu sync.Mutex
-	forEachLeader(i, terms, func(leader int32, led []control.Term) {
+	forEachLeader(i, terms, func(leader int32, led []control.Leadership) {
 		results := c.drainOn(ctx, i, leader, led)
 		mu.Lock()
 		defer mu.Unlock()
@@ -132,7 +132,7 @@ func (c *Controller) drain(ctx context.Context, i *meta.Image, terms []control.T
 	return drained
 }
 
-func (c *Controller) drainOn(ctx context.Context, i *meta.Image, leader int32, terms []control.Term) []bool {
+func (c *Controller) drainOn(ctx context.Context, i *meta.Image, leader int32, terms []control.Leadership) []bool {
 	if leader == c.peers.Node {
 		return c.o.Partitions.PrepareTransfer(ctx, terms)
 	}
@@ -140,7 +140,7 @@ func (c *Controller) drainOn(ctx context.Context, i *meta.Image, leader int32, t
 	if b == nil || b.Fenced {
 		return slices.Repeat([]bool{true}, len(terms)) // it accepts no appends
 	}
-	body, err := c.peers.Call(ctx, b, rpc.CallYield, rpc.FromTerms(terms))
+	body, err := c.peers.Call(ctx, b, rpc.CallYield, rpc.FromLeaderships(terms))
 	var result rpc.YieldResult
 	if err != nil || rpc.Decode(body, &result) != nil {
 		return nil
@@ -149,19 +149,19 @@ func (c *Controller) drainOn(ctx context.Context, i *meta.Image, leader int32, t
 }
 
 // resume tells the leaders that they keep drained partitions. A leader that misses the call resumes after a second.
-func (c *Controller) resume(ctx context.Context, i *meta.Image, terms []control.Term) {
-	forEachLeader(i, terms, func(leader int32, led []control.Term) {
+func (c *Controller) resume(ctx context.Context, i *meta.Image, terms []control.Leadership) {
+	forEachLeader(i, terms, func(leader int32, led []control.Leadership) {
 		if leader == c.peers.Node {
 			c.o.Partitions.AbortTransfer(led)
 		} else if b := i.Registered[leader]; b != nil && !b.Fenced {
-			_, _ = c.peers.Call(ctx, b, rpc.CallResume, rpc.FromTerms(led))
+			_, _ = c.peers.Call(ctx, b, rpc.CallResume, rpc.FromLeaderships(led))
 		}
 	})
 }
 
 // forEachLeader calls f concurrently for each leader of the partitions, and waits.
-func forEachLeader(i *meta.Image, terms []control.Term, f func(leader int32, led []control.Term)) {
-	byLeader := map[int32][]control.Term{}
+func forEachLeader(i *meta.Image, terms []control.Leadership, f func(leader int32, led []control.Leadership)) {
+	byLeader := map[int32][]control.Leadership{}
 	for _, p := range terms {
 		leader := i.ByID.Get(p.Topic).Replicas[p.Index].Leader
 		byLeader[leader] = append(byLeader[leader], p)

@@ -55,7 +55,7 @@ func (c *Controller) Members(ctx context.Context) (quorum.State, []Member, error
 func (c *Controller) progress(ctx context.Context, q *quorum.Quorum) (all []quorum.Progress, err error) {
 	s := q.State()
 	if s.Leads {
-		e, err := c.electorate(ctx)
+		e, err := c.voterSet(ctx)
 		return e.Progress, err
 	}
 	for _, m := range slices.Concat(s.Voters, s.Learners) {
@@ -68,8 +68,8 @@ func (c *Controller) progress(ctx context.Context, q *quorum.Quorum) (all []quor
 	return all, nil
 }
 
-// electorate describes the registered brokers and the quorum for control's decisions. Errors: meta.ErrNotController.
-func (c *Controller) electorate(ctx context.Context) (e control.Electorate, err error) {
+// voterSet describes the registered brokers and the quorum for control's decisions. Errors: meta.ErrNotController.
+func (c *Controller) voterSet(ctx context.Context) (e control.VoterSet, err error) {
 	q := c.peers.Quorum()
 	if q == nil || !q.State().Leads {
 		return e, meta.ErrNotController
@@ -79,22 +79,22 @@ func (c *Controller) electorate(ctx context.Context) (e control.Electorate, err 
 		return e, cmp.Or(err, meta.ErrNotController)
 	}
 	c.sessions.with(func(s *control.Sessions, now time.Time) {
-		e = s.Electorate(c.o.Store.Image(), progress, c.peers.Member, peer.MemberOf, now)
+		e = s.VoterSet(c.o.Store.Image(), progress, c.peers.Member, peer.MemberOf, now)
 	})
 	return e, nil
 }
 
 // updateVoters proposes the next step towards the best set of voters.
 func (c *Controller) updateVoters(ctx context.Context) {
-	if e, err := c.electorate(ctx); err == nil && len(e.Brokers) > 0 {
+	if e, err := c.voterSet(ctx); err == nil && len(e.Brokers) > 0 {
 		voters := e.Voters()
 		c.peers.Quorum().Change(voters, e.Learners(voters))
 	}
 }
 
-// AddVoter gives a broker the vote of the voter that is least needed. Errors: those of control.Electorate.Promote.
+// AddVoter gives a broker the vote of the voter that is least needed. Errors: those of control.VoterSet.Promote.
 func (c *Controller) AddVoter(ctx context.Context, id int32, directory meta.UUID) error {
-	return c.changeVoters(ctx, func(e control.Electorate) ([]quorum.Member, error) {
+	return c.changeVoters(ctx, func(e control.VoterSet) ([]quorum.Member, error) {
 		voters, demoted, err := e.Promote(id, peer.MemberOf(directory))
 		c.demoted.Store(uint64(demoted))
 		return voters, err
@@ -102,16 +102,16 @@ func (c *Controller) AddVoter(ctx context.Context, id int32, directory meta.UUID
 }
 
 // RemoveVoter gives a broker's vote to a learner. It prefers the one that the last AddVoter demoted, so that adding one
-// broker and removing another moves exactly that vote. Errors: those of control.Electorate.Demote.
+// broker and removing another moves exactly that vote. Errors: those of control.VoterSet.Demote.
 func (c *Controller) RemoveVoter(ctx context.Context, id int32, directory meta.UUID) error {
-	return c.changeVoters(ctx, func(e control.Electorate) ([]quorum.Member, error) {
+	return c.changeVoters(ctx, func(e control.VoterSet) ([]quorum.Member, error) {
 		return e.Demote(id, peer.MemberOf(directory), quorum.Member(c.demoted.Swap(0)))
 	})
 }
 
 // changeVoters proposes the voters that choose returns, and waits until they are in effect.
-func (c *Controller) changeVoters(ctx context.Context, choose func(control.Electorate) ([]quorum.Member, error)) error {
-	e, err := c.electorate(ctx)
+func (c *Controller) changeVoters(ctx context.Context, choose func(control.VoterSet) ([]quorum.Member, error)) error {
+	e, err := c.voterSet(ctx)
 	if err != nil {
 		return err
 	}

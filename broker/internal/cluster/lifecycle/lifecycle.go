@@ -38,7 +38,7 @@ import (
 type Options struct {
 	Peers      *peers.Peers
 	Store      *meta.Store
-	Rules      control.Rules
+	Policy     control.Policy
 	Partitions Partitions
 	Rack       string
 	Cordoned   bool          // by the static configuration
@@ -60,9 +60,9 @@ type Options struct {
 // Partitions are the local replicas; topics.Catalog implements it.
 type Partitions interface {
 	// PrepareTransfer pauses appends, and reports for each partition whether all of its ISR has caught up.
-	PrepareTransfer(ctx context.Context, all []control.Term) []bool
+	PrepareTransfer(ctx context.Context, all []control.Leadership) []bool
 	// AbortTransfer undoes PrepareTransfer.
-	AbortTransfer(all []control.Term)
+	AbortTransfer(all []control.Leadership)
 	// Writable reports whether a partition that this broker leads accepts appends. An offline one does not.
 	Writable(p control.Partition) bool
 	// Depose ends all leadership of this broker before its metadata does.

@@ -38,7 +38,7 @@ func (l *Lifecycle) sendObjections(ctx context.Context) {
 			all[o.Partition] = o
 		}
 		for _, o := range l.object(ctx, all) {
-			at := control.Partition{Topic: o.Term.Topic, Index: o.Term.Index}
+			at := control.Partition{Topic: o.Leadership.Topic, Index: o.Leadership.Index}
 			if t := l.o.Store.Image().ByID.Get(at.Topic); t != nil && logged[at] != o {
 				logged[at] = o
 				l.o.Logger.Error("this replica and its leader have different committed records, so it keeps its own and stays out "+

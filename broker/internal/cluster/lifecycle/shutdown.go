@@ -113,7 +113,7 @@ func (l *Lifecycle) TransferLeadership(ctx context.Context) error {
 			if len(drained) == 0 {
 				continue
 			}
-			if err := l.resign(ctx, rpc.CallResign, rpc.Resignation{All: rpc.FromTerms(drained)}); err != nil {
+			if err := l.resign(ctx, rpc.CallResign, rpc.Resignation{All: rpc.FromLeaderships(drained)}); err != nil {
 				l.o.Partitions.AbortTransfer(drained)
 				return err
 			}
@@ -127,7 +127,7 @@ func (l *Lifecycle) TransferLeadership(ctx context.Context) error {
 }
 
 // drain pauses appends to the partitions, and returns those whose ISR has caught up.
-func (l *Lifecycle) drain(ctx context.Context, partitions []control.Term) (drained []control.Term) {
+func (l *Lifecycle) drain(ctx context.Context, partitions []control.Leadership) (drained []control.Leadership) {
 	for n, ok := range l.o.Partitions.PrepareTransfer(ctx, partitions) {
 		if ok {
 			drained = append(drained, partitions[n])
@@ -138,7 +138,7 @@ func (l *Lifecycle) drain(ctx context.Context, partitions []control.Term) (drain
 
 // transferable returns the writable partitions that this broker leads and another could. Their terms never expire, so
 // the broker acknowledges nothing unreplicated from now on: at the end of the shutdown they move, drained or not.
-func (l *Lifecycle) transferable(i *meta.Image) (terms []control.Term) {
+func (l *Lifecycle) transferable(i *meta.Image) (terms []control.Leadership) {
 	canLead := func(id int32) bool {
 		return id != l.peers.Node && !i.Registered[id].Fenced && !i.Registered[id].ShuttingDown
 	}
@@ -146,7 +146,7 @@ func (l *Lifecycle) transferable(i *meta.Image) (terms []control.Term) {
 		for index, r := range i.ByID.Get(id).Replicas {
 			p := control.Partition{Topic: id, Index: int32(index)}
 			if r.Leader == l.peers.Node && slices.ContainsFunc(r.ISR, canLead) && l.o.Partitions.Writable(p) {
-				terms = append(terms, control.Term{Partition: p, Epoch: r.Epoch, Until: math.MaxInt32})
+				terms = append(terms, control.Leadership{Partition: p, Epoch: r.Epoch, Until: math.MaxInt32})
 			}
 		}
 	}

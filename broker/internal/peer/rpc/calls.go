@@ -40,11 +40,11 @@ const (
 	CallCreateTopic int8 = 8  // TopicSpec -> MetadataIndex
 	CallServe       int8 = 9  // EncodeForward -> the Kafka response; any broker
 	CallLoginSecret int8 = 10 // Empty -> MetadataIndex
-	CallYield       int8 = 11 // Terms -> YieldResult; any broker
+	CallYield       int8 = 11 // Leaderships -> YieldResult; any broker
 	CallResign      int8 = 12 // Resignation -> MetadataIndex
 	CallLeaveISR    int8 = 13 // Resignation -> MetadataIndex
 	CallFirstUsers  int8 = 14 // Credentials -> FirstUsersResult
-	CallResume      int8 = 15 // Terms -> Empty; any broker; cancels CallYield
+	CallResume      int8 = 15 // Leaderships -> Empty; any broker; cancels CallYield
 	CallAwaitIndex  int8 = 16 // MetadataIndex -> Empty, once the broker has applied that index; any broker
 	CallShareOpen   int8 = 17 // ShareOpen -> ShareOpened; the group's coordinator
 	CallShareSave   int8 = 18 // ShareSaves -> ShareResults; the groups' coordinator

@@ -27,29 +27,29 @@ func (b Broker) Meta() meta.Broker {
 
 // FromProposal converts an ISR change to its message.
 func FromProposal(p control.Proposal) Proposal {
-	return Proposal{Topic: p.Topic, Index: p.Index, Epoch: p.Epoch, Version: p.Version, ISR: p.ISR}
+	return Proposal{Topic: p.Topic, Index: p.Index, Epoch: p.Epoch, PartitionEpoch: p.PartitionEpoch, ISR: p.ISR}
 }
 
 // Proposals reverses FromProposal for all of the request.
 func (a AlterISR) Proposals() []control.Proposal {
 	return mapSlice(a.All, func(p Proposal) control.Proposal {
 		at := control.Partition{Topic: p.Topic, Index: p.Index}
-		return control.Proposal{Partition: at, Epoch: p.Epoch, Version: p.Version, ISR: p.ISR}
+		return control.Proposal{Partition: at, Epoch: p.Epoch, PartitionEpoch: p.PartitionEpoch, ISR: p.ISR}
 	})
 }
 
-// FromTerms converts partitions to their message.
-func FromTerms(all []control.Term) Terms { return mapSlice(all, fromTerm) }
+// FromLeaderships converts partitions to their message.
+func FromLeaderships(all []control.Leadership) Leaderships { return mapSlice(all, fromLeadership) }
 
-func fromTerm(t control.Term) Term {
-	return Term{Topic: t.Topic, Index: t.Index, Epoch: t.Epoch, Until: t.Until}
+func fromLeadership(t control.Leadership) Leadership {
+	return Leadership{Topic: t.Topic, Index: t.Index, Epoch: t.Epoch, Until: t.Until}
 }
 
-// Control reverses FromTerms.
-func (all Terms) Control() []control.Term { return mapSlice(all, Term.control) }
+// Control reverses FromLeaderships.
+func (all Leaderships) Control() []control.Leadership { return mapSlice(all, Leadership.control) }
 
-func (t Term) control() control.Term {
-	return control.Term{Partition: control.Partition{Topic: t.Topic, Index: t.Index}, Epoch: t.Epoch, Until: t.Until}
+func (t Leadership) control() control.Leadership {
+	return control.Leadership{Partition: control.Partition{Topic: t.Topic, Index: t.Index}, Epoch: t.Epoch, Until: t.Until}
 }
 
 // FromCredentials converts SCRAM credentials to their message.

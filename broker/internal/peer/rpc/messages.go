@@ -21,7 +21,7 @@ func (AlterISRResult) message()   {}
 func (Caller) message()           {}
 func (ProducerIDBlock) message()  {}
 func (TopicSpec) message()        {}
-func (Terms) message()            {}
+func (Leaderships) message()      {}
 func (YieldResult) message()      {}
 func (Resignation) message()      {}
 func (Credentials) message()      {}
@@ -123,11 +123,11 @@ type AlterISR struct {
 
 // Proposal is the ISR change of one partition: see control.Proposal.
 type Proposal struct {
-	Topic   meta.UUID   `json:"Topic"`
-	Index   int32       `json:"Index"`
-	Epoch   batch.Epoch `json:"Epoch"`
-	Version int32       `json:"Version"`
-	ISR     []int32     `json:"ISR"`
+	Topic          meta.UUID   `json:"Topic"`
+	Index          int32       `json:"Index"`
+	Epoch          batch.Epoch `json:"Epoch"`
+	PartitionEpoch int32       `json:"Version"`
+	ISR            []int32     `json:"ISR"`
 }
 
 // AlterISRResult has one entry for each proposal.
@@ -163,11 +163,11 @@ type TopicSpec struct {
 	Assigned   [][]int32         `json:"Assigned"`
 }
 
-// Terms lists partitions, each in one leader epoch.
-type Terms []Term
+// Leaderships lists partitions, each in one leader epoch.
+type Leaderships []Leadership
 
-// Term is a partition in one leader epoch: see control.Term.
-type Term struct {
+// Leadership is a partition in one leader epoch: see control.Leadership.
+type Leadership struct {
 	Topic meta.UUID   `json:"Topic"`
 	Index int32       `json:"Index"`
 	Epoch batch.Epoch `json:"Epoch"`
@@ -181,9 +181,9 @@ type YieldResult struct {
 
 // Resignation lists partitions whose leadership, or ISR membership, a broker gives up.
 type Resignation struct {
-	Node  int32 `json:"Node"`
-	Epoch int64 `json:"Epoch"` // broker epoch
-	All   Terms `json:"All"`
+	Node  int32       `json:"Node"`
+	Epoch int64       `json:"Epoch"` // broker epoch
+	All   Leaderships `json:"All"`
 	// Shut reports the replicas offline. An older controller ignores it, and lets the broker lead a partition that
 	// has no other eligible replica.
 	Shut bool `json:"Shut"`

@@ -21,8 +21,8 @@ import (
 // The samples set every field, so a field that is added, dropped or renamed changes a golden file.
 var (
 	partition = control.Partition{Topic: meta.UUID{7}, Index: 3}
-	terms     = []control.Term{{Partition: partition, Epoch: 4, Until: 9}}
-	proposal  = control.Proposal{Partition: partition, Epoch: 4, Version: 8, ISR: []int32{1, 2}}
+	terms     = []control.Leadership{{Partition: partition, Epoch: 4, Until: 9}}
+	proposal  = control.Proposal{Partition: partition, Epoch: 4, PartitionEpoch: 8, ISR: []int32{1, 2}}
 	users     = []meta.ScramUpsert{
 		{User: "alice", Mechanism: meta.ScramSHA256, Iterations: 4096, Salt: []byte("salt"), SaltedPassword: []byte("hash")},
 	}
@@ -52,8 +52,8 @@ var (
 		Internal: true, Assigned: [][]int32{{1, 2, 3}},
 	}
 	index       = MetadataIndex{42}
-	resignation = Resignation{Node: 2, Epoch: 17, All: FromTerms(terms), Shut: true}
-	objections  = FromObjections([]control.Objection{{Term: terms[0], Diverges: 12}})
+	resignation = Resignation{Node: 2, Epoch: 17, All: FromLeaderships(terms), Shut: true}
+	objections  = FromObjections([]control.Objection{{Leadership: terms[0], Diverges: 12}})
 	shareKey    = ShareKey{Group: []byte("workers"), Topic: meta.UUID{7}, Partition: 3}
 	shareState  = ShareState{LogEpoch: 4, Start: 10, Finished: 2, Lost: 6, Runs: []byte("runs")}
 )
@@ -75,11 +75,11 @@ var samples = map[int8][2]any{
 	CallServe:       {EncodeForward(caller, []byte("request")), []byte("response")},
 	CallLoginSecret: {Empty{}, index},
 	CallObserve:     {EncodeForward(caller, []byte("query")), []byte("report")},
-	CallYield:       {FromTerms(terms), YieldResult{[]bool{true}}},
+	CallYield:       {FromLeaderships(terms), YieldResult{[]bool{true}}},
 	CallResign:      {resignation, index},
 	CallLeaveISR:    {resignation, index},
 	CallFirstUsers:  {FromCredentials(users), FirstUsersResult{Made: true, Index: 42}},
-	CallResume:      {FromTerms(terms), Empty{}},
+	CallResume:      {FromLeaderships(terms), Empty{}},
 	CallAwaitIndex:  {index, Empty{}},
 	CallShareOpen:   {ShareOpen{shareKey, 4, 10}, ShareOpened{ShareDone, 1<<63 + 1, shareState}},
 	CallShareSave:   {ShareSaves{{shareKey, 1<<63 + 1, 5, shareState}}, ShareResults{ShareDone, ShareFenced, ShareNotFound, ShareUnavailable}},
@@ -92,7 +92,7 @@ var samples = map[int8][2]any{
 	CallShareProbe: {ShareProbes{{shareKey, 7, 2, 1_700_000_000_000}},
 		ShareStatuses{{true, 20, 9, 1_700_000_000_000, time.Minute, 0.25, 7, 3}}},
 
-	CallSurvey: {Survey{42, FromTerms(terms)}, FromLogs(terms, map[control.Term]control.Log{
+	CallSurvey: {Survey{42, FromLeaderships(terms)}, FromLogs(terms, map[control.Leadership]control.Log{
 		terms[0]: {Offline: true, LastEpoch: 3, Start: 10, End: 20, Committed: 15, Suspect: true, Partial: true}})},
 	CallObject: {Objections{2, 17, objections}, Conflicts(objections)},
 	CallSchemaFetch: {SchemaFetch{Topic: meta.UUID{7}, From: 5, Wait: true, Barrier: true},
@@ -232,7 +232,7 @@ func walk(t *testing.T, path string, v reflect.Value, seen map[string]bool, visi
 func TestConversions(t *testing.T) {
 	for _, c := range [][2]any{
 		{broker, FromBroker(broker).Meta()},
-		{terms, FromTerms(terms).Control()},
+		{terms, FromLeaderships(terms).Control()},
 		{users, FromCredentials(users).Meta()},
 		{[]control.Proposal{proposal}, AlterISR{All: []Proposal{FromProposal(proposal)}}.Proposals()},
 	} {
