@@ -78,7 +78,7 @@ type Broker struct {
 	metadataLog  *partition.Partition
 	membership   *membership // nil on a standalone broker
 	memberFile   *memberFile // likewise
-	topics       *topics.Registry
+	topics       *topics.Manager
 	tiering      tiering
 	backups      *backups // nil without tiered storage
 	coordinators coordination

@@ -25,7 +25,7 @@ type coordination struct {
 	tier       *tier.Reader // nil without tiered storage
 	config     *config.Config
 	logger     *slog.Logger
-	topics     *topics.Registry
+	topics     *topics.Manager
 	membership *membership      // nil on a standalone broker
 	now        func() time.Time // the wall clock
 	steady     func() time.Time // engine.Engine.SteadyTime
@@ -99,7 +99,7 @@ func assign[C coordinators.Coordinator](d *coordinators.Directory[C], topic stri
 
 // logsOf returns a function that gives an internal topic's partitions as logs of type L. That function returns none if
 // the topic does not exist and create is false.
-func logsOf[L any](k *topics.Registry, name string) func(ctx context.Context, create bool) ([]L, error) {
+func logsOf[L any](k *topics.Manager, name string) func(ctx context.Context, create bool) ([]L, error) {
 	return func(ctx context.Context, create bool) (logs []L, err error) {
 		t := k.Topic(name)
 		if t == nil && create {

@@ -37,7 +37,7 @@ const redirectPeriod = 500 * time.Millisecond
 type membership struct {
 	config    *config.Config
 	logger    *slog.Logger
-	topics    *topics.Registry   // set before handlers
+	topics    *topics.Manager    // set before handlers
 	schemas   *registry.Registry // likewise
 	tier      *tier.Manager      // likewise; nil without tiered storage
 	cluster   *cluster.Cluster

@@ -39,7 +39,7 @@ func (c *coordination) succeeded() <-chan struct{} {
 
 // shareSettingsCache parses a share group's settings once for each version of the metadata.
 type shareSettingsCache struct {
-	topics *topics.Registry
+	topics *topics.Manager
 	latest atomic.Pointer[parsedShareSettings]
 }
 

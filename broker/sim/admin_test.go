@@ -14,7 +14,7 @@ func (w *world) adminOperation() {
 	all[w.rng.IntN(len(all))]()
 }
 
-// deleteRecords models topics.Registry.DeleteRecords.
+// deleteRecords models topics.Manager.DeleteRecords.
 func (w *world) deleteRecords() {
 	at := control.Partition{Topic: w.topic, Index: int32(w.rng.IntN(w.limits.partitions))}
 	p := w.leader(w.newest, at.Topic, at.Index)

@@ -76,21 +76,21 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	registry, err := topics.Open(context.Background(), e, store, config.NewLive(cfg), log)
+	manager, err := topics.Open(context.Background(), e, store, config.NewLive(cfg), log)
 	if err != nil {
 		t.Fatal(err)
 	}
-	offsets, err := group.OpenOffsets(context.Background(), offsetLogs(registry), nil)
+	offsets, err := group.OpenOffsets(context.Background(), offsetLogs(manager), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	groups := group.Start(group.Limits{MinSession: time.Millisecond, CommitTimeout: group.DefaultCommitTimeout,
-		Topics: imagesOf(registry.Catalog)}, offsets)
+		Topics: imagesOf(manager.Catalog)}, offsets)
 	offsetsOf := func(context.Context, string) (txn.TopicPartition, error) {
 		return txn.TopicPartition{Topic: topics.OffsetsTopic}, nil
 	}
 	txns, err := txn.Open(context.Background(),
-		txn.Options{Limits: txn.Limits{Version: 2}, Logs: transactionLogs(registry), Sink: discardMarkers{}, IDs: store,
+		txn.Options{Limits: txn.Limits{Version: 2}, Logs: transactionLogs(manager), Sink: discardMarkers{}, IDs: store,
 			OffsetsPartition: offsetsOf})
 	if err != nil {
 		t.Fatal(err)
@@ -98,13 +98,13 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 	draining := make(chan struct{})
 	close(draining) // so that no long poll waits
 	shareState := remote.New(remote.Options{Local: remote.Server{Groups: coordinators.Standalone(groups)}})
-	shareSettings := registry.Live().View().Share(nil)
+	shareSettings := manager.Live().View().Share(nil)
 	shares := share.New(share.Options{Store: shareState, Settings: func(string) *config.Share { return &shareSettings },
 		MaxSessions: 10, Logger: log})
 	f.Server = New(Options{
 		Shares: shares,
 		NodeID: 1, Endpoints: map[string]Endpoint{"PLAINTEXT": {"h", 9}, "OUTSIDE": {"o", 10}}, AutoCreate: false,
-		Limits: Limits{FetchBytes: 1 << 20, ForwardBytes: 1 << 20}, Store: store, Topics: registry, Groups: coordinators.Standalone(groups),
+		Limits: Limits{FetchBytes: 1 << 20, ForwardBytes: 1 << 20}, Store: store, Topics: manager, Groups: coordinators.Standalone(groups),
 		Txns:   Txns{Local: coordinators.Standalone(txns), Markers: discardMarkers{}, OffsetsOf: offsetsOf},
 		Disk:   Disk{Dir: "/d", Usage: func() (int64, int64) { return -1, -1 }, Err: e.Err},
 		Quorum: func() Quorum { return Quorum{} }, Logger: log, Draining: draining,
@@ -115,7 +115,7 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 		shareState.Close()
 		groups.Close()
 		txns.Close()
-		registry.Close()
+		manager.Close()
 		_ = e.Close()
 		if f.logs.Len() > 0 {
 			t.Errorf("logged as errors:\n%s", f.logs.String())
@@ -145,7 +145,7 @@ func imagesOf(c *topics.Catalog) func() *consumer.Image {
 	}
 }
 
-func offsetLogs(k *topics.Registry) group.Logs {
+func offsetLogs(k *topics.Manager) group.Logs {
 	return func(ctx context.Context, create bool) ([]group.Log, error) {
 		if k.Topic(topics.OffsetsTopic) == nil && create {
 			if _, err := k.Create(ctx, topics.Spec{Name: topics.OffsetsTopic, Internal: true, Partitions: 1}); err != nil {
@@ -161,7 +161,7 @@ func offsetLogs(k *topics.Registry) group.Logs {
 	}
 }
 
-func transactionLogs(k *topics.Registry) txn.Logs {
+func transactionLogs(k *topics.Manager) txn.Logs {
 	return func(ctx context.Context, create bool) ([]txn.Log, error) {
 		if k.Topic(topics.TransactionsTopic) == nil && create {
 			if _, err := k.EnsureInternal(ctx, topics.TransactionsTopic); err != nil {

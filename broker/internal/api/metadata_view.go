@@ -17,7 +17,7 @@ type metadataView struct {
 	node      int32               // this broker
 	endpoints map[string]Endpoint // of this broker, by listener
 	store     *meta.Store
-	topics    *topics.Registry
+	topics    *topics.Manager
 	cluster   *members.Cluster // nil on a standalone broker
 }
 

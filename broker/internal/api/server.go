@@ -33,7 +33,7 @@ type Options struct {
 	Limits            Limits
 	Memory            *memory.Pool // for decoded requests and their responses; nil: unbounded
 	Store             *meta.Store
-	Topics            *topics.Registry
+	Topics            *topics.Manager
 	Tier              *tier.Reader // nil without tiered storage
 	Bucket            Bucket       // nil without tiered storage
 	Groups            *coordinators.Directory[*group.Coordinator]

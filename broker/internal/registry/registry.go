@@ -20,7 +20,7 @@ import (
 
 // Options configure a Registry.
 type Options struct {
-	Topics  *topics.Registry
+	Topics  *topics.Manager
 	Cluster Cluster // nil on a standalone broker
 	Memory  int64   // the limit of the broker's heap in bytes
 	Audit   *audit.Log

@@ -22,7 +22,7 @@ import (
 type Options struct {
 	Node    int32
 	Engine  *engine.Engine
-	Topics  *topics.Registry
+	Topics  *topics.Manager
 	Tier    *tier.Reader // nil without tiered storage
 	Cluster Cluster      // nil on a standalone broker
 	// Call makes an idempotent call to another broker. Only a cluster needs it.
@@ -173,7 +173,7 @@ func (r *Repairer) spawn(ctx context.Context, slots chan struct{}, work func() (
 }
 
 // local returns an open replica and its topic. p is nil if there is none.
-func local(all *topics.Registry, at control.Partition) (t *topics.Topic, p *partition.Partition) {
+func local(all *topics.Manager, at control.Partition) (t *topics.Topic, p *partition.Partition) {
 	if t = all.ByID(at.Topic); t != nil {
 		p, _ = t.Local(int(at.Index))
 	}

@@ -11,12 +11,12 @@ import (
 
 // Server handles the calls of other brokers' repairs.
 type Server struct {
-	topics    *topics.Registry
+	topics    *topics.Manager
 	verifying chan struct{} // one verification at a time, because each reads a whole log
 }
 
 // NewServer returns the Server of a broker's replicas.
-func NewServer(t *topics.Registry) *Server {
+func NewServer(t *topics.Manager) *Server {
 	return &Server{topics: t, verifying: make(chan struct{}, 1)}
 }
 

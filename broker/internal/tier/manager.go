@@ -27,7 +27,7 @@ type Options struct {
 	Node       int32
 	Bucket     bucket.Store
 	Directory  bool // the bucket is one, so it can be unmounted
-	Topics     *topics.Registry
+	Topics     *topics.Manager
 	Commit     CommitFunc
 	FS         disk.FS
 	Dir        string // the data directory

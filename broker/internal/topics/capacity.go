@@ -4,12 +4,12 @@ import "github.com/streambus/streambus/broker/internal/meta"
 
 // CheckCapacity checks that a valid topic would fit, for a request that only validates. The metadata checks that itself
 // when the topic is created. assignments may be nil. Errors: meta.ErrCapacity, control.ErrFactor.
-func (r *Registry) CheckCapacity(name string, partitions, factor int, assignments [][]int32) error {
+func (r *Manager) CheckCapacity(name string, partitions, factor int, assignments [][]int32) error {
 	return r.checkRoom(&meta.Topic{Name: name}, partitions, factor, assignments)
 }
 
 // CheckGrowth is CheckCapacity for growing a topic to total partitions. A nil topic fits.
-func (r *Registry) CheckGrowth(t *Topic, total int, assignments [][]int32) error {
+func (r *Manager) CheckGrowth(t *Topic, total int, assignments [][]int32) error {
 	if t == nil || total <= t.Partitions {
 		return nil
 	}
@@ -20,7 +20,7 @@ func (r *Registry) CheckGrowth(t *Topic, total int, assignments [][]int32) error
 	return r.checkRoom(t.Topic, total-t.Partitions, factor, assignments)
 }
 
-func (r *Registry) checkRoom(of *meta.Topic, partitions, factor int, assignments [][]int32) (err error) {
+func (r *Manager) checkRoom(of *meta.Topic, partitions, factor int, assignments [][]int32) (err error) {
 	i := r.store.Image()
 	placed := assigned(i, of.Partitions, assignments)
 	if b, clustered := r.backend.(*clusterBackend); clustered && assignments == nil {

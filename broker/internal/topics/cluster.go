@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Cluster connects a Registry to the controller and to replication.
+// Cluster connects a Manager to the controller and to replication.
 type Cluster struct {
 	Node          int32
 	Lag           time.Duration                                    // see partition.Peers
@@ -44,9 +44,9 @@ type FetchTarget struct {
 
 // OpenClustered is Open for a broker in a cluster. It opens the replicas that the metadata assigns to this broker, and
 // follows the metadata until Close.
-func OpenClustered(ctx context.Context, e *engine.Engine, s *meta.Store, live *config.Live, log *slog.Logger, m Cluster) (*Registry, error) {
+func OpenClustered(ctx context.Context, e *engine.Engine, s *meta.Store, live *config.Live, log *slog.Logger, m Cluster) (*Manager, error) {
 	c := newCatalog(&progress{changed: make(chan struct{})})
-	k := newRegistry(c, s, live, log)
+	k := newManager(c, s, live, log)
 	k.backend = &clusterBackend{catalog: c, store: s, live: live, notices: k.notices, exhausted: m.Exhausted, overflow: m.Overflow}
 	k.forward = m.Create
 	k.Configs.askOffsets = m.AskOffsets

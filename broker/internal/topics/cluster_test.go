@@ -70,7 +70,7 @@ func startClustered(t *testing.T, fs disk.FS, m Cluster, missed func(*meta.Image
 	}
 	m.Node, m.Lag = 1, time.Hour
 	r := &fixture{t: t, engine: e}
-	if r.Registry, err = OpenClustered(t.Context(), e, s, live(t), slog.New(slog.DiscardHandler), m); err != nil {
+	if r.Manager, err = OpenClustered(t.Context(), e, s, live(t), slog.New(slog.DiscardHandler), m); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.close)

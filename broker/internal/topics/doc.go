@@ -26,7 +26,7 @@
 //
 // # Types
 //
-//	Registry           validates changes to topics and passes them to its backend
+//	Manager           validates changes to topics and passes them to its backend
 //	standaloneBackend  on a single broker, records a change and applies it immediately
 //	clusterBackend     in a cluster, writes a change to the metadata log and waits for the reconciler
 //	reconciler         applies each new metadata image to this broker's topics, as package reconcile decides
@@ -36,7 +36,7 @@
 //
 // # Locks
 //
-// Creating, deleting or growing a topic locks its name (Registry.names) until the logs are created or deleted; other
+// Creating, deleting or growing a topic locks its name (Manager.names) until the logs are created or deleted; other
 // topics do not wait for that. The catalog lock (Catalog.token) comes next. It is held to change the view, and for a
 // whole alter call, I/O included. Lookups take no lock. Under it come, in this order, Catalog.watchMu and config.Live's
 // lock, each held while its watchers are called. progress.mu is a leaf lock.

@@ -9,7 +9,7 @@ import (
 
 // CheckPartitions validates growing a topic to total partitions. assignments, unless nil, has the replicas of the new
 // ones. Errors: ErrNoTopic, ErrInternal, ErrPartitions, ErrAssignment.
-func (r *Registry) CheckPartitions(name string, total int, assignments [][]int32) error {
+func (r *Manager) CheckPartitions(name string, total int, assignments [][]int32) error {
 	t := r.Topic(name)
 	switch {
 	case t == nil:
@@ -32,7 +32,7 @@ func (r *Registry) CheckPartitions(name string, total int, assignments [][]int32
 
 // AddPartitions durably grows a topic to total partitions. Clients then map keys to different partitions. Errors: those
 // of CheckPartitions, ErrDirConflict, engine.ErrFull and the disk's.
-func (r *Registry) AddPartitions(ctx context.Context, name string, total int, assignments [][]int32) (*Topic, error) {
+func (r *Manager) AddPartitions(ctx context.Context, name string, total int, assignments [][]int32) (*Topic, error) {
 	release, err := r.names.acquire(ctx, name)
 	if err != nil {
 		return nil, err

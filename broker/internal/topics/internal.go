@@ -77,7 +77,7 @@ func Internal(name string) bool {
 
 // EnsureInternal returns an internal topic, creating it if necessary. It panics for any other name. Errors: those of
 // Create.
-func (r *Registry) EnsureInternal(ctx context.Context, name string) (*Topic, error) {
+func (r *Manager) EnsureInternal(ctx context.Context, name string) (*Topic, error) {
 	keys, ok := internalTopics[name]
 	if !ok {
 		panic("topics: not an internal topic: " + name + name)

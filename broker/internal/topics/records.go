@@ -23,7 +23,7 @@ func deletable(policy []string) bool {
 // watermark.
 // Errors: ErrNoTopic, ErrPartition, ErrOffline, ErrInternal, ErrPolicy, ErrOffset, partition.ErrNotLeader,
 // partition.ErrNotEnoughReplicas, ErrReplicaTimeout if ctx ends first, engine.ErrFailed, engine.ErrClosed.
-func (r *Registry) DeleteRecords(ctx context.Context, topic string, partition int32, before int64) (low int64, err error) {
+func (r *Manager) DeleteRecords(ctx context.Context, topic string, partition int32, before int64) (low int64, err error) {
 	t := r.Topic(topic)
 	if t == nil {
 		return -1, fmt.Errorf("%w: %q", ErrNoTopic, topic)
@@ -60,7 +60,7 @@ func (r *Registry) DeleteRecords(ctx context.Context, topic string, partition in
 }
 
 // awaitLowWatermark waits until the low watermark reaches to, and returns it.
-func (r *Registry) awaitLowWatermark(ctx context.Context, p *partitions.Partition, to batch.Offset) (low int64, err error) {
+func (r *Manager) awaitLowWatermark(ctx context.Context, p *partitions.Partition, to batch.Offset) (low int64, err error) {
 	if !r.clustered() {
 		return int64(p.Start()), nil
 	}

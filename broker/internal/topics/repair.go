@@ -18,7 +18,7 @@ func (t *Topic) Corrupt(i int) bool {
 
 // ApproveReplacement lets the reconciler of a cluster member empty a corrupt replica when the partition's next epoch
 // begins.
-func (r *Registry) ApproveReplacement(at control.Partition, a reconcile.Approval) {
+func (r *Manager) ApproveReplacement(at control.Partition, a reconcile.Approval) {
 	r.reconciler.replicas.approvals.Store(at, a)
 }
 

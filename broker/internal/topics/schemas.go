@@ -74,7 +74,7 @@ func checkSchemaSettings(v *config.View, i *meta.Image, name string, partitions 
 
 // EnsureSchemas returns SchemasTopic, and creates it for the built-in schema registry if it does not exist. Errors:
 // those of Create.
-func (r *Registry) EnsureSchemas(ctx context.Context) (*Topic, error) {
+func (r *Manager) EnsureSchemas(ctx context.Context) (*Topic, error) {
 	if t := r.Topic(SchemasTopic); t != nil {
 		return t, nil
 	}

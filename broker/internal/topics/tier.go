@@ -84,7 +84,7 @@ func (c *Configs) checkTierChange(v *config.View, i *meta.Image, t *Topic, next 
 const leaderOffsetsTimeout = 5 * time.Second
 
 // LeaderOffsets returns the local start and the last stable offset of a partition's leader, which may be another broker.
-func (r *Registry) LeaderOffsets(ctx context.Context, topic meta.UUID, n int32) (start, stable batch.Offset, err error) {
+func (r *Manager) LeaderOffsets(ctx context.Context, topic meta.UUID, n int32) (start, stable batch.Offset, err error) {
 	return r.Configs.leaderOffsets(ctx, topic, n)
 }
 
@@ -96,7 +96,7 @@ func (c *Configs) leaderOffsets(ctx context.Context, topic meta.UUID, n int32) (
 	return start, stable, err
 }
 
-// LocalOffsets is Registry.LeaderOffsets on the leader. Errors: ErrNoTopic, and those of Topic.Partition.
+// LocalOffsets is Manager.LeaderOffsets on the leader. Errors: ErrNoTopic, and those of Topic.Partition.
 func (c *Catalog) LocalOffsets(topic meta.UUID, n int32) (start, stable batch.Offset, err error) {
 	t := c.ByID(topic)
 	if t == nil {
@@ -211,7 +211,7 @@ func (t *Topic) Refill(n int) *partition.Refill {
 }
 
 // Refilled brings a topic's replicas online whose Refill is done. Errors: the context's.
-func (r *Registry) Refilled(ctx context.Context, id meta.UUID) error {
+func (r *Manager) Refilled(ctx context.Context, id meta.UUID) error {
 	if r.reconciler != nil { // it retries offline replicas by itself
 		return nil
 	}
@@ -237,10 +237,10 @@ func (r *Registry) Refilled(ctx context.Context, id meta.UUID) error {
 type AdvanceStart func(ctx context.Context, at meta.TierKey, epoch batch.Epoch, start batch.Offset) error
 
 // SetAdvanceStart gives DeleteRecords its way to tiered storage. Call it before serving.
-func (r *Registry) SetAdvanceStart(f AdvanceStart) { r.advanceStart = f }
+func (r *Manager) SetAdvanceStart(f AdvanceStart) { r.advanceStart = f }
 
 // deleteTiered is DeleteRecords for a tiered partition. The start is in the metadata, so it need not wait for replicas.
-func (r *Registry) deleteTiered(ctx context.Context, at meta.TierKey, p *partition.Partition, to batch.Offset) (low int64, err error) {
+func (r *Manager) deleteTiered(ctx context.Context, at meta.TierKey, p *partition.Partition, to batch.Offset) (low int64, err error) {
 	if role := p.Role(); to > p.LogStart() {
 		if !role.Leads() {
 			return -1, partition.ErrNotLeader
@@ -253,7 +253,7 @@ func (r *Registry) deleteTiered(ctx context.Context, at meta.TierKey, p *partiti
 }
 
 // RefreshTiers applies the cluster's enabling of tiered storage to all topics. Errors: the context's, the disk's.
-func (r *Registry) RefreshTiers(ctx context.Context) error {
+func (r *Manager) RefreshTiers(ctx context.Context) error {
 	if err := r.lock(ctx); err != nil {
 		return err
 	}

@@ -37,9 +37,9 @@ func live(t *testing.T) *config.Live {
 	return config.NewLive(c)
 }
 
-// fixture is a Registry with its engine and log output.
+// fixture is a Manager with its engine and log output.
 type fixture struct {
-	*Registry
+	*Manager
 	t      *testing.T
 	engine *engine.Engine
 	logs   *bytes.Buffer
@@ -50,15 +50,15 @@ func open(t *testing.T, fs disk.FS) *fixture {
 	overdue.Watch(t)
 	r := &fixture{t: t, logs: new(bytes.Buffer)}
 	var err error
-	if r.Registry, r.engine, err = load(fs, r.logs); err != nil {
+	if r.Manager, r.engine, err = load(fs, r.logs); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.close)
 	return r
 }
 
-// load opens a Registry and its engine. On error it closes both.
-func load(fs disk.FS, logs io.Writer) (*Registry, *engine.Engine, error) {
+// load opens a Manager and its engine. On error it closes both.
+func load(fs disk.FS, logs io.Writer) (*Manager, *engine.Engine, error) {
 	ctx := context.Background()
 	e, err := engine.Open(ctx, engine.Options{Dir: "/d", FS: fs, CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1})
 	if err != nil {
@@ -71,7 +71,7 @@ func load(fs disk.FS, logs io.Writer) (*Registry, *engine.Engine, error) {
 	return k, e, nil
 }
 
-func loadOn(ctx context.Context, e *engine.Engine, logs io.Writer) (*Registry, error) {
+func loadOn(ctx context.Context, e *engine.Engine, logs io.Writer) (*Manager, error) {
 	journal, err := partition.Open(e, MetadataTopic+"-0", 0, meta.LogOptions())
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func loadOn(ctx context.Context, e *engine.Engine, logs io.Writer) (*Registry, e
 }
 
 // tryOpen is load for callers that expect failures.
-func tryOpen(fs disk.FS) (k *Registry, done func()) {
+func tryOpen(fs disk.FS) (k *Manager, done func()) {
 	k, e, err := load(fs, io.Discard)
 	if err != nil {
 		return nil, func() {}

@@ -5,5 +5,5 @@
 //	segment 2 --> Writer --> JSON lines --> ReadPartial --+--> Merge --> evaluate --> report.Results
 //
 // The format is a released file format: see schemaVersion. The package never contacts a cluster. workload.Segment
-// divides the load, and registry.Barrier synchronizes the segments while they run.
+// divides the load, and discovery.Barrier synchronizes the segments while they run.
 package distributed

@@ -7,12 +7,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/streambus/streambus/loadscript/internal/discovery"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/registry"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/setup"
 )
@@ -125,7 +125,7 @@ func (d *drainer) convergeSegments(ctx context.Context) {
 					Measured: fmt.Sprintf("not %v", missing)})
 		}
 	}
-	await("have their responses", registry.StepAcked)
+	await("have their responses", discovery.StepAcked)
 	work, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
 	for _, f := range d.topics {
@@ -136,5 +136,5 @@ func (d *drainer) convergeSegments(ctx context.Context) {
 		}
 	}
 	d.converge(ctx)
-	await("have read everything", registry.StepDelivered)
+	await("have read everything", discovery.StepDelivered)
 }

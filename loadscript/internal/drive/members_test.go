@@ -65,7 +65,7 @@ func commits(c *kfake.Cluster) *atomic.Int32 {
 	var n atomic.Int32
 	c.ControlKey(int16(kmsg.OffsetCommit), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
-		if req.(*kmsg.OffsetCommitRequest).MemberID != "" { // the registry commits without a member ID
+		if req.(*kmsg.OffsetCommitRequest).MemberID != "" { // the run list commits without a member ID
 			n.Add(1)
 		}
 		return nil, nil, false

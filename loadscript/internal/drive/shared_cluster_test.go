@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/loadscript/internal/discovery"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/registry"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
@@ -229,10 +229,10 @@ func TestAfterAKilledRun(t *testing.T) {
 			if err := b.CreateTopic("orders", 3, nil); err != nil {
 				t.Fatal(err)
 			}
-			dead := registry.New(kadm.NewClient(client), 7)
+			dead := discovery.New(kadm.NewClient(client), 7)
 			dead.Process += "1" // a local process that does not exist
-			if err := dead.Update(t.Context(), func(mine map[string]registry.Entry) {
-				mine["orders"] = registry.Entry{Created: true, Groups: []string{"billing"}}
+			if err := dead.Update(t.Context(), func(mine map[string]discovery.Entry) {
+				mine["orders"] = discovery.Entry{Created: true, Groups: []string{"billing"}}
 			}); err != nil {
 				t.Fatal(err)
 			}

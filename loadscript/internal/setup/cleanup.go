@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/streambus/streambus/loadscript/internal/discovery"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/registry"
 )
 
 // Cleanup limits.
@@ -38,14 +38,14 @@ func (fx *Fixtures) Release(ctx context.Context, p *plan.Plan, done map[int]bool
 	fx.cleanUp(ctx)
 }
 
-// Close cleans up and removes this run from the registry.
+// Close cleans up and removes this run from the run list.
 func (fx *Fixtures) Close(ctx context.Context) {
 	fx.cleanUp(ctx)
 	ctx, cancel := context.WithTimeout(ctx, max(cleanupTimeout, fx.opts.Grace))
 	defer cancel()
-	if err := fx.otherRuns.registry.Close(ctx); err != nil && !fx.opts.BrokerDied() {
-		fx.opts.Note("cannot delete this run's registry group %s: %v; it holds no records and will expire",
-			fx.otherRuns.registry.Group, err)
+	if err := fx.otherRuns.runs.Close(ctx); err != nil && !fx.opts.BrokerDied() {
+		fx.opts.Note("cannot delete this run's run list group %s: %v; it holds no records and will expire",
+			fx.otherRuns.runs.Group, err)
 	}
 }
 
@@ -92,7 +92,7 @@ func (fx *Fixtures) deleteTopics(ctx context.Context, names []string) {
 // releaseTopics marks the used topics as released and returns those to delete: topics that a run created and no other
 // run uses.
 func (fx *Fixtures) releaseTopics(ctx context.Context, used map[string]bool) (remove []string) {
-	fx.otherRuns.update(ctx, func(mine map[string]registry.Entry) {
+	fx.otherRuns.update(ctx, func(mine map[string]discovery.Entry) {
 		for topic := range used {
 			if e, ok := mine[topic]; ok {
 				e.Released = true
@@ -107,7 +107,7 @@ func (fx *Fixtures) releaseTopics(ctx context.Context, used map[string]bool) (re
 		created, present := ours, false
 		for _, g := range others {
 			if e, uses := g.Topics[topic]; uses {
-				alive, _ := fx.otherRuns.registry.Presence(g, topic)
+				alive, _ := fx.otherRuns.runs.Presence(g, topic)
 				created, present = created || e.Created, present || alive
 			}
 		}
@@ -119,12 +119,12 @@ func (fx *Fixtures) releaseTopics(ctx context.Context, used map[string]bool) (re
 			remove = append(remove, topic)
 		}
 	}
-	fx.otherRuns.update(ctx, func(mine map[string]registry.Entry) {
-		maps.DeleteFunc(mine, func(topic string, _ registry.Entry) bool { _, was := used[topic]; return was && !stays[topic] })
+	fx.otherRuns.update(ctx, func(mine map[string]discovery.Entry) {
+		maps.DeleteFunc(mine, func(topic string, _ discovery.Entry) bool { _, was := used[topic]; return was && !stays[topic] })
 	})
 	for _, g := range others { // remove what killed runs left behind
 		if !slices.ContainsFunc(slices.Collect(maps.Keys(g.Topics)), func(topic string) bool {
-			alive, _ := fx.otherRuns.registry.Presence(g, topic)
+			alive, _ := fx.otherRuns.runs.Presence(g, topic)
 			return alive || !slices.Contains(remove, topic)
 		}) {
 			for _, e := range g.Topics {
@@ -132,7 +132,7 @@ func (fx *Fixtures) releaseTopics(ctx context.Context, used map[string]bool) (re
 					_, _ = fx.admin.DeleteGroup(ctx, group) // fails until the dead members expire; the group then expires too
 				}
 			}
-			_ = fx.otherRuns.registry.Remove(ctx, g.Group) // the group expires otherwise
+			_ = fx.otherRuns.runs.Remove(ctx, g.Group) // the group expires otherwise
 		}
 	}
 	return remove
@@ -140,7 +140,7 @@ func (fx *Fixtures) releaseTopics(ctx context.Context, used map[string]bool) (re
 
 // awaitLiveness lists the other runs. It waits until it knows whether each run that shares a topic is alive. After an
 // interrupt it returns at once, and such a run counts as alive.
-func (fx *Fixtures) awaitLiveness(ctx context.Context, used map[string]bool) ([]registry.Peer, error) {
+func (fx *Fixtures) awaitLiveness(ctx context.Context, used map[string]bool) ([]discovery.Peer, error) {
 	for {
 		others, err := fx.otherRuns.list(ctx)
 		unsure := ""
@@ -149,7 +149,7 @@ func (fx *Fixtures) awaitLiveness(ctx context.Context, used map[string]bool) ([]
 				if _, shared := used[topic]; !shared {
 					continue
 				}
-				if _, sure := fx.otherRuns.registry.Presence(g, topic); !sure {
+				if _, sure := fx.otherRuns.runs.Presence(g, topic); !sure {
 					unsure = topic
 				}
 			}
@@ -158,7 +158,7 @@ func (fx *Fixtures) awaitLiveness(ctx context.Context, used map[string]bool) ([]
 			return others, err
 		}
 		fx.notices.show(fmt.Sprintf("another run has used topic %s: waiting up to %s to see whether that run is alive before deleting the topic",
-			unsure, registry.SessionTimeout))
+			unsure, discovery.SessionTimeout))
 		if pace.Sleep(ctx, 500*time.Millisecond) != nil {
 			return others, err
 		}

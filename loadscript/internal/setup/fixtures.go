@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/streambus/streambus/loadscript/internal/discovery"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/registry"
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
@@ -44,21 +44,21 @@ type Fixtures struct {
 }
 
 // Open returns the fixtures of a run on a cluster with the given number of brokers. On a shared cluster it starts the
-// run's heartbeat in the registry. The caller must call Close.
+// run's heartbeat in the run list. The caller must call Close.
 func Open(ctx context.Context, admin *kadm.Client, opts Options, brokers int) *Fixtures {
 	fx := newFixtures(admin, opts, brokers)
 	if !opts.Dedicated {
-		fx.otherRuns.registry.StartHeartbeat(ctx)
+		fx.otherRuns.runs.StartHeartbeat(ctx)
 	}
 	return fx
 }
 
 func newFixtures(admin *kadm.Client, opts Options, brokers int) *Fixtures {
-	id := opts.Segment.RegistryID(opts.RunID, opts.Segment.Index)
+	id := opts.Segment.DiscoveryID(opts.RunID, opts.Segment.Index)
 	fx := &Fixtures{
 		admin: admin, opts: opts, warnings: map[string]string{},
 		notices:   &notices{note: opts.Note, shown: map[string]bool{}},
-		otherRuns: &otherRuns{registry: registry.New(admin, id), dedicated: opts.Dedicated},
+		otherRuns: &otherRuns{runs: discovery.New(admin, id), dedicated: opts.Dedicated},
 		topics: &topics{
 			admin: admin, brokers: brokers, created: map[string]bool{}, used: map[string]bool{},
 			replication: map[string]int{}, partitions: map[string]int{},
@@ -137,13 +137,13 @@ func (fx *Fixtures) Claim(ctx context.Context, sc *plan.Scenario) (notes []strin
 }
 
 // Barrier returns the barrier at which the segments of a distributed run wait for each other.
-func (fx *Fixtures) Barrier(sc *plan.Scenario) *registry.Barrier {
-	return fx.otherRuns.registry.Barrier(fx.opts.Segment, fx.opts.RunID, sc.Topics()[0].Name)
+func (fx *Fixtures) Barrier(sc *plan.Scenario) *discovery.Barrier {
+	return fx.otherRuns.runs.Barrier(fx.opts.Segment, fx.opts.RunID, sc.Topics()[0].Name)
 }
 
-// registerTopics records in the registry which topics the scenario uses.
+// registerTopics records in the run list which topics the scenario uses.
 func (fx *Fixtures) registerTopics(ctx context.Context, sc *plan.Scenario) {
-	fx.otherRuns.update(ctx, func(mine map[string]registry.Entry) {
+	fx.otherRuns.update(ctx, func(mine map[string]discovery.Entry) {
 		for _, t := range sc.Topics() {
 			e := mine[t.Name]
 			e.Created, e.Released = fx.topics.created[t.Name] && !t.Keep, false

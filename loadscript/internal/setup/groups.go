@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/loadscript/internal/discovery"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/registry"
 )
 
 // On a shared cluster, an application may use the same group name as the script. A member of the run in that group
@@ -112,9 +112,9 @@ func (g *Groups) substituteNote(group, why string) string {
 		group, why, g.substitute(group))
 }
 
-// claim records the scenario's groups in the registry.
+// claim records the scenario's groups in the run list.
 func (g *Groups) claim(ctx context.Context, sc *plan.Scenario) {
-	g.otherRuns.update(ctx, func(mine map[string]registry.Entry) {
+	g.otherRuns.update(ctx, func(mine map[string]discovery.Entry) {
 		for _, f := range sc.Consume {
 			if e, name := mine[f.Topic.Name], g.names[f.Group]; f.Group != "" && f.Share == nil && !slices.Contains(e.Groups, name) {
 				e.Groups = append(slices.Clone(e.Groups), name)
@@ -155,11 +155,11 @@ func (g *Groups) inUse(ctx context.Context, groups []string) map[string]string {
 	}
 	others, err := g.otherRuns.list(ctx)
 	if err != nil {
-		return reasons // the registry is unreadable, so members and commits must suffice
+		return reasons // the run list is unreadable, so members and commits must suffice
 	}
 	for _, other := range others {
 		for topic, e := range other.Topics {
-			present, _ := g.otherRuns.registry.Presence(other, topic)
+			present, _ := g.otherRuns.runs.Presence(other, topic)
 			for _, group := range e.Groups {
 				if present && reasons[group] == "" && slices.Contains(groups, group) {
 					reasons[group] = "belongs to another active run"

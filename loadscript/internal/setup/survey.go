@@ -115,7 +115,7 @@ func (fx *Fixtures) origins(ctx context.Context, names []string) (map[string]ori
 		return nil, err
 	}
 	created := map[string]bool{}
-	if others, err := fx.otherRuns.list(ctx); err == nil { // without the registry, the records decide
+	if others, err := fx.otherRuns.list(ctx); err == nil { // without the run list, the records decide
 		for _, g := range others {
 			for topic, e := range g.Topics {
 				created[topic] = created[topic] || e.Created

@@ -109,8 +109,8 @@ func (g Segment) Owns(i int) bool { return !g.Distributed() || i%g.Of == g.Index
 // FirstProducerID returns the first of the segment's producer IDs in the ledger.
 func (g Segment) FirstProducerID() uint32 { return uint32(max(g.Index-1, 0)) << 22 }
 
-// RegistryID returns the ID under which the segment with the given index registers.
-func (g Segment) RegistryID(runID uint64, index int) uint64 {
+// DiscoveryID returns the ID under which the segment with the given index registers.
+func (g Segment) DiscoveryID(runID uint64, index int) uint64 {
 	if !g.Distributed() {
 		return runID
 	}

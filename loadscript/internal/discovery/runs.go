@@ -1,4 +1,4 @@
-package registry
+package discovery
 
 import (
 	"cmp"
@@ -18,9 +18,9 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/pace"
 )
 
-// Registry is one run's handle on the registry. Its methods must be called from one goroutine at a time; the heartbeat
+// RunList is one run's handle on the run list. Its methods must be called from one goroutine at a time; the heartbeat
 // runs concurrently with them.
-type Registry struct {
+type RunList struct {
 	admin   *kadm.Client
 	Group   string // this run's group
 	Process string // identifies this process: see processID
@@ -45,7 +45,7 @@ type Entry struct {
 	Start    int64    `json:"start,omitempty"`  // when the segment's load starts, in Unix nanoseconds
 }
 
-// Peer is another run, as the registry lists it.
+// Peer is another run, as the run list lists it.
 type Peer struct {
 	Group  string
 	beats  int64
@@ -67,8 +67,8 @@ const (
 )
 
 // New returns the handle of the run with the given ID. Nothing is written until Update.
-func New(admin *kadm.Client, runID uint64) *Registry {
-	return &Registry{admin: admin, Group: fmt.Sprintf("%s%016x", groupPrefix, runID), Process: processID(),
+func New(admin *kadm.Client, runID uint64) *RunList {
+	return &RunList{admin: admin, Group: fmt.Sprintf("%s%016x", groupPrefix, runID), Process: processID(),
 		commitLock: make(chan struct{}, 1),
 		heartbeats: map[string]heartbeat{}, mine: map[string]Entry{}}
 }
@@ -119,7 +119,7 @@ func processExited(id, self string) (gone, known bool) {
 }
 
 // Update changes this run's entries and commits them.
-func (r *Registry) Update(ctx context.Context, change func(mine map[string]Entry)) error {
+func (r *RunList) Update(ctx context.Context, change func(mine map[string]Entry)) error {
 	r.mu.Lock()
 	change(r.mine)
 	r.mu.Unlock()
@@ -127,7 +127,7 @@ func (r *Registry) Update(ctx context.Context, change func(mine map[string]Entry
 }
 
 // StartHeartbeat commits the entries periodically until Close.
-func (r *Registry) StartHeartbeat(ctx context.Context) {
+func (r *RunList) StartHeartbeat(ctx context.Context) {
 	ctx, r.stop = context.WithCancel(context.WithoutCancel(ctx))
 	r.ended = make(chan struct{})
 	go func() {
@@ -140,7 +140,7 @@ func (r *Registry) StartHeartbeat(ctx context.Context) {
 	}()
 }
 
-func (r *Registry) commit(ctx context.Context) error {
+func (r *RunList) commit(ctx context.Context) error {
 	select {
 	case r.commitLock <- struct{}{}:
 	case <-ctx.Done():
@@ -175,7 +175,7 @@ func (r *Registry) commit(ctx context.Context) error {
 }
 
 // Others lists the other registered runs.
-func (r *Registry) Others(ctx context.Context) ([]Peer, error) {
+func (r *RunList) Others(ctx context.Context) ([]Peer, error) {
 	listed, err := r.admin.ListGroups(ctx)
 	if err != nil {
 		return nil, err
@@ -216,7 +216,7 @@ func (r *Registry) Others(ctx context.Context) ([]Peer, error) {
 
 // Presence reports whether another run still uses a topic that it registered. sure is false until a heartbeat or
 // SessionTimeout decides.
-func (r *Registry) Presence(g Peer, topic string) (present, sure bool) {
+func (r *RunList) Presence(g Peer, topic string) (present, sure bool) {
 	e := g.Topics[topic]
 	if e.Released {
 		return false, true
@@ -231,8 +231,8 @@ func (r *Registry) Presence(g Peer, topic string) (present, sure bool) {
 	return true, last.advanced
 }
 
-// Close stops the heartbeat. It removes this run from the registry, unless entries remain for later runs to clean up.
-func (r *Registry) Close(ctx context.Context) error {
+// Close stops the heartbeat. It removes this run from the run list, unless entries remain for later runs to clean up.
+func (r *RunList) Close(ctx context.Context) error {
 	if r.stop == nil {
 		return nil
 	}
@@ -248,8 +248,8 @@ func (r *Registry) Close(ctx context.Context) error {
 	return r.Remove(ctx, r.Group)
 }
 
-// Remove deletes a run's group from the registry.
-func (r *Registry) Remove(ctx context.Context, group string) error {
+// Remove deletes a run's group from the run list.
+func (r *RunList) Remove(ctx context.Context, group string) error {
 	deleted, err := r.admin.DeleteGroup(ctx, group)
 	if err = cmp.Or(err, deleted.Err); err != nil && !kclient.IsGroupNotFound(err) {
 		return err

@@ -11,8 +11,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// Registry creates, grows and deletes topics. It is safe for concurrent use.
-type Registry struct {
+// Manager creates, grows and deletes topics. It is safe for concurrent use.
+type Manager struct {
 	*Catalog          // lookups
 	Configs  *Configs // of topics, brokers and groups
 
@@ -28,7 +28,7 @@ type Registry struct {
 	advanceStart AdvanceStart // nil without tiered storage
 }
 
-// backend carries out the changes that a Registry has validated. For create, grow and delete the caller has locked the
+// backend carries out the changes that a Manager has validated. For create, grow and delete the caller has locked the
 // topic's name.
 type backend interface {
 	create(ctx context.Context, s Spec) (*Topic, error)
@@ -38,10 +38,10 @@ type backend interface {
 	replicas(s Spec) (int, error) // the replication factor that the topic would get
 }
 
-// newRegistry applies the dynamic settings in the metadata. The caller sets the backend.
-func newRegistry(c *Catalog, s *meta.Store, live *config.Live, log *slog.Logger) *Registry {
+// newManager applies the dynamic settings in the metadata. The caller sets the backend.
+func newManager(c *Catalog, s *meta.Store, live *config.Live, log *slog.Logger) *Manager {
 	n := &notices{log: log, tiered: live.View().Remote().Enabled}
-	k := &Registry{
+	k := &Manager{
 		Catalog: c, Configs: &Configs{catalog: c, store: s, live: live, notices: n, log: log},
 		store: s, live: live, notices: n, names: nameLocks{held: map[string]chan struct{}{}},
 	}
@@ -50,10 +50,10 @@ func newRegistry(c *Catalog, s *meta.Store, live *config.Live, log *slog.Logger)
 }
 
 // Live returns the broker's current settings, for packages that watch them.
-func (r *Registry) Live() *config.Live { return r.live }
+func (r *Manager) Live() *config.Live { return r.live }
 
 // Store returns the metadata store.
-func (r *Registry) Store() *meta.Store { return r.store }
+func (r *Manager) Store() *meta.Store { return r.store }
 
 // Spec describes a topic to create. Zero Partitions or Replicas selects the default. Its fields must match
 // rpc.TopicSpec's, to which it is converted.
@@ -77,7 +77,7 @@ func (e *CollisionError) Error() string {
 func (e *CollisionError) Unwrap() error { return ErrName }
 
 // Check validates a topic to create and fills in the defaults. Errors: ErrName, ErrPartitions, ErrSetting, ErrExists.
-func (r *Registry) Check(s *Spec) error {
+func (r *Manager) Check(s *Spec) error {
 	if err := CheckName(s.Name); err != nil {
 		return err
 	}
@@ -110,15 +110,15 @@ func (r *Registry) Check(s *Spec) error {
 }
 
 // Replicas returns the replication factor that a checked Spec would get. Errors: control.ErrFactor.
-func (r *Registry) Replicas(s Spec) (int, error) { return r.backend.replicas(r.capped(s)) }
+func (r *Manager) Replicas(s Spec) (int, error) { return r.backend.replicas(r.capped(s)) }
 
 // CapsReplicas reports whether a replication factor above the number of brokers is lowered instead of refused.
-func (r *Registry) CapsReplicas() bool {
+func (r *Manager) CapsReplicas() bool {
 	return r.live.View().Value("replication.factor.cap.enable").On
 }
 
 // capped lowers the replication factor of a Spec to the number of brokers, if that is enabled.
-func (r *Registry) capped(s Spec) Spec {
+func (r *Manager) capped(s Spec) Spec {
 	brokers := max(len(r.store.Image().Registered), 1)
 	if r.CapsReplicas() && !s.Internal && cmp.Or(s.Replicas, r.live.View().Int("default.replication.factor")) > brokers {
 		s.Replicas = brokers
@@ -128,7 +128,7 @@ func (r *Registry) capped(s Spec) Spec {
 
 // Create durably creates a topic. It does not block changes to other topics. Errors: those of Check, ErrDirConflict,
 // engine.ErrFull and the disk's.
-func (r *Registry) Create(ctx context.Context, s Spec) (*Topic, error) {
+func (r *Manager) Create(ctx context.Context, s Spec) (*Topic, error) {
 	if r.forward != nil && !r.store.IsController() {
 		return r.forwardCreate(ctx, s)
 	}
@@ -151,7 +151,7 @@ func (r *Registry) Create(ctx context.Context, s Spec) (*Topic, error) {
 
 // forwardCreate asks the controller to create a topic. It does not lock the name, because this broker may become the
 // controller before the request is served.
-func (r *Registry) forwardCreate(ctx context.Context, s Spec) (*Topic, error) {
+func (r *Manager) forwardCreate(ctx context.Context, s Spec) (*Topic, error) {
 	if err := r.forward(ctx, s); err != nil {
 		return nil, err
 	}
@@ -162,7 +162,7 @@ func (r *Registry) forwardCreate(ctx context.Context, s Spec) (*Topic, error) {
 }
 
 // Delete durably deletes a topic and fails the waiters on its partitions. Errors: ErrNoTopic and the disk's.
-func (r *Registry) Delete(ctx context.Context, id meta.UUID) error {
+func (r *Manager) Delete(ctx context.Context, id meta.UUID) error {
 	topic := r.ByID(id)
 	if topic == nil {
 		return fmt.Errorf("%w: %v", ErrNoTopic, id)
@@ -176,7 +176,7 @@ func (r *Registry) Delete(ctx context.Context, id meta.UUID) error {
 }
 
 // Close stops following the metadata and fails the waiters on all partitions.
-func (r *Registry) Close() {
+func (r *Manager) Close() {
 	if r.reconciler != nil {
 		r.reconciler.stop()
 	}

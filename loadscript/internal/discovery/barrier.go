@@ -1,4 +1,4 @@
-package registry
+package discovery
 
 import (
 	"cmp"
@@ -29,20 +29,20 @@ const (
 	defaultLead         = 2 * time.Second
 )
 
-// Barrier synchronizes the segments of a distributed run. Each publishes in the registry which step it has reached:
+// Barrier synchronizes the segments of a distributed run. Each publishes in the run list which step it has reached:
 //
 //	StepReady --> start together --> StepAcked --> StepDelivered --> verify and leave
 type Barrier struct {
-	registry *Registry
-	segment  workload.Segment
-	runID    uint64
-	topic    string // the topic whose entry holds the step
+	runs    *RunList
+	segment workload.Segment
+	runID   uint64
+	topic   string // the topic whose entry holds the step
 }
 
-// Barrier returns the barrier of a distributed run. r must be registered under the segment's RegistryID, and all
+// Barrier returns the barrier of a distributed run. r must be registered under the segment's DiscoveryID, and all
 // segments must name the same topic.
-func (r *Registry) Barrier(segment workload.Segment, runID uint64, topic string) *Barrier {
-	return &Barrier{registry: r, segment: segment, runID: runID, topic: topic}
+func (r *RunList) Barrier(segment workload.Segment, runID uint64, topic string) *Barrier {
+	return &Barrier{runs: r, segment: segment, runID: runID, topic: topic}
 }
 
 // AwaitStart waits until every segment is ready and returns the common start time.
@@ -55,14 +55,14 @@ func (b *Barrier) AwaitStart(ctx context.Context, progress func(ready int)) (tim
 	most, since := 0, time.Now()
 	for {
 		ready, first := 1, start
-		others, err := b.registry.Others(ctx)
+		others, err := b.runs.Others(ctx)
 		for _, o := range others {
 			index := b.segmentOf(o.Group)
 			e, ok := o.Topics[b.topic]
 			if index == 0 || !ok || e.Step < StepReady {
 				continue
 			}
-			if present, sure := b.registry.Presence(o, b.topic); !present || !sure {
+			if present, sure := b.runs.Presence(o, b.topic); !present || !sure {
 				continue // killed, or not yet proven alive by a heartbeat
 			}
 			ready++
@@ -94,9 +94,9 @@ func (b *Barrier) AwaitStart(ctx context.Context, progress func(ready int)) (tim
 	}
 }
 
-// publish writes this segment's step to the registry.
+// publish writes this segment's step to the run list.
 func (b *Barrier) publish(ctx context.Context, step int, start time.Time) error {
-	err := b.registry.Update(ctx, func(mine map[string]Entry) {
+	err := b.runs.Update(ctx, func(mine map[string]Entry) {
 		e := mine[b.topic]
 		e.Step, e.Start = step, 0
 		if !start.IsZero() {
@@ -111,7 +111,7 @@ func (b *Barrier) publish(ctx context.Context, step int, start time.Time) error 
 	return err
 }
 
-// segmentOf returns the index of the other segment of this run that owns a registry group, or 0.
+// segmentOf returns the index of the other segment of this run that owns a run list group, or 0.
 func (b *Barrier) segmentOf(group string) int {
 	for i := range b.segment.Of {
 		if i+1 != b.segment.Index && group == b.group(i+1) {
@@ -122,7 +122,7 @@ func (b *Barrier) segmentOf(group string) int {
 }
 
 func (b *Barrier) group(index int) string {
-	return fmt.Sprintf("%s%016x", groupPrefix, b.segment.RegistryID(b.runID, index))
+	return fmt.Sprintf("%s%016x", groupPrefix, b.segment.DiscoveryID(b.runID, index))
 }
 
 // Await publishes a step and waits until all segments reach it. missing lists those that did not within limit.
@@ -139,11 +139,11 @@ func (b *Barrier) Await(ctx context.Context, step int, start time.Time, limit ti
 	}
 	for len(groups) > 0 {
 		missing = missing[:0]
-		fetched := b.registry.admin.FetchManyOffsets(ctx, groups...)
+		fetched := b.runs.admin.FetchManyOffsets(ctx, groups...)
 		for _, group := range groups {
 			response := fetched[group]
 			e := entryOf(response.Fetched, b.topic)
-			// A finished segment leaves the registry, but only after it has seen this segment's last step.
+			// A finished segment leaves the run list, but only after it has seen this segment's last step.
 			left := step == StepDelivered && e.Step == 0 && (response.Err == nil || kclient.IsGroupNotFound(response.Err))
 			if !left && (e.Start != start.UnixNano() || e.Step < step) {
 				missing = append(missing, b.segmentOf(group))

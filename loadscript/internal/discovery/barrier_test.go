@@ -1,4 +1,4 @@
-package registry
+package discovery
 
 import (
 	"context"
@@ -35,7 +35,7 @@ func TestLateSegmentStartsAtOnce(t *testing.T) {
 		defer cancel()
 		barrier := func(index int) *Barrier {
 			segment := workload.Segment{Index: index, Of: 2}
-			return New(kadm.NewClient(client), segment.RegistryID(4713, index)).Barrier(segment, 4713, "orders")
+			return New(kadm.NewClient(client), segment.DiscoveryID(4713, index)).Barrier(segment, 4713, "orders")
 		}
 		begun := time.Unix(time.Now().Unix()-1, 0)
 		for _, step := range []int{StepReady, StepAcked} { // segment 1 may already have finished
