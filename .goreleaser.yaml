@@ -53,7 +53,7 @@ archives:
     name_template: "{{ .ProjectName }}_{{ .Version }}_{{ .Os }}_{{ .Arch }}"
     wrap_in_directory: true
     allow_different_binary_count: true # only streambus and loadscript run on macOS
-    # A pattern like deploy/**/* has what lies in folders below and nothing of deploy itself: so each kind is named.
+    # A pattern like deploy/**/* matches only files in subdirectories, not those in deploy, so each kind is listed.
     files:
       - {src: bin/extras/LICENCES, strip_parent: true}
       - {src: LICENSE}

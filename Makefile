@@ -329,7 +329,7 @@ fuzz: ## run every fuzz function of the module for FUZZTIME=30s each; FUZZ=regex
 .PHONY: docs
 docs: ## regenerate docs/reference from the programs and bench/results
 	$(GO) test -count=1 ./broker/cmd/streambus ./broker/internal/metrics ./broker/internal/api -run '^Test(Docs|Served)$$' -rewrite
-	$(GO) test -count=1 ./broker/clients -run '^Test(Docs|Odd)$$' -rewrite
+	$(GO) test -count=1 ./broker/clients -run '^Test(Docs|EdgeCases)$$' -rewrite
 	$(GO) test -count=1 ./loadscript/internal/script/docgen ./loadscript/cmd/loadscript -run '^Test(Page|Docs)$$' -update
 	$(GO) run ./tools/benchreport docs
 

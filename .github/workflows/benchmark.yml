@@ -32,7 +32,7 @@ jobs:
         with:
           go-version: 1.26.x
           check-latest: true
-      - name: Is the machine fit?
+      - name: Run the preflight checks
         run: |
           make build
           bin/preflight --baseline bench/results >preflight.txt || { cat preflight.txt; exit 1; }

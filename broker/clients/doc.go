@@ -15,17 +15,17 @@
 //	     │                                 │
 //	     └── inspects the topics ────────▶ peer: a `streambus broker` process, or Apache Kafka (-peer=kafka)
 //
-// # Odd requests
+// # Edge cases
 //
 // A second table holds edge-case requests that clients rarely send: unknown names, out-of-range numbers, duplicate
 // partitions, steps out of order. Apache Kafka's responses are the reference. They are recorded, so this test needs no
 // Kafka and runs without the build tag.
 //
-//	odd_topics_test.go …   the table: requests in YAML flow style, <a|b> for variants, and reasons for deviations
-//	odd_send_test.go       sends them to any broker (odd_request_test.go builds, odd_response_test.go normalizes)
-//	odd_test.go            TestOdd: StreamBus's responses match testdata/odd.txt or, for a documented deviation,
-//	                       testdata/unlike.txt (make docs)
-//	odd_kafka_test.go      TestOddOfKafka (build tag): Kafka's match odd.txt; make test-clients RECORD=1 rewrites it
+//	edge_topics_test.go …   the table: requests in YAML flow style, <a|b> for variants, and reasons for deviations
+//	edge_send_test.go       sends them to any broker (edge_request_test.go builds, edge_response_test.go normalizes)
+//	edge_test.go            TestEdgeCases: StreamBus's responses match testdata/edge_cases.txt or, for a documented deviation,
+//	                       testdata/deviations.txt (make docs)
+//	edge_kafka_test.go      TestEdgeCasesOfKafka (build tag): Kafka's match edge_cases.txt; make test-clients RECORD=1 rewrites it
 //
 // TestShareScenarios runs longer sequences for share groups, from testdata/shares.txt.
 //

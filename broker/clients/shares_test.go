@@ -81,7 +81,7 @@ func (q *queue) member(name string) *shareMember {
 	return q.members[name]
 }
 
-// build makes a request from the notation of the odd requests.
+// build makes a request from the notation of the edge cases.
 func (q *queue) build(format string, args ...any) kmsg.Request {
 	s, err := parseStep(fmt.Sprintf(format, args...))
 	if err != nil {

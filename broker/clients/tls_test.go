@@ -41,7 +41,7 @@ type endpoint struct {
 
 // environment passes the timeout to a client program.
 func (d endpoint) environment() []string {
-	return append(os.Environ(), fmt.Sprint("PATIENCE_MS=", d.timeout.Milliseconds()))
+	return append(os.Environ(), fmt.Sprint("TIMEOUT_MS=", d.timeout.Milliseconds()))
 }
 
 // hellos has, for each client, a function that produces one record, consumes it and returns the client's error.

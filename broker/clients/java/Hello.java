@@ -19,9 +19,9 @@ class Hello {
             p.put(kind + ".serializer", "org.apache.kafka.common.serialization.StringSerializer");
             p.put(kind + ".deserializer", "org.apache.kafka.common.serialization.StringDeserializer");
         }
-        String patience = System.getenv().getOrDefault("PATIENCE_MS", "60000");
+        String timeout = System.getenv().getOrDefault("TIMEOUT_MS", "60000");
         for (String limit : List.of("max.block.ms", "delivery.timeout.ms", "default.api.timeout.ms")) {
-            p.put(limit, patience);
+            p.put(limit, timeout);
         }
         p.put("request.timeout.ms", "5000");
         p.put("linger.ms", "0");

@@ -2,8 +2,8 @@
 const { Kafka, logLevel } = require('kafkajs')
 
 const [settings, topic] = process.argv.slice(2)
-const patience = Number(process.env.PATIENCE_MS || 60000)
-const kafka = new Kafka({ logLevel: logLevel.NOTHING, connectionTimeout: patience, requestTimeout: patience, retry: { retries: 2, initialRetryTime: 100 }, ...JSON.parse(settings) })
+const timeout = Number(process.env.TIMEOUT_MS || 60000)
+const kafka = new Kafka({ logLevel: logLevel.NOTHING, connectionTimeout: timeout, requestTimeout: timeout, retry: { retries: 2, initialRetryTime: 100 }, ...JSON.parse(settings) })
 
 async function hello () {
   const producer = kafka.producer()

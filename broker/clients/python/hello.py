@@ -5,7 +5,7 @@ import sys
 import time
 from typing import Any
 
-PATIENCE = int(os.environ.get("PATIENCE_MS", 60000))
+TIMEOUT_MS = int(os.environ.get("TIMEOUT_MS", 60000))
 
 
 def confluent(settings: dict[str, Any], topic: str) -> None:
@@ -13,9 +13,9 @@ def confluent(settings: dict[str, Any], topic: str) -> None:
     heard: list[str] = []
     errors: list[object] = []
     settings["error_cb"] = lambda e: heard.append(str(e))
-    p = Producer({**settings, "message.timeout.ms": PATIENCE})
+    p = Producer({**settings, "message.timeout.ms": TIMEOUT_MS})
     p.produce(topic, b"hello", on_delivery=lambda err, _: errors.append(err) if err else None)
-    left = p.flush(PATIENCE / 1000 + 7)
+    left = p.flush(TIMEOUT_MS / 1000 + 7)
     if errors or left:
         raise RuntimeError(f"{errors}; {heard}")
     c = Consumer({**settings, "group.id": "hello", "enable.auto.commit": False})
@@ -30,8 +30,8 @@ def confluent(settings: dict[str, Any], topic: str) -> None:
 
 def kafka_python(settings: dict[str, Any], topic: str) -> None:
     from kafka import KafkaConsumer, KafkaProducer
-    p = KafkaProducer(max_block_ms=PATIENCE, request_timeout_ms=5000, bootstrap_timeout_ms=PATIENCE, **settings)
-    p.send(topic, b"hello").get(PATIENCE / 1000 + 2)
+    p = KafkaProducer(max_block_ms=TIMEOUT_MS, request_timeout_ms=5000, bootstrap_timeout_ms=TIMEOUT_MS, **settings)
+    p.send(topic, b"hello").get(TIMEOUT_MS / 1000 + 2)
     p.close()
     for m in KafkaConsumer(topic, auto_offset_reset="earliest", consumer_timeout_ms=60000, **settings):
         if m.value == b"hello":

@@ -25,7 +25,7 @@ func main() {
 func hello(addr, topic string, files []string) error {
 	c := sarama.NewConfig()
 	c.Producer.Return.Successes = true
-	if ms, err := strconv.Atoi(os.Getenv("PATIENCE_MS")); err == nil {
+	if ms, err := strconv.Atoi(os.Getenv("TIMEOUT_MS")); err == nil {
 		c.Net.DialTimeout, c.Net.ReadTimeout = time.Duration(ms)*time.Millisecond, time.Duration(ms)*time.Millisecond
 	}
 	if len(files) > 0 {

@@ -1,7 +1,7 @@
 package clients
 
-// oddAdmin covers configs, quotas, users and other admin requests.
-var oddAdmin = []odd{
+// edgeAdmin covers configs, quotas, users and other admin requests.
+var edgeAdmin = []edgeCase{
 	{steps: `ApiVersions/3 {ClientSoftwareName: a, ClientSoftwareVersion: 1}`, deviation: servedKeys},
 	{steps: `ApiVersions/5 {ClientSoftwareName: a, ClientSoftwareVersion: 1, ClusterID: other, NodeID: <1|-1>}`},
 	{steps: `ApiVersions/5 {ClientSoftwareName: a, ClientSoftwareVersion: 1, NodeID: 1}`},

@@ -45,14 +45,14 @@ func TestDocs(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(heading + `
 StreamBus responds like Apache Kafka ` + kafkaVersion + `, including in edge cases: unknown names, out-of-range numbers, duplicate partitions. A test compares
-its responses with Kafka's recorded ones (broker/clients/testdata/odd.txt). The following differences are deliberate.
+its responses with Kafka's recorded ones (broker/clients/testdata/edge_cases.txt). The following differences are deliberate.
 
 | requests | difference |
 |---|---|
 `)
 	var whys []string
 	of := map[string][]string{}
-	for _, row := range oddRows {
+	for _, row := range edgeRows {
 		if row.deviation == "" {
 			continue
 		}

@@ -76,7 +76,7 @@ func runAll(t *testing.T, to *target) map[string]responses {
 		})
 	}
 	number := 0
-	for _, row := range oddRows {
+	for _, row := range edgeRows {
 		for _, ask := range row.cases() {
 			steps := lines(ask)
 			last, err := parseStep(steps[len(steps)-1])

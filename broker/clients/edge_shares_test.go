@@ -8,8 +8,8 @@ const (
 `
 )
 
-// oddShares covers share groups. TestShareScenarios has the longer sequences.
-var oddShares = []odd{
+// edgeShares covers share groups. TestShareScenarios has the longer sequences.
+var edgeShares = []edgeCase{
 	{steps: `ShareGroupHeartbeat {GroupID: <my-group|""|our-group>, MemberID: <me|"">, MemberEpoch: <0|1|-1|-2>, RackID: <~|a>, SubscribedTopicNames: <[my-none]|[]|~|[""]|[my-none, my-none]>}`},
 	{steps: `ShareGroupHeartbeat {GroupID: my-group, MemberID: me, SubscribedTopicNames: [our-one]}`, deviation: assignedAtOnce},
 	{steps: shareJoined + `ShareGroupHeartbeat {GroupID: my-group, MemberID: <me|other>, MemberEpoch: <$MemberEpoch|$MemberEpoch+1|-1>}`},

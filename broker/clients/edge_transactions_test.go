@@ -14,8 +14,8 @@ const (
 `
 )
 
-// oddTransactions covers idempotent and transactional producers.
-var oddTransactions = []odd{
+// edgeTransactions covers idempotent and transactional producers.
+var edgeTransactions = []edgeCase{
 	{steps: `InitProducerID {TransactionalID: <my-transaction|~|"">, TransactionTimeoutMillis: <10000|0|-1|900001>}`},
 	{steps: `InitProducerID {TransactionalID: ~, TransactionTimeoutMillis: <0|-1>}`},
 	{steps: `InitProducerID/5 {TransactionalID: ~, TransactionTimeoutMillis: 10000, ProducerID: <-1|99|-2>, ProducerEpoch: <-1|0|-2>}`},

@@ -15,8 +15,8 @@ const (
 `
 )
 
-// oddGroups covers groups of both protocols.
-var oddGroups = []odd{
+// edgeGroups covers groups of both protocols.
+var edgeGroups = []edgeCase{
 	{steps: `FindCoordinator/<0|3> {CoordinatorKey: my-group, CoordinatorType: <0|1|2|3|-1>}`},
 	{steps: `FindCoordinator/<0|3> {CoordinatorKey: ""}`},
 	{steps: `FindCoordinator/6 {CoordinatorKeys: [""], CoordinatorType: <0|1>}`},

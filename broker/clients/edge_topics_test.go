@@ -4,8 +4,8 @@ package clients
 const newTopic = `CreateTopics {Topics: [{Topic: my-new, NumPartitions: 2, ReplicationFactor: 1, Configs: [{Name: retention.ms, Value: -1}]}]}
 `
 
-// oddTopics covers topic metadata, creation, expansion and deletion.
-var oddTopics = []odd{
+// edgeTopics covers topic metadata, creation, expansion and deletion.
+var edgeTopics = []edgeCase{
 	{steps: `Metadata {Topics: [{Topic: <our-one|a/b|""|.|..|$long>}]}`},
 	{steps: `Metadata {Topics: [{Topic: our-one}, {Topic: <our-three|our-one>}]}`},
 	{steps: `Metadata/<4|8|10|13> {Topics: [{Topic: my-none}]}`},

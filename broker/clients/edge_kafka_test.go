@@ -8,11 +8,11 @@ import (
 	"testing"
 )
 
-var kafkaAddr = flag.String("kafka", "", "`host:port` of a running Apache Kafka, for TestOddOfKafka")
+var kafkaAddr = flag.String("kafka", "", "`host:port` of a running Apache Kafka, for TestEdgeCasesOfKafka")
 
-// TestOddOfKafka checks the recorded responses, which TestOdd relies on, against a real Apache Kafka. With -record it
+// TestEdgeCasesOfKafka checks the recorded responses, which TestEdgeCases relies on, against a real Apache Kafka. With -record it
 // rewrites them.
-func TestOddOfKafka(t *testing.T) {
+func TestEdgeCasesOfKafka(t *testing.T) {
 	to := newTarget(*kafkaAddr)
 	if *kafkaAddr == "" {
 		if _, err := require("kafka-4"); err != nil {
@@ -23,7 +23,7 @@ func TestOddOfKafka(t *testing.T) {
 	to.lags = true
 	got := runAll(t, to)
 	if *record {
-		if err := writeRecord(kafkaResponses, got, func(odd) bool { return true }); err != nil {
+		if err := writeRecord(kafkaResponses, got, func(edgeCase) bool { return true }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -31,7 +31,7 @@ func TestOddOfKafka(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, row := range oddRows {
+	for _, row := range edgeRows {
 		for _, ask := range row.cases() {
 			for _, v := range got[ask] {
 				w := want[ask].of(v.version)

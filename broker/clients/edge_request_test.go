@@ -55,9 +55,9 @@ var choice = regexp.MustCompile(`<([^<>]*)>`)
 // choices expands each <a|b|c>. It returns the text with all first options, and one variant for every other option, so
 // one thing varies at a time. Identical groups vary together.
 func choices(text string) []string {
-	with := func(odd, option string) string {
+	with := func(group, option string) string {
 		return choice.ReplaceAllStringFunc(text, func(g string) string {
-			if g == odd {
+			if g == group {
 				return option
 			}
 			first, _, _ := strings.Cut(g[1:len(g)-1], "|")

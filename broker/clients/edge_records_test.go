@@ -1,7 +1,7 @@
 package clients
 
-// oddRecords covers records and offsets within partitions.
-var oddRecords = []odd{
+// edgeRecords covers records and offsets within partitions.
+var edgeRecords = []edgeCase{
 	{steps: newTopic + `Produce {Acks: <-1|1|2|-2|32767>, TimeoutMillis: <5000|0|-1>, TransactionID: <~|my-transaction|"">, Topics: [{Topic: my-new, Partitions: [{Partition: <0|2|-1|2147483647>, Records: $records}]}]}`},
 	{steps: `Produce {Acks: <-1|1>, TimeoutMillis: 5000, Topics: [{Topic: <my-none|a/b|"">, Partitions: [{Records: $records}]}]}`},
 	{steps: `Produce {Acks: -1, TimeoutMillis: 5000, Topics: <[]|[{Topic: our-three, Partitions: []}]|[{Topic: my-none, Partitions: []}]>}`},

@@ -17,33 +17,33 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// odd is an edge-case request, or a sequence of steps that ends with one. Apache Kafka's response is the reference.
-type odd struct {
+// edgeCase is an edge-case request, or a sequence of steps that ends with one. Apache Kafka's response is the reference.
+type edgeCase struct {
 	// one step per line (see step); <a|b> expands to cases. The last step is sent in the oldest and newest version.
 	steps     string
 	deviation string // why StreamBus deliberately differs in at least one version; listed in docs/reference/kafka-api.md
 }
 
-// oddRows is the whole table.
-var oddRows = slices.Concat(oddTopics, oddRecords, oddGroups, oddTransactions, oddAdmin, oddShares)
+// edgeRows is the whole table.
+var edgeRows = slices.Concat(edgeTopics, edgeRecords, edgeGroups, edgeTransactions, edgeAdmin, edgeShares)
 
 const kafkaVersion = "4.4.0" // of java/kafka-4.xml
 
 const (
-	kafkaResponses = "testdata/odd.txt"    // Apache Kafka's responses, written by TestOddOfKafka
-	ownResponses   = "testdata/unlike.txt" // StreamBus's deliberate deviations, written by TestOdd -rewrite
+	kafkaResponses = "testdata/edge_cases.txt" // Apache Kafka's responses, written by TestEdgeCasesOfKafka
+	ownResponses   = "testdata/deviations.txt" // StreamBus's deliberate deviations, written by TestEdgeCases -rewrite
 )
 
-// TestOdd compares StreamBus's responses to the odd requests with Apache Kafka's. A documented deviation permits only
+// TestEdgeCases compares StreamBus's responses to the edge cases with Apache Kafka's. A documented deviation permits only
 // the one response that is recorded for it.
-func TestOdd(t *testing.T) {
+func TestEdgeCases(t *testing.T) {
 	kafka, err := readRecord(kafkaResponses)
 	if err != nil {
 		t.Fatal(err)
 	}
 	own := runAll(t, startStreamBus(t))
 	if *rewrite {
-		if err := writeRecord(ownResponses, own, odd.isRecorded); err != nil {
+		if err := writeRecord(ownResponses, own, edgeCase.isRecorded); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -53,7 +53,7 @@ func TestOdd(t *testing.T) {
 	}
 	asked, wrong := 0, 0
 	keys := map[int16]bool{}
-	for _, row := range oddRows {
+	for _, row := range edgeRows {
 		for _, ask := range row.cases() {
 			last, err := parseStep(lines(ask)[len(lines(ask))-1])
 			if err != nil {
@@ -66,10 +66,10 @@ func TestOdd(t *testing.T) {
 				continue
 			}
 			asked += len(own[ask])
-			unlike := ""
+			differences := ""
 			for _, v := range own[ask] {
 				if w := want.of(v.version); !matchesKafka(v.text, w) {
-					unlike += fmt.Sprintf("\nlast in version %d\n%s", v.version, difference(v.text, w))
+					differences += fmt.Sprintf("\nlast in version %d\n%s", v.version, difference(v.text, w))
 				}
 				if w := excused[ask].of(v.version); row.isRecorded() && v.text != w {
 					t.Errorf("%s\nlast in version %d: the documented deviation is\n  %s\nbut the response is\n  %s\nrun make docs if that is intended",
@@ -77,10 +77,10 @@ func TestOdd(t *testing.T) {
 				}
 			}
 			switch {
-			case unlike != "" && row.deviation == "":
+			case differences != "" && row.deviation == "":
 				wrong++
-				t.Errorf("%s%s", ask, unlike)
-			case unlike == "" && row.deviation != "":
+				t.Errorf("%s%s", ask, differences)
+			case differences == "" && row.deviation != "":
 				t.Errorf("%s\nnow matches Kafka: remove its deviation (%s)", ask, row.deviation)
 			}
 		}
@@ -95,9 +95,9 @@ func TestOdd(t *testing.T) {
 
 // isRecorded reports whether StreamBus's own responses to the row are recorded. Served keys and versions are not:
 // another test checks them against docs/reference/kafka-api.md.
-func (o odd) isRecorded() bool { return o.deviation != "" && o.deviation != servedKeys }
+func (o edgeCase) isRecorded() bool { return o.deviation != "" && o.deviation != servedKeys }
 
-func (o odd) cases() []string {
+func (o edgeCase) cases() []string {
 	return choices(strings.TrimSpace(strings.ReplaceAll(o.steps, "\t", "")))
 }
 
@@ -175,9 +175,9 @@ func (a responses) of(version int16) string {
 //
 //	OffsetFetch {Group: my-group}
 //		1,7 {ErrorCode: NONE}
-func writeRecord(name string, all map[string]responses, of func(odd) bool) error {
+func writeRecord(name string, all map[string]responses, of func(edgeCase) bool) error {
 	var b strings.Builder
-	for _, row := range oddRows {
+	for _, row := range edgeRows {
 		if !of(row) {
 			continue
 		}
