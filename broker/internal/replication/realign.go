@@ -71,7 +71,7 @@ func (c *Core) refuses(r *replica, epoch batch.Epoch, d partition.Diverged, star
 		c.Logger.Warn("refusing to truncate committed records that the leader lacks; asking the controller for another leader",
 			"partition", r.Name(), "epoch", epoch, "leader", c.leader, "high_watermark", committed, "diverging_offset", d.End)
 	}
-	c.Object(control.Objection{Term: control.Leadership{Partition: r.id, Epoch: epoch}, Diverges: d.End})
+	c.Object(control.Objection{Leadership: control.Leadership{Partition: r.id, Epoch: epoch}, Diverges: d.End})
 	return true
 }
 

@@ -24,7 +24,7 @@ func TestReassignedWhileDown(t *testing.T) {
 		}
 		writeKey(t, topic)
 	}
-	if err := first.Store().Member().Machine().Renew([][]byte{{0}}); err != nil {
+	if err := first.Store().Member().Machine().SaveSnapshot([][]byte{{0}}); err != nil {
 		t.Fatal(err)
 	}
 	first.close()
@@ -63,7 +63,7 @@ func TestDeletedWhileDown(t *testing.T) {
 		}
 		writeKey(t, topic)
 	}
-	if err := first.Store().Member().Machine().Renew([][]byte{{0}}); err != nil {
+	if err := first.Store().Member().Machine().SaveSnapshot([][]byte{{0}}); err != nil {
 		t.Fatal(err)
 	}
 	first.close()
@@ -198,7 +198,7 @@ func TestInitialSyncAcrossRestart(t *testing.T) {
 					}
 				}
 			}
-			if err := first.Store().Member().Machine().Renew([][]byte{{0}}); err != nil {
+			if err := first.Store().Member().Machine().SaveSnapshot([][]byte{{0}}); err != nil {
 				t.Fatal(err)
 			}
 			first.close()
