@@ -66,6 +66,7 @@ type Committer struct {
 	space   sync.Cond // queued fell below QueueBytes, or closing or failed
 	queue   []Entry
 	queued  int64 // bytes admitted and not yet flushed
+	waiting waiters
 	closing bool
 	markDue bool
 	err     error // the first error (C4)
@@ -195,11 +196,10 @@ func (c *Committer) Admit(n int, canceled func() error) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.queued > 0 && c.queued+int64(n) > queueLimit(c.o.QueueBytes, n) && c.err == nil && !c.closing {
-		if err := canceled(); err != nil {
+	if !c.fits(n) {
+		if err := c.awaitSpace(n, canceled); err != nil {
 			return err
 		}
-		c.space.Wait()
 	}
 	if err := c.state(); err != nil {
 		return err
@@ -460,6 +460,7 @@ func (c *Committer) publish(group []Entry) error {
 	clear(group)
 	c.mu.Lock()
 	c.queued -= int64(size)
+	c.reserveForOldest(int64(size))
 	c.mu.Unlock()
 	c.space.Broadcast()
 	return nil
