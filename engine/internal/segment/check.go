@@ -126,7 +126,11 @@ func (x *Sums) check(u, end int, ttl time.Duration) error {
 	if err := c.run(x, u, end); err != nil {
 		return err
 	}
-	x.trust.set(u, end, ttl)
+	if x.table == nil && end == len(x.groups) {
+		x.trust.setLast(u, end, ttl, x.size)
+	} else {
+		x.trust.set(u, end, ttl)
+	}
 	return nil
 }
 

@@ -59,6 +59,5 @@ func (s *Segment) Unpad(size int64) error {
 func (s *Segment) AppendDirect(h batch.Batch, size int64) {
 	s.mustBeActive(s.Path, "append to")
 	s.add(h, size)
-	n := len(s.prefixes.groups)
-	s.trust.unset(n-1, n)
+	s.trust.extendedDirectly(len(s.prefixes.groups)-1, s.size)
 }

@@ -18,7 +18,8 @@ const trustAheadFor = time.Second
 type trust struct {
 	mu     sync.Mutex
 	runs   trustedRuns
-	newest int // index into runs
+	newest int   // index into runs
+	direct int64 // where the last batch that bypassed the page cache ends
 }
 
 // trustedRuns are ranges of units, each with the time when its first unit expires.
@@ -54,9 +55,24 @@ func (runs *trustedRuns) has(u int) bool {
 
 // set trusts units [u, end) for a time. It extends a run that they continue, if that expires only a little earlier.
 func (t *trust) set(u, end int, ttl time.Duration) {
-	until := time.Since(trustEpoch) + ttl
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.setLocked(u, end, ttl)
+}
+
+// setLast is set for units that were the last of a segment of that size. A direct write may have extended the last one
+// since, with bytes that no one has verified.
+func (t *trust) setLast(u, end int, ttl time.Duration, size int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.direct > size {
+		end--
+	}
+	t.setLocked(u, end, ttl)
+}
+
+func (t *trust) setLocked(u, end int, ttl time.Duration) {
+	until := time.Since(trustEpoch) + ttl
 	r := &t.runs[t.newest]
 	if lost := until - r.until; int(r.end) != u || r.u == r.end || lost < 0 || lost >= ttl/4 {
 		t.newest = (t.newest + 1) % len(t.runs)
@@ -64,6 +80,14 @@ func (t *trust) set(u, end int, ttl time.Duration) {
 		r.u, r.until = int32(u), until
 	}
 	r.end = int32(end)
+}
+
+// extendedDirectly forgets unit u, which a direct write has extended to size.
+func (t *trust) extendedDirectly(u int, size int64) {
+	t.mu.Lock()
+	t.direct = size
+	t.mu.Unlock()
+	t.unset(u, u+1)
 }
 
 // unset forgets at least units [u, end).
