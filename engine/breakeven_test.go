@@ -39,7 +39,7 @@ func TestBreakEvenFollowsTheCostOfASync(t *testing.T) {
 
 // stockLoad queues rounds of 16 KB batches for 64 logs on a disk whose commit log takes 10 ms for a sync, and whose
 // segments take perPortion to open. It returns each log's acknowledged bytes. After an error it stops early.
-func stockLoad(t *testing.T, fs disk.FS, perPortion time.Duration, rounds int) (e *Engine, acked [][]byte) {
+func stockLoad(t *testing.T, fs disk.FS, perPortion time.Duration, rounds, descriptors int) (e *Engine, acked [][]byte) {
 	var logs []*Log
 	var watchers []*watcher
 	o := smallOptions(disk.Inject(fs, func(op disk.Op, name string) error {
@@ -52,6 +52,7 @@ func stockLoad(t *testing.T, fs disk.FS, perPortion time.Duration, rounds int) (
 	}), "/d")
 	o.CommitFileBytes, o.CommitFiles, o.LargeCacheBytes = 8<<20, 2, 16<<20
 	e = mustOpen(t, o)
+	e.SetNewLogLimit(func() int { return descriptors })
 	for i := range 64 {
 		watchers = append(watchers, newWatcher())
 		logs = append(logs, mustLog(t, e, fmt.Sprint("t-", i), LogOptions{Observer: watchers[i]}))
@@ -86,13 +87,24 @@ func TestStockLoadIsWrittenOnceIfThatIsCheaper(t *testing.T) {
 	for perPortion, want := range map[time.Duration]int64{10 * time.Microsecond: 4, 5 * time.Millisecond: 2} {
 		synctest.Test(t, func(t *testing.T) {
 			const roundBytes = 3 * 64 * 16_000
-			e, _ := stockLoad(t, disk.NewMem(), perPortion, 6)
+			e, _ := stockLoad(t, disk.NewMem(), perPortion, 6, 1000)
 			if placed := e.Stats().DirectBytes / (roundBytes * 9 / 10); placed != want {
 				t.Errorf("at %v for each portion, %d rounds were placed, want %d", perPortion, placed, want)
 			}
 			must(t, e.Close())
 		})
 	}
+}
+
+func TestPlacingKeepsToTheDescriptorLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const spare, portionBytes = 20, 3 * 16_200
+		e, _ := stockLoad(t, disk.NewMem(), 0, 3, 64+spare) // the third round is placed
+		if got := e.Stats().DirectBytes; got == 0 || got > spare*portionBytes {
+			t.Errorf("%d bytes were placed, want at most %d portions of %d", got, spare, portionBytes)
+		}
+		must(t, e.Close())
+	})
 }
 
 // The power fails while the portions of many logs are written or synced together.
@@ -109,7 +121,7 @@ func TestPowerCutUnderStockLoad(t *testing.T) {
 					}
 				}
 				return cut.rule(op, name)
-			}), 0, 6)
+			}), 0, 6, 1000)
 			if _ = e.Close(); e.Stats().DirectBytes == 0 || len(acked[0]) > 5*3*16_200 {
 				t.Fatal("the power did not fail after a placed round")
 			}

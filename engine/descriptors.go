@@ -11,6 +11,7 @@ import (
 func (e *Engine) SetSegmentLimit(limit func() int) { e.segmentLimit.Store(&limit) }
 
 // SetNewLogLimit is SetSegmentLimit for creating logs only. A lower limit here leaves descriptors to the existing logs.
+// It also bounds the descriptors that a group commit opens.
 func (e *Engine) SetNewLogLimit(limit func() int) { e.newLogLimit.Store(&limit) }
 
 // OpenSegments returns the number of segments that hold a file descriptor. It takes no lock.

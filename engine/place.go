@@ -21,8 +21,17 @@ import (
 // Placing is only an optimization. If anything prevents it (no file descriptor, no space on a copy-on-write file
 // system), the portion goes into the frame instead.
 
-// maxPlacedPortions bounds the file descriptors that a group opens.
-const maxPlacedPortions = 512
+// Each placed portion holds a file descriptor until its group is flushed. The process's reserve covers the minimum.
+const minPlacedPortions, maxPlacedPortions = 16, 512
+
+// mostPlaced returns how many portions of the current group may be placed.
+func (t *publisher) mostPlaced() int {
+	limit := t.e.newLogLimit.Load()
+	if limit == nil || len(t.portions) <= minPlacedPortions {
+		return maxPlacedPortions
+	}
+	return min(max((*limit)()-t.e.OpenSegments(), minPlacedPortions), maxPlacedPortions)
+}
 
 // thresholds are the smallest portions that are placed. Switching between the two ways costs extra I/O on the segment's
 // last page, so after a placed portion a smaller one will do.
@@ -57,10 +66,10 @@ const leastPlacedBatch = 8 << 10
 // the placed ones durable.
 func (t *publisher) writePortions(group []commit.Entry, q disk.Queue) (syncs []disk.SyncOp, err error) {
 	t.began, t.placed = time.Now(), 0
-	least := t.thresholds()
+	least, most := t.thresholds(), t.mostPlaced()
 	for i := 0; i < len(t.portions) && err == nil; i++ {
 		s := &t.portions[i]
-		if t.placed < maxPlacedPortions && t.worthPlacing(s, group, least) {
+		if t.placed < most && t.worthPlacing(s, group, least) {
 			if err = t.place(s, group, q); s.placed {
 				t.placed++
 			}
