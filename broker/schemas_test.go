@@ -349,7 +349,7 @@ func schemaBadRequests(c registryClient) {
 
 func schemaContexts(c registryClient) {
 	c.t.Helper()
-	c.want("GET /contexts?limit=3", "", 0, `=[".",".contracts",".deletion"]`)
+	c.want("GET /contexts?limit=3", "", 0, `=[".",".contracts",".evolution"]`)
 	c.want("GET /schemas/ids/100/schema", "", 0, "string") // only in .modes
 	c.want("GET /schemas/ids/100?subject=t", "", 0)
 	c.want("GET /schemas/ids/100?subject=:.evolution:", "", 40403)

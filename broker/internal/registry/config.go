@@ -24,11 +24,6 @@ const (
 // contractFields add metadata or rules to each new version.
 var contractFields = []string{"defaultMetadata", "overrideMetadata", "defaultRuleSet", "overrideRuleSet"}
 
-// isRemovable reports whether a null in a request removes a field. Other fields have no effect to remove.
-func isRemovable(field string) bool {
-	return slices.Contains([]string{LevelField, policyField, groupField, aliasField}, field) || slices.Contains(contractFields, field)
-}
-
 // complete returns a new version's "Metadata" or "RuleSet" between the configured default and override.
 func (c Config) complete(part string, own json.RawMessage) json.RawMessage {
 	return mergeContracts(canonicalJSON(c["default"+part]), own, canonicalJSON(c["override"+part]))
@@ -65,9 +60,7 @@ func (c Config) checked(scope string) (Config, error) {
 	for _, field := range slices.Sorted(maps.Keys(c)) {
 		value, text := c[field], c.text(field)
 		switch isText := len(value) > 0 && value[0] == '"'; {
-		case string(value) == "null" && isRemovable(field):
-			value = json.RawMessage(`""`)
-		case string(value) == "null":
+		case string(value) == "null": // many clients serialize their unset fields so
 			continue
 		case field == LevelField:
 			level, err := schema.ParseLevel(text)
@@ -96,8 +89,9 @@ func (c Config) checked(scope string) (Config, error) {
 		}
 		out[field] = value
 	}
-	if c == nil {
-		return nil, Errorf(InvalidConfig, `The request sets nothing. Example: {"compatibility":"FULL"}`)
+	if len(out) == 0 {
+		return nil, Errorf(InvalidConfig, `The request sets nothing. Example: {"compatibility":"FULL"}. `+
+			`A null changes nothing; DELETE removes a configuration.`)
 	}
 	return out, nil
 }

@@ -179,7 +179,7 @@ func (s *state) checkUnreferenced(v Version, permanent bool, except string) erro
 	return nil
 }
 
-// decideDeleteContext removes an empty context from the listing. Its IDs stay reserved (R1).
+// decideDeleteContext removes the record that announces an empty context. Its IDs stay reserved (R1).
 func (s *state) decideDeleteContext(scope string) (change, error) {
 	if slices.ContainsFunc(s.within(scope), func(subject string) bool { return contextOf(subject) == contextOf(scope) }) {
 		return change{}, Errorf(ContextNotEmpty, "The specified context '%s' is not empty. Delete its subjects permanently first.",
@@ -204,10 +204,8 @@ func (s *state) decideConfig(w rpc.SchemaWrite) (change, error) {
 	if err := json.Unmarshal([]byte(w.Value), &update); err != nil {
 		return change{}, Errorf(InvalidConfig, "The configuration is invalid: %v", err)
 	}
-	next := old.with(update)
-	c := change{result: rpc.SchemaResult{Value: string(mustJSON(next))}, audit: "schema configuration changed",
-		details: []any{"config", w.Value}}
-	if !sameConfig(old, next) {
+	c := change{audit: "schema configuration changed", details: []any{"config", w.Value}}
+	if next := old.with(update); !sameConfig(old, next) {
 		c.set(k, mustJSON(next))
 	}
 	return c, nil

@@ -73,24 +73,14 @@ func (s *Session) Schemas(ctx context.Context, prefix string, f Filter, latestOn
 	return all, err
 }
 
-// Contexts returns the default context and those with a visible subject, sorted. A user who may describe the cluster also
-// sees the empty ones that have not been deleted.
+// Contexts returns the default context and those with a visible subject, sorted.
 func (s *Session) Contexts(ctx context.Context) ([]string, error) {
-	return read(ctx, s.r, func(st *state) ([]string, error) {
-		listed := map[string]bool{}
-		for subject := range st.subjects {
-			context := contextOf(subject)
-			listed[context] = listed[context] || st.has(subject, WithDeleted) && s.visible(subject)
-		}
-		for context := range st.highest {
-			if _, used := listed[context]; !used && st.spellings[key{kind: kindContext, subject: context}] != nil {
-				listed[context] = s.acls.Allows(acl.Describe, acl.Cluster, acl.ClusterName)
-			}
-		}
-		listed[DefaultContext] = true
-		maps.DeleteFunc(listed, func(_ string, visible bool) bool { return !visible })
-		return slices.Sorted(maps.Keys(listed)), nil
-	})
+	subjects, err := s.Subjects(ctx, AllContexts, WithDeleted)
+	contexts := map[string]bool{DefaultContext: true}
+	for _, subject := range subjects {
+		contexts[contextOf(subject)] = true
+	}
+	return slices.Sorted(maps.Keys(contexts)), err
 }
 
 // Versions returns the versions of a subject, oldest first.

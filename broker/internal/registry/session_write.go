@@ -175,21 +175,17 @@ func (s *Session) DeleteContext(ctx context.Context, name string) error {
 	return err
 }
 
-// SetConfig changes some fields of the configuration of a subject, a context or, for "", the registry. A null removes a
-// field. It returns the scope's own configuration.
-func (s *Session) SetConfig(ctx context.Context, scope string, update Config) (own Config, err error) {
-	if err := s.authorizeAlter(scope); err != nil {
-		return nil, err
+// SetConfig changes some fields of the configuration of a subject, a context or, for "", the registry. It returns them
+// as they are stored.
+func (s *Session) SetConfig(ctx context.Context, scope string, update Config) (Config, error) {
+	err := s.authorizeAlter(scope)
+	if err == nil {
+		update, err = update.checked(scope)
 	}
-	if update, err = update.checked(scope); err != nil {
-		return nil, err
+	if err == nil {
+		_, err = s.write(ctx, rpc.SchemaWrite{Op: opSetConfig, Subject: scope, Value: string(mustJSON(update))})
 	}
-	result, err := s.write(ctx, rpc.SchemaWrite{Op: opSetConfig, Subject: scope, Value: string(mustJSON(update))})
-	if err != nil || result.Value == "" { // a leader of an earlier release returns nothing
-		return update, err
-	}
-	err = json.Unmarshal([]byte(result.Value), &own)
-	return own, err
+	return update, err
 }
 
 // DeleteConfig removes a scope's own configuration, and returns the one that applied.

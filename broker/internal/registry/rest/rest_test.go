@@ -73,7 +73,6 @@ func TestReferencesStayInside(t *testing.T) {
 	}
 }
 
-// The expected responses follow the source of Confluent's registry.
 func TestContextsAndRemovals(t *testing.T) {
 	t.Parallel()
 	const guid = "095d71cf-1255-6b9d-5e33-0ad575b3df5d" // of "string"
@@ -104,21 +103,23 @@ func TestContextsAndRemovals(t *testing.T) {
 		{"DELETE /subjects/:.x:c", "", "200"},
 		{"DELETE /contexts/x", "", "42211"},
 		{"DELETE /contexts/:.:", "", "42211"},
-		{"DELETE /subjects/:.x:c?permanent=true", "", "200"},
 		{"GET /contexts?contextPrefix=.x", "", `200 [".x"]`},
-		{"DELETE /contexts/.x", "", "204"},
+		{"DELETE /subjects/:.x:c?permanent=true", "", "200"},
 		{"GET /contexts", "", `["."]`},
+		{"DELETE /contexts/.x", "", "204"},
 		{"POST /subjects/:.x:c/versions", str, `"id":2,`}, // R1
 
 		{"PUT /config/b", `{"compatibility":"FULL","compatibilityGroup":"g"}`, "200"},
-		{"PUT /config/b", `{}`, `{"compatibility":"FULL","compatibilityGroup":"g"}`},
-		{"PUT /config/b", `{"compatibility":null,"validateFields":null}`, `{"compatibilityGroup":"g"}`},
-		{"GET /config/b?defaultToGlobal=true", "", "BACKWARD"},
+		{"PUT /config/b", `{"compatibility":null,"compatibilityGroup":null,"compatibilityPolicy":"SOUND"}`,
+			`200 {"compatibilityPolicy":"SOUND"}`},
+		{"PUT /config/b", `{"compatibility":null}`, "42203"},
+		{"GET /config/b", "", `{"compatibilityGroup":"g","compatibilityLevel":"FULL","compatibilityPolicy":"SOUND"}`},
+		{"PUT /config/b", `{"compatibilityGroup":"","compatibilityPolicy":""}`, "200"},
+		{"GET /config/b", "", `{"compatibilityLevel":"FULL"}`},
 		{"PUT /mode/b", `{"mode":"READONLY"}`, "200"},
 		{"PUT /mode/b", `{"mod":"READONLY"}`, "42204"},
-		{"PUT /mode/b", `{"mode":null}`, `200 {"mode":null}`},
-		{"PUT /mode/b", `{"mode":null}`, `200 {"mode":null}`},
-		{"GET /mode/b", "", "40409"},
+		{"PUT /mode/b", `{"mode":null}`, "42204"},
+		{"GET /mode/b", "", "READONLY"},
 	} {
 		method, path, _ := strings.Cut(c.request, " ")
 		if status, response := send(t, method, url+path, c.body); !strings.Contains(fmt.Sprint(status, " ", response), c.want) {

@@ -375,7 +375,7 @@ func setConfig(c *call) (any, error) {
 }
 
 func rename(c registry.Config, from, to string) {
-	if value, ok := c[from]; ok && (string(value) != "null" || c[to] == nil) {
+	if value, ok := c[from]; ok && string(value) != "null" {
 		c[to] = value
 	}
 	delete(c, from)
@@ -393,22 +393,12 @@ func getMode(c *call) (any, error) {
 	return modeResponse(c.Mode(c.Context(), c.subject(), c.flag("defaultToGlobal") || len(c.args) == 0))
 }
 
-// setMode takes a null mode for a deletion. Confluent's registry does so for an absent one too, which hides a misspelling.
 func setMode(c *call) (any, error) {
-	var in struct{ Mode json.RawMessage }
+	var in modeJSON
 	if err := c.body(&in); err != nil {
 		return nil, err
 	}
-	if string(in.Mode) == "null" {
-		_, err := c.DeleteMode(c.Context(), c.subject())
-		if err != nil && registry.AsError(err).Code != registry.SubjectNotFound {
-			return nil, err
-		}
-		return map[string]any{"mode": nil}, nil
-	}
-	var mode registry.Mode
-	_ = json.Unmarshal(in.Mode, &mode) // SetMode refuses the empty mode
-	return modeResponse(c.SetMode(c.Context(), c.subject(), mode, c.flag("force")))
+	return modeResponse(c.SetMode(c.Context(), c.subject(), in.Mode, c.flag("force")))
 }
 
 func deleteMode(c *call) (any, error) { return modeResponse(c.DeleteMode(c.Context(), c.subject())) }
