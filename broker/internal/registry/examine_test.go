@@ -228,3 +228,27 @@ func TestRequestIsParsedOnce(t *testing.T) {
 		}
 	}
 }
+
+// A footprint has no built-in import, and has a reference once even under several names. The cache must not deduct more
+// than that, or it would never fill.
+func TestCacheCountsSchemasThatShareImports(t *testing.T) {
+	var builtins, renamed strings.Builder
+	var references []Reference
+	for _, name := range []string{"color", "date", "datetime", "interval", "money", "month", "phone_number", "postal_address"} {
+		fmt.Fprintf(&builtins, `import "google/type/%s.proto";`, name)
+		fmt.Fprintf(&renamed, `import %q;`, name)
+		references = append(references, Reference{name, "empty", 1})
+	}
+	for imports, references := range map[string][]Reference{builtins.String(): nil, renamed.String(): references} {
+		h := newHistory(t)
+		h.expect("1/1", "empty", 0, &Schema{Type: schema.Protobuf, Text: `syntax = "proto3"; //` + strings.Repeat("x", 20_000)})
+		for i := range 3 {
+			s := &Schema{Type: schema.Protobuf, References: references, Text: fmt.Sprintf("%s message M%d {}", imports, i)}
+			before := h.r.parser.cache.young.bytes
+			h.expect(fmt.Sprintf("1/%d", i+2), fmt.Sprint("s", i), 0, s)
+			if added := h.r.parser.cache.young.bytes - before; added < s.cost() {
+				t.Errorf("%s: the cache grew by %d bytes, and the schema alone takes %d", s.Text, added, s.cost())
+			}
+		}
+	}
+}

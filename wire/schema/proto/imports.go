@@ -41,6 +41,7 @@ func builtin(path string) *File {
 	if err != nil {
 		panic(fmt.Sprintf("proto: built-in import %s: %v", path, err))
 	}
+	f.source.sharedBytes = 0 // it is no reference, so no importer has counted it
 	first, _ := builtinFiles.LoadOrStore(path, f)
 	return first.(*File)
 }

@@ -18,7 +18,7 @@ import (
 type source struct {
 	descriptor   []byte   // a FileDescriptorProto
 	dependencies []string // the paths that it imports
-	sharedBytes  int64    // ImportCost without each importer's own index of the names
+	sharedBytes  int64    // ImportCost without each importer's own index of the names; 0 for a built-in file
 
 	mu     sync.Mutex
 	linked []weak.Pointer[linkedImport]
@@ -27,7 +27,7 @@ type source struct {
 // linkedImport is a source that is linked under one path, with one version of each of its imports.
 type linkedImport struct {
 	protoreflect.FileDescriptor
-	bytes int64
+	source *source
 }
 
 func newSource(text string, file protoreflect.FileDescriptor) *source {
@@ -70,7 +70,7 @@ func (s *source) link(path string, imports []protoreflect.FileDescriptor, regist
 	if err != nil {
 		return nil, err
 	}
-	made := &linkedImport{descriptor, s.sharedBytes}
+	made := &linkedImport{descriptor, s}
 	s.linked = append(s.linked, weak.Make(made))
 	return made, nil
 }
@@ -87,13 +87,15 @@ func importsOf(d protoreflect.FileDescriptor) []protoreflect.FileDescriptor {
 func (f *File) AsImport() *File { return &File{source: f.source, widest: f.widest} }
 
 // Shared yields the linked imports, which other files may hold too: a comparable identity of each, and the part of its
-// ImportCost that those files have in common.
+// ImportCost that those files have in common. An import under several paths is one reference, and is yielded once.
 func (f *File) Shared() iter.Seq2[any, int64] {
 	return func(yield func(any, int64) bool) {
+		seen := make(map[*source]bool, len(f.imports))
 		for _, l := range f.imports {
-			if !yield(l, l.bytes) {
+			if !seen[l.source] && !yield(l, l.source.sharedBytes) {
 				return
 			}
+			seen[l.source] = true
 		}
 	}
 }
