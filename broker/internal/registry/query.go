@@ -105,13 +105,16 @@ func (s *state) mode(subject string) (m Mode) {
 
 // users returns the versions with an ID. hint is a subject or a context, and may be empty. Contexts repeat IDs, so an
 // unqualified subject selects the context in which it has the ID, with the default context first. Only a fresh state can
-// tell that the default context lacks an ID altogether.
+// tell that the default context lacks the ID or the subject's use of it, and clients cache a wrong schema for good.
 func (s *state) users(id int32, hint string, fresh bool) []*entry {
 	context, name := split(hint)
 	own := s.ids[idKey{context, id}]
 	matches := func(v *entry) bool { _, has := split(v.Subject); return name == "" || has == name }
-	if context != DefaultContext || len(own) == 0 && !fresh || slices.ContainsFunc(own, matches) {
+	switch {
+	case context != DefaultContext || slices.ContainsFunc(own, matches):
 		return own
+	case !fresh && (len(own) == 0 || len(s.highest) > 1):
+		return nil
 	}
 	for _, context := range slices.Sorted(maps.Keys(s.highest)) {
 		if users := s.ids[idKey{context, id}]; slices.ContainsFunc(users, matches) {

@@ -454,3 +454,29 @@ func FuzzRecords(f *testing.F) {
 		}
 	})
 }
+
+// A broker that lags may lack the version that decides which context's ID is meant, so it must not answer from memory.
+func TestAmbiguousIDNeedsAFreshState(t *testing.T) {
+	h := newHistory(t)
+	h.mustRegister("a", `"int"`)
+	expect := func(hint string, fresh bool, want string) {
+		t.Helper()
+		got := ""
+		if users := h.users(1, hint, fresh); len(users) > 0 {
+			got = users[0].Text
+		}
+		if got != want {
+			t.Errorf("subject %q, fresh %v: got %s, want %s", hint, fresh, got, want)
+		}
+	}
+	expect("b", false, `"int"`) // there is one context
+	h.mustRegister(":.x:b", `"long"`)
+	expect("", false, `"int"`)
+	expect("a", false, `"int"`)
+	expect("b", false, "")
+	expect("b", true, `"long"`)
+	expect("c", false, "")
+	expect("c", true, `"int"`)
+	h.mustRegister("b", `"int"`)
+	expect("b", false, `"int"`)
+}

@@ -297,11 +297,7 @@ func referencedBy(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	filter := registry.Live
-	if c.flag("deleted") {
-		filter = registry.WithDeleted
-	}
-	ids, err := c.ReferencedBy(c.Context(), c.subject(), number, filter)
+	ids, err := c.ReferencedBy(c.Context(), c.subject(), number, c.filter())
 	if err != nil {
 		return nil, err
 	}
