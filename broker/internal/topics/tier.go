@@ -84,6 +84,7 @@ func (c *Configs) checkTierChange(v *config.View, i *meta.Image, t *Topic, next 
 const leaderOffsetsTimeout = 5 * time.Second
 
 // LeaderOffsets returns the local start and the last stable offset of a partition's leader, which may be another broker.
+// A new leader whose high watermark may still lack acknowledged records returns its log end offset instead.
 func (r *Manager) LeaderOffsets(ctx context.Context, topic meta.UUID, n int32) (start, stable batch.Offset, err error) {
 	return r.Configs.leaderOffsets(ctx, topic, n)
 }
@@ -107,6 +108,9 @@ func (c *Catalog) LocalOffsets(topic meta.UUID, n int32) (start, stable batch.Of
 		return 0, 0, err
 	} else if !p.Role().Leads() {
 		return 0, 0, partition.ErrNotLeader
+	}
+	if !(partition.Leader{Partition: p}).Settled() {
+		return p.Start(), p.Log().EndOffset(), nil
 	}
 	_, stable = p.Ends()
 	return p.Start(), stable, nil
