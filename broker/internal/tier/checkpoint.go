@@ -68,8 +68,9 @@ func (c *checkpoint) dropDeleted(i *meta.Image) {
 	maps.DeleteFunc(c.all, func(at meta.TierKey, _ format.Known) bool { return i.ByID.Get(at.Topic) == nil })
 }
 
-// load reads the file, if there is one.
+// load reads the file, if there is one, and removes what a crash has left of a write.
 func (c *checkpoint) load(fsys disk.FS, dir string) error {
+	_ = fsys.Remove(path.Join(dir, checkpointName+disk.TmpSuffix)) // else the next write does
 	b, err := disk.ReadFile(fsys, path.Join(dir, checkpointName), maxCheckpointBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

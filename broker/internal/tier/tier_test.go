@@ -14,6 +14,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/bucket"
 	"github.com/streambus/streambus/broker/internal/bucket/buckettest"
 	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine"
@@ -218,6 +219,28 @@ func TestSuspectsSurviveARestart(t *testing.T) {
 			t.Errorf("after a check, the checkpoint has %+v", l.known.get(l.key()))
 		}
 	})
+}
+
+// After a crash the checkpoint is the last complete one, without the leftover of a write. A corrupt one states nothing.
+func TestCheckpointAfterACrash(t *testing.T) {
+	const name = "/" + checkpointName
+	fsys, at, bound := disk.NewMem(), meta.TierKey{Partition: 1}, format.TimeBound{End: 5, MaxTimestamp: 7}
+	c := newCheckpoint()
+	c.update(at, func(k *format.Known) { k.Times = bound })
+	if err := c.flush(fsys, "/"); err != nil {
+		t.Fatal(err)
+	}
+	fsys, c = fsys.Crash(rand.New(rand.NewPCG(1, 1)), 0), newCheckpoint()
+	err := errors.Join(disk.ReplaceFile(fsys, name+disk.TmpSuffix, []byte("{")), c.load(fsys, "/"))
+	if files, _ := fsys.ReadDir("/"); err != nil || c.get(at).Times != bound || len(files) != 1 {
+		t.Fatalf("loaded %+v, and left %v: %v", c.get(at), files, err)
+	}
+	b, _ := disk.ReadFile(fsys, name, maxCheckpointBytes)
+	c = newCheckpoint()
+	err = errors.Join(disk.ReplaceFile(fsys, name, bytes.Replace(b, []byte(":7"), []byte(":6"), 1)), c.load(fsys, "/"))
+	if !errors.Is(err, format.ErrCorrupt) || c.get(at).Times != (format.TimeBound{}) {
+		t.Errorf("loaded %+v from a corrupt file: %v", c.get(at), err)
+	}
 }
 
 // A new replica has not seen the timestamps of the remote records. It learns them from the manifest once it leads.
