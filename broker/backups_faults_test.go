@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -104,6 +105,31 @@ func TestBackupOfAnEmptyPartition(t *testing.T) {
 			t.Errorf("%s has the offsets [%d, %d)", topic, start, b.end(topic))
 		}
 	}
+}
+
+// While _schemas is late, other topics commit nothing, but their retention continues. The operator can end the wait.
+func TestBackupWithLateSchemas(t *testing.T) {
+	t.Parallel()
+	b := startTiered(t, memDir(t), buckettest.Wrap(new(buckettest.Memory)), "web.listeners=http://127.0.0.1:0")
+	createWith(t, b.adm, "t", 1, "local.retention.ms=-1")
+	produceNumbered(t, b.cl, "t", 0, 0, 10)
+	b.raw.awaitOffset("t", 0, earliestUpload, 10)
+	b.store.Inject(buckettest.Fault{Ops: buckettest.Put, Contains: "topics/_schemas-", Hang: true})
+	b.registry().want("POST /subjects/a/versions", `{"schema":"\"string\""}`, 0, `"id":1`)
+	must(t, b.cl.ProduceSync(within(t, testTimeout), &kgo.Record{Topic: "t"}).FirstErr()) // an hour newer than the others
+	b.wantLog("_schemas is late", "remote.log.copy.disable=true")
+	objects := func() int {
+		return len(slices.DeleteFunc(b.store.Calls(buckettest.Put, "topics/t-"), func(c buckettest.Call) bool { return path.Ext(c.Name) != ".log" }))
+	}
+	stored := objects()
+
+	must(t, alterWith(t, b.adm, "t", "local.retention.ms=-2", "retention.ms=1800000"))
+	b.raw.awaitOffset("t", 0, earliestOffset, 10) // only a round can tell, because the segment has a newer record
+	if end := b.raw.offsetAt("t", 0, earliestUpload); end > 10 || objects() != stored {
+		t.Errorf("the upload ends at %d, after %d further objects", end, objects()-stored)
+	}
+	must(t, alterWith(t, b.adm, "_schemas", "remote.log.copy.disable=true"))
+	b.raw.awaitOffset("t", 0, earliestUpload, 11)
 }
 
 func TestRestoreIsANewGeneration(t *testing.T) {

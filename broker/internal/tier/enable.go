@@ -105,7 +105,7 @@ func (m *Manager) checkMount(ctx context.Context) error {
 func (m *Manager) commitChecked(ctx context.Context, c control.PointerCommit) error {
 	if c.Op != control.AdvanceStart {
 		if at, _ := m.image().Tiers.Pointer(c.Topic, c.Partition); c.Pointer.End > at.End || c.Op == control.Replace {
-			if err := m.awaitSchemas(ctx, c.Topic); err != nil {
+			if err := m.awaitSchemas(ctx, c.Topic, m.schemasPatience()); err != nil {
 				return err
 			}
 		}

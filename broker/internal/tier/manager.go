@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -49,7 +50,7 @@ type Manager struct {
 	refills  *semaphore
 	owner    atomic.Bool // this broker has seen the cluster's ID in the bucket
 
-	awaitingSchemas atomic.Int32 // commits that the upload of _schemas has delayed for long
+	schemasLate atomic.Bool // the last wait for the upload of _schemas was long, and has not succeeded
 
 	// Only run uses these.
 	tiered    bool // whether the topics reflect an image with tiered storage enabled
@@ -272,7 +273,8 @@ func (m *Manager) startRounds(ctx context.Context) {
 		retrying := t.failures > 0 && t.tier.Compact
 		m.running.Go(func() {
 			now := time.Now()
-			if p := t.plan(now, settings); p.due() && t.ctx.Err() == nil {
+			p, postponed := m.postponeUpload(t.ctx, t.name.ID, t.plan(now, settings))
+			if p.due() && t.ctx.Err() == nil {
 				if retrying { // compaction pauses during a round, so it must not begin in an outage
 					t.err = m.checkOwner(t.ctx)
 				} else {
@@ -282,6 +284,7 @@ func (m *Manager) startRounds(ctx context.Context) {
 					t.err = t.run(t.ctx, p, now, maxObjects)
 				}
 			}
+			t.err = cmp.Or(t.err, postponed)
 			select {
 			case m.finished <- t:
 			case <-ctx.Done():

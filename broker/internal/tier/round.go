@@ -316,14 +316,14 @@ func (r *round) finish(ctx context.Context, op control.PointerOp) error {
 }
 
 // commitManifest repeats the commit until the controller decides, so that its outage causes no second upload. Errors:
-// control.ErrPointer, the context's.
+// control.ErrPointer, errSchemasLate, the context's.
 func (r *round) commitManifest(ctx context.Context, op control.PointerOp) error {
 	for failures := 1; ; failures++ {
 		err := r.commit(ctx, control.PointerCommit{TierKey: r.key(), Op: op, Epoch: r.epoch, Base: r.base, Pointer: r.next})
 		switch {
 		case err == nil || r.pointer().Manifest == r.next.Manifest: // an earlier attempt may have taken effect
 			return nil
-		case errors.Is(err, control.ErrPointer):
+		case errors.Is(err, control.ErrPointer) || errors.Is(err, errSchemasLate):
 			return err
 		}
 		if err := r.sleep(ctx, r.backoff(failures)); err != nil {

@@ -81,7 +81,7 @@ func (m *Manager) Stats() Stats {
 		}
 		topic := s.Topics[t.name.Topic]
 		bytes, age, hold := t.lag(now, m.settings().UploadInterval)
-		if hold == (status.Hold{}) && bytes > 0 && t.name.Topic != topics.SchemasTopic && m.awaitingSchemas.Load() > 0 {
+		if hold == (status.Hold{}) && bytes > 0 && t.name.Topic != topics.SchemasTopic && m.schemasLate.Load() {
 			hold.Reason = "the upload of " + topics.SchemasTopic
 		}
 		if topic.Hold = cmp.Or(topic.Hold, hold); hold.Setting == "" {
