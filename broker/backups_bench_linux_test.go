@@ -22,7 +22,7 @@ import (
 // files and syncs them, with the same concurrency.
 func BenchmarkBackup_Restore(b *testing.B) {
 	const partitions = 8
-	eachLatency(b, func(b *testing.B, store bucket.Store) {
+	eachLatency(b, benchStores(b), func(b *testing.B, store bucket.Store) {
 		c, ctx := benchBroker(b, store), b.Context()
 		createWith(b, c.adm, "t", partitions, "cleanup.policy=compact")
 		each, first := *tierMiB<<20/benchRecord/partitions, kgo.AbortingFirstErrPromise(c.Client)

@@ -1,14 +1,11 @@
 package broker_test
 
 import (
-	"errors"
+	"context"
 	"flag"
 	"fmt"
-	"io"
 	"log/slog"
-	"net"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -32,19 +29,27 @@ var (
 // benchRecord is large, so that the client's CPU time matters little.
 const benchRecord = 128 << 10
 
-// eachLatency runs f with a store that adds 0 and 30 ms to each request. The baselines call that store directly.
-func eachLatency(b *testing.B, f func(b *testing.B, store bucket.Store)) {
+// benchStores returns a function that opens an empty store for a benchmark. The baselines call that store directly.
+func benchStores(b *testing.B) func(*testing.B) *buckettest.Faulty {
 	open := func(b *testing.B) bucket.Store { return bucket.Dir(b.TempDir()) }
 	if *tierS3 {
 		server := buckettest.Start(b, buckettest.SeaweedFS)
 		open = func(b *testing.B) bucket.Store { return server.Open(b, fmt.Sprint(time.Now().UnixNano())) }
 	}
+	return func(b *testing.B) *buckettest.Faulty {
+		store, ctx := open(b), context.WithoutCancel(b.Context())
+		b.Cleanup(func() { _ = store.List(ctx, "", func(o bucket.Object) error { return store.Delete(ctx, o.Name) }) })
+		return buckettest.Wrap(store)
+	}
+}
+
+// eachLatency runs f with a store that adds 0 and 30 ms to each request.
+func eachLatency(b *testing.B, open func(*testing.B) *buckettest.Faulty, f func(b *testing.B, store bucket.Store)) {
 	for _, delay := range []time.Duration{0, 30 * time.Millisecond} {
 		b.Run(fmt.Sprint("latency=", delay), func(b *testing.B) {
-			store := buckettest.Wrap(open(b))
-			store.Inject(buckettest.Fault{Ops: buckettest.Any, Delay: delay})
+			store := open(b)
+			defer store.Inject(buckettest.Fault{Ops: buckettest.Any, Delay: delay})()
 			f(b, store)
-			_ = store.List(b.Context(), "", func(o bucket.Object) error { return store.Delete(b.Context(), o.Name) })
 		})
 	}
 }
@@ -131,6 +136,8 @@ func timed(f func()) time.Duration {
 	return time.Since(began)
 }
 
+func median(all []time.Duration) time.Duration { return slices.Sorted(slices.Values(all))[len(all)/2] }
+
 func reportRates(b *testing.B, took, bare time.Duration) {
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(float64(*tierMiB)/took.Seconds(), "MiB/s")
@@ -141,7 +148,7 @@ func reportRates(b *testing.B, took, bare time.Duration) {
 // BenchmarkTier_Upload uploads a backlog. The baseline computes the MD5 of objects in memory and PUTs them, with the same
 // size and concurrency. Run it with -benchtime=1x, like the others.
 func BenchmarkTier_Upload(b *testing.B) {
-	eachLatency(b, func(b *testing.B, store bucket.Store) {
+	eachLatency(b, benchStores(b), func(b *testing.B, store bucket.Store) {
 		c := benchBroker(b, store)
 		end := c.backlog(1)
 		took := timed(func() {
@@ -162,93 +169,6 @@ func BenchmarkTier_Upload(b *testing.B) {
 	})
 }
 
-// BenchmarkTier_Read consumes remote records with a cold cache. The baseline GETs the same objects and discards them, one
-// at a time for each partition, and at most 32. local-MiB/s is the same consumer before the upload. x-relay compares with
-// a baseline that also sends the bytes over loopback, as any broker must: that matters if the store shares the CPUs.
-func BenchmarkTier_Read(b *testing.B) {
-	for _, partitions := range []int{1, 50} {
-		b.Run(fmt.Sprint("partitions=", partitions), func(b *testing.B) {
-			eachLatency(b, func(b *testing.B, store bucket.Store) { benchRead(b, store, partitions) })
-		})
-	}
-}
-
-func benchRead(b *testing.B, store bucket.Store, partitions int) {
-	c := benchBroker(b, store)
-	each := c.backlog(partitions)
-	consume := func() {
-		consumer := quickClient(b.Context(), b, c.addrs, kgo.ConsumeTopics("t"), kgo.DisableFetchCRCValidation())
-		defer consumer.Close()
-		for left := int(each) * partitions; left > 0; {
-			fetches := consumer.PollFetches(b.Context())
-			c.must(fetches.Err())
-			left -= fetches.NumRecords()
-		}
-	}
-	b.ReportMetric(float64(*tierMiB)/timed(consume).Seconds(), "local-MiB/s")
-	c.must(alterWith(b, c.adm, "t", "remote.log.copy.disable=false", "local.retention.ms=1"))
-	c.await("t", partitions, earliestLocal, each)
-	took := timed(consume)
-	gets, downloaded := store.(*buckettest.Faulty).Calls(buckettest.Get, ".log"), int64(0)
-	gets = slices.DeleteFunc(gets, func(c buckettest.Call) bool { return !readsRecords(c) })
-	for _, call := range gets {
-		downloaded += call.Length
-	}
-	b.ReportMetric(float64(downloaded)/float64(int(each)*partitions*benchRecord), "downloaded/consumed")
-	b.ReportMetric(float64(downloaded>>20)/float64(len(gets)), "MiB/GET")
-	objects, err := bucket.Objects(b.Context(), store, format.TopicsDir)
-	c.must(err)
-	objects = slices.DeleteFunc(objects, func(o bucket.Object) bool {
-		return !strings.HasSuffix(o.Name, ".log") || !strings.HasPrefix(o.Name, format.TopicsDir+"t-")
-	})
-	getAll := func(use func(io.Reader) error) time.Duration {
-		return timed(func() {
-			var g errgroup.Group
-			g.SetLimit(min(partitions, 32))
-			for _, o := range objects {
-				g.Go(func() error {
-					body, err := store.Get(b.Context(), o.Name, 0, bucket.ToEnd)
-					if err != nil {
-						return err
-					}
-					defer body.Close()
-					return use(body)
-				})
-			}
-			c.must(g.Wait())
-		})
-	}
-	reportRates(b, took, getAll(func(body io.Reader) error { return copyPlainly(io.Discard, body) }))
-	b.ReportMetric(getAll(relayOverLoopback).Seconds()/took.Seconds(), "x-relay")
-}
-
-// copyPlainly is io.Copy through a buffer of a chunk's size.
-func copyPlainly(to io.Writer, from io.Reader) error {
-	_, err := io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, make([]byte, format.ChunkBytes))
-	return err
-}
-
-// relayOverLoopback sends a body to a client that discards it.
-func relayOverLoopback(body io.Reader) error {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return err
-	}
-	defer l.Close()
-	client, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	server, err := l.Accept()
-	if err != nil {
-		return err
-	}
-	var receiver errgroup.Group
-	receiver.Go(func() error { return copyPlainly(io.Discard, client) })
-	return errors.Join(copyPlainly(server, body), server.Close(), receiver.Wait())
-}
-
 // BenchmarkTier_ProduceWithHungStore compares the p99 latency of 1 KiB records with that of a broker without tiered
 // storage, in interleaved rounds.
 func BenchmarkTier_ProduceWithHungStore(b *testing.B) {
@@ -262,7 +182,7 @@ func BenchmarkTier_ProduceWithHungStore(b *testing.B) {
 	sides[1].fill("t", partitions, 8)
 	defer store.Inject(buckettest.Fault{Ops: buckettest.Put, Hang: true})()
 	value := make([]byte, 1<<10)
-	for n, began := 0, time.Now(); time.Since(began) < 10*time.Second; n++ {
+	for n, began := 0, time.Now(); time.Since(began) < 4*time.Second; n++ {
 		side := n / partitions % 2
 		latencies[side] = append(latencies[side], timed(func() {
 			sides[side].must(sides[side].ProduceSync(b.Context(), &kgo.Record{Topic: "t", Partition: int32(n % partitions), Value: value}).FirstErr())
@@ -304,9 +224,8 @@ func BenchmarkTier_ReplaceReplica(b *testing.B) {
 		took[n%2] = append(took[n%2], timed(func() { assign(names[n%2], 1, 2) }))
 		assign(names[n%2], 1)
 	}
-	median := func(all []time.Duration) float64 { slices.Sort(all); return all[len(all)/2].Seconds() * 1000 }
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(median(took[1]), "ms")
-	b.ReportMetric(median(took[0]), "baseline-ms")
-	b.ReportMetric(median(took[1])/median(took[0]), "x-baseline")
+	b.ReportMetric(median(took[1]).Seconds()*1000, "ms")
+	b.ReportMetric(median(took[0]).Seconds()*1000, "baseline-ms")
+	b.ReportMetric(median(took[1]).Seconds()/median(took[0]).Seconds(), "x-baseline")
 }
