@@ -258,7 +258,7 @@ var plantedTier = []bug{
 	{"retention counts records in both tiers twice (KAFKA-20732)", []edit{{"broker/internal/tier/retention.go",
 		"at.Start, at.Bytes+l.log.BytesFrom(at.End)", "at.Start, at.Bytes+l.log.BytesFrom(0)"}}},
 	{"aborted transactions are not uploaded (KAFKA-16780)", []edit{{tierObject, "format.Stamp{}, aborted)", "format.Stamp{}, aborted[:0])"}}},
-	{"chunks are served unchecked", []edit{{"broker/internal/tier/download.go", "return c.Verify(b)", "return nil"}}},
+	{"chunks are served unchecked", []edit{{"broker/internal/tier/download.go", "err := c.Verify(b); err != nil", "err := c.Verify(b); false"}}},
 	{"a diverged compacted log is extended", []edit{{tierLeader, "l.diverged = last != at.LastEpoch || end < at.End", "_, _ = last, end"}}},
 	{"compaction continues during an upload", []edit{{tierRound, "defer l.holdCompaction(p.rewrite || d.cause != nil)()", ""}}},
 	{"the cache never evicts", []edit{{"broker/internal/tier/cache.go", "for c.bytes > c.budget &&", "for false &&"}}},

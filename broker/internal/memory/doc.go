@@ -8,7 +8,7 @@
 //	      ──▶ decompression           at most an eighth, and 16 MiB per processor
 //	      ──▶ caches and compaction   reduced under a small limit
 //	      ──▶ replication             at most a sixteenth, in a cluster; off-heap (Buffers)
-//	      ──▶ remote reads            at most an eighth, with tiered storage; off-heap (Buffers)
+//	      ──▶ remote reads            at most an eighth, with tiered storage; in the heap
 //	      ──▶ Go heap                 the rest, as the collector's limit (GOMEMLIMIT)
 //
 // Within the heap, a State limits what clients create at the coordinators: groups, members and transactions.

@@ -12,7 +12,7 @@ type Sizes struct {
 
 	Replication int64 // fetch responses that a follower has not written yet
 	LargeCache  int64 // the newest large batches
-	RemoteCache int64 // downloads from tiered storage
+	RemoteCache int64 // downloads from tiered storage, in the heap
 }
 
 // Plan is the result of dividing a limit.
@@ -48,7 +48,7 @@ func Divide(limit int64, w Sizes) Plan {
 		LargeCache:  min(w.LargeCache, limit/16),
 		RemoteCache: min(w.RemoteCache, limit/8),
 	}}
-	p.Heap = (limit - p.Requests - p.Cache - p.Replication - p.LargeCache - p.RemoteCache) / 5 * 4
+	p.Heap = (limit - p.Requests - p.Cache - p.Replication - p.LargeCache) / 5 * 4
 	p.Connections = int(min(max(limit/bytesPerConnection, 1), math.MaxInt32))
 	return p
 }

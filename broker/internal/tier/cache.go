@@ -65,12 +65,11 @@ type download struct {
 
 // cache holds manifests, pages, tables and chunks within one budget (R9). A download gets its memory before it starts.
 // Downloads that a reader waits for start in arrival order, and read-ahead only gets what they leave. A value is
-// immutable, and a reader that keeps one beyond its eviction accounts for it. The cache holds one reference to a *chunk.
+// immutable, and a reader that keeps one beyond its eviction accounts for it.
 type cache struct {
 	budget int64
 	slots  func() int     // concurrent downloads
 	start  func(download) // runs one, and calls deliver and finish
-	pool   chunkPool
 
 	mu      sync.Mutex
 	entries map[key]*entry
@@ -80,19 +79,15 @@ type cache struct {
 	unread  int64     // the part of bytes that is loading or fresh
 	queue   []download
 	running int
-	closed  bool
 	timer   *time.Timer // retries the queue when a protection ends
 }
 
-// get returns a cached value, and a reference if that is a *chunk. Otherwise it queues the download and returns ErrPending.
+// get returns a cached value. Otherwise it queues the download and returns ErrPending.
 func (c *cache) get(s source, w Waker) (any, error) {
 	c.mu.Lock()
 	e := c.find(s.keys[0])
 	if e != nil && e.in != nil {
 		value, err, unblocks := e.value, e.err, e.in == &c.fresh && len(c.queue) > 0
-		if chunk, ok := value.(*chunk); ok {
-			chunk.refs.Add(1)
-		}
 		c.touch(e)
 		c.mu.Unlock()
 		if unblocks {
@@ -115,7 +110,7 @@ func (c *cache) get(s source, w Waker) (any, error) {
 	return nil, ErrPending
 }
 
-// peek returns a cached value, without a reference, or nil. known reports that it is cached, on its way, or has just failed.
+// peek returns a cached value or nil. known reports that it is cached, on its way, or has just failed.
 func (c *cache) peek(k key) (value any, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -180,9 +175,6 @@ func (c *cache) remove(e *entry) {
 	c.used.Remove(e.element)
 	c.bytes -= e.size
 	delete(c.entries, e.key)
-	if chunk, ok := e.value.(*chunk); ok {
-		chunk.release()
-	}
 }
 
 // reserve evicts entries until size more bytes fit, and counts them as unread, if the unread bytes stay within limit.
@@ -269,9 +261,6 @@ func (c *cache) deliver(e *entry, value any, size int64, err error) {
 		e.until = time.Now().Add(errorTime)
 		c.touch(e)
 	}
-	if c.closed {
-		c.remove(e)
-	}
 	c.evict()
 	waiters := e.waiters
 	e.waiters = nil
@@ -322,23 +311,6 @@ func (c *cache) drop(k key) {
 	if e := c.entries[k]; e != nil && e.in != nil {
 		c.remove(e)
 	}
-}
-
-// close returns the memory of all chunks to the kernel, each as soon as it has no download and no reader.
-func (c *cache) close() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closed {
-		return
-	}
-	c.closed = true
-	c.pool.spare.Add(-c.budget)
-	for _, e := range c.entries {
-		if e.in != nil {
-			c.remove(e)
-		}
-	}
-	c.pool.buffers.Shrink(0)
 }
 
 // The bounds of a sequential reader's read-ahead.

@@ -24,7 +24,6 @@
 //	checkpoint.go that bound and the suspect objects, in the data directory
 //	download.go   manifests, tables and chunks through the cache; read-ahead
 //	cache.go      the memory budget and the download queue
-//	chunk.go      the reference-counted buffers of chunks
 //	limits.go     concurrency, throttles, backoff, and what counts as an outage
 //	stats.go      counters for metrics
 //
@@ -42,13 +41,12 @@
 //	R6  An offset has the same batch in the bucket and on the leader, compaction aside.
 //	R7  No remote byte is served unchecked. A store failure never yields an out-of-range error or skips records.
 //	R8  Produce, replication, elections, local reads, start and shutdown never wait for the bucket. Only a leader
-//	    that must download its compacted log does, and transactions for R13.
+//	    that must download its compacted log does, and transactions for R12.
 //	R9  The cache stays within its budget, unless one batch takes over a quarter of it. An upload holds one chunk in memory.
 //	R10 Local retention confirms an object again just before it relies on it, unless the store has been down for a whole
 //	    retention interval. It deletes nothing while an object is suspect, or the cluster is detached.
 //	R11 A pointer is committed after that of _schemas has every schema that its records can use.
-//	R12 A chunk's buffer is reused only after the cache and every response have released it.
-//	R13 A leader that lacks the marker of an uploaded transaction appends it before any other transactional batch.
+//	R12 A leader that lacks the marker of an uploaded transaction appends it before any other transactional batch.
 //
 // # Locks
 //

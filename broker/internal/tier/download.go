@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"log/slog"
 	"math"
@@ -54,7 +53,6 @@ func newReader(ctx context.Context, s bucket.Store, image func() *meta.Image, se
 		spawn: func(f func()) { go f() }, sleep: sleep, random: rand.Uint64}
 	r.cache = &cache{budget: budget, entries: map[key]*entry{}, slots: func() int { return settings().Downloads },
 		start: func(d download) { r.spawn(func() { r.download(d) }) }}
-	r.cache.pool.spare.Store(budget)
 	return r
 }
 
@@ -156,13 +154,11 @@ func (r *Reader) tableSource(p format.Partition, o format.Object) source {
 	})
 }
 
-// chunkSource returns the source of the chunks [first, end) of an object: one ranged request. It delivers each as a
-// *chunk, with its only reference.
+// chunkSource returns the source of the chunks [first, end) of an object: one ranged request.
 func (r *Reader) chunkSource(p format.Partition, o format.Object, t *format.Table, first, end int) source {
 	name, s := p.Log(o), source{end: o.End}
 	for n := first; n < end; n++ {
-		bytes, _ := footprint(t.Chunks[n].Size)
-		s.keys, s.sizes = append(s.keys, key{name, n}), append(s.sizes, bytes)
+		s.keys, s.sizes = append(s.keys, key{name, n}), append(s.sizes, t.Chunks[n].Size)
 	}
 	s.load = func(ctx context.Context, from int, deliver func(any, int64)) error {
 		chunks := t.Chunks[first+from : end]
@@ -175,12 +171,14 @@ func (r *Reader) chunkSource(p format.Partition, o format.Object, t *format.Tabl
 			}
 			defer body.Close()
 			for _, c := range chunks {
-				got := r.cache.pool.get(c.Size)
-				if err := readChunk(body, c, got.bytes); err != nil {
-					got.release()
+				b := make([]byte, c.Size)
+				if err := bucket.ReadFull(body, b); err != nil {
+					return fmt.Errorf("read %d bytes at %d: %w", c.Size, c.Position, err)
+				}
+				if err := c.Verify(b); err != nil {
 					return err
 				}
-				deliver(got, got.held())
+				deliver(b, c.Size)
 			}
 			return nil
 		})
@@ -188,15 +186,7 @@ func (r *Reader) chunkSource(p format.Partition, o format.Object, t *format.Tabl
 	return s
 }
 
-// readChunk fills b with a chunk, and verifies it.
-func readChunk(body io.Reader, c format.Chunk, b []byte) error {
-	if err := bucket.ReadFull(body, b); err != nil {
-		return fmt.Errorf("read %d bytes at %d: %w", c.Size, c.Position, err)
-	}
-	return c.Verify(b)
-}
-
-// load returns a cached value. The caller must release a *chunk. Errors: ErrPending, ErrStore.
+// load returns a cached value. Errors: ErrPending, ErrStore.
 func load[T any](r *Reader, s source, w Waker) (T, error) {
 	value, err := r.cache.get(s, w)
 	typed, _ := value.(T)

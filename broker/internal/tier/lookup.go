@@ -62,30 +62,26 @@ func (l Log) findInObject(ctx context.Context, o format.Object, start batch.Offs
 		if t.Chunks[n].MaxTimestamp < ms {
 			continue
 		}
-		src := l.r.chunkSource(l.name, o, t, n, n+1)
-		c, err := await(ctx, func(w Waker) (*chunk, error) { return load[*chunk](l.r, src, w) })
+		chunk := l.r.chunkSource(l.name, o, t, n, n+1)
+		rest, err := await(ctx, func(w Waker) ([]byte, error) { return load[[]byte](l.r, chunk, w) })
 		if err != nil {
 			return found, false, err
 		}
-		found, ok, err = findInBatches(c.bytes, start, ms)
-		if c.release(); err != nil {
-			return found, false, fmt.Errorf("%w: %s: %v", ErrStore, l.name.Log(o), err)
-		} else if ok {
-			return found, true, nil
+		for len(rest) > 0 {
+			b, err := batch.First(rest)
+			if err == nil && b.MaxTimestamp() >= ms && b.NextOffset() > start && b.Count() > 0 {
+				found, ok, err = engine.FindTime(b, ms, start)
+			}
+			if err != nil {
+				return found, false, fmt.Errorf("%w: %s: %v", ErrStore, l.name.Log(o), err)
+			}
+			if ok {
+				return found, true, nil
+			}
+			rest = rest[len(b):]
 		}
 	}
 	return found, false, nil
-}
-
-func findInBatches(rest []byte, start batch.Offset, ms int64) (found engine.Timestamped, ok bool, err error) {
-	for len(rest) > 0 && !ok && err == nil {
-		var b batch.Batch
-		if b, err = batch.First(rest); err == nil && b.MaxTimestamp() >= ms && b.NextOffset() > start && b.Count() > 0 {
-			found, ok, err = engine.FindTime(b, ms, start)
-		}
-		rest = rest[len(b):]
-	}
-	return found, ok, err
 }
 
 // MaxTimestamp is engine.Log.MaxTimestamp over both tiers. Errors: those of OffsetForTime.

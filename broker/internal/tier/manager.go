@@ -106,7 +106,6 @@ func Open(o Options) *Manager {
 func (m *Manager) Close() {
 	m.cancel()
 	m.running.Wait()
-	m.cache.close()
 	for _, t := range m.o.Topics.All() {
 		for n := range t.Partitions {
 			if p, _ := t.Local(n); p != nil && t.Tier.Enabled {

@@ -83,7 +83,7 @@ func (l Log) pointer() (meta.Pointer, bool) {
 type Records struct {
 	engine.Span
 	Aborted []engine.AbortedTxn // those with records in the Span; complete only below the last stable offset
-	Held    int                 // bytes of memory that the Span keeps alive, and that no budget of this package covers
+	Held    int                 // bytes of heap that the Span keeps alive, and that no budget of this package covers
 }
 
 // Compact returns the Span, or a copy if it would keep much more memory alive than it has bytes.
@@ -160,9 +160,9 @@ func (l Log) readRemote(at meta.Pointer, from, end, localStart batch.Offset, max
 			if !known && int64(maxBytes) >= t.Chunks[n].Size {
 				src.wider = l.run(o, t, n, min(end, localStart))
 			}
-			c, err := load[*chunk](l.r, src, w)
+			chunk, err := load[[]byte](l.r, src, w)
 			if err == nil {
-				err = s.take(c)
+				err = s.take(chunk)
 			}
 			if err != nil && len(s.parts) == 0 {
 				return out, false, err
@@ -175,7 +175,7 @@ func (l Log) readRemote(at meta.Pointer, from, end, localStart batch.Offset, max
 		if finished >= 0 {
 			l.r.readAhead(l.name, m, s.next, localStart, l.r.cache.window(key{name, finished}))
 		}
-		out = Records{Span: engine.BorrowedSpan(s.chunks, s.next, s.parts...), Held: s.held}
+		out = Records{Span: engine.MemorySpan(s.next, s.parts...), Held: s.held}
 		for _, a := range t.Aborted {
 			if a.First < s.next && a.Last >= from {
 				out.Aborted = append(out.Aborted, engine.AbortedTxn{ProducerID: a.ProducerID, First: a.First, Last: a.Last})
@@ -202,18 +202,16 @@ type slicer struct {
 	next, end batch.Offset
 	room      int // the first batch is taken whatever its size
 	parts     [][]byte
-	chunks    chunks // that hold the parts
 	held      int
 	stopped   bool // a batch did not fit, or reaches above end
 }
 
-// take adds a chunk's batches, and takes over the reference. Errors: ErrStore.
-func (s *slicer) take(c *chunk) error {
+// take adds a chunk's batches. Errors: ErrStore.
+func (s *slicer) take(chunk []byte) error {
 	begin, pos, next := 0, 0, s.next
-	for pos < len(c.bytes) {
-		b, err := batch.First(c.bytes[pos:])
+	for pos < len(chunk) {
+		b, err := batch.First(chunk[pos:])
 		if err != nil {
-			c.release()
 			return fmt.Errorf("%w: %v", ErrStore, err)
 		}
 		if b.NextOffset() <= next {
@@ -226,12 +224,9 @@ func (s *slicer) take(c *chunk) error {
 		}
 		pos, next, s.room = pos+len(b), b.NextOffset(), s.room-len(b)
 	}
-	if pos == begin {
-		c.release()
-		return nil
+	if pos > begin {
+		s.parts, s.held, s.next = append(s.parts, chunk[begin:pos]), s.held+len(chunk), next
 	}
-	s.parts, s.chunks = append(s.parts, c.bytes[begin:pos]), append(s.chunks, c)
-	s.held, s.next = s.held+int(c.held()), next
 	return nil
 }
 

@@ -138,7 +138,7 @@ func (r *round) confirmObject(ctx context.Context, o format.Object, deep bool) e
 	case err != nil:
 		return err
 	case deep:
-		return r.chunkSource(r.name, o, t, 0, len(t.Chunks)).load(ctx, 0, func(c any, _ int64) { c.(*chunk).release() })
+		return r.chunkSource(r.name, o, t, 0, len(t.Chunks)).load(ctx, 0, func(any, int64) {})
 	}
 	return r.request(ctx, r.name, 1, func(ctx context.Context) error { return bucket.Confirm(ctx, r.store, r.name.Log(o), o.Size) })
 }

@@ -148,41 +148,6 @@ func TestCorruptChunkSparesTheNext(t *testing.T) {
 	})
 }
 
-// A response keeps its bytes while the cache reuses the buffers around it, and every buffer comes back.
-func TestEvictedChunksOutliveTheirReaders(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const records, budget = 40, 512 << 10
-		w := calmWorld(t, records, 40<<10, 1)
-		log, _ := w.slowLog(t.Context(), budget)
-		var unsent []Records
-		for offset := range batch.Offset(records) {
-			got, err := log.Read(t.Context(), offset, records, 1)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if offset%10 == 0 {
-				unsent = append(unsent, got)
-			} else {
-				got.Release()
-			}
-		}
-		if _, _, err := log.OffsetForTime(t.Context(), w.history[5].MaxTimestamp()); err != nil {
-			t.Fatal(err)
-		}
-		log.r.cache.close()
-		for n, got := range unsent {
-			if !bytes.Equal(got.Buffers()[0], w.history[10*n].Batch) {
-				t.Errorf("the response at offset %d has changed", 10*n)
-			}
-			got.Release()
-		}
-		time.Sleep(time.Hour)
-		if pool := &log.r.cache.pool; pool.spare.Load() != 0 {
-			t.Errorf("%d bytes of buffers are still in use", -pool.spare.Load())
-		}
-	})
-}
-
 // The limit on warnings does not apply to the reports.
 func TestReadersReportEveryDefect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -49,7 +49,7 @@ func (ends txnEnds) after(before []format.OpenTxn) []format.OpenTxn {
 
 // lacksMarker reports whether a log lacks the marker of a transaction that was open at the end of the upload. That is the
 // state after an unclean election, and the coordinator sends no marker again. The partition holds back the producer's next
-// transaction until then (R13).
+// transaction until then (R12).
 func lacksMarker(producers []engine.ProducerState, t format.OpenTxn, uploaded batch.Offset) (coordinatorEpoch int32, lacks bool) {
 	n := slices.IndexFunc(producers, func(p engine.ProducerState) bool { return p.ID == t.ProducerID })
 	if n < 0 {
