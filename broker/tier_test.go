@@ -306,11 +306,12 @@ func TestTieredReads(t *testing.T) {
 		wantNumbered(t, b.client(kgo.ConsumeTopics("small")), 0, 17)
 
 		createWith(t, b.adm, "compacted", 1, "cleanup.policy=compact", "segment.bytes=1048576")
-		for range 12 {
+		for n := range int64(12) {
 			record := &kgo.Record{Topic: "compacted", Key: []byte("k"), Value: make([]byte, 600<<10)}
 			if err := b.cl.ProduceSync(within(t, testTimeout), record).FirstErr(); err != nil {
 				t.Fatal(err)
 			}
+			b.raw.awaitOffset("compacted", 0, earliestUpload, n+1) // else compaction may leave nothing obsolete to upload
 		}
 		testenv.Eventually(t, "the compacted log is uploaded again", func() bool { return uploads("compacted") > 1 })
 	})
