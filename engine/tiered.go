@@ -8,13 +8,6 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
-// BorrowedSpan is MemorySpan for batches that stay valid until the Span releases their owner.
-func BorrowedSpan(owner Owner, next batch.Offset, batches ...[]byte) Span {
-	s := MemorySpan(next, batches...)
-	s.hot.Owner = owner
-	return s
-}
-
 // SetUploaded tells a log with LogOptions.Tiered that the records below end have a copy elsewhere. Retention and
 // compaction touch no record above it (but see SetCompactAhead); Trim is not restricted. It is 0 after OpenLog, and may decrease, which does not
 // interrupt a compaction in progress. It only stores a number.

@@ -39,8 +39,6 @@ type Pinned struct {
 	Bufs   [][]byte // whole batches, read only
 	Size   int      // of all Bufs, in bytes
 	chunks []*Chunk
-
-	Owner interface{ Release() } // of Bufs, if they are not in a Cache; may be nil
 }
 
 // Pin adds the bytes that ref names. It returns false if they have been evicted.
@@ -60,10 +58,6 @@ func (p *Pinned) add(ch *Chunk, b []byte) {
 func (p *Pinned) Release() {
 	for _, ch := range p.chunks {
 		ch.unpin()
-	}
-	if p.Owner != nil {
-		p.Owner.Release()
-		p.Owner = nil
 	}
 	clear(p.Bufs)
 	clear(p.chunks)
