@@ -99,6 +99,9 @@ func TestMemberBudget(t *testing.T) {
 		if err := errors.Join(request(c, "b", false), request(c, "c", true)); err != nil {
 			t.Errorf("%s: after one has left: %v", name, err)
 		}
+		if err := request(c, "b", true); err != nil {
+			t.Errorf("%s: a consumer that restarts while the budget is full: %v", name, err)
+		}
 		c.Close()
 	}
 }
@@ -109,9 +112,9 @@ func TestMemberBudgetCoversAssignmentsAndPendingIDs(t *testing.T) {
 	j := anyJoin("")
 	j.RequireKnownID = false
 	r := wait(t, c.Join("g", "app", j))
-	for _, size := range []int{60_000, 30_000} {
+	for _, size := range []int{210_000, 30_000} {
 		s := Sync{Identity: Identity{Member: r.Member}, Generation: r.Generation, Assignments: map[string][]byte{r.Member: make([]byte, size)}}
-		if err := wait(t, c.Sync("g", s)).Err; errors.Is(err, ErrMaxSize) != (size > 50_000) {
+		if err := wait(t, c.Sync("g", s)).Err; errors.Is(err, ErrMaxSize) != (size > 200_000) {
 			t.Errorf("an assignment of %d bytes: %v", size, err)
 		}
 	}
@@ -121,5 +124,46 @@ func TestMemberBudgetCoversAssignmentsAndPendingIDs(t *testing.T) {
 	}
 	if !errors.Is(err, ErrMaxSize) {
 		t.Errorf("member IDs that are never used: %v", err)
+	}
+}
+
+// After an upgrade or a failover, the loaded members may exceed the budget. Their group still rebalances.
+func TestGroupBeyondTheMemberBudgetRebalances(t *testing.T) {
+	log := &memLog{}
+	rebalance := func(c *Coordinator, member string, size int) string {
+		t.Helper()
+		j := anyJoin(member)
+		j.Protocols = []Protocol{{"range", make([]byte, size)}, {"cooperative-sticky", make([]byte, size)}}
+		r := wait(t, c.Join("g", "app", j))
+		if errors.Is(r.Err, ErrMemberIDRequired) {
+			j.Identity.Member = r.Member
+			r = wait(t, c.Join("g", "app", j))
+		}
+		s := Sync{Identity: Identity{Member: r.Member}, Generation: r.Generation,
+			Assignments: map[string][]byte{r.Member: make([]byte, size)}}
+		if err := errors.Join(r.Err, wait(t, c.Sync("g", s)).Err); err != nil {
+			t.Fatal(err)
+		}
+		return r.Member
+	}
+	c := startOn(t, Limits{}, log)
+	member := rebalance(c, "", 30_000)
+	c.Close()
+
+	budget := memberBudget()
+	c = startOn(t, Limits{MemberBudget: budget}, log)
+	rebalance(c, member, 31_000)
+	if err := wait(t, c.Join("g", "app", anyJoin(""))).Err; !errors.Is(err, ErrMaxSize) {
+		t.Errorf("a further member: %v", err)
+	}
+	if err := wait(t, c.Join("g", "app", anyJoin("expired"))).Err; !errors.Is(err, ErrUnknownMember) {
+		t.Errorf("a member whose session has expired: %v", err)
+	}
+	if err := c.Leave("g", []Identity{{Member: member}})[0]; err != nil {
+		t.Fatal(err)
+	}
+	rebalance(c, "", 31_000) // the consumer has restarted
+	if c.Close(); budget.Used() != 0 {
+		t.Errorf("%d bytes after Close", budget.Used())
 	}
 }

@@ -18,6 +18,7 @@ type core struct {
 	consumer   *consumer.Group
 	share      *share.Group
 	emptySince time.Time // when a consumer group's last member left; zero if it has members
+	peakSize   int       // the most members that it has had under this coordinator
 
 	reported       phase     // as of the last call of transitions
 	rebalanceBegan time.Time // of the rebalance in progress

@@ -7,38 +7,46 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/record"
 )
 
-// Limits.MemberBudget refuses only requests that add a member or enlarge one. So when it is used up, the members that
-// exist still send heartbeats, rebalance and leave.
+// A full Limits.MemberBudget refuses only the members that make a group larger than it has been. Clients treat a refusal
+// as fatal, so the others may use the budget's headroom: a member's metadata and assignment grow in a rebalance, a loaded
+// member has only the selected one of its protocols, and a consumer that restarts is a new member.
 
 // pendingBytes estimates the memory of a member ID that a client has yet to join with.
 const pendingBytes = 512
 
-// admitMember checks that the members may grow by that many bytes. Errors: ErrMaxSize.
-func (l *Limits) admitMember(group string, growth int64) error {
-	if l.MemberBudget.Fits(growth) {
+// admitGrowth checks that the members may grow by that many bytes, which adds a member or not. Errors: ErrMaxSize.
+func (c *core) admitGrowth(bytes int64, adds bool) error {
+	budget := c.limits.MemberBudget
+	if budget.Fits(bytes) {
 		return nil
 	}
-	return l.MemberBudget.Refuse(ErrMaxSize, "group", group)
+	if members, pending := c.size(); (!adds || members+pending < c.peakSize) && budget.FitsExisting(bytes) {
+		return nil
+	}
+	return budget.Refuse(ErrMaxSize, "group", c.id)
 }
 
-// admitHeartbeat is admitMember for a heartbeat that makes a member of size bytes. current is 0 for an unknown member.
-func (l *Limits) admitHeartbeat(group string, epoch int32, size int64, current func() int64) error {
-	if epoch < consumer.JoinEpoch || l.MemberBudget.Fits(size) {
+// admitHeartbeat is admitGrowth for a heartbeat that makes a member of size bytes.
+func (c *core) admitHeartbeat(ident Identity, epoch int32, size int64) error {
+	if epoch < consumer.JoinEpoch || c.limits.MemberBudget.Fits(size) {
 		return nil
 	}
-	has := current()
+	has := c.bytesOf(ident)
 	if has == 0 && epoch != consumer.JoinEpoch { // the group rejects it
 		return nil
 	}
-	return l.admitMember(group, size-has)
+	return c.admitGrowth(size-has, has == 0)
 }
 
 // refuse returns the response to a classic-protocol event that the budget does not admit, or nil.
 func (c *core) refuse(ev Event) []Effect {
 	switch ev := ev.(type) {
 	case Join:
-		growth := bytesOfClassic(ev.Identity.Instance, ev.ClientID, ev.Protocols) - c.bytesOf(ev.Identity)
-		if err := c.limits.admitMember(c.id, growth); err != nil {
+		has := c.bytesOf(ev.Identity)
+		if has == 0 && ev.Identity.Member != "" && c.consumer == nil { // the group rejects it; see joinConsumer otherwise
+			return nil
+		}
+		if err := c.admitGrowth(bytesOfClassic(ev.Identity.Instance, ev.ClientID, ev.Protocols)-has, has == 0); err != nil {
 			if c.classic != nil {
 				delete(c.classic.members.pending, ev.Identity.Member) // or the rebalance would wait for it
 			}
@@ -52,11 +60,22 @@ func (c *core) refuse(ev Event) []Effect {
 		for _, m := range c.classic.members.order {
 			growth += len(ev.Assignments[m.Member]) - len(m.assignment)
 		}
-		if err := c.limits.admitMember(c.id, int64(growth)); err != nil {
+		if err := c.admitGrowth(int64(growth), false); err != nil {
 			return []Effect{{ev.Ticket, SyncResult{Err: err}}}
 		}
 	}
 	return nil
+}
+
+// size returns the number of members, and of member IDs that clients have yet to join with.
+func (c *core) size() (members, pending int) {
+	switch {
+	case c.share != nil:
+		return c.share.Len(), 0
+	case c.consumer != nil:
+		return c.consumer.Len(), 0
+	}
+	return len(c.classic.members.order), len(c.classic.members.pending)
 }
 
 func bytesOfClassic(instance, clientID string, protocols []Protocol) int64 {
@@ -67,9 +86,11 @@ func bytesOfClassic(instance, clientID string, protocols []Protocol) int64 {
 	return n
 }
 
-// bytesOf estimates the memory of a member of a classic or consumer group, without its assignment; 0 if there is none.
+// bytesOf estimates the memory of a member or a pending member ID, without its assignment; 0 if there is none.
 func (c *core) bytesOf(ident Identity) int64 {
 	switch {
+	case c.share != nil:
+		return c.share.BytesOf(ident.Member)
 	case c.consumer != nil:
 		return c.consumer.BytesOf(ident.Member, ident.Instance)
 	case c.classic != nil:
@@ -77,6 +98,9 @@ func (c *core) bytesOf(ident Identity) int64 {
 			if m != nil {
 				return bytesOfClassic(m.Instance, m.clientID, m.protocols)
 			}
+		}
+		if _, ok := c.classic.members.pending[ident.Member]; ok {
+			return pendingBytes
 		}
 	}
 	return 0
@@ -108,5 +132,6 @@ func changesMembers(kvs []keyValue) bool {
 // chargeMembers replaces what the group's members take of the budget. The caller holds mu.
 func (e *entry) chargeMembers(bytes int64) {
 	e.group.limits.MemberBudget.Add(bytes - e.memberBytes)
-	e.memberBytes = bytes
+	members, _ := e.group.size()
+	e.memberBytes, e.group.peakSize = bytes, max(e.group.peakSize, members)
 }

@@ -12,8 +12,7 @@ func (c *core) heartbeat(now time.Time, h consumer.Heartbeat) (consumer.Result, 
 	if c.share != nil {
 		return consumer.Result{}, nil, fmt.Errorf("%w: %q is a share group", ErrNotFound, c.id)
 	}
-	current := func() int64 { return c.bytesOf(Identity{h.Member, h.Instance}) }
-	if err := c.limits.admitHeartbeat(c.id, h.Epoch, h.Bytes(), current); err != nil {
+	if err := c.admitHeartbeat(Identity{h.Member, h.Instance}, h.Epoch, h.Bytes()); err != nil {
 		return consumer.Result{}, nil, err
 	}
 	if c.consumer != nil {

@@ -28,6 +28,12 @@ type Result[T any] struct {
 // changeShare runs f on a share group under its lock, and writes the records that f returns. If f fails, it must leave
 // the group unchanged. With create, an unused ID becomes a share group. Errors: ErrNotFound, ErrNotAvailable, f's.
 func changeShare[T any](c *Coordinator, id string, create bool, f func(*share.Group) (T, []consumer.Record, error)) *Reply[Result[T]] {
+	return changeShareIf(c, id, create, func(*core) error { return nil }, f)
+}
+
+// changeShareIf is changeShare if admit returns no error for the group.
+func changeShareIf[T any](c *Coordinator, id string, create bool, admit func(*core) error,
+	f func(*share.Group) (T, []consumer.Record, error)) *Reply[Result[T]] {
 	r := newReply[Result[T]]()
 	e, err := c.lockGroup(id, create)
 	if err != nil {
@@ -42,6 +48,10 @@ func changeShare[T any](c *Coordinator, id string, create bool, f func(*share.Gr
 			return r
 		}
 		g, records = share.New()
+	}
+	if err := admit(&e.group); err != nil {
+		r.complete(Result[T]{Err: err})
+		return r
 	}
 	value, more, err := f(g)
 	if err != nil {
@@ -105,10 +115,9 @@ func (s Shares) Heartbeat(id string, h share.Heartbeat) *Reply[Result[HeartbeatR
 	if h.Epoch == consumer.LeaveEpoch {
 		h.Interval = 0
 	}
-	return changeShare(s.c, id, h.Epoch == consumer.JoinEpoch, func(g *share.Group) (HeartbeatResult, []consumer.Record, error) {
-		if err := l.admitHeartbeat(id, h.Epoch, h.Bytes(), func() int64 { return g.BytesOf(h.Member) }); err != nil {
-			return HeartbeatResult{}, nil, err
-		}
+	joins := h.Epoch == consumer.JoinEpoch
+	admit := func(c *core) error { return c.admitHeartbeat(Identity{Member: h.Member}, h.Epoch, h.Bytes()) }
+	return changeShareIf(s.c, id, joins, admit, func(g *share.Group) (HeartbeatResult, []consumer.Record, error) {
 		topics, interval := l.shareTopics(), h.Interval
 		result, records, err := g.Heartbeat(time.Now(), topics, h)
 		if g.Divided(topics) {

@@ -62,6 +62,15 @@ func (s *State) Fits(bytes int64) bool {
 	return s == nil || bytes <= 0 || s.used.Load() <= s.Limit-bytes
 }
 
+// headroom is the multiple of its limit that a State allows for FitsExisting. A failover can double what a broker
+// coordinates, and a rebalance enlarges the members of a group for a while.
+const headroom = 4
+
+// FitsExisting is Fits for growth that something already admitted needs in order to keep working.
+func (s *State) FitsExisting(bytes int64) bool {
+	return s == nil || bytes <= 0 || (s.used.Load()+bytes)/headroom <= s.Limit
+}
+
 // Refuse returns kind with the reason. It logs that with the attributes, because few of the responses carry a message.
 func (s *State) Refuse(kind error, attrs ...any) error {
 	err := fmt.Errorf("%w: %s have used up their %d KiB of the broker's memory limit; raise that limit, or %s",

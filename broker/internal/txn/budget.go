@@ -13,9 +13,12 @@ const smallTransaction = 8
 func bytesOfID(id string) int64 { return int64(idBytes + len(id)) }
 
 // admitPartitions checks that the transaction may grow to that many partitions. Errors: ErrConcurrent, which clients
-// retry until other transactions have ended.
+// retry until other transactions have ended. One that is large already may use the budget's headroom, or large
+// transactions would wait for each other until they time out.
 func (t *Txn) admitPartitions(n int) error {
-	if n <= smallTransaction || t.limits.Budget.Fits(int64(n-len(t.meta.Partitions))*partitionBytes) {
+	has, budget := len(t.meta.Partitions), t.limits.Budget
+	growth := int64(n-has) * partitionBytes
+	if n <= smallTransaction || budget.Fits(growth) || has > smallTransaction && budget.FitsExisting(growth) {
 		return nil
 	}
 	return t.limits.Budget.Refuse(ErrConcurrent, "partitions", n)

@@ -33,6 +33,8 @@ func TestBudgets(t *testing.T) {
 	checkErr(t, "a third ID", wait(t, c.InitProducerID(t.Context(), a+"c", 1000, None)).Err, ErrNotAvailable)
 	checkErr(t, "a second large transaction", add(b, 20), ErrConcurrent)
 	checkErr(t, "a small one", add(b, smallTransaction), nil)
+	checkErr(t, "the large one grows", add(a, 90), nil)
+	checkErr(t, "beyond the headroom", add(a, 100), ErrConcurrent)
 	checkErr(t, "the end of the first", wait(t, c.EndTxn(a, producers[a], true, 0)).Err, nil)
 	testenv.Eventually(t, "the second fits", func() bool { return add(b, 20) == nil })
 }
