@@ -103,7 +103,9 @@ func (p *sharePartition) acquireRange(ctx context.Context, f *fetch, want window
 	before, earlier := f.claim.Records, len(out.Acquired)
 	if c.Size() <= f.bytes || !f.acquired { // the first batch is sent whatever its size (KIP-74)
 		_ = p.change(&f.settings, func(w *window.Window) error { // it may have been dropped
-			if !f.session.closed.Load() { // otherwise nothing would release the locks
+			// Nothing would release the locks of a closed session. And a successor may deliver as soon as the role has
+			// changed, before watch has dropped p.
+			if !f.session.closed.Load() && p.log.leads() {
 				out.Acquired, more = w.Acquire(out.Acquired, &f.claim, c.Range, c.batches, time.Now(), &f.settings.policy)
 			}
 			return nil

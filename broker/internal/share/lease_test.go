@@ -37,6 +37,22 @@ func TestLease(t *testing.T) {
 			close(succeeded)
 			waiting.is("0-0#1")
 		},
+		"a fetch in progress acquires nothing once the role has changed": func(n *node) {
+			n.produce(0, 1, 1)
+			a := n.join("a", 1)
+			log, _ := newLog(Source{Partition: n.logs[0]})
+			p := newPartition(n.Manager, a.key(TopicPartition{topicID, 0}), log)
+			n.partitions[p.key] = p
+			n.running.Go(p.persist) // without watch, which may be slow
+			p.turn <- struct{}{}
+			waiting := a.poll(1)
+			waiting.is(waits)
+			follower := partition.Standalone(1)
+			follower.Leader = 1
+			n.logs[0].SetRole(follower)
+			<-p.turn
+			waiting.is(partition.ErrNotLeader.Error())
+		},
 		"a busy queue needs no Save for it, and a quiet one needs one": func(n *node) {
 			n.o.Lease, n.store.delay = Lease, time.Millisecond
 			n.produce(0, 1, 4)
