@@ -134,6 +134,7 @@ func TestChartWithValuesFiles(t *testing.T) {
 		"config: {log.retention.ms: '9223372036854775807'}":       "--set=log.retention.ms=9223372036854775807",
 		"userID: 1000650000":                                      "runAsUser: 1000650000\n        runAsGroup: 1000650000\n        fsGroup: 1000650000\n",
 		"{userID: ~, groupID: 2000}":                              "runAsUser: 10001\n        runAsGroup: 2000\n        fsGroup: 2000\n",
+		"{userID: auto, groupID: 2000}":                           "runAsNonRoot: true\n        runAsGroup: 2000\n        fsGroup: 2000\n",
 		"userID: auto":                                            "runAsNonRoot: true\n        fsGroupChangePolicy",
 		"podAnnotations:\nmonitoring: {enabled: true, labels: ~}": "kind: PodMonitor",
 	} {

@@ -64,7 +64,7 @@ stopWaitSeconds: 900
 # The user that the pods run as. `auto` leaves the user and the volumes' group to a platform that assigns them, as
 # OpenShift does.
 userID: 10001
-groupID: 0 # which also owns the volumes; 0: the same number as userID
+groupID: 0 # which also owns the volumes; 0: the same as userID, a number or `auto`
 
 # For the brokers' pods. The jobs get the node selector and the tolerations too.
 nodeSelector: {}

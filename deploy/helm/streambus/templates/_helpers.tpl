@@ -46,6 +46,9 @@ securityContext:
   runAsUser: {{ $user }}
   runAsGroup: {{ $group }}
   fsGroup: {{ $group }}
+  {{- else if .Values.groupID }}
+  runAsGroup: {{ int64 .Values.groupID }}
+  fsGroup: {{ int64 .Values.groupID }}
   {{- end }}
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
