@@ -27,9 +27,8 @@ func blockedReason(ctx context.Context, c *Client, running map[partitionKey]reas
 		return ""
 	}
 	out := []string{describeBlocked(nodes, topics, running)}
-	if kept := inSyncButRunning(topics, running); len(kept) > 0 && stalled >= completionTime {
-		out = append(out, fmt.Sprintf("%s all new replicas in sync, but the old ones stay while all new ones are corrupt. "+
-			"The brokers' logs report the repair; `streambus cluster reassign --cancel` ends the wait.", kept.have("partition")))
+	if stalled >= completionTime {
+		out = append(out, describeStalled(topics, running, out[0] != "")...)
 	}
 	receives := map[int32]bool{}
 	for _, r := range running {
@@ -48,17 +47,31 @@ func blockedReason(ctx context.Context, c *Client, running map[partitionKey]reas
 	return strings.TrimSpace(strings.Join(out, "\n"))
 }
 
-// inSyncButRunning returns the partitions whose reassignment has only its old replicas left to remove.
-func inSyncButRunning(topics []kmsg.MetadataResponseTopic, running map[partitionKey]reassignment) (all nameList) {
+// describeStalled names the reassignments that corruption may block, which the metadata does not show. explained says that
+// there is another reason for replicas that do not catch up.
+func describeStalled(topics []kmsg.MetadataResponseTopic, running map[partitionKey]reassignment, explained bool) (out []string) {
+	var inSync, oneSource nameList
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			r := running[partitionKey{deref(t.Topic, ""), p.Partition}]
-			if len(r.removing) > 0 && len(except(except(p.Replicas, r.removing), p.ISR)) == 0 {
-				all = append(all, fmt.Sprintf("%s-%d", deref(t.Topic, ""), p.Partition))
+			name := fmt.Sprintf("%s-%d", deref(t.Topic, ""), p.Partition)
+			switch {
+			case len(r.removing) > 0 && len(except(except(p.Replicas, r.removing), p.ISR)) == 0:
+				inSync = append(inSync, name)
+			case len(r.adding) > 0 && len(p.ISR) == 1 && !explained:
+				oneSource = append(oneSource, name)
 			}
 		}
 	}
-	return all
+	const advice = "The brokers' logs report corrupt records and their repair; `streambus topic trim` gives up those that cannot be repaired."
+	if len(inSync) > 0 {
+		out = append(out, inSync.have("partition")+" all new replicas in sync, but the old ones stay while all new ones are corrupt. "+advice)
+	}
+	if len(oneSource) > 0 {
+		out = append(out, oneSource.have("partition")+" only one replica to copy from. That takes time if it is large or throttled, "+
+			"and does not end if it is corrupt. "+advice)
+	}
+	return out
 }
 
 // describeBlocked computes blockedReason from the cluster's metadata; running are the reassignments in progress.

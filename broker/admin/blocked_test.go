@@ -38,3 +38,24 @@ func TestDescribeBlocked(t *testing.T) {
 		}
 	}
 }
+
+func TestDescribeStalled(t *testing.T) {
+	running := map[partitionKey]reassignment{{"t", 0}: {adding: []int32{3}, removing: []int32{1}}}
+	for name, c := range map[string]struct {
+		isr       []int32
+		explained bool
+		want      string
+	}{
+		"one source":       {[]int32{1}, false, "only one replica to copy from"},
+		"a broker is down": {[]int32{1}, true, ""},
+		"two sources":      {[]int32{1, 2}, false, ""},
+		"in sync":          {[]int32{1, 2, 3}, true, "all new replicas in sync"},
+	} {
+		topics := []kmsg.MetadataResponseTopic{{Topic: new("t"),
+			Partitions: []kmsg.MetadataResponseTopicPartition{{Replicas: []int32{3, 2, 1}, ISR: c.isr}}}}
+		got := strings.Join(describeStalled(topics, running, c.explained), "\n")
+		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
