@@ -36,6 +36,8 @@ type alwaysCached struct{ disk.File }
 
 func (alwaysCached) InCache(int64, int64) bool { return true }
 
+func (f alwaysCached) ReadCached(p []byte, off int64) (int, error) { return f.ReadAt(p, off) }
+
 // A check that began before a direct write does not vouch for the batch that it adds to the last unit.
 func TestCheckDoesNotTrustALaterDirectWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
