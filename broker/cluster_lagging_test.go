@@ -12,7 +12,7 @@ import (
 // TOPIC_ALREADY_EXISTS.
 func TestChangeThroughLaggingBroker(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, defaultTimeouts...)
+	c := startCluster(t)
 	ctx := within(t, testTimeout)
 	cl := c.client()
 	i := int(awaitController(t, cl)) % 3 // the broker after the controller

@@ -13,7 +13,7 @@ import (
 // brokers.
 func TestMinority(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, append(defaultTimeouts, anyHTTP)...)
+	c := startCluster(t, anyHTTP)
 	awaitController(t, c.client())
 	c.brokers[0].stop()
 	c.brokers[1].stop()

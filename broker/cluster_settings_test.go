@@ -18,7 +18,7 @@ import (
 // acknowledged record and may lead. A controller that used the static value, 1, would elect no leader.
 func TestDynamicSettingsApplyToFirstElection(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, append(defaultTimeouts, "min.insync.replicas=1")...)
+	c := startCluster(t, "min.insync.replicas=1")
 	cl := c.client(kgo.DefaultProduceTopic("orders"))
 	adm, ctx := kadm.NewClient(cl), within(t, testTimeout)
 	two := "2"

@@ -3,7 +3,6 @@ package broker_test
 import (
 	"fmt"
 	"net"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/bucket"
-	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/freeport"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/engine/batch"
@@ -36,24 +34,9 @@ type testCluster struct {
 	failpoints []net.Conn            // each is given to the next start of its broker; nil: none
 }
 
-// Clusters use longTimeouts by default, so that a busy machine causes no fencing or controller change and a test can
-// rely on leadership. Failover tests use defaultTimeouts, and must tolerate that any broker is fenced at any time.
-var (
-	longTimeouts    = []string{"broker.session.timeout.ms=30000", "controller.quorum.election.timeout.ms=5000"}
-	defaultTimeouts = defaults("broker.session.timeout.ms", "controller.quorum.election.timeout.ms")
-)
-
-// defaults returns the default of each setting, as key=value.
-func defaults(keys ...string) (set []string) {
-	c, err := config.Load(config.Sources{})
-	if err != nil {
-		panic(err)
-	}
-	for _, key := range keys {
-		set = append(set, key+"="+c.Value(key).Raw)
-	}
-	return slices.Clip(set)
-}
+// Clusters run with the timeouts that ship. Only a test whose scenario holds a broker up, and needs it to stay
+// registered meanwhile, sets noFencing.
+var noFencing = fmt.Sprint("broker.session.timeout.ms=", forever.Milliseconds())
 
 // startCluster starts a cluster on in-memory disks.
 func startCluster(t *testing.T, set ...string) *testCluster {
@@ -85,7 +68,7 @@ func newCluster(t *testing.T, newDir func(*testing.T) string, set ...string) *te
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
 			"controller.quorum.bootstrap.servers=" + strings.Join(servers, ","),
 			"default.replication.factor=3", "min.insync.replicas=2", fmt.Sprint("broker.rack=rack-", i+1),
-		}, append(slices.Clone(longTimeouts), set...)...))
+		}, set...))
 	}
 	return c
 }
@@ -147,7 +130,7 @@ func (c *testCluster) client(opts ...kgo.Opt) *kgo.Client {
 // record.
 func TestThreeBrokers(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, append(defaultTimeouts, "leader.imbalance.check.interval.seconds=1")...)
+	c := startCluster(t, "leader.imbalance.check.interval.seconds=1")
 	ctx := within(t, 2*testTimeout)
 	cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	adm := kadm.NewClient(cl)

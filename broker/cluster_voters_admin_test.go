@@ -15,7 +15,7 @@ import (
 // TestOperatorMovesVotes has brokers 1 to 3 in three racks, and broker 4 in the rack of broker 1.
 func TestOperatorMovesVotes(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, "controller.quorum.election.timeout.ms=1000")
+	c := startCluster(t)
 	ports := freeport.Find(t, 2)
 	startWith(t, broker.Options{}, memDir(t), slices.Concat(c.sets[0][2:], []string{
 		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,BROKERS://127.0.0.1:%d", ports[0], ports[1]), "node.id=4",

@@ -16,7 +16,7 @@ import (
 // startFour starts four brokers, three of them voters, and returns the controller and the voters.
 func startFour(t *testing.T, set ...string) (c *testCluster, leader int32, voters map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
 	t.Helper()
-	c = startCluster(t, append(defaultTimeouts, set...)...)
+	c = startCluster(t, set...)
 	ports := freeport.Find(t, 2)
 	startWith(t, broker.Options{}, memDir(t), append([]string{
 		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,BROKERS://127.0.0.1:%d", ports[0], ports[1]), "node.id=4",

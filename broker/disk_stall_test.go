@@ -21,7 +21,7 @@ func TestDiskStallFailsOver(t *testing.T) {
 	for name, controls := range map[string]bool{"a follower of the controller": false, "the controller": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, memDir, append(defaultTimeouts, "leader.imbalance.check.interval.seconds=1")...)
+			c := newCluster(t, memDir, "leader.imbalance.check.interval.seconds=1")
 			disks := make([]*faultInjector, 3)
 			for i := range disks {
 				disks[i], c.failpoints[i] = failpoints(t, healthy)

@@ -167,7 +167,7 @@ func (w *steadyWriter) readAll(seeds kgo.Opt) {
 func TestProduceWithoutFollowers(t *testing.T) {
 	t.Parallel()
 	// The leader must still lead when its followers are gone, so no broker may be fenced before that.
-	c := spawnCluster(t, longTimeouts...)
+	c := spawnCluster(t, noFencing)
 	cl := client(t, c.seeds()[0], kgo.SeedBrokers(c.seeds()...))
 	adm := kadm.NewClient(cl)
 	createReplicated(t, adm, 1, "orders")

@@ -22,7 +22,7 @@ import (
 // with empty disks.
 func TestForceNewQuorum(t *testing.T) {
 	t.Parallel()
-	c := startClusterOnDisk(t, defaultTimeouts...)
+	c := startClusterOnDisk(t)
 	ctx := within(t, forever)
 	cl := c.client(kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(cl)
@@ -95,7 +95,7 @@ func TestForceNewQuorum(t *testing.T) {
 // their own quorum and it refuses to start. If it runs first, they join it.
 func TestLostVotersReturn(t *testing.T) {
 	t.Parallel()
-	c := startClusterOnDisk(t, "controller.quorum.election.timeout.ms=3000") // two of them have to elect a leader, and keep it
+	c := startClusterOnDisk(t)
 	ctx := within(t, forever)
 	cl := c.client()
 	testenv.Eventually(t, "the quorum has three voters", func() bool {

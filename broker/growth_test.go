@@ -111,10 +111,10 @@ func TestGrowth(t *testing.T) {
 	dir := released(t, "0054844")
 	ports := freeport.Find(t, 6)
 	set := func(i int) []string {
-		return append([]string{fmt.Sprint("node.id=", i+1), keepForever,
+		return ([]string{fmt.Sprint("node.id=", i+1), keepForever,
 			fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,INTERNAL://127.0.0.1:%d", ports[i], ports[3+i]),
 			"inter.broker.listener.name=INTERNAL",
-			"listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT"}, longTimeouts...)
+			"listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT"})
 	}
 	first := start(t, dir, fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", ports[0]), keepForever)
 	addr := first.addr

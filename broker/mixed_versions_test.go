@@ -124,7 +124,7 @@ type mixedCluster struct {
 func startMixed(t *testing.T, program string) *mixedCluster {
 	ports := freeport.Find(t, 6)
 	c := &mixedCluster{processCluster: processCluster{t: t, procs: make([]*process, 3)}, ctx: within(t, forever)}
-	c.sets = slices.Concat(small, longTimeouts, []string{
+	c.sets = slices.Concat(small, []string{
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
 		fmt.Sprintf("controller.quorum.bootstrap.servers=127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d", ports[3], ports[4], ports[5]),
 		"default.replication.factor=3", "min.insync.replicas=2", "commit.log.file.bytes=16777216",

@@ -43,7 +43,7 @@ func cutCluster(t *testing.T, seed uint64, all bool) {
 		disks[i] = &cutDisk{inner: disk.NewMem(), rng: rand.New(rand.NewPCG(seed, uint64(i)))}
 		fs[i] = victim.Around(disks[i].inner, disks[i].around)
 	}
-	c := startClusterOn(t, fs, defaultTimeouts...)
+	c := startClusterOn(t, fs)
 	ctx := within(t, 2*testTimeout)
 	createReplicated(t, kadm.NewClient(c.client()), 3, cutTopic)
 	first := disks[rng.IntN(3)]

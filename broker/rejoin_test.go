@@ -25,7 +25,7 @@ func (c *orders) corruptMetadata(i int) {
 // A broker with a corrupt metadata log keeps its only replica of one topic, but not its log of a topic that was deleted.
 func TestCorruptMetadataIsReplaced(t *testing.T) {
 	t.Parallel()
-	c := startOrders(t, []int32{1}, defaults("broker.session.timeout.ms")...)
+	c := startOrders(t, []int32{1})
 	c.write()
 	adm := c.brokers[2].admin()
 	createReplicated(t, adm, 1, "deleted")
@@ -86,7 +86,7 @@ func TestCorruptMetadataStaysWithoutAQuorum(t *testing.T) {
 // The controller notices a member that returns from an old snapshot. That member rejoins, and catches up.
 func TestRolledBackMemberRejoins(t *testing.T) {
 	t.Parallel()
-	c := startOrders(t, []int32{1, 2, 3}, slices.Concat(defaults("broker.session.timeout.ms"), longTimeouts[1:])...)
+	c := startOrders(t, []int32{1, 2, 3})
 	c.write()
 	i := int(awaitController(t, c.client())) % 3 // not the controller, which must remember what it had
 	old := c.snapshot(i)

@@ -44,8 +44,8 @@ func produceTo(t *testing.T, b *inProcess, topic string, records []byte) int64 {
 // committed offsets stay readable.
 func TestRestartBelowMinISR(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, append(defaultTimeouts, "min.insync.replicas=3", "offsets.topic.num.partitions=1", "replica.fetch.wait.max.ms=20",
-		"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")...)
+	c := startCluster(t, "min.insync.replicas=3", "offsets.topic.num.partitions=1", "replica.fetch.wait.max.ms=20",
+		"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")
 	ctx := within(t, testTimeout)
 	cl := c.client(kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(cl)

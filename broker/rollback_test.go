@@ -23,8 +23,7 @@ type orders struct {
 
 // startOrders starts a cluster, and puts the partition on some of its brokers.
 func startOrders(t *testing.T, replicas []int32, set ...string) *orders {
-	c := &orders{testCluster: startCluster(t, append([]string{"controller.quorum.election.timeout.ms=1000",
-		"replica.fetch.backoff.ms=20", "replica.fetch.wait.max.ms=20"}, set...)...)}
+	c := &orders{testCluster: startCluster(t, append([]string{"replica.fetch.backoff.ms=20", "replica.fetch.wait.max.ms=20"}, set...)...)}
 	cl := c.client()
 	defer cl.Close()
 	awaitController(t, cl)

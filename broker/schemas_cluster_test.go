@@ -288,7 +288,7 @@ func startRegistrars(c *registryCluster) *registrars {
 // all brokers do.
 func TestSchemasSurvivePowerCuts(t *testing.T) {
 	t.Parallel()
-	c := newRegistryCluster(t, defaultTimeouts...)
+	c := newRegistryCluster(t)
 	rng, disks := rand.New(rand.NewPCG(testenv.Seed(0), 0)), make([]*cutDisk, 3)
 	mount := func(i int, m *disk.Mem) {
 		disks[i] = &cutDisk{inner: m, rng: rand.New(rand.NewPCG(rng.Uint64(), 0))}
@@ -324,7 +324,7 @@ func TestSchemasSurvivePowerCuts(t *testing.T) {
 // R1 to R3 also hold when the leader is cut off, and the isolated broker never denies that a schema exists (R6).
 func TestSchemasSurviveIsolation(t *testing.T) {
 	t.Parallel()
-	c := newRegistryCluster(t, defaultTimeouts...)
+	c := newRegistryCluster(t)
 	r := startRegistrars(c)
 	for range testenv.Size(1, 10) {
 		leader := c.schemasLeader()

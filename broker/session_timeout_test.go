@@ -24,7 +24,7 @@ func TestSessionTimeoutFailsOver(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, memDir,
-				append(defaultTimeouts, "controlled.shutdown.enable=false", "leader.imbalance.check.interval.seconds=1")...)
+				"controlled.shutdown.enable=false", "leader.imbalance.check.interval.seconds=1")
 			links := make([]*link, 3)
 			var servers []string
 			for i := range links {

@@ -2,7 +2,6 @@ package broker_test
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
@@ -21,7 +20,7 @@ func TestShrinkToOne(t *testing.T) {
 		return start(t, memDir(t), append([]string{
 			fmt.Sprint("node.id=", i+1), fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,INTERNAL://127.0.0.1:%d", ports[i], ports[2+i]),
 			"inter.broker.listener.name=INTERNAL", "listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT",
-		}, slices.Concat(longTimeouts, more)...)...)
+		}, more...)...)
 	}
 	first := join(0)
 	second := join(1, fmt.Sprintf("controller.quorum.bootstrap.servers=127.0.0.1:%d", ports[2]))
