@@ -81,8 +81,8 @@ type server struct {
 	http   string // address of the HTTP listener, if any
 }
 
-// launch starts a process in the scratch directory.
-func launch(b *testing.B, command harness.Command) *harness.Process {
+// startServer starts a process in the scratch directory.
+func startServer(b *testing.B, command harness.Command) *harness.Process {
 	b.Helper()
 	if scratch == "" {
 		var err error
@@ -97,10 +97,10 @@ func launch(b *testing.B, command harness.Command) *harness.Process {
 	return p
 }
 
-// launchDedicated starts a process that stops with the benchmark.
-func launchDedicated(b *testing.B, command harness.Command) *server {
+// startDedicated starts a process that stops with the benchmark.
+func startDedicated(b *testing.B, command harness.Command) *server {
 	b.Helper()
-	s := &server{Process: launch(b, command)}
+	s := &server{Process: startServer(b, command)}
 	b.Cleanup(func() { check(b, s.Stop()) })
 	return s
 }
@@ -116,7 +116,7 @@ func freeAddr(b *testing.B) string {
 func (s setup) run(b *testing.B) *server {
 	b.Helper()
 	broker := &server{}
-	broker.Process = launch(b, func(dir, addr string) (*exec.Cmd, error) {
+	broker.Process = startServer(b, func(dir, addr string) (*exec.Cmd, error) {
 		var settings []string
 		if *profile != "" {
 			broker.http = freeAddr(b)
@@ -169,19 +169,13 @@ func startKeeper(b *testing.B) *server {
 func startSinkAs(b *testing.B, none setup, env ...string) *server {
 	b.Helper()
 	if running[none] == nil {
-		p := launch(b, func(dir, addr string) (*exec.Cmd, error) {
+		p := startServer(b, func(dir, addr string) (*exec.Cmd, error) {
 			cmd := exec.Command(os.Args[0])
 			cmd.Env = append(append(os.Environ(), sinkEnv+"="+dir, addrEnv+"="+addr), env...)
 			return cmd, nil
 		})
 		running[none] = &server{Process: p}
-		check(b, p.Await(b.Context(), func() error {
-			c, err := harness.Dial(p.Addr)
-			if err != nil {
-				return err
-			}
-			return c.Close()
-		}))
+		check(b, p.AwaitListener(b.Context(), p.Addr))
 	}
 	return running[none]
 }

@@ -1,14 +1,13 @@
 package bench
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
-	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/streambus/streambus/bench/internal/harness"
+	"github.com/streambus/streambus/internal/launch"
 )
 
 // slowDisk is the failpoint request that delays each write and each sync by 1 ms. A commit is one of each.
@@ -40,7 +39,7 @@ func startSlow(b *testing.B, settings func(addr string) []string) *server {
 	b.Cleanup(func() { _, _ = parent.Close(), child.Close() })
 	_, err = parent.WriteString(slowDisk)
 	check(b, err)
-	return launchDedicated(b, func(dir, addr string) (*exec.Cmd, error) {
+	return startDedicated(b, func(dir, addr string) (*exec.Cmd, error) {
 		cmd, err := harness.StreamBus(*program, append(settings(addr), "commit.log.file.bytes=16777216")...)(dir, addr)
 		if err == nil {
 			cmd.Env, cmd.ExtraFiles = append(os.Environ(), "STREAMBUS_FAILPOINTS=3"), []*os.File{child}
@@ -56,9 +55,7 @@ func startSlowCluster(b *testing.B) *server {
 	var servers []*server
 	for i, peer := range peers {
 		servers = append(servers, startSlow(b, func(addr string) []string {
-			return []string{fmt.Sprint("node.id=", i+1), fmt.Sprintf("listeners=PLAINTEXT://%s,BROKERS://%s", addr, peer),
-				"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
-				"controller.quorum.bootstrap.servers=" + strings.Join(peers, ","), "min.insync.replicas=3"}
+			return append(launch.Member{ID: i + 1, Client: addr, Peer: peer}.Settings(peers...), "min.insync.replicas=3")
 		}))
 	}
 	for _, s := range servers {

@@ -69,7 +69,7 @@ type shareSide struct {
 }
 
 func startShareSide(b *testing.B, command harness.Command) *shareSide {
-	broker, jobs := launchDedicated(b, command), harness.Topic{Name: "jobs", Partitions: sharePartitions}
+	broker, jobs := startDedicated(b, command), harness.Topic{Name: "jobs", Partitions: sharePartitions}
 	check(b, broker.Await(b.Context(), func() error { return harness.CreateTopic(broker.Addr, jobs) }))
 	s := &shareSide{addr: broker.Addr}
 	s.producer = s.client(b, kgo.DefaultProduceTopic("jobs"), kgo.ProducerBatchMaxBytes(16<<10), // as in the Java producer

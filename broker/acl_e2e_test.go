@@ -41,7 +41,7 @@ func TestACLsSurviveKill9(t *testing.T) {
 		len(resp.Results) != len(req.Creations) || resp.Results[0].ErrorCode != 0 {
 		t.Fatal(err)
 	}
-	b.kill()
+	b.Kill()
 	b = spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0", enforceACLs, "super.users=User:ANONYMOUS")
 	b.waitReady()
 	if n := list(b); n != len(req.Creations) {

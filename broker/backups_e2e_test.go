@@ -102,7 +102,7 @@ func testDisaster(t *testing.T, kind buckettest.Kind) {
 	}
 	killLeader := func() {
 		i := int(c.awaitFullISR(adm, "orders") - 1)
-		c.procs[i].kill()
+		c.procs[i].Kill()
 		advance("without a leader")
 		c.start(i)
 		c.procs[i].waitReady()
@@ -135,9 +135,9 @@ func testDisaster(t *testing.T, kind buckettest.Kind) {
 	must(t, server.Process.Signal(syscall.SIGSTOP)) // so the backup does not cover this record
 	must(t, c.client().ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("lost")}).FirstErr())
 	for i, p := range c.procs {
-		p.kill()
+		p.Kill()
 		must(t, os.RemoveAll(c.dirs[i]))
-		if strings.Contains(p.stderr.String(), buckettest.SecretKey) {
+		if strings.Contains(p.Log.String(), buckettest.SecretKey) {
 			t.Errorf("broker %d has logged the secret key", i+1)
 		}
 	}
@@ -154,7 +154,7 @@ func testDisaster(t *testing.T, kind buckettest.Kind) {
 		p.waitReady()
 	}
 	adm = kadm.NewClient(c.client())
-	c.procs[c.awaitFullISR(adm, "orders")-1].kill()
+	c.procs[c.awaitFullISR(adm, "orders")-1].Kill()
 	if after := checksums(t, c.client(kgo.ConsumeTopics("orders")), total); !slices.Equal(before, after) {
 		t.Errorf("the %d restored records differ", total)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -29,14 +30,13 @@ type bulkBroker struct {
 var bulkModes = []string{"standalone", "cluster"}
 
 func startBulk(tb testing.TB, mode string) (b bulkBroker, stop func()) {
-	ports := freeport.Find(tb, 2)
+	m := launch.NewCluster(freeport.Find(tb, 2))[0]
 	set := []string{
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true",
-		fmt.Sprint("listeners=PLAINTEXT://127.0.0.1:", ports[0]), "http.listeners=http://127.0.0.1:0",
+		"listeners=PLAINTEXT://" + m.Client, "http.listeners=http://127.0.0.1:0",
 	}
 	if mode == "cluster" {
-		set[2] += fmt.Sprint(",BROKERS://127.0.0.1:", ports[1])
-		set = append(set, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS")
+		set = append(set, m.Settings()...)
 	}
 	c, err := config.Load(config.Sources{DataDir: testenv.MemDir(tb), Set: slices.Concat(small, set)})
 	if err != nil {

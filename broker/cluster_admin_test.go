@@ -3,7 +3,6 @@ package broker_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -190,13 +190,8 @@ func TestDecommissionBroker(t *testing.T) {
 // Misconfigured brokers refuse to start, with an error that says how to fix them.
 func TestMisconfiguredClusters(t *testing.T) {
 	t.Parallel()
-	ports := freeport.Find(t, 6)
-	set := func(i int, more ...string) []string {
-		return append([]string{fmt.Sprint("node.id=", i+1),
-			fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,INTERNAL://127.0.0.1:%d", ports[i], ports[3+i]),
-			"inter.broker.listener.name=INTERNAL", "listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT"}, more...)
-	}
-	first, found := start(t, memDir(t), set(0)...), fmt.Sprintf("controller.quorum.bootstrap.servers=127.0.0.1:%d", ports[3])
+	members := launch.NewCluster(freeport.Find(t, 6))
+	first, found := start(t, memDir(t), members[0].Settings()...), members[0].Peer
 	refused := func(dir, want string, set ...string) {
 		t.Helper()
 		c, err := config.Load(config.Sources{DataDir: dir, Set: append(append([]string{}, small...), set...)})
@@ -211,11 +206,11 @@ func TestMisconfiguredClusters(t *testing.T) {
 		}
 	}
 	other := memDir(t)
-	start(t, other, set(1)...).stop()
-	refused(other, "each has bootstrapped its own", set(1, found)...)
-	refused(memDir(t), "give each broker its own node.id", set(2, found, "node.id=1")...)
+	start(t, other, members[1].Settings()...).stop()
+	refused(other, "each has bootstrapped its own", members[1].Settings(found)...)
+	refused(memDir(t), "give each broker its own node.id", append(members[2].Settings(found), "node.id=1")...)
 
-	second := start(t, memDir(t), set(1, found)...)
+	second := start(t, memDir(t), members[1].Settings(found)...)
 	first.stop()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
@@ -226,5 +221,5 @@ func TestMisconfiguredClusters(t *testing.T) {
 	if r, err := asked.RequestWith(ctx, second.client()); err == nil && r.Topics[0].ErrorCode == 0 {
 		t.Error("an observer created a topic without the quorum")
 	}
-	start(t, first.dir, set(0)...) // otherwise the second broker waits for a leadership transfer
+	start(t, first.dir, members[0].Settings()...) // otherwise the second broker waits for a leadership transfer
 }

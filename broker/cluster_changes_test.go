@@ -3,26 +3,19 @@ package broker_test
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/broker/internal/freeport"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // add starts one more broker in a data directory, in a rack of its own.
 func (c *testCluster) add(dir string, set ...string) {
-	i, ports := len(c.brokers), freeport.Find(c.t, 2)
-	own := []string{
-		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,BROKERS://127.0.0.1:%d", ports[0], ports[1]),
-		fmt.Sprint("node.id=", i+1), fmt.Sprint("broker.rack=rack-", i+1),
-	}
-	c.brokers, c.dirs, c.sets = append(c.brokers, nil), append(c.dirs, dir), append(c.sets, slices.Concat(c.sets[0], own, set))
-	c.disks, c.failpoints = append(c.disks, nil), append(c.failpoints, nil)
+	i := len(c.brokers)
+	c.configure(newMember(c.t, i+1), dir, set...)
 	c.start(i)
 }
 

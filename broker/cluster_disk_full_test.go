@@ -21,9 +21,7 @@ func TestFullFollowerLeavesISR(t *testing.T) {
 	c := startClusterOnDisk(t, "replica.lag.time.max.ms=3600000")
 	cl := c.client(kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(cl)
-	if _, err := adm.CreateTopic(within(t, testTimeout), 1, 3, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, adm, 1, "orders")
 	sync := func() []int32 {
 		m, err := adm.Metadata(within(t, testTimeout), "orders")
 		if err != nil {

@@ -5,13 +5,13 @@ package broker_test
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"net"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,22 +24,18 @@ import (
 // writes and reset metadata requests, and still serve what it has committed.
 func TestIsolatedLeader(t *testing.T) {
 	t.Parallel()
-	ports := freeport.Find(t, 9)
-	address := func(i int) string { return fmt.Sprintf("127.0.0.1:%d", ports[i]) }
+	members, httpPorts := launch.NewCluster(freeport.Find(t, 6)), freeport.Find(t, 3)
 	var all []*process
-	for i := range 3 {
-		all = append(all, spawnBroker(t, testenv.MemDir(t), "PLAINTEXT://"+address(i)+",BROKERS://"+address(3+i),
-			fmt.Sprint("node.id=", i+1),
-			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
-			"controller.quorum.bootstrap.servers="+strings.Join([]string{address(3), address(4), address(5)}, ","),
-			"http.listeners=http://"+address(6+i)))
+	for i, m := range members {
+		set := append(m.Settings(members.Peers()...), "http.listeners=http://"+launch.Loopback(httpPorts[i]))
+		all = append(all, spawnCommand(t, brokerCommand(t, testenv.MemDir(t), set...)))
 	}
 	for _, p := range all {
 		p.waitReady()
 	}
 	ctx := within(t, testTimeout)
 	client := func(seed int, opts ...kgo.Opt) *kgo.Client {
-		cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(address(seed)), kgo.DefaultProduceTopic("orders"))...)
+		cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(members[seed].Client), kgo.DefaultProduceTopic("orders"))...)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +58,7 @@ func TestIsolatedLeader(t *testing.T) {
 		}
 	}
 
-	readiness := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: ports[6+leader]}
+	readiness := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: httpPorts[leader]}
 	testenv.Eventually(t, "/readyz says that the broker is isolated", func() bool {
 		code, body := get(t, readiness, "/readyz")
 		return code == 503 && strings.Contains(body, `"isolated"`)
@@ -89,7 +85,7 @@ func TestIsolatedLeader(t *testing.T) {
 	}
 
 	for _, p := range all {
-		p.signal(syscall.SIGCONT)
+		p.Signal(syscall.SIGCONT)
 	}
 	if err := cl.ProduceSync(ctx, kgo.StringRecord("after")).FirstErr(); err != nil {
 		t.Errorf("produce after the peers are back: %v", err)

@@ -3,13 +3,13 @@
 package broker_test
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -17,18 +17,11 @@ import (
 // whichever broker the client tries first.
 func TestOverviewWithUnresponsiveBrokers(t *testing.T) {
 	t.Parallel()
-	ports := freeport.Find(t, 6)
-	var servers, clients []string
-	for i := range 3 {
-		clients = append(clients, fmt.Sprintf("127.0.0.1:%d", ports[i]))
-		servers = append(servers, fmt.Sprintf("127.0.0.1:%d", ports[3+i]))
-	}
+	members := launch.NewCluster(freeport.Find(t, 6))
+	clients := members.Clients()
 	var all []*process
-	for i := range 3 {
-		all = append(all, spawnBroker(t, t.TempDir(), fmt.Sprintf("PLAINTEXT://%s,BROKERS://%s", clients[i], servers[i]),
-			fmt.Sprint("node.id=", i+1),
-			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
-			"controller.quorum.bootstrap.servers="+strings.Join(servers, ",")))
+	for _, m := range members {
+		all = append(all, spawnCommand(t, brokerCommand(t, testenv.MemDir(t), m.Settings(members.Peers()...)...)))
 	}
 	for _, p := range all {
 		p.waitReady()

@@ -17,9 +17,7 @@ import (
 func TestChangesAreSeenEverywhere(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	if _, err := kadm.NewClient(c.client()).CreateTopic(t.Context(), 1, 3, nil, "t"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, kadm.NewClient(c.client()), 1, "t")
 	var conns []*rawConn
 	for _, b := range c.brokers {
 		conns = append(conns, dial(t, b.addr))

@@ -31,9 +31,7 @@ func TestConfigChangeIsRetried(t *testing.T) {
 	})
 	c := startClusterOn(t, disks)
 	adm := kadm.NewClient(c.client())
-	if _, err := adm.CreateTopic(t.Context(), 1, 3, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, adm, 1, "orders")
 	full.Store(true)
 	some := "1000"
 	set := wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{

@@ -67,13 +67,10 @@ func TestRollingSecurityMigration(t *testing.T) {
 
 	// In a rolling restart, each broker gets a SASL_SSL listener and uses TLS with the peers that support it.
 	stop := write(clear, "clear")
-	locked, open := freeport.Find(t, 3), make([]string, 3)
-	for i, set := range c.sets {
-		open[i] = strings.TrimPrefix(set[0], "listeners=")
-	}
+	locked := freeport.Find(t, 3)
 	roll(adm, func(i int) []string {
 		return []string{
-			fmt.Sprintf("listeners=%s,SASL_SSL://127.0.0.1:%d", open[i], locked[i]),
+			fmt.Sprintf("listeners=%s,SASL_SSL://127.0.0.1:%d", c.members[i].Listeners(), locked[i]),
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,BROKERS:SSL",
 			"inter.broker.tls.optional=true", "super.users=User:ANONYMOUS", "tls.cert.file=" + filepath.Join(dir, certs.ServerFile),
 			"tls.key.file=" + filepath.Join(dir, certs.ServerKeyFile), "tls.ca.file=" + filepath.Join(dir, certs.CAFile),
@@ -100,7 +97,7 @@ func TestRollingSecurityMigration(t *testing.T) {
 
 	// A second rolling restart removes plaintext.
 	roll(kadm.NewClient(alice), func(i int) []string {
-		_, brokers, _ := strings.Cut(open[i], ",")
+		_, brokers, _ := strings.Cut(c.members[i].Listeners(), ",")
 		return []string{fmt.Sprintf("listeners=SASL_SSL://127.0.0.1:%d,%s", locked[i], brokers),
 			"inter.broker.tls.optional=false", "super.users="}
 	})

@@ -23,9 +23,7 @@ func TestSocketReachesOtherBrokers(t *testing.T) {
 	cl := c.client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.DefaultProduceTopic("orders"),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	adm := kadm.NewClient(cl)
-	if _, err := adm.CreateTopic(ctx, 3, 3, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, adm, 3, "orders")
 	for range 3 {
 		if err := cl.ProduceSync(ctx, kgo.StringRecord(strings.Repeat("x", 100_000))).FirstErr(); err != nil {
 			t.Fatal(err)

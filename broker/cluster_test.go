@@ -1,9 +1,10 @@
 package broker_test
 
 import (
+	"context"
 	"fmt"
 	"net"
-	"strings"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,8 +26,10 @@ import (
 // testCluster is a cluster of three brokers in this process.
 type testCluster struct {
 	t       *testing.T
+	members launch.Cluster // those that bootstrap it
 	brokers []*inProcess
 	dirs    []string
+	set     []string // the test's settings for all brokers
 	sets    [][]string
 	disks   []disk.FS // nil: the disk that dirs[i] is on
 
@@ -34,9 +38,9 @@ type testCluster struct {
 	failpoints []net.Conn            // each is given to the next start of its broker; nil: none
 }
 
-// Clusters run with the timeouts that ship. Only a test whose scenario holds a broker up, and needs it to stay
-// registered meanwhile, sets noFencing.
-var noFencing = fmt.Sprint("broker.session.timeout.ms=", forever.Milliseconds())
+// Clusters run with the timeouts that ship. Only a test that stalls or kills a broker, and needs it to stay
+// registered meanwhile, sets longSession.
+const longSession = "broker.session.timeout.ms=30000"
 
 // startCluster starts a cluster on in-memory disks.
 func startCluster(t *testing.T, set ...string) *testCluster {
@@ -55,56 +59,60 @@ func startClusterOn(t *testing.T, disks []disk.FS, set ...string) *testCluster {
 // newCluster configures a cluster in the data directories that newDir returns, and starts nothing.
 func newCluster(t *testing.T, newDir func(*testing.T) string, set ...string) *testCluster {
 	t.Helper()
-	c := &testCluster{t: t, brokers: make([]*inProcess, 3), disks: make([]disk.FS, 3), failpoints: make([]net.Conn, 3)}
-	var servers []string
-	ports := freeport.Find(t, 6)
-	for i := range 3 {
-		servers = append(servers, fmt.Sprintf("127.0.0.1:%d", ports[3+i]))
-	}
-	for i := range 3 {
-		c.dirs = append(c.dirs, newDir(t))
-		c.sets = append(c.sets, append([]string{
-			fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,BROKERS://127.0.0.1:%d", ports[i], ports[3+i]), fmt.Sprint("node.id=", i+1),
-			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
-			"controller.quorum.bootstrap.servers=" + strings.Join(servers, ","),
-			"default.replication.factor=3", "min.insync.replicas=2", fmt.Sprint("broker.rack=rack-", i+1),
-		}, set...))
+	c := &testCluster{t: t, members: launch.NewCluster(freeport.Find(t, 6)), set: set}
+	for _, m := range c.members {
+		c.configure(m, newDir(t))
 	}
 	return c
 }
 
-// startAll starts the brokers together, as each waits for the others.
+// configure adds a broker in a rack of its own, and does not start it.
+func (c *testCluster) configure(m launch.Member, dir string, set ...string) {
+	c.sets = append(c.sets, slices.Concat(c.members.Settings(m), []string{fmt.Sprint("broker.rack=rack-", m.ID)}, c.set, set))
+	c.brokers, c.dirs = append(c.brokers, nil), append(c.dirs, dir)
+	c.disks, c.failpoints = append(c.disks, nil), append(c.failpoints, nil)
+}
+
+// newMember returns the addresses of a broker that joins later.
+func newMember(t *testing.T, id int) launch.Member {
+	m := launch.NewCluster(freeport.Find(t, 2))[0]
+	m.ID = id
+	return m
+}
+
+// startAll starts the three brokers.
 func (c *testCluster) startAll() *testCluster {
-	t := c.t
-	t.Helper()
-	t.Cleanup(func() {
+	c.t.Helper()
+	c.t.Cleanup(func() {
 		for i, b := range c.brokers {
-			if b == nil {
-				continue
-			}
-			if text := b.logs.String(); t.Failed() {
-				t.Logf("end of broker %d's log:\n%s", i+1, text[max(0, len(text)-4000):])
+			if b != nil && c.t.Failed() {
+				c.t.Logf("end of broker %d's log:\n%s", i+1, b.logs.Tail(4000))
 			}
 		}
 	})
-	var wg sync.WaitGroup
-	for i := range 3 {
-		wg.Go(func() { c.start(i) })
-	}
-	wg.Wait()
-	if t.Failed() {
-		t.FailNow()
-	}
+	c.start(0, 1, 2)
 	return c
 }
 
-func (c *testCluster) start(i int) {
-	o := broker.Options{FS: c.disks[i], Failpoints: c.failpoints[i]}.WithBucket(c.bucket)
-	if capacity, ok := c.capacities[i]; ok {
-		o = o.WithCapacity(capacity)
+// start starts the brokers with these indexes together.
+func (c *testCluster) start(indexes ...int) {
+	c.t.Helper()
+	err := launch.Together(c.t.Context(), len(indexes), func(ctx context.Context, n int) error {
+		i := indexes[n]
+		o := broker.Options{FS: c.disks[i], Failpoints: c.failpoints[i]}.WithBucket(c.bucket)
+		if capacity, ok := c.capacities[i]; ok {
+			o = o.WithCapacity(capacity)
+		}
+		b, err := tryStart(ctx, c.t, o, c.dirs[i], c.sets[i]...)
+		if err != nil {
+			return fmt.Errorf("start broker %d: %w", i+1, err)
+		}
+		c.brokers[i], c.failpoints[i] = b, nil
+		return nil
+	})
+	if err != nil {
+		c.t.Fatal(err)
 	}
-	c.brokers[i] = startWith(c.t, o, c.dirs[i], c.sets[i]...)
-	c.failpoints[i] = nil
 }
 
 func (c *testCluster) client(opts ...kgo.Opt) *kgo.Client {
@@ -180,9 +188,7 @@ func TestNotLeaderResponsesNameLeader(t *testing.T) {
 	ctx := within(t, testTimeout)
 	cl := c.client()
 	adm := kadm.NewClient(cl)
-	if _, err := adm.CreateTopic(ctx, 1, 3, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, adm, 1, "orders")
 	m, err := adm.Metadata(ctx, "orders")
 	if err != nil {
 		t.Fatal(err)
@@ -238,9 +244,7 @@ func TestRecordsAreDeletedEverywhere(t *testing.T) {
 	ctx := within(t, testTimeout)
 	cl := c.client(kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(cl)
-	if _, err := adm.CreateTopic(ctx, 1, 3, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, adm, 1, "orders")
 	const last = 30
 	for end := range int64(last) { // immediately, while the followers' fetches are still pending
 		if err := cl.ProduceSync(ctx, kgo.StringRecord("x")).FirstErr(); err != nil {

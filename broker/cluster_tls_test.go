@@ -23,9 +23,7 @@ func TestBrokersOverTLS(t *testing.T) {
 		"tls.cert.file="+filepath.Join(dir, certs.ServerFile),
 		"tls.key.file="+filepath.Join(dir, certs.ServerKeyFile), "tls.ca.file="+filepath.Join(dir, certs.CAFile))
 	cl := c.client(kgo.DefaultProduceTopic("orders"))
-	if _, err := kadm.NewClient(cl).CreateTopic(within(t, testTimeout), 3, 3, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, kadm.NewClient(cl), 3, "orders")
 	if err := cl.ProduceSync(within(t, testTimeout), kgo.StringRecord("over TLS")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}

@@ -1,14 +1,11 @@
 package broker_test
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/broker/internal/freeport"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -16,10 +13,7 @@ import (
 func TestOperatorMovesVotes(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	ports := freeport.Find(t, 2)
-	startWith(t, broker.Options{}, memDir(t), slices.Concat(c.sets[0][2:], []string{
-		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,BROKERS://127.0.0.1:%d", ports[0], ports[1]), "node.id=4",
-	})...)
+	start(t, memDir(t), append(c.members.Settings(newMember(t, 4)), "broker.rack=rack-1")...)
 	ctx, a := within(t, 2*testTimeout), connect(t, c.brokers[1].addr)
 	votersOf := func(all []admin.QuorumMember) (ids []int32) {
 		for _, m := range all {

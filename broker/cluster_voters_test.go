@@ -1,13 +1,11 @@
 package broker_test
 
 import (
-	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 
-	"github.com/streambus/streambus/broker"
-	"github.com/streambus/streambus/broker/internal/freeport"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,10 +15,7 @@ import (
 func startFour(t *testing.T, set ...string) (c *testCluster, leader int32, voters map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
 	t.Helper()
 	c = startCluster(t, set...)
-	ports := freeport.Find(t, 2)
-	startWith(t, broker.Options{}, memDir(t), append([]string{
-		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,BROKERS://127.0.0.1:%d", ports[0], ports[1]), "node.id=4",
-	}, c.sets[0][2:]...)...)
+	start(t, memDir(t), slices.Concat(c.members.Settings(newMember(t, 4)), []string{"broker.rack=rack-1"}, set)...)
 	ctx, cl := within(t, testTimeout), c.client()
 	testenv.Eventually(t, "three voters and one observer", func() bool {
 		var learners map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -37,9 +38,9 @@ func TestJavaSurvivesCoordinatorFailover(t *testing.T) {
 	if _, err := adm.CreateTopics(ctx, 3, 3, nil, append(protocols, "in")...); err != nil {
 		t.Fatal(err)
 	}
-	output := map[string]*safeBuffer{}
+	output := map[string]*launch.Log{}
 	for _, protocol := range protocols {
-		output[protocol] = &safeBuffer{}
+		output[protocol] = &launch.Log{}
 		java := exec.CommandContext(ctx, "java", "-cp", path, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m",
 			"-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "Exactly", strings.Join(c.seeds(), ","), "in", protocol, protocol)
 		java.Stdout, java.Stderr = output[protocol], output[protocol]
@@ -54,7 +55,7 @@ func TestJavaSurvivesCoordinatorFailover(t *testing.T) {
 			for _, topic := range append(protocols, "in", "__consumer_offsets", "__transaction_state") {
 				c.awaitFullISR(adm, topic)
 			}
-			c.procs[round-1].kill()
+			c.procs[round-1].Kill()
 		}
 		for i := range each {
 			if err := producer.ProduceSync(ctx, kgo.StringRecord(fmt.Sprint(round*each+i))).FirstErr(); err != nil {

@@ -22,16 +22,16 @@ import (
 // no error, and each record must be stored once and in order. The test logs the pauses.
 func TestKillLeaders(t *testing.T) {
 	t.Parallel()
-	loseLeaders(t, (*process).kill)
+	loseLeaders(t, (*process).Kill)
 }
 
 // TestStopLeaders is TestKillLeaders with controlled shutdowns, as in an upgrade.
 func TestStopLeaders(t *testing.T) {
 	t.Parallel()
 	loseLeaders(t, func(p *process) {
-		p.signal(os.Interrupt)
+		p.Signal(os.Interrupt)
 		if code := p.wait(); code != 0 {
-			p.t.Errorf("exit code %d:\n%s", code, p.stderr)
+			p.t.Errorf("exit code %d:\n%s", code, p.Log)
 		}
 	})
 }
@@ -167,7 +167,7 @@ func (w *steadyWriter) readAll(seeds kgo.Opt) {
 func TestProduceWithoutFollowers(t *testing.T) {
 	t.Parallel()
 	// The leader must still lead when its followers are gone, so no broker may be fenced before that.
-	c := spawnCluster(t, noFencing)
+	c := spawnCluster(t, longSession)
 	cl := client(t, c.seeds()[0], kgo.SeedBrokers(c.seeds()...))
 	adm := kadm.NewClient(cl)
 	createReplicated(t, adm, 1, "orders")
@@ -191,7 +191,7 @@ func TestProduceWithoutFollowers(t *testing.T) {
 	}
 	for i := range c.procs {
 		if i != int(leader-1) {
-			c.procs[i].kill()
+			c.procs[i].Kill()
 		}
 	}
 	if code := produce(cl, -1); code != kerr.RequestTimedOut.Code {

@@ -17,9 +17,7 @@ func TestNearestReplica(t *testing.T) {
 	ctx := within(t, testTimeout)
 	cl := c.client(kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(cl)
-	if _, err := adm.CreateTopic(ctx, 1, 3, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, adm, 1, "orders")
 	if err := cl.ProduceSync(ctx, kgo.StringRecord("0")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}

@@ -109,17 +109,7 @@ func TestLostVotersReturn(t *testing.T) {
 	if _, err := broker.ForceNewQuorum(ctx, c.dirs[0]); err != nil {
 		t.Fatal(err)
 	}
-	others := func() {
-		t.Helper()
-		var together sync.WaitGroup
-		for i := range 2 {
-			together.Go(func() { c.start(1 + i) })
-		}
-		if together.Wait(); t.Failed() {
-			t.FailNow()
-		}
-	}
-	others()
+	c.start(1, 2)
 	settings, err := config.Load(config.Sources{DataDir: c.dirs[0], Set: slices.Concat(small, c.sets[0])})
 	if err != nil {
 		t.Fatal(err)
@@ -138,7 +128,7 @@ func TestLostVotersReturn(t *testing.T) {
 	if _, err := kadm.NewClient(c.brokers[0].client()).CreateTopic(ctx, 1, 1, nil, "new"); err != nil {
 		t.Fatal(err)
 	}
-	others()
+	c.start(1, 2)
 	for _, b := range c.brokers {
 		cl := b.client()
 		testenv.Eventually(t, "three voters, all with the new quorum's metadata", func() bool {

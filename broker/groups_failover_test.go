@@ -134,16 +134,16 @@ func TestGroupsSurviveCoordinatorFailover(t *testing.T) {
 		t.Logf("broker %d is %s", i+1, failure)
 		switch p := c.procs[i]; failure {
 		case "killed":
-			p.kill()
+			p.Kill()
 		case "shut down": // it transfers its coordinators
-			p.signal(syscall.SIGTERM)
+			p.Signal(syscall.SIGTERM)
 			p.wait()
 		case "paused": // it briefly believes that it is still their coordinator
 			p.freeze()
 		}
 		produce(50)
 		if failure == "paused" {
-			c.procs[i].signal(syscall.SIGCONT)
+			c.procs[i].Signal(syscall.SIGCONT)
 		} else {
 			c.start(i)
 			c.procs[i].waitReady()
@@ -214,7 +214,7 @@ func TestIsolatedCoordinator(t *testing.T) {
 		return code == wire.CodeNotCoordinator
 	})
 	for _, p := range c.procs {
-		p.signal(syscall.SIGCONT)
+		p.Signal(syscall.SIGCONT)
 	}
 	testenv.Eventually(t, "offsets are returned after the peers are back", func() bool {
 		offsets, err := adm.FetchOffsets(ctx, "g")
@@ -307,7 +307,7 @@ func TestIsolatedCoordinatorRedirectsMembers(t *testing.T) {
 		t.Errorf("the member waiting for a rebalance: %v", err)
 	}
 	for _, p := range c.procs {
-		p.signal(syscall.SIGCONT)
+		p.Signal(syscall.SIGCONT)
 	}
 	testenv.Eventually(t, "still a member at the current coordinator", func() bool {
 		at := adm.FindGroupCoordinators(ctx, stableGroup)[stableGroup]

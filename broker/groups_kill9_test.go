@@ -39,7 +39,7 @@ func TestGroupsSurviveKill9(t *testing.T) {
 		}
 	}
 	for range 3 {
-		p.kill()
+		p.Kill()
 		p = spawnBroker(t, dir, listener, fastHeartbeats...)
 		p.waitReady()
 		c = dial(t, p.addr)
@@ -85,7 +85,7 @@ func TestKIP848ConsumersSurviveKill9(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := awaitStable(t, p.addr, 1)
-	p.kill()
+	p.Kill()
 	p = spawnBroker(t, dir, listener, fastHeartbeats...)
 	p.waitReady()
 	fillT(t, p.addr, 4)
@@ -120,7 +120,7 @@ func TestMembersSurviveBrokerRestart(t *testing.T) {
 	if err := m.CommitUncommittedOffsets(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	p.kill()
+	p.Kill()
 	p = spawnBroker(t, dir, listener)
 	p.waitReady()
 	if err := producer.ProduceSync(t.Context(), kgo.StringRecord("two")).FirstErr(); err != nil {

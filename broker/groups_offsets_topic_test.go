@@ -26,9 +26,7 @@ func TestConcurrentOffsetsTopicCreation(t *testing.T) {
 		t.Cleanup(cl.Close)
 		admins[i] = kadm.NewClient(cl)
 	}
-	if _, err := admins[0].CreateTopic(within(t, testTimeout), 3, 3, nil, "t"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, admins[0], 3, "t")
 	for _, adm := range admins {
 		testenv.Eventually(t, "all know the topic", func() bool {
 			m, err := adm.Metadata(within(t, testTimeout), "t")

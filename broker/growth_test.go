@@ -16,6 +16,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -109,14 +110,8 @@ func sumsOf(t *testing.T, addr string, but ...string) map[string]string {
 func TestGrowth(t *testing.T) {
 	t.Parallel()
 	dir := released(t, "0054844")
-	ports := freeport.Find(t, 6)
-	set := func(i int) []string {
-		return ([]string{fmt.Sprint("node.id=", i+1), keepForever,
-			fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,INTERNAL://127.0.0.1:%d", ports[i], ports[3+i]),
-			"inter.broker.listener.name=INTERNAL",
-			"listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT"})
-	}
-	first := start(t, dir, fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", ports[0]), keepForever)
+	members := launch.NewCluster(freeport.Find(t, 6))
+	first := start(t, dir, "listeners=PLAINTEXT://"+members[0].Client, keepForever)
 	addr := first.addr
 	want := sumsOf(t, addr, "compacted", "going")
 	if len(want) != 12 {
@@ -158,10 +153,9 @@ func TestGrowth(t *testing.T) {
 	})
 
 	first.stop()
-	first = start(t, dir, set(0)...) // two more settings
-	found := "controller.quorum.bootstrap.servers=" + fmt.Sprintf("127.0.0.1:%d", ports[3])
-	second := start(t, memDir(t), append(set(1), found)...)
-	start(t, memDir(t), append(set(2), found)...)
+	first = start(t, dir, append(members[0].Settings(), keepForever)...) // gains an inter-broker listener
+	second := start(t, memDir(t), append(members[1].Settings(members[0].Peer), keepForever)...)
+	start(t, memDir(t), append(members[2].Settings(members[0].Peer), keepForever)...)
 	a := connect(t, addr)
 	left := 0
 	if _, err := a.SetReplicationFactor(within(t, testTimeout), 3,

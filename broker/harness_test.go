@@ -1,14 +1,12 @@
 package broker_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -17,6 +15,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/freeport"
 	"github.com/streambus/streambus/broker/internal/overdue"
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -41,13 +40,14 @@ var small = []string{"commit.log.file.bytes=1179648", "commit.log.files=2", "gro
 // largeBatches is for tests that write more than message.max.bytes at once.
 const largeBatches = "commit.log.file.bytes=2097152"
 
-// inProcess is a broker in the test process.
+// inProcess is a broker in the test process. Unlike brokertest's, it has production's defaults instead of those of
+// --dev, and the test can reach its disk, its failpoints and the options of export_test.go.
 type inProcess struct {
 	*broker.Broker
 	t    *testing.T
 	dir  string
 	addr string
-	logs *safeBuffer
+	logs *launch.Log
 }
 
 // start runs a broker on dir, a memDir or a real directory, and closes it with the test.
@@ -58,24 +58,33 @@ func start(t *testing.T, dir string, set ...string) *inProcess {
 
 func startWith(t *testing.T, o broker.Options, dir string, set ...string) *inProcess {
 	t.Helper()
+	b, err := tryStart(t.Context(), t, o, dir, set...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+// tryStart is startWith for any goroutine. ctx bounds the start.
+func tryStart(ctx context.Context, t *testing.T, o broker.Options, dir string, set ...string) (*inProcess, error) {
 	overdue.Watch(t)
 	if o.FS == nil {
 		o.FS = diskOf(dir)
 	}
 	// The port stays reserved after the broker stops, so that its clients never reach the broker of a parallel test.
-	listener := fmt.Sprint("listeners=PLAINTEXT://127.0.0.1:", freeport.Find(t, 1)[0])
+	listener := "listeners=PLAINTEXT://" + launch.Loopback(freeport.Find(t, 1)[0])
 	c, err := config.Load(config.Sources{DataDir: dir, Set: slices.Concat([]string{listener}, small, set)})
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
-	b := &inProcess{t: t, dir: dir, logs: &safeBuffer{}}
+	b := &inProcess{t: t, dir: dir, logs: &launch.Log{}}
 	o.Config, o.Logger = c, slog.New(slog.NewTextHandler(b.logs, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	if b.Broker, err = broker.New(t.Context(), o); err != nil {
-		t.Fatal(err)
+	if b.Broker, err = broker.New(ctx, o); err != nil {
+		return nil, err
 	}
 	b.addr = b.Addr().String()
 	t.Cleanup(b.stop)
-	return b
+	return b, nil
 }
 
 // stop closes the broker and fails the test if it logged a bug.
@@ -84,7 +93,7 @@ func (b *inProcess) stop() {
 	if err := b.Close(); err != nil && !errors.Is(err, errExpected) {
 		b.t.Errorf("close: %v", err)
 	}
-	checkNoBugsLogged(b.t, b.logs.String())
+	launch.CheckLog(b.t, b.logs.String())
 }
 
 // wantLog waits for a log line that contains all the words.
@@ -138,35 +147,6 @@ func within(t *testing.T, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	t.Cleanup(cancel)
 	return ctx
-}
-
-// checkNoBugsLogged fails the test if a broker's output reports an internal error that the broker survived.
-func checkNoBugsLogged(t *testing.T, output string) {
-	t.Helper()
-	for _, marker := range []string{"BUG:", "WARNING: DATA RACE"} {
-		if at := strings.Index(output, marker); at >= 0 {
-			at = strings.LastIndexByte(output[:at], '\n') + 1
-			t.Errorf("a broker logged a bug:\n%s", output[at:min(at+4000, len(output))])
-		}
-	}
-}
-
-// safeBuffer is a bytes.Buffer that is safe for concurrent use.
-type safeBuffer struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (b *safeBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.Write(p)
-}
-
-func (b *safeBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.String()
 }
 
 // errExpected marks disk errors that a test has injected.

@@ -167,9 +167,9 @@ func TestProcessDrainsWithHTTP(t *testing.T) {
 	t.Parallel()
 	p := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0", anyHTTP)
 	p.waitReady()
-	m := regexp.MustCompile(`health and metrics are served.* http=(\S+)`).FindStringSubmatch(p.stderr.String())
+	m := regexp.MustCompile(`health and metrics are served.* http=(\S+)`).FindStringSubmatch(p.Log.String())
 	if m == nil {
-		t.Fatalf("the HTTP address is not logged:\n%s", p.stderr)
+		t.Fatalf("the HTTP address is not logged:\n%s", p.Log)
 	}
 	addr, err := net.ResolveTCPAddr("tcp", m[1])
 	if err != nil {
@@ -178,9 +178,9 @@ func TestProcessDrainsWithHTTP(t *testing.T) {
 	if code, _ := get(t, addr, "/readyz"); code != 200 {
 		t.Errorf("readyz: %d", code)
 	}
-	p.signal(syscall.SIGTERM)
+	p.Signal(syscall.SIGTERM)
 	if code := p.wait(); code != 0 {
-		t.Errorf("exit code %d:\n%s", code, p.stderr)
+		t.Errorf("exit code %d:\n%s", code, p.Log)
 	}
 }
 
@@ -193,7 +193,7 @@ func TestDefaultPortTaken(t *testing.T) {
 		p := spawn(t, "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set",
 			"commit.log.file.bytes=2097152", "--set", "commit.log.files=2")
 		p.waitReady()
-		logs += p.stderr.String()
+		logs += p.Log.String()
 	}
 	if !strings.Contains(logs, "health probes and metrics are disabled") {
 		t.Errorf("no warning is logged:\n%s", logs)

@@ -12,7 +12,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -83,12 +82,8 @@ func TestLargeFetchesGoBySendfile(t *testing.T) {
 		t.Skip("strace is not installed: apt-get install strace")
 	}
 	trace := filepath.Join(t.TempDir(), "trace")
-	args := []string{"-f", "-e", "trace=sendfile", "-o", trace, testenv.Program(t, "streambus"), "broker", "--data-dir",
-		t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners="}
-	for _, s := range small {
-		args = append(args, "--set", s)
-	}
-	p := spawnProgram(t, strace, args...)
+	args := brokerCommand(t, t.TempDir(), "listeners=PLAINTEXT://127.0.0.1:0").Args
+	p := spawnCommand(t, exec.Command(strace, append([]string{"-f", "-e", "trace=sendfile", "-o", trace}, args...)...))
 	p.waitReady()
 	c := dial(t, p.addr)
 	c.create("t", 1)
@@ -100,7 +95,7 @@ func TestLargeFetchesGoBySendfile(t *testing.T) {
 	if !bytes.Equal(fetched.Topics[0].Partitions[0].Records[61:], large[61:]) {
 		t.Error("the consumed records differ from those produced")
 	}
-	traced, err := os.ReadFile(filepath.Join("/proc", itoa(p.cmd.Process.Pid), "task", itoa(p.cmd.Process.Pid), "children"))
+	traced, err := os.ReadFile(filepath.Join("/proc", itoa(p.Pid()), "task", itoa(p.Pid()), "children"))
 	if err != nil {
 		t.Fatal(err)
 	}

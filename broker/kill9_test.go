@@ -83,9 +83,9 @@ func (r *killRun) run(kills int) {
 		r.t.Fatal("nothing was acknowledged: the test tests nothing")
 	}
 	r.t.Logf("%d kills, %d of them during recovery; %d records acknowledged", kills, recovering, acked)
-	r.proc.signal(os.Interrupt)
+	r.proc.Signal(os.Interrupt)
 	if code := r.proc.wait(); code != 0 {
-		r.t.Errorf("exit code %d after SIGINT:\n%s", code, r.proc.stderr)
+		r.t.Errorf("exit code %d after SIGINT:\n%s", code, r.proc.Log)
 	}
 }
 
@@ -101,7 +101,7 @@ func (r *killRun) kill(times int, worked func()) (recovering int) {
 			worked()
 			wait(20 + r.rng.IntN(350))
 		}
-		r.proc.kill()
+		r.proc.Kill()
 		r.spawn()
 	}
 	r.proc.waitReady()

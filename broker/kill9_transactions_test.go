@@ -78,9 +78,9 @@ func TestKill9Transactions(t *testing.T) {
 		t.Errorf("%v: too few transactions ran", count)
 	}
 	t.Logf("%d kills, %d of them during recovery; transactions: %v", kills, recovering, count)
-	r.proc.signal(os.Interrupt)
+	r.proc.Signal(os.Interrupt)
 	if code := r.proc.wait(); code != 0 {
-		t.Errorf("exit code %d after SIGINT:\n%s", code, r.proc.stderr)
+		t.Errorf("exit code %d after SIGINT:\n%s", code, r.proc.Log)
 	}
 }
 

@@ -28,9 +28,7 @@ func TestPlannedLeaderChanges(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "auto.leader.rebalance.enable=false", "num.partitions=6")
 	adm := kadm.NewClient(c.client())
-	if _, err := adm.CreateTopic(within(t, testTimeout), 6, 3, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, adm, 6, "orders")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var producers sync.WaitGroup

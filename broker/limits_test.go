@@ -11,10 +11,7 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -27,18 +24,12 @@ import (
 )
 
 // resident returns a process's resident memory in bytes; peak returns its maximum.
-func (p *process) resident() int64 { return p.status("VmRSS:") }
-func (p *process) peak() int64     { return p.status("VmHWM:") }
+func (p *process) resident() int64 { return p.status("VmRSS") }
+func (p *process) peak() int64     { return p.status("VmHWM") }
 
 func (p *process) status(name string) int64 {
 	p.t.Helper()
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	_, rest, _ := strings.Cut(string(b), name)
-	line, _, _ := strings.Cut(rest, "kB")
-	kib, err := strconv.ParseInt(strings.TrimSpace(line), 10, 64)
+	kib, err := p.ProcField("status", name)
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -188,7 +179,7 @@ func TestDecompressionBombs(t *testing.T) {
 	if testenv.Race {
 		t.Skip("the race detector adds memory overhead")
 	}
-	cmd := exec.Command(testenv.Program(t, "streambus"), brokerArgs(t.TempDir(), "PLAINTEXT://127.0.0.1:0")...)
+	cmd := brokerCommand(t, t.TempDir(), "listeners=PLAINTEXT://127.0.0.1:0")
 	cmd.Env = append(cmd.Environ(), "GOMAXPROCS=1") // each processor pools a buffer of its own
 	b := spawnCommand(t, cmd)
 	b.waitReady()
@@ -315,29 +306,20 @@ func TestClaimedSizesTakeNoMemory(t *testing.T) {
 	t.Parallel()
 	p := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
 	p.waitReady()
-	before := rssOf(t, p.cmd.Process.Pid)
+	before := p.resident()
 	claim := hex(100<<20, make([]byte, 100)...)
 	for range 1000 {
 		dial(t, p.addr).bytes(claim)
 	}
 	var m wire.MetadataResponse
 	dial(t, p.addr).call(1, &wire.MetadataRequest{}, &m)
-	limit := 64 << 20
+	limit := int64(64 << 20)
 	if testenv.Race {
 		limit *= 4
 	}
-	if grown := rssOf(t, p.cmd.Process.Pid) - before; grown > limit {
+	if grown := p.resident() - before; grown > limit {
 		t.Errorf("the broker has grown by %d MiB", grown>>20)
 	}
-}
-
-func rssOf(t *testing.T, pid int) int {
-	t.Helper()
-	b, err := os.ReadFile("/proc/" + itoa(pid) + "/statm")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return atoi(strings.Fields(string(b))[1]) * os.Getpagesize()
 }
 
 // A thousand TLS clients each announce a 100 MiB frame and send no more of it.

@@ -66,15 +66,15 @@ func TestMixedVersions(t *testing.T) {
 	c.exercise("old", load)
 	for i, controller := range []string{old, current, current} {
 		c.restart(i, current, func(p *process) {
-			if p.signal(os.Interrupt); p.wait() != 0 {
-				t.Fatalf("broker %d did not shut down cleanly:\n%s", i+1, p.stderr)
+			if p.Signal(os.Interrupt); p.wait() != 0 {
+				t.Fatalf("broker %d did not shut down cleanly:\n%s", i+1, p.Log)
 			}
 		})
 		c.electController(controller)
 		c.exercise(fmt.Sprint("upgraded-", i+1), load)
 		if next := i + 1; next < 3 { // an old leader crashes, and a new one
-			c.restart(next, old, (*process).kill)
-			c.restart(i, current, (*process).kill)
+			c.restart(next, old, (*process).Kill)
+			c.restart(i, current, (*process).Kill)
 		}
 	}
 	load.verify(c)
@@ -89,7 +89,7 @@ func TestMixedVersionsSchemas(t *testing.T) {
 	if _, err := c.admin.CreateTopic(c.ctx, 1, 3, nil, "load"); err != nil { // restart waits for its ISR
 		t.Fatal(err)
 	}
-	stop := func(p *process) { p.signal(os.Interrupt); p.wait() }
+	stop := func(p *process) { p.Signal(os.Interrupt); p.wait() }
 	registry, sets := registryClient{t: t, url: fmt.Sprint("http://127.0.0.1:", freeport.Find(t, 1)[0])}, c.sets
 	c.sets = append(slices.Clone(sets), "web.listeners="+registry.url)
 	c.restart(0, current, stop)
@@ -114,7 +114,7 @@ func TestMixedVersionsSchemas(t *testing.T) {
 
 // mixedCluster is three broker processes, each of its own program.
 type mixedCluster struct {
-	processCluster
+	*processCluster
 	ctx       context.Context
 	programs  [3]string
 	admin     *kadm.Client
@@ -122,16 +122,9 @@ type mixedCluster struct {
 }
 
 func startMixed(t *testing.T, program string) *mixedCluster {
-	ports := freeport.Find(t, 6)
-	c := &mixedCluster{processCluster: processCluster{t: t, procs: make([]*process, 3)}, ctx: within(t, forever)}
-	c.sets = slices.Concat(small, []string{
-		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
-		fmt.Sprintf("controller.quorum.bootstrap.servers=127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d", ports[3], ports[4], ports[5]),
-		"default.replication.factor=3", "min.insync.replicas=2", "commit.log.file.bytes=16777216",
-	})
+	c := &mixedCluster{processCluster: newProcessCluster(t, "commit.log.file.bytes=16777216"), ctx: within(t, forever)}
 	for i := range 3 {
-		c.dirs = append(c.dirs, t.TempDir())
-		c.listeners = append(c.listeners, fmt.Sprintf("PLAINTEXT://127.0.0.1:%d,BROKERS://127.0.0.1:%d", ports[i], ports[3+i]))
+		c.dirs[i] = testenv.MemDir(t)
 		c.spawn(i, program)
 	}
 	for _, p := range c.procs {
@@ -142,11 +135,8 @@ func startMixed(t *testing.T, program string) *mixedCluster {
 }
 
 func (c *mixedCluster) spawn(i int, program string) {
-	args := []string{"broker", "--data-dir", c.dirs[i], "--set", "listeners=" + c.listeners[i], "--set", fmt.Sprint("node.id=", i+1)}
-	for _, s := range c.sets {
-		args = append(args, "--set", s)
-	}
-	c.programs[i], c.procs[i] = program, spawnProgram(c.t, program, args...)
+	c.programs[i] = program
+	c.startProgram(i, program)
 }
 
 // restart ends a broker, starts a program in its place, and waits until it is back in the ISR.
@@ -168,7 +158,7 @@ func (c *mixedCluster) electController(program string) {
 		if c.programs[i] == program {
 			return true
 		}
-		c.restart(i, c.programs[i], (*process).kill)
+		c.restart(i, c.programs[i], (*process).Kill)
 		return false
 	})
 }

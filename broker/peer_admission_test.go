@@ -82,8 +82,8 @@ func TestBrokersWithOwnCertificates(t *testing.T) {
 	dir, trusting := newCerts(t)
 	c := newCluster(t, memDir)
 	var addresses, overrides, files []string
-	for i, set := range c.sets {
-		_, port, _ := strings.Cut(set[0], "BROKERS://127.0.0.1:")
+	for i, m := range c.members {
+		_, port, _ := strings.Cut(m.Peer, ":")
 		host := fmt.Sprintf("kafka-%d.test", i+1)
 		addresses = append(addresses, host+":"+port)
 		overrides = append(overrides, host+":"+port+"=127.0.0.1:"+port)

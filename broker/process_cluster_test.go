@@ -3,15 +3,13 @@
 package broker_test
 
 import (
-	"fmt"
 	"os"
-	"os/exec"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -19,12 +17,12 @@ import (
 
 // processCluster is a cluster of three broker processes, which can be killed.
 type processCluster struct {
-	t         *testing.T
-	dirs      []string
-	listeners []string // each broker's listeners setting
-	sets      []string
-	env       []string
-	procs     []*process
+	t       *testing.T
+	members launch.Cluster
+	dirs    []string
+	sets    []string
+	env     []string
+	procs   []*process
 }
 
 func spawnCluster(t *testing.T, set ...string) *processCluster {
@@ -35,19 +33,9 @@ func spawnCluster(t *testing.T, set ...string) *processCluster {
 // spawnClusterWith adds variables to the brokers' environment.
 func spawnClusterWith(t *testing.T, env []string, set ...string) *processCluster {
 	t.Helper()
-	ports := freeport.Find(t, 6)
-	var servers []string
-	for _, p := range ports[3:] {
-		servers = append(servers, fmt.Sprintf("127.0.0.1:%d", p))
-	}
-	c := &processCluster{t: t, env: env, procs: make([]*process, 3), sets: append([]string{
-		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
-		"controller.quorum.bootstrap.servers=" + strings.Join(servers, ","),
-		"default.replication.factor=3", "min.insync.replicas=2",
-	}, set...)}
-	for i := range 3 {
-		c.dirs = append(c.dirs, t.TempDir())
-		c.listeners = append(c.listeners, fmt.Sprintf("PLAINTEXT://127.0.0.1:%d,BROKERS://127.0.0.1:%d", ports[i], ports[3+i]))
+	c := newProcessCluster(t, set...)
+	c.env = env
+	for i := range c.procs {
 		c.start(i)
 	}
 	for _, p := range c.procs {
@@ -56,20 +44,22 @@ func spawnClusterWith(t *testing.T, env []string, set ...string) *processCluster
 	return c
 }
 
+// newProcessCluster configures a cluster, and starts nothing.
+func newProcessCluster(t *testing.T, set ...string) *processCluster {
+	return &processCluster{t: t, members: launch.NewCluster(freeport.Find(t, 6)), sets: set, procs: make([]*process, 3),
+		dirs: []string{t.TempDir(), t.TempDir(), t.TempDir()}}
+}
+
 // start starts a broker without waiting for it.
-func (c *processCluster) start(i int) {
-	args := brokerArgs(c.dirs[i], c.listeners[i], append(slices.Clone(c.sets), fmt.Sprint("node.id=", i+1))...)
-	cmd := exec.Command(testenv.Program(c.t, "streambus"), args...)
+func (c *processCluster) start(i int) { c.startProgram(i, testenv.Program(c.t, "streambus")) }
+
+func (c *processCluster) startProgram(i int, program string) {
+	cmd := launch.Broker(program, c.dirs[i], slices.Concat(small, c.members.Settings(c.members[i]), c.sets)...)
 	cmd.Env = append(os.Environ(), c.env...)
 	c.procs[i] = spawnCommand(c.t, cmd)
 }
 
-func (c *processCluster) seeds() (out []string) {
-	for _, p := range c.procs {
-		out = append(out, strings.Split(p.addr, ",")[0])
-	}
-	return out
-}
+func (c *processCluster) seeds() []string { return c.members.Clients() }
 
 // awaitFullISR waits until a topic has a full ISR, and returns the leader of its first partition.
 func (c *processCluster) awaitFullISR(adm *kadm.Client, topic string) int32 {

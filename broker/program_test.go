@@ -146,9 +146,9 @@ func TestLockedDirectory(t *testing.T) {
 	if code := second.wait(); code != 75 {
 		t.Errorf("exit code %d, want 75", code)
 	}
-	for _, want := range []string{dir, fmt.Sprint(first.cmd.Process.Pid), "--data-dir"} {
-		if !strings.Contains(second.stderr.String(), want) {
-			t.Errorf("stderr does not name %q:\n%s", want, second.stderr)
+	for _, want := range []string{dir, fmt.Sprint(first.Pid()), "--data-dir"} {
+		if !strings.Contains(second.Log.String(), want) {
+			t.Errorf("stderr does not name %q:\n%s", want, second.Log)
 		}
 	}
 }
@@ -158,21 +158,21 @@ func TestTermDrainsAndKeepsEverything(t *testing.T) {
 	dir := t.TempDir()
 	p := spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0")
 	p.waitReady()
-	p.signal(syscall.SIGHUP) // must not stop the broker
+	p.Signal(syscall.SIGHUP) // must not stop the broker
 	c := client(t, p.addr, kgo.DefaultProduceTopic("a"), kgo.AllowAutoTopicCreation())
 	if err := c.ProduceSync(t.Context(), kgo.StringRecord("kept")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	consumer := client(t, p.addr, kgo.ConsumeTopics("a")) // starts a long poll
 	consumer.PollFetches(within(t, 0))
-	p.signal(syscall.SIGTERM)
+	p.Signal(syscall.SIGTERM)
 	if code := p.wait(); code != 0 {
-		t.Fatalf("exit code %d:\n%s", code, p.stderr)
+		t.Fatalf("exit code %d:\n%s", code, p.Log)
 	}
 	again := spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0")
 	again.waitReady()
-	if !strings.Contains(again.stderr.String(), "recovery=clean") {
-		t.Errorf("the restart had to replay:\n%s", again.stderr)
+	if !strings.Contains(again.Log.String(), "recovery=clean") {
+		t.Errorf("the restart had to replay:\n%s", again.Log)
 	}
 	got := client(t, again.addr, kgo.ConsumeTopics("a")).PollFetches(within(t, testTimeout))
 	if recs := got.Records(); len(recs) != 1 || string(recs[0].Value) != "kept" {

@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -64,7 +65,7 @@ func TestCorruptMetadataStaysWithoutAQuorum(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fs, logs := diskOf(c.dirs[0]), &safeBuffer{}
+	fs, logs := diskOf(c.dirs[0]), &launch.Log{}
 	o := broker.Options{Config: settings, FS: fs, Logger: slog.New(slog.NewTextHandler(logs, nil))}
 	ctx, cancel := context.WithCancel(t.Context())
 	failed := make(chan error)

@@ -1,7 +1,6 @@
 package broker_test
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -17,9 +16,7 @@ func TestInvalidFollowerFetchFailsImmediately(t *testing.T) {
 	c := startCluster(t)
 	cl := c.client()
 	adm := kadm.NewClient(cl)
-	if _, err := adm.CreateTopic(t.Context(), 1, 3, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, adm, 1, "orders")
 	// so that all brokers have the topic
 	if err := cl.ProduceSync(within(t, testTimeout), &kgo.Record{Topic: "orders"}).FirstErr(); err != nil {
 		t.Fatal(err)
@@ -30,8 +27,7 @@ func TestInvalidFollowerFetchFailsImmediately(t *testing.T) {
 	}
 	topic := m.Topics["orders"]
 	leader := topic.Partitions[0].Leader
-	_, address, _ := strings.Cut(c.sets[leader-1][0], "BROKERS://")
-	conn := dial(t, address)
+	conn := dial(t, c.members[leader-1].Peer)
 	fetch := func(session, epoch int32) int32 {
 		return conn.send(17, &wire.FetchRequest{
 			ReplicaID: leader%3 + 1, MaxWaitMs: 3_600_000, MinBytes: 1, MaxBytes: 1000, SessionEpoch: session,

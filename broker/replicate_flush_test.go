@@ -70,7 +70,7 @@ func startFollowerAhead(t *testing.T) *followerAhead {
 		c.gates[i] = newGatedDisk()
 		disks[i] = victim.Around(c.gates[i].mem, c.gates[i].around)
 	}
-	c.testCluster = startClusterOn(t, disks, "controlled.shutdown.enable=false", "auto.leader.rebalance.enable=false",
+	c.testCluster = startClusterOn(t, disks, longSession, "controlled.shutdown.enable=false", "auto.leader.rebalance.enable=false",
 		"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")
 	t.Cleanup(c.gates[0].release)
 	cl := c.client()

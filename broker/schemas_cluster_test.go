@@ -35,11 +35,9 @@ type registryCluster struct {
 func newRegistryCluster(t *testing.T, set ...string) *registryCluster {
 	// a relay hides that a broker has exited, so the last one to stop would wait for it
 	c := &registryCluster{testCluster: newCluster(t, memDir, slices.Concat(set, []string{"controlled.shutdown.enable=false"})...)}
-	at := slices.IndexFunc(c.sets[0], func(s string) bool { return strings.Contains(s, "bootstrap.servers") })
-	_, servers, _ := strings.Cut(c.sets[0][at], "=")
 	for from, port := range freeport.Find(t, 3) {
 		var overrides []string
-		for to, address := range strings.Split(servers, ",") {
+		for to, address := range c.members.Peers() {
 			if to != from {
 				overrides = append(overrides, address+"="+c.relay(address, int32(from+1), int32(to+1)))
 			}

@@ -28,8 +28,7 @@ func TestSessionTimeoutFailsOver(t *testing.T) {
 			links := make([]*link, 3)
 			var servers []string
 			for i := range links {
-				_, address, _ := strings.Cut(c.sets[i][0], "BROKERS://")
-				links[i] = newLink(t, address)
+				links[i] = newLink(t, c.members[i].Peer)
 				servers = append(servers, links[i].Addr().String())
 			}
 			for i := range links {

@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/proof/victim"
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -255,7 +256,7 @@ func TestShareFailover(t *testing.T) {
 		awaitFullISR(t, kadm.NewClient(cl), "dlq.jobs")
 		awaitFullISR(t, kadm.NewClient(cl), "__consumer_offsets")
 	}
-	checkNoBugsLogged(t, c.Logs())
+	launch.CheckLog(t, c.Logs())
 }
 
 // Dead letters that were pending when their leader failed are written although no consumer returns.

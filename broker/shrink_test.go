@@ -1,11 +1,11 @@
 package broker_test
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -15,15 +15,9 @@ import (
 // the data and accepts metadata changes.
 func TestShrinkToOne(t *testing.T) {
 	t.Parallel()
-	ports := freeport.Find(t, 4)
-	join := func(i int, more ...string) *inProcess {
-		return start(t, memDir(t), append([]string{
-			fmt.Sprint("node.id=", i+1), fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,INTERNAL://127.0.0.1:%d", ports[i], ports[2+i]),
-			"inter.broker.listener.name=INTERNAL", "listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT",
-		}, more...)...)
-	}
-	first := join(0)
-	second := join(1, fmt.Sprintf("controller.quorum.bootstrap.servers=127.0.0.1:%d", ports[2]))
+	members := launch.NewCluster(freeport.Find(t, 4))
+	first := start(t, memDir(t), members[0].Settings()...)
+	second := start(t, memDir(t), members[1].Settings(members[0].Peer)...)
 	c := connect(t, second.addr)
 	ctx := within(t, testTimeout)
 	if _, err := c.CreateTopics(ctx, admin.NewTopic{Partitions: 3, Replication: 1}, "before"); err != nil {

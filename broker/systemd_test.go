@@ -36,11 +36,11 @@ func TestSystemd(t *testing.T) {
 		t.Errorf("first %q", s)
 	}
 	p.waitReady()
-	p.signal(syscall.SIGTERM)
+	p.Signal(syscall.SIGTERM)
 	if s := receive(); s != "STOPPING=1" {
 		t.Errorf("then %q", s)
 	}
 	if code := p.wait(); code != 0 {
-		t.Errorf("exit code %d:\n%s", code, p.stderr)
+		t.Errorf("exit code %d:\n%s", code, p.Log)
 	}
 }

@@ -39,7 +39,7 @@ func TestTransactionsSurviveCoordinatorFailover(t *testing.T) {
 			}
 		}
 		if round < 3 {
-			c.procs[round].kill()
+			c.procs[round].Kill()
 		}
 		for w.done < (round+1)*each && ctx.Err() == nil {
 			w.work(ctx)

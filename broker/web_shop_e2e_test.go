@@ -48,7 +48,7 @@ func startShop(t *testing.T) *shop {
 		"tls.cert.file="+filepath.Join(dir, certs.ServerFile), "tls.key.file="+filepath.Join(dir, certs.ServerKeyFile),
 		"offsets.topic.num.partitions=3")}
 	for i := range s.sets {
-		s.sets[i][0] = strings.Replace(s.sets[i][0], "PLAINTEXT://", "CLIENTS://", 1)
+		s.sets[i] = append(s.sets[i], "listeners="+strings.Replace(s.members[i].Listeners(), "PLAINTEXT://", "CLIENTS://", 1))
 		clock, own := failpoints(t, healthy)
 		s.clocks, s.failpoints[i] = append(s.clocks, clock), own
 	}

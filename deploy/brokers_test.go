@@ -3,8 +3,8 @@
 package deploy
 
 import (
-	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -14,10 +14,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
-	"time"
 
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -35,8 +34,7 @@ type brokers struct {
 	all     []deployed
 	dirs    []string
 	here    []map[string]string // the manifest's ports to local addresses
-	running []*exec.Cmd
-	logs    []*bytes.Buffer
+	running []*launch.Process
 }
 
 var ownPort = regexp.MustCompile(`//:(\d+)`)
@@ -44,7 +42,7 @@ var ownPort = regexp.MustCompile(`//:(\d+)`)
 // startAll starts the brokers concurrently and waits for their readiness probes.
 func startAll(ctx context.Context, t *testing.T, program string, all []deployed) *brokers {
 	t.Helper()
-	b := &brokers{t: t, program: program, all: all, running: make([]*exec.Cmd, len(all))}
+	b := &brokers{t: t, program: program, all: all, running: make([]*launch.Process, len(all))}
 	var elsewhere []string // pairs for a Replacer
 	for _, d := range all {
 		here := map[string]string{}
@@ -54,7 +52,7 @@ func startAll(ctx context.Context, t *testing.T, program string, all []deployed)
 		for name, port := range d.names {
 			elsewhere = append(elsewhere, name, here[port])
 		}
-		b.here, b.dirs, b.logs = append(b.here, here), append(b.dirs, testenv.MemDir(t)), append(b.logs, &bytes.Buffer{})
+		b.here, b.dirs = append(b.here, here), append(b.dirs, testenv.MemDir(t))
 	}
 	for i, d := range all {
 		own := slices.Clone(elsewhere)
@@ -63,16 +61,6 @@ func startAll(ctx context.Context, t *testing.T, program string, all []deployed)
 		}
 		env := strings.Split(strings.NewReplacer(own...).Replace(strings.Join(d.env, "\n")), "\n")
 		b.all[i].env = append(env, "STREAMBUS_LOG_DIRS="+b.dirs[i], "STREAMBUS_COMMIT_LOG_FILE_BYTES=16777216")
-	}
-	t.Cleanup(func() {
-		var stopping sync.WaitGroup
-		for i := range all {
-			stopping.Go(func() { b.stop(i) })
-		}
-		stopping.Wait()
-		http.DefaultClient.CloseIdleConnections()
-	})
-	for i := range all {
 		b.start(i)
 	}
 	for i := range all {
@@ -95,11 +83,9 @@ func freeAddress(t *testing.T) string {
 func (b *brokers) start(i int) {
 	b.t.Helper()
 	cmd := exec.Command(b.program, b.all[i].args...)
-	cmd.Env, cmd.Stderr = b.all[i].env, b.logs[i]
-	if err := cmd.Start(); err != nil {
-		b.t.Fatal(err)
-	}
-	b.running[i] = cmd
+	cmd.Env = b.all[i].env
+	b.running[i] = launch.Run(b.t, cmd)
+	b.t.Cleanup(b.stopAll) // runs before the cleanup that kills it
 }
 
 // stop signals a broker as a container runtime does.
@@ -107,30 +93,37 @@ func (b *brokers) stop(i int) {
 	if b.running[i] == nil {
 		return
 	}
-	_ = b.running[i].Process.Signal(syscall.SIGTERM) // an early exit is reported below
-	if err := b.running[i].Wait(); err != nil {
-		b.t.Errorf("broker %d: %v\n%s", i, err, b.logs[i])
+	if err := b.running[i].Shutdown(); err != nil {
+		b.t.Errorf("broker %d: %v", i, err)
 	}
 	b.running[i] = nil
+}
+
+func (b *brokers) stopAll() {
+	var stopping sync.WaitGroup
+	for i := range b.running {
+		stopping.Go(func() { b.stop(i) })
+	}
+	stopping.Wait()
+	http.DefaultClient.CloseIdleConnections()
 }
 
 // ready waits until the readiness probe passes.
 func (b *brokers) ready(ctx context.Context, i int) {
 	b.t.Helper()
-	for {
+	err := b.running[i].Await(ctx, func() error {
 		resp, err := http.Get("http://" + b.here[i]["9644"] + "/readyz")
-		if err == nil {
-			_ = resp.Body.Close() // only the status code matters
-			if resp.StatusCode == http.StatusOK {
-				return
-			}
+		if err != nil {
+			return err
 		}
-		select {
-		case <-ctx.Done():
-			b.stop(i)
-			b.t.Fatalf("broker %d is not ready: %v\n%s", i, err, b.logs[i])
-		case <-time.After(20 * time.Millisecond):
+		_ = resp.Body.Close() // only the status code matters
+		if resp.StatusCode != http.StatusOK {
+			return errors.New(resp.Status)
 		}
+		return nil
+	})
+	if err != nil {
+		b.t.Fatalf("broker %d is not ready: %v", i, err)
 	}
 }
 

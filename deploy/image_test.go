@@ -6,21 +6,21 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
 // A container is the image's file system, run as its user in namespaces of its own, with a volume at /var/lib/kafka/data.
 type container struct {
+	*launch.Process
 	t    *testing.T
 	root string
 	env  []string
-	pid  int
 }
 
 // containerAddress is not loopback, as the address of a container is not.
@@ -39,11 +39,6 @@ func startContainer(t *testing.T, environment string, command ...string) *contai
 		t.Fatalf("%v: %s", err, out)
 	}
 	c.copy("/etc/hosts", "127.0.0.1 localhost\n"+containerAddress+" kafka\n")
-	log, err := os.Create(filepath.Join(c.root, "log"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer log.Close()
 	// The test's program may be linked dynamically, unlike the image's.
 	const prepare = `set -e; cd "$ROOT"; chmod 755 .; hostname kafka; ip link set lo up; ip address add ` + containerAddress + ` dev lo
 		mkdir -p dev/shm proc lib lib64; touch dev/null usr/bin/streambus; mount --bind /dev/null dev/null
@@ -51,18 +46,10 @@ func startContainer(t *testing.T, environment string, command ...string) *contai
 		mount -t proc proc proc; mount -t tmpfs shm dev/shm; mount -t tmpfs -o uid=10001,mode=755 volume var/lib/kafka/data
 		exec chroot --userspec=10001:10001 . /usr/bin/entrypoint "$@"`
 	cmd := exec.Command("sh", append([]string{"-c", prepare, "sh"}, command...)...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append([]string{"ROOT=" + c.root, "PROGRAM=" + testenv.Program(t, "streambus")}, c.env...), log, log
+	cmd.Env = append([]string{"ROOT=" + c.root, "PROGRAM=" + testenv.Program(t, "streambus")}, c.env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS,
 		Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	c.pid = cmd.Process.Pid
-	t.Cleanup(func() {
-		if _, _ = cmd.Process.Kill(), cmd.Wait(); t.Failed() {
-			t.Log(text(t, log.Name()))
-		}
-	})
+	c.Process = launch.Run(t, cmd)
 	return c
 }
 
@@ -77,15 +64,15 @@ func (c *container) copy(path, content string) {
 
 func (c *container) awaitLog(pattern string) {
 	c.t.Helper()
-	testenv.Eventually(c.t, "the log line "+pattern, func() bool {
-		return regexp.MustCompile(pattern).MatchString(text(c.t, filepath.Join(c.root, "log")))
-	})
+	if err := c.AwaitLog(c.t.Context(), pattern); err != nil {
+		c.t.Fatal(err)
+	}
 }
 
 // exec runs a shell command in the container, as a healthcheck does, and checks that it succeeds and prints want.
 func (c *container) exec(command, want string) {
 	c.t.Helper()
-	cmd := exec.Command("nsenter", "--target", strconv.Itoa(c.pid), "--mount", "--net", "--pid", "--root", "--wd",
+	cmd := exec.Command("nsenter", "--target", strconv.Itoa(c.Pid()), "--mount", "--net", "--pid", "--root", "--wd",
 		"--setuid", "10001", "--setgid", "10001", "/bin/sh", "-c", command)
 	cmd.Env = c.env
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), want) {

@@ -117,7 +117,7 @@ func (s *suite) prepared(ctx context.Context, b *broker, work func(context.Conte
 		err = work(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w\n%s", b.name, err, b.Log())
+		return fmt.Errorf("%s: %w\n%s", b.name, err, b.Log.Tail(4<<10))
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
+	"github.com/streambus/streambus/internal/launch"
 )
 
 //go:embed peer.star
@@ -24,7 +25,8 @@ var peerStar []byte
 // kafkaTool runs one of Kafka's tools and returns its output.
 func (p *paths) kafkaTool(ctx context.Context, main string, args ...string) (string, error) {
 	const heap = "-Xmx512M" // as in bin/kafka-producer-perf-test.sh
-	cmd := exec.CommandContext(ctx, "java", harness.Java(p.jars, heap, "org.apache.kafka.tools."+main, args...)...)
+	cmd := exec.CommandContext(ctx, "java", launch.Java(p.jars, heap+" "+harness.KafkaJVM,
+		append([]string{"org.apache.kafka.tools." + main}, args...)...)...)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w: %.600s", main, err, out)

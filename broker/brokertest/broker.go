@@ -11,17 +11,18 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/freeport"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/launch"
 )
 
 // Broker is one broker of a Cluster. It keeps its ID, address and data across restarts.
 type Broker struct {
-	c                             *Cluster
-	id                            int
-	clientPort, peerPort, webPort int
-	dir                           string
-	memory                        *disk.Mem // nil with OnDisk
-	faults                        disk.Failpoints
-	fault                         disk.Fault
+	c       *Cluster
+	member  launch.Member
+	webPort int
+	dir     string
+	memory  *disk.Mem // nil with OnDisk
+	faults  disk.Failpoints
+	fault   disk.Fault
 
 	broker *broker.Broker // nil while it is down
 	killed *atomic.Bool   // of the current run: its disk operations fail, and it logs nothing
@@ -30,9 +31,8 @@ type Broker struct {
 // errKilled fails the disk operations that a killed broker still attempts.
 var errKilled = errors.New("the broker was killed")
 
-func newBroker(c *Cluster, id int) *Broker {
-	ports := freeport.Find(c.t, 3)
-	b := &Broker{c: c, id: id, clientPort: ports[0], peerPort: ports[1], webPort: ports[2]}
+func newBroker(c *Cluster, m launch.Member) *Broker {
+	b := &Broker{c: c, member: m, webPort: freeport.Find(c.t, 1)[0]}
 	if c.o.onDisk {
 		b.dir = c.tempDir()
 	} else {
@@ -42,10 +42,10 @@ func newBroker(c *Cluster, id int) *Broker {
 }
 
 // ID returns the broker's node.id.
-func (b *Broker) ID() int { return b.id }
+func (b *Broker) ID() int { return b.member.ID }
 
 // Addr returns the address for clients, as host:port.
-func (b *Broker) Addr() string { return loopback(b.clientPort) }
+func (b *Broker) Addr() string { return b.member.Client }
 
 // Running reports whether the broker has been started and not stopped.
 func (b *Broker) Running() bool { return b.broker != nil }
@@ -118,9 +118,9 @@ func (b *Broker) start(ctx context.Context) error {
 		return nil
 	})
 	b.killed = killed
-	b.broker, err = broker.New(ctx, broker.Options{Config: config, FS: b.faults.Over(fs), Logger: b.c.logs.logger(b.id, killed)})
+	b.broker, err = broker.New(ctx, broker.Options{Config: config, FS: b.faults.Over(fs), Logger: b.c.logs.logger(b.ID(), killed)})
 	if err != nil {
-		return fmt.Errorf("start broker %d: %w", b.id, err)
+		return fmt.Errorf("start broker %d: %w", b.ID(), err)
 	}
 	return nil
 }

@@ -18,6 +18,8 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/certs"
+	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/internal/launch"
 )
 
 // timeout bounds the wait for something that must happen. It only ends a hang.
@@ -28,6 +30,7 @@ type Cluster struct {
 	t       testing.TB
 	o       options
 	brokers []*Broker
+	members launch.Cluster
 	files   string // the directory of the certificates and the users file; "" if there are none
 	admin   user   // the zero value if clients do not authenticate
 	logs    logBuffer
@@ -45,8 +48,10 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 	}
 	c.logs.echo = c.o.log
 	c.check(c.writeSecurityFiles())
-	for id := 1; id <= c.o.brokers; id++ {
-		c.brokers = append(c.brokers, newBroker(c, id))
+	c.members = launch.NewCluster(freeport.Find(t, 2*c.o.brokers))
+	for _, m := range c.members {
+		m.Protocol = string(c.protocol())
+		c.brokers = append(c.brokers, newBroker(c, m))
 	}
 	t.Cleanup(c.close)
 	c.Restart()
@@ -121,21 +126,10 @@ func (c *Cluster) PowerOff() {
 // Restart starts all brokers that are down, together, because a broker becomes ready only with a quorum.
 func (c *Cluster) Restart() {
 	c.t.Helper()
-	errs := make([]error, len(c.brokers))
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	var wg sync.WaitGroup
-	for i, b := range c.brokers {
-		if !b.Running() {
-			wg.Go(func() {
-				if errs[i] = b.start(ctx); errs[i] != nil {
-					cancel() // the others would wait for it
-				}
-			})
-		}
-	}
-	wg.Wait()
-	c.check(errors.Join(errs...))
+	down := slices.DeleteFunc(slices.Clone(c.brokers), (*Broker).Running)
+	c.check(launch.Together(ctx, len(down), func(ctx context.Context, i int) error { return down[i].start(ctx) }))
 	if len(c.brokers) < 3 {
 		return
 	}
@@ -309,7 +303,7 @@ func (c *Cluster) halt(brokers []*Broker) (halted []*Broker) {
 
 func (c *Cluster) close() {
 	if c.t.Failed() && c.o.log == nil {
-		c.t.Logf("brokertest: the end of the brokers' logs:\n%s", c.logs.tail(16<<10))
+		c.t.Logf("brokertest: the end of the brokers' logs:\n%s", c.logs.Tail(16<<10))
 	}
 	c.halt(c.brokers)
 }

@@ -4,16 +4,17 @@ import (
 	"io"
 	"log/slog"
 	"math"
-	"strings"
 	"sync"
 	"sync/atomic"
+
+	"github.com/streambus/streambus/internal/launch"
 )
 
 // logBuffer collects the logs of all brokers of a cluster.
 type logBuffer struct {
-	mu   sync.Mutex
-	text strings.Builder
-	echo io.Writer // may be nil
+	launch.Log
+	mu   sync.Mutex // serializes the writes to echo
+	echo io.Writer  // may be nil
 }
 
 // logger returns the logger for one run of a broker.
@@ -37,20 +38,5 @@ func (l *logBuffer) Write(line []byte) (int, error) {
 	if l.echo != nil {
 		_, _ = l.echo.Write(line) // the broker cannot act on the error
 	}
-	return l.text.Write(line)
-}
-
-func (l *logBuffer) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
-
-// tail returns the whole lines among the last n bytes.
-func (l *logBuffer) tail(n int) string {
-	text := l.String()
-	if len(text) > n {
-		_, text, _ = strings.Cut(text[len(text)-n:], "\n")
-	}
-	return text
+	return l.Log.Write(line)
 }

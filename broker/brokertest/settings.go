@@ -3,41 +3,32 @@ package brokertest
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/streambus/streambus/broker/internal/certs"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/internal/launch"
 )
 
 const usersFile = "users"
 
-func loopback(port int) string { return fmt.Sprint("127.0.0.1:", port) }
-
 // settings returns the broker's settings as key=value. The test's own come last, and take precedence.
 func (b *Broker) settings() []string {
 	c := b.c
-	listeners := fmt.Sprintf("%s://%s", c.protocol(), b.Addr())
-	set := append(c.securitySettings(), fmt.Sprint("node.id=", b.id), "http.listeners=", "web.listeners="+c.webURL(b))
-	if len(c.brokers) > 1 {
-		var servers []string
-		for _, other := range c.brokers {
-			servers = append(servers, loopback(other.peerPort))
-		}
-		replicas := min(len(c.brokers), 3)
-		listeners += ",BROKERS://" + loopback(b.peerPort)
-		set = append(set, "inter.broker.listener.name=BROKERS", "listener.security.protocol.map=BROKERS:PLAINTEXT",
-			"controller.quorum.bootstrap.servers="+strings.Join(servers, ","),
-			fmt.Sprint("default.replication.factor=", replicas), fmt.Sprint("min.insync.replicas=", replicas-1))
+	own := []string{fmt.Sprint("node.id=", b.ID()), fmt.Sprintf("listeners=%s://%s", b.member.Protocol, b.Addr())}
+	if len(c.members) > 1 {
+		own = c.members.Settings(b.member)
 	}
-	return append(append(set, "listeners="+listeners), c.o.settings...)
+	return slices.Concat(own, c.securitySettings(), []string{"http.listeners=", "web.listeners=" + c.webURL(b)}, c.o.settings)
 }
 
 // webURL returns the address of a broker's console and schema registry.
 func (c *Cluster) webURL(b *Broker) string {
 	if c.o.tls {
-		return "https://" + loopback(b.webPort)
+		return "https://" + launch.Loopback(b.webPort)
 	}
-	return "http://" + loopback(b.webPort)
+	return "http://" + launch.Loopback(b.webPort)
 }
 
 // protocol returns the security protocol of the client listener.

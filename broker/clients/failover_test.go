@@ -22,65 +22,42 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/broker/internal/freeport"
-	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/internal/launch"
 )
 
 // testCluster is a cluster of three broker processes.
 type testCluster struct {
 	t       *testing.T
-	program string
-	clients []string // client listener addresses
-	args    [][]string
-	procs   []*peer
-	cmds    []*exec.Cmd
+	members launch.Cluster
+	dirs    []string
+	procs   []*launch.Process
 }
 
 func startTestCluster(t *testing.T) *testCluster {
 	t.Helper()
-	c := &testCluster{t: t, program: testenv.Program(t, "streambus"), procs: make([]*peer, 3), cmds: make([]*exec.Cmd, 3)}
-	ports := freeport.Find(t, 6)
-	var servers []string
-	for _, p := range ports[3:] {
-		servers = append(servers, fmt.Sprint("127.0.0.1:", p))
-	}
-	for i := range 3 {
-		c.clients = append(c.clients, fmt.Sprint("127.0.0.1:", ports[i]))
-		args := []string{"broker", "--data-dir", t.TempDir()}
-		for _, s := range []string{
-			fmt.Sprint("node.id=", i+1), fmt.Sprintf("listeners=PLAINTEXT://%s,BROKERS://%s", c.clients[i], servers[i]),
-			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
-			"controller.quorum.bootstrap.servers=" + strings.Join(servers, ","), "default.replication.factor=3", "min.insync.replicas=2",
-			"commit.log.file.bytes=16777216", "commit.log.files=2", "log.reserve.bytes=0", "http.listeners=",
-			"offsets.topic.num.partitions=6",
-		} {
-			args = append(args, "--set", s)
-		}
-		c.args = append(c.args, args)
+	c := &testCluster{t: t, members: launch.NewCluster(freeport.Find(t, 6)), procs: make([]*launch.Process, 3)}
+	for i := range c.members {
+		c.dirs = append(c.dirs, t.TempDir())
 		c.start(i)
 	}
-	t.Cleanup(func() {
-		for _, p := range c.procs {
-			if t.Failed() {
-				t.Logf("last output of %s:\n%s", p.name, p.logs)
-			}
-		}
-	})
 	return c
 }
 
 func (c *testCluster) start(i int) {
-	c.procs[i] = &peer{name: fmt.Sprint("broker ", i+1), exited: make(chan struct{}), logs: &tail{}}
-	c.cmds[i] = exec.Command(c.program, c.args[i]...)
-	c.procs[i].spawn(c.t, c.cmds[i], func(string) {})
+	set := append(c.members.Settings(c.members[i]), "offsets.topic.num.partitions=6")
+	c.procs[i] = spawn(c.t, brokerCommand(c.t, c.dirs[i], set...))
 }
 
 // stop signals a broker and waits for it to exit.
 func (c *testCluster) stop(i int, by syscall.Signal) {
 	c.t.Helper()
-	if err := c.cmds[i].Process.Signal(by); err != nil {
+	if !c.procs[i].Running() {
+		c.t.Fatalf("broker %d has exited by itself", i+1)
+	}
+	c.procs[i].Signal(by)
+	if _, err := c.procs[i].Wait(); err != nil {
 		c.t.Fatal(err)
 	}
-	<-c.procs[i].exited
 }
 
 // awaitFullISR waits until all three brokers are registered and every partition has a full ISR.
@@ -102,7 +79,7 @@ func (c *testCluster) awaitFullISR(ctx context.Context, adm *kadm.Client) {
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-ctx.Done():
-			c.t.Fatalf("%d partitions are under-replicated, with %d brokers: %v\n%s", underReplicated, len(m.Brokers), err, c.procs[0].logs)
+			c.t.Fatalf("%d partitions are under-replicated, with %d brokers: %v", underReplicated, len(m.Brokers), err)
 		}
 	}
 }
@@ -182,7 +159,7 @@ func (s *steady) start(ctx context.Context, t *testing.T, addresses, topic strin
 	if err != nil {
 		t.Fatal(err)
 	}
-	var errs tail
+	var errs launch.Log
 	s.input, cmd.Stderr = in, &errs
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
@@ -314,8 +291,8 @@ func TestFailover(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*rowLimit)
 	defer cancel()
 	c := startTestCluster(t)
-	addresses := strings.Join(c.clients, ",")
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.clients...), kgo.MetadataMinAge(50*time.Millisecond))
+	addresses := strings.Join(c.members.Clients(), ",")
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.members.Clients()...), kgo.MetadataMinAge(50*time.Millisecond))
 	if err != nil {
 		t.Fatal(err)
 	}

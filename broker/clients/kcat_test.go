@@ -14,6 +14,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/streambus/streambus/internal/launch"
 )
 
 // runKcat runs the cells that kcat supports; it has no admin API.
@@ -96,7 +98,7 @@ func (k kcat) expect(want string, args ...string) error {
 // consumer is a long-running kcat.
 type consumer struct {
 	cmd *exec.Cmd
-	out tail
+	out launch.Log
 }
 
 func (k kcat) start(args ...string) (*consumer, error) {

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -106,7 +107,7 @@ func TestClients(t *testing.T) {
 	checkNotServed(t, shared)
 	results := make([]result, len(rows))
 	t.Cleanup(func() { // after the parallel rows
-		shared.checkLog(t)
+		launch.CheckLog(t, shared.Log.String()) // before anything is recorded
 		if *record {
 			recordMatrix(t, results)
 		}
@@ -120,23 +121,13 @@ func TestClients(t *testing.T) {
 			if *peerKind == "streambus" {
 				t.Parallel()
 				p = startPeer(t, *peerKind)
-				defer p.checkLog(t)
 			}
-			if !p.alive() {
-				t.Fatalf("%s is gone:\n%s", p.name, p.logs)
+			if !p.Running() {
+				t.Fatalf("%s is gone:\n%s", p.name, p.Log)
 			}
 			results[i] = runRow(t, p, row, fmt.Sprintf("r%d-", i))
 			checkExpected(t, results[i])
 		})
-	}
-}
-
-// checkLog fails if the broker has logged an internal error.
-func (p *peer) checkLog(t *testing.T) {
-	p.logs.mu.Lock()
-	defer p.logs.mu.Unlock()
-	for _, bug := range p.logs.bugs {
-		t.Errorf("the broker logged an internal error: %s", bug)
 	}
 }
 
@@ -178,8 +169,7 @@ func runRow(t *testing.T, p *peer, w row, prefix string) result {
 		t.Logf("%s closed %d connections after a request %s", p.name, n, c)
 	}
 	if len(hungUp) > 0 {
-		logs := p.logs.String()
-		t.Logf("its log ends with:\n%s", logs[max(0, len(logs)-2000):])
+		t.Logf("its log ends with:\n%s", p.Log.Tail(2000))
 	}
 	t.Logf("%s %s: %.0f s", w.name, r.version, time.Since(start).Seconds())
 	return result{w, r.version, r.outcomes, calls}

@@ -65,19 +65,15 @@ func TestMirrorMaker(t *testing.T) {
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	mirror := &peer{name: "MirrorMaker", exited: make(chan struct{}), logs: &tail{}}
-	mirror.spawn(t, exec.Command("java", jvm(jars, "org.apache.kafka.connect.mirror.MirrorMaker", config)...), func(string) {})
+	mirror := spawn(t, exec.Command("java", jvm(jars, "org.apache.kafka.connect.mirror.MirrorMaker", config)...))
 
 	wait := func(what string, done func() bool) {
 		t.Helper()
 		for !done() {
-			select {
-			case <-time.After(200 * time.Millisecond):
-			case <-mirror.exited:
-				t.Fatalf("MirrorMaker ended:\n%s", mirror.logs)
-			case <-ctx.Done():
-				t.Fatalf("%s\n%s", what, mirror.logs)
+			if !mirror.Running() || ctx.Err() != nil {
+				t.Fatalf("%s; MirrorMaker is running: %v", what, mirror.Running())
 			}
+			time.Sleep(200 * time.Millisecond)
 		}
 	}
 	wait("not all records were mirrored", func() bool { return offset(target.ListEndOffsets(ctx, "ledger")) == 1000 })
@@ -103,7 +99,7 @@ func TestMirrorMaker(t *testing.T) {
 		}
 		return err == nil && there && committed.At > 0
 	})
-	if log := mirror.logs.String(); strings.Contains(log, "InvalidConfigurationException") {
+	if log := mirror.Log.String(); strings.Contains(log, "InvalidConfigurationException") {
 		t.Errorf("a setting was rejected:\n%s", log)
 	}
 }

@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/streambus/streambus/internal/launch"
 )
 
 var errNotInstalled = errors.New("not installed")
@@ -44,14 +46,13 @@ func requireJars(t *testing.T, name string) string {
 
 // jvm returns the arguments for a JVM that starts quickly on few cores.
 func jvm(jars string, args ...string) []string {
-	return append([]string{"-cp", filepath.Join(jars, "*"), "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "-Xmx512m",
-		"-Dorg.slf4j.simpleLogger.defaultLogLevel=error"}, args...)
+	return launch.Java(jars, launch.QuickJVM, args...)
 }
 
 // program runs a program that prints "cell <tab> pass|fail|n.a. <tab> reason" for each cell, and "version <tab> text".
 func (r *run) program(cmd *exec.Cmd) error {
 	r.t.Helper()
-	var errs tail
+	var errs launch.Log
 	cmd.Args, cmd.Stderr = append(cmd.Args, r.args...), &errs
 	out, w := io.Pipe()
 	cmd.Stdout = w

@@ -22,6 +22,7 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -31,7 +32,7 @@ type saslBroker struct {
 	dir     string // data directory
 	certs   string // certificate directory
 	program string // streambus
-	logs    *tail
+	logs    *launch.Log
 	broker  *broker.Broker
 	tokens  *provider
 }
@@ -46,7 +47,7 @@ var saslListeners = []struct{ name, mechanism, protocol string }{
 func startSASLBroker(t *testing.T, set ...string) *saslBroker {
 	t.Helper()
 	g := &saslBroker{t: t, dir: t.TempDir(), certs: filepath.Join(t.TempDir(), "certs"),
-		program: testenv.Program(t, "streambus"), logs: &tail{}, tokens: startProvider(t)}
+		program: testenv.Program(t, "streambus"), logs: &launch.Log{}, tokens: startProvider(t)}
 	if out, err := exec.Command(g.program, "tls", "init", g.certs).CombinedOutput(); err != nil {
 		t.Fatalf("tls init: %v\n%s", err, out)
 	}
@@ -75,6 +76,7 @@ func startSASLBroker(t *testing.T, set ...string) *saslBroker {
 		if err := b.Close(); err != nil {
 			t.Error(err)
 		}
+		launch.CheckLog(t, g.logs.String())
 	})
 	g.run("s3cret, \"pass\\word\" = ü\n", "user", "create", "alice", "--password-file", "-")
 	g.run("", "topic", "create", "t")
@@ -249,7 +251,7 @@ func (g *saslBroker) connect(t *testing.T, w clientKind, listener, user, passwor
 	if err != nil {
 		t.Fatal(err)
 	}
-	var out, errs tail
+	var out, errs launch.Log
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	begin := time.Now()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/internal/launch"
 )
 
 // TestJavaKeyStores follows Kafka's own guide: keytool creates the key stores and trust stores, and both the broker and
@@ -44,7 +45,7 @@ func TestJavaKeyStores(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	logs := &tail{}
+	logs := &launch.Log{}
 	b, err := broker.New(t.Context(), broker.Options{Config: c, Logger: slog.New(slog.NewTextHandler(logs, nil))})
 	if err != nil {
 		t.Fatal(err)

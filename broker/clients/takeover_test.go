@@ -3,7 +3,6 @@
 package clients
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -18,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/streambus/streambus/broker/internal/freeport"
 	"github.com/streambus/streambus/broker/internal/mirrortest"
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -208,38 +207,16 @@ func TestTakeOver(t *testing.T) {
 		ends.Each(func(o kadm.ListedOffset) { n += max(o.Offset, 0) })
 		return n
 	}
-	begin := func() *exec.Cmd {
-		cmd := exec.Command(program, args...)
-		said, err := cmd.StderrPipe()
-		if err == nil {
-			err = cmd.Start()
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		lines := bufio.NewScanner(said)
-		for lines.Scan() && !strings.Contains(lines.Text(), "records copied") {
-			t.Log(lines.Text())
-		}
-		go func() {
-			for lines.Scan() {
-				fmt.Fprintln(to.logs, "mirror:", lines.Text())
-			}
-		}()
-		return cmd
-	}
-	end := func(cmd *exec.Cmd) { _ = cmd.Process.Kill(); _ = cmd.Wait() }
-	first := exec.Command(program, args...)
-	if err := first.Start(); err != nil {
-		t.Fatal(err)
-	}
+	first := launch.Run(t, exec.Command(program, args...))
 	for ctx.Err() == nil && copied() == 0 {
 		time.Sleep(time.Millisecond)
 	}
-	end(first)
+	first.Kill()
 	t.Logf("the first run was killed with %d orders copied", copied())
-	mirror := begin()
-	defer end(mirror)
+	mirror := launch.Run(t, exec.Command(program, args...))
+	if err := mirror.AwaitLog(ctx, "records copied"); err != nil {
+		t.Fatal(err)
+	}
 	to.crash(t, "streambus")
 	all[0].fill(ctx, t, from, 5_000)
 	from.crash(t, "kafka")
@@ -264,19 +241,19 @@ func TestTakeOver(t *testing.T) {
 			offsets.Add(kadm.Offset{Topic: topic, Partition: 0, At: int64(200*i + 17), LeaderEpoch: -1, Metadata: fmt.Sprint("task ", i)})
 		}
 		if err := source.CommitAllOffsets(ctx, fmt.Sprint("group-", i), offsets); err != nil {
-			t.Fatalf("%v\n%s", err, from.logs)
+			t.Fatal(err)
 		}
 	}
 	for ctx.Err() == nil && copied() < int64(all[0].records) {
 		time.Sleep(100 * time.Millisecond)
 	}
 	if ctx.Err() != nil {
-		t.Fatalf("%d orders are copied\n%s", copied(), to.logs)
+		t.Fatalf("%d orders are copied", copied())
 	}
 	if err := produceOne(ctx, to, "orders"); err == nil {
 		t.Error("a producer wrote to a mirror topic")
 	}
-	end(mirror)
+	mirror.Kill()
 	out, err := exec.CommandContext(ctx, program, append([]string{"mirror", "cutover"}, args[1:]...)...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -340,22 +317,17 @@ func TestTakeOver(t *testing.T) {
 // TestMirrorFromKafka runs the mirror's scenarios with Apache Kafka as the source.
 func TestMirrorFromKafka(t *testing.T) {
 	requireJars(t, "kafka-4")
-	sasl := fmt.Sprint("127.0.0.1:", freeport.Find(t, 1)[0])
-	kafka := &peer{proxy: newProxy(t), dataDir: testenv.MemDir(t), exited: make(chan struct{}), logs: &tail{}}
-	kafka.addr = kafka.proxy.addr()
-	kafka.configure = func(properties string) string {
-		properties = strings.NewReplacer("listeners=", "listeners=SASL://"+sasl+",", "protocol.map=",
-			"protocol.map=SASL:SASL_PLAINTEXT,").Replace(properties)
-		return properties + strings.Join(append([]string{
-			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
-			"sasl.enabled.mechanisms=SCRAM-SHA-512",
-			"listener.name.sasl.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
-		}, mirrortest.SourceSettings...), "\n")
-	}
+	kafka, sasl := newPeer(t), freeAddr(t)
+	kafka.listeners = []launch.Listener{{Name: "SASL", Addr: sasl, Protocol: "SASL_PLAINTEXT"}}
+	kafka.settings = append([]string{
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
+		"sasl.enabled.mechanisms=SCRAM-SHA-512",
+		"listener.name.sasl.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
+	}, mirrortest.SourceSettings...)
 	kafka.start(t, "kafka")
 	mirrortest.Run(t, mirrortest.Source{Addr: kafka.addr, SASLAddr: sasl}, func(t *testing.T, settings ...string) string {
-		target := &peer{name: "StreamBus", dataDir: testenv.MemDir(t), exited: make(chan struct{}), logs: &tail{}}
-		return target.serve(t, 1, append([]string{"listeners=PLAINTEXT://127.0.0.1:0", "http.listeners="}, settings...)...)
+		set := append([]string{"listeners=PLAINTEXT://127.0.0.1:0"}, settings...)
+		return serve(t, brokerCommand(t, testenv.MemDir(t), set...)).Listeners()
 	})
 }
 

@@ -3,7 +3,6 @@
 package clients
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -17,12 +16,12 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -125,24 +124,7 @@ type tlsBroker struct {
 	at         map[string]string // addresses, by listener
 	ca, other  string            // CA files: the broker's issuer, and an unrelated one
 	admin, bob string            // client certificate files
-	logs       *lockedBuffer
-}
-
-type lockedBuffer struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (b *lockedBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.Write(p)
-}
-
-func (b *lockedBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.String()
+	logs       *launch.Log
 }
 
 func startTLSBroker(t *testing.T, program string) *tlsBroker {
@@ -158,33 +140,16 @@ func startTLSBroker(t *testing.T, program string) *tlsBroker {
 	}
 	b := &tlsBroker{
 		at: map[string]string{}, ca: filepath.Join(dir, "certs", "ca.pem"), other: filepath.Join(dir, "other", "ca.pem"),
-		admin: filepath.Join(dir, "certs", "admin.pem"), bob: filepath.Join(dir, "certs", "bob.pem"), logs: &lockedBuffer{},
+		admin: filepath.Join(dir, "certs", "admin.pem"), bob: filepath.Join(dir, "certs", "bob.pem"),
 	}
 	names := []string{"SSL", "ELSEWHERE", "PLAINTEXT"} // the certificate is not for 127.0.0.2
-	args := []string{"broker", "--data-dir", filepath.Join(dir, "data"), "--config", filepath.Join(dir, "certs", "streambus.yaml")}
-	for _, s := range []string{"listeners=SSL://127.0.0.1:0,ELSEWHERE://127.0.0.2:0,PLAINTEXT://127.0.0.1:0",
-		"listener.security.protocol.map=ELSEWHERE:SSL", "http.listeners=",
-		"group.initial.rebalance.delay.ms=100", "commit.log.file.bytes=2097152", "commit.log.files=2", "log.reserve.bytes=0"} {
-		args = append(args, "--set", s)
-	}
-	address := make(chan []string, 1)
-	p := &peer{name: "StreamBus", logs: &tail{}, exited: make(chan struct{})}
-	p.spawn(t, exec.Command(program, args...), func(line string) {
-		fmt.Fprintln(b.logs, line)
-		if _, after, ok := strings.Cut(line, "broker is ready"); ok {
-			_, listen, _ := strings.Cut(after, "listen=")
-			address <- strings.Split(strings.Fields(listen)[0], ",")
-		}
-	})
-	select {
-	case all := <-address:
-		for i, name := range names {
-			b.at[name] = all[i]
-		}
-	case <-p.exited:
-		t.Fatalf("the broker did not start:\n%s", b.logs)
-	case <-time.After(hangTimeout):
-		t.Fatalf("the broker is not ready:\n%s", b.logs)
+	cmd := brokerCommand(t, filepath.Join(dir, "data"), "listeners=SSL://127.0.0.1:0,ELSEWHERE://127.0.0.2:0,PLAINTEXT://127.0.0.1:0",
+		"listener.security.protocol.map=ELSEWHERE:SSL", "commit.log.file.bytes=2097152")
+	cmd.Args = append(cmd.Args, "--config", filepath.Join(dir, "certs", "streambus.yaml"))
+	p := serve(t, cmd)
+	b.logs = p.Log
+	for i, name := range names {
+		b.at[name] = strings.Split(p.Listeners(), ",")[i]
 	}
 	return b
 }

@@ -88,7 +88,8 @@ func call(addr string, req, resp wire.Message, version int16) error {
 		return err
 	}
 	defer func() { _ = c.Close() }() // the response was read, or the call has failed
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+	const timeout = 3 * time.Minute  // only ends a hang
+	if err := c.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return err
 	}
 	return c.call(req, resp, version)

@@ -3,7 +3,6 @@ package harness
 import (
 	"bufio"
 	"net"
-	"os/exec"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -77,23 +76,4 @@ func TestProducerLimitsRequestsInFlightAndStopsAtAnError(t *testing.T) {
 			t.Errorf("%d requests were acknowledged: %v", acked, err)
 		}
 	})
-}
-
-func TestAwaitReady(t *testing.T) {
-	for script, want := range map[string]string{
-		"printf 'broker is '; echo ready; exec sleep 600": "",
-		"echo the disk is full; exit 3":                   "the server exited (exit status 3): the disk is full",
-	} {
-		p, err := Start(t.TempDir(), func(_, _ string) (*exec.Cmd, error) { return exec.Command("sh", "-c", script), nil })
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := ""
-		if err := p.AwaitReady(t.Context()); err != nil {
-			got = err.Error()
-		}
-		if err := p.Stop(); err != nil || got != want {
-			t.Errorf("%s: got %q, want %q; stop: %v", script, got, want, err)
-		}
-	}
 }

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bufio"
 	"fmt"
 	"io"
 	"io/fs"
@@ -16,27 +15,23 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"golang.org/x/sys/unix"
 )
 
 // startDev starts `streambus broker --dev`, and returns a function that waits for the address on its standard output.
-func startDev(t *testing.T, cmd *exec.Cmd) (address func() string) {
+func startDev(t *testing.T, cmd *exec.Cmd) (p *launch.Process, address func() string) {
 	t.Helper()
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd.Stderr = t.Output()
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _, _ = cmd.Process.Signal(syscall.SIGTERM), cmd.Wait() })
-	return func() string {
+	var out launch.Log
+	cmd.Stdout = &out
+	p = launch.Run(t, cmd)
+	return p, func() string {
 		t.Helper()
-		line, err := bufio.NewReader(out).ReadString('\n')
-		if err != nil {
-			t.Fatal("no address was printed: ", err)
+		testenv.Eventually(t, "an address is printed", func() bool { return strings.Contains(out.String(), "\n") || !p.Running() })
+		line, _, printed := strings.Cut(out.String(), "\n")
+		if !printed {
+			t.Fatal("no address was printed")
 		}
 		return strings.TrimSpace(line)
 	}
@@ -68,7 +63,8 @@ func TestDev(t *testing.T) {
 			tmp := testenv.MemDir(t)
 			cmd := exec.Command(testenv.Program(t, "streambus"), append([]string{"broker", "--dev", "--port", "0"}, args...)...)
 			cmd.Env = append(os.Environ(), "TMPDIR="+tmp)
-			address := startDev(t, cmd)()
+			p, ready := startDev(t, cmd)
+			address := ready()
 			if strings.Count(address, ":") != brokers {
 				t.Errorf("the address is %q", address)
 			}
@@ -84,8 +80,8 @@ func TestDev(t *testing.T) {
 			if used == 0 || used > int64(brokers)*20<<20 {
 				t.Errorf("the temporary directory holds %d bytes", used)
 			}
-			if err := cmd.Process.Signal(syscall.SIGTERM); err != nil || cmd.Wait() != nil {
-				t.Errorf("stop: %v, %v", err, cmd.ProcessState)
+			if err := p.Shutdown(); err != nil {
+				t.Error(err)
 			}
 			if left, _ := os.ReadDir(tmp); len(left) > 0 {
 				t.Errorf("%v was left behind", left)
@@ -107,8 +103,8 @@ func TestPortKnownAfterStart(t *testing.T) {
 		testenv.Program(t, "streambus"), "broker", "--dev", "--config", file, "--wait-for-config")
 	cmd.Env = append(os.Environ(), "TMPDIR="+dir, "STREAMBUS_INSECURE=true", "KAFKA_LISTENERS=PLAINTEXT://:9092")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
-	ready := startDev(t, cmd)
-	published := publish(t, cmd.Process.Pid, "127.0.0.1:9092")
+	p, ready := startDev(t, cmd)
+	published := publish(t, p.Pid(), "127.0.0.1:9092")
 	if err := os.WriteFile(file, []byte("advertised.listeners=PLAINTEXT://"+published), 0o644); err != nil {
 		t.Fatal(err)
 	}

@@ -3,14 +3,11 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,6 +16,7 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kfake"
 )
@@ -49,6 +47,7 @@ func TestScripts(t *testing.T) {
 		Dir: "testdata", UpdateScripts: *rewrite, RequireExplicitExec: true, RequireUniqueNames: true,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("MEMDIR", filepath.Join(mem, filepath.Base(env.WorkDir)))
+			env.Values[scriptTest{}] = t
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
@@ -57,55 +56,27 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// brokerProcess is a script's broker.
-type brokerProcess struct {
-	cmd  *exec.Cmd
-	errs *bytes.Buffer
-	done chan error
-}
-
-// ready matches the readiness line of a broker or of the --nodes supervisor.
-var ready = regexp.MustCompile(`^time=.*(?:broker is ready.* listen|brokers are ready.* bootstrap.servers)=(\S+)`)
+// scriptTest is the key of the test that runs the scripts.
+type scriptTest struct{}
 
 func startBroker(ts *testscript.TestScript, neg bool, args []string) {
 	if neg {
 		ts.Fatalf("usage: broker [ARG…]")
 	}
 	bin := filepath.Join(filepath.SplitList(ts.Getenv("PATH"))[0], "streambus")
-	r := &brokerProcess{errs: &bytes.Buffer{}, done: make(chan error, 1)}
-	r.cmd = exec.Command(bin, append([]string{"broker", "--data-dir", ts.MkAbs("data"), "--set",
-		"listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners=",
-		"--set", "commit.log.file.bytes=2097152", "--set", "commit.log.files=2", "--set",
-		"group.initial.rebalance.delay.ms=0", "--set", "log.segment.bytes=65536", "--set", "log.reserve.bytes=0"}, args...)...)
-	r.cmd.Dir = ts.MkAbs(".")
-	r.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	out, err := r.cmd.StderrPipe()
+	cmd := launch.Broker(bin, ts.MkAbs("data"), "listeners=PLAINTEXT://127.0.0.1:0", "http.listeners=", "commit.log.file.bytes=2097152",
+		"commit.log.files=2", "group.initial.rebalance.delay.ms=0", "log.segment.bytes=65536", "log.reserve.bytes=0")
+	cmd.Args, cmd.Dir = append(cmd.Args, args...), ts.MkAbs(".")
+	p, err := launch.Start(cmd)
 	ts.Check(err)
-	ts.Check(r.cmd.Start())
-	addr := make(chan string, 1)
-	go func() { // exits with the process; crash and halt wait for it
-		for lines := bufio.NewScanner(out); lines.Scan(); {
-			fmt.Fprintln(r.errs, lines.Text())
-			if m := ready.FindStringSubmatch(lines.Text()); m != nil {
-				addr <- m[1]
-			}
-		}
-		r.done <- r.cmd.Wait()
-	}()
+	t := ts.Value(scriptTest{}).(testing.TB)
 	ts.Defer(func() {
-		_ = r.cmd.Process.Kill() // the process may have exited
-		r.done <- <-r.done
+		p.Kill()
+		launch.CheckLog(t, p.Log.String())
 	})
-	select {
-	case a := <-addr:
-		ts.Setenv("BROKERS", a)
-	case err := <-r.done:
-		r.done <- err
-		ts.Fatalf("the broker did not start: %v\n%s", err, r.errs)
-	case <-time.After(2 * time.Minute):
-		ts.Fatalf("timed out waiting for the broker to be ready")
-	}
-	brokers.Store(ts, r)
+	ts.Check(p.AwaitReady(t.Context()))
+	ts.Setenv("BROKERS", p.Listeners())
+	brokers.Store(ts, p)
 }
 
 func stopBroker(ts *testscript.TestScript, neg bool, args []string) {
@@ -113,13 +84,7 @@ func stopBroker(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 0 || !ok {
 		ts.Fatalf("usage: halt, after broker")
 	}
-	r := found.(*brokerProcess)
-	ts.Check(r.cmd.Process.Signal(syscall.SIGTERM))
-	err := <-r.done
-	r.done <- err
-	if err != nil {
-		ts.Fatalf("the broker: %v\n%s", err, r.errs)
-	}
+	ts.Check(found.(*launch.Process).Shutdown())
 }
 
 func crash(ts *testscript.TestScript, neg bool, args []string) {
@@ -127,10 +92,8 @@ func crash(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) > 1 || !ok {
 		ts.Fatalf("usage: crash [NODE], after broker")
 	}
-	r := found.(*brokerProcess)
 	if len(args) == 0 {
-		ts.Check(r.cmd.Process.Kill())
-		r.done <- <-r.done
+		found.(*launch.Process).Kill()
 		for _, addr := range strings.Split(ts.Getenv("BROKERS"), ",") {
 			until(ts, "the port is closed: "+addr, func() bool {
 				conn, err := net.Dial("tcp", addr)
@@ -171,7 +134,7 @@ func until(ts *testscript.TestScript, what string, done func() bool) {
 	}
 }
 
-// brokers maps each *testscript.TestScript to its *brokerProcess. Scripts run concurrently.
+// brokers maps each *testscript.TestScript to its *launch.Process. Scripts run concurrently.
 var brokers sync.Map
 
 func startKfake(ts *testscript.TestScript, neg bool, args []string) {

@@ -4,15 +4,12 @@ package api
 
 import (
 	"encoding/binary"
-	"fmt"
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"reflect"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -20,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -43,47 +41,27 @@ func startKafkaWithACLs(t *testing.T) (users, admin string) {
 	if _, err := os.Stat(filepath.Join(jars, ".made")); err != nil {
 		t.Fatalf("Kafka's jars are missing; make test-clients installs them: %v", err)
 	}
-	var ports [3]string
-	for i, port := range freeport.Find(t, len(ports)) {
-		ports[i] = fmt.Sprint("127.0.0.1:", port)
-	}
-	config := filepath.Join(t.TempDir(), "server.properties")
-	text := fmt.Sprintf(`process.roles=broker,controller
-node.id=1
-controller.quorum.voters=1@%[2]s
-listeners=PLAINTEXT://%[1]s,CONTROLLER://%[2]s,USERS://%[3]s
-listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT
-controller.listener.names=CONTROLLER
-inter.broker.listener.name=PLAINTEXT
-log.dirs=%[4]s
-offsets.topic.replication.factor=1
-authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
-super.users=User:ANONYMOUS
-sasl.enabled.mechanisms=PLAIN
-listener.name.users.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_outsider="pw" user_member="pw";
-`, ports[0], ports[1], ports[2], t.TempDir())
-	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
+	ports := freeport.Find(t, 2)
+	users, admin = launch.Loopback(ports[0]), launch.Loopback(ports[1])
+	cmd, err := launch.Kafka{Jars: jars, Dir: t.TempDir(),
+		Listeners: []launch.Listener{{Name: "PLAINTEXT", Addr: admin}, {Name: "USERS", Addr: users, Protocol: "SASL_PLAINTEXT"}},
+		Settings: []string{
+			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
+			"sasl.enabled.mechanisms=PLAIN",
+			"listener.name.users.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required " +
+				`user_outsider="pw" user_member="pw";`,
+		},
+	}.Command()
+	if err != nil {
 		t.Fatal(err)
 	}
-	java := func(args ...string) *exec.Cmd {
-		cmd := exec.Command("java",
-			append([]string{"-cp", filepath.Join(jars, "*"), "-Xmx512m", "-XX:TieredStopAtLevel=1",
-				"-Dorg.slf4j.simpleLogger.defaultLogLevel=error"}, args...)...)
-		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-		return cmd
+	kafka := launch.Run(t, cmd)
+	for _, addr := range []string{users, admin} {
+		if err := kafka.AwaitListener(t.Context(), addr); err != nil {
+			t.Fatal(err)
+		}
 	}
-	if out, err := java("kafka.tools.StorageTool", "format", "-t", "U3RyZWFtQnVzQ2xpZW50cw", "-c", config).CombinedOutput(); err != nil {
-		t.Fatalf("format Kafka's directory: %v\n%s", err, out)
-	}
-	kafka := java("kafka.Kafka", config)
-	if err := kafka.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = kafka.Process.Kill() // its data is discarded
-		_ = kafka.Wait()
-	})
-	return ports[2], ports[0]
+	return users, admin
 }
 
 // kafkaConn is a connection to Kafka.
@@ -91,15 +69,9 @@ type kafkaConn struct{ net.Conn }
 
 func connect(t *testing.T, addr, user string) kafkaConn {
 	t.Helper()
-	var c net.Conn
-	var err error
-	for until := time.Now().Add(2 * time.Minute); ; time.Sleep(200 * time.Millisecond) {
-		if c, err = net.Dial("tcp", addr); err == nil {
-			break
-		}
-		if time.Now().After(until) {
-			t.Fatal(err)
-		}
+	c, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
 	k := kafkaConn{c}
