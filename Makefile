@@ -20,11 +20,11 @@ demo: build ## start a broker, run a short spike against it, verify every record
 
 # Tests and lint use the tags and linker flags of `make build`: the shipped configuration is the tested one, and all share
 # one build cache. GOFLAGS also reaches the go commands that tests run.
-CHECKS := test test-portable test-often test-e2e test-race test-nightly test-docs test-clients test-clients-once coverage crash fuzz docs layers lint
+CHECKS := test test-portable test-often test-e2e test-race test-nightly test-docs test-clients test-clients-once test-peers coverage crash fuzz docs layers lint
 $(CHECKS): export GOFLAGS := $(GOFLAGS) -tags=$(TAGS) -ldflags=$(LDFLAGS)
 # The programs that end-to-end tests run; see tools/testenv.
 STANDINS := ./loadscript/internal/cluster/testdata/fakestreambus
-test-e2e test-nightly test-docs test-clients test-clients-once crash: export TEST_BIN := $(CURDIR)/bin
+test-e2e test-nightly test-docs test-clients test-clients-once test-peers crash: export TEST_BIN := $(CURDIR)/bin
 # Property tests have a fixed seed, except in a nightly run.
 ifndef TEST_NIGHTLY
 test test-e2e test-race coverage: export RAPID_SEED ?= 1
@@ -51,6 +51,11 @@ test-programs: build
 .PHONY: test-e2e
 test-e2e: test-programs ## end-to-end tests: real processes, disks, a browser, the guides; PACKAGES=./... STRICT=1
 	$(TESTED) $(E2E) $(or $(PACKAGES),./...)
+
+# bench/peers is a module of its own, so ./... does not match it.
+.PHONY: test-peers
+test-peers: build ## the tests of bench/peers, the driver of make benchmark-peers; they need no Java
+	$(GO) test -C bench/peers -tags $(TAGS),e2e $(TEST) ./...
 
 # The race detector has nothing to find in packages that start no goroutines and share no state. A new package is
 # race-tested unless it is listed here, and a large one runs a selection (testenv.LimitRace). A nightly run tests everything.
@@ -351,16 +356,21 @@ lint: ## gofmt, go vet and staticcheck, tagged tests included; rejects committed
 	@big="$$(git ls-tree -rl HEAD 2>/dev/null | awk '$$4 > 1048576 { print $$5 }')"; test -z "$$big" || { echo "$$big"; echo 'these files exceed 1 MiB: remove build output and downloads with git rm --cached'; exit 1; }
 	@files="$$(gofmt -l $(filter-out bin/,$(wildcard */)))"; test -z "$$files" || { echo "$$files"; echo 'run gofmt -w on the files above'; exit 1; }
 	$(GO) vet -tags $(TAGS),e2e,clients ./...
+	$(GO) vet -C bench/peers -tags $(TAGS),e2e ./...
 	$(GO) vet -tags= ./engine/internal/uring
 	GOGC=400 GOMEMLIMIT=4GiB $(TOOL) staticcheck -tags $(TAGS),e2e,clients ./...
 
 # Each directory is checked by itself, because their files share names.
 .PHONY: lint-python
 lint-python: ## type-check the Python programs with mypy; needs .ci/install clients mypy
-	for dir in $(sort $(dir $(shell git ls-files '*.py'))); do \
+	for dir in $(sort $(dir $(shell find $(filter-out bin/,$(wildcard */)) -name '*.py'))); do \
 		bin/mypy/bin/mypy --python-executable bin/clients/python/bin/python --cache-dir bin/mypy/cache \
 			--disallow-untyped-defs --ignore-missing-imports $$dir || exit; \
 	done
+
+.PHONY: lint-js
+lint-js: ## type-check the JavaScript against its JSDoc types with tsc; needs .ci/install clients tsc
+	for project in tools/tsc/tsconfig.*.json; do bin/tsc/node_modules/.bin/tsc --project $$project || exit; done
 
 # actionlint is not in go.mod, so that it adds nothing to the product's dependencies.
 .PHONY: lint-workflows

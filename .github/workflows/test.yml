@@ -42,7 +42,7 @@ jobs:
       - run: make test
       - uses: mamba-org/setup-micromamba@v2
       - run: sudo -E env "PATH=$PATH" .ci/install e2e
-      - run: sudo -E env "PATH=$PATH" make test-e2e
+      - run: sudo -E env "PATH=$PATH" make test-e2e test-peers
 
   race:
     runs-on: ubuntu-24.04
@@ -64,8 +64,8 @@ jobs:
         with:
           go-version: 1.26.x
           check-latest: true
-      - run: sudo -E env "PATH=$PATH" .ci/install clients mypy
-      - run: sudo -E env "PATH=$PATH" make lint-python test-clients-once
+      - run: sudo -E env "PATH=$PATH" .ci/install clients mypy tsc
+      - run: sudo -E env "PATH=$PATH" make lint-python lint-js test-clients-once
 
   image:
     runs-on: ubuntu-24.04

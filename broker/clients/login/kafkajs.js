@@ -2,6 +2,7 @@
 const fs = require('fs')
 
 const [path, topic, ms] = process.argv.slice(2)
+/** @type {import('kafkajs').Kafka} */
 const kafka = new Function('require', fs.readFileSync(path, 'utf-8') + '\nreturn kafka')(require)
 kafka.logger().setLogLevel(0)
 

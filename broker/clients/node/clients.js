@@ -2,6 +2,11 @@
 const { Kafka, CompressionTypes, CompressionCodecs, ConfigResourceTypes, logLevel } = require('kafkajs')
 const { strict: assert } = require('assert')
 
+/** @import { ConsumerConfig, IResourceConfigEntry, KafkaMessage, Message, Producer, ProducerConfig, RecordMetadata } from 'kafkajs' */
+/** @typedef {KafkaMessage & { partition: number }} Received */
+/** @typedef {ProducerConfig & { compression?: import('kafkajs').CompressionTypes }} SendOptions */
+/** @typedef {{ consumed: number, left: boolean, leave: () => Promise<void> }} Member */
+
 const [address, prefix] = process.argv.slice(2)
 const kafka = new Kafka({ brokers: [address], clientId: 'matrix', logLevel: logLevel.NOTHING, connectionTimeout: 5000, requestTimeout: 10000,
   retry: { retries: 4, initialRetryTime: 100 } })
@@ -14,21 +19,30 @@ async function plugInCodecs () {
   CompressionCodecs[CompressionTypes.Snappy] = require('kafkajs-snappy')
   const lz4 = require('lz4-napi')
   CompressionCodecs[CompressionTypes.LZ4] = () => ({
+    /** @type {(encoder: { buffer: Buffer }) => Promise<Buffer>} */
     compress: async encoder => lz4.compressFrame(encoder.buffer),
+    /** @type {(buffer: Buffer) => Promise<Buffer>} */
     decompress: async buffer => lz4.decompressFrame(buffer)
   })
+  /** @type {import('zstd-codec').Simple} */
   const zstd = await new Promise(resolve => require('zstd-codec').ZstdCodec.run(z => resolve(new z.Simple())))
   CompressionCodecs[CompressionTypes.ZSTD] = () => ({
+    /** @type {(encoder: { buffer: Buffer }) => Promise<Buffer>} */
     compress: async encoder => Buffer.from(zstd.compress(encoder.buffer)),
+    /** @type {(buffer: Buffer) => Promise<Buffer>} */
     decompress: async buffer => Buffer.from(zstd.decompress(buffer))
   })
 }
 
+/** @type {(...fields: string[]) => void} */
 const say = (...fields) => console.log(fields.join('\t'))
+/** @type {(ms: number) => Promise<void>} */
 const sleep = ms => new Promise(resolve => setTimeout(resolve, ms))
+/** @type {(from: number, to: number) => string[]} */
 const range = (from, to) => Array.from({ length: to - from }, (_, i) => `value-${from + i}`)
 const large = () => Array.from({ length: 100 }, (_, i) => String(i).padStart(8, '0').repeat(128))
 
+/** @type {(name: string, body: () => Promise<void>) => Promise<void>} */
 async function cell (name, body) {
   let timer
   try {
@@ -36,18 +50,23 @@ async function cell (name, body) {
     await Promise.race([body(), limit])
     say(name, 'pass', '')
   } catch (e) {
-    say(name, 'fail', [e, ...(e.partitions || []).map(p => p.error), e.cause || ''].join(' ').replace(/\s+/g, ' '))
+    /** @type {{ error: Error }[]} */
+    const partitions = e.partitions || []
+    say(name, 'fail', [e, ...partitions.map(p => p.error), e.cause || ''].join(' ').replace(/\s+/g, ' '))
   } finally {
     clearTimeout(timer)
   }
 }
 
+/** @type {(topic: string, numPartitions: number, configEntries?: IResourceConfigEntry[]) => Promise<boolean>} */
 async function create (topic, numPartitions, configEntries = []) {
   return admin.createTopics({ topics: [{ topic: prefix + topic, numPartitions, replicationFactor: 1, configEntries }], waitForLeaders: true })
 }
 
+/** @type {(values: (string | Buffer)[], partitions: number) => Message[]} */
 const messages = (values, partitions) => values.map((value, i) => ({ value, partition: i % partitions }))
 
+/** @type {(topic: string, partitions: number, values: string[], options?: SendOptions) => Promise<RecordMetadata[]>} */
 async function send (topic, partitions, values, { compression, ...config } = {}) {
   const p = kafka.producer({ allowAutoTopicCreation: false, ...config })
   await p.connect()
@@ -61,8 +80,10 @@ async function send (topic, partitions, values, { compression, ...config } = {})
 let readers = 0
 
 // read reads a topic until n records came, and a moment longer to see whether there are more.
+/** @type {(topic: string, n: number, config?: Partial<ConsumerConfig>) => Promise<Received[]>} */
 async function read (topic, n, config = {}) {
   const c = kafka.consumer({ groupId: `${prefix}reader-${readers++}`, maxWaitTimeInMs: 200, ...config })
+  /** @type {Received[]} */
   const got = []
   await c.connect()
   try {
@@ -77,12 +98,14 @@ async function read (topic, n, config = {}) {
   return got
 }
 
+/** @type {(what: string, done: () => boolean, ms?: number) => Promise<void>} */
 async function until (what, done, ms = 60000) {
   for (const end = Date.now() + ms; !done(); await sleep(20)) {
     assert(Date.now() < end, `waited in vain for ${what}`)
   }
 }
 
+/** @type {(got: Received[], partitions: number, want: string[]) => void} */
 function same (got, partitions, want) {
   for (let p = 0; p < partitions; p++) {
     assert.deepEqual(got.filter(m => m.partition === p).map(m => m.value.toString()), want.filter((_, i) => i % partitions === p), `partition ${p}`)
@@ -103,11 +126,12 @@ async function headers () {
   const binary = Buffer.from([0, 255, 10])
   await p.send({ topic: prefix + 'headers', messages: [{ value: 'v', headers: { h: [Buffer.alloc(0), binary] } }] })
   await p.disconnect()
-  const h = (await read('headers', 1))[0].headers.h
+  const h = /** @type {Buffer[]} */ ((await read('headers', 1))[0].headers.h)
   assert(h.length === 2 && h[0].length === 0 && h[1].equals(binary), JSON.stringify(h))
 }
 
 // A group member. A record counts as consumed when its commit has succeeded.
+/** @type {(group: string, times: string[]) => Promise<Member>} */
 async function member (group, times) {
   const c = kafka.consumer({ groupId: prefix + group, heartbeatInterval: 200, sessionTimeout: 45000, rebalanceTimeout: 45000, maxWaitTimeInMs: 200 })
   const m = { consumed: 0, left: false, leave: async () => { if (!m.left) { m.left = true; await c.disconnect() } } }
@@ -131,7 +155,9 @@ async function member (group, times) {
 async function group () {
   await create('group', 4)
   await send('group', 4, range(0, 200))
+  /** @type {string[]} */
   const times = []
+  /** @type {(n: number) => () => boolean} */
   const seen = n => () => new Set(times).size >= n
   const members = [await member('group', times)]
   try {
@@ -152,12 +178,14 @@ async function group () {
   }
 }
 
+/** @type {(name: string) => Promise<Producer>} */
 async function transactional (name) {
   const p = kafka.producer({ transactionalId: prefix + name, maxInFlightRequests: 1, idempotent: true })
   await p.connect()
   return p
 }
 
+/** @type {(p: Producer, topic: string, values: string[], end: 'commit' | 'abort') => Promise<void>} */
 async function inTransaction (p, topic, values, end) {
   const t = await p.transaction()
   await t.send({ topic: prefix + topic, messages: messages(values, 1) })
@@ -188,6 +216,7 @@ async function txnAbort () {
   await read('txn-abort', 15, { readUncommitted: true })
 }
 
+/** @type {(groupId: string, topic: string) => Promise<string>} */
 async function committed (groupId, topic) {
   const [{ partitions }] = await admin.fetchOffsets({ groupId: prefix + groupId, topics: [prefix + topic] })
   return partitions.find(p => p.partition === 0).offset
@@ -200,7 +229,7 @@ async function txnOffsets () {
   await send('txn-in', 1, range(0, 10))
   const p = await transactional('txn-offsets')
   try {
-    for (const end of ['abort', 'commit']) {
+    for (const end of /** @type {const} */ (['abort', 'commit'])) {
       const values = (await read('txn-in', 10)).map(m => m.value)
       const t = await p.transaction()
       await t.send({ topic: prefix + 'txn-out', messages: messages(values, 1) })

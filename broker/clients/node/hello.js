@@ -13,10 +13,10 @@ async function hello () {
   const consumer = kafka.consumer({ groupId: 'hello-' + topic })
   await consumer.connect()
   await consumer.subscribe({ topic, fromBeginning: true })
-  await new Promise((resolve, reject) => {
+  await /** @type {Promise<void>} */ (new Promise((resolve, reject) => {
     setTimeout(() => reject(new Error('nothing came back')), 60000)
     consumer.run({ eachMessage: async ({ message }) => { if (message.value.toString() === 'hello') resolve() } }).catch(reject)
-  })
+  }))
 }
 
 hello().then(() => { console.log('pass'); process.exit(0) }, e => { console.log(`fail\t${e.name}: ${e.message}`); process.exit(1) })

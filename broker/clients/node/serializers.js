@@ -3,11 +3,14 @@ const assert = require('node:assert');
 const { Kafka, Partitioners, logLevel } = require('kafkajs');
 const { SchemaRegistry, SchemaType } = require('@kafkajs/confluent-schema-registry');
 
+/** @typedef {Exclude<import('@kafkajs/confluent-schema-registry').SchemaType, typeof SchemaType.UNKNOWN>} Format */
+
 const [address, prefix, host] = process.argv.slice(2);
 const kafka = new Kafka({ brokers: [address], logLevel: logLevel.NOTHING });
 const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner });
 const registry = () => new SchemaRegistry({ host }); // without another client's cache
 
+/** @type {(name: string, body: (name: string) => Promise<void>) => Promise<void>} */
 async function cell(name, body) {
   try {
     await body(name);
@@ -17,6 +20,7 @@ async function cell(name, body) {
   }
 }
 
+/** @type {(topic: string) => Promise<Buffer>} */
 async function first(topic) {
   const consumer = kafka.consumer({ groupId: topic, maxWaitTimeInMs: 50 });
   await consumer.subscribe({ topic, fromBeginning: true });
@@ -26,6 +30,7 @@ async function first(topic) {
 }
 
 // roundTrip registers two schemas, of which the second references the first by a name.
+/** @type {(type: Format, name: string, item: string, order: string) => (format: string) => Promise<void>} */
 const roundTrip = (type, name, item, order) => async (format) => {
   const topic = prefix + format, subject = topic + '-item', value = { item: { sku: 'a' } };
   await registry().register({ type, schema: item }, { subject });
@@ -35,6 +40,7 @@ const roundTrip = (type, name, item, order) => async (format) => {
   assert.strictEqual(JSON.stringify(await registry().decode(await first(topic))), JSON.stringify(value));
 };
 
+/** @type {(name: string, field: string, type: string) => string} */
 const avroRecord = (name, field, type) => JSON.stringify({ type: 'record', namespace: 'shop', name, fields: [{ name: field, type }] });
 
 async function main() {
@@ -48,9 +54,11 @@ async function main() {
     JSON.stringify({ $id: 'https://shop.example/order', type: 'object', properties: { item: { $ref: 'https://shop.example/item' } } })));
   console.log('header-id\tn.a.\tthe serializer puts the ID only in the payload');
   await cell('incompatible', async (name) => {
+    /** @type {(type: string) => Promise<unknown>} */
     const register = (type) => registry().register({ type: SchemaType.AVRO, schema: avroRecord('R', 'n', type) }, { subject: prefix + name + '-value' });
     await register('long');
-    await assert.rejects(register('int'), (e) => e.status === 409 && e.message.includes('version 1'));
+    await assert.rejects(register('int'), (/** @type {Error & { status: number }} */ e) =>
+      e.status === 409 && e.message.includes('version 1'));
   });
   await producer.disconnect();
 }

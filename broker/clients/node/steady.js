@@ -4,9 +4,13 @@ const { Kafka, logLevel } = require('kafkajs')
 
 const [addresses, topic] = process.argv.slice(2)
 const kafka = new Kafka({ logLevel: logLevel.NOTHING, brokers: addresses.split(',') })
+/** @type {Set<string>} */
 const acked = new Set()
+/** @type {Set<string>} */
 const read = new Set()
+/** @type {string[]} */
 const errors = []
+/** @type {(ms: number) => Promise<void>} */
 const sleep = ms => new Promise(resolve => setTimeout(resolve, ms))
 let over = false
 process.stdin.on('end', () => { over = true }).resume()

@@ -5,6 +5,7 @@ const page = (() => {
   const refreshMs = 5000;
 
   // load requests a URL of the console and parses the response. A parsed document runs no script.
+  /** @type {(url: string, options?: RequestInit) => Promise<Document>} */
   async function load(url, options) {
     const response = await fetch(url, { signal: AbortSignal.timeout(25000), ...options });
     const doc = new DOMParser().parseFromString(await response.text(), "text/html");
@@ -14,12 +15,14 @@ const page = (() => {
 
   // morph makes node equal to wanted with the fewest changes, which preserves focus, selection, scroll positions,
   // open rows and typed text.
+  /** @type {(node: ChildNode, wanted: ChildNode) => void} */
   function morph(node, wanted) {
-    if (node.nodeName !== wanted.nodeName || node.id !== wanted.id) return node.replaceWith(wanted);
-    if (node.nodeType !== Node.ELEMENT_NODE) {
+    if (node.nodeName !== wanted.nodeName) return node.replaceWith(wanted);
+    if (!(node instanceof Element && wanted instanceof Element)) {
       if (node.nodeValue !== wanted.nodeValue) node.nodeValue = wanted.nodeValue;
       return;
     }
+    if (node.id !== wanted.id) return node.replaceWith(wanted);
     for (const name of new Set([...node.getAttributeNames(), ...wanted.getAttributeNames()])) {
       const value = wanted.getAttribute(name);
       if (name === "open" || value === node.getAttribute(name)) continue;
@@ -66,7 +69,9 @@ const page = (() => {
   }
 
   // debounced returns a function that calls f once its calls have paused.
+  /** @type {(f: (form: HTMLFormElement) => unknown) => (form: HTMLFormElement) => void} */
   function debounced(f) {
+    /** @type {number} */
     let timer;
     return (...args) => {
       clearTimeout(timer);
@@ -74,24 +79,29 @@ const page = (() => {
     };
   }
 
+  // fields lists the names and values of a form. No form of the console uploads a file.
+  /** @type {(form: HTMLFormElement) => [string, string][]} */
+  const fields = (form) => /** @type {[string, string][]} */ ([...new FormData(form)]);
+
   const filter = debounced((form) => {
-    const query = new URLSearchParams([...new FormData(form)].filter(([, value]) => value));
+    const query = new URLSearchParams(fields(form).filter(([, value]) => value));
     history.replaceState(null, "", location.pathname + (query.size ? "?" + query : ""));
     refresh();
   });
 
   const showCommand = debounced(async (form) => {
-    const body = new URLSearchParams(new FormData(form)), mine = ++latest;
+    const body = new URLSearchParams(fields(form)), mine = ++latest;
     body.delete("password");
     body.set("do", "command");
     // after a failure, submitting the form reports the reason
-    const doc = await load(form.getAttribute("action"), { method: "POST", body }).catch(() => null);
+    const doc = await load(form.getAttribute("action"), { method: "POST", body }).catch(/** @returns {null} */ () => null);
     if (!doc || mine !== latest) return;
     document.getElementById("command").replaceChildren(...doc.body.childNodes);
     updated();
   });
 
-  document.addEventListener("input", ({ target: { form } }) => {
+  document.addEventListener("input", ({ target }) => {
+    const { form } = /** @type {HTMLInputElement} */ (target);
     if (form?.hasAttribute("data-filter")) filter(form);
     if (form?.hasAttribute("data-command")) {
       document.getElementById("preview")?.remove(); // it no longer matches the fields
@@ -101,7 +111,7 @@ const page = (() => {
 
   // A button with data-copy copies that attribute, or else the text of the element before it.
   document.addEventListener("click", async ({ target }) => {
-    const button = target.closest("[data-copy]");
+    const button = /** @type {Element} */ (target).closest("[data-copy]");
     if (!button || button.textContent === "Copied") return;
     const label = button.textContent;
     await navigator.clipboard.writeText(button.dataset.copy || button.previousElementSibling.textContent);
@@ -110,14 +120,14 @@ const page = (() => {
   });
 
   document.addEventListener("keydown", (event) => {
-    const search = document.querySelector("input[type=search]");
-    if (event.key !== "/" || !search || event.target.closest("input, textarea, select")) return;
+    const search = document.querySelector("input[type=search]"), target = /** @type {Element} */ (event.target);
+    if (event.key !== "/" || !search || target.closest("input, textarea, select")) return;
     event.preventDefault();
     search.focus();
   });
 
   document.addEventListener("DOMContentLoaded", () => {
-    const url = new URL(location);
+    const url = new URL(location.href);
     if (url.searchParams.has("done")) { // a reload or a shared link must not repeat the message
       url.searchParams.delete("done");
       history.replaceState(null, "", url);

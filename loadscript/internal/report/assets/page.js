@@ -1,35 +1,51 @@
 "use strict";
 (() => {
   const root = document.documentElement;
+  /** @type {PlotData[]} */
   let data = [];
   const dark = matchMedia("(prefers-color-scheme: dark)");
-  const plots = new Map(); // element -> uPlot
+  /** @type {Map<HTMLElement, uPlot>} */
+  const plots = new Map();
+  /** @type {(name: string) => string} */
   const color = name => getComputedStyle(root).getPropertyValue("--" + name).trim();
+  /** @type {(c: string, a: number) => string} */
   const fade = (c, a) => /^#[0-9a-f]{6}$/i.test(c) ? c + Math.round(a * 255).toString(16).padStart(2, "0") : c;
 
+  /** @type {(s: string) => string} */
   const trim = s => s.includes(".") ? s.replace(/\.?0+$/, "") : s;
+  /** @type {Format} */
   const digits = v => v >= 99.95 ? v.toFixed(0) : v >= 9.995 ? v.toFixed(1) : v.toFixed(2);
+  /** @type {Format} */
   const latency = v => v == null ? "–" : v >= 1000 ? digits(v / 1e3) + " s" : v >= 1 ? digits(v) + " ms" : (v * 1e3).toFixed(0) + " µs";
+  /** @type {Format} */
   const latencyTick = v => v == null ? "" : v >= 1000 ? trim((v / 1e3).toFixed(1)) + " s" : v >= 1 ? trim(v.toFixed(1)) + " ms" : trim((v * 1e3).toFixed(1)) + " µs";
+  /** @type {Format} */
   const bytes = v => {
     if (v == null) return "–";
     for (const u of ["B", "KiB", "MiB", "GiB"]) { if (v < 1024) return (u == "B" ? v.toFixed(0) : trim(v >= 99.95 ? v.toFixed(0) : v.toFixed(1))) + " " + u; v /= 1024; }
     return trim(v.toFixed(1)) + " TiB";
   };
+  /** @type {Format} */
   const cores = v => v == null ? "–" : v.toFixed(2) + " cores";
+  /** @type {Format} */
   const rate = v => v == null ? "–" : number(v) + "/s";
+  /** @type {Format} */
   const number = v => v == null ? "–" : v >= 1e6 ? trim((v / 1e6).toFixed(2)) + "M" : v >= 1e4 ? trim((v / 1e3).toFixed(1)) + "k" : v >= 100 ? v.toFixed(0) : trim(v.toFixed(2));
+  /** @type {Format} */
   const clock = v => {
     if (v == null) return "–";
     const s = Math.round(v * 10) / 10, h = Math.floor(s / 3600), m = Math.floor(s / 60) % 60, r = trim((s % 60).toFixed(1));
     return h ? `${h}h${String(m).padStart(2, "0")}m` + (s % 60 ? r + "s" : "") : m ? `${m}m` + (s % 60 ? r + "s" : "") : r + " s";
   };
 
+  /** @type {(d: PlotData, v: number) => string} */
   const wall = (d, v) => new Date((d.clock + v) * 1e3).toISOString().slice(11, 19); // the clock is already in the run's zone
 
   // Bands behind the plot: every second stage, the warm-up, and the names of the stages.
+  /** @type {(d: PlotData, stages: boolean) => uPlot.Plugin} */
   const bands = (d, stages) => ({hooks: {drawClear: [u => {
     const {ctx} = u, {left, top, width, height} = u.bbox, px = devicePixelRatio;
+    /** @type {(v: number) => number} */
     const at = v => Math.min(Math.max(u.valToPos(v, "x", true), left), left + width);
     ctx.save();
     d.stages.forEach((s, i) => {
@@ -54,9 +70,11 @@
     ctx.restore();
   }], draw: [u => {
     const {ctx} = u, {left, top, width} = u.bbox, px = devicePixelRatio;
+    /** @type {(v: number) => number} */
     const at = v => Math.min(Math.max(u.valToPos(v, "x", true), left), left + width);
     ctx.save();
     ctx.font = `${11 * px}px system-ui,sans-serif`; ctx.fillStyle = color("soft"); ctx.textBaseline = "top"; ctx.textAlign = "left";
+    /** @type {(text: string, a: number, b: number, down?: number) => void} */
     const label = (text, a, b, down) => {
       const room = b - a - 8 * px;
       if (room < 14 * px) return;
@@ -92,61 +110,81 @@
     ctx.restore();
   }]}});
 
+  /** @type {(d: {series: Named[]}, key: string) => Values} */
   const column = (d, key) => (d.series.find(s => s.key == key) || {values: []}).values;
+  /** @type {(values: Values) => boolean} */
   const present = values => values.some(v => v != null);
 
+  /** @type {(extra: uPlot.Axis) => uPlot.Axis} */
   const axis = extra => Object.assign({stroke: color("soft"), grid: {stroke: color("grid"), width: 1}, ticks: {stroke: color("grid"), width: 1}, font: "12px system-ui,sans-serif"}, extra);
   // Without a cursor, as in print, the legend shows each line's maximum.
+  /** @type {(values: Values) => number | null} */
   const highest = values => (values || []).reduce((most, v) => v != null && (most == null || v > most) ? v : most, null);
-  const line = (label, c, value, extra) => Object.assign({label, stroke: color(c), width: 1.6, points: {show: false},
-    value: (u, v, s, i) => { const most = i == null ? highest(u.data && u.data[s]) : null; return most == null ? value(v) : "up to " + value(most); }}, extra);
+  /** @type {(label: string, c: string, value: Format, extra?: uPlot.Series) => uPlot.Series} */
+  const line = (label, c, value, extra) => ({label, stroke: color(c), width: 1.6, points: {show: false},
+    value: (u, v, s, i) => { const most = i == null ? highest(u.data && /** @type {Values} */ (u.data[s])) : null; return most == null ? value(v) : "up to " + value(most); }, ...extra});
 
   const spans = [.1, .2, .5, 1, 2, 5, 10, 15, 20, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200, 86400]; // ticks of time
+  /** @type {(d: PlotData, el: HTMLElement, series: uPlot.Series[], values: Values[], y: YAxis, extra?: Partial<uPlot.Options>) => Plot} */
   const time = (d, el, series, values, y, extra) => ({
-    options: Object.assign({
+    options: {
       width: el.clientWidth, height: 231, padding: [null, 28, null, null],
       cursor: {sync: {key: "s" + d.index}, focus: {prox: 24}, drag: {x: true, y: false}, points: {size: 6}},
       focus: {alpha: .35},
-      scales: Object.assign({x: {time: false, range: (u, a, b) => a == d.t[0] && b == d.t[d.t.length - 1] ? [Math.min(0, a), Math.max(b, d.end)] : [a, b]}}, y.scales),
+      scales: {x: {time: false, range: (u, a, b) => a == d.t[0] && b == d.t[d.t.length - 1] ? [Math.min(0, a), Math.max(b, d.end)] : [a, b]}, ...y.scales},
       axes: [axis({values: (u, ticks) => ticks.map(v => clock(v) + (v % 1 ? "" : "\n" + wall(d, v))), incrs: spans, space: 90, size: 44, lineGap: 1.25, gap: 4})].concat(y.axes),
-      series: [{label: "time", value: (u, v) => v == null ? "whole run" : `${clock(v)} (${wall(d, v)})`}].concat(series),
-      plugins: [bands(d, true)].concat((extra && extra.more) || []),
-    }, extra),
-    values: [d.t].concat(values),
+      series: [{label: "time", value: (u, v) => v == null ? "whole run" : `${clock(v)} (${wall(d, v)})`}, ...series],
+      plugins: [bands(d, true)],
+      ...extra,
+    },
+    values: [d.t, ...values],
   });
+  /** @type {(d: PlotData, el: HTMLElement, series: uPlot.Series[], values: Values[], format: Format, floor?: number) => Plot | null} */
   const resource = (d, el, series, values, format, floor) => {
     const leads = el.closest("figure").matches(":first-of-type"); // full height, with the names of the stages
     return values.some(present) ? time(d, el, series, values, linear(format, floor), leads ? {} : {height: 144, plugins: [bands(d, false)]}) : null;
   };
+  /** @type {() => [uPlot.Series[], Values[]]} */
+  const noLines = () => [[], []];
   // One line per broker, and the generator's if it is known.
+  /** @type {(d: PlotData, keys: [string, string, number[]?][], own: string, format: Format) => [uPlot.Series[], Values[]]} */
   const nodes = (d, keys, own, format) => {
-    const series = [], values = [];
+    const [series, values] = noLines();
     if (own && present(column(d, own))) { series.push(line("generator", "c", format, {width: 1.6})); values.push(column(d, own)); }
     d.brokers.forEach((b, i) => keys.forEach(([key, suffix, dash]) => {
-      const v = (b.series.find(s => s.key == key) || {values: []}).values;
+      const v = column(b, key);
       if (!present(v)) return;
       series.push(line(b.name + suffix, "k" + (i % 8 + 1), format, {width: 1.8, dash: dash})); values.push(v);
     }));
     return [series, values];
   };
   const powers = [...Array(45).keys()].map(i => 2 ** i); // ticks of sizes in bytes
-  const linear = (format, floor) => ({scales: {y: {range: (u, a, b) => [0, Math.max((b || 0) * 1.15, floor || 1)]}}, axes: [axis(Object.assign({values: (u, t) => t.map(format), size: 68, space: 32}, format == bytes ? {incrs: powers} : {}))]});
+  /** @type {(format: Format, floor?: number) => YAxis} */
+  const linear = (format, floor) => ({scales: {y: {range: (u, a, b) => [0, Math.max((b || 0) * 1.15, floor || 1)]}}, axes: [axis({values: (u, t) => t.map(format), size: 68, space: 32, ...(format == bytes ? {incrs: powers} : {})})]});
 
   // Decades and, when there are few of them, their halves.
+  /** @type {uPlot.Range.Function} */
   const logRange = (u, a, b) => {
     if (a == null || b == null || !(a > 0)) return [.1, 10];
     const lo = Math.pow(10, Math.floor(Math.log10(a))), hi = Math.pow(10, Math.ceil(Math.log10(b * 1.05)));
     return [lo, hi > lo ? hi : lo * 10];
   };
+  /** @type {(u: uPlot, splits: number[]) => Values} */
   const decades = (u, splits) => splits.map(v => Math.abs(Math.log10(v) - Math.round(Math.log10(v))) < 1e-6 ? v : null);
+  /** @type {(extra: uPlot.Axis) => uPlot.Axis} */
   const logAxis = extra => axis(Object.assign({filter: decades, grid: {stroke: color("grid"), width: 1, filter: decades}, ticks: {stroke: color("grid"), width: 1, filter: decades}}, extra));
+  /** @type {() => YAxis} */
   const logarithmic = () => ({scales: {y: {distr: 3, log: 10, range: logRange}}, axes: [logAxis({values: (u, t) => t.map(v => v == null ? "" : latencyTick(v)), size: 68})]});
 
+  /** @type {(values: Values) => Values} */
   const positive = values => values.map(v => v > 0 ? v : null);
   // A percentile needs 10/(1-p) samples; seconds with fewer are drawn by a companion line, dashed and pale.
+  /** @type {(d: PlotData, el: HTMLElement, prefix: string, counts: string) => Plot | null} */
   const percentiles = (d, el, prefix, counts) => {
-    const n = column(d, counts), series = [], values = [];
-    [["p50", "50", "q1", .5], ["p99", "99", "q2", .99], ["p99.9", "999", "q3", .999], ["max", "max", "q4", 1]].forEach(([label, suffix, c, q]) => {
+    const n = column(d, counts), [series, values] = noLines();
+    /** @type {[string, string, string, number][]} */
+    const lines = [["p50", "50", "q1", .5], ["p99", "99", "q2", .99], ["p99.9", "999", "q3", .999], ["max", "max", "q4", 1]];
+    lines.forEach(([label, suffix, c, q]) => {
       const all = positive(column(d, prefix == "p" && suffix == "max" ? "max" : prefix + suffix));
       const need = q < 1 ? 9.8 / (1 - q) : 1; // a little slack: a second at 1,000/s has 999 records now and then
       const strong = all.map((v, i) => n[i] >= need ? v : null);
@@ -163,6 +201,7 @@
   };
 
   // n colors from --h0 over --h1 to --h2.
+  /** @type {(n: number) => string[]} */
   const shadesOf = n => {
     const stops = ["h0", "h1", "h2"].map(k => [1, 3, 5].map(i => parseInt(color(k).slice(i, i + 2), 16)));
     return Array.from({length: n}, (_, i) => {
@@ -171,8 +210,10 @@
     });
   };
 
+  /** @type {(p: Part, i: number, format: Format) => uPlot.Series} */
   const partLine = (p, i, format) => line(p.name, "k" + (i % 8 + 1), format, p.group ? {width: 1.6, dash: [6, 4]} : {width: 1.8});
 
+  /** @type {Record<string, Maker>} */
   const makers = {
     rate(d, el) {
       const series = [line("offered", "c", v => v == null ? "–" : number(v) + "/s", {dash: [6, 4], width: 1.6}), line("achieved", "a", v => v == null ? "–" : number(v) + "/s", {width: 2, fill: fade(color("a"), .09)})];
@@ -190,6 +231,7 @@
     },
     reply: (d, el) => percentiles(d, el, "r", "rn"),
     replies(d, el) {
+      /** @type {[string, string, number[]?][]} */
       const lines = [["missing", "d"], ["repeated", "k7", [5, 3]]];
       return resource(d, el, lines.map(([key, c, dash]) => line(key, c, rate, {width: 1.8, dash})), lines.map(([key]) => column(d, key)), number);
     },
@@ -197,7 +239,9 @@
     e2e: (d, el) => percentiles(d, el, "e", "en"),
     process: (d, el) => percentiles(d, el, "w", "wn"),
     bytes(d, el) {
-      const format = v => v == null ? "–" : bytes(v) + "/s", series = [], values = [];
+      /** @type {Format} */
+      const format = v => v == null ? "–" : bytes(v) + "/s";
+      const [series, values] = noLines();
       [["bytes", "acknowledged", "a"], ["readbytes", "delivered", "b"]].forEach(([key, name, c]) => {
         const v = column(d, key);
         if (v.some(v => v > 0)) { series.push(line(name, c, format, {width: 1.8})); values.push(v); }
@@ -211,7 +255,7 @@
       return some.length ? time(d, el, some.map(p => partLine(p, d.parts.indexOf(p), latency)), some.map(p => p.p99), logarithmic(), {height: 186, plugins: [bands(d, false)]}) : null;
     },
     lag(d, el) {
-      const series = [], values = [];
+      const [series, values] = noLines();
       d.lags.forEach((g, i) => { series.push(line(g.key, "k" + (i % 8 + 1), number, {width: 1.8})); values.push(g.values); });
       if (!series.length) { series.push(line("lag", "k2", number, {width: 2})); values.push(column(d, "lag")); }
       return resource(d, el, series, values, number);
@@ -236,8 +280,12 @@
       let lo = rows, hi = -1, most = 1;
       h.counts.forEach((n, i) => { if (n) { lo = Math.min(lo, i % rows); hi = Math.max(hi, i % rows); most = Math.max(most, n); } });
       if (hi < 0) return null;
+      /** @type {(i: number) => number} */
       const edge = i => h.edges[i] > 0 ? h.edges[i] : h.edges[1] / 2;
-      const shades = shadesOf(64), shade = n => shades[Math.round(Math.log(1 + n) / Math.log(1 + most) * 63)];
+      const shades = shadesOf(64);
+      /** @type {(n: number) => string} */
+      const shade = n => shades[Math.round(Math.log(1 + n) / Math.log(1 + most) * 63)];
+      /** @type {(u: uPlot) => void} */
       const cells = u => {
         const {ctx} = u, {left, top, width, height} = u.bbox;
         ctx.save(); ctx.beginPath(); ctx.rect(left, top, width, height); ctx.clip();
@@ -253,6 +301,7 @@
         }
         ctx.restore();
       };
+      /** @type {(u: uPlot) => void} */
       const read = u => {
         const out = el.parentElement.querySelector(".readout");
         if (u.cursor.left < 0) { out.textContent = ""; return; }
@@ -279,12 +328,14 @@
       front = front.slice(0, Math.max(front.lastIndexOf("-"), front.lastIndexOf("."), front.lastIndexOf("_")) + 1);
       const ruler = document.createElement("canvas").getContext("2d");
       ruler.font = "11px system-ui,sans-serif";
+      /** @type {(l: string) => string} */
       const short = l => {
         let t = l.slice(front.length);
         if (ruler.measureText(t).width <= 58) return t;
         while (t.length > 3 && ruler.measureText("…" + t).width > 58) t = t.slice(1);
         return "…" + t;
       };
+      /** @type {(u: uPlot) => void} */
       const bars = u => {
         const {ctx} = u, {left, top, width, height} = u.bbox, px = devicePixelRatio;
         ctx.save(); ctx.beginPath(); ctx.rect(left, top, width, height); ctx.clip();
@@ -296,12 +347,14 @@
         });
         ctx.restore();
       };
+      /** @type {(u: uPlot) => void} */
       const read = u => {
         const out = el.parentElement.querySelector(".readout"), t = u.cursor.left < 0 ? -1 : u.posToVal(u.cursor.left, "x");
         const name = lanes[Math.floor(u.posToVal(u.cursor.top, "y"))];
         const s = d.silences.find(s => s.name == name && s.from <= t && t <= s.to);
         out.textContent = s ? `${s.name}: unavailable for ${latency((s.to - s.from) * 1e3)} from ${clock(s.from)}` : d.hidden ? `and ${d.hidden} more partitions with shorter outages` : "";
       };
+      /** @type {YAxis} */
       const y = {scales: {y: {dir: -1, range: () => [0, lanes.length]}}, axes: [axis({size: 68, splits: () => lanes.map((l, i) => i + .5), values: () => lanes.map(l => one ? "partition " + l.slice(l.lastIndexOf("/") + 1) : short(l)), font: "11px system-ui,sans-serif", grid: {show: false}, ticks: {show: false}})]};
       const made = time(d, el, [{label: "silence", stroke: "transparent", points: {show: false}}], [d.t.map(() => 0)], y, {
         height: 60 + 17 * lanes.length, legend: {show: false}, plugins: [bands(d, false), {hooks: {draw: [bars], setCursor: [read]}}],
@@ -313,7 +366,10 @@
       const curves = d.curves.filter(c => c.metric == el.dataset.metric && c.x.length > 1);
       if (!curves.length) return null;
       // Where fewer than ten samples lie beyond a point, the line is pale; its last point is at twice the number of samples.
-      const series = [], tables = [];
+      /** @type {uPlot.Series[]} */
+      const series = [];
+      /** @type {uPlot.AlignedData[]} */
+      const tables = [];
       curves.forEach((c, i) => {
         const enough = c.x[c.x.length - 1] / 20, y = positive(c.y), k = "k" + (i % 8 + 1), at = c.x.findIndex(x => x > enough);
         series.push(line(c.stage, k, latency, {value: (u, v) => latency(v), spanGaps: true, width: 2, dash: i >= 8 ? [6, 4] : undefined}));
@@ -322,6 +378,7 @@
         tables.push([c.x.slice(Math.max(at - 1, 0)), y.slice(Math.max(at - 1, 0))]);
       });
       const joined = uPlot.join(tables);
+      /** @type {Format} */
       const name = v => { const nines = Math.round(Math.log10(v)); return nines == 0 ? "0" : nines == 1 ? "90%" : nines == 2 ? "99%" : "99." + "9".repeat(nines - 2) + "%"; };
       const last = Math.max(...curves.map(c => c.x[c.x.length - 1]));
       return {
@@ -329,13 +386,14 @@
           width: el.clientWidth, height: 310, padding: [null, 40, null, null], cursor: {focus: {prox: 24}, points: {size: 6}, drag: {x: false, y: false}}, focus: {alpha: .3},
           scales: {x: {time: false, distr: 3, log: 10, range: () => [1, Math.pow(10, Math.max(2, Math.ceil(Math.log10(last))))]}, y: {distr: 3, log: 10, range: logRange}},
           axes: [logAxis({values: (u, t) => t.map(v => v == null ? "" : name(v)), size: 28, gap: 4}), logarithmic().axes[0]],
-          series: [{label: "percentile", value: (u, v) => v == null ? "–" : trim((100 * (1 - 1 / v)).toFixed(4)) + "%"}].concat(series),
+          series: [{label: "percentile", value: (u, v) => v == null ? "–" : trim((100 * (1 - 1 / v)).toFixed(4)) + "%"}, ...series],
         },
         values: joined,
       };
     },
   };
 
+  /** @type {(el: HTMLElement, d: PlotData) => void} */
   const draw = (el, d) => {
     const old = plots.get(el);
     if (old) { old.destroy(); plots.delete(el); }
@@ -352,12 +410,14 @@
     });
   };
   // Keys on a plot: arrows move the cursor (with shift by ten), Escape zooms out.
+  /** @type {(e: KeyboardEvent) => void} */
   const keys = e => {
-    const el = e.currentTarget, u = plots.get(el);
+    const el = /** @type {HTMLElement} */ (e.currentTarget), u = plots.get(el);
     if (!u || e.target != el) return;
     const step = {ArrowLeft: -1, ArrowRight: 1}[e.key] * (e.shiftKey ? 10 : 1);
     if (step) {
       const t = u.data[0], at = u.cursor.idx == null ? -1 : u.cursor.idx, i = Math.min(Math.max(at + step, 0), t.length - 1);
+      // @ts-expect-error: uPlot's declarations lack the third parameter, which moves the cursors of the synchronized plots
       u.setCursor({left: u.valToPos(t[i], "x"), top: Math.max(u.cursor.top, 10)}, true, true);
       document.querySelector(".live").textContent = [...el.querySelectorAll(".u-legend .u-series:not(.quiet)")].map(s => s.querySelector(".u-label").textContent + " " + s.querySelector(".u-value").textContent).join(", ");
     } else if (e.key == "Escape") {
@@ -367,14 +427,16 @@
     e.preventDefault();
   };
   const sections = () => [...document.querySelectorAll(".scenario[open]")];
+  /** @type {(again: boolean) => void} */
   const drawAll = again => {
     sections().forEach(sec => {
-      const d = Object.assign(data[sec.dataset.index], {index: sec.dataset.index});
+      const d = Object.assign(data[Number(sec.dataset.index)], {index: sec.dataset.index});
       sec.querySelectorAll(".plot").forEach(el => { if (again || !plots.has(el)) draw(el, d); });
     });
-    root.dataset.plots = plots.size;
+    root.dataset.plots = String(plots.size);
   };
   // The data is JSON, gzipped, in base64 of the URL alphabet.
+  /** @type {() => Promise<PlotData[]>} */
   const unpack = async () => {
     const packed = atob(document.getElementById("data").dataset.packed.replace(/-/g, "+").replace(/_/g, "/"));
     const raw = new Blob([Uint8Array.from(packed, c => c.charCodeAt(0))]).stream().pipeThrough(new DecompressionStream("gzip"));
