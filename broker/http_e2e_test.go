@@ -104,12 +104,13 @@ func TestMetricsReflectTraffic(t *testing.T) {
 		`quantile="0.50",request="FetchConsumer"`, `quantile="0.999",request="Produce"`} {
 		value(t, kafka, "kafka_network_requestmetrics_totaltimems{"+series+"}")
 	}
-	configureShareGroup(t, c, "queue", "share.auto.offset.reset=earliest")
+	configureShareGroup(t, c, "queue", "share.auto.offset.reset=earliest", "errors.deadletterqueue.topic.name=dlq.missing")
 	b.client(kgo.ShareGroup("queue"), kgo.ConsumeTopics("a")).PollFetches(within(t, testTimeout))
-	testenv.Eventually(t, "the topic is tiered and backed up, and the queue's leader has been probed", func() bool {
+	testenv.Eventually(t, "the topic is tiered and backed up, and the queue and its dead-letter topic have been probed", func() bool {
 		_, own = get(t, b.HTTPAddr(), "/metrics")
 		return strings.Contains(own, "\nstreambus_backup_age_seconds ") && strings.Contains(own, "\nstreambus_remote_size_bytes{") &&
-			strings.Contains(own, "\nstreambus_share_group_retention_used_ratio{")
+			strings.Contains(own, "\nstreambus_share_group_retention_used_ratio{") &&
+			strings.Contains(own, "\nstreambus_share_group_dead_letter_topic_misconfigured{")
 	})
 	_, kafka = get(t, b.HTTPAddr(), "/metrics/kafka")
 	everyNameIsDocumented(t, own+kafka)
