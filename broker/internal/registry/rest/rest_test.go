@@ -99,7 +99,7 @@ func TestContextsAndRemovals(t *testing.T) {
 		{"DELETE /subjects/r", "", "200"},
 		{"GET /subjects/a/versions/1/referencedby", "", "[]"},
 		{"GET /subjects/a/versions/1/referencedby?deleted=true", "", "[3]"},
-		{"GET /subjects/a/versions/1/referencedby?deletedOnly=true", "", "[3]"},
+		{"GET /subjects/a/versions/1/referencedby?deletedOnly=true", "", "[]"},
 
 		{"DELETE /subjects/:.x:c", "", "200"},
 		{"DELETE /contexts/x", "", "42211"},

@@ -297,7 +297,11 @@ func referencedBy(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	ids, err := c.ReferencedBy(c.Context(), c.subject(), number, c.filter())
+	filter := registry.Live
+	if c.flag("deleted") {
+		filter = registry.WithDeleted
+	}
+	ids, err := c.ReferencedBy(c.Context(), c.subject(), number, filter)
 	if err != nil {
 		return nil, err
 	}
