@@ -55,11 +55,12 @@ func TestFullFollowerLeavesISR(t *testing.T) {
 		}
 		return strings.Join(o.Remarks, "\n")
 	}
-	if text, want := remarks(), fmt.Sprintf("The disk of broker %d is full", i+1); !strings.Contains(text, want) {
-		t.Errorf("the overview lacks %q: %s", want, text)
+	full := fmt.Sprintf("The disk of broker %d is full", i+1) // the host's disk may cause "more than 85% full" at any time
+	if text := remarks(); !strings.Contains(text, full) {
+		t.Errorf("the overview lacks %q: %s", full, text)
 	}
 	disk.send(healthy)
 	disk.recv()
 	testenv.Eventually(t, "in sync again", func() bool { return len(sync()) == 3 })
-	testenv.Eventually(t, "the overview no longer reports a full disk", func() bool { return !strings.Contains(remarks(), "full") })
+	testenv.Eventually(t, "the overview no longer reports a full disk", func() bool { return !strings.Contains(remarks(), full) })
 }
