@@ -191,8 +191,7 @@ func BenchmarkShare_Workers(b *testing.B) {
 }
 
 // BenchmarkShare_Ordered has 100 workers take the jobs of 10,000 keys from one partition, in the order of each key. The
-// ideal is 2,000 a second. The 10 s include a second or two of slower flushes, because filling the queue makes the new
-// broker enlarge its commit log.
+// ideal is 2,000 a second.
 func BenchmarkShare_Ordered(b *testing.B) {
 	addr := startOnDisk(b)
 	topic, admin := fillQueue(b, addr, 1, 200_000, 100, 10_000)
@@ -253,8 +252,10 @@ func BenchmarkShare_Resume(b *testing.B) {
 }
 
 func resumeQueue(b *testing.B, coordinator bool) (longest time.Duration) {
-	c := brokertest.Start(b, brokertest.Brokers(3), spreadCoordinators, brokertest.Topic("jobs", 1))
-	defer c.PowerOff()
+	c := brokertest.Start(b, brokertest.Brokers(3), brokertest.OnDisk(), spreadCoordinators, brokertest.Topic("jobs", 1))
+	for id := range 3 {
+		defer c.Broker(id + 1).Kill()
+	}
 	ctx, cancel := context.WithTimeout(b.Context(), testTimeout)
 	defer cancel()
 	admin := quickClient(ctx, b, c.Addrs(), kgo.DefaultProduceTopic("jobs"), kgo.ProducerBatchMaxBytes(1<<10))
