@@ -7,6 +7,7 @@ import (
 	"path"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/streambus/streambus/engine/disk"
 )
@@ -22,6 +23,13 @@ func fileName(dir string, sequence uint64) string {
 
 // zeros fills new files, one chunk at a time. It is never modified.
 var zeros [256 << 10]byte
+
+// A fill that may end early pauses after each chunk for fillPause times as long as the chunk took. At full speed, it
+// uses up a throttled disk's burst allowance, and flushes then stall for tens of milliseconds.
+const (
+	fillPause    = 7
+	maxFillPause = 10 * time.Millisecond
+)
 
 // emptyFile is a newly created file. fill turns it into a spare.
 type emptyFile struct {
@@ -73,7 +81,7 @@ func (b *emptyFile) writeZeros(stopEarly func(filled int64) bool) error {
 		if stopEarly != nil && b.reserved && stopEarly(off) {
 			return b.Truncate(b.size)
 		}
-		n := min(int64(len(zeros)), b.size-off)
+		n, began := min(int64(len(zeros)), b.size-off), time.Now()
 		if err := b.WriteVec([][]byte{zeros[:n]}, off); err != nil {
 			return err
 		}
@@ -82,6 +90,9 @@ func (b *emptyFile) writeZeros(stopEarly func(filled int64) bool) error {
 		}
 		if err := disk.WriteBack(b.File, off, n); err != nil {
 			return err
+		}
+		if b.reserved {
+			time.Sleep(min(fillPause*time.Since(began), maxFillPause))
 		}
 	}
 	return nil

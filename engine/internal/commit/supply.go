@@ -224,9 +224,11 @@ func (s *supply) newSpare(size int64, background bool) (spareFile, error) {
 }
 
 // outpaced reports whether the disk is too busy to fill the next file, or the log advances faster than it is filled. The
-// log would then have to wait for the remaining zeros. A burst of a sixteenth of a file is ignored.
+// log would then have to wait for the remaining zeros, as would stop. A burst of a sixteenth of a file is ignored.
 func (s *supply) outpaced(filled int64) bool {
-	return s.loaded.Load() || s.awaited.Load() || s.reached.Load() > filled+s.size/16
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.done || s.loaded.Load() || s.awaited.Load() || s.reached.Load() > filled+s.size/16
 }
 
 // isShortage reports whether an operation failed for lack of disk space, descriptors or memory, and may be retried.
