@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -100,7 +101,7 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 		names: newNameLocks(), dirSync: newCoalescer(), corruptionFound: make(chan struct{}, 1),
 		cachesUsed: make(chan struct{}, 1),
 	}
-	e.readAhead.wake = make(chan struct{}, 1)
+	e.readAhead.wake, e.readAhead.yields = make(chan struct{}, 1), runtime.GOMAXPROCS(0) < spareCores
 	e.drops = drops{e, newCoalescer(), newCoalescer()}
 	e.housekeeper.e, e.housekeeper.lastExpiry, e.scrubber.e = e, -expiryInterval, e
 	e.checkpoints, e.watermarks.e = newCheckpoints(e), e

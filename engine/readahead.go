@@ -4,8 +4,10 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/internal/commit"
 )
 
 // readAhead reads and verifies what a reader that is catching up will ask for next, while that reader sends and
@@ -17,6 +19,10 @@ type readAhead struct {
 	running nextRead      // the zero value if none
 	done    chan struct{} // closed when that one ends
 	wake    chan struct{}
+
+	yields   bool       // there are too few cores to read ahead beside producers
+	durable  commit.LSN // the commit log's end at the last request
+	appended time.Time  // when a request last found it changed
 }
 
 // nextRead is a read that is expected.
@@ -30,6 +36,11 @@ const (
 	minReadAhead = 128 << 10 // a smaller read is not worth waking the goroutine
 	maxReadAhead = 8 << 20   // for one reader
 	maxNextReads = 64
+
+	// A reader, the goroutine that reads ahead and the consumer can occupy three cores. With fewer than spareCores,
+	// requests are dropped until nothing has been appended for yieldTime.
+	spareCores = 4
+	yieldTime  = 100 * time.Millisecond
 )
 
 func (r nextRead) is(l *Log, from batch.Offset) bool { return r.log == l && r.from == from }
@@ -40,11 +51,17 @@ func (a *readAhead) expect(l *Log, s *Span, maxBytes int) {
 		return
 	}
 	a.mu.Lock()
+	defer a.mu.Unlock()
+	if d := l.e.committer.Durable(); d != a.durable {
+		a.durable, a.appended = d, time.Now()
+	}
+	if a.yields && time.Since(a.appended) < yieldTime {
+		return
+	}
 	if len(a.pending) == maxNextReads {
 		a.pending = slices.Delete(a.pending, 0, 1)
 	}
 	a.pending = append(a.pending, nextRead{l, s.next, min(max(maxBytes, s.size), maxReadAhead)})
-	a.mu.Unlock()
 	select {
 	case a.wake <- struct{}{}:
 	default:

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/segment"
@@ -27,7 +28,8 @@ func TestReadAhead(t *testing.T) {
 		all := appendLarge(t, mustLog(t, e, "t-0", LogOptions{Observer: w}), w, 20)
 		must(t, e.Close())
 		e = mustOpen(t, o)
-		l := mustLog(t, e, "t-0", LogOptions{})
+		w = newWatcher()
+		l, other := mustLog(t, e, "t-0", LogOptions{}), mustLog(t, e, "t-1", LogOptions{Observer: w})
 		f, err := mem.Open(firstSegment)
 		must(t, err)
 		must(t, f.WriteVec([][]byte{{0}}, int64(len(all)*4/20+1000))) // in the fifth batch
@@ -42,6 +44,13 @@ func TestReadAhead(t *testing.T) {
 
 		release := make(chan struct{})
 		hold.Store(&release)
+		e.readAhead.yields = true
+		appendLarge(t, other, w, 1)
+		e.readAhead.expect(l, &first, 210_000)
+		if synctest.Wait(); reading.Load() != 0 {
+			t.Error("the engine reads ahead beside a producer, with few cores")
+		}
+		time.Sleep(yieldTime)
 		e.readAhead.expect(l, &first, 210_000)
 		synctest.Wait()
 		second := make(chan error)
