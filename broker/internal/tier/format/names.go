@@ -24,7 +24,19 @@ func (s Stamp) Compare(o Stamp) int {
 	return cmp.Or(cmp.Compare(s.Epoch, o.Epoch), cmp.Compare(s.Sequence, o.Sequence))
 }
 
-func (s Stamp) String() string { return fmt.Sprintf("%d-%d-%016x", s.Epoch, s.Sequence, s.Nonce) }
+func (s Stamp) String() string { return string(s.appendTo(nil)) }
+
+func (s Stamp) appendTo(b []byte) []byte {
+	b = append(strconv.AppendInt(b, int64(s.Epoch), 10), '-')
+	b = append(strconv.AppendUint(b, s.Sequence, 10), '-')
+	return appendPadded(b, s.Nonce, 16, 16)
+}
+
+// appendPadded appends a number with leading zeros up to a width of at most 20.
+func appendPadded(b []byte, n uint64, base, width int) []byte {
+	digits := strconv.AppendUint(make([]byte, 0, 20), n, base)
+	return append(append(b, "00000000000000000000"[:width-len(digits)]...), digits...)
+}
 
 // MarshalText implements encoding.TextMarshaler.
 func (s Stamp) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
@@ -72,12 +84,19 @@ const maxTopicName = 200
 
 // TopicDir returns the directory of all partitions of the topic. The ID is hexadecimal, because file systems may ignore
 // case.
-func (p Partition) TopicDir() string {
-	return fmt.Sprintf("%s%.*s-%x/", TopicsDir, maxTopicName, p.Topic, p.ID)
+func (p Partition) TopicDir() string { return string(p.appendTopicDir(nil)) }
+
+func (p Partition) appendTopicDir(b []byte) []byte {
+	b = append(append(b, TopicsDir...), p.Topic[:min(len(p.Topic), maxTopicName)]...)
+	return append(hex.AppendEncode(append(b, '-'), p.ID[:]), '/')
 }
 
 // Dir returns the directory of the partition's objects.
-func (p Partition) Dir() string { return p.TopicDir() + strconv.Itoa(int(p.Index)) + "/" }
+func (p Partition) Dir() string { return string(p.appendDir(nil)) }
+
+func (p Partition) appendDir(b []byte) []byte {
+	return append(strconv.AppendInt(p.appendTopicDir(b), int64(p.Index), 10), '/')
+}
 
 // Log returns the name of an object's record batches.
 func (p Partition) Log(o Object) string { return Name{p, KindLog, o.Base, o.Stamp}.String() }
@@ -110,11 +129,13 @@ type Name struct {
 	Stamp     Stamp
 }
 
+// String avoids package fmt, because a waiting fetch builds three names for each partition whenever it wakes.
 func (n Name) String() string {
+	b := n.Partition.appendDir(make([]byte, 0, 256))
 	if n.Kind == KindLog || n.Kind == KindChunks {
-		return fmt.Sprintf("%s%020d.%s.%s", n.Partition.Dir(), n.Base, n.Stamp, n.Kind)
+		b = append(appendPadded(b, uint64(n.Base), 10, 20), '.')
 	}
-	return fmt.Sprintf("%s%s.%s", n.Partition.Dir(), n.Stamp, n.Kind)
+	return string(append(append(n.Stamp.appendTo(b), '.'), n.Kind...))
 }
 
 // ParseName parses the name of a partition's object. ok is false for anything that this package would not produce.
