@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -50,7 +51,7 @@ type entry struct {
 	size    int64
 	value   any
 	err     error
-	in      *list.List    // cache.fresh or cache.used; nil while it is queued or loading
+	in      *list.List    // cache.fresh, used or kept; nil while it is queued or loading
 	element *list.Element // of in
 	until   time.Time     // the end of its protection, or of its error
 	waiters map[Waker]struct{}
@@ -75,7 +76,9 @@ type cache struct {
 	entries map[key]*entry
 	fresh   list.List // downloaded but not read, oldest first
 	used    list.List // evictable, least recently used first
+	kept    list.List // like used, for manifests: each read needs one, so a stream of chunks must not evict them
 	bytes   int64     // of all entries that are not queued
+	inKept  int64     // the part of bytes that is in kept
 	unread  int64     // the part of bytes that is loading or fresh
 	queue   []download
 	running int
@@ -158,21 +161,32 @@ func (c *cache) addAhead(keys []key, sizes []int64, limit int64) []*entry {
 
 // touch makes a downloaded entry the most recently used.
 func (c *cache) touch(e *entry) {
-	if e.in == &c.used {
-		c.used.MoveToBack(e.element)
+	if e.in == &c.used || e.in == &c.kept {
+		e.in.MoveToBack(e.element)
 		return
 	}
 	if e.in != nil {
 		c.fresh.Remove(e.element)
 	}
 	c.unread -= e.size
-	e.in, e.element = &c.used, c.used.PushBack(e)
+	c.makeEvictable(e)
+}
+
+// makeEvictable lists an entry. Manifests beyond a sixteenth of the budget are evicted like any other value.
+func (c *cache) makeEvictable(e *entry) {
+	e.in = &c.used
+	if _, ok := e.value.(*format.Manifest); ok && c.inKept+e.size <= c.budget/16 {
+		e.in, c.inKept = &c.kept, c.inKept+e.size
+	}
+	e.element = e.in.PushBack(e)
 }
 
 // remove evicts a downloaded entry.
 func (c *cache) remove(e *entry) {
 	c.touch(e)
-	c.used.Remove(e.element)
+	if e.in.Remove(e.element); e.in == &c.kept {
+		c.inKept -= e.size
+	}
 	c.bytes -= e.size
 	delete(c.entries, e.key)
 }
@@ -190,9 +204,14 @@ func (c *cache) reserve(size, limit int64) bool {
 	return true
 }
 
+// evict enforces the budget. Kept manifests go last.
 func (c *cache) evict() {
-	for c.bytes > c.budget && c.used.Len() > 0 {
-		c.remove(c.used.Front().Value.(*entry))
+	for c.bytes > c.budget && c.used.Len()+c.kept.Len() > 0 {
+		from := &c.used
+		if c.used.Len() == 0 {
+			from = &c.kept
+		}
+		c.remove(from.Front().Value.(*entry))
 	}
 }
 
@@ -299,7 +318,7 @@ func (c *cache) insert(k key, value any, size int64) {
 	defer c.mu.Unlock()
 	if e := (&entry{key: k, value: value, size: c.cost(size)}); c.find(k) == nil && c.unread+e.size <= c.budget {
 		c.entries[k], c.bytes = e, c.bytes+e.size
-		e.in, e.element = &c.used, c.used.PushBack(e)
+		c.makeEvictable(e)
 		c.evict()
 	}
 }

@@ -256,7 +256,7 @@ func TestRandomReadersStayWithinTheBudget(t *testing.T) {
 		c := log.r.cache
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if c.running+len(c.queue) > 0 || c.fresh.Len()+c.used.Len() != len(c.entries) {
+		if c.running+len(c.queue) > 0 || c.fresh.Len()+c.used.Len()+c.kept.Len() != len(c.entries) {
 			t.Errorf("%d downloads run, and %d are queued", c.running, len(c.queue))
 		}
 	})
