@@ -207,10 +207,10 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	if err := b.openSchemas(ctx); err != nil {
 		return err
 	}
-	b.coordinators = coordination{config: c, logger: b.o.Logger, topics: b.topics, membership: b.membership, now: b.now,
+	b.coordinators = coordination{config: c, logger: b.o.Logger, topics: b.topics, now: b.now,
 		steady: b.engine.SteadyTime, tier: b.tiering.reader(),
 		budgets: memory.NewStates(b.capacity.MemoryBytes, b.o.Logger)}
-	return b.coordinators.open(ctx)
+	return b.coordinators.open(ctx, b.membership)
 }
 
 // openTopics opens the metadata and the local partitions, standalone or as a member of a cluster.
@@ -289,12 +289,12 @@ func (b *Broker) serve(ctx context.Context) error {
 		},
 		Store: b.topics.Store(), Topics: b.topics, Groups: b.coordinators.groups, Shares: b.coordinators.shares, Schemas: b.schemas,
 		Tier: b.tiering.reader(), Bucket: b.backups.api(),
-		Txns: api.Txns{Local: b.coordinators.txns, Remote: b.coordinators.remoteCoordinators(),
+		Txns: api.Txns{Local: b.coordinators.txns, Any: b.coordinators.anyTxnCoordinator(),
 			Markers: b.coordinators.markers, OffsetsOf: b.coordinators.offsetsOf},
 		Security: api.Security{SASL: logins, Authorizer: b.authorizer,
 			ForwardedAuthorizer: b.membership.authorizer(b.topics.Store()), Audit: b.audit},
 		Disk:   api.Disk{Dir: c.DataDir(), Usage: b.health.usage, Err: b.engine.Err, MaxReplicas: b.maxReplicas},
-		Quotas: b.quotas, Quorum: b.quorum, Levels: b.coordinators.levels(),
+		Quotas: b.quotas, Quorum: b.quorum, Levels: b.coordinators.levels,
 		Requests: requests, Now: b.now, Logger: b.o.Logger, Draining: b.tasks.draining,
 		Cluster: b.membership.clusterOrNil(), PeerListener: b.membership.listenerName(), FetchFromFollower: c.NearestReplicas(),
 	})

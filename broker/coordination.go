@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -12,45 +13,67 @@ import (
 	"github.com/streambus/streambus/broker/internal/dispatch"
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/memory"
+	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/share"
 	"github.com/streambus/streambus/broker/internal/share/remote"
 	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/broker/internal/txn"
+	txnremote "github.com/streambus/streambus/broker/internal/txn/remote"
 )
 
-// coordination holds the group and transaction coordinators. A standalone broker has one of each; a cluster member has
-// one for each partition of the internal topics that it leads.
+// coordination holds the group and transaction coordinators: one for each partition of the internal topics that this
+// broker leads.
 type coordination struct {
-	tier       *tier.Reader // nil without tiered storage
-	config     *config.Config
-	logger     *slog.Logger
-	topics     *topics.Manager
-	membership *membership      // nil on a standalone broker
-	now        func() time.Time // the wall clock
-	steady     func() time.Time // engine.Engine.SteadyTime
-	budgets    memory.States
+	tier    *tier.Reader // nil without tiered storage
+	config  *config.Config
+	logger  *slog.Logger
+	topics  *topics.Manager
+	now     func() time.Time // the wall clock
+	steady  func() time.Time // engine.Engine.SteadyTime
+	budgets memory.States
 
-	groups     *coordinators.Directory[*group.Coordinator]
-	txns       *coordinators.Directory[*txn.Coordinator]
-	markers    *markers
-	shareState *remote.Store                 // how share partitions reach their groups' coordinators
-	shares     *share.Manager                // the share partitions that this broker leads
-	probed     atomic.Pointer[share.Manager] // shares, for other brokers' calls, which may come before it is set
+	leaders dispatch.Locator
+	peers   *peer.Pool // nil on a standalone broker
+	waits   peerWaits
+
+	groups      *coordinators.Directory[*group.Coordinator]
+	txns        *coordinators.Directory[*txn.Coordinator]
+	markers     *markers           // writes to the partitions that this broker leads
+	allMarkers  *txnremote.Markers // routes to any leader
+	levels      map[string]int16   // api.Options.Levels
+	shareServer remote.Server
+	shareState  *remote.Store                 // how share partitions reach their groups' coordinators
+	shares      *share.Manager                // the share partitions that this broker leads
+	probed      atomic.Pointer[share.Manager] // shares, for other brokers' calls, which may come before it is set
 }
 
-// open opens the transaction coordinators last, because they immediately write markers to topics and groups.
-func (c *coordination) open(ctx context.Context) error {
-	openGroups, openTransactions := c.openGroups, c.openTransactions
-	if c.membership != nil {
-		openGroups, openTransactions = c.openClusterGroups, c.openClusterTransactions
+// peerWaits bound how long the coordinators wait for other brokers. A standalone broker has the zero value: it waits for
+// its disk without a limit.
+type peerWaits struct {
+	commit  time.Duration // group.Limits.CommitTimeout
+	verify  time.Duration // txnremote.Coordinators.Timeout
+	markers time.Duration // txn.Limits.AdmitWait
+	lease   time.Duration // share.Options.Lease
+}
+
+// open opens the transaction coordinators last, because they immediately write markers to topics and groups. m is nil on
+// a standalone broker.
+func (c *coordination) open(ctx context.Context, m *membership) error {
+	c.leaders = dispatch.Locator{Store: c.topics.Store(), Node: int32(c.config.Int("node.id")), Standalone: m == nil}
+	if m != nil {
+		c.peers = &m.calls
+		c.waits = peerWaits{commit: group.DefaultCommitTimeout, verify: txnremote.RequestTimeout, markers: markerWait,
+			lease: share.Lease}
+		defer m.shares.Store(&c.shareServer)
+	} else { // a higher transaction.version takes effect at the next start
+		c.levels = map[string]int16{txnVersion: c.topics.Store().Image().Level(txnVersion)}
 	}
-	if err := openGroups(ctx); err != nil {
+	err := c.openGroups(ctx)
+	if c.openShareState(); err != nil {
 		return err
 	}
-	c.openShareState()
-	c.markers = &markers{topics: c.topics.Catalog, groups: c.groups, clustered: c.membership != nil, now: c.now}
-	return openTransactions(ctx)
+	return c.openTransactions(ctx)
 }
 
 // close fails the requests that wait for a coordinator, and returns when no marker is being written.
@@ -66,19 +89,51 @@ func (c *coordination) close() {
 	}
 	if c.txns != nil {
 		c.txns.Close()
+		c.allMarkers.Close() // the next coordinator resends pending markers
 		c.markers.workers.Wait()
 	}
 }
 
-func (c *coordination) leaders() dispatch.Locator {
-	return dispatch.Locator{Store: c.topics.Store(), Node: int32(c.config.Int("node.id"))}
+// newDirectory returns the directory of an internal topic's coordinators. It starts none until followLeadership.
+func newDirectory[C coordinators.Coordinator](c *coordination, topic string, o coordinators.Options[C]) *coordinators.Directory[C] {
+	o.Logger, o.IsCoordinator, o.LedPartitions = c.logger, c.leaders.IsCoordinator(topic), c.leaders.LedPartitions(topic)
+	if c.leaders.Standalone { // its clients need not ask which broker is the coordinator
+		o.CreateTopic = func(ctx context.Context) error {
+			_, err := c.topics.EnsureInternal(ctx, topic)
+			return err
+		}
+	}
+	return coordinators.New(o)
+}
+
+// followLeadership starts and stops coordinators as this broker gains and loses the partitions of an internal topic. A
+// cluster member loads them in the background. A standalone broker has no replica to fall back on, so it loads them
+// before it serves clients, and does not start without them.
+func followLeadership[C coordinators.Coordinator](ctx context.Context, c *coordination, topic string, d *coordinators.Directory[C]) error {
+	var loadErr error
+	_, err := c.topics.Watch(ctx, func(e topics.Event) {
+		if e.Topic.Name != topic {
+			return
+		}
+		if assign(d, e); e.Kind == topics.Created && c.leaders.Standalone {
+			loadErr = cmp.Or(d.AwaitLoaded(), checkOnline(e.Topic))
+		}
+	})
+	return cmp.Or(err, loadErr)
+}
+
+// checkOnline returns the error of a topic's first partition that is not open.
+func checkOnline(t *topics.Topic) error {
+	for i := range int32(t.Partitions) {
+		if _, err := t.Partition(i); err != nil {
+			return fmt.Errorf("%s-%d: %w", t.Name, i, err)
+		}
+	}
+	return nil
 }
 
 // assign updates a coordinator directory after an event on its internal topic.
-func assign[C coordinators.Coordinator](d *coordinators.Directory[C], topic string, e topics.Event) {
-	if e.Topic.Name != topic {
-		return
-	}
+func assign[C coordinators.Coordinator](d *coordinators.Directory[C], e topics.Event) {
 	first, end := int32(0), int32(e.Topic.Partitions)
 	switch e.Kind {
 	case topics.Deleted:
@@ -94,29 +149,5 @@ func assign[C coordinators.Coordinator](d *coordinators.Directory[C], topic stri
 			p = nil
 		}
 		d.Update(i, p)
-	}
-}
-
-// logsOf returns a function that gives an internal topic's partitions as logs of type L. That function returns none if
-// the topic does not exist and create is false.
-func logsOf[L any](k *topics.Manager, name string) func(ctx context.Context, create bool) ([]L, error) {
-	return func(ctx context.Context, create bool) (logs []L, err error) {
-		t := k.Topic(name)
-		if t == nil && create {
-			if t, err = k.EnsureInternal(ctx, name); err != nil {
-				return nil, err
-			}
-		}
-		if t == nil {
-			return nil, nil
-		}
-		for i := range int32(t.Partitions) {
-			p, err := t.Partition(i)
-			if err != nil {
-				return nil, fmt.Errorf("%s-%d: %w", name, i, err)
-			}
-			logs = append(logs, any(p).(L))
-		}
-		return logs, nil
 	}
 }

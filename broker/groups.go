@@ -3,44 +3,22 @@ package broker
 import (
 	"context"
 	"math"
+	"sync"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/coordinators"
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/group/consumer"
+	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/topics"
 )
 
-// openGroups loads a standalone broker's group coordinator from __consumer_offsets and subscribes it to topic events.
+// openGroups runs a coordinator for each partition of __consumer_offsets that this broker leads.
 func (c *coordination) openGroups(ctx context.Context) error {
-	offsets, err := group.OpenOffsets(ctx, logsOf[group.Log](c.topics, topics.OffsetsTopic), c.now)
-	if err != nil {
-		return err
-	}
-	seen := newTopicView()
-	if _, err := c.topics.Watch(ctx, seen.follow); err != nil {
-		return err
-	}
-	all := group.Start(c.groupLimits(seen.current), offsets)
-	c.groups = coordinators.Standalone(all)
-	_, err = c.topics.Watch(ctx, func(e topics.Event) {
-		if e.Kind == topics.Deleted {
-			// This is synchronous, so that the tombstones precede any commit for a new topic of the same name. It
-			// creates no topic: if there are offsets, __consumer_offsets exists.
-			all.TopicsDeleted(e.Topic.Name)
-		}
-	})
-	return err
-}
-
-// openClusterGroups runs a coordinator for each partition of __consumer_offsets that this broker leads.
-func (c *coordination) openClusterGroups(ctx context.Context) error {
-	limits := c.groupLimits(clusterTopics(c.topics.Store()))
-	limits.CommitTimeout = group.DefaultCommitTimeout
-	c.groups = coordinators.New(coordinators.Options[*group.Coordinator]{Logger: c.logger, BelowMinISR: true,
-		IsCoordinator: c.leaders().IsCoordinator(topics.OffsetsTopic), LedPartitions: c.leaders().LedPartitions(topics.OffsetsTopic),
+	limits := c.groupLimits()
+	c.groups = newDirectory(c, topics.OffsetsTopic, coordinators.Options[*group.Coordinator]{BelowMinISR: true,
 		Open: func(ctx context.Context, log partition.Leadership) (*group.Coordinator, error) {
 			offsets, err := group.OpenOffsets(ctx, func(context.Context, bool) ([]group.Log, error) { return []group.Log{log}, nil }, c.now)
 			if err != nil {
@@ -49,25 +27,50 @@ func (c *coordination) openClusterGroups(ctx context.Context) error {
 			return group.Start(limits, offsets), nil
 		}})
 	_, err := c.topics.Watch(ctx, func(e topics.Event) {
-		assign(c.groups, topics.OffsetsTopic, e)
 		if e.Kind == topics.Deleted {
 			// A coordinator that is still loading may later find a new topic of the same name.
 			c.groups.Each(func(one *group.Coordinator) { one.TopicsDeleted(e.Topic.Name) })
 		}
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	return followLeadership(ctx, c, topics.OffsetsTopic, c.groups)
+}
+
+// groupTopics returns the group coordinators' view of the topics. It catches up on each call, because a loading
+// coordinator deletes the offsets of topics that it cannot find.
+func groupTopics(feed topics.Feed) func() *consumer.Image {
+	var mu sync.Mutex
+	last := consumer.NewImage(1, nil)
+	apply := func(version int64, name string, t *meta.Topic) {
+		if t == nil {
+			last = last.Without(version, name)
+			return
+		}
+		now := consumer.Topic{ID: t.ID, Partitions: int32(t.Partitions)}
+		if was, _ := last.Topic(name); was != now { // most changes do not affect groups
+			last = last.With(version, name, now)
+		}
+	}
+	return func() *consumer.Image {
+		mu.Lock()
+		defer mu.Unlock()
+		feed(apply)
+		return last
+	}
 }
 
 // groupLimits returns the group settings. Dynamic and per-group settings are looked up on each use; the others are
 // fixed at startup.
-func (c *coordination) groupLimits(seen func() *consumer.Image) group.Limits {
+func (c *coordination) groupLimits() group.Limits {
 	s := c.config
 	return group.Limits{
 		MinSession: millis(s, "group.min.session.timeout.ms"), MaxSession: millis(s, "group.max.session.timeout.ms"),
 		MaxSize: s.Int("group.max.size"), InitialDelay: millis(s, "group.initial.rebalance.delay.ms"),
 		ConsumerMaxSize: s.Int("group.consumer.max.size"), Assignors: s.Value("group.consumer.assignors").Items,
 		Migration: migrations[s.Value("group.consumer.migration.policy").Raw],
-		Settings:  c.groupSettings, Topics: seen,
+		Settings:  c.groupSettings, Topics: groupTopics(c.topics.NewFeed()), CommitTimeout: c.waits.commit,
 		ShareMaxSize: s.Int("group.share.max.size"), ShareSettings: c.shareSettings, Brokers: c.preferredLeaders,
 		Retention:     c.offsetsRetention,
 		CheckInterval: millis(s, "offsets.retention.check.interval.ms"),

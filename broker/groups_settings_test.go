@@ -31,7 +31,7 @@ func TestGroupSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	got := b.coordinators.groupLimits(newTopicView().current)
+	got := b.coordinators.groupLimits()
 	if got.Settings == nil || got.Topics == nil {
 		t.Error("no settings of groups, or no topics")
 	}
@@ -78,26 +78,26 @@ func TestGroupSettings(t *testing.T) {
 
 func ptrTo(s string) *string { return &s }
 
-// Images are immutable, are not rebuilt for changes that groups do not see, and have distinct versions.
+// Images are immutable, and are not rebuilt for changes that groups do not see.
 func TestTopicView(t *testing.T) {
-	v := newTopicView()
-	event := func(kind topics.Kind, name string, id byte, partitions int) {
-		v.follow(topics.Event{Kind: kind, Topic: &topics.Topic{Topic: &meta.Topic{Name: name, ID: meta.UUID{id}, Partitions: partitions}}})
-	}
-	empty := v.current()
-	event(topics.Created, "a", 1, 2)
-	event(topics.Created, "b", 2, 1)
-	two := v.current()
+	changes := map[string]*meta.Topic{}
+	current := groupTopics(func(f func(int64, string, *meta.Topic)) {
+		for name, topic := range changes {
+			f(2, name, topic)
+		}
+	})
+	empty := current()
+	changes["a"], changes["b"] = &meta.Topic{ID: meta.UUID{1}, Partitions: 2}, &meta.Topic{ID: meta.UUID{2}, Partitions: 1}
+	two := current()
 	if a, ok := two.Topic("a"); !ok || a != (consumer.Topic{ID: consumer.ID{1}, Partitions: 2}) {
 		t.Errorf("%+v", a)
 	}
-	event(topics.Changed, "a", 1, 2)
-	if v.current() != two {
+	changes["a"].Settings = map[string]string{"retention.ms": "1"}
+	if current() != two {
 		t.Error("settings make a new image")
 	}
-	event(topics.Grown, "a", 1, 5)
-	event(topics.Deleted, "b", 2, 1)
-	now := v.current()
+	changes["a"].Partitions, changes["b"] = 5, nil
+	now := current()
 	if a, _ := now.Topic("a"); a.Partitions != 5 {
 		t.Errorf("%+v", a)
 	}

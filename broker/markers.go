@@ -19,11 +19,10 @@ import (
 // markers implements txn.Sink. It writes transaction markers to partitions, through the group coordinator for
 // __consumer_offsets. An append may wait for space in the log, so worker goroutines make them.
 type markers struct {
-	topics    *topics.Catalog
-	groups    *coordinators.Directory[*group.Coordinator]
-	clustered bool             // in a cluster, each coordinator has one partition
-	now       func() time.Time // the wall clock
-	workers   sync.WaitGroup
+	topics  *topics.Catalog
+	groups  *coordinators.Directory[*group.Coordinator]
+	now     func() time.Time // the wall clock
+	workers sync.WaitGroup
 
 	mu      sync.Mutex
 	waiting []pendingMarker
@@ -85,18 +84,11 @@ func (m *markers) work() {
 func (m *markers) write(x txn.Marker, w waiterFunc) error {
 	t := m.topics.Topic(x.Topic)
 	if t == nil || x.Partition < 0 || int(x.Partition) >= t.Partitions {
-		if m.clustered {
-			return partition.ErrNotLeader // the local metadata may be stale
-		}
-		w(nil) // the topic was deleted, and perhaps re-created
-		return nil
+		return partition.ErrNotLeader // the catalog may lag the metadata; if the topic is gone, the retry finds that
 	}
 	p, err := t.Partition(x.Partition)
 	if err != nil {
 		return err
-	}
-	if !m.clustered {
-		return m.append(x, p, w)
 	}
 	again, err := partition.Leader{Partition: p}.AppendMarker(x.ID, x.Epoch, x.EpochBumped, func() error { return m.append(x, p, w) })
 	if again {
@@ -111,11 +103,7 @@ func (m *markers) append(x txn.Marker, p *partition.Partition, w waiterFunc) err
 		if err != nil {
 			return err
 		}
-		index := int(x.Partition)
-		if m.clustered {
-			index = 0 // the coordinator's only partition
-		}
-		return c.Offsets.Marker(context.Background(), index, group.Producer{ID: x.ID, Epoch: x.Epoch},
+		return c.Offsets.Marker(context.Background(), 0, group.Producer{ID: x.ID, Epoch: x.Epoch},
 			int32(x.CoordinatorEpoch), x.Number, x.Commit, w)
 	}
 	kind := batch.Abort

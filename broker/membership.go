@@ -22,7 +22,6 @@ import (
 	shareremote "github.com/streambus/streambus/broker/internal/share/remote"
 	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/broker/internal/topics"
-	"github.com/streambus/streambus/broker/internal/txn/remote"
 	"github.com/streambus/streambus/engine"
 )
 
@@ -45,8 +44,7 @@ type membership struct {
 	server    *listen.Server             // of the inter-broker listener
 	handlers  atomic.Pointer[api.Server] // nil until the topics are open; until then only cluster calls are served
 	listener  config.Listener
-	calls     peer.Pool // for transactions, share groups and metrics
-	markers   *remote.Markers
+	calls     peer.Pool                          // for transactions, share groups and metrics
 	shares    atomic.Pointer[shareremote.Server] // nil until the group coordinators are open
 	repairs   atomic.Pointer[repair.Server]      // nil until the topics are open
 }
@@ -206,9 +204,6 @@ func (o *membership) close() error {
 	}
 	if o.followers != nil {
 		o.followers.Close()
-	}
-	if o.markers != nil {
-		o.markers.Close() // the next coordinator resends pending markers
 	}
 	o.calls.Close()
 	o.cluster.Close()

@@ -2,11 +2,13 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/coordinators"
 	"github.com/streambus/streambus/broker/internal/group"
 	groupshare "github.com/streambus/streambus/broker/internal/group/share"
 	"github.com/streambus/streambus/broker/internal/meta"
@@ -35,12 +37,12 @@ func (m *deadLetterMonitor) round(ctx context.Context) {
 		if image.Level(meta.ShareVersion) >= 2 {
 			m.resume(ctx, id)
 		}
-		local, err := m.groups.TryGet(id)
-		if err != nil { // another broker reports it
-			continue
+		local, err := m.groups.TryGet(id) // there is none before __consumer_offsets exists
+		if errors.Is(err, coordinators.ErrLoading) || !m.leaders.Coordinator(topics.OffsetsTopic, id).Local {
+			continue // another broker or a later round reports it
 		}
 		s := v.Share(own)
-		reason, advice := topics.DeadLetterFault(v, image, s, consumesDeadLetters(local.Shares, id, image, s))
+		reason, advice := topics.DeadLetterFault(v, image, s, err == nil && consumesDeadLetters(local.Shares, id, image, s))
 		if reason != "" {
 			reasons[id] = reason
 		}

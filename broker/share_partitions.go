@@ -3,7 +3,6 @@ package broker
 import (
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/meta"
@@ -15,19 +14,15 @@ import (
 // openShares prepares to serve share consumers from the partitions that this broker leads.
 func (c *coordination) openShares(deadLetters share.DeadLetterSink) {
 	settings := &shareSettingsCache{topics: c.topics}
-	var lease time.Duration
-	if c.membership != nil {
-		lease = share.Lease
-	}
 	c.shares = share.New(share.Options{Store: c.shareState, Settings: settings.of, DeadLetters: deadLetters, Tier: c.tier,
-		MaxSessions: c.config.Int("group.share.max.share.sessions"), Lease: lease, Succeeded: c.succeeded, Logger: c.logger})
+		MaxSessions: c.config.Int("group.share.max.share.sessions"), Lease: c.waits.lease, Succeeded: c.succeeded, Logger: c.logger})
 	c.probed.Store(c.shares)
 }
 
 // succeeded implements share.Options.Succeeded. It asks all brokers, because a reassignment may have removed an earlier
 // leader from the replicas, and a fenced broker may not know that it is.
 func (c *coordination) succeeded() <-chan struct{} {
-	image, self := c.topics.Store().Image(), c.leaders().Node
+	image, self := c.topics.Store().Image(), c.leaders.Node
 	var others []peer.Target
 	for id, b := range image.Registered {
 		if id != self {

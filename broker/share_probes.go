@@ -56,7 +56,7 @@ func (p *shareProber) round(ctx context.Context) {
 			for i, q := range all {
 				g.observed[i] = groupshare.Observation{TopicPartition: consumer.TopicPartition{Topic: q.Topic, Partition: q.Partition},
 					Start: q.Start}
-				leader := p.leaderOf(q.Key)
+				leader := p.leaders.LeaderOf(p.topics.Store().Image().ByID.Get(q.Topic), q.Partition)
 				probes[leader], results[leader] = append(probes[leader], q), append(results[leader], &g.observed[i].Status)
 			}
 			groups = append(groups, g)
@@ -81,21 +81,10 @@ func (p *shareProber) round(ctx context.Context) {
 	}
 }
 
-// leaderOf returns the broker that leads a partition, or meta.NoBroker.
-func (p *shareProber) leaderOf(k state.Key) int32 {
-	if p.membership == nil {
-		return p.leaders().Node
-	}
-	if t := p.topics.Store().Image().ByID.Get(k.Topic); t != nil && int(k.Partition) < len(t.Replicas) {
-		return t.Replicas[k.Partition].Leader
-	}
-	return meta.NoBroker
-}
-
 // ask returns the statuses of the first probes. The others stay unknown: the leader has failed, or is of an earlier
 // release.
 func (p *shareProber) ask(ctx context.Context, leader int32, all []state.Probe) (out []state.Status) {
-	if leader == p.leaders().Node {
+	if leader == p.leaders.Node {
 		return p.answerProbes(ctx, all)
 	}
 	broker := p.topics.Store().Image().Registered[leader]

@@ -16,16 +16,12 @@ import (
 // openShareState connects this broker's share partitions with the group coordinators, and lets other brokers' reach
 // those on this broker.
 func (c *coordination) openShareState() {
-	o := remote.Options{Local: remote.Server{Groups: c.groups, Probe: c.answerProbes}}
-	if m := c.membership; m != nil {
-		m.shares.Store(&o.Local)
-		leaders := c.leaders()
-		o.Locate = func(id string) dispatch.Location { return leaders.Coordinator(topics.OffsetsTopic, id) }
-		o.Call = func(ctx context.Context, to peer.Target, call int8, body []byte) ([]byte, error) {
-			return m.calls.Call(ctx, to, &wire.PeerRequest{ClusterID: wire.UUID(c.topics.Store().Image().ClusterID), Call: call, Body: body})
-		}
-	}
-	c.shareState = remote.New(o)
+	c.shareServer = remote.Server{Groups: c.groups, Probe: c.answerProbes}
+	c.shareState = remote.New(remote.Options{Local: c.shareServer,
+		Locate: func(id string) dispatch.Location { return c.leaders.Coordinator(topics.OffsetsTopic, id) },
+		Call: func(ctx context.Context, to peer.Target, call int8, body []byte) ([]byte, error) {
+			return c.peers.Call(ctx, to, &wire.PeerRequest{ClusterID: wire.UUID(c.topics.Store().Image().ClusterID), Call: call, Body: body})
+		}})
 }
 
 // serveShares implements cluster.Options.Shares.

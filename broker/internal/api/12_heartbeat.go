@@ -19,6 +19,9 @@ func heartbeat(r *request) (listen.Pending, error) {
 		return r.respond(&wire.HeartbeatResponse{ErrorCode: r.s.codeOf(err)}), nil
 	}
 	g, err := r.s.Groups.TryGet(req.GroupID)
+	if errors.Is(err, coordinators.ErrNotCoordinator) { // __consumer_offsets may have to be created
+		g, err = r.s.Groups.Get(r.ctx, req.GroupID)
+	}
 	if errors.Is(err, coordinators.ErrLoading) {
 		err = nil // as in Kafka: Java clients do not expect this error here, and sessions restart after loading
 	}

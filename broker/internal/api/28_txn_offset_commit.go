@@ -55,34 +55,6 @@ func txnCommit(r *request, req *wire.TxnOffsetCommitRequest, all []group.Committ
 	if err != nil {
 		return group.ErrNotAvailable
 	}
-	commit := func() error {
-		return g.CommitOffsets(r.ctx, group.CommitRequest{
-			Group: req.GroupID, Identity: group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
-			Generation: group.Generation(req.GenerationID),
-			Producer:   &group.Producer{ID: producer.ID, Epoch: producer.Epoch}, Epochs: r.version >= 6, Offsets: all,
-		}, done)
-	}
-	if r.s.Txns.Remote != nil {
-		return txnCommitRemote(r, req.TransactionalID, producer, at, commit)
-	}
-	c, err := r.s.Txns.Local.Get(r.ctx, req.TransactionalID)
-	if err != nil {
-		return err
-	}
-	admission := c.Admit(req.TransactionalID, producer, []txn.TopicPartition{at}, r.version >= 5)
-	defer admission.Release()
-	errs, err := admission.Wait(r.ctx)
-	if err == nil {
-		err = errs[0]
-	}
-	if err != nil {
-		return txn.ErrorForVersion(txn.OpTxnOffsetCommit, r.version, err)
-	}
-	return commit()
-}
-
-// txnCommitRemote is the rest of txnCommit when the transaction coordinator may be another broker.
-func txnCommitRemote(r *request, id string, producer txn.Producer, at txn.TopicPartition, commit func() error) error {
 	t := r.s.Topics.Topic(at.Topic)
 	if t == nil {
 		return coordinators.ErrNotCoordinator
@@ -94,7 +66,7 @@ func txnCommitRemote(r *request, id string, producer txn.Producer, at txn.TopicP
 	guard := partition.Leader{Partition: p}.StartVerification(producer.ID, producer.Epoch)
 	defer guard.Release()
 	if !guard.Ongoing() {
-		errs, err := r.s.Txns.Remote.Admit(r.ctx, id, producer, []txn.TopicPartition{at}, r.version >= 5)
+		errs, err := r.s.Txns.Any.Admit(r.ctx, req.TransactionalID, producer, []txn.TopicPartition{at}, r.version >= 5)
 		if err == nil {
 			err = errs[0]
 		}
@@ -102,7 +74,13 @@ func txnCommitRemote(r *request, id string, producer txn.Producer, at txn.TopicP
 			return txn.ErrorForVersion(txn.OpTxnOffsetCommit, r.version, err)
 		}
 	}
-	return guard.Do(commit)
+	return guard.Do(func() error {
+		return g.CommitOffsets(r.ctx, group.CommitRequest{
+			Group: req.GroupID, Identity: group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
+			Generation: group.Generation(req.GenerationID),
+			Producer:   &group.Producer{ID: producer.ID, Epoch: producer.Epoch}, Epochs: r.version >= 6, Offsets: all,
+		}, done)
+	})
 }
 
 // refusedTxnCommit returns a response with code in every partition.

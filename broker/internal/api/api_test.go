@@ -16,6 +16,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/coordinators"
+	"github.com/streambus/streambus/broker/internal/dispatch"
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/group/consumer"
 	"github.com/streambus/streambus/broker/internal/listen"
@@ -26,6 +27,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/share/remote"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/broker/internal/txn"
+	txnremote "github.com/streambus/streambus/broker/internal/txn/remote"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
@@ -72,7 +74,8 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg, err := config.Load(config.Sources{Set: []string{"num.partitions=1", "log.segment.bytes=1048576", "message.max.bytes=65536"}})
+	cfg, err := config.Load(config.Sources{Set: []string{"num.partitions=1", "log.segment.bytes=1048576", "message.max.bytes=65536",
+		"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,32 +83,32 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	offsets, err := group.OpenOffsets(context.Background(), offsetLogs(manager), nil)
-	if err != nil {
-		t.Fatal(err)
+	offsetsOf := func(ctx context.Context, _ string) (txn.TopicPartition, error) {
+		_, err := manager.EnsureInternal(ctx, topics.OffsetsTopic)
+		return txn.TopicPartition{Topic: topics.OffsetsTopic}, err
 	}
-	groups := group.Start(group.Limits{MinSession: time.Millisecond, CommitTimeout: group.DefaultCommitTimeout,
-		Topics: imagesOf(manager.Catalog)}, offsets)
-	offsetsOf := func(context.Context, string) (txn.TopicPartition, error) {
-		return txn.TopicPartition{Topic: topics.OffsetsTopic}, nil
-	}
-	txns, err := txn.Open(context.Background(),
-		txn.Options{Limits: txn.Limits{Version: 2}, Logs: transactionLogs(manager), Sink: discardMarkers{}, IDs: store,
-			OffsetsPartition: offsetsOf})
-	if err != nil {
-		t.Fatal(err)
-	}
+	limits := group.Limits{MinSession: time.Millisecond, CommitTimeout: group.DefaultCommitTimeout, Topics: imagesOf(manager.Catalog)}
+	groups := directoryOf(t, manager, topics.OffsetsTopic, func(ctx context.Context, l partition.Leadership) (*group.Coordinator, error) {
+		offsets, err := group.OpenOffsets(ctx, func(context.Context, bool) ([]group.Log, error) { return []group.Log{l.Partition}, nil }, nil)
+		if err != nil {
+			return nil, err
+		}
+		return group.Start(limits, offsets), nil
+	})
+	txns := txnDirectoryOf(t, manager, offsetsOf)
+	here := func(string) dispatch.Location { return dispatch.Location{Local: true} }
 	draining := make(chan struct{})
 	close(draining) // so that no long poll waits
-	shareState := remote.New(remote.Options{Local: remote.Server{Groups: coordinators.Standalone(groups)}})
+	shareState := remote.New(remote.Options{Local: remote.Server{Groups: groups}, Locate: here})
 	shareSettings := manager.Live().View().Share(nil)
 	shares := share.New(share.Options{Store: shareState, Settings: func(string) *config.Share { return &shareSettings },
 		MaxSessions: 10, Logger: log})
 	f.Server = New(Options{
 		Shares: shares,
 		NodeID: 1, Endpoints: map[string]Endpoint{"PLAINTEXT": {"h", 9}, "OUTSIDE": {"o", 10}}, AutoCreate: false,
-		Limits: Limits{FetchBytes: 1 << 20, ForwardBytes: 1 << 20}, Store: store, Topics: manager, Groups: coordinators.Standalone(groups),
-		Txns:   Txns{Local: coordinators.Standalone(txns), Markers: discardMarkers{}, OffsetsOf: offsetsOf},
+		Limits: Limits{FetchBytes: 1 << 20, ForwardBytes: 1 << 20}, Store: store, Topics: manager, Groups: groups,
+		Txns: Txns{Local: txns, Any: &txnremote.Coordinators{Local: txns, Locate: here}, Markers: discardMarkers{},
+			OffsetsOf: offsetsOf},
 		Disk:   Disk{Dir: "/d", Usage: func() (int64, int64) { return -1, -1 }, Err: e.Err},
 		Quorum: func() Quorum { return Quorum{} }, Logger: log, Draining: draining,
 	})
@@ -145,36 +148,37 @@ func imagesOf(c *topics.Catalog) func() *consumer.Image {
 	}
 }
 
-func offsetLogs(k *topics.Manager) group.Logs {
-	return func(ctx context.Context, create bool) ([]group.Log, error) {
-		if k.Topic(topics.OffsetsTopic) == nil && create {
-			if _, err := k.Create(ctx, topics.Spec{Name: topics.OffsetsTopic, Internal: true, Partitions: 1}); err != nil {
-				return nil, err
+// directoryOf runs the coordinator of an internal topic with one partition, which it creates on first use.
+func directoryOf[C coordinators.Coordinator](t testing.TB, k *topics.Manager, topic string,
+	open func(context.Context, partition.Leadership) (C, error)) *coordinators.Directory[C] {
+	leaders := dispatch.Locator{Store: k.Store(), Standalone: true}
+	d := coordinators.New(coordinators.Options[C]{Open: open, Logger: slog.New(slog.DiscardHandler),
+		IsCoordinator: leaders.IsCoordinator(topic), LedPartitions: leaders.LedPartitions(topic),
+		CreateTopic: func(ctx context.Context) error {
+			_, err := k.EnsureInternal(ctx, topic)
+			return err
+		}})
+	t.Cleanup(d.Close)
+	if _, err := k.Watch(context.Background(), func(e topics.Event) {
+		if p, _ := e.Topic.Local(0); e.Topic.Name == topic && e.Kind == topics.Created {
+			d.SetPartitionCount(1)
+			d.Update(0, p)
+			if err := d.AwaitLoaded(); err != nil {
+				t.Error(err)
 			}
 		}
-		t := k.Topic(topics.OffsetsTopic)
-		if t == nil {
-			return nil, nil
-		}
-		p, err := t.Partition(0)
-		return []group.Log{p}, err
+	}); err != nil {
+		t.Fatal(err)
 	}
+	return d
 }
 
-func transactionLogs(k *topics.Manager) txn.Logs {
-	return func(ctx context.Context, create bool) ([]txn.Log, error) {
-		if k.Topic(topics.TransactionsTopic) == nil && create {
-			if _, err := k.EnsureInternal(ctx, topics.TransactionsTopic); err != nil {
-				return nil, err
-			}
-		}
-		t := k.Topic(topics.TransactionsTopic)
-		if t == nil {
-			return nil, nil
-		}
-		p, err := t.Partition(0)
-		return []txn.Log{p}, err
-	}
+func txnDirectoryOf(t testing.TB, k *topics.Manager,
+	offsetsOf func(context.Context, string) (txn.TopicPartition, error)) *coordinators.Directory[*txn.Coordinator] {
+	return directoryOf(t, k, topics.TransactionsTopic, func(ctx context.Context, l partition.Leadership) (*txn.Coordinator, error) {
+		return txn.Open(ctx, txn.Options{Limits: txn.Limits{Version: 2}, Logs: func(context.Context, bool) ([]txn.Log, error) { return []txn.Log{l.Partition}, nil }, Sink: discardMarkers{}, IDs: k.Store(),
+			OffsetsPartition: offsetsOf})
+	})
 }
 
 // discardMarkers is a txn.Sink that succeeds at once.

@@ -55,7 +55,7 @@ var codes = []struct {
 	{partition.ErrClosed, wire.CodeNotLeaderOrFollower},
 	{partition.ErrNotLeader, wire.CodeNotLeaderOrFollower},
 	{partition.ErrNotEnoughReplicas, wire.CodeNotEnoughReplicas},
-	{coordinators.ErrNotCoordinator, wire.CodeNotCoordinator},
+	{coordinators.ErrNotCoordinator, wire.CodeCoordinatorNotAvailable}, // see coordinatorUnavailable
 	{coordinators.ErrLoading, wire.CodeCoordinatorLoadInProgress},
 	{errUnsettled, wire.CodeOffsetNotAvailable},
 	{control.ErrFactor, wire.CodeInvalidReplicationFactor},

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	members "github.com/streambus/streambus/broker/internal/cluster"
-	"github.com/streambus/streambus/broker/internal/coordinators"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/topics"
@@ -94,16 +93,10 @@ func TestAddOffsetsWithoutAController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		f.Cluster = new(members.Cluster)
-		c, err := txn.Open(t.Context(), txn.Options{Logs: transactionLogs(f.Topics), Sink: discardMarkers{},
-			IDs: f.Store, OffsetsPartition: func(ctx context.Context, _ string) (at txn.TopicPartition, err error) {
-				<-ctx.Done()
-				return at, ctx.Err()
-			}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-		f.Txns.Local = coordinators.Standalone(c)
+		f.Txns.Local = txnDirectoryOf(t, f.Topics, func(ctx context.Context, _ string) (at txn.TopicPartition, err error) {
+			<-ctx.Done()
+			return at, ctx.Err()
+		})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		_, ok := f.do(ctx, frameOf(3, &wire.AddOffsetsToTxnRequest{TransactionalID: "x", GroupID: "g"}))

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/coordinators"
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
@@ -40,11 +39,9 @@ func decodeResponse(t *testing.T, out []byte, version int16, resp wire.Message) 
 // A closed coordinator reports COORDINATOR_NOT_AVAILABLE, in whichever field the version has for it.
 func TestClosedCoordinatorInEveryVersion(t *testing.T) {
 	f := newFixture(t)
-	offsets, err := group.OpenOffsets(t.Context(), offsetLogs(f.Topics), nil)
-	if err != nil {
+	if _, err := f.Groups.Get(t.Context(), "g"); err != nil {
 		t.Fatal(err)
 	}
-	f.Groups = coordinators.Standalone(group.Start(group.Limits{}, offsets))
 	f.Groups.Close()
 	requested := []wire.OffsetFetchRequestTopic{{Name: "t", PartitionIndexes: []int32{3}}}
 	reqs := []wire.Message{

@@ -12,23 +12,17 @@ import (
 
 // admission is the transaction coordinator's permission to append the batches of one produce request. The zero value is
 // for a non-transactional request.
-type admission struct {
-	local *txn.Admission
-	all   []batchAdmission // per partition, in request order
-}
+type admission []batchAdmission // per partition, in request order
 
 // batchAdmission is the verification result of one batch.
 type batchAdmission struct {
 	err   error                        // why the batch may not join its transaction
-	guard *partition.VerificationGuard // must be used for the append; nil on a standalone broker
+	guard *partition.VerificationGuard // must be used for the append; nil unless the batch is transactional
 }
 
 // release signals that the appends are done.
 func (a admission) release() {
-	if a.local != nil {
-		a.local.Release()
-	}
-	for _, one := range a.all {
+	for _, one := range a {
 		if one.guard != nil {
 			one.guard.Release()
 		}
@@ -36,10 +30,10 @@ func (a admission) release() {
 }
 
 func (a admission) of(i int) batchAdmission {
-	if a.all == nil {
+	if a == nil {
 		return batchAdmission{}
 	}
-	return a.all[i]
+	return a[i]
 }
 
 // admitAll verifies a request's transactional batches (KIP-890). Under transaction version 2 it may wait for the
@@ -53,7 +47,7 @@ func admitAll(r *request, req *wire.ProduceRequest) (a admission, err error) {
 		return a, err
 	}
 	var parts []txn.TopicPartition
-	var at []int // their indexes in a.all
+	var at []int // their indexes in a
 	var producer txn.Producer
 	first := true
 	n := 0
@@ -61,29 +55,29 @@ func admitAll(r *request, req *wire.ProduceRequest) (a admission, err error) {
 		for j := range req.Topics[i].Partitions {
 			part := &req.Topics[i].Partitions[j]
 			// for a batch that becomes appendable only after this check
-			a.all = append(a.all, batchAdmission{err: txn.ErrTryAgain})
+			a = append(a, batchAdmission{err: txn.ErrTryAgain})
 			topic, to, err := produceTarget(r, &req.Topics[i], part.PartitionIndex)
 			if err == nil && !r.allowed(acl.Write, acl.Topic, topic.Name) {
 				err = errTopicDenied // appendAll reports it; the partition must not join the transaction
 			}
 			if err == nil && !to.Role().Leads() {
 				err = partition.ErrNotLeader
-				a.all[n].err = err
+				a[n].err = err
 			}
 			if b, bad := batch.First(part.Records); err == nil && bad == nil && b.Transactional() {
 				this := txn.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}
 				if first {
 					producer, first = this, false
 				}
-				if this == producer && r.s.Txns.Remote != nil {
-					a.all[n].guard = partition.Leader{Partition: to}.StartVerification(producer.ID, producer.Epoch)
+				if this == producer {
+					a[n].guard = partition.Leader{Partition: to}.StartVerification(producer.ID, producer.Epoch)
 				}
-				if l := a.all[n].guard; l != nil && l.Ongoing() {
-					a.all[n].err = nil
+				if l := a[n].guard; l != nil && l.Ongoing() {
+					a[n].err = nil
 				} else if this == producer {
 					parts, at = append(parts, txn.TopicPartition{Topic: topic.Name, Partition: part.PartitionIndex}), append(at, n)
 				} else {
-					a.all[n].err = fmt.Errorf("%w: a transactional request has batches of two producers, %d and %d",
+					a[n].err = fmt.Errorf("%w: a transactional request has batches of two producers, %d and %d",
 						errRecords, producer.ID, this.ID)
 				}
 			}
@@ -93,27 +87,13 @@ func admitAll(r *request, req *wire.ProduceRequest) (a admission, err error) {
 	if len(parts) == 0 {
 		return a, nil
 	}
-	errs, err := a.verify(r, string(req.TransactionalID), producer, parts)
+	errs, err := r.s.Txns.Any.Admit(r.ctx, string(req.TransactionalID), producer, parts, r.version >= 12)
 	if err != nil {
 		a.release()
-		return admission{}, err
-	}
-	for i, err := range errs {
-		a.all[at[i]].err = txn.ErrorForVersion(txn.OpProduce, r.version, err)
-	}
-	return a, nil
-}
-
-// verify asks the coordinator. A local coordinator delays its markers until the admission is released.
-func (a *admission) verify(r *request, id string, producer txn.Producer, parts []txn.TopicPartition) ([]error, error) {
-	implicit := r.version >= 12
-	if r.s.Txns.Remote != nil {
-		return r.s.Txns.Remote.Admit(r.ctx, id, producer, parts, implicit)
-	}
-	c, err := r.s.Txns.Local.Get(r.ctx, id)
-	if err != nil {
 		return nil, err
 	}
-	a.local = c.Admit(id, producer, parts, implicit)
-	return a.local.Wait(r.ctx)
+	for i, err := range errs {
+		a[at[i]].err = txn.ErrorForVersion(txn.OpProduce, r.version, err)
+	}
+	return a, nil
 }

@@ -66,8 +66,7 @@ type Limits struct {
 // Txns holds what transactional requests need.
 type Txns struct {
 	Local *coordinators.Directory[*txn.Coordinator] // this broker's coordinators
-	// reaches any broker's coordinator; nil on a standalone broker
-	Remote *remote.Coordinators
+	Any   *remote.Coordinators                      // verifies appends with any broker's coordinator
 	// writes markers to the partitions that this broker leads
 	Markers   txn.Sink
 	OffsetsOf func(ctx context.Context, group string) (txn.TopicPartition, error) // a group's partition of __consumer_offsets

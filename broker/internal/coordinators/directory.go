@@ -3,6 +3,7 @@ package coordinators
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -25,12 +26,16 @@ const loadTimeout = 500 * time.Millisecond
 // Coordinator is a group or transaction coordinator. Close fails all pending and future requests.
 type Coordinator interface{ Close() }
 
+// Lookup finds the coordinator of an ID. Directory implements it.
+type Lookup[C Coordinator] interface {
+	Get(ctx context.Context, id string) (C, error)
+	TryGet(id string) (C, error)
+}
+
 // Directory holds this broker's coordinators of one kind. It is safe for concurrent use.
 type Directory[C Coordinator] struct {
 	Options[C]
 	wg sync.WaitGroup
-
-	standalone *C // the only coordinator of a standalone broker
 
 	mu         sync.Mutex
 	partitions int // partitions of the internal topic; 0 if unknown
@@ -40,9 +45,6 @@ type Directory[C Coordinator] struct {
 	closed   bool
 }
 
-// Standalone returns the Directory of a standalone broker, where c coordinates every ID. The Directory owns c.
-func Standalone[C Coordinator](c C) *Directory[C] { return &Directory[C]{standalone: &c} }
-
 // Options configure a Directory.
 type Options[C Coordinator] struct {
 	Open func(ctx context.Context, log partition.Leadership) (C, error) // loads the coordinator of a partition
@@ -50,7 +52,9 @@ type Options[C Coordinator] struct {
 	IsCoordinator func(id string) bool
 	// the partitions that this broker leads according to the metadata
 	LedPartitions func() []int32
-	Logger        *slog.Logger
+	// creates the internal topic for a Get that precedes FindCoordinator; if nil, that Get fails
+	CreateTopic func(ctx context.Context) error
+	Logger      *slog.Logger
 
 	// BelowMinISR lets a coordinator load while its partition is below min ISR. It then also reads writes that were never
 	// acknowledged and may yet be lost. That is harmless for an offset commit, but not for the outcome of a transaction.
@@ -94,31 +98,63 @@ func (d *Directory[C]) Update(index int32, p *partition.Partition) {
 	}
 }
 
+// AwaitLoaded waits until every coordinator has loaded or failed to, and returns the errors of those first attempts.
+func (d *Directory[C]) AwaitLoaded() (err error) {
+	d.mu.Lock()
+	instances := maps.Clone(d.instances)
+	d.mu.Unlock()
+	for _, i := range slices.Sorted(maps.Keys(instances)) {
+		t := instances[i]
+		select {
+		case <-t.ready:
+		case <-t.done:
+		case <-t.failed:
+			err = errors.Join(err, fmt.Errorf("%s: %w", t.log.Log().Name(), t.err))
+		}
+	}
+	return err
+}
+
 // Get returns the coordinator of an ID, waiting briefly if it is loading or about to load. Errors: ErrNotCoordinator,
 // ErrLoading.
-func (d *Directory[C]) Get(ctx context.Context, id string) (C, error) {
-	if d.standalone != nil {
-		return *d.standalone, nil
+func (d *Directory[C]) Get(ctx context.Context, id string) (none C, err error) {
+	if d.lacksTopic() {
+		if err := d.CreateTopic(ctx); err != nil {
+			return none, fmt.Errorf("%w: %v", ErrNotCoordinator, err)
+		}
 	}
 	for deadline := time.Now().Add(loadTimeout); ; {
 		c, err := d.wait(ctx, d.find(id), time.Until(deadline))
-		if !errors.Is(err, ErrNotCoordinator) || !d.IsCoordinator(id) || ctx.Err() != nil || time.Now().After(deadline) {
+		if !errors.Is(err, ErrNotCoordinator) || !d.expects(id) || ctx.Err() != nil || time.Now().After(deadline) {
 			return c, err
 		}
 		time.Sleep(pollInterval) // cheaper for the client than NOT_COORDINATOR and its backoff
 	}
 }
 
+// lacksTopic reports whether Get must call CreateTopic.
+func (d *Directory[C]) lacksTopic() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.partitions == 0 && d.CreateTopic != nil && !d.closed
+}
+
+// expects reports whether an Update is about to start the coordinator of an ID.
+func (d *Directory[C]) expects(id string) bool { return !d.isClosed() && d.IsCoordinator(id) }
+
+func (d *Directory[C]) isClosed() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.closed
+}
+
 // pollInterval is how often a lookup checks whether Update has caught up with the metadata.
 const pollInterval = 5 * time.Millisecond
 
-// TryGet is like Get but does not wait.
+// TryGet is like Get, but neither waits nor creates the topic.
 func (d *Directory[C]) TryGet(id string) (C, error) {
-	if d.standalone != nil {
-		return *d.standalone, nil
-	}
 	c, err := d.wait(context.Background(), d.find(id), 0)
-	if errors.Is(err, ErrNotCoordinator) && d.IsCoordinator(id) {
+	if errors.Is(err, ErrNotCoordinator) && d.expects(id) && !d.lacksTopic() {
 		err = ErrLoading
 	}
 	return c, err
@@ -126,9 +162,6 @@ func (d *Directory[C]) TryGet(id string) (C, error) {
 
 // TryGetPartition is like TryGet but takes a partition index.
 func (d *Directory[C]) TryGetPartition(index int32) (C, error) {
-	if d.standalone != nil {
-		return *d.standalone, nil
-	}
 	d.mu.Lock()
 	t := d.instances[index]
 	d.mu.Unlock()
@@ -136,13 +169,15 @@ func (d *Directory[C]) TryGetPartition(index int32) (C, error) {
 }
 
 // All returns all coordinators in partition order, waiting briefly for those that are loading or about to load. On
-// ErrLoading it still returns those that have loaded.
+// ErrLoading it still returns those that have loaded. After Close it may return ErrNotCoordinator.
 func (d *Directory[C]) All(ctx context.Context) ([]C, error) {
 	for deadline := time.Now().Add(loadTimeout); ; time.Sleep(pollInterval) {
 		all, err := d.all(ctx, time.Until(deadline))
 		switch {
 		case err != nil || d.upToDate():
 			return all, err
+		case d.isClosed():
+			return nil, ErrNotCoordinator
 		case ctx.Err() != nil || time.Now().After(deadline):
 			return all, ErrLoading
 		}
@@ -151,9 +186,6 @@ func (d *Directory[C]) All(ctx context.Context) ([]C, error) {
 
 // upToDate reports whether Update has been called for every partition that this broker leads.
 func (d *Directory[C]) upToDate() bool {
-	if d.standalone != nil {
-		return true
-	}
 	led := d.LedPartitions()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -175,9 +207,6 @@ func (d *Directory[C]) Each(f func(C)) {
 
 // loadedOr returns the loaded coordinators and queues f for the others.
 func (d *Directory[C]) loadedOr(f func(C)) (all []C) {
-	if d.standalone != nil {
-		return []C{*d.standalone}
-	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, t := range d.instances {
@@ -208,9 +237,6 @@ func (d *Directory[C]) publish(t *instance[C]) {
 }
 
 func (d *Directory[C]) all(ctx context.Context, timeout time.Duration) (all []C, err error) {
-	if d.standalone != nil {
-		return []C{*d.standalone}, nil
-	}
 	d.mu.Lock()
 	instances := maps.Clone(d.instances)
 	d.mu.Unlock()
@@ -262,10 +288,6 @@ func (d *Directory[C]) wait(ctx context.Context, t *instance[C], timeout time.Du
 
 // Close stops all coordinators and waits for them.
 func (d *Directory[C]) Close() {
-	if d.standalone != nil {
-		(*d.standalone).Close()
-		return
-	}
 	d.mu.Lock()
 	d.closed = true
 	for _, t := range d.instances {

@@ -219,3 +219,49 @@ func testLoadBelowMinISR(t *testing.T) {
 		d.Close()
 	}
 }
+
+// Get creates a missing topic, and AwaitLoaded reports a load that fails.
+func TestCreateTopicAndAwaitLoaded(t *testing.T) {
+	p, errFull, errRecord := openLeader(t), errors.New("the disk is full"), errors.New("a bad record")
+	var d *Directory[*fake]
+	var open sync.Mutex
+	createErr := errFull
+	d = New(Options[*fake]{Logger: slog.New(slog.DiscardHandler),
+		IsCoordinator: func(string) bool { return true }, LedPartitions: func() []int32 { return []int32{0} },
+		CreateTopic: func(context.Context) error {
+			if createErr != nil {
+				return createErr
+			}
+			d.SetPartitionCount(1)
+			d.Update(0, p)
+			return d.AwaitLoaded()
+		},
+		Open: func(_ context.Context, log partition.Leadership) (*fake, error) {
+			if log.Epoch() > 1 {
+				return nil, errRecord
+			}
+			open.Lock()
+			return &fake{1, &open}, nil
+		}})
+	defer d.Close()
+	if _, err := d.TryGet("id"); !errors.Is(err, ErrNotCoordinator) { // ErrLoading would let a heartbeat succeed
+		t.Errorf("TryGet without the topic: %v", err)
+	}
+	if _, err := d.Get(t.Context(), "id"); !errors.Is(err, ErrNotCoordinator) {
+		t.Errorf("the topic cannot be created: %v", err)
+	}
+	createErr = nil
+	if _, err := d.Get(t.Context(), "id"); err != nil {
+		t.Fatal(err)
+	}
+	p.SetRole(partition.Standalone(2))
+	d.Update(0, p)
+	if err := d.AwaitLoaded(); !errors.Is(err, errRecord) {
+		t.Errorf("a failed load: %v", err)
+	}
+	d.Close()
+	_, one := d.TryGet("id")
+	if _, all := d.All(t.Context()); !errors.Is(one, ErrNotCoordinator) || !errors.Is(all, ErrNotCoordinator) {
+		t.Errorf("after Close: %v, %v", one, all)
+	}
+}

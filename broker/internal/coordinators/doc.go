@@ -1,9 +1,8 @@
 // Package coordinators maps group IDs and transactional IDs to the coordinators that run on this broker.
 //
 // The state of an ID is stored in one partition of an internal topic, and that partition's leader is its coordinator. A
-// standalone broker leads every partition and runs a single coordinator (Standalone). In a cluster, a broker runs one
-// coordinator instance per partition that it leads, for one leader epoch. Packages group and txn implement the
-// coordinators.
+// broker runs one coordinator instance per partition that it leads, for one leader epoch; a standalone broker leads them
+// all. Packages group and txn implement the coordinators.
 //
 // # Invariants
 //

@@ -15,12 +15,14 @@ type instance[C Coordinator] struct {
 	cancel context.CancelFunc
 	c      C             // valid once ready is closed
 	ready  chan struct{} // closed when c has loaded
+	failed chan struct{} // closed when the first attempt to load has failed
+	err    error         // of that attempt
 	done   chan struct{} // closed when run has returned
 	onLoad []func(C)     // callbacks to run before c is published; guarded by Directory.mu
 }
 
 func newInstance[C Coordinator](log partition.Leadership) *instance[C] {
-	t := &instance[C]{log: log, ready: make(chan struct{}), done: make(chan struct{})}
+	t := &instance[C]{log: log, ready: make(chan struct{}), failed: make(chan struct{}), done: make(chan struct{})}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t
 }
@@ -54,6 +56,10 @@ func (t *instance[C]) run(d *Directory[C], previous <-chan struct{}) {
 		}
 		if t.ctx.Err() != nil || errors.Is(err, partition.ErrNotLeader) || errors.Is(err, partition.ErrClosed) {
 			return
+		}
+		if t.err == nil {
+			t.err = err
+			close(t.failed)
 		}
 		d.Logger.Error("coordinator failed to load its state; retrying while its clients wait", "log", t.log.Log().Name(), "err", err)
 		select {

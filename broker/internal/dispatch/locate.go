@@ -16,8 +16,9 @@ type Location struct {
 
 // Locator looks up leaders in the local metadata, which may be stale.
 type Locator struct {
-	Store *meta.Store
-	Node  int32 // this broker
+	Store      *meta.Store
+	Node       int32 // this broker
+	Standalone bool  // this broker leads every partition, and the metadata names no leaders
 }
 
 // Leader locates a partition's leader.
@@ -25,23 +26,35 @@ func (l Locator) Leader(topic string, index int32) Location {
 	return l.locate(l.Store.Image(), topic, index)
 }
 
-// Coordinator locates the leader of an ID's partition in an internal topic.
+// Coordinator locates the leader of an ID's partition in an internal topic. A standalone broker is the coordinator even
+// before that topic exists.
 func (l Locator) Coordinator(topic, id string) Location {
 	i := l.Store.Image()
 	t := i.Topics.Get(topic)
 	if t == nil {
-		return Location{}
+		return Location{Local: l.Standalone}
 	}
 	return l.locate(i, topic, int32(partition.ForKey(id, t.Partitions)))
 }
 
 func (l Locator) locate(i *meta.Image, topic string, index int32) Location {
 	t := i.Topics.Get(topic)
-	if t == nil || int(index) >= len(t.Replicas) {
+	if t == nil || int(index) >= t.Partitions {
 		return Location{}
 	}
-	leader := t.Replicas[index].Leader
+	leader := l.LeaderOf(t, index)
 	return Location{Exists: true, Partition: index, Local: leader == l.Node, Leader: peer.TargetOf(i.Registered[leader])}
+}
+
+// LeaderOf returns the broker that leads a partition, or meta.NoBroker.
+func (l Locator) LeaderOf(t *meta.Topic, index int32) int32 {
+	switch {
+	case l.Standalone:
+		return l.Node
+	case t == nil || int(index) >= len(t.Replicas):
+		return meta.NoBroker
+	}
+	return t.Replicas[index].Leader
 }
 
 // IsCoordinator returns coordinators.Options.IsCoordinator for an internal topic.
@@ -53,9 +66,9 @@ func (l Locator) IsCoordinator(topic string) func(id string) bool {
 func (l Locator) LedPartitions(topic string) func() []int32 {
 	return func() (all []int32) {
 		if t := l.Store.Image().Topics.Get(topic); t != nil {
-			for i, r := range t.Replicas {
-				if r.Leader == l.Node {
-					all = append(all, int32(i))
+			for i := range int32(t.Partitions) {
+				if l.LeaderOf(t, i) == l.Node {
+					all = append(all, i)
 				}
 			}
 		}

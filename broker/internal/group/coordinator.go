@@ -14,8 +14,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/timerqueue"
 )
 
-// Coordinator is the group coordinator for the groups stored in its Logs (all groups, on a standalone broker). It is
-// safe for concurrent use.
+// Coordinator is the group coordinator for the groups stored in its Logs. It is safe for concurrent use.
 type Coordinator struct {
 	Offsets *Offsets
 	Admin   Admin

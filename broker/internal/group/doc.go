@@ -57,7 +57,7 @@
 //	G9  An offset applies to the topic that it was committed for, never to a later topic of the same name. (A record
 //	    of an older release, or one with its own expiry, has no topic ID; it is deleted with the topic.)
 //
-// # In a cluster
+// # One coordinator per partition
 //
 // The leader of each partition of __consumer_offsets runs its own Coordinator (package coordinators). It loads the
 // partition once every acknowledged record is known to be present, and closes when the broker loses leadership; the

@@ -33,6 +33,7 @@
 //	replicaManager     opens and deletes this broker's replicas, and sets their roles
 //	Configs            describes, validates and applies dynamic settings
 //	Catalog            the visible topics, for lookups and watchers
+//	Feed              the changes of all topics, for a reader that polls
 //
 // # Locks
 //

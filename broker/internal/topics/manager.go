@@ -36,6 +36,7 @@ type backend interface {
 	delete(ctx context.Context, id meta.UUID) error
 	checkAssignments(first int, assignments [][]int32) error
 	replicas(s Spec) (int, error) // the replication factor that the topic would get
+	newFeed() Feed
 }
 
 // newManager applies the dynamic settings in the metadata. The caller sets the backend.

@@ -73,8 +73,7 @@ type Options struct {
 	Logger       *slog.Logger // nil discards
 }
 
-// Coordinator is the transaction coordinator for the transactional IDs stored in its Logs (all IDs, on a standalone
-// broker). It is safe for concurrent use.
+// Coordinator is the transaction coordinator for the transactional IDs stored in its Logs. It is safe for concurrent use.
 type Coordinator struct {
 	opts    Options
 	tickets atomic.Uint64

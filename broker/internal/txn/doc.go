@@ -38,14 +38,12 @@
 // # Admission
 //
 // The log cannot fence a late V1 record, because it has the same epoch as the marker. If it followed the marker, it
-// would open a hanging transaction and stall read_committed consumers. So the broker calls Admit before it appends, and
-// the coordinator withholds a partition's marker until every admitted append is released. This suffices while the
-// coordinator and the log are in one process.
+// would open a hanging transaction and stall read_committed consumers. So the appending broker takes a verification guard
+// from its partition, and then asks the coordinator (package remote); the guard rejects an append that would follow a
+// marker. The coordinator withholds a partition's marker only until the admission is released, which is at once.
 //
-// In a cluster, the leader of each partition of __transaction_state runs its own Coordinator (package coordinators).
-// The appending broker takes a verification guard from its partition, asks the coordinator (package remote) and
-// releases the admission at once; the guard rejects an append that would follow a marker. Markers carry the coordinator
-// epoch, and logs reject those of a deposed coordinator.
+// The leader of each partition of __transaction_state runs its own Coordinator (package coordinators). Markers carry the
+// coordinator epoch, and logs reject those of a deposed coordinator.
 //
 // In a cluster a marker can also arrive late: its request times out, the retry succeeds, and then the original arrives.
 // Under V1 it has the epoch of the next transaction and would end it. So each broker numbers markers in send order, the

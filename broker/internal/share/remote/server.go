@@ -16,7 +16,7 @@ import (
 
 // Server passes Opens and Saves to this broker's coordinators. It makes one attempt.
 type Server struct {
-	Groups *coordinators.Directory[*group.Coordinator]
+	Groups coordinators.Lookup[*group.Coordinator]
 	// Probe answers the coordinators for the partitions that this broker leads, with a Status for each Probe.
 	Probe func(context.Context, []state.Probe) []state.Status
 }

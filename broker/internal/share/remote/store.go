@@ -34,7 +34,7 @@ const (
 	maxCallBytes = 1 << 20
 )
 
-// Options configure a Store. A standalone broker sets only Local.
+// Options configure a Store.
 type Options struct {
 	Local  Server
 	Locate func(group string) dispatch.Location
@@ -67,9 +67,6 @@ func (x pendingSave) size() int {
 
 // New returns a Store, which the caller must close.
 func New(o Options) *Store {
-	if o.Locate == nil {
-		o.Locate = func(string) dispatch.Location { return dispatch.Location{Local: true} }
-	}
 	s := &Store{o: o}
 	s.saves = dispatch.Batcher[dispatch.Location, pendingSave]{Send: s.send, MaxCalls: maxCalls, MaxSize: maxCallBytes,
 		Size: pendingSave.size}

@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/coordinators"
 	"github.com/streambus/streambus/broker/internal/dispatch"
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/group/consumer"
@@ -45,6 +44,12 @@ func (l *memLog) Replay(f func(batch.Batch) error) (err error) {
 	}
 	return err
 }
+
+// only is the coordinator of every group.
+type only struct{ c *group.Coordinator }
+
+func (o only) Get(context.Context, string) (*group.Coordinator, error) { return o.c, nil }
+func (o only) TryGet(string) (*group.Coordinator, error)               { return o.c, nil }
 
 // network has a Store, and a coordinator on another broker.
 type network struct {
@@ -85,7 +90,7 @@ func (n *network) elect(address string) *group.Coordinator {
 	n.t.Cleanup(c.Close)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.server, n.at = Server{Groups: coordinators.Standalone(c)}, dispatch.Location{Leader: peer.Target{Address: address}}
+	n.server, n.at = Server{Groups: only{c}}, dispatch.Location{Leader: peer.Target{Address: address}}
 	return c
 }
 
@@ -150,7 +155,7 @@ func TestStoreRetries(t *testing.T) {
 		n.lose = 2
 		key, opened := n.open(0)
 		save := state.Save{Key: key, Token: opened.Token, Sequence: 1, State: state.State{Start: 8}}
-		n.server.Groups.Close()
+		n.server.Groups.(only).c.Close()
 		soon, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if err := n.Save(soon, save); !errors.Is(err, context.DeadlineExceeded) {

@@ -16,9 +16,10 @@ import (
 
 // Coordinators routes admission requests to the coordinator of each transactional ID.
 type Coordinators struct {
-	Pool   *peer.Pool
-	Locate func(id string) dispatch.Location // locates the ID's partition of __transaction_state
-	Local  *coordinators.Directory[*txn.Coordinator]
+	Pool    *peer.Pool
+	Locate  func(id string) dispatch.Location // locates the ID's partition of __transaction_state
+	Local   coordinators.Lookup[*txn.Coordinator]
+	Timeout time.Duration // of one attempt; 0 means none
 }
 
 // Admit retries during a coordinator failover for up to retryTimeout. After that the client retries.
@@ -49,8 +50,11 @@ func (c *Coordinators) Admit(ctx context.Context, id string, producer txn.Produc
 // admit makes one attempt. The second result is a failure to reach the coordinator, not an error of the transaction.
 func (c *Coordinators) admit(ctx context.Context, id string, producer txn.Producer, parts []txn.TopicPartition,
 	implicit bool) ([]error, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
+	if c.Timeout > 0 {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, c.Timeout)
+		defer cancel()
+	}
 	at := c.Locate(id)
 	switch {
 	case at.Local:

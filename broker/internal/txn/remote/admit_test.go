@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/coordinators"
 	"github.com/streambus/streambus/broker/internal/dispatch"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/txn"
@@ -31,6 +30,12 @@ func (l *stallingLog) Epoch() batch.Epoch                   { return 1 }
 // NewProducerID implements txn.IDs.
 func (l *stallingLog) NewProducerID(context.Context) (batch.ProducerID, error) { return 1, nil }
 
+// only is the coordinator of every ID.
+type only struct{ c *txn.Coordinator }
+
+func (o only) Get(context.Context, string) (*txn.Coordinator, error) { return o.c, nil }
+func (o only) TryGet(string) (*txn.Coordinator, error)               { return o.c, nil }
+
 // TestLocalCoordinatorTimeout checks that a local coordinator is subject to the same timeout as a remote one.
 func TestLocalCoordinatorTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -47,7 +52,7 @@ func TestLocalCoordinatorTimeout(t *testing.T) {
 			t.Fatal(err, producer.Err)
 		}
 		log.stalled.Store(true)
-		c := &Coordinators{Local: coordinators.Standalone(here),
+		c := &Coordinators{Local: only{here}, Timeout: RequestTimeout,
 			Locate: func(string) dispatch.Location { return dispatch.Location{Exists: true, Local: true} }}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()

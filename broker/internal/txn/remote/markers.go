@@ -18,14 +18,16 @@ import (
 var errNoLeader = errors.New("partition has no leader")
 
 // Limits on the requests to one broker. A marker whose partition waits for its replicas delays the others in its
-// request, but for less than requestTimeout.
+// request, but for less than RequestTimeout.
 const (
 	maxInFlight          = 4
 	maxMarkersPerRequest = 5000
-	requestTimeout       = 5 * time.Second // for a broker that is unresponsive but not fenced
 )
 
-// Markers is the txn.Sink of a broker in a cluster.
+// RequestTimeout limits a request to a broker that is unresponsive but not fenced.
+const RequestTimeout = 5 * time.Second
+
+// Markers is the txn.Sink that routes each marker to its partition's leader.
 type Markers struct {
 	pool   *peer.Pool
 	locate func(txn.TopicPartition) dispatch.Location
@@ -43,8 +45,8 @@ type queuedMarker struct {
 	done func(error)
 }
 
-// NewMarkers returns a Markers that passes markers for partitions led by this broker to local. The caller must call
-// Close.
+// NewMarkers returns a Markers that passes markers for partitions led by this broker to local. pool is nil if there
+// are no other brokers. The caller must call Close.
 func NewMarkers(pool *peer.Pool, locate func(txn.TopicPartition) dispatch.Location, local txn.Sink) *Markers {
 	m := &Markers{pool: pool, locate: locate, local: local}
 	m.queues = dispatch.Batcher[peer.Target, queuedMarker]{Send: m.send, MaxCalls: maxInFlight, MaxSize: maxMarkersPerRequest}
@@ -67,7 +69,9 @@ func (m *Markers) WriteMarker(x txn.Marker, done func(error)) {
 	case !at.Exists:
 		done(nil)
 	case at.Local:
-		x.Number = m.number.Add(1)
+		if m.pool != nil { // otherwise no marker can arrive twice
+			x.Number = m.number.Add(1)
+		}
 		m.local.WriteMarker(x, done)
 	case at.Leader.Address == "":
 		done(errNoLeader)
@@ -92,7 +96,7 @@ func (m *Markers) send(leader peer.Target, markers []queuedMarker) {
 
 // call sends markers to their leader and completes each with its result.
 func (m *Markers) call(leader peer.Target, all []queuedMarker) {
-	ctx, cancel := context.WithTimeout(m.ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(m.ctx, RequestTimeout)
 	defer cancel()
 	var resp wire.WriteTxnMarkersResponse
 	req := markersRequest(all)

@@ -214,7 +214,7 @@ func TestAdmitRetriesDuringFailover(t *testing.T) {
 			}}}}
 	})
 	nowhere := true
-	c := &Coordinators{Pool: newPool(t), Locate: func(string) dispatch.Location {
+	c := &Coordinators{Pool: newPool(t), Timeout: RequestTimeout, Locate: func(string) dispatch.Location {
 		if nowhere {
 			nowhere = false
 			return dispatch.Location{}
