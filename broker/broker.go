@@ -76,6 +76,7 @@ type Broker struct {
 
 	engine       *engine.Engine
 	metadataLog  *partition.Partition
+	control      controlPlane
 	membership   *membership // nil on a standalone broker
 	memberFile   *memberFile // likewise
 	topics       *topics.Manager
@@ -188,7 +189,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	store.SetCapacity(b.capacity, b.overflowOf, essentialTopic)
+	store.SetCapacity(b.capacity, b.control.overflowOf, essentialTopic)
 	b.limitSegments() // only now if standalone, where a log that does not open fails the startup
 	b.health.topics.Store(b.topics.Catalog)
 	if err := b.openTiering(); err != nil {
@@ -229,7 +230,7 @@ func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) 
 		}
 		b.limitSegments() // replicas beyond the limits stay offline
 		b.topics, err = topics.OpenClustered(ctx, b.engine, store, live, b.o.Logger, b.membership.member())
-		b.membership.topics = b.topics
+		b.membership.topics, b.control = b.topics, b.membership
 		return store, err
 	}
 	b.metadataLog, err = partition.Open(b.engine, metadataLogName, 0, meta.LogOptions())
@@ -246,6 +247,7 @@ func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) 
 	if err := checkBucket(c, store.Image()); err != nil {
 		return nil, err
 	}
+	b.control = standalone{store, b.ownOverflow}
 	b.topics, err = topics.Open(ctx, b.engine, store, live, b.o.Logger)
 	return store, err
 }
@@ -265,7 +267,7 @@ func durationOf(ms int64) time.Duration {
 // serve starts the client listeners and periodic tasks, and waits until the broker is ready.
 func (b *Broker) serve(ctx context.Context) error {
 	c := b.o.Config
-	b.authn = authentication{config: c, logger: b.o.Logger, now: b.now, store: b.topics.Store(), users: b.users()}
+	b.authn = authentication{config: c, logger: b.o.Logger, now: b.now, store: b.topics.Store(), users: b.control.users()}
 	if err := b.authn.bootstrapUsers(ctx); err != nil {
 		return errors.Join(err, b.listeners.close())
 	}
@@ -338,6 +340,7 @@ func (b *Broker) serve(ctx context.Context) error {
 		// The next attempt follows a failure, and the engine reports a full or failed disk.
 		_ = b.memberFile.update(ctx)
 		b.tasks.everyWithContext(memberFileInterval, func(ctx context.Context) { _ = b.memberFile.update(ctx) })
+		b.membership.schemas, b.membership.tier = b.schemas, b.tiering.manager
 		b.membership.handlers.Store(handlers)
 		if err := b.membership.cluster.Lifecycle.Ready(ctx); err != nil {
 			return err
@@ -366,14 +369,6 @@ func (b *Broker) serve(ctx context.Context) error {
 func (b *Broker) quorum() api.Quorum {
 	return api.Quorum{Epoch: int64(b.metadataLog.Epoch()), End: int64(b.metadataLog.Log().EndOffset()),
 		High: int64(b.metadataLog.HighWatermark())}
-}
-
-// users returns the store of SCRAM credentials.
-func (b *Broker) users() users {
-	if b.membership != nil {
-		return b.membership.cluster.Peers
-	}
-	return b.topics.Store().Users()
 }
 
 // durability describes what an acknowledgement guarantees under the default topic settings.

@@ -26,14 +26,6 @@ func capacityOf(o Options, memoryLimit int64) (c meta.Capacity) {
 // essentialTopic reports whether the broker depends on a topic, and so creates it even beyond its capacity.
 func essentialTopic(name string) bool { return topics.Internal(name) || name == topics.SchemasTopic }
 
-// overflowOf is meta.Overflow for admission, which in a cluster is the controller's job.
-func (b *Broker) overflowOf(broker int32) int {
-	if b.membership != nil {
-		return b.membership.cluster.Controller.Overflow(broker)
-	}
-	return b.ownOverflow(b.topics.Store())
-}
-
 // ownOverflow returns this broker's meta.Overflow.
 func (b *Broker) ownOverflow(s *meta.Store) int {
 	return b.descriptors.overflow(s.Image().ReplicasOn(int32(b.o.Config.Int("node.id"))))

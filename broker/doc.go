@@ -79,6 +79,7 @@
 //	connections     the connection limits
 //	coordination    the group and transaction coordinators; markers writes markers
 //	membership      the link to the other brokers of a cluster
+//	controlPlane    the controller and the other brokers: a membership, or a standalone broker itself
 //	health          the state that the HTTP listener reports; it exists before everything else
 //	periodicTasks   background checks that run until the broker drains
 //

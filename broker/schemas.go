@@ -15,13 +15,8 @@ import (
 
 // openSchemas opens the schema registry, which loads in the background.
 func (b *Broker) openSchemas(ctx context.Context) (err error) {
-	o := registry.Options{Topics: b.topics, Memory: b.memory.Heap, Audit: b.audit, Now: b.now, Logger: b.o.Logger}
-	if b.membership != nil {
-		o.Cluster = registryPeers{b.membership.cluster.Peers, b.membership.cluster.Detector}
-	}
-	if b.schemas, err = registry.Open(ctx, o); b.membership != nil {
-		b.membership.schemas = b.schemas
-	}
+	b.schemas, err = registry.Open(ctx, registry.Options{Topics: b.topics, Cluster: b.control.registryCluster(),
+		Memory: b.memory.Heap, Audit: b.audit, Now: b.now, Logger: b.o.Logger})
 	return err
 }
 

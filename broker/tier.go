@@ -68,24 +68,13 @@ func (b *Broker) openTiering() (err error) {
 		Commit: b.commitPointers, CacheBytes: b.memory.RemoteCache, Now: b.engine.SteadyTime,
 		Retention: max(millis(c, "log.retention.check.interval.ms"), 10*time.Millisecond), Logger: b.o.Logger,
 	})
-	if b.membership != nil {
-		b.membership.tier = b.tiering.manager
-	}
 	return nil
 }
 
 // commitPointers implements tier.CommitFunc.
 func (b *Broker) commitPointers(ctx context.Context, all []control.PointerCommit) ([]string, error) {
-	store, request := b.topics.Store(), rpc.FromPointerCommits(all)
-	if b.membership == nil {
-		result, err := controller.CommitPointers(ctx, store, request)
-		return result.Rejected, err
-	}
-	var result rpc.PointerResults
-	if err := b.membership.cluster.Peers.CallController(ctx, rpc.CallCommitPointers, request, &result); err != nil {
-		return nil, err
-	}
-	return result.Rejected, store.Await(ctx, result.Index)
+	result, err := b.control.commitPointers(ctx, rpc.FromPointerCommits(all))
+	return result.Rejected, err
 }
 
 // suspectsPerCall bounds the size of a request.
@@ -97,19 +86,12 @@ func (b *Broker) repairObjects(ctx context.Context, defects []*backup.Defect) {
 	for n, d := range defects {
 		names[n] = d.Object
 	}
-	if b.tiering.manager.Suspect(names...); b.membership == nil {
-		return
+	b.tiering.manager.Suspect(names...)
+	var requests []rpc.Message
+	for some := range slices.Chunk(names, suspectsPerCall) {
+		requests = append(requests, rpc.ObjectNames{Names: some})
 	}
-	peers := b.membership.cluster.Peers
-	for _, other := range peers.Others() {
-		for some := range slices.Chunk(names, suspectsPerCall) {
-			ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-			_, err := peers.Call(ctx, other, rpc.CallSuspectObjects, rpc.ObjectNames{Names: some})
-			if cancel(); err != nil { // the next audit repeats it
-				break
-			}
-		}
-	}
+	b.control.tellOthers(ctx, rpc.CallSuspectObjects, requests) // the next audit repeats a call that fails
 }
 
 // askOffsets implements topics.AskOffsets.

@@ -167,7 +167,7 @@ func (a *ack) timeoutError() error {
 
 // addLeaderHints names the leaders of the partitions that this broker does not lead (KIP-951).
 func (p *pendingProduce) addLeaderHints() {
-	if p.s.Cluster == nil || p.version < 10 {
+	if p.version < 10 {
 		return
 	}
 	h := leaderHints{view: &p.s.metadata, listener: p.listener}
@@ -460,7 +460,7 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 		unflushed, w = &a.p.order.unacked, a.p.order
 	}
 	unflushed.Add(1)
-	if a.to = to; req.Acks < 0 && r.s.Cluster != nil && !to.Role().HasMinISR() { // a replica may rejoin shortly
+	if a.to = to; req.Acks < 0 && !to.Role().HasMinISR() { // a replica may rejoin shortly
 		r.wait(func(ctx context.Context) { _ = r.s.Topics.Until(ctx, func() bool { return to.Role().HasMinISR() }) })
 	}
 	appendNow := func() (engine.Appended, error) {

@@ -267,7 +267,7 @@ func (f *pendingFetch) read() (repeat bool) {
 				setFetchError(f.s, t, out, err)
 				known := f.set.alreadySent(len(f.spans.all), out.ErrorCode)
 				repeat, f.noWait = repeat || known, f.noWait || !known
-				f.mayLead = f.mayLead || !known && !f.awaited && f.s.Cluster != nil && mayBeStale(err)
+				f.mayLead = f.mayLead || !known && !f.awaited && mayBeStale(err)
 			}
 			f.spans.add(span, from)
 		}
@@ -295,7 +295,7 @@ func (f *pendingFetch) awaitLeadership(ctx context.Context) {
 
 // addLeaderHints names the leaders of the partitions that this broker does not lead (KIP-951).
 func (f *pendingFetch) addLeaderHints() {
-	if f.s.Cluster == nil || f.version < 16 {
+	if f.version < 16 {
 		return
 	}
 	h := leaderHints{view: &f.s.metadata, listener: f.id.Listener}

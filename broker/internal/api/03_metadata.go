@@ -29,7 +29,7 @@ func metadata(r *request) (listen.Pending, error) {
 	if err := r.reserve(metadataBytes(r, &req)); err != nil {
 		return nil, err
 	}
-	if leaders, known := r.s.metadata.leadersOf(req.Topics); r.s.Cluster == nil || len(leaders) == 0 && known {
+	if leaders, known := r.s.metadata.leadersOf(req.Topics); len(leaders) == 0 && known {
 		describeAll(r, &req, resp)
 		return r.respond(resp), nil
 	}

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"fmt"
 	"sync"
 
@@ -42,12 +41,8 @@ func findCoordinator(r *request) (listen.Pending, error) {
 // waits, since there may be no controller.
 func lazyInternalTopic(r *request, topic string) func() (*topics.Topic, error) {
 	return sync.OnceValues(func() (*topics.Topic, error) {
-		ctx := r.ctx
-		if r.s.Cluster != nil {
-			var cancel func()
-			ctx, cancel = context.WithTimeout(ctx, controlTimeout)
-			defer cancel()
-		}
+		ctx, cancel := r.withControlTimeout()
+		defer cancel()
 		t, err := r.s.Topics.EnsureInternal(ctx, topic)
 		if err != nil {
 			r.s.Logger.Warn("cannot create internal topic", "topic", topic, "err", err)

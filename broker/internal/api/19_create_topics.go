@@ -3,11 +3,9 @@ package api
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/wire"
@@ -130,7 +128,7 @@ func specOf(s *Server, in wire.CreateTopicsRequestTopic) (topics.Spec, error) {
 	}
 	if len(in.Assignments) > 0 {
 		spec.Partitions = len(in.Assignments)
-		if err := checkAssignments(s, in); err != nil || s.Cluster == nil {
+		if err := checkAssignments(s, in); err != nil {
 			return spec, err
 		}
 		spec.Assigned = make([][]int32, len(in.Assignments))
@@ -166,15 +164,8 @@ func checkAssignments(s *Server, in wire.CreateTopicsRequestTopic) error {
 				errAssignment, a.PartitionIndex)
 		}
 		seen[a.PartitionIndex] = true
-		if s.Cluster != nil {
-			if err := control.CheckReplicas(s.Store.Image(), a.BrokerIDs); err != nil {
-				return fmt.Errorf("%w: partition %d: %w", errAssignment, a.PartitionIndex, err)
-			}
-			continue
-		}
-		if !slices.Equal(a.BrokerIDs, []int32{s.NodeID}) {
-			return fmt.Errorf("%w: partition %d is assigned to brokers %v, but the only broker is %d", errAssignment,
-				a.PartitionIndex, a.BrokerIDs, s.NodeID)
+		if err := s.admin.checkReplicas(a.PartitionIndex, a.BrokerIDs); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/listen"
@@ -67,15 +66,8 @@ func initProducerID(r *request) (listen.Pending, error) {
 	return r.respond(resp), nil
 }
 
-// controlTimeout is how long a request waits for the controller to allocate producer IDs or create an internal topic,
-// before it gets a retriable error.
-const controlTimeout = 5 * time.Second
-
 func newProducerID(r *request) (batch.ProducerID, error) {
-	if r.s.Cluster == nil {
-		return r.s.Store.NewProducerID(r.ctx)
-	}
-	ctx, cancel := context.WithTimeout(r.ctx, controlTimeout)
+	ctx, cancel := r.withControlTimeout()
 	defer cancel()
 	id, err := r.s.Store.NewProducerID(ctx)
 	if err != nil && ctx.Err() != nil {

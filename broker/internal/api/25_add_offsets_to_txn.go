@@ -30,10 +30,7 @@ func addOffsetsToTxn(r *request) (listen.Pending, error) {
 		resp.ErrorCode = r.s.codeOf(err)
 		return r.respond(resp), nil
 	}
-	ctx, cancel := r.ctx, func() {}
-	if r.s.Cluster != nil { // there may be no controller to create the offsets topic
-		ctx, cancel = context.WithTimeout(ctx, controlTimeout)
-	}
+	ctx, cancel := r.withControlTimeout() // there may be no controller to create the offsets topic
 	defer cancel()
 	reply := c.AddOffsets(ctx, req.TransactionalID, producer, req.GroupID)
 	return r.respondAfterReplication(reply.Ready, func(ctx context.Context) (wire.Message, error) {

@@ -100,7 +100,7 @@ func settingsKeyOf(in wire.DescribeConfigsRequestResource) settingsKey {
 // otherBroker reports whether the resource is another broker. Only that broker knows its static configuration.
 func otherBroker(s *Server, of topics.Resource) (id int32, other bool) {
 	n, err := strconv.ParseInt(of.Name, 10, 32)
-	if s.Cluster == nil || of.Kind != topics.BrokerResource || err != nil || int32(n) == s.NodeID {
+	if of.Kind != topics.BrokerResource || err != nil || int32(n) == s.NodeID {
 		return 0, false
 	}
 	return int32(n), s.Store.Image().Registered[int32(n)] != nil

@@ -2,25 +2,15 @@ package api
 
 import (
 	"errors"
-	"fmt"
-	"slices"
 
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/cluster/controller"
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/listen"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/wire"
 )
 
-// Election errors. On a standalone broker the only replica is either the leader or offline.
-var (
-	errElection    = errors.New("the election type must be 0 (preferred) or 1 (unclean)")
-	errElected     = errors.New("the preferred replica is already the leader")
-	errNoPreferred = errors.New("the preferred replica is offline")
-	errNoEligible  = errors.New("the partition is offline and has no other replica")
-)
+var errElection = errors.New("the election type must be 0 (preferred) or 1 (unclean)")
 
 func electLeaders(r *request) (listen.Pending, error) {
 	var req wire.ElectLeadersRequest
@@ -87,50 +77,5 @@ func holdElections(r *request, requested []wire.ElectLeadersRequestTopic, unclea
 			all = append(all, controller.Election{Topic: in.Name, Partition: p})
 		}
 	}
-	if r.s.Cluster != nil {
-		return electUnlessManaged(r, all, unclean)
-	}
-	for _, e := range all {
-		errs = append(errs, standaloneElectionError(r.s, e.Topic, e.Partition, unclean))
-	}
-	return errs, nil
-}
-
-// electUnlessManaged asks the controller for the elections, except for an unclean one that could lose schemas.
-func electUnlessManaged(r *request, all []controller.Election, unclean bool) ([]error, error) {
-	t := r.s.Store.Image().Topics.Get(topics.SchemasTopic)
-	if !unclean || t == nil || !topics.Managed(r.s.Topics.Live().View(), t) || t.Replicas[0].Leader != meta.NoBroker {
-		return r.s.Cluster.Controller.Elect(r.ctx, all, unclean)
-	}
-	refused := func(e controller.Election) bool { return e.Topic == t.Name }
-	errs, err := r.s.Cluster.Controller.Elect(r.ctx, slices.DeleteFunc(slices.Clone(all), refused), unclean)
-	if err != nil {
-		return nil, err
-	}
-	results := make([]error, len(all))
-	for i, e := range all {
-		if results[i] = topics.ErrManaged; !refused(e) {
-			results[i], errs = errs[0], errs[1:]
-		}
-	}
-	return results, nil
-}
-
-// standaloneElectionError explains why a standalone broker has nothing to elect. It never returns nil.
-func standaloneElectionError(s *Server, topic string, partition int32, unclean bool) error {
-	if err := s.metadata.exists(topic, partition); err != nil {
-		return err
-	}
-	t := s.Topics.Topic(topic)
-	if t == nil {
-		return noTopic(topic) // just deleted
-	}
-	_, err := t.Partition(partition)
-	switch {
-	case err == nil:
-		return fmt.Errorf("%w: broker %d", errElected, s.NodeID)
-	case !unclean:
-		return fmt.Errorf("%w: %w", errNoPreferred, err)
-	}
-	return fmt.Errorf("%w: %w", errNoEligible, err)
+	return r.s.admin.Elect(r.ctx, all, unclean)
 }

@@ -1,19 +1,13 @@
 package api
 
 import (
-	"errors"
-	"fmt"
-	"slices"
-
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/cluster/controller"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/wire"
 )
 
-var errNoReassignment = errors.New("no reassignment is in progress")
-
-// alterPartitionReassignments starts or cancels reassignments. A standalone broker accepts only the current assignment.
+// alterPartitionReassignments starts or cancels reassignments.
 func alterPartitionReassignments(r *request) (listen.Pending, error) {
 	var req wire.AlterPartitionReassignmentsRequest
 	if err := r.decode(&req); err != nil {
@@ -54,36 +48,17 @@ func reassign(r *request, req *wire.AlterPartitionReassignmentsRequest) (errs []
 			all = append(all, controller.Reassignment{Topic: in.Name, Partition: p.PartitionIndex, Brokers: p.Replicas})
 		}
 	}
-	if r.s.Cluster != nil {
-		errs, err = r.s.Cluster.Controller.Reassign(r.ctx, all, !req.AllowReplicationFactorChange)
-		moved := 0
-		for _, refused := range errs {
-			if refused == nil {
-				moved++
-			}
+	errs, err = r.s.admin.Reassign(r.ctx, all, !req.AllowReplicationFactorChange)
+	moved := 0
+	for _, refused := range errs {
+		if refused == nil {
+			moved++
 		}
-		if moved > 0 {
-			r.auditChange("partition reassignments altered", "partitions", moved)
-		}
-		return errs, err
 	}
-	for _, m := range all {
-		errs = append(errs, checkStandaloneReassignment(r.s, m.Topic, m.Partition, m.Brokers))
+	if moved > 0 {
+		r.auditChange("partition reassignments altered", "partitions", moved)
 	}
-	return errs, nil
-}
-
-// checkStandaloneReassignment validates a reassignment on a standalone broker. nil replicas cancel one.
-func checkStandaloneReassignment(s *Server, topic string, partition int32, replicas []int32) error {
-	switch {
-	case s.metadata.exists(topic, partition) != nil:
-		return s.metadata.exists(topic, partition)
-	case replicas == nil:
-		return fmt.Errorf("%w: there is nothing to cancel", errNoReassignment)
-	case !slices.Equal(replicas, []int32{s.NodeID}):
-		return fmt.Errorf("%w: brokers %v were requested, but the only broker is %d", errAssignment, replicas, s.NodeID)
-	}
-	return nil
+	return errs, err
 }
 
 func markAlterPartitionReassignments(resp wire.Message) {

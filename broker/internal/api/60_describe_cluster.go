@@ -28,7 +28,7 @@ func describeCluster(r *request) (listen.Pending, error) {
 	resp.ClusterID = r.s.Store.Image().ClusterID.String()
 	resp.EndpointType, resp.ControllerID = req.EndpointType, r.s.metadata.controller()
 	for _, n := range r.s.metadata.brokers(r.id.Listener, req.IncludeFencedBrokers) {
-		if r.s.Cluster != nil && r.s.Cluster.Lifecycle.Unreachable(n.id) {
+		if r.s.metadata.unreachable(n.id) {
 			if n.fenced = true; !req.IncludeFencedBrokers {
 				continue
 			}

@@ -1,10 +1,7 @@
 package api
 
 import (
-	"fmt"
-
 	"github.com/streambus/streambus/broker/internal/acl"
-	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/wire"
 )
@@ -17,16 +14,10 @@ func unregisterBroker(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	err := r.authorizeCluster(acl.Alter)
-	switch {
-	case err != nil:
-	case r.s.Cluster != nil:
-		if err = r.s.Cluster.Controller.Unregister(r.ctx, req.BrokerID); err == nil {
+	if err == nil {
+		if err = r.s.admin.Unregister(r.ctx, req.BrokerID); err == nil {
 			r.auditChange("broker unregistered", "broker", req.BrokerID)
 		}
-	case req.BrokerID == r.s.NodeID:
-		err = fmt.Errorf("%w: it is the only broker", control.ErrAlive)
-	default:
-		err = fmt.Errorf("%w: broker %d", control.ErrNotRegistered, req.BrokerID)
 	}
 	return r.respond(&wire.UnregisterBrokerResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}), nil
 }

@@ -131,7 +131,7 @@ func (x *shareAcks) wait(ctx context.Context) error {
 
 // ofShare returns the CurrentLeader of a share response's partition that has these error codes.
 func (h *leaderHints) ofShare(at share.TopicPartition, codes ...wire.ErrorCode) wire.LeaderIDAndEpoch {
-	if h.view.cluster != nil && slices.Contains(codes, wire.CodeNotLeaderOrFollower) {
+	if slices.Contains(codes, wire.CodeNotLeaderOrFollower) {
 		if leader := h.of(nil, at.Topic, true, at.Partition); leader != nil {
 			return *leader
 		}

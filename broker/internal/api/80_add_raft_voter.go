@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/streambus/streambus/broker/internal/acl"
-	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/wire"
@@ -19,10 +18,8 @@ func addRaftVoter(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	err := checkVoterChange(r, req.ClusterID)
-	if err == nil && r.s.Cluster == nil {
-		err = fmt.Errorf("%w: this broker is standalone", control.ErrVoterChange)
-	} else if err == nil {
-		err = r.s.Cluster.Controller.AddVoter(r.ctx, req.VoterID, meta.UUID(req.VoterDirectoryID))
+	if err == nil {
+		err = r.s.admin.AddVoter(r.ctx, req.VoterID, meta.UUID(req.VoterDirectoryID))
 	}
 	return r.respond(&wire.AddRaftVoterResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}), nil
 }

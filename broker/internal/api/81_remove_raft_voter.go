@@ -1,9 +1,6 @@
 package api
 
 import (
-	"fmt"
-
-	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/wire"
@@ -15,10 +12,8 @@ func removeRaftVoter(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	err := checkVoterChange(r, req.ClusterID)
-	if err == nil && r.s.Cluster == nil {
-		err = fmt.Errorf("%w: this broker is standalone", control.ErrVoterChange)
-	} else if err == nil {
-		if err = r.s.Cluster.Controller.RemoveVoter(r.ctx, req.VoterID, meta.UUID(req.VoterDirectoryID)); err == nil {
+	if err == nil {
+		if err = r.s.admin.RemoveVoter(r.ctx, req.VoterID, meta.UUID(req.VoterDirectoryID)); err == nil {
 			r.auditChange("voter removed", "broker", req.VoterID)
 		}
 	}

@@ -68,12 +68,10 @@ func (d DeadLetters) Write(ctx context.Context, name string, source int32, b bat
 	if t == nil {
 		return noTopic(name)
 	}
-	index, leader := source%int32(t.Partitions), d.NodeID
-	if d.Cluster != nil {
-		at, ok := d.metadata.replicas(t, index)
-		if leader = at.Leader; !ok || leader == meta.NoBroker {
-			return fmt.Errorf("partition %d has no leader", index)
-		}
+	index := source % int32(t.Partitions)
+	leader := d.metadata.leaderOf(t, index)
+	if leader == meta.NoBroker {
+		return fmt.Errorf("partition %d has no leader", index)
 	}
 	req := &wire.ProduceRequest{Acks: -1, TimeoutMs: int32(deadLetterTimeout.Milliseconds() / 2), Topics: []wire.ProduceRequestTopic{{
 		TopicID: wire.UUID(t.ID), Partitions: []wire.ProduceRequestPartition{{PartitionIndex: index, Records: b}}}}}
@@ -112,13 +110,11 @@ func checkOwnDeadLetterTopic(r *request, of topics.Resource, name string) error 
 // topicsOf returns all topics in which a share group has a position, whatever the client may describe, or none if they
 // are unknown.
 func (d DeadLetters) topicsOf(ctx context.Context, group string) []wire.DescribeShareGroupOffsetsResponseTopic {
-	offsets, coordinator := d.Topics.Topic(topics.OffsetsTopic), d.NodeID
+	offsets := d.Topics.Topic(topics.OffsetsTopic)
 	if offsets == nil {
 		return nil
 	}
-	if d.Cluster != nil {
-		coordinator = d.metadata.placement(offsets, int32(partition.ForKey(group, offsets.Partitions))).Leader
-	}
+	coordinator := d.metadata.leaderOf(offsets, int32(partition.ForKey(group, offsets.Partitions)))
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	req := &wire.DescribeShareGroupOffsetsRequest{Groups: []wire.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}}

@@ -15,6 +15,8 @@
 //	sasl*.go           SASL authentication
 //	authorize.go       ACL checks
 //	metadata_view.go   topics, partitions and brokers as clients see them
+//	cluster.go         what handlers need from the controller and the other brokers
+//	standalone.go      the same for a standalone broker
 //	leaders.go         leader lookup, and brief waits for leader changes
 //	produce_*.go       transaction verification, mirroring and pipelined retries
 //	fetch_*.go         fetch sessions, long polling, and fetching from followers

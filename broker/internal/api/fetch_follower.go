@@ -15,7 +15,7 @@ import (
 
 // rack returns the consumer's rack, or "" if it must fetch from leaders.
 func (f *pendingFetch) rack() string {
-	if !f.s.FetchFromFollower || f.s.Cluster == nil {
+	if !f.s.FetchFromFollower {
 		return ""
 	}
 	return string(f.req.RackID)
@@ -54,7 +54,7 @@ func (l *metadataView) followerInRack(rack string, p *partition.Partition, from 
 	}
 	for _, id := range p.Role().ISR {
 		b := brokers[id]
-		if b != nil && b.Rack == rack && !b.Fenced && !b.ShuttingDown && !l.cluster.Detector.Suspected(id) &&
+		if b != nil && b.Rack == rack && !b.Fenced && !b.ShuttingDown && !l.Suspected(id) &&
 			(partition.Leader{Partition: p}).FollowerReached(id, from) {
 			return id
 		}
@@ -65,5 +65,5 @@ func (l *metadataView) followerInRack(rack string, p *partition.Partition, from 
 // canServeAsFollower reports whether the consumer may fetch from followers, and this one has a live leader.
 func (f *pendingFetch) canServeAsFollower(p *partition.Partition) bool {
 	leader := p.Role().Leader
-	return f.rack() != "" && leader != meta.NoBroker && !f.s.Cluster.Detector.Suspected(leader)
+	return f.rack() != "" && leader != meta.NoBroker && !f.s.metadata.Suspected(leader)
 }

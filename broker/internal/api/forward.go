@@ -48,7 +48,7 @@ func toController(retry retryRule, ambiguity ambiguityRule) forwarding {
 
 // mustForward reports whether the request is for the controller and that is another broker.
 func mustForward(r *request, to route) bool {
-	if r.s.Cluster == nil || to == receiver || r.s.Store.IsController() {
+	if to == receiver || r.s.Store.IsController() {
 		return false
 	}
 	return to == controllerOnly || r.s.Cluster.Lifecycle.Waiting() == ""

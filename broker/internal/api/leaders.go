@@ -48,7 +48,7 @@ func (l *metadataView) leaderPartition(name []byte, id wire.UUID, byID bool, ind
 
 // catchUp waits until this broker has applied all metadata that a client may have seen.
 func (l *metadataView) catchUp(ctx context.Context) {
-	l.cluster.Detector.CatchUp(ctx)
+	l.CatchUp(ctx)
 	_ = l.topics.Await(ctx, l.store.Image().Index())
 }
 
@@ -60,7 +60,7 @@ func (l *metadataView) mayLeadSoon(t *topics.Topic, index int32) bool {
 	}
 	at, ok := l.replicas(t, index)
 	return ok && slices.Contains(at.Brokers, l.node) && (at.Leader == l.node || at.Leader == meta.NoBroker ||
-		l.cluster.Detector.Suspected(at.Leader))
+		l.Suspected(at.Leader))
 }
 
 // leadersOf lists the other brokers that lead partitions of the topics. known is false if any topic is unknown here.
@@ -96,12 +96,12 @@ func (l *metadataView) awaitLeaders(ctx context.Context, requested []wire.Metada
 	}
 	var all sync.WaitGroup
 	for _, id := range leaders {
-		all.Go(func() { l.cluster.Detector.Probe(ctx, id) })
+		all.Go(func() { l.Probe(ctx, id) })
 	}
 	all.Wait()
 	_ = l.store.Until(ctx, func(*meta.Image) bool {
 		leaders, _ := l.leadersOf(requested)
-		return !slices.ContainsFunc(leaders, l.cluster.Detector.Suspected)
+		return !slices.ContainsFunc(leaders, l.Suspected)
 	})
 }
 
@@ -109,7 +109,7 @@ func (l *metadataView) awaitLeaders(ctx context.Context, requested []wire.Metada
 func (r *request) leaderPartition(name []byte, id wire.UUID, byID bool, index int32,
 	epoch batch.Epoch) (*topics.Topic, *partition.Partition, error) {
 	t, p, err := r.s.metadata.leaderPartition(name, id, byID, index, epoch)
-	if err == nil || r.s.Cluster == nil || !mayBeStale(err) {
+	if err == nil || !mayBeStale(err) {
 		return t, p, err
 	}
 	return r.awaitLeaderPartition(name, id, byID, index, epoch)
@@ -144,9 +144,6 @@ func (r *request) wait(f func(ctx context.Context)) {
 // confirmCoordinator reports whether this broker still coordinates the groups that it believes it does. It may be
 // partitioned and replaced, but only by an ISR member, so it asks those. It also catches up on the topic metadata.
 func (r *request) confirmCoordinator(groups []string) (confirmed bool) {
-	if r.s.Cluster == nil {
-		return true
-	}
 	r.wait(func(ctx context.Context) { confirmed = r.s.metadata.confirmCoordinator(ctx, groups) })
 	return confirmed
 }
@@ -166,15 +163,15 @@ func (l *metadataView) confirmCoordinator(ctx context.Context, groups []string) 
 	slices.Sort(inSync)
 	var names sync.WaitGroup
 	defer names.Wait()
-	names.Go(func() { l.cluster.Detector.CatchUp(ctx) })
-	return l.cluster.Detector.CaughtUpWith(ctx, slices.Compact(inSync)) &&
+	names.Go(func() { l.CatchUp(ctx) })
+	return l.CaughtUpWith(ctx, slices.Compact(inSync)) &&
 		l.topics.Until(ctx, func() bool { return !slices.ContainsFunc(mine, func(i int32) bool { return l.roleChanging(t, i) }) }) == nil
 }
 
 // mayHaveMoved reports whether this broker is cut off and another may coordinate the group by now. A member that stayed
 // here would be missing there, and its partitions would be assigned to others.
 func (r *request) mayHaveMoved(ctx context.Context, group string) bool {
-	if r.s.Cluster == nil || !r.s.Cluster.Peers.CutOff() {
+	if !r.s.metadata.cutOff() {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
@@ -185,7 +182,7 @@ func (r *request) mayHaveMoved(ctx context.Context, group string) bool {
 // awaitRebalance waits for a reply that may take a whole rebalance, unless the group may have moved meanwhile. Errors:
 // the context's, coordinators.ErrNotHere.
 func awaitRebalance[T any](ctx context.Context, r *request, id string, reply *group.Reply[T]) (T, error) {
-	for r.s.Cluster != nil {
+	for {
 		soon, cancel := context.WithTimeout(ctx, time.Second)
 		a, err := reply.Wait(soon)
 		cancel()
@@ -196,7 +193,6 @@ func awaitRebalance[T any](ctx context.Context, r *request, id string, reply *gr
 			return a, coordinators.ErrNotCoordinator
 		}
 	}
-	return reply.Wait(ctx)
 }
 
 // roleChanging reports whether this broker has yet to apply a partition's latest leader epoch.
@@ -223,11 +219,7 @@ func mayBeStale(err error) bool {
 }
 
 // catchUp lets a read of settings, quotas, users or ACLs see changes made through other brokers.
-func (r *request) catchUp() {
-	if r.s.Cluster != nil {
-		r.wait(r.s.metadata.catchUp)
-	}
-}
+func (r *request) catchUp() { r.wait(r.s.metadata.catchUp) }
 
 // leaderHints collects the current leaders for a response with errors (KIP-951).
 type leaderHints struct {
@@ -244,7 +236,7 @@ func (h *leaderHints) of(name []byte, id wire.UUID, byID bool, index int32) *wir
 	}
 	at, ok := h.view.replicas(t, index)
 	b := h.view.store.Image().Registered[at.Leader]
-	if !ok || b == nil || b.Fenced || h.view.cluster.Detector.Suspected(b.ID) {
+	if !ok || b == nil || b.Fenced || h.view.Suspected(b.ID) {
 		return nil
 	}
 	n, ok := nodeOf(b, h.listener)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	members "github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/topics"
@@ -14,11 +13,10 @@ import (
 // metadataView is the cluster as clients see it: topics, brokers, replicas, leaders (leaders.go), the controller and
 // coordinators. It is safe for concurrent use.
 type metadataView struct {
-	node      int32               // this broker
-	endpoints map[string]Endpoint // of this broker, by listener
-	store     *meta.Store
-	topics    *topics.Manager
-	cluster   *members.Cluster // nil on a standalone broker
+	clusterState
+	node   int32 // this broker
+	store  *meta.Store
+	topics *topics.Manager
 }
 
 // topic finds a topic by name or by ID. Errors: topics.ErrNoTopic, errTopicID.
@@ -49,18 +47,6 @@ func (l *metadataView) partition(id wire.UUID, index int32) (*partition.Partitio
 	return t.Partition(index)
 }
 
-// latestTopic finds a topic by name in the latest metadata. In a cluster this broker may not have opened its replicas
-// yet, or closed those of an older topic with the same name.
-func (l *metadataView) latestTopic(name string) *topics.Topic {
-	t := l.topics.Topic(name)
-	if l.cluster != nil {
-		if now := l.store.Image().Topics.Get(name); now != nil && (t == nil || t.ID != now.ID) {
-			return &topics.Topic{Topic: now, Internal: topics.Internal(name)}
-		}
-	}
-	return t
-}
-
 // exists returns an error unless the partition exists, online or not.
 func (l *metadataView) exists(topic string, partition int32) error {
 	t := l.topics.Topic(topic)
@@ -70,7 +56,8 @@ func (l *metadataView) exists(topic string, partition int32) error {
 	return nil
 }
 
-// replicas returns a partition's assignment from the latest metadata, which may be slightly ahead of t.
+// replicas returns a partition's assignment from the latest metadata, which may be slightly ahead of t. A standalone
+// broker's metadata has none; placement covers both.
 func (l *metadataView) replicas(t *topics.Topic, index int32) (meta.Replicas, bool) {
 	newest := l.store.Image().ByID.Get(t.ID)
 	if newest == nil || index < 0 || int(index) >= len(newest.Replicas) {
@@ -94,27 +81,6 @@ type node struct {
 	fenced bool
 }
 
-// self returns a standalone broker's address on a listener.
-func (l *metadataView) self(listener string) node {
-	at := l.endpoints[listener]
-	return node{id: l.node, host: at.Host, port: at.Port}
-}
-
-// brokers lists the brokers on a listener, sorted by ID. It includes fenced ones only if asked.
-func (l *metadataView) brokers(listener string, fenced bool) []node {
-	if l.cluster == nil {
-		return []node{l.self(listener)}
-	}
-	var out []node
-	for _, b := range l.store.Image().Registered {
-		if n, ok := nodeOf(b, listener); ok && (fenced || !b.Fenced) {
-			out = append(out, n)
-		}
-	}
-	slices.SortFunc(out, func(a, b node) int { return int(a.id) - int(b.id) })
-	return out
-}
-
 // nodeOf returns a broker's address on a listener, or on its first client listener if it has none of that name.
 func nodeOf(b *meta.Broker, listener string) (node, bool) {
 	e := b.Endpoint(listener)
@@ -132,14 +98,6 @@ func nodeOf(b *meta.Broker, listener string) (node, bool) {
 	return n, true
 }
 
-// controller returns the active controller, or meta.NoBroker if none is known.
-func (l *metadataView) controller() int32 {
-	if l.cluster == nil {
-		return l.node
-	}
-	return l.cluster.Peers.ControllerID()
-}
-
 // advertisedController returns the broker to which clients should send admin requests. The controller may be fenced,
 // for example just after it starts, and so be missing from the broker list. Clients would wait for it, although any
 // listed broker can forward to it.
@@ -152,19 +110,6 @@ func advertisedController(controller, self int32, listed []node) int32 {
 		return self
 	}
 	return listed[0].id
-}
-
-// coordinatorOf returns the leader of the partition that stores a group or transactional ID.
-func (l *metadataView) coordinatorOf(topic *topics.Topic, key, listener string) (node, bool) {
-	if l.cluster == nil {
-		return l.self(listener), true
-	}
-	at, ok := l.replicas(topic, int32(partition.ForKey(key, topic.Partitions)))
-	b := l.store.Image().Registered[at.Leader]
-	if !ok || b == nil {
-		return node{}, false
-	}
-	return nodeOf(b, listener)
 }
 
 // placement is a partition's replicas as reported to clients.

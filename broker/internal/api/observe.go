@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/acl"
-	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/observe"
 	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/peer/rpc"
@@ -47,10 +46,9 @@ func (s *Server) callerFor(id *Identity, enforceACLs bool) *caller {
 
 // Brokers implements observe.Cluster.
 func (o observer) Brokers() []int32 {
-	if o.s.Cluster == nil {
-		return []int32{o.s.NodeID}
-	}
-	return slices.Sorted(maps.Keys(o.s.Store.Image().Registered))
+	ids := slices.AppendSeq([]int32{o.s.NodeID}, maps.Keys(o.s.Store.Image().Registered))
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // Leaders implements observe.Cluster.
@@ -64,12 +62,7 @@ func (o observer) Leaders(topic string) ([]int32, error) {
 	}
 	leaders := make([]int32, t.Partitions)
 	for i := range leaders {
-		if leaders[i] = o.s.NodeID; o.s.Cluster != nil {
-			leaders[i] = meta.NoBroker
-			if at, ok := o.s.metadata.replicas(t, int32(i)); ok {
-				leaders[i] = at.Leader
-			}
-		}
+		leaders[i] = o.s.metadata.leaderOf(t, int32(i))
 	}
 	return leaders, nil
 }

@@ -22,7 +22,7 @@ import (
 func (c *session) selectProxyTarget(r *request) {
 	address, ok := strings.CutPrefix(r.client, wire.Through)
 	local := r.id.Mechanism == byUnixSocket || r.id.Listener == WebListener
-	if !ok || r.key != wire.KeyAPIVersions || r.s.Cluster == nil || !local || r.id.Via != "" {
+	if !ok || r.key != wire.KeyAPIVersions || !local || r.id.Via != "" {
 		return
 	}
 	for id, b := range r.s.Store.Image().Registered {

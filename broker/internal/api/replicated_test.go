@@ -49,7 +49,7 @@ func TestLatestTopicAfterRecreation(t *testing.T) {
 	here, newest := newFixture(t), newFixture(t)
 	here.create(t, "t")
 	newest.create(t, "t")
-	l := metadataView{topics: here.Topics, store: newest.Store, cluster: new(members.Cluster)}
+	l := member{view: &metadataView{topics: here.Topics, store: newest.Store}}
 	if got, want := l.latestTopic("t"), newest.Topics.Topic("t"); got == nil || got.ID != want.ID {
 		t.Errorf("%+v, want %+v", got, want)
 	}

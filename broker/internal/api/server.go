@@ -46,7 +46,7 @@ type Options struct {
 	Cluster           *members.Cluster  // nil on a standalone broker
 	FetchFromFollower bool              // consumers may fetch from a replica in their rack (KIP-392)
 	PeerListener      string            // the inter-broker listener; empty if there is none
-	Quorum            func() Quorum     // the metadata log's state
+	Quorum            func() Quorum     // the metadata log's state, on a standalone broker
 	Levels            map[string]int16  // feature levels that are fixed until restart; other features follow the metadata
 	Requests          *metrics.Requests // optional
 	Console           *Console          // nil: nothing is recorded for the console
@@ -89,6 +89,7 @@ type Server struct {
 	// the advertised versions; a field, since handlers cannot refer to table without an initialization cycle
 	ranges         []wire.Range
 	metadata       metadataView
+	admin          clusterAdmin
 	sessions       *fetchSessions
 	lastIdentity   atomic.Pointer[Identity] // see initialIdentity
 	started        time.Time                // the origin for monotonic times
@@ -118,14 +119,22 @@ func New(o Options) *Server {
 	if o.Memory != nil {
 		sessions.maxParts = min(sessions.maxParts, int(o.Memory.Largest()/elementBytes))
 	}
-	return &Server{
+	s := &Server{
 		Options: o, ranges: Served(),
-		metadata: metadataView{node: o.NodeID, endpoints: o.Endpoints, store: o.Store, topics: o.Topics, cluster: o.Cluster},
+		metadata: metadataView{node: o.NodeID, store: o.Store, topics: o.Topics},
 		sessions: sessions, started: time.Now(), listings: newListings(),
 		failures:  &authFailures{logger: o.Logger, console: o.Console},
 		userConns: &userConns{store: o.Store, byUser: map[string]map[*session]struct{}{}},
 		forwards:  memory.NewBudget(o.Limits.ForwardBytes),
 	}
+	if c := o.Cluster; c != nil {
+		m := member{c.Controller, c.Detector, c, &s.metadata}
+		s.admin, s.metadata.clusterState = m, m
+	} else {
+		alone := standalone{&s.metadata, o.Endpoints, o.Quorum}
+		s.admin, s.metadata.clusterState = alone, alone
+	}
+	return s
 }
 
 // Follow closes the connections of deleted users. Pass it to meta.Store.Watch.

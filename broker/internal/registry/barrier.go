@@ -84,9 +84,6 @@ func (r *Registry) logEnd() (position, error) {
 
 // catchUpWithController returns when this broker knows of _schemas what the controller knew at the call.
 func (r *Registry) catchUpWithController(ctx context.Context) error {
-	if r.o.Cluster == nil {
-		return nil
-	}
 	if id := r.o.Cluster.ControllerID(); id == meta.NoBroker || !r.o.Cluster.CaughtUpWith(ctx, []int32{id}) {
 		return errNoController
 	}

@@ -111,9 +111,6 @@ func awaitRecords(ctx context.Context, l partition.Leadership, from batch.Offset
 // confirm returns nil if the high watermark covers every write that was acknowledged before the call. This broker may
 // have been replaced without knowing it, but only by an ISR member, so it asks those.
 func (r *Registry) confirm(ctx context.Context, at *routed, l partition.Leadership) error {
-	if r.o.Cluster == nil {
-		return nil
-	}
 	if err := l.Settle(ctx); err != nil {
 		return fmt.Errorf("_schemas has too few in-sync replicas, or a new leader: %w", err)
 	}

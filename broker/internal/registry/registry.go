@@ -21,7 +21,7 @@ import (
 // Options configure a Registry.
 type Options struct {
 	Topics  *topics.Manager
-	Cluster Cluster // nil on a standalone broker
+	Cluster Cluster // default: there are no other brokers
 	Memory  int64   // the limit of the broker's heap in bytes
 	Audit   *audit.Log
 	Now     func() time.Time // the wall clock
@@ -38,6 +38,18 @@ type Cluster interface {
 	CaughtUpWith(ctx context.Context, brokers []int32) bool
 	ControllerID() int32
 }
+
+// noPeers is the Cluster of a broker that is its own controller and knows no other broker.
+type noPeers struct{}
+
+func (noPeers) Call(context.Context, *meta.Broker, int8, rpc.Message) ([]byte, error) {
+	return nil, errNoLeader
+}
+func (noPeers) CallOnce(context.Context, *meta.Broker, int8, rpc.Message) ([]byte, error) {
+	return nil, errNoLeader
+}
+func (noPeers) CaughtUpWith(context.Context, []int32) bool { return true }
+func (noPeers) ControllerID() int32                        { return 0 }
 
 // maxBytes is the most memory that registrations may fill, unless an eighth of the heap is less (R13).
 const maxBytes = 256 << 20
@@ -69,6 +81,9 @@ type Registry struct {
 
 // Open returns a Registry, which the caller must close. It does not wait for the state to load.
 func Open(ctx context.Context, o Options) (*Registry, error) {
+	if o.Cluster == nil {
+		o.Cluster = noPeers{}
+	}
 	r := newRegistry(o)
 	var err error
 	r.unwatch, err = o.Topics.Watch(ctx, func(e topics.Event) {
@@ -155,7 +170,7 @@ func (r *Registry) route() *routed {
 		if latest := r.o.Topics.Store().Image().ByID.Get(t.ID); latest != nil && len(latest.Replicas) > 0 {
 			now.leader, now.epoch = latest.Replicas[0].Leader, latest.Replicas[0].Epoch
 		}
-		if p, _ := t.Local(0); p != nil && p.Role().Leads() && (r.o.Cluster == nil || p.Epoch() == now.epoch) {
+		if p, _ := t.Local(0); p != nil && p.Role().Leads() && (t.Replicas == nil || p.Epoch() == now.epoch) {
 			now.local, now.epoch = p, p.Epoch()
 		}
 	}
@@ -177,7 +192,7 @@ var errNoLeader = errors.New("_schemas has no leader")
 func (r *Registry) call(ctx context.Context, at *routed, once bool, call int8, request, response rpc.Message) error {
 	image := r.o.Topics.Store().Image()
 	leader := image.Registered[at.leader]
-	if leader == nil || r.o.Cluster == nil {
+	if leader == nil {
 		return errNoLeader
 	}
 	if leader.Features[meta.SchemaRegistry].Max == 0 {

@@ -37,11 +37,9 @@ func (p *progress) next() <-chan struct{} {
 	return p.changed
 }
 
-// Await waits until this broker's topics reflect the metadata up to index. Errors: the context's.
+// Await waits until this broker's topics reflect the metadata up to index, which is always 0 on a standalone broker.
+// Errors: the context's.
 func (c *Catalog) Await(ctx context.Context, index uint64) error {
-	if !c.clustered() {
-		return nil
-	}
 	return c.Until(ctx, func() bool { return c.progress.reached(index) })
 }
 
@@ -59,7 +57,7 @@ func (c *Catalog) awaitApplied(ctx context.Context, index uint64) error {
 	return nil
 }
 
-// Until evaluates f after each change to a cluster's topics, until it is true. Errors: the context's.
+// Until evaluates f after each change to the topics, until it is true. Errors: the context's.
 func (c *Catalog) Until(ctx context.Context, f func() bool) error {
 	for {
 		newer := c.progress.next()

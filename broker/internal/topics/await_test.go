@@ -11,7 +11,7 @@ import (
 // TestAwaitApplied checks that a request returns even if this broker cannot apply its change.
 func TestAwaitApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCatalog(&progress{changed: make(chan struct{})})
+		c := newCatalog(true)
 		begun := time.Now()
 		if err := c.awaitApplied(t.Context(), 7); !errors.Is(err, ErrNotApplied) || time.Since(begun) > applyTimeout {
 			t.Errorf("%v after %v", err, time.Since(begun))

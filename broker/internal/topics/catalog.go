@@ -18,8 +18,10 @@ type Catalog struct {
 	token chan struct{}
 	view  atomic.Pointer[view] // replaced under the catalog lock
 
-	progress *progress // nil on a standalone broker
-	Changes  Changes
+	// whether topics follow a cluster's metadata asynchronously; on a standalone broker they change together with it
+	clustered bool
+	progress  progress
+	Changes   Changes
 
 	watchMu sync.Mutex
 	watches map[*watch]struct{}
@@ -48,15 +50,12 @@ func (v view) without(t *Topic) view {
 	return view{v.byName.Without(t.Name), v.byID.Without(t.ID), v.byMetric.Without(metricName(t.Name))}
 }
 
-func newCatalog(p *progress) *Catalog {
-	c := &Catalog{token: make(chan struct{}, 1), progress: p, watches: map[*watch]struct{}{}}
+func newCatalog(clustered bool) *Catalog {
+	c := &Catalog{token: make(chan struct{}, 1), clustered: clustered, watches: map[*watch]struct{}{}}
+	c.progress.changed = make(chan struct{})
 	c.token <- struct{}{}
 	return c
 }
-
-// clustered reports whether topics follow a cluster's metadata asynchronously. On a standalone broker they change
-// together with the metadata.
-func (c *Catalog) clustered() bool { return c.progress != nil }
 
 func (c *Catalog) lock(ctx context.Context) error {
 	select {
@@ -72,9 +71,7 @@ func (c *Catalog) unlock() { c.token <- struct{}{} }
 // publish makes a new view visible. The caller holds the catalog lock.
 func (c *Catalog) publish(v view) {
 	c.view.Store(&v)
-	if c.clustered() {
-		c.progress.advance(0)
-	}
+	c.progress.advance(0)
 }
 
 // replace publishes a topic in place of any other of that name. The caller holds the catalog lock.

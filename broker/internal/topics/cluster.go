@@ -45,7 +45,7 @@ type FetchTarget struct {
 // OpenClustered is Open for a broker in a cluster. It opens the replicas that the metadata assigns to this broker, and
 // follows the metadata until Close.
 func OpenClustered(ctx context.Context, e *engine.Engine, s *meta.Store, live *config.Live, log *slog.Logger, m Cluster) (*Manager, error) {
-	c := newCatalog(&progress{changed: make(chan struct{})})
+	c := newCatalog(true)
 	k := newManager(c, s, live, log)
 	k.backend = &clusterBackend{catalog: c, store: s, live: live, notices: k.notices, exhausted: m.Exhausted, overflow: m.Overflow}
 	k.forward = m.Create

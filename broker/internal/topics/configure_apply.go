@@ -30,7 +30,7 @@ func (c *Configs) changeTopic(ctx context.Context, t *Topic, next map[string]str
 			c.log.Warn("setting has no effect on an internal topic", "topic", t.Name, "setting", name, "why", why)
 		}
 	}
-	if c.catalog.clustered() {
+	if c.catalog.clustered {
 		return nil
 	}
 	return c.refresh([]*Topic{t})
@@ -39,7 +39,7 @@ func (c *Configs) changeTopic(ctx context.Context, t *Topic, next map[string]str
 // changeBroker persists a broker's new settings and applies them, also to all topics. The caller holds the catalog
 // lock.
 func (c *Configs) changeBroker(ctx context.Context, node int32, next map[string]string) error {
-	if err := c.store.SetBroker(ctx, node, next); err != nil || c.catalog.clustered() {
+	if err := c.store.SetBroker(ctx, node, next); err != nil || c.catalog.clustered {
 		return err
 	}
 	c.setLive()
@@ -53,7 +53,7 @@ func (c *Configs) refresh(old []*Topic) error {
 	var changed []*Topic
 	for _, o := range old {
 		now := o.Topic // in a cluster the reconciler applies changes to the topic itself
-		if !c.catalog.clustered() {
+		if !c.catalog.clustered {
 			now = c.store.Image().ByID.Get(o.ID)
 		}
 		t := newTopic(c.live.View(), c.store.Image(), now, o.slots)

@@ -61,7 +61,7 @@ func (r *Manager) DeleteRecords(ctx context.Context, topic string, partition int
 
 // awaitLowWatermark waits until the low watermark reaches to, and returns it.
 func (r *Manager) awaitLowWatermark(ctx context.Context, p *partitions.Partition, to batch.Offset) (low int64, err error) {
-	if !r.clustered() {
+	if !r.clustered {
 		return int64(p.Start()), nil
 	}
 	ticker := time.NewTicker(5 * time.Millisecond)
