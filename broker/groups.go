@@ -19,8 +19,8 @@ import (
 func (c *coordination) openGroups(ctx context.Context) error {
 	limits := c.groupLimits()
 	c.groups = newDirectory(c, topics.OffsetsTopic, coordinators.Options[*group.Coordinator]{BelowMinISR: true,
-		Open: func(ctx context.Context, log partition.Leadership) (*group.Coordinator, error) {
-			offsets, err := group.OpenOffsets(ctx, func(context.Context, bool) ([]group.Log, error) { return []group.Log{log}, nil }, c.now)
+		Open: func(_ context.Context, log partition.Leadership) (*group.Coordinator, error) {
+			offsets, err := group.OpenOffsets(log, c.now)
 			if err != nil {
 				return nil, err
 			}

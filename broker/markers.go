@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -103,7 +102,7 @@ func (m *markers) append(x txn.Marker, p *partition.Partition, w waiterFunc) err
 		if err != nil {
 			return err
 		}
-		return c.Offsets.Marker(context.Background(), 0, group.Producer{ID: x.ID, Epoch: x.Epoch},
+		return c.Offsets.Marker(group.Producer{ID: x.ID, Epoch: x.Epoch},
 			int32(x.CoordinatorEpoch), x.Number, x.Commit, w)
 	}
 	kind := batch.Abort

@@ -26,8 +26,8 @@ func (c *coordination) openTransactions(ctx context.Context) error {
 		return c.leaders.Leader(p.Topic, p.Partition)
 	}, c.markers)
 	c.txns = newDirectory(c, topics.TransactionsTopic, coordinators.Options[*txn.Coordinator]{
-		Open: func(ctx context.Context, log partition.Leadership) (*txn.Coordinator, error) {
-			return txn.Open(ctx, c.txnOptions(log))
+		Open: func(_ context.Context, log partition.Leadership) (*txn.Coordinator, error) {
+			return txn.Open(c.txnOptions(log))
 		}})
 	return followLeadership(ctx, c, topics.TransactionsTopic, c.txns)
 }
@@ -42,7 +42,7 @@ func (c *coordination) txnOptions(log txn.Log) txn.Options {
 			AdmitWait:      c.waits.markers,
 			Version:        c.txnLevel(), Now: c.now, Steady: c.steady, Budget: c.budgets.Transactions,
 		},
-		Logs: func(context.Context, bool) ([]txn.Log, error) { return []txn.Log{log}, nil }, Sink: c.allMarkers, IDs: c.topics.Store(), OffsetsPartition: c.offsetsOf, Logger: c.logger,
+		Log: log, Sink: c.allMarkers, IDs: c.topics.Store(), OffsetsPartition: c.offsetsOf, Logger: c.logger,
 		IDBudget: c.budgets.TransactionalIDs, FeatureLevel: c.txnLevel,
 	}
 }

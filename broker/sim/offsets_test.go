@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"context"
 	"errors"
 	"time"
 
@@ -35,8 +34,7 @@ func (p *process) runGroupCoordinator() {
 	}
 	p.w.cover(loadBelowMinISR, !r.core.Settled())
 	k := &groupCoordinator{r: r, epoch: r.role.Epoch}
-	offsets, err := group.OpenOffsets(context.Background(),
-		func(context.Context, bool) ([]group.Log, error) { return []group.Log{k}, nil }, p.w.time)
+	offsets, err := group.OpenOffsets(k, p.w.time)
 	if err != nil {
 		p.w.failf("broker %d cannot load offsets: %v", p.n.id, err)
 	}
@@ -121,7 +119,7 @@ func (p *process) commit(id string, producer txn.Producer, offset batch.Offset, 
 			at := []group.Committed{{TopicPartition: consumed, Offset: offset}}
 			r := group.CommitRequest{Group: id, Generation: group.NoGeneration,
 				Producer: &group.Producer{ID: producer.ID, Epoch: producer.Epoch}, Offsets: at}
-			if err := k.groups.CommitOffsets(context.Background(), r, waiterFunc(func(err error) { respond(err) })); err != nil {
+			if err := k.groups.CommitOffsets(r, waiterFunc(func(err error) { respond(err) })); err != nil {
 				respond(err)
 			}
 		}
@@ -137,8 +135,7 @@ func (p *process) markOffsets(x marker, respond func(any)) {
 	}
 	err := k.r.invalidateGuards(x)
 	if err == nil {
-		err = k.groups.Offsets.Marker(context.Background(), 0,
-			group.Producer{ID: x.Producer.ID, Epoch: x.Producer.Epoch}, int32(x.coordinatorEpoch), x.number, x.Commit,
+		err = k.groups.Offsets.Marker(group.Producer{ID: x.Producer.ID, Epoch: x.Producer.Epoch}, int32(x.coordinatorEpoch), x.number, x.Commit,
 			waiterFunc(func(err error) { respond(err) }))
 	}
 	switch {
@@ -174,7 +171,7 @@ func (c *committer) work() {
 			if c.next != at {
 				return // the client has timed out and closed its connection
 			}
-			err := k.groups.Offsets.Commit(context.Background(), c.group,
+			err := k.groups.Offsets.Commit(c.group,
 				[]group.Committed{{TopicPartition: consumed, Offset: at}}, waiterFunc(func(err error) { respond(err) }))
 			if err != nil {
 				respond(err)

@@ -34,7 +34,7 @@ func offsetCommit(r *request) (listen.Pending, error) {
 	// Simple consumers may commit under the group "", as in Kafka.
 	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	if err == nil {
-		err = g.CommitOffsets(r.ctx, group.CommitRequest{
+		err = g.CommitOffsets(group.CommitRequest{
 			Group: req.GroupID, Identity: group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
 			Generation: group.Generation(req.GenerationID), Epochs: r.version >= 9, Retention: retention(req.RetentionTimeMs), Offsets: all,
 		}, done)

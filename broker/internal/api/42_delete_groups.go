@@ -27,7 +27,7 @@ func deleteGroups(r *request) (listen.Pending, error) {
 			g, err = awaitCoordinator(r, r.s.Groups, id)
 		}
 		if err == nil {
-			err = g.Admin.Delete(r.ctx, id, f)
+			err = g.Admin.Delete(id, f)
 		}
 		if err == nil {
 			deleted[id] = f

@@ -27,7 +27,7 @@ func offsetDelete(r *request) (listen.Pending, error) {
 	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	var errs []error
 	if err == nil {
-		errs, err = g.Admin.OffsetDelete(r.ctx, req.GroupID, all, done)
+		errs, err = g.Admin.OffsetDelete(req.GroupID, all, done)
 	}
 	if err != nil {
 		return r.respond(&wire.OffsetDeleteResponse{ErrorCode: r.s.groupCode(err)}), nil

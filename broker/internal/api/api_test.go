@@ -88,8 +88,8 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 		return txn.TopicPartition{Topic: topics.OffsetsTopic}, err
 	}
 	limits := group.Limits{MinSession: time.Millisecond, CommitTimeout: group.DefaultCommitTimeout, Topics: imagesOf(manager.Catalog)}
-	groups := directoryOf(t, manager, topics.OffsetsTopic, func(ctx context.Context, l partition.Leadership) (*group.Coordinator, error) {
-		offsets, err := group.OpenOffsets(ctx, func(context.Context, bool) ([]group.Log, error) { return []group.Log{l.Partition}, nil }, nil)
+	groups := directoryOf(t, manager, topics.OffsetsTopic, func(_ context.Context, l partition.Leadership) (*group.Coordinator, error) {
+		offsets, err := group.OpenOffsets(l.Partition, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -175,8 +175,8 @@ func directoryOf[C coordinators.Coordinator](t testing.TB, k *topics.Manager, to
 
 func txnDirectoryOf(t testing.TB, k *topics.Manager,
 	offsetsOf func(context.Context, string) (txn.TopicPartition, error)) *coordinators.Directory[*txn.Coordinator] {
-	return directoryOf(t, k, topics.TransactionsTopic, func(ctx context.Context, l partition.Leadership) (*txn.Coordinator, error) {
-		return txn.Open(ctx, txn.Options{Limits: txn.Limits{Version: 2}, Logs: func(context.Context, bool) ([]txn.Log, error) { return []txn.Log{l.Partition}, nil }, Sink: discardMarkers{}, IDs: k.Store(),
+	return directoryOf(t, k, topics.TransactionsTopic, func(_ context.Context, l partition.Leadership) (*txn.Coordinator, error) {
+		return txn.Open(txn.Options{Limits: txn.Limits{Version: 2}, Log: l.Partition, Sink: discardMarkers{}, IDs: k.Store(),
 			OffsetsPartition: offsetsOf})
 	})
 }

@@ -243,8 +243,7 @@ func TestCommitsStoreTopicID(t *testing.T) {
 	g, err := f.Groups.TryGet("g")
 	done := partition.NewFuture()
 	if err == nil {
-		err = g.Offsets.Marker(t.Context(), partition.ForKey("g", f.Topics.Topic(topics.OffsetsTopic).Partitions),
-			group.Producer{ID: batch.ProducerID(id), Epoch: batch.ProducerEpoch(epoch)}, 0, 0, true, done)
+		err = g.Offsets.Marker(group.Producer{ID: batch.ProducerID(id), Epoch: batch.ProducerEpoch(epoch)}, 0, 0, true, done)
 	}
 	if err != nil || done.Wait(t.Context()) != nil {
 		t.Fatal(err)

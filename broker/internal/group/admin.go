@@ -1,7 +1,6 @@
 package group
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -146,7 +145,7 @@ func listed(g *core) Listed {
 
 // Delete deletes a group and its offsets, and notifies w when the deletion is durable. If Delete returns an error, w is
 // not called. Errors: ErrNotFound, ErrNotEmpty, ErrNotAvailable and engine errors.
-func (a *Admin) Delete(ctx context.Context, id string, w partition.Waiter) error {
+func (a *Admin) Delete(id string, w partition.Waiter) error {
 	for {
 		e, open := a.groups.find(id, false)
 		if open && e == nil && a.offsets.Has(id) {
@@ -158,12 +157,8 @@ func (a *Admin) Delete(ctx context.Context, id string, w partition.Waiter) error
 		if e == nil {
 			return noGroup(ErrNotFound, id)
 		}
-		l, err := a.offsets.writers.forGroup(ctx, id)
-		if err != nil {
-			return err
-		}
 		if e.lockLive() {
-			err := e.delete(a.offsets, l, w)
+			err := e.delete(a.offsets, w)
 			e.mu.Unlock()
 			a.groups.remove(e)
 			return err
@@ -174,7 +169,7 @@ func (a *Admin) Delete(ctx context.Context, id string, w partition.Waiter) error
 // OffsetDelete deletes committed offsets and returns an error or nil per partition: ErrSubscribed if a member
 // subscribes to the topic. It notifies w when the other deletions are durable, unless it returns an error. Errors:
 // ErrNotFound; ErrNotEmpty if the group has non-consumer members; ErrNotAvailable and engine errors.
-func (a *Admin) OffsetDelete(ctx context.Context, id string, all []TopicPartition, w partition.Waiter) ([]error, error) {
+func (a *Admin) OffsetDelete(id string, all []TopicPartition, w partition.Waiter) ([]error, error) {
 	for {
 		e, open := a.groups.find(id, false)
 		if !open {
@@ -183,20 +178,17 @@ func (a *Admin) OffsetDelete(ctx context.Context, id string, all []TopicPartitio
 		if e == nil && !a.offsets.Has(id) {
 			return nil, noGroup(ErrNotFound, id)
 		}
-		l, err := a.offsets.writers.forGroup(ctx, id)
 		switch {
-		case err != nil:
-			return nil, err
 		case e == nil:
-			return make([]error, len(all)), a.offsets.drop(l, id, a.offsets.existing(id, all), nil, w)
+			return make([]error, len(all)), a.offsets.drop(id, a.offsets.existing(id, all), nil, w)
 		case e.lockLive():
 			defer e.mu.Unlock()
-			return a.offsetDeleteLocked(l, e, all, w)
+			return a.offsetDeleteLocked(e, all, w)
 		}
 	}
 }
 
-func (a *Admin) offsetDeleteLocked(l *writer, e *entry, all []TopicPartition, w partition.Waiter) ([]error, error) {
+func (a *Admin) offsetDeleteLocked(e *entry, all []TopicPartition, w partition.Waiter) ([]error, error) {
 	if e.group.share != nil {
 		return nil, fmt.Errorf("%w: %q is a share group, which has no committed offsets", ErrNotFound, e.group.id)
 	}
@@ -213,5 +205,5 @@ func (a *Admin) offsetDeleteLocked(l *writer, e *entry, all []TopicPartition, w 
 			free = append(free, tp)
 		}
 	}
-	return errs, a.offsets.drop(l, e.group.id, a.offsets.existing(e.group.id, free), nil, w)
+	return errs, a.offsets.drop(e.group.id, a.offsets.existing(e.group.id, free), nil, w)
 }

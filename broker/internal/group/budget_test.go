@@ -18,7 +18,7 @@ func TestBudget(t *testing.T) {
 	budget, log := &memory.State{Limit: 20 << 10, Logger: slog.New(slog.DiscardHandler)}, &memLog{}
 	c := startOn(t, Limits{Budget: budget}, log)
 	commit := func(group string, p int32) error {
-		return c.Commit(t.Context(), group, Identity{}, NoGeneration, []Committed{at("t", p, 1)}, partition.NewFuture())
+		return c.Commit(group, Identity{}, NoGeneration, []Committed{at("t", p, 1)}, partition.NewFuture())
 	}
 	var err error
 	for n := 0; err == nil && n < 100; n++ {
@@ -34,7 +34,7 @@ func TestBudget(t *testing.T) {
 		t.Errorf("a new classic group: %v", r.Err)
 	}
 	full := budget.Used()
-	if err := c.Admin.Delete(t.Context(), "g1", partition.NewFuture()); err != nil || budget.Used() >= full {
+	if err := c.Admin.Delete("g1", partition.NewFuture()); err != nil || budget.Used() >= full {
 		t.Errorf("after a deletion: %v, %d of %d bytes", err, budget.Used(), full)
 	}
 	before := budget.Used()

@@ -97,8 +97,7 @@ func TestRestartPreservesState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, w := &memLog{}, newFakeTopics(fourPartitions)
 		open := func() *Coordinator {
-			made := true
-			o, err := OpenOffsets(t.Context(), logsOf(&made, s), nil)
+			o, err := OpenOffsets(s, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -123,15 +122,15 @@ func TestRestartPreservesState(t *testing.T) {
 				if rapid.Bool().Draw(t, "txn") {
 					r.Producer = &Producer{7, 0}
 				}
-				done(c.CommitOffsets(t.Context(), r, f), f)
+				done(c.CommitOffsets(r, f), f)
 			},
 			"marker": func(t *rapid.T) {
 				f := partition.NewFuture()
-				done(c.Offsets.Marker(t.Context(), 0, Producer{7, 0}, 0, 0, rapid.Bool().Draw(t, "commit"), f), f)
+				done(c.Offsets.Marker(Producer{7, 0}, 0, 0, rapid.Bool().Draw(t, "commit"), f), f)
 			},
 			"delete": func(t *rapid.T) {
 				f := partition.NewFuture()
-				done(c.Admin.Delete(t.Context(), group(), f), f)
+				done(c.Admin.Delete(group(), f), f)
 			},
 			"expire": func(t *rapid.T) {
 				c.expirer.expire(c.ctx, time.Now().Add(time.Duration(rapid.IntRange(0, 300).Draw(t, "hours"))*time.Hour))
@@ -243,7 +242,7 @@ func TestOversizedNames(t *testing.T) {
 	if a := wait(t, c.ConsumerHeartbeat("g", full(long, 0))); !errors.Is(a.Err, ErrInvalidGroup) {
 		t.Errorf("%v", a.Err)
 	}
-	if err := c.Offsets.Commit(t.Context(), "g", []Committed{{Metadata: long}}, partition.NewFuture()); !errors.Is(err, record.ErrRecord) {
+	if err := c.Offsets.Commit("g", []Committed{{Metadata: long}}, partition.NewFuture()); !errors.Is(err, record.ErrRecord) {
 		t.Errorf("%v", err)
 	}
 	if len(c.groups.byID) != 0 {

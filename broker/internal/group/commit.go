@@ -1,7 +1,6 @@
 package group
 
 import (
-	"context"
 	"fmt"
 	"time"
 
@@ -20,15 +19,15 @@ type CommitRequest struct {
 }
 
 // Commit is CommitOffsets for versions before 9.
-func (c *Coordinator) Commit(ctx context.Context, id string, ident Identity, g Generation, all []Committed, w partition.Waiter) error {
-	return c.CommitOffsets(ctx, CommitRequest{Group: id, Identity: ident, Generation: g, Offsets: all}, w)
+func (c *Coordinator) Commit(id string, ident Identity, g Generation, all []Committed, w partition.Waiter) error {
+	return c.CommitOffsets(CommitRequest{Group: id, Identity: ident, Generation: g, Offsets: all}, w)
 }
 
 // CommitOffsets validates the request against the group and commits its offsets atomically. It notifies w when they are
 // durable, unless it returns an error. Transactional offsets take effect when Offsets.Marker commits the transaction.
 // Errors: ErrUnknownMember, ErrIllegalGeneration, ErrRebalanceInProgress, ErrFencedInstance, ErrStaleEpoch,
 // ErrUnsupportedVersion, ErrNotFound, ErrNotAvailable, ErrOffsetsSize, and engine errors such as ErrFencedProducer.
-func (c *Coordinator) CommitOffsets(ctx context.Context, r CommitRequest, w partition.Waiter) error {
+func (c *Coordinator) CommitOffsets(r CommitRequest, w partition.Waiter) error {
 	for {
 		e, open := c.groups.find(r.Group, false)
 		switch {
@@ -40,13 +39,8 @@ func (c *Coordinator) CommitOffsets(ctx context.Context, r CommitRequest, w part
 			return noGroup(ErrNotFound, r.Group)
 		case e == nil && r.Generation >= 0:
 			return noGroup(ErrIllegalGeneration, r.Group)
-		}
-		l, err := c.Offsets.writers.forGroup(ctx, r.Group)
-		switch {
-		case err != nil:
-			return err
 		case e == nil: // a simple consumer's group, which has only offsets
-			return c.append(l, r, w)
+			return c.append(r, w)
 		case e.lockLive():
 			defer e.mu.Unlock()
 			if e.closed {
@@ -55,19 +49,19 @@ func (c *Coordinator) CommitOffsets(ctx context.Context, r CommitRequest, w part
 			if err := e.group.checkCommit(time.Now(), r); err != nil {
 				return err
 			}
-			return c.append(l, r, w) // under the lock, so the generation cannot change between the check and the append
+			return c.append(r, w) // under the lock, so the generation cannot change between the check and the append
 		}
 	}
 }
 
-func (c *Coordinator) append(l *writer, r CommitRequest, w partition.Waiter) error {
+func (c *Coordinator) append(r CommitRequest, w partition.Waiter) error {
 	if err := c.admitOffsets(r.Group, r.Offsets); err != nil {
 		return err
 	}
 	if r.Producer != nil {
-		return c.Offsets.txnCommit(l, r.Group, *r.Producer, r.Offsets, w)
+		return c.Offsets.txnCommit(r.Group, *r.Producer, r.Offsets, w)
 	}
-	return c.Offsets.commit(l, r.Group, r.Retention, r.Offsets, w)
+	return c.Offsets.commit(r.Group, r.Retention, r.Offsets, w)
 }
 
 // FetchRequest is one group of an OffsetFetch.

@@ -23,7 +23,7 @@ func TestCompactionChangesNoOffset(t *testing.T) {
 			for i, p := range by {
 				done := partition.NewFuture()
 				r := CommitRequest{Group: "g", Generation: NoGeneration, Producer: p, Offsets: []Committed{at("t", 0, batch.Offset(10+i))}}
-				if err := c.CommitOffsets(t.Context(), r, done); err != nil || done.Wait(t.Context()) != nil {
+				if err := c.CommitOffsets(r, done); err != nil || done.Wait(t.Context()) != nil {
 					t.Fatal(err)
 				}
 			}
@@ -32,7 +32,7 @@ func TestCompactionChangesNoOffset(t *testing.T) {
 					continue
 				}
 				done := partition.NewFuture()
-				if err := c.Offsets.Marker(t.Context(), 0, *p, 0, 0, true, done); err != nil || done.Wait(t.Context()) != nil {
+				if err := c.Offsets.Marker(*p, 0, 0, true, done); err != nil || done.Wait(t.Context()) != nil {
 					t.Fatal(err)
 				}
 			}

@@ -68,7 +68,7 @@ func (c *Coordinator) heartbeatLocked(e *entry, h consumer.Heartbeat, respond fu
 	}
 	a, kvs, err := e.group.heartbeat(time.Now(), h)
 	result := HeartbeatResult{Result: a, Err: err}
-	e.save(c.ctx, c.Offsets, kvs, func(writeErr error) {
+	e.save(c.Offsets, kvs, func(writeErr error) {
 		if writeErr != nil {
 			result = HeartbeatResult{Err: ErrNotAvailable}
 		}

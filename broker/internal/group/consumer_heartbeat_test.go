@@ -60,7 +60,7 @@ func TestConsumerGroupSurvivesCrash(t *testing.T) {
 		commit := func(c *Coordinator, r CommitRequest) error {
 			f := partition.NewFuture()
 			r.Group, r.Offsets = "g", []Committed{at("t", 0, 5)}
-			if err := c.CommitOffsets(t.Context(), r, f); err != nil {
+			if err := c.CommitOffsets(r, f); err != nil {
 				return err
 			}
 			return f.Wait(t.Context())
@@ -104,7 +104,7 @@ func TestConsumerGroupSurvivesCrash(t *testing.T) {
 		if d, err := c.Admin.Describe("g"); d.State != "Dead" || !errors.Is(err, ErrNotFound) {
 			t.Errorf("%+v %v", d, err)
 		}
-		if err := c.Admin.Delete(t.Context(), "g", partition.NewFuture()); !errors.Is(err, ErrNotEmpty) {
+		if err := c.Admin.Delete("g", partition.NewFuture()); !errors.Is(err, ErrNotEmpty) {
 			t.Error(err)
 		}
 		time.Sleep(46 * time.Second)
@@ -113,7 +113,7 @@ func TestConsumerGroupSurvivesCrash(t *testing.T) {
 			t.Errorf("%+v after all sessions expired", l)
 		}
 		f := partition.NewFuture()
-		if err := errors.Join(c.Admin.Delete(t.Context(), "g", f), f.Wait(t.Context())); err != nil {
+		if err := errors.Join(c.Admin.Delete("g", f), f.Wait(t.Context())); err != nil {
 			t.Error(err)
 		}
 		third := startOn(t, w.limits(), s)
@@ -231,7 +231,7 @@ func TestOnlineMigration(t *testing.T) {
 			}
 		}
 		f := partition.NewFuture()
-		if err := errors.Join(c.Commit(t.Context(), "g", ident, 2, []Committed{at("t", 1, 8)}, f), f.Wait(t.Context())); err != nil {
+		if err := errors.Join(c.Commit("g", ident, 2, []Committed{at("t", 1, 8)}, f), f.Wait(t.Context())); err != nil {
 			t.Errorf("a member of the classic protocol commits by its generation: %v", err)
 		}
 

@@ -14,7 +14,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/timerqueue"
 )
 
-// Coordinator is the group coordinator for the groups stored in its Logs. It is safe for concurrent use.
+// Coordinator is the group coordinator for the groups stored in one partition of __consumer_offsets. It is
+// safe for concurrent use.
 type Coordinator struct {
 	Offsets *Offsets
 	Admin   Admin
@@ -82,7 +83,7 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, respond func(any))
 	if _, heartbeat := ev.(Heartbeat); e.group.classic != nil && !heartbeat { // its members change without a record
 		e.chargeMembers(e.group.memberBytes())
 	}
-	e.execute(c.ctx, c.Offsets, fx, kvs)
+	e.execute(c.Offsets, fx, kvs)
 	c.finishStep(e)
 	return true
 }
@@ -212,7 +213,7 @@ func (c *Coordinator) LeaveAsync(id string, members []Identity, reasons ...strin
 func (c *Coordinator) restore() {
 	if c.limits.Topics != nil { // the broker may have crashed between deleting a topic and deleting its offsets
 		now := c.Image()
-		c.Offsets.dropTopics(c.ctx, c.Offsets.Names(),
+		c.Offsets.dropTopics(c.Offsets.Names(),
 			func(o Committed) bool { _, exists := now.Topic(o.Topic); return !exists || o.recreated(now) })
 	}
 	now := time.Now() // only now: the log may be slow, and no heartbeat can arrive yet
@@ -248,7 +249,7 @@ func (c *Coordinator) restore() {
 func (c *Coordinator) TopicsDeleted(names ...string) {
 	c.Shares.tickAll()
 	now := c.Image()
-	c.Offsets.dropTopics(c.ctx, c.Offsets.groupsOf(names), func(o Committed) bool {
+	c.Offsets.dropTopics(c.Offsets.groupsOf(names), func(o Committed) bool {
 		t, exists := now.Topic(o.Topic)
 		return slices.Contains(names, o.Topic) && (!exists || o.TopicID != t.ID)
 	})

@@ -1,7 +1,6 @@
 package group
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -73,23 +72,9 @@ func (s *memLog) Replay(f func(batch.Batch) error) error {
 	return nil
 }
 
-func logsOf(made *bool, logs ...*memLog) Logs {
-	return func(_ context.Context, create bool) ([]Log, error) {
-		if *made = *made || create; !*made {
-			return nil, nil
-		}
-		var out []Log
-		for _, s := range logs {
-			out = append(out, s)
-		}
-		return out, nil
-	}
-}
-
-func startOn(t *testing.T, l Limits, logs ...*memLog) *Coordinator {
+func startOn(t *testing.T, l Limits, log *memLog) *Coordinator {
 	t.Helper()
-	made := slices.ContainsFunc(logs, func(s *memLog) bool { return len(s.batches) > 0 })
-	o, err := OpenOffsets(t.Context(), logsOf(&made, logs...), nil)
+	o, err := OpenOffsets(log, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,7 +180,7 @@ func TestCloseFailsParkedRequests(t *testing.T) {
 		for name, err := range map[string]error{
 			"parked": wait(t, parked).Err, "join": wait(t, c.Join("g", "", j)).Err, "sync": wait(t, c.Sync("g", Sync{})).Err,
 			"heartbeat": c.Heartbeat("g", Identity{}, 0), "leave": c.Leave("g", []Identity{{}})[0],
-			"commit": c.Commit(t.Context(), "g", Identity{}, -1, nil, partition.NewFuture()),
+			"commit": c.Commit("g", Identity{}, -1, nil, partition.NewFuture()),
 		} {
 			if !errors.Is(err, ErrNotAvailable) {
 				t.Errorf("%s: %v", name, err)
@@ -246,7 +231,7 @@ func TestCommitVisibleAfterFlush(t *testing.T) {
 	defer c.Close()
 	commit := func(o batch.Offset) *partition.Future {
 		f := partition.NewFuture()
-		if err := c.Commit(t.Context(), "g", Identity{}, NoGeneration, []Committed{at("t", 0, o), at("t", 1, o+1)}, f); err != nil {
+		if err := c.Commit("g", Identity{}, NoGeneration, []Committed{at("t", 0, o), at("t", 1, o+1)}, f); err != nil {
 			t.Fatal(err)
 		}
 		return f
@@ -275,22 +260,22 @@ func TestCommitVisibleAfterFlush(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	s.appendErr = engine.ErrFull
-	if err := c.Commit(t.Context(), "g", Identity{}, NoGeneration, []Committed{at("t", 0, 1)},
+	if err := c.Commit("g", Identity{}, NoGeneration, []Committed{at("t", 0, 1)},
 		partition.NewFuture()); !errors.Is(err, engine.ErrFull) {
 		t.Error(err)
 	}
-	if err := c.Commit(t.Context(), "g2", Identity{}, 4, nil, partition.NewFuture()); !errors.Is(err, ErrIllegalGeneration) {
+	if err := c.Commit("g2", Identity{}, 4, nil, partition.NewFuture()); !errors.Is(err, ErrIllegalGeneration) {
 		t.Error(err)
 	}
 }
 
 func TestOffsetsAreLoaded(t *testing.T) {
-	logs := []*memLog{{}, {}, {}}
-	c := startOn(t, Limits{}, logs...)
+	log := &memLog{}
+	c := startOn(t, Limits{}, log)
 	for i := range 50 {
 		f := partition.NewFuture()
 		all := []Committed{{TopicPartition{"t", int32(i % 3)}, consumer.ID{9}, batch.Offset(i), 4, fmt.Sprint("meta ", i)}}
-		if err := errors.Join(c.Commit(t.Context(), fmt.Sprint("group ", i%7), Identity{}, NoGeneration, all, f),
+		if err := errors.Join(c.Commit(fmt.Sprint("group ", i%7), Identity{}, NoGeneration, all, f),
 			f.Wait(t.Context())); err != nil {
 			t.Fatal(err)
 		}
@@ -303,10 +288,10 @@ func TestOffsetsAreLoaded(t *testing.T) {
 	}
 	b.Add(time.Now(), key, nil) // a tombstone
 	b.Add(time.Now(), []byte{0, 17, 0, 1, 'g'}, []byte("a streams group of a real Kafka"))
-	if _, err := logs[partition.ForKey("group 0", 3)].Append(b.Batch(), nil, partition.NewFuture()); err != nil {
+	if _, err := log.Append(b.Batch(), nil, partition.NewFuture()); err != nil {
 		t.Fatal(err)
 	}
-	again := startOn(t, Limits{}, logs...)
+	again := startOn(t, Limits{}, log)
 	defer again.Close()
 	for g := range 7 {
 		for p := range int32(3) {
@@ -349,8 +334,8 @@ func FuzzLoad(f *testing.F) {
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		var b batch.Builder
 		b.Add(time.UnixMilli(1), key, value)
-		o := newOffsets(nil, nil)
-		if err := o.loader(&writer{log: &memLog{batches: []batch.Batch{b.Batch()}}}).replay(); err != nil {
+		o := newOffsets(&memLog{batches: []batch.Batch{b.Batch()}}, nil)
+		if err := o.loader().replay(); err != nil {
 			if !errors.Is(err, record.ErrRecord) {
 				t.Errorf("%v is not ErrRecord", err)
 			}
@@ -387,7 +372,7 @@ func TestMemberCommitToOffsetsOnlyGroup(t *testing.T) {
 	c := startOn(t, Limits{}, new(memLog))
 	defer c.Close()
 	done := partition.NewFuture()
-	if err := c.Commit(t.Context(), "g", Identity{}, NoGeneration, []Committed{at("t", 0, 1)}, done); err != nil {
+	if err := c.Commit("g", Identity{}, NoGeneration, []Committed{at("t", 0, 1)}, done); err != nil {
 		t.Fatal(err)
 	}
 	if err := done.Wait(t.Context()); err != nil {
@@ -398,7 +383,7 @@ func TestMemberCommitToOffsetsOnlyGroup(t *testing.T) {
 			"none": map[bool]error{false: ErrIllegalGeneration, true: ErrNotFound}[epochs]} {
 			r := CommitRequest{Group: id, Identity: Identity{Member: "m"}, Generation: 3, Epochs: epochs,
 				Offsets: []Committed{at("t", 0, 2)}}
-			if err := c.CommitOffsets(t.Context(), r, partition.NewFuture()); !errors.Is(err, want) {
+			if err := c.CommitOffsets(r, partition.NewFuture()); !errors.Is(err, want) {
 				t.Errorf("group %q, epochs %v: %v, want %v", id, epochs, err, want)
 			}
 		}

@@ -66,8 +66,8 @@
 //
 // # Locks
 //
-// The order is table.mu, entry.mu (one group), writer.mu (one partition of __consumer_offsets, held during an append).
-// Offsets.mu, writers.mu, queue.mu, delayedResponse.mu, RebalanceLog.mu and the timer queue's lock are leaves. The
+// The order is table.mu, entry.mu (one group), writer.mu (held during an append).
+// Offsets.mu, queue.mu, delayedResponse.mu, RebalanceLog.mu and the timer queue's lock are leaves. The
 // engine's durability callbacks take only Offsets.mu, queue.mu and delayedResponse.mu, so an append may wait for the
 // engine under the other locks. No lock is held across a blocking channel operation.
 //

@@ -1,7 +1,6 @@
 package group
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -132,28 +131,28 @@ func TestRejectedRecordsAreRetriedFirst(t *testing.T) {
 func commitOffset(t *testing.T, c *Coordinator, group, topic string, o batch.Offset) {
 	t.Helper()
 	f := partition.NewFuture()
-	if err := errors.Join(c.Offsets.Commit(t.Context(), group, []Committed{at(topic, 0, o)}, f), f.Wait(t.Context())); err != nil {
+	if err := errors.Join(c.Offsets.Commit(group, []Committed{at(topic, 0, o)}, f), f.Wait(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func TestTransactionalOffsets(t *testing.T) {
-	logs := []*memLog{{}, {}, {}}
-	c := startOn(t, Limits{}, logs...)
+	log := &memLog{}
+	c := startOn(t, Limits{}, log)
 	g := "group"
 	commitOffset(t, c, g, "t", 1)
 	send := func(p Producer, all ...Committed) {
 		t.Helper()
 		f := partition.NewFuture()
 		r := CommitRequest{Group: g, Generation: NoGeneration, Producer: &p, Offsets: all}
-		if err := errors.Join(c.CommitOffsets(t.Context(), r, f), f.Wait(t.Context())); err != nil {
+		if err := errors.Join(c.CommitOffsets(r, f), f.Wait(t.Context())); err != nil {
 			t.Fatal(err)
 		}
 	}
 	end := func(c *Coordinator, p Producer, commit bool) {
 		t.Helper()
 		f := partition.NewFuture()
-		if err := errors.Join(c.Offsets.Marker(t.Context(), partition.ForKey(g, 3), p, 0, 0, commit, f), f.Wait(t.Context())); err != nil {
+		if err := errors.Join(c.Offsets.Marker(p, 0, 0, commit, f), f.Wait(t.Context())); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -174,7 +173,7 @@ func TestTransactionalOffsets(t *testing.T) {
 	send(two, at("v", 0, 20))
 	check(c, false, 1)
 	check(c, true, ErrUnstable, ErrUnstable, ErrUnstable)
-	restarted := startOn(t, Limits{}, logs...)
+	restarted := startOn(t, Limits{}, log)
 	check(restarted, false, 1)
 	check(restarted, true, ErrUnstable, ErrUnstable, ErrUnstable)
 	restarted.Close()
@@ -188,14 +187,11 @@ func TestTransactionalOffsets(t *testing.T) {
 	end(c, two, true) // the later record wins
 	check(c, true, 31, 11)
 	c.Close()
-	restarted = startOn(t, Limits{}, logs...)
+	restarted = startOn(t, Limits{}, log)
 	defer restarted.Close()
 	check(restarted, true, 31, 11)
 	if n := len(restarted.Offsets.cache.openTxns); n != 0 {
 		t.Errorf("%d transactions are open after all ended", n)
-	}
-	if err := restarted.Offsets.Marker(t.Context(), 3, one, 0, 0, true, partition.NewFuture()); !errors.Is(err, ErrNotAvailable) {
-		t.Errorf("unknown partition: %v", err)
 	}
 }
 
@@ -213,15 +209,15 @@ func TestTransactionsOfMembers(t *testing.T) {
 	} {
 		f := partition.NewFuture()
 		r := CommitRequest{Group: "g", Identity: x.ident, Generation: x.g, Producer: &Producer{1, 0}, Offsets: []Committed{at("t", 0, 1)}}
-		if err := c.CommitOffsets(t.Context(), r, f); !errors.Is(err, x.want) {
+		if err := c.CommitOffsets(r, f); !errors.Is(err, x.want) {
 			t.Errorf("%+v %d: %v, want %v", x.ident, x.g, err, x.want)
 		}
 	}
-	if err := c.CommitOffsets(t.Context(), CommitRequest{Group: "none", Generation: 3, Epochs: true},
+	if err := c.CommitOffsets(CommitRequest{Group: "none", Generation: 3, Epochs: true},
 		partition.NewFuture()); !errors.Is(err, ErrNotFound) {
 		t.Errorf("version 9, no group: %v", err)
 	}
-	if err := c.CommitOffsets(t.Context(), CommitRequest{Group: "g", Generation: -1},
+	if err := c.CommitOffsets(CommitRequest{Group: "g", Generation: -1},
 		partition.NewFuture()); !errors.Is(err, ErrUnknownMember) {
 		t.Errorf("no member, not transactional: %v", err)
 	}
@@ -247,7 +243,7 @@ func TestListAndDelete(t *testing.T) {
 	}
 	del := func(id string) error {
 		f := partition.NewFuture()
-		if err := c.Admin.Delete(t.Context(), id, f); err != nil {
+		if err := c.Admin.Delete(id, f); err != nil {
 			return err
 		}
 		return f.Wait(t.Context())
@@ -283,20 +279,20 @@ func TestOffsetDelete(t *testing.T) {
 	commitOffset(t, c, "g", "read", 1)
 	commitOffset(t, c, "g", "old", 1)
 	f := partition.NewFuture()
-	errs, err := c.Admin.OffsetDelete(t.Context(), "g", []TopicPartition{{"read", 0}, {"old", 0}, {"old", 9}}, f)
+	errs, err := c.Admin.OffsetDelete("g", []TopicPartition{{"read", 0}, {"old", 0}, {"old", 9}}, f)
 	if err := errors.Join(err, f.Wait(t.Context())); err != nil || !errors.Is(errs[0], ErrSubscribed) || errs[1] != nil || errs[2] != nil {
 		t.Errorf("%v %v", errs, err)
 	}
 	if got := c.Offsets.All("g"); len(got) != 1 || got[0].Topic != "read" {
 		t.Errorf("%+v", got)
 	}
-	if _, err := c.Admin.OffsetDelete(t.Context(), "none", nil, f); !errors.Is(err, ErrNotFound) {
+	if _, err := c.Admin.OffsetDelete("none", nil, f); !errors.Is(err, ErrNotFound) {
 		t.Error(err)
 	}
 	j := anyJoin("")
 	j.RequireKnownID, j.ProtocolType = false, "connect"
 	wait(t, c.Join("workers", "", j))
-	if _, err := c.Admin.OffsetDelete(t.Context(), "workers", []TopicPartition{{"t", 0}}, f); !errors.Is(err, ErrNotEmpty) {
+	if _, err := c.Admin.OffsetDelete("workers", []TopicPartition{{"t", 0}}, f); !errors.Is(err, ErrNotEmpty) {
 		t.Error(err)
 	}
 }
@@ -357,9 +353,8 @@ func TestWallClockJumps(t *testing.T) {
 		const year = 365 * 24 * time.Hour
 		var skew atomic.Int64
 		now := func() time.Time { return time.Now().Round(0).Add(time.Duration(skew.Load())) }
-		var made bool
 		s := &memLog{}
-		o, err := OpenOffsets(t.Context(), logsOf(&made, s), now)
+		o, err := OpenOffsets(s, now)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -409,7 +404,7 @@ func TestPerCommitRetention(t *testing.T) {
 			w := partition.NewFuture()
 			r := CommitRequest{Group: "g", Generation: NoGeneration, Retention: retention,
 				Offsets: []Committed{{TopicPartition: TopicPartition{topic, 0}, Offset: 7}}}
-			if err := errors.Join(c.CommitOffsets(t.Context(), r, w), w.Wait(t.Context())); err != nil {
+			if err := errors.Join(c.CommitOffsets(r, w), w.Wait(t.Context())); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -474,7 +469,7 @@ func TestDeleteWritesRejectedRecords(t *testing.T) {
 		}
 		refuse(nil)
 		f := partition.NewFuture()
-		if err := errors.Join(c.Admin.Delete(t.Context(), "g", f), f.Wait(t.Context())); err != nil {
+		if err := errors.Join(c.Admin.Delete("g", f), f.Wait(t.Context())); err != nil {
 			t.Fatal(err)
 		}
 		beat(t, c, "g", full("new", 0))
@@ -498,18 +493,12 @@ func (s slowLog) Append(b batch.Batch, own engine.Owner, w partition.Waiter) (en
 // log. Members cannot reach the coordinator during that time.
 func TestSessionsStartAfterLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		logs, w := []*memLog{{}, {}}, newFakeTopics(fourPartitions)
-		c := startOn(t, w.limits(), logs...)
-		other := "other"
-		for partition.ForKey(other, 2) == partition.ForKey("g", 2) {
-			other += "s"
-		}
+		log, w := &memLog{}, newFakeTopics(fourPartitions)
+		c := startOn(t, w.limits(), log)
 		member := formGroup(t, c, "g", "t")
-		commitOffset(t, c, other, "gone", 1)
+		commitOffset(t, c, "other", "gone", 1)
 		c.Close()
-		both := []Log{logs[0], logs[1]}
-		both[partition.ForKey(other, 2)] = slowLog{logs[partition.ForKey(other, 2)]}
-		o, err := OpenOffsets(t.Context(), func(context.Context, bool) ([]Log, error) { return both, nil }, nil)
+		o, err := OpenOffsets(slowLog{log}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

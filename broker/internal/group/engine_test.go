@@ -1,7 +1,6 @@
 package group
 
 import (
-	"context"
 	"errors"
 	"math/rand/v2"
 	"testing"
@@ -18,15 +17,11 @@ func onEngine(t *testing.T, fs disk.FS) (*Coordinator, *engine.Engine) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var logs []Log
-	for _, name := range []string{"offsets-0", "offsets-1"} {
-		p, err := partition.Open(e, name, 1, engine.LogOptions{Compact: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		logs = append(logs, p)
+	p, err := partition.Open(e, "offsets-0", 1, engine.LogOptions{Compact: true})
+	if err != nil {
+		t.Fatal(err)
 	}
-	o, err := OpenOffsets(t.Context(), func(context.Context, bool) ([]Log, error) { return logs, nil }, nil)
+	o, err := OpenOffsets(p, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,14 +36,14 @@ func TestOnTheEngine(t *testing.T) {
 	a := beat(t, c, "modern", full("m", 0))
 	send := func(p Producer, o ...Committed) error {
 		f := partition.NewFuture()
-		if err := c.CommitOffsets(t.Context(), CommitRequest{Group: "classic", Generation: -1, Producer: &p, Offsets: o}, f); err != nil {
+		if err := c.CommitOffsets(CommitRequest{Group: "classic", Generation: -1, Producer: &p, Offsets: o}, f); err != nil {
 			return err
 		}
 		return f.Wait(t.Context())
 	}
 	end := func(p Producer, commit bool) error {
 		f := partition.NewFuture()
-		if err := c.Offsets.Marker(t.Context(), partition.ForKey("classic", 2), p, 3, 0, commit, f); err != nil {
+		if err := c.Offsets.Marker(p, 3, 0, commit, f); err != nil {
 			return err
 		}
 		return f.Wait(t.Context())

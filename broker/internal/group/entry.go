@@ -1,7 +1,6 @@
 package group
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -55,7 +54,7 @@ func (e *entry) close() {
 }
 
 // execute writes a step's records and then delivers its responses. The caller holds mu.
-func (e *entry) execute(ctx context.Context, o *Offsets, fx []Effect, kvs []keyValue) {
+func (e *entry) execute(o *Offsets, fx []Effect, kvs []keyValue) {
 	var responses []func(err error)
 	for _, f := range fx {
 		if s, ok := f.Result.(Save); ok {
@@ -72,7 +71,7 @@ func (e *entry) execute(ctx context.Context, o *Offsets, fx []Effect, kvs []keyV
 			respond(f.Result)
 		})
 	}
-	e.save(ctx, o, kvs, func(err error) {
+	e.save(o, kvs, func(err error) {
 		for _, f := range responses {
 			f(err)
 		}
@@ -81,7 +80,7 @@ func (e *entry) execute(ctx context.Context, o *Offsets, fx []Effect, kvs []keyV
 
 // save appends a group's records and calls respond when they and all earlier ones are durable (G7). If the log rejects
 // them (a full disk), respond gets the error and the records are retried before the next response. The caller holds mu.
-func (e *entry) save(ctx context.Context, o *Offsets, kvs []keyValue, respond func(err error)) {
+func (e *entry) save(o *Offsets, kvs []keyValue, respond func(err error)) {
 	if changesMembers(kvs) {
 		e.chargeMembers(e.group.memberBytes())
 	}
@@ -96,14 +95,14 @@ func (e *entry) save(ctx context.Context, o *Offsets, kvs []keyValue, respond fu
 		return
 	}
 	a.startTimer(e.group.limits.CommitTimeout)
-	l, err := o.writers.forGroup(ctx, e.group.id)
+	var err error
 	for err == nil && len(kvs) > 0 {
 		first, rest := e.group.nextBatch(kvs)
 		done := t.Done
 		if len(rest) > 0 {
 			done = func(error) {} // if it fails, so does the last
 		}
-		if err = l.write(first, done); err == nil {
+		if err = o.writer.write(first, done); err == nil {
 			kvs = rest
 		}
 	}
@@ -137,7 +136,7 @@ func merge(old, kvs []keyValue) []keyValue {
 }
 
 // delete deletes an empty group and its offsets. The caller holds mu and afterwards removes the entry from the table.
-func (e *entry) delete(o *Offsets, l *writer, w partition.Waiter) error {
+func (e *entry) delete(o *Offsets, w partition.Waiter) error {
 	id := e.group.id
 	if !e.group.empty() {
 		return fmt.Errorf("%w: %q has members", ErrNotEmpty, id)
@@ -145,11 +144,11 @@ func (e *entry) delete(o *Offsets, l *writer, w partition.Waiter) error {
 	// departed members may still be in the log
 	last, rest := e.group.nextBatch(merge(e.unsaved, e.group.tombstones()))
 	for ; len(rest) > 0; last, rest = e.group.nextBatch(rest) {
-		if err := l.write(last, func(error) {}); err != nil {
+		if err := o.writer.write(last, func(error) {}); err != nil {
 			return err
 		}
 	}
-	err := o.drop(l, id, o.partitionsOf(id), last, w)
+	err := o.drop(id, o.partitionsOf(id), last, w)
 	if err == nil {
 		e.deleted = true
 		e.chargeMembers(0) // pending member IDs

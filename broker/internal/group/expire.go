@@ -44,26 +44,22 @@ func (x *expirer) expire(ctx context.Context, now time.Time) {
 		if ctx.Err() != nil {
 			return
 		}
-		x.expireGroup(ctx, id, now)
+		x.expireGroup(id, now)
 	}
 }
 
 // expireGroup expires one group. It ignores errors: the engine reports disk errors, and the next pass retries.
-func (x *expirer) expireGroup(ctx context.Context, id string, now time.Time) {
-	l, err := x.offsets.writers.forGroup(ctx, id)
-	if err != nil {
-		return
-	}
+func (x *expirer) expireGroup(id string, now time.Time) {
 	none := partition.NewFuture()
 	e, open := x.groups.find(id, false)
 	if !open {
 		return
 	}
 	if e == nil {
-		l.mu.Lock() // no commit may come between the check and the tombstones
-		defer l.mu.Unlock()
+		x.offsets.writer.mu.Lock() // no commit may come between the check and the tombstones
+		defer x.offsets.writer.mu.Unlock()
 		due, _ := x.offsets.expired(id, now, x.limits.Retention(), time.Time{}, nil)
-		_ = x.offsets.dropLocked(l, id, due, nil, none) // retried by the next pass
+		_ = x.offsets.dropLocked(id, due, nil, none) // retried by the next pass
 		return
 	}
 	if !e.lockLive() {
@@ -76,9 +72,9 @@ func (x *expirer) expireGroup(ctx context.Context, id string, now time.Time) {
 		due, remaining = x.offsets.expired(id, now, x.limits.Retention(), since, subscribed)
 	}
 	if !remaining && e.group.empty() && e.group.noPendingMembers() {
-		_ = e.delete(x.offsets, l, none) // retried by the next pass
+		_ = e.delete(x.offsets, none) // retried by the next pass
 	} else {
-		_ = x.offsets.drop(l, id, due, nil, none)
+		_ = x.offsets.drop(id, due, nil, none)
 	}
 	e.mu.Unlock()
 	x.groups.remove(e)

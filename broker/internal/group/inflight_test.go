@@ -29,7 +29,7 @@ func TestDeleteWithCommitInFlight(t *testing.T) {
 		"the old offset expires and the new one is transactional": {simple, expire, true, 0, 2},
 		"the topic is deleted":                                    {simple, func(c *Coordinator) { c.TopicsDeleted("t") }, false, 1, -1},
 		"the group is deleted": {member,
-			func(c *Coordinator) { _ = c.Admin.Delete(t.Context(), "g", partition.NewFuture()) }, false, 1, -1},
+			func(c *Coordinator) { _ = c.Admin.Delete("g", partition.NewFuture()) }, false, 1, -1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -44,7 +44,7 @@ func TestDeleteWithCommitInFlight(t *testing.T) {
 					r.Producer = &Producer{7, 0}
 				}
 				done := partition.NewFuture()
-				if err := c.CommitOffsets(t.Context(), r, done); err != nil {
+				if err := c.CommitOffsets(r, done); err != nil {
 					t.Fatal(err)
 				}
 				x.out(c)
@@ -55,7 +55,7 @@ func TestDeleteWithCommitInFlight(t *testing.T) {
 				}
 				if x.txn {
 					end := partition.NewFuture()
-					if err := c.Offsets.Marker(t.Context(), 0, *r.Producer, 0, 0, true, end); err != nil || end.Wait(t.Context()) != nil {
+					if err := c.Offsets.Marker(*r.Producer, 0, 0, true, end); err != nil || end.Wait(t.Context()) != nil {
 						t.Fatal(err)
 					}
 				}

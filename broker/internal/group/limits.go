@@ -31,7 +31,7 @@ type Limits struct {
 	Retention     func() time.Duration // offsets.retention.minutes; default 7 days, negative never expires; must not block
 	CheckInterval time.Duration        // offsets.retention.check.interval.ms; default 10 min
 
-	CommitTimeout time.Duration // how long a response waits for replication; 0 (standalone) waits indefinitely
+	CommitTimeout time.Duration // how long a response waits for replication; 0 waits indefinitely
 
 	Log *RebalanceLog // nil: rebalances are not logged
 

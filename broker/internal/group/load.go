@@ -2,7 +2,6 @@ package group
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -24,19 +23,10 @@ type loadedGroup struct {
 
 // OpenOffsets loads the committed offsets, and the groups that Start then takes over. now is the wall clock for commit
 // timestamps; nil uses time.Now.
-func OpenOffsets(ctx context.Context, logs Logs, now func() time.Time) (*Offsets, error) {
-	o := newOffsets(logs, now)
-	all, err := o.writers.all(ctx, false)
-	if err != nil {
-		return nil, err
-	}
-	for i, l := range all {
-		o.mu.Lock()
-		err := o.loader(l).replay()
-		o.mu.Unlock()
-		if err != nil {
-			return nil, fmt.Errorf("committed offsets, partition %d: %w", i, err)
-		}
+func OpenOffsets(log Log, now func() time.Time) (_ *Offsets, err error) {
+	o := newOffsets(log, now)
+	if err := o.loader().replay(); err != nil {
+		return nil, fmt.Errorf("committed offsets: %w", err)
 	}
 	for id, f := range o.loaded {
 		if f.share, err = f.shareRecords.Restore(); err != nil {
@@ -46,9 +36,9 @@ func OpenOffsets(ctx context.Context, logs Logs, now func() time.Time) (*Offsets
 	return o, nil
 }
 
-// loader applies the batches of one partition. The caller holds Offsets.mu.
+// loader applies the batches of the partition, before the Offsets are shared.
 type loader struct {
-	writer *writer
+	log    Log
 	cache  *offsetCache
 	loaded map[string]*loadedGroup
 	// The latest value of each share partition, by its encoded key; nil for a tombstone. A busy queue fills the log
@@ -56,13 +46,13 @@ type loader struct {
 	shareStates map[string]*[]byte
 }
 
-func (o *Offsets) loader(l *writer) *loader {
-	return &loader{l, &o.cache, o.loaded, map[string]*[]byte{}}
+func (o *Offsets) loader() *loader {
+	return &loader{o.writer.log, &o.cache, o.loaded, map[string]*[]byte{}}
 }
 
 // replay applies the partition's log. Errors: the log's, record.ErrRecord.
 func (l *loader) replay() error {
-	if err := l.writer.log.Replay(l.load); err != nil {
+	if err := l.log.Replay(l.load); err != nil {
 		return err
 	}
 	for key, value := range l.shareStates {
@@ -78,7 +68,7 @@ func (l *loader) replay() error {
 func (l *loader) load(b batch.Batch) error {
 	if b.Control() {
 		if kind, _, ok := b.ControlType(); ok && (kind == batch.Commit || kind == batch.Abort) {
-			l.cache.completeTxn(l.writer, b.ProducerID(), kind == batch.Commit)
+			l.cache.completeTxn(b.ProducerID(), kind == batch.Commit)
 		}
 		return nil
 	}
@@ -123,7 +113,7 @@ func (l *loader) record(b batch.Batch, r batch.Record) error {
 		s.expireMs = v.ExpireMs
 	}
 	if b.Transactional() {
-		l.cache.putPending(l.writer, k.Group, b.ProducerID(), s)
+		l.cache.putPending(k.Group, b.ProducerID(), s)
 		return nil
 	}
 	l.cache.put(k.Group, s)

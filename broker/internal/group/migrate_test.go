@@ -36,7 +36,7 @@ func TestDowngradeIsARebalance(t *testing.T) {
 		beat(t, c, "g", minimal("new", consumer.LeaveEpoch))
 		commit := func(c *Coordinator, g Generation) error {
 			f := partition.NewFuture()
-			return errors.Join(c.Commit(t.Context(), "g", old, g, []Committed{at("t", has[0].Partition, 8)}, f))
+			return errors.Join(c.Commit("g", old, g, []Committed{at("t", has[0].Partition, 8)}, f))
 		}
 		if err := c.Heartbeat("g", old, 2); !errors.Is(err, ErrRebalanceInProgress) {
 			t.Errorf("heartbeat: %v", err)

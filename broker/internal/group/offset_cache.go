@@ -14,16 +14,10 @@ import (
 // offsetCache holds the committed offsets of all groups. Offsets.mu guards it.
 type offsetCache struct {
 	byGroup  map[string]*groupOffsets
-	byTopic  map[string]map[string]bool // the groups that have offsets for a topic
-	openTxns map[txnKey]map[string]bool // the groups for which each open transaction has pending offsets
-	lastSeq  int64                      // the latest stored.seq
-	usage    usage                      // of the groups and their committed offsets
-}
-
-// txnKey identifies a producer's open transaction in one partition of __consumer_offsets.
-type txnKey struct {
-	writer   *writer
-	producer batch.ProducerID
+	byTopic  map[string]map[string]bool           // the groups that have offsets for a topic
+	openTxns map[batch.ProducerID]map[string]bool // the groups for which each open transaction has pending offsets
+	lastSeq  int64                                // the latest stored.seq
+	usage    usage                                // of the groups and their committed offsets
 }
 
 // groupOffsets holds one group's offsets.
@@ -43,7 +37,7 @@ type stored struct {
 }
 
 func newOffsetCache() offsetCache {
-	return offsetCache{byGroup: map[string]*groupOffsets{}, byTopic: map[string]map[string]bool{}, openTxns: map[txnKey]map[string]bool{}}
+	return offsetCache{byGroup: map[string]*groupOffsets{}, byTopic: map[string]map[string]bool{}, openTxns: map[batch.ProducerID]map[string]bool{}}
 }
 
 // put applies committed offsets.
@@ -147,7 +141,7 @@ func (a *offsetCache) removeIfEmpty(group string, g *groupOffsets) {
 }
 
 // putPending records offsets that take effect when the producer's transaction commits.
-func (a *offsetCache) putPending(l *writer, group string, producer batch.ProducerID, all ...stored) {
+func (a *offsetCache) putPending(group string, producer batch.ProducerID, all ...stored) {
 	g := a.getOrCreate(group)
 	a.index(group, all)
 	if g.pending[producer] == nil {
@@ -158,18 +152,16 @@ func (a *offsetCache) putPending(l *writer, group string, producer batch.Produce
 		s.seq = a.lastSeq
 		g.pending[producer][s.TopicPartition] = s
 	}
-	k := txnKey{l, producer}
-	if a.openTxns[k] == nil {
-		a.openTxns[k] = map[string]bool{}
+	if a.openTxns[producer] == nil {
+		a.openTxns[producer] = map[string]bool{}
 	}
-	a.openTxns[k][group] = true
+	a.openTxns[producer][group] = true
 }
 
 // completeTxn applies a marker. Of two offsets for one partition, the later record wins regardless of when its
 // transaction ended, because compaction keeps only that record (KAFKA-5247).
-func (a *offsetCache) completeTxn(l *writer, producer batch.ProducerID, commit bool) {
-	k := txnKey{l, producer}
-	for group := range a.openTxns[k] {
+func (a *offsetCache) completeTxn(producer batch.ProducerID, commit bool) {
+	for group := range a.openTxns[producer] {
 		g := a.byGroup[group]
 		if g == nil {
 			continue
@@ -185,7 +177,7 @@ func (a *offsetCache) completeTxn(l *writer, producer batch.ProducerID, commit b
 		}
 		a.removeIfEmpty(group, g)
 	}
-	delete(a.openTxns, k)
+	delete(a.openTxns, producer)
 }
 
 // fetch implements Offsets.Fetch for the group.

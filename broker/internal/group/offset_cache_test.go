@@ -22,9 +22,9 @@ func TestOffsetCacheTopicIndex(t *testing.T) {
 			case 0:
 				a.put(group, s)
 			case 1:
-				a.putPending(nil, group, producer, s)
+				a.putPending(group, producer, s)
 			case 2:
-				a.completeTxn(nil, producer, rapid.Bool().Draw(t, "commit"))
+				a.completeTxn(producer, rapid.Bool().Draw(t, "commit"))
 			default:
 				a.remove(group, s.TopicPartition)
 			}

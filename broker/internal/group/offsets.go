@@ -1,8 +1,6 @@
 package group
 
 import (
-	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -37,8 +35,8 @@ func (c Committed) recreated(now *consumer.Image) bool {
 
 // Offsets stores the committed offsets of groups. It is safe for concurrent use.
 type Offsets struct {
-	writers writers
-	topics  func() *consumer.Image // current topic metadata; set by Start
+	writer *writer
+	topics func() *consumer.Image // current topic metadata; set by Start
 
 	mu    sync.Mutex
 	cache offsetCache
@@ -46,11 +44,11 @@ type Offsets struct {
 	loaded map[string]*loadedGroup // groups read by OpenOffsets, until Start takes them
 }
 
-func newOffsets(logs Logs, now func() time.Time) *Offsets {
+func newOffsets(log Log, now func() time.Time) *Offsets {
 	if now == nil {
 		now = time.Now
 	}
-	return &Offsets{writers: writers{logs: logs, now: now}, topics: new(Limits).image, cache: newOffsetCache(),
+	return &Offsets{writer: &writer{log: log, now: now}, topics: new(Limits).image, cache: newOffsetCache(),
 		loaded: map[string]*loadedGroup{}}
 }
 
@@ -134,18 +132,14 @@ func (o *Offsets) expired(group string, now time.Time, retention time.Duration, 
 }
 
 // Commit writes a group's offsets atomically, without validating membership. It notifies w when they are durable and
-// visible to Fetch (G5), unless it returns an error from the engine or from creating the topic.
-func (o *Offsets) Commit(ctx context.Context, group string, all []Committed, w partition.Waiter) error {
-	l, err := o.writers.forGroup(ctx, group)
-	if err != nil {
-		return err
-	}
-	return o.commit(l, group, 0, all, w)
+// visible to Fetch (G5), unless it returns an error from the engine.
+func (o *Offsets) Commit(group string, all []Committed, w partition.Waiter) error {
+	return o.commit(group, 0, all, w)
 }
 
-func (o *Offsets) commit(l *writer, group string, retention time.Duration, all []Committed, w partition.Waiter) error {
-	rows, kvs := offsetRecords(group, all, l.now(), retention)
-	return o.writeInFlight(group, rows, w, func(apply func(error)) error { return l.write(kvs, apply) },
+func (o *Offsets) commit(group string, retention time.Duration, all []Committed, w partition.Waiter) error {
+	rows, kvs := offsetRecords(group, all, o.writer.now(), retention)
+	return o.writeInFlight(group, rows, w, func(apply func(error)) error { return o.writer.write(kvs, apply) },
 		func() { o.cache.put(group, rows...) })
 }
 
@@ -178,8 +172,8 @@ type Producer struct {
 // txnCommit writes a group's offsets atomically in a producer's transaction, without validating membership. It notifies
 // w when they are durable; they take effect when Marker commits the transaction. Errors: as for Commit, and
 // engine.ErrFencedProducer.
-func (o *Offsets) txnCommit(l *writer, group string, p Producer, all []Committed, w partition.Waiter) error {
-	now := l.now()
+func (o *Offsets) txnCommit(group string, p Producer, all []Committed, w partition.Waiter) error {
+	now := o.writer.now()
 	rows, kvs := offsetRecords(group, all, now, 0)
 	b := batch.Builder{ProducerID: p.ID, ProducerEpoch: p.Epoch, BaseSequence: batch.NoSequence, Sequenced: true, Transactional: true}
 	built, err := build(&b, now, kvs)
@@ -190,31 +184,22 @@ func (o *Offsets) txnCommit(l *writer, group string, p Producer, all []Committed
 		w.Done(nil)
 		return nil
 	}
-	return o.writeInFlight(group, rows, w, func(apply func(error)) error { return l.append(built, apply) },
-		func() { o.cache.putPending(l, group, p.ID, rows...) })
+	return o.writeInFlight(group, rows, w, func(apply func(error)) error { return o.writer.append(built, apply) },
+		func() { o.cache.putPending(group, p.ID, rows...) })
 }
 
-// Marker ends a producer's transaction in a partition of __consumer_offsets, which applies or discards its pending
-// offsets. It notifies w when the marker is durable and applied. A marker without an open transaction is written too,
-// and is harmless. number is as for batch.NumberedMarker. Errors: ErrNotAvailable for an unknown partition, and engine
-// errors.
-func (o *Offsets) Marker(ctx context.Context, index int, p Producer, coordinatorEpoch int32, number int64, commit bool,
-	w partition.Waiter) error {
-	all, err := o.writers.all(ctx, true)
-	if err != nil {
-		return err
-	}
-	if index < 0 || index >= len(all) {
-		return fmt.Errorf("%w: __consumer_offsets has %d partitions and no partition %d", ErrNotAvailable, len(all), index)
-	}
-	l, kind := all[index], batch.Abort
+// Marker ends a producer's transaction, which applies or discards its pending offsets. It notifies w when the marker is
+// durable and applied. A marker without an open transaction is written too, and is harmless. number is as for
+// batch.NumberedMarker. Errors: the log's.
+func (o *Offsets) Marker(p Producer, coordinatorEpoch int32, number int64, commit bool, w partition.Waiter) error {
+	kind := batch.Abort
 	if commit {
 		kind = batch.Commit
 	}
-	return l.append(batch.NumberedMarker(kind, p.ID, p.Epoch, coordinatorEpoch, number, l.now()), func(err error) {
+	return o.writer.append(batch.NumberedMarker(kind, p.ID, p.Epoch, coordinatorEpoch, number, o.writer.now()), func(err error) {
 		if err == nil {
 			o.mu.Lock()
-			o.cache.completeTxn(l, p.ID, commit)
+			o.cache.completeTxn(p.ID, commit)
 			o.mu.Unlock()
 		}
 		w.Done(err)
@@ -227,21 +212,21 @@ const removeBatch = 1000
 // drop writes tombstones for a group's offsets, then the records in more, and removes the offsets once the tombstones
 // are durable. It notifies w after the last batch. If it returns an error, w is not called and some offsets may already
 // be deleted.
-func (o *Offsets) drop(l *writer, group string, all []TopicPartition, more []keyValue, w partition.Waiter) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return o.dropLocked(l, group, all, more, w)
+func (o *Offsets) drop(group string, all []TopicPartition, more []keyValue, w partition.Waiter) error {
+	o.writer.mu.Lock()
+	defer o.writer.mu.Unlock()
+	return o.dropLocked(group, all, more, w)
 }
 
-// dropLocked is drop for a caller that holds l.mu.
-func (o *Offsets) dropLocked(l *writer, group string, all []TopicPartition, more []keyValue, w partition.Waiter) error {
+// dropLocked is drop for a caller that holds writer.mu.
+func (o *Offsets) dropLocked(group string, all []TopicPartition, more []keyValue, w partition.Waiter) error {
 	for chunk := range slices.Chunk(all, removeBatch) {
 		kvs := make([]keyValue, len(chunk))
 		for i, tp := range chunk {
 			kvs[i] = keyValue{key: offsetKey(group, tp)}
 		}
 		last := chunk[len(chunk)-1] == all[len(all)-1]
-		err := l.writeWith(l.appendLocked, kvs, func(err error) {
+		err := o.writer.writeWith(o.writer.appendLocked, kvs, func(err error) {
 			if err == nil {
 				o.mu.Lock()
 				o.cache.remove(group, chunk...)
@@ -258,7 +243,7 @@ func (o *Offsets) dropLocked(l *writer, group string, all []TopicPartition, more
 	if len(all) > 0 && len(more) == 0 {
 		return nil
 	}
-	return l.writeWith(l.appendLocked, more, w.Done)
+	return o.writer.writeWith(o.writer.appendLocked, more, w.Done)
 }
 
 // groupsOf returns the groups that have committed or pending offsets for any of the topics.
@@ -273,29 +258,25 @@ func (o *Offsets) groupsOf(topics []string) (groups []string) {
 }
 
 // dropTopics deletes these groups' offsets of deleted topics.
-func (o *Offsets) dropTopics(ctx context.Context, groups []string, gone func(Committed) bool) {
+func (o *Offsets) dropTopics(groups []string, gone func(Committed) bool) {
 	for _, id := range groups {
 		if len(o.obsolete(id, gone)) == 0 {
 			continue // skip the writer's lock, which a stalled append may hold
 		}
-		l, err := o.writers.forGroup(ctx, id)
-		if err == nil {
-			err = o.dropObsolete(l, id, gone)
-		}
-		if err != nil {
+		if o.dropObsolete(id, gone) != nil {
 			return // the engine reports a full or failed disk, and the offsets expire later
 		}
 	}
 }
 
-func (o *Offsets) dropObsolete(l *writer, group string, gone func(Committed) bool) error {
-	l.mu.Lock() // no commit for a recreated topic may come between the check and the tombstones
-	defer l.mu.Unlock()
+func (o *Offsets) dropObsolete(group string, gone func(Committed) bool) error {
+	o.writer.mu.Lock() // no commit for a recreated topic may come between the check and the tombstones
+	defer o.writer.mu.Unlock()
 	due := o.obsolete(group, gone)
 	if len(due) == 0 {
 		return nil
 	}
-	return o.dropLocked(l, group, due, nil, partition.NewFuture())
+	return o.dropLocked(group, due, nil, partition.NewFuture())
 }
 
 // obsolete returns the partitions whose offsets in the group all belong to deleted topics.

@@ -19,7 +19,7 @@ func TestRecreatedTopic(t *testing.T) {
 	commit := func(t *testing.T, c *Coordinator, id consumer.ID, o batch.Offset, p *Producer) *partition.Future {
 		done := partition.NewFuture()
 		all := []Committed{{TopicPartition: TopicPartition{"t", 0}, TopicID: id, Offset: o, Epoch: batch.NoEpoch}}
-		if err := c.CommitOffsets(t.Context(), CommitRequest{Group: "g", Generation: NoGeneration, Producer: p,
+		if err := c.CommitOffsets(CommitRequest{Group: "g", Generation: NoGeneration, Producer: p,
 			Offsets: all}, done); err != nil {
 			t.Fatal(err)
 		}
@@ -77,7 +77,7 @@ func TestRecreatedTopic(t *testing.T) {
 			}
 			s.TopicsDeleted("t")
 			end := partition.NewFuture()
-			if err := s.Offsets.Marker(t.Context(), 0, p, 0, 0, true, end); err != nil || end.Wait(t.Context()) != nil {
+			if err := s.Offsets.Marker(p, 0, 0, true, end); err != nil || end.Wait(t.Context()) != nil {
 				t.Fatal(err)
 			}
 		}, 2},
@@ -110,14 +110,11 @@ func TestTopicDeletionSkipsUnrelatedGroups(t *testing.T) {
 	c := startOn(t, Limits{}, &memLog{})
 	defer c.Close()
 	done := partition.NewFuture()
-	if err := c.Offsets.Commit(t.Context(), "g", []Committed{{TopicPartition: TopicPartition{"t", 0}}},
+	if err := c.Offsets.Commit("g", []Committed{{TopicPartition: TopicPartition{"t", 0}}},
 		done); err != nil || done.Wait(t.Context()) != nil {
 		t.Fatal(err)
 	}
-	l, err := c.Offsets.writers.forGroup(t.Context(), "g")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := c.Offsets.writer
 	l.mu.Lock() // as an append does
 	defer l.mu.Unlock()
 	c.TopicsDeleted("another")

@@ -60,7 +60,7 @@ func changeShareIf[T any](c *Coordinator, id string, create bool, admit func(*co
 		e.group.classic, e.group.share = nil, g
 		c.groups.shares.Store(e, nil)
 	}
-	e.save(c.ctx, c.Offsets, e.group.keyValues(append(records, more...)), func(writeErr error) {
+	e.save(c.Offsets, e.group.keyValues(append(records, more...)), func(writeErr error) {
 		if writeErr != nil {
 			r.complete(Result[T]{Err: ErrNotAvailable})
 			return

@@ -31,7 +31,7 @@ func BenchmarkShare_Load(b *testing.B) {
 				log.batches = append(log.batches, distinct[i%partitions])
 			}
 			for b.Loop() {
-				if _, err := OpenOffsets(b.Context(), logsOf(new(true), log), nil); err != nil {
+				if _, err := OpenOffsets(log, nil); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -87,7 +87,7 @@ func TestShareGroupsDoNotConvert(t *testing.T) {
 		}
 	}
 	succeeds(t, c.Shares.Heartbeat("q", joinJobs))
-	is("Delete", c.Admin.Delete(t.Context(), "q", partition.NewFuture()), ErrNotEmpty)
+	is("Delete", c.Admin.Delete("q", partition.NewFuture()), ErrNotEmpty)
 	is("ResetOffsets", wait(t, c.Shares.ResetOffsets("q", nil)).Err, ErrNotEmpty)
 	is("DeleteOffsets", wait(t, c.Shares.DeleteOffsets("q", nil)).Err, ErrNotEmpty)
 	succeeds(t, c.Shares.Heartbeat("q", leaveJobs))
@@ -98,13 +98,13 @@ func TestShareGroupsDoNotConvert(t *testing.T) {
 	is("Leave", c.Leave("q", []Identity{{Member: "m"}})[0], ErrUnknownMember)
 	is("ConsumerHeartbeat", wait(t, c.ConsumerHeartbeat("q", joinConsumer)).Err, ErrNotFound)
 	offsets := []Committed{at("jobs", 0, 1)}
-	is("Commit", c.Commit(t.Context(), "q", Identity{}, NoGeneration, offsets, partition.NewFuture()), ErrNotFound)
-	_, err := c.Admin.OffsetDelete(t.Context(), "q", nil, partition.NewFuture())
+	is("Commit", c.Commit("q", Identity{}, NoGeneration, offsets, partition.NewFuture()), ErrNotFound)
+	_, err := c.Admin.OffsetDelete("q", nil, partition.NewFuture())
 	is("OffsetDelete", err, ErrNotFound)
 	_, err = c.Admin.Describe("q")
 	is("Describe", err, ErrNotFound)
 
-	is("Commit", c.Commit(t.Context(), "simple", Identity{}, NoGeneration, offsets, partition.NewFuture()), nil)
+	is("Commit", c.Commit("simple", Identity{}, NoGeneration, offsets, partition.NewFuture()), nil)
 	is("ConsumerHeartbeat", wait(t, c.ConsumerHeartbeat("consumer", joinConsumer)).Err, nil)
 	is("Join", wait(t, c.Join("joining", "c", anyJoin(""))).Err, ErrMemberIDRequired)
 	for _, id := range []string{"simple", "consumer", "joining"} {
@@ -114,7 +114,7 @@ func TestShareGroupsDoNotConvert(t *testing.T) {
 	if got, _ := c.Admin.List(nil, []string{"Share"}); fmt.Sprint(got) != "[{q share Empty share}]" {
 		t.Errorf("listed %v", got)
 	}
-	is("Delete", c.Admin.Delete(t.Context(), "q", partition.NewFuture()), nil)
+	is("Delete", c.Admin.Delete("q", partition.NewFuture()), nil)
 	is("ConsumerHeartbeat after the deletion", wait(t, c.ConsumerHeartbeat("q", joinConsumer)).Err, nil)
 }
 
@@ -171,7 +171,7 @@ func TestShareGroupBatches(t *testing.T) {
 	if all, err := c.Shares.Offsets(id); len(all) != partitions {
 		t.Errorf("%d offsets: %v", len(all), err)
 	}
-	if err := c.Admin.Delete(t.Context(), id, partition.NewFuture()); err != nil {
+	if err := c.Admin.Delete(id, partition.NewFuture()); err != nil {
 		t.Error(err)
 	}
 	c.Close()

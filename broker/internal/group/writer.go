@@ -1,7 +1,6 @@
 package group
 
 import (
-	"context"
 	"fmt"
 	"sync"
 	"time"
@@ -18,11 +17,7 @@ type Log interface {
 	Replay(f func(batch.Batch) error) error
 }
 
-// Logs returns the partitions of __consumer_offsets. If the topic does not exist, it creates the topic when create is
-// set and otherwise returns none.
-type Logs func(ctx context.Context, create bool) ([]Log, error)
-
-// writer appends to one partition of __consumer_offsets. It applies records once they are durable (G5), in log order
+// writer appends to the coordinator's partition of __consumer_offsets. It applies records once they are durable (G5), in log order
 // (G6).
 type writer struct {
 	log Log
@@ -95,43 +90,4 @@ func (l *writer) writeWith(appends func(batch.Batch, func(error)) error, kvs []k
 		return nil
 	}
 	return appends(built, apply)
-}
-
-// writers holds a writer for each partition of __consumer_offsets. It looks the partitions up once; they stay valid
-// until they are closed.
-type writers struct {
-	logs Logs
-	now  func() time.Time // the wall clock, for record timestamps
-
-	mu     sync.Mutex
-	opened []*writer
-}
-
-// all returns every partition's writer, or nil if the topic does not exist and create is false.
-func (a *writers) all(ctx context.Context, create bool) ([]*writer, error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.opened != nil {
-		return a.opened, nil
-	}
-	logs, err := a.logs(ctx, create)
-	if err != nil {
-		return nil, fmt.Errorf("committed offsets: %w", err)
-	}
-	for _, l := range logs {
-		a.opened = append(a.opened, &writer{log: l, now: a.now})
-	}
-	return a.opened, nil
-}
-
-// forGroup returns the writer of a group's partition, creating the topic if needed.
-func (a *writers) forGroup(ctx context.Context, group string) (*writer, error) {
-	all, err := a.all(ctx, true)
-	if err != nil {
-		return nil, err
-	}
-	if len(all) == 0 {
-		return nil, fmt.Errorf("%w: __consumer_offsets has no partitions", ErrNotAvailable)
-	}
-	return all[partition.ForKey(group, len(all))], nil
 }

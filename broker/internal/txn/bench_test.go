@@ -4,13 +4,13 @@ import "testing"
 
 // BenchmarkAdmit measures the extra cost of a transactional produce request.
 func BenchmarkAdmit(b *testing.B) {
-	r := newFakeEnv(1)
-	c, err := Open(b.Context(), r.options())
+	r := new(fakeEnv)
+	c, err := Open(r.options())
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer c.Close()
-	self, _ := c.InitProducerID(b.Context(), "id", 600_000, None).Wait(b.Context())
+	self, _ := c.InitProducerID("id", 600_000, None).Wait(b.Context())
 	if a, _ := c.AddPartitions("id", self.Producer, tps(0, 1), 0).Wait(b.Context()); a.Err != nil {
 		b.Fatal(a.Err)
 	}

@@ -13,7 +13,7 @@ import (
 func TestBudgets(t *testing.T) {
 	logger := slog.New(slog.DiscardHandler)
 	ids, open := &memory.State{Limit: 25_000, Logger: logger}, &memory.State{Limit: 25 * partitionBytes, Logger: logger}
-	env, limit := newFakeEnv(1), func(o *Options) { o.IDBudget, o.Budget = ids, open }
+	env, limit := new(fakeEnv), func(o *Options) { o.IDBudget, o.Budget = ids, open }
 	c := env.start(t, limit)
 	a, b := strings.Repeat("a", 10_000), strings.Repeat("b", 10_000)
 	producers := map[string]Producer{a: initID(t, c, a), b: initID(t, c, b)}
@@ -30,7 +30,7 @@ func TestBudgets(t *testing.T) {
 	}
 	c = env.start(t, limit)
 	defer c.Close()
-	checkErr(t, "a third ID", wait(t, c.InitProducerID(t.Context(), a+"c", 1000, None)).Err, ErrNotAvailable)
+	checkErr(t, "a third ID", wait(t, c.InitProducerID(a+"c", 1000, None)).Err, ErrNotAvailable)
 	checkErr(t, "a second large transaction", add(b, 20), ErrConcurrent)
 	checkErr(t, "a small one", add(b, smallTransaction), nil)
 	checkErr(t, "the large one grows", add(a, 90), nil)

@@ -2,7 +2,6 @@ package txn
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -24,10 +23,6 @@ type Log interface {
 	Replay(f func(batch.Batch) error) error
 	Epoch() batch.Epoch
 }
-
-// Logs returns the partitions of __transaction_state. If the topic does not exist, it creates the topic when create is
-// set and otherwise returns none.
-type Logs func(ctx context.Context, create bool) ([]Log, error)
 
 // Marker ends a transaction in one partition.
 type Marker struct {
@@ -56,10 +51,10 @@ type IDs interface {
 	NewProducerID(ctx context.Context) (batch.ProducerID, error)
 }
 
-// Options configure a Coordinator. Logs, Sink, IDs and OffsetsPartition are required.
+// Options configure a Coordinator. Log, Sink, IDs and OffsetsPartition are required.
 type Options struct {
 	Limits
-	Logs Logs
+	Log  Log
 	Sink Sink
 	IDs  IDs
 	// a group's partition of __consumer_offsets; creates the topic if needed
@@ -73,7 +68,8 @@ type Options struct {
 	Logger       *slog.Logger // nil discards
 }
 
-// Coordinator is the transaction coordinator for the transactional IDs stored in its Logs. It is safe for concurrent use.
+// Coordinator is the transaction coordinator for the transactional IDs stored in one partition of
+// __transaction_state. It is safe for concurrent use.
 type Coordinator struct {
 	opts    Options
 	tickets atomic.Uint64
@@ -92,8 +88,7 @@ type Coordinator struct {
 
 // entry holds one transactional ID's state machine, lock and pending requests.
 type entry struct {
-	id  string
-	log Log
+	id string
 
 	mu      sync.Mutex
 	t       *Txn
@@ -104,8 +99,8 @@ type entry struct {
 }
 
 // Open loads the transaction state and resumes it: it writes the markers of prepared transactions and aborts those that
-// have timed out. The caller must call Close. Open fails if a log cannot be read or holds a malformed record.
-func Open(ctx context.Context, o Options) (*Coordinator, error) {
+// have timed out. The caller must call Close. Open fails if the log cannot be read or holds a malformed record.
+func Open(o Options) (*Coordinator, error) {
 	if o.Version < 0 || o.Version > 2 {
 		return nil, fmt.Errorf("transaction.version %d is not 0, 1 or 2", o.Version)
 	}
@@ -121,7 +116,7 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 	}
 	c := &Coordinator{opts: o, txns: map[string]*entry{}, warnings: map[string]warning{}}
 	c.inbox.wake, c.timers = make(chan struct{}, 1), timerqueue.New[*entry]()
-	if err := c.load(ctx); err != nil {
+	if err := c.load(); err != nil {
 		return nil, err
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -167,13 +162,13 @@ func (c *Coordinator) featureLevel() int16 {
 	return max(c.opts.Version, min(c.opts.FeatureLevel(), 2))
 }
 
-// find returns the entry of an ID, or nil. If log is not nil, it creates a missing entry if the limits allow that.
-func (c *Coordinator) find(id string, log Log) (e *entry, open bool) {
+// find returns the entry of an ID, or nil. If create is set, it creates a missing entry if the limits allow that.
+func (c *Coordinator) find(id string, create bool) (e *entry, open bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e = c.txns[id]
-	if e == nil && log != nil && !c.closed && len(c.txns) < c.opts.MaxIDs && c.opts.IDBudget.Fits(bytesOfID(id)) {
-		e = &entry{id: id, log: log, t: New(c.opts.Limits), waiting: map[Ticket]func(any){}}
+	if e == nil && create && !c.closed && len(c.txns) < c.opts.MaxIDs && c.opts.IDBudget.Fits(bytesOfID(id)) {
+		e = &entry{id: id, t: New(c.opts.Limits), waiting: map[Ticket]func(any){}}
 		c.txns[id] = e
 		c.opts.IDBudget.Add(bytesOfID(id))
 	}
@@ -188,18 +183,6 @@ func (c *Coordinator) remove(e *entry) {
 		delete(c.txns, e.id)
 		c.opts.IDBudget.Add(-bytesOfID(e.id))
 	}
-}
-
-// logOf returns the log that stores a new ID.
-func (c *Coordinator) logOf(ctx context.Context, id string) (Log, error) {
-	all, err := c.opts.Logs(ctx, true)
-	if err == nil && len(all) == 0 {
-		err = errors.New("the topic has no partitions")
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: __transaction_state: %v", ErrNotAvailable, err)
-	}
-	return all[partition.ForKey(id, len(all))], nil
 }
 
 // step runs the state machine on one event and executes its effects. If the ID is dead, step returns false and does not
@@ -249,7 +232,7 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, respond func(any))
 			c.write(e, f)
 		case SendMarker:
 			m := Marker{TopicPartition: f.Partition, Producer: f.Producer, Commit: f.Commit,
-				CoordinatorEpoch: e.log.Epoch(), EpochBumped: f.EpochBumped}
+				CoordinatorEpoch: c.opts.Log.Epoch(), EpochBumped: f.EpochBumped}
 			c.opts.Sink.WriteMarker(m, func(err error) { c.inbox.post(e, MarkerWritten{f.Partition, err}) })
 		case Allocate:
 			c.allocate(e)
@@ -279,7 +262,7 @@ func (c *Coordinator) write(e *entry, w Write) {
 	}
 	var b batch.Builder
 	b.Add(c.opts.Now(), appendKey(nil, e.id), value)
-	if _, err := e.log.Append(b.Batch(), nil, writeWaiter{c, e}); err != nil {
+	if _, err := c.opts.Log.Append(b.Batch(), nil, writeWaiter{c, e}); err != nil {
 		c.inbox.post(e, Written{Err: err})
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"go.uber.org/goleak"
@@ -22,7 +21,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestTransactionsSurviveRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newFakeEnv(4)
+		r := new(fakeEnv)
 		c := r.start(t)
 		self := initID(t, c, "id")
 		checkErr(t, "add", wait(t, c.AddPartitions("id", self, tps(0, 1), 0)).Err, nil)
@@ -33,8 +32,8 @@ func TestTransactionsSurviveRestart(t *testing.T) {
 			t.Fatalf("%+v, %v", want, err)
 		}
 		c.Close()
-		if n := r.stateLogs[partition.ForKey("id", 4)].count(); n != 3 {
-			t.Errorf("%d records in the partition of the id, want 3", n)
+		if n := r.log.count(); n != 3 {
+			t.Errorf("%d records, want 3", n)
 		}
 
 		c = r.start(t)
@@ -62,7 +61,7 @@ func TestTransactionsSurviveRestart(t *testing.T) {
 // TestOpenResumesTransactions checks that Open completes prepared transactions and aborts timed-out ones.
 func TestOpenResumesTransactions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newFakeEnv(1)
+		r := new(fakeEnv)
 		c := r.start(t)
 		r.hold = true
 		for _, id := range []string{"committed", "aborted", "late"} {
@@ -99,8 +98,8 @@ func TestOpenResumesTransactions(t *testing.T) {
 
 func TestResponsesWaitForFlush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newFakeEnv(1)
-		s := r.stateLogs[0]
+		r := new(fakeEnv)
+		s := &r.log
 		c := r.start(t)
 		defer c.Close()
 		self := initID(t, c, "id")
@@ -136,22 +135,22 @@ func TestResponsesWaitForFlush(t *testing.T) {
 		synctest.Wait()
 		s.flush(errors.New("the disk is broken"))
 		checkErr(t, "lost", wait(t, add).Err, ErrNotAvailable)
-		checkErr(t, "afterwards", wait(t, c.InitProducerID(t.Context(), "id", 1000, None)).Err, ErrNotAvailable)
+		checkErr(t, "afterwards", wait(t, c.InitProducerID("id", 1000, None)).Err, ErrNotAvailable)
 	})
 }
 
 func TestFullDiskLeavesNoState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newFakeEnv(1)
-		r.stateLogs[0].appendErr = engine.ErrFull
+		r := new(fakeEnv)
+		r.log.appendErr = engine.ErrFull
 		c := r.start(t)
 		defer c.Close()
-		checkErr(t, "init", wait(t, c.InitProducerID(t.Context(), "id", 1000, None)).Err, ErrNotAvailable)
+		checkErr(t, "init", wait(t, c.InitProducerID("id", 1000, None)).Err, ErrNotAvailable)
 		synctest.Wait()
 		if len(c.txns) != 0 {
 			t.Errorf("%d ids", len(c.txns))
 		}
-		r.stateLogs[0].appendErr = nil
+		r.log.appendErr = nil
 		if p := initID(t, c, "id"); p != (Producer{2, 0}) {
 			t.Errorf("%+v", p)
 		}
@@ -161,7 +160,7 @@ func TestFullDiskLeavesNoState(t *testing.T) {
 // TestSinkErrors checks that failed markers are retried and that fenced ones count as written.
 func TestSinkErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newFakeEnv(1)
+		r := new(fakeEnv)
 		c := r.start(t)
 		defer c.Close()
 		self := initID(t, c, "id")
@@ -201,7 +200,7 @@ func TestSinkErrors(t *testing.T) {
 // TestHungMarkersDoNotBlockOthers checks that any number of markers for a hung broker do not delay other markers.
 func TestHungMarkersDoNotBlockOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newFakeEnv(1)
+		r := new(fakeEnv)
 		c := r.start(t)
 		defer c.Close()
 		end := func(id string, parts ...int32) {
@@ -231,15 +230,15 @@ func TestHungMarkersDoNotBlockOthers(t *testing.T) {
 
 func TestExpiredIDsAreRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newFakeEnv(1)
+		r := new(fakeEnv)
 		c := r.start(t, func(o *Options) { o.Expiration = time.Hour })
 		initID(t, c, "id")
 		time.Sleep(2*time.Hour + time.Minute)
 		synctest.Wait()
 		_, err := c.Describe("id")
 		checkErr(t, "describe", err, ErrNotFound)
-		if r.stateLogs[0].count() != 2 || len(c.txns) != 0 || c.timers.Len() != 0 {
-			t.Errorf("%d records, %d ids, %d timers", r.stateLogs[0].count(), len(c.txns), c.timers.Len())
+		if r.log.count() != 2 || len(c.txns) != 0 || c.timers.Len() != 0 {
+			t.Errorf("%d records, %d ids, %d timers", r.log.count(), len(c.txns), c.timers.Len())
 		}
 		c.Close()
 		c = r.start(t)
@@ -254,13 +253,13 @@ func TestExpiredIDsAreRemoved(t *testing.T) {
 
 func TestCloseFailsPendingRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newFakeEnv(1)
+		r := new(fakeEnv)
 		c := r.start(t)
 		self := initID(t, c, "id")
-		r.stateLogs[0].manual.Store(true)
+		r.log.manual.Store(true)
 		add := c.AddPartitions("id", self, tps(0), 0)
 		parked := c.Admit("id", self, tps(1), true)
-		fresh := c.InitProducerID(t.Context(), "other", 1000, None)
+		fresh := c.InitProducerID("other", 1000, None)
 		synctest.Wait()
 		if add.Ready() || parked.Ready() || fresh.Ready() {
 			t.Fatal("a request completed without a flush")
@@ -273,12 +272,12 @@ func TestCloseFailsPendingRequests(t *testing.T) {
 		parked.Release()
 		checkErr(t, "later add", wait(t, c.AddPartitions("id", self, tps(0), 0)).Err, ErrNotAvailable)
 		checkErr(t, "later end", wait(t, c.EndTxn("id", self, true, 0)).Err, ErrNotAvailable)
-		checkErr(t, "later init", wait(t, c.InitProducerID(t.Context(), "id", 1000, None)).Err, ErrNotAvailable)
+		checkErr(t, "later init", wait(t, c.InitProducerID("id", 1000, None)).Err, ErrNotAvailable)
 		_, err := c.Describe("id")
 		checkErr(t, "later describe", err, ErrNotAvailable)
 		_, _, err = c.List(Filter{})
 		checkErr(t, "later list", err, ErrNotAvailable)
-		r.stateLogs[0].flush(nil) // the in-flight record becomes durable after all
+		r.log.flush(nil) // the in-flight record becomes durable after all
 		c = r.start(t)
 		defer c.Close()
 		if d, err := c.Describe("id"); err != nil || d.State != Ongoing {
@@ -288,29 +287,28 @@ func TestCloseFailsPendingRequests(t *testing.T) {
 }
 
 func TestIDsAreBounded(t *testing.T) {
-	c := newFakeEnv(1).start(t, func(o *Options) { o.MaxIDs = 2 })
+	c := new(fakeEnv).start(t, func(o *Options) { o.MaxIDs = 2 })
 	defer c.Close()
 	initID(t, c, "a")
 	b := initID(t, c, "b")
-	checkErr(t, "one too many", wait(t, c.InitProducerID(t.Context(), "c", 1000, None)).Err, ErrNotAvailable)
+	checkErr(t, "one too many", wait(t, c.InitProducerID("c", 1000, None)).Err, ErrNotAvailable)
 	if again := initID(t, c, "b"); again != (Producer{b.ID, b.Epoch + 1}) {
 		t.Errorf("existing ID: %+v", again)
 	}
 }
 
 func TestMalformedRecordsFailOpen(t *testing.T) {
-	r := newFakeEnv(1)
-	r.created = true
+	r := new(fakeEnv)
 	var b batch.Builder
 	b.Add(time.UnixMilli(0), appendKey(nil, "id"), []byte{0, 1, 2})
-	r.stateLogs[0].batches = append(r.stateLogs[0].batches, b.Batch())
-	if _, err := Open(t.Context(), r.options()); !errors.Is(err, errRecord) {
+	r.log.batches = append(r.log.batches, b.Batch())
+	if _, err := Open(r.options()); !errors.Is(err, errRecord) {
 		t.Errorf("%v", err)
 	}
-	r.stateLogs[0].batches = nil
+	r.log.batches = nil
 	b.Add(time.UnixMilli(0), []byte{0, 9}, []byte{1})
-	r.stateLogs[0].batches = append(r.stateLogs[0].batches, b.Batch())
-	c, err := Open(t.Context(), r.options())
+	r.log.batches = append(r.log.batches, b.Batch())
+	c, err := Open(r.options())
 	if err != nil {
 		t.Fatalf("a key of a later version: %v", err)
 	}
@@ -323,7 +321,7 @@ func TestWallClockJumps(t *testing.T) {
 		const year = 365 * 24 * time.Hour
 		var skew atomic.Int64
 		now := func() time.Time { return time.Now().Round(0).Add(time.Duration(skew.Load())) }
-		r := newFakeEnv(1)
+		r := new(fakeEnv)
 		c := r.start(t, func(o *Options) { o.Now = now })
 		state := func(id string, want State, when string) {
 			t.Helper()
@@ -371,7 +369,7 @@ func TestWallClockJumps(t *testing.T) {
 // TestWarningsAreRateLimited checks that retries against an unavailable partition do not flood the log.
 func TestWarningsAreRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newFakeEnv(1)
+		r := new(fakeEnv)
 		var log syncBuffer
 		c := r.start(t, func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 		for _, id := range []string{"a", "b", "c"} {

@@ -11,7 +11,7 @@ import (
 
 func TestList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newFakeEnv(3)
+		r := new(fakeEnv)
 		c := r.start(t)
 		defer c.Close()
 		var ids []batch.ProducerID

@@ -19,7 +19,7 @@ import (
 // engineEnv is a Coordinator over a real engine on an in-memory disk.
 type engineEnv struct {
 	engine *engine.Engine
-	state  []Log
+	state  Log
 	data   []*partition.Partition
 	ids    ids
 	c      *Coordinator
@@ -59,19 +59,19 @@ func newEngineEnv(t *testing.T, fs disk.FS, firstID batch.ProducerID) *engineEnv
 		t.Fatal(err)
 	}
 	s := &engineEnv{engine: e, ids: ids{next: firstID}}
-	for i := range 5 {
+	for i := range 4 {
 		p, err := partition.Open(e, fmt.Sprint("p-", i), 1, engine.LogOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if i < 2 {
-			s.state = append(s.state, p)
+		if i == 0 {
+			s.state = p
 		} else {
 			s.data = append(s.data, p)
 		}
 	}
-	s.c, err = Open(t.Context(), Options{
-		Limits: Limits{Version: 2}, Logs: func(context.Context, bool) ([]Log, error) { return s.state, nil }, Sink: s, IDs: &s.ids,
+	s.c, err = Open(Options{
+		Limits: Limits{Version: 2}, Log: s.state, Sink: s, IDs: &s.ids,
 		OffsetsPartition: func(context.Context, string) (TopicPartition, error) { return TopicPartition{}, errors.ErrUnsupported },
 	})
 	if err != nil {
@@ -170,7 +170,7 @@ func TestPowerCuts(t *testing.T) {
 		for i := range producers {
 			id := fmt.Sprint("id-", i)
 			// until the interrupted transaction completes
-			for wait(t, s.c.InitProducerID(t.Context(), id, 60_000, None)).Err != nil {
+			for wait(t, s.c.InitProducerID(id, 60_000, None)).Err != nil {
 				runtime.Gosched()
 			}
 		}

@@ -35,7 +35,7 @@ func TestTimedOutProducerRecoversAfterFailover(t *testing.T) {
 // nor expires IDs.
 func TestLoadWithClockAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newFakeEnv(1)
+		r := new(fakeEnv)
 		c := r.start(t)
 		initID(t, c, "idle")
 		checkErr(t, "add", wait(t, c.AddPartitions("busy", initID(t, c, "busy"), tps(0), 0)).Err, nil)

@@ -63,25 +63,16 @@ func (s *memLog) count() int {
 	return len(s.batches)
 }
 
-// fakeEnv provides a Coordinator's logs, Sink and IDs.
+// fakeEnv provides a Coordinator's Log, Sink and IDs.
 type fakeEnv struct {
-	stateLogs []*memLog
-	created   bool
-	next      atomic.Int64
+	log  memLog
+	next atomic.Int64
 
 	mu        sync.Mutex
 	marked    []Marker
 	markerErr func(m Marker) error // nil: every marker succeeds
 	hold      bool
 	held      []func(error)
-}
-
-func newFakeEnv(n int) *fakeEnv {
-	r := &fakeEnv{}
-	for range n {
-		r.stateLogs = append(r.stateLogs, &memLog{})
-	}
-	return r
 }
 
 func (r *fakeEnv) WriteMarker(m Marker, done func(error)) {
@@ -112,23 +103,8 @@ func (r *fakeEnv) NewProducerID(context.Context) (batch.ProducerID, error) {
 	return batch.ProducerID(r.next.Add(1)), nil
 }
 
-func (r *fakeEnv) logs(_ context.Context, create bool) ([]Log, error) {
-	r.mu.Lock()
-	r.created = r.created || create
-	made := r.created
-	r.mu.Unlock()
-	if !made {
-		return nil, nil
-	}
-	var out []Log
-	for _, s := range r.stateLogs {
-		out = append(out, s)
-	}
-	return out, nil
-}
-
 func (r *fakeEnv) options() Options {
-	return Options{Limits: Limits{Version: 2}, Logs: r.logs, Sink: r, IDs: r,
+	return Options{Limits: Limits{Version: 2}, Log: &r.log, Sink: r, IDs: r,
 		OffsetsPartition: func(_ context.Context, g string) (TopicPartition, error) {
 			return TopicPartition{"__consumer_offsets", int32(len(g))}, nil
 		}}
@@ -140,7 +116,7 @@ func (r *fakeEnv) start(t *testing.T, change ...func(*Options)) *Coordinator {
 	for _, f := range change {
 		f(&o)
 	}
-	c, err := Open(t.Context(), o)
+	c, err := Open(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -158,7 +134,7 @@ func wait[T any](t *testing.T, r *Reply[T]) T {
 
 func initID(t *testing.T, c *Coordinator, id string) Producer {
 	t.Helper()
-	a := wait(t, c.InitProducerID(t.Context(), id, 60_000, None))
+	a := wait(t, c.InitProducerID(id, 60_000, None))
 	if a.Err != nil {
 		t.Fatal(a.Err)
 	}

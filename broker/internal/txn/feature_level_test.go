@@ -11,7 +11,7 @@ import (
 func TestFeatureLevelUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		level := int16(0)
-		c := newFakeEnv(1).start(t, func(o *Options) { o.Version, o.FeatureLevel = 0, func() int16 { return level } })
+		c := new(fakeEnv).start(t, func(o *Options) { o.Version, o.FeatureLevel = 0, func() int16 { return level } })
 		defer c.Close()
 		level = 2
 		self := initID(t, c, "id")

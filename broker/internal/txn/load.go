@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -10,23 +9,14 @@ import (
 )
 
 // load reads the latest record of each ID.
-func (c *Coordinator) load(ctx context.Context) error {
-	logs, err := c.opts.Logs(ctx, false)
+func (c *Coordinator) load() error {
+	last, err := Replay(c.opts.Log.Replay)
 	if err != nil {
-		return fmt.Errorf("__transaction_state: %w", err)
+		return fmt.Errorf("transaction state: %w", err)
 	}
 	now := time.Now()
-	for i, l := range logs {
-		last, err := Replay(l.Replay)
-		if err != nil {
-			return fmt.Errorf("__transaction_state, partition %d: %w", i, err)
-		}
-		for id, m := range last {
-			// If the topic gained partitions, an ID may be in two of them. The latest write wins.
-			if old := c.txns[id]; old == nil || old.t.meta.UpdatedMs <= m.UpdatedMs {
-				c.txns[id] = &entry{id: id, log: l, t: Load(c.opts.Limits, now, m), waiting: map[Ticket]func(any){}}
-			}
-		}
+	for id, m := range last {
+		c.txns[id] = &entry{id: id, t: Load(c.opts.Limits, now, m), waiting: map[Ticket]func(any){}}
 	}
 	return nil
 }

@@ -34,17 +34,17 @@ func readyReply[T any](t T) *Reply[T] {
 }
 
 // request sends one event to an ID. failed converts an error raised by the shell to a result.
-func request[T any](c *Coordinator, id string, log Log, failed func(error) T, event func(Ticket) Event) *Reply[T] {
+func request[T any](c *Coordinator, id string, create bool, failed func(error) T, event func(Ticket) Event) *Reply[T] {
 	r := &Reply[T]{make(chan T, 1)}
-	c.submit(id, log, event, func(err error) { r.c <- failed(err) }, func(a any) { r.c <- a.(T) })
+	c.submit(id, create, event, func(err error) { r.c <- failed(err) }, func(a any) { r.c <- a.(T) })
 	return r
 }
 
 // submit sends one event to an ID. Exactly one of failed and respond is called, possibly after submit returns.
-func (c *Coordinator) submit(id string, log Log, event func(Ticket) Event, failed func(error), respond func(any)) (e *entry) {
+func (c *Coordinator) submit(id string, create bool, event func(Ticket) Event, failed func(error), respond func(any)) (e *entry) {
 	ticket := Ticket(c.tickets.Add(1))
 	for {
-		e, open := c.find(id, log)
+		e, open := c.find(id, create)
 		switch {
 		case !open:
 			failed(ErrNotAvailable)
@@ -52,10 +52,10 @@ func (c *Coordinator) submit(id string, log Log, event func(Ticket) Event, faile
 		case id == "":
 			failed(fmt.Errorf("%w: empty transactional ID", ErrInvalidRequest))
 			return nil
-		case e == nil && log != nil && !c.opts.IDBudget.Fits(bytesOfID(id)):
+		case e == nil && create && !c.opts.IDBudget.Fits(bytesOfID(id)):
 			failed(c.opts.IDBudget.Refuse(ErrNotAvailable))
 			return nil
-		case e == nil && log != nil:
+		case e == nil && create:
 			failed(fmt.Errorf("%w: limit of %d transactional IDs reached; retry after unused IDs expire", ErrNotAvailable, c.opts.MaxIDs))
 			return nil
 		case e == nil:
@@ -78,7 +78,7 @@ func (c *Coordinator) submit(id string, log Log, event func(Ticket) Event, faile
 // InitProducerID (key 22) issues a producer ID and epoch for a transactional ID and fences its earlier producers.
 // current is the client's ID and epoch (KIP-360), or None. Producers without a transactional ID use IDs directly.
 // Errors: ErrInvalidRequest, ErrInvalidTimeout, ErrConcurrent, ErrFenced, ErrNotAvailable.
-func (c *Coordinator) InitProducerID(ctx context.Context, id string, timeoutMs int32, current Producer) *Reply[InitResult] {
+func (c *Coordinator) InitProducerID(id string, timeoutMs int32, current Producer) *Reply[InitResult] {
 	failed := func(err error) InitResult { return InitResult{None, err} }
 	switch {
 	case id == "" || len(id) > math.MaxInt16:
@@ -89,15 +89,11 @@ func (c *Coordinator) InitProducerID(ctx context.Context, id string, timeoutMs i
 		return readyReply(failed(fmt.Errorf("%w: %d ms; must be between 1 and transaction.max.timeout.ms (%d)",
 			ErrInvalidTimeout, timeoutMs, c.opts.MaxTimeout.Milliseconds())))
 	}
-	log, err := c.logOf(ctx, id)
-	if err != nil {
-		return readyReply(failed(err))
-	}
 	var expected *Producer
 	if current != None {
 		expected = &current
 	}
-	return request(c, id, log, failed, func(t Ticket) Event { return Init{t, timeoutMs, expected} })
+	return request(c, id, true, failed, func(t Ticket) Event { return Init{t, timeoutMs, expected} })
 }
 
 // AddPartitions (key 24) adds partitions to the transaction, starting one if none is ongoing. protocol is 0 for request
@@ -106,7 +102,7 @@ func (c *Coordinator) InitProducerID(ctx context.Context, id string, timeoutMs i
 // Errors: ErrInvalidRequest, ErrInvalidMapping, ErrFenced, ErrConcurrent, ErrTooManyPartitions, ErrNotAvailable.
 func (c *Coordinator) AddPartitions(id string, producer Producer, parts []TopicPartition, protocol int16) *Reply[AddResult] {
 	failed := func(err error) AddResult { return AddResult{err} }
-	return request(c, id, nil, failed, func(t Ticket) Event { return Add{t, producer, parts, protocol} })
+	return request(c, id, false, failed, func(t Ticket) Event { return Add{t, producer, parts, protocol} })
 }
 
 // AddOffsets (key 25) adds the group's partition of __consumer_offsets. Errors: as AddPartitions.
@@ -126,11 +122,11 @@ func (c *Coordinator) EndTxn(id string, producer Producer, commit bool, protocol
 	if protocol > c.featureLevel() && protocol >= 2 { // older record versions cannot hold V2 state
 		return readyReply(failed(ErrUnsupported))
 	}
-	return request(c, id, nil, failed, func(t Ticket) Event { return End{t, producer, commit, protocol} })
+	return request(c, id, false, failed, func(t Ticket) Event { return End{t, producer, commit, protocol} })
 }
 
-// Admission is permission to append transactional records. The caller must call Release after the append, whatever its
-// outcome, because the partitions' markers wait for it.
+// Admission is permission to append transactional records. The caller must call Release, whatever the
+// result, because the partitions' markers wait for it.
 type Admission struct {
 	c     *Coordinator
 	reply Reply[[]error]
@@ -163,7 +159,7 @@ func (c *Coordinator) Admit(id string, producer Producer, parts []TopicPartition
 	admit := func(t Ticket) Event {
 		return Admit{Ticket: t, Producer: producer, Partitions: parts, Implicit: implicit}
 	}
-	e := c.submit(id, nil, admit, failed, func(result any) { a.complete(result.(AdmitResult).Errs) })
+	e := c.submit(id, false, admit, failed, func(result any) { a.complete(result.(AdmitResult).Errs) })
 	a.mu.Lock()
 	a.entry = e
 	a.mu.Unlock()

@@ -13,11 +13,11 @@ import (
 )
 
 func TestRequestsAreChecked(t *testing.T) {
-	r := newFakeEnv(1)
+	r := new(fakeEnv)
 	c := r.start(t)
 	defer c.Close()
 	ctx := t.Context()
-	init := func(id string, ms int32, p Producer) error { return wait(t, c.InitProducerID(ctx, id, ms, p)).Err }
+	init := func(id string, ms int32, p Producer) error { return wait(t, c.InitProducerID(id, ms, p)).Err }
 	checkErr(t, "no id", init("", 1000, None), ErrInvalidRequest)
 	checkErr(t, "no timeout", init("id", 0, None), ErrInvalidTimeout)
 	checkErr(t, "timeout too long", init("id", 15*60*1000+1, None), ErrInvalidTimeout)
@@ -35,17 +35,17 @@ func TestRequestsAreChecked(t *testing.T) {
 	checkErr(t, "describe", err, ErrNotFound)
 	_, err = c.Describe("")
 	checkErr(t, "describe", err, ErrInvalidRequest)
-	if len(c.txns) != 0 || r.stateLogs[0].count() != 0 {
-		t.Errorf("rejected requests left %d ids and %d records", len(c.txns), r.stateLogs[0].count())
+	if len(c.txns) != 0 || r.log.count() != 0 {
+		t.Errorf("rejected requests left %d ids and %d records", len(c.txns), r.log.count())
 	}
-	if a := wait(t, c.InitProducerID(ctx, "new", 1000, Producer{77, 3})); a.Err != nil || a.Producer != (Producer{1, 0}) {
+	if a := wait(t, c.InitProducerID("new", 1000, Producer{77, 3})); a.Err != nil || a.Producer != (Producer{1, 0}) {
 		t.Errorf("KIP-360 for an expired ID: %+v", a)
 	}
 }
 
 func TestAdmissions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newFakeEnv(1)
+		r := new(fakeEnv)
 		c := r.start(t)
 		defer c.Close()
 		self := initID(t, c, "id")
@@ -88,7 +88,7 @@ func TestAdmissions(t *testing.T) {
 
 func TestParkedAdmissionsTimeOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newFakeEnv(1)
+		r := new(fakeEnv)
 		c := r.start(t)
 		defer c.Close()
 		self := initID(t, c, "id")
@@ -110,7 +110,7 @@ func TestParkedAdmissionsTimeOut(t *testing.T) {
 
 // TestConcurrentProducers checks that concurrent transactions of many IDs all end with the requested outcome.
 func TestConcurrentProducers(t *testing.T) {
-	r := newFakeEnv(5)
+	r := new(fakeEnv)
 	c := r.start(t)
 	defer c.Close()
 	const ids, rounds = 16, 20
@@ -169,7 +169,7 @@ func TestConcurrentProducers(t *testing.T) {
 // TestVersionGatesProtocol2 checks that V2 requests are rejected without effect below transaction.version 2.
 func TestVersionGatesProtocol2(t *testing.T) {
 	for version := range int16(2) {
-		c := newFakeEnv(1).start(t, func(o *Options) { o.Version = version })
+		c := new(fakeEnv).start(t, func(o *Options) { o.Version = version })
 		self := initID(t, c, "id")
 		a := c.Admit("id", self, tps(0), true)
 		errs, _ := a.Wait(t.Context())
@@ -180,9 +180,9 @@ func TestVersionGatesProtocol2(t *testing.T) {
 		checkErr(t, "V1 end", wait(t, c.EndTxn("id", self, true, 0)).Err, nil)
 		c.Close()
 	}
-	o := newFakeEnv(1).options()
+	o := new(fakeEnv).options()
 	o.Version = 3
-	if _, err := Open(t.Context(), o); err == nil {
+	if _, err := Open(o); err == nil {
 		t.Error("transaction.version 3 was accepted")
 	}
 }

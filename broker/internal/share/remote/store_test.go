@@ -81,7 +81,7 @@ func newNetwork(t *testing.T) *network {
 
 // elect loads a coordinator from the log.
 func (n *network) elect(address string) *group.Coordinator {
-	offsets, err := group.OpenOffsets(n.t.Context(), func(context.Context, bool) ([]group.Log, error) { return []group.Log{&n.log}, nil }, nil)
+	offsets, err := group.OpenOffsets(&n.log, nil)
 	if err != nil {
 		n.t.Fatal(err)
 	}

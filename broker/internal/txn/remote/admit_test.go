@@ -40,14 +40,13 @@ func (o only) TryGet(string) (*txn.Coordinator, error)               { return o.
 func TestLocalCoordinatorTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := new(stallingLog)
-		here, err := txn.Open(t.Context(),
-			txn.Options{Limits: txn.Limits{Version: 2}, IDs: log,
-				Logs: func(context.Context, bool) ([]txn.Log, error) { return []txn.Log{log}, nil }})
+		here, err := txn.Open(txn.Options{Limits: txn.Limits{Version: 2}, IDs: log,
+			Log: log})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer here.Close()
-		producer, err := here.InitProducerID(t.Context(), "id", 60_000, txn.None).Wait(t.Context())
+		producer, err := here.InitProducerID("id", 60_000, txn.None).Wait(t.Context())
 		if err != nil || producer.Err != nil {
 			t.Fatal(err, producer.Err)
 		}
