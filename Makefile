@@ -61,7 +61,11 @@ test-peers: build ## the tests of bench/peers, the driver of make benchmark-peer
 # race-tested unless it is listed here, and a large one runs a selection (testenv.LimitRace). A nightly run tests everything.
 SEQUENTIAL := bench deploy docs internal scripts tools wire \
 	broker/admin/internal broker/clients broker/cmd broker/sim \
-	$(addprefix broker/internal/,acl aclclient certs config content control freeport immutable peer/rpc placement search tier/format tier/restore topics/admit group/assign group/consumer group/record group/share share/window) \
+	$(addprefix broker/internal/,base/immutable cluster/control cluster/peer/rpc cluster/placement config console/content) \
+	$(addprefix broker/internal/,console/search coordination/group/assign coordination/group/consumer) \
+	$(addprefix broker/internal/,coordination/group/record coordination/group/share coordination/share/window) \
+	$(addprefix broker/internal/,replicas/topics/admit security/acl security/aclclient security/certs) \
+	$(addprefix broker/internal/,testsupport/freeport tier/format tier/restore) \
 	$(addprefix engine/,batch codec inspect proof repair) \
 	$(addprefix engine/internal/,compact core epochs index logdir logstate producer recovery seal txn volume watermark) \
 	loadscript/cmd $(addprefix loadscript/internal/,compare distributed evaluate gen ledger omb plan reply report saved schema script workload)
@@ -179,9 +183,9 @@ benchmark-brokertest benchmark-console benchmark-queues benchmark-schemas benchm
 benchmark-brokertest: ## an embedded broker's time to the first record against kfake, and its memory
 	$(call FEATURE,brokertest,^BenchmarkBrokertest_,9x,./broker/brokertest)
 benchmark-console: ## the console's pages, its search, and what both cost producers
-	$(call FEATURE,console,^Benchmark(Console|Search)_,200ms,./broker ./broker/internal/search)
+	$(call FEATURE,console,^Benchmark(Console|Search)_,200ms,./broker ./broker/internal/console/search)
 benchmark-queues: ## share groups: throughput against a consumer group, pools of workers, and the pause of a failover
-	$(call FEATURE,queues,^BenchmarkShare_,1x,./broker ./broker/internal/group)
+	$(call FEATURE,queues,^BenchmarkShare_,1x,./broker ./broker/internal/coordination/group)
 benchmark-schemas: ## the schema registry: lookup, registration, loading and validation
 	$(call FEATURE,schemas,^BenchmarkSchemas_,2s,./broker/internal/registry/rest)
 benchmark-tier: ## tiered storage against a bare client, on SeaweedFS (.ci/install e2e); MIB=640
@@ -216,7 +220,7 @@ benchmark-rules: BENCHTIME ?= 300ms
 benchmark-rules: COUNT ?= 5
 benchmark-rules: ## the cost of ACLs: authorization, updates and metadata for 1,000 topics, under a minute; BENCHTIME=300ms COUNT=5 RECORD=1
 	@echo '== ACLs: 10,000 against few or none'
-	$(KEPT) -name rules -- -run '^$$' -bench '^BenchmarkRules_' -benchtime $(BENCHTIME) -count $(COUNT) ./broker/internal/acl ./broker/internal/api
+	$(KEPT) -name rules -- -run '^$$' -bench '^BenchmarkRules_' -benchtime $(BENCHTIME) -count $(COUNT) ./broker/internal/security/acl ./broker/internal/server/api
 
 .PHONY: benchmark-report
 benchmark-report: ## bin/benchmarks/benchmarks.html and .md from the last run of each suite; RECORD=1 writes docs/reference/benchmarks.md too
@@ -312,7 +316,7 @@ test-clients: build ## run real clients (Java, librdkafka, franz-go, Sarama, kaf
 	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 30m -parallel 8 ./broker/clients -args -peer=$(PEER) -rows='$(ROWS)' $(if $(RECORD),-record)
 	$(GO) test -count=1 -v -tags $(TAGS),clients -run 'ApacheAvro$$' ./wire/schema/avro
 	GUIDE=integrations.md $(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 10m -run '^TestGuides$$' ./docs
-	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 20m -run 'Kafka|Java' ./broker ./broker/internal/api ./loadscript/internal/cluster ./loadscript/internal/drive
+	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 20m -run 'Kafka|Java' ./broker ./broker/internal/server/api ./loadscript/internal/cluster ./loadscript/internal/drive
 
 .PHONY: test-clients-once
 test-clients-once: build ## the part of test-clients that every change runs: each real client once against one broker; installs them
@@ -333,7 +337,7 @@ fuzz: ## run every fuzz function of the module for FUZZTIME=30s each; FUZZ=regex
 
 .PHONY: docs
 docs: ## regenerate docs/reference from the programs and bench/results
-	$(GO) test -count=1 ./broker/cmd/streambus ./broker/internal/metrics ./broker/internal/api -run '^Test(Docs|Served)$$' -rewrite
+	$(GO) test -count=1 ./broker/cmd/streambus ./broker/internal/server/metrics ./broker/internal/server/api -run '^Test(Docs|Served)$$' -rewrite
 	$(GO) test -count=1 ./broker/clients -run '^Test(Docs|EdgeCases)$$' -rewrite
 	$(GO) test -count=1 ./loadscript/internal/script/docgen ./loadscript/cmd/loadscript -run '^Test(Page|Docs)$$' -update
 	$(GO) run ./tools/benchreport docs

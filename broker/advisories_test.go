@@ -15,7 +15,7 @@ import (
 )
 
 // These tests check, as a client, for vulnerabilities that other brokers have had. Each names its advisory. Those that
-// concern a single request are in internal/api.
+// concern a single request are in internal/server/api.
 
 // A config value that refers to a file is rejected or kept as literal text (CVE-2024-31141, CVE-2025-27817).
 func TestConfigValuesReadNoFiles(t *testing.T) {

@@ -5,12 +5,12 @@ import (
 	"net/http"
 	"net/netip"
 
-	"github.com/streambus/streambus/broker/internal/acl"
-	"github.com/streambus/streambus/broker/internal/api"
-	"github.com/streambus/streambus/broker/internal/audit"
-	"github.com/streambus/streambus/broker/internal/certs"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/security/acl"
+	"github.com/streambus/streambus/broker/internal/security/audit"
+	"github.com/streambus/streambus/broker/internal/security/certs"
+	"github.com/streambus/streambus/broker/internal/server/api"
 )
 
 // openAuthorizer returns the ACL authorizer, or nil if the settings leave authorization off. It runs after metadata

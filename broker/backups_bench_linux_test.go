@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
+	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/broker/internal/tier/restore"
 	"github.com/streambus/streambus/engine/disk"

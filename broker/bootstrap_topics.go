@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/broker/internal/api"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/server/api"
 )
 
 // bootstrapTopicsInterval is the time between two attempts to create a topic, for example while brokers are still joining.

@@ -11,23 +11,23 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/api"
-	"github.com/streambus/streambus/broker/internal/audit"
-	"github.com/streambus/streambus/broker/internal/bucket"
+	"github.com/streambus/streambus/broker/internal/base/memory"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/failpoint"
-	"github.com/streambus/streambus/broker/internal/httpd"
-	"github.com/streambus/streambus/broker/internal/listen"
-	"github.com/streambus/streambus/broker/internal/memory"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/metrics"
-	"github.com/streambus/streambus/broker/internal/partition"
-	"github.com/streambus/streambus/broker/internal/quota"
 	"github.com/streambus/streambus/broker/internal/registry"
 	"github.com/streambus/streambus/broker/internal/registry/rest"
-	"github.com/streambus/streambus/broker/internal/repair"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/broker/internal/replicas/repair"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
+	"github.com/streambus/streambus/broker/internal/security/audit"
+	"github.com/streambus/streambus/broker/internal/server/api"
+	"github.com/streambus/streambus/broker/internal/server/failpoint"
+	"github.com/streambus/streambus/broker/internal/server/httpd"
+	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/broker/internal/server/metrics"
+	"github.com/streambus/streambus/broker/internal/server/quota"
+	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/restore"
-	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 )
@@ -53,7 +53,7 @@ type Options struct {
 	// OwnsProcess lets the broker set the Go runtime's memory limit. A program that embeds a broker leaves it unset.
 	OwnsProcess bool
 	FS          disk.FS // default: the real file system
-	// Failpoints is a connection to a program that may inject disk and clock faults (internal/failpoint). The broker
+	// Failpoints is a connection to a program that may inject disk and clock faults (internal/server/failpoint). The broker
 	// takes ownership of it. Nil disables fault injection.
 	Failpoints net.Conn
 

@@ -3,8 +3,8 @@ package broker
 import (
 	"math"
 
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/topics"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"golang.org/x/sys/unix"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/certs"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/metrics"
+	"github.com/streambus/streambus/broker/internal/security/certs"
+	"github.com/streambus/streambus/broker/internal/server/metrics"
 )
 
 // certificatesInterval is how often certificate files are polled. File notifications would miss Kubernetes' directory

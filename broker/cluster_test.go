@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker"
-	"github.com/streambus/streambus/broker/internal/bucket"
-	"github.com/streambus/streambus/broker/internal/freeport"
-	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
+	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/internal/launch"

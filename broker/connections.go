@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/listen"
-	"github.com/streambus/streambus/broker/internal/quota"
+	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/broker/internal/server/quota"
 )
 
 // connections applies the current connection limits to the server. It leaves file descriptors for the logs, which

@@ -8,13 +8,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/broker/internal/acl"
-	"github.com/streambus/streambus/broker/internal/api"
-	"github.com/streambus/streambus/broker/internal/authn"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/httpd"
-	"github.com/streambus/streambus/broker/internal/observe"
-	"github.com/streambus/streambus/broker/internal/web"
+	"github.com/streambus/streambus/broker/internal/console/observe"
+	"github.com/streambus/streambus/broker/internal/console/web"
+	"github.com/streambus/streambus/broker/internal/security/acl"
+	"github.com/streambus/streambus/broker/internal/security/authn"
+	"github.com/streambus/streambus/broker/internal/server/api"
+	"github.com/streambus/streambus/broker/internal/server/httpd"
 )
 
 // console returns the handler of the web console. Everything that it can reach acts as the client of the request.

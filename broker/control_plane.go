@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/controller"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/registry"
 )
 

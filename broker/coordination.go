@@ -8,18 +8,18 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/memory"
+	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
+	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/coordinators"
-	"github.com/streambus/streambus/broker/internal/dispatch"
-	"github.com/streambus/streambus/broker/internal/group"
-	"github.com/streambus/streambus/broker/internal/memory"
-	"github.com/streambus/streambus/broker/internal/peer"
-	"github.com/streambus/streambus/broker/internal/share"
-	"github.com/streambus/streambus/broker/internal/share/remote"
+	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
+	"github.com/streambus/streambus/broker/internal/coordination/group"
+	"github.com/streambus/streambus/broker/internal/coordination/share"
+	"github.com/streambus/streambus/broker/internal/coordination/share/remote"
+	"github.com/streambus/streambus/broker/internal/coordination/txn"
+	txnremote "github.com/streambus/streambus/broker/internal/coordination/txn/remote"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/tier"
-	"github.com/streambus/streambus/broker/internal/topics"
-	"github.com/streambus/streambus/broker/internal/txn"
-	txnremote "github.com/streambus/streambus/broker/internal/txn/remote"
 )
 
 // coordination holds the group and transaction coordinators: one for each partition of the internal topics that this

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/authn/jwks"
-	"github.com/streambus/streambus/broker/internal/certs"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/security/authn/jwks"
+	"github.com/streambus/streambus/broker/internal/security/certs"
 )
 
 // Describe returns one line for each listener of a configuration: its address, encryption, authentication and

@@ -62,10 +62,10 @@
 //
 // Testing:
 //
-//	internal/failpoint     disk and clock fault injection, off unless Options.Failpoints is set
-//	internal/freeport      reserves ports for tests
-//	internal/overdue       ends tests that hang
-//	internal/mirrortest    mirroring scenarios shared by the test suites
+//	internal/server/failpoint     disk and clock fault injection, off unless Options.Failpoints is set
+//	internal/testsupport/freeport      reserves ports for tests
+//	internal/testsupport/overdue       ends tests that hang
+//	internal/testsupport/mirrortest    mirroring scenarios shared by the test suites
 //	sim                    deterministic simulation of whole clusters
 //	clients                compatibility tests with real Kafka clients
 //

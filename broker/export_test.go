@@ -1,8 +1,8 @@
 package broker
 
 import (
-	"github.com/streambus/streambus/broker/internal/bucket"
-	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/tier/bucket"
 )
 
 // WithBucket returns the options with a store that replaces the configured one.

@@ -6,13 +6,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/coordinators"
-	"github.com/streambus/streambus/broker/internal/group"
-	"github.com/streambus/streambus/broker/internal/group/consumer"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/partition"
-	"github.com/streambus/streambus/broker/internal/topics"
+	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
+	"github.com/streambus/streambus/broker/internal/coordination/group"
+	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
 )
 
 // openGroups runs a coordinator for each partition of __consumer_offsets that this broker leads.

@@ -8,9 +8,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/streambus/streambus/broker/internal/immutable"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/metrics"
+	"github.com/streambus/streambus/broker/internal/base/immutable"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/server/metrics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 )

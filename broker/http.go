@@ -12,10 +12,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/audit"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/httpd"
-	"github.com/streambus/streambus/broker/internal/metrics"
+	"github.com/streambus/streambus/broker/internal/security/audit"
+	"github.com/streambus/streambus/broker/internal/server/httpd"
+	"github.com/streambus/streambus/broker/internal/server/metrics"
 )
 
 // openHTTP starts the HTTP listener, or returns nil if it is disabled. x is its certificate, if any. If the default

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/streambus/streambus/broker/internal/metrics"
+	"github.com/streambus/streambus/broker/internal/server/metrics"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -14,7 +14,7 @@ import (
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -10,11 +10,11 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/api"
-	"github.com/streambus/streambus/broker/internal/certs"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/listen"
-	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/security/certs"
+	"github.com/streambus/streambus/broker/internal/server/api"
+	"github.com/streambus/streambus/broker/internal/server/listen"
 )
 
 // listeners holds the configured listeners, in order, and their sockets once they are bound.

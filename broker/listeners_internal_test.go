@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/certs"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/security/certs"
 )
 
 // Neither principal mapping rules nor a certificate without a subject keep a broker out.

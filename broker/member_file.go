@@ -12,9 +12,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/immutable"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/base/immutable"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/engine/disk"
 )
 

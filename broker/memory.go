@@ -7,9 +7,9 @@ import (
 	"runtime/debug"
 	"sync"
 
+	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/memory"
-	"github.com/streambus/streambus/broker/internal/topics/admit"
+	"github.com/streambus/streambus/broker/internal/replicas/topics/admit"
 	"github.com/streambus/streambus/engine"
 )
 

@@ -3,7 +3,7 @@ package broker
 import (
 	"testing"
 
-	"github.com/streambus/streambus/broker/internal/memory"
+	"github.com/streambus/streambus/broker/internal/base/memory"
 )
 
 // Requests forwarded by two other brokers leave the controller memory for inter-broker requests, even under a small

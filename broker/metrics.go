@@ -3,13 +3,13 @@ package broker
 import (
 	"context"
 
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/group"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/metrics"
-	"github.com/streambus/streambus/broker/internal/peer"
-	"github.com/streambus/streambus/broker/internal/topics"
+	"github.com/streambus/streambus/broker/internal/coordination/group"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
+	"github.com/streambus/streambus/broker/internal/server/metrics"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 )

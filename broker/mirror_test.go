@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/broker/internal/api"
-	"github.com/streambus/streambus/broker/internal/mirrortest"
+	"github.com/streambus/streambus/broker/internal/server/api"
+	"github.com/streambus/streambus/broker/internal/testsupport/mirrortest"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kfake"

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"net/netip"
 
-	"github.com/streambus/streambus/broker/internal/acl"
-	"github.com/streambus/streambus/broker/internal/api"
-	"github.com/streambus/streambus/broker/internal/audit"
-	"github.com/streambus/streambus/broker/internal/observe"
-	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/console/observe"
 	"github.com/streambus/streambus/broker/internal/registry"
+	"github.com/streambus/streambus/broker/internal/security/acl"
+	"github.com/streambus/streambus/broker/internal/security/audit"
+	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/wire"
 )
 

@@ -6,10 +6,10 @@ import (
 	"net"
 	"slices"
 
-	"github.com/streambus/streambus/broker/internal/certs"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/security/certs"
 )
 
 const allowedHostsKey = "inter.broker.allowed.hosts"

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/streambus/streambus/broker/internal/overdue"
+	"github.com/streambus/streambus/broker/internal/testsupport/overdue"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/streambus/streambus/broker/internal/api"
+	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/partition"
-	"github.com/streambus/streambus/broker/internal/topics"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"

@@ -10,12 +10,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/broker/internal/certs"
 	"github.com/streambus/streambus/broker/internal/cluster/lifecycle"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/quorum"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/partition"
-	"github.com/streambus/streambus/broker/internal/quorum"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/broker/internal/security/certs"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 )

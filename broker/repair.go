@@ -3,7 +3,7 @@ package broker
 import (
 	"context"
 
-	"github.com/streambus/streambus/broker/internal/repair"
+	"github.com/streambus/streambus/broker/internal/replicas/repair"
 )
 
 // startRepair repairs corrupt replicas from now on, and lets other brokers repair theirs from this one's.

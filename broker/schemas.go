@@ -5,11 +5,11 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/streambus/streambus/broker/internal/audit"
+	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
-	"github.com/streambus/streambus/broker/internal/metrics"
-	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/registry"
+	"github.com/streambus/streambus/broker/internal/security/audit"
+	"github.com/streambus/streambus/broker/internal/server/metrics"
 	"github.com/streambus/streambus/wire"
 )
 

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/proof/victim"
 	"github.com/streambus/streambus/tools/testenv"

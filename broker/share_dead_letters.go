@@ -7,13 +7,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/coordinators"
-	"github.com/streambus/streambus/broker/internal/group"
-	groupshare "github.com/streambus/streambus/broker/internal/group/share"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/share"
-	"github.com/streambus/streambus/broker/internal/topics"
+	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
+	"github.com/streambus/streambus/broker/internal/coordination/group"
+	groupshare "github.com/streambus/streambus/broker/internal/coordination/group/share"
+	"github.com/streambus/streambus/broker/internal/coordination/share"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
 )
 
 // deadLettersInterval is how often a broker checks the groups that have a dead-letter topic. It polls, because an earlier

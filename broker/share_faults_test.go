@@ -13,7 +13,7 @@ import (
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/brokertest"
-	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/proof/victim"
 	"github.com/streambus/streambus/internal/launch"

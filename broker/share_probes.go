@@ -6,13 +6,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/group"
-	"github.com/streambus/streambus/broker/internal/group/consumer"
-	groupshare "github.com/streambus/streambus/broker/internal/group/share"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/peer"
-	"github.com/streambus/streambus/broker/internal/share"
-	"github.com/streambus/streambus/broker/internal/share/state"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/coordination/group"
+	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
+	groupshare "github.com/streambus/streambus/broker/internal/coordination/group/share"
+	"github.com/streambus/streambus/broker/internal/coordination/share"
+	"github.com/streambus/streambus/broker/internal/coordination/share/state"
 )
 
 const (

@@ -3,13 +3,13 @@ package broker
 import (
 	"context"
 
-	"github.com/streambus/streambus/broker/internal/coordinators"
-	"github.com/streambus/streambus/broker/internal/dispatch"
-	"github.com/streambus/streambus/broker/internal/group"
-	"github.com/streambus/streambus/broker/internal/group/consumer"
-	"github.com/streambus/streambus/broker/internal/peer"
-	"github.com/streambus/streambus/broker/internal/share/remote"
-	"github.com/streambus/streambus/broker/internal/topics"
+	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
+	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
+	"github.com/streambus/streambus/broker/internal/coordination/group"
+	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
+	"github.com/streambus/streambus/broker/internal/coordination/share/remote"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/wire"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/broker/internal/certs"
+	"github.com/streambus/streambus/broker/internal/security/certs"
 )
 
 // TestFilesWithByteOrderMarks saves every file of a broker and a client with a byte-order mark and CR line endings.

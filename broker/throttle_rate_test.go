@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/meta"
 )
 
 func TestThrottleRate(t *testing.T) {

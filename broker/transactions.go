@@ -4,12 +4,12 @@ import (
 	"context"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/coordinators"
-	"github.com/streambus/streambus/broker/internal/dispatch"
-	"github.com/streambus/streambus/broker/internal/partition"
-	"github.com/streambus/streambus/broker/internal/topics"
-	"github.com/streambus/streambus/broker/internal/txn"
-	"github.com/streambus/streambus/broker/internal/txn/remote"
+	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
+	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
+	"github.com/streambus/streambus/broker/internal/coordination/txn"
+	"github.com/streambus/streambus/broker/internal/coordination/txn/remote"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
 )
 
 const txnVersion = "transaction.version"

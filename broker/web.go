@@ -12,10 +12,10 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/streambus/streambus/broker/internal/api"
-	"github.com/streambus/streambus/broker/internal/authn"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/httpd"
+	"github.com/streambus/streambus/broker/internal/security/authn"
+	"github.com/streambus/streambus/broker/internal/server/api"
+	"github.com/streambus/streambus/broker/internal/server/httpd"
 )
 
 // WebAddr returns the address of the console and the schema registry, or nil if the web listener is not running.

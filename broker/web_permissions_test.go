@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/broker/internal/web"
+	"github.com/streambus/streambus/broker/internal/console/web"
 )
 
 // A routeCase says what a route needs. These are the permissions of the Kafka requests that do the same

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/broker/internal/certs"
+	"github.com/streambus/streambus/broker/internal/security/certs"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"

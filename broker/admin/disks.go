@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/streambus/streambus/broker/internal/placement"
+	"github.com/streambus/streambus/broker/internal/cluster/placement"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/streambus/streambus/broker/internal/lag"
+	"github.com/streambus/streambus/internal/lag"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )

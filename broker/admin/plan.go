@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/broker/internal/placement"
+	"github.com/streambus/streambus/broker/internal/cluster/placement"
 	"github.com/streambus/streambus/internal/text"
 )
 

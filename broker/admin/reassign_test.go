@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/streambus/streambus/broker/internal/placement"
+	"github.com/streambus/streambus/broker/internal/cluster/placement"
 )
 
 // TestElectKnowsTopics checks that an unknown topic is an error rather than a no-op.

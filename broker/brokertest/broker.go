@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker"
-	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/internal/launch"
 )

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/broker/internal/certs"
-	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/broker/internal/security/certs"
+	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/internal/launch"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/broker/internal/certs"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/security/certs"
 	"github.com/streambus/streambus/internal/launch"
 )
 

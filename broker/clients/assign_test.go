@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/group/assign"
+	"github.com/streambus/streambus/broker/internal/coordination/group/assign"
 )
 
 var groupSeed = flag.Uint64("groups.seed", 0, "seed of TestRangeMatchesKafka; 0 picks one from the clock")

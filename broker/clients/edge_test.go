@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker"
-	"github.com/streambus/streambus/broker/internal/api"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )

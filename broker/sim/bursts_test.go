@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
 )
 
 // TestBursts simulates a healthy cluster whose partitions are idle for longer than the lag limit between bursts of

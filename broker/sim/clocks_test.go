@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/cluster/control"
 )
 
 // skewClock restarts a broker with a wrong clock, or with a corrected one. At most one clock is ahead.

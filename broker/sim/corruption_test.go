@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
 // damage is the corruption of a log. No read returns a damaged batch; TestDamageModel checks that for the engine.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/placement"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/placement"
 )
 
 // TestLayoutChanges simulates an operator who cordons, drains and replaces brokers in racks, and rebalances, while the

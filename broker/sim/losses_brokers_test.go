@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
 // controllerLosses are bugs in the controller, the quorum and broker liveness.

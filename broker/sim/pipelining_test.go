@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/cluster/control"
 	"github.com/streambus/streambus/engine/batch"
 )
 

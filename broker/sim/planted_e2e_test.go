@@ -81,9 +81,9 @@ func (bug bug) plant(t *testing.T, root, tests string, seeds []string) {
 	if tests == coordinatorTests {
 		seeds = nil // that package has no such flag
 	}
-	pkg := cmp.Or(map[string]string{shareTests: "../internal/share", tierTests: "../internal/tier",
-		backupTests: "../internal/tier/restore", coordinatorTests: "../internal/coordinators",
-		orderTests: "../internal/share/window"}[tests], ".")
+	pkg := cmp.Or(map[string]string{shareTests: "../internal/coordination/share", tierTests: "../internal/tier",
+		backupTests: "../internal/tier/restore", coordinatorTests: "../internal/coordination/coordinators",
+		orderTests: "../internal/coordination/share/window"}[tests], ".")
 	if out, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-c", "-overlay", list, "-o", program,
 		pkg).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

@@ -13,22 +13,22 @@ import (
 type edit struct{ file, old, new string }
 
 const (
-	core             = "broker/internal/partition/core.go"
-	position         = "broker/internal/partition/position.go"
-	progress         = "broker/internal/partition/progress.go"
-	brokers          = "broker/internal/control/brokers.go"
-	replicas         = "broker/internal/control/partitions.go"
-	exhausted        = "broker/internal/control/exhausted.go"
-	reassign         = "broker/internal/control/reassign.go"
-	elections        = "broker/internal/control/election.go"
-	sessions         = "broker/internal/control/sessions.go"
-	repairCore       = "broker/internal/repair/core.go"
-	receive          = "broker/internal/partition/receive.go"
-	fetcherCore      = "broker/internal/replication/core.go"
-	responses        = "broker/internal/replication/response.go"
-	sessionCore      = "broker/internal/replication/session.go"
-	reconcileImage   = "broker/internal/topics/reconcile/image.go"
-	reconcileReplica = "broker/internal/topics/reconcile/replica.go"
+	core             = "broker/internal/replicas/partition/core.go"
+	position         = "broker/internal/replicas/partition/position.go"
+	progress         = "broker/internal/replicas/partition/progress.go"
+	brokers          = "broker/internal/cluster/control/brokers.go"
+	replicas         = "broker/internal/cluster/control/partitions.go"
+	exhausted        = "broker/internal/cluster/control/exhausted.go"
+	reassign         = "broker/internal/cluster/control/reassign.go"
+	elections        = "broker/internal/cluster/control/election.go"
+	sessions         = "broker/internal/cluster/control/sessions.go"
+	repairCore       = "broker/internal/replicas/repair/core.go"
+	receive          = "broker/internal/replicas/partition/receive.go"
+	fetcherCore      = "broker/internal/replicas/replication/core.go"
+	responses        = "broker/internal/replicas/replication/response.go"
+	sessionCore      = "broker/internal/replicas/replication/session.go"
+	reconcileImage   = "broker/internal/replicas/topics/reconcile/image.go"
+	reconcileReplica = "broker/internal/replicas/topics/reconcile/replica.go"
 )
 
 // bug is a source change that the simulator must detect.
@@ -63,7 +63,7 @@ var planted = []bug{
 		[]edit{{core, "case len(c.role.ISR) < c.role.effectiveMinISR():", "case false:"}}},
 	{"a lower min ISR applies while the ELR is not empty", []edit{{replicas, "return max(minISR, len(at.ISR)+1)", "return minISR"}}},
 	{"the controller accepts ISR changes with a stale partition epoch",
-		[]edit{{"broker/internal/control/alter.go", " || at.PartitionEpoch != p.PartitionEpoch:", ":"}}},
+		[]edit{{"broker/internal/cluster/control/alter.go", " || at.PartitionEpoch != p.PartitionEpoch:", ":"}}},
 	{"a replica that is reassigned away and back keeps its fetch state",
 		[]edit{{replicas, " || len(minus(old.Brokers, r.Brokers)) > 0", ""}}},
 	{"a broker that lost its disk stays electable",
@@ -83,13 +83,13 @@ var planted = []bug{
 	{"a leader acknowledges locally while its transfer may still commit (KAFKA-20554)",
 		[]edit{{core, "return c.role.PartitionEpoch >= c.transferUntil", "return true"}}},
 	{"the controller accepts an expired leadership transfer",
-		[]edit{{"broker/internal/control/reassign.go", "(p.Until == 0 || at.PartitionEpoch < p.Until)", "true"}}},
+		[]edit{{"broker/internal/cluster/control/reassign.go", "(p.Until == 0 || at.PartitionEpoch < p.Until)", "true"}}},
 	{"a stale out-of-range response restarts the follower's log",
 		[]edit{{position, "return end <= start || end == log.StartOffset()", "return end >= 0"}}},
 	{"a follower keeps fetching from its previous leader",
-		[]edit{{"broker/internal/partition/role.go", "r.Epoch != old.Epoch || r.Leader != old.Leader", "r.Follows() != old.Follows()"}}},
+		[]edit{{"broker/internal/replicas/partition/role.go", "r.Epoch != old.Epoch || r.Leader != old.Leader", "r.Follows() != old.Follows()"}}},
 	{"two disks share a Raft member ID",
-		[]edit{{"broker/internal/peer/target.go", "binary.BigEndian.Uint64(directory[:])>>1 | 1",
+		[]edit{{"broker/internal/cluster/peer/target.go", "binary.BigEndian.Uint64(directory[:])>>1 | 1",
 			"binary.BigEndian.Uint64(directory[:])>>60 | 1"}}},
 	{"a follower skips a batch", []edit{{receive, "if b.NextOffset() <= log.EndOffset() {",
 		"if b.NextOffset() <= log.EndOffset() || len(batches) > 3*len(b) {"}}},
@@ -97,9 +97,9 @@ var planted = []bug{
 	{"a restarted replica treats its whole log as committed", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = e.Flushed"}}},
 	{"a flapping broker is unfenced at once", []edit{{sessions, "s.damper.Hold(b, now) > 0 &&", "false &&"}}},
 	{"a reassignment that removes the leader never completes",
-		[]edit{{"broker/internal/control/schedule.go", "due = r.AwaitingTransfer(i, MaxTransfers); len(due) > 0", "false"},
-			{"broker/internal/control/schedule.go", "if s.Rebalance <= 0 ||", "if true ||"}}},
-	{"Raft votes are not persisted", []edit{{"broker/internal/quorum/core.go",
+		[]edit{{"broker/internal/cluster/control/schedule.go", "due = r.AwaitingTransfer(i, MaxTransfers); len(due) > 0", "false"},
+			{"broker/internal/cluster/control/schedule.go", "if s.Rebalance <= 0 ||", "if true ||"}}},
+	{"Raft votes are not persisted", []edit{{"broker/internal/cluster/quorum/core.go",
 		"len(records) > 0 || old.GetTerm() != vote.GetTerm() || old.GetVote() != vote.GetVote() ||", "len(records) > 0 ||",
 	}}},
 }
@@ -109,12 +109,12 @@ var plantedTxn = []bug{
 	{"a group coordinator below min ISR loads only up to the high watermark",
 		[]edit{{core, "return max(c.high, c.start)", "return c.high"}}},
 	{"offsets of aborted transactions are committed",
-		[]edit{{"broker/internal/group/offset_cache.go", "if commit && g.offsets", "if g.offsets"}}},
+		[]edit{{"broker/internal/coordination/group/offset_cache.go", "if commit && g.offsets", "if g.offsets"}}},
 	{"a new coordinator does not resume writing markers",
-		[]edit{{"broker/internal/txn/core.go",
+		[]edit{{"broker/internal/coordination/txn/core.go",
 			"		if t.meta.State.prepared() {\n			t.startMarkers()\n		}\n	case Tick", "	case Tick"}}},
 	{"fencing a producer does not bump its epoch",
-		[]edit{{"broker/internal/txn/init.go", "	m.Epoch = min(m.Epoch, lastEpoch) + 1", "	_ = 0"}}},
+		[]edit{{"broker/internal/coordination/txn/init.go", "	m.Epoch = min(m.Epoch, lastEpoch) + 1", "	_ = 0"}}},
 }
 
 // plantedProducers are bugs in the engine's producer state. The simulator has a model of that, which must notice them.
@@ -129,7 +129,7 @@ const coordinatorTests = "^TestLoadBelowMinISR$" // in package coordinators
 
 // plantedLoad are bugs in the goroutine that loads a coordinator, which the simulator does not run.
 var plantedLoad = []bug{
-	{"a transaction coordinator loads before the high watermark has settled", []edit{{"broker/internal/coordinators/instance.go",
+	{"a transaction coordinator loads before the high watermark has settled", []edit{{"broker/internal/coordination/coordinators/instance.go",
 		"await := t.log.Settle", "await := func(context.Context) error { return nil }"}}},
 }
 
@@ -148,7 +148,7 @@ var plantedCorruption = []bug{
 		"case f != nil && f.full || !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
 	}}},
 	{"an offline replica is never rebuilt", []edit{{reconcileReplica, " && role.Follows() && replaceable(r, role.Self, to) {", " && false {"}}},
-	{"a replica leaves the ISR without a leader epoch bump", []edit{{"broker/internal/control/replicas.go", "		at.Epoch++\n", ""}}},
+	{"a replica leaves the ISR without a leader epoch bump", []edit{{"broker/internal/cluster/control/replicas.go", "		at.Epoch++\n", ""}}},
 }
 
 // plantedLostTails are bugs that show when a disk comes back without records that it had flushed.
@@ -157,11 +157,11 @@ var plantedLostTails = []bug{
 		{elections, "return l.ahead(o) && l.Committed > o.End", "return false"}}},
 	{"a replica that discarded a torn frame leads alone", []edit{{elections, "alone && e.logs[leader].Suspect", "false"}}},
 	{"an election does not wait for a broker that is starting", []edit{{sessions, "to.Awaited[b.ID] = true", "_ = 0"}}},
-	{"a follower truncates committed records", []edit{{"broker/internal/replication/realign.go", "if c.refuses(r, epoch, d, start) {", "if false {"}}},
+	{"a follower truncates committed records", []edit{{"broker/internal/replicas/replication/realign.go", "if c.refuses(r, epoch, d, start) {", "if false {"}}},
 	{"a broker expires data by the latest clock",
-		[]edit{{"broker/internal/control/clock.go", "clocks[min(brokers/2, len(clocks)-1)]", "clocks[0]"}}},
+		[]edit{{"broker/internal/cluster/control/clock.go", "clocks[min(brokers/2, len(clocks)-1)]", "clocks[0]"}}},
 	{"a leader that lacks committed records is not deposed",
-		[]edit{{"broker/internal/control/unclean.go", "case !surveyed ||", "case true || !surveyed ||"}}},
+		[]edit{{"broker/internal/cluster/control/unclean.go", "case !surveyed ||", "case true || !surveyed ||"}}},
 }
 
 // plantedReads are bugs in the engine's verification. The simulator has a model of that, which must notice them.
@@ -184,7 +184,7 @@ var plantedAdmin = []bug{
 	{"a re-created topic keeps the old log (KAFKA-14616)",
 		[]edit{{reconcileImage, "{ return names[topic] }", "{ return false }"}}},
 	{"a broker is unregistered although other replicas lack its records", []edit{{brokers, " || len(minus(others, at.ISR)) > 0 {", " {"}}},
-	{"a new controller decides before it has applied the previous term", []edit{{"broker/internal/quorum/core.go",
+	{"a new controller decides before it has applied the previous term", []edit{{"broker/internal/cluster/quorum/core.go",
 		"c.state.Leads = c.generations.newest == c.state.Term && c.state.Leader == c.self", "c.state.Leads = c.state.Leader == c.self",
 	}}},
 }
@@ -192,9 +192,9 @@ var plantedAdmin = []bug{
 // plantedForceQuorum are bugs that show when one broker forces a new quorum and the others rejoin.
 var plantedForceQuorum = []bug{
 	{"a forced quorum reuses leader epochs of the old quorum",
-		[]edit{{"broker/internal/control/force.go", "lostEpochs      = 1_000_000\n", "lostEpochs      = 1\n"}}},
+		[]edit{{"broker/internal/cluster/control/force.go", "lostEpochs      = 1_000_000\n", "lostEpochs      = 1\n"}}},
 	{"the voters of the old quorum elect a leader",
-		[]edit{{"broker/internal/quorum/generation.go", "return e.heard > GenerationOf(e.newest)", "return false"}}},
+		[]edit{{"broker/internal/cluster/quorum/generation.go", "return e.heard > GenerationOf(e.newest)", "return false"}}},
 }
 
 // plantedPipelining are bugs that show when a leader sends ahead of its flush, and ahead of acknowledgements.
@@ -228,11 +228,11 @@ var plantedFull = []bug{
 }
 
 const (
-	sharePersist = "broker/internal/share/persist.go"
-	shareLease   = "broker/internal/share/lease.go"
-	shareOrder   = "broker/internal/share/window/order.go"
+	sharePersist = "broker/internal/coordination/share/persist.go"
+	shareLease   = "broker/internal/coordination/share/lease.go"
+	shareOrder   = "broker/internal/coordination/share/window/order.go"
 	orderTests   = "^TestOrderAgainstModel$" // in package window
-	shareState   = "broker/internal/group/share/partitions.go"
+	shareState   = "broker/internal/coordination/group/share/partitions.go"
 	shareTests   = "^TestSimulation$" // in package share
 )
 
@@ -240,7 +240,7 @@ const (
 	tierRound   = "broker/internal/tier/round.go"
 	tierLeader  = "broker/internal/tier/leader.go"
 	tierObject  = "broker/internal/tier/object.go"
-	tierCommits = "broker/internal/control/tiers.go"
+	tierCommits = "broker/internal/cluster/control/tiers.go"
 	tierTests   = "^TestTiering$" // in package tier
 )
 
@@ -298,7 +298,7 @@ var plantedShare = []bug{
 	{"a delayed Save replaces a later one", []edit{{shareState, "if s.Sequence > v.Sequence {", "if true {"}}},
 	{"a stale leader may save (KAFKA-17796)", []edit{{shareState, "was.Token == 0 || was.Token != int64(s.Token)", "was.Token == 0"}}},
 	{"a new leader loads only the start offset", []edit{{sharePersist, "got.Runs, time.Now()", "nil, time.Now()"}}},
-	{"a failed dead letter is dropped", []edit{{"broker/internal/share/deadletter.go",
+	{"a failed dead letter is dropped", []edit{{"broker/internal/coordination/share/deadletter.go",
 		"		return err\n	case half == 0:", "		l.finish(s, letters)\n	case half == 0:"}}},
 	{"a leader delivers without a lease", []edit{{shareLease, "lease == 0 || time.Since(p.confirmed) < lease", "lease >= 0"}}},
 	{"a Save commits the changes made after it was sent",
@@ -307,11 +307,11 @@ var plantedShare = []bug{
 
 // plantedOrder are bugs of ordering by key. Both the simulation and the window's model must find them.
 var plantedOrder = []bug{
-	{"a successor is unblocked before the commit", []edit{{"broker/internal/share/window/acknowledge.go",
+	{"a successor is unblocked before the commit", []edit{{"broker/internal/coordination/share/window/acknowledge.go",
 		"	})\n	return nil", "	})\n	w.Committed(w.version)\n	return nil"}}},
 	{"a response has two records of a key", []edit{{shareOrder,
 		"if len(x.queues[k.Hash]) > 0 {", "if q := x.queues[k.Hash]; len(q) > 0 && q[0] < x.scanned {"}}},
-	{"a key stays blocked after a reject", []edit{{"broker/internal/share/window/window.go",
+	{"a key stays blocked after a reject", []edit{{"broker/internal/coordination/share/window/window.go",
 		"piece.finished() && !rest.finished()", "piece.State == Done && !rest.finished()"}}},
 }
 

@@ -7,8 +7,8 @@ import (
 	"testing/cryptotest"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/engine/batch"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
 )
 
 var errTransfer = errors.New("leadership transfer failed")

@@ -45,8 +45,8 @@ func TestForbiddenImportsAreFound(t *testing.T) {
 		"loadscript/internal/measure/x.go":     {Module + "/loadscript/internal/evaluate", "measure may import"},
 		"broker/x.go":                          {Module + "/loadscript/internal/plan", "broker may import"},
 		"newplace/x.go":                        {Module + "/engine", "no rule"},
-		"broker/internal/api/x.go":             {"github.com/twmb/franz-go/pkg/kmsg", "may be imported only in"},
-		"broker/internal/api/y.go":             {"github.com/twmb/franz-go/pkg/kgo", "may be imported only in"},
+		"broker/internal/server/api/x.go":      {"github.com/twmb/franz-go/pkg/kmsg", "may be imported only in"},
+		"broker/internal/server/api/y.go":      {"github.com/twmb/franz-go/pkg/kgo", "may be imported only in"},
 		"engine/internal/commit/x.go":          {"github.com/pawelgaczynski/giouring", "may be imported only in"},
 		"loadscript/internal/plan/starlark.go": {"go.starlark.net/starlark", "may be imported only in"},
 	} {

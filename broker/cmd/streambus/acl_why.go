@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/broker/internal/acl"
-	"github.com/streambus/streambus/broker/internal/aclclient"
-	"github.com/streambus/streambus/broker/internal/audit"
+	"github.com/streambus/streambus/broker/internal/security/acl"
+	"github.com/streambus/streambus/broker/internal/security/aclclient"
+	"github.com/streambus/streambus/broker/internal/security/audit"
 )
 
 // decision is the authorization result for one principal.

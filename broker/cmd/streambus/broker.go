@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/failpoint"
+	"github.com/streambus/streambus/broker/internal/server/failpoint"
 	"github.com/streambus/streambus/engine"
 	"golang.org/x/sys/unix"
 )

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/broker/internal/content"
-	"github.com/streambus/streambus/broker/internal/search"
+	"github.com/streambus/streambus/broker/internal/console/content"
+	"github.com/streambus/streambus/broker/internal/console/search"
 	"github.com/streambus/streambus/engine/batch"
 )
 

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/memory"
 	"github.com/streambus/streambus/internal/child"
 )
 

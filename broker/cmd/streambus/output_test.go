@@ -13,7 +13,7 @@ import (
 	"github.com/creack/pty"
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/broker/internal/content"
+	"github.com/streambus/streambus/broker/internal/console/content"
 )
 
 type sample struct {

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/streambus/streambus/broker/internal/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
+	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/restore"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/internal/text"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/broker/internal/content"
+	"github.com/streambus/streambus/broker/internal/console/content"
 	"github.com/streambus/streambus/wire/schema"
 )
 

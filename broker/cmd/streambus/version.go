@@ -9,7 +9,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
-	"github.com/streambus/streambus/broker/internal/api"
+	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/engine"
 )
 

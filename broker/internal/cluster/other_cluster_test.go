@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/lifecycle"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/lifecycle"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
-	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

@@ -8,13 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/cluster/control"
 	"github.com/streambus/streambus/broker/internal/cluster/controller"
 	"github.com/streambus/streambus/broker/internal/cluster/lifecycle"
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/partition"
-	"github.com/streambus/streambus/broker/internal/peer"
-	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 )

@@ -3,7 +3,7 @@ package config
 import (
 	"strings"
 
-	"github.com/streambus/streambus/broker/internal/certs"
+	"github.com/streambus/streambus/broker/internal/security/certs"
 )
 
 // tlsDefs are the TLS settings. Each can also be set per listener.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/broker/internal/certs"
+	"github.com/streambus/streambus/broker/internal/security/certs"
 	"github.com/streambus/streambus/internal/text"
 )
 

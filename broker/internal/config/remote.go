@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/bucket"
+	"github.com/streambus/streambus/broker/internal/tier/bucket"
 )
 
 const (

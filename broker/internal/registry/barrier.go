@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 )
 
 const (

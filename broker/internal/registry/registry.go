@@ -9,12 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/audit"
-	"github.com/streambus/streambus/broker/internal/dispatch"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/partition"
-	"github.com/streambus/streambus/broker/internal/peer/rpc"
-	"github.com/streambus/streambus/broker/internal/topics"
+	"github.com/streambus/streambus/broker/internal/cluster/dispatch"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
+	"github.com/streambus/streambus/broker/internal/security/audit"
 	"github.com/streambus/streambus/engine/batch"
 )
 

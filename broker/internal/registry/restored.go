@@ -5,8 +5,8 @@ import (
 	"maps"
 	"math"
 
-	"github.com/streambus/streambus/broker/internal/partition"
-	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
 )
 
 // lostIDs is how many IDs of each context a restore skips. The old cluster may have assigned some after its last backup,

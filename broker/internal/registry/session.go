@@ -3,8 +3,8 @@ package registry
 import (
 	"net/netip"
 
-	"github.com/streambus/streambus/broker/internal/acl"
-	"github.com/streambus/streambus/broker/internal/audit"
+	"github.com/streambus/streambus/broker/internal/security/acl"
+	"github.com/streambus/streambus/broker/internal/security/audit"
 )
 
 // User is an authenticated client.

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/streambus/streambus/broker/internal/acl"
+	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/wire/schema"
 )
 

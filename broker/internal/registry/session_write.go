@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/broker/internal/acl"
-	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/security/acl"
 )
 
 // examine authorizes a request with a schema, and runs f on its examination against the local state.

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/topics"
-	"github.com/streambus/streambus/broker/internal/topics/admit"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
+	"github.com/streambus/streambus/broker/internal/replicas/topics/admit"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire/schema"
 )

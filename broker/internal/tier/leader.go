@@ -8,12 +8,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/broker/internal/tier/status"
-	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 )

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/tier/format"
-	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine/batch"
 )
 

@@ -13,7 +13,7 @@ import (
 )
 
 // failpointsVariable tells a StreamBus broker the file descriptor on which its parent controls disk and clock faults.
-// broker/internal/failpoint defines the protocol.
+// broker/internal/server/failpoint defines the protocol.
 const failpointsVariable = "STREAMBUS_FAILPOINTS"
 
 // childFD is the child's descriptor for the first of exec.Cmd.ExtraFiles.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
 // maxPerEntry bounds the partitions of an administrator's request that one metadata entry changes.

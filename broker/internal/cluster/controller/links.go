@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
 // reportLifetime is how long a broker's report of unreachable peers or exhaustion counts. It outlasts a few lost ones.

@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 )
 
 // reports holds each broker's latest word on its corrupt replicas and its descriptors. Like exhaustion it is in memory

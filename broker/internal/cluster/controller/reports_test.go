@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 )
 
 func TestReports(t *testing.T) {

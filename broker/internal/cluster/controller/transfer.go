@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/peer/rpc"
 )
 
 // In a planned transfer the leader first drains the partition: it pauses appends until its ISR has caught up. So no

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/peer"
-	"github.com/streambus/streambus/broker/internal/quorum"
+	"github.com/streambus/streambus/broker/internal/cluster/quorum"
 )
 
 // voterChangeTimeout bounds a change of voters. Raft drops one that is proposed while another is in progress.

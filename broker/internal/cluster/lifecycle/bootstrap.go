@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/peer"
-	"github.com/streambus/streambus/broker/internal/peer/rpc"
 )
 
 // ErrOtherCluster means that a bootstrap server belongs to another cluster, or to another history of this one.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/peer/rpc"
 )
 
 // diskHoldTime is how long a disk must respond before its broker leads again. It keeps an intermittent disk from moving

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
 // An isolated broker cannot tell a network partition from a power failure of the other brokers. In the first case its

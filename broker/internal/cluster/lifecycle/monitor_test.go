@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/peer"
-	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 )
 
 // TestDescribe: the text of a repeated failure must not vary, or it would be logged each time.

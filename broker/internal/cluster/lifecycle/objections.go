@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 )
 
 // maxObjections limits the objections that await sending, and those in one request.

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
-	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/wire"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/peer"
-	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 )
 
 // These requests concern single replicas that cannot serve. Each returns when the local metadata has the change.

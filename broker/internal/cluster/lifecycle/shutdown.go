@@ -9,12 +9,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/cluster/peers"
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/peer"
-	"github.com/streambus/streambus/broker/internal/peer/rpc"
-	"github.com/streambus/streambus/broker/internal/quorum"
+	"github.com/streambus/streambus/broker/internal/cluster/quorum"
 )
 
 // resignTimeout is how long a broker waits for lagging replicas when it gives up leadership. Records that they still lack

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/peer"
 )
 
 // Detector suspects a broker of having failed when a connection to it breaks and no new one succeeds. This broker knows

@@ -1,8 +1,8 @@
 package backup
 
 import (
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 )
 

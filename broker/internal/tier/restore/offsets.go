@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/group/record"
-	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/share/window"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/coordination/group/record"
+	"github.com/streambus/streambus/broker/internal/coordination/share/window"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/engine/batch"
 )

@@ -29,13 +29,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/bucket"
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/control"
-	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
+	"github.com/streambus/streambus/broker/internal/tier/bucket"
 	"github.com/streambus/streambus/broker/internal/tier/format"
-	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine/disk"
 )
 

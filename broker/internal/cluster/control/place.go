@@ -1,0 +1,110 @@
+package control
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/placement"
+)
+
+// ErrFactor means that there are too few brokers (Kafka: INVALID_REPLICATION_FACTOR).
+var ErrFactor = placement.ErrFactor
+
+// Place assigns replicas to new partitions of a topic, by the rules of package placement. A topic that is new needs only
+// its name and settings. seed breaks ties. Errors: ErrFactor.
+func (r Policy) Place(i *meta.Image, of *meta.Topic, partitions, factor int, seed uint64) ([]meta.Placement, error) {
+	if factor > meta.MaxReplicas {
+		return nil, fmt.Errorf("%w: %d replicas requested, but the limit is %d and the cluster has %d brokers",
+			ErrFactor, factor, meta.MaxReplicas, len(i.Registered))
+	}
+	p, minISR, out := r.planner(i, seed, of), r.MinISR(of), make([]meta.Placement, partitions)
+	for n := range out {
+		brokers, err := p.Place(of.Name, 0, factor, minISR)
+		if err != nil {
+			return nil, err
+		}
+		out[n] = Assigned(i, int32(len(of.Replicas)+n), brokers)
+	}
+	return out, nil
+}
+
+// Brokers describes the registered brokers for package placement, in no order. The controller knows no disk sizes, and
+// needs none: new partitions are empty.
+func (r Policy) Brokers(i *meta.Image) (all []placement.Broker) {
+	for id, b := range i.Registered {
+		most, _ := b.Capacity().Replicas(r.Overflow.Of(id))
+		all = append(all, placement.Broker{
+			ID: id, Rack: b.Rack, Down: b.Fenced || b.ShuttingDown, Cordoned: i.Cordoned(id),
+			Exhausted: r.Exhausted != nil && r.Exhausted(id), MaxReplicas: most,
+		})
+	}
+	return all
+}
+
+// planner returns a planner that can change these topics.
+func (r Policy) planner(i *meta.Image, seed uint64, topics ...*meta.Topic) *placement.Planner {
+	p := placement.New(r.Brokers(i), placement.Options{Seed: seed})
+	for _, t := range topics {
+		for _, at := range t.Replicas {
+			p.Add(placement.Partition{Topic: t.Name, Before: at.Brokers, Replicas: at.Brokers})
+		}
+	}
+	for id, s := range i.Shares {
+		p.SetLoad(id, placement.Load{Replicas: s.Replicas, Leaders: s.Preferred})
+	}
+	return p
+}
+
+// Usable returns the brokers that may get new replicas: all that are not cordoned. A broker that is stopping or has
+// stopped usually comes back, and topics must be created during a rolling restart too.
+func Usable(i *meta.Image) (all []*meta.Broker) {
+	for id, b := range i.Registered {
+		if !i.Cordoned(id) {
+			all = append(all, b)
+		}
+	}
+	return all
+}
+
+// Assigned returns a new partition on these brokers. It is empty, so all live replicas are in sync.
+func Assigned(i *meta.Image, partition int32, brokers []int32) meta.Placement {
+	at := meta.Replicas{Brokers: brokers, Leader: meta.NoBroker}
+	for _, id := range brokers {
+		if b := i.Registered[id]; b != nil && !b.Fenced && !b.ShuttingDown {
+			at.ISR = append(at.ISR, id)
+		}
+	}
+	if len(at.ISR) == 0 {
+		at.Eligible = slices.Clone(brokers) // the first to come back leads
+	} else {
+		at.Leader = at.ISR[0]
+	}
+	return meta.Placement{Partition: partition, Replicas: at}
+}
+
+// IncreaseReplicationFactors adds replicas to topics that are below their replication factor, now that there are more brokers. want returns
+// the factor, or 0 for a topic that does not grow.
+func (r Policy) IncreaseReplicationFactors(i *meta.Image, want func(*meta.Topic) int) []meta.Change {
+	var growing []*meta.Topic
+	for t := range i.Topics.Values() {
+		if want(t) > 0 {
+			growing = append(growing, t)
+		}
+	}
+	c, p := r.on(i), r.planner(i, 0, growing...)
+	for _, t := range growing {
+		factor := want(t)
+		for n, at := range t.Replicas {
+			if len(at.Brokers) >= factor || len(at.Adding)+len(at.Removing) > 0 || at.Leader == meta.NoBroker {
+				continue
+			}
+			part := placement.Partition{Topic: t.Name, Before: at.Brokers, Replicas: at.Brokers}
+			if p.Grow(&part, factor); len(part.Replicas) > len(at.Brokers) {
+				at.Brokers, at.Adding = part.Replicas, minus(part.Replicas, at.Brokers)
+				c.set(t, int32(n), at)
+			}
+		}
+	}
+	return c.changes()
+}

@@ -1,0 +1,286 @@
+package meta
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/streambus/streambus/broker/internal/server/quota"
+)
+
+// draft is an Image under construction. It must not be modified once its Image is published (M5).
+type draft struct {
+	Image
+	unshared bool  // it started empty, so it shares no map with a published Image
+	copied   []any // the fields whose maps it has already copied
+}
+
+// applyAll returns a new Image with the records applied.
+func (i *Image) applyAll(recs []record) (*Image, error) {
+	d := &draft{Image: *i}
+	for _, r := range recs {
+		if err := d.apply(r); err != nil {
+			return nil, err
+		}
+	}
+	return &d.Image, nil
+}
+
+// setTopic adds or replaces a topic.
+func (i *Image) setTopic(t *Topic) { i.Topics, i.ByID = i.Topics.With(t.Name, t), i.ByID.With(t.ID, t) }
+
+// countShares adds delta partitions with these replicas to Shares.
+func (d *draft) countShares(brokers []int32, delta int) {
+	for n, id := range brokers {
+		own(d, &d.Shares)
+		share := d.Shares[id]
+		if share.Replicas += delta; n == 0 {
+			share.Preferred += delta
+		}
+		if d.Shares[id] = share; share.Replicas == 0 {
+			delete(d.Shares, id)
+		}
+	}
+}
+
+// apply applies a record. After an error the draft must be discarded. Errors: errRecord if r is inconsistent with the
+// state, which no writer in this package causes.
+func (d *draft) apply(r record) error {
+	d.count(&r)
+	switch r.kind {
+	case clusterCreated:
+		if d.ClusterID != (UUID{}) {
+			return fmt.Errorf("%w: cluster %v is created again as %v", errRecord, d.ClusterID, r.id)
+		}
+		d.ClusterID = r.id
+	case brokerStarted:
+		d.starts++
+	case topicCreated:
+		return d.add(&Topic{ID: r.id, Name: r.name, Partitions: int(r.partitions), Settings: r.settings, createdAtStart: d.starts}, false)
+	case topicDeleted, topicChanged, partitionsSet:
+		return d.alter(r)
+	case topicDropped:
+		if d.Deleted[r.id] == nil {
+			return fmt.Errorf("%w: topic %v is dropped without having been deleted", errRecord, r.id)
+		}
+		own(d, &d.Deleted)
+		delete(d.Deleted, r.id)
+	case producerIDs:
+		if int64(r.next) <= d.NextProducerID {
+			return fmt.Errorf("%w: next producer ID does not increase: from %d to %d", errRecord, d.NextProducerID, int64(r.next))
+		}
+		d.NextProducerID = int64(r.next)
+	case brokerSettings:
+		own(d, &d.BrokerSettings)
+		put(d.BrokerSettings, r.node, r.settings)
+	case groupSettings:
+		own(d, &d.GroupSettings)
+		put(d.GroupSettings, r.name, r.settings)
+	case clientQuotas:
+		return d.setQuotas(r)
+	case featureLevel:
+		if r.level > math.MaxInt16 {
+			return fmt.Errorf("%w: feature %q at level %d", errRecord, r.name, r.level)
+		}
+		own(d, &d.features)
+		d.features[r.name] = int16(r.level)
+		d.FeaturesEpoch++
+		if r.name == RemoteStorage && r.level == 0 { // so that snapshots hold no kind that an older release lacks
+			d.Tiers = Tiers{}
+		}
+	case scramSet:
+		own(d, &d.Scram)
+		d.Scram[ScramKey{r.name, r.scram.Mechanism}] = r.scram
+	case scramRemoved:
+		own(d, &d.Scram)
+		delete(d.Scram, ScramKey{r.name, r.scram.Mechanism})
+	case aclsCreated, aclsDeleted:
+		return d.setACLs(r)
+	case loginSecret:
+		d.LoginSecret = r.id
+	case brokerRegistered, brokerChanged, brokerRemoved:
+		return d.setBroker(r)
+	case replicasSet:
+		return d.place(r)
+	case pointerSet, tombstoneSet, tombstoneRemoved, backupSet:
+		return d.setTiers(r)
+	default:
+		return fmt.Errorf("%w: unexpected kind %d", errRecord, r.kind)
+	}
+	return nil
+}
+
+// add adds a topic, or a deleted one whose logs remain.
+func (d *draft) add(t *Topic, deleted bool) error {
+	switch {
+	case d.Topics.Get(t.Name) != nil && !deleted || d.ByID.Get(t.ID) != nil || d.Deleted[t.ID] != nil:
+		return fmt.Errorf("%w: topic %q (%v) is created twice", errRecord, t.Name, t.ID)
+	case t.Partitions < 1 || t.Partitions > MaxPartitions:
+		return fmt.Errorf("%w: topic %q has %d partitions", errRecord, t.Name, t.Partitions)
+	}
+	if deleted {
+		own(d, &d.Deleted)
+		d.Deleted[t.ID] = t
+		return nil
+	}
+	d.setTopic(t)
+	return nil
+}
+
+// alter changes or deletes a topic.
+func (d *draft) alter(r record) error {
+	old := d.ByID.Get(r.id)
+	if old == nil {
+		return fmt.Errorf("%w: change or deletion of unknown topic %v", errRecord, r.id)
+	}
+	t := *old
+	switch r.kind {
+	case topicDeleted:
+		d.Topics, d.ByID = d.Topics.Without(t.Name), d.ByID.Without(t.ID)
+		for _, at := range t.Replicas {
+			d.countShares(at.Brokers, -1)
+		}
+		d.deleteTiers(old)
+		if !d.clustered { // in a cluster each broker tracks its own remaining logs (Member.Hosted)
+			own(d, &d.Deleted)
+			d.Deleted[t.ID] = old
+		}
+		return nil
+	case topicChanged:
+		t.Settings = r.settings
+	case partitionsSet:
+		if r.partitions < 1 || r.partitions > MaxPartitions {
+			return fmt.Errorf("%w: topic %q gets %d partitions", errRecord, t.Name, r.partitions)
+		}
+		t.Partitions = int(r.partitions)
+	}
+	d.setTopic(&t)
+	return nil
+}
+
+func (d *draft) setQuotas(r record) error {
+	if r.entity == (quota.Entity{}) {
+		return fmt.Errorf("%w: quotas for an empty entity", errRecord)
+	}
+	var values map[string]float64
+	for k, text := range r.settings {
+		v, err := strconv.ParseFloat(text, 64)
+		if err != nil || math.IsNaN(v) || math.IsInf(v, 0) {
+			return fmt.Errorf("%w: quota %s = %q", errRecord, k, text)
+		}
+		if values == nil {
+			values = map[string]float64{}
+		}
+		values[k] = v
+	}
+	own(d, &d.Quotas)
+	if delete(d.Quotas, r.entity); values != nil {
+		d.Quotas[r.entity] = values
+	}
+	return nil
+}
+
+// put sets k's settings, or removes k if there are none.
+func put[K comparable](m map[K]map[string]string, k K, settings map[string]string) {
+	if delete(m, k); len(settings) > 0 {
+		m[k] = settings
+	}
+}
+
+// own makes one of the draft's maps safe to change. It copies a map that is shared with a published Image, once.
+func own[K comparable, V any](d *draft, field *map[K]V) {
+	switch {
+	case *field == nil:
+		*field = map[K]V{}
+	case !d.unshared && !slices.Contains(d.copied, any(field)):
+		*field, d.copied = maps.Clone(*field), append(d.copied, field)
+	}
+}
+
+// setBroker applies a broker record.
+func (d *draft) setBroker(r record) error {
+	own(d, &d.Registered)
+	old := d.Registered[r.broker.ID]
+	if r.kind != brokerRegistered && old == nil {
+		return fmt.Errorf("%w: change of unregistered broker %d", errRecord, r.broker.ID)
+	}
+	b := *r.broker
+	switch r.kind {
+	case brokerRegistered:
+		if b.Epoch == 0 { // only a snapshot's record carries the epoch
+			b.Epoch = int64(d.index)
+		}
+	case brokerChanged:
+		b = *old
+		b.Fenced, b.ShuttingDown = r.broker.Fenced, r.broker.ShuttingDown
+	case brokerRemoved:
+		delete(d.Registered, b.ID)
+		return nil
+	}
+	d.Registered[b.ID] = &b
+	return nil
+}
+
+// place applies a replicasSet record.
+func (d *draft) place(r record) error {
+	old := d.ByID.Get(r.id)
+	if old == nil {
+		return fmt.Errorf("%w: replicas of unknown topic %v", errRecord, r.id)
+	}
+	t := *old
+	t.Replicas = make([]Replicas, t.Partitions)
+	for _, dropped := range old.Replicas[copy(t.Replicas, old.Replicas):] {
+		d.countShares(dropped.Brokers, -1)
+	}
+	for _, p := range r.placed {
+		if p.Partition < 0 || int(p.Partition) >= t.Partitions || len(p.Brokers) == 0 {
+			return fmt.Errorf("%w: topic %q: partition %d does not exist or has no replicas", errRecord, t.Name, p.Partition)
+		}
+		if was := &t.Replicas[p.Partition]; was.Epoch > p.Epoch || was.PartitionEpoch > p.PartitionEpoch {
+			return fmt.Errorf("%w: %s-%d goes back from leader epoch %d, partition epoch %d to %d, %d", errRecord,
+				t.Name, p.Partition, was.Epoch, was.PartitionEpoch, p.Epoch, p.PartitionEpoch)
+		}
+		if was := t.Replicas[p.Partition].Brokers; !slices.Equal(was, p.Brokers) {
+			d.countShares(was, -1)
+			d.countShares(p.Brokers, 1)
+		}
+		t.Replicas[p.Partition] = p.Replicas
+	}
+	d.setTopic(&t)
+	return nil
+}
+
+// restore applies a record of a snapshot.
+func (d *draft) restore(r record) error {
+	switch r.kind {
+	case clusterState:
+		if d.starts != 0 || d.ClusterID != (UUID{}) {
+			return fmt.Errorf("%w: snapshot has two cluster records", errRecord)
+		}
+		if r.starts > 1<<31-1 || int64(r.next) < 0 || int64(r.epoch) < 0 {
+			return fmt.Errorf("%w: snapshot has %d starts, producer ID %d, features epoch %d", errRecord, r.starts,
+				int64(r.next), int64(r.epoch))
+		}
+		d.ClusterID, d.starts, d.NextProducerID, d.FeaturesEpoch = r.id, int(r.starts), int64(r.next), int64(r.epoch)
+		return nil
+	case topicState:
+		if int(r.starts) > d.starts {
+			return fmt.Errorf("%w: topic %q was created at start %d of %d", errRecord, r.name, r.starts, d.starts)
+		}
+		d.count(&r)
+		return d.add(&Topic{ID: r.id, Name: r.name, Partitions: int(r.partitions), Settings: r.settings,
+			createdAtStart: int(r.starts)}, r.deleted)
+	case clusterFormed:
+		d.clustered, d.index = true, r.next
+		return nil
+	case brokerSettings, groupSettings, clientQuotas, scramSet, featureLevel, aclsCreated, loginSecret, brokerRegistered, replicasSet,
+		pointerSet, tombstoneSet, backupSet:
+		epoch := d.FeaturesEpoch // the clusterState record has its final value
+		err := d.apply(r)
+		d.FeaturesEpoch = epoch
+		return err
+	}
+	return fmt.Errorf("%w: kind %d in a snapshot", errRecord, r.kind)
+}

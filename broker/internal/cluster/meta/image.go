@@ -1,0 +1,71 @@
+package meta
+
+import (
+	"maps"
+
+	"github.com/streambus/streambus/broker/internal/base/immutable"
+	"github.com/streambus/streambus/broker/internal/server/quota"
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// Topic is a topic's metadata. It is immutable.
+type Topic struct {
+	ID             UUID
+	Name           string
+	Partitions     int
+	Settings       map[string]string // overrides of the broker's defaults
+	Replicas       []Replicas        // by partition; only in a cluster
+	createdAtStart int               // the broker's start count when the topic was created
+}
+
+// Image is an immutable snapshot of the metadata (M5). The zero Image is that of an empty log. Its maps may be nil.
+type Image struct {
+	ClusterID      UUID
+	Topics         immutable.Map[string, *Topic]
+	ByID           immutable.Map[UUID, *Topic]
+	Deleted        map[UUID]*Topic // deleted topics whose logs are not dropped yet
+	NextProducerID int64
+	BrokerSettings map[int32]map[string]string // dynamic settings by broker ID; EveryBroker has the cluster-wide ones
+	GroupSettings  map[string]map[string]string
+	Quotas         map[quota.Entity]map[string]float64 // client quotas
+	Scram          map[ScramKey]Scram                  // credentials
+	ACLs           *ACLs                               // nil if there are none
+	// seeds the decoy SCRAM salts of unknown users; zero until a listener uses SASL
+	LoginSecret   UUID
+	FeaturesEpoch int64             // incremented by each change of a feature level
+	Registered    map[int32]*Broker // the brokers of a cluster
+	Shares        map[int32]Share   // of each broker that has replicas; derived from Topics
+	Tiers         Tiers
+
+	features  map[string]int16 // levels that were set explicitly
+	starts    int
+	clustered bool
+	index     uint64
+
+	bytes      int64 // see Bytes; derived
+	partitions int   // of all topics; derived
+}
+
+// Share counts the replicas assigned to a broker, and those for which it is the preferred leader.
+type Share struct{ Replicas, Preferred int }
+
+// EveryBroker is the broker ID of the cluster-wide default settings.
+const EveryBroker int32 = -1
+
+// Epoch returns the leader epoch of a topic's partitions on a standalone broker: the number of starts since the topic
+// was created. Each start is a new epoch, because unflushed records are gone.
+func (i *Image) Epoch(t *Topic) batch.Epoch { return batch.Epoch(i.starts - t.createdAtStart) }
+
+// RolesUnchanged reports whether the brokers, their settings and all topics in both images are the same. Topics may have
+// been created or deleted since before, which may be nil. Callers use it to skip scans of all partitions.
+func (i *Image) RolesUnchanged(before *Image) bool {
+	if before == nil || !maps.Equal(before.Registered, i.Registered) || !maps.EqualFunc(before.BrokerSettings, i.BrokerSettings, maps.Equal) {
+		return false
+	}
+	for id := range immutable.Changed(before.ByID, i.ByID) {
+		if before.ByID.Get(id) != nil && i.ByID.Get(id) != nil {
+			return false
+		}
+	}
+	return true
+}

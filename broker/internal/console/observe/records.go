@@ -1,0 +1,126 @@
+package observe
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/console/search"
+)
+
+// SearchWait is how long a step waits for other searches on its broker.
+const SearchWait = 2 * time.Second
+
+// Step is the outcome of one step of a search.
+type Step struct {
+	Records  []search.Record
+	Reached  time.Time     // every unfinished partition has been searched up to this timestamp; zero: unknown
+	Throttle time.Duration // the fetch quota allows the next step only after this time
+	Failures []Failure     // sorted
+	Stalled  bool          // there are Failures, and no other partition is left to search
+}
+
+// Failure is a partition that cannot be searched now. The cursor keeps its place.
+type Failure struct {
+	Partition int32
+	Reason    string
+}
+
+// Partitions returns the partitions of a topic. Errors: ErrDenied, ErrNoTopic.
+func (c Client) Partitions(topic string) ([]int32, error) {
+	all, err := c.Cluster.Leaders(topic)
+	for i := range all {
+		all[i] = int32(i)
+	}
+	return all, err
+}
+
+// Search runs the next step and advances the cursor, which supplies the request's ranges and direction. A search for a
+// key finishes the key's likely partitions first. Errors: ErrDenied, ErrNoTopic, those of search.Parse.
+func (c Client) Search(ctx context.Context, req search.Request, cursor *search.Cursor) (Step, error) {
+	query, err := search.Parse(req.Query)
+	if err != nil {
+		return Step{}, err
+	}
+	leaders, err := c.Cluster.Leaders(req.Topic)
+	if err != nil {
+		return Step{}, err
+	}
+	req.TopicID, req.Backward, req.Matches = cursor.TopicID, cursor.Backward, min(max(req.Matches, 1), search.MaxMatches)
+	if key, ok := query.Key(); ok && len(leaders) > 0 && !cursor.Following {
+		likely := search.KeyPartitions(key, len(leaders))
+		first := slices.DeleteFunc(cursor.Pending(), func(r search.Range) bool { return !slices.Contains(likely, r.Partition) })
+		if len(first) > 0 {
+			if step, err := c.step(ctx, req, cursor, first, leaders); err != nil || !step.Stalled {
+				return step, err
+			}
+		}
+	}
+	return c.step(ctx, req, cursor, cursor.Pending(), leaders)
+}
+
+func (c Client) step(ctx context.Context, req search.Request, cursor *search.Cursor, ranges []search.Range,
+	leaders []int32) (step Step, err error) {
+	queries := map[int32]*Query{}
+	for _, r := range ranges {
+		if int(r.Partition) >= len(leaders) {
+			return step, fmt.Errorf("%w: it has no partition %d", ErrNoTopic, r.Partition)
+		}
+		id := leaders[r.Partition]
+		if id < 0 {
+			step.Failures = append(step.Failures, Failure{r.Partition, "it has no leader"})
+			continue
+		}
+		if queries[id] == nil {
+			one := req
+			queries[id] = &Query{Search: &one}
+		}
+		queries[id].Search.Ranges = append(queries[id].Search.Ranges, r)
+	}
+	timeout := SearchWait + search.StepTime + askTimeout + time.Duration(req.FieldBytes>>23)*time.Second
+	reports, missing, err := c.ask(ctx, queries, timeout)
+	if err != nil {
+		return step, err
+	}
+	for _, m := range missing {
+		for _, r := range queries[m.Broker].Search.Ranges {
+			step.Failures = append(step.Failures, Failure{r.Partition, fmt.Sprintf("broker %d: %s", m.Broker, m.Reason)})
+		}
+	}
+	var results []*search.Result
+	for _, r := range reports {
+		if r.Search != nil {
+			results = append(results, r.Search)
+		}
+	}
+	step.Records = cursor.Advance(results, req.Matches)
+	step.summarize(results, cursor)
+	failed := func(r search.Range) bool {
+		return slices.ContainsFunc(step.Failures, func(f Failure) bool { return f.Partition == r.Partition })
+	}
+	step.Stalled = len(step.Failures) > 0 && len(step.Records) == 0 && len(slices.DeleteFunc(ranges, failed)) == 0
+	return step, nil
+}
+
+// summarize sets what the results say about the progress.
+func (s *Step) summarize(results []*search.Result, cursor *search.Cursor) {
+	var times []int64
+	for _, r := range results {
+		s.Throttle = max(s.Throttle, time.Duration(r.ThrottleMs)*time.Millisecond)
+		for _, p := range r.Parts {
+			if p.Err != "" {
+				s.Failures = append(s.Failures, Failure{p.Rest.Partition, p.Err})
+			} else if p.Time > 0 && !p.Rest.Done() {
+				times = append(times, p.Time)
+			}
+		}
+	}
+	slices.SortFunc(s.Failures, func(a, b Failure) int { return int(a.Partition - b.Partition) })
+	if len(times) == 0 || len(times) != len(cursor.Pending()) {
+		return
+	}
+	if s.Reached = time.UnixMilli(slices.Min(times)); cursor.Backward {
+		s.Reached = time.UnixMilli(slices.Max(times))
+	}
+}

@@ -1,0 +1,249 @@
+package web
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/streambus/streambus/broker/internal/security/acl"
+)
+
+// forms lists every change that the console can make.
+var forms = []*form{
+	createTopicForm, topicSettingForm, addPartitionsForm, trimTopicForm, deleteTopicForm, produceForm,
+	resetOffsetsForm, deleteOffsetsForm, deleteGroupForm, redriveForm, registerSchemaForm, deleteSchemaForm,
+	createUserForm, passwordForm, deleteUserForm, createACLForm, deleteACLForm, setQuotaForm, removeQuotaForm,
+}
+
+// A form is one kind of change. Its query parameters say what it applies to, and give its fields their first values.
+type form struct {
+	name    string // in the URL
+	section string
+	title   string // of the page and its submit button
+	label   string // of the buttons that open it; default: title
+	about   string
+	done    string   // the message after success
+	subject []string // query parameters that it applies to; they cannot be edited
+	fields  []field
+	confirm string // a subject that the user must type, because the change cannot be undone (W11)
+	danger  bool   // implied by confirm
+
+	needs   func(values) permission // disables the button that opens it
+	command func(values) string     // the equivalent command line
+	back    func(values) string     // the path for Cancel
+	prefill func(*request, values)  // optional; supplies first values that are too large for a URL
+	// describe, if set, replaces command where that depends on the cluster. The note says what the form will do.
+	describe func(*request, values) (command, note string)
+	// preview, if set, comes before apply, which then gets the preview's Token as the value "plan"
+	preview func(*request, values) (*preview, error)
+	apply   func(*request, values) (next string, err error) // returns the URL to show next
+}
+
+// A field is one input of a form.
+type field struct {
+	Name, Label, Help string
+	Kind              string   // "" for a line of text, or "number", "password", "text", "checkbox"
+	Options           []string // makes it a choice; the first is the default
+	Example           string
+	Required          bool
+}
+
+// A preview is the table of what a form would change.
+type preview struct {
+	Columns []string
+	Rows    [][]string // the first cell is text, the others are numbers
+	Omitted int        // further rows
+	Token   string     // describes the change completely
+}
+
+// values are a form's subjects and fields.
+type values map[string]string
+
+// lines returns the non-empty lines of a field.
+func (v values) lines(name string) (all []string) {
+	for line := range strings.Lines(v[name]) {
+		if line = strings.TrimSpace(line); line != "" {
+			all = append(all, line)
+		}
+	}
+	return all
+}
+
+// A permission is an operation on a resource.
+type permission struct {
+	op   acl.Op
+	on   acl.Type
+	name string
+}
+
+func (p permission) String() string {
+	if p.on == acl.Cluster {
+		return fmt.Sprintf("%v on the cluster", p.op)
+	}
+	return strings.TrimSpace(fmt.Sprintf("%v on %v %s", p.op, p.on, p.name))
+}
+
+// onSubject requires op on the resource that a subject names.
+func onSubject(op acl.Op, on acl.Type, subject string) func(values) permission {
+	return func(v values) permission { return permission{op, on, v[subject]} }
+}
+
+func onCluster(op acl.Op) func(values) permission {
+	return func(values) permission { return permission{op, acl.Cluster, acl.ClusterName} }
+}
+
+func always(path string) func(values) string { return func(values) string { return path } }
+
+// may reports whether the user has a permission. Without a name, any resource of the type will do.
+func (r *request) may(p permission) bool {
+	if p.on == acl.Topic && (p.op == acl.Create || p.op == acl.Delete) && r.permissions.Allows(p.op, acl.Cluster, acl.ClusterName) {
+		return true // as in Kafka
+	}
+	return p.name == "" && r.permissions.AllowsAny(p.on, p.op) || r.permissions.Allows(p.op, p.on, p.name)
+}
+
+// An action is a button that opens a form, for the block "action".
+type action struct {
+	Label, URL string
+	Missing    string // the permission that the user lacks
+	Danger     bool
+}
+
+// Action returns the button of a form, given pairs of parameters and values. It is nil on a read-only console.
+func (r *request) Action(name string, pairs ...any) *action {
+	if r.ReadOnly() {
+		return nil
+	}
+	f, v := formNamed(name), values{}
+	for i := 0; i+1 < len(pairs); i += 2 {
+		v[fmt.Sprint(pairs[i])] = fmt.Sprint(pairs[i+1])
+	}
+	a := &action{Label: cmp.Or(f.label, f.title), URL: pathTo("/forms/"+name, pairs...), Danger: f.danger || f.confirm != ""}
+	if p := f.needs(v); !r.may(p) {
+		a.Missing = p.String()
+	}
+	return a
+}
+
+func formNamed(name string) *form {
+	if i := slices.IndexFunc(forms, func(f *form) bool { return f.name == name }); i >= 0 {
+		return forms[i]
+	}
+	return nil
+}
+
+// doneParam names the form that has just succeeded. It selects a fixed message, so a link cannot put text on a page.
+const doneParam = "done"
+
+// Done returns the message of the form that led to this page, if any.
+func (r *request) Done() string {
+	if f := formNamed(r.Param(doneParam)); f != nil {
+		return f.done
+	}
+	return ""
+}
+
+// formPage is the data of templates/form.html.
+type formPage struct {
+	Title, About, Target, Back             string
+	Subjects                               [][2]string
+	Fields                                 []field
+	Values                                 values
+	Confirm                                string // the text to type
+	Danger, NeedsPreview                   bool
+	Preview                                *preview
+	Command, Note, Error, Success, Missing string
+}
+
+// read collects the values of a request. Subjects come only from the URL, which preserves all their bytes.
+func (f *form) read(r *request) (values, error) {
+	v := values{}
+	for _, x := range f.fields {
+		from := r.PostForm
+		if r.Method != http.MethodPost {
+			from = r.query
+		}
+		value := strings.ReplaceAll(from.Get(x.Name), "\r\n", "\n") // as browsers send line breaks
+		switch {
+		case x.Kind == "password" && r.Method != http.MethodPost:
+			value = ""
+		case x.Options != nil && value == "":
+			value = x.Options[0]
+		case x.Options != nil && !slices.Contains(x.Options, value):
+			return nil, invalid("%s must be one of: %s.", x.Label, strings.Join(x.Options, ", "))
+		}
+		v[x.Name] = value
+	}
+	if f.prefill != nil && r.Method != http.MethodPost {
+		f.prefill(r, v)
+	}
+	for _, name := range f.subject {
+		if v[name] = r.Param(name); v[name] == "" {
+			return nil, invalid("The URL lacks the parameter `%s`. Open this form from the page of what it changes.", name)
+		}
+	}
+	return v, nil
+}
+
+func (f *form) page(r *request, v values) *formPage {
+	p := &formPage{Title: f.title, About: f.about, Back: pathTo(f.back(v)), Fields: f.fields, Values: v, Confirm: v[f.confirm],
+		Danger: f.danger || f.confirm != "", NeedsPreview: f.preview != nil, Command: f.command(v)}
+	if f.describe != nil {
+		p.Command, p.Note = f.describe(r, v)
+	}
+	var subjects []any
+	for _, name := range f.subject {
+		subjects = append(subjects, name, v[name])
+		p.Subjects = append(p.Subjects, [2]string{name, v[name]})
+	}
+	p.Target = pathTo("/forms/"+f.name, subjects...)
+	if needs := f.needs(v); !r.may(needs) {
+		p.Missing = needs.String()
+	}
+	return p
+}
+
+func (f *form) show(r *request) (any, error) {
+	v, err := f.read(r)
+	if err != nil {
+		return nil, err
+	}
+	return f.page(r, v), nil
+}
+
+// submit applies the form, or shows it again with its preview or an error. The field "do" can ask for less: only the
+// command, as the user types, or only the preview.
+func (f *form) submit(r *request) (any, error) {
+	v, err := f.read(r)
+	if err != nil {
+		return nil, err
+	}
+	p, do := f.page(r, v), r.PostForm.Get("do")
+	if do == "command" {
+		return fragment{"form-command", p}, nil
+	}
+	v["plan"] = r.PostForm.Get("plan")
+	missing := slices.IndexFunc(f.fields, func(x field) bool { return x.Required && v[x.Name] == "" })
+	switch {
+	case missing >= 0:
+		err = invalid("%s is required.", f.fields[missing].Label)
+	case f.preview != nil && (do == "preview" || v["plan"] == ""):
+		p.Preview, err = f.preview(r, v)
+	case f.confirm != "" && r.PostForm.Get("confirm") != string(escapeInvisible([]byte(p.Confirm))):
+		err = invalid("Nothing was changed. Type the %s's name exactly to confirm.", f.confirm)
+	default:
+		var next string
+		if next, err = f.apply(r, v); err == nil {
+			if strings.Contains(next, "?") {
+				return redirect(next + "&" + doneParam + "=" + f.name), nil
+			}
+			return redirect(next + "?" + doneParam + "=" + f.name), nil
+		}
+	}
+	if err != nil {
+		r.status, p.Error = statusOf(err), r.explain(err)
+	}
+	return p, nil
+}

@@ -1,0 +1,169 @@
+package group
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/broker/internal/base/memory"
+	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
+	"github.com/streambus/streambus/broker/internal/coordination/group/share"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+)
+
+// A full budget refuses new groups and offsets only, and follows deletions and the end of a coordinator.
+func TestBudget(t *testing.T) {
+	budget, log := &memory.State{Limit: 20 << 10, Logger: slog.New(slog.DiscardHandler)}, &memLog{}
+	c := startOn(t, Limits{Budget: budget}, log)
+	commit := func(group string, p int32) error {
+		return c.Commit(group, Identity{}, NoGeneration, []Committed{at("t", p, 1)}, partition.NewFuture())
+	}
+	var err error
+	for n := 0; err == nil && n < 100; n++ {
+		err = commit(fmt.Sprint("g", n), 0)
+	}
+	if !errors.Is(err, ErrOffsetsSize) {
+		t.Fatalf("%v with %d bytes", err, budget.Used())
+	}
+	if err := commit("g0", 0); err != nil {
+		t.Errorf("an existing offset: %v", err)
+	}
+	if r := wait(t, c.Join("new", "app", anyJoin(""))); !errors.Is(r.Err, ErrMaxSize) {
+		t.Errorf("a new classic group: %v", r.Err)
+	}
+	full := budget.Used()
+	if err := c.Admin.Delete("g1", partition.NewFuture()); err != nil || budget.Used() >= full {
+		t.Errorf("after a deletion: %v, %d of %d bytes", err, budget.Used(), full)
+	}
+	before := budget.Used()
+	if r := wait(t, c.Join("g0", "app", anyJoin(""))); !errors.Is(r.Err, ErrMemberIDRequired) {
+		t.Errorf("a group that has offsets: %v", r.Err)
+	}
+	if c.Close(); budget.Used() != 0 {
+		t.Errorf("%d bytes after Close", budget.Used())
+	}
+	c = startOn(t, Limits{Budget: budget}, log)
+	defer c.Close()
+	if budget.Used() != before {
+		t.Errorf("%d bytes are loaded, want %d", budget.Used(), before)
+	}
+}
+
+func memberBudget() *memory.State {
+	return &memory.State{Limit: 50_000, Logger: slog.New(slog.DiscardHandler)}
+}
+
+// Two members of 20 kB fit. The budget follows restarts, and members that leave.
+func TestMemberBudget(t *testing.T) {
+	large := []string{strings.Repeat("t", 20_000)}
+	epoch := map[bool]int32{true: consumer.JoinEpoch, false: consumer.LeaveEpoch}
+	for name, request := range map[string]func(c *Coordinator, group string, join bool) error{
+		"classic": func(c *Coordinator, group string, join bool) error {
+			if !join {
+				return c.Leave(group, []Identity{{Instance: "m"}})[0]
+			}
+			j := anyJoin("")
+			j.Identity.Instance, j.Protocols = "m", []Protocol{{"range", []byte(large[0])}}
+			r := wait(t, c.Join(group, "app", j))
+			if r.Err != nil {
+				return r.Err
+			}
+			return wait(t, c.Sync(group, Sync{Identity: Identity{r.Member, "m"}, Generation: r.Generation})).Err
+		},
+		"consumer": func(c *Coordinator, group string, join bool) error {
+			h := consumer.Heartbeat{Member: "m", Epoch: epoch[join], Topics: large, HasTopics: true}
+			return wait(t, c.ConsumerHeartbeat(group, h)).Err
+		},
+		"share": func(c *Coordinator, group string, join bool) error {
+			return wait(t, c.Shares.Heartbeat(group, share.Heartbeat{Member: "m", Epoch: epoch[join], Topics: large})).Err
+		},
+	} {
+		budget, log := memberBudget(), &memLog{}
+		c := startOn(t, Limits{MemberBudget: budget}, log)
+		if err := errors.Join(request(c, "a", true), request(c, "b", true)); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		used := budget.Used()
+		if c.Close(); budget.Used() != 0 {
+			t.Errorf("%s: %d bytes after Close", name, budget.Used())
+		}
+		c = startOn(t, Limits{MemberBudget: budget}, log)
+		if err := request(c, "c", true); !errors.Is(err, ErrMaxSize) || budget.Used() != used {
+			t.Errorf("%s: a third member: %v; %d bytes, want %d", name, err, budget.Used(), used)
+		}
+		if err := request(c, "a", true); err != nil {
+			t.Errorf("%s: a member that joins again: %v", name, err)
+		}
+		if err := errors.Join(request(c, "b", false), request(c, "c", true)); err != nil {
+			t.Errorf("%s: after one has left: %v", name, err)
+		}
+		if err := request(c, "b", true); err != nil {
+			t.Errorf("%s: a consumer that restarts while the budget is full: %v", name, err)
+		}
+		c.Close()
+	}
+}
+
+func TestMemberBudgetCoversAssignmentsAndPendingIDs(t *testing.T) {
+	c := startOn(t, Limits{MemberBudget: memberBudget()}, &memLog{})
+	defer c.Close()
+	j := anyJoin("")
+	j.RequireKnownID = false
+	r := wait(t, c.Join("g", "app", j))
+	for _, size := range []int{210_000, 30_000} {
+		s := Sync{Identity: Identity{Member: r.Member}, Generation: r.Generation, Assignments: map[string][]byte{r.Member: make([]byte, size)}}
+		if err := wait(t, c.Sync("g", s)).Err; errors.Is(err, ErrMaxSize) != (size > 200_000) {
+			t.Errorf("an assignment of %d bytes: %v", size, err)
+		}
+	}
+	err := ErrMemberIDRequired
+	for n := 0; errors.Is(err, ErrMemberIDRequired) && n < 50; n++ {
+		err = wait(t, c.Join("g", "app", anyJoin(""))).Err
+	}
+	if !errors.Is(err, ErrMaxSize) {
+		t.Errorf("member IDs that are never used: %v", err)
+	}
+}
+
+// After an upgrade or a failover, the loaded members may exceed the budget. Their group still rebalances.
+func TestGroupBeyondTheMemberBudgetRebalances(t *testing.T) {
+	log := &memLog{}
+	rebalance := func(c *Coordinator, member string, size int) string {
+		t.Helper()
+		j := anyJoin(member)
+		j.Protocols = []Protocol{{"range", make([]byte, size)}, {"cooperative-sticky", make([]byte, size)}}
+		r := wait(t, c.Join("g", "app", j))
+		if errors.Is(r.Err, ErrMemberIDRequired) {
+			j.Identity.Member = r.Member
+			r = wait(t, c.Join("g", "app", j))
+		}
+		s := Sync{Identity: Identity{Member: r.Member}, Generation: r.Generation,
+			Assignments: map[string][]byte{r.Member: make([]byte, size)}}
+		if err := errors.Join(r.Err, wait(t, c.Sync("g", s)).Err); err != nil {
+			t.Fatal(err)
+		}
+		return r.Member
+	}
+	c := startOn(t, Limits{}, log)
+	member := rebalance(c, "", 30_000)
+	c.Close()
+
+	budget := memberBudget()
+	c = startOn(t, Limits{MemberBudget: budget}, log)
+	rebalance(c, member, 31_000)
+	if err := wait(t, c.Join("g", "app", anyJoin(""))).Err; !errors.Is(err, ErrMaxSize) {
+		t.Errorf("a further member: %v", err)
+	}
+	if err := wait(t, c.Join("g", "app", anyJoin("expired"))).Err; !errors.Is(err, ErrUnknownMember) {
+		t.Errorf("a member whose session has expired: %v", err)
+	}
+	if err := c.Leave("g", []Identity{{Member: member}})[0]; err != nil {
+		t.Fatal(err)
+	}
+	rebalance(c, "", 31_000) // the consumer has restarted
+	if c.Close(); budget.Used() != 0 {
+		t.Errorf("%d bytes after Close", budget.Used())
+	}
+}

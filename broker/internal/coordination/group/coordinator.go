@@ -1,0 +1,259 @@
+package group
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
+	"github.com/streambus/streambus/broker/internal/coordination/timerqueue"
+)
+
+// Coordinator is the group coordinator for the groups stored in one partition of __consumer_offsets. It is
+// safe for concurrent use.
+type Coordinator struct {
+	Offsets *Offsets
+	Admin   Admin
+	Shares  Shares
+
+	limits  Limits
+	groups  *table
+	timers  *timerqueue.Queue[*entry]
+	expirer expirer
+	tickets atomic.Uint64
+	ctx     context.Context // canceled by Close
+	cancel  context.CancelFunc
+	wg      sync.WaitGroup
+}
+
+// Start starts a Coordinator with the loaded offsets and groups. Every loaded member starts a new session. The caller
+// must call Close.
+func Start(l Limits, o *Offsets) *Coordinator {
+	l.defaults()
+	c := &Coordinator{Offsets: o, limits: l, timers: timerqueue.New[*entry]()}
+	o.topics = c.Image
+	c.groups = &table{limits: &c.limits, byID: map[string]*entry{}, usage: usage{budget: l.Budget}}
+	o.chargeTo(l.Budget)
+	c.Admin, c.Shares, c.expirer = Admin{c.groups, o}, Shares{c}, expirer{c.groups, o, &c.limits}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.wg.Go(func() { c.timers.Run(c.ctx, c.tick) })
+	c.restore()
+	c.wg.Go(func() { c.expirer.run(c.ctx) })
+	return c
+}
+
+// Close fails all pending and future requests with ErrNotAvailable.
+func (c *Coordinator) Close() {
+	all := c.groups.close()
+	c.cancel()
+	c.wg.Wait()
+	for _, e := range all {
+		e.close()
+	}
+	c.Offsets.chargeTo(nil)
+	c.limits.Log.flush()
+}
+
+// step runs the state machine on one event, executes its effects and updates the group's timer. It returns false if the
+// group has been deleted.
+func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, respond func(any)) bool {
+	if !e.lockLive() {
+		return false
+	}
+	if e.closed {
+		e.mu.Unlock()
+		if ticket != 0 {
+			respond(nil)
+		}
+		return true
+	}
+	if ticket != 0 {
+		e.parked[ticket] = respond
+	}
+	var kvs []keyValue
+	fx := e.group.refuse(ev)
+	if fx == nil {
+		fx, kvs = e.group.step(time.Now(), ev)
+	}
+	if _, heartbeat := ev.(Heartbeat); e.group.classic != nil && !heartbeat { // its members change without a record
+		e.chargeMembers(e.group.memberBytes())
+	}
+	e.execute(c.Offsets, fx, kvs)
+	c.finishStep(e)
+	return true
+}
+
+// finishStep logs rebalances, updates the timer and drops a group that never formed. The caller holds e.mu; finishStep
+// releases it.
+func (c *Coordinator) finishStep(e *entry) {
+	now := time.Now()
+	e.group.updateEmptySince(c.limits.wall(now))
+	for _, t := range e.group.transitions(now) { // under the lock, so that a group's lines are in order
+		c.limits.Log.record(now, t)
+		e.remember(now, t)
+	}
+	c.arm(e)
+	unused := e.group.unused() && e.armed.IsZero()
+	e.mu.Unlock()
+	if unused {
+		c.groups.discard(e)
+	}
+}
+
+// arm moves the group's timer if its deadline is now earlier. A later deadline, as after every heartbeat, leaves the
+// shared queue alone: the timer fires early and is set again. The caller holds e.mu.
+func (c *Coordinator) arm(e *entry) {
+	if at, ok := e.group.deadline(); ok && (e.armed.IsZero() || at.Before(e.armed)) {
+		e.armed = at
+		c.timers.Set(e, at)
+	}
+}
+
+// tick handles a group's timer. A Tick before the deadline has no effect.
+func (c *Coordinator) tick(e *entry) {
+	e.mu.Lock()
+	e.armed = time.Time{}
+	e.mu.Unlock()
+	c.step(e, Tick{}, 0, nil)
+}
+
+// maxIDPrefix limits the client ID prefix of a generated member ID.
+const maxIDPrefix = 200
+
+// maxProtocols limits the protocols of one member, because all members' protocols are compared under the group's lock.
+// Real clients send at most five.
+const maxProtocols = 100
+
+// Join handles JoinGroup, creating the group if needed. A new member's ID starts with clientID.
+func (c *Coordinator) Join(id, clientID string, j Join) *Reply[JoinResult] {
+	var missing *JoinResult
+	if j.Identity.Member != "" {
+		missing = &JoinResult{Err: noGroup(ErrUnknownMember, id), Generation: NoGeneration, Member: j.Identity.Member}
+	}
+	j.ClientID = clientID
+	prefix := clientID
+	if j.Identity.Instance != "" {
+		prefix = j.Identity.Instance
+	}
+	j.NewID = prefix[:min(len(prefix), maxIDPrefix)] + "-" + rand.Text()
+	names := []string{id, j.Identity.Instance, j.ProtocolType, clientID, j.ClientHost}
+	for _, p := range j.Protocols {
+		names = append(names, p.Name)
+	}
+	err := checkNames(names...)
+	if err == nil && missing == nil {
+		err = c.admitGroup(id)
+	}
+	if len(j.Protocols) > maxProtocols {
+		err = fmt.Errorf("%w: %d protocols exceed the limit of %d", ErrInconsistentProtocol, len(j.Protocols), maxProtocols)
+	}
+	if err != nil {
+		r := newReply[JoinResult]()
+		r.complete(JoinResult{Err: err, Generation: NoGeneration, Member: j.Identity.Member})
+		return r
+	}
+	closing := JoinResult{Err: ErrNotAvailable, Generation: NoGeneration, Member: j.Identity.Member}
+	return request(c, id, closing, missing, func(t Ticket) Event { j.Ticket = t; return j })
+}
+
+// checkNames rejects names too long for a record; compact strings on the wire can be longer. Errors: ErrInvalidGroup.
+func checkNames(names ...string) error {
+	for _, name := range names {
+		if len(name) > math.MaxInt16 {
+			return fmt.Errorf("%w: a name of %d bytes exceeds the limit of %d", ErrInvalidGroup, len(name), math.MaxInt16)
+		}
+	}
+	return nil
+}
+
+// noGroup wraps err for a group that does not exist.
+func noGroup(err error, id string) error { return fmt.Errorf("%w: group %q does not exist", err, id) }
+
+// Sync handles SyncGroup.
+func (c *Coordinator) Sync(id string, s Sync) *Reply[SyncResult] {
+	missing := SyncResult{Err: noGroup(ErrUnknownMember, id)}
+	return request(c, id, SyncResult{Err: ErrNotAvailable}, &missing, func(t Ticket) Event { s.Ticket = t; return s })
+}
+
+// Heartbeat renews a member's session. It blocks for at most one flush.
+func (c *Coordinator) Heartbeat(id string, ident Identity, g Generation) error {
+	return (<-c.HeartbeatAsync(id, ident, g).c).Err
+}
+
+// HeartbeatAsync is the non-blocking form of Heartbeat. The result is immediate unless the group has a write in flight.
+func (c *Coordinator) HeartbeatAsync(id string, ident Identity, g Generation) *Reply[ErrResult] {
+	missing := ErrResult{noGroup(ErrUnknownMember, id)}
+	return request(c, id, ErrResult{ErrNotAvailable}, &missing, func(t Ticket) Event { return Heartbeat{t, ident, g} })
+}
+
+// Leave removes members and returns an error or nil for each. It blocks for at most one flush.
+func (c *Coordinator) Leave(id string, members []Identity) []error {
+	return (<-c.LeaveAsync(id, members).c).Errs
+}
+
+// LeaveAsync is the non-blocking form of Leave. reasons holds the client's reason for each member.
+func (c *Coordinator) LeaveAsync(id string, members []Identity, reasons ...string) *Reply[LeaveResult] {
+	same := func(err error) LeaveResult {
+		errs := make([]error, len(members))
+		for i := range errs {
+			errs[i] = err
+		}
+		return LeaveResult{errs}
+	}
+	missing := same(noGroup(ErrUnknownMember, id))
+	return request(c, id, same(ErrNotAvailable), &missing, func(t Ticket) Event { return Leave{t, members, reasons} })
+}
+
+// restore rebuilds the loaded groups.
+func (c *Coordinator) restore() {
+	if c.limits.Topics != nil { // the broker may have crashed between deleting a topic and deleting its offsets
+		now := c.Image()
+		c.Offsets.dropTopics(c.Offsets.Names(),
+			func(o Committed) bool { _, exists := now.Topic(o.Topic); return !exists || o.recreated(now) })
+	}
+	now := time.Now() // only now: the log may be slow, and no heartbeat can arrive yet
+	for id, f := range c.Offsets.loaded {
+		g := core{id: id, limits: &c.limits}
+		switch { // only a log that another broker implementation wrote can have both; the newer protocol wins
+		case f.consumer.Exists():
+			g.consumer = f.consumer.Restore(c.limits.consumers(), now, c.limits.settings(id).Session)
+			g.updateEmptySince(f.updated)
+		case f.classic != nil:
+			g.classic = Restore(c.limits, now, f.classic)
+		case f.share != nil:
+			g.share = f.share
+			g.share.StartSessions(now, c.limits.shareTimeouts(id))
+		default:
+			continue
+		}
+		e := newEntry(g)
+		if c.groups.add(e); g.share != nil {
+			c.groups.shares.Store(e, nil)
+		}
+		e.mu.Lock()
+		e.chargeMembers(e.group.memberBytes())
+		c.arm(e)
+		e.mu.Unlock()
+	}
+	c.Offsets.loaded = nil
+	c.Shares.tickAll()
+}
+
+// TopicsDeleted deletes all groups' offsets for the deleted topics, without waiting for durability. Offsets of new
+// topics with the same names are kept.
+func (c *Coordinator) TopicsDeleted(names ...string) {
+	c.Shares.tickAll()
+	now := c.Image()
+	c.Offsets.dropTopics(c.Offsets.groupsOf(names), func(o Committed) bool {
+		t, exists := now.Topic(o.Topic)
+		return slices.Contains(names, o.Topic) && (!exists || o.TopicID != t.ID)
+	})
+}
+
+// Image returns the current topic metadata.
+func (c *Coordinator) Image() *consumer.Image { return c.limits.image() }

@@ -1,0 +1,157 @@
+package group
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/coordination/group/record"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+)
+
+// entry holds one group's state machine, lock and pending requests.
+type entry struct {
+	mu        sync.Mutex
+	group     core
+	parked    map[Ticket]func(result any) // must not block; a nil result means that the coordinator is unavailable
+	closed    bool                        // no further requests may be parked
+	deleted   bool                        // removed from the table; the caller must look the ID up again
+	armed     time.Time                   // when the group's timer fires; zero if it is not set
+	unsaved   []keyValue                  // records that the log rejected, to be written with the next ones (G7)
+	responses queue                       // responses that wait for earlier records to become durable
+
+	memberBytes int64            // charged to Limits.MemberBudget
+	rebalances  []RebalanceStart // the latest, oldest first
+}
+
+func newEntry(g core) *entry {
+	g.reported = g.phase()
+	return &entry{group: g, parked: map[Ticket]func(any){}}
+}
+
+// lockLive locks the entry. If the group has been deleted, it returns false with the entry unlocked.
+func (e *entry) lockLive() bool {
+	e.mu.Lock()
+	if e.deleted {
+		e.mu.Unlock()
+		return false
+	}
+	return true
+}
+
+// close fails all pending and future requests.
+func (e *entry) close() {
+	e.mu.Lock()
+	parked := e.parked
+	e.parked, e.closed = nil, true
+	e.chargeMembers(0)
+	e.mu.Unlock()
+	e.responses.failAll(ErrNotAvailable)
+	for _, f := range parked {
+		f(nil)
+	}
+}
+
+// execute writes a step's records and then delivers its responses. The caller holds mu.
+func (e *entry) execute(o *Offsets, fx []Effect, kvs []keyValue) {
+	var responses []func(err error)
+	for _, f := range fx {
+		if s, ok := f.Result.(Save); ok {
+			kvs = append(kvs, keyValue{e.group.key(record.Classic), s.Value})
+			continue
+		}
+		respond := e.parked[f.Ticket]
+		delete(e.parked, f.Ticket)
+		responses = append(responses, func(err error) {
+			if err != nil {
+				respond(nil)
+				return
+			}
+			respond(f.Result)
+		})
+	}
+	e.save(o, kvs, func(err error) {
+		for _, f := range responses {
+			f(err)
+		}
+	})
+}
+
+// save appends a group's records and calls respond when they and all earlier ones are durable (G7). If the log rejects
+// them (a full disk), respond gets the error and the records are retried before the next response. The caller holds mu.
+func (e *entry) save(o *Offsets, kvs []keyValue, respond func(err error)) {
+	if changesMembers(kvs) {
+		e.chargeMembers(e.group.memberBytes())
+	}
+	a := &delayedResponse{respond: respond}
+	t := e.responses.add(a.deliver)
+	a.onTimeout = func() { e.responses.remove(t) }
+	kvs = merge(e.unsaved, kvs)
+	if len(kvs) == 0 {
+		if t.Done(nil); !e.responses.empty() {
+			a.startTimer(e.group.limits.CommitTimeout)
+		}
+		return
+	}
+	a.startTimer(e.group.limits.CommitTimeout)
+	var err error
+	for err == nil && len(kvs) > 0 {
+		first, rest := e.group.nextBatch(kvs)
+		done := t.Done
+		if len(rest) > 0 {
+			done = func(error) {} // if it fails, so does the last
+		}
+		if err = o.writer.write(first, done); err == nil {
+			kvs = rest
+		}
+	}
+	switch {
+	case err == nil:
+		e.unsaved = nil
+	case !errors.Is(err, record.ErrRecord): // an unencodable record is never retried (checkNames prevents it)
+		e.unsaved = kvs
+	}
+	if err != nil {
+		t.Done(err)
+	}
+}
+
+// merge appends kvs to old and drops the records of old that they supersede.
+func merge(old, kvs []keyValue) []keyValue {
+	if len(old) == 0 {
+		return kvs
+	}
+	superseded := map[record.Key]bool{}
+	for _, p := range kvs {
+		superseded[p.key] = true
+	}
+	var out []keyValue
+	for _, p := range old {
+		if !superseded[p.key] {
+			out = append(out, p)
+		}
+	}
+	return append(out, kvs...)
+}
+
+// delete deletes an empty group and its offsets. The caller holds mu and afterwards removes the entry from the table.
+func (e *entry) delete(o *Offsets, w partition.Waiter) error {
+	id := e.group.id
+	if !e.group.empty() {
+		return fmt.Errorf("%w: %q has members", ErrNotEmpty, id)
+	}
+	// departed members may still be in the log
+	last, rest := e.group.nextBatch(merge(e.unsaved, e.group.tombstones()))
+	for ; len(rest) > 0; last, rest = e.group.nextBatch(rest) {
+		if err := o.writer.write(last, func(error) {}); err != nil {
+			return err
+		}
+	}
+	err := o.drop(id, o.partitionsOf(id), last, w)
+	if err == nil {
+		e.deleted = true
+		e.chargeMembers(0) // pending member IDs
+	}
+	return err
+}

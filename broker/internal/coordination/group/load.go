@@ -1,0 +1,143 @@
+package group
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
+	"github.com/streambus/streambus/broker/internal/coordination/group/record"
+	"github.com/streambus/streambus/broker/internal/coordination/group/share"
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// loadedGroup is a group's state as read from the log.
+type loadedGroup struct {
+	classic      *record.ClassicValue
+	consumer     consumer.Stored
+	shareRecords share.Stored
+	share        *share.Group // from shareRecords, at the end of the load
+	updated      time.Time    // timestamp of its latest record
+}
+
+// OpenOffsets loads the committed offsets, and the groups that Start then takes over. now is the wall clock for commit
+// timestamps; nil uses time.Now.
+func OpenOffsets(log Log, now func() time.Time) (_ *Offsets, err error) {
+	o := newOffsets(log, now)
+	if err := o.loader().replay(); err != nil {
+		return nil, fmt.Errorf("committed offsets: %w", err)
+	}
+	for id, f := range o.loaded {
+		if f.share, err = f.shareRecords.Restore(); err != nil {
+			return nil, fmt.Errorf("share group %q: %w", id, err)
+		}
+	}
+	return o, nil
+}
+
+// loader applies the batches of the partition, before the Offsets are shared.
+type loader struct {
+	log    Log
+	cache  *offsetCache
+	loaded map[string]*loadedGroup
+	// The latest value of each share partition, by its encoded key; nil for a tombstone. A busy queue fills the log
+	// with these records, so only the latest are decoded.
+	shareStates map[string]*[]byte
+}
+
+func (o *Offsets) loader() *loader {
+	return &loader{o.writer.log, &o.cache, o.loaded, map[string]*[]byte{}}
+}
+
+// replay applies the partition's log. Errors: the log's, record.ErrRecord.
+func (l *loader) replay() error {
+	if err := l.log.Replay(l.load); err != nil {
+		return err
+	}
+	for key, value := range l.shareStates {
+		k, _, _ := record.DecodeKey([]byte(key)) // record has validated it
+		if err := l.group(k, *value, time.Time{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// load applies a batch. Errors: record.ErrRecord.
+func (l *loader) load(b batch.Batch) error {
+	if b.Control() {
+		if kind, _, ok := b.ControlType(); ok && (kind == batch.Commit || kind == batch.Abort) {
+			l.cache.completeTxn(b.ProducerID(), kind == batch.Commit)
+		}
+		return nil
+	}
+	var bad error
+	err := b.Each(func(r batch.Record) bool {
+		if bad = l.record(b, r); bad != nil {
+			bad = fmt.Errorf("offset %d: %w", r.Offset, bad)
+		}
+		return bad == nil
+	})
+	return errors.Join(err, bad)
+}
+
+func (l *loader) record(b batch.Batch, r batch.Record) error {
+	if latest := l.shareStates[string(r.Key)]; latest != nil {
+		if *latest = append((*latest)[:0], r.Value...); r.Value == nil {
+			*latest = nil
+		}
+		return nil
+	}
+	k, known, err := record.DecodeKey(r.Key)
+	switch {
+	case err != nil || !known:
+		return err
+	case k.Kind == record.ShareState:
+		l.shareStates[string(r.Key)] = new(bytes.Clone(r.Value))
+		return nil
+	case k.Kind != record.Offset:
+		return l.group(k, r.Value, time.UnixMilli(b.MaxTimestamp()))
+	}
+	tp := TopicPartition{k.Name, k.Partition}
+	if r.Value == nil {
+		l.cache.remove(k.Group, tp)
+		return nil
+	}
+	var v record.OffsetValue
+	if err := record.Decode(r.Value, &v); err != nil {
+		return err
+	}
+	s := stored{Committed: Committed{tp, v.Topic, batch.Offset(v.Offset), batch.Epoch(v.Epoch), v.Metadata}, committedMs: v.CommitMs}
+	if v.HasExpiry {
+		s.expireMs = v.ExpireMs
+	}
+	if b.Transactional() {
+		l.cache.putPending(k.Group, b.ProducerID(), s)
+		return nil
+	}
+	l.cache.put(k.Group, s)
+	return nil
+}
+
+// group applies a group metadata record.
+func (l *loader) group(k record.Key, value []byte, at time.Time) error {
+	f := l.loaded[k.Group]
+	if f == nil {
+		f = new(loadedGroup)
+		l.loaded[k.Group] = f
+	}
+	if share.Holds(k.Kind) {
+		f.shareRecords.Apply(k, value)
+		return nil
+	}
+	f.updated = at
+	if k.Kind == record.Classic {
+		if f.classic = nil; value == nil {
+			return nil
+		}
+		f.classic = new(record.ClassicValue)
+		return record.Decode(value, f.classic)
+	}
+	return f.consumer.Apply(k, value)
+}

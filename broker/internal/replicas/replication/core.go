@@ -1,0 +1,301 @@
+package replication
+
+import (
+	"log/slog"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/wire"
+)
+
+// Settings configure the fetches of a broker. All are required unless noted.
+type Settings struct {
+	Node           int32
+	MaxWait        time.Duration // how long the leader may hold a fetch
+	Backoff        time.Duration // of a partition after an error
+	MaxBytes       int           // of one response
+	PartitionBytes int           // of one partition in a response
+	Logger         *slog.Logger
+
+	// Rate returns the replication throttle in bytes per second that applies to a partition outside the ISR. A negative
+	// rate means unlimited.
+	Rate func(control.Partition) int64
+	// Protects is control.Policy.ProtectsCommitted; nil: never. If so, Object tells the controller about a leader that
+	// lacks committed records. It must not block, and is called again after each backoff.
+	Protects func(control.Partition) bool
+	Object   func(control.Objection)
+}
+
+// Shared is what the Cores of one broker have in common. They may use it concurrently.
+type Shared struct {
+	Settings
+	LogChange func(message, partition, reason string, args ...any) // statelog.Logger.Change
+
+	throttle throttle
+	received atomic.Uint64 // bytes of record batches
+}
+
+// Replica is a follower's copy of a partition; partition.Follower documents the methods. It must be comparable. Only
+// Truncate, Restart and BeginInitialSync may block, and a Core calls them only in a Realignment.
+type Replica interface {
+	Name() string
+	Role() *partition.Role
+	History() partition.History
+	HighWatermark() batch.Offset
+	Cleaned() batch.Offset // the log is compacted up to here
+	Err() error
+	Blank() bool
+
+	Receive(epoch batch.Epoch, batches []byte, buf partition.Buffer) error
+	UpdateHighWatermark(epoch batch.Epoch, high batch.Offset)
+	UpdateLogStart(epoch batch.Epoch, at batch.Offset)
+	// AwaitFlush reports whether the log is still being flushed up to end. If so, the shell must call
+	// Core.AcknowledgeFlushed when that is done.
+	AwaitFlush(end batch.Offset) bool
+
+	Truncate(epoch batch.Epoch, d partition.Diverged) error
+	Restart(epoch batch.Epoch, at batch.Offset, producers []byte) error
+	BeginInitialSync(epoch batch.Epoch) error
+}
+
+// Core decides what a follower fetches from one leader, and what it does with the responses. It has no clock, socket or
+// goroutine, and is not safe for concurrent use. After every call, its shell runs the result of StartRealignments and
+// calls Poll.
+type Core struct {
+	*Shared
+	leader int32
+
+	replicas   map[control.Partition]*replica
+	ids        map[Replica]control.Partition // index into replicas: a failover removes thousands at once
+	removed    []control.Partition           // since the last fetch
+	pending    []*replica                    // to be included in the next fetch
+	delayed    []*replica
+	flushing   []*replica // replicas with unflushed responses
+	realigning realignments
+
+	inSession   bool      // a fetch was sent on the current connection
+	inFlight    int       // fetches without a response
+	brokerEpoch int64     // the one that the fetches so far carried
+	rateChecked time.Time // when throttled replicas last checked for a new rate
+}
+
+// replica is a partition that this broker replicates. A fetch names it once at the start, and again after the flush of
+// each response.
+type replica struct {
+	Replica
+	log             partition.History // Replica.History
+	id              control.Partition
+	delayedUntil    time.Time     // end of its backoff or throttle delay
+	rate            int64         // the throttle rate behind that delay; negative if it is not throttled
+	lastErr         error         // the error behind its backoff
+	full            bool          // the last response failed for lack of disk space or file descriptors
+	notReadyBackoff time.Duration // the last backoff for errLeaderNotReady
+	removed         bool
+	start           batch.Offset // the log start offset last reported to the leader
+	realign         func() error // a pending realignment, which suspends its fetches, or nil
+	scheduled       bool         // realign is queued or running
+	// retry realign until it succeeds: no fetch response would reveal that the log must be discarded
+	rebuild bool
+	free    func() // if not nil, called when the realignment of a removed replica ends
+
+	pipelined  bool // the last response was appended, so the leader may keep its send position
+	continuity partition.Continuity
+	unflushed  []batch.Offset // the log's end after each response that is not acknowledged yet
+	flushing   bool           // it is in Core.flushing
+}
+
+// NewCore returns a Core without replicas.
+func NewCore(s *Shared, leader int32) *Core {
+	return &Core{Shared: s, leader: leader, replicas: map[control.Partition]*replica{},
+		ids: map[Replica]control.Partition{}, realigning: realignments{running: map[Replica]*replica{}}}
+}
+
+// Len returns the number of replicas.
+func (c *Core) Len() int { return len(c.replicas) }
+
+// Add starts fetching a partition. With rebuild it discards the local log first.
+func (c *Core) Add(p Replica, at control.Partition, rebuild bool) {
+	r := &replica{Replica: p, log: p.History(), id: at, rebuild: rebuild, rate: -1}
+	c.replicas[at], c.ids[p] = r, at
+	if rebuild {
+		epoch := p.Role().Epoch
+		c.scheduleRealignment(r, func() error {
+			return c.reset(r, epoch, 0, nil, "the replica is corrupt or its initial sync was interrupted")
+		})
+		return
+	}
+	c.pending = append(c.pending, r)
+}
+
+// Remove stops fetching a partition. If a realignment is still running, it returns false, and Realigned calls free
+// unless that is nil.
+func (c *Core) Remove(p Replica, free func()) bool {
+	at := c.ids[p]
+	delete(c.ids, p)
+	if r := c.replicas[at]; r != nil && r.Replica == p {
+		delete(c.replicas, at)
+		r.removed = true
+		c.removed = append(c.removed, at)
+	}
+	r := c.realigning.running[p]
+	if r != nil {
+		r.free = free
+	}
+	return r == nil
+}
+
+// Disconnected reports that the connection is closed. The next fetch starts a new fetch session.
+func (c *Core) Disconnected() {
+	c.inSession, c.inFlight = false, 0
+	c.refetchAll()
+}
+
+// refetchAll includes all replicas in the next fetch, as probes.
+func (c *Core) refetchAll() {
+	c.pending, c.flushing = c.pending[:0], c.flushing[:0]
+	c.delayed = slices.DeleteFunc(c.delayed, func(r *replica) bool { return r.realign == nil })
+	// in a fixed order, which also groups the partitions of a topic in the request
+	for _, id := range slices.SortedFunc(maps.Keys(c.replicas), control.Partition.Compare) {
+		r := c.replicas[id]
+		r.pipelined, r.unflushed, r.flushing = false, nil, false
+		if r.realign == nil {
+			c.pending = append(c.pending, r)
+		}
+	}
+}
+
+// maxInFlight limits the outstanding fetches. Later ones carry acknowledgements while earlier ones wait for records.
+// The leader completes the first when the last arrives, so an acknowledgement can always be sent.
+const maxInFlight = 3
+
+// Poll reports whether a fetch is due: there is something new to report, or none is outstanding. wait is the time until
+// the next delay ends. brokerEpoch is this broker's.
+func (c *Core) Poll(now time.Time, brokerEpoch int64) (due bool, wait time.Duration) {
+	wait = c.releaseDelayed(now)
+	if brokerEpoch != c.brokerEpoch { // the leader ignores fetches with an older broker epoch
+		c.brokerEpoch = brokerEpoch
+		c.refetchAll()
+	}
+	c.deferUnflushed()
+	if c.inFlight == 0 {
+		return len(c.replicas) > 0 && len(c.replicas) != len(c.delayed), wait
+	}
+	return c.inFlight < maxInFlight && (len(c.pending) > 0 || len(c.removed) > 0), wait
+}
+
+// Request builds an incremental fetch of the pending replicas, which the caller must send.
+func (c *Core) Request() *wire.FetchRequest {
+	req := &wire.FetchRequest{
+		ReplicaID: c.Node, ReplicaEpoch: c.brokerEpoch, MaxWaitMs: int32(c.MaxWait.Milliseconds()),
+		MinBytes: 1, MaxBytes: int32(c.MaxBytes), SessionEpoch: 1,
+	}
+	if !c.inSession {
+		req.SessionEpoch, c.inSession = 0, true
+	}
+	c.inFlight++
+	c.deferUnflushed() // again: a partition may have been added while the shell connected
+	for _, r := range c.pending {
+		if r.removed || r.realign != nil {
+			continue
+		}
+		pos := r.Role().Position(r.log)
+		r.start = r.log.StartOffset()
+		if n := len(req.Topics); n == 0 || req.Topics[n-1].TopicID != wire.UUID(r.id.Topic) {
+			req.Topics = append(req.Topics, wire.FetchRequestTopic{TopicID: wire.UUID(r.id.Topic)})
+		}
+		last := &req.Topics[len(req.Topics)-1]
+		last.Partitions = append(last.Partitions, wire.FetchRequestPartition{
+			PartitionIndex: r.id.Index, CurrentLeaderEpoch: int32(pos.Epoch), FetchOffset: int64(pos.End),
+			LastFetchedEpoch:  int32(pos.LastEpoch),
+			PartitionMaxBytes: int32(c.maxBytes(r)), LogStartOffset: int64(r.start), WindowBytes: int32(c.window(r)),
+		})
+	}
+	for _, at := range c.removed {
+		req.ForgottenTopics = append(req.ForgottenTopics, wire.FetchRequestForgottenTopic{TopicID: wire.UUID(at.Topic),
+			Partitions: []int32{at.Index}})
+	}
+	clear(c.pending)
+	c.pending, c.removed = c.pending[:0], nil
+	return req
+}
+
+// releaseDelayed resumes the replicas whose delay has ended, and returns the time until the next one ends.
+func (c *Core) releaseDelayed(now time.Time) (next time.Duration) {
+	next = time.Hour
+	checkRates := now.Sub(c.rateChecked) >= rateCheckInterval
+	if checkRates {
+		c.rateChecked = now
+	}
+	c.delayed = slices.DeleteFunc(c.delayed, func(r *replica) bool {
+		left := r.delayedUntil.Sub(now)
+		if r.rate >= 0 && left > 0 {
+			if left = min(left, rateCheckInterval); checkRates && c.rate(r) != r.rate {
+				left = 0
+			}
+		}
+		if left > 0 && !r.removed {
+			next = min(next, left)
+			return false
+		}
+		r.delayedUntil, r.rate = time.Time{}, -1
+		switch {
+		case r.scheduled: // the delay began before the realignment, which must not run twice (F6)
+		case r.realign != nil:
+			c.scheduleRealignment(r, r.realign)
+		default:
+			c.pending = append(c.pending, r)
+		}
+		return true
+	})
+	return next
+}
+
+// deferUnflushed holds back the partitions that are to fetch without a window, until their logs are flushed. The leader
+// responds from the fetch offset and compares the logs only up to there, so an unflushed tail from an older epoch would
+// escape the divergence check.
+func (c *Core) deferUnflushed() {
+	c.pending = slices.DeleteFunc(c.pending, func(r *replica) bool {
+		if r.removed || r.realign != nil || c.window(r) > 0 || r.Err() != nil {
+			return false
+		}
+		end := r.log.EndOffset()
+		if !r.AwaitFlush(end) {
+			return false
+		}
+		r.unflushed = r.unflushed[:0]
+		c.awaitFlush(r, end)
+		return true
+	})
+}
+
+// awaitFlush schedules an acknowledgement for when the log is flushed up to end.
+func (c *Core) awaitFlush(r *replica, end batch.Offset) {
+	if r.unflushed = append(r.unflushed, end); !r.flushing {
+		r.flushing, c.flushing = true, append(c.flushing, r)
+	}
+}
+
+// AcknowledgeFlushed schedules a fetch for the partitions that have flushed at least one whole response.
+func (c *Core) AcknowledgeFlushed(now time.Time) {
+	c.flushing = slices.DeleteFunc(c.flushing, func(r *replica) bool {
+		n := 0
+		for n < len(r.unflushed) && !r.removed && !r.AwaitFlush(r.unflushed[n]) {
+			n++
+		}
+		switch {
+		case n == 0:
+		case now.Before(r.delayedUntil):
+			c.delayed = append(c.delayed, r) // throttled
+		default:
+			c.pending = append(c.pending, r)
+		}
+		r.unflushed = slices.Delete(r.unflushed, 0, n)
+		r.flushing = len(r.unflushed) > 0 && !r.removed
+		return !r.flushing
+	})
+}

@@ -1,0 +1,222 @@
+package replication
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/wire"
+)
+
+// fetchVersion is the Fetch version used between brokers.
+const fetchVersion = 17
+
+// fetcher is the shell around one Core: the goroutine, the connection to the leader, the clock and the lock.
+type fetcher struct {
+	manager *Manager
+	leader  int32
+	woken   chan struct{}     // partitions were added or removed, or a realignment has ended
+	reader  *partition.Reader // woken by the flushes that the core awaits
+
+	mu   sync.Mutex // held while a response is applied, so that remove waits for that; not held during a realignment
+	core *Core
+
+	// Used only by the fetch loop.
+	conn         *connection // nil if not connected
+	reachability reachability
+}
+
+// followed is a partition as the Replica of a fetcher.
+type followed struct {
+	partition.Follower
+	reader *partition.Reader
+}
+
+func (f followed) Name() string                     { return f.Log().Name() }
+func (f followed) Cleaned() batch.Offset            { return engine.ReplicaOf(f.Log()).Cleaned() }
+func (f followed) AwaitFlush(end batch.Offset) bool { return f.Follower.AwaitFlush(f.reader, end) }
+
+func newFetcher(m *Manager, leader int32) *fetcher {
+	return &fetcher{manager: m, leader: leader, woken: make(chan struct{}, 1), reader: partition.NewReader(),
+		core: NewCore(&m.shared, leader)}
+}
+
+func (f *fetcher) wake() {
+	select {
+	case f.woken <- struct{}{}:
+	default:
+	}
+}
+
+func (f *fetcher) add(p *partition.Partition, at control.Partition, rebuild bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.core.Add(followed{partition.Follower{Partition: p}, f.reader}, at, rebuild)
+	f.startRealignments()
+	f.wake()
+}
+
+// remove calls Core.Remove.
+func (f *fetcher) remove(p *partition.Partition, free func()) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p.CancelAwait(f.reader)
+	f.wake()
+	return f.core.Remove(followed{partition.Follower{Partition: p}, f.reader}, free)
+}
+
+// run is the fetch loop. It ends when the Manager is closed.
+func (f *fetcher) run() {
+	defer f.disconnect()
+	for f.manager.ctx.Err() == nil {
+		wait, err := f.maybeFetch()
+		if err != nil {
+			f.fail(err)
+			continue
+		}
+		timer := time.NewTimer(wait)
+		var responses <-chan error
+		if f.conn != nil {
+			responses = f.conn.received
+		}
+		select {
+		case err := <-responses:
+			if err == nil {
+				err = f.handleResponse(&f.conn.response, f.conn.buffer)
+			}
+			if err != nil {
+				f.fail(err)
+				break
+			}
+			f.reachability.recovered(f)
+			f.conn.done()
+		case <-f.reader.C:
+			f.reader.TakeReady(1 << 20)
+			f.acknowledgeFlushed()
+		case <-timer.C:
+		case <-f.woken:
+		case <-f.manager.ctx.Done():
+		}
+		timer.Stop()
+	}
+}
+
+// reconnectDelay is the pause between connection attempts.
+const reconnectDelay = 50 * time.Millisecond
+
+// fail closes a broken connection and pauses before the next attempt.
+func (f *fetcher) fail(err error) {
+	wasUp := f.conn != nil && time.Since(f.conn.opened) > reconnectDelay
+	f.disconnect()
+	if f.manager.ctx.Err() == nil {
+		f.manager.o.Disconnected(f.leader, err)
+	}
+	if wasUp { // reconnect immediately, to learn whether the leader's process has died
+		return
+	}
+	if f.manager.ctx.Err() == nil {
+		f.reachability.failed(f, err)
+	}
+	select {
+	case <-time.After(reconnectDelay):
+	case <-f.manager.ctx.Done():
+	}
+}
+
+func (f *fetcher) disconnect() {
+	if f.conn != nil {
+		f.conn.close()
+		f.conn = nil
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.core.Disconnected()
+}
+
+// maybeFetch sends a fetch if one is due. wait is the time until the next delay ends.
+func (f *fetcher) maybeFetch() (wait time.Duration, err error) {
+	f.mu.Lock()
+	due, wait := f.core.Poll(time.Now(), f.manager.o.BrokerEpoch())
+	if f.core.Len() == 0 { // the leader has been replaced
+		f.reachability = reachability{}
+	}
+	f.startRealignments()
+	f.mu.Unlock()
+	if !due {
+		return wait, nil
+	}
+	ctx, cancel := context.WithTimeout(f.manager.ctx, requestTimeout)
+	defer cancel()
+	if f.conn == nil {
+		if err := f.connect(ctx); err != nil {
+			return wait, err
+		}
+	}
+	return wait, f.conn.conn.Send(ctx, f.request(), fetchVersion)
+}
+
+// requestTimeout limits connecting, sending, and a response's delay beyond MaxWait.
+const requestTimeout = 10 * time.Second
+
+func (f *fetcher) connect(ctx context.Context) error {
+	leader := f.manager.o.Target(f.leader)
+	if leader.Address == "" {
+		return fmt.Errorf("address of broker %d is unknown", f.leader)
+	}
+	conn, err := f.manager.o.Dialer.Dial(ctx, leader)
+	if err != nil {
+		return err
+	}
+	f.manager.o.Connected(f.leader)
+	f.conn = newConnection(conn, f.manager.o.MaxWait+requestTimeout, f.manager.budget)
+	return nil
+}
+
+func (f *fetcher) request() *wire.FetchRequest {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.core.Request()
+}
+
+// handleResponse applies a fetch response, whose records are in buf.
+func (f *fetcher) handleResponse(response *wire.FetchResponse, buf *buffer) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	defer f.startRealignments()
+	return f.core.HandleResponse(time.Now(), response, buf)
+}
+
+func (f *fetcher) acknowledgeFlushed() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.core.AcknowledgeFlushed(time.Now())
+}
+
+// slowRealignment is how long a realignment may take before a warning is logged.
+const slowRealignment = 5 * time.Second
+
+// startRealignments runs each realignment that may start on a goroutine of its own. Callers hold mu.
+func (f *fetcher) startRealignments() {
+	for _, x := range f.core.StartRealignments() {
+		f.manager.wg.Go(func() { f.realign(x) })
+	}
+}
+
+func (f *fetcher) realign(x Realignment) {
+	hint := time.AfterFunc(slowRealignment, func() {
+		f.manager.o.Logger.Warn("log truncation or reset is slow, possibly waiting for disk space; the partition is not replicated meanwhile",
+			"partition", x.r.Name(), "leader", f.leader, "for", slowRealignment)
+	})
+	err := x.Run()
+	hint.Stop()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.core.Realigned(time.Now(), x, err)
+	f.startRealignments()
+	f.wake()
+}

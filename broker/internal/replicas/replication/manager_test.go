@@ -1,0 +1,24 @@
+package replication
+
+import (
+	"testing"
+
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+)
+
+// BenchmarkLeave stops one of many replicated partitions, as a failover does for all of them. The cost must not depend
+// on their number.
+func BenchmarkLeave(b *testing.B) {
+	f := New(Options{})
+	f.fetchers[2] = newFetcher(f, 2)
+	all := make([]*partition.Partition, b.N)
+	for i := range all {
+		all[i] = new(partition.Partition)
+		f.Start(all[i], control.Partition{Topic: topic, Index: int32(i)}, 2, false)
+	}
+	b.ResetTimer()
+	for _, p := range all {
+		f.Stop(p, nil)
+	}
+}

@@ -1,0 +1,149 @@
+package replication
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/wire"
+)
+
+// Truncations and resets run outside the fetch loop, because they wait for a checkpoint and, on a full disk, for space.
+
+// maxRealignments limits how many replicas of one leader are realigned concurrently. They share the checkpoint that
+// each waits for; after a failover there may be thousands.
+const maxRealignments = 64
+
+// realignments are the replicas whose logs must be truncated, reset or initialized before they can fetch again.
+type realignments struct {
+	queued  []*replica
+	running map[Replica]*replica // even if the replica was removed meanwhile
+}
+
+// realignmentFor returns the operation that a response requires to realign the log with the leader's, or nil if it
+// needs none.
+func (c *Core) realignmentFor(r *replica, epoch batch.Epoch, in *wire.FetchResponsePartition) func() error {
+	start, reason := batch.Offset(in.LogStartOffset), "the fetch offset is outside the leader's log"
+	switch {
+	case in.Tags.DivergingEpoch != nil:
+		d := partition.Diverged{Epoch: batch.Epoch(in.Tags.DivergingEpoch.Epoch), End: batch.Offset(in.Tags.DivergingEpoch.EndOffset)}
+		if c.refuses(r, epoch, d, start) {
+			return func() error { return errCommitted }
+		}
+		if d.CanTruncate(r.log, start, r.Cleaned()) {
+			return func() error { return c.truncate(r, epoch, d) }
+		}
+		reason = "the log diverged from the leader's in a range that was deleted or compacted"
+	case in.ErrorCode == wire.CodeNone && len(in.Records) > 0 && r.Blank():
+		// drops the records, which the leader resends: keeping them for thousands of replicas would take too much
+		// memory
+		return func() error { return r.BeginInitialSync(epoch) }
+	case in.ErrorCode == wire.CodeNone && partition.StartsWithin(r.log, in.Records):
+		batches, high := slices.Clone(in.Records), batch.Offset(in.HighWatermark) // the response buffer is reused
+		return func() error {
+			if err := r.Receive(epoch, batches, nil); err != nil {
+				return err
+			}
+			c.received.Add(uint64(len(batches)))
+			r.UpdateHighWatermark(epoch, high)
+			return nil
+		}
+	case in.ErrorCode != wire.CodeOffsetOutOfRange:
+		return nil
+	}
+	producers := []byte(in.Tags.Producers) // empty from a leader of an older release
+	return func() error { return c.reset(r, epoch, start, producers, reason) }
+}
+
+// errCommitted makes a replica that refuses to truncate back off.
+var errCommitted = errors.New("the leader lacks committed records")
+
+// refuses reports whether a replica must keep its log although it diverges from the leader's, and if so objects.
+func (c *Core) refuses(r *replica, epoch batch.Epoch, d partition.Diverged, start batch.Offset) bool {
+	committed := partition.Committed(r.log, r.HighWatermark(), control.LastUnclean(epoch))
+	if !d.Loses(r.log, committed, start) || c.Protects == nil || !c.Protects(r.id) {
+		return false
+	}
+	if r.lastErr != errCommitted {
+		c.Logger.Warn("refusing to truncate committed records that the leader lacks; asking the controller for another leader",
+			"partition", r.Name(), "epoch", epoch, "leader", c.leader, "high_watermark", committed, "diverging_offset", d.End)
+	}
+	c.Object(control.Objection{Leadership: control.Leadership{Partition: r.id, Epoch: epoch}, Diverges: d.End})
+	return true
+}
+
+// truncate removes the records that the leader does not have, and logs that.
+func (c *Core) truncate(r *replica, epoch batch.Epoch, d partition.Diverged) error {
+	end, high := r.log.EndOffset(), r.HighWatermark()
+	if err := r.Truncate(epoch, d); err != nil || r.log.EndOffset() == end {
+		return err
+	}
+	reason := "the log diverged from the leader's"
+	if r.log.EndOffset() < high {
+		reason = "the leader lacks committed records, as after an unclean election"
+	}
+	c.LogChange("truncated log", r.Name(), reason, "epoch", epoch, "leader", c.leader,
+		"old_end_offset", end, "end_offset", r.log.EndOffset(), "old_high_watermark", high, "diverging_epoch", d.Epoch)
+	return nil
+}
+
+// reset empties the log so that it starts at an offset, and logs that.
+func (c *Core) reset(r *replica, epoch batch.Epoch, at batch.Offset, producers []byte, reason string) error {
+	start, end := r.log.StartOffset(), r.log.EndOffset()
+	if err := r.Restart(epoch, at, producers); err != nil {
+		return err
+	}
+	c.LogChange("reset log", r.Name(), reason, "epoch", epoch, "leader", c.leader,
+		"old_start_offset", start, "old_end_offset", end, "start_offset", at)
+	return nil
+}
+
+// scheduleRealignment suspends a replica's fetches until realign has run.
+func (c *Core) scheduleRealignment(r *replica, realign func() error) {
+	r.realign, r.pipelined, r.continuity, r.unflushed = realign, false, partition.Continuity{}, nil
+	r.scheduled, c.realigning.queued = true, append(c.realigning.queued, r)
+}
+
+// Realignment is the truncation, reset or initialization of one replica's log.
+type Realignment struct {
+	// Run does it, and may block. It may run concurrently with calls of the Core.
+	Run func() error
+	r   *replica
+}
+
+// StartRealignments returns the queued realignments that may start now. The shell runs each, and then calls Realigned.
+func (c *Core) StartRealignments() (started []Realignment) {
+	for len(c.realigning.queued) > 0 && len(c.realigning.running) < maxRealignments {
+		r := c.realigning.queued[0]
+		if c.realigning.queued = c.realigning.queued[1:]; r.removed {
+			continue
+		}
+		c.realigning.running[r.Replica] = r
+		started = append(started, Realignment{r.realign, r})
+	}
+	return started
+}
+
+// Realigned takes the result of a realignment.
+func (c *Core) Realigned(now time.Time, x Realignment, err error) {
+	r := x.r
+	r.scheduled = false
+	delete(c.realigning.running, r.Replica)
+	if r.rebuild = r.rebuild && err != nil; !r.rebuild {
+		r.realign = nil
+	}
+	switch {
+	case r.removed:
+		if r.free != nil {
+			r.free()
+		}
+	case err != nil:
+		c.backOff(now, r, err)
+	default:
+		c.pending = append(c.pending, r)
+		r.lastErr, r.notReadyBackoff, r.full = nil, 0, false
+	}
+}

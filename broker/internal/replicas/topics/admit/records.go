@@ -1,0 +1,181 @@
+package admit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"runtime"
+	"sync"
+	"sync/atomic"
+
+	"github.com/streambus/streambus/broker/internal/base/memory"
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/codec"
+)
+
+// decompressor holds reusable decompression buffers.
+type decompressor struct {
+	reader codec.Reader
+	plain  []byte // a batch that is recompressed or checked, decompressed
+}
+
+var decompressors = sync.Pool{New: func() any { return new(decompressor) }}
+
+// budget limits the decompression memory of the whole process (A2).
+var budget atomic.Pointer[memory.Budget]
+
+func init() { SetMemory(MaxUsefulMemory()) }
+
+// MaxUsefulMemory returns the most bytes that decompression can use: the default batch limit for each CPU.
+func MaxUsefulMemory() int64 {
+	return int64(runtime.GOMAXPROCS(0)) * (MaxDecompressedBytes + decoderOverhead)
+}
+
+// SetMemory sets how many bytes concurrent decompressions may use together. One that needs more runs alone.
+func SetMemory(bytes int64) { budget.Store(memory.NewBudget(bytes)) }
+
+// decoderOverhead is a decoder's approximate memory use in addition to the records.
+const decoderOverhead = 256 << 10
+
+// reserve waits for memory, which the caller must Release on the returned budget. A holder waits only for the CPU, so
+// this cannot deadlock.
+func reserve(bytes int) *memory.Budget {
+	b := budget.Load()
+	if err := b.Acquire(context.Background(), int64(bytes)+decoderOverhead); err != nil {
+		panic(err) // the context is never canceled
+	}
+	return b
+}
+
+// keepBytes is the largest buffer that a pooled decompressor keeps until the next garbage collection. It covers a
+// decompression bomb, so that the next one is rejected within milliseconds.
+const keepBytes = MaxDecompressedBytes + 256<<10
+
+// largeCompressed is the batch size above which recompression allocates the largest buffer at once. Growing to it would
+// take twice the memory, and longer.
+const largeCompressed = 64 << 10
+
+func (o *decompressor) free() {
+	if o.reader.Free(keepBytes); cap(o.plain) > keepBytes {
+		o.plain = nil
+	}
+	decompressors.Put(o)
+}
+
+// process validates each record, and recompresses the batch if the rules require it. newest is the max timestamp.
+func (r *Rules) process(b batch.Batch, now int64, check Check) (out batch.Batch, newest int64, err error) {
+	recode := r.Recode && b.Codec() != r.Codec
+	if b.Codec() == batch.None && !recode {
+		newest, err = r.validate(b.Scan(nil), 0, now, check)
+		return b, newest, err
+	}
+	o := decompressors.Get().(*decompressor)
+	defer o.free()
+	limit := max(MaxDecompressedBytes, r.MaxBytes)
+	maxRecord := r.MaxRecordBytes
+	if b.Codec() == batch.None {
+		maxRecord = 0 // as in Kafka, max.message.bytes alone bounds uncompressed records
+	}
+	if !recode && check == nil {
+		if err := o.reader.Reset(b.Codec(), b.Records(), limit); err != nil {
+			return nil, 0, classify(err)
+		}
+		size := o.reader.BufferSize()
+		defer reserve(size).Release(int64(size) + decoderOverhead)
+		newest, err = r.validate(b.Scan(&o.reader), maxRecord, now, nil)
+		return b, newest, err
+	}
+	defer reserve(limit).Release(int64(limit) + decoderOverhead)
+	if len(b) > largeCompressed && cap(o.plain) < keepBytes {
+		o.plain = make([]byte, 0, keepBytes)
+	}
+	if o.plain, err = codec.Decode(b.Plain(o.plain[:0], nil), b.Codec(), b.Records(), limit); err != nil {
+		return nil, 0, classify(err)
+	}
+	plain := batch.Batch(o.plain) // its length field is wrong, but unused
+	if newest, err = r.validate(plain.Scan(nil), maxRecord, now, check); err != nil || !recode {
+		return b, newest, err
+	}
+	packed, err := r.Levels.Encode(make([]byte, batch.HeaderSize, batch.HeaderSize+len(plain)/2), r.Codec, plain.Records())
+	if err != nil || len(packed) > math.MaxInt32 {
+		return nil, 0, fmt.Errorf("%w: cannot recompress %d bytes of records into one batch", ErrDecompressedSize, len(o.plain))
+	}
+	return b.Recoded(packed, r.Codec), newest, nil
+}
+
+// validate checks each record against the rules, against maxRecord bytes unless that is 0, and with any check.
+// Errors: *Rejection, ErrRecord for malformed records, ErrDecompressedSize.
+func (r *Rules) validate(s batch.Scanner, maxRecord, now int64, check Check) (newest int64, err error) {
+	if check != nil {
+		s.Content = new(batch.Record)
+	}
+	var bad *Rejection
+	newest = noTimestamp
+	for s.Next() {
+		if maxRecord > 0 && s.Size() > maxRecord {
+			return 0, fmt.Errorf("%w: record %d has %d bytes when decompressed; max.decompressed.message.bytes is %d",
+				ErrRecord, s.Index, s.Size(), maxRecord)
+		}
+		newest = max(newest, s.Timestamp)
+		wrongTime := !r.AppendTime && (r.tooOld(s.Timestamp, now) || r.tooNew(s.Timestamp, now))
+		if !wrongTime && (!r.RequiresKey || s.HasKey) {
+			if check != nil && (bad == nil || bad.Total < maxRecordErrors) { // a reason costs far more than a record
+				if reason := check(s.Content); reason != "" {
+					var f *RecordError
+					bad, f = bad.add(ErrRecord)
+					*f = RecordError{s.Index, reason}
+				}
+			}
+			continue
+		}
+		class := ErrRecord
+		if wrongTime {
+			class = ErrTimestamp
+		}
+		var f *RecordError
+		if bad, f = bad.add(class); f != nil {
+			if *f = (RecordError{s.Index, "a compacted topic requires a key"}); wrongTime {
+				f.Reason = r.reason(s.Timestamp, now)
+			}
+		}
+	}
+	switch {
+	case s.Err() != nil:
+		return 0, classify(s.Err())
+	case bad != nil:
+		return 0, bad
+	}
+	return newest, nil
+}
+
+func classify(err error) error {
+	if errors.Is(err, codec.ErrTooLarge) {
+		return fmt.Errorf("%w: %w", ErrDecompressedSize, err)
+	}
+	return fmt.Errorf("%w: %w", ErrRecord, err)
+}
+
+// EachRecord calls f for the records of a stored batch, until f returns false. It decompresses them within the same
+// budget as Admit, so f must not block. Errors: ErrRecord, ErrDecompressedSize.
+func (r *Rules) EachRecord(b batch.Batch, f func(batch.Record) bool) error {
+	return r.WithPlain(b, func(plain batch.Batch) error { return plain.Each(f) })
+}
+
+// WithPlain is EachRecord for a caller that needs the whole decompressed batch, which is valid only during the call.
+func (r *Rules) WithPlain(b batch.Batch, f func(plain batch.Batch) error) (err error) {
+	if b.Codec() != batch.None {
+		o := decompressors.Get().(*decompressor)
+		defer o.free()
+		limit := max(MaxDecompressedBytes, r.MaxBytes)
+		defer reserve(limit).Release(int64(limit) + decoderOverhead)
+		if o.plain, err = codec.Decode(b.Plain(o.plain[:0], nil), b.Codec(), b.Records(), limit); err != nil {
+			return classify(err)
+		}
+		b = o.plain
+	}
+	if err := f(b); err != nil {
+		return classify(err)
+	}
+	return nil
+}

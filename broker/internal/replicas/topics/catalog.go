@@ -1,0 +1,109 @@
+package topics
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/streambus/streambus/broker/internal/base/immutable"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+)
+
+// Catalog holds the visible topics. It is safe for concurrent use.
+type Catalog struct {
+	// the catalog lock, held to change the view or settings; a channel, so that waiting can be canceled
+	token chan struct{}
+	view  atomic.Pointer[view] // replaced under the catalog lock
+
+	// whether topics follow a cluster's metadata asynchronously; on a standalone broker they change together with it
+	clustered bool
+	progress  progress
+	Changes   Changes
+
+	watchMu sync.Mutex
+	watches map[*watch]struct{}
+}
+
+// view is an immutable snapshot of the visible topics.
+type view struct {
+	byName   immutable.Map[string, *Topic]
+	byID     immutable.Map[meta.UUID, *Topic]
+	byMetric immutable.Map[string, string] // topic names that contain '.' or '_', by their names in metrics
+}
+
+// with adds a topic, or replaces the one of that name.
+func (v view) with(t *Topic) view {
+	if old := v.byName.Get(t.Name); old != nil && old.ID != t.ID {
+		v = v.without(old)
+	}
+	v.byName, v.byID = v.byName.With(t.Name, t), v.byID.With(t.ID, t)
+	if strings.ContainsAny(t.Name, "._") {
+		v.byMetric = v.byMetric.With(metricName(t.Name), t.Name)
+	}
+	return v
+}
+
+func (v view) without(t *Topic) view {
+	return view{v.byName.Without(t.Name), v.byID.Without(t.ID), v.byMetric.Without(metricName(t.Name))}
+}
+
+func newCatalog(clustered bool) *Catalog {
+	c := &Catalog{token: make(chan struct{}, 1), clustered: clustered, watches: map[*watch]struct{}{}}
+	c.progress.changed = make(chan struct{})
+	c.token <- struct{}{}
+	return c
+}
+
+func (c *Catalog) lock(ctx context.Context) error {
+	select {
+	case <-c.token:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("topics: %w", context.Cause(ctx))
+	}
+}
+
+func (c *Catalog) unlock() { c.token <- struct{}{} }
+
+// publish makes a new view visible. The caller holds the catalog lock.
+func (c *Catalog) publish(v view) {
+	c.view.Store(&v)
+	c.progress.advance(0)
+}
+
+// replace publishes a topic in place of any other of that name. The caller holds the catalog lock.
+func (c *Catalog) replace(t *Topic) { c.publish(c.view.Load().with(t)) }
+
+// remove unpublishes a topic. The caller holds the catalog lock.
+func (c *Catalog) remove(t *Topic) { c.publish(c.view.Load().without(t)) }
+
+// Topic returns the topic of that name, or nil.
+func (c *Catalog) Topic(name string) *Topic { return c.view.Load().byName.Get(name) }
+
+// TopicBytes is Topic without allocating a string.
+func (c *Catalog) TopicBytes(name []byte) *Topic {
+	return immutable.GetBytes(c.view.Load().byName, name)
+}
+
+// ByID returns the topic with that ID, or nil.
+func (c *Catalog) ByID(id meta.UUID) *Topic { return c.view.Load().byID.Get(id) }
+
+// All returns the topics, sorted by name.
+func (c *Catalog) All() []*Topic {
+	return slices.SortedFunc(c.view.Load().byName.Values(), func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
+}
+
+// Offline counts the offline partitions. It takes no lock.
+func (c *Catalog) Offline() (n int) {
+	for t := range c.view.Load().byName.Values() {
+		for i := range t.slots {
+			if t.slots[i].err != nil {
+				n++
+			}
+		}
+	}
+	return n
+}

@@ -1,0 +1,294 @@
+package topics
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/config"
+)
+
+// ResourceKind is a config resource type, with Kafka's numbering.
+type ResourceKind int8
+
+// The supported kinds. Kafka's 8 (broker loggers) and 16 (client metrics) are not supported.
+const (
+	TopicResource  ResourceKind = 2
+	BrokerResource ResourceKind = 4
+	GroupResource  ResourceKind = 32
+)
+
+// String names a kind as kafka-configs does, in the singular.
+func (k ResourceKind) String() string {
+	switch k {
+	case TopicResource:
+		return "topic"
+	case BrokerResource:
+		return "broker"
+	case GroupResource:
+		return "group"
+	case 8:
+		return "broker-logger"
+	case 16:
+		return "client-metrics"
+	}
+	return fmt.Sprint("type ", int8(k))
+}
+
+// Resource is a config resource: a topic, a group, a broker by its ID, or the cluster-wide broker default, whose name
+// is empty.
+type Resource struct {
+	Kind ResourceKind
+	Name string
+}
+
+// target is a resolved Resource: its overrides, and functions that describe, validate and persist them.
+type target struct {
+	table     []config.Def
+	overrides map[string]string
+	current   func(name string) config.Value
+	check     func(next map[string]string) (fault string)
+	class     error // wraps what check reports, to get Kafka's error code
+	set       func(ctx context.Context, next map[string]string) error
+	describe  func(names []string) []config.Entry
+}
+
+// Configs describes, validates and applies dynamic settings. It is safe for concurrent use.
+type Configs struct {
+	catalog *Catalog
+	store   *meta.Store
+	live    *config.Live
+	notices *notices
+	log     *slog.Logger
+
+	askOffsets AskOffsets // nil on a standalone broker
+
+	optionsPending atomic.Bool // some logs have not received their new options; set under the catalog lock
+}
+
+// find resolves a resource. Errors: ErrNoTopic, ErrName, ErrResource.
+func (c *Configs) find(r Resource) (*target, error) {
+	switch r.Kind {
+	case TopicResource:
+		return c.findTopic(r.Name)
+	case BrokerResource:
+		return c.findBroker(r.Name)
+	case GroupResource:
+		return c.findGroup(r.Name)
+	}
+	return nil, fmt.Errorf("%w: resource type %v is not supported", ErrResource, r.Kind)
+}
+
+func (c *Configs) findTopic(name string) (*target, error) {
+	if err := CheckName(name); err != nil {
+		return nil, err
+	}
+	t := c.catalog.Topic(name)
+	if t == nil {
+		return nil, fmt.Errorf("%w: %q", ErrNoTopic, name)
+	}
+	// In a cluster the catalog lags the metadata, and a change that started from it would undo the one before.
+	latest := c.store.Image().ByID.Get(t.ID)
+	if latest == nil {
+		return nil, fmt.Errorf("%w: %q", ErrNoTopic, name)
+	}
+	v := c.live.View()
+	return &target{
+		table: config.TopicDefs, overrides: latest.Settings, class: ErrSetting,
+		current: func(name string) config.Value { return v.Topic(withDefaults(v, latest), name) },
+		check: func(next map[string]string) string {
+			fault := v.CheckTopic(next)
+			if fault == "" && t.Internal && !slices.Equal(v.Topic(next, "cleanup.policy").Items, []string{"compact"}) {
+				fault = "the cleanup.policy of an internal topic must be compact"
+			}
+			return cmp.Or(fault, checkSchemaSettings(v, c.store.Image(), name, t.Partitions, next),
+				v.CheckLocalRetention(latest.Settings, next), c.checkTierChange(v, c.store.Image(), t, next))
+		},
+		set:      func(ctx context.Context, next map[string]string) error { return c.changeTopic(ctx, t, next) },
+		describe: func(names []string) []config.Entry { return describeSettings(v, t.Topic, names) },
+	}, nil
+}
+
+func (c *Configs) findBroker(name string) (*target, error) {
+	v := c.live.View()
+	self := v.Int("node.id")
+	node := meta.EveryBroker
+	if name != "" {
+		n, err := strconv.Atoi(name)
+		if err != nil || n != self && c.store.Image().Registered[int32(n)] == nil {
+			return nil, fmt.Errorf("%w: broker %q; use %s, or an empty name for the cluster-wide default", ErrResource, name, c.brokers())
+		}
+		node = int32(n)
+	}
+	i := c.store.Image()
+	t := &target{
+		table: config.Defs, overrides: i.BrokerSettings[node], current: v.Value, class: ErrChange,
+		check: func(next map[string]string) string {
+			own, cluster := next, i.BrokerSettings[meta.EveryBroker]
+			if node == meta.EveryBroker {
+				own, cluster = i.BrokerSettings[int32(self)], next
+			}
+			fault := v.CheckBroker(own, cluster)
+			for _, id := range c.brokerIDs() { // of another broker, only the dynamic settings are known
+				before := v.With(i.BrokerSettings[id], i.BrokerSettings[meta.EveryBroker])
+				switch node {
+				case id:
+					fault = cmp.Or(fault, c.checkDefaultPolicy(before, v.With(next, cluster), i))
+				case meta.EveryBroker:
+					fault = cmp.Or(fault, c.checkDefaultPolicy(before, v.With(i.BrokerSettings[id], next), i))
+				}
+			}
+			return fault
+		},
+		set:      func(ctx context.Context, next map[string]string) error { return c.changeBroker(ctx, node, next) },
+		describe: v.Describe,
+	}
+	switch node {
+	case int32(self):
+	case meta.EveryBroker:
+		t.describe = v.DescribeCluster
+	default:
+		t.describe = func(names []string) []config.Entry { return v.DescribeOther(i.BrokerSettings[node], names) }
+	}
+	return t, nil
+}
+
+// brokerIDs returns the IDs of all brokers, sorted.
+func (c *Configs) brokerIDs() []int32 {
+	if all := c.store.Image().Registered; len(all) > 0 {
+		return slices.Sorted(maps.Keys(all))
+	}
+	return []int32{int32(c.live.View().Int("node.id"))}
+}
+
+func (c *Configs) brokers() string {
+	ids := c.brokerIDs()
+	if len(ids) == 1 {
+		return fmt.Sprintf("broker %d", ids[0])
+	}
+	return "brokers " + strings.Trim(fmt.Sprint(ids), "[]")
+}
+
+func (c *Configs) findGroup(name string) (*target, error) {
+	if name == "" {
+		return nil, fmt.Errorf("%w: the group ID is empty", ErrResource)
+	}
+	v, own := c.live.View(), c.store.Image().GroupSettings[name]
+	return &target{
+		table: config.GroupDefs, overrides: own, class: ErrSetting,
+		current: func(key string) config.Value { return v.Group(own, key) },
+		check: func(next map[string]string) string {
+			return cmp.Or(v.CheckGroup(next), checkShareChange(v, c.store.Image(), v.Share(own), v.Share(next)),
+				c.catalog.checkDeadLetterName(own[DeadLetterTopic], next[DeadLetterTopic]))
+		},
+		set:      func(ctx context.Context, next map[string]string) error { return c.store.SetGroup(ctx, name, next) },
+		describe: func(names []string) []config.Entry { return v.DescribeGroup(own, names) },
+	}, nil
+}
+
+// Describe returns a resource's settings, sorted by name, and limited to names unless that is empty. Errors:
+// ErrNoTopic, ErrName, ErrResource.
+func (c *Configs) Describe(r Resource, names []string) ([]config.Entry, error) {
+	t, err := c.find(r)
+	if err != nil {
+		return nil, err
+	}
+	return t.describe(names), nil
+}
+
+// Effective returns the settings that a topic with these overrides would have.
+func (c *Configs) Effective(own map[string]string) []config.Entry {
+	return c.live.View().DescribeTopic(own, nil)
+}
+
+// Alter replaces all overrides of a resource with next, in which a nil value is an error. The change is in effect when
+// it returns. With validateOnly it changes nothing. Errors: ErrNoTopic, ErrName, ErrResource, ErrSetting, ErrChange,
+// meta.ErrTooLong, engine.ErrFull and the disk's.
+func (c *Configs) Alter(ctx context.Context, r Resource, next map[string]*string, validateOnly bool) error {
+	return c.alter(ctx, r, validateOnly, func(t *target) (map[string]string, error) {
+		changes := make([]config.Change, 0, len(next))
+		for _, name := range slices.Sorted(maps.Keys(next)) {
+			changes = append(changes, config.Change{Name: name, Op: config.OpSet, Value: next[name]})
+		}
+		return config.Apply(t.table, nil, t.current, c.notices.withoutRemoved(changes))
+	})
+}
+
+// IncrementalAlter applies changes to a resource's overrides atomically, and is otherwise like Alter. If the resource
+// is another broker, whose configuration file is unknown here, lists has its current values of the list settings that
+// changes append to or subtract from. Otherwise lists is nil.
+func (c *Configs) IncrementalAlter(ctx context.Context, r Resource, lists map[string]string, changes []config.Change,
+	validateOnly bool) error {
+	return c.alter(ctx, r, validateOnly, func(t *target) (map[string]string, error) {
+		own := map[string]string{}
+		maps.Copy(own, lists)
+		maps.Copy(own, t.overrides) // an override may have been set since lists was read
+		return config.Apply(t.table, own, t.current, c.notices.withoutRemoved(changes))
+	})
+}
+
+func (c *Configs) alter(ctx context.Context, r Resource, validateOnly bool, decide func(*target) (map[string]string, error)) error {
+	if err := c.alterOne(ctx, r, validateOnly, decide); err != nil {
+		return err
+	}
+	return c.catalog.awaitApplied(ctx, c.store.Image().Index())
+}
+
+func (c *Configs) alterOne(ctx context.Context, r Resource, validateOnly bool, decide func(*target) (map[string]string, error)) error {
+	if err := c.catalog.lock(ctx); err != nil {
+		return err
+	}
+	defer c.catalog.unlock()
+	if r == (Resource{Kind: TopicResource}) {
+		return fmt.Errorf("%w: topics have no default resource; change the broker's defaults instead", ErrChange)
+	}
+	t, err := c.find(r)
+	if err != nil {
+		return err
+	}
+	next, err := decide(t)
+	if err != nil {
+		return err
+	}
+	if fault := t.check(next); fault != "" {
+		return fmt.Errorf("%w: %s", t.class, fault)
+	}
+	if validateOnly {
+		return nil
+	}
+	if maps.Equal(next, t.overrides) {
+		return c.retryOptions()
+	}
+	if err := t.set(ctx, next); err != nil {
+		return err
+	}
+	c.notices.logNoEffect(t.table, next)
+	return nil
+}
+
+// Resources returns all topics, all brokers, and the groups that have overrides, sorted by kind and name, and limited
+// to kinds unless that is empty.
+func (c *Configs) Resources(kinds []ResourceKind) []Resource {
+	var out []Resource
+	for _, t := range c.catalog.All() {
+		out = append(out, Resource{TopicResource, t.Name})
+	}
+	for _, id := range c.brokerIDs() {
+		out = append(out, Resource{BrokerResource, strconv.Itoa(int(id))})
+	}
+	for name := range c.store.Image().GroupSettings {
+		out = append(out, Resource{GroupResource, name})
+	}
+	if len(kinds) > 0 {
+		out = slices.DeleteFunc(out, func(r Resource) bool { return !slices.Contains(kinds, r.Kind) })
+	}
+	slices.SortFunc(out, func(a, b Resource) int { return cmp.Or(cmp.Compare(a.Kind, b.Kind), strings.Compare(a.Name, b.Name)) })
+	return out
+}

@@ -1,0 +1,61 @@
+package topics
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/engine"
+)
+
+func logName(topic string, partition int) string { return fmt.Sprintf("%s-%d", topic, partition) }
+
+// reportOrphans warns about logs that belong to no topic (T2).
+func reportOrphans(e *engine.Engine, i *meta.Image, log *slog.Logger) {
+	known := map[string]bool{logName(MetadataTopic, 0): true}
+	for t := range i.Topics.Values() {
+		for n := range t.Partitions {
+			known[logName(t.Name, n)] = true
+		}
+	}
+	for _, name := range e.Names() {
+		if !known[name] {
+			log.Warn("orphan log belongs to no topic; leaving it in the data directory", "log", name)
+		}
+	}
+}
+
+// checkLogsFree checks that no stale log or foreign directory has the name of a partition in [lo, hi) (T3). Errors:
+// ErrDirConflict.
+func checkLogsFree(e *engine.Engine, topic string, lo, hi int) error {
+	for i := lo; i < hi; i++ {
+		if err := e.CheckNameAvailable(logName(topic, i)); err != nil {
+			return fmt.Errorf("%w: %w", ErrDirConflict, err)
+		}
+	}
+	return nil
+}
+
+// dropLogs deletes those logs of the partitions [lo, hi) that exist.
+func dropLogs(e *engine.Engine, topic string, lo, hi int) error {
+	return forEach(hi-lo, maxParallel, func(i int) error {
+		if err := e.Drop(logName(topic, lo+i)); !errors.Is(err, engine.ErrNoLog) {
+			return err
+		}
+		return nil
+	})
+}
+
+// dropMatching deletes the logs for which f returns true.
+func dropMatching(e *engine.Engine, f func(topic string, partition int) bool) error {
+	logs := slices.DeleteFunc(e.Names(), func(name string) bool {
+		dash := strings.LastIndexByte(name, '-')
+		n, err := strconv.Atoi(name[dash+1:])
+		return dash < 0 || err != nil || logName(name[:dash], n) != name || !f(name[:dash], n)
+	})
+	return forEach(len(logs), maxParallel, func(i int) error { return e.Drop(logs[i]) })
+}

@@ -1,0 +1,160 @@
+package reconcile
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// Replica is a broker's replica of one partition, which may be open or not.
+type Replica interface {
+	Role() *partition.Role // nil unless it is open
+
+	// Open opens or creates the log.
+	Open(role partition.Role) error
+	// Discard deletes the log, which could not be opened because of cause.
+	Discard(role partition.Role, cause error) error
+	// TakeApproval returns the replica's Approval, if it has one, and forgets it.
+	TakeApproval() (a Approval, ok bool)
+
+	// The other methods need an open replica.
+
+	Log() LogState
+	// PrepareToLead aligns the log with tiered storage.
+	PrepareToLead() error
+	SetRole(role partition.Role)
+	StartFetching(leader int32, rebuild bool)
+	// StopFetching returns when no more responses will be applied. It returns false while the log is still being
+	// truncated, and the shell applies the partition again when that is done.
+	StopFetching() bool
+	// Delete stops fetching, closes the replica and deletes its log.
+	Delete() error
+}
+
+// LogState is what decides whether a follower may keep its log.
+type LogState struct {
+	Corrupt             bool // it has corrupt records
+	Compacted           bool // it has records, and its topic is compacted
+	Syncing, SameLeader bool // see partition.Follower.InitialSync
+}
+
+// Approval permits replacing a corrupt log: in an epoch, its leader has verified that it has every committed record
+// intact. The replica then leaves the ISR, which begins the next epoch.
+type Approval struct {
+	Leader int32
+	Epoch  batch.Epoch
+}
+
+// replaceable reports whether a corrupt log may be emptied (repair.D2 and D3).
+func replaceable(r Replica, node int32, to meta.Replicas) bool {
+	if Electable(to, node) {
+		return false
+	}
+	a, ok := r.TakeApproval()
+	return ok && a.Leader == to.Leader && a.Epoch+1 == to.Epoch
+}
+
+// Result is the outcome of Partition.
+type Result struct {
+	Offline error // why the replica cannot serve, or nil
+	Changed bool  // it was added or removed, or its leader or leader epoch changed
+}
+
+// ErrTruncating marks a replica that keeps its old role until its truncation is done.
+var ErrTruncating = errors.New("the log is still being truncated, which may be waiting for disk space")
+
+// Partition opens, updates or deletes a broker's replica to match its assignment. minISR is the topic's setting, and
+// offline is from the previous Result. An error concerns the whole broker.
+func Partition(r Replica, node int32, to meta.Replicas, minISR int, offline error) (Result, error) {
+	old := r.Role()
+	if !slices.Contains(to.Brokers, node) {
+		if old == nil {
+			return Result{}, nil
+		}
+		return Result{Changed: true}, r.Delete()
+	}
+	if to.Leader == meta.NoBroker && errors.Is(offline, engine.ErrCorrupt) {
+		// It was reported offline. If it opened now, it would have no leader until this broker restarts.
+		return Result{Offline: offline}, nil
+	}
+	role := partition.Role{
+		Self: node, Leader: to.Leader, Epoch: to.Epoch, PartitionEpoch: to.PartitionEpoch, Replicas: to.Brokers, ISR: to.ISR,
+		MinISR: control.EffectiveMinISR(to, minISR),
+	}
+	var now Result
+	if old == nil {
+		switch err := open(r, role, to); {
+		case errors.Is(err, engine.ErrFailed), errors.Is(err, engine.ErrClosed):
+			return Result{}, err
+		case err != nil: // it is corrupt or lacks a resource (T4)
+			return Result{Offline: err}, nil
+		}
+		now = Result{Offline: prepareToLead(r, role), Changed: true}
+	} else {
+		// no response of an older epoch may be applied after this
+		if now.Changed = role.LeaderChanged(old); now.Changed && !r.StopFetching() {
+			return Result{Offline: ErrTruncating}, nil
+		}
+		if now.Changed || offline != nil {
+			if err := prepareToLead(r, role); err != nil { // it keeps its old role
+				return Result{Offline: err}, nil
+			}
+		}
+		r.SetRole(role)
+	}
+	if now.Changed && role.Follows() {
+		r.StartFetching(to.Leader, mustRebuild(r, node, to))
+	}
+	return now, nil
+}
+
+// open opens a replica. A corrupt log is replaced by an empty one if that is approved.
+func open(r Replica, role partition.Role, to meta.Replicas) error {
+	err := r.Open(role)
+	if errors.Is(err, engine.ErrCorrupt) && role.Follows() && replaceable(r, role.Self, to) {
+		if err = r.Discard(role, err); err == nil {
+			err = r.Open(role)
+		}
+	}
+	return err
+}
+
+func prepareToLead(r Replica, role partition.Role) error {
+	if !role.Leads() {
+		return nil
+	}
+	return r.PrepareToLead()
+}
+
+// mustRebuild reports whether a follower must discard its log before it fetches from a new leader.
+//
+// Besides a corrupt log with an Approval, that applies to a compacted log that never finished its initial sync, or that
+// predates a reassignment away from this broker and back. Until the other replicas knew that they had to wait for this one, each
+// removed tombstones and transaction markers on its own schedule. So this replica may lack a tombstone that the
+// previous leader had yet to send and the next leader has removed. Under the leader that it started with, it continues,
+// even after a restart.
+func mustRebuild(r Replica, node int32, to meta.Replicas) bool {
+	if Electable(to, node) {
+		return false
+	}
+	log := r.Log()
+	return log.Corrupt && replaceable(r, node, to) ||
+		log.Compacted && !log.SameLeader && (log.Syncing || slices.Contains(to.Adding, node))
+}
+
+// Describe returns the offsets of a replica's report for an election. high is its high watermark.
+func Describe(role *partition.Role, log partition.History, high batch.Offset) control.Log {
+	at := role.Position(log)
+	return control.Log{LastEpoch: at.LastEpoch, Start: log.StartOffset(), End: at.End,
+		Committed: partition.Committed(log, high, control.LastUnclean(at.Epoch))}
+}
+
+// Electable reports whether a broker is in the ISR or among the eligible leader replicas.
+func Electable(at meta.Replicas, node int32) bool {
+	return slices.Contains(at.ISR, node) || slices.Contains(at.Eligible, node)
+}

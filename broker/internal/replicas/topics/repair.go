@@ -1,0 +1,25 @@
+package topics
+
+import (
+	"errors"
+
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
+	"github.com/streambus/streambus/engine"
+)
+
+// Package repair restores corrupt replicas. This package only empties one whose replacement that has approved.
+
+// Corrupt reports whether the local replica of partition i is offline because its log is corrupt.
+func (t *Topic) Corrupt(i int) bool {
+	return i < len(t.slots) && t.slots[i].p == nil && errors.Is(t.slots[i].err, engine.ErrCorrupt)
+}
+
+// ApproveReplacement lets the reconciler of a cluster member empty a corrupt replica when the partition's next epoch
+// begins.
+func (r *Manager) ApproveReplacement(at control.Partition, a reconcile.Approval) {
+	r.reconciler.replicas.approvals.Store(at, a)
+}
+
+func hasCorruptRecords(p *partition.Partition) bool { return len(p.Log().Corruptions()) > 0 }

@@ -1,0 +1,130 @@
+package topics
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/replicas/topics/admit"
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/codec"
+)
+
+// logOptions translates a topic's settings for the engine. Internal topics have no retention, are always flushed, and
+// accept the batches that coordinators need regardless of max.message.bytes.
+func logOptions(v *config.View, set map[string]string, internal bool) engine.LogOptions {
+	num := func(name string) int64 { return v.Topic(set, name).Num }
+	interval := max(num("index.interval.bytes"), minIndexInterval)
+	policy := v.Topic(set, "cleanup.policy").Items
+	o := engine.LogOptions{
+		SegmentBytes:       min(max(num("segment.bytes"), minSegmentBytes), segmentBytesForIndex(num("segment.index.bytes"), interval)),
+		SegmentAge:         duration(num("segment.ms")),
+		SegmentJitter:      duration(num("segment.jitter.ms")),
+		IndexIntervalBytes: int(interval),
+		MaxBatchBytes:      int(max(num("max.message.bytes"), 1)), // the engine reads 0 as its default
+		Levels:             levelsOf(v, set),
+		Preallocate:        v.Topic(set, "preallocate").On,
+		Reserve:            internal,
+	}
+	if o.Compact = slices.Contains(policy, "compact"); o.Compact {
+		o.MinDirtyRatio = max(v.Topic(set, "min.cleanable.dirty.ratio").Real, 1e-9) // the engine reads 0 as its default
+		o.MinCompactionLag = duration(num("min.compaction.lag.ms"))
+		o.MaxCompactionLag = duration(num("max.compaction.lag.ms"))
+		if lag := o.MaxCompactionLag; lag > 0 && (o.SegmentAge == 0 || lag < o.SegmentAge) {
+			o.SegmentAge = lag // only rolled segments are compacted (KIP-354)
+		}
+		const most = int64(math.MaxInt64 / time.Millisecond)
+		o.DeleteRetention = time.Duration(max(min(num("delete.retention.ms"), most), 1)) * time.Millisecond
+	}
+	if internal {
+		o.MaxBatchBytes = max(o.MaxBatchBytes, minInternalBatch)
+		return o
+	}
+	if v.Topic(set, DeadLetterEnable).On { // package api holds producers to max.message.bytes
+		o.MaxBatchBytes += DeadLetterHeadroom
+	}
+	o.Durability, o.FlushInterval = durability(num("flush.messages"), num("flush.ms"))
+	// A mirror topic follows the log start offset of its source. Its segments end elsewhere, so the same retention could
+	// delete records that the source still serves.
+	if slices.Contains(policy, "delete") && !v.Topic(set, "mirror.enable").On {
+		o.RetentionBytes = max(num("retention.bytes"), 0)
+		ms := num("retention.ms")
+		if o.RetentionTime = duration(ms); ms == 0 {
+			o.RetentionTime = time.Millisecond // the engine reads 0 as unlimited
+		}
+	}
+	return o
+}
+
+// MinISR returns a topic's min.insync.replicas, not yet capped at its replication factor.
+func MinISR(v *config.View, t *meta.Topic) int {
+	return int(v.Topic(withDefaults(v, t), minISRKey).Num)
+}
+
+// minInternalBatch is the lowest batch size limit of an internal topic. A group's metadata is one batch, and a thousand
+// members with many topics take several MiB.
+const minInternalBatch = 16 << 20
+
+// Lower bounds. Kafka accepts smaller values, which would create a segment or an index entry for every batch. They are
+// stored and described as given, but the log uses these.
+const (
+	minSegmentBytes  = 64 << 10
+	minIndexInterval = 64
+	minIndexedBytes  = 4 << 10
+)
+
+// segmentBytesForIndex returns the segment size at which its index is full: each 8-byte entry covers at least one
+// interval.
+func segmentBytesForIndex(indexBytes, interval int64) int64 {
+	return max(indexBytes/8*interval, minIndexedBytes)
+}
+
+func levelsOf(v *config.View, set map[string]string) codec.Levels {
+	level := func(name string) int { return int(v.Topic(set, name).Num) }
+	return codec.Levels{Gzip: level("compression.gzip.level"), LZ4: level("compression.lz4.level"), Zstd: level("compression.zstd.level")}
+}
+
+// rulesOf translates a topic's settings into validation rules for produced batches.
+func rulesOf(v *config.View, set map[string]string) admit.Rules {
+	r := admit.Rules{
+		RequiresKey: slices.Contains(v.Topic(set, "cleanup.policy").Items, "compact"),
+		AppendTime:  v.Topic(set, "message.timestamp.type").Raw == "LogAppendTime",
+		BeforeMs:    v.Topic(set, "message.timestamp.before.max.ms").Num,
+		AfterMs:     v.Topic(set, "message.timestamp.after.max.ms").Num,
+		Trust:       !v.Topic(set, "compressed.records.check").On,
+		MaxBytes:    int(v.Topic(set, "max.message.bytes").Num),
+	}
+	if n := v.Topic(set, "max.decompressed.message.bytes").Num; n < config.MaxRecordBytes {
+		r.MaxRecordBytes = n
+	}
+	r.Levels = levelsOf(v, set)
+	r.Codec, r.Recode = codecs[v.Topic(set, "compression.type").Raw]
+	return r
+}
+
+// codecs are the values of compression.type other than "producer", which keeps the batch's codec.
+var codecs = map[string]batch.Codec{"uncompressed": batch.None, "gzip": batch.Gzip, "snappy": batch.Snappy,
+	"lz4": batch.LZ4, "zstd": batch.Zstd}
+
+// durability maps flush.messages and flush.ms. A flush for every record happens before the acknowledgement. Otherwise
+// flush.ms sets the interval, and without one the kernel decides.
+func durability(messages, ms int64) (engine.Durability, time.Duration) {
+	switch {
+	case messages <= 1 || ms == 0:
+		return engine.Fsync, 0
+	case duration(ms) > 0:
+		return engine.Interval, duration(ms)
+	}
+	return engine.PageCache, 0
+}
+
+// duration converts milliseconds. Negative and overflowing values become 0, which means unlimited.
+func duration(ms int64) time.Duration {
+	if ms < 0 || ms > int64(math.MaxInt64/time.Millisecond) {
+		return 0
+	}
+	return time.Duration(ms) * time.Millisecond
+}

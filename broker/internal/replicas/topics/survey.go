@@ -1,0 +1,33 @@
+package topics
+
+import (
+	"errors"
+
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
+	"github.com/streambus/streambus/engine"
+)
+
+// Logs describes local replicas for an election. It omits those that have not taken their role in the term's leader
+// epoch, since their logs may still change.
+func (c *Catalog) Logs(all []control.Leadership) map[control.Leadership]control.Log {
+	logs := make(map[control.Leadership]control.Log, len(all))
+	for _, at := range all {
+		switch t, p := c.find(at.Partition); {
+		case p != nil && p.Epoch() == at.Epoch:
+			logs[at] = describeLog(p)
+		case t != nil && at.Index >= 0 && int(at.Index) < len(t.slots) && errors.Is(t.slots[at.Index].err, engine.ErrCorrupt):
+			logs[at] = control.Log{Offline: true}
+		}
+	}
+	return logs
+}
+
+func describeLog(p *partition.Partition) control.Log {
+	replica := engine.ReplicaOf(p.Log())
+	syncing, _ := replica.InitialSync(p.Epoch())
+	l := reconcile.Describe(p.Role(), p.Log(), p.HighWatermark())
+	l.Suspect, l.Partial = replica.Suspect(), syncing || hasCorruptRecords(p)
+	return l
+}

@@ -1,0 +1,68 @@
+// Package aclclient holds what `streambus acl` and the console share: the operations of producers and consumers, and a
+// client-side copy of a cluster's authorizer.
+package aclclient
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/security/acl"
+)
+
+// Produce and Consume are the operations that clients need by resource type, as in kafka-acls --producer and --consumer.
+var (
+	Produce = map[string][]string{"TOPIC": {"WRITE", "DESCRIBE", "CREATE"}, "TRANSACTIONAL_ID": {"WRITE", "DESCRIBE"}}
+	Consume = map[string][]string{"TOPIC": {"READ", "DESCRIBE"}, "GROUP": {"READ"}}
+)
+
+// Principal adds the prefix "User:" to a bare name.
+func Principal(name string) string {
+	if name == "" || strings.Contains(name, ":") {
+		return name
+	}
+	return "User:" + name
+}
+
+// Load returns the cluster's ACL set and the principals that it names. Settings that the cluster does not
+// report count as unset.
+func Load(ctx context.Context, a *admin.Client) (*acl.Set, []string, error) {
+	listed, err := a.ACLs(ctx, admin.ACL{})
+	if err != nil {
+		return nil, nil, err
+	}
+	brokers, err := a.Brokers(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	settings, err := a.Settings(ctx, admin.Resource{Broker: strconv.Itoa(int(brokers[0].ID))}, true)
+	if err != nil {
+		return nil, nil, err
+	}
+	var o acl.Options
+	for _, s := range settings {
+		switch s.Key {
+		case "super.users":
+			for p := range strings.SplitSeq(s.Value, ";") {
+				if p = strings.TrimSpace(p); p != "" {
+					o.Super = append(o.Super, p)
+				}
+			}
+		case "allow.everyone.if.no.acl.found":
+			o.AllowIfNoACL = s.Value == "true"
+		}
+	}
+	known := append([]string{acl.AllUsers}, o.Super...)
+	rules := make([]acl.Rule, 0, len(listed))
+	for _, l := range listed {
+		rule, err := acl.Parse(l.Resource, l.Pattern, l.Name, l.Principal, l.Host, l.Operation, l.Permission)
+		if err != nil {
+			return nil, nil, err
+		}
+		rules, known = append(rules, rule), append(known, l.Principal)
+	}
+	slices.Sort(known)
+	return acl.New(slices.Values(rules), o), slices.Compact(known), nil
+}

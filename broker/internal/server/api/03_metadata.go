@@ -1,0 +1,195 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
+	"github.com/streambus/streambus/broker/internal/security/acl"
+	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/wire"
+)
+
+func metadata(r *request) (listen.Pending, error) {
+	var req wire.MetadataRequest
+	if err := r.decode(&req); err != nil {
+		return nil, err
+	}
+	resp := new(wire.MetadataResponse)
+	resp.Default()
+	if r.version < 12 && slices.ContainsFunc(req.Topics, func(t wire.MetadataRequestTopic) bool { return t.TopicID != (wire.UUID{}) }) {
+		refuseIDs(req.Topics, resp)
+		return r.respond(resp), nil
+	}
+	req.Topics = distinct(req.Topics, topicKeyOf)
+	if err := r.reserve(metadataBytes(r, &req)); err != nil {
+		return nil, err
+	}
+	if leaders, known := r.s.metadata.leadersOf(req.Topics); len(leaders) == 0 && known {
+		describeAll(r, &req, resp)
+		return r.respond(resp), nil
+	}
+	done := make(chan struct{})
+	go func() { // ends within leaderWait; the response waits for it
+		defer close(done)
+		r.s.metadata.awaitLeaders(r.ctx, req.Topics)
+	}()
+	ready := func() bool {
+		select {
+		case <-done:
+			return true
+		default:
+			return false
+		}
+	}
+	return r.respondLater(ready, func(context.Context) (wire.Message, error) {
+		<-done
+		describeAll(r, &req, resp)
+		if r.throttleTime > 0 { // from auto-creation, which ran after applyThrottle
+			r.session.mute(r.throttleTime)
+			resp.ThrottleTimeMs = throttleMs(r.throttleTime)
+		}
+		return resp, context.Cause(r.ctx)
+	}), nil
+}
+
+// metadataBytes estimates the memory for describing the existing topics that a request asks for.
+func metadataBytes(r *request, req *wire.MetadataRequest) (n int) {
+	add := func(t *topics.Topic) {
+		if t != nil && r.allowed(acl.Describe, acl.Topic, t.Name) {
+			n += (1+t.Partitions)*partitionBytes + 2*len(t.Name)
+		}
+	}
+	if req.AllTopics(r.version) {
+		for _, t := range r.s.Topics.All() {
+			add(t)
+		}
+	}
+	for _, t := range req.Topics {
+		if key := topicKeyOf(t); key.name != "" {
+			add(r.s.metadata.latestTopic(key.name))
+		} else {
+			add(r.s.Topics.ByID(meta.UUID(key.id)))
+		}
+	}
+	return n
+}
+
+// describeAll describes the brokers and the requested topics.
+func describeAll(r *request, req *wire.MetadataRequest, resp *wire.MetadataResponse) {
+	cluster := r.s.Store.Image().ClusterID.String()
+	brokers := r.s.metadata.brokers(r.id.Listener, false)
+	resp.ClusterID, resp.ControllerID = &cluster, advertisedController(r.s.metadata.controller(), r.s.metadata.node, brokers)
+	for _, n := range brokers {
+		resp.Brokers = append(resp.Brokers, wire.MetadataResponseBroker{NodeID: n.id, Host: n.host, Port: n.port, Rack: n.rack})
+	}
+	if req.IncludeClusterAuthorizedOperations {
+		resp.ClusterAuthorizedOperations = r.clusterOperations()
+	}
+	if req.AllTopics(r.version) {
+		for _, t := range r.s.Topics.All() {
+			if r.allowed(acl.Describe, acl.Topic, t.Name) {
+				resp.Topics = append(resp.Topics, r.s.metadata.describe(t))
+			}
+		}
+	} else {
+		for _, t := range req.Topics {
+			resp.Topics = append(resp.Topics, lookUp(r, t, req.AllowAutoTopicCreation))
+		}
+	}
+	if req.IncludeTopicAuthorizedOperations { // also for missing topics, which the client may be about to create
+		for i := range resp.Topics {
+			if t := &resp.Topics[i]; t.Name != nil && t.ErrorCode != wire.CodeTopicAuthorizationFailed {
+				t.TopicAuthorizedOperations = r.operations(acl.Topic, *t.Name)
+			}
+		}
+	}
+}
+
+// refuseIDs rejects topic IDs in the versions that have the field but, as in Kafka, do not support it.
+func refuseIDs(requested []wire.MetadataRequestTopic, resp *wire.MetadataResponse) {
+	none := ""
+	for _, t := range requested {
+		if t.Name == nil {
+			t.Name = &none
+		}
+		resp.Topics = append(resp.Topics, missing(wire.MetadataResponseTopic{Name: t.Name, TopicID: t.TopicID}, wire.CodeInvalidRequest))
+	}
+}
+
+// topicKey identifies a requested topic.
+type topicKey struct {
+	name string
+	id   wire.UUID
+}
+
+func topicKeyOf(t wire.MetadataRequestTopic) topicKey {
+	if t.Name == nil || t.TopicID != (wire.UUID{}) {
+		return topicKey{id: t.TopicID}
+	}
+	return topicKey{name: *t.Name}
+}
+
+// autoCreateTimeout is how long a client waits for topic auto-creation.
+const autoCreateTimeout = 10 * time.Second
+
+// lookUp finds a topic by name or ID, and auto-creates it by name if both client and broker allow that. An ID takes
+// precedence over a name, as in Kafka: a Java consumer with a regex subscription sends IDs with empty, non-null names.
+func lookUp(r *request, in wire.MetadataRequestTopic, mayCreate bool) wire.MetadataResponseTopic {
+	if in.Name == nil || in.TopicID != (wire.UUID{}) {
+		t := r.s.Topics.ByID(meta.UUID(in.TopicID))
+		switch {
+		case t != nil && r.authorize(acl.Describe, acl.Topic, t.Name) != nil: // the ID is not secret, but the name is
+			return missing(wire.MetadataResponseTopic{TopicID: in.TopicID}, wire.CodeTopicAuthorizationFailed)
+		case t != nil:
+			return r.s.metadata.describe(t)
+		}
+		return missing(wire.MetadataResponseTopic{TopicID: in.TopicID}, wire.CodeUnknownTopicID)
+	}
+	if denied := r.authorize(acl.Describe, acl.Topic, *in.Name); denied != nil {
+		return missing(wire.MetadataResponseTopic{Name: in.Name}, r.s.codeOf(denied))
+	}
+	if t := r.s.metadata.latestTopic(*in.Name); t != nil {
+		return r.s.metadata.describe(t)
+	}
+	spec := topics.Spec{Name: *in.Name}
+	err := r.s.Topics.Check(&spec)
+	if mayCreate && r.s.AutoCreate && !r.allowed(acl.Create, acl.Cluster, acl.ClusterName) {
+		if denied := r.authorize(acl.Create, acl.Topic, *in.Name); denied != nil {
+			return missing(wire.MetadataResponseTopic{Name: in.Name}, r.s.codeOf(denied))
+		}
+	}
+	if err == nil && (!mayCreate || !r.s.AutoCreate) || *in.Name == topics.OffsetsTopic || *in.Name == topics.TransactionsTopic {
+		err = noTopic(*in.Name)
+	}
+	if err != nil {
+		return missing(wire.MetadataResponseTopic{Name: in.Name}, r.s.codeOf(err))
+	}
+	_ = r.chargeMutations(spec.Partitions, math.MaxInt16) // no Metadata version has THROTTLING_QUOTA_EXCEEDED
+	ctx, cancel := context.WithTimeout(r.ctx, autoCreateTimeout)
+	defer cancel()
+	t, err := r.s.Topics.Create(ctx, spec)
+	if errors.Is(err, topics.ErrExists) { // created concurrently
+		if t = r.s.metadata.latestTopic(*in.Name); t != nil {
+			return r.s.metadata.describe(t)
+		}
+	}
+	if errors.Is(err, meta.ErrNotController) { // clients retry this code
+		return missing(wire.MetadataResponseTopic{Name: in.Name}, wire.CodeLeaderNotAvailable)
+	}
+	if err != nil {
+		r.s.Logger.Warn("cannot auto-create topic", "topic", *in.Name, "err", err)
+		return missing(wire.MetadataResponseTopic{Name: in.Name}, r.s.codeOf(err))
+	}
+	r.s.Logger.Info("topic auto-created", "topic", t.Name, "partitions", t.Partitions, "client", r.client)
+	return r.s.metadata.describe(t)
+}
+
+func missing(t wire.MetadataResponseTopic, code wire.ErrorCode) wire.MetadataResponseTopic {
+	t.ErrorCode, t.TopicAuthorizedOperations = code, wire.NoAuthorizedOperations
+	return t
+}

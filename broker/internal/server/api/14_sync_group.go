@@ -1,0 +1,51 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"errors"
+
+	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
+	"github.com/streambus/streambus/broker/internal/coordination/group"
+	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/wire"
+)
+
+func syncGroup(r *request) (listen.Pending, error) {
+	var req wire.SyncGroupRequest
+	if err := r.decode(&req); err != nil {
+		return nil, err
+	}
+	if r.version >= 5 && (deref(req.ProtocolType) == "" || deref(req.ProtocolName) == "") { // KIP-559
+		return r.respond(syncResponse(r.s, group.SyncResult{Err: group.ErrInconsistentProtocol})), nil
+	}
+	if err := r.checkMembership(req.GroupID); err != nil {
+		return r.respond(syncResponse(r.s, group.SyncResult{Err: err})), nil
+	}
+	s := group.Sync{
+		Identity:   group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
+		Generation: group.Generation(req.GenerationID), ProtocolType: deref(req.ProtocolType), Protocol: deref(req.ProtocolName),
+		Assignments: make(map[string][]byte, len(req.Assignments)),
+	}
+	for _, a := range req.Assignments {
+		s.Assignments[a.MemberID] = bytes.Clone(a.Assignment) // it outlives the frame
+	}
+	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
+	if err != nil {
+		return r.respond(syncResponse(r.s, group.SyncResult{Err: err})), nil
+	}
+	reply := g.Sync(req.GroupID, s)
+	return r.respondLater(reply.Ready, func(ctx context.Context) (wire.Message, error) {
+		a, err := awaitRebalance(ctx, r, req.GroupID, reply)
+		if errors.Is(err, coordinators.ErrNotCoordinator) {
+			a, err = group.SyncResult{Err: err}, nil
+		}
+		return syncResponse(r.s, a), err
+	}), nil
+}
+
+func syncResponse(s *Server, a group.SyncResult) *wire.SyncGroupResponse {
+	return &wire.SyncGroupResponse{
+		ErrorCode: s.codeOf(a.Err), ProtocolType: orNil(a.ProtocolType), ProtocolName: orNil(a.Protocol), Assignment: a.Assignment,
+	}
+}

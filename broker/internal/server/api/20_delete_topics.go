@@ -1,0 +1,127 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
+	"github.com/streambus/streambus/broker/internal/security/acl"
+	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/wire"
+)
+
+var errNameOrID = errors.New("exactly one of topic name and topic ID must be set")
+
+func deleteTopics(r *request) (listen.Pending, error) {
+	var req wire.DeleteTopicsRequest
+	if err := r.decode(&req); err != nil {
+		return nil, err
+	}
+	requested := req.Topics
+	for _, name := range req.TopicNames {
+		requested = append(requested, wire.DeleteTopicsRequestTopic{Name: &name})
+	}
+	times := map[topicKey]int{}
+	for _, in := range requested {
+		times[toDelete(in)]++
+	}
+	resp := new(wire.DeleteTopicsResponse)
+	for _, in := range distinct(requested, toDelete) {
+		t, err := findToDelete(r.s, in)
+		out := wire.DeleteTopicsResponseTopic{Name: in.Name, TopicID: in.TopicID}
+		denied := authorizeDelete(r, in, t)
+		switch {
+		case times[toDelete(in)] > 1: // no duplicate is deleted
+			t, err = nil, errTopicTwice
+		case denied != nil:
+			if t != nil && in.Name == nil && r.allowed(acl.Describe, acl.Topic, t.Name) {
+				out.Name = &t.Name
+			}
+			t, err = nil, denied
+		case t != nil && in.Name != nil && times[topicKey{id: wire.UUID(t.ID)}] > 0:
+			continue // reported under its ID
+		case t != nil && in.Name == nil && times[topicKey{name: t.Name}] > 0:
+			out.Name, t, err = &t.Name, nil, errTopicTwice
+		}
+		if t != nil {
+			out.Name, out.TopicID = &t.Name, wire.UUID(t.ID)
+			if err = r.chargeMutations(t.Partitions, 5); err == nil {
+				err = r.s.Topics.Delete(r.ctx, t.ID)
+			}
+		}
+		if err == nil {
+			r.auditChange("topic deleted", "topic", t.Name)
+		}
+		out.ErrorCode, out.ErrorMessage = r.s.codeOf(err), message(err)
+		resp.Topics = append(resp.Topics, out)
+	}
+	return r.respond(resp), nil
+}
+
+// authorizeDelete authorizes deleting the requested topic t, which may be nil. A client with Describe permission may
+// learn that it does not exist.
+func authorizeDelete(r *request, in wire.DeleteTopicsRequestTopic, t *topics.Topic) error {
+	byID := in.TopicID != wire.UUID{}
+	switch {
+	case byID && (in.Name != nil || t == nil), in.Name == nil && !byID, r.allowed(acl.Delete, acl.Cluster, acl.ClusterName):
+		return nil
+	case byID:
+		return r.authorize(acl.Delete, acl.Topic, t.Name)
+	case r.authorize(acl.Describe, acl.Topic, *in.Name) != nil:
+		return errTopicDenied
+	case t == nil:
+		return nil
+	}
+	return r.authorize(acl.Delete, acl.Topic, *in.Name)
+}
+
+func toDelete(in wire.DeleteTopicsRequestTopic) topicKey {
+	if in.Name == nil {
+		return topicKey{id: in.TopicID}
+	}
+	return topicKey{name: *in.Name, id: in.TopicID}
+}
+
+// findToDelete resolves the requested topic, or explains why it cannot be deleted.
+func findToDelete(s *Server, in wire.DeleteTopicsRequestTopic) (*topics.Topic, error) {
+	byID := in.TopicID != wire.UUID{}
+	switch {
+	case in.Name != nil && byID, in.Name == nil && !byID:
+		return nil, errNameOrID
+	case byID:
+		if t := s.Topics.ByID(meta.UUID(in.TopicID)); t != nil && t.Managed {
+			return nil, topics.ErrManaged
+		} else if t != nil && !t.Internal {
+			return t, nil
+		}
+		return nil, fmt.Errorf("%w: %v", errTopicID, meta.UUID(in.TopicID))
+	}
+	t := s.Topics.Topic(*in.Name)
+	switch {
+	case t == nil:
+		return nil, noTopic(*in.Name)
+	case t.Internal:
+		return nil, fmt.Errorf("%w: %s", topics.ErrInternal, t.Name)
+	case t.Managed:
+		return nil, topics.ErrManaged
+	}
+	return t, nil
+}
+
+func retryDeleteTopics(request, response wire.Message) mergeFunc {
+	req, partial := request.(*wire.DeleteTopicsRequest), response.(*wire.DeleteTopicsResponse)
+	topics := func(m *wire.DeleteTopicsResponse) []wire.DeleteTopicsResponseTopic { return m.Topics }
+	code := func(p wire.DeleteTopicsResponseTopic) wire.ErrorCode { return p.ErrorCode }
+	if len(req.TopicNames) > 0 {
+		return retryItems(&req.TopicNames, partial, topics, code)
+	}
+	return retryItems(&req.Topics, partial, topics, code)
+}
+
+func markDeleteTopics(resp wire.Message) {
+	m := resp.(*wire.DeleteTopicsResponse)
+	for i := range m.Topics {
+		replaceAmbiguous(&m.Topics[i].ErrorCode, &m.Topics[i].ErrorMessage, wire.CodeUnknownTopicOrPartition, wire.CodeUnknownTopicID)
+	}
+}

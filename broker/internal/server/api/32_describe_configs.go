@@ -1,0 +1,135 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	planner "github.com/streambus/streambus/broker/internal/cluster/placement"
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/replicas/topics"
+	"github.com/streambus/streambus/broker/internal/security/acl"
+	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/broker/internal/tier/status"
+	"github.com/streambus/streambus/wire"
+)
+
+func describeConfigs(r *request) (listen.Pending, error) {
+	var req wire.DescribeConfigsRequest
+	if err := r.decode(&req); err != nil {
+		return nil, err
+	}
+	r.catchUp()
+	req.Resources = distinct(req.Resources, settingsKeyOf)
+	resp := new(wire.DescribeConfigsResponse)
+	others := map[int]int32{} // result index to the remote broker that must describe it
+	each := settingBytes
+	if req.IncludeDocumentation {
+		each *= 2
+	}
+	for _, in := range req.Resources {
+		out := wire.DescribeConfigsResponseResult{ResourceType: in.ResourceType, ResourceName: in.ResourceName}
+		var entries []config.Entry
+		of := resourceOf(in.ResourceType, in.ResourceName)
+		err := r.authorizeConfig(acl.DescribeConfigs, of)
+		described := 0
+		if id, other := otherBroker(r.s, of); err == nil && other {
+			others[len(resp.Results)], described = id, len(config.Defs)
+		} else if err == nil && in.ResourceType == status.ResourceType {
+			entries = describeBucket(r.s.Bucket)
+			described = len(entries)
+		} else if err == nil {
+			entries, err = r.s.Topics.Configs.Describe(of, in.ConfigurationKeys)
+			if err == nil && of.Kind == topics.BrokerResource && of.Name != "" {
+				entries = append(entries, describeCapacity(r.s.Disk, in.ConfigurationKeys)...)
+			}
+			described = len(entries)
+		}
+		out.ErrorCode, out.ErrorMessage = r.s.codeOf(err), message(err)
+		if err := r.reserve(described * each); err != nil {
+			return nil, err
+		}
+		out.Configs = slices.Grow(out.Configs, len(entries))
+		for _, e := range entries {
+			if actual := r.s.WebURL.Load(); actual != nil && e.Name == "web.listeners" { // tools find the registry by it
+				e.Value = actual
+			}
+			out.Configs = append(out.Configs, settingOf(e, &req))
+		}
+		resp.Results = append(resp.Results, out)
+	}
+	if len(others) == 0 {
+		return r.respond(resp), nil
+	}
+	return r.respondLater(func() bool { return false }, func(ctx context.Context) (wire.Message, error) {
+		for at, id := range others {
+			out := &resp.Results[at]
+			ask := req
+			ask.Resources = req.Resources[at : at+1]
+			var got wire.DescribeConfigsResponse
+			if err := askBroker(ctx, r, id, r.version, &ask, &got); err != nil {
+				out.ErrorCode, out.ErrorMessage = wire.CodeRequestTimedOut, message(err)
+			} else if len(got.Results) == 1 {
+				*out = got.Results[0]
+			}
+		}
+		return resp, nil
+	}), nil
+}
+
+// describeCapacity returns the entry that the commands' planner needs, if it is among the keys.
+func describeCapacity(d Disk, keys []string) []config.Entry {
+	if d.MaxReplicas == nil || !slices.Contains(keys, planner.MaxReplicasKey) {
+		return nil
+	}
+	return []config.Entry{{Def: &config.Def{Name: planner.MaxReplicasKey, Kind: config.Int},
+		Value: new(strconv.Itoa(d.MaxReplicas())), Origin: config.FromDefault, ReadOnly: true}}
+}
+
+// settingsKey identifies a requested resource and its keys.
+type settingsKey struct {
+	of    topics.Resource
+	names string
+}
+
+func settingsKeyOf(in wire.DescribeConfigsRequestResource) settingsKey {
+	return settingsKey{resourceOf(in.ResourceType, in.ResourceName), strings.Join(in.ConfigurationKeys, "\x00")}
+}
+
+// otherBroker reports whether the resource is another broker. Only that broker knows its static configuration.
+func otherBroker(s *Server, of topics.Resource) (id int32, other bool) {
+	n, err := strconv.ParseInt(of.Name, 10, 32)
+	if of.Kind != topics.BrokerResource || err != nil || int32(n) == s.NodeID {
+		return 0, false
+	}
+	return int32(n), s.Store.Image().Registered[int32(n)] != nil
+}
+
+// authorizeConfig authorizes describing or altering a resource's settings. Broker settings use the cluster resource.
+func (c *caller) authorizeConfig(o acl.Op, of topics.Resource) error {
+	switch of.Kind {
+	case topics.TopicResource:
+		return c.authorize(o, acl.Topic, of.Name)
+	case topics.GroupResource:
+		return c.authorize(o, acl.Group, of.Name)
+	}
+	return c.authorizeCluster(o)
+}
+
+// settingOf converts one setting, with the details that the request asks for.
+func settingOf(e config.Entry, req *wire.DescribeConfigsRequest) wire.DescribeConfigsResponseConfig {
+	out := wire.DescribeConfigsResponseConfig{
+		Name: e.Name, Value: e.Value, ReadOnly: e.ReadOnly, ConfigSource: int8(e.Origin), IsSensitive: e.Sensitive, ConfigType: e.WireType(),
+	}
+	if req.IncludeSynonyms {
+		for _, s := range e.Synonyms {
+			out.Synonyms = append(out.Synonyms, wire.DescribeConfigsResponseSynonym{Name: s.Name, Value: s.Value, Source: int8(s.Origin)})
+		}
+	}
+	if req.IncludeDocumentation {
+		doc := e.Documentation()
+		out.Documentation = &doc
+	}
+	return out
+}

@@ -1,0 +1,55 @@
+package api
+
+import (
+	"slices"
+
+	"github.com/streambus/streambus/broker/internal/security/acl"
+	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/wire"
+)
+
+// listPartitionReassignments lists the reassignments in progress. Like Kafka, it omits other and unknown partitions.
+func listPartitionReassignments(r *request) (listen.Pending, error) {
+	var req wire.ListPartitionReassignmentsRequest
+	if err := r.decode(&req); err != nil {
+		return nil, err
+	}
+	if denied := r.authorizeCluster(acl.Describe); denied != nil {
+		return r.respond(&wire.ListPartitionReassignmentsResponse{ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)}), nil
+	}
+	resp := new(wire.ListPartitionReassignmentsResponse)
+	show := func(topic string, only map[int32]bool) {
+		t := r.s.Store.Image().Topics.Get(topic)
+		if t == nil {
+			return
+		}
+		out := wire.ListPartitionReassignmentsResponseTopic{Name: topic}
+		for n, at := range t.Replicas {
+			if len(at.Adding)+len(at.Removing) > 0 && (only == nil || only[int32(n)]) {
+				out.Partitions = append(out.Partitions, wire.ListPartitionReassignmentsResponsePartition{
+					PartitionIndex: int32(n), Replicas: at.Brokers, AddingReplicas: at.Adding, RemovingReplicas: at.Removing,
+				})
+			}
+		}
+		if len(out.Partitions) > 0 {
+			resp.Topics = append(resp.Topics, out)
+		}
+	}
+	if req.Topics == nil {
+		for _, name := range slices.Sorted(r.s.Store.Image().Topics.Keys()) {
+			show(name, nil)
+		}
+	}
+	requested := mergeByTopic(req.Topics, func(t wire.ListPartitionReassignmentsRequestTopic) (string, []int32) {
+		return t.Name, t.PartitionIndexes
+	})
+	for _, in := range requested {
+		show(in.topic, in.indexes)
+	}
+	return r.respond(resp), nil
+}
+
+// The controller responds, because a lagging broker would report a new reassignment as complete. Only an empty list,
+// from which a client concludes that, waits for propagation.
+var reassignmentsForwarding = forwarding{route: controllerIfAny, retry: neverRetried, ambiguity: unambiguous,
+	propagates: func(m wire.Message) bool { return len(m.(*wire.ListPartitionReassignmentsResponse).Topics) == 0 }}

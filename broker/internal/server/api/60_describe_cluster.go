@@ -1,0 +1,43 @@
+package api
+
+import (
+	"fmt"
+
+	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/wire"
+)
+
+func describeCluster(r *request) (listen.Pending, error) {
+	var req wire.DescribeClusterRequest
+	if err := r.decode(&req); err != nil {
+		return nil, err
+	}
+	resp := new(wire.DescribeClusterResponse)
+	resp.Default()
+	switch req.EndpointType {
+	case wire.EndpointBrokers:
+	case wire.EndpointControllers:
+		resp.ErrorCode, resp.ErrorMessage = wire.CodeMismatchedEndpointType,
+			message(fmt.Errorf("this is a broker's endpoint, not a controller's"))
+		return r.respond(resp), nil
+	default:
+		resp.ErrorCode, resp.ErrorMessage = wire.CodeUnsupportedEndpointType,
+			message(fmt.Errorf("unknown endpoint type %d", req.EndpointType))
+		return r.respond(resp), nil
+	}
+	resp.ClusterID = r.s.Store.Image().ClusterID.String()
+	resp.EndpointType, resp.ControllerID = req.EndpointType, r.s.metadata.controller()
+	for _, n := range r.s.metadata.brokers(r.id.Listener, req.IncludeFencedBrokers) {
+		if r.s.metadata.unreachable(n.id) {
+			if n.fenced = true; !req.IncludeFencedBrokers {
+				continue
+			}
+		}
+		resp.Brokers = append(resp.Brokers, wire.DescribeClusterResponseBroker{BrokerID: n.id, Host: n.host,
+			Port: n.port, Rack: n.rack, IsFenced: n.fenced})
+	}
+	if req.IncludeClusterAuthorizedOperations {
+		resp.ClusterAuthorizedOperations = r.clusterOperations()
+	}
+	return r.respond(resp), nil
+}

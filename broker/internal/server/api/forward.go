@@ -1,0 +1,275 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/wire"
+)
+
+// forwarding is the table's column that says which broker handles a request, and what happens if the controller changes
+// meanwhile.
+type forwarding struct {
+	route  route
+	pooled bool // it is often proxied and may arrive twice, so it can use pooled connections (proxy.go)
+
+	// The rest is for the controller's routes.
+	retry         retryRule
+	ambiguity     ambiguityRule
+	propagates    func(resp wire.Message) bool // a client may conclude from resp that a change is complete
+	deposedCloses bool                         // the handler's meta.ErrNotController closes the connection
+}
+
+// route is the broker that handles a request.
+type route uint8
+
+const (
+	receiver        route = iota + 1 // the one that the client chose
+	controllerOnly                   // the controller, whichever broker receives it
+	controllerIfAny                  // likewise, but without a controller the receiver reads its own metadata
+)
+
+// The forwarding of the requests that any broker handles.
+var (
+	direct       = forwarding{route: receiver}
+	directPooled = forwarding{route: receiver, pooled: true}
+)
+
+// toController is the forwarding of a request that changes the metadata.
+func toController(retry retryRule, ambiguity ambiguityRule) forwarding {
+	return forwarding{route: controllerOnly, retry: retry, ambiguity: ambiguity,
+		propagates: func(wire.Message) bool { return true }}
+}
+
+// mustForward reports whether the request is for the controller and that is another broker.
+func mustForward(r *request, to route) bool {
+	if to == receiver || r.s.Store.IsController() {
+		return false
+	}
+	return to == controllerOnly || r.s.Cluster.Lifecycle.Waiting() == ""
+}
+
+// handleLocally runs a handler on this broker. If the broker stops being the controller meanwhile, it forwards the
+// unfinished items, unless the request was itself forwarded: then the forwarding broker retries.
+func handleLocally(r *request, row row) (listen.Pending, error) {
+	if r.s.Cluster == nil || row.forwarding.route == receiver {
+		return row.handle(r)
+	}
+	p, err := withControllerTimeout(r, func(r *request) (listen.Pending, error) { return handleAndPropagate(r, row) })
+	if r.id.Via != "" {
+		return p, err
+	}
+	if errors.Is(err, meta.ErrNotController) && !row.forwarding.deposedCloses {
+		return forward(r, nil)
+	}
+	if a, ok := p.(*readyResponse); ok && int64(len(r.frame.Body)) <= r.s.forwards.Size() {
+		if _, fill := remainder(r, a.m); fill != nil {
+			return forward(r, a.m)
+		}
+	}
+	return p, err
+}
+
+// handleAndPropagate runs a handler on the controller, and waits until the other brokers have the resulting metadata.
+func handleAndPropagate(r *request, row row) (listen.Pending, error) {
+	p, err := row.handle(r)
+	if a, ok := p.(*readyResponse); ok && row.forwarding.propagates(a.m) && r.s.Store.IsController() {
+		begin := time.Now()
+		r.s.Cluster.Controller.Propagate(r.ctx)
+		r.waited += time.Since(begin)
+	}
+	return p, err
+}
+
+// withControllerTimeout runs a handler under controllerTimeout.
+func withControllerTimeout(r *request, handle handler) (listen.Pending, error) {
+	parent := r.ctx
+	ctx, cancel := context.WithTimeout(parent, controllerTimeout)
+	defer func() {
+		cancel()
+		r.ctx = parent
+	}()
+	r.ctx = ctx
+	return handle(r)
+}
+
+// forwardTimeout is how long a forwarded request waits for a controller. Clients time out after 30 seconds.
+const forwardTimeout = 15 * time.Second
+
+// controllerTimeout limits a request on the controller, whose disk may hang. The forwarding broker must get the outcome
+// before it gives up.
+const controllerTimeout = forwardTimeout - 3*time.Second
+
+// forwardedFactor estimates the memory for the controller's response from the size of a request that is not decoded here.
+const forwardedFactor = 64
+
+// forward sends a request to the controller. There it shares memory with inter-broker traffic, so a few huge requests
+// could stall the quorum and replication; Server.forwards therefore bounds the bytes in flight. partial is as for
+// forwardWithRetry.
+func forward(r *request, partial wire.Message) (listen.Pending, error) {
+	size, limit := int64(len(r.frame.Body)), r.s.forwards.Size()
+	if size > limit {
+		return nil, fmt.Errorf("the request has %d bytes, but at most %d can be forwarded to the controller; split it into smaller requests", size, limit)
+	}
+	if err := r.resize(min(max(r.memory.bytes, forwardedFactor*len(r.body)), r.largest())); err != nil {
+		return nil, err
+	}
+	client := r.asForwarded()
+	r.frame.Retain()
+	type result struct {
+		m   wire.Message
+		err error
+	}
+	done := make(chan result, 1)
+	go func() { // ends within forwardTimeout
+		defer r.frame.Release()
+		ctx, cancel := context.WithTimeout(r.ctx, forwardTimeout)
+		defer cancel()
+		m, err := forwardWithRetry(ctx, r, partial, func(request []byte) (frame []byte, resent bool, err error) {
+			if err := r.s.forwards.Acquire(ctx, size); err != nil {
+				return nil, false, err
+			}
+			defer r.s.forwards.Release(size)
+			frame, resent, err = r.s.Cluster.Peers.Forward(ctx, client, request)
+			if frame != nil { // the change is applied, even if this broker does not catch up in time
+				_ = r.s.Topics.Await(ctx, r.s.Store.Image().Index())
+				err = nil
+			}
+			return frame, resent, err
+		})
+		done <- result{m, err}
+	}()
+	return r.respondLater(func() bool { return len(done) > 0 }, func(ctx context.Context) (wire.Message, error) {
+		select {
+		case got := <-done:
+			return got.m, got.err
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}), nil
+}
+
+// Most admin requests consist of independent items. A controller that loses leadership during one may apply some items
+// and return NOT_CONTROLLER for the rest, which are then retried with the next controller.
+
+// controllerRetryDelay is the pause before retrying with the next controller.
+const controllerRetryDelay = 50 * time.Millisecond
+
+// forwardWithRetry sends a request to successive controllers until no item is left or ctx ends. partial is the response
+// so far, or nil. send delivers one request; resent means that an earlier controller may have received it too.
+func forwardWithRetry(ctx context.Context, r *request, partial wire.Message,
+	send func(request []byte) (frame []byte, resent bool, err error)) (_ wire.Message, err error) {
+	defer r.s.recoverPanic(&err)
+	ambiguous := false
+	body, fill := r.frame.Body, retryWhole(true)
+	for {
+		if partial != nil {
+			if body, fill = remainder(r, partial); fill == nil {
+				return partial, nil
+			}
+			select {
+			case <-time.After(controllerRetryDelay):
+			case <-ctx.Done():
+				return partial, nil
+			}
+		}
+		frame, resent, err := send(body)
+		m, err := decodeForwarded(r, frame, err)
+		if err != nil && partial != nil {
+			return partial, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		if ambiguous = ambiguous || resent; ambiguous {
+			table[r.key].forwarding.ambiguity(m)
+		}
+		partial = fill(m)
+	}
+}
+
+// remainder encodes the request for the unfinished items, as a frame without its size.
+func remainder(r *request, partial wire.Message) ([]byte, mergeFunc) {
+	req := wire.NewRequest(r.key)
+	// within the forwarded request's reservation
+	if _, err := wire.DecodeBounded(req, r.version, r.body, maxElements); err != nil {
+		return nil, nil // the controller could not have decoded it either
+	}
+	fill := table[r.key].forwarding.retry(req, partial)
+	if fill == nil {
+		return nil, nil
+	}
+	h := wire.RequestHeader{Version: r.version, CorrelationID: r.corr, ClientID: r.client, HasClientID: true}
+	return wire.AppendRequestFrame(nil, h, req)[wire.SizePrefixBytes:], fill
+}
+
+// mergeFunc merges a retry's response into the response so far.
+type mergeFunc func(next wire.Message) wire.Message
+
+// retryRule reduces req to the items that got NOT_CONTROLLER in partial. It returns nil if there are none.
+type retryRule func(req, partial wire.Message) mergeFunc
+
+// neverRetried is the retryRule of a handler that never puts NOT_CONTROLLER into its response.
+func neverRetried(_, _ wire.Message) mergeFunc { return nil }
+
+// retryWhole implements a retryRule for an atomic request.
+func retryWhole(unfinished bool) mergeFunc {
+	if !unfinished {
+		return nil
+	}
+	return func(next wire.Message) wire.Message { return next }
+}
+
+// retryItems implements a retryRule for a request with one result per item, in order. A request with duplicate
+// items has fewer results, and is not retried.
+func retryItems[M wire.Message, Q, A any](items *[]Q, partial M, results func(M) []A, code func(A) wire.ErrorCode) mergeFunc {
+	got := results(partial)
+	if len(got) != len(*items) {
+		return nil
+	}
+	var rest []Q
+	var open []*A
+	for i := range got {
+		if code(got[i]) == wire.CodeNotController {
+			rest, open = append(rest, (*items)[i]), append(open, &got[i])
+		}
+	}
+	if len(rest) == 0 {
+		return nil
+	}
+	*items = rest
+	return func(next wire.Message) wire.Message {
+		for i, a := range results(next.(M)) {
+			if i < len(open) {
+				*open[i] = a
+			}
+		}
+		return partial
+	}
+}
+
+// ambiguityRule corrects the response to a request that was resent because the first controller failed before
+// responding. An "already exists" or "not found" error may be the effect of the first attempt, so the outcome is
+// unknown, which REQUEST_TIMED_OUT expresses.
+type ambiguityRule func(resp wire.Message)
+
+// unambiguous is the ambiguityRule of a request whose response needs no correction.
+func unambiguous(wire.Message) {}
+
+// replaceAmbiguous turns any of the given codes into REQUEST_TIMED_OUT.
+func replaceAmbiguous(code *wire.ErrorCode, text **string, already ...wire.ErrorCode) {
+	if !slices.Contains(already, *code) {
+		return
+	}
+	now := "there is nothing to do"
+	if *text != nil {
+		now = **text
+	}
+	*text = message(fmt.Errorf("the controller failed before responding and may have applied this change; the new controller reports: %s", now))
+	*code = wire.CodeRequestTimedOut
+}

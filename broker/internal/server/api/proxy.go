@@ -1,0 +1,74 @@
+package api
+
+import (
+	"context"
+	"encoding/binary"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/wire"
+)
+
+// A data directory's Unix socket reaches one broker, but commands also need others, such as a partition's leader or a
+// group's coordinator. So a client of the socket may name a target broker for its connection (wire.Through), and its
+// requests are proxied unchanged. An older broker ignores this and responds itself. The console's in-process
+// connections do the same.
+
+// selectProxyTarget sets the connection's target broker, if the request names one.
+func (c *session) selectProxyTarget(r *request) {
+	address, ok := strings.CutPrefix(r.client, wire.Through)
+	local := r.id.Mechanism == byUnixSocket || r.id.Listener == WebListener
+	if !ok || r.key != wire.KeyAPIVersions || !local || r.id.Via != "" {
+		return
+	}
+	for id, b := range r.s.Store.Image().Registered {
+		if id != r.s.NodeID && slices.ContainsFunc(b.Endpoints,
+			func(e meta.Endpoint) bool { return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))) == address }) {
+			c.proxyTo = &id
+		}
+	}
+}
+
+// proxiedRequest is a request that another broker handles.
+type proxiedRequest struct {
+	caller caller
+	frame  *listen.Frame
+	to     int32
+}
+
+func proxy(r *request, to int32) (listen.Pending, error) {
+	r.frame.Retain()
+	p := &proxiedRequest{r.caller, r.frame, to}
+	if hasNoResponse(r) { // finish before the next read, as a local append would: the client may disconnect at once
+		return nil, p.Finish(r.ctx, new(listen.Out))
+	}
+	return p, nil
+}
+
+// hasNoResponse reports whether the request is a produce with acks=0.
+func hasNoResponse(r *request) bool {
+	var req wire.ProduceRequest
+	return r.key == wire.KeyProduce && req.Decode(r.version, r.body) == nil && req.Acks == 0
+}
+
+func (*proxiedRequest) Ready() bool { return false }
+
+// Finish implements listen.Pending. A failure closes the connection, as if it had been to the target broker.
+func (p *proxiedRequest) Finish(ctx context.Context, o *listen.Out) error {
+	defer p.frame.Release()
+	peers := p.caller.session.s.Cluster.Peers
+	send := peers.Proxy
+	if table[p.caller.key].forwarding.pooled {
+		send = peers.ProxyIdempotent
+	}
+	resp, err := send(ctx, p.to, p.caller.asForwarded(), p.frame.Body)
+	if err != nil {
+		return err
+	}
+	o.SetBytes(append(binary.BigEndian.AppendUint32(o.Bytes(), uint32(len(resp))), resp...))
+	return nil
+}

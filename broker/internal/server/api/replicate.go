@@ -1,0 +1,183 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/broker/internal/replicas/replication"
+	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/wire"
+)
+
+// feed is the shell around the replication.Session of one follower connection, and its replication.Host.
+type feed struct {
+	s      *Server
+	reader *partition.Reader
+	open   atomic.Int32 // fetches awaiting a response
+
+	mu      sync.Mutex // the connection's reader records positions, and its writer sends
+	session *replication.Session[*partition.Partition]
+}
+
+func (f *feed) Lookup(topic wire.UUID, index int32) (*partition.Partition, error) {
+	return f.s.metadata.partition(topic, index)
+}
+
+func (f *feed) RecordFetch(p *partition.Partition, at partition.Position, eligible partition.EligibleFunc) (*partition.Diverged, error) {
+	return partition.Leader{Partition: p}.RecordFetch(at, eligible)
+}
+
+func (f *feed) Await(p *partition.Partition, from batch.Offset) {
+	partition.Leader{Partition: p}.Await(f.reader, from)
+}
+
+func (f *feed) CancelAwait(p *partition.Partition) { p.CancelAwait(f.reader) }
+
+func (f *feed) TakeReady(n int) []*partition.Partition { return f.reader.TakeReady(n) }
+
+func (f *feed) Code(err error) wire.ErrorCode {
+	if errors.Is(err, errTopicID) {
+		return wire.CodeUnknownTopicID
+	}
+	return f.s.codeOf(err)
+}
+
+func (f *feed) close() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.session.Close()
+}
+
+// replicaFetch is a follower's fetch that waits for records.
+type replicaFetch struct {
+	s        *Server
+	feed     *feed
+	corr     int32
+	version  int16
+	deadline time.Time
+	maxBytes int
+	resp     wire.FetchResponse
+	cuts     []wire.Cut
+	spans    []engine.Span
+}
+
+// replicate serves a follower's fetch.
+func replicate(r *request, req *wire.FetchRequest) (listen.Pending, error) {
+	f := r.session.feed
+	if f == nil || req.SessionEpoch == 0 {
+		f = &feed{s: r.s, reader: partition.NewReader()}
+		f.session = replication.NewSession[*partition.Partition](r.s.NodeID, f)
+		r.session.feed = f
+		context.AfterFunc(r.ctx, f.close)
+	}
+	if f.open.Add(1) > replication.MaxWaitingFetches { // complete the oldest fetch now
+		f.reader.Wake()
+	}
+	eligible := r.s.Store.Image().EligibleForISR
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.session.Fetch(req, eligible) {
+		f.reader.Wake()
+	}
+	return &replicaFetch{
+		s: r.s, feed: f, corr: r.corr, version: r.version, maxBytes: min(int(req.MaxBytes), r.s.Limits.FetchBytes),
+		deadline: time.Now().Add(time.Duration(req.MaxWaitMs) * time.Millisecond),
+	}, nil
+}
+
+// Ready implements listen.Pending.
+func (x *replicaFetch) Ready() bool { return false }
+
+func (x *replicaFetch) throttle(time.Duration) {}
+
+// Finish implements listen.Pending.
+func (x *replicaFetch) Finish(ctx context.Context, o *listen.Out) error {
+	defer x.feed.open.Add(-1)
+	for {
+		if x.fill(); len(x.resp.Topics) > 0 {
+			break
+		}
+		if x.feed.open.Load() > replication.MaxWaitingFetches {
+			x.addHighWatermarks()
+			break
+		}
+		timer := time.NewTimer(x.waitTime())
+		expired := false
+		select {
+		case <-x.feed.reader.C:
+		case <-timer.C:
+			expired = true
+		case <-x.s.Draining:
+			expired = true
+		case <-ctx.Done():
+			timer.Stop()
+			return context.Cause(ctx)
+		}
+		timer.Stop()
+		if expired {
+			x.addHighWatermarks()
+		}
+		if expired && (len(x.resp.Topics) > 0 || x.waitTime() <= 0 || draining(x.s)) {
+			break
+		}
+	}
+	var buf []byte
+	buf, x.cuts = wire.AppendFetchFrame(o.Bytes(), nil, x.corr, &x.resp, x.version)
+	o.SetBytes(buf)
+	x.s.Requests.Response(wire.KeyFetch, &x.resp)
+	for i := range x.spans {
+		x.s.Requests.Followers.Sent.Add(uint64(x.spans[i].Size()))
+		o.Splice(x.cuts[i].At, &x.spans[i])
+	}
+	return nil
+}
+
+// highWatermarkDelay bounds how long a follower's consumers wait for the last records of an otherwise idle partition.
+const highWatermarkDelay = 20 * time.Millisecond
+
+// waitTime returns how long to wait for records before checking for high watermark updates.
+func (x *replicaFetch) waitTime() time.Duration {
+	left := time.Until(x.deadline)
+	x.feed.mu.Lock()
+	defer x.feed.mu.Unlock()
+	if x.s.FetchFromFollower && x.feed.session.Behind() {
+		return min(left, highWatermarkDelay)
+	}
+	return left
+}
+
+func draining(s *Server) bool {
+	select {
+	case <-s.Draining:
+		return true
+	default:
+		return false
+	}
+}
+
+func (x *replicaFetch) fill() {
+	x.feed.mu.Lock()
+	defer x.feed.mu.Unlock()
+	x.feed.session.Fill(&x.resp, x, x.maxBytes)
+}
+
+func (x *replicaFetch) addHighWatermarks() {
+	x.feed.mu.Lock()
+	defer x.feed.mu.Unlock()
+	x.feed.session.AddHighWatermarks(&x.resp)
+}
+
+// Read implements replication.Records.
+func (x *replicaFetch) Read(p *partition.Partition, epoch batch.Epoch, from batch.Offset, maxBytes int) (int, batch.Offset, error) {
+	span, err := partition.Leader{Partition: p}.ReadForFollower(epoch, from, maxBytes)
+	if err == nil && span.Size() > 0 {
+		x.spans = append(x.spans, span)
+	}
+	return span.Size(), span.Next(), err
+}

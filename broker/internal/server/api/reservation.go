@@ -1,0 +1,334 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/base/memory"
+	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/wire"
+)
+
+// A request reserves heap before it uses it, and holds it until its response is sent (A7):
+//
+//	decoding    for its bytes and for each element that it names (decodeWithin)
+//	handling    for what it multiplies, such as settings by topics (reserve), or a slot to list the broker's state (beginListing)
+//	encoding    for the response as measured (footprint)
+
+// Estimates of heap, in bytes. TestReservationsCoverResponses compares them with what responses take.
+const (
+	elementBytes   = 512                         // a topic, partition or group: decoded, looked up, and encoded in the response
+	explainedBytes = elementBytes + 2*maxMessage // one whose result has an error message
+	bodyCopies     = 3                           // of a request's strings: decoded, echoed or quoted, encoded
+	quoteFactor    = 8                           // a name in the error of each of its partitions: escaped, and wrapped once
+	settingBytes   = 256                         // a described setting with its synonyms
+	partitionBytes = 256                         // a described topic or partition
+
+	// prepaidBytes are free for Produce and Fetch. They keep their frames, which are charged more than they take.
+	prepaidBytes = 4 << 10
+)
+
+// reservation is the heap that one request has reserved. The zero value reserves nothing and always succeeds.
+type reservation struct {
+	account *memory.Account
+	lease   *memory.Lease // nil until more than prepaid is reserved
+	class   memory.Class
+	prepaid int
+	bytes   int
+}
+
+// reservation starts a request's reservation. Brokers never wait: replication and the quorum must not depend on
+// clients.
+func (c *session) reservation(k wire.Key, at ordering) reservation {
+	if c.caller.id.Broker {
+		return reservation{}
+	}
+	m := reservation{account: c.account}
+	switch {
+	case k == wire.KeyProduce:
+		m.class, m.prepaid = memory.Urgent, prepaidBytes
+	case k == wire.KeyFetch:
+		m.class, m.prepaid = memory.Poll, prepaidBytes
+	case k == wire.KeyShareFetch:
+		m.class = memory.Poll
+	case !at.mayBeLarge():
+		m.class = memory.Urgent
+	}
+	return m
+}
+
+// leased creates the lease if n bytes need one, and reports whether there is one.
+func (m *reservation) leased(n int) bool {
+	if m.lease == nil && m.account != nil && n > m.prepaid {
+		m.lease = m.account.Lease(m.class)
+	}
+	return m.lease != nil
+}
+
+// resize sets the reservation to n bytes. An error closes the connection.
+func (m *reservation) resize(ctx context.Context, n int) error {
+	if m.leased(n) {
+		if err := m.lease.Resize(ctx, int64(n)); err != nil {
+			return err
+		}
+	}
+	m.bytes = n
+	return nil
+}
+
+// tryResize is resize without waiting, for optional parts of a response.
+func (m *reservation) tryResize(n int) bool {
+	if m.leased(n) && !m.lease.TryResize(int64(n)) {
+		return false
+	}
+	m.bytes = n
+	return true
+}
+
+// stallsAfter lets the connection be closed if the response is unsent after d while other requests wait for memory.
+func (m *reservation) stallsAfter(d time.Duration) {
+	if m.lease != nil {
+		m.lease.StallsAfter(d)
+	}
+}
+
+// footprint is the memory that a response and its encoding take, and the size of the encoding. Both are 0 if nothing is
+// reserved.
+func (m *reservation) footprint(resp wire.Message, version int16) (total, encoded int) {
+	if m.account == nil {
+		return 0, 0
+	}
+	const header = 16
+	f := wire.Measure(resp, version)
+	return f.Arrays + f.Arrays/4 + 2*(f.Encoded+header), f.Encoded + header
+}
+
+var errOverloaded = errors.New("too many requests wait for response memory")
+
+// reserve adds n bytes to the request's reservation.
+func (r *request) reserve(n int) error { return r.resize(r.memory.bytes + n) }
+
+// resize sets it to n bytes. Time spent waiting does not count against the client's request quota.
+func (r *request) resize(n int) error {
+	if r.memory.tryResize(n) {
+		return nil
+	}
+	if size := int64(len(r.body)); r.key != wire.KeyProduce && n <= r.largest() {
+		// A waiting request keeps its frame. Too many would leave producers no memory for theirs.
+		defer r.s.waitingBytes.Add(-size)
+		if all := r.s.waitingBytes.Add(size); all > r.s.Memory.Largest() {
+			r.s.Memory.Refused()
+			return fmt.Errorf("%w: %d bytes of requests are already waiting", errOverloaded, all-size)
+		}
+	}
+	defer r.waitedSince(time.Now())
+	return r.memory.resize(r.ctx, n)
+}
+
+func (r *request) waitedSince(begin time.Time) { r.waited += time.Since(begin) }
+
+// largest is the most that the request may reserve.
+func (r *request) largest() int {
+	if r.memory.account == nil {
+		return math.MaxInt
+	}
+	return int(r.s.Memory.Largest())
+}
+
+// maxElements is how many topics, partitions, groups and the like one request may name, whatever the memory limit.
+const maxElements = 1_000_000
+
+// A request of at most smallBody bytes, or Produce and Fetch, may decode fewElements before it reserves anything.
+const (
+	smallBody   = 2 << 10
+	fewElements = 128
+)
+
+// decode reads the body and reserves memory for a result for each of its elements. Like Kafka, it ignores trailing bytes.
+func (r *request) decode(m wire.Message) error {
+	each := elementBytes
+	if explained[r.key] {
+		each = explainedBytes
+	}
+	var counts wire.Counts
+	err := r.decodeWithin(bodyCopies*len(r.body), each, func(limit int) (_ int, err error) {
+		if counts, err = wire.DecodeCounted(m, r.version, r.body, limit); err != nil {
+			m.Default()
+		}
+		return counts.Elements, err
+	})
+	if quoted := quoteFactor * counts.LongestString; err == nil && quoted > each {
+		err = r.reserve(counts.Elements * (quoted - each))
+	}
+	if err == nil && listsState(m) {
+		err = r.beginListing()
+	}
+	return err
+}
+
+// decodeWithin decodes a request that needs fixed bytes, and each bytes for every element. The number of elements is
+// known only afterwards, so it retries with a growing bound. It releases its memory before it waits for more, and so
+// keeps its priority.
+func (r *request) decodeWithin(fixed, each int, decode func(limit int) (elements int, err error)) error {
+	if r.memory.account == nil {
+		_, err := decode(maxElements)
+		return err
+	}
+	limit := min(max((r.largest()-fixed)/each, 0), maxElements)
+	hot := r.memory.prepaid > 0
+	bound := fewElements
+	if hot { // a producer or consumer names about as much as last time
+		bound = max(bound, r.session.lastElements+r.session.lastElements/8)
+	}
+	for ; ; bound *= 4 {
+		bound = min(bound, limit, len(r.body))
+		if bound > fewElements || fixed > bodyCopies*smallBody {
+			r.memory.tryResize(0)
+			if err := r.resize(fixed + bound*each); err != nil {
+				return err
+			}
+		}
+		elements, err := decode(bound)
+		switch {
+		case err == nil:
+			if hot {
+				r.session.lastElements = elements
+			}
+			return r.resize(fixed + min(elements, bound)*each)
+		case !errors.Is(err, wire.ErrBudget) || bound == len(r.body) || bound == maxElements:
+			return err
+		case bound == limit:
+			r.s.Memory.Refused()
+			return fmt.Errorf("%w: %w; request less at once, or raise the broker's memory limit", memory.ErrTooLarge, err)
+		}
+	}
+}
+
+// explained has the keys whose responses carry an error message for each element. A message may quote a long name again
+// and again.
+var explained = func() map[wire.Key]bool {
+	var inArray func(t reflect.Type, nested bool) bool
+	inArray = func(t reflect.Type, nested bool) bool {
+		if t.Kind() == reflect.Slice {
+			return inArray(t.Elem(), true)
+		}
+		for i := 0; t.Kind() == reflect.Struct && i < t.NumField(); i++ {
+			if f := t.Field(i); nested && f.Name == "ErrorMessage" || inArray(f.Type, nested) {
+				return true
+			}
+		}
+		return false
+	}
+	keys := map[wire.Key]bool{}
+	for _, c := range wire.Codecs() {
+		keys[c.Key] = inArray(reflect.TypeOf(wire.NewResponse(c.Key)).Elem(), false)
+	}
+	return keys
+}()
+
+// listsState reports whether the response grows with the broker's state rather than with the request. Such a response
+// holds each item at most once, and its size is known only when it is built.
+func listsState(m wire.Message) bool {
+	switch m := m.(type) {
+	case *wire.OffsetFetchRequest:
+		for _, g := range m.Groups {
+			if g.Topics == nil {
+				return true
+			}
+		}
+		return len(m.Groups) == 0 && m.Topics == nil
+	case *wire.ElectLeadersRequest:
+		return m.Topics == nil
+	case *wire.DescribeGroupsRequest, *wire.ConsumerGroupDescribeRequest, *wire.ListGroupsRequest,
+		*wire.DescribeProducersRequest, *wire.DescribeTransactionsRequest, *wire.ListTransactionsRequest,
+		*wire.DescribeACLsRequest, *wire.DescribeClientQuotasRequest, *wire.DescribeUserSCRAMCredentialsRequest,
+		*wire.DescribeLogDirsRequest, *wire.DescribeTopicPartitionsRequest, *wire.ListConfigResourcesRequest,
+		*wire.ListPartitionReassignmentsRequest, *wire.ShareGroupDescribeRequest, *wire.DescribeShareGroupOffsetsRequest:
+		return true
+	}
+	return false
+}
+
+// maxListings is how many responses of one key may list the broker's state before they are measured and reserved.
+const maxListings = 2
+
+func newListings() map[wire.Key]chan struct{} {
+	slots := map[wire.Key]chan struct{}{}
+	for _, c := range wire.Codecs() {
+		slots[c.Key] = make(chan struct{}, maxListings)
+	}
+	return slots
+}
+
+// beginListing waits for a listing slot. A request that has a slot may wait for memory, so one that holds shared memory
+// must not wait for a slot: it takes the exclusive lease instead.
+func (r *request) beginListing() error {
+	defer r.waitedSince(time.Now())
+	switch m := &r.memory; {
+	case m.account == nil:
+		return nil
+	case m.lease != nil && m.lease.Shared():
+		return m.lease.Exclusive(r.ctx)
+	}
+	timer := time.NewTimer(memory.MaxWait)
+	defer timer.Stop()
+	select {
+	case r.s.listings[r.key] <- struct{}{}:
+		r.listing = true
+		return nil
+	case <-timer.C:
+		r.s.Memory.Refused()
+		return memory.ErrExhausted
+	case <-r.ctx.Done():
+		return context.Cause(r.ctx)
+	}
+}
+
+func (r *request) endListing() {
+	if r.listing {
+		r.listing = false
+		<-r.s.listings[r.key]
+	}
+}
+
+// brokerDelay is how long a response may wait for the disk, replicas or the controller before that counts as a stall.
+const brokerDelay = 15 * time.Second
+
+// settleMemory is called when the handler has returned. It reserves what a finished response takes, and starts the
+// clock for eviction.
+func (r *request) settleMemory(p listen.Pending) (err error) {
+	grace := time.Duration(0)
+	switch p := p.(type) {
+	case *readyResponse:
+		var total int
+		total, p.size = r.memory.footprint(p.m, p.version)
+		err = r.resize(total)
+		p.memory = r.memory
+	case *delayedResponse:
+		if r.key == wire.KeyJoinGroup || r.key == wire.KeySyncGroup {
+			r.memory.tryResize(0) // a rebalance may take minutes, and the group owns what was decoded
+		}
+		r.memory.leased(1)
+		p.memory, grace = r.memory, brokerDelay
+	case *pendingShareFetch:
+		r.memory.leased(1)
+		p.memory, grace = r.memory, brokerDelay
+	case *pendingProduce:
+		grace = brokerDelay
+	}
+	r.memory.stallsAfter(grace + memory.StallTime)
+	return err
+}
+
+// evict closes a connection whose response has stalled. It logs at most one line a second; the metric counts all.
+func (s *Server) evict(peer listen.Peer, bytes int64) {
+	if now := time.Now().Unix(); s.evictionLogged.Swap(now) != now {
+		s.Logger.Warn("closing a connection whose unsent response holds memory that other requests wait for; the client reads too slowly",
+			"remote", peer.Remote, "listener", peer.Listener, "bytes", bytes)
+	}
+	peer.Close()
+}

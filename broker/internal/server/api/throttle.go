@@ -1,0 +1,117 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/broker/internal/server/quota"
+	"github.com/streambus/streambus/wire"
+)
+
+// Quota enforcement (KIP-13, KIP-124, KIP-219, KIP-599). When a client exceeds a quota, its response is sent at once
+// with ThrottleTimeMs, and the connection is muted for that long (listen.Muter). A client that obeys the throttle time
+// does not notice the muting.
+//
+//	request time   every request: the time that the connection's reader spent on it
+//	bytes          produce and fetch, by caller.charge
+//	mutations      partitions created and deleted, by request.chargeMutations
+
+// throttling is the table's column that says how a client learns that it is throttled.
+type throttling uint8
+
+const (
+	throttleField throttling = iota + 1 // from the response's ThrottleTimeMs
+	muteOnly                            // it does not: the response has no such field
+)
+
+// throttleOf returns a response's ThrottleTimeMs field, or nil if it has none.
+func throttleOf(m wire.Message) *int32 {
+	if table[m.Key()].throttling != throttleField {
+		return nil
+	}
+	return reflect.ValueOf(m).Elem().FieldByName("ThrottleTimeMs").Addr().Interface().(*int32)
+}
+
+// errQuota refuses a mutation over the quota, in versions that have THROTTLING_QUOTA_EXCEEDED.
+var errQuota = errors.New("the controller mutation quota is exceeded")
+
+// throttled is a Pending whose response can carry a throttle time.
+type throttled interface{ throttle(time.Duration) }
+
+// charge records n bytes and mutes the connection if necessary. It returns the throttle time for the response.
+func (c *caller) charge(k quota.Kind, n int) time.Duration {
+	d := c.session.s.Quotas.Record(time.Now(), k, c.id.User(), c.client, float64(n))
+	c.session.mute(d)
+	c.session.tracked.count(k, n, d)
+	return d
+}
+
+// debt mutes the connection for the client's remaining throttle time, and returns it.
+func (c *caller) debt(k quota.Kind) time.Duration {
+	d := c.session.s.Quotas.Debt(time.Now(), k, c.id.User(), c.client)
+	c.session.mute(d)
+	return d
+}
+
+// applyThrottle charges the request's time, and if necessary mutes the connection and sets the response's throttle
+// time. Brokers are exempt, since the controller depends on their calls.
+func (r *request) applyThrottle(p listen.Pending, begin time.Time) {
+	if r.id.Broker {
+		return
+	}
+	now := time.Now()
+	d := max(r.throttleTime, r.s.Quotas.RecordTime(now, r.id.User(), r.client, now.Sub(begin)))
+	if d <= 0 {
+		return
+	}
+	r.session.mute(d)
+	if t, ok := p.(throttled); ok {
+		t.throttle(d)
+	}
+}
+
+// chargeMutations charges the creation or deletion of n partitions. Versions from strict on are refused when over the
+// quota; older ones are throttled afterwards. Errors: errQuota.
+func (r *request) chargeMutations(n int, strict int16) error {
+	d, ok := r.s.Quotas.Mutate(time.Now(), r.id.User(), r.client, n, r.version >= strict)
+	r.throttleTime = max(r.throttleTime, d)
+	if !ok {
+		return fmt.Errorf("%w: try again in %d ms", errQuota, throttleMs(d))
+	}
+	return nil
+}
+
+// mute stops reading from the connection for d. Both the reader and the writer call it; the later end wins.
+func (c *session) mute(d time.Duration) {
+	if d <= 0 {
+		return
+	}
+	now := int64(time.Since(c.s.started))
+	until := now + int64(d)
+	for old := c.muted.Load(); old < until; old = c.muted.Load() {
+		if c.muted.CompareAndSwap(old, until) {
+			if c.tracked != nil {
+				c.tracked.Throttled.Add(until - max(old, now))
+			}
+			return
+		}
+	}
+}
+
+// Muted implements listen.Muter.
+func (c *session) Muted() time.Duration {
+	until := c.muted.Load()
+	if until == 0 {
+		return 0 // the common case avoids reading the clock
+	}
+	return time.Duration(until) - time.Since(c.s.started)
+}
+
+// throttleMs converts d to milliseconds, rounding up.
+func throttleMs(d time.Duration) int32 {
+	return int32(min((d+time.Millisecond-1)/time.Millisecond, math.MaxInt32))
+}

@@ -1,0 +1,142 @@
+package api
+
+import (
+	"math"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/broker/internal/server/quota"
+	"github.com/streambus/streambus/wire"
+)
+
+// throttleOf covers every served response that has a throttle time in the protocol.
+func TestResponsesCarryThrottleTime(t *testing.T) {
+	for _, r := range Served() {
+		m := wire.NewResponse(r.Key)
+		at := throttleOf(m)
+		if (at != nil) != reflect.ValueOf(m).Elem().FieldByName("ThrottleTimeMs").IsValid() {
+			t.Errorf("%v: the throttling column disagrees with the response's fields", r.Key)
+		}
+		if at == nil {
+			continue
+		}
+		*at = 4711
+		back := wire.NewResponse(r.Key)
+		frame := wire.AppendResponseFrame(nil, 7, m, r.Max)
+		_, body, err := wire.DecodeResponseHeader(frame[wire.SizePrefixBytes:], r.Key, r.Max)
+		if err == nil {
+			err = wire.Decode(back, r.Max, body)
+		}
+		if r.Key == wire.KeyFetch || r.Key == wire.KeyProduce {
+			continue // encoded by hand, which wire tests
+		}
+		if err != nil || *throttleOf(back) != 4711 {
+			t.Errorf("%v: %d ms, %v", r.Key, *throttleOf(back), err)
+		}
+	}
+}
+
+// limit gives every client a quota.
+func (f *fixture) limit(key string, rate float64) {
+	f.Quotas.Set(map[quota.Entity]map[string]float64{{ClientID: quota.DefaultPart}: {key: rate}})
+}
+
+// With a tiny request quota, a request still gets a response, with a throttle time, and only its own connection is
+// muted.
+func TestRequestTimeIsCharged(t *testing.T) {
+	f := newFixture(t)
+	f.limit(quota.RequestPercentage, 1e-9)
+	ask := func() int32 {
+		out, ok := f.do(t.Context(), frameOf(4, &wire.HeartbeatRequest{GroupID: "g"}))
+		_, body, err := wire.DecodeResponseHeader(out[wire.SizePrefixBytes:], wire.KeyHeartbeat, 4)
+		var resp wire.HeartbeatResponse
+		if err == nil {
+			err = wire.Decode(&resp, 4, body)
+		}
+		if !ok || err != nil {
+			t.Fatal(ok, err)
+		}
+		return resp.ThrottleTimeMs
+	}
+	if ms, muted := ask(), f.session.(*session).muted.Load(); ms <= 0 || muted <= 0 { // at most a second, which may have passed
+		t.Errorf("throttled for %d ms, muted until %d", ms, muted)
+	}
+	if other := f.Session(listen.Peer{}).(*session); other.Muted() != 0 {
+		t.Errorf("another connection is muted for %v", other.Muted())
+	}
+	f.Quotas.Set(nil)
+	if ms := ask(); ms != 0 {
+		t.Errorf("throttled for %d ms without a quota", ms)
+	}
+}
+
+// Default quotas do not throttle other brokers, which replicate and elect the controller.
+func TestQuotasAreForClients(t *testing.T) {
+	f := newFixture(t)
+	f.PeerListener = "BROKERS"
+	f.Quotas.Set(map[quota.Entity]map[string]float64{{User: quota.DefaultPart}: {quota.RequestPercentage: 1e-9}})
+	for listener, held := range map[string]bool{"BROKERS": false, "CLIENTS": true} {
+		s := f.Session(listen.Peer{Listener: listener})
+		f.session = s
+		if _, ok := f.do(t.Context(), frameOf(4, &wire.HeartbeatRequest{GroupID: "g"})); !ok || s.(*session).muted.Load() > 0 != held {
+			t.Errorf("%s: muted until %d, responded: %t", listener, s.(*session).muted.Load(), ok)
+		}
+	}
+}
+
+// Charging bytes mutes the connection, which produce and fetch rely on.
+func TestChargedBytesMute(t *testing.T) {
+	f := newFixture(t)
+	f.Quotas.Set(map[quota.Entity]map[string]float64{{ClientID: quota.Named("c")}: {quota.ProducerByteRate: 10}})
+	s := f.Session(listen.Peer{}).(*session)
+	p := caller{session: s, id: s.caller.id, client: "c"}
+	if d := p.charge(quota.Produce, 50); d != 0 || s.Muted() != 0 {
+		t.Errorf("throttled for %v, muted for %v, within the quota", d, s.Muted())
+	}
+	if d := p.charge(quota.Fetch, 1<<30); d != 0 {
+		t.Errorf("throttled for %v, without a quota of that kind", d)
+	}
+	d := p.charge(quota.Produce, 10_000)
+	if d <= 0 || s.Muted() <= 0 || s.Muted() > d || p.debt(quota.Produce) <= 0 {
+		t.Errorf("throttled for %v, muted for %v, debt %v", d, s.Muted(), p.debt(quota.Produce))
+	}
+	before := s.muted.Load()
+	s.mute(time.Nanosecond)
+	if s.muted.Load() != before {
+		t.Error("a short mute ends a long one")
+	}
+}
+
+// User quotas apply to the authenticated principal, not to the client ID.
+func TestQuotasUseThePrincipal(t *testing.T) {
+	f := newFixture(t)
+	f.Quotas.Set(map[quota.Entity]map[string]float64{{User: quota.Named("alice")}: {quota.ProducerByteRate: 10}})
+	for principal, held := range map[string]bool{"User:alice": true, "User:bob": false, Anonymous: false} {
+		s := f.Session(listen.Peer{}).(*session)
+		c := caller{session: s, id: &Identity{Principal: principal}, client: "alice"}
+		if d := c.charge(quota.Produce, 10_000); d > 0 != held || s.Muted() > 0 != held {
+			t.Errorf("%s is throttled for %v, muted for %v", principal, d, s.Muted())
+		}
+	}
+}
+
+func TestThrottleMs(t *testing.T) {
+	for d, want := range map[time.Duration]int32{0: 0, 1: 1, time.Millisecond: 1, time.Millisecond + 1: 2,
+		time.Duration(math.MaxInt32) * time.Second: math.MaxInt32} {
+		if got := throttleMs(d); got != want {
+			t.Errorf("%v: %d, want %d", d, got, want)
+		}
+	}
+}
+
+// The controller's throttle time mutes the connection on the forwarding broker.
+func TestForwardedThrottle(t *testing.T) {
+	c := &session{s: &Server{started: time.Now()}}
+	r := &request{caller: caller{session: c, key: wire.KeyCreateTopics}, version: 5}
+	frame := wire.AppendResponseFrame(nil, 1, &wire.CreateTopicsResponse{ThrottleTimeMs: 1 << 30}, r.version)
+	if _, err := decodeForwarded(r, frame[wire.SizePrefixBytes:], nil); err != nil || c.Muted() <= 0 {
+		t.Errorf("muted for %v, %v", c.Muted(), err)
+	}
+}

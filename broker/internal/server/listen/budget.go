@@ -1,0 +1,126 @@
+package listen
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/streambus/streambus/broker/internal/base/memory"
+)
+
+// frameBudget is the memory shared by all request frames (L2). Most of it is for whole frames. The rest is for the
+// first parts of large frames, until their senders have shown that the bytes are coming.
+//
+//	nothing ──▶ a part ──▶ a larger part, if free ──▶ the whole frame
+//	   └───────────────────────────────────────────────────▲
+//
+// A frame that holds nothing may wait for either budget. One that holds a part waits only for the whole, and one that
+// holds the whole never waits for memory, so some frame always makes progress (L7).
+type frameBudget struct {
+	whole, parts *memory.Budget
+}
+
+func newFrameBudget(bytes int64) *frameBudget {
+	parts := bytes / 8
+	return &frameBudget{whole: memory.NewBudget(bytes - parts), parts: memory.NewBudget(parts)}
+}
+
+// atOnce returns the largest frame that may be reserved in full before its bytes arrive, given the connection's largest
+// frame so far. Such a frame is read into a resident buffer (memory.Buffers), which saves a fifth of the broker's CPU
+// time.
+func (r *frameBudget) atOnce(largest int) int {
+	if r.whole.Free() > r.whole.Size()/2 {
+		return largest
+	}
+	return min(largest, maxFirstBytes)
+}
+
+// firstPart returns the first reservation for a large frame, given the connection's largest frame so far.
+func (r *frameBudget) firstPart(largest int) int {
+	return max(firstBytes, min(largest, maxFirstBytes, int(r.parts.Size()/4)))
+}
+
+// usage sums both budgets.
+func (r *frameBudget) usage() memory.Usage {
+	w, p := r.whole.Usage(), r.parts.Usage()
+	return memory.Usage{Used: w.Used + p.Used, Size: w.Size + p.Size, Waiting: w.Waiting + p.Waiting}
+}
+
+// reservation is a frame's share of a frameBudget, in bytes.
+type reservation struct {
+	budget      *frameBudget
+	whole, part int64
+	spare       *atomic.Bool // set if the frame uses its connection's spare slot instead
+}
+
+// takeSmall reserves a frame of the smallest class without waiting. If the budget is exhausted, each connection may
+// still hold one such frame, marked by spare, so that a heartbeat does not queue behind other clients' large requests.
+func (h *reservation) takeSmall(spare *atomic.Bool) bool {
+	if charge := wholeCharge(1); h.budget.whole.TryAcquire(charge) {
+		h.whole = charge
+	} else if spare.CompareAndSwap(false, true) {
+		h.spare = spare
+	}
+	return h.whole > 0 || h.spare != nil
+}
+
+// grow reserves want of the frame's n bytes, or all n if no part of that size is free. It returns the number reserved.
+func (h *reservation) grow(ctx context.Context, want, n int) (int, error) {
+	if want < n {
+		if ok, err := h.takePart(ctx, int64(want)); ok || err != nil {
+			return want, err
+		}
+	}
+	charge := wholeCharge(n)
+	if err := h.budget.whole.Acquire(ctx, charge); err != nil {
+		return 0, err
+	}
+	h.whole = charge
+	h.dropPart()
+	return n, nil
+}
+
+// takePart grows the partial reservation to bytes. Only the first call waits.
+func (h *reservation) takePart(ctx context.Context, bytes int64) (ok bool, err error) {
+	if h.part > 0 {
+		ok = h.budget.parts.TryAcquire(bytes - h.part)
+	} else {
+		err = h.budget.parts.Acquire(ctx, bytes)
+		ok = err == nil
+	}
+	if ok {
+		h.part = bytes
+	}
+	return ok, err
+}
+
+// wholeCharge returns the charge for a frame of n bytes: the buffer's size if that may be resident already, and double
+// for a small frame.
+func wholeCharge(n int) int64 {
+	if class := smallClass(n); class < len(smallPools) {
+		return 2 << (class + minClass)
+	}
+	if size := memory.SizeFor(n); size <= memory.LargestResident {
+		return int64(size)
+	}
+	return int64(n)
+}
+
+func (h *reservation) dropPart() {
+	if h.part > 0 {
+		h.budget.parts.Release(h.part)
+		h.part = 0
+	}
+}
+
+// free releases the reservation.
+func (h *reservation) free() {
+	h.dropPart()
+	if h.spare != nil {
+		h.spare.Store(false)
+		h.spare = nil
+	}
+	if h.whole > 0 {
+		h.budget.whole.Release(h.whole)
+		h.whole = 0
+	}
+}
