@@ -1,5 +1,5 @@
-// Package lag defines a group's lag in a partition, so that the commands, the metrics, the console and the Kafka API
-// report the same number.
+// Package lag defines a group's lag in a partition, so that the commands, the metrics, the console, the Kafka API and
+// loadscript compute it in the same way.
 package lag
 
 // Position is where a group is in a partition.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/streambus/streambus/internal/lag"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -60,26 +61,27 @@ func (w *lagWatcher) poll(ctx context.Context, admin *kadm.Client, g plan.Watch)
 	if err != nil {
 		return
 	}
-	lag := committedLag(committed, starts, ends)
+	last := committedLag(committed, starts, ends)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.seen[g.Group] = evaluate.GroupLag{Last: lag, Max: max(w.seen[g.Group].Max, lag)}
+	w.seen[g.Group] = evaluate.GroupLag{Last: last, Max: max(w.seen[g.Group].Max, last)}
 }
 
-// committedLag sums the offsets between the commits and the log ends. A partition without a commit counts in full.
-func committedLag(committed kadm.OffsetResponses, starts, ends kadm.ListedOffsets) (lag int64) {
+// committedLag sums the offsets between the commits and the log ends. A partition counts in full if it has no commit,
+// or one below its log start: deleted records do not count.
+func committedLag(committed kadm.OffsetResponses, starts, ends kadm.ListedOffsets) (sum int64) {
 	ends.Each(func(end kadm.ListedOffset) {
 		start, ok := starts.Lookup(end.Topic, end.Partition)
 		if end.Err != nil || !ok || start.Err != nil {
 			return
 		}
-		from := start.Offset
-		if o, ok := committed.Lookup(end.Topic, end.Partition); ok && o.Err == nil {
-			from = max(from, o.At)
+		p := lag.Position{Committed: -1, Reset: start.Offset, End: end.Offset}
+		if o, ok := committed.Lookup(end.Topic, end.Partition); ok && o.Err == nil && o.At >= start.Offset {
+			p.Committed = o.At
 		}
-		lag += max(end.Offset-from, 0)
+		sum += p.Offsets()
 	})
-	return lag
+	return sum
 }
 
 // lags returns the latest lag of each group.
