@@ -1,5 +1,6 @@
 // Package docs holds the manual. Its only code is the tests that keep the manual true: they run its shell blocks,
-// follow its links, check the source paths that it names, and compare its figures with bench/results.
+// follow its links, check the source paths that it names, compare its figures with bench/results, and generate its
+// package map.
 //
 // # Shell blocks
 //
