@@ -8,7 +8,7 @@
 // a change is a Raft log entry, which the active controller proposes and every broker applies. The log then holds this
 // broker's persistent Raft state. The records and the Image are the same in both modes.
 //
-//	record.go          the stored record format; cluster_record.go continues it
+//	record.go          the stored record format
 //	image.go           Image: the state that results from the records
 //	draft.go           applying records to an Image; pure
 //	snapshot.go        an Image as records, and replay of snapshots and changes

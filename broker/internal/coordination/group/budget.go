@@ -1,6 +1,12 @@
 package group
 
-import "github.com/streambus/streambus/broker/internal/base/memory"
+import (
+	"slices"
+
+	"github.com/streambus/streambus/broker/internal/base/memory"
+	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
+	"github.com/streambus/streambus/broker/internal/coordination/group/record"
+)
 
 // Estimates of the memory for one of each, without its strings.
 const (
@@ -63,4 +69,133 @@ func (o *Offsets) chargeTo(b *memory.State) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.cache.usage.moveTo(b)
+}
+
+// A full Limits.MemberBudget refuses only the members that make a group larger than it has been. Clients treat a refusal
+// as fatal, so the others may use the budget's headroom: a member's metadata and assignment grow in a rebalance, a loaded
+// member has only the selected one of its protocols, and a consumer that restarts is a new member.
+
+// pendingBytes estimates the memory of a member ID that a client has yet to join with.
+const pendingBytes = 512
+
+// admitGrowth checks that the members may grow by that many bytes, which adds a member or not. Errors: ErrMaxSize.
+func (c *core) admitGrowth(bytes int64, adds bool) error {
+	budget := c.limits.MemberBudget
+	if budget.Fits(bytes) {
+		return nil
+	}
+	if members, pending := c.size(); (!adds || members+pending < c.peakSize) && budget.FitsExisting(bytes) {
+		return nil
+	}
+	return budget.Refuse(ErrMaxSize, "group", c.id)
+}
+
+// admitHeartbeat is admitGrowth for a heartbeat that makes a member of size bytes.
+func (c *core) admitHeartbeat(ident Identity, epoch int32, size int64) error {
+	if epoch < consumer.JoinEpoch || c.limits.MemberBudget.Fits(size) {
+		return nil
+	}
+	has := c.bytesOf(ident)
+	if has == 0 && epoch != consumer.JoinEpoch { // the group rejects it
+		return nil
+	}
+	return c.admitGrowth(size-has, has == 0)
+}
+
+// refuse returns the response to a classic-protocol event that the budget does not admit, or nil.
+func (c *core) refuse(ev Event) []Effect {
+	switch ev := ev.(type) {
+	case Join:
+		has := c.bytesOf(ev.Identity)
+		if has == 0 && ev.Identity.Member != "" && c.consumer == nil { // the group rejects it; see joinConsumer otherwise
+			return nil
+		}
+		if err := c.admitGrowth(bytesOfClassic(ev.Identity.Instance, ev.ClientID, ev.Protocols)-has, has == 0); err != nil {
+			if c.classic != nil {
+				delete(c.classic.members.pending, ev.Identity.Member) // or the rebalance would wait for it
+			}
+			return []Effect{{ev.Ticket, JoinResult{Err: err, Generation: NoGeneration, Member: ev.Identity.Member}}}
+		}
+	case Sync:
+		if c.classic == nil || len(ev.Assignments) == 0 {
+			return nil
+		}
+		growth := 0
+		for _, m := range c.classic.members.order {
+			growth += len(ev.Assignments[m.Member]) - len(m.assignment)
+		}
+		if err := c.admitGrowth(int64(growth), false); err != nil {
+			return []Effect{{ev.Ticket, SyncResult{Err: err}}}
+		}
+	}
+	return nil
+}
+
+// size returns the number of members, and of member IDs that clients have yet to join with.
+func (c *core) size() (members, pending int) {
+	switch {
+	case c.share != nil:
+		return c.share.Len(), 0
+	case c.consumer != nil:
+		return c.consumer.Len(), 0
+	}
+	return len(c.classic.members.order), len(c.classic.members.pending)
+}
+
+func bytesOfClassic(instance, clientID string, protocols []Protocol) int64 {
+	n := consumer.BytesOfMember(nil, instance, clientID)
+	for _, p := range protocols {
+		n += consumer.BytesOfProtocol(p.Name, p.Metadata)
+	}
+	return n
+}
+
+// bytesOf estimates the memory of a member or a pending member ID, without its assignment; 0 if there is none.
+func (c *core) bytesOf(ident Identity) int64 {
+	switch {
+	case c.share != nil:
+		return c.share.BytesOf(ident.Member)
+	case c.consumer != nil:
+		return c.consumer.BytesOf(ident.Member, ident.Instance)
+	case c.classic != nil:
+		for _, m := range []*member{c.classic.members.byID[ident.Member], c.classic.members.static[ident.Instance]} {
+			if m != nil {
+				return bytesOfClassic(m.Instance, m.clientID, m.protocols)
+			}
+		}
+		if _, ok := c.classic.members.pending[ident.Member]; ok {
+			return pendingBytes
+		}
+	}
+	return 0
+}
+
+// memberBytes estimates the memory of all members and their assignments.
+func (c *core) memberBytes() int64 {
+	switch {
+	case c.share != nil:
+		return c.share.Bytes()
+	case c.consumer != nil:
+		return c.consumer.Bytes()
+	}
+	n := int64(pendingBytes * len(c.classic.members.pending))
+	for _, m := range c.classic.members.order {
+		n += bytesOfClassic(m.Instance, m.clientID, m.protocols) + int64(len(m.assignment))
+	}
+	return n
+}
+
+// changesMembers reports whether a step that writes these records has changed members or target assignments. Most do
+// not, and counting takes time in proportion to the group.
+func changesMembers(kvs []keyValue) bool {
+	return slices.ContainsFunc(kvs, func(kv keyValue) bool {
+		return kv.key.Kind == record.Member || kv.key.Kind == record.Target || kv.key.Kind == record.ShareMember
+	})
+}
+
+// chargeMembers replaces what the group's members take of the budget. The caller holds mu.
+func (e *entry) chargeMembers(bytes int64) {
+	e.group.limits.MemberBudget.Add(bytes - e.memberBytes)
+	members, _ := e.group.size()
+	e.memberBytes, e.group.peakSize = bytes, max(e.group.peakSize, members)
 }

@@ -10,27 +10,24 @@
 // send a Tick, and decisions are returned as effects and records.
 //
 //	core.go               core: a group of any type, as the shell sees it.
-//	group.go              Group: a classic group. It validates requests (join.go sync.go leave.go) and has three parts:
-//	rebalance.go            rebalance: the join and sync phases, and the group's record (save.go);
-//	member_set.go           memberSet: the members (member.go), their leader and protocol selection;
-//	step.go                 step: the time and the responses of the current event.
+//	group.go              Group: a classic group: its requests, the phases of a rebalance, and its record.
+//	member.go             its members, their leader and protocol selection.
 //	consumer/             the KIP-848 state machine; assign/ has its assignors.
 //	share/                the state machine of share groups, which never convert to or from another type.
-//	mixed.go              requests of both protocols to a consumer group; migrate.go: upgrade and downgrade.
+//	migrate.go            upgrade and downgrade, and requests of both protocols to a consumer group.
 //	transition.go         the starts and completions of rebalances, with their reasons.
 //	embedded.go           the consumer protocol embedded in classic metadata.
 //
 // The shell runs the cores of many groups against __consumer_offsets:
 //
-//	coordinator.go        Coordinator: member requests (also consumer_heartbeat.go, commit.go) and timers.
+//	coordinator.go        Coordinator: member requests, commits and timers.
 //	shares.go             Shares: all requests for share groups.
 //	admin.go              Admin: administrative requests and metrics (stats.go); inspect.go: a group for the console.
-//	budget.go             the memory of groups and offsets; member_budget.go: that of members.
+//	budget.go             the memory of groups, offsets and members.
 //	rebalance_log.go      RebalanceLog: logs transitions at a bounded rate.
 //	expire.go             expirer: deletes expired offsets and groups.
-//	table.go              table: the groups by ID; entry.go: one group, its lock and its delayed responses
-//	                      (queue.go delayed_response.go).
-//	offsets.go            Offsets: commits, fetches and writes in flight (inflight.go); offset_cache.go: their state.
+//	table.go              table: the groups by ID; entry.go: one group, its lock and its delayed responses.
+//	offsets.go            Offsets: commits, fetches and writes in flight; offset_cache.go: their state.
 //	writer.go             appends to __consumer_offsets; load.go: replays it; record/: its records, in Kafka's schemas.
 //
 // States of a classic group (KIP-62, KIP-134, KIP-345, KIP-394):

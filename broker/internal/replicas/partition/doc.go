@@ -12,11 +12,9 @@
 //	partition.go     Partition: the shell, which owns the log, calls Step under its lock and notifies waiters
 //	waiters.go       appends that wait for acknowledgement
 //	reader.go        fetches that wait for records
-//	leader.go        Leader: the operations of a leader, continued in
+//	leader.go        Leader: the operations of a leader, and when its high watermark has settled or stalled; also
 //	  progress.go      what was sent to a follower beyond its acknowledgements; pure
 //	  transfer.go      leadership transfer
-//	  settle.go        waiting for a new leader's high watermark
-//	  stall.go         detection of a stalled high watermark
 //	  mirror.go        appending another cluster's batches
 //	  verification.go  transaction verification (KIP-890)
 //	follower.go      Follower: the operations of a follower

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"time"
 
@@ -117,4 +118,83 @@ func (l Leader) Await(r *Reader, from batch.Offset) {
 	if !waits {
 		r.markReady(l.Partition)
 	}
+}
+
+// Settled reports whether the high watermark covers every record that was ever acknowledged. Just after a leader change
+// it may not.
+func (l Leader) Settled() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.core.Settled()
+}
+
+// Settle waits until Settled is true. Errors: ErrNotLeader, Err, the context's.
+func (l Leader) Settle(ctx context.Context) error { return l.waitUntil(ctx, l.Settled, (*Role).Leads) }
+
+// waitUntil evaluates done after each commit until it is true. It fails with ErrNotLeader once valid rejects the role.
+// Errors: those of Settle.
+func (l Leader) waitUntil(ctx context.Context, done func() bool, valid func(*Role) bool) error {
+	r := NewReader()
+	defer l.CancelAwait(r)
+	for !done() {
+		if err := l.Err(); err != nil {
+			return err
+		}
+		if !valid(l.Role()) {
+			return ErrNotLeader
+		}
+		if !l.Partition.Await(r, l.HighWatermark()) {
+			continue
+		}
+		select {
+		case <-r.C:
+		case <-ctx.Done():
+			return fmt.Errorf("wait for replication: %w", context.Cause(ctx))
+		}
+	}
+	return nil
+}
+
+// stallThreshold is how long records may wait for replication before it is reported. It is longer than a leader change
+// and shorter than a producer's request timeout.
+const stallThreshold = 5 * time.Second
+
+// stallDetector tracks how long the high watermark has not advanced.
+type stallDetector struct {
+	at    batch.Offset // the high watermark at the last check
+	since time.Time
+}
+
+// StalledBy returns the replicas, possibly including this one, that have held back the high watermark for longer than
+// stallThreshold, or nil. Call it periodically.
+func (l Leader) StalledBy(now time.Time) []int32 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := &l.core
+	if !c.role.Leads() || c.failed || c.high >= c.end || c.high != l.stall.at || l.stall.since.IsZero() {
+		l.stall = stallDetector{c.high, now}
+		return nil
+	}
+	if now.Sub(l.stall.since) < stallThreshold {
+		return nil
+	}
+	return c.replicasBehind()
+}
+
+// replicasBehind returns the replicas that are not known to have flushed the whole log.
+func (c *Core) replicasBehind() (all []int32) {
+	for _, b := range c.role.Replicas {
+		end := c.flushed
+		if b != c.role.Self {
+			if f := c.followers[b]; f != nil {
+				end = f.end
+			} else {
+				end = batch.NoOffset
+			}
+		}
+		if end < c.end {
+			all = append(all, b)
+		}
+	}
+	return all
 }

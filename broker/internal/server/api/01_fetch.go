@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -480,4 +481,100 @@ func (f *pendingFetch) park() bool {
 		}
 	}
 	return true
+}
+
+// fetchWaiter registers a long-polling fetch with its partitions. A connection has one for all its fetches, which its
+// writer finishes one at a time. A late wake-up for an earlier fetch only causes an extra read.
+type fetchWaiter struct {
+	reader  *partition.Reader
+	watched []*partition.Partition
+	timer   *time.Timer // created on first use; stopped between waits
+}
+
+// waker returns what ends a wait.
+func (x *fetchWaiter) waker() *partition.Reader {
+	if x.reader == nil {
+		x.reader = partition.NewReader()
+	}
+	return x.reader
+}
+
+// watch registers for p's high watermark to pass high. It returns false if it already has.
+func (x *fetchWaiter) watch(p *partition.Partition, high batch.Offset) bool {
+	if !p.Await(x.waker(), high) {
+		return false
+	}
+	x.watched = append(x.watched, p)
+	return true
+}
+
+// wait waits until a watched partition has new records. more is false on timeout or shutdown.
+func (x *fetchWaiter) wait(ctx context.Context, left time.Duration, draining <-chan struct{}) (more bool, err error) {
+	var woken chan struct{} // nil if no partition is watched
+	if len(x.watched) > 0 {
+		woken = x.reader.C
+	}
+	if x.timer == nil {
+		x.timer = time.NewTimer(left)
+	} else {
+		x.timer.Reset(left)
+	}
+	defer x.timer.Stop()
+	select {
+	case <-woken:
+		return true, nil
+	case <-x.timer.C:
+		return false, nil
+	case <-draining:
+		return false, nil
+	case <-ctx.Done():
+		return false, fmt.Errorf("fetch: %w", context.Cause(ctx))
+	}
+}
+
+// unwatchAll cancels all registrations.
+func (x *fetchWaiter) unwatchAll() {
+	for _, p := range x.watched {
+		p.CancelAwait(x.reader)
+	}
+	clear(x.watched)
+	if x.watched = x.watched[:0]; cap(x.watched) > maxPooled {
+		x.watched = nil
+	}
+}
+
+// fetchedSpans holds the records that a fetch has read but not sent.
+type fetchedSpans struct {
+	all   []engine.Span          // one per partition, in order; may be empty
+	from  []*partition.Partition // the source of each span; nil for an empty one
+	bytes int
+}
+
+func (x *fetchedSpans) add(span engine.Span, from *partition.Partition) {
+	x.all, x.from = append(x.all, span), append(x.from, from)
+	x.bytes += span.Size()
+}
+
+// drop releases the spans, and keeps the slices for reuse.
+func (x *fetchedSpans) drop() {
+	for i := range x.all {
+		x.all[i].Release()
+	}
+	clear(x.from)
+	x.all, x.from, x.bytes = x.all[:0], x.from[:0], 0
+}
+
+// splice moves the spans into a response. cuts has a position for each non-empty span.
+func (x *fetchedSpans) splice(o *listen.Out, cuts []wire.Cut) {
+	n := 0
+	for i := range x.all {
+		if x.all[i].Size() == 0 {
+			continue
+		}
+		x.from[i].Traffic.Sent(x.all[i].Size())
+		span := x.all[i] // owned by o from here
+		o.Splice(cuts[n].At, &span)
+		x.all[i] = engine.Span{}
+		n++
+	}
 }

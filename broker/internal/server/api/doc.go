@@ -12,21 +12,21 @@
 //	reservation.go     the memory that a request reserves until its response is sent
 //	throttle.go        quota enforcement
 //	identity.go        the client's principal
-//	sasl*.go           SASL authentication
+//	sasl.go            SASL authentication
 //	authorize.go       ACL checks
 //	metadata_view.go   topics, partitions and brokers as clients see them
 //	cluster.go         what handlers need from the controller and the other brokers
 //	standalone.go      the same for a standalone broker
 //	leaders.go         leader lookup, and brief waits for leader changes
 //	produce_*.go       transaction verification, mirroring and pipelined retries
-//	fetch_*.go         fetch sessions, long polling, and fetching from followers
+//	fetch_*.go         fetch sessions, and fetching from followers
 //	*_remote.go        fetches and offset lookups that need tiered storage
 //	dead_letters.go    producing the dead letters of share groups
 //	replicate.go       the leader's side of replication
 //	bucket.go          the state of the bucket, and claiming it
 //	peers.go           inter-broker requests
 //	forward.go         forwarding to the controller, and retries after a controller change
-//	observe*.go        the console's queries, and what is recorded for them
+//	observe.go         the console's queries; observe_console.go records what they report
 //	proxy.go           Unix socket connections that are proxied to another broker
 //
 // A new API is one row of the table and one handler file.

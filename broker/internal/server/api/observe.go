@@ -1,18 +1,30 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/console/observe"
+	"github.com/streambus/streambus/broker/internal/console/search"
+	"github.com/streambus/streambus/broker/internal/coordination/group"
+	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/security/acl"
+	"github.com/streambus/streambus/broker/internal/server/quota"
+	"github.com/streambus/streambus/broker/internal/tier"
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/lag"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -181,3 +193,257 @@ func (c *caller) traffic(q observe.TrafficQuery) *observe.TrafficReport {
 	}
 	return out
 }
+
+// groupReports returns the selected groups that this broker coordinates and the caller may describe.
+func (c *caller) groupReports(ctx context.Context, q observe.GroupsQuery) (reports []observe.GroupReport, loading bool) {
+	all, err := c.session.s.Groups.All(ctx)
+	for _, coordinator := range all {
+		ids := q.IDs
+		if len(ids) == 0 {
+			listed, _ := coordinator.Admin.List(nil, nil) // a closed coordinator has no groups
+			for _, g := range listed {
+				if c.allowed(acl.Describe, acl.Group, g.Group) {
+					ids = append(ids, g.Group)
+				}
+			}
+		}
+		for _, id := range ids {
+			g, ok := coordinator.Admin.Inspect(id)
+			if !ok {
+				continue
+			}
+			if r := c.groupReport(id, g, q); q.Topic == "" || len(r.Commits) > 0 {
+				reports = append(reports, r)
+			}
+		}
+	}
+	return reports, err != nil
+}
+
+func (c *caller) groupReport(id string, g group.Inspection, q observe.GroupsQuery) observe.GroupReport {
+	s := c.session.s
+	out, now := observe.GroupReport{ID: id, State: g.State, Share: g.Share}, s.Now()
+	commits := map[group.TopicPartition]observe.Commit{}
+	wanted := func(tp group.TopicPartition) bool {
+		return c.mayDescribe(tp.Topic) && (q.Topic == "" || tp.Topic == q.Topic) && s.metadata.exists(tp.Topic, tp.Partition) == nil
+	}
+	for _, o := range g.Offsets {
+		if wanted(o.TopicPartition) {
+			commit := observe.Commit{Topic: o.Topic, Partition: o.Partition, Offset: max(int64(o.Offset), -1), Finished: o.Finished,
+				Retrying: o.Retrying, Dead: o.Dead, Lost: o.Lost, Retention: o.Status.Retention, Blocker: o.Status.Blocker,
+				Blocked: o.Status.Blocked, Owner: -1, Subscribed: g.Subscribed(o.Topic)}
+			if !g.Share {
+				commit.Age, commit.Unchanged = max(now.Sub(o.At), 0), max(now.Sub(o.Changed), 0)
+			}
+			commits[o.TopicPartition] = commit
+		}
+	}
+	for i, m := range g.Members {
+		out.Members = append(out.Members, observe.Member{ID: observe.Clip(m.ID), Instance: observe.Clip(m.Instance),
+			Consumer: observe.Consumer{ClientID: observe.Clip(m.ClientID), Host: strings.TrimPrefix(m.ClientHost, "/")}})
+		for _, tp := range m.Assigned {
+			commit, ok := commits[tp]
+			if !ok {
+				commit = observe.Commit{Topic: tp.Topic, Partition: tp.Partition, Offset: -1}
+			}
+			if commit.Owner, commit.Subscribed = i, true; ok || wanted(tp) {
+				commits[tp] = commit
+				out.Members[i].Partitions++
+			}
+		}
+	}
+	out.Commits = slices.SortedFunc(maps.Values(commits), func(a, b observe.Commit) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	for i, r := range g.Rebalances {
+		if q.Window == (observe.Window{}) && i < len(g.Rebalances)-1 {
+			r.Reason = "" // the diagnosis needs only the last one
+		} else if !c.unrestricted() {
+			r.Reason = r.BrokerReason()
+		}
+		out.Rebalances = append(out.Rebalances, observe.Rebalance{Age: max(now.Sub(r.At), 0), Reason: r.Reason})
+	}
+	s.Console.History.FillGroup(&out, q.Window)
+	return out
+}
+
+// positionsTime is how long a broker reads batch headers for one query. Later offsets have an unknown age.
+const positionsTime = time.Second
+
+// positions locates offsets in the partitions that this broker leads and the caller may describe.
+func (c *caller) positions(ctx context.Context, offsets []observe.Offset) []observe.Position {
+	s := c.session.s
+	ctx, cancel := context.WithTimeout(ctx, positionsTime) // also ends a wait for tiered storage
+	defer cancel()
+	out := make([]observe.Position, len(offsets))
+	var buffer []byte
+	for i, o := range offsets {
+		if !c.mayDescribe(o.Topic) {
+			continue
+		}
+		log, err := s.leaderLog(ctx, o.Topic, o.Partition)
+		if err != nil {
+			continue
+		}
+		start, stable, high := log.Bounds()
+		p := &out[i]
+		*p = observe.Position{Known: true, Start: int64(start), Stable: int64(stable), End: int64(high), Next: int64(high)}
+		if o.Offset < -1 && ctx.Err() == nil {
+			if first, err := log.OffsetForTime(-o.Offset); err == nil {
+				o.Offset = int64(first)
+			}
+		}
+		if o.Offset < 0 || o.Offset >= p.End {
+			continue
+		}
+		p.Next, p.Behind = max(o.Offset, p.Start), observe.Unknown
+		if ctx.Err() != nil {
+			continue
+		}
+		if next, ms, err := search.FirstRecord(log, batch.Offset(p.Next), high, &buffer); err == nil && next == high {
+			p.Next, p.Behind = p.End, 0
+		} else if p.Next = int64(next); err == nil && ms > 0 {
+			p.Behind = max(s.Now().Sub(time.UnixMilli(ms)), 0)
+		}
+	}
+	return out
+}
+
+// maxSampledOffsets bounds the work of a sample, because any client that may commit can create more offsets.
+const maxSampledOffsets = 50_000
+
+// sampleGroups returns the lag of the groups that this broker coordinates. It reads the commits first, so that a high
+// watermark can only be too new.
+func (s *Server) sampleGroups(ctx context.Context) (samples []observe.GroupSample) {
+	var groups []string
+	var commits [][]group.TimedOffset
+	var partitions []observe.Offset
+	for _, coordinator := range s.Groups.Loaded() {
+		for id, all := range coordinator.Admin.Positions {
+			if len(partitions)+len(all) <= maxSampledOffsets {
+				groups, commits = append(groups, id), append(commits, all)
+				for _, c := range all {
+					partitions = append(partitions, observe.Offset{Topic: c.Topic, Partition: c.Partition, Offset: -1})
+				}
+			}
+		}
+	}
+	positions := s.Observer(&Identity{Principal: "Broker:console", Super: true}).Positions(ctx, partitions)
+	for i, id := range groups {
+		for j, c := range commits[i] {
+			if j == 0 || c.Topic != commits[i][j-1].Topic {
+				samples = append(samples, observe.GroupSample{Group: id, Topic: c.Topic, Known: true})
+			}
+			if c.Offset < 0 {
+				continue
+			}
+			sum, at := &samples[len(samples)-1], positions[observe.Offset{Topic: c.Topic, Partition: c.Partition, Offset: -1}]
+			sum.Partitions, sum.Known = sum.Partitions+1, sum.Known && at.Known
+			sum.Committed += min(int64(c.Offset)+c.Finished, at.End)
+			sum.End += at.End
+			sum.Lag += lag.Position{Committed: int64(c.Offset), Finished: c.Finished, End: at.End}.Offsets()
+		}
+	}
+	return samples
+}
+
+// search runs one step of an authorized search, in one of the broker's slots and within the caller's fetch quota.
+func (c *caller) search(ctx context.Context, req search.Request) (*search.Result, error) {
+	s := c.session.s
+	topic := s.Topics.Topic(req.Topic)
+	if topic == nil {
+		return nil, noTopic(req.Topic)
+	}
+	id := topic.ID.String()
+	if req.TopicID != "" && req.TopicID != id {
+		return nil, errors.New("the topic was deleted and created again since the search began")
+	}
+	if debt := s.Quotas.Debt(time.Now(), quota.Fetch, c.id.User(), c.client); debt > 0 {
+		return &search.Result{TopicID: id, ThrottleMs: int64(throttleMs(debt))}, nil
+	}
+	select {
+	case s.Console.searches <- struct{}{}:
+		defer func() { <-s.Console.searches }()
+	case <-time.After(observe.SearchWait):
+		return nil, fmt.Errorf("it is busy with other searches, of which it runs %d at a time", cap(s.Console.searches))
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	reads, cancel := context.WithTimeout(ctx, search.StepTime+time.Second) // bounds the waits for tiered storage
+	defer cancel()
+	scanner := search.Scanner{
+		Open:      func(index int32) (search.Log, error) { return s.leaderLog(reads, req.Topic, index) },
+		ReadBytes: int64(s.Quotas.MaxFetchBytes(c.id.User(), c.client)),
+		Yield:     search.NewPacer(func() uint64 { return s.Requests.Of(wire.KeyProduce).Total }, runtime.GOMAXPROCS(0)).Yield,
+	}
+	decoder := s.Console.Decoder(ctx, c.actor(), c.id.Host, c.acls())
+	scanner.Decoder = decoder.Decode
+	if s.Memory != nil {
+		lease, held := s.Memory.Account(func(int64) {}).Lease(memory.Normal), 0 // a step ends before it counts as stalled
+		defer lease.Release()
+		scanner.Reserve = func(n int) bool {
+			if n > held && lease.TryResize(int64(n)) {
+				held = n
+			}
+			return n <= held
+		}
+	}
+	result, err := scanner.Scan(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	throttle := s.Quotas.Record(time.Now(), quota.Fetch, c.id.User(), c.client, float64(result.ReadBytes))
+	result.TopicID, result.ThrottleMs, result.Undecoded = id, int64(throttleMs(throttle)), decoder.Incomplete()
+	return result, nil
+}
+
+// acls returns the ACLs that apply to the caller, or nil if none do.
+func (c *caller) acls() *acl.Set {
+	if c.unrestricted() {
+		return nil
+	}
+	return c.authorizer().Set()
+}
+
+// leaderLog returns a partition that this broker leads. A new leader refuses until its high watermark has caught up,
+// since a search would take the lower one for the end of the log.
+func (s *Server) leaderLog(ctx context.Context, topic string, index int32) (search.Log, error) {
+	t, p, err := s.metadata.leaderPartition([]byte(topic), wire.UUID{}, false, index, batch.NoEpoch)
+	if err != nil {
+		return nil, err
+	}
+	if !(partition.Leader{Partition: p}).Settled() {
+		return nil, errUnsettled
+	}
+	return &partitionLog{ctx: ctx, p: p, log: s.Tier.Log(t.Name, t.ID, index, p)}, p.Err()
+}
+
+// partitionLog implements search.Log.
+type partitionLog struct {
+	ctx context.Context
+	p   *partition.Partition
+	log tier.Log
+}
+
+func (l *partitionLog) Bounds() (start, stable, high batch.Offset) {
+	high, stable = l.p.Ends()
+	return min(l.p.LogStart(), stable), stable, high
+}
+
+func (l *partitionLog) OffsetForTime(ms int64) (batch.Offset, error) {
+	found, ok, err := l.log.OffsetForTime(l.ctx, ms)
+	if !ok {
+		return batch.NoOffset, err
+	}
+	return found.Offset, err
+}
+
+func (l *partitionLog) Read(from, end batch.Offset, maxBytes int) (search.Span, error) {
+	got, err := l.log.Read(l.ctx, from, end, maxBytes)
+	return &recordSpan{got}, err
+}
+
+// recordSpan implements search.Span.
+type recordSpan struct{ tier.Records }
+
+func (s *recordSpan) Aborted() []engine.AbortedTxn { return s.Records.Aborted }

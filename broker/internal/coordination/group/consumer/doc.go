@@ -6,10 +6,9 @@
 // assignment.
 //
 //	group.go          Group: a heartbeat (event.go) -> result and records. It holds the group epoch and three parts:
-//	member_set.go       memberSet: the members (member.go) and join validation;
+//	member.go           memberSet: the members and join validation;
 //	subscriptions.go    subscriptions: the subscribed topics, by name or regular expression;
 //	assignments.go      assignments: the target assignment and reconciliation.
-//	step.go           step: the time, topics and records of the current event, shared by all four.
 //	classic.go        classic members, and conversion from and to a classic group
 //	restore.go        records -> Group
 //	describe.go       ConsumerGroupDescribe
