@@ -69,6 +69,8 @@ func document(s set) map[string][]byte {
 	d.line("# Benchmarks")
 	d.line("")
 	d.line("`make docs` generates this page from the newest runs in `bench/results`. [Benchmarking](../internals/benchmarking.md) explains how to measure.")
+	d.overview(s)
+	d.line("\n**Compare ratios, not absolute figures.** Each result has a baseline from the same run. Broker and clients shared the cores of a virtual machine whose speed varies from minute to minute.")
 	d.summary(s)
 	d.targets(s)
 	d.sustained(s)
@@ -121,7 +123,7 @@ func (d *doc) summary(s set) {
 			lost = append(lost, fmt.Sprintf("%s | %.3g× %s", title, r.values["x-peer"], part(r.name, "peer")))
 		}
 	}
-	d.line("\n**Compare ratios, not absolute figures.** Each result has a baseline from the same run. Broker and clients shared the cores of a virtual machine whose speed varies from minute to minute.")
+	d.line("\n## Shortfalls")
 	d.shortfalls(fmt.Sprintf("**Targets:** %d of %d are met.", measured-len(missed), measured), "missed target | result", missed)
 	d.sustainedSummary(s)
 	d.shortfalls(fmt.Sprintf("**Other brokers at equal durability:** StreamBus is better in %d of %d metrics.", compared-len(lost), compared),
