@@ -24,14 +24,13 @@ type txnCoordinator struct {
 
 // txnEntry is the state of one transactional ID.
 type txnEntry struct {
-	id        string
-	t         *txn.Txn
-	waiting   map[txn.Ticket]func(any)
-	admitting map[txn.Ticket][]txn.TopicPartition // the partitions of pending Admit requests
+	id      string
+	t       *txn.Txn
+	waiting map[txn.Ticket]func(any)
 }
 
 func newTxnEntry(id string, t *txn.Txn) *txnEntry {
-	return &txnEntry{id, t, map[txn.Ticket]func(any){}, map[txn.Ticket][]txn.TopicPartition{}}
+	return &txnEntry{id, t, map[txn.Ticket]func(any){}}
 }
 
 // txnRecord is a record of the transaction state partition.
@@ -119,9 +118,6 @@ func (p *process) callCoordinator(id string, event func(txn.Ticket) txn.Event, r
 		o.entries[id] = f
 	}
 	f.waiting[o.tickets] = respond
-	if a, ok := ev.(txn.Admit); ok {
-		f.admitting[o.tickets] = a.Partitions
-	}
 	o.step(f, ev)
 }
 
@@ -134,12 +130,8 @@ func (o *txnCoordinator) step(f *txnEntry, ev txn.Event) {
 	for _, x := range f.t.Step(w.time(), ev) {
 		switch x := x.(type) {
 		case txn.Respond:
-			respond, asked := f.waiting[x.Ticket], f.admitting[x.Ticket]
+			respond := f.waiting[x.Ticket]
 			delete(f.waiting, x.Ticket)
-			delete(f.admitting, x.Ticket)
-			if a, ok := x.Result.(txn.AdmitResult); ok && a.Errs[0] == nil {
-				later(txn.Release{Partitions: asked}) // the log rejects a late append
-			}
 			respond(x.Result)
 		case txn.Write:
 			o.write(f, x.Meta, later)

@@ -61,7 +61,7 @@ func (t *instance[C]) run(d *Directory[C], previous <-chan struct{}) {
 			t.err = err
 			close(t.failed)
 		}
-		d.Logger.Error("coordinator failed to load its state; retrying while its clients wait", "log", t.log.Log().Name(), "err", err)
+		d.Logger.Error("coordinator failed to load its state", "log", t.log.Log().Name(), "err", err)
 		select {
 		case <-time.After(retryBackoff):
 		case <-t.ctx.Done():

@@ -54,9 +54,7 @@ func (t *Txn) add(parts []TopicPartition, version int16, done func(error)) {
 	t.write(m, done)
 }
 
-// onAdmit admits appends to partitions of the transaction. It counts each admitted append and withholds the partition's
-// marker until the append is released. Otherwise a record could follow the marker and open a hanging transaction
-// (KIP-890).
+// onAdmit admits appends to partitions of the transaction (KIP-890).
 func (t *Txn) onAdmit(e Admit) {
 	if err := t.checkAdd(e.Producer); err != nil {
 		t.respond(e.Ticket, e.rejectAll(err))
@@ -86,16 +84,11 @@ func (t *Txn) onAdmit(e Admit) {
 
 // admit admits the requested partitions that are in the transaction.
 func (t *Txn) admit(e Admit) {
-	if t.admitted == nil {
-		t.admitted = map[TopicPartition]int{}
-	}
 	errs := make([]error, len(e.Partitions))
 	for i, p := range e.Partitions {
 		if t.meta.State != Ongoing || !t.meta.has(p) {
 			errs[i] = ErrAbortable
-			continue
 		}
-		t.admitted[p]++
 	}
 	t.respond(e.Ticket, AdmitResult{errs})
 }

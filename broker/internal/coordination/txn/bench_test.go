@@ -17,10 +17,8 @@ func BenchmarkAdmit(b *testing.B) {
 	parts := tps(0)
 	b.ReportAllocs()
 	for b.Loop() {
-		a := c.Admit("id", self.Producer, parts, true)
-		if errs, err := a.Wait(b.Context()); err != nil || errs[0] != nil {
-			b.Fatal(errs, err)
+		if a, err := c.Admit("id", self.Producer, parts, true).Wait(b.Context()); err != nil || a.Errs[0] != nil {
+			b.Fatal(a, err)
 		}
-		a.Release()
 	}
 }

@@ -106,12 +106,12 @@ func TestResponsesWaitForFlush(t *testing.T) {
 		s.manual.Store(true)
 		add := c.AddPartitions("id", self, tps(0), 0)
 		synctest.Wait()
-		if add.Ready() || c.Verify("id", self, tps(0))[0] == nil {
+		if add.Ready() || wait(t, c.Admit("id", self, tps(0), false)).Errs[0] == nil {
 			t.Error("X2: partition added before the flush")
 		}
 		s.flush(nil)
 		checkErr(t, "add", wait(t, add).Err, nil)
-		checkErr(t, "verify", c.Verify("id", self, tps(0))[0], nil)
+		checkErr(t, "verify", wait(t, c.Admit("id", self, tps(0), false)).Errs[0], nil)
 		end := c.EndTxn("id", self, true, 2)
 		synctest.Wait()
 		if end.Ready() || len(r.markers()) > 0 {
@@ -267,9 +267,7 @@ func TestCloseFailsPendingRequests(t *testing.T) {
 		c.Close()
 		checkErr(t, "add", wait(t, add).Err, ErrNotAvailable)
 		checkErr(t, "init", wait(t, fresh).Err, ErrNotAvailable)
-		errs, _ := parked.Wait(t.Context())
-		checkErr(t, "admit", errs[0], ErrNotAvailable)
-		parked.Release()
+		checkErr(t, "admit", wait(t, parked).Errs[0], ErrNotAvailable)
 		checkErr(t, "later add", wait(t, c.AddPartitions("id", self, tps(0), 0)).Err, ErrNotAvailable)
 		checkErr(t, "later end", wait(t, c.EndTxn("id", self, true, 0)).Err, ErrNotAvailable)
 		checkErr(t, "later init", wait(t, c.InitProducerID("id", 1000, None)).Err, ErrNotAvailable)

@@ -76,7 +76,6 @@ type Txn struct {
 	markers  map[TopicPartition]markerState // in a Prepare state, the partitions that still need a marker
 	retryAt  time.Time                      // time of the next retry; zero if nothing failed
 	failures int                            // consecutive failures
-	admitted map[TopicPartition]int         // appends admitted and not yet released
 	parked   []Admit
 
 	now     time.Time // of the current step
@@ -86,9 +85,8 @@ type Txn struct {
 type markerState uint8
 
 const (
-	markerWithheld markerState = iota // withheld until the partition's admitted appends are released
-	markerSent                        // in flight
-	markerFailed                      // waiting for a retry
+	markerUnsent markerState = iota
+	markerSent               // in flight
 )
 
 // pending is a transition in progress: a record write, or the producer ID allocation that must precede it.
@@ -142,8 +140,6 @@ func (t *Txn) Step(now time.Time, e Event) []Effect {
 		t.onAdd(e)
 	case Admit:
 		t.onAdmit(e)
-	case Release:
-		t.onRelease(e)
 	case End:
 		t.onEnd(e)
 	case Written:

@@ -23,7 +23,6 @@ func TestProtocol1(t *testing.T) {
 		if errs := l.admit(self, false, 0, 1); errs[0] != nil || !errors.Is(errs[1], ErrAbortable) {
 			t.Errorf("admitted %v", errs)
 		}
-		l.step(Release{tps(0)})
 		l.marks = nil
 		if e := l.end(self, commit, 0); e.Err != nil || e.Producer != self {
 			t.Errorf("%+v", e)
@@ -46,7 +45,6 @@ func TestProtocol2(t *testing.T) {
 		if errs := l.admit(self, true, 0, 1); errs[0] != nil || errs[1] != nil {
 			t.Fatal(errs)
 		}
-		l.step(Release{tps(0, 1)})
 		l.marks = nil
 		old := self
 		e := l.end(self, commit, 2)

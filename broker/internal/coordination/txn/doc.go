@@ -40,7 +40,7 @@
 // The log cannot fence a late V1 record, because it has the same epoch as the marker. If it followed the marker, it
 // would open a hanging transaction and stall read_committed consumers. So the appending broker takes a verification guard
 // from its partition, and then asks the coordinator (package remote); the guard rejects an append that would follow a
-// marker. The coordinator withholds a partition's marker only until the admission is released, which is at once.
+// marker.
 //
 // The leader of each partition of __transaction_state runs its own Coordinator (package coordinators). Markers carry the
 // coordinator epoch, and logs reject those of a deposed coordinator.
@@ -63,7 +63,7 @@
 //
 // # Locks
 //
-// Coordinator.mu, inbox.mu and Admission.mu are leaf locks. entry.mu precedes the timer queue's lock. No lock is held
+// Coordinator.mu and inbox.mu are leaf locks. entry.mu precedes the timer queue's lock. No lock is held
 // across a blocking channel operation or a call into the engine, a Sink or IDs. Their completions run on goroutines
 // that must not block, so they are posted to the inbox.
 package txn

@@ -132,17 +132,16 @@ func (t *Txn) prepare(e End, done func(error)) {
 func (t *Txn) startMarkers() {
 	t.markers = make(map[TopicPartition]markerState, len(t.meta.Partitions))
 	for _, p := range t.meta.Partitions {
-		t.markers[p] = markerWithheld
+		t.markers[p] = markerUnsent
 	}
 	t.sendMarkers()
 }
 
-// sendMarkers sends the outstanding markers that are not in flight. It skips partitions with admitted appends, whose
-// records must precede the marker.
+// sendMarkers sends the outstanding markers that are not in flight.
 func (t *Txn) sendMarkers() {
 	for _, p := range t.meta.Partitions {
 		s, ok := t.markers[p]
-		if !ok || s == markerSent || t.admitted[p] > 0 {
+		if !ok || s == markerSent {
 			continue
 		}
 		t.markers[p] = markerSent
@@ -158,10 +157,10 @@ func (t *Txn) onMarkerWritten(e MarkerWritten) {
 		return
 	}
 	if !t.meta.State.prepared() || t.markers[e.Partition] != markerSent {
-		panic("txn: MarkerWritten without a marker in flight to " + e.Partition.Topic + e.Partition.Topic)
+		panic("txn: MarkerWritten without a marker in flight to " + e.Partition.Topic)
 	}
 	if e.Err != nil {
-		t.markers[e.Partition] = markerFailed
+		t.markers[e.Partition] = markerUnsent
 		t.scheduleRetry()
 		return
 	}
@@ -183,33 +182,4 @@ func (t *Txn) complete() {
 			t.scheduleRetry()
 		}
 	})
-}
-
-func (t *Txn) onRelease(e Release) {
-	free := false
-	for _, p := range e.Partitions {
-		switch n := t.admitted[p]; {
-		case n <= 0:
-			panic("txn: Release without an admission: " + p.Topic + p.Topic)
-		case n == 1:
-			delete(t.admitted, p)
-			free = true
-		default:
-			t.admitted[p] = n - 1
-		}
-	}
-	if free && t.lost == nil && t.meta.State.prepared() && t.pending == nil {
-		t.sendWithheld(e.Partitions)
-	}
-}
-
-// sendWithheld sends the markers that waited only for admitted appends.
-func (t *Txn) sendWithheld(parts []TopicPartition) {
-	for _, p := range parts {
-		if s, ok := t.markers[p]; ok && s == markerWithheld && t.admitted[p] == 0 {
-			t.markers[p] = markerSent
-			t.emit(SendMarker{Partition: p, Producer: t.meta.Producer, Commit: t.meta.State == PrepareCommit,
-				EpochBumped: t.meta.Version >= 2})
-		}
-	}
 }

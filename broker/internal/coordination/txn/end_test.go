@@ -43,27 +43,13 @@ func TestEndTable(t *testing.T) {
 	checkErr(t, "epoch fenced by InitProducerId after a V1 transaction", l.end(Producer{id, epoch - 1}, false, 2).Err, ErrFenced)
 }
 
-// TestAdmissionWithholdsMarker checks X5.
-func TestAdmissionWithholdsMarker(t *testing.T) {
+func TestNoAdmissionWhileEnding(t *testing.T) {
 	self := Producer{7, 5}
 	l := harnessAt(t, meta(Ongoing, 7, 5, 0))
-	checkErr(t, "add", l.add(self, 1), nil)
-	for range 2 {
-		if errs := l.admit(self, false, 1); errs[0] != nil {
-			t.Fatal(errs)
-		}
-	}
+	l.holdMarks = true
+	checkErr(t, "admit", l.admit(self, false, 0)[0], nil)
 	checkErr(t, "end", l.end(self, true, 0).Err, nil)
-	if len(l.marks) != 1 || l.marks[0].Partition.Partition != 0 {
-		t.Fatalf("markers %+v; want that of partition 0 only", l.marks)
-	}
-	checkErr(t, "one more", l.admit(self, false, 1)[0], ErrConcurrent)
-	l.step(Release{tps(1)})
-	if len(l.marks) != 1 {
-		t.Fatal("the marker was sent before the last admission was released")
-	}
-	l.step(Release{tps(1)})
-	l.wantState(CompleteCommit, self)
+	checkErr(t, "admit again", l.admit(self, false, 0)[0], ErrConcurrent)
 }
 
 func TestTimeoutAborts(t *testing.T) {

@@ -107,10 +107,8 @@ func (s *engineEnv) produce(t *testing.T, id string, self Producer, r *rand.Rand
 		if r.IntN(2) == 0 {
 			parts = tps(0, 1, 2)
 		}
-		a := s.c.Admit(id, self, parts, true)
-		errs, err := a.Wait(t.Context())
-		a.Release()
-		if err != nil || errors.Is(errs[0], ErrNotAvailable) {
+		errs := wait(t, s.c.Admit(id, self, parts, true)).Errs
+		if errors.Is(errs[0], ErrNotAvailable) {
 			return
 		}
 		if errors.Is(errs[0], ErrConcurrent) {

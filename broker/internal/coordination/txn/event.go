@@ -27,8 +27,7 @@ type (
 		Partitions []TopicPartition
 		Version    int16 // transaction protocol: 2 when a broker adds partitions for a client
 	}
-	// Admit requests permission to append to partitions, and yields an AdmitResult. The caller must release each
-	// admitted partition after the append.
+	// Admit requests permission to append to partitions, and yields an AdmitResult.
 	Admit struct {
 		Ticket     Ticket
 		Producer   Producer
@@ -36,8 +35,6 @@ type (
 		Implicit   bool      // V2: add missing partitions, and wait up to AdmitWait for a concurrent operation
 		deadline   time.Time // set when the request is parked
 	}
-	// Release reports that admitted appends have completed or were abandoned.
-	Release struct{ Partitions []TopicPartition }
 	// End commits or aborts, and yields an EndResult.
 	End struct {
 		Ticket   Ticket
@@ -73,7 +70,6 @@ type (
 func (Init) isEvent()          {}
 func (Add) isEvent()           {}
 func (Admit) isEvent()         {}
-func (Release) isEvent()       {}
 func (End) isEvent()           {}
 func (Written) isEvent()       {}
 func (MarkerWritten) isEvent() {}

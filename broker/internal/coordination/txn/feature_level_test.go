@@ -15,11 +15,7 @@ func TestFeatureLevelUpgrade(t *testing.T) {
 		defer c.Close()
 		level = 2
 		self := initID(t, c, "id")
-		admission := c.Admit("id", self, tps(0), true)
-		if errs, err := admission.Wait(t.Context()); err != nil || errs[0] != nil {
-			t.Fatal(errs, err)
-		}
-		admission.Release()
+		checkErr(t, "admit", wait(t, c.Admit("id", self, tps(0), true)).Errs[0], nil)
 		time.Sleep(time.Minute + 11*time.Second) // the transaction times out
 		if d, err := c.Describe("id"); err != nil || d.State != CompleteAbort {
 			t.Fatalf("%+v, %v", d, err)

@@ -157,7 +157,6 @@ func TestEpochExhaustion(t *testing.T) {
 	}
 	l.step(MarkerWritten{TopicPartition{"t", 0}, nil})
 	l.wantState(Ongoing, next)
-	l.step(Release{tps(1)})
 
 	l = harnessAt(t, meta(Ongoing, self.ID, self.Epoch, 2))
 	e := l.end(self, true, 2)

@@ -90,7 +90,6 @@ func TestKnownBugs(t *testing.T) {
 					t.Errorf("%+v after %+v", a, epoch)
 				}
 				checkErr(t, "write", l.admit(a.Producer, true, 0)[0], nil)
-				l.step(Release{tps(0)})
 				checkErr(t, "commit", l.end(a.Producer, true, 2).Err, nil)
 			}
 		}},

@@ -72,7 +72,7 @@ func (w *model) act() {
 	case n < 15 && len(w.marking) > 0:
 		w.deliver(w.r.IntN(len(w.marking)), w.r.IntN(5) == 0)
 	case n < 17 && len(w.admissions) > 0:
-		w.release(w.r.IntN(len(w.admissions)))
+		w.appendAdmitted(w.r.IntN(len(w.admissions)))
 	case n < 18 && w.allocating:
 		w.allocate(w.r.IntN(4) == 0)
 	case n < 19:
@@ -136,14 +136,13 @@ func (w *model) deliver(i int, fail bool) {
 	w.step(MarkerWritten{m.Partition, err})
 }
 
-// release appends the records of an admission and releases it.
-func (w *model) release(i int) {
+// appendAdmitted appends the records of an admission.
+func (w *model) appendAdmitted(i int) {
 	a := w.admissions[i]
 	w.admissions = slices.Delete(w.admissions, i, i+1)
 	for _, p := range a.parts {
 		w.logs[p.Partition] = append(w.logs[p.Partition], logEntry{producer: a.producer, serial: a.serial})
 	}
-	w.step(Release{a.parts})
 }
 
 func (w *model) allocate(fail bool) {
@@ -179,7 +178,7 @@ func (w *model) finish() {
 		case w.writing != nil:
 			w.completeWrite(false)
 		case len(w.admissions) > 0:
-			w.release(0)
+			w.appendAdmitted(0)
 		case len(w.marking) > 0:
 			w.deliver(0, false)
 		default:

@@ -163,14 +163,12 @@ func (w *model) checkMark(m SendMarker) {
 	case m.Producer.ID == w.issued.ID && m.Producer.Epoch < w.issued.Epoch:
 		w.fatalf("X4: marker %+v after %+v was issued", m, w.issued)
 	}
-	for _, a := range w.admissions {
-		if slices.Contains(a.parts, m.Partition) {
-			w.fatalf("X5: marker for %+v during an admitted append", m.Partition)
-		}
-	}
 }
 
 func (w *model) marked(m SendMarker) {
+	for _, a := range w.admissions { // the partition's verification guard rejects these appends
+		a.parts = slices.DeleteFunc(a.parts, func(p TopicPartition) bool { return p == m.Partition })
+	}
 	log := w.logs[m.Partition.Partition]
 	w.logs[m.Partition.Partition] = append(log, logEntry{producer: m.Producer, marker: true, commit: m.Commit})
 }

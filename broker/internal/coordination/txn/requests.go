@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"slices"
-	"sync"
 	"time"
 )
 
@@ -41,26 +39,26 @@ func request[T any](c *Coordinator, id string, create bool, failed func(error) T
 }
 
 // submit sends one event to an ID. Exactly one of failed and respond is called, possibly after submit returns.
-func (c *Coordinator) submit(id string, create bool, event func(Ticket) Event, failed func(error), respond func(any)) (e *entry) {
+func (c *Coordinator) submit(id string, create bool, event func(Ticket) Event, failed func(error), respond func(any)) {
 	ticket := Ticket(c.tickets.Add(1))
 	for {
 		e, open := c.find(id, create)
 		switch {
 		case !open:
 			failed(ErrNotAvailable)
-			return nil
+			return
 		case id == "":
 			failed(fmt.Errorf("%w: empty transactional ID", ErrInvalidRequest))
-			return nil
+			return
 		case e == nil && create && !c.opts.IDBudget.Fits(bytesOfID(id)):
 			failed(c.opts.IDBudget.Refuse(ErrNotAvailable))
-			return nil
+			return
 		case e == nil && create:
 			failed(fmt.Errorf("%w: limit of %d transactional IDs reached; retry after unused IDs expire", ErrNotAvailable, c.opts.MaxIDs))
-			return nil
+			return
 		case e == nil:
 			failed(fmt.Errorf("%w: unknown transactional ID %q", ErrInvalidMapping, id))
-			return nil
+			return
 		}
 		if c.step(e, event(ticket), ticket, func(a any) {
 			if a == nil {
@@ -69,7 +67,7 @@ func (c *Coordinator) submit(id string, create bool, event func(Ticket) Event, f
 			}
 			respond(a)
 		}) {
-			return e
+			return
 		} // otherwise the entry died after the lookup; retry
 		c.remove(e)
 	}
@@ -125,19 +123,6 @@ func (c *Coordinator) EndTxn(id string, producer Producer, commit bool, protocol
 	return request(c, id, false, failed, func(t Ticket) Event { return End{t, producer, commit, protocol} })
 }
 
-// Admission is permission to append transactional records. The caller must call Release, whatever the
-// result, because the partitions' markers wait for it.
-type Admission struct {
-	c     *Coordinator
-	reply Reply[[]error]
-
-	mu        sync.Mutex
-	entry     *entry
-	parts     []TopicPartition // the requested partitions; after the result, the admitted ones
-	completed bool
-	released  bool
-}
-
 // Admit must precede a transactional append by Produce (key 0) or TxnOffsetCommit (key 28). It does not modify parts.
 //
 // Under V1 (Produce up to v11, TxnOffsetCommit up to v4) the client must have added the partitions, and the result is
@@ -147,73 +132,14 @@ type Admission struct {
 // Errors are per partition: ErrAbortable, or for all partitions ErrInvalidRequest, ErrInvalidMapping, ErrFenced,
 // ErrConcurrent, ErrTooManyPartitions, ErrNotAvailable or ErrUnsupported. ErrorForVersion adapts them to the request
 // version.
-func (c *Coordinator) Admit(id string, producer Producer, parts []TopicPartition, implicit bool) *Admission {
-	a := &Admission{c: c, reply: Reply[[]error]{make(chan []error, 1)}, parts: parts}
-	failed := func(err error) {
-		a.complete(slices.Repeat([]error{err}, len(parts)))
-	}
+func (c *Coordinator) Admit(id string, producer Producer, parts []TopicPartition, implicit bool) *Reply[AdmitResult] {
+	admit := Admit{Producer: producer, Partitions: parts, Implicit: implicit}
 	if implicit && c.featureLevel() < 2 {
-		failed(ErrUnsupported)
-		return a
+		return readyReply(admit.rejectAll(ErrUnsupported))
 	}
-	admit := func(t Ticket) Event {
-		return Admit{Ticket: t, Producer: producer, Partitions: parts, Implicit: implicit}
-	}
-	e := c.submit(id, false, admit, failed, func(result any) { a.complete(result.(AdmitResult).Errs) })
-	a.mu.Lock()
-	a.entry = e
-	a.mu.Unlock()
-	a.maybeRelease()
-	return a
-}
-
-// Ready reports whether Wait would return immediately.
-func (a *Admission) Ready() bool { return a.reply.Ready() }
-
-// Wait blocks until ctx ends or the result arrives: an error or nil for each partition. It may be called once. The
-// caller must call Release in either case.
-func (a *Admission) Wait(ctx context.Context) ([]error, error) { return a.reply.Wait(ctx) }
-
-// Release reports that no more records will be appended. It is idempotent and may be called at any time.
-func (a *Admission) Release() {
-	a.mu.Lock()
-	a.released = true
-	a.mu.Unlock()
-	a.maybeRelease()
-}
-
-func (a *Admission) complete(errs []error) {
-	var in []TopicPartition
-	for i, p := range a.parts {
-		if errs[i] == nil {
-			in = append(in, p)
-		}
-	}
-	a.mu.Lock()
-	a.parts, a.completed = in, true
-	a.mu.Unlock()
-	a.reply.c <- errs
-	a.maybeRelease()
-}
-
-// maybeRelease sends the Release event once the result has arrived, the entry is known and Release has been called.
-func (a *Admission) maybeRelease() {
-	a.mu.Lock()
-	var in []TopicPartition
-	e := a.entry
-	if a.completed && a.released && e != nil {
-		in, a.parts = a.parts, nil
-	}
-	a.mu.Unlock()
-	if len(in) > 0 {
-		a.c.step(e, Release{in}, 0, nil)
-	}
-}
-
-// Verify reports for each partition whether it is in the ongoing transaction (key 24, versions 4 and 5, verifyOnly). It
-// serves other brokers and withholds no marker. Errors: as Admit.
-func (c *Coordinator) Verify(id string, producer Producer, parts []TopicPartition) []error {
-	a := c.Admit(id, producer, parts, false)
-	defer a.Release()
-	return <-a.reply.c // never parked
+	return request(c, id, false, admit.rejectAll, func(t Ticket) Event {
+		e := admit
+		e.Ticket = t
+		return e
+	})
 }

@@ -29,7 +29,7 @@ func TestRequestsAreChecked(t *testing.T) {
 		checkErr(t, "add", wait(t, c.AddPartitions(id, Producer{1, 0}, tps(0), 0)).Err, want)
 		checkErr(t, "add offsets", wait(t, c.AddOffsets(ctx, id, Producer{1, 0}, "g")).Err, want)
 		checkErr(t, "end", wait(t, c.EndTxn(id, Producer{1, 0}, true, 2)).Err, want)
-		checkErr(t, "verify", c.Verify(id, Producer{1, 0}, tps(0, 1))[1], want)
+		checkErr(t, "verify", wait(t, c.Admit(id, Producer{1, 0}, tps(0, 1), false)).Errs[1], want)
 	}
 	_, err := c.Describe("unknown")
 	checkErr(t, "describe", err, ErrNotFound)
@@ -43,68 +43,29 @@ func TestRequestsAreChecked(t *testing.T) {
 	}
 }
 
-func TestAdmissions(t *testing.T) {
+// An implicit admission waits for a write in flight, and for the markers of the previous transaction up to AdmitWait.
+func TestParkedAdmissions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := new(fakeEnv)
+		r := &fakeEnv{hold: true}
 		c := r.start(t)
 		defer c.Close()
 		self := initID(t, c, "id")
-		admit := func(producer Producer, parts ...int32) *Admission {
-			return c.Admit("id", producer, tps(parts...), true)
-		}
-		a := admit(self, 0, 1)
-		b := admit(self, 2) // while the first is being written
-		for _, one := range []*Admission{a, b} {
-			if errs, err := one.Wait(t.Context()); err != nil || errs[0] != nil {
-				t.Fatal(errs, err)
-			}
-		}
-		b.Release()
-		next := wait(t, c.EndTxn("id", self, true, 2)).Producer
-		early := admit(next, 0) // before the markers are written
-		synctest.Wait()
-		if len(r.markers()) != 1 || early.Ready() {
-			t.Errorf("X5: %+v", r.markers())
-		}
-		gone := admit(next, 1)
-		gone.Release() // before the result: the client disconnected
-		a.Release()
-		a.Release()
-		if errs, err := early.Wait(t.Context()); err != nil || errs[0] != nil {
-			t.Fatal(errs, err)
-		}
-		synctest.Wait()
-		if len(r.markers()) != 3 || !gone.Ready() {
-			t.Errorf("%+v", r.markers())
-		}
-		early.Release()
-		checkErr(t, "end", wait(t, c.EndTxn("id", next, false, 2)).Err, nil)
-		synctest.Wait()
-		if d, _ := c.Describe("id"); d.State != CompleteAbort {
-			t.Errorf("%+v; want CompleteAbort", d)
-		}
-	})
-}
+		first, second := c.Admit("id", self, tps(0), true), c.Admit("id", self, tps(1), true)
+		checkErr(t, "first", wait(t, first).Errs[0], nil)
+		checkErr(t, "second", wait(t, second).Errs[0], nil)
 
-func TestParkedAdmissionsTimeOut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := new(fakeEnv)
-		c := r.start(t)
-		defer c.Close()
-		self := initID(t, c, "id")
-		a := c.Admit("id", self, tps(0), true)
-		if errs, err := a.Wait(t.Context()); err != nil || errs[0] != nil {
-			t.Fatal(errs, err)
-		}
-		next := wait(t, c.EndTxn("id", self, true, 2)).Producer // a withholds the marker
+		next := wait(t, c.EndTxn("id", self, true, 2)).Producer
 		began := time.Now()
-		parked := c.Admit("id", next, tps(0), true)
-		errs, err := parked.Wait(t.Context())
-		if err != nil || !errors.Is(errs[0], ErrConcurrent) || time.Since(began) != 100*time.Millisecond {
-			t.Errorf("after %v: %v, %v", time.Since(began), errs, err)
+		checkErr(t, "before the markers", wait(t, c.Admit("id", next, tps(0), true)).Errs[0], ErrConcurrent)
+		if waited := time.Since(began); waited != 100*time.Millisecond {
+			t.Errorf("rejected after %v, want AdmitWait", waited)
 		}
-		parked.Release()
-		a.Release()
+		parked := c.Admit("id", next, tps(0), true)
+		synctest.Wait()
+		for _, done := range r.held {
+			done(nil)
+		}
+		checkErr(t, "after the markers", wait(t, parked).Errs[0], nil)
 	})
 }
 
@@ -120,24 +81,14 @@ func TestConcurrentProducers(t *testing.T) {
 			id := fmt.Sprint("id-", n)
 			self := initID(t, c, id)
 			for i := range rounds {
-				var a *Admission
-				for {
-					a = c.Admit(id, self, tps(int32(n)), true)
-					errs, err := a.Wait(t.Context())
-					if err != nil {
-						t.Error(err)
-						return
-					}
-					if errs[0] == nil {
-						break
-					}
-					a.Release()
-					if !errors.Is(errs[0], ErrConcurrent) {
-						t.Error(errs[0])
-						return
-					}
+				err := ErrConcurrent
+				for errors.Is(err, ErrConcurrent) {
+					err = wait(t, c.Admit(id, self, tps(int32(n)), true)).Errs[0]
 				}
-				go a.Release()
+				if err != nil {
+					t.Error(err)
+					return
+				}
 				e := wait(t, c.EndTxn(id, self, i%2 == 0, 2))
 				if e.Err != nil {
 					t.Error(e.Err)
@@ -171,10 +122,7 @@ func TestVersionGatesProtocol2(t *testing.T) {
 	for version := range int16(2) {
 		c := new(fakeEnv).start(t, func(o *Options) { o.Version = version })
 		self := initID(t, c, "id")
-		a := c.Admit("id", self, tps(0), true)
-		errs, _ := a.Wait(t.Context())
-		checkErr(t, "admit", errs[0], ErrUnsupported)
-		a.Release()
+		checkErr(t, "admit", wait(t, c.Admit("id", self, tps(0), true)).Errs[0], ErrUnsupported)
 		checkErr(t, "add", wait(t, c.AddPartitions("id", self, tps(0), 0)).Err, nil)
 		checkErr(t, "end", wait(t, c.EndTxn("id", self, true, 2)).Err, ErrUnsupported)
 		checkErr(t, "V1 end", wait(t, c.EndTxn("id", self, true, 0)).Err, nil)

@@ -22,8 +22,7 @@ type txnAddition struct {
 	parts     []txn.TopicPartition
 	code      wire.ErrorCode // for partitions without an error of their own
 	reply     *txn.Reply[txn.AddResult]
-	admission *txn.Admission // when another broker asks
-	errs      []error        // verification results
+	admission *txn.Reply[txn.AdmitResult] // when another broker asks
 }
 
 func addPartitionsToTxn(r *request) (listen.Pending, error) {
@@ -73,7 +72,6 @@ func addPartitionsToTxn(r *request) (listen.Pending, error) {
 		return resp
 	}
 	return r.respondAfterReplication(ready, func(ctx context.Context) (wire.Message, error) {
-		defer releaseAll(all) // including those skipped after an error
 		for _, a := range all {
 			if err := a.finish(ctx, r); err != nil {
 				return nil, err
@@ -86,15 +84,6 @@ func addPartitionsToTxn(r *request) (listen.Pending, error) {
 		}
 		return build()
 	}), nil
-}
-
-// releaseAll unblocks the transactions' markers. The requesting broker's log rejects late records itself.
-func releaseAll(all []*txnAddition) {
-	for _, a := range all {
-		if a.admission != nil {
-			a.admission.Release()
-		}
-	}
 }
 
 // begin builds the response and calls the coordinator. A transaction gets all of its partitions or none.
@@ -133,7 +122,7 @@ func (a *txnAddition) begin(r *request, protocol int16) {
 	case err != nil:
 		a.code = r.s.codeOf(err)
 	case a.verify:
-		a.errs = c.Verify(a.id, a.producer, a.parts)
+		a.admission = c.Admit(a.id, a.producer, a.parts, false)
 	case protocol >= 2: // waits for the previous transaction to end, which saves the client a retry
 		a.admission = c.Admit(a.id, a.producer, a.parts, true)
 	default:
@@ -153,15 +142,12 @@ func (a *txnAddition) finish(ctx context.Context, r *request) error {
 		code = func(int) wire.ErrorCode { return one }
 	}
 	if a.admission != nil {
-		errs, err := a.admission.Wait(ctx)
+		admitted, err := a.admission.Wait(ctx)
 		if err != nil {
 			return err
 		}
-		a.errs = errs
-	}
-	if a.errs != nil {
 		code = func(i int) wire.ErrorCode {
-			return r.s.codeOf(txn.ErrorForVersion(txn.OpAddPartitions, r.version, a.errs[i]))
+			return r.s.codeOf(txn.ErrorForVersion(txn.OpAddPartitions, r.version, admitted.Errs[i]))
 		}
 	}
 	a.fill(code)

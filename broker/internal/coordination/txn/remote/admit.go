@@ -28,8 +28,8 @@ const (
 	retryBackoff = 20 * time.Millisecond
 )
 
-// Admit is txn.Coordinator.Admit for a local or remote coordinator, and returns an error or nil per partition. It
-// withholds no marker, so the partition must reject an append that follows one. It fails only if ctx ends.
+// Admit is txn.Coordinator.Admit for a local or remote coordinator, and returns an error or nil per partition. The
+// partition must reject an append that follows one. It fails only if ctx ends.
 func (c *Coordinators) Admit(ctx context.Context, id string, producer txn.Producer, parts []txn.TopicPartition,
 	implicit bool) ([]error, error) {
 	deadline, backoff := time.Now().Add(retryTimeout), dispatch.Backoff{Min: retryBackoff}
@@ -62,9 +62,8 @@ func (c *Coordinators) admit(ctx context.Context, id string, producer txn.Produc
 		if err != nil {
 			return nil, err
 		}
-		admission := local.Admit(id, producer, parts, implicit)
-		defer admission.Release()
-		return admission.Wait(ctx)
+		admitted, err := local.Admit(id, producer, parts, implicit).Wait(ctx)
+		return admitted.Errs, err
 	case at.Leader.Address == "":
 		return nil, errNoLeader
 	}
