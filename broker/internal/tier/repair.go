@@ -21,6 +21,9 @@ func defective(err error) bool {
 // errUnsettled postpones an upload until a new leader has learned the high watermark.
 var errUnsettled = errors.New("the new leader's high watermark has not caught up yet")
 
+// errNotLost ends a round that took the manifest for lost, and then could read it. The next round keeps its leader epochs.
+var errNotLost = errors.New("the store has the manifest after all")
+
 // suspect notes that objects may be missing or corrupt. Local retention stops until a round has checked them (R10).
 func (l *leader) suspect(names ...string) {
 	l.mu.Lock()
@@ -82,7 +85,7 @@ func (r *round) check(ctx context.Context) (d damage, err error) {
 	case err != nil:
 		return d, err
 	case r.lost:
-		return d, errors.New("the store has the manifest after all")
+		return d, errNotLost
 	}
 	if d.cause != nil || d.suspects[manifest] {
 		d.from, d.to = local, r.next.End
@@ -111,6 +114,9 @@ func (r *round) checkObjects(ctx context.Context, d *damage) error {
 			continue
 		}
 		page, err := fetch[*format.Page](ctx, r.Reader, r.pageSource(r.name, ref))
+		if err == nil && r.lost { // its only page stands for the manifest
+			return errNotLost
+		}
 		if err != nil {
 			if page, d.unread[ref.Base] = r.standIn(ref), ref; note(page.Objects[0], err) != nil {
 				return err
