@@ -152,9 +152,15 @@ func (w *world) checkAssignment(before *meta.Image, was, at meta.Replicas) {
 // finishLayout checks V47 in a healed cluster.
 func (w *world) finishLayout() {
 	n := w.nodes[w.rng.IntN(len(w.nodes))]
-	for _, o := range w.nodes {
-		w.setCordon(o, o == n)
-	}
+	w.expect(40*time.Second, "V47: the cordons are set", func() string { // retries, because a cordoned controller resigns
+		for _, o := range w.nodes {
+			if w.newest.Cordoned(o.id) != (o == n) {
+				w.setCordon(o, o == n)
+				return fmt.Sprint("the change for broker ", o.id)
+			}
+		}
+		return ""
+	})
 	settle := func(what string, missing func() string) {
 		w.sleep(2 * time.Second) // for the reassignments to begin
 		w.expect(40*time.Second, "V47: "+what, func() string { return cmp.Or(w.unsettled(), missing()) })
