@@ -229,12 +229,12 @@ func (x *Files) FloorTime(ms int64) (pos int64, err error) {
 // It skips corrupt entries. Errors: disk.ErrFault, ErrCorrupt.
 func (x *Files) NextPosition(pos int64) (next int64, ok bool, err error) {
 	err = disk.Guard(func() {
-		i := sort.Search(x.offsets.n, func(i int) bool { return x.pos(i) >= pos })
-		for !x.offsets.intact(i) {
-			i += sumEntries - i%sumEntries
-		}
-		if ok = i < x.offsets.n; ok {
-			next = x.pos(i)
+		for from := 0; from < x.offsets.n && !ok; { // a corrupt entry can end a search early, so search again behind it
+			i := from + sort.Search(x.offsets.n-from, func(i int) bool { return x.pos(from+i) >= pos })
+			if ok = i < x.offsets.n && x.offsets.intact(i); ok {
+				next = x.pos(i)
+			}
+			from = i - i%sumEntries + sumEntries
 		}
 	})
 	next, err = x.checked(next, err)

@@ -236,8 +236,8 @@ func TestLookupsAvoidEntriesThatChanged(t *testing.T) {
 		all[i].Stamp(p.BaseOffset(), 1)
 	}
 	_, x, _ := both(t, disk.OS{}, dir, all, size, 1)
-	for range 100 {
-		name := fileName(dir, base, []string{OffsetSuffix, TimeSuffix}[rng.IntN(2)])
+	check := func(suffix string, at int64, mask byte) {
+		name := fileName(dir, base, suffix)
 		f, err := os.OpenFile(name, os.O_RDWR, 0)
 		if err != nil {
 			t.Fatal(err)
@@ -246,8 +246,8 @@ func TestLookupsAvoidEntriesThatChanged(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		at := rng.Int64N(int64(len(whole)))
-		if _, err := f.WriteAt([]byte{whole[at] ^ 1<<rng.IntN(8)}, at); err != nil {
+		at %= int64(len(whole))
+		if _, err := f.WriteAt([]byte{whole[at] ^ mask}, at); err != nil {
 			t.Fatal(err)
 		}
 		for _, p := range all {
@@ -264,5 +264,13 @@ func TestLookupsAvoidEntriesThatChanged(t *testing.T) {
 		if _, err := f.WriteAt(whole[at:at+1], at); errors.Join(err, f.Close()) != nil {
 			t.Fatal("cannot restore the index:", err)
 		}
+	}
+	for range 100 {
+		check([]string{OffsetSuffix, TimeSuffix}[rng.IntN(2)], rng.Int64(), 1<<rng.IntN(8))
+	}
+	entries, _ := x.Len()
+	for i := range int64(entries) { // a huge offset or position misleads a binary search
+		check(OffsetSuffix, i*offsetEntry, 0x40)
+		check(OffsetSuffix, i*offsetEntry+4, 0x40)
 	}
 }
