@@ -289,6 +289,7 @@ test-docs: build ## run every shell block of the guides that is not marked as sk
 .PHONY: crash
 crash: CRASH_STATES ?= 1000000
 crash: LACKS ?= 100000
+crash: CUTS ?= -1
 crash: KILLS ?= 5000
 crash: POWERCUTS ?= 100
 crash: FILLS ?= 100
@@ -299,9 +300,9 @@ crash: SEEDS ?= 1000000
 crash: LEADERS ?= 5000
 crash: CHAOS ?= 2000
 crash: export TEST_NIGHTLY := 1
-crash: build ## crash and fault-injection tests that look for data loss, for hours; CRASH_STATES=1000000 LACKS=100000 KILLS=5000 POWERCUTS=100 FILLS=100 FAULTS=10 FLIPS=-1 LIES=2000 SEEDS=1000000 LEADERS=5000 CHAOS=2000
+crash: build ## crash and fault-injection tests that look for data loss, for hours; CRASH_STATES=1000000 LACKS=100000 CUTS=-1 KILLS=5000 POWERCUTS=100 FILLS=100 FAULTS=10 FLIPS=-1 LIES=2000 SEEDS=1000000 LEADERS=5000 CHAOS=2000
 	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./engine -run '^Test(Crash|Shortage)Anywhere$$' -crash.states=$(CRASH_STATES) -shortage.states=$(LACKS)
-	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./broker -run '^TestPowerCut' -broker.cuts=-1
+	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./broker -run '^TestPowerCut' -broker.cuts=$(CUTS)
 	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./engine/proof -proof.kills=$(KILLS) -proof.powercuts=$(POWERCUTS) -proof.fills=$(FILLS) \
 		-proof.faults=$(FAULTS) -proof.flips=$(FLIPS) -proof.lies=$(LIES)
 	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 72h ./broker/sim -run '^(TestSeeds|TestTransactions|TestCorruption|TestAdminOperations|TestForceQuorum|TestPipelining|TestBursts|TestFullDisks|TestModel|TestPlanted)$$' -sim.seeds=$(SEEDS) -sim.planted=-1 -model.histories=10000

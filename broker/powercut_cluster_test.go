@@ -19,7 +19,7 @@ import (
 // there once, and the cluster accepts writes.
 func TestPowerCutsOfACluster(t *testing.T) {
 	t.Parallel()
-	seed, n := testenv.Seed(*cutSeed), testenv.Size(1, 2)
+	seed, n := testenv.Seed(*cutSeed), max(*cuts/5, 1)
 	if *cuts < 0 {
 		n = 100
 	}

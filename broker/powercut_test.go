@@ -25,7 +25,7 @@ var (
 	cutSeed = flag.Uint64("broker.cutseed", 0, "seed for the data that survives a power cut; 0: fixed, or fresh in a nightly run")
 	cutStep = flag.Int("broker.cutstep", 0, "cut the power at this operation only; 0: see broker.cuts")
 	cuts    = flag.Int("broker.cuts", testenv.Size(5, 15),
-		"number of evenly spread power cuts for each protocol; -1: at each of about 500 operations")
+		"number of evenly spread power cuts for each protocol, and five times those of a cluster; -1: at each of about 500 operations")
 )
 
 // cutDisk is an in-memory disk that loses power at its nth mutating operation. Later operations fail, and left holds
