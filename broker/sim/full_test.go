@@ -21,8 +21,11 @@ func (w *world) fillSome() {
 	for _, n := range w.nodes {
 		n.setFull(all || w.chance(3))
 	}
+	idle := w.rng.IntN(w.limits.partitions + 1) // a full replica stays in the ISR only of an idle partition
 	for range 80 {
-		w.produce(int32(w.rng.IntN(w.limits.partitions)), true, func(bool) {})
+		if index := w.rng.IntN(w.limits.partitions); index != idle {
+			w.produce(int32(index), true, func(bool) {})
+		}
 		w.sleep(100 * time.Millisecond)
 	}
 	before := w.newest.ByID.Get(w.topic).Replicas
