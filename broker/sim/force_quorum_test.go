@@ -112,6 +112,7 @@ func (w *world) fork() (back func()) {
 		w.newest = newest
 		for at, t := range w.oracles {
 			old := was[at]
+			t.voidHigh = max(t.voidHigh, t.high)
 			t.seen, t.seenIn, t.high = slices.Clip(old.seen), slices.Clip(old.seenIn), old.high
 			t.ackedLocally, t.leaderChanges = slices.Clip(old.ackedLocally), slices.Clip(old.leaderChanges)
 		}

@@ -17,6 +17,7 @@ type oracle struct {
 	seen          []entry       // the committed batches, as first exposed to consumers
 	seenIn        []batch.Epoch // the epoch in which each of them was committed
 	high          batch.Offset
+	voidHigh      batch.Offset // the highest in the discarded history of an old quorum
 	start         batch.Offset // the highest log start offset of any leader
 	deleted       batch.Offset // the highest acknowledged DeleteRecords offset
 	values        map[logPosition]uint64
@@ -70,6 +71,11 @@ func (t *oracle) find(at batch.Offset) int {
 
 // expose records and checks that consumers of a replica can now read [from, high).
 func (t *oracle) expose(r *replica, from, high batch.Offset) {
+	if t.high < t.voidHigh { // a replica may have checkpointed that high watermark, which counts only once it leads
+		if from = min(from, t.high); r.role.Leader != r.p.n.id {
+			high = min(high, t.high)
+		}
+	}
 	grown, next := false, max(from, r.log.start)
 	for _, e := range r.log.read(from, high, 1<<30) {
 		if e.base > next {
