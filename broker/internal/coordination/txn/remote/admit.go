@@ -29,7 +29,7 @@ const (
 )
 
 // Admit is txn.Coordinator.Admit for a local or remote coordinator, and returns an error or nil per partition. The
-// partition must reject an append that follows one. It fails only if ctx ends.
+// partition must reject an append that follows a marker. It fails only if ctx ends.
 func (c *Coordinators) Admit(ctx context.Context, id string, producer txn.Producer, parts []txn.TopicPartition,
 	implicit bool) ([]error, error) {
 	deadline, backoff := time.Now().Add(retryTimeout), dispatch.Backoff{Min: retryBackoff}
