@@ -197,6 +197,7 @@ func TestThreadsAreCounted(t *testing.T) {
 }
 
 func TestFillCacheLeavesNothing(t *testing.T) {
+	t.Setenv("FILL", "")
 	dir := t.TempDir()
 	var info unix.Sysinfo_t
 	if err := unix.Sysinfo(&info); err != nil {
@@ -226,6 +227,16 @@ func TestFillCacheLeavesNothing(t *testing.T) {
 	}
 	if _, err := FillCache(dir+"/none", 0); err == nil {
 		t.Error("no error for a missing directory")
+	}
+	t.Setenv("FILL", "0")
+	if filled, err = FillCache(dir, 0); err != nil || filled != 0 {
+		t.Errorf("with FILL=0: %v, %d bytes", err, filled)
+	}
+	if err := Settle(dir, time.Millisecond); err != nil {
+		t.Error(err)
+	}
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("Settle left %v, %v", left, err)
 	}
 	all := holes
 	EmptyCache()

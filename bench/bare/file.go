@@ -3,7 +3,6 @@ package bare
 import (
 	"encoding/binary"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"sync/atomic"
@@ -111,55 +110,4 @@ func Drop(name string) (cached int64, err error) {
 		return 0, nil // cachestat needs Linux 6.5; assume that the advice worked
 	}
 	return int64(st.Cache), nil
-}
-
-// holes holds the files of FillCache. Closing one frees its cached pages.
-var holes []*os.File
-
-// EmptyCache undoes FillCache, for benchmarks that write little. Writers then avoid the CPU and latency cost of page
-// reclaim, but get untouched memory.
-func EmptyCache() {
-	for _, f := range holes {
-		_ = f.Close() // read-only
-	}
-	holes = nil
-}
-
-// LeaveFree is the number of bytes that FillCache should leave free for a benchmark that writes new files.
-const LeaveFree = 512 << 20
-
-// FillCache turns all free memory except leave bytes into page cache, as on a long-running machine, by reading a sparse
-// file in dir. It returns the number of bytes filled, which remain reclaimable.
-//
-// A virtual machine's host often backs free memory only on first touch. Writing new files would then measure the host's
-// page faults: 0.4 GB/s where the engine writes 1 GB/s to backed memory.
-//
-// The file is unlinked, occupies no blocks, and disappears at EmptyCache or process exit. FillCache is not safe for
-// concurrent use.
-func FillCache(dir string, leave int64) (filled int64, err error) {
-	var info unix.Sysinfo_t
-	if err := unix.Sysinfo(&info); err != nil {
-		return 0, fmt.Errorf("sysinfo: %w", err)
-	}
-	size := int64(info.Freeram)*int64(info.Unit) - leave
-	if size <= 0 {
-		return 0, nil
-	}
-	f, err := os.CreateTemp(dir, "hole")
-	if err != nil {
-		return 0, err
-	}
-	holes = append(holes, f)
-	if err = os.Remove(f.Name()); err == nil {
-		err = f.Truncate(size)
-	}
-	for p, off := make([]byte, 1<<20), int64(0); off < size && err == nil; off += int64(len(p)) {
-		if _, err = f.ReadAt(p, off); err == io.EOF {
-			err = nil
-		}
-	}
-	if err != nil {
-		return 0, fmt.Errorf("fill the page cache: %w", err)
-	}
-	return size, nil
 }

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -17,39 +19,69 @@ import (
 	"github.com/streambus/streambus/bench/bare"
 )
 
-// writeDirect measures the raw device in MB/s, with 4 MiB O_DIRECT writes to newly allocated blocks, each followed by
-// fdatasync. It returns errors.ErrUnsupported if the file system lacks O_DIRECT or fallocate.
-func writeDirect(dir string, bytes int64) (float64, error) {
-	const block, hugePage = 4 << 20, 2 << 20
-	name := filepath.Join(dir, "device")
-	defer func() { _ = os.Remove(name) }() // the directory is removed at the end in any case
-	f, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY|unix.O_DIRECT, 0o600)
+// directFile is a preallocated file that is written by direct I/O.
+type directFile struct {
+	*os.File
+	buf    []byte // aligned memory to write from
+	mapped []byte // holds buf
+	end    int64
+}
+
+// createDirect returns errors.ErrUnsupported if the file system lacks O_DIRECT or fallocate.
+func createDirect(dir string, fileBytes int64, bufBytes int) (_ *directFile, err error) {
+	const hugePage = 2 << 20
+	f := new(directFile)
+	f.File, err = os.OpenFile(filepath.Join(dir, "device"), os.O_CREATE|os.O_WRONLY|unix.O_DIRECT, 0o600)
 	if errors.Is(err, unix.EINVAL) {
-		return 0, fmt.Errorf("O_DIRECT: %w", errors.ErrUnsupported)
+		return nil, fmt.Errorf("O_DIRECT: %w", errors.ErrUnsupported)
 	} else if err != nil {
-		return 0, err
+		return nil, err
 	}
-	defer func() { _ = f.Close() }() // already synced
-	bytes = (bytes + block - 1) / block * block
-	if err := unix.Fallocate(int(f.Fd()), 0, 0, bytes); err != nil {
-		return 0, fmt.Errorf("fallocate: %w", err)
+	if err := unix.Fallocate(int(f.Fd()), 0, 0, fileBytes); err != nil {
+		f.remove()
+		return nil, fmt.Errorf("fallocate: %w", err)
 	}
 	// Huge pages are contiguous, so the kernel can hand the device few, large segments.
-	mapped, err := unix.Mmap(-1, 0, block+hugePage, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
-	if err != nil {
-		return 0, fmt.Errorf("mmap: %w", err)
+	if f.mapped, err = unix.Mmap(-1, 0, bufBytes+hugePage, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE); err != nil {
+		f.remove()
+		return nil, fmt.Errorf("mmap: %w", err)
 	}
-	defer func() { _ = unix.Munmap(mapped) }()   // cannot fail for a valid mapping
-	_ = unix.Madvise(mapped, unix.MADV_HUGEPAGE) // only advice
-	buf := mapped[-uintptr(unsafe.Pointer(&mapped[0]))%hugePage:][:block]
-	copy(buf, bare.Payload(block))
+	_ = unix.Madvise(f.mapped, unix.MADV_HUGEPAGE) // only advice
+	f.buf = f.mapped[-uintptr(unsafe.Pointer(&f.mapped[0]))%hugePage:][:bufBytes]
+	copy(f.buf, bare.Payload(bufBytes))
+	return f, nil
+}
+
+// append writes parts of f.buf at the end of the file, and flushes them.
+func (f *directFile) append(bufs ...[]byte) error {
+	size := 0
+	for _, b := range bufs {
+		size += len(b)
+	}
+	if n, err := unix.Pwritev(int(f.Fd()), bufs, f.end); n < size {
+		return fmt.Errorf("write %s: %w", f.Name(), cmp.Or(err, io.ErrShortWrite))
+	}
+	f.end += int64(size)
+	return os.NewSyscallError("fdatasync", unix.Fdatasync(int(f.Fd())))
+}
+
+// remove ignores errors: the data is synced, and the directory is removed at the end in any case.
+func (f *directFile) remove() { _, _, _ = unix.Munmap(f.mapped), f.Close(), os.Remove(f.Name()) }
+
+// writeDirect measures the raw device in MB/s, with 4 MiB O_DIRECT writes to newly allocated blocks, each followed by
+// fdatasync. Errors: those of createDirect.
+func writeDirect(dir string, bytes int64) (float64, error) {
+	const block = 4 << 20
+	bytes = (bytes + block - 1) / block * block
+	f, err := createDirect(dir, bytes, block)
+	if err != nil {
+		return 0, err
+	}
+	defer f.remove()
 	begin := time.Now()
-	for at := int64(0); at < bytes; at += block {
-		if _, err := f.WriteAt(buf, at); err != nil {
+	for f.end < bytes {
+		if err := f.append(f.buf); err != nil {
 			return 0, err
-		}
-		if err := unix.Fdatasync(int(f.Fd())); err != nil {
-			return 0, fmt.Errorf("fdatasync: %w", err)
 		}
 	}
 	return float64(bytes) / 1e6 / time.Since(begin).Seconds(), nil

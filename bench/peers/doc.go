@@ -16,6 +16,7 @@
 //	codecs.go      the CPU cost of compressed batches; it runs only if -loads names it
 //	bulk.go        one run of a bulk load
 //	disk.go        the raw device baseline and the disk's counters
+//	bareserver.go  the baseline that adds the network to the device
 //	report.go      output
 //
 // Package bench/internal/harness has the processes and the raw client.

@@ -7,11 +7,13 @@ require (
 	github.com/nats-io/nats.go v1.55.0
 	github.com/streambus/streambus v0.0.0-00010101000000-000000000000
 	github.com/twmb/franz-go v1.22.2
+	golang.org/x/sync v0.24.0
 	golang.org/x/sys v0.49.0
 )
 
 require (
 	github.com/antithesishq/antithesis-sdk-go v0.8.0-default-no-op // indirect
+	github.com/edsrzf/mmap-go v1.2.0 // indirect
 	github.com/google/go-tpm v0.9.8 // indirect
 	github.com/klauspost/compress v1.20.3 // indirect
 	github.com/minio/highwayhash v1.0.4 // indirect

@@ -49,6 +49,7 @@ type plan struct {
 	loads         []string
 	baselineLoads []string
 	fill          bool
+	settleTime    time.Duration
 }
 
 // shortLoads names the loads of short.go in -loads.
@@ -62,7 +63,8 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	f.DurationVar(&p.idleTime, "idle", time.Minute, "how long the memory load leaves the brokers idle")
 	f.IntVar(&p.count, "count", 3, "rounds")
 	f.StringVar(&p.baseline, "baseline", "", "another streambus program to compare with")
-	f.BoolVar(&p.fill, "fill", true, "turn free memory into page cache before each load")
+	f.BoolVar(&p.fill, "fill", bare.Filling(), "turn free memory into page cache before each load; FILL=0 turns it off")
+	f.DurationVar(&p.settleTime, "settle", 2500*time.Millisecond, "how long the disk must not stall before a sustained load")
 	mib := f.Int64("mib", 3200, "MiB that a sustained load produces; the warm-up is scaled by it too")
 	loads := f.String("loads", strings.Join(all, ","), "loads to run; there is also "+codecsLoad)
 	baselineLoads := f.String("baseline-loads", "mixed", "sustained loads that -baseline runs")
@@ -190,7 +192,7 @@ func (p *paths) kafkaMissing() error {
 // describe prints settings and versions as configuration lines.
 func (p *plan) describe(out io.Writer, sides []side) {
 	fmt.Fprintf(out, "pkg: github.com/streambus/streambus/bench/peers\nsettings: %s\n", settings)
-	if p.fill {
+	if p.fill && bare.Filling() {
 		fmt.Fprintf(out, "memory-before: all but %d MiB of free memory is turned into page cache before each load\n", bare.LeaveFree>>20)
 	}
 	fmt.Fprintf(out, "warm-up: %d MiB are written to each side before it is measured\n", p.warmBytes()>>20)

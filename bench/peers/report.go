@@ -92,7 +92,7 @@ func reportSustained(out io.Writer, all results) error {
 		for _, m := range sustainedMeasures {
 			key, before := m.name+"/"+l.name, text.Len()
 			name := fmt.Sprintf("BenchmarkSustained/load=%s/measure=%s-%s/better=%s", l.name, m.name, m.unit, m.better)
-			for _, peer := range []string{"kafka", device, baseline, newBroker} {
+			for _, peer := range []string{"kafka", device, bareSide, baseline, newBroker} {
 				if line, ok := compare(all[streambus], all[peer], key); ok {
 					fmt.Fprintf(&text, "%s/peer=%s\t%s\n", name, peer, line)
 				}

@@ -16,12 +16,13 @@ type side struct {
 	sustained bool // takes part in the sustained loads
 }
 
-// Names of special sides. The device has results but no process, and newBroker has a process for each load.
+// Names of special sides. The device and the bare server have no process, and newBroker has a process for each load.
 const (
 	streambus = "streambus-fsync"
 	pageCache = "streambus-page-cache"
 	baseline  = "baseline"
 	device    = "device"
+	bareSide  = "bare-server"
 	newBroker = "new"
 )
 

@@ -17,13 +17,13 @@ func TestSustainedLoads(t *testing.T) {
 	var out, errs bytes.Buffer
 	names := slices.DeleteFunc(loadNames(), func(name string) bool { return name == javaLoad })
 	args := []string{"-bin", testenv.Bin(t), "-baseline", testenv.Program(t, "streambus"), "-loads", strings.Join(names, ","),
-		"-mib", "16", "-round", "10ms", "-idle", "10ms", "-count", "1", "-fill=false", "none"}
+		"-mib", "16", "-round", "10ms", "-idle", "10ms", "-count", "1", "-fill=false", "-settle", "0", "none"}
 	if err := run(t.Context(), args, &out, &errs); err != nil {
 		t.Fatalf("%v\n%s", err, errs.String())
 	}
 	for _, want := range []string{
 		"load=1MB/measure=synced-MB_s/", "load=64KB/measure=CPU-s_GB/", "load=tail/measure=retained-ratio/",
-		"load=tail/measure=disk-read-MB/",
+		"load=tail/measure=disk-read-MB/", "load=stock/measure=synced-MB_s/better=more/peer=bare-server",
 		"load=mixed/measure=small-p99-us/better=less/peer=baseline", "load=rate-1KiB/measure=cores-cores/",
 		"load=rate-10KiB/measure=e2e-p95-us/", "load=stock/measure=ack-p99-us/", "load=stock/measure=small-p50-us/",
 		"load=memory/measure=RSS-loaded-MB/", "load=memory/measure=RSS-idle-MB/",

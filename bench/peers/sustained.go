@@ -75,13 +75,13 @@ func (s *suite) running(l load, round int) []*broker {
 	return slices.DeleteFunc(interleaved(s.brokers, round), func(b *broker) bool { return !s.runs(b.name, l) })
 }
 
-// sustained runs the sustained loads. In a round the device comes first, and then each load on all sides.
+// sustained runs the sustained loads. In a round the limits come first, and then each load on all sides.
 func (s *suite) sustained(ctx context.Context) error {
 	if err := s.warmSustained(ctx); err != nil {
 		return err
 	}
 	for round := range s.count {
-		if err := s.device(round); err != nil {
+		if err := s.limits(ctx, round); err != nil {
 			return err
 		}
 		for _, l := range loads {
@@ -102,7 +102,7 @@ func (s *suite) loadAll(ctx context.Context, round int, l load) error {
 		return s.memory(ctx, round, l)
 	}
 	for _, b := range s.running(l, round) {
-		got, err := s.measure(ctx, b, l, s.bytes)
+		got, err := s.measureSettled(ctx, b, l)
 		if err != nil {
 			return err
 		}
@@ -134,13 +134,14 @@ func (s *suite) warmSustained(ctx context.Context) error {
 	return nil
 }
 
-// device measures the raw device if a load is compared with it. On a file system without O_DIRECT it skips that
-// comparison.
-func (s *suite) device(round int) error {
-	if !slices.ContainsFunc(loads, func(l load) bool { return l.synced() && s.runs(device, l) }) {
+// limits measures the raw device and the bare server for the loads that are compared with them. On a file system without
+// O_DIRECT it skips those comparisons.
+func (s *suite) limits(ctx context.Context, round int) error {
+	compared := slices.DeleteFunc(slices.Clone(loads), func(l load) bool { return !l.synced() || !s.runs(device, l) })
+	if len(compared) == 0 {
 		return nil
 	}
-	if err := bare.Flush(s.root); err != nil {
+	if err := bare.Settle(s.root, s.settleTime); err != nil {
 		return err
 	}
 	throughput, err := writeDirect(s.root, s.bytes)
@@ -150,19 +151,32 @@ func (s *suite) device(round int) error {
 	} else if err != nil {
 		return fmt.Errorf("device: %w", err)
 	}
-	got := figures{}
-	for _, l := range loads {
-		if l.synced() {
-			got["synced/"+l.name] = throughput
+	raw, served := figures{}, figures{}
+	for _, l := range compared {
+		key := "synced/" + l.name
+		if raw[key], err = throughput, bare.Settle(s.root, s.settleTime); err == nil {
+			served[key], err = serveBare(ctx, s.root, l.shape, s.bytes)
+		}
+		if err != nil {
+			return fmt.Errorf("bare server, load %s: %w", l.name, err)
 		}
 	}
-	s.note(round, device, got)
+	s.note(round, device, raw)
+	s.note(round, bareSide, served)
 	return nil
 }
 
 // synced reports whether the load is about the cost of writing: it ends with a sync and is compared with the device.
 func (l load) synced() bool {
 	return l.records > 0 && l.consumers == 0 && l.name != mixedLoad && l.name != memoryLoad
+}
+
+// measureSettled is measure at full size, once the disk has recovered from the previous load.
+func (s *suite) measureSettled(ctx context.Context, b *broker, l load) (figures, error) {
+	if err := bare.Settle(s.root, s.settleTime); err != nil {
+		return nil, err
+	}
+	return s.measure(ctx, b, l, s.bytes)
 }
 
 // measure runs a load on one side. The figures' keys end in the load's name.

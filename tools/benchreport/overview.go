@@ -50,4 +50,7 @@ func (d *doc) overview(s set) {
 	for _, row := range rows {
 		d.line("%s", row)
 	}
+	if loads := sustainedRows(s); len(loads) > 0 && loads[0].config["memory-before"] == "" {
+		d.line("\n%s", unfilledNote)
+	}
 }

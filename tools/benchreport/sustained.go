@@ -31,8 +31,8 @@ var (
 		{"e2e-p50-us", "end-to-end p50, µs"}, {"e2e-p95-us", "end-to-end p95, µs"}, {"e2e-p99-us", "end-to-end p99, µs"},
 		{"RSS-loaded-MB", "resident memory after the load, MB"}, {"RSS-idle-MB", "resident memory when idle, MB"},
 	}
-	sustainedPeers = []labelled{{"kafka", "Kafka"}, {"device", "raw device"}, {"baseline", "baseline"},
-		{"new", "new broker"}, {"none", ""}}
+	sustainedPeers = []labelled{{"kafka", "Kafka"}, {"device", "raw device"}, {"bare-server", "bare server"},
+		{"baseline", "baseline"}, {"new", "new broker"}, {"none", ""}}
 )
 
 // label returns the sort position and title of a name component. Unknown ones sort last and keep their name.
@@ -158,8 +158,14 @@ func (d *doc) sustainedSummary(s set) {
 	}
 }
 
+const unfilledNote = "The page cache was not filled before the loads. On a virtual machine that favors StreamBus in the " +
+	"bulk loads, above all in CPU time: Kafka's writes then go to memory that the host must first map."
+
 // sustainedNotes describes the measured loads that differ from a plain bulk load.
 func (d *doc) sustainedNotes(rows set) {
+	if rows[0].config["memory-before"] == "" {
+		d.line("\n%s", unfilledNote)
+	}
 	for i, r := range rows {
 		load := part(r.name, "load")
 		if i > 0 && load == part(rows[i-1].name, "load") {
@@ -189,7 +195,8 @@ func (d *doc) sustained(s set) {
 	d.line("")
 	d.line("`make benchmark-peers`: StreamBus flushes before it acknowledges; Apache Kafka uses its default flush settings and "+
 		"acknowledges from the page cache. A bulk load produces %s to 16 partitions over 16 connections with 5 requests in "+
-		"flight each. The raw device baseline is 4 MiB `O_DIRECT` writes to new blocks, each followed by `fdatasync`. Ratios "+
+		"flight each. The raw device baseline is 4 MiB `O_DIRECT` writes to new blocks, each followed by `fdatasync`. The bare "+
+		"server receives the same load, and only computes its CRCs and group-commits it to one file. Ratios "+
 		"are computed within each round: the median, with minimum and maximum. **Bold: Kafka wins, or a target is missed.** "+
 		"[Benchmarking](../internals/benchmarking.md#sustained-load) describes the loads.", rows[0].config["sustained"])
 	d.sustainedNotes(rows)
