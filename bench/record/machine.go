@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/internal/checks"
 )
 
@@ -59,6 +60,9 @@ func describe(ctx context.Context, dir string) *configuration {
 	c.set("disk", m.disk())
 	c.set("go", runtime.Version())
 	c.set("load", line("/proc/loadavg"))
+	if !bare.Filling() {
+		c.set("page-cache", "not filled (FILL=0)")
+	}
 	c.set("preflight", preflight(checks.Quick(ctx)))
 	return c
 }
