@@ -94,7 +94,7 @@ func (g *grouper) take(dst, queue []Entry) (group, rest []Entry) {
 		g.taken += sizeInFrame(&queue[i])
 	}
 	if g.taken < min(smallGroup, g.limit()) { // not worth a search
-		g.bulk = 0
+		g.endBulk()
 		clear(g.last)
 		dst = append(dst, queue...)
 		clear(queue)
@@ -146,9 +146,18 @@ func (g *grouper) count(queue []Entry) {
 			b.load += g.last[b.log]
 		}
 		if b.tiny() || b.load <= 2*(entrySize+lightBytes) {
-			g.bulk = 0
+			g.endBulk()
 		}
 	}
+}
+
+// endBulk notes that a light log is being written. The budget follows the shorter target at once, because each group
+// that it took to adapt would delay that log.
+func (g *grouper) endBulk() {
+	if g.bulk > mixedGroups {
+		g.budget = min(max(g.budget/int64(bulkGroupTime/groupTime), minBudget), g.ceiling)
+	}
+	g.bulk = 0
 }
 
 // overtake grants the room to the lightest logs, and returns how much they use. Logs of similar load do not overtake

@@ -126,3 +126,23 @@ func TestGroupSizeFollowsTheDisk(t *testing.T) {
 		}
 	}
 }
+
+func TestGroupsShrinkAtOnceForALightLog(t *testing.T) {
+	backlog := func(more ...Entry) (queue []Entry) {
+		for n := range 64 {
+			queue = append(queue, Entry{Log: uint64(n % 16), Batch: someBytes})
+		}
+		return append(queue, more...)
+	}
+	g := newGrouper(32 << 20)
+	for range 50 {
+		g.take(nil, backlog())
+		g.observe(time.Duration(g.taken * 2)) // 500 MB/s
+	}
+	if g.taken < 16<<20 {
+		t.Fatalf("a group of bulk load has %d bytes", g.taken)
+	}
+	if g.take(nil, backlog(Entry{Log: 99, Batch: someBytes[:1000]})); g.taken > minBudget {
+		t.Errorf("the first group with a light log has %d bytes", g.taken)
+	}
+}
