@@ -232,7 +232,7 @@ func TestFillCacheLeavesNothing(t *testing.T) {
 	if filled, err = FillCache(dir, 0); err != nil || filled != 0 {
 		t.Errorf("with FILL=0: %v, %d bytes", err, filled)
 	}
-	if err := Settle(dir, time.Millisecond); err != nil {
+	if err := Settle(t.Context(), dir, time.Millisecond); err != nil {
 		t.Error(err)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {

@@ -1,6 +1,7 @@
 package bare
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -71,12 +72,12 @@ func freeMemory() int64 {
 }
 
 // Settle flushes the file system that holds dir, and waits until small syncs there have not stalled for the given time.
-// It gives up after ten times as long.
+// It gives up with a warning after ten times as long.
 //
 // Linux reports free pages to a virtual machine's host two seconds after they were freed, and the host may serve the
 // disk slowly while it unmaps them. Deleting one side's files would otherwise stall the next side, but only if that one
 // flushes.
-func Settle(dir string, quiet time.Duration) error {
+func Settle(ctx context.Context, dir string, quiet time.Duration) error {
 	const stall, pause = 40 * time.Millisecond, 10 * time.Millisecond
 	if err := Flush(dir); err != nil {
 		return err
@@ -87,7 +88,11 @@ func Settle(dir string, quiet time.Duration) error {
 	}
 	defer func() { _, _ = f.Close(), os.Remove(f.Name()) }() // it holds no data
 	begin := time.Now()
-	for stalled := begin; time.Since(stalled) < quiet && time.Since(begin) < 10*quiet; time.Sleep(pause) {
+	for stalled := begin; time.Since(stalled) < quiet && ctx.Err() == nil; time.Sleep(pause) {
+		if time.Since(begin) > 10*quiet {
+			fmt.Fprintf(os.Stderr, "warning: syncs in %s keep taking more than %v; measuring anyway\n", dir, stall)
+			break
+		}
 		at := time.Now()
 		if _, err := f.WriteAt([]byte{0}, 0); err != nil {
 			return err
@@ -99,5 +104,5 @@ func Settle(dir string, quiet time.Duration) error {
 			stalled = time.Now()
 		}
 	}
-	return nil
+	return ctx.Err()
 }

@@ -37,8 +37,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // serveBare runs a bulk load against a bareServer, and returns its MB/s. Errors: those of createDirect.
 func serveBare(ctx context.Context, dir string, load shape, bytes int64) (float64, error) {
-	size := disk.PageUp(load.requestRecords() * valueBytes)
-	s := &bareServer{shape: load, requests: max(bytes/size, 1), queue: make(chan bareRequest, load.producers*inFlight)}
+	values := load.requestRecords() * valueBytes
+	size := disk.PageUp(values) // the padding does not count, like a batch's overhead
+	s := &bareServer{shape: load, requests: max(bytes/values, 1), queue: make(chan bareRequest, load.producers*inFlight)}
 	var err error
 	if s.file, err = createDirect(dir, s.requests*size, cap(s.queue)*int(size)); err != nil {
 		return 0, err
@@ -46,7 +47,7 @@ func serveBare(ctx context.Context, dir string, load shape, bytes int64) (float6
 	defer s.file.remove()
 	begin := time.Now()
 	err = s.run(ctx, bare.Payload(int(size)))
-	return float64(s.requests*size) / 1e6 / time.Since(begin).Seconds(), err
+	return float64(s.requests*values) / 1e6 / time.Since(begin).Seconds(), err
 }
 
 // run returns when every request is acknowledged. The first error closes all connections.

@@ -36,7 +36,7 @@ func (s *suite) history(ctx context.Context) error {
 				if side == newBroker {
 					got, err = s.measureNew(ctx, used.side, historyLoads[i])
 				} else {
-					got, err = s.measureSettled(ctx, used, historyLoads[i])
+					got, err = s.measure(ctx, used, historyLoads[i], s.bytes)
 				}
 				if err != nil {
 					return err
@@ -55,5 +55,5 @@ func (s *suite) measureNew(ctx context.Context, x *side, l load) (_ figures, err
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, b.close()) }()
-	return s.measureSettled(ctx, b, l)
+	return s.measure(ctx, b, l, s.bytes)
 }

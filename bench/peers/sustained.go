@@ -102,7 +102,7 @@ func (s *suite) loadAll(ctx context.Context, round int, l load) error {
 		return s.memory(ctx, round, l)
 	}
 	for _, b := range s.running(l, round) {
-		got, err := s.measureSettled(ctx, b, l)
+		got, err := s.measure(ctx, b, l, s.bytes)
 		if err != nil {
 			return err
 		}
@@ -141,7 +141,7 @@ func (s *suite) limits(ctx context.Context, round int) error {
 	if len(compared) == 0 {
 		return nil
 	}
-	if err := bare.Settle(s.root, s.settleTime); err != nil {
+	if err := bare.Settle(ctx, s.root, s.settleTime); err != nil {
 		return err
 	}
 	throughput, err := writeDirect(s.root, s.bytes)
@@ -154,7 +154,7 @@ func (s *suite) limits(ctx context.Context, round int) error {
 	raw, served := figures{}, figures{}
 	for _, l := range compared {
 		key := "synced/" + l.name
-		if raw[key], err = throughput, bare.Settle(s.root, s.settleTime); err == nil {
+		if raw[key], err = throughput, bare.Settle(ctx, s.root, s.settleTime); err == nil {
 			served[key], err = serveBare(ctx, s.root, l.shape, s.bytes)
 		}
 		if err != nil {
@@ -171,18 +171,15 @@ func (l load) synced() bool {
 	return l.records > 0 && l.consumers == 0 && l.name != mixedLoad && l.name != memoryLoad
 }
 
-// measureSettled is measure at full size, once the disk has recovered from the previous load.
-func (s *suite) measureSettled(ctx context.Context, b *broker, l load) (figures, error) {
-	if err := bare.Settle(s.root, s.settleTime); err != nil {
-		return nil, err
-	}
-	return s.measure(ctx, b, l, s.bytes)
-}
-
 // measure runs a load on one side. The figures' keys end in the load's name.
 func (s *suite) measure(ctx context.Context, b *broker, l load, bytes int64) (figures, error) {
 	var got figures
 	err := s.isolated(ctx, b, func(ctx context.Context) (err error) {
+		if bytes == s.bytes { // not a warm-up
+			if err := bare.Settle(ctx, s.root, s.settleTime); err != nil {
+				return err
+			}
+		}
 		switch bytes /= max(l.divisor, 1); {
 		case l.name == javaLoad:
 			got, err = s.java(ctx, b, bytes)

@@ -50,7 +50,5 @@ func (d *doc) overview(s set) {
 	for _, row := range rows {
 		d.line("%s", row)
 	}
-	if loads := sustainedRows(s); len(loads) > 0 && loads[0].config["memory-before"] == "" {
-		d.line("\n%s", unfilledNote)
-	}
+	d.unfilledNote(sustainedRows(s))
 }

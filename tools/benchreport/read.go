@@ -31,7 +31,7 @@ type result struct {
 
 // configKeys lists the configuration lines to show, in order.
 var configKeys = []string{"commit", "date", "machine", "processor", "cores", "memory", "kernel", "governor",
-	"filesystem", "disk", "go", "load", "preflight", "durability", "memory-before", "settings", "sustained",
+	"filesystem", "disk", "go", "load", "preflight", "durability", "memory-before", "page-cache", "settings", "sustained",
 	"idle", "version-kafka", "version-baseline", "command"}
 
 // readFiles parses results files. A malformed line is an error that names its position.

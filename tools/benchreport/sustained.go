@@ -158,14 +158,30 @@ func (d *doc) sustainedSummary(s set) {
 	}
 }
 
-const unfilledNote = "The page cache was not filled before the loads. On a virtual machine that favors StreamBus in the " +
-	"bulk loads, above all in CPU time: Kafka's writes then go to memory that the host must first map."
+// unfilledNote names the loads that ran without a filled page cache.
+func (d *doc) unfilledNote(rows set) {
+	var all, unfilled []string
+	for _, r := range rows {
+		if load := "`" + part(r.name, "load") + "`"; !slices.Contains(all, load) {
+			if all = append(all, load); r.config["memory-before"] == "" {
+				unfilled = append(unfilled, load)
+			}
+		}
+	}
+	if len(unfilled) == 0 {
+		return
+	}
+	which := "the loads"
+	if len(unfilled) < len(all) {
+		which = strings.Join(unfilled, ", ")
+	}
+	d.line("\nThe page cache was not filled before %s. On a virtual machine that favors StreamBus under bulk load, above all "+
+		"in CPU time: Kafka's writes then go to memory that the host must first map.", which)
+}
 
 // sustainedNotes describes the measured loads that differ from a plain bulk load.
 func (d *doc) sustainedNotes(rows set) {
-	if rows[0].config["memory-before"] == "" {
-		d.line("\n%s", unfilledNote)
-	}
+	d.unfilledNote(rows)
 	for i, r := range rows {
 		load := part(r.name, "load")
 		if i > 0 && load == part(rows[i-1].name, "load") {
@@ -196,7 +212,8 @@ func (d *doc) sustained(s set) {
 	d.line("`make benchmark-peers`: StreamBus flushes before it acknowledges; Apache Kafka uses its default flush settings and "+
 		"acknowledges from the page cache. A bulk load produces %s to 16 partitions over 16 connections with 5 requests in "+
 		"flight each. The raw device baseline is 4 MiB `O_DIRECT` writes to new blocks, each followed by `fdatasync`. The bare "+
-		"server receives the same load, and only computes its CRCs and group-commits it to one file. Ratios "+
+		"server gets requests of the same size and number, and only computes their CRCs and group-commits them to one "+
+		"file. Ratios "+
 		"are computed within each round: the median, with minimum and maximum. **Bold: Kafka wins, or a target is missed.** "+
 		"[Benchmarking](../internals/benchmarking.md#sustained-load) describes the loads.", rows[0].config["sustained"])
 	d.sustainedNotes(rows)
