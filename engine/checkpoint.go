@@ -135,7 +135,8 @@ func (c *checkpoints) sync(work []checkpointWork) error {
 			all, ranges = append(all, x.segment.seg), append(ranges, x)
 		}
 	}
-	err := writeBack(ranges, c.writeBackWindow())
+	began := c.e.committer.Durable()
+	err := writeBack(ranges, func() int64 { return int64(c.e.committer.Durable() - began) })
 	if err == nil {
 		err = segment.SyncAll(c.e.o.FS, all)
 	} else {
@@ -165,16 +166,16 @@ const writeBackPiece = 256 << 10
 // maxWriteBackWindow is the most bytes that a checkpoint has in flight.
 const maxWriteBackWindow = 16 << 20
 
-// writeBackWindow returns a function that says how many bytes the checkpoint should have in flight. It must keep up with
-// the commit log, so the window widens with what has been logged since the checkpoint began.
-func (c *checkpoints) writeBackWindow() func() int64 {
-	began := c.e.committer.Durable()
-	return func() int64 { return min(int64(c.e.committer.Durable()-began)/2, maxWriteBackWindow) }
+// writeBackWindow returns how many bytes a checkpoint should have in flight, given what the commit log has taken and what
+// the checkpoint has written since it began. It must be faster than the log by half, and the window is its lag behind
+// that pace. More would only delay the log's flushes.
+func writeBackWindow(logged, written int64) int64 {
+	return min(max(logged*3/2-written, writeBackPiece), maxWriteBackWindow)
 }
 
 // writeBack writes the ranges to disk one piece at a time, so that little is left for their sync. While it waits for one
-// piece, up to window bytes of the following ones are in flight.
-func writeBack(ranges []dirtyRange, window func() int64) error {
+// piece, a window of the following ones is in flight.
+func writeBack(ranges []dirtyRange, logged func() int64) error {
 	type piece struct {
 		file   disk.File
 		off, n int64
@@ -185,9 +186,10 @@ func writeBack(ranges []dirtyRange, window func() int64) error {
 			pieces = append(pieces, piece{x.segment.seg.File(), lo, min(writeBackPiece, x.hi-lo)})
 		}
 	}
-	started, inFlight := 0, int64(0)
+	var written, inFlight int64
+	started := 0
 	for _, p := range pieces {
-		for limit := max(window(), p.n); started < len(pieces) && inFlight < limit; started++ {
+		for limit := writeBackWindow(logged(), written); started < len(pieces) && inFlight < limit; started++ {
 			next := pieces[started]
 			disk.StartWriteBack(next.file, next.off, next.n)
 			inFlight += next.n
@@ -195,7 +197,7 @@ func writeBack(ranges []dirtyRange, window func() int64) error {
 		if err := disk.WriteBack(p.file, p.off, p.n); err != nil {
 			return err
 		}
-		inFlight -= p.n
+		written, inFlight = written+p.n, inFlight-p.n
 	}
 	return nil
 }

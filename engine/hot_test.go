@@ -123,6 +123,19 @@ func TestCheckpointsWriteBackInPieces(t *testing.T) {
 	}
 }
 
+func TestWriteBackWidensOnlyWhileItLags(t *testing.T) {
+	for _, c := range []struct{ logged, written, want int64 }{
+		{0, 0, writeBackPiece},
+		{100 << 20, 200 << 20, writeBackPiece},
+		{100 << 20, 146 << 20, 4 << 20},
+		{100 << 20, 100 << 20, maxWriteBackWindow},
+	} {
+		if got := writeBackWindow(c.logged, c.written); got != c.want {
+			t.Errorf("%+v: a window of %d bytes", c, got)
+		}
+	}
+}
+
 // noteWriteBack is a disk that reports each write-back request, and a sync as n = 0.
 type noteWriteBack struct {
 	disk.FS
