@@ -155,7 +155,7 @@ func (g *grouper) count(queue []Entry) {
 // that it took to adapt would delay that log.
 func (g *grouper) endBulk() {
 	if g.bulk > mixedGroups {
-		g.budget = min(max(g.budget/int64(bulkGroupTime/groupTime), minBudget), g.ceiling)
+		g.setBudget(g.budget / int64(bulkGroupTime/groupTime))
 	}
 	g.bulk = 0
 }
@@ -205,5 +205,7 @@ func (g *grouper) observe(took time.Duration) {
 		target = bulkGroupTime
 	}
 	fits := int64(float64(g.taken) * float64(target) / float64(max(took, time.Microsecond)))
-	g.budget = min(max((3*g.budget+min(fits, 2*g.budget))/4, minBudget), g.ceiling)
+	g.setBudget((3*g.budget + min(fits, 2*g.budget)) / 4)
 }
+
+func (g *grouper) setBudget(bytes int64) { g.budget = min(max(bytes, minBudget), g.ceiling) }
