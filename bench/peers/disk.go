@@ -17,38 +17,39 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/streambus/streambus/bench/bare"
+	"github.com/streambus/streambus/engine/disk"
 )
 
 // directFile is a preallocated file that is written by direct I/O.
 type directFile struct {
 	*os.File
-	buf    []byte // aligned memory to write from
-	mapped []byte // holds buf
-	end    int64
+	buf   []byte      // aligned memory to write from
+	arena *disk.Arena // holds buf
+	end   int64
 }
 
 // createDirect returns errors.ErrUnsupported if the file system lacks O_DIRECT or fallocate.
-func createDirect(dir string, fileBytes int64, bufBytes int) (_ *directFile, err error) {
+func createDirect(dir string, fileBytes int64, bufBytes int) (*directFile, error) {
 	const hugePage = 2 << 20
-	f := new(directFile)
-	f.File, err = os.OpenFile(filepath.Join(dir, "device"), os.O_CREATE|os.O_WRONLY|unix.O_DIRECT, 0o600)
-	if errors.Is(err, unix.EINVAL) {
-		return nil, fmt.Errorf("O_DIRECT: %w", errors.ErrUnsupported)
-	} else if err != nil {
+	arena, err := disk.NewArena(bufBytes + hugePage)
+	if err != nil {
+		return nil, err
+	}
+	arena.UseHugePages()
+	mem := arena.Bytes()
+	f := &directFile{arena: arena, buf: mem[-uintptr(unsafe.Pointer(&mem[0]))%hugePage:][:bufBytes]}
+	copy(f.buf, bare.Payload(bufBytes))
+	if f.File, err = os.OpenFile(filepath.Join(dir, "device"), os.O_CREATE|os.O_WRONLY|unix.O_DIRECT, 0o600); err != nil {
+		_ = arena.Free() // unmapping a mapping does not fail
+		if errors.Is(err, unix.EINVAL) {
+			return nil, fmt.Errorf("O_DIRECT: %w", errors.ErrUnsupported)
+		}
 		return nil, err
 	}
 	if err := unix.Fallocate(int(f.Fd()), 0, 0, fileBytes); err != nil {
 		f.remove()
 		return nil, fmt.Errorf("fallocate: %w", err)
 	}
-	// Huge pages are contiguous, so the kernel can hand the device few, large segments.
-	if f.mapped, err = unix.Mmap(-1, 0, bufBytes+hugePage, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE); err != nil {
-		f.remove()
-		return nil, fmt.Errorf("mmap: %w", err)
-	}
-	_ = unix.Madvise(f.mapped, unix.MADV_HUGEPAGE) // only advice
-	f.buf = f.mapped[-uintptr(unsafe.Pointer(&f.mapped[0]))%hugePage:][:bufBytes]
-	copy(f.buf, bare.Payload(bufBytes))
 	return f, nil
 }
 
@@ -66,7 +67,7 @@ func (f *directFile) append(bufs ...[]byte) error {
 }
 
 // remove ignores errors: the data is synced, and the directory is removed at the end in any case.
-func (f *directFile) remove() { _, _, _ = unix.Munmap(f.mapped), f.Close(), os.Remove(f.Name()) }
+func (f *directFile) remove() { _, _, _ = f.arena.Free(), f.Close(), os.Remove(f.Name()) }
 
 // writeDirect measures the raw device in MB/s, with 4 MiB O_DIRECT writes to newly allocated blocks, each followed by
 // fdatasync. Errors: those of createDirect.

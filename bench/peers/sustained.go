@@ -153,11 +153,12 @@ func (s *suite) limits(ctx context.Context, round int) error {
 	}
 	raw, served := figures{}, figures{}
 	for _, l := range compared {
-		key := "synced/" + l.name
-		if raw[key], err = throughput, bare.Settle(ctx, s.root, s.settleTime); err == nil {
-			served[key], err = serveBare(ctx, s.root, l.shape, s.bytes)
+		if err := bare.Settle(ctx, s.root, s.settleTime); err != nil {
+			return err
 		}
-		if err != nil {
+		key := "synced/" + l.name
+		raw[key] = throughput
+		if served[key], err = serveBare(ctx, s.root, l.shape, s.bytes); err != nil {
 			return fmt.Errorf("bare server, load %s: %w", l.name, err)
 		}
 	}
