@@ -181,7 +181,6 @@ func (d *doc) unfilledNote(rows set) {
 
 // sustainedNotes describes the measured loads that differ from a plain bulk load.
 func (d *doc) sustainedNotes(rows set) {
-	d.unfilledNote(rows)
 	for i, r := range rows {
 		load := part(r.name, "load")
 		if i > 0 && load == part(rows[i-1].name, "load") {
@@ -212,10 +211,9 @@ func (d *doc) sustained(s set) {
 	d.line("`make benchmark-peers`: StreamBus flushes before it acknowledges; Apache Kafka uses its default flush settings and "+
 		"acknowledges from the page cache. A bulk load produces %s to 16 partitions over 16 connections with 5 requests in "+
 		"flight each. The raw device baseline is 4 MiB `O_DIRECT` writes to new blocks, each followed by `fdatasync`. The bare "+
-		"server gets requests of the same size and number, and only computes their CRCs and group-commits them to one "+
-		"file. Ratios "+
-		"are computed within each round: the median, with minimum and maximum. **Bold: Kafka wins, or a target is missed.** "+
-		"[Benchmarking](../internals/benchmarking.md#sustained-load) describes the loads.", rows[0].config["sustained"])
+		"server gets requests of the same size and number, and only computes their CRCs and group-commits them to one file. "+
+		"Ratios are computed within each round: the median, with minimum and maximum. **Bold: Kafka wins, or a target is "+
+		"missed.** [Benchmarking](../internals/benchmarking.md#sustained-load) describes the loads.", rows[0].config["sustained"])
 	d.sustainedNotes(rows)
 	if v := rows[0].config["version-baseline"]; v != "" {
 		d.line("")
