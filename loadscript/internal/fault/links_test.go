@@ -77,38 +77,46 @@ func (b *bench) produce(t *testing.T) {
 	for p := range int32(3) {
 		if err := b.client.ProduceSync(t.Context(),
 			&kgo.Record{Topic: "orders", Partition: p, Value: b.value}).FirstErr(); err != nil {
-			t.Fatal(err)
+			t.Error(err)
 		}
 	}
 }
 
-// run applies one fault while the client produces, and returns the events. A fault without a duration lasts until the
-// records are acknowledged.
-func (b *bench) run(t *testing.T, f plan.Fault, want int) []report.Event {
+// heldClock calls during instead of sleeping for a fault's duration. The engine has applied and confirmed the fault by
+// then, which it has not when it records the start of the event.
+type heldClock struct{ during func() }
+
+func (heldClock) Now() time.Duration { return 0 }
+
+func (c heldClock) Sleep(ctx context.Context, d time.Duration) error {
+	if d < time.Hour {
+		return pace.NewWall().Sleep(ctx, d)
+	}
+	c.during()
+	return nil
+}
+
+// run applies one fault and returns its event. The client produces before and after the fault, and also during it unless
+// it is a partition.
+func (b *bench) run(t *testing.T, f plan.Fault) report.Event {
 	t.Helper()
 	if f.Loss > 0 { // enough segments that some are lost; a high loss rate would sometimes back off for minutes
 		b.value = make([]byte, 200_000)
 		rand.Read(b.value) // incompressible
 	}
 	b.produce(t)
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	through := f.Duration == 0
-	if through {
-		f.Duration = time.Hour
-	}
-	done := make(chan struct{})
-	go func() { defer close(done); b.engine.Run(ctx, []plan.Fault{f}, time.Hour) }()
-	<-b.began
+	f.Duration = time.Hour
+	b.engine.Clock = heldClock{during: func() {
+		if f.Kind != "partition" {
+			b.produce(t)
+		}
+	}}
+	b.engine.Run(t.Context(), []plan.Fault{f}, 2*time.Hour)
 	b.produce(t)
-	if through {
-		cancel()
+	if len(b.events) != 1 {
+		t.Fatalf("%d events, want 1: %+v", len(b.events), b.events)
 	}
-	<-done
-	if len(b.events) != want {
-		t.Fatalf("%d events, want %d: %+v", len(b.events), want, b.events)
-	}
-	return b.events
+	return b.events[0]
 }
 
 func TestLinkFaultsAreConfirmed(t *testing.T) {
@@ -117,18 +125,17 @@ func TestLinkFaultsAreConfirmed(t *testing.T) {
 		target string
 		detail []string
 	}{
-		{plan.Fault{Kind: "latency", Targets: []plan.Target{{Kind: "brokers"}}, Delay: 20 * time.Millisecond,
-			Duration: 2 * time.Second}, "broker 2", []string{"pings took at least ", "over 3 links"}},
-		{plan.Fault{Kind: "partition", Targets: leader, Symmetric: true, Duration: 500 * time.Millisecond}, "broker",
-			[]string{"no ping came through"}},
-		{plan.Fault{Kind: "partition", Targets: []plan.Target{{Kind: "client", Flow: "produce:orders"}},
-			Duration: 500 * time.Millisecond}, "client produce:orders", []string{"no ping came through", "3 links"}},
+		{plan.Fault{Kind: "latency", Targets: []plan.Target{{Kind: "brokers"}}, Delay: 20 * time.Millisecond},
+			"broker 2", []string{"pings took at least ", "over 3 links"}},
+		{plan.Fault{Kind: "partition", Targets: leader, Symmetric: true}, "broker", []string{"no ping came through"}},
+		{plan.Fault{Kind: "partition", Targets: []plan.Target{{Kind: "client", Flow: "produce:orders"}}},
+			"client produce:orders", []string{"no ping came through", "3 links"}},
 		{plan.Fault{Kind: "bandwidth", Targets: []plan.Target{{Kind: "brokers"}}, Bandwidth: 1e5}, "broker 0", []string{"frames, "}},
 		{plan.Fault{Kind: "packet_loss", Targets: []plan.Target{{Kind: "brokers"}}, Loss: 0.05}, "broker 1", []string{" stalls"}},
 	} {
 		t.Run(c.fault.Kind+" "+c.fault.Targets[0].Kind, func(t *testing.T) {
 			t.Parallel()
-			e := newBench(t).run(t, c.fault, 1)[0]
+			e := newBench(t).run(t, c.fault)
 			if e.Error != "" || !strings.Contains(e.Target, c.target) {
 				t.Errorf("%+v", e)
 			}
