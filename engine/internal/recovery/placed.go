@@ -52,8 +52,13 @@ func confirmFile(f disk.File, placed []*commit.Entry) error {
 		return err
 	}
 	for _, e := range placed {
+		if e.Position+e.Size() > size {
+			return commit.ErrTorn
+		}
 		b, err := segment.ReadBatch(f, e.Position, size)
-		if err != nil {
+		if disk.IsUnreadable(err) {
+			continue // it may have been acknowledged; a read of its log reports the corruption
+		} else if err != nil {
 			return err
 		}
 		if b == nil || !bytes.Equal(b[:batch.HeaderSize], e.Batch) {
