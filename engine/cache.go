@@ -15,8 +15,8 @@ const (
 	maxLargeChunk = 8 << 20
 )
 
-// minLargeCache is how much of the large-batch cache is used while no reader lags: a few groups.
-const minLargeCache = 96 << 20
+// minLargeCache is how much of the large-batch cache is used while no reader lags: a full queue and two groups.
+const minLargeCache = 128 << 20
 
 // openCaches maps the tail caches outside the Go heap. A page takes memory only when it is first used.
 func (e *Engine) openCaches() (err error) {
@@ -38,13 +38,26 @@ func (e *Engine) trimCaches() {
 		case <-e.vol.Stopped():
 			return
 		}
-		for inUse := true; inUse; {
+		for period, inUse := 1, true; inUse; period++ {
 			if !e.vol.Pause(time.Second) {
 				return
 			}
 			small, large := e.cache.Trim(disk.ReleasePages), e.large.Trim(disk.ReleasePages)
-			inUse = small || large
+			if inUse = small || large; !inUse || period%prunePeriods == 0 {
+				e.pruneExtents()
+			}
 		}
+	}
+}
+
+const prunePeriods = 30
+
+// pruneExtents frees the references of idle logs to evicted batches.
+func (e *Engine) pruneExtents() {
+	for _, l := range e.catalog.open() {
+		l.mu.Lock()
+		l.recent.Direct.Prune()
+		l.mu.Unlock()
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/inspect"
 	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/reorder"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -129,7 +130,11 @@ func crashOnce(rng *rand.Rand) error {
 	for round := range rounds {
 		cut := &cutter{full: rng.Int64N(4)}
 		cut.left.Store(int64(rng.IntN(300)))
-		if err := history(rng, disk.Inject(mem, cut.rule), logs); err != nil {
+		fs := disk.Inject(mem, cut.rule)
+		if round%2 == 1 {
+			fs = reorder.FS{FS: fs}
+		}
+		if err := history(rng, fs, logs); err != nil {
 			return fmt.Errorf("round %d: %w", round, err)
 		}
 		keep := []float64{0, 0.1, 0.5, 0.9, 1}[rng.IntN(5)]

@@ -16,8 +16,8 @@
 // All logs share one write-ahead log, the commit log. Each group commit appends one frame to it.
 //
 //	caller's goroutine            committing goroutine            segment goroutine
-//	 Append: copy a small
-//	  batch to the cache;
+//	 Append: copy the
+//	  batch to a cache;
 //	  check sequence and space,
 //	  stamp offsets, queue  ───▶   take a group, write large
 //	                                portions to their segments,
@@ -75,7 +75,7 @@
 //	    has announced that the log places batches.
 //	E2  Offsets are assigned without gaps, in commit-log order. (A follower keeps the leader's offsets.)
 //	E3  Log.Read never returns anything at or above the flushed end. Only Replica.Read does.
-//	E4  The first failed write or sync is final: nothing is flushed, acknowledged or retried after it, until
+//	E4  The first failed write or sync is final: no group begins, and nothing is acknowledged or retried, until
 //	    Open recovers. Flushed data stays readable.
 //	E5  A full disk is not a failure: space is reserved before a batch is accepted, so the whole batch is
 //	    rejected (ErrFull). Nor is running out of file descriptors or memory (ErrResourceExhausted): the operation is
@@ -97,10 +97,10 @@
 //
 // # Lock order
 //
-// A mutex is held briefly and never across I/O. A goroutine holds at most two: the catalog's and a log's, or a log's
-// and one leaf (that of the commit queue, the write-behind queue, a work queue or the volume). Under the race detector
-// a third one panics (internal/lock). Longer work on a log takes an operation lock (internal/core, locks.go), and waits
-// only for things to its right:
+// A mutex is held briefly and never across I/O. A goroutine holds at most two: the catalog's and a log's; a log's
+// staging mutex and that log's or the cache's; or a log's and one leaf (that of the commit queue, the write-behind
+// queue, a work queue or the volume). Under the race detector a third one panics (internal/lock). Longer work on a log
+// takes an operation lock (internal/core, locks.go), and waits only for things to its right:
 //
 //	OpenLog, Drop ─▶ maintenance lock ─▶ segment-list lock ─▶ committer ─▶ checkpoint ─▶ write-back lock ─▶ disk
 //

@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/lock"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/logstate"
+	"github.com/streambus/streambus/engine/internal/seal"
 	"github.com/streambus/streambus/engine/internal/segment"
 	"github.com/streambus/streambus/engine/internal/tail"
 )
@@ -47,6 +48,7 @@ type Log struct {
 	portion int       // owned by the committing goroutine while it splits a group: the index of the log's portion, plus 1
 
 	placedLast atomic.Bool // its latest portion was placed
+	staging    lock.Mutex  // see stageAndLock; taken before mu
 }
 
 func newLog(e *Engine, s commit.LogState, o LogOptions) *Log {
@@ -85,9 +87,9 @@ type Appended struct {
 // Append does no I/O, but it waits for goroutines that do if the queue is full or a segment must grow. The caller must
 // therefore not hold a lock that its Observer takes. Replica.Fence ends the wait even if the disk hangs.
 //
-// A small batch is copied to the tail cache, if that has space, and stamped there. Any other batch is borrowed. On
-// success the engine calls own.Release once, when it no longer needs b: before Append returns, or when b is in its
-// segment. On error it keeps nothing and does not call Release. own may be nil.
+// A small batch is copied to the tail cache, if that has space, and stamped there. Any other batch is stamped in place,
+// and may be borrowed. On success the engine calls own.Release once, when it no longer needs b: before Append returns,
+// or when b is in its segment. On error it keeps nothing and does not call Release. own may be nil.
 //
 // Transaction markers are checked only for their producer and coordinator epochs. They come from the transaction
 // coordinator; the caller must reject control batches from clients.
@@ -124,19 +126,21 @@ func (a appendOp) run(b batch.Batch, own Owner) (at Appended, err error) {
 	if err := a.via.Admit(len(b), a.fenced); err != nil {
 		return Appended{}, l.e.commitError(err)
 	}
-	var queued, borrowed bool
-	if held, by, ok := l.hold(b); ok {
-		if at, queued, err = a.queue(held, by); !queued {
-			by.Release()
-		}
-	} else {
-		at, queued, err = a.queue(b, own)
-		borrowed = queued
+	var sums seal.Blocks
+	held, by, copied := a.holdAndLock(b, &sums)
+	if !copied {
+		held, by = b, own
 	}
+	at, queued, err := a.queueAndUnlock(held, by, &sums)
 	if !queued {
 		a.via.Release(len(b))
+		if copied {
+			by.Release()
+		}
+	} else if _, ok := by.(staged); ok && !a.verbatim {
+		b.Stamp(at.Base, a.epoch)
 	}
-	if err != nil {
+	if borrowed := queued && !copied; err != nil {
 		l.e.count.countRefusal(err)
 	} else if !borrowed && own != nil {
 		own.Release()
@@ -147,18 +151,23 @@ func (a appendOp) run(b batch.Batch, own Owner) (at Appended, err error) {
 // fenced returns an error if another leader has taken over. It needs no lock.
 func (a appendOp) fenced() error { return a.l.replica.checkFence(a.epoch) }
 
-// hold copies a batch to the tail cache if it is small enough, and unlikely to be placed, which copies it too.
-func (l *Log) hold(b batch.Batch) (held batch.Batch, by *tail.Chunk, ok bool) {
-	if len(b) > hotBytes || len(b) >= leastPlacedBatch && l.placedLast.Load() {
-		return nil, nil, false
+// holdAndLock copies a batch to a cache, if it is likely to be placed or is small, and locks the log.
+func (a appendOp) holdAndLock(b batch.Batch, sums *seal.Blocks) (held batch.Batch, by Owner, ok bool) {
+	l := a.l
+	placed := len(b) >= max(l.e.leastPlacedBatch(), leastStagedEarly) && l.placedLast.Load()
+	if placed && a.stagesEarly() {
+		return l.stageAndLock(b, sums)
 	}
-	return l.e.cache.Hold(b)
+	if !placed && len(b) <= hotBytes {
+		held, by, ok = l.e.cache.Hold(b)
+	}
+	l.mu.Lock()
+	return held, by, ok
 }
 
-// queue assigns offsets to b and queues it, unless it is a duplicate.
-func (a appendOp) queue(b batch.Batch, own Owner) (at Appended, queued bool, err error) {
+// queueAndUnlock assigns offsets to b and queues it, unless it is a duplicate. The caller holds mu.
+func (a appendOp) queueAndUnlock(b batch.Batch, own Owner, sums *seal.Blocks) (at Appended, queued bool, err error) {
 	l := a.l
-	l.mu.Lock()
 	defer l.mu.Unlock()
 	for {
 		if l.core.Blocked() != 0 {
@@ -189,7 +198,7 @@ func (a appendOp) queue(b batch.Batch, own Owner) (at Appended, queued bool, err
 			return at, false, err
 		}
 	}
-	at, err = a.accept(b, own)
+	at, err = a.accept(b, own, sums)
 	return at, err == nil, err
 }
 
@@ -225,7 +234,7 @@ func (x *opLocks) awaitOpen(epoch batch.Epoch) error {
 }
 
 // accept stamps and queues a batch that has space. Both happen under the lock (E2).
-func (a appendOp) accept(b batch.Batch, own Owner) (Appended, error) {
+func (a appendOp) accept(b batch.Batch, own Owner, sums *seal.Blocks) (Appended, error) {
 	l := a.l
 	p := l.segments.list[len(l.segments.list)-1]
 	if !a.verbatim {
@@ -237,6 +246,7 @@ func (a appendOp) accept(b batch.Batch, own Owner) (Appended, error) {
 	if entry, aborted := l.state.Apply(b); aborted {
 		p.seg.Aborted().Add(entry)
 	}
+	p.draft(b, sums)
 	// Once queued, the batch may be released at any moment. If Enqueue fails, the log is permanently failed or closed.
 	err := a.via.Enqueue(commit.Entry{Kind: commit.Append, Log: l.id, Segment: p.seg.Base, Position: l.segments.tail,
 		Batch: b, Ref: p, Owner: own})

@@ -50,7 +50,7 @@ func (t *publisher) thresholds() thresholds {
 // worthPlacing reports whether a portion is large, consists of large batches, and lies in one segment.
 func (t *publisher) worthPlacing(s *portion, group []commit.Entry, least thresholds) bool {
 	configured, n := t.e.o.WriteOnceBytes, len(s.entries)
-	if configured < 0 || s.bytes > commit.MaxPlaced || s.bytes/int64(n) < min(configured/4, leastPlacedBatch) {
+	if configured < 0 || s.bytes > commit.MaxPlaced || s.bytes/int64(n) < int64(t.e.leastPlacedBatch()) {
 		return false
 	}
 	first := &group[s.entries[0]]
@@ -60,26 +60,26 @@ func (t *publisher) worthPlacing(s *portion, group []commit.Entry, least thresho
 
 // leastPlacedBatch is the smallest mean size of placed batches. Each takes 109 bytes in the frame and an index entry in
 // the seal's draft.
-const leastPlacedBatch = 8 << 10
+func (e *Engine) leastPlacedBatch() int { return int(min(e.o.WriteOnceBytes/4, 8<<10)) }
 
-// writePortions places the portions that are worth it, and makes all of them sendable. It returns the syncs that make
-// the placed ones durable.
-func (t *publisher) writePortions(group []commit.Entry, q disk.Queue) (syncs []disk.SyncOp, err error) {
-	t.began, t.placed = time.Now(), 0
+// writePortions places the portions that are worth it, and makes all of them sendable. It leaves the direct writes in
+// flight, and returns the syncs that must follow the writes.
+func (t *publisher) writePortions(group []commit.Entry, q disk.Queue) ([]disk.SyncOp, error) {
+	t.began, t.placed, t.syncs = time.Now(), 0, t.syncs[:0]
 	least, most := t.thresholds(), t.mostPlaced()
-	for i := 0; i < len(t.portions) && err == nil; i++ {
+	for i := range t.portions {
 		s := &t.portions[i]
 		if t.placed < most && t.worthPlacing(s, group, least) {
-			if err = t.place(s, group, q); s.placed {
+			if err := t.place(s, group, q); err != nil {
+				return nil, err
+			}
+			if s.placed {
 				t.placed++
 			}
 		}
-		if err == nil {
-			t.offer(s, group)
-		}
+		t.offer(s, group)
 	}
-	syncs, werr := t.awaitPlaced(group, q)
-	return syncs, cmp.Or(err, werr)
+	return t.syncs, nil
 }
 
 // place starts to write a portion to its segment. A log's first such portion goes into the frame and
@@ -94,7 +94,7 @@ func (t *publisher) place(s *portion, group []commit.Entry, q disk.Queue) error 
 	if ok, err := p.readyToPlace(); !ok {
 		return err
 	}
-	s.direct = t.e.direct.Load() && t.stage(s, group)
+	s.direct = t.e.direct.Load() && t.assemble(s, group)
 	var err error
 	if s.direct {
 		s.write.File, err = disk.OpenDirect(t.e.o.FS, p.seg.Path)
@@ -104,11 +104,15 @@ func (t *publisher) place(s *portion, group []commit.Entry, q disk.Queue) error 
 	if err != nil {
 		return nil
 	}
-	s.placed = true
+	s.setPlaced(group, true)
 	if s.direct {
 		l.mu.Lock()
 		p.seg.Pad(s.write.Off + s.write.Len())
 		l.mu.Unlock()
+		s.write.Durable, s.write.Extends = t.e.committer.SyncEachWrite(), true
+		if !s.write.Durable {
+			t.syncLater(&s.write)
+		}
 		q.Write(&s.write)
 		return nil
 	}
@@ -117,8 +121,16 @@ func (t *publisher) place(s *portion, group []commit.Entry, q disk.Queue) error 
 		s.write.Bufs = append(s.write.Bufs, group[i].Batch)
 	}
 	disk.Syscalls{}.Write(&s.write)
+	if s.write.Err != nil {
+		return t.fallBack(s, group)
+	}
 	disk.StartWriteBack(s.write.File, s.write.Off, s.bytes)
+	t.syncLater(&s.write)
 	return nil
+}
+
+func (t *publisher) syncLater(w *disk.WriteOp) {
+	t.syncs = append(t.syncs, disk.SyncOp{File: w.File, Off: w.Off, Len: w.Len()})
 }
 
 // readyToPlace writes the log's write-behind queue, so that the segment ends where the portion begins, and makes the
@@ -138,117 +150,29 @@ func (p *logSegment) readyToPlace() (bool, error) {
 	return err == nil, err
 }
 
-// maxPiece is how many bytes of batches one extent holds, unless a single batch is larger.
-const maxPiece = 1 << 20
-
-// stage copies a portion into the cache of large batches, laid out for a direct write, and fills in s.write and
-// s.extents. Readers at the end of the log use the same copy. It returns false if the cache has no room.
-//
-// A direct write covers whole pages, so it begins with the bytes that the segment has in its last page, and ends in
-// padding. Each piece holds whole batches; the page that two pieces share is written from the second.
-//
-//	piece 1   | head  batch  batch  ba|tch |
-//	piece 2                           |tch  batch  batch  000|
-func (t *publisher) stage(s *portion, group []commit.Entry) bool {
-	first := &group[s.entries[0]]
-	p := first.Ref.(*logSegment)
-	head, ok := p.lastPage(first.Position)
-	s.write.Off = first.Position - int64(len(head))
-	most := min(maxPiece, t.e.large.ChunkBytes()-disk.PageSize)
-	for rest := s.entries; ok && len(rest) > 0; {
-		n, size := 1, len(group[rest[0]].Batch)
-		for ; n < len(rest) && size+len(group[rest[n]].Batch) <= most; n++ {
-			size += len(group[rest[n]].Batch)
-		}
-		mem, chunk := t.e.large.Reserve(int(disk.PageUp(int64(len(head)+size))), disk.PageSize)
-		if ok = chunk != nil; !ok {
-			break
-		}
-		t.held = append(t.held, chunk)
-		end := copy(mem, head)
-		for _, i := range rest[:n] {
-			end += copy(mem[end:], group[i].Batch)
-		}
-		s.extents = append(s.extents,
-			chunk.Extent(mem[len(head):end], group[rest[0]].Batch.BaseOffset(), group[rest[n-1]].Batch.NextOffset()))
-		whole := end &^ (disk.PageSize - 1)
-		if head, rest = mem[whole:end], rest[n:]; len(rest) > 0 {
-			mem = mem[:whole]
-		} else {
-			clear(mem[end:])
-		}
-		if len(mem) > 0 {
-			s.write.Bufs = append(s.write.Bufs, mem)
-		}
-	}
-	if !ok {
-		s.extents = s.extents[:0]
-		return false
-	}
-	p.partial, p.partialEnd = append(p.partial[:0], head...), first.Position+s.bytes
-	return true
-}
-
-// lastPage returns the bytes between the last page boundary and end, where the segment ends.
-func (p *logSegment) lastPage(end int64) (b []byte, ok bool) {
-	if end == p.partialEnd {
-		return p.partial, true
-	}
-	b = make([]byte, end%disk.PageSize)
-	return b, p.seg.ReadAt(b, end-int64(len(b))) == nil
-}
-
-// awaitPlaced waits for the writes of the placed portions, marks their entries, and returns the syncs that make them
-// durable.
-func (t *publisher) awaitPlaced(group []commit.Entry, q disk.Queue) ([]disk.SyncOp, error) {
-	for i := range t.portions { // while the disk works
-		if s := &t.portions[i]; s.placed && t.e.direct.Load() {
-			for _, i := range s.entries {
-				group[i].Ref.(*logSegment).seg.Draft(group[i].Batch, group[i].Position)
-			}
-		}
-	}
-	q.Wait()
-	t.syncs = t.syncs[:0]
+// Confirm checks the results of the direct writes.
+func (t *publisher) Confirm(group []commit.Entry) (ok bool, err error) {
+	ok = true
 	for i := range t.portions {
-		s := &t.portions[i]
-		switch err := s.write.Err; {
-		case !s.placed:
-		case err == nil:
-			for _, i := range s.entries {
-				group[i].Placed = true
-			}
-			t.syncs = append(t.syncs, disk.SyncOp{File: s.write.File, Off: s.write.Off, Len: s.write.Len()})
-		case s.direct && disk.DirectRefused(err):
-			s.placed = false
-			t.e.disableDirect(err)
-		case disk.IsFull(err), disk.IsResourceExhausted(err):
-			s.placed = false
-		default:
-			return nil, err
+		if s := &t.portions[i]; s.placed && s.write.Err != nil {
+			ok, err = false, cmp.Or(err, t.fallBack(s, group))
 		}
 	}
-	return t.syncs, nil
+	return ok, err
 }
 
-// draftedAnyway is how many bytes of a segment go into its seal's draft although the log does not place batches yet.
-const draftedAnyway = 1 << 20
-
-// draft adds a run from the write-behind queue to the segment's seal, if direct writes are likely to follow. The caller
-// holds the write-back lock.
-func (p *logSegment) draft(run []pending) {
-	l, pos := p.log, p.seg.Size()
-	if !l.e.direct.Load() || l.opts().Durability != Fsync {
-		return
+// fallBack moves a portion whose write was refused into the frame. It returns the write's error if that is final.
+func (t *publisher) fallBack(s *portion, group []commit.Entry) error {
+	switch err := s.write.Err; {
+	case disk.SyncFailed(err):
+		return err
+	case s.direct && disk.DirectRefused(err):
+		t.e.disableDirect(err)
+	case !disk.IsFull(err) && !disk.IsResourceExhausted(err):
+		return err
 	}
-	if pos >= draftedAnyway && !l.ckpt.placing.Load() {
-		p.seg.DropDraft()
-		return
-	}
-	for i := range run {
-		p.seg.Draft(run[i].b, pos)
-		pos += int64(len(run[i].b))
-	}
+	s.setPlaced(group, false)
+	return nil
 }
 
 // publishPlaced makes a flushed portion readable in its segment, and releases its batches.

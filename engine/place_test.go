@@ -13,11 +13,13 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/inspect"
 	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/reorder"
 	"github.com/streambus/streambus/engine/internal/segment"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -254,6 +256,116 @@ func TestRefusedPlacement(t *testing.T) {
 			holds(t, smallOptions(crashed(mem, 0), "/d"), all)
 		})
 	}
+}
+
+// TestRefusedPlacementCutAnywhere refuses a write after its frame is durable, and cuts the power at each operation. The
+// frame that replaces it fits the same commit log file, or needs the next.
+func TestRefusedPlacementCutAnywhere(t *testing.T) {
+	for _, fileBytes := range []int64{256 << 10, 96 << 10} {
+		for n, acked := int64(0), false; !acked; n++ {
+			var armed, refused atomic.Bool
+			mem, cut := disk.NewMem(), &cutter{}
+			cut.left.Store(n)
+			o := smallOptions(reorder.FS{FS: disk.Inject(mem, func(op disk.Op, name string) error {
+				switch {
+				case !armed.Load():
+					return nil
+				case op == "write" && name == firstSegment && !refused.Swap(true):
+					return syscall.ENOSPC
+				}
+				return cut.rule(op, name)
+			})}, "/d")
+			o.WriteOnceBytes, o.LargeCacheBytes, o.CommitFileBytes = 40_000, 1<<20, fileBytes
+			e := mustOpen(t, o)
+			w := newWatcher()
+			l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 200_000, Preallocate: true})
+			before := appendLarge(t, l, w, 2)
+			armed.Store(true)
+			b := makeBatch(strings.Repeat("x", 50_000), 1, 0)
+			at, err := l.Append(b, 3, nil)
+			acked = err == nil && w.wait(at.Last+1) == nil
+			cut.off.Store(true)
+			_ = e.Close() // the power is off
+			if rotated := e.committer.File() > 1; acked && (!refused.Load() || rotated != (fileBytes < 100<<10)) {
+				t.Fatalf("files of %d bytes: refused %t, rotated %t", fileBytes, refused.Load(), rotated)
+			}
+			for _, keep := range []float64{0, 0.5, 1} {
+				o.FS = crashed(mem, keep)
+				if found := corruptions(t, o.FS); len(found) > 0 {
+					t.Errorf("cut at %d, keeping %v: %v", n, keep, found)
+				}
+				got, err := readBytes(mustLog(t, mustOpen(t, o), "t-0", LogOptions{}), 0, 1<<20)
+				if err != nil || !bytes.Equal(got, slices.Concat(before, b)) && (acked || !bytes.Equal(got, before)) {
+					t.Errorf("cut at %d, keeping %v, acknowledged %t: the log has %d bytes: %v", n, keep, acked, len(got), err)
+				}
+			}
+		}
+	}
+}
+
+// TestSyncsFollowTheCostOfAFlush checks the order of a group's operations on a fast and on a slow disk, and that a failed
+// sync is final on both.
+func TestSyncsFollowTheCostOfAFlush(t *testing.T) {
+	for flush, want := range map[time.Duration][]disk.Op{
+		100 * time.Microsecond: {"write", "sync", "write", "sync"},
+		2 * time.Millisecond:   {"write", "write", "sync", "sync"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var armed atomic.Bool
+			ops := make(chan disk.Op, 100)
+			o := smallOptions(reorder.FS{FS: disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
+				if name != firstSegment && path.Dir(name) != "/d/commit" {
+					return nil
+				}
+				if armed.Load() && (op == "write" || op == "sync") {
+					ops <- op
+				}
+				if op == "sync" {
+					if time.Sleep(flush); armed.Load() && name == firstSegment {
+						return syscall.ENOSPC
+					}
+				}
+				return nil
+			})}, "/d")
+			o.WriteOnceBytes, o.CommitFileBytes = 40_000, 1<<20
+			w := newWatcher()
+			l := mustLog(t, mustOpen(t, o), "t-0", LogOptions{Observer: w})
+			appendLarge(t, l, w, 2)
+			time.Sleep(5 * time.Second) // for the mark and the next commit log file
+			armed.Store(true)
+			at, err := l.Append(makeBatch(strings.Repeat("x", 50_000), 1, 0), 3, nil)
+			if err != nil || !errors.Is(w.wait(at.Last+1), syscall.ENOSPC) {
+				t.Fatalf("Append: %v, or it was acknowledged", err)
+			}
+			if got := []disk.Op{<-ops, <-ops, <-ops, <-ops}; !slices.Equal(got, want) {
+				t.Errorf("with a flush of %s: %v, want %v", flush, got, want)
+			}
+		})
+	}
+}
+
+// TestUnreadableLastPortion: the last frame may have been acknowledged, so its log keeps the bytes, and the others open.
+func TestUnreadableLastPortion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // no time passes, so no mark follows the frame
+		mem := disk.NewMem()
+		o := smallOptions(mem, "/d")
+		o.WriteOnceBytes, o.CommitFileBytes = 40_000, 1<<20
+		e := mustOpen(t, o)
+		w, w1 := newWatcher(), newWatcher()
+		appendAll(t, mustLog(t, e, "t-1", LogOptions{Observer: w1}), w1, makeBatch("other", 1, 0))
+		all := appendLarge(t, mustLog(t, e, "t-0", LogOptions{Observer: w}), w, 2)
+		after := crashed(mem, 0)
+		again := mustOpen(t, smallOptions(disk.Inject(after, func(op disk.Op, name string) error {
+			if op == "read" && name == firstSegment {
+				return syscall.EIO
+			}
+			return nil
+		}), "/d"))
+		if end := mustLog(t, again, "t-1", LogOptions{}).FlushedEnd(); end != 1 {
+			t.Errorf("the other log ends at %d", end)
+		}
+		holds(t, smallOptions(crashed(after, 0), "/d"), all)
+	})
 }
 
 // TestFileSystemWithoutDirectIO: portions are still written once, and the start-up line says why they are buffered.

@@ -13,12 +13,19 @@ type portion struct {
 	log     *Log
 	entries []int // indexes into the group, in order
 	bytes   int64
-	borrows bool          // some batches are in the caller's memory, which must be released soon
+	borrows bool          // some batches are in the caller's memory or staged, and must be released soon
 	extents []tail.Extent // where the caches hold the batches, if they do
 
 	placed bool         // the batches go straight to their segment, and not into the frame
 	direct bool         // and bypass the page cache
 	write  disk.WriteOp // of a placed portion. Its File is open until the group is finished
+}
+
+func (s *portion) setPlaced(group []commit.Entry, placed bool) {
+	s.placed = placed
+	for _, i := range s.entries {
+		group[i].Placed = placed
+	}
 }
 
 // split divides a group into portions.

@@ -103,7 +103,9 @@ func (t *publisher) cachePortion(s *portion, group []commit.Entry) {
 			return
 		}
 		chunk, cached := group[i].Owner.(*tail.Chunk)
-		if !cached {
+		if by, ok := group[i].Owner.(staged); ok {
+			chunk = by.Chunk
+		} else if !cached {
 			if b, chunk, cached = t.e.large.Hold(b); !cached {
 				return
 			}

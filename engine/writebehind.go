@@ -300,7 +300,6 @@ func (w writeBackLock) writeRun(p *logSegment, run []pending) error {
 	if err != nil {
 		return err
 	}
-	p.draft(run)
 	l.mu.Lock()
 	w.wrote(p, run, p.seg.Append)
 	l.behind -= size

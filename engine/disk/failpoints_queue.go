@@ -13,6 +13,7 @@ type failingQueue struct {
 	Queue
 	p      *Failpoints
 	writes []failingWrite
+	synced bool // one of the writes is durable
 }
 
 // failingWrite is an operation whose File is unwrapped while the inner queue has it.
@@ -26,9 +27,7 @@ func (q *failingQueue) Write(op *WriteOp) {
 	if len(q.writes) == 0 {
 		q.p.slow()
 	}
-	if op.Durable {
-		q.p.slow()
-	}
+	q.synced = q.synced || op.Durable
 	if op.Err = f.admit(op.Off, op.Off+op.Len()); op.Err != nil {
 		return
 	}
@@ -37,6 +36,9 @@ func (q *failingQueue) Write(op *WriteOp) {
 }
 
 func (q *failingQueue) Wait() {
+	if q.synced {
+		q.p.slow()
+	}
 	q.Queue.Wait()
 	for _, w := range q.writes {
 		if w.op.File = w.file; w.op.Err == nil {
@@ -44,7 +46,7 @@ func (q *failingQueue) Wait() {
 		}
 	}
 	clear(q.writes)
-	q.writes = q.writes[:0]
+	q.writes, q.synced = q.writes[:0], false
 }
 
 func (q *failingQueue) Sync(ops []SyncOp) error {

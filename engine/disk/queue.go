@@ -12,6 +12,7 @@ type WriteOp struct {
 	Off     int64
 	Bufs    [][]byte
 	Durable bool  // the bytes are synced before the write completes
+	Extends bool  // the write may grow the file
 	Err     error // valid after Queue.Wait
 }
 

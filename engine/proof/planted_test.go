@@ -14,6 +14,7 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/reorder"
 	"github.com/streambus/streambus/engine/proof/victim"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -210,6 +211,9 @@ func trial(seed uint64, l plantedBug) error {
 			}
 			return nil
 		})
+		if run == 1 {
+			fs = reorder.FS{FS: fs}
+		}
 		p := &player{l: model, rng: newRand(seed, 20+run), owner: l.owner}
 		var err error
 		mustFinish(l.name, func() { err = p.play(fs, 60, nil) })

@@ -49,6 +49,8 @@ func newRecorder() *recorder {
 
 func (r *recorder) Write([]Entry, disk.Queue) ([]disk.SyncOp, error) { return nil, nil }
 
+func (r *recorder) Confirm([]Entry) (bool, error) { return true, nil }
+
 // Flushed receives from the gate twice, if there is one, so that a test knows that the next group is blocked.
 func (r *recorder) Flushed(_ LSN, group []Entry) error {
 	if r.gate != nil {

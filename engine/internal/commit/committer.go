@@ -17,10 +17,13 @@ var ErrClosed = errors.New("commit log is closed")
 
 // Target is the commit log's view of the engine. The committer's goroutines call it.
 type Target interface {
-	// Write is called before a group is flushed. It may place batches through the committer's queue; it waits for those
-	// writes and returns the syncs that make them durable. For an unlogged Committer it replaces the flush, and writes
-	// all batches to their segments.
+	// Write is called before a group is flushed. It may place batches, and leave those writes in flight on the
+	// committer's queue. It returns the syncs of the writes that are not durable by themselves. For an unlogged Committer
+	// it replaces the flush, and writes all batches to their segments.
 	Write(group []Entry, q disk.Queue) ([]disk.SyncOp, error)
+	// Confirm is called when the frame is flushed and the queue's writes have completed. If the file system has refused
+	// some, it clears Placed in their entries and returns false (C8).
+	Confirm(group []Entry) (ok bool, err error)
 	// Flushed reports that the group, whose frame is at the LSN, is durable (if unlogged: written). The Target then
 	// owns its batches. It may block while the write-back queue is full, which delays the next group. It returns an
 	// error if the disk has failed in the meantime; it has then taken no batch and acknowledged nothing.
@@ -92,6 +95,8 @@ type Committer struct {
 	unmarked  bool // no mark follows the last frame
 	groups    grouper
 
+	cheapFlushes bool // see flushcost.go
+
 	files    *supply
 	wg       sync.WaitGroup
 	supplied sync.WaitGroup
@@ -113,14 +118,18 @@ type Counts struct {
 	Uncovered       int64           // commit log bytes since the last checkpoint, which a restart would replay
 }
 
+// Queued returns the bytes that are admitted but not yet reported as flushed.
+func (c *Committer) Queued() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.queued
+}
+
 // Counts may be called by any goroutine.
 func (c *Committer) Counts() Counts {
-	c.mu.Lock()
-	queued := c.queued
-	c.mu.Unlock()
 	n := Counts{
 		Groups: c.count.groups.Load(), Entries: c.count.entries.Load(), Bytes: c.count.bytes.Load(),
-		Flush: c.count.flush.Snapshot(), Queued: queued,
+		Flush: c.count.flush.Snapshot(), Queued: c.Queued(),
 	}
 	if c.logged() {
 		n.Uncovered = max(int64(c.durable.Load()-c.covered.Load()), 0)
@@ -156,6 +165,10 @@ func Start(o Options, at LSN) (*Committer, error) {
 		return nil, err
 	}
 	c.at, c.out = c.cur.start, newWriter(o)
+	if err := c.probeFlush(); err != nil {
+		c.out.close()
+		return nil, errors.Join(err, c.cur.Close(), s.close())
+	}
 	c.fitGroups()
 	c.covered.Store(uint64(c.at))
 	c.newest.Store(uint32(c.cur.sequence + 1))
@@ -296,9 +309,12 @@ func (c *Committer) run() {
 			return
 		}
 		// Producers that were just acknowledged send their next batches at once. Yielding twice collects them into the
-		// next group, for a measured 1.1 to 1.9 times the acknowledgement rate.
-		runtime.Gosched()
-		runtime.Gosched()
+		// next group, for a measured 1.1 to 1.9 times the acknowledgement rate. With a large group waiting, it would only
+		// leave the disk idle.
+		if c.Queued() < HeavyGroup/2 {
+			runtime.Gosched()
+			runtime.Gosched()
+		}
 	}
 }
 
@@ -314,6 +330,7 @@ func (c *Committer) step(group []Entry, begin time.Time) error {
 	took := time.Since(begin)
 	c.count.flush.Observe(took)
 	c.groups.observe(took)
+	c.observeFlush(took)
 	return c.publish(group)
 }
 
@@ -359,18 +376,25 @@ func (c *Committer) next() (group []Entry, ok bool) {
 
 // commit makes one group durable, or only writes it if the Committer is unlogged (C1, C3).
 func (c *Committer) commit(group []Entry) error {
+	defer c.out.q.Wait() // after an error, the kernel may still be using the batches
 	syncs, err := c.o.Target.Write(group, c.out.q)
 	if err != nil || !c.logged() {
 		return err
 	}
-	size := frameSize(group)
-	if c.at+LSN(size) > c.cur.end()-disk.PageSize { // the last page is reserved for the rotation mark
-		if err := c.rotate(size); err != nil {
+	var size int64
+	for confirmed := false; !confirmed; syncs = nil {
+		size = frameSize(group)
+		if c.at+LSN(size) > c.cur.end()-disk.PageSize { // the last page is reserved for the rotation mark
+			if err := c.rotate(size); err != nil {
+				return err
+			}
+		}
+		if err := c.flush(group, syncs); err != nil {
 			return err
 		}
-	}
-	if err := c.flush(group, syncs); err != nil {
-		return err
+		if confirmed, err = c.o.Target.Confirm(group); err != nil {
+			return err
+		}
 	}
 	c.frame, c.at = c.at, LSN(disk.PageUp(int64(c.at)+size))
 	c.files.reached.Store(c.cur.position(c.at))

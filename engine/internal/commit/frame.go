@@ -67,11 +67,13 @@
 //	    corruption. An invalid frame that ends the log is an unacknowledged torn write. The two are never confused.
 //	C3  An entry is reported as flushed only after its frame, and every batch that the frame places, is flushed.
 //	    An unlogged Committer reports it after Target.Write.
-//	C4  The first error is final: nothing is flushed, retried or reported as flushed after it.
+//	C4  The first error is final: after it, no group begins, and nothing is retried or reported as flushed.
 //	C5  A file is recycled only after a checkpoint that covers all of it is durable.
-//	C6  A mark never becomes false: it is written where this generation has no frame yet, after everything below
-//	    its durable is flushed, and LSNs only increase while a file is in use.
+//	C6  A mark never becomes false: it is written where this generation has no frame yet (but see C8), after
+//	    everything below its durable is flushed, and LSNs only increase while a file is in use.
 //	C7  By C1, only the last frame can place batches that are not durable, and only if no mark follows it.
+//	C8  A frame is written concurrently with the batches that it places. If one of those writes is refused, the frame
+//	    counts as torn, and is overwritten by one that holds these batches, or by the mark that leads to it.
 package commit
 
 import (

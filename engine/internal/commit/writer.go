@@ -28,6 +28,12 @@ func newWriter(o Options) *writer {
 	return w
 }
 
+// overlaps reports whether direct writes run concurrently.
+func (w *writer) overlaps() bool {
+	_, serial := w.q.(disk.Syscalls)
+	return w.staged != nil && !serial
+}
+
 func (w *writer) close() {
 	w.q.Close()
 	w.stopDirect()
@@ -40,7 +46,8 @@ func (w *writer) stopDirect() {
 	}
 }
 
-// flush writes a frame at pos, and makes it durable together with the batches that it places.
+// flush writes a frame at pos, and makes it durable together with the batches that it places. Unless it fails, the
+// queue's earlier writes have completed too.
 func (w *writer) flush(f *file, frame [][]byte, pos int64, placed []disk.SyncOp) error {
 	frameOnly, size := len(placed) == 0, (&disk.WriteOp{Bufs: frame}).Len()
 	durable := frameOnly && size <= pieceBytes // one write is all that it takes
@@ -55,6 +62,7 @@ func (w *writer) flush(f *file, frame [][]byte, pos int64, placed []disk.SyncOp)
 		if err := f.WriteVec(frame, pos); err != nil {
 			return err
 		}
+		w.q.Wait()
 	}
 	if frameOnly {
 		return f.Sync()

@@ -27,6 +27,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(hang.Guard(m)) }
 type flushes chan int
 
 func (f flushes) Write([]commit.Entry, disk.Queue) ([]disk.SyncOp, error) { return nil, nil }
+func (f flushes) Confirm([]commit.Entry) (bool, error)                    { return true, nil }
 
 func (f flushes) Flushed(_ commit.LSN, group []commit.Entry) error { f <- len(group); return nil }
 

@@ -105,10 +105,20 @@ type summer struct {
 }
 
 func (s *summer) add(p []byte) {
+	s.noteEnds(p)
+	s.sum(p)
+}
+
+// noteEnds keeps the first and last bytes.
+func (s *summer) noteEnds(p []byte) {
 	s.first = append(s.first, p[:min(len(p), endSize-len(s.first))]...)
 	tail := p[max(0, len(p)-endSize):]
 	keep := min(len(s.last), endSize-len(tail))
 	s.last = append(append(s.last[:0], s.last[len(s.last)-keep:]...), tail...)
+}
+
+// sum extends the blocks' checksums.
+func (s *summer) sum(p []byte) {
 	for len(p) > 0 {
 		n := min(len(p), BlockSize-s.have)
 		s.crc = crc32.Update(s.crc, castagnoli, p[:n])

@@ -10,7 +10,7 @@ import (
 type direct struct {
 	padded int64 // where the last direct write ended; 0: there was none. Guarded by the log's lock
 
-	draft   *seal.Draft // of all bytes from 0 on, or nil. Owned by the goroutine that writes the segment
+	draft   *seal.Draft // of all bytes from 0 on, or nil. Guarded by the log's lock
 	noDraft bool
 }
 
@@ -22,22 +22,22 @@ const (
 	draftPoints        = 128
 )
 
-// Draft adds the batch at pos to the segment's seal. A batch may be added twice. If the segment has had a direct write
-// and every batch was added, Seal does not read the file. Only the goroutine that writes the segment may call it.
-func (s *Segment) Draft(b batch.Batch, pos int64) {
+// Draft adds the batch that will be written at pos to the segment's seal. If the segment has had a direct write and
+// every batch was added, Seal does not read the file. Under the log's lock.
+func (s *Segment) Draft(b batch.Batch, pos int64, known *seal.Blocks) {
 	if s.draft == nil && pos == 0 && !s.noDraft {
 		s.draft = seal.NewDraft(s.Base, s.interval)
 	}
 	switch d := s.draft; {
-	case d == nil, pos < d.Size():
-	case pos > d.Size(), int64(d.Points()) > draftPoints+pos/draftBytesPerPoint:
+	case d == nil:
+	case pos != d.Size(), int64(d.Points()) > draftPoints+pos/draftBytesPerPoint:
 		s.DropDraft()
 	default:
-		d.Add(b)
+		d.Add(b, known)
 	}
 }
 
-// DropDraft discards the draft permanently. Only the goroutine that writes the segment may call it.
+// DropDraft discards the draft permanently. Under the log's lock.
 func (s *Segment) DropDraft() { s.draft, s.noDraft = nil, true }
 
 // Pad notes that a direct write is about to extend the file to end. Under the log's lock.

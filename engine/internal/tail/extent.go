@@ -24,14 +24,20 @@ func (x *Extent) evicted() bool { return x.chunk.generation.Load() != x.ref.gene
 // Extents is a list of extents in offset order. There may be gaps between them. The log's lock guards it.
 type Extents []Extent
 
-// Add appends an extent and drops evicted ones from the front, so that the size of the cache bounds the length of the
-// list.
+// Add appends an extent and prunes the list, so that the size of the cache bounds its length.
 func (xs *Extents) Add(x Extent) {
-	list := *xs
-	for len(list) > 0 && list[0].evicted() {
-		list = list[1:]
+	xs.Prune()
+	*xs = append(*xs, x)
+}
+
+// Prune drops evicted extents from the front, and frees the list if none is left.
+func (xs *Extents) Prune() {
+	for len(*xs) > 0 && (*xs)[0].evicted() {
+		*xs = (*xs)[1:]
 	}
-	*xs = append(list, x)
+	if len(*xs) == 0 {
+		*xs = nil
+	}
 }
 
 // Pinned is batches that stay in memory until Release. The zero value is empty.

@@ -167,6 +167,14 @@ func (ch *Chunk) Ref(held []byte) Ref {
 	return Ref{generation: ch.generation.Load(), chunk: ch.index, off: uint32(off), size: uint32(len(held))}
 }
 
+// Around widens held bytes to multiples of align, which the caller must have reserved. lead is where they begin in the
+// result.
+func (ch *Chunk) Around(held []byte, align int) (b []byte, lead int) {
+	off := int(ch.Ref(held).off)
+	from, to := off&^(align-1), (off+len(held)+align-1)&^(align-1)
+	return ch.mem[from:to:to], off - from
+}
+
 // Release unpins bytes from Hold. They stay readable until the chunk is reused.
 func (ch *Chunk) Release() { ch.unpin() }
 

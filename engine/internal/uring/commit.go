@@ -13,6 +13,10 @@ import (
 // commitEntries is how many operations a commitQueue has in flight at most.
 const commitEntries = 128
 
+// commitWorkers is how many syncs, and writes that extend a file, should run at once. Each takes a kernel worker, and by
+// default there are four for each CPU. More syncs than workers run in waves, each with its own flush of the device.
+const commitWorkers = 32
+
 // maxVec is the kernel's limit of buffers in one write (IOV_MAX).
 const maxVec = 1024
 
@@ -30,6 +34,7 @@ func (s *FS) NewQueue() disk.Queue {
 		onFailure(err)
 		return disk.Syscalls{}
 	}
+	q.allowWorkers(commitWorkers)
 	return &commitQueue{q: q, onFailure: onFailure}
 }
 
@@ -56,6 +61,8 @@ type operation struct {
 	sync  disk.File
 	vec   []syscall.Iovec
 	res   int32 // of the completion, -errno for an error
+
+	unlinked bool // the sync may have overtaken its write, because a link holds only within one submission
 }
 
 // notRun is the result of an operation that the ring has not done.
@@ -64,6 +71,20 @@ const notRun = -int32(syscall.ECANCELED)
 // again reports whether the operation was not done, or was interrupted.
 func (op *operation) again() bool {
 	return op.res == notRun || op.res == -int32(syscall.EINTR) || op.res == -int32(syscall.EAGAIN)
+}
+
+// failed reports whether the operation has returned an error.
+func (op *operation) failed() bool { return op.res < 0 && !op.again() }
+
+// finishSync returns the result of a sync, after doing it by a system call if the ring has not.
+func (op *operation) finishSync() error {
+	switch {
+	case op.failed():
+		return op.sync.(*file).syncError(syscall.Errno(-op.res))
+	case op.again(), op.unlinked:
+		return op.sync.Sync()
+	}
+	return nil
 }
 
 // Write implements disk.Queue.
@@ -81,21 +102,49 @@ func (c *commitQueue) Write(op *disk.WriteOp) {
 			c.vecs = append(c.vecs, v)
 		}
 	}
-	c.push(operation{write: op, vec: c.vecs[at:]}, request{fd: f.fd, vec: c.vecs[at:], off: op.Off, durable: op.Durable})
+	write, r := operation{write: op, vec: c.vecs[at:]}, request{fd: f.fd, vec: c.vecs[at:], off: op.Off}
+	if op.Durable && op.Extends {
+		c.writeAndSync(write, r)
+		return
+	}
+	r.durable = op.Durable
+	c.push(write, r)
+	c.submit()
+}
+
+// writeAndSync submits a write with a sync that the kernel starts when the write has completed. RWF_DSYNC is no
+// substitute: on ext4, some kernels do not sync the size of a file that a direct write has extended.
+func (c *commitQueue) writeAndSync(write operation, r request) {
+	if c.inFlight+2 > commitEntries {
+		c.drain()
+	}
+	r.linked = true
+	c.push(write, r)
+	c.push(operation{sync: write.write.File}, request{fd: r.fd, off: r.off, length: write.write.Len()})
+	if c.unsent == 2 {
+		n, _ := c.q.submit() // submit below gets any lasting error too
+		n = min(max(n, 0), 2)
+		c.unsent, c.inFlight = 2-n, c.inFlight+n
+	}
+	c.ops[len(c.ops)-1].unlinked = c.unsent > 0
 	c.submit()
 }
 
 // Wait implements disk.Queue.
 func (c *commitQueue) Wait() {
 	c.drain()
-	for _, op := range c.ops {
+	for i, op := range c.ops {
 		switch w := op.write; {
+		case w == nil: // the sync of the previous operation. Its failure is final, so it replaces any other result
+			if w = c.ops[i-1].write; w.Err == nil || op.failed() {
+				w.Err = op.finishSync()
+			}
 		case int64(op.res) == w.Len():
 			w.Err = nil
-		case op.res >= 0, op.again():
-			disk.Syscalls{}.Write(w)
-		default:
+		case op.failed():
 			w.Err = &fs.PathError{Op: "writev", Path: w.File.(*file).name, Err: syscall.Errno(-op.res)}
+		default:
+			disk.Syscalls{}.Write(w)
 		}
 	}
 	c.reset()
@@ -112,13 +161,7 @@ func (c *commitQueue) Sync(ops []disk.SyncOp) (err error) {
 	}
 	c.drain()
 	for _, op := range c.ops {
-		switch {
-		case op.res >= 0:
-		case op.again():
-			err = cmp.Or(err, op.sync.Sync())
-		default:
-			err = cmp.Or(err, op.sync.(*file).syncError(syscall.Errno(-op.res)))
-		}
+		err = cmp.Or(err, op.finishSync())
 	}
 	c.reset()
 	return err
@@ -171,11 +214,20 @@ func (c *commitQueue) drain() {
 		if c.inFlight -= n; n > 0 {
 			continue
 		}
-		if err := c.q.wait(); err != nil { // the kernel may still use the buffers, so poll until it has completed
+		if err := c.wait(); err != nil { // the kernel may still use the buffers, so poll until it has completed
 			c.fail(fmt.Errorf("wait: %w", err))
 			time.Sleep(time.Millisecond)
 		}
 	}
+}
+
+// wait waits for completions. A light load has one operation, and the poller spares it a thread. With several, the poller
+// would wake the owner for each, and only when a CPU has nothing else to run.
+func (c *commitQueue) wait() error {
+	if len(c.ops) == 1 {
+		return c.q.wait()
+	}
+	return c.q.waitFor(c.inFlight)
 }
 
 // fail stops using the ring. Nothing is submitted again, so requests that the kernel has not taken never run.

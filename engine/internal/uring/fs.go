@@ -33,6 +33,7 @@ type request struct {
 	off     int64
 	length  int64
 	durable bool // of a write: RWF_DSYNC
+	linked  bool // the next request runs after this one, and only if this one is complete
 	tag     uint64
 }
 
@@ -51,6 +52,10 @@ type queue interface {
 	// wait parks the reaper until there is a completion, and may return early. Any error but errStopped, such as an
 	// expired deadline, is a failure of the ring.
 	wait() error
+	// waitFor blocks the thread until there are n completions, and may return early. It ignores deadline and stop.
+	waitFor(n int) error
+	// allowWorkers raises the kernel's limit of workers for each submitting thread to n, since Linux 5.15.
+	allowWorkers(n int)
 	// reap takes completions. Only the reaper calls it.
 	reap(c []completion) int
 	// deadline sets a deadline for wait. Any goroutine may call it.

@@ -100,6 +100,10 @@ func (q *memQueue) wait() error {
 	}
 }
 
+func (q *memQueue) waitFor(int) error { return q.wait() }
+
+func (q *memQueue) allowWorkers(int) {}
+
 func (q *memQueue) reap(c []completion) (n int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

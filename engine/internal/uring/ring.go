@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"sync/atomic"
 	"syscall"
 	"time"
 	"unsafe"
 
 	"github.com/pawelgaczynski/giouring"
+	"golang.org/x/sys/unix"
 )
 
 // Built reports whether the program was built with io_uring.
@@ -50,6 +52,12 @@ func openQueue(entries int) (queue, error) {
 		return nil, fmt.Errorf("io_uring in the poller: %w", err)
 	}
 	return r, nil
+}
+
+func (r *ring) allowWorkers(n int) {
+	limits := [2]uint32{uint32(max(n, 4*runtime.NumCPU())), 0} // for files; 0 keeps the one for sockets
+	_, _, _ = unix.Syscall6(unix.SYS_IO_URING_REGISTER, uintptr(r.g.RingFd()), uintptr(giouring.RegisterIOWQMaxWorkers),
+		uintptr(unsafe.Pointer(&limits)), uintptr(len(limits)), 0, 0)
 }
 
 func (r *ring) openPoll() error {
@@ -99,6 +107,9 @@ func prepare(sqe *giouring.SubmissionQueueEntry, q request) {
 		sqe.PrepareFsync(q.fd, giouring.FsyncDatasync)
 		sqe.Off, sqe.Len = uint64(q.off), uint32(q.length)
 	}
+	if q.linked {
+		sqe.Flags = giouring.SqeIOLink
+	}
 	sqe.UserData = q.tag
 }
 
@@ -113,6 +124,14 @@ func (r *ring) wait() error {
 		return errStopped
 	}
 	return err
+}
+
+func (r *ring) waitFor(n int) error {
+	_, _, errno := unix.Syscall6(unix.SYS_IO_URING_ENTER, uintptr(r.g.RingFd()), 0, uintptr(n), uintptr(giouring.EnterGetEvents), 0, 0)
+	if errno != 0 && errno != unix.EINTR {
+		return errno
+	}
+	return nil
 }
 
 func (r *ring) reap(c []completion) int {
