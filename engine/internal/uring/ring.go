@@ -13,15 +13,15 @@ import (
 	"unsafe"
 
 	"github.com/pawelgaczynski/giouring"
-	"golang.org/x/sys/unix"
 )
 
 // Built reports whether the program was built with io_uring.
 const Built = true
 
-// ring implements queue with giouring. It uses only setup and exit, SQE fetch, submit, CQ peek and advance, and the
-// preparation of reads, writes and fsyncs. The rest of giouring is unsafe: it keeps stale SQE flags, passes 8-byte
-// descriptors where the kernel reads 4, drops errors, and passes addresses of movable stack memory.
+// ring implements queue with giouring. It uses only setup and exit, the plain enter and register calls, SQE fetch,
+// submit, CQ peek and advance, and the preparation of reads, writes and fsyncs. The rest of giouring is unsafe: it keeps
+// stale SQE flags, passes 8-byte values where the kernel reads 4, drops errors, and passes addresses of movable stack
+// memory.
 type ring struct {
 	g    *giouring.Ring
 	cqes [64]*giouring.CompletionQueueEvent // scratch space for reap
@@ -56,8 +56,7 @@ func openQueue(entries int) (queue, error) {
 
 func (r *ring) allowWorkers(n int) {
 	limits := [2]uint32{uint32(max(n, 4*runtime.NumCPU())), 0} // for files; 0 keeps the one for sockets
-	_, _, _ = unix.Syscall6(unix.SYS_IO_URING_REGISTER, uintptr(r.g.RingFd()), uintptr(giouring.RegisterIOWQMaxWorkers),
-		uintptr(unsafe.Pointer(&limits)), uintptr(len(limits)), 0, 0)
+	_, _ = r.g.Register(r.g.RingFd(), giouring.RegisterIOWQMaxWorkers, unsafe.Pointer(&limits), uint32(len(limits)))
 }
 
 func (r *ring) openPoll() error {
@@ -127,9 +126,8 @@ func (r *ring) wait() error {
 }
 
 func (r *ring) waitFor(n int) error {
-	_, _, errno := unix.Syscall6(unix.SYS_IO_URING_ENTER, uintptr(r.g.RingFd()), 0, uintptr(n), uintptr(giouring.EnterGetEvents), 0, 0)
-	if errno != 0 && errno != unix.EINTR {
-		return errno
+	if _, err := r.g.Enter(0, uint32(n), giouring.EnterGetEvents, nil); !errors.Is(err, syscall.EINTR) {
+		return err
 	}
 	return nil
 }
