@@ -309,7 +309,7 @@ func TestBackupOfACluster(t *testing.T) {
 		i := awaitBackup(t, store, nil).Image
 		return control.RestoredBrokers(i) == 0 && i.Generation() > 1 && control.RestoredFactor(i.Topics.Get("t")) == 0 &&
 			!slices.ContainsFunc(i.Topics.Get("t").Replicas, func(at meta.Replicas) bool { return len(at.ISR) != 3 }) &&
-			i.Shares[1].Replicas == 4 && i.Shares[2].Replicas == 4 && i.Shares[3].Replicas == 4
+			i.ReplicaCounts[1].Replicas == 4 && i.ReplicaCounts[2].Replicas == 4 && i.ReplicaCounts[3].Replicas == 4
 	})
 	wantNumbered(t, c.client(kgo.ConsumeTopics("t")), 0, 30)
 	wantNumbered(t, c.client(kgo.ConsumeTopics("table")), 0, 3)

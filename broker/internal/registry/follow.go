@@ -190,9 +190,9 @@ func unreadableBatch(offset int64, err error) event {
 func decodeRecords(records []batch.Record) []event {
 	events := make([]event, len(records))
 	var wg sync.WaitGroup
-	for first, share := 0, max(len(records)/4, 64); first < len(records); first += share {
+	for first, step := 0, max(len(records)/4, 64); first < len(records); first += step {
 		wg.Go(func() {
-			for i, r := range records[first:min(first+share, len(records))] {
+			for i, r := range records[first:min(first+step, len(records))] {
 				events[first+i] = decodeRecord(int64(r.Offset), r.Key, r.Value)
 			}
 		})

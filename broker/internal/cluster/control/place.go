@@ -50,7 +50,7 @@ func (r Policy) planner(i *meta.Image, seed uint64, topics ...*meta.Topic) *plac
 			p.Add(placement.Partition{Topic: t.Name, Before: at.Brokers, Replicas: at.Brokers})
 		}
 	}
-	for id, s := range i.Shares {
+	for id, s := range i.ReplicaCounts {
 		p.SetLoad(id, placement.Load{Replicas: s.Replicas, Leaders: s.Preferred})
 	}
 	return p

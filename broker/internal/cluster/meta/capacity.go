@@ -107,7 +107,7 @@ func (i *Image) ReplicasOn(broker int32) int {
 	if !i.clustered {
 		return i.partitions
 	}
-	return i.Shares[broker].Replicas
+	return i.ReplicaCounts[broker].Replicas
 }
 
 func (c Capacity) checkReplicas(broker string, has, added, overflow int) error {

@@ -154,7 +154,7 @@ func (i *Image) asCluster(node int32) *Image {
 		own.Replicas = slices.Repeat([]Replicas{{Brokers: []int32{node}, ISR: []int32{node}, Leader: node,
 			Epoch: i.Epoch(t) + 1}}, t.Partitions)
 		n.setTopic(&own)
-		n.countShares([]int32{node}, t.Partitions)
+		n.countReplicas([]int32{node}, t.Partitions)
 	}
 	return &n.Image
 }

@@ -31,16 +31,16 @@ func (i *Image) applyAll(recs []record) (*Image, error) {
 // setTopic adds or replaces a topic.
 func (i *Image) setTopic(t *Topic) { i.Topics, i.ByID = i.Topics.With(t.Name, t), i.ByID.With(t.ID, t) }
 
-// countShares adds delta partitions with these replicas to Shares.
-func (d *draft) countShares(brokers []int32, delta int) {
+// countReplicas adds delta partitions with these replicas to ReplicaCounts.
+func (d *draft) countReplicas(brokers []int32, delta int) {
 	for n, id := range brokers {
-		own(d, &d.Shares)
-		share := d.Shares[id]
-		if share.Replicas += delta; n == 0 {
-			share.Preferred += delta
+		own(d, &d.ReplicaCounts)
+		count := d.ReplicaCounts[id]
+		if count.Replicas += delta; n == 0 {
+			count.Preferred += delta
 		}
-		if d.Shares[id] = share; share.Replicas == 0 {
-			delete(d.Shares, id)
+		if d.ReplicaCounts[id] = count; count.Replicas == 0 {
+			delete(d.ReplicaCounts, id)
 		}
 	}
 }
@@ -140,7 +140,7 @@ func (d *draft) alter(r record) error {
 	case topicDeleted:
 		d.Topics, d.ByID = d.Topics.Without(t.Name), d.ByID.Without(t.ID)
 		for _, at := range t.Replicas {
-			d.countShares(at.Brokers, -1)
+			d.countReplicas(at.Brokers, -1)
 		}
 		d.deleteTiers(old)
 		if !d.clustered { // in a cluster each broker tracks its own remaining logs (Member.Hosted)
@@ -232,7 +232,7 @@ func (d *draft) place(r record) error {
 	t := *old
 	t.Replicas = make([]Replicas, t.Partitions)
 	for _, dropped := range old.Replicas[copy(t.Replicas, old.Replicas):] {
-		d.countShares(dropped.Brokers, -1)
+		d.countReplicas(dropped.Brokers, -1)
 	}
 	for _, p := range r.placed {
 		if p.Partition < 0 || int(p.Partition) >= t.Partitions || len(p.Brokers) == 0 {
@@ -243,8 +243,8 @@ func (d *draft) place(r record) error {
 				t.Name, p.Partition, was.Epoch, was.PartitionEpoch, p.Epoch, p.PartitionEpoch)
 		}
 		if was := t.Replicas[p.Partition].Brokers; !slices.Equal(was, p.Brokers) {
-			d.countShares(was, -1)
-			d.countShares(p.Brokers, 1)
+			d.countReplicas(was, -1)
+			d.countReplicas(p.Brokers, 1)
 		}
 		t.Replicas[p.Partition] = p.Replicas
 	}

@@ -32,9 +32,9 @@ type Image struct {
 	ACLs           *ACLs                               // nil if there are none
 	// seeds the decoy SCRAM salts of unknown users; zero until a listener uses SASL
 	LoginSecret   UUID
-	FeaturesEpoch int64             // incremented by each change of a feature level
-	Registered    map[int32]*Broker // the brokers of a cluster
-	Shares        map[int32]Share   // of each broker that has replicas; derived from Topics
+	FeaturesEpoch int64                  // incremented by each change of a feature level
+	Registered    map[int32]*Broker      // the brokers of a cluster
+	ReplicaCounts map[int32]ReplicaCount // of each broker that has replicas; derived from Topics
 	Tiers         Tiers
 
 	features  map[string]int16 // levels that were set explicitly
@@ -46,8 +46,8 @@ type Image struct {
 	partitions int   // of all topics; derived
 }
 
-// Share counts the replicas assigned to a broker, and those for which it is the preferred leader.
-type Share struct{ Replicas, Preferred int }
+// ReplicaCount is the number of replicas assigned to a broker, and of those for which it is the preferred leader.
+type ReplicaCount struct{ Replicas, Preferred int }
 
 // EveryBroker is the broker ID of the cluster-wide default settings.
 const EveryBroker int32 = -1

@@ -6,10 +6,10 @@ import (
 )
 
 const (
-	paceSlice  = 200 * time.Microsecond // of uninterrupted scanning; a request waits for a processor at most this long
-	maxPause   = 5 * time.Millisecond   // a slice that waited for a disk or a bucket used little CPU
-	busyPeriod = 100 * time.Millisecond // how long a broker counts as busy after a request
-	paceShare  = 8                      // a search on a busy broker uses one in this many processors
+	paceSlice   = 200 * time.Microsecond // of uninterrupted scanning; a request waits for a processor at most this long
+	maxPause    = 5 * time.Millisecond   // a slice that waited for a disk or a bucket used little CPU
+	busyPeriod  = 100 * time.Millisecond // how long a broker counts as busy after a request
+	paceDivisor = 8                      // a search on a busy broker uses one in this many processors
 )
 
 // Pacer keeps a scan from delaying requests. Yielding to other goroutines is not enough on a small machine: the Go
@@ -37,8 +37,8 @@ func (p *Pacer) Yield() {
 	if n := p.requests(); n != p.seen {
 		p.seen, p.busyTill = n, now.Add(busyPeriod)
 	}
-	if now.Before(p.busyTill) && p.processors < paceShare {
-		time.Sleep(min(worked*paceShare/time.Duration(p.processors)-worked, maxPause))
+	if now.Before(p.busyTill) && p.processors < paceDivisor {
+		time.Sleep(min(worked*paceDivisor/time.Duration(p.processors)-worked, maxPause))
 	} else {
 		runtime.Gosched()
 	}

@@ -76,10 +76,10 @@ func (u *uniform) shed() {
 	if len(u.members) == 0 {
 		return
 	}
-	share, extra := u.total/len(u.members), u.total%len(u.members)
+	quota, extra := u.total/len(u.members), u.total%len(u.members)
 	for i, has := range u.assignment {
-		limit := share
-		if len(has) > share && extra > 0 {
+		limit := quota
+		if len(has) > quota && extra > 0 {
 			limit++
 			extra--
 		}

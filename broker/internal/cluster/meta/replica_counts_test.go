@@ -7,9 +7,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestSharesFollowTopics checks that after any placements and deletions Shares equals a count over all partitions, and
-// that the Shares of earlier images are unchanged.
-func TestSharesFollowTopics(t *testing.T) {
+// TestReplicaCountsFollowTopics checks that after any placements and deletions ReplicaCounts equals a count over all
+// partitions, and that the ReplicaCounts of earlier images are unchanged.
+func TestReplicaCountsFollowTopics(t *testing.T) {
 	brokers := rapid.SliceOfNDistinct(rapid.Int32Range(1, 4), 1, 3, rapid.ID)
 	rapid.Check(t, func(t *rapid.T) {
 		images := []*Image{{clustered: true}}
@@ -29,20 +29,20 @@ func TestSharesFollowTopics(t *testing.T) {
 			images = append(images, next)
 		}
 		for n, i := range images {
-			want := map[int32]Share{}
+			want := map[int32]ReplicaCount{}
 			for topic := range i.Topics.Values() {
 				for _, at := range topic.Replicas {
 					for rank, id := range at.Brokers {
-						share := want[id]
-						if share.Replicas++; rank == 0 {
-							share.Preferred++
+						count := want[id]
+						if count.Replicas++; rank == 0 {
+							count.Preferred++
 						}
-						want[id] = share
+						want[id] = count
 					}
 				}
 			}
-			if !maps.Equal(i.Shares, want) {
-				t.Fatalf("image %d has %v, want %v", n, i.Shares, want)
+			if !maps.Equal(i.ReplicaCounts, want) {
+				t.Fatalf("image %d has %v, want %v", n, i.ReplicaCounts, want)
 			}
 		}
 	})
