@@ -228,7 +228,7 @@ func unfired(r *selftestResult) string {
 // selftestOptions point a run at a mock broker, over loopback or an in-memory network. The generator's validity checks
 // are disabled, so machine load does not matter.
 func selftestOptions(b *mock.Broker, network *mock.Network) drive.Options {
-	opts := drive.Options{Brokers: b.ListenAddrs(), RunID: selftestRun, LagFloor: time.Hour, CPUShare: 1000, LateLimit: time.Minute}
+	opts := drive.Options{Brokers: b.ListenAddrs(), RunID: selftestRun, LagFloor: time.Hour, CPUFraction: 1000, LateLimit: time.Minute}
 	if network != nil {
 		opts.Dial, opts.Virtual = network.DialContext, true
 	}

@@ -118,7 +118,7 @@ func (c verdictCase) results(ctx context.Context, network *mock.Network) (*repor
 		}
 	}
 	var merge distributed.MergeOptions
-	merge.Limits.LagFloor, merge.Limits.CPUShare = opts.LagFloor, opts.CPUShare
+	merge.Limits.LagFloor, merge.Limits.CPUFraction = opts.LagFloor, opts.CPUFraction
 	return distributed.Merge(partials, merge)
 }
 

@@ -37,7 +37,7 @@ func runScenario(b *testing.B, c *cluster.Cluster, size int, change func(*plan.S
 		sc.Verify, sc.Drain = nil, time.Minute
 	})
 	pids := func() map[int32]int { return map[int32]int{1: c.Nodes()[0].PID} }
-	res := Run(b.Context(), p, Options{Brokers: c.Addrs(), BrokerPIDs: pids, LagFloor: time.Hour, CPUShare: 100, Note: b.Logf})
+	res := Run(b.Context(), p, Options{Brokers: c.Addrs(), BrokerPIDs: pids, LagFloor: time.Hour, CPUFraction: 100, Note: b.Logf})
 	if res.Verdict.ExitCode != int(plan.ExitPass) {
 		b.Fatalf("exit code %d: %s", res.Verdict.ExitCode, strings.Join(res.Verdict.Reasons, "; "))
 	}

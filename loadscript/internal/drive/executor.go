@@ -44,7 +44,7 @@ func (o *executor) runOpen(ctx context.Context, stages []plan.Stage, begin time.
 		own := *sc
 		own.Stages = o.plan.FlowStages(sh.number, stages)
 		p := pace.Pacer{
-			Clock: clock, Schedule: pace.NewSchedule(&own, sh.share), Begin: begin, LateLimit: o.opts.LateLimit,
+			Clock: clock, Schedule: pace.NewSchedule(&own, sh.stripe), Begin: begin, LateLimit: o.opts.LateLimit,
 			Deadline: end + o.plan.Drain,
 		}
 		return p.Run(ctx, sh)

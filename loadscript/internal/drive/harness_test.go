@@ -82,7 +82,7 @@ func options(b fakeBroker, o Options) Options {
 
 // lenient turns off the checks of the generator's own speed, which have their own tests.
 func lenient(o Options) Options {
-	o.LagFloor, o.CPUShare, o.LateLimit = time.Hour, 100, time.Minute
+	o.LagFloor, o.CPUFraction, o.LateLimit = time.Hour, 100, time.Minute
 	o.Prepare, o.Grace = cmp.Or(o.Prepare, 3*time.Minute), cmp.Or(o.Grace, time.Minute)
 	return o
 }

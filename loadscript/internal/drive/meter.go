@@ -27,7 +27,7 @@ type meter struct {
 }
 
 func newMeter(s *scenario) *meter {
-	limits := evaluate.Limits{LagFloor: s.opts.LagFloor, CPUShare: s.opts.CPUShare, FreeSpace: s.opts.FreeSpace}
+	limits := evaluate.Limits{LagFloor: s.opts.LagFloor, CPUFraction: s.opts.CPUFraction, FreeSpace: s.opts.FreeSpace}
 	m := &meter{
 		run: s.execution, consumers: &s.consumers, lagWatcher: s.lagWatcher,
 		monitor: evaluate.NewMonitor(s.schedule, s.timeline, limits),

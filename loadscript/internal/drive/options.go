@@ -31,17 +31,17 @@ type Options struct {
 	Prepare    time.Duration // how long preparation may make no progress; default 30 s
 	// Grace limits drain and verification after an interrupt, and raises the cleanup timeout if it is longer. The
 	// default is 5 s.
-	Grace     time.Duration
-	LateLimit time.Duration      // default pace.DefaultLateLimit
-	Virtual   bool               // the run is in a testing/synctest bubble and cannot use kernel timers
-	LagFloor  time.Duration      // generator lag below this never invalidates a run
-	CPUShare  float64            // fraction of all cores above which the generator is overloaded
-	Security  client.Security    // TLS and SASL
-	Dial      kclient.Dial       // nil dials TCP, with TLS if Security has it
-	Control   fault.Control      // controls the broker processes; nil if the run did not start them
-	Peers     *proxy.Net         // controls the links between brokers; nil if the run does not own them
-	FreeSpace evaluate.FreeSpace // of the brokers' data directory; nil if unknown
-	Dedicated bool               // the cluster was started for this run and has no other users
+	Grace       time.Duration
+	LateLimit   time.Duration      // default pace.DefaultLateLimit
+	Virtual     bool               // the run is in a testing/synctest bubble and cannot use kernel timers
+	LagFloor    time.Duration      // generator lag below this never invalidates a run
+	CPUFraction float64            // fraction of all cores above which the generator is overloaded
+	Security    client.Security    // TLS and SASL
+	Dial        kclient.Dial       // nil dials TCP, with TLS if Security has it
+	Control     fault.Control      // controls the broker processes; nil if the run did not start them
+	Peers       *proxy.Net         // controls the links between brokers; nil if the run does not own them
+	FreeSpace   evaluate.FreeSpace // of the brokers' data directory; nil if unknown
+	Dedicated   bool               // the cluster was started for this run and has no other users
 
 	Segment       workload.Segment // this generator's share of a distributed run
 	OnlyNewTopics bool             // refuse existing topics, unless loadscript runs created or filled them

@@ -22,7 +22,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
-// shard is one goroutine's part of a produce flow: some of its clients and their share of the schedule. It implements
+// shard is one goroutine's part of a produce flow: some of its clients and their stripe of the schedule. It implements
 // pace.Sink.
 type shard struct {
 	run         *execution
@@ -31,7 +31,7 @@ type shard struct {
 	index       int                // among the scenario's shards
 	number      int                // index of the flow in the plan
 	submetric   *measure.Submetric // of its topic
-	share       pace.Share         // of the schedule
+	stripe      pace.Stripe        // of the schedule
 	concurrency int                // closed model: limit on records in flight
 	responses   *pace.Responses    // closed model: responses of the current run
 	replies     *replyReader       // nil unless its records are requests
@@ -113,7 +113,7 @@ func (s *scenario) openProducers() error {
 			}
 			sh := &shard{
 				run: s.execution, flow: flow, topic: state, keys: keys,
-				index: len(s.shards), number: f, submetric: part, share: s.opts.Segment.Share(first, of, i, shards),
+				index: len(s.shards), number: f, submetric: part, stripe: s.opts.Segment.Stripe(first, of, i, shards),
 				values: values,
 				delay:  s.metrics.Recorder(s.metrics.Delay, part.Delay), lag: s.metrics.Recorder(s.metrics.Lag),
 				latency: s.metrics.Recorder(s.metrics.Latency, part.Latency), service: s.metrics.Recorder(s.metrics.Service, part.Service),

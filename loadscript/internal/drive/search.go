@@ -58,10 +58,10 @@ func (b *bisection) record(rate float64, passed bool) {
 }
 
 // A rate beyond the capacity of the generator or the cluster leaves a backlog, which an SLO on errors alone would miss.
-// A trial therefore fails if draining takes longer than both catchUpShare of its duration and minCatchUp.
+// A trial therefore fails if draining takes longer than both catchUpFraction of its duration and minCatchUp.
 const (
-	catchUpShare = 0.05
-	minCatchUp   = time.Second
+	catchUpFraction = 0.05
+	minCatchUp      = time.Second
 )
 
 // search is the find_max_rate executor.
@@ -182,7 +182,7 @@ func (x *search) try(ctx context.Context, rate float64) (report.Probe, measureme
 	if n := r.Totals.Dropped; n > 0 {
 		fail(plan.FormatCount(n) + " records could not be sent in time")
 	}
-	limit := max(time.Duration(float64(e.Hold)*catchUpShare), minCatchUp)
+	limit := max(time.Duration(float64(e.Hold)*catchUpFraction), minCatchUp)
 	if took := time.Duration(x.outcome.Drain.TookNs); took > limit {
 		fail(fmt.Sprintf("took %s to catch up after the load ended, more than %s", plan.FormatDuration(roundTime(took)),
 			plan.FormatDuration(limit)))

@@ -43,7 +43,7 @@ func inSegments(t *testing.T, opts Options, p *plan.Plan, of int) *report.Result
 		}
 		read = append(read, r)
 	}
-	res, err := distributed.Merge(read, distributed.MergeOptions{Limits: evaluate.Limits{LagFloor: opts.LagFloor, CPUShare: opts.CPUShare}})
+	res, err := distributed.Merge(read, distributed.MergeOptions{Limits: evaluate.Limits{LagFloor: opts.LagFloor, CPUFraction: opts.CPUFraction}})
 	if err != nil {
 		t.Fatal(err)
 	}

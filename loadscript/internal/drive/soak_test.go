@@ -69,7 +69,7 @@ func TestSoakUsesConstantMemory(t *testing.T) {
 		hours := time.Duration(0)
 		opts := Options{
 			Virtual: true, Dedicated: true,
-			Brokers: b.ListenAddrs(), Dial: network.DialContext, LagFloor: time.Hour, CPUShare: 100, Sink: sink, Note: t.Logf,
+			Brokers: b.ListenAddrs(), Dial: network.DialContext, LagFloor: time.Hour, CPUFraction: 100, Sink: sink, Note: t.Logf,
 			Progress: func(s report.Snapshot) {
 				if h := s.Elapsed / time.Hour; h > hours {
 					hours = h

@@ -44,7 +44,7 @@ type CPULoad struct{ Seconds, Busy int }
 
 // NewMonitor returns a monitor for the schedule's thresholds and trends. It publishes each sample to the timeline.
 func NewMonitor(schedule *workload.Schedule, timeline *measure.Timeline, limits Limits) *Monitor {
-	limits.LagFloor, limits.CPUShare = cmp.Or(limits.LagFloor, DefaultLagFloor), cmp.Or(limits.CPUShare, DefaultCPUShare)
+	limits.LagFloor, limits.CPUFraction = cmp.Or(limits.LagFloor, DefaultLagFloor), cmp.Or(limits.CPUFraction, DefaultCPUFraction)
 	m := &Monitor{
 		schedule: schedule, timeline: timeline, limits: limits, aborted: make(chan struct{}),
 		recoveries: recoveries{faults: map[int]*faultTracker{}},
@@ -91,7 +91,7 @@ func (m *Monitor) Observe(t measure.Sample, phase string) {
 	t.Disturbed = m.recoveries.observe(t.Second, m.timeline.Faults())
 	if t.GenCPU >= 0 && t.WidthNs >= int64(time.Second)/2 {
 		m.CPU.Seconds++
-		if t.GenCPU/float64(runtime.NumCPU()) > m.limits.CPUShare {
+		if t.GenCPU/float64(runtime.NumCPU()) > m.limits.CPUFraction {
 			m.CPU.Busy++
 		}
 	}

@@ -53,8 +53,8 @@ func newBaseline(rows []report.Second) baseline {
 			continue
 		}
 		n++
-		share := float64(row.Acked) / row.Offered
-		b.low, b.high = min(b.low, share), max(b.high, share)
+		fraction := float64(row.Acked) / row.Offered
+		b.low, b.high = min(b.low, fraction), max(b.high, fraction)
 		b.p99 = max(b.p99, row.Produce.P99Ns)
 		acked, offered, width = acked+float64(row.Acked), offered+row.Offered, width+time.Duration(row.WidthNs).Seconds()
 	}
@@ -73,8 +73,8 @@ func (b baseline) contains(row report.Second) bool {
 	if row.Offered <= 0 {
 		return row.InFlight == 0
 	}
-	share := float64(row.Acked) / row.Offered
-	return share >= b.low && share <= b.high && row.Produce.P99Ns <= b.p99
+	fraction := float64(row.Acked) / row.Offered
+	return fraction >= b.low && fraction <= b.high && row.Produce.P99Ns <= b.p99
 }
 
 func (b baseline) String() string {

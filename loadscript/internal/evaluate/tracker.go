@@ -177,9 +177,9 @@ func (w *tracker) windowResult(out *report.Threshold) {
 		out.Shown, out.Detail = "no samples", fmt.Sprintf("no whole window of %s was measured", plan.FormatDuration(w.plan.Window))
 		return
 	}
-	share := float64(w.passed) / float64(w.evaluated)
+	fraction := float64(w.passed) / float64(w.evaluated)
 	out.Value, out.Samples = w.worst.Value, w.worst.Samples
-	out.Pass = share >= w.required()-1e-9
+	out.Pass = fraction >= w.required()-1e-9
 	out.Shown = fmt.Sprintf("%s of %s windows held, worst %s", plan.FormatCount(int64(w.passed)),
 		plan.FormatCount(int64(w.evaluated)), w.format(w.worst.Value))
 	if out.Weak = w.weak > 0; out.Weak {

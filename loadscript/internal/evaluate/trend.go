@@ -22,8 +22,8 @@ type trend struct {
 
 // Minimum run length for a meaningful slope. Shorter runs mostly show caches filling and GC cycles.
 const (
-	trendRows  = 60   // seconds with a value
-	trendShare = 0.05 // of the slope's time unit: 3 minutes for "per hour"
+	trendRows     = 60   // seconds with a value
+	trendFraction = 0.05 // of the slope's time unit: 3 minutes for "per hour"
 )
 
 // observe accumulates a sample if it lies in the measured window.
@@ -96,7 +96,7 @@ func (tr *trend) result() report.Trend {
 	out.Slope = perHour * scale
 	out.Pass = compare(out.Slope, p.Op, p.Value)
 	out.Shown = formatValue(unit, out.Slope) + per
-	out.Weak = tr.n < trendRows || tr.lastT-tr.firstT < time.Duration(float64(p.Per)*trendShare) ||
+	out.Weak = tr.n < trendRows || tr.lastT-tr.firstT < time.Duration(float64(p.Per)*trendFraction) ||
 		math.Abs(out.Slope-p.Value) < 2*deviation*scale
 	return out
 }

@@ -15,14 +15,14 @@ const (
 	// slices of up to 10 ms, so a lag of one slice each is normal when broker and generator share a machine. That lag
 	// is included in every latency and shown as produce.delay. Lag below the floor never invalidates a run; above it,
 	// only if it could have changed the verdict (see lagIsHarmless).
-	lagShare        = 0.10
+	lagFraction     = 0.10
 	DefaultLagFloor = 20 * time.Millisecond
 	maxHarmlessLag  = 250 * time.Millisecond
 	// A generator that uses most of the machine has no headroom to keep its schedule.
-	DefaultCPUShare = 0.85
-	maxBusyShare    = 0.05
+	DefaultCPUFraction = 0.85
+	maxBusyFraction    = 0.05
 	// The generator must send this fraction of the plan, unless the broker applied backpressure.
-	sentShare = 0.99
+	sentFraction = 0.99
 )
 
 // validity checks that the results describe the broker and not the generator.
@@ -51,7 +51,7 @@ func (ev *Evaluator) validity(r *report.Scenario, interrupted bool) report.Valid
 	}
 	n := len(ev.plan.Stages)
 	lag := ev.metrics.Lag.Merged(1, n+1).Quantile(.99)
-	limit := max(time.Duration(float64(ev.metrics.Latency.Merged(1, n+1).Quantile(.99))*lagShare), ev.monitor.limits.LagFloor)
+	limit := max(time.Duration(float64(ev.metrics.Latency.Merged(1, n+1).Quantile(.99))*lagFraction), ev.monitor.limits.LagFloor)
 	late := report.Finding{Name: "generator lag p99", Required: "<= " + report.FormatLatency(int64(limit)),
 		Measured: report.FormatLatency(int64(lag)), Pass: lag <= limit}
 	if !late.Pass && ev.lagIsHarmless(r, lag) {
@@ -64,12 +64,12 @@ func (ev *Evaluator) validity(r *report.Scenario, interrupted bool) report.Valid
 
 	if rows := ev.monitor.CPU.Seconds; rows > 0 {
 		busy := ev.monitor.CPU.Busy
-		share := float64(busy) / float64(rows)
+		fraction := float64(busy) / float64(rows)
 		// Allow one busy second, or process startup would invalidate every short run.
-		ok := share <= maxBusyShare || busy <= 1
-		f := report.Finding{Name: fmt.Sprintf("generator above %.0f %% of %d cores", ev.monitor.limits.CPUShare*100, ev.outcome.Cores),
-			Required: fmt.Sprintf("<= %.0f %% of the seconds", maxBusyShare*100),
-			Measured: fmt.Sprintf("%.0f %% (%d of %d s)", share*100, busy, rows), Pass: ok}
+		ok := fraction <= maxBusyFraction || busy <= 1
+		f := report.Finding{Name: fmt.Sprintf("generator above %.0f %% of %d cores", ev.monitor.limits.CPUFraction*100, ev.outcome.Cores),
+			Required: fmt.Sprintf("<= %.0f %% of the seconds", maxBusyFraction*100),
+			Measured: fmt.Sprintf("%.0f %% (%d of %d s)", fraction*100, busy, rows), Pass: ok}
 		if !ok && ev.schedule.Closed() {
 			f.Pass, f.Warn, f.Detail = true, true,
 				"a closed model sends as much as it can: the rate may be the generator's limit rather than the broker's"
@@ -78,13 +78,13 @@ func (ev *Evaluator) validity(r *report.Scenario, interrupted bool) report.Valid
 	}
 
 	if c := ev.outcome.Counts; c.Offered > 0 {
-		share := float64(c.Sent) / float64(c.Offered)
+		fraction := float64(c.Sent) / float64(c.Offered)
 		pressed := c.Backpressured > 0 || ev.outcome.BrokerDied
-		text := fmt.Sprintf("%.2f %%", share*100)
-		if pressed && share < sentShare {
+		text := fmt.Sprintf("%.2f %%", fraction*100)
+		if pressed && fraction < sentFraction {
 			text += ": the broker pushed back"
 		}
-		add("records sent", fmt.Sprintf(">= %.0f %% of the plan", sentShare*100), text, share >= sentShare || pressed)
+		add("records sent", fmt.Sprintf(">= %.0f %% of the plan", sentFraction*100), text, fraction >= sentFraction || pressed)
 	}
 	if free, dir, err := ev.freeSpace(); err == nil && free < minFreeSpace && (r.Totals.ErrorsRate > 0 || r.Totals.Dropped > 0) {
 		add("free space for the brokers' data", ">= "+plan.FormatSize(minFreeSpace),
@@ -134,7 +134,7 @@ type FreeSpace func() (free int64, dir string, err error)
 
 // Limits says when the generator or its machine invalidates a measurement. Zero fields take the defaults.
 type Limits struct {
-	LagFloor  time.Duration // generator lag below this never invalidates a run
-	CPUShare  float64       // fraction of all cores above which the generator is overloaded
-	FreeSpace FreeSpace     // of the brokers' data directory; nil if unknown
+	LagFloor    time.Duration // generator lag below this never invalidates a run
+	CPUFraction float64       // fraction of all cores above which the generator is overloaded
+	FreeSpace   FreeSpace     // of the brokers' data directory; nil if unknown
 }

@@ -54,14 +54,14 @@ type PartState struct {
 
 // ReaderState is what one reader saw.
 type ReaderState struct {
-	Name      string        `json:"name"`
-	Committed bool          `json:"committed,omitempty"`
-	Log       bool          `json:"log,omitempty"`
-	Parts     []ReaderShare `json:"parts"` // of the partitions that it read
+	Name      string            `json:"name"`
+	Committed bool              `json:"committed,omitempty"`
+	Log       bool              `json:"log,omitempty"`
+	Parts     []ReaderPartState `json:"parts"` // of the partitions that it read
 }
 
-// ReaderShare is what a reader saw of one partition.
-type ReaderShare struct {
+// ReaderPartState is what a reader saw of one partition.
+type ReaderPartState struct {
 	Partition int32           `json:"partition"`
 	Offsets   Runs            `json:"offsets,omitempty"`
 	Streams   map[uint32]Runs `json:"lanes,omitempty"` // by producer
@@ -122,22 +122,22 @@ func (r *Reader) state() ReaderState {
 	out := ReaderState{Name: r.name, Committed: r.committed, Log: r.log}
 	for partition, p := range r.parts {
 		p.mu.Lock()
-		share := ReaderShare{Partition: int32(partition), Offsets: p.offsets.state(), Complete: p.complete,
+		part := ReaderPartState{Partition: int32(partition), Offsets: p.offsets.state(), Complete: p.complete,
 			Examples: slices.Clone(p.examples.list), Streams: map[uint32]Runs{}}
 		c := p.counts
-		share.Counts = Counts{c.duplicates, c.reordered, c.corrupt, c.phantom, c.inconsistent, c.foreign, c.redelivered, p.unidentified}
+		part.Counts = Counts{c.duplicates, c.reordered, c.corrupt, c.phantom, c.inconsistent, c.foreign, c.redelivered, p.unidentified}
 		for producer, set := range p.streams {
 			if len(set.runs) > 0 {
-				share.Streams[producer] = set.state()
+				part.Streams[producer] = set.state()
 			}
 		}
 		p.mu.Unlock()
 		p.commits.mu.Lock()
-		share.Offending = p.commits.bad
-		share.Examples = append(share.Examples, p.commits.found.list...)
+		part.Offending = p.commits.bad
+		part.Examples = append(part.Examples, p.commits.found.list...)
 		p.commits.mu.Unlock()
-		if len(share.Offsets) > 0 || share.Complete || share.Counts != (Counts{}) || share.Offending > 0 {
-			out.Parts = append(out.Parts, share)
+		if len(part.Offsets) > 0 || part.Complete || part.Counts != (Counts{}) || part.Offending > 0 {
+			out.Parts = append(out.Parts, part)
 		}
 	}
 	return out
@@ -260,17 +260,17 @@ func (t *Topic) Find(name string) *Reader {
 }
 
 func (r *Reader) join(s ReaderState) error {
-	for _, share := range s.Parts {
-		if share.Partition < 0 || int(share.Partition) >= len(r.parts) {
-			return fmt.Errorf("%w: %s read partition %d of topic %s", ErrState, s.Name, share.Partition, r.topic.name)
+	for _, part := range s.Parts {
+		if part.Partition < 0 || int(part.Partition) >= len(r.parts) {
+			return fmt.Errorf("%w: %s read partition %d of topic %s", ErrState, s.Name, part.Partition, r.topic.name)
 		}
-		p := r.parts[share.Partition]
-		offsets, err := share.Offsets.spans()
+		p := r.parts[part.Partition]
+		offsets, err := part.Offsets.spans()
 		if err != nil {
 			return err
 		}
 		p.offsets.unite(&offsets)
-		for producer, runs := range share.Streams {
+		for producer, runs := range part.Streams {
 			seen, err := runs.spans()
 			if err != nil {
 				return err
@@ -280,13 +280,13 @@ func (r *Reader) join(s ReaderState) error {
 			set.unite(&seen)
 			r.seen.Add(set.count() - before)
 		}
-		c := share.Counts
+		c := part.Counts
 		p.counts.add(counts{duplicates: c.Duplicates, reordered: c.Reordered, corrupt: c.Corrupt, phantom: c.Phantom,
 			inconsistent: c.Inconsistent, foreign: c.Foreign, redelivered: c.Redelivered})
 		p.unidentified += c.Unidentified
-		p.complete = p.complete || share.Complete
-		p.commits.bad += share.Offending
-		for _, e := range share.Examples {
+		p.complete = p.complete || part.Complete
+		p.commits.bad += part.Offending
+		for _, e := range part.Examples {
 			p.examples.add(e)
 		}
 	}

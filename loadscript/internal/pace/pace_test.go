@@ -73,7 +73,7 @@ func TestAchievedIsOffered(t *testing.T) { // A1, at rates that no ticker delive
 	for _, rate := range []float64{1, 1000, 200_000, 1_000_000} {
 		c := &virtual{overshoot: 900 * time.Microsecond} // as measured of time.Sleep
 		s := &sink{clock: c, cost: 500 * time.Nanosecond}
-		p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(rate, 2*time.Second)), Share{0, 1})}
+		p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(rate, 2*time.Second)), Stripe{0, 1})}
 		got := p.Run(t.Context(), s)
 		if want := int64(2 * rate); got.Sent != want || got.Offered != want || got.Dropped != 0 {
 			t.Errorf("%v/s: %+v, want %d sent", rate, got, want)
@@ -87,7 +87,7 @@ func TestAchievedIsOffered(t *testing.T) { // A1, at rates that no ticker delive
 func TestADaySoakOnAVirtualClock(t *testing.T) {
 	c := &virtual{overshoot: time.Millisecond}
 	s := &sink{clock: c}
-	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(20, 24*time.Hour)), Share{0, 1})}
+	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(20, 24*time.Hour)), Stripe{0, 1})}
 	if got := p.Run(t.Context(), s); got.Sent != 20*86400 {
 		t.Errorf("sent %d records in a day at 20/s, want %d", got.Sent, 20*86400)
 	}
@@ -96,7 +96,7 @@ func TestADaySoakOnAVirtualClock(t *testing.T) {
 	}
 }
 
-func TestSharesAreTheWhole(t *testing.T) { // A1, A2: shares partition the schedule, at exactly plan.TimeOf
+func TestStripesCoverTheSchedule(t *testing.T) { // A1, A2: stripes partition the schedule, at exactly plan.TimeOf
 	rapid.Check(t, func(t *rapid.T) {
 		var stages []plan.Stage
 		for range rapid.IntRange(1, 4).Draw(t, "stages") {
@@ -107,10 +107,10 @@ func TestSharesAreTheWhole(t *testing.T) { // A1, A2: shares partition the sched
 			stages = append(stages, st)
 		}
 		sc := scenario(stages...)
-		n := rapid.IntRange(1, 7).Draw(t, "shares")
+		n := rapid.IntRange(1, 7).Draw(t, "stripes")
 		var times []time.Duration
 		for i := range n {
-			s := NewSchedule(sc, Share{i, n})
+			s := NewSchedule(sc, Stripe{i, n})
 			for due, ok := s.Peek(); ok; due, ok = s.Peek() {
 				times = append(times, due)
 				s.Pop()
@@ -118,7 +118,7 @@ func TestSharesAreTheWhole(t *testing.T) { // A1, A2: shares partition the sched
 		}
 		slices.Sort(times)
 		if int64(len(times)) != sc.Records() {
-			t.Fatalf("%d shares yield %d records, the plan has %d", n, len(times), sc.Records())
+			t.Fatalf("%d stripes yield %d records, the plan has %d", n, len(times), sc.Records())
 		}
 		for i, got := range times {
 			if want := plan.TimeOf(stages, float64(i)); got != want {
@@ -133,7 +133,7 @@ func TestPoissonKeepsRateAndSeed(t *testing.T) { // A2
 	sc.Arrivals = plan.Poisson
 	var times []time.Duration
 	for i := range 4 {
-		a, b := NewSchedule(sc, Share{i, 4}), NewSchedule(sc, Share{i, 4})
+		a, b := NewSchedule(sc, Stripe{i, 4}), NewSchedule(sc, Stripe{i, 4})
 		for due, ok := a.Peek(); ok; due, ok = a.Peek() {
 			if again, _ := b.Peek(); again != due {
 				t.Fatalf("the same seed gave %v and %v", due, again)
@@ -165,7 +165,7 @@ func TestFrozenClientMakesRecordsLateNotFewer(t *testing.T) { // coordinated omi
 	c := &virtual{}
 	frozen := func(now time.Duration, _ int64) bool { return now < 2*time.Second || now >= 4*time.Second }
 	s := &sink{clock: c, hasSlot: frozen, keep: true}
-	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(1000, 10*time.Second)), Share{0, 1})}
+	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(1000, 10*time.Second)), Stripe{0, 1})}
 	got := p.Run(t.Context(), s)
 	if got.Sent != 10_000 || got.Dropped != 0 {
 		t.Fatalf("%+v, want all 10,000 sent", got)
@@ -194,7 +194,7 @@ func TestFrozenClientMakesRecordsLateNotFewer(t *testing.T) { // coordinated omi
 func TestTooLateIsDropped(t *testing.T) { // A4
 	c := &virtual{}
 	s := &sink{clock: c, hasSlot: func(now time.Duration, _ int64) bool { return now < time.Second || now >= 15*time.Second }}
-	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(100, 20*time.Second)), Share{0, 1})}
+	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(100, 20*time.Second)), Stripe{0, 1})}
 	got := p.Run(t.Context(), s)
 	// At 15 s the gate opens; what was due before 5 s is more than 10 s late by then.
 	if got.Sent+got.Dropped != 2000 || got.Dropped != s.dropped || got.Dropped < 398 || got.Dropped > 402 {
@@ -205,7 +205,7 @@ func TestTooLateIsDropped(t *testing.T) { // A4
 func TestDeadlineDropsTheRest(t *testing.T) { // A4
 	c := &virtual{}
 	s := &sink{clock: c, hasSlot: func(time.Duration, int64) bool { return false }}
-	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(100, time.Second)), Share{0, 1}), Deadline: 3 * time.Second}
+	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(100, time.Second)), Stripe{0, 1}), Deadline: 3 * time.Second}
 	if got := p.Run(t.Context(), s); got.Dropped != 100 || got.Sent != 0 {
 		t.Errorf("%+v, want 100 dropped", got)
 	}
@@ -219,7 +219,7 @@ func TestCancelStopsOffering(t *testing.T) {
 	defer cancel()
 	c := &virtual{cancel: cancel, cancelAt: time.Second}
 	s := &sink{clock: c}
-	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(1000, 10*time.Second)), Share{0, 1})}
+	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(1000, 10*time.Second)), Stripe{0, 1})}
 	got := p.Run(ctx, s)
 	if got.Sent < 990 || got.Sent > 1010 || got.Dropped != 0 {
 		t.Errorf("%+v, want about 1,000 sent and the future not counted", got)

@@ -7,7 +7,7 @@ import (
 
 // Dispatch describes a record at the moment it is passed to the client.
 type Dispatch struct {
-	Index         int64         // the record's index within the share
+	Index         int64         // the record's index within the stripe
 	Intended      time.Duration // its scheduled time
 	Now           time.Duration // the actual time; >= Intended (A3)
 	Backpressured bool          // the in-flight limit delayed it or an earlier record of the same backlog
@@ -41,7 +41,7 @@ const (
 	DefaultLateLimit = 10 * time.Second
 )
 
-// Counts counts a share's records. The JSON names are part of a segment's partial results.
+// Counts counts a stripe's records. The JSON names are part of a segment's partial results.
 type Counts struct {
 	Offered       int64 `json:"Offered"` // sent or dropped
 	Sent          int64 `json:"Handed"`

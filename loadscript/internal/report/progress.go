@@ -159,24 +159,24 @@ func (p *Progress) lines(s Snapshot) []string {
 		return []string{head + detail(s)}
 	}
 	left := max(s.Total-s.Elapsed, 0)
-	share := 1.0
+	fraction := 1.0
 	if s.Total > 0 {
-		share = min(float64(s.Elapsed)/float64(s.Total), 1)
+		fraction = min(float64(s.Elapsed)/float64(s.Total), 1)
 	}
 	bar := min(max(p.columns-34, 10), 50)
-	full := int(share*float64(bar) + 0.5)
+	full := int(fraction*float64(bar) + 0.5)
 	if s.Alone {
 		return []string{
 			head,
 			fmt.Sprintf("  %s%s %3.0f%%  %s, %s left", strings.Repeat("█", full),
-				p.paint.dim(strings.Repeat("░", bar-full)), share*100, clock(min(s.Elapsed, s.Total)), clock(left)),
+				p.paint.dim(strings.Repeat("░", bar-full)), fraction*100, clock(min(s.Elapsed, s.Total)), clock(left)),
 			fmt.Sprintf("  consumed %s  lag %s", FormatRate(s.Consumed), formatCount(s.Lag)),
 		}
 	}
 	lines := []string{
 		head,
 		fmt.Sprintf("  %s%s %3.0f%%  %s, %s left", strings.Repeat("█", full), p.paint.dim(strings.Repeat("░", bar-full)),
-			share*100, clock(min(s.Elapsed, s.Total)), clock(left)),
+			fraction*100, clock(min(s.Elapsed, s.Total)), clock(left)),
 		fmt.Sprintf("  offered %s  %s", FormatRate(s.Offered), p.achieved(s)),
 		fmt.Sprintf("  p50 %s  p99 %s  in flight %s", latency(s.P50), latency(s.P99), formatCount(s.InFlight)),
 	}
@@ -201,9 +201,9 @@ func (p *Progress) achieved(s Snapshot) string {
 	if s.Offered <= 0 {
 		return text
 	}
-	share := s.Achieved / s.Offered
-	text += fmt.Sprintf(" (%.0f%%)", 100*share)
-	if share < .9 {
+	fraction := s.Achieved / s.Offered
+	text += fmt.Sprintf(" (%.0f%%)", 100*fraction)
+	if fraction < .9 {
 		return p.paint.bad(text)
 	}
 	return text

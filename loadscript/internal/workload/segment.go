@@ -80,11 +80,11 @@ func (g Segment) Distributed() bool { return g.Of > 0 }
 // Fraction returns the segment's fraction of all records.
 func (g Segment) Fraction() float64 { return 1 / float64(max(g.Of, 1)) }
 
-// Share returns the share of a schedule for worker i of shards, in the flow with index first among the of flows that
+// Stripe returns the stripe of a schedule for worker i of shards, in the flow with index first among the of flows that
 // share the schedule.
-func (g Segment) Share(first, of, i, shards int) pace.Share {
+func (g Segment) Stripe(first, of, i, shards int) pace.Stripe {
 	worker, workers := g.Worker(i, shards)
-	return pace.Share{Index: first + of*worker, Of: of * workers}
+	return pace.Stripe{Index: first + of*worker, Of: of * workers}
 }
 
 // Worker returns a worker's index and the worker count across all segments, assuming that each has as many shards.

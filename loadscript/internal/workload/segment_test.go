@@ -17,7 +17,7 @@ func TestSegmentsDivideTheSchedule(t *testing.T) {
 		g := Segment{Index: index + 1, Of: 3}
 		for flow := range 2 {
 			for i := range index + 1 { // the first has one worker, the last three
-				schedule := pace.NewSchedule(sc, g.Share(flow, 2, i, index+1))
+				schedule := pace.NewSchedule(sc, g.Stripe(flow, 2, i, index+1))
 				for due, ok := schedule.Peek(); ok; due, ok = schedule.Peek() {
 					seen[due]++
 					schedule.Pop()
