@@ -229,7 +229,7 @@ func (p *process) stop(reason string) {
 			w.after(w.between(time.Millisecond, 200*time.Millisecond), q, func() {
 				if n.p == nil {
 					q.core.ReportExited(p.self)
-					q.sessions.Gone(n.id)
+					q.sessions.ReportExited(n.id)
 					if b := q.store.Image().Registered[n.id]; b != nil {
 						q.exited[n.id] = b.Epoch
 					}

@@ -79,8 +79,8 @@ func (a *Alive) renew(id int32, now time.Time) {
 	a.lastHeard[id] = now
 }
 
-// Gone ends the session of a broker whose process has exited.
-func (a *Alive) Gone(id int32) {
+// ReportExited ends the session of a broker whose process has exited.
+func (a *Alive) ReportExited(id int32) {
 	if _, known := a.lastHeard[id]; known {
 		a.lastHeard[id] = time.Time{}
 	}

@@ -511,7 +511,7 @@ func TestAlive(t *testing.T) {
 		}
 	}
 	runs(8)
-	a.Gone(2)
+	a.ReportExited(2)
 	silent("a broker has exited", 2)
 	c.fence(2)
 	now = now.Add(time.Minute) // the controller is paused

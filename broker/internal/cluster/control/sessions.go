@@ -60,7 +60,7 @@ func (s *Sessions) Expired(i *meta.Image, term uint64, exited func(broker int32)
 		s.Silent(i, now) // starts the sessions
 		for id := range i.Registered {
 			if exited(id) {
-				s.Gone(id)
+				s.ReportExited(id)
 			}
 		}
 	}

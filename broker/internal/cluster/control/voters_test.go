@@ -10,10 +10,10 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
 )
 
-// electorate parses brokers such as "1a* 2b 3c-". The number is the ID and the Raft member, and a letter the rack. Flags:
+// parseVoterSet parses brokers such as "1a* 2b 3c-". The number is the ID and the Raft member, and a letter the rack. Flags:
 // * votes, - is down, x is dead, ~ lags, ? is not registered, + is not in the quorum yet, # is cordoned. The first
 // one leads.
-func electorate(text string) (e VoterSet) {
+func parseVoterSet(text string) (e VoterSet) {
 	for _, word := range strings.Fields(text) {
 		has := func(flags string) bool { return strings.ContainsAny(word, flags) }
 		b := Candidate{ID: int32(word[0] - '0'), Rack: strings.Trim(word[1:], "*-x~?+#"), Down: has("-x"), Dead: has("x"),
@@ -64,7 +64,7 @@ func TestVoters(t *testing.T) {
 		{"or no other broker is left", "1* 2* 3*# 4#", "[1 2 3] [4]"},
 		{"two racks cannot do better", "1a* 2a* 3b* 4b", "[1 2 3] [4]"},
 	} {
-		e := electorate(c.brokers)
+		e := parseVoterSet(c.brokers)
 		voters := e.Voters()
 		if got := fmt.Sprint(voters, e.Learners(voters)); got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
@@ -97,7 +97,7 @@ func TestPromoteAndDemote(t *testing.T) {
 		{"1* 2* 3* 4-", false, 1, 0, "", ErrVoterChange},
 		{"1* 2* 3* 4", false, 4, 0, "", ErrVoterNotFound},
 	} {
-		e := electorate(c.brokers)
+		e := parseVoterSet(c.brokers)
 		voters, err := e.Demote(c.id, quorum.Member(c.id), c.preferred)
 		if c.add {
 			voters, _, err = e.Promote(c.id, quorum.Member(c.id))

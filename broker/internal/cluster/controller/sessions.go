@@ -34,7 +34,7 @@ func (c *Controller) Contact(from peers.Contact) {
 
 // Exited ends a broker's session at once.
 func (c *Controller) Exited(id int32) {
-	c.sessions.with(func(s *control.Sessions, _ time.Time) { s.Gone(id) })
+	c.sessions.with(func(s *control.Sessions, _ time.Time) { s.ReportExited(id) })
 	c.Wake()
 }
 

@@ -99,8 +99,8 @@ type envelope struct {
 	body     []byte
 }
 
-func newWorld(t *testing.T, founder Member, others ...Member) *world {
-	w := &world{t: t, rng: newRand(t), disks: map[Member]*disk{founder: {stored: Bootstrap(founder)}},
+func newWorld(t *testing.T, first Member, others ...Member) *world {
+	w := &world{t: t, rng: newRand(t), disks: map[Member]*disk{first: {stored: Bootstrap(first)}},
 		cores: map[Member]*Core{}, cut: map[[2]Member]bool{}}
 	for _, m := range others {
 		w.disks[m] = &disk{}

@@ -46,7 +46,7 @@ func vote(all map[Member]*Quorum) {
 // TestDiskHangs: a leader whose disk hangs stops claiming leadership, at once on a transfer and otherwise after the
 // election timeout.
 func TestDiskHangs(t *testing.T) {
-	for name, hand := range map[string]bool{"it transfers leadership": true, "it has something to write": false} {
+	for name, transfer := range map[string]bool{"it transfers leadership": true, "it has something to write": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				all, disks := three(t)
@@ -56,7 +56,7 @@ func TestDiskHangs(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second+time.Millisecond)
 				defer cancel()
 				begin := time.Now()
-				if hand {
+				if transfer {
 					if err := all[1].TransferLeader(ctx, 2); err != nil || time.Since(begin) > 200*time.Millisecond {
 						t.Errorf("%v after %v", err, time.Since(begin))
 					}
