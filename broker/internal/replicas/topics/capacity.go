@@ -4,12 +4,12 @@ import "github.com/streambus/streambus/broker/internal/cluster/meta"
 
 // CheckCapacity checks that a valid topic would fit, for a request that only validates. The metadata checks that itself
 // when the topic is created. assignments may be nil. Errors: meta.ErrCapacity, control.ErrFactor.
-func (r *Manager) CheckCapacity(name string, partitions, factor int, assignments [][]int32) error {
-	return r.checkRoom(&meta.Topic{Name: name}, partitions, factor, assignments)
+func (m *Manager) CheckCapacity(name string, partitions, factor int, assignments [][]int32) error {
+	return m.checkRoom(&meta.Topic{Name: name}, partitions, factor, assignments)
 }
 
 // CheckGrowth is CheckCapacity for growing a topic to total partitions. A nil topic fits.
-func (r *Manager) CheckGrowth(t *Topic, total int, assignments [][]int32) error {
+func (m *Manager) CheckGrowth(t *Topic, total int, assignments [][]int32) error {
 	if t == nil || total <= t.Partitions {
 		return nil
 	}
@@ -17,18 +17,18 @@ func (r *Manager) CheckGrowth(t *Topic, total int, assignments [][]int32) error 
 	if len(t.Replicas) > 0 {
 		factor = targetFactor(t.Topic)
 	}
-	return r.checkRoom(t.Topic, total-t.Partitions, factor, assignments)
+	return m.checkRoom(t.Topic, total-t.Partitions, factor, assignments)
 }
 
-func (r *Manager) checkRoom(of *meta.Topic, partitions, factor int, assignments [][]int32) (err error) {
-	i := r.store.Image()
+func (m *Manager) checkRoom(of *meta.Topic, partitions, factor int, assignments [][]int32) (err error) {
+	i := m.store.Image()
 	placed := assigned(i, of.Partitions, assignments)
-	if b, clustered := r.backend.(*clusterBackend); clustered && assignments == nil {
+	if b, clustered := m.backend.(*clusterBackend); clustered && assignments == nil {
 		if placed, err = b.place(i, of, partitions, factor); err != nil {
 			return err
 		}
 	}
-	return r.store.CheckPartitions(of.Name, partitions, placed)
+	return m.store.CheckPartitions(of.Name, partitions, placed)
 }
 
 // targetFactor returns the replication factor of a topic in a cluster; during a reassignment, the target.

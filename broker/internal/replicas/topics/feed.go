@@ -12,7 +12,7 @@ import (
 type Feed func(f func(version int64, name string, t *meta.Topic))
 
 // NewFeed returns a Feed that starts from no topics. It reports a change as soon as that is final.
-func (r *Manager) NewFeed() Feed { return r.backend.newFeed() }
+func (m *Manager) NewFeed() Feed { return m.backend.newFeed() }
 
 // newFeed follows the metadata, which may be ahead of the catalog: another broker may already serve a topic that this
 // one has not opened.

@@ -9,8 +9,8 @@ import (
 
 // CheckPartitions validates growing a topic to total partitions. assignments, unless nil, has the replicas of the new
 // ones. Errors: ErrNoTopic, ErrInternal, ErrPartitions, ErrAssignment.
-func (r *Manager) CheckPartitions(name string, total int, assignments [][]int32) error {
-	t := r.Topic(name)
+func (m *Manager) CheckPartitions(name string, total int, assignments [][]int32) error {
+	t := m.Topic(name)
 	switch {
 	case t == nil:
 		return fmt.Errorf("%w: %q", ErrNoTopic, name)
@@ -27,19 +27,19 @@ func (r *Manager) CheckPartitions(name string, total int, assignments [][]int32)
 	case assignments != nil && len(assignments) != total-t.Partitions:
 		return fmt.Errorf("%w: %d new partitions, but %d assignments", ErrAssignment, total-t.Partitions, len(assignments))
 	}
-	return r.backend.checkAssignments(t.Partitions, assignments)
+	return m.backend.checkAssignments(t.Partitions, assignments)
 }
 
 // AddPartitions durably grows a topic to total partitions. Clients then map keys to different partitions. Errors: those
 // of CheckPartitions, ErrDirConflict, engine.ErrFull and the disk's.
-func (r *Manager) AddPartitions(ctx context.Context, name string, total int, assignments [][]int32) (*Topic, error) {
-	release, err := r.names.acquire(ctx, name)
+func (m *Manager) AddPartitions(ctx context.Context, name string, total int, assignments [][]int32) (*Topic, error) {
+	release, err := m.names.acquire(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	if err := r.CheckPartitions(name, total, assignments); err != nil {
+	if err := m.CheckPartitions(name, total, assignments); err != nil {
 		return nil, err
 	}
-	return r.backend.grow(ctx, r.Topic(name), total, assignments)
+	return m.backend.grow(ctx, m.Topic(name), total, assignments)
 }

@@ -77,19 +77,19 @@ func Internal(name string) bool {
 
 // EnsureInternal returns an internal topic, creating it if necessary. It panics for any other name. Errors: those of
 // Create.
-func (r *Manager) EnsureInternal(ctx context.Context, name string) (*Topic, error) {
+func (m *Manager) EnsureInternal(ctx context.Context, name string) (*Topic, error) {
 	keys, ok := internalTopics[name]
 	if !ok {
 		panic("topics: not an internal topic: " + name + name)
 	}
-	if t := r.Topic(name); t != nil {
+	if t := m.Topic(name); t != nil {
 		return t, nil
 	}
-	v := r.live.View()
-	t, err := r.Create(ctx, Spec{Name: name, Internal: true, Partitions: v.Int(keys.partitions), Settings: map[string]string{
+	v := m.live.View()
+	t, err := m.Create(ctx, Spec{Name: name, Internal: true, Partitions: v.Int(keys.partitions), Settings: map[string]string{
 		"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": v.Value(keys.segmentBytes).Raw,
 	}})
-	if other := r.Topic(name); other != nil && err != nil { // a concurrent request created it
+	if other := m.Topic(name); other != nil && err != nil { // a concurrent request created it
 		return other, nil
 	}
 	return t, err

@@ -51,10 +51,10 @@ func newManager(c *Catalog, s *meta.Store, live *config.Live, log *slog.Logger) 
 }
 
 // Live returns the broker's current settings, for packages that watch them.
-func (r *Manager) Live() *config.Live { return r.live }
+func (m *Manager) Live() *config.Live { return m.live }
 
 // Store returns the metadata store.
-func (r *Manager) Store() *meta.Store { return r.store }
+func (m *Manager) Store() *meta.Store { return m.store }
 
 // Spec describes a topic to create. Zero Partitions or Replicas selects the default. Its fields must match
 // rpc.TopicSpec's, to which it is converted.
@@ -78,7 +78,7 @@ func (e *CollisionError) Error() string {
 func (e *CollisionError) Unwrap() error { return ErrName }
 
 // Check validates a topic to create and fills in the defaults. Errors: ErrName, ErrPartitions, ErrSetting, ErrExists.
-func (r *Manager) Check(s *Spec) error {
+func (m *Manager) Check(s *Spec) error {
 	if err := CheckName(s.Name); err != nil {
 		return err
 	}
@@ -86,21 +86,21 @@ func (r *Manager) Check(s *Spec) error {
 		return fmt.Errorf("%w: %q is an internal topic, which the broker creates on first use", ErrName, s.Name)
 	}
 	if s.Partitions == 0 {
-		s.Partitions = r.live.View().Int("num.partitions")
+		s.Partitions = m.live.View().Int("num.partitions")
 	}
 	if s.Partitions < 1 || s.Partitions > meta.MaxPartitions {
 		return fmt.Errorf("%w: %d; it must be from 1 to %d", ErrPartitions, s.Partitions, meta.MaxPartitions)
 	}
 	s.Settings = maps.Clone(s.Settings)
-	maps.DeleteFunc(s.Settings, func(name, _ string) bool { return r.notices.removed(name) })
-	if fault := cmp.Or(r.live.View().CheckTopic(s.Settings), r.live.View().CheckLocalRetention(nil, s.Settings)); fault != "" {
+	maps.DeleteFunc(s.Settings, func(name, _ string) bool { return m.notices.removed(name) })
+	if fault := cmp.Or(m.live.View().CheckTopic(s.Settings), m.live.View().CheckLocalRetention(nil, s.Settings)); fault != "" {
 		return fmt.Errorf("%w: %s", ErrSetting, fault)
 	}
 	partitions := cmp.Or(len(s.Assigned), s.Partitions)
-	if fault := checkSchemaSettings(r.live.View(), r.store.Image(), s.Name, partitions, s.Settings); fault != "" {
+	if fault := checkSchemaSettings(m.live.View(), m.store.Image(), s.Name, partitions, s.Settings); fault != "" {
 		return fmt.Errorf("%w: %s", ErrSetting, fault)
 	}
-	view := r.view.Load()
+	view := m.view.Load()
 	if view.byName.Get(s.Name) != nil {
 		return fmt.Errorf("%w: %q", ErrExists, s.Name)
 	}
@@ -111,17 +111,17 @@ func (r *Manager) Check(s *Spec) error {
 }
 
 // Replicas returns the replication factor that a checked Spec would get. Errors: control.ErrFactor.
-func (r *Manager) Replicas(s Spec) (int, error) { return r.backend.replicas(r.capped(s)) }
+func (m *Manager) Replicas(s Spec) (int, error) { return m.backend.replicas(m.capped(s)) }
 
 // CapsReplicas reports whether a replication factor above the number of brokers is lowered instead of refused.
-func (r *Manager) CapsReplicas() bool {
-	return r.live.View().Value("replication.factor.cap.enable").On
+func (m *Manager) CapsReplicas() bool {
+	return m.live.View().Value("replication.factor.cap.enable").On
 }
 
 // capped lowers the replication factor of a Spec to the number of brokers, if that is enabled.
-func (r *Manager) capped(s Spec) Spec {
-	brokers := max(len(r.store.Image().Registered), 1)
-	if r.CapsReplicas() && !s.Internal && cmp.Or(s.Replicas, r.live.View().Int("default.replication.factor")) > brokers {
+func (m *Manager) capped(s Spec) Spec {
+	brokers := max(len(m.store.Image().Registered), 1)
+	if m.CapsReplicas() && !s.Internal && cmp.Or(s.Replicas, m.live.View().Int("default.replication.factor")) > brokers {
 		s.Replicas = brokers
 	}
 	return s
@@ -129,22 +129,22 @@ func (r *Manager) capped(s Spec) Spec {
 
 // Create durably creates a topic. It does not block changes to other topics. Errors: those of Check, ErrDirConflict,
 // engine.ErrFull and the disk's.
-func (r *Manager) Create(ctx context.Context, s Spec) (*Topic, error) {
-	if r.forward != nil && !r.store.IsController() {
-		return r.forwardCreate(ctx, s)
+func (m *Manager) Create(ctx context.Context, s Spec) (*Topic, error) {
+	if m.forward != nil && !m.store.IsController() {
+		return m.forwardCreate(ctx, s)
 	}
-	release, err := r.names.acquire(ctx, s.Name)
+	release, err := m.names.acquire(ctx, s.Name)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	if err := r.Check(&s); err != nil {
+	if err := m.Check(&s); err != nil {
 		return nil, err
 	}
-	capped := r.capped(s)
-	t, err := r.backend.create(ctx, capped)
+	capped := m.capped(s)
+	t, err := m.backend.create(ctx, capped)
 	if err == nil && capped.Replicas != s.Replicas {
-		r.Configs.log.Info("topic has fewer replicas than requested, because there are not enough brokers (replication.factor.cap.enable)",
+		m.Configs.log.Info("topic has fewer replicas than requested, because there are not enough brokers (replication.factor.cap.enable)",
 			"topic", s.Name, "replicas", capped.Replicas)
 	}
 	return t, err
@@ -152,36 +152,36 @@ func (r *Manager) Create(ctx context.Context, s Spec) (*Topic, error) {
 
 // forwardCreate asks the controller to create a topic. It does not lock the name, because this broker may become the
 // controller before the request is served.
-func (r *Manager) forwardCreate(ctx context.Context, s Spec) (*Topic, error) {
-	if err := r.forward(ctx, s); err != nil {
+func (m *Manager) forwardCreate(ctx context.Context, s Spec) (*Topic, error) {
+	if err := m.forward(ctx, s); err != nil {
 		return nil, err
 	}
-	if t := r.Topic(s.Name); t != nil {
+	if t := m.Topic(s.Name); t != nil {
 		return t, nil
 	}
 	return nil, fmt.Errorf("%w: %q", ErrNoTopic, s.Name)
 }
 
 // Delete durably deletes a topic and fails the waiters on its partitions. Errors: ErrNoTopic and the disk's.
-func (r *Manager) Delete(ctx context.Context, id meta.UUID) error {
-	topic := r.ByID(id)
+func (m *Manager) Delete(ctx context.Context, id meta.UUID) error {
+	topic := m.ByID(id)
 	if topic == nil {
 		return fmt.Errorf("%w: %v", ErrNoTopic, id)
 	}
-	release, err := r.names.acquire(ctx, topic.Name)
+	release, err := m.names.acquire(ctx, topic.Name)
 	if err != nil {
 		return err
 	}
 	defer release()
-	return r.backend.delete(ctx, id)
+	return m.backend.delete(ctx, id)
 }
 
 // Close stops following the metadata and fails the waiters on all partitions.
-func (r *Manager) Close() {
-	if r.reconciler != nil {
-		r.reconciler.stop()
+func (m *Manager) Close() {
+	if m.reconciler != nil {
+		m.reconciler.stop()
 	}
-	for _, t := range r.All() {
+	for _, t := range m.All() {
 		t.close()
 	}
 }

@@ -23,8 +23,8 @@ func deletable(policy []string) bool {
 // watermark.
 // Errors: ErrNoTopic, ErrPartition, ErrOffline, ErrInternal, ErrPolicy, ErrOffset, partition.ErrNotLeader,
 // partition.ErrNotEnoughReplicas, ErrReplicaTimeout if ctx ends first, engine.ErrFailed, engine.ErrClosed.
-func (r *Manager) DeleteRecords(ctx context.Context, topic string, partition int32, before int64) (low int64, err error) {
-	t := r.Topic(topic)
+func (m *Manager) DeleteRecords(ctx context.Context, topic string, partition int32, before int64) (low int64, err error) {
+	t := m.Topic(topic)
 	if t == nil {
 		return -1, fmt.Errorf("%w: %q", ErrNoTopic, topic)
 	}
@@ -51,23 +51,23 @@ func (r *Manager) DeleteRecords(ctx context.Context, topic string, partition int
 		return -1, fmt.Errorf("%w: %d; the high watermark is %d", ErrOffset, before, high)
 	}
 	if t.Tier.Enabled {
-		return r.deleteTiered(ctx, meta.TierKey{Topic: t.ID, Partition: partition}, p, to)
+		return m.deleteTiered(ctx, meta.TierKey{Topic: t.ID, Partition: partition}, p, to)
 	}
 	if err := (partitions.Leader{Partition: p}).Trim(to); err != nil {
 		return -1, err
 	}
-	return r.awaitLowWatermark(ctx, p, to)
+	return m.awaitLowWatermark(ctx, p, to)
 }
 
 // awaitLowWatermark waits until the low watermark reaches to, and returns it.
-func (r *Manager) awaitLowWatermark(ctx context.Context, p *partitions.Partition, to batch.Offset) (low int64, err error) {
-	if !r.clustered {
+func (m *Manager) awaitLowWatermark(ctx context.Context, p *partitions.Partition, to batch.Offset) (low int64, err error) {
+	if !m.clustered {
 		return int64(p.Start()), nil
 	}
 	ticker := time.NewTicker(5 * time.Millisecond)
 	defer ticker.Stop()
 	for {
-		if low := (partitions.Leader{Partition: p}).LowWatermark(r.store.Image().EligibleForISR); low >= to {
+		if low := (partitions.Leader{Partition: p}).LowWatermark(m.store.Image().EligibleForISR); low >= to {
 			return int64(low), nil
 		}
 		if !p.Role().Leads() {

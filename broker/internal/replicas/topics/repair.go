@@ -18,8 +18,8 @@ func (t *Topic) Corrupt(i int) bool {
 
 // ApproveReplacement lets the reconciler of a cluster member empty a corrupt replica when the partition's next epoch
 // begins.
-func (r *Manager) ApproveReplacement(at control.Partition, a reconcile.Approval) {
-	r.reconciler.replicas.approvals.Store(at, a)
+func (m *Manager) ApproveReplacement(at control.Partition, a reconcile.Approval) {
+	m.reconciler.replicas.approvals.Store(at, a)
 }
 
 func hasCorruptRecords(p *partition.Partition) bool { return len(p.Log().Corruptions()) > 0 }

@@ -74,14 +74,14 @@ func checkSchemaSettings(v *config.View, i *meta.Image, name string, partitions 
 
 // EnsureSchemas returns SchemasTopic, and creates it for the built-in schema registry if it does not exist. Errors:
 // those of Create.
-func (r *Manager) EnsureSchemas(ctx context.Context) (*Topic, error) {
-	if t := r.Topic(SchemasTopic); t != nil {
+func (m *Manager) EnsureSchemas(ctx context.Context) (*Topic, error) {
+	if t := m.Topic(SchemasTopic); t != nil {
 		return t, nil
 	}
-	t, err := r.Create(ctx, Spec{Name: SchemasTopic, Internal: true, Partitions: 1, Settings: map[string]string{
+	t, err := m.Create(ctx, Spec{Name: SchemasTopic, Internal: true, Partitions: 1, Settings: map[string]string{
 		managedKey: "true", "cleanup.policy": "compact", "segment.bytes": "104857600",
 	}})
-	if other := r.Topic(SchemasTopic); other != nil { // also if a concurrent request created it
+	if other := m.Topic(SchemasTopic); other != nil { // also if a concurrent request created it
 		return other, nil
 	}
 	return t, err

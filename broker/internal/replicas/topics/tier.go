@@ -85,8 +85,8 @@ const leaderOffsetsTimeout = 5 * time.Second
 
 // LeaderOffsets returns the local start and the last stable offset of a partition's leader, which may be another broker.
 // A new leader whose high watermark may still lack acknowledged records returns its log end offset instead.
-func (r *Manager) LeaderOffsets(ctx context.Context, topic meta.UUID, n int32) (start, stable batch.Offset, err error) {
-	return r.Configs.leaderOffsets(ctx, topic, n)
+func (m *Manager) LeaderOffsets(ctx context.Context, topic meta.UUID, n int32) (start, stable batch.Offset, err error) {
+	return m.Configs.leaderOffsets(ctx, topic, n)
 }
 
 func (c *Configs) leaderOffsets(ctx context.Context, topic meta.UUID, n int32) (start, stable batch.Offset, err error) {
@@ -215,15 +215,15 @@ func (t *Topic) Refill(n int) *partition.Refill {
 }
 
 // Refilled brings a topic's replicas online whose Refill is done. Errors: the context's.
-func (r *Manager) Refilled(ctx context.Context, id meta.UUID) error {
-	if r.reconciler != nil { // it retries offline replicas by itself
+func (m *Manager) Refilled(ctx context.Context, id meta.UUID) error {
+	if m.reconciler != nil { // it retries offline replicas by itself
 		return nil
 	}
-	if err := r.lock(ctx); err != nil {
+	if err := m.lock(ctx); err != nil {
 		return err
 	}
-	defer r.unlock()
-	if old := r.ByID(id); old != nil {
+	defer m.unlock()
+	if old := m.ByID(id); old != nil {
 		t := *old
 		t.slots = slices.Clone(t.slots)
 		for n := range t.slots {
@@ -231,8 +231,8 @@ func (r *Manager) Refilled(ctx context.Context, id meta.UUID) error {
 				t.slots[n].err = nil
 			}
 		}
-		r.replace(&t)
-		r.notify(Event{Kind: Changed, Topic: &t})
+		m.replace(&t)
+		m.notify(Event{Kind: Changed, Topic: &t})
 	}
 	return nil
 }
@@ -241,15 +241,15 @@ func (r *Manager) Refilled(ctx context.Context, id meta.UUID) error {
 type AdvanceStart func(ctx context.Context, at meta.TierKey, epoch batch.Epoch, start batch.Offset) error
 
 // SetAdvanceStart gives DeleteRecords its way to tiered storage. Call it before serving.
-func (r *Manager) SetAdvanceStart(f AdvanceStart) { r.advanceStart = f }
+func (m *Manager) SetAdvanceStart(f AdvanceStart) { m.advanceStart = f }
 
 // deleteTiered is DeleteRecords for a tiered partition. The start is in the metadata, so it need not wait for replicas.
-func (r *Manager) deleteTiered(ctx context.Context, at meta.TierKey, p *partition.Partition, to batch.Offset) (low int64, err error) {
+func (m *Manager) deleteTiered(ctx context.Context, at meta.TierKey, p *partition.Partition, to batch.Offset) (low int64, err error) {
 	if role := p.Role(); to > p.LogStart() {
 		if !role.Leads() {
 			return -1, partition.ErrNotLeader
 		}
-		if err := r.advanceStart(ctx, at, role.Epoch, to); err != nil {
+		if err := m.advanceStart(ctx, at, role.Epoch, to); err != nil {
 			return -1, err
 		}
 	}
@@ -257,10 +257,10 @@ func (r *Manager) deleteTiered(ctx context.Context, at meta.TierKey, p *partitio
 }
 
 // RefreshTiers applies the cluster's enabling of tiered storage to all topics. Errors: the context's, the disk's.
-func (r *Manager) RefreshTiers(ctx context.Context) error {
-	if err := r.lock(ctx); err != nil {
+func (m *Manager) RefreshTiers(ctx context.Context) error {
+	if err := m.lock(ctx); err != nil {
 		return err
 	}
-	defer r.unlock()
-	return r.Configs.refresh(r.All())
+	defer m.unlock()
+	return m.Configs.refresh(m.All())
 }
