@@ -303,6 +303,38 @@ func TestRefusedPlacementCutAnywhere(t *testing.T) {
 	}
 }
 
+// TestRefusedPlacementNeedsALargerFile refuses the write of a batch that fits no commit log file yet. Its frame is at
+// each of the last pages of a file, or the first in the next.
+func TestRefusedPlacementNeedsALargerFile(t *testing.T) {
+	for frames := range 8 {
+		synctest.Test(t, func(t *testing.T) {
+			var armed atomic.Bool
+			mem := disk.NewMem()
+			o := smallOptions(reorder.FS{FS: disk.Inject(mem, func(op disk.Op, name string) error {
+				if op == "write" && name == firstSegment && armed.CompareAndSwap(true, false) {
+					return syscall.ENOSPC
+				}
+				return nil
+			})}, "/d")
+			o.WriteOnceBytes, o.LargeCacheBytes = 40_000, 4<<20
+			o.CommitInitialBytes, o.CommitFileBytes, o.CommitFiles = 80<<10, 1<<20, 2
+			w := newWatcher()
+			e := mustOpen(t, o)
+			l := mustLog(t, e, "t-0", LogOptions{Observer: w})
+			all := appendLarge(t, l, w, 2+frames)
+			time.Sleep(time.Minute)
+			armed.Store(true)
+			b := makeBatch(strings.Repeat("x", 200_000), 1, 0)
+			at, err := l.Append(b, 3, nil)
+			if time.Sleep(time.Hour); err != nil || armed.Load() || l.FlushedEnd() <= at.Last {
+				e.committer.Fail(syscall.ETIMEDOUT) // so that Close returns
+				t.Fatalf("after %d frames the batch is not flushed: %v; refused %t", frames, err, !armed.Load())
+			}
+			holds(t, smallOptions(crashed(mem, 0), "/d"), slices.Concat(all, b))
+		})
+	}
+}
+
 // TestSyncsFollowTheCostOfAFlush checks the order of a group's operations on a fast and on a slow disk, and that a failed
 // sync is final on both.
 func TestSyncsFollowTheCostOfAFlush(t *testing.T) {

@@ -385,7 +385,9 @@ func (c *Committer) commit(group []Entry) error {
 	for confirmed := false; !confirmed; syncs = nil {
 		size = frameSize(group)
 		if c.at+LSN(size) > c.cur.end()-disk.PageSize { // the last page is reserved for the rotation mark
-			if err := c.rotate(size); err != nil {
+			// The next file must hold the group even if nothing is placed (C8). A second rotation could wait forever,
+			// because no checkpoint frees the current file before a later one has a frame.
+			if err := c.rotate(c.groups.taken); err != nil {
 				return err
 			}
 		}

@@ -44,7 +44,7 @@ type grouper struct {
 	budget   int64 // estimated bytes that the disk flushes in the target time
 	ceiling  int64 // of the budget
 	allowed  int64 // of the budget that a group may use, in 256ths; see setPressure
-	taken    int64 // bytes of the last group
+	taken    int64 // size of a frame that holds all of the last group's batches
 	bulk     int   // groups since the last light log
 	cramped  bool  // the last group was limited by maxBytes, and left a backlog
 
