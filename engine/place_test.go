@@ -526,6 +526,62 @@ func TestRecoveredPlacedBatchIsDurable(t *testing.T) {
 	})
 }
 
+// TestRecoveryAfterAFailedSyncOfAPlacedBatch restarts the process, but not the machine. The failed sync has left the
+// batch in clean pages of the page cache, which no later sync writes.
+func TestRecoveryAfterAFailedSyncOfAPlacedBatch(t *testing.T) {
+	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
+		var failing atomic.Bool
+		mem := disk.NewMem()
+		e := mustOpen(t, options(disk.Inject(mem, func(op disk.Op, name string) error {
+			if op == "sync" && name == firstSegment && failing.Load() {
+				return syscall.EIO
+			}
+			return nil
+		})))
+		w := newWatcher()
+		l := mustLog(t, e, "t-0", LogOptions{Observer: w})
+		all := appendLarge(t, l, w, 2)
+		if err := e.checkpoints.await(); err != nil { // so that the next sync of the segment is the group's
+			t.Fatal(err)
+		}
+		b := makeBatch(strings.Repeat("x", 50_000), 1, 0)
+		failing.Store(true)
+		if at, err := l.Append(b, 3, nil); err != nil || w.wait(at.Last+1) == nil {
+			t.Fatalf("Append: %v, or it was acknowledged", err)
+		}
+		_ = e.Close()
+		device := crashed(mem, 1)
+		overwrite(t, device, firstSegment, make([]byte, len(b)), int64(len(all)))
+		again := mustOpen(t, options(cleanPages{device, mem}))
+		if end := mustLog(t, again, "t-0", LogOptions{}).FlushedEnd(); end != 5 {
+			t.Fatalf("the log ends at %d, want 5", end)
+		}
+		holds(t, options(crashed(device, 0)), append(all, b...))
+	})
+}
+
+// cleanPages is a disk whose reads of firstSegment come from a page cache that differs from it.
+type cleanPages struct {
+	disk.FS
+	cache disk.FS
+}
+
+func (c cleanPages) Open(name string) (disk.File, error) {
+	f, err := c.FS.Open(name)
+	if err != nil || name != firstSegment {
+		return f, err
+	}
+	cached, err := c.cache.Open(name)
+	return cachedFile{f, cached}, err
+}
+
+type cachedFile struct {
+	disk.File
+	cached disk.File
+}
+
+func (f cachedFile) ReadAt(p []byte, off int64) (int, error) { return f.cached.ReadAt(p, off) }
+
 // TestRecoveryOfATornPortionCutAnywhere tears the first portion of a new segment, and cuts the power at each operation of
 // the recovery.
 func TestRecoveryOfATornPortionCutAnywhere(t *testing.T) {

@@ -13,7 +13,8 @@ import (
 
 // confirm checks the batches that the last frame places, if no mark proves that its flush completed (commit.C7). If one
 // is incomplete in its segment, no part of the frame was acknowledged, and the error is commit.ErrTorn. Otherwise
-// confirm syncs them: a killed process may have left them in the page cache or the disk's cache.
+// confirm writes them again and syncs them. A killed process may have left them in the page cache or the disk's cache,
+// and a failed sync in clean pages, which a sync alone would skip (disk.D3).
 func (r *recovery) confirm(at commit.LSN, entries []commit.Entry) error {
 	var names []string
 	byFile := map[string][]*commit.Entry{}
@@ -63,6 +64,9 @@ func confirmFile(f disk.File, placed []*commit.Entry) error {
 		}
 		if b == nil || !bytes.Equal(b[:batch.HeaderSize], e.Batch) {
 			return commit.ErrTorn
+		}
+		if err := f.WriteVec([][]byte{b}, e.Position); err != nil {
+			return err
 		}
 	}
 	return f.Sync()
