@@ -103,10 +103,11 @@ func TestProbe(t *testing.T) {
 			n.equal("only a marker", n.probe(0, Retention{Time: time.Hour}), state.Status{Known: true, End: 1})
 			n.produce(0, 1, 9)
 			time.Sleep(time.Hour)
-			got := n.probe(0, Retention{Time: 4 * time.Hour})
-			n.equal("by time", fmt.Sprint(got.Age, got.Retention, got.Next, got.End), "1h0m0s 0.25 0 10")
 			n.equal("by size", n.probe(5, Retention{Time: 4 * time.Hour, Bytes: n.logs[0].Log().SizeBytes()}).Retention, 0.5)
 			n.equal("finished", n.probe(10, Retention{Time: time.Hour}), state.Status{Known: true, End: 10, Next: 10})
+			// This probe comes last, because it resumes the share partition, whose position would replace the probes'.
+			got := n.probe(0, Retention{Time: 4 * time.Hour})
+			n.equal("by time", fmt.Sprint(got.Age, got.Retention, got.Next, got.End), "1h0m0s 0.25 0 10")
 		},
 	})
 }
