@@ -73,7 +73,9 @@ var plantedBugs = []plantedBug{
 	{name: "direct write forgets the start of its first page",
 		around: sometimes(1, func(c *victim.Call) bool { return c.Op == "write" && isPlaced(c) },
 			func(c *victim.Call, do func() error) error {
-				clear(c.Bufs[0][:disk.SectorSize])
+				head := c.Bufs[0][:disk.SectorSize]
+				defer copy(head, slices.Clone(head)) // the engine still needs the staged batch
+				clear(head)
 				return do()
 			})},
 	{name: "segment name not synced before a frame refers to it",
