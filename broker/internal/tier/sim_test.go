@@ -28,7 +28,10 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var simSeeds = flag.Int("sim.seeds", testenv.Size(60, 10_000), "number of seeds that TestTiering runs")
+var (
+	simSeeds = flag.Int("sim.seeds", testenv.Size(60, 10_000), "number of seeds that TestTiering runs")
+	simSeed  = flag.Uint64("sim.seed", 0, "the first of them")
+)
 
 // TestTiering simulates one partition with the real leader, reader, cache and commit rule, on one goroutine. Before and
 // after every request and commit, anything else may happen: appends, elections, retention, compaction, garbage
@@ -40,7 +43,7 @@ func TestTiering(t *testing.T) {
 	}
 	for seed := range uint64(seeds) {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t, seed, seen)
+			w := newWorld(t, *simSeed+seed, seen)
 			for range 400 {
 				w.step()
 			}
