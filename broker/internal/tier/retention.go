@@ -2,6 +2,7 @@ package tier
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
@@ -41,18 +42,39 @@ func expired(o format.Object, t topics.Tier, total int64, now time.Time) bool {
 }
 
 // remoteRetention returns the log start offset after the expired objects. Records in both tiers count once.
-func (l *leader) remoteRetention(ctx context.Context, at meta.Pointer, m *format.Manifest, t topics.Tier) (batch.Offset, error) {
-	start, total, now := at.Start, at.Bytes+l.log.BytesFrom(at.End), l.wallClock()
-	for o, err := range objectsOf(m, 0, l.pageLoader(ctx)) {
+func (r *round) remoteRetention(ctx context.Context) (batch.Offset, error) {
+	start, now := r.next.Start, r.wallClock()
+	others := r.log.BytesFrom(r.next.End) // the local bytes beyond the manifest, less those of the expired objects
+	for o, err := range objectsOf(&r.m, 0, func(ref format.PageRef) (*format.Page, error) {
+		page, err := r.pageLoader(ctx)(ref)
+		if err == nil && ref.Lost {
+			r.resize(ref, page)
+		}
+		return page, err
+	}) {
 		if err != nil {
 			return 0, err
 		}
-		if o.End > start && !expired(o, t, total, now) {
+		if o.End > start && !expired(o, r.topic, r.next.Bytes+others, now) {
 			break
 		}
-		start, total = max(start, o.End), total-o.Size
+		start, others = max(start, o.End), others-o.Size
 	}
 	return start, nil
+}
+
+// resize corrects the entry for a lost manifest that can be read again. Its size was an estimate that included the objects
+// below the start, so retention by size would delete too much.
+func (r *round) resize(ref format.PageRef, page *format.Page) {
+	var size int64
+	for _, o := range page.Objects {
+		size += o.Size
+	}
+	if size = max(size, 1); size != ref.Size {
+		r.m.Pages = slices.Clone(r.m.Pages)
+		r.m.Pages[slices.Index(r.m.Pages, ref)].Size = size
+		r.next.Bytes, r.changed = r.next.Bytes+size-ref.Size, true
+	}
 }
 
 // localRetention returns the log start offset after the expired local segments, if that is higher. It needs no bucket,

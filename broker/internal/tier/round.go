@@ -105,7 +105,7 @@ func (l *leader) begin(ctx context.Context) (*round, error) {
 		}
 	}
 	l.log.ResumeTxns(l.epoch)
-	start, err := l.remoteRetention(ctx, at, m, r.topic)
+	start, err := r.remoteRetention(ctx)
 	if err == nil && start > at.Start {
 		r.next.Start = start
 		err = l.commit(ctx, advanceStart(l.key(), l.epoch, start))

@@ -335,6 +335,13 @@ func (w *world) settle() {
 	}
 }
 
+// commitUnchecked commits a pointer without checking the bucket against it.
+func (w *world) commitUnchecked(_ context.Context, c control.PointerCommit) error {
+	changes, errs := control.CommitPointers(w.image, []control.PointerCommit{c})
+	w.apply(changes)
+	return errs[0]
+}
+
 // Whatever the bucket loses, the leader uploads its local records again before it deletes them. Readers get an error for
 // the others, until the operator puts the objects back.
 func TestLostObjects(t *testing.T) {
@@ -366,11 +373,7 @@ func TestLostObjects(t *testing.T) {
 						w.lead(log)
 					}
 					l := w.current()
-					l.commit = func(_ context.Context, c control.PointerCommit) error { // without checking the bucket
-						changes, errs := control.CommitPointers(w.image, []control.PointerCommit{c})
-						w.apply(changes)
-						return errs[0]
-					}
+					l.commit = w.commitUnchecked
 					w.tier.LocalBytes = 1
 					if l.observe(time.Now(), w.tier, w.settings); log.uploaded > local {
 						t.Fatalf("before any check, the engine may delete up to %d", log.uploaded)
@@ -409,6 +412,28 @@ func TestLostObjects(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The entry for a lost manifest counts the bytes below the start too. When the manifest is back, retention must not.
+func TestRetentionAfterLostManifest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := calmWorld(t, 30, 1, 1)
+		l, name := w.current(), simPartition.Manifest(format.Stamp(w.pointer().Manifest))
+		saved := w.stored(name)
+		_ = w.commit(advanceStart(l.key(), l.epoch, 20))
+		_ = w.objects.Delete(t.Context(), name)
+		w.lead(l.log)
+		w.current().commit = w.commitUnchecked
+		w.settle()
+		_ = w.objects.Put(t.Context(), name, bucket.Bytes(saved))
+		w.lead(l.log)
+		for _, kept := range []batch.Offset{10, 4} {
+			w.tier.RetentionBytes = sizeOf(from(w.history, 30-kept))
+			if w.settle(); w.pointer().Start != 30-kept || w.pointer().Bytes != w.tier.RetentionBytes {
+				t.Fatalf("with room for %d records of 30, the pointer is %+v", kept, w.pointer())
+			}
+		}
+	})
 }
 
 // A store that acknowledges an upload and keeps nothing gets no commit.
