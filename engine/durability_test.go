@@ -83,6 +83,23 @@ func TestUnloggedLogsSyncNothingBeforeTheyAnswer(t *testing.T) {
 	}
 }
 
+// A failed sync has left an unlogged log's last batch in clean pages. Recovery keeps the batch, so it must reach the disk.
+func TestRecoveryAfterAFailedSyncOfAnUnloggedLog(t *testing.T) {
+	mem := disk.NewMem()
+	e := mustOpen(t, smallOptions(mem, "/d"))
+	w := newWatcher()
+	l := mustLog(t, e, "t-0", LogOptions{Observer: w, Durability: PageCache})
+	all := appendLarge(t, l, w, 1)
+	if err := e.checkpoints.await(); err != nil {
+		t.Fatal(err)
+	}
+	last := appendLarge(t, l, w, 1)
+	cache, device := crashed(mem, 1), crashed(mem, 1)
+	overwrite(t, device, firstSegment, make([]byte, len(last)), int64(len(all)))
+	mustOpen(t, smallOptions(cleanPages{device, cache}, "/d"))
+	holds(t, smallOptions(crashed(device, 0), "/d"), append(all, last...))
+}
+
 func TestIntervalSyncsWhenItsTimeHasCome(t *testing.T) {
 	mem := disk.NewMem()
 	synced := make(chan string, 1000)

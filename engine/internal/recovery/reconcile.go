@@ -96,7 +96,7 @@ func (r *recovery) finish() error {
 }
 
 // extend adds to an unlogged log the contiguous intact batches that survived after its known end. It syncs them, and
-// the names of new segments, before the checkpoint refers to them.
+// the names of new segments, before the checkpoint refers to them. It writes them again first, as confirm does.
 func (r *recovery) extend(s *commit.LogState) error {
 	f, known := r.logDir(s.Name), s.Segment
 	bases, err := f.Segments()
@@ -138,6 +138,7 @@ func (r *recovery) extendFile(name string, s *commit.LogState) error {
 		if b, err = segment.ReadBatch(f, s.Position, size); err != nil || b == nil || !s.Accepts(b.BaseOffset()) {
 			break
 		}
+		err = f.WriteVec([][]byte{b}, s.Position)
 		s.End, s.Prefix = b.NextOffset(), b.PrefixSum(s.Prefix)
 		s.Position += int64(len(b))
 	}
