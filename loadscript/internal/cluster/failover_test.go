@@ -146,6 +146,14 @@ func runFailovers(b *testing.B, kind string, count int, needs need, out map[stri
 	wg.Go(func() { f.write(ctx) })
 	defer wg.Wait()
 	defer stop()
+	// A new Kafka cluster reports full ISRs many seconds before it has created its logs. No event may count that time.
+	if err = f.awaitFullISR(); err == nil {
+		_, err = f.calm()
+	}
+	if err != nil {
+		fail("%s, warm-up: %v; nothing is measured with it", kind, err)
+		return
+	}
 	for _, t := range todo {
 		for range count {
 			if err := f.awaitFullISR(); err != nil {
