@@ -80,9 +80,13 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(tmp) }()
+	checkout, err := os.Getwd()
+	if err != nil {
+		return err
+	}
 	c := describe(ctx, tmp)
 	c.set("durability", q.durability)
-	c.set("command", strings.Join(q.command, " "))
+	c.set("command", strings.ReplaceAll(strings.Join(q.command, " "), checkout+"/", "$PWD/")) // so that it runs in any checkout
 	var kept bytes.Buffer
 	both := io.MultiWriter(out, &kept)
 	fmt.Fprintf(errs, "running: %s\nin: %s\n", strings.Join(q.command, " "), tmp)

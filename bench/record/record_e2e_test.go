@@ -44,6 +44,18 @@ func TestLatestOutputIsSaved(t *testing.T) {
 	}
 }
 
+func TestCommandOmitsTheCheckoutsPath(t *testing.T) {
+	jars, err := filepath.Abs("bin/jars")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out, errs bytes.Buffer
+	err = run(t.Context(), []string{"-name", "x", "-last", t.TempDir(), "-exec", "--", "echo", "BenchmarkX", "-kafka=" + jars}, &out, &errs)
+	if err != nil || !strings.Contains(out.String(), "\ncommand: echo BenchmarkX -kafka=$PWD/bin/jars\n") {
+		t.Errorf("%v: printed %q", err, out.String())
+	}
+}
+
 func TestConfigurationFormat(t *testing.T) {
 	c := describe(context.Background(), t.TempDir())
 	form := regexp.MustCompile(`^[a-z][^\sA-Z]*: \S.*$`)
