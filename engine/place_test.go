@@ -615,6 +615,43 @@ func TestRecoveryOfATornPortionCutAnywhere(t *testing.T) {
 	})
 }
 
+// TestRemovalOfUnacknowledgedSegmentsCutAnywhere cuts the power while recovery removes the two segments after a sealed
+// one. If only the second remains, the seal names a missing segment, and that is no corruption.
+func TestRemovalOfUnacknowledgedSegmentsCutAnywhere(t *testing.T) {
+	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
+		mem, w := disk.NewMem(), newWatcher()
+		l := mustLog(t, mustOpen(t, options(mem)), "t-0", LogOptions{Observer: w, SegmentBytes: 120_000})
+		all := appendLarge(t, l, w, 2)
+		if err := l.e.checkpoints.await(); err != nil { // otherwise the replay removes the seal first
+			t.Fatal(err)
+		}
+		torn := crashed(mem, 1)
+		appendLarge(t, l, w, 3)
+		awaitSealed(t, l)
+		files, _ := mem.ReadDir("/d/t-0")
+		for _, f := range files { // the log's directory is ahead of the commit log
+			if name := "/d/t-0/" + f.Name; strings.HasPrefix(f.Name, "0") {
+				b, err := disk.ReadFile(mem, name, 1<<20)
+				if err = errors.Join(err, disk.ReplaceFile(torn, name, b)); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		for n, done := int64(0), false; !done; n++ {
+			after, cut := crashed(torn, 1), &cutter{}
+			cut.left.Store(n)
+			if again, err := Open(t.Context(), options(disk.Inject(after, cut.rule))); err == nil {
+				done, _ = true, again.Close()
+			}
+			after = crashed(after, 1)
+			if found := corruptions(t, after); len(found) > 0 {
+				t.Fatalf("cut at operation %d: %+v", n, found)
+			}
+			holds(t, options(after), all)
+		}
+	})
+}
+
 // awaitNextCommitFile waits until the engine has synced its second commit-log file, so that an injected sync fault hits
 // a group.
 func awaitNextCommitFile(t *testing.T, fs disk.FS) {
