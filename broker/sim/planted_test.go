@@ -256,7 +256,7 @@ var plantedTier = []bug{
 	{"a late commit replaces a newer manifest", []edit{{tierCommits, "case c.Base != old.Manifest:", "case false:"}}},
 	{"an upload undoes DeleteRecords (KAFKA-15352)", []edit{{tierCommits, "next = startAt(next, old.Start);", ""}}},
 	{"retention counts records in both tiers twice (KAFKA-20732)", []edit{{"broker/internal/tier/retention.go",
-		"at.Start, at.Bytes+l.log.BytesFrom(at.End)", "at.Start, at.Bytes+l.log.BytesFrom(0)"}}},
+		"r.log.BytesFrom(r.next.End)", "r.log.BytesFrom(0)"}}},
 	{"aborted transactions are not uploaded (KAFKA-16780)", []edit{{tierObject, "format.Stamp{}, aborted)", "format.Stamp{}, aborted[:0])"}}},
 	{"chunks are served unchecked", []edit{{"broker/internal/tier/download.go", "err := c.Verify(b); err != nil", "err := c.Verify(b); false"}}},
 	{"a diverged compacted log is extended", []edit{{tierLeader, "l.diverged = last != at.LastEpoch || end < at.End", "_, _ = last, end"}}},
