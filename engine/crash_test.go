@@ -18,6 +18,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/inspect"
+	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/reorder"
 	"github.com/streambus/streambus/tools/testenv"
@@ -76,6 +77,44 @@ func TestCrashAnywhere(t *testing.T) {
 		recovered++
 	}
 	t.Logf("%d crash states, first seed %d", recovered, seed)
+}
+
+// A checkpoint that overlaps a Drop omits the log while its directory exists. Verification cannot know then that the log
+// may have offset gaps, and must leave it alone.
+func TestVerifyDuringADrop(t *testing.T) {
+	var doomed atomic.Bool
+	mem, w := disk.NewMem(), newWatcher()
+	e := mustOpen(t, smallOptions(disk.Inject(mem, func(op disk.Op, _ string) error {
+		if op == "rename" && doomed.Load() {
+			return errPowerCut
+		}
+		return nil
+	}), "/d"))
+	b := makeBatch("after a gap", 1, 0)
+	b.Stamp(2, 1)
+	l := mustLog(t, e, "t-0", LogOptions{Observer: w})
+	if err := errors.Join(ReplicaOf(l).Receive(b, nil), w.wait(3), e.checkpoints.await()); err != nil {
+		t.Fatal(err)
+	}
+	doomed.Store(true)
+	if err := e.Drop("t-0"); err == nil {
+		t.Fatal("the directory was renamed")
+	}
+	after, name := crashed(mem, 1), "/d/"+logdir.CheckpointFile
+	c, err := commit.ReadCheckpoint(after, name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Logs = nil
+	if err := commit.WriteCheckpoint(after, name, c); err != nil {
+		t.Fatal(err)
+	}
+	if found := corruptions(t, after); len(found) > 0 {
+		t.Errorf("%+v", found)
+	}
+	if names := mustOpen(t, smallOptions(after, "/d")).Names(); len(names) > 0 {
+		t.Errorf("%v is back", names)
+	}
 }
 
 // cutter fails every operation from the n-th on.

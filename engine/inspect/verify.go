@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -102,7 +103,23 @@ func (v *verifier) parts() error {
 			return err
 		}
 	}
+	if err := v.skipDropped(); err != nil {
+		return err
+	}
 	return v.missing()
+}
+
+// skipDropped notes the directories of logs that the commit log drops. The checkpoint may already omit them.
+func (v *verifier) skipDropped() error {
+	for _, id := range slices.Sorted(maps.Keys(v.dropped)) {
+		if i := slices.Index(v.logs, v.found[id]); i >= 0 {
+			v.logs = slices.Delete(v.logs, i, i+1)
+			if err := v.note(at(path.Join(v.dir, v.found[id]), 0, 0), "a dropped log; the next start removes it"); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // skipOrphans notes directories that have no log.meta, no segment and no checkpoint entry.
