@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 
@@ -154,16 +155,6 @@ func TestLostAndMixedUpFilesAreFound(t *testing.T) {
 			side(orders[0], ".index"), "not exist"},
 		"index truncated": {func(m map[string][]byte) { n := side(orders[0], ".index"); m[n] = m[n][:len(m[n])-8] },
 			side(orders[0], ".index"), "the seal says"},
-		"index without a seal": {func(m map[string][]byte) {
-			delete(m, side(orders[0], ".seal"))
-			n := side(orders[0], ".index")
-			m[n] = m[side(orders[1], ".index")]
-		}, side(orders[0], ".index"), "begins at byte"},
-		"times without a seal": {func(m map[string][]byte) {
-			delete(m, side(orders[0], ".seal"))
-			n := side(orders[0], ".timeindex")
-			m[n] = m[side(orders[1], ".timeindex")]
-		}, side(orders[0], ".timeindex"), "largest timestamp"},
 		"directory deleted": {func(m map[string][]byte) { drop(m, "/d/cut-0/") }, "/d/checkpoint", "missing"},
 		"directory copied":  {func(m map[string][]byte) { copyDir(m, "/d/cut-0/", "/d/copy-0/") }, "/d/cut-0/log.meta", "same log"},
 		"seals of two logs swapped": {func(m map[string][]byte) {
@@ -274,6 +265,26 @@ func TestLostSegmentOfACompactedLog(t *testing.T) {
 		g := inspectPath(t, diskOf(t, m), "/d", inspect.Options{Verify: true, Compacted: true})
 		if len(g.corruption()) != 1 || g.corruption()[0].File != logs[i] || !strings.Contains(g.corruption()[0].What, "missing") {
 			t.Errorf("without %s: %+v", logs[i], g.findings)
+		}
+	}
+}
+
+// A seal that is interrupted leaves indexes behind, and a truncation then makes them stale. The engine does not use them.
+func TestIndexesWithoutASealAreNotCorrupt(t *testing.T) {
+	all := cleanFiles(t)
+	seals := slices.DeleteFunc(sorted(all), func(n string) bool { return path.Dir(n) != "/d/orders-0" || path.Ext(n) != ".seal" })
+	first, second := strings.TrimSuffix(seals[0], ".seal"), strings.TrimSuffix(seals[1], ".seal")
+	for _, suffix := range []string{".index", ".timeindex"} {
+		m := maps.Clone(all)
+		m[first+suffix] = m[second+suffix]
+		if g := inspectPath(t, diskOf(t, m), "/d", inspect.Options{Verify: true}); !slices.ContainsFunc(g.corruption(),
+			func(f inspect.Finding) bool { return f.File == first+suffix }) {
+			t.Errorf("a wrong %s under a seal: %+v", suffix, g.findings)
+		}
+		delete(m, first+".seal")
+		if g := inspectPath(t, diskOf(t, m), "/d", inspect.Options{Verify: true}); len(g.corruption()) > 0 ||
+			!slices.ContainsFunc(g.findings, func(f inspect.Finding) bool { return f.File == first+suffix }) {
+			t.Errorf("a wrong %s without a seal: %+v, want only notes", suffix, g.findings)
 		}
 	}
 }

@@ -384,7 +384,7 @@ func (l *logVerifier) others(entries []disk.Entry) error {
 	return nil
 }
 
-// sideFile reports invalid names, and side files without a segment.
+// sideFile reports invalid names, and side files without a segment or a seal.
 func (l *logVerifier) sideFile(name string) error {
 	for _, suffix := range []string{sealSuffix, timeSuffix, indexSuffix, logSuffix} {
 		if !strings.HasSuffix(name, suffix) {
@@ -397,6 +397,9 @@ func (l *logVerifier) sideFile(name string) error {
 		}
 		if !slices.Contains(l.bases, base) {
 			return l.note(at(path.Join(l.dir, name), 0, 0), "its .log is missing")
+		}
+		if suffix != logSuffix && !l.sealed(base) {
+			return l.note(at(path.Join(l.dir, name), 0, 0), "its .seal is missing, so the broker does not use it")
 		}
 		return nil
 	}
@@ -462,9 +465,11 @@ func (l *logVerifier) segments() error {
 	return l.comp.report(l.run)
 }
 
-// truncating reports whether a segment is part of an unfinished truncation. Its side files and the segments after it
-// are then partly removed, and the next start removes the rest.
-func (l *logVerifier) truncating(ext extent) bool { return l.s != nil && l.s.truncating && !ext.all() }
+// sealed reports whether a segment has a seal. The engine uses the other side files only through their seal, so without
+// one they may be stale.
+func (l *logVerifier) sealed(base batch.Offset) bool {
+	return l.has[fmt.Sprintf("%020d%s", base, sealSuffix)]
+}
 
 // chain checks that the next segment is the one that this segment's seal names.
 func (l *logVerifier) chain(base, next batch.Offset) error {
@@ -483,12 +488,11 @@ func (l *logVerifier) chain(base, next batch.Offset) error {
 
 // head reads a seal's header, if it exists and is valid.
 func (l *logVerifier) head(base batch.Offset) (h sealHead, ok bool, err error) {
-	name := fmt.Sprintf("%020d%s", base, sealSuffix)
-	if !l.has[name] {
+	if !l.sealed(base) {
 		return h, false, nil
 	}
 	q := l.quietly()
-	w, err := q.open(path.Join(l.dir, name))
+	w, err := q.open(path.Join(l.dir, fmt.Sprintf("%020d%s", base, sealSuffix)))
 	if isMissing(err) {
 		return h, false, nil
 	} else if err != nil {
@@ -513,7 +517,7 @@ func (l *logVerifier) follows(name string, next, base batch.Offset) error {
 // checkSegment checks a segment and its side files.
 func (l *logVerifier) checkSegment(name string, base batch.Offset, ext extent) (next batch.Offset, err error) {
 	beside := func(suffix string) string {
-		if n := fmt.Sprintf("%020d%s", base, suffix); l.has[n] {
+		if n := fmt.Sprintf("%020d%s", base, suffix); l.has[n] && l.sealed(base) {
 			return path.Join(l.dir, n)
 		}
 		return ""
@@ -548,9 +552,6 @@ func (l *logVerifier) checkSegment(name string, base batch.Offset, ext extent) (
 		}
 	}
 	index, timeIndex := beside(indexSuffix), beside(timeSuffix)
-	if l.truncating(ext) || ext.above != "" && beside(sealSuffix) == "" {
-		index, timeIndex = "", "" // they may be left from before a truncation, and the next start does not use them
-	}
 	check, err := indexes{l.run}.openIndexCheck(index, timeIndex, base)
 	if err != nil {
 		return base, err
