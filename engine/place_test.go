@@ -19,6 +19,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/inspect"
 	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/reorder"
 	"github.com/streambus/streambus/engine/internal/segment"
 	"github.com/streambus/streambus/tools/testenv"
@@ -650,6 +651,32 @@ func TestRemovalOfUnacknowledgedSegmentsCutAnywhere(t *testing.T) {
 			holds(t, options(after), all)
 		}
 	})
+}
+
+// After a clean shutdown, only padding may follow the checkpoint of a log that places batches.
+func TestVerifyFindsAMisnamedSegmentAfterPlacing(t *testing.T) {
+	mem, w := disk.NewMem(), newWatcher()
+	o := smallOptions(mem, "/d")
+	o.WriteOnceBytes, o.LargeCacheBytes = 40_000, 8<<20
+	e := mustOpen(t, o)
+	l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 120_000})
+	appendLarge(t, l, w, 2)
+	name := "/d/" + logdir.CheckpointFile
+	err := e.checkpoints.await()
+	c, readErr := commit.ReadCheckpoint(mem, name)
+	if err := errors.Join(err, readErr); err != nil || !c.Logs[0].Placing {
+		t.Fatalf("%+v, %v", c, err)
+	}
+	appendLarge(t, l, w, 1)
+	awaitSealed(t, l)
+	c.Clean = true
+	if err := errors.Join(e.Close(), commit.WriteCheckpoint(mem, name, c), mem.Remove("/d/t-0/"+segment.Name(4)),
+		disk.ReplaceFile(mem, "/d/t-0/"+segment.Name(9))); err != nil {
+		t.Fatal(err)
+	}
+	if found := corruptions(t, mem); !slices.ContainsFunc(found, func(f inspect.Finding) bool { return strings.Contains(f.What, "next segment begins") }) {
+		t.Errorf("%+v", found)
+	}
 }
 
 // awaitNextCommitFile waits until the engine has synced its second commit-log file, so that an injected sync fault hits

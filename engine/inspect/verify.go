@@ -456,7 +456,7 @@ func (l *logVerifier) segments() error {
 			return err
 		}
 		next, known = end, ext.above == ""
-		if i+1 < len(l.bases) && ext.above == "" { // above the checkpoint, a truncation or a recovery may have been interrupted
+		if i+1 < len(l.bases) && !ext.cut {
 			if err := l.chain(base, l.bases[i+1]); err != nil {
 				return err
 			}
