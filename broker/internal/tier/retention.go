@@ -64,13 +64,10 @@ func (r *round) remoteRetention(ctx context.Context) (batch.Offset, error) {
 }
 
 // resize corrects the entry for a lost manifest that can be read again. Its size was an estimate that included the objects
-// below the start, so retention by size would delete too much.
+// below the start, so retention by size would delete too much. Only the first entry can have such objects, and retention
+// always reads that one.
 func (r *round) resize(ref format.PageRef, page *format.Page) {
-	var size int64
-	for _, o := range page.Objects {
-		size += o.Size
-	}
-	if size = max(size, 1); size != ref.Size {
+	if size := max(format.SizeOf(page.Objects), 1); size != ref.Size {
 		r.m.Pages = slices.Clone(r.m.Pages)
 		r.m.Pages[slices.Index(r.m.Pages, ref)].Size = size
 		r.next.Bytes, r.changed = r.next.Bytes+size-ref.Size, true

@@ -252,10 +252,7 @@ func (r *round) merge(ctx context.Context) {
 	objects, start := r.m.Objects, r.log.Start()
 	for n := len(objects) - mergeCount; n >= 0 && objects[n].Base >= start; n-- {
 		group := objects[n:][:mergeCount]
-		first, last, size := group[0], group[mergeCount-1], int64(0)
-		for _, o := range group {
-			size += o.Size
-		}
+		first, last, size := group[0], group[mergeCount-1], format.SizeOf(group)
 		if first.Level >= maxLevel || size > r.objectBytes || last.End-first.Base > maxObjectOffsets ||
 			slices.ContainsFunc(group, func(o format.Object) bool { return o.Level != first.Level }) {
 			continue

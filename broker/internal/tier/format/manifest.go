@@ -101,11 +101,19 @@ func NewPage(objects []Object, stamp Stamp) (ref PageRef, page []byte) {
 }
 
 func summarize(objects []Object, stamp Stamp, page []byte) PageRef {
-	r := PageRef{objects[0].Base, objects[len(objects)-1].End, stamp, 0, math.MinInt64, checksum(page), false}
+	r := PageRef{objects[0].Base, objects[len(objects)-1].End, stamp, SizeOf(objects), math.MinInt64, checksum(page), false}
 	for _, o := range objects {
-		r.Size, r.MaxTimestamp = r.Size+o.Size, max(r.MaxTimestamp, o.MaxTimestamp)
+		r.MaxTimestamp = max(r.MaxTimestamp, o.MaxTimestamp)
 	}
 	return r
+}
+
+// SizeOf returns the total size of the objects.
+func SizeOf(objects []Object) (size int64) {
+	for _, o := range objects {
+		size += o.Size
+	}
+	return size
 }
 
 // Encode returns the manifest's bytes.
