@@ -83,7 +83,7 @@ func TestUnloggedLogsSyncNothingBeforeTheyAnswer(t *testing.T) {
 	}
 }
 
-// A failed sync has left an unlogged log's last batch in clean pages. Recovery keeps the batch, so it must reach the disk.
+// A failed sync has left an unlogged log's last batches in clean pages. Recovery keeps them, so they must reach the disk.
 func TestRecoveryAfterAFailedSyncOfAnUnloggedLog(t *testing.T) {
 	mem := disk.NewMem()
 	e := mustOpen(t, smallOptions(mem, "/d"))
@@ -93,7 +93,7 @@ func TestRecoveryAfterAFailedSyncOfAnUnloggedLog(t *testing.T) {
 	if err := e.checkpoints.await(); err != nil {
 		t.Fatal(err)
 	}
-	last := appendLarge(t, l, w, 1)
+	last := appendLarge(t, l, w, 3) // more than recovery writes with one call
 	cache, device := crashed(mem, 1), crashed(mem, 1)
 	overwrite(t, device, firstSegment, make([]byte, len(last)), int64(len(all)))
 	mustOpen(t, smallOptions(cleanPages{device, cache}, "/d"))

@@ -126,6 +126,9 @@ func (r *recovery) extend(s *commit.LogState) error {
 	return f.Sync()
 }
 
+// rewriteBytes is how much extendFile writes with one call.
+const rewriteBytes = 64 << 10
+
 func (r *recovery) extendFile(name string, s *commit.LogState) error {
 	f, err := r.o.FS.Open(name)
 	if err != nil {
@@ -133,14 +136,19 @@ func (r *recovery) extendFile(name string, s *commit.LogState) error {
 	}
 	size, err := f.Size()
 	begin := s.Position
+	var read []byte // the batches just before s.Position that are not yet written again
 	for err == nil && s.Position < size {
 		var b batch.Batch
 		if b, err = segment.ReadBatch(f, s.Position, size); err != nil || b == nil || !s.Accepts(b.BaseOffset()) {
 			break
 		}
-		err = f.WriteVec([][]byte{b}, s.Position)
-		s.End, s.Prefix = b.NextOffset(), b.PrefixSum(s.Prefix)
-		s.Position += int64(len(b))
+		s.End, s.Position, s.Prefix = b.NextOffset(), s.Position+int64(len(b)), b.PrefixSum(s.Prefix)
+		if read = append(read, b...); len(read) >= rewriteBytes {
+			err, read = f.WriteVec([][]byte{read}, s.Position-int64(len(read))), read[:0]
+		}
+	}
+	if err == nil && len(read) > 0 {
+		err = f.WriteVec([][]byte{read}, s.Position-int64(len(read)))
 	}
 	if err == nil && s.Position > begin {
 		err = f.Sync()
