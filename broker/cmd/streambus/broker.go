@@ -20,6 +20,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/server/failpoint"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/disk"
 	"golang.org/x/sys/unix"
 )
 
@@ -244,6 +245,8 @@ func withDataDirHint(err error, dir string) error {
 		return fmt.Errorf("%w; cannot create %s: choose another directory with --data-dir", err, dir)
 	case errors.Is(err, syscall.EACCES), errors.Is(err, syscall.EPERM), errors.Is(err, syscall.EROFS):
 		return fmt.Errorf("%w; the data directory %s must be writable for this user: choose another with --data-dir, or change its owner", err, dir)
+	case disk.SyncFailed(err): // ENOSPC too: a thin volume can be full under a file system that has free space
+		return fmt.Errorf("%w; the disk of %s failed a write: check the kernel log (dmesg), the device and its free space, then restart", err, dir)
 	case errors.Is(err, syscall.ENOSPC):
 		return fmt.Errorf("%w; startup must write a checkpoint: free some space on the disk of %s and restart", err, dir)
 	case errors.Is(err, syscall.ENOTDIR), errors.Is(err, syscall.EEXIST):

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/streambus/streambus/engine"
@@ -17,5 +19,15 @@ func TestJoinDistinct(t *testing.T) {
 	}
 	if err := joinDistinct(nil, nil); err != nil {
 		t.Errorf("got %v, want nil", err)
+	}
+}
+
+// A sync can fail with ENOSPC although the file system has free space.
+func TestAdviceAfterAFailedSync(t *testing.T) {
+	for op, want := range map[string]string{"fdatasync": "check the kernel log", "pwritev": "free some space"} {
+		err := withDataDirHint(&fs.PathError{Op: op, Path: "/data/checkpoint", Err: syscall.ENOSPC}, "/data")
+		if !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
 	}
 }
