@@ -140,7 +140,7 @@ func (o *Options) security() ([]kgo.Opt, error) {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
 	if o.AllowCommonName && o.Dial == nil {
-		return append(s.Opts(), kgo.Dialer(commonNameDialer(conf, min(o.Timeout, 5*time.Second)))), nil
+		return append(s.Opts(), kgo.Dialer(client.CommonNameDialer(conf, min(o.Timeout, 5*time.Second)))), nil
 	}
 	s.TLS = conf
 	return s.Opts(), nil

@@ -13,6 +13,8 @@ import (
 	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/streambus/streambus/internal/client"
 )
 
 // ErrUnreachable reports that no broker responds.
@@ -123,11 +125,8 @@ func tlsHint(err error) string {
 	switch text := err.Error(); {
 	case errors.As(err, &authority):
 		return "; pass the certificate of the broker's CA with --tls-ca"
-	case errors.As(err, &host) && host.Certificate != nil && !hasSAN(host.Certificate):
-		return fmt.Sprintf("; the certificate has no subjectAltName: --tls-allow-cn accepts its common name, %q",
-			host.Certificate.Subject.CommonName)
 	case errors.As(err, &host):
-		return "; connect by a name in the certificate, or set the expected name with --tls-server-name"
+		return "; " + client.HostAdvice(host)
 	case errors.As(err, &record):
 		return "; this listener does not use TLS: omit --tls, or use the port of a TLS listener"
 	case strings.Contains(text, "remote error"):

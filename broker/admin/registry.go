@@ -41,7 +41,7 @@ func (o Options) registryOptions(address string) (r client.RegistryOptions, with
 		return r, false, err
 	}
 	if o.AllowCommonName {
-		r.DialTLS = commonNameDialer(r.TLS.Clone(), r.Timeout)
+		r.DialTLS = client.CommonNameDialer(r.TLS.Clone(), r.Timeout)
 	}
 	switch {
 	case u.User != nil:

@@ -1,17 +1,18 @@
-package admin
+package client
 
 import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"net"
 	"strings"
 	"time"
 )
 
-// commonNameDialer dials with TLS, and verifies certificates as Java does: one without subjectAltName may name the host
+// CommonNameDialer dials with TLS, and verifies certificates as Java does: one without subjectAltName may name the host
 // in its common name. crypto/tls has no option for that, so verifyServer replaces its verification.
-func commonNameDialer(base *tls.Config, timeout time.Duration) func(ctx context.Context, network, address string) (net.Conn, error) {
+func CommonNameDialer(base *tls.Config, timeout time.Duration) func(ctx context.Context, network, address string) (net.Conn, error) {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conf := base.Clone()
 		if conf.ServerName == "" {
@@ -46,6 +47,14 @@ func verifyServer(chain []*x509.Certificate, roots *x509.CertPool, host string) 
 	}
 	_, err := leaf.Verify(o)
 	return err
+}
+
+// HostAdvice says what to do about a certificate that does not name the host.
+func HostAdvice(e x509.HostnameError) string {
+	if e.Certificate != nil && !hasSAN(e.Certificate) {
+		return fmt.Sprintf("the certificate has no subjectAltName: --tls-allow-cn accepts its common name, %q", e.Certificate.Subject.CommonName)
+	}
+	return "connect by a name in the certificate, or set the expected name with --tls-server-name"
 }
 
 func hasSAN(c *x509.Certificate) bool { return len(c.DNSNames)+len(c.IPAddresses) > 0 }

@@ -1,4 +1,4 @@
-package admin
+package client
 
 import (
 	"crypto/ed25519"
@@ -50,7 +50,7 @@ func TestCommonName(t *testing.T) {
 		server := httptest.NewUnstartedServer(nil)
 		server.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{leaf.Raw}, PrivateKey: private}}}
 		server.StartTLS()
-		dial := commonNameDialer(&tls.Config{RootCAs: c.roots, ServerName: c.serverName}, time.Minute)
+		dial := CommonNameDialer(&tls.Config{RootCAs: c.roots, ServerName: c.serverName}, time.Minute)
 		conn, err := dial(t.Context(), "tcp", server.Listener.Addr().String())
 		if err == nil {
 			conn.Close()
@@ -59,7 +59,7 @@ func TestCommonName(t *testing.T) {
 		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if hint := tlsHint(leaf.VerifyHostname("kafka1")); strings.Contains(hint, "--tls-allow-cn") != (c.sans == nil) {
+		if hint := HostAdvice(x509.HostnameError{Certificate: leaf, Host: "kafka1"}); strings.Contains(hint, "--tls-allow-cn") != (c.sans == nil) {
 			t.Errorf("%s: the advice without the option is %q", name, hint)
 		}
 	}
