@@ -139,10 +139,7 @@ func (o *Options) security() ([]kgo.Opt, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
-	if o.AllowCommonName && o.Dial == nil {
-		return append(s.Opts(), kgo.Dialer(client.CommonNameDialer(conf, min(o.Timeout, 5*time.Second)))), nil
-	}
-	s.TLS = conf
+	s.TLS, s.AllowCommonName = conf, o.AllowCommonName && o.Dial == nil
 	return s.Opts(), nil
 }
 

@@ -46,6 +46,7 @@ var advice = map[error]string{
 	kerr.GroupAuthorizationFailed:           "authenticate as an authorized user (--sasl-user), or ask an administrator for an ACL: the broker's log has the command that creates it",
 	kerr.SaslAuthenticationFailed:           "check --sasl-mechanism, --sasl-user and the password",
 	kerr.UnsupportedSaslMechanism:           "choose another --sasl-mechanism",
+	kerr.IllegalSaslState:                   client.NoSASLAdvice,
 	kerr.CoordinatorNotAvailable:            "retry in a moment",
 	kerr.NotCoordinator:                     "retry in a moment",
 	kerr.CoordinatorLoadInProgress:          "retry in a moment",

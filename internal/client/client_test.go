@@ -61,7 +61,10 @@ func TestFilesWithByteOrderMarks(t *testing.T) {
 func TestErrorsNameTheOption(t *testing.T) {
 	errorOf := func(_ any, err error) string { return fmt.Sprint(err) }
 	junk, empty := saved(t, "secret"), saved(t, "\nsecret")
+	encrypted := saved(t, "-----BEGIN ENCRYPTED PRIVATE KEY-----\nsecret")
 	for want, got := range map[string]string{
+		"binary; convert it to PEM":                 errorOf(TLSFiles{CA: saved(t, "\x30\x82\x01\x00secret")}.Load()),
+		"the key is encrypted":                      errorOf(TLSFiles{Cert: junk, Key: encrypted}.Load()),
 		"--tls-cert and --tls-key must be used":     errorOf(TLSFiles{Cert: junk, Flag: "--tls"}.Load()),
 		"the client certificate and its key must":   errorOf(TLSFiles{Key: junk}.Load()),
 		"--x-ca " + junk + ": no PEM certificate":   errorOf(TLSFiles{CA: junk, Flag: "--x"}.Load()),
@@ -74,6 +77,15 @@ func TestErrorsNameTheOption(t *testing.T) {
 	} {
 		if !strings.Contains(got, want) || strings.Contains(got, "secret") {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestUnusedTokenFileIsReported(t *testing.T) {
+	for mechanism, want := range map[string]bool{"": false, "oauthbearer": false, "SCRAM-SHA-512": true} {
+		var out strings.Builder
+		if WarnUnused(&out, mechanism, "token"); (out.Len() > 0) != want {
+			t.Errorf("with mechanism %q, the warning is %q", mechanism, &out)
 		}
 	}
 }

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"crypto/tls"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
@@ -24,6 +26,9 @@ var Mechanisms = []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", OAuthBearer
 // ErrMechanism reports a mechanism that is not one of Mechanisms.
 var ErrMechanism = fmt.Errorf("must be one of %s", strings.Join(Mechanisms, ", "))
 
+// NoSASLAdvice explains ILLEGAL_SASL_STATE, with which a broker answers authentication on a listener without SASL.
+const NoSASLAdvice = "this listener does not use SASL: omit the --sasl flags, or use the port of a SASL listener"
+
 // Security configures TLS and SASL. The zero value is plaintext without authentication.
 type Security struct {
 	TLS       *tls.Config // nil for plaintext
@@ -31,11 +36,15 @@ type Security struct {
 	User      string
 	Password  string
 	TokenFile string // replaces User and Password for OAuthBearer
+
+	AllowCommonName bool // with TLS: see CommonNameDialer
 }
 
 // Opts returns the options of a Kafka client.
 func (s Security) Opts() (list []kgo.Opt) {
-	if s.TLS != nil {
+	if s.TLS != nil && s.AllowCommonName {
+		list = append(list, kgo.Dialer(CommonNameDialer(s.TLS, 5*time.Second)))
+	} else if s.TLS != nil {
 		list = append(list, kgo.DialTLSConfig(s.TLS))
 	}
 	switch s.Mechanism {
@@ -91,6 +100,13 @@ func (c Credentials) Load() (s Security, err error) {
 		s.Password, err = ReadPassword(c.Flag, c.PasswordFile)
 	}
 	return s, err
+}
+
+// WarnUnused writes a warning if the mechanism does not use the token file that the user gave.
+func WarnUnused(w io.Writer, mechanism, tokenFile string) {
+	if tokenFile != "" && mechanism != "" && !strings.EqualFold(mechanism, OAuthBearer) {
+		fmt.Fprintf(w, "warning: authentication to the brokers with %s does not use --sasl-token-file\n", mechanism)
+	}
 }
 
 // ReadPassword returns the first line of a file, which must not be empty. flag is as in TLSFiles.

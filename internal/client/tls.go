@@ -1,8 +1,10 @@
 package client
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 
 	"github.com/streambus/streambus/internal/textfile"
@@ -51,7 +53,7 @@ func (f TLSFiles) Load() (*tls.Config, error) {
 // AddRoots adds the certificates in the CA file to a pool.
 func (f TLSFiles) AddRoots(pool *x509.CertPool) error {
 	option := name(f.Flag, "-ca", "the CA file")
-	pem, err := textfile.Read(f.CA)
+	pem, err := readPEM(f.CA)
 	if err != nil {
 		return fmt.Errorf("%s: %w", option, err)
 	}
@@ -62,13 +64,26 @@ func (f TLSFiles) AddRoots(pool *x509.CertPool) error {
 }
 
 func (f TLSFiles) keyPair() (tls.Certificate, error) {
-	cert, err := textfile.Read(f.Cert)
+	cert, err := readPEM(f.Cert)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	key, err := textfile.Read(f.Key)
+	key, err := readPEM(f.Key)
 	if err != nil {
 		return tls.Certificate{}, err
+	}
+	if bytes.Contains(key, []byte("BEGIN ENCRYPTED PRIVATE KEY")) || bytes.Contains(key, []byte("Proc-Type: 4,ENCRYPTED")) {
+		return tls.Certificate{}, errors.New("the key is encrypted, which only the broker supports: decrypt it with `openssl pkey -in FILE -out key.pem`")
 	}
 	return tls.X509KeyPair(cert, key)
+}
+
+// readPEM reads a PEM file, and says how to convert a binary one.
+func readPEM(path string) ([]byte, error) {
+	b, err := textfile.Read(path)
+	if errors.Is(err, textfile.ErrBinary) {
+		err = fmt.Errorf("%w; convert it to PEM: PKCS#12 with `openssl pkcs12 -nodes -in FILE`, DER with `openssl x509 -inform der -in FILE` "+
+			"or `openssl pkey -inform der -in FILE`, and JKS first to PKCS#12 with `keytool -importkeystore`", err)
+	}
+	return b, err
 }

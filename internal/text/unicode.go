@@ -14,9 +14,9 @@ const (
 	markUTF16BE = "\xfe\xff"
 )
 
-// HasUTF16Mark reports whether raw starts with a UTF-16 byte order mark.
-func HasUTF16Mark(raw []byte) bool {
-	return bytes.HasPrefix(raw, []byte(markUTF16LE)) || bytes.HasPrefix(raw, []byte(markUTF16BE))
+// IsUTF16 reports whether raw starts like UTF-16 text, with or without a byte order mark.
+func IsUTF16(raw []byte) bool {
+	return bytes.HasPrefix(raw, []byte(markUTF16LE)) || bytes.HasPrefix(raw, []byte(markUTF16BE)) || looksUTF16(raw, 0) || looksUTF16(raw, 1)
 }
 
 // ToUTF8 returns a file's content as UTF-8 without a byte order mark, converting from UTF-16 if needed. It does not copy

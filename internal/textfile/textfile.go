@@ -19,13 +19,18 @@ import (
 const MaxBytes = 16 << 20
 
 // ErrEncoding reports content that is UTF-16 or binary.
-var ErrEncoding = errors.New("it is not UTF-8, but probably UTF-16, which some editors call Unicode: save it as UTF-8")
+var ErrEncoding = errors.New("it is not UTF-8")
+
+// ErrBinary is the ErrEncoding of content that is not UTF-16 either.
+var ErrBinary = fmt.Errorf("%w text, but binary", ErrEncoding)
 
 // Decode returns b without byte-order marks and with LF line endings. It removes a mark at the start of any line,
 // because concatenating files, as for a CA bundle, leaves marks there. Errors: ErrEncoding.
 func Decode(b []byte) ([]byte, error) {
-	if text.HasUTF16Mark(b) || bytes.IndexByte(b, 0) >= 0 {
-		return nil, ErrEncoding
+	if text.IsUTF16(b) {
+		return nil, fmt.Errorf("%w, but probably UTF-16, which some editors call Unicode: save it as UTF-8", ErrEncoding)
+	} else if bytes.IndexByte(b, 0) >= 0 {
+		return nil, ErrBinary
 	}
 	b = bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n"))
 	b = bytes.ReplaceAll(b, []byte("\r"), []byte("\n"))

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/internal/client"
 	"golang.org/x/term"
 )
 
@@ -73,6 +74,7 @@ func (r *remote) resolveConnection(c *cobra.Command) (err error) {
 			}
 		}
 	})
+	client.WarnUnused(c.ErrOrStderr(), r.o.SASL, r.o.TokenFile)
 	if err == nil && r.o.User != "" && r.o.PasswordFile == "" && isTerminal(os.Stdin) {
 		r.o.Password, err = askPassword(c, "password for "+r.o.User+": ")
 	}

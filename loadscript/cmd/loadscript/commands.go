@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/loadscript/internal/drive"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -188,6 +189,7 @@ func run(cmd *cobra.Command, cl commandLine, f *scriptFlags, secure *securityFla
 	if opts.Security, err = secure.security(l.brokers); err != nil {
 		return err
 	}
+	client.WarnUnused(opts.Stderr, secure.mechanism, secure.tokenFile)
 	if opts.Registry, err = opts.RegistryFlags.registry(secure.ca); err != nil {
 		return err
 	}
@@ -358,6 +360,7 @@ read-only, which of the plan's topics and consumer groups are already in use and
 			if err != nil {
 				return err
 			}
+			client.WarnUnused(cmd.ErrOrStderr(), secure.mechanism, secure.tokenFile)
 			if err := l.plan.Chart(stdout, chartWidth(stdout, width)); err != nil || len(l.brokers) == 0 {
 				return err
 			}

@@ -15,7 +15,7 @@ import (
 // securityFlags configure TLS and SASL authentication. Except for the PKCS#12 stores, they have the
 // same names as in streambus.
 type securityFlags struct {
-	tls                           bool
+	tls, allowCommonName          bool
 	ca, cert, key, serverName     string
 	mechanism, user, passwordFile string
 	tokenFile                     string
@@ -30,6 +30,8 @@ func (f *securityFlags) add(flags *pflag.FlagSet) {
 	f.keystore.add(flags, "tls-keystore", "the client's private key and certificate, for mutual TLS")
 	f.truststore.add(flags, "tls-truststore", "the CA certificates to trust")
 	flags.StringVar(&f.serverName, "tls-server-name", "", "`name` to verify in the brokers' certificates, if it differs from their address")
+	flags.BoolVar(&f.allowCommonName, "tls-allow-cn", false,
+		"accept a certificate that names the broker only in its common name, as Java clients do (implies --tls)")
 	flags.StringVar(&f.mechanism, "sasl-mechanism", "",
 		"SASL `mechanism`: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 (the default) or OAUTHBEARER")
 	flags.StringVar(&f.user, "sasl-user", "", "SASL user `name`")
@@ -52,10 +54,12 @@ func (f *securityFlags) fromEnv(environment func(string) string) error {
 			*field = environment("STREAMBUS_" + name)
 		}
 	}
-	if v := environment("STREAMBUS_TLS"); v != "" && !f.tls {
-		var err error
-		if f.tls, err = strconv.ParseBool(v); err != nil {
-			return usagef("environment STREAMBUS_TLS: %q must be true or false", v)
+	for name, field := range map[string]*bool{"STREAMBUS_TLS": &f.tls, "STREAMBUS_TLS_ALLOW_CN": &f.allowCommonName} {
+		if v := environment(name); v != "" && !*field {
+			var err error
+			if *field, err = strconv.ParseBool(v); err != nil {
+				return usagef("environment %s: %q must be true or false", name, v)
+			}
 		}
 	}
 	return nil
@@ -83,10 +87,10 @@ func (f *securityFlags) security(brokers []string) (s client.Security, err error
 		return s, usagef("%v", err)
 	}
 	files := client.TLSFiles{CA: f.ca, Cert: f.cert, Key: f.key, ServerName: f.serverName}
-	if !f.tls && files == (client.TLSFiles{}) && f.keystore == (storeFlags{}) && f.truststore == (storeFlags{}) {
+	if !f.tls && !f.allowCommonName && files == (client.TLSFiles{}) && f.keystore == (storeFlags{}) && f.truststore == (storeFlags{}) {
 		return s, nil
 	}
-	files.Flag = "--tls"
+	files.Flag, s.AllowCommonName = "--tls", f.allowCommonName
 	if s.TLS, err = files.Load(); err != nil {
 		return s, usagef("%v", err)
 	}

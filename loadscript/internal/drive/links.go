@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/fault"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/proxy"
@@ -58,6 +59,9 @@ func (l *links) close() {
 func upstream(opts Options) proxy.Dial {
 	if opts.Dial != nil || opts.Security.TLS == nil {
 		return proxy.Dial(opts.Dial)
+	}
+	if opts.Security.AllowCommonName {
+		return client.CommonNameDialer(opts.Security.TLS, 0)
 	}
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		c := opts.Security.TLS.Clone()

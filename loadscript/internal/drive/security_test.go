@@ -1,8 +1,11 @@
 package drive
 
 import (
+	"crypto/ed25519"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
+	"math/big"
 	"net"
 	"net/http/httptest"
 	"os"
@@ -105,6 +108,33 @@ func TestAuthentication(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A certificate without subjectAltName is accepted only on request, also behind the proxies of network faults.
+func TestCommonName(t *testing.T) {
+	t.Parallel()
+	public, private, _ := ed25519.GenerateKey(nil)
+	leaf := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "127.0.0.1"}, NotAfter: time.Now().Add(time.Hour)}
+	der, err := x509.CreateCertificate(nil, leaf, leaf, public, private)
+	if err == nil {
+		leaf, err = x509.ParseCertificate(der)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	addrs := loopback(t, kfake.TLS(&tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private}}})).ListenAddrs()
+	s := client.Security{TLS: &tls.Config{RootCAs: x509.NewCertPool()}}
+	s.TLS.RootCAs.AddCert(leaf)
+	if got := strings.Join(secured(t, addrs, s, 0).Verdict.Reasons, "\n"); !strings.Contains(got, "--tls-allow-cn") {
+		t.Errorf("without the option: %s", got)
+	}
+	s.AllowCommonName = true
+	expect(t, secured(t, addrs, s, 0), plan.ExitPass)
+	conn, err := upstream(Options{Security: s})(t.Context(), "tcp", addrs[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn.Close()
 }
 
 // Each connection failure is reported with advice.

@@ -41,10 +41,12 @@ func (c Config) Explain(limit time.Duration, err error) error {
 		hint = fmt.Sprintf("the broker closed the connection during authentication of %q: check --sasl-user, --sasl-password-file and --sasl-mechanism", s.User)
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
 		hint = fmt.Sprintf("the brokers do not support %s: choose another --sasl-mechanism", s.Mechanism)
+	case errors.Is(err, kerr.IllegalSaslState):
+		hint = client.NoSASLAdvice
 	case errors.As(err, &authority):
 		hint = "the brokers' certificate is signed by an unknown authority: pass the CA certificate with --tls-ca"
 	case errors.As(err, &host):
-		hint = "the brokers' certificate is for another host name: pass that name with --tls-server-name"
+		hint = client.HostAdvice(host)
 	case errors.As(err, &record):
 		hint = "this listener does not use TLS: omit --tls, or use the port of a TLS listener"
 	case s.TLS != nil && strings.Contains(err.Error(), "tls: "):
