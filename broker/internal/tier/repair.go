@@ -181,7 +181,7 @@ func (r *round) repair(ctx context.Context, d damage) error {
 			m.Pages = append(m.Pages, ref)
 		case remote:
 			kept := o
-			kept.End = min(o.End, local)
+			kept.End, kept.Clipped = min(o.End, local), o.Clipped || o.End > local
 			m.Objects = append(m.Objects, kept)
 		}
 		if from == batch.NoOffset {

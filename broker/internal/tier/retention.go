@@ -67,10 +67,11 @@ func (r *round) remoteRetention(ctx context.Context) (batch.Offset, error) {
 // below the start, so retention by size would delete too much. Only the first entry can have such objects, and retention
 // always reads that one.
 func (r *round) resize(ref format.PageRef, page *format.Page) {
-	if size := max(format.SizeOf(page.Objects), 1); size != ref.Size {
+	if size, clipped := max(format.SizeOf(page.Objects), 1), format.ClippedSizeOf(page.Objects); size != ref.Size || clipped > ref.Clipped {
 		r.m.Pages = slices.Clone(r.m.Pages)
-		r.m.Pages[slices.Index(r.m.Pages, ref)].Size = size
-		r.next.Bytes, r.changed = r.next.Bytes+size-ref.Size, true
+		entry := &r.m.Pages[slices.Index(r.m.Pages, ref)]
+		entry.Size, entry.Clipped = size, clipped
+		r.next.Bytes, r.changed = r.m.Bytes(), true
 	}
 }
 

@@ -292,12 +292,12 @@ func (r *round) finish(ctx context.Context, op control.PointerOp) error {
 		return err
 	}
 	r.next.Manifest = meta.Stamp(m.Stamp)
-	r.next.Bytes, r.next.MaxTimestamp = 0, -1
+	r.next.Bytes, r.next.MaxTimestamp = m.Bytes(), -1
 	for _, p := range m.Pages {
-		r.next.Bytes, r.next.MaxTimestamp = r.next.Bytes+p.Size, max(r.next.MaxTimestamp, p.MaxTimestamp)
+		r.next.MaxTimestamp = max(r.next.MaxTimestamp, p.MaxTimestamp)
 	}
 	for _, o := range m.Objects {
-		r.next.Bytes, r.next.MaxTimestamp = r.next.Bytes+o.Size, max(r.next.MaxTimestamp, o.MaxTimestamp)
+		r.next.MaxTimestamp = max(r.next.MaxTimestamp, o.MaxTimestamp)
 	}
 	r.cache.insert(key{name: r.name.Manifest(m.Stamp)}, new(*m), int64(len(encoded))) // before readers see the pointer
 	if err := r.commitManifest(ctx, op); err != nil {

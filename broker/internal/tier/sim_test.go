@@ -73,14 +73,13 @@ type world struct {
 	written  map[string]bool
 	reader   *Reader
 
-	history  []*record // all records of the current leader's lineage, including deleted and compacted ones
-	leaders  []*simLeader
-	delayed  []control.PointerCommit
-	faults   float64 // the probability that a request fails
-	depth    int     // of nested steps
-	overlaps bool    // a repair has left records in two objects, and both count for retention
-	rebuilt  bool    // a leader has taken its manifest for lost, and with it the remote leader epochs
-	calm     bool    // nothing happens between requests
+	history []*record // all records of the current leader's lineage, including deleted and compacted ones
+	leaders []*simLeader
+	delayed []control.PointerCommit
+	faults  float64 // the probability that a request fails
+	depth   int     // of nested steps
+	rebuilt bool    // a leader has taken its manifest for lost, and with it the remote leader epochs
+	calm    bool    // nothing happens between requests
 }
 
 type simLeader struct {
@@ -313,7 +312,7 @@ func (w *world) round(l *simLeader) {
 // propose is a leader's commit. It may be lost, take effect late, or take effect and report a failure.
 func (w *world) propose(_ context.Context, c control.PointerCommit) error {
 	if l := w.current(); c.Op == control.AdvanceStart && c.Epoch == l.epoch && !w.tier.Compact {
-		if w.seen["retention"]++; w.tier.RetentionBytes == 0 || !w.overlaps && sizeOf(from(w.history, c.Pointer.Start)) < w.tier.RetentionBytes {
+		if w.seen["retention"]++; w.tier.RetentionBytes == 0 || sizeOf(from(w.history, c.Pointer.Start)) < w.tier.RetentionBytes {
 			w.violation("R5", "retention deletes up to %d, which leaves less than its limit", c.Pointer.Start)
 		}
 	}
@@ -401,7 +400,6 @@ func (w *world) checkBucket() {
 		for rest := w.stored(simPartition.Log(o)); len(rest) > 0; {
 			b, _ := batch.First(rest)
 			if rest = rest[len(b):]; b.BaseOffset() < at.Start || b.BaseOffset() >= o.End {
-				w.overlaps = w.overlaps || b.BaseOffset() >= o.End
 				continue
 			}
 			if same := from(w.history, b.BaseOffset()); len(same) > 0 && bytes.Equal(same[0].Batch, b) {

@@ -408,6 +408,11 @@ func TestLostObjects(t *testing.T) {
 					if err := read(0); err != nil {
 						t.Errorf("with the objects back: %v", err)
 					}
+					w.tier.RetentionBytes = sizeOf(w.history[1:]) - sizeOf(w.history[:2]) + 1 // too much to spare the first object
+					w.lead(log)
+					if w.settle(); w.pointer().Start != 0 || w.pointer().Bytes > sizeOf(w.history) {
+						t.Errorf("records count twice: of %d bytes, the pointer is %+v", sizeOf(w.history), w.pointer())
+					}
 				})
 			})
 		}

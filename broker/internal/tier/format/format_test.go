@@ -192,7 +192,7 @@ func FuzzDecode(f *testing.F) {
 		DecodeCluster(sealed)
 		DecodeKnown(sealed)
 		DecodeBackup(BackupID{}, sealed)
-		DecodePage(PageRef{0, 20, stamp, 200, 1, checksum(sealed), false}, sealed)
+		DecodePage(PageRef{0, 20, stamp, 200, 1, checksum(sealed), false, 0}, sealed)
 		if m, err := DecodeManifest(stamp, sealed); err == nil {
 			if _, err := DecodeManifest(stamp, m.Encode()); err != nil {
 				t.Error(err)

@@ -10,8 +10,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Object is the entry of an object of record batches. It covers the offsets [Base, End). If a repair has lowered End, the
-// object also has batches of the next entry.
+// Object is the entry of an object of record batches. It covers the offsets [Base, End).
 type Object struct {
 	Base         batch.Offset `json:"base"`
 	End          batch.Offset `json:"end"`
@@ -22,6 +21,8 @@ type Object struct {
 	TableSize    int64        `json:"table_size,omitempty"` // 0 if there is no table
 	CRC          uint32       `json:"crc32c"`               // of the table or, without one, of the only chunk
 	Level        int          `json:"level,omitempty"`      // how often its records were merged into a larger object
+	// Clipped means that a repair has lowered End, so the object also has batches of the next entry.
+	Clipped bool `json:"clipped,omitempty"`
 }
 
 // PageRef is a manifest's entry for a page. It sums up the page's objects.
@@ -34,6 +35,8 @@ type PageRef struct {
 	CRC          uint32       `json:"crc32c"` // of the encoded page
 	// Lost means that there is no such page. Stamp is that of an earlier manifest, which was unreadable and has the entries.
 	Lost bool `json:"lost,omitempty"`
+	// Clipped is the part of Size that is in clipped objects. A broker of release 9d04cc6a drops it.
+	Clipped int64 `json:"clipped,omitempty"`
 }
 
 // EpochStart is the first offset of a leader epoch.
@@ -101,7 +104,8 @@ func NewPage(objects []Object, stamp Stamp) (ref PageRef, page []byte) {
 }
 
 func summarize(objects []Object, stamp Stamp, page []byte) PageRef {
-	r := PageRef{objects[0].Base, objects[len(objects)-1].End, stamp, SizeOf(objects), math.MinInt64, checksum(page), false}
+	r := PageRef{objects[0].Base, objects[len(objects)-1].End, stamp, SizeOf(objects), math.MinInt64, checksum(page), false,
+		ClippedSizeOf(objects)}
 	for _, o := range objects {
 		r.MaxTimestamp = max(r.MaxTimestamp, o.MaxTimestamp)
 	}
@@ -112,6 +116,26 @@ func summarize(objects []Object, stamp Stamp, page []byte) PageRef {
 func SizeOf(objects []Object) (size int64) {
 	for _, o := range objects {
 		size += o.Size
+	}
+	return size
+}
+
+// ClippedSizeOf returns the total size of the objects that are clipped.
+func ClippedSizeOf(objects []Object) (size int64) {
+	for _, o := range objects {
+		if o.Clipped {
+			size += o.Size
+		}
+	}
+	return size
+}
+
+// Bytes returns the size of the manifest's records for retention. It leaves out the clipped objects, because retention
+// would delete too much if records counted twice.
+func (m *Manifest) Bytes() int64 {
+	size := SizeOf(m.Objects) - ClippedSizeOf(m.Objects)
+	for _, p := range m.Pages {
+		size += max(p.Size-p.Clipped, 0)
 	}
 	return size
 }
@@ -130,7 +154,7 @@ func DecodeManifest(stamp Stamp, b []byte) (*Manifest, error) {
 	}
 	end := batch.Offset(0)
 	for _, p := range m.Pages {
-		if p.Base < end || p.End <= p.Base || p.Size <= 0 {
+		if p.Base < end || p.End <= p.Base || p.Size <= 0 || p.Clipped < 0 {
 			return nil, corrupt("page %s is out of order", p.Stamp)
 		}
 		end = p.End
@@ -176,8 +200,8 @@ func ReadPage(p Partition, ref PageRef, get func(name string) ([]byte, error)) (
 		}
 	}
 	all = slices.DeleteFunc(append(all, m.Objects...), func(o Object) bool { return o.End <= ref.Base || o.Base >= ref.End })
-	if n := len(all); n > 0 {
-		all[n-1].End = min(all[n-1].End, ref.End)
+	if n := len(all); n > 0 && all[n-1].End > ref.End {
+		all[n-1].End, all[n-1].Clipped = ref.End, true
 	}
 	return &Page{all}, nil
 }
@@ -188,7 +212,7 @@ func DecodePage(ref PageRef, b []byte) (*Page, error) {
 	if err := unseal(b, p); err != nil {
 		return nil, err
 	}
-	if len(p.Objects) == 0 || summarize(p.Objects, ref.Stamp, b) != ref {
+	if ref.Clipped = ClippedSizeOf(p.Objects); len(p.Objects) == 0 || summarize(p.Objects, ref.Stamp, b) != ref {
 		return nil, corrupt("the page does not match the manifest's entry")
 	}
 	if err := checkObjects(p.Objects, 0); err != nil {
