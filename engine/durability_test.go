@@ -100,6 +100,45 @@ func TestRecoveryAfterAFailedSyncOfAnUnloggedLog(t *testing.T) {
 	holds(t, smallOptions(crashed(device, 0), "/d"), append(all, last...))
 }
 
+// A seal proves that the next segment existed. If that is missing, the later ones are not the remains of a power cut.
+func TestLostSegmentOfAnUnloggedLog(t *testing.T) {
+	mem, w := disk.NewMem(), newWatcher()
+	l := mustLog(t, mustOpen(t, smallOptions(mem, "/d")), "t-0", LogOptions{Observer: w, Durability: PageCache, SegmentBytes: 120_000})
+	err := l.e.checkpoints.await()
+	name := "/d/" + logdir.CheckpointFile
+	early, readErr := disk.ReadFile(mem, name, 1<<20)
+	all := appendLarge(t, l, w, 7)
+	awaitSealed(t, l)
+	after := crashed(mem, 1)
+	if err := errors.Join(err, readErr, disk.ReplaceFile(after, name, early), logdir.In(after, "/d", "t-0").Remove(4)); err != nil {
+		t.Fatal(err)
+	}
+	for start := range 3 {
+		if len(corruptions(t, after)) == 0 {
+			t.Errorf("before start %d, verification finds nothing", start)
+		}
+		e := mustOpen(t, smallOptions(after, "/d"))
+		if _, err := e.OpenLog("t-0", LogOptions{Durability: PageCache}); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("start %d: %v, want ErrCorrupt", start, err)
+		}
+		if start == 0 {
+			after = crashed(after, 1)
+		}
+		if err := e.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if size, err := logdir.In(after, "/d", "t-0").Size(8); size == 0 {
+			t.Fatalf("start %d destroyed a later segment: %v", start, err)
+		}
+	}
+	lost := logdir.In(mem, "/d", "t-0").File(4)
+	b, err := disk.ReadFile(mem, lost, 1<<20)
+	if err := errors.Join(err, disk.ReplaceFile(after, lost, b)); err != nil {
+		t.Fatal(err)
+	}
+	holds(t, smallOptions(after, "/d"), all)
+}
+
 func TestIntervalSyncsWhenItsTimeHasCome(t *testing.T) {
 	mem := disk.NewMem()
 	synced := make(chan string, 1000)

@@ -266,7 +266,7 @@ func (k *checkpointState) extent(id uint64, base batch.Offset) extent {
 	if base < s.segment {
 		return everything
 	}
-	ext := extent{next: batch.NoOffset, limit: batch.NoOffset, cut: s.truncating || !k.clean}
+	ext := extent{next: batch.NoOffset, limit: batch.NoOffset, cut: s.truncating}
 	if base == s.segment {
 		ext.durable, ext.next, ext.prefixes, ext.sumSource, ext.gap = s.position, s.end, s.prefixes, "the checkpoint", s.compacted
 	}

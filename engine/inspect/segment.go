@@ -24,7 +24,7 @@ type extent struct {
 	above   string       // why later bytes may be invalid; "" if there must be none
 	limit   batch.Offset // exclusive upper bound of the offsets; NoOffset if unknown
 	gap     bool         // offsets below next may be missing, because a compacted log may have been truncated in a gap
-	cut     bool         // a truncation or a recovery may have removed only some of the later segments
+	cut     bool         // a truncation may have removed only some of the later segments
 
 	prefixes  uint32 // batch.PrefixSum of the batches below durable
 	sumSource string // the source of prefixes; "" if there is none

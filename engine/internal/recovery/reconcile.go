@@ -28,8 +28,7 @@ func (r *recovery) reconcile(old *commit.Checkpoint) error {
 		}
 		s.Name = r.dirs[id]
 		r.Logs[id] = s
-		// these two flags may leave bytes beyond the end
-		if r.Corrupt[id] != nil || old.Clean && r.Frames == 0 && !s.Truncating && !s.Placing {
+		if r.Corrupt[id] != nil || old.Clean && r.Frames == 0 && !r.mayContinue(s) {
 			continue
 		}
 		if err := r.checkForeign(old, s); errors.Is(err, fault.ErrCorrupt) {
@@ -61,6 +60,16 @@ func (r *recovery) reconcile(old *commit.Checkpoint) error {
 		r.Corrupt[id] = err
 	}
 	return r.finish()
+}
+
+// mayContinue reports whether a log's files may have bytes beyond its end even after a clean shutdown. An unlogged log
+// that ends in a sealed segment may have been offline (checkNoLostSegment).
+func (r *recovery) mayContinue(s commit.LogState) bool {
+	if s.Truncating || s.Placing || !s.Unlogged {
+		return s.Truncating || s.Placing
+	}
+	sealed, _ := r.logDir(s.Name).HasSeal(s.Segment) // opening the log reports an error
+	return sealed
 }
 
 // finish removes dropped logs and writes the checkpoint.
@@ -181,8 +190,11 @@ func (r *recovery) truncate(s commit.LogState) error {
 	if err != nil {
 		return err
 	}
+	if err := checkNoLostSegment(f, s, bases); err != nil {
+		return err
+	}
 	removed := false
-	for _, base := range bases {
+	for _, base := range slices.Backward(bases) { // so that a crash leaves no gap, which would look like a lost segment
 		if base <= s.Segment {
 			continue
 		}
@@ -190,6 +202,10 @@ func (r *recovery) truncate(s commit.LogState) error {
 			return err
 		} else if keep {
 			continue
+		}
+		if size, err := f.Size(base); err == nil && size > 0 && s.Unlogged && !s.Truncating {
+			r.o.Logger.Warn("removing a segment that follows records lost in a crash; the log does not sync before it acknowledges",
+				"path", f.File(base), "bytes", size, "log_end", s.End)
 		}
 		if err := f.Remove(base); err != nil {
 			return err
@@ -206,6 +222,21 @@ func (r *recovery) truncate(s commit.LogState) error {
 			segment.Name(s.Segment), s.Name)
 	}
 	return r.truncateSegment(f, s)
+}
+
+// checkNoLostSegment returns fault.ErrCorrupt if an unlogged log ends at a gap that no crash can cause: its last segment
+// has a seal, which is durable only with the next segment's name, and that one is missing although later ones exist.
+// Compaction may leave such a gap until its swap is finished.
+func checkNoLostSegment(f logdir.Dir, s commit.LogState, bases []batch.Offset) error {
+	if !s.Unlogged || s.Truncating || s.Compacted || slices.Contains(bases, s.End) || len(bases) == 0 || bases[len(bases)-1] < s.End {
+		return nil
+	}
+	sealed, err := f.HasSeal(s.Segment)
+	if err != nil || !sealed {
+		return err
+	}
+	return fmt.Errorf("%w: the records of %s end at offset %d in a sealed segment, but later segments exist: one is missing or corrupt; restore it from a backup",
+		fault.ErrCorrupt, f.Path, s.End)
 }
 
 // isEmptyNext reports whether a segment is the log's next one and is empty. Such a segment is kept, because the
