@@ -17,7 +17,8 @@ func (p *parser) informal() (t term, ok bool) {
 	for _, read := range []func(*parser) (term, bool){(*parser).pastedJSON, (*parser).pastedHex, (*parser).comparison, (*parser).foldedPattern} {
 		try := *p
 		if t, ok = read(&try); ok && try.atEnd() {
-			t.or = append(t.or, term{kind: textTerm, text: []byte(p.rest[:len(p.rest)-len(try.rest)])})
+			text := p.rest[:len(p.rest)-len(try.rest)]
+			t.or = append(t.or, term{kind: textTerm, text: []byte(text), wholeNumber: t.number != nil && text[0] == '"' && isDigit(text[len(text)-1])})
 			*p = try
 			return t, true
 		}

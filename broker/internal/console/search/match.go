@@ -140,8 +140,24 @@ func (t *term) occursAsIs(data []byte) bool {
 	if t.kind == patternTerm {
 		return t.literal.mayOccurIn(data) && t.pattern.Match(data)
 	}
-	return bytes.Contains(data, t.text)
+	for {
+		_, after, found := bytes.Cut(data, t.text)
+		if !found || !t.wholeNumber || !continuesNumber(after) {
+			return found
+		}
+		data = after
+	}
 }
+
+// continuesNumber reports whether b starts with more digits, a fraction or an exponent.
+func continuesNumber(b []byte) bool {
+	if len(b) > 1 && (b[0] == '.' || b[0] == 'e' || b[0] == 'E') {
+		b = bytes.TrimLeft(b[1:], "+-")
+	}
+	return len(b) > 0 && isDigit(b[0])
+}
+
+func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
 // mayCompare is false only if no field of a document can match. It is several times faster than a lookup.
 func (t *term) mayCompare(document []byte) bool {

@@ -58,6 +58,8 @@ type term struct {
 	keys     [][]byte // the binary keys that text stands for
 	document []byte   // text in its canonical form, if it is a JSON key
 	or       []term   // other readings of the same input
+
+	wholeNumber bool // text ends in a JSON number, and does not match the start of a longer one
 }
 
 func (t *term) setOperand(text string, quoted bool) {
