@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
@@ -38,7 +37,6 @@ const (
 // baseline is the range of normal throughput and latency.
 type baseline struct {
 	low, high float64 // acknowledged records per offered record
-	rate      float64 // offered records per second, for display
 	p99       int64   // ns
 	known     bool
 }
@@ -46,7 +44,7 @@ type baseline struct {
 // newBaseline computes the baseline of undisturbed rows.
 func newBaseline(rows []report.Second) baseline {
 	b := baseline{low: math.Inf(1)}
-	var acked, offered, width float64
+	var acked, offered float64
 	n := 0
 	for _, row := range rows {
 		if row.Offered <= 0 || row.WidthNs <= 0 {
@@ -56,14 +54,14 @@ func newBaseline(rows []report.Second) baseline {
 		fraction := float64(row.Acked) / row.Offered
 		b.low, b.high = min(b.low, fraction), max(b.high, fraction)
 		b.p99 = max(b.p99, row.Produce.P99Ns)
-		acked, offered, width = acked+float64(row.Acked), offered+row.Offered, width+time.Duration(row.WidthNs).Seconds()
+		acked, offered = acked+float64(row.Acked), offered+row.Offered
 	}
 	if n < minBaselineRows || acked == 0 {
 		return baseline{}
 	}
 	mean := acked / offered
 	b.low, b.high = min(b.low, mean*(1-rateSlack)), max(b.high, mean*(1+rateSlack))
-	b.rate, b.known = offered/width, true
+	b.known = true
 	b.p99 = max(int64(float64(b.p99)*latencySlack), b.p99+int64(latencyFloor))
 	return b
 }
@@ -81,8 +79,7 @@ func (b baseline) String() string {
 	if !b.known {
 		return fmt.Sprintf("no baseline: fewer than %d undisturbed seconds before the fault", minBaselineRows)
 	}
-	return fmt.Sprintf("rate %s to %s, p99 up to %s", plan.FormatRate(b.low*b.rate), plan.FormatRate(b.high*b.rate),
-		report.FormatLatency(b.p99))
+	return fmt.Sprintf("%.0f%% to %.0f%% of the offered rate, p99 up to %s", 100*b.low, 100*b.high, report.FormatLatency(b.p99))
 }
 
 // faultTracker tracks the recovery from one fault.

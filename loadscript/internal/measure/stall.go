@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// MinStall is the shortest stall that is listed. Shorter ones are ordinary waits, which the latencies show.
-	MinStall = 100 * time.Millisecond
+	// MinStall is the shortest stall that is listed.
+	MinStall = report.MinSilence
 	// maxStalls is how many of a partition's longest stalls are always kept.
 	maxStalls = 64
 )

@@ -288,6 +288,9 @@ func (r *Recovery) Took() (ns int64, known bool) {
 	return r.RecoveryNs, true
 }
 
+// MinSilence is the shortest Silence that is listed. Shorter ones are ordinary waits, which the latencies show.
+const MinSilence = 100 * time.Millisecond
+
 // Silence is an interval in which a partition was unavailable: records were pending and none was acknowledged.
 type Silence struct {
 	Topic     string `json:"topic"`

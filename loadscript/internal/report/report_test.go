@@ -236,8 +236,8 @@ func TestVerdictTextOfFaultsAndProbes(t *testing.T) {
 	}
 	for _, want := range []string{
 		`kill leader\(orders/0\), broker 2 \(10.0.0.2:9092\) +27s +6.00 s +2.31 s +4.20 s`,
-		`pause controller, broker 1 +50s +5.00 s +0 ns +never`,
-		`restart broker, broker 3 +45s +1.00 s +0 ns +not recovered before the next fault, 4.00 s later`,
+		`pause controller, broker 1 +50s +5.00 s +< 100 ms +never`,
+		`restart broker, broker 3 +45s +1.00 s +< 100 ms +not recovered before the next fault, 4.00 s later`,
 		`FAIL  20,000/s  produce.latency.p99 = 31 ms, not < 20 ms`, `highest passing rate: 10,000/s`,
 		`warn  trend      broker.memory.rss < 1MiB/h: 1.03 GiB/h \(run too short`,
 	} {
@@ -402,5 +402,13 @@ func TestTerminalProgressRedrawsItself(t *testing.T) {
 	p.Done()
 	if b.String() != fmt.Sprintf("\x1b[%dA\r\x1b[J", first-1) { // the last frame had no fault
 		t.Errorf("Done left something: %q", b.String())
+	}
+}
+
+// Unavailability is measured only from MinSilence on, so a fault without any did not cause "0 ns" of it.
+func TestUnavailabilityBelowTheLimit(t *testing.T) {
+	s := &Scenario{Recoveries: []Recovery{{Fault: "kill"}}}
+	if c, _ := recoveryCard(s); !strings.Contains(c.Note, "up to 100 ms") || recoveries(s)[0].Unavailable != "< 100 ms" {
+		t.Errorf("%+v, %+v", c, recoveries(s))
 	}
 }

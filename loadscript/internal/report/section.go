@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -286,7 +287,7 @@ func recoveryCard(s *Scenario) (card, bool) {
 		worst = max(worst, took)
 	}
 	c := card{"Slowest recovery", formatRecovery(worst),
-		"of " + text.Plural(len(s.Recoveries), "fault") + ", unavailable for up to " + FormatLatency(silent), ""}
+		"of " + text.Plural(len(s.Recoveries), "fault") + ", unavailable for up to " + FormatLatency(cmp.Or(silent, int64(MinSilence))), ""}
 	if unknown > 0 {
 		c.Note += fmt.Sprintf("; %d not recovered before the next fault", unknown)
 	}
@@ -297,6 +298,14 @@ func recoveryCard(s *Scenario) (card, bool) {
 		c.Value = "–"
 	}
 	return c, true
+}
+
+// formatUnavailable formats the longest Silence. Zero means that none was long enough to be listed.
+func formatUnavailable(ns int64) string {
+	if ns == 0 {
+		return "< " + FormatLatency(int64(MinSilence))
+	}
+	return FormatLatency(ns)
 }
 
 // formatRecovery formats a recovery time. Zero means recovery by the end of the fault, not that the fault had no
@@ -312,7 +321,7 @@ func recoveries(s *Scenario) (list []recoveryRow) {
 	for _, r := range s.Recoveries {
 		row := recoveryRow{
 			Fault: r.Fault, Target: r.Target, At: clock(time.Duration(r.BeginNs)), Lasted: FormatLatency(r.EndNs - r.BeginNs),
-			Unavailable: FormatLatency(r.UnavailableNs), Recovery: formatRecovery(r.RecoveryNs), Detail: r.Detail, Class: "ok",
+			Unavailable: formatUnavailable(r.UnavailableNs), Recovery: formatRecovery(r.RecoveryNs), Detail: r.Detail, Class: "ok",
 		}
 		switch took, known := r.Took(); {
 		case !known:

@@ -381,11 +381,12 @@
       /** @type {Format} */
       const name = v => { const nines = Math.round(Math.log10(v)); return nines == 0 ? "0" : nines == 1 ? "90%" : nines == 2 ? "99%" : "99." + "9".repeat(nines - 2) + "%"; };
       const last = Math.max(...curves.map(c => c.x[c.x.length - 1]));
+      const step = el.clientWidth < 480 && last > 1e3 ? 2 : 1; // decades between labels
       return {
         options: {
           width: el.clientWidth, height: 310, padding: [null, 40, null, null], cursor: {focus: {prox: 24}, points: {size: 6}, drag: {x: false, y: false}}, focus: {alpha: .3},
           scales: {x: {time: false, distr: 3, log: 10, range: () => [1, Math.pow(10, Math.max(2, Math.ceil(Math.log10(last))))]}, y: {distr: 3, log: 10, range: logRange}},
-          axes: [logAxis({values: (u, t) => t.map(v => v == null ? "" : name(v)), size: 28, gap: 4}), logarithmic().axes[0]],
+          axes: [logAxis({values: (u, t) => t.map(v => v == null || Math.round(Math.log10(v)) % step ? "" : name(v)), size: 28, gap: 4}), logarithmic().axes[0]],
           series: [{label: "percentile", value: (u, v) => v == null ? "–" : trim((100 * (1 - 1 / v)).toFixed(4)) + "%"}, ...series],
         },
         values: joined,
