@@ -74,6 +74,9 @@ func (p *plot) svg() string {
 			fmt.Fprintf(&b, `<line class="w" x1="%.1f" x2="%.1f" y1="%d" y2="%d"/>`, x(one.lo), x(one.hi), y+9, y+9)
 			end = max(end, x(one.hi))
 		}
+		if at := x(p.line); p.line > 0 && at > end && at-end < valueWidth/2 { // the line would cross the value
+			end = at
+		}
 		if one.mark > 0 {
 			at := x(one.mark)
 			fmt.Fprintf(&b, `<line class="m" x1="%.1f" x2="%.1f" y1="%d" y2="%d"/>`, at, at, y, y+barHeight-2)
