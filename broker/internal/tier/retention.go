@@ -37,7 +37,7 @@ func expired(o format.Object, t topics.Tier, total int64, now time.Time) bool {
 		newest = o.Uploaded
 	}
 	// the bucket also has a compacted log's obsolete records, so only its local size counts
-	return t.RetentionBytes > 0 && !t.Compact && total-o.Size >= t.RetentionBytes ||
+	return t.RetentionBytes > 0 && !t.Compact && total-o.Counted() >= t.RetentionBytes ||
 		t.RetentionTime > 0 && now.Sub(time.UnixMilli(newest)) > t.RetentionTime
 }
 
@@ -47,7 +47,7 @@ func (r *round) remoteRetention(ctx context.Context) (batch.Offset, error) {
 	others := r.log.BytesFrom(r.next.End) // the local bytes beyond the manifest, less those of the expired objects
 	for o, err := range objectsOf(&r.m, 0, func(ref format.PageRef) (*format.Page, error) {
 		page, err := r.pageLoader(ctx)(ref)
-		if err == nil && ref.Lost {
+		if err == nil {
 			r.resize(ref, page)
 		}
 		return page, err
@@ -58,14 +58,14 @@ func (r *round) remoteRetention(ctx context.Context) (batch.Offset, error) {
 		if o.End > start && !expired(o, r.topic, r.next.Bytes+others, now) {
 			break
 		}
-		start, others = max(start, o.End), others-o.Size
+		start, others = max(start, o.End), others-o.Counted()
 	}
 	return start, nil
 }
 
 // resize corrects the entry for a lost manifest that can be read again. Its size was an estimate that included the objects
 // below the start, so retention by size would delete too much. Only the first entry can have such objects, and retention
-// always reads that one.
+// always reads that one. resize also restores the size of clipped objects that an older broker has dropped.
 func (r *round) resize(ref format.PageRef, page *format.Page) {
 	if size, clipped := max(format.SizeOf(page.Objects), 1), format.ClippedSizeOf(page.Objects); size != ref.Size || clipped > ref.Clipped {
 		r.m.Pages = slices.Clone(r.m.Pages)

@@ -413,6 +413,10 @@ func TestLostObjects(t *testing.T) {
 					if w.settle(); w.pointer().Start != 0 || w.pointer().Bytes > sizeOf(w.history) {
 						t.Errorf("records count twice: of %d bytes, the pointer is %+v", sizeOf(w.history), w.pointer())
 					}
+					w.tier.RetentionBytes = sizeOf(w.history[local:]) // the clipped object can go too
+					if w.settle(); w.pointer().Start != local && how != "missing, and cached" {
+						t.Errorf("with room for the records from %d on, the pointer is %+v", local, w.pointer())
+					}
 				})
 			})
 		}

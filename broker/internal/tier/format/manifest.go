@@ -25,6 +25,15 @@ type Object struct {
 	Clipped bool `json:"clipped,omitempty"`
 }
 
+// Counted returns the object's size for retention. A clipped object does not count, because retention would delete too
+// much if records counted twice.
+func (o Object) Counted() int64 {
+	if o.Clipped {
+		return 0
+	}
+	return o.Size
+}
+
 // PageRef is a manifest's entry for a page. It sums up the page's objects.
 type PageRef struct {
 	Base         batch.Offset `json:"base"`
@@ -123,15 +132,12 @@ func SizeOf(objects []Object) (size int64) {
 // ClippedSizeOf returns the total size of the objects that are clipped.
 func ClippedSizeOf(objects []Object) (size int64) {
 	for _, o := range objects {
-		if o.Clipped {
-			size += o.Size
-		}
+		size += o.Size - o.Counted()
 	}
 	return size
 }
 
-// Bytes returns the size of the manifest's records for retention. It leaves out the clipped objects, because retention
-// would delete too much if records counted twice.
+// Bytes returns the size of the manifest's objects, each as Object.Counted.
 func (m *Manifest) Bytes() int64 {
 	size := SizeOf(m.Objects) - ClippedSizeOf(m.Objects)
 	for _, p := range m.Pages {
