@@ -18,6 +18,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/segment"
 )
 
 // counting counts operations by kind and directory.
@@ -100,43 +101,78 @@ func TestRecoveryAfterAFailedSyncOfAnUnloggedLog(t *testing.T) {
 	holds(t, smallOptions(crashed(device, 0), "/d"), append(all, last...))
 }
 
-// A seal proves that the next segment existed. If that is missing, the later ones are not the remains of a power cut.
-func TestLostSegmentOfAnUnloggedLog(t *testing.T) {
+// A seal proves that its segment was synced and that the next one existed. Damage there is not the work of a power cut, so
+// recovery keeps the later records until the operator restores the segment or gives them up.
+func TestDamagedSegmentOfAnUnloggedLog(t *testing.T) {
 	mem, w := disk.NewMem(), newWatcher()
-	l := mustLog(t, mustOpen(t, smallOptions(mem, "/d")), "t-0", LogOptions{Observer: w, Durability: PageCache, SegmentBytes: 120_000})
+	o := LogOptions{Observer: w, Durability: PageCache, SegmentBytes: 120_000}
+	l := mustLog(t, mustOpen(t, smallOptions(mem, "/d")), "t-0", o)
 	err := l.e.checkpoints.await()
-	name := "/d/" + logdir.CheckpointFile
+	name, middle := "/d/"+logdir.CheckpointFile, l.dir.File(4)
 	early, readErr := disk.ReadFile(mem, name, 1<<20)
 	all := appendLarge(t, l, w, 7)
 	awaitSealed(t, l)
-	after := crashed(mem, 1)
-	if err := errors.Join(err, readErr, disk.ReplaceFile(after, name, early), logdir.In(after, "/d", "t-0").Remove(4)); err != nil {
+	intact, segmentErr := disk.ReadFile(mem, middle, 1<<20)
+	if err := errors.Join(err, readErr, segmentErr); err != nil {
 		t.Fatal(err)
 	}
-	for start := range 3 {
-		if len(corruptions(t, after)) == 0 {
-			t.Errorf("before start %d, verification finds nothing", start)
-		}
-		e := mustOpen(t, smallOptions(after, "/d"))
-		if _, err := e.OpenLog("t-0", LogOptions{Durability: PageCache}); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("start %d: %v, want ErrCorrupt", start, err)
-		}
-		if start == 0 {
-			after = crashed(after, 1)
-		}
-		if err := e.Close(); err != nil {
-			t.Fatal(err)
-		}
-		if size, err := logdir.In(after, "/d", "t-0").Size(8); size == 0 {
-			t.Fatalf("start %d destroyed a later segment: %v", start, err)
-		}
+	zeroed := func(at int) []byte { return slices.Concat(intact[:at], make([]byte, 10), intact[at+10:]) }
+	for what, c := range map[string]struct {
+		content []byte // nil: the segment is lost
+		sealed  batch.Offset
+		kept    int // batches
+	}{
+		"lost":         {nil, 0, 2},
+		"empty":        {[]byte{}, 4, 2},
+		"first batch":  {zeroed(200), 4, 2},
+		"second batch": {zeroed(70_000), 4, 3},
+		"truncated":    {intact[:70_000], 4, 3},
+	} {
+		t.Run(what, func(t *testing.T) {
+			after := crashed(mem, 1)
+			err := errors.Join(disk.ReplaceFile(after, name, early), disk.ReplaceFile(after, middle, c.content))
+			if c.content == nil {
+				err = errors.Join(err, logdir.In(after, "/d", "t-0").Remove(4))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			for start := range 3 {
+				found := corruptions(t, after)
+				if len(found) == 0 || strings.Contains(fmt.Sprint(found), "remove the segment's .seal") {
+					t.Errorf("before start %d, verification finds %+v", start, found)
+				}
+				e := mustOpen(t, smallOptions(after, "/d"))
+				if _, err := e.OpenLog("t-0", o); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), ".seal of "+segment.Name(c.sealed)) {
+					t.Errorf("start %d: %v, want ErrCorrupt and advice", start, err)
+				}
+				if start == 0 {
+					after = crashed(after, 1)
+				}
+				if err := e.Close(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			restored := crashed(after, 1)
+			if err := disk.ReplaceFile(restored, middle, intact); err != nil {
+				t.Fatal(err)
+			}
+			if found := corruptions(t, restored); len(found) > 0 {
+				t.Errorf("after the restore: %+v", found)
+			}
+			holds(t, smallOptions(restored, "/d"), all)
+
+			if err := after.Remove(strings.TrimSuffix(l.dir.File(c.sealed), ".log") + ".seal"); err != nil {
+				t.Fatal(err)
+			}
+			size := 0
+			for range c.kept {
+				b, _ := batch.First(all[size:])
+				size += len(b)
+			}
+			holds(t, smallOptions(after, "/d"), all[:size])
+		})
 	}
-	lost := logdir.In(mem, "/d", "t-0").File(4)
-	b, err := disk.ReadFile(mem, lost, 1<<20)
-	if err := errors.Join(err, disk.ReplaceFile(after, lost, b)); err != nil {
-		t.Fatal(err)
-	}
-	holds(t, smallOptions(after, "/d"), all)
 }
 
 func TestIntervalSyncsWhenItsTimeHasCome(t *testing.T) {

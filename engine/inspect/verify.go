@@ -514,6 +514,18 @@ func (l *logVerifier) follows(name string, next, base batch.Offset) error {
 	return nil
 }
 
+// watched is a Sink that notes whether a file is reported as corrupt.
+type watched struct {
+	Sink
+	file    string
+	corrupt bool
+}
+
+func (w *watched) Finding(f Finding) error {
+	w.corrupt = w.corrupt || f.Damage && f.File == w.file
+	return w.Sink.Finding(f)
+}
+
 // checkSegment checks a segment and its side files.
 func (l *logVerifier) checkSegment(name string, base batch.Offset, ext extent) (next batch.Offset, err error) {
 	beside := func(suffix string) string {
@@ -532,8 +544,11 @@ func (l *logVerifier) checkSegment(name string, base batch.Offset, ext extent) (
 			}
 		}
 	}
+	log := &watched{Sink: l.sink, file: name}
 	if n := beside(sealSuffix); n != "" {
-		if err := (seals{l.run}).seal(n); err != nil && !isMissing(err) {
+		sealRun := *l.run
+		sealRun.sink = log
+		if err := (seals{&sealRun}).seal(n); err != nil && !isMissing(err) {
 			return base, err
 		}
 		h, ok, err := l.head(base)
@@ -552,6 +567,9 @@ func (l *logVerifier) checkSegment(name string, base batch.Offset, ext extent) (
 		}
 	}
 	index, timeIndex := beside(indexSuffix), beside(timeSuffix)
+	if log.corrupt { // the indexes would be blamed, with the advice to remove the seal
+		index, timeIndex = "", ""
+	}
 	check, err := indexes{l.run}.openIndexCheck(index, timeIndex, base)
 	if err != nil {
 		return base, err

@@ -28,7 +28,8 @@ func (r *recovery) reconcile(old *commit.Checkpoint) error {
 		}
 		s.Name = r.dirs[id]
 		r.Logs[id] = s
-		if r.Corrupt[id] != nil || old.Clean && r.Frames == 0 && !r.mayContinue(s) {
+		// these two flags may leave bytes beyond the end
+		if r.Corrupt[id] != nil || old.Clean && r.Frames == 0 && !s.Truncating && !s.Placing {
 			continue
 		}
 		if err := r.checkForeign(old, s); errors.Is(err, fault.ErrCorrupt) {
@@ -38,7 +39,11 @@ func (r *recovery) reconcile(old *commit.Checkpoint) error {
 			return err
 		}
 		if s.Unlogged && !s.Truncating {
-			if err := r.extend(&s); err != nil {
+			if err := r.extend(&s); errors.Is(err, fault.ErrCorrupt) {
+				s.Placing = true // the next start tries again, even after a clean shutdown
+				r.Logs[id], r.Corrupt[id] = s, err
+				continue
+			} else if err != nil {
 				return err
 			}
 		}
@@ -60,16 +65,6 @@ func (r *recovery) reconcile(old *commit.Checkpoint) error {
 		r.Corrupt[id] = err
 	}
 	return r.finish()
-}
-
-// mayContinue reports whether a log's files may have bytes beyond its end even after a clean shutdown. An unlogged log
-// that ends in a sealed segment may have been offline (checkNoLostSegment).
-func (r *recovery) mayContinue(s commit.LogState) bool {
-	if s.Truncating || s.Placing || !s.Unlogged {
-		return s.Truncating || s.Placing
-	}
-	sealed, _ := r.logDir(s.Name).HasSeal(s.Segment) // opening the log reports an error
-	return sealed
 }
 
 // finish removes dropped logs and writes the checkpoint.
@@ -129,10 +124,33 @@ func (r *recovery) extend(s *commit.LogState) error {
 			return err
 		}
 	}
-	if s.Segment == known {
+	if s.Segment != known {
+		if err := f.Sync(); err != nil {
+			return err
+		}
+	}
+	return r.checkEndsUnsealed(f, *s, bases)
+}
+
+// checkEndsUnsealed returns fault.ErrCorrupt if the intact records of an unlogged log end in a sealed segment, and
+// truncating the log there would destroy data. No crash causes that: a seal is written after its segment is synced and
+// the next one is created. A compacted log may have such a gap until its swap is finished.
+func (r *recovery) checkEndsUnsealed(f logdir.Dir, s commit.LogState, bases []batch.Offset) error {
+	sealed, err := f.HasSeal(s.Segment)
+	if err != nil || !sealed || s.Compacted || s.End < s.Start || !slices.Contains(bases, s.Segment) {
+		return err
+	}
+	size, err := f.Size(s.Segment)
+	if err != nil {
+		return err
+	}
+	if size <= s.Position && bases[len(bases)-1] == s.Segment {
+		r.o.Logger.Warn("the log's last segment is missing; its offsets are reused", "path", f.File(s.End))
 		return nil
 	}
-	return f.Sync()
+	return fmt.Errorf("%w: the intact records of %s end at offset %d, in a sealed segment: a segment is missing or corrupt; "+
+		"restore it from a backup, or remove the .seal of %s to discard all records from that offset on, and restart",
+		fault.ErrCorrupt, f.Path, s.End, segment.Name(s.Segment))
 }
 
 // rewriteBytes is how much extendFile writes with one call.
@@ -190,9 +208,6 @@ func (r *recovery) truncate(s commit.LogState) error {
 	if err != nil {
 		return err
 	}
-	if err := checkNoLostSegment(f, s, bases); err != nil {
-		return err
-	}
 	removed := false
 	for _, base := range slices.Backward(bases) { // so that a crash leaves no gap, which would look like a lost segment
 		if base <= s.Segment {
@@ -222,21 +237,6 @@ func (r *recovery) truncate(s commit.LogState) error {
 			segment.Name(s.Segment), s.Name)
 	}
 	return r.truncateSegment(f, s)
-}
-
-// checkNoLostSegment returns fault.ErrCorrupt if an unlogged log ends at a gap that no crash can cause: its last segment
-// has a seal, which is durable only with the next segment's name, and that one is missing although later ones exist.
-// Compaction may leave such a gap until its swap is finished.
-func checkNoLostSegment(f logdir.Dir, s commit.LogState, bases []batch.Offset) error {
-	if !s.Unlogged || s.Truncating || s.Compacted || slices.Contains(bases, s.End) || len(bases) == 0 || bases[len(bases)-1] < s.End {
-		return nil
-	}
-	sealed, err := f.HasSeal(s.Segment)
-	if err != nil || !sealed {
-		return err
-	}
-	return fmt.Errorf("%w: the records of %s end at offset %d in a sealed segment, but later segments exist: one is missing or corrupt; restore it from a backup",
-		fault.ErrCorrupt, f.Path, s.End)
 }
 
 // isEmptyNext reports whether a segment is the log's next one and is empty. Such a segment is kept, because the
