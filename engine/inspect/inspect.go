@@ -273,9 +273,9 @@ func (k *checkpointState) extent(id uint64, base batch.Offset) extent {
 	switch {
 	case s.truncating: // even a clean shutdown may leave the bytes to the next start
 		ext.above = "it is above the checkpoint and was truncated"
-	case k.clean && s.placing:
+	case k.clean && s.placing && !s.unlogged:
 		ext.above = "it is the padding of a direct write, which the next start removes"
-	case k.clean:
+	case k.clean && !s.placing:
 	case s.unlogged:
 		ext.above = "it is above the checkpoint of an unlogged log; the next start keeps the complete batches before it"
 	default:
