@@ -105,7 +105,7 @@ func TestVerifyDuringADrop(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Logs = nil
+	c.Logs, c.LSN = nil, disk.PageSize // the log's frames may be above that checkpoint
 	if err := commit.WriteCheckpoint(after, name, c); err != nil {
 		t.Fatal(err)
 	}

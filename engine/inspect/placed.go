@@ -40,12 +40,14 @@ func (v *verifier) placed(f frame, e entry) error {
 	if bad == "" || err != nil {
 		return err
 	}
-	v.bad[e.log] = true
 	where := at(name, e.position, e.position+e.size).offsets(e.base, e.next)
-	if !f.confirmed {
-		return v.note(where, "torn: %s; it belongs to the last frame, at LSN %d, which was never acknowledged", bad, f.lsn)
+	v.bad[e.log] = func() error {
+		if !f.confirmed {
+			return v.note(where, "torn: %s; it belongs to the last frame, at LSN %d, which was never acknowledged", bad, f.lsn)
+		}
+		return v.corrupt(where, "%s, although the frame at LSN %d says that it was flushed; restore the file from a backup", bad, f.lsn)
 	}
-	return v.corrupt(where, "%s, although the frame at LSN %d says that it was flushed; restore the file from a backup", bad, f.lsn)
+	return nil
 }
 
 // checkSegment returns the reason why a segment does not hold the batch of a placed entry, or "" if it does.

@@ -21,11 +21,11 @@ type verifier struct {
 	k            *checkpointState // nil if there is no valid checkpoint
 	mark         string           // markOf when k was read, or before
 	found        map[uint64]string
-	dropped      map[uint64]bool      // dropped by a frame above the checkpoint
-	stray        map[uint64]string    // by log ID, the finding for a log without a directory
-	state        map[uint64]*logState // as replay would leave it
-	bad          map[uint64]bool      // replay of the log has been reported to fail
-	unidentified map[string]bool      // directories without a readable log ID
+	dropped      map[uint64]bool         // dropped by a frame above the checkpoint
+	stray        map[uint64]string       // by log ID, the finding for a log without a directory
+	state        map[uint64]*logState    // as replay would leave it
+	bad          map[uint64]func() error // reports why the replay of a log fails, unless a later frame drops the log
+	unidentified map[string]bool         // directories without a readable log ID
 }
 
 // verifyDataDir verifies a data directory: first the consistency of its parts, then each log.
@@ -61,7 +61,7 @@ func (r dirs) verifyDataDir(dir string) error {
 // parts checks everything but the logs themselves.
 func (v *verifier) parts() error {
 	v.found, v.dropped, v.stray = map[uint64]string{}, map[uint64]bool{}, map[uint64]string{}
-	v.state, v.bad, v.unidentified = map[uint64]*logState{}, map[uint64]bool{}, map[string]bool{}
+	v.state, v.bad, v.unidentified = map[uint64]*logState{}, map[uint64]func() error{}, map[string]bool{}
 	entries, err := v.d.ReadDir(v.dir)
 	if err != nil {
 		return err
@@ -100,6 +100,11 @@ func (v *verifier) parts() error {
 	}
 	if hasCommit {
 		if err := v.commitLog(); err != nil {
+			return err
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(v.bad)) {
+		if err := v.bad[id](); err != nil {
 			return err
 		}
 	}
@@ -235,6 +240,7 @@ func (v *verifier) redo(file string, f frame, e entry) error {
 	case e.kind == kindDrop:
 		v.dropped[e.log] = true
 		delete(v.stray, e.log)
+		delete(v.bad, e.log) // the checkpoint may already omit the log
 		return nil
 	case !exists:
 		if !v.dropped[e.log] {
@@ -242,7 +248,7 @@ func (v *verifier) redo(file string, f frame, e entry) error {
 				file, e.log, f.lsn)
 		}
 		return nil
-	case e.kind == kindTrim || v.bad[e.log]:
+	case e.kind == kindTrim || v.bad[e.log] != nil:
 		return nil
 	}
 	s := v.state[e.log]
@@ -258,10 +264,11 @@ func (v *verifier) redo(file string, f frame, e entry) error {
 	sameSegment := e.segment == s.segment && e.position == s.position
 	newSegment := e.position == 0 && (e.segment == s.end || s.emptied(e.segment))
 	if !follows || !sameSegment && !newSegment {
-		v.bad[e.log] = true
-		return v.corrupt(at(file, f.pos, f.pos+f.size()).offsets(s.end, e.base),
-			"log %d (%s) ends at offset %d (byte %d of segment %d), but the commit log continues at LSN %d with offset %d at byte %d of segment %d",
+		where := at(file, f.pos, f.pos+f.size()).offsets(s.end, e.base)
+		why := fmt.Sprintf("log %d (%s) ends at offset %d (byte %d of segment %d), but the commit log continues at LSN %d with offset %d at byte %d of segment %d",
 			e.log, v.found[e.log], s.end, s.position, s.segment, f.lsn, e.base, e.position, e.segment)
+		v.bad[e.log] = func() error { return v.corrupt(where, "%s", why) }
+		return nil
 	}
 	s.end, s.segment, s.position = e.next, e.segment, e.position+e.size
 	if e.kind == kindPlaced {
