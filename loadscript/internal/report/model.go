@@ -30,6 +30,7 @@ type Results struct {
 	Preflight   []preflight.Result `json:"preflight,omitempty"`  // host checks made just before the load
 	Cluster     Cluster            `json:"cluster"`
 	Interrupted bool               `json:"interrupted"`
+	Partial     bool               `json:"partial,omitempty"` // a checkpoint of a run that was killed or is still running
 	Scenarios   []Scenario         `json:"scenarios"`
 	Verdict     Verdict            `json:"verdict"`
 }
