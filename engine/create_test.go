@@ -133,7 +133,7 @@ func checkMade(t *testing.T, when string, mem *disk.Mem, made map[string]*Log, l
 		t.Fatal(err)
 	}
 	for _, x := range entries {
-		if logdir.IsNew(x.Name) {
+		if strings.HasSuffix(x.Name, ".new") {
 			t.Fatalf("%s: %s is left", when, x.Name)
 		}
 	}
@@ -181,7 +181,7 @@ func TestDroppedDirsAreDeletedAfterARestart(t *testing.T) {
 	}
 	begun, removed := make(chan struct{}), make(chan struct{})
 	e = mustOpen(t, smallOptions(disk.Inject(mem, func(op disk.Op, name string) error {
-		if op == "remove" && logdir.IsDeleted(name) {
+		if op == "remove" && strings.HasSuffix(name, ".deleted") {
 			<-begun
 			close(removed)
 		}

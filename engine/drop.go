@@ -25,7 +25,7 @@ type drop struct {
 	name  string
 	at    commit.LSN // replay must start at or below it until the directory is gone
 	idle  bool       // all work in the directory has ended
-	moved bool       // the directory is renamed; owned by drops.move
+	moved string     // the directory's path once it is renamed; owned by drops.move
 	keep  string     // where the directory goes instead of being removed, or ""
 }
 
@@ -40,7 +40,7 @@ func (e *Engine) SetAside(name string) (kept string, err error) {
 	if err := e.o.FS.MkdirAll(dir); err != nil {
 		return "", e.vol.Classify(err)
 	}
-	kept = path.Join(dir, fmt.Sprintf("%s.%d", name, time.Now().UnixNano()))
+	kept = path.Join(dir, logdir.SetAsideName(name, time.Now()))
 	defer e.housekeeper.recountCorruption()
 	return kept, e.drop(name, kept)
 }
@@ -150,20 +150,22 @@ func (x *drops) move() error {
 	var gone []logdir.Dir
 	var dirs []string // that have gained an entry
 	for id, d := range idle {
-		away := logdir.Deleted(e.o.FS, e.o.Dir, id)
+		if d.moved == "" {
+			to := d.keep
+			if to == "" {
+				to = logdir.Deleted(e.o.FS, e.o.Dir, id).Path
+			}
+			// the directory may have been lost
+			if err := e.o.FS.Rename(path.Join(e.o.Dir, d.name), to); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return fmt.Errorf("drop log %s: %w", d.name, err)
+			}
+			d.moved = to
+		}
 		if d.keep == "" {
-			gone = append(gone, away)
+			gone = append(gone, logdir.Dir{FS: e.o.FS, Path: d.moved})
 		} else {
-			away.Path, dirs = d.keep, append(dirs, path.Dir(d.keep))
+			dirs = append(dirs, path.Dir(d.keep))
 		}
-		if d.moved {
-			continue
-		}
-		// the directory may have been lost
-		if err := e.o.FS.Rename(path.Join(e.o.Dir, d.name), away.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("drop log %s: %w", d.name, err)
-		}
-		d.moved = true
 	}
 	for _, dir := range append(dirs, e.o.Dir) {
 		if err := e.o.FS.SyncDir(dir); err != nil {
@@ -213,10 +215,20 @@ func (x *drops) sweep(dirs []logdir.Dir) {
 				case <-e.vol.Stopped():
 					return nil
 				default:
-					_ = f.Delete()
+					x.delete(f)
 				}
 			}
 			return nil
 		})
 	})
+}
+
+// delete deletes a dropped log's directory, and reports what remains of it.
+func (x *drops) delete(f logdir.Dir) {
+	if err := f.Delete(); err != nil {
+		x.e.o.Logger.Warn("cannot remove a deleted log's files until the next start", "dir", f.Path, "err", err)
+	} else if left, _ := f.FS.ReadDir(f.Path); len(left) > 0 {
+		x.e.o.Logger.Warn("keeping files that someone else put into a deleted log's directory", "dir", f.Path,
+			"files", len(left), "first", left[0].Name)
+	}
 }

@@ -189,7 +189,7 @@ func TestRetiredSegmentSparesItsSuccessor(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, x := range entries {
-		if logdir.IsDeleted(x.Name) {
+		if strings.HasSuffix(x.Name, ".deleted") {
 			t.Errorf("%s is left", x.Name)
 		}
 	}

@@ -60,6 +60,12 @@ type FS interface {
 	Lock(name string) (io.Closer, error)
 }
 
+// IsMountPoint calls OS.IsMountPoint if d has that method, and returns false otherwise.
+func IsMountPoint(d FS, dir string) bool {
+	m, ok := d.(interface{ IsMountPoint(dir string) bool })
+	return ok && m.IsMountPoint(dir)
+}
+
 // Entry is a directory entry.
 type Entry struct {
 	Name string

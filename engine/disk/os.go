@@ -67,6 +67,12 @@ func (OS) SyncDir(name string) error {
 	return errors.Join(err, d.Close())
 }
 
+// IsMountPoint reports whether a directory is known to be on another device than its parent.
+func (OS) IsMountPoint(dir string) bool {
+	var self, parent unix.Stat_t
+	return unix.Stat(dir, &self) == nil && unix.Stat(dir+"/..", &parent) == nil && self.Dev != parent.Dev
+}
+
 // Free implements FS.
 func (OS) Free(name string) (int64, error) {
 	_, free, err := Usage(name)

@@ -149,7 +149,7 @@ func (o *brokerOptions) complete() (temporaryDir bool, err error) {
 		o.dataDir, err = os.MkdirTemp("", "streambus-")
 		return err == nil, err
 	}
-	o.dataDir = cmp.Or(o.dataDir, composeDataDir(cfg.DataDir(), os.Getenv, holdsBroker, isMountPoint))
+	o.dataDir = cmp.Or(o.dataDir, composeDataDir(cfg.DataDir(), os.Getenv, holdsBroker, disk.OS{}.IsMountPoint))
 	return false, nil
 }
 

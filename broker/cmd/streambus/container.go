@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/config"
@@ -94,12 +93,6 @@ func localDataDir() string {
 		return dataDirLink
 	}
 	return os.Getenv(dataDirVariable)
-}
-
-// isMountPoint reports whether dir is on another file system than its parent.
-func isMountPoint(dir string) bool {
-	var own, parent syscall.Stat_t
-	return syscall.Stat(dir, &own) == nil && syscall.Stat(filepath.Dir(dir), &parent) == nil && own.Dev != parent.Dev
 }
 
 // awaitFile returns when a file exists and its size has stopped changing. A program outside the container copies it in

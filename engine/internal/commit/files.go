@@ -174,9 +174,8 @@ func list(fs disk.FS, dir string) (l listing, err error) {
 	for _, e := range entries {
 		switch {
 		case strings.HasSuffix(e.Name, spareSuffix):
-			l.spares = append(l.spares, path.Join(dir, e.Name))
-			if n, err := strconv.Atoi(strings.TrimSuffix(e.Name, spareSuffix)); err == nil { // other names cannot collide
-				l.highest = max(l.highest, n)
+			if n, err := strconv.Atoi(strings.TrimSuffix(e.Name, spareSuffix)); err == nil { // others are not the engine's
+				l.spares, l.highest = append(l.spares, path.Join(dir, e.Name)), max(l.highest, n)
 			}
 		case strings.HasSuffix(e.Name, fileSuffix):
 			n, err := strconv.ParseUint(strings.TrimSuffix(e.Name, fileSuffix), 10, 64)

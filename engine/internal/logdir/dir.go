@@ -127,19 +127,3 @@ func (f Dir) Recover() error {
 	}
 	return segment.RemoveLeftovers(f.FS, f.Path)
 }
-
-// Delete removes the directory and its files, if it exists.
-func (f Dir) Delete() error {
-	entries, err := f.FS.ReadDir(f.Path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		if err := f.FS.Remove(path.Join(f.Path, e.Name)); err != nil {
-			return err
-		}
-	}
-	return f.FS.Remove(f.Path)
-}

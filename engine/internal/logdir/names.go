@@ -6,7 +6,8 @@ import (
 	"io/fs"
 	"path"
 	"regexp"
-	"strings"
+	"syscall"
+	"time"
 
 	"github.com/streambus/streambus/engine/disk"
 )
@@ -23,45 +24,39 @@ const (
 	deletedSuffix  = ".deleted" // a log that is being removed
 )
 
-var validName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,255}$`)
+// maxName is the longest file name, in bytes.
+const maxName = 255
+
+var (
+	validName = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
+	// No reserved name ends in a hyphen and a number, as the log of every partition does.
+	reservedName = regexp.MustCompile(`^(\.\.?|\.lock|commit|set-aside|(checkpoint|\.scrub)(\.\w+)*|.*\.(new|deleted))$`)
+)
 
 // CheckName returns an error if name is not a valid log name.
 func CheckName(name string) error {
-	switch {
-	case !validName.MatchString(name), name == ".", name == "..", name == LockFile, name == CommitDir, name == ScrubFile,
-		name == ScrubFile+disk.TmpSuffix, name == SetAsideDir,
-		strings.HasPrefix(name, CheckpointFile), strings.HasSuffix(name, newSuffix), strings.HasSuffix(name, deletedSuffix):
+	if len(name) > maxName || !validName.MatchString(name) || reservedName.MatchString(name) {
 		return fmt.Errorf("invalid log name %q: use 1 to 255 letters, digits, '.', '_' or '-', and no name that the engine reserves", name)
 	}
 	return nil
 }
 
-// New returns the temporary directory of a log that is being created. The next start removes it unless it has been
-// renamed.
-func New(fs disk.FS, dir string, id uint64) Dir {
-	return In(fs, dir, fmt.Sprintf("%d%s", id, newSuffix))
+// SetAsideName returns the name in SetAsideDir of a log that is replaced at the given time. A name that would be too
+// long loses its beginning, because its end tells the partition.
+func SetAsideName(log string, at time.Time) string {
+	name := fmt.Sprintf("%s.%d", log, at.UnixNano())
+	return name[max(len(name)-maxName, 0):]
 }
-
-// Deleted returns the directory of a dropped log that awaits deletion. The next start removes what remains of it.
-func Deleted(fs disk.FS, dir string, id uint64) Dir {
-	return In(fs, dir, fmt.Sprintf("%d%s", id, deletedSuffix))
-}
-
-// IsNew reports whether name comes from New.
-func IsNew(name string) bool { return strings.HasSuffix(name, newSuffix) }
-
-// IsDeleted reports whether name comes from Deleted.
-func IsDeleted(name string) bool { return strings.HasSuffix(name, deletedSuffix) }
 
 // SyncParents makes the names of a directory and its ancestors durable, since losing one loses the whole data
-// directory. An earlier, failed start may have created the ancestors. One that denies access was not created by the
-// engine and is skipped.
+// directory. An earlier, failed start may have created the ancestors. It stops at the mount point, and skips an
+// ancestor that cannot be read or does not support a sync: the engine has created neither.
 func SyncParents(fsys disk.FS, dir string) error {
-	if err := fsys.SyncDir(path.Dir(dir)); err != nil {
-		return err
-	}
-	for dir = path.Dir(dir); path.Dir(dir) != dir; dir = path.Dir(dir) {
-		if err := fsys.SyncDir(path.Dir(dir)); err != nil && !errors.Is(err, fs.ErrPermission) {
+	for ; path.Dir(dir) != dir && !disk.IsMountPoint(fsys, dir); dir = path.Dir(dir) {
+		switch err := fsys.SyncDir(path.Dir(dir)); {
+		case errors.Is(err, fs.ErrPermission), errors.Is(err, errors.ErrUnsupported):
+		case errors.Is(err, syscall.EINVAL), errors.Is(err, syscall.EROFS): // fsync(2) on a read-only file system
+		case err != nil:
 			return err
 		}
 	}

@@ -96,7 +96,7 @@ func (f Dir) FinishSwaps() error {
 	for _, e := range entries {
 		name := path.Join(f.Path, e.Name)
 		switch {
-		case strings.HasSuffix(e.Name, segment.Suffix+cleanedSuffix):
+		case IsLogFile(e) && strings.HasSuffix(e.Name, segment.Suffix+cleanedSuffix):
 			err = f.FS.Remove(name)
 		case strings.HasSuffix(e.Name, segment.Suffix+swapSuffix):
 			err = f.finishSwap(strings.TrimSuffix(e.Name, swapSuffix))

@@ -119,11 +119,15 @@ func (r *recovery) findLogs() (*claims, error) {
 	found := &claims{ids: map[uint64][]string{}, unidentified: map[string]error{}}
 	for _, e := range entries {
 		f := r.logDir(e.Name)
-		switch {
-		case !e.Dir || e.Name == logdir.CommitDir || e.Name == logdir.SetAsideDir || e.Name == "lost+found":
-		case logdir.IsDeleted(e.Name): // there may be many, so they are removed in the background
+		kind, err := logdir.Classify(r.o.FS, r.o.Dir, e)
+		if err != nil {
+			return nil, err
+		}
+		switch kind {
+		case logdir.NoLog:
+		case logdir.Dropped: // there may be many, so they are removed in the background
 			r.Deleted = append(r.Deleted, f)
-		case logdir.IsNew(e.Name): // its ID may be reused
+		case logdir.Unfinished: // its ID may be reused
 			if err := f.Delete(); err != nil {
 				return nil, err
 			}

@@ -66,7 +66,7 @@ func RemoveLeftovers(d disk.FS, dir string) error {
 	for _, e := range entries {
 		name := path.Join(dir, e.Name)
 		switch {
-		case e.Dir:
+		case e.Dir, strings.IndexFunc(e.Name, isNotDigit) != len(Name(0))-len(Suffix): // not named for a segment
 		case strings.HasSuffix(e.Name, Suffix+DeletedSuffix):
 			err = removeInSteps(d, name)
 		case isTmp(e.Name):
@@ -78,6 +78,8 @@ func RemoveLeftovers(d disk.FS, dir string) error {
 	}
 	return nil
 }
+
+func isNotDigit(r rune) bool { return r < '0' || r > '9' }
 
 // isTmp reports whether name is one of Seal's temporary files.
 func isTmp(name string) bool {

@@ -121,6 +121,9 @@ func newFS(inner disk.FS, q queue, entries int) *FS {
 	return s
 }
 
+// IsMountPoint asks the wrapped FS.
+func (s *FS) IsMountPoint(dir string) bool { return disk.IsMountPoint(s.FS, dir) }
+
 // Map implements disk.Mapper if the wrapped FS does.
 func (s *FS) Map(name string) (*disk.Mapping, error) { return disk.Map(s.FS, name) }
 
