@@ -4,6 +4,7 @@
 //
 //	kill_test.go        a real process (package victim) killed at random times and at named points
 //	power_test.go       ext4 and XFS images that lose power through the shutdown ioctl while the victim writes
+//	flush_test.go       the real I/O paths on drives that drop unflushed writes (drive_test.go), with each sync strategy
 //	group_test.go       a power cut that keeps any subset of one group's writes; power_test.go repeats it on ext4 and XFS
 //	fault_test.go       every disk operation fails with every errno, once or permanently
 //	full_test.go        a real 64 MiB file system is filled repeatedly
