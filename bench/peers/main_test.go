@@ -32,6 +32,17 @@ func TestReportPairsRoundsAndGivesMedians(t *testing.T) {
 	}
 }
 
+func TestShortLoadsAreReportedWithoutPeers(t *testing.T) {
+	var out bytes.Buffer
+	if err := reportShort(&out, results{streambus: {{"produce/client": 50}}, pageCache: {{"produce/client": 80}}}); err != nil {
+		t.Fatal(err)
+	}
+	const name = "BenchmarkPeer/measure=produce-MB_s/driver=client/better=more/peer=none/"
+	if want := name + "streambus=fsync\t1\t50 streambus\n" + name + "streambus=page-cache\t1\t80 streambus\n"; out.String() != want {
+		t.Errorf("got\n%swant\n%s", out.String(), want)
+	}
+}
+
 // counter is a driver whose produce instantly accepts atOnce values.
 type counter struct {
 	driver

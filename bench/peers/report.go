@@ -25,11 +25,11 @@ func (r results) add(round int, side string, got figures) {
 // measure is one metric of the output. better is "more" or "less".
 type measure struct{ name, unit, better string }
 
-// pairs are the sides that short loads compare: each peer with StreamBus's default, and with the setting of equal
+// shortPeers are the sides that short loads compare: each peer with StreamBus's default, and with the setting of equal
 // durability.
-var pairs = []struct{ streambus, peer string }{
-	{streambus, "kafka"}, {pageCache, "kafka"}, {streambus, "kafka-flush"},
-	{streambus, "nats"}, {pageCache, "nats"}, {streambus, "nats-sync"},
+var shortPeers = map[string][]string{
+	streambus: {"kafka", "kafka-flush", "nats", "nats-sync"},
+	pageCache: {"kafka", "nats"},
 }
 
 var latencies = []measure{{"ack-p50", "us", "less"}, {"ack-p99", "us", "less"}, {"e2e-p50", "us", "less"}, {"e2e-p99", "us", "less"}}
@@ -59,16 +59,16 @@ var sustainedMeasures = []measure{
 	{"RSS-loaded", "MB", "less"}, {"RSS-idle", "MB", "less"},
 }
 
-// reportShort prints a line for each measure of each pair.
+// reportShort prints a line for each measure of each pair, or with peer=none if no peer has the measure.
 func reportShort(out io.Writer, all results) error {
 	var text strings.Builder
-	for _, pair := range pairs {
-		_, durability, _ := strings.Cut(pair.streambus, "-")
+	for _, side := range []string{streambus, pageCache} {
+		_, durability, _ := strings.Cut(side, "-")
 		for _, group := range shortMeasures {
 			for _, m := range group.measures {
-				if line, ok := compare(all[pair.streambus], all[pair.peer], m.name+"/"+group.driver); ok {
+				for _, c := range compareAll(all, side, shortPeers[side], m.name+"/"+group.driver) {
 					fmt.Fprintf(&text, "BenchmarkPeer/measure=%s-%s/driver=%s/better=%s/peer=%s/streambus=%s\t%s\n",
-						m.name, m.unit, group.driver, m.better, pair.peer, durability, line)
+						m.name, m.unit, group.driver, m.better, c.peer, durability, c.line)
 				}
 			}
 		}
@@ -90,20 +90,31 @@ func reportSustained(out io.Writer, all results) error {
 	var text strings.Builder
 	for _, l := range slices.Concat(loads, historyLoads) {
 		for _, m := range sustainedMeasures {
-			key, before := m.name+"/"+l.name, text.Len()
-			name := fmt.Sprintf("BenchmarkSustained/load=%s/measure=%s-%s/better=%s", l.name, m.name, m.unit, m.better)
-			for _, peer := range []string{"kafka", device, bareSide, baseline, newBroker} {
-				if line, ok := compare(all[streambus], all[peer], key); ok {
-					fmt.Fprintf(&text, "%s/peer=%s\t%s\n", name, peer, line)
-				}
-			}
-			if ours, _ := paired(all[streambus], all[streambus], key); text.Len() == before && len(ours) > 0 {
-				fmt.Fprintf(&text, "%s/peer=none\t%d\t%.5g streambus\n", name, len(ours), median(ours))
+			for _, c := range compareAll(all, streambus, []string{"kafka", device, bareSide, baseline, newBroker}, m.name+"/"+l.name) {
+				fmt.Fprintf(&text, "BenchmarkSustained/load=%s/measure=%s-%s/better=%s/peer=%s\t%s\n",
+					l.name, m.name, m.unit, m.better, c.peer, c.line)
 			}
 		}
 	}
 	_, err := io.WriteString(out, text.String())
 	return err
+}
+
+// comparison is the formatted result of one metric against one peer.
+type comparison struct{ peer, line string }
+
+// compareAll compares a side with each of the peers that has the metric. If none has it, the result is the side's own
+// median, with the peer "none".
+func compareAll(all results, side string, peers []string, key string) (list []comparison) {
+	for _, peer := range peers {
+		if line, ok := compare(all[side], all[peer], key); ok {
+			list = append(list, comparison{peer, line})
+		}
+	}
+	if ours, _ := paired(all[side], all[side], key); len(list) == 0 && len(ours) > 0 {
+		list = append(list, comparison{"none", fmt.Sprintf("%d\t%.5g streambus", len(ours), median(ours))})
+	}
+	return list
 }
 
 // compare formats the number of rounds, both sides' medians, and the median, minimum and maximum of their per-round

@@ -112,7 +112,7 @@ func (d *doc) summary(s set) {
 			}
 		}
 	}
-	for _, r := range s.under("Peer") {
+	for _, r := range s.peerComparisons() {
 		if !sameDurability(r) {
 			continue
 		}
@@ -254,9 +254,14 @@ func shortLabel(family, tail string) string {
 	return family + " " + tail
 }
 
+// peerComparisons returns the results of the short loads that a peer ran too.
+func (s set) peerComparisons() set {
+	return slices.DeleteFunc(s.under("Peer"), func(r result) bool { return part(r.name, "peer") == "none" })
+}
+
 // peers writes the comparison with other brokers.
 func (d *doc) peers(s set) {
-	peers := s.under("Peer")
+	peers := s.peerComparisons()
 	slices.SortStableFunc(peers, func(a, b result) int {
 		i, _ := measure(a)
 		j, _ := measure(b)
