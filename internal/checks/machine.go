@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -110,7 +112,7 @@ func (s system) governor() []Result {
 	return Governor(state, err)
 }
 
-// Governor evaluates the result of cpufreq.Tree.Read.
+// Governor evaluates the result of cpufreq.Tree.Read. Policies with the same governor and driver share a result.
 func Governor(s cpufreq.State, err error) []Result {
 	r := Result{Condition: "CPU governor", Required: "performance", Severity: Warning}
 	switch {
@@ -123,9 +125,13 @@ func Governor(s cpufreq.State, err error) []Result {
 		return []Result{r}
 	}
 	var all []Result
-	for _, p := range s.Policies {
-		all = append(all, policy(p)...)
+	for rest := slices.Clone(s.Policies); len(rest) > 0; {
+		first := rest[0]
+		differs := func(p cpufreq.Policy) bool { return p.Governor != first.Governor || p.Driver != first.Driver }
+		all = append(all, governorOf(slices.DeleteFunc(slices.Clone(rest), differs)))
+		rest = slices.DeleteFunc(rest, func(p cpufreq.Policy) bool { return !differs(p) })
 	}
+	all = append(all, clockLimit(s.Policies)...)
 	if s.Boost != nil {
 		b := Result{Condition: "turbo", Required: "off, for comparable runs", Current: "off", Severity: Warning, Passed: !*s.Boost}
 		if *s.Boost {
@@ -137,30 +143,61 @@ func Governor(s cpufreq.State, err error) []Result {
 	return all
 }
 
-func policy(p cpufreq.Policy) []Result {
-	r := Result{Condition: "CPU governor, " + p.Name, Required: "performance", Current: p.Governor, Severity: Warning,
+// governorOf checks policies that have the same governor and driver.
+func governorOf(same []cpufreq.Policy) Result {
+	p := same[0]
+	r := Result{Condition: "CPU governor, " + cpufreq.Names(same), Required: "performance", Current: p.Governor, Severity: Warning,
 		Passed: p.Governor == "performance"}
 	if p.Driver != "" {
 		r.Current += " (" + p.Driver + ")"
 	}
 	if !r.Passed {
-		r.Do = "sudo bin/governor --set performance, and --restore afterwards"
+		r.Do = "sudo " + governorProgram() + " --set performance, and --restore afterwards"
 		// With the pstate drivers, "powersave" scales with load. With all others it pins the lowest frequency.
 		if p.Governor == "powersave" && !strings.HasPrefix(p.Driver, "intel_pstate") && !strings.HasPrefix(p.Driver, "amd-pstate-epp") {
 			r.Severity = Stop
 			r.Do = "the CPUs are pinned to their lowest frequency: " + r.Do
 		}
 	}
-	all := []Result{r}
-	if p.MaxKHz > 0 && p.MaxKHz < p.HardwareMaxKHz {
-		all = append(all, Result{Condition: "CPU clock limit, " + p.Name, Required: megahertz(p.HardwareMaxKHz),
-			Current: megahertz(p.MaxKHz), Severity: Warning,
-			Do: fmt.Sprintf("echo %d | sudo tee /sys/devices/system/cpu/cpufreq/%s/scaling_max_freq", p.HardwareMaxKHz, p.Name)})
-	}
-	return all
+	return r
 }
 
-func megahertz(kHz int64) string { return fmt.Sprintf("%d MHz", kHz/1000) }
+// governorProgram returns the path of the governor command. A checkout, an archive and a package all have it beside
+// the running program, but not in sudo's PATH.
+func governorProgram() string {
+	if self, err := os.Executable(); err == nil {
+		if path, err := exec.LookPath(filepath.Join(filepath.Dir(self), "governor")); err == nil {
+			return path
+		}
+	}
+	return "bin/governor"
+}
+
+// clockLimit returns one result for all policies that are capped below their hardware's maximum, if there are any.
+func clockLimit(policies []cpufreq.Policy) []Result {
+	var capped []cpufreq.Policy
+	var limits, maxima []int64
+	for _, p := range policies {
+		if p.MaxKHz > 0 && p.MaxKHz < p.HardwareMaxKHz {
+			capped, limits, maxima = append(capped, p), append(limits, p.MaxKHz), append(maxima, p.HardwareMaxKHz)
+		}
+	}
+	if len(capped) == 0 {
+		return nil
+	}
+	return []Result{{Condition: "CPU clock limit, " + cpufreq.Names(capped), Required: megahertz(maxima),
+		Current: megahertz(limits), Severity: Warning,
+		Do: "for p in /sys/devices/system/cpu/cpufreq/policy*; do sudo tee $p/scaling_max_freq <$p/cpuinfo_max_freq; done"}}
+}
+
+// megahertz formats the range of some frequencies.
+func megahertz(kHz []int64) string {
+	lo, hi := slices.Min(kHz)/1000, slices.Max(kHz)/1000
+	if lo == hi {
+		return fmt.Sprintf("%d MHz", lo)
+	}
+	return fmt.Sprintf("%d to %d MHz", lo, hi)
+}
 
 // fastClocks are the clock sources that can be read without a system call.
 var fastClocks = []string{"tsc", "kvm-clock", "hyperv_clocksource_tsc_page", "arch_sys_counter", "riscv_clocksource"}

@@ -1,7 +1,8 @@
 // Package cpufreq reads, sets and restores the kernel's CPU frequency governors.
 //
 // It changes only the governor, never turbo, frequency limits or idle states. A machine without cpufreq, such as most
-// virtual machines, has no policies; that is not an error. Package checks evaluates the state.
+// virtual machines, has no policies; that is not an error. A policy whose CPUs are all offline is left out. Package
+// checks evaluates the state.
 //
 //	t := cpufreq.Tree{Sys: "/sys", Saved: cpufreq.DefaultSaved}
 //	s, err := t.Read()           // policies, boost
@@ -21,6 +22,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -72,7 +74,7 @@ func (t Tree) cpu(parts ...string) string {
 	return filepath.Join(append([]string{t.Sys, "devices", "system", "cpu"}, parts...)...)
 }
 
-// Read returns all policies. It fails only if a policy exists but cannot be read.
+// Read returns the policies that have an online CPU. It fails only if one of them cannot be read.
 func (t Tree) Read() (State, error) {
 	var s State
 	dirs, err := filepath.Glob(t.cpu("cpufreq", "policy[0-9]*"))
@@ -80,11 +82,11 @@ func (t Tree) Read() (State, error) {
 		return s, err
 	}
 	slices.SortFunc(dirs, func(a, b string) int { return policyNumber(a) - policyNumber(b) })
-	for _, dir := range dirs {
+	for _, dir := range slices.DeleteFunc(dirs, offline) {
 		p := Policy{Name: filepath.Base(dir), CPUs: line(dir, "affected_cpus"), Driver: line(dir, "scaling_driver"),
 			Available: strings.Fields(line(dir, "scaling_available_governors")),
 			MaxKHz:    kHz(dir, "scaling_max_freq"), HardwareMaxKHz: kHz(dir, "cpuinfo_max_freq")}
-		b, err := os.ReadFile(filepath.Join(dir, "scaling_governor"))
+		b, err := readFile(filepath.Join(dir, "scaling_governor"))
 		if err != nil {
 			return s, fmt.Errorf("read governor of %s: %w", p.Name, err)
 		}
@@ -100,6 +102,16 @@ func (t Tree) Read() (State, error) {
 		s.Boost, s.BoostOff = &on, "echo 0 | sudo tee "+filepath.Join(t.cpu("cpufreq"), "boost")
 	}
 	return s, nil
+}
+
+// readFile reads a sysfs file. Tests replace it, because no ordinary file fails with EBUSY.
+var readFile = os.ReadFile
+
+// offline reports whether all CPUs of a policy are offline, as after SMT is switched off. The kernel keeps the policy's
+// directory. It answers EBUSY for the files there or, in older versions, lists no CPUs.
+func offline(dir string) bool {
+	cpus, err := readFile(filepath.Join(dir, "affected_cpus"))
+	return errors.Is(err, syscall.EBUSY) || err == nil && strings.TrimSpace(string(cpus)) == ""
 }
 
 // Set sets the governor of every policy. It first saves the current governors in t.Saved, so Restore also works after a
@@ -122,7 +134,7 @@ func (t Tree) Set(governor string) error {
 	if err := t.checkWritable(s.Policies[0].Name); err != nil {
 		return err // nothing changed, so there is nothing to save
 	}
-	if err := t.save(before); err != nil {
+	if err := t.remember(before); err != nil {
 		return err
 	}
 	for _, p := range s.Policies {
@@ -142,45 +154,110 @@ func (t Tree) checkWritable(policy string) error {
 	return f.Close()
 }
 
-// save writes t.Saved, unless an earlier Set already saved the original governors.
+// remember adds governors to t.Saved. Those that an earlier Set saved are the original ones, and stay.
+func (t Tree) remember(now saved) error {
+	earlier, err := t.load()
+	if err != nil && !errors.Is(err, ErrNothingSaved) {
+		return err
+	}
+	maps.Copy(now.Governors, earlier.Governors)
+	return t.save(now)
+}
+
+// save replaces t.Saved atomically.
 func (t Tree) save(s saved) error {
 	b, err := json.Marshal(s)
 	if err != nil {
 		return err
 	}
-	f, err := os.OpenFile(t.Saved, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-	if errors.Is(err, fs.ErrExist) {
-		return nil
-	}
+	f, err := os.CreateTemp(filepath.Dir(t.Saved), filepath.Base(t.Saved))
 	if err != nil {
 		return fmt.Errorf("save current governors: %w", err)
 	}
 	_, err = f.Write(append(b, '\n'))
-	return errors.Join(err, f.Close())
+	if err = errors.Join(err, f.Chmod(0o644), f.Close()); err == nil {
+		err = os.Rename(f.Name(), t.Saved)
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("save current governors: %w", err), os.Remove(f.Name()))
+	}
+	return nil
 }
 
-// Restore restores the governors that Set saved, and then removes t.Saved.
-func (t Tree) Restore() error {
+// load reads and validates t.Saved.
+func (t Tree) load() (s saved, err error) {
 	b, err := os.ReadFile(t.Saved)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w (%s does not exist)", ErrNothingSaved, t.Saved)
+		return s, fmt.Errorf("%w (%s does not exist)", ErrNothingSaved, t.Saved)
 	}
+	if err != nil {
+		return s, err
+	}
+	if err := json.Unmarshal(b, &s); err != nil {
+		return s, fmt.Errorf("cannot parse %s: %w; set the governors by hand and remove the file", t.Saved, err)
+	}
+	for policy := range s.Governors {
+		if policy != filepath.Base(policy) || !strings.HasPrefix(policy, "policy") {
+			return s, fmt.Errorf("%s contains the invalid policy %q; set the governors by hand and remove the file", t.Saved, policy)
+		}
+	}
+	return s, nil
+}
+
+// Restore restores the governors that Set saved, and then removes t.Saved. The kernel does not let it change a policy
+// that has gone offline since. Restore then restores the others, keeps that policy in t.Saved, and returns an error.
+func (t Tree) Restore() error {
+	s, err := t.load()
 	if err != nil {
 		return err
 	}
-	var s saved
-	if err := json.Unmarshal(b, &s); err != nil {
-		return fmt.Errorf("cannot parse %s: %w; set the governors by hand and remove the file", t.Saved, err)
-	}
+	var left []Policy
 	for policy, governor := range s.Governors {
-		if policy != filepath.Base(policy) || !strings.HasPrefix(policy, "policy") {
-			return fmt.Errorf("%s contains the invalid policy %q; set the governors by hand and remove the file", t.Saved, policy)
+		if offline(t.cpu("cpufreq", policy)) {
+			left = append(left, Policy{Name: policy})
+			continue
 		}
 		if err := t.write(policy, governor); err != nil {
 			return err
 		}
+		delete(s.Governors, policy)
 	}
-	return os.Remove(t.Saved)
+	if len(left) == 0 {
+		return os.Remove(t.Saved)
+	}
+	if err := t.save(s); err != nil {
+		return err
+	}
+	return fmt.Errorf("restored all governors except those of offline CPUs (%s); run --restore again when they are online", Names(left))
+}
+
+// Names describes a set of policies in a few characters: "policy0-3,8", or "96 policies" if that list would be long.
+func Names(policies []Policy) string {
+	if len(policies) == 1 {
+		return policies[0].Name
+	}
+	var numbers []int
+	for _, p := range policies {
+		numbers = append(numbers, policyNumber(p.Name))
+	}
+	slices.Sort(numbers)
+	var ranges []string
+	for len(numbers) > 0 {
+		n := 1
+		for n < len(numbers) && numbers[n] == numbers[0]+n {
+			n++
+		}
+		text := strconv.Itoa(numbers[0])
+		if n > 1 {
+			text += "-" + strconv.Itoa(numbers[n-1])
+		}
+		ranges, numbers = append(ranges, text), numbers[n:]
+	}
+	const maxRanges = 4
+	if len(ranges) > maxRanges {
+		return fmt.Sprintf("%d policies", len(policies))
+	}
+	return "policy" + strings.Join(ranges, ",")
 }
 
 func (t Tree) file(policy string) string { return t.cpu("cpufreq", policy, "scaling_governor") }
@@ -207,7 +284,7 @@ func Explain(err error, command string) error {
 
 // line returns the content of a one-line sysfs file, or "".
 func line(dir, name string) string {
-	b, err := os.ReadFile(filepath.Join(dir, name))
+	b, err := readFile(filepath.Join(dir, name))
 	if err != nil {
 		return ""
 	}

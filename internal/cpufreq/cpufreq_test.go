@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -97,6 +98,59 @@ func TestSetAndRestore(t *testing.T) {
 	}
 	if err := tree.Restore(); !errors.Is(err, ErrNothingSaved) {
 		t.Errorf("a second Restore: %v", err)
+	}
+}
+
+// takeOffline makes the files of the policies fail with EBUSY, as the kernel does. It replaces the previous set.
+func takeOffline(t *testing.T, policies ...string) {
+	t.Cleanup(func() { readFile = os.ReadFile })
+	readFile = func(name string) ([]byte, error) {
+		if slices.Contains(policies, filepath.Base(filepath.Dir(name))) {
+			return nil, &fs.PathError{Op: "read", Path: name, Err: syscall.EBUSY}
+		}
+		return os.ReadFile(name)
+	}
+}
+
+func TestOfflinePoliciesAreLeftOut(t *testing.T) {
+	tree := fake(t, "schedutil", "powersave", "powersave")
+	takeOffline(t, "policy1")
+	put(t, tree, "cpufreq/policy2", "affected_cpus", "")
+	if g := governors(t, tree); g != "schedutil" {
+		t.Errorf("governors are %s", g)
+	}
+}
+
+func TestCPUsChangeBetweenSetAndRestore(t *testing.T) {
+	tree := fake(t, "schedutil", "powersave", "powersave")
+	for _, offline := range [][]string{{"policy1"}, nil} { // the second Set must save policy1 too
+		takeOffline(t, offline...)
+		if err := tree.Set("performance"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	takeOffline(t, "policy2")
+	if err := tree.Restore(); err == nil || !strings.Contains(err.Error(), "offline CPUs (policy2)") {
+		t.Errorf("Restore with an offline CPU: %v", err)
+	}
+	takeOffline(t)
+	if g := governors(t, tree); g != "schedutil powersave performance" {
+		t.Errorf("after the first Restore, governors are %s", g)
+	}
+	if err := tree.Restore(); err != nil || governors(t, tree) != "schedutil powersave powersave" {
+		t.Errorf("after the second Restore, governors are %s: %v", governors(t, tree), err)
+	}
+}
+
+func TestNames(t *testing.T) {
+	for numbers, want := range map[string]string{"7": "policy7", "10 8 9 0 1 3": "policy0-1,3,8-10", "0 2 4 6 8": "5 policies"} {
+		var policies []Policy
+		for n := range strings.FieldsSeq(numbers) {
+			policies = append(policies, Policy{Name: "policy" + n})
+		}
+		if got := Names(policies); got != want {
+			t.Errorf("%s: %q, want %q", numbers, got, want)
+		}
 	}
 }
 

@@ -21,8 +21,9 @@ Usage:
   governor --set performance   set the governor of every CPU; the previous ones are saved in ` + cpufreq.DefaultSaved + `
   governor --restore           restore the governors from before the first --set
 
-The output has five columns: condition, required, current, severity, passed. A machine without cpufreq, such as
-most virtual machines, passes. --set and --restore need root. A reboot resets the governors and the saved state.
+The output has five columns: condition, required, current, severity, passed. CPUs with the same governor share a
+row, and offline CPUs are left out. A machine without cpufreq, such as most virtual machines, passes. --set and
+--restore need root. A reboot resets the governors and the saved state.
 
 Flags:
   --set GOVERNOR   a governor that every CPU supports: performance, powersave, schedutil, ...
@@ -34,7 +35,7 @@ Flags:
 
 Exit code:
   0  success; there may be warnings
-  1  a fatal check failed, or the governor could not be set
+  1  a fatal check failed or, with --set and --restore, a governor could not be changed
   2  usage error
 `
 
@@ -101,7 +102,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stderr, "governor: %v\n", err)
 		return exitFailure
 	}
-	if checks.Fatal(results) {
+	if checkOnly := c.set == "" && !c.restore; checkOnly && checks.Fatal(results) {
 		return exitFailure
 	}
 	return exitOK

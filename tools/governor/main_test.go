@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -22,17 +23,24 @@ func sys(t *testing.T, governor, driver string) string {
 	if governor == "" {
 		return root
 	}
-	dir := filepath.Join(root, "devices/system/cpu/cpufreq/policy0")
+	addPolicy(t, root, 0, governor, driver)
+	return root
+}
+
+// addPolicy adds a policy that is capped at 2 GHz if it is not the first.
+func addPolicy(t *testing.T, root string, n int, governor, driver string) {
+	t.Helper()
+	dir := filepath.Join(root, fmt.Sprint("devices/system/cpu/cpufreq/policy", n))
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	for name, value := range map[string]string{"scaling_governor": governor, "scaling_driver": driver,
-		"scaling_available_governors": "performance powersave schedutil"} {
+		"scaling_available_governors": "performance powersave schedutil",
+		"scaling_max_freq":            "2000000", "cpuinfo_max_freq": fmt.Sprint(2_000_000 + 1000*n)} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(value+"\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return root
 }
 
 func governor(args ...string) (code int, stdout, stderr string) {
@@ -65,6 +73,19 @@ func TestColumns(t *testing.T) {
 	}
 }
 
+func TestLargeMachineIsSummarized(t *testing.T) {
+	root := sys(t, "performance", "acpi-cpufreq")
+	for n := 1; n < 192; n++ {
+		addPolicy(t, root, n, "schedutil", "acpi-cpufreq")
+	}
+	code, out, _ := governor("--sys", root)
+	for _, want := range []string{"CPU governor, policy0 ", "CPU governor, policy1-191 ", "CPU clock limit, policy1-191 ", "2001 to 2191 MHz"} {
+		if code != exitOK || !strings.Contains(out, want) || strings.Count(out, "\n") > 7 {
+			t.Errorf("exit code %d; want %q and at most 7 lines in\n%s", code, want, out)
+		}
+	}
+}
+
 func TestJSON(t *testing.T) {
 	_, out, _ := governor("--json", "--sys", sys(t, "schedutil", "x"))
 	var all []checks.Result
@@ -77,12 +98,13 @@ func TestJSON(t *testing.T) {
 }
 
 func TestSetRestore(t *testing.T) {
-	root, state := sys(t, "schedutil", "acpi-cpufreq"), filepath.Join(t.TempDir(), "state.json")
+	// The check of the restored governor is fatal, but the restore succeeds.
+	root, state := sys(t, "powersave", "acpi-cpufreq"), filepath.Join(t.TempDir(), "state.json")
 	if code, out, errs := governor("--set", "performance", "--sys", root, "--state", state); code != exitOK ||
 		!strings.Contains(out, "true") {
 		t.Fatalf("exit code %d\n%s%s", code, out, errs)
 	}
-	if code, out, errs := governor("--restore", "--sys", root, "--state", state); code != exitOK || !strings.Contains(out, "schedutil") {
+	if code, out, errs := governor("--restore", "--sys", root, "--state", state); code != exitOK || !strings.Contains(out, "powersave") {
 		t.Fatalf("exit code %d\n%s%s", code, out, errs)
 	}
 	if code, _, errs := governor("--restore", "--sys", root, "--state", state); code != exitFailure ||
