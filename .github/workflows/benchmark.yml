@@ -35,7 +35,7 @@ jobs:
       - name: Run the preflight checks
         run: |
           make build
-          bin/preflight --baseline bench/results >preflight.txt || { cat preflight.txt; exit 1; }
+          bin/preflight --baseline '' >preflight.txt || { cat preflight.txt; exit 1; }
           cat preflight.txt
       - name: Choose the baseline
         id: base

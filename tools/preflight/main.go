@@ -42,7 +42,7 @@ Flags:
   --tls                   connect with TLS; no authentication is needed
   --tls-ca FILE           trusted certificates in PEM (implies --tls; default: the system's)
   --metrics URL,..        URLs that must respond (default: http://HOST:9644/metrics of each broker)
-  --baseline DIR          directory of recorded results (default bench/results)
+  --baseline DIR          directory of this machine's baseline results (default bin/baseline)
   --rollback-plan FILE    a document that describes how to stop the test and roll back
   --window DURATION       how long to sample background load (default 1s)
   --json                  print the results as JSON
@@ -97,7 +97,7 @@ func parse(args []string) (o checks.Options, asJSON bool, err error) {
 	secure := f.Bool("tls", false, "")
 	ca := f.String("tls-ca", "", "")
 	f.Func("metrics", "", list(&o.Metrics))
-	f.StringVar(&o.Baseline, "baseline", "bench/results", "")
+	f.StringVar(&o.Baseline, "baseline", "bin/baseline", "")
 	f.StringVar(&o.Rollback, "rollback-plan", "", "")
 	f.DurationVar(&o.Window, "window", time.Second, "")
 	f.BoolVar(&asJSON, "json", false, "")
