@@ -17,7 +17,7 @@ import (
 // names are the fields' names in errors.
 var names = map[byte]string{'t': "topic", 'k': "key", 'v': "value"}
 
-// next reads a byte.
+// next reads a byte. In lines of text, it reads CRLF as a newline.
 func (r *Reader) next() (byte, error) {
 	c, err := r.in.ReadByte()
 	if err != nil {
@@ -25,6 +25,9 @@ func (r *Reader) next() (byte, error) {
 	}
 	if r.at++; c == '\n' {
 		r.line++
+	}
+	if c == '\r' && r.lines && r.startsWith("\n") {
+		return r.next()
 	}
 	return c, nil
 }
@@ -56,8 +59,12 @@ func (r *Reader) skip(seen []byte) {
 }
 
 func (r *Reader) exactly(text []byte) error {
-	if err := r.take(int64(len(text))); err != nil {
-		return fmt.Errorf("%q is missing: %w", text, err)
+	for r.buf = r.buf[:0]; len(r.buf) < len(text); {
+		c, err := r.next()
+		if err != nil {
+			return fmt.Errorf("%q is missing: %w", text, err)
+		}
+		r.buf = append(r.buf, c)
 	}
 	if !bytes.Equal(r.buf, text) {
 		return fmt.Errorf("found %q, but the layout has %q", r.buf, text)
@@ -222,7 +229,13 @@ func (r *Reader) matching(f *field) error {
 	case at == nil:
 		return fmt.Errorf("the %s does not match %s", names[f.verb], f.arg)
 	}
-	return r.take(int64(at[1]))
+	if err := r.take(int64(at[1])); err != nil {
+		return err
+	}
+	if r.lines && bytes.HasSuffix(r.buf, []byte("\r")) && r.startsWith("\n") { // "." matches the first half of CRLF
+		r.buf = r.buf[:len(r.buf)-1]
+	}
+	return nil
 }
 
 // lookahead peeks at runes without consuming them. It peeks no further than asked, because the input may be

@@ -23,11 +23,14 @@ type Reader struct {
 	in     *bufio.Reader
 	null   *string
 	fields []field
+	lines  bool   // the input is lines of text (Y5)
+	blank  string // bytes that are ignored after the last record
 
 	buf   []byte // the current field
 	at    int64  // bytes read
 	line  int    // line number of the next byte
 	count int    // records read
+	data  int64  // offset of a byte that is not blank, once blankToEnd has seen one
 }
 
 // field is one step of reading a record.
@@ -50,10 +53,18 @@ func NewReader(in io.Reader, layout string, null *string) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
+	r := &Reader{null: null, fields: fields, line: 1}
 	if strings.HasSuffix(layout, "\n") || strings.HasSuffix(layout, `\n`) {
-		in = &lastLine{in: in}
+		in, r.lines = &lastLine{in: in}, isText(tokens)
 	}
-	return &Reader{in: bufio.NewReaderSize(in, 1<<16), null: null, fields: fields, line: 1}, nil
+	switch {
+	case fields[0].arg == "json":
+		r.blank = " \t\r\n"
+	case r.lines:
+		r.blank = "\r\n"
+	}
+	r.in = bufio.NewReaderSize(in, 1<<16)
+	return r, nil
 }
 
 // Has reports whether the layout contains a verb.
@@ -146,7 +157,7 @@ func (f *field) prepare(sized bool) (err error) {
 // Read returns the next record, which the caller owns, or io.EOF. The timestamp is zero if the layout has none. Any
 // other error is final, and names the line.
 func (r *Reader) Read() (*kgo.Record, error) {
-	if _, err := r.in.Peek(1); err != nil {
+	if err := r.findRecord(); err != nil {
 		return nil, err
 	}
 	line, at := r.line, r.at
@@ -227,27 +238,4 @@ func (r *Reader) headers(f *field, n int64, rec *kgo.Record) error {
 		rec.Headers = append(rec.Headers, kgo.RecordHeader{Key: string(one.Key), Value: one.Value})
 	}
 	return nil
-}
-
-// lastLine appends a missing final newline, so that "printf hello" yields a record like "echo hello".
-type lastLine struct {
-	in   io.Reader
-	last byte // last byte read; 0 if no newline is owed
-}
-
-// Read implements io.Reader.
-func (l *lastLine) Read(b []byte) (int, error) {
-	n, err := l.in.Read(b)
-	if n > 0 {
-		l.last = b[n-1]
-		if l.last == '\n' {
-			l.last = 0
-		}
-		return n, nil // the next Read repeats any error
-	}
-	if err == io.EOF && l.last != 0 && len(b) > 0 {
-		b[0], l.last = '\n', 0
-		return 1, nil
-	}
-	return 0, err
 }
