@@ -61,7 +61,7 @@ func TestExitCodes(t *testing.T) {
 		{"unknown flag", []string{"broker", "--colour"}, nil, 2, []string{"unknown flag: --colour"}},
 		{"unknown command", []string{"brokr"}, nil, 2, []string{`unknown command "brokr"`, "broker"}},
 		{"extra argument", []string{"broker", "x"}, nil, 2, []string{"x"}},
-		{"no data dir", []string{"broker"}, nil, 2, []string{"--data-dir ./data"}},
+		{"cluster without a data dir", []string{"broker", "--nodes", "3"}, nil, 2, []string{"--data-dir ./data"}},
 		{"bad file", []string{"broker", "--data-dir", dir, "--config", bad}, nil, 78, []string{bad + ":2", "log.segment.bytes"}},
 		{"bad environment", []string{"config", "check"}, []string{"STREAMBUS_NUM_PARTITIONS=x"}, 78,
 			[]string{"STREAMBUS_NUM_PARTITIONS", "num.partitions"}},

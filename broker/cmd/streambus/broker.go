@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,8 +25,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// errNoDataDir is a usage error.
-var errNoDataDir = errors.New("no data directory specified: pass --data-dir ./data, set log.dirs, or pass --dev for a temporary one")
+// defaultDataDir is where a standalone broker keeps its data if no setting names a directory.
+const defaultDataDir = "streambus-data"
+
+// errNoDataDir is a usage error. A cluster has no default, because a member that started from another working directory
+// would come back without its replicas.
+var errNoDataDir = errors.New("no data directory specified, and only a standalone broker has a default: " +
+	"pass --data-dir ./data, set log.dirs, or pass --dev for a temporary one")
 
 // brokerOptions holds the flags of the broker command.
 type brokerOptions struct {
@@ -40,21 +46,24 @@ type brokerOptions struct {
 func brokerCommand() *cobra.Command {
 	var o brokerOptions
 	c := &cobra.Command{
-		Use:   "broker --data-dir DIR",
+		Use:   "broker",
 		Short: "Run a broker",
-		Long: `Run a broker on a data directory. On SIGTERM or SIGINT it stops accepting requests, completes those in flight, flushes,
-and exits with 0. A second SIGINT stops it immediately.
+		Long: `Run a broker. On SIGTERM or SIGINT it stops accepting requests, completes those in flight, flushes, and exits with 0.
+A second SIGINT stops it immediately.
 
-With --dev it needs no other flag. It then uses a temporary data directory unless one is named, starts with small files,
-lets groups form without delay, and accepts any replication factor. When it is ready it prints its address on standard
-output, so a script can pass --port 0 and read that line. Records are flushed as in production.
+A standalone broker keeps its data in ./` + defaultDataDir + `, unless --data-dir or log.dirs names a directory. A cluster
+member, and --nodes, must be given one.
+
+With --dev it uses a temporary data directory unless one is named, starts with small files, lets groups form without
+delay, and accepts any replication factor. When it is ready it prints its address on standard output, so a script can
+pass --port 0 and read that line. Records are flushed as in production.
 
 Settings have Kafka's names; "streambus config docs" lists them. In order of precedence, a value comes from: a dynamic
 setting ("streambus config set"), --set, the environment (STREAMBUS_NUM_PARTITIONS), the --config file, the variables of
 Kafka's images (KAFKA_CFG_NUM_PARTITIONS, KAFKA_NUM_PARTITIONS), --dev, the default. An unknown variable is reported and
 ignored, but a misspelled STREAMBUS_ setting fails the startup.`,
-		Example: `  streambus broker --dev
-  streambus broker --data-dir ./data
+		Example: `  streambus broker
+  streambus broker --dev
   streambus broker --data-dir ./data --port 19092 --set num.partitions=3
   streambus broker --data-dir ./data --nodes 3              # a local three-broker cluster: 9092, 9192 and 9292
   streambus broker --config /etc/streambus/streambus.yaml
@@ -160,13 +169,28 @@ func (o *brokerOptions) announce(addresses string) {
 	}
 }
 
-func runBroker(ctx context.Context, o *brokerOptions, log *slog.Logger) error {
+// loadWithDataDir loads the configuration, with the default data directory if it names none.
+func (o *brokerOptions) loadWithDataDir(log *slog.Logger) (*config.Config, error) {
 	cfg, err := o.load()
+	if err != nil || cfg.DataDir() != "" {
+		return cfg, err
+	}
+	if len(cfg.Servers()) > 0 {
+		return nil, errNoDataDir
+	}
+	dir, err := filepath.Abs(defaultDataDir)
+	if err != nil {
+		return nil, fmt.Errorf("locate the default data directory: %w; pass --data-dir", err)
+	}
+	log.Info("using the default data directory; --data-dir chooses another", "data_dir", dir)
+	o.dataDir = defaultDataDir // relative, because log.dirs is a list and the working directory may contain a comma
+	return o.load()
+}
+
+func runBroker(ctx context.Context, o *brokerOptions, log *slog.Logger) error {
+	cfg, err := o.loadWithDataDir(log)
 	if err != nil {
 		return err
-	}
-	if cfg.DataDir() == "" {
-		return errNoDataDir
 	}
 	if n := nodesIn(cfg.DataDir()); n > 0 && !holdsBroker(cfg.DataDir()) {
 		return fmt.Errorf("%w: %s holds the data of %d brokers: pass --nodes %d, or choose another directory",

@@ -86,10 +86,13 @@ func check(s *settings, out, notes io.Writer) error {
 	for _, l := range lines {
 		fmt.Fprintln(out, l)
 	}
-	if cfg.DataDir() == "" {
+	switch {
+	case cfg.DataDir() != "":
+		_, err = fmt.Fprintf(out, "%s is valid\n", what)
+	case len(cfg.Servers()) > 0:
 		_, err = fmt.Fprintf(out, "%s is valid, but the broker also needs a data directory: set log.dirs, or pass --data-dir\n", what)
-		return err
+	default:
+		_, err = fmt.Fprintf(out, "%s is valid; without log.dirs or --data-dir, the broker keeps its data in ./%s\n", what, defaultDataDir)
 	}
-	_, err = fmt.Fprintf(out, "%s is valid\n", what)
 	return err
 }

@@ -76,7 +76,7 @@ func rootCommand() *cobra.Command {
 		Short: "A storage-first event-streaming broker that speaks the Kafka protocol",
 		Long: `StreamBus is a Kafka-compatible event-streaming broker. It flushes every record to disk before acknowledging it.
 
-  streambus broker --data-dir ./data                 listen on 127.0.0.1:9092; console on :9645, health and metrics on :9644
+  streambus broker                                   listen on 127.0.0.1:9092; console on :9645, health and metrics on :9644
   streambus topic create greetings                   on that broker, or any Kafka cluster at --bootstrap-server
   echo hello | streambus topic produce greetings
   streambus topic consume greetings --from start -e

@@ -117,7 +117,8 @@ var brokerDefs = []Def{
 		Default: "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", Check: checkProtocolMap,
 		Doc: "Maps listener names to security protocols: NAME:PROTOCOL,… A listener named after its protocol needs no entry."},
 	{Name: "log.dirs", Kind: List, Check: checkLogDirs, Importance: High,
-		Doc: "The data directory (the same as --data-dir). Only one directory is supported."},
+		Doc: "The data directory (the same as --data-dir). Only one directory is supported. Without it, a standalone " +
+			"broker uses ./streambus-data, and a cluster member does not start."},
 	{Name: "log.level", Kind: String, Nullable: true, Check: oneOf("debug", "info", "warn", "error"), Dynamic: true, Own: true,
 		Doc: "The lowest level of the messages that the broker logs: debug, info, warn or error. It overrides --log-level."},
 	{Name: "log.reserve.bytes", Kind: Long, Default: "67108864", Lo: 0, Hi: maxInt64, Own: true,
