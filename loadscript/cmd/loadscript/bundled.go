@@ -23,7 +23,7 @@ import (
 )
 
 // The bundled scripts are embedded in the program. They are found by name, with or without the scripts/ prefix, unless
-// a local file has that name.
+// a local file has that name, in the current directory or in scripts/.
 
 // bundledDir is the scripts' directory in a checkout and in packages.
 const bundledDir = "scripts"
@@ -36,19 +36,28 @@ func bundled(path string) bool {
 	if name, own := strings.CutPrefix(path, bundledPrefix); own {
 		return slices.Contains(bundledNames(), name)
 	}
-	name := filepath.Base(path)
-	if dir := filepath.Dir(path); dir != "." && dir != bundledDir {
-		return false
+	return namesBundled(path) && !exists(locate(path))
+}
+
+// namesBundled reports whether path is the name of a bundled script, with or without the scripts/ prefix.
+func namesBundled(path string) bool {
+	name, dir := filepath.Base(path), filepath.Dir(path)
+	_, err := fs.Stat(scripts.Files, name)
+	return (dir == "." || dir == bundledDir) && err == nil && strings.HasSuffix(name, ".star")
+}
+
+// locate returns the file in scripts/ if path is the name of a bundled script and only that directory has the file, as
+// in a checkout, where it may have been edited. Otherwise it returns path.
+func locate(path string) string {
+	if local := filepath.Join(bundledDir, filepath.Base(path)); namesBundled(path) && !exists(path) && exists(local) {
+		return local
 	}
-	if _, err := fs.Stat(scripts.Files, name); err != nil || !strings.HasSuffix(name, ".star") {
-		return false
-	}
-	for _, own := range []string{path, filepath.Join(bundledDir, name)} {
-		if _, err := os.Lstat(own); !errors.Is(err, fs.ErrNotExist) {
-			return false
-		}
-	}
-	return true
+	return path
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // readBundled reads a bundled script or module.

@@ -40,6 +40,9 @@ func scriptCommand(use, short, long, example string, stdout, stderr io.Writer, f
 		if err != nil {
 			return err
 		}
+		for i, path := range cl.scripts {
+			cl.scripts[i] = locate(path)
+		}
 		if f.omb != "" {
 			if len(cl.scripts) > 0 {
 				return usagef("%s takes a script or --import-omb, not both", cmd.CommandPath())
