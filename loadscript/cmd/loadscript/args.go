@@ -262,6 +262,9 @@ func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, 
 	if err := f.applyTo(cmd.Flags(), out.plan); err != nil {
 		return nil, err
 	}
+	for _, n := range s.Notes {
+		fmt.Fprintf(stderr, "%s:%d:%d: note: %s\n", n.Pos.File, n.Pos.Line, n.Pos.Column, n.Message)
+	}
 	for _, n := range out.plan.Notes() {
 		fmt.Fprintf(stderr, "%s:%d:%d: note: %s; did you mean %s?\n", n.Pos.File, n.Pos.Line, n.Pos.Column, n.Message, n.Example)
 	}

@@ -29,7 +29,7 @@ func Samples(name string, raw []byte, limit int) ([][]byte, error) {
 		return nil, err
 	}
 	if IsTable(name) {
-		return rows(src)
+		return NewTable(src, 0).Rows()
 	}
 	lines := lines(src)
 	documents, err := documents(src, lines, extension(name) == ".json")
@@ -49,15 +49,14 @@ func lines(text []byte) (list [][]byte) {
 }
 
 // rows splits at newlines outside quotes, and drops rows without content. Only a quote at the start of a cell opens, so
-// that 5" is plain text. An escaped quote ("") closes and reopens.
-func rows(text []byte) (list [][]byte, err error) {
-	body, _ := CutSeparatorLine(text)
+// that 5" is plain text. An escaped quote ("") closes and reopens. above is the number of the file's lines above text.
+func rows(text []byte, above int) (list [][]byte, err error) {
 	add := func(row []byte) {
 		if len(bytes.Trim(row, ",;\t \r")) > 0 {
 			list = append(list, bytes.TrimRight(row, "\r"))
 		}
 	}
-	begin, quoted, mayOpen := len(text)-len(body), false, true
+	begin, quoted, mayOpen := 0, false, true
 	for i := begin; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '"' && (quoted || mayOpen):
@@ -71,7 +70,7 @@ func rows(text []byte) (list [][]byte, err error) {
 		}
 	}
 	if quoted {
-		return nil, fmt.Errorf("has a quote in the row at line %d that is never closed", lineAt(text, begin))
+		return nil, fmt.Errorf("has a quote in the row at line %d that is never closed", above+lineAt(text, begin))
 	}
 	add(text[begin:])
 	return list, nil

@@ -142,23 +142,32 @@ func rejectPlaceholder(c *call, name string, values []plan.Field) {
 		fmt.Sprintf(`gen.template("{{%s}}", {%[1]q: gen.int(1, 9)})`, diag.Clip(name, 40)))
 }
 
-// samplesOf reads the file that path names.
-func samplesOf(c *call, records string) [][]byte {
+// samplesOf reads the file that path names. It completes how with the arguments that gen.file and keys.file share.
+func samplesOf(c *call, how layout) [][]byte {
 	name := arg[string](c, "path")
-	how := layout{records: records, allowDir: c.table.index("records") >= 0}
 	if c.has("header") {
-		header := arg[bool](c, "header")
-		how.header = &header
+		how.header = new(arg[bool](c, "header"))
 	}
-	pool, err := c.s.dir.samples(name, how)
+	if c.has("skip") {
+		how.skip = new(arg[int](c, "skip"))
+	}
+	pool, titles, err := c.s.dir.samples(name, how)
 	if err != nil {
 		c.reject("path", fmt.Sprintf("%q: %v", diag.Clip(name, 60), err), "", c.table.Example)
+	}
+	if titles > 0 && how.skip == nil {
+		c.s.notes = append(c.s.notes, plan.Problem{Pos: c.pos, Message: fmt.Sprintf(
+			"the header of %s is taken to be line %d, and the lines above it are skipped; skip = %d confirms that", name, titles+1, titles)})
 	}
 	return pool
 }
 
 func buildFile(c *call) (any, error) {
-	pool := samplesOf(c, arg[string](c, "records"))
+	how := layout{records: arg[string](c, "records"), allowDir: true, json: arg[bool](c, "json"), types: arg[map[string]string](c, "types")}
+	if c.has("types") && !how.json {
+		c.reject("types", "needs json = True", "", `gen.file("lib/orders.csv", json = True, types = {"zip": "string"})`)
+	}
+	pool := samplesOf(c, how)
 	return plan.Value{Kind: "pool", Path: arg[string](c, "path"), Pool: pool, Size: meanLength(pool)}, nil
 }
 
@@ -273,7 +282,7 @@ func buildKeys(c *call) (any, error) {
 		k.Path = arg[string](c, "path")
 	case "file":
 		k.Path = arg[string](c, "path")
-		k.Pool = samplesOf(c, "lines")
+		k.Pool = samplesOf(c, layout{records: "lines", column: arg[string](c, "column")})
 		k.N = len(k.Pool)
 	case "zipf":
 		k.N, k.S = arg[int](c, "n"), arg[float64](c, "s")

@@ -26,47 +26,84 @@ var recordChoices = []string{"lines", "length", "whole"}
 // layout describes how a file stores its records.
 type layout struct {
 	records  string // one of recordChoices
-	header   *bool  // skip the first record; nil: only for CSV and TSV
+	header   *bool  // skip the first record; nil: only for a table
 	allowDir bool   // also accept a directory, with one record per file
+
+	// For a table: a .csv or .tsv file, or any file whose cells are used.
+	skip   *int              // lines above the table; nil: look for the header
+	json   bool              // convert each row to an object
+	types  map[string]string // with json: by column name
+	column string            // take only this column
 }
 
-// samples reads records from a file or directory under the script's directory.
-func (h scriptDir) samples(name string, how layout) ([][]byte, error) {
+// usesCells reports whether rows are split into cells.
+func (l *layout) usesCells() bool { return l.json || l.column != "" }
+
+// errNotTable rejects arguments that would have no effect.
+var errNotTable = errors.New("json, column and skip apply only to the rows of a table, such as a .csv or .tsv file")
+
+// samples reads records from a file or directory under the script's directory. titles is the number of lines that it
+// skipped above a table.
+func (h scriptDir) samples(name string, how layout) (pool [][]byte, titles int, err error) {
+	rel, f, err := h.openSamples(name)
+	if err != nil {
+		return nil, 0, err
+	}
+	defer f.Close()
+	st, err := f.Stat()
+	isDir := err == nil && st.IsDir() && how.allowDir
+	isTable := !isDir && how.records == "lines" && (saved.IsTable(rel) || how.usesCells())
+	switch {
+	case !isTable && (how.usesCells() || how.skip != nil):
+		return nil, 0, errNotTable
+	case isDir:
+		pool, err = h.readDir(rel)
+		return pool, 0, err
+	case err == nil && !st.Mode().IsRegular():
+		return nil, 0, errors.New("is not a file")
+	}
+	text, err := readBounded(f)
+	if err == nil && isTable {
+		pool, titles, err = how.splitTable(text)
+	} else if err == nil {
+		pool, err = how.split(rel, text)
+	}
+	switch {
+	case err != nil:
+		return nil, 0, err
+	case len(pool) == 0:
+		return nil, 0, errors.New("is empty")
+	case len(pool) > maxPool:
+		return nil, 0, fmt.Errorf("has more than %s lines", plan.FormatCount(maxPool))
+	}
+	return pool, titles, nil
+}
+
+// openSamples opens a file or directory under the script's directory, and returns its clean name.
+func (h scriptDir) openSamples(name string) (string, fs.File, error) {
 	rel := path.Clean(strings.TrimPrefix(name, "//"))
 	switch {
 	case h.root == nil:
-		return nil, errors.New("a script without a directory cannot read files")
+		return "", nil, errors.New("a script without a directory cannot read files")
 	case strings.Contains(name, "://"):
-		return nil, errors.New("must be a local file under the script's directory, not a URL")
+		return "", nil, errors.New("must be a local file under the script's directory, not a URL")
 	case strings.HasPrefix(name, "/") && !strings.HasPrefix(name, "//") || slices.Contains(strings.Split(name, "/"), ".."):
-		return nil, errors.New("must be under the script's directory")
+		return "", nil, errors.New("must be under the script's directory")
 	case name == "" || strings.ContainsAny(name, "\x00\\"):
-		return nil, errors.New("invalid file name")
+		return "", nil, errors.New("invalid file name")
 	}
 	f, err := h.root.Open(filepath.FromSlash(rel))
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil, errors.New("file not found: " + h.display(rel))
+			return "", nil, errors.New("file not found: " + h.display(rel))
 		}
-		return nil, errors.New("cannot read it: " + reason(err))
+		return "", nil, errors.New("cannot read it: " + reason(err))
 	}
-	defer f.Close()
-	st, err := f.Stat()
-	switch {
-	case err == nil && st.IsDir() && how.allowDir:
-		return h.readDir(rel)
-	case err == nil && !st.Mode().IsRegular():
-		return nil, errors.New("is not a file")
-	}
-	text, err := readBounded(f)
-	if err != nil {
-		return nil, err
-	}
-	return how.split(rel, text)
+	return rel, f, nil
 }
 
-// split divides a file's content into records.
-func (l layout) split(name string, text []byte) (pool [][]byte, err error) {
+// split divides the content of a file that is not a table into records.
+func (l *layout) split(name string, text []byte) (pool [][]byte, err error) {
 	switch l.records {
 	case "whole":
 		pool = [][]byte{text}
@@ -75,23 +112,41 @@ func (l layout) split(name string, text []byte) (pool [][]byte, err error) {
 	default:
 		pool, err = saved.Samples(name, text, maxPoolBytes)
 	}
-	if err != nil {
-		return nil, err
-	}
-	header := l.records == "lines" && saved.IsTable(name) && len(pool) > 1
-	if l.header != nil {
-		header = *l.header
-	}
-	if header {
+	if l.header != nil && *l.header {
 		pool = pool[min(1, len(pool)):]
 	}
-	switch {
-	case len(pool) == 0:
-		return nil, errors.New("is empty")
-	case len(pool) > maxPool:
-		return nil, fmt.Errorf("has more than %s lines", plan.FormatCount(maxPool))
+	return pool, err
+}
+
+// splitTable returns a record for each row of a table, and the number of lines above the table.
+func (l *layout) splitTable(raw []byte) (pool [][]byte, titles int, err error) {
+	text, err := saved.Text(raw, maxPoolBytes)
+	if err != nil {
+		return nil, 0, err
 	}
-	return pool, nil
+	header, skip := l.header == nil || *l.header, 0
+	if l.skip != nil {
+		skip = *l.skip
+	} else if header {
+		skip = saved.FindHeader
+	}
+	table := saved.NewTable(text, skip)
+	switch {
+	case l.json && !header:
+		err = errors.New("json = True needs a header, which names the fields")
+	case l.json:
+		if err = saved.CheckUTF8(text); err == nil {
+			pool, err = table.Objects(l.types, maxPoolBytes)
+		}
+	case l.column != "":
+		pool, err = table.Column(l.column, header)
+	default:
+		pool, err = table.Rows()
+		if header && len(pool) > 0 && (len(pool) > 1 || l.header != nil) { // by default, an only row is data
+			pool = pool[1:]
+		}
+	}
+	return pool, table.Titles, err
 }
 
 // readDir reads each file of a directory as one record, in name order. It skips hidden files and subdirectories.

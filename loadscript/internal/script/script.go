@@ -37,11 +37,12 @@ type Options struct {
 
 // Script is the result of Load. It is partly filled on errors too, so that help can still be printed.
 type Script struct {
-	Plan   *plan.Plan   // nil if there are errors
-	Doc    string       // docstring of the file
-	Params []plan.Param // declared parameters, in order
-	Named  []string     // brokers named by an accompanying file; --brokers overrides them
-	Unused []Setting    `json:"-"` // settings that no param() declares; nil if the script stopped early
+	Plan   *plan.Plan     // nil if there are errors
+	Doc    string         // docstring of the file
+	Params []plan.Param   // declared parameters, in order
+	Named  []string       // brokers named by an accompanying file; --brokers overrides them
+	Notes  []plan.Problem // what the user should know about how the input was read
+	Unused []Setting      `json:"-"` // settings that no param() declares; nil if the script stopped early
 }
 
 // ErrTimeout is the cancellation cause of a script that exceeds its time limit.
@@ -111,7 +112,7 @@ func (s *session) open() ([]byte, error) {
 
 // finish builds the plan and validates it.
 func (s *session) finish(src *source, runErr error) (*Script, error) {
-	out := &Script{Doc: src.docstring()}
+	out := &Script{Doc: src.docstring(), Notes: s.notes}
 	if runErr == nil { // a script that stopped may have declared more further down
 		out.Unused = s.params.unused()
 	}

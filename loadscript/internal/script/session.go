@@ -19,6 +19,7 @@ type session struct {
 	params    params
 	topics    []plan.Topic // defined by topic(…), in order
 	scenarios []plan.Scenario
+	notes     []plan.Problem
 	printed   int
 	testing   bool // evaluating a test file
 }

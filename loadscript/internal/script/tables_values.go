@@ -58,7 +58,12 @@ var valueTables = []*Builtin{
 			Example: `"lib/orders.ndjson"`}, fileHeader,
 			{Name: "records", Type: choice("records", recordChoices), Default: starlark.String("lines"),
 				Doc:     "record format: one per line, prefixed by a 4-byte big-endian length, or the whole file; in a directory, each file is one record",
-				Example: `"length"`}},
+				Example: `"length"`},
+			fileSkip,
+			{Name: "json", Type: typeBool, Default: starlark.False,
+				Doc: "convert each row of a table to a JSON object, with a field for each column of the header", Example: "False"},
+			{Name: "types", Type: optional(typeColumnTypes), Default: starlark.None,
+				Doc: `with json: "string", "number", "bool" or "omit" by column; by default, a column is a number or a bool if all its cells are, and otherwise a string`}},
 	},
 	{
 		Name: "gen.custom", Since: since, Max: 1, Returns: forValue, build: buildCustom,
@@ -165,9 +170,11 @@ var valueTables = []*Builtin{
 		Param{Name: "hot", Type: typePercent, Default: starlark.Float(0.01), Doc: "fraction of the keys that are hot", Example: "0.01"},
 		Param{Name: "share", Type: typePercent, Default: starlark.Float(0.8),
 			Doc: "fraction of the records that use hot keys", Example: "0.8"}),
-	keysTable("keys.file", "Cycles through the lines of a file as keys. The file must be under the script's directory and at most 64MiB.",
+	keysTable("keys.file", "Cycles through the lines of a file, or a column of a table, as keys. The file must be under the script's directory and at most 64MiB.",
 		`keys.file("lib/customers.txt")`, 1,
-		Param{Name: "path", Type: typeString, Doc: "relative to the script's directory", Example: `"lib/customers.txt"`}, fileHeader),
+		Param{Name: "path", Type: typeString, Doc: "relative to the script's directory", Example: `"lib/customers.txt"`}, fileHeader, fileSkip,
+		Param{Name: "column", Type: optional(typeString), Default: starlark.None,
+			Doc: "the key column's header, or its number from 1; None: the whole line", Example: `"customer"`}),
 	keysTable("keys.field", "Uses a field of the JSON value as the key. Values may be generated or read from a file; a value without the field has no key. "+
 		"With gen.avro and gen.protobuf, the field comes from the JSON before it is encoded, and the key is plain text.",
 		`produce("orders", value = gen.json({"customer": gen.int(1, 1000)}), key = keys.field("customer"))`, 1,
@@ -185,6 +192,9 @@ var encodedParams = []Param{
 // fileHeader is shared by the built-ins that read sample files.
 var fileHeader = Param{Name: "header", Type: optional(typeBool), Default: starlark.None,
 	Doc: "skip the first line; None: only for .csv and .tsv files", Example: "False"}
+
+var fileSkip = Param{Name: "skip", Type: optional(intRange(0, maxPool)), Default: starlark.None,
+	Doc: "lines above a table; None: the title rows above its header, which are narrower than the table", Example: "2"}
 
 var (
 	typeKeyCount = intRange(1, math.MaxInt32)

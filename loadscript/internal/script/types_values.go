@@ -10,6 +10,7 @@ import (
 	"go.starlark.net/starlark"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/saved"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
 	"github.com/streambus/streambus/loadscript/internal/script/threshold"
 	"github.com/streambus/streambus/loadscript/internal/script/units"
@@ -217,6 +218,27 @@ func unpackConfig(c *conv, v starlark.Value) any {
 		}
 	}
 	return config
+}
+
+const wantColumnTypes = `a dict such as {"zip": "string"}`
+
+var typeColumnTypes = &argType{name: "types", want: wantColumnTypes, example: `{"zip": "string"}`, unpack: unpackColumnTypes}
+
+func unpackColumnTypes(c *conv, v starlark.Value) any {
+	d, ok := v.(*starlark.Dict)
+	if !ok {
+		c.err(units.WrongType(v, wantColumnTypes), "")
+		return nil
+	}
+	types := map[string]string{}
+	for _, kv := range d.Items() {
+		name, ok := starlark.AsString(kv[0])
+		if !ok {
+			c.reject(problem{off: -1, msg: "needs column names as keys, not " + units.Describe(kv[0])})
+		}
+		types[name], _ = choice("type", saved.ColumnTypes).unpack(c, kv[1]).(string)
+	}
+	return types
 }
 
 // maxHeaders bounds the headers of a record.

@@ -1,0 +1,127 @@
+package saved
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// The types of a column in Table.Objects.
+const (
+	stringColumn = "string"
+	numberColumn = "number"
+	boolColumn   = "bool"
+	omitColumn   = "omit"
+)
+
+// ColumnTypes lists the types that Table.Objects accepts.
+var ColumnTypes = []string{stringColumn, numberColumn, boolColumn, omitColumn}
+
+// jsonNumber matches a number as JSON writes it, which excludes IDs and postcodes with a leading zero.
+var jsonNumber = regexp.MustCompile(`^-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?$`)
+
+func isNumber(cell string) bool { return jsonNumber.MatchString(strings.TrimSpace(cell)) }
+
+// typeOf returns the narrowest type of a cell, or "" if it is empty.
+func typeOf(cell string) string {
+	switch cell = strings.TrimSpace(cell); {
+	case cell == "":
+		return ""
+	case isNumber(cell):
+		return numberColumn
+	case strings.EqualFold(cell, "true"), strings.EqualFold(cell, "false"):
+		return boolColumn
+	}
+	return stringColumn
+}
+
+// Objects returns each row below the header as a JSON object with a field for each column, in at most limit bytes.
+// A column has the type that chosen gives it. Otherwise it is a number or a bool if all its non-empty cells are, and
+// else a string. An empty number or bool is null.
+func (t *Table) Objects(chosen map[string]string, limit int) (list [][]byte, err error) {
+	header, types, err := t.columns(chosen)
+	if err != nil {
+		return nil, err
+	}
+	var object bytes.Buffer
+	encoder := json.NewEncoder(&object)
+	encoder.SetEscapeHTML(false)
+	quote := func(s string) {
+		_ = encoder.Encode(s)             // cannot fail: a string, written to memory
+		object.Truncate(object.Len() - 1) // the encoder's newline
+	}
+	size := 0
+	err = t.eachBelow(header, func(line int, cells []string) error {
+		object.Reset()
+		object.WriteByte('{')
+		for i, name := range header {
+			if types[i] == omitColumn {
+				continue
+			}
+			if object.Len() > 1 {
+				object.WriteByte(',')
+			}
+			quote(name)
+			object.WriteByte(':')
+			switch text := cell(cells, i); {
+			case types[i] == stringColumn:
+				quote(text)
+			case typeOf(text) == "":
+				object.WriteString("null")
+			case typeOf(text) == types[i]:
+				object.WriteString(strings.ToLower(strings.TrimSpace(text)))
+			default:
+				return fmt.Errorf("line %d has %.40q in column %.60q, which is not a %s as JSON writes it", line, text, name, types[i])
+			}
+		}
+		object.WriteByte('}')
+		if size += object.Len(); size > limit {
+			return fmt.Errorf("is larger than %dMiB as JSON", limit>>20)
+		}
+		list = append(list, bytes.Clone(object.Bytes()))
+		return nil
+	})
+	return list, err
+}
+
+// columns returns the name and the type of each column.
+func (t *Table) columns(chosen map[string]string) (header, types []string, err error) {
+	if header, err = t.header(); err != nil {
+		return nil, nil, err
+	}
+	seen := map[string]bool{}
+	for _, name := range header {
+		if seen[name] {
+			return nil, nil, fmt.Errorf("has two columns named %.60q: rename one", name)
+		}
+		seen[name] = true
+	}
+	for _, name := range slices.Sorted(maps.Keys(chosen)) {
+		if !seen[name] {
+			return nil, nil, errNoColumn(name, header)
+		}
+	}
+	types = make([]string, len(header))
+	err = t.eachBelow(header, func(_ int, cells []string) error {
+		for i, text := range cells[:width(cells)] {
+			if types[i] == stringColumn {
+				continue
+			}
+			if found := typeOf(text); types[i] == "" {
+				types[i] = found
+			} else if found != "" && found != types[i] {
+				types[i] = stringColumn
+			}
+		}
+		return nil
+	})
+	for i, name := range header {
+		types[i] = cmp.Or(chosen[name], types[i], stringColumn)
+	}
+	return header, types, err
+}

@@ -1,0 +1,229 @@
+package saved
+
+import (
+	"bytes"
+	"encoding/csv"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Table is the text of a CSV or TSV file, without the titles above its first row.
+type Table struct {
+	Titles int // lines that were skipped as titles or on request
+
+	text      []byte
+	above     int // lines of the file above text
+	delimiter rune
+}
+
+// FindHeader makes NewTable look for the header below title rows.
+const FindHeader = -1
+
+// Limits of the search for the delimiter and the header, in rows.
+const (
+	sampleRows = 200
+	maxTitles  = 20
+)
+
+// NewTable returns the table in text, which starts after skip lines or, with FindHeader, at its header. The delimiter
+// is a comma, semicolon, tab or bar.
+func NewTable(text []byte, skip int) *Table {
+	t := &Table{text: text}
+	body, delimiter := CutSeparatorLine(text)
+	t.drop(max(skip, bytes.Count(text[:len(text)-len(body)], []byte("\n"))))
+	if t.delimiter = delimiter; delimiter == 0 {
+		t.guessDelimiter()
+	}
+	if t.Titles = max(skip, 0); skip == FindHeader {
+		if line := t.headerLine(); line > 0 {
+			t.drop(line - 1 - t.above)
+			t.Titles = t.above
+		}
+	}
+	return t
+}
+
+// drop removes the first lines.
+func (t *Table) drop(lines int) {
+	for ; lines > 0 && len(t.text) > 0; lines-- {
+		_, t.text, _ = bytes.Cut(t.text, []byte("\n"))
+		t.above++
+	}
+}
+
+// Rows returns the text of each row, including the header.
+func (t *Table) Rows() ([][]byte, error) { return rows(t.text, t.above) }
+
+// each calls visit with the line and the cells of each row that has content, until visit returns an error. The cells
+// are valid only during the call.
+func (t *Table) each(visit func(line int, cells []string) error) error {
+	r := csv.NewReader(bytes.NewReader(t.text))
+	r.Comma, r.FieldsPerRecord, r.LazyQuotes, r.ReuseRecord = t.delimiter, -1, true, true
+	r.TrimLeadingSpace = t.delimiter != '\t'
+	for {
+		cells, err := r.Read()
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("is not valid CSV: %w", err)
+		}
+		if line, _ := r.FieldPos(0); width(cells) > 0 {
+			if err := visit(t.above+line, cells); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// width returns the number of cells without the empty ones at the end, with which a spreadsheet pads a title.
+func width(cells []string) int {
+	n := len(cells)
+	for n > 0 && strings.TrimSpace(cells[n-1]) == "" {
+		n--
+	}
+	return n
+}
+
+// shape is what the search needs to know of a row.
+type shape struct {
+	line, cells, width int
+	numbers            bool // a cell is a number
+}
+
+// sample returns the shapes of the first rows.
+func (t *Table) sample() (list []shape) {
+	_ = t.each(func(line int, cells []string) error { // an invalid row ends the sample, and is reported when it is read
+		list = append(list, shape{line, len(cells), width(cells), slices.ContainsFunc(cells, isNumber)})
+		if len(list) == sampleRows {
+			return io.EOF
+		}
+		return nil
+	})
+	return list
+}
+
+// longestRun returns the longest run of rows that have the same number of cells, and at least two.
+func longestRun(rows []shape) (longest []shape) {
+	for len(rows) > 0 {
+		n := 1
+		for n < len(rows) && rows[n].cells == rows[0].cells {
+			n++
+		}
+		if rows[0].cells > 1 && n >= len(longest) {
+			longest = rows[:n]
+		}
+		rows = rows[n:]
+	}
+	return longest
+}
+
+// guessDelimiter chooses the delimiter that gives the most consecutive rows the same number of cells. One that occurs
+// only inside cells, such as a decimal comma, is missing from the header and so has a shorter run.
+func (t *Table) guessDelimiter() {
+	best, most := ',', 0
+	for _, t.delimiter = range "\t;,|" {
+		if n := len(longestRun(t.sample())); n > most {
+			best, most = t.delimiter, n
+		}
+	}
+	t.delimiter = best
+}
+
+// headerLine returns the line of a header that stands below titles, or 0. That is the first row that is as wide as the
+// table, if it has no number and most rows below it have several cells.
+func (t *Table) headerLine() int {
+	rows, full := t.sample(), 2
+	for _, r := range longestRun(rows) {
+		full = max(full, r.width)
+	}
+	i := slices.IndexFunc(rows, func(r shape) bool { return r.width >= full })
+	if i <= 0 || i > maxTitles || rows[i].numbers {
+		return 0
+	}
+	below := rows[i+1:]
+	if split := slices.DeleteFunc(slices.Clone(below), func(r shape) bool { return r.cells < 2 }); 2*len(split) <= len(below) {
+		return 0
+	}
+	return rows[i].line
+}
+
+// header returns the names of the columns. A column without a name is called "column" and its number.
+func (t *Table) header() (names []string, err error) {
+	if _, err := t.Rows(); err != nil { // the CSV reader would take the rest of the file into an unclosed quote
+		return nil, err
+	}
+	err = t.each(func(_ int, cells []string) error {
+		for i, name := range cells[:width(cells)] {
+			if name = strings.TrimSpace(name); name == "" {
+				name = "column" + strconv.Itoa(i+1)
+			}
+			names = append(names, name)
+		}
+		return io.EOF
+	})
+	if err == io.EOF {
+		err = nil
+	}
+	return names, err
+}
+
+// eachBelow is like each, without the first row. A row with a cell beyond the header's is an error, because a delimiter
+// in an unquoted cell has then shifted the columns.
+func (t *Table) eachBelow(header []string, visit func(line int, cells []string) error) error {
+	first := true
+	return t.each(func(line int, cells []string) error {
+		if first {
+			first = false
+			return nil
+		}
+		if width(cells) > len(header) {
+			return fmt.Errorf("line %d has %d cells, but the header %.200q has %d: quote cells that contain %q, "+
+				"or pass skip = N if the header is on line N+1", line, width(cells), header, len(header), t.delimiter)
+		}
+		return visit(line, cells)
+	})
+}
+
+func cell(cells []string, i int) string {
+	if i < len(cells) {
+		return cells[i]
+	}
+	return ""
+}
+
+func errNoColumn(name string, header []string) error {
+	return fmt.Errorf("has no column %.60q: its header is %.200q", name, header)
+}
+
+// Column returns the cells of a column, given by its name or by its number from 1. hasHeader says that the first row is
+// not data. An empty cell is an error.
+func (t *Table) Column(name string, hasHeader bool) (list [][]byte, err error) {
+	header, err := t.header()
+	if err != nil {
+		return nil, err
+	}
+	i := slices.Index(header, name)
+	if i < 0 || !hasHeader {
+		n, err := strconv.Atoi(name)
+		if i = n - 1; err != nil || i < 0 || i >= len(header) {
+			return nil, errNoColumn(name, header)
+		}
+	}
+	add := func(line int, cells []string) error {
+		if cell(cells, i) == "" {
+			return fmt.Errorf("line %d has nothing in column %.60q", line, name)
+		}
+		list = append(list, []byte(cells[i]))
+		return nil
+	}
+	if hasHeader {
+		err = t.eachBelow(header, add)
+	} else {
+		err = t.each(add)
+	}
+	return list, err
+}
