@@ -19,4 +19,7 @@
 //	producerIncrementSeconds: 60
 //
 // A value such as ${ombTestDuration:-15} evaluates to its default, 15. Errors are script.Errors with file positions.
+//
+// Each setting is applied, refused, or reported in the script's Notes. No message quotes a line of a file that may hold
+// a secret.
 package omb

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +16,6 @@ import (
 
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/script"
 )
 
 // driver holds the client and topic settings of a driver file:
@@ -26,109 +26,34 @@ import (
 //	topicConfig: |                       and commonConfig, producerConfig, consumerConfig: Java properties
 //	  min.insync.replicas=2
 //
-// Buffer and socket settings are specific to the Java client and are ignored. An unsupported setting that would change
-// the load is an error.
+// properties.go says what becomes of each client property.
 type driver struct {
 	brokers     []string
 	replication int
 	topic       []plan.Config
+
+	producerID  string
 	acks        string
 	compression string
 	linger      time.Duration
 	batch       int
 	idempotent  bool
-	commit      plan.Commit
-	isolation   string
-	start       string
+
+	consumerID     string
+	autoCommit     bool
+	commitInterval time.Duration // 0: the default
+	isolation      string
+	start          string
+	fetch          plan.Fetch
+
+	at    map[string]plan.Pos // of the client properties that were applied
+	notes []plan.Problem
 }
 
 // newDriver returns the most common settings of the benchmark's Kafka drivers.
 func newDriver() *driver {
 	return &driver{acks: "all", compression: "none", linger: driverLinger, batch: driverBatch, idempotent: true,
-		commit:    plan.Commit{Kind: "poll"},
-		isolation: "read_uncommitted", start: "earliest"}
-}
-
-// setting maps a client property to the driver.
-type setting struct {
-	name string
-	set  func(d *driver, value string) error // nil: no effect
-}
-
-var (
-	commonSettings   = []setting{{"bootstrap.servers", func(d *driver, v string) error { d.brokers = script.SplitBrokers(v); return nil }}}
-	producerSettings = []setting{
-		{"acks", func(d *driver, v string) error {
-			if v == "-1" {
-				v = "all"
-			}
-			d.acks = v
-			return among(v, plan.AcksChoices)
-		}},
-		{"linger.ms", func(d *driver, v string) error { return milliseconds(v, &d.linger) }},
-		{"batch.size", func(d *driver, v string) (err error) {
-			d.batch, err = positive(v)
-			return err
-		}},
-		{"compression.type", func(d *driver, v string) error { d.compression = v; return among(v, plan.CompressionChoices) }},
-		{"enable.idempotence", func(d *driver, v string) (err error) {
-			d.idempotent, err = strconv.ParseBool(v)
-			return err
-		}},
-	}
-	consumerSettings = []setting{
-		{"auto.offset.reset", func(d *driver, v string) error { d.start = v; return among(v, plan.StartChoices) }},
-		{"isolation.level", func(d *driver, v string) error { d.isolation = v; return among(v, plan.IsolationChoices) }},
-		{"enable.auto.commit", func(d *driver, v string) error {
-			auto, err := strconv.ParseBool(v)
-			d.commit = plan.Commit{Kind: "poll"}
-			if auto {
-				d.commit = plan.Commit{Kind: "auto"}
-			}
-			return err
-		}},
-		{"auto.commit.interval.ms", func(d *driver, v string) error {
-			var every time.Duration
-			err := milliseconds(v, &every)
-			if d.commit.Kind != "poll" && every > 0 {
-				d.commit = plan.Commit{Kind: "every", Every: every}
-			}
-			return err
-		}},
-	}
-	// ignoredProperties are Java client properties that do not change what is sent, or when.
-	ignoredProperties = []string{"client.id", "client.dns.lookup", "key.serializer", "value.serializer",
-		"key.deserializer", "value.deserializer", "buffer.memory", "send.buffer.bytes",
-		"receive.buffer.bytes", "max.request.size", "max.block.ms", "request.timeout.ms", "delivery.timeout.ms",
-		"default.api.timeout.ms", "retries", "retry.backoff.ms", "metadata.max.age.ms",
-		"max.in.flight.requests.per.connection", "connections.max.idle.ms", "fetch.min.bytes", "fetch.max.bytes",
-		"fetch.max.wait.ms", "max.partition.fetch.bytes", "max.poll.records",
-		"max.poll.interval.ms", "session.timeout.ms", "heartbeat.interval.ms", "reconnect.backoff.ms",
-		"reconnect.backoff.max.ms", "partitioner.class"}
-)
-
-func among(v string, choices []string) error {
-	if !slices.Contains(choices, v) {
-		return fmt.Errorf("must be one of %s, not %q", strings.Join(choices, ", "), v)
-	}
-	return nil
-}
-
-func positive(v string) (int, error) {
-	n, err := strconv.Atoi(v)
-	if err != nil || n < 1 || n > plan.MaxValueBytes {
-		return 0, fmt.Errorf("must be a whole number above 0, not %q", v)
-	}
-	return n, nil
-}
-
-func milliseconds(v string, to *time.Duration) error {
-	n, err := strconv.ParseUint(v, 10, 31)
-	*to = time.Duration(n) * time.Millisecond
-	if err != nil {
-		return fmt.Errorf("must be a number of milliseconds, not %q", v)
-	}
-	return nil
+		isolation: "read_uncommitted", start: "earliest", at: map[string]plan.Pos{}}
 }
 
 // loadDriver reads a driver file. Validation errors are script.Errors.
@@ -149,95 +74,121 @@ func loadDriver(path string) (*driver, error) {
 }
 
 func parseDriver(path string, text []byte) (*driver, error) {
-	r := &parser{path: path, lines: strings.Split(string(text), "\n"), at: map[string]*yaml.Node{}}
+	r := newParser(path, text)
+	r.confidential = true
 	d := newDriver()
+	blocks := map[string][]property{}
 	for _, pair := range r.settings(text, "driver") {
 		name, value := pair[0], pair[1]
 		var err error
 		switch name.Value {
-		case "name", "reset": // loadscript never deletes topics of earlier runs
-		case "driverClass":
-			if !strings.Contains(value.Value, ".kafka.") {
-				err = errors.New("is not the Kafka driver, the only one supported")
+		case "name":
+		case "reset":
+			if !strings.EqualFold(value.Value, "false") {
+				d.note(r.pos(name), "reset is not applied: loadscript never deletes the topics of earlier runs")
 			}
+		case "driverClass":
+			err = d.checkClass(r.pos(name), value.Value)
 		case "replicationFactor":
 			if d.replication, err = strconv.Atoi(value.Value); err != nil || d.replication < 1 || d.replication > 100 {
 				err = fmt.Errorf("must be a whole number from 1 to 100, not %q", value.Value)
 			}
-		case "topicConfig":
-			r.properties(value, func(key, value string) error {
-				d.topic = append(d.topic, plan.Config{Name: key, Value: value})
-				return nil
-			})
-		case "commonConfig":
-			r.properties(value, d.setter(commonSettings))
-		case "producerConfig":
-			r.properties(value, d.setter(producerSettings))
-		case "consumerConfig":
-			r.properties(value, d.setter(consumerSettings))
+		case "topicConfig", "commonConfig", "producerConfig", "consumerConfig":
+			if value.Kind != yaml.ScalarNode {
+				err = errors.New("must be a block of key=value lines that starts with |")
+			}
+			blocks[name.Value] = append(blocks[name.Value], r.properties(value)...)
 		default:
 			err = errors.New("is not a setting of the Kafka driver")
 		}
 		if err != nil {
-			r.report(r.pos(name), fmt.Sprintf("%s: %v", name.Value, err), "", "")
+			r.report(r.pos(name), fmt.Sprintf("%s: %v", shownKey(name.Value, yamlKey), err), "", "")
 		}
 	}
-	if d.acks != "all" {
-		d.idempotent = false
+	for _, p := range blocks["topicConfig"] {
+		d.topic = append(d.topic, plan.Config{Name: p.key, Value: p.value})
 	}
+	// A client's own block overrides the common one, wherever it stands in the file.
+	d.apply(r, blocks["commonConfig"], producer|consumer)
+	d.apply(r, blocks["producerConfig"], producer)
+	d.apply(r, blocks["consumerConfig"], consumer)
 	if len(r.errors) > 0 {
-		return nil, r.errors
+		return nil, r.sortedErrors()
 	}
+	d.reconcile()
 	return d, nil
 }
 
-func (d *driver) setter(known []setting) func(key, value string) error {
-	return func(key, value string) error {
-		for _, s := range known {
-			if s.name == key {
-				return s.set(d, value)
-			}
-		}
-		switch {
-		case slices.Contains(ignoredProperties, key):
-			return nil
-		case strings.HasPrefix(key, "security.") || strings.HasPrefix(key, "sasl.") || strings.HasPrefix(key, "ssl."):
-			return errors.New("set authentication and TLS on the command line: see the --tls and --sasl flags in `loadscript run --help`")
-		case strings.HasPrefix(key, "transaction"):
-			return errors.New("write a script for transactions: produce(…, transaction = txn(records = 50))")
-		}
-		return errors.New("this Java client property is not supported: remove it if the load does not depend on it")
+// kafkaDrivers are the driver classes whose load loadscript reproduces. Both use Kafka's Java client.
+var kafkaDrivers = []string{"io.openmessaging.benchmark.driver.kafka.KafkaBenchmarkDriver",
+	"io.openmessaging.benchmark.driver.redpanda.RedpandaBenchmarkDriver"}
+
+func (d *driver) checkClass(pos plan.Pos, class string) error {
+	switch {
+	case slices.Contains(kafkaDrivers, class):
+	case strings.Contains(class, ".kafka.") || strings.Contains(class, ".redpanda."):
+		d.note(pos, "driverClass is not applied: loadscript runs the plain Kafka driver's load, without transactions")
+	default:
+		return errors.New("is not the Kafka driver or Redpanda's, the only ones supported")
+	}
+	return nil
+}
+
+func (d *driver) note(pos plan.Pos, format string, args ...any) {
+	d.notes = append(d.notes, plan.Problem{Pos: pos, Message: fmt.Sprintf(format, args...)})
+}
+
+// notApplied notes that a property has no effect, if the file sets it.
+func (d *driver) notApplied(key, why string) {
+	if pos, ok := d.at[key]; ok {
+		d.note(pos, "%s is not applied: %s", key, why)
 	}
 }
 
-// properties parses a multi-line block of key=value lines.
-func (r *parser) properties(text *yaml.Node, set func(key, value string) error) {
-	for i, line := range strings.Split(text.Value, "\n") {
-		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' || line[0] == '!' {
-			continue
-		}
-		key, value, ok := strings.Cut(line, "=")
-		err := errors.New("must be key=value")
-		if ok {
-			err = set(strings.TrimSpace(key), strings.TrimSpace(value))
-		}
-		if err != nil {
-			pos := r.pos(text)
-			if text.Style&yaml.LiteralStyle != 0 {
-				pos.Line += i + 1
-				pos.Column = 1 + len(r.line(pos.Line)) - len(strings.TrimLeft(r.line(pos.Line), " \t"))
-			}
-			r.report(pos, fmt.Sprintf("%s: %v", strings.TrimSpace(key), err), "", "")
-		}
+// reconcile resolves the properties that depend on each other, or on loadscript's limits.
+func (d *driver) reconcile() {
+	if d.acks != "all" && d.idempotent {
+		d.idempotent = false
+		d.notApplied("enable.idempotence", "it needs acks=all")
+	}
+	if !d.autoCommit {
+		d.notApplied("auto.commit.interval.ms", "it needs enable.auto.commit=true")
+	}
+	clamp(d, "fetch.max.wait.ms", &d.fetch.MaxWait, plan.MinFetchWait, plan.MaxFetchWait, time.Millisecond)
+	clamp(d, "fetch.max.bytes", &d.fetch.MaxBytes, 1, plan.MaxFetchBytes, 1)
+	response := plan.DefaultFetchBytes
+	if d.fetch.MaxBytes > 0 {
+		response = d.fetch.MaxBytes
+	}
+	clamp(d, "fetch.min.bytes", &d.fetch.MinBytes, 0, response, 1)
+	clamp(d, "max.partition.fetch.bytes", &d.fetch.PartitionBytes, 1, response, 1)
+}
+
+// clamp limits the value of a property that the file sets, and notes a change in the property's unit.
+func clamp[T int | time.Duration](d *driver, key string, v *T, lo, hi, unit T) {
+	if pos, ok := d.at[key]; ok && (*v < lo || *v > hi) {
+		*v = min(max(*v, lo), hi)
+		d.note(pos, "%s is applied as %d, the nearest value that loadscript supports here", key, *v/unit)
 	}
 }
 
-func (r *parser) line(n int) string {
-	if n < 1 || n > len(r.lines) {
-		return ""
+// batchBytes returns the batch size for records of the given size, which must fit in a batch.
+func (d *driver) batchBytes(messageSize int) int {
+	size := d.batch
+	least := 2*messageSize + plan.BatchOverhead
+	clamp(d, "batch.size", &size, least, max(least, size), 1)
+	return max(size, least)
+}
+
+// commit returns the consumers' commit policy. Without auto-commit, the benchmark commits after each poll.
+func (d *driver) commit() plan.Commit {
+	switch {
+	case !d.autoCommit:
+		return plan.Commit{Kind: "poll"}
+	case d.commitInterval > 0:
+		return plan.Commit{Kind: "every", Every: d.commitInterval}
 	}
-	return r.lines[n-1]
+	return plan.Commit{Kind: "auto"}
 }
 
 // invariants returns the guarantees of the client settings, like verify = "auto" in a script.
@@ -249,4 +200,18 @@ func (d *driver) invariants() (list []plan.Invariant) {
 		list = append(list, plan.NoDuplicates, plan.InOrder)
 	}
 	return append(list, plan.NoCorruption)
+}
+
+// The forms of names. Text in a name's place that has another form may be the rest of a wrapped password.
+var (
+	yamlKey     = regexp.MustCompile(`^[a-z][A-Za-z]*$`)
+	propertyKey = regexp.MustCompile(`^[a-z]+([._-][a-z0-9]+)+$`)
+)
+
+// shownKey returns how a message refers to a key.
+func shownKey(key string, form *regexp.Regexp) string {
+	if _, known := clientProperties[key]; known || form.MatchString(key) {
+		return key
+	}
+	return "this line"
 }

@@ -1,9 +1,11 @@
 package omb
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -105,6 +107,105 @@ func TestDriverFileErrors(t *testing.T) {
 	} {
 		if _, got := loadBoth(t, text); !strings.Contains(got, want) {
 			t.Errorf("%q: no %q in\n%s", text, want, got)
+		}
+	}
+}
+
+func TestClientProperties(t *testing.T) {
+	s, diags := loadBoth(t, `driverClass: io.openmessaging.benchmark.driver.redpanda.RedpandaBenchmarkDriver
+producerConfig: |
+  client.id=writer
+  linger.ms=7
+consumerConfig: |
+  auto.commit.interval.ms=100
+  enable.auto.commit=true
+  fetch.min.bytes=1000
+  fetch.max.wait.ms=3000
+  fetch.max.bytes=4000
+  max.partition.fetch.bytes=2000
+commonConfig: |
+  security.protocol=PLAINTEXT
+  bootstrap.servers=a:1,\
+    b:2
+  client.id=any
+  acks=0
+  linger.ms=2
+`)
+	if diags != "" || len(s.Notes) > 0 {
+		t.Fatal(diags, s)
+	}
+	p, c := s.Plan.Scenarios[0].Produce[0], s.Plan.Scenarios[0].Consume[0]
+	if p.ClientID != "writer" || p.Acks != "0" || p.Linger != 7*time.Millisecond || len(s.Named) != 2 {
+		t.Errorf("%+v on %v", p, s.Named)
+	}
+	if c.ClientID != "any" || c.Commit.Every != 100*time.Millisecond ||
+		c.Fetch != (plan.Fetch{MinBytes: 1000, MaxBytes: 4000, PartitionBytes: 2000, MaxWait: 3 * time.Second}) {
+		t.Errorf("%+v", c)
+	}
+}
+
+func TestUnappliedSettingsAreReported(t *testing.T) {
+	cases := map[string]string{
+		"reset: true": "reset is not applied",
+		"driverClass: io.openmessaging.benchmark.driver.redpanda.tx.Driver": "driverClass is not applied",
+		"consumerConfig: acks=1":                               "acks is not applied",
+		"consumerConfig: auto.commit.interval.ms=5":            "auto.commit.interval.ms is not applied",
+		"producerConfig: |\n acks=1\n enable.idempotence=true": "enable.idempotence is not applied",
+		"producerConfig: batch.size=0":                         "batch.size is applied as 2",
+		"consumerConfig: fetch.max.wait.ms=0":                  "fetch.max.wait.ms is applied as 10,",
+		"consumerConfig: max.partition.fetch.bytes=104857600":  "max.partition.fetch.bytes is applied as 52428800,",
+	}
+	for _, group := range unappliedProperties {
+		for _, key := range group.keys {
+			cases["commonConfig: "+key+"=1"] = key + " is not applied"
+		}
+	}
+	for text, want := range cases {
+		if s, diags := loadBoth(t, text); diags != "" || len(s.Notes) != 1 || !strings.HasPrefix(s.Notes[0].Message, want) {
+			t.Errorf("%q: want the note %q, got %s%+v", text, want, diags, s)
+		}
+	}
+}
+
+// A setting of the workload that the test adds must change the plan, be refused, or be named in a note.
+func TestNoWorkloadSettingIsSilentlyIgnored(t *testing.T) {
+	base, err := Parse("w.yaml", []byte(smallWorkload))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, k := range keys {
+		value := map[string]string{"keyDistributor": "RANDOM_NANO", "randomBytesRatio": "0.5", "backlogDrainRatio": "0.5"}[k.name]
+		s, err := Parse("w.yaml", []byte(smallWorkload+k.name+": "+cmp.Or(value, "2")))
+		if err != nil || k.name == "producerIncrementRate" { // it needs a lower producerStartRate
+			continue
+		}
+		if reflect.DeepEqual(s.Plan, base.Plan) && (len(s.Notes) != 1 || !strings.HasPrefix(s.Notes[0].Message, k.name)) {
+			t.Errorf("%s has no effect, and the notes are %v", k.name, s.Notes)
+		}
+	}
+}
+
+func TestNoMessageHasASecret(t *testing.T) {
+	const jaas = `sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required`
+	for _, text := range []string{
+		"commonConfig: |\n  " + jaas + ` username="u" password="hunter2";`,
+		"commonConfig: |\n  " + jaas + " \\\n    username=\"u\" \\\n    password=\"hunter2\";",
+		"commonConfig: |\n  " + jaas + "\n  password=hunter2\n  hunter2\n  hunter2==",
+		"commonConfig: |\n  ssl.key.password: hunter2",
+		"commonConfig: >\n  acks=all\n  ssl.key.password=hunter2",
+		"commonConfig:\n  bootstrap.servers=a:1\n  ssl.key.password=hunter2",
+		`commonConfig: "acks=2\nssl.key.password=hunter2"`,
+		"commonConfig: {ssl.key.password: hunter2}",
+		"commonConfig: |\n  acks=all\nssl.key.password=hunter2\n",
+		"topicConfig: |\n  ssl.key.password=hunter2",
+		"schemaRegistryAuth: hunter2\npassword: *hunter2",
+		"accessKey: hunter2",
+	} {
+		var asWorkload strings.Builder
+		_, err := Parse("driver.yaml", []byte(text))
+		err.(script.Errors).Print(&asWorkload)
+		if _, diags := loadBoth(t, text); diags == "" || strings.Contains(diags+asWorkload.String(), "hunter2") {
+			t.Errorf("%q:\n%s%s", text, diags, asWorkload.String())
 		}
 	}
 }

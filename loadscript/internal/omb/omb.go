@@ -86,7 +86,7 @@ var keys = []key{
 		boolean(func(w *workload) *bool { return &w.UseRandomizedPayloads })},
 	{"randomBytesRatio", "incompressible fraction of a random value", "randomBytesRatio: 0.5",
 		number(0, 1, func(w *workload) *float64 { return &w.RandomBytesRatio })},
-	{"randomizedPayloadPoolSize", "number of random values; ignored, since every value is new",
+	{"randomizedPayloadPoolSize", "number of random values",
 		"randomizedPayloadPoolSize: 1000", ignored(1, math.MaxInt32)},
 	{"payloadFile", "file that holds the value", `payloadFile: "payload/payload-1Kb.data"`,
 		textField(func(w *workload) *string { return &w.PayloadFile })},
@@ -100,7 +100,7 @@ var keys = []key{
 		"producerRate: 50000", number(0, plan.MaxRate, func(w *workload) *float64 { return &w.ProducerRate })},
 	{"consumerBacklogSizeGB", "backlog to build before the consumers start", "consumerBacklogSizeGB: 0",
 		number(0, 1<<20, func(w *workload) *float64 { return &w.ConsumerBacklogSizeGB })},
-	{"backlogDrainRatio", "ignored: the backlog is always drained completely", "backlogDrainRatio: 1.0", ignored(0, 1)},
+	{"backlogDrainRatio", "fraction of the backlog to drain", "backlogDrainRatio: 1.0", ignored(0, 1)},
 	{"testDurationMinutes", "length of the measurement", "testDurationMinutes: 15",
 		number(0, 366*24*60, func(w *workload) *float64 { return &w.TestDurationMinutes })},
 	{"producerStartRate", "initial rate of a rising load or a search", "producerStartRate: 10000",
@@ -109,13 +109,42 @@ var keys = []key{
 		"producerIncrementRate: 100", number(0, plan.MaxRate, func(w *workload) *float64 { return &w.ProducerIncrementRate })},
 	{"producerIncrementSeconds", "length of each step", "producerIncrementSeconds: 60",
 		number(1, 366*24*3600, func(w *workload) *float64 { return &w.ProducerIncrementSeconds })},
-	{"acceptableBacklog", "ignored: consumers must keep up with each probed rate", "acceptableBacklog: 10000", ignored(0, math.MaxInt32)},
-	{"messageRateReceivedForSubscription", "ignored: Kafka has no subscription filters",
+	{"acceptableBacklog", "backlog that a search tolerates", "acceptableBacklog: 10000", ignored(0, math.MaxInt32)},
+	{"messageRateReceivedForSubscription", "percentage of the records that a subscription receives",
 		"messageRateReceivedForSubscription: 100", ignored(0, 100)},
 	{"producerPauseBeforeDrain", "pause before draining a backlog; only 0 is supported", "producerPauseBeforeDrain: 0", onlyZero},
 	{"producerPauseDuringDrain", "pause while draining a backlog; only 0 is supported", "producerPauseDuringDrain: 0", onlyZero},
+	{"sampleRateMillis", "interval of the statistics", "sampleRateMillis: 10000", ignored(0, math.MaxInt32)},
+	{"logIntervalMillis", "interval of the progress lines", "logIntervalMillis: 10000", ignored(0, math.MaxInt32)},
 	{"warmupDurationMinutes", "length of the warm-up", "warmupDurationMinutes: 1",
 		number(0, 366*24*60, func(w *workload) *float64 { return &w.WarmupDurationMinutes })},
+}
+
+// notes reports the settings of the workload that have no effect, in file order.
+func (r *parser) notes(w *workload) (list []plan.Problem) {
+	for _, unapplied := range []struct {
+		when      bool
+		name, why string
+	}{
+		{true, "randomizedPayloadPoolSize", "every random value is new"},
+		{true, "backlogDrainRatio", "the backlog is always drained completely"},
+		{true, "acceptableBacklog", "consumers must keep up with each probed rate"},
+		{true, "messageRateReceivedForSubscription", "Kafka has no subscription filters"},
+		{true, "sampleRateMillis", "loadscript chooses the interval of its series"},
+		{true, "logIntervalMillis", "loadscript chooses the interval of its progress lines"},
+		{w.UseRandomizedPayloads, "payloadFile", "useRandomizedPayloads is true"},
+		{!w.UseRandomizedPayloads, "randomBytesRatio", "the values come from payloadFile"},
+		{w.ProducerRate == 0, "warmupDurationMinutes", "the search for the maximum rate has no warm-up"},
+		{w.ProducerRate == 0, "producerIncrementRate", "the search for the maximum rate chooses its own steps"},
+		{w.ProducerRate == 0 || w.ProducerIncrementRate == 0, "producerIncrementSeconds", "the rate does not rise in steps"},
+		{w.ProducerRate > 0 && w.ProducerIncrementRate == 0, "producerStartRate", "the rate does not rise in steps"},
+	} {
+		if at := r.at[unapplied.name]; at != nil && unapplied.when {
+			list = append(list, plan.Problem{Pos: r.pos(at), Message: unapplied.name + " is not applied: " + unapplied.why})
+		}
+	}
+	slices.SortStableFunc(list, func(a, b plan.Problem) int { return a.Pos.Line - b.Pos.Line })
+	return list
 }
 
 // Load reads a workload file and, unless driverPath is empty, a driver file. The error is a script.Errors or an
@@ -146,7 +175,7 @@ func Load(path, driverPath string) (s *script.Script, err error) {
 func Parse(path string, text []byte) (*script.Script, error) { return parse(path, text, newDriver()) }
 
 func parse(path string, text []byte, d *driver) (*script.Script, error) {
-	r := &parser{path: path, lines: strings.Split(string(text), "\n"), at: map[string]*yaml.Node{}}
+	r := newParser(path, text)
 	w := &workload{KeyDistributor: "NO_KEY", WarmupDurationMinutes: 1, ProducerStartRate: 10_000, ProducerIncrementSeconds: 60}
 	r.read(w, text)
 	if len(r.errors) == 0 {
@@ -162,7 +191,8 @@ func parse(path string, text []byte, d *driver) (*script.Script, error) {
 	if len(r.errors) > 0 {
 		return &script.Script{}, r.errors
 	}
-	return &script.Script{Plan: p, Doc: p.Title, Named: d.brokers}, nil
+	slices.SortStableFunc(d.notes, func(a, b plan.Problem) int { return a.Pos.Line - b.Pos.Line })
+	return &script.Script{Plan: p, Doc: p.Title, Named: d.brokers, Notes: append(r.notes(w), d.notes...)}, nil
 }
 
 // parser holds the state for parsing one file.
@@ -171,6 +201,29 @@ type parser struct {
 	lines  []string
 	at     map[string]*yaml.Node // the keys seen
 	errors script.Errors
+	// confidential means that the file may hold a secret, so errors give positions but quote no lines.
+	confidential bool
+}
+
+// secretNames matches the settings that hold secrets. A driver file may be passed as the workload by mistake.
+var secretNames = regexp.MustCompile(`(?i)passw|secret|token|credential|jaas|driverClass|(api|access)[._-]?key`)
+
+func newParser(path string, text []byte) *parser {
+	return &parser{path: path, lines: strings.Split(string(text), "\n"), at: map[string]*yaml.Node{},
+		confidential: secretNames.Match(text)}
+}
+
+// line returns a line by its number, or "".
+func (r *parser) line(n int) string {
+	if n < 1 || n > len(r.lines) {
+		return ""
+	}
+	return r.lines[n-1]
+}
+
+func (r *parser) sortedErrors() script.Errors {
+	slices.SortStableFunc(r.errors, func(a, b script.Diagnostic) int { return a.Pos.Line - b.Pos.Line })
+	return r.errors
 }
 
 func (r *parser) pos(n *yaml.Node) plan.Pos {
@@ -182,8 +235,8 @@ func (r *parser) pos(n *yaml.Node) plan.Pos {
 
 func (r *parser) report(pos plan.Pos, msg, suggest, example string) {
 	d := script.Diagnostic{Pos: pos, Width: 1, Message: msg, Suggest: suggest, Example: example}
-	if pos.Line <= len(r.lines) {
-		d.Source = strings.TrimRight(r.lines[pos.Line-1], "\r")
+	if !r.confidential {
+		d.Source = strings.TrimRight(r.line(pos.Line), "\r")
 		rest := d.Source[min(pos.Column-1, len(d.Source)):]
 		d.Width = max(len(strings.TrimRight(regexp.MustCompile(`^[^:#]*`).FindString(rest), " ")), 1)
 	}
@@ -205,6 +258,9 @@ func (r *parser) settings(text []byte, what string) (pairs [][2]*yaml.Node) {
 			pos.Line, _ = strconv.Atoi(m[1])
 			pos.Line = max(pos.Line, 1)
 			msg = m[2]
+		}
+		if strings.Contains(msg, "anchor") { // the message quotes the name, which may be a password that starts with *
+			msg = "unknown anchor; quote a value that starts with *"
 		}
 		r.report(pos, "invalid YAML: "+msg, "", "")
 		return nil
@@ -343,17 +399,19 @@ func (r *parser) plan(w *workload, d *driver) *plan.Plan {
 		Verify: d.invariants()}
 	base := strings.Trim(invalidTopicChars.ReplaceAllString(name, "-"), "-.")
 	base = firstNonEmpty(base[:min(len(base), 200)], "omb")
+	batch := d.batchBytes(w.MessageSize)
 	for i := range w.Topics {
 		t := plan.Topic{Name: fmt.Sprintf("%s-%d", base, i), Pos: r.pos(r.at["topics"]),
 			Partitions: w.PartitionsPerTopic, Replication: d.replication, Config: d.topic}
 		s.Produce = append(s.Produce, plan.Produce{Topic: t, Pos: r.pos(r.at["producersPerTopic"]),
 			Producers: w.ProducersPerTopic, Value: value, Key: w.key(),
 			Acks: d.acks, Idempotent: d.idempotent, Compression: d.compression, Linger: d.linger,
-			BatchBytes: max(d.batch, 2*w.MessageSize+plan.BatchOverhead)})
+			BatchBytes: batch, ClientID: d.producerID})
 		for j := range w.SubscriptionsPerTopic {
 			s.Consume = append(s.Consume, plan.Consume{Topic: t, Pos: r.pos(r.at["subscriptionsPerTopic"]),
 				Group: fmt.Sprintf("%s-sub-%d", t.Name, j), Members: w.ConsumerPerSubscription,
-				Isolation: d.isolation, Start: d.start, Commit: d.commit, Protocol: "classic"})
+				Isolation: d.isolation, Start: d.start, Commit: d.commit(), Protocol: "classic",
+				ClientID: d.consumerID, Fetch: d.fetch})
 		}
 	}
 	if w.ConsumerBacklogSizeGB > 0 {
@@ -486,6 +544,7 @@ func number(lo, hi float64, field func(*workload) *float64) func(*workload, *yam
 	}
 }
 
+// ignored validates a setting that parser.notes reports as not applied.
 func ignored(lo, hi float64) func(*workload, *yaml.Node) error {
 	return number(lo, hi, func(*workload) *float64 { return new(float64) })
 }

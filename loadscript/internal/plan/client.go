@@ -21,9 +21,9 @@ const (
 	DefaultFetchBytes = 50 << 20
 	DefaultFetchWait  = 500 * time.Millisecond
 
-	maxFetchBytes = 512 << 20
-	minFetchWait  = 10 * time.Millisecond
-	maxFetchWait  = time.Minute
+	MaxFetchBytes = 512 << 20
+	MinFetchWait  = 10 * time.Millisecond
+	MaxFetchWait  = time.Minute
 	maxClientID   = 256
 )
 
@@ -91,16 +91,16 @@ func (c *flowChecker) consumerSettings(f *Consume) {
 	}
 	for _, size := range f.Fetch.sizes() {
 		switch shown := FormatSize(float64(size.bytes)); {
-		case size.bytes < 0 || size.bytes > maxFetchBytes:
+		case size.bytes < 0 || size.bytes > MaxFetchBytes:
 			c.add(f.Pos, size.arg, fmt.Sprintf("%s = %s: must be at most %s", size.arg, shown,
-				FormatSize(maxFetchBytes)), size.arg+` = "1MiB"`)
+				FormatSize(MaxFetchBytes)), size.arg+` = "1MiB"`)
 		case size.bytes > most:
 			c.add(f.Pos, size.arg, fmt.Sprintf("%s = %s exceeds the %s of a whole fetch response: raise fetch_max", size.arg, shown,
 				FormatSize(float64(most))), fmt.Sprintf("fetch_max = %q", shown))
 		}
 	}
-	if wait := f.Fetch.MaxWait; wait != 0 && (wait < minFetchWait || wait > maxFetchWait) {
+	if wait := f.Fetch.MaxWait; wait != 0 && (wait < MinFetchWait || wait > MaxFetchWait) {
 		c.add(f.Pos, "fetch_wait", fmt.Sprintf("fetch_wait = %s: must be between %s and %s", FormatDuration(wait),
-			FormatDuration(minFetchWait), FormatDuration(maxFetchWait)), `fetch_wait = "100ms"`)
+			FormatDuration(MinFetchWait), FormatDuration(MaxFetchWait)), `fetch_wait = "100ms"`)
 	}
 }
