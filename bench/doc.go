@@ -1,6 +1,7 @@
 // Package bench benchmarks the streambus program over its socket, against a baseline program measured in the same run.
-// It contains only tests: run them with `make benchmark-client`. The storage benchmarks are in ./engine, the
-// comparison with other brokers is in bench/peers, and the processes and raw client are in bench/internal/harness.
+// It contains only tests: run them with `make benchmark-client` or `go test -bench`, which builds the broker first.
+// The storage benchmarks are in ./engine, the comparison with other brokers is in bench/peers, and the processes and
+// raw client are in bench/internal/harness.
 //
 //	BenchmarkProducer_Throughput    one pipelined connection; also a full client, by record size and codec
 //	BenchmarkProducer_Send          synchronous sends of one record

@@ -14,15 +14,26 @@ import (
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 var (
-	program = flag.String("program", "../bin/streambus", "the broker to measure (make build)")
-	round   = flag.Duration("round", time.Second, "duration of each side's measurement in an iteration")
-	profile = flag.String("profile", "", "write a profile of the broker under load to this file instead of measuring")
-	kind    = flag.String("profile.kind", "profile", "what -profile writes: profile (CPU) or allocs")
-	length  = flag.Int("profile.seconds", 10, "duration of -profile")
+	prebuilt = flag.String("program", "", "the broker to measure; by default it is built from this tree")
+	round    = flag.Duration("round", time.Second, "duration of each side's measurement in an iteration")
+	profile  = flag.String("profile", "", "write a profile of the broker under load to this file instead of measuring")
+	kind     = flag.String("profile.kind", "profile", "what -profile writes: profile (CPU) or allocs")
+	length   = flag.Int("profile.seconds", 10, "duration of -profile")
 )
+
+// program returns the broker to measure. Unless -program names one, the first call builds it, so that a benchmark
+// always sees the latest edit.
+func program(b *testing.B) string {
+	b.Helper()
+	if *prebuilt != "" {
+		return *prebuilt
+	}
+	return testenv.Program(b, "streambus")
+}
 
 // setup is a benchmark's broker configuration. The zero value is the default configuration.
 type setup struct {
@@ -90,9 +101,6 @@ func startServer(b *testing.B, command harness.Command) *harness.Process {
 		check(b, err)
 	}
 	p, err := harness.Start(scratch, command)
-	if errors.Is(err, os.ErrNotExist) {
-		b.Fatalf("%v (make build)", err)
-	}
 	check(b, err)
 	return p
 }
@@ -132,7 +140,7 @@ func (s setup) run(b *testing.B) *server {
 		if s.files > 0 {
 			settings = append(settings, fmt.Sprint("commit.log.files=", s.files))
 		}
-		cmd, err := harness.StreamBus(*program, settings...)(dir, addr)
+		cmd, err := harness.StreamBus(program(b), settings...)(dir, addr)
 		if err == nil && s.io != "" {
 			cmd.Args = append(cmd.Args, "--io", s.io)
 		}

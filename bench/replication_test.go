@@ -40,7 +40,7 @@ func startSlow(b *testing.B, settings func(addr string) []string) *server {
 	_, err = parent.WriteString(slowDisk)
 	check(b, err)
 	return startDedicated(b, func(dir, addr string) (*exec.Cmd, error) {
-		cmd, err := harness.StreamBus(*program, append(settings(addr), "commit.log.file.bytes=16777216")...)(dir, addr)
+		cmd, err := harness.StreamBus(program(b), append(settings(addr), "commit.log.file.bytes=16777216")...)(dir, addr)
 		if err == nil {
 			cmd.Env, cmd.ExtraFiles = append(os.Environ(), "STREAMBUS_FAILPOINTS=3"), []*os.File{child}
 		}

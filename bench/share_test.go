@@ -35,7 +35,7 @@ func BenchmarkShare_Kafka(b *testing.B) {
 	if *kafkaJars == "" {
 		b.Skip("needs -kafka: run make benchmark-share")
 	}
-	sides := []*shareSide{startShareSide(b, harness.StreamBus(*program)), startShareSide(b, harness.Kafka(*kafkaJars))}
+	sides := []*shareSide{startShareSide(b, harness.StreamBus(program(b))), startShareSide(b, harness.Kafka(*kafkaJars))}
 	for _, s := range sides {
 		s.join(b)
 	}

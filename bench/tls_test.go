@@ -10,7 +10,7 @@ import (
 func tlsSettings(b *testing.B, dir, plain, secure string) []string {
 	b.Helper()
 	dir = filepath.Join(dir, "certs")
-	if out, err := exec.Command(*program, "tls", "init", dir).CombinedOutput(); err != nil {
+	if out, err := exec.Command(program(b), "tls", "init", dir).CombinedOutput(); err != nil {
 		b.Fatalf("tls init: %v\n%s", err, out)
 	}
 	return []string{"listeners=PLAINTEXT://" + plain + ",SSL://" + secure,

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/streambus/streambus/loadscript/internal/proxy"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 var (
@@ -122,6 +123,8 @@ func runFailovers(b *testing.B, kind string, count int, needs need, out map[stri
 		o.KafkaHome, o.JVM = os.Getenv("KAFKA_HOME"), []string{"-Xmx1G", "-Xms1G", "-XX:+UseG1GC",
 			"-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"}
 		o.Config = append(o.Config, "min.insync.replicas=2")
+	} else {
+		o.Binary = testenv.Program(b, "streambus")
 	}
 	fail := b.Errorf
 	if kind == Kafka {
@@ -129,7 +132,7 @@ func runFailovers(b *testing.B, kind string, count int, needs need, out map[stri
 	}
 	c, err := Start(b.Context(), o)
 	if err != nil {
-		fail("no cluster of %s to measure: %v (make build)", kind, err)
+		fail("no cluster of %s to measure: %v", kind, err)
 		return
 	}
 	defer c.Stop()

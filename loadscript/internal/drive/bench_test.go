@@ -15,12 +15,13 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // broker starts the streambus binary from `make build` with default settings.
 func broker(b *testing.B) *cluster.Cluster {
 	b.Helper()
-	c, err := cluster.Start(b.Context(), cluster.Options{Log: filepath.Join(b.TempDir(), "broker.log")})
+	c, err := cluster.Start(b.Context(), cluster.Options{Binary: testenv.Program(b, "streambus"), Log: filepath.Join(b.TempDir(), "broker.log")})
 	if err != nil {
 		b.Skipf("no broker to measure: %v (make build)", err)
 	}
