@@ -11,26 +11,24 @@ import (
 
 // WriteBench writes bench.txt in Go's benchmark format, which benchstat reads:
 //
-//	script: scripts/spike.star              configuration: who, what and with which settings
-//	param-rate: 5k/s
+//	goos: linux                             configuration, as go test writes it
+//	# script: scripts/spike.star            comments: what ran, when and with which settings
+//	# param-rate: 5k/s
 //	Unit p99-ns better=lower
 //	BenchmarkLoad/scenario=spike/stage=all 93000 2200 records/s 14700000 p99-ns …
 //
-// The count is that of acknowledged records. A percentile with too few samples is left out (R3).
+// benchstat compares only results with equal configuration lines, so whatever may differ between two runs on one
+// machine is a comment. The count is that of acknowledged records. A percentile with too few samples is left
+// out (R3).
 func WriteBench(w io.Writer, r *Results) error {
 	var b strings.Builder
-	config := [][2]string{
-		{"goos", r.Host.OS}, {"goarch", r.Host.Arch}, {"cpu", r.Host.CPU}, {"script", r.Script}, {"loadscript", r.Version},
-		{"brokers", fmt.Sprint(r.Cluster.Nodes)}, {"started", r.Started.UTC().Format("2006-01-02T15:04:05Z")},
-	}
+	facts := [][2]string{{"script", r.Script}, {"loadscript", r.Version}, {"brokers", fmt.Sprint(r.Cluster.Nodes)},
+		{"started", r.Started.UTC().Format("2006-01-02T15:04:05Z")}}
 	for _, p := range r.Params {
-		config = append(config, [2]string{"param-" + p.Name, p.Value})
+		facts = append(facts, [2]string{"param-" + p.Name, p.Value})
 	}
-	for _, c := range config {
-		if value := oneLine(c[1]); value != "" {
-			fmt.Fprintf(&b, "%s: %s\n", configKey(c[0]), value)
-		}
-	}
+	benchHeader(&b, "", [][2]string{{"goos", r.Host.OS}, {"goarch", r.Host.Arch}, {"cpu", r.Host.CPU}})
+	benchHeader(&b, "# ", facts)
 	for _, u := range benchUnits {
 		fmt.Fprintf(&b, "Unit %s better=%s\n", u.unit, u.better)
 	}
@@ -61,6 +59,15 @@ func WriteBench(w io.Writer, r *Results) error {
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+// benchHeader writes a "key: value" line after prefix for each pair that has a value.
+func benchHeader(b *strings.Builder, prefix string, pairs [][2]string) {
+	for _, p := range pairs {
+		if value := oneLine(p[1]); value != "" {
+			fmt.Fprintf(b, "%s%s: %s\n", prefix, configKey(p[0]), value)
+		}
+	}
 }
 
 // benchUnits lists the units in output order.

@@ -4,11 +4,13 @@ package report
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/tools/testenv"
@@ -23,11 +25,12 @@ func benchstat(t *testing.T, args ...string) *exec.Cmd {
 
 func TestBenchFileIsReadByBenchstat(t *testing.T) {
 	r := sample("scripts/spike one.star", 2, 30)
-	r.Params = []plan.Param{{Name: "spike_rate", Value: "5k/s"}}
 	dir := t.TempDir()
 	var paths []string
 	for i := range 4 {
 		var b bytes.Buffer
+		r.Params = []plan.Param{{Name: "spike_rate", Value: fmt.Sprint(i+1, "k/s")}}
+		r.Started, r.Version = r.Started.Add(time.Minute), fmt.Sprint("v", i)
 		r.Scenarios[0].Totals.AckedRate = float64(4500 + i)
 		if err := WriteBench(&b, r); err != nil {
 			t.Fatal(err)
@@ -44,7 +47,7 @@ func TestBenchFileIsReadByBenchstat(t *testing.T) {
 	if err != nil {
 		t.Fatalf("benchstat: %v\n%s", err, stderr.String())
 	}
-	for _, want := range []string{"param-spike-rate: 5k/s", "Load/scenario=scripts_spike_one.star_0/stage=all,4500",
+	for _, want := range []string{"vs base", "Load/scenario=scripts_spike_one.star_0/stage=all,4500",
 		"records/s", "p99-sec", "e2e-p99.9-sec"} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("benchstat does not show %q:\n%s%s", want, out, stderr.String())
