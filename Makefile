@@ -115,8 +115,9 @@ coverage: ## statement coverage of make test and make test-e2e together, program
 
 # BENCHTIME is the duration of one side of a round and COUNT the number of interleaved rounds; results are medians.
 # On a busy machine, prefer many short rounds. BENCH=regexp selects benchmarks. RECORD=1 saves the output in
-# bench/results; the latest output of each suite is always in bin/benchmarks.
-KEPT := $(GO) run ./bench/record $(if $(RECORD),-record)
+# bench/results; the latest output of each suite is always in RESULTS.
+RESULTS ?= bin/benchmarks
+KEPT := $(GO) run ./bench/record -last $(RESULTS) $(if $(RECORD),-record)
 
 .PHONY: benchmark
 benchmark: ## the storage, protocol, client, load and peers suites and a report, about 55 minutes; BENCHTIME= COUNT= RECORD=1 (saves the results and writes docs/reference/benchmarks.md)
@@ -131,10 +132,11 @@ benchmark: ## the storage, protocol, client, load and peers suites and a report,
 .PHONY: benchmark-storage
 benchmark-storage: BENCHTIME ?= 300ms
 benchmark-storage: COUNT ?= 5
-benchmark-storage: ## the storage engine against raw I/O baselines, about 4 minutes; BENCHTIME=300ms COUNT=5 BENCH=regexp RECORD=1 STREAMBUS_BENCH_GIB=1
+benchmark-storage: ## the storage engine beside the bare device, with a summary table, about 4 minutes; BENCHTIME=300ms COUNT=5 BENCH=regexp RECORD=1 STREAMBUS_BENCH_GIB=1
 	@echo '== storage: appends and reads against I/O baselines and the raw device'
-	$(KEPT) -name storage -- -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$' \
+	$(KEPT) -name storage -brief -- -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$' \
 		-bench '$(or $(value BENCH),^BenchmarkStorage_)' -benchtime $(COUNT)x -timeout 60m ./engine -args -storage.round=$(BENCHTIME)
+	@$(GO) run ./tools/benchreport storage $(RESULTS)/storage.txt
 
 .PHONY: benchmark-protocol
 benchmark-protocol: BENCHTIME ?= 200ms
@@ -160,7 +162,7 @@ benchmark-load: build ## short runs of the bundled load scripts, in Go benchmark
 .PHONY: benchmark-loadscript
 benchmark-loadscript: build ## loadscript's pacing accuracy up to 200,000 records/s, and its throughput against kafka-producer-perf-test, about a minute; RECORD=1
 	@echo '== loadscript: pacing, and throughput against kafka-producer-perf-test (skipped without its jars: make test-clients)'
-	PATH="$(CURDIR)/bin:$$PATH" KAFKA_JARS="$(or $(KAFKA_JARS),$(CURDIR)/bin/clients/kafka-4)" $(GO) run ./bench/record -name loadscript $(if $(RECORD),-record) -- \
+	PATH="$(CURDIR)/bin:$$PATH" KAFKA_JARS="$(or $(KAFKA_JARS),$(CURDIR)/bin/clients/kafka-4)" $(KEPT) -name loadscript -- \
 		-run '^$$' -bench 'Pace|FullSpeed' -benchtime 1x -timeout 10m ./loadscript/internal/drive
 
 .PHONY: benchmark-failover
@@ -169,7 +171,7 @@ benchmark-failover: PEER_FAULTS ?= 10
 benchmark-failover: PARTITIONS ?= 1000
 benchmark-failover: build ## write unavailability when one broker of three is killed, partitioned or stopped, or all are, against Apache Kafka, about an hour; FAULTS=100 PEER_FAULTS=10 PARTITIONS=1000 RECORD=1
 	@echo '== failover: three StreamBus brokers, then Apache Kafka (skipped without its jars: make test-clients)'
-	PATH="$(CURDIR)/bin:$$PATH" KAFKA_HOME="$(CURDIR)/bin/clients/kafka-4" $(GO) run ./bench/record -name failover $(if $(RECORD),-record) -- \
+	PATH="$(CURDIR)/bin:$$PATH" KAFKA_HOME="$(CURDIR)/bin/clients/kafka-4" $(KEPT) -name failover -- \
 		-run '^$$' -bench '^BenchmarkFailover$$' -benchtime 1x -timeout 6h ./loadscript/internal/cluster -failover.faults=$(FAULTS) -failover.peer=$(PEER_FAULTS) -failover.partitions=$(PARTITIONS)
 
 # FEATURE runs one group of benchmarks as a suite of its own: $(call FEATURE,name,regexp,benchtime,packages and flags).
@@ -223,12 +225,12 @@ benchmark-rules: ## the cost of ACLs: authorization, updates and metadata for 1,
 	$(KEPT) -name rules -- -run '^$$' -bench '^BenchmarkRules_' -benchtime $(BENCHTIME) -count $(COUNT) ./broker/internal/security/acl ./broker/internal/server/api
 
 .PHONY: benchmark-report
-benchmark-report: ## bin/benchmarks/benchmarks.html and .md from the last run of each suite; RECORD=1 writes docs/reference/benchmarks.md too
+benchmark-report: ## bin/benchmarks/benchmarks.html and .md from this machine's last run of each suite; RECORD=1 writes docs/reference/benchmarks.md too
 	@echo '== a report of the last run of each suite'
-	$(GO) run ./tools/benchreport report -o bin/benchmarks $(or $(wildcard bin/benchmarks/*.txt),$(wildcard bench/results/*.txt))
+	$(GO) run ./tools/benchreport report -o $(RESULTS) $(wildcard $(RESULTS)/*.txt)
 	$(if $(RECORD),$(GO) run ./tools/benchreport docs)
 
-# BASELINE is the directory with the older build and its results. A run has COUNT passes; fewer than 6 detect little.
+# BASELINE is the directory with the older build and its results. A run has COUNT passes; fewer than 7 cannot detect a change.
 BASELINE ?= bin/baseline
 
 .PHONY: benchmark-baseline
@@ -243,11 +245,12 @@ benchmark-baseline: ## save this commit's programs and results as the baseline f
 benchmark-compare: BENCHTIME ?= 300ms
 benchmark-compare: COUNT ?= 8
 benchmark-compare: MARGIN ?= 0.05
-benchmark-compare: ## interleaved runs of this tree and the baseline, with a significance test, about 8 minutes; COUNT=8 MARGIN=0.05 BASELINE=bin/baseline; fails on a regression
+benchmark-compare: DETECT ?= 0.5
+benchmark-compare: ## interleaved runs of this tree and the baseline, with a significance test, about 8 minutes; COUNT=8 MARGIN=0.05 DETECT=0.5 REMOVED=regexp BASELINE=bin/baseline; fails on a regression, or if it could have missed one
 	@echo '== the baseline in $(BASELINE) against this tree, in interleaved passes'
 	$(GO) run ./bench/versus -tags '$(TAGS)' -base $(BASELINE) -out bin/compare -count $(COUNT) -round $(BENCHTIME)
 	$(TOOL) benchstat -filter '.unit:(ns/op OR MB/s OR CPU-s/GB OR p50-us OR p99-us)' bin/compare/base.txt bin/compare/new.txt
-	$(GO) run ./tools/benchreport compare -margin $(MARGIN) bin/compare/base.txt bin/compare/new.txt
+	$(GO) run ./tools/benchreport compare -margin $(MARGIN) -detect $(DETECT) $(if $(value REMOVED),-removed '$(value REMOVED)') bin/compare/base.txt bin/compare/new.txt
 
 # The profile targets profile the broker process under the load of BENCH.
 PROFILED := ^BenchmarkProducer_Throughput$$/^client=franz-go$$/^durability=fsync$$/^record=1KiB$$/^codec=none$$/^partitions=10$$

@@ -111,7 +111,7 @@ func newest(t *testing.T, name, unit string) (newest string, value float64) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, date, _ := strings.Cut(string(b), "\ndate: ")
+		_, date, _ := strings.Cut(string(b), "\n# date: ")
 		date, _, _ = strings.Cut(date, "\n")
 		if date >= last {
 			last, newest, value = date, filepath.Base(f), v

@@ -1,5 +1,6 @@
 # A pull request against the latest release: both are built on the same machine and run in turn (A B A B), because two runs on two shared
-# machines differ by more than most changes do. It fails only if a benchmark is worse both significantly and by more than the margin.
+# machines differ by more than most changes do. It fails if a benchmark is worse both significantly and by more than the margin,
+# or if the runs were too noisy or too few to show that.
 name: benchmark
 on:
   pull_request:
@@ -77,7 +78,7 @@ jobs:
           {
             echo "## Benchmarks against \`$BASE\`: $OUTCOME"
             echo
-            echo "It fails only if a benchmark is significantly worse and by more than $MARGIN."
+            echo "It fails if a benchmark is significantly worse and by more than $MARGIN, or if the comparison is inconclusive."
             echo
             echo '```'
             tail -c 50000 compare.txt 2>/dev/null || echo 'nothing was compared'

@@ -4,7 +4,7 @@
 //	go run ./bench/load [-loadscript bin/loadscript] [-duration 20s] [-count 1] [SCRIPT…]
 //
 // A failed threshold or an overloaded generator is reported on stderr, and the results are still printed. A script that
-// loses records or fails to run is an error.
+// loses records or fails to run is an error, which ends the program after the other scripts have run.
 package main
 
 import (
@@ -23,7 +23,7 @@ import (
 	"time"
 )
 
-// quarter is a placeholder for a quarter of -duration.
+// quarter is a placeholder for a quarter of the script's duration.
 const quarter = "QUARTER"
 
 // short lists the default scripts, with parameters that scale them down for two cores.
@@ -38,6 +38,9 @@ var short = []struct {
 	{"soak", []string{"--rate", "2k/s", "--producers", "2", "--consumers", "2"}},
 	{"consumer_group", []string{"--rate", "1k/s"}},
 }
+
+// shortest is the least duration of a script that has one. A spike needs room for its ramps and for a baseline.
+var shortest = map[string]time.Duration{"spike": 8 * time.Second}
 
 // outcomes describes the loadscript exit codes that leave results (docs/reference/loadscript-cli.md).
 var outcomes = map[int]string{0: "passed", 99: "a threshold failed", 95: "the measurement is invalid: the generator did not keep up"}
@@ -75,23 +78,26 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	if _, err := io.WriteString(out, "pkg: github.com/streambus/streambus/loadscript\n"); err != nil {
 		return err
 	}
+	var failures error
 	for pass := range *count {
 		for _, s := range short {
 			if f.NArg() > 0 && !slices.Contains(f.Args(), s.script) {
 				continue
 			}
 			dir := filepath.Join(tmp, fmt.Sprintf("%s-%d", s.script, pass))
+			length := max(*duration, shortest[s.script])
 			command := append([]string{"run", filepath.Join(*scripts, s.script+".star"), "--quiet", "--out", dir,
-				"--duration", duration.String()}, s.params...)
+				"--duration", length.String()}, s.params...)
 			if i := slices.Index(command, quarter); i >= 0 {
-				command[i] = (*duration / 4).String()
+				command[i] = (length / 4).String()
 			}
-			if err := runScript(ctx, *program, command, dir, out, errs); err != nil {
-				return err
+			failures = errors.Join(failures, runScript(ctx, *program, command, dir, out, errs))
+			if ctx.Err() != nil {
+				return errors.Join(failures, ctx.Err())
 			}
 		}
 	}
-	return nil
+	return failures
 }
 
 // checkScripts rejects unknown scripts before any is run.
@@ -131,6 +137,6 @@ func runScript(ctx context.Context, program string, command []string, dir string
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "outcome: %s\n%s", meaning, text)
+	_, err = fmt.Fprintf(out, "# outcome: %s\n%s", meaning, text)
 	return err
 }

@@ -189,28 +189,28 @@ func (p *paths) kafkaMissing() error {
 	return nil
 }
 
-// describe prints settings and versions as configuration lines.
+// describe prints settings and versions as comments, which do not keep benchstat from comparing two runs.
 func (p *plan) describe(out io.Writer, sides []side) {
-	fmt.Fprintf(out, "pkg: github.com/streambus/streambus/bench/peers\nsettings: %s\n", settings)
+	fmt.Fprintf(out, "pkg: github.com/streambus/streambus/bench/peers\n# settings: %s\n", settings)
 	if p.fill && bare.Filling() {
-		fmt.Fprintf(out, "memory-before: all but %d MiB of free memory is turned into page cache before each load\n", bare.LeaveFree>>20)
+		fmt.Fprintf(out, "# memory-before: all but %d MiB of free memory is turned into page cache before each load\n", bare.LeaveFree>>20)
 	}
-	fmt.Fprintf(out, "warm-up: %d MiB are written to each side before it is measured\n", p.warmBytes()>>20)
-	fmt.Fprintf(out, "sustained: %d MiB\nidle: %g s\n", p.bytes>>20, p.idleTime.Seconds())
+	fmt.Fprintf(out, "# warm-up: %d MiB are written to each side before it is measured\n", p.warmBytes()>>20)
+	fmt.Fprintf(out, "# sustained: %d MiB\n# idle: %g s\n", p.bytes>>20, p.idleTime.Seconds())
 	for _, s := range sides {
-		fmt.Fprintf(out, "settings-%s: %s\n", s.name, s.settings)
+		fmt.Fprintf(out, "# settings-%s: %s\n", s.name, s.settings)
 	}
 	if jars, _ := filepath.Glob(filepath.Join(p.jars, "kafka_2.13-*.jar")); len(jars) > 0 { // the pattern is valid
-		fmt.Fprintf(out, "version-kafka: %s\n", strings.TrimSuffix(filepath.Base(jars[0]), ".jar"))
+		fmt.Fprintf(out, "# version-kafka: %s\n", strings.TrimSuffix(filepath.Base(jars[0]), ".jar"))
 	}
 	if p.baseline != "" {
 		version, _ := exec.Command(p.baseline, "--version").Output() // a broken program fails later, at start
-		fmt.Fprintf(out, "version-baseline: %s (%s)\n", filepath.Base(p.baseline), strings.Join(strings.Fields(string(version)), " "))
+		fmt.Fprintf(out, "# version-baseline: %s (%s)\n", filepath.Base(p.baseline), strings.Join(strings.Fields(string(version)), " "))
 	}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, d := range info.Deps {
 			if d.Path == "github.com/nats-io/nats-server/v2" {
-				fmt.Fprintf(out, "version-nats: %s\n", d.Version)
+				fmt.Fprintf(out, "# version-nats: %s\n", d.Version)
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,7 +16,7 @@ import (
 	"github.com/streambus/streambus/internal/checks"
 )
 
-// configuration holds the "key: value" lines above the results, in order.
+// configuration holds the "# key: value" lines above the results, in order.
 type configuration struct{ keys, values []string }
 
 func (c *configuration) set(key, value string) {
@@ -34,12 +35,12 @@ func (c *configuration) value(key string) string {
 	return ""
 }
 
-// String formats the lines for the Go benchmark format, in which a key starts with a lower-case letter and has no
-// spaces.
+// String formats the lines as comments. benchstat would not compare results whose configuration lines differ, as the
+// commit and the date always do.
 func (c *configuration) String() string {
 	var b strings.Builder
 	for i, k := range c.keys {
-		fmt.Fprintf(&b, "%s: %s\n", k, c.values[i])
+		fmt.Fprintf(&b, "# %s: %s\n", k, c.values[i])
 	}
 	return b.String()
 }
@@ -109,7 +110,7 @@ func governor(cpus string) string {
 	files, _ := filepath.Glob(filepath.Join(cpus, "cpu[0-9]*", "cpufreq", "scaling_governor")) // the pattern is valid
 	var names []string
 	for _, f := range files {
-		if g := line(f); len(names) == 0 || names[len(names)-1] != g {
+		if g := line(f); g != "" && !slices.Contains(names, g) { // an offline CPU has none
 			names = append(names, g)
 		}
 	}

@@ -1,12 +1,12 @@
-// Record runs Go benchmarks, preceded by "key: value" configuration lines that benchstat understands. With -record it
-// saves the output in bench/results; no other program writes there.
+// Record runs Go benchmarks, preceded by "# key: value" comments that describe the commit and the machine. With -record
+// it saves the output in bench/results; no other program writes there.
 //
 //	go run ./bench/record -name storage [-record] [-durability fsync] -- <arguments of go test>
 //	go run ./bench/record -name load [-record] -exec -- <program and arguments>
 //
-// The latest output of each suite is always saved in bin/benchmarks, for reports. The benchmarks get a temporary
-// directory under $TMPDIR, which is removed afterwards; set TMPDIR to choose the disk to measure. Use benchstat or
-// tools/benchreport to evaluate the results.
+// The latest output of each suite is saved in bin/benchmarks, for reports, even if the suite fails part-way. The
+// benchmarks get a temporary directory under $TMPDIR, which is removed afterwards; set TMPDIR to choose the disk to
+// measure. Use benchstat or tools/benchreport to evaluate the results.
 package main
 
 import (
@@ -20,6 +20,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"time"
@@ -43,6 +44,7 @@ type request struct {
 	durability string
 	dir        string // where to record results; empty to not record
 	last       string // where to save the latest output of each suite
+	brief      bool   // print no figures on a terminal
 	command    []string
 }
 
@@ -50,10 +52,11 @@ func parse(args []string, errs io.Writer) (q request, err error) {
 	f := flag.NewFlagSet("record", flag.ContinueOnError)
 	f.SetOutput(errs)
 	f.StringVar(&q.name, "name", "", "name of the suite, as in bench/results/DATE-NAME-COMMIT.txt")
-	f.StringVar(&q.durability, "durability", "see each benchmark's name", "value of the durability configuration line")
+	f.StringVar(&q.durability, "durability", "see each benchmark's name", "value of the durability comment")
 	keep := f.Bool("record", false, "save the output in -dir")
 	f.StringVar(&q.dir, "dir", "bench/results", "directory for recorded results")
 	f.StringVar(&q.last, "last", "bin/benchmarks", "directory for the latest output of each suite")
+	f.BoolVar(&q.brief, "brief", false, "on a terminal, print only the names of the benchmarks")
 	program := f.Bool("exec", false, "the arguments are a program to run, not arguments of go test")
 	if err := f.Parse(args); err != nil {
 		return q, err
@@ -88,25 +91,43 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	c.set("durability", q.durability)
 	c.set("command", strings.ReplaceAll(strings.Join(q.command, " "), checkout+"/", "$PWD/")) // so that it runs in any checkout
 	var kept bytes.Buffer
+	if q.brief && isTerminal(out) {
+		out = &namesOnly{w: out}
+	}
 	both := io.MultiWriter(out, &kept)
-	fmt.Fprintf(errs, "running: %s\nin: %s\n", strings.Join(q.command, " "), tmp)
+	fmt.Fprintf(errs, "running %s\nin %s\n", strings.Join(q.command, " "), tmp)
 	if _, err := io.WriteString(both, c.String()); err != nil {
 		return err
 	}
-	if err := execute(ctx, q.command, tmp, both, errs); err != nil {
-		return err
-	}
-	if !bytes.Contains(kept.Bytes(), []byte("\nBenchmark")) {
+	failure := execute(ctx, q.command, tmp, both, errs)
+	return q.save(kept.Bytes(), c.value("commit"), failure, errs)
+}
+
+// resultLine matches a line with a benchmark's name and iteration count.
+var resultLine = regexp.MustCompile(`(?m)^Benchmark\S*[ \t]+\d`)
+
+// save stores the output of a suite that ended with failure, which may be nil. A failed suite is never recorded.
+func (q *request) save(output []byte, commit string, failure error, errs io.Writer) error {
+	switch measured := resultLine.Match(output); {
+	case !measured && failure != nil:
+		return fmt.Errorf("%w; nothing is recorded", failure)
+	case !measured:
 		return errors.New("no benchmark was run, so nothing is recorded; list them with go test -list . PACKAGE, and note that each / in BENCH starts a sub-benchmark pattern")
+	case failure != nil:
+		output = append(fmt.Appendf(nil, "# incomplete: %v\n", failure), output...)
 	}
-	if err := errors.Join(os.MkdirAll(q.last, 0o755), os.WriteFile(filepath.Join(q.last, q.name+".txt"), kept.Bytes(), 0o644)); err != nil {
-		return err
+	last := filepath.Join(q.last, q.name+".txt")
+	if err := errors.Join(os.MkdirAll(q.last, 0o755), os.WriteFile(last, output, 0o644)); err != nil {
+		return errors.Join(failure, err)
+	}
+	if failure != nil {
+		return fmt.Errorf("%w; the other results are in %s, and are not recorded", failure, last)
 	}
 	if q.dir == "" {
-		fmt.Fprintln(errs, "not recorded (RECORD=1 saves it in bench/results)")
+		fmt.Fprintf(errs, "saved in %s, but not recorded (RECORD=1 saves it in bench/results)\n", last)
 		return nil
 	}
-	name, err := keep(q.dir, fmt.Sprintf("%s-%s-%s", time.Now().UTC().Format(time.DateOnly), q.name, c.value("commit")), kept.Bytes())
+	name, err := keep(q.dir, fmt.Sprintf("%s-%s-%s", time.Now().UTC().Format(time.DateOnly), q.name, commit), output)
 	if err == nil {
 		fmt.Fprintln(errs, "recorded:", name)
 	}
@@ -121,7 +142,7 @@ func execute(ctx context.Context, command []string, tmp string, out, errs io.Wri
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = 10 * time.Second
 	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("%s: %w; nothing is recorded", command[0], err)
+		return fmt.Errorf("%s: %w", command[0], err)
 	}
 	return nil
 }

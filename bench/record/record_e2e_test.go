@@ -5,6 +5,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -39,8 +40,19 @@ func TestLatestOutputIsSaved(t *testing.T) {
 	}
 	text, err := os.ReadFile(filepath.Join(last, "x.txt"))
 	if err != nil || string(text) != out.String() || !strings.Contains(out.String(), "\nBenchmarkX 1 5 ns/op\n") ||
-		!strings.Contains(out.String(), "\ncommand: echo BenchmarkX") {
+		!strings.Contains(out.String(), "\n# command: echo BenchmarkX") {
 		t.Errorf("%v: kept %q, printed %q", err, text, out.String())
+	}
+}
+
+func TestResultsBeforeAFailureAreKept(t *testing.T) {
+	recorded, last := t.TempDir(), t.TempDir()
+	err := run(t.Context(), []string{"-name", "x", "-record", "-dir", recorded, "-last", last, "-exec", "--",
+		"sh", "-c", "echo BenchmarkX 1 5 ns/op; exit 1"}, io.Discard, io.Discard)
+	text, _ := os.ReadFile(filepath.Join(last, "x.txt"))
+	left, _ := os.ReadDir(recorded)
+	if err == nil || len(left) > 0 || !bytes.HasPrefix(text, []byte("# incomplete: ")) || !bytes.HasSuffix(text, []byte("\nBenchmarkX 1 5 ns/op\n")) {
+		t.Errorf("%v: recorded %v, kept %q", err, left, text)
 	}
 }
 
@@ -50,19 +62,19 @@ func TestCommandOmitsTheCheckoutsPath(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out, errs bytes.Buffer
-	err = run(t.Context(), []string{"-name", "x", "-last", t.TempDir(), "-exec", "--", "echo", "BenchmarkX", "-kafka=" + jars}, &out, &errs)
-	if err != nil || !strings.Contains(out.String(), "\ncommand: echo BenchmarkX -kafka=$PWD/bin/jars\n") {
+	err = run(t.Context(), []string{"-name", "x", "-last", t.TempDir(), "-exec", "--", "echo", "BenchmarkX 1", "-kafka=" + jars}, &out, &errs)
+	if err != nil || !strings.Contains(out.String(), "\n# command: echo BenchmarkX 1 -kafka=$PWD/bin/jars\n") {
 		t.Errorf("%v: printed %q", err, out.String())
 	}
 }
 
 func TestConfigurationFormat(t *testing.T) {
 	c := describe(context.Background(), t.TempDir())
-	form := regexp.MustCompile(`^[a-z][^\sA-Z]*: \S.*$`)
+	form := regexp.MustCompile(`^# [a-z][^\sA-Z]*: \S.*$`)
 	lines := strings.Split(strings.TrimSuffix(c.String(), "\n"), "\n")
 	for _, l := range lines {
 		if !form.MatchString(l) {
-			t.Errorf("%q is not key: value", l)
+			t.Errorf("%q is not # key: value", l)
 		}
 	}
 	for _, key := range []string{"commit", "machine", "processor", "kernel", "governor", "filesystem", "disk", "go"} {

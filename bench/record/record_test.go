@@ -70,6 +70,19 @@ func TestResultsAreNeverOverwritten(t *testing.T) {
 	}
 }
 
+func TestNamesOnly(t *testing.T) {
+	var out bytes.Buffer
+	w := &namesOnly{w: &out}
+	for _, part := range []string{"pkg: x\nBench", "markA/b=1-2\t", "5\t7 ns/op\nok  \tx\t1s\n"} {
+		if _, err := w.Write([]byte(part)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want := "pkg: x\nBenchmarkA/b=1-2\nok  \tx\t1s\n"; out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
+	}
+}
+
 func TestCommandLine(t *testing.T) {
 	var out bytes.Buffer
 	for _, bad := range [][]string{{}, {"-name", "x"}, {"--", "./engine"}, {"-name", "a/b", "--", "./engine"}, {"-none"}} {

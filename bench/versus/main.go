@@ -57,7 +57,7 @@ func run(ctx context.Context, args []string, errs io.Writer) error {
 	keep := f.String("keep", "", "build this tree's programs into this directory, run them and save the results there")
 	base := f.String("base", "", "directory of a baseline to interleave with this tree")
 	out := f.String("out", "", "with -base: output directory for base.txt and new.txt")
-	count := f.Int("count", 8, "passes per side; fewer than 6 detect little")
+	count := f.Int("count", 8, "passes per side; fewer than 7 cannot detect a change")
 	round := f.Duration("round", 300*time.Millisecond, "duration of each side's measurement in a round")
 	only := f.String("only", "", "run only the entries of this program: wire, engine or bench")
 	tags := f.String("tags", "iouring", "build tags")
@@ -135,7 +135,7 @@ func (r *runner) alternate(ctx context.Context, count int, dirs, files []string)
 		if err != nil {
 			return err
 		}
-		if _, err := fmt.Fprintf(f, "commit: %s\ndate: %s\n", commit, time.Now().UTC().Format(time.RFC3339)); err != nil {
+		if _, err := fmt.Fprintf(f, "# commit: %s\n# date: %s\n", commit, time.Now().UTC().Format(time.RFC3339)); err != nil {
 			return err
 		}
 		outs[i] = f

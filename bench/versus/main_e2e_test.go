@@ -43,7 +43,7 @@ func TestSidesAlternateAndNeitherIsAlwaysFirst(t *testing.T) {
 	}
 	for i, name := range []string{"A", "B"} {
 		text, err := os.ReadFile(files[i])
-		if err != nil || strings.Count(string(text), "Benchmark"+name) != 3 || !strings.HasPrefix(string(text), "commit: "+name+"\n") {
+		if err != nil || strings.Count(string(text), "Benchmark"+name) != 3 || !strings.HasPrefix(string(text), "# commit: "+name+"\n") {
 			t.Errorf("%s holds %q: %v", files[i], text, err)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -13,7 +14,24 @@ import (
 	"github.com/streambus/streambus/internal/stats"
 )
 
-var errRegression = errors.New("significant regression beyond the margin")
+var (
+	errRegression   = errors.New("significant regression beyond the margin")
+	errInconclusive = errors.New("the comparison could have missed a regression")
+)
+
+// gate holds the criteria of a comparison. Changes are fractions.
+type gate struct {
+	margin  float64        // tolerated change
+	alpha   float64        // probability of any false positive
+	detect  float64        // a regression of this size must not go unseen
+	removed *regexp.Regexp // benchmarks that the new side lacks on purpose; may be nil
+}
+
+// unmatched is a metric that only one side has.
+type unmatched struct {
+	sampleKey
+	lost bool // it is in the baseline only
+}
 
 // change compares one metric of one benchmark between two runs.
 type change struct {
@@ -39,7 +57,7 @@ func comparedUnits(r result) map[string]int {
 	return units
 }
 
-func compareFiles(base, next string, margin, alpha float64, out io.Writer) error {
+func compareFiles(base, next string, g gate, out io.Writer) error {
 	a, err := readFiles([]string{base})
 	if err != nil {
 		return err
@@ -48,29 +66,29 @@ func compareFiles(base, next string, margin, alpha float64, out io.Writer) error
 	if err != nil {
 		return err
 	}
-	changes, missing := compare(a, b, margin, alpha)
+	changes, missing := compare(a, b, g.margin, g.alpha)
 	if len(changes) == 0 {
 		return fmt.Errorf("%s and %s have no benchmark in common", base, next)
 	}
-	return verdict(changes, missing, margin, alpha, out)
+	return verdict(changes, missing, g, out)
 }
 
 // compare returns all changes, worst first, and the metrics that only one side has.
-func compare(a, b set, margin, alpha float64) (changes []change, missing []string) {
+func compare(a, b set, margin, alpha float64) (changes []change, missing []unmatched) {
 	olds, news := a.samples(), b.samples()
 	for key, old := range olds {
 		if new, ok := news[key]; ok {
 			changes = append(changes, newChange(key, old, new))
 		} else {
-			missing = append(missing, key.name+" "+key.unit+" is in the baseline only")
+			missing = append(missing, unmatched{key, true})
 		}
 	}
 	for key := range news {
 		if _, ok := olds[key]; !ok {
-			missing = append(missing, key.name+" "+key.unit+" is new")
+			missing = append(missing, unmatched{key, false})
 		}
 	}
-	slices.Sort(missing)
+	slices.SortFunc(missing, func(x, y unmatched) int { return cmp.Compare(x.name+x.unit, y.name+y.unit) })
 	p := make([]float64, len(changes))
 	for i, c := range changes {
 		p[i] = c.p
@@ -171,24 +189,45 @@ func interpolate(v []float64, i float64) float64 {
 // quantile is the quantile function of the standard normal distribution.
 func quantile(p float64) float64 { return math.Sqrt2 * math.Erfinv(2*p-1) }
 
-// verdict prints the changes and the overall verdict. It returns errRegression if any metric regressed.
-func verdict(changes []change, missing []string, margin, alpha float64, out io.Writer) error {
+// The verdicts of one change.
+const (
+	worse   = "WORSE"
+	better  = "better"
+	small   = "small"
+	blind   = "blind"
+	suspect = "suspect"
+	noise   = "~"
+)
+
+// judge returns the verdict of one change.
+func (g *gate) judge(c change) string {
+	switch {
+	case c.significant && c.beyondMargin && c.worse > 0:
+		return worse
+	case c.significant && c.beyondMargin:
+		return better
+	case c.significant:
+		return small
+	case math.IsInf(c.detectable, 1):
+		return blind
+	case c.beyondMargin && c.worse >= g.detect && c.p <= g.alpha:
+		return suspect // one outlier can keep any slowdown from being significant after the correction
+	}
+	return noise
+}
+
+// verdict prints the changes and the overall verdict. It returns errRegression if any metric regressed, and otherwise
+// errInconclusive if the samples could not have shown that.
+func verdict(changes []change, missing []unmatched, g gate, out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "verdict\tbenchmark\tunit\tbase\tnew\tchange\tp\tn\tdetectable")
-	var worse, better, noise, blind int
+	count := map[string]int{}
+	var seen []float64 // the detectable changes
 	for _, c := range changes {
-		word := "~"
-		switch {
-		case c.significant && c.beyondMargin && c.worse > 0:
-			word, worse = "WORSE", worse+1
-		case c.significant && c.beyondMargin:
-			word, better = "better", better+1
-		case c.significant:
-			word = "small"
-		case math.IsInf(c.detectable, 1):
-			word, blind = "blind", blind+1
-		default:
-			noise++
+		word := g.judge(c)
+		count[word]++
+		if !math.IsInf(c.detectable, 1) {
+			seen = append(seen, c.detectable)
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%.4g\t%.4g\t%+.1f %%\t%.3g\t%d+%d\t%s\n", word, c.name, c.unit, c.old, c.new,
 			100*(c.new/nonzero(c.old)-1), c.p, c.n1, c.n2, percent(c.detectable))
@@ -197,40 +236,65 @@ func verdict(changes []change, missing []string, margin, alpha float64, out io.W
 		return err
 	}
 	for _, m := range missing {
-		fmt.Fprintln(out, "not compared:", m)
+		fmt.Fprintln(out, "not compared:", m.name, m.unit, map[bool]string{true: "is in the baseline only", false: "is new"}[m.lost])
 	}
-	fmt.Fprintf(out, "\n%d comparisons, Mann-Whitney U with Holm's correction at %.3g, margin %s:\n", len(changes), alpha, percent(margin))
+	fmt.Fprintf(out, "\n%d comparisons, Mann-Whitney U with Holm's correction at %.3g, margin %s:\n", len(changes), g.alpha, percent(g.margin))
 	fmt.Fprintf(out, "%d significantly worse beyond the margin, %d better, %d within noise (~) or the margin (small)\n",
-		worse, better, len(changes)-worse-better-blind)
-	if blind > 0 {
-		fmt.Fprintf(out, "%d blind: too few samples for any significant result over %d comparisons; raise COUNT\n", blind, len(changes))
+		count[worse], count[better], count[noise]+count[small])
+	typical := 0.0
+	if len(seen) > 0 {
+		typical = stats.Median(seen)
+		fmt.Fprintf(out, "smallest detectable change (80 %% power): min %s, median %s, max %s\n", percent(slices.Min(seen)),
+			percent(typical), percent(slices.Max(seen)))
 	}
-	var seen []float64
-	for _, c := range changes {
-		if !math.IsInf(c.detectable, 1) {
-			seen = append(seen, c.detectable)
-		}
-	}
-	slices.Sort(seen)
-	if noise > 0 {
-		fmt.Fprintf(out, "smallest detectable change (80 %% power): min %s, median %s, max %s\n", percent(seen[0]),
-			percent(stats.Median(seen)), percent(seen[len(seen)-1]))
+	doubts := g.doubts(count, missing, typical, len(changes))
+	for _, d := range doubts {
+		fmt.Fprintln(out, d)
 	}
 	switch {
-	case worse > 0:
+	case count[worse] > 0:
 		fmt.Fprintln(out, "verdict: CHANGED FOR THE WORSE")
-		return fmt.Errorf("%d of %d: %w", worse, len(changes), errRegression)
-	case better > 0:
+		return fmt.Errorf("%d of %d: %w", count[worse], len(changes), errRegression)
+	case len(doubts) > 0:
+		fmt.Fprintln(out, "verdict: INCONCLUSIVE")
+		return errInconclusive
+	case count[better] > 0:
 		fmt.Fprintln(out, "verdict: changed for the better")
-	case blind == len(changes):
-		fmt.Fprintln(out, "verdict: none, there are too few values")
-	case len(seen) > 0 && stats.Median(seen) > margin:
+	case typical > g.margin:
 		fmt.Fprintf(out, "verdict: not changed beyond noise and margin, but half of the comparisons would have missed a change of less than %s\n",
-			percent(stats.Median(seen)))
+			percent(typical))
 	default:
 		fmt.Fprintln(out, "verdict: not changed beyond noise and margin")
 	}
 	return nil
+}
+
+// doubts lists the reasons why a regression could have gone unseen. count holds the changes by verdict, and typical is
+// the median detectable change.
+func (g *gate) doubts(count map[string]int, missing []unmatched, typical float64, comparisons int) (list []string) {
+	if n := count[blind]; n > 0 {
+		enough := 1
+		for smallestP(enough, enough) > g.alpha/float64(comparisons) {
+			enough++
+		}
+		list = append(list, fmt.Sprintf("%d blind: too few samples for a significant result; %d comparisons need COUNT=%d or more",
+			n, comparisons, enough))
+	}
+	if n := count[suspect]; n > 0 {
+		list = append(list, fmt.Sprintf("%d suspect: worse by %s or more, and significant only without the correction; raise COUNT",
+			n, percent(g.detect)))
+	}
+	if typical > g.detect {
+		list = append(list, fmt.Sprintf("too noisy: half of the comparisons would miss a regression of %s; "+
+			"raise COUNT or BENCHTIME, or use a quieter machine", percent(g.detect)))
+	}
+	lost := slices.DeleteFunc(slices.Clone(missing), func(m unmatched) bool {
+		return !m.lost || g.removed != nil && g.removed.MatchString(m.name)
+	})
+	if len(lost) > 0 {
+		list = append(list, fmt.Sprintf("%d not measured on the new side; if that is intended, match their names with REMOVED=regexp", len(lost)))
+	}
+	return list
 }
 
 func nonzero(x float64) float64 {

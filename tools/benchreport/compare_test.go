@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -39,6 +41,8 @@ func newRand(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
+var defaults = gate{margin: 0.05, alpha: 0.05, detect: 0.5}
+
 func TestVerdicts(t *testing.T) {
 	rng := newRand(t)
 	round := map[string]float64{"MB/s": 100, "CPU-s/GB": 2, "p50-us": 300, "p99-us": 900}
@@ -51,22 +55,22 @@ func TestVerdicts(t *testing.T) {
 		return out
 	}
 	for _, c := range []struct {
-		name       string
-		to         map[string]float64
-		n          int
-		want       string
-		regression bool
+		name string
+		to   map[string]float64
+		n    int
+		want string
+		err  error
 	}{
-		{"slower", scaled("MB/s", 0.7), 10, "CHANGED FOR THE WORSE", true},
-		{"more CPU", scaled("CPU-s/GB", 1.3), 10, "CHANGED FOR THE WORSE", true},
-		{"faster", scaled("MB/s", 1.4), 10, "changed for the better", false},
-		{"within the margin", scaled("MB/s", 0.98), 10, "not changed beyond noise and margin\n", false},
-		{"too few", scaled("MB/s", 0.5), 3, "too few values", false},
+		{"slower", scaled("MB/s", 0.7), 10, "CHANGED FOR THE WORSE", errRegression},
+		{"more CPU", scaled("CPU-s/GB", 1.3), 10, "CHANGED FOR THE WORSE", errRegression},
+		{"faster", scaled("MB/s", 1.4), 10, "changed for the better", nil},
+		{"within the margin", scaled("MB/s", 0.98), 10, "not changed beyond noise and margin\n", nil},
+		{"too few", scaled("MB/s", 0.5), 3, "4 comparisons need COUNT=5 or more\nverdict: INCONCLUSIVE", errInconclusive},
 	} {
 		base, next := writeRun(t, rng, "A/x=1", c.n, round, 0.001), writeRun(t, rng, "A/x=1", c.n, c.to, 0.001)
 		var out bytes.Buffer
-		err := compareFiles(base, next, 0.05, 0.05, &out)
-		if errors.Is(err, errRegression) != c.regression || err != nil && !c.regression || !strings.Contains(out.String(), c.want) {
+		err := compareFiles(base, next, defaults, &out)
+		if !errors.Is(err, c.err) || !strings.Contains(out.String(), c.want) {
 			t.Errorf("%s: %v\n%s", c.name, err, out.String())
 		}
 	}
@@ -82,9 +86,47 @@ func TestNoisyRunReportsDetectableChange(t *testing.T) {
 	}
 	changes, missing := compare(values(100), values(105), 0.05, 0.05)
 	var out bytes.Buffer
-	if err := verdict(changes, missing, 0.05, 0.05, &out); err != nil || !strings.Contains(out.String(),
+	if err := verdict(changes, missing, defaults, &out); err != nil || !strings.Contains(out.String(),
 		"margin, but half of the comparisons would have missed a change of less than ") {
 		t.Errorf("%v\n%s", err, out.String())
+	}
+}
+
+func TestGateNeedsEvidence(t *testing.T) {
+	times := func(name string, values ...float64) (all set) {
+		for _, v := range values {
+			all = append(all, result{name: name, values: map[string]float64{"ns/op": v}})
+		}
+		return all
+	}
+	steady := []float64{100, 101, 102, 103, 104, 105, 106, 107}
+	var others set // enough comparisons for the correction to matter
+	for i := range 30 {
+		others = append(others, times(fmt.Sprint("Other", i), steady...)...)
+	}
+	removed := defaults
+	removed.removed = regexp.MustCompile("^A$")
+	noisy := times("A", 10, 50, 100, 150, 200, 300, 400, 800)
+	for _, c := range []struct {
+		name     string
+		old, new set
+		gate     gate
+		want     string // the reason to be inconclusive
+	}{
+		{"an outlier hides a slowdown", slices.Concat(others, times("A", 1, 1, 1, 1, 1, 1, 1, 999)),
+			slices.Concat(others, times("A", steady...)), defaults, "1 suspect"},
+		{"one benchmark has few samples", slices.Concat(others, times("A", 1)), slices.Concat(others, times("A", 99)), defaults, "1 blind"},
+		{"noise", noisy, noisy, defaults, "too noisy"},
+		{"a benchmark is missing", slices.Concat(others, times("A", steady...)), others, defaults, "1 not measured"},
+		{"a benchmark was removed", slices.Concat(others, times("A", steady...)), others, removed, ""},
+		{"a benchmark is new", others, slices.Concat(others, times("A", steady...)), defaults, ""},
+	} {
+		var out bytes.Buffer
+		changes, missing := compare(c.old, c.new, c.gate.margin, c.gate.alpha)
+		err := verdict(changes, missing, c.gate, &out)
+		if errors.Is(err, errInconclusive) != (c.want != "") || errors.Is(err, errRegression) || !strings.Contains(out.String(), c.want) {
+			t.Errorf("%s: %v\n%s", c.name, err, out.String())
+		}
 	}
 }
 
@@ -94,7 +136,7 @@ func TestThroughputIgnoredAtFixedRate(t *testing.T) {
 	base := writeRun(t, rng, "A/rate=1", 8, map[string]float64{"MB/s": 100, "CPU-s/GB": 1}, 0)
 	next := writeRun(t, rng, "A/rate=1", 8, map[string]float64{"MB/s": 10, "CPU-s/GB": 1}, 0)
 	var out bytes.Buffer
-	if err := compareFiles(base, next, 0.05, 0.05, &out); err != nil || strings.Contains(out.String(), "MB/s") {
+	if err := compareFiles(base, next, defaults, &out); err != nil || strings.Contains(out.String(), "MB/s") {
 		t.Errorf("%v\n%s", err, out.String())
 	}
 }

@@ -12,7 +12,8 @@ type size struct{ Title, record string }
 
 var sizes = []size{{"small, 100 B", "100B"}, {"medium, 1 KiB", "1KiB"}, {"large, 10 KiB", "10KiB"}}
 
-// target is a performance target. SIZE in the benchmark name stands for the record size.
+// target is a performance target. SIZE in the benchmark name stands for the record size. A benchmark without it has
+// small records only.
 type target struct {
 	what, bench, unit string
 	limit             float64
@@ -25,6 +26,7 @@ const (
 	endToEnd  = "E2E_Latency/durability=fsync/record=SIZE/rate=10000/partitions=4"
 	producing = "Producer_Throughput/client=franz-go/durability=fsync/record=SIZE/codec=none/partitions=10"
 	consuming = "Consumer_Throughput/client=franz-go/durability=fsync/record=SIZE/codec=none/partitions=10"
+	clustered = "Failover/event=throughput"
 )
 
 var targets = []target{
@@ -34,6 +36,7 @@ var targets = []target{
 	{"end-to-end latency p99.9", endToEnd, "p99.9-us", 100, false, 1e-3, "ms"},
 	{"one producer", producing, "records/s", 10_000, true, 1, "msgs/s"},
 	{"one consumer", consuming, "records/s", 10_000, true, 1, "msgs/s"},
+	{"three brokers, three replicas", clustered, "p50-records/s", 100_000, true, 1, "msgs/s"},
 	{"broker CPU at 10,000 msgs/s", endToEnd, "cores", 1, false, 1, "cores"},
 	{"broker peak memory at 10,000 msgs/s", endToEnd, "peak-RSS-MiB", 500, false, 1.048576, "MB"},
 	{"network overhead, produce", producing, "overhead-%", 10, false, 1, "%"},
@@ -44,7 +47,7 @@ var targets = []target{
 func (t *target) measured(s set, z size) (float64, bool) {
 	r, ok := s.find(strings.ReplaceAll(t.bench, "SIZE", z.record))
 	v, has := r.values[t.unit]
-	return v * t.scale, ok && has
+	return v * t.scale, ok && has && (z == sizes[0] || strings.Contains(t.bench, "SIZE"))
 }
 
 // bound formats the limit, such as " < 5 ms".
@@ -175,7 +178,7 @@ func (d *doc) targets(s set) {
 	d.line("")
 	d.line("## Targets")
 	d.line("")
-	d.line("Every record is flushed to disk before it is acknowledged (`durability=fsync`). Latency runs from a record's scheduled send time, at 10,000 records/s, until a consumer receives it. It comes from `BenchmarkE2E_Latency`; throughput and overhead come from `BenchmarkProducer_Throughput` and `BenchmarkConsumer_Throughput` with `client=franz-go`.")
+	d.line("Every record is flushed to disk before it is acknowledged (`durability=fsync`). Latency runs from a record's scheduled send time, at 10,000 records/s, until a consumer receives it. It comes from `BenchmarkE2E_Latency`; throughput and overhead come from `BenchmarkProducer_Throughput` and `BenchmarkConsumer_Throughput` with `client=franz-go`. The throughput of three brokers comes from `BenchmarkFailover`.")
 	d.line("")
 	d.line("| target | %s | %s | %s |", sizes[0].Title, sizes[1].Title, sizes[2].Title)
 	d.line("|---|---|---|---|")
@@ -201,7 +204,7 @@ func (d *doc) targets(s set) {
 			if v, ok := t.measured(s, z); ok && t.limitUnit == "ms" {
 				latency.bars = append(latency.bars,
 					bar{label: z.Title + ", " + strings.TrimPrefix(t.what, "end-to-end latency "), value: v, mark: t.limit})
-			} else if ok && t.limitUnit == "msgs/s" {
+			} else if ok && t.limitUnit == "msgs/s" && t.bench != clustered {
 				rates.bars = append(rates.bars, bar{label: t.what + ", " + z.Title, value: v, mark: t.limit})
 			}
 		}

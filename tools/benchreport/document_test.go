@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -49,7 +50,7 @@ func TestDocumentIsCurrent(t *testing.T) {
 func record(t *testing.T, dir, file, date string, lines ...string) string {
 	t.Helper()
 	name := filepath.Join(dir, file)
-	text := "commit: c-" + file + "\ndate: " + date + "\npkg: example.com/bench\n" + strings.Join(lines, "\n") + "\n"
+	text := "# commit: c-" + file + "\n# date: " + date + "\npkg: example.com/bench\n" + strings.Join(lines, "\n") + "\n"
 	if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +62,8 @@ func TestTargetsUseNewestRun(t *testing.T) {
 	const bench = "BenchmarkE2E_Latency/durability=fsync/record=100B/rate=10000/partitions=4-2 7 "
 	record(t, dir, "b-old.txt", "2026-01-01T00:00:00Z", bench+"1000 p50-us 1000 p95-us 1000 p99-us")
 	record(t, dir, "a-new.txt", "2026-01-02T00:00:00Z", bench+"5000 p50-us 7000 p95-us 8000 p99-us 0.5 cores",
-		bench+"6000 p50-us", bench+"9000 p50-us") // the median of repeated lines is used
+		bench+"6000 p50-us", bench+"9000 p50-us", // the median of repeated lines is used
+		"BenchmarkFailover/event=throughput-2 1 90000 p50-records/s")
 	files, err := documents(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -72,6 +74,7 @@ func TestTargetsUseNewestRun(t *testing.T) {
 		"| end-to-end latency p95 < 20 ms | 7.00 | not measured | not measured |",
 		"| end-to-end latency p99.9 < 100 ms | not measured |",
 		"| broker CPU at 10,000 msgs/s < 1 cores | 0.50 |",
+		"| three brokers, three replicas > 100000 msgs/s | **90.0k, missed** | not measured | not measured |",
 		"c-a-new.txt",
 	} {
 		if !strings.Contains(text, want) {
@@ -80,6 +83,23 @@ func TestTargetsUseNewestRun(t *testing.T) {
 	}
 	if strings.Contains(text, "b-old") {
 		t.Error("the older run is still shown")
+	}
+}
+
+// benchstat compares only results whose configuration lines are equal, so ours are just those that go test writes.
+func TestRecordedResultsCanBeCompared(t *testing.T) {
+	configuration := regexp.MustCompile(`(?m)^([a-z][^\sA-Z]*):\s`)
+	runs, _ := filepath.Glob("../../bench/results/*.txt") // the pattern is valid
+	for _, name := range runs {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range configuration.FindAllStringSubmatch(string(text), -1) {
+			if !slices.Contains([]string{"goos", "goarch", "pkg", "cpu"}, m[1]) {
+				t.Errorf(`%s has the configuration line %q: print it as a comment, "# %[2]s: …"`, name, m[1])
+			}
+		}
 	}
 }
 

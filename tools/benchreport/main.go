@@ -1,6 +1,7 @@
 // Benchreport turns results in the Go benchmark format into tables, plots and comparisons.
 //
 //	benchreport report -o DIR FILE…           a self-contained DIR/benchmarks.html, and DIR/benchmarks.md
+//	benchreport storage FILE…                 the storage suite's main figures, for a terminal
 //	benchreport docs                          docs/reference/benchmarks.md and its plots, from bench/results
 //	benchreport compare -margin 0.05 BASE NEW significant changes, and the smallest detectable ones
 //
@@ -14,6 +15,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -24,16 +26,20 @@ Usage:
   benchreport report [-o DIR] FILE...
       Write a self-contained DIR/benchmarks.html, and DIR/benchmarks.md, from the newest run of each benchmark.
       Default: -o bin/benchmarks.
+  benchreport storage FILE...
+      Print the main figures of the storage suite beside their baselines.
   benchreport docs [-results DIR] [-o DIR]
       Write the manual's benchmarks.md and its plots. Default: -results bench/results -o docs/reference.
-  benchreport compare [-margin 0.05] [-alpha 0.05] BASE NEW
+  benchreport compare [-margin 0.05] [-alpha 0.05] [-detect 0.5] [-removed REGEXP] BASE NEW
       Compare two files with several samples of each benchmark. -margin is the tolerated change, as a fraction.
-      -alpha is the probability of any false positive over all comparisons.
+      -alpha is the probability of any false positive over all comparisons. The samples must be good enough to
+      detect a regression of the size -detect. -removed matches the benchmarks that NEW lacks on purpose.
 
 Exit code:
   0  success; no regression
   1  compare found a significant regression beyond the margin
   2  usage error, or an unreadable file
+  3  compare is inconclusive: it could have missed a regression
 `
 
 func main() {
@@ -42,15 +48,18 @@ func main() {
 		return
 	}
 	fmt.Fprintln(os.Stderr, "benchreport:", err)
-	if errors.Is(err, errRegression) {
+	switch {
+	case errors.Is(err, errRegression):
 		os.Exit(1)
+	case errors.Is(err, errInconclusive):
+		os.Exit(3)
 	}
 	os.Exit(2)
 }
 
 func run(args []string, out, errs io.Writer) error {
 	if len(args) == 0 {
-		return errors.New("want a command: report, docs or compare (see --help)")
+		return errors.New("want a command: report, storage, docs or compare (see --help)")
 	}
 	f := flag.NewFlagSet("benchreport "+args[0], flag.ContinueOnError)
 	f.SetOutput(errs)
@@ -65,13 +74,22 @@ func run(args []string, out, errs io.Writer) error {
 			return err
 		}
 		if f.NArg() == 0 {
-			return errors.New("report: want at least one results file")
+			return errors.New("report: no results; run a suite first, such as make benchmark-storage")
 		}
 		s, err := readFiles(f.Args())
 		if err != nil {
 			return err
 		}
 		return writeReport(s.newest(), *dir, errs)
+	case "storage":
+		if err := f.Parse(args[1:]); err != nil {
+			return err
+		}
+		s, err := readFiles(f.Args())
+		if err != nil {
+			return err
+		}
+		return writeStorage(s.newest(), out)
 	case "docs":
 		results := f.String("results", "bench/results", "directory of results")
 		dir := f.String("o", "docs/reference", "output directory for benchmarks.md and its plots")
@@ -90,17 +108,23 @@ func run(args []string, out, errs io.Writer) error {
 		fmt.Fprintf(errs, "written: %s and %d plots\n", filepath.Join(*dir, "benchmarks.md"), len(files)-1)
 		return nil
 	case "compare":
-		margin := f.Float64("margin", 0.05, "tolerated change, as a fraction")
-		alpha := f.Float64("alpha", 0.05, "probability of any false positive over all comparisons")
+		var g gate
+		f.Float64Var(&g.margin, "margin", 0.05, "tolerated change, as a fraction")
+		f.Float64Var(&g.alpha, "alpha", 0.05, "probability of any false positive over all comparisons")
+		f.Float64Var(&g.detect, "detect", 0.5, "regression that must be detectable, as a fraction")
+		f.Func("removed", "benchmarks that NEW lacks on purpose", func(pattern string) (err error) {
+			g.removed, err = regexp.Compile(pattern)
+			return err
+		})
 		if err := f.Parse(args[1:]); err != nil {
 			return err
 		}
-		if f.NArg() != 2 || *margin < 0 || *alpha <= 0 || *alpha >= 1 {
-			return errors.New("compare: want two files, BASE and NEW, a -margin of 0 or more and an -alpha between 0 and 1")
+		if f.NArg() != 2 || g.margin < 0 || g.alpha <= 0 || g.alpha >= 1 || g.detect <= 0 {
+			return errors.New("compare: want two files, BASE and NEW, a -margin of 0 or more, an -alpha between 0 and 1 and a positive -detect")
 		}
-		return compareFiles(f.Arg(0), f.Arg(1), *margin, *alpha, out)
+		return compareFiles(f.Arg(0), f.Arg(1), g, out)
 	}
-	return fmt.Errorf("unknown command %q: want report, docs or compare (see --help)", args[0])
+	return fmt.Errorf("unknown command %q: want report, storage, docs or compare (see --help)", args[0])
 }
 
 // documents returns benchmarks.md and its plots for the results in dir.

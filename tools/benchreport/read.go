@@ -1,11 +1,13 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,19 +31,23 @@ type result struct {
 	values  map[string]float64 // by unit
 }
 
-// configKeys lists the configuration lines to show, in order.
-var configKeys = []string{"commit", "date", "machine", "processor", "cores", "memory", "kernel", "governor",
+// configKeys lists the facts of a run to show, in order.
+var configKeys = []string{"incomplete", "commit", "date", "machine", "processor", "cores", "memory", "kernel", "governor",
 	"filesystem", "disk", "go", "load", "preflight", "durability", "memory-before", "page-cache", "settings", "sustained",
 	"idle", "version-kafka", "version-baseline", "command"}
 
-// readFiles parses results files. A malformed line is an error that names its position.
+// factComment matches a fact of a run, "# commit: abc". Facts are comments so that benchstat ignores them.
+var factComment = regexp.MustCompile(`(?m)^# ([a-z][^\sA-Z]*: )`)
+
+// readFiles parses results files, and reads their facts as configuration lines. A malformed line is an error that names
+// its position.
 func readFiles(names []string) (s set, err error) {
 	for _, name := range names {
-		f, err := os.Open(name)
+		text, err := os.ReadFile(name)
 		if err != nil {
 			return nil, err
 		}
-		r := benchfmt.NewReader(f, name)
+		r := benchfmt.NewReader(bytes.NewReader(factComment.ReplaceAll(text, []byte("$1"))), name)
 		for r.Scan() {
 			switch rec := r.Result().(type) {
 			case *benchfmt.SyntaxError:
@@ -56,7 +62,6 @@ func readFiles(names []string) (s set, err error) {
 		if err == nil {
 			err = r.Err()
 		}
-		_ = f.Close() // read-only
 		if err != nil {
 			return nil, fmt.Errorf("reading results: %w", err)
 		}

@@ -36,7 +36,7 @@ func writeReport(s set, dir string, errs io.Writer) error {
 
 // view is the model for both formats.
 type view struct {
-	Targets  []targetRow // only those that were measured
+	Targets  []targetRow // empty if none was measured
 	Sizes    []size
 	Runs     []origin
 	Families []family
@@ -92,22 +92,22 @@ func newView(s set) view {
 	return v
 }
 
-// targetRows omits targets that were not measured for any size.
+// targetRows returns all targets, or none if the results measure none.
 func targetRows(s set) (out []targetRow) {
+	measured := false
 	for _, t := range targets {
-		one, any := targetRow{What: t.what + t.bound()}, false
+		one := targetRow{What: t.what + t.bound()}
 		for _, z := range sizes {
-			v, ok := t.measured(s, z)
-			if !ok {
-				one.Cells = append(one.Cells, targetCell{Text: "not measured"})
-				continue
+			cell := targetCell{Text: "not measured"}
+			if v, ok := t.measured(s, z); ok {
+				cell, measured = targetCell{Text: number(v), Missed: !t.met(v)}, true
 			}
-			any = true
-			one.Cells = append(one.Cells, targetCell{Text: number(v), Missed: !t.met(v)})
+			one.Cells = append(one.Cells, cell)
 		}
-		if any {
-			out = append(out, one)
-		}
+		out = append(out, one)
+	}
+	if !measured {
+		return nil
 	}
 	return out
 }
