@@ -80,7 +80,8 @@ type File interface {
 	// Sync makes the data written so far durable, and the size (fdatasync).
 	Sync() error
 	// Allocate preallocates size bytes without changing the file's length, so that later writes below size cannot hit a
-	// full disk. It does nothing if the file system lacks support; a Reserver reports that.
+	// full disk. It does not fill holes below the length. It does nothing if the file system lacks support; a Reserver
+	// reports that.
 	Allocate(size int64) error
 	// Truncate sets the length.
 	Truncate(size int64) error

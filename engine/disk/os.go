@@ -136,8 +136,6 @@ func (o *osFile) Allocate(size int64) error {
 	return err
 }
 
-func (o *osFile) Truncate(size int64) error { return o.f.Truncate(size) }
-
 func (o *osFile) Size() (int64, error) {
 	st, err := o.f.Stat()
 	if err != nil {

@@ -19,7 +19,8 @@ type osFile struct {
 	f  *os.File
 	fd int // of f, which is never swapped; valid until Close
 
-	cacheOnly atomic.Bool // the file system cannot write uncached
+	cacheOnly atomic.Bool  // the file system cannot write uncached
+	reserved  atomic.Int64 // the end of what Reserve has allocated since the last Truncate
 }
 
 // blockBytes returns the unit of a file system's block counts.
@@ -165,12 +166,27 @@ func (o *osFile) Sync() error {
 	}
 }
 
-// Reserve implements Reserver.
+// Truncate implements File. It frees preallocated space too.
+func (o *osFile) Truncate(size int64) error {
+	defer o.reserved.Store(0)
+	return o.f.Truncate(size)
+}
+
+// Reserve implements Reserver. It asks only for what the file lacks, because XFS demands free space for the whole
+// range, even for the part that is allocated.
 func (o *osFile) Reserve(size int64) (reserved bool, err error) {
+	from := o.reserved.Load()
+	if from == 0 {
+		if from, err = o.Size(); err != nil {
+			return false, err
+		}
+	}
+	from = max(min(from, size-1), 0) // an empty range is an error, and would not tell whether the call is supported
 	for {
-		err := unix.Fallocate(o.fd, unix.FALLOC_FL_KEEP_SIZE, 0, size)
+		err := unix.Fallocate(o.fd, unix.FALLOC_FL_KEEP_SIZE, from, size-from)
 		switch err {
 		case nil:
+			o.reserved.Store(max(o.reserved.Load(), size))
 			return true, nil
 		case unix.EOPNOTSUPP, unix.ENOSYS:
 			return false, nil

@@ -52,6 +52,8 @@ func (o *osFile) WriteVec(bufs [][]byte, off int64) error {
 }
 
 // Sync flushes the drive's cache too: on macOS, where fsync does not, os.File.Sync uses F_FULLFSYNC.
+func (o *osFile) Truncate(size int64) error { return o.f.Truncate(size) }
+
 func (o *osFile) Sync() error { return o.f.Sync() }
 
 // Reserve implements Reserver. It never reserves, so callers write zeros where they need a guarantee.
