@@ -100,7 +100,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} holds {{ $value | humanizePercentage }} of the {{ $labels.resource }} that its limits allow"
-          do: "Raise the open-file limit or the memory limit, add brokers, or delete topics, groups or ACLs."
+          do: "Raise the open-file limit, the memory limit or, for mappings, vm.max_map_count; add brokers; or delete topics, groups or ACLs."
 
       - alert: StreamBusNoController
         expr: streambus_controller_known == 0

@@ -13,6 +13,8 @@ type housekeeper struct {
 	e          *Engine
 	expiration atomic.Int64  // set by RememberProducers, in ns
 	lastExpiry time.Duration // time of the last producer expiration, by Volume.Elapsed
+
+	outOfMappings bool // see watchMappings
 }
 
 // run applies retention periodically until the engine stops.
@@ -29,6 +31,7 @@ func (x *housekeeper) run() {
 		case <-tick.C:
 			e.housekeeper.check(e.vol.SteadyTime(), e.vol.Elapsed())
 			e.housekeeper.recountCorruption()
+			e.housekeeper.watchMappings()
 		}
 	}
 }

@@ -20,7 +20,7 @@ import (
 //	M4  Bytes must not be used after Close. The owner counts references.
 //	M5  A cold page blocks a whole scheduler thread, not just a goroutine, so Map populates the mapping. Pages can
 //	    still be evicted under memory pressure, so map small, hot files (indexes), not logs.
-//	M6  The kernel allows 65,530 mappings per process (vm.max_map_count). Beyond that Map fails with ENOMEM, and
+//	M6  The kernel limits a process's mappings (vm.max_map_count). Beyond MapBudget, Map fails with ENOMEM, and
 //	    the caller falls back to reading.
 //
 // Passing mapped bytes to a system call is safe: it returns EFAULT where a load would fault.
@@ -54,7 +54,7 @@ type Mapping struct {
 
 var mappings, arenas atomic.Int64
 
-// Held returns the number of open Mappings and Arenas in the process, for leak tests and M6.
+// Held returns the number of open Mappings and Arenas in the process, for leak tests.
 func Held() (maps, arenaCount int64) { return mappings.Load(), arenas.Load() }
 
 func newMapping(b []byte, unmap func() error) *Mapping {

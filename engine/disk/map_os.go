@@ -31,14 +31,22 @@ func (OS) Map(name string) (*Mapping, error) {
 	if size == 0 { // mmap(2) refuses a length of 0
 		return newMapping([]byte{}, func() error { return nil }), nil
 	}
-	m, err := mmap.MapRegion(f, int(size), mmap.RDONLY, 0, 0)
-	if err != nil {
+	if err := takeMapping(size); err != nil {
 		return nil, &fs.PathError{Op: "mmap", Path: name, Err: err}
 	}
-	if err := populate(m); err != nil {
-		return nil, errors.Join(&fs.PathError{Op: "mmap", Path: name, Err: fmt.Errorf("populate: %w", err)}, m.Unmap())
+	m, err := mmap.MapRegion(f, int(size), mmap.RDONLY, 0, 0)
+	if err != nil {
+		returnMapping()
+		return nil, &fs.PathError{Op: "mmap", Path: name, Err: err}
 	}
-	return newMapping(m, m.Unmap), nil
+	unmap := func() error {
+		defer returnMapping()
+		return m.Unmap()
+	}
+	if err := populate(m); err != nil {
+		return nil, errors.Join(&fs.PathError{Op: "mmap", Path: name, Err: fmt.Errorf("populate: %w", err)}, unmap())
+	}
+	return newMapping(m, unmap), nil
 }
 
 // touch faults in every page by reading it.

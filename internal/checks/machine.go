@@ -250,7 +250,7 @@ func (s system) maps() Result {
 		Current: s.line("proc/sys/vm/max_map_count"), Severity: Warning, Passed: true}
 	if n, err := strconv.ParseInt(r.Current, 10, 64); err == nil && n < minMapCount {
 		r.Passed, r.Do = false, fmt.Sprintf("beyond about %d segments, a broker loads indexes into memory instead of mapping them: sudo sysctl vm.max_map_count=%d",
-			n/2, minMapCount)
+			n*3/8, minMapCount) // three quarters of the limit, and two mappings each
 	}
 	return r
 }

@@ -69,7 +69,7 @@ func (c *content) bytes() []byte {
 // Open maps a segment's index files and validates their length, the order and bounds of the first and last entries,
 // and, with b.Sums, every byte. Mapping populates the pages, so the checks need no further reads.
 //
-// If the FS cannot map, or the kernel's mapping limit is reached, the files are read into the heap. Errors: ErrCorrupt
+// If the FS cannot map, or the budget of mappings is used up, the files are read into the heap. Errors: ErrCorrupt
 // (rebuild the index), fs.ErrNotExist, I/O errors.
 func Open(d disk.FS, dir string, base batch.Offset, b Bounds) (*Files, error) {
 	x := &Files{base: base, size: b.Size}

@@ -3,6 +3,7 @@ package metrics
 import (
 	"github.com/streambus/streambus/broker/internal/coordination/group"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -147,6 +148,8 @@ func (e *emitter) capacity(r *Sources, local replicaStats) {
 	}
 	report("replicas", int64(local.total), int64(r.MaxReplicas()))
 	report("segments", int64(r.Engine.OpenSegments()), int64(r.Capacity.Segments()))
+	mappings, mapBudget := disk.MapBudget()
+	report("mappings", mappings, mapBudget)
 	report("metadata_bytes", r.Image().Bytes(), r.Capacity.MetadataBytes())
 	b := r.Budgets
 	report("group_bytes", b.Groups.Used(), b.Groups.Limit)
