@@ -19,6 +19,8 @@ type OS struct{}
 
 var _ FS = OS{}
 
+const fileMode, dirMode = 0o640, 0o750
+
 // Create implements FS.
 func (OS) Create(name string) (File, error) {
 	return openOS(name, os.O_RDWR|os.O_CREATE|os.O_EXCL)
@@ -28,7 +30,10 @@ func (OS) Create(name string) (File, error) {
 func (OS) Open(name string) (File, error) { return openOS(name, os.O_RDWR) }
 
 func openOS(name string, flag int) (File, error) {
-	f, err := os.OpenFile(name, flag|unix.O_CLOEXEC, 0o640)
+	f, err := os.OpenFile(name, flag|unix.O_CLOEXEC, fileMode)
+	if err == nil && flag&os.O_EXCL != 0 {
+		err = giveAway(f)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +47,7 @@ func (OS) Rename(oldName, newName string) error { return os.Rename(oldName, newN
 func (OS) Remove(name string) error { return os.Remove(name) }
 
 // MkdirAll implements FS.
-func (OS) MkdirAll(name string) error { return os.MkdirAll(name, 0o750) }
+func (OS) MkdirAll(name string) error { return mkdirAll(name) }
 
 // ReadDir implements FS.
 func (OS) ReadDir(name string) ([]Entry, error) {
@@ -94,7 +99,7 @@ const lockTimeout = 2 * time.Second
 
 // Lock implements FS with flock. The file holds the holder's process ID, for the error that other processes report.
 func (OS) Lock(name string) (io.Closer, error) {
-	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|unix.O_CLOEXEC, 0o640)
+	f, err := openOrCreate(name)
 	if err != nil {
 		return nil, err
 	}

@@ -132,6 +132,7 @@ The broker must be stopped. Exit codes: 0 no corruption remains, 1 corruption re
 			if dry && (newMetadata || newQuorum || len(giveUp) > 0) {
 				return fmt.Errorf("%w: --give-up, --new-metadata and --new-quorum do not support --dry-run", errUsage)
 			}
+			keepOwner(c.ErrOrStderr(), args[0])
 			if newQuorum {
 				if err := runRecovery(c, args[0], f, broker.ForceNewQuorum); err != nil {
 					return failure{err}

@@ -41,7 +41,8 @@ A backup with missing or corrupt objects is refused, unless you pass --allow-mis
 the offsets of such an object, and must seek past it. A compacted topic lacks its updates, so older values can return. A
 partition without its manifest starts empty, and its other objects are deleted after remote.backup.retention.ms.
 
-DIR must be new or empty. The command verifies it before it exits; if it is interrupted, run it again.
+DIR must be new or empty. The command verifies it before it exits; if it is interrupted, run it again. When root runs it,
+the files belong to the owner of DIR or, if DIR is new, of its parent.
 
 ` + bucketHelp,
 		Example: `  streambus restore s3://backups/prod --data-dir /var/lib/streambus
@@ -68,6 +69,7 @@ DIR must be new or empty. The command verifies it before it exits; if it is inte
 		case o.ReadOnly && o.Force:
 			return fmt.Errorf("%w: --force takes over the bucket, and --read-only leaves it alone; pass only one", errUsage)
 		}
+		keepOwner(c.ErrOrStderr(), o.Dir)
 		return run(c, args)
 	}
 	flags.add(c)
