@@ -1,0 +1,91 @@
+package broker_test
+
+import (
+	"testing"
+
+	"github.com/streambus/streambus/broker/internal/cluster/control"
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// The simulator takes what replicas report in an election from its model. This test takes each fact from a real broker.
+// The partition's only eligible replica is down, so nothing repairs the other or admits it to the ISR.
+func TestElectionFacts(t *testing.T) {
+	t.Parallel()
+	for name, x := range map[string]struct {
+		happens func(c *orders) // to broker 1, which is stopped before and afterwards
+		differs func(*control.Log)
+	}{
+		"intact": {func(*orders) {}, func(*control.Log) {}},
+		"corrupt": {func(c *orders) {
+			segment := logFiles(c.t, c.dirs[0], "orders-0", ".log")[0]
+			content, err := disk.ReadFile(diskOf(c.dirs[0]), segment, 1<<20)
+			if err != nil {
+				c.t.Fatal(err)
+			}
+			flip(c.t, diskOf(c.dirs[0]), segment, len(content)/2)
+		}, func(l *control.Log) { l.Partial = true }},
+		"in its initial sync": {beginInitialSync, func(l *control.Log) { l.Partial = true }},
+		"missing": {func(c *orders) { removeLog(c.t, c.dirs[0], "orders-0") },
+			func(l *control.Log) { *l = control.Log{Offline: true} }},
+		"rolled back": {func(c *orders) {
+			old := c.snapshot(0) // of a clean shutdown, so only the quorum can tell that it is old
+			c.start(0)
+			createReplicated(c.t, c.brokers[0].admin(), 1, "later")
+			c.brokers[0].stop()
+			memDisks.Store(c.dirs[0], old)
+		}, func(l *control.Log) { l.Suspect = true }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := startOrders(t, []int32{1}, "min.insync.replicas=1")
+			c.add(memDir(t))
+			adm := c.brokers[1].admin()
+			reassign(t, adm, "orders", 1, 4)
+			epoch := c.await(2).LeaderEpoch
+			c.write()
+			var start kadm.Offsets
+			start.AddOffset("orders", 0, 1, -1)
+			if deleted, err := adm.DeleteRecords(within(t, testTimeout), start); err != nil || deleted.Error() != nil {
+				t.Fatal(deleted, err)
+			}
+			want := c.brokers[0].ElectionReport("orders")
+			if int32(want.LastEpoch) != epoch || want != (control.Log{LastEpoch: want.LastEpoch, Start: 1, End: 3, Committed: 3}) {
+				t.Fatalf("in leader epoch %d, the leader reports %+v", epoch, want)
+			}
+			c.brokers[0].stop()
+			c.write()
+			c.brokers[3].stop()
+
+			x.happens(c)
+			c.start(0)
+			x.differs(&want)
+			var got control.Log
+			testenv.Eventually(t, "broker 1 reports", func() bool {
+				got = c.brokers[0].ElectionReport("orders")
+				return got != control.Log{}
+			})
+			if got != want {
+				t.Errorf("broker 1 reports %+v, want %+v", got, want)
+			}
+		})
+	}
+}
+
+// beginInitialSync leaves broker 1's log as a stop during its initial sync does.
+func beginInitialSync(c *orders) {
+	fs := diskOf(c.dirs[0])
+	e, err := engine.Open(c.t.Context(), engine.Options{FS: fs, Dir: c.dirs[0], CommitFileBytes: engine.CommitFileBytes(fs, c.dirs[0])})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	l, err := e.OpenLog("orders-0", engine.LogOptions{Replicated: true})
+	if err == nil {
+		err = engine.ReplicaOf(l).BeginInitialSync(0)
+	}
+	if closed := e.Close(); err != nil || closed != nil {
+		c.t.Fatal(err, closed)
+	}
+}
