@@ -113,7 +113,7 @@ func (x *segmentList) rollOld(now time.Time, elapsed time.Duration) error {
 		l.mu.Unlock()
 		return nil
 	}
-	return t.roll()
+	return t.roll(l.opts().reclaimUse())
 }
 
 // jitter returns how long before SegmentAge the segment is rolled. It is pseudo-random and stable for a segment.

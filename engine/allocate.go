@@ -88,7 +88,7 @@ func (x *segmentList) makeSpace(n need) error {
 		return nil
 	}
 	if x.mustRoll(n) {
-		return t.roll()
+		return t.roll(l.opts().spaceUse())
 	}
 	seg, end := x.list[len(x.list)-1].seg, x.tail+n.bytes
 	l.mu.Unlock()
@@ -97,12 +97,12 @@ func (x *segmentList) makeSpace(n need) error {
 
 // roll starts a new segment. Appends are paused meanwhile, so it starts at the next offset. The caller holds mu, and
 // roll releases it.
-func (t segmentListLock) roll() error {
+func (t segmentListLock) roll(use volume.Use) error {
 	l := t.l
 	l.core.Pause()
 	base, empty := l.core.Next, l.core.Start == l.core.Next
 	l.mu.Unlock()
-	seg, err := t.create(base, empty)
+	seg, err := t.create(base, use, empty)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
@@ -118,12 +118,15 @@ func (t segmentListLock) roll() error {
 	return nil
 }
 
-// create creates an empty segment. One that replaces all others may use the reserve, since it lets their space be
-// freed.
-func (t segmentListLock) create(base batch.Offset, replaces bool) (*segment.Segment, error) {
+// create creates an empty segment. One that replaces all others may use the whole reserve, since it lets their space
+// be freed.
+func (t segmentListLock) create(base batch.Offset, use volume.Use, replaces bool) (*segment.Segment, error) {
 	l := t.l
 	defer l.e.allocWaits.Begin()()
-	if err := l.e.vol.CheckSpace(minStep, l.opts().Reserve || replaces); err != nil {
+	if replaces {
+		use = volume.Checkpoint
+	}
+	if err := l.e.vol.CheckSpace(minStep, use); err != nil {
 		return nil, err
 	}
 	if err := l.e.checkSegmentLimit(l.opts().Reserve || replaces); err != nil {
@@ -149,7 +152,7 @@ func (x *segmentList) rollEmpty(to batch.Offset) error {
 		l.mu.Unlock()
 		return nil
 	}
-	return t.roll()
+	return t.roll(l.opts().reclaimUse())
 }
 
 // runsShort reports whether to preallocate now, so that Append need not wait later. The caller holds mu.
@@ -187,7 +190,7 @@ const (
 	maxStep = 16 << 20
 )
 
-// reserve preallocates the segment to at least need bytes.
+// reserve preallocates the segment to at least need bytes. If the usual step does not fit, it takes the smallest.
 func (t segmentListLock) reserve(seg *segment.Segment, need int64) error {
 	l := t.l
 	had := seg.Allocated() // only the holder of this lock changes it
@@ -196,10 +199,16 @@ func (t segmentListLock) reserve(seg *segment.Segment, need int64) error {
 		target = max(need, l.opts().SegmentBytes)
 	}
 	defer l.e.allocWaits.Begin()()
-	if err := l.e.vol.CheckSpace(target-had, l.opts().Reserve); err != nil {
-		return err
+	release, ok := l.e.vol.TryClaim(target-had, l.opts().spaceUse())
+	if !ok {
+		target = max(need, min(had+minStep, target))
+		var err error
+		if release, err = l.e.vol.Claim(target-had, l.opts().spaceUse()); err != nil {
+			return err
+		}
 	}
-	if err := seg.Allocate(target); err != nil {
+	err := seg.Allocate(target)
+	if release(); err != nil {
 		return l.e.vol.Classify(err)
 	}
 	l.mu.Lock()

@@ -299,9 +299,6 @@ func (x maintenanceLock) cleanGroup(c *compaction, group []*logSegment) error {
 	if !l.segments.has(group[0]) {
 		return x.trimmed(group)
 	}
-	if err := l.e.vol.CheckSpace(group[0].seg.Size(), l.opts().Reserve); err != nil {
-		return err
-	}
 	w, err := x.writeCleaned(c, group)
 	if err != nil {
 		return err
@@ -346,6 +343,9 @@ func (x maintenanceLock) writeCleaned(c *compaction, group []*logSegment) (w cle
 		if err := x.throttle(len(c.out)); err != nil {
 			return err
 		}
+		if err := l.e.vol.CheckSpace(int64(len(c.out)), l.opts().reclaimUse()); err != nil { // only what is kept must fit
+			return err
+		}
 		err := disk.WriteVecUncached(f, [][]byte{c.out}, w.size)
 		w.size += int64(len(c.out))
 		w.pieces = append(w.pieces, w.size)
@@ -383,7 +383,10 @@ func (x maintenanceLock) writeCleaned(c *compaction, group []*logSegment) (w cle
 		}
 		err = f.Sync()
 	}
-	return w, errors.Join(err, f.Close())
+	if err = errors.Join(err, f.Close()); err != nil {
+		_ = l.dir.DropCleaned(group[0].seg.Base) // it may hold part of the reserve; the next attempt or start tries again
+	}
+	return w, err
 }
 
 // swap replaces a group with its compacted file.

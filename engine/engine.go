@@ -140,7 +140,7 @@ func (e *Engine) start(ctx context.Context) error {
 		FS: e.o.FS, Dir: path.Join(e.o.Dir, logdir.CommitDir), FileBytes: e.o.CommitFileBytes, Files: e.o.CommitFiles,
 		InitialBytes: e.o.CommitInitialBytes,
 		GroupBytes:   e.o.GroupBytes, QueueBytes: e.o.QueueBytes, Placing: e.o.WriteOnceBytes >= 0, Target: &publisher{e: e},
-		Direct: e.direct.Load(), DirectRefused: e.disableDirect,
+		Direct: e.direct.Load(), DirectRefused: e.disableDirect, Claim: e.claimCommitFile,
 	}, r.End)
 	if err != nil {
 		e.closeCaches()

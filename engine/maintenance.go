@@ -62,7 +62,10 @@ func (c maintenanceLock) seal() {
 		if p == nil {
 			return
 		}
-		err := p.seg.Seal(l.e.o.FS, &l.mu, l.id, end, c.limiter(noLimit))
+		err := l.checkSealSpace(p)
+		if err == nil {
+			err = p.seg.Seal(l.e.o.FS, &l.mu, l.id, end, c.limiter(noLimit))
+		}
 		_ = p.seg.Release() // the log or a reader still holds it, or it is deleted
 		switch {
 		case disk.SyncFailed(err): // even for a closed log: the final checkpoint must not record it as durable

@@ -95,7 +95,7 @@ func (x *opener) lookUp() (exists bool, err error) {
 // create makes a new log.
 func (x *opener) create() error {
 	e := x.e
-	if err := e.vol.CheckSpace(minStep, x.o.Reserve); err != nil {
+	if err := e.vol.CheckSpace(minStep, x.o.spaceUse()); err != nil {
 		return err
 	}
 	x.s = commit.LogState{ID: e.catalog.newID(), Name: x.name}

@@ -42,7 +42,7 @@ type Options struct {
 	Replayed            func(frames int) // called periodically by Open with the number of group commits replayed; may be nil
 	// how long an idle idempotent producer's state is kept (RememberProducers); default 24 h
 	ProducerExpiration time.Duration
-	// free space that only logs with LogOptions.Reserve may use (ErrFull); default 64 MiB; -1 = none
+	// free space kept for LogOptions.Reserve and Metadata, and for freeing space (ErrFull); default 64 MiB; -1 = none
 	ReserveBytes int64
 
 	maxProducers int           // limit on producer states over all logs; default 2 << 20; for tests
@@ -151,7 +151,8 @@ type LogOptions struct {
 	MinCompactionLag   time.Duration // minimum age of a record before it is compacted
 	MaxCompactionLag   time.Duration // age at which a record is compacted whatever the ratio; 0: no limit
 	DeleteRetention    time.Duration // how long a tombstone is kept once it could be removed; default 24 h
-	Reserve            bool          // may use ReserveBytes; for the logs that deletions and commits depend on
+	Reserve            bool          // may use half of ReserveBytes, and the last file descriptors; for committed offsets
+	Metadata           bool          // may use nearly all of ReserveBytes; for the log that deletions depend on
 	Levels             codec.Levels  // compression levels for batches that compaction rewrites
 	Earlier            bool          // the log existed in an earlier run, so do not recreate it while any log is lost
 	Tiered             bool          // Replica.SetUploaded bounds retention and compaction

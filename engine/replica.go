@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/logstate"
 	"github.com/streambus/streambus/engine/internal/producer"
 	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/engine/internal/volume"
 )
 
 // Replica is the replication view of a Log, for a leader or a follower. It may be used alongside the Log.
@@ -246,7 +247,7 @@ func (r Replica) RestartWith(at batch.Offset, snapshot []byte) error {
 			return err
 		}
 	}
-	seg, err := a.create(at, true)
+	seg, err := a.create(at, volume.Checkpoint, true)
 	if err != nil {
 		return err
 	}

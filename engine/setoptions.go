@@ -2,8 +2,8 @@ package engine
 
 import "fmt"
 
-// SetOptions changes the options of an open log, concurrently with appends and reads. It ignores Observer, Reserve and
-// Replicated. A size, age or policy applies from the next append or retention check, and an index interval from the
+// SetOptions changes the options of an open log, concurrently with appends and reads. It ignores Observer, Reserve,
+// Metadata and Replicated. A size, age or policy applies from the next append or retention check, and an index interval from the
 // next segment. A batch is acknowledged under the durability in effect when it was appended. A change between Fsync and
 // the other levels flushes the log and writes a checkpoint, and appends wait for that. After an error nothing has
 // changed. Errors: ErrFull (no space for the checkpoint), ErrFailed, ErrClosed.
@@ -28,7 +28,7 @@ func (l *Log) setOptions(o *LogOptions, rerouted bool) (done bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	was := l.opts()
-	o.Observer, o.Reserve, o.Replicated = was.Observer, was.Reserve, was.Replicated
+	o.Observer, o.Reserve, o.Metadata, o.Replicated = was.Observer, was.Reserve, was.Metadata, was.Replicated
 	o.defaults(l.e.o.CommitFileBytes)
 	switch {
 	case l.core.Closed():

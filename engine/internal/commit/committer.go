@@ -53,6 +53,9 @@ type Options struct {
 	Direct        bool
 	DirectRefused func(error)
 
+	// Claim, which may be nil, grants the disk space of an optional file. release is called once it is allocated.
+	Claim func(size int64) (release func(), ok bool)
+
 	Target Target
 }
 

@@ -208,7 +208,7 @@ func (s *supply) newSpare(size int64, background bool) (spareFile, error) {
 	b := s.reserved
 	if b == nil {
 		var err error
-		if b, err = beginSpare(s.o.FS, s.spareName(), size); err != nil {
+		if b, err = s.createSpare(size); err != nil {
 			return spareFile{}, err
 		}
 	}

@@ -21,7 +21,7 @@ import (
 type Options struct {
 	FS      disk.FS
 	Dir     string           // the data directory
-	Reserve int64            // free bytes that CheckSpace keeps in reserve; 0 for none
+	Reserve int64            // free bytes that Records may not use; 0 for none
 	Retry   time.Duration    // delay between retries during a shortage
 	Now     func() time.Time // the wall clock, without a monotonic reading
 	Logger  *slog.Logger
@@ -34,6 +34,7 @@ type Volume struct {
 	times
 	stop      chan struct{}
 	shortages shortages
+	claims    claims
 
 	mu        lock.Mutex
 	err       error // the first error
@@ -46,6 +47,7 @@ type Volume struct {
 func New(o Options) *Volume {
 	v := &Volume{o: o, times: times{now: o.Now, begun: time.Now()}, stop: make(chan struct{}), failed: make(chan struct{})}
 	v.shortages.begun = make(chan struct{}, 1)
+	v.claims.changed.L = &v.claims.mu
 	v.started = v.SteadyTime() // the first reading, so that a jump right after startup is detected
 	return v
 }
@@ -144,26 +146,4 @@ func (v *Volume) ClassifyOpen(err error) error {
 		return shortage
 	}
 	return err
-}
-
-// MinAllocation is the smallest preallocation for a log, in bytes.
-const MinAllocation = 256 << 10
-
-// CheckSpace rejects growth by n bytes that would use the space reserved for deletes and commits. Those operations set
-// reserved.
-func (v *Volume) CheckSpace(n int64, reserved bool) error {
-	if reserved || v.o.Reserve == 0 {
-		return nil
-	}
-	free, err := v.o.FS.Free(v.o.Dir)
-	if err != nil {
-		return v.Classify(err)
-	}
-	if free-n < v.o.Reserve {
-		v.shortages.needed.Store(n)
-		return v.recordShortage(fault.ErrFull,
-			"%s has %d MiB free, of which %d MiB are kept in reserve; free some space or lower the reserve", v.o.Dir,
-			free>>20, v.o.Reserve>>20)
-	}
-	return nil
 }

@@ -23,7 +23,7 @@ type Journal interface {
 
 // LogOptions returns the options of the Journal's log. Segments are small, because a snapshot can free only whole ones.
 func LogOptions() engine.LogOptions {
-	return engine.LogOptions{Reserve: true, SegmentBytes: 4 << 20, MaxBatchBytes: 4 << 20, Earlier: true}
+	return engine.LogOptions{Reserve: true, Metadata: true, SegmentBytes: 4 << 20, MaxBatchBytes: 4 << 20, Earlier: true}
 }
 
 // log reads and writes the journal as records. The write lock guards it or, in a cluster, Member.token.

@@ -1,0 +1,116 @@
+package volume
+
+import (
+	"sync"
+
+	"github.com/streambus/streambus/engine/internal/fault"
+	"github.com/streambus/streambus/engine/internal/lock"
+)
+
+// Use is what disk space is taken for. Each use must leave a part of the reserve to those after it, so that clients
+// cannot take the space that it takes to free space:
+//
+//	free space:  ── Records ──▶ reserve ── Internal ──▶ 1/2 ── Reclaim ──▶ 1/4 ── Metadata ──▶ 1/16 ── Checkpoint ──▶ 0
+type Use int
+
+// The uses of disk space, in the order in which they are refused.
+const (
+	Records    Use = iota // ordinary logs, and commit-log files beyond the minimum
+	Internal              // logs that clients fill, but that should outlast a full disk, such as committed offsets
+	Reclaim               // compaction, and the rolls and seals that it and retention depend on
+	Metadata              // the log that records deletions and retention settings
+	Checkpoint            // checkpoints, and the empty segment that replaces all others; never refused
+)
+
+// MinAllocation is the smallest preallocation for a log, in bytes.
+const MinAllocation = 256 << 10
+
+// floor returns the free bytes that a use must leave.
+func (v *Volume) floor(u Use) int64 {
+	r := v.o.Reserve
+	return [...]int64{Records: r, Internal: r / 2, Reclaim: r / 4, Metadata: r / 16, Checkpoint: 0}[u]
+}
+
+// claims counts the bytes of allocations, which the file system's free space shows only when they have ended.
+type claims struct {
+	mu           lock.Mutex
+	changed      sync.Cond // ended has grown
+	begun, ended int64
+}
+
+// CheckSpace fails if n more bytes would leave less than the use must. Concurrent callers do not see each other, so it
+// suits small writes; large ones call Claim. Errors: ErrFull, those of Classify.
+func (v *Volume) CheckSpace(n int64, u Use) error {
+	release, err := v.Claim(n, u)
+	if err == nil {
+		release()
+	}
+	return err
+}
+
+// Claim is CheckSpace for an allocation. Others count its bytes as taken until the caller, having allocated them, calls
+// release. They may wait for that, so nothing slow may come between.
+func (v *Volume) Claim(n int64, u Use) (release func(), err error) {
+	release, free, err := v.claim(n, u)
+	switch {
+	case err != nil:
+		return nil, v.Classify(err)
+	case release == nil:
+		v.shortages.needed.Store(n)
+		return nil, v.recordShortage(fault.ErrFull,
+			"%s has %d MiB free, of which %d MiB are kept in reserve; free some space or lower the reserve", v.o.Dir,
+			free>>20, v.floor(u)>>20)
+	}
+	return release, nil
+}
+
+// TryClaim is Claim for space that the caller can do without, so a refusal is no shortage.
+func (v *Volume) TryClaim(n int64, u Use) (release func(), ok bool) {
+	release, _, _ = v.claim(n, u)
+	return release, release != nil
+}
+
+// claim returns a nil release if the space is not there.
+func (v *Volume) claim(n int64, u Use) (release func(), free int64, err error) {
+	floor, c := v.floor(u), &v.claims
+	if floor == 0 {
+		return func() {}, 0, nil
+	}
+	for {
+		ended := c.endedSoFar()
+		if free, err = v.o.FS.Free(v.o.Dir); err != nil || free-n < floor {
+			return nil, free, err
+		}
+		if c.begin(n, free-floor, ended) {
+			return func() { c.end(n) }, free, nil
+		}
+	}
+}
+
+func (c *claims) endedSoFar() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.ended
+}
+
+// begin claims n of the available bytes, which were measured when the given total had ended. If they may not suffice
+// for the claims since, it waits until another measurement would tell more, and returns false.
+func (c *claims) begin(n, available, ended int64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.begun-ended+n <= available {
+		c.begun += n
+		return true
+	}
+	for c.ended == ended {
+		c.changed.Wait()
+	}
+	return false
+}
+
+func (c *claims) end(n int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.ended += n
+	c.changed.Broadcast()
+}

@@ -1,0 +1,95 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/streambus/streambus/engine/disk"
+)
+
+const testReserve = 4 << 20
+
+// onSmallDisk runs f in virtual time, on an engine whose disk has a reserve and the given bytes more.
+func onSmallDisk(t *testing.T, more int64, change func(*Options), f func(e *Engine, free func() int64)) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := disk.NewMem()
+		mem.Capacity = testReserve + more
+		o := Options{FS: mem, Dir: "/d", CommitFileBytes: 256 << 10, CommitFiles: 2, ReserveBytes: testReserve, CacheBytes: -1,
+			LargeCacheBytes: -1, ScrubInterval: -1}
+		if change != nil {
+			change(&o)
+		}
+		e := mustOpen(t, o)
+		f(e, func() int64 { synctest.Wait(); return e.Stats().FreeBytes })
+		must(t, e.Close())
+	})
+}
+
+// fillLog appends records, with keys that repeat after the given number, until the disk refuses one.
+func fillLog(t *testing.T, l *Log, keys int) {
+	t.Helper()
+	for i := 0; ; i++ {
+		_, err := l.Append(keyed(fmt.Sprint(i%keys), strings.Repeat("x", 30_000), time.Now().UnixMilli()), 0, nil)
+		if synctest.Wait(); errors.Is(err, ErrFull) {
+			return
+		}
+		must(t, err)
+	}
+}
+
+// Each kind of log stops at its part of the reserve, and retention then still frees the active segment.
+func TestFullDiskCanBeEmptied(t *testing.T) {
+	onSmallDisk(t, 8<<20, nil, func(e *Engine, free func() int64) {
+		records := mustLog(t, e, "records-0", LogOptions{RetentionTime: time.Hour})
+		for _, x := range []struct {
+			log   *Log
+			floor int64
+		}{
+			{records, testReserve},
+			{mustLog(t, e, "offsets-0", LogOptions{Reserve: true, Preallocate: true}), testReserve / 2},
+			{mustLog(t, e, "metadata-0", LogOptions{Reserve: true, Metadata: true}), testReserve / 16},
+		} {
+			if fillLog(t, x.log, 1); free() < x.floor-disk.PageSize || free() > x.floor+minStep {
+				t.Errorf("%s stops with %d bytes free, want %d", x.log.Name(), free(), x.floor)
+			}
+		}
+		time.Sleep(2 * time.Hour)
+		if records.SizeBytes() != 0 || free() < 7<<20 {
+			t.Errorf("after retention, the log has %d bytes, and %d are free", records.SizeBytes(), free())
+		}
+	})
+}
+
+// Compaction needs space only for what it keeps. If even that is lacking, it leaves nothing behind.
+func TestCompactionOnAFullDisk(t *testing.T) {
+	for keys, shrinks := range map[int]bool{3: true, 1 << 30: false} {
+		onSmallDisk(t, 8<<20, nil, func(e *Engine, free func() int64) {
+			const segmentBytes = testReserve + 1<<20
+			l := mustLog(t, e, "t-0", LogOptions{SegmentBytes: segmentBytes})
+			fillLog(t, l, keys)
+			size := l.SizeBytes()
+			must(t, l.SetOptions(LogOptions{Compact: true, SegmentBytes: segmentBytes}))
+			time.Sleep(2*time.Minute + 15*time.Second) // between two attempts
+			if shrunk := l.SizeBytes() < size/2; shrunk != shrinks || free() < testReserve*9/10 || e.Err() != nil {
+				t.Errorf("with %d keys, %d of %d bytes remain, and %d are free: %v", keys, l.SizeBytes(), size, free(), e.Err())
+			}
+		})
+	}
+}
+
+func TestCommitLogLeavesTheReserve(t *testing.T) {
+	const file = 1 << 20
+	onSmallDisk(t, 2*file+file*3/4, func(o *Options) { o.CommitFileBytes, o.CommitFiles = file, 4 }, func(e *Engine, free func() int64) {
+		l := mustLog(t, e, "t-0", LogOptions{})
+		for range 3 * file / disk.PageSize { // a frame takes at least a page
+			_, err := l.Append(keyed("k", "v", 1), 0, nil)
+			if must(t, err); free() < testReserve {
+				t.Fatalf("%d bytes are free", free())
+			}
+		}
+	})
+}
