@@ -6,5 +6,8 @@ remove | 0)
 	if [ -d /run/systemd/system ]; then
 		systemctl disable --now streambus.service || true
 	fi
+	if [ "$(readlink /usr/bin/governor)" = streambus-governor ]; then # linked by postinstall.sh
+		rm -f /usr/bin/governor
+	fi
 	;;
 esac
