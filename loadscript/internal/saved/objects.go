@@ -42,7 +42,7 @@ func typeOf(cell string) string {
 
 // Objects returns each row below the header as a JSON object with a field for each column, in at most limit bytes.
 // A column has the type that chosen gives it. Otherwise it is a number or a bool if all its non-empty cells are, and
-// else a string. An empty number or bool is null.
+// else a string. An empty number or bool is null. A column of strings that looks numeric gets a note.
 func (t *Table) Objects(chosen map[string]string, limit int) (list [][]byte, err error) {
 	header, types, err := t.columns(chosen)
 	if err != nil {
@@ -106,22 +106,47 @@ func (t *Table) columns(chosen map[string]string) (header, types []string, err e
 			return nil, nil, errNoColumn(name, header)
 		}
 	}
-	types = make([]string, len(header))
-	err = t.eachBelow(header, func(_ int, cells []string) error {
+	found := make([]inference, len(header))
+	err = t.eachBelow(header, func(line int, cells []string) error {
 		for i, text := range cells[:width(cells)] {
-			if types[i] == stringColumn {
-				continue
-			}
-			if found := typeOf(text); types[i] == "" {
-				types[i] = found
-			} else if found != "" && found != types[i] {
-				types[i] = stringColumn
-			}
+			found[i].add(line, text)
 		}
 		return nil
 	})
 	for i, name := range header {
-		types[i] = cmp.Or(chosen[name], types[i], stringColumn)
+		f := found[i]
+		if chosen[name] == "" && f.amounts && f.oddLine > 0 {
+			t.Notes = append(t.Notes, fmt.Sprintf(`column %.60q is sent as strings, because %.40q in line %d is not a number `+
+				`as JSON writes it; types = {%.60[1]q: "string"} confirms that`, name, f.odd, f.oddLine))
+		}
+		types = append(types, cmp.Or(chosen[name], f.kind, stringColumn))
 	}
 	return header, types, err
+}
+
+// inference is what a column's cells say about its type.
+type inference struct {
+	kind    string // the type that all non-empty cells have
+	amounts bool   // some cells are numbers, perhaps with a decimal comma or thousands separators
+	odd     string // the first cell that is neither a JSON number nor an ID of digits
+	oddLine int
+}
+
+var (
+	amount = regexp.MustCompile(`^-?\d{1,3}([,.]\d{3})*[,.]\d+$|^-?\d+,\d+$`)
+	digits = regexp.MustCompile(`^\d+$`)
+)
+
+func (f *inference) add(line int, cell string) {
+	kind := typeOf(cell)
+	if kind == "" {
+		return
+	}
+	if f.kind = cmp.Or(f.kind, kind); f.kind != kind {
+		f.kind = stringColumn
+	}
+	f.amounts = f.amounts || kind == numberColumn || amount.MatchString(cell)
+	if f.oddLine == 0 && kind != numberColumn && !digits.MatchString(cell) {
+		f.odd, f.oddLine = cell, line
+	}
 }

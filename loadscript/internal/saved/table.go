@@ -12,7 +12,7 @@ import (
 
 // Table is the text of a CSV or TSV file, without the titles above its first row.
 type Table struct {
-	Titles int // lines that were skipped as titles or on request
+	Notes []string // the guesses made so far that the user should check
 
 	text      []byte
 	above     int // lines of the file above text
@@ -37,10 +37,11 @@ func NewTable(text []byte, skip int) *Table {
 	if t.delimiter = delimiter; delimiter == 0 {
 		t.guessDelimiter()
 	}
-	if t.Titles = max(skip, 0); skip == FindHeader {
+	if skip == FindHeader {
 		if line := t.headerLine(); line > 0 {
 			t.drop(line - 1 - t.above)
-			t.Titles = t.above
+			t.Notes = append(t.Notes, fmt.Sprintf(
+				"the header is taken to be line %d, and the lines above it are skipped; skip = %d confirms that", line, line-1))
 		}
 	}
 	return t

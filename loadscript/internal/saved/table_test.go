@@ -44,8 +44,8 @@ func TestTableIsFoundHoweverItWasSaved(t *testing.T) {
 
 func TestDataIsNotTakenForTitles(t *testing.T) {
 	for _, text := range []string{"name\nAnn\nDoe, J\nBob\nEve\n", "id,name\n1,a,x\n2,b,y\n", "id,note\na,\nb,\nc,x\n", "id\n"} {
-		if n := NewTable([]byte(text), FindHeader).Titles; n != 0 {
-			t.Errorf("%q has %d lines of titles", text, n)
+		if notes := NewTable([]byte(text), FindHeader).Notes; notes != nil {
+			t.Errorf("%q: %s", text, notes)
 		}
 	}
 }
@@ -70,6 +70,22 @@ func TestObjects(t *testing.T) {
 		got := joined(NewTable([]byte(c.text), FindHeader).Objects(c.chosen, 100))
 		if got != c.want && !(strings.HasPrefix(c.want, "error") && strings.HasPrefix(got, c.want)) {
 			t.Errorf("%q: %s, want %s", c.text, got, c.want)
+		}
+	}
+}
+
+func TestNumbersSentAsStringsAreNoted(t *testing.T) {
+	for cells, want := range map[string]string{
+		"1\nn/a": `"n/a" in line 3`, "2,5\n3,5": `"2,5" in line 2`, "7\n1,200.25": `"1,200.25" in line 3`,
+		"1\n2.5": "", "01234\n80331": "", "a\nb": "",
+	} {
+		for _, chosen := range []map[string]string{nil, {"n": "string"}} {
+			table := NewTable([]byte("n;\n"+strings.ReplaceAll(cells, "\n", ";\n")+";"), 0)
+			_, err := table.Objects(chosen, 100)
+			noted := want != "" && chosen == nil
+			if notes := strings.Join(table.Notes, ""); err != nil || (notes != "") != noted || noted && !strings.Contains(notes, want) {
+				t.Errorf("%q with %v: %v, %s", cells, chosen, err, notes)
+			}
 		}
 	}
 }

@@ -151,13 +151,12 @@ func samplesOf(c *call, how layout) [][]byte {
 	if c.has("skip") {
 		how.skip = new(arg[int](c, "skip"))
 	}
-	pool, titles, err := c.s.dir.samples(name, how)
+	pool, notes, err := c.s.dir.samples(name, how)
 	if err != nil {
 		c.reject("path", fmt.Sprintf("%q: %v", diag.Clip(name, 60), err), "", c.table.Example)
 	}
-	if titles > 0 && how.skip == nil {
-		c.s.notes = append(c.s.notes, plan.Problem{Pos: c.pos, Message: fmt.Sprintf(
-			"the header of %s is taken to be line %d, and the lines above it are skipped; skip = %d confirms that", name, titles+1, titles)})
+	for _, note := range notes {
+		c.s.notes = append(c.s.notes, plan.Problem{Pos: c.pos, Message: name + ": " + note})
 	}
 	return pool
 }

@@ -42,12 +42,12 @@ func (l *layout) usesCells() bool { return l.json || l.column != "" }
 // errNotTable rejects arguments that would have no effect.
 var errNotTable = errors.New("json, column and skip apply only to the rows of a table, such as a .csv or .tsv file")
 
-// samples reads records from a file or directory under the script's directory. titles is the number of lines that it
-// skipped above a table.
-func (h scriptDir) samples(name string, how layout) (pool [][]byte, titles int, err error) {
+// samples reads records from a file or directory under the script's directory. notes are its guesses about a
+// table.
+func (h scriptDir) samples(name string, how layout) (pool [][]byte, notes []string, err error) {
 	rel, f, err := h.openSamples(name)
 	if err != nil {
-		return nil, 0, err
+		return nil, nil, err
 	}
 	defer f.Close()
 	st, err := f.Stat()
@@ -55,28 +55,28 @@ func (h scriptDir) samples(name string, how layout) (pool [][]byte, titles int, 
 	isTable := !isDir && how.records == "lines" && (saved.IsTable(rel) || how.usesCells())
 	switch {
 	case !isTable && (how.usesCells() || how.skip != nil):
-		return nil, 0, errNotTable
+		return nil, nil, errNotTable
 	case isDir:
 		pool, err = h.readDir(rel)
-		return pool, 0, err
+		return pool, nil, err
 	case err == nil && !st.Mode().IsRegular():
-		return nil, 0, errors.New("is not a file")
+		return nil, nil, errors.New("is not a file")
 	}
 	text, err := readBounded(f)
 	if err == nil && isTable {
-		pool, titles, err = how.splitTable(text)
+		pool, notes, err = how.splitTable(text)
 	} else if err == nil {
 		pool, err = how.split(rel, text)
 	}
 	switch {
 	case err != nil:
-		return nil, 0, err
+		return nil, nil, err
 	case len(pool) == 0:
-		return nil, 0, errors.New("is empty")
+		return nil, nil, errors.New("is empty")
 	case len(pool) > maxPool:
-		return nil, 0, fmt.Errorf("has more than %s lines", plan.FormatCount(maxPool))
+		return nil, nil, fmt.Errorf("has more than %s lines", plan.FormatCount(maxPool))
 	}
-	return pool, titles, nil
+	return pool, notes, nil
 }
 
 // openSamples opens a file or directory under the script's directory, and returns its clean name.
@@ -118,11 +118,11 @@ func (l *layout) split(name string, text []byte) (pool [][]byte, err error) {
 	return pool, err
 }
 
-// splitTable returns a record for each row of a table, and the number of lines above the table.
-func (l *layout) splitTable(raw []byte) (pool [][]byte, titles int, err error) {
+// splitTable returns a record for each row of a table, and the guesses that it made.
+func (l *layout) splitTable(raw []byte) (pool [][]byte, notes []string, err error) {
 	text, err := saved.Text(raw, maxPoolBytes)
 	if err != nil {
-		return nil, 0, err
+		return nil, nil, err
 	}
 	header, skip := l.header == nil || *l.header, 0
 	if l.skip != nil {
@@ -146,7 +146,7 @@ func (l *layout) splitTable(raw []byte) (pool [][]byte, titles int, err error) {
 			pool = pool[1:]
 		}
 	}
-	return pool, table.Titles, err
+	return pool, table.Notes, err
 }
 
 // readDir reads each file of a directory as one record, in name order. It skips hidden files and subdirectories.

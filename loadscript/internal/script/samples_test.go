@@ -25,7 +25,7 @@ scenario("a",
 	if want := `[{"id":1,"customer":"c-17","zip":"10115"} {"id":2,"customer":"c-4","zip":"80331"}] [1;c-17;10115 2;c-4;80331] [c-17 c-4]`; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	if len(s.Notes) != 1 || s.Notes[0].Pos.Line != 3 || !strings.Contains(s.Notes[0].Message, "the header of orders.csv is taken to be line 3") {
+	if len(s.Notes) != 1 || s.Notes[0].Pos.Line != 3 || !strings.Contains(s.Notes[0].Message, "orders.csv: the header is taken to be line 3") {
 		t.Errorf("the notes are %+v", s.Notes)
 	}
 }
