@@ -12,8 +12,12 @@ def test_stress_holds_its_peak_for_the_duration():
     assert.eq(plan("stress.star", duration = "10h").duration, dur("10h") + 2 * dur("30s"))
 
 def test_a_spike_that_does_not_fit_is_refused():
-    assert.fails(lambda: plan("spike.star", duration = "30s"), "does not fit into 30s")
-    assert.eq(plan("spike.star", duration = "36s").duration, dur("36s"))
+    assert.fails(lambda: plan("spike.star", duration = "30s", spike_duration = "30s"), "does not fit into 30s")
+
+def test_a_spike_shrinks_with_a_short_run():
+    for length in ["2s", "5s", "30s", "36s"]:
+        assert.eq(plan("spike.star", duration = length).duration, dur(length))
+    assert.eq(plan("spike.star", duration = "5s", spike_duration = "1.25s").duration, dur("5s"))
 
 def test_faults_begin_within_the_run():
     for script in ["failover", "consumer_group", "partition", "disk_faults", "cross_region"]:
@@ -52,3 +56,10 @@ def test_soak_only_restarts_what_is_ours():
     theirs = plan("soak.star", brokers = "a:9092").fault_times
     assert.true(len(ours) > len(theirs), msg = "an external cluster would be restarted")
     assert.eq(len(plan("soak.star", duration = "10m").fault_times), 0)
+
+def test_soak_keeps_its_faults_apart():
+    for length, every in [("24h", "1h"), ("4m", "10s")]:
+        times = plan("soak.star", duration = length, every = every).fault_times
+        assert.eq(len(times), 24 + 3)
+        for before, after in zip(times, times[1:]):
+            assert.true(after - before >= dur(every) / 2, msg = "faults at %s and %s" % (before, after))

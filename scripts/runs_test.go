@@ -132,3 +132,25 @@ func checkRun(t *testing.T, name string, flags []string) (missed []string) {
 	}
 	return missed
 }
+
+// A day of soak.star's faults, scaled to four minutes, never stalls the group for its session timeout.
+func TestScaledSoak(t *testing.T) {
+	t.Parallel()
+	if !testenv.Nightly() {
+		t.Skip("it takes four minutes; the nightly run has it")
+	}
+	out, errs, _ := loadscript(t, "run", "soak.star", "--duration", "4m", "--every", "10s", "--rate", "100", "--quiet",
+		"--format", "json", "--out", filepath.Join(testenv.MemDir(t), "results"), "--streambus", testenv.Program(t, "streambus"))
+	var r results
+	if err := json.Unmarshal([]byte(out), &r); err != nil || len(r.Scenarios) == 0 {
+		t.Fatalf("no results: %v\n%s%s", err, out, errs)
+	}
+	if missed := r.Scenarios[0].missedFaults(); len(missed) > 0 {
+		t.Error(missed)
+	}
+	for _, reason := range r.Verdict.Reasons {
+		if !strings.Contains(reason, "latency") && !strings.Contains(reason, "generator") { // a busy machine can cause these
+			t.Error(reason)
+		}
+	}
+}

@@ -1,9 +1,9 @@
 """A soak test: 24 hours at a constant rate, to find leaks and gradual degradation.
 
-Least-squares trends over the whole run limit the growth of latency and of the broker's memory, file descriptors and
-goroutines. Every hour a group member leaves and rejoins, a second group is deliberately slow, and an embedded broker is
-restarted every six hours. Retention is one hour, so disk usage stays small.
-Takes 24 hours by default. --duration 10m gives a first impression; trends of short runs are marked as weak.
+Trends limit the growth of latency and of the broker's memory, file descriptors and goroutines, in the steady state of each
+process lifetime. Every hour a group member leaves and rejoins, a second group is deliberately slow, and an embedded broker
+is restarted every six hours. Retention is at most one hour, so disk usage stays small.
+Takes 24 hours by default. --duration 10m gives a first impression; trends of runs below an hour are only warnings.
 """
 
 load("@std/limits.star", "no_leaks")
@@ -15,13 +15,21 @@ rate = param("rate", "5k/s", help = "records per second, all producers together"
 producers = param("producers", 8, help = "number of producers")
 consumers = param("consumers", 6, help = "members of the consumer group loadscript-ledger")
 partitions = param("partitions", 24, help = "partitions of the topic")
+every = param("every", dur("1h"), help = "time between two departures of a member; the broker restarts at six times this interval")
 brokers = param("brokers", "", help = "bootstrap servers, as host:port,…; default: start an embedded broker")
 
-events = topic("loadscript-soak", partitions = partitions, config = {"retention.ms": "3600000", "segment.ms": "600000"})
+# The number of segments, and with it the broker's descriptors, levels off only once retention deletes as many as are rolled.
+# That must happen before the steady state, which is the second half of the run or of a broker's lifetime.
+retention_ms = int(min(dur("1h"), max(dur("10m"), duration / 24)) / dur("1ms"))
+events = topic("loadscript-soak", partitions = partitions, config = {"retention.ms": str(retention_ms), "segment.ms": str(retention_ms // 6)})
 
-faults = [fault.rebalance("loadscript-ledger", leave = 1, rejoin_after = "30s", every = "1h")] if duration > dur("1h") else []
-if not brokers and duration > dur("6h"):
-    faults.append(fault.restart(target.rolling(), every = "6h"))  # an upgrade; only an embedded broker can be restarted
+# A member leaves halfway between two possible restarts. A broker that is down cannot receive its LeaveGroup request, and the
+# whole group would then wait for the session timeout.
+faults = []
+if duration > every:
+    faults.append(fault.rebalance("loadscript-ledger", leave = 1, rejoin_after = min(dur("30s"), every / 4), at = every / 2, every = every))
+if not brokers and duration > 6 * every:
+    faults.append(fault.restart(target.rolling(), every = 6 * every))  # an upgrade; only an embedded broker can be restarted
 
 scenario(
     "soak",

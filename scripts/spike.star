@@ -10,17 +10,16 @@ load("//lib/rates.star", "scaled")
 duration = param("duration", dur("5m"), help = "length of the whole run")
 rate = param("rate", "1k/s", help = "baseline rate: records per second, all producers together")
 spike_rate = param("spike_rate", scaled(rate, 10), help = "rate during the spike; ten times --rate unless set")
-spike_duration = param("spike_duration", dur("30s"), help = "length of the spike, without its two ramps of 2s")
+spike_duration = param("spike_duration", dur("30s") if duration >= dur("36s") else duration / 4, help = "length of the spike, without its two ramps of up to 2s")
 producers = param("producers", 4, help = "number of producers")
 consumers = param("consumers", 4, help = "members of the consumer group")
 partitions = param("partitions", 12, help = "partitions of the topic")
 brokers = param("brokers", "", help = "bootstrap servers, as host:port,…; default: start an embedded broker")
 
-ramp_time = dur("2s")
+if duration - spike_duration < dur("1s"):
+    fail("a spike of %s does not fit into %s: use --duration %s or more" % (spike_duration, duration, spike_duration + dur("1s")))
+ramp_time = min(dur("2s"), (duration - spike_duration) / 3)
 around = duration - spike_duration - 2 * ramp_time  # baseline time before and after
-if around < dur("2s"):
-    fail("a spike of %s with two ramps of %s does not fit into %s: use --duration %s or more" %
-         (spike_duration, ramp_time, duration, spike_duration + 2 * ramp_time + dur("2s")))
 before = min(dur("30s"), around / 2)
 
 orders = topic("loadscript-orders", partitions = partitions)
