@@ -148,6 +148,13 @@ func Quick(ctx context.Context) []Result {
 	return append(all, s.clockSource(), s.hugePages(), s.swap())
 }
 
+// DataDir checks the file system that holds dir: its type, its mount options, and that need bytes are free. It writes
+// nothing.
+func DataDir(dir string, need int64) []Result {
+	space, _ := diskSpace(dir, need)
+	return append(system{root: "/"}.fileSystem(dir), space)
+}
+
 // Run runs all checks that o selects.
 func Run(ctx context.Context, o Options) []Result {
 	if o.Root == "" {

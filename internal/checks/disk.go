@@ -32,18 +32,27 @@ const maxFlushLatency = 10 * time.Millisecond
 // A virtual disk that flushes faster than suspectFlush may be ignoring flushes.
 const suspectFlush = 100 * time.Microsecond
 
-// disk checks free space, flush latency and write throughput.
-func disk(ctx context.Context, dir string, needSpace, needWrite int64) []Result {
-	space := Result{Condition: "free disk space", Required: ">= " + Bytes(needSpace), Severity: Stop}
+// diskSpace checks the free space in dir. free is -1 if it is unknown.
+func diskSpace(dir string, need int64) (space Result, free int64) {
+	space = Result{Condition: "free disk space", Required: ">= " + Bytes(need), Severity: Stop}
 	free, err := freeSpace(dir)
 	if err != nil {
 		space.Current, space.Do = fmt.Sprintf("%s: %v", dir, err), "pass the test's data directory with --dir"
-		return []Result{space}
+		return space, -1
 	}
-	if space.Current, space.Passed = Bytes(free), free >= needSpace; !space.Passed {
+	if space.Current, space.Passed = Bytes(free), free >= need; !space.Passed {
 		space.Do = "free some space or shorten the test: a full disk aborts it"
 	}
+	return space, free
+}
+
+// disk checks free space, flush latency and write throughput.
+func disk(ctx context.Context, dir string, needSpace, needWrite int64) []Result {
+	space, free := diskSpace(dir, needSpace)
 	all := []Result{space}
+	if free < 0 {
+		return all
+	}
 	flush := Result{Condition: "flush of 4 KiB (write and fdatasync)",
 		Required: fmt.Sprintf("median <= %v", maxFlushLatency), Severity: Warning}
 	write := Result{Condition: "disk write speed, flushed", Required: "any", Severity: Warning}
@@ -138,7 +147,7 @@ func (s system) fileSystem(dir string) []Result {
 	case "ext4", "xfs":
 	case "tmpfs", "ramfs":
 		kind.Passed, kind.Severity, kind.Do = false, Stop,
-			"the directory is in memory: nothing is durable and the results do not reflect a disk; choose another --dir"
+			"the directory is in memory: nothing is durable and the results do not reflect a disk; choose another directory"
 	default:
 		kind.Passed, kind.Do = false, "only ext4 and xfs are crash-tested; performance and behaviour after a power failure may differ"
 	}
