@@ -114,7 +114,7 @@ func TestSignals(t *testing.T) {
 		if got := cmd.ProcessState.ExitCode(); got != int(plan.ExitKilled) {
 			t.Errorf("%s: exit code %d, want %d", sig, got, plan.ExitKilled)
 		}
-		if !strings.Contains(errs.String(), "no report") {
+		if !strings.Contains(errs.String(), "partial report") {
 			t.Errorf("%s: the second one says %q", sig, errs.String())
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/streambus/streambus/internal/checks"
 	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/drive"
 	"github.com/streambus/streambus/loadscript/internal/fault"
@@ -124,6 +125,26 @@ func startCluster(ctx context.Context, o cluster.Options, opts runOptions, progr
 		progress.Note("broker " + c.Describe())
 	}
 	return c, nil
+}
+
+// brokerReserve is what each broker needs besides the records: its reserve, its metadata and its commit log.
+const brokerReserve = 128 << 20
+
+// checkDataDir checks the disk of a cluster that the run is about to start against the plan. It only warns, because
+// compression may make the data fit, and a run in memory still verifies the records.
+func checkDataDir(p *plan.Plan, o cluster.Options, note func(string)) []checks.Result {
+	dir := os.TempDir()
+	if _, err := os.Stat(dir); err != nil {
+		return nil // starting the cluster reports it
+	}
+	results := checks.DataDir(dir, p.DiskBytes(o.Nodes)+int64(o.Nodes)*brokerReserve)
+	for _, r := range results {
+		if !r.Passed && r.Severity == checks.Stop {
+			note(fmt.Sprintf("warning: the brokers keep their data in %s (TMPDIR): %s is %s, required %s; %s",
+				dir, r.Condition, r.Current, r.Required, r.Do))
+		}
+	}
+	return results
 }
 
 // useCluster points the engine at a cluster that the run started.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -45,5 +46,23 @@ func TestRunPlanOnAFullDisk(t *testing.T) {
 	}
 	if kept, err := filepath.Glob(filepath.Join(spare, "loadscript-results-*", report.ResultsFile)); err != nil || len(kept) != 1 {
 		t.Errorf("results kept elsewhere: %v, %v", kept, err)
+	}
+}
+
+func TestDataDirIsCheckedAgainstThePlan(t *testing.T) {
+	dir := t.TempDir()
+	if err := syscall.Mount("loadscript-test", dir, "tmpfs", 0, "size=400m"); err != nil {
+		t.Skipf("mounting a small disk: %v", err)
+	}
+	defer syscall.Unmount(dir, 0)
+	t.Setenv("TMPDIR", dir)
+	for size, fits := range map[int]bool{100: true, 1 << 20: false} { // for 300 records
+		p := tinyPlan()
+		p.Scenarios[0].Produce[0].Value = plan.Value{Kind: "bytes", Size: size}
+		var notes string
+		checkDataDir(p, cluster.Options{Nodes: 1}, func(note string) { notes += note + "\n" })
+		if !strings.Contains(notes, "tmpfs") || strings.Contains(notes, "free disk space is 400") == fits {
+			t.Errorf("values of %d bytes: %q", size, notes)
+		}
 	}
 }

@@ -32,7 +32,7 @@ func TestRunPlanWithEmbeddedBroker(t *testing.T) {
 	if len(res.Preflight) < 8 {
 		t.Errorf("no preflight checks: %v", res.Preflight)
 	}
-	if errs.Len() > 0 {
+	if errs.Len() > 0 && !strings.Contains(errs.String(), "in memory") { // the temporary directory may be a tmpfs
 		t.Errorf("quiet, and on stderr: %s", errs.String())
 	}
 	if log, err := os.ReadFile(filepath.Join(dir, brokerLog)); err != nil || !strings.Contains(string(log), "starting on") {
@@ -71,11 +71,18 @@ func TestABInterleaves(t *testing.T) {
 	bin := testenv.Program(t, "fakestreambus")
 	t.Setenv("TMPDIR", t.TempDir())
 	dir := t.TempDir()
+	stale := filepath.Join(dir, "base", "3") // of an earlier run with more repetitions
+	if err := report.WriteFiles(stale, &report.Results{Schema: report.SchemaVersion}); err != nil {
+		t.Fatal(err)
+	}
 	var out, errs bytes.Buffer
 	m := &repeatFlags{repeat: 2, sides: []side{{"base", bin}, {"cand", bin}}}
 	if code := m.run(t.Context(), tinyPlan(), runOptions{Out: dir, Format: "text", Quiet: true, Stdout: &out,
 		Stderr: &errs}); code != plan.ExitPass {
 		t.Fatalf("exit code %d\n%s%s", code, out.String(), errs.String())
+	}
+	if _, err := report.ReadResults(stale); err == nil {
+		t.Error("an earlier run's results are still there")
 	}
 	at := -1
 	for _, d := range []string{"base/1", "cand/1", "base/2", "cand/2"} {

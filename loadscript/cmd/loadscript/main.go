@@ -66,7 +66,7 @@ func onSignals(parent context.Context) (context.Context, func()) {
 						continue
 					}
 					fmt.Fprintln(os.Stderr,
-						"loadscript: second signal, exiting immediately: no report and no verification; the results directory has the time series so far")
+						"loadscript: second signal, exiting immediately: no verification; the results directory has a partial report")
 					os.Exit(int(plan.ExitKilled))
 				}
 				first = time.Now()

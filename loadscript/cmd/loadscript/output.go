@@ -25,12 +25,13 @@ type liveOptions struct {
 
 // outputs are the files and exporters that are written during a run.
 type outputs struct {
-	sink    report.Sink // nil if there are no outputs
-	files   *report.Recorder
-	partial *partialWriter // only with --segment
-	server  *live.Server
-	pusher  *live.Pusher
-	code    plan.ExitCode
+	sink        report.Sink // nil if there are no outputs
+	files       *report.Recorder
+	checkpoints *report.Checkpointer
+	partial     *partialWriter // only with --segment
+	server      *live.Server
+	pusher      *live.Pusher
+	code        plan.ExitCode
 }
 
 // openOutputs opens the requested outputs before the run, so that errors surface early.
@@ -47,6 +48,9 @@ func openOutputs(p *plan.Plan, opts runOptions, note func(string)) (_ *outputs, 
 			return nil, fmt.Errorf("results directory %s: %s", opts.Out, describeFileError(err))
 		}
 		tee = append(tee, o.files)
+		o.checkpoints = report.NewCheckpointer(opts.Out, func(err error) {
+			note("cannot save the partial results: " + describeFileError(err) + "; the run continues")
+		})
 		if opts.Segment.Of > 0 {
 			if o.partial, err = createPartial(opts.Out); err != nil {
 				return nil, fmt.Errorf("results directory %s: %s", opts.Out, describeFileError(err))
@@ -81,6 +85,10 @@ func openOutputs(p *plan.Plan, opts runOptions, note func(string)) (_ *outputs, 
 // close closes all outputs and reports their errors. An incomplete file fails the run; undelivered metrics do not,
 // since the report has them. It is idempotent.
 func (o *outputs) close(stderr io.Writer) plan.ExitCode {
+	if o.checkpoints != nil {
+		o.checkpoints.Close()
+		o.checkpoints = nil
+	}
 	if o.pusher != nil {
 		if err := o.pusher.Close(); err != nil {
 			fmt.Fprintf(stderr, "loadscript: %v\n", err)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/compare"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // repeatFlags holds --repeat and --ab.
@@ -76,13 +78,19 @@ func (m *repeatFlags) run(ctx context.Context, p *plan.Plan, opts runOptions) pl
 		one.Stdout = opts.Stderr // stdout is for the summary
 	}
 	groups := make([]string, len(sides))
+	for j, s := range sides {
+		groups[j] = filepath.Join(root, s.name)
+		if err := removeEarlierRuns(groups[j]); err != nil {
+			fmt.Fprintf(opts.Stderr, "loadscript: results directory %s: %s\n", groups[j], describeFileError(err))
+			return plan.ExitConfig
+		}
+	}
 	done := 0
 	for i := range m.repeat {
 		for j, s := range sides {
 			if ctx.Err() != nil {
 				break
 			}
-			groups[j] = filepath.Join(root, s.name)
 			one.Streambus, one.Out = s.binary, filepath.Join(groups[j], strconv.Itoa(i+1))
 			end := "  "
 			if !opts.Quiet { // the run prints progress before its result
@@ -109,6 +117,22 @@ func (m *repeatFlags) run(ctx context.Context, p *plan.Plan, opts runOptions) pl
 		code = plan.Worse(code, plan.ExitInternal)
 	}
 	return code
+}
+
+// removeEarlierRuns removes the results that earlier runs left in dir and its numbered subdirectories. A comparison would
+// otherwise include them.
+func removeEarlierRuns(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil // there are none, or the first run reports the error
+	}
+	errs := []error{report.RemoveResults(dir)}
+	for _, e := range entries {
+		if _, err := strconv.Atoi(e.Name()); err == nil && e.IsDir() {
+			errs = append(errs, report.RemoveResults(filepath.Join(dir, e.Name())))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // comparePage is the comparison's file name in the results directory.

@@ -19,7 +19,8 @@ func newReport(stdout io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "report DIR…", Short: "Regenerate the report of a run",
 		Long: `Reads results.json in a results directory and regenerates report.html, bench.txt and junit.xml, plus series.csv and
-events.jsonl if they are missing. It then prints the summary. The exit code reflects this command, not the run.`,
+events.jsonl if they are missing. It then prints the summary. For a run that was killed, the report is that of its
+last checkpoint, and is marked as partial. The exit code reflects this command, not the run.`,
 		Example: `  loadscript report loadscript-results/spike-20261125-101500`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {

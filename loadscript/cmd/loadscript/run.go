@@ -113,6 +113,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	preflight := checks.Quick(ctx) // before the cluster adds its own load
 	var c *cluster.Cluster
 	if len(opts.Brokers) == 0 {
+		preflight = append(preflight, checkDataDir(p, own, progress.Note)...)
 		if c, err = startCluster(ctx, own, opts, progress); err != nil {
 			if ctx.Err() != nil {
 				fmt.Fprintln(opts.Stderr, "loadscript: stopped by a signal before the cluster was up; nothing was sent")
@@ -127,6 +128,15 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		}
 		defer c.Stop()
 		useCluster(c, &options)
+	}
+	describe := func(res *report.Results) {
+		res.Version, res.Sources, res.Preflight = programVersion(), opts.Sources, preflight
+	}
+	if out.checkpoints != nil {
+		options.Checkpoint = func(res *report.Results) {
+			describe(res)
+			out.checkpoints.Save(res)
+		}
 	}
 	noted := make(chan struct{})
 	stopNote := context.AfterFunc(ctx, func() {
@@ -150,7 +160,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 			progress.Note("the broker did not exit within 10 s of SIGTERM and was killed")
 		}
 	}
-	res.Version, res.Sources, res.Preflight = programVersion(), opts.Sources, preflight
+	describe(res)
 	if code := out.close(opts.Stderr); code != plan.ExitPass {
 		res.Verdict.Fail(code, "the files written during the run are incomplete")
 		return res, code

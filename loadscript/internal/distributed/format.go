@@ -57,7 +57,7 @@ type endLine struct {
 	Findings []report.Finding    `json:"findings,omitempty"`
 	Notes    []string            `json:"notes,omitempty"`
 	Errors   map[string]int64    `json:"errors,omitempty"`
-	Cores    int                 `json:"cores"`
+	Cores    float64             `json:"cores"`
 	Seconds  int                 `json:"seconds"` // seconds with a known generator CPU time; Busy counts the overloaded ones
 	Busy     int                 `json:"busy"`
 	CutNs    int64               `json:"cut_ns,omitempty"`

@@ -34,4 +34,6 @@
 //	D8  The run does not wait for a rate-limited consumer, which also does not count in e2e.latency.
 //	D9  No member joins a group that has members or commits from another application (setup).
 //	D10 A share group's acknowledgement has succeeded only if a response says so. Otherwise its outcome is unknown.
+//	D11 A violation that consumers reveal is announced during the load, and retention cannot erase it from the verdict.
+//	D12 From the first sample on, a checkpoint of the results is at most a minute older than the load.
 package drive

@@ -91,6 +91,10 @@ func runAll(ctx context.Context, p *plan.Plan, opts Options, res *report.Results
 		return err
 	}
 	partial := distributed.NewWriter(opts.Segment, p, res)
+	var saved *checkpoints
+	if opts.Checkpoint != nil {
+		saved = &checkpoints{save: opts.Checkpoint, header: *res, scenarios: make([]*report.Scenario, len(p.Scenarios))}
+	}
 	results := make([]*report.Scenario, len(p.Scenarios))
 	defer func() {
 		for _, r := range results { // in script order, without scenarios that never started
@@ -108,7 +112,7 @@ func runAll(ctx context.Context, p *plan.Plan, opts Options, res *report.Results
 		var r round
 		for _, i := range numbers {
 			s := newScenario(p, i, admin, fixtures, partial, opts)
-			s.position.round = number
+			s.position.round, s.checkpoints = number, saved
 			r = append(r, s)
 			done[i] = true
 		}
@@ -117,6 +121,7 @@ func runAll(ctx context.Context, p *plan.Plan, opts Options, res *report.Results
 		some, err := r.run(ctx)
 		for n, i := range numbers {
 			results[i] = &some[n]
+			saved.update(i, some[n])
 		}
 		fixtures.Release(context.WithoutCancel(ctx), p, done)
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/mock"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // under replaces the stages by an executor.
@@ -210,5 +211,34 @@ func TestFindMaxRateThatDoesNotExist(t *testing.T) {
 	sc := res.Scenarios[0]
 	if sc.MaxRate != 0 || len(sc.Probes) != 3 || strings.Contains(sc.Probes[2].Detail, "p50 < 1ns does not hold") == false {
 		t.Errorf("found %v, probes %+v; want none after 6, 3 and 1.5", sc.MaxRate, sc.Probes)
+	}
+}
+
+// find_max_rate claims the cluster's limit only if the lowest failing rate failed because of the cluster.
+func TestSearchCaveat(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		cluster, generator float64 // their limits
+		trials             int
+		want               string
+	}{
+		"the cluster's limit":                 {5000, 1e9, maxTrials, ""},
+		"the generator's limit":               {1e9, 5000, maxTrials, "loadscript reached its own limit"},
+		"the generator failed only far above": {5000, 7000, maxTrials, ""},
+		"interrupted":                         {5000, 1e9, 2, "the search ended before"},
+	} {
+		b := bisection{start: 1000, tolerance: 0.05}
+		var trials []report.Probe
+		for rate, ok := b.next(); ok && len(trials) < c.trials; rate, ok = b.next() {
+			p := report.Probe{Rate: rate, Pass: rate <= min(c.cluster, c.generator)}
+			if rate > c.generator {
+				p.GeneratorLimit = "CPU"
+			}
+			trials = append(trials, p)
+			b.record(rate, p.Pass)
+		}
+		if got := caveat(&b, trials); !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
 	}
 }

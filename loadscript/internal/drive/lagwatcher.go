@@ -23,6 +23,15 @@ type lagWatcher struct {
 
 	mu   sync.Mutex
 	seen map[string]evaluate.GroupLag // guarded by mu; only groups that could be measured
+	at   map[string]time.Time         // guarded by mu; when each of them was last measured
+}
+
+// maxLagAge is how long a watched group's lag stays valid while polls fail. After that the samples have no value, so
+// that a stale lag cannot pass a threshold.
+const maxLagAge = 5 * time.Second
+
+func newLagWatcher(sc *plan.Scenario) *lagWatcher {
+	return &lagWatcher{plan: sc.Watch, loaded: sc.WrittenTopics(), seen: map[string]evaluate.GroupLag{}, at: map[string]time.Time{}}
 }
 
 // run polls the groups once a second until ctx ends.
@@ -35,7 +44,7 @@ func (w *lagWatcher) run(ctx context.Context, admin *kadm.Client) {
 	}
 }
 
-// poll updates one group's lag. On error the last value stays.
+// poll updates one group's lag. On error it changes nothing.
 func (w *lagWatcher) poll(ctx context.Context, admin *kadm.Client, g plan.Watch) {
 	committed, err := admin.FetchOffsets(ctx, g.Group)
 	if err != nil {
@@ -58,13 +67,14 @@ func (w *lagWatcher) poll(ctx context.Context, admin *kadm.Client, g plan.Watch)
 		return
 	}
 	ends, err := admin.ListEndOffsets(ctx, topics...)
-	if err != nil {
+	if err != nil || starts.Error() != nil || ends.Error() != nil { // a partition without offsets would count as no lag
 		return
 	}
 	last := committedLag(committed, starts, ends)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.seen[g.Group] = evaluate.GroupLag{Last: last, Max: max(w.seen[g.Group].Max, last)}
+	w.at[g.Group] = time.Now()
 }
 
 // committedLag sums the offsets between the commits and the log ends. A partition counts in full if it has no commit,
@@ -84,13 +94,15 @@ func committedLag(committed kadm.OffsetResponses, starts, ends kadm.ListedOffset
 	return sum
 }
 
-// lags returns the latest lag of each group.
+// lags returns the latest lag of each group that was measured recently.
 func (w *lagWatcher) lags() map[string]int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	by := map[string]int64{}
 	for group, s := range w.seen {
-		by[group] = s.Last
+		if time.Since(w.at[group]) <= maxLagAge {
+			by[group] = s.Last
+		}
 	}
 	return by
 }

@@ -11,28 +11,31 @@ import (
 )
 
 // meter connects a running scenario to measurement and evaluation. It gives the sampler the clients' state, and passes
-// each sample to the partial results, the monitor and the live display.
+// each sample to the partial results, the monitor, the checkpoints and the live display.
 type meter struct {
 	run        *execution
 	consumers  *consumers // grows while the scenario is prepared
 	lagWatcher *lagWatcher
+	violations *violationWatcher
 	sampler    *measure.Sampler
 	monitor    *evaluate.Monitor
 	complete   func(*measure.Sample) // adds what the sampler does not know
 	write      func(measure.Sample)
 	show       func(phase string)
+	checkpoint func(final bool)
 
 	phase  atomic.Value             // string
 	steady *evaluate.SteadyDetector // set during a warm-up that ends when a metric is steady
 }
 
 func newMeter(s *scenario) *meter {
-	limits := evaluate.Limits{LagFloor: s.opts.LagFloor, CPUFraction: s.opts.CPUFraction, FreeSpace: s.opts.FreeSpace}
+	limits := evaluate.Limits{LagFloor: s.opts.LagFloor, Cores: s.outcome.Cores, CPUFraction: s.opts.CPUFraction, FreeSpace: s.opts.FreeSpace}
 	m := &meter{
-		run: s.execution, consumers: &s.consumers, lagWatcher: s.lagWatcher,
-		monitor: evaluate.NewMonitor(s.schedule, s.timeline, limits),
-		write:   func(sample measure.Sample) { s.partial.Sample(s.position.index, sample, s.metrics) },
-		show:    func(phase string) { s.opts.Progress(s.snapshot(phase)) },
+		run: s.execution, consumers: &s.consumers, lagWatcher: s.lagWatcher, violations: newViolationWatcher(s),
+		monitor:    evaluate.NewMonitor(s.schedule, s.timeline, limits),
+		write:      func(sample measure.Sample) { s.partial.Sample(s.position.index, sample, s.metrics) },
+		show:       func(phase string) { s.opts.Progress(s.snapshot(phase)) },
+		checkpoint: s.checkpoint,
 	}
 	m.sampler = measure.NewSampler(s.metrics, s.clocks, m, s.opts.BrokerPIDs, s.opts.BrokerHTTP)
 	m.complete = func(sample *measure.Sample) {
@@ -51,6 +54,9 @@ func (m *meter) start(ctx context.Context) (stop func()) {
 	if len(*m.consumers) > 0 {
 		wg.Go(func() { m.consumers.pollEndOffsets(ctx, m.run.admin) })
 	}
+	if len(*m.consumers) > 0 && len(m.run.plan.Verify) > 0 && !m.run.schedule.ConsumeOnly() {
+		wg.Go(func() { m.violations.watch(ctx) })
+	}
 	if m.run.metrics.Process != nil {
 		wg.Go(func() { m.consumers.resolveInDoubt(ctx) })
 	}
@@ -67,11 +73,13 @@ func (m *meter) start(ctx context.Context) (stop func()) {
 
 func (m *meter) emit(sample measure.Sample, final bool) {
 	m.complete(&sample)
+	_, sample.Violations = m.violations.violations()
 	m.write(sample)
 	m.monitor.Observe(sample, m.phase.Load().(string))
 	if m.steady != nil {
 		m.steady.Observe(sample.Second)
 	}
+	m.checkpoint(final)
 	if !final {
 		m.show(m.phase.Load().(string))
 	}

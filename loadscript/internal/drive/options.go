@@ -26,16 +26,18 @@ type Options struct {
 	Sink       report.Sink           // receives samples and events during the run; may be nil
 	Dead       <-chan struct{}       // closed when the embedded broker exits; may be nil
 	Progress   func(report.Snapshot) // called about once a second, from one goroutine at a time
+	// Checkpoint receives partial results during the run, from one goroutine at a time. It must not block, and may be nil.
+	Checkpoint func(*report.Results)
 	Note       func(format string, a ...any)
 	RunID      uint64        // identifies the run's records; 0 picks a random ID
 	Prepare    time.Duration // how long preparation may make no progress; default 30 s
-	// Grace limits drain and verification after an interrupt, and raises the cleanup timeout if it is longer. The
-	// default is 5 s.
+	// Grace limits the drain after an interrupt, and how long verification may then make no progress. It raises the
+	// cleanup timeout if it is longer. The default is 5 s.
 	Grace       time.Duration
 	LateLimit   time.Duration      // default pace.DefaultLateLimit
 	Virtual     bool               // the run is in a testing/synctest bubble and cannot use kernel timers
 	LagFloor    time.Duration      // generator lag below this never invalidates a run
-	CPUFraction float64            // fraction of all cores above which the generator is overloaded
+	CPUFraction float64            // fraction of the usable cores above which the generator is overloaded
 	Security    client.Security    // TLS and SASL
 	Dial        kclient.Dial       // nil dials TCP, with TLS if Security has it
 	Control     fault.Control      // controls the broker processes; nil if the run did not start them

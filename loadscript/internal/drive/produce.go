@@ -69,6 +69,7 @@ type record struct {
 	intended  time.Duration
 	sent      time.Duration
 	slot      int
+	size      int64 // its share of the bytes in flight
 	responses *pace.Responses
 	txn       *txnProducer
 	from      *producer
@@ -254,6 +255,8 @@ func (sh *shard) Send(h pace.Dispatch) {
 	sh.turn = (sh.turn + 1) % len(sh.clients)
 	rec := sh.pool.Get().(*record)
 	sh.fill(rec, p, h)
+	rec.size = int64(len(rec.buf))
+	sh.run.inFlight.bytes.Add(rec.size)
 	if sh.replies != nil {
 		sh.replies.request(rec, h.Now)
 	}
@@ -457,6 +460,7 @@ func (rec *record) aborted(intended bool) {
 // false.
 func (rec *record) release(reuse bool) {
 	sh, responses := rec.shard, rec.responses
+	sh.run.inFlight.bytes.Add(-rec.size)
 	if reuse {
 		rec.kafka = kgo.Record{}
 		sh.pool.Put(rec)

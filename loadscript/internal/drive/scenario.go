@@ -37,6 +37,9 @@ type scenario struct {
 	meter   *meter
 	partial *distributed.Writer
 	outcome *evaluate.Outcome
+
+	checkpoints  *checkpoints // of the whole run; nil if none are wanted
+	checkpointer checkpointer
 }
 
 // execution is what a scenario's producers and consumers share: the identity of their records, the clock, and the
@@ -70,10 +73,11 @@ type topicState struct {
 	ends        logEnds
 	settings    workload.Settings // on the cluster
 	replication int
-	logStart    []int64      // log start offsets at verification; nil if retention cannot have applied
-	base        atomic.Int64 // offset base in the ledger; above 0 once the topic was re-created
-	deleted     bool         // the topic no longer existed at verification
-	grown       atomic.Bool  // partitions were added during the run
+	logStart    []int64        // log start offsets at verification; nil if retention cannot have applied
+	skipped     ledger.Verdict // the most losses that the violationWatcher confirmed
+	base        atomic.Int64   // offset base in the ledger; above 0 once the topic was re-created
+	deleted     bool           // the topic no longer existed at verification
+	grown       atomic.Bool    // partitions were added during the run
 }
 
 func newScenario(p *plan.Plan, index int, admin *kadm.Client, fx *setup.Fixtures, partial *distributed.Writer, opts Options) *scenario {
@@ -86,8 +90,8 @@ func newScenario(p *plan.Plan, index int, admin *kadm.Client, fx *setup.Fixtures
 			timeline: measure.NewTimeline(opts.Sink, clocks, func(e report.Event) { partial.Fault(index, e) }),
 		},
 		position: position{index: index, count: len(p.Scenarios)}, fixtures: fx, topics: map[string]*topicState{},
-		lagWatcher: &lagWatcher{plan: c.Plan.Watch, loaded: c.Plan.WrittenTopics(), seen: map[string]evaluate.GroupLag{}},
-		partial:    partial, outcome: &evaluate.Outcome{Cores: runtime.NumCPU()},
+		lagWatcher: newLagWatcher(c.Plan),
+		partial:    partial, outcome: &evaluate.Outcome{Cores: measure.UsableCores()},
 	}
 	s.meter = newMeter(s)
 	return s
@@ -118,6 +122,7 @@ func (s *scenario) execute(ctx context.Context, result *report.Scenario) error {
 		_ = pace.Sleep(ctx, s.plan.Start) // runLoad notices a cancellation
 	}
 	result.Started, result.Ran = time.Now(), true
+	s.checkpointer.started = result.Started
 	if err := s.runLoad(ctx, result); err != nil {
 		return err
 	}
@@ -147,11 +152,7 @@ func (s *scenario) execute(ctx context.Context, result *report.Scenario) error {
 // prepare creates topics and clients and waits until records flow, so that the clock does not start on a cold cluster.
 func (s *scenario) prepare(parent context.Context) error {
 	s.opts.Progress(s.snapshot("preparing"))
-	ctx, cancel := setup.NewIdleContext(parent, s.opts.Prepare, func(detail string, since time.Duration) {
-		snap := s.snapshot("preparing")
-		snap.Detail, snap.Since = detail, since
-		s.opts.Progress(snap)
-	})
+	ctx, cancel := s.idleContext(parent, "preparing", s.opts.Prepare)
 	defer cancel()
 	err := s.open(ctx)
 	if err != nil && ctx.TimedOut() {
@@ -164,6 +165,15 @@ func (s *scenario) prepare(parent context.Context) error {
 		s.outcome.Notes = append(s.outcome.Notes, notes...)
 	}
 	return err
+}
+
+// idleContext returns the context of a phase that times out after limit without progress, and displays that progress.
+func (s *scenario) idleContext(parent context.Context, phase string, limit time.Duration) (*setup.IdleContext, context.CancelFunc) {
+	return setup.NewIdleContext(parent, limit, func(detail string, since time.Duration) {
+		snap := s.snapshot(phase)
+		snap.Elapsed, snap.Detail, snap.Since = 0, detail, since
+		s.opts.Progress(snap)
+	})
 }
 
 func (s *scenario) open(ctx *setup.IdleContext) error {
@@ -237,17 +247,19 @@ func (s *scenario) close() {
 	s.links.close()
 }
 
-// verify ensures that each topic was read to its end, and computes the ledger's verdicts.
+// verify ensures that each topic was read to its end, and computes the ledger's verdicts. Reading back takes as long
+// as the run was large, so only a lack of progress ends it, even after an interrupt.
 func (s *scenario) verify(ctx context.Context) error {
 	s.meter.phase.Store("verifying")
 	s.opts.Progress(s.snapshot("verifying"))
 	limit := max(phaseTimeout(ctx, s.opts, s.plan.Drain), s.opts.Grace)
-	if ctx.Err() == nil && !died(s.opts.Dead) { // a script may have thousands of topics
-		limit += time.Duration(len(s.topics)) * verifyTimePerTopic
-	}
-	work, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+	work, cancel := s.idleContext(context.WithoutCancel(ctx), "verifying", limit)
 	defer cancel()
-	return newVerifier(s).run(work)
+	err := newVerifier(s, work).run(work)
+	if err != nil && work.TimedOut() {
+		err = fmt.Errorf("%w; no progress for %s: if the cluster needs longer, raise the scenario's drain", err, plan.FormatDuration(limit))
+	}
+	return err
 }
 
 // shardCount returns how many goroutines pace a flow: enough to use all cores, but not one per client, because each
@@ -279,7 +291,7 @@ func (s *scenario) runLoad(ctx context.Context, result *report.Scenario) error {
 		}
 	}
 	if s.plan.Executor != nil && s.plan.Executor.Kind == workload.ExecutorFindMaxRate {
-		result.Probes, result.MaxRate = newSearch(s).run(ctx) // a plan with find_max_rate has no faults
+		newSearch(s).run(ctx, result) // a plan with find_max_rate has no faults
 		return nil
 	}
 	executor, drain := newExecutor(s), newDrainer(s)

@@ -93,7 +93,8 @@ func newSearch(s *scenario) *search {
 
 // run tries one rate after another and drains after each. The scenario keeps the measurement of the highest passing
 // rate, or of the last trial if none passed.
-func (x *search) run(ctx context.Context) (trials []report.Probe, maxRate float64) {
+func (x *search) run(ctx context.Context, result *report.Scenario) {
+	var trials []report.Probe
 	e := x.plan.Executor
 	if x.plan.Warmup > 0 {
 		x.warmUp(ctx)
@@ -132,7 +133,24 @@ func (x *search) run(ctx context.Context) (trials []report.Probe, maxRate float6
 			fmt.Sprintf("highest passing rate: %s, of %d tried; latencies, counts and the series are from that trial, and the ledger covers all trials",
 				plan.FormatRate(b.low), len(trials)))
 	}
-	return trials, b.low
+	result.Probes, result.MaxRate = trials, b.low
+	if b.low > 0 {
+		result.MaxRateCaveat = caveat(&b, trials)
+	}
+}
+
+// caveat explains why the cluster may sustain more than the highest passing rate. It returns "" if the search ended at
+// the cluster's limit.
+func caveat(b *bisection, trials []report.Probe) string {
+	for _, p := range trials {
+		if p.Rate == b.high && p.GeneratorLimit != "" {
+			return fmt.Sprintf("loadscript reached its own limit at %s: %s", plan.FormatRate(p.Rate), p.GeneratorLimit)
+		}
+	}
+	if _, more := b.next(); more || b.high == 0 {
+		return "the search ended before it found the limit"
+	}
+	return ""
 }
 
 // warmUp runs the warm-up before the first trial.
@@ -173,7 +191,8 @@ func (x *search) try(ctx context.Context, rate float64) (report.Probe, measureme
 		details = append(details, text)
 	}
 	for _, t := range e.SLO {
-		if got := evaluator.Threshold(&r, t); got.Pass {
+		got := evaluator.Threshold(&r, t)
+		if r.Thresholds = append(r.Thresholds, got); got.Pass {
 			details = append(details, fmt.Sprintf("%s: %s", t.Expr, got.Shown))
 		} else {
 			fail(fmt.Sprintf("%s does not hold: %s", t.Expr, got.Shown))
@@ -189,6 +208,9 @@ func (x *search) try(ctx context.Context, rate float64) (report.Probe, measureme
 	}
 	if !x.outcome.Drain.Converged {
 		fail("the cluster did not converge: " + x.outcome.Drain.Detail)
+	}
+	if limit := evaluator.GeneratorLimit(&r); limit != "" && !probe.Pass {
+		probe.GeneratorLimit, details = limit, append(details, "loadscript was at its own limit: "+limit)
 	}
 	probe.Detail = strings.Join(details, "; ")
 	return probe, x.save()

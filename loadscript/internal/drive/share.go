@@ -115,6 +115,7 @@ func (a *verifier) readDeadLetters(ctx context.Context, t *topicState) error {
 	for p, end := range ends {
 		if end > t.begin[p] {
 			unread[int32(p)] = kgo.NewOffset().At(t.begin[p])
+			a.offsets.Add(end - t.begin[p])
 		}
 	}
 	left := len(unread)
@@ -139,6 +140,9 @@ func (a *verifier) readDeadLetters(ctx context.Context, t *topicState) error {
 				left--
 			}
 		})
+		if n := fetches.NumRecords(); n > 0 {
+			a.advance(int64(n))
+		}
 	}
 	return nil
 }

@@ -28,6 +28,7 @@ func (s *scenario) snapshot(phase string) report.Snapshot {
 	counts := s.metrics.Sum(0, s.metrics.SlotCount(), "")
 	snap.Errors, snap.Dropped = counts.Failed+counts.Unknown, counts.Dropped
 	snap.Fault = s.timeline.ActiveFaults()
+	_, snap.Violations = s.meter.violations.violations()
 	if last := s.meter.monitor.Last(); last.WidthNs > 0 {
 		width := time.Duration(last.WidthNs).Seconds()
 		snap.Offered = last.Offered / width

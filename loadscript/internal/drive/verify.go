@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -35,11 +36,19 @@ type verifier struct {
 	topics    map[string]*topicState
 	consumers consumers
 	outcome   *evaluate.Outcome
+
+	idle          *setup.IdleContext
+	done, offsets atomic.Int64 // read back, and to read back, in the topics begun so far
 }
 
-func newVerifier(s *scenario) *verifier {
+func newVerifier(s *scenario, idle *setup.IdleContext) *verifier {
 	return &verifier{plan: s.plan, opts: s.opts, admin: s.admin, clocks: s.clocks, topics: s.topics,
-		consumers: s.consumers, outcome: s.outcome}
+		consumers: s.consumers, outcome: s.outcome, idle: idle}
+}
+
+// advance counts offsets that were read back, and restarts the timeout.
+func (a *verifier) advance(offsets int64) {
+	a.idle.Progress(int(a.done.Add(offsets)), int(a.offsets.Load()), "offsets are read back")
 }
 
 // run verifies all topics and stores their verdicts in the outcome.
@@ -60,15 +69,14 @@ func (a *verifier) run(work context.Context) error {
 			}
 			if a.outcome.Verdicts[i], errs[i] = a.topic(work, f); errs[i] != nil {
 				errs[i] = fmt.Errorf("cannot verify topic %s: %w", t.Name, errs[i])
+			} else {
+				a.advance(0)
 			}
 		})
 	}
 	wg.Wait()
 	return errors.Join(errs...)
 }
-
-// verifyTimePerTopic extends the verification timeout for each topic.
-const verifyTimePerTopic = 200 * time.Millisecond
 
 // maxConcurrentVerify limits how many topics are read back concurrently.
 const maxConcurrentVerify = 8
@@ -88,7 +96,11 @@ func (a *verifier) topic(ctx context.Context, f *topicState) (ledger.Verdict, er
 		}
 	}
 	f.logStart = starts
-	return f.ledger.Verify(starts), err
+	v := f.ledger.Verify(starts)
+	if expires {
+		v.KeepLosses(&f.skipped)
+	}
+	return v, err
 }
 
 // maxClockSkew returns the largest skew that the faults apply to a broker's clock, on which retention depends.
@@ -215,6 +227,9 @@ func (a *verifier) readBack(ctx context.Context, f *topicState, ends []int64) er
 	if left == 0 {
 		return nil
 	}
+	for p := range next {
+		a.offsets.Add(ends[p] - position[p])
+	}
 	client, err := kgo.NewClient(append(a.opts.client().Opts("verify"),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{f.plan.Name: next}),
 		kgo.FetchMaxWait(100*time.Millisecond),
@@ -248,6 +263,7 @@ func (a *verifier) readBack(ctx context.Context, f *topicState, ends []int64) er
 				stuck = true
 			}
 		})
+		advanced := int64(0)
 		fetches.EachRecord(func(r *kgo.Record) {
 			if r.Offset >= ends[r.Partition] {
 				return // written after the end offsets were listed
@@ -261,8 +277,12 @@ func (a *verifier) readBack(ctx context.Context, f *topicState, ends []int64) er
 				reader.Complete(p)
 				left--
 			}
-			position[r.Partition] = r.Offset + 1
+			advanced += max(r.Offset+1-position[r.Partition], 0)
+			position[r.Partition] = max(position[r.Partition], r.Offset+1)
 		})
+		if advanced > 0 {
+			a.advance(advanced)
+		}
 		if stuck {
 			// records after a corrupt batch are unreadable: the verdict reports the corruption and counts them as
 			// unseen

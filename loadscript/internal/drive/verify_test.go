@@ -1,6 +1,7 @@
 package drive
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -8,7 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
@@ -71,5 +74,47 @@ func TestRetentionUnderClockSkew(t *testing.T) {
 		if got := week.Expires(time.Minute + maxClockSkew(faults)); got != want {
 			t.Errorf("a clock that is %s ahead: retention may remove records: %t, want %t", skew, got, want)
 		}
+	}
+}
+
+// Reading back may take any time while it makes progress, even after an interrupt.
+func TestVerificationTimesOutOnlyWithoutProgress(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		pause     time.Duration // before each fetch, which returns one batch
+		interrupt bool
+		want      plan.ExitCode
+	}{
+		"slow":                    {time.Second, false, plan.ExitPass},
+		"slow after an interrupt": {time.Second, true, plan.ExitSignal},
+		"stalled":                 {time.Minute, false, plan.ExitUnreachable},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			bubble(t, func(t *testing.T) {
+				b := fake(t)
+				b.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
+					b.KeepControl()
+					r.(*kmsg.FetchRequest).MaxBytes = 1
+					b.SleepControl(func() { _ = pace.Sleep(t.Context(), c.pause) })
+					return nil, nil, false
+				})
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				opts := options(b, Options{Grace: 5 * time.Second, Progress: func(s report.Snapshot) {
+					if c.interrupt && s.Phase == "running" {
+						cancel()
+					}
+				}})
+				res := Run(ctx, load(func(sc *plan.Scenario) {
+					sc.Stages = []plan.Stage{{Kind: "hold", Name: "steady", Duration: 2 * time.Second, From: 30, To: 30}}
+					sc.Drain = 5 * time.Second
+				}), opts)
+				expect(t, res, c.want)
+				if c.want != plan.ExitUnreachable && res.ElapsedNs < int64(20*time.Second) {
+					t.Errorf("the run took only %v, so verification was not slow", time.Duration(res.ElapsedNs))
+				}
+			})
+		})
 	}
 }

@@ -21,6 +21,7 @@ type aggregate struct {
 	min, max   float64
 	n          int     // samples that had a value
 	sent       float64 // records sent, for errors.rate
+	missing    float64 // seconds outside faults in which a gauge had no value
 }
 
 func newAggregate(metric, stat, topic, group string) *aggregate {
@@ -65,21 +66,36 @@ func (g *aggregate) add(t measure.Sample, w workload.Window) {
 	default:
 		v, ok := t.Gauge(g.metric, g.topic, g.group)
 		if !ok {
+			if !t.Disturbed {
+				g.missing += (hi - lo).Seconds()
+			}
 			return
 		}
 		g.n++
 		g.sum, g.width = g.sum+v*(hi-lo).Seconds(), g.width+(hi-lo).Seconds()
 		g.max = max(g.max, v)
 		// Only a full second can be a rate's minimum, because window edges split samples.
-		if part > 0.95 && t.WidthNs >= int64(time.Second)/2 || !isRate(g.metric) {
+		if part > 0.95 && t.WidthNs >= int64(time.Second)/2 || !isThroughput(g.metric) {
 			g.min = min(g.min, v)
 		}
 	}
 }
 
-// isRate reports whether a metric is measured per second.
-func isRate(metric string) bool {
-	return strings.HasSuffix(metric, ".rate") || strings.HasSuffix(metric, ".bytes")
+// isThroughput reports whether a metric counts records or bytes per second.
+func isThroughput(metric string) bool {
+	return metric != "errors.rate" && strings.HasSuffix(metric, ".rate") || strings.HasSuffix(metric, ".bytes")
+}
+
+// A gauge may lack values for the longer of these, as while a watched group makes its first commit. Beyond that, the
+// values that it has do not describe the run.
+const (
+	maxMissing         = 10 * time.Second
+	maxMissingFraction = 0.1
+)
+
+// tooSparse reports whether a gauge that lacked values for missing of all seconds cannot be evaluated.
+func tooSparse(missing, all float64) bool {
+	return missing > max(maxMissing.Seconds(), maxMissingFraction*all)
 }
 
 // empty reports whether no sample had a value.
@@ -100,8 +116,8 @@ func (g *aggregate) value(out *report.Threshold) bool {
 		}
 		return latencyStat(out, h, g.stat)
 	case g.metric == "errors.rate":
-		if g.sent > 0 {
-			out.Value = g.sum / g.sent
+		if g.sum > 0 { // a record may fail in a later window than it was sent in
+			out.Value = g.sum / max(g.sent, g.sum)
 		}
 		return true
 	case g.metric == "dropped", g.metric == "late":
@@ -128,9 +144,10 @@ func (g *aggregate) value(out *report.Threshold) bool {
 // latencyStat writes a statistic of the histogram to out. It returns false for an unknown statistic.
 func latencyStat(out *report.Threshold, h *hist.Histogram, stat string) bool {
 	out.Samples = h.Count()
+	highest := 1.0 // the highest quantile that the statistic depends on
 	switch stat {
 	case "min":
-		out.Value = float64(h.Min())
+		out.Value, highest = float64(h.Min()), 0
 	case "mean":
 		out.Value = float64(h.Mean())
 	case "max":
@@ -140,8 +157,9 @@ func latencyStat(out *report.Threshold, h *hist.Histogram, stat string) bool {
 		if !ok {
 			return false
 		}
-		out.Value, out.Weak = float64(h.Quantile(q)), !h.Enough(q)
+		out.Value, out.Weak, highest = float64(h.Quantile(q)), !h.Enough(q), q
 	}
+	out.AtLeast = hist.ClampedAt(h.Count(), h.Clamped(), highest)
 	return true
 }
 

@@ -42,12 +42,7 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 	r.Ledger = append(r.Ledger, ev.outcome.Verdicts...)
 	r.Notes = append(r.Notes, ev.outcome.Notes...)
 	ev.Flush()
-	r.Events, r.Silences = ev.monitor.timeline.Events(), ev.stalls()
-	r.Heat = ev.monitor.heat.Result()
-	r.Recoveries = ev.monitor.recoveries.results(r.Silences)
-	ev.Totals(r)
-	ev.latencies(r)
-	r.Parts = ev.submetricTotals(r)
+	ev.measurements(r)
 	if g := ev.schedule.Segment; g.Distributed() { // a segment has only part of the data
 		r.Ledger = []ledger.Verdict{}
 		r.Notes = append(r.Notes, fmt.Sprintf("this is segment %d of %d: `loadscript merge` evaluates thresholds and invariants over all segments", g.Index, g.Of))
@@ -55,7 +50,9 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 		ev.invariants(r, ev.outcome.VerifyErr)
 		ev.shareInvariants(r)
 		for _, t := range ev.monitor.trends {
-			r.Trends = append(r.Trends, t.result())
+			out := t.result()
+			out.Weak = out.Weak || ev.outcome.Interrupted && out.Shown == notMeasured
+			r.Trends = append(r.Trends, out)
 		}
 		for _, t := range ev.plan.Thresholds {
 			r.Thresholds = append(r.Thresholds, ev.Threshold(r, t))
@@ -67,10 +64,7 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 	r.Notes, ev.outcome.Findings = append(r.Notes, notes...), append(ev.outcome.Findings, findings...)
 	r.Validity = ev.validity(r, ev.outcome.Interrupted)
 	r.Notes = append(r.Notes, throttleNotes(r.Series)...)
-	texts, counts := ev.metrics.Errors()
-	for _, t := range texts {
-		r.Notes = append(r.Notes, fmt.Sprintf("%d times: %s", counts[t], t))
-	}
+	r.Notes = append(r.Notes, ev.errorNotes()...)
 	if ev.schedule.ConsumeOnly() {
 		r.Notes = append(r.Notes, ev.outcome.Consumers.catchUpNotes()...)
 		for _, f := range ev.outcome.Consumers {
@@ -101,8 +95,32 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 					workload.ConsumerName(f.Plan), plan.FormatRate(f.Plan.Rate)))
 		}
 	}
+	setExitCode(r, failures(r, ev.outcome.Interrupted))
+}
+
+// measurements fills in what was measured, without any verdict. r.Series must be set.
+func (ev *Evaluator) measurements(r *report.Scenario) {
+	r.Events, r.Silences = ev.monitor.timeline.Events(), ev.stalls()
+	r.Heat = ev.monitor.heat.Result()
+	r.Recoveries = ev.monitor.recoveries.results(r.Silences)
+	ev.Totals(r)
+	ev.latencies(r)
+	r.Parts = ev.submetricTotals(r)
+}
+
+// errorNotes lists the clients' errors, the most frequent first.
+func (ev *Evaluator) errorNotes() (notes []string) {
+	texts, counts := ev.metrics.Errors()
+	for _, t := range texts {
+		notes = append(notes, fmt.Sprintf("%d times: %s", counts[t], t))
+	}
+	return notes
+}
+
+// setExitCode sets the scenario's exit code and reasons from its failures.
+func setExitCode(r *report.Scenario, list []failure) {
 	code, reasons := plan.ExitPass, []string(nil)
-	for _, f := range failures(r, ev.outcome.Interrupted) {
+	for _, f := range list {
 		code = plan.Worse(code, f.code)
 		reasons = append(reasons, f.text)
 	}
@@ -145,7 +163,7 @@ func failures(r *report.Scenario, interrupted bool) (list []failure) {
 		}
 	}
 	for _, t := range r.Thresholds {
-		if !t.Pass {
+		if t.Failed() {
 			list = append(list, failure{plan.ExitThreshold, fmt.Sprintf("threshold failed: %s: %s", label(t), t.Shown)})
 		}
 	}

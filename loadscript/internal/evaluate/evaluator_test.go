@@ -1,7 +1,6 @@
 package evaluate
 
 import (
-	"runtime"
 	"testing"
 	"time"
 
@@ -20,8 +19,8 @@ func evaluator(change func(*plan.Scenario)) *Evaluator {
 	}
 	change(&sc)
 	schedule := workload.NewSchedule(&sc, workload.Segment{})
-	monitor := NewMonitor(schedule, measure.NewTimeline(nil, measure.NewClocks(), nil), Limits{})
-	return New(monitor, measure.NewMetrics(schedule), &Outcome{Cores: runtime.NumCPU()})
+	monitor := NewMonitor(schedule, measure.NewTimeline(nil, measure.NewClocks(), nil), Limits{Cores: 2})
+	return New(monitor, measure.NewMetrics(schedule), &Outcome{Cores: 2})
 }
 
 // measured returns an evaluator with the given p99 latency, generator lag, counts and rows.
@@ -100,6 +99,33 @@ func TestValidity(t *testing.T) {
 	r.Totals.Acked = 0
 	if s.validity(r, false).Valid {
 		t.Error("a run without one acknowledged record was called valid")
+	}
+}
+
+// A quota of half a core is a limit, however many cores the machine has.
+func TestGeneratorLimit(t *testing.T) {
+	t.Parallel()
+	for cores, want := range map[float64]string{2: "", 0.5: "generator above 85 % of 0.5 cores: 100 % (10 of 10 s)"} {
+		s := evaluator(func(*plan.Scenario) {})
+		s.monitor.limits.Cores, s.outcome.Cores = cores, cores
+		for _, row := range seconds(10, 0.49) {
+			s.monitor.Observe(measure.Sample{Second: row}, "running")
+		}
+		if got := s.GeneratorLimit(&report.Scenario{}); got != want {
+			t.Errorf("%v cores: limit %q, want %q", cores, got, want)
+		}
+	}
+}
+
+// A closed model may saturate the generator, but a threshold that then fails is not the cluster's failure.
+func TestSaturatedClosedModel(t *testing.T) {
+	t.Parallel()
+	for _, pass := range []bool{true, false} {
+		s, r := measured(time.Millisecond, 0, pace.Counts{}, seconds(10, 2), pass)
+		s.plan.Executor = &plan.Executor{Kind: "full_speed"}
+		if v := s.validity(r, false); v.Valid != pass {
+			t.Errorf("threshold passes: %t; validity %+v", pass, v)
+		}
 	}
 }
 

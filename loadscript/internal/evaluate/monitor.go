@@ -2,12 +2,12 @@ package evaluate
 
 import (
 	"cmp"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/measure"
+	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
@@ -45,6 +45,9 @@ type CPULoad struct{ Seconds, Busy int }
 // NewMonitor returns a monitor for the schedule's thresholds and trends. It publishes each sample to the timeline.
 func NewMonitor(schedule *workload.Schedule, timeline *measure.Timeline, limits Limits) *Monitor {
 	limits.LagFloor, limits.CPUFraction = cmp.Or(limits.LagFloor, DefaultLagFloor), cmp.Or(limits.CPUFraction, DefaultCPUFraction)
+	if limits.Cores == 0 {
+		limits.Cores = measure.UsableCores()
+	}
 	m := &Monitor{
 		schedule: schedule, timeline: timeline, limits: limits, aborted: make(chan struct{}),
 		recoveries: recoveries{faults: map[int]*faultTracker{}},
@@ -67,8 +70,18 @@ func (m *Monitor) Rearm() {
 		}
 	}
 	for _, t := range m.schedule.Plan.Trends {
-		m.trends = append(m.trends, &trend{plan: t})
+		m.trends = append(m.trends, newTrend(t))
 	}
+}
+
+// tracker returns the tracker of a threshold, or nil.
+func (m *Monitor) tracker(t plan.Threshold) *tracker {
+	for _, w := range m.trackers {
+		if w.plan == t {
+			return w
+		}
+	}
+	return nil
 }
 
 // Reset discards the observations, for the next trial of a rate search.
@@ -91,11 +104,15 @@ func (m *Monitor) Observe(t measure.Sample, phase string) {
 	t.Disturbed = m.recoveries.observe(t.Second, m.timeline.Faults())
 	if t.GenCPU >= 0 && t.WidthNs >= int64(time.Second)/2 {
 		m.CPU.Seconds++
-		if t.GenCPU/float64(runtime.NumCPU()) > m.limits.CPUFraction {
+		if t.GenCPU/m.limits.Cores > m.limits.CPUFraction {
 			m.CPU.Busy++
 		}
 	}
+	stoppedEarly := phase != "running" && time.Duration(t.TNs) < m.schedule.Plan.Duration()
 	for _, w := range m.trackers {
+		if stoppedEarly && isThroughput(w.plan.Metric) {
+			continue // no load is offered, so the rate says nothing about the cluster
+		}
 		w.observe(t)
 		if w.plan.Abort && !w.slo {
 			if why := w.abortReason(); why != "" {

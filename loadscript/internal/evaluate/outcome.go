@@ -20,7 +20,7 @@ type Outcome struct {
 	Verdicts []ledger.Verdict // by topic, in script order
 	Findings []report.Finding // about validity
 	Notes    []string
-	Cores    int // of a generator
+	Cores    float64 // that a generator can use
 
 	ProbeRecords int64 // acknowledged before the load
 

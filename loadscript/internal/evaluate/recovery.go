@@ -34,6 +34,10 @@ const (
 	latencyFloor    = 2 * time.Millisecond
 )
 
+// maxAftermath limits how long a healed fault counts as a disturbance, unless the fault itself lasted longer. Without a
+// limit, a cluster that never recovers would be exempt from thresholds outside faults for the rest of the run.
+const maxAftermath = time.Minute
+
 // baseline is the range of normal throughput and latency.
 type baseline struct {
 	low, high float64 // acknowledged records per offered record
@@ -156,7 +160,7 @@ type recoveries struct {
 }
 
 // observe takes a row and the faults known at its end, and reports whether a fault disturbs the row. A disturbance
-// lasts from the start of the fault through the row that confirms recovery.
+// lasts from the start of the fault through the row that confirms recovery, but see maxAftermath.
 func (rs *recoveries) observe(row report.Second, faults map[int]report.Event) (disturbed bool) {
 	for i, e := range faults {
 		r := rs.faults[i]
@@ -169,11 +173,15 @@ func (rs *recoveries) observe(row report.Second, faults map[int]report.Event) (d
 		}
 	}
 	var began []report.Event
+	recovering := false
 	for _, r := range rs.faults {
 		if r.recovered || r.next != nil || r.event.TNs >= row.TNs {
 			continue
 		}
-		disturbed = true
+		recovering = true
+		if e := r.event; e.EndNs == 0 || row.TNs-e.EndNs <= max(int64(maxAftermath), e.EndNs-e.TNs) {
+			disturbed = true
+		}
 		if began == nil {
 			began = rs.events(row.TNs)
 		}
@@ -181,7 +189,7 @@ func (rs *recoveries) observe(row report.Second, faults map[int]report.Event) (d
 			r.observe(row)
 		}
 	}
-	if !disturbed {
+	if !recovering {
 		if len(rs.undisturbed) == baselineRows {
 			rs.undisturbed = slices.Delete(rs.undisturbed, 0, 1)
 		}

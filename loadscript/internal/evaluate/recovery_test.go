@@ -210,14 +210,16 @@ func TestNextFaultEndsTheWindow(t *testing.T) {
 	}
 }
 
-// A threshold reports that a recovery cut short by the next fault is a lower bound.
+// A recovery that the next fault cut short passes a limit only if the cluster is known to have recovered within it.
 func TestThresholdOnRecoveryCutShort(t *testing.T) {
 	t.Parallel()
 	r := &report.Scenario{Recoveries: []report.Recovery{{Fault: "a", EndNs: 10e9, RecoveryNs: -1, Next: "b",
 		NextNs: 14e9}, {Fault: "b", EndNs: 16e9, RecoveryNs: 1e9}}}
-	var out report.Threshold
-	if why := recoveryTimes(r, &out, plan.Threshold{Metric: "recovery.time"}); why != "" || out.Value != 4e9 ||
-		out.Detail != "at least: 1 of 2 not recovered before the next fault" {
-		t.Errorf("%+v, %q", out, why)
+	for limit, pass := range map[float64]bool{3e9: false, 5e9: false, 8e9: true} {
+		th := plan.Threshold{Metric: "recovery.time", Op: "<", Value: limit}
+		out := minute(t, th).Threshold(r, th)
+		if out.Pass != pass || out.Value != 4e9 || out.Detail != "1 of 2 not recovered before the next fault, so it may be up to 7.00 s" {
+			t.Errorf("limit %v: %+v, want pass %t", time.Duration(limit), out, pass)
+		}
 	}
 }

@@ -34,19 +34,33 @@ func formatValue(unit plan.Unit, v float64) string {
 
 // Threshold evaluates one threshold. One that the monitor did not track is evaluated from r.Series.
 func (ev *Evaluator) Threshold(r *report.Scenario, t plan.Threshold) report.Threshold {
-	out := report.Threshold{Expr: t.Expr, During: t.During}
-	var w *tracker
-	for _, have := range ev.monitor.trackers {
-		if have.plan == t {
-			w = have
-		}
-	}
+	w := ev.monitor.tracker(t)
 	if w == nil {
 		w = newTracker(ev.schedule, t)
 		for _, row := range r.Series {
 			w.observe(measure.Sample{Second: row})
 		}
 	}
+	out := ev.result(r, w)
+	// An interrupted run cannot pass. What it had no time to measure neither passes nor fails.
+	stoppedAt := ev.schedule.StoppedAt
+	if ev.outcome.Interrupted && (stoppedAt > 0 && stoppedAt <= w.w.From || out.Shown == noSamples || out.Shown == notMeasured) {
+		return report.Threshold{Expr: t.Expr, During: t.During, Skipped: true, Shown: "not evaluated",
+			Detail: "the run stopped before it was measured"}
+	}
+	return out
+}
+
+// The values shown for a threshold without evidence.
+const (
+	noSamples   = "no samples"
+	notMeasured = "not measured"
+)
+
+// result computes the value of a tracked threshold and compares it with the limit.
+func (ev *Evaluator) result(r *report.Scenario, w *tracker) report.Threshold {
+	t := w.plan
+	out := report.Threshold{Expr: t.Expr, During: t.During}
 	if t.Window > 0 {
 		w.windowResult(&out)
 		return out
@@ -76,7 +90,12 @@ func (ev *Evaluator) Threshold(r *report.Scenario, t plan.Threshold) report.Thre
 	case t.Metric == "rebalance.duration":
 		longest(&out, t.Stat, ev.outcome.Consumers.rebalanceTimes(t.Group, w.w))
 	case t.OutsideFaults || !bySlot(t.Metric):
-		known = w.whole.value(&out)
+		g := w.whole
+		if known = g.value(&out); known && tooSparse(g.missing, g.missing+g.width) {
+			why = fmt.Sprintf("it had no value for %.0f of %.0f s", g.missing, g.missing+g.width)
+		}
+	case t.Metric == "errors.rate" && ev.allDropped(t.Topic, lo, hi):
+		why = "every record was dropped"
 	case isLatency(t.Metric):
 		known = latencyStat(&out, ev.distribution(t, lo, hi), t.Stat)
 	default:
@@ -84,15 +103,18 @@ func (ev *Evaluator) Threshold(r *report.Scenario, t plan.Threshold) report.Thre
 	}
 	unit := unitOf(t.Metric)
 	out.Shown = formatValue(unit, out.Value)
+	if out.AtLeast {
+		out.Shown = "at least " + out.Shown
+	}
 	switch {
 	case why != "":
-		out.Detail, out.Shown = why, "not measured"
+		out.Detail, out.Shown = why, notMeasured
 	case !known:
-		out.Detail, out.Shown = unmeasured(t.Metric), "not measured"
+		out.Detail, out.Shown = unmeasured(t.Metric), notMeasured
 	case isLatency(t.Metric) && out.Samples == 0:
-		out.Detail, out.Shown = "no samples", "no samples"
+		out.Detail, out.Shown = noSamples, noSamples
 	default:
-		out.Pass = compare(out.Value, t.Op, t.Value)
+		out.Pass = holds(out, t)
 	}
 	if out.Weak {
 		out.Detail = fmt.Sprintf("only %d samples: %s means little", out.Samples, t.Stat)
@@ -116,6 +138,14 @@ func unmeasured(metric string) string {
 	}
 	return "this engine does not measure it"
 }
+
+// holds reports whether a measured value meets a threshold's limit.
+func holds(got report.Threshold, t plan.Threshold) bool {
+	return compare(got.Value, t.Op, t.Value) && !(got.AtLeast && isUpper(t.Op))
+}
+
+// isUpper reports whether an operator makes its value an upper limit.
+func isUpper(op string) bool { return op == "<" || op == "<=" }
 
 func compare(v float64, op string, limit float64) bool {
 	switch op {
@@ -165,7 +195,7 @@ func (ev *Evaluator) unavailable(w workload.Window) (list []time.Duration) {
 
 // recoveryTimes writes a statistic of r's recovery times to out, or returns why there is none.
 func recoveryTimes(r *report.Scenario, out *report.Threshold, t plan.Threshold) (why string) {
-	var list []time.Duration
+	var list, bounds []time.Duration
 	never, bound := "", 0
 	for i := range r.Recoveries {
 		rec := &r.Recoveries[i]
@@ -177,19 +207,41 @@ func recoveryTimes(r *report.Scenario, out *report.Threshold, t plan.Threshold) 
 		if !known {
 			bound++
 		}
-		list = append(list, time.Duration(took))
+		list, bounds = append(list, time.Duration(took)), append(bounds, recoveredWithin(r.Recoveries, i))
 	}
 	if len(r.Recoveries) == 0 {
 		return "no fault was applied"
 	}
 	longest(out, t.Stat, list)
 	if bound > 0 {
-		out.Detail = fmt.Sprintf("at least: %d of %d not recovered before the next fault", bound, len(r.Recoveries))
+		var most report.Threshold
+		longest(&most, t.Stat, bounds)
+		out.AtLeast = !compare(most.Value, t.Op, t.Value) // otherwise the limit holds wherever the true value lies
+		out.Detail = fmt.Sprintf("%d of %d not recovered before the next fault, so it may be up to %s", bound,
+			len(r.Recoveries), report.FormatLatency(int64(most.Value)))
 	}
 	if never != "" {
 		out.Value, out.Detail = math.Inf(1), "never after "+never
 	}
 	return ""
+}
+
+// recoveredWithin returns an upper bound on the recovery time of fault i: the time from its end to the first confirmed
+// recovery, from this fault or a later one. Without one, the bound is the time to the last fault's end.
+func recoveredWithin(list []report.Recovery, i int) time.Duration {
+	last := list[i]
+	for _, last = range list[i:] {
+		if last.Next == "" {
+			break
+		}
+	}
+	return time.Duration(max(last.EndNs+max(last.RecoveryNs, 0), list[i].NextNs) - list[i].EndNs)
+}
+
+// allDropped reports whether the slots [lo, hi) had records, and none of them was sent.
+func (ev *Evaluator) allDropped(topic string, lo, hi int) bool {
+	c := ev.metrics.Sum(lo, hi, topic)
+	return c.Sent == 0 && c.Dropped > 0
 }
 
 // countStat returns a counter metric over the slots [lo, hi).
@@ -209,51 +261,6 @@ func (ev *Evaluator) countStat(metric, topic string, lo, hi int) (v float64, kno
 		return ev.replyStat(metric, lo, hi), true
 	}
 	return 0, false
-}
-
-// impliedErrorRate is the highest rate of rejected and timed-out records if the script sets no limit.
-const impliedErrorRate = 0.001
-
-// addImplied adds the implied thresholds that failed: few errors, no dropped records, convergence, and some records
-// for every consumer. An interrupted run had little time to drain, so only dropped records count against it.
-func (ev *Evaluator) addImplied(r *report.Scenario, interrupted bool) {
-	own := map[string]bool{}
-	for _, t := range ev.plan.Thresholds {
-		own[t.Metric] = true
-	}
-	if t := &r.Totals; !own["errors.rate"] && !interrupted && t.ErrorsRate > impliedErrorRate {
-		r.Thresholds = append(r.Thresholds, report.Threshold{
-			Expr: "errors.rate <= " + plan.FormatPercent(impliedErrorRate), Value: t.ErrorsRate,
-			Shown: fmt.Sprintf("%s: %s rejected, %s without a response", plan.FormatPercent(t.ErrorsRate),
-				plan.FormatCount(t.Failed), plan.FormatCount(t.Unknown)),
-			Detail: "implied: unacknowledged records fail the run unless the script sets a limit",
-		})
-	}
-	if !own["dropped"] && r.Totals.Dropped > 0 {
-		r.Thresholds = append(r.Thresholds, report.Threshold{
-			Expr: "dropped <= 0", Value: float64(r.Totals.Dropped), Shown: plan.FormatCount(r.Totals.Dropped),
-			Detail: "implied: a record that could not be sent in time fails the run unless the script sets a limit",
-		})
-	}
-	if !r.Drain.Converged && !interrupted {
-		r.Thresholds = append(r.Thresholds, report.Threshold{
-			Expr: "converged within " + plan.FormatDuration(ev.plan.Drain), Shown: r.Drain.Detail,
-			Detail: "implied: after the last stage every record is acknowledged and consumed",
-		})
-	}
-	acked := map[string]int64{}
-	for _, v := range r.Ledger {
-		acked[v.Topic] = v.Acked
-	}
-	for _, f := range ev.outcome.Consumers {
-		if topic := f.Plan.Topic.Name; f.Delivered == 0 && acked[topic] > 0 && !interrupted {
-			r.Thresholds = append(r.Thresholds, report.Threshold{
-				Expr:   workload.ConsumerName(f.Plan) + " receives records",
-				Shown:  fmt.Sprintf("0 of the %s acknowledged in %s", plan.FormatCount(acked[topic]), topic),
-				Detail: "implied: a consumer that receives nothing fails the run",
-			})
-		}
-	}
 }
 
 // distribution returns the histogram of a threshold's metric over the slots [lo, hi), which are either one stage or all

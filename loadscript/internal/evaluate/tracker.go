@@ -23,11 +23,16 @@ type tracker struct {
 
 	current   workload.Window // the current window of a windowed threshold
 	open      *aggregate
-	sent      int64 // records sent in the current window
-	evaluated int   // windows evaluated
+	busy      bool // in the current window, records were sent, dropped or kept waiting
+	evaluated int  // windows evaluated
 	passed    int
 	weak      int
 	worst     report.Threshold
+
+	// rest counts the errors or drops that a threshold evaluated by time does not see, because they follow its last whole
+	// window or occur in the drain. It is nil for other thresholds.
+	rest       *aggregate
+	restWindow workload.Window
 }
 
 func newTracker(c *workload.Schedule, t plan.Threshold) *tracker {
@@ -45,6 +50,15 @@ func newTracker(c *workload.Schedule, t plan.Threshold) *tracker {
 	if t.OutsideFaults || t.Abort || !bySlot(t.Metric) {
 		w.whole = w.newAggregate()
 	}
+	if byTime(t) && (t.Metric == "errors.rate" || t.Metric == "dropped") {
+		w.rest, w.restWindow = w.newAggregate(), workload.Window{From: w.w.To, To: w.w.To}
+		if t.Window > 0 && w.w.To > w.w.From {
+			w.restWindow.From -= (w.w.To - w.w.From) % t.Window
+		}
+		if w.w.To == c.Plan.Duration() {
+			w.restWindow.To = math.MaxInt64
+		}
+	}
 	return w
 }
 
@@ -55,6 +69,9 @@ func (w *tracker) newAggregate() *aggregate {
 	}
 	return newAggregate(w.plan.Metric, stat, w.plan.Topic, w.plan.Group)
 }
+
+// byTime reports whether a threshold selects its samples by the time at which they were taken.
+func byTime(t plan.Threshold) bool { return t.Window > 0 || t.OutsideFaults }
 
 // bySlot reports whether the slots, which group records by intended time, provide the metric.
 func bySlot(metric string) bool {
@@ -71,6 +88,9 @@ func (w *tracker) observe(t measure.Sample) {
 	if w.whole != nil && !excluded {
 		w.whole.add(t, w.w)
 	}
+	if w.rest != nil && !excluded {
+		w.rest.add(t, w.restWindow)
+	}
 	if w.open == nil {
 		return
 	}
@@ -78,7 +98,7 @@ func (w *tracker) observe(t measure.Sample) {
 	for time.Duration(t.TNs) > w.current.From && w.current.To <= w.w.To {
 		if !excluded {
 			w.open.add(t, w.current)
-			w.sent += t.Handed
+			w.busy = w.busy || t.Handed+t.Dropped > 0 || t.InFlight > 0 && t.Offered > 0
 		}
 		if time.Duration(t.TNs) < w.current.To {
 			return
@@ -91,14 +111,14 @@ func (w *tracker) observe(t measure.Sample) {
 func (w *tracker) close() {
 	var out report.Threshold
 	switch known := w.open.value(&out); {
-	case w.open.empty() && w.sent == 0: // the window was idle, or a fault covered all of it
-	case w.open.empty(): // records were sent but none was measured
+	case w.open.empty() && !w.busy: // the window was idle, or a fault covered all of it
+	case w.open.empty(): // there was load, but nothing was measured
 		w.evaluated++
 		out.Value = math.Inf(1)
 		w.keepWorst(out)
 	case known:
 		w.evaluated++
-		if compare(out.Value, w.plan.Op, w.plan.Value) {
+		if holds(out, w.plan) {
 			w.passed++
 		}
 		if out.Weak {
@@ -107,12 +127,12 @@ func (w *tracker) close() {
 		w.keepWorst(out)
 	}
 	w.current = workload.Window{From: w.current.To, To: w.current.To + w.plan.Window}
-	w.open, w.sent = w.newAggregate(), 0
+	w.open, w.busy = w.newAggregate(), false
 }
 
 // keepWorst remembers the window with the worst value.
 func (w *tracker) keepWorst(out report.Threshold) {
-	upper := w.plan.Op == "<" || w.plan.Op == "<="
+	upper := isUpper(w.plan.Op)
 	if w.evaluated == 1 || upper && out.Value > w.worst.Value || !upper && out.Value < w.worst.Value {
 		w.worst = out
 	}
@@ -139,7 +159,7 @@ func (w *tracker) abortReason() string {
 	if g == nil || g.empty() || w.plan.OutsideFaults { // future faults may exclude any sample
 		return ""
 	}
-	upper := w.plan.Op == "<" || w.plan.Op == "<="
+	upper := isUpper(w.plan.Op)
 	var out report.Threshold
 	known := g.value(&out)
 	switch {
@@ -174,7 +194,7 @@ func (w *tracker) format(v float64) string { return formatValue(unitOf(w.plan.Me
 // windowResult writes the result of a windowed threshold to out.
 func (w *tracker) windowResult(out *report.Threshold) {
 	if w.evaluated == 0 {
-		out.Shown, out.Detail = "no samples", fmt.Sprintf("no whole window of %s was measured", plan.FormatDuration(w.plan.Window))
+		out.Shown, out.Detail = noSamples, fmt.Sprintf("no whole window of %s was measured", plan.FormatDuration(w.plan.Window))
 		return
 	}
 	fraction := float64(w.passed) / float64(w.evaluated)

@@ -1,49 +1,84 @@
 package evaluate
 
 import (
+	"fmt"
+	"maps"
 	"math"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
-// trend fits a least-squares line to a metric incrementally, in constant memory.
+// trend evaluates a limit on a metric's slope, in bounded memory.
 //
-//	slope = (n·Σty - Σt·Σy) / (n·Σtt - (Σt)²)      t in hours; t and y relative to the first sample
+// A restart resets whatever leaked, and a new process grows until its caches are full. The slope is therefore fitted to
+// each process lifetime separately, and only to its second half, the steady state:
+//
+//	memory        ____....----|     ____....----|
+//	         _.-''            |_.-''            |
+//	        /      |<- fit -->/      |<- fit -->|
+//	        start          restart           restart
+//
+// A broker metric follows each broker's own process, and a generator metric the generator's. For any other metric, a
+// lifetime ends when any broker restarts.
 type trend struct {
-	plan                plan.Trend
-	n, t, y, tt, ty, yy float64
-	firstT, lastT       time.Duration
-	firstY              float64
+	plan      plan.Trend
+	lifetimes map[int32]*lifetime // the current ones, by broker ID, or under 0
+	ended     fits
+
+	seconds, missing float64 // measured, and the part of that in which a gauge had no value outside faults
 }
 
-// Minimum run length for a meaningful slope. Shorter runs mostly show caches filling and GC cycles.
-const (
-	trendRows     = 60   // seconds with a value
-	trendFraction = 0.05 // of the slope's time unit: 3 minutes for "per hour"
-)
+func newTrend(t plan.Trend) *trend { return &trend{plan: t, lifetimes: map[int32]*lifetime{}} }
 
-// observe accumulates a sample if it lies in the measured window.
+// observe accumulates a sample. w is the measured window.
 func (tr *trend) observe(t measure.Sample, w workload.Window) {
 	at := time.Duration(t.TNs)
-	if at <= w.From || at > w.To+time.Second/2 {
+	if at > w.To+time.Second/2 {
 		return
 	}
-	y, ok := sampleValue(t, tr.plan.Metric, tr.plan.Stat)
-	if !ok {
+	measured := at > w.From
+	y, known := sampleValue(t, tr.plan.Metric, tr.plan.Stat)
+	if width := time.Duration(t.WidthNs).Seconds(); measured {
+		tr.seconds += width
+		if !known && !t.Disturbed && !isLatency(tr.plan.Metric) {
+			tr.missing += width
+		}
+	}
+	if strings.HasPrefix(tr.plan.Metric, "broker.") {
+		for _, b := range t.Brokers {
+			y := measure.BrokerGauge(b, tr.plan.Metric)
+			tr.lifetime(b.ID, []int{b.PID}, at).add(at, y, measured && y >= 0)
+		}
 		return
 	}
-	if tr.n == 0 {
-		tr.firstT, tr.firstY = at, y
+	var pids []int
+	if !strings.HasPrefix(tr.plan.Metric, "generator.") {
+		for _, b := range t.Brokers {
+			pids = append(pids, b.PID)
+		}
 	}
-	tr.lastT = at
-	x := (at - tr.firstT).Hours()
-	y -= tr.firstY
-	tr.n++
-	tr.t, tr.y, tr.tt, tr.ty, tr.yy = tr.t+x, tr.y+y, tr.tt+x*x, tr.ty+x*y, tr.yy+y*y
+	tr.lifetime(0, pids, at).add(at, y, measured && known)
+}
+
+// lifetime returns the current lifetime under id. It begins a new one at the given time if the processes have changed.
+func (tr *trend) lifetime(id int32, pids []int, at time.Duration) *lifetime {
+	l := tr.lifetimes[id]
+	if l != nil && slices.Equal(l.pids, pids) {
+		return l
+	}
+	if l != nil {
+		tr.ended.add(tr.plan, id, l)
+	}
+	l = &lifetime{pids: pids, begin: at, stride: 1}
+	tr.lifetimes[id] = l
+	return l
 }
 
 // sampleValue returns a metric's value in one sample.
@@ -60,44 +95,85 @@ func sampleValue(t measure.Sample, metric, stat string) (v float64, ok bool) {
 	return out.Value, known
 }
 
-// slope returns the slope per hour, its standard error, and the mean. ok is false with fewer than three points.
-func (tr *trend) slope() (perHour, deviation, mean float64, ok bool) {
-	spread := tr.n*tr.tt - tr.t*tr.t
-	if tr.n < 3 || spread <= 0 {
-		return 0, 0, 0, false
+// fits holds the fits of a trend's lifetimes. A lifetime that is long enough is evaluated alone, so that healthy ones
+// cannot dilute it. The shorter lifetimes of each broker are pooled.
+type fits struct {
+	worst fit           // of the long lifetimes
+	short map[int32]fit // by broker ID
+}
+
+func (fs *fits) add(p plan.Trend, id int32, l *lifetime) {
+	f := l.fit(p)
+	if f.longEnough(p) {
+		fs.worst = worse(p, fs.worst, f)
+		return
 	}
-	perHour = (tr.n*tr.ty - tr.t*tr.y) / spread
-	left := tr.yy - tr.y*tr.y/tr.n - perHour*perHour*spread/tr.n // residual sum of squares
-	deviation = math.Sqrt(max(left, 0) / (tr.n - 2) * tr.n / spread)
-	return perHour, deviation, tr.y/tr.n + tr.firstY, true
+	if fs.short == nil {
+		fs.short = map[int32]fit{}
+	}
+	fs.short[id] = fs.short[id].plus(f)
+}
+
+// worse returns the fit that decides the trend: one that fails, else one that is long enough, else the one closer to
+// violating the limit.
+func worse(p plan.Trend, a, b fit) fit {
+	rank := func(f fit) int {
+		switch {
+		case f.weight == 0:
+			return 0
+		case !f.longEnough(p):
+			return 1
+		case compare(f.slope, p.Op, p.Value) || f.noisy(p):
+			return 2
+		}
+		return 3
+	}
+	if rank(b) > rank(a) || rank(b) == rank(a) && compare(a.slope, p.Op, b.slope) {
+		return b
+	}
+	return a
 }
 
 // result evaluates the trend. A weak result, from a run too short or too noisy to tell the slope from its limit, does
 // not fail the run.
 func (tr *trend) result() report.Trend {
 	p := tr.plan
-	out := report.Trend{Expr: p.Expr, Shown: "not measured"}
-	perHour, deviation, mean, ok := tr.slope()
-	if !ok {
-		out.Weak = tr.n > 0
+	out := report.Trend{Expr: p.Expr, Shown: notMeasured}
+	all, points := fits{tr.ended.worst, maps.Clone(tr.ended.short)}, false
+	for id, l := range tr.lifetimes {
+		all.add(p, id, l)
+		points = points || l.seen > 0
+	}
+	f := all.worst
+	for _, pooled := range all.short {
+		f = worse(p, f, pooled)
+	}
+	if tooSparse(tr.missing, tr.seconds) {
+		out.Detail = fmt.Sprintf("it had no value for %.0f of %.0f s", tr.missing, tr.seconds)
 		return out
 	}
-	scale := p.Per.Hours()
+	if f.weight == 0 {
+		out.Weak = points
+		return out
+	}
 	unit := unitOf(p.Metric)
-	per := "/" + perText(p.Per)
 	if p.Relative {
-		if mean == 0 {
-			out.Weak = true
-			return out
-		}
-		scale /= math.Abs(mean)
 		unit = plan.UnitPercent
 	}
-	out.Slope = perHour * scale
-	out.Pass = compare(out.Slope, p.Op, p.Value)
-	out.Shown = formatValue(unit, out.Slope) + per
-	out.Weak = tr.n < trendRows || tr.lastT-tr.firstT < time.Duration(float64(p.Per)*trendFraction) ||
-		math.Abs(out.Slope-p.Value) < 2*deviation*scale
+	out.Slope, out.Pass = f.slope, compare(f.slope, p.Op, p.Value)
+	out.Shown = formatValue(unit, math.Abs(f.slope)) + "/" + perText(p.Per)
+	if f.slope < 0 {
+		out.Shown = "-" + out.Shown
+	}
+	out.Detail = fmt.Sprintf("over %s of steady state in %s", plan.FormatDuration(f.span.Round(time.Second)),
+		text.Plural(f.lifetimes, "process lifetime"))
+	switch {
+	case !f.longEnough(p):
+		out.Weak, out.Detail = true, fmt.Sprintf("run too short for a reliable trend: it needs %s, and %s between restarts",
+			plan.FormatDuration(max(p.Per, 2*minTrendPoints*time.Second)), plan.FormatDuration(2*p.Per/minLifetimeDivisor))
+	case f.noisy(p):
+		out.Weak, out.Detail = true, "too noisy to tell from the limit, "+out.Detail
+	}
 	return out
 }
 

@@ -2,7 +2,7 @@ package evaluate
 
 import (
 	"fmt"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -49,6 +49,21 @@ func (ev *Evaluator) validity(r *report.Scenario, interrupted bool) report.Valid
 		}
 		return v
 	}
+	for _, f := range ev.generatorFindings(r) {
+		find(f)
+	}
+	if free, dir, err := ev.freeSpace(); err == nil && free < minFreeSpace && (r.Totals.ErrorsRate > 0 || r.Totals.Dropped > 0) {
+		add("free space for the brokers' data", ">= "+plan.FormatSize(minFreeSpace),
+			fmt.Sprintf("%s left in %s: free some space, or set TMPDIR to another directory", plan.FormatSize(float64(free)), dir), false)
+	}
+	if r.Totals.Acked == 0 && !interrupted && !ev.schedule.Segment.Distributed() { // a segment may have no clients
+		add("records acknowledged", "> 0", "0: nothing was measured", false)
+	}
+	return v
+}
+
+// generatorFindings checks that the generator kept its schedule and had CPU time to spare.
+func (ev *Evaluator) generatorFindings(r *report.Scenario) (list []report.Finding) {
 	n := len(ev.plan.Stages)
 	lag := ev.metrics.Lag.Merged(1, n+1).Quantile(.99)
 	limit := max(time.Duration(float64(ev.metrics.Latency.Merged(1, n+1).Quantile(.99))*lagFraction), ev.monitor.limits.LagFloor)
@@ -59,7 +74,7 @@ func (ev *Evaluator) validity(r *report.Scenario, interrupted bool) report.Valid
 		late.Detail = "the machine was busy; the latencies include the lag, so they err on the high side"
 	}
 	if !ev.schedule.Closed() { // a closed model has no schedule to lag behind
-		find(late)
+		list = append(list, late)
 	}
 
 	if rows := ev.monitor.CPU.Seconds; rows > 0 {
@@ -67,14 +82,15 @@ func (ev *Evaluator) validity(r *report.Scenario, interrupted bool) report.Valid
 		fraction := float64(busy) / float64(rows)
 		// Allow one busy second, or process startup would invalidate every short run.
 		ok := fraction <= maxBusyFraction || busy <= 1
-		f := report.Finding{Name: fmt.Sprintf("generator above %.0f %% of %d cores", ev.monitor.limits.CPUFraction*100, ev.outcome.Cores),
+		f := report.Finding{Name: fmt.Sprintf("generator above %.0f %% of %.3g cores", ev.monitor.limits.CPUFraction*100, ev.outcome.Cores),
 			Required: fmt.Sprintf("<= %.0f %% of the seconds", maxBusyFraction*100),
 			Measured: fmt.Sprintf("%.0f %% (%d of %d s)", fraction*100, busy, rows), Pass: ok}
-		if !ok && ev.schedule.Closed() {
+		// A closed model may saturate the generator, unless a failed threshold would then blame the cluster for it.
+		if !ok && ev.schedule.Closed() && !slices.ContainsFunc(r.Thresholds, func(t report.Threshold) bool { return t.Failed() }) {
 			f.Pass, f.Warn, f.Detail = true, true,
 				"a closed model sends as much as it can: the rate may be the generator's limit rather than the broker's"
 		}
-		find(f)
+		list = append(list, f)
 	}
 
 	if c := ev.outcome.Counts; c.Offered > 0 {
@@ -84,16 +100,24 @@ func (ev *Evaluator) validity(r *report.Scenario, interrupted bool) report.Valid
 		if pressed && fraction < sentFraction {
 			text += ": the broker pushed back"
 		}
-		add("records sent", fmt.Sprintf(">= %.0f %% of the plan", sentFraction*100), text, fraction >= sentFraction || pressed)
+		list = append(list, report.Finding{Name: "records sent", Required: fmt.Sprintf(">= %.0f %% of the plan", sentFraction*100),
+			Measured: text, Pass: fraction >= sentFraction || pressed})
 	}
-	if free, dir, err := ev.freeSpace(); err == nil && free < minFreeSpace && (r.Totals.ErrorsRate > 0 || r.Totals.Dropped > 0) {
-		add("free space for the brokers' data", ">= "+plan.FormatSize(minFreeSpace),
-			fmt.Sprintf("%s left in %s: free some space, or set TMPDIR to another directory", plan.FormatSize(float64(free)), dir), false)
+	return list
+}
+
+// GeneratorLimit names the limit that the generator reached, or returns "" if it reached none. r.Thresholds must hold
+// the results of the plan's first thresholds.
+func (ev *Evaluator) GeneratorLimit(r *report.Scenario) string {
+	for _, f := range ev.generatorFindings(r) {
+		if !f.Pass {
+			return f.Name + ": " + f.Measured
+		}
 	}
-	if r.Totals.Acked == 0 && !interrupted && !ev.schedule.Segment.Distributed() { // a segment may have no clients
-		add("records acknowledged", "> 0", "0: nothing was measured", false)
+	if ev.plan.MaxInFlight > 0 && ev.outcome.Counts.Backpressured > 0 {
+		return "max_in_flight = " + plan.FormatCount(int64(ev.plan.MaxInFlight))
 	}
-	return v
+	return ""
 }
 
 // minFreeSpace is slightly more than a broker's reserve (log.reserve.bytes). With less, the broker rejects records, and
@@ -120,7 +144,10 @@ func (ev *Evaluator) lagIsHarmless(r *report.Scenario, lag time.Duration) bool {
 		case "produce.service_time":
 			return false // measured from the actual send, so lag may improve it
 		case "produce.latency", "e2e.latency", "produce.delay":
-			if !r.Thresholds[i].Pass || !strings.HasPrefix(t.Op, "<") {
+			if r.Thresholds[i].Skipped {
+				continue
+			}
+			if !r.Thresholds[i].Pass || !isUpper(t.Op) {
 				return false
 			}
 			n++
@@ -135,6 +162,7 @@ type FreeSpace func() (free int64, dir string, err error)
 // Limits says when the generator or its machine invalidates a measurement. Zero fields take the defaults.
 type Limits struct {
 	LagFloor    time.Duration // generator lag below this never invalidates a run
-	CPUFraction float64       // fraction of all cores above which the generator is overloaded
+	Cores       float64       // that the generator can use
+	CPUFraction float64       // fraction of those cores above which the generator is overloaded
 	FreeSpace   FreeSpace     // of the brokers' data directory; nil if unknown
 }

@@ -5,7 +5,7 @@
 //	                                                  --> slot:   histogram (merged, kept)
 //
 // Memory does not depend on the number of records: a second leaves a Summary of about 60 bytes, and a slot (a stage, or
-// the warm-up) one histogram of 139 KB.
+// the warm-up) one histogram of 229 KB.
 //
 // Invariants:
 //

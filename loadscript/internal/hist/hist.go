@@ -9,10 +9,10 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// The range of a histogram: 1 µs to 60 s, three significant digits (139 KB).
+// The range of a histogram: 1 µs to 24 h, three significant digits (229 KB).
 const (
 	Lowest = time.Microsecond
-	Max    = time.Minute
+	Max    = 24 * time.Hour
 	digits = 3
 )
 
@@ -57,6 +57,11 @@ func (h *Histogram) Count() int64 { return h.hdr.TotalCount() }
 
 // Clamped is how many of them were above Max.
 func (h *Histogram) Clamped() int64 { return h.clamped }
+
+// ClampedAt reports whether the q-quantile of n latencies is among the clamped ones, and thus only a lower bound.
+func ClampedAt(n, clamped int64, q float64) bool {
+	return clamped > 0 && float64(clamped) >= (1-q)*float64(n)
+}
 
 // Quantile returns the q-quantile for q in [0, 1], or 0 if the histogram is empty.
 func (h *Histogram) Quantile(q float64) time.Duration {

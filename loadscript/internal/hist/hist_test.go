@@ -54,7 +54,7 @@ func TestQuantilesOfWhatWasRecorded(t *testing.T) { // H3, against sorting
 
 func TestAboveTheMaximumIsClampedAndCounted(t *testing.T) { // H2
 	h := New()
-	h.Record(2 * time.Minute)
+	h.Record(2 * Max)
 	h.Record(-time.Second)
 	h.Record(time.Second)
 	if h.Count() != 3 || h.Clamped() != 1 {

@@ -31,7 +31,7 @@ func (g *gap) missing(lo, hi int64) {
 		return
 	}
 	g.lost += left
-	for seq := lo; seq < min(hi, lo+int64(g.found.limit)); seq++ {
+	for seq := lo; seq < hi && !g.found.full(Lost); seq++ { // an example may cost a search of the window
 		g.found.add(g.example(seq))
 	}
 }

@@ -429,11 +429,11 @@ func (r *Reader) Behind() int64 {
 		}
 		p := r.parts[partition]
 		for producer, stream := range streams {
+			p.mu.Lock() // in the order of verify, which may run concurrently
 			stream.mu.Lock()
-			p.mu.Lock()
 			stream.acked.minus(p.stream(producer), func(lo, hi int64) { n += hi - lo })
-			p.mu.Unlock()
 			stream.mu.Unlock()
+			p.mu.Unlock()
 		}
 	}
 	return n

@@ -367,6 +367,16 @@ func (g *ShareGroup) Verify(logStart []int64) ShareVerdict {
 	return v
 }
 
+// Violations returns the counts and the violations that are certain while records still flow. It leaves out L11, which
+// pending acknowledgements and unread dead letters can still settle.
+func (g *ShareGroup) Violations() ShareVerdict {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	v := g.counts
+	v.Topic, v.Examples = g.Reader.topic.name, slices.Clone(g.examples.list)
+	return v
+}
+
 // unseenAttempts returns how many of the lost fetches, from the one with index since, may have acquired the offset.
 func (p *sharePart) unseenAttempts(offset int64, since int) (n int32) {
 	for _, r := range p.lost[since:] {

@@ -76,15 +76,20 @@ func (x *examples) add(e Example) {
 			*offset %= IncarnationStride
 		}
 	}
+	if !x.full(e.Kind) {
+		x.list = append(x.list, e)
+	}
+}
+
+// full reports whether the list has enough examples of a kind.
+func (x *examples) full(kind Kind) bool {
 	n := 0
 	for _, have := range x.list {
-		if have.Kind == e.Kind {
+		if have.Kind == kind {
 			n++
 		}
 	}
-	if n < x.limit {
-		x.list = append(x.list, e)
-	}
+	return n >= x.limit
 }
 
 func (x *examples) has(kind Kind, text string) bool {
@@ -138,12 +143,34 @@ func (v *Verdict) Violated() bool {
 // Verify computes the verdict. logStart holds the current log start offsets if retention may have deleted records
 // during the run. If it is nil, every acknowledged record must be present. Call Verify when nothing is in flight.
 func (t *Topic) Verify(logStart []int64) Verdict {
-	v := Verdict{Topic: t.name, Acked: t.acked.Load()}
+	v := t.Violations(logStart)
 	if t.opts.Processed {
 		v.Sent = v.Acked // unprocessed records count in the input topic
 	} else {
 		t.outcomes(&v)
 	}
+	return v
+}
+
+// KeepLosses raises the verdict's losses to those of an earlier one. Once retention has passed a lost record, Verify can
+// no longer tell it from an expired one.
+func (v *Verdict) KeepLosses(earlier *Verdict) {
+	forgotten := earlier.Lost - v.Lost
+	if forgotten <= 0 {
+		return
+	}
+	v.Lost, v.Undelivered, v.Expired = earlier.Lost, max(v.Undelivered, earlier.Undelivered), max(v.Expired-forgotten, 0)
+	for _, e := range earlier.Examples {
+		if e.Kind == Lost && !slices.Contains(v.Examples, e) {
+			v.Examples = append(v.Examples, e)
+		}
+	}
+}
+
+// Violations is like Verify, but does not count the records by outcome, and may be called while records flow. A record
+// is then lost if a reader has skipped it.
+func (t *Topic) Violations(logStart []int64) Verdict {
+	v := Verdict{Topic: t.name, Acked: t.acked.Load()}
 	found := examples{limit: t.opts.Examples}
 	least := int64(-1)
 	for _, r := range t.readers {

@@ -11,6 +11,7 @@
 //	records_total{outcome}        offered, handed (sent to the client), acked, failed, dropped, delivered
 //	rate_records{kind}            per second: offered, acked, delivered
 //	errors_total                  records that failed or have an unknown outcome
+//	invariant_violations_total    found so far, such as lost records
 //	in_flight_records             sent to the client and not yet acknowledged
 //	lag_records{group}            consumer lag of a group, or of the slowest consumer (group "")
 //	throttle_seconds{client}      longest throttle time in the last second: producer, consumer

@@ -32,6 +32,7 @@ var (
 	recordsDesc  = desc("records_total", "Records by outcome. The outcome handed counts records sent to the client.", "scenario", "outcome")
 	rateDesc     = desc("rate_records", "Records per second in the last second.", "scenario", "kind")
 	errorsDesc   = desc("errors_total", "Records that failed or have an unknown outcome.", "scenario")
+	violatedDesc = desc("invariant_violations_total", "Violations of invariants found so far, such as lost records.", "scenario")
 	inFlightDesc = desc("in_flight_records", "Records sent to the client and not yet acknowledged.", "scenario")
 	lagDesc      = desc("lag_records", "Consumer lag in records. The empty group is the slowest consumer.", "scenario", "group")
 	throttleDesc = desc("throttle_seconds", "Longest throttle time that a broker imposed in the last second.", "scenario", "client")
@@ -170,6 +171,7 @@ func (s *scenario) counters(out chan<- prometheus.Metric, send func(*prometheus.
 		send(recordsDesc, prometheus.CounterValue, v, s.name, outcome)
 	}
 	send(errorsDesc, prometheus.CounterValue, float64(t.Errors), s.name)
+	send(violatedDesc, prometheus.CounterValue, float64(s.last.Violations), s.name)
 	for metric, b := range s.latency {
 		counts := map[float64]uint64{}
 		for i, e := range edges {

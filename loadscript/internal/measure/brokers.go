@@ -124,6 +124,7 @@ func (b *brokerSampler) sample() (rows []report.Broker) {
 			}
 			u, row := p.sample(pid), unknown
 			row.CPU, row.RSS, row.DiskRead, row.DiskWrite, row.FDs = u.cpu, u.rss, u.diskRead, u.diskWrite, u.fds
+			row.PID = pid
 			byID[id] = row
 		}
 	}
@@ -134,8 +135,10 @@ func (b *brokerSampler) sample() (rows []report.Broker) {
 			row = unknown
 		}
 		if !now.at.IsZero() {
-			row.Goroutines = int64(now.goroutines)
-			if row.RSS < 0 {
+			if now.goroutines > 0 { // 0: the response lacks the metric
+				row.Goroutines = int64(now.goroutines)
+			}
+			if row.RSS < 0 && now.rss > 0 {
 				row.RSS, row.FDs = int64(now.rss), int64(now.fds)
 			}
 			// A counter that decreased means that the broker restarted.

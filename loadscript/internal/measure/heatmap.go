@@ -2,6 +2,7 @@ package measure
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/hist"
@@ -65,7 +66,7 @@ func (h *Heatmap) Add(second *hist.Histogram) {
 	}
 }
 
-// Result returns the heatmap without the empty rows at its top and bottom, or nil if it is empty.
+// Result returns a copy of the heatmap without the empty rows at its top and bottom, or nil if it is empty.
 func (h *Heatmap) Result() *report.Heat {
 	lo, hi := len(heatEdges), -1
 	for _, column := range h.columns {
@@ -86,7 +87,7 @@ func (h *Heatmap) Result() *report.Heat {
 		out.EdgesNs = append(out.EdgesNs, int64(edge))
 	}
 	for _, column := range h.columns {
-		out.Columns = append(out.Columns, column[lo:hi+1:hi+1])
+		out.Columns = append(out.Columns, slices.Clone(column[lo:hi+1]))
 	}
 	return out
 }

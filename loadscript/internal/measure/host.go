@@ -16,6 +16,9 @@ func HostFacts() report.Host {
 	h := report.Host{OS: runtime.GOOS, Arch: runtime.GOARCH, Cores: runtime.NumCPU(), Go: runtime.Version()}
 	h.Name, _ = os.Hostname()
 	h.Kernel, h.CPU, h.Memory = machine()
+	if limit := UsableCores(); limit < float64(h.Cores) {
+		h.CPULimit = limit
+	}
 	return h
 }
 

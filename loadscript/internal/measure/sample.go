@@ -105,7 +105,7 @@ func (t *Sample) Gauge(metric, topic, group string) (v float64, ok bool) {
 		return float64(t.Traffic(topic, group).ReadBytes) / width, true
 	case "consume.lag":
 		if group == "" {
-			return float64(row.Lag), true
+			return float64(row.Lag), row.Lag > 0 || len(row.Lags) > 0
 		}
 		lag, ok := row.Lags[group]
 		return float64(lag), ok
@@ -122,27 +122,30 @@ func (t *Sample) Gauge(metric, topic, group string) (v float64, ok bool) {
 	}
 	most := -1.0
 	for _, b := range row.Brokers {
-		switch metric {
-		case "broker.cpu":
-			v = b.CPU
-		case "broker.memory.rss":
-			v = float64(b.RSS)
-		case "broker.disk.read":
-			v = b.DiskRead
-		case "broker.disk.write":
-			v = b.DiskWrite
-		case "broker.net.in":
-			v = b.NetIn
-		case "broker.net.out":
-			v = b.NetOut
-		case "broker.fds":
-			v = float64(b.FDs)
-		case "broker.goroutines":
-			v = float64(b.Goroutines)
-		default:
-			return 0, false
-		}
-		most = max(most, v)
+		most = max(most, BrokerGauge(b, metric))
 	}
 	return most, most >= 0
+}
+
+// BrokerGauge returns one broker's value of a broker metric, or -1 if it is unknown.
+func BrokerGauge(b report.Broker, metric string) float64 {
+	switch metric {
+	case "broker.cpu":
+		return b.CPU
+	case "broker.memory.rss":
+		return float64(b.RSS)
+	case "broker.disk.read":
+		return b.DiskRead
+	case "broker.disk.write":
+		return b.DiskWrite
+	case "broker.net.in":
+		return b.NetIn
+	case "broker.net.out":
+		return b.NetOut
+	case "broker.fds":
+		return float64(b.FDs)
+	case "broker.goroutines":
+		return float64(b.Goroutines)
+	}
+	return -1
 }

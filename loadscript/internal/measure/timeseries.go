@@ -39,6 +39,19 @@ func (l *TimeSeries) Add(row report.Second) {
 	l.filled = 1
 }
 
+// Downsample returns at most limit rows that cover the same time. It does not modify rows.
+func Downsample(rows []report.Second, limit int) (out []report.Second) {
+	stride := (len(rows) + limit - 1) / limit
+	for i, row := range rows {
+		if i%stride == 0 {
+			out = append(out, row)
+		} else {
+			out[len(out)-1] = mergeRows(out[len(out)-1], row)
+		}
+	}
+	return out
+}
+
 // mergeRows merges row b into the preceding row a. Counts are summed and utilization is averaged over time. Latency,
 // lag and memory keep the maximum, because percentiles cannot be averaged and peaks must stay visible.
 func mergeRows(a, b report.Second) report.Second {

@@ -17,7 +17,7 @@ const (
 	ExitConfig      ExitCode = 104 // invalid flags or configuration
 	ExitSignal      ExitCode = 105 // stopped by a signal; the report is still written
 	ExitScript      ExitCode = 107 // the script has errors
-	ExitKilled      ExitCode = 130 // a second signal: stopped immediately, nothing written
+	ExitKilled      ExitCode = 130 // the run did not finish; its results are the last checkpoint
 )
 
 // exitDocs is in the order in which `loadscript doc exit-codes` prints it.
@@ -33,7 +33,7 @@ var exitDocs = []struct {
 	{ExitConfig, "bad flags or configuration"},
 	{ExitSignal, "stopped by a signal; the report is still written"},
 	{ExitScript, "the script has errors: each is listed with its position"},
-	{ExitKilled, "a second signal: stopped immediately, no report"},
+	{ExitKilled, "the run did not finish: after a second signal or a kill, the report is partial"},
 	{ExitInternal, "loadscript itself failed"},
 }
 

@@ -290,7 +290,7 @@ type Threshold struct {
 	Abort         bool          `json:"abort,omitempty"`          // abort the run as soon as the threshold can no longer pass
 }
 
-// Trend is a limit on a metric's slope over the run after the warm-up, by least squares.
+// Trend is a limit on a metric's slope in the steady state of each process lifetime, by least squares.
 type Trend struct {
 	Expr   string `json:"expr"` // "broker.memory.rss < 1MiB/h"
 	Pos    Pos    `json:"pos"`

@@ -3,6 +3,7 @@
 //
 //	drive --> Sink (once a second) --> series.csv, latency.hlog, events.jsonl (Recorder)
 //	      --> Snapshot (once a second) --> Progress (stderr)
+//	      --> Results (partial, periodically) --> Checkpointer --> results.json, report.html, junit.xml
 //	      --> Results --> Verdict  (text, stdout)
 //	                  --> results.json
 //	                  --> report.html (self-contained: uPlot, data and style are inlined)
@@ -15,4 +16,5 @@
 //	R2  Every string from a script, a broker or the operating system is escaped in the page.
 //	R3  A percentile with fewer than 10/(1-p) samples is omitted or marked as unreliable.
 //	R4  report.html needs no network and runs only its own code (Content-Security-Policy).
+//	R5  A results directory never shows the verdict of an earlier run, and partial results never pass.
 package report

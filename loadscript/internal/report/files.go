@@ -24,7 +24,8 @@ const (
 )
 
 // WriteFiles atomically writes results.json and each derived file into dir, creating it if needed. It keeps a
-// Recorder's series.csv and events.jsonl, because they hold every second and the results may be downsampled.
+// Recorder's series.csv and events.jsonl, because they hold every second and the results may be downsampled. Partial
+// results have no bench.txt, because benchstat would take it for a whole run.
 func WriteFiles(dir string, r *Results) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("report: %w", err)
@@ -38,11 +39,22 @@ func WriteFiles(dir string, r *Results) error {
 		{BenchFile, WriteBench, false}, {JUnitFile, WriteJUnit, false}, {PageFile, WritePage, false},
 	} {
 		path := filepath.Join(dir, f.name)
-		if _, err := os.Stat(path); f.recorded && err == nil {
+		if _, err := os.Stat(path); f.recorded && err == nil || f.name == BenchFile && r.Partial {
 			continue
 		}
 		if err := writeFile(path, r, f.write); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// RemoveResults removes the files that state the verdict and the figures of a run, so that they cannot be taken for
+// those of the next run in dir.
+func RemoveResults(dir string) error {
+	for _, name := range []string{ResultsFile, JUnitFile, PageFile, BenchFile} {
+		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("report: removing the results of an earlier run: %w", err)
 		}
 	}
 	return nil

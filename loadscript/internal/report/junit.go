@@ -41,8 +41,8 @@ type junitText struct {
 	Text    string `xml:",chardata"`
 }
 
-// WriteJUnit writes junit.xml for CI systems. A scenario that did not run, or a failure outside any scenario, is
-// reported as an error.
+// WriteJUnit writes junit.xml for CI systems. A scenario that did not run, a run that did not finish, or a failure
+// outside any scenario is reported as an error.
 func WriteJUnit(w io.Writer, r *Results) error {
 	out := junitSuites{Name: "loadscript " + r.Script, Time: fmt.Sprintf("%.3f", float64(r.ElapsedNs)/1e9)}
 	for i := range r.Scenarios {
@@ -52,7 +52,7 @@ func WriteJUnit(w io.Writer, r *Results) error {
 	for i := range out.Suites {
 		bad += out.Suites[i].Failures + out.Suites[i].Errors
 	}
-	if !r.Verdict.Pass && bad == 0 {
+	if !r.Verdict.Pass && bad == 0 || r.Partial {
 		out.Suites = append(out.Suites, junitSuite{Name: "run", Started: r.Started.UTC().Format(time.RFC3339), Tests: 1,
 			Errors: 1, Cases: []junitCase{{
 				Class: "run", Name: "verdict", Error: &junitText{r.Verdict.Meaning, strings.Join(r.Verdict.Reasons, "\n")},

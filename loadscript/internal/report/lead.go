@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -29,11 +30,40 @@ func leadCards(s *Scenario) (list []card) {
 		list = append(list, lagCard(s))
 	}
 	if s.MaxRate > 0 {
-		list = append(list, card{"Maximum rate", FormatRate(s.MaxRate),
-			"highest passing of " + formatCount(int64(len(s.Probes))) + " probes", ""})
+		note := cmp.Or(s.MaxRateCaveat, "highest passing of "+formatCount(int64(len(s.Probes)))+" probes")
+		list = append(list, card{"Maximum rate", s.maxRate(), note, ""})
+	}
+	if s.aboutDistance() {
+		return append(list, stageLatencyCards(s)...)
 	}
 	if c, ok := recoveryCard(s); ok {
 		list = append(list, c)
+	}
+	return list
+}
+
+// maxStageCards is the most stages that get a card each.
+const maxStageCards = 6
+
+// aboutDistance reports whether the scenario compares stages under added network latency. Nothing fails in such a
+// scenario, so recovery times say little.
+func (s *Scenario) aboutDistance() bool {
+	c := &s.Config
+	return len(c.Faults) > 0 && len(s.Stages) > 1 && len(s.Stages) <= maxStageCards &&
+		!slices.ContainsFunc(c.Faults, func(f plan.Fault) bool { return f.Kind != "latency" }) &&
+		!slices.ContainsFunc(c.Thresholds, func(t plan.Threshold) bool { return t.Metric == "recovery.time" })
+}
+
+// stageLatencyCards shows the median produce latency of each stage.
+func stageLatencyCards(s *Scenario) (list []card) {
+	m := s.metric("produce.latency")
+	if m == nil {
+		return nil
+	}
+	for i, st := range s.Stages {
+		q := cells(m.stage(i))
+		list = append(list, card{"Produce p50, " + st.Name, q[0].Text,
+			"p99 " + q[2].Text + " at " + s.stageRate(&st, st.AckedRate), weakClass(q[0].Weak)})
 	}
 	return list
 }
@@ -46,7 +76,7 @@ func (s *Scenario) aboutLag() bool {
 
 // classOf returns "bad" if a threshold on the metric failed, and otherwise class.
 func (s *Scenario) classOf(metric, class string) string {
-	if slices.ContainsFunc(s.Thresholds, func(t Threshold) bool { return !t.Pass && strings.HasPrefix(t.Expr, metric) }) {
+	if slices.ContainsFunc(s.Thresholds, func(t Threshold) bool { return t.Failed() && strings.HasPrefix(t.Expr, metric) }) {
 		return "bad"
 	}
 	return class

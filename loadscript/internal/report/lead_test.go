@@ -48,3 +48,18 @@ func TestPageLeadsWithWhatTheRunWasAbout(t *testing.T) {
 		}
 	}
 }
+
+func TestAddedLatencyLeadsWithTheStages(t *testing.T) {
+	s := &Scenario{
+		Stages:     []Stage{{Name: "local", EndNs: 1e9}, {Name: "region", StartNs: 1e9, EndNs: 2e9}},
+		Metrics:    []Metric{{Name: "produce.latency", Stages: []Latency{{Count: 5000, P50Ns: 1e6}, {Count: 5000, P50Ns: 80e6}}}},
+		Recoveries: []Recovery{{Fault: "latency"}},
+	}
+	for kind, want := range map[string]string{"latency": "Produce p50, region: 80.0 ms", "kill": "Slowest recovery: immediate"} {
+		s.Config.Faults = []plan.Fault{{Kind: kind}}
+		list := leadCards(s)
+		if last := list[len(list)-1]; last.Name+": "+last.Value != want {
+			t.Errorf("%s: lead cards %q, want %q last", kind, list, want)
+		}
+	}
+}

@@ -35,6 +35,17 @@ type Results struct {
 	Verdict     Verdict            `json:"verdict"`
 }
 
+// word returns the verdict in one word.
+func (r *Results) word() string {
+	switch {
+	case r.Partial:
+		return "PARTIAL"
+	case r.Verdict.Pass:
+		return "PASS"
+	}
+	return "FAIL"
+}
+
 // Source is a file that the plan was built from.
 type Source struct {
 	Path   string `json:"path"`
@@ -49,8 +60,10 @@ type Host struct {
 	Kernel string `json:"kernel,omitempty"`
 	CPU    string `json:"cpu,omitempty"`
 	Cores  int    `json:"cores"`
-	Memory int64  `json:"memory_bytes,omitempty"`
-	Go     string `json:"go"`
+	// the cores that the generator may use, if a cgroup quota or GOMAXPROCS allows fewer than Cores
+	CPULimit float64 `json:"cpu_limit,omitempty"`
+	Memory   int64   `json:"memory_bytes,omitempty"`
+	Go       string  `json:"go"`
 }
 
 // Cluster describes the system under test.
@@ -92,7 +105,8 @@ type Scenario struct {
 	Flows       []string              `json:"flows"` // "produce orders: 2 producers, 1KiB values, acks=all, …"
 	Stages      []Stage               `json:"stages"`
 	WarmupNs    int64                 `json:"warmup_ns"`
-	Ran         bool                  `json:"ran"` // false: it failed before the first record; see Error
+	Ran         bool                  `json:"ran"`               // false: it failed before the first record; see Error
+	Partial     bool                  `json:"partial,omitempty"` // it was still running at a checkpoint
 	Error       string                `json:"error,omitempty"`
 	Totals      Totals                `json:"totals"`
 	Replies     *Replies              `json:"replies,omitempty"`   // with replies(…)
@@ -119,6 +133,8 @@ type Scenario struct {
 	Trends      []Trend               `json:"trends,omitempty"`
 	Probes      []Probe               `json:"probes,omitempty"`   // find_max_rate: the probed rates
 	MaxRate     float64               `json:"max_rate,omitempty"` // find_max_rate: the highest passing rate
+	// find_max_rate: why the cluster may sustain more than MaxRate; empty if the search found the cluster's limit
+	MaxRateCaveat string `json:"max_rate_caveat,omitempty"`
 }
 
 // Stage holds the results of one stage. All numbers exclude the warm-up.
@@ -191,7 +207,7 @@ type Metric struct {
 // Latency is the distribution of one latency.
 type Latency struct {
 	Count   int64 `json:"count"`
-	Clamped int64 `json:"clamped,omitempty"` // samples above one minute, recorded as one minute
+	Clamped int64 `json:"clamped,omitempty"` // samples above hist.Max, recorded as that
 	MinNs   int64 `json:"min_ns"`
 	MeanNs  int64 `json:"mean_ns"`
 	P50Ns   int64 `json:"p50_ns"`
@@ -252,13 +268,18 @@ type Threshold struct {
 	Samples int64   `json:"samples"` // sample count, for latencies
 	Weak    bool    `json:"weak"`    // too few samples for that percentile
 	Detail  string  `json:"detail,omitempty"`
+	AtLeast bool    `json:"at_least,omitempty"` // Value is only a lower bound, which passes no upper limit
+	Skipped bool    `json:"skipped,omitempty"`  // the run stopped before it could be evaluated; Pass is false
 }
+
+// Failed reports whether the threshold was evaluated and did not pass.
+func (t *Threshold) Failed() bool { return !t.Pass && !t.Skipped }
 
 // Event is something that happened while a scenario ran. It is also a line of events.jsonl.
 type Event struct {
 	TNs    int64  `json:"t_ns"`             // since the first record was due
 	EndNs  int64  `json:"end_ns,omitempty"` // 0: instantaneous, or still active
-	Kind   string `json:"kind"`             // "stage", "fault", "rebalance", "leader", "phase", "abort"
+	Kind   string `json:"kind"`             // "stage", "fault", "rebalance", "leader", "phase", "abort", "violation"
 	Name   string `json:"name"`             // "kill leader(payments/0)", a stage, a group
 	Target string `json:"target,omitempty"` // the resolved target: "broker 2 (127.0.0.1:9092)"
 	Detail string `json:"detail,omitempty"`
@@ -309,11 +330,12 @@ type Heat struct {
 
 // Trend is the result of evaluating a limit on a slope.
 type Trend struct {
-	Expr  string  `json:"expr"`
-	Slope float64 `json:"slope"` // in the trend's unit
-	Shown string  `json:"shown"`
-	Pass  bool    `json:"pass"`
-	Weak  bool    `json:"weak"` // the run was too short for a reliable slope
+	Expr   string  `json:"expr"`
+	Slope  float64 `json:"slope"` // in the trend's unit
+	Shown  string  `json:"shown"`
+	Pass   bool    `json:"pass"`
+	Weak   bool    `json:"weak"`             // the run was too short or too noisy to tell the slope from its limit
+	Detail string  `json:"detail,omitempty"` // what the slope was fitted to, or why it is weak
 }
 
 // Failed reports whether the trend fails the run. A weak one proves nothing, so it is only a warning.
@@ -324,12 +346,15 @@ type Probe struct {
 	Rate   float64 `json:"rate"`
 	Pass   bool    `json:"pass"`
 	Detail string  `json:"detail"` // the deciding threshold: "produce.latency.p99 = 12ms < 20ms"
+	// the generator's limit that a failed probe reached; the failure then says nothing about the cluster
+	GeneratorLimit string `json:"generator_limit,omitempty"`
 }
 
 // Broker is a one-second sample of a broker process. Unknown fields are -1.
 type Broker struct {
 	ID         int32   `json:"id"`
-	CPU        float64 `json:"cpu"` // cores in use
+	PID        int     `json:"pid,omitempty"` // of a local process; a restart changes it
+	CPU        float64 `json:"cpu"`           // cores in use
 	RSS        int64   `json:"rss_bytes"`
 	DiskRead   float64 `json:"disk_read"` // bytes per second, as all rates here
 	DiskWrite  float64 `json:"disk_write"`
@@ -394,6 +419,8 @@ type Second struct {
 	Process   Quantiles        `json:"process,omitzero"`
 	Replies   ReplySecond      `json:"replies,omitzero"`
 	Reply     Quantiles        `json:"reply,omitzero"` // reply.latency
+
+	Violations int64 `json:"violations,omitempty"` // of invariants, found since the load began
 
 	ProduceThrottleNs int64 `json:"produce_throttle_ns,omitempty"` // the longest throttle time in effect
 	ConsumeThrottleNs int64 `json:"consume_throttle_ns,omitempty"`
@@ -464,6 +491,8 @@ type Snapshot struct {
 	Alone    bool   // the scenario has consumers only
 	Fault    string // the active fault
 
-	Detail string        // setup progress; may be empty
-	Since  time.Duration // time since setup started
+	Violations int64 // of invariants, found so far
+
+	Detail string        // progress of the setup or the verification; may be empty
+	Since  time.Duration // time since that phase started
 }

@@ -58,10 +58,7 @@ func WritePage(w io.Writer, r *Results) error {
 		// With hashes instead of 'unsafe-inline', injected markup cannot run even if escaping fails.
 		CSP: fmt.Sprintf("default-src 'none'; script-src %s %s; style-src %s; img-src data:; base-uri 'none'; form-action 'none'",
 			SourceHash(library), SourceHash(code), SourceHash(style)),
-		Word: "PASS", Facts: facts(r), More: environment(r),
-	}
-	if !r.Verdict.Pass {
-		p.Word = "FAIL"
+		Word: r.word(), Facts: facts(r), More: environment(r),
 	}
 	if r.Cluster.Shared {
 		p.Shared = fmt.Sprintf("The broker and the load generator compete for this machine's %d cores. Compare these results only with other runs on this machine.", r.Host.Cores)
@@ -111,6 +108,9 @@ func facts(r *Results) [][2]string {
 
 // generator describes the hosts that generated the load.
 func generator(r *Results) string {
+	if len(r.Generators) == 0 && r.Host.CPULimit > 0 {
+		return fmt.Sprintf("%s, limited to %.3g of %s", r.Host.Name, r.Host.CPULimit, text.Plural(r.Host.Cores, "core"))
+	}
 	if len(r.Generators) == 0 {
 		return fmt.Sprintf("%s, %s", r.Host.Name, text.Plural(r.Host.Cores, "core"))
 	}

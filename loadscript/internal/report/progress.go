@@ -119,6 +119,9 @@ func (p *Progress) showPlain(s Snapshot) {
 		text += ", lag " + formatCount(s.Lag)
 	}
 	text += fmt.Sprintf(", errors %s, dropped %s", formatCount(s.Errors), formatCount(s.Dropped))
+	if s.Violations > 0 {
+		text += ", INVARIANT VIOLATIONS " + formatCount(s.Violations)
+	}
 	if s.Fault != "" {
 		text += ", fault: " + s.Fault
 	}
@@ -140,7 +143,7 @@ func where(s Snapshot) string {
 	return s.Phase
 }
 
-// detail formats the setup progress.
+// detail formats the progress of the setup or the verification.
 func detail(s Snapshot) string {
 	if s.Detail == "" {
 		return ""
@@ -187,6 +190,9 @@ func (p *Progress) lines(s Snapshot) []string {
 	errors := fmt.Sprintf("  errors %s  dropped %s", formatCount(s.Errors), formatCount(s.Dropped))
 	if s.Errors+s.Dropped > 0 {
 		errors = p.paint.bad(errors)
+	}
+	if s.Violations > 0 {
+		errors += p.paint.bad("  invariant violations " + formatCount(s.Violations))
 	}
 	lines = append(lines, errors)
 	if s.Fault != "" {

@@ -227,8 +227,8 @@ func TestVerdictTextOfFaultsAndProbes(t *testing.T) {
 		Recovery{Fault: "pause controller", Target: "broker 1", BeginNs: 5e10, EndNs: 55e9, RecoveryNs: -1},
 		Recovery{Fault: "restart broker", Target: "broker 3", BeginNs: 45e9, EndNs: 46e9, RecoveryNs: -1,
 			Next: "pause controller", NextNs: 5e10})
-	r.Scenarios[0].Probes = []Probe{{10_000, true, "produce.latency.p99 = 12 ms < 20 ms"},
-		{20_000, false, "produce.latency.p99 = 31 ms, not < 20 ms"}}
+	r.Scenarios[0].Probes = []Probe{{Rate: 10_000, Pass: true, Detail: "produce.latency.p99 = 12 ms < 20 ms"},
+		{Rate: 20_000, Detail: "produce.latency.p99 = 31 ms, not < 20 ms"}}
 	r.Scenarios[0].MaxRate = 10_000
 	var b bytes.Buffer
 	if err := WriteVerdict(&b, r, nil, false); err != nil {

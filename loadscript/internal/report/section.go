@@ -152,16 +152,16 @@ func (s *Scenario) stageRate(st *Stage, rate float64) string {
 
 // cells are the percentiles of a distribution; those with too few samples are marked (R3).
 func cells(l *Latency) (list []cell) {
-	for _, c := range quantileColumns {
+	for i, c := range quantileColumns {
 		switch {
 		case l.Count == 0:
 			list = append(list, cell{Text: "–", Title: "no samples", Weak: true})
 		case !hist.Enough(l.Count, c.q):
 			need := int64(math.Ceil(10/(1-c.q) - 1e-6))
-			list = append(list, cell{FormatLatency(c.of(l)),
+			list = append(list, cell{l.quantile(i),
 				fmt.Sprintf("%s samples; a reliable %s needs %s", formatCount(l.Count), c.name, formatCount(need)), true})
 		default:
-			list = append(list, cell{FormatLatency(c.of(l)), fmt.Sprintf("%s samples", formatCount(l.Count)), false})
+			list = append(list, cell{l.quantile(i), fmt.Sprintf("%s samples", formatCount(l.Count)), false})
 		}
 	}
 	return list
@@ -235,12 +235,16 @@ func checks(s *Scenario) (list []check) {
 		}
 	}
 	for i, t := range s.Thresholds {
-		list = append(list, check{"threshold", s.thresholdName(i), t.Shown, t.Detail, class(t.Pass), nil})
+		c := check{"threshold", s.thresholdName(i), t.Shown, t.Detail, class(t.Pass), nil}
+		if t.Skipped {
+			c.Class = "info"
+		}
+		list = append(list, c)
 	}
 	for _, t := range s.Trends {
-		c := check{"trend", t.Expr, t.Shown, "", class(t.Pass), nil}
+		c := check{"trend", t.Expr, t.Shown, t.detail(), class(t.Pass), nil}
 		if t.Weak {
-			c.Class, c.Detail = "warn", "run too short for a reliable trend"
+			c.Class = "warn"
 		}
 		list = append(list, c)
 	}
@@ -292,6 +296,8 @@ func recoveryCard(s *Scenario) (card, bool) {
 		c.Note += fmt.Sprintf("; %d not recovered before the next fault", unknown)
 	}
 	switch {
+	case never && s.Partial:
+		c.Value, c.Class = "not yet", "weak"
 	case never:
 		c.Value, c.Class = "never", "bad"
 	case unknown == len(s.Recoveries):
@@ -326,6 +332,8 @@ func recoveries(s *Scenario) (list []recoveryRow) {
 		switch took, known := r.Took(); {
 		case !known:
 			row.Recovery, row.Class = "not recovered before the next fault, "+FormatLatency(took)+" later", "warn"
+		case took < 0 && s.Partial:
+			row.Recovery, row.Class = "not yet", "warn"
 		case took < 0:
 			row.Recovery, row.Class = "never", "bad"
 		}
@@ -363,6 +371,9 @@ func events(s *Scenario) (list []eventRow) {
 		}
 		if e.Error != "" {
 			row.Detail, row.Class = e.Error, "bad"
+		}
+		if e.Kind == "violation" {
+			row.Class = "bad"
 		}
 		if len(list) == maxEventRows {
 			return append(list, eventRow{Name: formatCount(int64(len(s.Events)-maxEventRows)) + " more are in events.jsonl", Class: "info"})

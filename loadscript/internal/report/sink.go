@@ -52,8 +52,11 @@ type recording struct {
 	every   time.Duration
 }
 
-// NewRecorder creates or truncates the files in dir, which must exist.
+// NewRecorder creates or truncates the files in dir, which must exist. It first removes the results of an earlier run.
 func NewRecorder(dir string, p *plan.Plan) (*Recorder, error) {
+	if err := RemoveResults(dir); err != nil {
+		return nil, err
+	}
 	r := &Recorder{plan: p, running: map[string]*recording{}}
 	for _, f := range []struct {
 		name string

@@ -29,9 +29,9 @@ func WriteVerdict(w io.Writer, r *Results, files []string, color bool) error {
 		t.line("%s", f)
 	}
 	t.line("")
-	word := t.paint.good("PASS")
+	word := t.paint.good(r.word())
 	if !r.Verdict.Pass {
-		word = t.paint.bad("FAIL")
+		word = t.paint.bad(r.word())
 	}
 	t.line("%s  exit code %d: %s", word, r.Verdict.ExitCode, r.Verdict.Meaning)
 	for _, reason := range r.Verdict.Reasons {
@@ -125,6 +125,10 @@ func (t *textWriter) scenario(s *Scenario) {
 		t.line("")
 		return
 	}
+	if s.Partial {
+		t.line("")
+		t.line("  %s", t.paint.bad("PARTIAL RESULTS: the scenario did not finish, and its records were not verified"))
+	}
 	if !s.Validity.Valid {
 		t.line("")
 		t.line("  %s", t.paint.bad("INVALID MEASUREMENT: the numbers below do not reflect the planned load"))
@@ -180,6 +184,9 @@ func (t *textWriter) totals(s *Scenario) {
 		drain = "did not converge: " + s.Drain.Detail
 	}
 	last := []string{"drain", FormatLatency(s.Drain.TookNs), drain}
+	if s.Partial {
+		last = []string{"drain", "-", "not finished"}
+	}
 	if s.consumerOnly() {
 		var rows [][]string
 		if len(s.Config.Consume) > 0 {
@@ -234,7 +241,16 @@ func (l *Latency) cell(i int) string {
 	if l.Count == 0 || !hist.Enough(l.Count, quantileColumns[i].q) {
 		return "-"
 	}
-	return FormatLatency(quantileColumns[i].of(l))
+	return l.quantile(i)
+}
+
+// quantile formats the latency of a column, as a lower bound if it was clamped.
+func (l *Latency) quantile(i int) string {
+	c := quantileColumns[i]
+	if hist.ClampedAt(l.Count, l.Clamped, c.q) {
+		return "≥ " + FormatLatency(c.of(l))
+	}
+	return FormatLatency(c.of(l))
 }
 
 func quantileRow(name string, l *Latency) []string {
@@ -308,13 +324,33 @@ func (t *textWriter) recoveries(s *Scenario) {
 	t.line("")
 }
 
+// maxRate formats the result of find_max_rate.
+func (s *Scenario) maxRate() string {
+	if s.MaxRateCaveat != "" {
+		return "at least " + FormatRate(s.MaxRate)
+	}
+	return FormatRate(s.MaxRate)
+}
+
+// detail returns Detail, or a general explanation for a weak trend in results that have none.
+func (t *Trend) detail() string {
+	if t.Weak && t.Detail == "" {
+		return "run too short for a reliable trend"
+	}
+	return t.Detail
+}
+
 // probes prints the rates that find_max_rate probed.
 func (t *textWriter) probes(s *Scenario) {
 	for _, p := range s.Probes {
 		t.line("  %s  %s  %s", t.mark(p.Pass), FormatRate(p.Rate), p.Detail)
 	}
 	if s.MaxRate > 0 {
-		t.line("  %s", t.paint.bold("highest passing rate: "+FormatRate(s.MaxRate)))
+		line := "highest passing rate: " + s.maxRate()
+		if s.MaxRateCaveat != "" {
+			line += " (" + s.MaxRateCaveat + ")"
+		}
+		t.line("  %s", t.paint.bold(line))
 	}
 	if len(s.Probes) > 0 {
 		t.line("")
@@ -349,14 +385,21 @@ func (t *textWriter) checks(s *Scenario) {
 		if h.Detail != "" {
 			text += " (" + h.Detail + ")"
 		}
-		t.line("  %s  threshold  %s: %s", t.mark(h.Pass), s.thresholdName(i), text)
+		mark := t.mark(h.Pass)
+		if h.Skipped {
+			mark = t.paint.dim("skip")
+		}
+		t.line("  %s  threshold  %s: %s", mark, s.thresholdName(i), text)
 	}
 	for _, tr := range s.Trends {
-		mark, weak := t.mark(tr.Pass), ""
+		mark, text := t.mark(tr.Pass), tr.Shown
 		if tr.Weak {
-			mark, weak = t.paint.with("33;1", "warn"), " (run too short for a reliable trend)"
+			mark = t.paint.with("33;1", "warn")
 		}
-		t.line("  %s  trend      %s: %s%s", mark, tr.Expr, tr.Shown, weak)
+		if detail := tr.detail(); detail != "" {
+			text += " (" + detail + ")"
+		}
+		t.line("  %s  trend      %s: %s", mark, tr.Expr, text)
 	}
 	for _, f := range s.Validity.Findings {
 		mark, detail := t.mark(f.Pass), ""

@@ -61,9 +61,10 @@ var scenarioTables = []*Builtin{
 			{Name: "seed", Type: typeCount, Default: starlark.MakeInt(1),
 				Doc: "seed for keys, values and Poisson arrivals; the same seed gives the same records; --seed overrides it"},
 			{Name: "max_in_flight", Type: typeFlight, Default: starlark.String("auto"), Unit: "records",
-				Doc: "limit on unacknowledged records in the scenario; records that it delays count as late and are eventually dropped"},
+				Doc: "limit on unacknowledged records in the scenario; records that it delays count as late and are eventually dropped; " +
+					"auto allows 50,000 records and 256 MiB"},
 			{Name: "drain", Type: typeDuration, Default: starlark.String("60s"),
-				Doc: "how long consumers may take to catch up after the last stage"},
+				Doc: "how long consumers may take to catch up after the last stage, and how long verification may make no progress"},
 		},
 	},
 	{
@@ -231,13 +232,14 @@ var checkTables = []*Builtin{
 			{Name: "of_windows", Type: optional(typePercent), Default: starlark.None,
 				Doc: "fraction of the windows that must pass; None: all", Example: "0.999"},
 			{Name: "outside_faults", Type: typeBool, Default: starlark.False,
-				Doc: "exclude the time from each fault's start to its recovery"},
+				Doc: "exclude the time from each fault's start to its recovery, but at most a minute after its end, or its own duration if that is longer"},
 			{Name: "abort", Type: typeBool, Default: starlark.False, Doc: "abort the run as soon as the threshold can no longer pass"},
 		},
 	},
 	{
 		Name: "trend", Since: since, Max: 1, Returns: "a threshold on a slope, for scenario(thresholds = …)", build: buildTrend,
-		Doc:     "Limits a metric's slope after the warm-up. The slope is a least-squares fit; use it to detect leaks and gradual degradation.",
+		Doc: "Limits a metric's slope, to detect leaks and gradual degradation. The slope is a least-squares fit to the second half of each " +
+			"process lifetime, so neither start-up nor restarts affect it. A run shorter than the slope's unit of time only gives a warning.",
 		Example: `trend("broker.memory.rss", slope = "< 1MiB/h")`,
 		Params: []Param{
 			{Name: "metric", Type: typeSeries, Doc: "a metric with a per-second series; see `loadscript doc thresholds`",

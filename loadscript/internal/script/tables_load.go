@@ -136,7 +136,7 @@ var executorTables = []*Builtin{
 		Params: []Param{
 			{Name: "duration", Type: typeDuration, Doc: "length of the load", Example: `"1m"`},
 			{Name: "in_flight", Type: optional(intRange(1, math.MaxInt32)), Default: starlark.None,
-				Doc: "limit on unacknowledged records; None: chosen by the engine", Example: "10000"},
+				Doc: "limit on unacknowledged records; None: 20,000, or as many as fit in 256 MiB", Example: "10000"},
 		},
 	},
 	{
@@ -147,7 +147,7 @@ var executorTables = []*Builtin{
 	{
 		Name: "find_max_rate", Since: since, Max: 1, Returns: "an executor, for scenario(executor = …)", build: buildFindMaxRate,
 		Doc: "Searches for the highest rate that passes the thresholds. It doubles the rate from start until a threshold fails, then bisects " +
-			"to within the tolerance. Consumers catch up between probes.",
+			"to within the tolerance. Consumers catch up between probes. If loadscript reaches its own limit first, the result is a lower bound.",
 		Example: `find_max_rate("produce.latency.p99 < 20ms", start = "10k/s", hold = "30s")`,
 		Params: []Param{
 			{Name: "slo", Type: typeSLO, Doc: "a threshold, or a list of thresholds, that a rate must pass"},

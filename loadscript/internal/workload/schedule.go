@@ -92,8 +92,15 @@ func (c *Schedule) totalConcurrency() int {
 	case c.Plan.MaxInFlight > 0:
 		return c.Plan.MaxInFlight
 	default:
-		return defaultConcurrency
+		return int(max(min(defaultConcurrency, MaxInFlightBytes/max(c.Plan.MeanValueSize(), 1)), 1))
 	}
+}
+
+// Until returns a copy of the schedule that stopped at the given time.
+func (c *Schedule) Until(at time.Duration) *Schedule {
+	cut := &Schedule{Plan: c.Plan, Script: c.Script, Segment: c.Segment, StoppedAt: at}
+	cut.layout.Store(c.layout.Load())
+	return cut
 }
 
 // ConsumeOnly reports whether the scenario has no producers.
@@ -166,3 +173,6 @@ const (
 // defaultConcurrency is the number of records in flight at full speed if the script sets none. It fills the batches of
 // a few dozen partitions, at tens of milliseconds of latency for a million records a second.
 const defaultConcurrency = 20_000
+
+// MaxInFlightBytes limits the memory of the records in flight, if the script does not limit their number.
+const MaxInFlightBytes = 256 << 20

@@ -1,0 +1,320 @@
+package evaluate
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/ledger"
+	"github.com/streambus/streambus/loadscript/internal/measure"
+	"github.com/streambus/streambus/loadscript/internal/pace"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/workload"
+	"github.com/streambus/streambus/tools/testenv"
+)
+
+// A simulated run sends to two topics for a warm-up and two stages, and then drains for a second.
+const (
+	simWarmup  = 2
+	simPeakAt  = 30
+	simSeconds = 48
+	simRate    = 10 // records per second and topic
+)
+
+var simTopics = []string{"orders", "payments"}
+
+// simSecond is what happens in one second of a simulated run. Its zero value is healthy.
+type simSecond struct {
+	rejected, dropped [2]int64 // by topic
+	delay             time.Duration
+	lag               int64
+	leaked            int64 // bytes that the broker keeps from now on
+	unmeasured        bool  // neither the lag nor the broker's memory is known
+	generatorBusy     bool
+}
+
+// simRun is a run as the evaluation sees it. Its zero value is healthy.
+type simRun struct {
+	seconds       [simSeconds]simSecond
+	lost          int64
+	stuck         bool // the drain does not converge
+	unverified    bool
+	interruptedAt int // seconds; 0: never
+	thresholds    []plan.Threshold
+	trends        []plan.Trend
+}
+
+// evaluate feeds the run through the metrics, the monitor and the evaluator.
+func (run simRun) evaluate() report.Scenario {
+	sc := plan.Scenario{
+		Stages: []plan.Stage{
+			{Kind: "hold", Name: "steady", Duration: simPeakAt * time.Second, From: 2 * simRate, To: 2 * simRate},
+			{Kind: "hold", Name: "peak", Duration: (simSeconds - simPeakAt) * time.Second, From: 2 * simRate, To: 2 * simRate},
+		},
+		Warmup: simWarmup * time.Second, Verify: []plan.Invariant{plan.NoLoss}, Thresholds: run.thresholds, Trends: run.trends,
+	}
+	for _, name := range simTopics {
+		sc.Produce = append(sc.Produce, plan.Produce{Topic: plan.Topic{Name: name}})
+	}
+	schedule := workload.NewSchedule(&sc, workload.Segment{})
+	monitor := NewMonitor(schedule, measure.NewTimeline(nil, measure.NewClocks(), nil), Limits{Cores: 2})
+	m := measure.NewMetrics(schedule)
+	recorder := m.Latency.Recorder()
+	outcome := &Outcome{Cores: 2, Drain: report.Drain{Converged: !run.stuck}, Verdicts: []ledger.Verdict{{Topic: "orders", Lost: run.lost}}}
+	if run.unverified {
+		outcome.Verdicts[0].Unseen = 1
+	}
+	rss := int64(100 << 20)
+	for i, s := range run.seconds {
+		at, phase := time.Duration(i)*time.Second, "running"
+		row := report.Second{TNs: int64(at + time.Second), WidthNs: 1e9, Offered: 2 * simRate}
+		traffic := make([]measure.Traffic, len(simTopics))
+		if run.interruptedAt > 0 && i >= run.interruptedAt {
+			outcome.Interrupted, schedule.StoppedAt, phase = true, time.Duration(run.interruptedAt)*time.Second, "draining"
+		}
+		for j, name := range simTopics {
+			if outcome.Interrupted {
+				break
+			}
+			sent := simRate - s.dropped[j]
+			failed := min(s.rejected[j], sent)
+			c := m.Counters(m.Submetric(name, ""), schedule.Slot(at))
+			c.Sent.Add(sent)
+			c.Acked.Add(sent - failed)
+			c.Failed.Add(failed)
+			c.Dropped.Add(s.dropped[j])
+			for range sent - failed {
+				recorder.Record(schedule.Slot(at), time.Millisecond+s.delay)
+			}
+			traffic[j] = measure.Traffic{Sent: sent, Acked: sent - failed, Errors: failed, Dropped: s.dropped[j]}
+			row.Handed, row.Acked, row.Errors, row.Dropped = row.Handed+sent, row.Acked+sent-failed, row.Errors+failed, row.Dropped+s.dropped[j]
+		}
+		if rss += s.leaked; !s.unmeasured {
+			row.Brokers = []report.Broker{{ID: 1, RSS: rss + int64(i%5)<<20}}
+			row.Lag, row.Lags = s.lag, map[string]int64{"billing": s.lag}
+		}
+		if s.generatorBusy {
+			row.GenCPU = 2
+		}
+		m.Latency.Fold()
+		monitor.Observe(m.NewSample(row, 0, traffic), phase)
+		if outcome.Interrupted && i > run.interruptedAt {
+			break
+		}
+	}
+	all := m.Sum(0, m.SlotCount(), "")
+	outcome.Counts = pace.Counts{Offered: all.Sent + all.Dropped, Sent: all.Sent, Dropped: all.Dropped, Backpressured: all.Dropped}
+	r := Describe(schedule, nil)
+	New(monitor, m, outcome).Evaluate(&r)
+	return r
+}
+
+// each changes the seconds [from, to).
+func (run *simRun) each(from, to int, change func(*simSecond)) {
+	for i := from; i < min(to, simSeconds); i++ {
+		change(&run.seconds[i])
+	}
+}
+
+// worsen makes the run worse in one random way, and describes how.
+//
+// Three changes look worse but are not comparable, because they remove bad samples together with good ones: rejecting or
+// dropping slow records, dropping records that would have been rejected, and briefly losing a gauge. So latency and the
+// counters are worsened in separate seconds, and a gauge is lost for longer than maxMissing.
+func (run *simRun) worsen(rng *rand.Rand) string {
+	from, topic := rng.IntN(simSeconds), rng.IntN(2)
+	to := from + 1 + rng.IntN(1+rng.IntN(20))
+	kinds := []struct {
+		name   string
+		change func(s *simSecond)
+	}{
+		{"reject", func(s *simSecond) {
+			if s.delay == 0 {
+				s.rejected[topic] = min(s.rejected[topic]+1+rng.Int64N(simRate), simRate)
+			}
+		}},
+		{"drop", func(s *simSecond) {
+			if s.delay == 0 {
+				s.dropped[topic] = min(s.dropped[topic]+1+rng.Int64N(simRate), simRate-s.rejected[topic])
+			}
+		}},
+		{"delay", func(s *simSecond) { s.delay += time.Duration(rng.Int64N(int64(time.Second))) }},
+		{"delay beyond the histogram", func(s *simSecond) { s.delay += 3 * hist.Max }},
+		{"lag", func(s *simSecond) { s.lag += rng.Int64N(2000) }},
+		{"leak", func(s *simSecond) { s.leaked += rng.Int64N(2 << 20) }},
+		{"leak suddenly", func(s *simSecond) { s.leaked += rng.Int64N(1 << 30) }},
+		{"overload the generator", func(s *simSecond) { s.generatorBusy = true }},
+	}
+	switch n := rng.IntN(4*len(kinds) + 5); n {
+	case 0:
+		run.lost++
+		return "lose a record"
+	case 1:
+		run.stuck = true
+		return "do not converge"
+	case 2:
+		run.unverified = true
+		return "do not verify"
+	case 3:
+		run.interruptedAt = 1 + rng.IntN(simSeconds-1)
+		return fmt.Sprintf("interrupt at %d s", run.interruptedAt)
+	case 4:
+		from = simWarmup + rng.IntN(simSeconds-simWarmup-15)
+		run.each(from, simSeconds, func(s *simSecond) { s.unmeasured = true })
+		return fmt.Sprintf("lose the gauges from %d s", from)
+	default:
+		k := kinds[n%len(kinds)]
+		run.each(from, to, k.change)
+		return fmt.Sprintf("%s in [%d s, %d s), topic %d", k.name, from, to, topic)
+	}
+}
+
+// randomThreshold returns a threshold that a healthy run passes.
+func randomThreshold(rng *rand.Rand) plan.Threshold {
+	list := []plan.Threshold{
+		{Metric: "errors.rate", Op: "<", Value: 0.2 * rng.Float64()},
+		{Metric: "dropped", Op: "<=", Value: float64(rng.IntN(40))},
+		{Metric: "produce.rate", Stat: "mean", Op: ">", Value: 0.95 * simRate * rng.Float64()},
+		{Metric: "produce.latency", Stat: "p90", Op: "<", Value: 500e6},
+		{Metric: "produce.latency", Stat: "max", Op: "<", Value: float64(2 * hist.Max)},
+		{Metric: "consume.lag", Stat: "max", Op: "<", Value: 1500},
+		{Metric: "broker.memory.rss", Stat: "max", Op: "<", Value: 120 << 20},
+	}
+	n := rng.IntN(len(list))
+	t := list[n]
+	if n < 3 {
+		t.Topic = []string{"", "orders", "payments"}[rng.IntN(3)]
+	}
+	if n < 5 {
+		t.During = []string{"", "", "steady", "peak"}[rng.IntN(4)]
+		t.Window = []time.Duration{0, 0, 7 * time.Second}[rng.IntN(3)]
+	}
+	t.Expr = fmt.Sprintf("%s.%s{%s} %s %g per %s", t.Metric, t.Stat, t.Topic, t.Op, t.Value, t.Window)
+	return t
+}
+
+// Whatever the thresholds, making a run worse never turns a failure into a pass, and never hides a violated invariant.
+func TestWorseRunNeverGetsBetterVerdict(t *testing.T) {
+	t.Parallel()
+	grade := func(r report.Scenario) int {
+		switch plan.ExitCode(r.ExitCode) {
+		case plan.ExitPass:
+			return 0
+		case plan.ExitInvariant:
+			return 2
+		}
+		return 1
+	}
+	failures := 0
+	for seed := range uint64(testenv.Rounds(30, 500)) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		var run simRun
+		for range rng.IntN(4) {
+			run.thresholds = append(run.thresholds, randomThreshold(rng))
+		}
+		if rng.IntN(2) == 0 {
+			run.trends = []plan.Trend{{Expr: "rss", Metric: "broker.memory.rss", Op: "<", Value: 8 << 20, Per: 30 * time.Second}}
+		}
+		before := run.evaluate()
+		if grade(before) != 0 {
+			t.Fatalf("seed %d: a healthy run fails: %q", seed, before.Reasons)
+		}
+		var steps []string
+		for range 5 {
+			steps = append(steps, run.worsen(rng))
+			after := run.evaluate()
+			if grade(after) < grade(before) {
+				t.Fatalf("seed %d: exit code %d, but %d before the last of these steps:\n%s\nearlier reasons: %q\nthresholds: %+v", seed,
+					after.ExitCode, before.ExitCode, strings.Join(steps, "\n"), before.Reasons, after.Thresholds)
+			}
+			before, failures = after, failures+min(grade(after), 1)
+		}
+	}
+	if failures == 0 {
+		t.Error("no run failed, so the property was not tested")
+	}
+}
+
+func TestVerdictNeedsEvidence(t *testing.T) {
+	t.Parallel()
+	reject := func(from, to, topic int) func(*simRun) {
+		return func(r *simRun) { r.each(from, to, func(s *simSecond) { s.rejected[topic] = simRate }) }
+	}
+	drop := func(from, to int) func(*simRun) {
+		return func(r *simRun) { r.each(from, to, func(s *simSecond) { s.dropped = [2]int64{simRate, simRate} }) }
+	}
+	delay := func(d time.Duration) func(*simRun) { return func(r *simRun) { r.seconds[9].delay = d } }
+	errors := func(limit float64, topic, during string, window time.Duration) plan.Threshold {
+		return plan.Threshold{Expr: "own", Metric: "errors.rate", Op: "<", Value: limit, Topic: topic, During: during, Window: window}
+	}
+	slowest := func(limit time.Duration) plan.Threshold {
+		return plan.Threshold{Expr: "own", Metric: "produce.latency", Stat: "max", Op: "<", Value: float64(limit)}
+	}
+	anyDrops := plan.Threshold{Expr: "drops", Metric: "dropped", Op: "<", Value: 1e9}
+	for name, c := range map[string]struct {
+		thresholds []plan.Threshold
+		change     func(*simRun)
+		reason     string // of the only failure; empty: the run passes
+	}{
+		"errors in the limited topic":     {[]plan.Threshold{errors(0.5, "orders", "", 0)}, reject(5, 9, 0), ""},
+		"errors in another topic":         {[]plan.Threshold{errors(0.5, "orders", "", 0)}, reject(5, 9, 1), "errors.rate <= 0.1%"},
+		"errors in the limited stage":     {[]plan.Threshold{errors(0.5, "", "peak", 0)}, reject(31, 33, 0), ""},
+		"errors in another stage":         {[]plan.Threshold{errors(0.5, "", "peak", 0)}, reject(5, 9, 0), "errors.rate <= 0.1%"},
+		"warm-up errors within a limit":   {[]plan.Threshold{errors(0.6, "", "", 0)}, reject(0, 2, 0), ""},
+		"warm-up errors beyond a limit":   {[]plan.Threshold{errors(0.01, "", "", 0)}, reject(0, 2, 0), "errors.rate <= 0.1%"},
+		"errors after the last window":    {[]plan.Threshold{errors(0.01, "", "", 20*time.Second)}, reject(44, 48, 0), "errors.rate <= 0.1%"},
+		"drops outside the limited topic": {[]plan.Threshold{{Metric: "dropped", Op: "<", Value: 99, Topic: "orders"}}, drop(5, 6), "dropped <= 0"},
+		"a stage that sent nothing":       {[]plan.Threshold{anyDrops, errors(0.5, "", "peak", 0)}, drop(simPeakAt, simSeconds), "own"},
+		"a window that sent nothing": {[]plan.Threshold{anyDrops,
+			{Expr: "own", Metric: "produce.latency", Stat: "max", Op: "<", Value: 1e9, Window: 5 * time.Second}}, drop(7, 12), "own"},
+		"a latency of hours, within its limit": {[]plan.Threshold{slowest(3 * time.Hour)}, delay(2 * time.Hour), ""},
+		"a latency beyond a minute":            {[]plan.Threshold{slowest(65 * time.Second)}, delay(75 * time.Second), "own: 75.0 s"},
+		"a clamped latency":                    {[]plan.Threshold{slowest(2 * hist.Max)}, delay(3 * hist.Max), "own: at least"},
+		"a gauge that stopped": {[]plan.Threshold{{Expr: "own", Metric: "consume.lag", Stat: "max", Op: "<", Value: 10}},
+			func(r *simRun) { r.each(20, simSeconds, func(s *simSecond) { s.unmeasured = true }) }, "own: not measured"},
+	} {
+		run := simRun{thresholds: c.thresholds}
+		c.change(&run)
+		r := run.evaluate()
+		if c.reason == "" && len(r.Reasons) > 0 || c.reason != "" && (len(r.Reasons) != 1 || !strings.Contains(r.Reasons[0], c.reason)) {
+			t.Errorf("%s: reasons %q, want %q", name, r.Reasons, c.reason)
+		}
+	}
+}
+
+// After an interrupt, thresholds of stages that never began are skipped, and the drain does not lower the rates.
+func TestInterruptSkipsWhatNeverBegan(t *testing.T) {
+	t.Parallel()
+	r := simRun{interruptedAt: 10, thresholds: []plan.Threshold{
+		{Metric: "produce.rate", Stat: "min", Op: ">", Value: simRate},
+		{Metric: "produce.latency", Stat: "p99", Op: "<", Value: 1e9, During: "peak"},
+		{Metric: "errors.rate", Op: "<", Value: 0.1, During: "peak"},
+		{Metric: "produce.latency", Stat: "p99", Op: "<", Value: 1e9, Window: 20 * time.Second},
+	}}.evaluate()
+	for i, th := range r.Thresholds {
+		if th.Skipped != (i > 0) || th.Pass != (i == 0) {
+			t.Errorf("threshold %d: %+v", i, th)
+		}
+	}
+	if r.ExitCode != int(plan.ExitSignal) {
+		t.Errorf("exit code %d: %q", r.ExitCode, r.Reasons)
+	}
+}
+
+// A cluster that never recovers from a fault is not exempt from thresholds outside faults for the rest of the run.
+func TestDisturbanceEnds(t *testing.T) {
+	t.Parallel()
+	_, disturbed := faulty(200, func(end int) report.Second {
+		if end > 40 {
+			return second(end, 1000, 0, 0)
+		}
+		return second(end, 1000, 1000, 5)
+	})
+	if last := disturbed[len(disturbed)-1]; last != 50+int(maxAftermath/time.Second) {
+		t.Errorf("disturbed until %d s, after a fault that ended at 50 s", last)
+	}
+}
