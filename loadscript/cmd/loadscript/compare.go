@@ -18,7 +18,11 @@ or a quoted glob pattern. The first argument is the baseline.
 Each run is one sample, because the records within a run are not independent. Medians have 95 % confidence intervals
 from six runs on. Differences are tested with the Mann-Whitney U test, with Holm's correction over all metrics. For a
 difference that is not significant ("~"), the smallest detectable change is shown. Ten interleaved runs per side are
-recommended; run --ab does that.`
+recommended; run --ab does that.
+
+--gate exits with 0 only on evidence that nothing regressed. It exits with 99 on a significant regression beyond the
+margin, or if a candidate fails more of its runs than the baseline, and with 96 if a candidate violated an invariant.
+It exits with 95 if a run is invalid or unfinished, or if the runs are too few or too noisy to show a regression.`
 
 func newCompare(stdout io.Writer) *cobra.Command {
 	var asJSON, gate bool
@@ -56,13 +60,8 @@ func newCompare(stdout io.Writer) *cobra.Command {
 			if err := write(stdout, c); err != nil {
 				return &exit{code: plan.ExitInternal, msg: fmt.Sprintf("print comparison: %v", err)}
 			}
-			if rows := c.Regressed(); gate && len(rows) > 0 {
-				var names []string
-				for _, r := range rows {
-					names = append(names, r.Scenario+" "+r.Metric)
-				}
-				return &exit{code: plan.ExitThreshold,
-					msg: fmt.Sprintf("significant regression of more than %v %%: %s", margin, strings.Join(names, ", "))}
+			if code, reasons := compare.Gate(c, groups); gate && code != plan.ExitPass {
+				return &exit{code: code, msg: "the gate failed:\n  " + strings.Join(reasons, "\n  ")}
 			}
 			return nil
 		},
@@ -70,7 +69,7 @@ func newCompare(stdout io.Writer) *cobra.Command {
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	cmd.Flags().StringVar(&page, "html", "", "write an HTML comparison to this `file`")
 	cmd.Flags().Float64Var(&margin, "margin", 100*compare.DefaultMargin, "report changes below this `percent` as slight")
-	cmd.Flags().BoolVar(&gate, "gate", false, "exit with code 99 on a significant regression beyond the margin")
+	cmd.Flags().BoolVar(&gate, "gate", false, "fail on a regression beyond the margin, or if the runs could not have shown one")
 	return cmd
 }
 

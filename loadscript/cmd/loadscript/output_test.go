@@ -166,7 +166,7 @@ func TestRepeatAndCompare(t *testing.T) {
 	out.Reset()
 	page := filepath.Join(dir, "compare.html")
 	if code := execute(t.Context(), []string{"compare", filepath.Join(dir, "a"), filepath.Join(dir, "b"), "--html", page,
-		"--gate"}, &out, &errs); code != plan.ExitPass {
+		"--gate"}, &out, &errs); code != plan.ExitInvalid || !strings.Contains(errs.String(), "2 and 2 runs are too few") {
 		t.Errorf("exit code %d: %s", code, errs.String())
 	}
 	if st, err := os.Stat(page); err != nil || st.Size() == 0 || !strings.Contains(out.String(), "too few runs to detect any change") {

@@ -22,7 +22,7 @@ type GroupInfo struct {
 	Label   string   `json:"label"`
 	Runs    []string `json:"runs"` // results directories
 	Passed  int      `json:"passed"`
-	Invalid int      `json:"invalid"` // runs with an invalid measurement
+	Invalid int      `json:"invalid"` // runs with an invalid or partial measurement
 }
 
 // Pair is one group against the first.
@@ -66,6 +66,7 @@ type Row struct {
 	Spread     *float64 `json:"p_spread"`   // of the Kolmogorov-Smirnov test, corrected like p_holm
 	Outcome    Outcome  `json:"outcome"`
 	show       func(float64) string
+	tail       bool
 }
 
 // DefaultMargin is the fraction below which a significant change is called slight.
@@ -89,7 +90,7 @@ func info(g *Group) GroupInfo {
 		if r.Verdict.Pass {
 			out.Passed++
 		}
-		if slices.ContainsFunc(r.Scenarios, func(s report.Scenario) bool { return s.Ran && !s.Validity.Valid }) {
+		if r.Partial || slices.ContainsFunc(r.Scenarios, func(s report.Scenario) bool { return s.Ran && !s.Validity.Valid }) {
 			out.Invalid++
 		}
 	}
@@ -148,7 +149,7 @@ func find(r *report.Results, name string) *report.Scenario {
 
 // newRow gathers a metric of all runs; false if no run has it.
 func newRow(a, b *Group, scenario string, m *metric) (Row, bool) {
-	row := Row{Scenario: scenario, Metric: m.name, Higher: m.higher, show: m.show}
+	row := Row{Scenario: scenario, Metric: m.name, Higher: m.higher, show: m.show, tail: m.tail()}
 	values := func(g *Group) (list []float64) {
 		for _, r := range g.Runs {
 			if s := find(r, scenario); s != nil {

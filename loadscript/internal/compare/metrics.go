@@ -18,6 +18,11 @@ type metric struct {
 	of     func(*report.Scenario) (float64, bool) // false: the run does not have it
 }
 
+// tail reports whether a few rare events decide the metric, which makes it vary widely between healthy runs.
+func (m *metric) tail() bool {
+	return strings.Contains(m.name, ".p99") || strings.HasSuffix(m.name, ".max") || m.name == "errors.rate"
+}
+
 // metrics lists the compared metrics. The list is short, because each one makes Holm's correction stricter for all.
 var metrics = []metric{
 	{"produce.rate", true, showRate, func(s *report.Scenario) (float64, bool) {
