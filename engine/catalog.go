@@ -23,13 +23,22 @@ type catalog struct {
 	closed  bool
 }
 
-func newCatalog(r *recovery.Result) *catalog {
+func newCatalog(p *recovery.Plan) *catalog {
 	c := &catalog{
-		logs: map[string]*Log{}, known: r.Logs, ids: map[string]uint64{}, corrupt: r.Corrupt, orphans: r.Orphans,
-		nextLog: r.NextLog, drops: map[uint64]*drop{},
+		logs: map[string]*Log{}, known: map[uint64]commit.LogState{}, ids: map[string]uint64{}, corrupt: map[uint64]error{},
+		orphans: map[string]bool{}, nextLog: p.NextLog, drops: map[uint64]*drop{},
 	}
-	for id, s := range c.known {
-		c.ids[s.Name] = id
+	for _, l := range p.Logs {
+		if l.Verdict == recovery.Remove {
+			continue
+		}
+		c.known[l.State.ID], c.ids[l.State.Name] = l.State, l.State.ID
+		if l.Err != nil {
+			c.corrupt[l.State.ID] = l.Err
+		}
+	}
+	for name := range p.Ignored {
+		c.orphans[name] = true
 	}
 	return c
 }

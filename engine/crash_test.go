@@ -495,7 +495,7 @@ func valuesOf(b batch.Batch) (out []string) {
 
 // verify recovers, compares with the model, and then adds the surviving unacknowledged records to the model.
 func verify(mem *disk.Mem, logs map[string]*model) error {
-	e, err := Open(context.Background(), crashOptions(mem))
+	e, err := openAsPlanned(crashOptions(mem))
 	if err != nil {
 		return fmt.Errorf("recovery: %w", err)
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/logdir"
-	"github.com/streambus/streambus/engine/internal/recovery"
 	"github.com/streambus/streambus/engine/internal/segment"
 	"github.com/streambus/streambus/engine/internal/tail"
 	"github.com/streambus/streambus/engine/internal/volume"
@@ -112,6 +111,9 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 	e.SetProducerExpiration(o.ProducerExpiration)
 	e.SetCleaner(CleanerOptions{MapBytes: o.CleanerBytes, BytesPerSecond: o.CleanBytesPerSecond})
 	if err := e.start(ctx); err != nil {
+		if disk.SyncFailed(err) {
+			e.unmarkRunning()
+		}
 		return nil, errors.Join(err, lock.Close(), ring.Close())
 	}
 	e.summary.Duration = time.Since(begin)
@@ -120,17 +122,13 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 
 // start runs recovery and starts the goroutines.
 func (e *Engine) start(ctx context.Context) error {
-	r, err := recovery.Run(ctx, recovery.Options{FS: e.o.FS, Dir: e.o.Dir, Replayed: e.o.Replayed, Logger: e.o.Logger})
+	r, err := e.recover(ctx)
 	if err != nil {
 		if errors.Is(err, commit.ErrCorrupt) || errors.Is(err, segment.ErrCorrupt) {
 			err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 		}
 		return fmt.Errorf("recovery of %s: %w", e.o.Dir, err)
 	}
-	e.catalog = newCatalog(r)
-	e.watermarks.load()
-	e.watermarks.findSuspects(r)
-	e.summary = Summary{Logs: len(r.Logs), Frames: r.Frames, Clean: r.Clean, Torn: r.Torn}
 	e.writeBehind = newWriteBehind(e.o.CacheBytes)
 	if err := e.openCaches(); err != nil {
 		return err
@@ -166,7 +164,7 @@ func (e *Engine) start(ctx context.Context) error {
 	e.wg.Go(e.trimCaches)
 	e.wg.Go(e.notifyFailure)
 	e.wg.Go(e.vol.WatchShortages)
-	e.drops.sweep(r.Deleted)
+	e.drops.sweep(r.Remains)
 	return nil
 }
 
@@ -233,6 +231,7 @@ func (e *Engine) notifyFailure() {
 		return
 	case <-e.vol.Failed():
 	}
+	defer e.unmarkRunning()
 	err := e.vol.Fail(e.Err()) // the first reporter may have stopped only one committer
 	for _, l := range e.catalog.open() {
 		l.mu.Lock()
@@ -311,5 +310,6 @@ func (e *Engine) Close() error {
 		err = errors.Join(err, l.close())
 	}
 	e.closeCaches()
+	e.unmarkRunning()
 	return errors.Join(err, e.lock.Close(), e.ring.Close())
 }

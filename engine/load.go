@@ -16,7 +16,8 @@ import (
 )
 
 // loader opens a recovered log's segments and rebuilds its state: from the snapshot and the seals where they are valid,
-// and otherwise from the batch headers. The log is not published yet.
+// and otherwise from the batch headers. Recovery has settled where the log begins and ends, so the loader only checks
+// the contents of the segments against their seals and the checkpoint. It removes no record. The log is not published yet.
 type loader struct {
 	l              *Log
 	s              commit.LogState
@@ -63,10 +64,6 @@ func (x *loader) segments() error {
 	if err != nil {
 		return err
 	}
-	if bases[0] > x.s.Start {
-		return fmt.Errorf("%w: log %s begins at offset %d, but its first segment at %d: one is missing; restore it from a backup",
-			ErrCorrupt, x.l.name, x.s.Start, bases[0])
-	}
 	if err := x.loadSnapshot(bases); err != nil {
 		return err
 	}
@@ -95,9 +92,6 @@ func (x *loader) segments() error {
 	}
 	if next > x.s.End || next < x.s.End && !x.s.Compacted { // a compacted log may have been truncated in a gap
 		return fmt.Errorf("%w: log %s ends at offset %d, the checkpoint says %d", ErrCorrupt, x.l.name, next, x.s.End)
-	}
-	if last := bases[len(bases)-1]; last < x.s.Segment {
-		return fmt.Errorf("%w: log %s: segment %s is missing; restore it from a backup", ErrCorrupt, x.l.name, segment.Name(x.s.Segment))
 	}
 	return x.checkPrefixSums()
 }

@@ -40,6 +40,7 @@ type Options struct {
 	CleanerBytes        int              // the most memory for compaction's offset maps; default 128 MiB
 	CleanBytesPerSecond int64            // compaction's I/O rate; default 64 MiB; see also SetCleaner
 	Replayed            func(frames int) // called periodically by Open with the number of group commits replayed; may be nil
+	Salvage             Salvage          // what Open may give up in a damaged directory; default nothing
 	// how long an idle idempotent producer's state is kept (RememberProducers); default 24 h
 	ProducerExpiration time.Duration
 	// free space kept for LogOptions.Reserve and Metadata, and for freeing space (ErrFull); default 64 MiB; -1 = none

@@ -67,7 +67,9 @@ func readBytes(l *Log, from batch.Offset, maxBytes int) (all []byte, err error) 
 // holds checks that the log t-0 of a directory has exactly these bytes.
 func holds(t *testing.T, o Options, want []byte) {
 	t.Helper()
-	e := mustOpen(t, o)
+	e, err := openAsPlanned(o)
+	must(t, err)
+	t.Cleanup(func() { _ = e.Close() })
 	if got, err := readBytes(mustLog(t, e, "t-0", LogOptions{}), 0, 1<<20); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("the log has %d bytes, want %d: %v", len(got), len(want), err)
 	}
@@ -616,8 +618,8 @@ func TestRecoveryOfATornPortionCutAnywhere(t *testing.T) {
 	})
 }
 
-// TestRemovalOfUnacknowledgedSegmentsCutAnywhere cuts the power while recovery removes the two segments after a sealed
-// one. If only the second remains, the seal names a missing segment, and that is no corruption.
+// TestRemovalOfUnacknowledgedSegmentsCutAnywhere cuts the power while recovery empties the segment after a sealed one,
+// and removes the empty one after that. No state in between is corruption.
 func TestRemovalOfUnacknowledgedSegmentsCutAnywhere(t *testing.T) {
 	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
 		mem, w := disk.NewMem(), newWatcher()
@@ -627,10 +629,10 @@ func TestRemovalOfUnacknowledgedSegmentsCutAnywhere(t *testing.T) {
 			t.Fatal(err)
 		}
 		torn := crashed(mem, 1)
-		appendLarge(t, l, w, 3)
+		appendLarge(t, l, w, 2)
 		awaitSealed(t, l)
 		files, _ := mem.ReadDir("/d/t-0")
-		for _, f := range files { // the log's directory is ahead of the commit log
+		for _, f := range files { // the log's directory is one frame ahead of the commit log
 			if name := "/d/t-0/" + f.Name; strings.HasPrefix(f.Name, "0") {
 				b, err := disk.ReadFile(mem, name, 1<<20)
 				if err = errors.Join(err, disk.ReplaceFile(torn, name, b)); err != nil {
@@ -638,6 +640,7 @@ func TestRemovalOfUnacknowledgedSegmentsCutAnywhere(t *testing.T) {
 				}
 			}
 		}
+		must(t, disk.ReplaceFile(torn, l.dir.File(8)))
 		for n, done := int64(0), false; !done; n++ {
 			after, cut := crashed(torn, 1), &cutter{}
 			cut.left.Store(n)

@@ -10,8 +10,9 @@ import (
 )
 
 // Suspect reports whether the log may have lost acknowledged records at its end, which only another replica can tell.
-// Recovery cannot distinguish a torn last frame from an acknowledged one that was corrupted. A log is also suspect if it
-// ends below its checkpointed high watermark, or bypassed the commit log in a run that crashed. It stays so across
+// After a power cut, recovery cannot distinguish a torn last frame from an acknowledged one that was corrupted, and a log
+// that bypasses the commit log may have lost its newest records. A killed process causes neither doubt. A log is also
+// suspect if it ends below its checkpointed high watermark, or if frames of the commit log were lost. It stays so across
 // restarts, until ClearSuspect.
 func (r Replica) Suspect() bool {
 	s := &r.l.e.watermarks.suspects
@@ -61,26 +62,24 @@ func (s *suspects) all() []uint64 {
 }
 
 // findSuspects adds the logs that a recovery makes suspect, and checkpoints that at once: the next recovery would find
-// nothing wrong.
-func (w *watermarks) findSuspects(r *recovery.Result) {
-	if r.Torn {
-		w.e.o.Logger.Warn("discarded an incomplete frame at the end of the commit log; this is normal after a crash during a "+
-			"write, which was then never acknowledged", "dir", w.e.o.Dir, "position", int64(r.End))
-	}
-	for id, s := range r.Logs {
-		entry, checkpointed := w.loaded[id]
-		short := checkpointed && entry.High > s.End
+// nothing wrong. Error: ErrFailed.
+func (w *watermarks) findSuspects(p *recovery.Plan) error {
+	for _, l := range p.Logs {
+		s := l.State
+		entry, checkpointed := w.loaded[s.ID]
+		short := checkpointed && entry.High > s.End && l.Verdict != recovery.Remove
 		if short {
 			w.e.o.Logger.Warn("log ends below its checkpointed high watermark", "log", s.Name, "end_offset", int64(s.End),
 				"high_watermark", int64(entry.High))
 		}
-		if short || r.Torn || s.Unlogged && !r.Clean {
-			w.suspects.add(id)
+		if short || l.Suspect {
+			w.suspects.add(s.ID)
 		}
 	}
 	if len(w.written) > 0 { // otherwise no log is replicated, or has been for long
-		_ = w.write() // the volume reports the error, and run retries
+		_ = w.write() // run retries after a shortage
 	}
+	return w.e.Err()
 }
 
 // suspectEntries returns the checkpoint's entries for the suspect logs that exist.

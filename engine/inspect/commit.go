@@ -55,7 +55,6 @@ type frame struct {
 	entries      int
 	crc          uint32
 	rotate       bool // in a mark: the log continues in the next file
-	confirmed    bool // a frame or mark follows it; set only for replay.each
 }
 
 // mark reports whether f is a mark: an empty frame that states that everything below durable was flushed.
@@ -83,14 +82,10 @@ type entry struct {
 
 // replay is the state of a pass over the frames. each receives the entries of intact frames.
 type replay struct {
-	from    uint64        // frames below are covered by the checkpoint
-	end     uint64        // every frame below this LSN is intact
-	clean   bool          // clean shutdown: nothing follows from
-	unnamed bool          // the checkpoint names no file, so a start may have been recycling all of them
-	gap     bool          // some frames are corrupt, so later entries cannot be interpreted
-	prev    *filePosition // the previous file, or nil
-	next    string        // the file in which the previous one says that the log continues, if any
-	each    func(file string, f frame, e entry) error
+	from  uint64        // frames below are covered by the checkpoint
+	clean bool          // clean shutdown: nothing follows from
+	prev  *filePosition // the previous file, or nil
+	each  func(f frame, e entry) error
 }
 
 // filePosition is the end of a file's frames.
@@ -105,7 +100,7 @@ type filePosition struct {
 // alone.
 func (r dirs) replayOf(dir string) *replay {
 	if k := checkpoints(r).loadIfValid(path.Join(dir, checkpointName)); k != nil {
-		return &replay{from: k.lsn, clean: k.clean, unnamed: k.file == 0}
+		return &replay{from: k.lsn, clean: k.clean}
 	}
 	return &replay{}
 }
@@ -124,9 +119,6 @@ func (r dirs) commitLog(name string, p *replay) error {
 	}
 	if p == nil {
 		p = r.replayOf(path.Dir(path.Dir(name)))
-	}
-	if p.end = max(p.end, p.from); p.each == nil || c.start <= p.from {
-		p.end = max(p.end, c.start)
 	}
 	if w.size != c.bytes {
 		if err := r.corrupt(at(name, min(w.size, c.bytes), max(w.size, c.bytes)),
@@ -183,7 +175,6 @@ func (c *commitFile) blank() error {
 // frames reads the frames of the file's current generation.
 func (c *commitFile) frames(p *replay) error {
 	at := c.start
-	p.next = ""
 	defer func() { p.prev = &filePosition{c.name, c.seq, c.position(at), at} }()
 	for at < c.end() {
 		f, bad, err := c.frame(at, p)
@@ -191,13 +182,9 @@ func (c *commitFile) frames(p *replay) error {
 			return err
 		}
 		if bad == "" && f.mark() {
-			if f.rotate && c.end() > p.from && !p.clean {
-				p.next = path.Join(path.Dir(c.name), fmt.Sprintf("%020d%s", c.seq+1, commitSuffix))
-			}
 			return nil
 		}
 		if bad == "" {
-			p.end = max(p.end, f.next())
 			at = f.next()
 			continue
 		}
@@ -205,8 +192,6 @@ func (c *commitFile) frames(p *replay) error {
 		if err != nil || next == 0 {
 			return err
 		}
-		p.gap = true
-		p.end = max(p.end, next)
 		at = next
 	}
 	return nil
@@ -236,19 +221,11 @@ func (c *commitFile) frame(at uint64, p *replay) (f frame, bad string, err error
 	if err != nil || bad != "" {
 		return f, bad, err
 	}
-	if f.durable > p.end && f.lsn >= p.from && p.each != nil {
-		err = c.corrupt(location{c.name, f.pos, f.pos + f.size(), batch.NoOffset, batch.NoOffset},
-			"the frame at LSN %d says that everything below LSN %d was flushed, but the log is readable only up to LSN %d; restore the missing file from a backup",
-			f.lsn, f.durable, p.end)
-		if err != nil {
-			return f, "", err
-		}
-	}
 	return f, "", c.entries(f, p)
 }
 
 // checkPreviousFile reports frames of the previous file that this file's first frame proves were flushed but that
-// cannot be read. If recovery needs them, frame reports that instead.
+// cannot be read. If recovery needs them, it refuses to start.
 func (c *commitFile) checkPreviousFile(f frame, p *replay) error {
 	r := p.prev
 	if r == nil || r.sequence+1 != c.seq || f.lsn != c.start || f.durable <= r.lsn || r.lsn >= p.from {
@@ -383,9 +360,6 @@ func (c *commitFile) entries(f frame, p *replay) error {
 		return nil
 	}
 	var err error
-	if f.confirmed, err = c.confirmed(f); err != nil {
-		return err
-	}
 	pos := f.pos + f.table()
 	for i := range f.entries {
 		e := c.entry(i)
@@ -394,7 +368,7 @@ func (c *commitFile) entries(f frame, p *replay) error {
 			err = c.head(&e, pos)
 		}
 		if err == nil && p.each != nil && f.lsn >= p.from {
-			err = p.each(c.name, f, e)
+			err = p.each(f, e)
 		}
 		if err == nil && c.show() {
 			err = c.row(c.name, "entry", Field{"at", pos}, Field{"frame", f.lsn}, Field{"does", kindName(e.kind)}, Field{"log", e.log},

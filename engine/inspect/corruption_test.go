@@ -131,7 +131,7 @@ func TestLostAndMixedUpFilesAreFound(t *testing.T) {
 			"/d/checkpoint", "checksum"},
 		"meta deleted": {func(m map[string][]byte) { delete(m, "/d/cut-0/log.meta") }, "/d/cut-0/log.meta", "no log.meta"},
 		"meta of another log": {func(m map[string][]byte) { m["/d/cut-0/log.meta"] = m["/d/orders-0/log.meta"] },
-			"/d/orders-0/log.meta", "same log"},
+			"/d/cut-0/log.meta", "claims the ID"},
 		"first segment deleted": {func(m map[string][]byte) { delete(m, orders[0]) }, "/d/orders-0", "segments are missing"},
 		"middle segment deleted": {func(m map[string][]byte) { delete(m, orders[1]); delete(m, side(orders[1], ".seal")) },
 			orders[2], "missing"},
@@ -155,8 +155,8 @@ func TestLostAndMixedUpFilesAreFound(t *testing.T) {
 			side(orders[0], ".index"), "not exist"},
 		"index truncated": {func(m map[string][]byte) { n := side(orders[0], ".index"); m[n] = m[n][:len(m[n])-8] },
 			side(orders[0], ".index"), "the seal says"},
-		"directory deleted": {func(m map[string][]byte) { drop(m, "/d/cut-0/") }, "/d/checkpoint", "missing"},
-		"directory copied":  {func(m map[string][]byte) { copyDir(m, "/d/cut-0/", "/d/copy-0/") }, "/d/cut-0/log.meta", "same log"},
+		"directory deleted": {func(m map[string][]byte) { drop(m, "/d/cut-0/") }, "/d/cut-0", "missing"},
+		"directory copied":  {func(m map[string][]byte) { copyDir(m, "/d/cut-0/", "/d/copy-0/") }, "/d/copy-0/log.meta", "claims the ID"},
 		"seals of two logs swapped": {func(m map[string][]byte) {
 			a, b := side(orders[0], ".seal"), side(cut[0], ".seal")
 			m[a], m[b] = m[b], m[a]

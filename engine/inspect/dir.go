@@ -8,16 +8,15 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/recovery"
 )
 
-// logDir prints all files of a log directory, or verifies them together. k may be nil.
-func (r dirs) logDir(dir string, k *checkpointState) error {
+// logDir prints all files of a log directory.
+func (r dirs) logDir(dir string) error {
 	entries, err := r.d.ReadDir(dir)
 	if err != nil {
 		return err
-	}
-	if r.o.Verify {
-		return r.verifyLog(dir, entries, k)
 	}
 	bases := basesOf(entries)
 	for _, e := range entries {
@@ -61,16 +60,48 @@ func basesOf(entries []disk.Entry) (out []batch.Offset) {
 	return out
 }
 
-// logDirAlone is logDir for a directory named by the caller. It uses the parent directory's checkpoint.
+// logDirAlone prints or verifies a log directory that the caller has named. It uses the parent directory's checkpoint
+// and plan, if that is a data directory.
 func (r dirs) logDirAlone(dir string) error {
-	checkpoint := path.Join(path.Dir(dir), checkpointName)
-	return r.rechecked(r.stampOf(checkpoint, dir),
-		func(r *run) error { return dirs{r}.logDir(dir, checkpoints{r}.loadIfValid(checkpoint)) })
+	if !r.o.Verify {
+		return r.logDir(dir)
+	}
+	parent := path.Dir(dir)
+	checkpoint := path.Join(parent, checkpointName)
+	return r.rechecked(r.stampOf(checkpoint, dir), func(r *run) error {
+		entries, err := r.d.ReadDir(dir)
+		if err != nil {
+			return err
+		}
+		k := checkpoints{r}.loadIfValid(checkpoint)
+		var p *recovery.Plan
+		if k != nil {
+			if p, err = r.survey(parent); err != nil {
+				return err
+			}
+		}
+		if err := (dirs{r}).verifyLog(dir, entries, k, p); err != nil || p == nil {
+			return err
+		}
+		if i := slices.IndexFunc(p.Logs, func(l *recovery.LogPlan) bool { return l.Dir == path.Base(dir) }); i >= 0 {
+			return r.verdict(parent, p.Logs[i])
+		}
+		return nil
+	})
 }
 
 // commitDirAlone is commitDir for a directory named by the caller.
 func (r dirs) commitDirAlone(dir string) error {
-	return r.rechecked(nil, func(r *run) error { return dirs{r}.commitDir(dir, dirs{r}.replayOf(path.Dir(dir))) })
+	parent := path.Dir(dir)
+	return r.rechecked(nil, func(r *run) (err error) {
+		var p *recovery.Plan
+		if r.o.Verify && (checkpoints{r}).loadIfValid(path.Join(parent, checkpointName)) != nil {
+			if p, err = r.survey(parent); err != nil {
+				return err
+			}
+		}
+		return r.refusal(parent, p, func(r *run) error { return dirs{r}.commitDir(dir, dirs{r}.replayOf(parent)) })
+	})
 }
 
 // commitDir shows or verifies the commit log.
@@ -79,7 +110,6 @@ func (r dirs) commitDir(dir string, p *replay) error {
 	if err != nil {
 		return err
 	}
-	var last *commitEnd
 	p.prev = nil
 	for _, e := range entries {
 		name := path.Join(dir, e.Name)
@@ -92,11 +122,7 @@ func (r dirs) commitDir(dir string, p *replay) error {
 			}
 		default:
 			r.rows = 0
-			last, err = r.inOrder(name, last, p)
-			if err == nil {
-				err = r.commitLog(name, p)
-			}
-			if errors.Is(err, errEnough) || isMissing(err) {
+			if err = r.commitLog(name, p); errors.Is(err, errEnough) || isMissing(err) {
 				err = nil
 			}
 		}
@@ -105,38 +131,6 @@ func (r dirs) commitDir(dir string, p *replay) error {
 		}
 	}
 	return nil
-}
-
-// commitEnd is where a file of the commit log ends.
-type commitEnd struct {
-	sequence, lsn uint64
-}
-
-// inOrder checks that a file follows the one before it, and that the first is not above the checkpoint.
-func (r dirs) inOrder(name string, last *commitEnd, p *replay) (*commitEnd, error) {
-	w, err := r.open(name)
-	if err != nil {
-		return last, err
-	}
-	defer w.close()
-	c := &commitFile{run: r.quietly(), window: w}
-	if ok, err := c.header(); err != nil || !ok {
-		return nil, err
-	}
-	if p.clean || c.end() <= p.from {
-		return nil, nil // the file is not needed, and may have been recycled in any order
-	}
-	now := &commitEnd{c.seq, c.end()}
-	switch {
-	case last != nil && (c.seq != last.sequence+1 || c.start != last.lsn):
-		err = r.corrupt(at(name, 0, commitHeader),
-			"file %d begins at LSN %d, but the previous file, %d, ends at LSN %d: a file is missing; restore it from a backup",
-			c.seq, c.start, last.sequence, last.lsn)
-	case last == nil && p.from > 0 && c.start > p.from && !p.unnamed: // otherwise a frame here reports a missing file
-		err = r.corrupt(at(name, 0, commitHeader),
-			"the first file begins at LSN %d, after the checkpoint's LSN %d: a file is missing; restore it from a backup", c.start, p.from)
-	}
-	return now, err
 }
 
 // dataDir shows all files of a data directory, or verifies them as a whole.
@@ -151,7 +145,7 @@ func (r dirs) dataDir(dir string, entries []disk.Entry) error {
 			subdirs = append(subdirs, e.Name)
 			continue
 		}
-		if e.Name == socketName || e.Name == memberName || e.Name == remoteName {
+		if e.Name == socketName || e.Name == memberName || e.Name == remoteName || e.Name == logdir.RunningFile {
 			continue
 		}
 		if err := r.file(name); errors.Is(err, ErrUnknown) {
@@ -170,7 +164,7 @@ func (r dirs) dataDir(dir string, entries []disk.Entry) error {
 			err = r.commitDir(name, r.replayOf(dir))
 		case d == "lost+found", d == bucketName, d == setAsideName:
 		default:
-			err = r.logDir(name, nil)
+			err = r.logDir(name)
 		}
 		if err != nil && !isMissing(err) {
 			return err

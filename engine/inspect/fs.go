@@ -52,6 +52,9 @@ func (r readOnly) Open(name string) (disk.File, error) {
 // Map implements disk.Mapper where the inner FS does.
 func (r readOnly) Map(name string) (*disk.Mapping, error) { return disk.Map(r.inner, name) }
 
+// PageCacheID asks the inner FS.
+func (r readOnly) PageCacheID(name string) string { return disk.PageCacheID(r.inner, name) }
+
 func (r readOnly) ReadDir(name string) ([]disk.Entry, error) { return r.inner.ReadDir(name) }
 func (r readOnly) Free(name string) (int64, error)           { return r.inner.Free(name) }
 func (r readOnly) Create(name string) (disk.File, error)     { return nil, refuse("create", name) }

@@ -10,7 +10,9 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/logstate"
+	"github.com/streambus/streambus/engine/internal/recovery"
 )
 
 const (
@@ -25,7 +27,6 @@ const (
 	remoteName     = "checkpoint.remote" // what the broker knows about tiered records
 	commitName     = "commit"
 	metaName       = "log.meta"
-	newSuffix      = ".new"
 	deletedSuffix  = ".deleted"
 	tmpSuffix      = ".tmp"
 	cleanedSuffix  = ".cleaned"
@@ -270,16 +271,9 @@ func (k *checkpointState) extent(id uint64, base batch.Offset) extent {
 	if base == s.segment {
 		ext.durable, ext.next, ext.prefixes, ext.sumSource, ext.gap = s.position, s.end, s.prefixes, "the checkpoint", s.compacted
 	}
-	switch {
-	case s.truncating: // even a clean shutdown may leave the bytes to the next start
-		ext.above = "it is above the checkpoint and was truncated"
-	case k.clean && s.placing && !s.unlogged:
-		ext.above = "it is the padding of a direct write, which the next start removes"
-	case k.clean && !s.placing:
-	case s.unlogged:
-		ext.above = "it is above the checkpoint of an unlogged log; the next start keeps the complete batches before it"
-	default:
-		ext.above = "it is above the checkpoint, where the commit log is authoritative"
+	flags := commit.LogState{Truncating: s.truncating, Unlogged: s.unlogged, Placing: s.placing}
+	if recovery.ModeOf(flags, k.clean) != recovery.Closed {
+		ext.above = "it is above the checkpoint, where the next start decides what to keep"
 	}
 	return ext
 }

@@ -6,6 +6,8 @@ import (
 	"path"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/recovery"
 )
 
 // checkPlaced checks the entry of a placed batch, whose payload at pos is the batch's header.
@@ -27,27 +29,22 @@ func (c *commitFile) checkPlaced(e *entry, pos, end int64) (bad string, err erro
 	return "", nil
 }
 
-// confirmed reports whether a frame or mark follows f, which proves that the flush of f completed.
-func (c *commitFile) confirmed(f frame) (bool, error) {
-	next, bad, err := c.parse(f.next())
-	return bad == "" && next.durable == f.next(), err
-}
-
-// placed checks that a batch above the checkpoint is in its segment, which has its only copy.
+// placed checks that a batch which recovery takes from a frame is in its segment, which has its only copy.
 func (v *verifier) placed(f frame, e entry) error {
-	name := path.Join(v.dir, v.found[e.log], fmt.Sprintf("%020d%s", e.segment, logSuffix))
+	if e.kind != kindPlaced || v.plan == nil {
+		return nil
+	}
+	l := v.plan.Log(e.log)
+	if l == nil || l.Verdict == recovery.Remove || !v.plan.Replays(l, commit.LSN(f.lsn), e.next) {
+		return nil
+	}
+	name := segmentPath(path.Join(v.dir, l.Dir), e.segment)
 	bad, err := v.checkSegment(name, e)
 	if bad == "" || err != nil {
 		return err
 	}
-	where := at(name, e.position, e.position+e.size).offsets(e.base, e.next)
-	v.bad[e.log] = func() error {
-		if !f.confirmed {
-			return v.note(where, "torn: %s; it belongs to the last frame, at LSN %d, which was never acknowledged", bad, f.lsn)
-		}
-		return v.corrupt(where, "%s, although the frame at LSN %d says that it was flushed; restore the file from a backup", bad, f.lsn)
-	}
-	return nil
+	return v.corrupt(at(name, e.position, e.position+e.size).offsets(e.base, e.next),
+		"%s, although the frame at LSN %d says that it was flushed; restore the file from a backup", bad, f.lsn)
 }
 
 // checkSegment returns the reason why a segment does not hold the batch of a placed entry, or "" if it does.

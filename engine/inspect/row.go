@@ -15,7 +15,7 @@ type Row struct {
 	Fields []Field
 }
 
-// Field is a named value: an int64, a uint64, a string, a bool, Millis, or Bytes.
+// Field is a named value: an int64, a uint64, a string, a bool, Millis, Bytes, or a Phrase.
 type Field struct {
 	Name  string
 	Value any
@@ -23,6 +23,9 @@ type Field struct {
 
 // Millis is Unix time in milliseconds. A negative value means none.
 type Millis int64
+
+// Phrase is text with spaces. It is the last field of its row.
+type Phrase string
 
 // Bytes is raw content; nil means null. It is valid only during the call.
 type Bytes []byte
@@ -45,6 +48,8 @@ type Sink interface {
 // Options selects what is read and reported.
 type Options struct {
 	Verify      bool         // report only findings, and check directories as a whole
+	Plan        bool         // with Verify, also a row for each step of the next start's recovery
+	Online      bool         // an engine is running, so the segments may be ahead of the commit log
 	Records     bool         // a row for each record
 	Values      bool         // keys, values and headers too
 	From        batch.Offset // omit batches, records and index entries below this offset

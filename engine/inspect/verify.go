@@ -4,28 +4,24 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/recovery"
 )
 
-// verifier cross-checks all files of a data directory. It is a dry run of recovery.
+// verifier cross-checks all files of a data directory.
 type verifier struct {
 	*run
-	dir          string
-	logs         []string         // log directories
-	k            *checkpointState // nil if there is no valid checkpoint
-	mark         string           // markOf when k was read, or before
-	found        map[uint64]string
-	dropped      map[uint64]bool         // dropped by a frame above the checkpoint
-	stray        map[uint64]string       // by log ID, the finding for a log without a directory
-	state        map[uint64]*logState    // as replay would leave it
-	bad          map[uint64]func() error // reports why the replay of a log fails, unless a later frame drops the log
-	unidentified map[string]bool         // directories without a readable log ID
+	dir  string
+	logs []string         // log directories
+	k    *checkpointState // nil if there is no valid checkpoint
+	mark string           // markOf when k was read, or before
+	plan *recovery.Plan   // may be nil
 }
 
 // verifyDataDir verifies a data directory: first the consistency of its parts, then each log.
@@ -49,263 +45,110 @@ func (r dirs) verifyDataDir(dir string) error {
 			if err != nil {
 				return err
 			}
-			return dirs{r}.verifyLog(logPath, files, v.k)
+			return dirs{r}.verifyLog(logPath, files, v.k, v.plan)
 		})
 		if err != nil && !isMissing(err) {
 			return err
 		}
 	}
-	return nil
+	return r.planRows(v.plan)
 }
 
 // parts checks everything but the logs themselves.
-func (v *verifier) parts() error {
-	v.found, v.dropped, v.stray = map[uint64]string{}, map[uint64]bool{}, map[uint64]string{}
-	v.state, v.bad, v.unidentified = map[uint64]*logState{}, map[uint64]func() error{}, map[string]bool{}
+func (v *verifier) parts() (err error) {
+	v.mark = v.markOf(path.Join(v.dir, checkpointName))
+	if v.plan, err = v.survey(v.dir); err != nil {
+		return err
+	}
+	if err := v.refusal(v.dir, v.plan, v.sharedFiles); err != nil {
+		return err
+	}
+	if err := v.entries(); err != nil || v.plan == nil {
+		return err
+	}
+	for _, l := range v.plan.Logs {
+		if err := v.verdict(v.dir, l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sharedFiles checks the checkpoint, every frame, and the batches that frames above the checkpoint place.
+func (v *verifier) sharedFiles(r *run) (err error) {
+	name := path.Join(v.dir, checkpointName)
+	if v.k, err = (checkpoints{r}).checkpoint(name, true); isMissing(err) && v.plan != nil && v.plan.Refusal != nil {
+		err = r.corrupt(at(name, 0, 0), "%v", v.plan.Refusal)
+	}
+	if err != nil && !isMissing(err) {
+		return err
+	}
+	p := &replay{}
+	if v.k != nil {
+		p.from, p.clean, p.each = v.k.lsn, v.k.clean, v.placed
+	}
+	if err := (dirs{r}).commitDir(path.Join(v.dir, commitName), p); !isMissing(err) {
+		return err
+	}
+	return nil
+}
+
+// entries checks the other entries of the data directory, and collects the log directories.
+func (v *verifier) entries() error {
 	entries, err := v.d.ReadDir(v.dir)
 	if err != nil {
 		return err
 	}
-	hasCommit := false
+	dropped := map[string]bool{}
+	if v.plan != nil {
+		for _, l := range v.plan.Logs {
+			dropped[l.Dir] = l.Verdict == recovery.Remove
+		}
+	}
 	for _, e := range entries {
 		name := path.Join(v.dir, e.Name)
-		var err error
+		kind, err := logdir.Classify(v.d, v.dir, e)
 		switch {
-		case e.Dir && e.Name == commitName:
-			hasCommit = true
-		case e.Dir && (e.Name == "lost+found" || e.Name == bucketName || e.Name == setAsideName):
-		case e.Name == lockName, e.Name == socketName, e.Name == memberName, e.Name == remoteName, e.Name == checkpointName:
-		case e.Dir && (strings.HasSuffix(e.Name, newSuffix) || strings.HasSuffix(e.Name, deletedSuffix)):
-			err = v.note(at(name, 0, 0), "a partly created or partly removed log; the next start removes it")
-		case e.Dir:
-			v.logs = append(v.logs, e.Name)
-		default:
+		case err != nil:
+		case slices.Contains([]string{lockName, socketName, memberName, remoteName, checkpointName, logdir.RunningFile}, e.Name):
+		case !e.Dir:
 			if err = v.file(name); errors.Is(err, ErrUnknown) {
 				err = v.note(at(name, 0, 0), "not a file of the engine")
 			}
+		case kind == logdir.NoLog, e.Name == bucketName:
+		case kind != logdir.MaybeLog:
+			err = v.note(at(name, 0, 0), "a partly created or partly removed log; the next start removes it")
+		case dropped[e.Name]:
+			err = v.note(at(name, 0, 0), "a dropped log; the next start removes it")
+		default:
+			err = v.directory(e.Name)
 		}
 		if err != nil && !isMissing(err) {
 			return err
 		}
 	}
-	if err := v.readIDs(v.logs); err != nil {
-		return err
-	}
-	v.mark = v.markOf(path.Join(v.dir, checkpointName))
-	if err := v.loadCheckpoint(len(v.logs) > 0 || hasCommit); err != nil {
-		return err
-	}
-	if err := v.skipOrphans(); err != nil {
-		return err
-	}
-	if hasCommit {
-		if err := v.commitLog(); err != nil {
-			return err
-		}
-	}
-	for _, id := range slices.Sorted(maps.Keys(v.bad)) {
-		if err := v.bad[id](); err != nil {
-			return err
-		}
-	}
-	if err := v.skipDropped(); err != nil {
-		return err
-	}
-	return v.missing()
-}
-
-// skipDropped notes the directories of logs that the commit log drops. The checkpoint may already omit them.
-func (v *verifier) skipDropped() error {
-	for _, id := range slices.Sorted(maps.Keys(v.dropped)) {
-		if i := slices.Index(v.logs, v.found[id]); i >= 0 {
-			v.logs = slices.Delete(v.logs, i, i+1)
-			if err := v.note(at(path.Join(v.dir, v.found[id]), 0, 0), "a dropped log; the next start removes it"); err != nil {
-				return err
-			}
-		}
-	}
 	return nil
 }
 
-// skipOrphans notes directories that have no log.meta, no segment and no checkpoint entry.
-func (v *verifier) skipOrphans() error {
-	known := map[string]bool{}
-	if v.k != nil {
-		for _, s := range v.k.logs {
-			known[s.name] = true
+// directory queues a directory for verifyLog, unless the broker ignores it and it does not look like a log.
+func (v *verifier) directory(name string) error {
+	dir := path.Join(v.dir, name)
+	var ignored error
+	if v.plan != nil {
+		ignored = v.plan.Ignored[name]
+	}
+	if ignored != nil || v.plan == nil || v.plan.Refusal != nil {
+		entries, err := v.d.ReadDir(dir)
+		hasMeta := slices.ContainsFunc(entries, func(e disk.Entry) bool { return e.Name == metaName })
+		if errors.Is(err, fs.ErrPermission) || (err == nil && len(basesOf(entries)) == 0 && !hasMeta) {
+			return v.note(at(dir, 0, 0), "a directory that belongs to no log; the broker ignores it")
+		}
+		if ignored != nil && hasMeta {
+			return v.corrupt(at(path.Join(dir, metaName), 0, metaSize),
+				"the broker ignores the directory: %v; if it is a copy, move it out of the data directory", ignored)
 		}
 	}
-	var logs []string
-	for _, name := range v.logs {
-		entries, err := v.d.ReadDir(path.Join(v.dir, name))
-		if v.unidentified[name] && !known[name] && (errors.Is(err, fs.ErrPermission) || err == nil && len(basesOf(entries)) == 0 &&
-			!slices.ContainsFunc(entries, func(e disk.Entry) bool { return e.Name == metaName })) {
-			if err := v.note(at(path.Join(v.dir, name), 0, 0), "a directory that belongs to no log; the broker ignores it"); err != nil {
-				return err
-			}
-			delete(v.unidentified, name)
-			continue
-		}
-		logs = append(logs, name)
-	}
-	v.logs = logs
-	return nil
-}
-
-// readIDs reads the log ID of each directory.
-func (v *verifier) readIDs(names []string) error {
-	for _, name := range names {
-		dir := path.Join(v.dir, name)
-		id, ok, err := checkpoints{v.quietly()}.meta(path.Join(dir, metaName)) // verifyLog reports any problem
-		if isMissing(err) || err == nil && !ok {
-			v.unidentified[name] = true
-			continue
-		} else if err != nil {
-			return err
-		}
-		if other, twice := v.found[id]; twice {
-			err := v.corrupt(at(path.Join(dir, metaName), 0, metaSize),
-				"%s and %s claim the same log ID %d; move the copy out of the data directory", dir, path.Join(v.dir, other), id)
-			if err != nil {
-				return err
-			}
-		}
-		v.found[id] = name
-	}
-	return nil
-}
-
-func (v *verifier) loadCheckpoint(used bool) error {
-	name := path.Join(v.dir, checkpointName)
-	k, err := checkpoints{v.run}.checkpoint(name, true)
-	if isMissing(err) {
-		if !used {
-			return nil
-		}
-		return v.corrupt(at(name, 0, 0), "the checkpoint is missing, but the directory holds logs; restore it from a backup")
-	}
-	if err != nil {
-		return err
-	}
-	v.k = k
-	if k == nil {
-		return nil
-	}
-	for id, s := range k.logs {
-		copied := *s
-		v.state[id] = &copied
-	}
-	return nil
-}
-
-// commitLog checks every frame, and simulates the replay of those above the checkpoint.
-func (v *verifier) commitLog() error {
-	p := &replay{}
-	if v.k != nil {
-		p.unnamed = v.k.file == 0
-		p.from, p.clean, p.each = v.k.lsn, v.k.clean, func(file string, f frame, e entry) error {
-			if p.gap {
-				return nil // the gap is already reported
-			}
-			return v.redo(file, f, e)
-		}
-	}
-	dir := path.Join(v.dir, commitName)
-	if v.k != nil && !v.k.clean && v.k.file > 0 {
-		name := path.Join(dir, fmt.Sprintf("%020d%s", v.k.file-1, commitSuffix))
-		if f, err := v.d.Open(name); err == nil {
-			_ = f.Close() // read-only
-		} else if !isMissing(err) {
-			return err
-		} else if err := v.corrupt(at(name, 0, 0),
-			"the newest commit log file, which the checkpoint names, is missing; restore it from a backup"); err != nil {
-			return err
-		}
-	}
-	err := dirs{v.run}.commitDir(dir, p)
-	if isMissing(err) {
-		return nil
-	}
-	if err == nil && p.next != "" {
-		err = v.corrupt(at(p.next, 0, 0),
-			"the file is missing, but the previous one says that the commit log continues here; restore it from a backup")
-	}
-	return err
-}
-
-// redo simulates the recovery of one entry.
-func (v *verifier) redo(file string, f frame, e entry) error {
-	_, exists := v.found[e.log]
-	switch {
-	case e.kind == kindDrop:
-		v.dropped[e.log] = true
-		delete(v.stray, e.log)
-		delete(v.bad, e.log) // the checkpoint may already omit the log
-		return nil
-	case !exists:
-		if !v.dropped[e.log] {
-			v.stray[e.log] = fmt.Sprintf("%s holds records of log %d at LSN %d, but the log has no directory and was not dropped; restore the directory from a backup",
-				file, e.log, f.lsn)
-		}
-		return nil
-	case e.kind == kindTrim || v.bad[e.log] != nil:
-		return nil
-	}
-	s := v.state[e.log]
-	if s == nil {
-		s = &logState{id: e.log}
-		v.state[e.log] = s
-	}
-	if f.lsn < s.lsn || e.next <= s.end {
-		return nil
-	}
-	// These are the conditions of recovery. Only a compacted log may have offset gaps.
-	follows := e.base == s.end || s.compacted && e.base > s.end
-	sameSegment := e.segment == s.segment && e.position == s.position
-	newSegment := e.position == 0 && (e.segment == s.end || s.emptied(e.segment))
-	if !follows || !sameSegment && !newSegment {
-		where := at(file, f.pos, f.pos+f.size()).offsets(s.end, e.base)
-		why := fmt.Sprintf("log %d (%s) ends at offset %d (byte %d of segment %d), but the commit log continues at LSN %d with offset %d at byte %d of segment %d",
-			e.log, v.found[e.log], s.end, s.position, s.segment, f.lsn, e.base, e.position, e.segment)
-		v.bad[e.log] = func() error { return v.corrupt(where, "%s", why) }
-		return nil
-	}
-	s.end, s.segment, s.position = e.next, e.segment, e.position+e.size
-	if e.kind == kindPlaced {
-		return v.placed(f, e)
-	}
-	return nil
-}
-
-// emptied reports whether the segment at base may be empty although the log ends above base. That happens when a
-// compacted log is truncated in a gap at the start of that segment.
-func (s *logState) emptied(base batch.Offset) bool {
-	return s.compacted && base > s.segment && base < s.end
-}
-
-// missing reports logs that are in the checkpoint or the commit log but have no directory.
-func (v *verifier) missing() error {
-	var all []string
-	if v.k != nil {
-		for id, s := range v.k.logs {
-			if _, ok := v.found[id]; !ok && !v.dropped[id] && !v.unidentified[s.name] {
-				delete(v.stray, id)
-				all = append(all, fmt.Sprintf("the directory of log %d, %q, is missing; restore it from a backup", id, s.name))
-			}
-		}
-	}
-	for id, why := range v.stray {
-		if s := v.state[id]; s == nil && len(v.unidentified) > 0 || s != nil && v.unidentified[s.name] {
-			continue // its corrupt log.meta is reported
-		}
-		all = append(all, why)
-	}
-	slices.Sort(all)
-	for _, why := range all {
-		if err := v.corrupt(at(path.Join(v.dir, checkpointName), 0, 0), "%s", why); err != nil {
-			return err
-		}
-	}
+	v.logs = append(v.logs, name)
 	return nil
 }
 
@@ -314,7 +157,8 @@ type logVerifier struct {
 	*run
 	dir   string
 	k     *checkpointState
-	s     *logState // of the checkpoint; nil: unknown
+	s     *logState         // of the checkpoint; nil: unknown
+	plan  *recovery.LogPlan // nil: unknown
 	id    uint64
 	meta  bool // id is valid
 	has   map[string]bool
@@ -322,7 +166,7 @@ type logVerifier struct {
 	comp  compaction
 }
 
-func (r dirs) verifyLog(dir string, entries []disk.Entry, k *checkpointState) error {
+func (r dirs) verifyLog(dir string, entries []disk.Entry, k *checkpointState, p *recovery.Plan) error {
 	l := &logVerifier{run: r.run, dir: dir, k: k, has: map[string]bool{}, bases: basesOf(entries)}
 	for _, e := range entries {
 		l.has[e.Name] = true
@@ -340,12 +184,7 @@ func (r dirs) verifyLog(dir string, entries []disk.Entry, k *checkpointState) er
 		l.k = nil
 	}
 	if l.k != nil {
-		if l.s = l.k.logs[id]; l.s == nil && l.k.clean {
-			if err := r.corrupt(at(dir, 0, 0),
-				"the checkpoint of a clean shutdown does not list log %d; restore it from a backup, or move the directory out of the data directory", id); err != nil {
-				return err
-			}
-		}
+		l.s, l.plan = l.k.logs[id], logIn(p, id, path.Base(dir))
 	}
 	l.comp.seen = l.s != nil && l.s.compacted
 	for _, e := range entries { // a swap file counts as a segment, and those that it replaces may be gone
@@ -361,8 +200,8 @@ func (r dirs) verifyLog(dir string, entries []disk.Entry, k *checkpointState) er
 	if err := l.others(entries); err != nil {
 		return err
 	}
-	if err := l.ends(); err != nil {
-		return err
+	if len(l.bases) == 0 && l.plan == nil {
+		return l.corrupt(at(l.dir, 0, 0), "the log has no segments; restore them from a backup")
 	}
 	return l.segments()
 }
@@ -413,33 +252,11 @@ func (l *logVerifier) sideFile(name string) error {
 	return nil
 }
 
-// ends checks that the first and last segments that the checkpoint implies exist.
-func (l *logVerifier) ends() error {
-	if len(l.bases) == 0 {
-		return l.corrupt(at(l.dir, 0, 0), "the log has no segments; restore them from a backup")
-	}
-	if l.s == nil {
-		return nil
-	}
-	if !slices.Contains(l.bases, l.s.segment) {
-		name := path.Join(l.dir, fmt.Sprintf("%020d%s", l.s.segment, logSuffix))
-		if err := l.corrupt(at(name, 0, l.s.position),
-			"the segment in which the checkpoint says that the log ends is missing; restore it from a backup"); err != nil {
-			return err
-		}
-	}
-	if first := l.bases[0]; first > l.s.start && l.s.start < l.s.end {
-		return l.corrupt(at(l.dir, 0, 0).offsets(l.s.start, first),
-			"the log starts at offset %d, but its first segment at %d: segments are missing; restore them from a backup", l.s.start, first)
-	}
-	return nil
-}
-
 // segments checks all segments, in order, each with its side files.
 func (l *logVerifier) segments() error {
 	next, known := batch.NoOffset, false
 	for i, base := range l.bases {
-		name := path.Join(l.dir, fmt.Sprintf("%020d%s", base, logSuffix))
+		name := segmentPath(l.dir, base)
 		if l.s != nil && i+1 < len(l.bases) && l.bases[i+1] <= l.s.start {
 			if err := l.note(at(name, 0, 0),
 				"the whole segment is below the log start offset %d; it is removed after the next checkpoint", l.s.start); err != nil {
@@ -451,7 +268,7 @@ func (l *logVerifier) segments() error {
 		if ext.limit = ext.next; i+1 < len(l.bases) && ext.all() {
 			ext.limit = l.bases[i+1]
 		}
-		if known && (ext.above == "" || ext.durable > 0) && (l.s == nil || !l.s.emptied(base)) {
+		if known && (ext.above == "" || ext.durable > 0) && (l.s == nil || base <= l.s.segment) { // recovery judges later ones
 			if err := l.follows(name, next, base); err != nil {
 				return err
 			}
@@ -478,16 +295,30 @@ func (l *logVerifier) sealed(base batch.Offset) bool {
 	return l.has[fmt.Sprintf("%020d%s", base, sealSuffix)]
 }
 
+// rewritten reports whether the next start writes to a segment, which replaces its side files and its bytes above the
+// checkpoint.
+func (l *logVerifier) rewritten(base batch.Offset) bool {
+	if l.plan == nil || l.plan.Verdict == recovery.Offline {
+		return false
+	}
+	_, writes := l.plan.Overwrites(base)
+	return writes
+}
+
+func segmentPath(dir string, base batch.Offset) string {
+	return path.Join(dir, fmt.Sprintf("%020d%s", base, logSuffix))
+}
+
 // chain checks that the next segment is the one that this segment's seal names.
 func (l *logVerifier) chain(base, next batch.Offset) error {
 	h, ok, err := l.head(base)
-	if err != nil || !ok || h.end == next || l.meta && h.log != l.id { // another log's seal is already reported
+	if err != nil || !ok || h.end == next || l.rewritten(base) || l.rewritten(h.end) || l.meta && h.log != l.id { // another log's seal is already reported
 		return err
 	}
 	if l.has[fmt.Sprintf("%020d%s%s", base, logSuffix, swapSuffix)] {
 		return nil // the swap file replaces the following segments too
 	}
-	name := path.Join(l.dir, fmt.Sprintf("%020d%s", h.end, logSuffix))
+	name := segmentPath(l.dir, h.end)
 	return l.corrupt(at(name, 0, 0).offsets(min(h.end, next), max(h.end, next)),
 		"the seal of segment %d says that the next segment begins at offset %d, but it begins at %d: a file is missing or was added; restore the log from a backup",
 		base, h.end, next)
@@ -521,7 +352,7 @@ func (l *logVerifier) follows(name string, next, base batch.Offset) error {
 	return nil
 }
 
-// watched is a Sink that notes whether a file is reported as corrupt.
+// watched is a Sink that notes whether a file, or any if that is "", is reported as corrupt.
 type watched struct {
 	Sink
 	file    string
@@ -529,14 +360,14 @@ type watched struct {
 }
 
 func (w *watched) Finding(f Finding) error {
-	w.corrupt = w.corrupt || f.Damage && f.File == w.file
+	w.corrupt = w.corrupt || (f.Damage && (w.file == "" || f.File == w.file))
 	return w.Sink.Finding(f)
 }
 
 // checkSegment checks a segment and its side files.
 func (l *logVerifier) checkSegment(name string, base batch.Offset, ext extent) (next batch.Offset, err error) {
 	beside := func(suffix string) string {
-		if n := fmt.Sprintf("%020d%s", base, suffix); l.has[n] && l.sealed(base) {
+		if n := fmt.Sprintf("%020d%s", base, suffix); l.has[n] && l.sealed(base) && !l.rewritten(base) {
 			return path.Join(l.dir, n)
 		}
 		return ""

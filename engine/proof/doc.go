@@ -22,6 +22,7 @@
 //	    it acknowledges nothing that is flushed once it has seen the failure. Resource exhaustion (disk space, file
 //	    descriptors, memory) in any other operation does not fail the engine.
 //	L6  The engine does not panic, hang or leak a file descriptor.
+//	L7  The recovery plan predicts the start, and only the bytes that it names disappear (plan_test.go).
 //
 // Each randomized test prints its seed and a command that reproduces it. `make crash` runs the long versions.
 package proof

@@ -18,7 +18,9 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/inspect"
 	"github.com/streambus/streambus/engine/proof/victim"
+	"github.com/streambus/streambus/engine/repair"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -129,6 +131,7 @@ const (
 	otherError   = "refused, not as ErrCorrupt"
 	changedEpoch = "changed partitionLeaderEpoch"
 	byOffset     = "only the reader's offset check"
+	unverified   = "refused, but log verify finds nothing"
 	emptyRead    = "empty read"
 	lastGone     = "the last batch gone"
 	gone         = "acknowledged batches gone"
@@ -137,7 +140,10 @@ const (
 // outcome opens the files and reads the given logs, or all logs, checking each batch and its offsets. It returns
 // refused if Open, OpenLog or Read return ErrCorrupt, and atRead if a batch fails its own check.
 func (im *image) outcome(files map[string][]byte, logs ...string) string {
-	e, err := engine.Open(context.Background(), flipOptions(newCow(files)))
+	e, err := openAsPlanned(flipOptions(newCow(files)))
+	if errors.Is(err, errUnplanned) {
+		return err.Error()
+	}
 	if err != nil {
 		return refusal(err)
 	}
@@ -356,11 +362,24 @@ func (im *image) tryAll(list []corruption, found *findings) {
 				if kind(d.file) == "*.log" && d.what == "flip" && i%8 != 0 { // read the other logs in one case of eight
 					only = []string{path.Base(path.Dir(d.file))}
 				}
-				mustFinish(d.file+" "+d.what, func() { found.add(im.name, d, im.outcome(files, only...)) })
+				mustFinish(d.file+" "+d.what, func() {
+					got := im.outcome(files, only...)
+					if (got == refused || got == atRead) && (d.what != "flip" || i%8 == 0) && passesVerification(files) {
+						got = unverified
+					}
+					found.add(im.name, d, got)
+				})
 			}
 		})
 	}
 	wg.Wait()
+}
+
+// passesVerification reports whether `streambus log verify` finds no corruption.
+func passesVerification(files map[string][]byte) bool {
+	var found repair.Findings
+	err := inspect.Path(inspect.ReadOnly(newCow(files)), "/d", inspect.Options{Verify: true}, &found)
+	return err == nil && len(found.Damage) == 0
 }
 
 // flipRunning flips segment bits under a running engine and reads the affected batch.

@@ -310,7 +310,7 @@ func (r *flushRun) recover(images string) error {
 }
 
 func (r *flushRun) checkLogs(dir string) (err error) {
-	e, err := engine.Open(context.Background(), syncStrategy{io: "sync", noCache: true}.options(dir))
+	e, err := openAsPlanned(syncStrategy{io: "sync", noCache: true}.options(dir))
 	if err != nil {
 		return err
 	}

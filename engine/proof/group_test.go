@@ -61,7 +61,7 @@ func (c groupCut) play(fs disk.FS, dir string, cut func() (disk.FS, error)) erro
 	if err != nil {
 		return err
 	}
-	e, err := engine.Open(context.Background(), victim.Options(fs, dir))
+	e, err := openAsPlanned(victim.Options(fs, dir))
 	if err != nil {
 		return err
 	}

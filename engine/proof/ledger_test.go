@@ -150,7 +150,7 @@ func (l *ledger) listen(r io.Reader, onLine func(word string)) (problem string, 
 // check opens the engine on the disk and compares it with the ledger (L1 to L4). Every batch that it finds is expected
 // in all later checks.
 func (l *ledger) check(fs disk.FS, dir string) (err error) {
-	e, err := engine.Open(context.Background(), victim.Options(fs, dir))
+	e, err := openAsPlanned(victim.Options(fs, dir))
 	if err != nil {
 		return fmt.Errorf("Open: %w", err)
 	}

@@ -1,8 +1,8 @@
 // Package repair makes the safe repairs to a stopped broker's data directory. Based on the findings of engine/inspect,
 // it moves corrupt derived files aside, so that the next start rebuilds them.
 //
-// It never touches segments (.log) or the commit log, which only a backup can restore. The engine itself rebuilds a
-// lost checkpoint or log.meta, and truncates torn writes at its next start.
+// It never touches segments (.log) or the commit log. The engine itself rebuilds a lost checkpoint or log.meta, salvages
+// a corrupt commit log (engine.Salvage), and truncates torn writes at its next start.
 //
 //	findings ── PlanOf (pure) ──▶ steps and unrepairable findings ── Run ──▶ renames, each directory synced
 //

@@ -53,6 +53,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	buffered := bufio.NewWriterSize(stdout, 64<<10)
 	out := show.New(c.format == "json", buffered)
 	bar := show.NewProgress(stderr)
+	c.o.Plan = c.o.Verify
 	if c.o.Verify { // otherwise the rows themselves show progress
 		c.o.Progress = bar.Callback()
 	}

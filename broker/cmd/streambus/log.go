@@ -78,13 +78,16 @@ func logVerify() *cobra.Command {
 log (the write-ahead log), and the checkpoint. DIR is a data directory, a partition directory, or an Apache Kafka partition
 directory, in which only the .log files are checked. Nothing is modified.
 
+Rows of kind plan say what the next start does with each log that it does not simply keep: replay, discard, set aside,
+remove, offline or refuse. The start follows the same plan. An offline log or a refused start counts as corruption.
+
 Stop the broker first, or pass --online, which rereads apparent corruption because the broker may be writing it.
 ` + findingsHelp + `
 
 Exit codes: 0 no corruption, 1 corruption found, 75 the data directory is in use.`,
 		Example: "  streambus log verify /var/lib/streambus\n  streambus log verify /var/lib/kafka/orders-0",
 		RunE: func(c *cobra.Command, args []string) error {
-			o.Verify = true
+			o.Verify, o.Plan, o.Online = true, !online, online
 			unlock, err := lockAll(args, online)
 			if err != nil {
 				return failure{err}
@@ -92,7 +95,7 @@ Exit codes: 0 no corruption, 1 corruption found, 75 the data directory is in use
 			defer unlock()
 			corrupt, err := inspectPaths(c, args, o, f, show.NewProgress(c.ErrOrStderr()))
 			return failOnCorruption(corrupt, err,
-				"restore the files from a backup; `streambus log repair` rebuilds derived files such as indexes")
+				"restore the files from a backup; `streambus log repair` rebuilds derived files such as indexes, and salvages a corrupt commit log")
 		},
 	}
 	c.Flags().BoolVar(&o.Compacted, "compacted", false, "treat the logs as compacted, so that offset gaps are not corruption")
@@ -112,13 +115,19 @@ func logRepair() *cobra.Command {
   - Corrupt derived files (indexes, seals, recap snapshots) are renamed to NAME.damaged. The next startup rebuilds them.
   - A partition directory that was renamed, or whose log.meta is missing or corrupt, gets its identity from the checkpoint.
   - A missing or corrupt checkpoint is rebuilt from the logs.
+  - A commit log with corrupt or lost frames is salvaged: every intact record in it and in the segments is kept, and the
+    corrupt bytes are copied to set-aside/. Records that existed only in those bytes are lost, so restore a backup instead
+    if you have one. A cluster member fetches them from the other replicas.
 
-Records are never modified. A corrupt .log file or commit log is listed on stderr and must be restored from a backup.
+Records are never modified. A corrupt .log file is listed on stderr and must be restored from a backup. --dry-run also prints
+what the next start would do without the repair, as log verify does.
 
 A partition whose directory is missing stays offline until the directory is restored. Without a backup, --give-up recreates
-it empty, at its old end offset. If the metadata log (__cluster_metadata-0) is lost without a backup, --new-metadata
-rebuilds the topics from their directories. Topic settings, quotas, users and the cluster ID are lost, and retention deletes
-nothing until you set it again.
+it empty, at its old end offset. If a partition is offline because its newest records are damaged, --give-up ends it at the
+damage instead, and copies the rest to set-aside/.
+
+If the metadata log (__cluster_metadata-0) is lost without a backup, --new-metadata rebuilds the topics from their
+directories. Topic settings, quotas, users and the cluster ID are lost, and retention deletes nothing until you set it again.
 
 If a majority of the quorum voters is permanently lost, disks included, the cluster cannot elect a controller. --new-quorum
 makes this broker the only voter, and lists the partitions that it cannot lead without data loss. Run it on the broker that
@@ -159,7 +168,7 @@ The broker must be stopped. Exit codes: 0 no corruption remains, 1 corruption re
 	c.Flags().BoolVar(&newQuorum, "new-quorum", false,
 		"unsafe recovery: make this broker the only voter after a majority of voters is lost; repairs nothing else")
 	c.Flags().StringSliceVar(&giveUp, "give-up", nil,
-		"recreate the `PARTITION` (orders-0), whose directory is missing, without its records")
+		"bring the offline `PARTITION` (orders-0) back without its missing directory or its damaged end")
 	c.Flags().Var(&f, "format", "output format: text or json")
 	return c
 }
@@ -306,25 +315,18 @@ func repairDataDir(c *cobra.Command, dir string, f format, dry bool, giveUp []st
 	if err != nil {
 		return err
 	}
-	more, err := resetLostLogs(c.Context(), dir, giveUp)
+	more, err := repairLogs(c.Context(), dir, dry, giveUp)
+	if given = append(given, more...); err != nil {
+		if len(given) > 0 {
+			err = errors.Join(printRows(c, f, given), err)
+		}
+		return err
+	}
+	lock, err := lockForRepair(dir)
 	if err != nil {
 		return err
 	}
-	given = append(given, more...)
-	lock, err := disk.OS{}.Lock(filepath.Join(dir, ".lock"))
-	if errors.Is(err, disk.ErrLocked) {
-		return fmt.Errorf("%w: %w; stop that broker first", engine.ErrLocked, err)
-	} else if err != nil {
-		return explainFile(err)
-	}
 	defer func() { _ = lock.Close() }() // the lock file holds no data
-	repaired, err := engine.RepairLogDirs(disk.OS{}, dir, dry)
-	if err != nil {
-		return explainFile(err)
-	}
-	for _, m := range repaired {
-		given = append(given, repair.Step{File: m.Path, To: m.To, Why: m.Why})
-	}
 	bar := show.NewProgress(c.ErrOrStderr())
 	var found repair.Findings
 	err = inspect.Path(inspect.ReadOnly(disk.OS{}), dir, inspect.Options{Verify: true, Progress: bar.Callback()}, &found)
@@ -344,6 +346,38 @@ func repairDataDir(c *cobra.Command, dir string, f format, dry bool, giveUp []st
 	return errors.Join(printRows(c, f, append(given, taken...)), err, unrepairedError(left, found.More))
 }
 
+func lockForRepair(dir string) (io.Closer, error) {
+	lock, err := disk.OS{}.Lock(filepath.Join(dir, ".lock"))
+	if errors.Is(err, disk.ErrLocked) {
+		return nil, fmt.Errorf("%w: %w; stop that broker first", engine.ErrLocked, err)
+	}
+	return lock, explainFile(err)
+}
+
+// repairLogs restores the identity of directories, and then salvages what is still offline.
+func repairLogs(ctx context.Context, dir string, dry bool, giveUp []string) (steps []repair.Step, err error) {
+	lock, err := lockForRepair(dir)
+	if err != nil {
+		return nil, err
+	}
+	repaired, err := engine.RepairLogDirs(disk.OS{}, dir, dry)
+	for _, m := range repaired {
+		steps = append(steps, repair.Step{File: m.Path, To: m.To, Why: m.Why})
+	}
+	var s *salvage
+	if err == nil {
+		s, err = planSalvage(ctx, dir, giveUp)
+	}
+	if err = errors.Join(explainFile(err), lock.Close()); err != nil {
+		return steps, err
+	}
+	if dry {
+		return slices.Concat(s.plain, steps, s.steps), nil
+	}
+	more, err := s.run(ctx)
+	return append(steps, more...), err
+}
+
 // rebuildCheckpoint rebuilds the checkpoint if it is missing or corrupt.
 func rebuildCheckpoint(dir string, dry bool) ([]repair.Step, error) {
 	name := filepath.Join(dir, "checkpoint")
@@ -354,11 +388,9 @@ func rebuildCheckpoint(dir string, dry bool) ([]repair.Step, error) {
 	if dry {
 		return nil, fmt.Errorf("%s would be rebuilt from the logs (%w); the remaining steps depend on the result", name, why)
 	}
-	lock, err := disk.OS{}.Lock(filepath.Join(dir, ".lock"))
-	if errors.Is(err, disk.ErrLocked) {
-		return nil, fmt.Errorf("%w: %w; stop that broker first", engine.ErrLocked, err)
-	} else if err != nil {
-		return nil, explainFile(err)
+	lock, err := lockForRepair(dir)
+	if err != nil {
+		return nil, err
 	}
 	defer func() { _ = lock.Close() }() // the lock file holds no data
 	if err := engine.RebuildCheckpoint(disk.OS{}, dir); err != nil {
@@ -383,31 +415,6 @@ func runRecovery[T any](c *cobra.Command, dir string, f format, what func(contex
 		return err
 	}
 	return printRows(c, f, found)
-}
-
-// resetLostLogs recreates partitions whose directories are missing. It opens the engine, because only the commit log
-// may know their end offsets.
-func resetLostLogs(ctx context.Context, dir string, names []string) (steps []repair.Step, err error) {
-	if len(names) == 0 {
-		return nil, nil
-	}
-	if slices.Contains(names, "__cluster_metadata-0") {
-		return nil, fmt.Errorf("the metadata log cannot be given up: `streambus log repair --new-metadata %s` rebuilds it from the partition directories", dir)
-	}
-	e, err := engine.Open(ctx, engine.Options{Dir: dir, IO: "sync",
-		CommitFileBytes: engine.CommitFileBytes(disk.OS{}, dir), ReserveBytes: -1})
-	if errors.Is(err, engine.ErrLocked) {
-		return nil, fmt.Errorf("%w; stop that broker first", err)
-	} else if err != nil {
-		return nil, err
-	}
-	for _, name := range names {
-		if err = e.ResetLostLog(name); err != nil {
-			break
-		}
-		steps = append(steps, repair.Step{File: filepath.Join(dir, name), To: name, Why: "recreated empty; its records are lost"})
-	}
-	return steps, errors.Join(err, e.Close())
 }
 
 // unrepairedError describes the corruption that repair cannot fix. It returns nil if there is none.

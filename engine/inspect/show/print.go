@@ -162,6 +162,8 @@ func word(v any) string {
 			return "null"
 		}
 		return strings.ReplaceAll(strconv.QuoteToASCII(string(v)), " ", `\x20`)
+	case inspect.Phrase:
+		return oneLine(string(v))
 	case string:
 		return plain(v)
 	}

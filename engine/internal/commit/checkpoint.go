@@ -39,7 +39,9 @@ var errUnexpectedEOF = io.ErrUnexpectedEOF
 //	                           bit 1: truncating; data after end was truncated and must be removed
 //	                           bit 2: compacted; offsets may have gaps
 //	                           bit 3: placing; padding and the batches of one torn frame may follow end
-//	                           bits 8 to 31: initial sync (InitialSyncTag). Older releases ignore them and write 0
+//	                           bit 4: held; recovery found damage after end that no power cut explains
+//	                           bits 8 to 31: initial sync (InitialSyncTag)
+//	                           Older releases ignore bits 4 to 31, and write 0
 //	          56  8  cleaned   where the last compaction ended
 //	          64  4  prefixes  batch.PrefixSum of that segment's batches below position
 //	          68  4  rolled    number of earlier segments that are not sealed yet
@@ -68,6 +70,7 @@ type LogState struct {
 	Truncating  bool
 	Compacted   bool
 	Placing     bool
+	Held        bool
 	Cleaned     batch.Offset
 	InitialSync uint32 // InitialSyncTag of a replica in initial sync; 0 if the log is not known to be one
 }
@@ -118,7 +121,7 @@ func (c *Checkpoint) Append(dst []byte) []byte {
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(l.LSN))
 		dst = binary.LittleEndian.AppendUint32(dst, l.Truncations)
 		dst = binary.LittleEndian.AppendUint32(dst,
-			asBit(l.Unlogged)|asBit(l.Truncating)<<1|asBit(l.Compacted)<<2|asBit(l.Placing)<<3|l.InitialSync<<8)
+			asBit(l.Unlogged)|asBit(l.Truncating)<<1|asBit(l.Compacted)<<2|asBit(l.Placing)<<3|asBit(l.Held)<<4|l.InitialSync<<8)
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(l.Cleaned))
 		dst = binary.LittleEndian.AppendUint32(dst, l.Prefix)
 		dst = binary.LittleEndian.AppendUint32(dst, uint32(len(l.Rolled)))
@@ -201,6 +204,7 @@ func parseLogState(b []byte) (l LogState, rest []byte, ok bool) {
 		Truncating:  binary.LittleEndian.Uint32(b[52:])&2 != 0,
 		Compacted:   binary.LittleEndian.Uint32(b[52:])&4 != 0,
 		Placing:     binary.LittleEndian.Uint32(b[52:])&8 != 0,
+		Held:        binary.LittleEndian.Uint32(b[52:])&16 != 0,
 		Cleaned:     batch.Offset(binary.LittleEndian.Uint64(b[56:])),
 		Prefix:      binary.LittleEndian.Uint32(b[64:]),
 		InitialSync: binary.LittleEndian.Uint32(b[52:]) >> 8,

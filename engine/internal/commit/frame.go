@@ -331,7 +331,8 @@ func parseFrame(b []byte, generation uint64, at LSN) (f frame, ok bool) {
 }
 
 // parseEntries parses the table and payload of a frame, and appends entries that alias b to dst. ok is false if any
-// byte is wrong: the frame's CRC covers the table, and the table and each batch's CRC cover the batches.
+// byte is wrong: the frame's CRC covers the table, and the table and each batch's CRC cover the batches. The entries
+// are then those that are intact.
 func parseEntries(dst []Entry, b []byte, f frame) (entries []Entry, ok bool) {
 	if int64(len(b)) < f.size() {
 		return dst, false
@@ -340,15 +341,14 @@ func parseEntries(dst []Entry, b []byte, f frame) (entries []Entry, ok bool) {
 	if crc32.Checksum(b[8:table], castagnoli) != binary.LittleEndian.Uint32(b[4:]) {
 		return dst, false
 	}
-	rest := b[table:f.size()]
+	rest, ok := b[table:f.size()], true
 	for i := range f.entries {
-		var e Entry
-		if e, rest, ok = parseEntry(b[frameHeader+i*entrySize:][:entrySize], rest); !ok {
-			return dst, false
+		e, after, intact := parseEntry(b[frameHeader+i*entrySize:][:entrySize], rest)
+		if rest, ok = after, ok && intact; intact {
+			dst = append(dst, e)
 		}
-		dst = append(dst, e)
 	}
-	return dst, len(rest) == 0
+	return dst, ok && len(rest) == 0
 }
 
 func parseEntry(t, payload []byte) (e Entry, rest []byte, ok bool) {
@@ -375,7 +375,7 @@ func parseEntry(t, payload []byte) (e Entry, rest []byte, ok bool) {
 	}
 	b, err := batch.First(payload[:size])
 	if e.Kind != Append || err != nil || int64(len(b)) != size {
-		return e, nil, false
+		return e, payload[size:], false
 	}
 	e.Batch = b
 	pinned := b.BaseOffset() == batch.Offset(binary.LittleEndian.Uint64(t[8:])) &&

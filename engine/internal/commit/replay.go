@@ -1,9 +1,10 @@
 package commit
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
-	"path"
+	"os"
 	"slices"
 
 	"github.com/streambus/streambus/engine/disk"
@@ -11,140 +12,206 @@ import (
 
 // Recovered is the result of Replay.
 type Recovered struct {
-	End    LSN // every frame below this LSN is intact
-	Frames int
-	Torn   bool // the log ended in a frame that was being written at the crash
+	End       LSN // every frame below this LSN is intact, or in Skipped
+	Frames    int
+	Marked    bool      // a mark at End proves that no later frame was flushed
+	Torn      bool      // the log ended in a frame that was being written at the crash
+	TornBytes int64     // the size of that frame, according to its header
+	Skipped   []Skipped // the corruption that Salvage has passed over
+}
+
+// Skipped is a corrupt part of the commit log.
+type Skipped struct {
+	File   string
+	Lo, Hi int64 // bytes of the file; empty if the bytes are missing
+	Err    error
+}
+
+// Replay reads the frames from the checkpoint's LSN on, and calls apply with the entries of each, in order. The entries
+// are valid only during the call. Replay only reads, so a caller that acts on them calls SyncFiles first. Errors:
+// ErrCorrupt (C2), errors from apply, I/O errors.
+func Replay(fs disk.FS, dir string, c *Checkpoint, apply func(LSN, []Entry) error) (Recovered, error) {
+	r := replayer{fs: fs, dir: dir, from: c, apply: apply}
+	err := r.run()
+	return r.Recovered, err
+}
+
+// Salvage is Replay for a corrupt commit log. It continues after the corruption, and also applies the intact entries of
+// a corrupt frame. Errors: those from apply, I/O errors.
+func Salvage(fs disk.FS, dir string, c *Checkpoint, apply func(LSN, []Entry) error) (Recovered, error) {
+	r := replayer{fs: fs, dir: dir, from: c, apply: apply, salvage: true}
+	err := r.run()
+	return r.Recovered, err
+}
+
+// SyncFiles makes all frames durable. The last writes of a killed process may be only in the page cache.
+func SyncFiles(fs disk.FS, dir string) error {
+	l, err := list(fs, dir)
+	for _, seq := range l.files {
+		var f disk.File
+		if f, err = fs.Open(fileName(dir, seq)); err == nil {
+			err = errors.Join(f.Sync(), f.Close())
+		}
+		if err != nil {
+			break
+		}
+	}
+	return err
+}
+
+// replayer is one pass over the commit log.
+type replayer struct {
+	Recovered
+	fs      disk.FS
+	dir     string
+	from    *Checkpoint
+	apply   func(LSN, []Entry) error
+	salvage bool
 
 	replayed  bool
 	last      uint64 // sequence of the last file read
 	continues bool   // that file ends in a rotation mark
+	buf       []byte
+	tab       []Entry
 }
 
-// Replay reads the frames from the checkpoint's LSN on, and calls apply with the entries of each, in order. The entries
-// are valid only during the call. They are durable, so another crash replays them again. Errors: ErrCorrupt (C2),
-// errors from apply, I/O errors.
-func Replay(fs disk.FS, dir string, c *Checkpoint, apply func(LSN, []Entry) error) (Recovered, error) {
-	r := Recovered{End: c.LSN}
-	l, err := list(fs, dir)
-	if err == nil && !c.Clean {
-		err = l.checkNewest(dir, c.File)
+// corrupt returns the error for a corrupt range of a file, or records it if the pass salvages.
+func (r *replayer) corrupt(file string, lo, hi int64, format string, args ...any) error {
+	err := fmt.Errorf("%s: %w: %s", file, ErrCorrupt, fmt.Sprintf(format, args...))
+	if !r.salvage {
+		return err
 	}
-	if err != nil {
-		return r, err
+	r.Skipped = append(r.Skipped, Skipped{file, lo, hi, err})
+	return nil
+}
+
+func (r *replayer) run() error {
+	r.End = r.from.LSN
+	l, err := list(r.fs, r.dir)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	named := r.from.File
+	if !r.from.Clean && named != 0 && !slices.ContainsFunc(l.files, func(seq uint64) bool { return uint32(seq+1) == named }) {
+		if err := r.corrupt(fileName(r.dir, uint64(named-1)), 0, 0, "the newest file, which the checkpoint names, is missing"); err != nil {
+			return err
+		}
 	}
 	for _, seq := range l.files {
-		if err := replayFile(fs, fileName(dir, seq), seq, c.Clean, &r, apply); err != nil {
-			return r, err
+		if err := r.file(seq); err != nil {
+			return err
 		}
 	}
 	if r.continues {
-		return r, fmt.Errorf("%w: %s is missing, but the previous file says that the log continues there; restore it from a backup",
-			ErrCorrupt, fileName(dir, r.last+1))
-	}
-	return r, nil
-}
-
-// checkNewest checks that the file named by the checkpoint exists.
-func (l *listing) checkNewest(dir string, file uint32) error {
-	if file == 0 || slices.ContainsFunc(l.files, func(seq uint64) bool { return uint32(seq+1) == file }) {
-		return nil
-	}
-	return fmt.Errorf("%w: the newest file in %s, number %d, is missing; restore it from a backup", ErrCorrupt, dir, file-1)
-}
-
-// follows checks that a file directly follows the previous one. All files that the checkpoint does not cover must
-// exist.
-func (r *Recovered) follows(h header, dir string) error {
-	missing := r.replayed && h.sequence != r.last+1
-	r.replayed, r.last, r.continues = true, h.sequence, false
-	if missing {
-		return fmt.Errorf("%w: %s is missing; restore it from a backup", ErrCorrupt, fileName(dir, h.sequence-1))
+		return r.corrupt(fileName(r.dir, r.last+1), 0, 0, "the file is missing, but the previous one says that the log continues there")
 	}
 	return nil
 }
 
-func replayFile(fs disk.FS, name string, seq uint64, clean bool, r *Recovered, apply func(LSN, []Entry) error) error {
-	f, err := fs.Open(name)
+func (r *replayer) file(seq uint64) error {
+	name := fileName(r.dir, seq)
+	f, err := r.fs.Open(name)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = f.Close() }() // read-only
-	var page [fileHeader]byte
-	if err := disk.ReadFull(f, page[:], 0); isShort(err) {
-		return fmt.Errorf("%s: %w: truncated header; restore the file from a backup", name, ErrCorrupt)
-	} else if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
-	}
-	h, err := parseHeader(page[:])
+	size, err := f.Size()
 	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
-	}
-	if h.sequence != seq {
-		return fmt.Errorf("%s: %w: header belongs to file %d", name, ErrCorrupt, h.sequence)
-	}
-	if h.end() <= r.End {
-		return nil // a checkpoint covers all of it
-	}
-	if err := r.follows(h, path.Dir(name)); err != nil {
 		return err
 	}
-	if size, err := f.Size(); err != nil {
+	s := scanner{replayer: r, f: f, name: name}
+	if ok, err := s.header(seq, size); err != nil || !ok || s.h.end() <= r.End { // a checkpoint may cover all of it
 		return err
-	} else if size != h.size {
-		return fmt.Errorf("%s: %w: file has %d bytes, but its header says %d; restore it from a backup", name, ErrCorrupt, size, h.size)
 	}
-	if !clean { // the last writes of a killed process may be only in the page cache
-		if err := f.Sync(); err != nil {
+	if r.replayed && seq != r.last+1 { // all files that the checkpoint does not cover must exist
+		if err := r.corrupt(fileName(r.dir, seq-1), 0, 0, "the file is missing"); err != nil {
 			return err
 		}
 	}
-	s := scanner{f: f, h: h, name: name, r: r}
-	if err := s.frames(apply); err != nil {
-		return fmt.Errorf("%s: %w", name, err)
+	r.replayed, r.last, r.continues = true, seq, false
+	if size != s.h.size {
+		if err := r.corrupt(name, 0, 0, "the file has %d bytes, but its header says %d", size, s.h.size); err != nil {
+			return err
+		}
 	}
-	if clean {
-		return nil
+	s.at = max(r.End, s.h.start)
+	for more := true; more; {
+		if err := s.frames(); err != nil || r.from.Clean {
+			return err
+		}
+		if more, err = s.lookAhead(); err != nil {
+			return err
+		}
 	}
-	return s.lookAhead()
+	return nil
 }
 
+// scanner reads one file.
 type scanner struct {
+	*replayer
 	f    disk.File
 	h    header
 	name string
-	r    *Recovered
-	at   LSN // of the first invalid frame
-	buf  []byte
-	tab  []Entry
+	at   LSN // of the next frame
 }
 
-// frames applies frames up to the first invalid frame or mark, which ends this file.
-func (s *scanner) frames(apply func(LSN, []Entry) error) error {
-	s.at = max(s.r.End, s.h.start)
+// header reads the file's header. Salvage derives a corrupt one from the first frame; ok is false if there is none.
+func (s *scanner) header(seq uint64, size int64) (ok bool, err error) {
+	why := "the header is truncated"
+	if err := s.read(0, fileHeader); err == nil {
+		switch s.h, err = parseHeader(s.buf); {
+		case errors.Is(err, ErrCorrupt):
+			why = "the header is invalid"
+		case err != nil:
+			return false, fmt.Errorf("%s: %w", s.name, err)
+		case s.h.sequence != seq:
+			why = fmt.Sprintf("the header belongs to file %d", s.h.sequence)
+		default:
+			return true, nil
+		}
+	} else if !isShort(err) {
+		return false, fmt.Errorf("%s: %w", s.name, err)
+	}
+	if err := s.corrupt(s.name, 0, min(size, fileHeader), "%s", why); err != nil {
+		return false, err
+	}
+	if err := s.read(disk.PageSize, frameHeader); err != nil {
+		return false, endOfFile(err)
+	}
+	s.h = header{sequence: seq, size: size, generation: binary.LittleEndian.Uint64(s.buf[8:]), start: LSN(binary.LittleEndian.Uint64(s.buf[16:]))}
+	_, ok = parseFrame(s.buf, s.h.generation, s.h.start)
+	return ok, nil
+}
+
+// frames applies frames up to the first invalid frame or mark.
+func (s *scanner) frames() error {
 	for s.at < s.h.end() {
 		f, entries, ok, err := s.frame()
 		if err != nil || !ok {
 			return err
 		}
-		if f.durable > s.r.End {
-			return fmt.Errorf("%w: the frame or mark at LSN %d says that everything below LSN %d was flushed, but the log is readable only up to LSN %d",
-				ErrCorrupt, f.lsn, f.durable, s.r.End)
+		if f.durable > s.End {
+			err := s.corrupt(s.name, 0, 0, "the frame or mark at LSN %d says that everything below LSN %d was flushed, but the log is readable only up to LSN %d",
+				f.lsn, f.durable, s.End)
+			if err != nil {
+				return err
+			}
+			s.End = f.durable
 		}
 		if f.mark() {
-			s.r.continues = f.rotate
+			s.continues, s.Marked = f.rotate, !f.rotate
 			return nil
 		}
 		if err := s.confirm(f, entries); err != nil {
 			return err
 		}
-		if err := apply(f.lsn, entries); errors.Is(err, ErrTorn) {
+		if err := s.apply(f.lsn, entries); errors.Is(err, ErrTorn) {
 			return nil // lookAhead reports it
 		} else if err != nil {
 			return err
 		}
-		s.r.Frames++
-		s.at = f.end()
-		s.r.End = s.at
+		s.Frames++
+		s.at, s.End, s.Marked = f.end(), f.end(), false
 	}
 	return nil
 }
@@ -204,32 +271,55 @@ func endOfFile(err error) error {
 }
 
 // lookAhead searches the rest of the file for a frame header or mark of this generation. Neither is written before the
-// previous frame is flushed (C1, C6), so finding one after an invalid frame proves corruption (C2).
-func (s *scanner) lookAhead() error {
+// previous frame is flushed (C1, C6), so finding one after an invalid frame proves corruption (C2). more reports that
+// Salvage has moved on to it.
+func (s *scanner) lookAhead() (more bool, err error) {
 	const step = 1 << 20
-	torn := false
-	for pos := s.h.position(s.at); pos < s.h.size; pos += step {
+	begin := s.h.position(s.at)
+	var torn frame
+	for pos := begin; pos < s.h.size; pos += step {
 		n := int(min(step, s.h.size-pos))
 		if err := s.read(pos, n); err != nil {
-			return endOfFile(err)
+			return false, endOfFile(err)
 		}
 		for i := 0; i+frameHeader <= n; i += disk.PageSize {
-			at := s.at + LSN(pos-s.h.position(s.at)) + LSN(i)
-			f, ok := parseFrame(s.buf[i:], s.h.generation, at)
-			if !ok {
-				continue
-			}
-			if at == s.at {
-				torn = !f.mark()
-				continue
-			}
-			if f.durable > s.at {
-				return fmt.Errorf("%s: %w: the frame at LSN %d (byte %d) is invalid, but the frame at LSN %d says that it was flushed; restore the file or the data directory from a backup",
-					s.name, ErrCorrupt, s.at, s.h.position(s.at), at)
+			at := s.at + LSN(pos-begin) + LSN(i)
+			switch f, ok := parseFrame(s.buf[i:], s.h.generation, at); {
+			case !ok:
+			case at == s.at:
+				torn = f
+			case f.durable > s.at:
+				return true, s.skipTo(at)
 			}
 		}
 	}
-	s.r.Torn = s.r.Torn || torn
+	if !torn.mark() {
+		s.Torn, s.TornBytes = true, torn.size()
+	}
+	return false, nil
+}
+
+// skipTo reports the corrupt frames below an LSN. Salvage applies what is intact of the first, and continues at the LSN.
+func (s *scanner) skipTo(next LSN) error {
+	lo, hi := s.h.position(s.at), s.h.position(next)
+	err := s.corrupt(s.name, lo, hi, "the frame at LSN %d (byte %d) is invalid, but the frame at LSN %d says that it was flushed", s.at, lo, next)
+	if err == nil {
+		err = s.read(lo, frameHeader)
+	}
+	if err != nil {
+		return err
+	}
+	if f, ok := parseFrame(s.buf, s.h.generation, s.at); ok && f.size() <= hi-lo {
+		if err := s.read(lo, int(f.size())); err != nil {
+			return err
+		}
+		s.tab, _ = parseEntries(s.tab[:0], s.buf, f)
+		if err := s.apply(s.at, s.tab); err != nil {
+			return err
+		}
+	}
+	s.Frames++
+	s.at, s.End = next, next
 	return nil
 }
 

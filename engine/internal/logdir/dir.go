@@ -5,16 +5,11 @@ package logdir
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"path"
-	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/seal"
 	"github.com/streambus/streambus/engine/internal/segment"
 )
@@ -30,29 +25,6 @@ func In(fs disk.FS, dir, name string) Dir { return Dir{fs, path.Join(dir, name)}
 
 // File is the path of the segment that begins at base.
 func (f Dir) File(base batch.Offset) string { return path.Join(f.Path, segment.Name(base)) }
-
-// Segments returns the base offsets of the directory's segments, in order.
-func (f Dir) Segments() ([]batch.Offset, error) {
-	entries, err := f.FS.ReadDir(f.Path)
-	if err != nil {
-		return nil, err
-	}
-	var out []batch.Offset
-	for _, e := range entries {
-		digits, ok := strings.CutSuffix(e.Name, segment.Suffix)
-		if !ok {
-			continue
-		}
-		n, err := strconv.ParseInt(digits, 10, 64)
-		if err != nil || n < 0 || segment.Name(batch.Offset(n)) != e.Name {
-			return nil, fmt.Errorf("%w: %s is not a valid segment name; move the file out of the directory",
-				fault.ErrCorrupt, path.Join(f.Path, e.Name))
-		}
-		out = append(out, batch.Offset(n))
-	}
-	slices.Sort(out)
-	return out, nil
-}
 
 // Size returns the size of a segment file.
 func (f Dir) Size(base batch.Offset) (int64, error) {

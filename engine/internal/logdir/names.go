@@ -17,6 +17,7 @@ const (
 	LockFile       = ".lock"
 	CheckpointFile = "checkpoint"
 	WatermarkFile  = CheckpointFile + ".hwm"
+	RunningFile    = CheckpointFile + ".running"
 	CommitDir      = "commit"
 	SetAsideDir    = "set-aside" // logs that were replaced, which only an operator deletes
 	ScrubFile      = ".scrub"

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"path"
 
 	"github.com/streambus/streambus/engine/disk"
@@ -69,7 +70,6 @@ func scanLogState(fsys disk.FS, dir, name string) (s commit.LogState, err error)
 		}
 	}
 	s = commit.LogState{Name: name, Compacted: true, Start: bases[0], End: bases[first], Segment: bases[first]}
-	r := recovery{o: Options{FS: fsys, Dir: dir}}
 	for _, base := range bases[first:] {
 		file := f.File(base)
 		size, err := f.Size(base)
@@ -82,10 +82,16 @@ func scanLogState(fsys disk.FS, dir, name string) (s commit.LogState, err error)
 		// created ahead of use; the next start truncates the previous segment
 		case base != s.End, base > s.Segment && size == 0:
 			continue
-		case base > s.Segment:
-			roll(&s, base)
 		}
-		if err := r.extendFile(file, &s); err != nil {
+		intact := Range{Segment: base}
+		err = withFile(f, base, func(file disk.File) (err error) {
+			intact.Hi, err = scan(file, &s, Range{Segment: base, Hi: size}, math.MaxInt64)
+			return err
+		})
+		if err == nil {
+			err = rewrite(f, []Range{intact})
+		}
+		if err != nil {
 			return s, err
 		}
 	}

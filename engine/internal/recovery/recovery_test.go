@@ -44,8 +44,12 @@ type crashed struct {
 
 const dir = "/d"
 
-func run(mem *disk.Mem) (*Result, error) {
-	return Run(context.Background(), Options{FS: mem, Dir: dir, Logger: slog.New(slog.DiscardHandler)})
+func run(mem *disk.Mem) (*Plan, error) {
+	p, err := Survey(context.Background(), Options{FS: mem, Dir: dir, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		return nil, err
+	}
+	return p, p.Apply(context.Background())
 }
 
 // crash builds a crashed directory from the log's checkpoint state, its stored batches, and the commit log's frames.
@@ -162,7 +166,7 @@ func TestRun(t *testing.T) {
 				got := x.describe(found)
 				// the corruption outlives the commit log
 				if corrupt := strings.HasSuffix(c.want, "continues"); corrupt && attempt == 1 {
-					if found.Corrupt[1] == nil {
+					if found.Log(1).Err == nil {
 						t.Errorf("the second run reports %s", got)
 					}
 				} else if !strings.Contains(got, c.want) {
@@ -176,22 +180,22 @@ func TestRun(t *testing.T) {
 	}
 }
 
-func (x *crashed) describe(found *Result) string {
-	s, exists := found.Logs[1]
-	if err := found.Corrupt[1]; err != nil {
+func (x *crashed) describe(found *Plan) string {
+	l := found.Log(1)
+	if l == nil || l.Verdict == Remove {
+		return "gone"
+	}
+	if err := l.Err; err != nil {
 		if !errors.Is(err, fault.ErrCorrupt) {
 			x.t.Errorf("got %v, want ErrCorrupt", err)
 		}
 		return err.Error()
 	}
-	if !exists {
-		return "gone"
-	}
 	bases, err := x.log.Segments()
 	if err != nil {
 		x.t.Fatal(err)
 	}
-	return fmt.Sprintf("[%d, %d) %v", s.Start, s.End, bases)
+	return fmt.Sprintf("[%d, %d) %v", l.State.Start, l.State.End, bases)
 }
 
 // Recovery truncates data that was written to a segment before an incomplete flush. A complete next batch there means
@@ -223,10 +227,26 @@ func TestDataAfterTheEnd(t *testing.T) {
 			if !strings.Contains(got, c.want) {
 				t.Errorf("%s, want %s", got, c.want)
 			}
-			if n, err := x.log.Size(0); err != nil || (n > size) != (found.Corrupt[1] != nil) {
+			if n, err := x.log.Size(0); err != nil || (n > size) != (found.Log(1).Err != nil) {
 				t.Errorf("the segment has %d bytes, %v", n, err)
 			}
 		})
+	}
+}
+
+// An interrupted Restart leaves an empty segment, which may begin inside the last one. In a compacted log it must not
+// pass for the segment that a truncation has emptied.
+func TestStraySegment(t *testing.T) {
+	x := crash(t, commit.LogState{Compacted: true}, []batch.Batch{one(0), one(1)}, nil)
+	if err := disk.ReplaceFile(x.mem, x.log.File(1)); err != nil {
+		t.Fatal(err)
+	}
+	found, err := run(x.mem)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := x.describe(found), "[0, 2) [0]"; got != want {
+		t.Errorf("%s, want %s", got, want)
 	}
 }
 
@@ -256,8 +276,8 @@ func TestLogWithoutItsDirectory(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if why := found.Corrupt[1]; why == nil || !strings.Contains(why.Error(), name) || found.Logs[1].End == 0 || found.NextLog < 2 {
-				t.Errorf("%v; end offset %d, next log ID %d", why, found.Logs[1].End, found.NextLog)
+			if why := found.Log(1).Err; why == nil || !strings.Contains(why.Error(), name) || found.Log(1).State.End == 0 || found.NextLog < 2 {
+				t.Errorf("%v; end offset %d, next log ID %d", why, found.Log(1).State.End, found.NextLog)
 			}
 		})
 	}

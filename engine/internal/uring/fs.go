@@ -121,6 +121,9 @@ func newFS(inner disk.FS, q queue, entries int) *FS {
 	return s
 }
 
+// PageCacheID asks the wrapped FS.
+func (s *FS) PageCacheID(name string) string { return disk.PageCacheID(s.FS, name) }
+
 // IsMountPoint asks the wrapped FS.
 func (s *FS) IsMountPoint(dir string) bool { return disk.IsMountPoint(s.FS, dir) }
 

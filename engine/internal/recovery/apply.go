@@ -1,0 +1,342 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/segment"
+)
+
+// Apply carries out the plan, or initializes a new data directory. The directory must not have changed since the
+// survey. Canceling ctx aborts it. Errors: Refusal, I/O errors.
+func (p *Plan) Apply(ctx context.Context) error {
+	if p.Refusal != nil {
+		return p.Refusal
+	}
+	a := applier{Plan: p, aside: newAside(p), open: map[uint64]*segment.Segment{}}
+	defer a.aside.close()
+	if err := a.prepare(); err != nil {
+		return err
+	}
+	if err := a.replayFrames(ctx); err != nil {
+		return err
+	}
+	if err := a.setAside(); err != nil {
+		return err
+	}
+	for _, l := range p.Logs {
+		if err := a.finishLog(l); err != nil {
+			return err
+		}
+	}
+	return a.writeCheckpoint()
+}
+
+// applier is an Apply in progress.
+type applier struct {
+	*Plan
+	aside *aside
+	open  map[uint64]*segment.Segment // the segment that replay last wrote to, by log
+	dirty []*segment.Segment          // all that it wrote to
+}
+
+// prepare creates what a data directory needs, and deletes unfinished logs, because their IDs may be reused.
+func (a *applier) prepare() error {
+	for _, name := range slices.Sorted(maps.Keys(a.Ignored)) {
+		a.o.Logger.Info("ignoring a directory that belongs to no log", "dir", a.o.file(name), "reason", a.Ignored[name])
+	}
+	for _, f := range a.unfinished {
+		if err := f.Delete(); err != nil {
+			return err
+		}
+	}
+	if a.checkpoint == nil {
+		if err := logdir.SyncParents(a.o.FS, path.Clean(a.o.Dir)); err != nil {
+			return err
+		}
+		if err := commit.WriteCheckpoint(a.o.FS, a.o.file(logdir.CheckpointFile), &commit.Checkpoint{Clean: true}); err != nil {
+			return err
+		}
+	}
+	if err := a.o.FS.MkdirAll(a.o.file(logdir.CommitDir)); err != nil {
+		return err
+	}
+	return a.o.FS.SyncDir(a.o.Dir)
+}
+
+// replayedEvery is the number of frames between calls to Options.Replayed.
+const replayedEvery = 64
+
+// replayFrames reads the frames a second time, and writes their batches to the segments.
+func (a *applier) replayFrames(ctx context.Context) error {
+	if a.Torn {
+		a.o.Logger.Warn("discarded an incomplete frame at the end of the commit log; this is normal after a crash during a "+
+			"write, which was then never acknowledged", "dir", a.o.Dir, "position", int64(a.framesEnd), "bytes", a.TornBytes)
+	}
+	if a.Frames == 0 {
+		return nil
+	}
+	// Otherwise a power cut could leave batches in a segment that the commit log no longer has.
+	if err := commit.SyncFiles(a.o.FS, a.o.file(logdir.CommitDir)); err != nil {
+		return err
+	}
+	from, frames := *a.checkpoint, 0
+	from.Clean = from.Clean || len(a.Skipped) == 0 // the survey has found the end, so nothing after it needs a search
+	read, err := a.o.replay(&from, func(at commit.LSN, entries []commit.Entry) error {
+		if at >= a.framesEnd {
+			return commit.ErrTorn
+		}
+		if frames++; a.o.Replayed != nil && frames%replayedEvery == 0 {
+			a.o.Replayed(frames)
+		}
+		for i := range entries {
+			if err := a.replayEntry(at, &entries[i]); err != nil {
+				return err
+			}
+		}
+		return ctx.Err()
+	})
+	if err == nil && read.End != a.framesEnd {
+		err = fmt.Errorf("%w: it was readable up to LSN %d, and then only up to LSN %d; check the disk", commit.ErrCorrupt, a.framesEnd, read.End)
+	}
+	return errors.Join(err, segment.SyncAll(a.o.FS, a.dirty))
+}
+
+func (a *applier) replayEntry(at commit.LSN, e *commit.Entry) error {
+	l := a.byID[e.Log]
+	if e.Kind != commit.Append || e.Placed || l.Verdict == Remove || covered(&l.from, at, e.Batch.NextOffset()) {
+		return nil
+	}
+	if !a.Replays(l, at, e.Batch.NextOffset()) {
+		return a.aside.addBatch(l, e.Batch)
+	}
+	l.relocate(e)
+	seg := a.open[e.Log]
+	if seg == nil || seg.Base != e.Segment {
+		var err error
+		if seg, err = a.openSegment(l, e.Segment); err != nil {
+			return err
+		}
+		a.open[e.Log], a.dirty = seg, append(a.dirty, seg)
+	}
+	return seg.Write([][]byte{e.Batch}, e.Position)
+}
+
+// openSegment opens a segment for writing, and creates it if it is missing. An offline log keeps its seals, as evidence.
+func (a *applier) openSegment(l *LogPlan, base batch.Offset) (*segment.Segment, error) {
+	dir := a.o.logDir(l.Dir)
+	if l.Verdict != Offline {
+		if err := unseal(dir, base); err != nil {
+			return nil, err
+		}
+	}
+	seg, err := dir.Open(base, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return dir.Create(base, 0)
+	}
+	return seg, err
+}
+
+// unseal removes a segment's seal. It checks first, because there is usually none, and the removal syncs the directory.
+func unseal(dir logdir.Dir, base batch.Offset) error {
+	if sealed, err := dir.HasSeal(base); err != nil || !sealed {
+		return err
+	}
+	return dir.Unseal(base)
+}
+
+// setAside durably copies the bytes that recovery gives up without proof that they are worthless.
+func (a *applier) setAside() error {
+	for _, x := range a.Skipped {
+		a.o.Logger.Warn("skipping a corrupt part of the commit log", "err", x.Err)
+		if err := a.aside.addRange(logdir.CommitDir, x.File, x.Lo, x.Hi); err != nil {
+			return err
+		}
+	}
+	for _, l := range a.Logs {
+		for _, r := range l.Discard {
+			if l.Verdict != SetAside && l.Verdict != Salvaged {
+				break
+			}
+			if err := a.aside.addRange(l.State.Name, a.o.logDir(l.Dir).File(r.Segment), r.Lo, r.Hi); err != nil {
+				return err
+			}
+		}
+	}
+	return a.aside.sync()
+}
+
+// finishLog makes a log's files durable, and ends them where the plan says.
+func (a *applier) finishLog(l *LogPlan) error {
+	if l.Dir == "" {
+		return nil
+	}
+	if l.Verdict == Remove {
+		return a.remove(l)
+	}
+	dir, s := a.o.logDir(l.Dir), l.State
+	if err := rewrite(dir, l.unsynced); err != nil {
+		return err
+	}
+	if len(l.written) > 0 || len(l.unsynced) > 0 { // the names of new segments, before any later one is removed
+		if err := dir.Sync(); err != nil {
+			return err
+		}
+	}
+	if l.Verdict == Offline {
+		return nil
+	}
+	for _, x := range l.shifts {
+		a.o.Logger.Warn("records were lost with a corrupt frame of the commit log", "log", s.Name, "first_offset", int64(x.lost),
+			"next_offset", int64(x.from))
+	}
+	for _, base := range l.Unverified {
+		a.o.Logger.Warn("a segment of a compacted log has lost its seal, so nothing proves that it is complete", "path", dir.File(base))
+	}
+	return a.endLog(l)
+}
+
+// endLog removes what follows the end of a log.
+func (a *applier) endLog(l *LogPlan) error {
+	dir, s := a.o.logDir(l.Dir), l.State
+	for _, r := range slices.Backward(l.Discard) { // so that a crash leaves no gap, which would look like a lost segment
+		if err := a.discard(l, r); err != nil {
+			return err
+		}
+	}
+	if l.Facts.Sealed && l.Verdict == Salvaged { // the seal names a segment that the log has given up
+		if err := unseal(dir, l.tail.last); err != nil {
+			return err
+		}
+	}
+	if s.Segment > l.tail.last { // the log restarts in a new segment
+		seg, err := a.openSegment(l, s.Segment)
+		if err != nil {
+			return err
+		}
+		return errors.Join(seg.Release(), dir.Sync())
+	}
+	// A direct write may be in flight to the last segment, or to its empty successor.
+	ends := []Range{{Segment: s.Segment, Lo: s.Position}}
+	if l.tail.last > s.Segment {
+		ends = append(ends, Range{Segment: l.tail.last})
+	}
+	for _, end := range ends {
+		if l.tail.known.Placing && !slices.ContainsFunc(l.Discard, func(r Range) bool { return r.Segment == end.Segment }) {
+			if err := truncate(dir, end.Segment, end.Lo); err != nil {
+				return err
+			}
+		}
+	}
+	if slices.ContainsFunc(l.Discard, func(r Range) bool { return r.Remove }) {
+		return dir.Sync()
+	}
+	return nil
+}
+
+// discard logs and removes a range at the end of a segment.
+func (a *applier) discard(l *LogPlan, r Range) error {
+	dir, level := a.o.logDir(l.Dir), slog.LevelWarn
+	padding := l.tail.known.Placing && !l.Facts.Batches && l.Facts.Rest <= Partial && r.Hi-r.Lo < disk.PageSize
+	if padding || r.Lo == r.Hi || l.Facts.Mode == Truncating {
+		level = slog.LevelInfo
+	}
+	a.o.Logger.Log(context.Background(), level, "discarding bytes after the end of a log", "path", dir.File(r.Segment),
+		"from_byte", r.Lo, "to_byte", r.Hi, "end_offset", int64(l.State.End), "case", l.Case, "reason", l.When)
+	if r.Remove {
+		return dir.Remove(r.Segment)
+	}
+	if err := unseal(dir, r.Segment); err != nil {
+		return err
+	}
+	return truncate(dir, r.Segment, r.Lo)
+}
+
+// truncate durably sets the size of a segment. Even at the current size, that waits for direct writes of a killed
+// process, and syncs the removal of padding. The file keeps its modification time, which retention may use.
+func truncate(dir logdir.Dir, base batch.Offset, size int64) error {
+	return withFile(dir, base, func(f disk.File) error {
+		_, modified, undated := disk.Times(f)
+		if err := f.Truncate(size); err != nil {
+			return err
+		}
+		if undated == nil {
+			_ = disk.SetModified(f, modified) // on failure its records are only retained longer
+		}
+		return f.Sync()
+	})
+}
+
+// rewrite writes ranges of segments again, and syncs them. A killed process may have left them in the page cache or the
+// disk's cache, and a failed sync in clean pages, which a sync alone would skip (disk.D3).
+func rewrite(dir logdir.Dir, ranges []Range) error {
+	for i, r := range ranges {
+		err := withFile(dir, r.Segment, func(f disk.File) error {
+			if err := rewriteBatches(f, r); err != nil || (i+1 < len(ranges) && ranges[i+1].Segment == r.Segment) {
+				return err
+			}
+			return f.Sync()
+		})
+		if err != nil {
+			return fmt.Errorf("%s: %w", dir.File(r.Segment), err)
+		}
+	}
+	return nil
+}
+
+// writeStep is about how many bytes are written with one call.
+const writeStep = 64 << 10
+
+// rewriteBatches verifies the batches again, because the kernel may have evicted such clean pages since the survey.
+func rewriteBatches(f disk.File, r Range) error {
+	var read []byte // the batches just before pos
+	for pos := r.Lo; pos < r.Hi; {
+		b, err := segment.ReadBatch(f, pos, r.Hi)
+		if err != nil {
+			return err
+		} else if b == nil {
+			return fmt.Errorf("the batch at byte %d has changed during the recovery; start again", pos)
+		}
+		if pos, read = pos+int64(len(b)), append(read, b...); len(read) >= writeStep || pos == r.Hi {
+			if err := f.WriteVec([][]byte{read}, pos-int64(len(read))); err != nil {
+				return err
+			}
+			read = read[:0]
+		}
+	}
+	return nil
+}
+
+// remove renames the directory of a dropped log for deletion.
+func (a *applier) remove(l *LogPlan) error {
+	a.o.Logger.Info("removing a log whose deletion was interrupted", "dir", a.o.file(l.Dir))
+	gone := logdir.Deleted(a.o.FS, a.o.Dir, l.State.ID)
+	a.Remains = append(a.Remains, gone)
+	return a.o.FS.Rename(a.o.file(l.Dir), gone.Path)
+}
+
+// writeCheckpoint writes the checkpoint that supersedes the commit log.
+func (a *applier) writeCheckpoint() error {
+	c := commit.Checkpoint{LSN: a.End, NextLog: a.NextLog}
+	for _, l := range a.Logs {
+		if l.Verdict != Remove {
+			c.Logs = append(c.Logs, l.State)
+		}
+	}
+	if len(c.Logs) < len(a.Logs) { // the directories must be gone before the frames that drop them
+		if err := a.o.FS.SyncDir(a.o.Dir); err != nil {
+			return err
+		}
+	}
+	return commit.WriteCheckpoint(a.o.FS, a.o.file(logdir.CheckpointFile), &c)
+}

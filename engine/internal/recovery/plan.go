@@ -1,0 +1,241 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/fault"
+	"github.com/streambus/streambus/engine/internal/logdir"
+)
+
+// Plan is what a start does with a data directory.
+type Plan struct {
+	Refusal error            // why the engine does not start; nothing else is valid then
+	Logs    []*LogPlan       // by ID
+	Ignored map[string]error // directories that belong to no log, and why
+	Remains []logdir.Dir     // of dropped logs, which the engine deletes in the background; Apply adds to them
+
+	commit.Recovered // End is where the commit log continues
+	NextLog          uint64
+	Clean            bool // the last shutdown was clean
+	Killed           bool // only the process ended (running.go)
+
+	o          Options
+	refused    *Rule
+	byID       map[uint64]*LogPlan
+	checkpoint *commit.Checkpoint // nil in a new directory
+	framesEnd  commit.LSN         // where the frames end; at most End
+	unfinished []logdir.Dir       // logs whose creation was interrupted
+}
+
+// LogPlan is what a start does with one log.
+type LogPlan struct {
+	*Rule
+	Facts   Facts
+	State   commit.LogState // after the recovery
+	Dir     string          // the name of the directory that has its files; "" if there is none
+	Discard []Range         // in order
+	Err     error           // why it is offline
+	File    string          // the segment that Err concerns, or ""
+	Suspect bool            // it may have lost acknowledged records, which only another replica can tell
+
+	// Unverified lists segments of a compacted log that have lost their seal, and with it the record of their length.
+	Unverified []batch.Offset
+
+	from         commit.LogState // in the checkpoint
+	listed       bool            // the checkpoint has the log
+	defect       error           // describes Facts.Defect
+	unidentified bool            // only its name links Dir to the log
+	replayTo     batch.Offset    // the frames' batches below it go to the segments
+	unplayed     bool            // the frames have batches above replayTo, which are set aside
+	shifts       []shift
+	tail         tail
+	sizes        map[batch.Offset]int64 // of the segments as replay leaves them; only those that the survey has needed
+	written      []batch.Offset         // the segments that replay writes to
+	unsynced     []Range                // bytes that the log keeps, but that may be only in the page cache
+}
+
+// Range is the bytes [Lo, Hi) of a segment.
+type Range struct {
+	Segment batch.Offset
+	Lo, Hi  int64
+	Remove  bool // the file is deleted instead of truncated
+}
+
+// Log returns the plan for the log with an ID, or nil.
+func (p *Plan) Log(id uint64) *LogPlan { return p.byID[id] }
+
+// Replays reports whether recovery takes the batch that ends at next from the frame at an LSN.
+func (p *Plan) Replays(l *LogPlan, at commit.LSN, next batch.Offset) bool {
+	return at < p.framesEnd && !covered(&l.from, at, next) && next <= l.replayTo
+}
+
+// Overwrites reports whether replay writes to a segment, and from which byte on.
+func (l *LogPlan) Overwrites(base batch.Offset) (from int64, ok bool) {
+	if base == l.from.Segment {
+		from = l.from.Position
+	}
+	return from, slices.Contains(l.written, base)
+}
+
+// NeedsSalvage reports whether Salvage.CommitLog would lift the refusal, or bring a log back.
+func (p *Plan) NeedsSalvage() bool {
+	if p.refused != nil {
+		return p.refused.remedy == salvageCommitLog
+	}
+	return slices.ContainsFunc(p.Logs, func(l *LogPlan) bool { return l.remedy == salvageCommitLog })
+}
+
+// decide turns the facts into verdicts. It does no I/O.
+func (s *survey) decide() {
+	if s.defect != NoDefect {
+		s.refused = Decide(Facts{Defect: s.defect})
+		s.Refusal, s.Logs = s.explain(s.refused, s.why, ""), nil
+		clear(s.byID)
+		return
+	}
+	for _, l := range s.Logs {
+		l.Facts.EndProven, l.Facts.Killed = s.Marked || s.Torn, s.Killed || l.from.Held
+		l.Rule = Decide(l.Facts)
+		s.settle(l)
+		// A frame below a log's LSN counts as covered, so even after a loss no new frame may get such an LSN.
+		s.End = max(s.End, commit.LSN(disk.PageUp(int64(l.State.LSN))))
+	}
+	s.End = max(s.End, firstLSN)
+	framesLost := s.o.Salvage.CommitLog || (s.NeedsSalvage() && !s.Clean) || (s.Torn && !s.killExplainsTear())
+	for _, l := range s.Logs {
+		cacheLost := l.State.Unlogged && !s.Clean && !s.Killed
+		l.Suspect = framesLost || cacheLost || l.suspect || (len(l.Unverified) > 0 && !s.Killed)
+	}
+}
+
+// killExplainsTear reports whether the torn frame was certainly never acknowledged. A kill can separate a frame from the
+// batches that it places, or one page from the next, but cannot tear a page.
+func (s *survey) killExplainsTear() bool {
+	return s.Killed && (s.placedTorn || s.TornBytes > disk.PageSize)
+}
+
+// settle derives a log's new state, and the bytes to discard, from its verdict.
+func (s *survey) settle(l *LogPlan) {
+	switch {
+	case l.Verdict == Remove:
+		if l.unidentified { // the directory may belong to a newer log of that name
+			s.Ignored[l.Dir] = fmt.Errorf("it has the name of a dropped log, but no valid %s", logdir.MetaFile)
+		}
+		if l.Discard = nil; l.unidentified || l.Dir != l.State.Name {
+			l.Dir = ""
+		}
+		return
+	case l.Verdict == Offline:
+		// A later reboot must not turn the damage into a torn tail.
+		l.State.Held = l.State.Held || (s.Killed && l.remedy == giveUp)
+		l.Discard, l.Err = nil, s.explain(l.Rule, l.finding(), l.State.Name)
+		return
+	}
+	if l.adopts {
+		l.State, l.unsynced = l.tail.state, append(l.unsynced, l.tail.batches...)
+		l.Discard = append(l.Discard, l.tail.rest...)
+	} else {
+		l.Discard = append(l.Discard, l.tail.all...)
+	}
+	if x := &l.State; x.End < x.Start { // a trim is logged, but this unlogged log lost the records up to it
+		x.End, x.Segment, x.Position, x.Prefix = x.Start, x.Start, 0, 0
+	}
+	l.State.Truncating, l.State.Placing, l.State.Held = false, false, false
+}
+
+// finding describes what the survey has found wrong with a log.
+func (l *LogPlan) finding() error {
+	if l.defect != nil {
+		return l.defect
+	}
+	t := &l.tail
+	switch {
+	case l.Facts.Mode == Unlogged && l.Facts.Sealed:
+		return fmt.Errorf("the intact records of log %s end at offset %d, but the .seal of %s says that more were synced: a segment is missing or corrupt",
+			l.State.Name, t.state.End, t.lastName())
+	case l.Facts.Mode == Unlogged:
+		return fmt.Errorf("the intact records of log %s end at offset %d, and %d bytes follow; no power was lost, so %s is corrupt",
+			l.State.Name, t.state.End, bytesOf(t.rest), t.lastName())
+	case l.remedy == salvageCommitLog:
+		return fmt.Errorf("the commit log ends at offset %d of log %s, but its segments hold %d more bytes, with acknowledged records: its tail was lost or corrupted, possibly with records of other logs",
+			t.known.End, l.State.Name, bytesOf(t.all))
+	}
+	return fmt.Errorf("log %s has %d bytes after offset %d, where it ended at a clean shutdown", l.State.Name, bytesOf(t.all), t.known.End)
+}
+
+// explain returns the error for a refusal or an offline log.
+func (s *survey) explain(r *Rule, finding error, log string) error {
+	switch r.remedy {
+	case salvageCommitLog:
+		finding = fmt.Errorf("%w; restore the data directory from a backup, or continue with the intact records: `streambus log repair %s`", finding, s.o.Dir)
+	case giveUp:
+		finding = fmt.Errorf("%w; restore the file from a backup, or end the log at the damage: `streambus log repair --give-up %s %s`", finding, log, s.o.Dir)
+	}
+	if errors.Is(finding, fault.ErrCorrupt) {
+		return finding
+	}
+	return fmt.Errorf("%w: %w", fault.ErrCorrupt, finding)
+}
+
+func bytesOf(ranges []Range) (n int64) {
+	for _, r := range ranges {
+		n += r.Hi - r.Lo
+	}
+	return n
+}
+
+// Step is one line of a printed plan.
+type Step struct {
+	Path    string // the directory or file that it concerns
+	Case    string // the row of the Table
+	Verdict Verdict
+	What    string
+}
+
+// Steps describes the plan. It omits the logs that are kept as they are.
+func (p *Plan) Steps() (steps []Step) {
+	if p.refused != nil {
+		return []Step{{p.o.Dir, p.refused.Case, Refuse, p.Refusal.Error()}}
+	}
+	for _, x := range p.Skipped {
+		steps = append(steps, Step{x.File, Decide(Facts{Defect: BadCommitLog}).Case, Salvaged,
+			fmt.Sprintf("%v; records that no segment holds are lost", x.Err)})
+	}
+	for _, l := range p.Logs {
+		if l.Verdict != Keep || len(l.Unverified) > 0 {
+			steps = append(steps, Step{p.o.file(l.State.Name), l.Case, l.Verdict, l.describe()})
+		}
+	}
+	return steps
+}
+
+func (l *LogPlan) describe() string {
+	var parts []string
+	switch l.Verdict {
+	case Remove:
+		return l.defect.Error()
+	case Offline:
+		parts = append(parts, l.Err.Error())
+	default:
+		parts = append(parts, fmt.Sprintf("the log ends at offset %d, and the checkpoint has it up to %d", l.State.End, l.from.End))
+	}
+	for _, x := range l.shifts {
+		parts = append(parts, fmt.Sprintf("offsets [%d, %d) are lost", x.lost, x.from))
+	}
+	for _, r := range l.Discard {
+		parts = append(parts, fmt.Sprintf("bytes [%d, %d) of segment %d are removed", r.Lo, r.Hi, r.Segment))
+	}
+	for _, base := range l.Unverified {
+		parts = append(parts, fmt.Sprintf("segment %d has lost its seal, so nothing proves that it is complete", base))
+	}
+	if l.unplayed {
+		parts = append(parts, fmt.Sprintf("its batches in the commit log from offset %d on are copied to %s", l.replayTo, logdir.SetAsideDir))
+	}
+	return strings.Join(parts, "; ")
+}

@@ -1,0 +1,275 @@
+package recovery
+
+import (
+	"errors"
+	"io/fs"
+	"math"
+	"slices"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/fault"
+	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/segment"
+)
+
+// tail is what a log's segments hold after its known end.
+type tail struct {
+	known   commit.LogState // the log up to that end
+	state   commit.LogState // the log with the intact batches that follow
+	all     []Range         // everything after the known end
+	batches []Range         // of that, the intact batches
+	rest    []Range         // and what follows them
+	kind    Rest
+	last    batch.Offset // the last segment that continues the log; it may be empty
+	sealed  bool         // that segment has a seal
+	synced  bool         // some of the tail lies in a sealed segment
+}
+
+func (t *tail) lastName() string { return segment.Name(t.last) }
+
+// readEnd compares a log's files with the end that the checkpoint and the frames give it. Files that cannot be read
+// concern only this log.
+func (s *survey) readEnd(l *LogPlan) error {
+	if d := l.Facts.Defect; d != NoDefect && d < Unknown {
+		return nil
+	}
+	err := s.readFiles(l)
+	if errors.Is(err, fault.ErrCorrupt) || errors.Is(err, fs.ErrPermission) || disk.IsUnreadable(err) {
+		l.has(MissingBytes, "%w", err)
+		return nil
+	}
+	return err
+}
+
+func (s *survey) readFiles(l *LogPlan) error {
+	if !l.unplayed {
+		l.tail.known = l.State
+	}
+	l.tail.known.Start = l.State.Start
+	known, f := l.tail.known, &l.Facts
+	files, err := s.list(l)
+	if err != nil {
+		return err
+	}
+	if !l.listed && known.End == 0 && !f.Frames {
+		for _, base := range files.Segments {
+			if size, err := s.size(l, base); err != nil {
+				return err
+			} else if size > 0 {
+				l.has(Unknown, "%s holds records that are in neither the checkpoint nor the commit log; if it was copied from elsewhere, move it out of the data directory",
+					s.o.file(l.Dir))
+				f.Accepted = f.Accepted && files.Segments[0] == 0
+				if !f.Accepted {
+					return nil
+				}
+			}
+		}
+	}
+	if size, err := s.size(l, known.Segment); err != nil {
+		return err
+	} else if size < known.Position || len(files.Segments) == 0 {
+		s.tooShort(l, known.Segment, size, known.Position)
+		return nil
+	}
+	if first := files.Segments[0]; first > known.Start {
+		l.has(MissingBytes, "log %s begins at offset %d, but its first segment at %d: segments are missing; restore them from a backup",
+			known.Name, known.Start, first)
+	}
+	if err := s.checkUnsealed(l, files); err != nil || s.o.Live {
+		l.tail.state = known
+		return err
+	}
+	t, err := s.readTail(l, known, math.MaxInt64)
+	if err != nil {
+		return err
+	}
+	l.tail, f.Batches, f.Rest, f.Sealed = t, len(t.batches) > 0, t.kind, t.sealed
+	f.OneFrame = t.fitsOneFrame()
+	return nil
+}
+
+// fitsOneFrame reports whether the tail lies in one unsealed segment, apart from padding, and has at most the size that
+// one frame places.
+func (t *tail) fitsOneFrame() bool {
+	segments := 0
+	for _, r := range t.all {
+		if r.Hi-r.Lo >= disk.PageSize || slices.ContainsFunc(t.batches, func(b Range) bool { return b.Segment == r.Segment }) {
+			segments++
+		}
+	}
+	return segments <= 1 && !t.synced && bytesOf(t.all) < commit.MaxPlaced+disk.PageSize
+}
+
+// list returns a log's files as replay leaves them.
+func (s *survey) list(l *LogPlan) (logdir.Listing, error) {
+	files, err := s.o.logDir(l.Dir).List()
+	files.Segments = append(files.Segments, l.written...)
+	slices.Sort(files.Segments)
+	files.Segments = slices.Compact(files.Segments)
+	return files, err
+}
+
+// size returns the size of a segment as replay leaves it, or -1 if it is missing.
+func (s *survey) size(l *LogPlan, base batch.Offset) (int64, error) {
+	if size, ok := l.sizes[base]; ok {
+		return size, nil
+	}
+	size, err := s.o.logDir(l.Dir).Size(base)
+	if errors.Is(err, fs.ErrNotExist) {
+		size = -1
+	} else if err != nil {
+		return 0, err
+	}
+	if l.sizes == nil {
+		l.sizes = map[batch.Offset]int64{}
+	}
+	l.sizes[base] = size
+	return size, nil
+}
+
+// tooShort records that a segment lacks durable bytes.
+func (s *survey) tooShort(l *LogPlan, base batch.Offset, size, durable int64) {
+	if l.Facts.Defect == NoDefect {
+		l.File = s.o.logDir(l.Dir).File(base)
+	}
+	if size < 0 {
+		l.has(MissingBytes, "segment %s of log %s is missing; restore it from a backup", segment.Name(base), l.State.Name)
+	} else {
+		l.has(MissingBytes, "%s has %d bytes, but %d were durable; restore it from a backup", s.o.logDir(l.Dir).File(base), size, durable)
+	}
+}
+
+// checkUnsealed examines the segments of a compacted log that were sealed at the checkpoint and no longer are. Such a
+// segment may end below the next one, so a file that was cut between two batches looks complete. Its offset index, if
+// that remains, still tells. A compaction removes the index before it replaces the file.
+func (s *survey) checkUnsealed(l *LogPlan, files logdir.Listing) error {
+	x, dir := &l.from, s.o.logDir(l.Dir)
+	for i, base := range files.Segments {
+		trimmed := i+1 < len(files.Segments) && files.Segments[i+1] <= l.State.Start
+		rolled := slices.ContainsFunc(x.Rolled, func(c commit.Chain) bool { return c.Base == base })
+		if !x.Compacted || base >= x.Segment || trimmed || rolled || files.Swapping || files.HasSeal(base) {
+			continue
+		}
+		size, err := s.size(l, base)
+		if err != nil {
+			return err
+		}
+		indexed, err := dir.LastIndexed(base)
+		switch {
+		case err != nil:
+			return err
+		case indexed >= size:
+			l.has(MissingBytes, "%s has %d bytes and no seal, but its index lists a batch at byte %d; restore it from a backup, or remove the .index to accept the loss",
+				dir.File(base), size, indexed)
+		default:
+			l.Unverified = append(l.Unverified, base)
+		}
+	}
+	return nil
+}
+
+// readTail reads what follows a log's known end. It takes the intact batches that continue the log below an offset.
+func (s *survey) readTail(l *LogPlan, known commit.LogState, below batch.Offset) (tail, error) {
+	t := tail{known: known, state: known, last: known.Segment}
+	files, err := s.list(l)
+	if err != nil {
+		return t, err
+	}
+	stuck := false // a sealed segment has a rest, so nothing after it counts
+	for _, base := range files.Segments {
+		if base < known.Segment {
+			continue
+		}
+		size, err := s.size(l, base)
+		if err != nil {
+			return t, err
+		}
+		r := Range{Segment: base, Hi: size}
+		// An interrupted Restart leaves an empty segment at any offset. Below the end, only a seal needs one.
+		stray := size == 0 && base < t.state.End && !files.HasSeal(t.last)
+		if base == known.Segment {
+			r.Lo = known.Position
+		} else if stuck || stray || !succeeds(&t.state, base) {
+			r.Remove = base != known.Start || t.state.End > base // an emptied log restarts in that segment
+			if size > 0 {
+				t.kind = LaterSegments
+			}
+			t.all, t.rest = append(t.all, r), append(t.rest, r)
+			continue
+		}
+		t.last = base
+		sealed := files.HasSeal(base) && !files.Swapping
+		end := r.Lo
+		if r.Lo < size {
+			if end, err = s.readBatches(l, &t, r, below); err != nil {
+				return t, err
+			}
+			t.synced = t.synced || sealed
+			// without the batches, a segment that begins above the known end has no place in the log
+			t.all = append(t.all, Range{Segment: base, Lo: r.Lo, Hi: size, Remove: base != known.Segment && !succeeds(&known, base)})
+		} else if base != known.Segment && !succeeds(&known, base) {
+			t.all = append(t.all, Range{Segment: base, Remove: true})
+		}
+		t.sealed, stuck = sealed, sealed && end < size
+	}
+	return t, nil
+}
+
+// readBatches adds a range of a segment to the tail, and returns the position at which its intact batches end.
+func (s *survey) readBatches(l *LogPlan, t *tail, r Range, below batch.Offset) (end int64, err error) {
+	end, kind := r.Lo, Invalid
+	if !t.known.Truncating { // the batches after the end of a truncated log are not its own
+		err = withFile(s.o.logDir(l.Dir), r.Segment, func(f disk.File) (err error) {
+			if end, err = scan(f, &t.state, r, below); err == nil && end < r.Hi {
+				kind, err = classify(f, end, r.Hi, t.known.Placing)
+			}
+			return err
+		})
+	}
+	if end > r.Lo {
+		t.batches = append(t.batches, Range{Segment: r.Segment, Lo: r.Lo, Hi: end})
+	}
+	if end < r.Hi {
+		t.rest, t.kind = append(t.rest, Range{Segment: r.Segment, Lo: end, Hi: r.Hi}), max(t.kind, kind)
+	}
+	return end, err
+}
+
+// scan advances a log past the intact batches in a range that continue it below an offset, and returns where they end.
+func scan(f disk.File, s *commit.LogState, r Range, below batch.Offset) (end int64, err error) {
+	for end = r.Lo; end < r.Hi; {
+		b, err := segment.ReadBatch(f, end, r.Hi)
+		if err != nil || b == nil || !s.Accepts(b.BaseOffset()) || b.NextOffset() > below {
+			return end, err
+		}
+		end += int64(len(b))
+		advance(s, r.Segment, end, b)
+	}
+	return end, nil
+}
+
+// classify tells what an interrupted write leaves at the end of a file from other invalid bytes.
+func classify(f disk.File, pos, size int64, padded bool) (Rest, error) {
+	if left := size - pos; left < batch.HeaderSize || (padded && left < disk.PageSize) {
+		return Partial, nil
+	}
+	var h [batch.HeaderSize]byte
+	if err := disk.ReadFull(f, h[:], pos); err != nil {
+		return Invalid, err
+	}
+	if n, err := batch.SizeOf(h[:]); err == nil && n > size-pos {
+		return Partial, nil
+	}
+	return Invalid, nil
+}
+
+// withFile calls use with a segment's open file.
+func withFile(dir logdir.Dir, base batch.Offset, use func(disk.File) error) error {
+	f, err := dir.FS.Open(dir.File(base))
+	if err != nil {
+		return err
+	}
+	return errors.Join(use(f), f.Close())
+}

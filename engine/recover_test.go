@@ -1,0 +1,425 @@
+package engine
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/recovery/plantest"
+)
+
+// openAsPlanned is Open, but also fails if the start differs from its plan, or if unplanned bytes disappear.
+func openAsPlanned(o Options) (*Engine, error) {
+	p, err := plantest.Predict(o.FS, o.Dir)
+	if err != nil {
+		return nil, err
+	}
+	e, err := Open(context.Background(), o)
+	if wrong := p.Check(err, func(name string) error { _, err := e.OpenLog(name, LogOptions{}); return err }); wrong != nil {
+		if err == nil {
+			_ = e.Close()
+		}
+		return nil, wrong
+	}
+	return e, err
+}
+
+// restart opens a disk as planned, and returns the engine and its log output.
+func restart(t *testing.T, fs disk.FS) (*Engine, *strings.Builder) {
+	t.Helper()
+	var said strings.Builder
+	o := smallOptions(fs, "/d")
+	o.Logger = slog.New(slog.NewTextHandler(&said, nil))
+	e, err := openAsPlanned(o)
+	must(t, err)
+	t.Cleanup(func() { _ = e.Close() })
+	return e, &said
+}
+
+// booted is a disk whose page cache has an identity.
+type booted struct {
+	disk.FS
+	boot string
+}
+
+func (b booted) PageCacheID(string) string { return b.boot }
+
+// verdictOf returns the case and the verdict of the next start for a path, or "keep".
+func verdictOf(t *testing.T, fs disk.FS, name string) string {
+	t.Helper()
+	p, err := PlanRecovery(t.Context(), fs, "/d", Salvage{})
+	must(t, err)
+	for _, s := range p.Steps {
+		if s.Path == name {
+			return fmt.Sprint(s.Case, " ", s.Verdict)
+		}
+	}
+	return "keep"
+}
+
+// salvaged opens and closes a disk with a salvage, as `log repair` does.
+func salvaged(t *testing.T, fs disk.FS, s Salvage) {
+	t.Helper()
+	o := smallOptions(fs, "/d")
+	o.Salvage = s
+	must(t, mustOpen(t, o).Close())
+	if found := corruptions(t, fs); len(found) > 0 {
+		t.Errorf("after the salvage: %+v", found)
+	}
+}
+
+// filesBelow returns the contents of all files below a directory.
+func filesBelow(fs disk.FS, dir string) (all []byte) {
+	entries, _ := fs.ReadDir(dir)
+	for _, e := range entries {
+		b, _ := disk.ReadFile(fs, path.Join(dir, e.Name), 1<<30)
+		all = slices.Concat(all, b, filesBelow(fs, path.Join(dir, e.Name)))
+	}
+	return all
+}
+
+// locate returns the file of a directory that holds a text, its content, and the text's position.
+func locate(t *testing.T, fs disk.FS, dir, text string) (name string, content []byte, at int64) {
+	t.Helper()
+	entries, _ := fs.ReadDir(dir)
+	for _, e := range entries {
+		name = path.Join(dir, e.Name)
+		content, _ = disk.ReadFile(fs, name, 1<<30)
+		if i := bytes.Index(content, []byte(text)); i >= 0 {
+			return name, content, int64(i)
+		}
+	}
+	t.Fatalf("no file in %s holds %q", dir, text)
+	return "", nil, 0
+}
+
+// numbered appends twelve batches of one record, each in its own frame, and returns their bytes.
+func numbered(t *testing.T, e *Engine, name string, size int, o LogOptions) (l *Log, batches [][]byte) {
+	t.Helper()
+	w := newWatcher()
+	o.Observer = w
+	l = mustLog(t, e, name, o)
+	must(t, e.checkpoints.await())
+	for i := range 12 {
+		b := makeBatch(fmt.Sprintf("%s#%02d#%s", name, i, strings.Repeat("x", size)), 1, 0)
+		appendAll(t, l, w, b)
+		b.Stamp(batch.Offset(i), 3)
+		batches = append(batches, b)
+	}
+	return l, batches
+}
+
+func roomyOptions(fs disk.FS) Options {
+	o := smallOptions(fs, "/d")
+	o.WriteOnceBytes, o.CommitFileBytes, o.LargeCacheBytes = 40_000, 1<<20, 8<<20
+	return o
+}
+
+// The end of the commit log reads as zeros, and the segments hold the acknowledged records that it had.
+func TestLostEndOfTheCommitLog(t *testing.T) {
+	for name, c := range map[string]struct {
+		size    int
+		segment int64
+		want    string
+	}{
+		"small batches":                 {500, 1 << 20, "L offline"},
+		"small batches, later segments": {500, 2000, "L offline"},
+		"large batches, later segments": {50_000, 120_000, "L offline"},
+		"large batches, one segment":    {50_000, 1 << 20, "N set aside"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				mem := disk.NewMem()
+				_, batches := numbered(t, mustOpen(t, roomyOptions(mem)), "t-0", c.size, LogOptions{SegmentBytes: c.segment})
+				time.Sleep(5 * time.Second) // the segments are written and sealed
+				after := crashed(mem, 1)
+				file, content, at := locate(t, after, "/d/commit", string(batches[2][:batch.HeaderSize]))
+				at -= at % disk.PageSize
+				overwrite(t, after, file, make([]byte, int64(len(content))-at), at)
+
+				if got := verdictOf(t, after, "/d/t-0"); got != c.want {
+					t.Fatalf("the verdict is %s, want %s", got, c.want)
+				}
+				if c.want == "N set aside" {
+					_, said := restart(t, after)
+					if !bytes.Contains(filesBelow(after, "/d/set-aside"), slices.Concat(batches[2:]...)) ||
+						!strings.Contains(said.String(), `level=WARN msg="discarding bytes`) {
+						t.Errorf("the batches are not set aside, or not with a warning:\n%s", said)
+					}
+					return
+				}
+				for start := range 2 { // the second follows a clean shutdown
+					if len(corruptions(t, after)) == 0 {
+						t.Errorf("before start %d, verification finds nothing", start)
+					}
+					e, _ := restart(t, after)
+					if _, err := e.OpenLog("t-0", LogOptions{}); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "log repair") {
+						t.Errorf("start %d: %v, want ErrCorrupt and the remedy", start, err)
+					}
+					must(t, e.Close())
+				}
+				salvaged(t, after, Salvage{CommitLog: true})
+				holds(t, smallOptions(after, "/d"), slices.Concat(batches...))
+			})
+		})
+	}
+}
+
+// One bit of the commit log is flipped, in a frame that was flushed. The start refuses, and a salvage keeps all records
+// that are intact anywhere, also if the power fails during it.
+func TestSalvageOfTheCommitLog(t *testing.T) {
+	const all, gap, ends = "0 1 2 3 4 5 6 7 8 9 10 11", "0 1 2 3 5 6 7 8 9 10 11", "0 1 2 3"
+	for name, c := range map[string]struct {
+		bit     func(record int64) int64 // the byte to flip, given that of record 4
+		segment int64
+		written bool // the segments have survived
+		gaps    bool
+		want    string
+	}{
+		"a batch that its segment has": {bit: func(at int64) int64 { return at }, written: true, want: all},
+		"the table of that frame":      {bit: func(at int64) int64 { return at/4096*4096 + 60 }, written: true, segment: 2000, want: all},
+		"the header of that frame":     {bit: func(at int64) int64 { return at / 4096 * 4096 }, written: true, want: all},
+		"the header of the file":       {bit: func(int64) int64 { return 25 }, want: all},
+		"the only copy":                {bit: func(at int64) int64 { return at }, gaps: true, want: gap},
+		"the only copy, first":         {bit: func(at int64) int64 { return at }, gaps: true, segment: 2500, want: gap},
+		"the only copy, last":          {bit: func(at int64) int64 { return at }, gaps: true, segment: 3000, want: gap},
+		"the only copy in a replica":   {bit: func(at int64) int64 { return at }, want: ends},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var damaged *disk.Mem
+			var batches [][]byte
+			synctest.Test(t, func(t *testing.T) {
+				mem := disk.NewMem()
+				e := mustOpen(t, roomyOptions(mem))
+				w := newWatcher()
+				other := mustLog(t, e, "other-0", LogOptions{Observer: w})
+				_, batches = numbered(t, e, "t-0", 500, LogOptions{SegmentBytes: c.segment})
+				appendAll(t, other, w, makeBatch("after the damage", 1, 0))
+				if damaged = crashed(mem, 0); c.written {
+					time.Sleep(5 * time.Second)
+					damaged = crashed(mem, 1)
+				}
+			})
+			file, content, at := locate(t, damaged, "/d/commit", "t-0#04#")
+			overwrite(t, damaged, file, []byte{content[c.bit(at)] ^ 4}, c.bit(at))
+			if _, err := openAsPlanned(smallOptions(damaged, "/d")); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "log repair") {
+				t.Fatalf("%v, want ErrCorrupt and the remedy", err)
+			}
+			accept := Salvage{CommitLog: true, Gaps: c.gaps}
+			for n, done := int64(0), false; !done; n += 3 {
+				after, cut := crashed(damaged, 1), &cutter{}
+				cut.left.Store(n)
+				o := smallOptions(disk.Inject(after, cut.rule), "/d")
+				o.Salvage = accept
+				if e, err := Open(t.Context(), o); err == nil {
+					done, _ = true, e.Close()
+				}
+				after = crashed(after, float64(n%2))
+				salvaged(t, after, accept)
+				e, _ := restart(t, after)
+				var offsets []string
+				for _, v := range values(t, mustLog(t, e, "t-0", LogOptions{}), 0, 1<<20) {
+					offsets = append(offsets, v[:strings.Index(v, "=")])
+				}
+				if got := strings.Join(offsets, " "); got != c.want || mustLog(t, e, "other-0", LogOptions{}).FlushedEnd() != 1 {
+					t.Fatalf("cut at operation %d: offsets %s, want %s, and a record in the other log", n, got, c.want)
+				}
+				if c.want == ends && !bytes.Contains(filesBelow(after, "/d/set-aside"), slices.Concat(batches[5:]...)) {
+					t.Fatalf("cut at operation %d: the later batches are not set aside", n)
+				}
+				must(t, e.Close())
+			}
+		})
+	}
+}
+
+// Damage that a power cut could have caused takes an unlogged log offline if only the process ended, even across a later
+// reboot. Otherwise the log is shortened, with a warning.
+func TestFlippedBitOfAnUnloggedLog(t *testing.T) {
+	mem := disk.NewMem()
+	_, batches := numbered(t, mustOpen(t, smallOptions(booted{mem, "first"}, "/d")), "t-0", 500, LogOptions{Durability: PageCache})
+	damaged := crashed(mem, 1)
+	file, content, at := locate(t, damaged, "/d/t-0", "t-0#04#")
+	overwrite(t, damaged, file, []byte{content[at] ^ 1}, at)
+
+	e, said := restart(t, booted{crashed(damaged, 1), "second"})
+	want := fmt.Sprintf(`level=WARN msg="discarding bytes after the end of a log" path=%s from_byte=%d to_byte=%d end_offset=4 case=J`,
+		file, 4*len(batches[0]), len(content))
+	if end := mustLog(t, e, "t-0", LogOptions{}).FlushedEnd(); end != 4 || !strings.Contains(said.String(), want) {
+		t.Errorf("after a reboot the log ends at %d, and the engine logs:\n%s", end, said)
+	}
+
+	for _, boot := range []string{"first", "second", "third"} {
+		fs := booted{damaged, boot}
+		if got := verdictOf(t, fs, "/d/t-0"); got != "I offline" || len(corruptions(t, fs)) == 0 {
+			t.Fatalf("%s boot: the verdict is %s, and verification finds %+v", boot, got, corruptions(t, fs))
+		}
+		e, _ := restart(t, fs)
+		must(t, e.Close())
+	}
+	restored := crashed(damaged, 1)
+	overwrite(t, restored, file, content, 0)
+	holds(t, smallOptions(restored, "/d"), slices.Concat(batches...))
+
+	salvaged(t, damaged, Salvage{GiveUp: []string{"t-0"}})
+	holds(t, smallOptions(damaged, "/d"), slices.Concat(batches[:4]...))
+	if !bytes.Contains(filesBelow(damaged, "/d/set-aside"), slices.Concat(batches[5:]...)) {
+		t.Error("the later batches are not set aside")
+	}
+}
+
+// The seal of the previous segment proves that the missing one existed, so its offsets must not be reused.
+func TestLostLastSegmentOfAnUnloggedLog(t *testing.T) {
+	for _, compacted := range []bool{false, true} {
+		mem := disk.NewMem()
+		e := mustOpen(t, smallOptions(mem, "/d"))
+		w := newWatcher()
+		l := mustLog(t, e, "t-0", LogOptions{Observer: w, Durability: PageCache, SegmentBytes: 120_000})
+		l.mu.Lock()
+		l.ckpt.compacted = compacted
+		l.mu.Unlock()
+		must(t, e.checkpoints.await())
+		all := appendLarge(t, l, w, 2)
+		appendLarge(t, l, w, 1)
+		awaitSealed(t, l)
+		after := crashed(mem, 1)
+		must(t, after.Remove(l.dir.File(4)))
+		if got := verdictOf(t, after, "/d/t-0"); got != "H offline" {
+			t.Fatalf("compacted %t: the verdict is %s", compacted, got)
+		}
+		salvaged(t, after, Salvage{GiveUp: []string{"t-0"}})
+		holds(t, smallOptions(after, "/d"), all)
+	}
+}
+
+// A segment of a compacted log may end below the next one, so without its seal only its index shows that it was cut.
+func TestCutSegmentOfACompactedLog(t *testing.T) {
+	mem := disk.NewMem()
+	e := mustOpen(t, smallOptions(mem, "/d"))
+	l, batches := numbered(t, e, "t-0", 500, LogOptions{SegmentBytes: 3000, IndexIntervalBytes: 100})
+	l.mu.Lock()
+	l.ckpt.compacted = true
+	l.mu.Unlock()
+	awaitSealed(t, l)
+	must(t, e.Close())
+	side := strings.TrimSuffix(firstSegment, ".log")
+	must(t, errors.Join(mem.Remove(side+".seal"), disk.ReplaceFile(mem, firstSegment, slices.Concat(batches[:2]...))))
+	if got := verdictOf(t, mem, "/d/t-0"); got != "D offline" || len(corruptions(t, mem)) == 0 {
+		t.Errorf("the verdict is %s, and verification finds %+v", got, corruptions(t, mem))
+	}
+	must(t, mem.Remove(side+".index"))
+	e, said := restart(t, mem)
+	if !ReplicaOf(mustLog(t, e, "t-0", LogOptions{Replicated: true})).Suspect() || !strings.Contains(said.String(), "has lost its seal") {
+		t.Errorf("without the index, the replica is not suspect, or the engine logs no warning:\n%s", said)
+	}
+}
+
+// The start recycles the commit log, so records that only it holds must go somewhere, even those of an offline log.
+func TestOfflineLogKeepsTheRecordsOfItsFrames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // no time passes, so no segment is written
+		mem := disk.NewMem()
+		_, batches := numbered(t, mustOpen(t, roomyOptions(mem)), "t-0", 500, LogOptions{})
+		all := slices.Concat(batches...)
+
+		renamed := crashed(mem, 0)
+		must(t, renamed.Rename("/d/t-0", "/d/t-0.old"))
+		e, _ := restart(t, renamed)
+		must(t, errors.Join(e.Close(), renamed.Rename("/d/t-0.old", "/d/t-0")))
+		holds(t, smallOptions(renamed, "/d"), all)
+
+		lost := crashed(mem, 0)
+		must(t, logdir.In(lost, "/d", "t-0").Delete())
+		full := crashed(lost, 1)
+		if restart(t, lost); !bytes.Equal(filesBelow(lost, "/d/set-aside"), all) {
+			t.Error("the batches of the log without a directory are not set aside")
+		}
+		_, said := restart(t, disk.Inject(full, func(op disk.Op, name string) error {
+			if op == "write" && strings.Contains(name, logdir.SetAsideDir) {
+				return syscall.ENOSPC
+			}
+			return nil
+		}))
+		if !strings.Contains(said.String(), "the disk is full") {
+			t.Errorf("on a full disk the engine logs:\n%s", said)
+		}
+	})
+}
+
+// A killed process loses nothing that was acknowledged. Whatever else can explain the same files makes replicas suspect.
+func TestKilledProcessMakesNoReplicaSuspect(t *testing.T) {
+	var killed, failed *disk.Mem
+	synctest.Test(t, func(t *testing.T) { // no time passes, so no mark follows the last frame
+		mem := disk.NewMem()
+		e := mustOpen(t, roomyOptions(booted{mem, "first"}))
+		numbered(t, e, "relaxed-0", 500, LogOptions{Durability: PageCache, Replicated: true})
+		l, _ := numbered(t, e, "t-0", 50_000, LogOptions{Replicated: true})
+		killed = crashed(mem, 1)
+		_ = l.e.vol.Fail(syscall.EIO)
+		synctest.Wait()
+		failed = crashed(mem, 1)
+	})
+	tearPlaced := func(fs disk.FS) {
+		file, _, at := locate(t, fs, "/d/t-0", "t-0#11#")
+		overwrite(t, fs, file, []byte{0}, at)
+	}
+	flipFrame := func(fs disk.FS) {
+		file, content, _ := locate(t, fs, "/d/commit", "SBFR")
+		overwrite(t, fs, file, []byte{0xff}, int64(bytes.LastIndex(content, []byte("SBFR")))+60)
+	}
+	for name, c := range map[string]struct {
+		image          *disk.Mem
+		boot           string
+		harm           func(disk.FS)
+		relaxed, fsync bool // suspect
+	}{
+		"killed":                      {killed, "first", func(disk.FS) {}, false, false},
+		"killed during a write":       {killed, "first", tearPlaced, false, false},
+		"killed, and a corrupt frame": {killed, "first", flipFrame, true, true},
+		"the disk failed":             {failed, "first", func(disk.FS) {}, true, false},
+		"rebooted":                    {killed, "second", func(disk.FS) {}, true, false},
+		"rebooted during a write":     {killed, "second", tearPlaced, true, true},
+	} {
+		fs := booted{crashed(c.image, 1), c.boot}
+		c.harm(fs)
+		e, _ := restart(t, fs)
+		for log, want := range map[string]bool{"relaxed-0": c.relaxed, "t-0": c.fsync} {
+			if got := ReplicaOf(mustLog(t, e, log, LogOptions{Replicated: true})).Suspect(); got != want {
+				t.Errorf("%s: %s is suspect: %t", name, log, got)
+			}
+		}
+	}
+}
+
+// On a real file system, the file that tells a kill from a power cut is valid only where it was written.
+func TestCopyOfARunningEngineCountsAsAPowerCut(t *testing.T) {
+	dir, copied := t.TempDir(), t.TempDir()
+	if disk.PageCacheID(disk.OS{}, dir) == "" {
+		t.Skip("this file system cannot identify its page cache")
+	}
+	o := smallOptions(nil, dir)
+	e := mustOpen(t, o)
+	name := path.Join(dir, logdir.RunningFile)
+	content, err := os.ReadFile(name)
+	must(t, errors.Join(err, os.WriteFile(path.Join(copied, logdir.RunningFile), content, 0o600)))
+	if id := strings.TrimSpace(string(content)); id != disk.PageCacheID(disk.OS{}, name) ||
+		id == disk.PageCacheID(disk.OS{}, path.Join(copied, logdir.RunningFile)) {
+		t.Errorf("%q does not identify the file, or also identifies its copy", id)
+	}
+	must(t, e.Close())
+	if _, err := os.Stat(name); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("after Close: %v", err)
+	}
+}
