@@ -1,11 +1,13 @@
 package proof
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/recovery/plantest"
 )
 
@@ -14,7 +16,7 @@ var errUnplanned = errors.New("the start differs from its plan")
 
 // openAsPlanned is engine.Open for a crashed or damaged image. It also checks L7.
 func openAsPlanned(o engine.Options) (*engine.Engine, error) {
-	p, err := plantest.Predict(o.FS, o.Dir)
+	p, err := plantest.Predict(cmp.Or[disk.FS](o.FS, disk.OS{}), o.Dir)
 	if err != nil {
 		return nil, err
 	}
