@@ -259,6 +259,11 @@ func warnings(a, b *Group, ia, ib GroupInfo, rows []Row) (list []string) {
 	if n > 1 && m > 1 && alternations(a, b) == 1 {
 		list = append(list, "the runs were not interleaved, so machine drift can look like a change; `loadscript run --ab` interleaves them")
 	}
+	for _, g := range []*Group{a, b} {
+		if slices.ContainsFunc(g.Runs, hasLowerBound) {
+			list = append(list, g.Label+": max_rate is only a lower bound in some runs, because the search did not reach the cluster's limit")
+		}
+	}
 	for _, g := range []GroupInfo{ia, ib} {
 		if g.Invalid > 0 {
 			list = append(list, fmt.Sprintf("%s: %d of %d runs are invalid measurements; they are included", g.Label,
@@ -266,6 +271,11 @@ func warnings(a, b *Group, ia, ib GroupInfo, rows []Row) (list []string) {
 		}
 	}
 	return list
+}
+
+// hasLowerBound reports whether a run's find_max_rate ended below the cluster's limit.
+func hasLowerBound(r *report.Results) bool {
+	return slices.ContainsFunc(r.Scenarios, func(s report.Scenario) bool { return s.MaxRateCaveat != "" })
 }
 
 // alternations counts the changes of side when the runs are ordered by start time.

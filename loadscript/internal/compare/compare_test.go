@@ -296,3 +296,11 @@ func TestLoad(t *testing.T) {
 		t.Errorf("half a file: %v", err)
 	}
 }
+
+func TestALowerBoundIsPointedOut(t *testing.T) {
+	gs := groups(2, .03, 1, 1)
+	gs[1].Runs[1].Scenarios[0].MaxRateCaveat = "CPU"
+	if got := strings.Join(Compare(gs, DefaultMargin).Pairs[0].Warnings, "\n"); !strings.Contains(got, "out/cand: max_rate is only a lower bound") {
+		t.Errorf("warnings: %s", got)
+	}
+}
