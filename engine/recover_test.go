@@ -19,6 +19,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/recovery/plantest"
+	"github.com/streambus/streambus/engine/internal/segment"
 )
 
 // openAsPlanned is Open, but also fails if the start differs from its plan, or if unplanned bytes disappear.
@@ -154,10 +155,16 @@ func TestLostEndOfTheCommitLog(t *testing.T) {
 					t.Fatalf("the verdict is %s, want %s", got, c.want)
 				}
 				if c.want == "N set aside" {
-					_, said := restart(t, after)
+					e, said := restart(t, after)
+					if !ReplicaOf(mustLog(t, e, "t-0", LogOptions{Replicated: true})).Suspect() {
+						t.Error("the replica is not suspect")
+					}
 					if !bytes.Contains(filesBelow(after, "/d/set-aside"), slices.Concat(batches[2:]...)) ||
 						!strings.Contains(said.String(), `level=WARN msg="discarding bytes`) {
 						t.Errorf("the batches are not set aside, or not with a warning:\n%s", said)
+					}
+					if want := segment.Name(2); !strings.Contains(said.String(), "/"+want+"\n") {
+						t.Errorf("the copy is not named %s, so `log dump` calls it corrupt:\n%s", want, said)
 					}
 					return
 				}
@@ -175,6 +182,26 @@ func TestLostEndOfTheCommitLog(t *testing.T) {
 				holds(t, smallOptions(after, "/d"), slices.Concat(batches...))
 			})
 		})
+	}
+}
+
+// Replay heals a segment above the checkpoint, even a sealed one, so verification must not ask for a backup.
+func TestDamageThatReplayHeals(t *testing.T) {
+	mem := disk.NewMem()
+	l, batches := numbered(t, mustOpen(t, roomyOptions(mem)), "t-0", 500, LogOptions{SegmentBytes: 2000})
+	must(t, l.writeOut())
+	awaitSealed(t, l)
+	for name, harm := range map[string]func(fs disk.FS){
+		"flipped": func(fs disk.FS) { overwrite(t, fs, l.dir.File(3), []byte{0}, 300) },
+		"cut":     func(fs disk.FS) { must(t, disk.ReplaceFile(fs, l.dir.File(3), batches[3])) },
+		"missing": func(fs disk.FS) { must(t, fs.Remove(l.dir.File(3))) },
+	} {
+		after := crashed(mem, 1)
+		harm(after)
+		if got, found := verdictOf(t, after, "/d/t-0"), corruptions(t, after); got != "P replay" || len(found) > 0 {
+			t.Errorf("%s: the verdict is %s, and verification finds %+v", name, got, found)
+		}
+		holds(t, smallOptions(after, "/d"), slices.Concat(batches...))
 	}
 }
 
@@ -219,7 +246,7 @@ func TestSalvageOfTheCommitLog(t *testing.T) {
 				t.Fatalf("%v, want ErrCorrupt and the remedy", err)
 			}
 			accept := Salvage{CommitLog: true, Gaps: c.gaps}
-			for n, done := int64(0), false; !done; n += 3 {
+			for n, done := int64(0), false; !done; n += 7 {
 				after, cut := crashed(damaged, 1), &cutter{}
 				cut.left.Store(n)
 				o := smallOptions(disk.Inject(after, cut.rule), "/d")

@@ -159,16 +159,22 @@ func unseal(dir logdir.Dir, base batch.Offset) error {
 func (a *applier) setAside() error {
 	for _, x := range a.Skipped {
 		a.o.Logger.Warn("skipping a corrupt part of the commit log", "err", x.Err)
-		if err := a.aside.addRange(logdir.CommitDir, x.File, x.Lo, x.Hi); err != nil {
+		as := fmt.Sprintf("%s.from-%d", path.Base(x.File), x.Lo)
+		if err := a.aside.addRange(logdir.CommitDir, x.File, as, x.Lo, x.Hi); err != nil {
 			return err
 		}
 	}
 	for _, l := range a.Logs {
+		if l.Verdict != SetAside && l.Verdict != Salvaged {
+			continue
+		}
+		endTaken := slices.ContainsFunc(l.Discard, func(r Range) bool { return r.Segment == l.State.End && r.Hi > 0 })
 		for _, r := range l.Discard {
-			if l.Verdict != SetAside && l.Verdict != Salvaged {
-				break
+			base := r.Segment // each copy is named like a segment, after its first offset
+			if r.Segment == l.State.Segment && !endTaken {
+				base = l.State.End
 			}
-			if err := a.aside.addRange(l.State.Name, a.o.logDir(l.Dir).File(r.Segment), r.Lo, r.Hi); err != nil {
+			if err := a.aside.addRange(l.State.Name, a.o.logDir(l.Dir).File(r.Segment), segment.Name(base), r.Lo, r.Hi); err != nil {
 				return err
 			}
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
-// aside writes copies to logdir.SetAsideDir, in one new directory for each log. Nothing in the engine reads them, and
+// aside writes copies to logdir.SetAsideDir, in new directories that are named after the logs. Nothing in the engine reads them, and
 // `streambus log dump` prints their batches.
 type aside struct {
 	o       *Options
@@ -54,7 +54,7 @@ func (a *aside) addBatch(l *LogPlan, b batch.Batch) error {
 	return a.unlessFull(func() error {
 		c := a.batches[l]
 		if c == nil {
-			f, err := a.create(cmp.Or(l.State.Name, fmt.Sprint(l.State.ID)), segment.Name(b.BaseOffset()))
+			f, err := a.create(cmp.Or(l.State.Name, fmt.Sprint(l.State.ID))+".frames", segment.Name(b.BaseOffset()))
 			if err != nil {
 				return err
 			}
@@ -66,8 +66,8 @@ func (a *aside) addBatch(l *LogPlan, b batch.Batch) error {
 	})
 }
 
-// addRange saves bytes [lo, hi) of a file, as NAME.from-LO.
-func (a *aside) addRange(log, name string, lo, hi int64) error {
+// addRange saves bytes [lo, hi) of a file under another base name.
+func (a *aside) addRange(log, name, as string, lo, hi int64) error {
 	if lo == hi {
 		return nil
 	}
@@ -76,7 +76,7 @@ func (a *aside) addRange(log, name string, lo, hi int64) error {
 		if err != nil {
 			return err
 		}
-		to, err := a.create(log, fmt.Sprintf("%s.from-%d", path.Base(name), lo))
+		to, err := a.create(log, as)
 		if err == nil {
 			err = copyBytes(to, from, lo, hi)
 		}

@@ -109,8 +109,8 @@ func (s *survey) decide() {
 	s.End = max(s.End, firstLSN)
 	framesLost := s.o.Salvage.CommitLog || (s.NeedsSalvage() && !s.Clean) || (s.Torn && !s.killExplainsTear())
 	for _, l := range s.Logs {
-		cacheLost := l.State.Unlogged && !s.Clean && !s.Killed
-		l.Suspect = framesLost || cacheLost || l.suspect || (len(l.Unverified) > 0 && !s.Killed)
+		doubt := (l.State.Unlogged && !s.Clean) || l.Verdict == SetAside || len(l.Unverified) > 0
+		l.Suspect = framesLost || l.suspect || (doubt && !s.Killed)
 	}
 }
 
