@@ -38,6 +38,9 @@ type ProducerID struct {
 	epoch batch.ProducerEpoch
 }
 
+// ProducerOf returns the producer that wrote a batch.
+func ProducerOf(b batch.Batch) ProducerID { return ProducerID{b.ProducerID(), b.ProducerEpoch()} }
+
 // InitProducerID asks the broker for a new ID. Kafka refuses until it has fetched its first block of IDs.
 func InitProducerID(addr string) (ProducerID, error) {
 	var resp wire.InitProducerIDResponse
