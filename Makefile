@@ -120,7 +120,7 @@ RESULTS ?= bin/benchmarks
 KEPT := $(GO) run ./bench/record -last $(RESULTS) $(if $(RECORD),-record)
 
 .PHONY: benchmark
-benchmark: ## the storage, protocol, client, load and peers suites and a report, about 55 minutes; BENCHTIME= COUNT= RECORD=1 (saves the results and writes docs/reference/benchmarks.md)
+benchmark: ## the storage, protocol, client, load and peers suites and a report, about an hour; BENCHTIME= COUNT= RECORD=1 (saves the results and writes docs/reference/benchmarks.md)
 	@echo '== benchmarks: storage, protocol, client, load, peers, and a report'
 	$(MAKE) benchmark-storage
 	$(MAKE) benchmark-protocol
@@ -197,10 +197,10 @@ benchmark-tier: ## tiered storage against a bare client, on SeaweedFS (.ci/insta
 benchmark-peers: BENCHTIME ?= 1s
 benchmark-peers: COUNT ?= 3
 benchmark-peers: MIB ?= 3200
-benchmark-peers: build ## short and sustained loads against Apache Kafka, NATS JetStream and the raw device, about 30 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=1MB,stock,memory,history OTHER=path/streambus RECORD=1
+benchmark-peers: build ## short, bulk and steady loads against Apache Kafka, NATS JetStream and the raw device, about 35 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=steady,steady-wide,1MB,stock,memory SETTLE=2.5s OTHER=path/streambus RECORD=1
 	@echo '== peers: the same disk, payloads and programs, in interleaved rounds; settings are printed'
 	sh bench/peers/install.sh
-	$(KEPT) -name peers -exec -- bin/peers -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(LOADS),-loads $(LOADS)) $(if $(OTHER),-baseline $(OTHER)) $(PEERS)
+	$(KEPT) -name peers -exec -- bin/peers -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(LOADS),-loads $(LOADS)) $(if $(SETTLE),-settle $(SETTLE)) $(if $(OTHER),-baseline $(OTHER)) $(PEERS)
 
 .PHONY: benchmark-share
 benchmark-share: COUNT ?= 5

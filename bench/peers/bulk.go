@@ -32,6 +32,9 @@ type shape struct {
 // requestRecords returns the number of records in one request.
 func (s shape) requestRecords() int64 { return int64(s.records * max(s.batches, 1)) }
 
+// firstPartition returns the partition at which the i-th producer starts.
+func (s shape) firstPartition(i int) int { return i * s.partitions / s.producers }
+
 // bulkLoad is one run of a bulk load: Produce requests with acks=all, plus optional consumers and a small producer.
 type bulkLoad struct {
 	shape
@@ -39,7 +42,7 @@ type bulkLoad struct {
 	bulk      []*producer
 	small     []*producer // the connections of the small producer
 	consumers []*consumer
-	conns     []*harness.Conn
+	connections
 
 	// Results of run.
 	elapsed         time.Duration // until the last acknowledgement
@@ -123,16 +126,21 @@ func newBulkLoad(ctx context.Context, b *broker, l load, bytes int64) (_ *bulkLo
 
 // requests returns the requests of the i-th producer.
 func (s shape) requests(ctx context.Context, b *broker, topic string, i int) (harness.Requests, error) {
-	values, first := randomBatch(s.records, valueBytes), i*s.partitions/s.producers
+	values, first := randomBatch(s.records, valueBytes), s.firstPartition(i)
 	if s.batches == 0 {
 		return harness.Prebuilt(topic, first, values), nil
 	}
-	var id harness.ProducerID
-	err := b.Await(ctx, func() (err error) {
+	id, err := b.producerID(ctx)
+	return harness.Idempotent(id, topic, s.partitions, first, s.batches, values), err
+}
+
+// producerID waits until the broker hands out a producer ID.
+func (b *broker) producerID(ctx context.Context) (id harness.ProducerID, err error) {
+	err = b.Await(ctx, func() (err error) {
 		id, err = harness.InitProducerID(b.Addr)
 		return err
 	})
-	return harness.Idempotent(id, topic, s.partitions, first, s.batches, values), err
+	return id, err
 }
 
 // randomBatch builds an uncompressed batch of random values.
@@ -145,7 +153,10 @@ func randomBatch(records, bytes int) batch.Batch {
 	return b.Batch()
 }
 
-func (f *bulkLoad) dial(addr string) (*harness.Conn, error) {
+// connections holds the connections of a load, to close them together.
+type connections struct{ conns []*harness.Conn }
+
+func (f *connections) dial(addr string) (*harness.Conn, error) {
 	c, err := harness.Dial(addr)
 	if err == nil {
 		f.conns = append(f.conns, c)
@@ -153,12 +164,12 @@ func (f *bulkLoad) dial(addr string) (*harness.Conn, error) {
 	return c, err
 }
 
-func (f *bulkLoad) producer(addr string, requests harness.Requests, inFlight int) (*producer, error) {
+func (f *connections) producer(addr string, requests harness.Requests, inFlight int) (*producer, error) {
 	c, err := f.dial(addr)
 	return &producer{Producer: harness.Producer{Requests: requests, InFlight: inFlight}, conn: c}, err
 }
 
-func (f *bulkLoad) close() {
+func (f *connections) close() {
 	for _, c := range f.conns {
 		_ = c.Close() // every response was read, or the run has failed
 	}
@@ -195,12 +206,8 @@ func (f *bulkLoad) run(ctx context.Context) error {
 	if len(f.small) > 0 {
 		due := make(chan time.Time)
 		start(&extra, func() error { return scheduleSmall(ctx, due, &over) })
-		openLoop := func() (time.Time, bool) {
-			at, ok := <-due
-			return at, ok
-		}
 		for _, p := range f.small {
-			start(&extra, func() error { return p.run(openLoop) })
+			start(&extra, func() error { return p.run(openLoop(due)) })
 		}
 	}
 	bulk.Wait()
@@ -217,6 +224,14 @@ func (f *bulkLoad) run(ctx context.Context) error {
 		f.smallAcks = append(f.smallAcks, p.acks...)
 	}
 	return context.Cause(ctx)
+}
+
+// openLoop makes a producer send a request for each time that it receives from due.
+func openLoop(due <-chan time.Time) func() (time.Time, bool) {
+	return func() (time.Time, bool) {
+		at, ok := <-due
+		return at, ok
+	}
 }
 
 // scheduleSmall sends a scheduled time every smallPeriod until over is set, and at least one. Then it closes due.

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"time"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -30,14 +29,12 @@ type directFile struct {
 
 // createDirect returns errors.ErrUnsupported if the file system lacks O_DIRECT or fallocate.
 func createDirect(dir string, fileBytes int64, bufBytes int) (*directFile, error) {
-	const hugePage = 2 << 20
 	arena, err := disk.NewArena(bufBytes + hugePage)
 	if err != nil {
 		return nil, err
 	}
 	arena.UseHugePages()
-	mem := arena.Bytes()
-	f := &directFile{arena: arena, buf: mem[-uintptr(unsafe.Pointer(&mem[0]))%hugePage:][:bufBytes]}
+	f := &directFile{arena: arena, buf: alignHuge(arena.Bytes())[:bufBytes]}
 	copy(f.buf, bare.Payload(bufBytes))
 	if f.File, err = os.OpenFile(filepath.Join(dir, "device"), os.O_CREATE|os.O_WRONLY|unix.O_DIRECT, 0o600); err != nil {
 		_ = arena.Free() // unmapping a mapping does not fail
@@ -86,6 +83,39 @@ func writeDirect(dir string, bytes int64) (float64, error) {
 		}
 	}
 	return float64(bytes) / 1e6 / time.Since(begin).Seconds(), nil
+}
+
+// flushPaced is a group commit without a broker: the requests that are due go into one O_DIRECT write to newly allocated
+// blocks, followed by fdatasync. It returns each request's latency from the time that it was due. Errors: those of
+// createDirect.
+func flushPaced(dir string, period time.Duration, requests, requestBytes int) ([]time.Duration, error) {
+	const block, groupBytes = 4 << 10, 4 << 20
+	f, err := createDirect(dir, int64(requests)*int64(requestBytes+block), groupBytes)
+	if err != nil {
+		return nil, err
+	}
+	defer f.remove()
+	clock, err := newSchedule(period)
+	if err != nil {
+		return nil, err
+	}
+	defer clock.close()
+	flushed := make([]time.Duration, 0, requests)
+	for len(flushed) < requests {
+		group := 0
+		for ; group == 0 || clock.behind() && group < min(groupBytes/requestBytes, requests-len(flushed)); group++ {
+			if _, err := clock.next(); err != nil {
+				return nil, err
+			}
+		}
+		if err := f.append(f.buf[:(group*requestBytes+block-1)/block*block]); err != nil {
+			return nil, err
+		}
+		for range group {
+			flushed = append(flushed, time.Since(clock.due(len(flushed))))
+		}
+	}
+	return flushed, nil
 }
 
 // diskWritten returns the bytes that all processes have written to the block device under dir. ok is false if there is

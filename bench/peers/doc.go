@@ -11,19 +11,21 @@
 //	tools.go       Kafka's perf tools, and loadscript
 //	short.go       short loads for every side: one client at full speed and at a fixed rate, tools, memory, idle CPU
 //	sustained.go   sustained loads for StreamBus and Kafka with their defaults, and for the baseline
+//	steady.go      latency at a steady rate, with rolls and retention, and the floor that the disk sets for it
 //	memory.go      resident memory after a bulk load and when idle
 //	history.go     changing loads on one broker, against a new broker for each
 //	codecs.go      the CPU cost of compressed batches; it runs only if -loads names it
 //	bulk.go        one run of a bulk load
 //	disk.go        the raw device baseline and the disk's counters
 //	bareserver.go  the baseline that adds the network to the device
+//	backed.go      memory for the page cache that costs neither side a fault or a stall on a virtual machine
 //	report.go      output
 //
 // Package bench/internal/harness has the processes and the raw client.
 //
 // Each broker starts and warms up once and runs through all rounds, so that a JVM's code stays compiled. One side is
 // loaded at a time while the others idle, and each round starts with a different side. Every load gets new topics,
-// which are deleted afterwards. Before each load, free memory is turned into page cache (see bare.FillCache).
+// which are deleted afterwards. Before the first, the memory for the page cache is touched (see keepBacked).
 //
 // Nothing is tuned: brokers and clients use their defaults, except for the settings printed above the results.
 package main

@@ -30,7 +30,8 @@ const settings = "short loads: records of 1 KiB, half random; one topic with one
 	"nats.go: PublishAsync with 4,000 unacknowledged; Kafka's tools: 10 partitions, defaults; " +
 	"loadscript: bench/peers/peer.star; bulk loads: 16 connections and partitions, 5 prebuilt requests in flight each, " +
 	"acks=all, random records of 1,000 bytes; stock load: 64 idempotent producers, 200 partitions, 8 batches of 16 records " +
-	"per request; rate loads: kgo, 4 partitions; codecs: JSON in batches of 64 KiB, one connection, 5 requests in flight"
+	"per request; rate loads: kgo, 4 partitions; steady loads: 12 idempotent producers, batches of 16 records, 8 per request " +
+	"(steady-wide: 20), one consumer with a fetch session; codecs: JSON in batches of 64 KiB, one connection, 5 requests in flight"
 
 // payloads returns half-random values to cycle through.
 func payloads(bytes int) [][]byte {

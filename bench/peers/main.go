@@ -16,8 +16,6 @@ import (
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/streambus/streambus/bench/bare"
 )
 
 func main() {
@@ -59,11 +57,11 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	p, all := &plan{}, append([]string{shortLoads}, loadNames()...)
 	f := flag.NewFlagSet("peers", flag.ContinueOnError)
 	f.SetOutput(errs)
-	f.DurationVar(&p.round, "round", time.Second, "duration of each short load; a sustained load at a fixed rate takes three times as long")
+	f.DurationVar(&p.round, "round", time.Second, "duration of each short load; the rate and steady loads take 4 to 16 times as long")
 	f.DurationVar(&p.idleTime, "idle", time.Minute, "how long the memory load leaves the brokers idle")
 	f.IntVar(&p.count, "count", 3, "rounds")
 	f.StringVar(&p.baseline, "baseline", "", "another streambus program to compare with")
-	f.BoolVar(&p.fill, "fill", bare.Filling(), "turn free memory into page cache before each load; FILL=0 turns it off")
+	f.BoolVar(&p.fill, "fill", true, "have a virtual machine's host back the memory for the page cache first; without it, Kafka is slowed")
 	f.DurationVar(&p.settleTime, "settle", 2500*time.Millisecond, "how long the disk must not stall before a sustained load")
 	mib := f.Int64("mib", 3200, "MiB that a sustained load produces; the warm-up is scaled by it too")
 	loads := f.String("loads", strings.Join(all, ","), "loads to run; there is also "+codecsLoad)
@@ -115,13 +113,19 @@ func run(ctx context.Context, args []string, out, errs io.Writer) (err error) {
 	if err := p.check(sides); err != nil {
 		return err
 	}
+	backed := p.backedBytes()
+	release, err := keepBacked(backed)
+	if err != nil {
+		return fmt.Errorf("back %d MiB of memory (-fill=false skips this): %w", backed>>20, err)
+	}
+	defer release()
 	root, err := os.MkdirTemp("", "streambus-peers-")
 	if err != nil {
 		return err
 	}
 	s := &suite{plan: p, root: root, errs: errs, began: time.Now(), got: results{}}
 	defer func() { err = errors.Join(err, s.stop(func(*side) bool { return true }), os.RemoveAll(root)) }()
-	p.describe(out, sides)
+	p.describe(out, sides, backed)
 	for i := range sides {
 		if err := s.start(ctx, &sides[i]); err != nil {
 			return fmt.Errorf("%s: %w", sides[i].name, err)
@@ -190,13 +194,13 @@ func (p *paths) kafkaMissing() error {
 }
 
 // describe prints settings and versions as comments, which do not keep benchstat from comparing two runs.
-func (p *plan) describe(out io.Writer, sides []side) {
+func (p *plan) describe(out io.Writer, sides []side, backed int64) {
 	fmt.Fprintf(out, "pkg: github.com/streambus/streambus/bench/peers\n# settings: %s\n", settings)
-	if p.fill && bare.Filling() {
-		fmt.Fprintf(out, "# memory-before: all but %d MiB of free memory is turned into page cache before each load\n", bare.LeaveFree>>20)
+	if p.fill {
+		fmt.Fprintf(out, "# memory-before: %d MiB of free memory are touched first and stay backed by the host\n", backed>>20)
 	}
 	fmt.Fprintf(out, "# warm-up: %d MiB are written to each side before it is measured\n", p.warmBytes()>>20)
-	fmt.Fprintf(out, "# sustained: %d MiB\n# idle: %g s\n", p.bytes>>20, p.idleTime.Seconds())
+	fmt.Fprintf(out, "# sustained: %d MiB\n# round: %v\n# idle: %g s\n", p.bytes>>20, p.round, p.idleTime.Seconds())
 	for _, s := range sides {
 		fmt.Fprintf(out, "# settings-%s: %s\n", s.name, s.settings)
 	}

@@ -246,9 +246,9 @@ func TestCodecResultNames(t *testing.T) {
 func TestSettingsArePrinted(t *testing.T) {
 	p := &plan{paths: paths{jars: t.TempDir()}, fill: true}
 	var out bytes.Buffer
-	p.describe(&out, p.sides())
-	for _, want := range []string{"\nsettings: short loads: records of 1 KiB",
-		"\nmemory-before: all but 512 MiB of free memory is turned into page cache before each load\n", "\nsettings-kafka-flush: "} {
+	p.describe(&out, p.sides(), 5<<30)
+	for _, want := range []string{"\n# settings: short loads: records of 1 KiB",
+		"\n# memory-before: 5120 MiB of free memory", "\n# settings-kafka-flush: "} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in\n%s", want, out.String())
 		}

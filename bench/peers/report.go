@@ -56,6 +56,7 @@ var sustainedMeasures = []measure{
 	{"retained", "ratio", "more"}, {"disk-read", "MB", "less"}, {"lag", "MB", "less"},
 	{"small-p50", "us", "less"}, {"small-p99", "us", "less"},
 	{"cores", "cores", "less"}, {"e2e-p50", "us", "less"}, {"e2e-p95", "us", "less"}, {"e2e-p99", "us", "less"},
+	{"e2e-p99w", "us", "less"}, {"e2e-p99.9", "us", "less"}, {"over-floor", "ratio", "less"},
 	{"RSS-loaded", "MB", "less"}, {"RSS-idle", "MB", "less"},
 }
 
@@ -80,13 +81,7 @@ func reportShort(out io.Writer, all results) error {
 // reportSustained prints a line for each metric of each load and each peer that has it, or with peer=none if no peer
 // does.
 func reportSustained(out io.Writer, all results) error {
-	for _, rounds := range all {
-		for _, got := range rounds {
-			if with, without := got["produce/tail"], got["produce/"+tailReference]; with > 0 && without > 0 {
-				got["retained/tail"] = with / without
-			}
-		}
-	}
+	all.derive()
 	var text strings.Builder
 	for _, l := range slices.Concat(loads, historyLoads) {
 		for _, m := range sustainedMeasures {
@@ -98,6 +93,25 @@ func reportSustained(out io.Writer, all results) error {
 	}
 	_, err := io.WriteString(out, text.String())
 	return err
+}
+
+// derive adds the metrics that relate two measurements of a round.
+func (r results) derive() {
+	for side, rounds := range r {
+		for round, got := range rounds {
+			if with, without := got["produce/tail"], got["produce/"+tailReference]; with > 0 && without > 0 {
+				got["retained/tail"] = with / without
+			}
+			if side == device || round >= len(r[device]) {
+				continue
+			}
+			for _, l := range loads {
+				if tail, floor := got["e2e-p99w/"+l.name], r[device][round]["e2e-p50/"+l.name]; tail > 0 && floor > 0 {
+					got["over-floor/"+l.name] = tail / floor
+				}
+			}
+		}
+	}
 }
 
 // comparison is the formatted result of one metric against one peer.

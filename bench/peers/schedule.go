@@ -20,7 +20,7 @@ func newSchedule(period time.Duration) (*schedule, error) {
 
 // next waits for the next scheduled time and returns it.
 func (s *schedule) next() (time.Time, error) {
-	if s.taken == s.ticks {
+	if !s.behind() {
 		n, err := s.ticker.Wait()
 		if err != nil {
 			return time.Time{}, err
@@ -28,7 +28,13 @@ func (s *schedule) next() (time.Time, error) {
 		s.ticks += n
 	}
 	s.taken++
-	return s.ticker.Begin().Add(time.Duration(s.taken) * s.period), nil
+	return s.due(s.taken - 1), nil
 }
+
+// due returns the i-th scheduled time, from 0. It is safe to call while another goroutine calls next.
+func (s *schedule) due(i int) time.Time { return s.ticker.Begin().Add(time.Duration(i+1) * s.period) }
+
+// behind reports whether next has a missed time to return.
+func (s *schedule) behind() bool { return s.taken < s.ticks }
 
 func (s *schedule) close() { _ = s.ticker.Close() } // read-only

@@ -29,17 +29,21 @@ const (
 // paths holds the locations of the programs, relative to the project root.
 type paths struct{ streambus, baseline, loadscript, jars, self string }
 
+// retentionCheck lets the segments of the steady load expire while it runs. The default is five minutes.
+const retentionCheck = "log.retention.check.interval.ms=1000"
+
 func (p *paths) sides() []side {
 	return []side{
-		{streambus, "defaults", harness.StreamBus(p.streambus), openKafka, true, true},
-		{pageCache, harness.PageCache, harness.StreamBus(p.streambus, harness.PageCache), openKafka, true, false},
-		{"kafka", "defaults, one node (KRaft), " + harness.KafkaNoDelays + "; JVM " + harness.KafkaHeap + " " + harness.KafkaJVM,
-			harness.Kafka(p.jars), openKafka, true, true},
+		{streambus, "defaults, " + retentionCheck, harness.StreamBus(p.streambus, retentionCheck), openKafka, true, true},
+		{pageCache, harness.PageCache + " " + retentionCheck, harness.StreamBus(p.streambus, harness.PageCache, retentionCheck), openKafka, true, false},
+		{"kafka", "defaults, one node (KRaft), " + retentionCheck + " " + harness.KafkaNoDelays + "; JVM " +
+			harness.KafkaHeap + " " + harness.KafkaJVM,
+			harness.Kafka(p.jars, retentionCheck), openKafka, true, true},
 		{"kafka-flush", "log.flush.interval.messages=1, which is flush.messages=1 for all topics; otherwise as kafka",
-			harness.Kafka(p.jars, "log.flush.interval.messages=1"), openKafka, true, false},
+			harness.Kafka(p.jars, "log.flush.interval.messages=1", retentionCheck), openKafka, true, false},
 		{"nats", "JetStream, file storage, defaults (a flush every 2 minutes)", p.nats(), openNATS, false, false},
 		{"nats-sync", "JetStream, file storage, sync_interval: always", p.nats("always"), openNATS, false, false},
-		{baseline, "another streambus program, defaults", harness.StreamBus(p.baseline), openKafka, true, true},
+		{baseline, "another streambus program, defaults, " + retentionCheck, harness.StreamBus(p.baseline, retentionCheck), openKafka, true, true},
 	}
 }
 

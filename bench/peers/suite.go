@@ -105,14 +105,11 @@ func (s *suite) isolated(ctx context.Context, b *broker, work func(context.Conte
 	})
 }
 
-// prepared runs work on a quiet disk and a full page cache.
+// prepared runs work on a quiet disk.
 func (s *suite) prepared(ctx context.Context, b *broker, work func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute+20*s.round+time.Duration(s.bytes>>30)*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute+40*s.round+time.Duration(s.bytes>>30)*time.Minute)
 	defer cancel()
 	err := bare.Flush(s.root)
-	if err == nil && s.fill {
-		_, err = bare.FillCache(s.root, bare.LeaveFree) // refill the memory that the previous load freed
-	}
 	if err == nil {
 		err = work(ctx)
 	}
@@ -191,7 +188,7 @@ func (b *broker) atRate(ctx context.Context, partitions int, o offered) (acks, r
 }
 
 // percentile sorts the latencies and returns the p-th percentile in µs.
-func percentile(all []time.Duration, p int) float64 {
+func percentile(all []time.Duration, p float64) float64 {
 	slices.Sort(all)
-	return float64(all[len(all)*p/100].Nanoseconds()) / 1e3
+	return float64(all[int(float64(len(all))*p/100)].Nanoseconds()) / 1e3
 }

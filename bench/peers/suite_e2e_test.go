@@ -27,6 +27,8 @@ func TestSustainedLoads(t *testing.T) {
 		"load=mixed/measure=small-p99-us/better=less/peer=baseline", "load=rate-1KiB/measure=cores-cores/",
 		"load=rate-10KiB/measure=e2e-p95-us/", "load=stock/measure=ack-p99-us/", "load=stock/measure=small-p50-us/",
 		"load=memory/measure=RSS-loaded-MB/", "load=memory/measure=RSS-idle-MB/",
+		"load=steady/measure=e2e-p99.9-us/better=less/peer=device", "load=steady/measure=over-floor-ratio/",
+		"load=steady-wide/measure=e2e-p99w-us/better=less/peer=device", "load=steady-wide/measure=cores-cores/",
 		"load=history-1KB/measure=produce-MB_s/better=more/peer=new",
 	} {
 		if !strings.Contains(out.String(), "\nBenchmarkSustained/"+want) {

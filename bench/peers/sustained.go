@@ -10,11 +10,12 @@ import (
 	"github.com/streambus/streambus/bench/bare"
 )
 
-// load is a sustained load: bulk production, as fast as the broker acknowledges, or records at a fixed rate.
+// load is a sustained load: bulk production, as fast as the broker acknowledges, records at a fixed rate, or a
+// steady load of batches.
 type load struct {
 	name string
 
-	shape           // of a bulk load
+	shape           // of a bulk or steady load
 	divisor   int64 // a bulk load produces -mib / divisor; 0 means 1
 	consumers int   // each reads all partitions at the tail
 	// small is the number of connections of an additional producer of single records. Kafka serves one request of a
@@ -22,6 +23,11 @@ type load struct {
 	small int
 
 	bytes int // record size of a fixed-rate load
+
+	mbps  int // offered MB/s of a steady load
+	cycle int // a steady load's segments roll and expire each time that it has written this many bytes; 0 means never
+
+	rounds time.Duration // duration of a fixed-rate or steady load, in units of -round
 }
 
 const (
@@ -52,8 +58,10 @@ var loads = []load{
 	{name: mixedLoad, shape: largeBatches, divisor: 2, small: 1},
 	{name: "stock", shape: stockBatches, small: 64},
 	{name: javaLoad, divisor: 2},
-	{name: "rate-1KiB", bytes: 1 << 10},
-	{name: "rate-10KiB", bytes: 10 << 10},
+	{name: "rate-1KiB", bytes: 1 << 10, rounds: 4},
+	{name: "rate-10KiB", bytes: 10 << 10, rounds: 12},
+	{name: "steady", shape: shape{producers: 12, partitions: 16, records: 16, batches: 8}, mbps: 100, cycle: 512 << 20, rounds: 16},
+	{name: "steady-wide", shape: shape{producers: 12, partitions: 200, records: 16, batches: 20}, mbps: 200, rounds: 8},
 	{name: memoryLoad, shape: largeBatches},
 }
 
@@ -101,6 +109,11 @@ func (s *suite) loadAll(ctx context.Context, round int, l load) error {
 	if l.name == memoryLoad {
 		return s.memory(ctx, round, l)
 	}
+	if l.mbps > 0 && s.runs(device, l) {
+		if err := s.floor(ctx, round, l); err != nil {
+			return err
+		}
+	}
 	for _, b := range s.running(l, round) {
 		got, err := s.measure(ctx, b, l, s.bytes)
 		if err != nil {
@@ -111,8 +124,8 @@ func (s *suite) loadAll(ctx context.Context, round int, l load) error {
 	return nil
 }
 
-// warmSustained runs each load once without measuring it, the bulk loads at a tenth of their size. The stock loads
-// run at half their size, because the JVM needs that long to compile Kafka's code for idempotent producers.
+// warmSustained runs each load once without measuring it, the bulk loads at a tenth of their size. The others run
+// at half their size, because the JVM needs that long to compile Kafka's code for idempotent producers.
 func (s *suite) warmSustained(ctx context.Context) error {
 	for _, b := range s.brokers {
 		for _, l := range loads {
@@ -123,7 +136,7 @@ func (s *suite) warmSustained(ctx context.Context) error {
 				return err
 			}
 			bytes := s.bytes / 10
-			if l.batches > 0 || l.name == javaLoad {
+			if l.batches > 0 || l.records == 0 {
 				bytes = s.bytes / 2
 			}
 			if _, err := s.measure(ctx, b, l, bytes); err != nil {
@@ -169,10 +182,11 @@ func (s *suite) limits(ctx context.Context, round int) error {
 
 // synced reports whether the load is about the cost of writing: it ends with a sync and is compared with the device.
 func (l load) synced() bool {
-	return l.records > 0 && l.consumers == 0 && l.name != mixedLoad && l.name != memoryLoad
+	return l.records > 0 && l.mbps == 0 && l.consumers == 0 && l.name != mixedLoad && l.name != memoryLoad
 }
 
-// measure runs a load on one side. The figures' keys end in the load's name.
+// measure runs a load on one side. A warm-up passes fewer bytes than -mib, which also shortens a load of fixed duration.
+// The figures' keys end in the load's name.
 func (s *suite) measure(ctx context.Context, b *broker, l load, bytes int64) (figures, error) {
 	var got figures
 	err := s.isolated(ctx, b, func(ctx context.Context) (err error) {
@@ -181,33 +195,42 @@ func (s *suite) measure(ctx context.Context, b *broker, l load, bytes int64) (fi
 				return err
 			}
 		}
+		d := time.Duration(float64(l.rounds*s.round) * float64(bytes) / float64(s.bytes))
 		switch bytes /= max(l.divisor, 1); {
 		case l.name == javaLoad:
 			got, err = s.java(ctx, b, bytes)
+		case l.mbps > 0:
+			got, err = s.steady(ctx, b, l, d)
 		case l.records > 0:
 			got, err = s.bulk(ctx, b, l, bytes)
 		default:
-			got, err = s.fixedRate(ctx, b, l)
+			got, err = s.fixedRate(ctx, b, l, d)
 		}
 		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("load %s: %w", l.name, err)
 	}
+	return got.of(l), nil
+}
+
+// of returns the figures with the load's name at the end of their keys.
+func (got figures) of(l load) figures {
 	named := figures{}
 	for key, v := range got {
 		named[key+"/"+l.name] = v
 	}
-	return named, nil
+	return named
 }
 
-func (s *suite) fixedRate(ctx context.Context, b *broker, l load) (figures, error) {
-	_, received, cores, err := b.atRate(ctx, ratePartitions, offeredFor(3*s.round, sustainedRate, l.bytes))
+func (s *suite) fixedRate(ctx context.Context, b *broker, l load, d time.Duration) (figures, error) {
+	_, received, cores, err := b.atRate(ctx, ratePartitions, offeredFor(d, sustainedRate, l.bytes))
 	if err != nil {
 		return nil, err
 	}
-	return figures{"cores": cores, "e2e-p50": percentile(received, 50), "e2e-p95": percentile(received, 95),
-		"e2e-p99": percentile(received, 99)}, nil
+	got := endToEnd(received, d)
+	got["cores"] = cores
+	return got, nil
 }
 
 func (s *suite) bulk(ctx context.Context, b *broker, l load, bytes int64) (figures, error) {

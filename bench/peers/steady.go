@@ -1,0 +1,173 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/streambus/streambus/bench/bare"
+	"github.com/streambus/streambus/bench/internal/harness"
+	"github.com/streambus/streambus/engine/batch"
+)
+
+const (
+	steadyInFlight = 1024 // requests per connection: an open loop does not wait for responses
+	floorRounds    = 4    // duration of the floor, in units of -round
+	tailWindow     = 4 * time.Second
+)
+
+// period returns the time between two requests of a steady load, over all its producers.
+func (l load) period() time.Duration {
+	return time.Duration(l.requestRecords()*valueBytes) * time.Microsecond / time.Duration(l.mbps)
+}
+
+// requestsIn returns the number of requests that each producer of a steady load sends in d.
+func (l load) requestsIn(d time.Duration) int { return max(int(d/l.period())/l.producers, 1) }
+
+// topicSettings makes each partition roll a segment once per cycle, and lose the previous one three quarters of a
+// cycle later.
+func (l load) topicSettings() []string {
+	if l.cycle == 0 {
+		return nil
+	}
+	segment := l.cycle / l.partitions
+	return []string{fmt.Sprint("segment.bytes=", segment), fmt.Sprint("retention.bytes=", segment*3/4)}
+}
+
+// position returns the place of a batch among all batches of a steady load, in the order in which they are due. The
+// producers take turns, and each walks through the partitions as harness.Idempotent does.
+func (s shape) position(producer, partition int, sequence batch.Sequence) int {
+	sent := int(sequence)/s.records*s.partitions + (partition-s.firstPartition(producer)+s.partitions)%s.partitions
+	return (sent/s.batches*s.producers+producer)*s.batches + sent%s.batches
+}
+
+// steadyLoad is one run of a steady load: an open loop of Produce requests with acks=all, and a consumer at the tail.
+type steadyLoad struct {
+	load
+	connections
+	senders  []*producer
+	index    map[harness.ProducerID]int // into senders
+	consumer *harness.Consumer
+	fetches  *harness.Conn
+}
+
+// steady runs a steady load for d.
+func (s *suite) steady(ctx context.Context, b *broker, l load, d time.Duration) (figures, error) {
+	f := &steadyLoad{load: l, index: map[harness.ProducerID]int{}}
+	defer f.close()
+	if err := f.connect(ctx, b); err != nil {
+		return nil, err
+	}
+	var received []time.Duration
+	elapsed, cpu, err := b.Timed(func() (err error) {
+		received, err = f.run(ctx, l.requestsIn(d)*l.producers)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	got := endToEnd(received[len(received)/10:], d)
+	got["cores"] = cpu.Seconds() / elapsed.Seconds()
+	return got, nil
+}
+
+// connect creates the topic and connects the clients.
+func (f *steadyLoad) connect(ctx context.Context, b *broker) (err error) {
+	topic := harness.Topic{Name: b.topicName(), Partitions: f.partitions, Settings: f.topicSettings()}
+	if err := createTopic(ctx, b.Addr, topic); err != nil {
+		return err
+	}
+	for i := range f.producers {
+		id, err := b.producerID(ctx)
+		if err != nil {
+			return err
+		}
+		requests := harness.Idempotent(id, topic.Name, f.partitions, f.firstPartition(i), f.batches, randomBatch(f.records, valueBytes))
+		p, err := f.producer(b.Addr, requests, steadyInFlight)
+		if err != nil {
+			return err
+		}
+		f.senders, f.index[id] = append(f.senders, p), i
+	}
+	f.consumer = harness.NewConsumer(topic.Name, 0, f.partitions, 1<<20)
+	f.consumer.UseSession()
+	f.fetches, err = f.dial(b.Addr)
+	return err
+}
+
+// run sends the requests on schedule. It returns each batch's latency from the time that its request was due until the
+// consumer has it, in the order of the schedule. The first error closes all connections.
+func (f *steadyLoad) run(ctx context.Context, requests int) ([]time.Duration, error) {
+	clock, err := newSchedule(f.period())
+	if err != nil {
+		return nil, err
+	}
+	defer clock.close()
+	g, ctx := errgroup.WithContext(ctx)
+	defer context.AfterFunc(ctx, f.close)()
+	queues := make([]chan time.Time, len(f.senders))
+	for i, p := range f.senders {
+		queues[i] = make(chan time.Time, requests/len(queues)) // a stalled producer does not delay the others
+		g.Go(func() error { return p.run(openLoop(queues[i])) })
+	}
+	g.Go(func() error {
+		for _, q := range queues {
+			defer close(q)
+		}
+		for i := 0; i < requests && ctx.Err() == nil; i++ {
+			due, err := clock.next()
+			if err != nil {
+				return err
+			}
+			queues[i%len(queues)] <- due
+		}
+		return ctx.Err()
+	})
+	received := make([]time.Duration, requests*f.batches)
+	f.consumer.Each = func(partition int, b batch.Batch) {
+		i := f.position(f.index[harness.ProducerOf(b)], partition, b.BaseSequence())
+		received[i] = time.Since(clock.due(i / f.batches))
+	}
+	c := &consumer{Consumer: f.consumer, conn: f.fetches}
+	g.Go(func() error { return c.run(int64(requests) * f.requestRecords()) })
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(received, func(d time.Duration) bool { return d <= 0 }); i >= 0 {
+		return nil, fmt.Errorf("batch %d of %d was not received, or before it was due", i, len(received))
+	}
+	return received, nil
+}
+
+// floor measures the least latency that the disk allows a steady load, as the side "device". On a file system without
+// O_DIRECT it skips that comparison.
+func (s *suite) floor(ctx context.Context, round int, l load) error {
+	if err := bare.Settle(ctx, s.root, s.settleTime); err != nil {
+		return err
+	}
+	d := floorRounds * s.round
+	flushed, err := flushPaced(s.root, l.period(), l.requestsIn(d)*l.producers, int(l.requestRecords())*valueBytes)
+	if errors.Is(err, errors.ErrUnsupported) {
+		fmt.Fprintln(s.errs, "skipping the device:", err)
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("device, load %s: %w", l.name, err)
+	}
+	s.note(round, device, endToEnd(flushed[len(flushed)/10:], d).of(l))
+	return nil
+}
+
+// endToEnd returns the percentiles of a run of duration d, whose latencies are in the order of time. It reorders them.
+// p99w is the median of the p99s of windows of about tailWindow: it shows what recurs, and ignores a rare stall.
+func endToEnd(all []time.Duration, d time.Duration) figures {
+	windows := make([]float64, max(int(d/tailWindow), 1))
+	for i := range windows {
+		windows[i] = percentile(all[i*len(all)/len(windows):(i+1)*len(all)/len(windows)], 99)
+	}
+	return figures{"e2e-p99w": median(windows), "e2e-p50": percentile(all, 50), "e2e-p95": percentile(all, 95),
+		"e2e-p99": percentile(all, 99), "e2e-p99.9": percentile(all, 99.9)}
+}
