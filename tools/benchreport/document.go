@@ -278,6 +278,9 @@ func (d *doc) peers(s set) {
 		return
 	}
 	d.line("`make benchmark-peers` runs the brokers in interleaved rounds with the same disk, payloads and clients; the results file lists the settings. Each ratio is StreamBus / peer within a round: the median, with minimum and maximum. **Bold: StreamBus is worse.** CPU is broker CPU time per million records. Latencies are at 2,000 records/s, measured from each record's scheduled send time.")
+	if peers[0].config["memory-before"] == "" {
+		d.line("\nMemory for the page cache was not touched before these loads, which slows the brokers that write to it.")
+	}
 	ratios := plot{title: "StreamBus relative to peers at equal durability; above 1 is better", unit: "ratio", line: 1}
 	for _, like := range []bool{true, false} {
 		d.line("")

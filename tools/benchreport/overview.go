@@ -7,6 +7,11 @@ var headlines = []struct {
 	title, load, measure string
 	scale                float64 // converts the result's unit to the title's
 }{
+	{"Steady 100 MB/s with rolls and retention: end-to-end p50, ms", "steady", "e2e-p50-us", 1e-3},
+	{"… end-to-end p99, ms", "steady", "e2e-p99-us", 1e-3},
+	{"… end-to-end p99.9, ms", "steady", "e2e-p99.9-us", 1e-3},
+	{"… broker CPU, cores", "steady", "cores-cores", 1},
+	{"Steady 200 MB/s over 200 partitions: end-to-end p99, ms", "steady-wide", "e2e-p99-us", 1e-3},
 	{"Bulk load, 1 MB batches: MB/s acknowledged", "1MB", "produce-MB_s", 1},
 	{"… MB/s until the data is on disk", "1MB", "synced-MB_s", 1},
 	{"… broker CPU, s/GB", "1MB", "CPU-s_GB", 1},
@@ -22,6 +27,7 @@ var headlines = []struct {
 // overview writes the first table: the main comparisons with Kafka, whichever side wins them.
 func (d *doc) overview(s set) {
 	var rows []string
+	var shown set
 	add := func(title string, own, kafka, ratio float64, lost bool) {
 		ownCell, kafkaCell := "**"+number(own)+"**", number(kafka)
 		if lost {
@@ -33,6 +39,7 @@ func (d *doc) overview(s set) {
 		for _, r := range s.under("Sustained") {
 			if part(r.name, "load") == h.load && part(r.name, "measure") == h.measure && part(r.name, "peer") == "kafka" {
 				add(h.title, r.values["streambus"]*h.scale, r.values["peer"]*h.scale, r.values["x-peer"], kafkaWins(r))
+				shown = append(shown, r)
 			}
 		}
 	}
@@ -50,5 +57,5 @@ func (d *doc) overview(s set) {
 	for _, row := range rows {
 		d.line("%s", row)
 	}
-	d.unfilledNote(sustainedRows(s))
+	d.unfilledNote(shown)
 }

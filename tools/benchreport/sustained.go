@@ -17,7 +17,8 @@ var (
 		{"1MB", "1 MB batches"}, {"64KB", "64 KB batches"}, {"tail", "1 MB batches, two consumers at the tail"},
 		{"mixed", "1 MB batches and a 1 KiB producer"}, {"stock", "stock load and a 1 KiB producer"},
 		{"stock-java", "Kafka's Java producer"}, {"rate-1KiB", "10,000 records/s of 1 KiB"},
-		{"rate-10KiB", "10,000 records/s of 10 KiB"}, {"memory", "1 MB batches, then idle"},
+		{"rate-10KiB", "10,000 records/s of 10 KiB"}, {"steady", "100 MB/s with rolls and retention"},
+		{"steady-wide", "200 MB/s over 200 partitions"}, {"memory", "1 MB batches, then idle"},
 		{"history-1MB", "1 MB batches after other loads"}, {"history-64KB", "64 KB batches after other loads"},
 		{"history-stock", "stock load after other loads"}, {"history-1KB", "1 KB batches after other loads"},
 	}
@@ -29,6 +30,8 @@ var (
 		{"small-p50-us", "1 KiB producer's ack p50, µs"}, {"small-p99-us", "1 KiB producer's ack p99, µs"},
 		{"cores-cores", "broker CPU, cores"},
 		{"e2e-p50-us", "end-to-end p50, µs"}, {"e2e-p95-us", "end-to-end p95, µs"}, {"e2e-p99-us", "end-to-end p99, µs"},
+		{"e2e-p99w-us", "end-to-end p99w, µs"}, {"e2e-p99.9-us", "end-to-end p99.9, µs"},
+		{"over-floor-ratio", "end-to-end p99w / the raw device's p50"},
 		{"RSS-loaded-MB", "resident memory after the load, MB"}, {"RSS-idle-MB", "resident memory when idle, MB"},
 	}
 	sustainedPeers = []labelled{{"kafka", "Kafka"}, {"device", "raw device"}, {"bare-server", "bare server"},
@@ -66,9 +69,16 @@ var sustainedTargets = []sustainedTarget{
 	{"stock", "disk-written-B_B", "", 1.15},
 	{"stock", "ack-p99-us", "kafka", 1.5},
 	{"stock", "small-p50-us", "kafka", 1.7},
-	{"rate-1KiB", "cores-cores", "kafka", 0.5},
+	{"rate-1KiB", "cores-cores", "kafka", 0.48},
+	{"rate-1KiB", "e2e-p99-us", "kafka", 1.2},
+	{"rate-10KiB", "e2e-p50-us", "kafka", 1.3},
+	{"rate-10KiB", "e2e-p99w-us", "kafka", 1.5},
 	{"rate-10KiB", "e2e-p95-us", "", 20_000},
 	{"rate-10KiB", "e2e-p99-us", "", 50_000},
+	{"steady", "e2e-p99-us", "kafka", 0.25},
+	{"steady", "e2e-p99.9-us", "kafka", 0.5},
+	{"steady", "over-floor-ratio", "", 9},
+	{"steady-wide", "e2e-p99-us", "kafka", 1.5},
 	{"memory", "RSS-loaded-MB", "", 350},
 	{"memory", "RSS-idle-MB", "", 150},
 }
@@ -158,7 +168,7 @@ func (d *doc) sustainedSummary(s set) {
 	}
 }
 
-// unfilledNote names the loads that ran without a filled page cache.
+// unfilledNote names the loads that ran on memory that the host may not have backed.
 func (d *doc) unfilledNote(rows set) {
 	var all, unfilled []string
 	for _, r := range rows {
@@ -175,8 +185,30 @@ func (d *doc) unfilledNote(rows set) {
 	if len(unfilled) < len(all) {
 		which = strings.Join(unfilled, ", ")
 	}
-	d.line("\nThe page cache was not filled before %s. On a virtual machine that favors StreamBus under bulk load, above all "+
+	d.line("\nMemory for the page cache was not touched before %s. On a virtual machine that favors StreamBus under bulk load, above all "+
 		"in CPU time: Kafka's writes then go to memory that the host must first map.", which)
+}
+
+// sustainedRuns says which run each load comes from, and by which method, if there are several runs.
+func (d *doc) sustainedRuns(rows set) {
+	var runs set
+	loads := map[string][]string{}
+	for _, r := range rows {
+		if loads[r.file] == nil {
+			runs = append(runs, r)
+		}
+		if load := "`" + part(r.name, "load") + "`"; !slices.Contains(loads[r.file], load) {
+			loads[r.file] = append(loads[r.file], load)
+		}
+	}
+	if len(runs) < 2 {
+		return
+	}
+	d.line("\nThe results come from several runs:\n\n| loads | commit | size of a bulk load | memory |\n|---|---|---|---|")
+	for _, r := range runs {
+		d.line("| %s | %s | %s | %s |", strings.Join(loads[r.file], ", "), r.config["commit"], r.config["sustained"],
+			cmp.Or(r.config["memory-before"], "not prepared, which slows Kafka's bulk writes"))
+	}
 }
 
 // sustainedNotes describes the measured loads that differ from a plain bulk load.
@@ -190,6 +222,10 @@ func (d *doc) sustainedNotes(rows set) {
 		case "stock":
 			d.line("\nThe stock load is what Java producers send with their default settings: 64 idempotent producers "+
 				"write %s to 200 partitions, in batches of 16 KB, 8 per request.", r.config["sustained"])
+		case "steady":
+			d.line("\nAt 100 and 200 MB/s, 12 idempotent producers send batches of 16 KB on a fixed schedule, and latency runs " +
+				"from the time that a request was due until a consumer has it. There, the raw device writes and flushes the " +
+				"same bytes on the same schedule. p99w is the median of the p99s of four-second windows.")
 		case "memory":
 			d.line("\nResident memory is read at the end of a bulk load and after %s without clients. It excludes the "+
 				"page cache.", r.config["idle"])
@@ -215,10 +251,10 @@ func (d *doc) sustained(s set) {
 		"Ratios are computed within each round: the median, with minimum and maximum. **Bold: Kafka wins, or a target is "+
 		"missed.** [Benchmarking](../internals/benchmarking.md#sustained-load) describes the loads.", rows[0].config["sustained"])
 	d.sustainedNotes(rows)
-	if v := rows[0].config["version-baseline"]; v != "" {
-		d.line("")
-		d.line("The baseline is another build of StreamBus: `%s`.", v)
+	if i := slices.IndexFunc(rows, func(r result) bool { return part(r.name, "peer") == "baseline" }); i >= 0 {
+		d.line("\nThe baseline is another build of StreamBus: `%s`.", rows[i].config["version-baseline"])
 	}
+	d.sustainedRuns(rows)
 	d.line("")
 	d.line("| load | metric | StreamBus | peer | peer result | StreamBus / peer | better is | target |")
 	d.line("|---|---|---|---|---|---|---|---|")

@@ -68,3 +68,30 @@ func TestStockMemoryAndHistoryTargets(t *testing.T) {
 		}
 	}
 }
+
+func TestPartialRunKeepsOtherLoadsAndNamesItsMethod(t *testing.T) {
+	dir := t.TempDir()
+	const bench, kafka = "BenchmarkSustained/load=", "/better=less/peer=kafka 3 "
+	record(t, dir, "old.txt", "2026-01-01T00:00:00Z", "sustained: 2048 MiB", "version-baseline: older",
+		bench+"1MB/measure=CPU-s_GB"+kafka+"1 streambus 9 peer 0.11 x-peer",
+		bench+"mixed/measure=small-p99-us/better=less/peer=baseline 3 1 streambus 2 peer 0.5 x-peer",
+		bench+"memory/measure=RSS-loaded-MB"+kafka+"300 streambus 1200 peer 0.25 x-peer")
+	record(t, dir, "new.txt", "2026-01-02T00:00:00Z", "sustained: 1024 MiB", "memory-before: backed",
+		bench+"1MB/measure=CPU-s_GB"+kafka+"1 streambus 4 peer 0.25 x-peer",
+		bench+"steady/measure=e2e-p99-us"+kafka+"6000 streambus 60000 peer 0.1 x-peer",
+		bench+"steady/measure=over-floor-ratio"+kafka+"10 streambus 40 peer 0.25 x-peer")
+	files, err := documents(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := string(files["benchmarks.md"])
+	for _, want := range []string{
+		"| `1MB`, `steady` | c-new.txt | 1024 MiB | backed |\n| `mixed`, `memory` | c-old.txt | 2048 MiB | not prepared",
+		"was not touched before `memory`.", "StreamBus: `older`", "| … end-to-end p99, ms | **6.00** | 60.0 |",
+		"| less | ratio ≤ 0.25, met |", "p99w / the raw device's p50: 10.0, target ≤ 9",
+	} {
+		if !strings.Contains(text, want) {
+			t.Errorf("missing %q:\n%s", want, text)
+		}
+	}
+}
