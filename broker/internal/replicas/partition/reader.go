@@ -10,12 +10,16 @@ import (
 type Reader struct {
 	C chan struct{}
 
+	lists bool // see NewListingReader
 	mu    sync.Mutex
-	ready []*Partition // only for a follower's Reader
+	ready []*Partition // only for a follower's Reader, and a listing one
 }
 
 // NewReader returns a Reader that is not registered with any partition.
 func NewReader() *Reader { return &Reader{C: make(chan struct{}, 1)} }
+
+// NewListingReader returns a Reader whose TakeReady also tells which partitions have ended a Partition.Await.
+func NewListingReader() *Reader { return &Reader{C: make(chan struct{}, 1), lists: true} }
 
 // Wake signals C without blocking.
 func (r *Reader) Wake() {
@@ -33,7 +37,7 @@ func (r *Reader) markReady(p *Partition) {
 	r.Wake()
 }
 
-// TakeReady dequeues up to n partitions that have records for a follower, oldest first.
+// TakeReady dequeues up to n partitions that have woken the Reader, oldest first.
 func (r *Reader) TakeReady(n int) []*Partition {
 	r.mu.Lock()
 	defer r.mu.Unlock()

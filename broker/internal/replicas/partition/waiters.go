@@ -94,10 +94,17 @@ func (w *waiters) takeAll() notifications {
 
 // deliver notifies the waiters. The caller must not hold a lock.
 func (n *notifications) deliver(p *Partition) {
+	for _, r := range n.wake {
+		if r.lists { // first, so that a fetch that follows an acknowledgement finds the partition
+			r.markReady(p)
+		}
+	}
 	complete(n.done, nil)
 	complete(n.failed, n.err)
 	for _, r := range n.wake {
-		r.Wake()
+		if !r.lists {
+			r.Wake()
+		}
 	}
 	for _, r := range n.followers {
 		r.markReady(p)

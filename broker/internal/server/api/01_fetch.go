@@ -29,6 +29,7 @@ type pendingFetch struct {
 	corr         int32
 	version      int16
 	frame        *listen.Frame // backs the names in req
+	began        time.Time
 	deadline     time.Time
 	req          wire.FetchRequest
 	set          fetchSet      // from the request or its session
@@ -40,6 +41,7 @@ type pendingFetch struct {
 	listable     int // aborted transactions for which memory is reserved
 	resp         wire.FetchResponse
 	spans        fetchedSpans
+	idle         []caughtUp // one per partition, in order
 	cuts         []wire.Cut
 	abortedTxns  []engine.AbortedTxn // scratch space for one partition
 	capacity     int                 // partitions allocated in resp
@@ -81,7 +83,8 @@ func fetch(r *request) (listen.Pending, error) {
 	f.memory.stallsAfter(memory.StallTime)
 	f.set.topics, f.caller = f.req.Topics, r.caller
 	f.s, f.corr, f.version, f.frame = r.s, r.corr, r.version, r.frame
-	f.deadline = time.Now().Add(time.Duration(f.req.MaxWaitMs) * time.Millisecond)
+	f.began = time.Now()
+	f.deadline = f.began.Add(time.Duration(f.req.MaxWaitMs) * time.Millisecond)
 	r.frame.Retain()
 	return f, nil
 }
@@ -120,13 +123,15 @@ func (f *pendingFetch) recycle(o *listen.Out) {
 		o.Hold(f.memory.lease)
 	}
 	f.spans.drop()
+	clear(f.idle)
 	f.frame.Release()
 	f.req.Reset()
 	f.resp.Reset()
 	if f.capacity > maxPooled || cap(f.abortedTxns) > maxPooled {
 		return
 	}
-	*f = pendingFetch{req: f.req, resp: f.resp, spans: f.spans, cuts: f.cuts, abortedTxns: f.abortedTxns, capacity: f.capacity}
+	*f = pendingFetch{req: f.req, resp: f.resp, spans: f.spans, idle: f.idle[:0], cuts: f.cuts,
+		abortedTxns: f.abortedTxns, capacity: f.capacity}
 	pendingFetches.Put(f)
 }
 
@@ -145,19 +150,15 @@ func checkFetch(s *Server, req *wire.FetchRequest) wire.ErrorCode {
 // execute resolves the fetch session, applies the quota and polls.
 func (f *pendingFetch) execute(ctx context.Context) error {
 	var code wire.ErrorCode
-	var set fetchSet
 	if f.req.SessionEpoch > 0 {
 		if err := f.memory.resize(ctx, f.memory.bytes+f.s.sessions.size(f.id.Principal, f.req.SessionID)*elementBytes); err != nil {
 			return err
 		}
 		f.memory.stallsAfter(memory.StallTime)
 	}
-	if f.fetchSession, set, code = f.s.sessions.begin(f.id.Principal, &f.req, f.version >= 13, time.Now()); code != wire.CodeNone {
+	if f.fetchSession, code = f.s.sessions.begin(f.id.Principal, &f.req, f.version >= 13, time.Now()); code != wire.CodeNone {
 		f.resp.ErrorCode, f.resp.Topics = code, f.resp.Topics[:0]
 		return nil
-	}
-	if f.fetchSession != nil {
-		f.set = set
 	}
 	f.maxBytes = max(min(int(f.req.MaxBytes), f.s.Limits.FetchBytes, f.s.Quotas.MaxFetchBytes(f.id.User(), f.client)), 0)
 	debt := f.debt(quota.Fetch)
@@ -171,7 +172,7 @@ func (f *pendingFetch) execute(ctx context.Context) error {
 	case debt > 0:
 		return nil
 	case f.fetchSession != nil:
-		f.s.sessions.finish(f.fetchSession, &f.resp)
+		f.fetchSession.finish(f.req.SessionEpoch, &f.resp, f.idle)
 	case f.req.SessionEpoch == 0:
 		f.fetchSession = f.s.sessions.create(f.id.Principal, &f.req, &f.resp, f.version >= 13, time.Now())
 	}
@@ -250,7 +251,12 @@ func (f *pendingFetch) minBytes() int { return min(int(f.req.MinBytes), f.maxByt
 // read fills the response with the currently committed records. It reports whether the response repeats an error that
 // the client has seen.
 func (f *pendingFetch) read() (repeat bool) {
+	if f.fetchSession != nil {
+		f.set = f.fetchSession.fetchSet(f.req.SessionEpoch, f.began, f.aclVersion)
+	}
 	f.spans.drop()
+	clear(f.idle)
+	f.idle = f.idle[:0]
 	f.resetResponse(wire.CodeNone)
 	f.ahead, f.listed, f.remote = false, 0, remoteReads{reserved: f.remote.reserved}
 	for i := range f.set.topics {
@@ -261,6 +267,7 @@ func (f *pendingFetch) read() (repeat bool) {
 			var span engine.Span
 			var from *partition.Partition
 			err := denied
+			f.idle = append(f.idle, caughtUp{})
 			if err == nil {
 				span, from, err = f.readPartition(t, &t.Partitions[j], out)
 			}
@@ -273,7 +280,7 @@ func (f *pendingFetch) read() (repeat bool) {
 			f.spans.add(span, from)
 		}
 	}
-	f.noWait = f.noWait || len(f.spans.all) == 0
+	f.noWait = f.noWait || len(f.spans.all) == 0 && !f.set.hasIdle
 	return repeat
 }
 
@@ -333,14 +340,14 @@ func setFetchError(s *Server, t *wire.FetchRequestTopic, out *wire.FetchResponse
 // A read_committed consumer reads up to the last stable offset, and gets the list of aborted transactions (KIP-98).
 func (f *pendingFetch) readPartition(t *wire.FetchRequestTopic, in *wire.FetchRequestPartition,
 	out *wire.FetchResponsePartition) (engine.Span, *partition.Partition, error) {
-	topic, p, err := f.partition(t, in.PartitionIndex)
+	topic, p, role, err := f.partition(t, in.PartitionIndex)
 	if err != nil {
 		return engine.Span{}, nil, err
 	}
 	if err := p.Err(); err != nil {
 		return engine.Span{}, nil, err
 	}
-	if err := p.Role().CheckEpoch(batch.Epoch(max(in.CurrentLeaderEpoch, -1))); err != nil {
+	if err := role.CheckEpoch(batch.Epoch(max(in.CurrentLeaderEpoch, -1))); err != nil {
 		return engine.Span{}, nil, err
 	}
 	high, stable := p.Ends()
@@ -357,6 +364,13 @@ func (f *pendingFetch) readPartition(t *wire.FetchRequestTopic, in *wire.FetchRe
 	}
 	if id := f.preferredReplica(p, from, high); id != meta.NoBroker {
 		f.noWait, out.PreferredReadReplica = true, id
+		return engine.Span{}, nil, nil
+	}
+	if from == high && out.LogStartOffset <= int64(from) {
+		f.idle[len(f.idle)-1] = caughtUp{p, role}
+		if f.req.IsolationLevel == readCommitted && from == upper {
+			listAborted(nil, out)
+		}
 		return engine.Span{}, nil, nil
 	}
 	if from > upper && (from <= high || !p.Role().Leads()) {
@@ -445,16 +459,21 @@ func listAborted(all []engine.AbortedTxn, out *wire.FetchResponsePartition) {
 	}
 }
 
-func (f *pendingFetch) partition(t *wire.FetchRequestTopic, i int32) (*topics.Topic, *partition.Partition, error) {
+// partition returns a partition, and the role in which it may serve the consumer.
+func (f *pendingFetch) partition(t *wire.FetchRequestTopic, i int32) (*topics.Topic, *partition.Partition, *partition.Role, error) {
 	topic, err := f.s.metadata.topic(t.Name, t.TopicID, f.version >= 13)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	p, err := topic.Partition(i)
-	if err == nil && !p.Role().Leads() && !f.canServeAsFollower(p) {
-		return nil, nil, partition.ErrNotLeader
+	if err != nil {
+		return nil, nil, nil, err
 	}
-	return topic, p, err
+	role := p.Role()
+	if !role.Leads() && !f.canServeAsFollower(p) {
+		return nil, nil, nil, partition.ErrNotLeader
+	}
+	return topic, p, role, nil
 }
 
 // wait waits until a partition has new records. more is false on timeout or shutdown.
@@ -463,7 +482,11 @@ func (f *pendingFetch) wait(ctx context.Context, left time.Duration) (more bool,
 	if !f.park() {
 		return true, nil // a partition changed meanwhile
 	}
-	return f.session.waiter.wait(ctx, left, f.s.Draining)
+	var idleChanged <-chan struct{}
+	if f.fetchSession != nil {
+		idleChanged = f.fetchSession.reader.C
+	}
+	return f.session.waiter.wait(ctx, left, idleChanged, f.s.Draining)
 }
 
 // park registers for each partition's high watermark to advance. It returns false if one already has.
@@ -474,7 +497,7 @@ func (f *pendingFetch) park() bool {
 			if f.resp.Topics[i].Partitions[j].ErrorCode != wire.CodeNone {
 				continue // an error that the client has seen
 			}
-			_, p, err := f.partition(t, t.Partitions[j].PartitionIndex)
+			_, p, _, err := f.partition(t, t.Partitions[j].PartitionIndex)
 			if err != nil || !f.session.waiter.watch(p, batch.Offset(f.resp.Topics[i].Partitions[j].HighWatermark)) {
 				return false
 			}
@@ -508,8 +531,8 @@ func (x *fetchWaiter) watch(p *partition.Partition, high batch.Offset) bool {
 	return true
 }
 
-// wait waits until a watched partition has new records. more is false on timeout or shutdown.
-func (x *fetchWaiter) wait(ctx context.Context, left time.Duration, draining <-chan struct{}) (more bool, err error) {
+// wait waits until a watched partition has new records, or other is signaled. more is false on timeout or shutdown.
+func (x *fetchWaiter) wait(ctx context.Context, left time.Duration, other, draining <-chan struct{}) (more bool, err error) {
 	var woken chan struct{} // nil if no partition is watched
 	if len(x.watched) > 0 {
 		woken = x.reader.C
@@ -522,6 +545,8 @@ func (x *fetchWaiter) wait(ctx context.Context, left time.Duration, draining <-c
 	defer x.timer.Stop()
 	select {
 	case <-woken:
+		return true, nil
+	case <-other:
 		return true, nil
 	case <-x.timer.C:
 		return false, nil
