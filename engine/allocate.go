@@ -288,7 +288,7 @@ func (x *checkpointState) retire(seg *segment.Segment) {
 		}
 	}
 	warn(seg.Retire(func(f disk.File) {
-		if !l.e.tasks.do(func() { warn(l.dir.Sweep(seg.Base, f)) }) {
+		if !l.e.deletions.do(func() { warn(l.dir.Sweep(seg.Base, f, l.e.paceDeletion)) }) {
 			warn(errors.Join(errQueueClosed, f.Close()))
 		}
 	}))

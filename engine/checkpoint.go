@@ -11,7 +11,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/logdir"
-	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/engine/internal/pace"
 )
 
 // checkpoints syncs segments and records that, so that commit-log files can be recycled. All callers that are waiting
@@ -21,6 +21,8 @@ type checkpoints struct {
 	runs *coalescer
 	due  atomic.Bool   // something changed since the last checkpoint
 	wake chan struct{} // requests a checkpoint
+
+	awaited atomic.Int32 // calls of await in progress; their checkpoint is urgent
 }
 
 func newCheckpoints(e *Engine) *checkpoints {
@@ -30,6 +32,8 @@ func newCheckpoints(e *Engine) *checkpoints {
 // await waits for a checkpoint of the current state. The caller must hold no mutex, and neither the write-back lock nor
 // the snapshot lock. Errors: ErrFull, ErrResourceExhausted, ErrFailed, ErrClosed.
 func (c *checkpoints) await() error {
+	c.awaited.Add(1)
+	defer c.awaited.Add(-1)
 	err := c.runs.do(c.write)
 	if fault.Transient(err) {
 		c.request() // retry in the background
@@ -118,7 +122,14 @@ func (c *checkpoints) take(clean bool) error {
 	e.count.lastCheckpoint.Store(time.Now().UnixNano())
 	e.committer.Recycle(&p)
 	for _, d := range work {
-		if err := d.finish(); err != nil {
+		d.deleteObsolete()
+	}
+	for _, d := range work {
+		if d.snapshot == nil {
+			continue
+		}
+		c.pace(int64(len(d.snapshot)) + syncBytes)
+		if err := d.log.ckpt.writeSnapshot(d.snapshot); err != nil {
 			return err
 		}
 	}
@@ -128,29 +139,21 @@ func (c *checkpoints) take(clean bool) error {
 // sync makes durable everything that the checkpoint will record. A failed sync fails the volume. It also returns errors
 // from opening a directory.
 func (c *checkpoints) sync(work []checkpointWork) error {
-	var all []*segment.Segment
-	var ranges []dirtyRange
+	var dirty []*logSegment
 	for _, d := range work {
-		for _, x := range d.dirty {
-			all, ranges = append(all, x.segment.seg), append(ranges, x)
-		}
+		dirty = append(dirty, d.dirty...)
 	}
-	began := c.e.committer.Durable()
-	err := writeBack(ranges, func() int64 { return int64(c.e.committer.Durable() - began) })
-	if err == nil {
-		err = segment.SyncAll(c.e.o.FS, all)
-	} else {
-		segment.ReleaseAll(all)
-	}
-	if err != nil {
+	err := c.syncSegments(dirty)
+	if release(dirty); err != nil {
 		return c.e.vol.Fail(err)
 	}
 	for _, d := range work {
+		if !d.dirDirty { // a start snapshot implies it
+			continue
+		}
+		c.pace(int64(len(d.startSnapshot)) + syncBytes)
 		if err := d.writeStartSnapshot(); err != nil {
 			return err
-		}
-		if !d.dirDirty {
-			continue
 		}
 		if err := d.log.dir.Sync(); err != nil && !errors.Is(err, fs.ErrNotExist) { // dropped meanwhile
 			return err
@@ -159,45 +162,28 @@ func (c *checkpoints) sync(work []checkpointWork) error {
 	return nil
 }
 
-// writeBackPiece is how many bytes a checkpoint writes back at once. Syncing everything together is a burst of hundreds
-// of MiB that delays a commit-log flush by 60 to 110 ms; one piece delays it by 0.25 ms.
-const writeBackPiece = 256 << 10
-
-// maxWriteBackWindow is the most bytes that a checkpoint has in flight.
-const maxWriteBackWindow = 16 << 20
-
-// writeBackWindow returns how many bytes a checkpoint should have in flight, given what the commit log has taken and what
-// the checkpoint has written since it began. It must be faster than the log by half, and the window is its lag behind
-// that pace. More would only delay the log's flushes.
-func writeBackWindow(logged, written int64) int64 {
-	return min(max(logged*3/2-written, writeBackPiece), maxWriteBackWindow)
-}
-
-// writeBack writes the ranges to disk one piece at a time, so that little is left for their sync. While it waits for one
-// piece, a window of the following ones is in flight.
-func writeBack(ranges []dirtyRange, logged func() int64) error {
-	type piece struct {
-		file   disk.File
-		off, n int64
-	}
-	var pieces []piece
-	for _, x := range ranges {
-		for lo := x.lo &^ (disk.PageSize - 1); lo < x.hi; lo += writeBackPiece {
-			pieces = append(pieces, piece{x.segment.seg.File(), lo, min(writeBackPiece, x.hi-lo)})
-		}
-	}
-	var written, inFlight int64
-	started := 0
-	for _, p := range pieces {
-		for limit := writeBackWindow(logged(), written); started < len(pieces) && inFlight < limit; started++ {
-			next := pieces[started]
-			disk.StartWriteBack(next.file, next.off, next.n)
-			inFlight += next.n
-		}
-		if err := disk.WriteBack(p.file, p.off, p.n); err != nil {
+// syncSegments syncs whole files, a few at a time, so that no sync has much to write. Syncing a range would need no
+// write-back beforehand, but POSIX does not say that it covers the file's size and extents.
+func (c *checkpoints) syncSegments(dirty []*logSegment) error {
+	var files []disk.File
+	var bytes int64
+	for i, p := range dirty {
+		left, err := p.catchUp(func(n int) error { c.pace(int64(n)); return nil })
+		if err != nil {
 			return err
 		}
-		written, inFlight = written+p.n, inFlight-p.n
+		files, bytes = append(files, p.seg.File()), bytes+left+syncBytes
+		if bytes < c.e.pieceBytes() && i < len(dirty)-1 {
+			continue
+		}
+		c.pace(bytes)
+		if err := disk.SyncAll(c.e.o.FS, files); err != nil {
+			return err
+		}
+		files, bytes = files[:0], 0
 	}
 	return nil
 }
+
+// pace waits for the checkpoint's turn. Once the engine stops, the checkpoint finishes at full speed.
+func (c *checkpoints) pace(n int64) { c.e.pacer.Wait(pace.WriteBack, n, nil) }

@@ -43,18 +43,12 @@ type checkpointState struct {
 // checkpointWork is what a checkpoint must do for one log before and after the checkpoint file is written.
 type checkpointWork struct {
 	log           *Log
-	dirty         []dirtyRange       // sync before; acquired
+	dirty         []*logSegment      // sync before; acquired
 	dirDirty      bool               // sync the directory before
 	obsolete      []*segment.Segment // delete after
 	startSnapshot []byte             // write before; nil if the existing one is valid
 	snapshot      []byte             // write after, if not nil
 	since         int64              // bytes written since the previous snapshot
-}
-
-// dirtyRange is a segment and its unsynced byte range.
-type dirtyRange struct {
-	segment *logSegment
-	lo, hi  int64
 }
 
 // capture returns the log's entry for a checkpoint, and the work needed to make that entry durable.
@@ -88,8 +82,7 @@ func (x *checkpointState) capture(clean bool) (s commit.LogState, d checkpointWo
 		}
 		if p.dirty {
 			p.seg.Acquire()
-			d.dirty = append(d.dirty, dirtyRange{p, p.clean, p.seg.Size()})
-			p.dirty, p.clean = false, p.seg.Size()
+			d.dirty, p.dirty = append(d.dirty, p), false
 		}
 	}
 	return s, d
@@ -105,27 +98,27 @@ func (d *checkpointWork) requeue() {
 	if d.snapshot != nil {
 		l.ckpt.sinceSnapshot += d.since
 	}
-	for _, x := range d.dirty {
-		x.segment.dirty, x.segment.clean = true, min(x.segment.clean, x.lo)
+	for _, p := range d.dirty {
+		p.dirty = true
 	}
 }
 
-// finish does the work that had to wait until the checkpoint was durable.
-func (d *checkpointWork) finish() error {
+// deleteObsolete starts to delete the segments that the checkpoint, which must be durable, no longer refers to.
+func (d *checkpointWork) deleteObsolete() {
 	l := d.log
-	if len(d.obsolete) > 0 {
-		l.mu.Lock()
-		open := len(l.segments.list) > 0
-		if open {
-			l.ckpt.deletable = append(l.ckpt.deletable, d.obsolete...)
-			l.tasks.requestLocked(taskDelete)
-		}
-		l.mu.Unlock()
-		if !open { // dropped meanwhile; the files are deleted with the directory
-			segment.ReleaseAll(d.obsolete)
-		}
+	if len(d.obsolete) == 0 {
+		return
 	}
-	return l.ckpt.writeSnapshot(d.snapshot)
+	l.mu.Lock()
+	open := len(l.segments.list) > 0
+	if open {
+		l.ckpt.deletable = append(l.ckpt.deletable, d.obsolete...)
+		l.tasks.requestLocked(taskDelete)
+	}
+	l.mu.Unlock()
+	if !open { // dropped meanwhile; the files are deleted with the directory
+		segment.ReleaseAll(d.obsolete)
+	}
 }
 
 // startSnapshot encodes the producer state below the first segment. Producers may retry batches from deleted segments,

@@ -7,6 +7,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/compact"
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/lock"
+	"github.com/streambus/streambus/engine/internal/pace"
 )
 
 // CleanerOptions configure compaction. Values below 1 act as 1.
@@ -22,6 +23,7 @@ type CleanerOptions struct {
 func (e *Engine) SetCleaner(o CleanerOptions) {
 	o.Threads, o.BytesPerSecond = max(o.Threads, 1), max(o.BytesPerSecond, 1)
 	e.cleaners.options.Store(&o)
+	e.pacer.SetLimit(pace.Compaction, o.BytesPerSecond)
 	e.maintenance.signal()
 }
 
@@ -85,23 +87,4 @@ func (x *pendingTasks) clean(c *compaction) {
 	defer now.unlock()
 	now.reportCompaction(now.compact(c))
 	now.seal() // the segments that compaction wrote
-}
-
-// roundRate returns the rate of one running round.
-func (c *cleaners) roundRate() (bytesPerSecond int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return max(c.options.Load().BytesPerSecond/int64(max(c.queue.Running(), 1)), 1)
-}
-
-// throttle is limiter for compaction. It waits a second at a time, so that it follows changes of the rate.
-func (x maintenanceLock) throttle(n int) error {
-	for left := int64(n); left > 0; {
-		rate := x.l.e.cleaners.roundRate()
-		if err := x.limiter(rate)(int(min(left, rate))); err != nil {
-			return err
-		}
-		left -= rate
-	}
-	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/pace"
 )
 
 // dirtyLog returns a log with a round due, of n records of 200 bytes with this many keys.
@@ -67,8 +68,9 @@ func TestCleanerThreadsAndFullMap(t *testing.T) {
 		for i := range 3 {
 			logs = append(logs, dirtyLog(t, e, fmt.Sprint("t-", i), 200, 200))
 		}
-		if rate := e.cleaners.roundRate(); rate != 100_000/3 {
-			t.Errorf("each round gets %d bytes per second", rate)
+		time.Sleep(500 * time.Millisecond)
+		if n := e.Stats().Background[pace.Compaction].Bytes; n < 30_000 || n > 60_000 {
+			t.Errorf("three rounds have had %d bytes in half a second", n)
 		}
 		time.Sleep(time.Minute)
 		for _, l := range logs {

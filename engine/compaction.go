@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/compact"
+	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/engine/internal/segment"
 	"github.com/streambus/streambus/engine/internal/txn"
 )
@@ -215,7 +216,7 @@ func (x maintenanceLock) mapKeys(c *compaction, list []*logSegment, plan compact
 			continue
 		}
 		more := true
-		err := c.batches(p, x.throttle, func(b batch.Batch) (bool, error) {
+		err := c.batches(p, x.limiter(pace.Compaction), func(b batch.Batch) (bool, error) {
 			var err error
 			if more, err = c.cleaner.Map(b); errors.Is(err, compact.ErrUnreadable) {
 				err = nil // the batch is kept unchanged
@@ -340,7 +341,7 @@ func (x maintenanceLock) writeCleaned(c *compaction, group []*logSegment) (w cle
 		if len(c.out) == 0 {
 			return nil
 		}
-		if err := x.throttle(len(c.out)); err != nil {
+		if err := x.limiter(pace.Compaction)(len(c.out)); err != nil {
 			return err
 		}
 		if err := l.e.vol.CheckSpace(int64(len(c.out)), l.opts().reclaimUse()); err != nil { // only what is kept must fit
@@ -357,7 +358,7 @@ func (x maintenanceLock) writeCleaned(c *compaction, group []*logSegment) (w cle
 		if err != nil {
 			break
 		}
-		err = x.checkCorrupt(p, c.batches(p, x.throttle, func(b batch.Batch) (bool, error) {
+		err = x.checkCorrupt(p, c.batches(p, x.limiter(pace.Compaction), func(b batch.Batch) (bool, error) {
 			out, st, err := c.cleaner.Clean(c.out, b)
 			if errors.Is(err, compact.ErrUnreadable) {
 				err = nil // the batch was copied unchanged
@@ -426,7 +427,7 @@ func (x maintenanceLock) openCleaned(group []*logSegment, w *cleaned) (*logSegme
 	if err != nil {
 		return nil, err
 	}
-	p, limit := newLogSegment(l, fresh), x.limiter(noLimit)
+	p, limit := newLogSegment(l, fresh), x.limiter(pace.Seal)
 	for _, end := range w.pieces {
 		if err = limit(0); err == nil {
 			_, err = fresh.Scan(end, p.noteLast)

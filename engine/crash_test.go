@@ -157,7 +157,7 @@ func otherOptions(rng *rand.Rand, fs disk.FS) Options {
 	o.CommitInitialBytes = o.CommitFileBytes
 	o.CommitFileBytes <<= rng.IntN(2)
 	o.CommitFiles = 2 + rng.IntN(3)
-	o.IO = []string{"auto", "auto", "sync"}[rng.IntN(3)]
+	o.IO = []string{"auto", "auto", "buffered"}[rng.IntN(3)]
 	o.WriteOnceBytes = []int64{1, 2500, 2500, -1}[rng.IntN(4)]
 	return o
 }

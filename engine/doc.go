@@ -29,7 +29,7 @@
 //
 // The checkpoint goroutine writes pending batches, syncs the segments written since the last checkpoint, writes the
 // checkpoint and recycles commit-log files. Other goroutines seal rolled segments and compact logs, apply retention,
-// scrub, and read ahead.
+// scrub, write dirty pages back (writeback.go), and read ahead. One pacer (internal/pace) spreads their I/O over time.
 //
 // A log's batches in a group are its portion. A large portion is placed (place.go): written once, straight to its
 // segment, by direct I/O if available. The frame holds only its batch headers. Every other batch is in the frame.

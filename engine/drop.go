@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/segment"
 )
 
 // drop is a log that is being deleted:
@@ -27,6 +28,8 @@ type drop struct {
 	idle  bool       // all work in the directory has ended
 	moved string     // the directory's path once it is renamed; owned by drops.move
 	keep  string     // where the directory goes instead of being removed, or ""
+
+	segments []*segment.Segment // that the log had, if it was open; released
 }
 
 // Drop durably deletes a log and its data. Existing Spans stay readable until released, and queued batches are still
@@ -65,10 +68,16 @@ func (e *Engine) drop(name, keep string) error {
 	case <-e.vol.Failed():
 		return e.Err()
 	}
+	var segments []*segment.Segment
 	if l != nil {
 		l.locks.revoke()
+		l.mu.Lock()
+		for _, p := range l.segments.list {
+			segments = append(segments, p.seg)
+		}
+		l.mu.Unlock()
 	}
-	e.catalog.remove(s)
+	e.catalog.remove(s, segments)
 	if l != nil { // first, because syncing the directory may need these descriptors
 		err = l.close()
 	}
@@ -105,14 +114,14 @@ func (c *catalog) beginDrop(name, keep string, committer *commit.Committer) (s c
 }
 
 // remove deletes a log from the catalog, once all work in its directory has ended.
-func (c *catalog) remove(s commit.LogState) {
+func (c *catalog) remove(s commit.LogState, segments []*segment.Segment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.known, s.ID)
 	delete(c.ids, s.Name)
 	delete(c.corrupt, s.ID)
 	delete(c.logs, s.Name)
-	c.drops[s.ID].idle = true
+	c.drops[s.ID].idle, c.drops[s.ID].segments = true, segments
 }
 
 // revoke waits for all work in a stopped log's directory to end, and prevents more. Work by path name could otherwise
@@ -133,8 +142,8 @@ func (x *opLocks) revoke() {
 
 // drops finishes the deletion of dropped logs.
 type drops struct {
-	e                *Engine
-	moving, sweeping *coalescer
+	e      *Engine
+	moving *coalescer
 }
 
 // finish renames the idle directories of dropped logs and starts deleting their files. It may be retried after an
@@ -147,7 +156,6 @@ func (x *drops) move() error {
 	if len(idle) == 0 {
 		return nil
 	}
-	var gone []logdir.Dir
 	var dirs []string // that have gained an entry
 	for id, d := range idle {
 		if d.moved == "" {
@@ -161,9 +169,7 @@ func (x *drops) move() error {
 			}
 			d.moved = to
 		}
-		if d.keep == "" {
-			gone = append(gone, logdir.Dir{FS: e.o.FS, Path: d.moved})
-		} else {
+		if d.keep != "" {
 			dirs = append(dirs, path.Dir(d.keep))
 		}
 	}
@@ -177,7 +183,11 @@ func (x *drops) move() error {
 		delete(e.catalog.drops, id)
 	}
 	e.catalog.mu.Unlock()
-	e.drops.sweep(gone)
+	for _, d := range idle {
+		if d.keep == "" {
+			x.sweep(logdir.Dir{FS: e.o.FS, Path: d.moved}, d.segments)
+		}
+	}
 	return nil
 }
 
@@ -201,25 +211,27 @@ func (x *drops) vacate(name string) error {
 	return nil
 }
 
-// sweep deletes the directories of dropped logs in the background, one at a time, because deletions delay every sync on
-// the disk. The next Open deletes whatever remains at Close.
-func (x *drops) sweep(dirs []logdir.Dir) {
+// sweep deletes a dropped log's directory in the background. It first shrinks those of the given segments that have no
+// reader left, because freeing a large file at once delays every flush. The next Open deletes whatever remains at Close.
+func (x *drops) sweep(dir logdir.Dir, segments []*segment.Segment) {
 	e := x.e
-	if len(dirs) == 0 {
-		return
+	stopped := func() bool {
+		select {
+		case <-e.vol.Stopped():
+			return true
+		default:
+			return false
+		}
 	}
-	e.wg.Go(func() {
-		_ = x.sweeping.exclusive(func() error {
-			for _, f := range dirs {
-				select {
-				case <-e.vol.Stopped():
-					return nil
-				default:
-					x.delete(f)
-				}
+	e.deletions.do(func() {
+		for _, seg := range segments {
+			if seg.Released() && !stopped() {
+				_ = segment.Shrink(dir.FS, dir.File(seg.Base), e.paceDeletion) // delete reports what it cannot remove
 			}
-			return nil
-		})
+		}
+		if !stopped() {
+			x.delete(dir)
+		}
 	})
 }
 

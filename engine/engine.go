@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/engine/internal/segment"
 	"github.com/streambus/streambus/engine/internal/tail"
 	"github.com/streambus/streambus/engine/internal/volume"
@@ -49,10 +50,14 @@ type Engine struct {
 	scrubber    scrubber
 	cleaners    cleaners
 
+	pacer        *pace.Pacer
+	urgency      urgency
 	checkpoints  *checkpoints
 	watermarks   watermarks
 	tasks        *workQueue                 // short background tasks
 	maintenance  *workQueue                 // logs that may have segments to seal or compact
+	writeBack    *workQueue                 // pieces of segments to write back
+	deletions    *workQueue                 // files and directories to delete
 	segmentLimit atomic.Pointer[func() int] // see SetSegmentLimit
 	newLogLimit  atomic.Pointer[func() int] // see SetNewLogLimit
 	count        counters                   // for Stats
@@ -98,16 +103,18 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 	e := &Engine{
 		o: o, lock: lock, ring: ring, io: how, tasks: newWorkQueue(), maintenance: newWorkQueue(),
 		names: newNameLocks(), dirSync: newCoalescer(), corruptionFound: make(chan struct{}, 1),
-		cachesUsed: make(chan struct{}, 1),
+		cachesUsed: make(chan struct{}, 1), writeBack: newWorkQueue(), deletions: newWorkQueue(),
 	}
 	e.readAhead.wake, e.readAhead.yields = make(chan struct{}, 1), runtime.GOMAXPROCS(0) < spareCores
-	e.drops = drops{e, newCoalescer(), newCoalescer()}
+	e.drops = drops{e, newCoalescer()}
 	e.housekeeper.e, e.housekeeper.lastExpiry, e.scrubber.e = e, -expiryInterval, e
 	e.checkpoints, e.watermarks.e = newCheckpoints(e), e
 	e.vol = volume.New(volume.Options{
 		FS: o.FS, Dir: o.Dir, Reserve: o.ReserveBytes, Retry: o.retryBackoff, Now: o.Now, Logger: o.Logger,
 		Filled: e.checkpoints.request, // a checkpoint deletes the segments that retention has expired
 	})
+	e.urgency.e, e.pacer = e, pace.New(e.urgency.of, e.vol.Stopped())
+	e.pacer.SetLimit(pace.Scrub, o.ScrubBytesPerSecond)
 	e.SetProducerExpiration(o.ProducerExpiration)
 	e.SetCleaner(CleanerOptions{MapBytes: o.CleanerBytes, BytesPerSecond: o.CleanBytesPerSecond})
 	if err := e.start(ctx); err != nil {
@@ -138,7 +145,7 @@ func (e *Engine) start(ctx context.Context) error {
 		FS: e.o.FS, Dir: path.Join(e.o.Dir, logdir.CommitDir), FileBytes: e.o.CommitFileBytes, Files: e.o.CommitFiles,
 		InitialBytes: e.o.CommitInitialBytes,
 		GroupBytes:   e.o.GroupBytes, QueueBytes: e.o.QueueBytes, Placing: e.o.WriteOnceBytes >= 0, Target: &publisher{e: e},
-		Direct: e.direct.Load(), DirectRefused: e.disableDirect, Claim: e.claimCommitFile,
+		Direct: e.direct.Load(), DirectRefused: e.disableDirect, Claim: e.claimCommitFile, Pacer: e.pacer,
 	}, r.End)
 	if err != nil {
 		e.closeCaches()
@@ -158,13 +165,17 @@ func (e *Engine) start(ctx context.Context) error {
 	e.wg.Go(e.checkpoints.run)
 	e.wg.Go(e.watermarks.run)
 	e.wg.Go(func() { e.tasks.run(e.vol.Stopped()) })
+	e.wg.Go(func() { e.writeBack.run(e.vol.Stopped()) })
+	e.wg.Go(func() { e.deletions.run(e.vol.Stopped()) })
 	e.wg.Go(e.housekeeper.run)
 	e.wg.Go(e.housekeeper.runMaintenance)
 	e.wg.Go(e.scrubber.run)
 	e.wg.Go(e.trimCaches)
 	e.wg.Go(e.notifyFailure)
 	e.wg.Go(e.vol.WatchShortages)
-	e.drops.sweep(r.Remains)
+	for _, dir := range r.Remains {
+		e.drops.sweep(dir, nil)
+	}
 	return nil
 }
 
@@ -292,7 +303,7 @@ func (e *Engine) Close() error {
 	if err == nil {
 		err = cmp.Or(e.checkpoints.writeFinal(), e.watermarks.write())
 		e.tasks.drain()
-		e.wg.Wait() // for the directories of dropped logs
+		e.deletions.drain()
 		if failed := e.Err(); errors.Is(failed, ErrFailed) {
 			err = failed
 		}
@@ -303,6 +314,9 @@ func (e *Engine) Close() error {
 		err = nil
 	}
 	e.tasks.close()
+	e.writeBack.close()
+	e.deletions.close()
+	e.deletions.drain() // it holds files open
 	for _, l := range logs {
 		if err == nil {
 			err = l.segments.releaseUnused()

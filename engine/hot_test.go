@@ -3,7 +3,6 @@ package engine
 import (
 	"fmt"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -80,89 +79,6 @@ func TestTailIsReadWithoutSystemCalls(t *testing.T) {
 		t.Errorf("a span that is held outlives the engine: %d bytes, %v", len(b), err)
 	}
 	s.Release()
-}
-
-// A checkpoint writes back new data in pieces before it syncs the file.
-func TestCheckpointsWriteBackInPieces(t *testing.T) {
-	var mu sync.Mutex
-	end, synced := int64(0), int64(0)
-	o := smallOptions(noteWriteBack{disk.NewMem(), func(off, n int64) {
-		mu.Lock()
-		defer mu.Unlock()
-		if n == 0 {
-			synced = end
-		} else if off != end&^(disk.PageSize-1) || n > writeBackPiece {
-			t.Errorf("%d bytes at %d, after %d", n, off, end)
-		} else {
-			end = off + n
-		}
-	}}, "/d")
-	o.CommitFileBytes = 4 << 20
-	e := mustOpen(t, o)
-	w := newWatcher()
-	l := mustLog(t, e, "t-0", LogOptions{Observer: w})
-	appendAll(t, l, w, makeBatch("first", 1, 0))
-	if err := l.Trim(1); err != nil { // begins a segment that the disk made, and notes
-		t.Fatal(err)
-	}
-	size := 0
-	for range 2 {
-		for range 20 {
-			b := makeBatch(strings.Repeat("x", 50_001), 1, 0)
-			size += len(b)
-			appendAll(t, l, w, b)
-		}
-		if err := e.checkpoints.await(); err != nil {
-			t.Fatal(err)
-		}
-		mu.Lock()
-		if synced != int64(size) {
-			t.Errorf("the file was synced when %d bytes of %d had been brought to the disk", synced, size)
-		}
-		mu.Unlock()
-	}
-}
-
-func TestWriteBackWidensOnlyWhileItLags(t *testing.T) {
-	for _, c := range []struct{ logged, written, want int64 }{
-		{0, 0, writeBackPiece},
-		{100 << 20, 200 << 20, writeBackPiece},
-		{100 << 20, 146 << 20, 4 << 20},
-		{100 << 20, 100 << 20, maxWriteBackWindow},
-	} {
-		if got := writeBackWindow(c.logged, c.written); got != c.want {
-			t.Errorf("%+v: a window of %d bytes", c, got)
-		}
-	}
-}
-
-// noteWriteBack is a disk that reports each write-back request, and a sync as n = 0.
-type noteWriteBack struct {
-	disk.FS
-	note func(off, n int64)
-}
-
-type noteWriteBackFile struct {
-	disk.File
-	note func(off, n int64)
-}
-
-func (d noteWriteBack) Create(name string) (disk.File, error) {
-	f, err := d.FS.Create(name)
-	if err != nil || !strings.HasSuffix(name, ".log") || strings.Contains(name, ".new/") {
-		return f, err
-	}
-	return noteWriteBackFile{f, d.note}, err
-}
-
-func (f noteWriteBackFile) WriteBack(off, n int64) error {
-	f.note(off, n)
-	return nil
-}
-
-func (f noteWriteBackFile) Sync() error {
-	f.note(0, 0)
-	return f.File.Sync()
 }
 
 // A read returns everything that is flushed and fits, even if the segment holds only the first part so far. That holds

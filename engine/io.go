@@ -36,7 +36,7 @@ func (p ioPath) writes(once bool) string {
 		return "buffered, all batches are written twice, as configured"
 	case p.noDirect == nil:
 		return "direct I/O, large batches are written once"
-	case p.noDirect == errNoRing:
+	case p.noDirect == errBuffered:
 		return "buffered, large batches are written once"
 	}
 	return "buffered (no direct I/O: " + p.noDirect.Error() + "), large batches are written once"
@@ -54,8 +54,8 @@ const ringDescription = "io_uring"
 
 func syscallDescription(why error) string { return "system calls (no io_uring: " + why.Error() + ")" }
 
-// errNoRing is why the system call backend avoids direct I/O: a group's writes would run sequentially.
-var errNoRing = errors.New("no io_uring")
+// errBuffered is why Options.IO = buffered has no direct I/O.
+var errBuffered = errors.New("as configured")
 
 // openIO chooses the backend and wraps it with the failpoints. ring is never nil.
 func openIO(o *Options) (ring io.Closer, how ioPath, err error) {
@@ -67,14 +67,14 @@ func openIO(o *Options) (ring io.Closer, how ioPath, err error) {
 }
 
 func chooseIO(o *Options) (ring io.Closer, how ioPath, err error) {
-	if o.IO == "sync" {
-		how.noDirect = errNoRing
+	if o.IO == "buffered" {
+		how.noDirect = errBuffered
 	}
 	switch {
 	case o.FS != nil:
 		how.backEnd = "custom file system"
 		return nopCloser{}, how, nil
-	case o.IO == "sync":
+	case o.IO == "sync", o.IO == "buffered":
 		o.FS, how.backEnd = disk.OS{}, "system calls, as configured"
 		return nopCloser{}, how, nil
 	}
@@ -88,7 +88,7 @@ func chooseIO(o *Options) (ring io.Closer, how ioPath, err error) {
 		return nil, how, fmt.Errorf("io_uring was requested but is unavailable: %w; `auto` falls back to system calls", err)
 	}
 	o.FS = disk.OS{}
-	return nopCloser{}, ioPath{backEnd: syscallDescription(err), noDirect: errNoRing}, nil
+	return nopCloser{}, ioPath{backEnd: syscallDescription(err)}, nil
 }
 
 // probeDirect finds out whether placed batches can bypass the page cache.

@@ -252,7 +252,7 @@ func (x *loader) segment(base batch.Offset, last bool) (next batch.Offset, err e
 		x.l.ckpt.sinceSnapshot += size - p.seg.Size() // likewise
 		next, err = x.scan(p, size)
 	}
-	p.clean = size
+	p.writtenBack = size
 	if size > 0 {
 		p.initAge()
 	}

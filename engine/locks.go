@@ -3,12 +3,11 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
-	"time"
 
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/fault"
+	"github.com/streambus/streambus/engine/internal/pace"
 )
 
 // Work that takes too long for the log's mutex holds an operation lock (internal/core), represented by a value of type
@@ -165,31 +164,24 @@ type maintenanceLock struct{ l *Log }
 // errInterrupted ends maintenance when the exclusive lock is requested. Maintenance resumes afterwards.
 var errInterrupted = errors.New("maintenance interrupted")
 
-// noLimit is the unlimited rate for limiter.
-const noLimit = math.MaxInt64
-
-// limiter returns a rate limiter for long work. It fails when the engine or the log is closed, or the exclusive lock is
+// limiter paces long work as the given task. It fails when the engine or the log is closed, or the exclusive lock is
 // requested, because those wait for the work to end.
-func (c maintenanceLock) limiter(bytesPerSecond int64) func(n int) error {
+func (c maintenanceLock) limiter(t pace.Task) func(n int) error {
 	l := c.l
-	timer := time.NewTimer(time.Hour)
-	timer.Stop()
 	return func(n int) error {
 		l.mu.Lock()
 		closed, asked := l.core.Closed(), l.locks.interrupted
 		l.mu.Unlock()
-		if closed {
+		switch {
+		case closed:
 			return fmt.Errorf("%w: %s", ErrClosed, l.name)
-		}
-		timer.Reset(time.Duration(float64(n) / float64(bytesPerSecond) * float64(time.Second)))
-		select {
-		case <-timer.C:
+		case l.e.Err() == nil && l.e.pacer.Wait(t, int64(n), asked):
 			return nil
+		}
+		select {
 		case <-asked:
 			return errInterrupted
-		case <-l.e.vol.Stopped():
-			return fault.ErrStopped
-		case <-l.e.vol.Failed():
+		default:
 			return fault.ErrStopped
 		}
 	}

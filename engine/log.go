@@ -249,7 +249,7 @@ func (a appendOp) accept(b batch.Batch, own Owner, sums *seal.Blocks) (Appended,
 	p.draft(b, sums)
 	// Once queued, the batch may be released at any moment. If Enqueue fails, the log is permanently failed or closed.
 	err := a.via.Enqueue(commit.Entry{Kind: commit.Append, Log: l.id, Segment: p.seg.Base, Position: l.segments.tail,
-		Batch: b, Ref: p, Owner: own})
+		Batch: b, Ref: p, Owner: own, Received: a.verbatim})
 	if err != nil {
 		return Appended{}, l.e.commitError(err)
 	}

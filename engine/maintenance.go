@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/compact"
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/fault"
+	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
@@ -64,7 +65,10 @@ func (c maintenanceLock) seal() {
 		}
 		err := l.checkSealSpace(p)
 		if err == nil {
-			err = p.seg.Seal(l.e.o.FS, &l.mu, l.id, end, c.limiter(noLimit))
+			_, err = p.catchUp(c.limiter(pace.WriteBack))
+		}
+		if err == nil {
+			err = p.seg.Seal(l.e.o.FS, &l.mu, l.id, end, c.limiter(pace.Seal))
 		}
 		_ = p.seg.Release() // the log or a reader still holds it, or it is deleted
 		switch {

@@ -15,8 +15,8 @@ import (
 // Options configure an Engine. Zero values select the defaults.
 type Options struct {
 	Dir string // data directory; created when missing
-	// "auto": io_uring and direct I/O if available; "uring": io_uring or an error; "sync": buffered system calls;
-	// default auto
+	// "auto": io_uring if available, else "sync"; "uring": io_uring or an error; "sync": system calls from several
+	// threads; "buffered": the same without direct I/O, which the others use if available; default auto
 	IO              string
 	FS              disk.FS          // default: the real file system
 	Failpoints      *disk.Failpoints // wraps the disk, to test callers against a slow or full one; default none, at no cost
@@ -95,8 +95,8 @@ func setDefault[T int | int64 | time.Duration](p *T, v T) {
 
 func (o *Options) validate() error {
 	switch {
-	case o.IO != "auto" && o.IO != "uring" && o.IO != "sync":
-		return fmt.Errorf("engine: invalid I/O mode %q: must be auto, uring or sync", o.IO)
+	case o.IO != "auto" && o.IO != "uring" && o.IO != "sync" && o.IO != "buffered":
+		return fmt.Errorf("engine: invalid I/O mode %q: must be auto, uring, sync or buffered", o.IO)
 	case o.Dir == "":
 		return fmt.Errorf("engine: no data directory specified")
 	case o.CommitFileBytes < 64<<10 || o.CommitFileBytes%disk.PageSize != 0:
@@ -124,7 +124,7 @@ const (
 	Fsync Durability = iota
 	// Interval means in the page cache, and synced at most LogOptions.FlushInterval later.
 	Interval
-	// PageCache means in the page cache, and written whenever the kernel decides. This is Kafka's default.
+	// PageCache means in the page cache, and synced by the next checkpoint. This is like Kafka's default.
 	PageCache
 )
 

@@ -2,6 +2,8 @@ package engine
 
 import (
 	"cmp"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
@@ -39,12 +41,14 @@ type thresholds struct{ begin, continued int64 }
 
 func (t *publisher) thresholds() thresholds {
 	configured := t.e.o.WriteOnceBytes
-	measured, ok := t.breakEven.estimate(t.began)
-	if t.bytes < commit.HeavyGroup || !ok {
-		return thresholds{configured, configured / 5}
+	least := configured / leastPlacedDivisor
+	switch measured, ok := t.breakEven.estimate(t.began); {
+	case t.bytes >= commit.HeavyGroup && ok:
+		least = min(max(measured, least), configured)
+	case !t.e.committer.Spaced():
+		return thresholds{configured, configured / continuedDivisor}
 	}
-	measured = min(max(measured, configured/8), configured)
-	return thresholds{measured, measured / 2}
+	return thresholds{least, least / 2}
 }
 
 // worthPlacing reports whether a portion is large, consists of large batches, and lies in one segment.
@@ -60,13 +64,19 @@ func (t *publisher) worthPlacing(s *portion, group []commit.Entry, least thresho
 
 // leastPlacedBatch is the smallest mean size of placed batches. Each takes 109 bytes in the frame and an index entry in
 // the seal's draft.
-func (e *Engine) leastPlacedBatch() int { return int(min(e.o.WriteOnceBytes/4, 8<<10)) }
+func (e *Engine) leastPlacedBatch() int {
+	return int(min(e.o.WriteOnceBytes/leastBatchDivisor, leastBatchBytes))
+}
 
 // writePortions places the portions that are worth it, and makes all of them sendable. It leaves the direct writes in
 // flight, and returns the syncs that must follow the writes.
 func (t *publisher) writePortions(group []commit.Entry, q disk.Queue) ([]disk.SyncOp, error) {
 	t.began, t.placed, t.syncs = time.Now(), 0, t.syncs[:0]
 	least, most := t.thresholds(), t.mostPlaced()
+	t.e.count.placedFrom.Store(least.begin)
+	if err := t.link(group, least); err != nil {
+		return nil, err
+	}
 	for i := range t.portions {
 		s := &t.portions[i]
 		if t.placed < most && t.worthPlacing(s, group, least) {
@@ -133,17 +143,39 @@ func (t *publisher) syncLater(w *disk.WriteOp) {
 	t.syncs = append(t.syncs, disk.SyncOp{File: w.File, Off: w.Off, Len: w.Len()})
 }
 
-// readyToPlace writes the log's write-behind queue, so that the segment ends where the portion begins, and makes the
-// segment's name durable. It returns false and no error if a resource is exhausted.
-func (p *logSegment) readyToPlace() (bool, error) {
-	l := p.log
-	err := l.writeOut()
-	if err == nil && !p.linked {
-		if err = l.dir.Sync(); err != nil && !disk.SyncFailed(err) {
-			return false, nil
+// link makes the names of the segments durable in which portions are about to be placed. Logs of equal load roll
+// together, so it syncs their directories concurrently. A segment stays unlinked if a resource is exhausted.
+func (t *publisher) link(group []commit.Entry, least thresholds) error {
+	var unlinked []*logSegment
+	for i := range t.portions {
+		s := &t.portions[i]
+		if p := group[s.entries[0]].Ref.(*logSegment); !p.linked && s.log.ckpt.placing.Load() && t.worthPlacing(s, group, least) {
+			unlinked = append(unlinked, p)
 		}
-		p.linked = err == nil
 	}
+	for some := range slices.Chunk(unlinked, minPlacedPortions) { // each sync takes a file descriptor
+		var syncs sync.WaitGroup
+		errs := make([]error, len(some))
+		for i, p := range some {
+			syncs.Go(func() { errs[i] = p.log.dir.Sync() })
+		}
+		syncs.Wait()
+		for i, p := range some {
+			if p.linked = errs[i] == nil; disk.SyncFailed(errs[i]) {
+				return errs[i]
+			}
+		}
+	}
+	return nil
+}
+
+// readyToPlace writes the log's write-behind queue, so that the segment ends where the portion begins. It returns false
+// and no error if a resource is exhausted.
+func (p *logSegment) readyToPlace() (bool, error) {
+	if !p.linked {
+		return false, nil
+	}
+	err := p.log.writeOut()
 	if fault.Transient(err) {
 		return false, nil
 	}
@@ -199,9 +231,7 @@ func (t *publisher) publishPlaced(s *portion, group []commit.Entry, at commit.LS
 		w.wrote(p, t.run, p.seg.Append)
 		t.e.count.buffered.Add(s.bytes)
 	}
-	if p.placedEnd = p.seg.Size(); !p.dirty {
-		p.clean = p.seg.Size()
-	}
+	p.placedEnd, p.writtenBack = p.seg.Size(), p.seg.Size()
 	l.core.Unlock(core.WriteBackLock)
 	l.changed.Broadcast()
 	l.mu.Unlock()

@@ -27,7 +27,7 @@ import (
 
 // bothPaths runs a test with direct and with buffered writes.
 func bothPaths(t *testing.T, test func(t *testing.T, o func(disk.FS) Options)) {
-	for name, io := range map[string]string{"direct": "auto", "buffered": "sync"} {
+	for name, io := range map[string]string{"direct": "auto", "buffered": "buffered"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t, func(fs disk.FS) Options {

@@ -65,6 +65,7 @@ func (t *publisher) Flushed(at commit.LSN, group []commit.Entry) error {
 		now := time.Now()
 		t.breakEven.observe(t.bytes, t.placed, now.Sub(t.began), now)
 	}
+	t.e.pacer.Appended(t.bytes)
 	t.e.checkpoints.due.Store(true)
 	t.e.noteCachesUsed()
 	if !t.unlogged {

@@ -146,6 +146,16 @@ func (s *Span) Release() {
 // Bytes from a segment are verified first (E7), and corrupt ones are quarantined. The caller must Release the Span.
 // Errors: ErrOffsetOutOfRange, ErrClosed, ErrCorrupt, I/O errors.
 func (l *Log) Read(from, end batch.Offset, maxBytes int) (Span, error) {
+	s, err := l.read(from, end, maxBytes)
+	if s.hot != nil {
+		l.e.count.cachedReads.Add(1)
+	} else if s.size > 0 {
+		l.e.count.fileReads.Add(1)
+	}
+	return s, err
+}
+
+func (l *Log) read(from, end batch.Offset, maxBytes int) (Span, error) {
 	r := readOp{l: l, from: from, end: end, maxBytes: maxBytes}
 	s, ok, behind := r.verifiedRecent()
 	if behind {

@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/pace"
 )
 
 // logdir.ScrubFile stores the scrubber's position, so that a pass continues across restarts. It is one line of text,
@@ -102,10 +103,12 @@ func (x *scrubber) save(r *scrubPosition) {
 // scrub runs or resumes one pass. A read error in one log does not stop it.
 func (x *scrubber) scrub(r *scrubPosition) error {
 	e := x.e
-	slowly := e.vol.Pace(e.o.ScrubBytesPerSecond)
 	limit := func(n int) error {
 		e.count.scrubbed.Add(int64(n))
-		return slowly(n)
+		if !e.pacer.Wait(pace.Scrub, int64(n), e.vol.Failed()) {
+			return fault.ErrStopped
+		}
+		return nil
 	}
 	logs := e.catalog.open()
 	slices.SortFunc(logs, func(a, b *Log) int { return cmp.Compare(a.id, b.id) })

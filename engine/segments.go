@@ -26,7 +26,8 @@ type logSegment struct {
 
 	// Guarded by log.mu.
 	dirty        bool          // written to since the last checkpoint
-	clean        int64         // bytes that are known to be synced
+	writtenBack  int64         // write-back has started or is needless below this position
+	writingBack  bool          // it is in the write-back queue
 	touched      time.Duration // time of the last write, by Volume.Elapsed; negative if before this run
 	first        time.Duration // time when it was first seen nonempty, likewise; 0 if not yet
 	fromFileTime bool          // first comes from the file time, and the first record may be older (age.go)

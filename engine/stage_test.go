@@ -88,7 +88,7 @@ func TestStagedBatchesKeepTheirBytes(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		synctest.Wait()
+		time.Sleep(time.Second) // for the seals
 		var all []byte
 		for _, base := range slices.Sorted(maps.Keys(sent)) {
 			all = append(all, sent[base]...)

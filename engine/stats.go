@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/engine/timing"
 )
 
@@ -15,6 +16,8 @@ type counters struct {
 	compactions, cleanedIn, cleanedOut atomic.Int64
 	recordsCleaned, scrubs, scrubbed   atomic.Int64
 	buffered, direct                   atomic.Int64 // bytes
+	placedFrom                         atomic.Int64 // the threshold of the last group
+	cachedReads, fileReads             atomic.Int64
 	openSegments                       atomic.Int64
 	full, scarce                       atomic.Int64
 	corrupt                            atomic.Int64 // corrupt ranges at the last retention check, plus those found since
@@ -43,6 +46,24 @@ func committed(c commit.Counts) Committed {
 	return Committed{Groups: c.Groups, Batches: c.Entries, Bytes: c.Bytes, Flush: c.Flush, QueuedBytes: c.Queued}
 }
 
+// Background holds the totals of one kind of background I/O since Open.
+type Background struct {
+	Task        string
+	Bytes       int64
+	UrgentBytes int64         // of Bytes: not paced, because a resource was short or a caller waited
+	Delayed     time.Duration // how long the pacer made it wait
+}
+
+// Decisions holds what the adaptive rules of the write path have decided.
+type Decisions struct {
+	GroupLimitBytes int64  // the size of a full group commit
+	CommitFileBytes int64  // the size of the smallest commit-log file
+	WriteOnceBytes  int64  // the smallest portion that the last group would have placed
+	DelayedGroups   uint64 // group commits that waited for more batches, since Open
+	WriteTwiceLimit int64  // the load in bytes per second above which groups are spaced; 0: none is known
+	LinkedSyncs     bool   // each direct write is followed by its own sync; otherwise a group's syncs start together
+}
+
 // Stats holds counters since Open, which only grow, and current sizes.
 type Stats struct {
 	Logged, Unlogged Committed // Fsync logs; the others
@@ -52,6 +73,12 @@ type Stats struct {
 	ReplayBytes                   int64 // commit-log bytes since the last checkpoint, which crash recovery would read
 
 	DirectBytes, BufferedOnceBytes int64 // of Logged.Bytes: written to segments only, by direct I/O and through the page cache
+
+	Decisions  Decisions
+	Background [pace.Tasks]Background
+
+	SmallCacheUsed, LargeCacheUsed int64 // bytes of memory that the tail caches hold
+	CachedReads, FileReads         int64 // nonempty results of Log.Read, from those caches and from segments
 
 	Logs, Segments, Sealed int
 	SegmentBytes           int64 // in the segments of open logs, excluding indexes and preallocated space
@@ -90,7 +117,15 @@ func (e *Engine) Stats() Stats {
 		Scrubs: e.count.scrubs.Load(), ScrubbedBytes: e.count.scrubbed.Load(), FullRefusals: e.count.full.Load(),
 		ScarceRefusals: e.count.scarce.Load(), Repaired: e.count.repaired.Load(),
 		ReserveBytes: e.o.ReserveBytes, CacheBytes: max(e.o.CacheBytes, 0), ScrubPerSecond: e.o.ScrubBytesPerSecond,
-		Failed: e.Err() != nil,
+		Failed: e.Err() != nil, SmallCacheUsed: e.cache.Used(), LargeCacheUsed: e.large.Used(),
+		CachedReads: e.count.cachedReads.Load(), FileReads: e.count.fileReads.Load(),
+		Decisions: Decisions{
+			GroupLimitBytes: logged.GroupLimit, CommitFileBytes: logged.FileBytes, WriteOnceBytes: max(e.count.placedFrom.Load(), 0),
+			DelayedGroups: logged.Delayed, WriteTwiceLimit: logged.TwiceLimit, LinkedSyncs: logged.LinkedSyncs,
+		},
+	}
+	for t, x := range e.pacer.Totals() {
+		s.Background[t] = Background{pace.Task(t).String(), x.Bytes, x.Urgent, x.Delayed}
 	}
 	if at := e.count.lastCheckpoint.Load(); at != 0 {
 		s.LastCheckpoint = time.Unix(0, at)

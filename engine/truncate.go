@@ -152,7 +152,7 @@ func (c *truncation) reopen() error {
 		}
 	}
 	l.mu.Lock()
-	c.reopened.dirty, c.reopened.clean = c.segment.dirty, min(c.segment.clean, c.pos)
+	c.reopened.dirty, c.reopened.writtenBack = c.segment.dirty, min(c.segment.writtenBack, c.pos)
 	l.mu.Unlock()
 	if c.pos > 0 {
 		c.reopened.initAge()

@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/hang"
 	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -220,7 +221,7 @@ func TestTruncateInterruptsCompaction(t *testing.T) {
 	case <-time.After(time.Minute): // only a failure waits for it
 		t.Fatal("Truncate waits for the compaction")
 	}
-	if err := (maintenanceLock{l}).limiter(noLimit)(1 << 20); err != nil { // background compaction may have resumed
+	if err := (maintenanceLock{l}).limiter(pace.Seal)(1 << 20); err != nil { // background compaction may have resumed
 		t.Errorf("after the Truncate nothing can be done with the log: %v", err)
 	}
 }

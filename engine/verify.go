@@ -7,6 +7,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/internal/fault"
+	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/engine/internal/seal"
 	"github.com/streambus/streambus/engine/internal/segment"
 )
@@ -113,7 +114,7 @@ func (v verifier) sideFiles(p *logSegment) error {
 	if _, err := seal.Read(l.dir.FS, l.dir.Path, p.seg.Base); !l.segments.has(p) || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	found, err = v.checkSideFiles(p, c.limiter(noLimit))
+	found, err = v.checkSideFiles(p, c.limiter(pace.Seal))
 	if c.removed(p) { // trimmed away during the read, along with its files
 		return nil
 	}

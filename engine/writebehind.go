@@ -304,6 +304,7 @@ func (w writeBackLock) writeRun(p *logSegment, run []pending) error {
 	w.wrote(p, run, p.seg.Append)
 	l.behind -= size
 	p.dirty = true
+	p.writeBackLater()
 	l.mu.Unlock()
 	for i := range run {
 		if run[i].own != nil {

@@ -234,6 +234,13 @@ func SetModified(f File, at time.Time) error {
 	return errors.ErrUnsupported
 }
 
+// Named reports whether a file is still linked into a directory. A deleted file accepts writes and syncs until it is
+// closed. known is false for a file without a descriptor. Some file systems report all files as unlinked.
+func Named(f File) (named, known bool) {
+	n, known := Links(f)
+	return n > 0, known
+}
+
 // ErrOversized means that a file exceeds the limit passed to ReadFile.
 var ErrOversized = errors.New("file is too large")
 

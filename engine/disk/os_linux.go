@@ -197,12 +197,11 @@ func (o *osFile) Reserve(size int64) (reserved bool, err error) {
 	}
 }
 
-// Named reports whether a file is still linked into a directory. A deleted file accepts writes and syncs until it is
-// closed. known is false for a file without a descriptor. Some file systems report all files as unlinked.
-func Named(f File) (named, known bool) {
+// Links returns the number of a file's hard links. known is false for a file without a descriptor.
+func Links(f File) (n int, known bool) {
 	fd, ok := f.Descriptor()
 	if !ok {
-		return false, false
+		return 0, false
 	}
 	// Avoid fstat: querying a file's times makes the kernel record a finer one on the next write. Avoid unix.Statx,
 	// which allocates the empty path.
@@ -211,9 +210,9 @@ func Named(f File) (named, known bool) {
 	_, _, errno := unix.Syscall6(unix.SYS_STATX, fd, uintptr(unsafe.Pointer(&path)),
 		unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, unix.STATX_NLINK, uintptr(unsafe.Pointer(&x)), 0)
 	if errno != 0 || x.Mask&unix.STATX_NLINK == 0 {
-		return false, false
+		return 0, false
 	}
-	return x.Nlink > 0, true
+	return int(x.Nlink), true
 }
 
 // Times implements Dated.

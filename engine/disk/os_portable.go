@@ -59,14 +59,13 @@ func (o *osFile) Sync() error { return o.f.Sync() }
 // Reserve implements Reserver. It never reserves, so callers write zeros where they need a guarantee.
 func (o *osFile) Reserve(int64) (reserved bool, err error) { return false, nil }
 
-// Named reports whether a file is still linked into a directory. A deleted file accepts writes and syncs until it is
-// closed. known is false for a file without a descriptor.
-func Named(f File) (named, known bool) {
+// Links returns the number of a file's hard links. known is false for a file without a descriptor.
+func Links(f File) (n int, known bool) {
 	var st unix.Stat_t
 	if fd, ok := f.Descriptor(); !ok || unix.Fstat(int(fd), &st) != nil {
-		return false, false
+		return 0, false
 	}
-	return st.Nlink > 0, true
+	return int(st.Nlink), true
 }
 
 // Times implements Dated. Both are the modification time.

@@ -36,7 +36,9 @@ var syncStrategies = []syncStrategy{
 	{name: "uring-shared", io: "uring", direct: true},
 	{name: "uring-buffered", io: "uring", noCache: true},
 	{name: "uring-relaxed", io: "uring", durability: engine.Interval},
-	{name: "fallback", io: "sync"},
+	{name: "threads-linked", io: "sync", direct: true, cheapFlush: time.Hour},
+	{name: "threads-shared", io: "sync", direct: true},
+	{name: "fallback", io: "buffered"},
 	{name: "fallback-relaxed", io: "sync", durability: engine.Interval},
 }
 

@@ -32,7 +32,7 @@ var groupSizes = map[string]int{"t-0": 30_000, "t-1": 30_000, "t-2": 12_000}
 
 // everySubset calls play for both write paths and every combination of the first n survivals.
 func everySubset(t *testing.T, n int, play func(groupCut) error) {
-	for _, io := range []string{"auto", "sync"} {
+	for _, io := range []string{"auto", "buffered"} {
 		for i := range n * n * n {
 			c := groupCut{io, [3]survival{survivals[i%n], survivals[i/n%n], survivals[i/n/n]}}
 			if err := play(c); err != nil {

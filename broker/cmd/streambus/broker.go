@@ -86,7 +86,7 @@ ignored, but a misspelled STREAMBUS_ setting fails the startup.`,
 	f.BoolVar(&o.waitForConfig, "wait-for-config", false,
 		"wait until the --config file exists, for a container whose published port is known only after it starts")
 	f.StringVar(&o.io, "io", "",
-		"disk I/O backend: `auto`, uring or sync (the setting disk.io; auto uses io_uring if the kernel allows it)")
+		"disk I/O backend: `auto`, uring, sync or buffered (the setting disk.io; auto uses io_uring if the kernel allows it)")
 	f.IntVar(&o.nodes, "nodes", 1,
 		"run a local cluster of `N` brokers, each in a subdirectory of the data directory, with ports 100 apart")
 	f.TextVar(&o.level, "log-level", slog.LevelInfo, "log level: debug, info, warn or error (the setting log.level changes it without a restart)")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/lock"
+	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/engine/timing"
 )
 
@@ -56,6 +57,7 @@ type Options struct {
 	// Claim, which may be nil, grants the disk space of an optional file. release is called once it is allocated.
 	Claim func(size int64) (release func(), ok bool)
 
+	Pacer  *pace.Pacer // for zero-filling files; nil: full speed
 	Target Target
 }
 
@@ -75,6 +77,7 @@ type Committer struct {
 	waiting waiters
 	closing bool
 	markDue bool
+	delay   delay // of the next group
 	err     error // the first error (C4)
 
 	newest   atomic.Uint32 // see File
@@ -97,8 +100,9 @@ type Committer struct {
 	out       *writer
 	unmarked  bool // no mark follows the last frame
 	groups    grouper
+	capacity  capacity
 
-	cheapFlushes bool // see flushcost.go
+	cheapFlushes atomic.Bool // see flushcost.go
 
 	files    *supply
 	wg       sync.WaitGroup
@@ -110,6 +114,11 @@ type counters struct {
 	groups, entries, bytes atomic.Uint64
 	flush                  timing.Histogram
 	since                  atomic.Int64 // start of the group in flight, in nanoseconds after processStart; 0 if idle
+
+	// What the adaptive rules have decided.
+	groupLimit, twiceLimit atomic.Int64
+	delayed                atomic.Uint64
+	spaced                 atomic.Bool
 }
 
 // Counts holds a Committer's totals since it started, and its current backlog.
@@ -119,6 +128,12 @@ type Counts struct {
 	Flush           timing.Snapshot // time to write and sync a group (if unlogged: to write it)
 	Queued          int64           // bytes admitted but not yet reported as flushed
 	Uncovered       int64           // commit log bytes since the last checkpoint, which a restart would replay
+
+	GroupLimit  int64  // the current size of a full group
+	FileBytes   int64  // see Committer.FileBytes
+	Delayed     uint64 // groups that waited for more entries (spacing.go)
+	TwiceLimit  int64  // the load in bytes per second above which groups are spaced; 0: none is known
+	LinkedSyncs bool   // see Committer.SyncEachWrite
 }
 
 // Queued returns the bytes that are admitted but not yet reported as flushed.
@@ -132,12 +147,18 @@ func (c *Committer) Queued() int64 {
 func (c *Committer) Counts() Counts {
 	n := Counts{
 		Groups: c.count.groups.Load(), Entries: c.count.entries.Load(), Bytes: c.count.bytes.Load(),
-		Flush: c.count.flush.Snapshot(), Queued: c.Queued(),
+		Flush: c.count.flush.Snapshot(), Queued: c.Queued(), GroupLimit: c.count.groupLimit.Load(), FileBytes: c.FileBytes(),
+		Delayed: c.count.delayed.Load(), TwiceLimit: c.count.twiceLimit.Load(), LinkedSyncs: c.cheapFlushes.Load(),
 	}
 	if c.logged() {
 		n.Uncovered = max(int64(c.durable.Load()-c.covered.Load()), 0)
 	}
 	return n
+}
+
+// Short reports whether the commit log is more than half full, or waits for a file. Any goroutine may call it.
+func (c *Committer) Short() bool {
+	return c.files.awaited.Load() || 2*int64(c.durable.Load()-c.covered.Load()) > c.FileBytes()*int64(c.o.Files)
 }
 
 // Busy returns how long the current group has been in flight, including the writes that precede the next one, or 0 if
@@ -258,9 +279,12 @@ func (c *Committer) Enqueue(e Entry) error {
 		return err
 	}
 	c.queue = append(c.queue, e)
-	first := len(c.queue) == 1
+	wake := len(c.queue) == 1
+	if !c.delay.until.IsZero() {
+		wake = c.delay.over(len(c.queue), c.queued)
+	}
 	c.mu.Unlock()
-	if first {
+	if wake {
 		c.work.Signal()
 	}
 	return nil
@@ -314,7 +338,7 @@ func (c *Committer) run() {
 		// Producers that were just acknowledged send their next batches at once. Yielding twice collects them into the
 		// next group, for a measured 1.1 to 1.9 times the acknowledgement rate. With a large group waiting, it would only
 		// leave the disk idle.
-		if c.Queued() < HeavyGroup/2 {
+		if !c.awaitDelay() && c.Queued() < HeavyGroup/2 {
 			runtime.Gosched()
 			runtime.Gosched()
 		}
@@ -334,6 +358,9 @@ func (c *Committer) step(group []Entry, begin time.Time) error {
 	c.count.flush.Observe(took)
 	c.groups.observe(took)
 	c.observeFlush(took)
+	if c.logged() {
+		c.planDelay(group, begin, took)
+	}
 	return c.publish(group)
 }
 
@@ -402,7 +429,7 @@ func (c *Committer) commit(group []Entry) error {
 		}
 	}
 	c.frame, c.at = c.at, LSN(disk.PageUp(int64(c.at)+size))
-	c.files.reached.Store(c.cur.position(c.at))
+	c.files.reached.Store(wholeFile * c.cur.position(c.at) / c.cur.size)
 	c.files.loaded.Store(c.groups.taken >= HeavyGroup)
 	c.fitGroups()
 	c.askForCheckpoint(group, size)
@@ -414,12 +441,7 @@ func (c *Committer) commit(group []Entry) error {
 // time and long before they are needed. Placed batches count half: they take no space in the log, but a start after a
 // crash reads their headers from the segments.
 func (c *Committer) askForCheckpoint(group []Entry, frameBytes int64) {
-	var placed int64
-	for i := range group {
-		if group[i].Placed {
-			placed += int64(len(group[i].Batch))
-		}
-	}
+	_, placed := groupBytes(group)
 	c.sinceFull += disk.PageUp(frameBytes) + placed/2
 	logged := int64(c.at) - int64(c.covered.Load())
 	limit := c.o.FileBytes
@@ -475,10 +497,7 @@ func (c *Committer) rotate(frameBytes int64) error {
 }
 
 func (c *Committer) publish(group []Entry) error {
-	size := 0
-	for i := range group {
-		size += len(group[i].Batch)
-	}
+	size, _ := groupBytes(group)
 	c.count.groups.Add(1)
 	c.count.entries.Add(uint64(len(group)))
 	c.count.bytes.Add(uint64(size))
@@ -488,8 +507,8 @@ func (c *Committer) publish(group []Entry) error {
 	c.durable.Store(uint64(c.at))
 	clear(group)
 	c.mu.Lock()
-	c.queued -= int64(size)
-	c.reserveForOldest(int64(size))
+	c.queued -= size
+	c.reserveForOldest(size)
 	c.mu.Unlock()
 	c.space.Broadcast()
 	return nil

@@ -7,7 +7,6 @@ import (
 	"path"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/streambus/streambus/engine/disk"
 )
@@ -23,13 +22,6 @@ func fileName(dir string, sequence uint64) string {
 
 // zeros fills new files, one chunk at a time. It is never modified.
 var zeros [256 << 10]byte
-
-// A fill that may end early pauses after each chunk for fillPause times as long as the chunk took. At full speed, it
-// uses up a throttled disk's burst allowance, and flushes then stall for tens of milliseconds.
-const (
-	fillPause    = 7
-	maxFillPause = 10 * time.Millisecond
-)
 
 // emptyFile is a newly created file. fill turns it into a spare.
 type emptyFile struct {
@@ -59,7 +51,7 @@ func beginSpare(fs disk.FS, name string, size int64) (*emptyFile, error) {
 // one, because no metadata changes with the data.
 //
 // A non-nil stopEarly means that the disk is in use. Each chunk is then written back before the next, because a single
-// sync of hundreds of MiB would delay a group's flush by up to 50 ms. stopEarly may also end the fill: reserved space
+// sync of hundreds of MiB would delay a group's flush by up to 50 ms. stopEarly paces the chunks, and may end the fill: reserved space
 // reads as zeros too, and only the first flush of a frame there is slower. Without a reservation every byte is written,
 // so that a full disk cannot fail a frame later (E5).
 func (b *emptyFile) fill(fs disk.FS, stopEarly func(filled int64) bool) error {
@@ -78,10 +70,10 @@ func (b *emptyFile) fill(fs disk.FS, stopEarly func(filled int64) bool) error {
 
 func (b *emptyFile) writeZeros(stopEarly func(filled int64) bool) error {
 	for off := int64(0); off < b.size; off += int64(len(zeros)) {
-		if stopEarly != nil && b.reserved && stopEarly(off) {
+		if stopEarly != nil && stopEarly(off) && b.reserved {
 			return b.Truncate(b.size)
 		}
-		n, began := min(int64(len(zeros)), b.size-off), time.Now()
+		n := min(int64(len(zeros)), b.size-off)
 		if err := b.WriteVec([][]byte{zeros[:n]}, off); err != nil {
 			return err
 		}
@@ -90,9 +82,6 @@ func (b *emptyFile) writeZeros(stopEarly func(filled int64) bool) error {
 		}
 		if err := disk.WriteBack(b.File, off, n); err != nil {
 			return err
-		}
-		if b.reserved {
-			time.Sleep(min(fillPause*time.Since(began), maxFillPause))
 		}
 	}
 	return nil

@@ -17,16 +17,18 @@ const flushProbes = 3
 
 // SyncEachWrite reports whether Target.Write should make its queued writes durable, instead of returning their syncs.
 // Only the commit goroutine may call it.
-func (c *Committer) SyncEachWrite() bool { return c.out.overlaps() && c.cheapFlushes }
+func (c *Committer) SyncEachWrite() bool { return c.out.overlaps() && c.cheapFlushes.Load() }
 
 func (c *Committer) observeFlush(took time.Duration) {
-	c.cheapFlushes = c.cheapFlushes || took < CheapFlush
+	if took < CheapFlush && c.out.overlaps() {
+		c.cheapFlushes.Store(true)
+	}
 }
 
 // probeFlush times the flush of an empty page at the first frame's position, because a bulk load has no group that is
 // small enough to show the cost of a flush.
 func (c *Committer) probeFlush() error {
-	for i := 0; i < flushProbes && c.o.Placing && c.out.overlaps() && !c.cheapFlushes; i++ {
+	for i := 0; i < flushProbes && c.o.Placing && c.out.overlaps() && !c.cheapFlushes.Load(); i++ {
 		begin := time.Now()
 		if err := c.out.flush(c.cur, [][]byte{zeros[:disk.PageSize]}, c.cur.position(c.at), nil); err != nil {
 			return err

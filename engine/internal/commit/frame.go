@@ -138,6 +138,7 @@ type Entry struct {
 	Offset   batch.Offset // Trim only
 	Ref      any          // for the caller's use; not stored
 	Owner    Owner        // owns Batch's memory; not stored
+	Received bool         // a follower has fetched the batch; not stored
 
 	// Target.Write sets these on an Append if Options.Placing allows it.
 	Placed   bool // the batch is in its segment. In Replay, Batch is only its header

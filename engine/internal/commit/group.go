@@ -81,6 +81,17 @@ func (g *grouper) setPressure(used, capacity int64) {
 
 func sizeInFrame(e *Entry) int64 { return entrySize + int64(len(e.Batch)) }
 
+// groupBytes returns the size of a group's batches, and of those that are placed.
+func groupBytes(group []Entry) (all, placed int64) {
+	for i := range group {
+		n := int64(len(group[i].Batch))
+		if all += n; group[i].Placed {
+			placed += n
+		}
+	}
+	return all, placed
+}
+
 // limit returns the size of a full group.
 func (g *grouper) limit() int64 { return min(g.budget*g.allowed/256, g.maxBytes) }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/lock"
+	"github.com/streambus/streambus/engine/internal/pace"
 )
 
 // supply prepares commit-log files ahead of need and recycles old ones.
@@ -38,7 +39,7 @@ type supply struct {
 	done       bool
 	err        error
 
-	reached atomic.Int64 // the committer's position in its current file; written by the commit goroutine
+	reached atomic.Int64 // the part of its current file that the committer has used; written by the commit goroutine
 	loaded  atomic.Bool  // its latest group was heavy
 	awaited atomic.Bool  // the committer waits for the next file
 }
@@ -215,7 +216,15 @@ func (s *supply) newSpare(size int64, background bool) (spareFile, error) {
 	s.reserved = nil
 	var stopEarly func(int64) bool
 	if background {
-		stopEarly = s.outpaced
+		stopEarly = func(filled int64) bool {
+			if s.outpaced(filled, b.size) {
+				return true
+			}
+			if s.o.Pacer != nil {
+				s.o.Pacer.Wait(pace.ZeroFill, int64(len(zeros)), nil)
+			}
+			return false
+		}
 	}
 	if err := b.fill(s.o.FS, stopEarly); err != nil {
 		return spareFile{}, err
@@ -223,13 +232,17 @@ func (s *supply) newSpare(size int64, background bool) (spareFile, error) {
 	return spareFile{b.name, b.size}, nil
 }
 
-// outpaced reports whether the disk is too busy to fill the next file, or the log advances faster than it is filled. The
-// log would then have to wait for the remaining zeros, as would stop. A burst of a sixteenth of a file is ignored.
-func (s *supply) outpaced(filled int64) bool {
+// outpaced reports whether the disk is too busy to fill the next file, or the log uses up its file faster than the next
+// one is filled. The log would then have to wait for the remaining zeros, as would stop. A burst of a sixteenth of a
+// file is ignored.
+func (s *supply) outpaced(filled, size int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.done || s.loaded.Load() || s.awaited.Load() || s.reached.Load() > filled+s.size/16
+	return s.done || s.loaded.Load() || s.awaited.Load() || s.reached.Load() > wholeFile*filled/size+wholeFile/16
 }
+
+// wholeFile is the unit of supply.reached.
+const wholeFile = 1 << 10
 
 // isShortage reports whether an operation failed for lack of disk space, descriptors or memory, and may be retried.
 func isShortage(err error) bool {

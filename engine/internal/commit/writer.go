@@ -25,6 +25,9 @@ func newWriter(o Options) *writer {
 	if o.Direct {
 		w.staged, _ = disk.NewArena(stagedPieces * pieceBytes) // without it the writes are buffered
 	}
+	if w.staged != nil {
+		w.staged.UseHugePages() // the disk then gets one range of memory per write instead of one per page
+	}
 	return w
 }
 

@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"io/fs"
+	"os"
 	"path"
 	"strings"
 
@@ -14,9 +15,9 @@ import (
 // DeletedSuffix is added to the name of a .log that is being removed.
 const DeletedSuffix = ".deleted"
 
-// removeStep is the number of bytes freed at once. On ext4 with `discard`, freeing 64 MiB takes 14 ms, while 1 GiB
-// blocks every fsync for 200 ms.
-const removeStep = 64 << 20
+// removeStep is the number of bytes freed at once: the size of a huge page, which no folio exceeds (S9). That is 2 MiB
+// with pages of 4 KiB. On ext4 with `discard`, freeing it takes 0.5 ms, while 1 GiB blocks every fsync for 200 ms.
+var removeStep = int64(os.Getpagesize()) * int64(os.Getpagesize()) / 8
 
 // A segment is deleted in two steps, because a new segment may reuse its name while it still has readers. Hide renames
 // it at once, and Sweep frees its data after the last reader is done (Retire). Only Hide touches a name that a live
@@ -44,10 +45,10 @@ func (s *Segment) Retire(gone func(f disk.File)) error {
 	return s.Release()
 }
 
-// Sweep truncates a hidden segment's file in steps, then closes and removes it. It blocks for milliseconds per 64 MiB,
-// so call it in the background. It truncates through f, because the name may belong to another hidden segment by now.
-func Sweep(d disk.FS, dir string, base batch.Offset, f disk.File) error {
-	if err := errors.Join(truncateInSteps(f), f.Close()); err != nil {
+// Sweep truncates a hidden segment's file in steps, then closes and removes it. It calls wait before it frees n bytes.
+// It truncates through f, because the name may belong to another hidden segment by now.
+func Sweep(d disk.FS, dir string, base batch.Offset, f disk.File, wait func(n int64)) error {
+	if err := errors.Join(truncateInSteps(f, wait), f.Close()); err != nil {
 		return err
 	}
 	if err := d.Remove(path.Join(dir, Name(base)) + DeletedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -68,7 +69,9 @@ func RemoveLeftovers(d disk.FS, dir string) error {
 		switch {
 		case e.Dir, strings.IndexFunc(e.Name, isNotDigit) != len(Name(0))-len(Suffix): // not named for a segment
 		case strings.HasSuffix(e.Name, Suffix+DeletedSuffix):
-			err = removeInSteps(d, name)
+			if err = Shrink(d, name, func(int64) {}); err == nil {
+				err = d.Remove(name)
+			}
 		case isTmp(e.Name):
 			err = d.Remove(name)
 		}
@@ -92,26 +95,29 @@ func isTmp(name string) bool {
 	return false
 }
 
-func removeInSteps(d disk.FS, name string) error {
+// Shrink frees most of a file that is about to be removed and has no reader. It calls wait before it frees n bytes.
+func Shrink(d disk.FS, name string, wait func(n int64)) error {
 	f, err := d.Open(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
-	if err := errors.Join(truncateInSteps(f), f.Close()); err != nil {
-		return err
-	}
-	return d.Remove(name)
+	return errors.Join(truncateInSteps(f, wait), f.Close())
 }
 
 // truncateInSteps shortens a file to at most removeStep bytes. Each new size is a multiple of removeStep, and so of any
 // folio size: the kernel zeroes the rest of a folio that a truncation splits, even if a socket still refers to it (S9).
-func truncateInSteps(f disk.File) error {
+// It leaves a file with a second hard link intact, because that is someone's backup.
+func truncateInSteps(f disk.File, wait func(n int64)) error {
+	if links, _ := disk.Links(f); links > 1 {
+		return nil
+	}
 	size, err := f.Size()
-	for err == nil && size > removeStep {
-		size = (size - 1) / removeStep * removeStep
-		err = f.Truncate(size)
+	for err == nil && size > 0 {
+		rest := (size - 1) / removeStep * removeStep
+		if wait(size - rest); rest > 0 { // the removal frees the last step
+			err = f.Truncate(rest)
+		}
+		size = rest
 	}
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -30,7 +31,7 @@ func TestRetire(t *testing.T) {
 		if maps, _ := disk.Held(); maps != open-2 {
 			t.Errorf("S6: callback ran with %d mappings open, %d before", maps, open)
 		}
-		if err := Sweep(d, "/d", 0, f); err != nil {
+		if err := Sweep(d, "/d", 0, f, unpaced); err != nil {
 			t.Error(err)
 		}
 	}); err != nil || gone != 0 {
@@ -55,6 +56,8 @@ func TestRetire(t *testing.T) {
 	s.Acquire()
 }
 
+func unpaced(int64) {}
+
 // remove hides and sweeps a segment that is not open.
 func remove(d disk.FS, dir string, base batch.Offset) error {
 	if err := Hide(d, dir, base); err != nil {
@@ -66,7 +69,7 @@ func remove(d disk.FS, dir string, base batch.Offset) error {
 	} else if err != nil {
 		return err
 	}
-	return Sweep(d, dir, base, f)
+	return Sweep(d, dir, base, f, unpaced)
 }
 
 // Hidden segments and a new segment of the same name do not interfere with each other.
@@ -85,14 +88,14 @@ func TestHiddenTwice(t *testing.T) {
 		}
 		third, all := rolled(t, d, dir, 0, 50, 300, newRand(t))
 		release(t, hidden[0])
-		if err := Sweep(d, dir, 0, files[0]); err != nil {
+		if err := Sweep(d, dir, 0, files[0], unpaced); err != nil {
 			t.Error(err)
 		}
 		if err := hidden[1].ReadAt(make([]byte, 300), hidden[1].Size()-300); err != nil {
 			t.Error("S6: truncated under its reader:", err)
 		}
 		release(t, hidden[1])
-		if err := Sweep(d, dir, 0, files[1]); err != nil {
+		if err := Sweep(d, dir, 0, files[1], unpaced); err != nil {
 			t.Error(err)
 		}
 		release(t, third)
@@ -110,7 +113,7 @@ func TestHiddenTwice(t *testing.T) {
 	})
 }
 
-// TestRemoveInSteps counts the truncations of a 200 MiB file.
+// TestRemoveInSteps counts the truncations of a file of more than three steps.
 func TestRemoveInSteps(t *testing.T) {
 	dir := t.TempDir()
 	name := path.Join(dir, Name(7))
@@ -118,7 +121,7 @@ func TestRemoveInSteps(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(f.Truncate(200<<20), f.Close()); err != nil { // a sparse file
+	if err := errors.Join(f.Truncate(3*removeStep+100), f.Close()); err != nil { // a sparse file
 		t.Fatal(err)
 	}
 	var ops []string
@@ -150,6 +153,8 @@ type shrinking struct {
 
 func (f *shrinking) Size() (int64, error) { return f.size, nil }
 
+func (f *shrinking) Descriptor() (uintptr, bool) { return 0, false }
+
 func (f *shrinking) Truncate(size int64) error {
 	f.sizes = append(f.sizes, size)
 	return nil
@@ -164,8 +169,20 @@ func TestDeletionSplitsNoFolio(t *testing.T) {
 		3*removeStep + 12345: {3 * removeStep, 2 * removeStep, removeStep},
 	} {
 		f := &shrinking{size: size}
-		if err := truncateInSteps(f); err != nil || !slices.Equal(f.sizes, want) {
-			t.Errorf("a file of %d bytes was truncated to %v, want %v: %v", size, f.sizes, want, err)
+		var paced int64
+		if err := truncateInSteps(f, func(n int64) { paced += n }); err != nil || !slices.Equal(f.sizes, want) || paced != size {
+			t.Errorf("a file of %d bytes was truncated to %v, want %v, and %d bytes were paced: %v", size, f.sizes, want, paced, err)
 		}
+	}
+}
+
+func TestDeletionKeepsAHardLinkIntact(t *testing.T) {
+	name, size := path.Join(t.TempDir(), Name(0)), 3*removeStep
+	if err := errors.Join(os.WriteFile(name, nil, 0o600), os.Truncate(name, size), os.Link(name, name+".backup"),
+		Shrink(disk.OS{}, name, unpaced)); err != nil {
+		t.Fatal(err)
+	}
+	if st, err := os.Stat(name + ".backup"); err != nil || st.Size() != size {
+		t.Errorf("the backup has changed: %v, %v", st, err)
 	}
 }

@@ -196,6 +196,9 @@ func (s *Segment) Release() error {
 	return errors.Join(err, s.file.Close())
 }
 
+// Released reports whether the last reference is gone, which is final.
+func (s *Segment) Released() bool { return s.refs.Load() == 0 }
+
 // Append makes the batch at position Size, which was just written, readable; h needs to hold its header only, size is
 // the whole batch's.
 func (s *Segment) Append(h batch.Batch, size int64) {

@@ -55,6 +55,16 @@ func (c *Cache) SetMinimum(bytes int) {
 	}
 }
 
+// Used returns the bytes of memory that the cache holds.
+func (c *Cache) Used() int64 {
+	if c.ChunkBytes() == 0 {
+		return 0
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return int64(len(c.ring)) * int64(c.ChunkBytes())
+}
+
 // Trim ends a period, which should be about a second. It evicts the chunks that no reader needs, and passes their memory
 // to release. It reports whether the cache still holds any. It must not run concurrently with Close.
 func (c *Cache) Trim(release func(mem []byte)) (inUse bool) {

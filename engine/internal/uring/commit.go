@@ -32,7 +32,7 @@ func (s *FS) NewQueue() disk.Queue {
 	q, err := openQueue(commitEntries)
 	if err != nil {
 		onFailure(err)
-		return disk.Syscalls{}
+		return disk.NewQueue(s.FS)
 	}
 	q.allowWorkers(commitWorkers)
 	return &commitQueue{q: q, onFailure: onFailure}

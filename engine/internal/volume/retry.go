@@ -53,14 +53,3 @@ func (v *Volume) Pause(d time.Duration) bool {
 	}
 	return false
 }
-
-// Pace returns a rate limiter for background work. The limiter waits for as long as n bytes take at that rate, and
-// returns ErrStopped if Pause is interrupted.
-func (v *Volume) Pace(bytesPerSecond int64) func(n int) error {
-	return func(n int) error {
-		if !v.Pause(time.Duration(float64(n) / float64(bytesPerSecond) * float64(time.Second))) {
-			return fault.ErrStopped
-		}
-		return nil
-	}
-}

@@ -33,7 +33,7 @@ func Options(fs disk.FS, dir string) engine.Options {
 
 // WritePath returns a value for engine.Options.IO: direct I/O for two in three values of n, and buffered I/O for the
 // third.
-func WritePath(n uint64) string { return []string{"auto", "auto", "sync"}[n%3] }
+func WritePath(n uint64) string { return []string{"auto", "sync", "buffered"}[n%3] }
 
 // LogOptions returns the log options that match Options.
 func LogOptions(o engine.Observer) engine.LogOptions {

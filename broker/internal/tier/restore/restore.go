@@ -167,7 +167,7 @@ func (o *Options) withEngine(ctx context.Context, logs []*log, f func(*engine.En
 			size = max(size, min(l.pointer.Bytes, 255<<20))
 		}
 	}
-	e, err := engine.Open(ctx, engine.Options{Dir: o.Dir, FS: o.FS, IO: "sync", Logger: o.Logger, ReserveBytes: -1,
+	e, err := engine.Open(ctx, engine.Options{Dir: o.Dir, FS: o.FS, IO: "buffered", Logger: o.Logger, ReserveBytes: -1,
 		CommitFileBytes: size&^4095 + 1<<20, LargeCacheBytes: -1, ScrubInterval: -1})
 	if err != nil {
 		return err

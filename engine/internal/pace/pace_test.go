@@ -1,0 +1,113 @@
+package pace
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+const piece = 256 << 10
+
+// drive appends load bytes per second for d, while a task with an endless backlog works. It returns the task's bytes in
+// each 10 ms.
+func drive(s *schedule, task Task, load int64, now *time.Duration, d time.Duration) (done []int64) {
+	for end := *now + d; *now < end; *now += time.Millisecond {
+		if *now%(10*time.Millisecond) == 0 {
+			done = append(done, 0)
+		}
+		s.note(load/1000, *now)
+		for s.admit(task, piece, *now, false) == 0 {
+			done[len(done)-1] += piece
+		}
+	}
+	return done
+}
+
+func sum(all []int64) (n int64) {
+	for _, x := range all {
+		n += x
+	}
+	return n
+}
+
+func TestTasksKeepUpWithAnyLoad(t *testing.T) {
+	for task, timesHandled := range map[Task]int64{WriteBack: 1, Seal: 1, Delete: 1, Upload: 3} {
+		for _, load := range []int64{1e3, 1e6, 1e8, 3e9} {
+			s, now := new(schedule), time.Duration(0)
+			drive(s, task, load, &now, 3*time.Second)
+			got := sum(drive(s, task, load, &now, time.Second))
+			if want := max(rates[task].floor, rates[task].ofLoad*float64(load)); got < timesHandled*load*11/10 || float64(got) > 1.05*want {
+				t.Errorf("%s does %d bytes per second beside a load of %d; its rate is %.0f", task, got, load, want)
+			}
+		}
+	}
+}
+
+func TestAStallEarnsNoBurst(t *testing.T) {
+	s, now := new(schedule), time.Duration(0)
+	const load = 1e8
+	drive(s, WriteBack, load, &now, 3*time.Second)
+	drive(s, Seal, load, &now, 500*time.Millisecond) // write-back does nothing
+	for i, n := range drive(s, WriteBack, load, &now, time.Second) {
+		if n > load*5/4/100+2*piece {
+			t.Fatalf("%d bytes in 10 ms, %d ms after the stall", n, 10*i)
+		}
+	}
+}
+
+func TestWhenPacingStops(t *testing.T) {
+	for name, c := range map[string]struct {
+		after  time.Duration
+		urgent bool
+		limit  int64
+		waits  bool
+	}{
+		"under load":       {waits: true},
+		"idle":             {after: idleAfter},
+		"urgent":           {urgent: true},
+		"limited and idle": {after: idleAfter, urgent: true, limit: 1000, waits: true},
+	} {
+		var s schedule
+		s.tasks[Delete].limit = c.limit
+		s.note(1000, 0)
+		if wait := s.admit(Delete, 1<<40, c.after, c.urgent); wait > 0 != c.waits || wait > recheck {
+			t.Errorf("%s: a wait of %v", name, wait)
+		}
+	}
+}
+
+func TestWaitsEnd(t *testing.T) {
+	for _, how := range []string{"urgent", "idle", "canceled", "stopped"} {
+		synctest.Test(t, func(t *testing.T) {
+			var urgent atomic.Bool
+			stopped, canceled, results := make(chan struct{}), make(chan struct{}), make(chan bool, 2)
+			p := New(func(Task) bool { return urgent.Load() }, stopped)
+			p.Appended(1000)
+			for range 2 { // the second waits for its turn
+				go func() { results <- p.Wait(Delete, 1<<40, canceled) }()
+			}
+			if time.Sleep(recheck); len(results) > 0 {
+				t.Fatal("a terabyte did not wait")
+			}
+			switch how {
+			case "urgent":
+				urgent.Store(true)
+			case "idle":
+				time.Sleep(idleAfter)
+			case "canceled":
+				close(canceled)
+			case "stopped":
+				close(stopped)
+			}
+			time.Sleep(2 * recheck)
+			proceeds := how == "urgent" || how == "idle"
+			if len(results) != 2 || <-results != proceeds || <-results != proceeds {
+				t.Fatalf("%s: the waits have not returned %t", how, proceeds)
+			}
+			if got := p.Totals()[Delete]; got.Bytes > 0 != proceeds || got.Urgent > 0 != (how == "urgent") {
+				t.Errorf("%s: %+v", how, got)
+			}
+		})
+	}
+}

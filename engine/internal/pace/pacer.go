@@ -1,0 +1,154 @@
+// Package pace spreads a disk's background I/O evenly over time. A flush waits for whatever the disk has queued, so the
+// same work costs producers a fraction of a millisecond in small pieces, and hundreds of milliseconds in one burst.
+//
+// Each Task calls Wait before each piece. Its rate follows the rate of appends (tuning.go), so that it keeps up with any
+// load. Pacing stops while nothing is appended, and while the task is urgent: disk space or the commit log is short,
+// or a caller waits for it. A configured limit always holds.
+//
+// The package does no I/O, and does not choose the size of a piece.
+package pace
+
+import (
+	"time"
+
+	"github.com/streambus/streambus/engine/internal/lock"
+)
+
+// Task is a kind of background I/O. All goroutines of one Task share its rate.
+type Task int
+
+// The tasks.
+const (
+	WriteBack Task = iota // writing the dirty pages of segments, and a checkpoint's syncs and snapshots
+	Seal                  // reading rolled segments
+	Delete                // freeing the blocks of deleted segments
+	Upload                // reading segments for tiered storage
+	ZeroFill              // preparing commit-log files
+	Compaction
+	Scrub
+	Tasks // their number
+)
+
+func (t Task) String() string {
+	return [Tasks]string{"write_back", "seal", "delete", "upload", "zero_fill", "compaction", "scrub"}[t]
+}
+
+// Totals is what a Task has done since New.
+type Totals struct {
+	Bytes   int64
+	Urgent  int64         // of Bytes: not paced, because the task was urgent
+	Delayed time.Duration // sum of the sleeps
+}
+
+// Pacer is safe for concurrent use. Its lock is a leaf.
+type Pacer struct {
+	began   time.Time
+	urgent  func(Task) bool
+	stopped <-chan struct{}
+	turns   [Tasks]chan struct{} // holds a value while a goroutine sleeps for the task; the others queue in order
+
+	mu       lock.Mutex
+	schedule schedule
+	totals   [Tasks]Totals
+}
+
+// New returns a Pacer. Wait calls urgent, with no lock held, before it sleeps. Closing stopped ends all waits.
+func New(urgent func(Task) bool, stopped <-chan struct{}) *Pacer {
+	p := &Pacer{began: time.Now(), urgent: urgent, stopped: stopped}
+	for t := range p.turns {
+		p.turns[t] = make(chan struct{}, 1)
+	}
+	return p
+}
+
+// Appended adds bytes that clients have appended to the load.
+func (p *Pacer) Appended(bytes int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.schedule.note(bytes, time.Since(p.began))
+}
+
+// Load returns the recent rate of appends, in bytes per second.
+func (p *Pacer) Load() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return int64(p.schedule.loadAt(time.Since(p.began)))
+}
+
+// SetLimit fixes a task's rate, whatever the load and the urgency.
+func (p *Pacer) SetLimit(t Task, bytesPerSecond int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.schedule.tasks[t].limit = bytesPerSecond
+}
+
+// Totals returns the totals of every task.
+func (p *Pacer) Totals() [Tasks]Totals {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.totals
+}
+
+// Wait returns true when the task may do n bytes of I/O, or false as soon as the Pacer is stopped or canceled is closed.
+// canceled may be nil. The caller must hold no mutex.
+func (p *Pacer) Wait(t Task, n int64, canceled <-chan struct{}) bool {
+	for {
+		p.mu.Lock()
+		part := p.schedule.turn(t, n)
+		p.mu.Unlock()
+		if !p.takeTurn(t, part, canceled) {
+			return false
+		}
+		if n -= part; n == 0 {
+			return true
+		}
+	}
+}
+
+func (p *Pacer) takeTurn(t Task, n int64, canceled <-chan struct{}) bool {
+	select {
+	case <-p.stopped:
+		return false
+	case <-canceled:
+		return false
+	default:
+	}
+	select {
+	case p.turns[t] <- struct{}{}:
+		defer func() { <-p.turns[t] }()
+	case <-p.stopped:
+		return false
+	case <-canceled:
+		return false
+	}
+	for slept := time.Duration(0); ; {
+		wait := p.admit(t, n, false, slept)
+		if wait > 0 && p.urgent(t) {
+			wait = p.admit(t, n, true, 0)
+		}
+		if wait == 0 {
+			return true
+		}
+		select {
+		case <-time.After(wait):
+			slept = wait
+		case <-p.stopped:
+			return false
+		case <-canceled:
+			return false
+		}
+	}
+}
+
+func (p *Pacer) admit(t Task, n int64, urgent bool, slept time.Duration) (wait time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	total := &p.totals[t]
+	total.Delayed += slept
+	if wait = p.schedule.admit(t, n, time.Since(p.began), urgent); wait == 0 {
+		if total.Bytes += n; urgent {
+			total.Urgent += n
+		}
+	}
+	return wait
+}

@@ -1,0 +1,27 @@
+package pace
+
+import "time"
+
+// rates gives each task ofLoad times the rate of appends, and at least floor bytes per second. A task whose work grows
+// with the appends has an ofLoad above the number of times that it handles each byte, so it keeps up with any load and
+// recovers from a stall. The floor finishes a backlog beside a light load.
+var rates = [Tasks]struct{ floor, ofLoad float64 }{
+	WriteBack:  {16 << 20, 1.25},
+	Seal:       {64 << 20, 1.5},
+	Delete:     {128 << 20, 1.25},
+	Upload:     {512 << 20, 6}, // reads each byte three times
+	ZeroFill:   {16 << 20, 0},  // ends early if the commit log is faster
+	Compaction: {64 << 20, 0},  // the engine sets a limit for these two
+	Scrub:      {16 << 20, 0},
+}
+
+const (
+	// loadWindow is the time constant of the load's moving average.
+	loadWindow = 500 * time.Millisecond
+	// idleAfter is the time without appends after which tasks run at full speed.
+	idleAfter = time.Second
+	// slack is how early or late a piece may start without shifting the next. Go's timers are no finer on an idle CPU.
+	slack = time.Millisecond
+	// recheck is the longest sleep, after which a new limit or a shortage takes effect.
+	recheck = 100 * time.Millisecond
+)

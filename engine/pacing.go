@@ -1,0 +1,53 @@
+package engine
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/streambus/streambus/engine/internal/pace"
+)
+
+// urgency tells the pacer when background I/O must not wait.
+type urgency struct {
+	e       *Engine
+	checked atomic.Int64 // when the free space was read, by Volume.Elapsed; 0: never
+	short   atomic.Bool  // what that showed
+}
+
+func (u *urgency) of(t pace.Task) bool {
+	switch t {
+	case pace.WriteBack: // a checkpoint also lets expired segments be deleted
+		return u.e.checkpoints.awaited.Load() > 0 || u.e.committer.Short() || u.spaceIsShort()
+	case pace.Seal, pace.Delete, pace.Upload: // sealing frees preallocated space, and uploads let segments expire
+		return u.spaceIsShort()
+	}
+	return false
+}
+
+// spaceIsShort reports whether the disk is full, or the current load would fill it soon.
+func (u *urgency) spaceIsShort() bool {
+	e := u.e
+	now := e.vol.Elapsed()
+	if last := time.Duration(u.checked.Load()); last == 0 || now-last >= spaceCheckInterval {
+		u.checked.Store(int64(now))
+		free, err := e.o.FS.Free(e.o.Dir)
+		u.short.Store(err != nil || free-e.o.ReserveBytes < spareBytes+spareSeconds*e.pacer.Load())
+	}
+	return u.short.Load() || e.vol.Full()
+}
+
+// PaceUpload waits until n more bytes may be read for tiered storage without delaying appends. Errors: ErrClosed, the
+// context's.
+func (l *Log) PaceUpload(ctx context.Context, n int) error {
+	switch {
+	case l.e.pacer.Wait(pace.Upload, int64(n), ctx.Done()):
+		return nil
+	case ctx.Err() != nil:
+		return ctx.Err()
+	}
+	return ErrClosed
+}
+
+// paceDeletion waits until n more bytes may be freed. Once the engine stops, deletion finishes at full speed.
+func (e *Engine) paceDeletion(n int64) { e.pacer.Wait(pace.Delete, n, nil) }

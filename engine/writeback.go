@@ -1,0 +1,92 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/pace"
+)
+
+// Write-back sends the dirty pages of segments to the disk as they accumulate, a piece at a time. It makes nothing
+// durable. It keeps the syncs of checkpoints and seals short, and likewise a sync by another program, because no file
+// ever has much to write.
+
+// nextPiece takes the next bytes to write back, up to most, and none at or above end. The caller holds the log's lock.
+func (p *logSegment) nextPiece(end, most int64) (off, n int64) {
+	off = p.writtenBack &^ (disk.PageSize - 1)
+	if p.writtenBack >= end {
+		return off, 0
+	}
+	p.writtenBack = min(end, (off+most)&^(writeBackPiece-1))
+	return off, p.writtenBack - off
+}
+
+// wholePieces is where the last whole piece ends. The page cache may hold the bytes around that point in one folio,
+// which the next append would make dirty again. The caller holds the log's lock.
+func (p *logSegment) wholePieces() int64 { return p.seg.Size() &^ (writeBackPiece - 1) }
+
+// writeBackLater queues the segment if it has a whole piece to write back. The caller holds the log's lock.
+func (p *logSegment) writeBackLater() {
+	if !p.writingBack && p.writtenBack < p.wholePieces() {
+		p.writingBack = p.log.e.writeBack.do(p.writeBackOnce)
+	}
+}
+
+// writeBackOnce writes back one piece, and queues the segment behind the others for the next.
+func (p *logSegment) writeBackOnce() {
+	l, e := p.log, p.log.e
+	ok := e.pacer.Wait(pace.WriteBack, writeBackPiece, e.vol.Failed())
+	l.mu.Lock()
+	if p.writingBack = false; !ok || !slices.Contains(l.segments.list, p) {
+		l.mu.Unlock()
+		return
+	}
+	off, n := p.nextPiece(p.wholePieces(), writeBackPiece)
+	p.writeBackLater()
+	p.seg.Acquire()
+	l.mu.Unlock()
+	switch {
+	case n == 0:
+	case l.opts().Durability == Fsync:
+		// The commit log admits no more than the disk takes, so the pieces cannot pile up. Waiting would also consume a
+		// write error that the checkpoint's sync must see before the commit log is recycled.
+		disk.StartWriteBack(p.seg.File(), off, n)
+	default:
+		if err := disk.WriteBack(p.seg.File(), off, n); err != nil {
+			_ = e.vol.Fail(err)
+		}
+	}
+	_ = p.seg.Release() // a sync reports any write error
+}
+
+// catchUp writes back what the segment holds now, except for a last piece that its sync will write, and returns the size
+// of that piece. The caller holds a reference. It calls wait before each piece. An I/O error fails the volume.
+func (p *logSegment) catchUp(wait func(n int) error) (left int64, err error) {
+	l := p.log
+	l.mu.Lock()
+	end := p.seg.Size()
+	l.mu.Unlock()
+	for {
+		most := l.e.pieceBytes()
+		l.mu.Lock()
+		off, n := p.nextPiece(end, most)
+		l.mu.Unlock()
+		if n == 0 || off+n == end {
+			return n, nil
+		}
+		if err := wait(int(n)); err != nil {
+			return 0, err
+		}
+		if err := disk.WriteBack(p.seg.File(), off, n); err != nil {
+			return 0, l.e.vol.Fail(err)
+		}
+	}
+}
+
+// pieceBytes returns how many bytes a checkpoint or a seal should have in flight.
+func (e *Engine) pieceBytes() int64 {
+	if e.urgency.of(pace.WriteBack) {
+		return urgentPiece
+	}
+	return writeBackPiece
+}
