@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"context"
 	"hash/crc32"
 	"io"
 	"sync"
@@ -15,6 +16,7 @@ var (
 
 // extentReader reads an extent of the local log, a chunk at a time.
 type extentReader struct {
+	ctx    context.Context
 	log    localLog
 	rest   extent
 	buf    *[]byte
@@ -22,8 +24,11 @@ type extentReader struct {
 	sum    uint32 // of everything that fill has read
 }
 
-// fill reads the next batches. Errors: errChanged, the engine's.
+// fill reads the next batches. Errors: errChanged, the engine's, the context's.
 func (r *extentReader) fill() error {
+	if err := r.log.PaceUpload(r.ctx, int(min(r.rest.size, format.ChunkBytes))); err != nil {
+		return err
+	}
 	span, err := r.log.Read(r.rest.base, r.rest.end, format.ChunkBytes)
 	if err != nil {
 		return err

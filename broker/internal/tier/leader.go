@@ -25,6 +25,7 @@ type localLog interface {
 	End() batch.Offset
 	Settled() bool
 	Read(from, end batch.Offset, maxBytes int) (engine.Span, error)
+	PaceUpload(ctx context.Context, n int) error
 	Aborted(dst []engine.AbortedTxn, from, end batch.Offset) ([]engine.AbortedTxn, error)
 	EpochEnd(batch.Epoch) (epoch batch.Epoch, end batch.Offset, ok bool)
 	OffsetForTime(ms int64) (engine.Timestamped, bool, error)

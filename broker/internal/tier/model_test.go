@@ -2,6 +2,7 @@ package tier
 
 import (
 	"cmp"
+	"context"
 	"math"
 	"slices"
 	"time"
@@ -86,6 +87,8 @@ func (l *modelLog) TrimmedSince(int64) bool                   { return false }
 func (l *modelLog) Settled() bool                             { return true }
 func (l *modelLog) SetUploaded(end batch.Offset)              { l.uploaded = end }
 func (l *modelLog) BytesFrom(offset batch.Offset) int64       { return sizeOf(from(l.records, offset)) }
+
+func (l *modelLog) PaceUpload(ctx context.Context, _ int) error { return ctx.Err() }
 
 func (l *modelLog) Ends() (high, stable batch.Offset) {
 	stable = l.high

@@ -27,7 +27,7 @@ type extent struct {
 }
 
 // cut returns the next extent below limit. full reports that more records follow, or that no more would fit.
-func (l *leader) cut(from, limit batch.Offset) (x extent, full bool, err error) {
+func (l *leader) cut(ctx context.Context, from, limit batch.Offset) (x extent, full bool, err error) {
 	x = extent{base: from, end: from}
 	for x.end < limit {
 		room := l.objectBytes - x.size
@@ -36,9 +36,11 @@ func (l *leader) cut(from, limit batch.Offset) (x extent, full bool, err error) 
 		} else if room <= 0 {
 			return x, true, nil
 		}
-		span, err := l.log.Read(x.end, limit, int(room))
+		span, err := l.log.Read(x.end, limit, int(min(room, format.ChunkBytes)))
 		size, next := int64(span.Size()), span.Next()
-		span.Release()
+		if span.Release(); err == nil { // the read has verified those bytes
+			err = l.log.PaceUpload(ctx, int(size))
+		}
 		switch {
 		case err != nil:
 			return x, false, err
@@ -78,7 +80,7 @@ func (r *round) uploadRange(ctx context.Context, from, limit batch.Offset, all b
 		if err = r.puts.acquire(ctx); err != nil { // first, because cutting reads the disk
 			break
 		}
-		x, full, cutErr := r.cut(from, limit)
+		x, full, cutErr := r.cut(ctx, from, limit)
 		if err, drained = cutErr, cutErr == nil && !full && (all || x.size == 0); err != nil || x.size == 0 || !full && !all {
 			r.puts.release()
 			break
@@ -121,11 +123,8 @@ func (r *round) uploadHolding(ctx context.Context, x extent) (u uploaded, err er
 	builder := format.NewBuilder(x.base)
 	u.txns = txnEnds{}
 	var sum uint32
-	for in := (&extentReader{log: r.log, rest: x, buf: buf}); in.rest.size > 0; sum = in.sum {
+	for in := (&extentReader{ctx: ctx, log: r.log, rest: x, buf: buf}); in.rest.size > 0; sum = in.sum {
 		if err := in.fill(); err != nil {
-			return u, err
-		}
-		if err := ctx.Err(); err != nil {
 			return u, err
 		}
 		for rest := in.unread; len(rest) > 0; {
@@ -157,7 +156,7 @@ func (r *round) uploadHolding(ctx context.Context, x extent) (u uploaded, err er
 	u.Object = object
 	err = r.retry(ctx, func() error {
 		u.Stamp, u.Uploaded = r.newStamp(), r.wallClock().UnixMilli()
-		in := &extentReader{log: r.log, rest: x, buf: buf}
+		in := &extentReader{ctx: ctx, log: r.log, rest: x, buf: buf}
 		if err := r.put(ctx, r.name.Log(u.Object), bucket.Body{Reader: in, Size: x.size, MD5: digest}); err != nil {
 			return err
 		}

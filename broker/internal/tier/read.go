@@ -25,6 +25,8 @@ func (r replica) Aborted(dst []engine.AbortedTxn, from, end batch.Offset) ([]eng
 func (r replica) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
 	return r.Log().EpochEnd(e)
 }
+func (r replica) PaceUpload(ctx context.Context, n int) error { return r.Log().PaceUpload(ctx, n) }
+
 func (r replica) OffsetForTime(ms int64) (engine.Timestamped, bool, error) {
 	return r.Log().OffsetForTime(ms)
 }
