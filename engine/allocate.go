@@ -183,13 +183,6 @@ func (x *pendingTasks) growAhead() {
 
 func growStep(had int64) int64 { return min(max(had/4, minStep), maxStep) }
 
-// Space is preallocated in steps that grow with the segment, so that a thousand small logs do not hold gigabytes and a
-// busy log does not allocate for every batch. A large segment's unused space is at most a third of its contents.
-const (
-	minStep = volume.MinAllocation
-	maxStep = 16 << 20
-)
-
 // reserve preallocates the segment to at least need bytes. If the usual step does not fit, it takes the smallest.
 func (t segmentListLock) reserve(seg *segment.Segment, need int64) error {
 	l := t.l

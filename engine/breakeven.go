@@ -15,19 +15,6 @@ type breakEven struct {
 	measured time.Time // when bytes was
 }
 
-const (
-	averaged = 16 // groups
-	// A group has few syncs if it has at least this many bytes for each. That also caps a measurement, so that one stall
-	// of the disk is soon forgotten.
-	bytesPerSync = 1 << 20
-	// secondWrite is what writing a byte again costs, relative to perByte. That includes some of it already, because
-	// checkpoints compete with the groups for the disk.
-	secondWrite = 0.75
-	// forgetAfter is the time in which the estimate halves. Only placed portions yield measurements, so without that,
-	// one slow moment would stop placing for good.
-	forgetAfter = 2 * time.Second
-)
-
 // observe takes the duration of a heavy group of which some portions were placed.
 func (b *breakEven) observe(bytes int64, placed int, took time.Duration, now time.Time) {
 	if bytes >= int64(placed)*bytesPerSync {

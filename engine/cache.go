@@ -9,15 +9,6 @@ import (
 	"github.com/streambus/streambus/engine/internal/tail"
 )
 
-// A chunk is the most that a cache evicts at once, and the largest batch that it holds.
-const (
-	maxSmallChunk = 1 << 20
-	maxLargeChunk = 8 << 20
-)
-
-// minLargeCache is how much of the large-batch cache is used while no reader lags: a full queue and two groups.
-const minLargeCache = 128 << 20
-
 // openCaches maps the tail caches outside the Go heap. A page takes memory only when it is first used.
 func (e *Engine) openCaches() (err error) {
 	if e.cache, err = newCache(e.o.CacheBytes, min(e.o.CacheBytes/16, maxSmallChunk), false); err != nil {

@@ -177,9 +177,6 @@ func (x *checkpointState) writeCompleted() {
 	_ = x.writeSnapshot(b) // a disk failure, which the volume has already reported
 }
 
-// snapshotBytes is how much a log must grow before a checkpoint writes another snapshot.
-const snapshotBytes = 1 << 20
-
 // snapshotDraft is the first half of a snapshot of a log that is never idle: the producer and transaction state when
 // all offsets below at were assigned. The segment state is added when exactly those batches are written.
 type snapshotDraft struct {

@@ -73,9 +73,6 @@ type Summary struct {
 	Duration time.Duration // of Open
 }
 
-// checkpointInterval bounds what a restart must replay when little is written.
-const checkpointInterval = time.Minute
-
 // Open opens or creates the data directory and recovers it, so that all acknowledged data is present on return. ctx
 // cancels it. Errors: ErrLocked, ErrCorrupt, or I/O errors, each naming the path.
 func Open(ctx context.Context, o Options) (*Engine, error) {

@@ -23,9 +23,6 @@ import (
 // Placing is only an optimization. If anything prevents it (no file descriptor, no space on a copy-on-write file
 // system), the portion goes into the frame instead.
 
-// Each placed portion holds a file descriptor until its group is flushed. The process's reserve covers the minimum.
-const minPlacedPortions, maxPlacedPortions = 16, 512
-
 // mostPlaced returns how many portions of the current group may be placed.
 func (t *publisher) mostPlaced() int {
 	limit := t.e.newLogLimit.Load()

@@ -24,10 +24,6 @@ type Span struct {
 	hot  *tail.Pinned // the bytes in memory; nil if they are only in the file
 }
 
-// hotBytes is the largest read that is served from memory even if the page cache has it. Measurements show that
-// sendfile is cheaper than copying above this size.
-const hotBytes = 32 << 10
-
 var hots = sync.Pool{New: func() any { return new(tail.Pinned) }}
 
 func releaseHot(h *tail.Pinned) {

@@ -32,17 +32,6 @@ type nextRead struct {
 	bytes int
 }
 
-const (
-	minReadAhead = 128 << 10 // a smaller read is not worth waking the goroutine
-	maxReadAhead = 8 << 20   // for one reader
-	maxNextReads = 64
-
-	// A reader, the goroutine that reads ahead and the consumer can occupy three cores. With fewer than spareCores,
-	// requests are dropped until nothing has been appended for yieldTime.
-	spareCores = 4
-	yieldTime  = 100 * time.Millisecond
-)
-
 func (r nextRead) is(l *Log, from batch.Offset) bool { return r.log == l && r.from == from }
 
 // expect requests the read that follows a span.

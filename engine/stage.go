@@ -32,9 +32,6 @@ func (e *Engine) reserveStaged(n int, pos int64) (held batch.Batch, by staged, o
 	return pages[lead:][:n:n], staged{chunk}, true
 }
 
-// leastStagedEarly keeps tiny batches from taking a page each, however small Options.WriteOnceBytes is.
-const leastStagedEarly = disk.PageSize / 4
-
 // stagesEarly reports whether Append may stage a batch. Queued batches pin their chunks, and must leave the committer
 // and the readers most of the cache.
 func (a appendOp) stagesEarly() bool {
@@ -125,9 +122,6 @@ func (p *logSegment) lastPage(end int64) (b []byte, ok bool) {
 	b = make([]byte, end%disk.PageSize)
 	return b, p.seg.ReadAt(b, end-int64(len(b))) == nil
 }
-
-// draftedAnyway is how many bytes of a segment go into its seal's draft although the log does not place batches yet.
-const draftedAnyway = 1 << 20
 
 // draft adds the batch at the end of the log to the segment's seal if direct writes are likely, so that sealing need not
 // read them from the disk. The caller holds the log's lock.

@@ -1,6 +1,11 @@
 package engine
 
-import "time"
+import (
+	"time"
+
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/volume"
+)
 
 // Background I/O. Package pace has the rates.
 const (
@@ -23,4 +28,77 @@ const (
 	leastPlacedDivisor = 8 // gives the smallest threshold under heavy load
 	leastBatchDivisor  = 4 // gives the smallest mean size of placed batches, up to leastBatchBytes
 	leastBatchBytes    = 8 << 10
+)
+
+// Each placed portion holds a file descriptor until its group is flushed. The process's reserve covers the minimum.
+const minPlacedPortions, maxPlacedPortions = 16, 512
+
+// The break-even size (breakeven.go).
+const (
+	averaged = 16 // groups
+	// A group has few syncs if it has at least this many bytes for each. That also caps a measurement, so that one stall
+	// of the disk is soon forgotten.
+	bytesPerSync = 1 << 20
+	// secondWrite is what writing a byte again costs, relative to perByte. That includes some of it already, because
+	// checkpoints compete with the groups for the disk.
+	secondWrite = 0.75
+	// forgetAfter is the time in which the estimate halves. Only placed portions yield measurements, so without that,
+	// one slow moment would stop placing for good.
+	forgetAfter = 2 * time.Second
+)
+
+// leastStagedEarly keeps tiny batches from taking a page each, however small Options.WriteOnceBytes is.
+const leastStagedEarly = disk.PageSize / 4
+
+// draftedAnyway is how many bytes of a segment go into its seal's draft although the log does not place batches yet.
+const draftedAnyway = 1 << 20
+
+// The write-behind queue (writebehind.go).
+const (
+	// writeBytes is the backlog at which a log is written without waiting for more. Four times as much uses a third
+	// less CPU, but occupies a processor for a millisecond on fresh pages, which raised the p99 acknowledgement latency
+	// by half.
+	writeBytes = 64 << 10
+	// maxWriteDelay is the longest that a batch stays in the queue.
+	maxWriteDelay = time.Second
+	// minWriteBehindBytes is the soft limit if the cache is small or off.
+	minWriteBehindBytes = 8 << 20
+)
+
+// Space is preallocated in steps that grow with the segment, so that a thousand small logs do not hold gigabytes and a
+// busy log does not allocate for every batch. A large segment's unused space is at most a third of its contents.
+const (
+	minStep = volume.MinAllocation
+	maxStep = 16 << 20
+)
+
+// checkpointInterval bounds what a restart must replay when little is written.
+const checkpointInterval = time.Minute
+
+// snapshotBytes is how much a log must grow before a checkpoint writes another snapshot.
+const snapshotBytes = 1 << 20
+
+// A chunk is the most that a cache evicts at once, and the largest batch that it holds.
+const (
+	maxSmallChunk = 1 << 20
+	maxLargeChunk = 8 << 20
+)
+
+// minLargeCache is how much of the large-batch cache is used while no reader lags: a full queue and two groups.
+const minLargeCache = 128 << 20
+
+// hotBytes is the largest read that is served from memory even if the page cache has it. Measurements show that
+// sendfile is cheaper than copying above this size.
+const hotBytes = 32 << 10
+
+// Read-ahead (readahead.go).
+const (
+	minReadAhead = 128 << 10 // a smaller read is not worth waking the goroutine
+	maxReadAhead = 8 << 20   // for one reader
+	maxNextReads = 64
+
+	// A reader, the goroutine that reads ahead and the consumer can occupy three cores. With fewer than spareCores,
+	// requests are dropped until nothing has been appended for yieldTime.
+	spareCores = 4
+	yieldTime  = 100 * time.Millisecond
 )

@@ -44,17 +44,6 @@ type backlog struct {
 	queued, urgent bool // whether the log is in each queue
 }
 
-const (
-	// writeBytes is the backlog at which a log is written without waiting for more. Four times as much uses a third
-	// less CPU, but occupies a processor for a millisecond on fresh pages, which raised the p99 acknowledgement latency
-	// by half.
-	writeBytes = 64 << 10
-	// maxWriteDelay is the longest that a batch stays in the queue.
-	maxWriteDelay = time.Second
-	// minWriteBehindBytes is the soft limit if the cache is small or off.
-	minWriteBehindBytes = 8 << 20
-)
-
 // newWriteBehind sets the soft limit to a quarter of the cache. A cache chunk is freed only when every log that uses it
 // is written, and by then as much again has arrived.
 func newWriteBehind(cacheBytes int64) *writeBehind {

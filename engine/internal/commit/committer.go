@@ -364,10 +364,6 @@ func (c *Committer) step(group []Entry, begin time.Time) error {
 	return c.publish(group)
 }
 
-// markDelay is how long the last frame may go without a mark. A mark lets recovery distinguish corruption of that frame
-// from a torn write (C2). The next frame overwrites it, so writing one after every frame would be wasted work.
-const markDelay = 20 * time.Millisecond
-
 // markLater schedules a mark for after markDelay, once the queue is empty.
 func (c *Committer) markLater() {
 	if c.unmarked {

@@ -9,11 +9,6 @@ import (
 // A group's syncs can start together when all of its writes have completed, so that they share the device's flushes. Or
 // each can follow its own write in the kernel. That takes about one more flush, but the disk does not idle while the
 // committer waits for a busy CPU, which takes about a millisecond. The disk's fastest flush decides.
-//
-// CheapFlush is a variable only so that engine/proof can force either strategy.
-var CheapFlush = 500 * time.Microsecond
-
-const flushProbes = 3
 
 // SyncEachWrite reports whether Target.Write should make its queued writes durable, instead of returning their syncs.
 // Only the commit goroutine may call it.

@@ -6,27 +6,6 @@ import (
 	"time"
 )
 
-const (
-	// groupTime is how long the flush of a group should take at most while light logs are written, because each of their
-	// batches waits for the group in flight and then for its own. bulkGroupTime applies after mixedGroups groups without
-	// one: a larger group spreads the cost of its syncs over more bytes.
-	groupTime     = 5 * time.Millisecond
-	bulkGroupTime = 60 * time.Millisecond
-	mixedGroups   = 16
-	// minBudget is the floor of a group's size under load. Smaller groups would not make a disk with slow syncs any
-	// faster.
-	minBudget = 4 << 20
-	// smallGroup is the size below which a queue becomes a group as it is.
-	smallGroup = minBudget / 16
-	// lightBytes is how much a log may have in each group to count as light: one batch of the Java client's default size.
-	lightBytes = 16 << 10
-	// tinyBatch is the size up to which a batch may use the whole queue.
-	tinyBatch = 4 << 10
-)
-
-// HeavyGroup is the size from which a group indicates that the disk is the bottleneck.
-const HeavyGroup = minBudget / 2
-
 // queueLimit returns the queue size limit for a new batch of n bytes. Parts of the queue are reserved for smaller batches.
 func queueLimit(queueBytes int64, n int) int64 {
 	switch {

@@ -13,12 +13,6 @@ import (
 //
 // Placed batches fill no file, but any of them may fall back into the frame, so a group must fit a file that exists. If
 // the disk could flush larger groups, the file that is prepared is therefore replaced by one that holds the largest.
-const (
-	growthFactor = 4
-	growthWindow = 10 * time.Second
-	// growthHeadroom is how many files of the new size must fit into the free space for the log to grow with the load.
-	growthHeadroom = 8
-)
 
 // ErrNoRoom means that a batch needs a larger file than the disk has room for.
 var ErrNoRoom = errors.New("no room for a larger commit-log file")

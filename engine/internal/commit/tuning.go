@@ -20,3 +20,49 @@ const (
 	maxHold    = 16 * time.Minute
 	holdGrowth = 4
 )
+
+// Groups (group.go).
+const (
+	// groupTime is how long the flush of a group should take at most while light logs are written, because each of their
+	// batches waits for the group in flight and then for its own. bulkGroupTime applies after mixedGroups groups without
+	// one: a larger group spreads the cost of its syncs over more bytes.
+	groupTime     = 5 * time.Millisecond
+	bulkGroupTime = 60 * time.Millisecond
+	mixedGroups   = 16
+	// minBudget is the floor of a group's size under load. Smaller groups would not make a disk with slow syncs any
+	// faster.
+	minBudget = 4 << 20
+	// smallGroup is the size below which a queue becomes a group as it is.
+	smallGroup = minBudget / 16
+	// lightBytes is how much a log may have in each group to count as light: one batch of the Java client's default size.
+	lightBytes = 16 << 10
+	// tinyBatch is the size up to which a batch may use the whole queue.
+	tinyBatch = 4 << 10
+)
+
+// HeavyGroup is the size from which a group indicates that the disk is the bottleneck.
+const HeavyGroup = minBudget / 2
+
+// markDelay is how long the last frame may go without a mark. A mark lets recovery distinguish corruption of that frame
+// from a torn write (C2). The next frame overwrites it, so writing one after every frame would be wasted work.
+const markDelay = 20 * time.Millisecond
+
+// A direct frame is copied to aligned memory and written a piece at a time, so the disk starts while the rest is copied.
+const (
+	pieceBytes   = 1 << 20
+	stagedPieces = 4
+)
+
+// CheapFlush is the flush time below which each write gets its own sync (flushcost.go). It is a variable only so that
+// engine/proof can force either strategy.
+var CheapFlush = 500 * time.Microsecond
+
+const flushProbes = 3
+
+// File sizes (growth.go).
+const (
+	growthFactor = 4
+	growthWindow = 10 * time.Second
+	// growthHeadroom is how many files of the new size must fit into the free space for the log to grow with the load.
+	growthHeadroom = 8
+)

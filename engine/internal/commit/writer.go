@@ -4,12 +4,6 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// A direct frame is copied to aligned memory and written a piece at a time, so the disk starts while the rest is copied.
-const (
-	pieceBytes   = 1 << 20
-	stagedPieces = 4
-)
-
 // writer writes frames and marks. It belongs to the commit goroutine.
 type writer struct {
 	q       disk.Queue
