@@ -20,6 +20,7 @@ import (
 	"github.com/streambus/streambus/engine/inspect"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/recovery"
 	"github.com/streambus/streambus/engine/internal/reorder"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -183,7 +184,9 @@ func crashOnce(rng *rand.Rand) error {
 				m.acked = 0
 			}
 		}
+		killed := keep == 1
 		if rng.IntN(3) == 0 { // a second power cut, during recovery
+			killed = false
 			again := &cutter{}
 			again.left.Store(int64(rng.IntN(40)))
 			if e, err := Open(context.Background(), otherOptions(rng, disk.Inject(mem, again.rule))); err == nil {
@@ -198,11 +201,18 @@ func crashOnce(rng *rand.Rand) error {
 				}
 			}
 		}
+		var after disk.FS = mem
+		if killed && len(logs) > 0 { // recovery then takes any damage for corruption
+			after = booted{mem, "the same boot"}
+			if err := recovery.MarkRunning(after, "/d"); err != nil {
+				return err
+			}
+		}
 		var found findings // `streambus log verify` must accept every state that recovery accepts
-		if err := inspect.Path(mem, "/d", inspect.Options{Verify: true}, &found); len(found) > 0 || err != nil && len(logs) > 0 {
+		if err := inspect.Path(after, "/d", inspect.Options{Verify: true}, &found); len(found) > 0 || err != nil && len(logs) > 0 {
 			return fmt.Errorf("round %d: offline verification: %+v, %v", round, found, err)
 		}
-		if err := verify(mem, logs); err != nil {
+		if err := verify(after, logs); err != nil {
 			return fmt.Errorf("round %d: %w", round, err)
 		}
 	}
@@ -494,8 +504,8 @@ func valuesOf(b batch.Batch) (out []string) {
 }
 
 // verify recovers, compares with the model, and then adds the surviving unacknowledged records to the model.
-func verify(mem *disk.Mem, logs map[string]*model) error {
-	e, err := openAsPlanned(crashOptions(mem))
+func verify(fs disk.FS, logs map[string]*model) error {
+	e, err := openAsPlanned(crashOptions(fs))
 	if err != nil {
 		return fmt.Errorf("recovery: %w", err)
 	}
