@@ -102,7 +102,7 @@ func (o *Out) flattenBelow(size int) error {
 	}
 	spare := outs.Get().(*[]byte)
 	defer outs.Put(spare)
-	flat := (*spare)[:0]
+	flat := slices.Grow((*spare)[:0], o.flatBytes(size))
 	kept := o.spans[:0]
 	from := 0
 	for i, s := range o.spans {
