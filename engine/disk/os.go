@@ -29,15 +29,18 @@ func (OS) Create(name string) (File, error) {
 // Open implements FS.
 func (OS) Open(name string) (File, error) { return openOS(name, os.O_RDWR) }
 
+// openOS avoids os.OpenFile, which spends five more system calls on finding that the poller takes no regular file. The
+// committer opens a file for each placed portion.
 func openOS(name string, flag int) (File, error) {
-	f, err := os.OpenFile(name, flag|unix.O_CLOEXEC, fileMode)
-	if err == nil && flag&os.O_EXCL != 0 {
-		err = giveAway(f)
+	for {
+		switch fd, err := unix.Open(name, flag|unix.O_CLOEXEC, 0o640); err {
+		case nil:
+			return &osFile{f: os.NewFile(uintptr(fd), name), fd: fd}, nil
+		case unix.EINTR:
+		default:
+			return nil, &fs.PathError{Op: "open", Path: name, Err: err}
+		}
 	}
-	if err != nil {
-		return nil, err
-	}
-	return &osFile{f: f, fd: int(f.Fd())}, nil
 }
 
 // Rename implements FS.
