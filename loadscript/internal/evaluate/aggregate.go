@@ -81,6 +81,24 @@ func (g *aggregate) add(t measure.Sample, w workload.Window) {
 	}
 }
 
+// addOverdue accumulates the latencies in a sample that follows a period, of the records that were due before the
+// period's end. Those are the ones that waited longer than the time since then, or all if no later record was due.
+func (g *aggregate) addOverdue(t measure.Sample, end time.Duration, all bool) {
+	since := time.Duration(t.TNs) - end
+	if !isLatency(g.metric) || 2*since <= time.Duration(t.WidthNs) { // otherwise add has counted the sample
+		return
+	}
+	if all {
+		since = 0
+	}
+	if h := t.Latency(g.metric, g.topic, g.group); h != nil && (h.Max() > since || h.Clamped() > 0) {
+		if g.latencies == nil {
+			g.latencies = hist.New()
+		}
+		g.latencies.MergeAbove(h, since)
+	}
+}
+
 // isThroughput reports whether a metric counts records or bytes per second.
 func isThroughput(metric string) bool {
 	return metric != "errors.rate" && strings.HasSuffix(metric, ".rate") || strings.HasSuffix(metric, ".bytes")

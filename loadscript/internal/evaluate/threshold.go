@@ -131,7 +131,7 @@ func (ev *Evaluator) result(r *report.Scenario, w *tracker) report.Threshold {
 // unmeasured explains why a metric has no value.
 func unmeasured(metric string) string {
 	if len(metric) > 7 && metric[:7] == "broker." {
-		return "no local broker process or /metrics endpoint reports it: start the cluster with the run, or name a broker's process"
+		return "no local broker process or /metrics endpoint reports it: let loadscript start the cluster, without --brokers"
 	}
 	if metric == "consume.lag" {
 		return "the group has no committed offsets to measure it from"

@@ -14,10 +14,14 @@ import (
 // tracker evaluates one threshold incrementally, in constant memory. It serves windowed thresholds, thresholds outside
 // faults, and per-second gauges. Percentiles of a whole stage come from the slots instead, which hold them exactly by
 // intended time.
+//
+// A sample holds the latencies of the records that completed in it, so a stall at the end of the period shows only in
+// later samples. The tracker therefore also takes from those the records that were due in the period.
 type tracker struct {
 	plan    plan.Threshold
 	slo     bool // part of find_max_rate's SLO: it can fail a trial but never aborts the run
 	w       workload.Window
+	final   bool       // no stage follows w
 	planned float64    // records scheduled in w
 	whole   *aggregate // nil if the slots provide the value
 
@@ -28,6 +32,11 @@ type tracker struct {
 	passed    int
 	weak      int
 	worst     report.Threshold
+
+	// tail is the last whole window together with the rest of the period, which is too short to be evaluated alone.
+	// That window passes only if it also holds with the tail. It is nil before then, and for counters and rates.
+	tail                    *aggregate
+	lastCounted, lastPassed bool // the last whole window is among the evaluated, and the passed
 
 	// rest counts the errors or drops that a threshold evaluated by time does not see, because they follow its last whole
 	// window or occur in the drain. It is nil for other thresholds.
@@ -42,6 +51,7 @@ func newTracker(c *workload.Schedule, t plan.Threshold) *tracker {
 			w.w = c.Stage(i)
 		}
 	}
+	w.final = w.w.To == c.Plan.Duration()
 	w.planned = plan.CumulativeRecords(c.Plan.Stages, w.w.To) - plan.CumulativeRecords(c.Plan.Stages, w.w.From)
 	if t.Window > 0 {
 		w.current = workload.Window{From: w.w.From, To: w.w.From + t.Window}
@@ -55,7 +65,7 @@ func newTracker(c *workload.Schedule, t plan.Threshold) *tracker {
 		if t.Window > 0 && w.w.To > w.w.From {
 			w.restWindow.From -= (w.w.To - w.w.From) % t.Window
 		}
-		if w.w.To == c.Plan.Duration() {
+		if w.final {
 			w.restWindow.To = math.MaxInt64
 		}
 	}
@@ -87,6 +97,7 @@ func (w *tracker) observe(t measure.Sample) {
 	excluded := w.plan.OutsideFaults && t.Disturbed
 	if w.whole != nil && !excluded {
 		w.whole.add(t, w.w)
+		w.whole.addOverdue(t, w.w.To, w.final)
 	}
 	if w.rest != nil && !excluded {
 		w.rest.add(t, w.restWindow)
@@ -105,11 +116,16 @@ func (w *tracker) observe(t measure.Sample) {
 		}
 		w.close()
 	}
+	if w.tail != nil && !excluded {
+		w.tail.add(t, workload.Window{From: w.current.From, To: w.w.To})
+		w.tail.addOverdue(t, w.w.To, w.final)
+	}
 }
 
 // close evaluates the current window and opens the next.
 func (w *tracker) close() {
 	var out report.Threshold
+	evaluated, passed := w.evaluated, w.passed
 	switch known := w.open.value(&out); {
 	case w.open.empty() && !w.busy: // the window was idle, or a fault covered all of it
 	case w.open.empty(): // there was load, but nothing was measured
@@ -127,6 +143,9 @@ func (w *tracker) close() {
 		w.keepWorst(out)
 	}
 	w.current = workload.Window{From: w.current.To, To: w.current.To + w.plan.Window}
+	if m := w.plan.Metric; w.current.To > w.w.To && (isLatency(m) || !bySlot(m) && !isThroughput(m)) {
+		w.tail, w.lastCounted, w.lastPassed = w.open, w.evaluated > evaluated, w.passed > passed
+	}
 	w.open, w.busy = w.newAggregate(), false
 }
 
@@ -191,8 +210,26 @@ func (w *tracker) abortReason() string {
 
 func (w *tracker) format(v float64) string { return formatValue(unitOf(w.plan.Metric), v) }
 
+// withTail returns a copy of the tracker in which the last whole window fails if it does not hold with its tail.
+func (w *tracker) withTail() *tracker {
+	var out report.Threshold
+	if w.tail == nil || w.tail.empty() || !w.tail.value(&out) || holds(out, w.plan) {
+		return w
+	}
+	c := *w
+	if !c.lastCounted {
+		c.evaluated++
+	}
+	if c.lastPassed {
+		c.passed--
+	}
+	c.keepWorst(out)
+	return &c
+}
+
 // windowResult writes the result of a windowed threshold to out.
 func (w *tracker) windowResult(out *report.Threshold) {
+	w = w.withTail()
 	if w.evaluated == 0 {
 		out.Shown, out.Detail = noSamples, fmt.Sprintf("no whole window of %s was measured", plan.FormatDuration(w.plan.Window))
 		return

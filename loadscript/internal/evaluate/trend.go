@@ -148,6 +148,10 @@ func (tr *trend) result() report.Trend {
 	for _, pooled := range all.short {
 		f = worse(p, f, pooled)
 	}
+	if !points && f.weight == 0 && strings.HasPrefix(p.Metric, "broker.") {
+		out.Detail = unmeasured(p.Metric)
+		return out
+	}
 	if tooSparse(tr.missing, tr.seconds) {
 		out.Detail = fmt.Sprintf("it had no value for %.0f of %.0f s", tr.missing, tr.seconds)
 		return out

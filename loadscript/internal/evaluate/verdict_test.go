@@ -17,7 +17,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// A simulated run sends to two topics for a warm-up and two stages, and then drains for a second.
+// A simulated run sends to two topics for a warm-up and two stages.
 const (
 	simWarmup  = 2
 	simPeakAt  = 30
@@ -44,8 +44,10 @@ type simRun struct {
 	stuck         bool // the drain does not converge
 	unverified    bool
 	interruptedAt int // seconds; 0: never
-	thresholds    []plan.Threshold
-	trends        []plan.Trend
+	// The records that are due from second stallFrom on complete in second stallTo, which may be in the drain.
+	stallFrom, stallTo int
+	thresholds         []plan.Threshold
+	trends             []plan.Trend
 }
 
 // evaluate feeds the run through the metrics, the monitor and the evaluator.
@@ -69,6 +71,13 @@ func (run simRun) evaluate() report.Scenario {
 		outcome.Verdicts[0].Unseen = 1
 	}
 	rss := int64(100 << 20)
+	var stalled []time.Duration // the times at which the records were due
+	resume := func() {
+		for _, due := range stalled {
+			recorder.Record(schedule.Slot(due), time.Duration(run.stallTo)*time.Second-due+time.Millisecond)
+		}
+		stalled = nil
+	}
 	for i, s := range run.seconds {
 		at, phase := time.Duration(i)*time.Second, "running"
 		row := report.Second{TNs: int64(at + time.Second), WidthNs: 1e9, Offered: 2 * simRate}
@@ -88,7 +97,11 @@ func (run simRun) evaluate() report.Scenario {
 			c.Failed.Add(failed)
 			c.Dropped.Add(s.dropped[j])
 			for range sent - failed {
-				recorder.Record(schedule.Slot(at), time.Millisecond+s.delay)
+				if run.stallFrom <= i && i < run.stallTo {
+					stalled = append(stalled, at)
+				} else {
+					recorder.Record(schedule.Slot(at), time.Millisecond+s.delay)
+				}
 			}
 			traffic[j] = measure.Traffic{Sent: sent, Acked: sent - failed, Errors: failed, Dropped: s.dropped[j]}
 			row.Handed, row.Acked, row.Errors, row.Dropped = row.Handed+sent, row.Acked+sent-failed, row.Errors+failed, row.Dropped+s.dropped[j]
@@ -100,11 +113,20 @@ func (run simRun) evaluate() report.Scenario {
 		if s.generatorBusy {
 			row.GenCPU = 2
 		}
+		if i == run.stallTo {
+			resume()
+		}
 		m.Latency.Fold()
 		monitor.Observe(m.NewSample(row, 0, traffic), phase)
 		if outcome.Interrupted && i > run.interruptedAt {
 			break
 		}
+	}
+	if len(stalled) > 0 {
+		resume()
+		m.Latency.Fold()
+		row := report.Second{TNs: int64(run.stallTo+1) * 1e9, WidthNs: 1e9}
+		monitor.Observe(m.NewSample(row, 0, make([]measure.Traffic, len(simTopics))), "draining")
 	}
 	all := m.Sum(0, m.SlotCount(), "")
 	outcome.Counts = pace.Counts{Offered: all.Sent + all.Dropped, Sent: all.Sent, Dropped: all.Dropped, Backpressured: all.Dropped}
@@ -283,6 +305,47 @@ func TestVerdictNeedsEvidence(t *testing.T) {
 		if c.reason == "" && len(r.Reasons) > 0 || c.reason != "" && (len(r.Reasons) != 1 || !strings.Contains(r.Reasons[0], c.reason)) {
 			t.Errorf("%s: reasons %q, want %q", name, r.Reasons, c.reason)
 		}
+	}
+}
+
+// A record counts toward the period in which it was due, even if it completes in the next stage or in the drain.
+func TestStallAtTheEndIsSeen(t *testing.T) {
+	t.Parallel()
+	stall := func(from, to int) func(*simRun) { return func(r *simRun) { r.stallFrom, r.stallTo = from, to } }
+	slowest := func(during string, window time.Duration) plan.Threshold {
+		return plan.Threshold{Metric: "produce.latency", Stat: "max", Op: "<", Value: 5e8, During: during, Window: window,
+			OutsideFaults: window == 0}
+	}
+	lag := plan.Threshold{Metric: "consume.lag", Stat: "max", Op: "<", Value: 10, Window: 20 * time.Second}
+	for name, c := range map[string]struct {
+		threshold plan.Threshold
+		change    func(*simRun)
+		pass      bool
+	}{
+		"into the drain, outside faults":      {slowest("", 0), stall(45, 50), false},
+		"into the drain, in windows":          {slowest("", 23*time.Second), stall(45, 50), false},
+		"after the last whole window":         {slowest("", 20*time.Second), stall(43, 45), false},
+		"into the next stage, outside faults": {slowest("steady", 0), stall(28, 33), false},
+		"into the next stage, in windows":     {slowest("steady", 14*time.Second), stall(28, 33), false},
+		"in the next stage, outside faults":   {slowest("steady", 0), stall(31, 36), true},
+		"in the next stage, in windows":       {slowest("steady", 14*time.Second), stall(30, 36), true},
+		"none":                                {slowest("", 20*time.Second), stall(0, 0), true},
+		"lag after the last whole window":     {lag, func(r *simRun) { r.seconds[45].lag = 99 }, false},
+	} {
+		run := simRun{thresholds: []plan.Threshold{c.threshold}}
+		c.change(&run)
+		if got := run.evaluate().Thresholds[0]; got.Pass != c.pass {
+			t.Errorf("%s: pass is %v: %s", name, got.Pass, got.Shown)
+		}
+	}
+}
+
+func TestUnmeasuredTrendSaysWhy(t *testing.T) {
+	t.Parallel()
+	run := simRun{trends: []plan.Trend{{Metric: "broker.memory.rss", Op: "<", Value: 1, Per: time.Hour}}}
+	run.each(0, simSeconds, func(s *simSecond) { s.unmeasured = true })
+	if got := run.evaluate().Trends[0]; !got.Failed() || !strings.Contains(got.Detail, "no local broker process") {
+		t.Errorf("%+v", got)
 	}
 }
 

@@ -46,6 +46,22 @@ func (h *Histogram) Merge(from *Histogram) {
 	h.clamped += from.clamped
 }
 
+// MergeAbove adds the latencies of from that exceed limit.
+func (h *Histogram) MergeAbove(from *Histogram, limit time.Duration) {
+	if from.Max() <= limit && from.clamped == 0 {
+		return
+	}
+	limit = min(limit, Max-1) // a clamped latency may exceed any limit
+	for _, bar := range from.hdr.Distribution() {
+		if bar.Count > 0 && bar.To > int64(limit) {
+			if err := h.hdr.RecordValues(bar.From, bar.Count); err != nil {
+				panic("hist: a value of an equal histogram was rejected: " + err.Error())
+			}
+		}
+	}
+	h.clamped += from.clamped
+}
+
 // Reset empties the histogram.
 func (h *Histogram) Reset() {
 	h.hdr.Reset()
