@@ -25,8 +25,15 @@ func Gate(c *Comparison, groups []Group) (code plan.ExitCode, reasons []string) 
 	if len(regressed) > 0 {
 		fail(plan.ExitThreshold, "significant regression of more than %.6g %%: %s", 100*c.Margin, strings.Join(regressed, ", "))
 	}
+	dirs := map[[2]int64]string{} // of the runs, by start and duration
 	for i := range groups {
 		for j, run := range groups[i].Runs {
+			id := [2]int64{run.Started.UnixNano(), run.ElapsedNs}
+			if first, seen := dirs[id]; seen {
+				fail(plan.ExitInvalid, "%s is the same run as %s: each run may count only once", groups[i].Dirs[j], first)
+			} else {
+				dirs[id] = groups[i].Dirs[j]
+			}
 			if i > 0 && run.Verdict.ExitCode == int(plan.ExitInvariant) {
 				fail(plan.ExitInvariant, "%s violated an invariant", groups[i].Dirs[j])
 			} else if why := unsound(run, groups[0].Runs[0]); why != "" {

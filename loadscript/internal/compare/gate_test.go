@@ -49,3 +49,14 @@ func TestGate(t *testing.T) {
 		})
 	}
 }
+
+// Overlapping patterns, or a copied directory, would compare runs with themselves.
+func TestGateCountsEachRunOnce(t *testing.T) {
+	t.Parallel()
+	gs := groups(7, .03, 1, 1)
+	gs[1].Runs = gs[0].Runs
+	code, reasons := Gate(Compare(gs, DefaultMargin), gs)
+	if code != plan.ExitInvalid || !strings.Contains(reasons[0], "out/cand/1 is the same run as out/base/1") {
+		t.Errorf("exit code %d, reasons %q", code, reasons)
+	}
+}
