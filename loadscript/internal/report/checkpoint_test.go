@@ -38,3 +38,14 @@ func TestKilledRunLeavesPartialResults(t *testing.T) {
 		t.Errorf("partial results have a %s", BenchFile)
 	}
 }
+
+// A CI system shows a test case without a failure as passed, which a check without a result has not.
+func TestJUnitSkipsChecksWithoutResult(t *testing.T) {
+	t.Parallel()
+	suite := junitScenario(&Scenario{Ran: true,
+		Thresholds: []Threshold{{Expr: "passed", Pass: true}, {Expr: "skipped", Skipped: true}},
+		Trends:     []Trend{{Expr: "weak", Weak: true}}})
+	if suite.Tests != 3 || suite.Skipped != 2 || suite.Failures != 0 || suite.Cases[0].Skipped != nil {
+		t.Errorf("%+v", suite)
+	}
+}

@@ -24,6 +24,7 @@ type junitSuite struct {
 	Tests    int         `xml:"tests,attr"`
 	Failures int         `xml:"failures,attr"`
 	Errors   int         `xml:"errors,attr"`
+	Skipped  int         `xml:"skipped,attr,omitempty"`
 	Started  string      `xml:"timestamp,attr"`
 	Cases    []junitCase `xml:"testcase"`
 }
@@ -33,6 +34,7 @@ type junitCase struct {
 	Name    string     `xml:"name,attr"`
 	Failure *junitText `xml:"failure,omitempty"`
 	Error   *junitText `xml:"error,omitempty"`
+	Skipped *junitText `xml:"skipped,omitempty"`
 	Out     string     `xml:"system-out,omitempty"`
 }
 
@@ -42,7 +44,7 @@ type junitText struct {
 }
 
 // WriteJUnit writes junit.xml for CI systems. A scenario that did not run, a run that did not finish, or a failure
-// outside any scenario is reported as an error.
+// outside any scenario is reported as an error. A check without a result is reported as skipped.
 func WriteJUnit(w io.Writer, r *Results) error {
 	out := junitSuites{Name: "loadscript " + r.Script, Time: fmt.Sprintf("%.3f", float64(r.ElapsedNs)/1e9)}
 	for i := range r.Scenarios {
@@ -81,14 +83,18 @@ func junitScenario(s *Scenario) junitSuite {
 		return suite
 	}
 	for _, c := range checks(s) {
-		if c.Class == "info" {
+		if c.Class == "info" && c.Kind == "invariant" { // the script did not request it
 			continue
 		}
 		// CI systems group cases by class, so the class includes the kind of check.
 		jc := junitCase{Class: s.Name + "." + c.Kind, Name: c.Name, Out: strings.TrimSpace(c.Measured + "\n" + c.Detail)}
-		if c.Class == "bad" {
+		switch {
+		case c.Class == "bad":
 			jc.Failure = &junitText{c.Measured, strings.TrimSpace(c.Detail + "\n" + strings.Join(c.Examples, "\n"))}
 			suite.Failures++
+		case c.Class != "ok" && c.Kind != "validity": // a threshold that was not evaluated, or a weak trend
+			jc.Skipped = &junitText{c.Measured, c.Detail}
+			suite.Skipped++
 		}
 		suite.Cases = append(suite.Cases, jc)
 	}
