@@ -2,12 +2,12 @@ package saved
 
 import (
 	"bytes"
-	"encoding/csv"
 	"fmt"
 	"io"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 // Table is the text of a CSV or TSV file, without the titles above its first row.
@@ -61,23 +61,55 @@ func (t *Table) Rows() ([][]byte, error) { return rows(t.text, t.above) }
 // each calls visit with the line and the cells of each row that has content, until visit returns an error. The cells
 // are valid only during the call.
 func (t *Table) each(visit func(line int, cells []string) error) error {
-	r := csv.NewReader(bytes.NewReader(t.text))
-	r.Comma, r.FieldsPerRecord, r.LazyQuotes, r.ReuseRecord = t.delimiter, -1, true, true
-	r.TrimLeadingSpace = t.delimiter != '\t'
-	for {
-		cells, err := r.Read()
-		if err == io.EOF {
-			return nil
+	var cells []string
+	text, line := string(t.text), t.above+1
+	for text != "" {
+		rest, more := text, true
+		for cells = cells[:0]; more; {
+			var cell string
+			cell, rest, more = cutCell(rest, t.delimiter)
+			cells = append(cells, cell)
 		}
-		if err != nil {
-			return fmt.Errorf("is not valid CSV: %w", err)
-		}
-		if line, _ := r.FieldPos(0); width(cells) > 0 {
-			if err := visit(t.above+line, cells); err != nil {
+		if width(cells) > 0 {
+			if err := visit(line, cells); err != nil {
 				return err
 			}
 		}
+		line, text = line+strings.Count(text[:len(text)-len(rest)], "\n"), rest
 	}
+	return nil
+}
+
+// cutCell returns the first cell of text, and whether its row has more. Quotes that enclose a whole cell are removed.
+// Others, as in `"Big" Joe`, are text; encoding/csv would reject that cell, or take the following rows into it.
+func cutCell(text string, delimiter rune) (cell, rest string, more bool) {
+	if delimiter != '\t' {
+		text = strings.TrimLeft(text, " \t")
+	}
+	quoted := quotedPrefix(text)
+	cell = text
+	if i := strings.IndexFunc(text[quoted:], func(c rune) bool { return c == delimiter || c == '\n' }); i >= 0 {
+		_, size := utf8.DecodeRuneInString(text[quoted+i:])
+		cell, rest, more = text[:quoted+i], text[quoted+i+size:], text[quoted+i] != '\n'
+	}
+	if quoted > 0 && strings.TrimSpace(cell[quoted:]) == "" {
+		return unquote.Replace(cell[1 : quoted-1]), rest, more
+	}
+	return strings.TrimRight(cell, "\r"), rest, more
+}
+
+var unquote = strings.NewReplacer(`""`, `"`, "\r\n", "\n")
+
+// quotedPrefix returns the length of the quoted string that text starts with, or 0. Two quotes in it stand for one.
+func quotedPrefix(text string) (n int) {
+	for strings.HasPrefix(text[n:], `"`) {
+		i := strings.IndexByte(text[n+1:], '"')
+		if i < 0 {
+			return 0
+		}
+		n += i + 2
+	}
+	return n
 }
 
 // width returns the number of cells without the empty ones at the end, with which a spreadsheet pads a title.
@@ -93,12 +125,14 @@ func width(cells []string) int {
 type shape struct {
 	line, cells, width int
 	numbers            bool // a cell is a number
+	document           bool // it starts like JSON or XML, whose commas are no delimiters
 }
 
 // sample returns the shapes of the first rows.
 func (t *Table) sample() (list []shape) {
-	_ = t.each(func(line int, cells []string) error { // an invalid row ends the sample, and is reported when it is read
-		list = append(list, shape{line, len(cells), width(cells), slices.ContainsFunc(cells, isNumber)})
+	_ = t.each(func(line int, cells []string) error { // the only error is the one that ends the sample
+		list = append(list, shape{line, len(cells), width(cells), slices.ContainsFunc(cells, isNumber),
+			strings.IndexAny(cells[0], "{[<") == 0})
 		if len(list) == sampleRows {
 			return io.EOF
 		}
@@ -135,14 +169,14 @@ func (t *Table) guessDelimiter() {
 }
 
 // headerLine returns the line of a header that stands below titles, or 0. That is the first row that is as wide as the
-// table, if it has no number and most rows below it have several cells.
+// table, if most rows below it have several cells. It may have numbers, such as years, only below an empty row.
 func (t *Table) headerLine() int {
 	rows, full := t.sample(), 2
 	for _, r := range longestRun(rows) {
 		full = max(full, r.width)
 	}
 	i := slices.IndexFunc(rows, func(r shape) bool { return r.width >= full })
-	if i <= 0 || i > maxTitles || rows[i].numbers {
+	if i <= 0 || i > maxTitles || rows[i].document || rows[i].numbers && rows[i].line == rows[i-1].line+1 {
 		return 0
 	}
 	below := rows[i+1:]
@@ -154,7 +188,7 @@ func (t *Table) headerLine() int {
 
 // header returns the names of the columns. A column without a name is called "column" and its number.
 func (t *Table) header() (names []string, err error) {
-	if _, err := t.Rows(); err != nil { // the CSV reader would take the rest of the file into an unclosed quote
+	if _, err := t.Rows(); err != nil { // a quote is never closed
 		return nil, err
 	}
 	err = t.each(func(_ int, cells []string) error {

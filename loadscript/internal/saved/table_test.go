@@ -43,7 +43,8 @@ func TestTableIsFoundHoweverItWasSaved(t *testing.T) {
 }
 
 func TestDataIsNotTakenForTitles(t *testing.T) {
-	for _, text := range []string{"name\nAnn\nDoe, J\nBob\nEve\n", "id,name\n1,a,x\n2,b,y\n", "id,note\na,\nb,\nc,x\n", "id\n"} {
+	for _, text := range []string{"name\nAnn\nDoe, J\nBob\nEve\n", "id,name\n1,a,x\n2,b,y\n", "id,note\na,\nb,\nc,x\n", "id\n",
+		"body\n{\"a\":1,\"b\":2}\n{\"a\":3,\"b\":4}\n{\"a\":5,\"b\":6}\n", "body\n[a,b]\n[c,d]\n[e,f]\n"} {
 		if notes := NewTable([]byte(text), FindHeader).Notes; notes != nil {
 			t.Errorf("%q: %s", text, notes)
 		}
@@ -57,6 +58,10 @@ func TestObjects(t *testing.T) {
 		want   string
 	}{
 		{"n,b,s\n-1.5,TRUE,1\n,,\"<\"\"\n\"\n", nil, `{"n":-1.5,"b":true,"s":"1"} {"n":null,"b":null,"s":"<\"\n"}`},
+		{"a\tb\n1\t\"Big\" Joe\n2\t5\"\n", nil, `{"a":1,"b":"\"Big\" Joe"} {"a":2,"b":"5\""}`},
+		{"a,b\r\n\"x\" ,\"y\r\nz\"\r\n\"\",w\r\n", nil, `{"a":"x","b":"y\nz"} {"a":"","b":"w"}`},
+		{"Population\n\nland,2019,2020\nfr,1,2\n", nil, `{"land":"fr","2019":1,"2020":2}`},
+		{"a,b\n\"x\ny\",1\nz,n/a\n", map[string]string{"b": "number"}, `error: line 4 has "n/a"`},
 		{",a\n0,x\n", nil, `{"column1":0,"a":"x"}`},
 		{"a;b\n1;2,5\n", nil, `{"a":1,"b":"2,5"}`},
 		{"a,b,c\n1,2,3\n", map[string]string{"a": "omit", "c": "string"}, `{"b":2,"c":"3"}`},
