@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"regexp"
 	"slices"
@@ -106,6 +107,7 @@ func parseDriver(path string, text []byte) (*driver, error) {
 		}
 	}
 	for _, p := range blocks["topicConfig"] {
+		d.topic = slices.DeleteFunc(d.topic, func(c plan.Config) bool { return c.Name == p.key }) // as in Java, the last one counts
 		d.topic = append(d.topic, plan.Config{Name: p.key, Value: p.value})
 	}
 	// A client's own block overrides the common one, wherever it stands in the file.
@@ -153,6 +155,8 @@ func (d *driver) reconcile() {
 	}
 	if !d.autoCommit {
 		d.notApplied("auto.commit.interval.ms", "it needs enable.auto.commit=true")
+	} else {
+		clamp(d, "auto.commit.interval.ms", &d.commitInterval, time.Millisecond, math.MaxInt64, time.Millisecond)
 	}
 	clamp(d, "fetch.max.wait.ms", &d.fetch.MaxWait, plan.MinFetchWait, plan.MaxFetchWait, time.Millisecond)
 	clamp(d, "fetch.max.bytes", &d.fetch.MaxBytes, 1, plan.MaxFetchBytes, 1)

@@ -31,6 +31,7 @@ driverClass: io.openmessaging.benchmark.driver.kafka.KafkaBenchmarkDriver
 replicationFactor: 3
 reset: true
 topicConfig: |
+  min.insync.replicas=1
   min.insync.replicas=2
   flush.messages=1
 commonConfig: |
@@ -77,7 +78,7 @@ func TestDriverFile(t *testing.T) {
 	sc := s.Plan.Scenarios[0]
 	p, c := sc.Produce[0], sc.Consume[0]
 	if p.Acks != "1" || p.Idempotent || p.Linger != 10*time.Millisecond || p.BatchBytes != 2<<20 ||
-		p.Compression != "lz4" || p.Topic.Replication != 3 || len(p.Topic.Config) != 2 {
+		p.Compression != "lz4" || p.Topic.Replication != 3 || len(p.Topic.Config) != 2 || p.Topic.Config[0].Value != "2" {
 		t.Errorf("%+v", p)
 	}
 	if c.Start != "latest" || c.Commit != (plan.Commit{Kind: "every", Every: 2 * time.Second}) {
@@ -154,6 +155,9 @@ func TestUnappliedSettingsAreReported(t *testing.T) {
 		"producerConfig: batch.size=0":                         "batch.size is applied as 2",
 		"consumerConfig: fetch.max.wait.ms=0":                  "fetch.max.wait.ms is applied as 10,",
 		"consumerConfig: max.partition.fetch.bytes=104857600":  "max.partition.fetch.bytes is applied as 52428800,",
+
+		"commonConfig: bootstrap.servers=a:1\nproducerConfig: bootstrap.servers=b:1": "bootstrap.servers is not applied",
+		"consumerConfig: |\n enable.auto.commit=true\n auto.commit.interval.ms=0":    "auto.commit.interval.ms is applied as 1,",
 	}
 	for _, group := range unappliedProperties {
 		for _, key := range group.keys {
@@ -200,6 +204,7 @@ func TestNoMessageHasASecret(t *testing.T) {
 		"topicConfig: |\n  ssl.key.password=hunter2",
 		"schemaRegistryAuth: hunter2\npassword: *hunter2",
 		"accessKey: hunter2",
+		"commonConfig: |\n  bootstrap.servers=SASL_SSL://u:hunter2@a:1",
 	} {
 		var asWorkload strings.Builder
 		_, err := Parse("driver.yaml", []byte(text))

@@ -206,7 +206,7 @@ type parser struct {
 }
 
 // secretNames matches the settings that hold secrets. A driver file may be passed as the workload by mistake.
-var secretNames = regexp.MustCompile(`(?i)passw|secret|token|credential|jaas|driverClass|(api|access)[._-]?key`)
+var secretNames = regexp.MustCompile(`(?i)passw|secret|token|credential|jaas|driverClass|bootstrap|(api|access)[._-]?key`)
 
 func newParser(path string, text []byte) *parser {
 	return &parser{path: path, lines: strings.Split(string(text), "\n"), at: map[string]*yaml.Node{},

@@ -81,7 +81,7 @@ type clientProperty struct {
 
 // clientProperties are the properties that loadscript applies. apply sets client.id itself.
 var clientProperties = map[string]clientProperty{
-	"bootstrap.servers": {producer | consumer, func(d *driver, v string) error { d.brokers = script.SplitBrokers(v); return nil }},
+	"bootstrap.servers": {producer | consumer, (*driver).setBrokers},
 	"security.protocol": {producer | consumer, func(*driver, string) error { return nil }}, // only PLAINTEXT gets here
 
 	"acks": {producer, func(d *driver, v string) error {
@@ -103,6 +103,18 @@ var clientProperties = map[string]clientProperty{
 	"fetch.min.bytes":           {consumer, func(d *driver, v string) error { return byteCount(v, math.MaxInt32, &d.fetch.MinBytes) }},
 	"fetch.max.bytes":           {consumer, func(d *driver, v string) error { return byteCount(v, math.MaxInt32, &d.fetch.MaxBytes) }},
 	"max.partition.fetch.bytes": {consumer, func(d *driver, v string) error { return byteCount(v, math.MaxInt32, &d.fetch.PartitionBytes) }},
+}
+
+func (d *driver) setBrokers(list string) error {
+	if strings.Contains(list, "@") { // a later error would quote the address
+		return errors.New("must be host:port,… without credentials: see the --sasl flags in `loadscript run --help`")
+	}
+	brokers := script.SplitBrokers(list)
+	if !slices.Equal(brokers, d.brokers) {
+		d.notApplied("bootstrap.servers", "all clients use the same brokers, and another line names others")
+	}
+	d.brokers = brokers
+	return nil
 }
 
 // unappliedProperties are accepted with a note that gives the reason.
@@ -141,7 +153,8 @@ func (d *driver) apply(r *parser, block []property, to clients) {
 		case known.of&to == 0:
 			d.note(p.pos, "%s is not applied: it is in the block of the other kind of client", p.key)
 		default:
-			d.at[p.key], err = p.pos, known.set(d, p.value)
+			err = known.set(d, p.value)
+			d.at[p.key] = p.pos
 		}
 		if err != nil {
 			r.reject(p, err)
