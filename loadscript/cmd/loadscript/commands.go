@@ -184,6 +184,11 @@ func run(cmd *cobra.Command, cl commandLine, f *scriptFlags, secure *securityFla
 	if err := repeats.check(cmd.Flags()); err != nil {
 		return err
 	}
+	if opts.Out != "" { // first, so that no failure leaves an earlier run's verdict in place
+		if err := repeats.removeEarlierResults(opts.Out); err != nil {
+			return usagef("results directory %s: %s", opts.Out, describeFileError(err))
+		}
+	}
 	l, err := load(cmd.Context(), cmd, path, f, settings, opts.Stderr)
 	if err != nil {
 		return err

@@ -80,10 +80,6 @@ func (m *repeatFlags) run(ctx context.Context, p *plan.Plan, opts runOptions) pl
 	groups := make([]string, len(sides))
 	for j, s := range sides {
 		groups[j] = filepath.Join(root, s.name)
-		if err := removeEarlierRuns(groups[j]); err != nil {
-			fmt.Fprintf(opts.Stderr, "loadscript: results directory %s: %s\n", groups[j], describeFileError(err))
-			return plan.ExitConfig
-		}
 	}
 	done := 0
 	for i := range m.repeat {
@@ -117,6 +113,26 @@ func (m *repeatFlags) run(ctx context.Context, p *plan.Plan, opts runOptions) pl
 		code = plan.Worse(code, plan.ExitInternal)
 	}
 	return code
+}
+
+// removeEarlierResults removes the results that this run is about to replace in root.
+func (m *repeatFlags) removeEarlierResults(root string) error {
+	if st, err := os.Stat(root); err != nil || !st.IsDir() {
+		return nil // there are none, or the run reports the error
+	}
+	errs := []error{report.RemoveResults(root)}
+	if m.enabled() && len(m.sides) == 0 {
+		errs = append(errs, removeEarlierRuns(root))
+	}
+	for _, s := range m.sides {
+		errs = append(errs, removeEarlierRuns(filepath.Join(root, s.name)))
+	}
+	if len(m.sides) > 0 {
+		if err := os.Remove(filepath.Join(root, comparePage)); !errors.Is(err, os.ErrNotExist) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // removeEarlierRuns removes the results that earlier runs left in dir and its numbered subdirectories. A comparison would
