@@ -79,9 +79,14 @@ func (ev *Evaluator) uncovered(metric string, total int64, count func(measure.Co
 		if w == nil || w.rest == nil || slices.ContainsFunc(own, func(o plan.Threshold) bool { return includes(o, t) && !byTime(o) }) {
 			continue
 		}
-		var rest report.Threshold
-		if w.rest.value(&rest); !holds(rest, t) {
-			unseen = max(unseen, w.rest.sum)
+		rest := *w.rest
+		if w.within != nil { // add the stage's records that failed or were dropped in a later stage
+			lo, hi := ev.slots(t)
+			rest.sum += max(float64(count(ev.metrics.Sum(lo, hi, t.Topic)))-w.within.sum, 0)
+		}
+		var got report.Threshold
+		if rest.value(&got); !holds(got, t) {
+			unseen = max(unseen, rest.sum)
 		}
 	}
 	return total + int64(unseen+0.5)

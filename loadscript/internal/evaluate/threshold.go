@@ -66,12 +66,7 @@ func (ev *Evaluator) result(r *report.Scenario, w *tracker) report.Threshold {
 		return out
 	}
 	known, why := true, ""
-	lo, hi := 1, len(ev.plan.Stages)+1
-	for i, st := range ev.plan.Stages {
-		if t.During != "" && st.Name == t.During {
-			lo, hi = i+1, i+2
-		}
-	}
+	lo, hi := ev.slots(t)
 	switch {
 	case t.Metric == "produce.unavailable":
 		longest(&out, t.Stat, ev.unavailable(w.w))
@@ -126,6 +121,17 @@ func (ev *Evaluator) result(r *report.Scenario, w *tracker) report.Threshold {
 		out.Detail = "the run was aborted early, as the script asks (abort = True)"
 	}
 	return out
+}
+
+// slots returns the slots [lo, hi) of a threshold's period.
+func (ev *Evaluator) slots(t plan.Threshold) (lo, hi int) {
+	lo, hi = 1, len(ev.plan.Stages)+1
+	for i, st := range ev.plan.Stages {
+		if t.During != "" && st.Name == t.During {
+			lo, hi = i+1, i+2
+		}
+	}
+	return lo, hi
 }
 
 // unmeasured explains why a metric has no value.

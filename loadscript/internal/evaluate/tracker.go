@@ -42,6 +42,9 @@ type tracker struct {
 	// window or occur in the drain. It is nil for other thresholds.
 	rest       *aggregate
 	restWindow workload.Window
+	// within counts all errors or drops that occurred in w. It is set with rest if another stage follows, unless a fault may
+	// exempt what occurs in that stage.
+	within *aggregate
 }
 
 func newTracker(c *workload.Schedule, t plan.Threshold) *tracker {
@@ -67,6 +70,8 @@ func newTracker(c *workload.Schedule, t plan.Threshold) *tracker {
 		}
 		if w.final {
 			w.restWindow.To = math.MaxInt64
+		} else if !t.OutsideFaults || len(c.Plan.Faults) == 0 {
+			w.within = w.newAggregate()
 		}
 	}
 	return w
@@ -101,6 +106,9 @@ func (w *tracker) observe(t measure.Sample) {
 	}
 	if w.rest != nil && !excluded {
 		w.rest.add(t, w.restWindow)
+	}
+	if w.within != nil {
+		w.within.add(t, w.w)
 	}
 	if w.open == nil {
 		return

@@ -46,6 +46,7 @@ type simRun struct {
 	interruptedAt int // seconds; 0: never
 	// The records that are due from second stallFrom on complete in second stallTo, which may be in the drain.
 	stallFrom, stallTo int
+	errorsAt           int // if not 0, the second in which all earlier rejections arrive
 	thresholds         []plan.Threshold
 	trends             []plan.Trend
 }
@@ -71,6 +72,7 @@ func (run simRun) evaluate() report.Scenario {
 		outcome.Verdicts[0].Unseen = 1
 	}
 	rss := int64(100 << 20)
+	var pending [2]int64        // rejections that have not arrived, by topic
 	var stalled []time.Duration // the times at which the records were due
 	resume := func() {
 		for _, due := range stalled {
@@ -103,8 +105,12 @@ func (run simRun) evaluate() report.Scenario {
 					recorder.Record(schedule.Slot(at), time.Millisecond+s.delay)
 				}
 			}
-			traffic[j] = measure.Traffic{Sent: sent, Acked: sent - failed, Errors: failed, Dropped: s.dropped[j]}
-			row.Handed, row.Acked, row.Errors, row.Dropped = row.Handed+sent, row.Acked+sent-failed, row.Errors+failed, row.Dropped+s.dropped[j]
+			traffic[j] = measure.Traffic{Sent: sent, Acked: sent - failed, Dropped: s.dropped[j]}
+			if pending[j] += failed; i >= run.errorsAt {
+				traffic[j].Errors, pending[j] = pending[j], 0
+			}
+			row.Handed, row.Acked, row.Dropped = row.Handed+sent, row.Acked+sent-failed, row.Dropped+s.dropped[j]
+			row.Errors += traffic[j].Errors
 		}
 		if rss += s.leaked; !s.unmeasured {
 			row.Brokers = []report.Broker{{ID: 1, RSS: rss + int64(i%5)<<20}}
@@ -282,15 +288,18 @@ func TestVerdictNeedsEvidence(t *testing.T) {
 		change     func(*simRun)
 		reason     string // of the only failure; empty: the run passes
 	}{
-		"errors in the limited topic":     {[]plan.Threshold{errors(0.5, "orders", "", 0)}, reject(5, 9, 0), ""},
-		"errors in another topic":         {[]plan.Threshold{errors(0.5, "orders", "", 0)}, reject(5, 9, 1), "errors.rate <= 0.1%"},
-		"errors in the limited stage":     {[]plan.Threshold{errors(0.5, "", "peak", 0)}, reject(31, 33, 0), ""},
-		"errors in another stage":         {[]plan.Threshold{errors(0.5, "", "peak", 0)}, reject(5, 9, 0), "errors.rate <= 0.1%"},
-		"warm-up errors within a limit":   {[]plan.Threshold{errors(0.6, "", "", 0)}, reject(0, 2, 0), ""},
-		"warm-up errors beyond a limit":   {[]plan.Threshold{errors(0.01, "", "", 0)}, reject(0, 2, 0), "errors.rate <= 0.1%"},
-		"errors after the last window":    {[]plan.Threshold{errors(0.01, "", "", 20*time.Second)}, reject(44, 48, 0), "errors.rate <= 0.1%"},
-		"drops outside the limited topic": {[]plan.Threshold{{Metric: "dropped", Op: "<", Value: 99, Topic: "orders"}}, drop(5, 6), "dropped <= 0"},
-		"a stage that sent nothing":       {[]plan.Threshold{anyDrops, errors(0.5, "", "peak", 0)}, drop(simPeakAt, simSeconds), "own"},
+		"errors in the limited topic":   {[]plan.Threshold{errors(0.5, "orders", "", 0)}, reject(5, 9, 0), ""},
+		"errors in another topic":       {[]plan.Threshold{errors(0.5, "orders", "", 0)}, reject(5, 9, 1), "errors.rate <= 0.1%"},
+		"errors in the limited stage":   {[]plan.Threshold{errors(0.5, "", "peak", 0)}, reject(31, 33, 0), ""},
+		"errors in another stage":       {[]plan.Threshold{errors(0.5, "", "peak", 0)}, reject(5, 9, 0), "errors.rate <= 0.1%"},
+		"warm-up errors within a limit": {[]plan.Threshold{errors(0.6, "", "", 0)}, reject(0, 2, 0), ""},
+		"warm-up errors beyond a limit": {[]plan.Threshold{errors(0.01, "", "", 0)}, reject(0, 2, 0), "errors.rate <= 0.1%"},
+		"errors after the last window":  {[]plan.Threshold{errors(0.01, "", "", 20*time.Second)}, reject(44, 48, 0), "errors.rate <= 0.1%"},
+		"errors that arrive in the next stage": {[]plan.Threshold{errors(0.01, "", "steady", 7*time.Second)},
+			func(r *simRun) { reject(25, 30, 0)(r); r.errorsAt = 35 }, "errors.rate <= 0.1%"},
+		"errors within their stage's windows": {[]plan.Threshold{errors(0.5, "", "steady", 7*time.Second)}, reject(25, 30, 0), ""},
+		"drops outside the limited topic":     {[]plan.Threshold{{Metric: "dropped", Op: "<", Value: 99, Topic: "orders"}}, drop(5, 6), "dropped <= 0"},
+		"a stage that sent nothing":           {[]plan.Threshold{anyDrops, errors(0.5, "", "peak", 0)}, drop(simPeakAt, simSeconds), "own"},
 		"a window that sent nothing": {[]plan.Threshold{anyDrops,
 			{Expr: "own", Metric: "produce.latency", Stat: "max", Op: "<", Value: 1e9, Window: 5 * time.Second}}, drop(7, 12), "own"},
 		"a latency of hours, within its limit": {[]plan.Threshold{slowest(3 * time.Hour)}, delay(2 * time.Hour), ""},
