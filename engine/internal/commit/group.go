@@ -22,7 +22,6 @@ type grouper struct {
 	maxBytes int64 // maximum size of a frame that holds all of a group's batches
 	budget   int64 // estimated bytes that the disk flushes in the target time
 	ceiling  int64 // of the budget
-	allowed  int64 // of the budget that a group may use, in 256ths; see setPressure
 	taken    int64 // size of a frame that holds all of the last group's batches
 	bulk     int   // groups since the last light log
 	cramped  bool  // the last group was limited by maxBytes, and left a backlog
@@ -48,14 +47,8 @@ type backlog struct {
 func (b *backlog) tiny() bool { return b.bytes <= int64(b.entries)*(entrySize+tinyBatch) }
 
 func newGrouper(maxBytes int64) grouper {
-	return grouper{maxBytes: maxBytes, ceiling: maxBytes, budget: min(maxBytes, minBudget), allowed: 256,
+	return grouper{maxBytes: maxBytes, ceiling: maxBytes, budget: min(maxBytes, minBudget),
 		last: map[uint64]int64{}, index: map[uint64]int{}}
-}
-
-// setPressure shrinks the groups as the commit log fills beyond half, to an eighth when it is full. The disk then gives
-// more of its time to the checkpoint that frees the log, so producers slow down gradually instead of stopping.
-func (g *grouper) setPressure(used, capacity int64) {
-	g.allowed = min(max(512*(capacity-used)/capacity, 32), 256)
 }
 
 func sizeInFrame(e *Entry) int64 { return entrySize + int64(len(e.Batch)) }
@@ -72,7 +65,7 @@ func groupBytes(group []Entry) (all, placed int64) {
 }
 
 // limit returns the size of a full group.
-func (g *grouper) limit() int64 { return min(g.budget*g.allowed/256, g.maxBytes) }
+func (g *grouper) limit() int64 { return min(g.budget, g.maxBytes) }
 
 // take moves a group from the queue to dst: at least the oldest entry, and each log's entries in order.
 //

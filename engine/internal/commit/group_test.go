@@ -58,19 +58,6 @@ func TestLogsTakeTurnsWithTheirWholeBacklog(t *testing.T) {
 	}
 }
 
-func TestGroupsShrinkAsTheLogFills(t *testing.T) {
-	queue := func() []Entry { return slices.Repeat([]Entry{{Log: 1, Batch: someBytes[:lightBytes]}}, 1000) }
-	g, last := newGrouper(16<<20), int64(minBudget)
-	for used := int64(0); used <= 100; used += 10 {
-		g.setPressure(used, 100)
-		g.take(nil, queue())
-		if full := used <= 50; g.taken > last || g.taken < minBudget/10 || full != (g.taken > minBudget*9/10) {
-			t.Errorf("a group has %d bytes at %d %%, after %d", g.taken, used, last)
-		}
-		last = g.taken
-	}
-}
-
 func TestGroupsKeepEachLogInOrderAndFitAFrame(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var queue []Entry

@@ -119,7 +119,6 @@ func (c *Committer) fitGroups() {
 	c.smallest.Store(smallest)
 	frame := max(max(smallest, ready)-fileFor(0), int64(c.cur.end()-c.at)-disk.PageSize)
 	c.groups.maxBytes = min(int64(c.o.GroupBytes), frame)
-	c.groups.setPressure(int64(c.at)-int64(c.covered.Load()), c.o.FileBytes*int64(c.o.Files))
 	c.count.groupLimit.Store(c.groups.limit())
 }
 
