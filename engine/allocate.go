@@ -281,7 +281,7 @@ func (x *checkpointState) retire(seg *segment.Segment) {
 		}
 	}
 	warn(seg.Retire(func(f disk.File) {
-		if !l.e.deletions.do(func() { warn(l.dir.Sweep(seg.Base, f, l.e.paceDeletion)) }) {
+		if !l.e.deleteLater(seg.Size(), func() { warn(l.dir.Sweep(seg.Base, f, l.e.paceDeletion)) }) {
 			warn(errors.Join(errQueueClosed, f.Close()))
 		}
 	}))

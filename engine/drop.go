@@ -223,12 +223,14 @@ func (x *drops) sweep(dir logdir.Dir, segments []*segment.Segment) {
 			return false
 		}
 	}
-	e.deletions.do(func() {
-		for _, seg := range segments {
+	for _, seg := range segments {
+		e.deleteLater(seg.Size(), func() {
 			if seg.Released() && !stopped() {
 				_ = segment.Shrink(dir.FS, dir.File(seg.Base), e.paceDeletion) // delete reports what it cannot remove
 			}
-		}
+		})
+	}
+	e.deleteLater(0, func() {
 		if !stopped() {
 			x.delete(dir)
 		}

@@ -49,5 +49,15 @@ func (l *Log) PaceUpload(ctx context.Context, n int) error {
 	return ErrClosed
 }
 
-// paceDeletion waits until n more bytes may be freed. Once the engine stops, deletion finishes at full speed.
-func (e *Engine) paceDeletion(n int64) { e.pacer.Wait(pace.Delete, n, nil) }
+// deleteLater queues work that frees about n bytes. It returns false if the engine is closed. The caller may hold a log's
+// lock.
+func (e *Engine) deleteLater(n int64, work func()) bool {
+	e.pacer.AddBacklog(pace.Delete, n)
+	return e.deletions.do(func() {
+		work()
+		e.pacer.AddBacklog(pace.Delete, -n)
+	})
+}
+
+// paceDeletion waits until n more bytes may be freed. It returns false once the engine stops, when steps help nobody.
+func (e *Engine) paceDeletion(n int64) bool { return e.pacer.Wait(pace.Delete, n, nil) }

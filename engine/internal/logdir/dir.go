@@ -85,7 +85,7 @@ func (f Dir) Remove(base batch.Offset) error {
 func (f Dir) Hide(base batch.Offset) error { return segment.Hide(f.FS, f.Path, base) }
 
 // Sweep deletes a segment that Hide has renamed.
-func (f Dir) Sweep(base batch.Offset, file disk.File, wait func(n int64)) error {
+func (f Dir) Sweep(base batch.Offset, file disk.File, wait func(n int64) bool) error {
 	return segment.Sweep(f.FS, f.Path, base, file, wait)
 }
 

@@ -56,6 +56,14 @@ func TestAStallEarnsNoBurst(t *testing.T) {
 	}
 }
 
+func TestALargeBacklogRaisesTheRate(t *testing.T) {
+	s, now := new(schedule), time.Duration(0)
+	s.tasks[Delete].backlog = 1e12
+	if got := sum(drive(s, Delete, 1e6, &now, time.Second)); got*int64(backlogTime.Seconds()) < 0.99e12 {
+		t.Errorf("%d bytes of a terabyte are deleted per second", got)
+	}
+}
+
 func TestWhenPacingStops(t *testing.T) {
 	for name, c := range map[string]struct {
 		after  time.Duration

@@ -82,6 +82,13 @@ func (p *Pacer) SetLimit(t Task, bytesPerSecond int64) {
 	p.schedule.tasks[t].limit = bytesPerSecond
 }
 
+// AddBacklog notes n bytes of work that is queued for a task, or with a negative n, that it is done.
+func (p *Pacer) AddBacklog(t Task, n int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.schedule.tasks[t].backlog += n
+}
+
 // Totals returns the totals of every task.
 func (p *Pacer) Totals() [Tasks]Totals {
 	p.mu.Lock()

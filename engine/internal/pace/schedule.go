@@ -10,8 +10,9 @@ type schedule struct {
 	load     float64       // bytes appended per second, as of appended; a moving average
 	appended time.Duration // when the last append was noted
 	tasks    [Tasks]struct {
-		limit int64         // bytes per second, as configured; 0: the rate follows the load
-		last  time.Duration // when the last piece was due
+		limit   int64         // bytes per second, as configured; 0: the rate follows the load
+		backlog int64         // bytes of work that is queued
+		last    time.Duration // when the last piece was due
 	}
 }
 
@@ -32,7 +33,7 @@ func (s *schedule) rate(t Task, now time.Duration, urgent bool) float64 {
 	case urgent, s.load == 0, now-s.appended >= idleAfter:
 		return math.Inf(1)
 	}
-	return max(rates[t].floor, rates[t].ofLoad*s.loadAt(now))
+	return max(rates[t].floor, rates[t].ofLoad*s.loadAt(now), float64(s.tasks[t].backlog)/backlogTime.Seconds())
 }
 
 // turn returns how many of n bytes one goroutine may wait for before the others of its task get their turn. Under a low

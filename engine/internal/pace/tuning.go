@@ -18,6 +18,8 @@ var rates = [Tasks]struct{ floor, ofLoad float64 }{
 const (
 	// loadWindow is the time constant of the load's moving average.
 	loadWindow = 500 * time.Millisecond
+	// A task is at least fast enough to do its backlog in backlogTime, so freeing a terabyte does not take hours.
+	backlogTime = 5 * time.Minute
 	// idleAfter is the time without appends after which tasks run at full speed.
 	idleAfter = time.Second
 	// slack is how early or late a piece may start without shifting the next. Go's timers are no finer on an idle CPU.

@@ -45,9 +45,10 @@ func (s *Segment) Retire(gone func(f disk.File)) error {
 	return s.Release()
 }
 
-// Sweep truncates a hidden segment's file in steps, then closes and removes it. It calls wait before it frees n bytes.
-// It truncates through f, because the name may belong to another hidden segment by now.
-func Sweep(d disk.FS, dir string, base batch.Offset, f disk.File, wait func(n int64)) error {
+// Sweep truncates a hidden segment's file in steps, then closes and removes it. It calls wait before it frees n bytes,
+// and frees the rest at once if that returns false. It truncates through f, because the name may belong to another
+// hidden segment by now.
+func Sweep(d disk.FS, dir string, base batch.Offset, f disk.File, wait func(n int64) bool) error {
 	if err := errors.Join(truncateInSteps(f, wait), f.Close()); err != nil {
 		return err
 	}
@@ -69,7 +70,7 @@ func RemoveLeftovers(d disk.FS, dir string) error {
 		switch {
 		case e.Dir, strings.IndexFunc(e.Name, isNotDigit) != len(Name(0))-len(Suffix): // not named for a segment
 		case strings.HasSuffix(e.Name, Suffix+DeletedSuffix):
-			if err = Shrink(d, name, func(int64) {}); err == nil {
+			if err = Shrink(d, name, func(int64) bool { return true }); err == nil {
 				err = d.Remove(name)
 			}
 		case isTmp(e.Name):
@@ -96,7 +97,7 @@ func isTmp(name string) bool {
 }
 
 // Shrink frees most of a file that is about to be removed and has no reader. It calls wait before it frees n bytes.
-func Shrink(d disk.FS, name string, wait func(n int64)) error {
+func Shrink(d disk.FS, name string, wait func(n int64) bool) error {
 	f, err := d.Open(name)
 	if err != nil {
 		return err
@@ -107,17 +108,17 @@ func Shrink(d disk.FS, name string, wait func(n int64)) error {
 // truncateInSteps shortens a file to at most removeStep bytes. Each new size is a multiple of removeStep, and so of any
 // folio size: the kernel zeroes the rest of a folio that a truncation splits, even if a socket still refers to it (S9).
 // It leaves a file with a second hard link intact, because that is someone's backup.
-func truncateInSteps(f disk.File, wait func(n int64)) error {
+func truncateInSteps(f disk.File, wait func(n int64) bool) error {
 	if links, _ := disk.Links(f); links > 1 {
 		return nil
 	}
 	size, err := f.Size()
 	for err == nil && size > 0 {
 		rest := (size - 1) / removeStep * removeStep
-		if wait(size - rest); rest > 0 { // the removal frees the last step
-			err = f.Truncate(rest)
+		if !wait(size-rest) || rest == 0 { // the removal frees the rest
+			break
 		}
-		size = rest
+		size, err = rest, f.Truncate(rest)
 	}
 	return err
 }

@@ -56,7 +56,7 @@ func TestRetire(t *testing.T) {
 	s.Acquire()
 }
 
-func unpaced(int64) {}
+func unpaced(int64) bool { return true }
 
 // remove hides and sweeps a segment that is not open.
 func remove(d disk.FS, dir string, base batch.Offset) error {
@@ -170,7 +170,7 @@ func TestDeletionSplitsNoFolio(t *testing.T) {
 	} {
 		f := &shrinking{size: size}
 		var paced int64
-		if err := truncateInSteps(f, func(n int64) { paced += n }); err != nil || !slices.Equal(f.sizes, want) || paced != size {
+		if err := truncateInSteps(f, func(n int64) bool { paced += n; return true }); err != nil || !slices.Equal(f.sizes, want) || paced != size {
 			t.Errorf("a file of %d bytes was truncated to %v, want %v, and %d bytes were paced: %v", size, f.sizes, want, paced, err)
 		}
 	}
