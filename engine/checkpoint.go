@@ -109,6 +109,9 @@ func (c *checkpoints) take(clean bool) error {
 	work := e.catalog.capture(&p, clean)
 	err := c.sync(work)
 	if err == nil {
+		err = e.Err() // after a failure, the next start needs the frames
+	}
+	if err == nil {
 		err = commit.WriteCheckpoint(e.o.FS, path.Join(e.o.Dir, logdir.CheckpointFile), &p)
 	}
 	if err != nil {
@@ -181,6 +184,11 @@ func (c *checkpoints) syncSegments(dirty []*logSegment) error {
 			return err
 		}
 		files, bytes = files[:0], 0
+	}
+	for _, p := range dirty { // a seal may have received the error that these syncs would have reported
+		if err := p.seg.SyncError(); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -1,9 +1,13 @@
 package engine
 
 import (
+	"cmp"
+	"errors"
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -134,4 +138,33 @@ func TestDropLeavesAReadersSegmentWhole(t *testing.T) {
 			t.Errorf("read %d bytes: %v", len(b), err)
 		}
 	})
+}
+
+// The kernel reports a lost write once. If a seal gets the error, however late, a concurrent checkpoint must not
+// supersede the frames that hold those records.
+func TestCheckpointSeesTheErrorOfAConcurrentSync(t *testing.T) {
+	for _, op := range []disk.Op{"sync", "writeback"} {
+		synctest.Test(t, func(t *testing.T) {
+			var armed atomic.Bool
+			e := mustOpen(t, smallOptions(disk.Inject(disk.NewMem(), func(is disk.Op, name string) error {
+				if is == op && strings.HasSuffix(name, ".log") && armed.Swap(false) {
+					time.Sleep(time.Second)
+					return syscall.EIO
+				}
+				return nil
+			}), "/d"))
+			l, _ := numbered(t, e, "t-0", 500, LogOptions{})
+			must(t, l.writeOut())
+			synctest.Wait()
+			seg, before := l.segments.list[0].seg, e.Stats().Checkpoints
+			armed.Store(true)
+			go func() { _ = cmp.Or(seg.WriteBack(0, disk.PageSize), seg.Sync()) }()
+			synctest.Wait()
+			if err := e.checkpoints.await(); !errors.Is(err, ErrFailed) || e.Stats().Checkpoints != before {
+				t.Errorf("after a failed %s, the checkpoint returns %v", op, err)
+			}
+			time.Sleep(time.Second)
+			_ = e.Close()
+		})
+	}
 }

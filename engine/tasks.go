@@ -193,7 +193,11 @@ func (x *pendingTasks) sync() {
 		}
 	}
 	l.mu.Unlock()
-	if err := segment.SyncAll(l.e.o.FS, segs); err != nil {
-		_ = l.e.vol.Fail(err)
+	defer segment.ReleaseAll(segs) // the syncs report any write error
+	for _, seg := range segs {
+		if err := seg.Sync(); err != nil {
+			_ = l.e.vol.Fail(err)
+			return
+		}
 	}
 }

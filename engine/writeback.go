@@ -52,7 +52,7 @@ func (p *logSegment) writeBackOnce() {
 		// write error that the checkpoint's sync must see before the commit log is recycled.
 		disk.StartWriteBack(p.seg.File(), off, n)
 	default:
-		if err := disk.WriteBack(p.seg.File(), off, n); err != nil {
+		if err := p.seg.WriteBack(off, n); err != nil {
 			_ = e.vol.Fail(err)
 		}
 	}
@@ -77,7 +77,7 @@ func (p *logSegment) catchUp(wait func(n int) error) (left int64, err error) {
 		if err := wait(int(n)); err != nil {
 			return 0, err
 		}
-		if err := disk.WriteBack(p.seg.File(), off, n); err != nil {
+		if err := p.seg.WriteBack(off, n); err != nil {
 			return 0, l.e.vol.Fail(err)
 		}
 	}

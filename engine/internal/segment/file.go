@@ -15,6 +15,7 @@ type stored struct {
 	fs        disk.FS   // never changes
 	file      disk.File // never changes
 	allocated int64     // guarded by the log's lock
+	syncs     syncs
 }
 
 // FileSize returns the length of the file, which may exceed the readable size.
@@ -32,9 +33,6 @@ func (s *stored) SetAllocated(size int64) { s.allocated = size }
 
 // File returns the file, for a batched sync. It is valid while the caller holds a reference.
 func (s *stored) File() disk.File { return s.file }
-
-// Sync makes everything written durable.
-func (s *stored) Sync() error { return s.file.Sync() }
 
 // Times returns the file's creation and modification times (disk.Dated).
 func (s *stored) Times() (created, modified time.Time, err error) { return disk.Times(s.file) }

@@ -78,7 +78,7 @@ func (p *Patch) Apply(batches []byte, size, allocated int64) error {
 		return err
 	}
 	err := disk.WriteVecUncached(s.file, [][]byte{batches[p.Lo-p.from : p.Hi-p.from]}, p.Lo)
-	if err = errors.Join(err, s.file.Sync()); err != nil {
+	if err = errors.Join(err, s.Sync()); err != nil {
 		return fmt.Errorf("repair %s: %w", s.Path, err)
 	}
 	if undated == nil {

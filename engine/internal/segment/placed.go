@@ -52,7 +52,7 @@ func (s *Segment) Unpad(size int64) error {
 	if err := s.file.Truncate(size); err != nil {
 		return err
 	}
-	return s.file.Sync()
+	return s.Sync()
 }
 
 // AppendDirect is Append for a batch that is on the disk and not in the page cache. A read must verify it first.
