@@ -41,7 +41,8 @@ func TestForeignFilesSurvive(t *testing.T) {
 		"0.deleted/notes", "7.new/"+segment.Name(0), "8.deleted/"+segment.Name(0), "8.deleted/leader-epoch-checkpoint")
 	run(open)
 	foreign = append(foreign, put("commit/keys.spare", "commit/notes")...)
-	for _, name := range put("t-0/notes", "t-0/app.log.deleted", "t-0/app.log.cleaned", "t-0/my.index.tmp", "t-0/old/recap") {
+	for _, name := range put("t-0/notes", "t-0/app.log.deleted", "t-0/app.log.cleaned", "t-0/my.index.tmp", "t-0/old/recap",
+		"t-0/dump.log", "t-0/app.log.swap", "t-0/._"+segment.Name(0)) {
 		foreign = append(foreign, strings.Replace(name, "t-0", "0.1.deleted", 1))
 	}
 	run(func(e *Engine) {
@@ -51,7 +52,7 @@ func TestForeignFilesSurvive(t *testing.T) {
 		}
 		hang.Until(func() bool { // the log's own files are deleted
 			left, _ := os.ReadDir(filepath.Join(dir, "0.1.deleted"))
-			return len(left) <= 5
+			return len(left) <= 8
 		})
 	})
 	run(open)
@@ -121,5 +122,18 @@ func TestFirstStartBelowForeignDirectories(t *testing.T) {
 		if (err == nil) != c.starts {
 			t.Errorf("with %q from %s, the start returns %v", c.err, c.dir, err)
 		}
+	}
+}
+
+func TestForeignFilesAreNoCorruption(t *testing.T) {
+	mem := disk.NewMem()
+	e := mustOpen(t, smallOptions(mem, "/d"))
+	numbered(t, e, "t-0", 10, LogOptions{})
+	must(t, e.Close())
+	for _, name := range []string{"broker.log", "t-0/dump.log", "t-0/app.log.swap", "t-0/my.index", "t-0/._" + segment.Name(0)} {
+		must(t, disk.ReplaceFile(mem, "/d/"+name, []byte("foreign")))
+	}
+	if found := corruptions(t, mem); len(found) > 0 {
+		t.Errorf("%+v", found)
 	}
 }

@@ -34,7 +34,7 @@ func (r readOnly) Open(name string) (disk.File, error) {
 	}
 	st, err := f.Stat()
 	if err == nil && !st.Mode().IsRegular() {
-		err = fmt.Errorf("%s is a %v, not a file", name, st.Mode().Type())
+		err = fmt.Errorf("%s is not a regular file, so it is %w", name, ErrUnknown)
 	}
 	if err != nil {
 		_ = f.Close() // read-only

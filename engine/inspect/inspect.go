@@ -11,6 +11,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/logstate"
 	"github.com/streambus/streambus/engine/internal/recovery"
 )
@@ -77,6 +78,12 @@ func File(d disk.FS, name string, o Options, sink Sink) error {
 
 func isCommit(name string) bool {
 	return strings.HasSuffix(name, commitSuffix) || strings.HasSuffix(name, spareSuffix)
+}
+
+// isLookalike reports whether a file has only the suffix of a segment's file, so that the engine ignores it.
+func isLookalike(name string) bool {
+	suffixes := []string{logSuffix, logSuffix + swapSuffix, sealSuffix, indexSuffix, timeSuffix}
+	return !logdir.IsNumbered(name) && slices.ContainsFunc(suffixes, func(s string) bool { return strings.HasSuffix(name, s) })
 }
 
 // quietly returns a run that reports nothing, for auxiliary reads.

@@ -111,6 +111,8 @@ func (v *verifier) entries() error {
 		switch {
 		case err != nil:
 		case slices.Contains([]string{lockName, socketName, memberName, remoteName, checkpointName, logdir.RunningFile}, e.Name):
+		case !e.Dir && isLookalike(e.Name):
+			err = v.note(at(name, 0, 0), "not a file of the engine")
 		case !e.Dir:
 			if err = v.file(name); errors.Is(err, ErrUnknown) {
 				err = v.note(at(name, 0, 0), "not a file of the engine")
@@ -212,7 +214,7 @@ func (l *logVerifier) others(entries []disk.Entry) error {
 		name := path.Join(l.dir, e.Name)
 		var err error
 		switch {
-		case e.Dir:
+		case e.Dir, isLookalike(e.Name):
 			err = l.note(at(name, 0, 0), "not a file of the engine")
 		case e.Name == metaName:
 		case strings.HasSuffix(e.Name, sealSuffix), strings.HasSuffix(e.Name, indexSuffix),

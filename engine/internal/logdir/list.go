@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,7 +26,13 @@ type Listing struct {
 	Swapping bool           // a compaction has committed a swap and not finished it
 }
 
-// List reads the directory. Errors: ErrCorrupt for a .log with an invalid name, I/O errors.
+var numbered = regexp.MustCompile(`^\d+\.[a-z]+(\.swap)?$`)
+
+// IsNumbered reports whether a name consists of a number and a suffix, as those of a segment's files do. Files such as
+// broker.log are someone else's.
+func IsNumbered(name string) bool { return numbered.MatchString(name) }
+
+// List reads the directory. Errors: ErrCorrupt for a .log with an invalid number, I/O errors.
 func (f Dir) List() (l Listing, err error) {
 	entries, err := f.FS.ReadDir(f.Path)
 	if err != nil {
@@ -36,6 +43,7 @@ func (f Dir) List() (l Listing, err error) {
 		n, err := strconv.ParseInt(digits, 10, 64)
 		valid := err == nil && n >= 0 && segment.Name(batch.Offset(n)) == digits+segment.Suffix
 		switch {
+		case !IsNumbered(e.Name): // someone else's, or no segment's
 		case suffix == segment.Suffix && !valid:
 			return l, fmt.Errorf("%w: %s is not a valid segment name; move the file out of the directory",
 				fault.ErrCorrupt, path.Join(f.Path, e.Name))

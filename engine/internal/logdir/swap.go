@@ -98,7 +98,7 @@ func (f Dir) FinishSwaps() error {
 		switch {
 		case IsLogFile(e) && strings.HasSuffix(e.Name, segment.Suffix+cleanedSuffix):
 			err = f.FS.Remove(name)
-		case strings.HasSuffix(e.Name, segment.Suffix+swapSuffix):
+		case IsNumbered(e.Name) && strings.HasSuffix(e.Name, segment.Suffix+swapSuffix):
 			err = f.finishSwap(strings.TrimSuffix(e.Name, swapSuffix))
 		}
 		if err != nil {
