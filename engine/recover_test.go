@@ -82,6 +82,19 @@ func salvaged(t *testing.T, fs disk.FS, s Salvage) {
 	}
 }
 
+// noSpaceToSetAside is a disk on which only the first write of a copy fits.
+func noSpaceToSetAside(fs disk.FS) disk.FS {
+	writes := 0
+	return disk.Inject(fs, func(op disk.Op, name string) error {
+		if op == "write" && strings.Contains(name, logdir.SetAsideDir) {
+			if writes++; writes > 1 {
+				return syscall.ENOSPC
+			}
+		}
+		return nil
+	})
+}
+
 // filesBelow returns the contents of all files below a directory.
 func filesBelow(fs disk.FS, dir string) (all []byte) {
 	entries, _ := fs.ReadDir(dir)
@@ -155,6 +168,11 @@ func TestLostEndOfTheCommitLog(t *testing.T) {
 					t.Fatalf("the verdict is %s, want %s", got, c.want)
 				}
 				if c.want == "N set aside" {
+					full := crashed(after, 1)
+					if _, said := restart(t, noSpaceToSetAside(full)); len(filesBelow(full, "/d/set-aside")) > 0 ||
+						!strings.Contains(said.String(), "the disk is full") {
+						t.Errorf("on a full disk, a partial copy remains, or the engine does not say so:\n%s", said)
+					}
 					e, said := restart(t, after)
 					if !ReplicaOf(mustLog(t, e, "t-0", LogOptions{Replicated: true})).Suspect() {
 						t.Error("the replica is not suspect")
@@ -373,14 +391,11 @@ func TestOfflineLogKeepsTheRecordsOfItsFrames(t *testing.T) {
 		if restart(t, lost); !bytes.Equal(filesBelow(lost, "/d/set-aside"), all) {
 			t.Error("the batches of the log without a directory are not set aside")
 		}
-		_, said := restart(t, disk.Inject(full, func(op disk.Op, name string) error {
-			if op == "write" && strings.Contains(name, logdir.SetAsideDir) {
-				return syscall.ENOSPC
-			}
-			return nil
-		}))
-		if !strings.Contains(said.String(), "the disk is full") {
-			t.Errorf("on a full disk the engine logs:\n%s", said)
+		if _, err := Open(t.Context(), smallOptions(noSpaceToSetAside(full), "/d")); !errors.Is(err, syscall.ENOSPC) {
+			t.Fatalf("without space for the copy, the start returns %v", err)
+		}
+		if restart(t, full); !bytes.Equal(filesBelow(full, "/d/set-aside"), all) {
+			t.Error("once there is space, the batches are not set aside exactly once")
 		}
 	})
 }

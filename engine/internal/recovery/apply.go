@@ -28,10 +28,12 @@ func (p *Plan) Apply(ctx context.Context) error {
 	if err := a.prepare(); err != nil {
 		return err
 	}
-	if err := a.replayFrames(ctx); err != nil {
-		return err
+	err := a.replayFrames(ctx)
+	if err == nil {
+		err = a.setAside()
 	}
-	if err := a.setAside(); err != nil {
+	if err != nil {
+		a.aside.removeFrom(0) // the originals remain, and the next start copies them again
 		return err
 	}
 	for _, l := range p.Logs {

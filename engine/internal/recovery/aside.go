@@ -19,9 +19,9 @@ type aside struct {
 	o       *Options
 	began   time.Time
 	files   []disk.File
+	names   []string // of the files
 	dirs    map[string]bool
 	batches map[*LogPlan]*copied
-	full    error // the disk ran out of space
 }
 
 // copied is a file that is being appended to.
@@ -43,45 +43,51 @@ func (a *aside) create(log, name string) (disk.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.files, a.dirs[dir] = append(a.files, f), true
+	a.files, a.names, a.dirs[dir] = append(a.files, f), append(a.names, path.Join(dir, name)), true
 	a.o.Logger.Warn("setting aside bytes that are not part of any log; delete them when they are no longer needed",
 		"path", path.Join(dir, name))
 	return f, nil
 }
 
-// addBatch saves a batch of the commit log that cannot be replayed.
-func (a *aside) addBatch(l *LogPlan, b batch.Batch) error {
-	return a.unlessFull(func() error {
-		c := a.batches[l]
-		if c == nil {
-			f, err := a.create(cmp.Or(l.State.Name, fmt.Sprint(l.State.ID))+".frames", segment.Name(b.BaseOffset()))
-			if err != nil {
-				return err
-			}
-			c = &copied{f: f}
-			a.batches[l] = c
-		}
-		c.size += int64(len(b))
-		return c.f.WriteVec([][]byte{b}, c.size-int64(len(b)))
-	})
+// addBatch saves a batch of the commit log that cannot be replayed. It was acknowledged, so a full disk stops the start.
+func (a *aside) addBatch(l *LogPlan, b batch.Batch) (err error) {
+	name, c := cmp.Or(l.State.Name, fmt.Sprint(l.State.ID)), a.batches[l]
+	if c == nil {
+		c = new(copied)
+		c.f, err = a.create(name+".frames", segment.Name(b.BaseOffset()))
+		a.batches[l] = c
+	}
+	if err == nil {
+		err = c.f.WriteVec([][]byte{b}, c.size)
+	}
+	if c.size += int64(len(b)); err != nil {
+		return fmt.Errorf("save the records that only the commit log has of offline log %s: %w", name, err)
+	}
+	return nil
 }
 
-// addRange saves bytes [lo, hi) of a file under another base name.
+// addRange saves bytes [lo, hi) of a file under another base name. A crash alone leaves such bytes, and only a running
+// broker can free space, so a start goes on without a copy that does not fit. A Salvage fails instead.
 func (a *aside) addRange(log, name, as string, lo, hi int64) error {
 	if lo == hi {
 		return nil
 	}
-	return a.unlessFull(func() error {
-		from, err := a.o.FS.Open(name)
-		if err != nil {
-			return err
-		}
-		to, err := a.create(log, as)
-		if err == nil {
-			err = copyBytes(to, from, lo, hi)
-		}
-		return errors.Join(err, from.Close())
-	})
+	from, err := a.o.FS.Open(name)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = from.Close() }() // read-only
+	before := len(a.files)
+	to, err := a.create(log, as)
+	if err == nil {
+		err = copyBytes(to, from, lo, hi)
+	}
+	if !disk.IsFull(err) || a.o.Salvage.CommitLog || len(a.o.Salvage.GiveUp) > 0 {
+		return err
+	}
+	a.o.Logger.Error("the disk is full, so recovery discards bytes without a copy", "path", name, "from_byte", lo, "to_byte", hi, "err", err)
+	a.removeFrom(before)
+	return nil
 }
 
 func copyBytes(to, from disk.File, lo, hi int64) error {
@@ -98,19 +104,15 @@ func copyBytes(to, from disk.File, lo, hi int64) error {
 	return nil
 }
 
-// unlessFull runs save. A start goes on without the copies if the disk is full, because only a running broker can free
-// space. A Salvage fails instead.
-func (a *aside) unlessFull(save func() error) error {
-	if a.full != nil {
-		return nil
+// removeFrom deletes the nth copy and the later ones, which would otherwise take the space that the checkpoint needs.
+func (a *aside) removeFrom(n int) {
+	for i, name := range a.names[n:] {
+		_ = errors.Join(a.files[n+i].Close(), a.o.FS.Remove(name)) // what remains only takes space
+		if dir := path.Dir(name); a.o.FS.Remove(dir) == nil {      // unless it has other copies
+			delete(a.dirs, dir)
+		}
 	}
-	err := save()
-	if !disk.IsFull(err) || a.o.Salvage.CommitLog || len(a.o.Salvage.GiveUp) > 0 {
-		return err
-	}
-	a.full = err
-	a.o.Logger.Error("the disk is full, so the bytes that recovery sets aside are incomplete", "err", err)
-	return nil
+	a.files, a.names = a.files[:n], a.names[:n]
 }
 
 // sync makes the copies durable.
