@@ -123,8 +123,8 @@ Records are never modified. A corrupt .log file is listed on stderr and must be 
 what the next start would do without the repair, as log verify does.
 
 A partition whose directory is missing stays offline until the directory is restored. Without a backup, --give-up recreates
-it empty, at its old end offset. If a partition is offline because its newest records are damaged, --give-up ends it at the
-damage instead, and copies the rest to set-aside/.
+it empty, at its old end offset. If a partition is offline because its newest records are damaged or missing, --give-up ends it
+at the damage instead, and copies the rest to set-aside/.
 
 If the metadata log (__cluster_metadata-0) is lost without a backup, --new-metadata rebuilds the topics from their
 directories. Topic settings, quotas, users and the cluster ID are lost, and retention deletes nothing until you set it again.
@@ -308,7 +308,7 @@ func repairDataDir(c *cobra.Command, dir string, f format, dry bool, giveUp []st
 	if err != nil {
 		return err
 	}
-	if _, err := os.Stat(filepath.Join(dir, "commit")); err != nil {
+	if _, err := os.Stat(filepath.Join(dir, "commit")); err != nil && !exists(dir, "checkpoint") && !exists(dir, "__cluster_metadata-0") {
 		return fmt.Errorf("%s is not a data directory: it has no commit log (%w); pass the directory that log.dirs names", dir, err)
 	}
 	given, err := rebuildCheckpoint(dir, dry)

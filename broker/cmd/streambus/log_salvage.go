@@ -42,9 +42,11 @@ func planSalvage(ctx context.Context, dir string, giveUp []string) (*salvage, er
 		}
 	}
 	for _, name := range giveUp {
-		if exists(dir, name) && plan.Offline[name] != nil {
+		switch {
+		case exists(dir, name) && plan.Offline[name] != nil:
 			s.accept.GiveUp = append(s.accept.GiveUp, name)
-		} else {
+		case exists(dir, name) && s.accept.CommitLog: // the salvage brings it back
+		default:
 			s.reset = append(s.reset, name)
 		}
 	}
@@ -63,7 +65,7 @@ func planSalvage(ctx context.Context, dir string, giveUp []string) (*salvage, er
 		return s, nil
 	}
 	var found repair.Findings // in frames that the checkpoint covers, which any start recycles
-	if plan.Refusal == nil {
+	if plan.Refusal == nil && exists(dir, "commit") {
 		err = inspect.Path(fsys, filepath.Join(dir, "commit"), inspect.Options{Verify: true}, &found)
 	}
 	for _, f := range found.Damage {

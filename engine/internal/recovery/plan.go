@@ -100,7 +100,7 @@ func (s *survey) decide() {
 		return
 	}
 	for _, l := range s.Logs {
-		l.Facts.EndProven, l.Facts.Killed = s.Marked || s.Torn, s.Killed || l.from.Held
+		l.Facts.EndProven = s.Marked || s.Torn
 		l.Rule = Decide(l.Facts)
 		s.settle(l)
 		// A frame below a log's LSN counts as covered, so even after a loss no new frame may get such an LSN.
@@ -146,6 +146,7 @@ func (s *survey) settle(l *LogPlan) {
 	if x := &l.State; x.End < x.Start { // a trim is logged, but this unlogged log lost the records up to it
 		x.End, x.Segment, x.Position, x.Prefix = x.Start, x.Start, 0, 0
 	}
+	l.State.Cleaned = min(l.State.Cleaned, l.State.End)
 	l.State.Truncating, l.State.Placing, l.State.Held = false, false, false
 }
 
@@ -165,6 +166,9 @@ func (l *LogPlan) finding() error {
 	case l.remedy == salvageCommitLog:
 		return fmt.Errorf("the commit log ends at offset %d of log %s, but its segments hold %d more bytes, with acknowledged records: its tail was lost or corrupted, possibly with records of other logs",
 			t.known.End, l.State.Name, bytesOf(t.all))
+	case l.Facts.Rest == Corrupt:
+		return fmt.Errorf("the intact records of log %s end at offset %d, and %d bytes with further batches follow: %s is corrupt",
+			l.State.Name, t.state.End, bytesOf(t.rest), t.lastName())
 	}
 	return fmt.Errorf("log %s has %d bytes after offset %d, where it ended at a clean shutdown", l.State.Name, bytesOf(t.all), t.known.End)
 }

@@ -20,6 +20,9 @@ func RebuildCheckpoint(fsys disk.FS, dir string) error {
 		return fmt.Errorf("%s is intact; refusing to rebuild it", name)
 	}
 	c, err := commit.RebuildCheckpoint(fsys, path.Join(dir, logdir.CommitDir))
+	if errors.Is(err, fs.ErrNotExist) { // the commit log is lost too
+		c, err = &commit.Checkpoint{}, nil
+	}
 	if err != nil {
 		return err
 	}
@@ -27,6 +30,7 @@ func RebuildCheckpoint(fsys disk.FS, dir string) error {
 	if err != nil {
 		return err
 	}
+	names := map[uint64]string{}
 	for _, x := range entries {
 		if !x.Dir || logdir.CheckName(x.Name) != nil {
 			continue
@@ -37,6 +41,10 @@ func RebuildCheckpoint(fsys disk.FS, dir string) error {
 		} else if err != nil {
 			return err
 		}
+		if other, taken := names[id]; taken {
+			return fmt.Errorf("%w: directories %s and %s claim the same log ID; move the copy out of %s", fault.ErrCorrupt, other, x.Name, dir)
+		}
+		names[id] = x.Name
 		s, err := scanLogState(fsys, dir, x.Name)
 		if err != nil {
 			return err

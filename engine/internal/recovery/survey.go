@@ -43,13 +43,17 @@ func (s *survey) run(ctx context.Context) error {
 			s.lacksDirectory(l)
 		}
 		l.Facts.Mode = ModeOf(l.State, s.Clean && s.Frames == 0)
-		l.Facts.Accepted = slices.Contains(s.o.Salvage.GiveUp, l.State.Name) || (s.o.Salvage.CommitLog && !l.State.Unlogged)
+		l.Facts.Killed = s.Killed || l.from.Held
+		l.Facts.Accepted = s.givesUp(l) || (s.o.Salvage.CommitLog && !l.State.Unlogged)
 		if err := cmp.Or(ctx.Err(), s.readEnd(l)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
+
+// givesUp reports whether the operator lets a log end at its damage.
+func (s *survey) givesUp(l *LogPlan) bool { return slices.Contains(s.o.Salvage.GiveUp, l.State.Name) }
 
 // log returns the plan for a log. One that the checkpoint does not list was created after it.
 func (s *survey) log(id uint64) *LogPlan {
@@ -133,8 +137,8 @@ func (s *survey) readCheckpoint(logs int) error {
 	return nil
 }
 
-// assign matches the directories to the checkpoint's names and IDs. A log whose directory is renamed or has no valid
-// log.meta is offline but gets its frames, so that it is complete after `log repair`.
+// assign matches the directories to the checkpoint's names and IDs. A log whose directory is renamed, linked or has no
+// valid log.meta is offline but gets its frames, so that it is complete after the repair.
 func (s *survey) assign(c *claims) {
 	for id, names := range c.ids {
 		l := s.log(id)
@@ -165,8 +169,18 @@ func (s *survey) assign(c *claims) {
 			l.Dir = names[0]
 			l.has(NoDirectory, "directory %s was renamed to %s; run `streambus log repair %s` to restore its name",
 				s.o.file(l.State.Name), l.Dir, s.o.Dir)
+		case s.isLinked(l):
+			l.Dir = l.State.Name
+			l.has(NoDirectory, "%s is a symbolic link, but all logs must be on the file system of the data directory; replace the link with the directory",
+				s.o.file(l.Dir))
 		}
 	}
+}
+
+// isLinked reports whether the name of a log that has no directory still leads to its files.
+func (s *survey) isLinked(l *LogPlan) bool {
+	id, err := s.o.logDir(l.State.Name).ID()
+	return err == nil && id == l.State.ID
 }
 
 // lacksDirectory records the defect of a log without a directory. The log keeps its end offset, so it is never mistaken for an empty

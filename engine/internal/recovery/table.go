@@ -70,6 +70,7 @@ const (
 	NoRest        Rest = iota
 	Partial            // padding, or a batch that the end of the file cuts off
 	Invalid            // any other bytes
+	Corrupt            // the next batch is whole but fails its checksum, or intact batches follow invalid bytes
 	LaterSegments      // segments that are not empty and do not continue the log
 )
 
@@ -140,8 +141,9 @@ var Table = []Rule{
 	{Case: "L", Verdict: Offline, When: "More follows the end of the log than a torn frame leaves: the commit log has lost its end",
 		suspect: true, remedy: salvageCommitLog,
 		applies: func(f Facts) bool { return f.excess() && !f.fitsTornFrame() }},
-	{Case: "M", Verdict: Offline, When: "Bytes follow the end of the log after a clean shutdown", remedy: giveUp,
-		applies: func(f Facts) bool { return f.Mode == Closed && f.excess() }},
+	{Case: "M", Verdict: Offline, When: "Bytes follow the end of the log after a clean shutdown, or corrupt batches that no torn frame has placed",
+		remedy:  giveUp,
+		applies: func(f Facts) bool { return (f.Mode == Closed && f.excess()) || (f.Mode == Logged && f.Rest == Corrupt) }},
 	{Case: "N", Verdict: SetAside, When: "Placed batches follow the end of the log, and the commit log ends without a mark or a torn frame",
 		applies: func(f Facts) bool { return f.Batches && !f.EndProven }},
 	{Case: "O", Verdict: Discard, When: "Padding or a torn write follows the end of the log",

@@ -38,7 +38,7 @@ func TestTable(t *testing.T) {
 		unasked := own && !f.Accepted
 		logged := f.Mode != Unlogged
 		// what a crash leaves, and what a killed process leaves in an unlogged log
-		torn := f.Rest <= Invalid && !f.Sealed && (!f.Batches || (f.Mode == Placing && f.OneFrame))
+		torn := (f.Rest <= Invalid || (f.Rest == Corrupt && f.Mode == Placing)) && !f.Sealed && (!f.Batches || (f.Mode == Placing && f.OneFrame))
 		normal := map[Mode]bool{Closed: !f.Batches && f.Rest == NoRest, Logged: torn, Placing: torn, Truncating: true,
 			Unlogged: !f.Sealed && (!f.Killed || f.Rest <= Partial)}[f.Mode]
 		for property, violated := range map[string]bool{
@@ -59,6 +59,7 @@ func TestTable(t *testing.T) {
 				(f.Mode != Placing || !f.OneFrame || !f.EndProven),
 			"only a power cut costs an unlogged log a whole batch": unasked && !logged && f.Killed && f.Rest >= Invalid,
 			"a logged log never loses a later segment":             unasked && logged && f.Rest == LaterSegments,
+			"corruption is not taken for a torn write":             unasked && f.Mode == Logged && f.Rest == Corrupt,
 			"frames are never ignored":                             f.Frames && r.Verdict == Keep,
 		} {
 			if violated {

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"math"
 	"slices"
@@ -71,7 +72,12 @@ func (s *survey) readFiles(l *LogPlan) error {
 		return err
 	} else if size < known.Position || len(files.Segments) == 0 {
 		s.tooShort(l, known.Segment, size, known.Position)
-		return nil
+		n, _ := slices.BinarySearch(files.Segments, known.Segment+1)
+		if f.Defect == MissingBytes || n == 0 || known.Truncating {
+			l.has(MissingBytes, "log %s has no segment in which it could end; restore it from a backup", known.Name)
+			return nil
+		}
+		known = rewound(known, files.Segments[n-1])
 	}
 	if first := files.Segments[0]; first > known.Start {
 		l.has(MissingBytes, "log %s begins at offset %d, but its first segment at %d: segments are missing; restore them from a backup",
@@ -88,6 +94,14 @@ func (s *survey) readFiles(l *LogPlan) error {
 	l.tail, f.Batches, f.Rest, f.Sealed = t, len(t.batches) > 0, t.kind, t.sealed
 	f.OneFrame = t.fitsOneFrame()
 	return nil
+}
+
+// rewound returns the state of a log that is truncated to the beginning of a segment.
+func rewound(s commit.LogState, base batch.Offset) commit.LogState {
+	s.End, s.Segment, s.Position, s.Prefix = base, base, 0, 0
+	s.Rolled = slices.DeleteFunc(slices.Clone(s.Rolled), func(c commit.Chain) bool { return c.Base >= base })
+	s.Truncations++ // invalidates the snapshot
+	return s
 }
 
 // fitsOneFrame reports whether the tail lies in one unsealed segment, apart from padding, and has at most the size that
@@ -129,16 +143,20 @@ func (s *survey) size(l *LogPlan, base batch.Offset) (int64, error) {
 	return size, nil
 }
 
-// tooShort records that a segment lacks durable bytes.
+// tooShort records that a segment lacks durable bytes. For a log that the operator gives up, that only says where it ends.
 func (s *survey) tooShort(l *LogPlan, base batch.Offset, size, durable int64) {
+	file, defect := s.o.logDir(l.Dir).File(base), MissingBytes
 	if l.Facts.Defect == NoDefect {
-		l.File = s.o.logDir(l.Dir).File(base)
+		l.File = file
 	}
+	if s.givesUp(l) {
+		defect = Discontinuous
+	}
+	what := fmt.Sprintf("%s has %d bytes, but %d were durable", file, size, durable)
 	if size < 0 {
-		l.has(MissingBytes, "segment %s of log %s is missing; restore it from a backup", segment.Name(base), l.State.Name)
-	} else {
-		l.has(MissingBytes, "%s has %d bytes, but %d were durable; restore it from a backup", s.o.logDir(l.Dir).File(base), size, durable)
+		what = fmt.Sprintf("segment %s of log %s is missing", segment.Name(base), l.State.Name)
 	}
+	l.has(defect, "%s; restore it from a backup, or end the log at the damage: `streambus log repair --give-up %s %s`", what, l.State.Name, s.o.Dir)
 }
 
 // checkUnsealed examines the segments of a compacted log that were sealed at the checkpoint and no longer are. Such a
@@ -225,6 +243,10 @@ func (s *survey) readBatches(l *LogPlan, t *tail, r Range, below batch.Offset) (
 			if end, err = scan(f, &t.state, r, below); err == nil && end < r.Hi {
 				kind, err = classify(f, end, r.Hi, t.known.Placing)
 			}
+			// Direct writes and a power cut may leave a hole in front of intact batches.
+			if err == nil && end < r.Hi && !t.known.Placing && (!t.known.Unlogged || l.Facts.Killed) {
+				kind, err = findCorruption(f, &t.state, Range{Segment: r.Segment, Lo: end, Hi: r.Hi}, kind)
+			}
 			return err
 		})
 	}
@@ -263,6 +285,38 @@ func classify(f disk.File, pos, size int64, padded bool) (Rest, error) {
 		return Partial, nil
 	}
 	return Invalid, nil
+}
+
+// findCorruption returns Corrupt if a rest of the given kind holds further batches of the log, and otherwise that kind.
+func findCorruption(f disk.File, s *commit.LogState, r Range, kind Rest) (Rest, error) {
+	buf := make([]byte, min(r.Hi-r.Lo, writeStep+batch.HeaderSize))
+	var claimed batch.Offset // where the first batch ends, according to its header
+	for pos := r.Lo; pos+batch.HeaderSize <= r.Hi; pos += writeStep {
+		p := buf[:min(int64(len(buf)), r.Hi-pos)]
+		if err := disk.ReadFull(f, p, pos); err != nil {
+			return kind, err
+		}
+		if pos == r.Lo {
+			claimed = batch.Batch(p).NextOffset()
+			if _, err := batch.SizeOf(p); err == nil && kind == Invalid && batch.Batch(p).BaseOffset() == s.End {
+				return Corrupt, nil
+			}
+		}
+		for i := 1; i+batch.HeaderSize <= len(p); i++ {
+			// The records of a batch that is really cut off may contain anything, so only its successor counts.
+			base := batch.Batch(p[i:]).BaseOffset()
+			if base < r.Segment || base-r.Segment > segment.MaxRelative || (kind == Partial && base != claimed) {
+				continue
+			}
+			if n, err := batch.SizeOf(p[i:]); err != nil || n > r.Hi-pos-int64(i) {
+				continue
+			}
+			if b, err := segment.ReadBatch(f, pos+int64(i), r.Hi); err != nil || b != nil {
+				return Corrupt, err
+			}
+		}
+	}
+	return kind, nil
 }
 
 // withFile calls use with a segment's open file.
