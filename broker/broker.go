@@ -190,6 +190,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 		return err
 	}
 	store.SetCapacity(b.capacity, b.control.overflowOf, essentialTopic)
+	store.SetSpaceCheck(b.engine.CheckSettingsSpace)
 	b.limitSegments() // only now if standalone, where a log that does not open fails the startup
 	b.health.topics.Store(b.topics.Catalog)
 	if err := b.openTiering(); err != nil {

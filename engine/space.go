@@ -29,6 +29,10 @@ func (l *Log) checkSealSpace(p *logSegment) error {
 	return l.e.vol.CheckSpace(size/int64(o.IndexIntervalBytes)*indexEntries+size/bytesPerChecksumByte+files*disk.PageSize, o.reclaimUse())
 }
 
+// CheckSettingsSpace fails if n more bytes in a log with LogOptions.Metadata would take the part of the reserve that is
+// kept for recording deletions. Errors: ErrFull, ErrFailed.
+func (e *Engine) CheckSettingsSpace(n int64) error { return e.vol.CheckSpace(n, volume.Settings) }
+
 // claimCommitFile claims the space of a commit-log file that the log can do without.
 func (e *Engine) claimCommitFile(size int64) (release func(), ok bool) {
 	return e.vol.TryClaim(size, volume.Records)

@@ -93,3 +93,30 @@ func TestCommitLogLeavesTheReserve(t *testing.T) {
 		}
 	})
 }
+
+// A seal waits while it would take the space of the metadata, and follows once there is more.
+func TestSealWaitsForSpace(t *testing.T) {
+	onSmallDisk(t, 8<<20, nil, func(e *Engine, free func() int64) {
+		l := mustLog(t, e, "t-0", LogOptions{SegmentBytes: 100_000})
+		maintenance, _ := l.locks.lockMaintenance()
+		for range 4 {
+			_, err := l.Append(keyed("k", strings.Repeat("x", 30_000), time.Now().UnixMilli()), 0, nil)
+			must(t, err)
+		}
+		const ballast = "/d/ballast"
+		must(t, disk.ReplaceFile(e.o.FS, ballast, make([]byte, free()-testReserve/4)))
+		maintenance.unlock()
+		sealed := func() bool {
+			time.Sleep(10 * time.Minute)
+			has, err := l.dir.HasSeal(0)
+			must(t, err)
+			return has
+		}
+		if sealed() {
+			t.Errorf("sealed with %d bytes free", free())
+		}
+		if must(t, e.o.FS.Remove(ballast)); !sealed() {
+			t.Errorf("not sealed with %d bytes free", free())
+		}
+	})
+}

@@ -10,7 +10,7 @@ import (
 // Use is what disk space is taken for. Each use must leave a part of the reserve to those after it, so that clients
 // cannot take the space that it takes to free space:
 //
-//	free space:  ── Records ──▶ reserve ── Internal ──▶ 1/2 ── Reclaim ──▶ 1/4 ── Metadata ──▶ 1/16 ── Checkpoint ──▶ 0
+//	Records ▶ reserve ─ Internal ▶ 1/2 ─ Reclaim ▶ 1/4 ─ Settings ▶ 1/8 ─ Metadata ▶ 1/16 ─ Checkpoint ▶ 0
 type Use int
 
 // The uses of disk space, in the order in which they are refused.
@@ -18,7 +18,8 @@ const (
 	Records    Use = iota // ordinary logs, and commit-log files beyond the minimum
 	Internal              // logs that clients fill, but that should outlast a full disk, such as committed offsets
 	Reclaim               // compaction, and the rolls and seals that it and retention depend on
-	Metadata              // the log that records deletions and retention settings
+	Settings              // metadata that clients add, such as ACLs and retention settings
+	Metadata              // the log that holds those, and records deletions
 	Checkpoint            // checkpoints, and the empty segment that replaces all others; never refused
 )
 
@@ -28,7 +29,7 @@ const MinAllocation = 256 << 10
 // floor returns the free bytes that a use must leave.
 func (v *Volume) floor(u Use) int64 {
 	r := v.o.Reserve
-	return [...]int64{Records: r, Internal: r / 2, Reclaim: r / 4, Metadata: r / 16, Checkpoint: 0}[u]
+	return [...]int64{Records: r, Internal: r / 2, Reclaim: r / 4, Settings: r / 8, Metadata: r / 16, Checkpoint: 0}[u]
 }
 
 // claims counts the bytes of allocations, which the file system's free space shows only when they have ended.

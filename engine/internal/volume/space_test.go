@@ -27,7 +27,7 @@ func withFree(free int64) (*Volume, *gauge) {
 }
 
 func TestEachUseLeavesItsPartOfTheReserve(t *testing.T) {
-	for use, floor := range map[Use]int64{Records: 1600, Internal: 800, Reclaim: 400, Metadata: 100} {
+	for use, floor := range map[Use]int64{Records: 1600, Internal: 800, Reclaim: 400, Settings: 200, Metadata: 100} {
 		v, _ := withFree(2000)
 		if err := v.CheckSpace(2000-floor, use); err != nil {
 			t.Errorf("use %d, down to %d: %v", use, floor, err)

@@ -59,3 +59,25 @@ func TestMetadataIsBounded(t *testing.T) {
 		}
 	}
 }
+
+// When the space check refuses what clients add, they can still undo things.
+func TestDeletionNeedsNoSpaceCheck(t *testing.T) {
+	ctx, s, full := t.Context(), open(t, &memJournal{}), errors.New("full")
+	topic, err := s.Topics().Create(ctx, "t", 2, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.SetSpaceCheck(func(int64) error { return full })
+	settings := map[string]string{"a": "b"}
+	_, created := s.Topics().Create(ctx, "u", 1, nil)
+	for i, err := range []error{created, s.Topics().Change(ctx, topic.ID, settings), s.Topics().SetPartitions(ctx, topic.ID, 3),
+		s.CreateACLs(ctx, rulesOf(1)), s.SetGroup(ctx, "g", settings), s.SetBroker(ctx, 1, settings)} {
+		if !errors.Is(err, full) {
+			t.Errorf("change %d: %v", i, err)
+		}
+	}
+	err = errors.Join(s.Topics().SetPartitions(ctx, topic.ID, 1), s.Topics().Delete(ctx, topic.ID), s.Topics().Dropped(ctx, topic.ID))
+	if err != nil {
+		t.Error(err)
+	}
+}

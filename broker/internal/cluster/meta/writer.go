@@ -26,7 +26,8 @@ type writer struct {
 	quorum Quorum        // nil on a standalone broker
 	// closed when the outcome of a proposal whose caller timed out is known, or nil; guarded by the write lock
 	pending   chan struct{}
-	admission atomic.Pointer[admission] // nil before SetCapacity
+	admission atomic.Pointer[admission]         // nil before SetCapacity
+	space     atomic.Pointer[func(int64) error] // nil before SetSpaceCheck
 }
 
 // lock takes the write lock, and waits for the outcome of an abandoned proposal. It fails if ctx has ended, even if
@@ -98,6 +99,9 @@ func (w *writer) locked(ctx context.Context, decide func(*Image) ([]record, erro
 		return err
 	}
 	if err := w.admission.Load().check(w.Image(), recs); err != nil {
+		return err
+	}
+	if err := w.checkSpace(recs); err != nil {
 		return err
 	}
 	if err := write(term, recs); err != nil {
