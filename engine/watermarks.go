@@ -40,6 +40,7 @@ func (w *watermarks) load() {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		w.e.o.Logger.Warn("cannot read the high watermark checkpoint; partitions below min ISR are unreadable until their ISR recovers",
 			"file", w.file(), "err", err)
+		w.e.SuspectAll() // the file may have listed any log as suspect
 	}
 	w.loaded = make(map[uint64]watermark.Entry, len(w.written))
 	for _, entry := range w.written {

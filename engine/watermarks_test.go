@@ -48,6 +48,20 @@ func TestHighWatermarkSurvivesARestart(t *testing.T) {
 	}
 }
 
+func TestACorruptWatermarkFileMakesLogsSuspect(t *testing.T) {
+	mem := disk.NewMem()
+	e := mustOpen(t, smallOptions(mem, "/d"))
+	committedLog(t, e)
+	must(t, errors.Join(e.Close(), disk.ReplaceFile(mem, "/d/checkpoint.hwm", []byte("garbage"))))
+	for run := range 2 {
+		e := mustOpen(t, smallOptions(mem, "/d"))
+		if !ReplicaOf(mustLog(t, e, "t-0", replicated())).Suspect() {
+			t.Errorf("run %d: the log is not suspect", run)
+		}
+		must(t, e.Close())
+	}
+}
+
 // A log that comes back shorter than its high watermark is suspect in every run, until a role clears that.
 func TestShortLogIsSuspect(t *testing.T) {
 	mem := disk.NewMem()
