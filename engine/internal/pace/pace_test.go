@@ -79,7 +79,7 @@ func TestWhenPacingStops(t *testing.T) {
 		var s schedule
 		s.tasks[Delete].limit = c.limit
 		s.note(1000, 0)
-		if wait := s.admit(Delete, 1<<40, c.after, c.urgent); wait > 0 != c.waits || wait > recheck {
+		if wait := s.admit(Delete, 1<<40, c.after, c.urgent); wait > 0 != c.waits || wait > recheck && c.limit == 0 {
 			t.Errorf("%s: a wait of %v", name, wait)
 		}
 	}

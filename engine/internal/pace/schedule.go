@@ -37,9 +37,9 @@ func (s *schedule) rate(t Task, now time.Duration, urgent bool) float64 {
 }
 
 // turn returns how many of n bytes one goroutine may wait for before the others of its task get their turn. Under a low
-// limit, a large piece would otherwise hold up a small one for minutes.
+// limit, a large compaction would otherwise hold up a small one for minutes, and miss a change of the limit.
 func (s *schedule) turn(t Task, n int64) int64 {
-	if limit := s.tasks[t].limit; limit > 0 {
+	if limit := s.tasks[t].limit; limit > 0 && t == Compaction {
 		return min(n, max(limit/int64(time.Second/recheck), 1))
 	}
 	return n
@@ -51,7 +51,11 @@ func (s *schedule) admit(t Task, n int64, now time.Duration, urgent bool) (wait 
 	x := &s.tasks[t]
 	left := float64(n)/s.rate(t, now, urgent)*float64(time.Second) - float64(now-x.last)
 	if left > float64(slack) {
-		return time.Duration(min(left, float64(recheck)))
+		longest := recheck
+		if x.limit > 0 { // neither the load nor the urgency matters
+			longest = time.Hour
+		}
+		return time.Duration(min(left, float64(longest)))
 	}
 	x.last = now + time.Duration(max(left, -float64(slack)))
 	return 0

@@ -24,6 +24,6 @@ const (
 	idleAfter = time.Second
 	// slack is how early or late a piece may start without shifting the next. Go's timers are no finer on an idle CPU.
 	slack = time.Millisecond
-	// recheck is the longest sleep, after which a new limit or a shortage takes effect.
+	// recheck is the longest sleep, after which a new limit, a shortage or the end of the load takes effect.
 	recheck = 100 * time.Millisecond
 )
