@@ -38,7 +38,7 @@ func TestInFlightLimits(t *testing.T) {
 // A stalled broker fills the byte limit and no more, and the load continues once it responds.
 func TestStalledBrokerFillsTheByteLimit(t *testing.T) {
 	if !testenv.Nightly() {
-		t.Skip("it needs more than a GiB of memory; the nightly run has it")
+		t.Skip("it needs more than a GiB of memory; set TEST_NIGHTLY=1")
 	}
 	const size = 512 << 10
 	res := runMocked(t, mock.Options{Bug: mock.Freeze, At: 10, Pause: 8 * time.Second}, load(func(sc *plan.Scenario) {
