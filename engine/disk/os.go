@@ -32,15 +32,20 @@ func (OS) Open(name string) (File, error) { return openOS(name, os.O_RDWR) }
 // openOS avoids os.OpenFile, which spends five more system calls on finding that the poller takes no regular file. The
 // committer opens a file for each placed portion.
 func openOS(name string, flag int) (File, error) {
-	for {
-		switch fd, err := unix.Open(name, flag|unix.O_CLOEXEC, 0o640); err {
-		case nil:
-			return &osFile{f: os.NewFile(uintptr(fd), name), fd: fd}, nil
-		case unix.EINTR:
-		default:
-			return nil, &fs.PathError{Op: "open", Path: name, Err: err}
+	fd, err := unix.Open(name, flag|unix.O_CLOEXEC, fileMode)
+	for err == unix.EINTR {
+		fd, err = unix.Open(name, flag|unix.O_CLOEXEC, fileMode)
+	}
+	if err != nil {
+		return nil, &fs.PathError{Op: "open", Path: name, Err: err}
+	}
+	f := os.NewFile(uintptr(fd), name)
+	if flag&os.O_EXCL != 0 {
+		if err := giveAway(f); err != nil {
+			return nil, err
 		}
 	}
+	return &osFile{f: f, fd: fd}, nil
 }
 
 // Rename implements FS.
