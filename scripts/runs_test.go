@@ -137,7 +137,7 @@ func checkRun(t *testing.T, name string, flags []string) (missed []string) {
 func TestScaledSoak(t *testing.T) {
 	t.Parallel()
 	if !testenv.Nightly() {
-		t.Skip("it takes four minutes; the nightly run has it")
+		t.Skip("it takes four minutes; set TEST_NIGHTLY=1")
 	}
 	out, errs, _ := loadscript(t, "run", "soak.star", "--duration", "4m", "--every", "10s", "--rate", "100", "--quiet",
 		"--format", "json", "--out", filepath.Join(testenv.MemDir(t), "results"), "--streambus", testenv.Program(t, "streambus"))
