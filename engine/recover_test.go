@@ -129,7 +129,7 @@ func numbered(t *testing.T, e *Engine, name string, size int, o LogOptions) (l *
 	must(t, e.checkpoints.await())
 	for i := range 12 {
 		b := makeBatch(fmt.Sprintf("%s#%02d#%s", name, i, strings.Repeat("x", size)), 1, 0)
-		appendAll(t, l, w, b)
+		appendAll(t, l, w, bytes.Clone(b)) // the engine may borrow it
 		b.Stamp(batch.Offset(i), 3)
 		batches = append(batches, b)
 	}
