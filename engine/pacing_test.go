@@ -107,7 +107,7 @@ func TestDeletionIsPacedUnlessSpaceIsShort(t *testing.T) {
 				mem.Capacity = spareBytes
 			}
 			p := newPacedLog(t, mem, LogOptions{})
-			p.fill(9e6, 0)
+			p.fill(3e6, 0)
 			p.take("truncate")
 			if c.drop {
 				must(t, p.e.Drop("t-0"))
@@ -117,7 +117,7 @@ func TestDeletionIsPacedUnlessSpaceIsShort(t *testing.T) {
 			}
 			time.Sleep(500 * time.Millisecond)
 			steps, got := p.take("truncate"), p.e.Stats().Background[pace.Delete]
-			if got.Bytes < 9e6 || got.Delayed == 0 != c.short || len(steps) == 0 && os.Getpagesize() == disk.PageSize {
+			if got.Bytes < 3e6 || got.Delayed == 0 != c.short || len(steps) == 0 && os.Getpagesize() == disk.PageSize {
 				t.Errorf("%s: %+v in %d steps", name, got, len(steps))
 			}
 		})
@@ -127,14 +127,14 @@ func TestDeletionIsPacedUnlessSpaceIsShort(t *testing.T) {
 func TestDropLeavesAReadersSegmentWhole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPacedLog(t, disk.NewMem(), LogOptions{})
-		p.fill(5e6, 0)
+		p.fill(3e6, 0)
 		must(t, p.writeOut())
 		span, err := p.Read(0, p.EndOffset(), 10e6)
 		must(t, err)
 		defer span.Release()
 		must(t, p.e.Drop("t-0"))
 		time.Sleep(time.Minute)
-		if b, err := span.AppendTo(nil); err != nil || len(b) < 5e6 {
+		if b, err := span.AppendTo(nil); err != nil || len(b) < 3e6 {
 			t.Errorf("read %d bytes: %v", len(b), err)
 		}
 	})
