@@ -85,8 +85,8 @@ func TestCrashAnywhere(t *testing.T) {
 func TestVerifyDuringADrop(t *testing.T) {
 	var doomed atomic.Bool
 	mem, w := disk.NewMem(), newWatcher()
-	e := mustOpen(t, smallOptions(disk.Inject(mem, func(op disk.Op, _ string) error {
-		if op == "rename" && doomed.Load() {
+	e := mustOpen(t, smallOptions(disk.Inject(mem, func(op disk.Op, name string) error {
+		if op == "rename" && name == "/d/t-0" && doomed.Load() { // a checkpoint must not fail the disk before the drop
 			return errPowerCut
 		}
 		return nil
