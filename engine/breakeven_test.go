@@ -83,6 +83,7 @@ func stockLoad(t *testing.T, fs disk.FS, perPortion time.Duration, rounds, descr
 }
 
 func TestStockLoadIsWrittenOnceIfThatIsCheaper(t *testing.T) {
+	raceNightly(t)
 	// The first of six rounds measures the frames, and the second announces. Two placed ones reveal a slow disk.
 	for perPortion, want := range map[time.Duration]int64{10 * time.Microsecond: 4, 5 * time.Millisecond: 2} {
 		synctest.Test(t, func(t *testing.T) {
@@ -109,6 +110,7 @@ func TestPlacingKeepsToTheDescriptorLimit(t *testing.T) {
 
 // The power fails while the portions of many logs are written or synced together.
 func TestPowerCutUnderStockLoad(t *testing.T) {
+	raceNightly(t)
 	for _, writes := range []int{20, 70, 100} {
 		synctest.Test(t, func(t *testing.T) {
 			mem, cut := disk.NewMem(), new(cutter)

@@ -230,6 +230,7 @@ func TestDurabilityMayChange(t *testing.T) {
 
 // A power cut may cost an unlogged log its newest records, but leaves no gap and no partial batch.
 func TestPageCacheLosesOnlyTheTail(t *testing.T) {
+	raceNightly(t)
 	lost := false
 	for seed := range uint64(40) {
 		mem := disk.NewMem()

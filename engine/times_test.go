@@ -15,6 +15,7 @@ import (
 
 // TestTimes runs random histories of a log with unordered timestamps, and compares timestamp searches with a full scan.
 func TestTimes(t *testing.T) {
+	raceNightly(t)
 	histories(t, func(rng *rand.Rand, told *strings.Builder) (err error) {
 		mem := disk.NewMem()
 		var e *Engine
