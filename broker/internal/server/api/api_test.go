@@ -64,6 +64,7 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
+	awaitSecondCommitFile(t, fs)
 	f := &fixture{}
 	log := slog.New(slog.NewTextHandler(&f.logs, &slog.HandlerOptions{Level: slog.LevelError}))
 	metadataLog, err := partition.Open(e, topics.MetadataTopic+"-0", 0, engine.LogOptions{})
@@ -125,6 +126,21 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 		}
 	})
 	return f
+}
+
+// awaitSecondCommitFile waits for the file that the engine fills in the background. On a disk in memory, a test that
+// measures the heap would count it. Once something is appended, the fill is paced.
+func awaitSecondCommitFile(t testing.TB, fs disk.FS) {
+	for {
+		entries, err := fs.ReadDir("/d/commit")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(entries) == 2 && strings.HasSuffix(entries[0].Name, ".commit") && strings.HasSuffix(entries[1].Name, ".commit") {
+			return
+		}
+		time.Sleep(100 * time.Microsecond)
+	}
 }
 
 // imagesOf adapts the topic catalog for the group coordinator.
