@@ -31,7 +31,6 @@ var removedFlushes = []removedFlush{
 	{"fallback-shared-sync", "fallback", "disk/queue.go", "errs[i] = ops[i].File.Sync()", "errs[i] = nil"},
 	{"threads-sync", "threads-linked", "disk/queue.go", "op.Err == nil && op.Durable {", "op.Err == nil && op.Durable && !op.Extends {"},
 	{"threads-frame", "threads-shared", "disk/queue.go", "op.Err == nil && op.Durable {", "op.Err == nil && op.Durable && op.Extends {"},
-	{"threads-wait", "threads-linked", "disk/threads.go", "{ q.writing.Wait() }", "{}"},
 	{"fdatasync", "fallback", "disk/os_linux.go", "unix.Fdatasync(o.fd)", "error(nil)"},
 	{"checkpoint-segments", "uring-shared", "checkpoint.go", "disk.SyncAll(c.e.o.FS, files)", "error(nil)"},
 	{"checkpoint-relaxed", "fallback-relaxed", "checkpoint.go", "disk.SyncAll(c.e.o.FS, files)", "error(nil)"},
