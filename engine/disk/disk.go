@@ -241,6 +241,19 @@ func Named(f File) (named, known bool) {
 	return n > 0, known
 }
 
+// Sharer is a File that can have several names.
+type Sharer interface {
+	// Shared reports whether the file outlives the name under which it was opened: that name is a symbolic link, or the
+	// file has a second hard link.
+	Shared() bool
+}
+
+// Shared calls Sharer.Shared if f supports it, and returns false otherwise.
+func Shared(f File) bool {
+	s, ok := f.(Sharer)
+	return ok && s.Shared()
+}
+
 // ErrOversized means that a file exceeds the limit passed to ReadFile.
 var ErrOversized = errors.New("file is too large")
 

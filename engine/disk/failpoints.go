@@ -297,3 +297,6 @@ func (f *failingFile) Times() (created, modified time.Time, err error) { return 
 
 // SetModified implements Dated if the wrapped file does.
 func (f *failingFile) SetModified(at time.Time) error { return SetModified(f.File, at) }
+
+// Shared implements Sharer if the wrapped file does.
+func (f *failingFile) Shared() bool { return Shared(f.File) }

@@ -128,3 +128,6 @@ func (f injectedFile) Times() (created, modified time.Time, err error) { return 
 
 // SetModified implements Dated if the wrapped file does.
 func (f injectedFile) SetModified(at time.Time) error { return SetModified(f.File, at) }
+
+// Shared implements Sharer if the wrapped file does.
+func (f injectedFile) Shared() bool { return Shared(f.File) }

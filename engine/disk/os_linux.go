@@ -16,8 +16,9 @@ import (
 )
 
 type osFile struct {
-	f  *os.File
-	fd int // of f, which is never swapped; valid until Close
+	f       *os.File
+	fd      int  // of f, which is never swapped; valid until Close
+	symlink bool // f was opened through one
 
 	cacheOnly atomic.Bool  // the file system cannot write uncached
 	reserved  atomic.Int64 // the end of what Reserve has allocated since the last Truncate

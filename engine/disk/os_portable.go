@@ -14,8 +14,9 @@ import (
 // osFile uses only system calls that macOS has too. The build tag portable selects it on Linux, for tests. It has no
 // direct I/O, preallocation or control of the page cache.
 type osFile struct {
-	f  *os.File
-	fd int // of f, which is never swapped; valid until Close
+	f       *os.File
+	fd      int  // of f, which is never swapped; valid until Close
+	symlink bool // f was opened through one
 }
 
 // blockBytes returns the unit of a file system's block counts.

@@ -176,13 +176,27 @@ func TestDeletionSplitsNoFolio(t *testing.T) {
 	}
 }
 
-func TestDeletionKeepsAHardLinkIntact(t *testing.T) {
-	name, size := path.Join(t.TempDir(), Name(0)), 3*removeStep
-	if err := errors.Join(os.WriteFile(name, nil, 0o600), os.Truncate(name, size), os.Link(name, name+".backup"),
-		Shrink(disk.OS{}, name, unpaced)); err != nil {
-		t.Fatal(err)
-	}
-	if st, err := os.Stat(name + ".backup"); err != nil || st.Size() != size {
-		t.Errorf("the backup has changed: %v, %v", st, err)
+func TestDeletionKeepsALinkedFileIntact(t *testing.T) {
+	for kind, link := range map[string]func(string, string) error{"hard": os.Link, "symbolic": os.Symlink} {
+		dir, backup, size := t.TempDir(), path.Join(t.TempDir(), "backup"), 3*removeStep
+		name := path.Join(dir, Name(0))
+		if err := errors.Join(os.WriteFile(backup, nil, 0o600), os.Truncate(backup, size), link(backup, name),
+			Shrink(disk.OS{}, name, unpaced), link(backup, path.Join(dir, Name(1))+DeletedSuffix),
+			os.Symlink("missing", path.Join(dir, Name(2))+DeletedSuffix)); err != nil {
+			t.Fatal(err)
+		}
+		f, err := disk.OS{}.Open(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(Hide(disk.OS{}, dir, 0), Sweep(disk.OS{}, dir, 0, f, unpaced), RemoveLeftovers(disk.OS{}, dir)); err != nil {
+			t.Fatal(err)
+		}
+		if st, err := os.Stat(backup); err != nil || st.Size() != size {
+			t.Errorf("%s link: the backup has changed: %v, %v", kind, st, err)
+		}
+		if left, _ := os.ReadDir(dir); len(left) > 0 {
+			t.Errorf("%s link: %v remain", kind, left)
+		}
 	}
 }

@@ -103,6 +103,9 @@ func (f *file) Times() (created, modified time.Time, err error) { return disk.Ti
 // SetModified implements disk.Dated if the wrapped file does.
 func (f *file) SetModified(at time.Time) error { return disk.SetModified(f.File, at) }
 
+// Shared implements disk.Sharer if the wrapped file does.
+func (f *file) Shared() bool { return disk.Shared(f.File) }
+
 // hold keeps the descriptor valid until release; false when the file is closed.
 func (f *file) hold() bool {
 	f.mu.Lock()
