@@ -215,23 +215,15 @@ func (x *drops) vacate(name string) error {
 // reader left, because freeing a large file at once delays every flush. The next Open deletes whatever remains at Close.
 func (x *drops) sweep(dir logdir.Dir, segments []*segment.Segment) {
 	e := x.e
-	stopped := func() bool {
-		select {
-		case <-e.vol.Stopped():
-			return true
-		default:
-			return false
-		}
-	}
 	for _, seg := range segments {
 		e.deleteLater(seg.Size(), func() {
-			if seg.Released() && !stopped() {
+			if seg.Released() && !e.vol.IsStopped() {
 				_ = segment.Shrink(dir.FS, dir.File(seg.Base), e.paceDeletion) // delete reports what it cannot remove
 			}
 		})
 	}
 	e.deleteLater(0, func() {
-		if !stopped() {
+		if !e.vol.IsStopped() {
 			x.delete(dir)
 		}
 	})

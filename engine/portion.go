@@ -16,6 +16,7 @@ type portion struct {
 	borrows bool          // some batches are in the caller's memory or staged, and must be released soon
 	extents []tail.Extent // where the caches hold the batches, if they do
 
+	chosen bool         // for placing, which may still fail
 	placed bool         // the batches go straight to their segment, and not into the frame
 	direct bool         // and bypass the page cache
 	write  disk.WriteOp // of a placed portion. Its File is open until the group is finished

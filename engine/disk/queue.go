@@ -2,8 +2,8 @@ package disk
 
 import (
 	"cmp"
-	"sync"
-	"sync/atomic"
+
+	"github.com/streambus/streambus/engine/internal/parallel"
 )
 
 // WriteOp is File.WriteVec as an operation of a Queue.
@@ -81,16 +81,5 @@ func (Syscalls) Sync(ops []SyncOp) error {
 	if len(ops) == 1 {
 		return ops[0].File.Sync()
 	}
-	var wg sync.WaitGroup
-	var taken atomic.Int64
-	errs := make([]error, len(ops))
-	for range min(len(ops), maxSyncers) {
-		wg.Go(func() {
-			for i := taken.Add(1) - 1; i < int64(len(ops)); i = taken.Add(1) - 1 {
-				errs[i] = ops[i].File.Sync()
-			}
-		})
-	}
-	wg.Wait()
-	return cmp.Or(errs...)
+	return cmp.Or(parallel.Each(ops, maxSyncers, func(op SyncOp) error { return op.File.Sync() })...)
 }

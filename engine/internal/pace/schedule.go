@@ -39,7 +39,7 @@ func (s *schedule) rate(t Task, now time.Duration, urgent bool) float64 {
 // turn returns how many of n bytes one goroutine may wait for before the others of its task get their turn. Under a low
 // limit, a large compaction would otherwise hold up a small one for minutes, and miss a change of the limit.
 func (s *schedule) turn(t Task, n int64) int64 {
-	if limit := s.tasks[t].limit; limit > 0 && t == Compaction {
+	if limit := s.tasks[t].limit; limit > 0 && rates[t].shared {
 		return min(n, max(limit/int64(time.Second/recheck), 1))
 	}
 	return n

@@ -5,14 +5,17 @@ import "time"
 // rates gives each task ofLoad times the rate of appends, and at least floor bytes per second. A task whose work grows
 // with the appends has an ofLoad above the number of times that it handles each byte, so it keeps up with any load and
 // recovers from a stall. The floor finishes a backlog beside a light load.
-var rates = [Tasks]struct{ floor, ofLoad float64 }{
-	WriteBack:  {16 << 20, 1.25},
-	Seal:       {64 << 20, 1.5},
-	Delete:     {128 << 20, 1.25},
-	Upload:     {512 << 20, 6}, // reads each byte three times
-	ZeroFill:   {16 << 20, 0},  // ends early if the commit log is faster
-	Compaction: {64 << 20, 0},  // the engine sets a limit for these two
-	Scrub:      {16 << 20, 0},
+var rates = [Tasks]struct {
+	floor, ofLoad float64
+	shared        bool // several goroutines share a limit, and take turns
+}{
+	WriteBack:  {floor: 16 << 20, ofLoad: 1.25},
+	Seal:       {floor: 64 << 20, ofLoad: 1.5},
+	Delete:     {floor: 128 << 20, ofLoad: 1.25},
+	Upload:     {floor: 512 << 20, ofLoad: 6},   // reads each byte three times
+	ZeroFill:   {floor: 16 << 20},               // ends early if the commit log is faster
+	Compaction: {floor: 64 << 20, shared: true}, // the engine sets a limit for these two
+	Scrub:      {floor: 16 << 20},
 }
 
 const (

@@ -13,6 +13,16 @@ func (v *Volume) Stop() { close(v.stop) }
 // Stopped is closed by Stop.
 func (v *Volume) Stopped() <-chan struct{} { return v.stop }
 
+// IsStopped reports whether Stop was called.
+func (v *Volume) IsStopped() bool {
+	select {
+	case <-v.stop:
+		return true
+	default:
+		return false
+	}
+}
+
 // AbortWaits makes any further shortage close the volume, like a disk failure but with ErrClosed. Pending writes are
 // then dropped; the commit log holds everything that was acknowledged. A shutdown that takes too long calls it once.
 func (v *Volume) AbortWaits() {
