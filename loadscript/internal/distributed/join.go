@@ -150,7 +150,8 @@ func (g *merger) joinConsumers(o *evaluate.Outcome, ledgers map[string]*ledger.T
 }
 
 // checkDeliveries compares each consumer's deliveries with the acknowledgements. A segment waits only for the partitions
-// that its own members hold, so only the merge can notice a partition that no member read.
+// that its own members hold, so only the merge can notice a partition that no member read. Nor can a segment
+// tell during the run that a consumer skipped a record, so one that has since expired counts as not received.
 func checkDeliveries(o *evaluate.Outcome) {
 	for _, c := range o.Consumers {
 		if c.Plan.Rate > 0 { // the run does not wait for it
@@ -158,11 +159,14 @@ func checkDeliveries(o *evaluate.Outcome) {
 		}
 		for _, v := range o.Verdicts {
 			for _, view := range v.Views {
-				if o.Drain.Converged && v.Topic == c.Plan.Topic.Name && view.Name == workload.ConsumerName(c.Plan) &&
-					view.Unseen > 0 && !view.Complete {
+				missed := view.Expired
+				if !view.Complete {
+					missed += view.Unseen
+				}
+				if o.Drain.Converged && v.Topic == c.Plan.Topic.Name && view.Name == workload.ConsumerName(c.Plan) && missed > 0 {
 					o.Drain.Converged = false
 					o.Drain.Detail = fmt.Sprintf("%s did not receive %d of the %d acknowledged records of %s", view.Name,
-						view.Unseen, v.Acked, v.Topic)
+						missed, v.Acked, v.Topic)
 				}
 			}
 		}

@@ -35,5 +35,6 @@
 //	D9  No member joins a group that has members or commits from another application (setup).
 //	D10 A share group's acknowledgement has succeeded only if a response says so. Otherwise its outcome is unknown.
 //	D11 A violation that consumers reveal is announced during the load, and retention cannot erase it from the verdict.
+//	    A record that retention deleted before any consumer read it is not verified.
 //	D12 From the first sample on, a checkpoint of the results is at most a minute older than the load.
 package drive

@@ -222,6 +222,10 @@ func (s *scenario) openTopics(ctx *setup.IdleContext) error {
 				Shared: s.opts.Segment.Distributed(), Processed: s.plan.Processed(name),
 			}),
 		}
+		if mayExpireUnread(s.plan, s.topics[name]) {
+			s.opts.Note("warning: no consumer reads topic %s, so the run will not pass if retention deletes any of its records; "+
+				"add a consume(…), raise the topic's retention, or set verify = []", name)
+		}
 	}
 	return nil
 }

@@ -38,7 +38,7 @@ func (c *counting) Second(_ string, row report.Second, latencies map[string]*his
 }
 
 // A 24-hour soak in virtual time uses constant memory. The sink sees every second, windows and trends cover all of
-// them, and records deleted by retention do not count as lost.
+// them, and records deleted by retention count as unverified, not as lost.
 func TestSoakUsesConstantMemory(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a simulated day is too slow for -short")
@@ -82,8 +82,10 @@ func TestSoakUsesConstantMemory(t *testing.T) {
 			},
 		}
 		res := Run(t.Context(), p, opts)
-		expect(t, res, plan.ExitPass)
 		sc := res.Scenarios[0]
+		if expectReason(t, sc, "retention deleted"); len(sc.Reasons) != 1 {
+			t.Errorf("reasons %q", sc.Reasons)
+		}
 		records := int64(day / every)
 		v := sc.Ledger[0]
 		if sc.Totals.Acked != records || v.Views[0].Seen+v.Expired != records || v.Expired < records*22/24 || v.Lost != 0 {

@@ -169,7 +169,7 @@ func (a *verifier) ensureRead(ctx context.Context, f *topicState, expires bool) 
 			mustReadBack = mustReadBack || start > f.begin[p]
 		}
 	}
-	if !mustReadBack && (complete || !a.written(f) && len(a.consumers.of(f)) > 0) {
+	if !mustReadBack && (complete || !written(a.plan, f.plan.Name) && len(a.consumers.of(f)) > 0) {
 		return nil
 	}
 	return a.readBack(ctx, f, ends)
@@ -194,9 +194,15 @@ func (a *verifier) deleted(ctx context.Context, f *topicState) bool {
 const deletedChecks = 6
 
 // written reports whether the scenario writes to the topic.
-func (a *verifier) written(f *topicState) bool {
-	return a.plan.Processed(f.plan.Name) || slices.ContainsFunc(a.plan.Produce,
-		func(p plan.Produce) bool { return p.Topic.Name == f.plan.Name })
+func written(sc *plan.Scenario, topic string) bool {
+	return sc.Processed(topic) || slices.ContainsFunc(sc.Produce, func(p plan.Produce) bool { return p.Topic.Name == topic })
+}
+
+// mayExpireUnread reports whether retention may delete records of a topic that only the final read-back would verify.
+// Reading them during the run instead would add a consumer's load to the measurement.
+func mayExpireUnread(sc *plan.Scenario, f *topicState) bool {
+	return len(sc.Verify) > 0 && written(sc, f.plan.Name) && f.settings.Expires(sc.Duration()+maxClockSkew(sc.Faults)) &&
+		!slices.ContainsFunc(sc.Consume, func(c plan.Consume) bool { return c.Topic.Name == f.plan.Name })
 }
 
 // transactional reports whether the scenario writes to the topic in transactions.

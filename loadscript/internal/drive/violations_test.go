@@ -68,7 +68,8 @@ func TestViolationsAreAnnounced(t *testing.T) {
 	}
 }
 
-// A loss stays in the verdict after retention has passed it, and records that expire unread are not announced as lost.
+// A loss stays in the verdict after retention has passed it, and records that expire unread are not lost but
+// unverified.
 func TestLossAndRetention(t *testing.T) {
 	t.Parallel()
 	for name, expired := range map[string]bool{"skipped above the log start": false, "expired before the consumer came": true} {
@@ -112,7 +113,8 @@ func TestLossAndRetention(t *testing.T) {
 				})
 				sc := res.Scenarios[0]
 				announced := slices.ContainsFunc(sc.Events, func(e report.Event) bool { return e.Kind == "violation" })
-				if v := sc.Ledger[0]; v.Lost+v.Expired == 0 || (v.Lost == 0) != expired || announced == expired || res.Verdict.Pass != expired {
+				if v := sc.Ledger[0]; v.Lost+v.Expired == 0 || (v.Lost == 0) != expired || announced == expired ||
+					res.Verdict.Pass || (sc.ExitCode == int(plan.ExitUnreachable)) != expired {
 					t.Errorf("%d lost, %d expired, announced %t, verdict %+v", v.Lost, v.Expired, announced, res.Verdict)
 				}
 			})

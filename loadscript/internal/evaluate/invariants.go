@@ -3,6 +3,7 @@ package evaluate
 import (
 	"fmt"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -24,6 +25,7 @@ func sumVerdicts(verdicts []ledger.Verdict) (sum ledger.Verdict, examples map[le
 		sum.Torn += v.Torn
 		sum.Offsets += v.Offsets
 		sum.Expired += v.Expired
+		sum.ExpiredUnread += v.ExpiredUnread
 		sum.Compacted += v.Compacted
 		sum.Gone += v.Gone
 		sum.Undelivered += v.Undelivered
@@ -67,6 +69,8 @@ func (ev *Evaluator) invariants(r *report.Scenario, verifyErr error) {
 		unverified = verifyErr.Error()
 	case sum.Unseen > 0:
 		unverified = fmt.Sprintf("no consumer could confirm whether %d acknowledged records are in the log", sum.Unseen)
+	case sum.ExpiredUnread > 0:
+		unverified = expiredUnread(sum.ExpiredUnread)
 	}
 	add := func(name string, evaluated bool, count int64, detail string, kinds ...ledger.Kind) {
 		v := report.Invariant{Name: name, Judged: evaluated, Pass: count == 0, Count: count, Detail: detail}
@@ -134,9 +138,20 @@ func (ev *Evaluator) verdictTotals(verdicts []ledger.Verdict) (sum ledger.Verdic
 	for _, f := range ev.outcome.Consumers {
 		left += f.Unprocessed
 	}
-	once.Pass = once.Count == 0 && left == 0
-	if once.Count == 0 && left > 0 {
+	switch {
+	case once.Count > 0:
+	case left > 0:
 		once.Detail = fmt.Sprintf("%s processed; %d were unprocessed or unread at the end", plan.FormatCount(out.Acked), left)
+	case out.ExpiredUnread > 0:
+		once.Detail = expiredUnread(out.ExpiredUnread)
+	default:
+		once.Pass = true
 	}
 	return sum, examples, once
+}
+
+// expiredUnread explains why records that retention deleted are not verified, and what to do.
+func expiredUnread(n int64) string {
+	return fmt.Sprintf("retention deleted %s that no consumer had read, which may hide a loss; "+
+		"add a consume(…) that keeps up, raise the topic's retention, or set verify = []", text.Plural(int(n), "acknowledged record"))
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -62,6 +63,9 @@ func (ev *Evaluator) shareInvariants(r *report.Scenario) {
 	switch err := ev.outcome.VerifyErr; {
 	case err != nil: // the dead letters may be unread
 		finished.Pass, finished.Count, finished.Detail, finished.Examples = false, 0, err.Error(), nil
+	case finished.Count == 0 && sum.Expired > 0:
+		finished.Pass, finished.Detail = false, fmt.Sprintf("retention deleted %s that no member had finished, which may hide "+
+			"a skipped record; add members or raise the topic's retention", text.Plural(int(sum.Expired), "record"))
 	case finished.Count == 0 && sum.Pending+sum.PendingDeadLetters > 0:
 		finished.Pass, finished.Judged = false, finished.Judged && !ev.outcome.Interrupted
 	}

@@ -43,7 +43,9 @@ type simRun struct {
 	lost          int64
 	stuck         bool // the drain does not converge
 	unverified    bool
-	interruptedAt int // seconds; 0: never
+	skipped       int64 // by the share group
+	expired       bool  // retention has passed the lost and the skipped records, before anything noticed them
+	interruptedAt int   // seconds; 0: never
 	// The records that are due from second stallFrom on complete in second stallTo, which may be in the drain.
 	stallFrom, stallTo int
 	errorsAt           int // if not 0, the second in which all earlier rejections arrive
@@ -58,7 +60,7 @@ func (run simRun) evaluate() report.Scenario {
 			{Kind: "hold", Name: "steady", Duration: simPeakAt * time.Second, From: 2 * simRate, To: 2 * simRate},
 			{Kind: "hold", Name: "peak", Duration: (simSeconds - simPeakAt) * time.Second, From: 2 * simRate, To: 2 * simRate},
 		},
-		Warmup: simWarmup * time.Second, Verify: []plan.Invariant{plan.NoLoss}, Thresholds: run.thresholds, Trends: run.trends,
+		Warmup: simWarmup * time.Second, Verify: []plan.Invariant{plan.NoLoss, plan.AllFinished}, Thresholds: run.thresholds, Trends: run.trends,
 	}
 	for _, name := range simTopics {
 		sc.Produce = append(sc.Produce, plan.Produce{Topic: plan.Topic{Name: name}})
@@ -67,7 +69,11 @@ func (run simRun) evaluate() report.Scenario {
 	monitor := NewMonitor(schedule, measure.NewTimeline(nil, measure.NewClocks(), nil), Limits{Cores: 2})
 	m := measure.NewMetrics(schedule)
 	recorder := m.Latency.Recorder()
-	outcome := &Outcome{Cores: 2, Drain: report.Drain{Converged: !run.stuck}, Verdicts: []ledger.Verdict{{Topic: "orders", Lost: run.lost}}}
+	outcome := &Outcome{Cores: 2, Drain: report.Drain{Converged: !run.stuck}, Verdicts: []ledger.Verdict{run.verdict()}}
+	outcome.ShareGroups = []ledger.ShareVerdict{{Skipped: run.skipped}}
+	if run.expired {
+		outcome.ShareGroups[0] = ledger.ShareVerdict{Expired: run.skipped}
+	}
 	if run.unverified {
 		outcome.Verdicts[0].Unseen = 1
 	}
@@ -141,6 +147,24 @@ func (run simRun) evaluate() report.Scenario {
 	return r
 }
 
+// verdict returns the ledger's verdict on a topic of which a consumer received all but the lost records.
+func (run simRun) verdict() ledger.Verdict {
+	const records = 100
+	read := ledger.Runs{{run.lost, records, run.lost, records - 1}}
+	topic, err := ledger.Join([]ledger.State{{
+		Topic: "orders", Partitions: 1,
+		Streams: []ledger.StreamState{{Sent: records, Acked: ledger.Runs{{0, records, 0, records - 1}}}},
+		Readers: []ledger.ReaderState{{Parts: []ledger.ReaderPartState{{Offsets: read, Streams: map[uint32]ledger.Runs{0: read}}}}},
+	}}, ledger.Options{})
+	if err != nil {
+		panic(err)
+	}
+	if run.expired {
+		return topic.Verify([]int64{records / 2})
+	}
+	return topic.Verify(nil)
+}
+
 // each changes the seconds [from, to).
 func (run *simRun) each(from, to int, change func(*simSecond)) {
 	for i := from; i < min(to, simSeconds); i++ {
@@ -177,7 +201,7 @@ func (run *simRun) worsen(rng *rand.Rand) string {
 		{"leak suddenly", func(s *simSecond) { s.leaked += rng.Int64N(1 << 30) }},
 		{"overload the generator", func(s *simSecond) { s.generatorBusy = true }},
 	}
-	switch n := rng.IntN(4*len(kinds) + 5); n {
+	switch n := rng.IntN(4*len(kinds) + 6); n {
 	case 0:
 		run.lost++
 		return "lose a record"
@@ -194,6 +218,9 @@ func (run *simRun) worsen(rng *rand.Rand) string {
 		from = simWarmup + rng.IntN(simSeconds-simWarmup-15)
 		run.each(from, simSeconds, func(s *simSecond) { s.unmeasured = true })
 		return fmt.Sprintf("lose the gauges from %d s", from)
+	case 5:
+		run.skipped++
+		return "skip a record in the share group"
 	default:
 		k := kinds[n%len(kinds)]
 		run.each(from, to, k.change)
@@ -226,6 +253,7 @@ func randomThreshold(rng *rand.Rand) plan.Threshold {
 }
 
 // Whatever the thresholds, making a run worse never turns a failure into a pass, and never hides a violated invariant.
+// Retention can turn a violation into a lack of evidence, but never into a pass.
 func TestWorseRunNeverGetsBetterVerdict(t *testing.T) {
 	t.Parallel()
 	grade := func(r report.Scenario) int {
@@ -258,6 +286,10 @@ func TestWorseRunNeverGetsBetterVerdict(t *testing.T) {
 			if grade(after) < grade(before) {
 				t.Fatalf("seed %d: exit code %d, but %d before the last of these steps:\n%s\nearlier reasons: %q\nthresholds: %+v", seed,
 					after.ExitCode, before.ExitCode, strings.Join(steps, "\n"), before.Reasons, after.Thresholds)
+			}
+			hidden := run
+			if hidden.expired = true; run.lost+run.skipped > 0 && grade(hidden.evaluate()) == 0 {
+				t.Fatalf("seed %d: retention makes the run pass after these steps:\n%s", seed, strings.Join(steps, "\n"))
 			}
 			before, failures = after, failures+min(grade(after), 1)
 		}
@@ -305,6 +337,9 @@ func TestVerdictNeedsEvidence(t *testing.T) {
 		"a latency of hours, within its limit": {[]plan.Threshold{slowest(3 * time.Hour)}, delay(2 * time.Hour), ""},
 		"a latency beyond a minute":            {[]plan.Threshold{slowest(65 * time.Second)}, delay(75 * time.Second), "own: 75.0 s"},
 		"a clamped latency":                    {[]plan.Threshold{slowest(2 * hist.Max)}, delay(3 * hist.Max), "own: at least"},
+		"retention of records that were read":  {nil, func(r *simRun) { r.expired = true }, ""},
+		"retention after a loss":               {nil, func(r *simRun) { r.lost, r.expired = 3, true }, "retention deleted 3 acknowledged records"},
+		"retention after a skip":               {nil, func(r *simRun) { r.skipped, r.expired = 3, true }, "all_finished: retention deleted 3 records"},
 		"a gauge that stopped": {[]plan.Threshold{{Expr: "own", Metric: "consume.lag", Stat: "max", Op: "<", Value: 10}},
 			func(r *simRun) { r.each(20, simSeconds, func(s *simSecond) { s.unmeasured = true }) }, "own: not measured"},
 	} {

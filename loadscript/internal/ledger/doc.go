@@ -36,5 +36,6 @@
 // The fingerprints also locate records that no reader saw. One below the log start offset was deleted by retention; one
 // above it is lost. Where the fingerprints have been evicted, an empty offset above the log start is a loss for a
 // read_uncommitted reader. For a read_committed reader it may belong to an aborted transaction, so the record counts as
-// unseen and the run does not pass.
+// unseen and the run does not pass. Nor does it pass if retention deleted a record that no reader saw, because the
+// broker may have lost it earlier (Verdict.ExpiredUnread).
 package ledger

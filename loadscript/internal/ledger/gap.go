@@ -10,7 +10,8 @@ type gap struct {
 	logStart int64
 	found    *examples
 
-	lost, unseen, expired, phantom, abortedReads int64
+	lost, unseen, phantom, abortedReads int64
+	expired                             spans // sequences; their offsets are meaningless
 }
 
 // missing classifies the acknowledged sequences [lo, hi), which the reader did not see. They lie in one acknowledged
@@ -19,7 +20,9 @@ func (g *gap) missing(lo, hi int64) {
 	run, _ := g.stream.acked.find(lo)
 	below, above := g.set.around(lo)
 	left, uncertain := g.retained(run, lo, hi, below, above)
-	g.expired += hi - lo - left - uncertain
+	if end := hi - left - uncertain; lo < end {
+		g.expired.runs = append(g.expired.runs, span{lo: lo, hi: end})
+	}
 	g.unseen += uncertain
 	lo = hi - left
 	passed := above.lo < above.hi

@@ -436,8 +436,8 @@ func (s *model) evicted() bool {
 func (s *model) compare(o *modelReader, r *Reader, starts []int64, evicted bool) error {
 	want, lost := s.expect(o, starts)
 	found := examples{limit: 20}
-	view, c, expired, _ := r.verify(starts, &found)
-	got := expectation{view.Lost, expired, view.Unseen, c.duplicates, c.phantom, c.abortedRead, r.torn(starts, &found), c.reordered > 0}
+	view, c, _, _ := r.verify(starts, &found)
+	got := expectation{view.Lost, view.Expired, view.Unseen, c.duplicates, c.phantom, c.abortedRead, r.torn(starts, &found), c.reordered > 0}
 	full := got
 	if !view.Complete { // not everything near the reader's position can be decided
 		got.torn = max(got.torn, want.torn)
@@ -500,6 +500,15 @@ func (s *model) sums(v Verdict) error {
 	}
 	for _, view := range v.Views {
 		want.Lost = max(want.Lost, view.Lost)
+	}
+	unread := int64(0)
+	for _, d := range s.deeds {
+		if d.outcome == "acked" && !slices.ContainsFunc(s.onlookers, func(o *modelReader) bool { return len(o.got[d]) > 0 }) {
+			unread++
+		}
+	}
+	if v.ExpiredUnread > unread || unread > v.Lost+v.Unseen+v.ExpiredUnread && v.Lost == 0 {
+		return fmt.Errorf("no reader saw %d acknowledged records, but %d are unseen and %d expired unread", unread, v.Unseen, v.ExpiredUnread)
 	}
 	got := Verdict{Sent: v.Sent, Acked: v.Acked, Failed: v.Failed, Aborted: v.Aborted, Unknown: v.Unknown,
 		UnknownSeen: v.UnknownSeen, Lost: max(v.Gone, v.Undelivered)}

@@ -370,6 +370,10 @@ func TestRetentionExpires(t *testing.T) {
 		t.Errorf("%d expired, want 40", v.Expired)
 	}
 	expect(t, b.t.Verify(nil), counting{Lost: 40}) // without a retention it is a loss
+	b.read(b.t.Reader("group billing"), 0, 10, 50)
+	if unread := b.t.Verify([]int64{62}).ExpiredUnread; v.ExpiredUnread != 40 || unread != 10 {
+		t.Errorf("%d expired unread, and %d with a second reader; want 40 and 10", v.ExpiredUnread, unread)
+	}
 }
 
 func TestForeignAndProbes(t *testing.T) {

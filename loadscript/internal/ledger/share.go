@@ -102,7 +102,7 @@ type ShareVerdict struct {
 	Rejected    int64 `json:"rejected"`
 	Exhausted   int64 `json:"exhausted"`   // reached the delivery limit
 	Unconfirmed int64 `json:"unconfirmed"` // finished according to the broker, after a request with an unknown outcome
-	Expired     int64 `json:"expired"`     // deleted by retention
+	Expired     int64 `json:"expired"`     // unfinished and deleted by retention: it may have been skipped
 	Pending     int64 `json:"pending"`     // unfinished at the end
 	Skipped     int64 `json:"skipped"`     // L11
 
@@ -346,15 +346,15 @@ func (g *ShareGroup) Verify(logStart []int64) ShareVerdict {
 					v.Exhausted++
 				case a.sent[Accept], a.sent[Reject] && !g.deadLetters:
 					v.Unconfirmed++
+				case !g.deadLetters && a.count >= g.limit:
+					v.Exhausted++
+				case !g.deadLetters && a.count+p.unseenAttempts(offset, a.lost) >= g.limit:
+					v.Unconfirmed++
 				case logStart != nil && offset < logStart[i]:
 					v.Expired++
 				case g.deadLetters && (a.sent[Reject] || a.count >= g.limit):
 					v.Unconfirmed++
 					missing(offset)
-				case a.count >= g.limit:
-					v.Exhausted++
-				case a.count+p.unseenAttempts(offset, a.lost) >= g.limit:
-					v.Unconfirmed++
 				default:
 					v.Skipped++
 					found.add(g.newExample(Unfinished, partition, offset,
@@ -397,9 +397,10 @@ func (r *Reader) verifyContent(v *Verdict, found *examples) {
 	own := examples{limit: found.limit}
 	_, c, _, _ := r.verify(nil, &own)
 	v.Corrupt, v.Phantom = max(v.Corrupt, c.corrupt), max(v.Phantom, c.phantom)
+	v.Duplicates, v.Reordered = max(v.Duplicates, c.duplicates), max(v.Reordered, c.reordered)
 	v.AbortedRead, v.Inconsistent = max(v.AbortedRead, c.abortedRead), max(v.Inconsistent, c.inconsistent)
 	for _, e := range own.list {
-		if slices.Contains([]Kind{Corrupt, Phantom, AbortedRead, Inconsistent}, e.Kind) {
+		if slices.Contains([]Kind{Corrupt, Phantom, Duplicate, Reordered, AbortedRead, Inconsistent}, e.Kind) {
 			found.add(e)
 		}
 	}

@@ -99,40 +99,42 @@ func (x *examples) has(kind Kind, text string) bool {
 // View is what one reader found.
 type View struct {
 	Name        string `json:"name"`
-	Seen        int64  `json:"seen"`        // distinct records of this run
-	Lost        int64  `json:"lost"`        // acknowledged, but skipped or missing
-	Unseen      int64  `json:"unseen"`      // acknowledged, but not reached or uncertain: neither lost nor verified
-	Redelivered int64  `json:"redelivered"` // the same offset again: normal after a rebalance
-	Foreign     int64  `json:"foreign"`     // records from other applications or runs
-	Complete    bool   `json:"complete"`    // read every partition to its end
+	Seen        int64  `json:"seen"`              // distinct records of this run
+	Lost        int64  `json:"lost"`              // acknowledged, but skipped or missing
+	Unseen      int64  `json:"unseen"`            // acknowledged, but not reached or uncertain: neither lost nor verified
+	Expired     int64  `json:"expired,omitempty"` // acknowledged, but deleted by retention before it was read
+	Redelivered int64  `json:"redelivered"`       // the same offset again: normal after a rebalance
+	Foreign     int64  `json:"foreign"`           // records from other applications or runs
+	Complete    bool   `json:"complete"`          // read every partition to its end
 }
 
 // Verdict is the result of verifying a topic. For violations that several readers found, it holds the largest count.
 type Verdict struct {
-	Topic        string    `json:"topic"`
-	Sent         int64     `json:"sent"`
-	Acked        int64     `json:"acked"`
-	Failed       int64     `json:"failed"`
-	Aborted      int64     `json:"aborted,omitempty"`
-	Unknown      int64     `json:"unknown"`      // may appear once or not at all
-	UnknownSeen  int64     `json:"unknown_seen"` // the part of Unknown that was read
-	Lost         int64     `json:"lost"`
-	Duplicates   int64     `json:"duplicates"`
-	Reordered    int64     `json:"reordered"`
-	Corrupt      int64     `json:"corrupt"`
-	Phantom      int64     `json:"phantom"`
-	Inconsistent int64     `json:"inconsistent"`
-	AbortedRead  int64     `json:"aborted_read"`
-	Torn         int64     `json:"torn"` // transactions, not records
-	Offsets      int64     `json:"committed_offsets"`
-	Expired      int64     `json:"expired"`               // deleted by retention before a reader reached them
-	Compacted    int64     `json:"compacted,omitempty"`   // removed by compaction
-	Gone         int64     `json:"gone,omitempty"`        // the part of Lost that is no longer in the log
-	Undelivered  int64     `json:"undelivered,omitempty"` // the part of Lost that a consumer never received
-	Unseen       int64     `json:"unseen"`                // acknowledged, but no reader can confirm or refute it
-	Unchecked    int64     `json:"unchecked"`             // too old for the check of L6
-	Views        []View    `json:"views"`
-	Examples     []Example `json:"examples"`
+	Topic         string    `json:"topic"`
+	Sent          int64     `json:"sent"`
+	Acked         int64     `json:"acked"`
+	Failed        int64     `json:"failed"`
+	Aborted       int64     `json:"aborted,omitempty"`
+	Unknown       int64     `json:"unknown"`      // may appear once or not at all
+	UnknownSeen   int64     `json:"unknown_seen"` // the part of Unknown that was read
+	Lost          int64     `json:"lost"`
+	Duplicates    int64     `json:"duplicates"`
+	Reordered     int64     `json:"reordered"`
+	Corrupt       int64     `json:"corrupt"`
+	Phantom       int64     `json:"phantom"`
+	Inconsistent  int64     `json:"inconsistent"`
+	AbortedRead   int64     `json:"aborted_read"`
+	Torn          int64     `json:"torn"` // transactions, not records
+	Offsets       int64     `json:"committed_offsets"`
+	Expired       int64     `json:"expired"`                  // deleted by retention before a reader reached them
+	ExpiredUnread int64     `json:"expired_unread,omitempty"` // the part of Expired that no reader saw: it may have been lost
+	Compacted     int64     `json:"compacted,omitempty"`      // removed by compaction
+	Gone          int64     `json:"gone,omitempty"`           // the part of Lost that is no longer in the log
+	Undelivered   int64     `json:"undelivered,omitempty"`    // the part of Lost that a consumer never received
+	Unseen        int64     `json:"unseen"`                   // acknowledged, but no reader can confirm or refute it
+	Unchecked     int64     `json:"unchecked"`                // too old for the check of L6
+	Views         []View    `json:"views"`
+	Examples      []Example `json:"examples"`
 }
 
 // Violated reports whether the verdict has any violation.
@@ -144,12 +146,31 @@ func (v *Verdict) Violated() bool {
 // during the run. If it is nil, every acknowledged record must be present. Call Verify when nothing is in flight.
 func (t *Topic) Verify(logStart []int64) Verdict {
 	v := t.Violations(logStart)
+	if v.Expired > 0 {
+		v.ExpiredUnread = t.expiredUnread(logStart)
+	}
 	if t.opts.Processed {
 		v.Sent = v.Acked // unprocessed records count in the input topic
 	} else {
 		t.outcomes(&v)
 	}
 	return v
+}
+
+// expiredUnread counts the acknowledged records below the log start offsets that no reader saw.
+func (t *Topic) expiredUnread(logStart []int64) (most int64) {
+	for _, r := range t.readers {
+		if r.share {
+			continue
+		}
+		n := int64(0)
+		_, _, expired, _ := r.verify(logStart, &examples{})
+		for stream, runs := range expired {
+			unionOf(runs).minus(t.union(int(stream.partition), stream.producer), func(lo, hi int64) { n += hi - lo })
+		}
+		most = max(most, n)
+	}
+	return most
 }
 
 // KeepLosses raises the verdict's losses to those of an earlier one. Once retention has passed a lost record, Verify can
@@ -160,6 +181,7 @@ func (v *Verdict) KeepLosses(earlier *Verdict) {
 		return
 	}
 	v.Lost, v.Undelivered, v.Expired = earlier.Lost, max(v.Undelivered, earlier.Undelivered), max(v.Expired-forgotten, 0)
+	v.ExpiredUnread = max(v.ExpiredUnread-forgotten, 0)
 	for _, e := range earlier.Examples {
 		if e.Kind == Lost && !slices.Contains(v.Examples, e) {
 			v.Examples = append(v.Examples, e)
@@ -178,7 +200,7 @@ func (t *Topic) Violations(logStart []int64) Verdict {
 			r.verifyContent(&v, &found)
 			continue
 		}
-		view, c, expired, compacted := r.verify(logStart, &found)
+		view, c, _, compacted := r.verify(logStart, &found)
 		if r.log {
 			v.Gone = max(v.Gone, view.Lost)
 		} else {
@@ -195,7 +217,7 @@ func (t *Topic) Violations(logStart []int64) Verdict {
 		v.Offsets += r.commitViolations(&found) // groups commit independently, so their violations add up
 		v.Torn = max(v.Torn, r.torn(logStart, &found))
 		v.Inconsistent = max(v.Inconsistent, c.inconsistent)
-		v.Expired = max(v.Expired, expired)
+		v.Expired = max(v.Expired, view.Expired)
 		if least < 0 || view.Unseen < least {
 			least = view.Unseen
 		}
@@ -257,9 +279,10 @@ func (t *Topic) union(partition int, producer uint32) *spans {
 	return unionOf(runs)
 }
 
-// verify finds what the reader missed and what it should not have seen.
-func (r *Reader) verify(logStart []int64, found *examples) (view View, c counts, expired, compacted int64) {
-	view = View{Name: r.name, Seen: r.seen.Load(), Complete: true}
+// verify finds what the reader missed and what it should not have seen. expired holds the sequences that
+// view.Expired counts.
+func (r *Reader) verify(logStart []int64, found *examples) (view View, c counts, expired map[*Stream][]span, compacted int64) {
+	view, expired = View{Name: r.name, Seen: r.seen.Load(), Complete: true}, map[*Stream][]span{}
 	for partition, streams := range r.topic.streams {
 		p := r.parts[partition]
 		start := int64(0)
@@ -288,7 +311,9 @@ func (r *Reader) verify(logStart []int64, found *examples) (view View, c counts,
 			stream.mu.Unlock()
 			lost += g.lost
 			view.Unseen += g.unseen
-			expired += g.expired
+			if len(g.expired.runs) > 0 {
+				expired[stream], view.Expired = g.expired.runs, view.Expired+g.expired.count()
+			}
 			c.phantom += g.phantom
 			c.abortedRead += g.abortedReads
 		}

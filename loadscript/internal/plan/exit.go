@@ -26,7 +26,7 @@ var exitDocs = []struct {
 	Doc  string
 }{
 	{ExitPass, "passed: every threshold and every invariant held"},
-	{ExitUnreachable, "the cluster could not be reached"},
+	{ExitUnreachable, "the cluster could not be reached, or records could not be verified"},
 	{ExitInvalid, "the measurement is invalid: loadscript was the bottleneck, or a fault did not take effect"},
 	{ExitInvariant, "an invariant was violated: records lost, duplicated, reordered or corrupted (overrides all other codes)"},
 	{ExitThreshold, "a threshold failed"},
