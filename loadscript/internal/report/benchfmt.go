@@ -19,7 +19,7 @@ import (
 //
 // benchstat compares only results with equal configuration lines, so whatever may differ between two runs on one
 // machine is a comment. The count is that of acknowledged records. A percentile with too few samples is left
-// out (R3).
+// out (R3). max-rate-at-least is 1 if max-rate/s is only a lower bound: benchstat shows a unit, but no comment.
 func WriteBench(w io.Writer, r *Results) error {
 	var b strings.Builder
 	facts := [][2]string{{"script", r.Script}, {"loadscript", r.Version}, {"brokers", fmt.Sprint(r.Cluster.Nodes)},
@@ -43,7 +43,11 @@ func WriteBench(w io.Writer, r *Results) error {
 			rates["consumed/s"], rates["max-lag"] = t.ConsumeRate, s.Peaks["lag"]
 		}
 		if s.MaxRate > 0 {
-			rates["max-rate/s"] = s.MaxRate
+			rates["max-rate/s"], rates["max-rate-at-least"] = s.MaxRate, 0
+			if s.MaxRateCaveat != "" {
+				rates["max-rate-at-least"] = 1
+				fmt.Fprintf(&b, "# max-rate/s of %s is a lower bound: %s\n", benchWord(s.Name), oneLine(s.MaxRateCaveat))
+			}
 		}
 		benchLine(&b, s.Name, "all", t.Acked, rates, func(m *Metric) *Latency { return &m.Whole }, s.Metrics)
 		if len(s.Stages) < 2 {
@@ -72,8 +76,8 @@ func benchHeader(b *strings.Builder, prefix string, pairs [][2]string) {
 
 // benchUnits lists the units in output order.
 var benchUnits = []struct{ unit, better, metric string }{
-	{"records/s", "higher", ""}, {"consumed/s", "higher", ""}, {"max-rate/s", "higher", ""}, {"errors/op", "lower", ""},
-	{"max-lag", "lower", ""},
+	{"records/s", "higher", ""}, {"consumed/s", "higher", ""}, {"max-rate/s", "higher", ""},
+	{"max-rate-at-least", "lower", ""}, {"errors/op", "lower", ""}, {"max-lag", "lower", ""},
 	{"p50-ns", "lower", "produce.latency"}, {"p99-ns", "lower", "produce.latency"},
 	{"p99.9-ns", "lower", "produce.latency"}, {"max-ns", "lower", "produce.latency"},
 	{"e2e-p50-ns", "lower", "e2e.latency"}, {"e2e-p99-ns", "lower", "e2e.latency"},

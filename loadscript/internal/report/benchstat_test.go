@@ -32,6 +32,7 @@ func TestBenchFileIsReadByBenchstat(t *testing.T) {
 		r.Params = []plan.Param{{Name: "spike_rate", Value: fmt.Sprint(i+1, "k/s")}}
 		r.Started, r.Version = r.Started.Add(time.Minute), fmt.Sprint("v", i)
 		r.Scenarios[0].Totals.AckedRate = float64(4500 + i)
+		r.Scenarios[0].MaxRate, r.Scenarios[0].MaxRateCaveat = 9000, []string{"", "loadscript was the limit"}[i%2]
 		if err := WriteBench(&b, r); err != nil {
 			t.Fatal(err)
 		}
@@ -48,7 +49,7 @@ func TestBenchFileIsReadByBenchstat(t *testing.T) {
 		t.Fatalf("benchstat: %v\n%s", err, stderr.String())
 	}
 	for _, want := range []string{"vs base", "Load/scenario=scripts_spike_one.star_0/stage=all,4500",
-		"records/s", "p99-sec", "e2e-p99.9-sec"} {
+		"records/s", "p99-sec", "e2e-p99.9-sec", "max-rate/s,CI,max-rate/s", "max-rate-at-least"} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("benchstat does not show %q:\n%s%s", want, out, stderr.String())
 		}

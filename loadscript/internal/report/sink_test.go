@@ -157,6 +157,21 @@ func TestBenchLeavesWeakPercentilesOut(t *testing.T) { // R3
 	}
 }
 
+func TestBenchMarksLowerBound(t *testing.T) {
+	for caveat, want := range map[string]string{"": "0", "loadscript was\nthe limit": "1"} {
+		r := sample("stress", 1, 30)
+		r.Scenarios[0].MaxRate, r.Scenarios[0].MaxRateCaveat = 5000, caveat
+		var b bytes.Buffer
+		if err := WriteBench(&b, r); err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(b.String(), " 5000 max-rate/s "+want+" max-rate-at-least ") ||
+			strings.Contains(b.String(), "is a lower bound: loadscript was the limit\n") != (caveat != "") {
+			t.Errorf("caveat %q:\n%s", caveat, &b)
+		}
+	}
+}
+
 func TestJUnitFile(t *testing.T) {
 	r := sample("spike \x01", 2, 30)
 	r.Scenarios[0].Trends = []Trend{{Expr: "broker.memory.rss < 1MiB/h", Shown: "3.2 MiB/h"}}
