@@ -71,7 +71,7 @@ func capabilities(brokers []string, o cluster.Options) plan.Capabilities {
 	if len(brokers) > 0 {
 		// --brokers overrides local(…).
 		return plan.Capabilities{Name: "the brokers of --brokers, whose processes the run does not control",
-			MaxLocal: plan.MaxClients, Faults: links, Roles: plan.TargetKinds,
+			MaxLocal: plan.MaxClients, Faults: links, Roles: plan.TargetKinds, Unmeasured: "broker.",
 			Hint: "loadscript run --cluster local:3 …"}
 	}
 	a := plan.Capabilities{
@@ -87,6 +87,7 @@ func capabilities(brokers []string, o cluster.Options) plan.Capabilities {
 	}
 	if o.Kind == cluster.Kafka {
 		a.Name, a.Hint = fmt.Sprintf("%d brokers of Apache Kafka", o.Nodes), fmt.Sprintf("loadscript run --cluster kafka:%d …", o.Nodes+1)
+		a.Unmeasured = "broker.goroutines"
 	}
 	return a
 }

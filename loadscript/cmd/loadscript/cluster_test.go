@@ -113,3 +113,26 @@ scenario(
 		t.Errorf("a directory without Kafka: exit code %d\n%s", code, errs.String())
 	}
 }
+
+// A limit on a metric that the cluster cannot report is refused before the load.
+func TestUnmeasurableLimitsAreRefused(t *testing.T) {
+	limits := []plan.Threshold{{Metric: "broker.cpu"}, {Metric: "generator.cpu"}}
+	p := plan.Plan{Scenarios: []plan.Scenario{
+		{Thresholds: limits, Trends: []plan.Trend{{Metric: "broker.goroutines"}}},
+		{Executor: &plan.Executor{SLO: limits}, Steady: &plan.Steady{Metric: "broker.memory.rss"}},
+	}}
+	for want, on := range map[string]plan.Capabilities{
+		"":                  capabilities(nil, cluster.Options{Kind: cluster.StreamBus, Nodes: 1}),
+		"broker.goroutines": capabilities(nil, cluster.Options{Kind: cluster.Kafka, Nodes: 1}),
+		"broker.cpu broker.goroutines broker.cpu broker.memory.rss": capabilities([]string{"127.0.0.1:9092"}, cluster.Options{}),
+	} {
+		var refused []string
+		for _, problem := range p.CheckOn(on) {
+			metric, _, _ := strings.Cut(problem.Message, " cannot be measured")
+			refused = append(refused, metric)
+		}
+		if got := strings.Join(refused, " "); got != want {
+			t.Errorf("%s: refused %q, want %q", on.Name, got, want)
+		}
+	}
+}

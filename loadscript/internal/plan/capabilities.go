@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Capabilities describes what a run can do to its target cluster.
@@ -13,6 +14,7 @@ type Capabilities struct {
 	Faults     []string // supported fault kinds
 	Roles      []string // supported target kinds
 	CanIsolate bool     // a broker can be isolated from its peers, or there is only one
+	Unmeasured string   // prefix of the metrics that the run cannot measure; empty = it measures all
 	Hint       string   // suggested fix: "run it with --cluster kafka:3"
 }
 
@@ -28,8 +30,33 @@ func (p *Plan) CheckOn(a Capabilities) []Problem {
 		for j := range s.Faults {
 			checkSupported(&found, &s.Faults[j], a)
 		}
+		checkMeasured(&found, s, a)
 	}
 	return found
+}
+
+// checkMeasured reports each limit on a metric that the run cannot measure, and that would therefore fail at the end.
+func checkMeasured(found *problems, s *Scenario, a Capabilities) {
+	check := func(pos Pos, metric string) {
+		if a.Unmeasured != "" && strings.HasPrefix(metric, a.Unmeasured) {
+			found.add(pos, "", fmt.Sprintf("%s cannot be measured on %s; remove the limit, or let loadscript start StreamBus", metric, a.Name),
+				"loadscript run --cluster local:1 …")
+		}
+	}
+	for _, t := range s.Thresholds {
+		check(t.Pos, t.Metric)
+	}
+	for _, t := range s.Trends {
+		check(t.Pos, t.Metric)
+	}
+	if s.Executor != nil {
+		for _, t := range s.Executor.SLO {
+			check(t.Pos, t.Metric)
+		}
+	}
+	if s.Steady != nil {
+		check(s.Steady.Pos, s.Steady.Metric)
+	}
 }
 
 // checkSupported reports a fault that the cluster does not support.
