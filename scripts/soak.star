@@ -3,7 +3,7 @@
 Trends limit the growth of latency and of the broker's memory, file descriptors and goroutines, in the steady state of each
 process lifetime. Every hour a group member leaves and rejoins, a second group is deliberately slow, and an embedded broker
 is restarted every six hours. Retention is at most one hour, so disk usage stays small.
-Takes 24 hours by default. --duration 10m gives a first impression; a run below an hour fails only on a large leak.
+Takes 24 hours by default. --duration 10m gives a first impression; trends of runs below an hour are only warnings.
 """
 
 load("@std/limits.star", "no_leaks")
@@ -28,13 +28,8 @@ events = topic("loadscript-soak", partitions = partitions, config = {"retention.
 faults = []
 if duration > every:
     faults.append(fault.rebalance("loadscript-ledger", leave = 1, rejoin_after = min(dur("30s"), every / 4), at = every / 2, every = every))
-restarts = not brokers and duration > 6 * every
-if restarts:
+if not brokers and duration > 6 * every:
     faults.append(fault.restart(target.rolling(), every = 6 * every))  # an upgrade; only an embedded broker can be restarted
-
-# A short-lived process has no steady state: its caches still fill, and retention has not yet deleted a segment.
-short = duration < dur("1h") or (restarts and 6 * every < dur("1h"))
-leaks = no_leaks(memory = "256MiB/h", descriptors = "%d/h" % (40 * partitions), goroutines = "200/h") if short else no_leaks()
 
 scenario(
     "soak",
@@ -57,9 +52,9 @@ scenario(
     thresholds = [
         "produce.latency.p99 < 100ms",
         threshold("produce.latency.p99 < 200ms", window = max(dur("1s"), min(dur("1m"), duration / 4)), of_windows = 0.999, outside_faults = True),
-        trend("produce.latency.p99", slope = "< 200%/h" if short else "< 2%/h"),
-        trend("generator.memory.rss", slope = "< 256MiB/h" if short else "< 1MiB/h"),
+        trend("produce.latency.p99", slope = "< 2%/h"),
+        trend("generator.memory.rss", slope = "< 1MiB/h"),
         "consume.lag.max{group=loadscript-ledger} < %d" % max(1000, int(30 * (per_second(rate) or 5000))),
         "errors.rate < 0.01%",
-    ] + ([] if brokers else leaks),  # a remote cluster's processes cannot be inspected
+    ] + ([] if brokers else no_leaks()),  # a remote cluster's processes cannot be inspected
 )

@@ -136,26 +136,6 @@ func (f fit) longEnough(p plan.Trend) bool {
 	return f.points >= minTrendPoints && float64(f.span) >= minSteadyFraction*float64(p.Per) && f.longest >= p.Per/minLifetimeDivisor
 }
 
-// growth returns how far the values moved in one steady state, in the direction that the limit restricts and net of
-// their fluctuation. The line alone would overstate a single step.
-func (f fit) growth(p plan.Trend) float64 {
-	units := float64(f.longest) / float64(p.Per)
-	if isUpper(p.Op) {
-		return min(f.slope*units, f.rise+p.Value*units) - f.fall
-	}
-	return min(-f.slope*units, f.fall-p.Value*units) - f.rise
-}
-
-// exceedsUnit reports whether a steady state that is shorter than the slope's unit of time has already grown by more
-// than the limit allows for a whole unit. That verdict needs no extrapolation.
-func (f fit) exceedsUnit(p plan.Trend) bool {
-	allowed := p.Value
-	if !isUpper(p.Op) {
-		allowed = -allowed
-	}
-	return f.points >= minTrendPoints && f.longest < p.Per && allowed >= 0 && f.growth(p) > allowed
-}
-
 // noisy reports whether the line departs from the limit by less than the values moved in the opposite direction.
 func (f fit) noisy(p plan.Trend) bool {
 	excess := (f.slope - p.Value) * float64(f.longest) / float64(p.Per)

@@ -98,47 +98,23 @@ func sampleValue(t measure.Sample, metric, stat string) (v float64, ok bool) {
 // fits holds the fits of a trend's lifetimes. A lifetime that is long enough is evaluated alone, so that healthy ones
 // cannot dilute it. The shorter lifetimes of each broker are pooled.
 type fits struct {
-	worst   fit                  // of the long lifetimes
-	brokers map[int32]brokerFits // by broker ID
-}
-
-// brokerFits describes the lifetimes of one broker.
-type brokerFits struct {
-	long     bool // one of them was long enough
-	pooled   fit  // the short ones
-	exceeded fit  // the worst short one that exceeded the limit for a whole unit
+	worst fit           // of the long lifetimes
+	short map[int32]fit // by broker ID
 }
 
 func (fs *fits) add(p plan.Trend, id int32, l *lifetime) {
-	f, b := l.fit(p), fs.brokers[id]
+	f := l.fit(p)
 	if f.longEnough(p) {
-		fs.worst, b.long = worse(p, fs.worst, f), true
-	} else if b.pooled = b.pooled.plus(f); f.exceedsUnit(p) {
-		b.exceeded = worse(p, b.exceeded, f)
+		fs.worst = worse(p, fs.worst, f)
+		return
 	}
-	if fs.brokers == nil {
-		fs.brokers = map[int32]brokerFits{}
+	if fs.short == nil {
+		fs.short = map[int32]fit{}
 	}
-	fs.brokers[id] = b
+	fs.short[id] = fs.short[id].plus(f)
 }
 
-// decisive returns the fit that decides the trend. A short lifetime fails it only if its broker has no fit that is long
-// enough, because the last lifetime of a long run may be all start-up.
-func (fs *fits) decisive(p plan.Trend) fit {
-	f, exceeded := fs.worst, fit{}
-	for _, b := range fs.brokers {
-		f = worse(p, f, b.pooled)
-		if !b.long && !b.pooled.longEnough(p) {
-			exceeded = worse(p, exceeded, b.exceeded)
-		}
-	}
-	if exceeded.weight > 0 {
-		return exceeded
-	}
-	return f
-}
-
-// worse returns the more decisive of two fits: one that fails, else one that is long enough, else the one closer to
+// worse returns the fit that decides the trend: one that fails, else one that is long enough, else the one closer to
 // violating the limit.
 func worse(p plan.Trend, a, b fit) fit {
 	rank := func(f fit) int {
@@ -163,12 +139,15 @@ func worse(p plan.Trend, a, b fit) fit {
 func (tr *trend) result() report.Trend {
 	p := tr.plan
 	out := report.Trend{Expr: p.Expr, Shown: notMeasured}
-	all, points := fits{tr.ended.worst, maps.Clone(tr.ended.brokers)}, false
+	all, points := fits{tr.ended.worst, maps.Clone(tr.ended.short)}, false
 	for id, l := range tr.lifetimes {
 		all.add(p, id, l)
 		points = points || l.seen > 0
 	}
-	f := all.decisive(p)
+	f := all.worst
+	for _, pooled := range all.short {
+		f = worse(p, f, pooled)
+	}
 	if !points && f.weight == 0 && strings.HasPrefix(p.Metric, "broker.") {
 		out.Detail = unmeasured(p.Metric)
 		return out
@@ -193,9 +172,6 @@ func (tr *trend) result() report.Trend {
 	out.Detail = fmt.Sprintf("over %s of steady state in %s", plan.FormatDuration(f.span.Round(time.Second)),
 		text.Plural(f.lifetimes, "process lifetime"))
 	switch {
-	case !f.longEnough(p) && f.exceedsUnit(p):
-		out.Detail = fmt.Sprintf("it changed by %s in %s, more than the limit allows for %s; if that is start-up growth, run longer",
-			formatValue(unit, f.growth(p)), plan.FormatDuration(f.longest.Round(time.Second)), plan.FormatDuration(p.Per))
 	case !f.longEnough(p):
 		out.Weak, out.Detail = true, fmt.Sprintf("run too short for a reliable trend: it needs %s, and %s between restarts",
 			plan.FormatDuration(max(p.Per, 2*minTrendPoints*time.Second)), plan.FormatDuration(2*p.Per/minLifetimeDivisor))

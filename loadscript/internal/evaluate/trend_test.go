@@ -33,11 +33,6 @@ func TestTrends(t *testing.T) {
 	var rng *rand.Rand // reseeded for each case, so that their order does not matter
 	perHour := plan.Trend{Op: "<", Value: 1 << 20, Per: time.Hour}
 	relative := plan.Trend{Op: "<", Value: 0.01, Per: time.Hour, Relative: true}
-	roomy := plan.Trend{Op: "<", Value: 20 << 20, Per: time.Hour} // allows for the start-up growth of healthy
-	floor := plan.Trend{Op: ">", Value: -1 << 20, Per: time.Hour}
-	grows := func(perHour float64) func(age, at float64) float64 {
-		return func(age, _ float64) float64 { return 1000 + perHour*age }
-	}
 	// healthy grows for a quarter of an hour, and then only follows the garbage collector.
 	healthy := func(age, _ float64) float64 {
 		return 60 + 150*min(age, 0.25) + 8*math.Mod(age*31, 1) + rng.NormFloat64()
@@ -49,29 +44,18 @@ func TestTrends(t *testing.T) {
 		failed          bool
 		slope           float64 // relative to the limit; NaN: the result is weak, or at least does not fail
 	}{
-		"healthy for 10 minutes":  {roomy, 10 * time.Minute, never, healthy, false, math.NaN()},
+		"healthy for 10 minutes":  {perHour, 10 * time.Minute, never, healthy, false, math.NaN()},
 		"healthy for 50 minutes":  {perHour, 50 * time.Minute, never, healthy, false, math.NaN()},
 		"healthy for an hour":     {perHour, time.Hour, never, healthy, false, math.NaN()},
 		"healthy for a day":       {perHour, day, 6 * time.Hour, healthy, false, 0},
 		"a short last lifetime":   {perHour, 6*time.Hour + 20*time.Minute, 6 * time.Hour, healthy, false, 0},
-		"restarts too often":      {roomy, 3 * time.Hour, 10 * time.Minute, healthy, false, math.NaN()},
+		"restarts too often":      {perHour, 3 * time.Hour, 10 * time.Minute, healthy, false, math.NaN()},
 		"a leak":                  {perHour, time.Hour, never, func(age, _ float64) float64 { return 100 + 5*age + rng.NormFloat64() }, true, 5},
 		"a leak across restarts":  {perHour, day, 6 * time.Hour, func(age, at float64) float64 { return healthy(age, at) + 5*age }, true, 5},
 		"a leak in one lifetime":  {perHour, day, 6 * time.Hour, func(age, at float64) float64 { return 100 + 3*max(at-18, 0) }, true, 3},
 		"a leak that starts late": {perHour, 6 * time.Hour, never, func(age, _ float64) float64 { return 100 + 500*max(age-5.7, 0) }, true, 14},
 		"a leak in short lifetimes": {plan.Trend{Op: "<", Value: 12 << 20, Per: time.Minute}, 80 * time.Second, 20 * time.Second,
 			func(age, _ float64) float64 { return 10 + 3600*age }, true, 5},
-		"a short run within an hour's growth": {perHour, 10 * time.Minute, never, grows(11), false, math.NaN()},
-		"a short run beyond an hour's growth": {perHour, 10 * time.Minute, never, grows(14), true, 14},
-		"a large leak for a minute":           {perHour, time.Minute, never, grows(3600), true, 3600},
-		"too few samples":                     {perHour, 10 * time.Second, never, grows(3600), false, math.NaN()},
-		"a short run, relative":               {relative, 10 * time.Minute, never, grows(200), true, 19.5},
-		"a short fall below a lower limit":    {floor, 10 * time.Minute, never, grows(-14), true, 14},
-		"a short rise above a lower limit":    {floor, 10 * time.Minute, never, grows(14), false, math.NaN()},
-		"a leak in one short lifetime": {perHour, 3 * time.Hour, 10 * time.Minute,
-			func(_, at float64) float64 { return 100 + 24*min(at, 1.0/6) }, true, 24},
-		"a step within the limit": {perHour, 10 * time.Minute, never,
-			func(age, _ float64) float64 { return 100 + 0.9*math.Floor(8*age) }, false, math.NaN()},
 		"a slow oscillation":      {perHour, 2 * time.Hour, never, func(age, _ float64) float64 { return 100 + 50*math.Mod(age*2, 1) }, false, math.NaN()},
 		"2 % of the mean an hour": {relative, time.Hour, never, func(age, _ float64) float64 { return 100 + 2*age }, true, 2},
 		"downwards is fine":       {relative, time.Hour, never, func(age, _ float64) float64 { return 100 - 2*age }, false, 0},

@@ -273,8 +273,7 @@ func TestWorseRunNeverGetsBetterVerdict(t *testing.T) {
 			run.thresholds = append(run.thresholds, randomThreshold(rng))
 		}
 		if rng.IntN(2) == 0 {
-			run.trends = []plan.Trend{{Expr: "rss", Metric: "broker.memory.rss", Op: "<", Value: 8 << 20,
-				Per: []time.Duration{30 * time.Second, time.Hour}[seed%2]}}
+			run.trends = []plan.Trend{{Expr: "rss", Metric: "broker.memory.rss", Op: "<", Value: 8 << 20, Per: 30 * time.Second}}
 		}
 		before := run.evaluate()
 		if grade(before) != 0 {
