@@ -16,6 +16,8 @@ import (
 func TestDamageBelowARebuiltCheckpoint(t *testing.T) {
 	for name, c := range map[string]struct{ batch, at, kept int }{
 		"record": {4, 300, 4}, "record of the last batch": {11, 300, 11}, "length": {4, 9, 4}, "magic": {4, 16, 4},
+		"lower offset of the last batch": {11, 7, 11}, "impossible offset of the last batch": {11, 1, 11},
+		"length of the last batch": {11, 9, 11}, "magic of the last batch": {11, 16, 11},
 		"offset": {4, 6, 5}, // looks like a gap from compaction, so the next batch does not continue the log
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -28,7 +30,7 @@ func TestDamageBelowARebuiltCheckpoint(t *testing.T) {
 				must(t, mem.Remove("/d/commit/"+f.Name))
 			}
 			must(t, errors.Join(mem.Remove("/d/commit"), mem.Remove("/d/checkpoint")))
-			batches[c.batch][c.at] ^= 4
+			batches[c.batch][c.at] ^= 8
 			overwrite(t, mem, l.dir.File(0), slices.Concat(batches...), 0)
 			must(t, RebuildCheckpoint(mem, "/d"))
 			for range 2 {

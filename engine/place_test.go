@@ -479,8 +479,8 @@ func TestCorruptPlacedBatch(t *testing.T) {
 	})
 }
 
-// TestBatchesBeyondTheLastFrame: up to one group of them is a torn write. More means that the commit log has lost its
-// end.
+// TestBatchesBeyondTheLastFrame: a crash leaves up to one group of them, which the log keeps. More means that the commit
+// log has lost its end.
 func TestBatchesBeyondTheLastFrame(t *testing.T) {
 	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
 		mem := disk.NewMem()
@@ -491,7 +491,7 @@ func TestBatchesBeyondTheLastFrame(t *testing.T) {
 		torn := crashed(mem, 1)
 		overwrite(t, torn, firstSegment, next, int64(len(all)))
 		lost := crashed(torn, 1)
-		holds(t, options(torn), all)
+		holds(t, options(torn), slices.Concat(all, next))
 
 		overwrite(t, lost, firstSegment, []byte{1}, int64(len(all))+commit.MaxPlaced+disk.PageSize)
 		if _, err := mustOpen(t, options(lost)).OpenLog("t-0", LogOptions{}); !errors.Is(err, ErrCorrupt) {
@@ -618,8 +618,8 @@ func TestRecoveryOfATornPortionCutAnywhere(t *testing.T) {
 	})
 }
 
-// TestRemovalOfUnacknowledgedSegmentsCutAnywhere cuts the power while recovery empties the segment after a sealed one,
-// and removes the empty one after that. No state in between is corruption.
+// TestRemovalOfUnacknowledgedSegmentsCutAnywhere cuts the power while recovery adopts the segment after a sealed one,
+// or empties it and removes the empty one after that. No state in between is corruption.
 func TestRemovalOfUnacknowledgedSegmentsCutAnywhere(t *testing.T) {
 	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
 		mem, w := disk.NewMem(), newWatcher()
@@ -629,7 +629,7 @@ func TestRemovalOfUnacknowledgedSegmentsCutAnywhere(t *testing.T) {
 			t.Fatal(err)
 		}
 		torn := crashed(mem, 1)
-		appendLarge(t, l, w, 2)
+		more := appendLarge(t, l, w, 2)
 		awaitSealed(t, l)
 		files, _ := mem.ReadDir("/d/t-0")
 		for _, f := range files { // the log's directory is one frame ahead of the commit log
@@ -641,17 +641,21 @@ func TestRemovalOfUnacknowledgedSegmentsCutAnywhere(t *testing.T) {
 			}
 		}
 		must(t, disk.ReplaceFile(torn, l.dir.File(8)))
-		for n, done := int64(0), false; !done; n++ {
-			after, cut := crashed(torn, 1), &cutter{}
-			cut.left.Store(n)
-			if again, err := Open(t.Context(), options(disk.Inject(after, cut.rule))); err == nil {
-				done, _ = true, again.Close()
+		intact := crashed(torn, 1)
+		overwrite(t, torn, l.dir.File(4), []byte{0}, 1000)
+		for image, want := range map[*disk.Mem][]byte{torn: all, intact: slices.Concat(all, more)} {
+			for n, done := int64(0), false; !done; n++ {
+				after, cut := crashed(image, 1), &cutter{}
+				cut.left.Store(n)
+				if again, err := Open(t.Context(), options(disk.Inject(after, cut.rule))); err == nil {
+					done, _ = true, again.Close()
+				}
+				after = crashed(after, 1)
+				if found := corruptions(t, after); len(found) > 0 {
+					t.Fatalf("cut at operation %d: %+v", n, found)
+				}
+				holds(t, options(after), want)
 			}
-			after = crashed(after, 1)
-			if found := corruptions(t, after); len(found) > 0 {
-				t.Fatalf("cut at operation %d: %+v", n, found)
-			}
-			holds(t, options(after), all)
 		}
 	})
 }

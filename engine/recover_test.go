@@ -17,6 +17,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/inspect"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/recovery/plantest"
 	"github.com/streambus/streambus/engine/internal/segment"
@@ -69,6 +70,24 @@ func verdictOf(t *testing.T, fs disk.FS, name string) string {
 		}
 	}
 	return "keep"
+}
+
+// remarks is an inspect.Sink that collects the text of all findings.
+type remarks struct{ strings.Builder }
+
+func (*remarks) Row(inspect.Row) error { return nil }
+
+func (r *remarks) Finding(f inspect.Finding) error {
+	_, err := fmt.Fprintln(r, f.What)
+	return err
+}
+
+// verificationSays reports whether `log verify` has a finding, even a note, that contains a text.
+func verificationSays(t *testing.T, fs disk.FS, text string) bool {
+	t.Helper()
+	var r remarks
+	must(t, inspect.Path(inspect.ReadOnly(fs), "/d", inspect.Options{Verify: true}, &r))
+	return strings.Contains(r.String(), text)
 }
 
 // salvaged opens and closes a disk with a salvage, as `log repair` does.
@@ -152,12 +171,14 @@ func TestLostEndOfTheCommitLog(t *testing.T) {
 		"small batches":                 {500, 1 << 20, "L offline"},
 		"small batches, later segments": {500, 2000, "L offline"},
 		"large batches, later segments": {50_000, 120_000, "L offline"},
-		"large batches, one segment":    {50_000, 1 << 20, "N set aside"},
+		"large batches, one segment":    {50_000, 1 << 20, "N adopt"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				mem := disk.NewMem()
-				_, batches := numbered(t, mustOpen(t, roomyOptions(mem)), "t-0", c.size, LogOptions{SegmentBytes: c.segment})
+				e := mustOpen(t, roomyOptions(mem))
+				mustLog(t, e, "other-0", LogOptions{})
+				_, batches := numbered(t, e, "t-0", c.size, LogOptions{SegmentBytes: c.segment})
 				time.Sleep(5 * time.Second) // the segments are written and sealed
 				after := crashed(mem, 1)
 				file, content, at := locate(t, after, "/d/commit", string(batches[2][:batch.HeaderSize]))
@@ -167,23 +188,15 @@ func TestLostEndOfTheCommitLog(t *testing.T) {
 				if got := verdictOf(t, after, "/d/t-0"); got != c.want {
 					t.Fatalf("the verdict is %s, want %s", got, c.want)
 				}
-				if c.want == "N set aside" {
-					full := crashed(after, 1)
-					if _, said := restart(t, noSpaceToSetAside(full)); len(filesBelow(full, "/d/set-aside")) > 0 ||
-						!strings.Contains(said.String(), "the disk is full") {
-						t.Errorf("on a full disk, a partial copy remains, or the engine does not say so:\n%s", said)
+				if c.want == "N adopt" {
+					if !verificationSays(t, after, "the commit log has lost its end") {
+						t.Error("verification does not report the doubt")
 					}
 					e, said := restart(t, after)
-					if !ReplicaOf(mustLog(t, e, "t-0", LogOptions{Replicated: true})).Suspect() {
-						t.Error("the replica is not suspect")
+					if !ReplicaOf(mustLog(t, e, "other-0", LogOptions{Replicated: true})).Suspect() || !strings.Contains(said.String(), "case=N") {
+						t.Errorf("the other replica is not suspect, or the engine does not say what it keeps:\n%s", said)
 					}
-					if !bytes.Contains(filesBelow(after, "/d/set-aside"), slices.Concat(batches[2:]...)) ||
-						!strings.Contains(said.String(), `level=WARN msg="discarding bytes`) {
-						t.Errorf("the batches are not set aside, or not with a warning:\n%s", said)
-					}
-					if want := segment.Name(2); !strings.Contains(said.String(), "/"+want+"\n") {
-						t.Errorf("the copy is not named %s, so `log dump` calls it corrupt:\n%s", want, said)
-					}
+					holds(t, smallOptions(crashed(after, 0), "/d"), slices.Concat(batches...))
 					return
 				}
 				for start := range 2 { // the second follows a clean shutdown
@@ -203,6 +216,70 @@ func TestLostEndOfTheCommitLog(t *testing.T) {
 	}
 }
 
+// The commit log loses its end, and the placed batches beyond it are not all as they were written. The log keeps those
+// that continue it exactly, and the others are set aside.
+func TestPlacedBatchesThatNoFrameLists(t *testing.T) {
+	var image *disk.Mem
+	var batches [][]byte
+	synctest.Test(t, func(t *testing.T) {
+		mem := disk.NewMem()
+		e := mustOpen(t, roomyOptions(mem))
+		l := mustLog(t, e, "t-0", LogOptions{})
+		l.mu.Lock()
+		l.ckpt.compacted = true
+		l.mu.Unlock()
+		must(t, e.Close())
+		_, batches = numbered(t, mustOpen(t, roomyOptions(mem)), "t-0", 50_000, LogOptions{})
+		image = crashed(mem, 1) // no time has passed, so no mark follows the last frame
+	})
+	size := int64(len(batches[0]))
+	file, content, at := locate(t, image, "/d/commit", string(batches[9][:batch.HeaderSize]))
+	for name, c := range map[string]struct {
+		zeroFrom, flip int64 // bytes of the commit log and of the segment; 0: none
+		want           string
+		kept           int
+	}{
+		"the zeros begin inside a frame": {zeroFrom: at, want: "N adopt", kept: 12},
+		"a corrupt record":               {zeroFrom: at, flip: 10*size + 300, want: "N adopt", kept: 10},
+		"a corrupt first record":         {zeroFrom: at, flip: 9*size + 300, want: "O set aside", kept: 9},
+		"an offset that skips others":    {zeroFrom: at, flip: 11*size + 6, want: "O set aside", kept: 9},
+		"an epoch that its frame denies": {flip: 11*size + 14, want: "O set aside", kept: 11},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fs, stored := crashed(image, 1), slices.Concat(batches...)
+			if c.zeroFrom > 0 {
+				overwrite(t, fs, file, make([]byte, int64(len(content))-c.zeroFrom), c.zeroFrom)
+			}
+			if c.flip > 0 {
+				stored[c.flip] ^= 4
+				overwrite(t, fs, firstSegment, stored[c.flip:c.flip+1], c.flip)
+			}
+			if got := verdictOf(t, fs, "/d/t-0"); got != c.want || !verificationSays(t, fs, "either a crash interrupted") {
+				t.Fatalf("the verdict is %s, want %s and a finding", got, c.want)
+			}
+			full, kept := crashed(fs, 1), int64(c.kept)*size
+			e, said := restart(t, fs)
+			if !ReplicaOf(mustLog(t, e, "t-0", LogOptions{Replicated: true})).Suspect() {
+				t.Error("the replica is not suspect")
+			}
+			holds(t, smallOptions(crashed(fs, 0), "/d"), stored[:kept])
+			if got := filesBelow(fs, "/d/set-aside"); !bytes.HasPrefix(got, stored[kept:]) || (c.kept == 12 && len(got) > 0) {
+				t.Errorf("%d bytes are set aside, want %d", len(got), len(stored[kept:]))
+			}
+			if c.kept > 10 {
+				return
+			}
+			if want := segment.Name(batch.Offset(c.kept)); !strings.Contains(said.String(), "/"+want+"\n") {
+				t.Errorf("the copy is not named %s, so `log dump` calls it corrupt:\n%s", want, said)
+			}
+			if _, said := restart(t, noSpaceToSetAside(full)); len(filesBelow(full, "/d/set-aside")) > 0 ||
+				!strings.Contains(said.String(), "the disk is full") {
+				t.Errorf("on a full disk, a partial copy remains, or the engine does not say so:\n%s", said)
+			}
+		})
+	}
+}
+
 // Replay heals a segment above the checkpoint, even a sealed one, so verification must not ask for a backup.
 func TestDamageThatReplayHeals(t *testing.T) {
 	mem := disk.NewMem()
@@ -216,7 +293,7 @@ func TestDamageThatReplayHeals(t *testing.T) {
 	} {
 		after := crashed(mem, 1)
 		harm(after)
-		if got, found := verdictOf(t, after, "/d/t-0"), corruptions(t, after); got != "P replay" || len(found) > 0 {
+		if got, found := verdictOf(t, after, "/d/t-0"), corruptions(t, after); got != "Q replay" || len(found) > 0 {
 			t.Errorf("%s: the verdict is %s, and verification finds %+v", name, got, found)
 		}
 		holds(t, smallOptions(after, "/d"), slices.Concat(batches...))
@@ -351,25 +428,78 @@ func TestLostLastSegmentOfAnUnloggedLog(t *testing.T) {
 	}
 }
 
-// A segment of a compacted log may end below the next one, so without its seal only its index shows that it was cut.
+// A segment of a compacted log may end below the next one, so without its seal only other evidence shows that it was cut.
 func TestCutSegmentOfACompactedLog(t *testing.T) {
 	mem := disk.NewMem()
 	e := mustOpen(t, smallOptions(mem, "/d"))
-	l, batches := numbered(t, e, "t-0", 500, LogOptions{SegmentBytes: 3000, IndexIntervalBytes: 100})
+	w := newWatcher()
+	l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 3000, IndexIntervalBytes: 100})
 	l.mu.Lock()
 	l.ckpt.compacted = true
 	l.mu.Unlock()
+	for i := range int64(8) {
+		var b batch.Builder
+		b.Add(time.Now().Add(time.Duration(i)*time.Second), nil, make([]byte, 500))
+		appendAll(t, l, w, b.Batch())
+	}
 	awaitSealed(t, l)
+	must(t, e.checkpoints.await())
+	running := crashed(mem, 1)
 	must(t, e.Close())
 	side := strings.TrimSuffix(firstSegment, ".log")
-	must(t, errors.Join(mem.Remove(side+".seal"), disk.ReplaceFile(mem, firstSegment, slices.Concat(batches[:2]...))))
-	if got := verdictOf(t, mem, "/d/t-0"); got != "D offline" || len(corruptions(t, mem)) == 0 {
-		t.Errorf("the verdict is %s, and verification finds %+v", got, corruptions(t, mem))
-	}
-	must(t, mem.Remove(side+".index"))
-	e, said := restart(t, mem)
-	if !ReplicaOf(mustLog(t, e, "t-0", LogOptions{Replicated: true})).Suspect() || !strings.Contains(said.String(), "has lost its seal") {
-		t.Errorf("without the index, the replica is not suspect, or the engine logs no warning:\n%s", said)
+	content, err := disk.ReadFile(mem, firstSegment, 1<<20)
+	must(t, err)
+	first, err := batch.SizeOf(content)
+	must(t, err)
+
+	const complete, offline, damaged, doubtful = "complete", "offline", "damaged", "doubtful"
+	for name, c := range map[string]struct {
+		image  *disk.Mem
+		seal   string // "missing", "corrupt", or "repaired"
+		remove []string
+		want   string
+	}{
+		"not cut":                    {mem, "missing", []string{".index", ".timeindex"}, complete},
+		"the offset index remains":   {running, "missing", []string{".timeindex"}, offline},
+		"the time index remains":     {running, "missing", []string{".index"}, offline},
+		"the seal is corrupt":        {mem, "corrupt", nil, offline},
+		"no index, a clean shutdown": {mem, "missing", []string{".index", ".timeindex"}, damaged},
+		"no index, a repair":         {mem, "repaired", []string{".index", ".timeindex"}, doubtful},
+		"no index, a crash":          {running, "missing", []string{".index", ".timeindex"}, doubtful},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fs := crashed(c.image, 1)
+			switch c.seal {
+			case "missing":
+				must(t, fs.Remove(side+".seal"))
+			case "corrupt":
+				overwrite(t, fs, side+".seal", []byte{0xff}, 30)
+			case "repaired":
+				must(t, fs.Rename(side+".seal", side+".seal"+logdir.DamagedSuffix))
+			}
+			for _, suffix := range c.remove {
+				must(t, fs.Remove(side+suffix))
+			}
+			if c.want != complete {
+				must(t, disk.ReplaceFile(fs, firstSegment, content[:2*first]))
+			}
+			found := corruptions(t, fs)
+			if slices.ContainsFunc(found, func(f inspect.Finding) bool { return f.File == firstSegment }) != (c.want == offline || c.want == damaged) {
+				t.Errorf("verification finds %+v", found)
+			}
+			unproven := c.want == damaged || c.want == doubtful
+			if verificationSays(t, fs, "has lost its seal") != unproven {
+				t.Errorf("verification reports the lost seal: %t", !unproven)
+			}
+			e, said := restart(t, fs)
+			l, err := e.OpenLog("t-0", LogOptions{Replicated: true})
+			if errors.Is(err, ErrCorrupt) != (c.want == offline) {
+				t.Fatalf("opening the log returns %v", err)
+			}
+			if err == nil && (ReplicaOf(l).Suspect() != unproven || strings.Contains(said.String(), "has lost its seal") != unproven) {
+				t.Errorf("the replica is suspect: %t; the engine logs:\n%s", ReplicaOf(l).Suspect(), said)
+			}
+		})
 	}
 }
 

@@ -39,12 +39,15 @@ func (r *run) verdict(dir string, l *recovery.LogPlan) error {
 	if l.Err != nil {
 		return r.corrupt(at(cmp.Or(l.File, path.Join(dir, l.State.Name)), 0, 0), "the next start takes the log offline: %v", l.Err)
 	}
-	for _, base := range l.Unverified {
-		err := r.note(at(segmentPath(path.Join(dir, l.Dir), base), 0, 0),
-			"the segment of a compacted log has lost its seal, so nothing proves that it is complete")
+	for _, u := range l.Unverified {
+		err := r.report(u.Damaged, at(segmentPath(path.Join(dir, l.Dir), u.Segment), 0, 0),
+			"%v; compare it with a backup or a replica before the next start seals it again", u)
 		if err != nil {
 			return err
 		}
+	}
+	if doubt := l.Doubt(); doubt != "" {
+		return r.report(l.Damaged(), at(path.Join(dir, l.Dir), 0, 0), "%s", doubt)
 	}
 	return nil
 }

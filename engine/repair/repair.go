@@ -30,6 +30,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/inspect"
+	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/logstate"
 )
 
@@ -68,7 +69,7 @@ func (f *Findings) Finding(x inspect.Finding) error {
 
 const (
 	logSuffix  = ".log"
-	asideMark  = ".damaged"
+	asideMark  = logdir.DamagedSuffix
 	nameDigits = 20
 )
 

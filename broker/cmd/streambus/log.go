@@ -33,8 +33,8 @@ requires a stopped broker; dump and verify --online also work while it runs.`, l
 
 const findingsHelp = `
 A finding is a row of kind damage (corruption) or note, with the file, the byte range [lo, hi), the affected offsets
-[first, next) and a description. A note is harmless: unacknowledged data that a crash left behind. JSON output has one
-object per line.`
+[first, next) and a description. A note describes what a crash can leave behind, and says so if a loss of
+acknowledged records would look the same. JSON output has one object per line.`
 
 func logDump() *cobra.Command {
 	var o inspect.Options
@@ -78,8 +78,9 @@ func logVerify() *cobra.Command {
 log (the write-ahead log), and the checkpoint. DIR is a data directory, a partition directory, or an Apache Kafka partition
 directory, in which only the .log files are checked. Nothing is modified.
 
-Rows of kind plan say what the next start does with each log that it does not simply keep: replay, discard, set aside,
-remove, offline or refuse. The start follows the same plan. An offline log or a refused start counts as corruption.
+Rows of kind plan say what the next start does with each log that it does not simply keep: replay, adopt, discard,
+set aside, remove, offline or refuse. The start follows the same plan. An offline log or a refused start counts as
+corruption.
 
 Stop the broker first, or pass --online, which rereads apparent corruption because the broker may be writing it.
 ` + findingsHelp + `

@@ -17,14 +17,19 @@ import (
 	"github.com/streambus/streambus/engine/internal/index"
 	"github.com/streambus/streambus/engine/internal/seal"
 	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/engine/internal/txn"
 )
 
 // Listing is what the file names in a log's directory say.
 type Listing struct {
 	Segments []batch.Offset // their base offsets, in order
 	Sealed   []batch.Offset // those that have a seal file, valid or not
+	Repaired []batch.Offset // those whose seal `log repair` has renamed
 	Swapping bool           // a compaction has committed a swap and not finished it
 }
+
+// DamagedSuffix is added to the name of a file that `log repair` takes out of use.
+const DamagedSuffix = ".damaged"
 
 var numbered = regexp.MustCompile(`^\d+\.[a-z]+(\.swap)?$`)
 
@@ -39,10 +44,13 @@ func (f Dir) List() (l Listing, err error) {
 		return l, err
 	}
 	for _, e := range entries {
-		digits, suffix := strings.TrimSuffix(e.Name, path.Ext(e.Name)), path.Ext(e.Name)
+		name, damaged := strings.CutSuffix(e.Name, DamagedSuffix)
+		digits, suffix := strings.TrimSuffix(name, path.Ext(name)), path.Ext(name)
 		n, err := strconv.ParseInt(digits, 10, 64)
 		valid := err == nil && n >= 0 && segment.Name(batch.Offset(n)) == digits+segment.Suffix
 		switch {
+		case damaged && suffix == seal.Suffix && valid:
+			l.Repaired = append(l.Repaired, batch.Offset(n))
 		case !IsNumbered(e.Name): // someone else's, or no segment's
 		case suffix == segment.Suffix && !valid:
 			return l, fmt.Errorf("%w: %s is not a valid segment name; move the file out of the directory",
@@ -72,24 +80,51 @@ func (f Dir) Segments() ([]batch.Offset, error) {
 	return l.Segments, err
 }
 
-// LastIndexed returns the position of the last batch that a segment's offset index lists, or -1 if there is none. It
-// does not verify the index.
-func (f Dir) LastIndexed(base batch.Offset) (int64, error) {
-	const entrySize = 8
-	file, err := f.FS.Open(strings.TrimSuffix(f.File(base), segment.Suffix) + index.OffsetSuffix)
+// indexLayouts says where the entries of each index have an offset of their segment.
+var indexLayouts = []struct {
+	suffix string
+	size   int64
+	offset func(base batch.Offset, entry []byte) batch.Offset
+}{
+	{index.OffsetSuffix, 8, func(base batch.Offset, e []byte) batch.Offset { return base + batch.Offset(binary.BigEndian.Uint32(e)) }},
+	{index.TimeSuffix, 12, func(base batch.Offset, e []byte) batch.Offset {
+		return base + batch.Offset(binary.BigEndian.Uint32(e[8:]))
+	}},
+	{txn.Suffix, 34, func(_ batch.Offset, e []byte) batch.Offset { return batch.Offset(binary.BigEndian.Uint64(e[18:])) }},
+}
+
+// Indexed returns the path of an index of a segment whose last entry has an offset in [lo, hi), and that offset. The path
+// is "" if there is none. It does not verify the indexes.
+func (f Dir) Indexed(base, lo, hi batch.Offset) (name string, offset batch.Offset, err error) {
+	for _, x := range indexLayouts {
+		name = strings.TrimSuffix(f.File(base), segment.Suffix) + x.suffix
+		entry, err := lastEntry(f.FS, name, x.size)
+		if err != nil {
+			return "", 0, err
+		}
+		if entry == nil {
+			continue
+		}
+		if offset = x.offset(base, entry); lo <= offset && offset < hi {
+			return name, offset, nil
+		}
+	}
+	return "", 0, nil
+}
+
+// lastEntry returns the last whole entry of a file, or nil if the file has none or is missing.
+func lastEntry(fsys disk.FS, name string, entrySize int64) ([]byte, error) {
+	file, err := fsys.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return -1, nil
+		return nil, nil
 	} else if err != nil {
-		return -1, err
+		return nil, err
 	}
 	defer func() { _ = file.Close() }() // read-only
 	size, err := file.Size()
-	if err != nil || size < entrySize || size%entrySize != 0 {
-		return -1, err
+	if err != nil || size < entrySize {
+		return nil, err
 	}
-	var entry [entrySize]byte
-	if err := disk.ReadFull(file, entry[:], size-entrySize); err != nil {
-		return -1, err
-	}
-	return int64(binary.BigEndian.Uint32(entry[4:])), nil
+	entry := make([]byte, entrySize)
+	return entry, disk.ReadFull(file, entry, (size/entrySize-1)*entrySize)
 }

@@ -167,7 +167,7 @@ func (a *applier) setAside() error {
 		}
 	}
 	for _, l := range a.Logs {
-		if l.Verdict != SetAside && l.Verdict != Salvaged {
+		if !l.copies(l.Facts) {
 			continue
 		}
 		endTaken := slices.ContainsFunc(l.Discard, func(r Range) bool { return r.Segment == l.State.End && r.Hi > 0 })
@@ -208,8 +208,17 @@ func (a *applier) finishLog(l *LogPlan) error {
 		a.o.Logger.Warn("records were lost with a corrupt frame of the commit log", "log", s.Name, "first_offset", int64(x.lost),
 			"next_offset", int64(x.from))
 	}
-	for _, base := range l.Unverified {
-		a.o.Logger.Warn("a segment of a compacted log has lost its seal, so nothing proves that it is complete", "path", dir.File(base))
+	for _, u := range l.Unverified {
+		level := slog.LevelWarn
+		if u.Damaged {
+			level = slog.LevelError
+		}
+		a.o.Logger.Log(context.Background(), level, "a segment of a compacted log has lost its seal, so nothing proves that it is complete",
+			"path", dir.File(u.Segment), "first_absent_offset", int64(u.Next), "next_segment", int64(u.End))
+	}
+	if l.Verdict == Adopt {
+		a.o.Logger.Warn("keeping intact batches that the commit log does not list; this is normal after a crash during a write",
+			"log", s.Name, "first_offset", int64(l.tail.known.End), "next_offset", int64(s.End), "case", l.Case)
 	}
 	return a.endLog(l)
 }
@@ -255,7 +264,7 @@ func (a *applier) endLog(l *LogPlan) error {
 // discard logs and removes a range at the end of a segment.
 func (a *applier) discard(l *LogPlan, r Range) error {
 	dir, level := a.o.logDir(l.Dir), slog.LevelWarn
-	padding := l.tail.known.Placing && !l.Facts.Batches && l.Facts.Rest <= Partial && r.Hi-r.Lo < disk.PageSize
+	padding := l.tail.known.Placing && (l.adopts || !l.Facts.Batches) && !l.Facts.Nonzero && r.Hi-r.Lo < disk.PageSize
 	if padding || r.Lo == r.Hi || l.Facts.Mode == Truncating {
 		level = slog.LevelInfo
 	}

@@ -44,8 +44,7 @@ type LogPlan struct {
 	File    string          // the segment that Err concerns, or ""
 	Suspect bool            // it may have lost acknowledged records, which only another replica can tell
 
-	// Unverified lists segments of a compacted log that have lost their seal, and with it the record of their length.
-	Unverified []batch.Offset
+	Unverified []Unverified // in order
 
 	from         commit.LogState // in the checkpoint
 	listed       bool            // the checkpoint has the log
@@ -83,6 +82,24 @@ func (l *LogPlan) Overwrites(base batch.Offset) (from int64, ok bool) {
 	return from, slices.Contains(l.written, base)
 }
 
+// Doubt describes what the log's files hold beyond the commit log, if a crash and a loss of acknowledged records can
+// both have left it. Otherwise it returns "".
+func (l *LogPlan) Doubt() string {
+	switch l.Verdict {
+	case Adopt:
+		return fmt.Sprintf("offsets [%d, %d) are intact and are kept, but the commit log does not list them: "+
+			"either a crash interrupted their write, or the commit log has lost its end, possibly with records of other logs",
+			l.tail.known.End, l.State.End)
+	case SetAside:
+		return fmt.Sprintf("%d bytes after offset %d do not continue the log, and move to %s: "+
+			"either a crash interrupted their write, or acknowledged records are corrupt", bytesOf(l.Discard), l.State.End, logdir.SetAsideDir)
+	}
+	return ""
+}
+
+// Damaged reports whether recovery sets bytes aside that no crash leaves.
+func (l *LogPlan) Damaged() bool { return l.Verdict == SetAside && l.Facts.Mode != Placing }
+
 // NeedsSalvage reports whether Salvage.CommitLog would lift the refusal, or bring a log back.
 func (p *Plan) NeedsSalvage() bool {
 	if p.refused != nil {
@@ -99,18 +116,22 @@ func (s *survey) decide() {
 		clear(s.byID)
 		return
 	}
+	unlisted := false // a log has placed batches whose frame may have been flushed, with records of other logs
 	for _, l := range s.Logs {
-		l.Facts.EndProven = s.Marked || s.Torn
+		l.Facts.EndProven = s.Marked || (s.Torn && s.killExplainsTear())
 		l.Rule = Decide(l.Facts)
+		unlisted = unlisted || (l.Verdict == Adopt && !l.Facts.EndProven)
 		s.settle(l)
 		// A frame below a log's LSN counts as covered, so even after a loss no new frame may get such an LSN.
 		s.End = max(s.End, commit.LSN(disk.PageUp(int64(l.State.LSN))))
 	}
 	s.End = max(s.End, firstLSN)
-	framesLost := s.o.Salvage.CommitLog || (s.NeedsSalvage() && !s.Clean) || (s.Torn && !s.killExplainsTear())
+	framesLost := s.o.Salvage.CommitLog || (s.NeedsSalvage() && !s.Clean) || (s.Torn && !s.killExplainsTear()) ||
+		(unlisted && !s.Killed)
 	for _, l := range s.Logs {
 		doubt := (l.State.Unlogged && !s.Clean) || l.Verdict == SetAside || len(l.Unverified) > 0
-		l.Suspect = framesLost || l.suspect || (doubt && !s.Killed)
+		damaged := l.Damaged() || slices.ContainsFunc(l.Unverified, func(u Unverified) bool { return u.Damaged })
+		l.Suspect = framesLost || l.suspect || damaged || (doubt && !s.Killed)
 	}
 }
 
@@ -229,14 +250,17 @@ func (l *LogPlan) describe() string {
 	default:
 		parts = append(parts, fmt.Sprintf("the log ends at offset %d, and the checkpoint has it up to %d", l.State.End, l.from.End))
 	}
+	if doubt := l.Doubt(); doubt != "" {
+		parts = append(parts, doubt)
+	}
 	for _, x := range l.shifts {
 		parts = append(parts, fmt.Sprintf("offsets [%d, %d) are lost", x.lost, x.from))
 	}
 	for _, r := range l.Discard {
 		parts = append(parts, fmt.Sprintf("bytes [%d, %d) of segment %d are removed", r.Lo, r.Hi, r.Segment))
 	}
-	for _, base := range l.Unverified {
-		parts = append(parts, fmt.Sprintf("segment %d has lost its seal, so nothing proves that it is complete", base))
+	for _, u := range l.Unverified {
+		parts = append(parts, u.String())
 	}
 	if l.unplayed {
 		parts = append(parts, fmt.Sprintf("its batches in the commit log from offset %d on are copied to %s", l.replayTo, logdir.SetAsideDir))

@@ -52,7 +52,7 @@ func RebuildCheckpoint(fsys disk.FS, dir string) error {
 		s.ID = id
 		c.Logs, c.NextLog = append(c.Logs, s), max(c.NextLog, id+1)
 	}
-	if err := fsys.Rename(name, name+".damaged"); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := fsys.Rename(name, name+logdir.DamagedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return commit.WriteCheckpoint(fsys, name, c)
@@ -91,12 +91,12 @@ func scanLogState(fsys disk.FS, dir, name string) (s commit.LogState, err error)
 		case base != s.End, base > s.Segment && size == 0:
 			continue
 		}
-		intact := Range{Segment: base}
+		intact, t := Range{Segment: base}, tail{state: s}
 		err = withFile(f, base, func(file disk.File) (err error) {
-			intact.Hi, err = scan(file, &s, Range{Segment: base, Hi: size}, math.MaxInt64)
+			intact.Hi, err = t.scan(file, Range{Segment: base, Hi: size}, math.MaxInt64)
 			return err
 		})
-		if err == nil {
+		if s = t.state; err == nil {
 			err = rewrite(f, []Range{intact})
 		}
 		if err != nil {

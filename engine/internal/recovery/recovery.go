@@ -1,7 +1,7 @@
 // Package recovery brings a data directory into a state in which its logs can be opened (engine.E6). It decides before
 // it acts:
 //
-//	Survey      reads the checkpoint, the directories, the frames and the end of each log   survey.go, frames.go, tail.go
+//	Survey      reads the checkpoint, the directories, the frames and the end of each log   survey.go, frames.go, tail.go, unsealed.go
 //	Table       maps the Facts about a log to a verdict; pure                               table.go
 //	Plan        is the verdict on every log, with the bytes that it concerns                plan.go
 //	Plan.Apply  carries the verdicts out, and writes a new checkpoint                       apply.go

@@ -199,14 +199,14 @@ func (x *crashed) describe(found *Plan) string {
 }
 
 // Recovery truncates data that was written to a segment before an incomplete flush. A complete next batch there means
-// that the commit log lost its tail.
+// that the commit log lost its tail, and one with another offset is corrupt.
 func TestDataAfterTheEnd(t *testing.T) {
 	for name, c := range map[string]struct {
 		trailing []byte
 		want     string
 	}{
 		"partial batch":      {one(1)[:size/2], "[0, 1) [0]"},
-		"another's":          {one(9), "[0, 1) [0]"},
+		"another's":          {one(9), "is corrupt"},
 		"next batch":         {one(1), "its tail was lost"},
 		"preallocated space": {make([]byte, 4096), "[0, 1) [0]"},
 	} {

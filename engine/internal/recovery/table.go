@@ -10,11 +10,13 @@ type Facts struct {
 
 	// The segments may hold more than the checkpoint and the commit log know of: first intact batches, then a rest.
 	Batches  bool
+	Exact    bool // the batches skip no offset, and no intact frame shows that their group is incomplete
 	Rest     Rest
+	Nonzero  bool // the rest holds more than zeros
 	OneFrame bool // together they are no more than one frame can place: up to commit.MaxPlaced, in one unsealed segment
 	Sealed   bool // a seal proves that the place where the intact records end was synced, and that the log continued
 
-	EndProven bool // the commit log ends in a mark or a torn frame, so it has not lost its end
+	EndProven bool // the commit log ends in a mark, or in a frame that a kill has torn, so nothing later was acknowledged
 	Killed    bool // only the process ended, so unsynced writes have survived
 	Accepted  bool // the operator accepts a loss (Salvage)
 }
@@ -70,7 +72,7 @@ const (
 	NoRest        Rest = iota
 	Partial            // padding, or a batch that the end of the file cuts off
 	Invalid            // any other bytes
-	Corrupt            // the next batch is whole but fails its checksum, or intact batches follow invalid bytes
+	Corrupt            // the next batch is whole but has a wrong checksum or header, or intact batches follow invalid bytes
 	LaterSegments      // segments that are not empty and do not continue the log
 )
 
@@ -83,6 +85,7 @@ const (
 	Replay   Verdict = "replay"
 	Discard  Verdict = "discard"   // remove what follows the log's end
 	SetAside Verdict = "set aside" // likewise, but copy it to logdir.SetAsideDir first
+	Adopt    Verdict = "adopt"     // keep the intact batches that no frame lists; discard the rest or set it aside
 	Salvaged Verdict = "salvage"   // keep all intact batches, and set the rest aside
 	Remove   Verdict = "remove"
 	Offline  Verdict = "offline"
@@ -144,18 +147,31 @@ var Table = []Rule{
 	{Case: "M", Verdict: Offline, When: "Bytes follow the end of the log after a clean shutdown, or corrupt batches that no torn frame has placed",
 		remedy:  giveUp,
 		applies: func(f Facts) bool { return (f.Mode == Closed && f.excess()) || (f.Mode == Logged && f.Rest == Corrupt) }},
-	{Case: "N", Verdict: SetAside, When: "Placed batches follow the end of the log, and the commit log ends without a mark or a torn frame",
-		applies: func(f Facts) bool { return f.Batches && !f.EndProven }},
-	{Case: "O", Verdict: Discard, When: "Padding or a torn write follows the end of the log",
+	{Case: "N", Verdict: Adopt, When: "Placed batches that no frame lists continue the log exactly", adopts: true,
+		applies: func(f Facts) bool { return f.Batches && f.Exact }},
+	{Case: "O", Verdict: SetAside, When: "More than zeros follows the end of the log, and may have been acknowledged",
+		applies: func(f Facts) bool { return (f.Batches && !f.unacknowledged()) || f.restMatters() }},
+	{Case: "P", Verdict: Discard, When: "Zeros or an unacknowledged write follow the end of the log",
 		applies: Facts.excess},
-	{Case: "P", Verdict: Replay, When: "The commit log continues the log",
+	{Case: "Q", Verdict: Replay, When: "The commit log continues the log",
 		applies: func(f Facts) bool { return f.Frames }},
-	{Case: "Q", Verdict: Keep, When: "The log ends where the checkpoint says",
+	{Case: "R", Verdict: Keep, When: "The log ends where the checkpoint says",
 		applies: func(Facts) bool { return true }},
 }
 
 // excess reports whether the segments hold anything after the known end.
 func (f Facts) excess() bool { return f.Batches || f.Rest != NoRest }
+
+// unacknowledged reports whether the excess is certainly a placed write whose group was never flushed.
+func (f Facts) unacknowledged() bool { return f.Mode == Placing && f.EndProven }
+
+// restMatters reports whether the rest may be what is left of acknowledged records.
+func (f Facts) restMatters() bool { return f.Rest != NoRest && f.Nonzero && !f.unacknowledged() }
+
+// copies reports whether the bytes that the rule removes go to logdir.SetAsideDir first.
+func (r *Rule) copies(f Facts) bool {
+	return r.Verdict == SetAside || r.Verdict == Salvaged || (r.Verdict == Adopt && f.restMatters())
+}
 
 // fitsTornFrame reports whether a crash during one group commit explains the excess. Such a group seals nothing, and
 // leaves intact batches only where it places them.

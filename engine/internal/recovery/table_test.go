@@ -14,10 +14,10 @@ func allFacts() iter.Seq[Facts] {
 		for defect := range BadCommitLog + 1 {
 			for mode := range Truncating + 1 {
 				for rest := range LaterSegments + 1 {
-					for bits := range 1 << 7 {
+					for bits := range 1 << 9 {
 						bit := func(n int) bool { return bits>>n&1 != 0 }
 						if !yield(Facts{Defect: defect, Mode: mode, Rest: rest, Frames: bit(0), Batches: bit(1), OneFrame: bit(2),
-							Sealed: bit(3), EndProven: bit(4), Killed: bit(5), Accepted: bit(6)}) {
+							Sealed: bit(3), EndProven: bit(4), Killed: bit(5), Accepted: bit(6), Exact: bit(7), Nonzero: bit(8)}) {
 							return
 						}
 					}
@@ -42,19 +42,22 @@ func TestTable(t *testing.T) {
 		normal := map[Mode]bool{Closed: !f.Batches && f.Rest == NoRest, Logged: torn, Placing: torn, Truncating: true,
 			Unlogged: !f.Sealed && (!f.Killed || f.Rest <= Partial)}[f.Mode]
 		for property, violated := range map[string]bool{
-			"only the shared files refuse a start":        (r.Verdict == Refuse) != (f.Defect >= BadCheckpoint),
-			"only a drop removes a log":                   (r.Verdict == Remove) != (f.Defect == Dropped),
-			"a log that lacks durable bytes never opens":  opens && (f.Defect == NoDirectory || f.Defect == MissingBytes),
-			"a defect needs an operator":                  opens && f.Defect != NoDefect && !f.Accepted,
-			"a crash alone needs no operator":             f.Defect == NoDefect && normal && !opens,
-			"an operator can accept any damage at an end": f.Defect == NoDefect && f.Accepted && !opens,
-			"an offline log has a remedy":                 r.Verdict == Offline && f.Defect == NoDefect && r.remedy == ofDefect,
-			"synced bytes are never discarded":            own && f.Sealed && f.excess() && r.Verdict != Salvaged,
-			"a salvage destroys nothing":                  own && f.Accepted && f.excess() && (r.Verdict != Salvaged || !r.suspect),
-			"a log never opens with a rest":               opens && f.Rest != NoRest && (r.Verdict == Keep || r.Verdict == Replay),
-			"intact batches are kept or removed":          opens && f.Batches && !r.adopts && r.Verdict != Discard && r.Verdict != SetAside,
-			"an unlogged log keeps its intact batches":    own && !logged && f.Batches && !r.adopts,
-			"a logged log takes only what frames confirm": unasked && logged && r.adopts,
+			"only the shared files refuse a start":          (r.Verdict == Refuse) != (f.Defect >= BadCheckpoint),
+			"only a drop removes a log":                     (r.Verdict == Remove) != (f.Defect == Dropped),
+			"a log that lacks durable bytes never opens":    opens && (f.Defect == NoDirectory || f.Defect == MissingBytes),
+			"a defect needs an operator":                    opens && f.Defect != NoDefect && !f.Accepted,
+			"a crash alone needs no operator":               f.Defect == NoDefect && normal && !opens,
+			"an operator can accept any damage at an end":   f.Defect == NoDefect && f.Accepted && !opens,
+			"an offline log has a remedy":                   r.Verdict == Offline && f.Defect == NoDefect && r.remedy == ofDefect,
+			"synced bytes are never discarded":              own && f.Sealed && f.excess() && r.Verdict != Salvaged,
+			"a salvage destroys nothing":                    own && f.Accepted && f.excess() && (r.Verdict != Salvaged || !r.suspect),
+			"a log never opens with a rest":                 opens && f.Rest != NoRest && (r.Verdict == Keep || r.Verdict == Replay),
+			"intact batches are kept or removed":            opens && f.Batches && !r.adopts && r.Verdict != Discard && r.Verdict != SetAside,
+			"an unlogged log keeps its intact batches":      own && !logged && f.Batches && !r.adopts,
+			"a logged log adopts only exact placed batches": unasked && logged && r.adopts && (f.Mode != Placing || !f.Exact),
+			"exact batches are never removed":               own && f.Batches && f.Exact && !r.adopts,
+			"only a proven torn write goes without a copy": own && logged && f.Rest != NoRest && f.Nonzero && !r.copies(f) &&
+				(f.Mode != Placing || !f.EndProven),
 			"only a proven torn frame destroys batches": own && f.Batches && !r.adopts && r.Verdict == Discard &&
 				(f.Mode != Placing || !f.OneFrame || !f.EndProven),
 			"only a power cut costs an unlogged log a whole batch": unasked && !logged && f.Killed && f.Rest >= Invalid,

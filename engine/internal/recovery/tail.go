@@ -3,6 +3,7 @@ package recovery
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"math"
 	"slices"
@@ -23,6 +24,8 @@ type tail struct {
 	batches []Range         // of that, the intact batches
 	rest    []Range         // and what follows them
 	kind    Rest
+	nonzero bool         // the rest holds more than zeros
+	gaps    bool         // the batches skip offsets
 	last    batch.Offset // the last segment that continues the log; it may be empty
 	sealed  bool         // that segment has a seal
 	synced  bool         // some of the tail lies in a sealed segment
@@ -92,7 +95,9 @@ func (s *survey) readFiles(l *LogPlan) error {
 		return err
 	}
 	l.tail, f.Batches, f.Rest, f.Sealed = t, len(t.batches) > 0, t.kind, t.sealed
-	f.OneFrame = t.fitsOneFrame()
+	f.OneFrame, f.Nonzero = t.fitsOneFrame(), t.nonzero
+	// No CRC covers a batch's offset and epoch. An exact offset confirms itself, but a frame knows better.
+	f.Exact = !t.gaps && !s.placedTorn
 	return nil
 }
 
@@ -159,35 +164,6 @@ func (s *survey) tooShort(l *LogPlan, base batch.Offset, size, durable int64) {
 	l.has(defect, "%s; restore it from a backup, or end the log at the damage: `streambus log repair --give-up %s %s`", what, l.State.Name, s.o.Dir)
 }
 
-// checkUnsealed examines the segments of a compacted log that were sealed at the checkpoint and no longer are. Such a
-// segment may end below the next one, so a file that was cut between two batches looks complete. Its offset index, if
-// that remains, still tells. A compaction removes the index before it replaces the file.
-func (s *survey) checkUnsealed(l *LogPlan, files logdir.Listing) error {
-	x, dir := &l.from, s.o.logDir(l.Dir)
-	for i, base := range files.Segments {
-		trimmed := i+1 < len(files.Segments) && files.Segments[i+1] <= l.State.Start
-		rolled := slices.ContainsFunc(x.Rolled, func(c commit.Chain) bool { return c.Base == base })
-		if !x.Compacted || base >= x.Segment || trimmed || rolled || files.Swapping || files.HasSeal(base) {
-			continue
-		}
-		size, err := s.size(l, base)
-		if err != nil {
-			return err
-		}
-		indexed, err := dir.LastIndexed(base)
-		switch {
-		case err != nil:
-			return err
-		case indexed >= size:
-			l.has(MissingBytes, "%s has %d bytes and no seal, but its index lists a batch at byte %d; restore it from a backup, or remove the .index to accept the loss",
-				dir.File(base), size, indexed)
-		default:
-			l.Unverified = append(l.Unverified, base)
-		}
-	}
-	return nil
-}
-
 // readTail reads what follows a log's known end. It takes the intact batches that continue the log below an offset.
 func (s *survey) readTail(l *LogPlan, known commit.LogState, below batch.Offset) (tail, error) {
 	t := tail{known: known, state: known, last: known.Segment}
@@ -212,7 +188,7 @@ func (s *survey) readTail(l *LogPlan, known commit.LogState, below batch.Offset)
 		} else if stuck || stray || !succeeds(&t.state, base) {
 			r.Remove = base != known.Start || t.state.End > base // an emptied log restarts in that segment
 			if size > 0 {
-				t.kind = LaterSegments
+				t.kind, t.nonzero = LaterSegments, true
 			}
 			t.all, t.rest = append(t.all, r), append(t.rest, r)
 			continue
@@ -240,12 +216,15 @@ func (s *survey) readBatches(l *LogPlan, t *tail, r Range, below batch.Offset) (
 	end, kind := r.Lo, Invalid
 	if !t.known.Truncating { // the batches after the end of a truncated log are not its own
 		err = withFile(s.o.logDir(l.Dir), r.Segment, func(f disk.File) (err error) {
-			if end, err = scan(f, &t.state, r, below); err == nil && end < r.Hi {
+			if end, err = t.scan(f, r, below); err == nil && end < r.Hi {
 				kind, err = classify(f, end, r.Hi, t.known.Placing)
+			}
+			if err == nil && !t.nonzero {
+				t.nonzero, err = hasNonzero(f, end, r.Hi)
 			}
 			// Direct writes and a power cut may leave a hole in front of intact batches.
 			if err == nil && end < r.Hi && !t.known.Placing && (!t.known.Unlogged || l.Facts.Killed) {
-				kind, err = findCorruption(f, &t.state, Range{Segment: r.Segment, Lo: end, Hi: r.Hi}, kind)
+				kind, err = findCorruption(f, Range{Segment: r.Segment, Lo: end, Hi: r.Hi}, kind)
 			}
 			return err
 		})
@@ -259,17 +238,31 @@ func (s *survey) readBatches(l *LogPlan, t *tail, r Range, below batch.Offset) (
 	return end, err
 }
 
-// scan advances a log past the intact batches in a range that continue it below an offset, and returns where they end.
-func scan(f disk.File, s *commit.LogState, r Range, below batch.Offset) (end int64, err error) {
+// scan advances t.state past the intact batches in a range that continue it below an offset, and returns where they end.
+func (t *tail) scan(f disk.File, r Range, below batch.Offset) (end int64, err error) {
+	s := &t.state
 	for end = r.Lo; end < r.Hi; {
 		b, err := segment.ReadBatch(f, end, r.Hi)
-		if err != nil || b == nil || !s.Accepts(b.BaseOffset()) || b.NextOffset() > below {
+		if err != nil || b == nil || !s.Accepts(b.BaseOffset()) || b.NextOffset() > below ||
+			b.BaseOffset()-r.Segment > segment.MaxRelative {
 			return end, err
 		}
-		end += int64(len(b))
+		end, t.gaps = end+int64(len(b)), t.gaps || b.BaseOffset() != s.End
 		advance(s, r.Segment, end, b)
 	}
 	return end, nil
+}
+
+// hasNonzero reports whether bytes [lo, hi) of a file are not all zero.
+func hasNonzero(f disk.File, lo, hi int64) (bool, error) {
+	buf := make([]byte, min(hi-lo, writeStep))
+	for pos := lo; pos < hi; pos += writeStep {
+		p := buf[:min(writeStep, hi-pos)]
+		if err := disk.ReadFull(f, p, pos); err != nil || slices.ContainsFunc(p, func(b byte) bool { return b != 0 }) {
+			return true, err
+		}
+	}
+	return false, nil
 }
 
 // classify tells what an interrupted write leaves at the end of a file from other invalid bytes.
@@ -287,21 +280,36 @@ func classify(f disk.File, pos, size int64, padded bool) (Rest, error) {
 	return Invalid, nil
 }
 
-// findCorruption returns Corrupt if a rest of the given kind holds further batches of the log, and otherwise that kind.
-func findCorruption(f disk.File, s *commit.LogState, r Range, kind Rest) (Rest, error) {
+// crcFrom is the first byte of a batch that its CRC covers.
+const crcFrom = 21
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// findCorruption returns Corrupt if a rest of the given kind holds a whole batch, and otherwise that kind. The first
+// batch is whole if its length fits, or if its CRC matches all the rest, whatever the fields before the CRC say.
+func findCorruption(f disk.File, r Range, kind Rest) (Rest, error) {
+	if r.Hi-r.Lo < batch.HeaderSize {
+		return kind, nil
+	}
 	buf := make([]byte, min(r.Hi-r.Lo, writeStep+batch.HeaderSize))
 	var claimed batch.Offset // where the first batch ends, according to its header
+	var want, crc uint32
 	for pos := r.Lo; pos+batch.HeaderSize <= r.Hi; pos += writeStep {
 		p := buf[:min(int64(len(buf)), r.Hi-pos)]
 		if err := disk.ReadFull(f, p, pos); err != nil {
 			return kind, err
 		}
 		if pos == r.Lo {
-			claimed = batch.Batch(p).NextOffset()
-			if _, err := batch.SizeOf(p); err == nil && kind == Invalid && batch.Batch(p).BaseOffset() == s.End {
+			claimed, want = batch.Batch(p).NextOffset(), batch.Batch(p).CRC()
+			if _, err := batch.SizeOf(p); err == nil && kind == Invalid {
 				return Corrupt, nil
 			}
 		}
+		summed := p[max(r.Lo+crcFrom-pos, 0):]
+		if pos+writeStep+batch.HeaderSize <= r.Hi { // the next step reads the overlap again
+			summed = summed[:len(summed)-batch.HeaderSize]
+		}
+		crc = crc32.Update(crc, castagnoli, summed)
 		for i := 1; i+batch.HeaderSize <= len(p); i++ {
 			// The records of a batch that is really cut off may contain anything, so only its successor counts.
 			base := batch.Batch(p[i:]).BaseOffset()
@@ -315,6 +323,9 @@ func findCorruption(f disk.File, s *commit.LogState, r Range, kind Rest) (Rest, 
 				return Corrupt, err
 			}
 		}
+	}
+	if crc == want {
+		return Corrupt, nil
 	}
 	return kind, nil
 }
