@@ -30,7 +30,7 @@ func memDir(t *testing.T) string {
 // diskOf returns the disk of a memDir. For any other directory it returns nil, which selects the real file system.
 func diskOf(dir string) disk.FS {
 	if mem, ok := memDisks.Load(dir); ok {
-		return mem.(*disk.Mem)
+		return mem.(disk.FS)
 	}
 	return nil
 }

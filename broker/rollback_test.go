@@ -135,6 +135,42 @@ func TestTornReplicaWaitsForTheOther(t *testing.T) {
 	c.verify()
 }
 
+// booted is an in-memory disk whose page cache belongs to one boot of its machine.
+type booted struct {
+	*disk.Mem
+	boot string
+}
+
+func (b booted) PageCacheID(string) string { return b.boot }
+
+// All brokers are killed, and the other replica stays down. Even for a topic that does not flush each write, the first
+// replica leads alone, unless its machine has rebooted.
+func TestKilledReplicaIsNotSuspect(t *testing.T) {
+	t.Parallel()
+	for _, boot := range []string{"same", "next"} {
+		t.Run(boot+" boot", func(t *testing.T) {
+			t.Parallel()
+			c := startOrders(t, []int32{1, 2}, "min.insync.replicas=1", "log.flush.interval.messages=10000")
+			c.brokers[0].stop()
+			mem := diskOf(c.dirs[0]).(*disk.Mem)
+			memDisks.Store(c.dirs[0], booted{mem, "same"})
+			c.start(0)
+			c.await(2)
+			c.write()
+			killed := mem.Crash(rand.New(rand.NewPCG(1, 1)), 1) // with all unsynced writes
+			c.replaceDisks(nil, c.snapshot(1), c.snapshot(2))
+			memDisks.Store(c.dirs[0], booted{killed, boot})
+			c.startSome(0, 2)
+			if boot == "next" {
+				c.logged("the replica on broker 1 may have lost records that brokers [2] have")
+				return
+			}
+			testenv.Eventually(t, "broker 1 leads", func() bool { return c.await(1).Leader == 1 })
+			c.verify()
+		})
+	}
+}
+
 // A replica returns from an old snapshot while the only other one is down, so it leads. The other keeps its records.
 func TestFollowerKeepsCommittedRecords(t *testing.T) {
 	t.Parallel()
