@@ -32,6 +32,7 @@ func (x *housekeeper) run() {
 			e.housekeeper.check(e.vol.SteadyTime(), e.vol.Elapsed())
 			e.housekeeper.recountCorruption()
 			e.housekeeper.watchMappings()
+			e.vol.KeepBallast()
 		}
 	}
 }

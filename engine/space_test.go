@@ -64,6 +64,30 @@ func TestFullDiskCanBeEmptied(t *testing.T) {
 	})
 }
 
+// Another program takes every free byte, again and again. Retention frees each log all the same.
+func TestRetentionOnADiskThatAnotherProgramHasFilled(t *testing.T) {
+	onSmallDisk(t, 8<<20, nil, func(e *Engine, free func() int64) {
+		var logs []*Log
+		for i := range 3 {
+			w := newWatcher()
+			l := mustLog(t, e, fmt.Sprint("t-", i), LogOptions{Observer: w, RetentionTime: time.Duration(2*i+1) * time.Hour})
+			appendAll(t, l, w, keyed("k", strings.Repeat("x", 30_000), time.Now().UnixMilli()))
+			logs = append(logs, l)
+		}
+		other, err := e.o.FS.Create("/other")
+		must(t, err)
+		var taken int64
+		for _, l := range logs {
+			taken += free()
+			must(t, other.Allocate(taken))
+			if time.Sleep(2 * time.Hour); l.SizeBytes() != 0 || free() < 30_000 {
+				t.Fatalf("after retention, %s has %d bytes, and %d are free", l.Name(), l.SizeBytes(), free())
+			}
+		}
+		must(t, other.Close())
+	})
+}
+
 // Compaction needs space only for what it keeps. If even that is lacking, it leaves nothing behind.
 func TestCompactionOnAFullDisk(t *testing.T) {
 	for keys, shrinks := range map[int]bool{3: true, 1 << 30: false} {

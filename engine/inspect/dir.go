@@ -145,7 +145,7 @@ func (r dirs) dataDir(dir string, entries []disk.Entry) error {
 			subdirs = append(subdirs, e.Name)
 			continue
 		}
-		if e.Name == socketName || e.Name == memberName || e.Name == remoteName || e.Name == logdir.RunningFile {
+		if slices.Contains([]string{socketName, memberName, remoteName, logdir.RunningFile, logdir.BallastFile}, e.Name) {
 			continue
 		}
 		if err := r.file(name); errors.Is(err, ErrUnknown) {

@@ -110,7 +110,7 @@ func (v *verifier) entries() error {
 		kind, err := logdir.Classify(v.d, v.dir, e)
 		switch {
 		case err != nil:
-		case slices.Contains([]string{lockName, socketName, memberName, remoteName, checkpointName, logdir.RunningFile}, e.Name):
+		case slices.Contains([]string{lockName, socketName, memberName, remoteName, checkpointName, logdir.RunningFile, logdir.BallastFile}, e.Name):
 		case !e.Dir && isLookalike(e.Name):
 			err = v.note(at(name, 0, 0), "not a file of the engine")
 		case !e.Dir:

@@ -5,6 +5,8 @@ package proof
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -16,7 +18,8 @@ import (
 )
 
 // TestReserveOnRealFileSystems fills ext4 and XFS through segments of the default size. Each log must stop at its part of
-// the reserve, although its segment is then larger than the free space, and retention must empty the disk.
+// the reserve, although its segment is then larger than the free space, and retention must empty the disk,
+// even after another program has taken the rest.
 func TestReserveOnRealFileSystems(t *testing.T) {
 	const reserve, room, tolerance = 8 << 20, 48 << 20, 1 << 20
 	for _, kind := range []string{"ext4", "xfs"} {
@@ -55,8 +58,27 @@ func TestReserveOnRealFileSystems(t *testing.T) {
 			records := fill("records-0", engine.LogOptions{}, reserve)
 			fill("offsets-0", engine.LogOptions{Reserve: true}, reserve/2)
 			fill("metadata-0", engine.LogOptions{Reserve: true, Metadata: true}, reserve/16)
+			takeTheRest(t, v.dir)
 			must(records.SetOptions(engine.LogOptions{RetentionTime: time.Millisecond}))
-			testenv.Eventually(t, "retention frees the disk", func() bool { return e.Stats().FreeBytes > room/2 })
+			// On ext4 the blocks that are reserved for root are refilled first, and do not count as free.
+			testenv.Eventually(t, "retention frees the disk", func() bool { return e.Stats().FreeBytes > room/4 })
 		})
+	}
+}
+
+// takeTheRest fills a file system until it has room for neither a block nor, on XFS, a file.
+func takeTheRest(t *testing.T, dir string) {
+	f, err := os.Create(filepath.Join(dir, "rest"))
+	for size := 1 << 20; size >= 1024 && (err == nil || disk.IsFull(err)); size /= 2 {
+		for err = nil; err == nil; {
+			if _, err = f.Write(make([]byte, size)); err == nil {
+				err = f.Sync()
+			}
+		}
+	}
+	if closed := f.Close(); !disk.IsFull(err) || closed != nil {
+		t.Fatal(err, closed)
+	}
+	for i := 0; i < 100 && os.WriteFile(filepath.Join(dir, fmt.Sprint("small-", i)), []byte{1}, 0o600) == nil; i++ {
 	}
 }

@@ -18,6 +18,7 @@ const (
 	CheckpointFile = "checkpoint"
 	WatermarkFile  = CheckpointFile + ".hwm"
 	RunningFile    = CheckpointFile + ".running"
+	BallastFile    = CheckpointFile + ".ballast"
 	CommitDir      = "commit"
 	SetAsideDir    = "set-aside" // logs that were replaced, which only an operator deletes
 	ScrubFile      = ".scrub"

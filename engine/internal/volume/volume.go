@@ -22,6 +22,7 @@ type Options struct {
 	FS      disk.FS
 	Dir     string           // the data directory
 	Reserve int64            // free bytes that Records may not use; 0 for none
+	Ballast string           // the path of the ballast file
 	Retry   time.Duration    // delay between retries during a shortage
 	Now     func() time.Time // the wall clock, without a monotonic reading
 	Logger  *slog.Logger
@@ -35,6 +36,7 @@ type Volume struct {
 	stop      chan struct{}
 	shortages shortages
 	claims    claims
+	ballast   ballast
 
 	mu        lock.Mutex
 	err       error // the first error
@@ -47,6 +49,7 @@ type Volume struct {
 func New(o Options) *Volume {
 	v := &Volume{o: o, times: times{now: o.Now, begun: time.Now()}, stop: make(chan struct{}), failed: make(chan struct{})}
 	v.shortages.begun = make(chan struct{}, 1)
+	v.ballast.token = make(chan struct{}, 1)
 	v.claims.changed.L = &v.claims.mu
 	v.started = v.SteadyTime() // the first reading, so that a jump right after startup is detected
 	return v
