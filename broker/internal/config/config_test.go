@@ -240,7 +240,6 @@ log.dir=/data
 		t.Errorf("without effect are %q, want %q; %v", withoutEffect, want, c.Warnings)
 	}
 	for set, want := range map[string]string{
-		"delete.topic.enable=false":  "topic deletion cannot be disabled",
 		"listeners=SASL_SSL://:9093": "has no certificate", "process.roles=controller": "both roles",
 		"authorizer.class.name=org.example.Authorizer": "an authorizer is built in",
 		"create.topic.policy.class.name=x":             "Java classes", "config.providers=file": "not resolved",

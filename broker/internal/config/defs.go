@@ -90,6 +90,8 @@ var brokerDefs = []Def{
 		Doc: "The maximum number of commit log files. More files absorb a longer burst before the segments must catch up, but take more disk space and lengthen crash recovery."},
 	{Name: "connections.max.idle.ms", Kind: Long, Default: "600000",
 		Doc: "Close a connection that has been idle, with no pending request, for this long. A negative value disables the timeout."},
+	{Name: "delete.topic.enable", Kind: Bool, Default: "true", Importance: High, Dynamic: true,
+		Doc: "Whether clients may delete topics. A deletion fails, also for super users, if this is false on the broker that receives it or on the controller. Unlike in Kafka, it can be changed without a restart."},
 	{Name: "disk.io", Kind: String, Default: "auto", Check: oneOf("auto", "uring", "sync", "buffered"), Own: true, Importance: Low,
 		Doc: "The disk I/O backend (the same as --io). auto: io_uring if the kernel allows it, otherwise sync. uring: io_uring, or fail at startup. sync: system calls from several threads. All three use direct I/O if the file system allows it. buffered: system calls through the page cache only. The startup log line names the backend in use."},
 	{Name: "large.batch.cache.bytes", Kind: Long, Default: "1073741824", Lo: 0, Hi: 1024 * gib, Own: true,

@@ -6,7 +6,7 @@ import (
 )
 
 // absentDefs are Kafka settings with values that request an unsupported feature. Those values are rejected: ignoring
-// them would let an operator believe that, for example, topics cannot be deleted or a policy is enforced.
+// them would let an operator believe that, for example, a policy is enforced.
 var absentDefs = []Def{
 	{Name: "alter.config.policy.class.name", Kind: Class, Nullable: true, Importance: Low,
 		Check: none(noClasses + "only ACLs restrict changes of settings"),
@@ -20,9 +20,6 @@ var absentDefs = []Def{
 	{Name: "create.topic.policy.class.name", Kind: Class, Nullable: true, Importance: Low,
 		Check: none(noClasses + "only ACLs restrict topic creation"),
 		Doc:   "The Java class that validates new topics. Not supported."},
-	{Name: "delete.topic.enable", Kind: Bool, Default: "true", Importance: High,
-		Check: only("true", "topic deletion cannot be disabled; remove the setting, and restrict deletion with ACLs"),
-		Doc:   "Whether topics can be deleted. Only true is accepted."},
 	{Name: "process.roles", Kind: List, Nullable: true, Importance: High, Check: checkRoles, NoEffect: embeddedController,
 		Doc: "The roles of a node: broker, controller, or both."},
 	{Name: "transaction.two.phase.commit.enable", Kind: Bool, Default: "false", Importance: Low,

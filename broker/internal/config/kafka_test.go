@@ -19,6 +19,7 @@ func TestDefsMatchKafka(t *testing.T) {
 			"ssl.keystore.certificate.chain", "ssl.keystore.key", "ssl.keystore.location",
 			"ssl.keystore.password", "ssl.keystore.type", "ssl.truststore.certificates", "ssl.truststore.location",
 			"ssl.truststore.password", "ssl.truststore.type",
+			"delete.topic.enable", // dynamic here, so that one deletion needs no restarts
 		},
 		"default": {
 			"log.dir", "node.id", // Kafka requires node.id, and defaults to /tmp

@@ -30,6 +30,7 @@ func (l *Lifecycle) Register(ctx context.Context) error {
 	for _, f := range meta.Features {
 		b.Features[f.Name] = meta.Range{Min: f.Min, Max: f.Max}
 	}
+	b.Features[meta.DeletionGuard] = meta.Range{Max: 1}
 	b.Features[meta.SchemaRegistry] = meta.Range{Max: 1}
 	b.Features[meta.LogElections] = meta.Range{Max: 1}
 	if l.o.Cordoned {

@@ -17,6 +17,9 @@ const LogElections = "streambus.log.elections"
 // a coordinator's probes.
 const ShareDelivery = "streambus.share.delivery"
 
+// DeletionGuard is the capability of a broker to apply delete.topic.enable.
+const DeletionGuard = "streambus.deletion.guard"
+
 // Lacking returns the registered brokers, running or not, whose release lacks a capability.
 func (i *Image) Lacking(capability string) []int32 {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(i.Registered)), func(id int32) bool {

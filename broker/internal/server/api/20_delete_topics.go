@@ -11,7 +11,16 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-var errNameOrID = errors.New("exactly one of topic name and topic ID must be set")
+var (
+	errNameOrID         = errors.New("exactly one of topic name and topic ID must be set")
+	errDeletionDisabled = errors.New("topic deletion is disabled; `streambus config set --all-brokers delete.topic.enable=true` enables it")
+)
+
+// refusesDeletion reports whether the request deletes topics and this broker's settings forbid that. The broker then
+// does not forward it, since the controller may have other settings, or a release that ignores this one.
+func refusesDeletion(r *request) bool {
+	return r.key == wire.KeyDeleteTopics && !r.s.Topics.Live().View().Bool(topics.DeleteEnable)
+}
 
 func deleteTopics(r *request) (listen.Pending, error) {
 	var req wire.DeleteTopicsRequest
@@ -21,6 +30,9 @@ func deleteTopics(r *request) (listen.Pending, error) {
 	requested := req.Topics
 	for _, name := range req.TopicNames {
 		requested = append(requested, wire.DeleteTopicsRequestTopic{Name: &name})
+	}
+	if refusesDeletion(r) {
+		return r.respond(deletionDisabled(r, requested)), nil
 	}
 	times := map[topicKey]int{}
 	for _, in := range requested {
@@ -57,6 +69,19 @@ func deleteTopics(r *request) (listen.Pending, error) {
 		resp.Topics = append(resp.Topics, out)
 	}
 	return r.respond(resp), nil
+}
+
+// deletionDisabled refuses all requested topics. As in Kafka this precedes authorization, and it reveals nothing.
+func deletionDisabled(r *request, requested []wire.DeleteTopicsRequestTopic) *wire.DeleteTopicsResponse {
+	code := wire.CodeTopicDeletionDisabled
+	if r.version < 3 { // these clients do not know that code
+		code = wire.CodeInvalidRequest
+	}
+	resp, why := new(wire.DeleteTopicsResponse), message(errDeletionDisabled)
+	for _, in := range distinct(requested, toDelete) {
+		resp.Topics = append(resp.Topics, wire.DeleteTopicsResponseTopic{Name: in.Name, TopicID: in.TopicID, ErrorCode: code, ErrorMessage: why})
+	}
+	return resp
 }
 
 // authorizeDelete authorizes deleting the requested topic t, which may be nil. A client with Describe permission may

@@ -149,7 +149,7 @@ func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (
 	var p listen.Pending
 	if c.selectProxyTarget(r); c.proxyTo != nil {
 		p, err = proxy(r, *c.proxyTo)
-	} else if mustForward(r, row.forwarding.route) {
+	} else if mustForward(r, row.forwarding.route) && !refusesDeletion(r) {
 		p, err = forward(r, nil)
 	} else {
 		p, err = handleLocally(r, row)
