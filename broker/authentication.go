@@ -87,7 +87,8 @@ func (l *authentication) tokens(ctx context.Context, listener config.Listener) (
 		Keys: keys, Issuer: get("sasl.oauthbearer.expected.issuer").Raw, Audiences: get("sasl.oauthbearer.expected.audience").Items,
 		AnyIssuer: get("sasl.oauthbearer.allow.unverified.issuer").On, AnyAudience: get("sasl.oauthbearer.allow.unverified.audience").On,
 		Subject: get("sasl.oauthbearer.sub.claim.name").Raw, Prefix: get("sasl.oauthbearer.principal.prefix").Raw,
-		Skew: time.Duration(get("sasl.oauthbearer.clock.skew.seconds").Num) * time.Second, Now: l.now,
+		Groups: get(config.GroupsClaim).Raw,
+		Skew:   time.Duration(get("sasl.oauthbearer.clock.skew.seconds").Num) * time.Second, Now: l.now,
 	}, nil
 }
 

@@ -294,7 +294,7 @@ func (b *Broker) serve(ctx context.Context) error {
 		Tier: b.tiering.reader(), Bucket: b.backups.api(),
 		Txns: api.Txns{Local: b.coordinators.txns, Any: b.coordinators.anyTxnCoordinator(),
 			Markers: b.coordinators.markers, OffsetsOf: b.coordinators.offsetsOf},
-		Security: api.Security{SASL: logins, Authorizer: b.authorizer,
+		Security: api.Security{SASL: logins, Authorizer: b.authorizer, Groups: b.o.Config.UsesGroups(),
 			ForwardedAuthorizer: b.membership.authorizer(b.topics.Store()), Audit: b.audit},
 		Disk:   api.Disk{Dir: c.DataDir(), Usage: b.health.usage, Err: b.engine.Err, MaxReplicas: b.maxReplicas},
 		Quotas: b.quotas, Quorum: b.quorum, Levels: b.coordinators.levels,

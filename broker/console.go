@@ -31,7 +31,7 @@ func (b *Broker) console(handlers *api.Server) http.Handler {
 				return acl.AllowAll
 			}
 			id := identityOf(ctx)
-			return b.authorizer.Set().View(id.Principal, id.Host)
+			return b.authorizer.Set().View(id.Principal, id.Host, id.Groups...)
 		},
 		ReadOnly: b.o.Config.Bool("console.read.only"), Passwords: b.o.Config.WebAuth().Password != "", Logger: b.o.Logger,
 	})

@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -23,6 +24,19 @@ import (
 
 // issuer signs tokens, and returns the settings of a broker that accepts them.
 func issuer(t *testing.T) (settings []string, token func(audience string, life time.Duration) string) {
+	t.Helper()
+	settings, sign := signer(t)
+	return settings, func(audience string, life time.Duration) string {
+		claims := map[string]any{"aud": audience, "exp": time.Now().Add(life).Unix()}
+		if audience == "" {
+			claims["aud"] = nil
+		}
+		return sign(claims)
+	}
+}
+
+// signer is like issuer. Its tokens are valid ones for alice, except that claims replace theirs, or remove them if nil.
+func signer(t *testing.T) (settings []string, sign func(claims map[string]any) string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -45,12 +59,11 @@ func issuer(t *testing.T) (settings []string, token func(audience string, life t
 	settings = []string{"sasl.enabled.mechanisms=OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url=file://" + file,
 		"sasl.oauthbearer.expected.issuer=https://id",
 		"sasl.oauthbearer.expected.audience=streambus", "sasl.oauthbearer.clock.skew.seconds=0"}
-	return settings, func(audience string, life time.Duration) string {
-		now := time.Now()
-		all := map[string]any{"iss": "https://id", "aud": audience, "sub": "alice", "iat": now.Unix() - 60, "exp": now.Add(life).Unix()}
-		if audience == "" {
-			delete(all, "aud")
-		}
+	return settings, func(own map[string]any) string {
+		now := time.Now().Unix()
+		all := map[string]any{"iss": "https://id", "aud": "streambus", "sub": "alice", "iat": now - 60, "exp": now + 3600}
+		maps.Copy(all, own)
+		maps.DeleteFunc(all, func(_ string, value any) bool { return value == nil })
 		claims, err := json.Marshal(all)
 		if err != nil {
 			t.Fatal(err)

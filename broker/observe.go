@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"errors"
-	"net/netip"
 
 	"github.com/streambus/streambus/broker/internal/cluster/peer"
 	"github.com/streambus/streambus/broker/internal/console/observe"
@@ -21,8 +20,8 @@ func (b *Broker) newConsole() *api.Console {
 		return nil
 	}
 	console := api.NewConsole()
-	console.Decoder = func(ctx context.Context, who audit.Actor, host netip.Addr, acls *acl.Set) api.Decoder {
-		return b.schemas.As(registry.User{Actor: who, Host: host, ACLs: acls, Request: "search"}).Decoder(ctx)
+	console.Decoder = func(ctx context.Context, who audit.Actor, id *api.Identity, acls *acl.Set) api.Decoder {
+		return b.schemas.As(registry.User{Actor: who, Groups: id.Groups, Host: id.Host, ACLs: acls, Request: "search"}).Decoder(ctx)
 	}
 	b.audit.OnDenied(console.Denied)
 	return console

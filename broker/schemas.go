@@ -37,7 +37,7 @@ func (o *membership) serveSchemas(ctx context.Context, call int8, body []byte) (
 // schemasFor returns the schema registry with the permissions of a client of the web listener.
 func (b *Broker) schemasFor(r *http.Request) *registry.Session {
 	id := identityOf(r.Context())
-	u := registry.User{Host: id.Host, Request: r.Method + " " + r.URL.Path[:min(len(r.URL.Path), 256)],
+	u := registry.User{Groups: id.Groups, Host: id.Host, Request: r.Method + " " + r.URL.Path[:min(len(r.URL.Path), 256)],
 		Actor: audit.Actor{Principal: id.Principal, Mechanism: id.Mechanism, Address: id.Host.String(), Listener: id.Listener,
 			Client: r.UserAgent()}}
 	if b.authorizer != nil {

@@ -86,11 +86,12 @@ func webCredentials(auth config.WebAuth, handlers *api.Server, x *certificate) h
 	c := httpd.Credentials{Anonymous: auth.Anonymous}
 	if auth.Password != "" {
 		c.Password = func(r *http.Request, host netip.Addr, user, password string) (string, error) {
-			return handlers.AuthenticateHTTP(r.Context(), auth.Password, authn.Plain, "\x00"+user+"\x00"+password, host, r.UserAgent())
+			principal, _, err := handlers.AuthenticateHTTP(r.Context(), auth.Password, authn.Plain, "\x00"+user+"\x00"+password, host, r.UserAgent())
+			return principal, err
 		}
 	}
 	if auth.Token != "" {
-		c.Token = func(r *http.Request, host netip.Addr, token string) (string, error) {
+		c.Token = func(r *http.Request, host netip.Addr, token string) (string, []string, error) {
 			return handlers.AuthenticateHTTP(r.Context(), auth.Token, authn.OAuthBearer, "n,,\x01auth=Bearer "+token+"\x01\x01", host, r.UserAgent())
 		}
 	}
@@ -109,5 +110,5 @@ func webCredentials(auth config.WebAuth, handlers *api.Server, x *certificate) h
 // identityOf returns the client of a request on the web listener, given the request's context.
 func identityOf(ctx context.Context) *api.Identity {
 	c := httpd.CallerOf(ctx)
-	return &api.Identity{Principal: c.Principal, Mechanism: c.Mechanism, Host: c.Host, Listener: api.WebListener}
+	return &api.Identity{Principal: c.Principal, Groups: c.Groups, Mechanism: c.Mechanism, Host: c.Host, Listener: api.WebListener}
 }

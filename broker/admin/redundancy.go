@@ -27,15 +27,20 @@ type weaknesses struct {
 func defaultFactor(ctx context.Context, informant kmsg.Requestor, controller int32) int {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeClusterAuthorizedOperations = true
-	resp, err := req.RequestWith(ctx, informant)
-	if err != nil || resp.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribeConfigs) == 0 {
+	if !mayDescribeConfigs(ctx, informant) {
 		return 0
 	}
 	values, _ := brokerValues(ctx, informant, controller, defaultFactorKey)
 	n, _ := strconv.Atoi(deref(values[defaultFactorKey].Value, ""))
 	return max(n, 1)
+}
+
+// mayDescribeConfigs reports whether the client may describe the brokers' settings. Trying it would log a denial.
+func mayDescribeConfigs(ctx context.Context, informant kmsg.Requestor) bool {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeClusterAuthorizedOperations = true
+	resp, err := req.RequestWith(ctx, informant)
+	return err == nil && resp.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribeConfigs) != 0
 }
 
 // findWeaknesses examines the replicas that partitions will have after the reassignments in progress.

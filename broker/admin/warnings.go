@@ -24,6 +24,7 @@ type findings struct {
 
 	probeResult
 	weaknesses weaknesses
+	groups     groupSupport
 
 	fenced []string // IDs of fenced brokers
 	empty  nameList // brokers without replicas
@@ -134,6 +135,7 @@ func (f findings) warnings(o *Overview) []string {
 	warn(len(f.fenced) > 1, "Brokers %s are down. Restart them, or check their logs if they are running. For each that is permanently lost, start a replacement with its configuration and an empty data directory; or add other brokers, and run `streambus cluster drain ID...` and then `streambus cluster unregister ID...`.",
 		strings.Join(f.fenced, ", "))
 	out = append(append(out, quorumWarnings(o.Brokers)...), lagging...)
+	warn(f.groups.warning() != "", "%s", f.groups.warning())
 	warn(len(f.empty) > 0, "%s no partitions. `streambus cluster balance` gives each broker its share.", f.empty.have("broker"))
 	out = append(out, f.weaknesses.warnings(o.Brokers, f.full)...)
 	votes := 0

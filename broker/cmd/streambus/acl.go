@@ -142,12 +142,22 @@ func (u *aclFlags) wildcardWarnings() (all []string) {
 }
 
 // warnUnmatchable prints a warning for each ACL that no request can match.
-func warnUnmatchable(c *cobra.Command, all []admin.ACL) {
+func warnUnmatchable(ctx context.Context, c *cobra.Command, client *admin.Client, all []admin.ACL) {
+	if slices.ContainsFunc(all, func(a admin.ACL) bool { return strings.HasPrefix(a.Principal, acl.GroupPrefix) }) {
+		warnOfGroups(ctx, c, client)
+	}
 	for _, a := range all {
 		rule, err := acl.Parse(a.Resource, a.Pattern, a.Name, a.Principal, a.Host, a.Operation, a.Permission)
-		if why := rule.Unmatchable(); err == nil && why != "" {
+		if why := rule.Unmatchable(true); err == nil && why != "" {
 			fmt.Fprintf(c.ErrOrStderr(), "warning: ACL %q matches no request: %s\n", rule, why)
 		}
+	}
+}
+
+// warnOfGroups prints a warning if the cluster ignores the ACLs of groups. A failure to find out is not worth an error.
+func warnOfGroups(ctx context.Context, c *cobra.Command, a *admin.Client) {
+	if warning, _ := a.GroupACLsWarning(ctx); warning != "" {
+		fmt.Fprintln(c.ErrOrStderr(), "warning:", warning)
 	}
 }
 
@@ -159,8 +169,8 @@ func (u *aclFlags) unknownUserWarnings(ctx context.Context, a *admin.Client) (al
 		return nil
 	}
 	for _, p := range u.allow {
-		name := strings.TrimPrefix(aclclient.Principal(p), "User:")
-		if name != "*" && name != "ANONYMOUS" && !strings.Contains(name, "=") && !slices.ContainsFunc(known,
+		name, isUser := strings.CutPrefix(aclclient.Principal(p), "User:")
+		if isUser && name != "*" && name != "ANONYMOUS" && !strings.Contains(name, "=") && !slices.ContainsFunc(known,
 			func(k admin.User) bool { return k.User == name }) {
 			all = append(all, fmt.Sprintf("user %s has no SCRAM credential; create one with `streambus user create %s`", name, name))
 		}
@@ -180,7 +190,7 @@ func aclList(r *remote) *cobra.Command {
 			return nil, err
 		}
 		all, err := unionACLs(filters, func(f admin.ACL) ([]admin.ACL, error) { return a.ACLs(ctx, f) })
-		warnUnmatchable(c, all)
+		warnUnmatchable(ctx, c, a, all)
 		return all, err
 	})
 	u.flags(c)
@@ -211,6 +221,7 @@ func aclCreate(r *remote) *cobra.Command {
 		Use: "create", Short: "Create an ACL for each given principal, operation and resource", Args: cobra.NoArgs,
 		Example: `  streambus acl create --allow alice --topic orders --produce
   streambus acl create --allow bob --topic orders --group billing --consume
+  streambus acl create --allow Group:payments --topic payments. --prefixed --produce
   streambus acl create --deny mallory --operation all --topic '*'
   streambus acl create --allow etl --operation write --topic etl- --prefixed`,
 	}
@@ -223,7 +234,7 @@ func aclCreate(r *remote) *cobra.Command {
 			fmt.Fprintln(c.ErrOrStderr(), "warning:", warning)
 		}
 		created, err := a.CreateACLs(ctx, all)
-		warnUnmatchable(c, created)
+		warnUnmatchable(ctx, c, a, created)
 		return created, err
 	})
 	u.flags(c)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
@@ -21,19 +23,26 @@ type decision struct {
 
 func aclWhy(r *remote) *cobra.Command {
 	u := &aclFlags{}
+	var memberOf []string
 	c := &cobra.Command{
 		Use:   "why USER OPERATION [TOPIC]",
 		Short: "Show whether a user is authorized for an operation, and which ACL decides", Args: cobra.RangeArgs(2, 3),
 		Long: `Show whether a user is authorized for an operation on a topic, a group, a transactional ID or the cluster, and which ACL
-decides. The user * lists every principal named in an ACL or in super.users, and all others as User:*.`,
+decides. The user * lists every principal named in an ACL or in super.users, and all others as User:*.
+
+Only a user's token knows its groups, so name them with --member-of.`,
 		Example: `  streambus acl why alice write orders
+  streambus acl why alice write orders --member-of payments --member-of staff
   streambus acl why '*' read --group billing`,
 	}
 	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
 		if len(args) == 3 {
 			u.topic = args[2]
 		}
-		all, remedy, err := u.decide(ctx, a, aclclient.Principal(args[0]), args[1])
+		all, remedy, err := u.decide(ctx, a, aclclient.Principal(args[0]), aclclient.Groups(memberOf), args[1])
+		if err == nil && (len(memberOf) > 0 || slices.ContainsFunc(all, func(d decision) bool { return strings.HasPrefix(d.Principal, acl.GroupPrefix) })) {
+			warnOfGroups(ctx, c, a)
+		}
 		if err == nil && len(all) == 1 && !r.format.json {
 			fmt.Fprintln(c.OutOrStdout(), all[0].Why)
 			if remedy != "" {
@@ -47,6 +56,7 @@ decides. The user * lists every principal named in an ACL or in super.users, and
 	})
 	f := c.Flags()
 	f.StringVar(&u.host, "host", "", "client IP `ADDRESS`; without it, ACLs for specific addresses and CIDR ranges are ignored")
+	f.StringArrayVar(&memberOf, "member-of", nil, "a `GROUP` in the user's token; repeatable")
 	f.StringVar(&u.group, "group", "", "check the group `NAME` instead of a topic")
 	f.StringVar(&u.transactionalID, "transactional-id", "", "check the transactional `ID` instead of a topic")
 	f.BoolVar(&u.cluster, "cluster", false, "check the cluster instead of a topic")
@@ -55,7 +65,8 @@ decides. The user * lists every principal named in an ACL or in super.users, and
 
 // decide fetches the cluster's ACLs and evaluates them as the broker does. remedy is the command that would allow the
 // last denied principal; it is empty if none is denied or no new ACL would help.
-func (u *aclFlags) decide(ctx context.Context, a *admin.Client, user, operation string) (all []decision, remedy string, err error) {
+func (u *aclFlags) decide(ctx context.Context, a *admin.Client, user string, groups []string,
+	operation string) (all []decision, remedy string, err error) {
 	op, ok := acl.ParseOp(operation)
 	if !ok {
 		return nil, "", fmt.Errorf("%w: unknown operation %q; use read, write, create, delete, alter, describe, …", errUsage, operation)
@@ -90,7 +101,7 @@ func (u *aclFlags) decide(ctx context.Context, a *admin.Client, user, operation 
 	}
 	all = make([]decision, len(known))
 	for i, p := range known {
-		v := set.Explain(p, host, op, on[0], name)
+		v := set.Explain(p, host, op, on[0], name, groups...)
 		all[i] = decision{p, v.Allowed, v.String()}
 		if !v.Allowed && v.Rule == nil {
 			remedy = audit.GrantHint(p, audit.Action{Op: op, Type: on[0], Name: name}, v)

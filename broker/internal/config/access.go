@@ -16,7 +16,7 @@ var accessDefs = []Def{
 		Doc: "Enables the built-in authorizer if set to " + authorizers[0] +
 			". ACLs are enforced without this setting as soon as one listener authenticates clients, by SASL or mTLS. Set it to enforce them on a broker that has only unauthenticated clients, which are User:ANONYMOUS."},
 	{Name: "super.users", Kind: String, Importance: Medium, Check: checkSuperUsers,
-		Doc: "Principals that bypass all ACLs, separated by semicolons: User:alice;User:CN=bob,O=Example. In YAML it may be a list."},
+		Doc: "Principals that bypass all ACLs, separated by semicolons: User:alice;User:CN=bob,O=Example;Group:admins. In YAML it may be a list."},
 }
 
 // authorizers are the current and former class names of Kafka's authorizer. All have the same semantics.

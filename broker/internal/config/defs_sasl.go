@@ -41,6 +41,8 @@ var saslDefs = []Def{
 		Doc: "The accepted audiences; a token must have one of them. OAUTHBEARER requires it, unless sasl.oauthbearer.allow.unverified.audience is set."},
 	{Name: "sasl.oauthbearer.expected.issuer", Kind: String, Nullable: true, Importance: High, PerListener: true,
 		Doc: "The issuer that a token must have. OAUTHBEARER requires it, unless sasl.oauthbearer.allow.unverified.issuer is set."},
+	{Name: GroupsClaim, Kind: String, Own: true, Importance: Low, PerListener: true,
+		Doc: "The token claim that lists the user's groups, such as groups or realm_access.roles. ACLs and super.users then accept Group:NAME. If it is empty, users have no groups."},
 	{Name: "sasl.oauthbearer.jwks.ca.file", Kind: String, Nullable: true, Own: true, Importance: Low, PerListener: true,
 		Doc: "A PEM file with the CA certificates that verify the HTTPS server of sasl.oauthbearer.jwks.endpoint.url, in place of the system's. It is read at startup."},
 	{Name: "sasl.oauthbearer.jwks.endpoint.refresh.ms", Kind: Long, Default: "3600000", Lo: 1000, Hi: maxInt32,
@@ -111,6 +113,14 @@ func (l *loader) checkSASL() {
 // UsesOAuth reports whether a listener accepts OAUTHBEARER.
 func (c *Config) UsesOAuth(l Listener) bool { return c.accepts(l, oauthBearer) }
 
+// GroupsClaim is the setting that gives users the groups in their tokens.
+const GroupsClaim = "sasl.oauthbearer.groups.claim.name"
+
+// UsesGroups reports whether the clients of any listener can have groups.
+func (c *Config) UsesGroups() bool {
+	return slices.ContainsFunc(c.listeners, func(l Listener) bool { return c.UsesOAuth(l) && c.OAuth(l, GroupsClaim).Raw != "" })
+}
+
 func (c *Config) accepts(l Listener, mechanism string) bool {
 	return l.Protocol.SASL() && slices.Contains(c.For(l.Name, "sasl.enabled.mechanisms").Items, mechanism)
 }
@@ -143,7 +153,8 @@ func (l *loader) oauth(x Listener) {
 			warn("listener %s accepts OAuth tokens with any %s or none (%s)", x.Name, claim, optOut)
 		}
 	}
-	if c.OAuth(x, oauthPrefix+"principal.prefix").Raw == "" && len(c.SuperUsers()) > 0 {
+	isUser := func(principal string) bool { return strings.HasPrefix(principal, "User:") }
+	if c.OAuth(x, oauthPrefix+"principal.prefix").Raw == "" && slices.ContainsFunc(c.SuperUsers(), isUser) {
 		warn("super.users (%s) is set, and OAUTHBEARER uses a token's subject as the user name: if users can choose their subject, set sasl.oauthbearer.principal.prefix",
 			c.Value("super.users").Source)
 	}

@@ -83,8 +83,11 @@ func (l *loader) inapplicable() {
 		}
 	}
 	for _, principal := range c.SuperUsers() {
-		if !strings.HasPrefix(principal, "User:") || principal == "User:*" {
-			warn(principal+" in super.users", c.Value("super.users"), "each entry must be one principal of the form User:NAME")
+		switch kind, name, _ := strings.Cut(principal, ":"); {
+		case kind != "User" && kind != "Group" || name == "*":
+			warn(principal+" in super.users", c.Value("super.users"), "each entry must be one principal of the form User:NAME or Group:NAME")
+		case kind == "Group" && !c.UsesGroups():
+			warn(principal+" in super.users", c.Value("super.users"), "no listener that accepts OAUTHBEARER sets %s", GroupsClaim)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 // User is an authenticated client.
 type User struct {
 	audit.Actor
+	Groups  []string
 	Host    netip.Addr
 	ACLs    *acl.Set // nil if authorization is off
 	Request string   // names the request in the audit log
@@ -27,7 +28,7 @@ type Session struct {
 func (r *Registry) As(u User) *Session {
 	s := &Session{r: r, user: u, acls: acl.AllowAll}
 	if u.ACLs != nil {
-		s.acls = u.ACLs.View(u.Principal, u.Host)
+		s.acls = u.ACLs.View(u.Principal, u.Host, u.Groups...)
 	}
 	return s
 }
@@ -59,7 +60,9 @@ func (s *Session) authorizeCluster(op acl.Op) error {
 
 func (s *Session) decide(a audit.Action) bool {
 	allowed, log := s.acls.Allows(a.Op, a.Type, a.Name), s.r.o.Audit
-	explain := func() acl.Decision { return s.user.ACLs.Explain(s.user.Principal, s.user.Host, a.Op, a.Type, a.Name) }
+	explain := func() acl.Decision {
+		return s.user.ACLs.Explain(s.user.Principal, s.user.Host, a.Op, a.Type, a.Name, s.user.Groups...)
+	}
 	if !allowed {
 		log.Denied(s.user.Actor, s.user.Request, a, explain)
 	} else if s.user.ACLs != nil && log.WantsAllowed() {

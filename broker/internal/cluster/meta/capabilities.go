@@ -20,6 +20,9 @@ const ShareDelivery = "streambus.share.delivery"
 // DeletionGuard is the capability of a broker to apply delete.topic.enable.
 const DeletionGuard = "streambus.deletion.guard"
 
+// GroupACLs is the capability of a broker to apply the ACLs of a client's groups, also to a forwarded request.
+const GroupACLs = "streambus.group.acls"
+
 // Lacking returns the registered brokers, running or not, whose release lacks a capability.
 func (i *Image) Lacking(capability string) []int32 {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(i.Registered)), func(id int32) bool {

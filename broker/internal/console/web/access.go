@@ -107,8 +107,14 @@ func checkPage(r *request) (any, error) {
 	if len(principals) > pageRows {
 		r.warn(invalid("Only the first %d of %d principals are shown. The command lists all.", pageRows, len(principals)))
 	}
+	groups := aclclient.Groups(strings.Split(r.Param("groups"), ";")) // LDAP names contain commas
+	if len(groups) > 0 {
+		if warning, _ := r.admin.GroupACLsWarning(r.ctx); warning != "" { // the answers are worth showing without it
+			r.warn(invalid("%s", warning))
+		}
+	}
 	for _, p := range principals[:min(len(principals), pageRows)] {
-		page.Answers = append(page.Answers, answer{p, set.Explain(p, host, asked.Op, asked.Type, name)})
+		page.Answers = append(page.Answers, answer{p, set.Explain(p, host, asked.Op, asked.Type, name, groups...)})
 	}
 	command := streambus("acl why", r.Param("user"), r.Param("operation"))
 	if resource == "topic" {
@@ -116,7 +122,7 @@ func checkPage(r *request) (any, error) {
 	} else {
 		command.resource(resource, name)
 	}
-	page.Command = command.flag("--host", r.Param("host")).String()
+	page.Command = command.flag("--member-of", groups...).flag("--host", r.Param("host")).String()
 	return page, nil
 }
 

@@ -137,6 +137,46 @@ func TestDecisions(t *testing.T) {
 	})
 }
 
+// R5: a client gets the decisions of a user who has all rules of its groups. With IgnoreGroups it gets only its own.
+func TestGroups(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		rules := rapid.SliceOfN(rapid.Custom(randomRule), 0, 12).Draw(t, "rules")
+		groups := rapid.SliceOfN(rapid.SampledFrom([]string{"a", "g", "h", "none", "*", "", "root"}), 0, 3).Draw(t, "groups")
+		o := Options{Super: []string{"Group:root"}, AllowIfNoACL: rapid.Bool().Draw(t, "allow if no ACL"),
+			IgnoreGroups: rapid.IntRange(0, 3).Draw(t, "ignore") == 3}
+		member := func(group string) bool { return !o.IgnoreGroups && group != "*" && slices.Contains(groups, group) }
+		m := model{allowIfNoACL: o.AllowIfNoACL}
+		if member("root") {
+			m.super = []string{"User:a"}
+		}
+		for i := range rules {
+			r := rules[i]
+			if group := rapid.SampledFrom([]string{"", "a", "g", "h", "*"}).Draw(t, "group"); group != "" {
+				if rules[i].Principal, r.Principal = GroupPrefix+group, "User:other"; member(group) {
+					r.Principal = "User:a"
+				}
+			}
+			m.rules = append(m.rules, r)
+		}
+		s, host := New(slices.Values(rules), o), rapid.SampledFrom(from).Draw(t, "host")
+		v := s.View("User:a", host, groups...)
+		s.View("User:a", host, "h", "g", "a") // must not change v
+		for _, kind := range kinds {
+			if got, want := v.AllowsAny(kind, Write), m.any("User:a", host, Write, kind); got != want {
+				t.Fatalf("write on any %v: %t, want %t", kind, got, want)
+			}
+			for _, op := range some {
+				for _, name := range []string{"x", "xy", "xyzz", "y", "none"} {
+					want, why := m.may("User:a", host, op, kind, name), s.Explain("User:a", host, op, kind, name, groups...)
+					if got := v.Allows(op, kind, name); got != want || why.Allowed != want || (why.SuperGroup != "") != member("root") {
+						t.Fatalf("%v on %v %s: %t (%v), want %t", op, kind, name, got, why, want)
+					}
+				}
+			}
+		}
+	})
+}
+
 func TestFilter(t *testing.T) {
 	text := func(s string) *string { return &s }
 	rule := Rule{Topic, Literal, "orders", "User:a", "*", Read, Allow}

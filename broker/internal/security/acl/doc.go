@@ -8,7 +8,7 @@
 //	host.go     IP addresses and CIDR ranges in rules
 //	index.go    Index: all rules, by principal, host and resource; immutable
 //	set.go      Set: an Index with options, and its cached Views
-//	view.go     View: the permissions of one principal from one address
+//	view.go     View: the permissions of one principal, with its groups, from one address
 //	explain.go  Decision: the rule behind an outcome, for people
 //
 //	set := acl.New(rules, acl.Options{})
@@ -22,4 +22,5 @@
 //	R3  Allowing Read, Write, Delete or Alter implies Describe, and allowing AlterConfigs implies DescribeConfigs. Denying
 //	    an operation implies nothing.
 //	R4  Sets and Views are immutable, so there is no cache to invalidate: a change replaces the Set.
+//	R5  The rules of a client's groups count as its own, and a member of a group of super users is a super user.
 package acl

@@ -7,14 +7,17 @@ import (
 
 // Decision is an authorization outcome and its reason.
 type Decision struct {
-	Allowed bool
-	Super   bool  // the principal is a super user
-	NoACL   bool  // the resource has no rule, and AllowIfNoACL is set
-	Rule    *Rule // the deciding rule, if any
+	Allowed    bool
+	Super      bool   // the principal is a super user
+	SuperGroup string // the principal of the group that makes it one, if any
+	NoACL      bool   // the resource has no rule, and AllowIfNoACL is set
+	Rule       *Rule  // the deciding rule, if any
 }
 
 func (v Decision) String() string {
 	switch {
+	case v.SuperGroup != "":
+		return "allowed: the principal is a member of " + v.SuperGroup + ", which is in super.users"
 	case v.Super:
 		return "allowed: the principal is a super user"
 	case v.NoACL:
@@ -28,16 +31,21 @@ func (v Decision) String() string {
 }
 
 // Explain returns the same outcome as a View, with the deciding rule. Of several, it picks the first by Compare.
-func (s *Set) Explain(principal string, host netip.Addr, o Op, t Type, name string) Decision {
-	switch {
-	case s.super[principal]:
+func (s *Set) Explain(principal string, host netip.Addr, o Op, t Type, name string, groups ...string) Decision {
+	if s.super[principal] {
 		return Decision{Allowed: true, Super: true}
-	case s.withACL != nil && !s.withACL.covers(t, name):
+	}
+	for group := range s.principalsOf(groups) {
+		if s.super[group] {
+			return Decision{Allowed: true, Super: true, SuperGroup: group}
+		}
+	}
+	if s.withACL != nil && !s.withACL.covers(t, name) {
 		return Decision{Allowed: true, NoACL: true}
 	}
 	var v Decision
 	network := s.index.networks.narrowest(host)
-	for r := range s.rulesFor(principal) {
+	for r := range s.rulesFor(principal, groups) {
 		if r.Type != t || !r.covers(name) || !r.applies(network) {
 			continue
 		}

@@ -29,8 +29,8 @@ func TestCIDRHosts(t *testing.T) {
 		"fe80::%2/10":         "fe80::1%eth0",
 	} {
 		deny := Rule{Topic, Literal, "t", AllUsers, host, Write, Deny}
-		if err := deny.Check(); err != nil || deny.Unmatchable() != "" {
-			t.Errorf("%s: %v, %q", host, err, deny.Unmatchable())
+		if err := deny.Check(); err != nil || deny.Unmatchable(true) != "" {
+			t.Errorf("%s: %v, %q", host, err, deny.Unmatchable(true))
 		}
 		s := New(slices.Values([]Rule{deny, {Topic, Literal, "t", AllUsers, Wildcard, All, Allow}}), Options{})
 		denied := slices.DeleteFunc(slices.Clone(clients), func(client string) bool {
@@ -58,14 +58,16 @@ func TestUnmatchable(t *testing.T) {
 		{Group, Literal, "g", "User:a", "*", Write, Deny}:                     "operation write on a group",
 		{Topic, Literal, "t", "User:a", "db.example", Read, Deny}:             "host names are not resolved",
 		{Topic, Literal, "t", "User:a", "10.0.0.0/33", Read, Deny}:            "or a CIDR range", // stored by an older release
-		{Topic, Literal, "t", "Group:admins", "*", Read, Deny}:                "User:NAME",
+		{Topic, Literal, "t", "Role:admins", "*", Read, Deny}:                 "User:NAME",
+		{Topic, Literal, "t", "Group:*", "*", Read, Deny}:                     "no wildcard",
+		{Topic, Literal, "t", "Group:admins", "*", Read, Deny}:                "",
 		{Topic, Literal, "t", "user:a", "*", Read, Deny}:                      "User:NAME",
 		{Topic, Literal, "pay*", "User:a", "*", Read, Deny}:                   "not globs",
 		{Topic, Prefixed, "*", "User:a", "*", Read, Deny}:                     "not globs",
 		{User, Literal, "User:b", "User:a", "*", CreateTokens, Allow}:         "delegation tokens",
 		{TransactionalID, Literal, "x", "User:a", "*", TwoPhaseCommit, Allow}: "two-phase commit",
 	} {
-		if got := rule.Unmatchable(); (got == "") != (want == "") || !strings.Contains(got, want) {
+		if got := rule.Unmatchable(true); (got == "") != (want == "") || !strings.Contains(got, want) {
 			t.Errorf("%v: %q, want %q", rule, got, want)
 		}
 	}

@@ -146,12 +146,15 @@ const maxText = 1<<15 - 1
 // AllUsers is the wildcard principal.
 const AllUsers = "User:*"
 
+// GroupPrefix starts the principal of a group of users, as in Group:payments. It is unrelated to the resource type Group.
+const GroupPrefix = "Group:"
+
 // Rule is an ACL binding: it allows or denies one principal one operation on a resource pattern.
 type Rule struct {
 	Type       Type
 	Pattern    Pattern
 	Name       string
-	Principal  string // TYPE:NAME, as in User:alice, or AllUsers
+	Principal  string // TYPE:NAME, as in User:alice or Group:payments, or AllUsers
 	Host       string // an IP address, a CIDR range, or Wildcard
 	Op         Op
 	Permission Permission

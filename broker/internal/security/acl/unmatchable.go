@@ -6,13 +6,18 @@ import (
 )
 
 // Unmatchable explains why no request can ever match a rule, or returns "". Kafka stores such rules, so tools and
-// migrations create them and Check accepts them. Callers warn instead.
-func (r Rule) Unmatchable() string {
+// migrations create them and Check accepts them. Callers warn instead. groups says whether clients can have groups.
+func (r Rule) Unmatchable(groups bool) string {
 	if _, ok := parseHost(r.Host); !ok && r.Host != Wildcard {
 		return fmt.Sprintf("%.100q is not an IP address or a CIDR range, and host names are not resolved", r.Host)
 	}
-	if name, ok := strings.CutPrefix(r.Principal, "User:"); !ok || name == "" {
-		return fmt.Sprintf("every client's principal has the form User:NAME, and %.100q does not", r.Principal)
+	switch kind, name, _ := strings.Cut(r.Principal, ":"); {
+	case kind != "User" && kind != "Group" || name == "":
+		return fmt.Sprintf("a principal has the form User:NAME or Group:NAME, and %.100q does not", r.Principal)
+	case r.Principal == GroupPrefix+Wildcard:
+		return "groups have no wildcard; User:* matches every client"
+	case kind == "Group" && !groups:
+		return "clients have no groups, because no listener sets sasl.oauthbearer.groups.claim.name"
 	}
 	checked := r.Type.Operations()
 	if r.Type == Cluster {

@@ -2,10 +2,10 @@ package acl
 
 import "slices"
 
-// View holds the permissions of one principal from one address. It is safe for concurrent use.
+// View holds the permissions of one principal, with its groups, from one address. It is safe for concurrent use.
 type View struct {
-	names   masksByName
-	withACL *resources // resources that have a rule for any principal; nil unless AllowIfNoACL
+	names   []*masksByName // of the principal, and of each of its groups that has rules
+	withACL *resources     // resources that have a rule for any principal; nil unless AllowIfNoACL
 	super   bool
 }
 
@@ -94,7 +94,10 @@ func (v *View) Ops(t Type, name string) Ops {
 	if v.withACL != nil && !v.withACL.covers(t, name) {
 		return allOps
 	}
-	m := v.names.of(t, name)
+	var m masks
+	for _, names := range v.names {
+		m.add(names.of(t, name))
+	}
 	return m.allow &^ m.deny
 }
 
@@ -107,21 +110,23 @@ func (v *View) AllowsAny(t Type, o Op) bool {
 	if v.Allows(o, t, "hardcode") { // Kafka's probe name; covers super users and AllowIfNoACL
 		return true
 	}
-	of := &v.names[t]
-	if of.all.deny.Has(o) {
-		return false
+	var all masks
+	for _, names := range v.names {
+		all.add(names[t].all)
 	}
-	if of.all.allow.Has(o) {
-		return true
+	if all.deny.Has(o) || all.allow.Has(o) {
+		return !all.deny.Has(o)
 	}
-	for name, m := range of.literal {
-		if m.allow.Has(o) && !m.deny.Has(o) && !v.deniedByPrefix(t, o, name) {
-			return true
+	for _, names := range v.names {
+		for name, m := range names[t].literal {
+			if m.allow.Has(o) && v.Allows(o, t, name) {
+				return true
+			}
 		}
-	}
-	for name, m := range of.prefixes {
-		if m.allow.Has(o) && !v.deniedByPrefix(t, o, name) {
-			return true
+		for name, m := range names[t].prefixes {
+			if m.allow.Has(o) && !v.deniedByPrefix(t, o, name) {
+				return true
+			}
 		}
 	}
 	return false
@@ -129,13 +134,12 @@ func (v *View) AllowsAny(t Type, o Op) bool {
 
 // deniedByPrefix reports whether a prefixed rule denies o on name.
 func (v *View) deniedByPrefix(t Type, o Op, name string) bool {
-	of := &v.names[t]
-	for _, l := range of.lengths {
-		if l > len(name) {
-			return false
-		}
-		if of.prefixes[name[:l]].deny.Has(o) {
-			return true
+	for _, names := range v.names {
+		of := &names[t]
+		for _, l := range of.lengths {
+			if l <= len(name) && of.prefixes[name[:l]].deny.Has(o) {
+				return true
+			}
 		}
 	}
 	return false

@@ -26,6 +26,16 @@ func Principal(name string) string {
 	return "User:" + name
 }
 
+// Groups returns the names of groups that a person has entered, with or without the prefix "Group:".
+func Groups(entered []string) (names []string) {
+	for _, group := range entered {
+		if name := strings.TrimPrefix(strings.TrimSpace(group), acl.GroupPrefix); name != "" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // Load returns the cluster's ACL set and the principals that it names. Settings that the cluster does not
 // report count as unset.
 func Load(ctx context.Context, a *admin.Client) (*acl.Set, []string, error) {

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"maps"
+	"strings"
 	"sync"
 	"time"
 )
@@ -39,11 +40,16 @@ func (e *logins) add(x Login) {
 	e.count[x]++
 }
 
-// Authenticated counts a successful authentication, and logs it once an hour per principal and address.
-func (l *Log) Authenticated(who Actor) {
+// Authenticated counts a successful authentication, and logs it once an hour per principal and address, with the
+// user's groups if it has any.
+func (l *Log) Authenticated(who Actor, groups ...string) {
 	l.logins.add(Login{Listener: who.Listener, Mechanism: who.Mechanism})
 	if l.logins.first(truncate(who.Principal), who.Address, time.Now()) {
-		l.log.Info("authenticated", who.fields()...)
+		fields := who.fields()
+		if len(groups) > 0 {
+			fields = append(fields, "groups", strings.Join(groups, ","))
+		}
+		l.log.Info("authenticated", fields...)
 	}
 }
 

@@ -28,6 +28,7 @@ type Exchange interface {
 // Result identifies an authenticated user.
 type Result struct {
 	User    string
+	Groups  []string  // from a token; sorted and distinct
 	Stored  bool      // authenticated by stored credentials, whose deletion revokes the user
 	Expires time.Time // zero: never
 }

@@ -21,6 +21,7 @@ type Tokens struct {
 	Audiences              []string         // a token must name at least one
 	AnyIssuer, AnyAudience bool             // accept any value, or none, where Issuer or Audiences is empty
 	Subject                string           // the claim that holds the user name
+	Groups                 string           // optional; the claim that lists the user's groups
 	Prefix                 string           // optional; keeps subjects from colliding with other users' names
 	Skew                   time.Duration    // allowed clock skew
 	Now                    func() time.Time // the wall clock
@@ -37,7 +38,7 @@ var signatures = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 }
 
-// check validates a token and returns its user. The error is meant for the log and never contains the token.
+// check validates a token and returns its user and groups. The error is meant for the log and never contains the token.
 func (t *Tokens) check(ctx context.Context, token string) (r Result, err error) {
 	parsed, err := jwt.ParseSigned(token, signatures)
 	if err != nil {
@@ -78,7 +79,9 @@ func (t *Tokens) check(ctx context.Context, token string) (r Result, err error) 
 	case name == "":
 		return r, fmt.Errorf("the token has no string claim %q for the user name (sasl.oauthbearer.sub.claim.name)", t.Subject)
 	}
-	return Result{User: t.Prefix + name, Expires: claims.Expiry.Time().Add(t.Skew)}, nil
+	r = Result{User: t.Prefix + name, Expires: claims.Expiry.Time().Add(t.Skew)}
+	r.Groups, err = groupsOf(all, t.Groups)
+	return r, err
 }
 
 // withoutToken replaces a parser error, which could quote the token, with one that is safe to log.

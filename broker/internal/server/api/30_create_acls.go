@@ -45,7 +45,7 @@ func createACLs(r *request) (listen.Pending, error) {
 	}
 	if err == nil {
 		auditACLs(r, "ACL created", rules)
-		WarnUnmatchable(r.s.Logger, slices.Values(rules))
+		WarnUnmatchable(r.s.Logger, slices.Values(rules), r.s.Security.Groups)
 	}
 	return r.respond(resp), nil
 }

@@ -40,20 +40,26 @@ type Authorizer struct {
 
 // aclSnapshot is one version of the ACLs.
 type aclSnapshot struct {
-	version uint64 // starts at 1
-	rules   *meta.ACLs
-	set     *acl.Set
+	version       uint64 // starts at 1
+	rules         *meta.ACLs
+	ignoresGroups bool
+	set           *acl.Set
 }
 
 // NewAuthorizer returns an Authorizer, which is usable after the first call of Follow.
 func NewAuthorizer(o acl.Options) *Authorizer { return &Authorizer{options: o} }
 
 // Follow applies a new metadata image. Pass it to meta.Store.Watch.
+//
+// A broker of an older release ignores groups, so a client could use it to get around a group's deny rule. While one is
+// registered, all brokers ignore groups, and so decide alike.
 func (r *Authorizer) Follow(i *meta.Image) {
-	if old := r.current.Load(); old != nil && old.rules == i.ACLs {
+	o := r.options
+	o.IgnoreGroups = len(i.Lacking(meta.GroupACLs)) > 0
+	if old := r.current.Load(); old != nil && old.rules == i.ACLs && old.ignoresGroups == o.IgnoreGroups {
 		return
 	}
-	n := &aclSnapshot{rules: i.ACLs, version: 1, set: i.ACLs.Index().Set(r.options)}
+	n := &aclSnapshot{rules: i.ACLs, ignoresGroups: o.IgnoreGroups, version: 1, set: i.ACLs.Index().Set(o)}
 	if old := r.current.Load(); old != nil {
 		n.version = old.version + 1
 	}
@@ -63,12 +69,13 @@ func (r *Authorizer) Follow(i *meta.Image) {
 // Set returns the current ACLs.
 func (r *Authorizer) Set() *acl.Set { return r.current.Load().set }
 
-// WarnUnmatchable logs the first few ACLs that no request can match, and how many more there are.
-func WarnUnmatchable(log *slog.Logger, rules iter.Seq[acl.Rule]) {
+// WarnUnmatchable logs the first few ACLs that no request can match, and how many more there are. groups says whether
+// clients can have groups.
+func WarnUnmatchable(log *slog.Logger, rules iter.Seq[acl.Rule], groups bool) {
 	const maxLines = 10
 	n := 0
 	for rule := range rules {
-		if reason := rule.Unmatchable(); reason != "" {
+		if reason := rule.Unmatchable(groups); reason != "" {
 			if n++; n <= maxLines {
 				log.Warn("ACL matches no request", "rule", fmt.Sprintf("%.500s", rule), "why", reason)
 			}
@@ -110,7 +117,7 @@ func (c *caller) refreshACLs() bool {
 	if now.version == c.aclVersion {
 		return false
 	}
-	c.aclVersion, c.view = now.version, now.set.View(c.id.Principal, c.id.Host)
+	c.aclVersion, c.view = now.version, now.set.View(c.id.Principal, c.id.Host, c.id.Groups...)
 	return true
 }
 
@@ -126,7 +133,9 @@ func (c *caller) authorize(o acl.Op, t acl.Type, name string) error {
 	if c.aclVersion == 0 || allowed && !c.session.s.Security.Audit.WantsAllowed() {
 		return nil
 	}
-	explain := func() acl.Decision { return c.authorizer().Set().Explain(c.id.Principal, c.id.Host, o, t, name) }
+	explain := func() acl.Decision {
+		return c.authorizer().Set().Explain(c.id.Principal, c.id.Host, o, t, name, c.id.Groups...)
+	}
 	if act := (audit.Action{Op: o, Type: t, Name: name}); allowed {
 		c.session.s.Security.Audit.Allowed(c.actor(), c.key.String(), act, explain)
 		return nil

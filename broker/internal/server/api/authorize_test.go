@@ -184,17 +184,32 @@ type exposure struct {
 }
 
 // exposureWith sends a key's sample requests to a fresh broker, as a user with the given permissions on all resources.
-func exposureWith(t *testing.T, k wire.Key, has permissions) (seen exposure) {
-	f := newFixtureSized(t, disk.NewMem(), 64<<10)
-	f.AutoCreate = true
-	f.enableACLs(t, acl.Options{})
-	id := f.populate(t, "hidden")
-	for _, r := range has {
+func exposureWith(t *testing.T, k wire.Key, has permissions) exposure {
+	return exposureUnder(t, k, rulesOf("User:some", acl.Allow, has), func(f *fixture, v int16, m wire.Message) []byte {
+		return f.raw(t, f.as("some"), v, m)
+	})
+}
+
+// rulesOf returns the rules that allow or deny permissions on all resources.
+func rulesOf(principal string, p acl.Permission, of permissions) (rules []acl.Rule) {
+	for _, r := range of {
 		name := acl.Wildcard
 		if r.on == acl.Cluster {
 			name = acl.ClusterName
 		}
-		f.allow(t, "some", r.on, name, r.op)
+		rules = append(rules, acl.Rule{Type: r.on, Pattern: acl.Literal, Name: name, Principal: principal, Host: "*", Op: r.op, Permission: p})
+	}
+	return rules
+}
+
+// exposureUnder sends a key's sample requests to a fresh broker with the given ACLs. send is like fixture.raw.
+func exposureUnder(t *testing.T, k wire.Key, rules []acl.Rule, send func(*fixture, int16, wire.Message) []byte) (seen exposure) {
+	f := newFixtureSized(t, disk.NewMem(), 64<<10)
+	f.AutoCreate = true
+	f.enableACLs(t, acl.Options{})
+	id := f.populate(t, "hidden")
+	if err := f.Store.CreateACLs(t.Context(), rules); err != nil {
+		t.Fatal(err)
 	}
 	for _, m := range sampleRequests("hidden", id) {
 		versions := []int16{table[k].max}
@@ -206,12 +221,12 @@ func exposureWith(t *testing.T, k wire.Key, has permissions) (seen exposure) {
 		}
 		for _, v := range versions {
 			if m.Key() == wire.KeyShareFetch && k == wire.KeyShareAcknowledge {
-				f.raw(t, f.as("some"), v, m) // opens the session
+				send(f, v, m) // opens the session
 			}
 			if m.Key() != k {
 				continue
 			}
-			out := f.raw(t, f.as("some"), v, m)
+			out := send(f, v, m)
 			if out == nil {
 				t.Fatalf("%v %d: closed", k, v)
 			}

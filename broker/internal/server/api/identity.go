@@ -3,6 +3,7 @@ package api
 import (
 	"net"
 	"net/netip"
+	"reflect"
 	"strconv"
 	"strings"
 	"time"
@@ -15,6 +16,7 @@ import (
 // the old.
 type Identity struct {
 	Principal string     // TYPE:NAME, as in User:alice
+	Groups    []string   // the names in its token's groups claim
 	Host      netip.Addr // with IPv4 unmapped; zero for the Unix socket
 	Listener  string
 	Mechanism string    // a SASL mechanism, SSL for a client certificate, or UNIX; empty: unauthenticated
@@ -63,7 +65,7 @@ func (s *Server) initialIdentity(peer listen.Peer) *Identity {
 	} else if peer.User != "" {
 		i.Principal, i.Mechanism = "User:"+peer.User, "SSL"
 	}
-	if last := s.lastIdentity.Load(); last != nil && *last == i {
+	if last := s.lastIdentity.Load(); last != nil && reflect.DeepEqual(last, &i) {
 		return last
 	}
 	s.lastIdentity.Store(&i)

@@ -376,7 +376,7 @@ func (c *caller) search(ctx context.Context, req search.Request) (*search.Result
 		ReadBytes: int64(s.Quotas.MaxFetchBytes(c.id.User(), c.client)),
 		Yield:     search.NewPacer(func() uint64 { return s.Requests.Of(wire.KeyProduce).Total }, runtime.GOMAXPROCS(0)).Yield,
 	}
-	decoder := s.Console.Decoder(ctx, c.actor(), c.id.Host, c.acls())
+	decoder := s.Console.Decoder(ctx, c.actor(), c.id, c.acls())
 	scanner.Decoder = decoder.Decode
 	if s.Memory != nil {
 		lease, held := s.Memory.Account(func(int64) {}).Lease(memory.Normal), 0 // a step ends before it counts as stalled

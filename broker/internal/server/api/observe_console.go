@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"net/netip"
 	"runtime"
 	"strings"
 	"time"
@@ -22,7 +21,7 @@ type Console struct {
 	Connections observe.Connections
 	Refusals    observe.Refusals
 	// Decoder returns the decoder for one step of a client's search. acls is nil if the client may read every schema.
-	Decoder func(ctx context.Context, who audit.Actor, host netip.Addr, acls *acl.Set) Decoder
+	Decoder func(ctx context.Context, who audit.Actor, id *Identity, acls *acl.Set) Decoder
 
 	searches chan struct{} // one for each step in progress
 }

@@ -80,12 +80,13 @@ func (c *caller) asForwarded() rpc.Caller {
 	return rpc.Caller{
 		Principal: c.id.Principal, Client: c.client, Host: c.id.address(), Listener: c.id.Listener, Mechanism: c.id.Mechanism,
 		Broker: cmp.Or(c.id.Via, strconv.Itoa(int(c.session.s.NodeID))), Super: c.id.Super, Bound: !c.unrestricted(),
+		Groups: c.id.Groups,
 	}
 }
 
 // forwardedIdentity reverses asForwarded.
 func forwardedIdentity(client rpc.Caller) *Identity {
-	id := &Identity{Principal: client.Principal, Super: client.Super, Listener: client.Listener,
+	id := &Identity{Principal: client.Principal, Groups: client.Groups, Super: client.Super, Listener: client.Listener,
 		Mechanism: client.Mechanism, Via: client.Broker}
 	id.Host, _ = netip.ParseAddr(client.Host) // a Unix socket client has no address
 	return id

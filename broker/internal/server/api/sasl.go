@@ -147,7 +147,7 @@ func (c *session) saslStep(ctx context.Context, in []byte) (out []byte, lifetime
 	return out, lifetime, nil
 }
 
-// completeAuth switches the connection to the authenticated user. Errors: *authn.Refusal.
+// completeAuth switches the connection to the authenticated user and its current groups. Errors: *authn.Refusal.
 func (c *session) completeAuth(ctx context.Context, r *authn.Result) (lifetime time.Duration, err error) {
 	e := c.sasl
 	if e.user != "" && e.user != r.User {
@@ -168,14 +168,14 @@ func (c *session) completeAuth(ctx context.Context, r *authn.Result) (lifetime t
 		return 0, &authn.Failure{User: r.User, Why: "the user was deleted during authentication"}
 	}
 	id := *c.caller.id
-	id.Principal, id.Mechanism, id.Expires = "User:"+r.User, e.mechanism, time.Time{}
+	id.Principal, id.Groups, id.Mechanism, id.Expires = "User:"+r.User, r.Groups, e.mechanism, time.Time{}
 	if lifetime > 0 {
 		id.Expires = time.Now().Add(lifetime)
 	}
 	e.user = r.User
 	c.setIdentity(&id)
 	c.caller.client = c.header.ClientID
-	c.s.Security.Audit.Authenticated(c.caller.actor())
+	c.s.Security.Audit.Authenticated(c.caller.actor(), id.Groups...)
 	return lifetime, nil
 }
 

@@ -77,6 +77,7 @@ type Security struct {
 	SASL                map[string]*SASLConfig // by listener; other listeners have no SASL
 	Authorizer          *Authorizer            // nil: authorization is off
 	ForwardedAuthorizer *Authorizer            // if Authorizer is nil, for requests forwarded by brokers that do enforce ACLs
+	Groups              bool                   // a listener reads groups from tokens
 	Audit               *audit.Log             // nil: use Logger
 }
 

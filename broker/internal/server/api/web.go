@@ -16,8 +16,10 @@ const WebListener = "web"
 var ErrCredentials = errors.New("authentication failed")
 
 // AuthenticateHTTP checks an HTTP request's credentials as a one-step SASL exchange of the named listener, and returns
-// the principal. A failure is logged, counted and delayed like that of a Kafka client. Errors: ErrCredentials, or ctx's.
-func (s *Server) AuthenticateHTTP(ctx context.Context, listener, mechanism, message string, host netip.Addr, agent string) (string, error) {
+// the principal and its groups. A failure is logged, counted and delayed like that of a Kafka client. Errors:
+// ErrCredentials, or ctx's.
+func (s *Server) AuthenticateHTTP(ctx context.Context, listener, mechanism, message string, host netip.Addr,
+	agent string) (principal string, groups []string, err error) {
 	c := &session{s: s, sasl: &saslState{SASLConfig: s.Security.SASL[listener], mechanism: mechanism}}
 	r := &request{s: s, caller: caller{session: c, client: agent,
 		id: &Identity{Host: host, Listener: WebListener, Mechanism: mechanism}}}
@@ -28,16 +30,16 @@ func (s *Server) AuthenticateHTTP(ctx context.Context, listener, mechanism, mess
 	}
 	switch {
 	case ctx.Err() != nil:
-		return "", context.Cause(ctx)
+		return "", nil, context.Cause(ctx)
 	case err != nil:
 		if err := sleep(ctx, authFailed(r, err)); err != nil {
-			return "", err
+			return "", nil, err
 		}
-		return "", ErrCredentials
+		return "", nil, ErrCredentials
 	}
 	r.id.Principal = "User:" + done.User
-	s.Security.Audit.Authenticated(r.actor())
-	return r.id.Principal, nil
+	s.Security.Audit.Authenticated(r.actor(), done.Groups...)
+	return r.id.Principal, done.Groups, nil
 }
 
 // SessionAs returns the sessions of in-process connections that act for an HTTP client. Like clients of the Unix socket,

@@ -21,6 +21,7 @@ type Caller struct {
 	Principal string     // as in User:alice
 	Mechanism string     // PLAIN, OAUTHBEARER or SSL; empty for User:ANONYMOUS
 	Host      netip.Addr // the TCP peer; X-Forwarded-For is ignored
+	Groups    []string   // from a token
 }
 
 type callerKey struct{}
@@ -40,7 +41,7 @@ func WithCaller(ctx context.Context, c Caller) context.Context {
 // accepted. The text of an error is sent to the client.
 type Credentials struct {
 	Password    func(r *http.Request, host netip.Addr, user, password string) (string, error)
-	Token       func(r *http.Request, host netip.Addr, token string) (string, error)
+	Token       func(r *http.Request, host netip.Addr, token string) (principal string, groups []string, err error)
 	Certificate func(*tls.ConnectionState) (string, error)
 	Anonymous   bool // admit requests without credentials
 }
@@ -184,7 +185,7 @@ func (c *Credentials) authenticate(r *http.Request) (who Caller, err error) {
 		who.Principal, err = c.Password(r, who.Host, user, password)
 	case strings.EqualFold(scheme, "Bearer") && c.Token != nil:
 		who.Mechanism = "OAUTHBEARER"
-		who.Principal, err = c.Token(r, who.Host, strings.TrimSpace(token))
+		who.Principal, who.Groups, err = c.Token(r, who.Host, strings.TrimSpace(token))
 	case r.TLS != nil && len(r.TLS.VerifiedChains) > 0 && c.Certificate != nil:
 		who.Mechanism = "SSL"
 		who.Principal, err = c.Certificate(r.TLS)

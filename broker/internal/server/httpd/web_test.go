@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"reflect"
 	"strings"
 	"testing"
 )
@@ -29,7 +30,8 @@ func TestWebHandlerRecoversWithoutLoggingCredentials(t *testing.T) {
 	r.RemoteAddr = "[::ffff:10.0.0.7]:1234"
 	r.SetBasicAuth("alice", "the-password")
 	h.ServeHTTP(w, r)
-	if want := (Caller{"User:alice", "PLAIN", netip.MustParseAddr("10.0.0.7")}); got != want || w.Code != http.StatusInternalServerError {
+	want := Caller{Principal: "User:alice", Mechanism: "PLAIN", Host: netip.MustParseAddr("10.0.0.7")}
+	if !reflect.DeepEqual(got, want) || w.Code != http.StatusInternalServerError {
 		t.Errorf("caller %v, status %d", got, w.Code)
 	}
 	if text := log.String(); !strings.Contains(text, "broken handler") || strings.Contains(text, "the-password") ||

@@ -145,6 +145,8 @@ type Caller struct {
 	Broker    string `json:"Broker"`    // the ID of the forwarding broker; older brokers omit it and Mechanism
 	Super     bool   `json:"Super"`
 	Bound     bool   `json:"Bound"` // the forwarding broker enforces ACLs for this client; older brokers omit it
+
+	Groups []string `json:"Groups,omitzero"` // from the client's token; they count once all brokers have meta.GroupACLs
 }
 
 // ProducerIDBlock is the half-open range of producer IDs that a broker may assign.

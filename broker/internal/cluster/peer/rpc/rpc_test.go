@@ -45,7 +45,7 @@ var (
 	}
 	caller = Caller{
 		Principal: "User:alice", Client: "app", Host: "127.0.0.1", Listener: "CLIENTS", Mechanism: "SCRAM-SHA-256",
-		Broker: "2", Super: true, Bound: true,
+		Broker: "2", Super: true, Bound: true, Groups: []string{"payments"},
 	}
 	spec = TopicSpec{
 		Name: "__consumer_offsets", Partitions: 1, Replicas: 3, Settings: map[string]string{"cleanup.policy": "compact"},
@@ -249,7 +249,7 @@ func TestFraming(t *testing.T) {
 	if from, to, address, message, ok := DecodeRaft(raft); !ok || from != 1 || to != 2 || address != "b1:9093" || string(message) != "raft" {
 		t.Errorf("DecodeRaft: %d, %d, %q, %q, %t", from, to, address, message, ok)
 	}
-	if got, request, err := DecodeForward(forward); err != nil || got != caller || string(request) != "request" {
+	if got, request, err := DecodeForward(forward); err != nil || !reflect.DeepEqual(got, caller) || string(request) != "request" {
 		t.Errorf("DecodeForward: %+v, %q, %v", got, request, err)
 	}
 	if index, response, ok := DecodeForwardResult(result); !ok || index != 42 || string(response) != "response" {

@@ -1,0 +1,93 @@
+package api
+
+import (
+	"encoding/binary"
+	"slices"
+	"testing"
+
+	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/security/acl"
+	"github.com/streambus/streambus/wire"
+)
+
+// member returns a session authenticated as a user with groups.
+func (f *fixture) member(user string, groups ...string) *session {
+	s := f.as(user)
+	s.setIdentity(&Identity{Principal: "User:" + user, Groups: groups, Mechanism: "OAUTHBEARER"})
+	return s
+}
+
+// forwarded is like raw, but the request and its caller take the way between two brokers.
+func (f *fixture) forwarded(t *testing.T, s *session, version int16, m wire.Message) []byte {
+	t.Helper()
+	client, request, err := rpc.DecodeForward(rpc.EncodeForward(s.caller.asForwarded(), frameOf(version, m)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp, err := f.Forwarded(t.Context(), client, request)
+	if err != nil {
+		t.Fatalf("%v %d: %v", m.Key(), version, err)
+	}
+	return append(binary.BigEndian.AppendUint32(nil, uint32(len(resp))), resp...)
+}
+
+// For every row of the table, a group's allow and deny rules act like a user's, also when the request is forwarded.
+func TestGroupPermissions(t *testing.T) {
+	for _, r := range Served() {
+		needs := table[r.Key].permissions
+		if len(needs) == 0 {
+			continue
+		}
+		t.Run(r.Key.String(), func(t *testing.T) {
+			t.Parallel()
+			direct := func(f *fixture, v int16, m wire.Message) []byte {
+				return f.raw(t, f.member("some", "staff", "team"), v, m)
+			}
+			forwarded := func(f *fixture, v int16, m wire.Message) []byte {
+				return f.forwarded(t, f.member("some", "staff", "team"), v, m)
+			}
+			check := func(what string, ofUser, ofGroups []acl.Rule) exposure {
+				want := exposureUnder(t, r.Key, ofUser, direct)
+				if got := exposureUnder(t, r.Key, ofGroups, direct); got != want {
+					t.Errorf("%s: the group gets %+v, and the user %+v", what, got, want)
+				}
+				if got := exposureUnder(t, r.Key, ofGroups, forwarded); got != want {
+					t.Errorf("%s, forwarded: the group gets %+v, and the user %+v", what, got, want)
+				}
+				return want
+			}
+			own := rulesOf("User:some", acl.Allow, needs)
+			allowed := check("allow", own, rulesOf("Group:team", acl.Allow, needs))
+			denied := check("deny", slices.Concat(own, rulesOf("User:some", acl.Deny, needs)),
+				slices.Concat(own, rulesOf("Group:team", acl.Deny, needs)))
+			if allowed == denied {
+				t.Errorf("the sample requests do not tell allow from deny: %+v", allowed)
+			}
+		})
+	}
+}
+
+// While a broker of an older release is registered, groups neither allow, deny nor make super users. Open connections
+// follow the change in both directions.
+func TestGroupsWaitForUpgrade(t *testing.T) {
+	f := newFixture(t)
+	write := permissions{topic(acl.Write)}
+	if err := f.Store.CreateACLs(t.Context(), slices.Concat(rulesOf("Group:team", acl.Allow, write),
+		rulesOf("User:intern", acl.Allow, write), rulesOf("Group:interns", acl.Deny, write))); err != nil {
+		t.Fatal(err)
+	}
+	upgraded := &meta.Broker{Features: map[string]meta.Range{meta.GroupACLs: {Max: 1}}}
+	rules := NewAuthorizer(acl.Options{Super: []string{"Group:admins"}})
+	f.Security.Authorizer = rules
+	rules.Follow(f.Store.Image())
+	team, admin, intern := f.member("a", "team"), f.member("b", "admins"), f.member("intern", "interns")
+	for _, second := range []*meta.Broker{{}, upgraded, {}} {
+		rules.Follow(&meta.Image{ACLs: f.Store.Image().ACLs, Registered: map[int32]*meta.Broker{1: upgraded, 2: second}})
+		for s, want := range map[*session]bool{team: second == upgraded, admin: second == upgraded, intern: second != upgraded} {
+			if s.caller.refreshACLs(); s.caller.allowed(acl.Write, acl.Topic, "orders") != want {
+				t.Errorf("upgraded: %t; a member of %v may write: %t", second == upgraded, s.caller.id.Groups, !want)
+			}
+		}
+	}
+}
