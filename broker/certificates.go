@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -179,7 +180,14 @@ func (d *listeners) certificateMetrics() []metrics.Certificate {
 	out := make([]metrics.Certificate, len(d.certificates))
 	for i, c := range d.certificates {
 		out[i] = metrics.Certificate{Listener: c.listener, ReloadFailed: c.reloader.Failed()}
-		out[i].Server, out[i].CA = c.reloader.Identity().Expiry()
+		id := c.reloader.Identity()
+		out[i].Server, out[i].CA = id.Expiry()
+		out[i].ServerLifetime = out[i].Server.Sub(id.Certificate.Leaf.NotBefore)
+		for _, ca := range slices.Concat(id.Chain[1:], id.Trusted) {
+			if ca.NotAfter.Equal(out[i].CA) {
+				out[i].CALifetime = ca.NotAfter.Sub(ca.NotBefore)
+			}
+		}
 	}
 	return out
 }

@@ -269,6 +269,10 @@ func TestMetricsOverTLS(t *testing.T) {
 	if days := time.Until(time.Unix(int64(end), 0)).Hours() / 24; err != nil || days < 824 || days > 826 {
 		t.Errorf("the certificate expires in %v days, %v", days, err)
 	}
+	lifetime, err := strconv.ParseFloat(value(t, metrics, `streambus_tls_certificate_lifetime_seconds{listener="SSL",role="server"}`), 64)
+	if days := lifetime / (24 * 3600); err != nil || days < 824 || days > 827 {
+		t.Errorf("the certificate has a lifetime of %v days, %v", days, err)
+	}
 	for sample, want := range map[string]string{
 		`streambus_tls_handshakes_total{listener="SSL",result="done"}`:   "1",
 		`streambus_tls_handshakes_total{listener="SSL",result="failed"}`: "0",

@@ -11,6 +11,15 @@ groups:
           summary: "{{ $labels.instance }} is down or cannot be scraped"
           do: "Run systemctl status streambus and journalctl -u streambus -n 50. Exit code 75 means the data directory is in use; 78 means invalid configuration."
 
+      # A pod that is deleted or cannot be scheduled is no target, so it has no `up` series at all.
+      - alert: StreamBusAbsent
+        expr: absent(up{job="streambus"})
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "Prometheus finds no broker to scrape"
+          do: "On Kubernetes, run kubectl describe on the StatefulSet, and look for pending pods. Otherwise check that the scrape job is named streambus."
+
       - alert: StreamBusDiskFailed
         expr: streambus_disk_failed == 1
         labels: {severity: page}
@@ -188,11 +197,14 @@ groups:
           summary: "the disk of {{ $labels.instance }} is more than 85% full"
           do: "Add disk space, shorten retention, or move replicas to emptier brokers with streambus cluster balance."
 
+      # Issuers renew a short-lived certificate when a half or a third of its lifetime is left.
       - alert: StreamBusCertificateEnds
-        expr: streambus_tls_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
+        expr: >-
+          streambus_tls_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
+          unless streambus_tls_certificate_expiry_timestamp_seconds - time() > streambus_tls_certificate_lifetime_seconds / 5
         labels: {severity: ticket}
         annotations:
-          summary: "a certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires within two weeks; clients will then fail to connect"
+          summary: "a certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}; clients will then fail to connect"
           do: "Replace it (streambus tls renew DIR, if tls init created it). The broker reloads it without a restart."
 
       - alert: StreamBusCertificateRefused

@@ -68,9 +68,10 @@ type Sources struct {
 
 // Certificate describes a listener's certificates.
 type Certificate struct {
-	Listener     string
-	Server, CA   time.Time // expiry of the leaf, and earliest expiry of its issuers and the trusted CAs (zero if none)
-	ReloadFailed bool      // the files have changed and cannot be loaded
+	Listener                   string
+	Server, CA                 time.Time     // expiry of the leaf, and earliest expiry of its issuers and the trusted CAs (zero if none)
+	ServerLifetime, CALifetime time.Duration // from the start of those certificates' validity to their expiry
+	ReloadFailed               bool          // the files have changed and cannot be loaded
 }
 
 // Gatherer collects all of the broker's metrics.

@@ -88,6 +88,8 @@ var Native = []*Def{
 	def("streambus_tls_certificate_expiry_timestamp_seconds", Gauge,
 		"Certificate expiry as Unix time: of the listener's certificate (server), and the earliest among its issuers and the trusted CAs (ca).",
 		"listener", "role"),
+	def("streambus_tls_certificate_lifetime_seconds", Gauge,
+		"The length of the validity period of the certificates in streambus_tls_certificate_expiry_timestamp_seconds.", "listener", "role"),
 	def("streambus_tls_reload_failed", Gauge,
 		"1 when a listener's certificate files have changed and cannot be loaded; the previous certificate stays in use.", "listener"),
 

@@ -95,8 +95,10 @@ func (e *emitter) listener(r *Sources) {
 	}
 	for _, c := range r.Certificates() {
 		e.num("streambus_tls_certificate_expiry_timestamp_seconds", float64(c.Server.Unix()), c.Listener, "server")
+		e.num("streambus_tls_certificate_lifetime_seconds", c.ServerLifetime.Seconds(), c.Listener, "server")
 		if !c.CA.IsZero() {
 			e.num("streambus_tls_certificate_expiry_timestamp_seconds", float64(c.CA.Unix()), c.Listener, "ca")
+			e.num("streambus_tls_certificate_lifetime_seconds", c.CALifetime.Seconds(), c.Listener, "ca")
 		}
 		e.flag("streambus_tls_reload_failed", c.ReloadFailed, c.Listener)
 	}
