@@ -6,14 +6,11 @@ import (
 	"bytes"
 	"errors"
 	"flag"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"go.yaml.in/yaml/v3"
 )
 
 var rewrite = flag.Bool("rewrite", false, "render kubernetes.yaml from the chart")
@@ -84,15 +81,9 @@ func TestChartWithAllValues(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	kinds := map[string]int{}
-	for files := yaml.NewDecoder(strings.NewReader(out)); ; {
-		var object struct{ Kind string }
-		if err := files.Decode(&object); errors.Is(err, io.EOF) {
-			break
-		} else if err != nil {
-			t.Fatal(err)
-		}
-		kinds[object.Kind]++
+	kinds := map[any]int{}
+	for _, o := range objectsOf(t, out) {
+		kinds[o.at("kind")]++
 	}
 	if kinds["Service"] != 2+4 || kinds["PodMonitor"] != 1 || kinds["PrometheusRule"] != 1 || kinds["Job"] != 0 {
 		t.Errorf("the objects are %v", kinds)
@@ -100,7 +91,7 @@ func TestChartWithAllValues(t *testing.T) {
 	for _, want := range []string{
 		`"--set=log.retention.bytes=100000000000"`, `"--set=sasl.enabled.mechanisms=SCRAM-SHA-512,PLAIN"`,
 		"SASL_SSL:SASL_SSL,BROKERS:SSL,EXTERNAL:SASL_SSL", "EXTERNAL://$(POD_NAME).kafka.example.com:9094",
-		"metadata.labels['topology.kubernetes.io/zone']", "alert: StreamBusDown", "{{ $labels.instance }}",
+		"metadata.labels['topology.kubernetes.io/zone']", "alert: StreamBusDown", "$labels.instance",
 		"terminationGracePeriodSeconds: 150", "--wait=60s", "streambus:1.2.3",
 	} {
 		if !strings.Contains(out, want) {
@@ -112,11 +103,16 @@ func TestChartWithAllValues(t *testing.T) {
 func TestChartRefusesMistakes(t *testing.T) {
 	t.Parallel()
 	for set, want := range map[string]string{
-		"userID=0":                     "userID",
-		"replicas=2":                   "replicas",
-		"tls.secret=typo":              "secret",
-		"config.log.retention.hours=1": "config",
-		"zones.enabled=true":           "needs Kubernetes 1.35",
+		"userID=0":                            "userID",
+		"enabled=false":                       "condition",
+		"fullnameOverride=Events":             "fullnameOverride",
+		"restore.enabled=true":                "needs remote.storage.url",
+		"tls.trustBundle.configMapName=roots": "needs tls.secretName",
+		"tls.trustBundle.configMapName=a,tls.trustBundle.secretName=b": "not both",
+		"replicas=2":                                        "replicas",
+		"tls.secret=typo":                                   "secret",
+		"config.log.retention.hours=1":                      "config",
+		"zones.enabled=true":                                "needs Kubernetes 1.35",
 		"external.enabled=true,external.insecure=true":      "external.domain is required",
 		"external.enabled=true,external.domain=example.com": "needs tls.secretName and users.secretName",
 	} {
@@ -130,12 +126,13 @@ func TestChartRefusesMistakes(t *testing.T) {
 func TestChartWithValuesFiles(t *testing.T) {
 	t.Parallel()
 	for values, want := range map[string]string{
-		"config: {log.retention.ms: 9223372036854775807}":         "put it in quotes",
-		"config: {log.retention.ms: '9223372036854775807'}":       "--set=log.retention.ms=9223372036854775807",
-		"userID: 1000650000":                                      "runAsUser: 1000650000\n        runAsGroup: 1000650000\n        fsGroup: 1000650000\n",
-		"{userID: ~, groupID: 2000}":                              "runAsUser: 10001\n        runAsGroup: 2000\n        fsGroup: 2000\n",
-		"{userID: auto, groupID: 2000}":                           "runAsNonRoot: true\n        runAsGroup: 2000\n        fsGroup: 2000\n",
-		"userID: auto":                                            "runAsNonRoot: true\n        fsGroupChangePolicy",
+		"config: {log.retention.ms: 9223372036854775807}":                     "put it in quotes",
+		"config: {log.retention.ms: '9223372036854775807'}":                   "--set=log.retention.ms=9223372036854775807",
+		"userID: 1000650000":                                                  "runAsUser: 1000650000\n        runAsGroup: 1000650000\n        fsGroup: 1000650000\n",
+		"{userID: ~, groupID: 2000}":                                          "runAsUser: 10001\n        runAsGroup: 2000\n        fsGroup: 2000\n",
+		"{userID: auto, groupID: 2000}":                                       "runAsNonRoot: true\n        runAsGroup: 2000\n        fsGroup: 2000\n",
+		"{mesh: ~, restore: ~, jobs: ~, podLabels: ~, tls: {trustBundle: ~}}": "kind: StatefulSet", // as after --reuse-values
+		"userID: auto": "runAsNonRoot: true\n        fsGroupChangePolicy",
 		"podAnnotations:\nmonitoring: {enabled: true, labels: ~}": "kind: PodMonitor",
 	} {
 		file := filepath.Join(t.TempDir(), "values.yaml")

@@ -84,7 +84,8 @@ spec:
     matchLabels: {app.kubernetes.io/name: streambus}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: streambus}
+      labels:
+        app.kubernetes.io/name: streambus
       annotations:
         prometheus.io/port: "9644"
         prometheus.io/scrape: "true"

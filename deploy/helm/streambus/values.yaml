@@ -1,5 +1,9 @@
 # The values of the StreamBus chart. docs/operations/kubernetes.md explains them by task.
 
+# The name of the objects. Default: the release's name; as a dependency, followed by the chart's name or alias.
+# Changing it creates another cluster with new volumes.
+fullnameOverride: ""
+
 # The number of brokers, at least 3. `helm upgrade` moves the data when it changes.
 replicas: 3
 
@@ -24,6 +28,11 @@ tls:
   # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. It encrypts the client listeners and the
   # console, and authenticates the brokers to each other.
   secretName: ""
+  # The CA certificates to trust instead of that Secret's ca.crt, as trust-manager writes them. Name one of the two sources.
+  trustBundle:
+    configMapName: ""
+    secretName: ""
+    key: ca.crt
 
 users:
   # A Secret that turns on SASL and ACLs. Its key `users` has a NAME:PASSWORD line for each initial user, and its key
@@ -38,7 +47,7 @@ zones:
   podLabel: ""
 
 external:
-  # One Service per broker, and a listener on port 9094 that advertises RELEASE-N.DOMAIN.
+  # One Service per broker, and a listener on port 9094 that advertises NAME-N.DOMAIN.
   enabled: false
   domain: ""
   annotations: {} # for each Service
@@ -53,6 +62,15 @@ monitoring:
 networkPolicy:
   enabled: true
   from: [] # NetworkPolicy peers that may connect, besides the pods of the namespace
+
+mesh:
+  # For pods with an Istio or Linkerd sidecar: make it a native one, and let the brokers' own traffic bypass it.
+  enabled: false
+
+restore:
+  # Run `streambus restore` instead of the brokers, from the remote.storage.url in `config` into the first volume.
+  enabled: false
+  args: [] # more of its flags, as in [--at, 2h]
 
 scaling:
   balance: true # give new brokers their share of the replicas
@@ -71,8 +89,14 @@ nodeSelector: {}
 tolerations: []
 affinity: {}
 podAnnotations: {}
+podLabels: {}
 priorityClassName: ""
 serviceAccountName: "" # for the cloud's workload identity, as tiered storage may need
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
+
+# For the pods of the jobs that scale and restore.
+jobs:
+  podAnnotations: {}
+  podLabels: {}

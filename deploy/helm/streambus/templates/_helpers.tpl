@@ -1,6 +1,20 @@
+{{/*
+The name of the objects, and the value of the label that selects the pods. As a dependency the chart shares the release
+with others, so it appends its own name or alias. But a running StatefulSet keeps the release's name, because another
+one would get new, empty volumes. Kubernetes appends up to 11 characters for labels of at most 63.
+*/}}
+{{- define "streambus.name" -}}
+{{- if .Values.fullnameOverride }}{{ .Values.fullnameOverride }}
+{{- else if not (contains "/charts/" .Template.BasePath) }}{{ .Release.Name }}
+{{- else if eq (lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "spec" "serviceName" "") (print .Release.Name "-brokers") }}
+{{- .Release.Name }}
+{{- else }}{{ trunc (int (sub 51 (len .Chart.Name))) .Release.Name | trimSuffix "-" }}-{{ lower .Chart.Name | replace "_" "-" }}
+{{- end }}
+{{- end }}
+
 {{/* The labels that select the brokers. A StatefulSet's selector cannot change, so nothing may be added. */}}
 {{- define "streambus.labels" -}}
-{app.kubernetes.io/name: {{ .Release.Name }}}
+{app.kubernetes.io/name: {{ include "streambus.name" . }}}
 {{- end }}
 
 {{- define "streambus.image" -}}
@@ -9,14 +23,14 @@
 
 {{/* The DNS domain of the pods, for use in a container's environment. */}}
 {{- define "streambus.domain" -}}
-{{ .Release.Name }}-brokers.$(POD_NAMESPACE).svc
+{{ include "streambus.name" . }}-brokers.$(POD_NAMESPACE).svc
 {{- end }}
 
 {{/* The first three brokers, on a port. They always exist, so scaling changes no pod. Argument: (list $ PORT). */}}
 {{- define "streambus.seeds" -}}
 {{- $root := first . }}
 {{- $port := last . }}
-{{- range $i := until 3 }}{{ if $i }},{{ end }}{{ $root.Release.Name }}-{{ $i }}.{{ include "streambus.domain" $root }}:{{ $port }}{{ end }}
+{{- range $i := until 3 }}{{ if $i }},{{ end }}{{ include "streambus.name" $root }}-{{ $i }}.{{ include "streambus.domain" $root }}:{{ $port }}{{ end }}
 {{- end }}
 
 {{/* The security protocol of the client listeners. */}}
@@ -66,6 +80,55 @@ tolerations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
 
+{{/*
+The annotations that a service mesh needs, as YAML. A proxy accepts connections for a broker that has exited, which
+hides the exit from the other brokers, so their port bypasses it. Only a native sidecar outlives a broker's preStop
+hook, and lets a job complete.
+*/}}
+{{- define "streambus.meshAnnotations" -}}
+{{- if (default dict .Values.mesh).enabled }}{{/* --reuse-values from an older chart has no new values */}}
+traffic.sidecar.istio.io/excludeInboundPorts: "9093"
+traffic.sidecar.istio.io/excludeOutboundPorts: "9093"
+sidecar.istio.io/nativeSidecar: "true"
+config.linkerd.io/skip-inbound-ports: "9093"
+config.linkerd.io/skip-outbound-ports: "9093"
+config.alpha.linkerd.io/proxy-enable-native-sidecar: "true"
+config.beta.linkerd.io/proxy-enable-native-sidecar: "true"
+{{- end }}
+{{- end }}
+
+{{/* The metadata of a job's pod. Argument: (list $ JOB). */}}
+{{- define "streambus.jobPodMetadata" -}}
+{{- $root := first . }}
+{{- $jobs := default dict $root.Values.jobs }}
+{{- $own := dict "app.kubernetes.io/name" (printf "%s-%s" (include "streambus.name" $root) (last .)) -}}
+labels: {{- merge $own (default dict $jobs.podLabels) | toYaml | nindent 2 }}
+{{- with merge dict (default dict $jobs.podAnnotations) (include "streambus.meshAnnotations" $root | fromYaml) }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* The source of a volume in which ca.crt is tls.trustBundle. It is empty without one. */}}
+{{- define "streambus.trustBundle" -}}
+{{- $bundle := default dict .Values.tls.trustBundle }}
+{{- $items := list (dict "key" (default "ca.crt" $bundle.key) "path" "ca.crt") | toJson }}
+{{- if and $bundle.configMapName $bundle.secretName }}{{ fail "tls.trustBundle takes configMapName or secretName, not both" }}
+{{- else if and (or $bundle.configMapName $bundle.secretName) (not .Values.tls.secretName) }}{{ fail "tls.trustBundle needs tls.secretName" }}
+{{- else if $bundle.configMapName }}configMap: {name: {{ $bundle.configMapName }}, items: {{ $items }}}
+{{- else if $bundle.secretName }}secret: {secretName: {{ $bundle.secretName }}, items: {{ $items }}}
+{{- end }}
+{{- end }}
+
+{{/* The spec of a broker's PersistentVolumeClaim. */}}
+{{- define "streambus.volume" -}}
+accessModes: [ReadWriteOnce]
+{{- with .Values.storage.className }}
+storageClassName: {{ . }}
+{{- end }}
+resources:
+  requests: {storage: {{ .Values.storage.size }}}
+{{- end }}
+
 {{- define "streambus.containerSecurity" -}}
 securityContext:
   allowPrivilegeEscalation: false
@@ -79,15 +142,14 @@ securityContext:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ .root.Release.Name }}-{{ .name }}
+  name: {{ include "streambus.name" .root }}-{{ .name }}
   annotations:
     helm.sh/hook: {{ .hook }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   backoffLimit: 2 # the commands resume where they failed
   template:
-    metadata:
-      labels: {app.kubernetes.io/name: {{ .root.Release.Name }}-{{ .name }}}
+    metadata: {{- include "streambus.jobPodMetadata" (list .root .name) | nindent 6 }}
     spec:
       restartPolicy: Never
       {{- include "streambus.pod" .root | nindent 6 }}
@@ -124,7 +186,7 @@ spec:
       volumes:
         {{- with $v.tls.secretName }}
         - name: tls
-          secret: {secretName: {{ . }}, items: [{key: ca.crt, path: ca.crt}]}
+          {{ include "streambus.trustBundle" $.root | default (printf "secret: {secretName: %s, items: [{key: ca.crt, path: ca.crt}]}" .) }}
         {{- end }}
         {{- with $v.users.secretName }}
         - name: users

@@ -1,11 +1,11 @@
 {{- $external := .Values.external }}
 {{- if $external.enabled }}
-{{- $domain := required "external.domain is required: broker N advertises RELEASE-N.DOMAIN" $external.domain }}
+{{- $domain := required "external.domain is required: broker N advertises NAME-N.DOMAIN" $external.domain }}
 {{- if not (or $external.insecure (and .Values.tls.secretName .Values.users.secretName)) }}
 {{- fail "external access needs tls.secretName and users.secretName; on a private network, set external.insecure=true" }}
 {{- end }}
 {{- range $i := until (int .Values.replicas) }}
-{{- $pod := printf "%s-%d" $.Release.Name $i }}
+{{- $pod := printf "%s-%d" (include "streambus.name" $) $i }}
 ---
 apiVersion: v1
 kind: Service

@@ -3,7 +3,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "streambus.name" . }}
   labels: {{- toYaml $labels | nindent 4 }}
 spec:
   selector:
@@ -20,7 +20,18 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "streambus.name" . }}
   labels: {{- toYaml $labels | nindent 4 }}
-spec: {{- .Files.Get "alerts.yml" | nindent 2 }}
+{{- /* Every metric gets the selector of this release's pods, and every alert the labels that identify the release. */}}
+{{- $name := include "streambus.name" . }}
+{{- $scope := printf "namespace=%q,pod=~\"%s-[0-9]+\"" .Release.Namespace $name }}
+{{- $alerts := .Files.Get "alerts.yml" | fromYaml }}
+{{- range $alerts.groups }}
+{{- range .rules }}
+{{- $scoped := regexReplaceAll `\b(up|(streambus|kafka)_\w+)\b` .expr (printf "${1}{%s}" $scope) | replace "}{" "," }}
+{{- $_ := set . "expr" $scoped }}
+{{- $_ := set . "labels" (merge .labels (dict "namespace" $.Release.Namespace "statefulset" $name)) }}
+{{- end }}
+{{- end }}
+spec: {{- toYaml $alerts | nindent 2 }}
 {{- end }}

@@ -1,7 +1,7 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "streambus.name" . }}
   labels: {{ include "streambus.labels" . }}
 spec:
   maxUnavailable: 1

@@ -1,5 +1,5 @@
 {{- /* The hooks that move data when `replicas` changes. `lookup` finds nothing in an install, or without a cluster. */}}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "streambus.name" .) }}
 {{- $after := int .Values.replicas }}
 {{- $before := dig "spec" "replicas" $after $running | int }}
 {{- $throttle := list }}

@@ -1,7 +1,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "streambus.name" . }}
   labels: {{ include "streambus.labels" . }}
 spec: # the bootstrap address; each broker advertises its own
   selector: {{ include "streambus.labels" . }}
@@ -12,7 +12,7 @@ spec: # the bootstrap address; each broker advertises its own
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-brokers
+  name: {{ include "streambus.name" . }}-brokers
   labels: {{ include "streambus.labels" . }}
 spec: # a DNS name per broker, published before it is ready, because brokers need a quorum to become ready
   clusterIP: None

@@ -1,10 +1,15 @@
-{{- $name := .Release.Name }}
+{{- $name := include "streambus.name" . }}
 {{- $v := .Values }}
 {{- $protocol := include "streambus.protocol" . }}
 {{- $host := printf "$(POD_NAME).%s" (include "streambus.domain" .) }}
+{{- $bundle := include "streambus.trustBundle" . }}
+{{- if eq (toString $v.enabled) "false" }}
+{{- fail "enabled=false works only if the parent chart names it as the condition of this dependency" }}
+{{- end }}
 {{- if and $v.zones.enabled (not $v.zones.podLabel) (semverCompare "<1.35.0-0" .Capabilities.KubeVersion.Version) }}
 {{- fail "zones needs Kubernetes 1.35 or later, which labels each pod with its node's zone; if something else does that here, name the label in zones.podLabel" }}
-{{- end -}}
+{{- end }}
+{{- if not (default dict $v.restore).enabled -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -18,9 +23,9 @@ spec:
     matchLabels: {{ include "streambus.labels" . }}
   template:
     metadata:
-      labels: {{ include "streambus.labels" . }}
+      labels: {{- merge (include "streambus.labels" . | fromYaml) (default dict $v.podLabels) | toYaml | nindent 8 }}
       annotations:
-        {{- merge (deepCopy (default dict $v.podAnnotations)) (dict "prometheus.io/scrape" "true" "prometheus.io/port" "9644") | toYaml | nindent 8 }}
+        {{- merge dict (default dict $v.podAnnotations) (include "streambus.meshAnnotations" . | fromYaml) (dict "prometheus.io/scrape" "true" "prometheus.io/port" "9644") | toYaml | nindent 8 }}
     spec:
       # the wait of the preStop hook, and 90 s to transfer leadership, drain requests and flush
       terminationGracePeriodSeconds: {{ add $v.stopWaitSeconds 90 }}
@@ -95,7 +100,7 @@ spec:
             - name: STREAMBUS_TLS_KEY_FILE
               value: /etc/streambus/tls/tls.key
             - name: STREAMBUS_TLS_CA_FILE
-              value: /etc/streambus/tls/ca.crt
+              value: /etc/streambus/{{ if $bundle }}trust{{ else }}tls{{ end }}/ca.crt
             - name: STREAMBUS_LISTENER_NAME_BROKERS_SSL_CLIENT_AUTH
               value: required
             {{- end }}
@@ -132,6 +137,9 @@ spec:
             {{- if $v.tls.secretName }}
             - {name: tls, mountPath: /etc/streambus/tls, readOnly: true}
             {{- end }}
+            {{- if $bundle }}
+            - {name: trust-bundle, mountPath: /etc/streambus/trust, readOnly: true}
+            {{- end }}
             {{- if $v.users.secretName }}
             - {name: users, mountPath: /etc/streambus/users, readOnly: true}
             {{- end }}
@@ -142,6 +150,10 @@ spec:
         - name: tls
           secret: {secretName: {{ . }}, defaultMode: 288} # 0440
         {{- end }}
+        {{- with $bundle }}
+        - name: trust-bundle
+          {{ . }}
+        {{- end }}
         {{- with $v.users.secretName }}
         - name: users
           secret: {secretName: {{ . }}, defaultMode: 288} # 0440
@@ -151,10 +163,5 @@ spec:
   volumeClaimTemplates:
     - metadata:
         name: data
-      spec:
-        accessModes: [ReadWriteOnce]
-        {{- with $v.storage.className }}
-        storageClassName: {{ . }}
-        {{- end }}
-        resources:
-          requests: {storage: {{ $v.storage.size }}}
+      spec: {{- include "streambus.volume" . | nindent 8 }}
+{{- end }}

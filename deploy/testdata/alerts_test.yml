@@ -1,0 +1,37 @@
+# Input of `promtool test rules`. rules.yml is the chart's PrometheusRule for the release streambus in the namespace shop.
+rule_files: [rules.yml]
+tests:
+  - name: all pods vanish, while other releases are up or down
+    interval: 1m
+    input_series:
+      - {series: 'up{job="streambus",namespace="shop",pod="streambus-0"}', values: 1+0x9 stale}
+      - {series: 'up{job="streambus",namespace="shop",pod="streambus-audit-0"}', values: 1+0x20}
+      - {series: 'up{job="streambus",namespace="other",pod="streambus-0"}', values: 0+0x20}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 9m, exp_samples: []}
+      - expr: count by (alertname, namespace, statefulset) (ALERTS{alertstate="firing"})
+        eval_time: 16m
+        exp_samples: [{labels: '{alertname="StreamBusAbsent",namespace="shop",statefulset="streambus"}', value: 1}]
+
+  - name: certificates alert in the last fifth of their lifetime, but no more than 14 days ahead
+    interval: 1m
+    input_series:
+      # a lifetime of a day, with 8 hours left and with 4
+      - {series: 'streambus_tls_certificate_lifetime_seconds{namespace="shop",pod="streambus-0"}', values: "86400"}
+      - {series: 'streambus_tls_certificate_expiry_timestamp_seconds{namespace="shop",pod="streambus-0"}', values: "28800"}
+      - {series: 'streambus_tls_certificate_lifetime_seconds{namespace="shop",pod="streambus-1"}', values: "86400"}
+      - {series: 'streambus_tls_certificate_expiry_timestamp_seconds{namespace="shop",pod="streambus-1"}', values: "14400"}
+      # a lifetime of a year, with 15 days left and with 13
+      - {series: 'streambus_tls_certificate_lifetime_seconds{namespace="shop",pod="streambus-2"}', values: "31536000"}
+      - {series: 'streambus_tls_certificate_expiry_timestamp_seconds{namespace="shop",pod="streambus-2"}', values: "1296000"}
+      - {series: 'streambus_tls_certificate_lifetime_seconds{namespace="shop",pod="streambus-3"}', values: "31536000"}
+      - {series: 'streambus_tls_certificate_expiry_timestamp_seconds{namespace="shop",pod="streambus-3"}', values: "1123200"}
+      # an older broker, which reports no lifetime
+      - {series: 'streambus_tls_certificate_expiry_timestamp_seconds{namespace="shop",pod="streambus-4"}', values: "1123200"}
+    promql_expr_test:
+      - expr: count by (pod) (ALERTS{alertname="StreamBusCertificateEnds"})
+        eval_time: 1m
+        exp_samples:
+          - {labels: '{pod="streambus-1"}', value: 1}
+          - {labels: '{pod="streambus-3"}', value: 1}
+          - {labels: '{pod="streambus-4"}', value: 1}
