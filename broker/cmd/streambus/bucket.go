@@ -208,9 +208,10 @@ func verifyBucketCommand(r *remote) *cobra.Command {
 	var deep bool
 	c := &cobra.Command{
 		Use: "verify URL", Short: "Check that a backup can be restored", Args: cobra.ExactArgs(1),
-		Long: `Check that a backup can be restored: that its manifests are intact, and that every object they list exists and has the
-right size. --deep also downloads the objects and checks every byte. The command reads the bucket directly, needs no broker,
-and changes nothing. It also lists objects that StreamBus did not write, which garbage collection leaves alone.
+		Long: `Check that a backup can be restored: that its manifests are intact, and that every object they list exists, has the
+right size and is not archived. --deep also downloads the objects and checks every byte. The command reads the bucket
+directly, needs no broker, and changes nothing. It also lists objects that StreamBus did not write, which garbage collection
+leaves alone.
 
 ` + bucketHelp + `
 
@@ -220,14 +221,14 @@ Exit codes: 0 the backup is complete, 1 it is not, or the bucket cannot be read.
 	c.RunE = flags.run(func(ctx context.Context, c *cobra.Command, s bucket.Store, _ bucket.Location, at time.Time) error {
 		report, done := progressTo(c)
 		v, err := verifyBucket(ctx, at, backup.Verifier{Store: s, Deep: func(meta.TierKey) bool { return deep }, Parallel: bucketParallelism,
-			Progress: func(done, total int64) { report("verifying", done, total) }})
+			Archived: true, Progress: func(done, total int64) { report("verifying", done, total) }})
 		if done(); err != nil {
 			return err
 		}
 		if err := v.print(c, r.format); err != nil || len(v.Defects) == 0 {
 			return err
 		}
-		return fmt.Errorf("%s missing or corrupt; recover them from the store's own versions, or try an earlier backup with --at",
+		return fmt.Errorf("%s missing, corrupt or archived; recover them from the store's own versions, or try an earlier backup with --at",
 			text.Plural(len(v.Defects), "object"))
 	})
 	c.PreRunE = func(c *cobra.Command, _ []string) (err error) {

@@ -50,6 +50,30 @@ func TestAnEmptiedBucketIsNotOwned(t *testing.T) {
 	}
 }
 
+// denyAll denies every download.
+type denyAll struct{ bucket.Store }
+
+func (denyAll) Get(context.Context, string, int64, int64) (io.ReadCloser, error) {
+	return nil, bucket.ErrRejected
+}
+
+// A denied cluster.json counts as missing only if a complete listing lacks it. Otherwise it would be overwritten.
+func TestDeniedClusterObject(t *testing.T) {
+	faulty := buckettest.Wrap(new(buckettest.Memory))
+	faulty.Inject(buckettest.Fault{Ops: buckettest.List, Fail: true, Times: 1})
+	for _, want := range []error{bucket.ErrRejected, bucket.ErrNotFound} {
+		if _, err := readCluster(t.Context(), denyAll{faulty}); !errors.Is(err, want) {
+			t.Errorf("in an empty bucket: %v, want %v", err, want)
+		}
+	}
+	if err := faulty.Put(t.Context(), format.ClusterName, bucket.Bytes([]byte("{}"))); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := readCluster(t.Context(), denyAll{faulty}); !errors.Is(err, bucket.ErrRejected) || errors.Is(err, bucket.ErrNotFound) {
+		t.Errorf("in another cluster's bucket: %v", err)
+	}
+}
+
 // breaking interrupts each download after a few bytes.
 type breaking struct{ bucket.Store }
 

@@ -61,8 +61,19 @@ func Read(ctx context.Context, s bucket.Store, id format.BackupID) (*Backup, err
 	})
 }
 
+// readCluster reads the object that names the bucket's cluster. A new bucket lacks it, and under a policy that limits
+// listings to a prefix some stores deny access to a missing object. So after a denial a listing decides.
 func readCluster(ctx context.Context, s bucket.Store) (format.Cluster, error) {
-	return read(ctx, s, format.ClusterName, 1<<20, format.DecodeCluster)
+	cluster, err := read(ctx, s, format.ClusterName, 1<<20, format.DecodeCluster)
+	if errors.Is(err, bucket.ErrRejected) && s.List(ctx, "", func(o bucket.Object) error {
+		if o.Name == format.ClusterName {
+			return err
+		}
+		return nil
+	}) == nil {
+		return cluster, &Defect{format.ClusterName, bucket.ErrNotFound}
+	}
+	return cluster, err
 }
 
 // Defect is an object that is missing or corrupt, as opposed to a failure of the store.

@@ -28,14 +28,17 @@ const maxUnknown = 1000
 
 // Verifier checks the objects that an image references.
 type Verifier struct {
-	Store    bucket.Store
-	Deep     func(meta.TierKey) bool // selects the partitions whose every byte is read; may be nil
+	Store bucket.Store
+	Deep  func(meta.TierKey) bool // selects the partitions whose every byte is read; may be nil
+	// Archived makes a Defect of an object that must be restored before it can be read. It is for reports only: the
+	// object is not lost, so nothing may repair or drop it.
+	Archived bool
 	Parallel int                     // partitions at a time; 0 means one, on the caller's goroutine
 	Progress func(done, total int64) // in bytes of records; may be nil
 }
 
 // Verify returns an error only if the store fails, or has a later format. A listing only saves requests: an object that
-// it lacks, or shows with another size, is a defect only if a GET agrees.
+// it lacks, or shows with another size or as cold, is a defect only if a GET agrees.
 func (v Verifier) Verify(ctx context.Context, i *meta.Image) (*Report, error) {
 	run := &verification{Verifier: v, image: i, partitions: map[meta.TierKey]*unconfirmed{}}
 	for at, p := range i.Tiers.Pointers.All() {
@@ -121,7 +124,7 @@ func (v *verification) compare(ctx context.Context, at meta.TierKey, entries []e
 	for _, e := range entries {
 		if size, referenced := u.sizes[e.Name]; !referenced {
 			v.OtherObjects, v.OtherBytes = v.OtherObjects+1, v.OtherBytes+e.Size
-		} else if size == anySize || size == e.Size {
+		} else if size == anySize || size == e.Size && !(e.Cold && v.Archived) {
 			v.Objects, v.Bytes = v.Objects+1, v.Bytes+e.Size
 			delete(u.sizes, e.Name)
 		}
@@ -140,6 +143,9 @@ func (v *verification) finish(ctx context.Context, at meta.TierKey) error {
 		var err error
 		if sizes[name] != anySize {
 			err = classify(name, bucket.Confirm(ctx, v.Store, name, sizes[name]))
+		}
+		if v.Archived && errors.Is(err, bucket.ErrArchived) {
+			err = &Defect{name, bucket.ErrArchived}
 		}
 		if bad[name] = err != nil; err == nil {
 			v.mu.Lock()

@@ -46,6 +46,7 @@ const ToEnd = -1
 type Object struct {
 	Name string
 	Size int64
+	Cold bool // it is in a storage class from which it must be restored before it can be read
 }
 
 // Body is the content of an object. Put consumes its Reader, so a retry needs a new one.
@@ -65,6 +66,10 @@ var (
 	ErrSize = errors.New("object has the wrong size")
 	// ErrRejected means that the store works, but rejects the request: the bucket is gone, or access is denied.
 	ErrRejected = errors.New("the store rejected the request")
+	// ErrArchived means that an object exists, but cannot be read until it is restored. It comes with ErrRejected.
+	ErrArchived = errors.New("the object is archived; restore it in the store, and remove the lifecycle rule that archives objects")
+	// ErrThrottled means that the store asks for a lower request rate.
+	ErrThrottled = errors.New("the store is throttling requests")
 )
 
 // ReadAll reads a whole object of at most limit bytes.

@@ -214,7 +214,7 @@ func (d *dir) entries(dir string) (out []Object, err error) {
 		case e.IsDir():
 			out = append(out, Object{Name: dir + e.Name() + "/"})
 		default:
-			out = append(out, Object{dir + e.Name(), info.Size()})
+			out = append(out, Object{Name: dir + e.Name(), Size: info.Size()})
 		}
 	}
 	slices.SortFunc(out, func(a, b Object) int { return strings.Compare(a.Name, b.Name) })

@@ -123,7 +123,8 @@ func (s *s3) List(ctx context.Context, dir string, visit func(Object) error) err
 		if strings.HasSuffix(o.Key, "/") { // the directory marker of a web console
 			continue
 		}
-		if err := visit(Object{strings.TrimPrefix(o.Key, s.at.Prefix), o.Size}); err != nil {
+		cold := o.StorageClass == "GLACIER" || o.StorageClass == "DEEP_ARCHIVE"
+		if err := visit(Object{strings.TrimPrefix(o.Key, s.at.Prefix), o.Size, cold}); err != nil {
 			return err
 		}
 	}
@@ -155,6 +156,8 @@ func (s *s3) explain(op, name string, err error) error {
 		}
 	case "NoSuchKey":
 		return fmt.Errorf("%s %s: %w", op, name, ErrNotFound)
+	case "InvalidObjectState":
+		return fmt.Errorf("%s %s: %w: %w", op, name, ErrRejected, ErrArchived)
 	case "NoSuchBucket":
 		advice = ": create the bucket " + s.at.Bucket
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken":
@@ -168,7 +171,10 @@ func (s *s3) explain(op, name string, err error) error {
 	case "RequestTimeTooSkewed":
 		advice = ": synchronize this machine's clock"
 	}
-	if r.StatusCode < 500 && r.StatusCode != http.StatusTooManyRequests && r.StatusCode != http.StatusRequestTimeout {
+	if r.StatusCode == http.StatusTooManyRequests || r.StatusCode >= 500 && r.Code == "SlowDown" {
+		return fmt.Errorf("%s %s: %w with %d %s", op, name, ErrThrottled, r.StatusCode, r.Code)
+	}
+	if r.StatusCode < 500 && r.StatusCode != http.StatusRequestTimeout {
 		return fmt.Errorf("%s %s: %w with %d %s%s", op, name, ErrRejected, r.StatusCode, r.Code, advice)
 	}
 	return fmt.Errorf("%s %s: the store responded with %d %s%s", op, name, r.StatusCode, r.Code, advice)
