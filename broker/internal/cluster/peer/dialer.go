@@ -42,10 +42,11 @@ type Dialer struct {
 	conns map[*Conn]identity // the open connections to known brokers
 }
 
-// identity is what a peer said in its greeting.
+// identity is what a peer said in its greeting, and how it authenticated.
 type identity struct {
 	member      quorum.Member
-	incarnation meta.UUID // zero for releases that do not send it
+	incarnation meta.UUID            // zero for releases that do not send it
+	tls         *tls.ConnectionState // nil: plaintext
 }
 
 // Dial connects to a broker. Errors: ErrRefused, ErrWrongBroker, and those of the network.
@@ -111,7 +112,11 @@ func (d *Dialer) verify(ctx context.Context, conn *Conn, to Target) error {
 	if d.conns == nil {
 		d.conns = map[*Conn]identity{}
 	}
-	d.conns[conn] = identity{to.Member, g.Incarnation}
+	id := identity{member: to.Member, incarnation: g.Incarnation}
+	if t, ok := conn.c.(*tls.Conn); ok {
+		id.tls = new(t.ConnectionState())
+	}
+	d.conns[conn] = id
 	return nil
 }
 
@@ -133,6 +138,11 @@ func (d *Dialer) Watch(store *meta.Store) {
 		}
 		before = i
 	})
+}
+
+// DisconnectTLS closes the TLS connections to known brokers for which match returns true.
+func (d *Dialer) DisconnectTLS(match func(*tls.ConnectionState) bool) {
+	d.disconnect(func(c identity) bool { return c.tls != nil && match(c.tls) })
 }
 
 func (d *Dialer) disconnect(stale func(identity) bool) {

@@ -19,13 +19,14 @@ import (
 type conn struct {
 	s         *Server
 	listener  *acceptor
-	nc        net.Conn        // the socket, for deadlines and closing
-	stream    net.Conn        // the socket, or the TLS connection over it; set by setUp
-	tlsSocket *tlsSocket      // nil: no TLS
-	ip        string          // empty unless TCP
-	session   Session         // set by setUp
-	send      *sender         // set by setUp
-	ctx       context.Context // set by register
+	nc        net.Conn                            // the socket, for deadlines and closing
+	stream    net.Conn                            // the socket, or the TLS connection over it; set by setUp
+	tlsSocket *tlsSocket                          // nil: no TLS
+	secured   atomic.Pointer[tls.ConnectionState] // nil until a TLS handshake has succeeded
+	ip        string                              // empty unless TCP
+	session   Session                             // set by setUp
+	send      *sender                             // set by setUp
+	ctx       context.Context                     // set by register
 	cancel    context.CancelCauseFunc
 	queue     chan Pending // pending responses in request order; closed by the reader
 	waiting   atomic.Int32 // requests in flight

@@ -2,6 +2,7 @@ package listen
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net"
@@ -143,6 +144,17 @@ func (s *Server) Disconnect() {
 	defer s.mu.Unlock()
 	for c := range s.conns {
 		c.close()
+	}
+}
+
+// DisconnectTLS closes the TLS connections for which match returns true.
+func (s *Server) DisconnectTLS(match func(*tls.ConnectionState) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		if state := c.secured.Load(); state != nil && match(state) {
+			c.close()
+		}
 	}
 }
 

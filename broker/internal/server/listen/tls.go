@@ -31,6 +31,7 @@ func (c *conn) handshake() (*tls.ConnectionState, error) {
 	c.listener.handshakes.Add(1)
 	c.stream = t
 	state := t.ConnectionState()
+	c.secured.Store(&state)
 	return &state, nil
 }
 
