@@ -2,11 +2,7 @@ package broker
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
-	"fmt"
 	"log/slog"
-	"net/http"
 	"runtime"
 	"time"
 
@@ -14,7 +10,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/security/authn"
 	"github.com/streambus/streambus/broker/internal/security/authn/jwks"
-	"github.com/streambus/streambus/broker/internal/security/certs"
 	"github.com/streambus/streambus/broker/internal/server/api"
 )
 
@@ -25,7 +20,7 @@ type authentication struct {
 	now    func() time.Time // the wall clock
 	store  *meta.Store
 	users  users
-	keys   []*jwks.Cache // one for each listener that accepts OAUTHBEARER
+	keys   []signingKeys // one for each listener that accepts OAUTHBEARER
 }
 
 // users stores credentials: in the local metadata or, in a cluster, through the controller.
@@ -81,7 +76,7 @@ func (l *authentication) tokens(ctx context.Context, listener config.Listener) (
 	if err != nil {
 		return nil, err
 	}
-	l.keys = append(l.keys, keys)
+	l.keys = append(l.keys, signingKeys{keys, listener.Name})
 	get := func(key string) config.Value { return l.config.OAuth(listener, key) }
 	return &authn.Tokens{
 		Keys: keys, Issuer: get("sasl.oauthbearer.expected.issuer").Raw, Audiences: get("sasl.oauthbearer.expected.audience").Items,
@@ -90,29 +85,6 @@ func (l *authentication) tokens(ctx context.Context, listener config.Listener) (
 		Groups: get(config.GroupsClaim).Raw,
 		Skew:   time.Duration(get("sasl.oauthbearer.clock.skew.seconds").Num) * time.Second, Now: l.now,
 	}, nil
-}
-
-// jwksOptions returns the source of a listener's token keys. It reads the CA file, if one is set.
-func jwksOptions(c *config.Config, listener config.Listener) (jwks.Options, error) {
-	o := jwks.Options{
-		URL:     c.OAuth(listener, "sasl.oauthbearer.jwks.endpoint.url").Raw,
-		Refresh: durationOf(c.OAuth(listener, "sasl.oauthbearer.jwks.endpoint.refresh.ms").Num),
-	}
-	const key = "sasl.oauthbearer.jwks.ca.file"
-	path := c.OAuth(listener, key).Raw
-	if path == "" {
-		return o, nil
-	}
-	trusted, err := certs.Read(path, "")
-	if err != nil {
-		return o, fmt.Errorf("%w: %s: %w", config.ErrInvalid, key, err)
-	}
-	roots := x509.NewCertPool()
-	for _, ca := range trusted {
-		roots.AddCert(ca)
-	}
-	o.Transport = &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots}}
-	return o, nil
 }
 
 // close stops the JWKS refreshes.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/broker/internal/server/httpd"
@@ -134,7 +135,19 @@ func (x *backups) metrics() *metrics.Backups {
 	}
 	s := x.state()
 	return &metrics.Backups{Age: time.Duration(s.BackupAgeMs) * time.Millisecond, Detached: s.State == status.Detached,
-		MissingObjects: s.MissingObjects, Failing: len(s.Failures)}
+		MissingObjects: s.MissingObjects, Failing: len(s.Failures), CheckFailed: x.uploads.CheckFailure() != nil}
+}
+
+// problems reports a bucket that has not passed this broker's check.
+func (x *backups) problems() []problem.Problem {
+	if x == nil {
+		return nil
+	}
+	if err := x.uploads.CheckFailure(); err != nil {
+		return []problem.Problem{{Code: "bucket_check_failed",
+			Message: fmt.Sprintf("the bucket has not passed its check since the broker started: %v; check remote.storage.url and the credentials", err)}}
+	}
+	return nil
 }
 
 // degradations lists the problems with the bucket, which all leave the broker ready.

@@ -116,6 +116,7 @@ func New(ctx context.Context, o Options) (*Broker, error) {
 	if err := b.listeners.check(o.Config, o.Insecure, time.Now); err != nil {
 		return nil, err
 	}
+	b.health.certificates = b.listeners.certificates
 	b.closeOnce = sync.OnceValue(b.close)
 	if o.FS == nil {
 		b.health.dir = o.Config.DataDir()
@@ -137,6 +138,9 @@ func New(ctx context.Context, o Options) (*Broker, error) {
 	for _, x := range b.listeners.certificates { // before waiting for peers, which may reject the certificate
 		x.logIdentity(b.o.Logger, "TLS certificate loaded")
 		x.warnExpiry(b.o.Logger, b.now())
+	}
+	if len(b.listeners.certificates) > 0 { // new files may be what ends that wait
+		b.tasks.every(certificatesInterval, func() { b.listeners.reloadCertificates(b.o.Logger, b.now, false) })
 	}
 	if err := b.open(ctx); err != nil {
 		return nil, errors.Join(err, b.Close())
@@ -276,6 +280,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, b.listeners.close())
 	}
+	b.health.signingKeys.Store(&b.authn.keys)
 	endpoints := b.listeners.endpoints()
 	bound, advertised := b.listeners.addresses(endpoints)
 	requests := &metrics.Requests{}
@@ -291,7 +296,7 @@ func (b *Broker) serve(ctx context.Context) error {
 			ForwardBytes:   forwardBytes(b.memory),
 		},
 		Store: b.topics.Store(), Topics: b.topics, Groups: b.coordinators.groups, Shares: b.coordinators.shares, Schemas: b.schemas,
-		Tier: b.tiering.reader(), Bucket: b.backups.api(),
+		Tier: b.tiering.reader(), Bucket: b.backups.api(), Problems: b.health.problems,
 		Txns: api.Txns{Local: b.coordinators.txns, Any: b.coordinators.anyTxnCoordinator(),
 			Markers: b.coordinators.markers, OffsetsOf: b.coordinators.offsetsOf},
 		Security: api.Security{SASL: logins, Authorizer: b.authorizer, Groups: b.o.Config.UsesGroups(),
@@ -326,16 +331,13 @@ func (b *Broker) serve(ctx context.Context) error {
 	b.sampleHistory(handlers)
 	dir := directoryMonitor{log: b.o.Logger}
 	b.tasks.every(directoryInterval, func() { dir.observe(b.health.writable()) })
-	if len(b.listeners.certificates) > 0 {
-		b.tasks.every(certificatesInterval, func() { b.listeners.reloadCertificates(b.o.Logger, b.now, false) })
-	}
 	b.metrics.Attach(&metrics.Sources{
 		NodeID: int32(c.Int("node.id")), Address: endpoints[b.listeners.configured[0].Name].String(),
 		Capacity: b.capacity, MaxReplicas: b.maxReplicas, Image: b.topics.Store().Image, Budgets: b.coordinators.budgets,
 		Engine: b.engine, Topics: b.topics.Catalog, Groups: b.coordinators.groups, Listen: b.server, Requests: requests,
 		Certificates: b.listeners.certificateMetrics, Audit: b.audit, Schemas: b.schemaMetrics, Shares: b.coordinators.shares,
 		Cluster: b.membership.metricsSource(b.topics.Live()), Responses: responses, Tier: b.tiering.manager, Backups: b.backups.metrics,
-		DiskUsage: b.health.usage, DeadLetterFaults: deadLetterTopics.faults,
+		DiskUsage: b.health.usage, DeadLetterFaults: deadLetterTopics.faults, SigningKeys: b.authn.keyMetrics,
 	})
 	if b.membership != nil {
 		// The next attempt follows a failure, and the engine reports a full or failed disk.

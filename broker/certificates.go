@@ -2,14 +2,15 @@ package broker
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/security/certs"
 	"github.com/streambus/streambus/broker/internal/server/metrics"
@@ -25,8 +26,12 @@ type certificate struct {
 	reloader *certs.Reloader
 	rules    *certs.Rules // maps client certificates to users; nil if they do not authenticate
 
-	mu      sync.Mutex // held by reload
-	urgency int        // of the last expiry warning
+	interBroker bool
+	trust       atomic.Pointer[peerTrust] // of the inter-broker listener, once the data directory is open
+
+	mu      sync.Mutex // held by reload; guards the fields below
+	urgency [2]int     // of the last expiry warnings: the server's certificate, and the CAs
+	expired bool       // that has been logged
 }
 
 var clientAuth = map[string]tls.ClientAuthType{"none": tls.NoClientCert, "requested": tls.VerifyClientCertIfGiven,
@@ -66,7 +71,7 @@ func loadCertificate(c *config.Config, l config.Listener, host string, now func(
 	if err != nil {
 		return nil, fmt.Errorf("%w: the certificate of listener %s: %w", config.ErrInvalid, name, err)
 	}
-	return &certificate{listener: name, reloader: k, rules: s.Rules}, nil
+	return &certificate{listener: name, reloader: k, rules: s.Rules, interBroker: l.InterBroker}, nil
 }
 
 // mappingOf returns a listener's principal mapping rules.
@@ -90,22 +95,6 @@ func (c *certificate) trustedIssuers() (names []string) {
 	return names
 }
 
-// forPeers returns the TLS configuration for dialing other brokers. It uses the listener's certificate and trusted CAs.
-func (x *certificate) forPeers(peers *certs.Peers) *tls.Config {
-	id := x.reloader.Identity()
-	roots := x509.NewCertPool()
-	for _, c := range id.Trusted {
-		roots.AddCert(c)
-	}
-	return &tls.Config{
-		Certificates: []tls.Certificate{id.Certificate}, RootCAs: roots, MinVersion: tls.VersionTLS12,
-		VerifyConnection: func(s tls.ConnectionState) error { // runs after the chain and the host name are verified
-			peers.Dialed(s.PeerCertificates[0])
-			return nil
-		},
-	}
-}
-
 // sources converts the given settings, in the order of keys. A setting that is not a path holds inline PEM.
 func sources(given map[string]config.Value, keys []string) (out []certs.Source) {
 	for _, key := range keys {
@@ -125,13 +114,19 @@ func sources(given map[string]config.Value, keys []string) (out []certs.Source) 
 func (c *certificate) reload(log *slog.Logger, now time.Time, force bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	failed := c.reloader.Failure() != nil
 	renewed, err := c.reloader.Reload(force)
+	if t := c.trust.Load(); t != nil && renewed {
+		t.update()
+	}
 	switch {
 	case err != nil:
-		log.Error("TLS certificate reload failed; keeping the previous certificate", "listener", c.listener, "err", err)
+		log.Error("TLS certificate reload failed; keeping the previous certificate, and retrying", "listener", c.listener, "err", err)
 	case renewed:
-		c.urgency = 0
+		c.urgency = [2]int{}
 		c.logIdentity(log, "TLS certificate reloaded; new connections use it")
+	case failed && c.reloader.Failure() == nil:
+		log.Info("TLS certificate files are usable again", "listener", c.listener)
 	case force:
 		log.Info("TLS certificate files are unchanged", "listener", c.listener)
 	}
@@ -153,19 +148,62 @@ func (c *certificate) logIdentity(log *slog.Logger, what string) {
 	}
 }
 
-// warnExpiry warns 30, 7 and 1 days before a certificate expires, and daily from then on.
+// warnExpiry warns 30, 7 and 1 days before a certificate expires, when it does, and daily from then on.
 func (c *certificate) warnExpiry(log *slog.Logger, now time.Time) {
-	server, ca := c.reloader.Identity().Expiry()
-	end, role := server, "server"
-	if !ca.IsZero() && ca.Before(server) {
-		end, role = ca, "ca"
+	id := c.reloader.Identity()
+	server, ca := id.Expiry()
+	expired := id.Expired(now)
+	rose := false
+	for i, end := range []time.Time{server, ca} {
+		if end.IsZero() {
+			continue
+		}
+		last := c.urgency[i]
+		if c.urgency[i] = certs.Urgency(end, now); c.urgency[i] <= last {
+			continue
+		}
+		rose = true
+		details := []any{"listener", c.listener, "certificate", [...]string{"server", "ca"}[i], "until", end.UTC().Format(time.RFC3339)}
+		switch {
+		case expired != nil:
+		case now.After(end):
+			log.Warn("one of the trusted CAs has expired, so the certificates that it signed are rejected; remove or replace it", details...)
+		default:
+			log.Warn("TLS certificate expires soon, after which clients cannot connect; replace it (no restart is needed)", details...)
+		}
 	}
-	u := certs.Urgency(end, now)
-	if u > c.urgency {
-		log.Warn("TLS certificate expires soon, after which clients cannot connect; replace it (no restart is needed)",
-			"listener", c.listener, "certificate", role, "until", end.UTC().Format(time.RFC3339))
+	if expired != nil && (rose || !c.expired) {
+		log.Error("TLS certificate has expired, so new connections fail; replace it (no restart is needed)",
+			"listener", c.listener, "err", expired)
 	}
-	c.urgency = u
+	c.expired = expired != nil
+}
+
+// replacedCAs returns the CAs that the listener trusts beyond its files.
+func (c *certificate) replacedCAs() []certs.ReplacedCA {
+	if t := c.trust.Load(); t != nil {
+		return t.Replaced()
+	}
+	return nil
+}
+
+// problems lists what is wrong with the certificate.
+func (c *certificate) problems(now time.Time) (all []problem.Problem) {
+	if err := c.reloader.Identity().Expired(now); err != nil {
+		p := problem.Problem{Code: "certificate_expired", Listener: c.listener,
+			Message: fmt.Sprintf("new TLS connections on listener %s fail: %v; replace the files (no restart is needed)", c.listener, err)}
+		if c.interBroker {
+			p.Rejects = problem.Brokers
+		} else if c.listener != httpName && c.listener != webListener.Name {
+			p.Rejects = problem.Clients
+		}
+		all = append(all, p)
+	}
+	if err := c.reloader.Failure(); err != nil {
+		all = append(all, problem.Problem{Code: "certificate_reload_failed", Listener: c.listener,
+			Message: fmt.Sprintf("listener %s keeps its previous certificate, because the new files are refused: %v", c.listener, err)})
+	}
+	return all
 }
 
 // reloadCertificates calls reload on every certificate.
@@ -179,9 +217,14 @@ func (d *listeners) reloadCertificates(log *slog.Logger, now func() time.Time, f
 func (d *listeners) certificateMetrics() []metrics.Certificate {
 	out := make([]metrics.Certificate, len(d.certificates))
 	for i, c := range d.certificates {
-		out[i] = metrics.Certificate{Listener: c.listener, ReloadFailed: c.reloader.Failed()}
 		id := c.reloader.Identity()
+		out[i] = metrics.Certificate{Listener: c.listener, ReloadFailed: c.reloader.Failure() != nil, Expired: id.Expired(time.Now()) != nil}
 		out[i].Server, out[i].CA = id.Expiry()
+		for _, ca := range c.replacedCAs() {
+			if ca.Until.After(out[i].ReplacedCA) {
+				out[i].ReplacedCA = ca.Until
+			}
+		}
 		out[i].ServerLifetime = out[i].Server.Sub(id.Certificate.Leaf.NotBefore)
 		for _, ca := range slices.Concat(id.Chain[1:], id.Trusted) {
 			if ca.NotAfter.Equal(out[i].CA) {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/server/api"
@@ -29,6 +30,9 @@ type health struct {
 	authorizer atomic.Pointer[api.Authorizer]  // for HTTP client certificates; nil before recovery or without ACLs
 	backups    atomic.Pointer[backups]         // nil without tiered storage
 	outOfSync  atomic.Pointer[func() int]      // counts replicas still catching up after startup; nil once there are none
+
+	certificates []*certificate                // set before the HTTP listener opens
+	signingKeys  atomic.Pointer[[]signingKeys] // nil until the listeners are set up
 }
 
 func newHealth(dir string) *health {
@@ -108,11 +112,37 @@ func (h *health) Ready() httpd.Readiness {
 				Message: i.Reason + "; other brokers may lead its partitions, so it rejects writes and redirects clients"})
 	}
 	r.Ready = len(r.Reasons) == 0
+	for _, p := range h.problems() {
+		r.Reasons = append(r.Reasons, httpd.Reason{Code: p.Code, Message: p.Message})
+		// Keys are missing only since a start, so this stops a rolling restart at its first broker. A shared certificate
+		// expires on all brokers at once, and taking them out of service would also cut off the listeners that work.
+		r.Ready = r.Ready && p.Code != signingKeysMissing
+	}
+	for _, c := range h.certificates {
+		for _, ca := range c.replacedCAs() {
+			r.Reasons = append(r.Reasons, httpd.Reason{Code: "replaced_ca_trusted",
+				Message: fmt.Sprintf("brokers may still authenticate with the replaced CA %s until %s (%s)", ca.Subject,
+					ca.Until.UTC().Format(time.RFC3339), caGraceKey)})
+		}
+	}
 	if why := h.waiting(); s == metrics.Ready && why != "" {
 		r.Reasons = append(r.Reasons, httpd.Reason{Code: "no_controller", Message: why})
 	}
 	r.Reasons = append(r.Reasons, h.degradations()...)
 	return r
+}
+
+// problems lists the reasons that `streambus cluster` shows too.
+func (h *health) problems() (all []problem.Problem) {
+	for _, c := range h.certificates {
+		all = append(all, c.problems(time.Now())...)
+	}
+	if keys := h.signingKeys.Load(); keys != nil {
+		for _, k := range *keys {
+			all = append(all, k.problems()...)
+		}
+	}
+	return append(all, h.backups.Load().problems()...)
 }
 
 // waiting describes the brokers that this one is waiting for, or returns "".

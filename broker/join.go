@@ -71,12 +71,18 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 			}
 			return early.Session(p)
 		})}, listen.Options{Logger: b.o.Logger, IdleTimeout: time.Hour, BudgetBytes: peerBytes(b.memory)})
+	if x != nil {
+		x.trust.Load().guard(o.server, o.calls.Dialer)
+	}
 	o.followers = replication.New(o.followerOptions(store, live, b.memory.Replication))
 	waits := o.cluster.Lifecycle.Waiting
 	b.health.waits.Store(&waits)
 	b.health.cluster.Store(o.cluster)
 	if err := o.cluster.Open(ctx); err != nil {
 		return err
+	}
+	if x != nil {
+		x.trust.Load().follow(settings)
 	}
 	store.SetProducerIDSource(o.cluster.Peers.ProducerIDs)
 	return nil
@@ -87,7 +93,7 @@ func dialer(o Options, l config.Listener, x *certificate, peers *certs.Peers) *p
 	c := o.Config
 	d := &peer.Dialer{Timeout: 2 * time.Second, ClientID: "broker-" + strconv.Itoa(c.Int("node.id")), Overrides: c.Overrides()}
 	if x != nil {
-		d.TLS = func() *tls.Config { return x.forPeers(peers) }
+		d.TLS = func() *tls.Config { return x.trust.Load().Client(peers) }
 		d.AllowPlaintext = c.Value("inter.broker.tls.optional").On
 	}
 	if d.AllowPlaintext {

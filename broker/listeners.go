@@ -192,12 +192,8 @@ func (d *listeners) forBrokers(plain bool, peers *certs.Peers, session func(list
 	out.AllowPlaintext, out.SendsAlerts = plain, true
 	if config := out.TLS; config != nil {
 		out.User = brokerName // mapping rules are for clients and may not match a broker
-		out.TLS = func() *tls.Config {
-			c := config().Clone()
-			// The listener requires a client certificate, and crypto/tls has verified its chain by now.
-			c.VerifyConnection = func(s tls.ConnectionState) error { return peers.Admit(s.PeerCertificates[0]) }
-			return c
-		}
+		trust := d.certificate(out.Name).trust.Load()
+		out.TLS = func() *tls.Config { return trust.Server(config(), peers) }
 	}
 	return out
 }

@@ -17,8 +17,9 @@ const allowedHostsKey = "inter.broker.allowed.hosts"
 // newPeers returns the admission policy of the inter-broker listener l, whose certificate is x.
 func newPeers(c *config.Config, l config.Listener, x *certificate, hosts func() []string) *certs.Peers {
 	return &certs.Peers{
-		Own:   func() *x509.Certificate { return x.reloader.Identity().Certificate.Leaf },
-		Hosts: hosts, SuperUsers: c.SuperUsers(), Mapping: *mappingOf(c, l),
+		Own:    func() *x509.Certificate { return x.reloader.Identity().Certificate.Leaf },
+		Former: func() []*x509.Certificate { return x.trust.Load().Former() },
+		Hosts:  hosts, SuperUsers: c.SuperUsers(), Mapping: *mappingOf(c, l),
 	}
 }
 

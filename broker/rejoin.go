@@ -29,6 +29,9 @@ var errRejoining = errors.New("the metadata log is empty, but the data directory
 // openMember opens a cluster member's metadata, replacing it if necessary, and joins the cluster.
 func (b *Broker) openMember(ctx context.Context, l config.Listener, live *config.Live) (*meta.Store, error) {
 	fs, dir := cmp.Or[disk.FS](b.o.FS, disk.OS{}), b.o.Config.DataDir()
+	if x := b.listeners.certificate(l.Name); x != nil {
+		b.openPeerTrust(x)
+	}
 	var rejoin *memberRecord
 	store, err := b.openMemberStore(ctx, meta.UUID{})
 	switch record := readMemberFile(fs, dir); {

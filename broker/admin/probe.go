@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -109,6 +110,8 @@ func firstResponse[R kmsg.Response](ctx context.Context, of []*kgo.Broker, ask f
 type probeResult struct {
 	silent []Node   // brokers that did not respond
 	full   nameList // brokers with a full disk
+
+	problems brokerProblems
 }
 
 // probeBrokers asks each live broker for its metadata, and fills in its disk usage and cordon in nodes. Only a leader
@@ -131,17 +134,21 @@ func probeBrokers(ctx context.Context, c *Client, nodes []Node, all []kmsg.Metad
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	reported, disks := make([]kmsg.Response, len(live)), make([]diskReport, len(live))
+	problems := make([][]problem.Problem, len(live))
 	var wg sync.WaitGroup
 	for i, b := range client.SeedBrokers() {
 		wg.Go(func() {
 			if reported[i], _ = b.Request(ctx, kmsg.NewPtrMetadataRequest()); reported[i] != nil { // else it does not respond
 				disks[i], _ = describeDisk(ctx, b, noReplicas)
+				problems[i] = describeProblems(ctx, b, live[i].ID)
 			}
 		})
 	}
 	wg.Wait()
 	offline := map[partitionKey]int32{}
+	h.problems = brokerProblems{}
 	for i, b := range live {
+		h.problems[b.ID] = problems[i]
 		m, ok := reported[i].(*kmsg.MetadataResponse)
 		if !ok {
 			h.silent = append(h.silent, b)

@@ -29,8 +29,9 @@ type StopOptions struct {
 const preStopDelay = 2 * time.Second
 
 // CanStop returns nil once a broker can be stopped without taking a partition below its min ISR, or the metadata
-// quorum below a majority. It sees only the topics that the caller may describe. Errors: ErrUnsafeToStop, or the reason
-// why the cluster could not be checked for Options.Timeout, such as that it has no controller.
+// quorum below a majority, and once the other brokers can authenticate it and its clients. It sees only the topics
+// that the caller may describe. Errors: ErrUnsafeToStop, or the reason why the cluster could not be checked for
+// Options.Timeout, such as that it has no controller.
 func (c *Client) CanStop(ctx context.Context, id int32, o StopOptions) error {
 	began, reported, waited := time.Now(), "", false
 	checked := began
@@ -85,6 +86,7 @@ type stopView struct {
 	topics   []kmsg.MetadataResponseTopic
 	running  map[partitionKey]reassignment
 	settings map[string]map[string]string // min ISR by topic
+	problems brokerProblems
 }
 
 func (c *Client) viewForStop(ctx context.Context) (s stopView, err error) {
@@ -97,6 +99,7 @@ func (c *Client) viewForStop(ctx context.Context) (s stopView, err error) {
 	if !slices.ContainsFunc(nodes, func(n Node) bool { return n.Controller }) {
 		return s, errors.New("the cluster has no active controller, so the ISRs are unknown; `streambus cluster` says what to do")
 	}
+	s.problems = c.problemsOf(ctx, nodes)
 	// This request goes to the controller, so the metadata that follows it is current.
 	if s.running, err = c.reassignments(ctx, informant); err != nil {
 		return s, err
@@ -150,6 +153,7 @@ func (s stopView) risks(id int32, leaving bool) (risks []string, unavoidable str
 	if votes && len(down) > 0 && 2*(len(s.voters)-len(down)-1) <= len(s.voters) {
 		risks = append(risks, fmt.Sprintf("The metadata quorum would lose its majority, because %s down.", idsOf(down).are("voter")))
 	}
+	risks = append(risks, s.problems.risks(id)...)
 	if leaving && len(held) > 0 {
 		risks = append(risks, fmt.Sprintf("%s a replica on it; run `streambus cluster drain %d`.", held.have("partition"), id))
 	}

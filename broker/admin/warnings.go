@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -117,6 +118,7 @@ func (f findings) warnings(o *Overview) []string {
 		warn(true, "Broker %d did not respond at %s within %v, although it is not fenced. Check its process, log and disk, and the network between it and this host.",
 			b.ID, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), probeTimeout)
 	}
+	out = append(out, f.problems.warnings(func(_ int32, p problem.Problem) bool { return p.Rejects != "" })...)
 	warn(len(f.full) > 0, "%s full, so writes there are rejected or delayed. Free or add disk space, or shorten the topics' retention.", f.full.disks())
 	warn(len(f.unopenable) > 0, "%s cannot be read or written: the in-sync replica on that broker has missing or corrupt files, or the broker is out of file descriptors. Its log says which, and what to do.",
 		f.unopenable.of("partition"))
@@ -135,6 +137,7 @@ func (f findings) warnings(o *Overview) []string {
 	warn(len(f.fenced) > 1, "Brokers %s are down. Restart them, or check their logs if they are running. For each that is permanently lost, start a replacement with its configuration and an empty data directory; or add other brokers, and run `streambus cluster drain ID...` and then `streambus cluster unregister ID...`.",
 		strings.Join(f.fenced, ", "))
 	out = append(append(out, quorumWarnings(o.Brokers)...), lagging...)
+	out = append(out, f.problems.warnings(func(_ int32, p problem.Problem) bool { return p.Rejects == "" })...)
 	warn(f.groups.warning() != "", "%s", f.groups.warning())
 	warn(len(f.empty) > 0, "%s no partitions. `streambus cluster balance` gives each broker its share.", f.empty.have("broker"))
 	out = append(out, f.weaknesses.warnings(o.Brokers, f.full)...)

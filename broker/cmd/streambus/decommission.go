@@ -116,8 +116,9 @@ func canStopCommand(r *remote) *cobra.Command {
 	var o admin.StopOptions
 	c := &cobra.Command{
 		Use: "can-stop [ID]", Short: "Check that a broker can be stopped without making anything unavailable", Args: cobra.MaximumNArgs(1),
-		Long: `Check that a broker can be stopped now: no partition would fall below min.insync.replicas, and the other quorum voters are
-a majority. The exit code is 0 if so, and otherwise 1, with the reasons. Without ID, the broker is $` + nodeIDVariable + `.
+		Long: `Check that a broker can be stopped now: no partition would fall below min.insync.replicas, the other quorum voters are a
+majority, and no other broker would reject it or its clients because of an expired certificate or missing OAuth signing
+keys. The exit code is 0 if so, and otherwise 1, with the reasons. Without ID, the broker is $` + nodeIDVariable + `.
 
 A topic whose replication factor is not above min.insync.replicas rejects writes during any restart. Waiting cannot help
 it, so it only causes a warning. The check covers the topics that you may describe; --data-dir covers all.

@@ -141,18 +141,23 @@ func tlsRenewCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "renew DIR", Short: "Renew the broker certificate from \"tls init\"", Args: cobra.ExactArgs(1),
 		Long: `Replace the broker certificate from "streambus tls init" with a new one for the same key and hosts, plus those of --host.
-The same CA signs it, so ca.key must be in DIR. A running broker reloads the certificate within seconds.`,
+The same CA signs it, so ca.key must be in DIR. It is valid for 825 days, or until the CA expires if that is sooner. A
+running broker reloads the certificate within seconds.`,
 		Example: "  streambus tls renew ./certs\n  streambus tls renew ./certs --host kafka.example.com",
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := checkHosts(hosts); err != nil {
 				return err
 			}
-			until, err := certs.Renew(args[0], hosts, time.Now())
+			until, limitedByCA, err := certs.Renew(args[0], hosts, time.Now())
 			if err != nil {
 				return failure{err}
 			}
 			_, err = fmt.Fprintf(c.OutOrStdout(), "%s is valid until %s\n", filepath.Join(args[0], certs.ServerFile),
 				until.UTC().Format(time.DateOnly))
+			if limitedByCA {
+				fmt.Fprintln(c.ErrOrStderr(), "warning: the CA expires on that day, so no renewal can last longer; create a new CA "+
+					"with `streambus tls init`, and give it to the clients before you switch the brokers to it")
+			}
 			return err
 		},
 	}
@@ -192,7 +197,7 @@ client with that certificate. Use --mapping-rules to try a value of ssl.principa
 	}
 	c.Flags().Var(&f, "format", "output format: text or json")
 	c.Flags().StringVar(&mapping, "mapping-rules", "DEFAULT",
-		"`RULES` that map a subject to a principal, as in ssl.principal.mapping.rules")
+		"`RULES` that map a certificate to a principal, as in ssl.principal.mapping.rules")
 	c.Flags().StringVar(&passwordFile, "password-file", "", "`FILE` whose first line is the password of a PKCS#12 file or key")
 	return c
 }
@@ -212,7 +217,7 @@ func certificateRows(all []*x509.Certificate, rules certs.Rules) []certificateRo
 				s.Hosts = append(s.Hosts, h)
 			}
 		}
-		if user, rule, ok := rules.Apply(s.Subject); ok && !x.IsCA {
+		if user, rule, err := rules.Map(x); err == nil && !x.IsCA {
 			s.Principal, s.Rule = "User:"+user, rule
 		}
 		out[i] = s

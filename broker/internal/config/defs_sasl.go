@@ -44,12 +44,14 @@ var saslDefs = []Def{
 	{Name: GroupsClaim, Kind: String, Own: true, Importance: Low, PerListener: true,
 		Doc: "The token claim that lists the user's groups, such as groups or realm_access.roles. ACLs and super.users then accept Group:NAME. If it is empty, users have no groups."},
 	{Name: "sasl.oauthbearer.jwks.ca.file", Kind: String, Nullable: true, Own: true, Importance: Low, PerListener: true,
-		Doc: "A PEM file with the CA certificates that verify the HTTPS server of sasl.oauthbearer.jwks.endpoint.url, in place of the system's. It is read at startup."},
+		Doc: "A PEM file with the CA certificates that verify the HTTPS server of sasl.oauthbearer.jwks.endpoint.url, in place of the system's. It is read again for every refresh."},
 	{Name: "sasl.oauthbearer.jwks.endpoint.refresh.ms", Kind: Long, Default: "3600000", Lo: 1000, Hi: maxInt32,
 		Importance: Low, PerListener: true,
 		Doc: "How often the broker refreshes the provider's keys. A token with an unknown key triggers a refresh."},
 	{Name: "sasl.oauthbearer.jwks.endpoint.url", Kind: String, Nullable: true, Check: checkKeys, PerListener: true,
 		Doc: "The URL of the provider's public keys (JWKS): https://…, or file:///…, which is reloaded when it changes. OAUTHBEARER requires it."},
+	{Name: "sasl.oauthbearer.jwks.token.file", Kind: String, Nullable: true, Own: true, Importance: Low, PerListener: true,
+		Doc: "A file whose first line is a bearer token that the broker sends to sasl.oauthbearer.jwks.endpoint.url, such as a Kubernetes service account token. It is read again for every refresh."},
 	{Name: "sasl.oauthbearer.principal.prefix", Kind: String, Own: true, Importance: Low, PerListener: true,
 		Doc: "A prefix added to a token's subject to form the user name. If users can choose their subject, it stops them from impersonating a principal such as admin."},
 	{Name: "sasl.oauthbearer.sub.claim.name", Kind: String, Default: "sub", Importance: Low, PerListener: true,
@@ -138,6 +140,11 @@ func (l *loader) oauth(x Listener) {
 	}
 	if c.OAuth(x, oauthPrefix+"jwks.endpoint.url").Raw == "" {
 		require(oauthPrefix+"jwks.endpoint.url", "")
+	}
+	for _, key := range []string{oauthPrefix + "jwks.ca.file", oauthPrefix + "jwks.token.file"} {
+		if v := c.OAuth(x, key); v.Raw != "" && strings.HasPrefix(c.OAuth(x, oauthPrefix+"jwks.endpoint.url").Raw, "file:") {
+			warn("%s (%s) has no effect on listener %s, whose keys come from a file", key, v.Source, x.Name)
+		}
 	}
 	for _, claim := range []string{"issuer", "audience"} {
 		expected, optOut := oauthPrefix+"expected."+claim, oauthPrefix+"allow.unverified."+claim

@@ -47,7 +47,7 @@ var tlsDefs = func() []Def {
 		{Name: "ssl.cipher.suites", Kind: List, Check: func(v Value) string { return certs.CheckSuites(v.Items) },
 			Doc: "The enabled TLS 1.2 cipher suites, by their IANA names. Empty enables all secure ones. The TLS 1.3 suites are always enabled."},
 		{Name: "ssl.principal.mapping.rules", Default: "DEFAULT", Importance: Low, Check: checkRules,
-			Doc: "Rules that map a client certificate's subject to a user name: RULE:pattern/replacement/,… and DEFAULT, which keeps the subject. The first pattern that matches the whole subject applies; `streambus tls show` shows which. A client that matches no rule is rejected."},
+			Doc: "Rules that map a client certificate's subject to a user name: RULE:pattern/replacement/,… and DEFAULT, which keeps the subject. URI:pattern/replacement/ and URI do the same for its URI names, such as a SPIFFE ID, and DNS for its DNS names. The first rule that matches a whole name applies; `streambus tls show` shows which. A client that matches no rule is rejected."},
 	}
 	for i := range all {
 		all[i].PerListener = true

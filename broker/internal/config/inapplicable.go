@@ -34,7 +34,7 @@ func (c *Config) requirementOf(key string) (r requirement, ok bool) {
 		return requirement{"uses SASL", func(l Listener) bool { return l.Protocol.SASL() }, false}, true
 	case key == "allow.everyone.if.no.acl.found" || key == "audit.allowed":
 		return requirement{"enforces ACLs (authorizer.class.name)", func(Listener) bool { return c.EnforcesACLs() }, false}, true
-	case c.clustered && (key == "inter.broker.tls.optional" || key == "inter.broker.allowed.hosts"):
+	case c.clustered && (key == "inter.broker.tls.optional" || key == "inter.broker.allowed.hosts" || key == "inter.broker.ca.grace.ms"):
 		return requirement{"uses TLS between brokers", func(l Listener) bool { return l.InterBroker && l.Protocol.TLS() }, false}, true
 	case key == "http.hosts":
 		return requirement{"serves HTTPS to other machines (http.listeners) or the console (web.listeners)", never,

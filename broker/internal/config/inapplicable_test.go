@@ -48,6 +48,7 @@ func TestSecuritySettingsAreHonouredOrReported(t *testing.T) {
 		{oauth + "sasl.oauthbearer.expected.audience=a sasl.oauthbearer.allow.unverified.issuer=true",
 			"because sasl.oauthbearer.expected.issuer is set"},
 		{cluster + "B:PLAINTEXT inter.broker.allowed.hosts=h", "no listener uses TLS between brokers"},
+		{cluster + "B:PLAINTEXT inter.broker.ca.grace.ms=0", "no listener uses TLS between brokers"},
 		{cluster + "B:PLAINTEXT inter.broker.allowed.hosts=h:9093", "without a port"},
 		{cluster + "B:SSL ssl.keystore.location=k tls.ca.file=c listener.name.b.ssl.client.auth=none", "always requires a certificate"},
 	} {

@@ -23,8 +23,12 @@ func (m *Manager) enable(ctx context.Context) {
 	for failures := 1; !m.image().Tiers.Backup.Detached; failures++ {
 		err := m.checkStore(ctx)
 		if err == nil {
+			if failures > 1 {
+				m.logger.Info("the bucket passed its check")
+			}
 			break
 		}
+		m.checkErr.Store(&err)
 		if failures == 1 && ctx.Err() == nil {
 			m.logger.Warn("the bucket failed its check; retrying. Check remote.storage.url and the credentials", "err", err)
 		}
@@ -32,6 +36,7 @@ func (m *Manager) enable(ctx context.Context) {
 			return
 		}
 	}
+	m.checkErr.Store(nil)
 	var logged string
 	for since, failures := time.Now(), 0; !m.image().Tiered(); failures++ {
 		if store := m.o.Topics.Store(); store.IsController() {
@@ -52,6 +57,14 @@ func (m *Manager) enable(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// CheckFailure returns why the bucket failed the check that follows a start, until it passes.
+func (m *Manager) CheckFailure() error {
+	if err := m.checkErr.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 // awaitOwnership allows uploads once the bucket names this cluster, which the first backup causes. So a broker uploads

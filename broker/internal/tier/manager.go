@@ -50,7 +50,8 @@ type Manager struct {
 	refills  *semaphore
 	owner    atomic.Bool // this broker has seen the cluster's ID in the bucket
 
-	schemasLate atomic.Bool // the last wait for the upload of _schemas was long, and has not succeeded
+	checkErr    atomic.Pointer[error] // of the last store check, until one passes
+	schemasLate atomic.Bool           // the last wait for the upload of _schemas was long, and has not succeeded
 
 	// Only run uses these.
 	tiered    bool // whether the topics reflect an image with tiered storage enabled

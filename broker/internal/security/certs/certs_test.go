@@ -289,7 +289,7 @@ func TestRules(t *testing.T) {
 			t.Errorf("%s: %v", tc.rules, err)
 			continue
 		}
-		got, _, ok := rules.Apply(tc.name)
+		got, _, ok := rules.apply(fieldValues{subjectField: {tc.name}})
 		if !ok {
 			got = "(none)"
 		}

@@ -6,7 +6,8 @@
 //
 //	files ──▶ bundle: all keys and certificates ──▶ Identity: key, leaf, ordered chain ──▶ Reloader ──▶ tls.Config
 //
-// The broker calls Reloader.Reload every few seconds to pick up changed files.
+// The broker calls Reloader.Reload every few seconds to pick up changed files. Between brokers, a Keyring adds the
+// certificates of recently replaced CAs.
 //
 // # Invariants
 //
@@ -14,4 +15,6 @@
 //	    an invalid one leaves the old one in use.
 //	T2  Sessions are never resumed (no tickets), so each connection is verified against the current trusted CAs.
 //	T3  No message contains any part of a private key or password.
+//	T4  A CA that the files no longer list is trusted only between brokers, and only for the grace period. A restart
+//	    does not extend that period, and a longer one does not revive a CA whose period has ended.
 package certs

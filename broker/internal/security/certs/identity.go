@@ -2,6 +2,7 @@ package certs
 
 import (
 	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
@@ -34,7 +35,10 @@ type Identity struct {
 	Chain       []*x509.Certificate
 	Trusted     []*x509.Certificate
 	Warnings    []string
-	rejections  []string // the Warnings that predict rejection by clients or brokers
+
+	rejections []string          // the Warnings that predict rejection by clients or brokers
+	anchor     *x509.Certificate // with Files.Peers, the trusted CA that verifies Chain; nil if none does
+	password   string            // of the private key's file
 }
 
 // Load reads and validates all files. Errors name the file, what it holds, and the fix.
@@ -44,7 +48,7 @@ func Load(f Files, now time.Time) (*Identity, error) {
 		return nil, err
 	}
 	var p bundle
-	out := &Identity{}
+	out := &Identity{password: cmp.Or(secret.Key, secret.Store)}
 	for _, s := range f.Identity {
 		before := len(p.keys)
 		if err := p.read(s, secret, false); err != nil {
@@ -71,7 +75,8 @@ func Load(f Files, now time.Time) (*Identity, error) {
 		return nil, err
 	}
 	if f.Peers {
-		out.rejections = append(out.rejections, out.peerWarnings(now)...)
+		out.anchor = out.findAnchor(now)
+		out.rejections = append(out.rejections, out.peerWarnings()...)
 	}
 	out.Warnings = append(out.Warnings, out.rejections...)
 	return out, nil
@@ -187,20 +192,12 @@ func chainOf(leaf *x509.Certificate, all []*x509.Certificate) []*x509.Certificat
 	return chain
 }
 
-// checkValidity checks that every certificate of the chain is valid at now.
-func (id *Identity) checkValidity(now time.Time) error {
+// check rejects a certificate that no client would accept, and warns of one that most would reject.
+func (id *Identity) check(hosts []string, now time.Time) error {
 	for _, c := range id.Chain {
 		if err := checkValidity(c, now); err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// check rejects a certificate that no client would accept, and warns of one that most would reject.
-func (id *Identity) check(hosts []string, now time.Time) error {
-	if err := id.checkValidity(now); err != nil {
-		return err
 	}
 	leaf := id.Certificate.Leaf
 	var missing []string
@@ -228,47 +225,57 @@ func IsFor(c *x509.Certificate, use x509.ExtKeyUsage) bool {
 }
 
 // peerWarnings lists the reasons why other brokers would reject the certificate as a client certificate.
-func (id *Identity) peerWarnings(now time.Time) (warnings []string) {
+func (id *Identity) peerWarnings() (warnings []string) {
 	leaf := id.Certificate.Leaf
 	if !IsFor(leaf, x509.ExtKeyUsageServerAuth) || !IsFor(leaf, x509.ExtKeyUsageClientAuth) {
 		warnings = append(warnings,
 			fmt.Sprintf("the certificate of %s needs the extended key usages serverAuth and clientAuth for inter-broker mTLS: other brokers will reject it", nameOf(leaf)))
 	}
-	if !id.trusts(id, now) {
+	if id.anchor == nil {
 		warnings = append(warnings,
 			fmt.Sprintf("the certificate of %s is not signed by a trusted CA (tls.ca.file, ssl.truststore.location): brokers with the same CAs will reject it", nameOf(leaf)))
 	}
 	return warnings
 }
 
-// trusts reports whether the certificate of another identity is signed by one of this one's trusted CAs.
-func (id *Identity) trusts(other *Identity, now time.Time) bool {
-	all := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), CurrentTime: now,
-		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
-	for _, c := range id.Trusted {
-		all.Roots.AddCert(c)
+// findAnchor returns the trusted CA that verifies the identity's own chain for the longest time, or nil.
+func (id *Identity) findAnchor(now time.Time) (anchor *x509.Certificate) {
+	chains, _ := id.Certificate.Leaf.Verify(x509.VerifyOptions{Roots: Pool(id.Trusted), Intermediates: Pool(id.Chain[1:]),
+		CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
+	for _, chain := range chains {
+		if ca := chain[len(chain)-1]; anchor == nil || ca.NotAfter.After(anchor.NotAfter) {
+			anchor = ca
+		}
 	}
-	for _, c := range other.Chain[1:] {
-		all.Intermediates.AddCert(c)
-	}
-	_, err := other.Certificate.Leaf.Verify(all)
-	return err == nil
+	return anchor
 }
 
-// successionWarning says why a broker with this identity could not connect with brokers that still have the last one, or
-// returns "". The other brokers' files are unknown, and this broker's previous ones are the best evidence of them.
-func (id *Identity) successionWarning(last *Identity, now time.Time) string {
-	const steps = "; to replace a CA, first add the new one to the CA file of every broker, then replace the " +
-		"certificates, and remove the old CA last"
-	switch {
-	case !last.trusts(last, now): // the old CA has expired, so there is nothing to keep
-	case !last.trusts(id, now):
-		return fmt.Sprintf("the certificate of %s is signed by a CA that was not trusted so far: other brokers will reject it%s",
-			nameOf(id.Certificate.Leaf), steps)
-	case !id.trusts(last, now):
-		return "the CA of the certificate in use is no longer trusted: this broker would reject the others" + steps
+// Pool returns a pool of these certificates. It is never nil, which would select the system's CAs.
+func Pool(all []*x509.Certificate) *x509.CertPool {
+	pool := x509.NewCertPool()
+	for _, c := range all {
+		pool.AddCert(c)
 	}
-	return ""
+	return pool
+}
+
+// Expired returns an error if handshakes fail because a certificate has expired: one of the chain, the CA with which
+// brokers verify that chain, or every trusted CA. One expired CA among several breaks only its own clients.
+func (id *Identity) Expired(now time.Time) error {
+	expired := func(c *x509.Certificate) bool { return now.After(c.NotAfter) }
+	describe := func(what string, c *x509.Certificate) error {
+		return fmt.Errorf("%s %s expired at %s", what, nameOf(c), c.NotAfter.UTC().Format(time.RFC3339))
+	}
+	if i := slices.IndexFunc(id.Chain, expired); i >= 0 {
+		return describe("the certificate of", id.Chain[i])
+	}
+	if id.anchor != nil && expired(id.anchor) {
+		return describe("the certificate of the CA", id.anchor)
+	}
+	if len(id.Trusted) > 0 && !slices.ContainsFunc(id.Trusted, func(c *x509.Certificate) bool { return !expired(c) }) {
+		return describe("no trusted CA is valid: the certificate of", id.Trusted[0])
+	}
+	return nil
 }
 
 func checkValidity(c *x509.Certificate, now time.Time) error {

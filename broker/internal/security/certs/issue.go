@@ -159,7 +159,8 @@ func newPair(template *x509.Certificate, issuer *pair, now time.Time) (*pair, er
 	return p, err
 }
 
-// sign issues a certificate for a public key from a template.
+// sign issues a certificate for a public key from a template. It ends no later than the CA, after which nobody could
+// verify it.
 func (p *pair) sign(template *x509.Certificate, key crypto.PublicKey, now time.Time) (*x509.Certificate, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
@@ -167,6 +168,9 @@ func (p *pair) sign(template *x509.Certificate, key crypto.PublicKey, now time.T
 	}
 	template.SerialNumber = serial
 	template.NotBefore = now.Add(-time.Hour) // allow for clock skew
+	if template.NotAfter.After(p.cert.NotAfter) {
+		template.NotAfter = p.cert.NotAfter
+	}
 	der, err := x509.CreateCertificate(rand.Reader, template, p.cert, key, p.key)
 	if err != nil {
 		return nil, err
@@ -175,16 +179,17 @@ func (p *pair) sign(template *x509.Certificate, key crypto.PublicKey, now time.T
 }
 
 // Renew replaces the server certificate that Init created, keeping its key and hosts and adding the hosts in more. It
-// changes one file atomically, so a running server never reads a partial update.
-func Renew(dir string, more []string, now time.Time) (until time.Time, err error) {
+// changes one file atomically, so a running server never reads a partial update. It returns the expiry of
+// the new certificate, and whether that is the CA's.
+func Renew(dir string, more []string, now time.Time) (until time.Time, limitedByCA bool, err error) {
 	ca, err := loadCA(dir, now)
 	if err != nil {
-		return until, err
+		return until, false, err
 	}
 	path := filepath.Join(dir, ServerFile)
 	all, err := Read(path, "")
 	if err != nil {
-		return until, err
+		return until, false, err
 	}
 	old := all[0]
 	template := &x509.Certificate{
@@ -194,17 +199,17 @@ func Renew(dir string, more []string, now time.Time) (until time.Time, err error
 	addHosts(template, more)
 	next, err := ca.sign(template, old.PublicKey, now)
 	if err != nil {
-		return until, err
+		return until, false, err
 	}
 	const tmp = ServerFile + ".new"
 	// left by an interrupted renewal
 	if err := os.Remove(filepath.Join(dir, tmp)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return until, err
+		return until, false, err
 	}
 	if err := write(dir, tmp, 0o644, (&pair{cert: next}).certificate(), ca.certificate()); err != nil {
-		return until, err
+		return until, false, err
 	}
-	return next.NotAfter, os.Rename(filepath.Join(dir, tmp), path)
+	return next.NotAfter, next.NotAfter.Equal(ca.cert.NotAfter), os.Rename(filepath.Join(dir, tmp), path)
 }
 
 // write creates a PEM file, which must not exist yet.

@@ -13,11 +13,12 @@ import (
 // Peers decides which certificates belong to brokers of the cluster. The CA's signature alone does not show that,
 // because one CA often signs applications and web servers too. Any goroutine may use it.
 type Peers struct {
-	Own        func() *x509.Certificate // this broker's current certificate
-	Hosts      func() []string          // current inter-broker hosts; "*.domain" is any host directly in that domain
-	SuperUsers []string                 // principals
-	Mapping    Rules                    // from a subject to a principal's name
-	OnUnknown  func()                   // called when Admit refuses a server's certificate, which may be a broker's; may be nil
+	Own        func() *x509.Certificate   // this broker's current certificate
+	Former     func() []*x509.Certificate // its certificates from replaced CAs, which others may still share; may be nil
+	Hosts      func() []string            // current inter-broker hosts; "*.domain" is any host directly in that domain
+	SuperUsers []string                   // principals
+	Mapping    Rules                      // from a certificate to a principal's name
+	OnUnknown  func()                     // called when Admit refuses a server's certificate, which may be a broker's; may be nil
 
 	dialed sync.Map // public keys that Dialed has recorded
 }
@@ -40,6 +41,9 @@ func (p *Peers) Admit(leaf *x509.Certificate) error {
 	if _, dialed := p.dialed.Load(string(leaf.RawSubjectPublicKeyInfo)); dialed || sameOwner(leaf, p.Own()) || p.Listed(leaf) {
 		return nil
 	}
+	if p.Former != nil && slices.ContainsFunc(p.Former(), func(own *x509.Certificate) bool { return sameOwner(leaf, own) }) {
+		return nil
+	}
 	if p.OnUnknown != nil {
 		p.OnUnknown()
 	}
@@ -53,9 +57,8 @@ func (p *Peers) Listed(leaf *x509.Certificate) bool {
 	if slices.ContainsFunc(p.Hosts(), func(host string) bool { return validFor(leaf, host) }) {
 		return true
 	}
-	subject, err := Name(leaf.RawSubject)
-	user, _, mapped := p.Mapping.Apply(subject)
-	return err == nil && mapped && slices.Contains(p.SuperUsers, "User:"+user)
+	user, _, err := p.Mapping.Map(leaf)
+	return err == nil && slices.Contains(p.SuperUsers, "User:"+user)
 }
 
 // sameOwner reports whether two certificates have the same key or subject, as a shared certificate does before and

@@ -2,6 +2,7 @@ package certs
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
@@ -19,12 +20,11 @@ type Reloader struct {
 	settings Settings
 	now      func() time.Time
 	current  atomic.Pointer[state]
-	failed   atomic.Bool
+	failure  atomic.Pointer[error] // the last error that Reload returned; nil after a success
 
 	mu          sync.Mutex // held by Reload; guards the fields below
 	seen        string     // fingerprint of the files at the last load
 	unconfirmed bool       // a load failed once, unreported: the second of two files may be about to change
-	withheld    bool       // the files load, but clients or brokers would reject the certificate
 }
 
 // state is an immutable identity with its TLS configuration.
@@ -50,72 +50,55 @@ func (r *Reloader) Config() *tls.Config { return r.current.Load().config }
 // Identity returns the identity in use.
 func (r *Reloader) Identity() *Identity { return r.current.Load().identity }
 
-// Failed reports whether the current files are unusable, so that an older identity is in use.
-func (r *Reloader) Failed() bool { return r.failed.Load() }
+// Failure returns why the current files are not in use, or nil if they are.
+func (r *Reloader) Failure() error {
+	if err := r.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
 
-// Reload loads the files if they have changed or force is set. It returns an error once per change and keeps the old
-// identity. It also keeps the old identity, while that is valid, if clients or brokers would reject only the new one.
-// Two files that are replaced one after the other mismatch briefly, so without force an error must occur twice before
-// it is returned.
+// Reload loads the files if they have changed, the last attempt failed, or force is set. After a failure it keeps the
+// old identity, and it returns each error once. Two files that are replaced one after the other mismatch briefly, so
+// without force an error must occur twice before it is returned.
 func (r *Reloader) Reload(force bool) (renewed bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	fingerprint := r.files.fingerprint()
-	last := r.Identity()
-	lastValid := last.checkValidity(r.now()) == nil
-	if fingerprint == r.seen && !r.unconfirmed && !force && (lastValid || !r.withheld) {
+	fingerprint, failure := r.files.fingerprint(), r.Failure()
+	changed, first := fingerprint != r.seen, r.unconfirmed
+	// Unchanged files can become usable: the clock reaches their validity, or their permissions are fixed.
+	if !changed && !first && !force && failure == nil {
 		return false, nil
 	}
-	again := fingerprint == r.seen
 	r.seen = fingerprint
-	id, err := Load(r.files, r.now())
-	var rejection string
-	if err == nil && lastValid {
-		rejection = r.newRejection(id, last)
+	id, err := r.load()
+	r.unconfirmed = err != nil && changed && !force
+	switch {
+	case err == nil:
+		r.failure.Store(nil)
+		old := r.current.Swap(&state{id, id.Config(r.settings)})
+		return !old.identity.same(id), nil
+	case r.unconfirmed, !force && !first && failure != nil && failure.Error() == err.Error():
+		return false, nil
 	}
-	if r.withheld = rejection != ""; r.withheld {
-		err = fmt.Errorf("%s; it will be used anyway after a restart or when the current certificate expires", rejection)
-	}
-	if err != nil {
-		if r.unconfirmed = !again && !force; r.unconfirmed {
-			return false, nil
-		}
-		r.failed.Store(true)
-		return false, err
-	}
-	r.unconfirmed = false
-	r.failed.Store(false)
-	old := r.current.Swap(&state{id, id.Config(r.settings)})
-	return !old.identity.same(id), nil
+	r.failure.Store(&err)
+	return false, err
 }
 
-// newRejection says why clients or brokers that accept the last identity would reject the next, or returns "".
-func (r *Reloader) newRejection(next, last *Identity) string {
-	switch {
-	case len(next.rejections) > 0 && len(last.rejections) == 0:
-		return strings.Join(next.rejections, "; ")
-	case r.files.Peers:
-		return next.successionWarning(last, r.now())
+// load loads the files. It refuses an identity that clients or brokers would reject, while they accept the one in use.
+func (r *Reloader) load() (*Identity, error) {
+	next, err := Load(r.files, r.now())
+	if last := r.Identity(); err == nil && len(next.rejections) > 0 && len(last.rejections) == 0 && last.Expired(r.now()) == nil {
+		return nil, fmt.Errorf("%s; it will be used anyway after a restart or when the current certificate expires",
+			strings.Join(next.rejections, "; "))
 	}
-	return ""
+	return next, err
 }
 
 // same reports whether two identities have the same chain and trusted CAs.
 func (id *Identity) same(o *Identity) bool {
-	if len(id.Chain) != len(o.Chain) || len(id.Trusted) != len(o.Trusted) {
-		return false
-	}
-	for i, c := range id.Chain {
-		if !c.Equal(o.Chain[i]) {
-			return false
-		}
-	}
-	for i, c := range id.Trusted {
-		if !c.Equal(o.Trusted[i]) {
-			return false
-		}
-	}
-	return true
+	return slices.EqualFunc(id.Chain, o.Chain, (*x509.Certificate).Equal) &&
+		slices.EqualFunc(id.Trusted, o.Trusted, (*x509.Certificate).Equal)
 }
 
 // fingerprint identifies the current version of the files. It follows symlinks, because Kubernetes swaps their target

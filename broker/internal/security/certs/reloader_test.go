@@ -41,14 +41,14 @@ func TestReload(t *testing.T) {
 		if got != renewed || (err == nil) != (fault == "") || err != nil && !strings.Contains(err.Error(), fault) {
 			t.Errorf("%s: renewed %v, %v; want %v, %q", what, got, err, renewed, fault)
 		}
-		if k.Failed() != (fault != "") && !force && fault != "" {
-			t.Errorf("%s: failed is %v", what, k.Failed())
+		if (k.Failure() != nil) != (fault != "") && !force && fault != "" {
+			t.Errorf("%s: failed is %v", what, k.Failure())
 		}
 	}
 	reload("nothing has changed", false, false, "")
 	move(t, filepath.Join(next, ServerFile), filepath.Join(dir, ServerFile))
 	reload("the key is not there yet", false, false, "")
-	if k.Config() != first || k.Failed() {
+	if k.Config() != first || k.Failure() != nil {
 		t.Error("half a key pair was loaded or reported as a failure")
 	}
 	move(t, filepath.Join(next, ServerKeyFile), filepath.Join(dir, ServerKeyFile))
@@ -63,7 +63,7 @@ func TestReload(t *testing.T) {
 	reload("broken, seen once", false, false, "")
 	reload("broken, seen twice", false, false, "neither PEM")
 	reload("broken, already reported", false, false, "")
-	if k.Config() != second || !k.Failed() {
+	if k.Config() != second || k.Failure() == nil {
 		t.Error("a broken file replaced the old pair or was not reported")
 	}
 	reload("forced", true, false, "neither PEM")
@@ -75,7 +75,7 @@ func TestReload(t *testing.T) {
 	move(t, filepath.Join(third, ServerKeyFile), filepath.Join(dir, ServerKeyFile))
 	move(t, filepath.Join(third, ServerFile), filepath.Join(dir, ServerFile))
 	reload("fixed", false, true, "")
-	if k.Failed() {
+	if k.Failure() != nil {
 		t.Error("still a failure")
 	}
 }
@@ -126,12 +126,12 @@ func TestRenewed(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := k.Identity().Certificate.Leaf
-	until, err := Renew(dir, nil, time.Now().AddDate(0, 0, 800))
+	until, _, err := Renew(dir, nil, time.Now().AddDate(0, 0, 800))
 	if err != nil {
 		t.Fatal(err)
 	}
 	// the one dated 800 days ahead is not valid yet
-	if _, err := Renew(dir, []string{"more.example", "10.0.0.5"}, time.Now()); err != nil {
+	if _, _, err := Renew(dir, []string{"more.example", "10.0.0.5"}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	if renewed, err := k.Reload(false); !renewed || err != nil {
@@ -192,61 +192,70 @@ func TestReloadWithholdsRejectedCertificate(t *testing.T) {
 	if renewed, err := k.Reload(true); renewed || err == nil || !strings.Contains(err.Error(), "advertised host kafka.example") {
 		t.Errorf("renewed %t, %v", renewed, err)
 	}
-	if renewed, err := k.Reload(false); renewed || err != nil || k.Config() != first || !k.Failed() {
-		t.Errorf("nothing has changed since: renewed %t, %v; failed %t", renewed, err, k.Failed())
+	if renewed, err := k.Reload(false); renewed || err != nil || k.Config() != first || k.Failure() == nil {
+		t.Errorf("nothing has changed since: renewed %t, %v; failure %v", renewed, err, k.Failure())
 	}
 	now = k.Identity().Certificate.Leaf.NotAfter.Add(time.Hour)
-	if renewed, err := k.Reload(false); !renewed || err != nil || k.Failed() {
-		t.Errorf("after the old one expired: renewed %t, %v; failed %t", renewed, err, k.Failed())
+	if renewed, err := k.Reload(false); !renewed || err != nil || k.Failure() != nil {
+		t.Errorf("after the old one expired: renewed %t, %v; failure %v", renewed, err, k.Failure())
 	}
 }
 
-// Between brokers, a new CA is refused in one step, whichever files change, and accepted in three.
-func TestReloadReplacesCAInSteps(t *testing.T) {
-	old, _ := issued(t)
-	next, _ := issued(t)
+// Files that become usable without a change are loaded, and their error is reported once.
+func TestRefusedReloadIsRetried(t *testing.T) {
 	dir, files := issued(t)
-	files.Trust, files.Peers = []Source{{Path: filepath.Join(dir, CAFile)}}, true
-	put := func(name string, from ...string) {
-		var all []byte
-		for _, d := range from {
-			b, err := os.ReadFile(filepath.Join(d, name))
-			if err != nil {
-				t.Fatal(err)
-			}
-			all = append(all, b...)
-		}
-		if err := os.WriteFile(filepath.Join(dir, name), all, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	install := func(identity string, trusted ...string) {
-		put(ServerFile, identity)
-		put(ServerKeyFile, identity)
-		put(CAFile, trusted...)
-	}
-	install(old, old)
-	r, err := NewReloader(files, Settings{}, time.Now)
+	now := time.Now()
+	r, err := NewReloader(files, Settings{}, func() time.Time { return now })
 	if err != nil {
 		t.Fatal(err)
 	}
-	for n, step := range []struct {
-		identity string
-		trusted  []string
-		refusal  string
-	}{
-		{next, []string{next}, "other brokers will reject it"},
-		{next, []string{old, next}, "other brokers will reject it"},
-		{old, []string{next}, "not signed by a trusted CA"},
-		{old, []string{old, next}, ""},
-		{next, []string{next}, "this broker would reject the others"},
-		{next, []string{old, next}, ""},
-		{next, []string{next}, ""},
-	} {
-		install(step.identity, step.trusted...)
-		renewed, err := r.Reload(true)
-		if refused := step.refusal != ""; renewed == refused || r.Failed() != refused || refused && !strings.Contains(err.Error(), step.refusal) {
-			t.Errorf("step %d: renewed %t, %v; want %q", n, renewed, err, step.refusal)
+	if _, _, err := Renew(dir, nil, now.Add(2*time.Hour)); err != nil {
+		t.Fatal(err)
+	}
+	for n, reported := range []bool{false, true, false, false} {
+		if renewed, err := r.Reload(false); renewed || (err != nil) != reported {
+			t.Errorf("attempt %d: renewed %t, %v", n, renewed, err)
 		}
+	}
+	if err := r.Failure(); err == nil || !strings.Contains(err.Error(), "is not valid before") {
+		t.Errorf("failure: %v", err)
+	}
+	now = now.Add(2 * time.Hour)
+	if renewed, err := r.Reload(false); !renewed || err != nil || r.Failure() != nil {
+		t.Errorf("once it is valid: renewed %t, %v; failure %v", renewed, err, r.Failure())
+	}
+}
+
+// Between brokers, a certificate and its CA are loaded together, whichever file is replaced first.
+func TestReloadWaitsForMatchingCA(t *testing.T) {
+	for _, order := range [][]string{{CAFile, ServerFile, ServerKeyFile}, {ServerFile, ServerKeyFile, CAFile}} {
+		dir, files := issued(t)
+		next, _ := issued(t)
+		files.Trust, files.Peers = []Source{{Path: filepath.Join(dir, CAFile)}}, true
+		r, err := NewReloader(files, Settings{}, time.Now)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for n, name := range order {
+			move(t, filepath.Join(next, name), filepath.Join(dir, name))
+			if renewed, err := r.Reload(true); renewed != (n == len(order)-1) || renewed != (err == nil) {
+				t.Errorf("%v: renewed %t, %v", order[:n+1], renewed, err)
+			}
+		}
+	}
+}
+
+func TestRenewalEndsWithCA(t *testing.T) {
+	dir := t.TempDir()
+	created := time.Now().AddDate(-caYears, 0, 20)
+	if _, err := Init(dir, nil, created); err != nil {
+		t.Fatal(err)
+	}
+	until, limited, err := Renew(dir, nil, time.Now())
+	if want := created.AddDate(caYears, 0, 0).Truncate(time.Second); err != nil || !limited || !until.Equal(want) {
+		t.Errorf("until %v, limited %t, %v; want %v", until, limited, err, want)
+	}
+	if _, limited, err := Renew(dir, nil, created); err != nil || limited {
+		t.Errorf("with a new CA: limited %t, %v", limited, err)
 	}
 }

@@ -3,7 +3,6 @@ package certs
 import (
 	"crypto"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"io"
 	"runtime"
@@ -87,12 +86,8 @@ func suites(names []string) (ids []uint16, unknown string) {
 
 // Config returns a server configuration with this identity.
 func (id *Identity) Config(s Settings) *tls.Config {
-	shown := id.Certificate
-	if key, ok := shown.PrivateKey.(crypto.Signer); ok {
-		shown.PrivateKey = signer{key}
-	}
 	c := &tls.Config{
-		Certificates:           []tls.Certificate{shown},
+		Certificates:           []tls.Certificate{withSigningLimit(id.Certificate)},
 		MinVersion:             tls.VersionTLS12,
 		ClientAuth:             s.Auth,
 		SessionTicketsDisabled: true, // T2
@@ -104,10 +99,7 @@ func (id *Identity) Config(s Settings) *tls.Config {
 	}
 	c.CipherSuites, _ = suites(s.Suites)
 	if s.Auth != tls.NoClientCert {
-		c.ClientCAs = x509.NewCertPool()
-		for _, ca := range id.Trusted {
-			c.ClientCAs.AddCert(ca)
-		}
+		c.ClientCAs = Pool(id.Trusted)
 	}
 	if s.Rules != nil {
 		c.VerifyConnection = func(cs tls.ConnectionState) error {
@@ -123,6 +115,13 @@ func (id *Identity) Config(s Settings) *tls.Config {
 type signer struct{ crypto.Signer }
 
 var signing = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
+
+func withSigningLimit(c tls.Certificate) tls.Certificate {
+	if key, ok := c.PrivateKey.(crypto.Signer); ok {
+		c.PrivateKey = signer{key}
+	}
+	return c
+}
 
 // Sign implements crypto.Signer.
 func (s signer) Sign(rand io.Reader, digest []byte, o crypto.SignerOpts) ([]byte, error) {

@@ -2,10 +2,12 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/streambus/streambus/broker/internal/base/problem"
 	planner "github.com/streambus/streambus/broker/internal/cluster/placement"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
@@ -43,6 +45,7 @@ func describeConfigs(r *request) (listen.Pending, error) {
 			entries, err = r.s.Topics.Configs.Describe(of, in.ConfigurationKeys)
 			if err == nil && of.Kind == topics.BrokerResource && of.Name != "" {
 				entries = append(entries, describeCapacity(r.s.Disk, in.ConfigurationKeys)...)
+				entries = append(entries, describeProblems(r.s.Problems, in.ConfigurationKeys)...)
 			}
 			described = len(entries)
 		}
@@ -85,6 +88,15 @@ func describeCapacity(d Disk, keys []string) []config.Entry {
 	}
 	return []config.Entry{{Def: &config.Def{Name: planner.MaxReplicasKey, Kind: config.Int},
 		Value: new(strconv.Itoa(d.MaxReplicas())), Origin: config.FromDefault, ReadOnly: true}}
+}
+
+// describeProblems returns the entry of package problem, if it is among the keys.
+func describeProblems(problems func() []problem.Problem, keys []string) []config.Entry {
+	if problems == nil || !slices.Contains(keys, problem.Key) {
+		return nil
+	}
+	text, _ := json.Marshal(problems()) // this type cannot fail
+	return []config.Entry{{Def: &config.Def{Name: problem.Key}, Value: new(string(text)), Origin: config.FromDefault, ReadOnly: true}}
 }
 
 // settingsKey identifies a requested resource and its keys.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/memory"
+	"github.com/streambus/streambus/broker/internal/base/problem"
 	members "github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/coordination/coordinators"
@@ -34,8 +35,9 @@ type Options struct {
 	Memory            *memory.Pool // for decoded requests and their responses; nil: unbounded
 	Store             *meta.Store
 	Topics            *topics.Manager
-	Tier              *tier.Reader // nil without tiered storage
-	Bucket            Bucket       // nil without tiered storage
+	Tier              *tier.Reader             // nil without tiered storage
+	Problems          func() []problem.Problem // of this broker; may be nil
+	Bucket            Bucket                   // nil without tiered storage
 	Groups            *coordinators.Directory[*group.Coordinator]
 	Txns              Txns
 	Shares            *share.Manager

@@ -8,6 +8,7 @@ type Backups struct {
 	Detached       bool
 	MissingObjects int64
 	Failing        int
+	CheckFailed    bool
 }
 
 func (e *emitter) backups(r *Sources) {
@@ -19,5 +20,6 @@ func (e *emitter) backups(r *Sources) {
 		e.flag("streambus_bucket_detached", b.Detached)
 		e.num("streambus_bucket_missing_objects", float64(b.MissingObjects))
 		e.num("streambus_bucket_failing_jobs", float64(b.Failing))
+		e.flag("streambus_bucket_check_failed", b.CheckFailed)
 	}
 }

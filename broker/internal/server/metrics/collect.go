@@ -62,6 +62,7 @@ type Sources struct {
 	Backups      func() *Backups      // nil, or returns nil, without tiered storage
 	Schemas      func() Schemas       // may be nil
 	Certificates func() []Certificate // of TLS listeners; may be nil
+	SigningKeys  func() []SigningKeys // of OAUTHBEARER listeners; may be nil
 
 	DeadLetterFaults func() map[string]string // the reason for each share group that has one; may be nil
 }
@@ -72,6 +73,15 @@ type Certificate struct {
 	Server, CA                 time.Time     // expiry of the leaf, and earliest expiry of its issuers and the trusted CAs (zero if none)
 	ServerLifetime, CALifetime time.Duration // from the start of those certificates' validity to their expiry
 	ReloadFailed               bool          // the files have changed and cannot be loaded
+	Expired                    bool          // so that handshakes fail
+	ReplacedCA                 time.Time     // when the trust in a replaced CA ends; zero if there is none
+}
+
+// SigningKeys describes the keys with which a listener verifies OAuth tokens.
+type SigningKeys struct {
+	Listener      string
+	Keys          int
+	RefreshFailed bool
 }
 
 // Gatherer collects all of the broker's metrics.

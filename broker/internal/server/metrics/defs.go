@@ -92,6 +92,12 @@ var Native = []*Def{
 		"The length of the validity period of the certificates in streambus_tls_certificate_expiry_timestamp_seconds.", "listener", "role"),
 	def("streambus_tls_reload_failed", Gauge,
 		"1 when a listener's certificate files have changed and cannot be loaded; the previous certificate stays in use.", "listener"),
+	def("streambus_tls_certificate_expired", Gauge,
+		"1 when a listener's handshakes fail because its certificate, one of its issuers, or every trusted CA has expired.", "listener"),
+	def("streambus_tls_replaced_ca_expiry_timestamp_seconds", Gauge,
+		"When the inter-broker listener stops trusting a replaced CA, as Unix time; 0 if a listener trusts none.", "listener"),
+	def("streambus_oauth_signing_keys", Gauge, "The identity provider's keys that a listener has. With 0 it rejects every token.", "listener"),
+	def("streambus_oauth_refresh_failed", Gauge, "1 when the last attempt to fetch the identity provider's keys failed.", "listener"),
 
 	def("streambus_produced_records_total", Counter, "Records appended by clients or the broker itself.", "topic"),
 	def("streambus_produced_bytes_total", Counter, "Bytes of record batches appended.", "topic"),
@@ -246,6 +252,7 @@ var Native = []*Def{
 	def("streambus_bucket_detached", Gauge, "1 when the cluster does not own its bucket: it reads, but uploads and backs up nothing."),
 	def("streambus_bucket_missing_objects", Gauge,
 		"Objects that the cluster needs, and that the last garbage collection found missing, truncated or unreadable. Reported by the active controller; other brokers report 0."),
+	def("streambus_bucket_check_failed", Gauge, "1 while the bucket fails the check that a broker repeats after its start until it passes."),
 	def("streambus_bucket_failing_jobs", Gauge,
 		"How many of the two jobs, backup and garbage collection, failed at their last attempt. Reported by the active controller; other brokers report 0."),
 }

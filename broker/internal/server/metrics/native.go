@@ -90,6 +90,12 @@ func (e *emitter) listener(r *Sources) {
 		e.num("streambus_tls_handshakes_total", float64(h.Done), h.Listener, "done")
 		e.num("streambus_tls_handshakes_total", float64(h.Failed), h.Listener, "failed")
 	}
+	if r.SigningKeys != nil {
+		for _, k := range r.SigningKeys() {
+			e.num("streambus_oauth_signing_keys", float64(k.Keys), k.Listener)
+			e.flag("streambus_oauth_refresh_failed", k.RefreshFailed, k.Listener)
+		}
+	}
 	if r.Certificates == nil {
 		return
 	}
@@ -101,6 +107,8 @@ func (e *emitter) listener(r *Sources) {
 			e.num("streambus_tls_certificate_lifetime_seconds", c.CALifetime.Seconds(), c.Listener, "ca")
 		}
 		e.flag("streambus_tls_reload_failed", c.ReloadFailed, c.Listener)
+		e.flag("streambus_tls_certificate_expired", c.Expired, c.Listener)
+		e.num("streambus_tls_replaced_ca_expiry_timestamp_seconds", float64(max(c.ReplacedCA.Unix(), 0)), c.Listener)
 	}
 }
 

@@ -3,7 +3,8 @@
 //
 //	J1  Keys are replaced only by valid keys, so a provider outage or a bad response locks no client out.
 //	J2  An unknown key ID triggers a refresh, at most once in ten seconds across all clients.
-//	J3  A fetch is limited to 1 MiB and five seconds, and follows no redirect.
+//	J3  A fetch is limited to 1 MiB and five seconds, and follows no redirect, so the bearer token reaches only the URL.
+//	J4  A failed fetch is repeated after ten seconds, and every fetch reads the token and the CAs again.
 package jwks
 
 import (
@@ -17,24 +18,30 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/streambus/streambus/internal/textfile"
 )
 
 // Options configure a Cache.
 type Options struct {
 	URL       string        // https://… or file:///…; required
 	Refresh   time.Duration // interval of background refreshes; default an hour; always ten seconds for files
-	Transport http.RoundTripper
+	TokenFile string        // optional; its first line is a bearer token for the URL
+	// Transport returns the transport for one fetch, with the current CAs. Nil selects http.DefaultTransport.
+	Transport func() (http.RoundTripper, error)
 	Logger    *slog.Logger // required
 }
 
+// FetchTimeout limits a fetch (J3).
+const FetchTimeout = 5 * time.Second
+
 const (
 	minRefreshInterval = 10 * time.Second // J2
-	fetchTimeout       = 5 * time.Second  // J3
 	maxBody            = 1 << 20
 )
 
@@ -42,9 +49,9 @@ const (
 type Cache struct {
 	o         Options
 	url       *url.URL
-	http      http.Client
 	keys      atomic.Pointer[[]jose.JSONWebKey]
-	fetching  chan struct{} // held during a fetch; guards the next three fields
+	lastErr   atomic.Pointer[error] // of the last fetch; nil after a success
+	fetching  chan struct{}         // held during a fetch; guards the next three fields
 	lastFetch time.Time
 	failure   error     // the last one that was logged; nil after a success
 	skipped   []Skipped // by the last fetch
@@ -76,21 +83,16 @@ func Open(ctx context.Context, o Options) (*Cache, error) {
 	}
 	at, _ := url.Parse(o.URL) // checked above
 	c := &Cache{o: o, url: at, fetching: make(chan struct{}, 1)}
-	c.http = http.Client{Transport: o.Transport,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	c.keys.Store(&[]jose.JSONWebKey{})
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.refresh(ctx, 0)
-	if at.Scheme == "file" {
-		o.Refresh = minRefreshInterval
-	}
 	c.done.Go(func() {
-		tick := time.NewTicker(o.Refresh)
+		tick := time.NewTicker(min(o.Refresh, minRefreshInterval))
 		defer tick.Stop()
 		for {
 			select {
 			case <-tick.C:
-				c.refresh(c.ctx, 0)
+				c.refresh(c.ctx, c.maxAge())
 			case <-c.ctx.Done():
 				return
 			}
@@ -99,11 +101,26 @@ func Open(ctx context.Context, o Options) (*Cache, error) {
 	return c, nil
 }
 
+// maxAge returns the age of the last fetch at which a tick of the background refresh fetches again.
+func (c *Cache) maxAge() time.Duration {
+	if _, err := c.Status(); err != nil || c.url.Scheme == "file" { // J4
+		return 0
+	}
+	return c.o.Refresh - minRefreshInterval // the next tick would be too late
+}
+
+// Status returns the number of keys, and the error of the last fetch. It does not wait for one in progress.
+func (c *Cache) Status() (keys int, err error) {
+	if last := c.lastErr.Load(); last != nil {
+		err = *last
+	}
+	return len(*c.keys.Load()), err
+}
+
 // Close stops refreshing.
 func (c *Cache) Close() {
 	c.stop()
 	c.done.Wait()
-	c.http.CloseIdleConnections()
 }
 
 // Key returns the keys with an ID, or all keys if it is empty. An unknown ID may be new, so it triggers a refresh.
@@ -135,24 +152,32 @@ func (c *Cache) refresh(ctx context.Context, minAge time.Duration) {
 	if !c.lastFetch.IsZero() && time.Since(c.lastFetch) < minAge {
 		return
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, fetchTimeout)
+	ctx, cancel := context.WithTimeout(c.ctx, FetchTimeout)
 	defer cancel()
 	keys, skipped, err := c.fetch(ctx)
 	c.lastFetch = time.Now()
 	if err == nil || len(skipped) > 0 {
 		c.logSkipped(skipped)
 	}
+	if err != nil {
+		c.lastErr.Store(&err)
+	}
 	switch {
 	case err == nil:
 		c.keys.Store(&keys)
+		c.lastErr.Store(nil)
 		if c.failure != nil {
 			c.o.Logger.Info("JWKS refresh succeeded again", "url", c.o.URL, "keys", len(keys))
 		}
 		c.failure = nil
 	case c.failure == nil || timedOut(c.failure) && !timedOut(err): // a timeout must not hide a lasting cause
 		c.failure = err
-		c.o.Logger.Warn("JWKS refresh failed; tokens signed with unknown keys are rejected", "url", c.o.URL, "keys",
-			len(*c.keys.Load()), "err", err)
+		if n := len(*c.keys.Load()); n > 0 {
+			c.o.Logger.Warn("JWKS refresh failed; tokens signed with unknown keys are rejected", "url", c.o.URL, "keys", n, "err", err)
+		} else {
+			c.o.Logger.Error("JWKS refresh failed, and there are no signing keys; all tokens are rejected until a retry succeeds",
+				"url", c.o.URL, "err", err)
+		}
 	}
 }
 
@@ -194,7 +219,21 @@ func (c *Cache) open(ctx context.Context) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	resp, err := c.http.Do(req)
+	if c.o.TokenFile != "" {
+		token, err := ReadToken(c.o.TokenFile)
+		if err != nil {
+			return nil, err
+		}
+		req.Header.Set("Authorization", "Bearer "+token)
+	}
+	req.Close = true // the next fetch may have another transport
+	client := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	if c.o.Transport != nil {
+		if client.Transport, err = c.o.Transport(); err != nil {
+			return nil, err
+		}
+	}
+	resp, err := client.Do(req)
 	if errors.As(err, new(x509.UnknownAuthorityError)) {
 		return nil, fmt.Errorf("%w; if the provider uses a private CA, set sasl.oauthbearer.jwks.ca.file", err)
 	} else if err != nil {
@@ -202,9 +241,26 @@ func (c *Cache) open(ctx context.Context) (io.ReadCloser, error) {
 	}
 	if resp.StatusCode != http.StatusOK {
 		_ = resp.Body.Close() // the body is irrelevant
-		return nil, fmt.Errorf("unexpected HTTP status %s", resp.Status)
+		err = fmt.Errorf("unexpected HTTP status %s", resp.Status)
+		if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
+			err = fmt.Errorf("%w; if the provider requires a bearer token, check sasl.oauthbearer.jwks.token.file", err)
+		}
+		return nil, err
 	}
 	return resp.Body, nil
+}
+
+// ReadToken returns the bearer token in a file. Errors never contain it.
+func ReadToken(path string) (string, error) {
+	line, err := textfile.FirstLine(path)
+	if err != nil {
+		return "", fmt.Errorf("read the bearer token: %w", err)
+	}
+	token := strings.TrimSpace(line)
+	if token == "" || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return "", fmt.Errorf("the first line of %s is not a bearer token", path)
+	}
+	return token, nil
 }
 
 // CheckFile returns the warnings that a Cache would log for a file:// address. It does not contact other addresses.

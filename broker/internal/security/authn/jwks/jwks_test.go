@@ -1,6 +1,7 @@
 package jwks
 
 import (
+	"bytes"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -17,6 +18,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/go-jose/go-jose/v4"
 	"go.uber.org/goleak"
@@ -58,6 +61,10 @@ func open(t *testing.T, o Options) (*Cache, *strings.Builder) {
 	return k, &log
 }
 
+func through(t http.RoundTripper) func() (http.RoundTripper, error) {
+	return func() (http.RoundTripper, error) { return t, nil }
+}
+
 // A new key is found on demand, many lookups share one fetch, and a failing provider removes no keys (J1, J2).
 func TestUnknownKeysAreFetched(t *testing.T) {
 	var response atomic.Pointer[[]byte]
@@ -73,7 +80,7 @@ func TestUnknownKeysAreFetched(t *testing.T) {
 		w.WriteHeader(http.StatusBadGateway)
 	}))
 	defer s.Close()
-	k, log := open(t, Options{URL: s.URL, Transport: s.Client().Transport})
+	k, log := open(t, Options{URL: s.URL, Transport: through(s.Client().Transport)})
 	if n := len(k.Key(t.Context(), "")); n != 1 || len(k.Key(t.Context(), "a")) != 1 || fetches.Load() != 1 {
 		t.Fatalf("%d keys after %d fetches; a symmetric key must be skipped", n, fetches.Load())
 	}
@@ -119,7 +126,7 @@ func (f *failingTransport) RoundTrip(*http.Request) (*http.Response, error) { re
 // An outage is logged once, and once more if the first failure was only a timeout.
 func TestTimeoutHidesNoCause(t *testing.T) {
 	provider := &failingTransport{context.DeadlineExceeded}
-	k, log := open(t, Options{URL: "https://127.0.0.1", Transport: provider})
+	k, log := open(t, Options{URL: "https://127.0.0.1", Transport: through(provider)})
 	for _, provider.err = range []error{context.DeadlineExceeded, x509.UnknownAuthorityError{}, context.DeadlineExceeded, io.EOF} {
 		k.refresh(t.Context(), 0)
 	}
@@ -134,11 +141,45 @@ func TestNoRedirects(t *testing.T) {
 	defer elsewhere.Close()
 	s := httptest.NewTLSServer(http.RedirectHandler(elsewhere.URL, http.StatusFound))
 	defer s.Close()
-	k, log := open(t, Options{URL: s.URL, Transport: s.Client().Transport})
+	k, log := open(t, Options{URL: s.URL, Transport: through(s.Client().Transport)})
 	if len(k.Key(t.Context(), "")) != 0 || !strings.Contains(log.String(), "302") {
 		t.Errorf("log:\n%s", log)
 	}
 }
+
+// Without any client, a failed fetch is repeated after ten seconds and a successful one after the interval (J4).
+func TestBackgroundRefresh(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var fetches, status atomic.Int32
+		status.Store(http.StatusServiceUnavailable)
+		k, log := open(t, Options{URL: "https://127.0.0.1", Transport: through(transportFunc(func() *http.Response {
+			fetches.Add(1)
+			return &http.Response{StatusCode: int(status.Load()), Body: io.NopCloser(bytes.NewReader(setOf(t, "a")))}
+		}))})
+		after := func(d time.Duration, wantFetches int32, wantKeys int, failing bool) {
+			t.Helper()
+			time.Sleep(d)
+			synctest.Wait()
+			if keys, err := k.Status(); fetches.Load() != wantFetches || keys != wantKeys || (err != nil) != failing {
+				t.Errorf("%d fetches, %d keys, %v", fetches.Load(), keys, err)
+			}
+		}
+		after(minRefreshInterval, 2, 0, true)
+		status.Store(http.StatusOK)
+		after(minRefreshInterval, 3, 1, false)
+		after(time.Hour-2*minRefreshInterval, 3, 1, false)
+		status.Store(http.StatusServiceUnavailable)
+		after(minRefreshInterval, 4, 1, true)
+		after(minRefreshInterval, 5, 1, true)
+		if strings.Count(log.String(), "there are no signing keys") != 1 {
+			t.Errorf("log:\n%s", log)
+		}
+	})
+}
+
+type transportFunc func() *http.Response
+
+func (f transportFunc) RoundTrip(*http.Request) (*http.Response, error) { return f(), nil }
 
 func TestFile(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "keys.json")

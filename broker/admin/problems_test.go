@@ -1,0 +1,29 @@
+package admin
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/broker/internal/base/problem"
+)
+
+func TestProblemsThatForbidAStop(t *testing.T) {
+	keys := problem.Problem{Listener: "OAUTH", Rejects: problem.Clients, Message: "no keys"}
+	other := problem.Problem{Listener: "SSL", Rejects: problem.Clients, Message: "other listener"}
+	peers := problem.Problem{Listener: "BROKERS", Rejects: problem.Brokers, Message: "expired"}
+	for _, tc := range []struct {
+		problems brokerProblems
+		want     string
+	}{
+		{brokerProblems{2: {keys}}, "On broker 2, no keys."},
+		{brokerProblems{1: {other}, 2: {keys}}, "On broker 2, no keys."},
+		{brokerProblems{1: {peers}, 2: {peers}}, "On broker 2, expired."},
+		{brokerProblems{1: {keys, peers}}, ""},
+		{brokerProblems{1: {keys}, 2: {keys}}, ""},
+		{brokerProblems{2: {{Message: "stale keys"}}}, ""},
+	} {
+		if risks, _ := (stopView{problems: tc.problems}).risks(1, false); strings.Join(risks, " ") != tc.want {
+			t.Errorf("%v: %q, want %q", tc.problems, risks, tc.want)
+		}
+	}
+}

@@ -1,0 +1,25 @@
+// Package problem defines how a broker tells the admin client about problems that the metadata does not show.
+//
+// DescribeConfigs of a broker returns the entry Key, only to a request that names it. Its value is a JSON array of
+// Problem. Clients and brokers of different releases meet, so the JSON names and values never change.
+package problem
+
+// Key names the entry.
+const Key = "streambus.problems"
+
+// Problem is a condition of one broker that needs an operator, or a service that the broker depends on.
+type Problem struct {
+	Code     string `json:"code"`    // the reason in /readyz
+	Message  string `json:"message"` // with advice; lower case, without a final period
+	Listener string `json:"listener,omitempty"`
+	Rejects  Peers  `json:"rejects,omitempty"` // whom the listener cannot authenticate; empty if nobody
+}
+
+// Peers are those who connect to a listener.
+type Peers string
+
+// The values of Problem.Rejects.
+const (
+	Clients Peers = "clients"
+	Brokers Peers = "brokers"
+)
