@@ -64,6 +64,14 @@ groups:
           summary: "the bucket of {{ $labels.instance }} lacks {{ $value }} objects; their records cannot be read or restored"
           do: "streambus bucket verify lists them. Look for a lifecycle rule that deletes objects, and recover them from the store's versions."
 
+      - alert: StreamBusBucketCheckFails
+        expr: streambus_bucket_check_failed == 1
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the bucket has not passed its check since {{ $labels.instance }} started"
+          do: "Run streambus cluster, which shows the error. Check remote.storage.url and the credentials."
+
       - alert: StreamBusBucketJobsFail
         expr: streambus_bucket_failing_jobs > 0
         for: 3h
@@ -206,6 +214,29 @@ groups:
         annotations:
           summary: "a certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}; clients will then fail to connect"
           do: "Replace it (streambus tls renew DIR, if tls init created it). The broker reloads it without a restart."
+
+      - alert: StreamBusCertificateExpired
+        expr: streambus_tls_certificate_expired == 1
+        labels: {severity: page}
+        annotations:
+          summary: "a certificate of listener {{ $labels.listener }} on {{ $labels.instance }} has expired, so new connections fail"
+          do: "Replace the files; streambus cluster names the certificate. Restart no broker until then, because open connections still work."
+
+      - alert: StreamBusSigningKeysMissing
+        expr: streambus_oauth_signing_keys == 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "listener {{ $labels.listener }} on {{ $labels.instance }} has no signing keys, and rejects all OAuth tokens"
+          do: "Check the identity provider; /readyz has the error. Restart no other broker, because it would lose its keys too."
+
+      - alert: StreamBusSigningKeysStale
+        expr: streambus_oauth_refresh_failed == 1 and streambus_oauth_signing_keys > 0
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "listener {{ $labels.listener }} on {{ $labels.instance }} cannot refresh its OAuth signing keys"
+          do: "Check the identity provider; /readyz has the error. Tokens with new keys are rejected, and a restart would reject all."
 
       - alert: StreamBusCertificateRefused
         expr: streambus_tls_reload_failed == 1
