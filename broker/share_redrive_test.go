@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -160,6 +161,42 @@ func TestShareRedriveFailures(t *testing.T) {
 	q.must(err)
 	q = newFailedQueue(t, b.addr, "jobs", true, &kgo.Record{Value: []byte("a")}, &kgo.Record{Value: []byte("b")})
 	q.redrive(admin.RedriveOptions{}, "0:0 redriven, 0:1 redriven")
+}
+
+// Redrives at the same time produce each job once, and warn of what would change the order of its key.
+func TestShareRedriveConcurrently(t *testing.T) {
+	t.Parallel()
+	b := start(t, testenv.MemDir(t), "offsets.topic.num.partitions=1")
+	var jobs []*kgo.Record
+	for i := range 8 { // all in one partition, as before the second was added
+		jobs = append(jobs, &kgo.Record{Key: fmt.Append(nil, i)})
+	}
+	q := newFailedQueue(t, b.addr, "jobs", true, jobs...)
+	var running sync.WaitGroup
+	for range 4 {
+		running.Go(func() {
+			if _, err := q.root.Redrive(t.Context(), admin.RedriveOptions{Group: q.name}); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	if running.Wait(); len(q.records("jobs")) != 2*len(jobs) {
+		t.Errorf("%d jobs came back as %d", len(jobs), len(q.records("jobs"))-len(jobs))
+	}
+
+	t.Log("a redrive that was killed long ago holds up no other")
+	q.must(b.client().ProduceSync(t.Context(), &kgo.Record{Topic: "dlq.jobs.redriven", Timestamp: time.Now().Add(-time.Hour),
+		Value: []byte(`{"claim": "killed", "seconds": 60}`)}).FirstErr())
+	q.redrive(admin.RedriveOptions{Again: true, Max: 1}, "0:0 redriven")
+
+	_, err := q.root.AlterSettings(t.Context(), admin.Resource{Topic: "jobs"}, map[string]string{"cleanup.policy": "compact"}, nil, false)
+	q.must(err)
+	var warnings []string
+	_, err = q.root.Redrive(t.Context(), admin.RedriveOptions{Group: q.name, Again: true, DryRun: true,
+		Warn: func(text string) { warnings = append(warnings, text) }})
+	if q.must(err); len(warnings) != 2 || !strings.Contains(warnings[0], "compacted") || !strings.Contains(warnings[1], "partitions were added") {
+		t.Errorf("the warnings are %q", warnings)
+	}
 }
 
 func offsetsOfJobs(at int64) (all kadm.Offsets) {

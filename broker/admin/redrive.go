@@ -26,6 +26,9 @@ type RedriveOptions struct {
 
 	DryRun   bool
 	Progress func(redriven int) // optional; called with the number so far
+	// Warn is optional. It learns of jobs that would change the order of their keys, also in a dry run, and of a wait for
+	// another redrive.
+	Warn func(text string)
 }
 
 // Redriven is a dead letter, and what became of it.
@@ -46,6 +49,8 @@ const (
 	StatusRedriven  = "redriven"
 	StatusPending   = "pending"   // in a dry run
 	StatusDuplicate = "duplicate" // of an earlier letter, as a broker's crash can leave; the job is produced once
+
+	statusTaken = "taken" // by a concurrent redrive; such a letter has no row
 )
 
 // Limits of the letters that are redriven together. An interruption can repeat that many jobs.
@@ -60,8 +65,11 @@ const (
 // It handles the letters that exist when it starts. Once their jobs are acknowledged, it notes them in the topic
 // ReceiptTopic, which it creates, so that later calls skip them. A letter that fails stays pending and holds back no
 // other. The rows are in the order of each partition of the dead-letter topic, and are valid even with an error.
+//
+// Concurrent calls take turns, and each skips the letters that another has redriven meanwhile.
 func (c *Client) Redrive(ctx context.Context, o RedriveOptions) ([]Redriven, error) {
-	r := &redriver{c: c, o: o, first: map[jobIdentity]*deadLetter{}, senders: map[[2]string]*sender{}}
+	r := &redriver{c: c, o: o, first: map[jobIdentity]*deadLetter{}, senders: map[[2]string]*sender{},
+		placements: map[string]*keyPlacement{}, warned: map[string]bool{}}
 	defer func() {
 		for _, s := range r.senders {
 			s.client.Close()
@@ -96,7 +104,10 @@ type redriver struct {
 	topics     map[string]bool  // whose jobs it may read and produce: a letter alone does not vouch for its topic
 	partitions map[string]int32 // their number, for those of topics that exist
 	receipts   *receipts
-	senders    map[[2]string]*sender // by topic and compression
+	senders    map[[2]string]*sender    // by topic and compression
+	placements map[string]*keyPlacement // by topic
+	warned     map[string]bool
+	waited     bool
 
 	chunk []*deadLetter
 	bytes int // of chunk
@@ -130,7 +141,9 @@ func (r *redriver) prepare(ctx context.Context) (err error) {
 	if err := r.countPartitions(ctx); err != nil {
 		return err
 	}
-	r.receipts, err = r.c.readReceipts(ctx, r.o.DeadLetterTopic)
+	if r.receipts, err = r.c.readReceipts(ctx, r.o.DeadLetterTopic); err == nil && r.o.Again {
+		clear(r.receipts.newest) // only those of a concurrent redrive count
+	}
 	return err
 }
 
@@ -154,7 +167,7 @@ func (r *redriver) countPartitions(ctx context.Context) error {
 // add adds a record of the dead-letter topic to the chunk, if it is a selected letter of the group.
 func (r *redriver) add(rec *Record) {
 	l, group, ok := parseDeadLetter(rec)
-	if ok && group == r.o.Group && (r.o.Topic == "" || r.o.Topic == l.Topic) && (r.o.Again || !r.receipts.has(rec)) &&
+	if ok && group == r.o.Group && (r.o.Topic == "" || r.o.Topic == l.Topic) && r.receipts.covers(rec) && !r.receipts.has(rec) &&
 		(len(r.o.Letters) == 0 || r.o.Letters.contains(rec.Partition, rec.Offset)) {
 		switch n := r.partitions[l.Topic]; {
 		case !r.topics[l.Topic]:
@@ -215,18 +228,28 @@ func (r *redriver) filter(letters []*deadLetter) (selected []*deadLetter) {
 
 // redrive produces the jobs of letters, and then writes the receipt for those that were acknowledged.
 func (r *redriver) redrive(ctx context.Context, letters []*deadLetter) (err error) {
+	r.checkOrder(ctx, letters)
+	claims := !r.o.DryRun && slices.ContainsFunc(letters, func(l *deadLetter) bool { return l.Status == "" })
+	if claims { // a missing permission also shows here, before any job is produced
+		deadline, err := r.receipts.claim(ctx, r.o.Group, r.waiting)
+		if err != nil {
+			return err
+		}
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline)
+		defer cancel()
+	}
 	byPartition := map[jobID][]*deadLetter{}
 	for _, l := range letters {
 		switch at := (jobID{topic: l.Topic, partition: l.Partition}); {
+		case r.receipts.has(l.letter):
+			l.Status, l.duplicates = statusTaken, nil
 		case l.Status != "" || l.duplicates != nil:
 		case r.o.DryRun:
 			l.Status = StatusPending
 		default:
 			byPartition[at] = append(byPartition[at], l)
 		}
-	}
-	if len(byPartition) > 0 {
-		err = r.receipts.open(ctx, r.o.Group)
 	}
 	for _, at := range slices.SortedFunc(maps.Keys(byPartition), jobID.compare) {
 		if err == nil {
@@ -236,7 +259,7 @@ func (r *redriver) redrive(ctx context.Context, letters []*deadLetter) (err erro
 	var done []*Record
 	for _, l := range letters {
 		if l.duplicates != nil {
-			if l.Status = l.duplicates.Status; l.Status == StatusRedriven || l.Status == StatusPending {
+			if l.Status = l.duplicates.Status; l.Status == StatusRedriven || l.Status == StatusPending || l.Status == statusTaken {
 				l.Status = StatusDuplicate
 			}
 		}
@@ -244,19 +267,28 @@ func (r *redriver) redrive(ctx context.Context, letters []*deadLetter) (err erro
 			done = append(done, l.letter)
 		}
 	}
-	if len(done) > 0 { // even after an interrupt
-		if noted := r.receipts.write(context.WithoutCancel(ctx), r.o.Group, done); noted != nil {
+	if claims { // even after an interrupt
+		if noted := r.receipts.write(context.WithoutCancel(ctx), r.o.Group, done); noted != nil && len(done) > 0 {
 			err = errors.Join(err, fmt.Errorf("%d jobs are produced, but the next redrive will repeat them: %w", len(done), noted))
 		}
 	}
 	return err
 }
 
+// waiting warns once of a wait for another redrive's claim.
+func (r *redriver) waiting(atMost time.Duration) {
+	if !r.waited {
+		r.waited = true
+		r.warn(fmt.Sprintf("taking turns with another redrive of %s; if that one was killed, this one continues in %v",
+			r.o.DeadLetterTopic, atMost.Round(time.Second)))
+	}
+}
+
 // report adds the rows of the letters that have an outcome, and frees their records.
 func (r *redriver) report(letters []*deadLetter) {
 	for _, l := range letters {
 		switch l.letter, l.job = nil, nil; l.Status {
-		case "":
+		case "", statusTaken:
 			continue
 		case StatusRedriven:
 			r.redriven++

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -24,6 +25,11 @@ type receipt struct {
 	// Newest is the largest timestamp of the letters, in ms. It tells them from those that get the same offsets in a
 	// recreated topic. The topic ID would too, but a mirror does not preserve that.
 	Newest int64 `json:"newest"`
+
+	// Earlier releases ignore these, and take a claim for a receipt without letters.
+	Claim   string `json:"claim,omitempty"`   // the ID of a new claim
+	Seconds int32  `json:"seconds,omitempty"` // for which it holds
+	Ends    string `json:"ends,omitempty"`    // the ID of the writer's claim, or of an expired one that Claim replaces
 }
 
 // receipts are the receipts of a dead-letter topic.
@@ -32,7 +38,11 @@ type receipts struct {
 	topic  string
 	newest map[[2]int64]int64 // by partition and offset, of the letters that still exist
 	exists bool               // the topic
-	opened bool
+
+	start, end map[int32]int64 // of the dead-letter topic, when the redrive began
+	next       int64           // the offset of the next receipt to read
+	holder     claim
+	own        string // the ID of this redrive's latest claim
 }
 
 func (c *Client) readReceipts(ctx context.Context, deadLetterTopic string) (*receipts, error) {
@@ -40,14 +50,23 @@ func (c *Client) readReceipts(ctx context.Context, deadLetterTopic string) (*rec
 	if err != nil {
 		return nil, err
 	}
-	r := &receipts{c: c, topic: ReceiptTopic(deadLetterTopic), newest: map[[2]int64]int64{}}
+	r := &receipts{c: c, topic: ReceiptTopic(deadLetterTopic), newest: map[[2]int64]int64{}, start: start, end: end}
 	call, done := c.withTimeout(ctx)
 	defer done()
 	if _, err := c.lookupTopics(call, []string{r.topic}); errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return r, nil
 	}
 	r.exists = true
-	_, err = c.Consume(ctx, ConsumeOptions{Topic: r.topic, From: Position{Kind: AtStart}, ToEnd: true}, func(rec *Record) error {
+	return r, r.read(ctx)
+}
+
+// read reads the receipts that are new since the previous call.
+func (r *receipts) read(ctx context.Context) error {
+	o := ConsumeOptions{Topic: r.topic, Partitions: []int32{0}, From: Position{Kind: AtStart}, ToEnd: true}
+	if r.next > 0 {
+		o.From = Position{Kind: AtOffset, Offset: r.next}
+	}
+	_, err := r.c.Consume(ctx, o, func(rec *Record) error {
 		var x receipt
 		err := json.Unmarshal(rec.Value, &x)
 		letters, lettersErr := ParseLetters(x.Letters)
@@ -55,15 +74,20 @@ func (c *Client) readReceipts(ctx context.Context, deadLetterTopic string) (*rec
 			return fmt.Errorf("offset %d of %s is not a receipt, and only redrive may write to that topic: %v", rec.Offset, r.topic, err)
 		}
 		for _, l := range letters {
-			for o := max(l.First, start[l.Partition]); o <= l.Last && o < end[l.Partition]; o++ {
+			for o := max(l.First, r.start[l.Partition]); o <= l.Last && o < r.end[l.Partition]; o++ {
 				at := [2]int64{int64(l.Partition), o}
 				r.newest[at] = max(r.newest[at], x.Newest)
 			}
 		}
+		r.holder.observe(x, rec.Timestamp, time.Now())
+		r.next = rec.Offset + 1
 		return nil
 	})
-	return r, cmp.Or(err, ctx.Err())
+	return cmp.Or(err, ctx.Err())
 }
+
+// covers reports whether a letter existed when the redrive began. The receipts of later ones are not kept.
+func (r *receipts) covers(letter *Record) bool { return letter.Offset < r.end[letter.Partition] }
 
 // has reports whether a letter was redriven.
 func (r *receipts) has(letter *Record) bool {
@@ -71,30 +95,31 @@ func (r *receipts) has(letter *Record) bool {
 	return ok && letter.Timestamp.UnixMilli() <= newest
 }
 
-// open creates the topic if necessary, and writes an empty receipt, so that a missing permission shows before any job is
-// produced.
-func (r *receipts) open(ctx context.Context, group string) error {
-	if r.opened {
+// create creates the topic if necessary.
+func (r *receipts) create(ctx context.Context) error {
+	if r.exists {
 		return nil
 	}
-	if !r.exists {
-		forever := map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
-		if _, err := r.c.CreateTopics(ctx, NewTopic{Partitions: 1, Replication: -1, Settings: forever, IfNotExists: true}, r.topic); err != nil {
-			return fmt.Errorf("redrive needs a topic in which it notes the redriven letters: %w", err)
-		}
+	forever := map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
+	if _, err := r.c.CreateTopics(ctx, NewTopic{Partitions: 1, Replication: -1, Settings: forever, IfNotExists: true}, r.topic); err != nil {
+		return fmt.Errorf("redrive needs a topic in which it notes the redriven letters: %w", err)
 	}
-	r.opened = true
-	return r.write(ctx, group, nil)
+	r.exists = true
+	return nil
 }
 
-// write notes that letters are redriven.
+// write notes that letters are redriven, and ends the claim.
 func (r *receipts) write(ctx context.Context, group string, letters []*Record) error {
-	x := receipt{Group: group}
+	x := receipt{Group: group, Ends: r.own}
 	var ranges Letters
 	for _, l := range letters {
 		ranges, x.Newest = ranges.add(LetterRange{l.Partition, l.Offset, l.Offset}), max(x.Newest, l.Timestamp.UnixMilli())
 	}
 	x.Letters = ranges.String()
+	return r.append(ctx, x)
+}
+
+func (r *receipts) append(ctx context.Context, x receipt) error {
 	var line bytes.Buffer
 	if err := json.NewEncoder(&line).Encode(x); err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // letterOf returns the dead letter that a broker writes for a job at offset 0 of a partition.
@@ -33,6 +34,47 @@ func TestDeadLetterKeepsJobHeaders(t *testing.T) {
 	}
 }
 
+func TestRedriveClaims(t *testing.T) {
+	now := time.Now()
+	var holder claim
+	for _, step := range []struct {
+		name    string
+		x       receipt
+		age     time.Duration
+		want    string
+		expired bool
+	}{
+		{"the first claim wins", receipt{Claim: "a", Seconds: 60}, 0, "a", false},
+		{"the second loses", receipt{Claim: "b", Seconds: 60}, 0, "a", false},
+		{"the loser ends nothing", receipt{Ends: "b"}, 0, "a", false},
+		{"nor does an earlier release", receipt{Letters: "0:1"}, 0, "a", false},
+		{"a claim replaces an expired one", receipt{Claim: "c", Seconds: 60, Ends: "a"}, 5 * time.Minute, "c", false},
+		{"but only the first", receipt{Claim: "d", Seconds: 60, Ends: "a"}, 0, "c", false},
+		{"a receipt ends it", receipt{Ends: "c"}, 0, "", true},
+		{"an old claim needs no wait", receipt{Claim: "e", Seconds: 60}, time.Hour, "e", true},
+	} {
+		if holder.observe(step.x, now.Add(-step.age), now); holder.id != step.want || holder.expires.After(now) == step.expired {
+			t.Fatalf("%s: the holder is %+v", step.name, holder)
+		}
+	}
+}
+
+func TestKeyPlacement(t *testing.T) {
+	for i, partitioner := range keyPartitioners {
+		for partitions, want := range map[int32]bool{3: false, 4: true} {
+			var p keyPlacement
+			var moved bool
+			for k := range 20 {
+				key := fmt.Append(nil, k)
+				moved = p.add(key, int32(partitioner(key, 3)), partitions)
+			}
+			if moved != want {
+				t.Errorf("partitioner %d, from 3 to %d partitions: moved is %v", i, partitions, moved)
+			}
+		}
+	}
+}
+
 func TestRedriveStatuses(t *testing.T) {
 	a, b := []byte("a"), []byte("b")
 	cases := []struct {
@@ -51,7 +93,8 @@ func TestRedriveStatuses(t *testing.T) {
 		{"an empty key", letterOf("jobs", 0, Record{Key: []byte{}, Value: a}), StatusPending},
 		{"another header", letterOf("jobs", 0, Record{Value: a, Headers: []Header{{Key: "id"}}}), StatusPending},
 	}
-	r := &redriver{o: RedriveOptions{Group: "workers", DryRun: true}, receipts: new(receipts), first: map[jobIdentity]*deadLetter{},
+	r := &redriver{o: RedriveOptions{Group: "workers", DryRun: true}, receipts: &receipts{end: map[int32]int64{0: 1}},
+		first:  map[jobIdentity]*deadLetter{},
 		topics: map[string]bool{"jobs": true, "deleted": true}, partitions: map[string]int32{"jobs": 2}}
 	for _, c := range cases {
 		r.add(c.letter)

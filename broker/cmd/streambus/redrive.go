@@ -21,7 +21,10 @@ attempts, and every group that consumes the topic sees it again.
 
 Once a job is acknowledged, the command notes its letter in the topic DEAD-LETTER-TOPIC.redriven, which it creates. Later
 runs skip that letter. A letter that cannot be redriven stays pending, and the command exits with 1 after the others. If
-it is killed, or runs twice at once, some jobs may be produced twice.
+it is killed, some jobs may be produced twice, and the next run may wait for a minute. Runs at the same time take turns,
+and produce each job once.
+
+The command warns, also with --dry-run, if a job's topic is compacted, or if its key now belongs to another partition.
 
 It needs DESCRIBE and DESCRIBE_CONFIGS on the group, READ on the dead-letter topic, READ and WRITE on the jobs' topics,
 and CREATE, READ and WRITE on the .redriven topic.
@@ -53,6 +56,7 @@ and CREATE, READ and WRITE on the .redriven topic.
 				fmt.Fprintf(c.ErrOrStderr(), "redriven so far: %d\n", n)
 			}
 		}
+		o.Warn = func(text string) { fmt.Fprintln(c.ErrOrStderr(), "warning:", text) }
 		switch rows, err = a.Redrive(ctx, o); {
 		case len(rows) == 0 && err == nil:
 			fmt.Fprintf(c.ErrOrStderr(), "group %s has no pending dead letters that match\n", o.Group)

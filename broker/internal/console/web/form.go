@@ -52,10 +52,11 @@ type field struct {
 
 // A preview is the table of what a form would change.
 type preview struct {
-	Columns []string
-	Rows    [][]string // the first cell is text, the others are numbers
-	Omitted int        // further rows
-	Token   string     // describes the change completely
+	Columns  []string
+	Rows     [][]string // the first cell is text, the others are numbers
+	Omitted  int        // further rows
+	Warnings []string
+	Token    string // describes the change completely
 }
 
 // values are a form's subjects and fields.

@@ -34,8 +34,9 @@ func previewRedrive(r *request, v values) (*preview, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows, err := r.admin.Redrive(r.ctx, admin.RedriveOptions{Group: v["group"], Topic: v["topic"], Letters: letters, Max: maxRedrive, DryRun: true})
 	p := &preview{Columns: []string{"Job", "Letter", "Cause", "Attempts"}}
+	rows, err := r.admin.Redrive(r.ctx, admin.RedriveOptions{Group: v["group"], Topic: v["topic"], Letters: letters, Max: maxRedrive,
+		DryRun: true, Warn: func(text string) { p.Warnings = append(p.Warnings, text) }})
 	var possible []string
 	for _, x := range rows {
 		job := fmt.Sprintf("%s-%d, offset %d", x.Topic, x.Partition, x.Offset)

@@ -1,0 +1,63 @@
+package admin
+
+import (
+	"context"
+	"crypto/rand"
+	"time"
+)
+
+// Redrives take turns through the receipt topic, which needs no further permission. Before it produces a chunk of jobs, a
+// redrive appends a claim and reads the topic up to it. Every reader derives the same holder from the order of the
+// records. The chunk's receipt ends the claim. Transactions could not do this: a share group reads aborted jobs by default.
+const (
+	minClaimWork = 45 * time.Second // for producing a chunk, unless the client's timeout is longer
+	claimGrace   = 15 * time.Second // for the requests in flight after that, and for the receipt
+	claimPoll    = 250 * time.Millisecond
+	// maxClockSkew is by how much the clocks of two redrives may differ. It only lets one skip the wait for an old claim.
+	maxClockSkew = 10 * time.Minute
+)
+
+// claim is the right to produce jobs. The zero value means that no redrive has it.
+type claim struct {
+	id      string
+	expires time.Time // by this process's clock
+}
+
+// observe applies a record of the receipt topic, which was written at one time and is read at another.
+func (c *claim) observe(x receipt, written, now time.Time) {
+	switch {
+	case x.Claim != "" && (c.id == "" || c.id == x.Ends):
+		left := time.Duration(x.Seconds) * time.Second
+		*c = claim{x.Claim, now.Add(min(left, written.Add(left+maxClockSkew).Sub(now)))}
+	case x.Claim == "" && c.id == x.Ends:
+		*c = claim{}
+	}
+}
+
+// claim waits until this redrive holds the claim, and has read all earlier receipts. It returns the time by which the
+// jobs must be produced. The caller must then write a receipt. waiting is called while another redrive holds the claim.
+func (r *receipts) claim(ctx context.Context, group string, waiting func(atMost time.Duration)) (deadline time.Time, err error) {
+	if err := r.create(ctx); err != nil {
+		return deadline, err
+	}
+	work := max(r.c.o.Timeout, minClaimWork)
+	for {
+		if left := time.Until(r.holder.expires); r.holder.id != r.own && left > 0 {
+			waiting(left)
+			wait(ctx, claimPoll)
+		} else {
+			r.own, deadline = rand.Text(), time.Now().Add(work)
+			err = r.append(ctx, receipt{Group: group, Claim: r.own, Seconds: int32((work + claimGrace).Seconds()), Ends: r.holder.id})
+			if err != nil {
+				return deadline, err
+			}
+		}
+		if err := r.read(ctx); err != nil {
+			_ = r.write(context.WithoutCancel(ctx), group, nil) // otherwise a claim that it has won expires
+			return deadline, err
+		}
+		if !deadline.IsZero() && r.holder.id == r.own {
+			return deadline, nil
+		}
+	}
+}
